@@ -1,7 +1,8 @@
 """quotas.py VERB BOOTSTRAP CLIENT TOPIC SIZE FIRST SECONDS: librdkafka wants as much as it can get, under that client id.
 
 fill: SIZE MB in records of 1000 bytes, and no more. put: records of SIZE bytes into partition 0. get: partition 0 from its beginning. make: topics of SIZE partitions each. It prints how much a
-second it had (bytes, or partitions) in SECONDS that begin 12 s after it has had FIRST (what is let through at once counts so long), and the longest throttle time in ms that its statistics tell. Quotas.java
+second it had (bytes, or partitions) in SECONDS that begin 24 s after it has had FIRST (what is let through at once counts for 11 s, and what a slow
+start has saved up for 11 more), and the longest throttle time in ms that its statistics tell. Quotas.java
 and clients/go/quotas.go are the same with Kafka's client and with franz-go."""
 import json
 import os
@@ -38,7 +39,7 @@ def put(conf):
 
 
 def fill(conf):
-    p = confluent_kafka.Producer(conf)
+    p = confluent_kafka.Producer(conf | {"batch.size": 100000})  # a batch comes whole: one of a megabyte is 3 % of a measurement
     for _ in range(size * 1000):
         p.produce(topic, bytes(1000), partition=0)
         p.poll(0)
@@ -49,8 +50,8 @@ def fill(conf):
 
 def get(conf):
     global had
-    c = confluent_kafka.Consumer(conf | {"group.id": client, "fetch.message.max.bytes": 100000, "queued.max.messages.kbytes": 1000,
-                                         "enable.auto.commit": False})
+    # Its queue never fills: with a full one librdkafka asks for nothing for a second.
+    c = confluent_kafka.Consumer(conf | {"group.id": client, "fetch.message.max.bytes": 100000, "enable.auto.commit": False})
     c.assign([confluent_kafka.TopicPartition(topic, 0, 0)])
     while True:
         had += sum(len(m.value()) for m in c.consume(100, 0.1) if not m.error())
@@ -75,7 +76,7 @@ if verb == "fill":
 threading.Thread(target={"put": put, "get": get, "make": make}[verb], args=[settings], daemon=True).start()
 while had < first:
     time.sleep(0.01)
-time.sleep(12)
+time.sleep(24)
 before, began = had, time.monotonic()
 time.sleep(seconds)
 print(f"{(had - before) / (time.monotonic() - began):.0f} {throttled}", flush=True)

@@ -97,7 +97,7 @@ class Quotas {
         while (had.get() < Long.parseLong(a[5])) {
             Thread.sleep(10);
         }
-        Thread.sleep(12000);
+        Thread.sleep(24000);
         long before = had.get(), began = System.nanoTime();
         Thread.sleep(1000L * Integer.parseInt(a[6]));
         System.out.printf("%.0f %.0f%n", (had.get() - before) * 1e9 / (System.nanoTime() - began), throttled());

@@ -63,7 +63,7 @@ func quotas(args []string) {
 	for had.Load() < int64(first) {
 		time.Sleep(10 * time.Millisecond)
 	}
-	time.Sleep(12 * time.Second)
+	time.Sleep(24 * time.Second)
 	before, began := had.Load(), time.Now()
 	time.Sleep(time.Duration(seconds) * time.Second)
 	fmt.Printf("%.0f %d\n", float64(had.Load()-before)/time.Since(began).Seconds(), throttled.ms.Load())
