@@ -37,5 +37,7 @@ AS_IF([test "x$enable_werror" = xyes], [AC_SUBST([WERROR_CFLAGS], [-Werror])])
 AC_ARG_ENABLE([san], AS_HELP_STRING([--enable-san], [AddressSanitizer and UBSan]))
 AS_IF([test "x$enable_san" = xyes],
   [AC_SUBST([SAN_CFLAGS], ["-fsanitize=address,undefined -fno-sanitize-recover=undefined -fno-omit-frame-pointer"])])
+AC_ARG_ENABLE([tsan], AS_HELP_STRING([--enable-tsan], [ThreadSanitizer, for tests/interop/soak]))
+AS_IF([test "x$enable_tsan" = xyes], [AC_SUBST([SAN_CFLAGS], [-fsanitize=thread])])
 AC_CONFIG_FILES([Makefile])
 AC_OUTPUT

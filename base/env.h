@@ -35,7 +35,8 @@ typedef void rk_done(void *arg, enum rk_err);
 typedef void rk_job(void *arg);
 typedef void rk_entry(void *arg, const char *name, bool is_dir);
 
-enum rk_open { RK_OPEN_READ, RK_OPEN_WRITE, RK_OPEN_CREATE };
+enum rk_open { RK_OPEN_READ, RK_OPEN_WRITE, RK_OPEN_CREATE, RK_OPEN_BLOCKS };
+enum { RK_BLOCK = 4096 };
 /* Whose listener a connection of ours goes to: that says what is spoken on it, and who we are there. A knock ends as
  * soon as it is open: somebody listens, and how to speak there is not known. */
 enum rk_to { RK_TO_BROKER, RK_TO_CONTROLLER, RK_TO_KNOCK };
@@ -56,8 +57,9 @@ struct rk_world {
 
 	/* --- files. RK_KAFKA_STORAGE_ERROR for EIO and its like, RK_NO_SPACE for ENOSPC/EDQUOT,
 	 * RK_NO_DESCRIPTOR for EMFILE/ENFILE (a later try may go well), RK_NOT_FOUND. */
-	/* Opens (WRITE: must exist; CREATE: made when absent; READ: never written). The descriptor may
-	 * be closed and opened again behind the caller's back. The caller gets one count. */
+	/* Opens (WRITE: must exist; CREATE: made when absent; READ: never written; BLOCKS: as CREATE, for file_keep, and
+	 * neither read nor written otherwise). The descriptor may be closed and opened again behind the caller's back.
+	 * The caller gets one count. */
 	enum rk_err (*file_open)(struct rk_env *, const char *path, enum rk_open, struct rk_file **);
 	void (*file_hold)(struct rk_file *);
 	void (*file_drop)(struct rk_file *);
@@ -73,6 +75,9 @@ struct rk_world {
 	 * stable storage. Any other answer: nothing is known, and the page cache is not to be trusted. */
 	void (*file_sync)(struct rk_file *, rk_done *, void *arg);
 	enum rk_err (*file_sync_wait)(struct rk_file *); /* waits */
+	/* Writes past the page cache, without waiting; done with RK_OK means: they are on stable storage. pos, len and the
+	 * address are multiples of RK_BLOCK, and the bytes stay as they are until then. */
+	void (*file_keep)(struct rk_file *, uint64_t pos, const void *, uint32_t len, rk_done *, void *arg);
 	/* The path of the file follows a rename of it or of its folder. */
 	enum rk_err (*file_rename)(struct rk_file *, const char *to);
 
@@ -181,6 +186,7 @@ int64_t *rk_work_for(struct rk_env *, int64_t *took_ns);
 #define rk_file_reserve(f, len) ((f)->env->world->file_reserve(f, len))
 #define rk_file_sync(f, done, arg) ((f)->env->world->file_sync(f, done, arg))
 #define rk_file_sync_wait(f) ((f)->env->world->file_sync_wait(f))
+#define rk_file_keep(f, pos, from, len, done, arg) ((f)->env->world->file_keep(f, pos, from, len, done, arg))
 #define rk_file_rename(f, to) ((f)->env->world->file_rename(f, to))
 #define rk_file_pin(f) ((f)->env->world->file_pin(f))
 #define rk_file_unpin(f) ((f)->env->world->file_unpin(f))

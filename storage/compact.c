@@ -42,7 +42,7 @@ st_compact_look(struct st_log *l, const struct st_compact_rules *r, int64_t limi
 		return RK_KAFKA_STORAGE_ERROR;
 	int64_t cleaned = l->entry->cleaned;
 	d->first = rk_max(cleaned > l->end ? 0 : cleaned, rk_max(l->start, l->hot->seg[0].base));
-	d->end = rk_min(rk_min(limit, st_log_active(l)->base), l->stable);
+	d->end = rk_min(rk_min(limit, l->copies != NULL ? l->copies->segment : st_log_active(l)->base), l->synced);
 	for (uint32_t i = 0; i + 1 < l->hot->count; i++) {
 		struct st_segment *s = &l->hot->seg[i];
 		if (s->base < d->first)

@@ -484,6 +484,7 @@ st_points_end(struct st_points *p)
 	enum rk_err err =
 	    text.len > 0 && path_in(d, point_name[p->kind], path) ? RK_OK : RK_KAFKA_STORAGE_ERROR;
 
+	st_points_overtake(d, p->kind);
 	if (err == RK_OK)
 		err = rk_env_spill(d->env, path, text.at, (uint32_t)text.len);
 	if (err == RK_KAFKA_STORAGE_ERROR)
@@ -586,6 +587,29 @@ st_dir_save(struct st_dir *d)
 	}
 	rk_mem_put(all);
 	return err;
+}
+
+/* An entry never says less than the disk may. Lines of deleted logs must go durably: that waits. */
+enum rk_err
+st_dir_save_later(struct st_dir *d)
+{
+	uint32_t count;
+
+	if (checked(d)->failed || d->stale || d->cleaned_stale)
+		return st_dir_save(d);
+	struct st_entry **all = sorted(d, &count);
+	struct st_points *p = st_points_begin(d, ST_RECOVERY_POINT);
+	for (uint32_t i = 0; i < count; i++) {
+		int64_t offset = point_of(all[i], ST_RECOVERY_POINT);
+		if (offset >= 0)
+			add_line(p, all[i]->topic, all[i]->topic_len, all[i]->partition, offset);
+		all[i]->recovery = rk_max(all[i]->recovery, offset);
+		if (all[i]->log != NULL)
+			st_log_keep_start(all[i]->log);
+	}
+	rk_mem_put(all);
+	d->saved[0] = 0;
+	return st_points_later(d, ST_RECOVERY_POINT, p);
 }
 
 enum rk_err
@@ -722,6 +746,8 @@ st_dir_free(struct st_dir *d)
 		rk_mem_put(s);
 	}
 	st_starts_forget(d, true);
+	st_points_forget(d, true);
+	st_journal_close(d, true);
 	st_brings_free(d);
 	st_dir_close(d);
 }
@@ -734,6 +760,8 @@ st_dir_close(struct st_dir *d)
 	rk_list_del(&d->syncs);
 	rk_list_del(&d->brings);
 	st_starts_forget(d, false);
+	st_points_forget(d, false);
+	st_journal_close(d, false);
 	for (uint32_t i = 0; i < d->parts.cap; i++)
 		for (struct rk_node *n = d->parts.slot[i], *next; n != NULL; n = next) {
 			next = n->next;

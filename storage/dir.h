@@ -36,6 +36,13 @@ rk_must_use enum rk_err st_dir_open(struct rk_env *, const char *path, const str
     struct st_dir_opened *);
 /* One that cannot be opened, beside others that can: it is failed, holds nothing, and has no id. */
 struct st_dir *st_dir_offline(struct rk_env *, const char *path);
+/* Short appends may go through a journal of about so many bytes (journal.h), which is begun when a log has had
+ * st_journal_after short rounds of sync in a row. 0, as without this call: there is none. Before a log is opened. */
+void st_dir_journal(struct st_dir *, uint32_t bytes);
+enum { ST_JOURNAL_AFTER = 8 };
+extern uint32_t st_journal_after; /* others than the default are for simulators, whose histories are short */
+/* Writes what the journal has gathered. Does not wait. To be called at the end of each round of events. */
+void st_dir_flush(struct st_dir *);
 const char *st_dir_path(const struct st_dir *);
 struct rk_uuid st_dir_id(const struct st_dir *);
 bool st_dir_failed(const struct st_dir *);
@@ -70,6 +77,11 @@ struct st_points;
 struct st_points *st_points_begin(struct st_dir *, enum st_point);
 void st_points_add(struct st_points *, struct rk_str topic, int32_t partition, int64_t offset);
 rk_must_use enum rk_err st_points_end(struct st_points *); /* frees it, whatever it answers */
+/* In place of st_points_end, for high watermarks, and of st_dir_save: neither waits, and what they write is on the disk
+ * some time later. Not while the directory is busy with the last ones. */
+rk_must_use enum rk_err st_points_later(struct st_dir *, enum st_point, struct st_points *);
+rk_must_use enum rk_err st_dir_save_later(struct st_dir *);
+bool st_points_busy(const struct st_dir *);
 
 /* Writes the checkpoints (st_dir_save), then .kafka_cleanshutdown. Every log has been closed: when one is open, or was
  * freed without st_log_close, the answer is RK_KAFKA_STORAGE_ERROR and there is no marker. Waits. */

@@ -50,7 +50,7 @@ int64_t
 st_log_recovery_point(const struct st_log *l)
 {
 	rk_assert(l->magic == ST_LOG_MAGIC);
-	return l->hot == NULL ? l->stable : rk_min(l->stable, l->hot->epochs_safe);
+	return l->hot == NULL ? l->synced : rk_min(l->synced, l->hot->epochs_safe);
 }
 
 int64_t
@@ -112,7 +112,7 @@ st_log_check(const struct st_log *l)
 	const struct st_hot *h = l->hot;
 
 	rk_assert(l->magic == ST_LOG_MAGIC && l->entry->log == l);
-	rk_assert(l->start >= 0 && l->start <= l->end && l->stable <= l->end);
+	rk_assert(l->start >= 0 && l->start <= l->end && l->synced <= l->stable && l->stable <= l->end);
 	if (h == NULL || st_log_broken(l))
 		return;
 	rk_assert(h->count > 0 && h->count <= h->cap);
@@ -246,7 +246,7 @@ st_log_warm(struct st_log *l)
 	free_hot(l);
 	l->end = end;
 	l->start = start;
-	l->stable = end;
+	l->stable = l->synced = end;
 	l->broken = err != RK_NO_DESCRIPTOR; /* that one passes: the next who asks tries again */
 	return RK_KAFKA_STORAGE_ERROR;
 }
@@ -263,10 +263,10 @@ st_log_cool(struct st_log *l)
 	if (!h->settled && !h->settling && st_log_settle(l) != RK_OK)
 		return false;
 	if (!h->settled)
-		st_log_sync(l);
-	if (!h->settled || l->stable != l->end || h->epochs_safe != INT64_MAX)
+		st_log_sync_files(l);
+	if (!h->settled || l->synced != l->end || h->epochs_safe != INT64_MAX)
 		return false;
-	rk_assert(l->sync == NULL && l->compact == NULL && l->stable == l->end);
+	rk_assert(l->sync == NULL && l->compact == NULL && l->copies == NULL);
 	free_hot(l);
 	return true;
 }
@@ -299,6 +299,7 @@ st_log_free(struct st_log *l)
 	if (l->sync != NULL)
 		l->sync->log = NULL;
 	rk_list_del(&l->keeps);
+	st_journal_leave(l, false);
 	st_log_bring_over(l);
 	st_compact_void(l);
 	free_hot(l);
@@ -400,7 +401,7 @@ st_log_open(struct st_dir *d, struct rk_str topic, int32_t partition, bool clean
 		return RK_NOT_FOUND;
 	struct st_log *l = new_log(d, e, rules);
 	if (clean && e->recovery >= 0) {
-		l->end = l->stable = e->recovery;
+		l->end = l->stable = l->synced = e->recovery;
 		err = start_of(l);
 		if (err == RK_OK && l->start > l->end)
 			l->start = l->end;
@@ -412,6 +413,7 @@ st_log_open(struct st_dir *d, struct rk_str topic, int32_t partition, bool clean
 	}
 	if (err != RK_OK) {
 		st_log_free(l);
+		e->left |= !clean; /* wherever the check came to */
 		return err;
 	}
 	rk_assert(l->start <= l->end && l->stable <= l->end);
@@ -474,6 +476,7 @@ st_log_delete(struct st_log *l)
 		return err;
 	}
 	rk_assert(e->log == l && l->dir == d);
+	st_journal_leave(l, true);
 	st_log_free(l);
 	st_dir_forget(d, e);
 	st_dir_remove_later(d, to, true, delay);

@@ -110,6 +110,8 @@ rk_must_use enum rk_err st_log_leap(struct st_log *, int64_t offset);
 /* Asks for stable storage of all appended so far. One sync runs at a time; calls meanwhile make one
  * more follow it: that is the group commit. on_stable (st_log_watch) tells the new stable end. */
 void st_log_sync(struct st_log *);
+/* The same by the log's own files, whatever the directory's journal has or is about to write. */
+void st_log_sync_files(struct st_log *);
 /* The same at once, for the last bytes of a move: all is stable when it answers RK_OK. Waits. */
 rk_must_use enum rk_err st_log_sync_now(struct st_log *);
 /* flush.ms, for whoever keeps the clock: begins a sync when the oldest append is that old. (flush.messages is seen to

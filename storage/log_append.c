@@ -35,6 +35,7 @@ write_out(struct st_log *l, struct st_segment *s, const uint8_t *p, uint32_t len
 	if (err == RK_OK)
 		return RK_OK;
 	enum rk_err cut = rk_file_truncate(s->log, s->bytes);
+	st_journal_pass(l);
 	if (err != RK_NO_SPACE || cut != RK_OK)
 		st_log_break(l, "records could not be written", err != RK_NO_SPACE ? err : cut);
 	return err;
@@ -139,8 +140,11 @@ write_all(struct st_log *l, const uint8_t *p, uint32_t len, int64_t now_ms)
 			err = roll_for(l, kp_batch_base(p), last);
 		if (err == RK_OK)
 			err = write_out(l, st_log_active(l), p, n);
+		int64_t first = l->end;
 		if (err == RK_OK)
 			err = note_all(l, p, n);
+		if (err == RK_OK)
+			st_journal_note(l, p, n, first);
 		p += n;
 		len -= n;
 	}
@@ -241,6 +245,7 @@ st_log_unfill(struct st_log *l)
 	if (!any || st_log_broken(l))
 		return;
 	rk_assert(st_log_active(l)->log != NULL);
+	st_journal_pass(l);
 	enum rk_err err = rk_file_truncate(st_log_active(l)->log, st_log_active(l)->bytes);
 	if (err != RK_OK)
 		st_log_break(l, "a part of a batch could not be taken back", err);

@@ -24,6 +24,7 @@ lower(struct st_log *l, int64_t offset)
 	st_compact_void(l);
 	st_log_unfill(l);
 	l->stable = rk_min(l->stable, offset);
+	l->synced = rk_min(l->synced, offset);
 	l->end = rk_min(l->end, offset);
 	l->start = rk_min(l->start, offset);
 	if (l->sync != NULL)
@@ -113,7 +114,7 @@ st_log_restart(struct st_log *l, int64_t offset)
 		err = st_log_drop_snapshots(l);
 	while (err == RK_OK && l->hot->count > 0)
 		err = st_log_drop_segment(l, l->hot->count - 1);
-	l->start = l->end = l->stable = offset;
+	l->start = l->end = l->stable = l->synced = offset;
 	l->hot->epochs.count = 0;
 	l->last_epoch = -1;
 	if (err == RK_OK)
@@ -220,7 +221,7 @@ succeeded(struct st_log *l)
 	if (h->count > 2 || st_log_active(l)->bytes > 0 || (!h->folder_dirty && l->sync == NULL))
 		return true;
 	l->more = true;
-	st_log_sync(l);
+	st_log_sync_files(l);
 	return false;
 }
 

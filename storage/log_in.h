@@ -8,6 +8,9 @@
  * into place when all of them are done. Only then the stable end moves. So below st_log_stable hold: the
  * bytes, the names that lead to them, and, below the recovery point, the epochs as well.
  *
+ * Short appends are stable sooner than that, by the directory's journal (journal.h). The files' own rounds follow at
+ * leisure; recovery points and compaction go by those (synced).
+ *
  * Rebuilt, not synced: the active segment's indexes, and producer snapshots between rolls. A start after
  * a crash makes them anew from the recovery point, or from the last good snapshot, on. A clean close syncs
  * them too, for the marker says that they are right. */
@@ -15,6 +18,7 @@
 #define ST_LOG_IN_H
 #include "storage/dir.h"
 #include "storage/epochs.h"
+#include "storage/journal.h"
 #include "storage/segment.h"
 #include "base/say.h"
 
@@ -55,6 +59,11 @@ struct st_dir {
 	uint64_t saves;                  /* how often the one of log starts was, by st_dir_save */
 	struct rk_list keeps;            /* of st_log: whose start the next round is to keep (starts.c) */
 	struct st_starts *starts;        /* that round, under way */
+	struct st_later *later[2];       /* recovery points and high watermarks under way (points.c) */
+	struct st_journal *journal;      /* NULL: not begun */
+	struct st_redo *redo;            /* the last process's, while logs are recovered */
+	uint32_t journal_half;           /* bytes; 0: there is to be none */
+	int64_t journal_ms;              /* it is not begun before */
 };
 
 /* Where a recent batch is: what spares the tail's readers a look at the file. */
@@ -81,6 +90,8 @@ struct st_sync {
 	bool epochs;                     /* carries the epoch checkpoint's text */
 	bool named;                      /* carries the folder with the checkpoint's new name */
 	bool settles;                    /* carries all that a close would write */
+	bool brief;                      /* what only it carries would have suited the journal */
+	uint64_t half;                   /* of the journal when it began */
 	struct rk_file *file[];
 };
 
@@ -107,6 +118,8 @@ struct st_hot {
 	int64_t unsynced_ms;             /* wall time of the oldest append not asked to be stable; -1: none */
 	int64_t unsynced_from;           /* first offset of those */
 	int64_t jitter_ms;
+	uint64_t behind, uncopied;       /* bytes since the last round began; those that the journal did not take */
+	uint32_t short_rounds;           /* in a row: after st_journal_after of them the journal is used */
 	struct {                         /* a long batch that comes in part by part (log_append.c) */
 		uint64_t ticket;         /* 0: there is none */
 		uint32_t len, done;
@@ -126,6 +139,8 @@ struct st_log {
 	struct st_entry *entry;
 	const struct st_rules *rules;
 	int64_t start, end, stable;
+	int64_t synced;                  /* below it the log's own files are stable */
+	struct st_copies *copies;        /* NULL: it has no tag */
 	int32_t begun;                   /* an epoch that began at the end and has no record yet, -1 */
 	int32_t last_epoch;              /* as in the checkpoint, ST_EPOCH_UNREAD: not looked yet (cold) */
 	struct rk_uuid topic_id;
@@ -156,6 +171,12 @@ struct rk_str st_points_text(struct st_points *);
 void st_points_drop(struct st_points *);
 /* The log begins earlier than the disk may say: that is put right, durably. */
 rk_must_use enum rk_err st_dir_lower_start(struct st_dir *, struct st_entry *);
+
+/* --- points.c */
+/* Writes the text beside its checkpoint, and frees it. *file, unless it is NULL, is the caller's, whatever it says. */
+rk_must_use enum rk_err st_points_beside(struct st_dir *, enum st_point, struct st_points *, struct rk_file **file);
+void st_points_overtake(struct st_dir *, enum st_point); /* a newer one is written */
+void st_points_forget(struct st_dir *, bool crash);
 
 /* --- reserve.c */
 void st_reserve_open(struct st_dir *);

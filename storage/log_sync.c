@@ -194,8 +194,10 @@ finish_round(struct st_sync *r)
 		if (r->err != RK_OK)
 			st_log_break(l, "records could not be brought to stable storage", r->err);
 		if (!st_log_broken(l)) {
-			l->stable = rk_max(l->stable, rk_min(r->target, l->end));
+			l->synced = rk_max(l->synced, rk_min(r->target, l->end));
+			l->stable = rk_max(l->stable, l->synced);
 			round_epochs(l, r);
+			st_journal_round_over(l, r);
 			if (r->settles) {
 				l->hot->settled = r->target == l->end;
 				l->hot->settling = false;
@@ -250,6 +252,7 @@ start_round(struct st_log *l)
 	r->epochs = epochs;
 	r->named = h->epochs_named && h->folder_dirty;
 	r->settles = h->settling;
+	st_journal_round_begins(l, r);
 	memcpy(r->file, x.at, x.count * sizeof r->file[0]);
 	rk_mem_put(x.at);
 	rk_list_add(&l->dir->syncs, &r->in_dir);
@@ -267,12 +270,20 @@ clean(const struct st_log *l)
 	const struct st_hot *h = l->hot;
 
 	rk_assert(h != NULL && h->count > 0);
-	return l->stable == l->end && !h->folder_dirty && !h->root_dirty && !h->epochs_dirty
+	return l->synced == l->end && !h->folder_dirty && !h->root_dirty && !h->epochs_dirty
 	       && !h->settling && !h->seg[h->count - 1].dirty;
 }
 
 void
 st_log_sync(struct st_log *l)
+{
+	rk_assert(l->magic == ST_LOG_MAGIC && l->synced <= l->stable);
+	if (l->hot != NULL && !st_log_broken(l) && !st_journal_covers(l))
+		st_log_sync_files(l);
+}
+
+void
+st_log_sync_files(struct st_log *l)
 {
 	rk_assert(l->magic == ST_LOG_MAGIC);
 	if (l->hot == NULL || st_log_broken(l))
@@ -337,7 +348,9 @@ st_log_sync_wait(struct st_log *l)
 	l->hot->folder_dirty = l->hot->root_dirty = false;
 	l->hot->settled |= l->hot->settling;
 	l->hot->settling = false;
-	l->stable = l->end;
+	l->stable = l->synced = l->end;
 	rk_assert(l->start <= l->end);
-	return RK_OK;
+	if ((err = st_journal_untag(l)) != RK_OK)
+		st_log_break(l, "a file could not be removed", err);
+	return err;
 }

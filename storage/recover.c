@@ -6,7 +6,8 @@
  * and the log ends before the first batch that is not whole: what follows it, later segments too,
  * goes away, as in Kafka, and a line says how much. Below the recovery point only as much of the
  * index is believed as ascends; when even that is not there, the whole segment is read. A file that
- * cannot be read (EIO) is never cut: the log is then not opened.
+ * cannot be read (EIO) is never cut: the log is then not opened. Before a segment is checked it gets what the
+ * journal has for it (journal.h).
  *
  * Leftovers, as Kafka treats them: .deleted and .cleaned files go away; .swap files are a finished
  * compaction that was not put in place yet: that is done first (unless a .cleaned file shows that
@@ -27,6 +28,7 @@ struct listing {
 	uint32_t swaps, swap_cap;
 	int64_t cleaned; /* least base of a .cleaned file, INT64_MAX: none */
 	bool index_swaps;
+	struct st_tags *tags;
 };
 
 /* What one check of a log keeps in mind. */
@@ -36,6 +38,7 @@ struct check {
 	int64_t from;   /* offset from which on batches were read */
 	bool producers; /* a batch of a producer was among them */
 	bool cut;
+	struct st_tags tags;
 };
 
 static void
@@ -74,6 +77,8 @@ listed(void *arg, const char *name, bool is_dir)
 		x->index_swaps = true;
 	} else if (strcmp(name + DIGITS, ".log") == 0) {
 		push(&x->base, &x->count, &x->cap, base);
+	} else {
+		st_tags_listed(x->tags, base, name + DIGITS);
 	}
 }
 
@@ -82,7 +87,7 @@ forget(struct listing *x)
 {
 	rk_mem_put(x->base);
 	rk_mem_put(x->swap);
-	*x = (struct listing){.log = x->log, .cleaned = INT64_MAX};
+	*x = (struct listing){.log = x->log, .cleaned = INT64_MAX, .tags = x->tags};
 }
 
 static enum rk_err
@@ -91,6 +96,7 @@ list(struct listing *x)
 	char path[PATH_MAX];
 
 	forget(x);
+	x->tags->count = 0;
 	enum rk_err err = rk_dir_list(st_log_env(x->log), st_log_path(x->log, path), listed, x);
 	if (x->count > 1)
 		qsort(x->base, x->count, sizeof x->base[0], rk_by_i64);
@@ -211,9 +217,9 @@ add_segment(struct st_log *l, int64_t base)
 }
 
 static enum rk_err
-build_row(struct st_log *l)
+build_row(struct st_log *l, struct st_tags *tags)
 {
-	struct listing x = {.log = l, .cleaned = INT64_MAX};
+	struct listing x = {.log = l, .cleaned = INT64_MAX, .tags = tags};
 	enum rk_err err = list(&x);
 
 	if (err == RK_OK && (x.swaps > 0 || x.index_swaps))
@@ -631,6 +637,9 @@ check_segment(struct check *c, uint32_t at)
 		st_epochs_cut_end(&l->hot->epochs, next);
 	}
 	err = st_segment_cut_aborted(l, s, rk_max(next, c->recovery_point));
+	for (uint32_t i = 0; err == RK_OK && i < c->tags.count; i++)
+		if (c->tags.at[i].segment == s->base)
+			err = st_redo_segment(l, s, c->tags.at[i].number, pos);
 	if (err == RK_OK)
 		err = check_batches(c, at, pos, next);
 	s = &l->hot->seg[at];
@@ -780,7 +789,7 @@ make_stable(struct check *c, const struct st_epochs *had)
 	}
 	l->hot->epochs_dirty = false;
 	l->hot->epochs_safe = INT64_MAX;
-	bool async = l->rules->cached && !c->cut;
+	bool async = l->rules->cached && !c->cut && c->tags.count == 0;
 	if (err == RK_OK && !same_epochs(had, &l->hot->epochs)) {
 		l->hot->epochs_dirty = async; /* with the sync that begins below */
 		if (async)
@@ -793,15 +802,15 @@ make_stable(struct check *c, const struct st_epochs *had)
 	/* Nor are names: a process that was killed may have made them without coming to their sync. */
 	l->hot->folder_dirty = l->hot->root_dirty = true;
 	if (err == RK_OK && lags && async) {
-		l->stable = rk_min(rk_max(c->recovery_point, l->start), l->end);
-		st_log_sync(l); /* the stable end follows when the disk has it */
+		l->stable = l->synced = rk_min(rk_max(c->recovery_point, l->start), l->end);
+		st_log_sync_files(l); /* the stable end follows when the disk has it */
 		return RK_OK;
 	}
 	if (err == RK_OK && lags)
 		return st_log_sync_wait(l);
 	for (uint32_t i = 0; i < l->hot->count; i++)
 		l->hot->seg[i].dirty = l->hot->seg[i].closing = false;
-	l->stable = l->end;
+	l->stable = l->synced = l->end;
 	return err;
 }
 
@@ -810,7 +819,7 @@ st_log_scan(struct st_log *l, bool verify, int64_t recovery_point)
 {
 	struct check c = {.log = l, .recovery_point = recovery_point, .from = -1};
 	struct st_epochs had = {0};
-	enum rk_err err = build_row(l);
+	enum rk_err err = build_row(l, &c.tags);
 
 	if (err == RK_OK)
 		err = load_epochs(l);
@@ -826,8 +835,11 @@ st_log_scan(struct st_log *l, bool verify, int64_t recovery_point)
 		if (verify)
 			err = make_stable(&c, &had);
 		else
-			l->stable = l->end;
+			l->stable = l->synced = l->end;
 	}
+	if (err == RK_OK)
+		err = st_tags_remove(l, &c.tags);
+	rk_mem_put(c.tags.at);
 	st_epochs_free(&had);
 	rk_assert(err != RK_OK || (l->start <= l->end && l->hot->count > 0));
 	rk_assert(err != RK_OK || l->stable == l->end || (verify && l->rules->cached));

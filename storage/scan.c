@@ -31,7 +31,7 @@ st_scan_begin(struct st_scan *s, struct st_segment *g, uint32_t pos, int64_t nex
 	    .check = check,
 	    .next = rk_max(next, g->base),
 	    .base = g->base};
-	s->window = rk_mem_get(width(s));
+	s->window = rk_mem_grow(NULL, width(s));
 }
 
 void

@@ -109,29 +109,15 @@ static enum rk_err
 write_text(struct st_dir *d, struct rk_file **file)
 {
 	struct st_points *p = st_points_begin(d, ST_LOG_START);
-	char path[PATH_MAX];
-	enum rk_err err = RK_KAFKA_STORAGE_ERROR;
 
 	rk_assert(!d->failed);
-	*file = NULL;
 	for (struct rk_node *n = rk_map_walk(&d->parts, NULL); n != NULL; n = rk_map_walk(&d->parts, n)) {
 		const struct st_entry *e = rk_of(n, struct st_entry, node);
 		int64_t start = e->log != NULL && !rk_list_empty(&e->log->keeps) ? e->log->start : e->start;
 		if (start >= 0)
 			st_points_add(p, (struct rk_str){e->topic, e->topic_len}, e->partition, start);
 	}
-	struct rk_str text = st_points_text(p);
-	size_t n = st_dir_point_path(d, ST_LOG_START, path) ? strlen(path) : sizeof path;
-	if (text.len > 0 && n + sizeof ".new" <= sizeof path) {
-		memcpy(path + n, ".new", sizeof ".new");
-		err = rk_file_open(d->env, path, RK_OPEN_CREATE, file);
-	}
-	if (err == RK_OK)
-		err = rk_file_truncate(*file, 0);
-	if (err == RK_OK)
-		err = rk_file_write(*file, 0, text.at, (uint32_t)text.len);
-	st_points_drop(p);
-	return err;
+	return st_points_beside(d, ST_LOG_START, p, file);
 }
 
 void

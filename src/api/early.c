@@ -1,5 +1,5 @@
 /* early.c - see early.h. One job does all of a request's batches. LANES workers at most do such work: of the eight that
- * there are by default, cold reads take four and searches one, and syncs are to find one that is free. */
+ * there are by default, cold reads take four and searches one, and the metadata log is to find a free one. */
 #include "src/api/early.h"
 #include "protocol/gen/produce.h"
 

@@ -114,7 +114,7 @@ threads(const struct conf *old, const struct conf *new, struct rk_arena *a)
 		int32_t was = *(const int32_t *)(const void *)((const char *)old + pool[i].at);
 		int32_t is = *(const int32_t *)(const void *)((const char *)new + pool[i].at);
 		bool low = is < was / 2;
-		if (is == was || (!low && is <= (int64_t)was * 2))
+		if (is == was || (!low && is <= rk_max(1, (int64_t)was * 2)))
 			continue;
 		return invalid_change(a,
 		    "Dynamic thread count update validation failed for %s=%d, value should %s "

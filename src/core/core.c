@@ -552,7 +552,7 @@ ask_last_sync(struct core_partition *p)
 		return;
 	p->last_sync = true;
 	core_of(p)->stop_left++;
-	st_log_sync(p->log);
+	st_log_sync_files(p->log);
 }
 
 static void

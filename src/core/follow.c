@@ -475,6 +475,8 @@ core_follow_stable(struct core_partition *p)
 		give_up(f);
 		return;
 	}
+	if (!f->keeps)
+		core_follow_kept(p);
 	bool stable = f->sync_to >= 0 && st_log_stable(p->log) >= rk_min(f->sync_to, st_log_end(p->log));
 	bool kept = f->keeps && !st_log_start_waits(p->log); /* or there is no room: core_follow_kept, one day */
 	if (!stable && !kept)

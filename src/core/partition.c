@@ -428,4 +428,6 @@ core_flush(struct core *c)
 	core_isr_flush(c);
 	if (c->above != NULL && c->above->rested != NULL)
 		c->above->rested(c->above->arg);
+	for (uint32_t d = 0; d < c->dirs; d++)
+		st_dir_flush(c->dir[d]);
 }

@@ -17,8 +17,8 @@ complain(struct core *c, uint32_t dir, enum rk_err err)
 
 /* High watermarks of the partitions of one directory; of a log not opened, as the checkpoint had
  * it. */
-static enum rk_err
-write_high(struct core *c, uint32_t dir)
+static struct st_points *
+highs(struct core *c, uint32_t dir)
 {
 	struct st_points *to = st_points_begin(c->dir[dir], ST_HIGH_WATERMARK);
 
@@ -30,19 +30,20 @@ write_high(struct core *c, uint32_t dir)
 			if (p != NULL && p->dir == dir && (p->log != NULL || p->found))
 				st_points_add(to, t->name, p->index, p->high);
 		}
-	return st_points_end(to);
+	return to;
 }
 
-/* high: only the high watermarks; else recovery points and log starts as well. */
-static enum rk_err
-write_points(struct core *c, bool high)
+enum rk_err
+core_points_write(struct core *c)
 {
-	rk_assert(c->magic == CORE_MAGIC && c->loaded);
 	enum rk_err worst = RK_OK;
 
-	for (uint32_t d = 0; d < c->dirs; d++) {
-		enum rk_err err = st_dir_failed(c->dir[d]) ? RK_OK : write_high(c, d);
-		if (err == RK_OK && !high && !st_dir_failed(c->dir[d]))
+	rk_assert(c->magic == CORE_MAGIC);
+	for (uint32_t d = 0; c->loaded && d < c->dirs; d++) {
+		if (st_dir_failed(c->dir[d]))
+			continue;
+		enum rk_err err = st_points_end(highs(c, d));
+		if (err == RK_OK)
 			err = st_dir_save(c->dir[d]);
 		if (err == RK_OK)
 			continue;
@@ -52,14 +53,24 @@ write_points(struct core *c, bool high)
 	return worst;
 }
 
-enum rk_err
-core_points_write(struct core *c)
+/* The high watermarks; all: recovery points and log starts as well. False: a slow disk has not taken the last yet. */
+static bool
+write_later(struct core *c, uint32_t dir, bool all)
 {
-	rk_assert(c->magic == CORE_MAGIC);
-	return c->loaded ? write_points(c, false) : RK_OK;
+	rk_assert(c->loaded && dir < c->dirs);
+	if (st_dir_failed(c->dir[dir]))
+		return true;
+	if (st_points_busy(c->dir[dir]))
+		return false;
+	enum rk_err err = st_points_later(c->dir[dir], ST_HIGH_WATERMARK, highs(c, dir));
+	if (err == RK_OK && all)
+		err = st_dir_save_later(c->dir[dir]);
+	if (err != RK_OK)
+		complain(c, dir, err);
+	return true;
 }
 
-/* Log starts are on stable storage now, which leaders may wait to hear. */
+/* Log starts may be on stable storage now, which leaders may wait to hear. */
 static void
 tell_starts(struct core *c)
 {
@@ -77,15 +88,15 @@ fire_points(struct rk_timer *timer, int64_t now_ms)
 
 	rk_assert(c->magic == CORE_MAGIC && c->loaded);
 	c->points_soon = false;
-	if (now_ms - c->all_points_ms >= ALL_MS) {
+	bool all = now_ms - c->all_points_ms >= ALL_MS, taken = true;
+	for (uint32_t d = 0; d < c->dirs; d++)
+		taken = write_later(c, d, all) && taken;
+	if (all) {
 		c->all_points_ms = now_ms;
-		if (core_points_write(c) == RK_OK)
-			tell_starts(c);
-	} else {
-		(void)!write_points(c, true);
-		rk_timer_set(c->timers, timer,
-		    c->all_points_ms + ALL_MS); /* the rest follows, changed or not */
+		tell_starts(c);
 	}
+	if (!all || !taken) /* the rest follows, changed or not */
+		rk_timer_set(c->timers, timer, c->all_points_ms + ALL_MS);
 }
 
 void

@@ -7,7 +7,7 @@
  * What was received behind a frame waits in the stash until the node wants more. */
 #include <event2/event.h>
 #include <sys/socket.h>
-#include "src/host/world.h"
+#include "src/host/porter.h"
 
 static struct host_world *
 world_of(struct host_conn *c)
@@ -28,13 +28,14 @@ host_conn_touch(struct host_conn *c)
 }
 
 /* Whoever has sent a single short request is served before those who pipeline, or send long ones. */
-static void
-wants_read(struct host_conn *c)
+void
+host_conn_wants_read(struct host_conn *c)
 {
 	struct host_world *w = world_of(c);
+	bool much = c->stash_len > 0 || c->frame != NULL || (c->ahead != NULL && c->ahead->next != NULL);
 
 	if (!c->paused && !c->closing && !c->dead && rk_list_empty(&c->ready))
-		rk_list_add(c->stash_len > 0 || c->frame != NULL ? &w->eager : &w->ready, &c->ready);
+		rk_list_add(much ? &w->eager : &w->ready, &c->ready);
 }
 
 static bool
@@ -69,7 +70,7 @@ host_conn_io(evutil_socket_t fd, short what, void *arg)
 	}
 	if ((what & (EV_READ | EV_CLOSED)) || ((what & EV_WRITE) && c->read_on_write)) {
 		c->readable = true;
-		wants_read(c);
+		host_conn_wants_read(c);
 	}
 	if (c->blocked && ((what & EV_WRITE) || ((what & EV_READ) && c->send_on_read))) {
 		c->blocked = false;
@@ -159,8 +160,15 @@ host_conn_greet(struct host_conn *c)
 	opened(c);
 	if (c->line->greet != NULL && !c->dead) { /* the greeting has used up the edges */
 		c->readable = true;
-		wants_read(c);
+		host_conn_wants_read(c);
 	}
+}
+
+bool
+host_conn_watch(struct host_conn *c)
+{
+	event_assign(&c->io, world_of(c)->base, c->fd, EV_READ | EV_WRITE | EV_CLOSED | EV_ET | EV_PERSIST, host_conn_io, c);
+	return event_add(&c->io, NULL) == 0;
 }
 
 void
@@ -185,8 +193,7 @@ host_conn_new(struct host_listener *l, int fd, const char *peer, struct host_ip 
 	rk_list_init(&c->ready);
 	rk_list_init(&c->dirty);
 	rk_list_init(&c->lru);
-	event_assign(&c->io, w->base, fd, EV_READ | EV_WRITE | EV_CLOSED | EV_ET | EV_PERSIST, host_conn_io, c);
-	if (event_add(&c->io, NULL) != 0) {
+	if (!host_conn_watch(c)) {
 		rk_say(RK_ERROR, "%s: the kernel will not watch one more connection: %s", peer, strerror(errno));
 		close(fd);
 		host_ip_sub(w, ip);
@@ -198,8 +205,8 @@ host_conn_new(struct host_listener *l, int fd, const char *peer, struct host_ip 
 	host_conn_greet(c);
 }
 
-static void
-die(struct host_conn *c)
+void
+host_conn_stop(struct host_conn *c)
 {
 	struct host_world *w = world_of(c);
 
@@ -207,7 +214,11 @@ die(struct host_conn *c)
 	rk_list_del(&c->ready);
 	rk_list_del(&c->dirty);
 	rk_list_del(&c->lru);
-	rk_list_add(&w->dead, &c->lru);
+	host_loan_recall(c);
+	if (c->loan != NULL)
+		w->crew.dying++;
+	else
+		rk_list_add(&w->dead, &c->lru);
 }
 
 void
@@ -215,9 +226,10 @@ host_conn_kill(struct host_conn *c, enum rk_level level, const char *why)
 {
 	if (c->dead)
 		return;
-	rk_say(level, "connection %s %s closed: %s", c->conn.ours ? "to" : "of", c->peer, why);
+	if (world_of(c)->porter == NULL)
+		rk_say(level, "connection %s %s closed: %s", c->conn.ours ? "to" : "of", c->peer, why);
 	c->conn.why = why;
-	die(c);
+	host_conn_stop(c);
 }
 
 void
@@ -235,6 +247,7 @@ host_conn_close(struct rk_conn *conn, bool now, const char *why)
 		return;
 	rk_say(RK_DEBUG, "connection of %s closes when its last answer has left: %s", c->peer, why);
 	c->closing = true;
+	host_loan_recall(c);
 	c->active_ms = world_of(c)->now_ms + HOST_DRAIN_MS;
 	rk_list_del(&c->ready);
 	rk_list_del(&c->lru);
@@ -247,8 +260,10 @@ host_conn_resume(struct rk_conn *conn)
 	struct host_conn *c = host_conn_of(conn);
 
 	c->paused = false;
-	if (c->stash_len > 0 || c->readable)
-		wants_read(c);
+	if (c->conn.frame_max > 0)
+		host_loan_recall(c);
+	if (c->stash_len > 0 || c->readable || c->ahead != NULL)
+		host_conn_wants_read(c);
 }
 
 const char *
@@ -291,6 +306,10 @@ size_ok(struct host_conn *c, const uint8_t *p)
 
 	if (size >= 0 && (uint32_t)size <= largest(c))
 		return true;
+	if (w->porter != NULL) {
+		host_conn_stop(c);
+		return false;
+	}
 	if (c->conn.ours) {
 		host_conn_kill(c, RK_WARN, p[0] == 0x15 && p[1] == 3
 		    ? "it speaks TLS, and this connection does not: do both nodes mean the same by listener.security.protocol.map?"
@@ -300,8 +319,33 @@ size_ok(struct host_conn *c, const uint8_t *p)
 	rk_say_limited(&limit, w->now_ms, RK_WARN,
 	    "connection of %s closed: it announces a request of %" PRId32 " bytes, allowed are 0 to %" PRIu32 "; %s",
 	    c->peer, size, largest(c), tongue(c, p));
-	die(c);
+	host_conn_stop(c);
 	return false;
+}
+
+/* A porter does not know what the node takes at the moment. */
+static bool
+still_ok(struct host_conn *c, uint32_t len)
+{
+	uint8_t size[4];
+
+	rk_put32(size, len);
+	return size_ok(c, size);
+}
+
+void
+host_conn_back(struct host_conn *c, const char *why)
+{
+	if (c->dead) {
+		world_of(c)->crew.dying--;
+		host_conn_stop(c);
+	} else if (why != NULL || (c->closing && c->head == NULL)) {
+		host_conn_kill(c, RK_DEBUG, why != NULL ? why : "the last answer has left");
+	} else if (!host_conn_watch(c)) {
+		host_conn_kill(c, RK_ERROR, "the kernel will not watch it any more");
+	}
+	host_conn_wants_read(c);
+	host_conn_wants_write(c);
 }
 
 static void
@@ -309,6 +353,11 @@ deliver(struct host_conn *c, uint8_t *frame, uint32_t len)
 {
 	struct host_world *w = world_of(c);
 
+	if (w->porter != NULL) {
+		host_porter_frame(c, frame, len);
+		return;
+	}
+	host_crew_offer(c);
 	c->paused = true;
 	w->frames++;
 	w->called = true;
@@ -398,7 +447,10 @@ receive(struct host_conn *c, uint8_t *to, uint32_t room)
 		host_conn_touch(c);
 		return n;
 	}
-	if (step == HOST_ENDED)
+	if (step == HOST_ENDED && world_of(c)->porter != NULL) {
+		c->half = true;
+		host_conn_stop(c);
+	} else if (step == HOST_ENDED)
 		host_conn_kill(c, RK_DEBUG, c->want > 0 ? "the peer left in the middle of a frame" : "the peer left");
 	else if (step == HOST_BROKEN)
 		host_conn_kill(c, RK_DEBUG, c->trouble);
@@ -409,6 +461,8 @@ receive(struct host_conn *c, uint8_t *to, uint32_t room)
 static void
 receive_rest(struct host_conn *c)
 {
+	if (!still_ok(c, c->want))
+		return;
 	c->got += receive(c, c->frame + c->got, (uint32_t)rk_min(c->want - c->got, HOST_TURN));
 	if (c->dead || c->got < c->want)
 		return;
@@ -436,12 +490,33 @@ receive_new(struct host_conn *c)
 	unstash(c);
 	n += kept;
 	uint32_t used = take(c, p, n, &whole, &len);
-	if (!c->dead)
-		stash(c, p + used, n - used);
+	stash(c, p + used, n - used);
 	if (whole != NULL && c->dead)
 		rk_mem_put(whole);
 	else if (whole != NULL)
 		deliver(c, whole, len);
+}
+
+/* Takes the first frame that a porter has read; its bytes are the caller's. */
+static struct host_frame
+shift_ahead(struct host_conn *c)
+{
+	struct host_frame f = *c->ahead;
+
+	rk_mem_put(c->ahead);
+	c->ahead = f.next;
+	return f;
+}
+
+static void
+from_ahead(struct host_conn *c)
+{
+	if (!still_ok(c, c->ahead->len))
+		return;
+	struct host_frame f = shift_ahead(c);
+	if (f.last)
+		host_loan_read_on(c);
+	deliver(c, f.bytes, f.len);
 }
 
 static void
@@ -451,13 +526,15 @@ read_turn(struct host_conn *c)
 	if (c->dead || c->closing || c->paused)
 		return;
 	(void)rk_work_for(c->conn.env, &c->conn.took_ns);
-	if (c->frame != NULL)
+	if (c->ahead != NULL)
+		from_ahead(c);
+	else if (c->frame != NULL)
 		receive_rest(c);
 	else if (c->stash_len < 4 || !from_stash(c))
 		if (!c->dead && c->frame == NULL && c->readable)
 			receive_new(c);
 	if (c->readable || c->stash_len >= 4)
-		wants_read(c);
+		host_conn_wants_read(c);
 }
 
 void
@@ -505,6 +582,8 @@ bury(struct host_conn *c)
 		w->conns--;
 		host_gate_out(w, c->listener);
 	}
+	while (c->ahead != NULL)
+		rk_mem_put(shift_ahead(c).bytes);
 	rk_mem_put(c->frame);
 	rk_mem_put(c->stash);
 	rk_mem_put(c);
@@ -567,5 +646,6 @@ host_conns_close(struct host_world *w)
 	kill_all(&w->kept);
 	kill_all(&w->reaching);
 	kill_all(&w->closing);
+	host_crew_end(w);
 	host_conns_bury(w);
 }

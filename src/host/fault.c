@@ -2,7 +2,8 @@
  *
  * ROOKERY_FAULT=OP:ERROR:PART-OF-PATH[:after=N][:times=N][,...]: the N first matching calls go well (0),
  * then `times` of them fail (all). OP: open read write fsync rename dirsync. ERROR: eio enospc edquot
- * emfile erofs. Off unless the variable is set when the process starts. */
+ * emfile erofs; for fsync also slow: it goes well after ten seconds. Off unless the variable is set when the process
+ * starts. */
 #include <stdatomic.h>
 #include "src/host/world.h"
 
@@ -22,7 +23,7 @@ static const struct {
 	const char *name;
 	int error;
 } error_name[] = { { "eio", EIO }, { "enospc", ENOSPC }, { "edquot", EDQUOT }, { "emfile", EMFILE },
-	{ "erofs", EROFS } };
+	{ "erofs", EROFS }, { "slow", ETIME } };
 
 static bool
 parse(char *text)
@@ -72,6 +73,15 @@ host_fault_setup(const char *text)
 	host_faulty = rules > 0;
 	if (host_faulty)
 		rk_say(RK_WARN, "ROOKERY_FAULT is set: %" PRIu32 " kind(s) of disk failure will be made up", rules);
+}
+
+int
+host_fault_wait(int error)
+{
+	if (error != ETIME)
+		return error;
+	sleep(10);
+	return 0;
 }
 
 int

@@ -3,10 +3,7 @@
  * files.warm holds the open descriptors, coldest first. When the budget is reached, or the kernel has no
  * more, the coldest that nobody has pinned is closed: clean ones first, because the kernel reports a
  * failed write-back to a descriptor that was open at the time (a file that is opened later still hears of
- * it as long as nobody else has, so a dirty one may go when it must).
- *
- * A file whose sync failed is broken for good: the kernel marks the pages clean after the failure, so a
- * second fdatasync would say all is well when it is not. */
+ * it as long as nobody else has, so a dirty one may go when it must). */
 #include <sys/sendfile.h>
 #include <sys/stat.h>
 #include <sys/uio.h>
@@ -37,8 +34,8 @@ world_of(struct host_file *f)
 	return host_of(f->file.env);
 }
 
-static enum rk_err
-fail(struct host_file *f, int error, const char *op)
+enum rk_err
+host_file_fail(struct host_file *f, int error, const char *op)
 {
 	char path[PATH_MAX];
 
@@ -46,9 +43,8 @@ fail(struct host_file *f, int error, const char *op)
 	return host_fail(error, op, path);
 }
 
-/* The planned fault for this file, or 0. */
-static int
-fault(struct host_file *f, enum host_fault what)
+int
+host_file_fault(struct host_file *f, enum host_fault what)
 {
 	char path[PATH_MAX];
 
@@ -133,14 +129,14 @@ open_fd(struct host_file *f, int flags)
 {
 	struct host_world *w = world_of(f);
 	char path[PATH_MAX];
-	int error = fault(f, HOST_FAULT_OPEN);
+	int error = host_file_fault(f, HOST_FAULT_OPEN);
 
 	if (!host_name_path(f->name, path))
 		return RK_NOT_FOUND;
 	if (w->files.open >= w->files.max)
 		host_files_shed(w, w->files.open - w->files.max + 1);
 	while (error == 0) {
-		f->fd = open(path, flags | O_CLOEXEC, 0644);
+		f->fd = open(path, flags | O_CLOEXEC | (f->how == RK_OPEN_BLOCKS ? O_DSYNC : 0), 0644);
 		if (f->fd >= 0)
 			break;
 		error = errno;
@@ -149,6 +145,8 @@ open_fd(struct host_file *f, int flags)
 	}
 	if (error != 0)
 		return host_fail(error, "open", path);
+	if (f->how == RK_OPEN_BLOCKS) /* where the file system cannot, they go through the page cache */
+		(void)fcntl(f->fd, F_SETFL, O_DIRECT);
 	w->files.open++;
 	warmest(f);
 	return RK_OK;
@@ -188,6 +186,7 @@ host_file_open(struct rk_env *e, const char *path, enum rk_open how, struct rk_f
 	f->file.env = e;
 	f->fd = -1;
 	f->how = (uint8_t)how;
+	f->disk = host_disk_of(w, path);
 	f->name = host_name_of(&w->files.names, path);
 	rk_list_init(&f->lru);
 	enum rk_err err = open_fd(f, how == RK_OPEN_READ ? O_RDONLY : how == RK_OPEN_WRITE ? O_RDWR : O_RDWR | O_CREAT);
@@ -238,7 +237,7 @@ host_file_size(struct rk_file *file, uint64_t *out)
 	if (err != RK_OK)
 		return err;
 	if (fstat(f->fd, &st) != 0)
-		return fail(f, errno, "stat");
+		return host_file_fail(f, errno, "stat");
 	*out = (uint64_t)st.st_size;
 	return RK_OK;
 }
@@ -259,8 +258,8 @@ read_all(int fd, uint64_t pos, void *to, uint32_t len)
 	return 0;
 }
 
-static int
-write_all(int fd, uint64_t pos, const void *from, uint32_t len)
+int
+host_fd_write(int fd, uint64_t pos, const void *from, uint32_t len)
 {
 	for (uint32_t done = 0; done < len;) {
 		ssize_t n = pwrite(fd, (const char *)from + done, len - done, (off_t)(pos + done));
@@ -277,7 +276,7 @@ host_file_read(struct rk_file *file, uint64_t pos, void *to, uint32_t len)
 {
 	struct host_file *f = host_file_of(file);
 	enum rk_err err = host_file_warm_fd(f);
-	int error = fault(f, HOST_FAULT_READ);
+	int error = host_file_fault(f, HOST_FAULT_READ);
 
 	if (err != RK_OK)
 		return err;
@@ -285,7 +284,7 @@ host_file_read(struct rk_file *file, uint64_t pos, void *to, uint32_t len)
 		error = read_all(f->fd, pos, to, len);
 	if (!world_of(f)->serving)
 		host_notify_alive(world_of(f));
-	return error == 0 ? RK_OK : error < 0 ? RK_NOT_FOUND : fail(f, error, "read");
+	return error == 0 ? RK_OK : error < 0 ? RK_NOT_FOUND : host_file_fail(f, error, "read");
 }
 
 /* What must be so before a byte of the file may change. */
@@ -294,7 +293,7 @@ writable(struct host_file *f, const char *op)
 {
 	rk_assert(f->how != RK_OPEN_READ);
 	if (f->broken)
-		return fail(f, EIO, op);
+		return host_file_fail(f, EIO, op);
 	enum rk_err err = host_file_warm_fd(f);
 	if (err == RK_OK)
 		f->dirty = true;
@@ -306,13 +305,13 @@ host_file_write(struct rk_file *file, uint64_t pos, const void *from, uint32_t l
 {
 	struct host_file *f = host_file_of(file);
 	enum rk_err err = writable(f, "write");
-	int error = fault(f, HOST_FAULT_WRITE);
+	int error = host_file_fault(f, HOST_FAULT_WRITE);
 
 	if (err != RK_OK)
 		return err;
 	if (error == 0)
-		error = write_all(f->fd, pos, from, len);
-	return error == 0 ? RK_OK : fail(f, error, "write");
+		error = host_fd_write(f->fd, pos, from, len);
+	return error == 0 ? RK_OK : host_file_fail(f, error, "write");
 }
 
 /* --- for jobs: nothing but the descriptor, which the pin keeps, is touched off the loop */
@@ -344,7 +343,7 @@ host_job_read(struct rk_file *file, uint64_t pos, void *to, uint32_t len)
 enum rk_err
 host_job_write(struct rk_file *file, uint64_t pos, const void *from, uint32_t len)
 {
-	int error = write_all(host_file_of(file)->fd, pos, from, len);
+	int error = host_fd_write(host_file_of(file)->fd, pos, from, len);
 
 	return error == 0 ? RK_OK : error == ENOSPC || error == EDQUOT ? RK_NO_SPACE : RK_KAFKA_STORAGE_ERROR;
 }
@@ -359,7 +358,7 @@ host_file_truncate(struct rk_file *file, uint64_t len)
 		return err;
 	while (ftruncate(f->fd, (off_t)len) != 0)
 		if (errno != EINTR)
-			return fail(f, errno, "truncate");
+			return host_file_fail(f, errno, "truncate");
 	return RK_OK;
 }
 
@@ -368,7 +367,7 @@ host_file_reserve(struct rk_file *file, uint64_t len)
 {
 	struct host_file *f = host_file_of(file);
 	enum rk_err err = writable(f, "reserve");
-	int error = fault(f, HOST_FAULT_WRITE);
+	int error = host_file_fault(f, HOST_FAULT_WRITE);
 
 	if (err != RK_OK)
 		return err;
@@ -377,104 +376,7 @@ host_file_reserve(struct rk_file *file, uint64_t len)
 			break;
 		else if (errno != EINTR)
 			error = errno;
-	return error == 0 ? host_file_truncate(file, len) : fail(f, error, "reserve");
-}
-
-/* One sync on its way through a worker. */
-struct sync {
-	struct host_task task;
-	struct host_file *file;
-	rk_done *done;
-	void *arg;
-	int fd, error;
-};
-
-/* What is only read may be a folder: fdatasync owes nobody its names, and some file systems cannot sync one. */
-static int
-sync_fd(int fd, bool only_read)
-{
-	int n;
-	do
-		n = only_read ? fsync(fd) : fdatasync(fd);
-	while (n != 0 && errno == EINTR);
-	return n == 0 || (only_read && errno == EINVAL) ? 0 : errno;
-}
-
-static void
-run_sync(void *arg)
-{
-	struct sync *s = arg;
-
-	if (s->fd >= 0 && s->error == 0)
-		s->error = sync_fd(s->fd, s->file->how == RK_OPEN_READ);
-}
-
-/* A full disk on delayed allocation shows up here too, and it is as final as an I/O error. */
-static enum rk_err
-judge(struct host_file *f, int error)
-{
-	if (error == 0 && f->broken)
-		error = EIO;
-	if (error == 0)
-		return RK_OK;
-	f->broken = true;
-	rk_event("sync failed", error, 0);
-	return fail(f, error, "sync");
-}
-
-static void
-synced(void *arg, enum rk_err err)
-{
-	struct sync *s = arg;
-	struct host_file *f = s->file;
-
-	if (s->fd >= 0) {
-		host_file_unpin(f);
-		err = judge(f, s->error);
-	} else {
-		err = s->task.err;
-	}
-	world_of(f)->called = true;
-	world_of(f)->syncs++;
-	if (!world_of(f)->ending)
-		s->done(s->arg, err);
-	host_file_drop(&f->file);
-	rk_mem_put(s);
-}
-
-void
-host_file_sync(struct rk_file *file, rk_done *done, void *arg)
-{
-	struct host_file *f = host_file_of(file);
-	struct sync *s = rk_new(struct sync);
-	enum rk_err err = host_file_warm_fd(f);
-
-	*s = (struct sync){ .file = f, .done = done, .arg = arg, .fd = err == RK_OK ? f->fd : -1 };
-	s->task = (struct host_task){ .fn = run_sync, .done = synced, .arg = s, .err = err };
-	s->error = fault(f, HOST_FAULT_FSYNC);
-	rk_list_init(&s->task.link);
-	f->refs++;
-	if (err == RK_OK) {
-		host_file_pin(f);
-		f->dirty = false; /* what is written from now on is the next sync's */
-	}
-	host_pool_give(&world_of(f)->pool, &s->task);
-}
-
-enum rk_err
-host_file_sync_wait(struct rk_file *file)
-{
-	struct host_file *f = host_file_of(file);
-	enum rk_err err = host_file_warm_fd(f);
-	int error = fault(f, HOST_FAULT_FSYNC);
-
-	if (err != RK_OK)
-		return err;
-	f->dirty = false;
-	err = judge(f, error != 0 ? error : sync_fd(f->fd, f->how == RK_OPEN_READ));
-	if (!world_of(f)->serving)
-		host_notify_alive(world_of(f));
-	return err;
+	return error == 0 ? host_file_truncate(file, len) : host_file_fail(f, error, "reserve");
 }
 
 enum rk_err

@@ -2,7 +2,8 @@
  *
  * One thread, the core's, runs the loop: it accepts, reads whole frames, sends answers and gives every
  * event to the node. A few workers beside it do what would make it wait (fdatasync, cold reads, the
- * node's jobs); what they finish comes back to the loop in batches. No lock leaves this folder. */
+ * node's jobs); what they finish comes back to the loop in batches. While it is busy, porters move the
+ * bytes of its connections (porter.h). No lock leaves this folder. */
 #ifndef HOST_H
 #define HOST_H
 #include "base/say.h"

@@ -41,6 +41,9 @@ own(struct host_world *w, struct evbuffer *to)
 {
 	const struct number list[] = {
 		{ "rookery_host_connections", "gauge", "Connections open now.", w->conns },
+		{ "rookery_host_network_threads", "gauge", "Threads beside the core that were started.", w->crew.porters },
+		{ "rookery_host_lent_connections", "gauge", "Connections that they serve now.", w->crew.lent },
+		{ "rookery_host_loans_total", "counter", "Times a connection went to one of them.", w->crew.lent_ever },
 		{ "rookery_host_accepted_total", "counter", "Connections accepted.", w->accepted },
 		{ "rookery_host_dialled_total", "counter", "Connections to other nodes begun.", w->dialled },
 		{ "rookery_host_requests_total", "counter", "Whole requests received.", w->frames },
@@ -48,10 +51,11 @@ own(struct host_world *w, struct evbuffer *to)
 		{ "rookery_host_sent_bytes_total", "counter", "Bytes sent to clients.", w->bytes_out },
 		{ "rookery_host_cold_reads_total", "counter", "Answers that waited for a worker to read the disk.", w->warmups },
 		{ "rookery_host_syncs_total", "counter", "Files synced by workers.", w->syncs },
+		{ "rookery_host_journal_writes_total", "counter", "Writes to journals, each in place of syncs.", w->keeps },
 		{ "rookery_host_files", "gauge", "Files in use, open or not.", w->files.all },
 		{ "rookery_host_open_files", "gauge", "Files with an open descriptor.", w->files.open },
 		{ "rookery_host_open_files_limit", "gauge", "Descriptors files may have.", w->files.max },
-		{ "rookery_host_jobs", "gauge", "Jobs that wait for or run on a worker.", w->pool.queued },
+		{ "rookery_host_jobs", "gauge", "Jobs that wait for or run on a worker.", host_pool_queued(&w->pool) },
 	};
 
 	for (uint32_t i = 0; i < rk_countof(list); i++)

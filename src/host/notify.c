@@ -101,16 +101,21 @@ report(struct host_world *w, const char *why)
 	}
 }
 
+/* To know how it is, the node looks at its disks: one that serves is not asked in every round. */
+enum { ASK_MS = 100 };
+
 void
 host_notify_turn(struct host_world *w)
 {
-	const char *why = node_why(w->node);
-
-	w->serving = why == NULL && !w->stopping;
-	if (!w->managed)
-		return;
-	report(w, why);
 	feed_watchdog(w);
+	w->unasked = w->serving && !w->stopping && w->now_ms < w->asked_ms + ASK_MS;
+	if (w->unasked)
+		return;
+	const char *why = node_why(w->node);
+	w->asked_ms = w->now_ms;
+	w->serving = why == NULL && !w->stopping;
+	if (w->managed)
+		report(w, why);
 }
 
 int64_t
@@ -118,5 +123,7 @@ host_notify_next_ms(const struct host_world *w)
 {
 	int64_t at = w->watchdog_ms > 0 ? w->fed_ms + w->watchdog_ms : INT64_MAX;
 
+	if (w->managed && w->unasked)
+		at = rk_min(at, w->asked_ms + ASK_MS);
 	return w->managed && w->node != NULL && (!w->told_ready || w->stopping) ? rk_min(at, w->notify_ms) : at;
 }

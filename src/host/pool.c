@@ -40,20 +40,20 @@ pass_lane_on(struct host_pool *p, uint32_t id)
 	struct rk_list *next = l->waiting.next;
 	rk_list_del(next);
 	rk_list_add(&p->run, next);
-	pthread_cond_signal(&p->more);
+	p->due++;
 }
 
-static void
+/* With the lock. True: the loop is to be woken. */
+static bool
 finish(struct host_pool *p, struct host_task *t)
 {
 	bool first = rk_list_empty(&p->finished);
-	uint64_t one = 1;
 
+	p->due--;
 	if (t->lane > 0)
 		pass_lane_on(p, t->lane);
 	rk_list_add(&p->finished, &t->link);
-	if (first)
-		(void)!write(p->wake_fd, &one, sizeof one);
+	return first;
 }
 
 static void *
@@ -63,11 +63,8 @@ worker(void *arg)
 
 	pthread_mutex_lock(&p->lock);
 	for (;;) {
-		while (rk_list_empty(&p->run) && !p->stopping) {
-			p->idle++;
+		while (rk_list_empty(&p->run) && !p->stopping)
 			pthread_cond_wait(&p->more, &p->lock);
-			p->idle--;
-		}
 		if (p->stopping)
 			break;
 		struct host_task *t = rk_of(p->run.next, struct host_task, link);
@@ -75,15 +72,18 @@ worker(void *arg)
 		pthread_mutex_unlock(&p->lock);
 		t->fn(t->arg);
 		pthread_mutex_lock(&p->lock);
-		finish(p, t);
+		if (!finish(p, t))
+			continue;
+		pthread_mutex_unlock(&p->lock); /* who is woken wants it first of all */
+		(void)eventfd_write(p->wake_fd, 1);
+		pthread_mutex_lock(&p->lock);
 	}
 	pthread_mutex_unlock(&p->lock);
 	return NULL;
 }
 
-/* With the lock. A thread that cannot be had is no misfortune as long as there is another. */
-static void
-hire(struct host_pool *p)
+bool
+host_thread_start(pthread_t *thread, void *(*fn)(void *), void *arg)
 {
 	pthread_attr_t attr;
 	sigset_t all, old;
@@ -92,26 +92,65 @@ hire(struct host_pool *p)
 	pthread_attr_setstacksize(&attr, STACK);
 	sigfillset(&all);
 	pthread_sigmask(SIG_SETMASK, &all, &old);
-	if (pthread_create(&p->thread[p->threads], &attr, worker, p) == 0)
-		p->threads++;
+	bool good = pthread_create(thread, &attr, fn, arg) == 0;
 	pthread_sigmask(SIG_SETMASK, &old, NULL);
 	pthread_attr_destroy(&attr);
+	return good;
 }
 
-enum rk_err
-host_pool_start(struct host_pool *p, uint32_t threads)
+/* With the lock. A thread that cannot be had is no misfortune as long as there is another. */
+static void
+hire(struct host_pool *p)
+{
+	p->threads += host_thread_start(&p->thread[p->threads], worker, p);
+}
+
+static void
+begin(struct host_pool *p, uint32_t threads, int wake_fd)
 {
 	rk_assert(threads > 0);
-	*p = (struct host_pool){ .threads_max = threads };
-	p->wake_fd = eventfd(0, EFD_NONBLOCK | EFD_CLOEXEC);
-	if (p->wake_fd < 0)
-		return host_fail(errno, "eventfd", "(the worker pool)");
+	*p = (struct host_pool){ .threads_max = threads, .wake_fd = wake_fd };
 	pthread_mutex_init(&p->lock, NULL);
 	pthread_cond_init(&p->more, NULL);
 	rk_list_init(&p->run);
 	rk_list_init(&p->finished);
 	p->thread = rk_mem_get(threads * sizeof *p->thread);
 	hire(p);
+}
+
+struct host_pool *
+host_pool_beside(struct host_pool *first)
+{
+	struct host_pool *p = rk_new(struct host_pool);
+
+	begin(p, first->threads_max, first->wake_fd);
+	if (p->threads == 0) {
+		rk_mem_put(p->thread);
+		rk_mem_put(p);
+		return NULL;
+	}
+	p->next = first->next;
+	return first->next = p;
+}
+
+uint32_t
+host_pool_queued(const struct host_pool *p)
+{
+	uint32_t sum = 0;
+
+	for (; p != NULL; p = p->next)
+		sum += p->queued;
+	return sum;
+}
+
+enum rk_err
+host_pool_start(struct host_pool *p, uint32_t threads)
+{
+	int fd = eventfd(0, EFD_NONBLOCK | EFD_CLOEXEC);
+
+	if (fd < 0)
+		return host_fail(errno, "eventfd", "(the worker pool)");
+	begin(p, threads, fd);
 	if (p->threads == 0)
 		rk_say(RK_ERROR, "no worker thread can be started: check the limit on processes (ulimit -u)");
 	return p->threads == 0 ? RK_NO_MEMORY : RK_OK;
@@ -141,11 +180,10 @@ host_pool_give(struct host_pool *p, struct host_task *t)
 		rk_map_add(&p->lanes, &l->node, l->id * 0x9e3779b97f4a7c15u >> 7);
 	}
 	rk_list_add(&p->run, &t->link);
-	if (p->idle > 0)
-		pthread_cond_signal(&p->more);
-	else if (p->threads < p->threads_max)
+	if (++p->due > p->threads && p->threads < p->threads_max)
 		hire(p);
 	pthread_mutex_unlock(&p->lock);
+	pthread_cond_signal(&p->more);
 }
 
 static void
@@ -158,13 +196,11 @@ move_all(struct rk_list *from, struct rk_list *to)
 	}
 }
 
-void
-host_pool_reap(struct host_pool *p)
+static void
+reap(struct host_pool *p)
 {
-	uint64_t count;
 	struct rk_list batch;
 
-	(void)!read(p->wake_fd, &count, sizeof count);
 	rk_list_init(&batch);
 	pthread_mutex_lock(&p->lock);
 	move_all(&p->finished, &batch);
@@ -179,7 +215,15 @@ host_pool_reap(struct host_pool *p)
 }
 
 void
-host_pool_stop(struct host_pool *p)
+host_pool_reap(struct host_pool *p)
+{
+	for (; p != NULL; p = p->next)
+		if (p->queued > 0)
+			reap(p);
+}
+
+static void
+stop(struct host_pool *p)
 {
 	pthread_mutex_lock(&p->lock);
 	p->stopping = true;
@@ -195,11 +239,21 @@ host_pool_stop(struct host_pool *p)
 		rk_mem_put(l);
 	}
 	rk_map_free(&p->lanes);
-	host_pool_reap(p);
+	reap(p);
 	rk_mem_put(p->thread);
-	close(p->wake_fd);
 	pthread_cond_destroy(&p->more);
 	pthread_mutex_destroy(&p->lock);
+}
+
+void
+host_pool_stop(struct host_pool *p)
+{
+	for (struct host_pool *other; (other = p->next) != NULL; rk_mem_put(other)) {
+		p->next = other->next;
+		stop(other);
+	}
+	stop(p);
+	close(p->wake_fd);
 }
 
 /* A job of the node's. */

@@ -9,7 +9,7 @@
 #include <netinet/tcp.h>
 #include <sys/syscall.h>
 #include <sys/uio.h>
-#include "src/host/world.h"
+#include "src/host/porter.h"
 
 #ifndef SYS_cachestat
 #define SYS_cachestat 451
@@ -41,7 +41,7 @@ host_conn_wants_write(struct host_conn *c)
 {
 	struct host_world *w = world_of(c);
 
-	if (c->head != NULL && !c->blocked && c->warmup == NULL && !c->dead && rk_list_empty(&c->dirty))
+	if (c->head != NULL && !c->blocked && c->warmup == NULL && c->loan == NULL && !c->dead && rk_list_empty(&c->dirty))
 		rk_list_add(c->heavy ? &w->heavy : &w->dirty, &c->dirty);
 }
 
@@ -55,9 +55,18 @@ host_conn_send(struct rk_conn *conn, struct rk_out *out)
 		rk_out_drop(out); /* node_gone is on its way */
 		return;
 	}
-	struct host_send *s = rk_new(struct host_send);
-	*s = (struct host_send){ .piece = out->piece, .count = out->count };
+	host_conn_queue(c, out->piece, out->count);
 	rk_out_init(out, out->arena);
+	if (c->loan != NULL)
+		host_loan_send(c, c->tail);
+}
+
+void
+host_conn_queue(struct host_conn *c, struct rk_piece *piece, uint32_t count)
+{
+	struct host_send *s = rk_new(struct host_send);
+
+	*s = (struct host_send){ .piece = piece, .count = count };
 	if (c->head == NULL)
 		c->head = s;
 	else
@@ -112,8 +121,11 @@ warmup_done(void *arg, enum rk_err err)
 static void
 warm_up(struct host_conn *c, struct host_file *f, uint64_t pos, uint32_t len)
 {
+	if (world_of(c)->porter != NULL) {
+		host_conn_stop(c);
+		return;
+	}
 	struct host_warmup *u = rk_new(struct host_warmup);
-
 	*u = (struct host_warmup){ .conn = c, .file = f, .pos = pos, .len = len, .fd = f->fd };
 	u->task = (struct host_task){ .lane = host_pool_cold(&world_of(c)->pool), .fn = run_warmup, .done = warmup_done,
 		.arg = u };
@@ -157,13 +169,11 @@ is_warm(struct host_world *w, int fd, uint64_t pos, uint32_t len)
 {
 	struct { uint64_t off, len; } range = { pos, len };
 	struct { uint64_t cached, dirty, writeback, evicted, recently; } st;
-	static uint64_t page;
+	uint64_t page = (uint64_t)getpagesize();
 	char last;
 
 	if (w->no_cachestat)
 		return probe(w, fd, pos, len);
-	if (page == 0)
-		page = (uint64_t)sysconf(_SC_PAGESIZE);
 	if (syscall(SYS_cachestat, fd, &range, &st, 0) != 0) {
 		w->no_cachestat = true;
 		return probe(w, fd, pos, len);
@@ -204,9 +214,8 @@ cork(struct host_conn *c, bool on)
 	(void)setsockopt(c->fd, IPPROTO_TCP, TCP_CORK, &flag, sizeof flag);
 }
 
-/* n bytes have left. */
-static void
-advance(struct host_conn *c, uint64_t n)
+void
+host_conn_advance(struct host_conn *c, uint64_t n)
 {
 	world_of(c)->bytes_out += n;
 	for (struct host_send *s = c->head; s != NULL && n > 0; s = s->next)
@@ -218,7 +227,7 @@ advance(struct host_conn *c, uint64_t n)
 				return;
 			}
 			n -= left;
-			if (p->kind == RK_FILE)
+			if (p->kind == RK_FILE && world_of(c)->porter == NULL)
 				rk_file_drop(p->u.in.file);
 			s->at++;
 			s->done = 0;
@@ -238,6 +247,13 @@ step_cursor(struct cursor *k)
 		}
 	}
 	return k->send != NULL;
+}
+
+/* For a porter the core has seen to it. */
+static bool
+is_open(struct host_conn *c, struct host_file *f)
+{
+	return world_of(c)->porter != NULL || host_file_warm_fd(f) == RK_OK;
 }
 
 /* --- gathering */
@@ -260,7 +276,7 @@ gather_file(struct host_conn *c, struct gather *g, struct rk_piece *p, uint32_t 
 
 	if (len > HOST_SMALL || len > HOST_SCRATCH - g->scratch_used)
 		return false;
-	if (host_file_warm_fd(f) != RK_OK) {
+	if (!is_open(c, f)) {
 		g->failed = true;
 		return false;
 	}
@@ -311,7 +327,7 @@ sent(struct host_conn *c, enum host_step step, uint32_t n, uint32_t *budget)
 {
 	if (step == HOST_DONE) {
 		*budget -= rk_min(n, *budget);
-		advance(c, n);
+		host_conn_advance(c, n);
 		if (c->conn.ours)
 			host_path_used(c);
 		return n > 0;
@@ -330,6 +346,10 @@ lost_file(struct host_conn *c, struct host_file *f, const char *why)
 	static struct rk_say_limit limit;
 	char path[PATH_MAX];
 
+	if (world_of(c)->porter != NULL) {
+		host_conn_stop(c);
+		return;
+	}
 	(void)!host_name_path(f->name, path);
 	rk_say_limited(&limit, world_of(c)->now_ms, RK_ERROR, "cannot send from %s to %s: %s; the connection is closed, "
 		"so that the client asks again", path, c->peer, why);
@@ -346,7 +366,7 @@ send_file(struct host_conn *c, uint32_t *budget)
 	uint64_t pos = p->u.in.pos + s->done;
 	uint32_t n = 0, len = (uint32_t)rk_min(p->len - s->done, HOST_CHUNK);
 
-	if (host_file_warm_fd(f) != RK_OK) {
+	if (!is_open(c, f)) {
 		lost_file(c, f, "it cannot be opened");
 		return false;
 	}
@@ -397,7 +417,8 @@ static void
 send_turn(struct host_conn *c)
 {
 	struct host_world *w = world_of(c);
-	uint32_t budget = HOST_GIVE, left = shift(c);
+	bool alone = c->heavy && w->turns.since_us - w->short_us > HOST_ALONE_MS * 1000;
+	uint32_t budget = alone ? HOST_CHUNK : HOST_GIVE, left = shift(c);
 	struct gather g;
 
 	(void)rk_work_for(c->conn.env, &c->conn.took_ns);
@@ -413,12 +434,16 @@ send_turn(struct host_conn *c)
 		cork(c, false);
 	if (left > 0)
 		host_conn_touch(c);
-	for (; left > 0 && !c->dead; left--) {
+	if (left > 0 && w->porter != NULL)
+		host_porter_sent(c, left);
+	for (; left > 0 && !c->dead && w->porter == NULL; left--) {
 		w->called = true;
 		node_sent(w->node, &c->conn);
 	}
 	if (c->closing && c->head == NULL)
 		host_conn_kill(c, RK_DEBUG, "the last answer has left");
+	if (!c->heavy && c->head == NULL)
+		w->short_us = w->turns.since_us;
 	c->heavy = c->head != NULL;
 	host_conn_wants_write(c);
 }

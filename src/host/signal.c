@@ -57,7 +57,7 @@ report(struct host_world *w, int sig)
 	(void)sig;
 	rk_say(RK_INFO, "SIGQUIT: %s%s; %" PRIu32 " connections, %" PRIu32 " jobs on workers, %" PRIu32 " open files, %" PRIu64
 	    " requests so far; the last events:", why == NULL ? "serving" : "not ready: ", why == NULL ? "" : why, w->conns,
-	    w->pool.queued, w->files.open, w->frames);
+	    host_pool_queued(&w->pool), w->files.open, w->frames);
 	rk_events_print(stderr);
 	fflush(stderr);
 }

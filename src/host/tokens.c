@@ -361,7 +361,7 @@ host_tokens_open(struct host_world *w)
 		rk_mem_put(all);
 		return;
 	}
-	event_assign(&all->io, w->base, all->pool.wake_fd, EV_READ | EV_PERSIST, finished, all);
+	event_assign(&all->io, w->base, all->pool.wake_fd, EV_READ | EV_ET | EV_PERSIST, finished, all);
 	event_add(&all->io, NULL);
 	w->tokens = all;
 	host_tokens_look(w);

@@ -11,7 +11,7 @@
 #include <sys/resource.h>
 #include <sys/syscall.h>
 #include "src/host/gss.h"
-#include "src/host/world.h"
+#include "src/host/porter.h"
 
 enum { RESERVED_FDS = 64, TRIM_EVERY = 64 * 1024 * 1024, PASSES = 4, SLICE_NS = 100000 };
 
@@ -91,6 +91,7 @@ const struct rk_world host_world_calls = {
 	.file_reserve = host_file_reserve,
 	.file_sync = host_file_sync,
 	.file_sync_wait = host_file_sync_wait,
+	.file_keep = host_file_keep,
 	.file_rename = host_file_rename,
 	.file_pin = host_file_pin_for_jobs,
 	.file_unpin = host_file_unpin_for_jobs,
@@ -223,13 +224,13 @@ on_tick(evutil_socket_t fd, short what, void *arg)
 }
 
 static struct event_base *
-make_base(void)
+make_base(int flags)
 {
 	struct event_config *cfg = event_config_new();
 	struct event_base *base = NULL;
 
 	if (cfg != NULL) {
-		event_config_set_flag(cfg, EVENT_BASE_FLAG_NOLOCK | EVENT_BASE_FLAG_EPOLL_USE_CHANGELIST);
+		event_config_set_flag(cfg, EVENT_BASE_FLAG_NOLOCK | flags);
 		event_config_require_features(cfg, EV_FEATURE_ET | EV_FEATURE_EARLY_CLOSE);
 		base = event_base_new_with_config(cfg);
 		event_config_free(cfg);
@@ -239,18 +240,11 @@ make_base(void)
 	return base;
 }
 
-struct host_world *
-host_open(const struct host_options *o)
+bool
+host_loop_open(struct host_world *w)
 {
-	struct host_world *w = rk_new(struct host_world);
-
 	w->env.world = &host_world_calls;
-	w->opt = *o;
-	host_process_setup(&w->opt);
-	w->wake_ms = w->tick_ms = w->path_ms = INT64_MAX;
 	w->scratch = rk_mem_get(HOST_SCRATCH);
-	w->files.max = w->opt.files_max;
-	rk_list_init(&w->files.warm);
 	rk_list_init(&w->ready);
 	rk_list_init(&w->dirty);
 	rk_list_init(&w->eager);
@@ -260,10 +254,26 @@ host_open(const struct host_options *o)
 	rk_list_init(&w->reaching);
 	rk_list_init(&w->closing);
 	rk_list_init(&w->dead);
+	/* A porter must be done with a descriptor when it gives it back. */
+	w->base = make_base(w->porter == NULL ? EVENT_BASE_FLAG_EPOLL_USE_CHANGELIST : 0);
+	return w->base != NULL;
+}
+
+struct host_world *
+host_open(const struct host_options *o)
+{
+	struct host_world *w = rk_new(struct host_world);
+
+	w->opt = *o;
+	host_process_setup(&w->opt);
+	w->wake_ms = w->tick_ms = w->path_ms = INT64_MAX;
+	w->files.max = w->opt.files_max;
+	rk_list_init(&w->files.warm);
+	rk_list_init(&w->syncing);
 	host_look_at_clocks(w);
 	w->born_ms = w->wall_ms;
-	w->base = make_base();
-	if (w->base == NULL || host_pool_start(&w->pool, w->opt.workers) != RK_OK) {
+	host_crew_open(w);
+	if (!host_loop_open(w) || host_pool_start(&w->pool, w->opt.workers) != RK_OK) {
 		if (w->base != NULL)
 			event_base_free(w->base);
 		rk_mem_put(w->scratch);
@@ -271,7 +281,7 @@ host_open(const struct host_options *o)
 		return NULL;
 	}
 	w->spare_fd = open("/dev/null", O_RDONLY | O_CLOEXEC);
-	event_assign(&w->pool_io, w->base, w->pool.wake_fd, EV_READ | EV_PERSIST, on_pool, w);
+	event_assign(&w->pool_io, w->base, w->pool.wake_fd, EV_READ | EV_ET | EV_PERSIST, on_pool, w);
 	event_add(&w->pool_io, NULL);
 	evtimer_assign(&w->tick, w->base, on_tick, w);
 	return w;
@@ -319,7 +329,7 @@ next_chore_ms(const struct host_world *w)
 	int64_t at = rk_min(rk_min(host_conns_next_ms(w), host_files_next_ms(w)), host_notify_next_ms(w));
 
 	at = rk_min(rk_min(at, w->path_ms), rk_min(host_secure_next_ms(w), host_tokens_next_ms(w)));
-	at = rk_min(at, host_rates_next_ms(w));
+	at = rk_min(at, rk_min(host_rates_next_ms(w), host_syncs_next_ms(w)));
 	return w->accept_ms > 0 ? rk_min(at, w->accept_ms) : at;
 }
 
@@ -332,6 +342,7 @@ chores(struct host_world *w)
 	host_conns_expire(w);
 	host_paths_look(w);
 	host_files_close_idle(w);
+	host_syncs_look(w);
 	if (w->now_ms >= host_secure_next_ms(w))
 		host_secure_look(w);
 	if (w->now_ms >= host_tokens_next_ms(w))
@@ -370,8 +381,8 @@ trim(struct host_world *w)
 	malloc_trim(256 * 1024);
 }
 
-static bool
-busy(const struct host_world *w)
+bool
+host_busy(const struct host_world *w)
 {
 	return w->called || !rk_list_empty(&w->ready) || !rk_list_empty(&w->dirty) || !rk_list_empty(&w->dead)
 	    || !rk_list_empty(&w->eager) || !rk_list_empty(&w->heavy);
@@ -380,10 +391,10 @@ busy(const struct host_world *w)
 static void
 wait_for_events(struct host_world *w, int64_t wait_ms)
 {
-	int64_t at = rk_min(w->wake_ms, next_chore_ms(w));
+	int64_t at = rk_min(rk_min(w->wake_ms, next_chore_ms(w)), host_crew_next_ms(w));
 	int flags = EVLOOP_ONCE;
 
-	if (busy(w) || at <= w->now_ms || wait_ms == 0)
+	if (host_busy(w) || at <= w->now_ms || wait_ms == 0 || !host_crew_sleep(w))
 		flags |= EVLOOP_NONBLOCK;
 	else if (wait_ms > 0)
 		at = rk_min(at, w->now_ms + wait_ms);
@@ -400,6 +411,7 @@ wait_for_events(struct host_world *w, int64_t wait_ms)
 static void
 pass(struct host_world *w)
 {
+	host_crew_hear(w);
 	host_conns_read(w);
 	if (w->node != NULL && w->now_ms >= w->wake_ms) {
 		w->wake_ms = INT64_MAX;
@@ -412,9 +424,10 @@ pass(struct host_world *w)
 		node_flush(w->node);
 	}
 	w->called = false;
+	host_crew_wake(w);
 	host_conns_send(w);
 	host_conns_bury(w);
-	if (w->gate != NULL)
+	if (w->gate != NULL && w->crew.dying == 0) /* they still count */
 		host_gate_shed(w);
 }
 
@@ -426,7 +439,7 @@ host_round(struct host_world *w, int64_t wait_ms)
 	wait_for_events(w, wait_ms);
 	for (int i = 0; i < PASSES; i++) {
 		pass(w);
-		if (!busy(w) || host_turn_over(w))
+		if (!host_busy(w) || host_turn_over(w))
 			break;
 		host_look_at_clocks(w);
 	}

@@ -1,7 +1,7 @@
 /* world.h - what the files of src/host share: the world, its connections, files and workers.
  *
  * Threads: everything here belongs to the loop's thread, except struct host_pool's queues (under its
- * mutex) and the fields of a task that a worker runs at the moment. */
+ * mutex) and the fields of a task that a worker runs at the moment. A porter has a world of its own (porter.h). */
 #ifndef HOST_WORLD_H
 #define HOST_WORLD_H
 #include <event2/event.h>
@@ -20,13 +20,16 @@ enum {
 	HOST_CHUNK = 1024 * 1024,  /* at most this much of a file piece is looked for, or read ahead, at a time */
 	HOST_TURN = 256 * 1024,    /* one connection's share of one pass, in: a fraction of a millisecond */
 	HOST_GIVE = 64 * 1024,     /* and out: some 40 us, for which a quiet client's request waits */
+	HOST_ALONE_MS = 1000,      /* nobody had a short answer for so long: long ones go out by HOST_CHUNK */
 	HOST_TURN_US = 200,        /* a turn that has taken so long looks at the sockets again */
 	HOST_ANSWER_MAX = 1 << 30,  /* of a frame on a connection we made: a fetch may be long */
 	HOST_IOV = 64,
+	HOST_PORTERS = 64,
+	HOST_DISKS = 65,
 	HOST_DRAIN_MS = 5000,      /* how long a closing connection may take to read its last answer */
 	HOST_COLD_MS = 60000,      /* a descriptor unused so long is closed */
 	HOST_NAMES_LANE = 0x444e53, /* name servers may take long: one worker asks them */
-	HOST_COLD_LANE = 0x636f6c00, /* and the next: reads of old records leave half of the workers to syncs */
+	HOST_COLD_LANE = 0x636f6c00, /* and the next: reads of old records leave half of the workers to others */
 };
 
 /* --- work off the core (pool.c) */
@@ -47,12 +50,16 @@ struct host_pool {
 	bool stopping;
 	pthread_t *thread;
 	uint32_t threads, threads_max;
-	uint32_t idle, queued; /* workers waiting; tasks whose done was not called yet */
-	int wake_fd;           /* eventfd: finished is not empty */
+	uint32_t due, queued;  /* tasks in run, or running; those whose done was not called yet */
+	int wake_fd;           /* eventfd, never read: an edge says that finished is not empty */
 	uint32_t cold;         /* the loop's: reads so far */
+	struct host_pool *next; /* the loop's: others that ring the same bell, and are reaped and stopped with this one */
 };
 
+rk_must_use bool host_thread_start(pthread_t *, void *(*)(void *), void *arg); /* small, and deaf to signals */
 enum rk_err host_pool_start(struct host_pool *, uint32_t threads);
+struct host_pool *host_pool_beside(struct host_pool *); /* another of its size; NULL: no thread can be had */
+uint32_t host_pool_queued(const struct host_pool *);     /* with those beside it */
 /* Takes the task's memory as it is: the caller embeds it and frees it in done. */
 void host_pool_give(struct host_pool *, struct host_task *);
 /* Calls done for all that is finished. */
@@ -69,7 +76,7 @@ struct rk_gss *host_gss_begin(struct rk_env *, const struct rk_gss_rules *, cons
 void host_gss_turn(struct rk_gss *, struct rk_str heard, rk_gss_done *, void *arg);
 void host_gss_end(struct rk_gss *);
 
-/* --- names and files (name.c, file.c, dir.c) */
+/* --- names and files (name.c, file.c, sync.c, dir.c) */
 
 /* One component of a path that some open file lives under. A rename moves one of these, so that every
  * file below follows at no cost. */
@@ -100,6 +107,7 @@ struct host_file {
 	uint32_t refs;
 	uint32_t pins; /* a worker or a sender needs fd: not to be closed */
 	uint8_t how;   /* enum rk_open */
+	uint8_t disk;  /* whose workers sync it; 0: those of everybody */
 	bool dirty;    /* written since the last good sync: closed only when nothing else is left */
 	bool broken;   /* a sync failed: what the disk has is unknown for good */
 };
@@ -120,6 +128,11 @@ void host_files_close_idle(struct host_world *);
 int64_t host_files_next_ms(const struct host_world *);
 /* Maps errno and says op, path and errno's text at error level (NOT_FOUND is not worth a line). */
 enum rk_err host_fail(int error, const char *op, const char *path);
+enum rk_err host_file_fail(struct host_file *, int error, const char *op); /* the same by the file's name */
+int host_fd_write(int fd, uint64_t pos, const void *, uint32_t len);       /* all of it: 0, or errno. Any thread */
+uint8_t host_disk_of(const struct host_world *, const char *path);
+void host_syncs_look(struct host_world *); /* says one that takes long */
+int64_t host_syncs_next_ms(const struct host_world *);
 static inline struct host_file *
 host_file_of(struct rk_file *f)
 {
@@ -137,6 +150,7 @@ enum rk_err host_file_truncate(struct rk_file *, uint64_t len);
 enum rk_err host_file_reserve(struct rk_file *, uint64_t len);
 void host_file_sync(struct rk_file *, rk_done *, void *arg);
 enum rk_err host_file_sync_wait(struct rk_file *);
+void host_file_keep(struct rk_file *, uint64_t pos, const void *, uint32_t len, rk_done *, void *arg);
 enum rk_err host_file_pin_for_jobs(struct rk_file *);
 void host_file_unpin_for_jobs(struct rk_file *);
 enum rk_err host_job_read(struct rk_file *, uint64_t pos, void *, uint32_t len);
@@ -163,6 +177,8 @@ enum host_fault { HOST_FAULT_OPEN, HOST_FAULT_READ, HOST_FAULT_WRITE, HOST_FAULT
 void host_fault_setup(const char *text); /* ROOKERY_FAULT's value; NULL: none */
 /* The errno to fail with, or 0. Any thread. */
 int host_fault(enum host_fault, const char *path);
+int host_file_fault(struct host_file *, enum host_fault);
+int host_fault_wait(int error); /* what is left of it when a slow disk has answered */
 extern bool host_faulty; /* false: do not even compose the path */
 
 /* --- connections (conn.c, send.c, listen.c) */
@@ -171,6 +187,7 @@ struct host_send { /* the rest of one conn_send */
 	struct rk_piece *piece;
 	uint32_t count, at;
 	uint32_t done; /* bytes of piece[at] that have left */
+	bool lent;     /* it was given to a porter */
 };
 
 /* How the bytes of a connection come and go (line.c). A line that encrypts may have to write before it can read, and
@@ -232,6 +249,8 @@ struct host_conn {
 	bool cooling : 1; /* it was blocked since warm_to was found out */
 	struct host_ip *ip;     /* NULL: ours */
 	struct host_dial *dial; /* ours, and not open yet */
+	struct host_loan *loan; /* a porter has its socket */
+	struct host_frame *ahead; /* what one has read */
 	char peer[];
 };
 
@@ -287,6 +306,19 @@ void host_turn_begin(struct host_world *); /* as often as one likes */
 bool host_turn_over(const struct host_world *); /* it has taken HOST_TURN_US */
 void host_turn_end(struct host_world *);
 
+struct host_crew { /* crew.c */
+	struct host_porter *porter[HOST_PORTERS];
+	uint32_t porters, most;
+	struct rk_list loans;
+	uint32_t lent, dying; /* connections; those of them that are buried when they are back */
+	uint32_t lends;       /* so many more may be until the next look */
+	uint32_t pins;        /* of files in their answers */
+	uint64_t lent_ever;
+	bool forced;
+	int64_t looked_ms, core_ms, idle_ms; /* the last look; the core's CPU time then, and idle time (-1: not asked) */
+	int64_t reviewed_ms, all_ms;         /* the last review; the CPU time of core and porters then */
+};
+
 struct host_world {
 	struct rk_env env;
 	struct host_options opt;
@@ -294,6 +326,9 @@ struct host_world {
 	struct node *node;
 	struct host_pool pool;
 	struct event pool_io;
+	struct host_pool *disk[HOST_DISKS]; /* beside it, by host_file.disk; NULL: not needed yet */
+	struct rk_list syncing;             /* oldest first */
+	int64_t slow_ms;                    /* no slow one is said before */
 	struct host_files files;
 	int64_t now_ms, wall_ms, born_ms; /* born_ms: wall_ms at the start */
 	int64_t wake_ms; /* the node's wish */
@@ -303,6 +338,7 @@ struct host_world {
 	uint32_t chance_left;
 	struct rk_list ready, dirty, idle, kept, reaching, closing, dead;
 	struct rk_list eager, heavy; /* come after ready and dirty: those of whom there is more than one turn's work */
+	int64_t short_us;            /* the last turn in which an answer of less than HOST_GIVE was sent */
 	struct rk_map ips; /* struct host_ip by address */
 	uint32_t conns;
 	struct host_limits *limits; /* max.connections.per.ip.overrides, understood */
@@ -330,12 +366,16 @@ struct host_world {
 	bool managed, told_ready; /* there is one; it was told that we have started */
 	bool serving;             /* clients are: no single step takes long any more */
 	int64_t started_ms, notify_ms;
+	int64_t asked_ms;            /* when the node last said how it is */
+	bool unasked;                /* there was a round since */
 	int64_t watchdog_ms, fed_ms; /* how often it wants to hear that the loop turns, 0: never; when it last did */
 	char told_status[200];
 	struct evhttp *http;
 	struct host_tokens *tokens; /* NULL: nobody logs in by them */
 	struct host_turns turns;
-	uint64_t frames, bytes_in, bytes_out, accepted, dialled, warmups, syncs, trimmed_at;
+	struct host_crew crew;
+	struct host_porter *porter; /* whose world this is; NULL: the core's */
+	uint64_t frames, bytes_in, bytes_out, accepted, dialled, warmups, syncs, keeps, trimmed_at;
 	uint8_t *scratch; /* HOST_SCRATCH bytes, for one receive or one gathered write */
 };
 
@@ -360,6 +400,13 @@ void host_conn_hurry(struct host_conn *);
 struct host_ip *host_ip_add(struct host_world *, uint8_t side, struct rk_str ip, uint32_t most);
 void host_ip_sub(struct host_world *, struct host_ip *);
 void host_conn_kill(struct host_conn *, enum rk_level, const char *why);
+void host_conn_stop(struct host_conn *); /* the same without a word; a twin goes back to the core */
+/* Its loan is over. why: it broke meanwhile; NULL: it goes on here. */
+void host_conn_back(struct host_conn *, const char *why);
+rk_must_use bool host_conn_watch(struct host_conn *); /* its world's loop hears of its socket */
+void host_conn_wants_read(struct host_conn *);
+void host_conn_queue(struct host_conn *, struct rk_piece *, uint32_t count); /* one more answer */
+void host_conn_advance(struct host_conn *, uint64_t bytes);                  /* of them have left */
 void host_conn_touch(struct host_conn *);
 void host_conn_wants_write(struct host_conn *); /* it has something to send, and may be able to */
 void host_conns_read(struct host_world *);    /* at most one frame of each ready connection */
@@ -408,6 +455,9 @@ rk_must_use bool host_listen_open(struct host_world *); /* listens and accepts *
 void host_listen_go_on(struct host_world *);            /* those whose rest is over */
 void host_listen_close(struct host_world *);
 
+/* What a loop over connections needs of a world: its base, lists and scratch buffer. */
+rk_must_use bool host_loop_open(struct host_world *);
+bool host_busy(const struct host_world *); /* there is something to do without any event */
 /* What now_ms and wall_ms say until the next look. Every callback of libevent's looks first: it has waited. */
 void host_look_at_clocks(struct host_world *);
 

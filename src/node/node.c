@@ -168,7 +168,7 @@ open_dir(struct node *n, const char *path, struct st_dir_opened *how)
 		rk_say(RK_FATAL, "The directory %s cannot be opened (%s).", path, rk_err_name(err));
 		return false;
 	}
-	n->dirs++;
+	st_dir_journal(n->dir[n->dirs++], (uint32_t)n->conf->rookery_journal_bytes);
 	return true;
 }
 

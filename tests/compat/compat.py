@@ -1,7 +1,8 @@
-"""compat.py surface|node|roll FOLDER THEN NOW: a released build's program and this one's. See the script `run`."""
+"""compat.py surface|node|roll|back FOLDER THEN NOW: a released build's program and this one's. See the script `run`."""
 import glob
 import os
 import shutil
+import subprocess
 import sys
 import threading
 import time
@@ -10,7 +11,7 @@ HERE = os.path.dirname(os.path.abspath(__file__))
 sys.path[:0] = [os.path.join(HERE, "../interop"), HERE]
 
 from raw import Closed, Conn
-from node import Node, Report
+from node import Node, Report, metric
 import data
 import promises
 
@@ -170,6 +171,39 @@ def write_on(d):
         pass
 
 
+# --- back to Kafka
+
+
+def back(folder, then, now):
+    import cluster
+    if not cluster.kafka_there():
+        report.skip("Apache Kafka opens the directory", "no java or maven here")
+        return
+    n, sent = Node(then, folder, PORT, EXTRA), []
+    assert n.format()[0] == 0
+    for n.rookery, end in ((then, n.stop), (now, n.kill), (now, n.stop)):
+        assert n.start(), n.words()
+        with Conn(PORT) as c:
+            assert (sent or c.create("t", 1, [("segment.bytes", str(1 << 20))]) == 0) and c.wait_leader("t")
+            for _ in range(300):
+                sent.append(str(len(sent)).ljust(2000, "."))
+                assert c.produce("t", data.batch([sent[-1].encode()]))[0] == 0
+        if n.rookery == now:
+            report.check("this build writes on, through its journal", metric(HTTP.split(":")[1], "rookery_host_journal_writes_total") > 100)
+        end()
+    metadata, exported = os.path.join(n.data, "__cluster_metadata-0"), os.path.join(folder, "exported")
+    cluster.sh(now, "export-metadata", "-c", n.properties, "-o", exported)
+    shutil.rmtree(metadata)
+    os.rename(exported, metadata)
+    with open(n.log, "a") as log:
+        n.server = subprocess.Popen([cluster.KAFKA, "kafka-server-start", n.properties], stdout=log, stderr=log)
+    _, said = cluster.kafka("kafka-console-consumer", "--bootstrap-server", f"127.0.0.1:{PORT}", "--topic", "t", "--partition", 0, "--offset", "earliest",
+                            "--max-messages", len(sent), "--timeout-ms", 100000)
+    good = [x for x in said.splitlines() if x.endswith("....")] == sent
+    report.check(f"Apache Kafka opens the directory and serves its {len(sent)} records", good, "" if good else said[-200:] + n.words()[-500:])
+    n.kill()
+
+
 # --- three nodes
 
 
@@ -211,4 +245,4 @@ def roll(folder, then, now):
 if __name__ == "__main__":
     part, where = sys.argv[1], sys.argv[2]
     os.makedirs(os.path.join(where, part), exist_ok=True)
-    {"surface": surface, "node": node, "roll": roll}[part](os.path.join(where, part), *sys.argv[3:5])
+    {"surface": surface, "node": node, "roll": roll, "back": back}[part](os.path.join(where, part), *sys.argv[3:5])

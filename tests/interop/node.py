@@ -10,6 +10,7 @@ import signal
 import subprocess
 import sys
 import time
+import urllib.request
 
 from raw import Closed, Conn
 
@@ -19,6 +20,12 @@ def leave(*_):
 
 
 signal.signal(signal.SIGTERM, leave)  # so that what is started and mounted is taken down when the time is over
+
+
+def metric(port, name):
+    """The value of a series without labels on /metrics."""
+    with urllib.request.urlopen(f"http://127.0.0.1:{port}/metrics", timeout=60) as got:
+        return next(float(x.split()[1]) for x in got.read().decode().splitlines() if x.startswith(name + " "))
 
 
 class Report:

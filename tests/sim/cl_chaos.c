@@ -85,6 +85,7 @@ cl_plan(struct cl *cl)
 	p->election_ms = (int32_t)one_of(cl, 500, 1000, 1000);
 	p->fetch_ms = 2 * p->election_ms;
 	p->segment_bytes = (int32_t)one_of(cl, 4096, 20000, 1 << 20);
+	p->journal_bytes = (int32_t)one_of(cl, 0, 40000, 200000);
 	p->snapshot_bytes = (int32_t)one_of(cl, 2000, 10000, 20 << 20);
 	p->chaos_us = (5 + sim_below(&cl->sim, 35)) * SECOND;
 	p->gap_us = one_of(cl, SECOND, 3 * SECOND, 8 * SECOND);

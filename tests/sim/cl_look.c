@@ -1,17 +1,26 @@
 /* cl_look.c - what lies on the simulated disks: a partition's batches, as they are cached or as a power cut would
  * leave them. See cluster.h. The node is not asked: its files are read past it. */
+#include "storage/journal.h"
 #include "tests/sim/cluster.h"
 
 struct segment {
 	struct sim_inode *inode;
 	int64_t base;
 	uint64_t size;
+	const struct folder *folder;
 };
 
 struct folder {
 	char path[160];
 	struct segment *at;
 	uint32_t count, cap;
+	struct st_tags tags;
+	struct sim_inode *journal;
+	struct copy { /* that the journal has for one of the tags, on the platter */
+		int64_t base;
+		uint64_t pos, len, at;
+	} *copy;
+	uint32_t copies, copy_cap;
 };
 
 static void
@@ -20,10 +29,12 @@ file(void *arg, const char *path, struct sim_inode *inode, uint64_t size)
 	struct folder *f = arg;
 	size_t n = strlen(path);
 
+	if (n > 47 && strcmp(path + n - 10, ST_TAG_SUFFIX) == 0)
+		st_tags_listed(&f->tags, strtoll(path + n - 47, NULL, 10), path + n - 27);
 	if (n < 24 || strcmp(path + n - 4, ".log") != 0)
 		return;
 	*(struct segment *)rk_mem_room((void **)&f->at, f->count, &f->cap, sizeof *f->at) =
-	    (struct segment){ inode, strtoll(path + n - 24, NULL, 10), size };
+	    (struct segment){ inode, strtoll(path + n - 24, NULL, 10), size, NULL };
 	f->count++;
 }
 
@@ -35,17 +46,61 @@ by_base(const void *a, const void *b)
 	return x->base < y->base ? -1 : x->base > y->base;
 }
 
+/* --- the journal, read by its description (storage/journal.h) and not by the node's code */
+
+static void
+take_write(struct folder *f, const uint8_t *w, uint32_t len, uint64_t at)
+{
+	for (uint32_t in = ST_WRITE_HEAD; in < len; in += ST_COPY_HEAD + rk_get32(w + in + 12))
+		for (uint32_t i = 0; i < f->tags.count; i++)
+			if (f->tags.at[i].number == rk_get64(w + in))
+				*(struct copy *)rk_mem_room((void **)&f->copy, f->copies++, &f->copy_cap, sizeof *f->copy) =
+				    (struct copy){ f->tags.at[i].segment, rk_get32(w + in + 8), rk_get32(w + in + 12),
+					    at + in + ST_COPY_HEAD };
+}
+
+static void
+journal(void *arg, const char *path, struct sim_inode *inode, uint64_t size)
+{
+	static uint8_t w[ST_WRITE_MAX];
+	uint8_t head[ST_JOURNAL_HEAD];
+	struct folder *f = arg;
+
+	if (strcmp(strrchr(path, '/') + 1, ST_JOURNAL_FILE) != 0 || !sim_inode_peek(inode, true, 0, head, sizeof head))
+		return;
+	f->journal = inode;
+	for (uint64_t at = RK_BLOCK; at < size && sim_inode_peek(inode, true, at, w, ST_WRITE_HEAD); at += RK_BLOCK) {
+		uint32_t len = rk_get32(w + 12);
+		if (memcmp(w, head + 24, 8) == 0 && len >= ST_WRITE_HEAD && len <= sizeof w
+		    && sim_inode_peek(inode, true, at, w, len) && rk_get32(w + 8) == rk_crc32c(0, w + 12, len - 12))
+			take_write(f, w, len, at);
+	}
+}
+
+static bool
+peek(const struct segment *s, bool safe, uint64_t pos, void *to, uint32_t len)
+{
+	for (uint32_t i = 0; i < s->folder->copies; i++) {
+		const struct copy *c = &s->folder->copy[i];
+		if (c->base == s->base && c->pos <= pos && pos + len <= c->pos + c->len)
+			return sim_inode_peek(s->folder->journal, true, c->at + pos - c->pos, to, len);
+	}
+	return sim_inode_peek(s->inode, safe, pos, to, len);
+}
+
+/* --- batches */
+
 /* A whole batch at pos, or NULL; the caller frees it. Files that are reserved end in zeros. */
 static uint8_t *
 batch_at(const struct segment *s, uint64_t pos, bool safe)
 {
 	uint8_t head[KP_BATCH_HEAD];
 
-	if (!sim_inode_peek(s->inode, safe, pos, head, sizeof head) || kp_batch_magic(head) != 2
+	if (!peek(s, safe, pos, head, sizeof head) || kp_batch_magic(head) != 2
 	    || kp_batch_bytes(head) < KP_BATCH_HEAD || kp_batch_bytes(head) > 1 << 20)
 		return NULL;
 	uint8_t *b = rk_mem_get((size_t)kp_batch_bytes(head));
-	if (sim_inode_peek(s->inode, safe, pos, b, (uint32_t)kp_batch_bytes(head))
+	if (peek(s, safe, pos, b, (uint32_t)kp_batch_bytes(head))
 	    && kp_batch_check(b, (size_t)kp_batch_bytes(head)) == RK_OK)
 		return b;
 	rk_mem_put(b);
@@ -58,7 +113,7 @@ skip(const struct segment *s, uint64_t pos, int64_t from, bool safe, int64_t nex
 {
 	uint8_t head[KP_BATCH_HEAD];
 
-	if (!sim_inode_peek(s->inode, safe, pos, head, sizeof head) || kp_batch_magic(head) != 2 || kp_batch_base(head) < next
+	if (!peek(s, safe, pos, head, sizeof head) || kp_batch_magic(head) != 2 || kp_batch_base(head) < next
 	    || kp_batch_bytes(head) < KP_BATCH_HEAD || kp_batch_last(head) >= from)
 		return 0;
 	return (uint64_t)kp_batch_bytes(head);
@@ -105,6 +160,16 @@ list(struct cl_node *n, const char *dir, const struct cl_part *p, bool safe, str
 	sim_disk_each(n->disk, safe, f->path, file, f);
 	if (f->count > 0)
 		qsort(f->at, f->count, sizeof *f->at, by_base);
+	if (f->tags.count > 0)
+		sim_disk_each(n->disk, true, dir, journal, f);
+}
+
+static void
+forget(struct folder *f)
+{
+	rk_mem_put(f->at);
+	rk_mem_put(f->tags.at);
+	rk_mem_put(f->copy);
 }
 
 /* Where does it end, about? */
@@ -125,10 +190,10 @@ folder_of(struct cl_node *n, const struct cl_part *p, bool safe, struct folder *
 		return;
 	list(n, n->second, p, safe, &other);
 	if (reach(&other) > reach(f)) {
-		rk_mem_put(f->at);
+		forget(f);
 		*f = other;
 	} else {
-		rk_mem_put(other.at);
+		forget(&other);
 	}
 }
 
@@ -144,11 +209,12 @@ cl_look(struct cl_node *n, const struct cl_part *p, int64_t from, bool safe, cl_
 	while (i + 1 < f.count && f.at[i + 1].base <= from)
 		i++;
 	for (; i < f.count && how > 0; i++) {
+		f.at[i].folder = &f;
 		how = segment(&f.at[i], from, safe, &next, fn, arg);
 		if (how > 0 && i + 1 < f.count && next != f.at[i + 1].base)
 			how = 0;
 	}
-	rk_mem_put(f.at);
+	forget(&f);
 	return how != 0;
 }
 

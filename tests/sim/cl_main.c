@@ -105,6 +105,7 @@ build(struct cl *cl, uint64_t seed)
 	cl_plan(cl);
 	cl->rights = cl->plan.rights ? rk_new(struct cl_rights) : NULL;
 	sim_format_txn_level = cl->plan.txn_level;
+	st_journal_after = seed % 7 == 0 ? ST_JOURNAL_AFTER : 1;
 	core_early_bytes = seed % 4 == 0 ? 0 : CORE_EARLY_BYTES; /* 0: every batch is treated as a long one */
 	cl->nodes = cl->plan.combined ? cl->plan.controllers : cl->plan.controllers + cl->plan.brokers;
 	for (uint32_t t = 0; t < CL_TOPICS; t++) {

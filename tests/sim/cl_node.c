@@ -191,6 +191,7 @@ configure(struct cl_node *n)
 	} else {
 		k = pair(a, at, k, "log.dirs=%s", n->meta);
 	}
+	k = pair(a, at, k, "rookery.journal.bytes=%d", p->journal_bytes);
 	k = pair(a, at, k, "metadata.log.dir=%s", n->meta);
 	k = pair(a, at, k, "offsets.topic.replication.factor=%d", p->factor);
 	k = pair(a, at, k, "offsets.topic.num.partitions=2");

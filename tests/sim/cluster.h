@@ -64,7 +64,7 @@ struct cl_plan {
 	uint32_t tids;                 /* transactional ids */
 	int16_t txn_level;             /* transaction.version */
 	int16_t min_isr, factor;
-	int32_t session_ms, beat_ms, lag_ms, election_ms, fetch_ms, segment_bytes, snapshot_bytes;
+	int32_t session_ms, beat_ms, lag_ms, election_ms, fetch_ms, segment_bytes, snapshot_bytes, journal_bytes;
 	int64_t chaos_us, gap_us;      /* how long; the time between two faults, at most */
 	uint32_t ops;                  /* batches of all producers together, at most */
 	uint32_t fault[CL_FAULTS];     /* weights; 0: never */

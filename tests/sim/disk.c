@@ -450,7 +450,7 @@ sim_disk_open(struct sim_disk *d, const char *path, enum rk_open how, struct sim
 	*out = NULL;
 	if (n != NULL && n->inode->folder && how != RK_OPEN_READ) /* to be synced a folder may be opened */
 		return RK_KAFKA_STORAGE_ERROR;
-	if (n == NULL && (how != RK_OPEN_CREATE || folder_of(d, path) == NULL))
+	if (n == NULL && (how < RK_OPEN_CREATE || folder_of(d, path) == NULL))
 		return RK_NOT_FOUND;
 	*out = hold(n != NULL ? n->inode : create(d, path, false));
 	return RK_OK;

@@ -718,15 +718,16 @@ format(struct rig *g)
 static void
 configure(struct rig *g)
 {
-	char dirs[256];
+	char dirs[256], journal[64];
 	const char *const pairs[] = { "process.roles=broker,controller", "node.id=1",
 		"controller.quorum.voters=1@127.0.0.1:9093", "controller.listener.names=CONTROLLER",
-		"listeners=PLAINTEXT://127.0.0.1:9092,CONTROLLER://127.0.0.1:9093", dirs,
+		"listeners=PLAINTEXT://127.0.0.1:9092,CONTROLLER://127.0.0.1:9093", dirs, journal,
 		"offsets.topic.replication.factor=1", "metadata.log.max.record.bytes.between.snapshots=3000",
 		"log.segment.bytes=1048576", "log.cleaner.backoff.ms=300" };
 	struct conf_notes notes = { .arena = &g->conf_arena };
 
 	snprintf(dirs, sizeof dirs, "log.dirs=%s%s%s", g->dir[0], g->dirs > 1 ? "," : "", g->dirs > 1 ? g->dir[1] : "");
+	snprintf(journal, sizeof journal, "rookery.journal.bytes=%d", (int)sim_below(&g->sim, 5) * 30000);
 	rk_arena_init(&g->conf_arena, SIZE_MAX);
 	g->conf = conf_make(pairs, rk_countof(pairs) - !compact, &notes);
 	if (notes.errors > 0)
@@ -737,6 +738,7 @@ static void
 build(struct rig *g, uint64_t seed)
 {
 	sim_start(&g->sim, seed);
+	st_journal_after = seed % 7 == 0 ? ST_JOURNAL_AFTER : 1;
 	core_early_bytes = seed % 5 == 0 ? 0 : CORE_EARLY_BYTES; /* 0: every batch is treated as a long one */
 	rk_say_to(say, g, RK_INFO);
 	rk_arena_init(&g->arena, SIZE_MAX);

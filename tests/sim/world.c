@@ -197,6 +197,7 @@ struct sync {
 	uint64_t begun;
 	rk_done *done;
 	void *arg;
+	enum rk_err err; /* of the write before it */
 };
 
 static void
@@ -208,7 +209,7 @@ synced(void *arg, bool lost)
 	if (!lost && sim_world_later(w, synced, s))
 		return;
 	if (!lost) {
-		enum rk_err err = sim_sync_end(w->disk, s->file->inode, s->begun);
+		enum rk_err err = s->err != RK_OK ? s->err : sim_sync_end(w->disk, s->file->inode, s->begun);
 		file_drop(&s->file->file);
 		s->done(s->arg, err);
 		sim_world_round(w);
@@ -219,14 +220,27 @@ synced(void *arg, bool lost)
 }
 
 static void
-file_sync(struct rk_file *file, rk_done *done, void *arg)
+sync_after(struct rk_file *file, enum rk_err err, rk_done *done, void *arg)
 {
 	struct sim_world *w = of(file->env);
 	struct sync *s = rk_new(struct sync);
 
 	file_hold(file);
-	*s = (struct sync){ w, file_of(file), sim_sync_begin(w->disk, file_of(file)->inode), done, arg };
+	*s = (struct sync){ w, file_of(file), sim_sync_begin(w->disk, file_of(file)->inode), done, arg, err };
 	sim_at(w->sim, w->sim->now_us + 10 + sim_below(w->sim, w->disk_us), &w->life, synced, s);
+}
+
+static void
+file_sync(struct rk_file *file, rk_done *done, void *arg)
+{
+	sync_after(file, RK_OK, done, arg);
+}
+
+static void
+file_keep(struct rk_file *file, uint64_t pos, const void *from, uint32_t len, rk_done *done, void *arg)
+{
+	rk_assert(file_of(file)->how == RK_OPEN_BLOCKS && (pos | len | (uintptr_t)from) % RK_BLOCK == 0);
+	sync_after(file, file_write(file, pos, from, len), done, arg);
 }
 
 static enum rk_err
@@ -448,7 +462,7 @@ static const struct rk_world functions = {
 	.path_rename = path_rename, .path_remove = path_remove, .space = space, .cold = cold, .boot = boot, .work = work,
 	.conn_send = sim_net_send, .conn_resume = sim_net_resume, .conn_close = sim_net_close, .conn_peer = sim_net_peer,
 	.conn_open = sim_net_open, .file_warm = file_warm, .file_pin = file_pin, .file_unpin = file_unpin,
-	.job_read = file_read, .job_write = file_write,
+	.job_read = file_read, .job_write = file_write, .file_keep = file_keep,
 };
 
 void

@@ -253,6 +253,7 @@ start(void)
 	if (faulty && below(3) == 0)
 		sim_disk_faults(disk)->space_bytes = sim_disk_used(disk) + below(1000);
 	must(st_dir_open(&w.env, "/d", &meta, &dir, &how));
+	st_dir_journal(dir, below(4) == 0 ? 0 : (uint32_t)below(100000));
 	enum rk_err err = st_log_open(dir, rk_lit("t"), 0, how.clean, &rules, &lg);
 	if (err == RK_NO_SPACE && faulty) { /* then not now */
 		sim_disk_faults(disk)->space_bytes = 0;
@@ -306,6 +307,7 @@ stop(void)
 {
 	while (st_log_stable(lg) < st_log_end(lg)) {
 		st_log_sync(lg);
+		st_dir_flush(dir);
 		rk_assert(sim_run(&sim, INT64_MAX));
 	}
 	must(st_dir_save(dir));
@@ -356,6 +358,8 @@ step(void)
 		st_log_sync(lg);
 	else if (what < 180)
 		sim_run(&sim, sim.now_us + 10000000);
+	else if (what < 183)
+		rk_assert(st_points_busy(dir) || st_dir_save_later(dir) == RK_OK || faulty);
 	else if (what < 186)
 		rk_assert(st_dir_save(dir) == RK_OK || faulty);
 	else if (faulty && what > 196)
@@ -403,6 +407,7 @@ history(uint64_t seed)
 	epoch = 0;
 	forgot = false;
 	faulty = seed % 3 == 0;
+	st_journal_after = 1;
 	lg = NULL;
 	memset(in_txn, 0, sizeof in_txn);
 	memset(sequence, 0, sizeof sequence);
@@ -431,6 +436,8 @@ history(uint64_t seed)
 			rk_assert(faulty);
 			power_goes();
 		}
+		if (below(2) == 0)
+			st_dir_flush(dir);
 	}
 	power_goes();
 	sim_world_crash(&w, true);

@@ -1,0 +1,153 @@
+/* journal_sim.c - logs that share a small journal, while the power goes, the process is killed and the disk fails.
+ *
+ *	journal_sim [--seeds A-B]
+ *
+ * What must hold: every record that a watcher heard to be stable is there after a start, and nothing that was cut off
+ * or deleted; no start takes the journal for damaged; when the disk rests, every watcher has heard of everything. */
+#include "tests/storage/journal_help.h"
+
+enum { STEPS = 600 };
+static bool faulty;
+static uint64_t cuts, saved; /* of the power; records that the journal alone had then */
+
+static int64_t
+below(int64_t n)
+{
+	return sim_below(&shelf.sim, n);
+}
+
+static void
+faults(bool on)
+{
+	struct sim_faults *f = sim_disk_faults(shelf.disk);
+
+	f->sync_eio = on && faulty ? 4000 : 0;
+	f->write_eio = on && faulty ? 1000 : 0;
+	f->space_bytes = 0;
+}
+
+static void
+start(void)
+{
+	faults(false);
+	rk_assert(shelf_start() == 0);
+	rk_assert(shelf.said[0] == '\0');
+	faults(true);
+}
+
+static void
+die(bool power)
+{
+	cuts += power;
+	for (int i = 0; power && i < SHELF_LOGS; i++)
+		saved += (uint64_t)rk_max(0, shelf.at[i].told - shelf.at[i].log->synced);
+	shelf_die(power);
+	start();
+}
+
+static void
+cut(struct shelved *s)
+{
+	int64_t to = rk_max(st_log_start(s->log), s->end - below(8));
+
+	if (to == s->end)
+		return;
+	s->told = rk_min(s->told, to);
+	if (st_log_truncate(s->log, to) == RK_OK)
+		s->end = s->told = to;
+}
+
+static void
+make_again(int log)
+{
+	faults(false);
+	rk_assert(st_log_delete(shelf.at[log].log) == RK_OK && rk_dir_sync(&shelf.w.env, "/d") == RK_OK);
+	shelf_make(log);
+	faults(true);
+}
+
+static void
+rest(void)
+{
+	shelf_rest();
+	for (int i = 0; i < SHELF_LOGS; i++)
+		rk_assert(st_dir_failed(shelf.dir) || faulty || shelf.at[i].told == shelf.at[i].end);
+}
+
+static void
+seldom(int log)
+{
+	struct shelved *s = &shelf.at[log];
+	int64_t what = below(16);
+
+	if (what < 2) {
+		cut(s);
+	} else if (what < 4) {
+		(void)st_log_cool(s->log);
+	} else if (what < 6) {
+		rk_assert(st_points_busy(shelf.dir) || st_dir_save_later(shelf.dir) == RK_OK || faulty);
+	} else if (what < 8) {
+		(void)st_log_clean(s->log, s->told, 1000);
+	} else if (what < 9) {
+		make_again(log);
+	} else if (what < 10) {
+		rk_assert(shelf_append(log, below(8) == 0 ? 170000 : 20000) == RK_OK || faulty);
+	} else if (what < 12 && faulty) {
+		sim_disk_faults(shelf.disk)->space_bytes = below(2) * (sim_disk_used(shelf.disk) + below(9000));
+	} else if (what < 11) {
+		shelf_stop();
+		start();
+	} else {
+		die(faulty || what > 12); /* a file whose sync failed stays broken until then */
+	}
+}
+
+static void
+history(uint64_t seed)
+{
+	shelf_begin(seed, (uint32_t)(1 + seed % 17) * 8192);
+	faulty = seed % 3 == 0;
+	sim_disk_faults(shelf.disk)->torn = (uint32_t)below(3) * 300000;
+	shelf.rules.segment_bytes = 8000 + below(100000);
+	shelf.rules.compact = below(5) == 0;
+	shelf.rules.delete_old = true;
+	shelf.rules.retention_bytes = below(30000);
+	faults(true);
+	for (int i = 0; i < STEPS; i++) {
+		int64_t what = below(100);
+		int log = (int)below(SHELF_LOGS);
+		if (what < 40)
+			rk_assert(shelf_append(log, (uint32_t)below(2000)) == RK_OK || faulty);
+		else if (what < 50)
+			st_dir_flush(shelf.dir);
+		else if (what < 92)
+			(void)sim_run(&shelf.sim, INT64_MAX);
+		else if (what < 97)
+			rest();
+		else
+			seldom(log);
+		if (st_dir_failed(shelf.dir))
+			die(true);
+	}
+	die(true);
+	shelf_end();
+}
+
+int
+main(int argc, char **argv)
+{
+	uint64_t from = 1, to = 300;
+
+	if (argc == 3 && strcmp(argv[1], "--seeds") == 0) {
+		sim_seeds(argv[2], &from, &to);
+	} else if (argc != 1) {
+		fprintf(stderr, "usage: journal_sim [--seeds A-B]\n");
+		return 2;
+	}
+	for (uint64_t seed = from; seed <= to; seed++) {
+		rk_event("seed", (int64_t)seed, 0);
+		history(seed);
+	}
+	printf("%" PRIu64 " power cuts, %" PRIu64 " records came back from the journal, none was lost\n", cuts, saved);
+	return saved == 0 && to - from > 10;
+}

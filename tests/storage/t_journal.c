@@ -1,0 +1,243 @@
+/* t_journal.c - what the journal promises, case by case; tests/sim/journal_sim has the random histories. */
+#include <check.h>
+#include "storage/pledge.h"
+#include "tests/storage/journal_help.h"
+
+enum { BYTES = 256 << 10, JOINED = 3, COPIED = 10, ALL = JOINED + COPIED };
+
+/* The last COPIED records of each log are in the journal alone, one write a round. */
+static void
+begin(void)
+{
+	shelf_begin(1, BYTES);
+	shelf_rounds(ALL);
+}
+
+static struct rk_file *
+file_at(const char *path)
+{
+	struct rk_file *f;
+
+	ck_assert_int_eq(rk_file_open(&shelf.w.env, path, RK_OPEN_WRITE, &f), RK_OK);
+	return f;
+}
+
+static void
+count_tag(void *arg, const char *path, struct sim_inode *i, uint64_t size)
+{
+	(void)i;
+	(void)size;
+	*(int *)arg += strstr(path, ST_TAG_SUFFIX) != NULL;
+}
+
+static int
+tags(void)
+{
+	int n = 0;
+
+	sim_disk_each(shelf.disk, true, "/d", count_tag, &n);
+	return n;
+}
+
+START_TEST(short_appends_outlive_the_power_without_a_sync_of_their_segment)
+{
+	for (int i = 0; i < SHELF_LOGS; i++) {
+		ck_assert_int_eq(shelf.at[i].told, ALL);
+		ck_assert_int_eq(st_log_recovery_point(shelf.at[i].log), JOINED);
+	}
+	shelf_die(true);
+	shelf.journal_bytes = _i == 0 ? BYTES : 0; /* also when there is to be none from now on */
+	ck_assert_int_eq(shelf_start(), 0);
+	ck_assert_str_eq(shelf.said, "");
+	ck_assert(!st_pledge_broken(shelf.dir));
+	ck_assert_int_eq(tags(), 0);
+}
+END_TEST
+
+START_TEST(its_room_is_used_again)
+{
+	uint32_t copied = 0;
+
+	for (int i = 0; i < 500; i++) {
+		shelf_rounds(1);
+		copied += shelf.at[0].log->synced < shelf.at[0].told;
+	}
+	ck_assert_uint_gt(copied, 450);
+	shelf_die(true);
+	ck_assert_int_eq(shelf_start(), 0);
+	ck_assert_str_eq(shelf.said, "");
+}
+END_TEST
+
+START_TEST(a_long_batch_goes_to_its_segment_alone)
+{
+	ck_assert_int_eq(shelf_append(0, 200000), RK_OK);
+	shelf_rest();
+	ck_assert_int_eq(st_log_recovery_point(shelf.at[0].log), ALL + 1);
+	ck_assert_int_eq(st_log_recovery_point(shelf.at[1].log), JOINED);
+}
+END_TEST
+
+START_TEST(after_a_clean_stop_nothing_needs_it)
+{
+	ck_assert_int_eq(tags(), SHELF_LOGS);
+	shelf_stop();
+	ck_assert_int_eq(tags(), 0);
+	ck_assert_int_eq(rk_path_remove(&shelf.w.env, SHELF_JOURNAL), RK_OK);
+	ck_assert_int_eq(shelf_start(), 0);
+	ck_assert_str_eq(shelf.said, "");
+}
+END_TEST
+
+START_TEST(what_was_cut_off_does_not_come_back)
+{
+	ck_assert_int_eq(st_log_truncate(shelf.at[0].log, 5), RK_OK);
+	shelf.at[0].told = 5;
+	shelf_die(true);
+	ck_assert_int_eq(shelf_start(), 0);
+	ck_assert_int_eq(shelf.at[0].end, 5);
+}
+END_TEST
+
+START_TEST(a_topic_made_again_gets_nothing_of_the_old)
+{
+	ck_assert_int_eq(st_log_delete(shelf.at[0].log), RK_OK);
+	shelf_make(0);
+	shelf_rounds(JOINED);
+	shelf_die(true);
+	ck_assert_int_eq(shelf_start(), 0);
+	ck_assert_int_eq(shelf.at[0].end, JOINED);
+}
+END_TEST
+
+START_TEST(what_another_program_wrote_since_stays)
+{
+	struct shelved *s = &shelf.at[0];
+
+	shelf_die(true);
+	struct rk_file *f = file_at("/d/t-0/00000000000000000000.log");
+	struct rk_str other = s->batch[JOINED] = shelf.at[1].batch[JOINED];
+	ck_assert_int_eq(rk_file_write(f, JOINED * (uint64_t)other.len, other.at, (uint32_t)other.len), RK_OK);
+	rk_file_drop(f);
+	s->told = JOINED + 1;
+	ck_assert_int_eq(shelf_start(), 0);
+	ck_assert_int_eq(s->end, JOINED + 1);
+}
+END_TEST
+
+static const struct {
+	const char *says;
+	int64_t lost; /* of each log, when the power went */
+} hurts[] = { { "is missing", COPIED }, { "belongs to another directory", COPIED }, { "is shorter", COPIED - 4 },
+	{ "damaged in its middle", COPIED - 4 }, { "damaged at its beginning", COPIED } };
+
+START_TEST(a_journal_that_is_not_whole_is_said)
+{
+	int how = _i / 2, power = _i % 2;
+
+	shelf_die(power);
+	struct rk_file *f = file_at(SHELF_JOURNAL);
+	shelf.meta.directory_id.id[1] = how == 1;
+	ck_assert(how != 0 || rk_path_remove(&shelf.w.env, SHELF_JOURNAL) == RK_OK);
+	ck_assert(how != 2 || rk_file_truncate(f, 5 * RK_BLOCK) == RK_OK);
+	ck_assert(how < 3 || sim_disk_flip(shelf.disk, SHELF_JOURNAL, 8 * (how == 3 ? 5 * RK_BLOCK + 100 : 30)));
+	rk_file_drop(f);
+	ck_assert_int_eq(shelf_start(), power * SHELF_LOGS * hurts[how].lost);
+	ck_assert_ptr_nonnull(strstr(shelf.said, hurts[how].says));
+	ck_assert(st_pledge_broken(shelf.dir));
+}
+END_TEST
+
+START_TEST(when_it_cannot_be_written_the_segments_are_synced)
+{
+	ck_assert_int_eq(shelf_append(0, 10), RK_OK);
+	sim_disk_faults(shelf.disk)->write_eio = 1000000;
+	st_dir_flush(shelf.dir);
+	sim_disk_faults(shelf.disk)->write_eio = 0;
+	ck_assert_int_eq(shelf_append(1, 10), RK_OK);
+	shelf_rest();
+	ck_assert_ptr_nonnull(strstr(shelf.said, "could not be written"));
+	for (int i = 0; i < 2; i++)
+		ck_assert_int_eq(st_log_recovery_point(shelf.at[i].log), ALL + 1);
+	shelf_die(true);
+	ck_assert_int_eq(shelf_start(), 0);
+}
+END_TEST
+
+START_TEST(pages_that_a_failed_sync_left_in_the_cache_are_written_again)
+{
+	sim_disk_faults(shelf.disk)->sync_lies = 1000000;
+	struct rk_file *f = file_at("/d/t-0/00000000000000000000.log");
+	ck_assert_int_eq(rk_file_sync_wait(f), RK_OK);
+	rk_file_drop(f);
+	sim_disk_faults(shelf.disk)->sync_lies = 0;
+	for (int power = 0; power < 2; power++) {
+		shelf_die(power);
+		ck_assert_int_eq(shelf_start(), 0);
+	}
+}
+END_TEST
+
+START_TEST(a_log_that_could_not_be_opened_keeps_its_copies)
+{
+	struct st_dir_opened how;
+
+	ck_assert_int_eq(st_dir_save(shelf.dir), RK_OK);
+	shelf_die(true);
+	sim_world_begin(&shelf.w, &shelf);
+	ck_assert_int_eq(st_dir_open(&shelf.w.env, "/d", &shelf.meta, &shelf.dir, &how), RK_OK);
+	st_dir_journal(shelf.dir, BYTES);
+	for (int i = SHELF_LOGS; i-- > 0;) {
+		sim_disk_faults(shelf.disk)->write_eio = i == 1 ? 1000000 : 0;
+		ck_assert_int_eq(st_log_open(shelf.dir, rk_lit("t"), i, false, &shelf.rules, &shelf.at[i].log) != RK_OK, i == 1);
+	}
+	for (int i = 0; i < 100; i++, shelf_rest())
+		ck_assert_int_eq(shelf_append(0, 10), RK_OK);
+	shelf_die(true);
+	ck_assert_int_eq(shelf_start(), 0);
+}
+END_TEST
+
+START_TEST(a_checkpoint_that_is_under_way_does_not_undo_a_truncation)
+{
+	struct st_found f;
+
+	ck_assert_int_eq(st_dir_save_later(shelf.dir), RK_OK);
+	ck_assert(st_points_busy(shelf.dir));
+	ck_assert(_i == 0 || st_log_truncate(shelf.at[0].log, 1) == RK_OK);
+	shelf_rest();
+	shelf.at[0].told = 1;
+	shelf_die(false);
+	ck_assert_int_eq(shelf_start(), 0);
+	ck_assert(st_dir_lookup(shelf.dir, rk_lit("t"), 0, &f));
+	ck_assert_int_eq(f.recovery_point, _i == 0 ? JOINED : 1);
+}
+END_TEST
+
+int
+main(void)
+{
+	Suite *s = suite_create("journal");
+	TCase *t = tcase_create("journal");
+
+	tcase_set_timeout(t, 60);
+	tcase_add_checked_fixture(t, begin, shelf_end);
+	tcase_add_loop_test(t, short_appends_outlive_the_power_without_a_sync_of_their_segment, 0, 2);
+	tcase_add_test(t, its_room_is_used_again);
+	tcase_add_test(t, a_long_batch_goes_to_its_segment_alone);
+	tcase_add_test(t, after_a_clean_stop_nothing_needs_it);
+	tcase_add_test(t, what_was_cut_off_does_not_come_back);
+	tcase_add_test(t, a_topic_made_again_gets_nothing_of_the_old);
+	tcase_add_test(t, what_another_program_wrote_since_stays);
+	tcase_add_loop_test(t, a_journal_that_is_not_whole_is_said, 0, 2 * rk_countof(hurts));
+	tcase_add_test(t, when_it_cannot_be_written_the_segments_are_synced);
+	tcase_add_test(t, pages_that_a_failed_sync_left_in_the_cache_are_written_again);
+	tcase_add_test(t, a_log_that_could_not_be_opened_keeps_its_copies);
+	tcase_add_loop_test(t, a_checkpoint_that_is_under_way_does_not_undo_a_truncation, 0, 2);
+	suite_add_tcase(s, t);
+	SRunner *r = srunner_create(s);
+	srunner_run_all(r, CK_NORMAL);
+	int failed = srunner_ntests_failed(r);
+	srunner_free(r);
+	return failed > 0;
+}
