@@ -520,6 +520,9 @@ st_log_grow(struct st_log *l, int64_t base)
 		err = rk_file_size(s.log, &size);
 	if (err == RK_OK && size > 0)
 		err = rk_file_truncate(s.log, 0);
+	/* A crash while an earlier segment of this name was dropped may have left its aborted transactions. */
+	if (err == RK_OK)
+		err = st_segment_cut_aborted(l, &s, base);
 	if (err == RK_OK && l->rules->preallocate)
 		err = rk_file_reserve(s.log, (uint64_t)l->rules->segment_bytes);
 	if (err != RK_OK) {

@@ -808,8 +808,7 @@ make_stable(struct check *c, const struct st_epochs *had)
 	}
 	if (err == RK_OK && lags)
 		return st_log_sync_wait(l);
-	for (uint32_t i = 0; i < l->hot->count; i++)
-		l->hot->seg[i].dirty = l->hot->seg[i].closing = false;
+	/* What was checked stays dirty: the round that moves the recovery point carries its other files. */
 	l->stable = l->synced = l->end;
 	return err;
 }

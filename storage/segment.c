@@ -561,10 +561,9 @@ st_segment_cut_aborted(struct st_log *l, struct st_segment *s, int64_t offset)
 	if (err != RK_OK)
 		return err == RK_NOT_FOUND ? RK_OK : err;
 	err = rk_file_size(f, &size);
-	if (err == RK_OK && size != (uint64_t)keep * TXN_EACH) {
+	if (err == RK_OK && size != (uint64_t)keep * TXN_EACH)
 		err = rk_file_truncate(f, (uint64_t)keep * TXN_EACH);
-		s->txn_dirty = true;
-	}
+	s->txn_dirty = true; /* a process that was killed may have cut it in the page cache alone */
 	rk_file_drop(f);
 	return err;
 }

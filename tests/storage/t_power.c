@@ -27,6 +27,7 @@ static uint32_t count;
 static int64_t floor_of; /* what has been promised */
 static int32_t epoch, sequence[4];
 static bool in_txn[4], forgot; /* forgot: retention took records that producers are known from */
+static bool restless;          /* mostly transactions, and a death is often followed by another */
 static bool loud, faulty;      /* faulty: the disk is full at times, and fails at times */
 static const struct st_meta meta = {.version = 1, .node_id = 1, .cluster_id = "x"};
 
@@ -63,7 +64,7 @@ some_batch(void)
 	static char value[3000];
 	struct kp_build b;
 	uint8_t key[4], end[6];
-	int64_t kind = below(10), who = below(4);
+	int64_t kind = restless ? 4 + below(10) : below(10), who = below(restless ? 2 : 4);
 	int64_t ms = w.env.world->wall_ms(&w.env) + below(5);
 
 	if (kind < 5) {
@@ -103,8 +104,9 @@ append(void)
 	struct rk_str b = some_batch();
 	enum rk_err err = st_log_append(lg, (uint8_t *)(uintptr_t)b.at, (uint32_t)b.len, epoch,
 	    w.env.world->wall_ms(&w.env), &a);
-	if (err != RK_OK) { /* nothing was appended */
-		rk_assert(faulty && (st_log_broken(lg) || st_log_end(lg) == model_end()));
+	rk_assert(err == RK_OK || faulty);
+	if (err != RK_OK && !st_log_broken(lg)) { /* nothing was appended; what broke the log may be there after a start */
+		rk_assert(st_log_end(lg) == model_end());
 		drop_from(model_end());
 		return;
 	}
@@ -193,7 +195,7 @@ check_aborted(void)
 	struct st_producers *t = st_producers_new();
 	struct st_aborted *got;
 	struct rk_arena a;
-	uint32_t n, at = 0;
+	uint32_t n, at = 0, aborts = 0;
 
 	rk_arena_init(&a, 1 << 24);
 	must(st_log_aborted(lg, st_log_start(lg), model_end(), &a, &got, &n));
@@ -204,12 +206,14 @@ check_aborted(void)
 			continue;
 		if (e.last < st_log_start(lg))
 			continue;
+		aborts++;
 		while (at < n && got[at].last < e.last)
 			at++;
 		rk_assert(forgot
 			  || (at < n && got[at].first == e.first && got[at].last == e.last
 			      && got[at].producer_id == e.producer_id));
 	}
+	rk_assert(forgot || n == aborts);
 	for (uint32_t i = 1; i < n; i++)
 		rk_assert(got[i].last > got[i - 1].last);
 	st_producers_free(t);
@@ -300,6 +304,8 @@ power_goes(void)
 	sim_disk_crash(disk);
 	sim_world_begin(&w, &sim);
 	start();
+	if (restless && below(2) == 0)
+		killed();
 }
 
 static void
@@ -352,7 +358,11 @@ step(void)
 		fprintf(stderr, "%3d: end %" PRId64 " stable %" PRId64 " point %" PRId64 "\n",
 		    (int)what, st_log_end(lg), st_log_stable(lg), st_log_recovery_point(lg));
 
-	if (what < 120)
+	if (restless && what < 10)
+		what < 6 || faulty ? power_goes() : killed();
+	else if (restless && what < 25)
+		rk_assert(st_dir_save(dir) == RK_OK || faulty);
+	else if (what < 120)
 		append();
 	else if (what < 145)
 		st_log_sync(lg);
@@ -407,6 +417,7 @@ history(uint64_t seed)
 	epoch = 0;
 	forgot = false;
 	faulty = seed % 3 == 0;
+	restless = seed % 5 < 2;
 	st_journal_after = 1;
 	lg = NULL;
 	memset(in_txn, 0, sizeof in_txn);
@@ -418,7 +429,7 @@ history(uint64_t seed)
 	sim_world_init(&w, &sim, disk, NULL, &none);
 	w.folders = seed % 2 == 0;
 	sim_world_begin(&w, &sim);
-	rules = (struct st_rules){.segment_bytes = 4000 + below(60000),
+	rules = (struct st_rules){.segment_bytes = restless ? 500 + below(8000) : 4000 + below(60000),
 	    .segment_ms = INT64_MAX / 2,
 	    .segment_index_bytes = 1 << 20,
 	    .index_interval_bytes = below(3) * 1000,
@@ -462,5 +473,8 @@ main(int argc, char **argv)
 		rk_event("seed", (int64_t)seed, 0);
 		history(seed);
 	}
+	/* A .txnindex that was cut before a kill -9 came back with a later power cut: lines too many, and lines hidden. */
+	for (uint32_t i = 0; argc == 1 && i < 2; i++)
+		history(i == 0 ? 1645 : 5160);
 	return 0;
 }
