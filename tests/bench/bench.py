@@ -1,9 +1,10 @@
 #!/usr/bin/env python3
-"""bench.py [--only REGEX] [--repeat N] [--servers rookery,kafka,null] [--out FILE.md] [--quick]
+"""bench.py [--only REGEX] [--repeat N] [--servers safe,rookery,kafka,null] [--out FILE.md] [--quick] [--connections N]
 
 Every figure beside Apache Kafka: same client, same run, servers in turns, medians of several repetitions, server CPU from
-/proc beside wall time. Kafka's JVM does the same work once before it is measured (the cold figure is kept too). The null
-server (tests/bench/null.c) is the limit: it reads the same frames and writes or sends the same bytes, nothing else.
+/proc beside wall time. Kafka is given a work again and again until its cost stops falling, and measured then. "safe" is
+rookery as it comes (stable storage before the answer), "rookery" has write.caching=true, which is Kafka's promise. The null
+server (tests/bench/null.c) reads the same frames and writes or sends the same bytes, nothing else.
 Needs the build in build/ (ROOKERY_BUILD) with `make bench-programs`, and for Kafka java and maven."""
 import argparse
 import os
@@ -24,9 +25,13 @@ TICK = os.sysconf("SC_CLK_TCK")
 
 p = argparse.ArgumentParser(usage=__doc__)
 p.add_argument("--only", default=""), p.add_argument("--repeat", type=int, default=3), p.add_argument("--out")
-p.add_argument("--servers", default="rookery,kafka,null"), p.add_argument("--quick", action="store_true"), p.add_argument("--port", type=int, default=24000)
+p.add_argument("--servers", default="safe,rookery,kafka,null"), p.add_argument("--quick", action="store_true"), p.add_argument("--port", type=int, default=24000)
+p.add_argument("--connections", type=int, default=50000, help="wants ulimit -n of half as many more, and as many ports in ip_local_port_range")
 arg = p.parse_args()
-GB = 1e9
+GB, PARTS = 1e9, 6
+OURS = ["safe", "rookery"]
+REAL = OURS + ["kafka"]
+HEAD = "| figure | unit | default | write.caching | Kafka | null | ÷ Kafka | ÷ null |\n" + "| --- " * 8 + "|"
 SCALE = 0.2 if arg.quick else 1.0
 
 
@@ -60,20 +65,20 @@ class Server:
                  f"advertised.listeners=PLAINTEXT://127.0.0.1:{self.port}", "controller.listener.names=CONTROLLER",
                  f"controller.quorum.voters=1@127.0.0.1:{self.port + 1}", f"log.dirs={self.dir}/data", "offsets.topic.replication.factor=1",
                  "auto.create.topics.enable=false", *extra]
-        if self.kind == "rookery" and not any("write.caching" in x for x in extra):
-            lines.append("log.write.caching=true")          # Kafka's promise, for equal work; the safe default has rows of its own
+        if self.kind == "rookery":
+            lines.append("log.write.caching=true")
         with open(self.conf, "w") as f:
             f.write("\n".join(lines) + "\n")
-        if self.kind == "rookery":
+        if self.kind in OURS:
             run(f"{BUILD}/rookery", "storage", "format", "-t", "AAAAAAAAAAAAAAAAAAAAAQ", "-c", self.conf)
         elif self.kind == "kafka":
             run(f"{ROOT}/tests/interop/kafka/kafka", "kafka-storage", "format", "-t", "AAAAAAAAAAAAAAAAAAAAAQ", "-c", self.conf)
 
     def start(self, wait=True):
         env = dict(os.environ, KAFKA_HEAP_OPTS="-Xmx1g -Xms1g", ROOKERY_BENCH="1")
-        cmd = {"rookery": [f"{BUILD}/rookery", "server", self.conf],
+        cmd = {**dict.fromkeys(OURS, [f"{BUILD}/rookery", "server", self.conf]),
                "kafka": ["java", "-Xmx1g", "-Xms1g", "-cp", f"{LIBS}/*", "-Dlog4j2.configurationFile=" + ROOT + "/tests/interop/kafka/log4j2.properties", "kafka.Kafka", self.conf] if LIBS else None,
-               "null": [f"{BUILD}/tests/bench/null", "--port", str(self.port), "--dir", self.dir]}[self.kind]
+               "null": [f"{BUILD}/tests/bench/null", "--port", str(self.port), "--dir", self.dir, "--partitions", str(PARTS)]}[self.kind]
         self.proc = subprocess.Popen(cmd, stdout=open(os.path.join(self.dir, "out"), "ab"), stderr=subprocess.STDOUT, env=env)
         if wait:
             for _ in range(1200):
@@ -101,8 +106,9 @@ class Server:
             shutil.rmtree(self.dir, ignore_errors=True)
             self.dir = None
 
-    def cpu(self):
-        f = open(f"/proc/{self.proc.pid}/stat").read().rsplit(")", 1)[1].split()
+    def cpu(self, core=False):
+        """Of all its threads, or of the first alone."""
+        f = open(f"/proc/{self.proc.pid}/task/{self.proc.pid}/stat" if core else f"/proc/{self.proc.pid}/stat").read().rsplit(")", 1)[1].split()
         return (int(f[11]) + int(f[12])) / TICK
 
     def rss_mb(self):
@@ -114,17 +120,17 @@ class Server:
         return {}
 
     def load(self, what, topic, **kw):
-        before = self.cpu()
+        before, core = self.cpu(), self.cpu(True)
         out = pairs(run(LOAD, what, self.addr(), topic, *[f"{k}={v}" for k, v in kw.items()]))
-        out["cpu"] = self.cpu() - before
+        out["cpu"], out["core"] = self.cpu() - before, self.cpu(True) - core
         return out
 
 
 LIBS = ""
-rows = []          # (figure, unit, {kind: [values]}, lower is better, note)
+rows = []          # (figure, unit, {kind: [values]})
 
 
-def figure(name, unit, lower=True, kinds=None, note=""):
+def figure(name, unit, kinds=None):
     def deco(f):
         if not re.search(arg.only, name) and not re.search(arg.only, f.__name__):
             return f
@@ -140,7 +146,7 @@ def figure(name, unit, lower=True, kinds=None, note=""):
                 finally:
                     all_servers[kind].close()
         if got and all(got.values()):
-            rows.append((name, unit, got, lower, note))
+            rows.append((name, unit, got))
             print(line(rows[-1]), flush=True)
         return f
     return deco
@@ -151,10 +157,10 @@ def num(x):
 
 
 def line(row):
-    name, unit, got, lower, note = row
+    name, unit, got = row
     med = {k: statistics.median(v) for k, v in got.items()}
-    cells = [f"{num(med[k])} ({num(min(got[k]))}–{num(max(got[k]))})" if k in med else "–" for k in ("rookery", "kafka", "null")]
-    ratio = lambda k: f"{med['rookery'] / med[k]:.3f}" if "rookery" in med and med.get(k) else "–"
+    cells = [f"{num(med[k])} ({num(min(got[k]))}–{num(max(got[k]))})" if k in med else "–" for k in REAL + ["null"]]
+    ratio = lambda k: " / ".join(num(med[o] / med[k]) if o in med else "–" for o in OURS) if med.get(k) else "–"
     return f"| {name} | {unit} | " + " | ".join(cells) + f" | {ratio('kafka')} | {ratio('null')} |"
 
 
@@ -166,19 +172,17 @@ if "kafka" in servers:
         print(f"# no Kafka here: {r.stderr.strip()}", file=sys.stderr)
         servers.remove("kafka")
 all_servers = {k: Server(k, arg.port + 10 * i) for i, k in enumerate(servers)}
-print("| figure | unit | rookery | Kafka | null | ÷ Kafka | ÷ null |\n| --- | --- | --- | --- | --- | --- | --- |")
+print(HEAD)
 
 
-def ready(s, *topics, extra=(), warm=None):
+def ready(s, *topics, extra=()):
     s.prepare(extra)
     s.start()
     for t in topics:
         s.topic(*t)
-    if warm and s.kind == "kafka":
-        warm()
 
 
-@figure("exec to first acknowledged acks=all record", "ms", kinds=["rookery", "kafka"])
+@figure("exec to first acknowledged acks=all record", "ms", kinds=REAL)
 def first(s, i):
     s.prepare()
     s.start()
@@ -189,28 +193,28 @@ def first(s, i):
     return pairs(run(LOAD, "first", s.addr(), "t"))["first_ms"]
 
 
-@figure("resident memory, idle", "MB", kinds=["rookery", "kafka"])
+@figure("resident memory, idle", "MB", kinds=REAL)
 def idle_memory(s, i):
     ready(s)
     time.sleep(2)
     return s.rss_mb()
 
 
-@figure("resident memory, 10,000 empty partitions", "MB", kinds=["rookery", "kafka"])
+@figure("resident memory, 10,000 empty partitions", "MB", kinds=REAL)
 def partitions_memory(s, i):
     ready(s, ("t", 5000), ("u", 5000))
     time.sleep(1)
     return s.rss_mb()
 
 
-@figure("resident memory after a load of 10 GB", "MB", kinds=["rookery", "kafka"])
+@figure("resident memory after a load of 10 GB", "MB", kinds=REAL)
 def loaded_memory(s, i):
     ready(s, ("t", 4, "retention.bytes=100000000", "segment.bytes=50000000"), extra=("log.retention.check.interval.ms=500", "log.segment.delete.delay.ms=0"))
     s.load("produce", "t", conns=4, parts=4, batch=1000000, bytes=int(10e9 * SCALE))
     return s.rss_mb()
 
 
-@figure("an idle node", "% of a core", kinds=["rookery", "kafka"])
+@figure("an idle node", "% of a core", kinds=REAL)
 def idle_cpu(s, i):
     ready(s)
     time.sleep(3)
@@ -252,104 +256,119 @@ def pollers_memory(s, i):
     return held(s, conns=5000, poll=1)[1]
 
 
-def perf(codec, record, records):
-    def f(s, i):
-        ready(s, ("t", 1))
-        go = lambda n: run(f"{BUILD}/rookery", "producer-perf-test", "--topic", "t", "--num-records", n, "--record-size", record, "--throughput", -1,
-                           "--producer-props", f"bootstrap.servers={s.addr()}", f"compression.type={codec}", "acks=all", "linger.ms=5")
-        n = int(records * SCALE)
-        if s.kind == "kafka":
-            go(n // 2)
-        a = s.cpu()
-        go(n)
-        return (s.cpu() - a) / (n * record / GB)
-    return f
+def warm(s, do, cost):
+    """Until three turns in a row were not 3 % cheaper than the cheapest before them."""
+    costs = []
+    while len(costs) < 4 or (len(costs) < 15 and min(costs[-3:]) < 0.97 * min(costs[:-3])):
+        costs.append(cost(do(s)))
+    print("# Kafka warms up:", " ".join(map(num, costs)), file=sys.stderr, flush=True)
 
 
-for codec, record, records in (("none", 1024, 2000000), ("lz4", 1024, 2000000), ("zstd", 1024, 2000000), ("none", 100, 5000000)):
-    figure(f"server CPU s per GB produced, librdkafka, {record}-byte records, {codec}", "s/GB")(perf(codec, record, records))
+def work(name, do, *figures, kinds=None, extra=(), first=None):
+    """do(server) tells what happened; each figure is (what, unit, function of that), the first one a cost. All servers
+    run, and take turns; what one has left unwritten is written before the next begins."""
+    if not re.search(arg.only, name):
+        return
+    running, told = [all_servers[k] for k in kinds or servers if k in servers], {}
+    try:
+        for s in running:
+            ready(s, ("t", PARTS), extra=extra)
+            (first or do)(s)
+            if s.kind == "kafka":
+                warm(s, do, figures[0][2])
+        for s in running * arg.repeat:
+            os.sync()
+            told.setdefault(s.kind, []).append(do(s))
+    except (RuntimeError, subprocess.TimeoutExpired) as e:  # a figure that cannot be had is shown as such
+        print(f"# {name}: {s.kind}: {e}", s.tail(), file=sys.stderr, flush=True)
+    finally:
+        for s in running:
+            s.close()
+    for what, unit, of in figures:
+        rows.append((f"{name}: {what}", unit, {k: [of(x) for x in v] for k, v in told.items()}))
+        print(line(rows[-1]), flush=True)
 
 
-def raw(batch, key):
-    def f(s, i):
-        ready(s, ("t", 1), warm=lambda: s.load("produce", "t", batch=batch, bytes=int(1e9 * SCALE)))
-        o = s.load("produce", "t", batch=batch, bytes=int(2e9 * SCALE), conns=2)
-        return o["mb_s"] if key == "mb_s" else o["cpu"] / (o["bytes"] / GB)
-    return f
+BYTES = ("server CPU", "s/GB", lambda o: o["cpu"] / o["bytes"] * GB), ("throughput", "MB/s", lambda o: o["mb_s"])
+REQUESTS = ("server CPU", "µs", lambda o: 1e6 * o["cpu"] / o["requests"]), ("throughput", "requests/s", lambda o: o["requests_s"])
+CORE = ("the core's thread", "µs", lambda o: 1e6 * o["core"] / o["requests"])
+SECONDS = 1 if arg.quick else 5
 
 
-for batch, n in ((16384, "16 KiB"), (1000000, "1 MiB")):
-    figure(f"raw produce, {n} batches: server CPU", "s/GB")(raw(batch, "cpu"))
-    figure(f"raw produce, {n} batches", "MB/s", lower=False)(raw(batch, "mb_s"))
+def perf(program, record, records, *settings):
+    def do(s):
+        n, before = int(records * SCALE), s.cpu()
+        said = run(*program, "--topic", "t", "--num-records", n, "--record-size", record, "--throughput", -1, "--producer-props",
+                   f"bootstrap.servers={s.addr()}", *settings)
+        return {"cpu": s.cpu() - before, "bytes": n * record, "mb_s": float(re.findall(r"([\d.]+) records/sec", said)[-1]) * record / 1e6}
+    return do
 
 
-@figure("server CPU s per GB fetched from the page cache", "s/GB")
-def fetched(s, i):
-    ready(s, ("t", 1))
-    s.load("produce", "t", batch=1000000, bytes=int(2e9 * SCALE))
-    if s.kind == "kafka":
-        s.load("fetch", "t", bytes=int(1e9 * SCALE))
-    o = s.load("fetch", "t", bytes=int(1.9e9 * SCALE))
-    return o["cpu"] / (o["bytes"] / GB)
+def producing(**how):
+    return lambda s: s.load("produce", "t", **how)
 
 
-@figure("server CPU s per GB fetched, one producer to 8 tail consumers", "s/GB")
-def tails(s, i):
-    ready(s, ("t", 1), warm=lambda: s.load("produce", "t", batch=100000, bytes=int(0.5e9 * SCALE)))
+def tails(s):
     each = int(0.5e9 * SCALE)
     q = subprocess.Popen([LOAD, "fetch", s.addr(), "t", "conns=8", "tail=1", f"bytes={each}"], stdout=subprocess.PIPE, text=True)
     time.sleep(0.5)
-    a = s.cpu()
+    before = s.cpu()
     s.load("produce", "t", batch=100000, bytes=int(each * 1.1))
-    return (s.cpu() - a) / (pairs(q.communicate()[0])["bytes"] / GB)
+    return pairs(q.communicate()[0]) | {"cpu": s.cpu() - before}
 
 
-def requests(conns):
-    def f(s, i):
-        ready(s, ("t", 1), warm=lambda: s.load("produce", "t", batch=1, record=100, conns=conns, seconds=5))
-        o = s.load("produce", "t", batch=1, record=100, conns=conns, seconds=3 if arg.quick else 5)
-        return 1e6 * o["cpu"] / o["requests"]
-    return f
-
-
+work("Java's producer as it comes, 1 KiB records", perf([f"{ROOT}/tests/interop/kafka/kafka", "kafka-producer-perf-test"], 1024, 1000000), *BYTES)
+for codec, record, records in (("none", 1024, 1000000), ("lz4", 1024, 1000000), ("zstd", 1024, 1000000), ("none", 100, 5000000)):
+    work(f"librdkafka, {record}-byte records, {codec}",
+         perf([f"{BUILD}/rookery", "producer-perf-test"], record, records, f"compression.type={codec}", "acks=all", "linger.ms=5"), *BYTES)
+SIXTEEN = producing(batch=16384, conns=24, parts=PARTS, bytes=int(1e9 * SCALE))
+work("raw 16 KiB batches, 24 connections", SIXTEEN, *BYTES)
+work("raw 1 MiB batches, 2 connections", producing(batch=1000000, conns=2, bytes=int(1.5e9 * SCALE)), *BYTES)
+work("fetched from the page cache", lambda s: s.load("fetch", "t", conns=4, bytes=int(1.9e9 * SCALE)), *BYTES, first=producing(batch=1000000, bytes=int(2e9 * SCALE)))
+work("one producer to 8 tail consumers", tails, BYTES[0])
 for conns in (1, 100, 1000):
-    figure(f"server CPU per produce request of one 100-byte record, {conns:,} connections", "µs")(requests(conns))
+    work(f"one 100-byte record a request, {conns:,} connections", producing(batch=1, record=100, conns=conns, parts=PARTS, seconds=SECONDS), *REQUESTS)
+for rate, key in ((1000, "p50"), (10000, "p99")):
+    work(f"produce to consume at {rate:,}/s", lambda s: s.load("e2e", "t", rate=rate, seconds=2 * SECONDS),
+         ("server CPU", "µs", lambda o: 1e6 * o["cpu"] / o["sent"]), (key, "µs", lambda o: o[key + "_us"]),
+         first=lambda s: (s.load("produce", "t", batch=1, record=100, bytes=2000000), s.load("e2e", "t", rate=10000, seconds=2)))
+work("flush.messages=1, 100 connections", producing(batch=1, record=100, conns=100, parts=PARTS, seconds=SECONDS), *REQUESTS,
+     kinds=["safe", "kafka"], extra=["log.flush.interval.messages=1"])
+
+# --- ceilings, and the two sides of a connection that is lent: with ROOKERY_THREADS every one is
+for threads in "01":
+    os.environ["ROOKERY_THREADS"] = threads
+    work(f"ceiling, {threads} network threads, 16 KiB batches", SIXTEEN, *REQUESTS, CORE, kinds=["rookery"])
+    work(f"ceiling, {threads} network threads, 100-byte records", producing(batch=1, record=100, conns=100, parts=PARTS, seconds=SECONDS),
+         *REQUESTS, CORE, kinds=["rookery"])
+del os.environ["ROOKERY_THREADS"]
 
 
-def latency(rate, key):
-    def f(s, i):
-        ready(s, ("t", 1), warm=lambda: s.load("e2e", "t", rate=rate, seconds=4))
-        return s.load("e2e", "t", rate=rate, seconds=4)[key]
-    return f
+def crowded(s):
+    """Twenty topics of 5,000; each partition of the first has a record."""
+    ready(s)
+    o = {"ms": sum(s.topic(f"p{i}", 5000)["visible_ms"] for i in range(20))}
+    s.load("produce", "p0", batch=1, record=100, conns=5000, parts=5000, bytes=1)
+    o["mb"] = s.rss_mb()
+    s.stop()
+    s.start(wait=False)
+    return o | pairs(run(LOAD, "first", s.addr(), "p19"))
 
 
-figure("end to end at 1,000 records/s, p50", "µs")(latency(1000, "p50_us"))
-figure("end to end at 10,000 records/s, p99", "µs")(latency(10000, "p99_us"))
+work("ceiling, 100,000 partitions", crowded, ("made and visible", "ms", lambda o: o["ms"]), ("resident memory", "MB", lambda o: o["mb"]),
+     ("start after a clean stop", "ms", lambda o: o["first_ms"]), kinds=["safe"], first=lambda s: None)
+work(f"ceiling, {arg.connections:,} idle connections", lambda s: held(s, conns=arg.connections), ("CPU", "% of a core", lambda o: o[0]),
+     ("memory each", "KiB", lambda o: o[1]), kinds=["safe"], first=lambda s: None)
 
 
-def stable(parts, batch, key):
-    def f(s, i):
-        extra = ("log.write.caching=false",) if s.kind == "rookery" else ("log.flush.interval.messages=1",)
-        ready(s, ("t", parts), extra=extra if key != "mb_s" or s.kind == "rookery" else (),
-              warm=lambda: s.load("produce", "t", batch=batch, record=min(100, batch) if batch < 1000 else 1024, conns=100, parts=parts, seconds=3))
-        o = s.load("produce", "t", batch=batch, record=100 if batch < 1000 else 1024, conns=100 if batch < 1000 else 4, parts=parts, seconds=3 if arg.quick else 5)
-        return o[key]
-    return f
-
-
-figure("stable storage before each ack, 100 producers, 1 partition", "requests/s", lower=False, kinds=["rookery", "kafka"])(stable(1, 1, "requests_s"))
-figure("stable storage before each ack, 100 producers, 6 partitions", "requests/s", lower=False, kinds=["rookery", "kafka"])(stable(6, 1, "requests_s"))
-figure("stable storage before each ack, 1 MiB batches (Kafka: without fsync)", "MB/s", lower=False, kinds=["rookery", "kafka"])(stable(1, 1000000, "mb_s"))
-
-
-@figure("10,000 partitions until every leader is visible", "ms", kinds=["rookery", "kafka"])
+@figure("10,000 partitions until every leader is visible", "ms", kinds=REAL)
 def create_partitions(s, i):
     ready(s)
     # Kafka (and so rookery) refuses more than 10,000 records for one request: two topics of 5,000.
     return s.topic("t", 5000)["visible_ms"] + s.topic("u", 5000)["visible_ms"]
 
 
-@figure("1,000 topics in a request until visible", "ms", kinds=["rookery", "kafka"])
+@figure("1,000 topics in a request until visible", "ms", kinds=REAL)
 def create_topics(s, i):
     ready(s)
     return pairs(run(LOAD, "many", s.addr(), "m", 1000))["visible_ms"]
@@ -367,10 +386,10 @@ def restart(parts, bytes_, sig, once):
     return f
 
 
-figure("start after a clean stop, 10,000 partitions", "ms", kinds=["rookery", "kafka"])(restart(10000, 1e6, signal.SIGTERM, True))
-figure("start after kill -9, 1,000 partitions", "ms", kinds=["rookery", "kafka"])(restart(1000, 1e7, signal.SIGKILL, True))
-figure("start after kill -9, a 5 GB log", "ms", kinds=["rookery", "kafka"])(restart(1, 5e9 * SCALE, signal.SIGKILL, True))
+figure("start after a clean stop, 10,000 partitions", "ms", kinds=REAL)(restart(10000, 1e6, signal.SIGTERM, True))
+figure("start after kill -9, 1,000 partitions", "ms", kinds=REAL)(restart(1000, 1e7, signal.SIGKILL, True))
+figure("start after kill -9, a 5 GB log", "ms", kinds=REAL)(restart(1, 5e9 * SCALE, signal.SIGKILL, True))
 
 if arg.out:
     with open(arg.out, "w") as f:
-        f.write("| figure | unit | rookery | Kafka | null | ÷ Kafka | ÷ null |\n| --- | --- | --- | --- | --- | --- | --- |\n" + "\n".join(map(line, rows)) + "\n")
+        f.write(HEAD + "\n" + "\n".join(map(line, rows)) + "\n")
