@@ -98,17 +98,19 @@ ping(struct host_world *w, uint32_t i)
 {
 	struct host_porter *p = w->crew.porter[i];
 
-	if (p->pinged_ms == 0) {
+	p->waited_ms += rk_min(w->now_ms - w->crew.reviewed_ms, REVIEW_MS); /* the whole process may have been stopped */
+	if (!p->pinged) {
 		if (p->silent)
 			rk_say(RK_INFO, "The thread network-%" PRIu32 " answers again.", i + 1);
 		p->silent = false;
-		p->pinged_ms = w->now_ms;
+		p->pinged = true;
+		p->waited_ms = 0;
 		host_ring_put(&p->to, (struct host_message){ .what = HOST_PING });
-	} else if (!p->silent && w->now_ms - p->pinged_ms >= SILENT_MS) {
+	} else if (!p->silent && p->waited_ms >= SILENT_MS) {
 		p->silent = true;
 		rk_say(RK_ERROR, "The thread network-%" PRIu32 " has not answered for %" PRId64 " s: %" PRIu32 " connections "
 		    "wait for it, and it gets no others. Look for a disk that hangs; if it goes on, restart the node.", i + 1,
-		    (w->now_ms - p->pinged_ms) / 1000, p->loans);
+		    p->waited_ms / 1000, p->loans);
 	}
 }
 

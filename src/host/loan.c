@@ -196,7 +196,7 @@ host_loans_hear(struct host_porter *p)
 {
 	for (struct host_message m; host_ring_take(&p->from, &m);) {
 		if (m.what == HOST_PING) {
-			p->pinged_ms = 0;
+			p->pinged = false;
 			continue;
 		}
 		struct host_conn *c = m.loan->conn;

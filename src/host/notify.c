@@ -107,15 +107,15 @@ enum { ASK_MS = 100 };
 void
 host_notify_turn(struct host_world *w)
 {
-	feed_watchdog(w);
 	w->unasked = w->serving && !w->stopping && w->now_ms < w->asked_ms + ASK_MS;
-	if (w->unasked)
-		return;
-	const char *why = node_why(w->node);
-	w->asked_ms = w->now_ms;
-	w->serving = why == NULL && !w->stopping;
-	if (w->managed)
-		report(w, why);
+	if (!w->unasked) {
+		const char *why = node_why(w->node);
+		w->asked_ms = w->now_ms;
+		w->serving = why == NULL && !w->stopping;
+		if (w->managed)
+			report(w, why);
+	}
+	feed_watchdog(w);
 }
 
 int64_t

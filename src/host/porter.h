@@ -38,7 +38,8 @@ struct host_porter {
 	pthread_t thread;
 	struct event heard;
 	uint32_t loans;
-	int64_t pinged_ms; /* 0: it has answered */
+	bool pinged;       /* and has not answered */
+	int64_t waited_ms; /* for that, while the core ran */
 	bool silent;       /* for so long that it was said */
 	/* its own, while it runs */
 	struct host_world world;

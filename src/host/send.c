@@ -417,8 +417,7 @@ static void
 send_turn(struct host_conn *c)
 {
 	struct host_world *w = world_of(c);
-	bool alone = c->heavy && w->turns.since_us - w->short_us > HOST_ALONE_MS * 1000;
-	uint32_t budget = alone ? HOST_CHUNK : HOST_GIVE, left = shift(c);
+	uint32_t budget = HOST_GIVE, left = shift(c);
 	struct gather g;
 
 	(void)rk_work_for(c->conn.env, &c->conn.took_ns);
@@ -442,8 +441,6 @@ send_turn(struct host_conn *c)
 	}
 	if (c->closing && c->head == NULL)
 		host_conn_kill(c, RK_DEBUG, "the last answer has left");
-	if (!c->heavy && c->head == NULL)
-		w->short_us = w->turns.since_us;
 	c->heavy = c->head != NULL;
 	host_conn_wants_write(c);
 }

@@ -20,7 +20,6 @@ enum {
 	HOST_CHUNK = 1024 * 1024,  /* at most this much of a file piece is looked for, or read ahead, at a time */
 	HOST_TURN = 256 * 1024,    /* one connection's share of one pass, in: a fraction of a millisecond */
 	HOST_GIVE = 64 * 1024,     /* and out: some 40 us, for which a quiet client's request waits */
-	HOST_ALONE_MS = 1000,      /* nobody had a short answer for so long: long ones go out by HOST_CHUNK */
 	HOST_TURN_US = 200,        /* a turn that has taken so long looks at the sockets again */
 	HOST_ANSWER_MAX = 1 << 30,  /* of a frame on a connection we made: a fetch may be long */
 	HOST_IOV = 64,
@@ -338,7 +337,6 @@ struct host_world {
 	uint32_t chance_left;
 	struct rk_list ready, dirty, idle, kept, reaching, closing, dead;
 	struct rk_list eager, heavy; /* come after ready and dirty: those of whom there is more than one turn's work */
-	int64_t short_us;            /* the last turn in which an answer of less than HOST_GIVE was sent */
 	struct rk_map ips; /* struct host_ip by address */
 	uint32_t conns;
 	struct host_limits *limits; /* max.connections.per.ip.overrides, understood */

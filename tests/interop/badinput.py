@@ -41,7 +41,9 @@ def rss():
 
 
 def fds():
-    return len(os.listdir(f"/proc/{opt.pid}/fd"))
+    """But for the five that each network thread has from its start on."""
+    names = [open(f"/proc/{opt.pid}/task/{t}/comm").read() for t in os.listdir(f"/proc/{opt.pid}/task")]
+    return len(os.listdir(f"/proc/{opt.pid}/fd")) - 5 * sum(x.startswith("network-") for x in names)
 
 
 def alive():

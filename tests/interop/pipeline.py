@@ -309,7 +309,8 @@ def idempotent(peer):
         out.append([a[1] for a in out] == [("NONE", n // 2) for n in range(400)])
         for n in (195, 196, 197, 198, 199, 190, 201, 200, 201, 203, 202):
             p.produce_to(t, [numbered(n)], pid=pid, epoch=epoch, seq=n)
-        p.produce_to(t, [b"stranger"], pid=pid, epoch=epoch + 1, seq=5).produce_to(t, [b"x"], acks=0, pid=pid, epoch=epoch, seq=203).end_of(t)
+        p.produce_to(t, [b"stranger"], pid=pid, epoch=epoch + 1, seq=5).produce_to(t, [b"x"], acks=0, pid=pid, epoch=epoch, seq=203)
+        p.fetch_of(t, 203, wait_ms=15000, min_bytes=1).end_of(t)  # what nobody waited for shows when it is on stable storage
         out += p.gather()
     return out, peer.settled(t), peer.values(t, 1) == [numbered(n) for n in range(200)]
 
