@@ -39,7 +39,8 @@ def put(conf):
 
 
 def fill(conf):
-    p = confluent_kafka.Producer(conf | {"batch.size": 100000})  # a batch comes whole: one of a megabyte is 3 % of a measurement
+    # A little more than a fetch asks for: then it brings one whole batch, and no part of the next, which would count and be thrown away.
+    p = confluent_kafka.Producer(conf | {"batch.size": 110000, "linger.ms": 1000})
     for _ in range(size * 1000):
         p.produce(topic, bytes(1000), partition=0)
         p.poll(0)
