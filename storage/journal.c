@@ -159,7 +159,7 @@ put_copies(struct st_journal *j)
 	rk_put32(w->bytes + 12, w->len);
 	rk_put64(w->bytes + 16, j->number);
 	rk_put64(w->bytes + 24, j->first[oldest]);
-	rk_put32(w->bytes + 8, rk_crc32c(0, w->bytes + 12, w->len - 12));
+	rk_put32(w->bytes + 8, st_journal_crc(w->bytes, w->len));
 	j->at += put(j, RK_BLOCK + (uint64_t)here * j->half_bytes + j->at);
 	rk_assert(j->at <= j->half_bytes);
 }

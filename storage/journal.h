@@ -15,7 +15,7 @@
  *
  *	block 0     u32 CRC-32C of the next 36 bytes, u32 version (1), the directory's id, u64 secret, u64 file size
  *	two halves  of writes, each filled up to whole blocks, so that no block is written twice while it counts:
- *	            u64 secret, u32 CRC-32C of the rest, u32 length, u64 number, u64 number of the oldest that counts,
+ *	            u64 secret, u32 CRC-32C of all else, u32 length, u64 number, u64 number of the oldest that counts,
  *	            and copies: u64 tag, u32 position in the segment, u32 length, whole batches
  *
  * Each process draws its own secret: neither an earlier one's writes nor a client's bytes pass for a write. */
@@ -27,6 +27,13 @@
 #define ST_JOURNAL_FILE "rookery-journal"
 #define ST_TAG_SUFFIX ".journaled"
 enum { ST_JOURNAL_VERSION = 1, ST_JOURNAL_HEAD = 40, ST_WRITE_HEAD = 32, ST_COPY_HEAD = 16, ST_WRITE_MAX = 1 << 20 };
+
+/* With the secret: a write that is torn behind it must not make an earlier process's pass for a new one. */
+static inline uint32_t
+st_journal_crc(const uint8_t *bytes, uint32_t len)
+{
+	return rk_crc32c(rk_crc32c(0, bytes, 8), bytes + 12, len - 12);
+}
 
 struct st_dir;
 struct st_log;

@@ -79,7 +79,7 @@ read_writes(struct st_redo *r)
 			continue;
 		if ((err = rk_file_read(r->file, at, r->bytes, len)) != RK_OK)
 			return err;
-		if (rk_get32(r->bytes + 8) != rk_crc32c(0, r->bytes + 12, len - 12))
+		if (rk_get32(r->bytes + 8) != st_journal_crc(r->bytes, len))
 			continue;
 		take_write(r, at, len);
 		at += (len - 1) / RK_BLOCK * RK_BLOCK;

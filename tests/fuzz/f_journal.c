@@ -31,7 +31,7 @@ LLVMFuzzerTestOneInput(const uint8_t *p, size_t n)
 	uint32_t len = rk_get32(w + 12);
 	rk_assert(rk_file_read(f, 24, w, 8) == RK_OK);
 	if (len >= 12 && len <= MOST)
-		rk_put32(w + 8, rk_crc32c(0, w + 12, len - 12));
+		rk_put32(w + 8, st_journal_crc(w, len));
 	rk_assert(rk_file_write(f, RK_BLOCK, w, (uint32_t)rk_min(len, MOST)) == RK_OK);
 	rk_file_drop(f);
 	rk_assert(st_dir_open(&shelf.w.env, "/d", &shelf.meta, &shelf.dir, &how) == RK_OK);

@@ -72,7 +72,7 @@ journal(void *arg, const char *path, struct sim_inode *inode, uint64_t size)
 	for (uint64_t at = RK_BLOCK; at < size && sim_inode_peek(inode, true, at, w, ST_WRITE_HEAD); at += RK_BLOCK) {
 		uint32_t len = rk_get32(w + 12);
 		if (memcmp(w, head + 24, 8) == 0 && len >= ST_WRITE_HEAD && len <= sizeof w
-		    && sim_inode_peek(inode, true, at, w, len) && rk_get32(w + 8) == rk_crc32c(0, w + 12, len - 12))
+		    && sim_inode_peek(inode, true, at, w, len) && rk_get32(w + 8) == st_journal_crc(w, len))
 			take_write(f, w, len, at);
 	}
 }

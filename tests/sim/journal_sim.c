@@ -148,6 +148,8 @@ main(int argc, char **argv)
 		rk_event("seed", (int64_t)seed, 0);
 		history(seed);
 	}
+	if (argc == 1)
+		history(21691); /* a write torn behind its secret made an old one look new, and the journal damaged */
 	printf("%" PRIu64 " power cuts, %" PRIu64 " records came back from the journal, none was lost\n", cuts, saved);
 	return saved == 0 && to - from > 10;
 }

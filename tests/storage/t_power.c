@@ -449,6 +449,8 @@ history(uint64_t seed)
 		}
 		if (below(2) == 0)
 			st_dir_flush(dir);
+		if (st_log_broken(lg))
+			power_goes();
 	}
 	power_goes();
 	sim_world_crash(&w, true);
