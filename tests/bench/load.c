@@ -179,8 +179,7 @@ produce(int argc, char **argv)
 {
 	int n = (int)opt(argc, argv, "conns", 1), parts = (int)opt(argc, argv, "parts", 1);
 	int64_t bytes = opt(argc, argv, "bytes", 0), batch = opt(argc, argv, "batch", 16384);
-	int64_t until = now_us() + opt(argc, argv, "seconds", 5) * 1000000, sent = 0, done = 0,
-		errors = 0;
+	int64_t sent = 0, done = 0, errors = 0;
 	int ep = epoll_create1(0);
 	uint8_t *b = malloc((size_t)batch + 65536 + (size_t)opt(argc, argv, "record", 1024));
 	size_t blen = make_batch(b, (size_t)batch, (size_t)opt(argc, argv, "record", 1024));
@@ -192,7 +191,7 @@ produce(int argc, char **argv)
 		req[i] =
 		    make_produce(topic_of, i, (int)opt(argc, argv, "acks", -1), b, blen, &size);
 	struct conn *c = open_conns(n, ep);
-	int64_t start = now_us(), open = 0;
+	int64_t start = now_us(), until = start + opt(argc, argv, "seconds", 5) * 1000000, open = 0;
 	for (int i = 0; i < n; i++, open++) {
 		c[i].part = i % parts;
 		c[i].sent_us = now_us();
