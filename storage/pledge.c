@@ -14,6 +14,7 @@ struct process {
 struct pledge {
 	struct process at[PROCESSES];
 	uint32_t count;
+	bool asks; /* the last one */
 };
 
 static bool
@@ -48,6 +49,7 @@ parse(struct rk_str rest, struct pledge *p)
 		    || word.len >= WORD || !st_text_int(&line, 0, &x->written_ms))
 			return false;
 		rk_str_copy(x->boot, WORD, word);
+		p->asks = st_text_word(&line, &word) && rk_str_is(word, "asks");
 	}
 	rk_assert(p->count <= PROCESSES);
 	return p->count > 0;
@@ -104,8 +106,17 @@ st_pledge_holds(struct st_dir *d, struct rk_uuid process, bool *rebooted)
 	return from < p.count;
 }
 
+struct rk_uuid
+st_pledge_asker(struct st_dir *d)
+{
+	struct pledge p;
+
+	rk_assert(d->magic == ST_DIR_MAGIC && !d->pledge_broken);
+	return read_it(d, &p) && p.asks ? p.at[p.count - 1].id : (struct rk_uuid){ { 0 } };
+}
+
 enum rk_err
-st_pledge_give(struct st_dir *d, struct rk_uuid since, struct rk_uuid process)
+st_pledge_give(struct st_dir *d, struct rk_uuid since, struct rk_uuid process, bool asks)
 {
 	char path[PATH_MAX], text[TEXT_MAX], id[RK_UUID_TEXT];
 	int64_t now = rk_wall(d->env);
@@ -115,13 +126,16 @@ st_pledge_give(struct st_dir *d, struct rk_uuid since, struct rk_uuid process)
 	if (!path_of(d, path))
 		return RK_KAFKA_STORAGE_ERROR;
 	uint32_t from = !rk_uuid_zero(since) && read_it(d, &p) ? find(&p, since) : (p.count = 0);
+	if (from < p.count && rk_uuid_eq(p.at[p.count - 1].id, process))
+		p.count--;
 	if (p.count - from == PROCESSES) /* it has not come as far as registering for so often: enough is enough */
 		from = p.count;
 	int n = snprintf(text, sizeof text, "1\n");
 	for (uint32_t i = from; i < p.count; i++)
 		n += snprintf(text + n, sizeof text - (size_t)n, "%s %s %" PRId64 "\n", rk_uuid_text(p.at[i].id, id), p.at[i].boot,
 		    p.at[i].written_ms);
-	n += snprintf(text + n, sizeof text - (size_t)n, "%s %s %" PRId64 "\n", rk_uuid_text(process, id), boot(d), now);
+	n += snprintf(text + n, sizeof text - (size_t)n, "%s %s %" PRId64 "%s\n", rk_uuid_text(process, id), boot(d), now,
+	    asks ? " asks" : "");
 	rk_assert((size_t)n < sizeof text);
 	d->pledge_broken = false;
 	return rk_env_spill(d->env, path, text, (uint32_t)n);

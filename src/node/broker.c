@@ -35,16 +35,15 @@ node_broker_seen(struct node *n, int32_t id)
 
 /* Before it registers as another incarnation. */
 void
-node_broker_pledge(struct node_broker *b)
+node_broker_pledge(struct node_broker *b, bool asks)
 {
 	if (!b->pledged)
-		b->previous_epoch = node_pledge_renew(b->node, b->previous_epoch);
+		b->previous_epoch = node_pledge_renew(b->node, b->previous_epoch, asks);
 	b->pledged = true;
 }
 
-/* The logs were checked, and lack something that was promised: it registers once more, as one that lost records. */
-static bool
-takes_back(struct node_broker *b)
+bool
+node_broker_takes_back(struct node_broker *b)
 {
 	struct node *n = b->node;
 
@@ -129,7 +128,8 @@ node_broker_turn(struct node *n)
 		else if (!node_leads(n) && node_caught_up(n))
 			node_broker_enter_there(b);
 	}
-	if (b->phase == CATCHING && in_image(b) && node_broker_load(b) && !takes_back(b)) {
+	if (b->phase == CATCHING && in_image(b) && node_broker_load(b) && !node_broker_takes_back(b)) {
+		node_pledge_begin(n);
 		b->phase = STANDING;
 		node_broker_beat_now(b);
 	}

@@ -58,9 +58,13 @@ node_broker_enter_here(struct node_broker *b)
 
 	if (node_metadata_version(n) == 0 || !node_broker_load(b)) /* the bootstrap records come first */
 		return;
+	if (b->pledged && node_broker_takes_back(b)) /* it has asked another node, which may have registered it */
+		return;
 	if (node_pledge_broken(n))
 		b->previous_epoch = -1;
-	node_broker_pledge(b);
+	if (b->pledged)
+		node_pledge_begin(n);
+	node_broker_pledge(b, false);
 	b->phase = ENTERING;
 	b->enter = (struct node_errand){ .plan = plan_enter, .done = entered };
 	node_errand_add(n, &b->enter);
@@ -110,7 +114,7 @@ void
 node_broker_enter_there(struct node_broker *b)
 {
 	rk_timer_stop(&b->node->timers, &b->next);
-	node_broker_pledge(b);
+	node_broker_pledge(b, true);
 	b->phase = ENTERING;
 	tell_registration(b);
 }

@@ -42,7 +42,9 @@ struct node_broker {
 
 /* --- broker.c: the steps */
 void node_broker_arm(struct node_broker *, int64_t in_ms);   /* the next heartbeat or registration */
-void node_broker_pledge(struct node_broker *);               /* before it registers as another incarnation */
+void node_broker_pledge(struct node_broker *, bool asks);    /* before it registers as another incarnation */
+/* The logs were checked, and lack something that was promised: it registers once more, as one that lost records. */
+rk_must_use bool node_broker_takes_back(struct node_broker *);
 rk_must_use bool node_broker_load(struct node_broker *);     /* the logs, once; false: the node has failed */
 const struct node_seen *node_broker_own(struct node_broker *); /* this broker, as the image has it */
 void node_broker_set_in(struct node_broker *);               /* unfenced: clients are served */

@@ -107,7 +107,7 @@ struct node {
 	struct node_wishes *wishes;
 	struct node_controller *controller;
 	struct rk_uuid incarnation; /* of this process */
-	struct rk_uuid broker_incarnation; /* the same, until it must take back what it said of its logs (pledge.c) */
+	struct rk_uuid broker_incarnation; /* the same, unless it goes on under another name (pledge.c) */
 	struct node_dirs *dirs_told;
 	struct node_follow *follow; /* NULL: no partitions are followed here */
 	struct node_isr *isr;
@@ -278,8 +278,11 @@ struct node_seen { /* a broker, as the image has it */
 struct node_seen node_broker_seen(struct node *, int32_t id);
 /* --- pledge.c: what this broker says of the life before this one */
 /* Before it registers, once for each incarnation. The epoch to tell as the previous one: clean when that is known (-1:
- * it was not stopped cleanly), or that of a life that crashed and lost nothing; -1: it may have. Waits. */
-int64_t node_pledge_renew(struct node *, int64_t clean);
+ * it was not stopped cleanly), or that of a life that crashed and lost nothing; -1: it may have. asks: another
+ * node's controller is asked, and the incarnation may become that of a process which had no answer. Waits. */
+int64_t node_pledge_renew(struct node *, int64_t clean, bool asks);
+/* Before it does anything as that incarnation: no other process takes the name from now on. Waits. */
+void node_pledge_begin(struct node *);
 /* The logs were looked at since, and something that was promised is not there. */
 bool node_pledge_broken(const struct node *);
 

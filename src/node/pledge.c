@@ -11,6 +11,11 @@
  * registered: then it takes back what it said and registers once more, as another incarnation (broker.c). Until then it
  * is fenced, and fenced it leads nothing.
  *
+ * A process may die while its registration is on its way into the log, where the next one cannot see it yet: the epoch
+ * in the image is then the former one or not, and nobody knows. So the next one asks under the same name. Either the
+ * controller has that incarnation, and nothing changes, or it has the one before it, whose epoch is told. Before a name
+ * is used for anything else the directories note that it is not to be had again.
+ *
  * The only broker of a cluster does not say so: nobody could take over from it, and its partitions are to get a new
  * leader epoch, which after a clean stop they do not. */
 #include "src/node/inside.h"
@@ -44,12 +49,30 @@ caches(struct node *n)
 	return any;
 }
 
+/* Who asked after that one and did nothing else, as all directories have it; zero: nobody. */
+static struct rk_uuid
+asker(struct node *n, struct rk_uuid last)
+{
+	struct rk_uuid none = { { 0 } }, found = none;
+
+	for (uint32_t i = 0; i < n->dirs; i++) {
+		if (st_dir_failed(n->dir[i]))
+			continue;
+		struct rk_uuid here = st_pledge_asker(n->dir[i]);
+		if (rk_uuid_zero(here) || rk_uuid_eq(here, last) || (!rk_uuid_zero(found) && !rk_uuid_eq(here, found)))
+			return none;
+		found = here;
+	}
+	return found;
+}
+
 int64_t
-node_pledge_renew(struct node *n, int64_t clean)
+node_pledge_renew(struct node *n, int64_t clean, bool asks)
 {
 	struct node_seen last = node_broker_seen(n, n->conf->node_id);
 	struct rk_uuid none = { { 0 } };
 	bool holds = last.epoch >= 0, rebooted = false;
+	int64_t previous = clean;
 
 	rk_assert(!rk_uuid_zero(n->broker_incarnation) && !rk_uuid_eq(last.incarnation, n->broker_incarnation));
 	for (uint32_t i = 0; i < n->dirs; i++)
@@ -57,16 +80,32 @@ node_pledge_renew(struct node *n, int64_t clean)
 			holds = holds && st_pledge_holds(n->dir[i], last.incarnation, &rebooted);
 	if (holds && clean < 0 && rebooted && caches(n))
 		holds = false;
+	if (holds && clean < 0 && !alone(n)) {
+		rk_say(RK_INFO, "The last stop was not clean, but nothing that was acknowledged is lost%s.",
+		    rebooted ? "" : " (this machine has run on)");
+		previous = last.epoch;
+	}
+	struct rk_uuid before = holds && asks && previous >= 0 ? asker(n, last.incarnation) : none;
+	if (!rk_uuid_zero(before))
+		n->broker_incarnation = before;
 	for (uint32_t i = 0; i < n->dirs; i++)
 		if (!st_dir_failed(n->dir[i])
-		    && st_pledge_give(n->dir[i], holds ? last.incarnation : none, n->broker_incarnation) != RK_OK)
+		    && st_pledge_give(n->dir[i], holds ? last.incarnation : none, n->broker_incarnation, asks) != RK_OK)
 			rk_say(RK_WARN, "%s: it could not be written down that this broker has it now: should it crash, it is taken "
 			    "for one that lost records.", st_dir_path(n->dir[i]));
-	if (clean >= 0 || !holds || alone(n))
-		return clean;
-	rk_say(RK_INFO, "The last stop was not clean, but nothing that was acknowledged is lost%s.",
-	    rebooted ? "" : " (this machine has run on)");
-	return last.epoch;
+	return previous;
+}
+
+void
+node_pledge_begin(struct node *n)
+{
+	for (uint32_t i = 0; i < n->dirs; i++) {
+		struct st_dir *d = n->dir[i];
+		if (st_dir_failed(d) || st_pledge_broken(d) || rk_uuid_zero(st_pledge_asker(d)))
+			continue;
+		if (st_pledge_give(d, n->broker_incarnation, n->broker_incarnation, false) != RK_OK)
+			st_pledge_break(d, "it could not be written down that this broker is registered");
+	}
 }
 
 bool

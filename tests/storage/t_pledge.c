@@ -56,35 +56,51 @@ holds(struct rk_uuid of)
 START_TEST(it_vouches_for_those_who_had_it_since_it_was_whole)
 {
 	ck_assert(!holds(one));
-	ck_assert_int_eq(st_pledge_give(x.dir, none, one), RK_OK);
+	ck_assert_int_eq(st_pledge_give(x.dir, none, one, false), RK_OK);
 	open_it();
 	ck_assert(holds(one));
 	ck_assert(!rebooted);
 	ck_assert(!holds(two));
 	/* The next one crashes before it has registered: the controllers know the first. */
-	ck_assert_int_eq(st_pledge_give(x.dir, one, two), RK_OK);
+	ck_assert_int_eq(st_pledge_give(x.dir, one, two, false), RK_OK);
 	ck_assert(holds(one));
 	ck_assert(holds(two));
-	ck_assert_int_eq(st_pledge_give(x.dir, two, three), RK_OK);
+	ck_assert_int_eq(st_pledge_give(x.dir, two, three, false), RK_OK);
 	ck_assert(!holds(one));
-	ck_assert_int_eq(st_pledge_give(x.dir, none, one), RK_OK);
+	ck_assert_int_eq(st_pledge_give(x.dir, none, one, false), RK_OK);
 	ck_assert(!holds(three));
+}
+END_TEST
+
+START_TEST(a_name_can_be_had_again_while_it_only_asks)
+{
+	ck_assert_int_eq(st_pledge_give(x.dir, none, one, false), RK_OK);
+	ck_assert(rk_uuid_zero(st_pledge_asker(x.dir)));
+	for (int i = 0; i < 40; i++) { /* more often than the file has lines */
+		ck_assert_int_eq(st_pledge_give(x.dir, one, two, true), RK_OK);
+		open_it();
+		ck_assert(rk_uuid_eq(st_pledge_asker(x.dir), two));
+		ck_assert(holds(one));
+	}
+	ck_assert_int_eq(st_pledge_give(x.dir, two, two, false), RK_OK);
+	ck_assert(rk_uuid_zero(st_pledge_asker(x.dir)));
+	ck_assert(holds(two));
 }
 END_TEST
 
 START_TEST(another_boot_is_told)
 {
-	ck_assert_int_eq(st_pledge_give(x.dir, none, one), RK_OK);
+	ck_assert_int_eq(st_pledge_give(x.dir, none, one, false), RK_OK);
 	boot_name = "second";
 	ck_assert(holds(one));
 	ck_assert(rebooted);
-	ck_assert_int_eq(st_pledge_give(x.dir, one, two), RK_OK);
+	ck_assert_int_eq(st_pledge_give(x.dir, one, two, false), RK_OK);
 	ck_assert(holds(two));
 	ck_assert(!rebooted);
 	ck_assert(holds(one)); /* what it had in the page cache is gone all the same */
 	ck_assert(rebooted);
 	boot_name = NULL; /* nobody knows */
-	ck_assert_int_eq(st_pledge_give(x.dir, none, one), RK_OK);
+	ck_assert_int_eq(st_pledge_give(x.dir, none, one, false), RK_OK);
 	ck_assert(holds(one));
 	ck_assert(rebooted);
 }
@@ -92,7 +108,7 @@ END_TEST
 
 START_TEST(what_was_put_back_from_a_copy_vouches_for_nothing)
 {
-	ck_assert_int_eq(st_pledge_give(x.dir, none, one), RK_OK);
+	ck_assert_int_eq(st_pledge_give(x.dir, none, one, false), RK_OK);
 	changed_ms = rk_wall(&x.w.env) + 20;
 	ck_assert(holds(one));
 	changed_ms = rk_wall(&x.w.env) + 3600000;
@@ -102,7 +118,7 @@ END_TEST
 
 START_TEST(a_broken_pledge_is_gone_for_the_next_start_too)
 {
-	ck_assert_int_eq(st_pledge_give(x.dir, none, one), RK_OK);
+	ck_assert_int_eq(st_pledge_give(x.dir, none, one, false), RK_OK);
 	st_pledge_break(x.dir, "a test");
 	ck_assert(st_pledge_broken(x.dir));
 	ck_assert(!holds(one));
@@ -138,6 +154,7 @@ main(void)
 
 	tcase_add_checked_fixture(c, begin, scratch_end);
 	tcase_add_test(c, it_vouches_for_those_who_had_it_since_it_was_whole);
+	tcase_add_test(c, a_name_can_be_had_again_while_it_only_asks);
 	tcase_add_test(c, another_boot_is_told);
 	tcase_add_test(c, what_was_put_back_from_a_copy_vouches_for_nothing);
 	tcase_add_test(c, a_broken_pledge_is_gone_for_the_next_start_too);
