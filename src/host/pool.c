@@ -1,7 +1,8 @@
 /* pool.c - the workers: jobs in, completions out, one lock for both.
  *
  * A lane is a queue of its own: while one of its jobs is running or waits in run, the others wait in the
- * lane. Threads are started as they are needed, never more than threads_max, and stay. */
+ * lane. Threads are started as they are needed, never more than threads_max, and stay. A job goes to the one that has
+ * rested least: a steady stream of them finds its caches warm, and its processor awake. */
 #include <pthread.h>
 #include <signal.h>
 #include <sys/eventfd.h>
@@ -40,7 +41,6 @@ pass_lane_on(struct host_pool *p, uint32_t id)
 	struct rk_list *next = l->waiting.next;
 	rk_list_del(next);
 	rk_list_add(&p->run, next);
-	p->due++;
 }
 
 /* With the lock. True: the loop is to be woken. */
@@ -49,7 +49,6 @@ finish(struct host_pool *p, struct host_task *t)
 {
 	bool first = rk_list_empty(&p->finished);
 
-	p->due--;
 	if (t->lane > 0)
 		pass_lane_on(p, t->lane);
 	rk_list_add(&p->finished, &t->link);
@@ -59,14 +58,18 @@ finish(struct host_pool *p, struct host_task *t)
 static void *
 worker(void *arg)
 {
-	struct host_pool *p = arg;
+	struct host_worker *me = arg;
+	struct host_pool *p = me->pool;
 
 	pthread_mutex_lock(&p->lock);
-	for (;;) {
-		while (rk_list_empty(&p->run) && !p->stopping)
-			pthread_cond_wait(&p->more, &p->lock);
-		if (p->stopping)
-			break;
+	while (!p->stopping) {
+		if (rk_list_empty(&p->run)) {
+			if (rk_list_empty(&me->idle))
+				rk_list_add(&p->idle, &me->idle);
+			pthread_cond_wait(&me->woken, &p->lock);
+			continue;
+		}
+		rk_list_del(&me->idle);
 		struct host_task *t = rk_of(p->run.next, struct host_task, link);
 		rk_list_del(&t->link);
 		pthread_mutex_unlock(&p->lock);
@@ -74,6 +77,8 @@ worker(void *arg)
 		pthread_mutex_lock(&p->lock);
 		if (!finish(p, t))
 			continue;
+		if (rk_list_empty(&p->run)) /* who is woken may have the next job at once */
+			rk_list_add(&p->idle, &me->idle);
 		pthread_mutex_unlock(&p->lock); /* who is woken wants it first of all */
 		(void)eventfd_write(p->wake_fd, 1);
 		pthread_mutex_lock(&p->lock);
@@ -102,7 +107,18 @@ host_thread_start(pthread_t *thread, void *(*fn)(void *), void *arg)
 static void
 hire(struct host_pool *p)
 {
-	p->threads += host_thread_start(&p->thread[p->threads], worker, p);
+	struct host_worker *x = &p->worker[p->threads];
+
+	x->pool = p;
+	rk_list_init(&x->idle);
+	rk_list_add(&p->idle, &x->idle);
+	pthread_cond_init(&x->woken, NULL);
+	if (host_thread_start(&x->thread, worker, x)) {
+		p->threads++;
+		return;
+	}
+	rk_list_del(&x->idle);
+	pthread_cond_destroy(&x->woken);
 }
 
 static void
@@ -111,10 +127,10 @@ begin(struct host_pool *p, uint32_t threads, int wake_fd)
 	rk_assert(threads > 0);
 	*p = (struct host_pool){ .threads_max = threads, .wake_fd = wake_fd };
 	pthread_mutex_init(&p->lock, NULL);
-	pthread_cond_init(&p->more, NULL);
+	rk_list_init(&p->idle);
 	rk_list_init(&p->run);
 	rk_list_init(&p->finished);
-	p->thread = rk_mem_get(threads * sizeof *p->thread);
+	p->worker = rk_mem_get(threads * sizeof *p->worker);
 	hire(p);
 }
 
@@ -125,7 +141,7 @@ host_pool_beside(struct host_pool *first)
 
 	begin(p, first->threads_max, first->wake_fd);
 	if (p->threads == 0) {
-		rk_mem_put(p->thread);
+		rk_mem_put(p->worker);
 		rk_mem_put(p);
 		return NULL;
 	}
@@ -180,10 +196,14 @@ host_pool_give(struct host_pool *p, struct host_task *t)
 		rk_map_add(&p->lanes, &l->node, l->id * 0x9e3779b97f4a7c15u >> 7);
 	}
 	rk_list_add(&p->run, &t->link);
-	if (++p->due > p->threads && p->threads < p->threads_max)
+	if (rk_list_empty(&p->idle) && p->threads < p->threads_max)
 		hire(p);
+	struct host_worker *x = rk_list_empty(&p->idle) ? NULL : rk_of(p->idle.prev, struct host_worker, idle);
+	if (x != NULL)
+		rk_list_del(&x->idle);
 	pthread_mutex_unlock(&p->lock);
-	pthread_cond_signal(&p->more);
+	if (x != NULL)
+		pthread_cond_signal(&x->woken);
 }
 
 static void
@@ -227,10 +247,12 @@ stop(struct host_pool *p)
 {
 	pthread_mutex_lock(&p->lock);
 	p->stopping = true;
-	pthread_cond_broadcast(&p->more);
 	pthread_mutex_unlock(&p->lock);
-	for (uint32_t i = 0; i < p->threads; i++)
-		pthread_join(p->thread[i], NULL);
+	for (uint32_t i = 0; i < p->threads; i++) {
+		pthread_cond_signal(&p->worker[i].woken);
+		pthread_join(p->worker[i].thread, NULL);
+		pthread_cond_destroy(&p->worker[i].woken);
+	}
 	move_all(&p->run, &p->finished);
 	for (struct rk_node *n; (n = rk_map_walk(&p->lanes, NULL)) != NULL;) {
 		struct lane *l = rk_of(n, struct lane, node);
@@ -240,8 +262,7 @@ stop(struct host_pool *p)
 	}
 	rk_map_free(&p->lanes);
 	reap(p);
-	rk_mem_put(p->thread);
-	pthread_cond_destroy(&p->more);
+	rk_mem_put(p->worker);
 	pthread_mutex_destroy(&p->lock);
 }
 

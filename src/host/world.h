@@ -41,15 +41,22 @@ struct host_task {
 	enum rk_err err; /* fn may set it through its own struct; RK_OK otherwise */
 };
 
+struct host_worker {
+	struct host_pool *pool;
+	pthread_t thread;
+	pthread_cond_t woken;
+	struct rk_list idle; /* in pool.idle, or in none */
+};
+
 struct host_pool {
 	pthread_mutex_t lock; /* guards everything below, up to the threads */
-	pthread_cond_t more;
+	struct rk_list idle;  /* workers; the last has rested least */
 	struct rk_list run, finished;
 	struct rk_map lanes; /* the lanes that have a job running or in run */
 	bool stopping;
-	pthread_t *thread;
+	struct host_worker *worker;
 	uint32_t threads, threads_max;
-	uint32_t due, queued;  /* tasks in run, or running; those whose done was not called yet */
+	uint32_t queued;       /* tasks whose done was not called yet */
 	int wake_fd;           /* eventfd, never read: an edge says that finished is not empty */
 	uint32_t cold;         /* the loop's: reads so far */
 	struct host_pool *next; /* the loop's: others that ring the same bell, and are reaped and stopped with this one */
