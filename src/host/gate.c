@@ -83,15 +83,10 @@ too_fast(struct host_world *w, struct host_door *d)
 {
 	struct host_gate *g = w->gate;
 	int32_t most = w->opt.conf == NULL ? INT32_MAX : w->opt.conf->max_connection_creation_rate;
-	int64_t wait = 0;
+	int64_t wait = host_pace_come(d->pace, g->windows, d->rate, false, w->now_ms);
+	int64_t all = d->own ? 0 : host_pace_come(g->pace[d->side], g->windows, most, false, w->now_ms);
 
-	host_pace_add(d->pace, g->windows, 1, w->now_ms);
-	if (d->rate < INT32_MAX)
-		wait = host_pace_wait(d->pace, g->windows, d->rate, w->now_ms);
-	if (d->own)
-		return wait;
-	host_pace_add(g->pace[d->side], g->windows, 1, w->now_ms);
-	return most == INT32_MAX ? wait : rk_max(wait, host_pace_wait(g->pace[d->side], g->windows, most, w->now_ms));
+	return rk_max(wait, all);
 }
 
 int64_t

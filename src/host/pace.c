@@ -15,16 +15,23 @@ host_pace_size(struct quota_span s)
 	return sizeof(struct host_pace) + s.count * sizeof(struct quota_window);
 }
 
-void
-host_pace_add(struct host_pace *p, struct quota_span s, int times, int64_t now_ms)
-{
-	access_quota_spent_add(p->window, &p->held, s, times, now_ms);
-}
-
 int64_t
-host_pace_wait(const struct host_pace *p, struct quota_span s, double most, int64_t now_ms)
+host_pace_come(struct host_pace *p, struct quota_span s, double most, bool refuse, int64_t now_ms)
 {
-	if (most <= 0)
-		return access_quota_spent_sum(p->window, &p->held, s, now_ms) > 0 ? s.window_ms : 0;
-	return rk_min(access_quota_spent_silence(p->window, &p->held, s, most, now_ms), s.window_ms);
+	int64_t wait = s.window_ms;
+
+	access_quota_spent_add(p->window, &p->held, s, 1, now_ms);
+	if (most >= INT32_MAX)
+		return 0;
+	if (most > 0) {
+		access_quota_credit_earn(&p->credit, s, most, now_ms);
+		wait = rk_min(wait, rk_max(access_quota_spent_silence(p->window, &p->held, s, most, now_ms),
+		    access_quota_credit_silence(&p->credit, most)));
+		p->credit.silent_ms = rk_max(p->credit.silent_ms, now_ms + wait);
+	}
+	if (wait > 0 && refuse)
+		access_quota_spent_add(p->window, &p->held, s, -1, now_ms);
+	else if (most > 0)
+		access_quota_credit_spend(&p->credit, most, 1, s.count * s.window_ms);
+	return wait;
 }

@@ -7,6 +7,7 @@
 enum { HOST_WINDOWS_MAX = 128 };
 
 struct host_pace {
+	struct quota_credit credit;
 	struct quota_held held;
 	struct quota_window window[]; /* count */
 };
@@ -14,8 +15,7 @@ struct host_pace {
 /* quota.window.num and quota.window.size.seconds, within what is kept; a node has one. */
 struct quota_span host_windows_of(int32_t num, int32_t seconds);
 size_t host_pace_size(struct quota_span);
-/* Zeroed memory is a pace at which nothing has happened. -1: what was counted last did not happen. */
-void host_pace_add(struct host_pace *, struct quota_span, int times, int64_t now_ms);
-/* For how long to do nothing, so as not to be over so many a second: at most one window, 0 when it is not. */
-int64_t host_pace_wait(const struct host_pace *, struct quota_span, double most, int64_t now_ms);
+/* It happens once more: for how long it is to wait, so as not to be over so many a second (INT32_MAX: any number); at
+ * most one window. refuse: what has to wait does not happen at all. Zeroed memory is a pace at which nothing has. */
+int64_t host_pace_come(struct host_pace *, struct quota_span, double most, bool refuse, int64_t now_ms);
 #endif

@@ -334,11 +334,7 @@ host_rates_come(struct host_world *w, uint8_t side, struct rk_str ip)
 	g->came_ms = w->now_ms;
 	rk_list_del(&g->link);
 	rk_list_add(&r->latest, &g->link);
-	host_pace_add(&g->pace, windows, 1, w->now_ms);
-	int64_t wait = host_pace_wait(&g->pace, windows, most, w->now_ms);
-	if (wait > 0)
-		host_pace_add(&g->pace, windows, -1, w->now_ms);
-	return wait;
+	return host_pace_come(&g->pace, windows, most, true, w->now_ms);
 }
 
 void

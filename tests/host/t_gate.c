@@ -16,16 +16,12 @@ START_TEST(a_burst_after_silence_is_let_through)
 {
 	struct host_pace *p = pace(kafkas);
 
-	for (int i = 0; i < 10; i++) {
-		host_pace_add(p, kafkas, 1, 5000);
-		ck_assert_int_eq(host_pace_wait(p, kafkas, 1, 5000), 0);
-	}
-	host_pace_add(p, kafkas, 1, 5000); /* 11 in 10 s */
-	ck_assert_int_eq(host_pace_wait(p, kafkas, 1, 5000), 1000);
-	host_pace_add(p, kafkas, -1, 5000);
-	ck_assert_int_eq(host_pace_wait(p, kafkas, 1, 5000), 0);
-	ck_assert_int_eq(host_pace_wait(p, kafkas, 0, 5000 + 10999), 1000);
-	ck_assert_int_eq(host_pace_wait(p, kafkas, 0, 5000 + 11000), 0);
+	for (int i = 0; i < 10; i++)
+		ck_assert_int_eq(host_pace_come(p, kafkas, 1, true, 5000), 0);
+	ck_assert_int_eq(host_pace_come(p, kafkas, 1, true, 5000), 1000); /* 11 in 10 s */
+	ck_assert_int_eq(host_pace_come(p, kafkas, 1.1, true, 5000), 0);  /* which did not count */
+	ck_assert_int_eq(host_pace_come(p, kafkas, 1, true, 5000 + 10000), 1000);
+	ck_assert_int_eq(host_pace_come(p, kafkas, 1, true, 5000 + 11000), 0);
 	free(p);
 }
 END_TEST
@@ -34,31 +30,30 @@ START_TEST(who_is_a_little_too_fast_waits_a_little)
 {
 	struct host_pace *p = pace(kafkas);
 
-	for (int i = 0; i < 1001; i++)
-		host_pace_add(p, kafkas, 1, 0);
-	ck_assert_int_eq(host_pace_wait(p, kafkas, 100, 0), 10);
-	ck_assert_int_eq(host_pace_wait(p, kafkas, 0, 0), 1000);
+	for (int i = 0; i < 1000; i++)
+		ck_assert_int_eq(host_pace_come(p, kafkas, 100, false, 0), 0);
+	ck_assert_int_eq(host_pace_come(p, kafkas, 100, false, 0), 10);
+	ck_assert_int_eq(host_pace_come(p, kafkas, 0, false, 0), 1000);
 	free(p);
 }
 END_TEST
 
-/* Somebody who never rests but when told to. */
-START_TEST(over_a_minute_the_rate_is_kept)
+/* Somebody who never rests but when told to; every other one is refused then. */
+START_TEST(over_any_half_minute_the_rate_is_kept)
 {
 	static const struct { int32_t num, seconds; double most; } try[] = { { 11, 1, 7 }, { 11, 1, 500 }, { 2, 1, 20 },
 		{ 3, 5, 3 } };
 
-	for (uint32_t i = 0; i < rk_countof(try); i++) {
-		struct quota_span w = host_windows_of(try[i].num, try[i].seconds);
+	for (uint32_t i = 0; i < 2 * rk_countof(try); i++) {
+		struct quota_span w = host_windows_of(try[i / 2].num, try[i / 2].seconds);
 		struct host_pace *p = pace(w);
-		int64_t now = 1, late = 200000, from = 100000, n = 0;
-		while (now < late) {
-			host_pace_add(p, w, 1, now);
-			n += now >= from;
-			now += rk_max(1, host_pace_wait(p, w, try[i].most, now));
+		double most = try[i / 2].most, n[7] = { 0 };
+		for (int64_t now = 1, wait; now < 30000 * (int64_t)rk_countof(n); now += rk_max(1, wait)) {
+			wait = host_pace_come(p, w, most, i % 2, now);
+			n[now / 30000] += wait == 0 || i % 2 == 0;
 		}
-		double rate = (double)n * 1000 / (double)(late - from);
-		ck_assert_msg(rate > try[i].most * 0.8 && rate < try[i].most * 1.2, "%u: %g instead of %g", i, rate, try[i].most);
+		for (uint32_t k = 1; k < rk_countof(n); k++)
+			ck_assert_msg(n[k] > 30 * most * 0.95 && n[k] < 30 * most * 1.05, "%u: %g instead of %g", i, n[k] / 30, most);
 		free(p);
 	}
 }
@@ -378,7 +373,7 @@ main(void)
 
 	tcase_add_test(p, a_burst_after_silence_is_let_through);
 	tcase_add_test(p, who_is_a_little_too_fast_waits_a_little);
-	tcase_add_test(p, over_a_minute_the_rate_is_kept);
+	tcase_add_test(p, over_any_half_minute_the_rate_is_kept);
 	tcase_add_checked_fixture(c, start, stop);
 	tcase_add_test(c, an_address_has_its_own_limit_or_the_default);
 	tcase_add_test(c, who_is_silenced_leaves_room_for_others);

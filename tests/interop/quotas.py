@@ -1,7 +1,8 @@
 """quotas.py VERB BOOTSTRAP CLIENT TOPIC SIZE FIRST SECONDS: librdkafka wants as much as it can get, under that client id.
 
-fill: SIZE MB in records of 1000 bytes, and no more. put: records of SIZE bytes into partition 0. get: partition 0 from its beginning. make: topics of SIZE partitions each. It prints how much a
-second it had (bytes, or partitions) in SECONDS that begin 24 s after it has had FIRST (what is let through at once counts for 11 s, and what a slow
+fill: SIZE MB in records of 1000 bytes, and no more. put: records of SIZE bytes into partition 0. get: partition 0 from its beginning. make: topics of SIZE partitions each.
+ask: one record of SIZE bytes a request, one after the other. dial: a new client that asks for the topic's partitions and leaves, again and again, four at a time. It prints how much a
+second it had (bytes, partitions, requests or clients) in SECONDS that begin 24 s after it has had FIRST (what is let through at once counts for 11 s, and what a slow
 start has saved up for 11 more), and the longest throttle time in ms that its statistics tell. Quotas.java
 and clients/go/quotas.go are the same with Kafka's client and with franz-go."""
 import json
@@ -58,6 +59,23 @@ def get(conf):
         had += sum(len(m.value()) for m in c.consume(100, 0.1) if not m.error())
 
 
+def ask(conf):
+    global had
+    p = confluent_kafka.Producer(conf | {"acks": 1, "linger.ms": 0})
+    while True:
+        p.produce(topic, bytes(size), partition=0)
+        had += p.flush() == 0
+
+
+def dial(conf):
+    global had
+    while True:
+        p = confluent_kafka.Producer(conf | {"log_level": 0, "reconnect.backoff.max.ms": 100})
+        p.list_topics(topic)
+        had += 1
+        del p
+
+
 def make(conf):
     global had
     a, n = AdminClient(conf), 0
@@ -74,11 +92,12 @@ settings = {"message.timeout.ms": 600000} if verb in ("put", "fill") else {}
 settings |= {"bootstrap.servers": bootstrap, "client.id": client, "statistics.interval.ms": 500, "stats_cb": heard}
 if verb == "fill":
     fill(settings)
-threading.Thread(target={"put": put, "get": get, "make": make}[verb], args=[settings], daemon=True).start()
+for _ in range(4 if verb == "dial" else 1):
+    threading.Thread(target={"put": put, "get": get, "make": make, "ask": ask, "dial": dial}[verb], args=[settings], daemon=True).start()
 while had < first:
     time.sleep(0.01)
 time.sleep(24)
 before, began = had, time.monotonic()
 time.sleep(seconds)
-print(f"{(had - before) / (time.monotonic() - began):.0f} {throttled}", flush=True)
+print(f"{(had - before) / (time.monotonic() - began):.2f} {throttled}", flush=True)
 os._exit(0)

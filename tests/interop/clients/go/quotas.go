@@ -40,7 +40,7 @@ func quotas(args []string) {
 	}
 	cl, err := kgo.NewClient(o...)
 	must(err)
-	go func() {
+	work := func() {
 		ctx := context.Background()
 		admin := kadm.NewClient(cl)
 		for i := 0; ; i++ {
@@ -53,19 +53,34 @@ func quotas(args []string) {
 				})
 			case "get":
 				cl.PollFetches(ctx).EachRecord(func(r *kgo.Record) { had.Add(int64(len(r.Value))) })
+			case "ask":
+				if cl.ProduceSync(ctx, &kgo.Record{Topic: topic, Value: make([]byte, size)}).FirstErr() == nil {
+					had.Add(1)
+				}
+			case "dial":
+				once, err := kgo.NewClient(o...)
+				must(err)
+				if _, err := kadm.NewClient(once).BrokerMetadata(ctx); err == nil {
+					had.Add(1)
+				}
+				once.Close()
 			case "make":
 				if r, err := admin.CreateTopic(ctx, int32(size), 1, nil, fmt.Sprintf("%s-%d", topic, i)); err == nil && r.Err == nil {
 					had.Add(int64(size))
 				}
 			}
 		}
-	}()
+	}
+	go work()
+	for i := 1; verb == "dial" && i < 4; i++ {
+		go work()
+	}
 	for had.Load() < int64(first) {
 		time.Sleep(10 * time.Millisecond)
 	}
 	time.Sleep(24 * time.Second)
 	before, began := had.Load(), time.Now()
 	time.Sleep(time.Duration(seconds) * time.Second)
-	fmt.Printf("%.0f %d\n", float64(had.Load()-before)/time.Since(began).Seconds(), throttled.ms.Load())
+	fmt.Printf("%.2f %d\n", float64(had.Load()-before)/time.Since(began).Seconds(), throttled.ms.Load())
 	os.Exit(0)
 }
