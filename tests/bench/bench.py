@@ -18,6 +18,8 @@ import sys
 import tempfile
 import time
 
+from calm import calm
+
 ROOT = os.path.dirname(os.path.dirname(os.path.dirname(os.path.abspath(__file__))))
 BUILD = os.environ.get("ROOKERY_BUILD", os.path.join(ROOT, "build"))
 LOAD = os.path.join(BUILD, "tests/bench/load")
@@ -236,49 +238,40 @@ def held(s, **kw):
     return out
 
 
-@figure("5,000 idle connections: CPU", "% of a core")
-def idle_conns(s, i):
-    return held(s, conns=5000)[0]
-
-
-@figure("5,000 idle connections: memory each", "KiB")
-def idle_conns_memory(s, i):
-    return held(s, conns=5000)[1]
-
-
-@figure("5,000 idle long-polling consumers: CPU", "% of a core")
-def pollers(s, i):
-    return held(s, conns=5000, poll=1)[0]
-
-
-@figure("5,000 idle long-polling consumers: memory each", "KiB")
-def pollers_memory(s, i):
-    return held(s, conns=5000, poll=1)[1]
+def rest():
+    """Nothing is left to write, and the memory that the page cache takes next was used a moment ago, as on a machine that has
+    run for a while. A virtual machine gives free memory back to its host, and to have it again costs more than all else here."""
+    os.sync()
+    calm(os.environ.get("BENCH_DIR"), 0.3, 20)
+    return len(b"x" * int(2.5e9 * SCALE))
 
 
 def warm(s, do, cost):
     """Until three turns in a row were not 3 % cheaper than the cheapest before them."""
     costs = []
     while len(costs) < 4 or (len(costs) < 15 and min(costs[-3:]) < 0.97 * min(costs[:-3])):
+        rest()
         costs.append(cost(do(s)))
     print("# Kafka warms up:", " ".join(map(num, costs)), file=sys.stderr, flush=True)
 
 
-def work(name, do, *figures, kinds=None, extra=(), first=None):
+def work(name, do, *figures, kinds=None, extra=(), first=None, anew=False):
     """do(server) tells what happened; each figure is (what, unit, function of that), the first one a cost. All servers
-    run, and take turns; what one has left unwritten is written before the next begins."""
+    run, and take turns; what one has left unwritten is written before the next begins. anew: do starts its server itself."""
     if not re.search(arg.only, name):
         return
     running, told = [all_servers[k] for k in kinds or servers if k in servers], {}
     try:
-        for s in running:
+        for s in [] if anew else running:
             ready(s, ("t", PARTS), extra=extra)
             (first or do)(s)
             if s.kind == "kafka":
                 warm(s, do, figures[0][2])
         for s in running * arg.repeat:
-            os.sync()
+            rest()
             told.setdefault(s.kind, []).append(do(s))
+            if anew:
+                s.close()
     except (RuntimeError, subprocess.TimeoutExpired) as e:  # a figure that cannot be had is shown as such
         print(f"# {name}: {s.kind}: {e}", s.tail(), file=sys.stderr, flush=True)
     finally:
@@ -327,7 +320,7 @@ work("raw 1 MiB batches, 2 connections", producing(batch=1000000, conns=2, bytes
 work("fetched from the page cache", lambda s: s.load("fetch", "t", conns=4, bytes=int(1.9e9 * SCALE)), *BYTES, first=producing(batch=1000000, bytes=int(2e9 * SCALE)))
 work("one producer to 8 tail consumers", tails, BYTES[0])
 for conns in (1, 100, 1000):
-    work(f"one 100-byte record a request, {conns:,} connections", producing(batch=1, record=100, conns=conns, parts=PARTS, seconds=SECONDS), *REQUESTS)
+    work(f"one 100-byte record a request, {conns:,} at a time", producing(batch=1, record=100, conns=conns, parts=PARTS, seconds=SECONDS), *REQUESTS)
 for rate, key in ((1000, "p50"), (10000, "p99")):
     work(f"produce to consume at {rate:,}/s", lambda s: s.load("e2e", "t", rate=rate, seconds=2 * SECONDS),
          ("server CPU", "µs", lambda o: 1e6 * o["cpu"] / o["sent"]), (key, "µs", lambda o: o[key + "_us"]),
@@ -356,9 +349,11 @@ def crowded(s):
 
 
 work("ceiling, 100,000 partitions", crowded, ("made and visible", "ms", lambda o: o["ms"]), ("resident memory", "MB", lambda o: o["mb"]),
-     ("start after a clean stop", "ms", lambda o: o["first_ms"]), kinds=["safe"], first=lambda s: None)
-work(f"ceiling, {arg.connections:,} idle connections", lambda s: held(s, conns=arg.connections), ("CPU", "% of a core", lambda o: o[0]),
-     ("memory each", "KiB", lambda o: o[1]), kinds=["safe"], first=lambda s: None)
+     ("start after a clean stop", "ms", lambda o: o["first_ms"]), kinds=["safe"], anew=True)
+HELD = ("CPU", "% of a core", lambda o: o[0]), ("memory each", "KiB", lambda o: o[1])
+work(f"ceiling, {arg.connections:,} idle connections", lambda s: held(s, conns=arg.connections), *HELD, kinds=["safe"], anew=True)
+work("5,000 idle connections", lambda s: held(s, conns=5000), *HELD, anew=True)
+work("5,000 idle long-polling consumers", lambda s: held(s, conns=5000, poll=1), *HELD, anew=True)
 
 
 @figure("10,000 partitions until every leader is visible", "ms", kinds=REAL)

@@ -19,6 +19,8 @@ import sys
 import tempfile
 import time
 
+from calm import calm
+
 ROOT = os.path.dirname(os.path.dirname(os.path.dirname(os.path.abspath(__file__))))
 sys.path.insert(0, os.path.join(ROOT, "tests/interop"))
 from cluster import BROKER, ROOKERY, Cluster, kafka_there, sh  # noqa: E402
@@ -137,19 +139,6 @@ def rate(t):
     t.quota(who, producer_byte_rate=None, consumer_byte_rate=None)
 
 
-def calm(path):
-    """The disk may be busy with what it was given for long after it has answered: until it syncs quickly for five seconds."""
-    fd, end, since = os.open(path, os.O_RDWR | os.O_CREAT), time.monotonic() + 300, time.monotonic()
-    while time.monotonic() < min(end, since + 5):
-        begun = time.monotonic()
-        os.pwrite(fd, bytes(4096), 0)
-        os.fsync(fd)
-        since = time.monotonic() if time.monotonic() - begun > 0.01 else since
-        time.sleep(0.005)
-    os.close(fd)
-    os.unlink(path)
-
-
 def forget(t):
     """The old records are on the disk only, and it rests."""
     for path in glob.glob(f"{t.m.data}/old-0/*"):
@@ -157,7 +146,7 @@ def forget(t):
         os.fsync(fd)
         os.posix_fadvise(fd, 0, 0, os.POSIX_FADV_DONTNEED)
         os.close(fd)
-    calm(f"{t.m.data}/calm")
+    calm(t.m.data, 5)
 
 
 def wait_beside(t, mode, what, neighbour=None, seconds=5):
