@@ -89,6 +89,8 @@ access_who_drop(struct access_who *w)
 	if (w == NULL)
 		return;
 	rk_assert(w->holds > 0);
-	if (--w->holds == 0)
-		rk_mem_put(w);
+	if (--w->holds > 0)
+		return;
+	rk_mem_put(w->client);
+	rk_mem_put(w);
 }

@@ -36,11 +36,23 @@ const char *access_kind_name(int kind);
 /* In capitals or not; 0: there is none of that name. */
 int access_op_named(struct rk_str);
 
+/* What a connection's client has said of itself, and how its telemetry went (src/api/telemetry.h). */
+struct access_app {
+	char software[64], version[32];
+	struct rk_uuid instance;
+	int32_t subscription;
+	int64_t asked_ms, pushed_ms; /* when that was not too early last */
+	bool asked_last;             /* after the last push */
+	bool misled;                 /* its last push showed that it has to ask again */
+	bool ended;
+};
+
 struct access_who {
 	uint32_t holds;
 	struct rk_str principal; /* "User:ANONYMOUS" */
 	struct rk_str user;      /* the same without its type */
 	struct quota_seen seen;  /* its budgets */
+	struct access_app *client; /* its own; NULL: nothing is known */
 	const char *peer;        /* "127.0.0.1:51234" */
 	struct access_host from; /* the same as an address; len 0: it is none */
 	char host[ACCESS_HOST_TEXT]; /* as ACLs name it: "127.0.0.1", "0:0:0:0:0:0:0:1"; "" */

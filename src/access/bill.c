@@ -85,6 +85,21 @@ access_name_clean(struct rk_str s, char to[ACCESS_NAME_MAX])
 	return out;
 }
 
+size_t
+access_name_label(char *to, struct rk_str s)
+{
+	char clean[ACCESS_NAME_MAX];
+	size_t n = 0;
+
+	s = access_name_clean(s, clean);
+	for (int32_t i = 0; i < s.len; i++) {
+		if (s.at[i] == '"' || s.at[i] == '\\')
+			to[n++] = '\\';
+		to[n++] = s.at[i];
+	}
+	return n;
+}
+
 /* --- months */
 
 /* Days from 1970 to the first of the month. */

@@ -28,6 +28,9 @@ access_use_add(struct access_use *to, struct access_use u)
 /* Any bytes as a name that may be printed: at most ACCESS_NAME_MAX bytes of UTF-8, whole characters, with a question
  * mark for each byte that is a control character's or none of UTF-8. The name itself, or a copy in to. */
 struct rk_str access_name_clean(struct rk_str, char to[ACCESS_NAME_MAX]);
+/* The same as it stands between the quotes of a metric's label; returns its length. */
+enum { ACCESS_LABEL_MAX = 2 * ACCESS_NAME_MAX };
+size_t access_name_label(char *to, struct rk_str);
 
 int32_t access_month_of(int64_t wall_ms);
 int64_t access_month_begins(int32_t month); /* wall_ms */

@@ -15,6 +15,7 @@
 #include "src/meta/meta.h"
 
 struct access_book;
+struct access_series;
 struct quota_book;
 struct quota_topics;
 struct api_call;
@@ -84,6 +85,7 @@ struct api_shared {
 	struct quota_book *quotas;  /* how much of this node users and clients may have */
 	struct quota_topics *topics; /* how much of each topic; NULL: there are no limits of topics */
 	struct quota_book *changes; /* how many partitions they may change here, on the active controller */
+	struct access_series *series; /* clients' own metrics; NULL: none has pushed any */
 	struct rk_timers *timers;
 	const char *cluster_id;
 	int32_t node_id;
@@ -96,6 +98,7 @@ struct api_shared {
 	struct rk_list checking, filling; /* requests with long batches (early.h); zero: none so far */
 	uint32_t earlies;
 	struct rk_say_limit odd_records; /* of lines about records that were refused */
+	struct rk_say_limit odd_pushes;  /* the same of metrics */
 	struct rk_say_limits denials;    /* of lines about what somebody may not do */
 	uint64_t judged[2];              /* rights that were asked for: denied, allowed */
 };

@@ -2,6 +2,7 @@
 #include "protocol/gen/api_versions.h"
 #include "protocol/gen/keys.h"
 #include "src/api/handlers.h"
+#include "src/api/telemetry.h"
 
 /* Names and versions of client software: letters and digits at both ends, . and - between. */
 static bool
@@ -24,7 +25,8 @@ add_rows(struct api_call *c, struct kp_api_versions_res *res)
 	for (uint32_t i = 0; res->api_keys.at != NULL && i < api_rows_count; i++) {
 		rk_assert(
 		    i == 0 || api_rows[i].key > api_rows[i - 1].key); /* the table is in order */
-		if (!api_served(&api_rows[i], c->controller))
+		bool telemetry = api_rows[i].key == KP_GET_TELEMETRY_SUBSCRIPTIONS || api_rows[i].key == KP_PUSH_TELEMETRY;
+		if (!api_served(&api_rows[i], c->controller) || (telemetry && !api_telemetry_offered(c->shared->conf)))
 			continue;
 		struct kp_api_versions_res_api_keys *o = &res->api_keys.at[res->api_keys.len++];
 		o->api_key = api_rows[i].key;
@@ -110,6 +112,7 @@ api_api_versions(
 	add_rows(c, res);
 	if (c->head.version < 3)
 		return API_NOW;
+	api_telemetry_software(c, q->client_software_name, q->client_software_version);
 	add_supported(c, res);
 	add_finalized(c, res);
 	return API_NOW;

@@ -359,9 +359,22 @@ rk_must_use enum rk_err conf_group_apply(const struct conf *, struct conf_group 
 rk_must_use enum rk_err conf_group_check(const struct conf *, const struct conf_pair *, uint32_t count,
     struct rk_arena *, struct rk_str *why);
 
+typedef bool conf_is_regex(struct rk_str, struct rk_arena *); /* by the library that is to match it */
 /* RK_INVALID_CONFIG or RK_INVALID_REQUEST, as Kafka has it. */
-rk_must_use enum rk_err conf_client_metrics_check(const struct conf_pair *, uint32_t count,
+rk_must_use enum rk_err conf_client_metrics_check(const struct conf_pair *, uint32_t count, conf_is_regex *,
     struct rk_arena *, struct rk_str *why);
+enum conf_selector { CONF_BY_INSTANCE, CONF_BY_CLIENT_ID, CONF_BY_SOFTWARE, CONF_BY_VERSION, CONF_BY_ADDRESS,
+	CONF_BY_PORT, CONF_SELECTORS };
+enum { CONF_PUSH_MS = 300000 }; /* unless a subscription wants it more often */
+struct conf_subscription {
+	struct rk_str *prefix;
+	uint32_t prefixes;
+	int64_t interval_ms;
+	struct rk_str match[CONF_SELECTORS]; /* expressions; null: anything */
+};
+/* Of the values of its three keys (null: not set), into which it points. False: they are no subscription. */
+rk_must_use bool conf_subscription(struct rk_str metrics, struct rk_str interval, struct rk_str match,
+    struct rk_arena *, struct conf_subscription *);
 
 /* The keys of AlterClientQuotas. Which entity may have which is in the table. */
 enum conf_entity { CONF_USER_CLIENT, CONF_IP };

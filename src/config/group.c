@@ -1,5 +1,4 @@
 /* group.c - groups, client-metrics subscriptions, quotas. */
-#include <regex.h>
 #include "src/config/inside.h"
 
 static bool
@@ -108,48 +107,61 @@ conf_group_check(const struct conf *c, const struct conf_pair *p, uint32_t n, st
 /* ---- client metrics
  * ---------------------------------------------------------------------------------- */
 
-/* Repetitions multiply inside regcomp: one of them, of at most 255, keeps it small. */
-static bool
-modest(const char *text)
+/* Which selector SELECTOR=REGEX names, and its expression; CONF_SELECTORS: it is no such pair. */
+static enum conf_selector
+selector(struct rk_str s, struct rk_str *regex)
 {
-	const char *brace = strchr(text, '{'), *comma;
-
-	if (brace == NULL)
-		return true;
-	comma = strchr(brace, ',');
-	return strchr(brace + 1, '{') == NULL && atoi(brace + 1) <= 255
-	       && (comma == NULL || atoi(comma + 1) <= 255);
-}
-
-/* ATTRIBUTE=REGEX; regcomp is the judge of the pattern, as it is when clients are matched. */
-static bool
-pattern(struct rk_str s)
-{
-	static const char *const attributes[] = {"client_instance_id", "client_id",
+	static const char *const names[CONF_SELECTORS] = {"client_instance_id", "client_id",
 	    "client_software_name", "client_software_version", "client_source_address",
 	    "client_source_port"};
+	enum conf_selector i = 0;
 	struct rk_str name;
-	char text[512];
-	regex_t regex;
 
-	if (!conf_cut(&s, '=', &name) || s.len <= 0 || s.len >= (int32_t)sizeof text)
+	if (!conf_cut(&s, '=', &name) || s.len <= 0 || s.len >= 512)
+		return CONF_SELECTORS;
+	while (i < CONF_SELECTORS && !rk_str_is(name, names[i]))
+		i++;
+	*regex = rk_str_trim(s);
+	return i;
+}
+
+static bool
+subscribed(const char *key, struct rk_str text, struct rk_arena *a, struct conf_value *v)
+{
+	const struct conf_row *r = conf_row_find(CONF_CLIENT_METRICS, rk_str_of(key));
+	struct rk_str why;
+
+	return conf_value_parse(r, text.len < 0 ? rk_str_of(r->def) : text, a, v, &why);
+}
+
+bool
+conf_subscription(struct rk_str metrics, struct rk_str interval, struct rk_str match, struct rk_arena *a,
+    struct conf_subscription *s)
+{
+	struct conf_value prefixes, ms, pairs;
+	struct rk_str regex;
+
+	if (!subscribed("metrics", metrics, a, &prefixes) || !subscribed("interval.ms", interval, a, &ms)
+	    || !subscribed("match", match, a, &pairs))
 		return false;
-	for (size_t i = 0; i < rk_countof(attributes); i++) {
-		if (!rk_str_is(name, attributes[i]))
-			continue;
-		rk_str_copy(text, sizeof text, rk_str_trim(s));
-		if (!modest(text) || regcomp(&regex, text, REG_EXTENDED | REG_NOSUB) != 0)
+	*s = (struct conf_subscription){.prefix = prefixes.word, .prefixes = prefixes.count, .interval_ms = ms.n};
+	for (int i = 0; i < CONF_SELECTORS; i++)
+		s->match[i] = RK_STR_NULL;
+	for (uint32_t i = 0; i < pairs.count; i++) {
+		enum conf_selector which = selector(pairs.word[i], &regex);
+		if (which == CONF_SELECTORS)
 			return false;
-		regfree(&regex);
-		return true;
+		s->match[which] = regex;
 	}
-	return false;
+	return true;
 }
 
 static enum rk_err
-one_metric(const struct conf_row *r, struct rk_str value, struct rk_arena *a, struct rk_str *why)
+one_metric(const struct conf_row *r, struct rk_str value, conf_is_regex *is_regex, struct rk_arena *a,
+    struct rk_str *why)
 {
 	struct conf_value v;
+	struct rk_str regex;
 
 	if (!conf_value_parse(r, value, a, &v, why))
 		return RK_INVALID_CONFIG;
@@ -161,7 +173,7 @@ one_metric(const struct conf_row *r, struct rk_str value, struct rk_arena *a, st
 		return RK_INVALID_REQUEST;
 	}
 	for (uint32_t i = 0; strcmp(r->name, "match") == 0 && i < v.count; i++)
-		if (!pattern(v.word[i])) {
+		if (selector(v.word[i], &regex) == CONF_SELECTORS || !is_regex(regex, a)) {
 			*why = rk_arena_print(a, "Illegal client matching pattern: %.*s",
 			    v.word[i].len, v.word[i].at);
 			return RK_INVALID_CONFIG;
@@ -171,7 +183,7 @@ one_metric(const struct conf_row *r, struct rk_str value, struct rk_arena *a, st
 
 enum rk_err
 conf_client_metrics_check(
-    const struct conf_pair *p, uint32_t n, struct rk_arena *a, struct rk_str *why)
+    const struct conf_pair *p, uint32_t n, conf_is_regex *is_regex, struct rk_arena *a, struct rk_str *why)
 {
 	enum rk_err e = RK_OK;
 
@@ -185,7 +197,7 @@ conf_client_metrics_check(
 			return RK_INVALID_REQUEST;
 		}
 	for (uint32_t i = 0; i < n && e == RK_OK; i++)
-		e = one_metric(conf_row_find(CONF_CLIENT_METRICS, p[i].name), p[i].value, a, why);
+		e = one_metric(conf_row_find(CONF_CLIENT_METRICS, p[i].name), p[i].value, is_regex, a, why);
 	return e;
 }
 

@@ -7,6 +7,7 @@
 #include "protocol/gen/alter_configs.h"
 #include "protocol/gen/incremental_alter_configs.h"
 #include "src/access/access.h"
+#include "src/access/regex.h"
 #include "src/config/config.h"
 
 enum op { SET, DELETE, APPEND, SUBTRACT, OPS };
@@ -288,6 +289,16 @@ check_min_isr(struct resource *r)
 	return RK_OK;
 }
 
+static bool
+is_regex(struct rk_str s, struct rk_arena *a)
+{
+	struct rk_str why;
+	struct access_regex *r = access_regex_new(s, a, &why);
+
+	access_regex_free(r);
+	return r != NULL;
+}
+
 static enum rk_err
 check_values(struct resource *r)
 {
@@ -301,7 +312,7 @@ check_values(struct resource *r)
 	case META_OF_GROUP:
 		return conf_group_check(r->p->conf, r->after, r->afters, a, &r->why);
 	case META_OF_METRICS:
-		return conf_client_metrics_check(r->after, r->afters, a, &r->why);
+		return conf_client_metrics_check(r->after, r->afters, is_regex, a, &r->why);
 	default:
 		pair = rk_arena_get(a, r->count, sizeof *pair);
 		for (uint32_t i = 0; pair != NULL && i < r->count; i++)

@@ -347,7 +347,6 @@ void node_count_free(struct node *);
 void node_meter_open(struct node *);                 /* reads what this month's bill says so far */
 void node_meter_call(struct node_call *);            /* it ends, answered or not */
 void node_meter_metrics(struct node *, struct rk_out *);
-size_t node_meter_label(char *to, struct rk_str clean); /* a label's value, escaped: up to twice as long */
 void node_meter_save(struct node *);                 /* at a clean end; waits */
 void node_meter_free(struct node *);
 

@@ -257,6 +257,8 @@ enter(struct node_conn *c, struct rk_str *says)
 		if (who == NULL)
 			return false;
 		who->token = token;
+		who->client = c->who->client;
+		c->who->client = NULL;
 		access_who_drop(c->who);
 		c->who = who;
 	}

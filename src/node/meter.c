@@ -286,19 +286,6 @@ look_at_topics(struct node *n)
 	}
 }
 
-size_t
-node_meter_label(char *to, struct rk_str name)
-{
-	size_t n = 0;
-
-	for (int32_t i = 0; i < name.len; i++) { /* it has no control characters */
-		if (name.at[i] == '"' || name.at[i] == '\\')
-			to[n++] = '\\';
-		to[n++] = name.at[i];
-	}
-	return n;
-}
-
 static void
 value(struct rk_out *o, int kind, int counter, struct rk_str name, bool rest, const struct access_use *u)
 {
@@ -306,7 +293,7 @@ value(struct rk_out *o, int kind, int counter, struct rk_str name, bool rest, co
 	size_t n = (size_t)snprintf(text, sizeof text, "rookery_%s_%s_total{%s=\"", kinds[kind].word, counters[counter].word,
 	    kinds[kind].label);
 
-	n += node_meter_label(text + n, name);
+	n += access_name_label(text + n, name);
 	n += (size_t)snprintf(text + n, sizeof text - n, "\"%s} %" PRIu64 "\n", rest ? ",rest=\"yes\"" : "",
 	    *(const uint64_t *)(const void *)((const char *)u + counters[counter].at));
 	rk_assert(n < sizeof text);

@@ -5,6 +5,7 @@
  * new frames, the logs synced, the checkpoints, the image, and last the clean-shutdown marker. */
 #include "base/mem.h"
 #include "base/say.h"
+#include "src/access/series.h"
 #include "src/api/early.h"
 #include "src/coord/group.h"
 #include "src/coord/txn.h"
@@ -472,6 +473,7 @@ node_free(struct node *n)
 	node_quotas_free(n);
 	node_count_free(n);
 	node_meter_free(n);
+	access_series_free(n->shared.series);
 	node_delegated_free(n);
 	node_txn_close(n);
 	node_lag_close(n);
@@ -528,6 +530,8 @@ node_metrics(struct node *n, struct rk_arena *a)
 	node_count_metrics(n, &o, a);
 	node_meter_metrics(n, &o);
 	node_quota_metrics(n, &o);
+	if (n->shared.series != NULL)
+		access_series_print(n->shared.series, rk_now(n->env), &o);
 	core_metrics(n->core, &o);
 	if (n->shared.groups != NULL)
 		coord_group_metrics(n->shared.groups, rk_now(n->env), &o);

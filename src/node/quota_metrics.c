@@ -24,23 +24,15 @@ head(struct rk_out *o, const char *name, const char *what, const char *help)
 	rk_out_put(o, text, (uint32_t)n);
 }
 
-static size_t
-label(char *to, struct rk_str name)
-{
-	char clean[ACCESS_NAME_MAX];
-
-	return node_meter_label(to, access_name_clean(name.len < 0 ? rk_lit("") : name, clean));
-}
-
 static void
 line(struct rk_out *o, const char *name, const char *what, const struct quota_had *had, double value)
 {
 	char text[4 * ACCESS_NAME_MAX + 400];
 	size_t n = (size_t)snprintf(text, sizeof text, "kafka_server_%s_%s{client_id=\"", name, what);
 
-	n += label(text + n, had->client);
+	n += access_name_label(text + n, had->client);
 	n += (size_t)snprintf(text + n, sizeof text - n, "\",user=\"");
-	n += label(text + n, had->user);
+	n += access_name_label(text + n, had->user);
 	n += (size_t)snprintf(text + n, sizeof text - n, "\"} %.17g\n", value);
 	rk_assert(n < sizeof text);
 	rk_out_put(o, text, (uint32_t)n);

@@ -2,6 +2,7 @@
  *
  * Messages are literals seen from Apache Kafka 4.4.0 (KafkaConfig, and a running broker). */
 #include <check.h>
+#include "base/re2.h"
 #include "src/config/config.h"
 #include "tests/config/cases.h"
 
@@ -13,6 +14,13 @@ static const char *const base[] = {"process.roles=broker,controller", "node.id=1
     "listeners=PLAINTEXT://127.0.0.1:1,CONTROLLER://127.0.0.1:2",
     "controller.listener.names=CONTROLLER", "controller.quorum.voters=1@127.0.0.1:2",
     "log.dirs=/tmp/x"};
+
+static bool
+is_regex(struct rk_str s, struct rk_arena *a)
+{
+	(void)a;
+	return rk_re2_wrong(s) == NULL;
+}
 
 static void
 fresh(void)
@@ -221,7 +229,7 @@ START_TEST(a_subscriptions_configs_are_judged_in_kafkas_words)
 	for (size_t i = 0; i < rk_countof(metrics_cases); i++) {
 		struct conf_pair p[8];
 		char *text = strdup(metrics_cases[i].configs);
-		enum rk_err e = conf_client_metrics_check(p, pairs_of(text, p), &arena, &why);
+		enum rk_err e = conf_client_metrics_check(p, pairs_of(text, p), is_regex, &arena, &why);
 		wrong += unlike(metrics_cases[i].configs, metrics_cases[i].message);
 		ck_assert_int_eq(rk_err_wire(e), metrics_cases[i].error);
 		free(text);
@@ -806,7 +814,7 @@ START_TEST(null_values_are_refused_together)
 	struct conf_pair p[] = { { rk_lit("metrics"), RK_STR_NULL }, { rk_lit("x"), rk_lit("y") },
 		{ rk_lit("segment.ms"), RK_STR_NULL } };
 
-	ck_assert_int_eq(conf_client_metrics_check(p, 2, &arena, &why), RK_INVALID_CONFIG);
+	ck_assert_int_eq(conf_client_metrics_check(p, 2, is_regex, &arena, &why), RK_INVALID_CONFIG);
 	ck_assert(rk_str_is(why, "Null value not supported for client metrics configs: metrics"));
 	ck_assert_int_eq(conf_topic_check(c, p, 3, NULL, 0, &arena, &why), RK_INVALID_CONFIG);
 	ck_assert(rk_str_is(why, "Null value not supported for topic configs: metrics,segment.ms"));

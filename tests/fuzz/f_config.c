@@ -1,12 +1,20 @@
 /* f_config.c - any bytes as a server.properties, as a broker's changes, as a topic's and a group's
  * configs: never a crash; what is taken can be shown, and what is shown is taken again as the same.
  */
+#include "base/re2.h"
 #include "src/config/config.h"
 #include "tests/fuzz/fuzz.h"
 
 enum { PAIRS = 64 };
 static struct conf_pair pairs[PAIRS];
 static uint32_t count;
+
+static bool
+is_regex(struct rk_str s, struct rk_arena *a)
+{
+	(void)a;
+	return rk_re2_wrong(s) == NULL;
+}
 
 static void
 keep(void *arg, struct rk_str key, struct rk_str value, uint32_t line)
@@ -115,7 +123,7 @@ LLVMFuzzerTestOneInput(const uint8_t *p, size_t n)
 			  && c->dirs.count > 0);
 		changes(c, &a);
 		(void)!conf_group_check(c, pairs, count, &a, &why);
-		(void)!conf_client_metrics_check(pairs, count, &a, &why);
+		(void)!conf_client_metrics_check(pairs, count, is_regex, &a, &why);
 		if (conf_topic_check(c, pairs, count, NULL, 0, &a, &why) == RK_OK)
 			topic(c, &a);
 	}

@@ -16,6 +16,15 @@ skip() { skipped=$((skipped + 1)); echo "skip $NAME: $1 ($2)"; }
 same() { if cmp -s "$2" "$3"; then ok "$1"; else no "$1"; diff "$2" "$3" | head -n 10; fi; }
 # is WHAT WANT GOT
 is() { if [ "$2" = "$3" ]; then ok "$1"; else no "$1: wanted '$2', got '$3'"; fi; }
+# same_lines KAFKA'S OURS: each line is a claim
+same_lines() {
+	local line our
+	while IFS= read -r line <&3; do
+		IFS= read -r our <&4
+		is "$line" "$line" "$our"
+	done 3< "$1" 4< "$2"
+	is "as many lines" "$(wc -l < "$1")" "$(wc -l < "$2")"
+}
 # count_lines FILE: takes over the "ok", "FAIL" and "skip" lines that another program wrote
 count_lines() {
 	passed=$((passed + $(grep -c '^ok ' "$1"))) failed=$((failed + $(grep -c '^FAIL ' "$1"))) skipped=$((skipped + $(grep -c '^skip ' "$1")))
@@ -126,7 +135,7 @@ one_jvm() {
 	coproc JVM { exec java -Xmx300m -XX:TieredStopAtLevel=1 -Dlog4j2.configurationFile="$root/tests/interop/kafka/log4j2.properties" -cp "$KAFKA_LIBS/*" "$root/tests/interop/kafka/Tools.java" 2>> "$W/jvm.err"; }
 	jvm=$JVM_PID
 }
-declare -A kafkas_class=([acls]=AclCommand [cluster]=ClusterTool [configs]=ConfigCommand [consumer-groups]=consumer.group.ConsumerGroupCommand [delegation-tokens]=DelegationTokenCommand [dump-log]=DumpLogSegments [features]=FeatureCommand
+declare -A kafkas_class=([acls]=AclCommand [client-metrics]=ClientMetricsCommand [cluster]=ClusterTool [configs]=ConfigCommand [consumer-groups]=consumer.group.ConsumerGroupCommand [delegation-tokens]=DelegationTokenCommand [dump-log]=DumpLogSegments [features]=FeatureCommand
 	[groups]=GroupsCommand [leader-election]=LeaderElectionCommand [log-dirs]=LogDirsCommand [metadata-quorum]=MetadataQuorumCommand
 	[reassign-partitions]=reassign.ReassignPartitionsCommand [topics]=TopicCommand [transactions]=TransactionsCommand)
 kafkas() {
