@@ -9,6 +9,7 @@
  * Passwords and private keys are in the heap, and those that came with the environment above the first stack. A core
  * dump has neither: it has the stack of the thread that crashed and the static data, which tell where and why. (A stack
  * that has run over has no room for this, and everything is dumped.) */
+#include <dirent.h>
 #include <fcntl.h>
 #include <signal.h>
 #include <sys/auxv.h>
@@ -120,6 +121,32 @@ hide_line(const char *text, const void *stack, const void *data)
 }
 
 static void
+stand_still(int sig)
+{
+	(void)sig;
+	for (;;)
+		pause();
+}
+
+/* A dump has every thread's registers, and the wide ones still hold what was copied last: a request with a password,
+ * say. A handler begins with empty ones; the old are put on the thread's stack, which is hidden. */
+static void
+empty_registers(void)
+{
+	static _Alignas(struct dirent64) char names[4096];
+	int fd = open("/proc/self/task", O_RDONLY | O_DIRECTORY | O_CLOEXEC);
+
+	(void)sigaction(HOST_STAND_STILL, &(struct sigaction){ .sa_handler = stand_still }, NULL);
+	for (ssize_t n; fd >= 0 && (n = getdents64(fd, names, sizeof names)) > 0;)
+		for (const char *at = names; at < names + n; at += ((const struct dirent64 *)(const void *)at)->d_reclen) {
+			pid_t id = atoi(((const struct dirent64 *)(const void *)at)->d_name);
+			if (id > 0 && id != getpid() && id != gettid())
+				(void)tgkill(getpid(), id, HOST_STAND_STILL);
+		}
+	(void)nanosleep(&(struct timespec){ .tv_nsec = 100000000 }, NULL); /* until they have had a turn */
+}
+
+static void
 on_crash(int sig)
 {
 	static char line[LINE];
@@ -127,6 +154,7 @@ on_crash(int sig)
 	uint32_t n = 0;
 	char c;
 
+	empty_registers();
 	while (fd >= 0 && read(fd, &c, 1) == 1)
 		if (c == '\n') {
 			line[n] = '\0';

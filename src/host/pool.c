@@ -96,6 +96,7 @@ host_thread_start(pthread_t *thread, void *(*fn)(void *), void *arg)
 	pthread_attr_init(&attr);
 	pthread_attr_setstacksize(&attr, STACK);
 	sigfillset(&all);
+	sigdelset(&all, HOST_STAND_STILL);
 	pthread_sigmask(SIG_SETMASK, &all, &old);
 	bool good = pthread_create(thread, &attr, fn, arg) == 0;
 	pthread_sigmask(SIG_SETMASK, &old, NULL);

@@ -487,4 +487,5 @@ void host_stop_workers(struct host_world *);
 void host_process_setup(struct host_options *);
 /* From now on a bus error names the file it came from, and the way out, and ends the process with 1. */
 void host_crash_setup(void);
+#define HOST_STAND_STILL SIGRTMAX /* the one signal that every thread hears: the process is about to be dumped */
 #endif
