@@ -37,6 +37,17 @@ lower(struct st_log *l, int64_t offset)
 	return err == RK_OK ? st_dir_lower_start(l->dir, l->entry) : err;
 }
 
+/* In a compacted log for good: should it come back after a crash, the hole before it would pass for compaction's. */
+static enum rk_err
+drop_last(struct st_log *l)
+{
+	char path[PATH_MAX];
+
+	rk_assert(l->magic == ST_LOG_MAGIC && l->hot->count > 0);
+	enum rk_err err = st_log_drop_segment(l, l->hot->count - 1);
+	return err == RK_OK && l->rules->compact ? rk_dir_sync(st_log_env(l), st_log_path(l, path)) : err;
+}
+
 /* Leaves the first pos bytes of a segment, which end at offset, and nothing behind it. */
 static enum rk_err
 cut_row(struct st_log *l, uint32_t at, uint32_t pos, int64_t offset)
@@ -45,7 +56,7 @@ cut_row(struct st_log *l, uint32_t at, uint32_t pos, int64_t offset)
 
 	rk_assert(at < l->hot->count && l->end <= offset);
 	while (err == RK_OK && l->hot->count > at + 1)
-		err = st_log_drop_segment(l, l->hot->count - 1);
+		err = drop_last(l);
 	struct st_segment *s = st_log_active(l);
 	if (err == RK_OK)
 		err = st_segment_cut(l, s, pos, offset);
@@ -113,7 +124,7 @@ st_log_restart(struct st_log *l, int64_t offset)
 	if (err == RK_OK)
 		err = st_log_drop_snapshots(l);
 	while (err == RK_OK && l->hot->count > 0)
-		err = st_log_drop_segment(l, l->hot->count - 1);
+		err = drop_last(l);
 	l->start = l->end = l->stable = l->synced = offset;
 	l->hot->epochs.count = 0;
 	l->last_epoch = -1;

@@ -148,8 +148,10 @@ main(int argc, char **argv)
 		rk_event("seed", (int64_t)seed, 0);
 		history(seed);
 	}
-	if (argc == 1)
+	if (argc == 1) {
 		history(21691); /* a write torn behind its secret made an old one look new, and the journal damaged */
+		history(59412); /* a segment that a truncation had removed came back, behind a hole in a compacted log */
+	}
 	printf("%" PRIu64 " power cuts, %" PRIu64 " records came back from the journal, none was lost\n", cuts, saved);
 	return saved == 0 && to - from > 10;
 }
