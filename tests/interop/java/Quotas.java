@@ -74,8 +74,8 @@ class Quotas {
         MBeanServerConnection node = JMXConnectorFactory.connect(new JMXServiceURL("service:jmx:rmi:///jndi/rmi://127.0.0.1:" + a[1] + "/jmxrmi"))
             .getMBeanServerConnection();
         double[] sum = new double[a.length];
-        int looks = 4 * Integer.parseInt(a[2]);
-        for (int look = 0; look < looks; look++, Thread.sleep(250)) {
+        int looks = 0;
+        for (long until = System.nanoTime() + 1000000000L * Integer.parseInt(a[2]); System.nanoTime() < until; looks++, Thread.sleep(250)) {
             for (int i = 3; i < a.length; i++) {
                 sum[i] += (Double) node.getAttribute(new ObjectName(a[i].split("/")[1]), a[i].split("/")[2]);
             }
