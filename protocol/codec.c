@@ -70,6 +70,25 @@ length(struct reader *r, const struct kp_field *f, unsigned wide)
 
 static void read_struct(struct reader *, const struct kp_desc *, char *out, unsigned depth);
 
+struct kp_desc
+kp_part(const struct kp_desc *whole, const char *path)
+{
+	const struct kp_desc *d = whole;
+
+	for (int32_t len; *path != '\0'; path += len + (path[len] == '.')) {
+		const struct kp_field *f = d->field, *end = f + d->count;
+		for (len = 0; path[len] != '\0' && path[len] != '.';)
+			len++;
+		while (f < end && !rk_str_is((struct rk_str){ path, len }, f->name))
+			f++;
+		rk_assert(f < end && f->sub != NULL);
+		d = f->sub;
+	}
+	rk_assert(whole->family != NULL);
+	return (struct kp_desc){ d->name, d->field, d->size, d->plain, d->count, d->zero, whole->min, whole->max, whole->flex,
+		-1, whole->kind, whole->family };
+}
+
 uint32_t
 kp_type_size(const struct kp_field *f)
 {

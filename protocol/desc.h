@@ -45,5 +45,8 @@ struct kp_any {
 
 extern const struct kp_desc *const kp_messages[]; /* every message there is */
 extern const uint32_t kp_messages_count;
+/* A struct inside of a message as a message of its own, with the whole one's versions: for what two messages have
+ * alike, and what is kept as bytes. path: the names of the fields that lead to it, with dots between them. */
+struct kp_desc kp_part(const struct kp_desc *whole, const char *path);
 uint32_t kp_type_size(const struct kp_field *);   /* bytes of one value, of an array's element */
 #endif
