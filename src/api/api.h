@@ -23,6 +23,7 @@ struct api_shared;
 struct conf;
 struct core;
 struct coord;
+struct kp_create_topics_req;
 
 enum api_fate {
 	API_NOW,    /* the answer is filled in: send it */
@@ -59,6 +60,11 @@ struct api_node {
 	void (*finish)(struct api_call *), (*pass)(struct api_call *); /* api_finish, api_pass */
 	/* Creates a topic on the controller for auto.create.topics.enable; the client asks again. May be NULL. */
 	void (*auto_create)(struct api_call *, struct rk_str topic);
+	/* Has the active controller make these topics as if the caller had asked for them, and does not wait; the request
+	 * is the node's to change. One that is refused is not asked for during pause_ms, and topic_refused says why
+	 * (borrowed; null: it was not). Both NULL, or neither. */
+	void (*make_topics)(struct api_call *, struct kp_create_topics_req *, int64_t pause_ms);
+	struct rk_str (*topic_refused)(struct api_call *, struct rk_str topic);
 	/* What concerns the metadata quorum (Vote ... UpdateRaftVoter, FetchSnapshot, DescribeQuorum, Fetch of
 	 * __cluster_metadata) is answered by src/node, which knows raft: the handler hands the call on whole. */
 	enum api_fate (*quorum)(struct api_call *, const void *req, void *res);

@@ -25,7 +25,7 @@ api_consumer_group_heartbeat(struct api_call *c, const struct kp_consumer_group_
 
 	if (a == NULL)
 		return API_CLOSE;
-	a->line = rk_hash(c->who->peer, strlen(c->who->peer), 0) | 1;
+	a->line = api_group_line(c);
 	err = api_consumer_groups(c) ? may(c, q) : RK_UNSUPPORTED_VERSION;
 	if (err == RK_OK)
 		err = coord_consumer_check(c->shared->core, q, a, &res->error_message);

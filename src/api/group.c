@@ -96,6 +96,19 @@ api_consumer_groups(const struct api_call *c)
 	    && conf_list_has(c->shared->conf->group_coordinator_rebalance_protocols, "consumer");
 }
 
+bool
+api_streams_groups(const struct api_call *c)
+{
+	return meta_feature(&c->view, rk_lit("streams.version")) >= 1
+	    && conf_list_has(c->shared->conf->group_coordinator_rebalance_protocols, "streams");
+}
+
+uint64_t
+api_group_line(const struct api_call *c)
+{
+	return rk_hash(c->who->peer, strlen(c->who->peer), 0) | 1;
+}
+
 /* --- several */
 static void
 one_answered(struct coord_group_asker *a)

@@ -18,6 +18,21 @@ enum rk_err api_group_ask(struct api_call *, struct rk_str group, struct coord_s
 
 /* Does the cluster have groups of consumers (group.version), and does this broker serve them? */
 bool api_consumer_groups(const struct api_call *);
+bool api_streams_groups(const struct api_call *); /* the same of streams groups (streams.version) */
+uint64_t api_group_line(const struct api_call *); /* the asker's line */
+/* Does what for each topic that a subtopology names, in whichever message that stands. */
+#define API_EACH_TOPIC(s, one, what)                                                                                 \
+	do {                                                                                                             \
+		struct rk_str one;                                                                                           \
+		for (int32_t k_ = 0; k_ < (s)->source_topics.len; k_++)                                                      \
+			one = (s)->source_topics.at[k_], what;                                                                   \
+		for (int32_t k_ = 0; k_ < (s)->repartition_sink_topics.len; k_++)                                            \
+			one = (s)->repartition_sink_topics.at[k_], what;                                                         \
+		for (int32_t k_ = 0; k_ < (s)->repartition_source_topics.len; k_++)                                          \
+			one = (s)->repartition_source_topics.at[k_].name, what;                                                  \
+		for (int32_t k_ = 0; k_ < (s)->state_changelog_topics.len; k_++)                                             \
+			one = (s)->state_changelog_topics.at[k_].name, what;                                                     \
+	} while (0)
 
 /* Several groups asked in one request: the call is over when all have answered. */
 struct api_group_many {

@@ -18,6 +18,8 @@ struct coord_parts {
 
 /* --- sets (parts.c). When the arena is over they are empty: look at it once, at the end. */
 struct coord_parts coord_parts_make(int32_t cap, struct rk_arena *); /* empty, with room */
+/* Not in an arena: a copy on the heap takes the place of the last one. Of an empty set nothing is to be freed. */
+void coord_parts_keep(struct coord_parts *, struct coord_parts to);
 void coord_parts_add(struct coord_parts *, struct rk_uuid topic, int32_t index, int32_t epoch); /* there is room */
 void coord_parts_add_all(struct coord_parts *, struct rk_uuid topic, const int32_t *index, int32_t len,
     const int32_t *epoch); /* epoch NULL: 0 */

@@ -260,8 +260,10 @@ configured(void *arg, const struct meta_view *view)
 
 	rk_assert(all->magic == ALL_MAGIC);
 	coord_group_confs_read(all, view);
-	if (!all->configured)
+	if (!all->configured) {
 		coord_assignors_tell(all->conf);
+		coord_streams_plugins_tell(all->conf);
+	}
 	all->configured = true;
 }
 
@@ -345,6 +347,13 @@ coord_all(const struct core *c)
 
 	rk_assert(all != NULL && all->magic == ALL_MAGIC);
 	return all;
+}
+
+struct coord_all *
+coord_all_of(const struct coord *k)
+{
+	rk_assert(k->all->magic == ALL_MAGIC);
+	return k->all;
 }
 
 struct coord *

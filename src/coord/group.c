@@ -1,5 +1,6 @@
 /* group.c - a shard's groups: found by name, made, forgotten; their records. */
 #include "src/coord/group_consumer.h"
+#include "src/coord/group_streams.h"
 #include "base/mem.h"
 
 enum { GROUP_METADATA = 2, VALUE_VERSION = 3, RECORD_MAX = 64 << 20, AGAIN_MS = 1000 };
@@ -62,6 +63,7 @@ coord_group_drop(struct coord_group *g)
 		home->last = NULL;
 	coord_group_end(g, RK_OK);
 	coord_consumers_free(g);
+	coord_streams_free(g);
 	while (!rk_list_empty(&g->members))
 		coord_group_remove(rk_of(g->members.next, struct coord_group_member, link));
 	rk_assert(g->count == 0 && g->pendings == 0 && g->joining == 0);
@@ -98,7 +100,8 @@ int32_t
 coord_group_size(const struct coord_group *g)
 {
 	rk_assert(g->count >= 0 && g->pendings >= 0);
-	return g->count + g->pendings + (g->consumers == NULL ? 0 : g->consumers->count);
+	return g->count + g->pendings + (g->consumers == NULL ? 0 : g->consumers->count)
+	    + (g->streams == NULL ? 0 : g->streams->count);
 }
 
 const char *
@@ -179,6 +182,46 @@ coord_group_tombstone(const struct coord_group *g, struct rk_arena *a)
 	return (struct kp_pair){ key_of(g->name, a), RK_STR_NULL };
 }
 
+struct kp_pair
+coord_group_pair(int16_t type, const struct coord_group *g, struct rk_str second, const struct kp_desc *d,
+    const void *v, struct rk_arena *a)
+{
+	struct kp_consumer_group_member_metadata_key two = { g->name, second };
+
+	rk_assert(type > GROUP_METADATA);
+	rk_assert(v == NULL || d != NULL);
+	return (struct kp_pair){ second.len >= 0 ? coord_bytes(type, &kp_consumer_group_member_metadata_key_d, 0, &two, a)
+		: coord_bytes(type, &kp_consumer_group_metadata_key_d, 0, &two, a),
+		v == NULL ? RK_STR_NULL : coord_bytes(0, d, 0, v, a) };
+}
+
+bool
+coord_group_value(struct coord_groups *home, const struct kp_desc *d, struct rk_str value, struct rk_arena *a, void *v)
+{
+	if (value.len >= 2 && rk_get16(value.at) == 0
+	    && kp_read(d, 0, value.at + 2, (size_t)value.len - 2, a, v, NULL) == RK_OK)
+		return true;
+	coord_shard_unread(home->shard);
+	return false;
+}
+
+void
+coord_group_put(struct kp_pair **record, int32_t *count, uint32_t *room, struct kp_pair r, struct rk_arena *a)
+{
+	rk_assert(*count >= 0 && (uint32_t)*count <= *room);
+	if ((uint32_t)*count == *room) {
+		uint32_t twice = *room == 0 ? 16 : *room * 2;
+		struct kp_pair *more = rk_arena_get(a, twice, sizeof *more);
+		if (more == NULL)
+			return;
+		if (*count > 0)
+			memcpy(more, *record, (size_t)*count * sizeof *more);
+		*record = more;
+		*room = twice;
+	}
+	(*record)[(*count)++] = r;
+}
+
 enum rk_err
 coord_group_write_in(struct coord_groups *home, const struct kp_pair *r, int32_t count,
     const struct coord_group_txn *txn, struct coord_write *w)
@@ -219,8 +262,9 @@ apply_group(struct coord_groups *home, struct rk_str key, struct rk_str value, s
 			coord_group_remove(rk_of(g->members.next, struct coord_group_member, link));
 		if (g != NULL && g->kind == COORD_GROUP_CLASSIC)
 			g->kind = COORD_GROUP_SIMPLE;
-		/* One with a consumer side is about to become one of those, or is one. */
-		if (g != NULL && g->consumers == NULL && g->offsets.count == 0 && g->undecided.count == 0 && g->pendings == 0)
+		/* One with the side of another kind is about to become one of those, or is one. */
+		if (g != NULL && g->consumers == NULL && g->streams == NULL && g->offsets.count == 0 && g->undecided.count == 0
+		    && g->pendings == 0)
 			coord_group_drop(g);
 		return;
 	}
@@ -233,6 +277,7 @@ apply_group(struct coord_groups *home, struct rk_str key, struct rk_str value, s
 	if (g == NULL)
 		g = coord_group_make(home, k.group, COORD_GROUP_CLASSIC);
 	coord_consumers_free(g);
+	coord_streams_free(g);
 	coord_group_take_members(g, &v);
 }
 
@@ -245,7 +290,7 @@ apply(void *state, const struct coord_entry *e)
 
 	if (type == 0 || type == 1) {
 		coord_offset_apply(home, e);
-	} else if (coord_consumer_apply(home, type, e)) {
+	} else if (coord_consumer_apply(home, type, e) || coord_streams_apply(home, type, e)) {
 		return;
 	} else if (type == GROUP_METADATA) {
 		rk_arena_init(&a, RECORD_MAX);
@@ -320,7 +365,7 @@ loaded(void *state)
 
 	rk_assert(!home->own);
 	for (struct coord_group *g = coord_group_next(home, NULL); g != NULL; g = coord_group_next(home, g)) {
-		coord_group_start_sessions(g), coord_consumers_start(g);
+		coord_group_start_sessions(g), coord_consumers_start(g), coord_streams_start(g);
 		if (g->count > 0 && g->leader == NULL) /* its members were joining again when it became a classic one */
 			coord_group_prepare(g);
 	}

@@ -32,6 +32,12 @@ struct kp_list_groups_res_groups;
 struct kp_consumer_group_heartbeat_req;
 struct kp_consumer_group_heartbeat_res;
 struct kp_consumer_group_describe_res_groups;
+struct kp_streams_group_heartbeat_req;
+struct kp_streams_group_heartbeat_res;
+struct kp_streams_group_describe_res_groups;
+struct kp_streams_group_topology_description_update_req;
+struct kp_streams_group_topology_description_update_res;
+struct kp_create_topics_req;
 struct coord_group;
 
 /* Who asks; embedded in the caller's own struct, valid until done or coord_group_forget. */
@@ -42,7 +48,7 @@ struct coord_group_asker {
 	int16_t version;              /* of the request */
 	/* May who asks know of this topic? Of what a regular expression matches. NULL: of all. */
 	bool (*sees)(struct coord_group_asker *, struct rk_str topic);
-	uint64_t line;                /* of a ConsumerGroupHeartbeat: its connection, another number for each, never 0 */
+	uint64_t line;                /* of the newer heartbeats: the connection, another number for each, never 0 */
 	/* the group's */
 	struct coord_group_member *member; /* whose join or sync it is */
 	struct coord_write put;
@@ -89,6 +95,27 @@ bool coord_consumer_heartbeat(struct coord_shard *, struct coord_group_asker *,
     const struct kp_consumer_group_heartbeat_req *, struct kp_consumer_group_heartbeat_res *);
 bool coord_consumer_describe(struct coord_shard *, struct coord_group_asker *, struct rk_str group,
     struct kp_consumer_group_describe_res_groups *);
+/* Of streams groups (KIP-1071). Is the request one at all? INVALID_REQUEST, STREAMS_INVALID_TOPOLOGY. To be asked
+ * before the heartbeat, for any group. */
+rk_must_use enum rk_err coord_streams_check_request(const struct kp_streams_group_heartbeat_req *, struct rk_arena *,
+    struct rk_str *why);
+/* missing gets the internal topics that are to be made, in the asker's arena; the answer then has a status of
+ * COORD_STREAMS_NO_INTERNAL, whose text the caller may add to before it returns. */
+enum { COORD_STREAMS_NO_INTERNAL = 3 };
+bool coord_streams_heartbeat(struct coord_shard *, struct coord_group_asker *,
+    const struct kp_streams_group_heartbeat_req *, struct kp_streams_group_heartbeat_res *,
+    struct kp_create_topics_req *missing);
+/* A group of which there is nothing to tell but this error. */
+void coord_streams_undescribed(struct kp_streams_group_describe_res_groups *, struct rk_str group, enum rk_err,
+    struct rk_str why);
+/* drawing: with the topology's description. */
+bool coord_streams_describe(struct coord_shard *, struct coord_group_asker *, struct rk_str group, bool drawing,
+    struct kp_streams_group_describe_res_groups *);
+/* Descriptions of topologies (KIP-1331): does this broker keep them; a member brings one. */
+bool coord_streams_keeps_drawings(const struct conf *);
+bool coord_streams_draw(struct coord_shard *, struct coord_group_asker *,
+    const struct kp_streams_group_topology_description_update_req *,
+    struct kp_streams_group_topology_description_update_res *);
 /* Walks a shard's groups for ListGroups: NULL first, NULL at the end. */
 struct coord_group *coord_group_walk(struct coord_shard *, struct coord_group *);
 void coord_group_list(const struct coord_group *, struct rk_arena *, struct kp_list_groups_res_groups *,

@@ -651,7 +651,27 @@ join_known(struct coord_group *g, struct coord_group_asker *a, const struct kp_j
 	return true;
 }
 
-/* A group of consumers that is empty is a classic one for whoever comes. */
+void
+coord_group_end_classic(struct coord_group *g)
+{
+	rk_timer_stop(coord_group_timers(g), &g->timer);
+	while (g->pendings > 0)
+		coord_group_drop_pending(rk_of(g->pending.next, struct coord_group_pending, link));
+	while (g->count > 0) {
+		struct coord_group_member *m = rk_of(g->members.next, struct coord_group_member, link);
+		coord_group_refuse_join(m, RK_REBALANCE_IN_PROGRESS);
+		coord_group_refuse_sync(m, RK_REBALANCE_IN_PROGRESS);
+		coord_group_remove(m);
+	}
+	coord_group_set(&g->protocol, RK_STR_NULL);
+	coord_group_set(&g->protocol_type, RK_STR_NULL);
+	g->leader = NULL;
+	g->state = COORD_GROUP_EMPTY;
+	g->generation = 0;
+	g->first_wait = false;
+}
+
+/* A group of another kind that is empty is a classic one for whoever comes. */
 static enum rk_err
 make_way(struct coord_group *g)
 {

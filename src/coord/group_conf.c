@@ -3,6 +3,7 @@
 #include "base/mem.h"
 #include "src/config/config.h"
 #include "src/coord/group_consumer.h"
+#include "src/coord/group_streams.h"
 
 enum { GROUP_CONFIGS = 32, ARENA_MAX = 1 << 20 };
 
@@ -10,6 +11,8 @@ struct own { /* of one group */
 	struct rk_node node;
 	struct rk_str group;
 	struct coord_group_times times;
+	struct coord_streams_conf streams;
+	struct rk_str tags; /* streams.rack.aware.assignment.tags, its own allocation; null: the broker's */
 };
 
 static struct own *
@@ -27,6 +30,7 @@ drop(struct coord_all *c, struct own *o)
 {
 	rk_map_del(&c->group_confs, &o->node);
 	rk_mem_put((char *)(uintptr_t)o->group.at);
+	coord_group_set(&o->tags, RK_STR_NULL);
 	rk_mem_put(o);
 }
 
@@ -40,17 +44,59 @@ coord_group_times(const struct coord_all *c, struct rk_str group)
 		c->conf->group_consumer_heartbeat_interval_ms, c->conf->group_consumer_assignment_interval_ms };
 }
 
+struct coord_streams_conf
+coord_streams_conf(const struct coord_group *g)
+{
+	const struct conf *c = g->home->all->conf;
+	const struct own *o = own_of(g->home->all, g->name);
+
+	rk_assert(g->streams != NULL);
+	return o != NULL ? o->streams
+	    : (struct coord_streams_conf){ c->group_streams_session_timeout_ms, c->group_streams_heartbeat_interval_ms,
+		c->group_streams_assignment_interval_ms, c->group_streams_initial_rebalance_delay_ms,
+		c->group_streams_task_offset_interval_ms, c->group_streams_num_standby_replicas,
+		c->group_streams_acceptable_recovery_lag };
+}
+
+int32_t
+coord_streams_tags(const struct coord_group *g, struct rk_arena *a, struct rk_str **tag)
+{
+	const struct own *o = own_of(g->home->all, g->name);
+	struct conf_list all = g->home->all->conf->group_streams_rack_aware_assignment_tags;
+	struct rk_str own = o == NULL ? RK_STR_NULL : o->tags;
+	size_t most = own.len < 0 ? all.count : (size_t)own.len;
+	int32_t n = 0;
+
+	*tag = rk_arena_get(a, most + 1, sizeof **tag);
+	for (uint32_t i = 0; *tag != NULL && own.len < 0 && i < all.count; i++)
+		(*tag)[n++] = rk_str_of(all.at[i]);
+	for (int32_t from = 0, to = 0; *tag != NULL && own.len > 0 && to <= own.len; to++)
+		if (to == own.len || own.at[to] == ',') {
+			(*tag)[n] = rk_str_trim((struct rk_str){ own.at + from, to - from });
+			n += (*tag)[n].len > 0;
+			from = to + 1;
+		}
+	rk_assert((size_t)n <= most);
+	return n;
+}
+
 void
 coord_group_conf_read(struct coord_all *c, const struct meta_view *view, struct rk_str group)
 {
 	struct own *o = own_of(c, group);
 	struct meta_configs it;
 	struct conf_group f;
+	struct rk_str tags = RK_STR_NULL;
 	bool any = false;
 
 	conf_group_defaults(c->conf, &f);
-	for (bool more = meta_configs_begin(&it, view, GROUP_CONFIGS, group); more; more = meta_configs_next(&it))
-		any |= conf_group_apply(c->conf, &f, it.name, it.value) == RK_OK;
+	for (bool more = meta_configs_begin(&it, view, GROUP_CONFIGS, group); more; more = meta_configs_next(&it)) {
+		if (conf_group_apply(c->conf, &f, it.name, it.value) != RK_OK)
+			continue;
+		any = true;
+		if (rk_str_is(it.name, "streams.rack.aware.assignment.tags"))
+			coord_group_set(&tags, it.value);
+	}
 	meta_configs_end(&it);
 	if (!any && o != NULL)
 		drop(c, o);
@@ -63,6 +109,11 @@ coord_group_conf_read(struct coord_all *c, const struct meta_view *view, struct 
 	}
 	o->times = (struct coord_group_times){ f.consumer_session_timeout_ms, f.consumer_heartbeat_interval_ms,
 		f.consumer_assignment_interval_ms };
+	o->streams = (struct coord_streams_conf){ f.streams_session_timeout_ms, f.streams_heartbeat_interval_ms,
+		f.streams_assignment_interval_ms, f.streams_initial_rebalance_delay_ms, f.streams_task_offset_interval_ms,
+		f.streams_num_standby_replicas, f.streams_acceptable_recovery_lag };
+	coord_group_set(&o->tags, RK_STR_NULL);
+	o->tags = tags;
 }
 
 void

@@ -419,7 +419,7 @@ enter(struct coord_groups *home, const req_t *q, struct coord_turn *t, struct rk
 	struct coord_group *g = coord_group_get(home, q->group_id);
 
 	t->arena = a;
-	if (q->member_epoch != 0) {
+	if (q->member_epoch != 0 || (g != NULL && !coord_ways(g)->classic)) {
 		if (g != NULL && g->kind == COORD_GROUP_CONSUMER) {
 			coord_turn_begin(t, g, a);
 			return RK_OK;
@@ -433,7 +433,7 @@ enter(struct coord_groups *home, const req_t *q, struct coord_turn *t, struct rk
 	if (g == NULL)
 		g = coord_group_make(home, q->group_id, COORD_GROUP_SIMPLE);
 	coord_turn_begin(t, g, a);
-	return g->kind == COORD_GROUP_CONSUMER ? RK_OK : coord_consumer_upgrade(t, why);
+	return coord_consumer_upgrade(t, why);
 }
 
 void

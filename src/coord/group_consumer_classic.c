@@ -606,27 +606,6 @@ translate_all(struct coord_turn *t)
 	return true;
 }
 
-/* The group is one of consumers now: the classic side of it is over. Its members join again when they hear of it. */
-static void
-end_classic(struct coord_group *g)
-{
-	rk_timer_stop(coord_group_timers(g), &g->timer);
-	while (g->pendings > 0)
-		coord_group_drop_pending(rk_of(g->pending.next, struct coord_group_pending, link));
-	while (g->count > 0) {
-		struct coord_group_member *m = rk_of(g->members.next, struct coord_group_member, link);
-		coord_group_refuse_join(m, RK_REBALANCE_IN_PROGRESS);
-		coord_group_refuse_sync(m, RK_REBALANCE_IN_PROGRESS);
-		coord_group_remove(m);
-	}
-	coord_group_set(&g->protocol, RK_STR_NULL);
-	coord_group_set(&g->protocol_type, RK_STR_NULL);
-	g->leader = NULL;
-	g->state = COORD_GROUP_EMPTY;
-	g->generation = 0;
-	g->first_wait = false;
-}
-
 enum rk_err
 coord_consumer_upgrade(struct coord_turn *t, struct rk_str *why)
 {
@@ -639,7 +618,7 @@ coord_consumer_upgrade(struct coord_turn *t, struct rk_str *why)
 	if (g->count == 0) { /* nobody is in it: what is left of it goes with the first record of the other kind */
 		if (g->kind == COORD_GROUP_CLASSIC || g->offsets.count > 0)
 			coord_turn_put(t, coord_group_tombstone(g, t->arena));
-		end_classic(g);
+		coord_group_end_classic(g);
 		return RK_OK;
 	}
 	if (!translate_all(t)) {
@@ -654,7 +633,7 @@ coord_consumer_upgrade(struct coord_turn *t, struct rk_str *why)
 		return err;
 	rk_say(RK_INFO, "Group %.*s is one of the consumer protocol now: its %d classic members go on in it.", g->name.len,
 	    g->name.at, g->count);
-	end_classic(g);
+	coord_group_end_classic(g);
 	coord_consumers_start(g);
 	bool bump = t->bump;
 	coord_turn_begin(t, g, t->arena);

@@ -1,5 +1,6 @@
 /* group_consumer_log.c - the state of a group of consumers, and the records that make it. */
 #include "src/coord/group_consumer.h"
+#include "src/coord/group_streams.h"
 #include "base/mem.h"
 
 enum { EPOCH = 3, OLD_TOPICS = 4, MEMBER = 5, TARGET_EPOCH = 6, TARGET = 7, AT = 8, PATTERN = 16 };
@@ -276,17 +277,6 @@ set_says(struct coord_consumer *m, const coord_consumer_says *s)
 }
 
 static void
-set_parts(struct coord_parts *p, struct coord_parts to)
-{
-	rk_mem_put(p->at);
-	*p = (struct coord_parts){ NULL, to.count };
-	if (to.count == 0)
-		return;
-	p->at = rk_mem_get((size_t)to.count * sizeof *p->at);
-	memcpy(p->at, to.at, (size_t)to.count * sizeof *p->at);
-}
-
-static void
 set_at(struct coord_consumer *m, const struct coord_consumer_at *at)
 {
 	disown(m, m->at.has);
@@ -294,8 +284,8 @@ set_at(struct coord_consumer *m, const struct coord_consumer_at *at)
 	m->at.epoch = at->epoch;
 	m->at.previous = at->previous;
 	m->at.state = at->state;
-	set_parts(&m->at.has, at->has);
-	set_parts(&m->at.leaves, at->leaves);
+	coord_parts_keep(&m->at.has, at->has);
+	coord_parts_keep(&m->at.leaves, at->leaves);
 	own(m, m->at.has);
 	own(m, m->at.leaves);
 }
@@ -414,18 +404,9 @@ taken(struct coord_groups *home, struct rk_str name, bool value)
 		return g == NULL ? NULL : g->consumers;
 	if (g == NULL)
 		g = coord_group_make(home, name, COORD_GROUP_CONSUMER);
+	coord_streams_free(g);
 	g->kind = COORD_GROUP_CONSUMER;
 	return coord_consumers_of(g);
-}
-
-static bool
-take_value(struct coord_groups *home, const struct kp_desc *d, struct rk_str value, struct rk_arena *a, void *v)
-{
-	if (value.len >= 2 && rk_get16(value.at) == 0
-	    && kp_read(d, 0, value.at + 2, (size_t)value.len - 2, a, v, NULL) == RK_OK)
-		return true;
-	coord_shard_unread(home->shard);
-	return false;
 }
 
 /* The group's own record goes, and with it what makes it one of consumers. */
@@ -448,7 +429,7 @@ apply_epoch(struct coord_groups *home, struct rk_str name, struct rk_str value, 
 
 	if (value.len < 0) {
 		group_over(home, coord_group_get(home, name));
-	} else if (take_value(home, &kp_consumer_group_metadata_value_d, value, a, &v)) {
+	} else if (coord_group_value(home, &kp_consumer_group_metadata_value_d, value, a, &v)) {
 		struct coord_consumers *k = taken(home, name, true);
 		k->epoch = v.epoch;
 		k->hash = v.metadata_hash;
@@ -465,7 +446,7 @@ apply_target_epoch(struct coord_groups *home, struct rk_str name, struct rk_str 
 		k = taken(home, name, false);
 		if (k != NULL)
 			k->target_epoch = 1, k->target_ms = 0;
-	} else if (take_value(home, &kp_consumer_group_target_assignment_metadata_value_d, value, a, &v)) {
+	} else if (coord_group_value(home, &kp_consumer_group_target_assignment_metadata_value_d, value, a, &v)) {
 		k = taken(home, name, true);
 		k->target_epoch = v.assignment_epoch;
 		k->target_ms = v.assignment_timestamp;
@@ -483,7 +464,7 @@ apply_member(struct coord_groups *home, struct rk_str name, struct rk_str id, st
 		k = taken(home, name, false);
 		if (k != NULL && (m = coord_consumer_get(k, id)) != NULL)
 			drop_member(m);
-	} else if (take_value(home, &kp_consumer_group_member_metadata_value_d, value, a, &v)) {
+	} else if (coord_group_value(home, &kp_consumer_group_member_metadata_value_d, value, a, &v)) {
 		set_says(member_of(taken(home, name, true), id), &v);
 	}
 }
@@ -500,8 +481,8 @@ apply_target(struct coord_groups *home, struct rk_str name, struct rk_str id, st
 	if (value.len < 0) {
 		k = taken(home, name, false);
 		if (k != NULL && (m = coord_consumer_get(k, id)) != NULL)
-			set_parts(&m->target, p);
-	} else if (take_value(home, &kp_consumer_group_target_assignment_member_value_d, value, a, &v)) {
+			coord_parts_keep(&m->target, p);
+	} else if (coord_group_value(home, &kp_consumer_group_target_assignment_member_value_d, value, a, &v)) {
 		for (int32_t i = 0; i < v.topic_partitions.len; i++)
 			n += rk_max(v.topic_partitions.at[i].partitions.len, 0);
 		p = coord_parts_make(n, a);
@@ -509,7 +490,7 @@ apply_target(struct coord_groups *home, struct rk_str name, struct rk_str id, st
 			coord_parts_add_all(&p, v.topic_partitions.at[i].topic_id, v.topic_partitions.at[i].partitions.at,
 			    v.topic_partitions.at[i].partitions.len, NULL);
 		coord_parts_sort(&p);
-		set_parts(&member_of(taken(home, name, true), id)->target, p);
+		coord_parts_keep(&member_of(taken(home, name, true), id)->target, p);
 	}
 }
 
@@ -539,7 +520,7 @@ apply_at(struct coord_groups *home, struct rk_str name, struct rk_str id, struct
 		k = taken(home, name, false);
 		if (k != NULL && (m = coord_consumer_get(k, id)) != NULL)
 			set_at(m, &at);
-	} else if (take_value(home, &kp_consumer_group_current_member_assignment_value_d, value, a, &v)) {
+	} else if (coord_group_value(home, &kp_consumer_group_current_member_assignment_value_d, value, a, &v)) {
 		at.epoch = v.member_epoch;
 		at.previous = v.previous_member_epoch;
 		at.state = v.state;
@@ -560,7 +541,7 @@ apply_pattern(struct coord_groups *home, struct rk_str name, struct rk_str text,
 
 	if (value.len < 0 && p != NULL)
 		drop_pattern(p);
-	if (value.len < 0 || !take_value(home, &kp_consumer_group_regular_expression_value_d, value, a, &v))
+	if (value.len < 0 || !coord_group_value(home, &kp_consumer_group_regular_expression_value_d, value, a, &v))
 		return;
 	k = taken(home, name, true);
 	if (p == NULL) {
@@ -617,28 +598,11 @@ coord_consumer_apply(struct coord_groups *home, int16_t type, const struct coord
 }
 
 /* --- records */
-static struct rk_str
-key_of(int16_t type, const struct coord_group *g, struct rk_str second, struct rk_arena *a)
-{
-	struct kp_consumer_group_member_metadata_key two = { g->name, second };
-	struct kp_consumer_group_metadata_key one = { g->name };
-
-	return second.len >= 0 ? coord_bytes(type, &kp_consumer_group_member_metadata_key_d, 0, &two, a)
-			       : coord_bytes(type, &kp_consumer_group_metadata_key_d, 0, &one, a);
-}
-
-static struct kp_pair
-record(int16_t type, const struct coord_group *g, struct rk_str second, const struct kp_desc *d, const void *v,
-    struct rk_arena *a)
-{
-	return (struct kp_pair){ key_of(type, g, second, a), v == NULL ? RK_STR_NULL : coord_bytes(0, d, 0, v, a) };
-}
-
 struct kp_pair
 coord_consumer_member_record(const struct coord_group *g, struct rk_str id, const coord_consumer_says *s,
     struct rk_arena *a)
 {
-	return record(MEMBER, g, id, &kp_consumer_group_member_metadata_value_d, s, a);
+	return coord_group_pair(MEMBER, g, id, &kp_consumer_group_member_metadata_value_d, s, a);
 }
 
 struct kp_pair
@@ -646,7 +610,7 @@ coord_consumer_epoch_record(const struct coord_group *g, int32_t epoch, int64_t 
 {
 	struct kp_consumer_group_metadata_value v = { epoch, hash };
 
-	return record(EPOCH, g, RK_STR_NULL, &kp_consumer_group_metadata_value_d, &v, a);
+	return coord_group_pair(EPOCH, g, RK_STR_NULL, &kp_consumer_group_metadata_value_d, &v, a);
 }
 
 struct kp_pair
@@ -655,8 +619,8 @@ coord_consumer_target_epoch_record(const struct coord_group *g, int32_t epoch, i
 	struct kp_consumer_group_target_assignment_metadata_value v = { epoch, ms };
 
 	if (epoch < 0)
-		return record(TARGET_EPOCH, g, RK_STR_NULL, NULL, NULL, a);
-	return record(TARGET_EPOCH, g, RK_STR_NULL, &kp_consumer_group_target_assignment_metadata_value_d, &v, a);
+		return coord_group_pair(TARGET_EPOCH, g, RK_STR_NULL, NULL, NULL, a);
+	return coord_group_pair(TARGET_EPOCH, g, RK_STR_NULL, &kp_consumer_group_target_assignment_metadata_value_d, &v, a);
 }
 
 struct kp_pair
@@ -667,7 +631,7 @@ coord_consumer_target_record(const struct coord_group *g, struct rk_str id, cons
 	int32_t to;
 
 	if (p == NULL)
-		return record(TARGET, g, id, NULL, NULL, a);
+		return coord_group_pair(TARGET, g, id, NULL, NULL, a);
 	v.topic_partitions.at = rk_arena_get(a, (size_t)coord_parts_topics(*p) + 1, sizeof *v.topic_partitions.at);
 	for (int32_t i = 0; v.topic_partitions.at != NULL && i < p->count; i = to) {
 		struct kp_consumer_group_target_assignment_member_value_topic_partitions *t
@@ -677,7 +641,7 @@ coord_consumer_target_record(const struct coord_group *g, struct rk_str id, cons
 		t->partitions.at = coord_parts_indexes(*p, i, to, a);
 		t->partitions.len = to - i;
 	}
-	return record(TARGET, g, id, &kp_consumer_group_target_assignment_member_value_d, a->over ? NULL : &v, a);
+	return coord_group_pair(TARGET, g, id, &kp_consumer_group_target_assignment_member_value_d, a->over ? NULL : &v, a);
 }
 
 static int32_t *
@@ -710,13 +674,13 @@ coord_consumer_at_record(const struct coord_group *g, struct rk_str id, const st
 	struct kp_consumer_group_current_member_assignment_value v = { 0 };
 
 	if (at == NULL)
-		return record(AT, g, id, NULL, NULL, a);
+		return coord_group_pair(AT, g, id, NULL, NULL, a);
 	v.member_epoch = at->epoch;
 	v.previous_member_epoch = at->previous;
 	v.state = at->state;
 	PUT(v.assigned_partitions, at->has);
 	PUT(v.partitions_pending_revocation, at->leaves);
-	return record(AT, g, id, &kp_consumer_group_current_member_assignment_value_d, a->over ? NULL : &v, a);
+	return coord_group_pair(AT, g, id, &kp_consumer_group_current_member_assignment_value_d, a->over ? NULL : &v, a);
 }
 
 struct kp_pair
@@ -726,11 +690,11 @@ coord_consumer_pattern_record(const struct coord_group *g, struct rk_str text, c
 	struct kp_consumer_group_regular_expression_value v = { .timestamp = ms };
 
 	if (topics < 0)
-		return record(PATTERN, g, text, NULL, NULL, a);
+		return coord_group_pair(PATTERN, g, text, NULL, NULL, a);
 	v.topics.at = (struct rk_str *)(uintptr_t)topic;
 	v.topics.len = topics;
 	v.version = (int64_t)core_topics_changed(g->home->core);
-	return record(PATTERN, g, text, &kp_consumer_group_regular_expression_value_d, &v, a);
+	return coord_group_pair(PATTERN, g, text, &kp_consumer_group_regular_expression_value_d, &v, a);
 }
 
 int
@@ -748,6 +712,6 @@ coord_consumers_tombstones(const struct coord_group *g, struct kp_pair *r, struc
 	static const int16_t type[] = { TARGET_EPOCH, OLD_TOPICS, EPOCH };
 
 	for (int i = 0; i < 3; i++)
-		r[i] = record(type[i], g, RK_STR_NULL, NULL, NULL, a);
+		r[i] = coord_group_pair(type[i], g, RK_STR_NULL, NULL, NULL, a);
 	return 3;
 }

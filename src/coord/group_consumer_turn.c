@@ -60,17 +60,7 @@ coord_turn_replace(struct coord_turn *t, struct coord_consumer *m, struct rk_str
 void
 coord_turn_put(struct coord_turn *t, struct kp_pair r)
 {
-	if (t->records == (int32_t)t->room) {
-		uint32_t room = t->room == 0 ? 16 : t->room * 2;
-		struct kp_pair *more = rk_arena_get(t->arena, room, sizeof *more);
-		if (more == NULL)
-			return; /* it is over: nothing of this turn is written */
-		if (t->records > 0)
-			memcpy(more, t->record, (size_t)t->records * sizeof *more);
-		t->record = more;
-		t->room = room;
-	}
-	t->record[t->records++] = r;
+	coord_group_put(&t->record, &t->records, &t->room, r, t->arena);
 }
 
 /* --- topics. What the group is subscribed to when this turn is over. */

@@ -5,7 +5,8 @@
 #include "src/coord/group.h"
 #include "src/coord/inside.h"
 
-enum coord_group_kind { COORD_GROUP_SIMPLE, COORD_GROUP_CLASSIC, COORD_GROUP_CONSUMER }; /* simple: offsets alone */
+/* simple: offsets alone */
+enum coord_group_kind { COORD_GROUP_SIMPLE, COORD_GROUP_CLASSIC, COORD_GROUP_CONSUMER, COORD_GROUP_STREAMS };
 /* Protocols, and by how many members each is known: group_known.c. Zeroed it is empty. */
 struct coord_known {
 	struct rk_map by_name;
@@ -86,6 +87,7 @@ struct coord_group {
 	struct rk_map offsets;       /* of coord_offset: decided ones */
 	struct rk_map undecided;     /* of coord_offset: of open transactions, of each its own */
 	struct coord_consumers *consumers; /* of a group of consumers (group_consumer.h); else NULL */
+	struct coord_streams *streams;     /* of a streams group (group_streams.h); else NULL */
 };
 
 /* --- group_ways.c: what each kind of groups does in a way of its own. Whoever is not of a kind's own files asks here
@@ -136,6 +138,14 @@ int32_t coord_group_size(const struct coord_group *); /* members, of either prot
 struct kp_pair coord_group_record(const struct coord_group *, struct rk_arena *);
 struct kp_pair coord_group_record_of(struct rk_str name, const struct kp_group_metadata_value *, struct rk_arena *);
 struct kp_pair coord_group_tombstone(const struct coord_group *, struct rk_arena *);
+/* A record of the newer protocols: its key is the group, and a second string unless that is null. v NULL: a
+ * tombstone. */
+struct kp_pair coord_group_pair(int16_t type, const struct coord_group *, struct rk_str second, const struct kp_desc *,
+    const void *v, struct rk_arena *);
+/* Reads such a value; false: the shard has been told that it cannot be. */
+bool coord_group_value(struct coord_groups *, const struct kp_desc *, struct rk_str value, struct rk_arena *, void *v);
+/* Adds to the records of one decision, which grow in the arena; when that is over nothing of it is to be written. */
+void coord_group_put(struct kp_pair **record, int32_t *count, uint32_t *room, struct kp_pair, struct rk_arena *);
 /* coord_shard_write of what the group in memory says. */
 rk_must_use enum rk_err coord_group_write(struct coord_groups *, const struct kp_pair *, int32_t count,
     struct coord_write *);
@@ -172,6 +182,9 @@ void coord_group_refuse_sync(struct coord_group_member *, enum rk_err);
 void coord_group_lost(struct coord_group_member *);      /* it is gone: the others share what it had */
 void coord_group_prepare(struct coord_group *);          /* a rebalance begins */
 void coord_group_try(struct coord_group *);              /* has everybody joined? then it ends */
+
+/* It is of another kind now: classic members are gone, and who waits is sent to join again. */
+void coord_group_end_classic(struct coord_group *);
 
 /* --- group_sync.c */
 void coord_group_take_members(struct coord_group *, const struct kp_group_metadata_value *); /* from a record */

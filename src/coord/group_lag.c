@@ -6,7 +6,7 @@
  * Work and text are bounded: so many committed offsets are looked at in a scrape, the others are counted; no log is
  * opened or read. The names are those of the widespread exporters. A group's name that Prometheus would not take, or
  * that is very long, is counted, too, and not shown. */
-#include "src/coord/group_in.h"
+#include "src/coord/group_streams.h"
 #include "src/coord/ends.h"
 #include "base/mem.h"
 
@@ -216,6 +216,30 @@ members(const struct coord *coord, struct rk_out *out)
 	}
 }
 
+/* Under the names that the usual JMX exporter rules give Kafka's. */
+static void
+streams(const struct coord *coord, struct rk_out *out)
+{
+	static const char *const state[][2] = { { "Empty", "empty" }, { "NotReady", "not_ready" },
+		{ "Assigning", "assigning" }, { "Reconciling", "reconciling" }, { "Stable", "stable" } };
+	const char *name = "kafka_server_group_coordinator_metrics_streams_group_count";
+	uint64_t count[rk_countof(state)] = { 0 };
+	char text[200];
+
+	for (struct walk w = start(coord, 0); next_group(&w);) {
+		const char *is = w.group->kind == COORD_GROUP_STREAMS ? coord_streams_state(w.group) : "";
+		for (size_t i = 0; i < rk_countof(state); i++)
+			count[i] += strcmp(is, state[i][0]) == 0;
+	}
+	head(out, name, "Streams groups coordinated here, by state.");
+	for (size_t i = 0; i < rk_countof(state); i++) {
+		snprintf(text, sizeof text, "%s{state=\"%s\"} %" PRIu64 "\n", name, state[i][1], count[i]);
+		put(out, text);
+	}
+	total(out, "kafka_server_group_coordinator_metrics_streams_group_rebalance_count",
+	    "Times the epoch of a streams group has risen here.", coord_all_of(coord)->streams_epochs);
+}
+
 void
 coord_group_metrics(const struct coord *coord, int64_t now_ms, struct rk_out *out)
 {
@@ -225,6 +249,7 @@ coord_group_metrics(const struct coord *coord, int64_t now_ms, struct rk_out *ou
 	struct walk w;
 
 	members(coord, out);
+	streams(coord, out);
 	head(out, at, "The offset that the group has committed.");
 	for (w = start(coord, now_ms); next_shown(&w);)
 		line(out, at, &w, w.offset->offset, -1);

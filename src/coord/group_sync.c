@@ -249,7 +249,7 @@ coord_classic_check(const struct coord_group *g, bool dear)
 {
 	int32_t members = 0, joining = 0;
 
-	rk_assert(g->consumers == NULL && g->generation >= 0);
+	rk_assert(g->consumers == NULL && g->streams == NULL && g->generation >= 0);
 	rk_assert(g->count >= 0 && g->pendings >= 0 && g->joining >= 0 && g->joining <= g->count);
 	rk_assert(g->leader == NULL || g->leader->group == g);
 	rk_assert(g->kind == COORD_GROUP_CLASSIC || g->count == 0);

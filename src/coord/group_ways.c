@@ -1,6 +1,7 @@
 /* group_ways.c - the kinds of groups, a row each: see group_in.h. */
 #include "protocol/gen/offset_commit.h"
 #include "src/coord/group_consumer.h"
+#include "src/coord/group_streams.h"
 
 /* --- the classic protocol, and groups of which there are offsets alone */
 static const char *
@@ -34,7 +35,7 @@ simple_idle(const struct coord_group *g, const struct coord_offset *o)
 	return g->count == 0 ? o->commit_ms : -1;
 }
 
-/* --- the consumer protocol */
+/* --- the consumer protocol, and that of Streams */
 static enum rk_err
 consumer_may_commit(struct coord_group *g, const struct kp_offset_commit_req *q, int16_t version, bool in_txn)
 {
@@ -42,9 +43,9 @@ consumer_may_commit(struct coord_group *g, const struct kp_offset_commit_req *q,
 }
 
 static int64_t
-consumer_idle(const struct coord_group *g, const struct coord_offset *o)
+unread_idle(const struct coord_group *g, const struct coord_offset *o)
 {
-	return coord_consumer_subscribed(g, o->topic) ? -1 : o->commit_ms;
+	return coord_ways(g)->subscribed(g, o->topic) ? -1 : o->commit_ms;
 }
 
 static const struct coord_ways ways[] = {
@@ -59,8 +60,15 @@ static const struct coord_ways ways[] = {
 		.join = coord_consumer_join, .sync = coord_consumer_sync, .heartbeat = coord_consumer_classic_heartbeat,
 		.leave = coord_consumer_classic_leave, .may_commit = consumer_may_commit,
 		.may_commit_part = coord_consumer_may_commit_part, .may_fetch = coord_consumer_may_fetch,
-		.subscribed = coord_consumer_subscribed, .idle_ms = consumer_idle, .tombstones = coord_consumers_tombstones,
+		.subscribed = coord_consumer_subscribed, .idle_ms = unread_idle, .tombstones = coord_consumers_tombstones,
 		.check = coord_consumers_check },
+	/* It has no classic members: those ways find nobody. */
+	[COORD_GROUP_STREAMS] = { .type = "streams", .protocol_type = "streams", .state = coord_streams_state,
+		.join = coord_streams_join, .sync = coord_classic_sync, .heartbeat = coord_classic_heartbeat,
+		.leave = coord_classic_leave, .may_commit = coord_streams_may_commit,
+		.may_commit_part = coord_streams_may_commit_part, .may_fetch = coord_streams_may_fetch,
+		.subscribed = coord_streams_reads, .idle_ms = unread_idle, .tombstones = coord_streams_tombstones,
+		.check = coord_streams_check },
 };
 
 const struct coord_ways *

@@ -1,4 +1,5 @@
 /* parts.c - sets of partitions: sorted arrays, merged. */
+#include "base/mem.h"
 #include "src/coord/assign.h"
 
 struct coord_parts
@@ -7,6 +8,17 @@ coord_parts_make(int32_t cap, struct rk_arena *a)
 	struct coord_parts p = { rk_arena_raw(a, ((size_t)rk_max(cap, 0) + 1) * sizeof(struct coord_part)), 0 };
 
 	return p;
+}
+
+void
+coord_parts_keep(struct coord_parts *p, struct coord_parts to)
+{
+	rk_mem_put(p->at);
+	*p = (struct coord_parts){ NULL, to.count };
+	if (to.count == 0)
+		return;
+	p->at = rk_mem_get((size_t)to.count * sizeof *p->at);
+	memcpy(p->at, to.at, (size_t)to.count * sizeof *p->at);
 }
 
 void

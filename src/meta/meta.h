@@ -234,6 +234,8 @@ int16_t meta_default_level(const char *feature, int16_t metadata_version);
 bool meta_topic_name_check(struct rk_str name, struct rk_arena *, struct rk_str *why);
 /* A topic of the brokers' own: a coordinator's. */
 bool meta_topic_internal(struct rk_str name);
+/* Kafka iterates some answers over a HashSet of names: puts ascending numbers of places into order. */
+void meta_java_order(const struct rk_str *names, uint32_t count, uint32_t *order, struct rk_arena *);
 
 /* --- from the log */
 /* One metadata record out of a batch: its type id, version, and struct. */

@@ -153,6 +153,8 @@ planned(struct node_errand *e, enum rk_err err)
 	} else if (err == RK_NOT_CONTROLLER) {
 		rest(i);
 	} else {
+		if (i->asker->who != NULL && i->node->conf->rookery_audit && api_audited(i->row))
+			api_audit(&i->api, err == RK_OK ? API_NOW : API_CLOSE);
 		finish(i, err, err == RK_OK ? i->api.res : NULL, i->api.head.version);
 	}
 }
@@ -167,8 +169,9 @@ ask_here(struct item *i)
 	i->row = api_row(i->asker->key);
 	rk_assert(api != NULL && i->row != NULL && (i->row->where & API_RUNS) == API_CONTROL);
 	rk_arena_free(&c->arena);
-	*c = (struct api_call){ .shared = &n->shared, .api = api, .controller = true, .who = n->desk->self, .own = true,
-		.listener = "", .req = (void *)(uintptr_t)i->asker->req };
+	*c = (struct api_call){ .shared = &n->shared, .api = api, .controller = true, .own = i->asker->who == NULL,
+		.who = i->asker->who != NULL ? i->asker->who : n->desk->self, .listener = "",
+		.req = (void *)(uintptr_t)i->asker->req };
 	rk_list_init(&c->link);
 	rk_arena_init(&c->arena, 1u << 30);
 	c->head.key = i->asker->key;
@@ -219,6 +222,8 @@ look(struct item *i)
 			finish(i, RK_NOT_CONTROLLER, NULL, 0);
 		else
 			ask_here(i);
+	} else if (i->asker->who != NULL) { /* it takes an Envelope */
+		finish(i, RK_NOT_CONTROLLER, NULL, 0);
 	} else if (node_quorum_leader(n, &id, &host, &port) && id != n->conf->node_id) {
 		i->where = THERE;
 		node_link_ask(link_to(n, id, host, port, lane_of(i->asker->key)), &i->ask, i->asker->key, i->asker->min,

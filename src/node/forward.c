@@ -76,6 +76,15 @@ forwarded(struct node_ask *ask, enum rk_err err, const void *answer, int16_t ver
 }
 
 void
+node_forward_pack(struct kp_envelope_req *q, struct rk_str frame, const struct access_who *who, struct rk_arena *a)
+{
+	kp_defaults(&kp_envelope_req_d, q);
+	q->request_data = frame;
+	q->request_principal = api_principal_bytes(who->principal, who->token, a);
+	q->client_host_address = raw_address(who);
+}
+
+void
 node_forward(struct node_call *k)
 {
 	struct kp_envelope_req *q = rk_arena_get(&k->api.arena, 1, sizeof *q);
@@ -84,10 +93,7 @@ node_forward(struct node_call *k)
 		node_serve_answer(k, API_CLOSE);
 		return;
 	}
-	kp_defaults(&kp_envelope_req_d, q);
-	q->request_data = (struct rk_str){ k->frame, (int32_t)k->len };
-	q->request_principal = api_principal_bytes(k->api.who->principal, k->api.who->token, &k->api.arena);
-	q->client_host_address = raw_address(k->api.who);
+	node_forward_pack(q, (struct rk_str){ k->frame, (int32_t)k->len }, k->api.who, &k->api.arena);
 	node_ask_init(&k->ask, forwarded);
 	node_desk_ask(k->node, &k->ask, KP_ENVELOPE, 0, 0, q, FORWARD_MS);
 }

@@ -105,6 +105,7 @@ struct node {
 	struct node_sessions *sessions;
 	struct node_active *active;
 	struct node_wishes *wishes;
+	struct node_making *making; /* NULL: nothing was asked for yet */
 	struct node_controller *controller;
 	struct rk_uuid incarnation; /* of this process */
 	struct rk_uuid broker_incarnation; /* the same, unless it goes on under another name (pledge.c) */
@@ -203,6 +204,9 @@ struct access_who *node_who(struct node *, const struct rk_conn *, uint32_t list
 bool node_leads(const struct node *);      /* raft says so; the image may lag */
 void node_forward(struct node_call *);     /* to the active controller, in an Envelope */
 struct kp_envelope_res;
+struct kp_envelope_req;
+/* An Envelope for a frame of this client's; it borrows from both. */
+void node_forward_pack(struct kp_envelope_req *, struct rk_str frame, const struct access_who *, struct rk_arena *);
 enum rk_err node_forward_error(const struct kp_envelope_res *); /* what the client hears when it brought no answer */
 bool node_forward_forget(struct node_call *); /* true: it was on its way, and nobody holds it now */
 /* The call of an Envelope is over: its answer goes to the outer call. */
@@ -318,6 +322,11 @@ enum rk_err node_wishes_id(struct api_shared *, int64_t *id);       /* of api_no
 void node_wishes_topic(struct api_call *, struct rk_str topic);     /* of api_node */
 void node_wishes_open(struct node *);
 void node_wishes_free(struct node *);
+
+/* --- making.c: of api_node */
+void node_making_topics(struct api_call *, struct kp_create_topics_req *, int64_t pause_ms);
+struct rk_str node_making_refused(struct api_call *, struct rk_str topic);
+void node_making_free(struct node *);
 /* A first block, in the batch that registers the broker. */
 void node_wishes_plan_ids(struct node *, struct meta_plan *);
 void node_wishes_ids_kept(struct node *, bool); /* that batch is committed, or is not */

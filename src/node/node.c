@@ -238,7 +238,7 @@ share(struct node *n)
 	static const struct api_node what = {
 		.fetch_fits = node_throttle_fetch, .changes = node_throttle_changes, .finish = node_serve_finish,
 		.pass = node_serve_pass,
-		.auto_create = node_wishes_topic,
+		.auto_create = node_wishes_topic, .make_topics = node_making_topics, .topic_refused = node_making_refused,
 		.quorum = node_post_asked,
 		.unpacked = node_forward_unpacked,
 		.heartbeat = node_sessions_beat,
@@ -463,6 +463,7 @@ node_free(struct node *n)
 		node_isr_free(n);
 		node_broker_free(n);
 		node_wishes_free(n);
+		node_making_free(n);
 		node_controller_free(n);
 		node_active_free(n);
 		node_sessions_free(n);

@@ -126,7 +126,7 @@ node_throttle_fetch(struct api_call *a, uint64_t bytes)
 bool
 node_throttle_changes(struct api_call *a, int32_t partitions)
 {
-	struct node *n = rk_of(a, struct node_call, api)->node;
+	struct node *n = rk_of(a->shared, struct node, shared);
 	bool strict = false;
 	int64_t silent = 0;
 

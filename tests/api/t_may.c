@@ -24,9 +24,11 @@
 #include "protocol/gen/offset_commit.h"
 #include "protocol/gen/offset_fetch.h"
 #include "protocol/gen/produce.h"
+#include "protocol/gen/streams_group_describe.h"
 #include "src/access/acl.h"
 #include "src/api/api.h"
 #include "src/core/core.h"
+#include "tests/coord/streams_help.h"
 #include "tests/sim/one.h"
 #include "tests/sim/whole.h"
 #include <check.h>
@@ -170,6 +172,7 @@ say(void *arg, enum rk_level level, const char *line)
 static void
 start(void)
 {
+	sim_format_streams = true;
 	one_start(say);
 	furnish();
 	nobody();
@@ -789,6 +792,80 @@ START_TEST(a_group_with_a_topic_that_may_not_be_described_has_no_members_to_show
 }
 END_TEST
 
+/* --- streams groups */
+
+static const struct kp_streams_group_heartbeat_res *
+stream(const char *topology)
+{
+	struct kp_streams_group_heartbeat_req q = streams_beat("app", "m", 0, topology, one_arena());
+	const struct kp_streams_group_heartbeat_res *r = one_ask(BROKER, KP_STREAMS_GROUP_HEARTBEAT, 1, &q);
+
+	ck_assert(r != NULL);
+	one_pass(ONE_SECOND / 10);
+	return r;
+}
+
+START_TEST(a_topology_has_topics_that_its_application_may_describe_and_the_cluster_has_not_for_itself)
+{
+	static const char *const hidden[] = { "secret", "t >secret", "t <secret", "t =secret" };
+	struct rk_str app = rk_lit("app");
+	struct kp_streams_group_describe_req q = { .group_ids = { &app, 1 } };
+
+	grant(ACCESS_READ, ACCESS_GROUP, "app");
+	grant(ACCESS_DESCRIBE, ACCESS_TOPIC, "t");
+	for (size_t i = 0; i < rk_countof(hidden); i++)
+		ck_assert_int_eq(stream(hidden[i])->error_code, TOPIC_DENIED);
+	ck_assert_int_eq(stream("secret =__consumer_offsets")->error_code, rk_err_wire(RK_STREAMS_INVALID_TOPOLOGY));
+	ck_assert_int_eq(stream("secret >no/name")->error_code, rk_err_wire(RK_STREAMS_INVALID_TOPOLOGY));
+	everybody();
+	ck_assert_int_eq(stream("t secret")->error_code, 0);
+	one_book(book);
+	const struct kp_streams_group_describe_res *r = one_ask(BROKER, KP_STREAMS_GROUP_DESCRIBE, 1, &q);
+	ck_assert_int_eq(r->groups.at[0].error_code, TOPIC_DENIED);
+	ck_assert(!one_said("secret"));
+}
+END_TEST
+
+START_TEST(internal_topics_are_made_for_who_may_create_them_all)
+{
+	const char *topology = "t >app-r; <app-r =app-log";
+
+	grant(ACCESS_READ, ACCESS_GROUP, "app");
+	grant(ACCESS_DESCRIBE, ACCESS_TOPIC, "t");
+	grant_to("User:ANONYMOUS", ACCESS_DESCRIBE, ACCESS_TOPIC, "app-", ACCESS_PREFIXED);
+	grant(ACCESS_CREATE, ACCESS_TOPIC, "app-r");
+	ck_assert_int_eq(stream(topology)->error_code, 0);
+	ck_assert(one_said("app-log cannot be made: the application has no right to CREATE it."));
+	ck_assert_ptr_null(core_topic_named(one_core(), rk_lit("app-r")));
+	grant(ACCESS_CREATE, ACCESS_TOPIC, "app-log");
+	stream(topology);
+	ck_assert(core_topic_named(one_core(), rk_lit("app-r")) != NULL);
+	ck_assert(core_topic_named(one_core(), rk_lit("app-log")) != NULL);
+}
+END_TEST
+
+START_TEST(without_its_feature_there_are_no_streams_groups)
+{
+	stop();
+	sim_format_streams = false;
+	one_start(say);
+	ck_assert_int_eq(stream("t")->error_code, rk_err_wire(RK_UNSUPPORTED_VERSION));
+}
+END_TEST
+
+START_TEST(why_an_internal_topic_was_refused_is_told_for_a_while)
+{
+	everybody();
+	for (int i = 0; i < 2; i++) {
+		stream("t >app-r; <app-r:2000000000");
+		ck_assert(one_said("do not exist: app-r.") && !one_said("cannot be made"));
+		stream("t >app-r; <app-r:2000000000");
+		ck_assert(one_said("app-r cannot be made: "));
+		one_pass(10 * ONE_SECOND);
+	}
+}
+END_TEST
+
 /* --- authorized operations */
 
 static int32_t
@@ -986,6 +1063,10 @@ main(void)
 		an_id_leads_to_the_name_for_who_may_describe_it,
 		a_regular_expression_matches_what_its_member_may_describe,
 		a_group_with_a_topic_that_may_not_be_described_has_no_members_to_show,
+		a_topology_has_topics_that_its_application_may_describe_and_the_cluster_has_not_for_itself,
+		internal_topics_are_made_for_who_may_create_them_all,
+		why_an_internal_topic_was_refused_is_told_for_a_while,
+		without_its_feature_there_are_no_streams_groups,
 		the_operations_told_are_those_allowed,
 		a_request_that_is_sent_on_has_the_rights_of_the_client_behind_it,
 		a_controller_has_words_where_a_broker_has_none,

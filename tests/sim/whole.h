@@ -11,6 +11,7 @@ extern const struct sim_hooks sim_node_hooks;
 /* Formats the directory durably, its path with it. */
 bool sim_format(struct rk_env *, const char *dir, int32_t node_id, struct rk_uuid id);
 extern int16_t sim_format_txn_level; /* transaction.version of what is formatted from now on; 2 */
+extern bool sim_format_streams;      /* it has streams.version 1; false */
 #define SIM_CLUSTER_ID "AAAAAAAAAAAAAAAAAAAAAQ"
 
 /* A request of the API; msg as protocol/gen has it. */
