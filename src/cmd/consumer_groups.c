@@ -92,18 +92,30 @@ cmd_groups_wrong(const char *fmt, ...)
 	return 0;
 }
 
-#define FAILED "Executing consumer group command failed due to "
+int
+cmd_groups_broke(const struct cmd_groups_job *j, const char *fmt, ...)
+{
+	va_list ap;
+
+	printf("\nError: Executing %s group command failed due to ", j->kind->name);
+	va_start(ap, fmt);
+	vprintf(fmt, ap);
+	va_end(ap);
+	putchar('\n');
+	return j->kind->broken;
+}
 
 int
-cmd_groups_failed(const struct cmd_client *c, int wrapped)
+cmd_groups_failed(const struct cmd_groups_job *j, int wrapped)
 {
+	const struct cmd_client *c = &j->c;
 	char name[100];
 	const char *around = wrapped > 1 ? "java.util.concurrent.ExecutionException: " : "";
 
 	if (c->err == RK_INVALID_REQUEST) /* found here, and said in full */
-		return cmd_groups_wrong(FAILED "%s%s", around, c->why);
-	return wrapped == 0 ? cmd_groups_wrong(FAILED "%s", c->why)
-			    : cmd_groups_wrong(FAILED "%s%s: %s", around,
+		return cmd_groups_broke(j, "%s%s", around, c->why);
+	return wrapped == 0 ? cmd_groups_broke(j, "%s", c->why)
+			    : cmd_groups_broke(j, "%s%s: %s", around,
 				  cmd_java_error(c->err, name, sizeof name), c->why);
 }
 
@@ -151,11 +163,11 @@ whole_topics(
 
 	cmd_spots_sort(whole);
 	if (!cmd_spots_view(&j->c, whole, &v))
-		rc = cmd_groups_failed(&j->c, 0) + 1;
+		rc = cmd_groups_failed(j, 0) + 1;
 	for (uint32_t i = 0; i < v.topics && rc == 0; i++) {
 		const struct cmd_topic *t = &v.topic[i];
 		if (t->err != RK_OK && !may_be_unknown)
-			rc = cmd_groups_topic_wrong(j, t) + cmd_groups_wrong(FAILED "%s", rk_err_text(t->err)) + 1;
+			rc = cmd_groups_topic_wrong(j, t) + cmd_groups_broke(j, "%s", rk_err_text(t->err)) + 1;
 		else if (t->err != RK_OK)
 			cmd_spots_add(&j->c.arena, s, t->name, -1)->err = t->err;
 		for (uint32_t k = 0; k < t->parts; k++)
@@ -172,12 +184,12 @@ cmd_groups_topics(struct cmd_groups_job *j, bool may_be_unknown, struct cmd_spot
 	const char *arg;
 	int rc = 0;
 
-	for (uint32_t i = 0; rc == 0 && (arg = cmd_nth(j->a, "topic", i)) != NULL; i++) {
+	for (uint32_t i = 0; rc == 0 && (arg = cmd_nth(j->a, j->kind->topic, i)) != NULL; i++) {
 		const char *colon = strchr(arg, ':');
 		struct rk_str topic = {
 		    arg, (int32_t)(colon == NULL ? strlen(arg) : (size_t)(colon - arg))};
 		if (topic.len == 0)
-			return cmd_groups_wrong(FAILED
+			return cmd_groups_broke(j,
 				   "The given topic name '' cannot be represented in a request.")
 			       + 1;
 		if (colon != NULL)
@@ -191,20 +203,18 @@ cmd_groups_topics(struct cmd_groups_job *j, bool may_be_unknown, struct cmd_spot
 	for (uint32_t i = 1; i < s->count && rc == 0; i++)
 		if (s->at[i].partition == s->at[i - 1].partition
 		    && rk_str_eq(s->at[i].topic, s->at[i - 1].topic))
-			rc = cmd_groups_wrong(FAILED
+			rc = cmd_groups_broke(j,
 				 "Duplicate key %.*s-%d: a partition is given twice",
 				 s->at[i].topic.len, s->at[i].topic.at, s->at[i].partition)
 			     + 1;
 	return rc;
 }
 
-/* Checks a list of words against those there are, whatever their case. */
-static int
-known(const struct cmd_args *a, struct rk_arena *m, const char *list, const char *const *word,
-    const char *complaint)
+int
+cmd_groups_known(struct cmd_groups_job *j, const char *list, const char *const *word, const char *complaint)
 {
 	char line[400], **piece;
-	uint32_t n = list == NULL ? 0 : cmd_split(m, list, ',', &piece);
+	uint32_t n = list == NULL ? 0 : cmd_split(&j->c.arena, list, ',', &piece);
 
 	for (uint32_t i = 0; i < n; i++) {
 		bool found = n == 1 && piece[i][0] == 0;
@@ -216,7 +226,7 @@ known(const struct cmd_args *a, struct rk_arena *m, const char *list, const char
 		for (const char *const *w = word; *w != NULL && at < sizeof line; w++)
 			at += (size_t)snprintf(
 			    line + at, sizeof line - at, "%s%s", w == word ? "" : ", ", *w);
-		return cmd_usage(a, line);
+		return cmd_usage(j->a, line);
 	}
 	return 0;
 }
@@ -233,17 +243,13 @@ list(struct cmd_groups_job *j)
 	uint32_t n, kept = 0;
 	int width = 15, rc;
 
-	if ((rc = known(
-		 j->a, &j->c.arena, want_type, types, "Invalid types list '%s'. Valid types are: "))
-		!= 0
-	    || (rc = known(j->a, &j->c.arena, want_state, states,
-		    "Invalid state list '%s'. Valid states are: "))
-		   != 0)
+	if ((rc = cmd_groups_known(j, want_type, types, "Invalid types list '%s'. Valid types are: ")) != 0
+	    || (rc = cmd_groups_known(j, want_state, states, "Invalid state list '%s'. Valid states are: ")) != 0)
 		return rc;
 	if (!cmd_group_list(&j->c, want_state, want_type, &g, &n))
-		return cmd_groups_failed(&j->c, 1);
+		return cmd_groups_failed(j, 1);
 	for (uint32_t i = 0; i < n; i++) {
-		if (g[i].protocol.len > 0 && !rk_str_is(g[i].protocol, "consumer"))
+		if (!j->kind->is(&g[i]))
 			continue;
 		g[kept++] = g[i];
 		width = (int)rk_max(width, g[i].id.len);
@@ -278,7 +284,7 @@ static int delete(struct cmd_groups_job *j)
 	for (uint32_t i = 0; i < j->ids; i++) {
 		if (!cmd_group_delete(&j->c, j->id[i], &e[i])) {
 			if (rk_err_wire(j->c.err) == 0)
-				return cmd_groups_failed(&j->c, 1);
+				return cmd_groups_failed(j, 1);
 			e[i] = j->c.err;
 		}
 		bad += e[i] != RK_OK;
@@ -341,26 +347,19 @@ print_deleted(struct cmd_spots *s, enum rk_err whole)
 	}
 }
 
-static int
-delete_offsets(struct cmd_groups_job *j)
+int
+cmd_groups_forget(struct cmd_groups_job *j, struct cmd_spots *s)
 {
-	struct cmd_spots s = {0};
 	enum rk_err whole = RK_OK;
 	bool some = false;
-	int rc;
 
-	if (j->ids != 1)
-		return cmd_groups_wrong(
-		    FAILED "Found multiple arguments for option group, but you asked for only one");
-	if ((rc = cmd_groups_topics(j, true, &s)) != 0)
-		return rc - 1;
-	if (!cmd_group_forget(&j->c, j->id[0], &s, &whole)) {
+	if (!cmd_group_forget(&j->c, j->id[0], s, &whole)) {
 		if (j->c.err != RK_INVALID_GROUP_ID)
-			return cmd_groups_failed(&j->c, 1);
+			return cmd_groups_failed(j, 1);
 		whole = j->c.err;
 	}
-	for (uint32_t i = 0; i < s.count; i++)
-		some = some || (s.at[i].err != RK_OK && s.at[i].partition >= 0);
+	for (uint32_t i = 0; i < s->count; i++)
+		some = some || (s->at[i].err != RK_OK && s->at[i].partition >= 0);
 	if (whole != RK_OK)
 		cmd_groups_wrong("%s", rk_err_text(whole));
 	else if (some)
@@ -369,8 +368,22 @@ delete_offsets(struct cmd_groups_job *j)
 	else
 		printf("Request succeeded for deleting offsets from group %.*s.\n", j->id[0].len,
 		    j->id[0].at);
-	print_deleted(&s, whole);
+	print_deleted(s, whole);
 	return 0;
+}
+
+static int
+delete_offsets(struct cmd_groups_job *j)
+{
+	struct cmd_spots s = {0};
+	int rc;
+
+	if (j->ids != 1)
+		return cmd_groups_broke(
+		    j, "Found multiple arguments for option group, but you asked for only one");
+	if ((rc = cmd_groups_topics(j, true, &s)) != 0)
+		return rc - 1;
+	return cmd_groups_forget(j, &s);
 }
 
 static int
@@ -392,21 +405,20 @@ by_str(const void *a, const void *b)
 	return rk_str_cmp(*(const struct rk_str *)a, *(const struct rk_str *)b);
 }
 
-/* The groups to act on. False: it has been said. */
-static bool
-choose(struct cmd_groups_job *j)
+bool
+cmd_groups_choose(struct cmd_groups_job *j)
 {
 	struct cmd_listed *g;
 	uint32_t n = 0, kept = 0;
 
 	if (cmd_given(j->a, "all-groups")) {
 		if (!cmd_group_list(&j->c, NULL, NULL, &g, &n)) {
-			cmd_groups_failed(&j->c, 1);
+			cmd_groups_failed(j, 1);
 			return false;
 		}
 		j->id = rk_arena_get(&j->c.arena, n, sizeof *j->id);
 		for (uint32_t i = 0; i < n; i++)
-			if (g[i].protocol.len == 0 || rk_str_is(g[i].protocol, "consumer"))
+			if (j->kind->is(&g[i]))
 				j->id[j->ids++] = g[i].id;
 		return true;
 	}
@@ -440,8 +452,8 @@ check_describe(const struct cmd_args *a)
 	return 0;
 }
 
-static int
-check_reset(const struct cmd_args *a)
+int
+cmd_groups_one_way(const struct cmd_args *a)
 {
 #define WAYS                                                                                 \
 	"to-offset", "to-datetime", "by-duration", "to-earliest", "to-latest", "to-current", \
@@ -449,6 +461,14 @@ check_reset(const struct cmd_args *a)
 	static const char *const ways[] = {WAYS};
 	int rc = 0;
 
+	for (uint32_t i = 0; i < rk_countof(ways) && rc == 0; i++)
+		rc = cmd_exclude(a, ways[i], WAYS, NULL);
+	return rc;
+}
+
+static int
+check_reset(const struct cmd_args *a)
+{
 	if (cmd_given(a, "dry-run") && cmd_given(a, "execute"))
 		return cmd_usage(
 		    a, "Option [reset-offsets] only accepts one of [execute] and [dry-run]");
@@ -464,9 +484,7 @@ check_reset(const struct cmd_args *a)
 	if (!cmd_given(a, "group") && !cmd_given(a, "all-groups"))
 		return cmd_usage(
 		    a, "Option [reset-offsets] takes one of these options: [group], [all-groups]");
-	for (uint32_t i = 0; i < rk_countof(ways) && rc == 0; i++)
-		rc = cmd_exclude(a, ways[i], WAYS, NULL);
-	return rc;
+	return cmd_groups_one_way(a);
 }
 
 /* Options that have a meaning only beside others are not known without these. */
@@ -536,8 +554,8 @@ check_numbers(struct cmd_groups_job *j)
 	for (uint32_t i = 0; i < rk_countof(late); i++) {
 		const char *v = cmd_text(j->a, late[i]);
 		if (v != NULL && !rk_str_int(rk_str_of(v), &n))
-			return cmd_groups_wrong(
-				   FAILED "Cannot parse argument '%s' of option %s", v, late[i])
+			return cmd_groups_broke(
+				   j, "Cannot parse argument '%s' of option %s", v, late[i])
 			       + 1;
 	}
 	if (cmd_given(j->a, "timeout")) {
@@ -547,16 +565,29 @@ check_numbers(struct cmd_groups_job *j)
 	return 0;
 }
 
+int
+cmd_groups_run(struct cmd_args *a, const struct cmd_groups_kind *kind, int (*act)(struct cmd_groups_job *))
+{
+	struct cmd_groups_job j = {.kind = kind, .a = a};
+	const char *config = cmd_text(a, "command-config");
+	int rc;
+
+	if (config != NULL && access(config, R_OK) != 0)
+		return cmd_groups_broke(&j, "java.nio.file.NoSuchFileException: %s", config);
+	if (!cmd_client_start(&j.c, a))
+		return 1;
+	rc = check_numbers(&j);
+	rc = rc != 0 ? rc - 1 : act(&j);
+	cmd_client_close(&j.c);
+	return rc;
+}
+
 static int
 act(struct cmd_groups_job *j)
 {
-	int rc = check_numbers(j);
-
-	if (rc != 0)
-		return rc - 1;
 	if (cmd_given(j->a, "list"))
 		return list(j);
-	if (!choose(j))
+	if (!cmd_groups_choose(j))
 		return 0;
 	return cmd_given(j->a, "describe")         ? cmd_groups_describe(j)
 	       : cmd_given(j->a, "delete")         ? delete (j)
@@ -567,21 +598,9 @@ act(struct cmd_groups_job *j)
 static int
 run(struct cmd_args *a)
 {
-	struct cmd_groups_job j = {.a = a};
-	const char *config = cmd_text(a, "command-config");
 	int rc = check(a);
 
-	if (rc != 0)
-		return rc;
-	if (cmd_given(a, "validate-regex"))
-		return validate(a);
-	if (config != NULL && access(config, R_OK) != 0)
-		return cmd_groups_wrong(FAILED "java.nio.file.NoSuchFileException: %s", config);
-	if (!cmd_client_start(&j.c, a))
-		return 1;
-	rc = act(&j);
-	cmd_client_close(&j.c);
-	return rc;
+	return rc != 0 ? rc : cmd_given(a, "validate-regex") ? validate(a) : cmd_groups_run(a, &cmd_groups_of_consumers, act);
 }
 
 const struct cmd_spec cmd_consumer_groups_spec = {

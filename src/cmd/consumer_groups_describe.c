@@ -280,10 +280,10 @@ cmd_groups_describe(struct cmd_groups_job *j)
 	for (uint32_t i = 0; i < j->ids; i++) {
 		g[i].id = j->id[i];
 		if (!cmd_group_describe(&j->c, &g[i]))
-			return cmd_groups_failed(&j->c, 1);
+			return cmd_groups_failed(j, 1);
 	}
 	for (uint32_t i = 0; i < j->ids; i++)
 		if (!one(j, &g[i]))
-			return cmd_groups_failed(&j->c, 1);
+			return cmd_groups_failed(j, 1);
 	return 0;
 }

@@ -184,7 +184,7 @@ read_rows(struct cmd_groups_job *j, const char *path, char **row, uint32_t rows,
 			continue;
 		if (!read_line(a, row[i], sep, grouped, &l, why, sizeof why)) {
 			say_place(j, path, i, row[i], grouped);
-			return cmd_groups_wrong("Executing consumer group command failed due to %s", why) + 1;
+			return cmd_groups_broke(j, "%s", why) + 1;
 		}
 		if (l.offset < 0) {
 			say_place(j, path, i, row[i], grouped);
@@ -206,16 +206,13 @@ cmd_plan_read(struct cmd_groups_job *j, const char *path, struct cmd_plan **plan
 	*plans = 0;
 	if (text == NULL) {
 		cmd_fail(j->a, "%s", why);
-		return cmd_groups_wrong("Executing consumer group command failed due to "
-					"java.io.IOException: Unable to read file %s",
-			   path)
-		       + 1;
+		return cmd_groups_broke(j, "java.io.IOException: Unable to read file %s", path) + 1;
 	}
 	uint32_t rows = cmd_split(a, text, '\n', &row);
 	bool blank = strspn(text, " \t\n") == len;
 	rk_mem_put(text);
 	*plan = rk_arena_get(a, (size_t)rows + 1, sizeof **plan);
-	int rc = blank ? cmd_groups_wrong("Executing consumer group command failed due to "
+	int rc = blank ? cmd_groups_broke(j,
 					  "com.fasterxml.jackson.databind.exc.MismatchedInputException:"
 					  " No content to map due to "
 					  "end-of-input")

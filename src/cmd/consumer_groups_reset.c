@@ -1,6 +1,5 @@
-/* consumer_groups_reset.c - rookery consumer-groups --reset-offsets: which offsets each group shall
- * have, shown and, with
- * --execute, committed. */
+/* consumer_groups_reset.c - --reset-offsets of rookery consumer-groups and streams-groups: which offsets each group
+ * shall have, shown and, with --execute, committed. */
 #include "src/cmd/consumer_groups.h"
 #include "src/cmd/perf.h"
 
@@ -15,8 +14,6 @@ struct reset {
 	struct cmd_plan *got; /* what is to be committed, by group */
 	struct cmd_view view; /* of the partitions of the group at hand */
 };
-
-#define FAILED "Executing consumer group command failed due to "
 
 static enum way
 way_of(const struct cmd_args *a)
@@ -55,11 +52,11 @@ look(struct reset *r, const struct cmd_spots *s)
 
 	cmd_view_free(&r->view);
 	if (!cmd_spots_view(c, s, &r->view))
-		return cmd_groups_failed(c, 2) + 1;
+		return cmd_groups_failed(r->j, 2) + 1;
 	for (uint32_t i = 0; i < r->view.topics; i++) {
 		const struct cmd_topic *t = &r->view.topic[i];
 		if (t->err == RK_UNKNOWN_TOPIC_OR_PARTITION && r->way == FILE_)
-			return cmd_groups_wrong(FAILED "java.util.concurrent.ExecutionException: "
+			return cmd_groups_broke(r->j, "java.util.concurrent.ExecutionException: "
 						       "%s: Failed to fetch metadata for "
 						       "partition %.*s-%d because metadata for "
 						       "topic `%.*s` could not be found",
@@ -67,7 +64,7 @@ look(struct reset *r, const struct cmd_spots *s)
 				   t->name.at, s->at[0].partition, t->name.len, t->name.at)
 			       + 1;
 		if ((t->err == RK_INVALID_TOPIC_EXCEPTION || t->name.len == 0) && r->way == FILE_)
-			return cmd_groups_wrong(FAILED "java.util.concurrent.ExecutionException: %s: "
+			return cmd_groups_broke(r->j, "java.util.concurrent.ExecutionException: %s: "
 						       "Failed to fetch metadata for partition %.*s-%d due "
 						       "to invalid topic `%.*s`",
 				   cmd_java_error(RK_INVALID_TOPIC_EXCEPTION, name, sizeof name), t->name.len, t->name.at,
@@ -75,7 +72,7 @@ look(struct reset *r, const struct cmd_spots *s)
 			       + 1;
 		if (t->err != RK_OK)
 			return cmd_groups_topic_wrong(r->j, t)
-			       + cmd_groups_wrong(FAILED
+			       + cmd_groups_broke(r->j,
 				   "java.util.concurrent.ExecutionException: %s: %s",
 				   cmd_java_error(t->err, name, sizeof name), rk_err_text(t->err))
 			       + 1;
@@ -83,7 +80,17 @@ look(struct reset *r, const struct cmd_spots *s)
 	none = missing(r, s);
 	return none == NULL
 		   ? 0
-		   : cmd_groups_wrong(FAILED "The partitions \"%s\" do not exist", none) + 1;
+		   : cmd_groups_broke(r->j, "The partitions \"%s\" do not exist", none) + 1;
+}
+
+int
+cmd_groups_exist(struct cmd_groups_job *j, const struct cmd_spots *s)
+{
+	struct reset r = {.j = j};
+	int rc = look(&r, s);
+
+	cmd_view_free(&r.view);
+	return rc;
 }
 
 /* The offsets of a time or place; a partition that gives none is an error. */
@@ -94,10 +101,10 @@ ask(struct reset *r, struct cmd_spots *s, int64_t at)
 	char name[100];
 
 	if (!cmd_spots_ask(c, &r->view, s, at))
-		return cmd_groups_failed(c, 2) + 1;
+		return cmd_groups_failed(r->j, 2) + 1;
 	for (uint32_t i = 0; i < s->count; i++)
 		if (s->at[i].err != RK_OK)
-			return cmd_groups_wrong(FAILED "java.util.concurrent.ExecutionException: "
+			return cmd_groups_broke(r->j, "java.util.concurrent.ExecutionException: "
 						       "%s: partition %.*s-%d: %s",
 				   cmd_java_error(s->at[i].err, name, sizeof name),
 				   s->at[i].topic.len, s->at[i].topic.at, s->at[i].partition,
@@ -159,8 +166,8 @@ from_committed(struct reset *r, struct rk_str group, struct cmd_spots *s)
 	char line[400];
 	int rc;
 
-	if (!cmd_group_committed(c, group, &done))
-		return cmd_groups_failed(c, 2) + 1;
+	if (!r->j->kind->committed(r->j, group, &done))
+		return cmd_groups_failed(r->j, 2) + 1;
 	if (r->way == CURRENT && (rc = ask(r, &end, CMD_AT_LATEST)) != 0)
 		return rc;
 	for (uint32_t i = 0; i < s->count; i++) {
@@ -180,20 +187,6 @@ from_committed(struct reset *r, struct rk_str group, struct cmd_spots *s)
 			s->at[i].offset = cmd_number(r->j->a, "shift-by", 0) < 0 ? 0 : INT64_MAX;
 	}
 	return r->way == SHIFT ? clamp(r, s) : 0;
-}
-
-/* Which partitions: --all-topics, or --topic. */
-static int
-scope(struct reset *r, struct rk_str group, struct cmd_spots *s)
-{
-	if (cmd_given(r->j->a, "all-topics"))
-		return cmd_group_committed(&r->j->c, group, s) ? 0
-							       : cmd_groups_failed(&r->j->c, 2) + 1;
-	if (!cmd_given(r->j->a, "topic"))
-		return cmd_usage(r->j->a,
-			   "One of the reset scopes should be defined: --all-topics, --topic.")
-		       + 1;
-	return cmd_groups_topics(r->j, false, s);
 }
 
 static int
@@ -217,7 +210,7 @@ prepare(struct reset *r, struct rk_str group, struct cmd_spots *s)
 
 	if (r->way == FILE_)
 		return planned(r, group, s);
-	if ((rc = scope(r, group, s)) != 0)
+	if ((rc = r->j->kind->scope(r->j, group, s)) != 0)
 		return rc;
 	if (r->way == NOTHING)
 		return cmd_usage(r->j->a, "Option '[reset-offsets]' requires one of the following "
@@ -237,26 +230,6 @@ prepare(struct reset *r, struct rk_str group, struct cmd_spots *s)
 	for (uint32_t i = 0; i < s->count; i++)
 		s->at[i].offset = cmd_number(r->j->a, "to-offset", 0);
 	return clamp(r, s);
-}
-
-static void
-print_table(const struct reset *r)
-{
-	int group = 15, topic = 15;
-
-	for (uint32_t i = 0; i < r->j->ids; i++)
-		for (uint32_t k = 0; k < r->got[i].spots.count; k++) {
-			group = (int)rk_max(group, r->got[i].group.len);
-			topic = (int)rk_max(topic, r->got[i].spots.at[k].topic.len);
-		}
-	printf("\n%-*s %-*s %-10s %s\n", group, "GROUP", topic, "TOPIC", "PARTITION", "NEW-OFFSET");
-	for (uint32_t i = 0; i < r->j->ids; i++)
-		for (uint32_t k = 0; k < r->got[i].spots.count; k++) {
-			const struct cmd_spot *s = &r->got[i].spots.at[k];
-			printf("%-*.*s %-*.*s %-10d %" PRId64 "\n", group, r->got[i].group.len,
-			    r->got[i].group.at, topic, s->topic.len, s->topic.at, s->partition,
-			    s->offset);
-		}
 }
 
 /* A field of CSV, in quotes where Kafka's command puts them: what is long, or has a quote or comma
@@ -302,11 +275,11 @@ find_time(struct reset *r)
 
 	if (r->way == DATETIME
 	    && !cmd_when(cmd_text(r->j->a, "to-datetime"), &r->at, text, sizeof text))
-		return cmd_groups_wrong(FAILED "java.text.ParseException: %s", text) + 1;
+		return cmd_groups_broke(r->j, "java.text.ParseException: %s", text) + 1;
 	if (r->way != DURATION)
 		return 0;
 	if (!cmd_duration(cmd_text(r->j->a, "by-duration"), &ms, &why))
-		return cmd_groups_wrong(FAILED "%s", why) + 1;
+		return cmd_groups_broke(r->j, "%s", why) + 1;
 	r->at = cmd_perf_wall_ms() - ms;
 	return 0;
 }
@@ -314,18 +287,18 @@ find_time(struct reset *r)
 /* Whether the group may be reset at all: nobody is in it. Returns 0: yes; -1: no, said; else the
  * exit status + 1. */
 static int
-may(struct reset *r, struct rk_str id)
+may(struct reset *r, struct rk_str id, bool *there)
 {
-	struct cmd_group g = {.id = id};
+	struct rk_str state;
 
-	if (!cmd_group_describe(&r->j->c, &g))
-		return r->j->c.err == RK_GROUP_ID_NOT_FOUND ? 0
-							    : cmd_groups_failed(&r->j->c, 2) + 1;
-	if (rk_str_is(g.state, "Empty") || rk_str_is(g.state, "Dead"))
+	*there = r->j->kind->state(r->j, id, &state);
+	if (!*there)
+		return r->j->c.err == RK_GROUP_ID_NOT_FOUND ? 0 : cmd_groups_failed(r->j, 2) + 1;
+	if (rk_str_is(state, "Empty") || rk_str_is(state, "Dead"))
 		return 0;
 	cmd_groups_wrong("Assignments can only be reset if the group '%.*s' is inactive, but the "
 			 "current state is %.*s.",
-	    id.len, id.at, g.state.len, g.state.at);
+	    id.len, id.at, state.len, state.at);
 	return -1;
 }
 
@@ -337,11 +310,12 @@ reset_all(struct reset *r)
 	for (uint32_t i = 0; i < r->j->ids && rc == 0; i++) {
 		struct cmd_plan *p = &r->got[i];
 		p->group = r->j->id[i];
-		int may_be = may(r, p->group);
+		bool there;
+		int may_be = may(r, p->group, &there);
 		if (may_be < 0)
 			continue;
 		rc = may_be;
-		if (rc == 0 && i == 0 && r->way == FILE_)
+		if (rc == 0 && r->plan == NULL && r->way == FILE_)
 			rc = cmd_plan_read(
 			    r->j, cmd_text(r->j->a, "from-file"), &r->plan, &r->plans);
 		if (rc == 0 && (r->way == DATETIME || r->way == DURATION))
@@ -350,7 +324,9 @@ reset_all(struct reset *r)
 			rc = prepare(r, p->group, &p->spots);
 		if (rc == 0 && p->spots.count > 0 && cmd_given(r->j->a, "execute")
 		    && !cmd_group_commit(&r->j->c, p->group, &p->spots))
-			rc = cmd_groups_failed(&r->j->c, 2) + 1;
+			rc = cmd_groups_failed(r->j, 2) + 1;
+		if (rc == 0 && there && cmd_given(r->j->a, "execute") && r->j->kind->executed != NULL)
+			r->j->kind->executed(r->j, p->group);
 	}
 	return rc;
 }
@@ -369,6 +345,66 @@ cmd_groups_reset(struct cmd_groups_job *j)
 	if (cmd_given(j->a, "export"))
 		print_csv(&r);
 	else
-		print_table(&r);
+		j->kind->table(j, r.got);
 	return 0;
 }
+
+/* --- of consumers */
+static bool
+is(const struct cmd_listed *g)
+{
+	return g->protocol.len == 0 || rk_str_is(g->protocol, "consumer");
+}
+
+static bool
+state_of(struct cmd_groups_job *j, struct rk_str id, struct rk_str *state)
+{
+	struct cmd_group g = {.id = id};
+	bool there = cmd_group_describe(&j->c, &g);
+
+	*state = g.state;
+	return there;
+}
+
+static bool
+committed(struct cmd_groups_job *j, struct rk_str id, struct cmd_spots *s)
+{
+	return cmd_group_committed(&j->c, id, s);
+}
+
+/* Which partitions: --all-topics, or --topic. */
+static int
+scope(struct cmd_groups_job *j, struct rk_str group, struct cmd_spots *s)
+{
+	if (cmd_given(j->a, "all-topics"))
+		return cmd_group_committed(&j->c, group, s) ? 0
+							       : cmd_groups_failed(j, 2) + 1;
+	if (!cmd_given(j->a, "topic"))
+		return cmd_usage(j->a,
+			   "One of the reset scopes should be defined: --all-topics, --topic.")
+		       + 1;
+	return cmd_groups_topics(j, false, s);
+}
+
+static void
+print_table(const struct cmd_groups_job *j, const struct cmd_plan *got)
+{
+	int group = 15, topic = 15;
+
+	for (uint32_t i = 0; i < j->ids; i++)
+		for (uint32_t k = 0; k < got[i].spots.count; k++) {
+			group = (int)rk_max(group, got[i].group.len);
+			topic = (int)rk_max(topic, got[i].spots.at[k].topic.len);
+		}
+	printf("\n%-*s %-*s %-10s %s\n", group, "GROUP", topic, "TOPIC", "PARTITION", "NEW-OFFSET");
+	for (uint32_t i = 0; i < j->ids; i++)
+		for (uint32_t k = 0; k < got[i].spots.count; k++) {
+			const struct cmd_spot *s = &got[i].spots.at[k];
+			printf("%-*.*s %-*.*s %-10d %" PRId64 "\n", group, got[i].group.len,
+			    got[i].group.at, topic, s->topic.len, s->topic.at, s->partition,
+			    s->offset);
+		}
+}
+
+const struct cmd_groups_kind cmd_groups_of_consumers = {.name = "consumer", .topic = "topic", .is = is,
+    .state = state_of, .committed = committed, .scope = scope, .table = print_table};
