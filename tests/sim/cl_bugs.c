@@ -2,6 +2,7 @@
 #include "tests/sim/cl_bugs.h"
 #include "protocol/gen/alter_partition.h"
 #include "src/coord/group_consumer.h"
+#include "src/coord/group_streams.h"
 #include "src/core/inside.h"
 #include "src/core/mark.h"
 #include "src/core/replica.h"
@@ -27,6 +28,7 @@ static const struct {
 	[CL_BUG_OWNER] = { "what a classic member has is free for consumers", 30 },
 	[CL_BUG_PLEDGE] = { "a broker without its disk that says it has lost nothing", 20 },
 	[CL_BUG_ACL] = { "an ACL that goes on acting when it is gone", 10 },
+	[CL_BUG_TASK] = { "a task that is free while its process holds it", 30 },
 };
 
 void
@@ -176,4 +178,15 @@ __wrap_coord_consumer_owner(const struct coord_consumers *k, struct rk_uuid topi
 	struct coord_consumer *o = __real_coord_consumer_owner(k, topic, index);
 
 	return planted == CL_BUG_OWNER && o != NULL && coord_consumer_classic(o) ? NULL : o;
+}
+
+bool __real_coord_streams_held(const struct coord_streams *, const struct coord_part *, enum coord_role, struct rk_str);
+bool __wrap_coord_streams_held(const struct coord_streams *, const struct coord_part *, enum coord_role, struct rk_str);
+
+/* Nobody asks what the other threads of a process have. */
+bool
+__wrap_coord_streams_held(const struct coord_streams *k, const struct coord_part *p, enum coord_role role,
+    struct rk_str process)
+{
+	return (planted != CL_BUG_TASK || process.len < 0) && __real_coord_streams_held(k, p, role, process);
 }

@@ -125,6 +125,8 @@ cl_plan(struct cl *cl)
 	p->logins = rk_hash(&cl->seed, sizeof cl->seed, 0x5a51) % 4 == 0;
 	p->rights = (cl_rights_always || rk_hash(&cl->seed, sizeof cl->seed, 0xac1) % 5 == 0) && !cl_quorum;
 	p->open = p->rights && rk_hash(&cl->seed, sizeof cl->seed, 0x09e4) % 3 == 0;
+	uint64_t app = rk_hash(&cl->seed, sizeof cl->seed, 0x57e4);
+	p->threads = (cl_streams || app % 4 == 0) && !cl_quorum ? 2 + (uint32_t)(app >> 8) % (CL_READERS - 1) : 0;
 	p->again = cl->seed % 12 == 10 && !cl_quorum;
 	p->twins = p->members > 0 && !p->both && !cl_lose;
 	p->admin = (uint32_t)one_of(cl, cl_quorum ? 900000 : 0, 100000, 400000);

@@ -1,4 +1,4 @@
-/* cl_main.c - cluster_sim [--seeds A-B] [--both] [--rights] [--lose] [--say] [--trace] [--quiet] [--once] [--bug N]
+/* cl_main.c - cluster_sim [--seeds A-B] [--both] [--streams] [--rights] [--lose] [--trace] [--quiet] [--once] ...
  *
  * A whole cluster, as it ships, and its clients in one thread, on virtual time, from a seed. See cluster.h for the
  * parts and doc/simulator.md for what is promised. */
@@ -12,7 +12,7 @@
 
 enum { LAST = 400, LINE = 240, CHECK_SEEDS = 10, QUORUM_SEEDS = 20, EVENTS_MAX = 20000000 };
 
-bool cl_say_all, cl_trace_all, cl_single, cl_quorum, cl_both, cl_lose, cl_rights_always;
+bool cl_say_all, cl_trace_all, cl_single, cl_quorum, cl_both, cl_streams, cl_lose, cl_rights_always;
 int cl_factor;
 static char last[LAST][LINE];
 static uint64_t lines;
@@ -105,6 +105,7 @@ build(struct cl *cl, uint64_t seed)
 	cl_plan(cl);
 	cl->rights = cl->plan.rights ? rk_new(struct cl_rights) : NULL;
 	sim_format_txn_level = cl->plan.txn_level;
+	sim_format_streams = cl->plan.threads > 0;
 	st_journal_after = seed % 7 == 0 ? ST_JOURNAL_AFTER : 1;
 	core_early_bytes = seed % 4 == 0 ? 0 : CORE_EARLY_BYTES; /* 0: every batch is treated as a long one */
 	cl->nodes = cl->plan.combined ? cl->plan.controllers : cl->plan.controllers + cl->plan.brokers;
@@ -146,6 +147,8 @@ raze(struct cl *cl)
 	}
 	for (uint32_t i = 0; i < cl->plan.readers; i++)
 		cl_client_free(&cl->reader[i].client);
+	for (uint32_t i = 0; i < cl->plan.threads; i++)
+		cl_client_free(&cl->thread[i].client);
 	for (uint32_t i = 0; i < cl->plan.tids; i++)
 		cl_txn_free(&cl->tid[i]);
 	cl_client_free(&cl->admin);
@@ -251,6 +254,8 @@ print_asked(struct cl *cl)
 		    cl->member[i].generation);
 	for (uint32_t i = 0; i < cl->plan.readers; i++)
 		cl_reader_tell(&cl->reader[i]);
+	for (uint32_t i = 0; i < cl->plan.threads; i++)
+		cl_thread_tell(&cl->thread[i]);
 	cl_tell(cl, "answers to clients: %" PRIu64 ", pieces of bytes on the wire: %" PRIu64 ", events: %" PRIu64, cl->answers,
 	    cl->net.pieces, cl->sim.events);
 }
@@ -265,7 +270,7 @@ at_rest(struct cl *cl, int64_t peace_us, char why[256])
 	return cl->at_rest = cl_settled(cl, why) && cl_groups_told(cl, peace_us, why) && cl_again_told(cl, peace_us, why)
 	    && cl_delete_told(cl, peace_us, why) && cl_rights_done(cl, why)
 	    && cl_tills_told(cl, peace_us, why) && cl_members_done(cl, peace_us, why) && cl_readers_done(cl, peace_us, why)
-	    && cl_txns_done(cl, peace_us, why);
+	    && cl_threads_done(cl, peace_us, why) && cl_txns_done(cl, peace_us, why);
 }
 
 static void
@@ -299,6 +304,8 @@ play(struct cl *cl)
 		cl_member_start(cl, i);
 	for (uint32_t i = 0; i < cl->plan.readers; i++)
 		cl_reader_start(cl, i);
+	for (uint32_t i = 0; i < cl->plan.threads; i++)
+		cl_thread_start(cl, i);
 	for (uint32_t i = 0; i < cl->plan.tids; i++)
 		cl_txn_start(cl, i);
 	cl->producing = true;
@@ -315,7 +322,7 @@ play(struct cl *cl)
 		(void)(cl_settled(cl, why) && cl_groups_told(cl, peace_us, why) && cl_again_told(cl, peace_us, why)
 		    && cl_delete_told(cl, peace_us, why) && cl_rights_done(cl, why)
 		    && cl_tills_told(cl, peace_us, why) && cl_members_done(cl, peace_us, why)
-		    && cl_readers_done(cl, peace_us, why) && cl_txns_done(cl, peace_us, why));
+		    && cl_readers_done(cl, peace_us, why) && cl_threads_done(cl, peace_us, why) && cl_txns_done(cl, peace_us, why));
 		cl_fail(cl, "it does not converge: %s", why);
 	}
 	if (cl->failure[0] == 0)
@@ -399,6 +406,7 @@ sees(enum cl_bug bug, uint64_t within)
 
 	cl_quorum = bug == CL_BUG_VOTE;
 	cl_both = bug == CL_BUG_OWNER;
+	cl_streams = bug == CL_BUG_TASK;
 	cl_lose = bug == CL_BUG_PLEDGE;
 	cl_rights_always = bug == CL_BUG_ACL;
 	uint64_t step = bug >= CL_BUG_COMPLETE && bug < CL_BUG_OWNER ? CL_EACH_TXN : 1;
@@ -449,6 +457,8 @@ main(int argc, char **argv)
 			cl_quorum = true;
 		} else if (strcmp(argv[i], "--both") == 0) {
 			cl_both = true;
+		} else if (strcmp(argv[i], "--streams") == 0) {
+			cl_streams = true;
 		} else if (strcmp(argv[i], "--rights") == 0) {
 			cl_rights_always = true;
 		} else if (strcmp(argv[i], "--lose") == 0) {
@@ -465,8 +475,8 @@ main(int argc, char **argv)
 			bug = (enum cl_bug)strtol(argv[++i], NULL, 10);
 		} else {
 			fprintf(stderr,
-			    "usage: cluster_sim [--seeds A-B] [--single | --quorum] [--both] [--rights] [--lose] [--factor N] [--once] "
-			    "[--trace] [--quiet] [--bug N]\n");
+			    "usage: cluster_sim [--seeds A-B] [--single | --quorum] [--both] [--streams] [--rights] [--lose] "
+			    "[--factor N] [--once] [--say] [--trace] [--quiet] [--bug N]\n");
 			return 2;
 		}
 	}

@@ -156,13 +156,36 @@ protect(struct rk_arena *a, const char **at, uint32_t k, const struct cl_plan *p
 	return k;
 }
 
+static uint32_t
+groups(struct rk_arena *a, const char **at, uint32_t k, const struct cl_plan *p)
+{
+	k = pair(a, at, k, "offsets.topic.replication.factor=%d", p->factor);
+	k = pair(a, at, k, "offsets.topic.num.partitions=2");
+	k = pair(a, at, k, "group.consumer.min.session.timeout.ms=%d", CL_READER_SESSION_MS);
+	k = pair(a, at, k, "group.consumer.session.timeout.ms=%d", CL_READER_SESSION_MS);
+	k = pair(a, at, k, "group.consumer.min.heartbeat.interval.ms=1000");
+	k = pair(a, at, k, "group.consumer.heartbeat.interval.ms=1000");
+	if (p->threads > 0) {
+		k = pair(a, at, k, "default.replication.factor=%d", p->factor);
+		k = pair(a, at, k, "group.streams.min.session.timeout.ms=%d", CL_READER_SESSION_MS);
+		k = pair(a, at, k, "group.streams.session.timeout.ms=%d", CL_READER_SESSION_MS);
+		k = pair(a, at, k, "group.streams.min.heartbeat.interval.ms=1000");
+		k = pair(a, at, k, "group.streams.heartbeat.interval.ms=1000");
+		k = pair(a, at, k, "group.streams.initial.rebalance.delay.ms=500");
+		k = pair(a, at, k, "group.streams.num.standby.replicas=1");
+	}
+	if (p->both)
+		k = pair(a, at, k, "group.consumer.migration.policy=bidirectional");
+	return k;
+}
+
 static void
 configure(struct cl_node *n)
 {
 	struct cl_plan *p = &n->cl->plan;
 	struct rk_arena *a = &n->conf_arena;
 	struct conf_notes notes = { .arena = a };
-	const char *at[60];
+	const char *at[70];
 	char voters[160] = "", servers[160] = "", users[40] = "";
 	uint32_t k = 0;
 
@@ -193,14 +216,7 @@ configure(struct cl_node *n)
 	}
 	k = pair(a, at, k, "rookery.journal.bytes=%d", p->journal_bytes);
 	k = pair(a, at, k, "metadata.log.dir=%s", n->meta);
-	k = pair(a, at, k, "offsets.topic.replication.factor=%d", p->factor);
-	k = pair(a, at, k, "offsets.topic.num.partitions=2");
-	k = pair(a, at, k, "group.consumer.min.session.timeout.ms=%d", CL_READER_SESSION_MS);
-	k = pair(a, at, k, "group.consumer.session.timeout.ms=%d", CL_READER_SESSION_MS);
-	k = pair(a, at, k, "group.consumer.min.heartbeat.interval.ms=1000");
-	k = pair(a, at, k, "group.consumer.heartbeat.interval.ms=1000");
-	if (p->both)
-		k = pair(a, at, k, "group.consumer.migration.policy=bidirectional");
+	k = groups(a, at, k, p);
 	k = pair(a, at, k, "transaction.state.log.replication.factor=%d", p->factor);
 	k = pair(a, at, k, "transaction.state.log.num.partitions=2");
 	k = pair(a, at, k, "transaction.state.log.min.isr=%d", p->min_isr);

@@ -13,6 +13,7 @@
  * cl_twin.c    two processes with one instance id at a time
  * cl_group_consumer.c  consumers of a KIP-848 group
  * cl_group_both.c  a group whose applications change their protocol
+ * cl_streams.c threads of a Streams application
  * cl_txn.c     transactional producers, their successors and their zombies
  * cl_txn_data.c  what they write, and what some copy
  * cl_txn_read.c  what read_committed is shown
@@ -59,7 +60,7 @@ struct cl_plan {
 	bool again;                    /* a group's topic is deleted and made again */
 	bool twins;                    /* static members are started while they run */
 	bool jbod;                     /* each broker has two directories for its partitions */
-	uint32_t topics, parts, producers, consumers, groups, tills, members, readers;
+	uint32_t topics, parts, producers, consumers, groups, tills, members, readers, threads;
 	bool both;                     /* members and readers are the same applications, which change their protocol */
 	uint32_t tids;                 /* transactional ids */
 	int16_t txn_level;             /* transaction.version */
@@ -355,6 +356,19 @@ struct cl_reader { /* of a KIP-848 group */
 	int64_t next[CL_PARTS];  /* to be committed; -1: is asked for */
 	int32_t asks;
 };
+struct cl_thread { /* of a streams group */
+	struct cl_client client;
+	uint32_t number, life, commits;
+	char id[32], place[16];
+	struct rk_str instance;  /* null: dynamic */
+	int32_t node, epoch;
+	bool tells, waits;       /* what it runs is to be said; the last answer had a status */
+	int64_t asked_us, beat_us, told_us;
+	int64_t good_us;         /* until then its session cannot be over */
+	uint8_t runs[2][CL_PARTS]; /* by subtopology and partition: not, as active, as a standby */
+	int64_t next[CL_PARTS];  /* to be committed; -1: is asked for */
+	int32_t asks;
+};
 struct cl_crowd { /* a group, as its members know it */
 	char name[8];
 	int32_t generation;      /* highest that anybody was in */
@@ -412,7 +426,8 @@ struct cl {
 	struct cl_twin twin[CL_MEMBERS];
 	uint32_t twins; /* so often there were two */
 	struct cl_reader reader[CL_READERS];
-	struct cl_crowd crowd, readers;
+	struct cl_thread thread[CL_READERS];
+	struct cl_crowd crowd, readers, app;
 	struct cl_client admin;
 	struct cl_op *op;
 	uint32_t ops, op_cap, acked;
@@ -439,6 +454,7 @@ struct cl {
 
 extern bool cl_say_all, cl_trace_all, cl_single, cl_quorum; /* one node only; no data */
 extern bool cl_both; /* every group that has members changes its protocol */
+extern bool cl_streams; /* there is a Streams application */
 extern bool cl_rights_always; /* there is an authorizer, and people whom it judges */
 extern bool cl_lose; /* all nodes lose their power, again and again, and one of them its disk */
 extern int cl_factor; /* replicas of each partition; 0: as the seed says */
@@ -525,6 +541,11 @@ void cl_reader_start(struct cl *, uint32_t number);
 void cl_reader_wake(struct cl_reader *, int64_t us);
 void cl_reader_tell(const struct cl_reader *);
 bool cl_readers_done(const struct cl *, int64_t since_us, char why[256]);
+
+/* cl_streams.c */
+void cl_thread_start(struct cl *, uint32_t number);
+void cl_thread_tell(const struct cl_thread *);
+bool cl_threads_done(const struct cl *, int64_t since_us, char why[256]);
 
 /* cl_group_both.c */
 void cl_crowd_start(struct cl_crowd *, const char *name);
