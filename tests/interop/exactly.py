@@ -1,8 +1,11 @@
-"""exactly.py FOLDER CLASSES LIBS [--kind rookery|kafka] [--nodes N] [--kills N]: a Streams application of exactly_once_v2 (java/Exactly.java), two instances,
+"""exactly.py FOLDER CLASSES LIBS [--kind rookery|kafka|KIND,KIND,KIND] [--nodes N] [--kills N] [--protocol classic|streams [--migrate]]:
+a Streams application of exactly_once_v2 (java/Exactly.java), two instances,
 which are killed and started again, as the node is, while orders come in. What it told of each customer, window and region is exactly what it must be:
-every step once and in order, and the last sums are those of the orders.
+every step once and in order, and the last sums are those of the orders. With the streams protocol tasks have a standby, the node that is killed is the
+group's coordinator, and among nodes of both kinds the group first moves from one kind to the other and back, which must change nothing of it.
 """
 import argparse
+import json
 import os
 import random
 import re
@@ -12,7 +15,7 @@ import threading
 import time
 
 from confluent_kafka import OFFSET_BEGINNING, Consumer, Producer, TopicPartition
-from cluster import HERE, Cluster
+from cluster import HERE, ROOKERY, Cluster
 from node import Report
 from stream import QUICK
 
@@ -21,20 +24,32 @@ arguments = argparse.ArgumentParser()
 arguments.add_argument("folder"), arguments.add_argument("classes"), arguments.add_argument("libs"), arguments.add_argument("--kind", default="rookery")
 arguments.add_argument("--nodes", type=int, default=1), arguments.add_argument("--kills", type=int, default=10), arguments.add_argument("--rate", type=int, default=120)
 arguments.add_argument("--seed", type=int, default=int(time.time()))
+arguments.add_argument("--protocol", default="classic"), arguments.add_argument("--migrate", action="store_true")
 arg = arguments.parse_args()
+KINDS, STREAMS = arg.kind.split(",") if "," in arg.kind else [arg.kind] * arg.nodes, arg.protocol == "streams"
+arg.nodes = len(KINDS)
 random.seed(arg.seed)
 report = Report("streams " + arg.kind)
-cluster = Cluster(os.path.join(arg.folder, f"streams-{arg.kind}{arg.nodes}"), [arg.kind] * arg.nodes)
+cluster = Cluster(os.path.join(arg.folder, f"streams-{KINDS[0]}{arg.nodes}"), KINDS)
 isr = min(2, arg.nodes)
 cluster.lines = [f"default.replication.factor={arg.nodes}", f"min.insync.replicas={isr}", f"offsets.topic.replication.factor={arg.nodes}", "offsets.topic.num.partitions=4",
                  f"transaction.state.log.replication.factor={arg.nodes}", f"transaction.state.log.min.isr={isr}", "transaction.state.log.num.partitions=4",
                  "transaction.abort.timed.out.transaction.cleanup.interval.ms=1000", "group.initial.rebalance.delay.ms=0"]
+if STREAMS:
+    cluster.lines += [f"group.streams.{least}{key}" for key in ("session.timeout.ms=10000", "heartbeat.interval.ms=500") for least in ("", "min.")]
+    cluster.lines += ["group.streams.num.standby.replicas=1", "share.coordinator.state.topic.replication.factor=1", "share.coordinator.state.topic.min.isr=1"]
+PROPERTIES = os.path.join(cluster.folder, "streams.properties")
 started, START = time.monotonic(), (int(time.time() * 1000) - 600000) // WINDOW * WINDOW
 OUT = ["counted", "windowed", "summed"]
 
 
 def note(what):
     print(f"# {time.monotonic() - started:6.1f} s: {what}", flush=True)
+
+
+def speak(protocol):
+    with open(PROPERTIES, "w") as f:
+        f.write(f"group.protocol={protocol}\n")
 
 
 class Instance:
@@ -44,7 +59,7 @@ class Instance:
 
     def start(self):
         self.q = subprocess.Popen(["java", "-Xmx160m", "-XX:TieredStopAtLevel=1", "-XX:+UseSerialGC", "-Dlog4j2.configurationFile=" + os.path.join(HERE, "kafka/log4j2.properties"), "-cp",
-                                   arg.classes + ":" + arg.libs + "/*", "Exactly", cluster.bootstrap(), self.folder], stdout=open(self.out, "a"), stderr=subprocess.STDOUT)
+                                   arg.classes + ":" + arg.libs + "/*", "Exactly", cluster.bootstrap(), self.folder, PROPERTIES], stdout=open(self.out, "a"), stderr=subprocess.STDOUT)
 
     def kill(self):
         self.q.kill()
@@ -99,14 +114,68 @@ def going_on(what, seconds=180):
     report.check(f"{what}: it goes on", watch.count >= before + 300, f"after {time.monotonic() - began:.1f} s")
 
 
+def rookery(*words):
+    return subprocess.run([ROOKERY, words[0], "--bootstrap-server", cluster.bootstrap(), *words[1:]], capture_output=True, text=True, timeout=90).stdout
+
+
+def stable(at=None, seconds=90):
+    """(the coordinator, the group's epoch) when both instances are in and have their tasks; at: with that coordinator"""
+    for _ in range(2 * seconds):
+        got = re.search(r"\((\d+)\) +sticky +Stable +(\d+) +\d+ +2$", rookery("streams-groups", "--describe", "--group", "exactly", "--state", "--verbose"), re.M)
+        if got and at in (None, cluster[int(got[1])]):
+            return cluster[int(got[1])], int(got[2])
+        time.sleep(0.5)
+    return None, None
+
+
+def move_to(m):
+    """The group's coordinator: all partitions of __consumer_offsets get this leader."""
+    plan = os.path.join(cluster.folder, "plan.json")
+    with open(plan, "w") as f:
+        json.dump({"version": 1, "partitions": [{"topic": "__consumer_offsets", "partition": p, "replicas": [m.id] + [x.id for x in cluster.members if x is not m]} for p in range(4)]}, f)
+    rookery("reassign-partitions", "--reassignment-json-file", plan, "--execute")
+    cluster.in_sync(["__consumer_offsets"])
+    rookery("leader-election", "--election-type", "preferred", "--all-topic-partitions")
+    return stable(m)
+
+
+def moves():
+    """Each kind reads what the other has written: first of the group as it began, then after a rebalance of its own."""
+    for first, then in (cluster.members[:2], cluster.members[1::-1]):
+        move_to(first)
+        instances[0].kill(), instances[0].start()
+        time.sleep(12)
+        epoch, tasks = stable(first)[1], sorted(rookery("streams-groups", "--describe", "--group", "exactly", "--members", "--verbose").splitlines())
+        move_to(then)
+        going_on(f"the group moves from {first.kind} to {then.kind}")
+        time.sleep(2)
+        now = stable(then)[1], sorted(rookery("streams-groups", "--describe", "--group", "exactly", "--members", "--verbose").splitlines())
+        report.check("... in the same epoch, with the same members and tasks", epoch is not None and (epoch, tasks) == now, f"epoch {epoch}, then {now[0]}")
+
+
+def migrate():
+    """All instances stop, and come back with the other protocol when the group is empty: it has their offsets."""
+    for i in instances:
+        i.q.terminate(), i.q.wait(60)
+    for _ in range(60):
+        if re.search(r"^exactly +Classic +Empty", rookery("consumer-groups", "--list", "--type", "--state"), re.M):
+            break
+        time.sleep(0.5)
+    speak("streams")
+    for i in instances:
+        i.start()
+    going_on("the classic group becomes a streams group")
+
+
 def kill(n):
     """Every fifth time the node, every fifth time the node and an instance, else one of the instances"""
     which = ["an instance", "the other instance", "a node", "an instance", "a node and an instance"][n % 5]
+    m = stable()[0] if STREAMS and "node" in which else None
     if "instance" in which:
         i = instances[n % 2]
         i.kill()
     if "node" in which:
-        m = random.choice(cluster.members)
+        m = m or random.choice(cluster.members)
         m.kill()
         time.sleep(random.uniform(0, 1))
         m.start(60)
@@ -162,8 +231,15 @@ try:
         p.produce("homes", f"region{c % REGIONS}", str(c), partition=c % PARTITIONS, timestamp=START - 1000)
     p.flush(30)
     watch.start(), orders.start()
+    speak("classic" if arg.migrate else arg.protocol)
     instances += [Instance(n) for n in range(2)]
     going_on("two instances start")
+    if arg.migrate:
+        migrate()
+    if STREAMS:
+        report.check("they are a stable streams group with standby tasks", stable()[0] and "STANDBY" in rookery("streams-groups", "--describe", "--group", "exactly", "--members"))
+    if STREAMS and len(set(KINDS)) > 1:
+        moves()
     for n in range(arg.kills):
         time.sleep(random.uniform(1, 4))
         which = kill(n)
@@ -185,8 +261,8 @@ try:
     changelogs()
     said = [line for i in instances for line in open(i.out, errors="replace") if "thread ended" in line]
     note(f"{len(said)} threads ended by an error and were replaced, exit statuses {codes}" + (f": {said[0].strip()[:200]}" if said else ""))
-    wrong = [e for m in cluster.members for e in m.errors()]
-    report.check("no node said that something is wrong with it", arg.kind == "kafka" or not wrong, str(wrong[:3]) if wrong and arg.kind != "kafka" else "")
+    wrong = [e for m in cluster.members if m.kind != "kafka" for e in m.errors()]
+    report.check("no node said that something is wrong with it", not wrong, str(wrong[:3]) if wrong else "")
 finally:
     for i in instances:
         i.q.kill()

@@ -10,15 +10,21 @@ import org.apache.kafka.streams.kstream.*;
 public class Exactly {
     public static void main(String[] a) throws java.io.IOException {
         Properties p = new Properties();
-        if (a.length > 2) {
-            p.load(new java.io.FileReader(a[2]));
-        }
         p.putAll(Map.of("application.id", "exactly", "bootstrap.servers", a[0], "state.dir", a[1], "processing.guarantee", "exactly_once_v2", "commit.interval.ms", 200,
             "statestore.cache.max.bytes", 0, "num.stream.threads", 1, "consumer.session.timeout.ms", 10000, "consumer.heartbeat.interval.ms", 500));
         p.putAll(Map.of("default.key.serde", Serdes.StringSerde.class, "default.value.serde", Serdes.StringSerde.class, "consumer.auto.offset.reset", "earliest",
             "reconnect.backoff.ms", 20, "reconnect.backoff.max.ms", 200));
+        if (a.length > 2) {
+            p.load(new java.io.FileReader(a[2]));
+        }
+        if ("streams".equals(p.get("group.protocol"))) { // these are the group's then
+            p.keySet().removeAll(Set.of("consumer.session.timeout.ms", "consumer.heartbeat.interval.ms"));
+        }
         Serde<String> text = Serdes.String();
         StreamsBuilder b = new StreamsBuilder();
+        if (p.containsKey("global")) {
+            b.globalTable(p.getProperty("global"));
+        }
         KStream<String, String> orders = b.stream("orders");
         KTable<String, String> homes = b.table("homes");
         KGroupedStream<String, String> by = orders.groupByKey();
