@@ -593,7 +593,7 @@ coord_streams_heartbeat(struct coord_shard *s, struct coord_group_asker *a, cons
 	a->res = res;
 	a->member = NULL;
 	a->put.done = beaten;
-	enum rk_err err = enter(&b, coord_shard_state(s), &why);
+	enum rk_err err = a->arena->over ? RK_RECORD_LIST_TOO_LARGE : enter(&b, coord_shard_state(s), &why);
 	if (err == RK_OK)
 		err = q->member_epoch < 0 ? leave(&b, res, &why) : stay(&b, res, missing, &why);
 	coord_topology_free(b.brought);

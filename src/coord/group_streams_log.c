@@ -356,7 +356,8 @@ apply_member(struct coord_streams *k, struct rk_str id, struct rk_str value, str
 	struct coord_streamer *m = member_of(k, id);
 	coord_group_set(&m->said, value);
 	coord_streamer_said(m, a, &v);
-	rk_assert(!a->over);
+	if (a->over)
+		coord_shard_unread(k->group->home->shard);
 	m->instance = v.instance_id;
 	m->process = v.process_id;
 	m->rebalance_ms = v.rebalance_timeout_ms;

@@ -315,7 +315,7 @@ coord_streams_wants_drawing(struct coord_streams *k, struct rk_arena *a)
 	if (k->drawing.len >= 0 || !coord_streams_keeps_drawings(all->conf) || rk_now(all->env) < k->drawing_ms)
 		return false;
 	coord_streams_stand(k, a, &e);
-	if (k->topology->told.epoch < 0 || e.failed_description_topology_epoch == k->topology->told.epoch)
+	if (e.failed_description_topology_epoch == k->topology->told.epoch)
 		return false;
 	k->drawing_pause_ms = rk_min(rk_max(2 * k->drawing_pause_ms, FIRST_PAUSE_MS), LAST_PAUSE_MS);
 	k->drawing_ms = rk_now(all->env) + k->drawing_pause_ms;

@@ -84,6 +84,8 @@ read_subs(struct coord_topology *t)
 	t->turn = rk_arena_get(&t->arena, (size_t)n + 1, sizeof *t->turn);
 	if (t->arena.over)
 		return "it is too large";
+	if (t->told.epoch < 0)
+		return "its epoch is below 0";
 	for (int32_t i = 0; i < n; i++) {
 		const coord_sub_told *s = &t->told.subtopologies.at[i];
 		struct coord_sub *to = &t->sub[i];

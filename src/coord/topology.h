@@ -62,7 +62,7 @@ struct coord_topology {
 };
 
 /* From the bytes of a record's value, which are copied. NULL: they are none (an id twice, a place in a list that is
- * not there), and why says so. */
+ * not there, an epoch below 0: Kafka could not load that), and why says so. */
 struct coord_topology *coord_topology_new(struct rk_str bytes, const char **why);
 void coord_topology_free(struct coord_topology *); /* NULL is allowed */
 /* The same epoch and subtopologies, in whichever order. */

@@ -1,14 +1,14 @@
 /* consumer_help.c - see consumer_help.h. */
 #include "tests/coord/consumer_help.h"
 
-static struct coord *coord;
+struct coord *coordinator;
 
 struct client c[CLIENTS];
 
 static void
 attach(struct core *core)
 {
-	coord = coord_new(core, coord_group_kind());
+	coordinator = coord_new(core, coord_group_kind());
 }
 
 void
@@ -43,7 +43,7 @@ group_shard(void)
 {
 	struct coord_shard *s;
 
-	ck_assert_int_eq(coord_find(coord, rk_lit("g"), &s), RK_OK);
+	ck_assert_int_eq(coord_find(coordinator, rk_lit("g"), &s), RK_OK);
 	return s;
 }
 

@@ -28,6 +28,7 @@ struct client {
 	struct kp_leave_group_res left;
 };
 extern struct client c[CLIENTS]; /* m0 to m4, each subscribed to t */
+extern struct coord *coordinator;
 
 void group_begin(void);
 void group_over(void);

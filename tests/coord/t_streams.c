@@ -475,6 +475,21 @@ START_TEST(records_count_in_any_order)
 }
 END_TEST
 
+START_TEST(metrics_count_groups_by_state_and_their_rebalances)
+{
+	static const char *const line[] = { "_streams_group_count{state=\"reconciling\"} 1\n",
+		"_streams_group_count{state=\"stable\"} 0\n", "_streams_group_rebalance_count 2\n",
+		"kafka_consumergroup_members{consumergroup=\"g\"} 2\n" };
+	struct rk_out o;
+
+	says(0, 0), says(1, 0);
+	rk_out_init(&o, &b.arena);
+	coord_group_metrics(coordinator, 0, &o);
+	for (size_t i = 0; i < rk_countof(line); i++)
+		ck_assert_msg(strstr(rk_arena_str(&b.arena, rk_out_flat(&o, &b.arena)).at, line[i]) != NULL, "%s", line[i]);
+}
+END_TEST
+
 static int
 draw(int32_t epoch, int8_t type, int32_t bytes)
 {
@@ -524,7 +539,7 @@ main(void)
 		all_hear_that_one_wants_the_end_until_all_have_left, members_hear_where_partitions_are_when_that_changes,
 		commits_come_from_who_has_the_task, offsets_and_the_group_expire_when_nobody_is_in_it,
 		an_empty_group_changes_between_classic_and_streams_with_its_offsets, records_count_in_any_order,
-		a_description_is_asked_of_one_member_by_each_coordinator };
+		metrics_count_groups_by_state_and_their_rebalances, a_description_is_asked_of_one_member_by_each_coordinator };
 
 	return broker_claims("coord_streams", claim, rk_countof(claim), begin, group_over);
 }

@@ -140,6 +140,9 @@ START_TEST(what_is_no_topology_is_not_read)
 	t->subtopologies.len = 1;
 	t->subtopologies.at[0].copartition_groups.at[0].source_topics.at[0] = 1;
 	ck_assert_ptr_null(coord_topology_new(topology_bytes(t, &arena), &why));
+	t->subtopologies.len = 0;
+	t->epoch = -1;
+	ck_assert_ptr_null(coord_topology_new(topology_bytes(t, &arena), &why));
 	ck_assert_ptr_null(coord_topology_new(rk_lit("\0\0"), &why));
 }
 END_TEST

@@ -28,7 +28,7 @@ static const struct {
 	[CL_BUG_OWNER] = { "what a classic member has is free for consumers", 30 },
 	[CL_BUG_PLEDGE] = { "a broker without its disk that says it has lost nothing", 20 },
 	[CL_BUG_ACL] = { "an ACL that goes on acting when it is gone", 10 },
-	[CL_BUG_TASK] = { "a task that is free while its process holds it", 30 },
+	[CL_BUG_TASK] = { "a task that is free while its process holds it", 60 },
 };
 
 void
