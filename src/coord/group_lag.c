@@ -168,7 +168,7 @@ head(struct rk_out *out, const char *name, const char *help)
 	put(out, help);
 	put(out, "\n# TYPE ");
 	put(out, name);
-	put(out, " gauge\n");
+	put(out, strstr(name, "_total") != NULL ? " counter\n" : " gauge\n");
 }
 
 static void
@@ -216,13 +216,13 @@ members(const struct coord *coord, struct rk_out *out)
 	}
 }
 
-/* Under the names that the usual JMX exporter rules give Kafka's. */
+/* Kafka's names for these end in "count", which Prometheus keeps for histograms. */
 static void
 streams(const struct coord *coord, struct rk_out *out)
 {
 	static const char *const state[][2] = { { "Empty", "empty" }, { "NotReady", "not_ready" },
 		{ "Assigning", "assigning" }, { "Reconciling", "reconciling" }, { "Stable", "stable" } };
-	const char *name = "kafka_server_group_coordinator_metrics_streams_group_count";
+	const char *name = "rookery_streams_groups";
 	uint64_t count[rk_countof(state)] = { 0 };
 	char text[200];
 
@@ -236,8 +236,8 @@ streams(const struct coord *coord, struct rk_out *out)
 		snprintf(text, sizeof text, "%s{state=\"%s\"} %" PRIu64 "\n", name, state[i][1], count[i]);
 		put(out, text);
 	}
-	total(out, "kafka_server_group_coordinator_metrics_streams_group_rebalance_count",
-	    "Times the epoch of a streams group has risen here.", coord_all_of(coord)->streams_epochs);
+	total(out, "rookery_streams_group_rebalances_total", "Times the epoch of a streams group has risen here.",
+	    coord_all_of(coord)->streams_epochs);
 }
 
 void

@@ -477,8 +477,8 @@ END_TEST
 
 START_TEST(metrics_count_groups_by_state_and_their_rebalances)
 {
-	static const char *const line[] = { "_streams_group_count{state=\"reconciling\"} 1\n",
-		"_streams_group_count{state=\"stable\"} 0\n", "_streams_group_rebalance_count 2\n",
+	static const char *const line[] = { "rookery_streams_groups{state=\"reconciling\"} 1\n",
+		"rookery_streams_groups{state=\"stable\"} 0\n", "rookery_streams_group_rebalances_total 2\n",
 		"kafka_consumergroup_members{consumergroup=\"g\"} 2\n" };
 	struct rk_out o;
 
