@@ -11,6 +11,7 @@ hidden(struct api_call *c, const group_t *o)
 {
 	bool may = true;
 
+	rk_assert(o->topology == NULL || o->error_code == 0);
 	for (int32_t i = 0; o->topology != NULL && !api_free(c) && may && i < o->topology->subtopologies.len; i++)
 		API_EACH_TOPIC(&o->topology->subtopologies.at[i], name,
 		    may = may && api_may_do(c, ACCESS_DESCRIBE, ACCESS_TOPIC, name));
@@ -30,6 +31,7 @@ one(struct api_call *c, struct api_group_many *m, const struct kp_streams_group_
 	coord_streams_undescribed(o, name, err, RK_STR_NULL);
 	if (err != RK_OK)
 		return;
+	rk_assert(s != NULL && o->error_code == 0);
 	if (coord_streams_describe(s, a, name, q->include_topology_description, o))
 		api_group_kept(a);
 	if (hidden(c, o))

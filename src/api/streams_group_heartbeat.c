@@ -43,6 +43,7 @@ may(struct api_call *c, const struct kp_streams_group_heartbeat_req *q, struct r
 		return RK_GROUP_AUTHORIZATION_FAILED;
 	if (t == NULL)
 		return RK_OK;
+	rk_assert(t->subtopologies.len >= 0);
 	for (int32_t i = 0; i < t->subtopologies.len; i++, names++)
 		API_EACH_TOPIC(&t->subtopologies.at[i], name, names += name.len >= 0);
 	if (names > NAMES_MAX) {
@@ -93,6 +94,7 @@ make(struct api_call *c, struct kp_create_topics_req *missing, struct kp_streams
 			tell(c, res, missing->topics.at[i].name, why);
 		told += why.len >= 0;
 	}
+	rk_assert(told <= TOLD);
 	c->shared->node->make_topics(c, missing, 2 * (int64_t)res->heartbeat_interval_ms);
 }
 
@@ -116,6 +118,7 @@ api_streams_group_heartbeat(struct api_call *c, const struct kp_streams_group_he
 	res->error_code = rk_err_wire(err);
 	if (err != RK_OK)
 		return API_NOW;
+	rk_assert(s != NULL && q->member_id.len > 0);
 	kp_defaults(&kp_create_topics_req_d, &missing);
 	bool waits = coord_streams_heartbeat(s, a, q, res, &missing);
 	if (missing.topics.len > 0)

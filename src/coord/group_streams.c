@@ -282,6 +282,7 @@ hear_tags(turn_t *t, const req_t *q, struct rk_str *why)
 {
 	typeof(t->says.client_tags.at) tag = rk_arena_get(t->arena, (size_t)q->client_tags.len + 1, sizeof *tag);
 
+	rk_assert(t->id.len > 0);
 	rk_assert(q->client_tags.len >= 0 && q->client_tags.len <= TAGS_MAX);
 	if (tag == NULL)
 		return RK_RECORD_LIST_TOO_LARGE;
@@ -413,6 +414,7 @@ hear_offsets(turn_t *t, const req_t *q, struct rk_str *why)
 static void
 keep_offsets(struct coord_task_offsets *o, struct coord_task_offsets to)
 {
+	rk_assert(to.count == 0 || to.at != NULL);
 	rk_assert(to.count >= 0);
 	if (o->at == to.at)
 		return;
@@ -464,6 +466,7 @@ leave(struct beat *b, res_t *res, struct rk_str *why)
 	rk_assert(b->q->member_epoch < 0 && t->records == 0);
 	if (err != RK_OK)
 		return err;
+	rk_assert(m != NULL && m->group == t->group);
 	res->member_id = b->q->member_id;
 	res->member_epoch = b->q->member_epoch;
 	if (b->q->member_epoch == COORD_STREAMER_AWAY) {
@@ -501,6 +504,7 @@ decide(struct beat *b, struct rk_str *why)
 	coord_streams_lay(t);
 	if (t->arena->over)
 		return RK_RECORD_LIST_TOO_LARGE;
+	rk_assert(t->topology->fit != COORD_UNLAID);
 	if (t->topology->fit == COORD_INVALID)
 		return WHY(t->topology->err, t->arena, "%s", t->topology->why);
 	if ((t->topology->fit == COORD_READY && (err = check_owned(b, why)) != RK_OK)
@@ -525,6 +529,7 @@ answer(const struct beat *b, res_t *res)
 	int32_t endpoints = (int32_t)((uint32_t)t->k->endpoints_epoch
 	    + (b->endpoint_moved || (changed && t->says.user_endpoint != NULL)));
 
+	rk_assert(t->topology != NULL);
 	rk_assert(rk_str_eq(t->id, b->q->member_id));
 	res->member_id = b->q->member_id;
 	res->member_epoch = t->at.epoch;
@@ -573,6 +578,7 @@ stay(struct beat *b, res_t *res, struct kp_create_topics_req *missing, struct rk
 	rk_assert(b->q->member_epoch >= 0);
 	if (err != RK_OK)
 		return err;
+	rk_assert(b->t.topology->fit != COORD_INVALID);
 	int32_t endpoints = answer(b, res);
 	if (b->t.topology->fit == COORD_NO_INTERNAL)
 		coord_streams_missing(b->t.topology, b->t.arena, missing);

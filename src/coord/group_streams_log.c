@@ -173,6 +173,7 @@ set_tasks(struct coord_tasks *t, const struct coord_tasks *to)
 static void
 hold(struct coord_streamer *m, const struct coord_tasks *t)
 {
+	rk_assert(m->group->streams != NULL);
 	rk_assert(m->hold != NULL || coord_tasks_count(t) == 0);
 	for (enum coord_role r = 0; r < COORD_ROLES; r++)
 		for (int32_t i = 0; i < t->role[r].count; i++) {
@@ -322,6 +323,7 @@ taken(struct coord_groups *home, struct rk_str name)
 
 	if (g == NULL)
 		g = coord_group_make(home, name, COORD_GROUP_SIMPLE);
+	rk_assert(g->home == home);
 	if (g->kind != COORD_GROUP_STREAMS) {
 		coord_group_end_classic(g);
 		coord_consumers_free(g);
@@ -338,6 +340,7 @@ apply_epochs(struct coord_streams *k, struct rk_str id, struct rk_str value, str
 {
 	coord_streams_epochs v;
 
+	rk_assert(value.len >= 0);
 	rk_assert(id.len < 0);
 	if (!coord_group_value(k->group->home, &kp_streams_group_metadata_value_d, value, a, &v))
 		return;
@@ -351,6 +354,8 @@ apply_member(struct coord_streams *k, struct rk_str id, struct rk_str value, str
 {
 	coord_streamer_says v;
 
+	rk_assert(id.len >= 0 && value.len >= 0);
+	rk_assert(k->group->kind == COORD_GROUP_STREAMS);
 	if (!coord_group_value(k->group->home, &kp_streams_group_member_metadata_value_d, value, a, &v))
 		return;
 	struct coord_streamer *m = member_of(k, id);
@@ -369,6 +374,7 @@ apply_target_epoch(struct coord_streams *k, struct rk_str id, struct rk_str valu
 {
 	struct kp_streams_group_target_assignment_metadata_value v;
 
+	rk_assert(value.len >= 0);
 	rk_assert(id.len < 0);
 	if (!coord_group_value(k->group->home, &kp_streams_group_target_assignment_metadata_value_d, value, a, &v))
 		return;
@@ -382,6 +388,8 @@ apply_target(struct coord_streams *k, struct rk_str id, struct rk_str value, str
 	struct kp_streams_group_target_assignment_member_value v;
 	struct coord_tasks t;
 
+	rk_assert(id.len >= 0 && value.len >= 0);
+	rk_assert(k->group->kind == COORD_GROUP_STREAMS);
 	if (!coord_group_value(k->group->home, &kp_streams_group_target_assignment_member_value_d, value, a, &v))
 		return;
 	COORD_TASKS_TAKE(t, k, v, true, a);
@@ -401,6 +409,8 @@ apply_at(struct coord_streams *k, struct rk_str id, struct rk_str value, struct 
 {
 	struct kp_streams_group_current_member_assignment_value v;
 
+	rk_assert(id.len >= 0 && value.len >= 0);
+	rk_assert(k->group->kind == COORD_GROUP_STREAMS);
 	if (!coord_group_value(k->group->home, &kp_streams_group_current_member_assignment_value_d, value, a, &v))
 		return;
 	struct coord_tasks_at at = { .epoch = v.member_epoch, .previous = v.previous_member_epoch, .state = v.state };
@@ -444,6 +454,7 @@ apply_tombstone(struct coord_group *g, int16_t type, struct rk_str id)
 	struct coord_streams *k = g->streams;
 	struct coord_streamer *m = any_member(k, id);
 
+	rk_assert(g->kind == COORD_GROUP_STREAMS);
 	rk_assert(type >= COORD_STREAMS_EPOCHS && type <= COORD_STREAMS_TOPOLOGY);
 	g->home->last = g;
 	if (type == COORD_STREAMS_EPOCHS) {

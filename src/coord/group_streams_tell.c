@@ -34,6 +34,7 @@ coord_streams_state(const struct coord_group *g)
 	const struct coord_streams *k = g->streams;
 
 	rk_assert(k != NULL && k->count >= 0);
+	rk_assert(k->group == g);
 	if (k->count == 0)
 		return "Empty";
 	if (k->topology == NULL || k->topology->told.epoch != k->validated)
@@ -82,6 +83,7 @@ coord_streams_statuses(const struct coord_streams_turn *t, int16_t version, bool
 	struct rk_str ender = t->k->ender.len < 0 && ends ? t->id : t->k->ender;
 	struct rk_arena *a = t->arena;
 
+	rk_assert(t->id.len > 0);
 	rk_assert(y->fit != COORD_UNLAID && y->fit != COORD_INVALID);
 	if (ROOM(res->status, STATUSES) == NULL)
 		return;
@@ -115,6 +117,7 @@ below(const int32_t *index, int32_t count, int32_t bound)
 		else
 			count = mid;
 	}
+	rk_assert(low == count);
 	return low;
 }
 
@@ -144,6 +147,7 @@ endpoint(const struct coord_streams_turn *t, const coord_streamer_says *says, co
 
 	if (says->user_endpoint == NULL)
 		return;
+	rk_assert(res->partitions_by_user_endpoint.at != NULL);
 	rk_assert(res->partitions_by_user_endpoint.len <= t->k->count);
 	endpoint_t *o = &res->partitions_by_user_endpoint.at[res->partitions_by_user_endpoint.len++];
 	o->user_endpoint.host = rk_arena_str(a, says->user_endpoint->host);
@@ -227,6 +231,7 @@ coord_streams_may_commit(struct coord_group *g, const struct kp_offset_commit_re
 	const struct coord_streamer *m = coord_streamer_get(g->streams, q->member_id);
 	int32_t epoch = q->generation_id_or_member_epoch;
 
+	rk_assert(m == NULL || m->group == g);
 	rk_assert(g->kind == COORD_GROUP_STREAMS);
 	if ((epoch < 0 && g->streams->count == 0)
 	    || (in_txn && epoch == -1 && q->member_id.len <= 0 && q->group_instance_id.len < 0))
@@ -266,6 +271,7 @@ coord_streams_may_fetch(const struct coord_group *g, struct rk_str id, int32_t e
 {
 	const struct coord_streamer *m = coord_streamer_get(g->streams, id);
 
+	rk_assert(m == NULL || m->group == g);
 	rk_assert(g->kind == COORD_GROUP_STREAMS);
 	if (id.len < 0)
 		return epoch < 0 ? RK_OK : RK_UNKNOWN_SERVER_ERROR;
@@ -436,6 +442,7 @@ by_name(const void *a, const void *b)
 static void
 describe_topology(const struct coord_topology *y, struct rk_arena *a, group_t *o)
 {
+	rk_assert(o->topology == NULL);
 	o->topology = rk_arena_get(a, 1, sizeof *o->topology);
 	if (o->topology == NULL || ROOM(o->topology->subtopologies, y->subs) == NULL)
 		return;
@@ -465,6 +472,7 @@ describe_member(const struct coord_streamer *m, struct rk_arena *a, member_t *o)
 	struct coord_streamer copy = { .said = rk_arena_str(a, m->said) }; /* the member may be gone when the answer leaves */
 	coord_streamer_says s;
 
+	rk_assert(k != NULL);
 	rk_assert(m->said.len >= 0);
 	if (copy.said.len < 0)
 		return;
@@ -545,6 +553,7 @@ coord_streams_describe(struct coord_shard *s, struct coord_group_asker *ask, str
 		return false;
 	}
 	const struct coord_streams *k = g->streams;
+	rk_assert(k != NULL && k->group == g);
 	coord_streams_undescribed(o, name, RK_OK, RK_STR_NULL);
 	o->group_state = rk_str_of(coord_streams_state(g));
 	o->group_epoch = k->epoch;

@@ -16,6 +16,7 @@ coord_streams_begin(struct coord_streams_turn *t, struct coord_group *g, struct 
 {
 	struct coord_streams *k = coord_streams_of(g);
 
+	rk_assert(k->group == g);
 	rk_assert(g->count == 0);
 	*t = (struct coord_streams_turn){ .group = g, .k = k, .arena = a, .conf = coord_streams_conf(g),
 		.topology = k->topology, .target_epoch = k->target_epoch, .id = RK_STR_NULL, .said = RK_STR_NULL };
@@ -78,6 +79,7 @@ coord_streams_about(struct coord_streams_turn *t, struct rk_str id)
 	take_after(t, t->old);
 	if (t->old == NULL)
 		return;
+	rk_assert(t->old->group == t->group);
 	t->offsets = t->old->offsets;
 	t->ends = t->old->ends;
 }
@@ -122,6 +124,7 @@ rise(struct coord_streams_turn *t)
 void
 coord_streams_leave(struct coord_streams_turn *t, struct coord_streamer *m)
 {
+	rk_assert(m->group == t->group);
 	rk_assert(t->records == 0 && t->k->count > 0);
 	put_tombstones(t, m);
 	rise(t);
@@ -216,6 +219,7 @@ coord_streams_epoch(struct coord_streams_turn *t)
 	const struct coord_topology *y = t->topology;
 	int32_t validated = y->fit == COORD_READY ? y->told.epoch : -1;
 
+	rk_assert(t->k == t->group->streams);
 	rk_assert(y->fit != COORD_UNLAID && y->fit != COORD_INVALID);
 	t->bump |= note_configs(t) || y->hash != t->epochs.metadata_hash || validated != t->epochs.validated_topology_epoch;
 	if (!t->bump)
@@ -233,6 +237,7 @@ list_members(struct coord_streams_turn *t, struct coord_task_member *m)
 
 	rk_list_each(&t->k->members, l) {
 		struct coord_streamer *x = rk_of(l, struct coord_streamer, link);
+		rk_assert(x->group == t->group);
 		if (x != t->gone && x != t->old && x->said.len >= 0)
 			m[n++] = (struct coord_task_member){ .id = x->id, .process = x->process, .has = x->at.has, .offsets = x->offsets,
 				.who = x };

@@ -192,6 +192,7 @@ list_copies(struct plan *p, struct rk_arena *a)
 {
 	size_t most = 0, n = 0;
 
+	rk_assert(p->copy == NULL);
 	for (int32_t i = 0; i < p->members; i++)
 		most += (size_t)p->member[i].has.role[COORD_STANDBY].count + (size_t)p->member[i].offsets.count;
 	p->copy = rk_arena_get(a, most + 1, sizeof *p->copy);
@@ -253,6 +254,7 @@ give(struct plan *p, struct task *t, int32_t member)
 static bool
 give_back(struct plan *p, struct task *t, int32_t member)
 {
+	rk_assert(t >= p->task && t < p->task + p->tasks);
 	rk_assert(member >= -1 && member < p->members);
 	if (member < 0 || holds(p, p->home[member], t) || p->load[member] >= share_of(t->holders == 0 ? &p->active : &p->all))
 		return false;

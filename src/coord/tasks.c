@@ -55,6 +55,7 @@ clings(const struct coord_tasks *owned, const struct coord_tasks *leaves, struct
 static bool
 is_free(const struct coord_tasks_way *w, const struct coord_tasks *has, const struct coord_part *p, enum coord_role as)
 {
+	rk_assert(as < COORD_ROLES);
 	rk_assert(coord_parts_find(&has->role[as], p->topic, p->index) == NULL);
 	if (w->held(w->arg, p, as, as != COORD_ACTIVE))
 		return false;

@@ -270,6 +270,7 @@ list_readers(struct flow *f, struct rk_arena *a)
 {
 	const struct coord_topology *t = f->t;
 
+	rk_assert(f->first == NULL && f->reader == NULL);
 	f->first = rk_arena_get(a, (size_t)t->topics + 1, sizeof *f->first);
 	f->moment = rk_arena_get(a, (size_t)t->subs + 1, sizeof *f->moment);
 	f->due = (struct coord_heap){ rk_arena_get(a, (size_t)t->subs + 1, sizeof(int32_t)), 0, sooner, f->moment };
@@ -320,6 +321,7 @@ pass_on(struct flow *f, int32_t turn)
 	const struct coord_sub *s = &t->sub[t->turn[turn]];
 	int32_t most = INT32_MIN;
 
+	rk_assert(s->sources <= s->reads && s->logs <= s->topics);
 	rk_assert(s->reads > 0 && f->moment[turn] > 0);
 	for (int32_t i = 0; i < s->reads; i++) {
 		int32_t n = i < s->sources ? t->topic[s->topic[i]].exists : t->topic[s->topic[i]].decided;
@@ -335,6 +337,7 @@ repartition(struct coord_topology *t, struct rk_arena *a)
 {
 	struct flow f = { .t = t };
 
+	rk_assert(t->fit == COORD_UNLAID);
 	if (!list_readers(&f, a))
 		return unfit(t, COORD_INVALID, RK_STREAMS_INVALID_TOPOLOGY, "The topology is too large.");
 	for (int32_t i = 0; i < t->subs; i++)
@@ -369,6 +372,7 @@ joined(struct coord_topology *t, const struct coord_sub *s, int32_t group, int32
 	const typeof(*s->told->copartition_groups.at) *c = &s->told->copartition_groups.at[group];
 	int32_t n = c->source_topics.len;
 
+	rk_assert(s >= t->sub && s < t->sub + t->subs);
 	rk_assert(group < s->told->copartition_groups.len && i >= 0);
 	if (i >= n + c->repartition_source_topics.len)
 		return NULL;
@@ -390,6 +394,7 @@ copartition(struct coord_topology *t, const struct coord_sub *s, int32_t group, 
 {
 	struct coord_use *u, *lead = NULL, *largest = NULL;
 
+	rk_assert(fixed[0] != NULL || fixed[1] == NULL);
 	for (int32_t i = 0; (u = joined(t, s, group, i)) != NULL; i++) {
 		if (!u->repartition && lead != NULL && u->exists != lead->exists)
 			return differ(t, lead, u);
@@ -421,6 +426,7 @@ copartition_all(struct coord_topology *t)
 	struct coord_use *fixed[2] = { NULL, NULL };
 	bool fine = true;
 
+	rk_assert(t->fit == COORD_UNLAID);
 	for (int32_t i = 0; i < t->topics && fixed[1] == NULL; i++)
 		if (t->topic[i].fixed != 0 && (fixed[0] == NULL || partitions_of(&t->topic[i]) != partitions_of(fixed[0])))
 			fixed[fixed[0] != NULL] = &t->topic[i];
@@ -467,6 +473,7 @@ find_makers(struct coord_topology *t)
 	rk_assert(t->fit == COORD_UNLAID);
 	for (int32_t i = 0; i < t->subs; i++) {
 		struct coord_sub *s = &t->sub[i];
+		rk_assert(s->sources <= s->reads && s->reads <= s->logs);
 		for (int32_t k = s->sources; k < s->logs; k++) {
 			struct coord_use *u = &t->topic[s->topic[k]];
 			if (coord_topology_wants(t, s, k) < 1)
@@ -488,6 +495,7 @@ as_decided(struct coord_topology *t)
 	rk_assert(t->fit == COORD_UNLAID);
 	for (int32_t i = 0; i < t->topics; i++) {
 		const struct coord_use *u = &t->topic[i];
+		rk_assert(u->maker == NULL || (u->place >= u->maker->sources && u->place < u->maker->logs));
 		if (u->maker != NULL && u->exists > 0 && u->exists != coord_topology_wants(t, u->maker, u->place))
 			return unfit(t, COORD_MISFIT, RK_OK, "The internal topic %.*s has %d partitions, and the topology needs %d.",
 			    TEXT(u->name), u->exists, coord_topology_wants(t, u->maker, u->place));

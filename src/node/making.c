@@ -57,6 +57,7 @@ find(const struct node_making *m, struct rk_str name)
 static void
 forget(struct node_making *m, struct topic *t)
 {
+	rk_assert(find(m, t->name) == t);
 	rk_assert(t->why != NULL || m->under_way > 0);
 	m->under_way -= t->why == NULL;
 	rk_map_del(&m->by_name, &t->node);
@@ -71,6 +72,7 @@ known(struct node *n, struct rk_str name)
 {
 	struct topic *t = n->making == NULL ? NULL : find(n->making, name);
 
+	rk_assert(t == NULL || rk_str_eq(t->name, name));
 	if (t == NULL || t->why == NULL || t->until_ms > rk_now(n->env))
 		return t;
 	forget(n->making, t);
@@ -107,6 +109,7 @@ refuse(struct batch *b, struct topic *t, enum rk_err err, struct rk_str why)
 static void
 end(struct batch *b, enum rk_err err)
 {
+	rk_assert(b->node->making != NULL);
 	rk_assert(rk_list_empty(&b->ask.at));
 	while (!rk_list_empty(&b->topics))
 		if (err == RK_OK)
@@ -122,6 +125,7 @@ end(struct batch *b, enum rk_err err)
 static void
 take(struct batch *b, const struct kp_create_topics_res *res)
 {
+	rk_assert(res->topics.len >= 0);
 	rk_list_each_safe(&b->topics, l, next)
 		for (int32_t i = 0; i < res->topics.len; i++) {
 			struct topic *t = rk_of(l, struct topic, link);
@@ -152,6 +156,7 @@ answered(struct node_ask *a, enum rk_err err, const void *answer, int16_t versio
 	struct kp_create_topics_res res;
 
 	(void)version;
+	rk_assert(a->key == KP_ENVELOPE || a->key == KP_CREATE_TOPICS);
 	if (err == RK_NOT_CONTROLLER) { /* this node leads now, or no more */
 		ask(b);
 		return;
