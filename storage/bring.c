@@ -149,7 +149,8 @@ st_log_at_hand(struct st_log *l, int64_t offset)
 	rk_list_each(&l->brings, m)
 		if (rk_of(m, struct st_bring, in)->offset == offset)
 			return false;
-	if (l->hot == NULL ? !world->cold(st_log_env(l), NULL, 0, 0) : look(l, offset, &lack, false) != RK_NOT_AT_HAND)
+	bool unlisted = l->hot == NULL && world->cold(st_log_env(l), NULL, 0, 0);
+	if (!unlisted && look(l, offset, &lack, false) != RK_NOT_AT_HAND)
 		return true;
 	struct st_bring *b = rk_new(struct st_bring);
 	*b = (struct st_bring){.log = l, .offset = offset, .lack = lack, .again = look_again, .drop = forget};

@@ -99,7 +99,7 @@ def live(n, node, disk, topic, known):
     node.kill()
     for t in life.threads:
         t.join()
-    if end == "power cuts":
+    if end != "kills":  # after a stop, too, the page cache is empty
         disk.umount()
         disk.mount()
     totals.update({end: 1, "records acknowledged": life.acked})
