@@ -496,7 +496,7 @@ try:
         check(f"{word} round: consumers get the same of both", not wrong, f"{wrong}" if wrong else "")
     other_way(life, "kafka", "rookery-2", ours["second"])
     other_way(life, "rookery", "kafka-2", theirs["second"])
-    bad = [line for line in open(life.b.log, errors="replace").read().splitlines() if re.search(r"ERROR|CorruptRecord|corrupt|assert", line) and "refuses-0" not in line]  # that one is what it was asked for
+    bad = [line for line in open(life.b.log, errors="replace").read().splitlines() if re.search(r"ERROR|CorruptRecord|corrupt|assert", line) and not re.search("refuses-0|EventProcessor is closed", line)]  # the one it was asked for; the other Kafka may say while it stops
     check("neither broker complained of anything", not bad, "; ".join(bad[:3])[:600])
 finally:
     life.c.close()
