@@ -117,7 +117,7 @@ def tools():
     check("new partitions are spread over the directories", sorted(x[0][0] for x in at.values()) == ["d1", "d2", "d3"], str(at))
     home = {p: at[p][0][0] for p in at}
     target = [x for x in d if os.path.basename(x) != home[0]][0]
-    code, text = reassign(m, [("t", 0, [1], [target])], "--execute", "--replica-alter-log-dirs-throttle", "1000000")
+    code, text = reassign(m, [("t", 0, [1], [target])], "--execute", "--replica-alter-log-dirs-throttle", "400000")
     check("kafka-reassign-partitions begins a move with a throttle", "Successfully started moving log directory" in text, text.strip()[-150:])
     at = where(m, "t")[0]
     check("kafka-log-dirs shows where it is, and where it goes", len(at) == 2 and at[0][0] == home[0] and at[1][1] and at[1][2] > 0, str(at))
