@@ -58,6 +58,10 @@ node_broker_enter_here(struct node_broker *b)
 
 	if (node_metadata_version(n) == 0 || !node_broker_load(b)) /* the bootstrap records come first */
 		return;
+	/* The image is from before this registration: what it has this broker lead, it leads in the epochs of its last
+	 * process, whose last records may be lost here and kept by others. No coordinator may write in their place. */
+	if (!b->served)
+		core_cut_off(n->core, true);
 	if (b->pledged && node_broker_takes_back(b)) /* it has asked another node, which may have registered it */
 		return;
 	if (node_pledge_broken(n))

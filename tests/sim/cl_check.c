@@ -1,4 +1,5 @@
 /* cl_check.c - what must hold in cluster_sim, whatever befalls the cluster. See cluster.h and doc/simulator.md. */
+#include "src/core/inside.h"
 #include "src/node/inside.h"
 #include "storage/mlog.h"
 #include "tests/sim/cluster.h"
@@ -71,6 +72,28 @@ cl_see(struct cl *cl, struct cl_part *p, const struct cl_seen *s, const char *wh
 	(void)rk_mem_room((void **)&p->seen, p->count++, &p->cap, sizeof *p->seen);
 	memmove(&p->seen[i + 1], &p->seen[i], (p->count - 1 - i) * sizeof *p->seen);
 	p->seen[i] = *s;
+}
+
+/* What a process wrote last may be lost here and kept elsewhere: the next one writes in other epochs. */
+void __real_core_append(struct core_partition *, struct core_append *);
+void __wrap_core_append(struct core_partition *, struct core_append *);
+
+void
+__wrap_core_append(struct core_partition *p, struct core_append *a)
+{
+	const struct core *c = core_of(p);
+	struct cl *cl = rk_of(rk_of(c->env, struct sim_world, env)->sim, struct cl, sim);
+	uint64_t reign = rk_hash(&p->topic->id, sizeof p->topic->id, (uint64_t)p->index << 32 | (uint32_t)p->leader_epoch);
+	uint32_t writer;
+
+	__real_core_append(p, a);
+	if (a->err != RK_OK)
+		return;
+	if (!sim_known_find(&cl->writers, reign, &writer))
+		sim_known_add(&cl->writers, reign, (uint32_t)c->started_ms);
+	else if (writer != (uint32_t)c->started_ms && !c->clean[p->dir])
+		cl_fail(cl, "after a crash node %d writes to %s-%d in epoch %d, as it did before", c->node_id, p->topic->name.at,
+		    p->index, p->leader_epoch);
 }
 
 /* Who has been known to lead in this epoch; -1: nobody, and now it is this one. */

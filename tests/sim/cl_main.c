@@ -172,6 +172,7 @@ raze(struct cl *cl)
 	rk_mem_put(cl->decided);
 	rk_mem_put(cl->marker);
 	sim_known_free(&cl->known);
+	sim_known_free(&cl->writers);
 	rk_mem_put(cl->meta);
 	rk_mem_put(cl->led.at);
 	rk_arena_free(&cl->arena);

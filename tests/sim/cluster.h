@@ -432,6 +432,7 @@ struct cl {
 	struct cl_op *op;
 	uint32_t ops, op_cap, acked;
 	struct sim_known known; /* ops by hash */
+	struct sim_known writers; /* by partition and leader epoch: when the process began that wrote in it first */
 	bool chaos, producing, ending;
 	struct { int64_t base; int32_t epoch; uint64_t hash; } *meta; /* committed batches of the metadata log */
 	uint32_t metas, meta_cap;
