@@ -144,6 +144,7 @@ joined(struct cl_ask *a, const void *res)
 {
 	struct cl_member *m = a->arg;
 	const struct kp_join_group_res *r = res;
+	bool returns = m->id[0] == 0 && m->instance.len >= 0;
 
 	if (r != NULL && r->member_id.len > 0)
 		copy_id(m->id, r->member_id);
@@ -154,7 +155,8 @@ joined(struct cl_ask *a, const void *res)
 	m->generation = r->generation_id;
 	m->leads = rk_str_is(r->leader, m->id);
 	m->classic = r->leader.len > 0;
-	m->dealt = cl_both_parts(m->client.cl);
+	if (m->leads || !returns) /* else it may have been given what was dealt before a topic grew */
+		m->dealt = cl_both_parts(m->client.cl);
 	m->peers = rk_min(r->members.len, (int32_t)rk_countof(m->peer));
 	for (int32_t i = 0; i < m->peers; i++) {
 		copy_id(m->peer[i].id, r->members.at[i].member_id);
