@@ -1,19 +1,20 @@
 /* producers.c - the table of idempotent producers of one log.
  *
- * A producer numbers its records; the batches of one epoch follow each other without a hole, and
- *the last five are remembered, so that a batch sent again after a lost answer is recognised. The
- *rules are Kafka 4.3's: epoch below the known one               INVALID_PRODUCER_EPOCH same epoch,
- *one of the last five        a duplicate: answered with its old place same epoch, not behind the
- *last one     OUT_OF_ORDER_SEQUENCE_NUMBER newer epoch, not starting at 0
- *OUT_OF_ORDER_SEQUENCE_NUMBER unknown producer                        accepted at any sequence (its
- *past may have been deleted) Sequences go from INT32_MAX to 0.
+ * A producer numbers its records; the batches of one epoch follow each other without a hole, and the last five are
+ * remembered, so that a batch sent again after a lost answer is recognised. The rules are Kafka's:
+ *	epoch below the known one              INVALID_PRODUCER_EPOCH
+ *	same epoch, one of the last five       a duplicate: answered with its old place
+ *	same epoch, not behind the last one    OUT_OF_ORDER_SEQUENCE_NUMBER
+ *	newer epoch, not starting at 0         OUT_OF_ORDER_SEQUENCE_NUMBER
+ *	unknown producer                       taken at any sequence: its past may have been deleted
+ * Sequences go from INT32_MAX to 0.
  *
- * <offset>.snapshot (Kafka's): i16 version 1, u32 CRC-32C of all behind it, i32 count, then each 46
- *bytes: i64 id, i16 epoch, i32 last sequence, i64 last offset, i32 offset delta, i64 timestamp, i32
- *coordinator epoch, i64 first offset of the open transaction or -1 <offset>.batches (ours): u32
- *'RKPB', u32 CRC-32C of all behind it, u32 the snapshot's CRC (it belongs to that very file), i32
- *count, then for each producer with more than one batch: i64 id, u8 n, and n times, oldest first:
- *i32 last sequence, i64 last offset, i32 offset delta, i64 timestamp */
+ * <offset>.snapshot (Kafka's): i16 version 1, u32 CRC-32C of all behind it, i32 count, then each 46 bytes: i64 id, i16
+ * epoch, i32 last sequence, i64 last offset, i32 offset delta, i64 timestamp, i32 coordinator epoch, i64 first offset
+ * of the open transaction or -1.
+ * <offset>.batches (ours): u32 'RKPB', u32 CRC-32C of all behind it, u32 the snapshot's CRC (it belongs to that very
+ * file), i32 count, then for each producer with more than one batch: i64 id, u8 n, and n times, oldest first: i32 last
+ * sequence, i64 last offset, i32 offset delta, i64 timestamp. */
 #include "storage/producers.h"
 #include "base/mem.h"
 #include "protocol/batch.h"

@@ -158,6 +158,8 @@ append(struct api_call *c, const struct kp_produce_req *q, const topic_in *t, co
 	a.transactional = q->transactional_id.len >= 0;
 	a.adds = api_verify_adds(c->head.version);
 	a.guard = v == NULL ? 0 : v->guard;
+	a.place = c->head.version >= 13 ? rk_hash(&t->topic_id, sizeof t->topic_id, (uint64_t)in->index)
+	    : rk_hash(t->name.at, (size_t)rk_max(t->name.len, 0), (uint64_t)in->index);
 	if (o->error_code != 0)
 		return NULL; /* barred */
 	enum rk_err err =
@@ -173,6 +175,8 @@ append(struct api_call *c, const struct kp_produce_req *q, const topic_in *t, co
 		fail(o, err);
 		o->error_message = v == NULL ? RK_STR_NULL : v->message;
 		say_refused(c, t->name, in->index, err, RK_STR_NULL);
+		if (rk_err_retriable(err))
+			core_missed(c->shared->core, &a);
 		if (err == RK_NOT_LEADER_OR_FOLLOWER)
 			o->current_leader.leader_id = -1;
 		return NULL;
@@ -189,6 +193,8 @@ append(struct api_call *c, const struct kp_produce_req *q, const topic_in *t, co
 		o->base_offset = -1;
 		record_errors(c, &a, o);
 		say_refused(c, p->topic->name, in->index, a.err, a.message);
+		if (rk_err_retriable(a.err))
+			core_missed(c->shared->core, &a);
 		if (a.err == RK_NOT_LEADER_OR_FOLLOWER) {
 			o->current_leader.leader_id = p->leader;
 			o->current_leader.leader_epoch = p->leader_epoch;

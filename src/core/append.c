@@ -73,14 +73,22 @@ judge_producer(struct core_partition *p, struct st_log *log, const struct core_a
 	return why == RK_INVALID_TXN_STATE || err == RK_OK ? why : err;
 }
 
-/* When another node led a moment ago, a batch that is missing was refused by it, or here before this node knew that it
- * leads, and comes again. The one behind it was sent meanwhile. Told that its sequence is broken, some clients begin a
- * new producer epoch and send again what is there already (librdkafka's issue 4953); so it is to come again, too. */
+/* A batch that is sent behind a missing one is to come again, after it.
+ *
+ * When another node led a moment ago, the missing one was refused or lost by it, or refused here before this node knew
+ * that it leads. Told that its sequence is broken, some clients begin a new producer epoch and send again what is there
+ * already (librdkafka's issue 4953). Of a producer that is not known here, no sequence would be found broken at all. */
 static enum rk_err
-too_early(const struct core_partition *p, enum rk_err err)
+too_early(const struct core_partition *p, const struct core_append *a, enum rk_err err)
 {
-	return err == RK_OUT_OF_ORDER_SEQUENCE_NUMBER && p->set != NULL && rk_now(core_of(p)->env) < p->set->patient_ms
-	    ? RK_NOT_LEADER_OR_FOLLOWER : err;
+	struct core *c = core_of(p);
+	bool midway = err == RK_OK && !a->own && kp_batch_producer(a->at) >= 0 && kp_batch_sequence(a->at) > 0
+	    && st_producers_get(st_log_producers(p->log), kp_batch_producer(a->at)) == NULL;
+
+	if (!midway && err != RK_OUT_OF_ORDER_SEQUENCE_NUMBER)
+		return err;
+	bool taken_over = p->set != NULL && rk_now(c->env) < p->set->patient_ms;
+	return taken_over || (midway && core_behind_missed(c, a)) ? RK_NOT_LEADER_OR_FOLLOWER : err;
 }
 
 /* The batch is fit: in it goes, unless its producer has sent it before. */
@@ -95,7 +103,7 @@ take_in(struct core_partition *p, struct core_append *a)
 	a->err = core_log_for_write(p, &log);
 	if (a->err != RK_OK)
 		return;
-	enum rk_err err = too_early(p, judge_producer(p, log, a, &base, &ms));
+	enum rk_err err = too_early(p, a, judge_producer(p, log, a, &base, &ms));
 	if (err == RK_DUPLICATE_SEQUENCE_NUMBER && base >= 0) {
 		rk_assert(base < st_log_end(log));
 		a->base_offset = base;

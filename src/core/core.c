@@ -29,6 +29,7 @@ core_new(struct rk_env *env, struct conf *conf, struct rk_timers *timers, int32_
 		c->clean[i] = opened[i].clean;
 	}
 	rk_list_init(&c->touched);
+	rk_list_init(&c->missed_order);
 	c->stop_timer = (struct rk_timer){.at_ms = INT64_MAX, .fire = stop_now};
 	core_upkeep_init(c);
 	core_cleaner_init(c);
@@ -684,6 +685,7 @@ core_free(struct core *c)
 	}
 	core_follow_free(c);
 	core_brokers_free(c);
+	core_missed_free(c);
 	core_sessions_free(&c->sessions);
 	conf_pool_free(&c->pool);
 	rk_map_free(&c->by_name);

@@ -60,6 +60,8 @@ struct core {
 	struct meta_image *image;  /* since core_load */
 	struct core_cleaner cleaner;
 	struct core_sessions sessions;
+	struct rk_map missed;      /* refused batches (missed.c) */
+	struct rk_list missed_order;
 	struct core_counts counts;
 	uint64_t requests[CORE_APIS];
 	uint64_t request_bytes[CORE_APIS];
@@ -208,6 +210,10 @@ void core_move_found(struct core_partition *, uint8_t dir); /* a -future folder,
 void core_moves_load(struct core *);                   /* every directory was listed */
 void core_move_close(struct core_partition *);         /* a clean stop */
 void core_move_free(struct core_partition *);          /* without a write */
+
+/* --- missed.c */
+bool core_behind_missed(struct core *, const struct core_append *); /* a batch before it was refused, and will come */
+void core_missed_free(struct core *);
 
 /* --- upkeep.c */
 void core_upkeep_init(struct core *);

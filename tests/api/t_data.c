@@ -435,6 +435,48 @@ START_TEST(who_leaves_while_a_worker_checks_has_produced)
 }
 END_TEST
 
+/* The error of one batch of producer 7, to partition 0. */
+static enum rk_err
+numbered(const char *topic, int32_t sequence)
+{
+	struct rk_str s = batch_from(7, 0, sequence);
+
+	rk_arena_free(&other.arena);
+	produce_of(&other, 1);
+	pt.name = rk_str_of(topic);
+	pt.partition_data.len = 1;
+	memcpy(pp[0].records.at = rk_arena_raw(&b.arena, (size_t)s.len), s.at, (size_t)s.len);
+	pp[0].records.len = s.len;
+	ck_assert_int_eq(api_produce(&other, &pq, &pres), API_NOW);
+	return rk_err_of_wire(answered(0)->error_code);
+}
+
+START_TEST(a_batch_does_not_take_the_place_of_a_refused_one_before_it)
+{
+	int32_t each = kp_batch_count(batch_from(7, 0, 0).at);
+
+	ck_assert_int_eq(numbered("late", 0), RK_UNKNOWN_TOPIC_OR_PARTITION);
+	topic_is("late", 2, 1);
+	ck_assert_int_eq(numbered("late", each), RK_NOT_LEADER_OR_FOLLOWER);
+	ck_assert_int_eq(numbered("t", each), RK_OK); /* nothing is missing there that is known of */
+	ck_assert_int_eq(numbered("late", 0), RK_OK);
+	ck_assert_int_eq(numbered("late", each), RK_OK);
+	ck_assert_int_eq(core_end(part("late", 0)), 2 * each);
+}
+END_TEST
+
+START_TEST(a_refused_batch_is_not_waited_for_for_ever)
+{
+	core_cut_off(b.core, true);
+	ck_assert_int_eq(numbered("t", 100), RK_NOT_LEADER_OR_FOLLOWER);
+	core_cut_off(b.core, false);
+	b.w.now_ms += 29999;
+	ck_assert_int_eq(numbered("t", 200), RK_NOT_LEADER_OR_FOLLOWER);
+	b.w.now_ms += 1;
+	ck_assert_int_eq(numbered("t", 200), RK_OK);
+}
+END_TEST
+
 START_TEST(odd_acks_are_refused_whatever_comes_with_them)
 {
 	core_early_bytes = 0;
@@ -600,7 +642,8 @@ main(void)
 	    the_cache_of_sessions_has_its_size,
 	    acks_all_is_answered_once_when_every_partition_is_stable, acks_1_and_0_do_not_wait,
 	    a_worker_opens_what_is_large_inside, who_leaves_while_a_worker_checks_has_produced,
-	    odd_acks_are_refused_whatever_comes_with_them,
+	    odd_acks_are_refused_whatever_comes_with_them, a_refused_batch_is_not_waited_for_for_ever,
+	    a_batch_does_not_take_the_place_of_a_refused_one_before_it,
 	    a_long_batch_that_comes_again_leaves_nobody_waiting, a_node_that_ends_waits_for_no_check,
 	    a_sync_that_never_comes_back_times_out,
 	    a_partition_named_twice_is_appended_to_once,

@@ -195,7 +195,6 @@ struct cl_lane { /* one producer's batches of one partition */
 	uint32_t *op;
 	uint32_t count, cap, first, next, flying; /* first not resolved; next to be sent */
 	bool again;       /* something failed: what is not resolved goes again, in order, when none is flying */
-	bool known;       /* something was acknowledged */
 	int32_t seq;
 	int64_t wait_us;
 };
