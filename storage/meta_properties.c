@@ -124,6 +124,11 @@ parse(struct rk_str text, const char *path, struct st_meta *m, char why[256])
 			return RK_CORRUPT_MESSAGE;
 		}
 	}
+	if (m->version == 0) {
+		snprintf(why, 256, "%.120s is of a broker that runs with ZooKeeper; migrate its cluster to KRaft with Kafka 3.9 "
+		    "first", path);
+		return RK_CORRUPT_MESSAGE;
+	}
 	if (m->version < 0 || m->node_id < 0 || m->cluster_id[0] == '\0') {
 		snprintf(why, 256,
 		    "%.150s lacks %s; restore the file, or format the directory anew", path,

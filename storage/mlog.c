@@ -612,10 +612,10 @@ committed(void *arg, enum rk_err host)
 	rk_mem_put(w);
 }
 
-static void
-submit(struct st_mlog *ml)
+/* What is staged becomes the transaction under way. */
+static struct stage *
+seal(struct st_mlog_front *f)
 {
-	struct st_mlog_front *f = ml->front;
 	struct stage *s = f->next;
 
 	rk_assert(f->under_way == NULL);
@@ -627,7 +627,29 @@ submit(struct st_mlog *ml)
 	if (f->lists_changed)
 		pack_lists(&f->info, &s->tx);
 	f->state_changed = f->lists_changed = false;
+	return s;
+}
+
+static void
+submit(struct st_mlog *ml)
+{
+	seal(ml->front);
 	rk_work(ml->env, ml->lane, commit, committed, ml);
+}
+
+enum rk_err
+st_mlog_flush_wait(struct st_mlog *ml)
+{
+	struct st_mlog_front *f = front(ml);
+	struct stage *s = seal(f);
+
+	rk_assert(s->waiters == 0);
+	do
+		commit(ml);
+	while (s->err == RK_NO_MEMORY && (s->err = ml->body->grow(ml)) == RK_OK);
+	committed(ml, s->err == RK_NO_MEMORY ? RK_KAFKA_STORAGE_ERROR : RK_OK);
+	rk_assert(f->under_way == NULL);
+	return f->err;
 }
 
 void

@@ -84,6 +84,8 @@ rk_must_use enum rk_err st_mlog_snapshot(struct st_mlog *, struct st_mlog_snap);
 /* Makes everything staged so far durable. done comes from the world's loop, never from inside this
  * call, in the order of the calls: RK_OK, or why the log is broken now. */
 void st_mlog_flush(struct st_mlog *, rk_done *done, void *arg);
+/* The same at a start, before any other flush. Waits. */
+rk_must_use enum rk_err st_mlog_flush_wait(struct st_mlog *);
 
 /* Whole batches from the one that holds offset on, while their base is below limit: at least one if there
  * is one, then as many as fit into max_bytes (maybe fewer: ask again). In the arena, contiguous. len 0:

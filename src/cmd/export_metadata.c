@@ -7,10 +7,10 @@
 #include "protocol/batch.h"
 #include "src/cmd/format.h"
 #include "src/cmd/posix.h"
-#include "storage/mlog.h"
+#include "storage/mlog_kafka.h"
 #include <sys/stat.h>
 
-enum { LANE = 1, SEGMENT_BYTES = 1 << 30, PIECE_BYTES = 8 << 20, KRAFT_VERSION = 5, VOTERS = 6 };
+enum { LANE = 1, KRAFT_VERSION = 5, VOTERS = 6 };
 
 static const struct cmd_opt opts[] = {
 	{ "config", CMD_TEXT, CMD_REQUIRED, 'c', 0, "CONFIG", NULL, 
@@ -27,8 +27,6 @@ struct export {
 	struct meta_image *image;
 	struct rk_arena arena;  /* of one piece */
 	struct rk_arena kept;
-	struct rk_file *segment;
-	uint64_t pos;
 	int64_t last_ms;
 	int16_t kraft_version;
 	struct rk_str voters;   /* the latest, in kept */
@@ -71,54 +69,13 @@ look(struct export *x, struct rk_str bytes)
 }
 
 static enum rk_err
-roll(struct export *x, int64_t offset)
+written(void *arg, const uint8_t *batch, bool of_snapshot)
 {
-	char path[PATH_MAX];
-	enum rk_err err = RK_OK;
+	struct export *x = arg;
 
-	if (x->segment != NULL) {
-		err = rk_file_sync_wait(x->segment);
-		rk_file_drop(x->segment);
-	}
-	x->segment = NULL;
-	x->pos = 0;
-	x->segments++;
-	if (err != RK_OK || !JOIN(path, "%s/%020" PRId64 ".log", x->to, offset))
-		return err != RK_OK ? err : RK_KAFKA_STORAGE_ERROR;
-	return rk_file_open(x->env, path, RK_OPEN_CREATE, &x->segment);
-}
-
-static enum rk_err
-write_log(struct export *x, const struct st_mlog_info *info)
-{
-	int64_t at = info->start;
-	enum rk_err err = roll(x, at);
-
-	while (err == RK_OK && at < info->end) {
-		struct rk_str bytes;
-		rk_arena_reset(&x->arena);
-		err = st_mlog_read(x->log, at, info->end, PIECE_BYTES, &x->arena, &bytes);
-		if (err != RK_OK || bytes.len == 0)
-			break;
-		if (x->pos > 0 && x->pos + (uint64_t)bytes.len > SEGMENT_BYTES)
-			err = roll(x, at);
-		if (err == RK_OK)
-			err = rk_file_write(x->segment, x->pos, bytes.at, (uint32_t)bytes.len);
-		x->pos += (uint64_t)bytes.len;
-		look(x, bytes);
-		if (err == RK_OK)
-			err = meta_apply(x->image, (const uint8_t *)bytes.at, (uint32_t)bytes.len, NULL, NULL);
-		struct meta_view v;
-		meta_view_begin(x->image, &v);
-		at = meta_applied(&v, NULL);
-		meta_view_end(&v);
-	}
-	if (x->segment != NULL) {
-		enum rk_err synced = rk_file_sync_wait(x->segment);
-		rk_file_drop(x->segment);
-		err = err != RK_OK ? err : synced;
-	}
-	return err;
+	rk_assert(!of_snapshot);
+	look(x, (struct rk_str){ (const char *)batch, (int32_t)kp_batch_bytes(batch) });
+	return meta_apply(x->image, batch, (uint32_t)kp_batch_bytes(batch), NULL, NULL);
 }
 
 struct copying {
@@ -173,33 +130,6 @@ write_snapshot(struct export *x)
 	return err;
 }
 
-/* The small files beside the log, in Kafka's formats. */
-static enum rk_err
-write_state(struct export *x, const struct st_mlog_info *info)
-{
-	char path[PATH_MAX], dir[RK_UUID_TEXT];
-	struct rk_str text = rk_arena_print(&x->kept, "0\n%u\n", info->epochs);
-	enum rk_err err = RK_KAFKA_STORAGE_ERROR;
-
-	for (uint32_t i = 0; i < info->epochs; i++)
-		text = rk_arena_print(&x->kept, "%.*s%d %" PRId64 "\n", (int)text.len, text.at, info->epoch[i].epoch,
-		    info->epoch[i].start);
-	if (text.len > 0 && JOIN(path, "%s/leader-epoch-checkpoint", x->to))
-		err = rk_env_spill(x->env, path, text.at, (uint32_t)text.len);
-	text = x->kraft_version > 0 ? rk_arena_print(&x->kept, "{\"leaderId\":%d,\"leaderEpoch\":%d,\"votedId\":%d,"
-	    "\"votedDirectoryId\":\"%s\",\"data_version\":1}", info->vote.leader, info->vote.epoch, info->vote.voted,
-	    rk_uuid_text(info->vote.voted_dir, dir)) :
-	    rk_arena_print(&x->kept, "{\"clusterId\":\"\",\"leaderId\":%d,\"leaderEpoch\":%d,\"votedId\":%d,"
-	    "\"appliedOffset\":0,\"currentVoters\":[],\"data_version\":0}",
-	    info->vote.leader, info->vote.epoch, info->vote.voted);
-	if (err == RK_OK && text.len > 0 && JOIN(path, "%s/quorum-state", x->to))
-		err = rk_env_spill(x->env, path, text.at, (uint32_t)text.len);
-	static const char id[] = "version: 0\ntopic_id: AAAAAAAAAAAAAAAAAAAAAQ";
-	if (err == RK_OK && JOIN(path, "%s/partition.metadata", x->to))
-		err = rk_env_spill(x->env, path, id, sizeof id - 1);
-	return err;
-}
-
 static void
 not_empty(void *arg, const char *name, bool is_dir)
 {
@@ -224,11 +154,11 @@ export(struct export *x)
 	enum rk_err err = rk_dir_list(x->env, x->from, copy_checkpoint, &c);
 	err = err != RK_OK ? err : c.err;
 	if (err == RK_OK)
-		err = write_log(x, info);
+		err = st_kafkas_write(x->log, x->to, written, x, &x->segments);
 	if (err == RK_OK)
 		err = write_snapshot(x);
 	if (err == RK_OK)
-		err = write_state(x, info);
+		err = st_kafkas_write_vote(x->log, x->to, x->kraft_version);
 	if (err == RK_OK)
 		err = rk_dir_sync(x->env, x->to);
 	meta_free(x->image);

@@ -9,7 +9,7 @@
 #include "src/cmd/posix.h"
 #include <sys/stat.h>
 
-enum { ACT_INFO, ACT_FORMAT, ACT_MAPPING, ACT_DEPENDENCIES, ACT_UUID };
+enum { ACT_INFO, ACT_FORMAT, ACT_MAPPING, ACT_DEPENDENCIES, ACT_UUID, ACT_INSPECT, ACT_GIVE_BACK };
 enum {
 	IN_FORMAT = 1 << ACT_FORMAT,
 	IN_INFO = 1 << ACT_INFO,
@@ -28,11 +28,13 @@ static const struct cmd_act acts[] = {
 	"Look up dependencies for a given feature version. If the feature is not known or the "
 	"version not yet defined, an error is thrown. Multiple features can be specified."},
     {"random-uuid", "Print a random UUID."},
+    {"inspect", "Say what a start on these directories (DIR... or --config) would do, and change nothing."},
+    {"give-back", "Make the metadata log of a stopped node Apache Kafka's, so that Kafka can start in its place."},
     {NULL, NULL},
 };
 
 static const struct cmd_opt opts[] = {
-    {"config", CMD_TEXT, CMD_REQUIRED, 'c', IN_FORMAT | IN_INFO, "CONFIG", NULL,
+    {"config", CMD_TEXT, CMD_REQUIRED, 'c', IN_FORMAT | IN_INFO | 1 << ACT_INSPECT | 1 << ACT_GIVE_BACK, "CONFIG", NULL,
 	"The Kafka configuration file to use."},
     {"cluster-id", CMD_TEXT, CMD_REQUIRED, 't', IN_FORMAT, "CLUSTER_ID", NULL,
 	"The cluster ID to use."},
@@ -318,6 +320,8 @@ missing(const struct cmd_args *a)
 {
 	char line[200];
 
+	if (a->act == ACT_INSPECT)
+		return 0;
 	for (uint32_t i = 0; a->act >= 0 && i < rk_countof(opts); i++)
 		if ((opts[i].acts >> a->act & 1) != 0 && !cmd_given(a, opts[i].name)
 		    && ((opts[i].flags & CMD_REQUIRED) != 0 || (a->act == ACT_DEPENDENCIES))) {
@@ -354,6 +358,10 @@ run(struct cmd_args *a)
 	     a->act == ACT_DEPENDENCIES && rc == 0 && (text = cmd_nth(a, "feature", i)) != NULL;
 	     i++)
 		rc = dependency(text);
+	if (a->act == ACT_INSPECT)
+		rc = cmd_storage_inspect(f);
+	if (a->act == ACT_GIVE_BACK)
+		rc = cmd_storage_give_back(f);
 	if (a->act == ACT_UUID)
 		printf("%s\n", rk_uuid_text(rk_env_uuid(cmd_env()), id));
 	conf_free(f->conf);

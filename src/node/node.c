@@ -11,6 +11,7 @@
 #include "src/coord/txn.h"
 #include "src/node/inside.h"
 #include "src/node/peer.h"
+#include "src/node/takeover.h"
 #include "src/node/ticket.h"
 
 enum { STOP_WITHIN_MS = 30000, LEAVE_WITHIN_MS = 15000, LEAVE_LOOK_MS = 2000, LEAVE_SILENT_MS = 6000 };
@@ -138,6 +139,26 @@ own_dir(struct node *n, const char *path, struct st_meta *out)
 	snprintf(n->cluster_id, sizeof n->cluster_id, "%s", m.cluster_id);
 	*out = m;
 	return lock_dir(n, path);
+}
+
+/* Nothing is changed in directories of Apache Kafka's before it is known that all of them can be taken over. */
+static bool
+may_take_over(struct node *n)
+{
+	char folder[PATH_MAX];
+	struct node_found found;
+	struct st_meta m;
+
+	snprintf(folder, sizeof folder, "%.*s/__cluster_metadata-0", PATH_MAX - 32, n->conf->metadata_dir);
+	if (!node_takeover_due(n->env, folder))
+		return true;
+	for (uint32_t i = 0; i <= n->conf->dirs.count; i++)
+		if (!own_dir(n, i < n->conf->dirs.count ? n->conf->dirs.at[i] : n->conf->metadata_dir, &m))
+			return false;
+	if (node_takeover_look(n->env, folder, &found))
+		return true;
+	rk_say(RK_FATAL, "%s", found.why);
+	return false;
 }
 
 /* A disk that fails at start: with others, and the metadata on another, the node goes on without it. */
@@ -273,7 +294,7 @@ node_start(struct rk_env *env, struct conf *conf, struct node **out)
 	node_book_open(n);
 	node_quotas_open(n);
 	node_control_init(n);
-	if (!node_who_open(n) || !node_tickets_open(n) || !open_dirs(n, &previous_epoch)) {
+	if (!node_who_open(n) || !node_tickets_open(n) || !may_take_over(n) || !open_dirs(n, &previous_epoch)) {
 		node_free(n);
 		return RK_KAFKA_STORAGE_ERROR;
 	}

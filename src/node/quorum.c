@@ -12,6 +12,7 @@
 #include "base/say.h"
 #include "protocol/batch.h"
 #include "src/node/quorum_in.h"
+#include "src/node/takeover.h"
 #include "src/node/voters.h"
 
 enum { READ_BYTES = 1 << 20, STEPS_MAX = 1000, LANE = 1, HAND_OVER_MS = 1000 };
@@ -518,21 +519,6 @@ begin(struct node *n, struct rk_arena *a)
 	return true;
 }
 
-/* Kafka's metadata log is not read. With other voters it comes again from them; alone this node would begin an empty
- * cluster, and set aside all partitions that it has. */
-static bool
-orphans(struct node *n)
-{
-	const struct raft_voters *v = &raft_set_now(&n->quorum->raft)->voters;
-
-	if (!n->conf->is_controller || v->count != 1 || v->voter[0].key.id != n->conf->node_id)
-		return false;
-	rk_say(RK_FATAL, "%s has the metadata of a cluster in the files of Apache Kafka, which cannot be read here, and no "
-	    "other controller has it: topics and ACLs would be lost. Start Kafka on it again, have more controllers join it, "
-	    "and replace this one then; or format an empty directory.", n->quorum->folder);
-	return true;
-}
-
 enum rk_err
 node_quorum_open(struct node *n, const char *folder)
 {
@@ -551,15 +537,15 @@ node_quorum_open(struct node *n, const char *folder)
 	enum rk_err err = st_mlog_open(n->env, folder, LANE, &q->log);
 	if (err != RK_OK)
 		return err;
-	bool kafkas = st_mlog_info(q->log)->end == 0 && node_snap_kafkas(n);
-	if (!kafkas) /* it removes snapshots that the log does not know */
-		node_snap_find(n);
+	if (!node_takeover(q->log, folder, n->conf->is_controller))
+		return RK_KAFKA_STORAGE_ERROR;
+	node_snap_find(n);
 	if (!feed_image(n))
 		return RK_KAFKA_STORAGE_ERROR;
 	rk_arena_init(&a, 64u << 20);
 	bool good = begin(n, &a);
 	rk_arena_free(&a);
-	if (!good || (kafkas && orphans(n)))
+	if (!good)
 		return RK_KAFKA_STORAGE_ERROR;
 	node_quorum_step(n, &(struct raft_event){ .kind = RAFT_TICK });
 	return n->failed ? RK_KAFKA_STORAGE_ERROR : RK_OK;

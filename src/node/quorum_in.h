@@ -96,7 +96,6 @@ void node_post_free(struct node *);
 
 /* quorum_snap.c */
 void node_snap_path(const struct node_quorum *, struct raft_snap, char path[PATH_MAX]);
-bool node_snap_kafkas(struct node *);               /* the folder has segments of Apache Kafka's metadata log */
 void node_snap_find(struct node *);                 /* at start: which there are */
 void node_snap_if_due(struct node *);
 /* The bytes of a SNAPSHOT answer; sets size, or err. */

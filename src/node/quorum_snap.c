@@ -115,23 +115,6 @@ named(void *arg, const char *name, bool is_dir)
 		snprintf(names->odd[names->odds++], sizeof names->odd[0], "%.63s", name);
 }
 
-static void
-segment(void *arg, const char *name, bool is_dir)
-{
-	int64_t base;
-
-	if (!is_dir && strlen(name) == 24 && strcmp(name + 20, ".log") == 0 && rk_str_int((struct rk_str){ name, 20 }, &base))
-		*(bool *)arg = true;
-}
-
-bool
-node_snap_kafkas(struct node *n)
-{
-	bool any = false;
-
-	return rk_dir_list(n->env, n->quorum->folder, segment, &any) == RK_OK && any;
-}
-
 void
 node_snap_find(struct node *n)
 {
