@@ -23,6 +23,7 @@ struct api_shared;
 struct conf;
 struct core;
 struct coord;
+struct coord_queues;
 struct kp_create_topics_req;
 
 enum api_fate {
@@ -85,7 +86,8 @@ struct api_shared {
 	struct rk_env *env;
 	struct conf *conf;
 	struct core *core;
-	struct coord *groups, *txns; /* NULL: no broker */
+	struct coord *groups, *txns, *shares; /* NULL: no broker */
+	struct coord_queues *queues;          /* the same */
 	struct meta_image *image;
 	struct access_book *book; /* who may do what; NULL: no authorizer */
 	struct quota_book *quotas;  /* how much of this node users and clients may have */
