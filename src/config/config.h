@@ -46,8 +46,9 @@ enum conf_source {
 
 enum conf_mode { CONF_READ_ONLY, CONF_PER_BROKER, CONF_CLUSTER_WIDE, CONF_RESOURCE };
 enum conf_importance { CONF_HIGH, CONF_MEDIUM, CONF_LOW };
-/* Who shows a key: PUBLIC everybody; INTERNAL nobody, unless it is set; OURS everybody, Kafka has no
- * such key; PLUGIN is Kafka's authorizer's or quota's own: known, described only when it is set. */
+/* Who shows a key: PUBLIC everybody; INTERNAL nobody, unless it is set; OURS everybody (a group's: when
+ * it is set), Kafka has no such key; PLUGIN is Kafka's authorizer's or quota's own: known,
+ * described only when it is set. */
 enum conf_shown { CONF_PUBLIC, CONF_INTERNAL, CONF_OURS, CONF_PLUGIN };
 /* LATER: read and checked, without an effect in this release; a file that sets it gets a warning. */
 enum conf_effect { CONF_LATER, CONF_ACTS };
@@ -358,6 +359,9 @@ rk_must_use enum rk_err conf_group_apply(const struct conf *, struct conf_group 
     struct rk_str value);
 rk_must_use enum rk_err conf_group_check(const struct conf *, const struct conf_pair *, uint32_t count,
     struct rk_arena *, struct rk_str *why);
+
+/* PnDTnHnMn.nS, as java.time.Duration reads it. False: it is none. */
+rk_must_use bool conf_duration(struct rk_str, int64_t *ms);
 
 typedef bool conf_is_regex(struct rk_str, struct rk_arena *); /* by the library that is to match it */
 /* RK_INVALID_CONFIG or RK_INVALID_REQUEST, as Kafka has it. */

@@ -351,10 +351,12 @@ resource(const struct conf *c, enum conf_scope scope, int8_t source, const struc
 	const struct conf_row *r = conf_rows(scope, &n);
 	struct conf_entries out = {.at = rk_arena_get(a, n, sizeof *out.at)};
 
-	for (uint32_t i = 0; i < n && !a->over; i++)
-		if ((r[i].shown != CONF_INTERNAL || own_value(own, own_count, r[i].name) != NULL) && wanted(want, r[i].name))
+	for (uint32_t i = 0; i < n && !a->over; i++) {
+		bool hidden = r[i].shown == CONF_INTERNAL || (r[i].shown == CONF_OURS && scope == CONF_GROUPS);
+		if ((!hidden || own_value(own, own_count, r[i].name) != NULL) && wanted(want, r[i].name))
 			resource_row(c, &r[i], own_value(own, own_count, r[i].name), source,
 			    &out.at[out.count++], a);
+	}
 	return a->over ? (struct conf_entries){0} : out;
 }
 

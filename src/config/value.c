@@ -199,32 +199,54 @@ one_of(const struct conf_row *r, struct rk_str word, struct rk_arena *a, struct 
 		.at);
 }
 
-/* PnDTnHnMn.nS, as java.time.Duration reads it, not negative. */
+/* A number with its sign, in thousandths; a fraction only where seconds follow. False: none, or too large. */
 static bool
-duration(struct rk_str s)
+thousandths(struct rk_str s, int32_t *at, int64_t *n)
 {
-	bool in_time = false, any = false, after_t = true;
+	int32_t i = *at, sign = i < s.len && s.at[i] == '-' ? -1 : 1, from;
 
-	if (s.len < 2 || toupper((unsigned char)s.at[0]) != 'P')
+	i += i < s.len && (s.at[i] == '-' || s.at[i] == '+');
+	for (*n = 0, from = i; i < s.len && isdigit((unsigned char)s.at[i]); i++)
+		if (__builtin_mul_overflow(*n, 10, n) || __builtin_add_overflow(*n, 1000 * (s.at[i] - '0'), n))
+			return false;
+	if (i == from)
 		return false;
-	for (int32_t i = 1; i < s.len;) {
-		if (toupper((unsigned char)s.at[i]) == 'T' && !in_time) {
-			in_time = true;
-			after_t = false;
-			i++;
+	if (i < s.len && (s.at[i] == '.' || s.at[i] == ',')) {
+		from = ++i;
+		for (int worth = 100; i < s.len && isdigit((unsigned char)s.at[i]); i++, worth /= 10)
+			if (__builtin_add_overflow(*n, worth * (s.at[i] - '0'), n))
+				return false;
+		if (i - from > 9 || i == s.len || toupper((unsigned char)s.at[i]) != 'S')
+			return false;
+	}
+	*n *= sign;
+	*at = i;
+	return true;
+}
+
+bool
+conf_duration(struct rk_str s, int64_t *ms)
+{
+	static const char unit[] = "DTHMS";
+	static const int32_t seconds[] = { 86400, 0, 3600, 60, 1 };
+	int32_t i = s.len > 0 && (s.at[0] == '-' || s.at[0] == '+'), next = 0;
+	int64_t n;
+
+	if (i >= s.len || toupper((unsigned char)s.at[i++]) != 'P')
+		return false;
+	for (*ms = 0; i < s.len; i++) {
+		if (next <= 1 && toupper((unsigned char)s.at[i]) == 'T') {
+			next = 2;
 			continue;
 		}
-		int32_t from = i;
-		while (i < s.len && (isdigit((unsigned char)s.at[i]) || s.at[i] == '.'))
-			i++;
-		if (i == from || i == s.len)
+		if (!thousandths(s, &i, &n) || i == s.len)
 			return false;
-		if (strchr(in_time ? "HMS" : "D", toupper((unsigned char)s.at[i])) == NULL)
+		const char *u = memchr(unit + next, toupper((unsigned char)s.at[i]), (size_t)(next < 2 ? 1 - next : 5 - next));
+		if (u == NULL || __builtin_mul_overflow(n, seconds[u - unit], &n) || __builtin_add_overflow(*ms, n, ms))
 			return false;
-		any = after_t = true;
-		i++;
+		next = (int32_t)(u - unit) + 1;
 	}
-	return any && after_t;
+	return next != 0 && next != 2 && (s.at[0] != '-' || !__builtin_mul_overflow(*ms, -1, ms));
 }
 
 static bool
@@ -232,10 +254,11 @@ offset_reset(const struct conf_row *r, struct rk_str s, struct rk_arena *a, stru
 {
 	static const char by[] = "by_duration:";
 	const int32_t skip = (int32_t)sizeof by - 1;
+	int64_t ms;
 
 	if (rk_str_is(s, "latest") || rk_str_is(s, "earliest"))
 		return true;
-	if (conf_begins(s, by) && duration((struct rk_str){s.at + skip, s.len - skip}))
+	if (conf_begins(s, by) && conf_duration((struct rk_str){s.at + skip, s.len - skip}, &ms) && ms >= 0)
 		return true;
 	return refuse(why, a, r, s,
 	    rk_arena_print(a,

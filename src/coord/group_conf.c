@@ -12,6 +12,7 @@ struct own { /* of one group */
 	struct rk_str group;
 	struct coord_group_times times;
 	struct coord_streams_conf streams;
+	struct coord_share_conf share; /* dead is its own allocation */
 	struct rk_str tags; /* streams.rack.aware.assignment.tags, its own allocation; null: the broker's */
 };
 
@@ -31,6 +32,7 @@ drop(struct coord_all *c, struct own *o)
 	rk_map_del(&c->group_confs, &o->node);
 	rk_mem_put((char *)(uintptr_t)o->group.at);
 	coord_group_set(&o->tags, RK_STR_NULL);
+	coord_group_set(&o->share.dead, RK_STR_NULL);
 	rk_mem_put(o);
 }
 
@@ -56,6 +58,53 @@ coord_streams_conf(const struct coord_group *g)
 		c->group_streams_assignment_interval_ms, c->group_streams_initial_rebalance_delay_ms,
 		c->group_streams_task_offset_interval_ms, c->group_streams_num_standby_replicas,
 		c->group_streams_acceptable_recovery_lag };
+}
+
+struct coord_share_conf
+coord_share_conf(const struct coord_all *all, struct rk_str group)
+{
+	const struct conf *c = all->conf;
+	const struct own *o = all->group_confs.count == 0 ? NULL : own_of(all, group);
+
+	rk_assert(o == NULL || o->share.dead.len >= 0);
+	return o != NULL ? o->share
+	    : (struct coord_share_conf){ .session_ms = c->group_share_session_timeout_ms,
+		.heartbeat_ms = c->group_share_heartbeat_interval_ms, .assignment_ms = c->group_share_assignment_interval_ms,
+		.lock_ms = c->group_share_record_lock_duration_ms, .deliveries = c->group_share_delivery_count_limit,
+		.locks = c->group_share_partition_max_record_locks, .renew = true, .dead = rk_lit("") };
+}
+
+/* Texts of a conf_group are gone with the walk that found them, so these two are taken at once. */
+static void
+take_text(struct coord_share_conf *s, struct rk_str name, struct rk_str value)
+{
+	const int32_t skip = sizeof "by_duration:" - 1;
+	struct rk_str v = rk_str_trim(value);
+
+	rk_assert(name.len > 0 && value.len >= 0);
+	if (rk_str_is(name, "errors.deadletterqueue.topic.name"))
+		coord_group_set(&s->dead, v);
+	if (!rk_str_is(name, "share.auto.offset.reset"))
+		return;
+	s->reset = rk_str_is(v, "earliest") ? COORD_FROM_EARLIEST : COORD_FROM_LATEST;
+	if (v.len > skip && conf_duration((struct rk_str){ v.at + skip, v.len - skip }, &s->reset_ms))
+		s->reset = COORD_FROM_DURATION;
+	rk_assert(s->reset_ms >= 0);
+}
+
+static void
+take_share(struct own *o, const struct conf_group *f, struct coord_share_conf texts)
+{
+	coord_group_set(&o->share.dead, RK_STR_NULL);
+	o->share = (struct coord_share_conf){ .session_ms = f->share_session_timeout_ms,
+		.heartbeat_ms = f->share_heartbeat_interval_ms, .assignment_ms = f->share_assignment_interval_ms,
+		.lock_ms = f->share_record_lock_duration_ms, .deliveries = f->share_delivery_count_limit,
+		.locks = f->share_partition_max_record_locks, .delay_ms = f->share_delivery_delay_ms, .reset = texts.reset,
+		.reset_ms = texts.reset_ms, .committed = f->share_isolation_level == CONF_READ_COMMITTED,
+		.renew = f->share_renew_acknowledge_enable, .dead_copy = f->errors_deadletterqueue_copy_record_enable,
+		.dead = texts.dead };
+	if (texts.dead.len < 0)
+		coord_group_set(&o->share.dead, rk_lit(""));
 }
 
 int32_t
@@ -87,6 +136,7 @@ coord_group_conf_read(struct coord_all *c, const struct meta_view *view, struct 
 	struct meta_configs it;
 	struct conf_group f;
 	struct rk_str tags = RK_STR_NULL;
+	struct coord_share_conf texts = { .dead = RK_STR_NULL };
 	bool any = false;
 
 	conf_group_defaults(c->conf, &f);
@@ -94,6 +144,7 @@ coord_group_conf_read(struct coord_all *c, const struct meta_view *view, struct 
 		if (conf_group_apply(c->conf, &f, it.name, it.value) != RK_OK)
 			continue;
 		any = true;
+		take_text(&texts, it.name, it.value);
 		if (rk_str_is(it.name, "streams.rack.aware.assignment.tags"))
 			coord_group_set(&tags, it.value);
 	}
@@ -114,6 +165,7 @@ coord_group_conf_read(struct coord_all *c, const struct meta_view *view, struct 
 		f.streams_num_standby_replicas, f.streams_acceptable_recovery_lag };
 	coord_group_set(&o->tags, RK_STR_NULL);
 	o->tags = tags;
+	take_share(o, &f, texts);
 }
 
 void

@@ -4,6 +4,9 @@
 #include "src/config/config.h"
 #include "src/coord/coord.h"
 
+struct coord_queues;
+struct coord_share_world;
+
 /* Made with the first coordinator, gone with the core. */
 struct coord_all {
 	uint32_t magic;
@@ -17,6 +20,8 @@ struct coord_all {
 	struct rk_map ends;        /* of coord_end (ends.h) */
 	struct rk_list ends_due;
 	struct rk_list decided;    /* shards with decisions of this round */
+	const struct coord_share_world *share; /* share.h; NULL: nobody carries asks */
+	struct coord_queues *queues;           /* queue.h; NULL: there are none */
 	uint64_t streams_epochs;   /* how often the epoch of a streams group has risen here */
 	bool writing;              /* a shard's record is being appended */
 	bool configured;           /* the configs were read once */
@@ -31,6 +36,19 @@ void coord_group_confs_read(struct coord_all *, const struct meta_view *);
 void coord_assignors_tell(const struct conf *); /* warns of those that are not ours */
 void coord_streams_plugins_tell(const struct conf *); /* the same of streams groups */
 void coord_group_confs_free(struct coord_all *);
+enum coord_share_reset { COORD_FROM_LATEST, COORD_FROM_EARLIEST, COORD_FROM_DURATION };
+struct coord_share_conf {
+	int32_t session_ms, heartbeat_ms, assignment_ms;
+	int32_t lock_ms, deliveries, locks; /* of a record; of a record, at most; records of a partition in flight, at most */
+	int32_t delay_ms;                   /* before a released record is delivered again */
+	enum coord_share_reset reset;       /* where a queue without a start begins */
+	int64_t reset_ms;                   /* COORD_FROM_DURATION: so long ago */
+	bool committed, renew;              /* read_committed; locks may be renewed */
+	bool dead_copy;                     /* dead letters have key and value */
+	struct rk_str dead;                 /* their topic; empty: none. Valid until the next event */
+};
+/* What holds for a share group: its own configs within the broker's bounds, else the broker's. One look into a map. */
+struct coord_share_conf coord_share_conf(const struct coord_all *, struct rk_str group);
 
 /* --- ends.c */
 void coord_ends_forget(struct coord_all *, struct rk_str topic); /* it is gone: one of its name has other ends */
