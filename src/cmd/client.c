@@ -129,6 +129,28 @@ cmd_client_reopen(struct cmd_client *c, const char *addresses)
 }
 
 void
+cmd_client_hang_up(struct cmd_client *c, int32_t node)
+{
+	for (uint32_t i = 1; i < c->links; i++)
+		if (c->link[i]->node == node) {
+			cmd_link_close(c->link[i]);
+			c->link[i] = c->link[--c->links];
+			return;
+		}
+}
+
+bool
+cmd_client_redial(struct cmd_client *c, const char *addresses)
+{
+	rk_assert(c->links > 0);
+	if (!dial_one(c, addresses))
+		return false;
+	cmd_link_close(c->link[0]);
+	c->link[0] = c->link[--c->links];
+	return true;
+}
+
+void
 cmd_client_close(struct cmd_client *c)
 {
 	for (uint32_t i = 0; i < c->links; i++)

@@ -34,6 +34,7 @@ struct cmd_client {
 	uint32_t brokers;
 	int32_t controller;
 	struct rk_str cluster_id;
+	const char *name; /* the client id in requests; may be set; NULL: "rookery" */
 	int16_t version; /* of the last request sent */
 	int32_t correlation;
 	int64_t give_up_ms; /* default.api.timeout.ms from the first cmd_client_again on */
@@ -51,6 +52,10 @@ bool cmd_client_open_as(struct cmd_client *, const char *addresses, const struct
 void cmd_client_close(struct cmd_client *);
 /* Hangs up everywhere and connects anew, as after a long wait; what the arena holds stays. */
 rk_must_use bool cmd_client_reopen(struct cmd_client *, const char *addresses);
+/* Hangs up on one broker; the next request for it connects anew. */
+void cmd_client_hang_up(struct cmd_client *, int32_t node);
+/* Connects to CMD_ANY anew, and leaves the brokers' connections alone. False: all is as it was. */
+rk_must_use bool cmd_client_redial(struct cmd_client *, const char *addresses);
 
 /* The same for a command: --bootstrap-server or --bootstrap-controller, and --command-config, where
  * the command has them. */

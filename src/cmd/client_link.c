@@ -252,7 +252,7 @@ cmd_link_exchange(struct cmd_client *c, struct cmd_link *l, const struct kp_api 
 	struct kp_head head = {.key = api->key,
 	    .version = version,
 	    .correlation_id = ++c->correlation,
-	    .client_id = rk_lit("rookery"),
+	    .client_id = rk_str_of(c->name != NULL ? c->name : "rookery"),
 	    .flex = version >= api->flex};
 	struct rk_out out;
 	uint8_t size[4];

@@ -3,32 +3,14 @@
  * With --group the partitions come from the group's coordinator. Without it the command reads all
  * partitions of the topics that there are when it starts, and leaves no trace in the cluster
  * (Kafka's command makes up a group for that). */
+#include "src/cmd/console.h"
 #include "src/cmd/follow.h"
 
 static const struct cmd_opt opts[] = {
-    {"bootstrap-server", CMD_TEXT, CMD_REQUIRED, 0, 0, "server to connect to", NULL,
-	"Brokers: host:port,..."},
-    {"command-config", CMD_TEXT, 0, 0, 0, "config file", NULL,
-	"A file of consumer properties; --command-property wins over it."},
-    {"command-property", CMD_TEXT, CMD_REPEAT, 0, 0, "consumer_prop", NULL,
-	"A consumer property, key=value."},
-    {"consumer-property", CMD_TEXT, CMD_REPEAT | CMD_OLD, 0, 0, "consumer_prop", NULL,
-	"As --command-property."},
+    CMD_CONSOLE_CLIENT_OPTS,
     {"consumer.config", CMD_TEXT, CMD_OLD, 0, 0, "config file", NULL, "As --command-config."},
     {"enable-systest-events", CMD_FLAG, 0, 0, 0, NULL, NULL, "Has no effect here."},
-    {"formatter", CMD_TEXT, 0, 0, 0, "class",
-	"org.apache.kafka.tools.consumer.DefaultMessageFormatter",
-	"DefaultMessageFormatter, LoggingMessageFormatter (also notes each record on standard "
-	"error) or NoOpMessageFormatter."},
-    {"formatter-config", CMD_TEXT, 0, 0, 0, "config file", NULL,
-	"A file of formatter properties; --formatter-property wins "
-	"over it."},
-    {"formatter-property", CMD_TEXT, CMD_REPEAT, 0, 0, "prop", NULL,
-	"How records are printed, key=value:\nprint.timestamp, print.key, print.offset, "
-	"print.epoch, print.partition, "
-	"print.headers (false), print.value (true), key.separator=TAB, line.separator=LF, "
-	"headers.separator=,\n"
-	"null.literal=null, key.deserializer, value.deserializer, headers.deserializer."},
+    CMD_CONSOLE_FORMAT_OPTS,
     {"from-beginning", CMD_FLAG, 0, 0, 0, NULL, NULL,
 	"Begin with the oldest record where no offset is known."},
     {"group", CMD_TEXT, 0, 0, 0, "consumer group id", NULL,
@@ -37,9 +19,7 @@ static const struct cmd_opt opts[] = {
 	"The topics whose name matches; instead of --topic."},
     {"isolation-level", CMD_TEXT, 0, 0, 0, NULL, "read_uncommitted",
 	"read_committed leaves out records of transactions that were not committed."},
-    {"key-deserializer", CMD_TEXT, 0, 0, 0, "deserializer for keys", NULL,
-	"What keys are: see --value-deserializer."},
-    {"max-messages", CMD_INT, 0, 0, 0, "num_messages", NULL, "End after so many records."},
+    CMD_CONSOLE_KEY_AND_MOST_OPTS,
     {"offset", CMD_TEXT, 0, 0, 0, "consume offset", "latest",
 	"With --partition: a number, earliest or latest."},
     {"partition", CMD_INT, 0, 0, 0, "partition", NULL,
@@ -47,216 +27,59 @@ static const struct cmd_opt opts[] = {
     {"property", CMD_TEXT, CMD_REPEAT | CMD_OLD, 0, 0, "prop", NULL, "As --formatter-property."},
     {"skip-message-on-error", CMD_FLAG, 0, 0, 0, NULL, NULL,
 	"Go on with the next record when one cannot be printed."},
-    {"timeout-ms", CMD_LONG, 0, 0, 0, "timeout_ms", NULL, "End when no record comes for so long."},
-    {"topic", CMD_TEXT, 0, 0, 0, "topic", NULL, "The topic to read."},
-    {"value-deserializer", CMD_TEXT, 0, 0, 0, "deserializer for values", NULL,
-	"What values are: the name of Kafka's class StringDeserializer, ByteArrayDeserializer "
-	"(both: the bytes as they are), "
-	"LongDeserializer, IntegerDeserializer, ShortDeserializer, DoubleDeserializer or "
-	"FloatDeserializer."},
+    CMD_CONSOLE_LAST_OPTS,
 };
 
-enum codec { BYTES, LONG, INTEGER, SHORT, DOUBLE, FLOAT };
-struct format {
-	struct cmd_props props;
-	bool timestamp, key, offset, epoch, partition, headers, value;
-	const char *key_sep, *line_sep, *header_sep, *null_text;
-	enum codec key_is, value_is, header_is;
-	bool silent, log;
-};
 struct job {
 	const struct cmd_args *a;
 	const struct cmd_rd *rd;
 	rd_kafka_t *rk;
 	struct cmd_rd_state state;
 	struct cmd_props props;
-	struct format f;
+	struct cmd_formatter f;
 	struct cmd_follow follow;
 	uint64_t count;
 };
 
-static const struct {
-	const char *name;
-	enum codec codec;
-	uint32_t size;
-} codecs[] = {
-    {"StringDeserializer", BYTES, 0},
-    {"ByteArrayDeserializer", BYTES, 0},
-    {"BytesDeserializer", BYTES, 0},
-    {"ByteBufferDeserializer", BYTES, 0},
-    {"LongDeserializer", LONG, 8},
-    {"IntegerDeserializer", INTEGER, 4},
-    {"ShortDeserializer", SHORT, 2},
-    {"DoubleDeserializer", DOUBLE, 8},
-    {"FloatDeserializer", FLOAT, 4},
+struct headers {
+	const struct cmd_rd *rd;
+	rd_kafka_headers_t *all; /* NULL: none */
+	size_t next;
 };
 
-static int
-codec_of(const struct cmd_args *a, const char *class, enum codec *to)
-{
-	const char *dot;
-
-	if (class == NULL)
-		return 0;
-	dot = strrchr(class, '.');
-	for (uint32_t i = 0; i < rk_countof(codecs); i++)
-		if (strcmp(codecs[i].name, dot == NULL ? class : dot + 1) == 0) {
-			*to = codecs[i].codec;
-			return 0;
-		}
-	return cmd_usage(a, class);
-}
-
-static const char *
-or_else(const struct cmd_props *p, const char *key, const char *otherwise)
-{
-	const char *v = cmd_props_get(p, key);
-
-	return v == NULL ? otherwise : v;
-}
-
-static int
-set_format(const struct cmd_args *a, struct format *f)
-{
-	const char *key = cmd_text(a, "key-deserializer"),
-		   *value = cmd_text(a, "value-deserializer");
-	const char *class = cmd_text(a, "formatter");
-	int rc;
-
-	f->timestamp = cmd_props_true(&f->props, "print.timestamp", false);
-	f->key = cmd_props_true(&f->props, "print.key", false);
-	f->offset = cmd_props_true(&f->props, "print.offset", false);
-	f->epoch = cmd_props_true(&f->props, "print.epoch", false);
-	f->partition = cmd_props_true(&f->props, "print.partition", false);
-	f->headers = cmd_props_true(&f->props, "print.headers", false);
-	f->value = cmd_props_true(&f->props, "print.value", true);
-	f->key_sep = or_else(&f->props, "key.separator", "\t");
-	f->line_sep = or_else(&f->props, "line.separator", "\n");
-	f->header_sep = or_else(&f->props, "headers.separator", ",");
-	f->null_text = or_else(&f->props, "null.literal", "null");
-	f->silent = strstr(class, "NoOpMessageFormatter") != NULL;
-	f->log = strstr(class, "LoggingMessageFormatter") != NULL;
-	if (!f->silent && !f->log && strstr(class, "DefaultMessageFormatter") == NULL)
-		return cmd_usage(a, class);
-	if ((rc = codec_of(
-		 a, key != NULL ? key : cmd_props_get(&f->props, "key.deserializer"), &f->key_is))
-		!= 0
-	    || (rc = codec_of(a,
-		    value != NULL ? value : cmd_props_get(&f->props, "value.deserializer"),
-		    &f->value_is))
-		   != 0)
-		return rc;
-	return codec_of(a, cmd_props_get(&f->props, "headers.deserializer"), &f->header_is);
-}
-
-/* False: the bytes are not such a number; that has been said. */
 static bool
-print_field(const struct format *f, enum codec codec, const void *p, size_t len)
+next_header(void *arg, struct rk_str *name, struct rk_str *value)
 {
-	static const uint32_t sizes[] = {0, 8, 4, 2, 8, 4};
-	static const char *const names[] = {"", "Long", "Integer", "Short", "Double", "Float"};
-	char text[40];
-	uint64_t bits;
-	uint32_t half;
-	double d;
-	float g;
-
-	if (p == NULL || codec == BYTES) {
-		fwrite(p == NULL ? f->null_text : p, 1, p == NULL ? strlen(f->null_text) : len,
-		    stdout);
-		return true;
-	}
-	if (len != sizes[codec]) {
-		fflush(stdout);
-		fprintf(stderr,
-		    "org.apache.kafka.common.errors.SerializationException: Size of data received "
-		    "by %sDeserializer is "
-		    "not %u\n",
-		    names[codec], sizes[codec]);
-		return false;
-	}
-	if (codec == SHORT) {
-		printf("%d", (int16_t)rk_get16(p));
-	} else if (codec == INTEGER) {
-		printf("%d", (int32_t)rk_get32(p));
-	} else if (codec == LONG) {
-		printf("%" PRId64, (int64_t)rk_get64(p));
-	} else if (codec == FLOAT) {
-		half = rk_get32(p);
-		memcpy(&g, &half, 4);
-		printf("%g", (double)g);
-	} else {
-		bits = rk_get64(p);
-		memcpy(&d, &bits, 8);
-		fputs(cmd_double(d, text), stdout);
-	}
-	return true;
-}
-
-static bool
-print_headers(struct job *j, const rd_kafka_message_t *m)
-{
-	rd_kafka_headers_t *h;
-	const char *name;
-	const void *value;
+	struct headers *h = arg;
+	const char *key;
+	const void *at;
 	size_t len;
 
-	if (j->rd->message_headers(m, &h) != RD_KAFKA_RESP_ERR_NO_ERROR
-	    || j->rd->header_get_all(h, 0, &name, &value, &len) != 0) {
-		fputs("NO_HEADERS", stdout);
-		return true;
-	}
-	for (size_t i = 0; j->rd->header_get_all(h, i, &name, &value, &len) == 0; i++) {
-		printf("%s%s:", i == 0 ? "" : j->f.header_sep, name);
-		if (!print_field(&j->f, j->f.header_is, value, len))
-			return false;
-	}
+	if (h->all == NULL || h->rd->header_get_all(h->all, h->next++, &key, &at, &len) != 0)
+		return false;
+	*name = rk_str_of(key);
+	*value = (struct rk_str){at, at == NULL ? -1 : (int32_t)len};
 	return true;
-}
-
-static void
-print_time(struct job *j, const rd_kafka_message_t *m)
-{
-	rd_kafka_timestamp_type_t type;
-	int64_t ms = j->rd->message_timestamp(m, &type);
-
-	if (type == RD_KAFKA_TIMESTAMP_NOT_AVAILABLE)
-		fputs("NO_TIMESTAMP", stdout);
-	else
-		printf("%s:%" PRId64,
-		    type == RD_KAFKA_TIMESTAMP_CREATE_TIME ? "CreateTime" : "LogAppendTime", ms);
 }
 
 static bool
 print_record(struct job *j, const rd_kafka_message_t *m)
 {
-	const struct format *f = &j->f;
-	const char *sep = "";
-	bool ok = true;
+	struct headers h = {.rd = j->rd};
+	rd_kafka_timestamp_type_t type;
+	struct cmd_shown r = {.partition = m->partition,
+	    .offset = m->offset,
+	    .ms = j->rd->message_timestamp(m, &type),
+	    .key = {m->key, m->key == NULL ? -1 : (int32_t)m->key_len},
+	    .value = {m->payload, m->payload == NULL ? -1 : (int32_t)m->len},
+	    .header = next_header,
+	    .arg = &h};
 
-#define NEXT (fputs(sep, stdout), sep = f->key_sep)
-	if (f->timestamp)
-		NEXT, print_time(j, m);
-	if (f->partition)
-		NEXT, printf("Partition:%d", m->partition);
-	if (f->offset)
-		NEXT, printf("Offset:%" PRId64, m->offset);
-	if (f->epoch)
-		NEXT, fputs("Epoch:NOT_PRESENT", stdout); /* what Kafka's command prints, too */
-	if (f->headers)
-		NEXT, ok = print_headers(j, m);
-	if (f->key && ok)
-		NEXT, ok = print_field(f, f->key_is, m->key, m->key_len);
-	if (f->value && ok)
-		NEXT, ok = print_field(f, f->value_is, m->payload, m->len);
-#undef NEXT
-	if (ok)
-		fputs(f->line_sep, stdout);
-	if (f->log)
-		fprintf(stderr, "offset %" PRId64 ", key %zd bytes, value %zd bytes\n", m->offset,
-		    m->key == NULL ? (ssize_t)-1 : (ssize_t)m->key_len,
-		    m->payload == NULL ? (ssize_t)-1 : (ssize_t)m->len);
-	return ok;
+	if (type != RD_KAFKA_TIMESTAMP_NOT_AVAILABLE)
+		r.clock = type == RD_KAFKA_TIMESTAMP_CREATE_TIME ? "CreateTime" : "LogAppendTime";
+	if (j->f.headers && j->rd->message_headers(m, &h.all) != RD_KAFKA_RESP_ERR_NO_ERROR)
+		h.all = NULL;
+	return cmd_formatter_print(&j->f, &r);
 }
 
 /* One message or error of librdkafka's. False: the end, with status rc. */
@@ -272,7 +95,7 @@ take(struct job *j, const rd_kafka_message_t *m, int *rc)
 		return j->rd->err2name(m->err)[0] == '_' && !j->state.failed && (*rc = 0) == 0;
 	}
 	j->count++;
-	if (!j->f.silent && !print_record(j, m) && !cmd_given(j->a, "skip-message-on-error")) {
+	if (!print_record(j, m) && !cmd_given(j->a, "skip-message-on-error")) {
 		*rc = 1;
 		return false;
 	}
@@ -283,7 +106,7 @@ take(struct job *j, const rd_kafka_message_t *m, int *rc)
 static int
 late(const struct job *j)
 {
-	fputs("org.apache.kafka.common.errors.TimeoutException: no record came within --timeout-ms\n", stderr);
+	cmd_console_late();
 	return j->follow.have->cnt == 0;
 }
 
@@ -317,21 +140,6 @@ consume(struct job *j)
 	fflush(stdout);
 	fprintf(stderr, "Processed a total of %" PRIu64 " messages\n", j->count);
 	return j->state.failed ? 1 : rc;
-}
-
-static bool
-add_list(const struct cmd_args *a, const char *file, const char *list, const char *old,
-    struct cmd_props *p)
-{
-	if (!cmd_props_from(a, p, file))
-		return false;
-	for (uint32_t i = 0; cmd_nth(a, list, i) != NULL; i++)
-		if (!cmd_props_add(p, cmd_nth(a, list, i)))
-			cmd_props_set(p, cmd_nth(a, list, i), "");
-	for (uint32_t i = 0; cmd_nth(a, old, i) != NULL; i++)
-		if (!cmd_props_add(p, cmd_nth(a, old, i)))
-			cmd_props_set(p, cmd_nth(a, old, i), "");
-	return true;
 }
 
 /* Where to begin, from --from-beginning, --offset and auto.offset.reset; the last is set for
@@ -374,10 +182,6 @@ begin_at(struct job *j)
 static int
 check(const struct cmd_args *a)
 {
-	static const char *const pairs[][2] = {{"property", "formatter-property"},
-	    {"consumer-property", "command-property"}, {"consumer.config", "command-config"}};
-	char line[200];
-
 	if (cmd_given(a, "topic") == cmd_given(a, "include"))
 		return cmd_usage(
 		    a, "Exactly one of the following arguments is required: [topic], [include]");
@@ -390,19 +194,8 @@ check(const struct cmd_args *a)
 		    a, "from-beginning and offset options cannot be specified together.");
 	if (cmd_given(a, "group") && cmd_given(a, "partition"))
 		return cmd_usage(a, "Options group and partition cannot be specified together.");
-	for (uint32_t i = 0; i < rk_countof(pairs); i++) {
-		if (cmd_given(a, pairs[i][0]) && cmd_given(a, pairs[i][1])) {
-			snprintf(line, sizeof line,
-			    "Options --%s and --%s cannot be specified together.", pairs[i][1],
-			    pairs[i][0]);
-			return cmd_usage(a, line);
-		}
-		if (cmd_given(a, pairs[i][0]))
-			fprintf(stderr,
-			    "Option --%s is deprecated and will be removed in a future version. "
-			    "Use --%s instead.\n",
-			    pairs[i][0], pairs[i][1]);
-	}
+	if (cmd_console_check(a, "consumer.config") != 0)
+		return 1;
 	return cmd_require(a, "bootstrap-server", NULL);
 }
 
@@ -411,16 +204,11 @@ prepare(struct job *j)
 {
 	const struct cmd_args *a = j->a;
 	const char *isolation, *group = cmd_text(a, "group");
-	const char *file =
-	    cmd_text(a, cmd_given(a, "command-config") ? "command-config" : "consumer.config");
 	int rc;
 
-	if (!add_list(a, file, "command-property", "consumer-property", &j->props)
-	    || !add_list(
-		a, cmd_text(a, "formatter-config"), "formatter-property", "property", &j->f.props))
+	if (!cmd_console_props(a, "consumer.config", &j->props))
 		return 1;
-	cmd_props_unquote(&j->props);
-	if ((rc = begin_at(j)) != 0 || (rc = set_format(a, &j->f)) != 0)
+	if ((rc = begin_at(j)) != 0 || (rc = cmd_formatter_set(&j->f, a)) != 0)
 		return rc;
 	if (cmd_given(a, "isolation-level") || cmd_props_get(&j->props, "isolation.level") == NULL)
 		cmd_props_set(&j->props, "isolation.level", cmd_text(a, "isolation-level"));
@@ -434,7 +222,6 @@ prepare(struct job *j)
 		    isolation);
 		return 1;
 	}
-	cmd_props_set(&j->props, "bootstrap.servers", cmd_text(a, "bootstrap-server"));
 	if (cmd_props_get(&j->props, "client.id") == NULL)
 		cmd_props_set(&j->props, "client.id", "console-consumer");
 	if (cmd_props_get(&j->props, "allow.auto.create.topics") == NULL)

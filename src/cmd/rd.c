@@ -14,6 +14,15 @@ on_signal(int n)
 	stopped = n;
 }
 
+void
+cmd_rd_listen(void)
+{
+	struct sigaction act = {.sa_handler = on_signal};
+
+	sigaction(SIGINT, &act, NULL);
+	sigaction(SIGTERM, &act, NULL);
+}
+
 bool
 cmd_rd_stopped(void)
 {
@@ -221,7 +230,6 @@ rd_kafka_t *
 cmd_rd_open(
     const struct cmd_args *a, rd_kafka_type_t type, struct cmd_props *props, struct cmd_rd_state *s)
 {
-	struct sigaction act = {.sa_handler = on_signal};
 	const struct cmd_rd *rd = cmd_rd(a);
 	rd_kafka_conf_t *conf;
 	rd_kafka_t *rk;
@@ -247,7 +255,6 @@ cmd_rd_open(
 		return NULL;
 	}
 	cmd_token_start(rd, rk);
-	sigaction(SIGINT, &act, NULL);
-	sigaction(SIGTERM, &act, NULL);
+	cmd_rd_listen();
 	return rk;
 }

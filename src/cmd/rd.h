@@ -95,7 +95,8 @@ rd_kafka_t *cmd_rd_open(
 int32_t cmd_rd_spread(
     struct cmd_rd_spread *, const struct cmd_rd *, rd_kafka_t *, const char *topic, size_t bytes);
 
-/* True once SIGINT or SIGTERM came; cmd_rd_open begins to listen for them. */
+/* True once SIGINT or SIGTERM came; cmd_rd_open begins to listen for them, or cmd_rd_listen. */
+void cmd_rd_listen(void);
 bool cmd_rd_stopped(void);
 int cmd_rd_signal(void); /* which; 0: none */
 #endif

@@ -137,7 +137,7 @@ one_jvm() {
 }
 declare -A kafkas_class=([acls]=AclCommand [client-metrics]=ClientMetricsCommand [cluster]=ClusterTool [configs]=ConfigCommand [consumer-groups]=consumer.group.ConsumerGroupCommand [delegation-tokens]=DelegationTokenCommand [dump-log]=DumpLogSegments [features]=FeatureCommand
 	[groups]=GroupsCommand [leader-election]=LeaderElectionCommand [log-dirs]=LogDirsCommand [metadata-quorum]=MetadataQuorumCommand
-	[reassign-partitions]=reassign.ReassignPartitionsCommand [streams-groups]=streams.StreamsGroupCommand [topics]=TopicCommand [transactions]=TransactionsCommand)
+	[reassign-partitions]=reassign.ReassignPartitionsCommand [share-groups]=consumer.group.ShareGroupCommand [streams-groups]=streams.StreamsGroupCommand [topics]=TopicCommand [transactions]=TransactionsCommand)
 kafkas() {
 	local to=$1 line="$1"$'\t'"org.apache.kafka.tools.${kafkas_class[$2]}" w
 	shift 2

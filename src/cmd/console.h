@@ -1,0 +1,71 @@
+/* console.h - what console-consumer and console-share-consumer have in common: options, properties, and how a record
+ * is printed. */
+#ifndef CMD_CONSOLE_H
+#define CMD_CONSOLE_H
+#include "src/cmd/cmd.h"
+
+/* Rows of both tables of options, in runs as the alphabet has them. */
+#define CMD_CONSOLE_CLIENT_OPTS \
+    {"bootstrap-server", CMD_TEXT, CMD_REQUIRED, 0, 0, "server to connect to", NULL, \
+	"Brokers: host:port,..."}, \
+    {"command-config", CMD_TEXT, 0, 0, 0, "config file", NULL, \
+	"A file of consumer properties; --command-property wins over it."}, \
+    {"command-property", CMD_TEXT, CMD_REPEAT, 0, 0, "consumer_prop", NULL, \
+	"A consumer property, key=value."}, \
+    {"consumer-property", CMD_TEXT, CMD_REPEAT | CMD_OLD, 0, 0, "consumer_prop", NULL, \
+	"As --command-property."}
+#define CMD_CONSOLE_FORMAT_OPTS \
+    {"formatter", CMD_TEXT, 0, 0, 0, "class", \
+	"org.apache.kafka.tools.consumer.DefaultMessageFormatter", \
+	"DefaultMessageFormatter, LoggingMessageFormatter (also notes each record on standard " \
+	"error) or NoOpMessageFormatter."}, \
+    {"formatter-config", CMD_TEXT, 0, 0, 0, "config file", NULL, \
+	"A file of formatter properties; --formatter-property wins " \
+	"over it."}, \
+    {"formatter-property", CMD_TEXT, CMD_REPEAT, 0, 0, "prop", NULL, \
+	"How records are printed, key=value:\nprint.timestamp, print.key, print.offset, " \
+	"print.delivery, print.epoch, print.partition, " \
+	"print.headers (false), print.value (true), key.separator=TAB, line.separator=LF, " \
+	"headers.separator=,\n" \
+	"null.literal=null, key.deserializer, value.deserializer, headers.deserializer."}
+#define CMD_CONSOLE_KEY_AND_MOST_OPTS \
+    {"key-deserializer", CMD_TEXT, 0, 0, 0, "deserializer for keys", NULL, \
+	"What keys are: see --value-deserializer."}, \
+    {"max-messages", CMD_INT, 0, 0, 0, "num_messages", NULL, "End after so many records."}
+#define CMD_CONSOLE_LAST_OPTS \
+    {"timeout-ms", CMD_LONG, 0, 0, 0, "timeout_ms", NULL, "End when no record comes for so long."}, \
+    {"topic", CMD_TEXT, 0, 0, 0, "topic", NULL, "The topic to read."}, \
+    {"value-deserializer", CMD_TEXT, 0, 0, 0, "deserializer for values", NULL, \
+	"What values are: the name of Kafka's class StringDeserializer, ByteArrayDeserializer " \
+	"(both: the bytes as they are), " \
+	"LongDeserializer, IntegerDeserializer, ShortDeserializer, DoubleDeserializer or " \
+	"FloatDeserializer."}
+
+/* An old option must not stand beside its new name; alone it is told to be old. old_config: what --command-config was
+ * called. The exit status; 0: go on. */
+int cmd_console_check(const struct cmd_args *, const char *old_config);
+/* The consumer's properties: the file's, the listed ones, the bootstrap servers. False: said. */
+bool cmd_console_props(const struct cmd_args *, const char *old_config, struct cmd_props *);
+void cmd_console_late(void); /* says that --timeout-ms is over */
+
+enum cmd_codec { CMD_AS_BYTES, CMD_AS_LONG, CMD_AS_INTEGER, CMD_AS_SHORT, CMD_AS_DOUBLE, CMD_AS_FLOAT };
+struct cmd_formatter {
+	struct cmd_props props; /* the owner's to free */
+	bool timestamp, key, offset, delivery, epoch, partition, headers, value;
+	const char *key_sep, *line_sep, *header_sep, *null_text;
+	enum cmd_codec key_is, value_is, header_is;
+	bool silent, log;
+};
+struct cmd_shown {
+	const char *clock; /* "CreateTime" or "LogAppendTime"; NULL: it has no time */
+	int64_t ms, offset;
+	int32_t partition, deliveries; /* 0: nobody counts them */
+	struct rk_str key, value;
+	bool (*header)(void *arg, struct rk_str *name, struct rk_str *value); /* the next; false: no more */
+	void *arg;
+};
+/* From the options. The exit status; 0: go on. */
+int cmd_formatter_set(struct cmd_formatter *, const struct cmd_args *);
+/* To stdout. False: a field is not what its deserializer takes; that has been said. */
+bool cmd_formatter_print(const struct cmd_formatter *, const struct cmd_shown *);
+#endif
