@@ -1,7 +1,7 @@
 /* deny.c - the answer to a request whose right on the cluster is missing.
  *
  * It is one error as a whole (fail.c). Where the answer has a row for each partition that was named, Kafka has the
- * error there, too; two of them have no other place. */
+ * error there, too; most of them have no other place. */
 #include "protocol/gen/alter_partition_reassignments.h"
 #include "protocol/gen/alter_replica_log_dirs.h"
 #include "protocol/gen/describe_client_quotas.h"
@@ -11,6 +11,7 @@
 #include "protocol/gen/list_partition_reassignments.h"
 #include "protocol/gen/write_txn_markers.h"
 #include "src/api/may.h"
+#include "src/api/share_state.h"
 
 #define DENIED RK_CLUSTER_AUTHORIZATION_FAILED
 
@@ -158,6 +159,13 @@ api_deny(struct api_call *c)
 		return;
 	case KP_LIST_PARTITION_REASSIGNMENTS:
 		no_reassignments(c, c->req, c->res);
+		return;
+	case KP_INITIALIZE_SHARE_GROUP_STATE:
+	case KP_READ_SHARE_GROUP_STATE:
+	case KP_WRITE_SHARE_GROUP_STATE:
+	case KP_DELETE_SHARE_GROUP_STATE:
+	case KP_READ_SHARE_GROUP_STATE_SUMMARY:
+		api_share_state_fail(c, DENIED);
 		return;
 	default:
 		return;

@@ -1,5 +1,5 @@
-/* find_coordinator.c - key 10: which broker coordinates a group or a transactional id (KIP-699: several from
- * version 4).
+/* find_coordinator.c - key 10: which broker coordinates a group, a transactional id or, from version 6, the state of
+ * a share partition (KIP-699: several from version 4).
  *
  * That is the leader of the partition of the internal topic in which the name has its place. When the topic is
  * not there yet it is made, and the client asks again. */
@@ -7,8 +7,9 @@
 #include "src/api/cluster.h"
 #include "src/api/group.h"
 #include "src/api/may.h"
+#include "src/coord/share_state.h"
 
-enum { GROUP = 0, TRANSACTION = 1 };
+enum { GROUP = 0, TRANSACTION = 1, SHARE = 2, SHARES_FROM = 6 };
 
 struct found {
 	enum rk_err err;
@@ -16,22 +17,39 @@ struct found {
 	struct rk_str host;
 };
 
+/* Whether the key may be asked for. That of a share partition is written anew, as its coordinator has it. */
+static enum rk_err
+admit(struct api_call *c, struct rk_str *key, int8_t type)
+{
+	struct coord_share_key k;
+
+	if (type == GROUP)
+		return api_may_do(c, ACCESS_DESCRIBE, ACCESS_GROUP, *key) ? RK_OK : RK_GROUP_AUTHORIZATION_FAILED;
+	if (type == TRANSACTION)
+		return api_may_do(c, ACCESS_DESCRIBE, ACCESS_TRANSACTIONAL_ID, *key) ? RK_OK
+										     : RK_TRANSACTIONAL_ID_AUTHORIZATION_FAILED;
+	if (type != SHARE || c->head.version < SHARES_FROM)
+		return RK_INVALID_REQUEST;
+	if (!api_may_cluster(c, ACCESS_CLUSTER_ACTION))
+		return RK_CLUSTER_AUTHORIZATION_FAILED;
+	if (!coord_share_key_of(*key, &k))
+		return RK_INVALID_REQUEST;
+	*key = coord_share_name(&k, &c->arena);
+	return key->len < 0 ? RK_COORDINATOR_NOT_AVAILABLE : RK_OK;
+}
+
 static void
 find(struct api_call *c, const struct api_brokers *all, struct rk_str key, int8_t type, struct found *f)
 {
-	struct rk_str topic = type == TRANSACTION ? rk_lit("__transaction_state") : rk_lit("__consumer_offsets");
+	static const char *const topics[] = { "__consumer_offsets", "__transaction_state", COORD_SHARE_TOPIC };
 	struct meta_topic t;
 	struct api_part p;
 
-	*f = (struct found){ .err = RK_COORDINATOR_NOT_AVAILABLE, .id = -1, .port = -1, .host = rk_lit("") };
-	if (type != GROUP && type != TRANSACTION) {
-		f->err = RK_INVALID_REQUEST;
+	*f = (struct found){ .err = admit(c, &key, type), .id = -1, .port = -1, .host = rk_lit("") };
+	if (f->err != RK_OK)
 		return;
-	}
-	if (!api_may_do(c, ACCESS_DESCRIBE, type == GROUP ? ACCESS_GROUP : ACCESS_TRANSACTIONAL_ID, key)) {
-		f->err = type == GROUP ? RK_GROUP_AUTHORIZATION_FAILED : RK_TRANSACTIONAL_ID_AUTHORIZATION_FAILED;
-		return;
-	}
+	struct rk_str topic = rk_str_of(topics[type]);
+	f->err = RK_COORDINATOR_NOT_AVAILABLE;
 	if (!meta_topic_named(&c->view, topic, &t) || t.partitions <= 0) {
 		if (c->shared->node->auto_create != NULL)
 			c->shared->node->auto_create(c, topic);
@@ -71,7 +89,8 @@ api_find_coordinator(struct api_call *c, const struct kp_find_coordinator_req *q
 		find(c, &all, q->coordinator_keys.at[i], type, &f);
 		o->key = q->coordinator_keys.at[i];
 		o->error_code = rk_err_wire(f.err);
-		o->error_message = f.err == RK_INVALID_REQUEST ? rk_str_of(rk_err_text(f.err)) : rk_lit("");
+		bool whole = type < GROUP || type > SHARE || f.err == RK_CLUSTER_AUTHORIZATION_FAILED; /* these have words */
+		o->error_message = whole ? rk_str_of(rk_err_text(f.err)) : rk_lit("");
 		o->node_id = f.id;
 		o->host = f.host;
 		o->port = f.port;

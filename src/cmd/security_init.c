@@ -305,6 +305,8 @@ server_properties(const struct job *j, const struct host *h, const char *at)
 	fprintf(f, "\ndefault.replication.factor=%d\nmin.insync.replicas=%d\n", copies, in_sync);
 	fprintf(f, "offsets.topic.replication.factor=%d\ntransaction.state.log.replication.factor=%d\n"
 		   "transaction.state.log.min.isr=%d\n", copies, copies, in_sync);
+	fprintf(f, "share.coordinator.state.topic.replication.factor=%d\nshare.coordinator.state.topic.min.isr=%d\n", copies,
+	    in_sync);
 	rk_assert(fclose(f) == 0);
 	return text;
 }

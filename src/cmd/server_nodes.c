@@ -62,6 +62,8 @@ write_conf(struct herd *h, int node)
 	fprintf(f, "\nlog.dirs=%s\nbroker.rack=rack-%d\n", path_of(h, node, "/data"), node);
 	fprintf(f, "default.replication.factor=%d\nmin.insync.replicas=%d\n", factor, isr);
 	fprintf(f, "offsets.topic.replication.factor=%d\ntransaction.state.log.replication.factor=%d\n", factor, factor);
+	fprintf(f, "share.coordinator.state.topic.replication.factor=%d\n", factor);
+	fprintf(f, "share.coordinator.state.topic.min.isr=%d\n", isr);
 	fprintf(f, "transaction.state.log.min.isr=%d\ngroup.initial.rebalance.delay.ms=0\n", isr);
 	for (uint32_t i = 0; i < h->s->overrides; i++)
 		fprintf(f, "%s\n", h->s->override[i]);

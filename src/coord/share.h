@@ -21,7 +21,7 @@ struct coord_share_run { /* offsets that are in one state */
 	int8_t state; /* enum coord_delivery */
 };
 struct coord_share_state {
-	int32_t state_epoch, leader_epoch; /* -1: any */
+	int32_t state_epoch, leader_epoch; /* where an ask has them: not negative */
 	int64_t start;                     /* -1: not known; in a write: as it is */
 	int32_t complete;                  /* finished records above start; -1: not known */
 	int32_t count;
@@ -31,14 +31,14 @@ struct coord_share_state {
 enum coord_share_what { COORD_SHARE_INIT, COORD_SHARE_READ, COORD_SHARE_WRITE, COORD_SHARE_DELETE, COORD_SHARE_SUM };
 
 /* One request for one key; in the asker's memory, as is what it points to, until done is called or it is forgotten.
- * Asks of one key are carried out in their order. A coordinator that is not there yet, loads or moves is waited for, and
- * __share_group_state is made. */
+ * Asks of one key are carried out in their order. A coordinator that is not there yet, loads or moves is waited for,
+ * and __share_group_state is made. */
 struct coord_share_ask {
 	enum coord_share_what what;
 	struct coord_share_key key;
 	struct coord_share_state state; /* INIT: state_epoch, start; READ: leader_epoch; WRITE: all */
-	/* Once, from the loop, never from inside coord_share_ask. RK_OK: it is committed, and got (READ: all; SUM: no runs)
-	 * lives until this returns. Else the coordinator's error with its message (may be null), or
+	/* Once, from the loop, never from inside coord_share_ask. RK_OK: it is committed, and got (READ: state_epoch, start,
+	 * runs; SUM: all but runs) lives until this returns. Else the coordinator's error with its message (may be null), or
 	 * RK_COORDINATOR_NOT_AVAILABLE when none was reached in about half a minute: then it may have been carried out. */
 	void (*done)(struct coord_share_ask *, enum rk_err, struct rk_str message, const struct coord_share_state *got);
 	void *carried; /* src/node's; NULL: not under way */

@@ -5,13 +5,14 @@
 #include "src/access/quota.h"
 #include "src/api/api.h"
 #include "src/config/config.h"
+#include "src/coord/share.h"
 #include "src/core/core.h"
 #include "src/node/node.h"
 #include "src/node/peer.h"
 #include "storage/dir.h"
 
 /* Requests of one connection that may be under way at once, and the bytes of them past which no further one
- * is read: only Produce goes ahead of an answer, so that one sync serves several of them. */
+ * is read: only writes go ahead of an answer (serve.c), so that one sync serves several of them. */
 enum { NODE_CALLS_MAX = 64, NODE_AHEAD_BYTES = 4 << 20 };
 
 struct node_conn {
@@ -88,6 +89,7 @@ struct node_isr;
 struct node_txn;
 struct node_txn_asks;
 struct node_lag;
+struct node_share;
 struct node_delegated;
 struct node_meter;
 
@@ -115,6 +117,8 @@ struct node {
 	struct node_txn *txn;           /* NULL: no broker */
 	struct node_txn_asks *txn_asks;
 	struct node_lag *lag;           /* NULL: no broker */
+	struct coord_share_world share_world;
+	struct node_share *share;       /* NULL: no share group has asked for anything */
 	struct node_delegated *delegated; /* NULL: nobody has logged in by a delegation token */
 	struct st_dir **dir;
 	struct st_dir_opened *dir_opened;
@@ -320,6 +324,8 @@ void node_controller_free(struct node *);
 /* --- wishes.c: what the broker asks of the controller for its clients: producer ids, new topics */
 enum rk_err node_wishes_id(struct api_shared *, int64_t *id);       /* of api_node */
 void node_wishes_topic(struct api_call *, struct rk_str topic);     /* of api_node */
+/* The same for the node itself: a coordinator's topic, or one for dead letters. */
+void node_wishes_make(struct node *, struct rk_str topic, bool dead);
 void node_wishes_open(struct node *);
 void node_wishes_free(struct node *);
 
@@ -343,6 +349,11 @@ void node_isr_free(struct node *);
 void node_txn_open(struct node *);  /* before core_load */
 void node_txn_close(struct node *); /* nothing is under way any more: before the core's end */
 void node_txn_free(struct node *);  /* after it */
+
+/* --- share.c: share groups' coordinator and queues, and what is carried between them (src/coord/share.h) */
+void node_share_open(struct node *);  /* as node_txn_open */
+void node_share_turn(struct node *);  /* after every round of events, before the core's flush */
+void node_share_close(struct node *); /* as node_txn_close; no connection is left */
 
 /* --- keys.c: a request of a client's that brings keys for TLS which this broker cannot use is answered */
 bool node_keys_refuse(struct node_call *);

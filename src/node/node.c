@@ -8,6 +8,7 @@
 #include "src/access/series.h"
 #include "src/api/early.h"
 #include "src/coord/group.h"
+#include "src/coord/queue.h"
 #include "src/coord/txn.h"
 #include "src/node/inside.h"
 #include "src/node/peer.h"
@@ -316,6 +317,7 @@ node_start(struct rk_env *env, struct conf *conf, struct node **out)
 	if (conf->is_broker) {
 		node_txn_open(n);
 		node_lag_open(n);
+		node_share_open(n);
 	}
 	if (!open_metadata(n)) {
 		node_free(n);
@@ -356,6 +358,7 @@ node_flush(struct node *n)
 		node_book_turn(n);
 		node_quotas_turn(n);
 		node_count_turn(n);
+		node_share_turn(n);
 		core_flush(n->core);
 		node_dirs_turn(n);
 		node_control_run(n);
@@ -499,6 +502,7 @@ node_free(struct node *n)
 	node_delegated_free(n);
 	node_txn_close(n);
 	node_lag_close(n);
+	node_share_close(n);
 	if (n->core != NULL)
 		core_free(n->core);
 	node_txn_free(n);

@@ -4,10 +4,13 @@
  * exception: while Produce requests wait for stable storage, further Produce requests of that connection
  * are appended too, so that one sync serves them all. One that must ask others before it is appended (api.h: first)
  * holds back what is behind it until then. A request that is not Produce waits until the ones
- * before it are answered. Memory per connection: the frames it sent, their arenas, nothing else. */
+ * before it are answered. Requests to the share coordinator, which are decided at once, go ahead as Produce does.
+ * Memory per connection: the frames it sent, their arenas, nothing else. */
 #include "base/mem.h"
 #include "protocol/gen/api_versions.h"
+#include "protocol/gen/keys.h"
 #include "src/api/may.h"
+#include "src/coord/queue.h"
 #include "src/node/inside.h"
 #include "src/node/login.h"
 #include "src/node/peer.h"
@@ -396,13 +399,19 @@ open_for(const struct node_conn *c)
 	return (c->node->ready && !c->node->stopping) || c->node->conf->listener[c->listener].is_controller;
 }
 
-/* Nothing but Produce is under way, and none of it has yet to find its place in the order. */
 static bool
-only_produce(const struct node_conn *c)
+goes_ahead(int16_t key)
+{
+	return key == PRODUCE || (key >= KP_INITIALIZE_SHARE_GROUP_STATE && key <= KP_READ_SHARE_GROUP_STATE_SUMMARY);
+}
+
+/* Nothing but such writes is under way, and none of them has yet to find its place in the order. */
+static bool
+only_writes(const struct node_conn *c)
 {
 	rk_list_each(&c->calls, m) {
 		const struct api_call *a = &rk_of(m, struct node_call, link)->api;
-		if (a->head.key != PRODUCE || a->first)
+		if (!goes_ahead(a->head.key) || a->first)
 			return false;
 	}
 	return true;
@@ -443,7 +452,7 @@ node_serve_read_on(struct node_conn *c)
 			return;
 	}
 	if (c->count == 0 || (c->count < NODE_CALLS_MAX && c->bytes < NODE_AHEAD_BYTES && !rk_list_empty(&c->calls)
-	    && only_produce(c))) {
+	    && only_writes(c))) {
 		c->reading = true;
 		rk_conn_resume(c->conn);
 	}
@@ -516,7 +525,7 @@ node_frame(struct node *n, struct rk_conn *conn, void *frame, uint32_t len)
 		node_time_back(n, before);
 		return;
 	}
-	if (!open_for(c) || node_throttled(c) || (c->count > 0 && !(k->api.head.key == PRODUCE && only_produce(c)))) {
+	if (!open_for(c) || node_throttled(c) || (c->count > 0 && !(goes_ahead(k->api.head.key) && only_writes(c)))) {
 		c->held = k;
 		node_time_back(n, before);
 		return;

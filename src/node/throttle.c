@@ -1,10 +1,10 @@
 /* throttle.c - quotas act: what a request took is counted before its answer leaves. The answer says for how long the
  * client is to be silent, and in case it is not, its connection is not read for so long (KIP-219).
  *
- * Counted are, of each where somebody has a limit: the bytes of a Produce request, the bytes of a consumer's Fetch
- * answer, and the time that a request took of the core's thread, from the reading of its bytes until its answer is
- * made; what comes after that, sending it above all, is counted when it has left, and throttles the next one. The
- * longest silence counts. A request that was sent on is counted by both nodes, but only the one with the client's
+ * Counted are, of each where somebody has a limit: the bytes of a Produce request, the bytes of a consumer's Fetch or
+ * ShareFetch answer, and the time that a request took of the core's thread, from the reading of its bytes until its
+ * answer is made; what comes after that, sending it above all, is counted when it has left, and throttles the next one.
+ * The longest silence counts. A request that was sent on is counted by both nodes, but only the one with the client's
  * connection makes it wait. */
 #include "protocol/gen/keys.h"
 #include "src/api/quota.h"
@@ -56,7 +56,8 @@ exempt(const struct node_call *k)
 	int16_t key = k->api.head.key;
 
 	return k->api.exempt || k->api.own || k->row == NULL || (k->row->where & API_INTERNAL) || key == KP_WRITE_TXN_MARKERS
-	    || key == KP_SASL_HANDSHAKE || key == KP_SASL_AUTHENTICATE;
+	    || key == KP_SASL_HANDSHAKE || key == KP_SASL_AUTHENTICATE
+	    || (key >= KP_INITIALIZE_SHARE_GROUP_STATE && key <= KP_READ_SHARE_GROUP_STATE_SUMMARY);
 }
 
 /* Who is far from being throttled has a little time counted with the next request of the connection: a look into the
@@ -183,7 +184,8 @@ void
 node_throttle(struct node_call *k, enum api_fate fate)
 {
 	struct node *n = k->node;
-	int64_t silent = k->api.throttle_ms, topic = k->api.head.key == KP_FETCH && !k->weighed ? silent : 0;
+	bool fetch = k->api.head.key == KP_FETCH || k->api.head.key == KP_SHARE_FETCH;
+	int64_t silent = k->api.throttle_ms, topic = fetch && !k->weighed ? silent : 0;
 
 	if (fate == API_CLOSE || exempt(k))
 		return;

@@ -117,32 +117,50 @@ created(struct node_ask *ask, enum rk_err err, const void *res, int16_t version)
 	rk_mem_put(c);
 }
 
+static void
+set(struct create *c, const char *name, const char *value)
+{
+	rk_assert((size_t)c->topic.configs.len < rk_countof(c->config));
+	c->config[c->topic.configs.len++] = (struct kp_create_topics_req_topics_configs){ rk_str_of(name), rk_str_of(value) };
+}
+
+static void
+shape(struct create *c, int32_t partitions, int16_t replicas, const char *cleanup, const char *codec,
+    int32_t segment_bytes)
+{
+	c->topic.num_partitions = partitions;
+	c->topic.replication_factor = replicas;
+	snprintf(c->segment, sizeof c->segment, "%" PRId32, segment_bytes);
+	set(c, "cleanup.policy", cleanup);
+	set(c, "compression.type", codec);
+	set(c, "segment.bytes", c->segment);
+}
+
+static void
+in_sync(struct create *c, int32_t least)
+{
+	snprintf(c->isr, sizeof c->isr, "%" PRId32, least);
+	set(c, "min.insync.replicas", c->isr);
+}
+
 /* A coordinator's topic is made as its configs say. */
 static void
-internal(const struct conf *conf, struct create *c)
+internal(const struct conf *f, struct create *c)
 {
-	bool groups = strcmp(c->name, "__consumer_offsets") == 0;
-
-	if (!groups && strcmp(c->name, "__transaction_state") != 0)
-		return;
-	c->topic.num_partitions = groups ? conf->offsets_topic_num_partitions : conf->transaction_state_log_num_partitions;
-	c->topic.replication_factor = groups ? conf->offsets_topic_replication_factor
-					     : conf->transaction_state_log_replication_factor;
-	snprintf(c->segment, sizeof c->segment, "%" PRId32,
-	    groups ? conf->offsets_topic_segment_bytes : conf->transaction_state_log_segment_bytes);
-	c->config[0] = (struct kp_create_topics_req_topics_configs){ rk_lit("cleanup.policy"), rk_lit("compact") };
-	c->config[1] = (struct kp_create_topics_req_topics_configs){ rk_lit("compression.type"),
-		groups ? rk_lit("producer") : rk_lit("uncompressed") };
-	c->config[2] = (struct kp_create_topics_req_topics_configs){ rk_lit("segment.bytes"), rk_str_of(c->segment) };
-	c->topic.configs.at = c->config;
-	c->topic.configs.len = 3;
-	if (groups)
-		return;
-	snprintf(c->isr, sizeof c->isr, "%" PRId32, conf->transaction_state_log_min_isr);
-	c->config[3] = (struct kp_create_topics_req_topics_configs){ rk_lit("min.insync.replicas"), rk_str_of(c->isr) };
-	c->config[4] = (struct kp_create_topics_req_topics_configs){ rk_lit("unclean.leader.election.enable"),
-		rk_lit("false") };
-	c->topic.configs.len = 5;
+	if (strcmp(c->name, "__consumer_offsets") == 0) {
+		shape(c, f->offsets_topic_num_partitions, f->offsets_topic_replication_factor, "compact", "producer",
+		    f->offsets_topic_segment_bytes);
+	} else if (strcmp(c->name, "__transaction_state") == 0) {
+		shape(c, f->transaction_state_log_num_partitions, f->transaction_state_log_replication_factor, "compact",
+		    "uncompressed", f->transaction_state_log_segment_bytes);
+		in_sync(c, f->transaction_state_log_min_isr);
+		set(c, "unclean.leader.election.enable", "false");
+	} else if (strcmp(c->name, "__share_group_state") == 0) {
+		shape(c, f->share_coordinator_state_topic_num_partitions, f->share_coordinator_state_topic_replication_factor,
+		    "delete", "producer", f->share_coordinator_state_topic_segment_bytes);
+		in_sync(c, f->share_coordinator_state_topic_min_isr);
+		set(c, "retention.ms", "-1");
+	}
 }
 
 /* Who may change so many partitions makes no more of them by asking for topics. The controller is not told who asked:
@@ -156,10 +174,10 @@ allowed(const struct api_call *c)
 	    rk_now(c->shared->env), &silent_ms);
 }
 
-void
-node_wishes_topic(struct api_call *call, struct rk_str topic)
+/* call NULL: the node's own wish. */
+static void
+wish(struct node *n, const struct api_call *call, struct rk_str topic, bool dead)
 {
-	struct node *n = rk_of(call->shared, struct node, shared);
 	struct node_wishes *w = n->wishes;
 
 	if (topic.len <= 0 || topic.len >= NAME_BYTES || w->creating >= CREATES_MAX)
@@ -174,8 +192,12 @@ node_wishes_topic(struct api_call *call, struct rk_str topic)
 	c->topic.name = rk_str_of(c->name);
 	c->topic.num_partitions = -1;
 	c->topic.replication_factor = -1;
-	internal(n->conf, c);
-	if (c->topic.configs.len == 0 && !allowed(call)) {
+	c->topic.configs.at = c->config;
+	if (dead)
+		set(c, "errors.deadletterqueue.group.enable", "true");
+	else
+		internal(n->conf, c);
+	if (call != NULL && c->topic.configs.len == 0 && !allowed(call)) {
 		rk_mem_put(c);
 		return;
 	}
@@ -185,6 +207,19 @@ node_wishes_topic(struct api_call *call, struct rk_str topic)
 	rk_list_add(&w->creates, &c->link);
 	w->creating++;
 	node_desk_ask(n, &c->ask, KP_CREATE_TOPICS, 2, 7, &c->q, CREATE_MS);
+}
+
+void
+node_wishes_topic(struct api_call *call, struct rk_str topic)
+{
+	wish(rk_of(call->shared, struct node, shared), call, topic, false);
+}
+
+void
+node_wishes_make(struct node *n, struct rk_str topic, bool dead)
+{
+	if (!dead || !meta_topic_internal(topic))
+		wish(n, NULL, topic, dead);
 }
 
 void
