@@ -147,6 +147,7 @@ configure(const char *root, const char *pair, struct conf_notes *notes)
 		"controller.quorum.voters=1@127.0.0.1:9093", "controller.listener.names=CONTROLLER",
 		"listeners=PLAINTEXT://127.0.0.1:9092,CONTROLLER://127.0.0.1:9093", dirs, "offsets.topic.replication.factor=1",
 		"transaction.state.log.replication.factor=1", "transaction.state.log.min.isr=1", "group.initial.rebalance.delay.ms=0",
+		"share.coordinator.state.topic.replication.factor=1", "share.coordinator.state.topic.min.isr=1",
 		"metadata.max.idle.interval.ms=0", pair };
 
 	snprintf(dirs, sizeof dirs, "log.dirs=%s/data", root);

@@ -24,23 +24,28 @@ make_path(struct rk_env *e, const char *path)
 }
 
 int16_t sim_format_txn_level = 2;
-bool sim_format_streams;
+bool sim_format_streams, sim_format_share;
 
 bool
 sim_format(struct rk_env *e, const char *dir, int32_t node_id, struct rk_uuid id)
 {
+	enum { ALWAYS = 4 }; /* the others are left out when they are off */
 	struct kp_feature_level_record level[] = {
 		{ .name = rk_lit("metadata.version"), .feature_level = 30 },
 		{ .name = rk_lit("eligible.leader.replicas.version"), .feature_level = 1 },
 		{ .name = rk_lit("group.version"), .feature_level = 1 },
 		{ .name = rk_lit("transaction.version"), .feature_level = sim_format_txn_level },
-		{ .name = rk_lit("streams.version"), .feature_level = 1 } };
+		{ .name = rk_lit("streams.version"), .feature_level = sim_format_streams },
+		{ .name = rk_lit("share.version"), .feature_level = sim_format_share ? 2 : 0 } };
 	struct meta_seed seed[rk_countof(level) + 1] = { { 0, NULL } };
 	struct st_meta m = { .version = 1, .node_id = node_id, .cluster_id = SIM_CLUSTER_ID, .directory_id = id };
 	char path[160];
 
-	for (uint32_t i = 0; i < rk_countof(level) - !sim_format_streams; i++)
-		seed[i] = (struct meta_seed){ KP_FEATURE_LEVEL_RECORD, &level[i] };
+	if (sim_format_share)
+		level[0].feature_level = 31;
+	for (uint32_t i = 0, k = 0; i < rk_countof(level); i++)
+		if (i < ALWAYS || level[i].feature_level > 0)
+			seed[k++] = (struct meta_seed){ KP_FEATURE_LEVEL_RECORD, &level[i] };
 	snprintf(path, sizeof path, "%s/bootstrap.checkpoint", dir);
 	return make_path(e, dir) && meta_write_first(e, path, NULL, seed, rk_wall(e)) == RK_OK
 	    && st_meta_write(e, dir, &m) == RK_OK;

@@ -12,6 +12,7 @@ extern const struct sim_hooks sim_node_hooks;
 bool sim_format(struct rk_env *, const char *dir, int32_t node_id, struct rk_uuid id);
 extern int16_t sim_format_txn_level; /* transaction.version of what is formatted from now on; 2 */
 extern bool sim_format_streams;      /* it has streams.version 1; false */
+extern bool sim_format_share;   /* share.version 2, and the metadata.version that it needs */
 #define SIM_CLUSTER_ID "AAAAAAAAAAAAAAAAAAAAAQ"
 
 /* A request of the API; msg as protocol/gen has it. */
