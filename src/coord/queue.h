@@ -39,10 +39,12 @@ struct coord_seat {
 	int32_t partition;
 	enum rk_err told; /* what the last answer said of it */
 	bool fresh;       /* no answer has named it yet */
+	enum rk_err err;  /* as the last look found it */
+	int64_t bytes;    /* the same: about so many could be taken */
 	/* queue_session.c's */
 	bool forgotten;     /* it is kept for records that are still its member's */
 	bool strange;       /* no such partition was known when it was taken */
-	enum rk_err failed; /* its queue could not be read; to be told once */
+	enum rk_err failed; /* its queue could not be read; until that is told */
 	struct rk_node node;
 	struct rk_list at, line; /* in its queue's seats; and among those that wait */
 	struct coord_session *session;
@@ -72,18 +74,16 @@ struct rk_list *coord_session_seats(struct coord_session *, uint32_t *count);
 int32_t coord_session_lock_ms(const struct coord_session *);
 
 void coord_taker_begin(struct coord_taker *, struct coord_session *); /* wake is set */
-void coord_taker_wait(struct coord_taker *);                          /* last in line, at every seat with a queue */
+void coord_taker_wait(struct coord_taker *);                          /* last in each line that it is not in yet */
 void coord_taker_end(struct coord_taker *);                           /* harmless twice */
 
 /* --- taking records */
-struct coord_sight {
-	struct core_partition *at; /* NULL: this node has no replica */
-	bool loading;              /* its state is on its way */
-	int64_t bytes;             /* about so many could be taken; without weigh only 0 or 1 */
-};
-/* Finds or makes the seat's queue. Errors are the partition's in an answer: those of core_find,
- * RK_KAFKA_STORAGE_ERROR, RK_COORDINATOR_NOT_AVAILABLE, RK_UNKNOWN_SERVER_ERROR (the group has no state of it). */
-rk_must_use enum rk_err coord_seat_look(struct coord_seat *, bool weigh, struct coord_sight *);
+/* Finds or makes the seat's queue, and sets err and bytes (without weigh only 0 or 1). Errors are the partition's in an
+ * answer: those of core_find, RK_KAFKA_STORAGE_ERROR, RK_COORDINATOR_NOT_AVAILABLE, RK_UNKNOWN_SERVER_ERROR (the group
+ * has no state of it). */
+void coord_seat_look(struct coord_seat *, bool weigh);
+bool coord_seat_loading(const struct coord_seat *); /* the state of its queue is on its way */
+void coord_seat_told(struct coord_seat *);          /* an answer has its err */
 
 struct coord_pick {
 	/* in */

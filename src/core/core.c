@@ -285,6 +285,14 @@ static void
 take_features(struct core *c, const struct meta_view *view)
 {
 	c->transaction_version = meta_feature(view, rk_lit("transaction.version"));
+	c->share_version = meta_feature(view, rk_lit("share.version"));
+}
+
+int16_t
+core_share_version(const struct core *c)
+{
+	rk_assert(c->magic == CORE_MAGIC);
+	return c->share_version;
 }
 
 enum rk_err

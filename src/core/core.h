@@ -139,6 +139,7 @@ struct conf *core_settings(const struct core *);
 struct rk_timers *core_timers(const struct core *);
 struct meta_image *core_image(const struct core *); /* NULL: before core_load */
 int16_t core_transaction_version(const struct core *); /* finalised level of the feature; 0: none */
+int16_t core_share_version(const struct core *);       /* the same */
 uint64_t core_topics_changed(const struct core *); /* rises when topics and their partitions come and go */
 uint64_t core_hashes_changed(const struct core *); /* rises when replicas or racks of a topic may be others */
 struct core_topic *core_topic_named(struct core *, struct rk_str name);

@@ -97,6 +97,7 @@ struct core {
 	struct core_txn_world txn_world; /* of transactions (mark.c); mark NULL: there is none */
 	uint64_t guards;               /* how many were made (mark.c) */
 	int16_t transaction_version;   /* finalised level of the feature; 0: none */
+	int16_t share_version;         /* the same */
 	/* core_stop's own */
 	struct rk_timer stop_timer;
 	rk_done *stopped;

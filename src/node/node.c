@@ -561,6 +561,8 @@ node_metrics(struct node *n, struct rk_arena *a)
 	core_metrics(n->core, &o);
 	if (n->shared.groups != NULL)
 		coord_group_metrics(n->shared.groups, rk_now(n->env), &o);
+	if (n->shared.queues != NULL)
+		coord_queues_metrics(n->shared.queues, &o);
 	node_lag_ask(n);
 	return rk_out_flat(&o, a);
 }

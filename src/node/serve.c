@@ -588,6 +588,8 @@ node_gone(struct node *n, struct rk_conn *conn)
 	}
 	if (c->held != NULL)
 		node_call_drop(c->held);
+	if (n->shared.queues != NULL)
+		coord_queues_gone(n->shared.queues, c);
 	rk_timer_stop(&n->timers, &c->silent);
 	node_relent_forget(c);
 	rk_assert(n->connections > 0);

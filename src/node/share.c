@@ -28,9 +28,10 @@ carry(struct node_share *x)
 void
 node_share_turn(struct node *n)
 {
-	if (n->shared.shares == NULL || !works(n))
+	if (n->shared.queues == NULL || !works(n))
 		return;
 	carry(n->share);
+	coord_queues_turn(n->shared.queues);
 	carry(n->share);
 }
 
@@ -164,6 +165,7 @@ node_share_open(struct node *n)
 	n->shared.shares = coord_new(n->core, coord_share_kind());
 	n->share_world = (struct coord_share_world){ n, ask, unask, post, unpost };
 	coord_share_world(n->core, &n->share_world);
+	n->shared.queues = coord_queues_new(n->core);
 }
 
 void
@@ -173,6 +175,7 @@ node_share_close(struct node *n)
 
 	if (n->shared.shares == NULL)
 		return;
+	coord_queues_free(n->shared.queues);
 	n->shared.queues = NULL;
 	coord_share_world(n->core, NULL);
 	if ((x = n->share) == NULL)
