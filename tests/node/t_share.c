@@ -6,7 +6,6 @@
 #include "protocol/gen/initialize_share_group_state.h"
 #include "protocol/gen/keys.h"
 #include "protocol/gen/write_share_group_state.h"
-#include "src/coord/inside.h"
 #include "src/node/share.h"
 #include "tests/claim.h"
 #include "tests/sim/net.h"
@@ -61,6 +60,12 @@ later(int64_t ms)
 	one_pass(ms * 1000);
 }
 
+static struct coord_all *
+all(void)
+{
+	return core_above(one_core());
+}
+
 static void
 told(struct coord_share_ask *a, enum rk_err err, struct rk_str message, const struct coord_share_state *got)
 {
@@ -77,7 +82,7 @@ static void
 ask(int i, enum coord_share_what what, int32_t partition, int64_t start)
 {
 	asker[i] = (struct asker){ .ask = { what, { rk_lit("g"), topic, partition }, { .start = start }, told } };
-	coord_share_ask(coord_all(one_core()), &asker[i].ask);
+	coord_share_ask(all(), &asker[i].ask);
 	ck_assert_int_eq(asker[i].turn, 0);
 }
 
@@ -112,7 +117,7 @@ START_TEST(asks_of_one_key_keep_their_order_through_all_tries)
 	ask(0, COORD_SHARE_INIT, 0, 5), ask(1, COORD_SHARE_WRITE, 0, 7), ask(2, COORD_SHARE_WRITE, 0, 9);
 	ask(3, COORD_SHARE_READ, 0, 0), ask(4, COORD_SHARE_DELETE, 0, 0), ask(5, COORD_SHARE_SUM, 0, 0);
 	ask(6, COORD_SHARE_READ, 0, 0);
-	coord_share_forget(coord_all(one_core()), &asker[2].ask);
+	coord_share_forget(all(), &asker[2].ask);
 	later(1000);
 	for (int i = 0; i < 7; i++) {
 		ck_assert_int_eq(asker[i].turn, i == 2 ? 0 : i + (i < 2));
@@ -131,7 +136,7 @@ START_TEST(asks_of_many_keys_are_under_way_together_and_may_be_taken_back_then)
 	node_share_turn(one_node());
 	for (int i = 0; i < ASKS; i++)
 		ck_assert(((struct node_trip *)asker[i].ask.carried)->job.waits);
-	coord_share_forget(coord_all(one_core()), &asker[9].ask);
+	coord_share_forget(all(), &asker[9].ask);
 	later(1000);
 	ck_assert(turns == ASKS && asker[9].turn == 0);
 }
@@ -264,7 +269,7 @@ post(const char *to, int32_t spread, bool make)
 
 	letter = (struct coord_share_post){ rk_str_of(to), spread, make, sim_batch_make(&shape, one_arena()), posted, NULL };
 	turns = 0;
-	coord_share_post(coord_all(one_core()), &letter);
+	coord_share_post(all(), &letter);
 	ck_assert_int_eq(turns, 0);
 }
 
@@ -293,7 +298,7 @@ START_TEST(a_dead_letter_that_cannot_arrive_is_given_up)
 	later(31000);
 	ck_assert(turns == 1 && letter_err == RK_UNKNOWN_TOPIC_OR_PARTITION);
 	post("t", 0, false);
-	coord_share_unpost(coord_all(one_core()), &letter);
+	coord_share_unpost(all(), &letter);
 	later(1000);
 	ck_assert(turns == 0 && core_end(core_partition(named("t"), 0)) == 0);
 	post("no such name", 0, true); /* the node ends under it */
