@@ -56,8 +56,6 @@ def before(r):
 
 def find(r):
     for v in vs(r, "FindCoordinator"):
-        if v > 5:
-            continue
         g = ready(r, r.n("f", v))
         for name, q in {"group": {"Key": g, "KeyType": 0, "CoordinatorKeys": [g, r.n("other")]}, "no name": {"Key": "", "KeyType": 0, "CoordinatorKeys": [""]},
                         "no keys": {"Key": g, "KeyType": 0, "CoordinatorKeys": []}, "kind 7": {"Key": g, "KeyType": 7, "CoordinatorKeys": [g]},

@@ -191,7 +191,7 @@ def rights(r):
         prepare(r, topic, group, txn)
         allow(r, given)
         for api in APIS:
-            for v in vs(r, api) if api != "FindCoordinator" else range(6):  # 6 is for share groups, which a later issue brings
+            for v in vs(r, api):
                 for name, body in bodies(r, api, v, topic, group, txn, r.n("j", api, v)).items():
                     if r.case(f"rights {api}.v{v}{name and ' ' + name}, with {label}"):
                         with by(r, caller):
