@@ -1,11 +1,32 @@
-/* delete_share_group_offsets.c - to be written. */
+/* delete_share_group_offsets.c - key 92: a share group without members forgets where it stands in topics (KIP-932). */
 #include "protocol/gen/delete_share_group_offsets.h"
-#include "src/api/handlers.h"
+#include "src/api/group.h"
+#include "src/api/may.h"
 
 enum api_fate
-api_delete_share_group_offsets(struct api_call *call, const struct kp_delete_share_group_offsets_req *req,
+api_delete_share_group_offsets(struct api_call *c, const struct kp_delete_share_group_offsets_req *q,
     struct kp_delete_share_group_offsets_res *res)
 {
-	(void)call, (void)req, (void)res;
-	return API_CLOSE;
+	struct coord_group_asker *a = NULL;
+	struct coord_shard *s = NULL;
+	enum rk_err err = api_share_groups(c) ? api_group_ask(c, q->group_id, &s, &a) : RK_UNSUPPORTED_VERSION;
+
+	if (err != RK_OK) {
+		res->error_code = rk_err_wire(err);
+		res->error_message = rk_str_of(rk_err_text(err));
+		return API_NOW;
+	}
+	res->responses.at = rk_arena_get(&c->arena, (size_t)q->topics.len + 1, sizeof *res->responses.at);
+	if (res->responses.at == NULL)
+		return API_CLOSE;
+	for (int32_t i = 0; i < q->topics.len; i++) {
+		struct rk_str name = q->topics.at[i].topic_name;
+		const struct core_topic *t = core_topic_named(c->shared->core, name);
+		err = !api_may_do(c, ACCESS_READ, ACCESS_TOPIC, name) ? RK_TOPIC_AUTHORIZATION_FAILED
+		    : t == NULL ? RK_UNKNOWN_TOPIC_OR_PARTITION : RK_OK;
+		res->responses.at[res->responses.len++] = (typeof(*res->responses.at)){ name,
+			err == RK_OK ? t->id : (struct rk_uuid){ 0 }, rk_err_wire(err),
+			err == RK_OK ? RK_STR_NULL : rk_str_of(rk_err_text(err)) };
+	}
+	return api_group_fate(c, a, coord_sharers_forget(s, a, q->group_id, res));
 }

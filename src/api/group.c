@@ -103,6 +103,12 @@ api_streams_groups(const struct api_call *c)
 	    && conf_list_has(c->shared->conf->group_coordinator_rebalance_protocols, "streams");
 }
 
+bool
+api_share_groups(const struct api_call *c)
+{
+	return meta_feature(&c->view, rk_lit("share.version")) >= 1;
+}
+
 uint64_t
 api_group_line(const struct api_call *c)
 {

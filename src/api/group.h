@@ -19,6 +19,7 @@ enum rk_err api_group_ask(struct api_call *, struct rk_str group, struct coord_s
 /* Does the cluster have groups of consumers (group.version), and does this broker serve them? */
 bool api_consumer_groups(const struct api_call *);
 bool api_streams_groups(const struct api_call *); /* the same of streams groups (streams.version) */
+bool api_share_groups(const struct api_call *);   /* and of share groups (share.version) */
 uint64_t api_group_line(const struct api_call *); /* the asker's line */
 /* Does what for each topic that a subtopology names, in whichever message that stands. */
 #define API_EACH_TOPIC(s, one, what)                                                                                 \

@@ -58,6 +58,10 @@ coord_assignor coord_assign_uniform;
 /* Topic by topic, each member a run of neighbours, members in the order of instance and id: equal indexes of topics
  * with equally many partitions come together. */
 coord_assignor coord_assign_range;
+/* Of share groups (assign_simple.c): all partitions have equally many members, and members as many partitions as each
+ * other. Topics are places among those of all; who comes first gets one more where it does not come out even. */
+rk_must_use bool coord_assign_simple(struct coord_parts all, struct coord_assign_member *, int32_t members,
+    struct rk_arena *);
 /* By its name; NULL: there is none of that name. */
 coord_assignor *coord_assignor_named(struct rk_str name);
 #endif

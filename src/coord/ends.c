@@ -70,6 +70,22 @@ coord_end_due(struct core *core, int64_t now_ms)
 	return NULL;
 }
 
+void
+coord_ends_hurry(struct core *core)
+{
+	struct coord_all *c = coord_all(core);
+
+	if (c->ask_ends != NULL)
+		c->ask_ends(c->ends_asker);
+}
+
+void
+coord_ends_asker(struct core *core, void (*ask)(void *arg), void *arg)
+{
+	coord_all(core)->ask_ends = ask;
+	coord_all(core)->ends_asker = arg;
+}
+
 uint64_t
 coord_ends_count(const struct core *core)
 {

@@ -21,6 +21,9 @@ struct coord_end {
 struct coord_end *coord_end_want(struct core *, struct rk_str topic, int32_t partition, int64_t now_ms);
 /* The next to ask for, moved to the end of the row; NULL: there is none. Forgets those that nobody wants any more. */
 struct coord_end *coord_end_due(struct core *, int64_t now_ms);
+/* Somebody waits for what is wanted: the node is to ask now. It says how (ask NULL: no more). */
+void coord_ends_hurry(struct core *);
+void coord_ends_asker(struct core *, void (*ask)(void *arg), void *arg);
 uint64_t coord_ends_count(const struct core *);
 void coord_end_told(struct core *, struct rk_str topic, int32_t partition, int64_t high, int64_t now_ms);
 #endif

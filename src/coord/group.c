@@ -1,5 +1,6 @@
 /* group.c - a shard's groups: found by name, made, forgotten; their records. */
 #include "src/coord/group_consumer.h"
+#include "src/coord/group_share.h"
 #include "src/coord/group_streams.h"
 #include "base/mem.h"
 
@@ -64,6 +65,7 @@ coord_group_drop(struct coord_group *g)
 	coord_group_end(g, RK_OK);
 	coord_consumers_free(g);
 	coord_streams_free(g);
+	coord_sharers_free(g);
 	while (!rk_list_empty(&g->members))
 		coord_group_remove(rk_of(g->members.next, struct coord_group_member, link));
 	rk_assert(g->count == 0 && g->pendings == 0 && g->joining == 0);
@@ -101,7 +103,7 @@ coord_group_size(const struct coord_group *g)
 {
 	rk_assert(g->count >= 0 && g->pendings >= 0);
 	return g->count + g->pendings + (g->consumers == NULL ? 0 : g->consumers->count)
-	    + (g->streams == NULL ? 0 : g->streams->count);
+	    + (g->streams == NULL ? 0 : g->streams->count) + (g->sharers == NULL ? 0 : g->sharers->count);
 }
 
 const char *
@@ -263,8 +265,8 @@ apply_group(struct coord_groups *home, struct rk_str key, struct rk_str value, s
 		if (g != NULL && g->kind == COORD_GROUP_CLASSIC)
 			g->kind = COORD_GROUP_SIMPLE;
 		/* One with the side of another kind is about to become one of those, or is one. */
-		if (g != NULL && g->consumers == NULL && g->streams == NULL && g->offsets.count == 0 && g->undecided.count == 0
-		    && g->pendings == 0)
+		if (g != NULL && g->consumers == NULL && g->streams == NULL && g->sharers == NULL && g->offsets.count == 0
+		    && g->undecided.count == 0 && g->pendings == 0)
 			coord_group_drop(g);
 		return;
 	}
@@ -278,6 +280,7 @@ apply_group(struct coord_groups *home, struct rk_str key, struct rk_str value, s
 		g = coord_group_make(home, k.group, COORD_GROUP_CLASSIC);
 	coord_consumers_free(g);
 	coord_streams_free(g);
+	coord_sharers_free(g);
 	coord_group_take_members(g, &v);
 }
 
@@ -290,7 +293,8 @@ apply(void *state, const struct coord_entry *e)
 
 	if (type == 0 || type == 1) {
 		coord_offset_apply(home, e);
-	} else if (coord_consumer_apply(home, type, e) || coord_streams_apply(home, type, e)) {
+	} else if (coord_consumer_apply(home, type, e) || coord_streams_apply(home, type, e)
+	    || coord_sharers_apply(home, type, e)) {
 		return;
 	} else if (type == GROUP_METADATA) {
 		rk_arena_init(&a, RECORD_MAX);
@@ -321,8 +325,9 @@ static void
 fire_gone(struct rk_timer *t, int64_t now_ms)
 {
 	struct coord_groups *home = rk_of(t, struct coord_groups, gone);
+	bool offsets = coord_offsets_forget_gone(home), states = coord_sharers_forget_gone(home);
 
-	if (!coord_offsets_forget_gone(home))
+	if (!offsets || !states)
 		rk_timer_set(home->all->timers, t, now_ms + AGAIN_MS);
 }
 
@@ -365,7 +370,7 @@ loaded(void *state)
 
 	rk_assert(!home->own);
 	for (struct coord_group *g = coord_group_next(home, NULL); g != NULL; g = coord_group_next(home, g)) {
-		coord_group_start_sessions(g), coord_consumers_start(g), coord_streams_start(g);
+		coord_group_start_sessions(g), coord_consumers_start(g), coord_streams_start(g), coord_sharers_start(g);
 		if (g->count > 0 && g->leader == NULL) /* its members were joining again when it became a classic one */
 			coord_group_prepare(g);
 	}
@@ -386,6 +391,7 @@ end(void *state, enum rk_err err)
 	for (struct coord_group *g = coord_group_next(home, NULL); g != NULL; g = after) {
 		after = coord_group_next(home, g);
 		coord_group_end(g, err);
+		coord_sharers_end(g, err);
 		coord_group_drop(g);
 	}
 	rk_map_free(&home->by_name);

@@ -9,6 +9,7 @@
  * Kafka's checks, in Kafka's order, with Kafka's error codes. */
 #ifndef COORD_GROUP_H
 #define COORD_GROUP_H
+#include "src/coord/assign.h"
 #include "src/coord/coord.h"
 
 struct kp_join_group_req;
@@ -37,6 +38,12 @@ struct kp_streams_group_heartbeat_res;
 struct kp_streams_group_describe_res_groups;
 struct kp_streams_group_topology_description_update_req;
 struct kp_streams_group_topology_description_update_res;
+struct kp_share_group_heartbeat_req;
+struct kp_share_group_heartbeat_res;
+struct kp_share_group_describe_res_groups;
+struct kp_alter_share_group_offsets_req;
+struct kp_alter_share_group_offsets_res;
+struct kp_delete_share_group_offsets_res;
 struct kp_create_topics_req;
 struct coord_group;
 
@@ -51,6 +58,7 @@ struct coord_group_asker {
 	uint64_t line;                /* of the newer heartbeats: the connection, another number for each, never 0 */
 	/* the group's */
 	struct coord_group_member *member; /* whose join or sync it is */
+	struct coord_group_asker **job;    /* where a job of a share group knows of it */
 	struct coord_write put;
 	void *res;
 	int16_t *code;                /* where the answer says that the write failed */
@@ -116,6 +124,22 @@ bool coord_streams_keeps_drawings(const struct conf *);
 bool coord_streams_draw(struct coord_shard *, struct coord_group_asker *,
     const struct kp_streams_group_topology_description_update_req *,
     struct kp_streams_group_topology_description_update_res *);
+/* Of share groups (KIP-932), as of the others. */
+rk_must_use enum rk_err coord_sharers_check_request(const struct kp_share_group_heartbeat_req *, struct rk_str *why);
+bool coord_sharers_heartbeat(struct coord_shard *, struct coord_group_asker *,
+    const struct kp_share_group_heartbeat_req *, struct kp_share_group_heartbeat_res *);
+void coord_sharers_undescribed(struct kp_share_group_describe_res_groups *, struct rk_str group, enum rk_err,
+    struct rk_str why);
+bool coord_sharers_describe(struct coord_shard *, struct coord_group_asker *, struct rk_str group,
+    struct kp_share_group_describe_res_groups *);
+/* The partitions in which it has a state; none of what is no share group. */
+struct coord_parts coord_sharers_partitions(struct coord_shard *, struct rk_str group, struct rk_arena *);
+/* Its offsets are set, and deleted. The answer has the request's rows, with the topics' ids: those without an error
+ * yet are to be done. */
+bool coord_sharers_alter(struct coord_shard *, struct coord_group_asker *,
+    const struct kp_alter_share_group_offsets_req *, struct kp_alter_share_group_offsets_res *);
+bool coord_sharers_forget(struct coord_shard *, struct coord_group_asker *, struct rk_str group,
+    struct kp_delete_share_group_offsets_res *);
 /* Walks a shard's groups for ListGroups: NULL first, NULL at the end. */
 struct coord_group *coord_group_walk(struct coord_shard *, struct coord_group *);
 void coord_group_list(const struct coord_group *, struct rk_arena *, struct kp_list_groups_res_groups *,

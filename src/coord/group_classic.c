@@ -702,7 +702,7 @@ coord_group_join(struct coord_shard *s, struct coord_group_asker *a, const struc
 	    || q->session_timeout_ms > conf->group_max_session_timeout_ms)
 		return refused(res, RK_INVALID_SESSION_TIMEOUT, q->member_id);
 	if (g != NULL && coord_ways(g)->join != NULL) {
-		if (coord_group_size(g) > 0)
+		if (coord_group_size(g) > 0 || coord_ways(g)->apart)
 			return coord_ways(g)->join(g, a, q, res);
 		enum rk_err err = make_way(g);
 		if (err != RK_OK)

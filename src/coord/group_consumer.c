@@ -219,6 +219,11 @@ coord_assignors_tell(const struct conf *c)
 		if (coord_assignor_named(rk_str_of(c->group_consumer_assignors.at[i])) == NULL)
 			rk_say(RK_WARN, "group.consumer.assignors names %s, which this broker does not have: groups that ask for it get "
 			    "another one. Take it out of the list; there are uniform and range.", c->group_consumer_assignors.at[i]);
+	for (uint32_t i = 0; i < c->group_share_assignors.count; i++)
+		if (strcmp(c->group_share_assignors.at[i], "simple") != 0
+		    && strcmp(c->group_share_assignors.at[i], "org.apache.kafka.coordinator.group.assignor.SimpleAssignor") != 0)
+			rk_say(RK_WARN, "group.share.assignors names %s, which this broker does not have: share groups are assigned "
+			    "by simple.", c->group_share_assignors.at[i]);
 }
 
 enum rk_err

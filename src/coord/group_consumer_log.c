@@ -1,5 +1,6 @@
 /* group_consumer_log.c - the state of a group of consumers, and the records that make it. */
 #include "src/coord/group_consumer.h"
+#include "src/coord/group_share.h"
 #include "src/coord/group_streams.h"
 #include "base/mem.h"
 
@@ -405,6 +406,7 @@ taken(struct coord_groups *home, struct rk_str name, bool value)
 	if (g == NULL)
 		g = coord_group_make(home, name, COORD_GROUP_CONSUMER);
 	coord_streams_free(g);
+	coord_sharers_free(g);
 	g->kind = COORD_GROUP_CONSUMER;
 	return coord_consumers_of(g);
 }

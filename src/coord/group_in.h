@@ -6,7 +6,9 @@
 #include "src/coord/inside.h"
 
 /* simple: offsets alone */
-enum coord_group_kind { COORD_GROUP_SIMPLE, COORD_GROUP_CLASSIC, COORD_GROUP_CONSUMER, COORD_GROUP_STREAMS };
+enum coord_group_kind {
+	COORD_GROUP_SIMPLE, COORD_GROUP_CLASSIC, COORD_GROUP_CONSUMER, COORD_GROUP_STREAMS, COORD_GROUP_SHARE
+};
 /* Protocols, and by how many members each is known: group_known.c. Zeroed it is empty. */
 struct coord_known {
 	struct rk_map by_name;
@@ -88,6 +90,7 @@ struct coord_group {
 	struct rk_map undecided;     /* of coord_offset: of open transactions, of each its own */
 	struct coord_consumers *consumers; /* of a group of consumers (group_consumer.h); else NULL */
 	struct coord_streams *streams;     /* of a streams group (group_streams.h); else NULL */
+	struct coord_sharers *sharers;     /* of a share group (group_share.h); else NULL */
 };
 
 /* --- group_ways.c: what each kind of groups does in a way of its own. Whoever is not of a kind's own files asks here
@@ -96,6 +99,7 @@ struct coord_ways {
 	const char *type;          /* as ListGroups has it */
 	const char *protocol_type; /* NULL: what its members said */
 	bool classic;              /* it is of the classic protocol: DescribeGroups tells of it */
+	bool apart;                /* it has no offsets, does not expire, and does not make way for another kind */
 	const char *(*state)(const struct coord_group *);
 	/* Members of the classic protocol. join NULL: it is a group of theirs, or becomes one. */
 	bool (*join)(struct coord_group *, struct coord_group_asker *, const struct kp_join_group_req *,
@@ -115,6 +119,8 @@ struct coord_ways {
 	int64_t (*idle_ms)(const struct coord_group *, const struct coord_offset *);
 	/* Tombstones of the group itself, when nobody is in it; at most 4. NULL: offsets are all that it is. */
 	int (*tombstones)(const struct coord_group *, struct kp_pair *, struct rk_arena *);
+	/* Deletes it when nobody is in it, and wakes the asker's put. NULL: coord_group_erase is all. */
+	enum rk_err (*delete)(struct coord_group *, struct coord_group_asker *);
 	/* What must hold whenever nothing is being decided; dear: all that is known of it, however long that takes. */
 	void (*check)(const struct coord_group *, bool dear);
 };
@@ -222,4 +228,6 @@ bool coord_offset_gone(const struct coord_offset *);
 bool coord_offsets_forget_gone(struct coord_groups *); /* writes tombstones; false: some are left for another time */
 /* Tombstones of all its offsets and of the group itself; count is added to. */
 void coord_offset_tombstones(const struct coord_group *, struct rk_arena *, struct kp_pair *, int32_t *count);
+/* Writes them, and drops the group; w as for coord_shard_write. */
+rk_must_use enum rk_err coord_group_erase(struct coord_group *, struct rk_arena *, struct coord_write *w);
 #endif

@@ -6,6 +6,7 @@
  * Work and text are bounded: so many committed offsets are looked at in a scrape, the others are counted; no log is
  * opened or read. The names are those of the widespread exporters. A group's name that Prometheus would not take, or
  * that is very long, is counted, too, and not shown. */
+#include "src/coord/group_share.h"
 #include "src/coord/group_streams.h"
 #include "src/coord/ends.h"
 #include "base/mem.h"
@@ -240,6 +241,61 @@ streams(const struct coord *coord, struct rk_out *out)
 	    coord_all_of(coord)->streams_epochs);
 }
 
+/* Lines of one share group; returns how many partitions they are of. */
+static int32_t
+share_lines(const struct coord_group *g, const struct coord_share_look *l, int32_t most, struct rk_out *out)
+{
+	char text[64];
+	int32_t n = 0;
+
+	rk_assert(showable(g->name));
+	for (int32_t i = 0; l != NULL && i < l->parts.count && n < most; i++) {
+		const struct coord_part *p = &l->parts.at[i];
+		const struct core_topic *t = core_topic_of(g->home->core, p->topic);
+		if (t == NULL || l->stand[i].lag == -1 || !coord_parts_find(&g->sharers->states.ready, p->topic, p->index))
+			continue;
+		label(out, "rookery_share_group_lag{group", g->name);
+		label(out, ",topic", t->name);
+		snprintf(text, sizeof text, ",partition=\"%" PRId32 "\"} %" PRId64 "\n", p->index, l->stand[i].lag);
+		put(out, text);
+		n++;
+	}
+	rk_assert(n <= most);
+	return n;
+}
+
+/* The lag of a share group is what the share coordinators and the leaders told after the scrape before. */
+static void
+shares(const struct coord *coord, struct rk_out *out)
+{
+	uint64_t count[2] = { 0 }, unknown = 0;
+	int32_t room = SEEN_MAX;
+	char text[200];
+
+	head(out, "rookery_share_group_lag", "Records that the share group has not finished, as of the scrape before.");
+	for (struct walk w = start(coord, 0); next_group(&w);) {
+		struct coord_sharers *k = w.group->sharers;
+		if (k == NULL)
+			continue;
+		int32_t most = showable(w.group->name) ? rk_min(room, k->states.ready.count) : 0;
+		count[k->count > 0]++;
+		unknown += (uint64_t)k->states.ready.count;
+		room -= most;
+		if (most > 0)
+			unknown -= (uint64_t)share_lines(w.group, coord_sharers_watch(k, most), most, out);
+		else
+			coord_sharers_unwatch(k);
+	}
+	rk_assert(room >= 0);
+	total(out, "rookery_share_group_lag_unknown", "Partitions of share groups whose lag is not shown.", unknown);
+	head(out, "rookery_share_groups", "Share groups coordinated here, by state.");
+	snprintf(text, sizeof text, "rookery_share_groups{state=\"empty\"} %" PRIu64 "\n"
+	    "rookery_share_groups{state=\"stable\"} %" PRIu64 "\n", count[0], count[1]);
+	put(out, text);
+	total(out, "rookery_share_group_rebalances_total", "Times the epoch of a share group has risen here.",
+	    coord_all_of(coord)->share_epochs);
+}
+
 void
 coord_group_metrics(const struct coord *coord, int64_t now_ms, struct rk_out *out)
 {
@@ -250,6 +306,7 @@ coord_group_metrics(const struct coord *coord, int64_t now_ms, struct rk_out *ou
 
 	members(coord, out);
 	streams(coord, out);
+	shares(coord, out);
 	head(out, at, "The offset that the group has committed.");
 	for (w = start(coord, now_ms); next_shown(&w);)
 		line(out, at, &w, w.offset->offset, -1);

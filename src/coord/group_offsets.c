@@ -603,7 +603,7 @@ coord_group_delete_offsets(struct coord_shard *s, struct coord_group_asker *a, s
 {
 	struct coord_groups *home = coord_shard_state(s);
 	struct coord_group *g = coord_group_get(home, name);
-	enum rk_err err = g == NULL ? RK_GROUP_ID_NOT_FOUND
+	enum rk_err err = g == NULL || coord_ways(g)->apart ? RK_GROUP_ID_NOT_FOUND
 	    : g->count > 0 && !rk_str_is(g->protocol_type, "consumer") ? RK_NON_EMPTY_GROUP : RK_OK;
 	struct kp_pair *r;
 	int32_t n = 0;
@@ -629,13 +629,27 @@ coord_group_delete_offsets(struct coord_shard *s, struct coord_group_asker *a, s
 	return false;
 }
 
+enum rk_err
+coord_group_erase(struct coord_group *g, struct rk_arena *a, struct coord_write *w)
+{
+	struct kp_pair *r = rk_arena_get(a, g->offsets.count + g->undecided.count + 4, sizeof *r);
+	int32_t n = 0;
+
+	rk_assert(coord_group_size(g) == 0);
+	if (r == NULL)
+		return RK_UNKNOWN_SERVER_ERROR;
+	coord_offset_tombstones(g, a, r, &n);
+	enum rk_err err = coord_group_write(g->home, r, n, w);
+	if (err == RK_OK)
+		coord_group_drop(g);
+	return err;
+}
+
 bool
 coord_group_delete(struct coord_shard *s, struct coord_group_asker *a, struct rk_str name,
     struct kp_delete_groups_res_results *res)
 {
-	struct coord_groups *home = coord_shard_state(s);
-	struct coord_group *g = coord_group_get(home, name);
-	int32_t n = 0;
+	struct coord_group *g = coord_group_get(coord_shard_state(s), name);
 
 	a->res = res;
 	a->member = NULL;
@@ -645,18 +659,10 @@ coord_group_delete(struct coord_shard *s, struct coord_group_asker *a, struct rk
 		res->error_code = rk_err_wire(g == NULL ? RK_GROUP_ID_NOT_FOUND : RK_NON_EMPTY_GROUP);
 		return false;
 	}
-	struct kp_pair *r = rk_arena_get(a->arena, g->offsets.count + g->undecided.count + 4, sizeof *r);
-	if (r == NULL) {
-		res->error_code = rk_err_wire(RK_UNKNOWN_SERVER_ERROR);
-		return false;
-	}
-	coord_offset_tombstones(g, a->arena, r, &n);
 	a->put.done = deleted;
-	enum rk_err err = coord_group_write(home, r, n, &a->put);
-	if (err == RK_OK)
-		coord_group_drop(g);
-	else
-		res->error_code = rk_err_wire(err);
+	enum rk_err err = coord_ways(g)->delete != NULL ? coord_ways(g)->delete(g, a)
+	    : coord_group_erase(g, a->arena, &a->put);
+	res->error_code = rk_err_wire(err);
 	return err == RK_OK;
 }
 
@@ -714,7 +720,8 @@ coord_offsets_expire(struct coord_groups *home)
 
 	for (struct coord_group *g = coord_group_next(home, NULL); g != NULL; g = after) {
 		after = coord_group_next(home, g);
-		expire_group(g, wall);
+		if (!coord_ways(g)->apart)
+			expire_group(g, wall);
 	}
 }
 

@@ -202,8 +202,6 @@ void coord_streams_endpoints(const struct coord_streams_turn *, struct kp_stream
 void coord_streams_missing(const struct coord_topology *, struct rk_arena *, struct kp_create_topics_req *);
 /* Is the member that is being answered to bring the topology's description? Then no other is for a while. */
 bool coord_streams_wants_drawing(struct coord_streams *, struct rk_arena *);
-bool coord_streams_join(struct coord_group *, struct coord_group_asker *, const struct kp_join_group_req *,
-    struct kp_join_group_res *);
 enum rk_err coord_streams_may_commit(struct coord_group *, const struct kp_offset_commit_req *, int16_t version,
     bool in_txn);
 enum rk_err coord_streams_may_commit_part(const struct coord_group *, struct rk_str id, int32_t epoch,

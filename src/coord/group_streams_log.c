@@ -4,6 +4,7 @@
  * before the topology. */
 #include "base/mem.h"
 #include "src/coord/group_consumer.h"
+#include "src/coord/group_share.h"
 #include "src/coord/group_streams.h"
 
 enum { ARENA_MAX = 256 << 20 };
@@ -327,6 +328,7 @@ taken(struct coord_groups *home, struct rk_str name)
 	if (g->kind != COORD_GROUP_STREAMS) {
 		coord_group_end_classic(g);
 		coord_consumers_free(g);
+		coord_sharers_free(g);
 		coord_streams_of(g);
 		g->kind = COORD_GROUP_STREAMS;
 	}

@@ -213,18 +213,7 @@ coord_streams_missing(const struct coord_topology *y, struct rk_arena *a, struct
 	rk_assert(a->over || q->topics.len > 0);
 }
 
-/* --- other protocols, and offsets */
-bool
-coord_streams_join(struct coord_group *g, struct coord_group_asker *a, const struct kp_join_group_req *q,
-    struct kp_join_group_res *res)
-{
-	rk_assert(g->streams->count > 0 && rk_str_eq(g->name, q->group_id));
-	rk_assert(a->res == res);
-	res->error_code = rk_err_wire(RK_INCONSISTENT_GROUP_PROTOCOL);
-	res->member_id = rk_lit("");
-	return false;
-}
-
+/* --- offsets */
 enum rk_err
 coord_streams_may_commit(struct coord_group *g, const struct kp_offset_commit_req *q, int16_t version, bool in_txn)
 {

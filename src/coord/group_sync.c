@@ -330,6 +330,9 @@ coord_group_forget(struct coord_group_asker *a)
 	if (m != NULL && m->sync == a)
 		m->sync = NULL;
 	a->member = NULL;
+	if (a->job != NULL)
+		*a->job = NULL;
+	a->job = NULL;
 	if (a->put.all != NULL)
 		coord_write_forget(&a->put);
 	rk_assert(a->member == NULL);

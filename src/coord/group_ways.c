@@ -1,6 +1,8 @@
 /* group_ways.c - the kinds of groups, a row each: see group_in.h. */
+#include "protocol/gen/join_group.h"
 #include "protocol/gen/offset_commit.h"
 #include "src/coord/group_consumer.h"
+#include "src/coord/group_share.h"
 #include "src/coord/group_streams.h"
 
 /* --- the classic protocol, and groups of which there are offsets alone */
@@ -48,6 +50,25 @@ unread_idle(const struct coord_group *g, const struct coord_offset *o)
 	return coord_ways(g)->subscribed(g, o->topic) ? -1 : o->commit_ms;
 }
 
+/* --- kinds that have no classic members, or no offsets */
+static enum rk_err
+never_commits(struct coord_group *g, const struct kp_offset_commit_req *q, int16_t version, bool in_txn)
+{
+	(void)g, (void)q, (void)version, (void)in_txn;
+	return RK_GROUP_ID_NOT_FOUND;
+}
+
+static bool
+never_joins(struct coord_group *g, struct coord_group_asker *a, const struct kp_join_group_req *q,
+    struct kp_join_group_res *res)
+{
+	rk_assert(rk_str_eq(g->name, q->group_id));
+	rk_assert(a->res == res);
+	res->error_code = rk_err_wire(RK_INCONSISTENT_GROUP_PROTOCOL);
+	res->member_id = rk_lit("");
+	return false;
+}
+
 static const struct coord_ways ways[] = {
 	[COORD_GROUP_SIMPLE] = { .type = "classic", .classic = true, .state = classic_state, .sync = coord_classic_sync,
 		.heartbeat = coord_classic_heartbeat, .leave = coord_classic_leave, .may_commit = coord_classic_may_commit,
@@ -64,11 +85,15 @@ static const struct coord_ways ways[] = {
 		.check = coord_consumers_check },
 	/* It has no classic members: those ways find nobody. */
 	[COORD_GROUP_STREAMS] = { .type = "streams", .protocol_type = "streams", .state = coord_streams_state,
-		.join = coord_streams_join, .sync = coord_classic_sync, .heartbeat = coord_classic_heartbeat,
+		.join = never_joins, .sync = coord_classic_sync, .heartbeat = coord_classic_heartbeat,
 		.leave = coord_classic_leave, .may_commit = coord_streams_may_commit,
 		.may_commit_part = coord_streams_may_commit_part, .may_fetch = coord_streams_may_fetch,
 		.subscribed = coord_streams_reads, .idle_ms = unread_idle, .tombstones = coord_streams_tombstones,
 		.check = coord_streams_check },
+	[COORD_GROUP_SHARE] = { .type = "share", .protocol_type = "share", .apart = true, .state = coord_sharers_state,
+		.join = never_joins, .sync = coord_classic_sync, .heartbeat = coord_classic_heartbeat,
+		.leave = coord_classic_leave, .may_commit = never_commits, .tombstones = coord_sharers_tombstones,
+		.delete = coord_sharers_delete, .check = coord_sharers_check },
 };
 
 const struct coord_ways *

@@ -19,10 +19,12 @@ struct coord_all {
 	struct rk_map group_confs; /* of groups that have configs of their own (group_conf.c) */
 	struct rk_map ends;        /* of coord_end (ends.h) */
 	struct rk_list ends_due;
+	void (*ask_ends)(void *), *ends_asker;
 	struct rk_list decided;    /* shards with decisions of this round */
 	const struct coord_share_world *share; /* share.h; NULL: nobody carries asks */
 	struct coord_queues *queues;           /* queue.h; NULL: there are none */
 	uint64_t streams_epochs;   /* how often the epoch of a streams group has risen here */
+	uint64_t share_epochs;     /* that of a share group */
 	bool writing;              /* a shard's record is being appended */
 	bool configured;           /* the configs were read once */
 };

@@ -131,9 +131,20 @@ node_lag_ask(struct node *n)
 	}
 }
 
+/* A client waits for a share group's lag. */
+static void
+hurry(void *arg)
+{
+	struct node *n = arg;
+
+	n->lag->asked_ms = INT64_MIN / 2;
+	node_lag_ask(n);
+}
+
 void
 node_lag_open(struct node *n)
 {
+	coord_ends_asker(n->core, hurry, n);
 	n->lag = rk_new(struct node_lag);
 	rk_list_init(&n->lag->letters);
 	n->lag->asked_ms = INT64_MIN / 2;
@@ -144,6 +155,7 @@ node_lag_close(struct node *n)
 {
 	if (n->lag == NULL)
 		return;
+	coord_ends_asker(n->core, NULL, NULL);
 	while (!rk_list_empty(&n->lag->letters)) {
 		struct letter *l = rk_of(n->lag->letters.next, struct letter, link);
 		node_ask_forget(&l->ask);

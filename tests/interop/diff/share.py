@@ -194,7 +194,7 @@ def bad(r):
         for name, q in {"no groups": [], "no such group": [where(g)], "no name": [where("")], "no name, a topic": [where("", (t, [0]))], "no topics": [{"GroupId": g, "Topics": []}], "no state": [where(g, (t, [0, 1]))],
                         "no partitions": [where(g, (t, []))], "no such partition": [where(g, (t, [0, 7]))], "a partition below 0": [where(g, (t, [-1]))], "no such topic": [where(g, (r.n("nope"), [0, 1]), (t, [0]))],
                         "no such topic alone": [where(g, (r.n("nope"), [0]))], "a group twice": [where(g, (t, [0])), where(g, (t, [1]))]}.items():
-            ask(r, name, WHERE, v, {"Groups": q})
+            ask(r, name, WHERE, v, {"Groups": q}, timeout=3)
     for name, q in {"no name": named("", t), "no such group": named(g, t), "no topics": named(g), "no such topic": named(g, r.n("nope"))}.items():
         ask(r, name, FORGET, 0, q)
     ask(r, "no name", ALTER, 0, starts("", (t, [(0, 0)])))
@@ -273,16 +273,20 @@ def offsets(r):
     alter("a new group", (t, [(0, 2)])), s.told(), s.offsets(), s.offsets((t, [0, 1]), (u, [0])), s.written()
     alter("again, and more", (t, [(0, 100), (1, 0)]), (u, [(0, -1)])), s.told(), s.offsets(), s.written()
     alter("unknown ones", (t, [(0, 4), (9, 0)]), (nope, [(0, 0)])), s.offsets(), s.written()
-    alter("only unknown ones", (nope, [(0, 0)])), alter("no topics"), alter("no partitions", (t, [])), s.written()
-    alter("a partition below 0", (t, [(-1, 0)])), s.written()
+    alter("only unknown ones", (nope, [(0, 0)])), alter("no topics"), s.written()
     alter("an offset below -1", (t, [(0, -5)])), s.offsets(), s.written()
-    s.beat("0", 0, [t]), s.initialised(4), s.beat("0"), s.beat("0", -1), s.written()
+    s.beat("0", 0, [t]), s.initialised(4), s.beat("0"), s.offsets(), s.beat("0", -1), s.written()
     s.do("one", FORGET, 0, named(s.g, t)), s.offsets(), s.written()
     s.do("again", FORGET, 0, named(s.g, t)), s.do("none", FORGET, 0, named(s.g)), s.written()
     s.do("known and unknown", FORGET, 0, named(s.g, u, nope, t)), s.offsets(), s.told(), s.written()
     s.beat("0", 0, [u]), s.initialised(1), s.beat("0"), s.written()
     s = Story(r, "nothing altered")
     alter("no topics"), s.told(), s.written(), s.delete(), s.written()
+    alter("one", (u, [(0, 0)])), s.do("one", FORGET, 0, named(s.g, u)), s.written(), s.delete(), s.written()
+    s.beat("0", 0, [nope]), s.beat("0", -1), s.do("of a group without state", FORGET, 0, named(s.g, u, nope)), s.written()
+    alter("no partitions", (t, [])), alter("a partition below 0", (t, [(-1, 0)]))
+    s = Story(r, "twice")
+    alter("a partition", (t, [(1, 1), (1, 2)])), s.offsets((t, [1, 1]), (t, [1])), s.do("a topic", FORGET, 0, named(s.g, t, t))
 
 
 def others(r):
