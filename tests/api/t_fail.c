@@ -5,6 +5,7 @@
 #include "protocol/gen/delete_topics.h"
 #include "protocol/gen/incremental_alter_configs.h"
 #include "protocol/gen/keys.h"
+#include "protocol/gen/read_share_group_state_summary.h"
 #include "protocol/gen/update_features.h"
 #include "src/access/acl.h"
 #include "src/api/may.h"
@@ -141,6 +142,27 @@ START_TEST(users_of_both_lists_hear_of_it)
 }
 END_TEST
 
+START_TEST(who_is_no_broker_hears_so_of_each_share_partition)
+{
+	struct kp_read_share_group_state_summary_req *q = asked(KP_READ_SHARE_GROUP_STATE_SUMMARY, 1);
+	struct kp_read_share_group_state_summary_res *a = call.res;
+	struct kp_read_share_group_state_summary_req_topics_partitions p[] = { { 4, 9 }, { 2, 9 } };
+	struct kp_read_share_group_state_summary_req_topics t[] = { { { { 1 } }, { p, 0 } }, { { { 2 } }, { p, 2 } } };
+
+	q->topics.at = t;
+	q->topics.len = 2;
+	api_deny(&call);
+	ck_assert(a->results.len == 2 && a->results.at[0].partitions.len == 0 && a->results.at[1].topic_id.id[0] == 2);
+	ck_assert_int_eq(a->results.at[1].partitions.len, 2);
+	for (int i = 0; i < 2; i++) {
+		const struct kp_read_share_group_state_summary_res_results_partitions *o = &a->results.at[1].partitions.at[i];
+		ck_assert(o->partition == p[i].partition && o->error_code == 31 && o->leader_epoch == 0);
+		ck_assert(rk_str_is(o->error_message, rk_err_text(RK_CLUSTER_AUTHORIZATION_FAILED)));
+	}
+	writes();
+}
+END_TEST
+
 /* Whatever the active controller serves can be refused, in every version. */
 START_TEST(every_row_for_the_controller_can_be_refused)
 {
@@ -252,6 +274,7 @@ main(void)
 	tcase_add_test(c, each_resource_carries_the_error);
 	tcase_add_test(c, one_error_says_it_for_all_where_there_is_one);
 	tcase_add_test(c, users_of_both_lists_hear_of_it);
+	tcase_add_test(c, who_is_no_broker_hears_so_of_each_share_partition);
 	tcase_add_test(c, every_row_for_the_controller_can_be_refused);
 	tcase_add_test(c, clients_may_send_on_what_they_may_ask_a_broker);
 	tcase_add_test(c, what_succeeded_is_refused_and_what_failed_keeps_its_reason);

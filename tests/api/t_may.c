@@ -5,16 +5,20 @@
  * from its schema: a field's name says what belongs there. Then come the rules that a row cannot have. */
 #include "protocol/desc.h"
 #include "protocol/gen/add_partitions_to_txn.h"
+#include "protocol/gen/alter_share_group_offsets.h"
 #include "protocol/gen/consumer_group_describe.h"
 #include "protocol/gen/consumer_group_heartbeat.h"
 #include "protocol/gen/create_topics.h"
+#include "protocol/gen/delete_share_group_offsets.h"
 #include "protocol/gen/delete_topics.h"
 #include "protocol/gen/describe_cluster.h"
 #include "protocol/gen/describe_groups.h"
+#include "protocol/gen/describe_share_group_offsets.h"
 #include "protocol/gen/describe_topic_partitions.h"
 #include "protocol/gen/describe_transactions.h"
 #include "protocol/gen/envelope.h"
 #include "protocol/gen/fetch.h"
+#include "protocol/gen/find_coordinator.h"
 #include "protocol/gen/incremental_alter_configs.h"
 #include "protocol/gen/init_producer_id.h"
 #include "protocol/gen/keys.h"
@@ -24,6 +28,10 @@
 #include "protocol/gen/offset_commit.h"
 #include "protocol/gen/offset_fetch.h"
 #include "protocol/gen/produce.h"
+#include "protocol/gen/share_acknowledge.h"
+#include "protocol/gen/share_fetch.h"
+#include "protocol/gen/share_group_describe.h"
+#include "protocol/gen/share_group_heartbeat.h"
 #include "protocol/gen/streams_group_describe.h"
 #include "src/access/acl.h"
 #include "src/api/api.h"
@@ -172,7 +180,7 @@ say(void *arg, enum rk_level level, const char *line)
 static void
 start(void)
 {
-	sim_format_streams = true;
+	sim_format_streams = sim_format_share = true;
 	one_start(say);
 	furnish();
 	nobody();
@@ -198,7 +206,7 @@ word_for(const char *field)
 		{ "resource_name", "t" }, { "subscribed_topic_names", "t" }, { "group_id", "g" }, { "group_ids", "g" },
 		{ "groups", "g" }, { "groups_names", "g" }, { "key", "g" }, { "coordinator_keys", "g" },
 		{ "transactional_id", "x" }, { "transactional_ids", "x" }, { "v3_and_below_transactional_id", "x" },
-		{ "protocol_type", "consumer" }, { "protocol_name", "range" } };
+		{ "member_id", "m" }, { "protocol_type", "consumer" }, { "protocol_name", "range" } };
 
 	for (size_t i = 0; i < rk_countof(words); i++)
 		if (strcmp(words[i].field, field) == 0)
@@ -360,6 +368,8 @@ static const struct rule rules[] = {
 	{ KP_INCREMENTAL_ALTER_CONFIGS, 0, 99, { TOPIC_TO(ALTER_CONFIGS) } },
 	{ KP_OFFSET_DELETE, 0, 99, { GROUP_TO(DELETE), TOPIC_TO(READ) } },
 	{ KP_CONSUMER_GROUP_HEARTBEAT, 0, 99, { GROUP_TO(READ), TOPIC_TO(DESCRIBE) } },
+	{ KP_SHARE_GROUP_HEARTBEAT, 0, 99, { GROUP_TO(READ), TOPIC_TO(DESCRIBE) } },
+	{ KP_DESCRIBE_SHARE_GROUP_OFFSETS, 0, 99, { GROUP_TO(DESCRIBE), TOPIC_TO(DESCRIBE) } },
 	{ KP_DESCRIBE_LOG_DIRS, 0, 2, { { 0, 0 } } }, /* it has no field for the error yet, and no directories */
 	/* What they list is left out: claims of its own. */
 	{ KP_LIST_GROUPS, 0, 99, { { 0, 0 } } },
@@ -866,6 +876,130 @@ START_TEST(why_an_internal_topic_was_refused_is_told_for_a_while)
 }
 END_TEST
 
+/* --- share groups */
+
+static const struct kp_share_group_heartbeat_res *
+share(int32_t epoch)
+{
+	struct rk_str names[] = { rk_lit("t"), rk_lit("secret") };
+	struct kp_share_group_heartbeat_req q = { rk_lit("q"), rk_lit("m"), epoch, RK_STR_NULL, { names, 2 } };
+	const struct kp_share_group_heartbeat_res *r = one_ask(BROKER, KP_SHARE_GROUP_HEARTBEAT, 1, &q);
+
+	ck_assert(r != NULL);
+	return r;
+}
+
+/* The group q reads t and secret. */
+static void
+share_both(void)
+{
+	everybody();
+	ck_assert_int_eq(share(0)->error_code, 0);
+	one_pass(2 * ONE_SECOND);
+	ck_assert_int_eq(share(0)->assignment->topic_partitions.len, 2);
+	nobody();
+}
+
+static const struct kp_share_fetch_res *
+share_fetch(int32_t epoch)
+{
+	struct kp_share_fetch_req_topics_partitions p = { .partition_index = 0 };
+	struct kp_share_fetch_req_topics t = { topic_id, { &p, 1 } };
+	struct kp_share_fetch_req q = { .group_id = rk_lit("q"), .member_id = rk_lit("m"), .share_session_epoch = epoch,
+		.max_bytes = 1 << 20, .max_records = 10, .batch_size = 10, .topics = { &t, 1 } };
+
+	return one_ask(BROKER, KP_SHARE_FETCH, 2, &q);
+}
+
+START_TEST(a_share_session_is_asked_for_its_topics_each_time)
+{
+	int8_t accept = 1;
+	struct kp_share_acknowledge_req_topics_partitions_acknowledgement_batches one = { 0, 0, { &accept, 1 } };
+	struct kp_share_acknowledge_req_topics_partitions p = { 0, { &one, 1 } };
+	struct kp_share_acknowledge_req_topics t = { topic_id, { &p, 1 } };
+	struct kp_share_acknowledge_req q = { rk_lit("q"), rk_lit("m"), 2, false, { &t, 1 } };
+
+	share_both();
+	grant(ACCESS_READ, ACCESS_GROUP, "q");
+	grant(ACCESS_READ, ACCESS_TOPIC, "t");
+	const struct kp_share_fetch_res *r = share_fetch(0);
+	ck_assert(r->error_code == 0 && errors_of(KP_SHARE_FETCH, r).denials == 0);
+	nobody();
+	grant(ACCESS_READ, ACCESS_GROUP, "q");
+	ck_assert_uint_eq(errors_of(KP_SHARE_FETCH, share_fetch(1)).denied[TOPIC_DENIED], 1);
+	ck_assert_uint_eq(errors_of(KP_SHARE_ACKNOWLEDGE, one_ask(BROKER, KP_SHARE_ACKNOWLEDGE, 2,
+	    &q)).denied[TOPIC_DENIED], 1);
+}
+END_TEST
+
+START_TEST(a_share_group_tells_nothing_of_topics_that_may_not_be_described)
+{
+	struct rk_str group = rk_lit("q");
+	struct kp_share_group_describe_req d = { .group_ids = { &group, 1 } };
+	struct kp_describe_share_group_offsets_req_groups g = { group, { NULL, -1 } };
+	struct kp_describe_share_group_offsets_req o = { .groups = { &g, 1 } };
+
+	share_both();
+	grant(ACCESS_READ, ACCESS_GROUP, "q");
+	grant(ACCESS_DESCRIBE, ACCESS_TOPIC, "t");
+	ck_assert_int_eq(share(0)->error_code, TOPIC_DENIED);
+	const struct kp_share_group_describe_res *r = one_ask(BROKER, KP_SHARE_GROUP_DESCRIBE, 1, &d);
+	ck_assert(r->groups.at[0].error_code == TOPIC_DENIED && r->groups.at[0].members.len == 0 && !one_said("secret"));
+	const struct kp_describe_share_group_offsets_res *at = one_ask(BROKER, KP_DESCRIBE_SHARE_GROUP_OFFSETS, 1, &o);
+	ck_assert(at->groups.at[0].topics.len == 1 && !one_said("secret"));
+}
+END_TEST
+
+START_TEST(where_a_share_group_stands_is_changed_by_who_may_read_the_topic)
+{
+	struct kp_alter_share_group_offsets_req_topics_partitions p = { 0, 0 };
+	struct kp_alter_share_group_offsets_req_topics t = { rk_lit("t"), { &p, 1 } };
+	struct kp_alter_share_group_offsets_req alter = { rk_lit("q"), { &t, 1 } };
+	struct kp_delete_share_group_offsets_req_topics name = { rk_lit("t") };
+	struct kp_delete_share_group_offsets_req forget = { rk_lit("q"), { &name, 1 } };
+
+	share_both();
+	everybody();
+	ck_assert_int_eq(share(-1)->error_code, 0);
+	nobody();
+	grant(ACCESS_READ, ACCESS_GROUP, "q");
+	grant(ACCESS_DELETE, ACCESS_GROUP, "q");
+	for (int denied = 1; denied >= 0; denied--) {
+		const void *r = one_ask(BROKER, KP_ALTER_SHARE_GROUP_OFFSETS, 0, &alter);
+		ck_assert_uint_eq(errors_of(KP_ALTER_SHARE_GROUP_OFFSETS, r).denied[TOPIC_DENIED], denied);
+		r = one_ask(BROKER, KP_DELETE_SHARE_GROUP_OFFSETS, 0, &forget);
+		ck_assert_uint_eq(errors_of(KP_DELETE_SHARE_GROUP_OFFSETS, r).denied[TOPIC_DENIED], denied);
+		grant(ACCESS_READ, ACCESS_TOPIC, "t");
+	}
+}
+END_TEST
+
+START_TEST(only_brokers_find_a_share_coordinator)
+{
+	struct rk_str name = rk_lit("q:AgICAgICAgICAgICAgICAg:0");
+	struct kp_find_coordinator_req q = { .key_type = 2, .coordinator_keys = { &name, 1 } };
+	uint64_t before = one_state();
+
+	grant(ACCESS_DESCRIBE, ACCESS_GROUP, "*");
+	ck_assert_uint_eq(errors_of(KP_FIND_COORDINATOR, one_ask(BROKER, KP_FIND_COORDINATOR, 6,
+	    &q)).denied[CLUSTER_DENIED], 1);
+	one_pass(ONE_SECOND);
+	ck_assert(one_state() == before);
+	grant(ACCESS_CLUSTER_ACTION, ACCESS_CLUSTER, "kafka-cluster");
+	ck_assert_uint_eq(errors_of(KP_FIND_COORDINATOR, one_ask(BROKER, KP_FIND_COORDINATOR, 6, &q)).denials, 0);
+}
+END_TEST
+
+START_TEST(without_their_feature_there_are_no_share_groups)
+{
+	stop();
+	sim_format_share = false;
+	one_start(say);
+	ck_assert_int_eq(share(0)->error_code, rk_err_wire(RK_UNSUPPORTED_VERSION));
+	ck_assert_int_eq(share_fetch(0)->error_code, rk_err_wire(RK_UNSUPPORTED_VERSION));
+}
+END_TEST
+
 /* --- authorized operations */
 
 static int32_t
@@ -1067,6 +1201,11 @@ main(void)
 		internal_topics_are_made_for_who_may_create_them_all,
 		why_an_internal_topic_was_refused_is_told_for_a_while,
 		without_its_feature_there_are_no_streams_groups,
+		a_share_session_is_asked_for_its_topics_each_time,
+		a_share_group_tells_nothing_of_topics_that_may_not_be_described,
+		where_a_share_group_stands_is_changed_by_who_may_read_the_topic,
+		only_brokers_find_a_share_coordinator,
+		without_their_feature_there_are_no_share_groups,
 		the_operations_told_are_those_allowed,
 		a_request_that_is_sent_on_has_the_rights_of_the_client_behind_it,
 		a_controller_has_words_where_a_broker_has_none,

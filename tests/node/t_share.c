@@ -1,10 +1,12 @@
 /* t_share.c - claims about the way to the share coordinator and to the topics of dead letters, in a whole node. The way
  * to other brokers is cluster_sim's to try. */
 #include <check.h>
+#include "protocol/gen/alter_client_quotas.h"
 #include "protocol/gen/create_topics.h"
 #include "protocol/gen/find_coordinator.h"
 #include "protocol/gen/initialize_share_group_state.h"
 #include "protocol/gen/keys.h"
+#include "protocol/gen/share_fetch.h"
 #include "protocol/gen/write_share_group_state.h"
 #include "src/node/share.h"
 #include "tests/claim.h"
@@ -47,6 +49,7 @@ make_topic(const char *name, int32_t partitions)
 static void
 begin(void)
 {
+	sim_format_share = true;
 	one_start(say);
 	topic = make_topic("t", PARTS);
 	memset(asker, 0, sizeof asker);
@@ -306,6 +309,41 @@ START_TEST(a_dead_letter_that_cannot_arrive_is_given_up)
 }
 END_TEST
 
+/* --- quotas */
+START_TEST(a_share_consumer_has_no_more_than_its_quota_and_loses_no_delivery_by_it)
+{
+	struct kp_alter_client_quotas_req_entries_entity who = { rk_lit("client-id"), rk_lit("app") };
+	struct kp_alter_client_quotas_req_entries_ops op = { rk_lit("consumer_byte_rate"), 100, false };
+	struct kp_alter_client_quotas_req_entries entry = { { &who, 1 }, { &op, 1 } };
+	struct kp_share_fetch_req_topics_partitions p = { .partition_index = 0 };
+	struct kp_share_fetch_req_topics t = { topic, { &p, 1 } };
+	struct kp_share_fetch_req q = { .group_id = rk_lit("g"), .member_id = rk_lit("m"), .max_wait_ms = 100, .min_bytes = 1,
+		.max_bytes = 1 << 20, .max_records = 2, .batch_size = 2, .topics = { &t, 1 } };
+	int64_t next = 0, bytes = 0, throttled = 0;
+
+	ask(0, COORD_SHARE_INIT, 0, 0);
+	for (int i = 0; i < 40; i++)
+		post("t", 0, false), later(100);
+	ck_assert_ptr_nonnull(one_ask(ONE_BROKER, KP_ALTER_CLIENT_QUOTAS, 1,
+	    &(struct kp_alter_client_quotas_req){ { &entry, 1 }, false }));
+	for (int64_t began_ms = one_wall_ms(); one_wall_ms() < began_ms + 15000; q.share_session_epoch++) {
+		const struct kp_share_fetch_res *r = one_ask(ONE_BROKER, KP_SHARE_FETCH, 2, &q);
+		ck_assert(r != NULL && r->error_code == 0);
+		throttled += r->throttle_time_ms > 0;
+		const struct kp_share_fetch_res_responses_partitions *x = r->responses.len == 0 ? NULL
+		    : r->responses.at[0].partitions.at;
+		if (x == NULL || x->acquired_records.len == 0)
+			continue;
+		ck_assert(r->throttle_time_ms == 0 && x->acquired_records.at[0].delivery_count == 1);
+		ck_assert_int_eq(x->acquired_records.at[0].first_offset, next);
+		next += 2;
+		bytes += x->records.len;
+	}
+	ck_assert(throttled > 0 && next >= 10);
+	ck_assert_int_le(bytes, 100 * (15 + 11));
+}
+END_TEST
+
 int
 main(void)
 {
@@ -315,7 +353,8 @@ main(void)
 		a_topic_that_cannot_be_made_is_told_of_after_half_a_minute, a_share_coordinator_is_found_from_version_6_on,
 		each_partition_of_a_request_has_its_own_answer, writes_of_one_connection_do_not_wait_for_each_others_syncs,
 		a_dead_letter_goes_to_its_partition_of_a_topic_that_is_made_when_it_may_be,
-		a_dead_letter_that_cannot_arrive_is_given_up };
+		a_dead_letter_that_cannot_arrive_is_given_up,
+		a_share_consumer_has_no_more_than_its_quota_and_loses_no_delivery_by_it };
 
 	return claims("node_share", claim, rk_countof(claim), begin, one_stop);
 }
