@@ -3,6 +3,9 @@
 #include "protocol/gen/alter_partition.h"
 #include "src/coord/group_consumer.h"
 #include "src/coord/group_streams.h"
+#include "src/coord/inside.h"
+#include "src/coord/queue.h"
+#include "src/coord/share_state.h"
 #include "src/core/inside.h"
 #include "src/core/mark.h"
 #include "src/core/replica.h"
@@ -29,6 +32,10 @@ static const struct {
 	[CL_BUG_PLEDGE] = { "a broker without its disk that says it has lost nothing", 20 },
 	[CL_BUG_ACL] = { "an ACL that goes on acting when it is gone", 10 },
 	[CL_BUG_TASK] = { "a task that is free while its process holds it", 60 },
+	[CL_BUG_EARLY] = { "a record's acknowledgement answered before it is written", 30 },
+	[CL_BUG_MERGE] = { "an update of share state that takes the place of those before", 30 },
+	[CL_BUG_LOCK] = { "a record's lock that ends too early", 10 },
+	[CL_BUG_LETTER] = { "a dead letter that goes astray", 10 }, /* cl_share_check.c */
 };
 
 void
@@ -189,4 +196,45 @@ __wrap_coord_streams_held(const struct coord_streams *k, const struct coord_part
     struct rk_str process)
 {
 	return (planted != CL_BUG_TASK || process.len < 0) && __real_coord_streams_held(k, p, role, process);
+}
+
+/* --- share groups */
+enum rk_err __real_coord_session_ack(struct coord_session *, struct core_partition *, const struct coord_ack *, int32_t,
+    struct coord_acker *, struct rk_str *);
+enum rk_err __wrap_coord_session_ack(struct coord_session *, struct core_partition *, const struct coord_ack *, int32_t,
+    struct coord_acker *, struct rk_str *);
+struct coord_share_runs __real_coord_share_merge(struct coord_share_runs, struct coord_share_runs, int64_t,
+    struct rk_arena *);
+struct coord_share_runs __wrap_coord_share_merge(struct coord_share_runs, struct coord_share_runs, int64_t,
+    struct rk_arena *);
+struct coord_share_conf __real_coord_share_conf(const struct coord_all *, struct rk_str);
+struct coord_share_conf __wrap_coord_share_conf(const struct coord_all *, struct rk_str);
+
+/* Nobody waits for the share coordinator. */
+enum rk_err
+__wrap_coord_session_ack(struct coord_session *s, struct core_partition *p, const struct coord_ack *acks, int32_t count,
+    struct coord_acker *acker, struct rk_str *why)
+{
+	enum rk_err err = __real_coord_session_ack(s, p, acks, count, acker, why);
+
+	if (planted == CL_BUG_EARLY && err == RK_OK)
+		rk_list_del(&acker->link);
+	return err;
+}
+
+struct coord_share_runs
+__wrap_coord_share_merge(struct coord_share_runs before, struct coord_share_runs more, int64_t start,
+    struct rk_arena *a)
+{
+	before.count = planted == CL_BUG_MERGE ? 0 : before.count;
+	return __real_coord_share_merge(before, more, start, a);
+}
+
+struct coord_share_conf
+__wrap_coord_share_conf(const struct coord_all *all, struct rk_str group)
+{
+	struct coord_share_conf c = __real_coord_share_conf(all, group);
+
+	c.lock_ms -= planted == CL_BUG_LOCK ? c.lock_ms / 4 : 0;
+	return c;
 }

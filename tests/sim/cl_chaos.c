@@ -73,6 +73,25 @@ shape(struct cl *cl)
 	}
 }
 
+/* From a stream of its own: a seed is the same cluster with the same faults as without it. */
+static void
+share(struct cl *cl)
+{
+	struct cl_plan *p = &cl->plan;
+	struct sim own;
+
+	sim_start(&own, rk_hash(&cl->seed, sizeof cl->seed, 0x5a4e));
+	p->share.workers = 2 + (uint32_t)sim_below(&own, 3);
+	p->share.deliveries = 2 + (int32_t)sim_below(&own, 4);
+	p->share.lock_ms = sim_chance(&own, 500000) ? 1500 : 4000;
+	p->share.locks = sim_chance(&own, 500000) ? 100 : 2000;
+	p->share.updates = sim_chance(&own, 700000) ? 5 : 500;
+	p->share.committed = sim_chance(&own, 500000);
+	p->share.delays = sim_chance(&own, 250000);
+	p->share.dead = sim_chance(&own, 700000);
+	p->share.copies = sim_chance(&own, 500000);
+}
+
 void
 cl_plan(struct cl *cl)
 {
@@ -127,6 +146,8 @@ cl_plan(struct cl *cl)
 	p->open = p->rights && rk_hash(&cl->seed, sizeof cl->seed, 0x09e4) % 3 == 0;
 	uint64_t app = rk_hash(&cl->seed, sizeof cl->seed, 0x57e4);
 	p->threads = (cl_streams || app % 4 == 0) && !cl_quorum ? 2 + (uint32_t)(app >> 8) % (CL_READERS - 1) : 0;
+	if (cl_shares && !cl_quorum)
+		share(cl);
 	p->again = cl->seed % 12 == 10 && !cl_quorum;
 	p->twins = p->members > 0 && !p->both && !cl_lose;
 	p->admin = (uint32_t)one_of(cl, cl_quorum ? 900000 : 0, 100000, 400000);
@@ -153,6 +174,10 @@ cl_plan_tell(struct cl *cl)
 		cl_tell(cl, "nodes log in at controllers");
 	if (p->rights)
 		cl_tell(cl, "there is an authorizer%s", p->open ? ", and what no ACL is about is everybody's" : "");
+	if (p->share.workers > 0)
+		cl_tell(cl, "a share group of %u: %d deliveries, locks of %d ms%s%s%s", p->share.workers, p->share.deliveries,
+		    p->share.lock_ms, p->share.committed ? ", read_committed" : "", p->share.delays ? ", delays" : "",
+		    p->share.dead ? ", dead letters" : "");
 	if (p->both)
 		cl_tell(cl, "%u applications of one group change their protocol", p->members);
 	for (enum cl_fault k = 0; k < CL_FAULTS; k++)

@@ -442,6 +442,11 @@ inner_whole(struct cl *cl, struct cl_node *n, char why[256])
 		for (int32_t i = 0; i < cl->inner[k].parts; i++)
 			if (record_of(cl, n, &cl->inner[k].part[i], &r) && !part_whole(cl, n, &cl->inner[k].part[i], &r, why))
 				return false;
+	struct cl_topic *t;
+	for (uint32_t k = 0; (t = cl_share_topic(cl, k)) != NULL; k++)
+		for (int32_t i = 0; i < t->parts; i++)
+			if (record_of(cl, n, &t->part[i], &r) && !part_whole(cl, n, &t->part[i], &r, why))
+				return false;
 	return true;
 }
 

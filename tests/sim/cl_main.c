@@ -1,4 +1,4 @@
-/* cl_main.c - cluster_sim [--seeds A-B] [--both] [--streams] [--rights] [--lose] [--trace] [--quiet] [--once] ...
+/* cl_main.c - cluster_sim [--seeds A-B] [--both] [--streams] [--share] [--rights] [--lose] [--trace] [--quiet] ...
  *
  * A whole cluster, as it ships, and its clients in one thread, on virtual time, from a seed. See cluster.h for the
  * parts and doc/simulator.md for what is promised. */
@@ -10,9 +10,9 @@
 #include "tests/sim/cl_bugs.h"
 #include "tests/sim/cl_rights.h"
 
-enum { LAST = 400, LINE = 240, CHECK_SEEDS = 10, QUORUM_SEEDS = 20, EVENTS_MAX = 20000000 };
+enum { LAST = 400, LINE = 240, CHECK_SEEDS = 10, SHARE_SEEDS = 6, QUORUM_SEEDS = 20, EVENTS_MAX = 20000000 };
 
-bool cl_say_all, cl_trace_all, cl_single, cl_quorum, cl_both, cl_streams, cl_lose, cl_rights_always;
+bool cl_say_all, cl_trace_all, cl_single, cl_quorum, cl_both, cl_streams, cl_shares, cl_lose, cl_rights_always;
 int cl_factor;
 static char last[LAST][LINE];
 static uint64_t lines;
@@ -106,6 +106,7 @@ build(struct cl *cl, uint64_t seed)
 	cl->rights = cl->plan.rights ? rk_new(struct cl_rights) : NULL;
 	sim_format_txn_level = cl->plan.txn_level;
 	sim_format_streams = cl->plan.threads > 0;
+	sim_format_share = cl->plan.share.workers > 0;
 	st_journal_after = seed % 7 == 0 ? ST_JOURNAL_AFTER : 1;
 	core_early_bytes = seed % 4 == 0 ? 0 : CORE_EARLY_BYTES; /* 0: every batch is treated as a long one */
 	cl->nodes = cl->plan.combined ? cl->plan.controllers : cl->plan.controllers + cl->plan.brokers;
@@ -152,6 +153,7 @@ raze(struct cl *cl)
 	for (uint32_t i = 0; i < cl->plan.tids; i++)
 		cl_txn_free(&cl->tid[i]);
 	cl_client_free(&cl->admin);
+	cl_share_hang_up(cl);
 	for (uint32_t i = 0; i < cl->nodes; i++)
 		cl_node_free(&cl->node[i]);
 	sim_end(&cl->sim); /* what waits hears that it is lost: its owners are still there */
@@ -166,6 +168,7 @@ raze(struct cl *cl)
 			rk_mem_put(cl->topic[t].part[p].seen);
 			rk_mem_put(cl->topic[t].part[p].led.at);
 		}
+	cl_share_free(cl);
 	rk_mem_put(cl->rights);
 	rk_mem_put(cl->op);
 	rk_mem_put(cl->tx);
@@ -205,6 +208,7 @@ watch(void *arg, bool lost)
 	if (lost || cl->ending || cl->failure[0] != 0)
 		return;
 	cl_watch(cl);
+	cl_share_watch(cl);
 	cl_after(cl, 50 * MS + sim_below(&cl->sim, 50 * MS), watch, cl);
 }
 
@@ -261,6 +265,15 @@ print_asked(struct cl *cl)
 	    cl->net.pieces, cl->sim.events);
 }
 
+static bool
+all_done(struct cl *cl, int64_t peace_us, char why[256])
+{
+	return cl_settled(cl, why) && cl_groups_told(cl, peace_us, why) && cl_again_told(cl, peace_us, why)
+	    && cl_delete_told(cl, peace_us, why) && cl_rights_done(cl, why)
+	    && cl_tills_told(cl, peace_us, why) && cl_members_done(cl, peace_us, why) && cl_readers_done(cl, peace_us, why)
+	    && cl_threads_done(cl, peace_us, why) && cl_txns_done(cl, peace_us, why) && cl_share_done(cl, peace_us, why);
+}
+
 /* Looked at every 73 ms or so: no multiple of what the nodes do at intervals. */
 static bool
 at_rest(struct cl *cl, int64_t peace_us, char why[256])
@@ -268,10 +281,7 @@ at_rest(struct cl *cl, int64_t peace_us, char why[256])
 	if (cl->at_rest || cl->sim.now_us < cl->look_us)
 		return cl->at_rest;
 	cl->look_us = cl->sim.now_us + 73 * MS;
-	return cl->at_rest = cl_settled(cl, why) && cl_groups_told(cl, peace_us, why) && cl_again_told(cl, peace_us, why)
-	    && cl_delete_told(cl, peace_us, why) && cl_rights_done(cl, why)
-	    && cl_tills_told(cl, peace_us, why) && cl_members_done(cl, peace_us, why) && cl_readers_done(cl, peace_us, why)
-	    && cl_threads_done(cl, peace_us, why) && cl_txns_done(cl, peace_us, why);
+	return cl->at_rest = all_done(cl, peace_us, why);
 }
 
 static void
@@ -289,6 +299,12 @@ play(struct cl *cl)
 		cl_fail(cl, "the topics cannot be made within a minute of peace");
 		return;
 	}
+	cl_share_prepare(cl);
+	if (!until(cl, 60 * SECOND, cl_share_prepared(cl))) {
+		cl_fail(cl, "the share group cannot be configured within a minute of peace");
+		return;
+	}
+	cl_share_start(cl);
 	for (uint32_t i = 0; i < cl->plan.producers; i++)
 		cl_producer_start(cl, i);
 	for (uint32_t i = 0; i < cl->plan.consumers; i++)
@@ -320,16 +336,15 @@ play(struct cl *cl)
 	cl->producing = false;
 	int64_t peace_us = cl->sim.now_us;
 	if (!until(cl, 60 * SECOND, at_rest(cl, peace_us, why)) && cl->failure[0] == 0) {
-		(void)(cl_settled(cl, why) && cl_groups_told(cl, peace_us, why) && cl_again_told(cl, peace_us, why)
-		    && cl_delete_told(cl, peace_us, why) && cl_rights_done(cl, why)
-		    && cl_tills_told(cl, peace_us, why) && cl_members_done(cl, peace_us, why)
-		    && cl_readers_done(cl, peace_us, why) && cl_threads_done(cl, peace_us, why) && cl_txns_done(cl, peace_us, why));
+		(void)all_done(cl, peace_us, why);
 		cl_fail(cl, "it does not converge: %s", why);
 	}
 	if (cl->failure[0] == 0)
 		cl_watch(cl);
 	if (cl->failure[0] == 0)
 		cl_verify(cl);
+	if (cl->failure[0] == 0)
+		cl_share_verify(cl);
 	print_asked(cl);
 }
 
@@ -408,6 +423,7 @@ sees(enum cl_bug bug, uint64_t within)
 	cl_quorum = bug == CL_BUG_VOTE;
 	cl_both = bug == CL_BUG_OWNER;
 	cl_streams = bug == CL_BUG_TASK;
+	cl_shares = bug >= CL_BUG_EARLY;
 	cl_lose = bug == CL_BUG_PLEDGE;
 	cl_rights_always = bug == CL_BUG_ACL;
 	uint64_t step = bug >= CL_BUG_COMPLETE && bug < CL_BUG_OWNER ? CL_EACH_TXN : 1;
@@ -431,6 +447,8 @@ alone(void)
 	bad |= seeds(1, QUORUM_SEEDS, true, false, CL_NO_BUG);
 	cl_quorum = false;
 	bad |= seeds(1, CHECK_SEEDS, true, false, CL_NO_BUG);
+	cl_shares = true;
+	bad |= seeds(1, SHARE_SEEDS, true, false, CL_NO_BUG);
 
 	for (enum cl_bug b = 1; b < CL_BUGS && bad == 0; b++)
 		if (cl_bug_within(b) > 0)
@@ -460,6 +478,8 @@ main(int argc, char **argv)
 			cl_both = true;
 		} else if (strcmp(argv[i], "--streams") == 0) {
 			cl_streams = true;
+		} else if (strcmp(argv[i], "--share") == 0) {
+			cl_shares = true;
 		} else if (strcmp(argv[i], "--rights") == 0) {
 			cl_rights_always = true;
 		} else if (strcmp(argv[i], "--lose") == 0) {
@@ -476,8 +496,8 @@ main(int argc, char **argv)
 			bug = (enum cl_bug)strtol(argv[++i], NULL, 10);
 		} else {
 			fprintf(stderr,
-			    "usage: cluster_sim [--seeds A-B] [--single | --quorum] [--both] [--streams] [--rights] [--lose] "
-			    "[--factor N] [--once] [--say] [--trace] [--quiet] [--bug N]\n");
+			    "usage: cluster_sim [--seeds A-B] [--single | --quorum] [--both] [--streams] [--share] [--rights] "
+			    "[--lose] [--factor N] [--once] [--say] [--trace] [--quiet] [--bug N]\n");
 			return 2;
 		}
 	}

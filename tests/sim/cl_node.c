@@ -179,13 +179,36 @@ groups(struct rk_arena *a, const char **at, uint32_t k, const struct cl_plan *p)
 	return k;
 }
 
+static uint32_t
+shares(struct rk_arena *a, const char **at, uint32_t k, const struct cl_plan *p)
+{
+	if (p->share.workers == 0)
+		return k;
+	k = pair(a, at, k, "default.replication.factor=%d", p->factor);
+	k = pair(a, at, k, "share.coordinator.state.topic.replication.factor=%d", p->factor);
+	k = pair(a, at, k, "share.coordinator.state.topic.min.isr=%d", p->min_isr);
+	k = pair(a, at, k, "share.coordinator.state.topic.num.partitions=%d", CL_SHARE_STATE_PARTS);
+	k = pair(a, at, k, "share.coordinator.state.topic.prune.interval.ms=1700");
+	k = pair(a, at, k, "share.coordinator.cold.partition.snapshot.interval.ms=2300");
+	k = pair(a, at, k, "share.coordinator.snapshot.update.records.per.snapshot=%d", p->share.updates);
+	k = pair(a, at, k, "group.share.min.session.timeout.ms=%d", CL_READER_SESSION_MS);
+	k = pair(a, at, k, "group.share.session.timeout.ms=%d", CL_READER_SESSION_MS);
+	k = pair(a, at, k, "group.share.min.heartbeat.interval.ms=1000");
+	k = pair(a, at, k, "group.share.heartbeat.interval.ms=1000");
+	k = pair(a, at, k, "group.share.min.record.lock.duration.ms=1000");
+	k = pair(a, at, k, "group.share.record.lock.duration.ms=%d", p->share.lock_ms);
+	k = pair(a, at, k, "group.share.delivery.count.limit=%d", p->share.deliveries);
+	k = pair(a, at, k, "group.share.partition.max.record.locks=%d", p->share.locks);
+	return pair(a, at, k, "errors.deadletterqueue.auto.create.topics.enable=true");
+}
+
 static void
 configure(struct cl_node *n)
 {
 	struct cl_plan *p = &n->cl->plan;
 	struct rk_arena *a = &n->conf_arena;
 	struct conf_notes notes = { .arena = a };
-	const char *at[70];
+	const char *at[90];
 	char voters[160] = "", servers[160] = "", users[40] = "";
 	uint32_t k = 0;
 
@@ -216,7 +239,7 @@ configure(struct cl_node *n)
 	}
 	k = pair(a, at, k, "rookery.journal.bytes=%d", p->journal_bytes);
 	k = pair(a, at, k, "metadata.log.dir=%s", n->meta);
-	k = groups(a, at, k, p);
+	k = shares(a, at, groups(a, at, k, p), p);
 	k = pair(a, at, k, "transaction.state.log.replication.factor=%d", p->factor);
 	k = pair(a, at, k, "transaction.state.log.num.partitions=2");
 	k = pair(a, at, k, "transaction.state.log.min.isr=%d", p->min_isr);

@@ -14,6 +14,8 @@
  * cl_group_consumer.c  consumers of a KIP-848 group
  * cl_group_both.c  a group whose applications change their protocol
  * cl_streams.c threads of a Streams application
+ * cl_share.c   a share group: its members and its admin; cl_share_fetch.c, their sessions
+ * cl_share_check.c  what must hold of it
  * cl_txn.c     transactional producers, their successors and their zombies
  * cl_txn_data.c  what they write, and what some copy
  * cl_txn_read.c  what read_committed is shown
@@ -39,7 +41,7 @@ enum { CL_NODES = 6, CL_TOPICS = 4, CL_PARTS = 12, CL_PRODUCERS = 6, CL_CONSUMER
 enum { CL_TILLS = 3, CL_TILL_TXNS = 4096, CL_TILL_PARTS = 2 };
 enum { CL_TIDS = 4, CL_MEMBERS = 4, CL_READERS = 4, CL_READER_SESSION_MS = 6000, CL_INNER = 2, CL_REMEMBERED = 5 };
 enum { CL_EACH_TXN = 3 }; /* a seed that it divides has transactional producers */
-enum { CL_CLIENT_PLACE = 10 };
+enum { CL_CLIENT_PLACE = 10, CL_SHARE_STATE_PARTS = 3 };
 
 enum cl_fault { /* cl_chaos.c says what each is */
 	CL_KILL, CL_POWER, CL_ALL_POWER, CL_STOP, CL_SLEEP, CL_CUT, CL_ONE_WAY, CL_ISOLATE, CL_RESET, CL_SLOW, CL_SYNC_EIO,
@@ -62,6 +64,11 @@ struct cl_plan {
 	bool jbod;                     /* each broker has two directories for its partitions */
 	uint32_t topics, parts, producers, consumers, groups, tills, members, readers, threads;
 	bool both;                     /* members and readers are the same applications, which change their protocol */
+	struct {
+		uint32_t workers;          /* 0: there is no share group */
+		int32_t deliveries, lock_ms, locks, updates;
+		bool committed, delays, dead, copies;
+	} share;
 	uint32_t tids;                 /* transactional ids */
 	int16_t txn_level;             /* transaction.version */
 	int16_t min_isr, factor;
@@ -412,6 +419,7 @@ struct cl {
 	struct cl_again again;
 	struct cl_deleter deleter;
 	struct cl_rights *rights; /* NULL: the plan has none */
+	struct cl_share *share;   /* the same */
 	struct cl_till till[CL_TILLS];
 	struct cl_tid tid[CL_TIDS];
 	struct cl_tid_state state[CL_TIDS];
@@ -455,6 +463,7 @@ struct cl {
 extern bool cl_say_all, cl_trace_all, cl_single, cl_quorum; /* one node only; no data */
 extern bool cl_both; /* every group that has members changes its protocol */
 extern bool cl_streams; /* there is a Streams application */
+extern bool cl_shares; /* there is a share group */
 extern bool cl_rights_always; /* there is an authorizer, and people whom it judges */
 extern bool cl_lose; /* all nodes lose their power, again and again, and one of them its disk */
 extern int cl_factor; /* replicas of each partition; 0: as the seed says */
@@ -546,6 +555,17 @@ bool cl_readers_done(const struct cl *, int64_t since_us, char why[256]);
 void cl_thread_start(struct cl *, uint32_t number);
 void cl_thread_tell(const struct cl_thread *);
 bool cl_threads_done(const struct cl *, int64_t since_us, char why[256]);
+
+/* cl_share.c, cl_share_check.c: all harmless when the plan has no share group */
+void cl_share_prepare(struct cl *);
+bool cl_share_prepared(const struct cl *); /* every broker has the group's configs */
+void cl_share_start(struct cl *);
+struct cl_topic *cl_share_topic(struct cl *, uint32_t which); /* those that the cluster makes for it; NULL: no more */
+void cl_share_watch(struct cl *);
+bool cl_share_done(struct cl *, int64_t since_us, char why[256]); /* all are in, and all is finished */
+void cl_share_verify(struct cl *); /* after cl_verify */
+void cl_share_hang_up(struct cl *);
+void cl_share_free(struct cl *);   /* after the end of the world */
 
 /* cl_group_both.c */
 void cl_crowd_start(struct cl_crowd *, const char *name);
