@@ -1,5 +1,6 @@
 // main.go produce|consume BOOTSTRAP TOPIC CODEC - partition 0 by franz-go.
 // main.go member BOOTSTRAP GROUP TOPIC PROTOCOL - one member of a group.
+// main.go share BOOTSTRAP GROUP TOPIC NAME - one member of a share group.
 // main.go protected FOLDER - on a node with TLS and logins, as it is commanded.
 // main.go quotas VERB... - as much as a node lets it have.
 package main
@@ -76,6 +77,8 @@ func main() {
 		produce(ctx, os.Args[2], os.Args[3], os.Args[4])
 	case "member":
 		member(ctx, os.Args[2], os.Args[4], os.Args[3], os.Args[5])
+	case "share":
+		share(ctx, os.Args[2], os.Args[3], os.Args[4], os.Args[5])
 	case "protected":
 		protected(os.Args[2])
 	case "quotas":
