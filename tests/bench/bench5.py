@@ -1,10 +1,10 @@
 #!/usr/bin/env python3
 """bench5.py [--only REGEX] [--repeat N] [--quick] [--servers rookery,safe,kafka] [--out FILE]
 
-Groups, transactions and compaction: one node of rookery and one of Apache Kafka on this machine, in turns, the same client,
+Groups, share groups, transactions and compaction: one node of rookery and one of Apache Kafka on this machine, in turns, the same client,
 the same configs. "rookery" has log.write.caching=true (Kafka's promise: an acknowledgement says that the record is in the page
 cache), "safe" is rookery's default (on stable storage). Server CPU is from /proc. Kafka does the same work once before it is measured.
-The members of groups are tests/bench/group (`make -C build bench-programs` first), the raw transactions frames from one thread here, so that
+The members of groups are tests/bench/group and tests/bench/share (`make -C build bench-programs` first), the raw transactions frames from one thread here, so that
 what is measured is the server; where a real client matters it is librdkafka.
 Run it alone: `unshare -n -p -f --kill-child --mount-proc tests/bench/bench5.py` has ports of its own."""
 import argparse
@@ -28,6 +28,7 @@ GROUP = os.path.join(os.environ.get("ROOKERY_BUILD", os.path.join(ROOT, "build")
 sys.path.insert(0, os.path.join(ROOT, "tests/interop"))
 from cluster import BROKER, Cluster, kafka_there  # noqa: E402
 from raw import PRODUCE, Closed, batch, string  # noqa: E402
+from sharing import configure  # noqa: E402
 
 p = argparse.ArgumentParser(usage=__doc__)
 p.add_argument("--only", default=""), p.add_argument("--repeat", type=int, default=3), p.add_argument("--out")
@@ -49,6 +50,7 @@ class One:
         lines = ["default.replication.factor=1", "min.insync.replicas=1", "offsets.topic.replication.factor=1", "transaction.state.log.replication.factor=1",
                  "transaction.state.log.min.isr=1", "share.coordinator.state.topic.replication.factor=1", "offsets.topic.num.partitions=50",
                  "transaction.state.log.num.partitions=50", "log.cleaner.backoff.ms=500", "group.consumer.assignment.interval.ms=0",
+                 "share.coordinator.state.topic.min.isr=1", "share.coordinator.state.topic.num.partitions=50", "group.share.max.size=1000",
                  *(["log.write.caching=true"] if kind == "rookery" else [])]
         self.c = Cluster(self.folder, ["kafka" if kind == "kafka" else "rookery"], dynamic=True, flat=True, lines=lines)
         self.c.java = []  # as the project starts it: both compilers, its own collector
@@ -430,7 +432,48 @@ def idle(t):
         g.close()
 
 
-PARTS = (classic, consumer, transactions, offsets, compaction, idle)
+# --- share groups: members and producer are tests/bench/share
+
+def shared(t, verb, partitions, **how):
+    """A new topic and group; the program's figures"""
+    name = f"s{time.monotonic_ns()}"
+    t.topic(name, partitions)
+    wait_group(t, name)
+    configure(t.c, name, "share.auto.offset.reset=earliest")
+    got = subprocess.run([os.path.join(os.path.dirname(GROUP), "share"), verb, f"{t.addr}:{BROKER}", name, f"pid={t.m.server.pid}", f"partitions={partitions}",
+                          *(f"{k}={v}" for k, v in how.items())], capture_output=True, text=True, timeout=600)
+    if got.returncode:
+        raise RuntimeError(got.stderr.strip())
+    return {k: float(v) for k, v in (w.split("=") for w in got.stdout.split())}
+
+
+def share_records(t):
+    for title, how in (("by an entry of its own in the next fetch", {"records": 300000 if QUICK else 1000000}),
+                       ("by a request of its own", {"records": 30000 if QUICK else 100000, "alone": 1})):
+        t.warm(lambda: [shared(t, "drain", 4, **how) for _ in range(3)])
+        got = shared(t, "drain", 4, **how)
+        put(f"8 share consumers, 1 KiB records, each accepted {title}: records a server CPU second", "/s", t.kind, got["records"] / got["server_ms"] * 1000)
+        put(f"the same, {title}: records a second", "/s", t.kind, got["records"] / got["ms"] * 1000)
+
+
+def share_members(t):
+    seconds = 10 if QUICK else 20
+    t.warm(lambda: shared(t, "steady", 10, members=1000, seconds=3 * seconds))
+    for rate in (0, 1000):
+        got = shared(t, "steady", 10, members=1000, rate=rate, seconds=seconds)
+        put(f"1,000 members of a share group, {rate:,} records a second: server CPU", "ms/s", t.kind, got["server_ms"] / got["ms"] * 1000)
+    put("the same: from produce to delivery, p99", "ms", t.kind, got["p99_us"] / 1000)
+
+
+def share_latency(t):
+    seconds = 10 if QUICK else 20
+    t.warm(lambda: shared(t, "steady", 4, members=8, rate=3000, seconds=3 * seconds))
+    got = shared(t, "steady", 4, members=8, seconds=seconds)
+    put("8 share consumers, 1,000 records a second: from produce to delivery, median", "ms", t.kind, got["p50_us"] / 1000)
+    put("the same, 8 share consumers: p99", "ms", t.kind, got["p99_us"] / 1000)
+
+
+PARTS = (classic, consumer, transactions, offsets, compaction, idle, share_records, share_members, share_latency)
 
 
 def table():
