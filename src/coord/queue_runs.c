@@ -21,14 +21,14 @@ finished(int state)
 	return state == COORD_ACKNOWLEDGED || state == COORD_ARCHIVED;
 }
 
-/* Room for so many, and at most a third more. */
+/* Room for so many, and at most a quarter more. */
 static void
 fit(struct coord_runs *r, int32_t count)
 {
 	rk_assert(count >= 0);
-	if (count <= r->cap && r->cap <= count + count / 3 + 2 * SPARE)
+	if (count <= r->cap && r->cap <= count + count / 4 + 2 * SPARE)
 		return;
-	r->cap = count + count / 6 + SPARE;
+	r->cap = count + count / 8 + SPARE;
 	r->at = rk_mem_grow(r->at, (size_t)r->cap * sizeof *r->at);
 	rk_assert(r->cap >= count);
 }
@@ -543,7 +543,7 @@ coord_runs_check(const struct coord_runs *r)
 {
 	rk_assert(r->start >= 0 && r->start <= r->free_from && r->free_from <= r->end);
 	rk_assert(r->end - r->start <= COORD_WINDOW_MAX && coord_runs_first(r, r->count) == r->end);
-	rk_assert(r->count <= r->cap && r->cap <= r->count + r->count / 3 + 2 * SPARE);
+	rk_assert(r->count <= r->cap && r->cap <= r->count + r->count / 4 + 2 * SPARE);
 	rk_assert(r->dirty || !r->moved);
 	for (int32_t i = 0; i < r->count; i++) {
 		const struct coord_run *x = &r->at[i];

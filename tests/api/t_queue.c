@@ -1,0 +1,586 @@
+/* t_queue.c - claims about queues, as members see them: who gets which records, and what is kept of it. */
+#include "tests/api/queue_help.h"
+
+#define is ck_assert_str_eq
+
+START_TEST(a_record_is_one_members_at_a_time)
+{
+	produce(0, 3, 4);
+	m[0].q.max_records = 5;
+	is(fetch(&m[0], ""), "0-7"); /* to the end of the batch */
+	is(batches_of(&m[0]), "0 4");
+	ck_assert_int_eq(m[0].fetched.acquisition_lock_timeout_ms, LOCK_MS);
+	is(fetch(&m[1], ""), "8-11");
+	is(batches_of(&m[1]), "8");
+	is(fetch(&m[2], ""), "waits");
+	later(500);
+	is(got(&m[2]), "ok");
+	ck_assert_int_eq(metric("records_in_flight{state=\"acquired\"}"), 12);
+	ck_assert_uint_eq(reads, 1);
+}
+END_TEST
+
+START_TEST(record_limit_is_exact_and_batch_size_cuts_ranges)
+{
+	produce(0, 6, 4);
+	m[0].q.share_acquire_mode = 1;
+	m[0].q.max_records = 3;
+	is(fetch(&m[0], ""), "0-2");
+	is(fetch(&m[0], ""), "3-5");
+	is(batches_of(&m[0]), "0 4");
+	m[1].q.batch_size = 5;
+	is(fetch(&m[1], ""), "6-11 12-19 20-23");
+	m[0].q.share_acquire_mode = 7;
+	is(fetch(&m[0], ""), "UNKNOWN_SERVER_ERROR");
+}
+END_TEST
+
+START_TEST(bytes_are_shared_among_partitions_but_one_batch_always_comes)
+{
+	produce(0, 4, 2);
+	produce(1, 4, 2);
+	m[0].topic.partitions.len = 2;
+	m[0].q.max_records = 0;
+	is(fetch(&m[0], ""), "ok");
+	m[1].topic.partitions.len = 2;
+	m[1].q.min_bytes = 1 << 20;
+	is(fetch(&m[1], ""), "waits"); /* both are loaded */
+	m[0].q.max_records = 500;
+	m[0].q.max_bytes = 4 * batch_of(2, 0).len;
+	is(fetch(&m[0], ""), "0-3; 0-3");
+	m[0].q.max_bytes = 1;
+	is(fetch(&m[0], ""), "4-5");
+	int32_t first = m[0].fetched.responses.at[0].partitions.at[0].partition_index;
+	is(fetch(&m[0], ""), "4-5");
+	ck_assert_int_ne(m[0].fetched.responses.at[0].partitions.at[0].partition_index, first);
+}
+END_TEST
+
+START_TEST(every_type_of_acknowledgement_is_kept)
+{
+	produce(0, 2, 4);
+	is(fetch(&m[0], ""), "0-7");
+	is(ack(&m[0], "0-3:arjg 5-6:a"), "ok");
+	is(kept_as(0), "1: 1-1x1 available 2-3x1 archived 5-6x1 acknowledged");
+	ck_assert_int_eq(kept[0].complete, 5);
+	is(fetch(&m[1], ""), "1-1x2");
+	is(batches_of(&m[1]), "0");
+	is(ack(&m[1], "1:a"), "ok");
+	is(ack(&m[0], "4:a 7:a"), "ok");
+	is(kept_as(0), "8:");
+	ck_assert_int_eq(metric("acknowledgements_total{type=\"accept\"}"), 6);
+	ck_assert_int_eq(metric("acknowledgements_total{type=\"reject\"}"), 1);
+}
+END_TEST
+
+START_TEST(only_batches_with_something_available_are_sent)
+{
+	produce(0, 40, 2);
+	is(fetch(&m[0], ""), "0-79");
+	is(ack(&m[0], "1:r 4-5:r 78:r"), "ok");
+	is(fetch(&m[1], ""), "1-1x2 4-5x2 78-78x2");
+	is(batches_of(&m[1]), "0 4 78");
+}
+END_TEST
+
+START_TEST(bad_acknowledgements_change_nothing)
+{
+	static const char *const bad[][2] = { { "0:a 4:a", "INVALID_RECORD_STATE" }, { "0:a 8:a", "INVALID_REQUEST" },
+		{ "0-9223372036854775807:a", "INVALID_REQUEST" }, { "3-1:a", "INVALID_REQUEST" }, { "2:a 0:a", "INVALID_REQUEST" },
+		{ "0-2:a 1-3:a", "INVALID_REQUEST" }, { "0-1:a 1-2:a", "INVALID_RECORD_STATE" }, { "0:", "INVALID_REQUEST" },
+		{ "0-2:aa", "INVALID_REQUEST" }, { "0:5", "INVALID_REQUEST" }, { "0:/", "INVALID_REQUEST" },
+		{ "0:4", "INVALID_REQUEST" }, { "-5-1:a", "INVALID_REQUEST" },
+		{ "-1-9223372036854775807:aa", "INVALID_REQUEST" } };
+
+	produce(0, 2, 4);
+	m[0].q.max_records = 4;
+	is(fetch(&m[0], ""), "0-3");
+	is(fetch(&m[1], ""), "4-7");
+	uint32_t before = writes;
+	for (size_t i = 0; i < rk_countof(bad); i++)
+		ck_assert_msg(strcmp(ack(&m[0], bad[i][0]), bad[i][1]) == 0, "%s: %s", bad[i][0], got(&m[0]));
+	ck_assert_uint_eq(writes, before);
+	is(ack(&m[0], "1-3:a"), "ok");
+	is(ack(&m[0], "1-3:a"), "INVALID_RECORD_STATE"); /* twice */
+	is(ack(&m[0], "0:a"), "ok");
+	is(ack(&m[0], "0-3:r"), "ok"); /* below the start: nobody knows any more */
+	is(ack(&m[1], "4-7:a"), "ok");
+	is(ack(&m[1], "8:a"), "INVALID_RECORD_STATE");
+	is(kept_as(0), "8:");
+}
+END_TEST
+
+START_TEST(an_answer_waits_for_the_share_coordinator_and_writes_are_shared)
+{
+	produce(0, 4, 1);
+	for (int i = 0; i < 4; i++) {
+		m[i].q.max_records = 1;
+		fetch(&m[i], "");
+	}
+	uint32_t before = writes;
+	held = true;
+	is(ack(&m[0], "0:a"), "waits");
+	is(ack(&m[1], "1:r"), "waits");
+	is(fetch(&m[2], "2:a"), "waits");
+	is(fetch(&m[4], ""), "waits"); /* what is released is not available before that is kept */
+	is(ack(&m[3], "3:a"), "waits");
+	leaves(&m[3]);
+	later(2 * LOCK_MS);
+	is(got(&m[2]), "waits");
+	ck_assert_int_eq(metric("lock_timeouts_total"), 0);
+	held = false;
+	go();
+	is(got(&m[0]), "ok");
+	is(got(&m[1]), "ok");
+	is(got(&m[2]), "1-1x2");
+	ck_assert_uint_eq(writes, before + 2);
+	is(kept_as(0), "1: 1-1x1 available 2-3x1 acknowledged");
+}
+END_TEST
+
+START_TEST(a_write_that_fails_takes_its_acknowledgements_back)
+{
+	produce(0, 2, 2);
+	is(fetch(&m[0], ""), "0-3");
+	ask_err = RK_COORDINATOR_NOT_AVAILABLE;
+	is(ack(&m[0], "0-1:a"), "COORDINATOR_NOT_AVAILABLE");
+	uint32_t before = writes;
+	later(999);
+	ck_assert_uint_eq(writes, before);
+	ask_err = RK_OK;
+	is(ack(&m[0], "0-1:a"), "ok");
+	held = true;
+	is(ack(&m[0], "2-3:a"), "waits");
+	later(LOCK_MS);
+	is(fetch(&m[1], ""), "waits");
+	ask_err = RK_COORDINATOR_NOT_AVAILABLE;
+	held = false;
+	go();
+	is(got(&m[0]), "COORDINATOR_NOT_AVAILABLE");
+	is(got(&m[1]), "2-3x2"); /* the lock ran out meanwhile */
+	ask_err = RK_OK;
+	later(1000);
+	is(kept_as(0), "2: 2-3x1 available");
+}
+END_TEST
+
+START_TEST(a_lock_runs_out_unless_it_is_renewed)
+{
+	produce(0, 1, 4);
+	is(fetch(&m[0], ""), "0-3");
+	later(LOCK_MS - 1);
+	uint32_t before = writes;
+	is(ack(&m[0], "0-1:n"), "ok");
+	ck_assert_uint_eq(writes, before);
+	is(fetch(&m[1], ""), "waits");
+	later(1);
+	is(got(&m[1]), "2-3x2");
+	ck_assert_int_eq(metric("lock_timeouts_total"), 2);
+	is(ack(&m[0], "2:a"), "INVALID_RECORD_STATE");
+	m[0].q.is_renew_ack = true;
+	is(fetch(&m[0], "0-1:na"), "INVALID_REQUEST"); /* such a fetch wants nothing */
+	m[0].q.max_wait_ms = m[0].q.max_records = m[0].q.max_bytes = m[0].q.min_bytes = 0;
+	is(fetch(&m[0], "0-1:na"), "ok");
+	group_config_is("share.renew.acknowledge.enable", "false");
+	is(ack(&m[0], "0:n"), "INVALID_RECORD_STATE");
+	is(kept_as(0), "0: 1-1x1 acknowledged 2-3x1 available");
+}
+END_TEST
+
+START_TEST(poison_travels_in_less_company_and_is_given_up)
+{
+	char acks[32];
+
+	produce(0, 1, 16);
+	is(fetch(&m[0], ""), "0-15");
+	is(fetch(&m[0], "0-15:r"), "0-15x2");
+	is(fetch(&m[0], "0-15:r"), "0-15x3");
+	produce(0, 1, 2);
+	is(fetch(&m[0], "0-15:r"), "0-7x4");
+	is(fetch(&m[0], ""), "8-15x4");
+	is(fetch(&m[0], "0-15:r"), "0-0x5");
+	for (int o = 0; o < 15; o++) {
+		snprintf(acks, sizeof acks, "%d:r", o);
+		fetch(&m[0], acks);
+		snprintf(acks, sizeof acks, "%d-%dx5", o + 1, o + 1);
+		is(got(&m[0]), acks);
+	}
+	is(fetch(&m[0], "15:r"), "16-17");
+	is(kept_as(0), "16:");
+}
+END_TEST
+
+START_TEST(a_lower_limit_and_a_count_from_nowhere_end_deliveries)
+{
+	kept[0].start = 0;
+	kept[0].at[0].deliveries = INT16_MAX;
+	kept[0].at[1].deliveries = 1;
+	produce(0, 1, 3);
+	is(fetch(&m[0], ""), "1-1x2 2-2");
+	is(ack(&m[0], "1-2:r"), "ok");
+	group_config_is("share.delivery.count.limit", "2");
+	is(fetch(&m[0], ""), "2-2x2");
+	later(LOCK_MS);
+	is(kept_as(0), "3:");
+}
+END_TEST
+
+START_TEST(no_more_are_in_flight_than_the_group_allows)
+{
+	group_config_is("share.partition.max.record.locks", "100");
+	produce(0, 5, 60);
+	is(fetch(&m[0], ""), "0-119");
+	is(fetch(&m[1], ""), "waits");
+	is(ack(&m[0], "1-118:a 119:r"), "ok");
+	is(got(&m[1]), "119-119x2");
+	is(fetch(&m[2], ""), "waits"); /* those that are finished count while the first is not */
+	is(ack(&m[0], "0:a"), "ok");
+	is(got(&m[2]), "120-239");
+}
+END_TEST
+
+START_TEST(a_released_record_waits_for_the_groups_delay)
+{
+	group_config_is("share.delivery.delay.ms", "5000");
+	produce(0, 1, 3);
+	is(fetch(&m[0], ""), "0-2");
+	is(ack(&m[0], "0:r"), "ok");
+	leaves(&m[0]); /* what it only held has no delay, and the queue outlives its last reader */
+	later(4000);
+	is(fetch(&m[1], ""), "1-2x2");
+	m[1].q.max_wait_ms = 10000;
+	is(fetch(&m[1], "1-2:a"), "waits");
+	later(999);
+	is(got(&m[1]), "waits");
+	later(1);
+	is(got(&m[1]), "0-0x2");
+	is(ack(&m[1], "0:r"), "ok");
+	share_crash();
+	is(fetch(&m[1], ""), "0-0x3"); /* a new leader knows of no delay */
+}
+END_TEST
+
+START_TEST(offsets_that_were_altered_while_a_delay_ran_count)
+{
+	group_config_is("share.delivery.delay.ms", "5000");
+	produce(0, 2, 2);
+	is(fetch(&m[0], ""), "0-3");
+	is(ack(&m[0], "0-3:raaa"), "ok");
+	leaves(&m[0]);
+	kept[0] = (struct kept){ .state_epoch = 4, .start = 2 };
+	is(fetch(&m[1], ""), "2-3");
+	leaves(&m[1]);
+	ck_assert_int_eq(metric("partitions"), 0);
+}
+END_TEST
+
+START_TEST(the_start_of_a_new_group_is_kept_before_anything_is_delivered)
+{
+	group_config_is("share.auto.offset.reset", "latest");
+	produce(0, 1, 4);
+	is(fetch(&m[0], ""), "waits");
+	is(kept_as(0), "4:");
+	produce(0, 1, 2);
+	is(got(&m[0]), "4-5");
+	share_crash();
+	is(fetch(&m[0], ""), "4-5");
+}
+END_TEST
+
+START_TEST(a_new_group_may_begin_some_time_ago)
+{
+	group_config_is("share.auto.offset.reset", "by_duration:PT1M");
+	produce(0, 1, 4);
+	produce(1, 1, 4);
+	later(100000);
+	produce(0, 1, 2);
+	b.w.cold = true;
+	is(fetch(&m[0], ""), "4-5");
+	m[1].part[0].partition_index = 1;
+	is(fetch(&m[1], ""), "waits");
+	is(kept_as(1), "4:");
+}
+END_TEST
+
+START_TEST(what_was_answered_outlives_the_leader)
+{
+	produce(0, 1, 6);
+	is(fetch(&m[0], ""), "0-5");
+	is(ack(&m[0], "1-4:arja"), "ok");
+	int32_t epoch = m[0].q.share_session_epoch;
+	share_crash();
+	m[0].q.share_session_epoch = epoch;
+	is(ack(&m[0], "0:a"), "SHARE_SESSION_NOT_FOUND");
+	is(fetch(&m[1], ""), "0-0 2-2x2 5-5");
+}
+END_TEST
+
+static void
+in_txn(int64_t producer, int32_t sequence, int32_t records, int end)
+{
+	struct kp_build w;
+	uint8_t key[4] = { 0, 0, 0, (uint8_t)end }, value[6] = { 0 };
+	struct core_append a = { .acks = -1, .own = true, .transactional = true, .arena = &b.arena, .wall_ms = b.w.wall_ms };
+
+	kp_build_start(&w, &b.arena, 0, KP_ATTR_TXN | (records == 0 ? KP_ATTR_CONTROL : 0), b.w.wall_ms);
+	for (int32_t i = 0; i < rk_max(records, 1); i++)
+		kp_build_add(&w, b.w.wall_ms, (struct rk_str){ (char *)key, 4 }, (struct rk_str){ (char *)value, 6 });
+	struct rk_str batch = kp_build_end(&w, -1, producer, 0, records == 0 ? -1 : sequence);
+	a.at = (uint8_t *)(uintptr_t)batch.at;
+	a.len = batch.len;
+	core_append(part("t", 0), &a);
+	ck_assert_int_eq(a.err, RK_OK);
+}
+enum { ABORT, COMMIT };
+
+START_TEST(read_committed_passes_over_aborted_transactions_and_waits_for_open_ones)
+{
+	group_config_is("share.isolation.level", "read_committed");
+	in_txn(7, 0, 2, 0);
+	in_txn(8, 0, 2, 0);
+	in_txn(7, 2, 2, 0);
+	in_txn(7, 0, 0, ABORT);
+	in_txn(7, 4, 1, 0);
+	is(fetch(&m[0], ""), "waits");
+	in_txn(8, 0, 0, COMMIT);
+	in_txn(7, 0, 0, COMMIT);
+	go();
+	is(got(&m[0]), "2-3 6-9");
+	is(batches_of(&m[0]), "2 6 7 8 9");
+	is(kept_as(0), "2: 4-5x0 archived");
+}
+END_TEST
+
+START_TEST(read_uncommitted_gets_them)
+{
+	in_txn(7, 0, 2, 0);
+	in_txn(7, 0, 0, ABORT);
+	in_txn(8, 0, 2, 0);
+	go();
+	is(fetch(&m[0], ""), "0-4");
+}
+END_TEST
+
+START_TEST(a_long_aborted_transaction_is_passed_a_part_at_a_time)
+{
+	group_config_is("share.isolation.level", "read_committed");
+	for (int32_t i = 0; i < 18000; i++)
+		in_txn(7, i, 1, 0);
+	in_txn(7, 0, 0, ABORT);
+	produce(0, 1, 2);
+	fetch(&m[0], "");
+	for (int i = 0; i < 5 && m[0].waits; i++)
+		later(1);
+	is(got(&m[0]), "18000-18002");
+}
+END_TEST
+
+START_TEST(the_start_follows_the_logs)
+{
+	int64_t low;
+
+	produce(0, 4, 4);
+	m[0].q.max_records = 4;
+	is(fetch(&m[0], ""), "0-3");
+	ck_assert_int_eq(core_delete_records(part("t", 0), 10, &low), RK_OK);
+	is(fetch(&m[1], ""), "10-15");
+	is(kept_as(0), "10:");
+	is(ack(&m[0], "0-3:r"), "ok");
+	is(fetch(&m[0], ""), "waits");
+}
+END_TEST
+
+/* As compaction leaves it. */
+static void
+produce_at(int64_t offset, int32_t records)
+{
+	struct rk_str batch = batch_of(records, b.w.wall_ms);
+	struct st_log *log;
+
+	kp_batch_set_base((char *)(uintptr_t)batch.at, offset);
+	kp_batch_set_epoch((char *)(uintptr_t)batch.at, 0);
+	ck_assert_int_eq(core_log_for_write(part("t", 0), &log), RK_OK);
+	ck_assert_int_eq(st_log_append_as_is(log, (const uint8_t *)batch.at, (uint32_t)batch.len, b.w.wall_ms), RK_OK);
+	st_log_sync(log);
+	go();
+}
+
+START_TEST(holes_are_passed_over_however_wide)
+{
+	produce_at(5, 2);
+	produce_at(20, 2);
+	produce_at(10000000000, 2);
+	is(fetch(&m[0], ""), "5-6 20-21");
+	is(fetch(&m[0], "5-6:a 20-21:a"), "10000000000-10000000001");
+	is(ack(&m[0], "10000000000-10000000001:a"), "ok");
+	ck_assert_int_eq(kept[0].start, 10000000000);
+	ck_assert_int_eq(kept[0].complete, 2);
+}
+END_TEST
+
+START_TEST(old_records_are_found_without_waiting_for_the_disk)
+{
+	config_is("t", "segment.bytes", "1048576");
+	produce(0, 300, 400);
+	m[0].q.max_records = 2000;
+	m[0].q.batch_size = 2000;
+	b.w.cold = true;
+	int64_t next = 0, brought = 0;
+	for (char acks[40] = ""; next < 120000;) {
+		fetch(&m[0], acks);
+		ck_assert_int_eq(m[0].fetched.responses.at[0].partitions.at[0].acquired_records.len, 1);
+		ck_assert_int_eq(m[0].fetched.responses.at[0].partitions.at[0].acquired_records.at[0].first_offset, next);
+		snprintf(acks, sizeof acks, "%s:a", got(&m[0]));
+		next = m[0].fetched.responses.at[0].partitions.at[0].acquired_records.at[0].last_offset + 1;
+		brought += b.w.brought;
+		b.w.brought = 0;
+	}
+	ck_assert_int_ge(brought, 300);
+}
+END_TEST
+
+START_TEST(a_leader_that_is_lost_names_the_next)
+{
+	broker_is(2, false);
+	topic_of("u", 0x22, 1, (const int32_t[]){ 1, 2 }, 2);
+	partition_is(0x22, 0, 1, (const int32_t[]){ 1 }, 1, false);
+	memset(m[0].topic.topic_id.id, 0x22, 16);
+	m[1].topic.topic_id = m[0].topic.topic_id;
+	ck_assert_int_eq(put(part("u", 0), batch_of(2, 1)).err, RK_OK);
+	is(fetch(&m[0], ""), "0-1");
+	is(fetch(&m[1], ""), "waits");
+	partition_is(0x22, 0, 1, (const int32_t[]){ 1 }, 1, true); /* a new epoch alone takes no lock away */
+	is(ack(&m[0], "0:a"), "ok");
+	held = true;
+	is(ack(&m[0], "1:a"), "waits");
+	partition_is(0x22, 0, 2, (const int32_t[]){ 2 }, 1, true);
+	go();
+	is(got(&m[0]), "NOT_LEADER_OR_FOLLOWER");
+	ck_assert_int_eq(m[0].acked.responses.at[0].partitions.at[0].current_leader.leader_id, 2);
+	is(got(&m[1]), "NOT_LEADER_OR_FOLLOWER");
+	ck_assert_int_eq(m[1].fetched.responses.at[0].partitions.at[0].current_leader.leader_epoch, 2);
+	ck_assert_int_eq(m[1].fetched.node_endpoints.len, 1);
+	ck_assert_int_eq(m[1].fetched.node_endpoints.at[0].port, 9092);
+	is(ack(&m[0], "1:a"), "NOT_LEADER_OR_FOLLOWER");
+	ck_assert_int_eq(metric("partitions"), 0);
+}
+END_TEST
+
+START_TEST(a_node_that_is_cut_off_hands_out_nothing)
+{
+	is(fetch(&m[0], ""), "waits");
+	core_cut_off(b.core, true);
+	produce(1, 0, 0);
+	is(got(&m[0]), "NOT_LEADER_OR_FOLLOWER");
+	core_cut_off(b.core, false);
+	produce(0, 1, 1);
+	is(fetch(&m[0], ""), "0-0");
+}
+END_TEST
+
+START_TEST(a_state_that_was_fenced_is_read_anew)
+{
+	produce(0, 2, 4);
+	is(fetch(&m[0], ""), "0-7");
+	is(fetch(&m[1], ""), "waits");
+	kept[0] = (struct kept){ .state_epoch = 3, .start = 6 };
+	is(ack(&m[0], "0-7:a"), "NOT_LEADER_OR_FOLLOWER");
+	is(got(&m[1]), "6-7");
+	is(ack(&m[0], "6-7:a"), "INVALID_RECORD_STATE");
+}
+END_TEST
+
+START_TEST(a_state_that_cannot_be_read_is_the_partitions_error)
+{
+	produce(0, 1, 1);
+	ask_err = RK_INVALID_REQUEST;
+	is(fetch(&m[0], ""), "UNKNOWN_SERVER_ERROR");
+	ask_err = RK_COORDINATOR_NOT_AVAILABLE;
+	m[0].q.max_wait_ms = 0;
+	is(fetch(&m[0], ""), "ok");
+	is(fetch(&m[0], ""), "COORDINATOR_NOT_AVAILABLE"); /* one that never waits hears it too */
+	ask_err = RK_OK;
+	m[0].q.max_wait_ms = 500;
+	is(fetch(&m[0], ""), "0-0");
+}
+END_TEST
+
+START_TEST(a_topic_that_is_deleted_takes_its_queues_along)
+{
+	produce(0, 1, 2);
+	is(fetch(&m[0], ""), "0-1");
+	is(fetch(&m[1], ""), "waits");
+	held = true;
+	is(ack(&m[0], "0:a"), "waits");
+	topic_gone(T);
+	go();
+	is(got(&m[0]), "UNKNOWN_TOPIC_OR_PARTITION");
+	is(got(&m[1]), "UNKNOWN_TOPIC_ID");
+	is(fetch(&m[0], "1:a"), "ack:UNKNOWN_TOPIC_ID UNKNOWN_TOPIC_ID");
+	ck_assert_int_eq(metric("partitions"), 0);
+}
+END_TEST
+
+START_TEST(records_in_flight_are_told)
+{
+	struct kp_describe_share_group_offsets_req_groups_topics t = { rk_lit("t"), { (int32_t[]){ 0, 1, 2 }, 3 } };
+	struct kp_describe_share_group_offsets_req_groups g = { rk_lit("g"), { &t, 1 } };
+	struct kp_describe_share_group_offsets_req q = { { &g, 1 }, true };
+	struct kp_describe_share_group_offsets_res res = { 0 };
+
+	group_config_is("share.delivery.delay.ms", "5000");
+	produce(0, 1, 5);
+	is(fetch(&m[7], ""), "0-4");
+	is(ack(&m[7], "0:a 3-4:ra"), "ok");
+	later(1000);
+	ck_assert_int_eq(api_share_records(&m[7].call, &q, &res), API_NOW);
+	const struct kp_describe_share_group_offsets_res_groups_topics_partitions *p =
+	    res.groups.at[0].topics.at[0].partitions.at;
+	ck_assert(res.in_flight && p[0].start_offset == 1 && p[0].records.len == 3);
+	const struct kp_describe_share_group_offsets_res_groups_topics_partitions_records *r = p[0].records.at;
+	ck_assert(r[0].first_offset == 1 && r[0].last_offset == 2 && r[0].state == COORD_ACQUIRED && r[0].deliveries == 1);
+	ck_assert(rk_str_is(r[0].owner, "m7") && r[0].left_ms == LOCK_MS - 1000);
+	ck_assert(r[1].state == COORD_AVAILABLE && r[1].owner.len < 0 && r[1].left_ms == 4000);
+	ck_assert(r[2].state == COORD_ACKNOWLEDGED && r[2].left_ms == -1);
+	ck_assert(p[1].error_code == 0 && p[1].start_offset == -1 && p[1].records.len == 0);
+	ck_assert_int_eq(p[2].error_code, rk_err_wire(RK_UNKNOWN_TOPIC_OR_PARTITION));
+}
+END_TEST
+
+int
+main(void)
+{
+	const TTest *const all[] = {
+		a_record_is_one_members_at_a_time,
+		record_limit_is_exact_and_batch_size_cuts_ranges,
+		bytes_are_shared_among_partitions_but_one_batch_always_comes,
+		every_type_of_acknowledgement_is_kept,
+		only_batches_with_something_available_are_sent,
+		bad_acknowledgements_change_nothing,
+		an_answer_waits_for_the_share_coordinator_and_writes_are_shared,
+		a_write_that_fails_takes_its_acknowledgements_back,
+		a_lock_runs_out_unless_it_is_renewed,
+		poison_travels_in_less_company_and_is_given_up,
+		a_lower_limit_and_a_count_from_nowhere_end_deliveries,
+		no_more_are_in_flight_than_the_group_allows,
+		a_released_record_waits_for_the_groups_delay,
+		offsets_that_were_altered_while_a_delay_ran_count,
+		the_start_of_a_new_group_is_kept_before_anything_is_delivered,
+		a_new_group_may_begin_some_time_ago,
+		what_was_answered_outlives_the_leader,
+		read_committed_passes_over_aborted_transactions_and_waits_for_open_ones,
+		read_uncommitted_gets_them,
+		a_long_aborted_transaction_is_passed_a_part_at_a_time,
+		the_start_follows_the_logs,
+		holes_are_passed_over_however_wide,
+		old_records_are_found_without_waiting_for_the_disk,
+		a_leader_that_is_lost_names_the_next,
+		a_node_that_is_cut_off_hands_out_nothing,
+		a_state_that_was_fenced_is_read_anew,
+		a_state_that_cannot_be_read_is_the_partitions_error,
+		a_topic_that_is_deleted_takes_its_queues_along,
+		records_in_flight_are_told,
+	};
+
+	return broker_claims("queue", all, rk_countof(all), share_begin, share_over);
+}
