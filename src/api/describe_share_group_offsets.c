@@ -4,6 +4,7 @@
 #include "protocol/gen/describe_share_group_offsets.h"
 #include "src/api/group.h"
 #include "src/api/may.h"
+#include "src/api/share.h"
 #include "src/coord/share_look.h"
 
 typedef struct kp_describe_share_group_offsets_req_groups asked_t;
@@ -148,6 +149,8 @@ enum api_fate
 api_describe_share_group_offsets(struct api_call *c, const struct kp_describe_share_group_offsets_req *q,
     struct kp_describe_share_group_offsets_res *res)
 {
+	if (q->in_flight)
+		return api_share_records(c, q, res);
 	struct wait *w = rk_arena_get(&c->arena, 1, sizeof *w);
 	struct one *one = rk_arena_get(&c->arena, (size_t)q->groups.len + 1, sizeof *one);
 	res->groups.at = rk_arena_get(&c->arena, (size_t)q->groups.len + 1, sizeof *res->groups.at);

@@ -231,6 +231,31 @@ cmd_groups_known(struct cmd_groups_job *j, const char *list, const char *const *
 	return 0;
 }
 
+int
+cmd_groups_list_kind(struct cmd_groups_job *j, const char *const *states)
+{
+	bool state = cmd_given(j->a, "state");
+	struct cmd_listed *g;
+	uint32_t n;
+	int width = 15;
+	int rc = cmd_groups_known(j, cmd_text(j->a, "state"), states, "Invalid state list '%s'. Valid states are: ");
+
+	if (rc != 0)
+		return rc;
+	if (!cmd_group_list(&j->c, cmd_text(j->a, "state"), j->kind->name, &g, &n))
+		return cmd_groups_failed(j, state ? 1 : 2);
+	for (uint32_t i = 0; i < n; i++)
+		width = j->kind->is(&g[i]) ? (int)rk_max(width, g[i].id.len) : width;
+	if (state)
+		printf("%-*s STATE\n", width, "GROUP");
+	for (uint32_t i = 0; i < n; i++)
+		if (j->kind->is(&g[i]) && state)
+			printf("%-*.*s %.*s\n", width, g[i].id.len, g[i].id.at, g[i].state.len, g[i].state.at);
+		else if (j->kind->is(&g[i]))
+			printf("%.*s\n", g[i].id.len, g[i].id.at);
+	return 0;
+}
+
 static int
 list(struct cmd_groups_job *j)
 {
@@ -544,6 +569,15 @@ check(const struct cmd_args *a)
 	return rc;
 }
 
+bool
+cmd_groups_given(const struct cmd_args *a, const char *option)
+{
+	for (uint32_t i = 0; i < a->spec->count; i++)
+		if (strcmp(a->spec->opt[i].name, option) == 0)
+			return cmd_given(a, option);
+	return false;
+}
+
 /* Numbers that are looked at only now. */
 static int
 check_numbers(struct cmd_groups_job *j)
@@ -552,7 +586,7 @@ check_numbers(struct cmd_groups_job *j)
 	int64_t n;
 
 	for (uint32_t i = 0; i < rk_countof(late); i++) {
-		const char *v = cmd_text(j->a, late[i]);
+		const char *v = cmd_groups_given(j->a, late[i]) ? cmd_text(j->a, late[i]) : NULL;
 		if (v != NULL && !rk_str_int(rk_str_of(v), &n))
 			return cmd_groups_broke(
 				   j, "Cannot parse argument '%s' of option %s", v, late[i])

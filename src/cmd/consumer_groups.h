@@ -1,4 +1,4 @@
-/* consumer_groups.h - the parts of rookery consumer-groups, and what rookery streams-groups shares with it. */
+/* consumer_groups.h - the parts of rookery consumer-groups, and what streams-groups and share-groups share with it. */
 #ifndef CMD_CONSUMER_GROUPS_H
 #define CMD_CONSUMER_GROUPS_H
 #include "src/cmd/group.h"
@@ -20,6 +20,7 @@ struct cmd_groups_kind {
 	bool (*state)(struct cmd_groups_job *, struct rk_str group, struct rk_str *);
 	bool (*committed)(struct cmd_groups_job *, struct rk_str group, struct cmd_spots *);
 	int (*scope)(struct cmd_groups_job *, struct rk_str group, struct cmd_spots *);
+	int (*commit)(struct cmd_groups_job *, struct rk_str group, struct cmd_spots *); /* as scope; NULL: OffsetCommit */
 	void (*executed)(struct cmd_groups_job *, struct rk_str group); /* may be NULL */
 	void (*table)(const struct cmd_groups_job *, const struct cmd_plan *); /* a plan for each id */
 };
@@ -47,6 +48,9 @@ int cmd_groups_topics(struct cmd_groups_job *, bool may_be_unknown, struct cmd_s
 
 /* Complains, with its first words, of a word in the list that is none of these, whatever their case. */
 int cmd_groups_known(struct cmd_groups_job *, const char *list, const char *const *word, const char *complaint);
+/* --list [--state] of a kind that is a type of groups, and has these states. */
+int cmd_groups_list_kind(struct cmd_groups_job *, const char *const *states);
+bool cmd_groups_given(const struct cmd_args *, const char *option); /* one that not all these commands have */
 bool cmd_groups_choose(struct cmd_groups_job *); /* sets the ids. False: it has been said */
 /* Connects, and has act do the rest; the exit status. */
 int cmd_groups_run(struct cmd_args *, const struct cmd_groups_kind *, int (*act)(struct cmd_groups_job *));

@@ -1,4 +1,4 @@
-/* consumer_groups_reset.c - --reset-offsets of rookery consumer-groups and streams-groups: which offsets each group
+/* consumer_groups_reset.c - --reset-offsets of the commands of groups: which offsets each group
  * shall have, shown and, with --execute, committed. */
 #include "src/cmd/consumer_groups.h"
 #include "src/cmd/perf.h"
@@ -22,7 +22,7 @@ way_of(const struct cmd_args *a)
 	    "to-earliest", "to-latest", "to-current", "shift-by", "from-file"};
 
 	for (uint32_t i = 0; i < rk_countof(names); i++)
-		if (cmd_given(a, names[i]))
+		if (cmd_groups_given(a, names[i]))
 			return (enum way)(i + 1);
 	return NOTHING;
 }
@@ -322,9 +322,9 @@ reset_all(struct reset *r)
 			rc = find_time(r);
 		if (rc == 0)
 			rc = prepare(r, p->group, &p->spots);
-		if (rc == 0 && p->spots.count > 0 && cmd_given(r->j->a, "execute")
-		    && !cmd_group_commit(&r->j->c, p->group, &p->spots))
-			rc = cmd_groups_failed(r->j, 2) + 1;
+		if (rc == 0 && p->spots.count > 0 && cmd_given(r->j->a, "execute"))
+			rc = r->j->kind->commit != NULL ? r->j->kind->commit(r->j, p->group, &p->spots)
+			    : cmd_group_commit(&r->j->c, p->group, &p->spots) ? 0 : cmd_groups_failed(r->j, 2) + 1;
 		if (rc == 0 && there && cmd_given(r->j->a, "execute") && r->j->kind->executed != NULL)
 			r->j->kind->executed(r->j, p->group);
 	}

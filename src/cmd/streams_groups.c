@@ -77,26 +77,8 @@ static int
 list(struct cmd_groups_job *j)
 {
 	static const char *const states[] = {"Empty", "NotReady", "Assigning", "Reconciling", "Stable", "Dead", NULL};
-	bool state = cmd_given(j->a, "state");
-	struct cmd_listed *g;
-	uint32_t n;
-	int width = 15;
-	int rc = cmd_groups_known(j, cmd_text(j->a, "state"), states, "Invalid state list '%s'. Valid states are: ");
 
-	if (rc != 0)
-		return rc;
-	if (!cmd_group_list(&j->c, cmd_text(j->a, "state"), "streams", &g, &n))
-		return cmd_groups_failed(j, state ? 1 : 2);
-	for (uint32_t i = 0; i < n; i++)
-		width = is(&g[i]) ? (int)rk_max(width, g[i].id.len) : width;
-	if (state)
-		printf("%-*s STATE\n", width, "GROUP");
-	for (uint32_t i = 0; i < n; i++)
-		if (is(&g[i]) && state)
-			printf("%-*.*s %.*s\n", width, TEXT(g[i].id), TEXT(g[i].state));
-		else if (is(&g[i]))
-			printf("%.*s\n", TEXT(g[i].id));
-	return 0;
+	return cmd_groups_list_kind(j, states);
 }
 
 /* --- internal topics. They are kept as spots without a partition. */

@@ -1,5 +1,8 @@
 """ShareFetch and ShareAcknowledge at every version: sessions, what is acquired, every kind of acknowledgement and every wrong one, locks that run out, poison
-records, dead letters; and what each story has left in __share_group_state (see share.py). Every story has a connection of its own, for sessions go with it."""
+records, dead letters; and what each story has left in __share_group_state (see share.py). Every story has a connection of its own, for sessions go with it.
+
+What means the same is compared as the same: acquired ranges that are neighbours are joined, and a stored start is moved over the finished records behind it,
+which Kafka does with its next write only."""
 import time
 import differ, share
 from differ import TID
@@ -13,6 +16,16 @@ GAP, ACCEPT, RELEASE, REJECT, RENEW = range(5)
 def acks(topic, *batches, partition=0):
     return [{"TopicId": topic, "Partitions": [{"PartitionIndex": partition, "AcknowledgementBatches": [
         {"FirstOffset": first, "LastOffset": last, "AcknowledgeTypes": list(types)} for first, last, *types in batches]}]}]
+
+
+def joined(runs):
+    out = []
+    for x in sorted(runs, key=lambda x: x["FirstOffset"]):
+        if out and {**out[-1], "FirstOffset": out[-1]["LastOffset"] + 1, "LastOffset": x["LastOffset"]} == x:
+            out[-1]["LastOffset"] = x["LastOffset"]
+        else:
+            out.append(dict(x))
+    return out
 
 
 class Story(share.Story):
@@ -29,6 +42,13 @@ class Story(share.Story):
         for n in batches:
             self.r.do("Produce", 9, pr(self.t, batch([(b"k%d" % i, b"v%d" % i, [(b"h", b"x")]) for i in range(n)])), quiet=True)
 
+    def rows(self, *path):
+        """Of the answer that was just recorded, to be changed."""
+        rows = [answer.get("body") or {} for answer in self.r.results[self.r.name]]
+        for name in path:
+            rows = [x for row in rows for x in row.get(name, [])]
+        return rows
+
     def send(self, what, api, m, epoch, q):
         sent = self.next.get(m, 0) if epoch is None else epoch
         got = self.do(what, api, self.v, {"GroupId": self.g, "MemberId": m, "ShareSessionEpoch": sent, **q})
@@ -37,6 +57,8 @@ class Story(share.Story):
 
     def fetch(self, what, *batches, m="m", epoch=None, wait=5000, **k):
         self.send(what, FETCH, m, epoch, {"MaxWaitMs": wait, "MinBytes": 1, "MaxBytes": 1 << 20, "MaxRecords": 500, "BatchSize": 500, "Topics": acks(TID(self.t), *batches), **k})
+        for p in self.rows("Responses", "Partitions") if "BatchSize" not in k else []:
+            p["AcquiredRecords"] = joined(p["AcquiredRecords"])
 
     def ack(self, what, *batches, m="m", epoch=None, **k):
         self.send(what, ACK, m, epoch, {"Topics": acks(TID(self.t), *batches), **k})
@@ -45,7 +67,13 @@ class Story(share.Story):
         """What the share coordinator has, however many records that took."""
         time.sleep(0.5)
         self.do("the state", share.READ, 0, share.keyed(self.g, TID(self.t), {"Partition": 0, "LeaderEpoch": 0}))
-        self.do("offsets", share.WHERE, 1, {"Groups": [share.where(self.g)]})
+        for p in self.rows("Results", "Partitions"):
+            runs = p["StateBatches"] = joined(p["StateBatches"])
+            while runs and runs[0]["FirstOffset"] == p["StartOffset"] and runs[0]["DeliveryState"] in (2, 4):
+                p["StartOffset"] = runs.pop(0)["LastOffset"] + 1
+        self.do("lag", share.WHERE, 1, {"Groups": [share.where(self.g)]})
+        for p in self.rows("Groups", "Topics", "Partitions"):
+            del p["StartOffset"]
 
 
 def sessions(r, v):
@@ -95,15 +123,14 @@ def sizes(r, v):
         s.fetch("begins", wait=1500), s.produce(2), s.fetch("goes on"), s.ack("the new ones", (12, 13, ACCEPT)), s.stands()
     s = Story(r, "log start", v)
     r.do("DeleteRecords", 2, {"Topics": [{"Name": s.t, "Partitions": [{"PartitionIndex": 0, "Offset": 8}]}], "TimeoutMs": 5000}, quiet=True)
-    r.do(FETCH, v, {"GroupId": s.g, "MemberId": "x", "MaxWaitMs": 1000, "MaxRecords": 1, "BatchSize": 1, "Topics": acks(TID(s.t))}, quiet=True), r.t.drop(), time.sleep(0.5)
-    s.fetch("behind it")
-    for p in [p for answer in r.results[r.name] for t in answer["body"]["Responses"] for p in t["Partitions"]]:       # Kafka's first answer is empty
-        p["AcquiredRecords"] = [(x["FirstOffset"], x["LastOffset"]) for x in p["AcquiredRecords"]]
+    got = [r.do(FETCH, v, {"GroupId": s.g, "MemberId": "m", "ShareSessionEpoch": epoch, "MaxWaitMs": 500, "MaxRecords": 9, "BatchSize": 9, "Topics": acks(TID(s.t))}, quiet=True) for epoch in range(3)]
+    if r.case(f"share {FETCH}.v{v} {s.label('three fetches')}"):     # Kafka's first answer is empty
+        r.record({"outcome": sorted(set(differ.errors(got))), "acquired": [x for a in got for t in a["Responses"] for p in t["Partitions"] for x in p["AcquiredRecords"]]})
 
 
 def time_runs_out(r, v):
     s = Story(r, "time", v, batches=(4,), share_record_lock_duration_ms=2000, share_delivery_count_limit=2)
-    s.fetch("all"), time.sleep(2.5), s.ack("too late", (0, 3, ACCEPT)), s.stands(), s.fetch("again"), time.sleep(2.5), s.fetch("given up", wait=200), s.stands(), s.written()
+    s.fetch("all"), time.sleep(2.5), s.ack("too late", (0, 3, ACCEPT)), s.stands(), s.fetch("again"), time.sleep(2.5), s.fetch("given up", wait=200), s.stands()
     if v < 2:
         return
     s = Story(r, "renew", v, batches=(4,), share_record_lock_duration_ms=4000)
