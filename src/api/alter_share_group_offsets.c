@@ -20,7 +20,7 @@ shape(struct api_call *c, const struct kp_alter_share_group_offsets_req_topics *
 	for (int32_t i = 0; i < in->partitions.len; i++) {
 		int32_t index = in->partitions.at[i].partition_index;
 		enum rk_err err = !may ? RK_TOPIC_AUTHORIZATION_FAILED
-		    : core_partition(t, index) == NULL ? RK_UNKNOWN_TOPIC_OR_PARTITION : RK_OK;
+		    : t == NULL || (uint32_t)index >= t->partitions ? RK_UNKNOWN_TOPIC_OR_PARTITION : RK_OK;
 		if (may && t != NULL && index < 0)
 			return RK_UNKNOWN_SERVER_ERROR;
 		out->partitions.at[out->partitions.len++] = (typeof(*out->partitions.at)){ index, rk_err_wire(err),

@@ -50,7 +50,7 @@ shape_named(struct api_call *c, const asked_t *q, group_t *o)
 			if (t != NULL && index < 0)
 				return RK_UNKNOWN_SERVER_ERROR;
 			out->partitions.at[out->partitions.len++] = unknown(index, !may ? RK_TOPIC_AUTHORIZATION_FAILED
-			    : t != NULL && core_partition(t, index) == NULL ? RK_UNKNOWN_TOPIC_OR_PARTITION : RK_OK);
+			    : t != NULL && (uint32_t)index >= t->partitions ? RK_UNKNOWN_TOPIC_OR_PARTITION : RK_OK);
 		}
 	}
 	return RK_OK;

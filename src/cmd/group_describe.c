@@ -151,7 +151,8 @@ cmd_group_describe(struct cmd_client *c, struct cmd_group *g)
 		e = rk_err_of_wire(res.groups.at[0].error_code);
 	} while (cmd_client_again(c, e));
 	if (e == RK_GROUP_ID_NOT_FOUND || e == RK_UNSUPPORTED_VERSION)
-		return classic(c, g);
+		return classic(c, g) || (c->err == RK_GROUP_ID_NOT_FOUND && e == c->err /* with the words of the first answer */
+		    && cmd_client_good(c, res.groups.at[0].error_code, res.groups.at[0].error_message));
 	return cmd_client_good(c, res.groups.at[0].error_code, res.groups.at[0].error_message)
 	       && take_modern(c, g, &res.groups.at[0]);
 }

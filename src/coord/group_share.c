@@ -429,6 +429,17 @@ hear(struct turn *t, const struct coord_group_asker *a, const req_t *q)
 		put(t, COORD_SHARERS_MEMBER, t->id, &kp_share_group_member_metadata_value_d, s);
 }
 
+/* What a member says stays in memory for as long as it does, so that has a limit. */
+static bool
+too_long(const struct coord_group *g, struct rk_str said)
+{
+	const struct core_partition *p = coord_shard_partition(g->home->shard);
+
+	rk_assert(g->sharers != NULL);
+	rk_assert(p == NULL || p->topic->internal);
+	return p != NULL && said.len > p->topic->conf->max_message_bytes;
+}
+
 /* Who comes on another connection may have missed the last answer, and is told what it has; Kafka does not. */
 static void
 answer(const struct turn *t, const struct coord_group_asker *a, const req_t *q, bool other, res_t *res)
@@ -451,6 +462,8 @@ stay(struct turn *t, struct coord_group_asker *a, const req_t *q, res_t *res)
 
 	rk_assert(q->member_epoch >= 0);
 	hear(t, a, q);
+	if (t->records > 0 && too_long(k->group, t->record[0].value))
+		return RK_RECORD_LIST_TOO_LARGE;
 	think_again(t);
 	bool thought = t->looked, asks = t->lacking.count > 0 && t->now_ms >= k->pause_ms;
 	retarget(t);
@@ -481,7 +494,7 @@ refuse(res_t *res, enum rk_err err, struct rk_str why)
 	kp_defaults(&kp_share_group_heartbeat_res_d, res);
 	res->error_code = rk_err_wire(err == RK_RECORD_LIST_TOO_LARGE ? RK_UNKNOWN_SERVER_ERROR : err);
 	res->error_message = err != RK_RECORD_LIST_TOO_LARGE ? why
-	    : rk_lit("The group's topics and assignment do not fit into max.message.bytes of __consumer_offsets.");
+	    : rk_lit("The member's topics, or the group's assignment, do not fit into a record of __consumer_offsets.");
 	rk_assert(res->assignment == NULL);
 }
 

@@ -15,10 +15,13 @@ take_end(struct coord_share_look *l, struct coord_share_stand *s, int64_t now_ms
 
 	rk_assert(s->err == RK_OK && s->start != -1);
 	rk_assert(s->complete >= 0);
-	if (p == NULL || p->leader < 0)
+	if (t == NULL)
 		return true;
-	if (!p->leads && ((e = coord_end_want(l->all->core, t->name, p->index, now_ms)) == NULL || e->told_ms <= l->ends_ms))
-		return false;
+	if (p == NULL || !p->leads) {
+		e = coord_end_want(l->all->core, t->name, s->ask.key.partition, now_ms);
+		if (e == NULL || e->told_ms <= l->ends_ms)
+			return false;
+	}
 	if (__builtin_sub_overflow((e == NULL ? p->high : e->high) - s->complete, s->start, &s->lag))
 		s->lag = -1;
 	return true;
