@@ -142,7 +142,7 @@ ask(struct api_call *c, const asked_t *q, struct one *x)
 		err = RK_UNKNOWN_SERVER_ERROR;
 	if (err != RK_OK)
 		*o = (group_t){ .group_id = q->group_id, .error_code = rk_err_wire(err),
-			.error_message = rk_str_of(rk_err_text(err)) };
+			.error_message = err == RK_GROUP_AUTHORIZATION_FAILED ? RK_STR_NULL : rk_str_of(rk_err_text(err)) };
 }
 
 enum api_fate
