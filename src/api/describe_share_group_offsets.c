@@ -12,6 +12,8 @@ typedef struct kp_describe_share_group_offsets_res_groups group_t;
 typedef struct kp_describe_share_group_offsets_res_groups_topics topic_t;
 typedef struct kp_describe_share_group_offsets_res_groups_topics_partitions row_t;
 
+enum { ASKS_MAX = 100000 }; /* of one request: acknowledgements go the same way, and wait behind them */
+
 struct wait {
 	struct api_call *call;
 	struct one {
@@ -20,7 +22,7 @@ struct wait {
 		group_t *told;
 		bool looks;
 	} *one;
-	int32_t count, left;
+	int32_t count, left, asks;
 };
 
 static row_t
@@ -126,6 +128,7 @@ ask(struct api_call *c, const asked_t *q, struct one *x)
 	enum rk_err err = !api_share_groups(c) ? RK_UNSUPPORTED_VERSION
 	    : !api_may(c, q->group_id) ? RK_GROUP_AUTHORIZATION_FAILED
 	    : c->shared->groups == NULL ? RK_COORDINATOR_NOT_AVAILABLE
+	    : x->wait->asks > ASKS_MAX ? RK_INVALID_REQUEST
 	    : q->topics.len < 0 ? shape_all(c, o) : shape_named(c, q, o);
 	if (err == RK_OK && !c->arena.over) {
 		EACH_ROW(o, t, p)
@@ -135,7 +138,9 @@ ask(struct api_call *c, const asked_t *q, struct one *x)
 		EACH_ROW(o, t, p)
 			coord_parts_add(&x->look.parts, t->topic_id, p->partition_index, 0);
 		coord_parts_sort(&x->look.parts);
-		x->looks = n > 0 && coord_share_look(c->shared->core, &x->look);
+		x->wait->asks += x->look.parts.count;
+		err = x->wait->asks > ASKS_MAX ? RK_INVALID_REQUEST : RK_OK;
+		x->looks = n > 0 && err == RK_OK && coord_share_look(c->shared->core, &x->look);
 		x->wait->left += x->looks;
 	}
 	if (err == RK_OK && c->arena.over)
