@@ -51,7 +51,7 @@ def configure(cluster, group, *pairs):
 
 
 def java(classes, *argv):
-    return ["java", "-Xmx200m", "-XX:TieredStopAtLevel=1", "-XX:+UseSerialGC", "-Dlog4j2.configurationFile=" + os.path.join(HERE, "kafka/log4j2.properties"),
+    return ["java", "-Xmx200m", "-XX:TieredStopAtLevel=1", "-XX:+UseSerialGC", "-XX:-UsePerfData", "-Dlog4j2.configurationFile=" + os.path.join(HERE, "kafka/log4j2.properties"),
             "-cp", f"{classes}:{libs()}/*", *argv]
 
 

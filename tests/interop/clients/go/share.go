@@ -29,6 +29,7 @@ func share(ctx context.Context, bootstrap, group, topic, name string) {
 	taken := map[int32]bool{} // of this poll's partitions: whether every answer was good
 	cl, err := kgo.NewClient(kgo.SeedBrokers(strings.Split(bootstrap, ",")...), kgo.ShareGroup(group), kgo.ConsumeTopics(topic),
 		kgo.FetchMaxWait(500*time.Millisecond), kgo.MetadataMinAge(500*time.Millisecond),
+		kgo.WithLogger(kgo.BasicLogger(os.Stderr, kgo.LogLevelInfo, func() string { return time.Now().Format("15:04:05.000 ") })),
 		kgo.ShareAckCallback(func(_ *kgo.Client, results kgo.ShareAckResults) {
 			lock.Lock()
 			defer lock.Unlock()
@@ -61,7 +62,13 @@ func share(ctx context.Context, bootstrap, group, topic, name string) {
 		for _, r := range records {
 			r.Ack(verdict(r))
 		}
-		if cl.FlushAcks(stop) == nil {
+		// With a limit, as the other members commit.
+		patience, done := context.WithTimeout(stop, 30*time.Second)
+		err := cl.FlushAcks(patience)
+		done()
+		if err != nil {
+			fmt.Fprintln(os.Stderr, "FlushAcks:", err)
+		} else {
 			lock.Lock()
 			tell("answered", func(r *kgo.Record) bool { return taken[r.Partition] })
 			lock.Unlock()
