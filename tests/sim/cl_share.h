@@ -37,7 +37,7 @@ struct cl_record { /* all that is known of one offset */
 	int16_t deliveries;     /* the most that it has had */
 	int32_t epoch;          /* the highest leader epoch in which it was handed out */
 	uint32_t holder;        /* name of the session that got it last in that epoch; 0: that has let go of it */
-	const void *queues;     /* of the node, and */
+	const void *core;       /* of the node, and */
 	uint32_t life;          /* its life, where that was */
 	int64_t until_us;       /* its lock cannot be over before */
 	uint8_t said;           /* 1 << each type that anybody has sent for it */

@@ -74,7 +74,7 @@ taken(struct cl_share *s, const struct cl_node *n, const struct coord_seat *seat
 		wrong = "that is beyond the limit";
 	else if (deliveries <= r->released && epoch >= r->released_in)
 		wrong = "a release after as many was answered";
-	else if (r->holder != 0 && epoch == r->epoch && r->queues == seat->queue->home && r->life == n->lives
+	else if (r->holder != 0 && epoch == r->epoch && r->core == n->node->core && r->life == n->lives
 	    && cl->sim.now_us < r->until_us && !s->reused[r->holder] && has_session(seat->queue->home, r->holder))
 		wrong = "another session has it locked";
 	if (wrong != NULL)
@@ -87,7 +87,7 @@ taken(struct cl_share *s, const struct cl_node *n, const struct coord_seat *seat
 		return;
 	r->epoch = epoch;
 	r->holder = name_of(seat->session);
-	r->queues = seat->queue->home;
+	r->core = n->node->core;
 	r->life = n->lives;
 	r->until_us = cl->sim.now_us + (int64_t)cl->plan.share.lock_ms * MS - SLACK;
 }
@@ -111,6 +111,20 @@ __wrap_coord_seat_take(struct coord_seat *seat, const struct coord_pick *k)
 			taken(watched, n, seat, o, k->range[i].deliveries);
 	}
 	__real_coord_seat_take(seat, k);
+}
+
+void __real_core_cut_off(struct core *, bool);
+void __wrap_core_cut_off(struct core *, bool);
+
+/* A broker whose lease is over is as good as deposed, though it may go on in the same epoch: its locks are void. */
+void
+__wrap_core_cut_off(struct core *c, bool off)
+{
+	for (int32_t p = 0; off && watched != NULL && p < CL_PARTS; p++)
+		for (uint32_t i = 0; i < watched->part[p].count; i++)
+			if (watched->part[p].at[i].core == c)
+				watched->part[p].at[i].holder = 0;
+	__real_core_cut_off(c, off);
 }
 
 void
