@@ -73,7 +73,7 @@ shape(struct cl *cl)
 	}
 }
 
-/* From a stream of its own: a seed is the same cluster with the same faults as without it. */
+/* From a stream of its own: a seed is the same cluster with the same mix of faults as without it. */
 static void
 share(struct cl *cl)
 {

@@ -21,17 +21,19 @@ over(const struct cl *cl, bool lost)
 	return lost || cl->ending || cl->failure[0] != 0;
 }
 
-static void
-find(struct cl_client *c, cl_done *done, void *arg)
+void
+cl_share_find(struct cl_client *c, struct rk_str group, cl_done *done, void *arg)
 {
-	struct kp_find_coordinator_req q = { .key = rk_lit(CL_SHARE_GROUP) };
+	struct kp_find_coordinator_req q = { .key = group };
 
 	cl_ask(c, cl_some_broker(c->cl), KP_FIND_COORDINATOR, 3, &q, CL_SHARE_TIMEOUT, done, arg);
 }
 
-static int32_t
-node_in(const struct cl *cl, const struct kp_find_coordinator_res *r)
+int32_t
+cl_share_found(const struct cl *cl, const void *res)
 {
+	const struct kp_find_coordinator_res *r = res;
+
 	return r != NULL && r->error_code == 0 && r->node_id >= 1 && r->node_id <= (int32_t)cl->nodes ? r->node_id - 1 : -1;
 }
 
@@ -63,7 +65,7 @@ found(struct cl_ask *a, const void *res)
 {
 	struct cl_worker *w = a->arg;
 
-	w->node = node_in(w->beats.cl, res);
+	w->node = cl_share_found(w->beats.cl, res);
 	again(w, 200 * MS);
 }
 
@@ -151,7 +153,7 @@ beat(void *arg, bool lost)
 		cl_sleep(&w->client, us);
 		again(w, 1);
 	} else if (w->node < 0) {
-		find(&w->beats, found, w);
+		cl_share_find(&w->beats, rk_lit(CL_SHARE_GROUP), found, w);
 	} else if (w->epoch > 0 && cl->producing && sim_chance(&cl->sim, 15000)) {
 		outside(w);
 		send_beat(w, -1);
@@ -168,7 +170,7 @@ admin_found(struct cl_ask *a, const void *res)
 {
 	struct cl_share *s = a->arg;
 
-	s->node = node_in(s->cl, res);
+	s->node = cl_share_found(s->cl, res);
 	cl_after(s->cl, 200 * MS, look, s);
 }
 
@@ -202,7 +204,7 @@ look(void *arg, bool lost)
 	if (over(s->cl, lost))
 		return;
 	if (s->node < 0)
-		find(&s->admin, admin_found, s);
+		cl_share_find(&s->admin, rk_lit(CL_SHARE_GROUP), admin_found, s);
 	else
 		cl_ask(&s->admin, s->node, KP_DESCRIBE_SHARE_GROUP_OFFSETS, 1, &q, CL_SHARE_TIMEOUT, described, s);
 }
@@ -290,8 +292,10 @@ cl_share_start(struct cl *cl)
 			if (cl->node[k].broker)
 				cl_line_start(w, (int32_t)k);
 	}
-	if (cl->share != NULL)
-		cl_after(cl, SECOND, look, cl->share);
+	if (cl->share == NULL)
+		return;
+	cl_after(cl, SECOND, look, cl->share);
+	cl_reset_start(cl, &cl->share->reset);
 }
 
 struct cl_topic *
@@ -307,8 +311,10 @@ cl_share_hang_up(struct cl *cl)
 		cl_client_free(&cl->share->worker[i].client);
 		cl_client_free(&cl->share->worker[i].beats);
 	}
-	if (cl->share != NULL)
-		cl_client_free(&cl->share->admin);
+	if (cl->share == NULL)
+		return;
+	cl_client_free(&cl->share->admin);
+	cl_client_free(&cl->share->reset.client);
 }
 
 void

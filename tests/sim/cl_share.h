@@ -44,7 +44,8 @@ struct cl_record { /* all that is known of one offset */
 	bool finished;          /* an acceptance or a rejection was answered, */
 	int16_t released;       /* or a release after so many deliveries, */
 	int32_t finished_in, released_in; /* by a leader of no higher epoch than this */
-	bool lettered, excused; /* its dead letter is there; was given up */
+	int64_t posted_us;      /* its dead letter set off first */
+	bool lettered, excused; /* that is there; was given up after half a minute */
 };
 struct cl_records {
 	struct cl_record *at;
@@ -52,10 +53,21 @@ struct cl_records {
 	int64_t lag; /* as it was told last */
 };
 
+struct cl_reset { /* the other group */
+	struct cl_client client;
+	int32_t node, leader;       /* its coordinator, and who leads its partition (indexes; -1: not known) */
+	int step;
+	int64_t start;              /* as it is to be told */
+	int64_t began_us, whole_us; /* when this round began; and the last that was as expected */
+	uint32_t rounds;
+	bool unsure;                /* some request has failed */
+};
+
 struct cl_share {
 	struct cl *cl;
 	struct cl_worker worker[CL_WORKERS];
 	struct cl_client admin;
+	struct cl_reset reset;
 	int32_t node;           /* the coordinator that the admin knows */
 	struct cl_records part[CL_PARTS];
 	struct cl_topic state, dead;
@@ -63,6 +75,13 @@ struct cl_share {
 	uint32_t names, name_cap;
 	uint32_t takes, again, acks, letters; /* records */
 };
+
+/* cl_share.c */
+void cl_share_find(struct cl_client *, struct rk_str group, cl_done *, void *arg);
+int32_t cl_share_found(const struct cl *, const void *res); /* the coordinator in that answer (index); -1: none */
+
+/* cl_share_reset.c */
+void cl_reset_start(struct cl *, struct cl_reset *);
 
 /* cl_share_fetch.c */
 void cl_line_start(struct cl_worker *, int32_t node);

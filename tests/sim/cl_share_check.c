@@ -1,7 +1,8 @@
 /* cl_share_check.c - what must hold of a share group. See cluster.h.
  *
  * That a record is handed out is written nowhere, and its answer may be lost or overtaken. So it is seen where it
- * happens: the linker puts this file between coord_seat_take and its caller, and between coord_share_post and its.
+ * happens: the linker puts this file between coord_seat_take and its caller, and likewise at coord_share_post and
+ * core_cut_off.
  *
  * A leader that has not heard of its successor hands out what it likes; it gets no acknowledgement written. So what an
  * answer promises binds the leaders from its own epoch on. */
@@ -103,7 +104,7 @@ __wrap_coord_seat_take(struct coord_seat *seat, const struct coord_pick *k)
 
 	while (n->node == NULL || n->node->shared.queues != seat->queue->home)
 		n++;
-	for (int32_t i = 0; i < k->ranges; i++) {
+	for (int32_t i = 0; i < k->ranges && rk_str_is(seat->queue->name->text, CL_SHARE_GROUP); i++) {
 		if (cl_say_all)
 			cl_tell(cl, "node %d gives %d:%" PRId64 "-%" PRId64 " to s%u, delivery %d", n->id, seat->partition,
 			    k->range[i].first, k->range[i].last, name_of(seat->session), k->range[i].deliveries);
@@ -177,9 +178,11 @@ header(struct kp_record r, const char *name)
 	return -1;
 }
 
-/* Those of one batch are in their topic, or were given up. */
+enum stage { POSTED, GIVEN_UP, THERE };
+
+/* Those of one batch. */
 static void
-letters(struct cl_share *s, const void *batch, bool there)
+letters(struct cl_share *s, const void *batch, enum stage stage)
 {
 	const struct cl_plan *plan = &s->cl->plan;
 	struct kp_records_iter it;
@@ -195,9 +198,11 @@ letters(struct cl_share *s, const void *batch, bool there)
 			    "delivered %d times", offset, p, r->deliveries);
 		if (!plan->share.copies && l.value.len >= 0)
 			cl_fail(s->cl, "the dead letter of offset %" PRId64 " of partition %d has a value", offset, p);
-		s->letters += there;
-		r->lettered |= there;
-		r->excused |= !there;
+		if (r->posted_us == 0)
+			r->posted_us = s->cl->sim.now_us;
+		s->letters += stage == THERE;
+		r->lettered |= stage == THERE;
+		r->excused |= stage == GIVEN_UP && s->cl->sim.now_us > r->posted_us + 29 * SECOND;
 	}
 }
 
@@ -207,10 +212,10 @@ static void (*real_posted)(struct coord_share_post *, enum rk_err);
 static void
 posted(struct coord_share_post *p, enum rk_err err)
 {
-	if (err != RK_OK)
+	if (err != RK_OK) {
 		cl_tell(watched->cl, "dead letters are given up: %s", rk_err_name(err));
-	if (err != RK_OK && rk_err_retriable(err))
-		letters(watched, p->batch.at, false);
+		letters(watched, p->batch.at, GIVEN_UP);
+	}
 	p->done = real_posted;
 	p->done(p, err);
 }
@@ -224,6 +229,7 @@ __wrap_coord_share_post(struct coord_all *all, struct coord_share_post *p)
 	if (p->done != posted)
 		real_posted = p->done;
 	p->done = posted;
+	letters(watched, p->batch.at, POSTED);
 	if (cl_bug_is(CL_BUG_LETTER) && p->batch.len % 4 == 0)
 		p->topic = rk_lit("elsewhere");
 	__real_coord_share_post(all, p);
@@ -292,6 +298,10 @@ cl_share_done(struct cl *cl, int64_t since_us, char why[256])
 		    s->worker[0].epoch);
 		return false;
 	}
+	if (s != NULL && s->reset.whole_us < since_us && cl->topic[0].part[0].count > 0) {
+		snprintf(why, 256, "the offsets of group reset cannot be set, read from and deleted");
+		return false;
+	}
 	for (int32_t p = 0; s != NULL && p < cl->topic[0].parts; p++) {
 		int64_t below = finished_below(cl, p);
 		if (read[p] && leader_of(cl, &cl->topic[0].part[p], &high) != NULL && below == high && s->part[p].lag == 0)
@@ -306,7 +316,7 @@ cl_share_done(struct cl *cl, int64_t since_us, char why[256])
 static bool
 read_letters(void *arg, const struct cl_batch *b)
 {
-	letters(arg, b->at, true);
+	letters(arg, b->at, THERE);
 	return true;
 }
 
@@ -348,6 +358,6 @@ cl_share_verify(struct cl *cl)
 		}
 	}
 	cl_tell(cl, "the share group: %u deliveries, %u of them not the first, %u acknowledgements answered, %u dead letters, "
-	    "%u sessions", s->takes, s->again, s->acks, s->letters, s->names);
+	    "%u sessions; %u rounds of group reset", s->takes, s->again, s->acks, s->letters, s->names, s->reset.rounds);
 	sim_note(&cl->sim, s->takes, s->acks);
 }

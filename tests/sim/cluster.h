@@ -16,6 +16,7 @@
  * cl_streams.c threads of a Streams application
  * cl_share.c   a share group: its members and its admin; cl_share_fetch.c, their sessions
  * cl_share_check.c  what must hold of it
+ * cl_share_reset.c  another, whose offsets are set and deleted
  * cl_txn.c     transactional producers, their successors and their zombies
  * cl_txn_data.c  what they write, and what some copy
  * cl_txn_read.c  what read_committed is shown
