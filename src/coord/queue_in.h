@@ -19,7 +19,7 @@ struct coord_queues {
 	struct rk_list letters;              /* that a worker has, and whose queue is gone (queue_dead.c) */
 	struct rk_timer soon;
 	bool turning;
-	struct rk_say_limit odd_state, odd_letters;
+	struct rk_say_limit odd_state, odd_log, odd_letters;
 	struct {
 		uint64_t acks[COORD_ACK_TYPES], delivered, timeouts; /* records */
 		uint64_t writes, failed_writes, refused_sessions, letters, lost_letters;

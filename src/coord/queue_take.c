@@ -289,7 +289,12 @@ coord_seat_pick(struct coord_seat *s, struct coord_pick *k)
 	}
 	q->blocked |= k->count == 0 && (err == RK_NOT_FOUND || (p.passed && !p.full));
 	rk_assert((k->count > 0) == (k->records->bytes > 0));
-	return k->count == 0 && err == RK_KAFKA_STORAGE_ERROR ? err : RK_OK;
+	if (k->count > 0 || err != RK_KAFKA_STORAGE_ERROR)
+		return RK_OK;
+	rk_say_limited(&q->home->odd_log, rk_now(q->home->all->env), RK_ERROR, "The log of %s-%d cannot be read at offset %"
+	    PRId64 "; share group %.200s gets no further there. Look at the disk, or move the group past it.",
+	    q->at->topic->name.at, q->at->index, p.next, q->name->text.at);
+	return err;
 }
 
 void
