@@ -110,6 +110,7 @@ api_share_ack(struct api_share *s, struct coord_session *session, struct rk_uuid
 	if (p->ack_err != RK_OK || count == 0)
 		return;
 	p->acker.done = written;
+	p->acker.idle = s->idle;
 	p->ack_err = coord_session_ack(session, at, ack, count, &p->acker, &p->ack_why);
 	s->waits += !rk_list_empty(&p->acker.link);
 }

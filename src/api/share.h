@@ -25,6 +25,7 @@ struct api_share { /* one request; in its arena */
 	int32_t parts, cap;
 	int32_t waits;                     /* parts whose acknowledgements are being written */
 	void (*acked)(struct api_share *); /* none is any more */
+	bool idle;                         /* as coord_acker has it */
 	struct rk_uuid asked;              /* the topic that the last right was asked for, and what came of it */
 	bool allowed;
 	struct api_broker *leader; /* those that parts name, each once */

@@ -379,6 +379,7 @@ api_share_fetch(struct api_call *c, const struct kp_share_fetch_req *q, struct k
 		f->min_bytes = (int32_t)rk_max(rk_min(q->min_bytes, f->max_bytes), 1);
 		res->acquisition_lock_timeout_ms = coord_session_lock_ms(session);
 		(void)coord_session_seats(session, &seats);
+		f->share.idle = seats == 1 && !only_acks(f) && q->max_wait_ms >= COORD_LINGER_MS;
 		if (!api_share_room(&f->share, acks + seats)) {
 			coord_taker_end(&f->taker);
 			return API_CLOSE;

@@ -10,7 +10,7 @@
 #include "base/wary.h"
 #include "src/coord/queue_in.h"
 
-enum { REST_MS = 1000 };
+enum { REST_MS = 1000, LINE_MIN = 8 };
 
 static int64_t
 now_of(const struct coord_queues *h)
@@ -130,6 +130,37 @@ rung(struct rk_timer *t, int64_t now_ms)
 	k.now_ms = rk_max(k.now_ms, now_ms);
 	expire(q, &k);
 	coord_queue_stir(q);
+}
+
+/* --- the line */
+static void
+join(struct rk_list *to, struct rk_list *from)
+{
+	if (rk_list_empty(from))
+		return;
+	from->next->prev = to->prev;
+	to->prev->next = from->next;
+	from->prev->next = to;
+	to->prev = from->prev;
+	rk_list_init(from);
+}
+
+/* One after the other while there is something; who takes nothing keeps its place. */
+static void
+serve(struct coord_queue *q)
+{
+	struct rk_list rest;
+
+	rk_assert(q->phase == COORD_OPEN);
+	rk_list_init(&rest);
+	join(&rest, &q->line);
+	while (!rk_list_empty(&rest) && q->phase == COORD_OPEN && coord_queue_ready(q, false) != 0) {
+		struct coord_seat *s = rk_of(rest.next, struct coord_seat, line);
+		rk_list_del(&s->line);
+		rk_list_add(&q->line, &s->line);
+		s->session->taker->wake(s->session->taker, s);
+	}
+	join(&q->line, &rest);
 }
 
 /* --- the end */
@@ -266,6 +297,8 @@ was_written(struct coord_queue *q, enum rk_err err)
 		expire(q, &k);
 		q->rest_ms = k.now_ms + REST_MS;
 	}
+	if (q->phase == COORD_OPEN) /* what has come free is theirs who waited before */
+		serve(q);
 	answer(&q->sent_for, err);
 }
 
@@ -288,16 +321,20 @@ answered(struct coord_share_ask *a, enum rk_err err, struct rk_str message, cons
 		end(q, err, wrote && q->phase != COORD_UNSAID ? RK_OK : err);
 }
 
-static void
-join(struct rk_list *to, struct rk_list *from)
+/* Members that acknowledge in a fetch and would then stand at the end of a long line lose nothing by waiting for more
+ * to share the write: as long as most of the idle ones are in line, and there is room for new records. */
+static bool
+lingers(struct coord_queue *q)
 {
-	if (rk_list_empty(from))
-		return;
-	from->next->prev = to->prev;
-	to->prev->next = from->next;
-	from->prev->next = to;
-	to->prev = from->prev;
-	rk_list_init(from);
+	const struct rk_list *m = q->line.next;
+
+	rk_assert(!rk_list_empty(&q->ackers));
+	if (q->phase != COORD_OPEN || q->linger_ms <= now_of(q->home))
+		return false;
+	for (uint32_t n = LINE_MIN + rk_list_count(&q->ackers); n > 1 && m != &q->line; n--)
+		m = m->next;
+	return m != &q->line && q->runs.end - q->runs.start < coord_queue_conf(q).locks / 2
+	    && coord_queue_ready(q, false) == 0;
 }
 
 static void
@@ -306,8 +343,8 @@ write_news(struct coord_queue *q)
 	bool wanted = !rk_list_empty(&q->ackers);
 
 	rk_assert(!q->asking && q->sending == NULL && rk_list_empty(&q->sent_for));
-	if (!wanted && q->rest_ms > now_of(q->home)) {
-		coord_queue_due(q, q->rest_ms);
+	if (wanted ? lingers(q) : q->rest_ms > now_of(q->home)) {
+		coord_queue_due(q, wanted ? q->linger_ms : q->rest_ms);
 		return;
 	}
 	q->sent_with = rules(q);
@@ -370,24 +407,6 @@ place(struct coord_queue *q)
 }
 
 /* --- a turn */
-/* One after the other while there is something; who takes nothing keeps its place. */
-static void
-serve(struct coord_queue *q)
-{
-	struct rk_list rest;
-
-	rk_assert(q->phase == COORD_OPEN);
-	rk_list_init(&rest);
-	join(&rest, &q->line);
-	while (!rk_list_empty(&rest) && q->phase == COORD_OPEN && coord_queue_ready(q, false) != 0) {
-		struct coord_seat *s = rk_of(rest.next, struct coord_seat, line);
-		rk_list_del(&s->line);
-		rk_list_add(&q->line, &s->line);
-		s->session->taker->wake(s->session->taker, s);
-	}
-	join(&q->line, &rest);
-}
-
 /* Without it something would be lost. */
 static bool
 needed(const struct coord_queue *q)
@@ -486,7 +505,7 @@ moved(struct core_wait *w, enum rk_err err)
 	}
 	core_wait_fetch(q->at, w);
 	q->blocked = false;
-	if (rk_list_empty(&q->line) && q->phase == COORD_OPEN && !q->lettered)
+	if (rk_list_empty(&q->line) && rk_list_empty(&q->ackers) && q->phase == COORD_OPEN && !q->lettered)
 		return;
 	coord_queue_stir(q);
 	coord_queues_turn(q->home);
@@ -584,8 +603,8 @@ coord_queues_check(const struct coord_queues *h)
 		rk_assert(q->magic == COORD_QUEUE_MAGIC && q->phase != COORD_OVER && q->at->leads);
 		rk_assert(!rk_list_empty(&q->wait.link));
 		rk_assert(rk_list_empty(&q->sent_for) || q->asking);
-		rk_assert(rk_list_empty(&q->ackers) || busy);
-		rk_assert(!q->runs.dirty || busy || q->timer.at_ms <= q->rest_ms); /* nothing is left unwritten */
+		busy |= q->timer.at_ms <= rk_max(q->rest_ms, q->linger_ms);
+		rk_assert(busy || (rk_list_empty(&q->ackers) && !q->runs.dirty)); /* nothing is left unwritten */
 		coord_runs_check(&q->runs);
 		for (int32_t i = 0; i < q->runs.count; i++) {
 			const struct coord_run *x = &q->runs.at[i];

@@ -110,9 +110,11 @@ struct coord_ack {
 	const int8_t *type; /* one for all, or one for each */
 	int32_t types;
 };
+enum { COORD_LINGER_MS = 50 };
 /* Who waits for its acknowledgements to be committed; in its own memory. rk_list_del(link) ends that. */
 struct coord_acker {
 	struct rk_list link;
+	bool idle; /* afterwards it will only wait for records of this partition, COORD_LINGER_MS and longer */
 	/* Once, from the loop. An error: they do not count (RK_NOT_LEADER_OR_FOLLOWER: or nobody knows). */
 	void (*done)(struct coord_acker *, enum rk_err);
 };

@@ -62,6 +62,7 @@ struct coord_queue {
 	struct rk_list ackers, sent_for;  /* of coord_acker: for the next write; for the one under way */
 	int64_t kept_start;               /* as the share coordinator has it */
 	int64_t rest_ms;                  /* after a write that failed: none before then that nobody waits for */
+	int64_t linger_ms;                /* until then nobody misses the next write; 0: somebody does */
 	enum rk_err ack_err, seat_err;    /* what its end means to who waits */
 	struct st_seek *seek;
 

@@ -418,9 +418,14 @@ coord_session_ack(struct coord_session *s, struct core_partition *p, const struc
 	enum rk_err err = coord_runs_ack(&q->runs, ack, count, s->number, &k, &writes, why);
 	if (err != RK_OK)
 		return err;
+	uint64_t released = s->home->counts.acks[COORD_RELEASE];
 	count_acks(s->home, ack, count, start);
 	coord_queue_due(q, k.now_ms + k.lock_ms); /* a renewed one may be shorter than it was */
 	if (writes) {
+		if (!w->idle || s->home->counts.acks[COORD_RELEASE] > released)
+			q->linger_ms = 0;
+		else if (rk_list_empty(&q->ackers))
+			q->linger_ms = k.now_ms + COORD_LINGER_MS;
 		rk_list_add(&q->ackers, &w->link);
 		coord_queue_stir(q);
 	}

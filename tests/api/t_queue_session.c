@@ -176,6 +176,32 @@ START_TEST(a_thousand_members_are_served_in_turn_and_one_at_a_time)
 		is(fetch(x, want), "waits");
 	}
 	ck_assert_int_eq(metric("deliveries_total"), MEMBERS + 10);
+	ck_assert_uint_le(writes, 4); /* when half of them were out of the line */
+}
+END_TEST
+
+START_TEST(a_write_waits_for_company_only_while_nobody_misses_it)
+{
+	for (int i = 0; i < 20; i++)
+		is(fetch(&m[i], ""), "waits");
+	for (int i = 0; i < 5; i++)
+		produce(0, 1, 1);
+	is(fetch(&m[0], "0:a"), "waits");
+	later(COORD_LINGER_MS - 1);
+	is(fetch(&m[1], "1:a"), "waits");
+	is(kept_as(0), "0:");
+	later(1);
+	is(kept_as(0), "2:");
+	is(fetch(&m[2], "2:a"), "waits");
+	is(ack(&m[3], "3:a"), "ok");
+	is(kept_as(0), "4:");
+	is(fetch(&m[4], "4:r"), "waits");
+	is(got(&m[5]), "4-4x2");
+	is(fetch(&m[5], "4:a"), "waits");
+	is(kept_as(0), "4: 4-4x1 available");
+	for (int i = 0; i < 10; i++) /* the line grows short */
+		produce(0, 1, 1);
+	is(kept_as(0), "5:");
 }
 END_TEST
 
@@ -197,6 +223,19 @@ START_TEST(what_the_first_in_line_leaves_goes_to_the_next)
 	is(fetch(&m[0], ""), "waits");
 	later(500);
 	is(got(&m[0]), "8-9");
+}
+END_TEST
+
+START_TEST(who_makes_room_by_its_acknowledgements_does_not_jump_the_line)
+{
+	group_config_is("share.partition.max.record.locks", "100");
+	produce(0, 3, 100);
+	is(fetch(&m[0], ""), "0-99");
+	is(fetch(&m[1], ""), "waits");
+	is(fetch(&m[0], "0-99:a"), "waits");
+	is(got(&m[1]), "100-199");
+	is(fetch(&m[1], "100-199:a"), "waits");
+	is(got(&m[0]), "200-299");
 }
 END_TEST
 
@@ -245,7 +284,9 @@ main(void)
 		partitions_that_nobody_knows_take_bounded_memory,
 		an_error_hurries_a_fetch_only_when_it_is_news,
 		a_thousand_members_are_served_in_turn_and_one_at_a_time,
+		a_write_waits_for_company_only_while_nobody_misses_it,
 		what_the_first_in_line_leaves_goes_to_the_next,
+		who_makes_room_by_its_acknowledgements_does_not_jump_the_line,
 		who_is_over_a_quota_locks_nothing,
 		without_the_feature_all_is_dropped,
 	};
