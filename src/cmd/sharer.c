@@ -11,10 +11,8 @@ enum { AGAIN_MS = 100, WARN_MS = 10000, PARTITIONS_MAX = 1 << 20 };
 static void
 give_up(struct cmd_sharer *s)
 {
-	char name[120];
-
 	if (!s->failed)
-		cmd_fail(s->a, "%s: %s", cmd_java_error(s->c.err, name, sizeof name), s->c.why);
+		cmd_fail(s->a, "%s (%s)", s->c.why, rk_err_name(s->c.err));
 	s->failed = true;
 }
 

@@ -44,7 +44,7 @@ def librdkafka():
     with open(os.path.join(folder, "test.conf"), "w") as f:
         f.write(f"bootstrap.servers={cluster.bootstrap()}\n")
     tests = os.environ.get("SCENES", "").split() or RDKAFKA
-    code, said = run([what + "/tests/test-runner", "-L", "-p8"], LD_LIBRARY_PATH=f"{what}/src:{what}/src-cpp", TESTS=",".join(tests), TEST_KAFKA_VERSION="4.4.0", CI="true")
+    code, said = run([what + "/tests/test-runner", "-L", f"-p{len(tests)}"], LD_LIBRARY_PATH=f"{what}/src:{what}/src-cpp", TESTS=",".join(tests), TEST_KAFKA_VERSION="4.4.0", CI="true")
     for test in tests:
         got = [g for g in re.findall(rf"^\| ({test}_\w+) *\| +(\w+) \| +(\S+) \|(.*)", said, re.M) if not g[0].endswith("_local")]
         report.check(got[-1][0] if got else test, got and got[-1][1] == "PASSED", " ".join(got[-1][1:]).strip() if got else "no verdict")

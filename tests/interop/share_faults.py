@@ -214,7 +214,7 @@ def judge():
     wrong = [r for r in got if max(got[r])[0] > LIMIT]
     report.check(f"no delivery has a count above {LIMIT}", not wrong, some(wrong))
     missing = [r for r in log if what[r] in ("poison", "reject") and r not in dead]
-    if "kafka" in KINDS:  # it archives a record whose letter cannot be written, and writes none for a last delivery that a leader takes with it
+    if "kafka" in KINDS:  # it archives a record whose letter cannot be written
         note(f"rejected records and those at their limit without a dead letter: {some(missing) or 0}")
     else:
         report.check("every rejected record, and every one at its limit, is a dead letter", not missing, some(missing))

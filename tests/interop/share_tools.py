@@ -51,6 +51,8 @@ def fill(cluster):
         assert p.flush(60) == 0
         if "transactional.id" in conf:
             p.commit_transaction(60)
+            with cluster[1].conn() as c:  # the marker may come after the answer
+                assert until(lambda: c.end(topic) == len(records) + 1)
     for topic, count in PARTITIONS.items():
         assert cluster.create(topic, count, 1) == 0 and cluster.in_sync([topic], 1)
     put("six", [{"value": f"v{i} \"é\"" if i != 4 else None, "key": f"k{i}" if i % 2 else None, "headers": [("h", b"x"), ("none", None)] if i == 1 else []} for i in range(6)])

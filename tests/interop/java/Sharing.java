@@ -180,7 +180,10 @@ public class Sharing {
 		is("a batch comes, for the first time", "0#1 1#1 2#1", told(got));
 		is("with its keys and values", "k2=v2", got.get(2).key() + "=" + got.get(2).value());
 		is("the member knows how long its locks last", "Optional[60000]", c.acquisitionLockTimeoutMs());
-		soon("the next poll accepts it", "[0, 1, 2]", () -> c.poll(Duration.ofMillis(100)).isEmpty() ? acked : "more records");
+		soon("the next poll accepts it", "[0, 1, 2]", () -> {
+			c.poll(Duration.ofMillis(100)).forEach(r -> acked.add(-1L));
+			return acked;
+		});
 		put(name, 0, 1);
 		is("a waiting fetch gets what is new", "3#1", told(next(c)));
 		is("commitSync accepts that", "ok", commit(c));
@@ -349,11 +352,13 @@ public class Sharing {
 	void latest() throws Exception {
 		begin(3, "share.auto.offset.reset=latest");
 		var c = member("share.acknowledgement.mode=implicit");
-		soon("a new group begins at the end", true, () -> {
+		List<Long> got = new ArrayList<>();
+		comes(false, () -> {
 			put(name, 0, 1);
-			var got = c.poll(Duration.ofMillis(500));
-			return got.isEmpty() ? "nothing" : got.iterator().next().offset() >= 3;
+			c.poll(Duration.ofMillis(500)).forEach(r -> got.add(r.offset()));
+			return got.isEmpty();
 		});
+		is("a new group begins at the end", true, got.get(0) >= 3);
 	}
 
 	void byDuration() throws Exception {
