@@ -32,6 +32,7 @@ api_share_room(struct api_share *s, int64_t parts)
 {
 	rk_assert(s->part == NULL && parts >= 0);
 	s->part = rk_arena_raw(&s->call->arena, ((size_t)parts + 1) * sizeof *s->part);
+	s->visit = core_visit(s->call->shared->core);
 	s->cap = s->part == NULL ? 0 : (int32_t)parts;
 	return s->part != NULL;
 }
@@ -92,8 +93,8 @@ written(struct coord_acker *a, enum rk_err err)
 }
 
 void
-api_share_ack(struct api_share *s, struct coord_session *session, struct rk_uuid topic, int32_t partition,
-    const struct coord_ack *ack, int32_t count, bool renews)
+api_share_note(struct api_share *s, struct rk_uuid topic, int32_t partition, const struct coord_ack *ack, int32_t count,
+    bool renews)
 {
 	struct api_share_part *p = api_share_add(s, topic, partition);
 	struct core_partition *at;
@@ -107,12 +108,29 @@ api_share_ack(struct api_share *s, struct coord_session *session, struct rk_uuid
 		p->ack_err = RK_TOPIC_AUTHORIZATION_FAILED;
 	else if (count > 0 || err == RK_UNKNOWN_TOPIC_OR_PARTITION)
 		p->ack_err = err != RK_OK ? err : core_check_leader(at, -1);
-	if (p->ack_err != RK_OK || count == 0)
+	if (at == NULL || count == 0)
 		return;
-	p->acker.done = written;
-	p->acker.idle = s->idle;
-	p->ack_err = coord_session_ack(session, at, ack, count, &p->acker, &p->ack_why);
-	s->waits += !rk_list_empty(&p->acker.link);
+	if (at->visit == s->visit && p->ack_err != RK_TOPIC_AUTHORIZATION_FAILED)
+		p->ack_err = s->part[at->visit_at].ack_err = RK_INVALID_REQUEST;
+	at->visit = s->visit;
+	at->visit_at = (uint32_t)p->place;
+	p->at = at;
+	p->ack = ack;
+	p->acks = count;
+}
+
+void
+api_share_ack(struct api_share *s, struct coord_session *session)
+{
+	rk_assert(s->waits == 0);
+	for (struct api_share_part *p = s->part; p < s->part + s->parts; p++) {
+		if (p->at == NULL || p->ack_err != RK_OK)
+			continue;
+		p->acker.done = written;
+		p->acker.idle = s->idle;
+		p->ack_err = coord_session_ack(session, p->at, p->ack, p->acks, &p->acker, &p->ack_why);
+		s->waits += !rk_list_empty(&p->acker.link);
+	}
 }
 
 void

@@ -15,6 +15,9 @@ struct api_share_part { /* what an answer says of one partition */
 	int32_t leader, leader_epoch; /* where one of the two says that it is another; else 0, 0, as Kafka has it */
 	struct coord_seat *seat;      /* of a fetch, with what it has picked there */
 	struct coord_pick pick;
+	struct core_partition *at; /* what its acknowledgements are for; NULL: there are none that could count */
+	const struct coord_ack *ack;
+	int32_t acks;
 	struct api_share *share;
 	struct coord_acker acker;
 };
@@ -23,6 +26,7 @@ struct api_share { /* one request; in its arena */
 	struct api_call *call;
 	struct api_share_part *part;
 	int32_t parts, cap;
+	uint32_t visit;
 	int32_t waits;                     /* parts whose acknowledgements are being written */
 	void (*acked)(struct api_share *); /* none is any more */
 	bool idle;                         /* as coord_acker has it */
@@ -38,8 +42,10 @@ bool api_share_room(struct api_share *, int64_t parts); /* once; false: the aren
 struct api_share_part *api_share_add(struct api_share *, struct rk_uuid topic, int32_t partition);
 bool api_share_may(struct api_share *, struct rk_uuid topic); /* READ; true of one that nobody knows */
 /* Adds a part with one partition's acknowledgements, as they came. renews: the request says that there may be such. */
-void api_share_ack(struct api_share *, struct coord_session *, struct rk_uuid topic, int32_t partition,
-    const struct coord_ack *, int32_t count, bool renews);
+void api_share_note(struct api_share *, struct rk_uuid topic, int32_t partition, const struct coord_ack *,
+    int32_t count, bool renews);
+/* After the last of them, in the same event. Of a partition that has some twice none count. */
+void api_share_ack(struct api_share *, struct coord_session *);
 void api_share_unwait(struct api_share *); /* acked is not called */
 /* Nothing is waited for any more: the parts are sorted, each partition has one, and other leaders are named. Returns
  * how many topics they are of. */

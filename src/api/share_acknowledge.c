@@ -51,7 +51,7 @@ abandoned(struct api_call *c)
 }
 
 static void
-take(struct api_share *s, struct coord_session *session, struct rk_uuid topic, const part_in *in, bool any)
+note(struct api_share *s, struct rk_uuid topic, const part_in *in, bool any)
 {
 	bool renews = ((const struct kp_share_acknowledge_req *)s->call->req)->is_renew_ack;
 	int32_t count = in->acknowledgement_batches.len;
@@ -63,7 +63,7 @@ take(struct api_share *s, struct coord_session *session, struct rk_uuid topic, c
 		ack[i] = (struct coord_ack){ b->first_offset, b->last_offset, b->acknowledge_types.at, b->acknowledge_types.len };
 	}
 	if (ack != NULL)
-		api_share_ack(s, session, topic, in->partition_index, ack, count, renews);
+		api_share_note(s, topic, in->partition_index, ack, count, renews);
 	if (ack != NULL && !any && s->part[s->parts - 1].ack_err == RK_OK)
 		s->parts--; /* Kafka names a partition without any only beside one with some */
 }
@@ -92,7 +92,10 @@ api_share_acknowledge(struct api_call *c, const struct kp_share_acknowledge_req 
 		return API_CLOSE;
 	for (int32_t i = 0; i < q->topics.len; i++)
 		for (int32_t k = 0; k < q->topics.at[i].partitions.len; k++)
-			take(s, session, q->topics.at[i].topic_id, &q->topics.at[i].partitions.at[k], any);
+			note(s, q->topics.at[i].topic_id, &q->topics.at[i].partitions.at[k], any);
+	if (c->arena.over)
+		return API_CLOSE;
+	api_share_ack(s, session);
 	res->acquisition_lock_timeout_ms = coord_session_lock_ms(session);
 	if (q->share_session_epoch == COORD_SESSION_CLOSE)
 		coord_session_close(session);

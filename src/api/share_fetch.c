@@ -293,7 +293,7 @@ with_acks(const struct kp_share_fetch_req *q)
 }
 
 static void
-acknowledge(struct fetch *f, struct coord_session *session, struct rk_uuid topic, const part_in *in)
+note(struct fetch *f, struct rk_uuid topic, const part_in *in)
 {
 	int32_t count = in->acknowledgement_batches.len;
 	struct coord_ack *ack = count == 0 ? NULL : rk_arena_raw(&f->share.call->arena, (size_t)count * sizeof *ack);
@@ -303,7 +303,7 @@ acknowledge(struct fetch *f, struct coord_session *session, struct rk_uuid topic
 		ack[i] = (struct coord_ack){ b->first_offset, b->last_offset, b->acknowledge_types.at, b->acknowledge_types.len };
 	}
 	if (ack != NULL)
-		api_share_ack(&f->share, session, topic, in->partition_index, ack, count, f->req->is_renew_ack);
+		api_share_note(&f->share, topic, in->partition_index, ack, count, f->req->is_renew_ack);
 }
 
 /* False: the session cannot have so many seats. */
@@ -380,13 +380,15 @@ api_share_fetch(struct api_call *c, const struct kp_share_fetch_req *q, struct k
 		res->acquisition_lock_timeout_ms = coord_session_lock_ms(session);
 		(void)coord_session_seats(session, &seats);
 		f->share.idle = seats == 1 && !only_acks(f) && q->max_wait_ms >= COORD_LINGER_MS;
-		if (!api_share_room(&f->share, acks + seats)) {
+		bool room = api_share_room(&f->share, acks + seats);
+		for (int32_t i = 0; room && acks > 0 && i < q->topics.len; i++)
+			for (int32_t k = 0; k < q->topics.at[i].partitions.len; k++)
+				note(f, q->topics.at[i].topic_id, &q->topics.at[i].partitions.at[k]);
+		if (c->arena.over) {
 			coord_taker_end(&f->taker);
 			return API_CLOSE;
 		}
-		for (int32_t i = 0; acks > 0 && i < q->topics.len; i++)
-			for (int32_t k = 0; k < q->topics.at[i].partitions.len; k++)
-				acknowledge(f, session, q->topics.at[i].topic_id, &q->topics.at[i].partitions.at[k]);
+		api_share_ack(&f->share, session);
 		if (q->share_session_epoch == COORD_SESSION_CLOSE)
 			coord_session_close(session);
 		if (f->share.waits == 0 && begin(f))

@@ -1,4 +1,5 @@
 /* t_queue.c - claims about queues, as members see them: who gets which records, and what is kept of it. */
+#include "src/access/acl.h"
 #include "tests/api/queue_help.h"
 
 #define is ck_assert_str_eq
@@ -107,6 +108,22 @@ START_TEST(bad_acknowledgements_change_nothing)
 	is(ack(&m[1], "4-7:a"), "ok");
 	is(ack(&m[1], "8:a"), "INVALID_RECORD_STATE");
 	is(kept_as(0), "8:");
+}
+END_TEST
+
+START_TEST(a_partition_that_is_acknowledged_twice_in_one_request_is_refused)
+{
+	struct kp_share_fetch_req_topics_partitions_acknowledgement_batches more = { 1, 1, { (int8_t[]){ 1 }, 1 } };
+
+	produce(0, 1, 2);
+	is(fetch(&m[0], ""), "0-1");
+	m[0].q.max_wait_ms = 0;
+	m[0].topic.partitions.len = 2;
+	m[0].part[1] = (struct kp_share_fetch_req_topics_partitions){ 0, { &more, 1 } };
+	is(fetch(&m[0], "0:a"), "ack:INVALID_REQUEST");
+	is(kept_as(0), "0:");
+	is(fetch(&m[0], ""), "ok"); /* a mention without any does no harm */
+	is(kept_as(0), "0: 1-1x1 acknowledged");
 }
 END_TEST
 
@@ -547,6 +564,168 @@ START_TEST(records_in_flight_are_told)
 }
 END_TEST
 
+static void
+grant(enum access_op op, enum access_kind kind, const char *name)
+{
+	struct access_acl a = { { { (uint8_t)op, (uint8_t)kind } }, (uint8_t)kind, ACCESS_LITERAL, (uint8_t)op, ACCESS_ALLOW,
+		rk_str_of(name), rk_lit("User:ANONYMOUS"), rk_lit("*") };
+
+	ck_assert_int_eq(access_book_add(shared.book, &a), RK_OK);
+}
+
+START_TEST(a_look_at_them_needs_describe_and_taking_them_read)
+{
+	struct kp_describe_share_group_offsets_req_groups_topics t = { rk_lit("t"), { (int32_t[]){ 0 }, 1 } };
+	struct kp_describe_share_group_offsets_req_groups g = { rk_lit("g"), { &t, 1 } };
+	struct kp_describe_share_group_offsets_req q = { { &g, 1 }, true };
+	struct kp_describe_share_group_offsets_res res[3] = { 0 };
+
+	produce(0, 1, 5);
+	is(fetch(&m[0], ""), "0-4");
+	shared.book = access_book_new(rk_lit(""), false);
+	access_book_ready(shared.book);
+	m[0].call.head.key = KP_DESCRIBE_SHARE_GROUP_OFFSETS;
+	for (int i = 0; i < 3; i++) {
+		ck_assert_int_eq(api_share_records(&m[0].call, &q, &res[i]), API_NOW);
+		grant(ACCESS_DESCRIBE, i == 0 ? ACCESS_GROUP : ACCESS_TOPIC, i == 0 ? "g" : "t");
+	}
+	ck_assert(res[0].groups.at[0].error_code == rk_err_wire(RK_GROUP_AUTHORIZATION_FAILED));
+	ck_assert_int_eq(res[0].groups.at[0].topics.len, 0);
+	const struct kp_describe_share_group_offsets_res_groups_topics *barred = res[1].groups.at[0].topics.at;
+	ck_assert(barred->partitions.at[0].error_code == rk_err_wire(RK_TOPIC_AUTHORIZATION_FAILED));
+	ck_assert(rk_uuid_zero(barred->topic_id) && barred->partitions.at[0].records.len == 0);
+	ck_assert_int_eq(res[2].groups.at[0].topics.at[0].partitions.at[0].records.len, 1);
+	is(ack(&m[0], "0:a"), "GROUP_AUTHORIZATION_FAILED");
+	grant(ACCESS_READ, ACCESS_GROUP, "g");
+	produce(0, 1, 1);
+	is(fetch(&m[0], "0:a"), "ack:TOPIC_AUTHORIZATION_FAILED TOPIC_AUTHORIZATION_FAILED"); /* a session is no right */
+	grant(ACCESS_READ, ACCESS_TOPIC, "t");
+	is(fetch(&m[0], "0:a"), "5-5");
+	access_book_free(shared.book);
+	shared.book = NULL;
+}
+END_TEST
+
+/* --- a seeded crowd */
+enum { CROWD = 12, RECORDS = 1500 };
+static uint64_t seed;
+static struct {
+	int64_t batch;
+	int holder; /* from 1 on */
+	int64_t until_ms;
+	bool done;
+} record[RECORDS + 16];
+static bool heard[CROWD];
+
+static int32_t
+below(int32_t n)
+{
+	seed++;
+	return (int32_t)(rk_hash(&seed, sizeof seed, 2) % (uint64_t)n);
+}
+
+/* What was delivered since the last look is nobody else's, not finished, and has come with its batch. */
+static void
+hear(void)
+{
+	char sent[4096], base[24];
+
+	for (int i = 0; i < CROWD; i++) {
+		if (m[i].waits || heard[i] || (heard[i] = true, m[i].fetched.responses.len == 0))
+			continue;
+		const struct kp_share_fetch_res_responses_partitions *p = m[i].fetched.responses.at[0].partitions.at;
+		int64_t count = 0;
+		snprintf(sent, sizeof sent, " %s ", p->acquired_records.len > 0 ? batches_of(&m[i]) : "");
+		for (int32_t k = 0; k < p->acquired_records.len; k++)
+			for (int64_t o = p->acquired_records.at[k].first_offset; o <= p->acquired_records.at[k].last_offset; o++) {
+				snprintf(base, sizeof base, " %" PRId64 " ", record[o].batch);
+				ck_assert(strstr(sent, base) != NULL && p->acquired_records.at[k].delivery_count <= 5);
+				ck_assert(!record[o].done && (record[o].holder == 0 || record[o].until_ms <= b.w.now_ms));
+				record[o].holder = i + 1;
+				record[o].until_ms = b.w.now_ms + LOCK_MS;
+				count++;
+			}
+		ck_assert(m[i].q.share_acquire_mode == 0 || count <= m[i].q.max_records);
+	}
+}
+
+static void
+works(int i, int64_t end, const char *types)
+{
+	static char acks[RECORDS * 8], type[RECORDS + 16];
+	int len = 0;
+
+	acks[0] = '\0';
+	for (int64_t o = 0; o < end; o++) {
+		type[o] = record[o].holder == i + 1 && record[o].until_ms > b.w.now_ms ? types[below((int32_t)strlen(types))] : '-';
+		if (type[o] != '-')
+			len += sprintf(acks + len, "%" PRId64 ":%c ", o, type[o]);
+	}
+	if (len > 0 && strcmp(ack(&m[i], acks), "ok") == 0)
+		for (int64_t o = 0; o < end; o++) {
+			record[o].holder = type[o] == '-' ? record[o].holder : 0;
+			record[o].done |= type[o] == 'a' || type[o] == 'j';
+		}
+	else
+		ck_assert(len == 0 || ask_err != RK_OK);
+	hear();
+	m[i].q.share_acquire_mode = (int8_t)below(2);
+	m[i].q.max_records = m[i].q.batch_size = 1 + below(40);
+	m[i].q.max_bytes = 1 + below(2000);
+	m[i].q.min_bytes = below(4) == 0 ? 500 : 1;
+	heard[i] = false;
+	fetch(&m[i], "");
+}
+
+static void
+crowd(void)
+{
+	int64_t end = 0;
+
+	while (end < RECORDS) {
+		int i = below(CROWD), die = below(100);
+		ask_err = below(15) == 0 ? RK_COORDINATOR_NOT_AVAILABLE : RK_OK;
+		for (int64_t o = 0; die < 4 && o < end; o++)
+			record[o].holder = die == 0 || record[o].holder == i + 1 ? 0 : record[o].holder;
+		if (die == 0) {
+			share_crash();
+		} else if (die < 4) {
+			leaves(&m[i]);
+			m[i].q.share_session_epoch = 0;
+		} else if (die < 15) {
+			later(die == 4 ? LOCK_MS / 2 : below(400));
+		} else if (die < 35) {
+			int32_t n = 1 + below(12);
+			for (int64_t base = end; end < base + n; end++)
+				record[end].batch = base;
+			produce(0, 1, n);
+		} else if (!m[i].waits) {
+			works(i, end, "aaarrrj-");
+		}
+		hear();
+	}
+	ask_err = RK_OK;
+	for (int round = 0; round < 1000 && atoll(kept_as(0)) < end; round++, later(500), hear())
+		for (int i = 0; i < CROWD; i++, hear())
+			if (!m[i].waits)
+				works(i, end, "a");
+	ck_assert_int_eq(atoll(kept_as(0)), end);
+}
+
+START_TEST(in_a_crowd_no_record_is_shared_stuck_or_delivered_when_it_is_done)
+{
+	for (uint64_t number = 1; number <= 6; number++) {
+		share_over();
+		share_begin();
+		seed = number << 32;
+		memset(record, 0, sizeof record);
+		group_config_is("share.partition.max.record.locks", "100");
+		group_config_is("share.delivery.delay.ms", number % 2 ? "0" : "300");
+		crowd();
+	}
+}
+END_TEST
+
 int
 main(void)
 {
@@ -557,6 +736,7 @@ main(void)
 		every_type_of_acknowledgement_is_kept,
 		only_batches_with_something_available_are_sent,
 		bad_acknowledgements_change_nothing,
+		a_partition_that_is_acknowledged_twice_in_one_request_is_refused,
 		an_answer_waits_for_the_share_coordinator_and_writes_are_shared,
 		a_write_that_fails_takes_its_acknowledgements_back,
 		a_lock_runs_out_unless_it_is_renewed,
@@ -580,6 +760,8 @@ main(void)
 		a_state_that_cannot_be_read_is_the_partitions_error,
 		a_topic_that_is_deleted_takes_its_queues_along,
 		records_in_flight_are_told,
+		a_look_at_them_needs_describe_and_taking_them_read,
+		in_a_crowd_no_record_is_shared_stuck_or_delivered_when_it_is_done,
 	};
 
 	return broker_claims("queue", all, rk_countof(all), share_begin, share_over);
