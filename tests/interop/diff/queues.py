@@ -35,7 +35,7 @@ class Story(share.Story):
         super().__init__(r, f"{name} v{v}", **configs)
         self.v, self.t, self.next = v, r.topic(topic or r.n("q", name.replace(" ", "-"), v), **({"errors.deadletterqueue.group.enable": "true"} if topic else {})), {}
         self.produce(*batches)
-        r.do(share.ALTER, 0, share.starts(self.g, (self.t, [(0, start)])), quiet=True)
+        r.do(share.ALTER, 0, share.starts(self.g, (self.t, [(0, start)])), quiet=True), self.initialised(1)
         self.at = {t: share.ends(r, t) for t in share.SLOTS}
 
     def produce(self, *batches):

@@ -121,6 +121,7 @@ class Story:
 
     def do(self, what, api, v, q, **k):
         got = ask(self.r, self.label(what), api, v, q, **k)
+        time.sleep(0.5 if api in (ALTER, FORGET) else 0)        # Kafka may answer before its last record is written
         for b in [answer.get("body") or {} for answer in self.r.results[self.r.name]]:
             for m in [b] + [m for g in b.get("Groups", []) for m in g.get("Members", [])]:
                 m.get("SubscribedTopicNames", []).sort()
