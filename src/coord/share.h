@@ -31,8 +31,8 @@ struct coord_share_state {
 enum coord_share_what { COORD_SHARE_INIT, COORD_SHARE_READ, COORD_SHARE_WRITE, COORD_SHARE_DELETE, COORD_SHARE_SUM };
 
 /* One request for one key; in the asker's memory, as is what it points to, until done is called or it is forgotten.
- * Asks of one key are carried out in their order. A coordinator that is not there yet, loads or moves is waited for,
- * and __share_group_state is made. */
+ * Asks of one key are carried out in their order; only SUM waits for no other and holds none up, for anybody may ask
+ * for many. A coordinator that is not there yet, loads or moves is waited for, and __share_group_state is made. */
 struct coord_share_ask {
 	enum coord_share_what what;
 	struct coord_share_key key;

@@ -35,6 +35,7 @@ struct node_trip { /* an ask on its way */
 	struct node_share *share;
 	struct coord_share_ask *ask;       /* NULL: taken back when it was sent already; it only holds up those behind it */
 	struct node_trip *before, *behind; /* of the same key: only the first is under way */
+	bool ordered;                      /* it has a place among those: all but summaries */
 	struct node_letter *letter;
 	bool sent, decided;                /* its letter is on the wire; job has its answer, or will */
 	struct coord_share_key key;        /* its group is the beginning of name */

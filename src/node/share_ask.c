@@ -15,13 +15,13 @@ hash(const struct coord_share_key *k)
 	return rk_hash(k->group.at, (size_t)k->group.len, rk_hash(k->topic.id, sizeof k->topic.id, (uint32_t)k->partition));
 }
 
-/* The trip of that key which is in that letter; without one, the last of the key. */
+/* The trip of that key which is in that letter; without one, the last in its order. */
 struct node_trip *
 node_trip_in(struct node_share *x, const struct node_letter *l, const struct coord_share_key *k)
 {
 	for (struct rk_node *n = rk_map_first(&x->trips, hash(k)); n != NULL; n = rk_map_next(n)) {
 		struct node_trip *t = rk_of(n, struct node_trip, node);
-		if ((l != NULL ? t->letter == l : t->behind == NULL) && t->key.partition == k->partition
+		if ((l != NULL ? t->letter == l : t->ordered && t->behind == NULL) && t->key.partition == k->partition
 		    && rk_uuid_eq(t->key.topic, k->topic) && rk_str_eq(t->key.group, k->group))
 			return t;
 	}
@@ -54,9 +54,10 @@ node_trip_begin(struct node_share *x, struct coord_share_ask *a)
 {
 	struct node_trip *t = rk_new(struct node_trip);
 
-	*t = (struct node_trip){ .share = x, .ask = a, .key = a->key, .before = node_trip_in(x, NULL, &a->key),
+	*t = (struct node_trip){ .share = x, .ask = a, .key = a->key, .ordered = a->what != COORD_SHARE_SUM,
 		.until_ms = rk_now(x->node->env) + NODE_SHARE_PATIENCE_MS, .pause = { .at_ms = INT64_MAX, .fire = paused },
 		.job.done = committed };
+	t->before = t->ordered ? node_trip_in(x, NULL, &a->key) : NULL;
 	rk_arena_init(&t->arena, NODE_SHARE_ARENA);
 	t->name = coord_share_name(&a->key, &t->arena);
 	rk_assert(t->name.len > 0);

@@ -93,9 +93,10 @@ static void
 tell(struct node_letter *l, struct rk_uuid topic, int32_t partition, int16_t code, struct rk_str message,
     const struct coord_share_state *got)
 {
-	struct node_trip *t = node_trip_in(l->share, l, &(struct coord_share_key){ l->group, topic, partition });
+	struct coord_share_key key = { l->group, topic, partition };
+	struct node_trip *t;
 
-	if (t != NULL)
+	while ((t = node_trip_in(l->share, l, &key)) != NULL) /* Kafka answers once what it was asked twice */
 		node_trip_heard(t, l->arena.over ? RK_NETWORK_EXCEPTION : rk_err_of_wire(code), message, got);
 }
 

@@ -118,7 +118,7 @@ END_TEST
 START_TEST(asks_of_one_key_keep_their_order_through_all_tries)
 {
 	ask(0, COORD_SHARE_INIT, 0, 5), ask(1, COORD_SHARE_WRITE, 0, 7), ask(2, COORD_SHARE_WRITE, 0, 9);
-	ask(3, COORD_SHARE_READ, 0, 0), ask(4, COORD_SHARE_DELETE, 0, 0), ask(5, COORD_SHARE_SUM, 0, 0);
+	ask(3, COORD_SHARE_READ, 0, 0), ask(4, COORD_SHARE_DELETE, 0, 0), ask(5, COORD_SHARE_DELETE, 0, 0);
 	ask(6, COORD_SHARE_READ, 0, 0);
 	coord_share_forget(all(), &asker[2].ask);
 	later(1000);
@@ -126,7 +126,21 @@ START_TEST(asks_of_one_key_keep_their_order_through_all_tries)
 		ck_assert_int_eq(asker[i].turn, i == 2 ? 0 : i + (i < 2));
 		ck_assert_int_eq(asker[i].err, i == 6 ? RK_INVALID_REQUEST : RK_OK);
 	}
-	ck_assert(asker[3].start == 7 && asker[5].start == -1);
+	ck_assert(asker[3].start == 7);
+}
+END_TEST
+
+START_TEST(summaries_hold_up_no_write)
+{
+	ask(0, COORD_SHARE_INIT, 0, 5);
+	later(1000);
+	for (int i = 1; i < ASKS; i++)
+		ask(i, COORD_SHARE_SUM, 0, 0);
+	ask(0, COORD_SHARE_WRITE, 0, 7);
+	node_share_turn(one_node());
+	ck_assert(((struct node_trip *)asker[0].ask.carried)->job.waits);
+	later(1000);
+	ck_assert(turns == ASKS + 1 && asker[ASKS - 1].start == 5);
 }
 END_TEST
 
@@ -349,7 +363,7 @@ main(void)
 {
 	const TTest *const claim[] = { a_broker_that_nobody_asks_has_nothing_of_it,
 		the_first_ask_makes_the_topic_as_kafka_does, asks_of_one_key_keep_their_order_through_all_tries,
-		asks_of_many_keys_are_under_way_together_and_may_be_taken_back_then,
+		summaries_hold_up_no_write, asks_of_many_keys_are_under_way_together_and_may_be_taken_back_then,
 		a_topic_that_cannot_be_made_is_told_of_after_half_a_minute, a_share_coordinator_is_found_from_version_6_on,
 		each_partition_of_a_request_has_its_own_answer, writes_of_one_connection_do_not_wait_for_each_others_syncs,
 		a_dead_letter_goes_to_its_partition_of_a_topic_that_is_made_when_it_may_be,
