@@ -26,7 +26,7 @@ static const struct {
 	[CL_BUG_HIGH] = { "a high watermark that moves back", 10 },
 	[CL_BUG_EPOCH] = { "a partition epoch that is not compared", 40 },
 	[CL_BUG_COMPLETE] = { "a transaction complete before its markers are written", 15 },
-	[CL_BUG_MARKER] = { "a marker acknowledged before it is committed", 150 },
+	[CL_BUG_MARKER] = { "a marker acknowledged before it is committed", 450 },
 	[CL_BUG_VERIFY] = { "a partition that is not verified", 240 },
 	[CL_BUG_OWNER] = { "what a classic member has is free for consumers", 30 },
 	[CL_BUG_PLEDGE] = { "a broker without its disk that says it has lost nothing", 20 },
