@@ -40,10 +40,6 @@ include tests/sim/sim.am
 include tests/fuzz/fuzz.am
 include tests/bench/bench.am
 include man/man.am
-include share/state.am
-include share/group.am
-include share/queue.am
-include share/tools.am
 
 # Which lines the tests reach, by folder; gcov's files are left in cover-build.
 COVER = cover-build
