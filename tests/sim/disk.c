@@ -510,17 +510,22 @@ sim_disk_list(struct sim_disk *d, const char *path, rk_entry *fn, void *arg)
 	return RK_OK;
 }
 
-/* The changes in the folder up to begun; what came later is the next sync's. */
+/* The changes in the folder up to begun; what came later is the next sync's. Changes are known by their paths: when a
+ * former folder of this name was moved away, that and all before it comes first, or it would take this one's along. */
 static enum rk_err
 sync_folder(struct sim_disk *d, const char *path, uint64_t begun)
 {
 	uint32_t kept = 0;
+	uint64_t moved = 0;
 
 	if (sim_chance(d->sim, d->faults.sync_eio))
 		return RK_KAFKA_STORAGE_ERROR;
+	for (uint32_t i = 0; i < d->changes; i++)
+		if (d->journal[i].what == RENAME && d->journal[i].stamp <= begun && strcmp(d->journal[i].path, path) == 0)
+			moved = d->journal[i].stamp;
 	for (uint32_t i = 0; i < d->changes; i++) {
 		struct change c = d->journal[i];
-		if (c.stamp <= begun && (is_in(c.path, path) || (c.to != NULL && is_in(c.to, path))))
+		if (c.stamp <= moved || (c.stamp <= begun && (is_in(c.path, path) || (c.to != NULL && is_in(c.to, path)))))
 			finish(d, &c, true);
 		else
 			d->journal[kept++] = c;
