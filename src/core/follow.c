@@ -302,8 +302,12 @@ raise_start(struct core_follow *f, int64_t start)
 	struct core_partition *p = f->partition;
 
 	rk_assert(!p->leads);
-	if (p->log == NULL || start <= st_log_start(p->log))
+	if (p->log == NULL || start <= st_log_start_kept(p->log))
 		return;
+	if (start <= st_log_start(p->log)) { /* after a crash the segments may be gone, and the start not noted */
+		want_kept(f);
+		return;
+	}
 	start = rk_min(start, p->high);
 	if (start > st_log_start(p->log) && st_log_set_start(p->log, start) == RK_OK) {
 		core_dirty(p);
@@ -461,7 +465,7 @@ core_follow_answer(struct core_follow *f, const struct kp_fetch_res_responses_pa
 	f->lag = rk_max(0, o->high_watermark - core_end(p));
 	if (core_throttled_follower(p, f->lag == 0))
 		pause_for(f, core_throttle_ms(core_of(p)));
-	else if (core_end(p) != end || core_start(p) != start)
+	else if (core_end(p) != end || core_start(p) != start || f->keeps)
 		core_source_name(f->source, f);
 }
 
