@@ -5,7 +5,7 @@
  * They come back when the core could do all of the work again, and each one when it falls silent.
  *
  * ROOKERY_THREADS=N in the environment is for tests: N porters whatever the configuration and the machine say, every
- * connection is lent as soon as it can be, and called back at each look. */
+ * connection is lent as soon as it can be, and called back at each look. With "any" each start draws its N, 0 to 4. */
 #include <sched.h>
 #include "src/config/config.h"
 #include "src/host/porter.h"
@@ -22,7 +22,9 @@ host_crew_open(struct host_world *w)
 
 	rk_list_init(&c->loans);
 	c->forced = forced != NULL && forced[0] != '\0';
-	int most = c->forced ? atoi(forced) : sched_getaffinity(0, sizeof set, &set) == 0 ? CPU_COUNT(&set) - 1 : INT_MAX;
+	int most = sched_getaffinity(0, sizeof set, &set) == 0 ? CPU_COUNT(&set) - 1 : INT_MAX;
+	if (c->forced)
+		most = strcmp(forced, "any") == 0 ? (int)(host_world_calls.chance(&w->env) % 5) : atoi(forced);
 	c->most = (uint32_t)rk_max(0, rk_min(most, HOST_PORTERS));
 	c->looked_ms = c->reviewed_ms = w->now_ms;
 	c->idle_ms = -1;

@@ -95,7 +95,7 @@ class Story:
         self.born, self.newest, self.by = {}, [-1] * PARTITIONS, collections.Counter()
         self.got = collections.defaultdict(list)  # record: [(delivery, text)]
         self.finished = {}  # record: (the line of the first answer, the deliveries that were answered)
-        self.undone = set()
+        self.undone, self.lines = set(), collections.defaultdict(list)
 
     def read(self):
         *lines, self.rest = (self.rest + self.file.read()).split(b"\n")
@@ -111,6 +111,7 @@ class Story:
 
     def take(self, word, name, partition, offset, delivery, n, what):
         record, delivery = (int(partition), int(offset)), int(delivery)
+        self.lines[record].append(f"line {self.line}: {word} {name} delivery {delivery} ({what})")
         if word.endswith("got"):
             self.got[record].append((delivery, f"{n} {what}"))
             if record in self.finished and self.finished[record][0] < self.born[name]:
@@ -210,7 +211,8 @@ def judge():
     report.check("what was delivered is what stands at that offset", not wrong, some(wrong))
     wrong = [r for r in log if r not in dead and not any(finishes(what[r], d) or d == LIMIT for d, _ in got.get(r, []))]
     report.check("every record was delivered and finished at least once, or is a dead letter", not wrong, some(wrong))
-    report.check(f"none of {len(story.finished)} answered acknowledgements was undone", not story.undone, some(story.undone))
+    report.check(f"none of {len(story.finished)} answered acknowledgements was undone", not story.undone,
+                 some(story.undone) + "".join(f"; {r}: {story.lines[r]}" for r in sorted(story.undone)[:1]))
     wrong = [r for r in got if max(got[r])[0] > LIMIT]
     report.check(f"no delivery has a count above {LIMIT}", not wrong, some(wrong))
     missing = [r for r in log if what[r] in ("poison", "reject") and r not in dead]
