@@ -10,7 +10,7 @@ from sharing import java, nodes, quiet
 
 folder, kind, client, what = sys.argv[1:5]
 FRANZ = ["TestShareGroupETL", "TestShareGroupAckOnClose", "TestShareGroupOffsetsAdmin"]
-# Not 0174, which takes a quarter of an hour, nor 0184, which fails on Kafka too when a delivery report of its deleted topic comes late.
+# Not 0174, which takes nine minutes (SCENES=0174 runs it), nor 0184, which fails on Kafka too when a delivery report of its deleted topic comes late.
 RDKAFKA = "0170 0171 0172 0173 0175 0176 0177 0178 0179 0180 0181 0185".split()
 report = Report("share " + client)
 

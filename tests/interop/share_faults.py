@@ -8,7 +8,9 @@ acknowledge, and "answered ..." when the server has said yes.
 
 A client may hand out a record that it fetched long ago, and an acknowledgement of what others have finished since is no error. So an
 acknowledgement counts as undone when the record comes to a member that was started after the answer (at some kills all members go with the
-nodes), or when the same delivery of a record is finished, and answered, twice.
+nodes), or when the same delivery of a record is finished, and answered, twice. The latter proves nothing where a session outlives a leader's
+state (--moves; Kafka's leader reads anew when it has fenced itself): the new state delivers again what the member still holds, the first
+acknowledgement finishes that, and the second finds it finished. There such records are only counted.
 """
 import argparse
 import collections
@@ -95,7 +97,7 @@ class Story:
         self.born, self.newest, self.by = {}, [-1] * PARTITIONS, collections.Counter()
         self.got = collections.defaultdict(list)  # record: [(delivery, text)]
         self.finished = {}  # record: (the line of the first answer, the deliveries that were answered)
-        self.undone, self.lines = set(), collections.defaultdict(list)
+        self.undone, self.twice, self.lines = set(), set(), collections.defaultdict(list)
 
     def read(self):
         *lines, self.rest = (self.rest + self.file.read()).split(b"\n")
@@ -119,7 +121,7 @@ class Story:
         elif finishes(what, delivery):
             deliveries = self.finished.setdefault(record, (self.line, set()))[1]
             if delivery in deliveries:
-                self.undone.add(record)
+                (self.twice if arg.moves or "kafka" in KINDS else self.undone).add(record)
             deliveries.add(delivery)
             self.newest[record[0]] = max(self.newest[record[0]], int(n))
             self.by[name] += 1
@@ -223,7 +225,8 @@ def judge():
     wrong = [r for r, (count, text) in dead.items() if r not in log or text not in (log[r], *[None] * ("kafka" in KINDS)) or (what[r] != "reject" and count != LIMIT)]
     report.check(f"and {len(dead)} dead letters are of such records", dead and not wrong, some(wrong))
     doubles = sum(max(sum(finishes(what[r], d) for d, _ in got[r]) - 1, 0) for r in got if r in log)
-    note(f"doubles: {doubles} among {len(log)} records, over {arg.kills} kills; {len(letters) - len(dead)} among the dead letters")
+    note(f"doubles: {doubles} among {len(log)} records, over {arg.kills} kills; {len(letters) - len(dead)} among the dead letters; "
+         f"{len(story.twice)} finished and answered twice")
 
 
 members, died, jobs = [], [], Jobs()
