@@ -87,6 +87,27 @@ st_bring_work(struct st_bring *b, rk_job *fn, void *arg)
 	rk_work(st_log_env(b->log), SEARCH_LANE, fn, came, arg);
 }
 
+void
+st_bring_tell(struct st_bring *b)
+{
+	struct st_log *l = b->log;
+
+	rk_list_del(&b->in);
+	rk_mem_put(b);
+	if (l == NULL)
+		return;
+	rk_assert(l->magic == ST_LOG_MAGIC);
+	l->news = true;
+	if (l->on_stable != NULL)
+		l->on_stable(l->on_stable_arg, l);
+}
+
+void
+st_bring_free(struct st_bring *b)
+{
+	rk_mem_put(b);
+}
+
 /* --- readers of an offset */
 /* Finds out where offset lies and keeps it. RK_NOT_AT_HAND: not without waiting; lack says for what. */
 static enum rk_err
@@ -118,20 +139,7 @@ look_again(struct st_bring *b)
 		st_bring_wait(b);
 		return;
 	}
-	rk_list_del(&b->in);
-	rk_mem_put(b);
-	if (l == NULL)
-		return;
-	rk_assert(l->magic == ST_LOG_MAGIC);
-	l->news = true;
-	if (l->on_stable != NULL)
-		l->on_stable(l->on_stable_arg, l);
-}
-
-static void
-forget(struct st_bring *b)
-{
-	rk_mem_put(b);
+	st_bring_tell(b);
 }
 
 bool
@@ -153,7 +161,7 @@ st_log_at_hand(struct st_log *l, int64_t offset)
 	if (!unlisted && look(l, offset, &lack, false) != RK_NOT_AT_HAND)
 		return true;
 	struct st_bring *b = rk_new(struct st_bring);
-	*b = (struct st_bring){.log = l, .offset = offset, .lack = lack, .again = look_again, .drop = forget};
+	*b = (struct st_bring){.log = l, .offset = offset, .lack = lack, .again = look_again, .drop = st_bring_free};
 	rk_list_init(&b->in);
 	st_bring_wait(b);
 	return false;

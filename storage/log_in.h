@@ -311,6 +311,9 @@ st_bring_patient(const struct st_bring *b)
 {
 	return b->rounds >= ST_ROUNDS;
 }
+/* again and drop for one that is no part of something larger: both free it, the first has the readers look anew. */
+void st_bring_tell(struct st_bring *);
+void st_bring_free(struct st_bring *);
 /* Runs the job on the one worker that searches have, then again. */
 void st_bring_work(struct st_bring *, rk_job *, void *arg);
 bool st_log_brought_place(const struct st_log *, int64_t offset, struct st_place *);

@@ -20,27 +20,6 @@ st_walk_begin(struct st_walk *w, struct st_log *l, int64_t limit, bool patient)
 	w->len = w->seg = w->pos = w->steps = w->from = w->have = 0;
 }
 
-static void
-forget(struct st_bring *b)
-{
-	rk_mem_put(b);
-}
-
-static void
-came(struct st_bring *b)
-{
-	struct st_log *l = b->log;
-
-	rk_list_del(&b->in);
-	rk_mem_put(b);
-	if (l == NULL)
-		return;
-	rk_assert(l->magic == ST_LOG_MAGIC);
-	l->news = true;
-	if (l->on_stable != NULL)
-		l->on_stable(l->on_stable_arg, l);
-}
-
 /* Has what lacks brought, unless it is on its way. The count of its file is taken over. */
 static void
 bring(struct st_log *l, struct rk_lack lack)
@@ -48,13 +27,13 @@ bring(struct st_log *l, struct rk_lack lack)
 	rk_assert(lack.file != NULL);
 	rk_list_each(&l->brings, m) {
 		const struct st_bring *b = rk_of(m, struct st_bring, in);
-		if (b->again == came && b->lack.file == lack.file && b->lack.pos == lack.pos) {
+		if (b->again == st_bring_tell && b->lack.file == lack.file && b->lack.pos == lack.pos) {
 			rk_file_drop(lack.file);
 			return;
 		}
 	}
 	struct st_bring *b = rk_new(struct st_bring);
-	*b = (struct st_bring){ .log = l, .offset = -1, .lack = lack, .again = came, .drop = forget };
+	*b = (struct st_bring){ .log = l, .offset = -1, .lack = lack, .again = st_bring_tell, .drop = st_bring_free };
 	rk_list_init(&b->in);
 	st_bring_wait(b);
 }
