@@ -55,6 +55,23 @@ coord_group_make(struct coord_groups *home, struct rk_str name, enum coord_group
 	return g;
 }
 
+struct coord_group *
+coord_group_clear_for(struct coord_groups *home, struct rk_str name, enum coord_group_kind kind)
+{
+	struct coord_group *g = coord_group_get(home, name);
+
+	rk_assert(kind == COORD_GROUP_STREAMS || kind == COORD_GROUP_SHARE);
+	if (g == NULL)
+		g = coord_group_make(home, name, COORD_GROUP_SIMPLE);
+	rk_assert(g->home == home);
+	if (g->kind != kind) {
+		coord_group_end_classic(g);
+		coord_consumers_free(g);
+		(kind == COORD_GROUP_SHARE ? coord_streams_free : coord_sharers_free)(g);
+	}
+	return home->last = g;
+}
+
 void
 coord_group_drop(struct coord_group *g)
 {

@@ -130,6 +130,8 @@ bool coord_group_nothing(const struct coord_group *); /* offsets were all that i
 /* --- group.c */
 struct coord_group *coord_group_get(struct coord_groups *, struct rk_str name);
 struct coord_group *coord_group_make(struct coord_groups *, struct rk_str name, enum coord_group_kind);
+/* For a streams or share group's record: the group, made when there is none, without what other kinds had of it. */
+struct coord_group *coord_group_clear_for(struct coord_groups *, struct rk_str name, enum coord_group_kind);
 void coord_group_drop(struct coord_group *); /* from memory; nobody waits in it */
 /* Walks the groups: NULL first, NULL at the end. The one after a group may be asked for before that is dropped. */
 struct coord_group *coord_group_next(const struct coord_groups *, const struct coord_group *);

@@ -3,9 +3,7 @@
  * Records may come in any order, for compaction leaves the last of each key: a member's partitions before the member.
  * A group whose offsets were set before anybody joined has record 15 alone. */
 #include "base/mem.h"
-#include "src/coord/group_consumer.h"
 #include "src/coord/group_share.h"
-#include "src/coord/group_streams.h"
 
 enum { ARENA_MAX = 256 << 20 };
 
@@ -264,19 +262,10 @@ coord_sharers_check(const struct coord_group *g, bool dear)
 static struct coord_sharers *
 taken(struct coord_groups *home, struct rk_str name)
 {
-	struct coord_group *g = coord_group_get(home, name);
+	struct coord_group *g = coord_group_clear_for(home, name, COORD_GROUP_SHARE);
 
-	if (g == NULL)
-		g = coord_group_make(home, name, COORD_GROUP_SIMPLE);
-	rk_assert(g->home == home);
-	if (g->kind != COORD_GROUP_SHARE) {
-		coord_group_end_classic(g);
-		coord_consumers_free(g);
-		coord_streams_free(g);
-		coord_sharers_of(g);
-		g->kind = COORD_GROUP_SHARE;
-	}
-	home->last = g;
+	coord_sharers_of(g);
+	g->kind = COORD_GROUP_SHARE;
 	rk_assert(g->sharers != NULL && g->count == 0);
 	return g->sharers;
 }

@@ -3,8 +3,6 @@
  * Records may come in any order, for compaction leaves the last of each key: a member's tasks before the member, and
  * before the topology. */
 #include "base/mem.h"
-#include "src/coord/group_consumer.h"
-#include "src/coord/group_share.h"
 #include "src/coord/group_streams.h"
 
 enum { ARENA_MAX = 256 << 20 };
@@ -320,19 +318,10 @@ coord_streams_check(const struct coord_group *g, bool dear)
 static struct coord_streams *
 taken(struct coord_groups *home, struct rk_str name)
 {
-	struct coord_group *g = coord_group_get(home, name);
+	struct coord_group *g = coord_group_clear_for(home, name, COORD_GROUP_STREAMS);
 
-	if (g == NULL)
-		g = coord_group_make(home, name, COORD_GROUP_SIMPLE);
-	rk_assert(g->home == home);
-	if (g->kind != COORD_GROUP_STREAMS) {
-		coord_group_end_classic(g);
-		coord_consumers_free(g);
-		coord_sharers_free(g);
-		coord_streams_of(g);
-		g->kind = COORD_GROUP_STREAMS;
-	}
-	home->last = g;
+	coord_streams_of(g);
+	g->kind = COORD_GROUP_STREAMS;
 	rk_assert(g->streams != NULL && g->count == 0);
 	return g->streams;
 }
