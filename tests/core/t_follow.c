@@ -472,6 +472,31 @@ START_TEST(deleted_records_go_at_the_follower_too)
 }
 END_TEST
 
+START_TEST(a_start_that_only_the_segments_tell_after_a_crash_is_noted_at_once)
+{
+	char path[PATH_MAX];
+	int64_t low;
+
+	partition_is(1, 0, 1, only_1, 1, false);
+	replicas_are(1, 0, only_1, 1);
+	put(part("t", 0), batch_of(5, b.w.wall_ms));
+	put(part("t", 0), batch_of(5, b.w.wall_ms));
+	settle();
+	ck_assert_int_eq(core_delete_records(part("t", 0), 5, &low), RK_OK);
+	replicas_are(1, 0, both, 2);
+	flow();
+	both_pass(1500); /* its first segment begins at 5 */
+	snprintf(path, sizeof path, "%s/log-start-offset-checkpoint", o.path);
+	ck_assert(unlink(path) == 0 || errno == ENOENT);
+	other_crash();
+	ck_assert_int_eq(core_start(other("t", 0)), 5);
+	ck_assert_int_eq(st_log_start_kept(other("t", 0)->log), 0);
+	flow();
+	both_pass(1500);
+	ck_assert_int_eq(st_log_start_kept(other("t", 0)->log), 5);
+}
+END_TEST
+
 START_TEST(a_follower_that_crashes_goes_on_from_what_it_kept)
 {
 	put(part("t", 0), batch_of(5, b.w.wall_ms));
@@ -662,6 +687,7 @@ main(void)
 	    a_follower_that_comes_late_starts_where_the_leaders_log_does,
 	    a_follower_that_comes_late_takes_the_batch_that_the_start_lies_in,
 	    a_replica_that_is_moved_away_leaves_no_folder, deleted_records_go_at_the_follower_too,
+	    a_start_that_only_the_segments_tell_after_a_crash_is_noted_at_once,
 	    a_follower_that_crashes_goes_on_from_what_it_kept,
 	    a_leader_without_its_session_is_named_everything_anew, an_error_sets_aside_its_partition_alone,
 	    a_damaged_batch_is_not_copied, producers_are_known_to_the_next_leader,
