@@ -363,13 +363,14 @@ cut(bool under_way)
 		/* The far end's cable: this end still has a link and a route. */
 		char cmd[100];
 		snprintf(cmd, sizeof cmd, "nsenter -n -t %d ip addr flush dev far", (int)pid);
+		int64_t before = w->now_ms; /* the cut is somewhere between the two */
 		ck_assert(sh(cmd));
 		host_round(w, 0);
 		int64_t from = w->now_ms;
 		if (under_way)
 			send_frame(c, "are you there?");
 		ck_assert(until(&noted.gone, 1, 6000));
-		ck_assert_int_ge(w->now_ms - from, 1900);
+		ck_assert_int_ge(w->now_ms - before, 1900);
 		ck_assert_int_le(w->now_ms - from, 4500);
 		ck_assert(!noted.refused);
 	} else {
