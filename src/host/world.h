@@ -446,6 +446,10 @@ int64_t host_secure_next_ms(const struct host_world *);
 struct rk_str host_secure_fit(struct rk_env *, const struct conf *, struct rk_arena *); /* of rk_world */
 void host_secure_metrics(const struct host_world *, struct evbuffer *);
 
+/* --- /metrics (metrics.c) */
+struct evhttp_request;
+void host_metrics_answer(struct host_world *, struct evhttp_request *);
+
 /* --- logins by OAUTHBEARER (tokens.c) */
 struct host_tokens;
 void host_tokens_open(struct host_world *);  /* begins to get what the configuration wants, for the node */
