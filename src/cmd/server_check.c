@@ -8,13 +8,14 @@
 #include "src/cmd/posix.h"
 #include "src/cmd/server.h"
 #include "src/host/host.h"
+#include "src/node/disks.h"
 
 enum { FILES_WANTED = 65536 };
 
 static int
 no(const char *fmt, ...)
 {
-	char line[700];
+	char line[1100];
 	va_list ap;
 
 	va_start(ap, fmt);
@@ -24,63 +25,25 @@ no(const char *fmt, ...)
 	return 1;
 }
 
-/* Cluster and node id of a directory's meta.properties against the configuration and the other
- * directories. */
 static int
-check_meta(struct cmd_server *s, const char *dir, const struct cmd_props *p, const char *path)
+check_access(const char *dir)
 {
-	const char *version = cmd_props_get(p, "version"),
-		   *cluster = cmd_props_get(p, "cluster.id");
-	const char *node = cmd_props_get(
-	    p, version != NULL && strcmp(version, "0") == 0 ? "broker.id" : "node.id");
-	int64_t id;
+	struct stat st;
 
-	if (version == NULL || cluster == NULL || node == NULL || !rk_str_int(rk_str_of(node), &id))
-		return no("%s does not hold version, cluster.id and node.id: restore it, or format "
-			  "the directory anew",
-		    path);
-	if (id != s->conf->node_id)
-		return no("%s belongs to node %" PRId64
-			  ", but node.id is %d: if the data was moved, set node.id=%" PRId64
-			  "; for a new "
-			  "node use an empty directory",
-		    dir, id, s->conf->node_id, id);
-	if (*s->cluster_id != 0 && strcmp(s->cluster_id, cluster) != 0)
-		return no("%s belongs to cluster %s, the other directories to %s: take the foreign "
-			  "one out of log.dirs",
-		    dir, cluster, s->cluster_id);
-	snprintf(s->cluster_id, sizeof s->cluster_id, "%s", cluster);
+	if (stat(dir, &st) == 0 && !S_ISDIR(st.st_mode))
+		return no("%s is not a directory", dir);
+	if (access(dir, R_OK | W_OK | X_OK) != 0 && errno != ENOENT && errno != EIO) /* of those node_disks_fit tells */
+		return no("directory %s cannot be written by user %u: %s. Change its owner or mode",
+		    dir, (unsigned)geteuid(), strerror(errno));
 	return 0;
 }
 
-static int
-check_dir(struct cmd_server *s, const char *dir, bool thorough)
+static void
+check_room(const char *dir, bool thorough)
 {
-	struct cmd_props p = {0};
-	struct stat st;
 	struct statvfs fs;
-	int rc;
 
-	if (stat(dir, &st) != 0)
-		return no("directory %s: %s. Create and format it: rookery storage format -t "
-			  "CLUSTER_ID -c %s",
-		    dir, strerror(errno), s->path == NULL ? "FILE" : s->path);
-	if (!S_ISDIR(st.st_mode))
-		return no("%s is not a directory", dir);
-	if (access(dir, R_OK | W_OK | X_OK) != 0)
-		return no("directory %s cannot be written by user %u: %s. Change its owner or mode",
-		    dir, (unsigned)geteuid(), strerror(errno));
-	const char *path = rk_arena_print(&s->arena, "%s/meta.properties", dir).at;
-	if (!cmd_props_read(&p, path))
-		return no("directory %s is not formatted (%s: %s): rookery storage format -t "
-			  "CLUSTER_ID -c %s",
-		    dir, path, strerror(errno), s->path == NULL ? "FILE" : s->path);
-	for (uint32_t i = 0; i < p.count; i++) /* blanks that an editor left behind the values */
-		for (size_t n = strlen(p.at[i].value); n > 0 && p.at[i].value[n - 1] == ' '; n--)
-			p.at[i].value[n - 1] = '\0';
-	rc = check_meta(s, dir, &p, path);
-	cmd_props_free(&p);
-	if (rc == 0 && statvfs(dir, &fs) == 0) {
+	if (statvfs(dir, &fs) == 0) {
 		int64_t total = (int64_t)fs.f_blocks * (int64_t)fs.f_frsize,
 			left = (int64_t)fs.f_bavail * (int64_t)fs.f_frsize;
 		if (left < total / 20)
@@ -92,7 +55,6 @@ check_dir(struct cmd_server *s, const char *dir, bool thorough)
 			rk_say(RK_INFO, "directory %s: formatted, writable, %" PRId64 " MiB left",
 			    dir, left >> 20);
 	}
-	return rc;
 }
 
 /* LMDB maps its file into memory and locks it: neither holds on a file system that another machine serves. */
@@ -112,18 +74,26 @@ check_dirs(struct cmd_server *s, bool thorough)
 	const struct conf *c = s->conf;
 	const char *meta = c->metadata_dir;
 	const char *one, *other;
+	struct node_disks d = node_disks_of(c);
 	int rc = 0;
 
 	if (cmd_conf_same_dirs(c, &one, &other))
 		return no("Duplicate log directory found: %s is %s by another name; name it once", other, one);
-	if (meta != NULL) {
-		rc |= check_dir(s, meta, thorough);
-		check_remote(meta);
-	}
+	if (!conf_list_has(c->dirs, meta))
+		rc = check_access(meta);
 	for (uint32_t i = 0; i < c->dirs.count; i++)
-		if (meta == NULL || strcmp(meta, c->dirs.at[i]) != 0)
-			rc |= check_dir(s, c->dirs.at[i], thorough);
-	return rc;
+		rc |= check_access(c->dirs.at[i]);
+	if (rc != 0)
+		return rc;
+	if (!node_disks_fit(cmd_env(), &d))
+		return no("%s", d.why);
+	snprintf(s->cluster_id, sizeof s->cluster_id, "%s", d.cluster_id);
+	check_remote(meta);
+	if (!conf_list_has(c->dirs, meta))
+		check_room(meta, thorough);
+	for (uint32_t i = 0; i < c->dirs.count; i++)
+		check_room(c->dirs.at[i], thorough);
+	return 0;
 }
 
 static int

@@ -1,11 +1,14 @@
 /* storage_move.c - rookery storage inspect and give-back: from Apache Kafka and back to it (doc/moving.md). */
 #include "src/cmd/format.h"
 #include "src/cmd/posix.h"
+#include "src/node/disks.h"
 #include "src/node/takeover.h"
+#include "src/node/voters.h"
 #include "storage/dir.h"
 #include "storage/journal.h"
 #include <fcntl.h>
 #include <ftw.h>
+#include <pwd.h>
 
 enum { LANE = 1 };
 #define METADATA "__cluster_metadata-0"
@@ -60,8 +63,44 @@ partitions_in(const char *dir)
 static bool
 refuse(const char *why)
 {
-	printf("  A start is refused: %s\n", why);
+	printf("A start is refused: %s\n", why);
 	return false;
+}
+
+/* As format --initial-controllers takes them: who has lost a majority needs that (doc/lost.md). */
+static void
+print_voters(const struct raft_start *s)
+{
+	const struct raft_voters *all = NULL;
+	char dir[RK_UUID_TEXT];
+
+	for (uint32_t i = 0; i < s->changes; i++)
+		all = s->change[i].voters != NULL ? s->change[i].voters : all;
+	for (uint32_t i = 0; all != NULL && i < all->count; i++) {
+		const struct raft_voter *v = &all->voter[i];
+		const struct raft_end *e = &v->ends.end[0];
+		bool six = strchr(e->host, ':') != NULL;
+		printf("%s%" PRId32 "@%s%s%s:%u:%s%s", i == 0 ? "  Voters: " : "", v->key.id, six ? "[" : "", e->host, six ? "]" : "",
+		    e->port, rk_uuid_text(v->key.dir, dir), i + 1 < all->count ? "," : "\n");
+	}
+}
+
+static bool
+inspect_ours(struct cmd_format *f, const char *folder)
+{
+	static const struct conf no_voters; /* static ones stand in the file, and have no directories */
+	struct raft_start s = { .changes = 0 };
+	struct st_mlog *log;
+
+	if (st_mlog_open(cmd_env(), folder, LANE, &log) != RK_OK)
+		return refuse("the metadata log cannot be opened.");
+	const struct st_mlog_info *info = st_mlog_info(log);
+	printf("  The metadata log is rookery's, up to offset %" PRId64 " in epoch %" PRId32 ". rookery-storage give-back makes it "
+	    "Apache Kafka's.\n", info->end, info->epochs > 0 ? info->epoch[info->epochs - 1].epoch : info->snap.epoch);
+	bool good = node_voters_find(cmd_env(), &no_voters, log, folder, &f->arena, &s);
+	st_mlog_close(log);
+	print_voters(&s);
+	return good || refuse("the voters cannot be read.");
 }
 
 static bool
@@ -69,16 +108,14 @@ inspect_metadata(struct cmd_format *f, const char *folder)
 {
 	struct node_found found;
 
-	if (has(f, folder, "log.mdb")) {
-		printf("  The metadata log is rookery's. rookery-storage give-back makes it Apache Kafka's.\n");
-		return true;
-	}
-	if (!st_kafkas_there(cmd_env(), folder)) {
+	if (has(f, folder, "log.mdb"))
+		return inspect_ours(f, folder);
+	if (!node_takeover_look(cmd_env(), folder, &found))
+		return refuse(found.why);
+	if (!found.there) {
 		printf("  No metadata log has been begun.\n");
 		return true;
 	}
-	if (!node_takeover_look(cmd_env(), folder, &found))
-		return refuse(found.why);
 	printf("  The metadata log is Apache Kafka's: %" PRId64 " topics, metadata.version %s, up to offset %" PRId64
 	    " in epoch %" PRId32 ".\n", found.topics, found.version > 0 ? meta_version_name(found.version) : "not set",
 	    found.log.end, found.log.vote.epoch);
@@ -89,24 +126,10 @@ inspect_metadata(struct cmd_format *f, const char *folder)
 	return true;
 }
 
-/* first: of the directory before it. */
 static bool
-inspect_dir(struct cmd_format *f, const char *dir, struct st_meta *first)
+inspect_dir(struct cmd_format *f, const char *dir)
 {
-	struct st_meta m;
-	char why[256];
-
 	printf("%s\n", dir);
-	enum rk_err err = st_meta_read(cmd_env(), dir, &m, why);
-	if (err != RK_OK)
-		return refuse(err == RK_NOT_FOUND ? "it has no meta.properties. If its disk is not mounted, mount it." : why);
-	printf("  Node %" PRId32 " of cluster %s.\n", m.node_id, m.cluster_id);
-	if (first->node_id < 0)
-		*first = m;
-	if (m.node_id != first->node_id || strcmp(m.cluster_id, first->cluster_id) != 0)
-		return refuse("the directory before it is another node's. Correct log.dirs.");
-	if (f->conf != NULL && m.node_id != f->conf->node_id)
-		return refuse("node.id is another. Correct log.dirs or node.id.");
 	if (in_use(f, dir, false))
 		return refuse("a node is running on it. Stop that one first.");
 	uint32_t partitions = partitions_in(dir);
@@ -116,22 +139,37 @@ inspect_dir(struct cmd_format *f, const char *dir, struct st_meta *first)
 	return !has(f, dir, METADATA) || inspect_metadata(f, in(f, dir, METADATA));
 }
 
+/* Java's plugins, which the server refuses and the formatter does not mind. */
+static bool
+protects(struct cmd_format *f)
+{
+	struct conf_notes notes = { .arena = &f->arena };
+
+	conf_protection(f->conf, &notes);
+	for (uint32_t i = 0; i < notes.count; i++)
+		if (notes.at[i].level >= RK_ERROR)
+			refuse(rk_arena_str(&f->arena, notes.at[i].text).at);
+	return notes.errors == 0;
+}
+
 int
 cmd_storage_inspect(struct cmd_format *f)
 {
 	const char **dir = (const char **)f->args->rest;
 	uint32_t dirs = (uint32_t)f->args->rest_count;
-	struct st_meta first = { .node_id = -1 };
-	bool good = true;
 
 	if (cmd_given(f->args, "config") == (dirs > 0))
 		return cmd_usage(f->args, "give either directories or --config");
 	if (dirs == 0 && !cmd_format_config(f, cmd_text(f->args, "config")))
 		return 1;
+	struct node_disks d = dirs == 0 ? node_disks_of(f->conf) : (struct node_disks){ { dir, dirs }, dir[0], .node_id = -1 };
+	bool good = (dirs > 0 || protects(f)) && (node_disks_fit(cmd_env(), &d) || refuse(d.why));
+	if (good)
+		printf("Node %" PRId32 " of cluster %s.\n", d.node_id, d.cluster_id);
 	if (dirs == 0)
 		dirs = cmd_format_dirs(f, &dir);
-	for (uint32_t i = 0; i < dirs; i++)
-		good &= inspect_dir(f, dir[i], &first);
+	for (uint32_t i = 0; good && i < dirs; i++)
+		good = inspect_dir(f, dir[i]);
 	printf("rookery-server %s start on this. Nothing was changed.\n", good ? "can" : "cannot");
 	return !good;
 }
@@ -189,9 +227,16 @@ cmd_storage_give_back(struct cmd_format *f)
 		return 1;
 	const char *folder = in(f, f->conf->metadata_dir, METADATA);
 	bool ours = has(f, folder, "log.mdb");
+	struct node_disks d = node_disks_of(f->conf);
+	struct stat st;
+	if (!node_disks_fit(cmd_env(), &d))
+		return cmd_fail(f->args, "%s", d.why);
+	if (stat(folder, &st) == 0 && st.st_uid != geteuid() && geteuid() == 0) {
+		const struct passwd *owner = getpwuid(st.st_uid);
+		return cmd_fail(f->args, "Apache Kafka could not write to files of root's: run this as %s, who owns %s.",
+		    owner != NULL ? owner->pw_name : rk_arena_print(&f->arena, "user %u", (unsigned)st.st_uid).at, folder);
+	}
 	for (uint32_t i = 0, dirs = cmd_format_dirs(f, &dir); i < dirs; i++) {
-		if (!has(f, dir[i], "meta.properties"))
-			return cmd_fail(f->args, "%s has no meta.properties. If its disk is not mounted, mount it.", dir[i]);
 		if (in_use(f, dir[i], true))
 			return cmd_fail(f->args, "A node is running on %s: stop it first.", dir[i]);
 		if (ours && has(f, dir[i], ST_JOURNAL_FILE) && !has(f, dir[i], ".kafka_cleanshutdown"))

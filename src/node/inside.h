@@ -9,6 +9,7 @@
 #include "src/core/core.h"
 #include "src/node/node.h"
 #include "src/node/peer.h"
+#include "src/node/takeover.h"
 #include "storage/dir.h"
 
 /* Requests of one connection that may be under way at once, and the bytes of them past which no further one
@@ -124,6 +125,7 @@ struct node {
 	struct st_dir_opened *dir_opened;
 	uint32_t dirs;
 	char cluster_id[64];
+	struct node_found kafkas; /* what the start found of Apache Kafka's metadata log */
 	struct rk_list conns;
 	struct rk_list wastes;    /* memory that workers give back (waste.c) */
 	struct rk_list wires;     /* connections we made (peer.c) */
@@ -377,6 +379,9 @@ void node_quota_metrics(struct node *, struct rk_out *);
 void node_lag_open(struct node *);
 void node_lag_close(struct node *); /* as node_txn_close */
 void node_lag_ask(struct node *);   /* for ends that the metrics wanted and did not find here */
+
+/* --- disks.c. False: the node cannot start, which has been said. previous_epoch: of a clean stop, or -1 */
+bool node_disks_open(struct node *, int64_t *previous_epoch);
 
 /* --- dirs.c: where replicas lie, and directories that fail, as the controller is to know it */
 void node_dirs_open(struct node *);

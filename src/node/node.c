@@ -12,7 +12,6 @@
 #include "src/coord/txn.h"
 #include "src/node/inside.h"
 #include "src/node/peer.h"
-#include "src/node/takeover.h"
 #include "src/node/ticket.h"
 
 enum { STOP_WITHIN_MS = 30000, LEAVE_WITHIN_MS = 15000, LEAVE_LOOK_MS = 2000, LEAVE_SILENT_MS = 6000 };
@@ -95,147 +94,11 @@ node_resync(struct node *n)
 }
 
 static bool
-lock_dir(struct node *n, const char *dir)
-{
-	char path[PATH_MAX];
-
-	if (n->env->world->path_lock == NULL)
-		return true;
-	snprintf(path, sizeof path, "%.*s/.lock", PATH_MAX - 8, dir);
-	enum rk_err err = n->env->world->path_lock(n->env, path);
-	if (err == RK_EXISTS)
-		rk_say(RK_FATAL, "%s is in use by another process (rookery or Kafka): stop that one first.", dir);
-	else if (err != RK_OK)
-		rk_say(RK_FATAL, "%s cannot be locked (%s).", path, rk_err_name(err));
-	return err == RK_OK;
-}
-
-/* A directory of this node, and locked; false: it cannot be used, which has been said. */
-static bool
-own_dir(struct node *n, const char *path, struct st_meta *out)
-{
-	struct st_meta m;
-	char why[256];
-	enum rk_err err = st_meta_read(n->env, path, &m, why);
-
-	if (err == RK_NOT_FOUND) {
-		rk_say(RK_FATAL, "The directory %s is not formatted. Run: rookery-storage format -t $(rookery-storage "
-		    "random-uuid) -c server.properties", path);
-		return false;
-	}
-	if (err != RK_OK) {
-		rk_say(RK_FATAL, "%s/meta.properties cannot be used: %s.", path, why);
-		return false;
-	}
-	if (m.node_id != n->conf->node_id) {
-		rk_say(RK_FATAL, "%s belongs to node %d, but node.id is %d: correct log.dirs or node.id.", path,
-		    m.node_id, n->conf->node_id);
-		return false;
-	}
-	if (n->cluster_id[0] != '\0' && strcmp(n->cluster_id, m.cluster_id) != 0) {
-		rk_say(RK_FATAL, "%s belongs to cluster %s, the directory before it to cluster %s.", path, m.cluster_id,
-		    n->cluster_id);
-		return false;
-	}
-	snprintf(n->cluster_id, sizeof n->cluster_id, "%s", m.cluster_id);
-	*out = m;
-	return lock_dir(n, path);
-}
-
-/* Nothing is changed in directories of Apache Kafka's before it is known that all of them can be taken over. */
-static bool
-may_take_over(struct node *n)
-{
-	char folder[PATH_MAX];
-	struct node_found found;
-	struct st_meta m;
-
-	snprintf(folder, sizeof folder, "%.*s/__cluster_metadata-0", PATH_MAX - 32, n->conf->metadata_dir);
-	if (!node_takeover_due(n->env, folder))
-		return true;
-	for (uint32_t i = 0; i <= n->conf->dirs.count; i++)
-		if (!own_dir(n, i < n->conf->dirs.count ? n->conf->dirs.at[i] : n->conf->metadata_dir, &m))
-			return false;
-	if (node_takeover_look(n->env, folder, &found))
-		return true;
-	rk_say(RK_FATAL, "%s", found.why);
-	return false;
-}
-
-/* A disk that fails at start: with others, and the metadata on another, the node goes on without it. */
-static bool
-go_without(struct node *n, const char *path, struct st_dir_opened *how)
-{
-	if (n->conf->dirs.count < 2 || strcmp(path, n->conf->metadata_dir) == 0)
-		return false;
-	*how = (struct st_dir_opened){ .broker_epoch = -1 };
-	n->dir[n->dirs++] = st_dir_offline(n->env, path);
-	return true;
-}
-
-/* One directory of log.dirs. */
-static bool
-open_dir(struct node *n, const char *path, struct st_dir_opened *how)
-{
-	struct st_meta m;
-	char why[256];
-
-	if (st_meta_read(n->env, path, &m, why) == RK_KAFKA_STORAGE_ERROR && go_without(n, path, how))
-		return true;
-	if (!own_dir(n, path, &m))
-		return false;
-	enum rk_err err = st_dir_open(n->env, path, &m, &n->dir[n->dirs], how);
-	if (err == RK_KAFKA_STORAGE_ERROR && go_without(n, path, how))
-		return true;
-	if (err != RK_OK) {
-		rk_say(RK_FATAL, "The directory %s cannot be opened (%s).", path, rk_err_name(err));
-		return false;
-	}
-	st_dir_journal(n->dir[n->dirs++], (uint32_t)n->conf->rookery_journal_bytes);
-	return true;
-}
-
-/* All of log.dirs; clean only when every one of them carries the same marker. */
-static bool
-open_dirs(struct node *n, int64_t *previous_epoch)
-{
-	bool clean = true, any = false;
-
-	n->dir = rk_mem_get(n->conf->dirs.count * sizeof *n->dir);
-	n->dir_opened = rk_mem_get(n->conf->dirs.count * sizeof *n->dir_opened);
-	*previous_epoch = -1;
-	for (uint32_t i = 0; i < n->conf->dirs.count; i++) {
-		struct st_dir_opened *how = &n->dir_opened[i];
-		if (!open_dir(n, n->conf->dirs.at[i], how))
-			return false;
-		if (st_dir_failed(n->dir[i]))
-			continue;
-		if (!how->clean || (any && how->broker_epoch != *previous_epoch))
-			clean = false;
-		any = true;
-		*previous_epoch = how->broker_epoch;
-	}
-	if (!any) {
-		rk_say(RK_FATAL, "None of the directories in log.dirs can be read: look at the disks.");
-		return false;
-	}
-	if (!clean)
-		*previous_epoch = -1;
-	return true;
-}
-
-static bool
 open_metadata(struct node *n)
 {
 	char folder[PATH_MAX], path[PATH_MAX];
 	const char *root = n->conf->metadata_dir;
-	struct st_meta m;
-	bool fresh, among = false;
-
-	for (uint32_t i = 0; i < n->dirs; i++)
-		among |= strcmp(st_dir_path(n->dir[i]), root) == 0;
-	if (!among && !own_dir(n, root, &m)) /* metadata.log.dir apart from log.dirs */
-		return false;
+	bool fresh;
 
 	if ((size_t)snprintf(folder, sizeof folder, "%s/__cluster_metadata-0", root) >= sizeof folder - 8) {
 		rk_say(RK_FATAL, "The path %s is too long.", root);
@@ -295,7 +158,7 @@ node_start(struct rk_env *env, struct conf *conf, struct node **out)
 	node_book_open(n);
 	node_quotas_open(n);
 	node_control_init(n);
-	if (!node_who_open(n) || !node_tickets_open(n) || !may_take_over(n) || !open_dirs(n, &previous_epoch)) {
+	if (!node_who_open(n) || !node_tickets_open(n) || !node_disks_open(n, &previous_epoch)) {
 		node_free(n);
 		return RK_KAFKA_STORAGE_ERROR;
 	}

@@ -12,7 +12,6 @@
 #include "base/say.h"
 #include "protocol/batch.h"
 #include "src/node/quorum_in.h"
-#include "src/node/takeover.h"
 #include "src/node/voters.h"
 
 enum { READ_BYTES = 1 << 20, STEPS_MAX = 1000, LANE = 1, HAND_OVER_MS = 1000 };
@@ -537,7 +536,7 @@ node_quorum_open(struct node *n, const char *folder)
 	enum rk_err err = st_mlog_open(n->env, folder, LANE, &q->log);
 	if (err != RK_OK)
 		return err;
-	if (!node_takeover(q->log, folder, n->conf->is_controller))
+	if (!node_takeover(q->log, folder, n->conf->is_controller, &n->kafkas))
 		return RK_KAFKA_STORAGE_ERROR;
 	node_snap_find(n);
 	if (!feed_image(n))

@@ -81,8 +81,15 @@ bool
 node_takeover_look(struct rk_env *env, const char *folder, struct node_found *found)
 {
 	struct look l = { .found = found };
+	char path[PATH_MAX];
+	struct rk_file *f;
 
-	*found = (struct node_found){ .version = 0 };
+	*found = (struct node_found){ .there = st_kafkas_there(env, folder) };
+	if (!found->there)
+		return true;
+	snprintf(path, sizeof path, "%.*s/log.mdb", PATH_MAX - 10, folder);
+	if ((found->ours = rk_file_open(env, path, RK_OPEN_READ, &f) == RK_OK))
+		rk_file_drop(f);
 	rk_arena_init(&l.arena, 256u << 20);
 	enum rk_err err = st_kafkas_read(env, folder, &found->log, batch, &l, found->why);
 	rk_arena_free(&l.arena);
@@ -91,49 +98,30 @@ node_takeover_look(struct rk_env *env, const char *folder, struct node_found *fo
 }
 
 bool
-node_takeover_due(struct rk_env *env, const char *folder)
-{
-	char path[PATH_MAX];
-	struct rk_file *f;
-
-	snprintf(path, sizeof path, "%.*s/log.mdb", PATH_MAX - 10, folder);
-	if (rk_file_open(env, path, RK_OPEN_READ, &f) != RK_OK)
-		return st_kafkas_there(env, folder);
-	rk_file_drop(f);
-	return false;
-}
-
-static bool
-failed(const char *folder, enum rk_err err)
-{
-	rk_say(RK_FATAL, "%s cannot be made this node's (%s). Nothing is lost: look at the disk and at the permissions, and "
-	    "start again.", folder, rk_err_text(err));
-	return false;
-}
-
-bool
-node_takeover(struct st_mlog *log, const char *folder, bool controller)
+node_takeover(struct st_mlog *log, const char *folder, bool controller, const struct node_found *found)
 {
 	const struct st_mlog_info *info = st_mlog_info(log);
-	bool there = st_kafkas_there(log->env, folder), empty = info->end == 0 && info->vote.epoch == 0;
-	struct node_found found;
-
+	bool empty = info->end == 0 && info->vote.epoch == 0, fit = found->why[0] == '\0';
 	/* On a broker Kafka may have run since our log was last written, and have removed the checkpoint that it needs. */
-	bool takes = there && (empty || !controller) && node_takeover_look(log->env, folder, &found)
-	    && (empty || found.log.snap.end > info->snap.end);
-	if (there && empty && !takes) {
-		rk_say(RK_FATAL, "%s", found.why);
+	bool takes = found->there && fit && (empty || (!controller && found->log.snap.end > info->snap.end));
+
+	rk_assert(fit || found->there);
+	if (empty && !fit) {
+		rk_say(RK_FATAL, "%s", found->why);
 		return false;
 	}
 	enum rk_err err = controller ? st_kafkas_bar(log->env, folder, true) : RK_OK;
 	if (err == RK_OK && takes)
-		err = st_kafkas_take(log, folder, &found.log);
-	if (err == RK_OK && there)
+		err = st_kafkas_take(log, folder, &found->log);
+	if (err == RK_OK && found->there)
 		err = st_kafkas_set_aside(log, folder);
-	if (err == RK_OK && takes)
+	if (err != RK_OK)
+		rk_say(RK_FATAL, "%s cannot be made this node's (%s). Nothing is lost: look at the disk and at the permissions, and "
+		    "start again.", folder, rk_err_text(err));
+	else if (takes)
 		rk_say(RK_INFO, "Took over the metadata log of Apache Kafka: %" PRId64 " topics, metadata.version %s, up to offset %"
 		    PRId64 " in epoch %" PRId32 ". Its files are kept in %s/" ST_KAFKAS_KEPT "; rookery-storage give-back is the way "
-		    "back.", found.topics, found.version > 0 ? meta_version_name(found.version) : "not set", found.log.end,
-		    found.log.vote.epoch, folder);
-	return err == RK_OK || failed(folder, err);
+		    "back.", found->topics, found->version > 0 ? meta_version_name(found->version) : "not set", found->log.end,
+		    found->log.vote.epoch, folder);
+	return err == RK_OK;
 }

@@ -8,16 +8,17 @@
 #include "storage/mlog_kafka.h"
 
 struct node_found {
+	bool there; /* Kafka's files are; else the rest is empty */
+	bool ours;  /* and so is a log of ours: a takeover or a give-back was broken off, or Kafka ran as a broker since */
 	struct st_kafkas log;
 	int16_t version; /* metadata.version; 0: the log does not say */
 	int64_t records, topics;
-	char why[ST_KAFKAS_WHY];
+	char why[ST_KAFKAS_WHY]; /* empty: they can be taken over */
 };
 
 /* Reads Kafka's files in a __cluster_metadata-0, and changes nothing. False: they cannot be taken over, see why. */
 bool node_takeover_look(struct rk_env *, const char *folder, struct node_found *);
-/* Kafka's files are there, and no log of ours was ever begun. */
-bool node_takeover_due(struct rk_env *, const char *folder);
-/* At every start, when the log is open. False: the node cannot start, which has been said. */
-bool node_takeover(struct st_mlog *, const char *folder, bool controller);
+/* At every start, when the log is open, with what a look has found since the folder was locked. False: the node cannot
+ * start, which has been said. */
+bool node_takeover(struct st_mlog *, const char *folder, bool controller, const struct node_found *);
 #endif

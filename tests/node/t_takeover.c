@@ -118,7 +118,8 @@ starts(bool controller)
 	struct st_mlog *log;
 
 	ck_assert_int_eq(sim_mlog_open(env, ours, 1, &log), RK_OK);
-	bool good = node_takeover(log, FOLDER, controller);
+	node_takeover_look(env, FOLDER, &found);
+	bool good = node_takeover(log, FOLDER, controller, &found);
 	st_mlog_close(log);
 	return good;
 }

@@ -1,0 +1,171 @@
+/* disks.c - see disks.h; and how a node opens them: none is changed before all are known to fit. */
+#include "src/node/disks.h"
+#include "base/mem.h"
+#include "base/say.h"
+#include "src/node/inside.h"
+
+#define UNFIT(d, ...) (snprintf((d)->why, sizeof (d)->why, __VA_ARGS__), false)
+
+struct node_disks
+node_disks_of(const struct conf *c)
+{
+	return (struct node_disks){ .dirs = c->dirs, .metadata = c->metadata_dir, .node_id = c->node_id };
+}
+
+/* The metadata's first, then each of the others. NULL: it is the metadata's again. */
+static const char *
+nth(const struct node_disks *d, uint32_t i)
+{
+	rk_assert(i <= d->dirs.count);
+	return i == 0 ? d->metadata : strcmp(d->dirs.at[i - 1], d->metadata) != 0 ? d->dirs.at[i - 1] : NULL;
+}
+
+static bool
+can_spare(const struct node_disks *d, const char *path)
+{
+	return d->dirs.count > 1 && strcmp(path, d->metadata) != 0;
+}
+
+/* To format what is only not mounted would hide its records, and fill the disk beneath it. */
+static bool
+missing(struct node_disks *d, const char *path)
+{
+	if (d->cluster_id[0] != '\0')
+		return UNFIT(d, "%.400s has no meta.properties. If its disk is not mounted, mount it; if it is lost, take it out of "
+		    "log.dirs; if it is new: rookery-storage format --ignore-formatted -t %s -c FILE", path, d->cluster_id);
+	return UNFIT(d, "%.400s has no meta.properties. If its disk is not mounted, mount it; if this node is new: rookery-storage "
+	    "format -t ID -c FILE, with the id of its cluster (for a new cluster: rookery-storage random-uuid)", path);
+}
+
+bool
+node_disks_fit(struct rk_env *env, struct node_disks *d)
+{
+	const char *first = NULL, *absent = NULL;
+
+	d->cluster_id[0] = d->why[0] = '\0';
+	for (uint32_t i = 0; i <= d->dirs.count; i++) {
+		const char *path = nth(d, i);
+		struct st_meta m;
+		char why[256];
+		if (path == NULL)
+			continue;
+		enum rk_err err = st_meta_read(env, path, &m, why);
+		if (err == RK_NOT_FOUND && absent == NULL)
+			absent = path;
+		if (err == RK_NOT_FOUND || (err == RK_KAFKA_STORAGE_ERROR && can_spare(d, path)))
+			continue;
+		if (err != RK_OK)
+			return UNFIT(d, "%s%s.", why, err == RK_KAFKA_STORAGE_ERROR ? "; look at its disk, owner and mode" : "");
+		if (first == NULL) {
+			first = path;
+			d->node_id = d->node_id < 0 ? m.node_id : d->node_id;
+			snprintf(d->cluster_id, sizeof d->cluster_id, "%s", m.cluster_id);
+		}
+		if (strcmp(d->cluster_id, m.cluster_id) != 0)
+			return UNFIT(d, "%.400s belongs to cluster %s, but %.400s to cluster %s: take the foreign one out of log.dirs.",
+			    path, m.cluster_id, first, d->cluster_id);
+		if (m.node_id != d->node_id)
+			return UNFIT(d, "%.400s belongs to node %" PRId32 ", but node.id is %" PRId32 ": correct log.dirs or node.id; a "
+			    "new node needs empty directories.", path, m.node_id, d->node_id);
+	}
+	rk_assert(absent != NULL || first != NULL);
+	return absent == NULL || missing(d, absent);
+}
+
+/* --- a node opens them */
+
+static bool
+lock_dir(struct node *n, const char *dir)
+{
+	char path[PATH_MAX];
+
+	if (n->env->world->path_lock == NULL)
+		return true;
+	snprintf(path, sizeof path, "%.*s/.lock", PATH_MAX - 8, dir);
+	enum rk_err err = n->env->world->path_lock(n->env, path);
+	if (err == RK_EXISTS)
+		rk_say(RK_FATAL, "%s is in use by another process (rookery or Kafka): stop that one first.", dir);
+	else if (err != RK_OK)
+		rk_say(RK_FATAL, "%s cannot be locked (%s).", path, rk_err_name(err));
+	return err == RK_OK;
+}
+
+/* Locks them all, and reads what Apache Kafka has left. meta: of each of log.dirs; version < 0: its disk fails. */
+static bool
+claim(struct node *n, const struct node_disks *d, struct st_meta *meta)
+{
+	char folder[PATH_MAX], why[256];
+
+	if (!lock_dir(n, d->metadata))
+		return false;
+	for (uint32_t i = 0; i < d->dirs.count; i++)
+		if (st_meta_read(n->env, d->dirs.at[i], &meta[i], why) != RK_OK)
+			meta[i].version = -1;
+		else if (nth(d, i + 1) != NULL && !lock_dir(n, d->dirs.at[i]))
+			return false;
+	snprintf(folder, sizeof folder, "%.*s/__cluster_metadata-0", PATH_MAX - 32, d->metadata);
+	if (node_takeover_look(n->env, folder, &n->kafkas) || n->kafkas.ours)
+		return true;
+	rk_say(RK_FATAL, "%s", n->kafkas.why);
+	return false;
+}
+
+/* The next of log.dirs. One whose disk fails is offline, if it can be spared. */
+static bool
+open_dir(struct node *n, const struct node_disks *d, const struct st_meta *m)
+{
+	const char *path = d->dirs.at[n->dirs];
+	struct st_dir_opened *how = &n->dir_opened[n->dirs];
+	enum rk_err err = m->version < 0 ? RK_KAFKA_STORAGE_ERROR : st_dir_open(n->env, path, m, &n->dir[n->dirs], how);
+
+	if (err == RK_OK) {
+		st_dir_journal(n->dir[n->dirs++], (uint32_t)n->conf->rookery_journal_bytes);
+		return true;
+	}
+	if (err != RK_KAFKA_STORAGE_ERROR || !can_spare(d, path)) {
+		rk_say(RK_FATAL, "The directory %s cannot be opened (%s).", path, rk_err_name(err));
+		return false;
+	}
+	*how = (struct st_dir_opened){ .broker_epoch = -1 };
+	n->dir[n->dirs++] = st_dir_offline(n->env, path);
+	return true;
+}
+
+/* The last stop was clean only when every one of them carries the same marker. False: all have failed. */
+static bool
+last_life(const struct node *n, int64_t *previous_epoch)
+{
+	bool any = false;
+
+	for (uint32_t i = 0; i < n->dirs; i++) {
+		const struct st_dir_opened *how = &n->dir_opened[i];
+		if (st_dir_failed(n->dir[i]))
+			continue;
+		*previous_epoch = how->clean && (!any || how->broker_epoch == *previous_epoch) ? how->broker_epoch : -1;
+		any = true;
+	}
+	if (!any)
+		rk_say(RK_FATAL, "None of the directories in log.dirs can be read: look at the disks.");
+	return any;
+}
+
+bool
+node_disks_open(struct node *n, int64_t *previous_epoch)
+{
+	struct node_disks d = node_disks_of(n->conf);
+
+	rk_assert(n->dirs == 0);
+	if (!node_disks_fit(n->env, &d)) {
+		rk_say(RK_FATAL, "%s", d.why);
+		return false;
+	}
+	snprintf(n->cluster_id, sizeof n->cluster_id, "%s", d.cluster_id);
+	n->dir = rk_mem_get(d.dirs.count * sizeof *n->dir);
+	n->dir_opened = rk_mem_get(d.dirs.count * sizeof *n->dir_opened);
+	struct st_meta *meta = rk_mem_get(d.dirs.count * sizeof *meta);
+	bool good = claim(n, &d, meta);
+	while (good && n->dirs < d.dirs.count)
+		good = open_dir(n, &d, &meta[n->dirs]);
+	rk_mem_put(meta);
+	return good && last_life(n, previous_epoch);
+}
