@@ -40,6 +40,7 @@ include tests/sim/sim.am
 include tests/fuzz/fuzz.am
 include tests/bench/bench.am
 include man/man.am
+include pack/pack.am
 
 # Which lines the tests reach, by folder; gcov's files are left in cover-build.
 COVER = cover-build
@@ -59,4 +60,4 @@ san-built:
 san: san-built
 	$(MAKE) -C $(SAN) check
 mostlyclean-local:
-	rm -rf $(SAN) $(COVER)
+	rm -rf $(SAN) $(COVER) deb

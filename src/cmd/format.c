@@ -448,7 +448,7 @@ cmd_format_run(struct cmd_format *f)
 		return cmd_usage(f->args, "argument --no-initial-controllers/-N: not allowed with argument --standalone/-s");
 	if (strlen(cmd_text(f->args, "cluster-id")) >= sizeof ((struct st_meta *)0)->cluster_id)
 		return cmd_fail(f->args, "The cluster id is too long; take one from rookery-storage random-uuid.");
-	if (!cmd_format_config(f, cmd_text(f->args, "config")))
+	if (f->conf == NULL && !cmd_format_config(f, cmd_text(f->args, "config")))
 		return 1;
 	int rc = features(f);
 	if (rc == 0)

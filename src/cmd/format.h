@@ -38,6 +38,7 @@ int cmd_features_version(const char *name, int16_t *level);
 int cmd_features_mapping(const char *name);
 /* Parses one --add-scram into the next of f->scram; 1 after saying what is wrong. */
 int cmd_format_scram(struct cmd_format *, const char *text);
+/* Reads the file of --config, unless f->conf is set. */
 int cmd_format_run(struct cmd_format *);
 int cmd_storage_inspect(struct cmd_format *);
 int cmd_storage_give_back(struct cmd_format *);

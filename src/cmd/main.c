@@ -1,5 +1,6 @@
-/* main.c - one program, many commands: "rookery topics", or "rookery-topics" through a link. */
+/* main.c - one program, many commands: "rookery topics", or "rookery-topics" or "kafka-topics.sh" through a link. */
 #include "src/cmd/cmd.h"
+#include "src/cmd/complete.h"
 
 static const struct cmd_spec *const specs[] = {
 #define CMD(name, text) &cmd_##name##_spec,
@@ -47,6 +48,20 @@ find(const char *name)
 	return NULL;
 }
 
+/* The command that a link of that name stands for. */
+static const struct cmd_spec *
+linked(const char *name)
+{
+	if (strncmp(name, "rookery-", 8) == 0)
+		return find(name + 8);
+	for (uint32_t i = 0; i < rk_countof(specs); i++) {
+		size_t len = specs[i]->peer == NULL ? 0 : strlen(specs[i]->peer);
+		if (len > 0 && strncmp(name, specs[i]->peer, len) == 0 && (name[len] == 0 || strcmp(name + len, ".sh") == 0))
+			return specs[i];
+	}
+	return NULL;
+}
+
 static int
 list(FILE *f)
 {
@@ -58,40 +73,9 @@ list(FILE *f)
 	fputs("  help [COMMAND]       explain a command\n"
 	      "\nEvery command is also installed as rookery-COMMAND. rookery --bash-completion "
 	      "prints a\n"
-	      "script for bash; rookery --version prints the version.\n",
+	      "script for bash (also --zsh-completion, --fish-completion); rookery --version prints the version.\n",
 	    f);
 	return f == stderr;
-}
-
-/* The words a shell may complete: a case for each command. */
-static int
-completion(void)
-{
-	puts("# bash completion for rookery; made by rookery --bash-completion\n_rookery()\n{\n"
-	     "\tlocal cur=${COMP_WORDS[COMP_CWORD]} prev=${COMP_WORDS[COMP_CWORD-1]} "
-	     "cmd=${COMP_WORDS[0]##*/} words\n"
-	     "\tcase $cmd in rookery-*) cmd=${cmd#rookery-} ;; *) cmd=${COMP_WORDS[1]} ;; esac\n"
-	     "\tif [ $COMP_CWORD -eq 1 ] && [ \"${COMP_WORDS[0]##*/}\" = rookery ]; then");
-	fputs("\t\twords='help", stdout);
-	for (uint32_t i = 0; i < rk_countof(specs); i++)
-		printf(" %s", specs[i]->name);
-	puts("'\n\telse\n\t\tcase $prev in *config|*file|*files) COMPREPLY=($(compgen -f -- "
-	     "\"$cur\")); return ;; esac\n"
-	     "\t\tcase $cmd in");
-	for (uint32_t i = 0; i < rk_countof(specs); i++) {
-		printf("\t\t%s) words='--help", specs[i]->name);
-		for (uint32_t j = 0; j < specs[i]->count; j++)
-			printf(" --%s", specs[i]->opt[j].name);
-		for (const struct cmd_act *t = specs[i]->act; t != NULL && t->name != NULL; t++)
-			printf(" %s", t->name);
-		puts("' ;;");
-	}
-	puts("\t\tesac\n\tfi\n\tCOMPREPLY=($(compgen -W \"$words\" -- \"$cur\"))\n"
-	     "\t[ ${#COMPREPLY[@]} -eq 0 ] && COMPREPLY=($(compgen -f -- \"$cur\"))\n}\ncomplete "
-	     "-F _rookery rookery");
-	for (uint32_t i = 0; i < rk_countof(specs); i++)
-		printf("complete -F _rookery rookery-%s\n", specs[i]->name);
-	return 0;
 }
 
 /* The page of rookery(1) itself: the list of commands. */
@@ -113,7 +97,8 @@ manual(void)
 		printf(".TP\n.BR rookery\\-%s (%d)\n%s\n", specs[i]->name,
 		    strcmp(specs[i]->name, "server") == 0 ? 8 : 1, says[i]);
 	puts(".TP\n.B help \\fR[\\fIcommand\\fR]\nexplains a command.\n.SH OPTIONS\n"
-	     ".TP\n.B \\-\\-bash\\-completion\nPrints a completion script for bash.\n"
+	     ".TP\n.B \\-\\-bash\\-completion, \\-\\-zsh\\-completion, \\-\\-fish\\-completion\n"
+	     "Prints a completion script for that shell.\n"
 	     ".TP\n.B \\-\\-version\nPrints the version.\n"
 	     ".SH EXAMPLES\n.nf\nrookery server \\-\\-dev\n"
 	     "rookery topics \\-\\-bootstrap\\-server 127.0.0.1:9092 \\-\\-create \\-\\-topic t "
@@ -164,7 +149,7 @@ main(int argc, char **argv)
 	const struct cmd_spec *s;
 
 	base = base == NULL ? argv[0] : base + 1;
-	if (strncmp(base, "rookery-", 8) == 0 && (s = find(base + 8)) != NULL)
+	if ((s = linked(base)) != NULL)
 		return run(s, argc, argv);
 	if (argc < 2)
 		return list(stderr);
@@ -173,8 +158,8 @@ main(int argc, char **argv)
 	if (strcmp(argv[1], "help") == 0 || strcmp(argv[1], "--help") == 0
 	    || strcmp(argv[1], "-h") == 0)
 		return help(argc, argv);
-	if (strcmp(argv[1], "--bash-completion") == 0)
-		return completion();
+	if (cmd_complete(argv[1], specs, says, rk_countof(specs)))
+		return 0;
 	if (strcmp(argv[1], "--help-man") == 0)
 		return manual();
 	if (strcmp(argv[1], "--version") == 0) {

@@ -22,6 +22,9 @@ static const struct cmd_opt opts[] = {
     {"nodes", CMD_LONG, 0, 0, 0, "n", NULL,
 	"With --dev: a cluster of so many nodes (1 to 9), each a process of its own: node i serves "
 	"clients on 127.0.0.1:(9091+i). --override then holds for all of them."},
+    {"env", CMD_FLAG, 0, 0, 0, NULL, NULL,
+	"Take settings from the environment as Apache Kafka's container image does (KAFKA_NODE_ID is node.id), over those "
+	"of the file, if there is one, and format the directories for CLUSTER_ID when all of them are empty."},
     {"print-config", CMD_FLAG, 0, 0, 0, NULL, NULL,
 	"With a file: print the configuration in effect, secrets hidden. Without: a "
 	"server.properties with every key, its default "
@@ -44,14 +47,34 @@ level_of(const char *name)
 	return RK_INFO;
 }
 
-static void
-print_notes(const struct conf_notes *n, enum rk_level least)
+static const char *
+level_name(const struct cmd_args *a)
 {
-	for (uint32_t i = 0; i < n->count; i++)
-		if (n->at[i].level >= least)
-			rk_say(n->at[i].level, "%.*s%s%.*s", n->at[i].where.len, n->at[i].where.at,
-			    n->at[i].where.len > 0 ? ": " : "", n->at[i].text.len,
-			    n->at[i].text.at);
+	const char *log4j = getenv("KAFKA_LOG4J_ROOT_LOGLEVEL");
+
+	return cmd_given(a, "env") && !cmd_given(a, "log-level") && log4j != NULL ? log4j : cmd_text(a, "log-level");
+}
+
+static const char *
+name_of(const struct cmd_server *s)
+{
+	return s->path != NULL ? s->path : "the environment";
+}
+
+static void
+print_notes(const struct cmd_server *s, const struct conf_notes *n, enum rk_level least)
+{
+	for (uint32_t i = 0; i < n->count; i++) {
+		struct rk_str where = n->at[i].where, text = n->at[i].text;
+		const char *variable = NULL;
+		if (n->at[i].level < least)
+			continue;
+		if (cmd_given(s->a, "env") && (where.len <= 0 || rk_str_is(where, "--override")))
+			variable = cmd_vars_blame(&s->vars, text, s->path == NULL);
+		if (variable != NULL)
+			where = rk_str_of(variable);
+		rk_say(n->at[i].level, "%.*s%s%.*s", where.len, where.at, where.len > 0 ? ": " : "", text.len, text.at);
+	}
 }
 
 struct conf *
@@ -79,9 +102,9 @@ reload(void *arg, struct node *node)
 
 	if (fresh == NULL)
 		return;
-	print_notes(&notes, RK_WARN);
+	print_notes(s, &notes, RK_WARN);
 	if (notes.errors > 0)
-		rk_say(RK_ERROR, "%s has errors: the node keeps the configuration it has", s->path);
+		rk_say(RK_ERROR, "%s has errors: the node keeps the configuration it has", name_of(s));
 	else
 		node_reload(node, fresh);
 	conf_free(fresh);
@@ -192,6 +215,17 @@ name_listeners(struct conf *c)
 			c->listener[i].advertised_host = name;
 }
 
+/* With --env new directories are formatted, when all else is known to be right. */
+static int
+check(struct cmd_server *s, bool test)
+{
+	if (!cmd_given(s->a, "env"))
+		return cmd_server_check(s, test);
+	if (!cmd_server_is_new(s))
+		return cmd_server_check(s, test) || cmd_server_same_cluster(s);
+	return cmd_server_check_machine(s) || cmd_server_format(s, !test) || (!test && cmd_server_check(s, false));
+}
+
 /* Everything up to the node itself; with -t and --print-config there is no more. */
 static int
 with_conf(struct cmd_server *s)
@@ -204,20 +238,19 @@ with_conf(struct cmd_server *s)
 		return 1;
 	name_listeners(s->conf);
 	bool test = cmd_given(s->a, "test");
-	print_notes(&notes, test ? RK_INFO : RK_WARN);
+	print_notes(s, &notes, test ? RK_INFO : RK_WARN);
 	if (notes.errors > 0) {
-		rk_say(RK_ERROR, "%s: %u error%s; nothing was started", s->path, notes.errors,
+		rk_say(RK_ERROR, "%s: %u error%s; nothing was started", name_of(s), notes.errors,
 		    notes.errors == 1 ? "" : "s");
 		if (test)
-			printf("%s: a node would not start\n", s->path);
+			printf("%s: a node would not start\n", name_of(s));
 		return 1;
 	}
 	if (cmd_given(s->a, "print-config"))
 		return print_config(s->conf);
-	rc = cmd_server_check(s, test);
+	rc = check(s, test);
 	if (test)
-		printf(
-		    "%s: %s\n", s->path, rc == 0 ? "a node would start" : "a node would not start");
+		printf("%s: %s\n", name_of(s), rc == 0 ? "a node would start" : "a node would not start");
 	if (rc != 0 || test)
 		return rc;
 	if (cmd_given(s->a, "daemon") && (rc = background()) != 0)
@@ -229,12 +262,12 @@ static int
 run(struct cmd_args *a)
 {
 	struct cmd_server s = {.a = a};
-	bool dev = cmd_given(a, "dev");
+	bool dev = cmd_given(a, "dev"), env = cmd_given(a, "env");
 	int rc;
 
 	rk_arena_init(&s.arena, 64 << 20);
-	host_say(level_of(cmd_text(a, "log-level")));
-	if (cmd_given(a, "print-config") && a->rest_count == 0 && !dev) {
+	host_say(level_of(level_name(a)));
+	if (cmd_given(a, "print-config") && a->rest_count == 0 && !dev && !env) {
 		struct rk_str text = conf_sample(&s.arena);
 		fwrite(text.at, 1, (size_t)rk_max(text.len, 0), stdout);
 		rk_arena_free(&s.arena);
@@ -246,14 +279,16 @@ run(struct cmd_args *a)
 	for (uint32_t i = 0; i < s.overrides; i++)
 		s.override[i] = cmd_nth(a, "override", i);
 	s.path = a->rest_count > 0 ? a->rest[0] : NULL;
-	if (s.path == NULL && !dev)
+	if (dev && env)
+		rc = cmd_usage(a, "--dev makes its own configuration: leave out it or --env");
+	else if (s.path == NULL && !dev && !env)
 		rc = cmd_usage(
 		    a, "USAGE: rookery server server.properties [--override property=value]*");
 	else if (cmd_given(a, "nodes"))
 		rc = dev ? cmd_server_nodes(&s, cmd_number(a, "nodes", 0))
 			 : cmd_usage(a, "--nodes goes with --dev: a cluster that is not thrown away "
 					"has a server.properties for each node");
-	else if (dev && !cmd_server_dev(&s))
+	else if ((dev && !cmd_server_dev(&s)) || (env && !cmd_server_env(&s)))
 		rc = 1;
 	else
 		rc = with_conf(&s);
@@ -282,12 +317,16 @@ const struct cmd_spec cmd_server_spec = {
 	     "GSSAPI; ACLs act with authorizer.class.name=" CONF_AUTHORIZER ". A configuration that asks for protection of "
 	     "another kind (other authorizers, policies, plugins) is refused, unless it says rookery.unprotected=true. "
 	     "Certificates may be exchanged under a running node.\n.PP\n"
+	     "With --env a variable's name is KAFKA_ and the key in capitals, with _ for a dot, __ for an underscore and ___ "
+	     "for a dash; one that is mistyped is named, and nothing starts. ROOKERY_FORMAT has more options for rookery "
+	     "storage format. Without a file and without KAFKA_PROCESS_ROLES the node is a cluster of one on port 9092.\n.PP\n"
 	     "SIGHUP reads the file again and takes over what may change while running. SIGUSR1 opens "
 	     "the log file again, when it was given another name (SIGHUP does that, too). SIGQUIT "
 	     "makes the server say what it is doing. Other signals that tools send are ignored, "
 	     "which a line says.\n.PP\n"
 	     "Lines for people go to standard error, with a time stamp or, under systemd, with a "
-	     "priority; systemd is told when clients are served (Type=notify or notify-reload).",
+	     "priority; systemd is told when clients are served (Type=notify or notify-reload). rookery.service runs "
+	     "/etc/rookery/server.properties as the user rookery, and may write only below /var/lib/rookery.",
     .odd_usage = true,
     .help_exit = 1,
     .bare_exit = 1,

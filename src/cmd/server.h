@@ -3,6 +3,7 @@
 #ifndef CMD_SERVER_H
 #define CMD_SERVER_H
 #include "src/cmd/cmd.h"
+#include "src/cmd/server_vars.h"
 #include "src/config/config.h"
 
 enum { CMD_DEV_OVERRIDES = 16 };
@@ -14,6 +15,7 @@ struct cmd_server {
 	uint32_t overrides;
 	struct rk_arena arena;
 	struct conf *conf;
+	struct cmd_vars vars; /* --env; else empty */
 	char cluster_id[64]; /* as the directories say; "" before cmd_server_check */
 	char dev_dir[64];    /* --dev: what goes at the end; "" when there is none */
 };
@@ -25,10 +27,22 @@ struct conf *cmd_server_conf(struct cmd_server *, struct conf_notes *);
  * found. Returns 0 or 1, the exit status; what is wrong has been said, with what to do. Writes
  * nothing. */
 int cmd_server_check(struct cmd_server *, bool thorough);
+/* The thorough part alone, for directories that are still to be formatted. */
+int cmd_server_check_machine(struct cmd_server *);
 
 struct host_secure;
 /* What is odd about certificates, logins and super users, a line each. */
 void cmd_server_secure(struct cmd_server *, const struct host_secure *);
+
+/* --env: the variables become overrides, and a mounted file the path. False: said. */
+bool cmd_server_env(struct cmd_server *);
+/* Whether all its directories are empty or missing. */
+bool cmd_server_is_new(const struct cmd_server *);
+/* Formats such ones as CLUSTER_ID and ROOKERY_FORMAT say; really false: only looks whether that can be done. This and
+ * the next return an exit status, and have said why. */
+int cmd_server_format(struct cmd_server *, bool really);
+/* Whether CLUSTER_ID, if it is set, is what cmd_server_check has found. */
+int cmd_server_same_cluster(const struct cmd_server *);
 
 /* --dev: the temporary directory alone. False: said. */
 bool cmd_server_dev_dir(struct cmd_server *);

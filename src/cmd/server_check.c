@@ -178,7 +178,7 @@ check_strangers(const struct conf *c)
 }
 
 static void
-check_limits(bool thorough)
+check_limits(void)
 {
 	struct rlimit r;
 
@@ -190,7 +190,7 @@ check_limits(bool thorough)
 		    " at most): connections and warm segments share them; raise "
 		    "it with ulimit -n or systemd's LimitNOFILE=",
 		    (uint64_t)r.rlim_cur, (uint64_t)r.rlim_max);
-	else if (thorough)
+	else
 		rk_say(RK_INFO, "%" PRIu64 " files may be open", (uint64_t)r.rlim_cur);
 }
 
@@ -207,17 +207,48 @@ check_quorum(const struct conf *c)
 }
 
 int
+cmd_server_check_machine(struct cmd_server *s)
+{
+	int rc = check_quorum(s->conf);
+
+	rc |= check_ports(s);
+	rc |= check_names(s);
+	rc |= !node_tickets_look(cmd_env(), s->conf);
+	check_strangers(s->conf);
+	check_limits();
+	return rc;
+}
+
+/* A service may see another file system than the shell in which its directory looked right. */
+static int
+check_unit(const char *dir)
+{
+	static const char *const hidden[][2] = {
+	    {"/tmp/", "PrivateTmp"}, {"/var/tmp/", "PrivateTmp"}, {"/home/", "ProtectHome"}, {"/root/", "ProtectHome"}};
+
+	if (getenv("INVOCATION_ID") == NULL || access(dir, W_OK) == 0)
+		return 0;
+	if (errno == EROFS)
+		return no("directory %s is read-only for this service: unless its disk is, give the unit ReadWritePaths=%s "
+		    "(systemctl edit rookery)", dir, dir);
+	for (uint32_t i = 0; i < rk_countof(hidden); i++)
+		if (strncmp(dir, hidden[i][0], strlen(hidden[i][0])) == 0)
+			rk_say(RK_WARN, "directory %s may be hidden from this service: if it is there, move it, or give the unit "
+			    "%s=no and ReadWritePaths=%s (systemctl edit rookery)", dir, hidden[i][1], dir);
+	return 0;
+}
+
+int
 cmd_server_check(struct cmd_server *s, bool thorough)
 {
-	int rc = check_dirs(s, thorough);
+	int rc = 0;
 
-	if (thorough) {
-		rc |= check_quorum(s->conf);
-		rc |= check_ports(s);
-		rc |= check_names(s);
-		rc |= !node_tickets_look(cmd_env(), s->conf);
-		check_strangers(s->conf);
-		check_limits(thorough);
-	}
-	return rc;
+	for (uint32_t i = 0; i < s->conf->dirs.count; i++)
+		rc |= check_unit(s->conf->dirs.at[i]);
+	if (rc == 0 && !conf_list_has(s->conf->dirs, s->conf->metadata_dir))
+		rc = check_unit(s->conf->metadata_dir);
+	if (rc == 0)
+		rc = check_dirs(s, thorough);
+
+	return thorough ? rc | cmd_server_check_machine(s) : rc;
 }

@@ -1,0 +1,219 @@
+/* t_vars.c - the variables of Kafka's container image become its settings, and mistyped ones are named. */
+#include "src/cmd/server_vars.h"
+#include "tests/claim.h"
+
+static struct rk_arena arena;
+static struct cmd_vars vars;
+static struct cmd_props file;
+static char said[4096];
+static const char *there; /* the one path that exists */
+
+int
+cmd_fail(const struct cmd_args *a, const char *fmt, ...)
+{
+	(void)a;
+	(void)fmt;
+	return 1;
+}
+
+static bool
+exists(void *arg, const char *path)
+{
+	(void)arg;
+	return there != NULL && strcmp(path, there) == 0;
+}
+
+static struct rk_str
+content(void *arg, const char *path, struct rk_arena *a, struct rk_str *why)
+{
+	if (exists(arg, path))
+		return rk_lit("se\\same\n");
+	*why = rk_arena_print(a, "%s: no such file", path);
+	return RK_STR_NULL;
+}
+
+static void
+hear(void *arg, enum rk_level level, const char *line)
+{
+	(void)arg;
+	(void)level;
+	snprintf(said, sizeof said, "%s", line);
+}
+
+static bool
+read_all(char *const *all)
+{
+	static const struct conf_world world = {.file = content, .exists = exists};
+
+	said[0] = 0;
+	vars = (struct cmd_vars){.arena = &arena, .world = &world, .all = all};
+	return cmd_vars_read(&vars, file.count > 0 ? &file : NULL);
+}
+#define READ(...) read_all((char *[]){__VA_ARGS__, NULL})
+
+static const char *
+get(const char *key)
+{
+	for (uint32_t i = 0; i < vars.count; i++)
+		if (strcmp(vars.at[i].key, key) == 0)
+			return vars.at[i].value;
+	return "(not set)";
+}
+
+static void
+before(void)
+{
+	rk_arena_init(&arena, 64 << 20);
+	rk_say_to(hear, NULL, RK_INFO);
+	there = NULL;
+}
+
+static void
+after(void)
+{
+	cmd_props_free(&file);
+	rk_arena_free(&arena);
+}
+
+START_TEST(underscores_are_dots_underscores_and_dashes)
+{
+	ck_assert(READ("KAFKA_NUM_PARTITIONS=3", "KAFKA_LISTENER_NAME_SASL__SSL_SCRAM___SHA___256_SASL_JAAS_CONFIG=a=b",
+	    "KAFKA_SSL_ENDPOINT_IDENTIFICATION_ALGORITHM="));
+	ck_assert_str_eq(get("num.partitions"), "3");
+	ck_assert_str_eq(get("listener.name.sasl_ssl.scram-sha-256.sasl.jaas.config"), "a=b");
+	ck_assert_str_eq(get("ssl.endpoint.identification.algorithm"), "");
+}
+END_TEST
+
+START_TEST(a_value_is_read_as_in_a_file_and_may_have_lines)
+{
+	ck_assert(READ("KAFKA_SUPER_USERS=a\\\\b\\nc \\\n   d\ne=f"));
+	ck_assert_str_eq(get("super.users"), "a\\b\nc d\ne=f");
+	ck_assert(!READ("KAFKA_SUPER_USERS=C:\\users"));
+	ck_assert_ptr_nonnull(strstr(said, "KAFKA_SUPER_USERS: behind \\u"));
+}
+END_TEST
+
+START_TEST(a_slip_is_named_with_what_was_meant)
+{
+	static char *const slip[][2] = {
+	    {"KAFKA_ADVERTISED_LISTNERS=x", "KAFKA_ADVERTISED_LISTENERS"},
+	    {"KAFKA_NODEID=1", "KAFKA_NODE_ID"},
+	    {"KAFKA_NODE__ID=1", "KAFKA_NODE_ID"},
+	    {"KAKFA_NODE_ID=1", "KAFKA_NODE_ID"},
+	    {"KAFA_NODE_ID=1", "KAFKA_NODE_ID"},
+	    {"kafka_node_id=1", "KAFKA_NODE_ID"},
+	    {"KAFKA_CFG_NODE_ID=1", "KAFKA_NODE_ID"},
+	    {"KAFKA_SSL_KEYSTORE_FILNAME=x", "KAFKA_SSL_KEYSTORE_FILENAME"},
+	    {"KAFKA_LISTENER_NAME_A__B_SSL_CLEINT_AUTH=x", "KAFKA_LISTENER_NAME_A__B_SSL_CLIENT_AUTH"},
+	    {"KAFKA_LISTENER_NAME_A_PLAIN_SASL_JASS_CONFIG=x", "KAFKA_LISTENER_NAME_A_PLAIN_SASL_JAAS_CONFIG"},
+	    {"CLUSTERID=x", "CLUSTER_ID"},
+	    {"CLUTSER_ID=x", "CLUSTER_ID"},
+	};
+
+	for (uint32_t i = 0; i < rk_countof(slip); i++) {
+		ck_assert_msg(!READ(slip[i][0]), "%s is taken", slip[i][0]);
+		ck_assert_str_eq(said, rk_arena_print(&arena, "the variable %.*s sets nothing: write %s, or remove it",
+					   (int)strcspn(slip[i][0], "="), slip[i][0], slip[i][1]).at);
+	}
+}
+END_TEST
+
+START_TEST(what_is_meant_for_others_is_left_to_them)
+{
+	ck_assert(READ("KAFKA_PROCESS_ROLES=broker", "KAFKA_HEAP_OPTS=-Xmx1g", "KAFKA_OPTS=-Da", "KAFKA_JMX_PORT=1",
+	    "KAFKA_LOG4J_LOGGERS=a", "KAFKA_PORT=tcp://a:1", "KAFKA_0_PORT_9092_TCP_ADDR=a", "KAFKA_SERVICE_HOST=a",
+	    "PATH=/bin", "CLUSTER_ID=a", "CLUSTER_IP=a", "AKKA_NODE_ID=1", "no sign", "="));
+	ck_assert_uint_eq(vars.count, 2); /* with log.dirs */
+	ck_assert_str_eq(said, "");
+	ck_assert(READ("KAFKA_NODE_IP=a", "KAFKA_NODE_ID=4"));
+}
+END_TEST
+
+START_TEST(without_roles_or_a_file_it_is_a_cluster_of_one)
+{
+	ck_assert(READ("KAFKA_NODE_ID=7"));
+	ck_assert_str_eq(get("controller.quorum.voters"), "7@localhost:9093");
+	ck_assert_str_eq(get("advertised.listeners"), "PLAINTEXT://localhost:9092");
+	ck_assert_str_eq(get("offsets.topic.replication.factor"), "1");
+	ck_assert(READ("KAFKA_PROCESS_ROLES=broker"));
+	ck_assert_str_eq(get("offsets.topic.replication.factor"), "(not set)");
+	ck_assert(!READ("KAFKA_CONTROLLER_QUORUM_VOTERS=1@a:1"));
+	cmd_props_set(&file, "log.dir", "/a");
+	ck_assert(READ("PATH=/bin"));
+	ck_assert_uint_eq(vars.count, 0);
+}
+END_TEST
+
+START_TEST(listeners_follow_from_those_advertised)
+{
+	ck_assert(READ("KAFKA_PROCESS_ROLES=broker", "KAFKA_LISTENERS=",
+	    "KAFKA_ADVERTISED_LISTENERS=A://a:1,B://[::1]:2,odd"));
+	ck_assert_str_eq(get("listeners"), "A://:1,B://:2,odd");
+	ck_assert(READ("KAFKA_ADVERTISED_LISTENERS=PLAINTEXT://a:1"));
+	ck_assert_str_eq(get("listeners"), "PLAINTEXT://:1,CONTROLLER://localhost:9093");
+	cmd_props_set(&file, "listeners", "A://:5");
+	ck_assert(READ("KAFKA_ADVERTISED_LISTENERS=A://a:1"));
+	ck_assert_str_eq(get("listeners"), "(not set)");
+}
+END_TEST
+
+START_TEST(a_volume_in_kafkas_place_is_used)
+{
+	ck_assert(READ("PATH=/bin"));
+	ck_assert_str_eq(get("log.dirs"), "/var/lib/kafka/data");
+	there = "/tmp/kafka-logs";
+	ck_assert(READ("PATH=/bin"));
+	ck_assert_str_eq(get("log.dirs"), there);
+}
+END_TEST
+
+START_TEST(secrets_come_from_their_folder)
+{
+	there = "/etc/kafka/secrets/a";
+	ck_assert(READ("KAFKA_SSL_KEYSTORE_FILENAME=a", "KAFKA_SSL_KEY_CREDENTIALS=a"));
+	ck_assert_str_eq(get("ssl.keystore.location"), there);
+	ck_assert_str_eq(get("ssl.key.password"), "se\\same");
+	ck_assert(!READ("KAFKA_SSL_TRUSTSTORE_FILENAME=b"));
+	ck_assert_ptr_nonnull(strstr(said, "KAFKA_SSL_TRUSTSTORE_FILENAME: /etc/kafka/secrets/b is not there"));
+	ck_assert(!READ("KAFKA_SSL_KEY_CREDENTIALS=b"));
+	ck_assert(!READ("KAFKA_SSL_KEY_CREDENTIALS=a", "KAFKA_SSL_KEY_PASSWORD=other"));
+	ck_assert_str_eq(said, "KAFKA_SSL_KEY_CREDENTIALS and KAFKA_SSL_KEY_PASSWORD both set ssl.key.password: remove one");
+}
+END_TEST
+
+START_TEST(a_message_is_traced_to_its_variable)
+{
+	ck_assert(READ("KAFKA_NUM_PARTITIONS=x"));
+	ck_assert_str_eq(cmd_vars_blame(&vars, rk_lit("node.id is not num.partitions."), true), "KAFKA_NUM_PARTITIONS");
+	ck_assert_str_eq(cmd_vars_blame(&vars, rk_lit("Missing \"broker.rack\""), true), "KAFKA_BROKER_RACK");
+	ck_assert_ptr_null(cmd_vars_blame(&vars, rk_lit("Missing \"broker.rack\""), false));
+	ck_assert_ptr_null(cmd_vars_blame(&vars, rk_lit("num.partitions.max"), true));
+}
+END_TEST
+
+START_TEST(there_is_a_limit)
+{
+	char **all = rk_arena_get(&arena, 2 * CMD_VARS_MAX + 1, sizeof *all);
+
+	for (uint32_t i = 0; i < 2 * CMD_VARS_MAX; i++)
+		all[i] = (char *)rk_arena_print(&arena, "KAFKA_X%u=1", i).at;
+	ck_assert(!read_all(all));
+	ck_assert_ptr_nonnull(strstr(said, "more than 1024 variables"));
+	all[CMD_VARS_MAX] = NULL;
+	ck_assert(read_all(all));
+}
+END_TEST
+
+int
+main(void)
+{
+	const TTest *const all[] = {underscores_are_dots_underscores_and_dashes,
+	    a_value_is_read_as_in_a_file_and_may_have_lines,
+	    a_slip_is_named_with_what_was_meant, what_is_meant_for_others_is_left_to_them,
+	    without_roles_or_a_file_it_is_a_cluster_of_one, listeners_follow_from_those_advertised,
+	    a_volume_in_kafkas_place_is_used, secrets_come_from_their_folder, a_message_is_traced_to_its_variable,
+	    there_is_a_limit};
+
+	return claims("vars", all, rk_countof(all), before, after);
+}
