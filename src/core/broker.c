@@ -2,6 +2,7 @@
 #include "src/core/broker.h"
 #include "base/mem.h"
 #include "src/core/inside.h"
+#include "src/core/replica.h"
 
 struct core_broker *
 core_broker(const struct core *c, int32_t id)
@@ -85,6 +86,9 @@ core_broker_read(struct core *c, const struct meta_view *view, int32_t id)
 		was = *b;
 	}
 	if (known) {
+		if (r.broker_epoch == b->epoch && r.log_dirs.len < b->dirs)
+			core_set_dirs_left(c, id, b->epoch, r.log_dirs.at, r.log_dirs.len);
+		b->dirs = r.log_dirs.len;
 		b->epoch = r.broker_epoch;
 		b->active = !r.fenced && !r.in_controlled_shutdown;
 		if (r.fenced && !b->fenced)
@@ -98,7 +102,7 @@ core_broker_read(struct core *c, const struct meta_view *view, int32_t id)
 			core_racks_changed(c);
 		}
 	}
-	bool changed = known ? b->active != was.active || b->epoch != was.epoch || b->port != was.port
+	bool changed = known ? b->active != was.active || b->epoch != was.epoch || b->port != was.port || b->dirs != was.dirs
 				   || b->reachable != was.reachable || strcmp(b->host, was.host) != 0
 			     : b != NULL;
 	if (!known && b != NULL) {

@@ -8,6 +8,7 @@ struct core_broker {
 	struct rk_list link;
 	int32_t id;
 	int64_t epoch;
+	int32_t dirs;   /* how many of its directories are online */
 	bool active;    /* not fenced, and not about to leave */
 	bool reachable; /* it has a listener of our inter-broker listener's name */
 	bool fenced;

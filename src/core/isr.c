@@ -3,7 +3,7 @@
  * A follower joins when its log reaches the high watermark and the beginning of this leader epoch, begins no earlier
  * than the leader's, and the controller would take it: it is active, and the incarnation that fetches is the one
  * that is registered. It leaves when it has not had all there was for replica.lag.time.max.ms; rounds of half that
- * time look for it. A change is a wish until src/node takes it into a request; until the controller has answered, or
+ * time look for it. One whose directory has failed leaves at once. A change is a wish until src/node takes it into a request; until the controller has answered, or
  * the metadata has overtaken it, the high watermark counts with both ISRs. */
 #include "base/mem.h"
 #include "src/core/broker.h"
@@ -19,7 +19,16 @@ core_isr_eligible(const struct core *c, const struct core_follower *f)
 	const struct core_broker *b = core_broker(c, f->id);
 
 	rk_assert(f->id != c->node_id && f->epoch >= -1);
-	return b != NULL && b->active && (f->epoch == -1 || f->epoch == b->epoch);
+	return b != NULL && b->active && f->failed != b->epoch && (f->epoch == -1 || f->epoch == b->epoch);
+}
+
+/* It had all there was a moment ago, and the controller would take it back; but it will never fetch again. */
+static bool
+has_failed(const struct core *c, const struct core_follower *f)
+{
+	const struct core_broker *b = f->failed < 0 ? NULL : core_broker(c, f->id);
+
+	return b != NULL && b->epoch == f->failed;
 }
 
 static void
@@ -54,6 +63,10 @@ core_isr_look(struct core_set *s)
 	rk_assert(s->partition->leads && s->partition->set == s);
 	for (uint16_t i = 0; i < s->count && !s->asked; i++) {
 		struct core_follower *f = &s->other[i];
+		if (f->wanted && has_failed(c, f)) {
+			f->wanted = false;
+			wish(s);
+		}
 		if (f->wanted || f->end < 0)
 			continue;
 		if (now - core_feed_last(s, f) <= rk_min(c->conf->replica_lag_time_max_ms, 2 * CORE_FETCH_LATE_MS))

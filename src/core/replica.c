@@ -74,10 +74,12 @@ take_others(struct core_set *s, const struct kp_partition_record *r, bool newly)
 		struct core_follower *f = &s->other[s->count];
 		if (id == c->node_id || core_set_find(s, id) != NULL)
 			continue;
-		*f = (struct core_follower){.id = id, .end = -1, .start = -1, .epoch = -1, .caught_ms = LONG_AGO};
+		*f = (struct core_follower){.id = id, .end = -1, .start = -1, .epoch = -1, .failed = -1, .caught_ms = LONG_AGO};
 		for (uint16_t k = 0; k < had && !newly; k++)
 			if (old[k].id == id)
 				*f = old[k];
+		if (i < r->directories.len)
+			f->dir = r->directories.at[i];
 		f->isr = f->wanted = core_among(r->isr.at, r->isr.len, id);
 		if (newly && f->isr)
 			f->caught_ms = now;
@@ -259,6 +261,18 @@ core_set_answered(struct core_partition *p, int32_t replica)
 	f->fetch_end = end;
 	if (f->end >= end)
 		f->caught_ms = now;
+}
+
+void
+core_set_dirs_left(struct core *c, int32_t broker, int64_t epoch, const struct rk_uuid *online, int32_t count)
+{
+	rk_assert(c->magic == CORE_MAGIC && epoch >= 0);
+	rk_list_each(&c->sets, m)
+	{
+		struct core_follower *f = core_set_find(rk_of(m, struct core_set, link), broker);
+		if (f != NULL && !meta_directory_online(online, count, f->dir))
+			f->failed = epoch;
+	}
 }
 
 void

@@ -20,6 +20,8 @@ struct core_follower {
 	int64_t end;       /* its log's end; -1: it has not fetched since this leader epoch began */
 	int64_t start;     /* its log's start, as it last told; -1: likewise */
 	int64_t epoch;     /* its broker epoch, as it last told; -1: it did not */
+	int64_t failed;    /* the broker epoch in which the directory of its replica failed; -1: none */
+	struct rk_uuid dir; /* that directory, as the metadata has it */
 	int64_t fetch_ms;  /* when it last fetched, or was last answered */
 	int64_t fetch_end; /* our log's end at that time */
 	int64_t caught_ms; /* the latest time at which it had all there was */
@@ -49,6 +51,8 @@ int64_t core_set_high(struct core_partition *, int64_t own);
 void core_set_grew(struct core_partition *, int64_t from);
 /* A broker was fenced or unfenced: who may join may have changed. */
 void core_set_look_again(struct core *, int32_t broker);
+/* Only these directories of a broker are left: its replicas in others cannot follow until it starts again. */
+void core_set_dirs_left(struct core *, int32_t broker, int64_t epoch, const struct rk_uuid *online, int32_t count);
 struct core_follower *core_set_find(const struct core_set *, int32_t replica); /* NULL: no replica */
 /* A follower has fetched from this offset on; before_ms: its session's fetch before. RK_NOT_LEADER_OR_FOLLOWER: its
  * broker epoch is an old one. */

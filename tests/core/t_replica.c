@@ -1,6 +1,7 @@
 /* t_replica.c - claims about a leader: what it believes of the others, what it tells them, what it asks for. */
 #include "protocol/gen/delete_records.h"
 #include "src/core/broker.h"
+#include "src/core/inside.h"
 #include "tests/core/replica_help.h"
 
 static const int32_t three[] = {1, 2, 3}, pair[] = {1, 2}, only[] = {1};
@@ -152,6 +153,46 @@ START_TEST(who_lags_leaves_and_who_has_caught_up_joins)
 	ck_assert_int_eq(w.member[2].epoch, 103);
 	answer(RK_OK, p->partition_epoch + 1, three, 3);
 	ck_assert_int_eq(p->isr, 3);
+}
+END_TEST
+
+/* Broker 3 has the directory of its replica, and with count 2 another one; with 1 only the other. */
+static void
+dirs_of_3(int64_t epoch, int32_t count)
+{
+	struct rk_uuid dir[] = {{{99}}, {{8 + 3}}};
+	struct kp_register_broker_record r;
+
+	kp_defaults(&kp_register_broker_record_d, &r);
+	r.broker_id = 3;
+	r.broker_epoch = epoch;
+	r.fenced = false;
+	r.log_dirs.at = dir;
+	r.log_dirs.len = count;
+	committed(KP_REGISTER_BROKER_RECORD, &r);
+}
+
+START_TEST(whose_directory_has_failed_is_not_waited_for_until_it_starts_again)
+{
+	struct core_partition *p = part("t", 0);
+
+	replicas_are(1, 0, three, 3);
+	dirs_of_3(103, 2);
+	put(p, batch_of(3, b.w.wall_ms));
+	settle();
+	fetch_as(2, 1, 0, 3, p->leader_epoch, p->leader_epoch);
+	fetch_as(3, 1, 0, 3, p->leader_epoch, p->leader_epoch);
+	ck_assert_int_eq(p->high, 3);
+	partition_is(1, 0, 1, pair, 2, false); /* in the controller's order */
+	dirs_of_3(103, 1);
+	ck_assert(!of(3)->wanted);
+	put(p, batch_of(2, b.w.wall_ms));
+	settle();
+	fetch_as(2, 1, 0, 5, p->leader_epoch, p->leader_epoch);
+	ck_assert_int_eq(p->high, 5);
+	dirs_of_3(200, 1);
+	of(3)->epoch = 200;
+	ck_assert(core_isr_eligible(b.core, of(3)));
 }
 END_TEST
 
@@ -498,6 +539,7 @@ main(void)
 	    who_is_no_replica_or_knows_another_epoch_is_told_so, a_log_that_went_another_way_is_told_where,
 	    below_min_insync_replicas_nothing_is_taken_and_nothing_moves, who_lags_leaves_and_who_has_caught_up_joins,
 	    until_the_controller_has_answered_both_isrs_count, a_fenced_broker_or_another_incarnation_does_not_join,
+	    whose_directory_has_failed_is_not_waited_for_until_it_starts_again,
 	    a_broker_that_died_is_told_of_until_its_session_would_end,
 	    the_metadata_never_takes_back_what_the_controller_answered,
 	    who_catches_up_under_a_request_that_changes_nothing_joins_after_it,
