@@ -169,7 +169,7 @@ node_broker_why(const struct node *n)
 		return "this node cannot go on; its log says why";
 	if (n->ready)
 		return NULL;
-	if (n->shared.leader_id < 0)
+	if (!node_quorum_led(n))
 		return "no leader of the metadata quorum is known";
 	return n->conf->is_broker ? why[n->broker->phase] : "starting";
 }

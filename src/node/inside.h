@@ -273,6 +273,7 @@ bool node_quorum_leader(const struct node *, int32_t *id, const char **host, uin
 int32_t node_quorum_epoch(const struct node *);
 int64_t node_quorum_applied(const struct node *);             /* the image has all below */
 int64_t node_quorum_end(const struct node *);
+bool node_quorum_led(const struct node *); /* a leader is known, and not only remembered from before the start */
 void node_quorum_append(struct node *, struct rk_str batch);  /* as the leader */
 struct meta_quorum *node_quorum_meta(struct node *);          /* for a plan: its kraft.version, and how to raise it */
 void node_quorum_flush(struct node *);                        /* starts what was staged */

@@ -47,7 +47,7 @@ node_why(const struct node *n)
 bool
 node_waits(const struct node *n)
 {
-	return !n->ready && !n->failed && n->shared.leader_id < 0;
+	return !n->ready && !n->failed && !node_quorum_led(n);
 }
 
 bool

@@ -72,6 +72,12 @@ node_quorum_end(const struct node *n)
 	return n->quorum->raft.log_end;
 }
 
+bool
+node_quorum_led(const struct node *n)
+{
+	return n->shared.leader_id >= 0 && (raft_leads(&n->quorum->raft) || n->quorum->raft.has_fetched);
+}
+
 /* What the rest of the node sees of the quorum. True: another leader, or none. */
 static bool
 share(struct node *n)
