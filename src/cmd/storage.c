@@ -86,7 +86,7 @@ cmd_format_config(struct cmd_format *f, const char *path)
 	if (notes.errors == 0)
 		conf_folder_hints(f->conf, &notes);
 	for (uint32_t i = 0; i < notes.count; i++)
-		if (notes.at[i].level >= (i < of_all ? RK_ERROR : RK_WARN))
+		if (notes.at[i].level >= (i < of_all && f->args->act != ACT_INSPECT ? RK_ERROR : RK_WARN))
 			fprintf(stderr, "%.*s\n", (int)notes.at[i].text.len, notes.at[i].text.at);
 	const char *one, *other;
 	if (notes.errors > 0 || !cmd_conf_same_dirs(f->conf, &one, &other))

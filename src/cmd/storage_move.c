@@ -80,7 +80,7 @@ print_voters(const struct raft_start *s)
 		const struct raft_voter *v = &all->voter[i];
 		const struct raft_end *e = &v->ends.end[0];
 		bool six = strchr(e->host, ':') != NULL;
-		printf("%s%" PRId32 "@%s%s%s:%u:%s%s", i == 0 ? "  Voters: " : "", v->key.id, six ? "[" : "", e->host, six ? "]" : "",
+		printf("%s%" PRId32 "@%s%s%s:%u:%s%s", i == 0 ? "Voters: " : "", v->key.id, six ? "[" : "", e->host, six ? "]" : "",
 		    e->port, rk_uuid_text(v->key.dir, dir), i + 1 < all->count ? "," : "\n");
 	}
 }
@@ -95,7 +95,7 @@ inspect_ours(struct cmd_format *f, const char *folder)
 	if (st_mlog_open(cmd_env(), folder, LANE, &log) != RK_OK)
 		return refuse("the metadata log cannot be opened.");
 	const struct st_mlog_info *info = st_mlog_info(log);
-	printf("  The metadata log is rookery's, up to offset %" PRId64 " in epoch %" PRId32 ". rookery-storage give-back makes it "
+	printf("The metadata log is rookery's, up to offset %" PRId64 " in epoch %" PRId32 ". rookery-storage give-back makes it "
 	    "Apache Kafka's.\n", info->end, info->epochs > 0 ? info->epoch[info->epochs - 1].epoch : info->snap.epoch);
 	bool good = node_voters_find(cmd_env(), &no_voters, log, folder, &f->arena, &s);
 	st_mlog_close(log);
@@ -104,39 +104,47 @@ inspect_ours(struct cmd_format *f, const char *folder)
 }
 
 static bool
-inspect_metadata(struct cmd_format *f, const char *folder)
+inspect_metadata(struct cmd_format *f, struct node_disks *d)
 {
+	const char *folder = in(f, d->metadata, METADATA);
 	struct node_found found;
 
 	if (has(f, folder, "log.mdb"))
-		return inspect_ours(f, folder);
-	if (!node_takeover_look(cmd_env(), folder, &found))
-		return refuse(found.why);
+		return in_use(f, d->metadata, false) || inspect_ours(f, folder);
+	if (!node_disks_kafkas(cmd_env(), d, &found))
+		return refuse(d->why);
 	if (!found.there) {
-		printf("  No metadata log has been begun.\n");
+		printf("No metadata log has been begun.\n");
 		return true;
 	}
-	printf("  The metadata log is Apache Kafka's: %" PRId64 " topics, metadata.version %s, up to offset %" PRId64
+	printf("The metadata log is Apache Kafka's: %" PRId64 " topics, metadata.version %s, up to offset %" PRId64
 	    " in epoch %" PRId32 ".\n", found.topics, found.version > 0 ? meta_version_name(found.version) : "not set",
 	    found.log.end, found.log.vote.epoch);
 	if (found.log.torn > 0)
-		printf("  Its last %" PRIu64 " bytes are half written, and are left out.\n", found.log.torn);
-	printf("  A start reads its %" PRId64 " records into rookery's, and keeps Kafka's files in %s/" ST_KAFKAS_KEPT ".\n",
+		printf("Its last %" PRIu64 " bytes are half written, and are left out.\n", found.log.torn);
+	printf("A start reads its %" PRId64 " records into rookery's, and keeps Kafka's files in %s/" ST_KAFKAS_KEPT ".\n",
 	    found.records, folder);
 	return true;
 }
 
+/* That a node runs is said last: all else may be asked before it is stopped. */
 static bool
-inspect_dir(struct cmd_format *f, const char *dir)
+inspect_disks(struct cmd_format *f, struct node_disks *d)
 {
-	printf("%s\n", dir);
-	if (in_use(f, dir, false))
-		return refuse("a node is running on it. Stop that one first.");
-	uint32_t partitions = partitions_in(dir);
-	if (partitions > 0)
-		printf("  %" PRIu32 " partitions, which stay as they are; %s.\n", partitions, has(f, dir, ".kafka_cleanshutdown")
-		    ? "they were closed cleanly" : "they were not closed cleanly, so a start checks their ends");
-	return !has(f, dir, METADATA) || inspect_metadata(f, in(f, dir, METADATA));
+	const char *used = in_use(f, d->metadata, false) ? d->metadata : NULL;
+
+	if (!node_disks_fit(cmd_env(), d))
+		return refuse(d->why);
+	printf("Node %" PRId32 " of cluster %s.\n", d->node_id, d->cluster_id);
+	for (uint32_t i = 0; i < d->dirs.count; i++) {
+		const char *dir = d->dirs.at[i];
+		bool runs = in_use(f, dir, false);
+		used = runs ? dir : used;
+		printf("%s: %" PRIu32 " partitions, which stay as they are%s.\n", dir, partitions_in(dir), runs ? ""
+		    : has(f, dir, ".kafka_cleanshutdown") ? "; closed cleanly" : "; not closed cleanly, so a start checks their ends");
+	}
+	return inspect_metadata(f, d) && (used == NULL
+	    || refuse(rk_arena_print(&f->arena, "%s is in use by a node that runs: stop that one first.", used).at));
 }
 
 /* Java's plugins, which the server refuses and the formatter does not mind. */
@@ -163,13 +171,13 @@ cmd_storage_inspect(struct cmd_format *f)
 	if (dirs == 0 && !cmd_format_config(f, cmd_text(f->args, "config")))
 		return 1;
 	struct node_disks d = dirs == 0 ? node_disks_of(f->conf) : (struct node_disks){ { dir, dirs }, dir[0], .node_id = -1 };
-	bool good = (dirs > 0 || protects(f)) && (node_disks_fit(cmd_env(), &d) || refuse(d.why));
-	if (good)
-		printf("Node %" PRId32 " of cluster %s.\n", d.node_id, d.cluster_id);
-	if (dirs == 0)
-		dirs = cmd_format_dirs(f, &dir);
-	for (uint32_t i = 0; good && i < dirs; i++)
-		good = inspect_dir(f, dir[i]);
+	for (uint32_t i = 0; i < dirs; i++) {
+		struct stat st;
+		if (stat(dir[i], &st) == 0 && !S_ISDIR(st.st_mode))
+			return cmd_fail(f->args, "%s is no directory. A properties file goes behind --config.", dir[i]);
+		d.metadata = has(f, dir[i], METADATA) ? dir[i] : d.metadata;
+	}
+	bool good = (dirs > 0 || protects(f)) && inspect_disks(f, &d);
 	printf("rookery-server %s start on this. Nothing was changed.\n", good ? "can" : "cannot");
 	return !good;
 }

@@ -9,7 +9,8 @@
 struct node_disks
 node_disks_of(const struct conf *c)
 {
-	return (struct node_disks){ .dirs = c->dirs, .metadata = c->metadata_dir, .node_id = c->node_id };
+	return (struct node_disks){ .dirs = c->dirs, .metadata = c->metadata_dir, .node_id = c->node_id,
+		.tiered = c->remote_log_storage_system_enable };
 }
 
 /* The metadata's first, then each of the others. NULL: it is the metadata's again. */
@@ -32,7 +33,8 @@ missing(struct node_disks *d, const char *path)
 {
 	if (d->cluster_id[0] != '\0')
 		return UNFIT(d, "%.400s has no meta.properties. If its disk is not mounted, mount it; if it is lost, take it out of "
-		    "log.dirs; if it is new: rookery-storage format --ignore-formatted -t %s -c FILE", path, d->cluster_id);
+		    "log.dirs; if it is new: rookery-storage format --ignore-formatted --no-initial-controllers -t %s -c FILE", path,
+		    d->cluster_id);
 	return UNFIT(d, "%.400s has no meta.properties. If its disk is not mounted, mount it; if this node is new: rookery-storage "
 	    "format -t ID -c FILE, with the id of its cluster (for a new cluster: rookery-storage random-uuid)", path);
 }
@@ -54,8 +56,10 @@ node_disks_fit(struct rk_env *env, struct node_disks *d)
 			absent = path;
 		if (err == RK_NOT_FOUND || (err == RK_KAFKA_STORAGE_ERROR && can_spare(d, path)))
 			continue;
+		if (err == RK_KAFKA_STORAGE_ERROR)
+			return UNFIT(d, "%.400s/meta.properties cannot be read: look at its disk, owner and mode.", path);
 		if (err != RK_OK)
-			return UNFIT(d, "%s%s.", why, err == RK_KAFKA_STORAGE_ERROR ? "; look at its disk, owner and mode" : "");
+			return UNFIT(d, "%s.", why);
 		if (first == NULL) {
 			first = path;
 			d->node_id = d->node_id < 0 ? m.node_id : d->node_id;
@@ -70,6 +74,27 @@ node_disks_fit(struct rk_env *env, struct node_disks *d)
 	}
 	rk_assert(absent != NULL || first != NULL);
 	return absent == NULL || missing(d, absent);
+}
+
+bool
+node_disks_kafkas(struct rk_env *env, struct node_disks *d, struct node_found *found)
+{
+	char folder[PATH_MAX];
+
+	snprintf(folder, sizeof folder, "%.*s/__cluster_metadata-0", PATH_MAX - 32, d->metadata);
+	bool fit = node_takeover_look(env, folder, found);
+	if (!found->there || found->ours)
+		return true;
+	if (!fit)
+		return UNFIT(d, "%s", found->why);
+	if (d->tiered)
+		return UNFIT(d, "Records in Kafka's remote storage cannot be read here. Switch remote.storage.enable off for every "
+		    "topic with Kafka first, then take remote.log.storage.system.enable out of the file.");
+	_Static_assert(sizeof d->why >= ST_KAFKAS_WHY, "room for why");
+	for (uint32_t i = 0; i < d->dirs.count; i++)
+		if (!node_takeover_whole(env, d->dirs.at[i], d->why))
+			return false;
+	return true;
 }
 
 /* --- a node opens them */
@@ -92,9 +117,9 @@ lock_dir(struct node *n, const char *dir)
 
 /* Locks them all, and reads what Apache Kafka has left. meta: of each of log.dirs; version < 0: its disk fails. */
 static bool
-claim(struct node *n, const struct node_disks *d, struct st_meta *meta)
+claim(struct node *n, struct node_disks *d, struct st_meta *meta)
 {
-	char folder[PATH_MAX], why[256];
+	char why[256];
 
 	if (!lock_dir(n, d->metadata))
 		return false;
@@ -103,10 +128,9 @@ claim(struct node *n, const struct node_disks *d, struct st_meta *meta)
 			meta[i].version = -1;
 		else if (nth(d, i + 1) != NULL && !lock_dir(n, d->dirs.at[i]))
 			return false;
-	snprintf(folder, sizeof folder, "%.*s/__cluster_metadata-0", PATH_MAX - 32, d->metadata);
-	if (node_takeover_look(n->env, folder, &n->kafkas) || n->kafkas.ours)
+	if (node_disks_kafkas(n->env, d, &n->kafkas))
 		return true;
-	rk_say(RK_FATAL, "%s", n->kafkas.why);
+	rk_say(RK_FATAL, "%s", d->why);
 	return false;
 }
 

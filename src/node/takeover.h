@@ -18,6 +18,8 @@ struct node_found {
 
 /* Reads Kafka's files in a __cluster_metadata-0, and changes nothing. False: they cannot be taken over, see why. */
 bool node_takeover_look(struct rk_env *, const char *folder, struct node_found *);
+/* Whether one of log.dirs has the partitions that its checkpoint names, to their ends. Changes nothing. */
+bool node_takeover_whole(struct rk_env *, const char *dir, char why[ST_KAFKAS_WHY]);
 /* At every start, when the log is open, with what a look has found since the folder was locked. False: the node cannot
  * start, which has been said. */
 bool node_takeover(struct st_mlog *, const char *folder, bool controller, const struct node_found *);

@@ -235,12 +235,53 @@ START_TEST(a_broker_lets_kafka_in_and_takes_its_newer_checkpoint)
 }
 END_TEST
 
+static void
+file_is(const char *path, struct rk_str bytes)
+{
+	ck_assert_int_eq(rk_env_spill(env, path, bytes.at, (uint32_t)bytes.len), RK_OK);
+}
+
+START_TEST(a_partition_that_is_half_copied_is_named)
+{
+	uint8_t entry[8] = { 0, 0, 0, 2 };
+	struct rk_str log = rk_lit("");
+
+	for (int i = 0; i < 4; i++) {
+		if (i == 2)
+			rk_put32(entry + 4, (uint32_t)log.len);
+		char *longer = rk_arena_get(&arena, (size_t)(log.len + theirs[i].len), 1);
+		memcpy(longer, log.at, (size_t)log.len);
+		memcpy(longer + log.len, theirs[i].at, (size_t)theirs[i].len);
+		log = (struct rk_str){ longer, log.len + theirs[i].len };
+	}
+	ck_assert(node_takeover_whole(env, FOLDER, found.why)); /* nothing is known of it */
+	file_is(FOLDER "/recovery-point-offset-checkpoint", rk_lit("0\n3\nunused 0 0\ncoming 1 7\nt 0 4\n"));
+	ck_assert_int_eq(rk_dir_make(env, FOLDER "/coming-1.abc-future"), RK_OK);
+	ck_assert(!node_takeover_whole(env, FOLDER, found.why) && strstr(found.why, "/t-0 is missing") != NULL);
+	ck_assert_int_eq(rk_dir_make(env, FOLDER "/t-0"), RK_OK);
+	ck_assert(!node_takeover_whole(env, FOLDER, found.why) && strstr(found.why, "/t-0 has no segment") != NULL);
+	file_is(FOLDER "/.kafka_cleanshutdown", rk_lit("{}"));
+	for (int32_t indexed = 0; indexed <= 8; indexed += 4) {
+		file_is(FOLDER "/t-0/00000000000000000000.index", (struct rk_str){ (const char *)entry, indexed });
+		for (int32_t len = 1; len <= log.len; len++) {
+			file_is(FOLDER "/t-0/00000000000000000000.log", (struct rk_str){ log.at, len });
+			ck_assert_msg(node_takeover_whole(env, FOLDER, found.why) == (len == log.len), "%d bytes of %d", len, log.len);
+		}
+	}
+	for (uint64_t bit = 0; bit < 8 * (uint64_t)log.len; bit++) { /* whatever a header says, the walk ends */
+		ck_assert(sim_disk_flip(world.disk, FOLDER "/t-0/00000000000000000000.log", bit));
+		ck_assert(node_takeover_whole(env, FOLDER, found.why) || strstr(found.why, "/t-0 is cut short") != NULL);
+		ck_assert(sim_disk_flip(world.disk, FOLDER "/t-0/00000000000000000000.log", bit));
+	}
+}
+END_TEST
+
 int
 main(void)
 {
 	const TTest *const all[] = { a_takeover_may_be_broken_off_anywhere, a_half_written_end_is_left_out,
 		of_a_damaged_log_at_most_the_last_batch_is_left_out, what_is_not_known_here_is_refused_with_the_step_before,
-		a_broker_lets_kafka_in_and_takes_its_newer_checkpoint };
+		a_broker_lets_kafka_in_and_takes_its_newer_checkpoint, a_partition_that_is_half_copied_is_named };
 
 	return claims("takeover", all, rk_countof(all), begin, over);
 }
