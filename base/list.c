@@ -79,6 +79,34 @@ rk_map_walk(const struct rk_map *m, const struct rk_node *n)
 	return NULL;
 }
 
+static uint64_t
+mirrored(uint64_t v)
+{
+	v = (v & 0x5555555555555555u) << 1 | (v >> 1 & 0x5555555555555555u);
+	v = (v & 0x3333333333333333u) << 2 | (v >> 2 & 0x3333333333333333u);
+	return __builtin_bswap64((v & 0x0f0f0f0f0f0f0f0fu) << 4 | (v >> 4 & 0x0f0f0f0f0f0f0f0fu));
+}
+
+/* The hash from behind: so every slot has one range of places, however many slots there are. */
+uint64_t
+rk_map_place(const struct rk_node *n)
+{
+	return mirrored(n->hash) >> 1;
+}
+
+struct rk_node *
+rk_map_from(const struct rk_map *m, uint64_t place)
+{
+	const uint64_t end = (uint64_t)1 << 63;
+	struct rk_node *least = NULL;
+
+	for (; m->count > 0 && least == NULL && place < end; place = (place | ((end >> __builtin_ctz(m->cap)) - 1)) + 1)
+		for (struct rk_node *n = m->slot[mirrored(place << 1) & (m->cap - 1)]; n != NULL; n = n->next)
+			if (rk_map_place(n) >= place && (least == NULL || rk_map_place(n) < rk_map_place(least)))
+				least = n;
+	return least;
+}
+
 void
 rk_map_free(struct rk_map *m)
 {

@@ -64,6 +64,10 @@ struct rk_node *rk_map_next(const struct rk_node *);          /* the next with t
 /* Walks all: start with NULL; NULL at the end. In no useful order, but the same in equal histories.
  * The current node may be deleted only through rk_map_free's kind of sweep: collect first. */
 struct rk_node *rk_map_walk(const struct rk_map *, const struct rk_node *);
+/* For a walk between whose steps nodes come and go: each has a place that only its hash decides. From 0, and then each
+ * time from the last place + 1, it meets once whatever stays (of nodes with one hash, one). NULL: there is no more. */
+uint64_t rk_map_place(const struct rk_node *);
+struct rk_node *rk_map_from(const struct rk_map *, uint64_t place);
 void rk_map_free(struct rk_map *); /* the slots only */
 
 /* Timers: a binary heap of embedded members, earliest first. at_ms INT64_MAX: not armed. */

@@ -66,6 +66,12 @@ st_log_bytes(struct st_log *l)
 	return sum;
 }
 
+int64_t
+st_log_bytes_known(struct st_log *l)
+{
+	return l->hot != NULL ? st_log_bytes(l) : l->cooled ? l->bytes : -1;
+}
+
 bool
 st_log_broken(const struct st_log *l)
 {
@@ -267,6 +273,8 @@ st_log_cool(struct st_log *l)
 	if (!h->settled || l->synced != l->end || h->epochs_safe != INT64_MAX)
 		return false;
 	rk_assert(l->sync == NULL && l->compact == NULL && l->copies == NULL);
+	l->bytes = st_log_bytes(l);
+	l->cooled = true;
 	free_hot(l);
 	return true;
 }

@@ -69,6 +69,7 @@ int64_t st_log_start(const struct st_log *);   /* log start offset */
 int64_t st_log_end(const struct st_log *);     /* log end offset: the next to be assigned */
 int64_t st_log_stable(const struct st_log *);  /* below it: on stable storage */
 int64_t st_log_bytes(struct st_log *);         /* of all segments; looks at the files when cold */
+int64_t st_log_bytes_known(struct st_log *);   /* the same without a look; -1: it has not been warm yet */
 bool st_log_broken(const struct st_log *);
 /* Of partition.metadata; zero: there is none in it, or no such file, then give it with st_log_set_topic_id (durable;
  * waits). Reads one small file the first time; the log stays cold. An error: it cannot be read, now or ever. */

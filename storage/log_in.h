@@ -133,6 +133,7 @@ struct st_log {
 	bool broken, again;              /* again: another round of sync follows the one under way */
 	bool has_id;
 	bool more;                       /* st_log_clean waits for a sync before it goes on */
+	bool cooled;                     /* while it is cold, bytes says how many it has */
 	bool looked;                     /* the next three are as when it was last looked at by retention */
 	int64_t oldest_ms, oldest_end, bytes;
 	struct st_dir *dir;

@@ -36,6 +36,7 @@ struct coord {
 	struct rk_list shards;
 	struct rk_list dead;    /* lost in the middle of things: freed with the next event */
 	struct rk_timer bury;
+	struct rk_times loads;
 };
 
 /* --- applying */
@@ -147,6 +148,7 @@ turn(struct rk_timer *t, int64_t now_ms)
 		s->phase = ACTIVE;
 		rk_say(RK_DEBUG, "%s-%d is loaded: %" PRIu64 " records in %" PRId64 " ms.", s->partition->topic->name.at,
 		    s->partition->index, s->records, now_ms - s->began_ms);
+		rk_times_add(&s->coord->loads, (now_ms - s->began_ms) * 1000, 1, now_ms);
 		s->coord->kind->loaded(s->state);
 	} else if (s->phase == REPLAYING) {
 		rk_timer_set(s->coord->all->timers, t, now_ms);
@@ -332,6 +334,7 @@ begin(struct core *c)
 	*all = (struct coord_all){ .magic = ALL_MAGIC, .core = c, .env = core_env(c), .conf = core_settings(c),
 		.timers = core_timers(c), .above = { .arg = all, .led = led, .marked = marked, .configured = configured,
 		.group_configured = group_configured, .topic_gone = topic_gone, .rested = rested, .over = over } };
+	all->began_ms = rk_now(all->env);
 	rk_list_init(&all->coords);
 	rk_list_init(&all->ends_due);
 	rk_list_init(&all->decided);
@@ -420,6 +423,23 @@ coord_walk(const struct coord *k, struct coord_shard *s, bool *loading)
 			*loading |= s->phase != FAILED;
 	}
 	return NULL;
+}
+
+struct coord_shard *
+coord_from(const struct coord *k, int32_t partition)
+{
+	struct coord_shard *first = NULL;
+
+	for (struct coord_shard *s = coord_walk(k, NULL, NULL); s != NULL; s = coord_walk(k, s, NULL))
+		if (s->partition->index >= partition && (first == NULL || s->partition->index < first->partition->index))
+			first = s;
+	return first;
+}
+
+const struct rk_times *
+coord_loads(const struct coord *k)
+{
+	return &k->loads;
 }
 
 void *

@@ -63,6 +63,8 @@ int32_t coord_place(const struct coord *, struct rk_str name);
 rk_must_use enum rk_err coord_find(const struct coord *, struct rk_str name, struct coord_shard **);
 /* Walks the active shards: NULL first, NULL at the end. *loading, when not NULL: there are some that are not yet. */
 struct coord_shard *coord_walk(const struct coord *, struct coord_shard *, bool *loading);
+struct coord_shard *coord_from(const struct coord *, int32_t partition); /* the first active one from there on */
+const struct rk_times *coord_loads(const struct coord *); /* from a partition's leadership until its shard was active */
 
 void *coord_shard_state(const struct coord_shard *);
 struct core *coord_shard_core(const struct coord_shard *);

@@ -144,8 +144,9 @@ bool coord_sharers_forget(struct coord_shard *, struct coord_group_asker *, stru
 struct coord_group *coord_group_walk(struct coord_shard *, struct coord_group *);
 void coord_group_list(const struct coord_group *, struct rk_arena *, struct kp_list_groups_res_groups *,
     const char **state, const char **type);
-/* Members, offsets and lag of all groups coordinated here, as Prometheus text (group_lag.c). */
-void coord_group_metrics(const struct coord *, int64_t now_ms, struct rk_out *);
+/* Members, offsets and lag of all groups coordinated here (group_lag.c): a step of a scrape. True: it is to be called
+ * again. */
+bool coord_group_metrics(const struct coord *, struct rk_sheet *);
 /* The connection is gone: done is not called any more. */
 void coord_group_forget(struct coord_group_asker *);
 #endif

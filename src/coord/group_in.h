@@ -49,6 +49,7 @@ struct coord_offset {
 	int32_t partition, leader_epoch;
 	int64_t offset, commit_ms, expire_ms; /* expire_ms -1: by offsets.retention.minutes */
 	int64_t record;               /* where in the log it is written: the later one counts */
+	uint64_t commits;             /* it and those before it, as far as this coordinator has seen them */
 	struct coord_open *txn;       /* the transaction it is of, not decided; else NULL */
 	struct rk_list link;          /* in it */
 	struct coord_group *group;
@@ -87,6 +88,7 @@ struct coord_group {
 	struct coord_known known;     /* the protocols that its members know */
 	bool first_wait, grown;       /* it is the first wait of a new group; somebody has come since it was set */
 	struct rk_map offsets;       /* of coord_offset: decided ones */
+	uint64_t commits;            /* of them, as far as this coordinator has seen them */
 	struct rk_map undecided;     /* of coord_offset: of open transactions, of each its own */
 	struct coord_consumers *consumers; /* of a group of consumers (group_consumer.h); else NULL */
 	struct coord_streams *streams;     /* of a streams group (group_streams.h); else NULL */

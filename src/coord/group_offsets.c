@@ -141,6 +141,8 @@ settle(struct coord_group *g, struct coord_offset *o)
 		rk_mem_put(o);
 		return;
 	}
+	o->commits = old == NULL ? 1 : old->commits + 1;
+	g->commits++;
 	if (old != NULL)
 		remove_one(&g->offsets, old);
 	g->home->offsets += old == NULL;

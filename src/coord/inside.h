@@ -25,6 +25,9 @@ struct coord_all {
 	struct coord_queues *queues;           /* queue.h; NULL: there are none */
 	uint64_t streams_epochs;   /* how often the epoch of a streams group has risen here */
 	uint64_t share_epochs;     /* that of a share group */
+	uint64_t txn_timeouts;     /* transactions that were aborted for their time, since began_ms */
+	struct rk_rate txn_timeout_rate;
+	int64_t began_ms;
 	bool writing;              /* a shard's record is being appended */
 	bool configured;           /* the configs were read once */
 };

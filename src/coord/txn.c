@@ -1,6 +1,7 @@
 /* txn.c - a shard's transactional ids: found by name, made, forgotten, loaded; what is asked of them. */
 #include "src/coord/txn_in.h"
 #include "base/mem.h"
+#include "base/sheet.h"
 #include "protocol/gen/add_offsets_to_txn.h"
 #include "protocol/gen/add_partitions_to_txn.h"
 #include "protocol/gen/describe_transactions.h"
@@ -487,4 +488,24 @@ coord_txn_list(const struct coord_txn *t, struct rk_arena *a, struct kp_list_tra
 	o->producer_id = t->now.producer_id;
 	o->transaction_state = rk_str_of(coord_txn_state_name(t));
 	*since_ms = t->now.start_ms;
+}
+
+void
+coord_txn_metrics(const struct coord *k, struct rk_sheet *sheet)
+{
+	struct coord_all *all = coord_all_of(k);
+	int64_t wall_ms = rk_wall(all->env), oldest_ms = 0;
+	uint64_t ids = 0;
+
+	for (struct coord_shard *s = coord_walk(k, NULL, NULL); s != NULL; s = coord_walk(k, s, NULL)) {
+		const struct coord_txns *home = coord_shard_state(s);
+		ids += home->by_id.count;
+		rk_list_each(&home->ongoing, m)
+			oldest_ms = rk_max(oldest_ms, wall_ms - rk_of(m, struct coord_txn, link)->now.start_ms);
+	}
+	*rk_sheet_one(sheet, txns) = (struct rk_txns_row){ .ids = (double)ids, .oldest_ms = (double)oldest_ms,
+		.timeouts = (double)all->txn_timeouts, .load_ms = rk_times_mean(coord_loads(k)),
+		.load_max_ms = rk_times_quantile(coord_loads(k), 1),
+		.timeout_rate = rk_rate_look(&all->txn_timeout_rate, (double)all->txn_timeouts, all->began_ms, rk_now(all->env),
+		    RK_MINUTE_MS) };
 }

@@ -75,6 +75,7 @@ void coord_txn_describe(struct coord_shard *, struct rk_str id, struct rk_arena 
 struct coord_txn *coord_txn_walk(struct coord_shard *, struct coord_txn *);
 void coord_txn_list(const struct coord_txn *, struct rk_arena *, struct kp_list_transactions_res_transaction_states *,
     int64_t *since_ms);
+void coord_txn_metrics(const struct coord *, struct rk_sheet *);
 void coord_txn_forget(struct coord_txn_asker *); /* the connection is gone: done is not called any more */
 
 /* RK_OK: that part has the marker, or can never have one. Else the leader refuses this coordinator for good

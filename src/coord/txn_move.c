@@ -379,9 +379,11 @@ fire_late(struct rk_timer *timer, int64_t now_ms)
 		rk_assert(t->now.state == COORD_TXN_ONGOING);
 		if (t->move != NULL || t->now.start_ms + t->now.timeout_ms >= wall)
 			continue;
-		if (coord_txn_decide_fence(t, &to) == RK_OK && coord_txn_start(t, &to, NULL, RK_OK) == RK_OK)
-			rk_say(RK_INFO, "Transactional id %.*s has not ended its transaction within %" PRId32 " ms: it is aborted.",
-			    t->id.len, t->id.at, t->now.timeout_ms);
+		if (coord_txn_decide_fence(t, &to) != RK_OK || coord_txn_start(t, &to, NULL, RK_OK) != RK_OK)
+			continue;
+		home->all->txn_timeouts++;
+		rk_say(RK_INFO, "Transactional id %.*s has not ended its transaction within %" PRId32 " ms: it is aborted.",
+		    t->id.len, t->id.at, t->now.timeout_ms);
 	}
 	coord_txn_watch(home);
 }

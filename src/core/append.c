@@ -135,6 +135,7 @@ take_in(struct core_partition *p, struct core_append *a)
 	p->topic->counts.messages_in += records;
 	p->topic->counts.bytes_in += (uint64_t)a->len;
 	c->counts.messages_in += records;
+	c->converted += a->converted ? records : 0;
 	c->counts.bytes_in += (uint64_t)a->len;
 	core_dirty(p);
 	core_want_sync(p);
@@ -170,7 +171,7 @@ core_fill(struct core_partition *p, struct core_early *e)
 void
 core_unchecked(struct core_append *a)
 {
-	a->checked = false;
+	a->checked = a->converted = false;
 	a->err = RK_OK;
 	a->base_offset = a->append_ms = a->log_start = a->need = -1;
 	a->message = RK_STR_NULL;

@@ -264,6 +264,7 @@ recompress(const struct core_fit *fit, struct core_append *a, enum kp_codec code
 	rk_put16(b + ATTR_AT, (uint16_t)((kp_batch_attr(b) & ~KP_ATTR_CODEC) | (int)codec));
 	rk_assert(kp_batch_count(b) == kp_batch_count(a->at));
 	a->at = b;
+	a->converted = true;
 	a->len = KP_BATCH_HEAD + body.len;
 	kp_batch_seal(b, (size_t)a->len);
 }

@@ -17,6 +17,7 @@
 #ifndef CORE_H
 #define CORE_H
 #include "base/env.h"
+#include "base/lately.h"
 #include "base/list.h"
 #include "src/meta/meta.h"
 #include "storage/dir.h"
@@ -25,11 +26,16 @@
 struct conf;
 struct conf_topic;
 struct core;
+struct rk_sheet;
 
 /* --- what is counted, per topic and for all of them together */
 struct core_counts {
-#define TOPIC_METRIC(field, name, help) uint64_t field;
-#include "base/metric.tbl"
+	uint64_t messages_in, bytes_in, bytes_out, replicated_in, replicated_out;
+	uint64_t produce_requests, fetch_requests, failed_produce, failed_fetch; /* partitions, by request */
+};
+struct core_flows { /* of bytes_in and bytes_out */
+	struct rk_rate rate[2];
+	int64_t since_ms;
 };
 
 struct core_topic {
@@ -43,6 +49,7 @@ struct core_topic {
 	uint32_t partitions;
 	struct core_counts counts;
 	struct core_counts metered; /* what of them src/node/meter.c has seen */
+	struct core_flows flows;
 	int64_t hash;  /* when hashed: as topic_hash.h has it */
 	bool hashed;
 	bool internal; /* a coordinator's: leadership of its partitions is told to who stands above */
@@ -72,6 +79,7 @@ struct core_partition {
 	bool mine;             /* this node is a replica */
 	bool reassigned;       /* replicas are being added or removed */
 	bool leads;            /* this node leads it */
+	bool preferred;        /* its first replica does */
 	bool unsynced;         /* wants a sync at the end of this round */
 	bool moved;            /* readers are to be woken at the end of this round */
 	bool broken;           /* a write failed: no append is taken until the node starts anew */
@@ -153,6 +161,7 @@ uint32_t core_partitions_count(const struct core *); /* held by this node */
 uint32_t core_leaders_count(const struct core *);
 /* Walks the topics this node knows; NULL first, NULL at the end. */
 struct core_topic *core_topics_walk(struct core *, struct core_topic *);
+struct core_topic *core_topic_from(struct core *, uint64_t *place); /* as rk_map_from; *place is behind it then */
 /* Finds what a request names, by name or (by_id) by id: RK_UNKNOWN_TOPIC_ID,
  * RK_UNKNOWN_TOPIC_OR_PARTITION, RK_NOT_LEADER_OR_FOLLOWER (it exists, elsewhere); *p is NULL then.
  */
@@ -260,6 +269,7 @@ struct core_append {
 	uint64_t fill; /* of core_fill; 0: all of it is still to be written */
 	/* out */
 	enum rk_err err;
+	bool converted;        /* it was compressed anew */
 	struct rk_str message; /* null: none */
 	struct core_record_error *error;
 	int32_t errors;
@@ -296,8 +306,7 @@ int64_t core_low(const struct core_partition *);
  * RK_NOT_LEADER_OR_FOLLOWER, RK_KAFKA_STORAGE_ERROR. */
 bool core_wait_low(struct core_partition *, struct core_wait *);
 
-/* --- metrics: Prometheus text of everything the core counts, appended to out. */
+/* --- metrics */
 struct core_counts *core_counts(struct core *); /* of all topics together */
-void core_count_request(struct core *, int16_t api_key, uint64_t in_bytes);
-void core_metrics(struct core *, struct rk_out *out);
+bool core_metrics(struct core *, struct rk_sheet *); /* a step of a scrape; true: it is to be called again */
 #endif

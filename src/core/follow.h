@@ -54,6 +54,9 @@ struct core_source {
 	bool whole;          /* the next fetch begins a new session */
 	bool listed;         /* the leader's ends are known, its starts are asked for next */
 	struct rk_timer timer; /* resumes the paused */
+	uint64_t fetches;    /* that were answered, since made_ms */
+	int64_t made_ms;
+	struct rk_rate rate; /* of them */
 	void *node;          /* src/node's */
 };
 

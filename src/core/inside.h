@@ -11,7 +11,7 @@
 
 /* What the metadata says of a replica's directory besides those that are here. */
 enum { CORE_DIR_NONE = 253, CORE_DIR_OTHER = 254, CORE_DIR_UNTOLD = 255 };
-enum { CORE_DIRS_MAX = 64, CORE_POINTS_MS = 5000, CORE_APIS = 128 };
+enum { CORE_DIRS_MAX = 64, CORE_POINTS_MS = 5000 };
 
 /* The log cleaner (cleaner.c). */
 struct core_cleaner {
@@ -63,8 +63,8 @@ struct core {
 	struct rk_map missed;      /* refused batches (missed.c) */
 	struct rk_list missed_order;
 	struct core_counts counts;
-	uint64_t requests[CORE_APIS];
-	uint64_t request_bytes[CORE_APIS];
+	struct core_flows flows;
+	uint64_t converted;    /* records that were compressed anew */
 	int64_t started_ms;
 	int64_t expired_ms;    /* when producers were last looked at for expiry */
 	bool expiring;         /* this round of cleaning does so */

@@ -112,6 +112,7 @@ note(struct core_partition *p, const struct kp_partition_record *r)
 	c->leaders -= (uint32_t)p->leads;
 	p->leads = leads;
 	p->leader = r->leader;
+	p->preferred = r->replicas.len > 0 && r->replicas.at[0] == r->leader;
 	p->leader_epoch = r->leader_epoch;
 	p->partition_epoch = r->partition_epoch;
 	p->replicas = (int16_t)r->replicas.len;

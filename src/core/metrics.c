@@ -1,7 +1,23 @@
-/* metrics.c - what the core counts, as Prometheus text under the names that the usual JMX exporter
- * rules give Kafka's MBeans. */
-#include "src/core/inside.h"
+/* metrics.c - the core's rows of a scrape (base/metric.tbl): the broker's, its topics', its partitions'.
+ *
+ * The walk goes on over several turns, by the topics' places in their map: what is there all the time is seen once.
+ * A log that nobody has looked at since the start has no size yet. A scrape looks at a few of those, and leaves the
+ * others to the next one, and to retention's first round. */
+#include "base/sheet.h"
 #include "src/core/follow.h"
+#include "src/core/inside.h"
+
+enum { LOOKS_MAX = 200, LOOK_WORK = 1000, QUARTER_MS = 15 * RK_MINUTE_MS };
+
+struct walk {
+	struct rk_broker_row *all;
+	uint64_t place;     /* of the topic that is under way, or behind the last one that was */
+	uint32_t index;     /* its next partition */
+	struct rk_str name; /* its label; null: it was not begun */
+	uint32_t looks;
+	int64_t lag;
+	bool led, topics, flows; /* which rows are wanted */
+};
 
 struct core_counts *
 core_counts(struct core *c)
@@ -9,273 +25,167 @@ core_counts(struct core *c)
 	return &c->counts;
 }
 
-void
-core_count_request(struct core *c, int16_t api_key, uint64_t in_bytes)
+static void
+flows(struct core *c, struct rk_sheet *s, struct rk_str topic, const struct core_counts *n, struct core_flows *f)
 {
-	if (api_key < 0 || api_key >= CORE_APIS)
+	const uint64_t bytes[] = { n->bytes_in, n->bytes_out };
+	const struct rk_str name[] = { rk_lit("BytesInPerSec"), rk_lit("BytesOutPerSec") };
+
+	for (int i = 0; i < 2; i++)
+		if (bytes[i] > 0 || topic.len == 0)
+			rk_sheet_row(s, flow, name[i], topic)->rate =
+			    rk_rate_look(&f->rate[i], (double)bytes[i], f->since_ms, rk_now(c->env), QUARTER_MS);
+}
+
+/* A counter has a line from when it, or the one that it is a part of, has counted. */
+static double
+counted(uint64_t n, uint64_t of)
+{
+	return n > 0 || of > 0 ? (double)n : RK_NONE;
+}
+
+static void
+topic(struct core *c, struct rk_sheet *s, const struct walk *w, struct core_topic *t)
+{
+	const struct core_counts *n = &t->counts;
+	const struct core_partition *first = core_partition(t, 0);
+
+	if (memcmp(n, &(struct core_counts){ 0 }, sizeof *n) != 0)
+		*rk_sheet_row(s, traffic, w->name) = (struct rk_traffic_row){ .messages_in = counted(n->messages_in, 0),
+			.bytes_in = counted(n->bytes_in, 0), .bytes_out = counted(n->bytes_out, 0),
+			.produce_requests = counted(n->produce_requests, 0), .fetch_requests = counted(n->fetch_requests, 0),
+			.failed_produce = counted(n->failed_produce, n->produce_requests),
+			.failed_fetch = counted(n->failed_fetch, n->fetch_requests),
+			.replicated_in = counted(n->replicated_in, 0), .replicated_out = counted(n->replicated_out, 0) };
+	if (w->flows)
+		flows(c, s, w->name, n, &t->flows);
+	if (!w->topics || first == NULL || !first->leads || c->cut_off)
 		return;
-	c->requests[api_key]++;
-	c->request_bytes[api_key] += in_bytes;
+	struct rk_str count = rk_sheet_number(s, t->partitions), replicas = rk_sheet_number(s, first->replicas);
+	const char *policy = !t->rules.compact ? (t->rules.delete_old ? "delete" : "") : t->rules.delete_old ? "compact,delete"
+	    : "compact";
+	*rk_sheet_row(s, topic, w->name, count, replicas, rk_str_of(policy)) = (struct rk_topic_row){ t->partitions, 1 };
 }
 
-static void __attribute__((format(printf, 2, 3))) line(struct rk_out *out, const char *fmt, ...)
+/* Below 0: not known. */
+static int64_t
+size_of(struct core *c, struct rk_sheet *s, struct walk *w, struct core_partition *p)
 {
-	char text[512];
-	va_list ap;
+	int64_t bytes = p->log != NULL ? st_log_bytes_known(p->log) : p->found || p->broken ? -1 : 0;
+	struct st_log *log;
 
-	va_start(ap, fmt);
-	int n = vsnprintf(text, sizeof text, fmt, ap);
-	va_end(ap);
-	rk_assert(n >= 0 && n < (int)sizeof text);
-	rk_out_put(out, text, (uint32_t)n);
+	if (bytes >= 0 || p->broken || p->offline)
+		return bytes;
+	if (w->looks < LOOKS_MAX && !c->stopping) {
+		w->looks++;
+		s->work -= LOOK_WORK;
+		if (core_open(p, &log) != RK_OK)
+			return -1;
+		if (log == NULL)
+			return 0;
+		bool cold = st_log_bytes_known(log) < 0;
+		(void)st_log_bytes(log);
+		if (cold)
+			(void)st_log_cool(log);
+		return st_log_bytes_known(log);
+	}
+	w->all->unsized++;
+	w->all->bytes = RK_NONE;
+	return -1;
 }
 
 static void
-head(struct rk_out *out, const char *name, const char *type, const char *help)
+partition(struct core *c, struct rk_sheet *s, struct walk *w, struct core_partition *p)
 {
-	line(out, "# HELP %s %s\n# TYPE %s %s\n", name, help, name, type);
+	int64_t bytes = size_of(c, s, w, p), least = rk_min(core_conf(p)->min_insync_replicas, p->replicas);
+	bool known = p->log != NULL || !(p->found || p->broken); /* one that was never written is empty */
+	double start = !known ? RK_NONE : p->log == NULL ? 0 : (double)st_log_start(p->log);
+	struct rk_str index = rk_sheet_number(s, p->index);
+	struct rk_broker_row *all = w->all;
+
+	if (known)
+		*rk_sheet_row(s, log, w->name, index) = (struct rk_log_row){ .size = bytes < 0 ? RK_NONE : (double)bytes,
+			.start = start, .end = p->log == NULL ? 0 : (double)st_log_end(p->log) };
+	all->bytes += (double)rk_max(bytes, 0);
+	all->offline += p->broken;
+	all->failed_follows += p->broken && !p->leads;
+	if (p->follow != NULL && p->follow->source != NULL)
+		w->lag = rk_max(w->lag, p->follow->lag);
+	if (!p->leads)
+		return;
+	all->under_replicated += p->isr < p->replicas;
+	all->under_min_isr += p->isr < least;
+	all->at_min_isr += p->isr == least;
+	all->reassigning += p->reassigned;
+	if (!w->led || c->cut_off) /* another may lead it by now */
+		return;
+	double high = known && !core_end_unknown(p) ? (double)p->high : RK_NONE;
+	*rk_sheet_row(s, led, w->name, index) = (struct rk_led_row){ .replicas = p->replicas, .isr = p->isr,
+		.lacks = p->isr < p->replicas, .under_min = p->isr < least, .at_min = p->isr == least,
+		.preferred = p->preferred, .high = high, .low = start, .records = high - start };
 }
 
-/* One counter of every topic; without a line for the sum of all, which a sum over topics would
- * count twice. */
 static void
-topic_counter(struct core *c, struct rk_out *out, const char *name, const char *help, size_t at)
+sources(struct core *c, struct rk_broker_row *all)
 {
-	rk_assert(at < sizeof(struct core_counts));
-	head(out, name, "counter", help);
-	for (struct core_topic *t = core_topics_walk(c, NULL); t != NULL;
-	     t = core_topics_walk(c, t)) {
-		uint64_t v = *(uint64_t *)(void *)((char *)&t->counts + at);
-		if (v > 0)
-			line(out, "%s{topic=\"%s\"} %" PRIu64 "\n", name, t->name.at, v);
+	for (struct core_source *x = core_sources_walk(c, NULL); x != NULL; x = core_sources_walk(c, x)) {
+		double rate = rk_rate_look(&x->rate, (double)x->fetches, x->made_ms, rk_now(c->env), RK_MINUTE_MS);
+		if (x->count > 0 && (all->sources++ == 0 || rate < all->fetch_rate))
+			all->fetch_rate = rate;
 	}
 }
 
-typedef int64_t reading(struct core_partition *);
-
-static int64_t
-log_size(struct core_partition *p)
+static struct walk *
+begin(struct core *c, struct rk_sheet *s)
 {
-	return st_log_bytes(p->log);
-}
+	struct walk *w = rk_arena_get(&s->arena, 1, sizeof *w);
+	struct rk_str id = rk_sheet_number(s, c->node_id);
 
-static int64_t
-log_end(struct core_partition *p)
-{
-	return st_log_end(p->log);
-}
-
-static int64_t
-log_start(struct core_partition *p)
-{
-	return st_log_start(p->log);
-}
-
-/* A gauge of every partition whose log is open; a cold log is not opened for it. */
-static void
-partition_gauge(struct core *c, struct rk_out *out, const char *name, const char *help, reading *of)
-{
-	head(out, name, "gauge", help);
-	for (struct core_topic *t = core_topics_walk(c, NULL); t != NULL;
-	     t = core_topics_walk(c, t))
-		for (uint32_t i = 0; i < t->partitions; i++)
-			if (t->partition[i] != NULL && t->partition[i]->log != NULL)
-				line(out,
-				    "%s{topic=\"%s\",partition=\"%" PRIu32 "\"} %" PRId64 "\n",
-				    name, t->name.at, i, of(t->partition[i]));
-}
-
-/* How many partitions are so. */
-static uint64_t
-count(struct core *c, bool (*so)(const struct core_partition *))
-{
-	uint64_t n = 0;
-
-	for (struct core_topic *t = core_topics_walk(c, NULL); t != NULL;
-	     t = core_topics_walk(c, t))
-		for (uint32_t i = 0; i < t->partitions; i++)
-			n += t->partition[i] != NULL && so(t->partition[i]);
-	rk_assert(n <= c->partitions);
-	return n;
-}
-
-static bool
-lacks_replicas(const struct core_partition *p)
-{
-	return p->leads && p->isr < p->replicas;
-}
-
-static bool
-is_broken(const struct core_partition *p)
-{
-	return p->broken;
-}
-
-static uint64_t
-partitions(struct core *c)
-{
-	return c->partitions;
-}
-
-static uint64_t
-leaders(struct core *c)
-{
 	rk_assert(c->leaders <= c->partitions);
-	return c->leaders;
+	if (w == NULL)
+		return NULL;
+	*w = (struct walk){ .all = rk_sheet_row(s, broker, id), .name = RK_STR_NULL, .led = rk_sheet_wants(s, RK_ROWS_led),
+		.topics = rk_sheet_wants(s, RK_ROWS_topic), .flows = rk_sheet_wants(s, RK_ROWS_flow) };
+	*w->all = (struct rk_broker_row){ .partitions = c->partitions, .leaders = c->leaders,
+		.isr_shrinks = (double)c->isr_shrinks, .isr_expands = (double)c->isr_expands,
+		.sessions = c->sessions.count + c->feed_sessions.count, .session_partitions = (double)c->sessions.partitions,
+		.evictions = (double)c->sessions.evicted, .dirs_lost = c->dirs_lost, .converted = (double)c->converted };
+	sources(c, w->all);
+	if (w->flows)
+		flows(c, s, rk_lit(""), &c->counts, &c->flows);
+	rk_sheet_open(s, RK_ROWS_traffic);
+	rk_sheet_open(s, RK_ROWS_log);
+	return w;
 }
 
-static uint64_t
-under_replicated(struct core *c)
+bool
+core_metrics(struct core *c, struct rk_sheet *s)
 {
-	return count(c, lacks_replicas);
-}
+	struct walk *w = s->walk = s->walk != NULL ? s->walk : begin(c, s);
 
-static int32_t
-least_isr(const struct core_partition *p)
-{
-	return (int32_t)rk_min(core_conf(p)->min_insync_replicas, p->replicas);
-}
-
-static bool
-is_under_min(const struct core_partition *p)
-{
-	return p->leads && p->isr < least_isr(p);
-}
-
-static bool
-is_at_min(const struct core_partition *p)
-{
-	return p->leads && p->isr == least_isr(p);
-}
-
-static bool
-is_moving(const struct core_partition *p)
-{
-	return p->leads && p->reassigned;
-}
-
-static bool
-is_left(const struct core_partition *p)
-{
-	return !p->leads && p->broken;
-}
-
-static uint64_t
-under_min_isr(struct core *c)
-{
-	return count(c, is_under_min);
-}
-
-static uint64_t
-at_min_isr(struct core *c)
-{
-	return count(c, is_at_min);
-}
-
-static uint64_t
-isr_shrinks(struct core *c)
-{
-	return c->isr_shrinks;
-}
-
-static uint64_t
-isr_expands(struct core *c)
-{
-	return c->isr_expands;
-}
-
-static uint64_t
-reassigning(struct core *c)
-{
-	return count(c, is_moving);
-}
-
-static uint64_t
-failed_follows(struct core *c)
-{
-	return count(c, is_left);
-}
-
-static uint64_t
-max_lag(struct core *c)
-{
-	int64_t most = 0;
-
-	for (struct core_source *s = core_sources_walk(c, NULL); s != NULL; s = core_sources_walk(c, s))
-		rk_list_each(&s->all, m)
-		    most = rk_max(most, rk_of(m, struct core_follow, all)->lag);
-	return (uint64_t)most;
-}
-
-static uint64_t
-sources(struct core *c)
-{
-	uint64_t n = 0;
-
-	for (struct core_source *s = core_sources_walk(c, NULL); s != NULL; s = core_sources_walk(c, s))
-		n += s->count > 0;
-	return n;
-}
-
-static uint64_t
-offline(struct core *c)
-{
-	return count(c, is_broken);
-}
-
-static uint64_t
-sessions(struct core *c)
-{
-	return c->sessions.count + c->feed_sessions.count;
-}
-
-static uint64_t
-session_partitions(struct core *c)
-{
-	return c->sessions.partitions;
-}
-
-static uint64_t
-session_evictions(struct core *c)
-{
-	return c->sessions.evicted;
-}
-
-static void
-plain(struct rk_out *out, const char *name, const char *type, const char *help, uint64_t v)
-{
-	head(out, name, type, help);
-	line(out, "%s %" PRIu64 "\n", name, v);
-}
-
-static void
-requests(struct core *c, struct rk_out *out)
-{
-	const char *name = "kafka_network_requestmetrics_requests_total";
-
-	head(out, name, "counter", "Requests received, by API.");
-	for (int16_t k = 0; k < CORE_APIS; k++)
-		if (c->requests[k] > 0 && kp_api(k) != NULL)
-			line(out, "%s{request=\"%s\"} %" PRIu64 "\n", name, kp_api(k)->name,
-			    c->requests[k]);
-	name = "kafka_network_requestmetrics_requestbytes_total";
-	head(out, name, "counter", "Bytes of requests received, by API.");
-	for (int16_t k = 0; k < CORE_APIS; k++)
-		if (c->requests[k] > 0 && kp_api(k) != NULL)
-			line(out, "%s{request=\"%s\"} %" PRIu64 "\n", name, kp_api(k)->name,
-			    c->request_bytes[k]);
-}
-
-void
-core_metrics(struct core *c, struct rk_out *out)
-{
 	rk_assert(c->magic == CORE_MAGIC);
-#define BROKER_METRIC(reading, name, type, help) plain(out, name, type, help, reading(c));
-#include "base/metric.tbl"
-#define TOPIC_METRIC(field, name, help) \
-	topic_counter(c, out, name, help, offsetof(struct core_counts, field));
-#include "base/metric.tbl"
-	requests(c, out);
-#define PARTITION_METRIC(reading, name, help) partition_gauge(c, out, name, help, reading);
-#include "base/metric.tbl"
+	if (w == NULL)
+		return false;
+	for (struct rk_node *n; c->loaded && (n = rk_map_from(&c->by_name, w->place)) != NULL; s->work--) {
+		struct core_topic *t = rk_of(n, struct core_topic, by_name);
+		if (s->work <= 0)
+			return true;
+		if (w->name.len < 0 || rk_map_place(n) != w->place) { /* the one that was under way may be gone */
+			w->place = rk_map_place(n);
+			w->index = 0;
+			w->name = rk_sheet_text(s, t->name);
+			topic(c, s, w, t);
+		}
+		for (; w->index < t->partitions && s->work > 0; w->index++, s->work--)
+			if (t->partition[w->index] != NULL)
+				partition(c, s, w, t->partition[w->index]);
+		if (w->index >= t->partitions) {
+			w->place++;
+			w->name = RK_STR_NULL;
+		}
+	}
+	rk_sheet_row(s, behind, rk_lit(""))->records = (double)w->lag;
+	if (s->names & RK_CONFLUENT) /* the same name, with a label */
+		rk_sheet_row(s, behind, rk_lit("Replica"))->records = (double)w->lag;
+	return false;
 }

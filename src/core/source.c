@@ -55,6 +55,7 @@ core_source_get(struct core *c, int32_t broker, uint32_t share)
 	s->broker = broker;
 	s->share = share;
 	s->whole = true;
+	s->made_ms = rk_now(c->env);
 	s->timer = (struct rk_timer){.at_ms = INT64_MAX, .fire = resume};
 	rk_list_init(&s->due);
 	rk_list_init(&s->all);
@@ -347,6 +348,7 @@ core_source_fetched(struct core_source *s, enum rk_err err, const struct kp_fetc
 	} else {
 		s->session_epoch = s->session_epoch == INT32_MAX ? 1 : s->session_epoch + 1;
 	}
+	s->fetches++;
 	s->topic = s->part = 0;
 	return core_source_more(s, res);
 }

@@ -52,6 +52,17 @@ core_topics_walk(struct core *c, struct core_topic *t)
 	return n == NULL ? NULL : rk_of(n, struct core_topic, by_id);
 }
 
+struct core_topic *
+core_topic_from(struct core *c, uint64_t *place)
+{
+	struct rk_node *n = rk_map_from(&c->by_name, *place);
+
+	if (n == NULL)
+		return NULL;
+	*place = rk_map_place(n) + 1;
+	return rk_of(n, struct core_topic, by_name);
+}
+
 struct core_partition *
 core_partition(struct core_topic *t, int32_t index)
 {
@@ -198,6 +209,7 @@ core_topic_make(struct core *c, struct rk_str name, struct rk_uuid id)
 	t->core = c;
 	changed(t);
 	t->id = id;
+	t->flows.since_ms = rk_now(c->env);
 	t->internal = meta_topic_internal(name);
 	t->name = (struct rk_str){rk_mem_str(name.at, (size_t)name.len), name.len};
 	rk_assert(core_topic_named(c, name) == NULL);

@@ -79,6 +79,16 @@ cpu_ms(pthread_t thread)
 	return (int64_t)t.tv_sec * 1000 + t.tv_nsec / 1000000;
 }
 
+int64_t
+host_crew_cpu_ms(const struct host_world *w)
+{
+	int64_t ms = 0;
+
+	for (uint32_t i = 0; i < w->crew.porters; i++)
+		ms += cpu_ms(w->crew.porter[i]->thread);
+	return ms;
+}
+
 /* Of all processors since the boot. Where nobody tells, one of them is taken to be idle always. */
 static int64_t
 idle_ms(const struct host_world *w)
@@ -118,11 +128,10 @@ static void
 review(struct host_world *w)
 {
 	struct host_crew *c = &w->crew;
-	int64_t all_ms = c->core_ms;
+	int64_t all_ms = c->core_ms + host_crew_cpu_ms(w);
 	bool surplus = false;
 
 	for (uint32_t i = 0; i < c->porters; i++) {
-		all_ms += cpu_ms(c->porter[i]->thread);
 		surplus |= i >= allowed(w) && c->porter[i]->loans > 0;
 		if (c->porter[i]->loans > 0 || c->porter[i]->silent)
 			ping(w, i);

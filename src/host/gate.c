@@ -1,5 +1,4 @@
 /* gate.c - how many connections listeners and the whole broker may have, and take a second: see gate.h. */
-#include <event2/buffer.h>
 #include "src/host/gate.h"
 #include "src/host/world.h"
 
@@ -163,33 +162,4 @@ host_gate_shed(struct host_world *w)
 			more--;
 		}
 	}
-}
-
-static void
-each(struct host_world *w, struct evbuffer *to, const char *name, const char *type, const char *help, size_t at,
-    bool ms)
-{
-	const struct conf *c = w->opt.conf;
-
-	evbuffer_add_printf(to, "# HELP %s %s\n# TYPE %s %s\n", name, help, name, type);
-	for (uint32_t i = 0; c != NULL && i < c->listener_count; i++) {
-		uint64_t n = *(const uint64_t *)(const void *)((const char *)&w->gate->door[i] + at);
-		evbuffer_add_printf(to, "%s{listener=\"%s\"} %.17g\n", name, c->listener[i].name, (double)n / (ms ? 1000 : 1));
-	}
-}
-
-void
-host_gate_metrics(struct host_world *w, struct evbuffer *to)
-{
-	each(w, to, "rookery_host_listener_connections", "gauge", "Connections open now, by listener.",
-	    offsetof(struct host_door, conns), false);
-	each(w, to, "rookery_host_listener_accepted_total", "counter", "Connections accepted, by listener.",
-	    offsetof(struct host_door, accepted), false);
-	each(w, to, "rookery_host_accept_throttle_seconds_total", "counter",
-	    "How long accepting paused for max.connection.creation.rate.", offsetof(struct host_door, waited_ms), true);
-	each(w, to, "rookery_host_address_throttled_total", "counter",
-	    "Connections closed for the connection_creation_rate of their address.", offsetof(struct host_door, silenced),
-	    false);
-	each(w, to, "rookery_host_address_throttle_seconds_total", "counter",
-	    "How long those were kept silent.", offsetof(struct host_door, silenced_ms), true);
 }

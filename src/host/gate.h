@@ -7,6 +7,7 @@
  * connection that was silent longest is closed for what comes in there. */
 #ifndef HOST_GATE_H
 #define HOST_GATE_H
+#include "base/lately.h"
 #include "src/config/config.h"
 #include "src/host/pace.h"
 #include "src/node/node.h"
@@ -23,6 +24,7 @@ struct host_door { /* a listener, with all its sockets */
 	struct host_pace *pace;
 	uint64_t accepted, waited_ms;          /* accepting paused for so long, for its rates */
 	uint64_t silenced, silenced_ms;        /* connections closed after so long, for their addresses' rates */
+	struct rk_rate opening, closing;       /* for the metrics */
 };
 enum { HOST_BROKER, HOST_CONTROLLER, HOST_SIDES };
 struct host_gate {
@@ -42,8 +44,6 @@ void host_gate_in(struct host_world *, uint8_t listener);
 void host_gate_out(struct host_world *, uint8_t listener);
 /* Closes what is more than max.connections, silent ones first. After every round. */
 void host_gate_shed(struct host_world *);
-struct evbuffer;
-void host_gate_metrics(struct host_world *, struct evbuffer *);
 
 /* The connection_creation_rate of addresses. A name counts for its first address; it is looked up on a worker, and
  * looked for again after a while when it cannot be found. */

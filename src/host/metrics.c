@@ -1,45 +1,31 @@
-/* metrics.c - the answer to /metrics: what the node tells, and what only the host knows. */
+/* metrics.c - the answer to /metrics, made in many short turns.
+ *
+ * A scrape has the node fill a sheet (base/sheet.h), a part in each turn, and then prints it, a piece whenever the
+ * last one has left: the whole text is never in memory. However many ask, one of them has a step in a turn. AT_ONCE
+ * have a sheet; the others wait in their order, and for them one whose reader dawdles is broken off. */
 #include <event2/buffer.h>
+#include <event2/bufferevent.h>
 #include <event2/http.h>
-#include <sys/resource.h>
-#include <sys/statvfs.h>
-#include "src/config/config.h"
+#include <event2/keyvalq_struct.h>
+#include "base/sheet.h"
 #include "src/host/world.h"
 
-enum { METRICS_MAX = 64 * 1024 * 1024 };
+enum { AT_ONCE = 4, PATIENCE_MS = 5000, LOOK_MS = 500, PIECE = 256 * 1024 };
 
-struct number {
-	const char *name, *type, *help;
-	uint64_t value;
+struct scrape {
+	struct rk_list link;
+	struct host_world *world;
+	struct evhttp_request *request;
+	uint32_t names;
+	struct rk_sheet *sheet; /* NULL: it waits */
+	enum { FILLS, PRINTS, SENDS } does;
+	int64_t printed_ms; /* since when it prints */
 };
 
-/* What the host itself counts. */
-static void
-own(struct host_world *w, struct evbuffer *to)
-{
-	const struct number list[] = {
-		{ "rookery_host_connections", "gauge", "Connections open now.", w->conns },
-		{ "rookery_host_network_threads", "gauge", "Threads beside the core that were started.", w->crew.porters },
-		{ "rookery_host_lent_connections", "gauge", "Connections that they serve now.", w->crew.lent },
-		{ "rookery_host_loans_total", "counter", "Times a connection went to one of them.", w->crew.lent_ever },
-		{ "rookery_host_accepted_total", "counter", "Connections accepted.", w->accepted },
-		{ "rookery_host_dialled_total", "counter", "Connections to other nodes begun.", w->dialled },
-		{ "rookery_host_requests_total", "counter", "Whole requests received.", w->frames },
-		{ "rookery_host_received_bytes_total", "counter", "Bytes received from clients.", w->bytes_in },
-		{ "rookery_host_sent_bytes_total", "counter", "Bytes sent to clients.", w->bytes_out },
-		{ "rookery_host_cold_reads_total", "counter", "Answers that waited for a worker to read the disk.", w->warmups },
-		{ "rookery_host_syncs_total", "counter", "Files synced by workers.", w->syncs },
-		{ "rookery_host_journal_writes_total", "counter", "Writes to journals, each in place of syncs.", w->keeps },
-		{ "rookery_host_files", "gauge", "Files in use, open or not.", w->files.all },
-		{ "rookery_host_open_files", "gauge", "Files with an open descriptor.", w->files.open },
-		{ "rookery_host_open_files_limit", "gauge", "Descriptors files may have.", w->files.max },
-		{ "rookery_host_jobs", "gauge", "Jobs that wait for or run on a worker.", host_pool_queued(&w->pool) },
-	};
-
-	for (uint32_t i = 0; i < rk_countof(list); i++)
-		evbuffer_add_printf(to, "# HELP %s %s\n# TYPE %s %s\n%s %" PRIu64 "\n", list[i].name, list[i].help,
-		    list[i].name, list[i].type, list[i].name, list[i].value);
-}
+struct host_scrapes { /* there while somebody asks */
+	struct rk_list all; /* in their order */
+	struct event turn;
+};
 
 static void
 turns(const struct host_turns *t, struct evbuffer *to)
@@ -59,99 +45,198 @@ turns(const struct host_turns *t, struct evbuffer *to)
 }
 
 static void
-number(struct evbuffer *to, const char *name, const char *type, const char *help, double value)
+refuse(struct evhttp_request *q, int status, const char *what, const char *more)
 {
-	evbuffer_add_printf(to, "# HELP %s %s\n# TYPE %s %s\n%s %.17g\n", name, help, name, type, name, value);
+	struct evkeyvalq *headers = evhttp_request_get_output_headers(q);
+
+	evhttp_remove_header(headers, "Content-Type");
+	evhttp_add_header(headers, "Content-Type", "text/plain; charset=utf-8");
+	evbuffer_add_printf(evhttp_request_get_output_buffer(q), "%s%s\n", what, more);
+	evhttp_send_reply(q, status, NULL, NULL);
 }
 
-/* The process, under the names every Prometheus client gives them. */
 static void
-process(struct evbuffer *to)
+again(struct host_world *w, int ms)
 {
-	struct rusage use;
-	long size = 0, resident = 0;
-	FILE *f = fopen("/proc/self/statm", "r");
+	event_add(&w->scrapes->turn, &(struct timeval){ .tv_usec = ms * 1000 });
+}
 
-	if (f != NULL) {
-		if (fscanf(f, "%ld %ld", &size, &resident) == 2) {
-			double page = (double)sysconf(_SC_PAGESIZE);
-			number(to, "process_virtual_memory_bytes", "gauge", "Virtual memory.", (double)size * page);
-			number(to, "process_resident_memory_bytes", "gauge", "Resident memory.", (double)resident * page);
+/* Its request, and that one's connection, are the caller's to end. */
+static struct evhttp_request *
+forget(struct scrape *x)
+{
+	struct host_world *w = x->world;
+	struct evhttp_request *q = x->request;
+
+	if (evhttp_request_get_connection(q) != NULL)
+		evhttp_connection_set_closecb(evhttp_request_get_connection(q), NULL, NULL);
+	rk_list_del(&x->link);
+	rk_sheet_free(x->sheet);
+	rk_mem_put(x);
+	again(w, 0);
+	if (rk_list_empty(&w->scrapes->all)) {
+		event_del(&w->scrapes->turn);
+		rk_mem_put(w->scrapes);
+		w->scrapes = NULL;
+	}
+	return q;
+}
+
+/* A request that libevent has taken from its broken connection is ours to free; any other goes with the connection. */
+static void
+closed(struct evhttp_connection *c, void *arg)
+{
+	struct evhttp_request *q = forget(arg);
+
+	(void)c;
+	if (evhttp_request_get_connection(q) == NULL)
+		evhttp_request_free(q);
+}
+
+static void
+sent(struct evhttp_connection *c, void *arg)
+{
+	struct scrape *x = arg;
+
+	(void)c;
+	x->does = PRINTS;
+	again(x->world, 0);
+}
+
+/* What the host tells in text of its own comes first. */
+static void
+begin(struct host_world *w, struct scrape *x)
+{
+	struct evhttp_request *q = x->request;
+	struct evbuffer *b = evbuffer_new();
+
+	host_figures(w, x->sheet);
+	if (b == NULL || rk_sheet_over(x->sheet)) {
+		refuse(forget(x), 503, "there is too little memory for the metrics now", "");
+	} else {
+		/* Only its end can tell HTTP/1.0 how long the answer is. */
+		const char *keep = evhttp_find_header(evhttp_request_get_input_headers(q), "Connection");
+		if (keep != NULL && evutil_ascii_strncasecmp(keep, "keep-alive", 10) == 0)
+			evhttp_remove_header(evhttp_request_get_input_headers(q), "Connection");
+		bufferevent_set_max_single_write(evhttp_connection_get_bufferevent(evhttp_request_get_connection(q)), PIECE);
+		turns(&w->turns, b);
+		host_secure_metrics(w, b);
+		x->does = SENDS;
+		x->printed_ms = w->now_ms;
+		evhttp_send_reply_start(q, 200, "OK");
+		evhttp_send_reply_chunk_with_cb(q, b, sent, x);
+	}
+	if (b != NULL)
+		evbuffer_free(b);
+}
+
+/* Without its last chunk: the reader knows that this was not all. */
+static void
+break_off(struct scrape *x)
+{
+	evhttp_connection_free(evhttp_request_get_connection(forget(x)));
+}
+
+static void
+print(struct scrape *x)
+{
+	struct evbuffer *b = evbuffer_new();
+	struct evbuffer_iovec room;
+
+	if (b == NULL || evbuffer_reserve_space(b, PIECE - 1024, &room, 1) != 1) { /* with libevent's head: a power of two */
+		break_off(x);
+	} else if ((room.iov_len = rk_sheet_print(x->sheet, room.iov_base, room.iov_len)) == 0) {
+		evhttp_send_reply_end(forget(x));
+	} else {
+		evbuffer_commit_space(b, &room, 1);
+		x->does = SENDS;
+		evhttp_send_reply_chunk_with_cb(x->request, b, sent, x);
+	}
+	if (b != NULL)
+		evbuffer_free(b);
+}
+
+static void
+step(struct host_world *w, struct scrape *x)
+{
+	if (x->sheet == NULL)
+		x->sheet = rk_sheet_new(x->names);
+	if (x->does == PRINTS)
+		print(x);
+	else if (!node_metrics(w->node, x->sheet))
+		begin(w, x);
+}
+
+static void
+turn(evutil_socket_t fd, short what, void *arg)
+{
+	struct host_world *w = arg;
+	struct scrape *first = rk_of(w->scrapes->all.next, struct scrape, link);
+	uint32_t n = 0;
+
+	(void)fd, (void)what;
+	w->called = true;
+	host_turn_begin(w);
+	host_look_at_clocks(w);
+	rk_list_each(&w->scrapes->all, m) {
+		struct scrape *x = rk_of(m, struct scrape, link);
+		if (n++ == AT_ONCE && w->now_ms - first->printed_ms >= PATIENCE_MS) {
+			break_off(first);
+			return;
 		}
-		fclose(f);
-	}
-	if (getrusage(RUSAGE_SELF, &use) == 0)
-		number(to, "process_cpu_seconds_total", "counter", "CPU time, user and system.",
-		    (double)(use.ru_utime.tv_sec + use.ru_stime.tv_sec)
-			+ (double)(use.ru_utime.tv_usec + use.ru_stime.tv_usec) / 1e6);
-}
-
-/* A label's value between quotes. */
-static void
-quoted(struct evbuffer *to, const char *text)
-{
-	for (; *text != '\0'; text++)
-		if (*text == '\n')
-			evbuffer_add(to, "\\n", 2);
-		else
-			evbuffer_add_printf(to, "%s%c", *text == '"' || *text == '\\' ? "\\" : "", *text);
-}
-
-/* One value for each directory; one whose disk does not answer has none. */
-static void
-directories(struct host_world *w, struct evbuffer *to, const char *name, const char *help, bool free)
-{
-	const struct conf *c = w->opt.conf;
-	struct statvfs s;
-
-	evbuffer_add_printf(to, "# HELP %s %s\n# TYPE %s gauge\n", name, help, name);
-	for (uint32_t i = 0; i <= c->dirs.count; i++) {
-		const char *dir = i == c->dirs.count ? c->metadata_dir : c->dirs.at[i];
-		for (uint32_t k = 0; i == c->dirs.count && dir != NULL && k < i; k++)
-			if (strcmp(dir, c->dirs.at[k]) == 0)
-				dir = NULL; /* the metadata's is one of them */
-		if (dir == NULL || statvfs(dir, &s) != 0)
-			continue;
-		evbuffer_add_printf(to, "%s{logdirectory=\"", name);
-		quoted(to, dir);
-		evbuffer_add_printf(to, "\"} %" PRIu64 "\n", (uint64_t)(free ? s.f_bavail : s.f_blocks) * s.f_frsize);
+		if (n > AT_ONCE || x->does != SENDS) {
+			again(w, n > AT_ONCE ? LOOK_MS : 0);
+			if (n <= AT_ONCE)
+				step(w, x);
+			return;
+		}
 	}
 }
 
-static void
-version(struct host_world *w, struct evbuffer *to)
+/* False: it was refused. */
+static bool
+names_of(struct evhttp_request *q, uint32_t *names)
 {
-	evbuffer_add_printf(to, "# HELP rookery_build_info The version that runs.\n# TYPE rookery_build_info gauge\n"
-		"rookery_build_info{version=\"" PACKAGE_VERSION "\"} 1\n");
-	number(to, "process_start_time_seconds", "gauge", "When the process started, since 1970.", (double)w->born_ms / 1000);
+	const char *query = evhttp_uri_get_query(evhttp_request_get_evhttp_uri(q));
+	struct evkeyvalq pairs;
+	bool good = true;
+
+	*names = 0;
+	if (query != NULL && evhttp_parse_query_str(query, &pairs) == 0) {
+		for (const struct evkeyval *p = pairs.tqh_first; p != NULL && good; p = p->next.tqe_next) {
+			uint32_t more = 0;
+			good = strcmp(p->key, "names") != 0 || rk_names_read(rk_str_of(p->value), &more);
+			*names |= more;
+		}
+		evhttp_clear_headers(&pairs);
+	}
+	if (*names == 0)
+		*names = RK_NAMES_USUAL;
+	if (!good)
+		refuse(q, 400, "names= takes these, with commas between them:", rk_names_known);
+	return good;
 }
 
 void
 host_metrics_answer(struct host_world *w, struct evhttp_request *q)
 {
-	struct rk_arena a;
-	struct evbuffer *b = evbuffer_new();
+	uint32_t names;
 
-	if (b == NULL) {
-		evhttp_send_error(q, 500, NULL);
+	if (!names_of(q, &names))
+		return;
+	evhttp_add_header(evhttp_request_get_output_headers(q), "Content-Type", "text/plain; version=0.0.4; charset=utf-8");
+	if (evhttp_request_get_command(q) == EVHTTP_REQ_HEAD) {
+		evhttp_send_reply(q, 200, "OK", NULL);
 		return;
 	}
-	rk_arena_init(&a, METRICS_MAX);
-	struct rk_str s = node_metrics(w->node, &a);
-	if (s.len > 0 && !a.over)
-		evbuffer_add(b, s.at, (size_t)s.len);
-	own(w, b);
-	host_gate_metrics(w, b);
-	turns(&w->turns, b);
-	host_secure_metrics(w, b);
-	process(b);
-	version(w, b);
-	if (w->opt.conf != NULL) {
-		directories(w, b, "rookery_logdirectory_free_bytes", "Free for this server on the directory's file system.", true);
-		directories(w, b, "rookery_logdirectory_total_bytes", "Size of the directory's file system.", false);
+	if (w->scrapes == NULL) {
+		w->scrapes = rk_new(struct host_scrapes);
+		rk_list_init(&w->scrapes->all);
+		evtimer_assign(&w->scrapes->turn, w->base, turn, w);
 	}
-	evhttp_add_header(evhttp_request_get_output_headers(q), "Content-Type", "text/plain; version=0.0.4; charset=utf-8");
-	evhttp_send_reply(q, 200, "OK", b);
-	evbuffer_free(b);
-	rk_arena_free(&a);
+	struct scrape *x = rk_new(struct scrape);
+	*x = (struct scrape){ .world = w, .request = q, .names = names };
+	rk_list_add(&w->scrapes->all, &x->link);
+	evhttp_connection_set_closecb(evhttp_request_get_connection(q), closed, x);
+	again(w, 0);
 }

@@ -272,6 +272,7 @@ host_open(const struct host_options *o)
 	rk_list_init(&w->syncing);
 	host_look_at_clocks(w);
 	w->born_ms = w->wall_ms;
+	w->up_ms = w->now_ms;
 	host_crew_open(w);
 	if (!host_loop_open(w) || host_pool_start(&w->pool, w->opt.workers) != RK_OK) {
 		if (w->base != NULL)

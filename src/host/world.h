@@ -8,6 +8,7 @@
 #include <event2/event_struct.h>
 #include <pthread.h>
 #include <sys/socket.h>
+#include "base/lately.h"
 #include "base/list.h"
 #include "base/mem.h"
 #include "base/say.h"
@@ -307,6 +308,8 @@ struct host_turns {
 	int64_t since_us;       /* of the turn under way; 0: the loop waits */
 	uint64_t frames, bytes; /* what the world had counted then */
 	uint64_t count[HOST_TURN_BOUNDS + 1], sum_us;
+	int64_t idle_us;        /* between turns, when the metrics last told it */
+	struct rk_rate busy;
 };
 void host_turn_begin(struct host_world *); /* as often as one likes */
 bool host_turn_over(const struct host_world *); /* it has taken HOST_TURN_US */
@@ -320,6 +323,7 @@ struct host_crew { /* crew.c */
 	uint32_t lends;       /* so many more may be until the next look */
 	uint32_t pins;        /* of files in their answers */
 	uint64_t lent_ever;
+	struct rk_rate busy;  /* their processor time, for the metrics */
 	bool forced;
 	int64_t looked_ms, core_ms, idle_ms; /* the last look; the core's CPU time then, and idle time (-1: not asked) */
 	int64_t reviewed_ms, all_ms;         /* the last review; the CPU time of core and porters then */
@@ -337,6 +341,7 @@ struct host_world {
 	int64_t slow_ms;                    /* no slow one is said before */
 	struct host_files files;
 	int64_t now_ms, wall_ms, born_ms; /* born_ms: wall_ms at the start */
+	int64_t up_ms;   /* now_ms then */
 	int64_t wake_ms; /* the node's wish */
 	struct event tick; /* the earliest of the wish and our own chores */
 	int64_t tick_ms;
@@ -377,6 +382,7 @@ struct host_world {
 	char told_status[200];
 	struct evhttp *http;
 	struct host_tokens *tokens; /* NULL: nobody logs in by them */
+	struct host_scrapes *scrapes; /* NULL: nobody asks for the metrics now */
 	struct host_turns turns;
 	struct host_crew crew;
 	struct host_porter *porter; /* whose world this is; NULL: the core's */
@@ -446,9 +452,11 @@ int64_t host_secure_next_ms(const struct host_world *);
 struct rk_str host_secure_fit(struct rk_env *, const struct conf *, struct rk_arena *); /* of rk_world */
 void host_secure_metrics(const struct host_world *, struct evbuffer *);
 
-/* --- /metrics (metrics.c) */
+/* --- /metrics (metrics.c, figures.c) */
 struct evhttp_request;
 void host_metrics_answer(struct host_world *, struct evhttp_request *);
+void host_figures(struct host_world *, struct rk_sheet *); /* within a turn */
+int64_t host_crew_cpu_ms(const struct host_world *);      /* of all porters (crew.c) */
 
 /* --- logins by OAUTHBEARER (tokens.c) */
 struct host_tokens;

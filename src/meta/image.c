@@ -252,6 +252,27 @@ meta_partitions_count(const struct meta_view *v)
 	return st_count(v->txn, META_PARTITION);
 }
 
+uint64_t
+meta_leaderless_count(const struct meta_view *v)
+{
+	struct meta_key k = { .len = 0 };
+	struct st_cursor c;
+	uint64_t n = 0;
+
+	meta_key_i32(&k, META_NO_LEADER);
+	for (bool more = st_cursor_begin(&c, v->txn, META_MEMBER, meta_key_str(&k), meta_key_str(&k)); more;
+	    more = st_cursor_next(&c))
+		n++;
+	st_cursor_end(&c);
+	return n;
+}
+
+uint64_t
+meta_unpreferred_count(const struct meta_view *v)
+{
+	return st_count(v->txn, META_UNPREFERRED);
+}
+
 bool
 meta_partition_get(struct st_txn *x, struct rk_uuid topic, int32_t partition, struct rk_arena *a,
     struct kp_partition_record *out)

@@ -97,6 +97,8 @@ bool meta_topics_next(struct meta_topics *);
 void meta_topics_end(struct meta_topics *);
 uint64_t meta_topics_count(const struct meta_view *);
 uint64_t meta_partitions_count(const struct meta_view *);
+uint64_t meta_leaderless_count(const struct meta_view *);  /* walks them */
+uint64_t meta_unpreferred_count(const struct meta_view *); /* partitions that their first replica does not lead */
 
 bool meta_partition(const struct meta_view *, struct rk_uuid topic, int32_t partition, struct rk_arena *,
     struct kp_partition_record *);

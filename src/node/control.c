@@ -5,6 +5,7 @@
  * the last commit, and a lost leadership only has to abort the transaction. The answer leaves when the
  * quorum has the batch on stable storage and this node has taken it in. */
 #include "protocol/batch.h"
+#include "protocol/gen/keys.h"
 #include "src/node/inside.h"
 
 enum {
@@ -29,6 +30,7 @@ node_errand_add(struct node *n, struct node_errand *e)
 {
 	rk_assert(e->plan != NULL && e->done != NULL);
 	e->planned = false;
+	e->since_ns = rk_now_ns(n->env);
 	rk_list_add(&n->control.waiting, &e->link);
 }
 
@@ -37,6 +39,7 @@ node_errand_first(struct node *n, struct node_errand *e)
 {
 	rk_assert(e->plan != NULL && e->done != NULL);
 	e->planned = false;
+	e->since_ns = rk_now_ns(n->env);
 	rk_list_add(n->control.waiting.next, &e->link); /* before what is first now */
 }
 
@@ -111,9 +114,12 @@ node_control_run(struct node *n)
 		rk_list_del(&e->link);
 		rk_list_add(&c->planned, &e->link);
 		e->planned = true;
+		int64_t began_ns = rk_now_ns(n->env);
+		rk_times_add(&c->waits, (began_ns - e->since_ns) / 1000, 1, rk_now(n->env));
 		meta_plan_enter(&c->plan);
 		e->plan(e, &c->plan);
 		meta_plan_leave(&c->plan, !e->dropped);
+		rk_times_add(&c->takes, (rk_now_ns(n->env) - began_ns) / 1000, 1, rk_now(n->env));
 	}
 	c->batch = meta_plan_batch(&c->plan, node_quorum_epoch(n), rk_wall(n->env));
 	if (c->batch.len < 0) { /* nothing to change: the answers say why */
@@ -124,6 +130,7 @@ node_control_run(struct node *n)
 	}
 	c->end_offset = meta_plan_end(&c->plan);
 	c->planned_ms = rk_now(n->env);
+	c->planned_ns = rk_now_ns(n->env);
 	rk_assert(kp_batch_base(c->batch.at) == node_quorum_end(n));
 	node_quorum_append(n, c->batch);
 }
@@ -132,6 +139,17 @@ bool
 node_control_owns(const struct node *n, int64_t offset)
 {
 	return n->control.batch.len >= 0 && offset == kp_batch_base(n->control.batch.at);
+}
+
+/* A leader that is to recover was not known to have all records. */
+static void
+heard(void *arg, int16_t type, int16_t version, const void *record, int64_t offset)
+{
+	struct node *n = arg;
+
+	if (type == KP_PARTITION_CHANGE_RECORD)
+		n->control.unclean += ((const struct kp_partition_change_record *)record)->leader_recovery_state == 1;
+	node_heard(n, type, version, record, offset);
 }
 
 void
@@ -150,8 +168,9 @@ node_control_committed(struct node *n, int64_t high, int64_t *applied)
 	}
 	*applied = c->end_offset;
 	c->proof_ms = c->planned_ms;
+	rk_times_add(&c->commits, (rk_now_ns(n->env) - c->planned_ns) / 1000, 1, rk_now(n->env));
 	rk_arena_init(&arena, SIZE_MAX);
-	if (meta_each((const uint8_t *)c->batch.at, (uint32_t)c->batch.len, &arena, node_heard, n) != RK_OK)
+	if (meta_each((const uint8_t *)c->batch.at, (uint32_t)c->batch.len, &arena, heard, n) != RK_OK)
 		rk_die(__FILE__, __LINE__, "a batch this node planned can be read by it");
 	rk_arena_free(&arena);
 	c->batch = RK_STR_NULL;

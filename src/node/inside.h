@@ -31,6 +31,7 @@ struct node_conn {
 	struct node_call *held; /* waits its turn: behind Produce, or for the node to be ready, or to be heard again */
 	struct rk_timer silent; /* until then a quota has it wait, and nothing of it is read */
 	struct node_verdict *verdict; /* by which limits: relent.c */
+	struct node_software *software; /* what it said that it is: calls.c; NULL: not known */
 	bool light;             /* the time of its last request that was counted throttled nobody */
 	bool reading;           /* the host may give us a frame */
 	bool closing;
@@ -42,8 +43,19 @@ struct node_errand {
 	void (*plan)(struct node_errand *, struct meta_plan *);
 	/* RK_OK: committed and applied here. RK_NOT_CONTROLLER: leadership was lost, nothing happened. */
 	void (*done)(struct node_errand *, enum rk_err);
+	int64_t since_ns; /* it has waited */
 	bool dropped; /* set by plan: nothing of what it planned is kept */
 	bool planned; /* it is in a batch under way */
+};
+
+/* A call is read; in its handler; waits for others; has its answer; that is on its way. */
+enum node_stage { NODE_WAITS, NODE_RUNS, NODE_RESTS, NODE_ANSWERED, NODE_LEAVES, NODE_STAGES };
+struct node_timing { /* calls.c */
+	int64_t began_ns[NODE_STAGES];
+	int32_t throttle_ms;
+	uint8_t stage;
+	uint8_t weight; /* for how many its times stand; 0: no clock is looked at */
+	bool counted;
 };
 
 struct node_call {
@@ -64,6 +76,7 @@ struct node_call {
 	bool done;
 	bool weighed;              /* its time was asked for already: a fetch, before its answer was made */
 	int64_t took_ns;           /* of the core's thread, and not counted yet, while it has no connection */
+	struct node_timing timing;
 };
 
 struct node_control {
@@ -75,6 +88,10 @@ struct node_control {
 	int64_t planned_ms;       /* when it was appended */
 	int64_t proof_ms;         /* the same of the last one that was committed: then, this node led for certain */
 	int64_t end_offset;       /* the batch is committed when the high watermark reaches it */
+	/* for the metrics */
+	int64_t planned_ns;
+	struct rk_times waits, takes, commits; /* of errands until they are planned, and in it; of batches */
+	uint64_t unclean;         /* elections that were committed */
 };
 
 struct node_broker;
@@ -135,6 +152,7 @@ struct node {
 	struct rk_say_limit odd_frames, full_disk, own_logins;
 	struct rk_say_limits refused_logins;
 	struct node_logins *logins; /* count.c */
+	struct node_calls *calls;   /* NULL: none was counted */
 	int64_t counted_ms;
 	struct node_meter *meter; /* NULL: no broker */
 	struct node_call *spare;  /* calls kept for reuse */
@@ -366,10 +384,22 @@ void node_count_metrics(struct node *, struct rk_out *, struct rk_arena *);
 void node_count_turn(struct node *); /* after every round of events: tells how many lines were held back */
 void node_count_free(struct node *);
 
+/* --- calls.c: requests are counted and timed */
+void node_calls_come(struct node_call *);                  /* it has its frame */
+void node_calls_begin(struct node_call *);                 /* it is decoded, and its turn has come */
+void node_calls_stage(struct node_call *, enum node_stage); /* harmless when it is past that */
+void node_calls_answer(struct node_call *, enum api_fate);
+void node_calls_end(struct node_call *);                   /* answered or not */
+void node_calls_old(struct node_call *);                   /* its version is older than any that is served */
+void node_calls_gone(struct node_conn *);
+uint64_t node_calls_in(const struct node *, enum node_stage);
+bool node_calls_metrics(struct node *, struct rk_sheet *); /* a step of a scrape, as node_meter_metrics */
+void node_calls_free(struct node *);
+
 /* --- meter.c: who uses how much */
 void node_meter_open(struct node *);                 /* reads what this month's bill says so far */
 void node_meter_call(struct node_call *);            /* it ends, answered or not */
-void node_meter_metrics(struct node *, struct rk_out *);
+bool node_meter_metrics(struct node *, struct rk_sheet *); /* true: it is to be called again */
 void node_meter_save(struct node *);                 /* at a clean end; waits */
 void node_meter_free(struct node *);
 

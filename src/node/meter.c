@@ -7,6 +7,7 @@
  * less than a minute after the first call that they lack: beside the file, synced by a worker, and renamed. So a crash
  * loses the last minute. The newest 25 are kept. */
 #include "base/mem.h"
+#include "base/sheet.h"
 #include "protocol/gen/fetch.h"
 #include "src/access/meter.h"
 #include "src/node/inside.h"
@@ -272,18 +273,24 @@ static const struct {
 	{ "sent_bytes", "Bytes sent", offsetof(struct access_use, out_bytes) },
 };
 
-/* What topics had since the last look. */
-static void
-look_at_topics(struct node *n)
+/* What topics had since the last look. False: the turn is over first. */
+static bool
+look_at_topics(struct node *n, struct rk_sheet *s)
 {
-	for (struct core_topic *t = core_topics_walk(n->core, NULL); t != NULL; t = core_topics_walk(n->core, t)) {
+	uint64_t *place = s->walk = s->walk != NULL ? s->walk : rk_arena_get(&s->arena, 1, sizeof *place);
+
+	for (struct core_topic *t; place != NULL && (t = core_topic_from(n->core, place)) != NULL;) {
 		const struct core_counts *c = &t->counts, *was = &t->metered;
 		struct access_use u = { c->produce_requests + c->fetch_requests - was->produce_requests - was->fetch_requests,
 			c->bytes_in - was->bytes_in, c->bytes_out - was->bytes_out };
-		if (u.requests + u.in_bytes + u.out_bytes > 0)
+		bool used = u.requests + u.in_bytes + u.out_bytes > 0;
+		if (used)
 			access_meter_count(n->meter->meter, ACCESS_BY_TOPIC, t->name, NULL, u, rk_now(n->env), n->meter->bill);
 		t->metered = *c;
+		if ((s->work -= used ? 5 : 1) <= 0)
+			return false;
 	}
+	return true;
 }
 
 static void
@@ -300,16 +307,18 @@ value(struct rk_out *o, int kind, int counter, struct rk_str name, bool rest, co
 	rk_out_put(o, text, (uint32_t)n);
 }
 
-void
-node_meter_metrics(struct node *n, struct rk_out *o)
+bool
+node_meter_metrics(struct node *n, struct rk_sheet *s)
 {
+	struct rk_out *o = &s->text;
 	char head[300];
 	struct access_use u;
 	struct rk_str name;
 
 	if (n->meter == NULL)
-		return;
-	look_at_topics(n);
+		return false;
+	if (!look_at_topics(n, s))
+		return true;
 	for (int kind = 0; kind < ACCESS_METERS; kind++)
 		for (int c = 0; c < (int)rk_countof(counters); c++) {
 			int len = snprintf(head, sizeof head, "# HELP rookery_%s_%s_total %s %s; rest: of all that have no own line.\n"
@@ -321,4 +330,5 @@ node_meter_metrics(struct node *n, struct rk_out *o)
 			u = access_meter_rest(n->meter->meter, kind);
 			value(o, kind, c, rk_lit(""), true, &u);
 		}
+	return false;
 }

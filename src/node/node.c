@@ -360,6 +360,7 @@ node_free(struct node *n)
 	node_book_free(n);
 	node_quotas_free(n);
 	node_count_free(n);
+	node_calls_free(n);
 	node_meter_free(n);
 	access_series_free(n->shared.series);
 	node_delegated_free(n);
@@ -380,54 +381,6 @@ node_free(struct node *n)
 	node_tickets_close(n);
 	rk_timers_free(&n->timers);
 	rk_mem_put(n);
-}
-
-static void
-gauge(struct rk_out *o, struct rk_arena *a, const char *name, const char *help, double value)
-{
-	struct rk_str s = rk_arena_print(a, "# HELP %s %s\n# TYPE %s gauge\n%s %.17g\n", name, help, name, name, value);
-
-	if (s.len > 0)
-		rk_out_mem(o, s.at, (uint32_t)s.len);
-}
-
-struct rk_str
-node_metrics(struct node *n, struct rk_arena *a)
-{
-	struct meta_view v;
-	struct rk_out o;
-
-	rk_out_init(&o, a);
-	if (n->ended)
-		return RK_STR_NULL;
-	meta_view_begin(n->image, &v);
-	gauge(&o, a, "kafka_controller_kafkacontroller_activecontrollercount", "1 on the active controller.",
-	    node_quorum_leads(n));
-	gauge(&o, a, "kafka_controller_kafkacontroller_globaltopiccount", "Topics of the cluster.",
-	    (double)meta_topics_count(&v));
-	gauge(&o, a, "kafka_server_kafkaserver_brokerstate", "3 when the broker serves (Kafka's BrokerState).",
-	    n->stopping ? 6 : n->ready ? 3 : 1);
-	gauge(&o, a, "kafka_server_raft_metrics_high_watermark", "High watermark of the metadata log.",
-	    (double)n->shared.quorum_high);
-	gauge(&o, a, "kafka_server_raft_metrics_current_epoch", "Epoch of the metadata quorum.",
-	    n->shared.leader_epoch);
-	gauge(&o, a, "kafka_server_raft_metrics_current_leader", "Node that leads the metadata quorum.",
-	    n->shared.leader_id);
-	gauge(&o, a, "kafka_server_socket_server_metrics_connections", "Open connections.",
-	    (double)n->connections);
-	meta_view_end(&v);
-	node_count_metrics(n, &o, a);
-	node_meter_metrics(n, &o);
-	node_quota_metrics(n, &o);
-	if (n->shared.series != NULL)
-		access_series_print(n->shared.series, rk_now(n->env), &o);
-	core_metrics(n->core, &o);
-	if (n->shared.groups != NULL)
-		coord_group_metrics(n->shared.groups, rk_now(n->env), &o);
-	if (n->shared.queues != NULL)
-		coord_queues_metrics(n->shared.queues, &o);
-	node_lag_ask(n);
-	return rk_out_flat(&o, a);
 }
 
 void

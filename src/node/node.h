@@ -84,6 +84,8 @@ rk_must_use bool node_tickets_look(struct rk_env *, const struct conf *);
 /* The configuration file was read again: takes over what may change while running. */
 void node_reload(struct node *, const struct conf *fresh);
 
-/* Prometheus text of all metrics, into the arena. */
-struct rk_str node_metrics(struct node *, struct rk_arena *);
+/* Fills in a further part of a scrape (base/sheet.h), for about half a millisecond. True: there is more; events may
+ * come before the next call, or it may never come. */
+struct rk_sheet;
+bool node_metrics(struct node *, struct rk_sheet *);
 #endif

@@ -64,6 +64,7 @@ struct node_link {
 	int64_t tried_ms;
 	int64_t pause_ms;
 	const char *why;
+	struct node_traffic *traffic; /* NULL: nobody counts */
 	bool refused, tried;
 	uint16_t port;
 	enum rk_to to;
@@ -270,6 +271,8 @@ send_on(struct wire *w, struct node_ask *a, int16_t version)
 	rk_list_del(&a->at);
 	rk_list_add(&w->calls, &s->link);
 	rk_list_add(&w->leaving, &s->out_at);
+	if (l->traffic != NULL)
+		l->traffic->requests++, l->traffic->out_bytes += s->out.bytes;
 	rk_conn_send(w->conn, &s->out);
 }
 
@@ -600,6 +603,8 @@ node_link_frame(struct rk_conn *conn, void *frame, uint32_t len)
 	struct node_sent *s = rk_of(w->calls.next, struct node_sent, link);
 	struct node_ask *a = s->ask;
 	int16_t key = s->key;
+	if (w->link != NULL && w->link->traffic != NULL)
+		w->link->traffic->answers++, w->link->traffic->in_bytes += len + 4u;
 	enum rk_err err = a == NULL ? RK_OK : decode(w, s, frame, len, &version, &res);
 	if (a != NULL)
 		detach(a);
@@ -714,6 +719,12 @@ node_link_new(struct node *n, enum rk_to to, const char *client_id, const char *
 	rk_list_init(&l->failing);
 	memset(l->max, 0xff, sizeof l->max);
 	return l;
+}
+
+void
+node_link_count(struct node_link *l, struct node_traffic *t)
+{
+	l->traffic = t;
 }
 
 void

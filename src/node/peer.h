@@ -53,6 +53,11 @@ void node_kept_drop(struct node_kept *); /* harmless when nothing is */
 
 /* client_id as Kafka's nodes have it ("broker-1-fetcher-0"). */
 struct node_link *node_link_new(struct node *, enum rk_to, const char *client_id, const char *host, uint16_t port);
+/* What goes over it is added there from now on, which must outlive it. */
+struct node_traffic {
+	uint64_t requests, answers, out_bytes, in_bytes;
+};
+void node_link_count(struct node_link *, struct node_traffic *);
 /* Asks under way hear RK_NETWORK_EXCEPTION from inside this call. NULL is allowed. */
 void node_link_free(struct node_link *);
 /* The node has moved: what is under way on the old connection is waited for, everything asked from now on goes

@@ -85,7 +85,12 @@ share(struct node *n)
 	struct node_quorum *q = n->quorum;
 	const struct raft *r = &q->raft;
 	bool moved = leader_now(r) != q->told_leader || r->vote.epoch != q->told_epoch;
+	int64_t now_ms = rk_now(n->env);
 
+	if (n->shared.leader_id >= 0)
+		q->leaderless_ms = now_ms;
+	else if (leader_now(r) >= 0)
+		rk_times_add(&q->elections, (now_ms - rk_max(q->leaderless_ms, n->started_ms)) * 1000, 1, now_ms);
 	n->shared.leader_id = q->told_leader = leader_now(r);
 	n->shared.leader_epoch = q->told_epoch = r->vote.epoch;
 	n->shared.kraft_version = raft_set_now(r)->version;
@@ -113,6 +118,8 @@ apply_some(struct node *n, int64_t high)
 		meta_view_begin(n->image, &v);
 		q->applied = meta_applied(&v, &epoch);
 		meta_view_end(&v);
+		for (int32_t at = 0; at < got.len; at += (int32_t)kp_batch_bytes(got.at + at))
+			q->applied_ms = kp_batch_max_ms(got.at + at);
 	}
 	rk_arena_free(&a);
 	if (err != RK_OK)
@@ -381,7 +388,9 @@ node_quorum_append(struct node *n, struct rk_str batch)
 	rk_assert(raft_leads(&q->raft));
 	rk_assert(kp_batch_base(batch.at) == q->raft.log_end);
 	log_or_fail(n, st_mlog_append(q->log, batch.at, (uint32_t)batch.len));
+	uint64_t before = q->records_in;
 	count_in(q, batch.at, batch.len);
+	q->appended += q->records_in - before;
 	int64_t end = q->raft.log_end;
 	for (int32_t at = 0; at < batch.len; at += (int32_t)kp_batch_bytes(batch.at + at))
 		end = kp_batch_last(batch.at + at) + 1;

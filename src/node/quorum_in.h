@@ -69,6 +69,13 @@ struct node_quorum {
 	/* what the rest of the node was last told */
 	int32_t told_leader, told_epoch;
 	enum raft_role told_role;
+	/* for the metrics */
+	uint64_t appended;          /* those of records_in that were this leader's own */
+	struct rk_rate append_rate, fetch_rate;
+	struct node_traffic traffic;
+	int64_t applied_ms;         /* wall clock of the last record that came from the log; 0: none has */
+	int64_t leaderless_ms;      /* since when no leader is known, while none is */
+	struct rk_times elections;
 	/* UpdateFeatures */
 	struct meta_quorum meta;
 	int16_t upgrade_to;         /* kraft.version; -1: nobody asks for another */

@@ -115,6 +115,8 @@ peer_for(struct node *n, const struct raft_msg *m)
 	snprintf(client, sizeof client, "raft-client-%" PRId32, n->conf->node_id);
 	p->fetching = node_link_new(n, RK_TO_CONTROLLER, client, at->host, at->port);
 	p->talking = node_link_new(n, RK_TO_CONTROLLER, client, at->host, at->port);
+	node_link_count(p->fetching, &n->quorum->traffic);
+	node_link_count(p->talking, &n->quorum->traffic);
 	rk_list_add(&post->peers, &p->link);
 	return p;
 }

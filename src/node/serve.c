@@ -49,6 +49,7 @@ node_call_drop(struct node_call *k)
 	struct node *n = k->node;
 
 	node_meter_call(k);
+	node_calls_end(k);
 	node_time_end(k);
 	rk_out_drop(&k->out);
 	node_waste(n, k->frame, k->len);
@@ -103,6 +104,7 @@ pump(struct node_conn *c)
 			break;
 		rk_list_del(&k->link);
 		rk_list_add(&c->sending, &k->link);
+		node_calls_stage(k, NODE_LEAVES);
 		k->sent = k->out.bytes; /* the world takes them */
 		if (k->out.bytes == 0) { /* acks=0: nothing to say */
 			leave(c, k);
@@ -124,6 +126,7 @@ node_serve_answer(struct node_call *k, enum api_fate fate)
 	if (n->conf->rookery_audit && !k->passed && api_audited(k->row))
 		api_audit(&k->api, fate);
 	k->done = true;
+	node_calls_answer(k, fate);
 	node_throttle(k, fate);
 	if (k->outer != NULL) {
 		node_forward_answer(k, fate);
@@ -287,6 +290,7 @@ node_serve_run(struct node_call *k)
 
 	kp_defaults(k->api.api->res, k->api.res);
 	if (runs == API_CONTROL && node_leads(n)) {
+		node_calls_stage(k, NODE_RESTS);
 		if (node_hosts_wait(k))
 			return;
 		k->errand = (struct node_errand){ .plan = plan_call, .done = call_planned };
@@ -294,6 +298,7 @@ node_serve_run(struct node_call *k)
 		return;
 	}
 	if (runs == API_CONTROL || ((k->row->where & API_LEADER) && !k->api.controller && !node_leads(n))) {
+		node_calls_stage(k, NODE_RESTS);
 		run_elsewhere(k);
 		return;
 	}
@@ -306,6 +311,8 @@ node_serve_run(struct node_call *k)
 		meta_view_end(&k->api.view);
 	if (fate != API_LATER)
 		node_serve_answer(k, fate);
+	else
+		node_calls_stage(k, NODE_RESTS);
 }
 
 /* KIP-511: a version of ApiVersions we do not know is answered in version 0, with our range. */
@@ -374,6 +381,8 @@ decode(struct node_conn *c, struct node_call *k, uint32_t len)
 			k->row = NULL;
 			return true;
 		}
+		if (a->head.version < k->row->min)
+			node_calls_old(k);
 		odd_frame(c, &a->head, "this version of the API is not served here");
 		return false;
 	}
@@ -423,7 +432,7 @@ start(struct node_conn *c, struct node_call *k)
 	rk_list_add(&c->calls, &k->link);
 	c->count++;
 	c->bytes += k->len;
-	core_count_request(c->node->core, k->api.head.key, k->len);
+	node_calls_begin(k);
 	rk_event("request", k->api.head.key, k->api.head.correlation_id);
 	if (node_login_takes(k))
 		return;
@@ -507,6 +516,7 @@ node_frame(struct node *n, struct rk_conn *conn, void *frame, uint32_t len)
 	k->conn = c;
 	k->frame = frame;
 	k->len = len;
+	node_calls_come(k);
 	int64_t *before = node_time_on(k);
 	/* What a decoded request may grow to, and its answer. Whoever has yet to log in has little to ask. */
 	k->api.arena.limit = 2u * len + (conn->frame_max > 0 ? 8u << 20 : 256u << 20);
@@ -592,6 +602,7 @@ node_gone(struct node *n, struct rk_conn *conn)
 		coord_queues_gone(n->shared.queues, c);
 	rk_timer_stop(&n->timers, &c->silent);
 	node_relent_forget(c);
+	node_calls_gone(c);
 	rk_assert(n->connections > 0);
 	n->connections--;
 	rk_list_del(&c->link);

@@ -202,6 +202,7 @@ node_throttle(struct node_call *k, enum api_fate fate)
 		silent = merge(k, silent);
 	else if (silent > 0 && fate == API_NOW)
 		api_throttle_say(&k->api, (int32_t)silent);
+	k->timing.throttle_ms = (int32_t)silent;
 	if (silent <= 0 || k->conn == NULL)
 		return;
 	int64_t until = rk_now(n->env) + silent;

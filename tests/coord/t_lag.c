@@ -5,6 +5,7 @@
 #include "src/coord/group.h"
 #include "src/coord/ends.h"
 #include "tests/core/core_help.h"
+#include "tests/scrape.h"
 
 static struct coord *coord;
 static struct coord_trail trail;
@@ -85,12 +86,7 @@ records(int32_t partition, int32_t count)
 static void
 scrape(void)
 {
-	struct rk_out out;
-
-	rk_out_init(&out, &arena);
-	coord_group_metrics(coord, rk_now(&b.w.env), &out);
-	ck_assert(!out.over);
-	text = rk_out_flat(&out, &arena);
+	text = rk_str_of(SCRAPE(coord_group_metrics, coord, RK_NAMES_ALL, &arena));
 }
 
 static bool
@@ -169,20 +165,20 @@ START_TEST(lag_grows_in_seconds_until_it_is_made_up_for)
 	records(2, 30);
 	commit(rk_lit("g"), "t", 2, 30);
 	scrape();
-	snprintf(line, sizeof line, "%s0.000\n", name);
+	snprintf(line, sizeof line, "%s0\n", name);
 	ck_assert(says(line));
 	records(2, 5);
 	pass(1500);
 	scrape();
-	snprintf(line, sizeof line, "%s1.500\n", name); /* since the scrape before, when there was nothing yet */
+	snprintf(line, sizeof line, "%s1.5\n", name); /* since the scrape before, when there was nothing yet */
 	ck_assert(says(line));
 	pass(10000);
 	scrape();
-	snprintf(line, sizeof line, "%s11.500\n", name);
+	snprintf(line, sizeof line, "%s11.5\n", name);
 	ck_assert(says(line));
 	commit(rk_lit("g"), "t", 2, 35);
 	scrape();
-	snprintf(line, sizeof line, "%s0.000\n", name);
+	snprintf(line, sizeof line, "%s0\n", name);
 	ck_assert(says(line));
 }
 END_TEST
@@ -193,7 +189,7 @@ START_TEST(who_commits_past_the_end_is_ahead)
 	commit(rk_lit("g"), "t", 2, 5);
 	scrape();
 	ck_assert(says("kafka_consumergroup_lag{consumergroup=\"g\",topic=\"t\",partition=\"2\"} -2\n"));
-	ck_assert(says("kafka_consumergroup_lag_seconds{consumergroup=\"g\",topic=\"t\",partition=\"2\"} 0.000\n"));
+	ck_assert(says("kafka_consumergroup_lag_seconds{consumergroup=\"g\",topic=\"t\",partition=\"2\"} 0\n"));
 }
 END_TEST
 
@@ -216,7 +212,7 @@ START_TEST(an_end_elsewhere_is_wanted_and_shown_when_told)
 	pass(3000);
 	scrape();
 	ck_assert(says("kafka_consumergroup_lag{consumergroup=\"g\",topic=\"far\",partition=\"0\"} 7\n"));
-	ck_assert(says("kafka_consumergroup_lag_seconds{consumergroup=\"g\",topic=\"far\",partition=\"0\"} 3.000\n"));
+	ck_assert(says("kafka_consumergroup_lag_seconds{consumergroup=\"g\",topic=\"far\",partition=\"0\"} 3\n"));
 	ck_assert(says("rookery_consumergroup_lag_unknown 1\n"));
 	pass(120000); /* nobody has told for long: it is not known any more */
 	scrape();
@@ -235,7 +231,7 @@ START_TEST(a_partition_that_is_not_here_is_counted)
 	commit(rk_lit("g"), "far", 0, 5);
 	commit(rk_lit("g"), "t", 0, 0);
 	scrape();
-	ck_assert(!says("topic=\"far\""));
+	ck_assert(!says("topic=\"far\"") && !says("topic_lag{group_id=\"g\",topic_name=\"far"));
 	ck_assert(says("rookery_consumergroup_lag_unknown 1\n"));
 	ck_assert(says("kafka_consumergroup_lag{consumergroup=\"g\",topic=\"t\",partition=\"0\"} 0\n"));
 }
@@ -257,7 +253,7 @@ START_TEST(a_name_is_quoted_or_left_out)
 	scrape();
 	ck_assert(says("{consumergroup=\"a \\\"b\\\" \\\\c\",topic=\"t\",partition=\"0\"} 0\n"));
 	ck_assert(says("{consumergroup=\"gr\xc3\xbc\xc3\x9f\","));
-	ck_assert(!says("two") && !says("utf") && !says("half") && !says("surrogate") && !says("xxx"));
+	ck_assert(!says("\"two") && !says("utf") && !says("half") && !says("surrogate") && !says("xxx"));
 	ck_assert(says("rookery_consumergroup_lag_left_out 5\n"));
 }
 END_TEST
@@ -273,6 +269,53 @@ START_TEST(a_scrape_looks_at_so_many_and_counts_the_rest)
 	}
 	scrape();
 	ck_assert(says("rookery_consumergroup_lag_left_out 100\n"));
+}
+END_TEST
+
+START_TEST(other_exporters_have_sums_and_the_largest_of_what_is_known)
+{
+	static const int32_t others[] = { 8, 9 };
+
+	records(1, 10), records(2, 30);
+	commit(rk_lit("g"), "t", 1, 1), commit(rk_lit("g"), "t", 1, 4), commit(rk_lit("g"), "t", 2, 10);
+	scrape();
+	ck_assert(says("kminion_kafka_consumer_group_topic_lag{group_id=\"g\",topic_name=\"t\"} 26\n"));
+	ck_assert(says("kminion_kafka_consumer_group_topic_offset_sum{group_id=\"g\",topic_name=\"t\"} 14\n"));
+	ck_assert(says("kminion_kafka_consumer_group_offset_commits_total{group_id=\"g\"} 3\n"));
+	ck_assert(says("kafka_minion_group_topic_partition_commit_count{group=\"g\",topic=\"t\",partition=\"1\"} 2\n"));
+	ck_assert(says("kafka_consumergroup_group_max_lag{group=\"g\"} 20\n"));
+	ck_assert(says("_numgroups 1\n") && says("_numgroupsempty 1\n") && says("_numgroupsstable 0\n"));
+	topic_of("far", 3, 1, others, 2);
+	commit(rk_lit("g"), "far", 0, 5);
+	scrape();
+	ck_assert(!says("kafka_consumergroup_group_max_lag{"));
+}
+END_TEST
+
+START_TEST(groups_that_come_during_a_scrape_hide_and_double_none)
+{
+	struct rk_sheet *s = rk_sheet_new(RK_JMX);
+	char name[100];
+	int more = 0;
+
+	for (int i = 0; i < 20; i++) {
+		snprintf(name, sizeof name, "old%d", i);
+		for (int p = 0; p < 3; p++)
+			commit(rk_str_of(name), "t", p, i);
+	}
+	for (s->work = 3; coord_group_metrics(coord, s); s->work = 3)
+		for (int p = 0; p < 3 && more < 150; p++) {
+			snprintf(name, sizeof name, "new%d", more++);
+			commit(rk_str_of(name), "t", p, 0);
+			commit(rk_lit("old7"), "t", p, 7);
+		}
+	const char *all = sheet_text(s, &arena);
+	ck_assert_int_eq(more, 150);
+	for (int i = 0; i < 60; i++) {
+		snprintf(name, sizeof name, "kafka_consumergroup_lag{consumergroup=\"old%d\",topic=\"t\",partition=\"%d\"}",
+		    i / 3, i % 3);
+		ck_assert_double_eq(sheet_value(all, name), -(i / 3));
+	}
 }
 END_TEST
 
@@ -294,7 +337,9 @@ main(void)
 		lag_is_what_lies_between_commit_and_high_watermark, lag_grows_in_seconds_until_it_is_made_up_for,
 		who_commits_past_the_end_is_ahead,
 		an_end_elsewhere_is_wanted_and_shown_when_told, a_partition_that_is_not_here_is_counted, a_name_is_quoted_or_left_out,
-		a_scrape_looks_at_so_many_and_counts_the_rest, lost_shards_tell_nothing };
+		a_scrape_looks_at_so_many_and_counts_the_rest, lost_shards_tell_nothing,
+		other_exporters_have_sums_and_the_largest_of_what_is_known,
+		groups_that_come_during_a_scrape_hide_and_double_none };
 
 	return broker_claims("core_lag", all, rk_countof(all), begin, over);
 }

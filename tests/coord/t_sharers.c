@@ -10,6 +10,7 @@
 #include "src/coord/ends.h"
 #include "src/coord/group_share.h"
 #include "tests/coord/consumer_help.h"
+#include "tests/scrape.h"
 
 enum { ASKS = 64, T = 0x11, ADMIN = 4 };
 
@@ -472,11 +473,7 @@ END_TEST
 static bool
 scraped(const char *line)
 {
-	struct rk_out o;
-
-	rk_out_init(&o, &b.arena);
-	coord_group_metrics(coordinator, 0, &o);
-	return strstr(rk_arena_str(&b.arena, rk_out_flat(&o, &b.arena)).at, line) != NULL;
+	return strstr(SCRAPE(coord_group_metrics, coordinator, RK_JMX, &b.arena), line) != NULL;
 }
 
 START_TEST(metrics_have_groups_and_from_the_second_scrape_on_their_lag)

@@ -9,6 +9,7 @@
 #include "src/coord/group_streams.h"
 #include "tests/coord/consumer_help.h"
 #include "tests/coord/streams_help.h"
+#include "tests/scrape.h"
 
 typedef struct kp_streams_group_heartbeat_req req_t;
 
@@ -480,13 +481,11 @@ START_TEST(metrics_count_groups_by_state_and_their_rebalances)
 	static const char *const line[] = { "rookery_streams_groups{state=\"reconciling\"} 1\n",
 		"rookery_streams_groups{state=\"stable\"} 0\n", "rookery_streams_group_rebalances_total 2\n",
 		"kafka_consumergroup_members{consumergroup=\"g\"} 2\n" };
-	struct rk_out o;
 
 	says(0, 0), says(1, 0);
-	rk_out_init(&o, &b.arena);
-	coord_group_metrics(coordinator, 0, &o);
+	const char *all = SCRAPE(coord_group_metrics, coordinator, RK_JMX, &b.arena);
 	for (size_t i = 0; i < rk_countof(line); i++)
-		ck_assert_msg(strstr(rk_arena_str(&b.arena, rk_out_flat(&o, &b.arena)).at, line[i]) != NULL, "%s", line[i]);
+		ck_assert_msg(strstr(all, line[i]) != NULL, "%s", line[i]);
 }
 END_TEST
 

@@ -5,6 +5,7 @@
 #include <pthread.h>
 #include <signal.h>
 #include <sys/stat.h>
+#include "base/sheet.h"
 #include "tests/host/host_help.h"
 
 /* --- the node */
@@ -282,11 +283,14 @@ node_reload(struct node *n, const struct conf *c)
 	(void)c;
 }
 
-struct rk_str
-node_metrics(struct node *n, struct rk_arena *a)
+bool
+node_metrics(struct node *n, struct rk_sheet *s)
 {
+	static const char one[] = "# HELP t_one One.\n# TYPE t_one gauge\nt_one 1\n";
+
 	(void)n;
-	return rk_arena_print(a, "# HELP t_one One.\n# TYPE t_one gauge\nt_one 1\n");
+	rk_out_put(&s->text, one, sizeof one - 1);
+	return false;
 }
 
 /* --- names: "four.test" has two addresses that are here, one of them twice, and one that is not */

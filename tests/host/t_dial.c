@@ -40,7 +40,7 @@ void node_flush(struct node *n) { (void)n; }
 void node_tokens(struct node *n, struct node_tokens *t) { (void)n; (void)t; }
 void node_stop(struct node *n, rk_done *d, void *a) { (void)n; (void)d; (void)a; }
 void node_free(struct node *n) { (void)n; }
-struct rk_str node_metrics(struct node *n, struct rk_arena *a) { (void)n; (void)a; return RK_STR_NULL; }
+bool node_metrics(struct node *n, struct rk_sheet *s) { (void)n; (void)s; return false; }
 
 void
 node_frame(struct node *n, struct rk_conn *c, void *frame, uint32_t len)

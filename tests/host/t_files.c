@@ -25,7 +25,7 @@ void node_flush(struct node *n) { (void)n; }
 void node_tokens(struct node *n, struct node_tokens *t) { (void)n; (void)t; }
 void node_stop(struct node *n, rk_done *d, void *a) { (void)n; (void)d; (void)a; }
 void node_free(struct node *n) { (void)n; }
-struct rk_str node_metrics(struct node *n, struct rk_arena *a) { (void)n; (void)a; return RK_STR_NULL; }
+bool node_metrics(struct node *n, struct rk_sheet *s) { (void)n; (void)s; return false; }
 
 static char dir[64];
 static struct host_world *w;

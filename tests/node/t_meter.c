@@ -10,6 +10,7 @@
 #include "tests/sim/one.h"
 #include "tests/sim/whole.h"
 #include "tests/sim/world.h"
+#include "tests/scrape.h"
 
 static void
 quiet(void *arg, enum rk_level level, const char *line)
@@ -71,8 +72,7 @@ fetch(int32_t replica)
 static int64_t
 told(const char *series)
 {
-	struct rk_str s = node_metrics(one_node(), one_arena());
-	const char *at = strstr(s.at, series);
+	const char *at = strstr(SCRAPE(node_metrics, one_node(), RK_JMX, one_arena()), series);
 
 	return at == NULL ? -1 : strtoll(at + strlen(series), NULL, 10);
 }

@@ -9,6 +9,7 @@
 #include "src/node/node.h"
 #include "tests/access/otlp_help.h"
 #include "tests/sim/one.h"
+#include "tests/scrape.h"
 
 enum { TOO_EARLY = 89, UNKNOWN_SUBSCRIPTION = 117, MS = ONE_SECOND / 1000 };
 typedef struct kp_get_telemetry_subscriptions_res wanted;
@@ -55,7 +56,7 @@ push(int32_t id, enum kp_codec codec, double delta)
 static double
 sum(void)
 {
-	const char *line = strstr(node_metrics(one_node(), one_arena()).at, "\nkafka_client_a_sent_total{");
+	const char *line = strstr(SCRAPE(node_metrics, one_node(), RK_JMX, one_arena()), "\nkafka_client_a_sent_total{");
 
 	return line == NULL ? -1 : strtod(strchr(line, '}') + 1, NULL);
 }

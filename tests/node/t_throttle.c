@@ -12,6 +12,7 @@
 #include "src/api/quota.h"
 #include "src/node/inside.h"
 #include "tests/core/core_help.h"
+#include "tests/scrape.h"
 
 struct wire {
 	struct rk_conn conn;
@@ -580,8 +581,10 @@ END_TEST
 static bool
 told(const char *series)
 {
-	struct rk_str s = node_metrics(node, &arena);
-	const char *at = strstr(s.at, series);
+	struct rk_sheet *s = rk_sheet_new(RK_JMX);
+
+	node_quota_metrics(node, &s->text);
+	const char *at = strstr(sheet_text(s, &arena), series);
 
 	return at != NULL && strtod(at + strlen(series), NULL) > 0;
 }
