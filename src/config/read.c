@@ -282,6 +282,21 @@ same_ids(struct conf *c, struct conf_notes *notes)
 	conf_refresh(c, broker);
 }
 
+/* That it lacks the keys of KRaft is true, and no help. */
+static void
+of_zookeeper(const struct reading *in, const char *file)
+{
+	bool keeper = false, roles = false;
+
+	for (uint32_t i = 0; i < in->count; i++) {
+		keeper |= rk_str_is(in->given[i].key, "zookeeper.connect") || rk_str_is(in->given[i].key, "zk.connect");
+		roles |= rk_str_is(in->given[i].key, "process.roles");
+	}
+	if (keeper && !roles)
+		conf_say(in->notes, RK_ERROR, file, "it is of a broker that runs with ZooKeeper; migrate its cluster to KRaft with "
+		    "Kafka 3.9 first. For a new cluster begin with rookery-server --print-config");
+}
+
 static void
 all_there(const struct conf *c, struct conf_notes *notes, bool errors_in_file)
 {
@@ -336,6 +351,7 @@ conf_read(const struct conf_world *world, const char *file, struct rk_str bytes,
 	if (in.too_many)
 		conf_say(notes, RK_ERROR, file, "there are more than %d keys: this is no server.properties", KEYS_MAX);
 	set_all(&in);
+	of_zookeeper(&in, file);
 	rk_mem_put(in.given);
 	same_ids(in.c, notes);
 	all_there(in.c, notes, notes->errors > 0);

@@ -100,7 +100,8 @@ node_broker_registered(struct node_ask *ask, enum rk_err err, const void *answer
 	rk_say_limited(&b->refused, rk_now(n->env), RK_WARN,
 	    "The controller (node %" PRId32 ") does not register this broker: %s%s", n->shared.leader_id,
 	    rk_err_name(err), err == RK_DUPLICATE_BROKER_REGISTRATION
-	    ? ". A broker with this node.id was there a moment ago; trying again until its session is over." : ".");
+	    ? ". A broker with this node.id was there a moment ago, or runs elsewhere: stop that one. Trying again until its "
+	    "session is over." : ".");
 	node_broker_arm(b, AGAIN_MS);
 }
 

@@ -38,6 +38,7 @@ struct quorum_post {
 	struct rk_list called; /* peers' requests that raft has not answered */
 	struct rk_list peers;
 	uint64_t calls;
+	struct rk_say_limit foreign;
 };
 
 struct node_quorum {

@@ -390,6 +390,9 @@ START_TEST(removed_keys_say_why)
 	    "zookeeper.connect was removed in Kafka 4 and is ignored: there is no ZooKeeper"));
 	ck_assert(noted(RK_WARN, "log.message.format.version was removed"));
 	conf_free(c);
+	c = with("process.roles;controller.listener.names;zookeeper.connect=a");
+	ck_assert(notes.errors == 1 && noted(RK_ERROR, "migrate its cluster to KRaft"));
+	conf_free(c);
 }
 END_TEST
 
