@@ -1,6 +1,7 @@
-"""moving.py one|live|refusals|large FOLDER: see the script `moving`."""
+"""moving.py one|apart|live|refusals|strangers|large FOLDER: see the script `moving`."""
 import glob
 import hashlib
+import json
 import os
 import re
 import shutil
@@ -15,13 +16,15 @@ sys.path[:0] = [os.path.join(HERE, "../interop"), HERE]
 
 from confluent_kafka import Consumer, KafkaException, Producer
 
-from cluster import ROOKERY, ROOT, VERSION, Cluster, kafka
+from cluster import ROOKERY, ROOT, VERSION, Cluster, libs
 from compat import PORT, go_on, report, same, same_records
 from raw import Conn, string
+from sharing import until
 from traffic import PROBE, TOPIC, Load, Probe, check_probes, longest, wait_acks
 import data
 
 check, RELEASE = report.check, tuple(map(int, VERSION.split(".")[:2]))
+SHARES, SHARE_BEAT, LOGINS = RELEASE >= (4, 2), 76, 9094  # before 4.2 share groups were a preview, and off
 report.name = "moving " + VERSION
 ALONE = ["default.replication.factor=1", "min.insync.replicas=1", "offsets.topic.replication.factor=1", "transaction.state.log.replication.factor=1",
          "transaction.state.log.min.isr=1", "share.coordinator.state.topic.replication.factor=1", "share.coordinator.state.topic.min.isr=1"]
@@ -62,8 +65,78 @@ def files(m):
 
 # --- one node
 
+class Tools:
+    """Kafka's commands of that release, in one JVM."""
+    CLASS = {"topics": "TopicCommand", "configs": "ConfigCommand", "acls": "AclCommand", "transactions": "TransactionsCommand", "get-offsets": "GetOffsetShell",
+             "consumer-groups": "consumer.group.ConsumerGroupCommand", "share-groups": "consumer.group.ShareGroupCommand",
+             "console-consumer": "consumer.ConsoleConsumer", "console-share-consumer": "consumer.ConsoleShareConsumer"}
+
+    def __init__(self, folder):
+        self.to, source = os.path.join(folder, "tool"), os.path.join(folder, "Tools.java")
+        shutil.copy(os.path.join(ROOT, "tests/interop/kafka/Tools.java"), source)
+        if RELEASE < (4, 4):  # some are in Scala, which keeps the standard output that it finds first
+            rewrite(source, lambda b: b.replace(b"utils.internals.Exit", b"utils.Exit").replace(b"System.setErr(err);", b"System.setErr(err); scala.Console$.MODULE$.setOutDirect(out);"))
+        self.jvm = subprocess.Popen(["java", "-Xmx400m", "-XX:TieredStopAtLevel=1", "-XX:+UseSerialGC", "-XX:-UsePerfData", "-cp", libs() + "/*",
+                                     "-Dlog4j2.configurationFile=" + os.path.join(ROOT, "tests/interop/kafka/log4j2.properties"), source],
+                                    stdin=subprocess.PIPE, stdout=subprocess.PIPE, stderr=open(self.to + ".log", "w"), text=True)
+
+    def __call__(self, line):
+        """Its standard output; it has to end well."""
+        name, *argv = line.split()
+        scala = RELEASE < {"configs": (4, 4), "acls": (4, 0)}.get(name, (0,))
+        print(self.to, ("kafka.admin." if scala else "org.apache.kafka.tools.") + self.CLASS[name], "--bootstrap-server", f"127.0.0.1:{PORT}", *argv,
+              sep="\t", file=self.jvm.stdin, flush=True)
+        code, out = self.jvm.stdout.readline(), open(self.to + ".out").read()
+        assert code == "0\n" and out and "Exception" not in out, f"{line}: {out[-400:]} {open(self.to + '.err').read()[-400:]}"
+        return [" ".join(x.split()) for x in out.splitlines() if x.strip()]
+
+
 class Written(data.Data):
     """What the release has of it."""
+    jobs = 0
+
+    def wide(self, c):
+        super().wide(c)
+        self.send("stamped", [f"with the server's time and codec {i}" for i in range(100)], "--compression-codec", "gzip")
+
+    def share_beat(self, c, epoch):
+        """Of a member of a share group that stays through all: its epoch."""
+        def ask():
+            a = c.call(SHARE_BEAT, 1, b"\0" + data.compact("s-stays") + data.compact("m") + struct.pack(">i", epoch) + b"\0\2" + data.compact("cut") + b"\0")
+            code = a.take("bih")[2]
+            a.bytes(max(a.take("B") - 1, 0)), a.bytes(max(a.take("B") - 1, 0))
+            return code, a.take("i")
+        return data.patient(ask)
+
+    def leave_work(self):
+        """What the next server finds under way: a transaction, a producer's last batch, and two released records among finished ones."""
+        with Conn(PORT) as k:
+            self.begin(k, "t-open"), self.add(k, "t-open", "txn", 0), self.produce(k, "txn", "t-open", [b"open again"], 0, "t-open")
+            self.last = self.produce(k, "idem", "idem", [b"last"] * 3)
+            if SHARES:
+                assert k.produce("jobs", data.batch([b"job"] * 6))[0] == 0
+                self.jobs += 6
+                said = self.command("verifiable-share-consumer", "--topic", "jobs", "--group-id", "s-jobs", "--max-messages", "6", "--acknowledgement-mode", "sync",
+                                    "--ack-pattern", "accept,release,reject,accept,release,accept")
+                assert sum(e["count"] for e in map(json.loads, said.splitlines()) if e["name"] == "offsets_acknowledged" and e["success"]) == 6, said
+
+    def go_on(self, what, tools):
+        go_on(self, what)
+        if SHARES:
+            got = tools("console-share-consumer --topic jobs --group s-jobs --max-messages 2 --timeout-ms 120000 --property print.offset=true --property print.delivery=true")
+            got = [x for x in got if x.endswith("job")]
+            check(f"{what}: Kafka's share consumer gets the released records, for the second time", got == [f"Offset:{self.jobs - n} Delivery:2 job" for n in (5, 2)], "; ".join(got))
+            check(f"{what}: and its group has no others left", until(lambda: re.search(r"jobs +0 +\d+ +0\n", self.command("share-groups", "--describe", "--group", "s-jobs"))))
+            with Conn(PORT) as k:
+                was, self.epoch = self.epoch, self.share_beat(k, self.epoch)
+            check(f"{what}: a member is still in its share group", self.epoch >= was)
+        good, bad = (ours("broker-api-versions", "--bootstrap-server", f"127.0.0.1:{LOGINS}", "--command-config", self.login(x))[0] for x in ("secret", "wrong"))
+        check(f"{what}: a user of SCRAM logs in, by its password alone", (good, bad) == (0, 1))
+
+    def login(self, password):
+        with open(os.path.join(self.folder, "login"), "w") as f:
+            f.write(f"security.protocol=SASL_PLAINTEXT\nsasl.mechanism=SCRAM-SHA-256\nsasl.username=ann\nsasl.password={password}\n")
+        return f.name
 
     def consumer(self, *how):
         if RELEASE >= (4, 0):
@@ -75,9 +148,31 @@ class Written(data.Data):
         self.command("configs", "--alter", "--user", "ann", "--add-config", "SCRAM-SHA-256=[password=secret]")
         self.command("configs", "--alter", "--user", "ann", "--add-config", "producer_byte_rate=123456")
         self.command("acls", "--add", "--allow-principal", "User:ann", "--operation", "Read", "--topic", "keyed")
+        if SHARES:
+            self.command("configs", "--alter", "--group", "s-jobs", "--add-config", "share.auto.offset.reset=earliest")
+            with Conn(PORT) as k:
+                self.epoch = self.share_beat(k, 0)
+                while "cut:0" not in self.command("share-groups", "--describe", "--members", "--group", "s-stays"):
+                    time.sleep(0.2)
+                    self.epoch = self.share_beat(k, self.epoch)
 
 
-def state(topics, since):
+def theirs(tools):
+    """What Kafka's own commands and consumer read."""
+    lines = ["topics --describe", "configs --describe --entity-type topics", "configs --describe --entity-type users", "configs --describe --broker-defaults", "acls --list",
+             "consumer-groups --describe --all-groups", "consumer-groups --describe --all-groups --state", "transactions list", "get-offsets --exclude-internal-topics"]
+    lines += ["share-groups --describe --all-groups", "share-groups --describe --all-groups --members", "share-groups --list --state"] * SHARES
+    read = "console-consumer --consumer-property enable.auto.commit=false --timeout-ms 120000 " + " ".join(f"--property print.{x}=true" for x in ("timestamp", "offset", "headers", "key"))
+    lines.append(f"{read} --topic txn --partition 0 --offset 0 --max-messages 8 --isolation-level read_committed")
+    with Conn(PORT) as k:
+        for topic in "codecs", "keyed", "idem", "cut", "regrown", "stamped":
+            for i in range(len(k.metadata(topic)[1][topic][1])):
+                if count := k.end(topic, i) - k.end(topic, i, -2):
+                    lines.append(f"{read} --topic {topic} --partition {i} --offset earliest --max-messages {count}")
+    return {"kafka-" + x.replace(read, "console-consumer"): tools(x) for x in lines}
+
+
+def state(tools, topics, since):
     """All that can be told, but for defaults and what each server supports."""
     data.loaded(PORT)
     for _ in range(600):  # groups and transactions are listed when all of them are loaded
@@ -88,20 +183,16 @@ def state(topics, since):
     for what in "all configs of a topic", "all configs of the broker":
         del told[what]
     told["features"] = [" ".join(x) for x in re.findall(r"Feature: (\S+) .*FinalizedVersionLevel: ([1-9]\S*)", "\n".join(told["features"]))]
-    told["topics"] = [re.sub(r"(?<=Configs: ).*", lambda x: ",".join(sorted(x[0].split(","))), line) for line in told["topics"]]
     # Kafka finds no record by its time in a log whose first segment was compacted to nothing.
     told["offsets of a time"] = [x for x in told["offsets of a time"] if not x.startswith("wholly:")]
-    for what, argv in (("ACLs", ["kafka-acls", "--list"]), ("users", ["kafka-configs", "--describe", "--entity-type", "users"]),
-                       ("committed", ["kafka-console-consumer", "--topic", "txn", "--partition", "0", "--offset", "0", "--max-messages", "8",
-                                      "--isolation-level", "read_committed", "--consumer-property", "enable.auto.commit=false"])):
-        code, said = kafka(argv[0], "--bootstrap-server", f"127.0.0.1:{PORT}", *argv[1:])
-        assert code == 0 and ("ann" in said or "t-done" in said), said
-        told[what] = [x.strip() for x in said.splitlines()]
+    told.update(theirs(tools))
+    for what in "topics", "kafka-topics --describe":
+        told[what] = [re.sub(r"(?<=Configs: ).*", lambda x: ",".join(sorted(x[0].split(","))), line) for line in told[what]]
     return told, data.records(PORT, topics)
 
 
 def equal(what, then, now):
-    same(f"{what}: topics, configs, groups, transactions, ACLs, users and quotas are as they were", then[0], now[0])
+    same(f"{what}: topics, configs, groups{', share groups' * SHARES}, transactions, ACLs, users, quotas and what Kafka's consumer reads are as they were", then[0], now[0])
     same_records(f"{what}: so is every record, offset and aborted transaction", then[1], now[1])
 
 
@@ -110,33 +201,42 @@ def one(folder):
         data.SMALL["segment.bytes"] = data.SMALL.pop("internal.segment.bytes")
     if RELEASE < (4, 0):
         del data.LOOKS["group configs"]
-    c, m = alone(folder, "log.cleaner.backoff.ms=50", "metadata.log.max.record.bytes.between.snapshots=4000", "super.users=User:ANONYMOUS",
+    data.MOVES.append((r"__share_group_state:(\d+):\d+", r"__share_group_state:\1"))
+    data.TOPICS.update(jobs=(1, {}), stamped=(1, {"message.timestamp.type": "LogAppendTime", "compression.type": "lz4"}))
+    data.TOPICS["half"][1]["cleanup.policy"] = "compact,delete"
+    stays = [f"group.share.{x}session.timeout.ms={data.HOUR}" for x in ("", "max.")] + [f"group.share.{x}heartbeat.interval.ms=500" for x in ("", "min.")]
+    c, m = alone(folder, *stays * SHARES, "log.cleaner.backoff.ms=50", "metadata.log.max.record.bytes.between.snapshots=4000", "super.users=User:ANONYMOUS",
                  "log.flush.start.offset.checkpoint.interval.ms=100", "log.initial.task.delay.ms=100",  # or a kill -9 undoes DeleteRecords
                  "authorizer.class.name=org.apache.kafka.metadata.authorizer.StandardAuthorizer", dynamic=RELEASE >= (4, 0))
+    with open(m.properties, "a") as f:
+        f.write(f"""listeners=PLAINTEXT://{m.addr}:{PORT},CONTROLLER://{m.addr}:9093,SASL_PLAINTEXT://{m.addr}:{LOGINS}
+advertised.listeners=PLAINTEXT://{m.addr}:{PORT},SASL_PLAINTEXT://{m.addr}:{LOGINS}
+listener.security.protocol.map=PLAINTEXT:PLAINTEXT,CONTROLLER:PLAINTEXT,SASL_PLAINTEXT:SASL_PLAINTEXT
+sasl.enabled.mechanisms=SCRAM-SHA-256
+listener.name.sasl_plaintext.scram-sha-256.sasl.jaas.config=org.apache.kafka.common.security.scram.ScramLoginModule required;
+""")
+    tools = Tools(folder)
     try:
         assert becomes(m, "kafka"), m.words()
         d, since = Written(ROOKERY, PORT), int(time.time() * 1000)
-        d.now = ROOKERY
+        d.now, d.folder = ROOKERY, folder
         d.write(folder)
         topics = {t: 4 if t == "regrown" else many for t, (many, _) in data.TOPICS.items()}
         for how, end in (("killed", m.kill), ("stopped", m.term)):
-            with Conn(PORT) as k:
-                d.last = d.produce(k, "idem", "idem", [b"last"] * 3)
-            before = state(topics, since)
+            d.leave_work()
+            before = state(tools, topics, since)
             end()
             was = files(m)
             code, said = ours("storage", "inspect", m.data, m.data + "2")
-            check(f"Kafka is {how}: inspect tells what it has, and changes nothing", code == 0 and "Kafka's: 10 topics" in said and files(m) == was, said if code else "")
+            check(f"Kafka is {how}: inspect tells what it has, and changes nothing", code == 0 and f"Kafka's: {12 + SHARES} topics" in said and files(m) == was, said if code else "")
             if not check(f"{how}: rookery starts in its place, and says so", becomes(m, "rookery") and "Took over" in m.words(), m.words()[-400:] * (not m.runs())):
                 return
-            equal(f"{how}, then rookery", before, state(topics, since))
-            go_on(d, f"{how}, then rookery")
-            with Conn(PORT) as k:
-                d.begin(k, "t-open"), d.add(k, "t-open", "txn", 0), d.produce(k, "txn", "t-open", [b"open again"], 0, "t-open")
-                d.last = d.produce(k, "idem", "idem", [b"last"] * 3)
+            equal(f"{how}, then rookery", before, state(tools, topics, since))
+            d.go_on(f"{how}, then rookery", tools)
+            d.leave_work()
             d.command("configs", "--alter", "--topic", "cut", "--add-config", f"retention.ms={1000000000 + len(how)}")
             d.command("acls", "--add", "--allow-principal", f"User:{how}", "--operation", "Write", "--topic", "cut")
-            before = state(topics, since)
+            before = state(tools, topics, since)
             code, said = ours("storage", "give-back", "-c", m.properties)
             check("a node that runs is not given back", code == 1 and "stop it first" in said, said.strip())
             check("rookery stops, and has logged no error", m.term() == 0 and not errors(m), errors(m))
@@ -147,11 +247,10 @@ def one(folder):
             code, said = ours("storage", "give-back", "-c", m.properties)
             if not check("after give-back Kafka starts", code == 0 and becomes(m, "kafka"), "" if m.runs() else said + m.words()[-800:]):
                 return
-            equal("Kafka again", before, state(topics, since))
-            go_on(d, "Kafka again")
-            with Conn(PORT) as k:
-                d.begin(k, "t-open"), d.add(k, "t-open", "txn", 0), d.produce(k, "txn", "t-open", [b"open again"], 0, "t-open")
+            equal("Kafka again", before, state(tools, topics, since))
+            d.go_on("Kafka again", tools)
     finally:
+        tools.jvm.kill()
         c.close()
 
 
@@ -172,9 +271,9 @@ def refusals(folder):
     def refused(what, words):
         was = files(m)
         code, said = ours("server", m.properties)
-        fatal = [x for x in said.splitlines() if " FATAL " in x or " ERROR " in x]
+        fatal = [x for x in said.splitlines() if (" FATAL " in x or " ERROR " in x) and "nothing was started" not in x]
         looked = ours("storage", "inspect", "-c", m.properties)
-        check(f"{what}: one line, and nothing is changed", code == 1 and len(fatal) == 1 and re.search(words, fatal[0]) and looked[0] == 1
+        check(f"{what}: one line, and nothing is changed", code == 1 and len(fatal) == 1 and re.search(words, fatal[0]) and looked[0] == 1 and re.search(words, looked[1])
               and (m.runs() or files(m) == was), " ".join(fatal).replace(folder, "")[26:])
 
     def newest(pattern):
@@ -183,26 +282,82 @@ def refusals(folder):
         assert becomes(m, "kafka"), m.words()
         for i in range(40):
             assert c.create(f"t{i}", 1, 1) == 0
+        with m.conn() as k:
+            assert k.wait_leader("t0") and all(k.produce("t0", data.batch([b"." * 1000]))[0] == 0 for _ in range(20))
         refused("Kafka runs on it", "in use")
         m.term()
+        t0, = glob.glob(m.data + "*/t0-0")
         kept = [shutil.copytree(x, os.path.join(folder, f"kept{i}")) for i, x in enumerate(disks)]
         for what, words, hurt in (
                 ("the log is half copied", "longer than it is", lambda: rewrite(newest("*.log"), lambda b: b[:-100])),
                 ("a byte of it is another", "is damaged", lambda: rewrite(newest("*.log"), lambda b: b[:80] + bytes([b[80] ^ 1]) + b[81:])),
                 ("the checkpoint is half copied", "damaged|cut short", lambda: rewrite(newest("*.checkpoint"), lambda b: b[:len(b) // 2])),
                 ("the vote is missing", "quorum-state is missing", lambda: os.remove(meta + "quorum-state")),
-                ("a disk is missing", "data2: No such file", lambda: shutil.rmtree(disks[1])),
+                ("a partition is not copied", "t0-0 is missing", lambda: shutil.rmtree(t0)),
+                ("a partition is half copied", "t0-0 is cut short", lambda: rewrite(max(glob.glob(t0 + "/*.log")), lambda b: b[:-100])),
+                ("a disk is missing", "data2 has no meta.properties. If its disk is not mounted, mount it", lambda: shutil.rmtree(disks[1])),
+                ("the metadata's disk is not mounted", "data has no meta.properties. If its disk is not mounted, mount it", lambda: (shutil.rmtree(disks[0]), os.mkdir(disks[0]))),
+                ("a disk is another node's", "belongs to node 7", lambda: rewrite(disks[1] + "/meta.properties", lambda b: b.replace(b"node.id=1", b"node.id=7"))),
+                ("the file names remote storage", "Switch remote.storage.enable off", lambda: rewrite(m.properties, lambda b: b + b"remote.log.storage.system.enable=true\n")),
                 ("a disk is another cluster's", "belongs to cluster", lambda: rewrite(disks[1] + "/meta.properties", lambda b: b.replace(b"AAAAQ", b"AAABQ"))),
+                ("the file is of ZooKeeper's time", "migrate its cluster to KRaft",
+                 lambda: rewrite(m.properties, lambda b: f"broker.id=1\nport=9092\nlog.dir={m.data}\nzookeeper.connect=localhost:2181\n".encode())),
                 ("it is of ZooKeeper's time", "migrate its cluster to KRaft",
                  lambda: rewrite(disks[0] + "/meta.properties", lambda b: b.replace(b"version=1", b"version=0").replace(b"node.id", b"broker.id")))):
             hurt()
             refused(what, words)
+            m.configure()
             for x, y in zip(disks, kept):
                 shutil.rmtree(x, ignore_errors=True)
                 shutil.copytree(y, x)
         was = {os.path.basename(k): v for k, v in files(m).items() if k.startswith(meta)}
         check("mended, it starts", becomes(m, "rookery") and len(c.state(*(f"t{i}" for i in range(40)))) == 40)
         check("and keeps every file of Kafka's log", was == {os.path.basename(k): v for k, v in files(m).items() if k.startswith(meta + "kafka/")})
+        m.term(), os.chown(meta, 65534, 65534)
+        was, (code, said) = files(m), ours("storage", "give-back", "-c", m.properties)
+        check("root does not give back what is another user's", code == 1 and "run this as" in said and files(m) == was, said.strip().replace(folder, ""))
+    finally:
+        c.close()
+
+
+def strangers(folder):
+    """What only the cluster can tell."""
+    c = Cluster(folder, ["rookery"] * 3, {2: "broker", 3: "broker"}, flat=True, lines=ALONE)
+    try:
+        c.format()
+        assert c.start() and c[3].term() == 0
+        m = c[3]
+        for what, words, change in (("a node of another cluster", "another cluster", lambda: rewrite(m.data + "/meta.properties", lambda b: b.replace(b"AAAAQ", b"AAABQ"))),
+                                    ("the copy of a node that runs elsewhere", "runs elsewhere",
+                                     lambda: (shutil.rmtree(m.data), shutil.copytree(c[2].data, m.data), m.configure("node.id=2")))):
+            change(), m.start()
+            said = until(lambda: re.search(rf".*{words}.*", m.words()), 20)
+            m.kill()
+            with c[1].conn() as k:
+                check(f"{what} is told so, and the cluster is as it was", said and c[2].runs() and k.metadata()[0][2][0] == c[2].addr, said[0][26:] if said else m.words())
+    finally:
+        c.close()
+
+
+def apart(folder):
+    """A controller and a broker, of which one at a time is Kafka's."""
+    c = Cluster(folder, ["kafka", "rookery"], {1: "controller", 2: "broker"}, flat=True, lines=[*ALONE, "metadata.log.max.record.bytes.between.snapshots=1000"])
+    c.release, sent = VERSION[:3], []
+    try:
+        c.format()
+        assert c.start(240)
+        for m, kind in (c[1], "rookery"), (c[2], "kafka"), (c[2], "rookery"), (c[1], "kafka"):
+            sent.append(f"t{len(sent)}")
+            assert c.create(sent[-1], 1, 1) == 0 and c.in_sync(sent, 1)
+            with c[2].conn() as k:
+                assert until(lambda: k.produce(sent[-1], data.batch([b"one"]))[0] == 0)
+            m.term()
+            code, said = ours("storage", "give-back" if kind == "kafka" else "inspect", "-c", m.properties)
+            good = code == 0 and becomes(m, kind) and c.in_sync(sent, 1) and c.create("after-" + sent[-1], 1, 1) == 0
+            if not check(f"a {m.roles} alone becomes {kind}'s", good, "" if good else said + m.words()[-600:]):
+                return
+            with c[2].conn() as k:
+                check("and all records are there", all(until(lambda: k.fetch(t, 0)[0] == 0) and len(k.read_all(t)) == 1 for t in sent) and not errors(m), errors(m))
     finally:
         c.close()
 
@@ -274,6 +429,9 @@ class Books(threading.Thread):
             c.commit(asynchronous=True)
 
 
+BUSY = [TOPIC, PROBE, "books", "__consumer_offsets", "__transaction_state"]
+
+
 def chapter(title):
     with open(os.path.join(ROOT, "doc/moving.md")) as f:
         return re.search(rf"^## {title}\n.*?^```sh\n(.*?)^```", f.read(), re.M | re.S)[1].splitlines()
@@ -286,7 +444,9 @@ def replace(m, kind, lines):
         if "stop" in line.split():
             code, said = m.term() not in (0, 143), "it does not stop"
         elif words[0] in ("rookery-server", "kafka-server-start.sh"):
-            code, said = not (becomes(m, kind) and m.cluster.in_sync([TOPIC, PROBE, "books", "__consumer_offsets", "__transaction_state"])), m.words()[-600:]
+            code = not (becomes(m, kind) and m.cluster.in_sync(BUSY, seconds=300))
+            behind = [f"{t}-{i} led by {leader} ({m.cluster[leader].kind}), in sync {isr}" for t, parts in m.cluster.state(*BUSY).items() for i, leader, _, isr in parts if len(isr) < 3]
+            said = f"{'; '.join(behind)}; load {os.getloadavg()[0]:.0f}; {m.words()[-600:]}"
         else:
             code, said = ours(words[0].removeprefix("rookery-"), *words[1:])
         if code:
@@ -299,7 +459,7 @@ def live(folder):
     try:
         c.format()
         assert c.start(240) and [c.create(t, 3) for t in (TOPIC, PROBE, "books")] == [0] * 3 and c.in_sync([TOPIC, PROBE, "books"])
-        probes, books, load = [Probe(c, report, i) for i in range(3)], Books(c.bootstrap()), Load(c, report, 3, 2, 20000, 100)
+        probes, books, load = [Probe(c, report, i) for i in range(3)], Books(c.bootstrap()), Load(c, report, 3, 2, 360000, 1800)
         for q in (*probes, books):
             q.start()
         end = time.time() + 120
@@ -310,7 +470,8 @@ def live(folder):
                 since, wrong = time.monotonic(), replace(m, kind, chapter(title))
                 good = not wrong and wait_acks(probes, time.monotonic(), 60)
                 pause = max(longest(q.acks, since, time.monotonic()) for q in probes)
-                if not check(f"node {m.id} is {kind}'s now", good, wrong or f"longest pause in acknowledged writes {pause * 1000:.0f} ms"):
+                if not check(f"node {m.id} is {kind}'s now", good, wrong or f"in sync after {time.monotonic() - since:.0f} s, longest pause in acknowledged "
+                             f"writes {pause * 1000:.0f} ms, load {os.getloadavg()[0]:.0f}"):
                     return
                 check("a topic is made under it", c.create(f"under-{kind}-{m.id}") == 0 and not errors(m), errors(m))
         books.over.set(), books.join(400), load.finish()
@@ -325,5 +486,5 @@ def live(folder):
         c.close()
 
 
-{"one": one, "live": live, "refusals": refusals, "large": large}[sys.argv[1]](sys.argv[2])
+{"one": one, "apart": apart, "strangers": strangers, "live": live, "refusals": refusals, "large": large}[sys.argv[1]](sys.argv[2])
 sys.exit(report.failures > 0)
