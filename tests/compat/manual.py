@@ -1,0 +1,427 @@
+"""manual.py PAGE FOLDER OLD: see the script `manual`. SCENES=a,b plays only those."""
+import os
+import re
+import shutil
+import socket
+import subprocess
+import sys
+import time
+
+HERE = os.path.dirname(os.path.abspath(__file__))
+sys.path[:0] = [os.path.join(HERE, "../interop")]
+
+from cluster import ROOKERY, ROOT, Cluster, Member, sh
+from node import Report
+from raw import batch
+from sharing import rookery, until
+from traffic import PROBE, Probe, check_probes, wait_acks
+
+PAGE, FOLDER, OLD = sys.argv[1:4]
+report, PATIENCE = Report(f"doc/{PAGE}.md"), 180
+check = report.check
+
+
+# --- the page
+
+def chapters(name):
+    """{title: its blocks, each a list of lines}"""
+    with open(os.path.join(ROOT, f"doc/{name}.md")) as f:
+        parts = re.split(r"^##? (.*)\n", f.read(), flags=re.M)[1:]
+    return {title: [[x.strip() for x in b.strip().splitlines()] for b in re.findall(r"```(?:sh|properties)\n(.*?)```", text, re.S)]
+            for title, text in zip(parts[::2], parts[1::2])}
+
+
+class Wrong(Exception):
+    """A step of the page has failed."""
+
+
+class Machine(Member):
+    """A node with /etc/rookery, /var/lib/rookery and /backup below its folder, and what systemd and apt would do to it."""
+
+    def __init__(self, *how):
+        super().__init__(*how)
+        self.program, self.fault = ROOKERY, []
+        self.properties, self.data = self.folder + "/etc/rookery/server.properties", self.folder + "/var/lib/rookery/data"
+        for x in "etc/rookery", "var/lib/rookery", "backup", "bin":
+            os.makedirs(os.path.join(self.folder, x))
+        for name in "server storage cluster topics configs features leader-election metadata-quorum top".split():
+            os.symlink(ROOKERY, f"{self.folder}/bin/rookery-{name}")
+
+    def command(self, *argv):
+        return [self.program, *argv]
+
+    def argv(self):
+        return ["env", *self.fault, f"NOTIFY_SOCKET={self.folder}/notify", self.program, "server", self.properties]
+
+    def activate(self):
+        """As systemd does with Type=notify."""
+        with socket.socket(socket.AF_UNIX, socket.SOCK_DGRAM) as s:
+            s.bind(self.folder + "/notify"), s.settimeout(0.1)
+            self.start()
+
+            def told():
+                try:
+                    while b"READY=1" not in s.recv(4096):
+                        pass
+                    return True
+                except TimeoutError:
+                    return not self.runs()
+            good = until(told, PATIENCE) and self.runs()
+        os.remove(self.folder + "/notify")
+        return good
+
+    def stand_in(self, words):
+        if words[1] == "is-active":
+            return self.runs()
+        if words[1] in ("stop", "disable", "restart", "install") and self.runs() and self.term() != len(self.fault):  # with a failed disk it ends with 1
+            return False
+        if words[0] == "apt":
+            self.program = OLD if "./old/" in words[-1] else ROOKERY
+        return words[1] in ("stop", "disable") or self.activate()
+
+    def ours(self, line):
+        line = re.sub(r"\bnode(\d|\$N)", self.cluster.net + r"\1", line).replace("runuser -u rookery -- ", "").replace("-C / ", f"-C {self.folder} ")
+        return re.sub(r"-C /$", f"-C {self.folder}", re.sub(r"(?<=[ =])(?=/(etc/rookery|var/lib/rookery|backup)\b)", self.folder, line))
+
+    def shell(self, line):
+        name = re.match(r"([A-Z]+)=", line)
+        env = {**os.environ, **variables, "N": str(self.id), "PATH": f"{self.folder}/bin:{os.environ['PATH']}"}
+        got = subprocess.run(self.inside("timeout", PATIENCE, "bash", "-e", "-o", "pipefail", "-c", self.ours(line) + (f"; echo -n ${name[1]}" if name else "")),
+                             env=env, cwd=self.folder, stdin=subprocess.DEVNULL, capture_output=True, text=True)
+        if name:
+            variables[name[1]] = got.stdout
+        with open(os.path.join(FOLDER, "session"), "a") as f:
+            f.write(f"node{self.id}# {line}\n{got.stdout}{got.stderr}\n")
+        return got.returncode, got.stdout + got.stderr
+
+    def types(self, block, may_fail=""):
+        """The block's lines, one after the other: what each has printed."""
+        unused.discard(id(block))
+        told = []
+        for whole in block:
+            line, _, comment = (x.strip() for x in whole.partition("  # "))
+            if line.split()[0] in ("systemctl", "apt"):
+                code, said = (0, "") if self.stand_in(line.split()) else (1, self.words()[-600:])
+            else:
+                code, said = self.shell(line)
+            if comment == "until it prints nothing" and not code and not until(lambda: self.shell(line) == (0, ""), PATIENCE):
+                code, said = 1, self.shell(line)[1]
+            if code and not (may_fail and may_fail in line):
+                raise Wrong(f"on node{self.id}: {line}: {said[-800:]}")
+            told.append(said)
+        return told
+
+    def lose(self):
+        self.kill()
+        shutil.rmtree(self.data)
+
+
+class Nodes(Cluster):
+    """A cluster with a topic that is written to all the time, one that is not, and a group's offset."""
+    member = Machine
+
+    def __init__(self, count=3, dynamic=True):
+        super().__init__(os.path.join(FOLDER, str(len(os.listdir(FOLDER)))), ["rookery"] * count, dynamic=dynamic)
+        self.probes, self.gone = [], set()
+        clusters.append(self)
+
+    def brokers(self):
+        return [m for m in super().brokers() if m.id not in self.gone]
+
+    def begin(self):
+        self.format()
+        assert self.start()
+        return self.fill()
+
+    def fill(self):
+        copies = min(3, len(self.members))
+        assert self.create(PROBE, 3, copies) == self.create("orders", 6, copies) == 0 and self.in_sync([PROBE, "orders"], copies)
+        self.order(100)
+        assert "NEW-OFFSET" in rookery(self, "consumer-groups", "--reset-offsets", "--group", "billing", "--topic", "orders:0", "--to-offset", "42", "--execute")
+        self.probes = [Probe(self, report, i) for i in range(3)]
+        for q in self.probes:
+            q.start()
+        self.goes_on()
+        return self
+
+    def leader(self, topic="orders"):
+        return self[until(lambda: max([0] + [x[1] for x in self.state(topic).get(topic, []) if x[0] == 0 and x[1] > 0 and self[x[1]].runs()]))]
+
+    def order(self, count):
+        def taken():
+            with self.leader().conn(60) as k:
+                return k.produce("orders", batch([b"order"] * count))[0] == 0
+        assert until(taken)
+
+    def goes_on(self):
+        if not wait_acks(self.probes, time.monotonic(), PATIENCE):
+            raise Wrong(f"writes are not acknowledged: {[q.errors for q in self.probes]}")
+
+    def hush(self):
+        for q in self.probes:
+            q.stop.set(), q.join(30)
+
+    def has_all(self, what, orders=100, copies=3):
+        if any(q.is_alive() for q in self.probes):
+            self.goes_on()
+        self.hush()
+        check(f"{what}: every partition has {copies} replicas in sync", self.in_sync([PROBE, "orders", "__consumer_offsets"], copies))
+        check_probes(self, report, self.probes)
+        with self.leader().conn(60) as k:
+            found = len(k.read_all("orders"))
+        offset = until(lambda: re.search(r"billing +orders +0 +(\d+)", rookery(self, "consumer-groups", "--describe", "--group", "billing")))
+        check(f"{what}: older records and a group's offset are there", found == orders and offset and offset[1] == "42", f"{found} records")
+        self.order(1)
+
+    def roles(self):
+        """{node: what it is in the quorum} of those that have caught up."""
+        rows = [x.split() for x in rookery(self, "metadata-quorum", "describe", "--replication").splitlines()[1:]]
+        return {int(x[0]): x[-1] for x in rows if int(x[2]) > 0}
+
+    def votes(self, what, *ids):
+        check(f"{what}: the voters are {ids}", until(lambda: {i for i, role in self.roles().items() if role != "Observer"} == set(ids)))
+
+    def holds(self, id):
+        return sum(id in x[2] for parts in self.state(PROBE, "orders", "__consumer_offsets").values() for x in parts)
+
+    def new(self, roles):
+        m = self.add("rookery", roles)
+        m.configure()
+        return m
+
+
+# --- doc/operating.md
+
+def first_look():
+    c = Nodes().begin()
+    c.hush()
+    c[3].term()
+    doctor, top, test = c[3].types(page["Running rookery"][0], may_fail="doctor")
+    check("the doctor names a node that is away, top the others, and -t finds nothing against a start", "brokers:" in doctor and top and "would start" in test, doctor[:200])
+
+
+# --- doc/backup.md
+
+def restore(c, blocks):
+    for block in blocks:
+        for m in c.members:
+            m.types(block)
+
+
+def cold(count):
+    c, blocks = Nodes(count), page["A single node, or a cluster that may stop"]
+    c.lines += [f"{x}.replication.factor={count}" for x in ("default", "offsets.topic")] + [f"min.insync.replicas={min(count, 2)}"]
+    c.begin().hush()
+    restore(c, blocks[:2])
+    assert c.whole()
+    c.order(5)
+    rookery(c, "topics", "--delete", "--topic", "orders")
+    assert until(lambda: not c.state("orders")["orders"])
+    restore(c, blocks[2:])
+    c.has_all(f"a deleted topic, {count} restored", copies=count)
+
+
+def warm():
+    c = Nodes().begin()
+    before = [dict(q.acked) for q in c.probes]
+    c[1].types(page["A cluster that must not stop"][0])
+    c.goes_on(), c.hush()
+    for q, acked in zip(c.probes, before):
+        q.acked = acked
+    for m in c.members:
+        m.lose()
+    c[1].types(page["A single node, or a cluster that may stop"][2])
+    rebuild(c, chapters("lost")["The majority"])
+    c.has_all("all is lost but one node's backup")
+
+
+# --- doc/upgrade.md
+
+def releases():
+    c = Nodes(dynamic=False)
+    c.release = "4.0"
+    for m in c.members:
+        m.program = OLD
+    c.begin()
+    for title in "The programs", "The way back", "The programs":
+        for m in c.members:
+            m.types(page[title][0])
+            c.goes_on()
+        check(f"{title}: all three run that release", {os.readlink(f"/proc/{m.server.pid}/exe") for m in c.members} == {os.path.realpath(OLD if "back" in title else ROOKERY)})
+    c[1].types(page["The features"][0])
+    check("the features are raised", until(lambda: re.search(r"metadata.version.*FinalizedVersionLevel: 4\.4", rookery(c, "features", "describe"))))
+    c.has_all("upgraded, taken back and upgraded")
+
+
+# --- doc/growing.md
+
+def brokers():
+    c = Nodes().begin()
+    m, file = c.add("rookery", "broker"), page["Grow and shrink"][0]
+    unused.discard(id(file))
+    with open(m.properties, "w") as f:
+        f.write("".join(m.ours(x) + "\n" for x in file))
+    m.types(page["One more broker"][0])
+    check("a fourth broker has replicas", until(lambda: c.holds(4)), f"{c.holds(4)}")
+    c.goes_on()
+    m.types(page["One broker less"][0])
+    c.gone.add(4)
+    check("it is gone, and has none", until(lambda: not c.holds(4) and c.net + "4" not in rookery(c, "cluster", "list-endpoints", "--include-fenced-brokers")))
+    c.has_all("a broker more, and less")
+
+
+def voters():
+    c = Nodes(dynamic=False).begin()
+    raised, restart = page["From a static quorum to a dynamic one"]
+    assert until(lambda: not c[1].shell(raised[0] + " --dry-run")[0])  # voters tell their versions seconds after an election
+    c[1].types(raised)
+    for m in c.members:
+        m.types(restart)
+    c.dynamic = True
+    for m in c.new("controller"), c.new("controller"):
+        m.types(page["One more voter"][0])
+    c.votes("a static quorum has become dynamic, and has grown", 1, 2, 3, 4, 5)
+    for m in c[5], c[4]:
+        m.types(page["One voter less"][0])
+    c.votes("it has shrunk", 1, 2, 3)
+    c.has_all("voters more, and less")
+
+
+def one_to_three():
+    c, (restart, copies) = Nodes(1), page["From one node to three"]
+    m, c.lines = c[1], []
+    with open(os.path.join(ROOT, "pack/server.properties")) as f:
+        first = "".join(m.ours(x) for x in f)
+    with open(m.properties, "w") as f:
+        f.write(first)
+    sh(ROOKERY, "storage", "format", "--standalone", "-t", "AAAAAAAAAAAAAAAAAAAAAQ", "-c", m.properties)
+    assert m.activate()
+    sh(*m.inside(ROOKERY, "consumer-groups", "--bootstrap-server", "127.0.0.1:9092", "--describe", "--group", "billing"))  # makes the topic of offsets
+    with open(m.properties, "w") as f:
+        f.write(re.sub(r".*(replication.factor|min.isr)=1\n", "", first.replace("127.0.0.1", m.addr)))
+    m.types(restart)
+    c.fill()
+    for n in c.new("broker,controller"), c.new("broker,controller"):
+        n.types(page["One more voter"][0])
+    m.types(copies)
+    c.votes("one has become three", 1, 2, 3)
+    m.kill()
+    c.goes_on()
+    assert m.activate()
+    c.has_all("and the first may be away")
+
+
+# --- doc/lost.md
+
+def disk():
+    c, (stop, anew) = Nodes(), page["A disk"]
+    m = c[3]
+    m.extra = [f"log.dirs={m.data},{m.data}2"]
+    c.lines.append("replica.lag.time.max.ms=3600000")  # nobody waits for that
+    c.begin()
+    m.term()
+    m.fault = [f"ROOKERY_FAULT=write:eio:{m.data}2/{PROBE}-:after=20"]
+    assert m.activate()
+    assert until(m.errors), m.words()
+    c.goes_on()
+    check("a disk fails: its node and the writes go on, and the first look names its partitions", m.runs() and until(lambda: PROBE in c[1].types(page["When something is lost"][0])[2]))
+    m.types(stop)
+    m.fault = []
+    shutil.rmtree(m.data + "2"), os.mkdir(m.data + "2")
+    check("a start on the empty mount point says to mount it", not m.activate() and "mount it" in m.words(), m.words()[26:].strip())
+    m.types(anew)
+    c.votes("a new disk", 1, 2, 3)
+    c.has_all("a new disk")
+
+
+def node(dynamic):
+    c, what = Nodes(dynamic=dynamic).begin(), f"a new node in a {'dynamic' if dynamic else 'static'} quorum"
+    c[3].lose()
+    c.goes_on()
+    for block in page["A node"][:1 + dynamic]:
+        c[3].types(block)
+    c[2].kill()
+    c.goes_on()
+    assert c[2].activate()
+    c.votes(what, 1, 2, 3)
+    c.has_all(what)
+
+
+def last_replica():
+    c, (elect, alone) = Nodes(), page["The last replica in sync"]
+    c.new("broker"), c.new("broker")
+    c.format()
+    assert c.start() and c.create("orders", -1, -1, [[4, 5, 1]]) == 0 and c.in_sync(["orders"])
+    c.order(100)
+    c[1].term()
+    c.order(7)
+    c[4].lose(), c[5].lose()
+    assert c[1].activate()
+    check("the first look names the partition", until(lambda: "orders" in c[1].types(page["When something is lost"][0])[1]))
+    c[1].types(elect), c[1].types(alone)
+    c.order(1)
+    with c[1].conn() as k:
+        check("a replica that was behind leads with what it had, and takes records", len(k.read_all("orders")) == 101)
+
+
+def rebuild(c, steps):
+    c[1].types(steps[0])
+    for m in c.members[3:]:
+        m.term()
+        shutil.rmtree(m.data + "/__cluster_metadata-0")
+    c[2].roles = "controller"
+    c[2].configure()
+    c[2].types(steps[1])
+    for m in c.members[3:]:
+        m.start()
+    c[1].types(steps[2])
+    c[3].types(steps[1])
+    c[2].roles = "broker,controller"
+    c[2].configure()
+    c[2].types(steps[3])
+    c.votes("the quorum is built again", 1, 2, 3)
+
+
+def majority(dynamic):
+    c = Nodes(dynamic=dynamic).begin()
+    c.new("broker")
+    c.format(c[4])
+    assert c[4].activate()
+    c[2].lose(), c[3].lose()
+    c.hush()
+    rebuild(c, page["The majority"])
+    c.has_all(f"two of three {'dynamic' if dynamic else 'static'} voters are lost")
+
+
+def site():
+    c, (before, after) = Nodes(), page["A site"]
+    for m in c.members:
+        m.extra = [f"broker.rack=site{m.id}"]
+    c.begin()
+    c[1].types(before)
+    c[3].cut()
+    assert until(lambda: c[1].types(page["When something is lost"][0], may_fail="rookery-")[2].count("Isr: ") >= 9)
+    c.goes_on()
+    c[3].heal()
+    c[1].types(after)
+    check("a site was cut off, and leads again", until(lambda: all(x[1] == x[2][0] for x in c.state("orders")["orders"])))
+    c.has_all("a site was away")
+
+
+SCENES = {"operating": [(first_look,)], "backup": [(cold, 1), (cold, 3), (warm,)], "upgrade": [(releases,)], "growing": [(brokers,), (voters,), (one_to_three,)],
+          "lost": [(disk,), (node, True), (node, False), (last_replica,), (majority, True), (majority, False), (site,)]}
+page, variables, clusters, only = chapters(PAGE), {}, [], os.environ.get("SCENES")
+unused = {id(b) for blocks in page.values() for b in blocks}
+os.makedirs(FOLDER)
+for scene, *how in SCENES[PAGE]:
+    try:
+        if not only or scene.__name__ in only.split(","):
+            scene(*how)
+    except Wrong as e:
+        report.no(f"{scene.__name__}: {e}")
+    finally:
+        while clusters:
+            clusters[-1].hush(), clusters.pop().close()
+if not only:
+    check("every block of the page has been run", not unused, "; ".join(b[0] for blocks in page.values() for b in blocks if id(b) in unused))
+sys.exit(report.failures > 0)
