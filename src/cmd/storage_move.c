@@ -95,8 +95,9 @@ inspect_ours(struct cmd_format *f, const char *folder)
 	if (st_mlog_open(cmd_env(), folder, LANE, &log) != RK_OK)
 		return refuse("the metadata log cannot be opened.");
 	const struct st_mlog_info *info = st_mlog_info(log);
-	printf("The metadata log is rookery's, up to offset %" PRId64 " in epoch %" PRId32 ". rookery-storage give-back makes it "
-	    "Apache Kafka's.\n", info->end, info->epochs > 0 ? info->epoch[info->epochs - 1].epoch : info->snap.epoch);
+	printf("The metadata log is rookery's, up to offset %" PRId64 " in epoch %" PRId32 ". rookery-storage give-back "
+	    "makes it Apache Kafka's.\n", info->end,
+	    info->epochs > 0 ? info->epoch[info->epochs - 1].epoch : info->snap.epoch);
 	bool good = node_voters_find(cmd_env(), &no_voters, log, folder, &f->arena, &s);
 	st_mlog_close(log);
 	print_voters(&s);
@@ -141,7 +142,8 @@ inspect_disks(struct cmd_format *f, struct node_disks *d)
 		bool runs = in_use(f, dir, false);
 		used = runs ? dir : used;
 		printf("%s: %" PRIu32 " partitions, which stay as they are%s.\n", dir, partitions_in(dir), runs ? ""
-		    : has(f, dir, ".kafka_cleanshutdown") ? "; closed cleanly" : "; not closed cleanly, so a start checks their ends");
+		    : has(f, dir, ".kafka_cleanshutdown") ? "; closed cleanly"
+		    : "; not closed cleanly, so a start checks their ends");
 	}
 	return inspect_metadata(f, d) && (used == NULL
 	    || refuse(rk_arena_print(&f->arena, "%s is in use by a node that runs: stop that one first.", used).at));

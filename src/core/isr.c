@@ -3,8 +3,9 @@
  * A follower joins when its log reaches the high watermark and the beginning of this leader epoch, begins no earlier
  * than the leader's, and the controller would take it: it is active, and the incarnation that fetches is the one
  * that is registered. It leaves when it has not had all there was for replica.lag.time.max.ms; rounds of half that
- * time look for it. One whose directory has failed leaves at once. A change is a wish until src/node takes it into a request; until the controller has answered, or
- * the metadata has overtaken it, the high watermark counts with both ISRs. */
+ * time look for it. One whose directory has failed leaves at once. A change is a wish until src/node takes it into a
+ * request; until the controller has answered, or the metadata has overtaken it, the high watermark counts with both
+ * ISRs. */
 #include "base/mem.h"
 #include "src/core/broker.h"
 #include "src/core/feed.h"

@@ -35,8 +35,9 @@ missing(struct node_disks *d, const char *path)
 		return UNFIT(d, "%.400s has no meta.properties. If its disk is not mounted, mount it; if it is lost, take it out of "
 		    "log.dirs; if it is new: rookery-storage format --ignore-formatted --no-initial-controllers -t %s -c FILE", path,
 		    d->cluster_id);
-	return UNFIT(d, "%.400s has no meta.properties. If its disk is not mounted, mount it; if this node is new: rookery-storage "
-	    "format -t ID -c FILE, with the id of its cluster (for a new cluster: rookery-storage random-uuid)", path);
+	return UNFIT(d, "%.400s has no meta.properties. If its disk is not mounted, mount it; if this node is new: "
+	    "rookery-storage format -t ID -c FILE, with the id of its cluster (for a new cluster: rookery-storage "
+	    "random-uuid)", path);
 }
 
 bool

@@ -45,7 +45,8 @@ last_indexed(struct rk_env *env, const char *folder, int64_t base)
 
 	if (f == NULL)
 		return 0;
-	if (size >= sizeof entry && size % sizeof entry == 0 && rk_file_read(f, size - sizeof entry, entry, sizeof entry) == RK_OK)
+	if (size >= sizeof entry && size % sizeof entry == 0
+	    && rk_file_read(f, size - sizeof entry, entry, sizeof entry) == RK_OK)
 		pos = rk_get32(entry + 4);
 	rk_file_drop(f);
 	return pos;
@@ -125,8 +126,9 @@ node_takeover_whole(struct rk_env *env, const char *dir, char why[ST_KAFKAS_WHY]
 		    && JOIN(name, "%.*s-%" PRId64, topic.len, topic.at, index))
 			wrong = lacks(env, dir, name, point, clean);
 	if (wrong != NULL)
-		snprintf(why, ST_KAFKAS_WHY, "%.160s/%.160s %s, though it had records up to offset %" PRId64 ". Copy the directory again, "
-		    "whole; or, to go on without them, start Kafka on it once, and stop it.", dir, name, wrong, point);
+		snprintf(why, ST_KAFKAS_WHY, "%.150s/%.120s %s, though it had records up to offset %" PRId64 ". Copy the "
+		    "directory again, whole; or, to go on without them, remove its recovery-point-offset-checkpoint and "
+		    ".kafka_cleanshutdown.", dir, name, wrong, point);
 	rk_arena_free(&a);
 	return wrong == NULL;
 }

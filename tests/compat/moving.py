@@ -311,7 +311,11 @@ def refusals(folder):
                 shutil.rmtree(x, ignore_errors=True)
                 shutil.copytree(y, x)
         was = {os.path.basename(k): v for k, v in files(m).items() if k.startswith(meta)}
-        check("mended, it starts", becomes(m, "rookery") and len(c.state(*(f"t{i}" for i in range(40)))) == 40)
+        rewrite(max(glob.glob(t0 + "/*.log")), lambda b: b[:-100])
+        os.remove(t0 + "/../recovery-point-offset-checkpoint"), os.remove(t0 + "/../.kafka_cleanshutdown")
+        check("mended as a line has said, it starts", becomes(m, "rookery") and c.in_sync([f"t{i}" for i in range(40)], 1))
+        with m.conn() as k:
+            check("with the whole records of a half-copied partition", len(k.read_all("t0")) == 19)
         check("and keeps every file of Kafka's log", was == {os.path.basename(k): v for k, v in files(m).items() if k.startswith(meta + "kafka/")})
         m.term(), os.chown(meta, 65534, 65534)
         was, (code, said) = files(m), ours("storage", "give-back", "-c", m.properties)
