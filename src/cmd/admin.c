@@ -93,14 +93,14 @@ reassign_request(struct cmd_client *c, const struct cmd_move *m, uint32_t count,
     struct kp_alter_partition_reassignments_req *req)
 {
 	struct kp_alter_partition_reassignments_req_topics *t = NULL;
+	struct kp_alter_partition_reassignments_req_topics_partitions *p = rk_arena_get(&c->arena, count, sizeof *p);
 
 	req->topics.at = rk_arena_get(&c->arena, count, sizeof *req->topics.at);
 	for (uint32_t i = 0; i < count; i++) {
 		if (i == 0 || !rk_str_eq(m[i].topic, m[i - 1].topic)) {
 			t = &req->topics.at[req->topics.len++];
 			t->name = m[i].topic;
-			t->partitions.at =
-			    rk_arena_get(&c->arena, count - i, sizeof *t->partitions.at);
+			t->partitions.at = p + i;
 		}
 		t->partitions.at[t->partitions.len].partition_index = m[i].partition;
 		t->partitions.at[t->partitions.len].replicas.at = (int32_t *)(uintptr_t)m[i].to.at;
@@ -145,6 +145,7 @@ cmd_admin_elect(struct cmd_client *c, int8_t type, const struct cmd_move *m, int
 	struct kp_elect_leaders_req req;
 	struct kp_elect_leaders_res res;
 	struct kp_elect_leaders_req_topic_partitions *t = NULL;
+	int32_t *index = rk_arena_get(&c->arena, (size_t)rk_max(count, 0), sizeof *index);
 	uint32_t n = 0;
 
 	kp_defaults(kp_api(KP_ELECT_LEADERS)->req, &req);
@@ -157,8 +158,7 @@ cmd_admin_elect(struct cmd_client *c, int8_t type, const struct cmd_move *m, int
 		if (i == 0 || !rk_str_eq(m[i].topic, m[i - 1].topic)) {
 			t = &req.topic_partitions.at[req.topic_partitions.len++];
 			t->topic = m[i].topic;
-			t->partitions.at = rk_arena_get(
-			    &c->arena, (size_t)(count - i), sizeof *t->partitions.at);
+			t->partitions.at = index + i;
 		}
 		t->partitions.at[t->partitions.len++] = m[i].partition;
 	}
@@ -185,35 +185,60 @@ cmd_admin_elect(struct cmd_client *c, int8_t type, const struct cmd_move *m, int
 	return true;
 }
 
-bool
-cmd_admin_config(struct cmd_client *c, int32_t node, int8_t kind, const char *name,
-    const struct cmd_set *set, uint32_t count)
+/* One request. lenient: a topic that has gone needs no change. */
+static bool
+alter(struct cmd_client *c, int32_t node, int8_t kind, const struct cmd_change *change, uint32_t count, bool lenient)
 {
-	struct kp_incremental_alter_configs_req_resources r = {
-	    .resource_type = kind, .resource_name = rk_str_of(name)};
 	struct kp_incremental_alter_configs_req req;
 	struct kp_incremental_alter_configs_res res;
+	int32_t bad;
+	enum rk_err e;
 
 	kp_defaults(kp_api(KP_INCREMENTAL_ALTER_CONFIGS)->req, &req);
-	req.resources.at = &r;
-	req.resources.len = 1;
-	r.configs.at = rk_arena_get(&c->arena, count, sizeof *r.configs.at);
+	req.resources.at = rk_arena_get(&c->arena, count, sizeof *req.resources.at);
 	for (uint32_t i = 0; i < count; i++) {
-		r.configs.at[r.configs.len].name = rk_str_of(set[i].name);
-		r.configs.at[r.configs.len].config_operation = set[i].value == NULL;
-		r.configs.at[r.configs.len++].value =
-		    set[i].value == NULL ? RK_STR_NULL : rk_str_of(set[i].value);
+		struct kp_incremental_alter_configs_req_resources *r = &req.resources.at[req.resources.len++];
+		r->resource_type = kind;
+		r->resource_name = change[i].name;
+		r->configs.at = rk_arena_get(&c->arena, change[i].count, sizeof *r->configs.at);
+		for (const struct cmd_set *s = change[i].set; s < change[i].set + change[i].count; s++) {
+			r->configs.at[r->configs.len].name = rk_str_of(s->name);
+			r->configs.at[r->configs.len].config_operation = s->value == NULL;
+			r->configs.at[r->configs.len++].value = rk_str_of(s->value);
+		}
 	}
 	do {
 		if (!cmd_client_call(c, node, KP_INCREMENTAL_ALTER_CONFIGS, &req, &res))
 			return false;
-		if (res.responses.len != 1)
+		if (res.responses.len != (int32_t)count)
 			return cmd_client_fail(c, RK_UNKNOWN_SERVER_ERROR,
 			    "the answer does not speak of what was asked");
+		for (bad = 0, e = RK_OK; bad < res.responses.len && e == RK_OK; bad++) {
+			e = rk_err_of_wire(res.responses.at[bad].error_code);
+			e = lenient && e == RK_UNKNOWN_TOPIC_OR_PARTITION ? RK_OK : e;
+		}
 		/* A topic that is not there may be retried in a producer, not in a command. */
-	} while (rk_err_of_wire(res.responses.at[0].error_code) != RK_UNKNOWN_TOPIC_OR_PARTITION
-		 && cmd_client_again(c, rk_err_of_wire(res.responses.at[0].error_code)));
-	return cmd_client_good(c, res.responses.at[0].error_code, res.responses.at[0].error_message);
+	} while (e != RK_UNKNOWN_TOPIC_OR_PARTITION && cmd_client_again(c, e));
+	return e == RK_OK
+	       || cmd_client_good(c, res.responses.at[bad - 1].error_code, res.responses.at[bad - 1].error_message);
+}
+
+bool
+cmd_admin_config(struct cmd_client *c, int32_t node, int8_t kind, const char *name,
+    const struct cmd_set *set, uint32_t count)
+{
+	return alter(c, node, kind, &(struct cmd_change){rk_str_of(name), set, count}, 1, false);
+}
+
+bool
+cmd_admin_topics(struct cmd_client *c, const struct cmd_change *change, uint32_t count)
+{
+	enum { PAGE = 500 }; /* a controller takes 10,000 records of one request */
+
+	for (uint32_t i = 0; i < count; i += PAGE)
+		if (!alter(c, CMD_DECIDER, CMD_TOPIC_CONFIG, change + i, (uint32_t)rk_min(count - i, PAGE), true))
+			return false;
+	return true;
 }
 
 bool

@@ -48,6 +48,13 @@ enum { CMD_TOPIC_CONFIG = 2, CMD_BROKER_CONFIG = 4 };
 /* Sets configs of one topic or broker (node: who is asked, CMD_ANY or the broker itself). */
 rk_must_use bool cmd_admin_config(struct cmd_client *, int32_t node, int8_t kind, const char *name,
     const struct cmd_set *, uint32_t count);
+/* The same for many topics, in few requests; those that are not there are passed over. */
+struct cmd_change {
+	struct rk_str name;
+	const struct cmd_set *set;
+	uint32_t count;
+};
+rk_must_use bool cmd_admin_topics(struct cmd_client *, const struct cmd_change *, uint32_t count);
 
 /* A replica on a broker shall lie in this directory. */
 struct cmd_dir_move {

@@ -260,6 +260,15 @@ cmd_client_call(struct cmd_client *c, int32_t node, int16_t key, const void *req
 }
 
 bool
+cmd_client_certificate(const struct cmd_client *c, int32_t node, double *days)
+{
+	for (uint32_t i = 0; i < c->links; i++)
+		if (c->link[i]->node == node)
+			return cmd_wire_certificate(&c->link[i]->wire, days);
+	return false;
+}
+
+bool
 cmd_client_knows(struct cmd_client *c, int16_t key, int16_t *min, int16_t *max)
 {
 	if (c->links == 0 || key < 0 || key >= CMD_KEYS || c->link[0]->max[key] < 0)

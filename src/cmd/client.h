@@ -74,6 +74,8 @@ rk_must_use bool cmd_client_call_max(struct cmd_client *, int32_t node, int16_t 
  * may not be. Every call looks. */
 struct kp_desc;
 bool cmd_fits(const struct kp_desc *, int16_t version, const void *msg);
+/* Days until the certificate ends that a broker has shown us. False: we have no connection to it, or none in TLS. */
+bool cmd_client_certificate(const struct cmd_client *, int32_t node, double *days);
 /* Whether the first node knows this request at all; its range of versions. */
 bool cmd_client_knows(struct cmd_client *, int16_t key, int16_t *min, int16_t *max);
 

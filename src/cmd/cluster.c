@@ -1,10 +1,13 @@
-/* cluster.c - rookery cluster: the cluster's id and endpoints; unregistering nodes. */
+/* cluster.c - rookery cluster: the cluster's id and endpoints; unregistering nodes; the options of day-two work. */
 #include "protocol/gen/describe_cluster.h"
 #include "protocol/gen/unregister_broker.h"
 #include "protocol/gen/unregister_controller.h"
+#include "src/cmd/doctor.h"
 #include "src/cmd/drain.h"
 
-enum { ACT_ID, ACT_UNREGISTER, ACT_UNREGISTER_CONTROLLER, ACT_ENDPOINTS, ACT_API_VERSIONS, ACT_DRAIN, ACT_CAN_STOP };
+enum { ACT_ID, ACT_UNREGISTER, ACT_UNREGISTER_CONTROLLER, ACT_ENDPOINTS, ACT_API_VERSIONS, ACT_DRAIN, ACT_CAN_STOP,
+	ACT_BALANCE, ACT_DOCTOR };
+enum { IN_DRAIN = 1 << ACT_DRAIN, IN_BALANCE = 1 << ACT_BALANCE, IN_DOCTOR = 1 << ACT_DOCTOR };
 static const struct cmd_act acts[] = {
     {"cluster-id", "Print the cluster's id."},
     {"unregister", "Make the cluster forget a broker that will not come back."},
@@ -15,6 +18,9 @@ static const struct cmd_act acts[] = {
     {"drain", "drain ID: move replicas and leaderships away from a broker, or back (--undo)."},
     {"can-stop", "can-stop ID: whether all would go on without the broker: 0, or 1 and what would "
 		 "not (2: not known)."},
+    {"balance", "Move replicas and leaderships until brokers carry the same bytes, rates and numbers, racks apart."},
+    {"doctor", "Look for what is wrong, and say what mends it: 0 and no word when nothing is, else 1 (2: nobody could "
+	       "be asked)."},
     {NULL, NULL},
 };
 static const struct cmd_opt opts[] = {
@@ -29,15 +35,32 @@ static const struct cmd_opt opts[] = {
 	"The broker or controller to unregister."},
     {"include-fenced-brokers", CMD_FLAG, 0, 0, 1 << ACT_ENDPOINTS, NULL, NULL,
 	"Brokers that are fenced, too."},
-    {"wait", CMD_FLAG, 0, 0, 1 << ACT_DRAIN, NULL, NULL, "Wait until it is done, with progress."},
-    {"undo", CMD_FLAG, 0, 0, 1 << ACT_DRAIN, NULL, NULL,
+    {"wait", CMD_FLAG, 0, 0, IN_DRAIN, NULL, NULL, "Wait until it is done, with progress."},
+    {"undo", CMD_FLAG, 0, 0, IN_DRAIN, NULL, NULL,
 	"Bring back what the drain moved away, and with --wait the leaderships."},
-    {"dry-run", CMD_FLAG, 0, 0, 1 << ACT_DRAIN, NULL, NULL,
+    {"dry-run", CMD_FLAG, 0, 0, IN_DRAIN | IN_BALANCE, NULL, NULL,
 	"Show what would be moved, also as JSON for reassign-partitions, and do nothing."},
-    {"throttle", CMD_LONG, 0, 0, 1 << ACT_DRAIN, "THROTTLE", NULL,
-	"Bytes a second for the moves; with --wait taken away at the end."},
-    {"save", CMD_TEXT, 0, 0, 1 << ACT_DRAIN, "FILE", NULL,
+    {"throttle", CMD_LONG, 0, 0, IN_DRAIN | IN_BALANCE, "THROTTLE", NULL,
+	"Bytes a second that each broker may send, and fetch, for the moves (drain: no limit; balance: 50000000). It is "
+	"taken away at the end; by drain with --wait."},
+    {"save", CMD_TEXT, 0, 0, IN_DRAIN, "FILE", NULL,
 	"The file for the way back (default: drain-ID.json)."},
+    {"sample", CMD_INT, 0, 0, IN_DRAIN | IN_BALANCE | IN_DOCTOR, "SECONDS", NULL,
+	"How long the cluster is watched for its rates (drain: 2; else 10); 0: not at all."},
+    {"tolerance", CMD_INT, 0, 0, IN_BALANCE | IN_DOCTOR, "PERCENT", NULL,
+	"How far from the mean a broker may be (balance: 10; doctor: 25)."},
+    {"topic", CMD_TEXT, 0, 0, IN_BALANCE, "TOPIC,...", NULL, "Move only these topics; regular expressions will do."},
+    {"min-replicas", CMD_INT, 0, 0, IN_BALANCE, "COUNT", NULL, "Give partitions that have fewer replicas so many."},
+    {"cancel", CMD_FLAG, 0, 0, IN_BALANCE, NULL, NULL,
+	"Take back all moves that are under way, whoever began them, and all throttles of replication."},
+    {"only", CMD_TEXT, 0, 0, IN_DOCTOR, "CHECK,...", NULL, "Only these checks, of:"
+#define CHECK(name, text) " " #name
+#include "src/cmd/doctor.tbl"
+#undef CHECK
+	"."},
+    {"skip", CMD_TEXT, 0, 0, IN_DOCTOR, "CHECK,...", NULL, "All checks but these."},
+    {"stuck", CMD_INT, 0, 0, IN_DOCTOR, "SECONDS", "300",
+	"How long a record may wait for a group that stands still, and a transaction be open."},
 };
 
 static int
@@ -127,11 +150,22 @@ about_one(const struct cmd_args *a)
 		return cmd_usage(a, "argument ID is required");
 	if (!rk_str_int(rk_str_of(a->rest[0]), &id) || id < 0 || id != (int32_t)id)
 		return cmd_usage(a, "argument ID: a broker's number is meant");
+	return a->act == ACT_DRAIN ? cmd_cluster_drain(a, (int32_t)id)
+				   : cmd_cluster_can_stop(a, (int32_t)id);
+}
+
+/* The actions that Kafka's command does not have. */
+static int
+day_two(const struct cmd_args *a)
+{
 	if (cmd_given(a, "bootstrap-controller"))
 		return cmd_usage(
 		    a, "argument --bootstrap-controller/-C: brokers are asked (--bootstrap-server)");
-	return a->act == ACT_DRAIN ? cmd_cluster_drain(a, (int32_t)id)
-				   : cmd_cluster_can_stop(a, (int32_t)id);
+	if (cmd_number(a, "sample", 0) < 0 || cmd_number(a, "sample", 0) > 3600)
+		return cmd_usage(a, "argument --sample: 0 to 3600");
+	if (cmd_number(a, "tolerance", 1) < 1 || cmd_number(a, "tolerance", 1) > 100)
+		return cmd_usage(a, "argument --tolerance: 1 to 100");
+	return a->act == ACT_BALANCE ? cmd_cluster_balance(a) : a->act == ACT_DOCTOR ? cmd_cluster_doctor(a) : about_one(a);
 }
 
 static int
@@ -155,8 +189,8 @@ run(struct cmd_args *a)
 	}
 	if (cmd_given(a, "config") && cmd_given(a, "command-config"))
 		return cmd_say("--config and --command-config cannot be specified together.");
-	if (one)
-		return about_one(a);
+	if (a->act >= ACT_DRAIN)
+		return day_two(a);
 	if ((a->act == ACT_UNREGISTER || a->act == ACT_UNREGISTER_CONTROLLER) && !cmd_given(a, "id"))
 		return cmd_usage(a, "argument --id/-i is required");
 	if (a->act == ACT_ENDPOINTS && controllers && cmd_given(a, "include-fenced-brokers"))
@@ -180,13 +214,22 @@ const struct cmd_spec cmd_cluster_spec = {
     .opt = opts,
     .count = rk_countof(opts),
     .act = acts,
-    .summary = "Shows the cluster's id and endpoints; drains, checks and unregisters brokers.",
+    .summary = "Shows the cluster's id and endpoints, finds what is wrong, balances, drains and unregisters.",
     .about = "Asks brokers (--bootstrap-server) or controllers (--bootstrap-controller).\n.PP\n"
-	     "drain and can-stop are not in Kafka's command. To take broker 3 out for good: drain 3 "
+	     "drain, can-stop, balance and doctor are not in Kafka's command; they work against its brokers, too.\n.PP\n"
+	     "To take broker 3 out for good: drain 3 "
 	     "--wait; can-stop 3; stop it; unregister --id 3. For a while: can-stop 3, stop it, "
 	     "start it, and wait until can-stop says 0 for the next one. While a broker is drained "
 	     "its directories are cordoned, so that no new partition is placed on it; drain 3 "
-	     "--undo --wait brings everything back.",
+	     "--undo --wait brings everything back.\n.PP\n"
+	     "balance moves a few partitions at a time. A signal takes those back that are under way and removes the "
+	     "throttle; the same command goes on from there.\n.PP\n"
+	     "doctor changes nothing. It prints each finding with what mends it, and on standard error what it could not "
+	     "look at. Its checks:"
+#define CHECK(name, text) "\n.PP\n" #name ": " text
+#include "src/cmd/doctor.tbl"
+#undef CHECK
+	,
     .help_exit = 1,
     .bare_exit = 1,
     .run = run,

@@ -7,7 +7,7 @@
 #include "protocol/gen/describe_quorum.h"
 #include "src/cmd/drain.h"
 
-enum { SHOWN = 20, BEHIND_MS = 10000 };
+enum { SHOWN = 20 };
 
 bool
 cmd_cluster_nodes(struct cmd_client *c, struct cmd_node **nodes, uint32_t *count)
@@ -94,7 +94,7 @@ quorum(struct cmd_client *c, int32_t id)
 	for (int32_t i = 0; i < voters; i++)
 		now = rk_max(now, q->current_voters.at[i].last_caught_up_timestamp);
 	for (int32_t i = 0; i < voters; i++) {
-		bool late = now - q->current_voters.at[i].last_caught_up_timestamp > BEHIND_MS;
+		bool late = now - q->current_voters.at[i].last_caught_up_timestamp > CMD_BEHIND_MS;
 		voter = voter || q->current_voters.at[i].replica_id == id;
 		good += q->current_voters.at[i].replica_id != id && !late;
 	}

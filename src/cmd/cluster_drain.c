@@ -1,27 +1,26 @@
 /* cluster_drain.c - rookery cluster drain: moves replicas and leaderships away from a broker, and
  * back.
  *
- * Each replica on the broker goes to the broker with the fewest, racks apart where there are racks.
+ * Each replica on the broker goes where it weighs least by bytes, rate and number, racks apart (even.h).
  * Where no other broker is left to hold it, it stays, but another replica is put first and leads.
  * What was before is kept in a file in Kafka's own form: the way back, for --undo or for
  * reassign-partitions. */
 #include <unistd.h>
 #include "src/cmd/drain.h"
-#include "src/cmd/seats.h"
+#include "src/cmd/layout.h"
 
-enum { HEARD_MS = 15000 };
+enum { HEARD_MS = 15000, SAMPLE_S = 2, PAGE = 2000 };
 
 struct drain {
 	struct cmd_reassign r;
 	int32_t id;
 	const char *path; /* the way back */
-	struct cmd_node *node;
-	uint32_t nodes;
+	struct cmd_survey two[2], *s;
+	struct cmd_even e;
 	bool fenced; /* the broker itself */
 	bool opened; /* its directories, just now */
-	struct cmd_seat *seat;
 	struct cmd_move *before; /* what r.move changes, as it was */
-	uint32_t leads, replicas, leaving, stays, stuck;
+	uint32_t leads, replicas, leaving, stays, full, stuck;
 	int64_t bytes;
 };
 
@@ -32,130 +31,94 @@ no(struct drain *d)
 }
 
 static int
-gather(struct drain *d)
+gather(struct drain *d, int64_t seconds)
 {
-	struct cmd_client *c = &d->r.c;
-	const struct cmd_node *self;
-	struct rk_str *name;
-	uint32_t names;
+	const struct cmd_site *self;
 
-	if (!cmd_client_brokers(c) || !cmd_cluster_nodes(c, &d->node, &d->nodes)
-	    || !cmd_view_names(c, &name, &names)
-	    || !cmd_view_topics(&d->r.view, c, name, names, 2000)
-	    || !cmd_admin_moves(c, &d->r.now, &d->r.nows))
-		return no(d);
-	cmd_moves_mark(d->r.now, d->r.nows, &d->r.view);
-	if ((self = cmd_cluster_node(d->r.a, d->node, d->nodes, d->id)) == NULL)
+	if (!cmd_survey_twice(d->two, d->r.a, seconds, NULL, NULL))
 		return 1;
+	if (d->s->no_moves != NULL)
+		return cmd_fail(d->r.a, "%s", d->s->no_moves);
+	if ((self = cmd_survey_site(d->s, d->id)) == NULL)
+		return cmd_cluster_node(d->r.a, NULL, 0, d->id) == NULL;
 	d->fenced = self->fenced;
-	return 0;
+	d->r.view = d->s->view; /* both stay the survey's */
+	d->r.now = d->s->move;
+	d->r.nows = d->s->moves;
+	/* Of a broker that does not answer the sizes are not known, and it is given nothing. */
+	for (uint32_t i = 0; i < d->s->sites; i++)
+		if (d->s->site[i].why != NULL)
+			cmd_fail(d->r.a, "%s", d->s->site[i].why);
+	return cmd_client_reopen(&d->r.c, cmd_text(d->r.a, "bootstrap-server")) ? 0 : no(d);
 }
 
-/* What lies where, and how much each broker has. */
-static void
-weigh(struct drain *d)
-{
-	struct cmd_client *c = &d->r.c;
-
-	d->seat = rk_arena_get(&c->arena, d->nodes, sizeof *d->seat);
-	for (uint32_t i = 0; i < d->nodes; i++)
-		d->seat[i] = (struct cmd_seat){d->node[i].id, d->node[i].rack,
-		    d->node[i].id != d->id && !d->node[i].fenced, 0, 0};
-	/* Of a broker that does not answer the sizes are not known. */
-	for (uint32_t i = 0; i < c->brokers; i++)
-		if (!cmd_view_places(&d->r.places, c, c->broker[i].id))
-			cmd_fail(d->r.a, "%s", c->why);
-	for (uint32_t i = 0; i < d->r.view.topics; i++)
-		for (uint32_t k = 0; k < d->r.view.topic[i].parts; k++) {
-			struct cmd_part *p = &d->r.view.topic[i].part[k];
-			struct cmd_seat *l = cmd_seat_of(d->seat, d->nodes, p->leader);
-			if (l != NULL)
-				l->leaders++;
-			for (int32_t n = 0; n < p->replicas.len; n++) {
-				struct cmd_seat *s =
-				    cmd_seat_of(d->seat, d->nodes, p->replicas.at[n]);
-				if (s != NULL && !cmd_ids_has(p->removing, s->id))
-					s->replicas++;
-			}
-		}
-}
-
-/* Where the partition shall be: in place of the broker another one, or the broker at the end. False:
- * nothing changes. */
+/* Nobody is there to copy from: a dead broker has the only good replica. */
 static bool
-plan_one(struct drain *d, const struct cmd_part *p, struct cmd_ids *to)
+is_stuck(const struct drain *d, const struct cmd_part *p)
 {
-	*to = cmd_ids_without(&d->r.c.arena, p->replicas, p->removing);
-	int32_t *id = (int32_t *)(uintptr_t)to->at, n = to->len; /* a list of our own */
-	bool first = n > 0 && id[0] == d->id;
-
-	if (!cmd_ids_has(*to, d->id)) {
-		d->leaving++; /* on its way already, from an earlier drain */
-		return true;
-	}
-	struct cmd_seat *s = cmd_seat_pick(d->seat, d->nodes, *to);
-	for (int32_t i = 0; i < n; i++)
-		if (id[i] == d->id) {
-			memmove(&id[i], &id[i + 1], (size_t)(n - 1 - i) * sizeof *id);
-			id[n - 1] = s == NULL ? d->id : s->id;
-			break;
-		}
-	if (s != NULL)
-		s->replicas++;
-	if (first)
-		cmd_seat_lead(d->seat, d->nodes, id, s == NULL ? n - 1 : n);
-	d->leaving += s != NULL;
-	d->stays += s == NULL;
-	return s != NULL || first;
+	return d->fenced && p->leader < 0;
 }
 
-static int64_t
-size_of(struct drain *d, struct rk_str topic, const struct cmd_part *p)
+/* Whether a broker could have had a replica of it, but for its disk. */
+static bool
+lacks_room(const struct cmd_even *e, const struct cmd_even_part *p)
 {
-	const struct cmd_place *at =
-	    cmd_place_find(&d->r.places, p->leader, topic, p->index, false);
+	for (int32_t b = 0; b < (int32_t)e->brokers; b++)
+		if (e->broker[b].open && !cmd_ids_has((struct cmd_ids){p->at, p->len}, b))
+			return true;
+	return false;
+}
 
-	if (at == NULL)
-		at = cmd_place_find(&d->r.places, d->id, topic, p->index, false);
-	return at == NULL ? 0 : at->size;
+/* Partition i has a replica on the broker. */
+static void
+plan_one(struct drain *d, uint32_t i)
+{
+	struct cmd_reassign *r = &d->r;
+	const struct cmd_log *l = &d->s->log[i];
+	const struct cmd_even_part *p = &d->e.part[i];
+	struct cmd_ids to = cmd_layout_ids(&d->e, d->s, i);
+	bool stays = cmd_ids_has(to, d->id);
+
+	d->leaving += !stays; /* some are on their way already, from an earlier drain */
+	d->bytes += stays ? 0 : p->bytes;
+	*(stays && lacks_room(&d->e, p) ? &d->full : &d->stays) += stays;
+	if (stays && !cmd_even_changes(p))
+		return;
+	d->before[r->moves] = (struct cmd_move){.topic = l->topic->name,
+	    .partition = l->part->index,
+	    .to = cmd_ids_without(&r->c.arena, l->part->replicas, l->part->adding)};
+	r->move[r->moves++] = (struct cmd_move){.topic = l->topic->name, .partition = l->part->index, .to = to};
+	if (r->topics == 0 || !rk_str_eq(r->topic[r->topics - 1], l->topic->name))
+		r->topic[r->topics++] = l->topic->name;
 }
 
 static void
 plan(struct drain *d)
 {
 	struct cmd_reassign *r = &d->r;
-	uint32_t all = 0;
+	struct cmd_survey *s = d->s;
 
-	for (uint32_t i = 0; i < r->view.topics; i++)
-		all += r->view.topic[i].parts;
-	r->move = rk_arena_get(&r->c.arena, all, sizeof *r->move);
-	d->before = rk_arena_get(&r->c.arena, all, sizeof *d->before);
-	r->topic = rk_arena_get(&r->c.arena, r->view.topics, sizeof *r->topic);
-	for (uint32_t i = 0; i < r->view.topics; i++)
-		for (uint32_t k = 0; k < r->view.topic[i].parts; k++) {
-			struct cmd_topic *t = &r->view.topic[i];
-			struct cmd_part *p = &t->part[k];
-			struct cmd_ids to;
-			d->leads += p->leader == d->id;
-			if (!cmd_ids_has(p->replicas, d->id))
-				continue;
-			d->replicas++;
-			/* Nobody is there to copy from: a dead broker has the only good replica. */
-			if (d->fenced && p->leader < 0) {
-				d->stuck++;
-				continue;
-			}
-			if (!plan_one(d, p, &to))
-				continue;
-			d->bytes += cmd_ids_has(to, d->id) ? 0 : size_of(d, t->name, p);
-			d->before[r->moves] = (struct cmd_move){.topic = t->name,
-			    .partition = p->index,
-			    .to = cmd_ids_without(&r->c.arena, p->replicas, p->adding)};
-			r->move[r->moves++] =
-			    (struct cmd_move){.topic = t->name, .partition = p->index, .to = to};
-			if (r->topics == 0 || !rk_str_eq(r->topic[r->topics - 1], t->name))
-				r->topic[r->topics++] = t->name;
-		}
+	cmd_layout_of(&d->e, s, CMD_BALANCE_PERCENT);
+	struct cmd_even_broker *self = &d->e.broker[cmd_survey_site(s, d->id) - s->site];
+	self->open = false;
+	self->leaving = d->e.only_leaving = true;
+	for (uint32_t i = 0; i < s->logs; i++)
+		d->e.part[i].fixed = !cmd_ids_has(s->log[i].part->replicas, d->id) || is_stuck(d, s->log[i].part);
+	cmd_even_plan(&d->e);
+	r->move = rk_arena_get(&r->c.arena, s->logs, sizeof *r->move);
+	d->before = rk_arena_get(&r->c.arena, s->logs, sizeof *d->before);
+	r->topic = rk_arena_get(&r->c.arena, s->view.topics, sizeof *r->topic);
+	for (uint32_t i = 0; i < s->logs; i++) {
+		const struct cmd_part *p = s->log[i].part;
+		if (!cmd_ids_has(p->replicas, d->id))
+			continue;
+		d->replicas++;
+		d->leads += p->leader == d->id;
+		if (is_stuck(d, p))
+			d->stuck++;
+		else
+			plan_one(d, i);
+	}
 }
 
 static void
@@ -168,16 +131,20 @@ tell(struct drain *d)
 	    d->fenced ? ", which is not there," : "", d->replicas, d->leads);
 	if (d->leaving > 0)
 		printf("%u replicas (%s) go to other brokers:", d->leaving, cmd_bytes(d->bytes, size));
-	for (uint32_t i = 0; d->leaving > 0 && i < d->nodes; i++) {
+	for (uint32_t i = 0; d->leaving > 0 && i < d->s->sites; i++) {
 		uint32_t n = 0;
 		for (uint32_t k = 0; k < r->moves; k++)
-			n += cmd_ids_has(r->move[k].to, d->node[i].id)
-			     && !cmd_ids_has(d->before[k].to, d->node[i].id);
+			n += cmd_ids_has(r->move[k].to, d->s->site[i].id)
+			     && !cmd_ids_has(d->before[k].to, d->s->site[i].id);
 		if (n > 0)
-			printf(" %u to %d;", n, d->node[i].id);
+			printf(" %u to %d;", n, d->s->site[i].id);
 	}
 	if (d->leaving > 0)
 		putchar('\n');
+	if (d->leaving > 0)
+		cmd_layout_print(&d->e, d->s);
+	if (d->full > 0)
+		printf("%u replicas stay because no other broker has room for them: add a disk or a broker.\n", d->full);
 	if (d->stays > 0)
 		printf("%u replicas stay: every other broker that is there has one already. Others "
 		       "lead them; what min.insync.replicas asks for is to be looked at before it "
@@ -254,19 +221,34 @@ unheard(const struct drain *d)
 	return false;
 }
 
+/* A controller takes 10,000 changes of one request. */
+static bool
+ask(struct cmd_reassign *r, bool elect)
+{
+	struct cmd_elected *e;
+	uint32_t n;
+
+	for (uint32_t i = 0; i < r->moves; i += PAGE) {
+		uint32_t count = (uint32_t)rk_min(r->moves - i, PAGE);
+		if (elect ? !cmd_admin_elect(&r->c, 0, r->move + i, (int32_t)count, &e, &n)
+			  : !cmd_admin_reassign(&r->c, r->move + i, count, true))
+			return false;
+	}
+	return true;
+}
+
 static int
 start(struct drain *d)
 {
 	struct cmd_reassign *r = &d->r;
 	int64_t until = cmd_now_ms() + HEARD_MS;
-	struct cmd_elected *e;
-	uint32_t bad = 0, n;
+	uint32_t bad = 0;
 
-	if (!cmd_admin_reassign(&r->c, r->move, r->moves, true))
+	if (!ask(r, false))
 		return no(d);
 	while (unheard(d) && cmd_now_ms() < until) {
 		nanosleep(&(struct timespec){.tv_nsec = 300000000}, NULL);
-		if (!cmd_admin_reassign(&r->c, r->move, r->moves, true))
+		if (!ask(r, false))
 			return no(d);
 	}
 	for (uint32_t i = 0; i < r->moves; i++) {
@@ -281,7 +263,7 @@ start(struct drain *d)
 				      "rookery cluster drain %d --undo)",
 		    bad, r->moves, d->id);
 	/* Who moves is led by another when the move is done; who stays is led by another now. */
-	if (!cmd_admin_elect(&r->c, 0, r->move, (int32_t)r->moves, &e, &n))
+	if (!ask(r, true))
 		return no(d);
 	return 0;
 }
@@ -295,11 +277,11 @@ go(struct drain *d)
 
 	if (rc != 0)
 		return rc;
-	if (rate >= 0 && (rc = cmd_reassign_throttle(r, rate)) != 0)
-		return rc;
+	if (rate >= 0 && !cmd_reassign_throttle(r, rate, true))
+		return no(d);
 	/* The controller refuses a cordoned broker even where it has a replica already, which stays but leads no more:
 	 * so it is cordoned last, and opened first where an earlier drain has cordoned it. */
-	if (d->stays > 0)
+	if (d->stays + d->full > 0)
 		cordon(d, false);
 	rc = start(d);
 	cordon(d, true);
@@ -310,33 +292,54 @@ go(struct drain *d)
 	return 0;
 }
 
+/* Until the moves are done and the broker id leads none of them. */
+static int
+watch(struct cmd_reassign *r, int32_t id)
+{
+	struct cmd_watch w = {.id = id};
+	enum cmd_waited how = cmd_moves_watch(r, &w);
+
+	cmd_watch_end(&w);
+	if (how == CMD_GAVE_UP)
+		return 1;
+	/* Also the throttle of an earlier run, which was broken off or did not wait. */
+	return cmd_moves_unthrottle(r->a, r->topic, cmd_given(r->a, "throttle") ? r->topics : 0, false) != 0
+	       || how != CMD_THERE;
+}
+
 static int
 drain(struct drain *d)
 {
 	struct cmd_reassign *r = &d->r;
-	int rc = gather(d);
+	int64_t rate = cmd_number(r->a, "throttle", -1);
+	int rc = gather(d, SAMPLE_S);
 
 	if (rc != 0)
 		return rc;
-	weigh(d);
 	plan(d);
 	tell(d);
-	if (cmd_given(r->a, "dry-run")) {
+	if (cmd_given(r->a, "dry-run"))
 		cmd_reassign_json(r, stdout, r->move, r->moves, false);
+	fflush(stdout);
+	if (rate >= 0 && !cmd_layout_passes(&d->e, d->s, r->a, rate))
+		return 1;
+	if (cmd_given(r->a, "dry-run"))
 		return 0;
-	}
-	if (r->moves > 0)
-		rc = go(d);
-	if (rc != 0)
+	if (r->moves > 0 && (rc = go(d)) != 0) {
+		if (rate >= 0) /* if no move has begun */
+			(void)cmd_moves_unthrottle(r->a, r->topic, r->topics, false);
 		return rc;
-	if (cmd_given(r->a, "wait"))
-		rc = cmd_drain_watch(r, d->id, false);
-	else if (r->moves > 0)
-		printf("It goes on by itself; rookery cluster drain %d --wait shows how far it is.\n",
-		    d->id);
-	if (rc == 0 && r->moves > 0 && cmd_given(r->a, "wait") && cmd_number(r->a, "throttle", -1) >= 0)
-		rc = cmd_reassign_unthrottle(r);
-	return rc;
+	}
+	if (!cmd_given(r->a, "wait")) {
+		if (r->moves > 0)
+			printf("It goes on by itself; rookery cluster drain %d --wait shows how far it is%s.\n", d->id,
+			    rate < 0 ? "" : ", and takes the throttle away at the end");
+		return d->full > 0;
+	}
+	if ((rc = watch(r, d->id)) != 0 || d->full > 0)
+		return 1;
+	printf("Broker %d is drained; rookery cluster can-stop %d tells whether it may be stopped.\n", d->id, d->id);
+	return 0;
 }
 
 /* Topics that were deleted meanwhile are left out. */
@@ -361,7 +364,7 @@ undo(struct drain *d)
 	if (access(d->path, R_OK) != 0)
 		return cmd_fail(r->a, "%s: %s; the drain that is to be undone wrote it (--save)",
 		    d->path, strerror(errno));
-	if ((rc = cmd_reassign_read(r, d->path, cmd_reassign_parse)) != 0 || (rc = gather(d)) != 0)
+	if ((rc = cmd_reassign_read(r, d->path, cmd_reassign_parse)) != 0 || (rc = gather(d, 0)) != 0)
 		return rc;
 	r->moves = still_there(r);
 	printf("%u partitions go back to where %s says they were.\n", r->moves, d->path);
@@ -370,8 +373,8 @@ undo(struct drain *d)
 		return 0;
 	}
 	cordon(d, false);
-	if (r->moves > 0 && rate >= 0 && (rc = cmd_reassign_throttle(r, rate)) != 0)
-		return rc;
+	if (r->moves > 0 && rate >= 0 && !cmd_reassign_throttle(r, rate, true))
+		return no(d);
 	if (r->moves > 0 && (rc = start(d)) != 0)
 		return rc;
 	if (!cmd_given(r->a, "wait")) {
@@ -380,14 +383,10 @@ undo(struct drain *d)
 		    d->id);
 		return 0;
 	}
-	if ((rc = cmd_drain_watch(r, d->id, true)) != 0)
+	if ((rc = watch(r, -1)) != 0)
 		return rc;
-	struct cmd_elected *e;
-	uint32_t n;
-	if (r->moves > 0 && !cmd_admin_elect(&r->c, 0, r->move, (int32_t)r->moves, &e, &n))
+	if (!ask(r, true))
 		return no(d);
-	if (r->moves > 0 && rate >= 0 && (rc = cmd_reassign_unthrottle(r)) != 0)
-		return rc;
 	if (unlink(d->path) != 0)
 		return cmd_fail(r->a, "%s cannot be taken away: %s", d->path, strerror(errno));
 	printf("Broker %d has its replicas and leaderships back.\n", d->id);
@@ -402,6 +401,7 @@ cmd_cluster_drain(const struct cmd_args *a, int32_t id)
 
 	d->r.a = a;
 	d->id = id;
+	d->s = &d->two[1];
 	if (cmd_client_start(&d->r.c, a)) {
 		d->path = cmd_text(a, "save");
 		if (d->path == NULL)
@@ -409,8 +409,8 @@ cmd_cluster_drain(const struct cmd_args *a, int32_t id)
 		rc = cmd_given(a, "undo") ? undo(d) : drain(d);
 		cmd_client_close(&d->r.c);
 	}
-	cmd_view_free(&d->r.view);
-	cmd_places_free(&d->r.places);
+	cmd_survey_free(&d->two[0]);
+	cmd_survey_free(&d->two[1]);
 	cmd_read_free(&d->r.json);
 	rk_mem_put(d);
 	return rc;

@@ -172,6 +172,13 @@ bool
 cmd_group_list(struct cmd_client *c, const char *states, const char *types,
     struct cmd_listed **list, uint32_t *count)
 {
+	return cmd_client_brokers(c) && cmd_group_list_known(c, states, types, list, count);
+}
+
+bool
+cmd_group_list_known(struct cmd_client *c, const char *states, const char *types,
+    struct cmd_listed **list, uint32_t *count)
+{
 	struct kp_list_groups_req req;
 	struct kp_list_groups_res *res;
 	uint32_t n = 0;
@@ -179,8 +186,6 @@ cmd_group_list(struct cmd_client *c, const char *states, const char *types,
 	kp_defaults(kp_api(KP_LIST_GROUPS)->req, &req);
 	req.states_filter.at = filter(c, states, &req.states_filter.len);
 	req.types_filter.at = filter(c, types, &req.types_filter.len);
-	if (!cmd_client_brokers(c))
-		return false;
 	res = rk_arena_get(&c->arena, c->brokers, sizeof *res);
 	for (uint32_t b = 0; b < c->brokers; b++) {
 		do {

@@ -55,6 +55,9 @@ struct cmd_listed {
 /* All groups of all brokers, by id; filters: commas mean "or", NULL or nothing: all. */
 rk_must_use bool cmd_group_list(
     struct cmd_client *, const char *states, const char *types, struct cmd_listed **, uint32_t *);
+/* The same of the brokers that the client knows already. */
+rk_must_use bool cmd_group_list_known(
+    struct cmd_client *, const char *states, const char *types, struct cmd_listed **, uint32_t *);
 /* The broker that coordinates a group (type 0) or a transactional id (1). */
 rk_must_use bool cmd_coordinator(
     struct cmd_client *, int8_t type, struct rk_str key, int32_t *node);

@@ -54,6 +54,12 @@ rk_must_use bool cmd_sources_find(const struct cmd_args *, struct cmd_sources *)
 /* Which of a broker's rookery.http.listeners can be reached where its clients reach it, at host: "HOST:PORT". False:
  * to says why none can. */
 rk_must_use bool cmd_source_of(struct rk_str listeners, struct rk_str host, char *to, size_t size);
+/* Where that is, by the broker's own configs; and all that it answers of the names that every node has; the
+ * caller frees that. False, NULL: why tells. */
+struct cmd_client;
+struct cmd_broker;
+rk_must_use bool cmd_source_find(struct cmd_client *, const struct cmd_broker *, struct cmd_source *);
+char *cmd_source_get(struct cmd_source *, size_t *len);
 /* Asks each of them, and now and then the cluster for new ones; returns how many answered. */
 uint32_t cmd_sources_look(struct cmd_sources *);
 void cmd_sources_free(struct cmd_sources *);

@@ -92,9 +92,8 @@ cmd_source_of(struct rk_str listeners, struct rk_str host, char *to, size_t size
 	return found;
 }
 
-/* What the broker's own configs say. */
-static void
-ask_broker(struct cmd_client *c, const struct cmd_broker *b, struct cmd_source *s)
+bool
+cmd_source_find(struct cmd_client *c, const struct cmd_broker *b, struct cmd_source *s)
 {
 	struct rk_str name = rk_str_of(key), value = rk_lit("");
 	struct kp_describe_configs_req_resources r = {.resource_type = BROKER_RESOURCE,
@@ -108,13 +107,15 @@ ask_broker(struct cmd_client *c, const struct cmd_broker *b, struct cmd_source *
 	req.resources.len = 1;
 	if (!cmd_client_call(c, b->id, KP_DESCRIBE_CONFIGS, &req, &res) || res.results.len != 1
 	    || !cmd_client_good(c, res.results.at[0].error_code, res.results.at[0].error_message)) {
-		fails(s, "broker %" PRId32 "'s configs: %s", b->id, c->why);
-		return;
+		fails(s, "its configs are not told: %s", c->why);
+		return false;
 	}
 	if (res.results.at[0].configs.len == 1)
 		value = res.results.at[0].configs.at[0].value;
-	if (!cmd_source_of(value, b->host, at, sizeof at) || !read_address(s, at))
-		fails(s, "broker %" PRId32 " does not tell who uses it: %s", b->id, at);
+	if (cmd_source_of(value, b->host, at, sizeof at) && read_address(s, at))
+		return true;
+	fails(s, "%s", at);
+	return false;
 }
 
 /* All that are registered. False: the client tells. */
@@ -132,8 +133,9 @@ ask_cluster(struct cmd_client *c, struct cmd_sources *to)
 		s->broker = node[i].id;
 		if (b == NULL)
 			fails(s, "broker %" PRId32 " is down", s->broker);
-		else
-			ask_broker(c, b, s);
+		else if (!cmd_source_find(c, b, s))
+			fails(s, "broker %" PRId32 " does not tell who uses it: %s", b->id,
+			    rk_arena_print(&c->arena, "%s", s->why).at);
 	}
 	return true;
 }
@@ -216,29 +218,39 @@ hear(struct cmd_wire *w, int64_t until_ms, size_t *len)
 	return NULL;
 }
 
+char *
+cmd_source_get(struct cmd_source *s, size_t *len)
+{
+	int64_t time_ms = s->why[0] == 0 ? TIME_MS : LATE_MS, until = cmd_now_ms() + time_ms;
+	struct cmd_wire w;
+	char ask[400];
+	int gai;
+
+	if (!cmd_wire_dial(&w, s->host, s->port, time_ms, &gai)) {
+		fails(s, "%s: %s", s->name, gai != 0 ? "no such host" : strerror(errno));
+		return NULL;
+	}
+	snprintf(ask, sizeof ask, "GET /metrics?names=jmx HTTP/1.0\r\nHost: %s\r\n\r\n", s->name);
+	char *text = cmd_wire_send(&w, ask, strlen(ask), until) ? hear(&w, until, len) : NULL;
+	int err = errno;
+	cmd_wire_close(&w);
+	if (text == NULL)
+		fails(s, "%s: %s", s->name, err == 0 ? "it hung up" : strerror(err));
+	return text;
+}
+
 static void
 look(struct cmd_source *s)
 {
 	static const char off[] = "The numbers come from /metrics, which a broker has when its rookery.http.listeners is set "
 				  "(say, to 127.0.0.1:9644); name that address with --metrics";
-	int64_t time_ms = s->why[0] == 0 ? TIME_MS : LATE_MS, until = cmd_now_ms() + time_ms;
-	struct cmd_wire w;
-	char ask[400];
 	size_t len;
-	int gai;
 
 	if (s->port[0] == 0)
 		return;
-	if (!cmd_wire_dial(&w, s->host, s->port, time_ms, &gai)) {
-		fails(s, "%s: %s. %s", s->name, gai != 0 ? "no such host" : strerror(errno), off);
-		return;
-	}
-	snprintf(ask, sizeof ask, "GET /metrics HTTP/1.0\r\nHost: %s\r\n\r\n", s->name);
-	char *text = cmd_wire_send(&w, ask, strlen(ask), until) ? hear(&w, until, &len) : NULL;
-	int err = errno;
-	cmd_wire_close(&w);
+	char *text = cmd_source_get(s, &len);
 	if (text == NULL)
-		fails(s, "%s: %s. %s", s->name, err == 0 ? "it hung up" : strerror(err), off);
+		snprintf(s->why + strlen(s->why), sizeof s->why - strlen(s->why), ". %s", off);
 	else if (strncmp(text, "HTTP/1.", 7) != 0 || !cmd_usage_read(&s->usage, (struct rk_str){text, (int32_t)len}))
 		fails(s, "%s answers, but not with a rookery broker's numbers. %s", s->name, off);
 	else {

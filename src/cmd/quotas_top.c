@@ -1,15 +1,10 @@
-/* quotas_top.c - rookery quotas top: who uses what right now, from what brokers tell (quotas_ask.c), look after look.
- *
- * A terminal has one screen that is drawn anew each time, never more than fits, and takes keys; everything else gets
- * whole numbers, table after table. */
-#include <poll.h>
-#include <signal.h>
-#include <sys/ioctl.h>
-#include <termios.h>
+/* quotas_top.c - rookery quotas top: who uses what right now, from what brokers tell (quotas_ask.c), look after
+ * look. */
 #include "src/cmd/drain.h"
 #include "src/cmd/quotas.h"
+#include "src/cmd/screen.h"
 
-enum { WIDE = 12, TIGHT = 8, TIGHT_BELOW = 70, LINE_MAX_BYTES = 1024 };
+enum { WIDE = 12, TIGHT = 8, TIGHT_BELOW = 70 };
 
 struct shown {
 	struct rk_str name;
@@ -28,23 +23,13 @@ struct top {
 	int only;      /* -1: all kinds */
 	int64_t most;  /* rows of a kind */
 	uint32_t good; /* brokers that answered */
-	bool terminal;
-	int columns, lines; /* that are left */
+	struct cmd_screen screen;
 };
 
 static const char *const kinds[] = {"principal", "client", "topic"};
 static const char *const heads[] = {"PRINCIPAL", "CLIENT ID", "TOPIC"};
 static const char *const orders[] = {"requests", "received", "sent", "bytes"};
 static int order;
-
-static int
-word_of(const char *word, const char *const *list, int count)
-{
-	for (int i = 0; i < count; i++)
-		if (strcmp(word, list[i]) == 0)
-			return i;
-	return -1;
-}
 
 /* --- what there is to show */
 
@@ -105,75 +90,23 @@ is_shown(const struct top *t, int by)
 	return t->only < 0 || t->only == by;
 }
 
-/* Shares the lines of a screen: the longest table gives first. */
-static void
-fit(struct top *t)
-{
-	for (;;) {
-		struct table *longest = NULL;
-		int64_t all = -1; /* there is a line between two tables */
-		for (int by = 0; by < ACCESS_METERS; by++) {
-			if (!is_shown(t, by))
-				continue;
-			all += t->by[by].most + 2;
-			if (longest == NULL || t->by[by].most >= longest->most)
-				longest = &t->by[by];
-		}
-		if (all <= t->lines || longest->most == 0)
-			return;
-		longest->most--;
-	}
-}
-
 /* --- showing it */
-
-/* A line: on a terminal no longer than it is wide, and none past its end. */
-static void rk_format(2, 3)
-line(struct top *t, const char *fmt, ...)
-{
-	char text[LINE_MAX_BYTES];
-	va_list ap;
-
-	va_start(ap, fmt);
-	int len = rk_min(vsnprintf(text, sizeof text, fmt, ap), (int)sizeof text - 1);
-	va_end(ap);
-	if (!t->terminal) {
-		puts(text);
-		return;
-	}
-	if (t->lines-- <= 0)
-		return;
-	if (len > t->columns)
-		for (len = t->columns; len > 0 && ((uint8_t)text[len] & 0xc0) == 0x80;)
-			len--; /* no half characters */
-	printf("%.*s\033[K\n", len, text);
-}
-
-/* Whole bytes for programs, "12.3 MB" for people. */
-static const char *
-amount(const struct top *t, double v, char to[24])
-{
-	if (t->terminal)
-		return cmd_bytes((int64_t)(v + 0.5), to);
-	snprintf(to, 24, "%.0f", v);
-	return to;
-}
 
 static void
 table(struct top *t, enum access_meter_of by)
 {
 	const struct table *b = &t->by[by];
-	bool tight = t->terminal && t->columns < TIGHT_BELOW;
+	bool tight = t->screen.terminal && t->screen.columns < TIGHT_BELOW;
 	int wide = tight ? TIGHT : WIDE;
 	char in[24], out[24];
 
-	line(t, "%*s %*s %*s %s", wide, tight ? "RECV/s" : "RECEIVED/s", wide, "SENT/s", wide, tight ? "REQ/s" : "REQUESTS/s",
-	    heads[by]);
+	cmd_screen_line(&t->screen, "%*s %*s %*s %s", wide, tight ? "RECV/s" : "RECEIVED/s", wide, "SENT/s",
+	    wide, tight ? "REQ/s" : "REQUESTS/s", heads[by]);
 	for (uint32_t i = 0; i < b->most; i++) {
 		const struct shown *s = &b->row[i];
 		struct rk_str name = s->rest ? rk_lit("(all others)") : s->name.len == 0 ? rk_lit("(no name)") : s->name;
-		line(t, "%*s %*s %*.1f %.*s", wide, amount(t, s->of[1], in), wide, amount(t, s->of[2], out), wide, s->of[0],
-		    name.len, name.at);
+		cmd_screen_line(&t->screen, "%*s %*s %*.1f %.*s", wide, cmd_screen_bytes(&t->screen, s->of[1], in), wide,
+		    cmd_screen_bytes(&t->screen, s->of[2], out), wide, s->of[0], name.len, name.at);
 	}
 }
 
@@ -190,7 +123,7 @@ summary(struct top *t)
 			all[k] += b->row[i].of[k];
 	if (t->good < t->from.count)
 		snprintf(of, sizeof of, " of %u", t->from.count);
-	line(t, "%u%s broker%s: %s/s in, %s/s out, %.0f requests/s, by %s (s: next)", t->good, of,
+	cmd_screen_line(&t->screen, "%u%s broker%s: %s/s in, %s/s out, %.0f requests/s, by %s (s: next)", t->good, of,
 	    t->from.count == 1 ? "" : "s", cmd_bytes((int64_t)all[1], in), cmd_bytes((int64_t)all[2], out), all[0],
 	    orders[order]);
 }
@@ -200,8 +133,8 @@ static void
 tell_troubles(struct top *t)
 {
 	for (uint32_t i = 0; i < t->from.count; i++)
-		if (t->from.at[i].why[0] != 0 && t->terminal)
-			line(t, "%s", t->from.at[i].why);
+		if (t->from.at[i].why[0] != 0 && t->screen.terminal)
+			cmd_screen_line(&t->screen, "%s", t->from.at[i].why);
 		else if (t->from.at[i].why[0] != 0)
 			cmd_fail(t->a, "%s", t->from.at[i].why);
 }
@@ -209,82 +142,41 @@ tell_troubles(struct top *t)
 static void
 show(struct top *t)
 {
-	struct winsize size = {0};
+	uint32_t *rows[ACCESS_METERS];
 	bool first = true;
 
-	for (int by = 0; by < ACCESS_METERS; by++)
+	for (int by = 0; by < ACCESS_METERS; by++) {
 		gather(t, by);
-	if (t->terminal) {
-		bool known = ioctl(STDOUT_FILENO, TIOCGWINSZ, &size) == 0 && size.ws_row > 0 && size.ws_col > 0;
-		t->columns = (known ? size.ws_col : 80) - 1; /* where the rest of a line is cleared */
-		t->lines = (known ? size.ws_row : 24) - 1; /* the cursor's */
-		fputs("\033[H", stdout);
-		summary(t);
+		rows[by] = is_shown(t, by) ? &t->by[by].most : NULL;
 	}
+	cmd_screen_begin(&t->screen);
+	if (t->screen.terminal)
+		summary(t);
 	tell_troubles(t);
-	if (t->terminal)
-		fit(t);
+	cmd_screen_fit(&t->screen, rows, ACCESS_METERS);
 	for (int by = 0; by < ACCESS_METERS; by++)
 		if (is_shown(t, by)) {
 			if (!first)
-				line(t, "%s", "");
+				cmd_screen_line(&t->screen, "%s", "");
 			table(t, by);
 			first = false;
 		}
-	fputs(t->terminal ? "\033[J" : "\n", stdout);
-	fflush(stdout);
-}
-
-/* --- keys */
-
-static struct termios was;
-
-static void
-restore(void)
-{
-	tcsetattr(STDIN_FILENO, TCSANOW, &was);
-}
-
-static void
-stopped(int sig)
-{
-	restore();
-	signal(sig, SIG_DFL);
-	raise(sig);
-}
-
-/* False: there are none. */
-static bool
-take_keys(void)
-{
-	if (!isatty(STDIN_FILENO) || tcgetattr(STDIN_FILENO, &was) != 0)
-		return false;
-	signal(SIGINT, stopped);
-	signal(SIGTERM, stopped);
-	return atexit(restore) == 0;
+	cmd_screen_end(&t->screen);
 }
 
 /* Until it is time for the next look; keys count at once. False: to the end. */
 static bool
-pass(struct top *t, bool keys, int64_t ms)
+pass(struct top *t, int64_t ms)
 {
-	struct pollfd p = {.fd = keys ? STDIN_FILENO : -1, .events = POLLIN};
-	struct termios now = was;
 	int64_t until = cmd_now_ms() + ms;
-	char c;
+	int key;
 
-	now.c_lflag &= ~(tcflag_t)(ECHO | ICANON);
-	if (keys)
-		tcsetattr(STDIN_FILENO, TCSANOW, &now); /* each time: a shell may have stopped us, and gone on with us */
-	while (poll(&p, 1, (int)rk_max(until - cmd_now_ms(), 0)) > 0) {
-		if (read(STDIN_FILENO, &c, 1) != 1 || c == 'q')
-			return false;
-		if (c != 's')
-			continue;
-		order = (order + 1) % (int)rk_countof(orders);
-		show(t);
-	}
-	return true;
+	while ((key = cmd_screen_key(&t->screen, until)) != 0 && key != 'q')
+		if (key == 's') {
+			order = (order + 1) % (int)rk_countof(orders);
+			show(t);
+		}
+	return key == 0;
 }
 
 /* --- the command */
@@ -292,20 +184,15 @@ pass(struct top *t, bool keys, int64_t ms)
 static int
 watch(struct top *t, int64_t every_ms)
 {
-	bool once = cmd_given(t->a, "once"), keys = false;
+	bool once = cmd_given(t->a, "once");
 
 	t->good = cmd_sources_look(&t->from);
 	if (t->good == 0) {
 		tell_troubles(t);
 		return 1;
 	}
-	t->terminal = !once && isatty(STDOUT_FILENO);
-	if (t->terminal) {
-		keys = take_keys();
-		printf("\033[2J\033[HThe first numbers come in %d s.\n", (int)(every_ms / 1000));
-		fflush(stdout);
-	}
-	while (pass(t, keys, every_ms)) {
+	cmd_screen_open(&t->screen, once, every_ms);
+	while (pass(t, every_ms)) {
 		t->good = cmd_sources_look(&t->from);
 		show(t);
 		if (once || ferror(stdout))
@@ -322,9 +209,9 @@ cmd_quotas_top(struct cmd_args *a)
 	int64_t every = cmd_number(a, "interval", 2);
 	int rc = 1;
 
-	if (by != NULL && (t.only = word_of(by, kinds, 3)) < 0)
+	if (by != NULL && (t.only = cmd_word_of(by, kinds, 3)) < 0)
 		return cmd_usage(a, "argument --by: principal, client or topic");
-	if ((order = word_of(cmd_text(a, "sort"), orders, 4)) < 0)
+	if ((order = cmd_word_of(cmd_text(a, "sort"), orders, 4)) < 0)
 		return cmd_usage(a, "argument --sort: bytes, received, sent or requests");
 	if (every < 1 || every > 3600 || t.most < 1)
 		return cmd_usage(a, every < 1 || every > 3600 ? "argument --interval: 1 to 3600" : "argument --rows: 1 or more");

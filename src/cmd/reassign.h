@@ -43,8 +43,8 @@ void cmd_reassign_places(struct cmd_reassign *);
 /* reassign_execute.c */
 int cmd_reassign_execute(struct cmd_reassign *);
 /* Throttles the moves of r (whose topics are described and marked with what is under way) at so many bytes
- * a second. */
-int cmd_reassign_throttle(struct cmd_reassign *, int64_t rate);
+ * a second. living: brokers that are down are passed over. False: the client tells. */
+rk_must_use bool cmd_reassign_throttle(struct cmd_reassign *, int64_t rate, bool living);
 /* The brokers of dir, each once. */
 struct cmd_ids cmd_reassign_dir_brokers(struct cmd_reassign *);
 /* Asks for the directories until timeout_ms have passed; 1 after saying what did not start. */
@@ -53,7 +53,6 @@ int cmd_reassign_dirs(struct cmd_reassign *, struct cmd_dir_move *, uint32_t, in
 /* reassign_verify.c */
 int cmd_reassign_verify(struct cmd_reassign *);
 int cmd_reassign_cancel(struct cmd_reassign *);
-int cmd_reassign_unthrottle(struct cmd_reassign *); /* and says so */
 
 /* reassign_generate.c */
 int cmd_reassign_generate(struct cmd_reassign *);

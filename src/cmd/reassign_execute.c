@@ -84,21 +84,23 @@ throttled(struct cmd_reassign *r, const struct flow *f, uint32_t n, bool to)
 static bool
 throttle_topics(struct cmd_reassign *r, const struct flow *f, uint32_t n)
 {
-	for (uint32_t i = 0, end; i < n; i = end) {
+	struct cmd_change *change = rk_arena_get(&r->c.arena, n, sizeof *change);
+	struct cmd_set *set = rk_arena_get(&r->c.arena, 2 * (size_t)n, sizeof *set);
+	uint32_t changes = 0;
+
+	for (uint32_t i = 0, end; i < n; i = end, set += 2) {
 		for (end = i + 1; end < n && rk_str_eq(f[end].topic, f[i].topic);)
 			end++;
 		const char *from = throttled(r, &f[i], end - i, false),
 			   *to = throttled(r, &f[i], end - i, true);
-		struct cmd_set set[] = {{"leader.replication.throttled.replicas", from},
-		    {"follower.replication.throttled.replicas", to}};
+		set[0] = (struct cmd_set){"leader.replication.throttled.replicas", from};
+		set[1] = (struct cmd_set){"follower.replication.throttled.replicas", to};
 		/* An empty list is not written. */
 		uint32_t first = *from == 0, count = (*from != 0) + (*to != 0);
-		if (count > 0
-		    && !cmd_admin_config(&r->c, CMD_DECIDER, CMD_TOPIC_CONFIG,
-			rk_arena_str(&r->c.arena, f[i].topic).at, set + first, count))
-			return false;
+		if (count > 0)
+			change[changes++] = (struct cmd_change){f[i].topic, set + first, count};
 	}
-	return true;
+	return cmd_admin_topics(&r->c, change, changes);
 }
 
 static bool
@@ -112,12 +114,23 @@ throttle_brokers(
 	return true;
 }
 
-int
-cmd_reassign_throttle(struct cmd_reassign *r, int64_t rate)
+/* Metadata will not do for that: it names a broker that has just gone for a while longer. */
+static bool
+lives(const struct kp_describe_cluster_res *res, int32_t id)
+{
+	for (int32_t i = 0; i < res->brokers.len; i++)
+		if (res->brokers.at[i].broker_id == id)
+			return true;
+	return false;
+}
+
+bool
+cmd_reassign_throttle(struct cmd_reassign *r, int64_t rate, bool living)
 {
 	const char *text = rk_arena_print(&r->c.arena, "%" PRId64, rate).at;
 	struct cmd_set set[] = {
 	    {"leader.replication.throttled.rate", text}, {"follower.replication.throttled.rate", text}};
+	struct kp_describe_cluster_res res;
 	struct flow *f;
 	uint32_t n = flows(r, &f), all = 0;
 	int32_t *id, ids = 0;
@@ -127,10 +140,12 @@ cmd_reassign_throttle(struct cmd_reassign *r, int64_t rate)
 	id = rk_arena_get(&r->c.arena, all, sizeof *id);
 	for (uint32_t i = 0; i < n; i++)
 		ids = cmd_ids_add(id, cmd_ids_add(id, ids, f[i].from), f[i].to);
-	return throttle_topics(r, f, n)
-		       && throttle_brokers(r, (struct cmd_ids){id, ids}, set, rk_countof(set))
-		   ? 0
-		   : cmd_reassign_failed(r);
+	if (living && !cmd_client_describe(&r->c, false, &res))
+		return false;
+	for (int32_t i = ids - 1; i >= 0 && living; i--)
+		if (!lives(&res, id[i]))
+			id[i] = id[--ids];
+	return throttle_topics(r, f, n) && throttle_brokers(r, (struct cmd_ids){id, ids}, set, rk_countof(set));
 }
 
 struct cmd_ids
@@ -157,15 +172,14 @@ throttle(struct cmd_reassign *r)
 {
 	int64_t moves = cmd_number(r->a, "throttle", -1),
 		dirs = cmd_number(r->a, "replica-alter-log-dirs-throttle", -1);
-	int rc;
 
 	if (moves < 0 && dirs < 0)
 		return 0;
 	puts("Warning: You must run --verify periodically, until the reassignment completes, to "
 	     "ensure the throttle is removed.");
 	if (moves >= 0) {
-		if ((rc = cmd_reassign_throttle(r, moves)) != 0)
-			return rc;
+		if (!cmd_reassign_throttle(r, moves, false))
+			return cmd_reassign_failed(r);
 		printf("The inter-broker throttle limit was set to %" PRId64 " B/s\n", moves);
 	}
 	if (dirs >= 0) {
@@ -290,7 +304,7 @@ print_now(struct cmd_reassign *r)
 	fputs("\nSave this to use as the --reassignment-json-file option during rollback\n", stdout);
 }
 
-/* Only brokers that live get replicas. Metadata will not do: it names one that has just gone for a while longer. */
+/* Only brokers that live get replicas. */
 static int
 check_brokers(struct cmd_reassign *r)
 {
@@ -299,13 +313,9 @@ check_brokers(struct cmd_reassign *r)
 	if (!cmd_client_describe(&r->c, false, &res))
 		return cmd_reassign_failed(r);
 	for (uint32_t i = 0; i < r->moves; i++)
-		for (int32_t k = 0; k < r->move[i].to.len; k++) {
-			bool lives = false;
-			for (int32_t b = 0; b < res.brokers.len; b++)
-				lives = lives || res.brokers.at[b].broker_id == r->move[i].to.at[k];
-			if (!lives)
+		for (int32_t k = 0; k < r->move[i].to.len; k++)
+			if (!lives(&res, r->move[i].to.at[k]))
 				return cmd_reassign_error("Unknown broker id %d", r->move[i].to.at[k]);
-		}
 	return 0;
 }
 

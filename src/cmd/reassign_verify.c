@@ -116,8 +116,8 @@ concerned(struct cmd_reassign *r)
 	return (struct cmd_ids){id, n};
 }
 
-int
-cmd_reassign_unthrottle(struct cmd_reassign *r)
+static int
+unthrottle(struct cmd_reassign *r)
 {
 	static const struct cmd_set of_broker[] = {{"leader.replication.throttled.rate", NULL},
 	    {"follower.replication.throttled.rate", NULL},
@@ -166,7 +166,7 @@ cmd_reassign_verify(struct cmd_reassign *r)
 		all = print_dir(r, &r->dir[i]) && all;
 	if (r->dirs == 0)
 		putchar('\n');
-	return done && all && !cmd_given(r->a, "preserve-throttles") ? cmd_reassign_unthrottle(r) : 0;
+	return done && all && !cmd_given(r->a, "preserve-throttles") ? unthrottle(r) : 0;
 }
 
 static int
@@ -240,5 +240,5 @@ cmd_reassign_cancel(struct cmd_reassign *r)
 
 	if (rc != 0 || (rc = gather_dirs(r)) != 0 || (rc = cancel_dirs(r)) != 0)
 		return rc;
-	return cmd_given(r->a, "preserve-throttles") ? 0 : cmd_reassign_unthrottle(r);
+	return cmd_given(r->a, "preserve-throttles") ? 0 : unthrottle(r);
 }

@@ -43,4 +43,6 @@ enum cmd_written cmd_security_settings(const char *folder, const struct cmd_sett
 int cmd_security_init(const struct cmd_args *, const char *folder);
 int cmd_security_user(const struct cmd_args *, const char *name);
 int cmd_security_check(const struct cmd_args *, const char *address);
+
+enum { CMD_SOON_DAYS = 30 }; /* a certificate that ends within them is told of */
 #endif

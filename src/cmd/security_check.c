@@ -11,7 +11,7 @@
 #include "src/cmd/security.h"
 #include "src/host/tls.h"
 
-enum { TIME_MS = 10000, DAY_S = 86400, SOON_DAYS = 30 };
+enum { TIME_MS = 10000, DAY_S = 86400 };
 
 struct job {
 	const struct cmd_args *a;
@@ -69,7 +69,7 @@ certificate(struct job *j, SSL *s)
 	if (days < 0 || seconds < 0)
 		line(j, trouble, "it has ended: put a new one into the node's ssl.keystore.location; the node notices within a "
 				 "minute");
-	else if (days < SOON_DAYS)
+	else if (days < CMD_SOON_DAYS)
 		line(j, trouble, "it ends soon: put a new one into the node's ssl.keystore.location in time");
 	X509_free(x);
 }

@@ -36,5 +36,7 @@ struct cmd_txn {
 rk_must_use bool cmd_txn_list(struct cmd_txn_job *, const int64_t *ids, uint32_t id_count,
     int64_t duration_ms, const char *pattern, struct cmd_txn **, uint32_t *);
 
+/* Keeps of the producers those that hang, and have not written since before. False: a coordinator did not tell. */
+rk_must_use bool cmd_txn_hanging(struct cmd_txn_job *, struct cmd_producer *, uint32_t *count, int64_t before);
 int cmd_txn_find_hanging(struct cmd_txn_job *);
 #endif

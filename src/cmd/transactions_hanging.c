@@ -77,9 +77,8 @@ print(struct cmd_txn_job *j, struct cmd_producer *p, uint32_t n, int64_t now)
 	return 0;
 }
 
-/* Keeps of the producers those that hang. False: a coordinator did not tell. */
-static bool
-sift(struct cmd_txn_job *j, struct cmd_producer *p, uint32_t *count, int64_t before)
+bool
+cmd_txn_hanging(struct cmd_txn_job *j, struct cmd_producer *p, uint32_t *count, int64_t before)
 {
 	int64_t *ids = rk_arena_get(&j->c.arena, *count, sizeof *ids);
 	struct cmd_txn *x = NULL;
@@ -121,7 +120,7 @@ cmd_txn_find_hanging(struct cmd_txn_job *j)
 			     "Enable debug logging for "
 			     "additional detail.",
 		    s.count, broker, j->c.why);
-	else if (!sift(j, p, &n, now - cmd_number(j->a, "max-transaction-timeout", 15) * 60000))
+	else if (!cmd_txn_hanging(j, p, &n, now - cmd_number(j->a, "max-transaction-timeout", 15) * 60000))
 		rc = cmd_say("Failed to list or describe transactions: %s", j->c.why);
 	else
 		rc = print(j, p, n, now);

@@ -375,6 +375,8 @@ cmd_view_places(struct cmd_places *p, struct cmd_client *c, int32_t broker)
 	for (int32_t i = 0; i < res.results.len; i++) {
 		struct kp_describe_log_dirs_res_results *d = &res.results.at[i];
 		enum rk_err e = rk_err_of_wire(d->error_code);
+		*(struct cmd_disk *)rk_mem_room((void **)&p->disk, p->disks++, &p->disk_cap, sizeof *p->disk) =
+		    (struct cmd_disk){broker, d->log_dir, d->total_bytes, d->usable_bytes, d->is_cordoned, e};
 		if (e != RK_OK)
 			*add_place(p) = (struct cmd_place){broker, -1, RK_STR_NULL, d->log_dir, 0,
 			    0, false, e};
@@ -421,5 +423,6 @@ void
 cmd_places_free(struct cmd_places *p)
 {
 	rk_mem_put(p->at);
+	rk_mem_put(p->disk);
 	memset(p, 0, sizeof *p);
 }

@@ -68,9 +68,19 @@ struct cmd_place {
 	bool future; /* on its way into this directory */
 	enum rk_err err; /* of the directory */
 };
+/* One directory of one broker. */
+struct cmd_disk {
+	int32_t broker;
+	struct rk_str dir;
+	int64_t total_bytes, free_bytes; /* of its file system; -1: not told */
+	bool cordoned;
+	enum rk_err err;
+};
 struct cmd_places {
 	struct cmd_place *at;
 	uint32_t count, cap;
+	struct cmd_disk *disk; /* those of a broker stand together */
+	uint32_t disks, disk_cap;
 	bool sorted; /* since the last was added */
 };
 /* Adds what a broker's directories hold. A directory that has failed adds one row with topic null.

@@ -223,6 +223,18 @@ cmd_wire_recv(struct cmd_wire *w, void *to, size_t len, int64_t until_ms)
 	return true;
 }
 
+bool
+cmd_wire_certificate(const struct cmd_wire *w, double *days)
+{
+	const X509 *x = w->ssl == NULL ? NULL : SSL_get0_peer_certificate(w->ssl);
+	int whole, seconds;
+
+	if (x == NULL || ASN1_TIME_diff(&whole, &seconds, NULL, X509_get0_notAfter(x)) != 1)
+		return false;
+	*days = whole + seconds / 86400.0;
+	return true;
+}
+
 void
 cmd_wire_close(struct cmd_wire *w)
 {

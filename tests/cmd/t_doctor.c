@@ -1,0 +1,146 @@
+/* t_doctor.c - the arithmetic and the words of the doctor and of surveys; lines of /metrics. */
+#include <check.h>
+#include "src/cmd/doctor.h"
+#include "src/cmd/series.h"
+
+static struct rk_arena a;
+
+/* The program's own say it on standard error. */
+int
+cmd_fail(const struct cmd_args *args, const char *fmt, ...)
+{
+	(void)args;
+	(void)fmt;
+	return 1;
+}
+
+int
+cmd_say(const char *fmt, ...)
+{
+	(void)fmt;
+	return 1;
+}
+
+static const char *
+word(const char *name)
+{
+	rk_arena_init(&a, 1 << 20);
+	static char text[200];
+	snprintf(text, sizeof text, "%s", cmd_shell_word(&a, rk_str_of(name)));
+	rk_arena_free(&a);
+	return text;
+}
+
+START_TEST(a_name_is_one_word_for_a_shell_whatever_is_in_it)
+{
+	ck_assert_str_eq(word("orders.v2-x_y"), "orders.v2-x_y");
+	ck_assert_str_eq(word(""), "''");
+	ck_assert_str_eq(word("a b;$(c)"), "'a b;$(c)'");
+	ck_assert_str_eq(word("it's"), "'it'\\''s'");
+	ck_assert_str_eq(word("a\n'\\"), "$'a\\012\\047\\134'");
+}
+END_TEST
+
+START_TEST(of_many_names_the_first_are_told)
+{
+	struct cmd_some s = {0};
+
+	rk_arena_init(&a, 1 << 20);
+	cmd_some_add(&a, &s, rk_lit("a"), -1);
+	ck_assert_str_eq(cmd_some_text(&a, &s), "a");
+	for (int32_t i = 0; i < 9; i++)
+		cmd_some_add(&a, &s, rk_lit("t"), i);
+	ck_assert_str_eq(cmd_some_text(&a, &s), "a, t-0, t-1 and 7 more");
+	rk_arena_free(&a);
+}
+END_TEST
+
+START_TEST(a_partition_grows_until_retention_holds_it)
+{
+	ck_assert(cmd_doctor_growth(500, 10, 1000, -1, -1, 100) == 10000);
+	ck_assert(cmd_doctor_growth(500, 10, 1000, 60000, -1, 100) == 200);
+	ck_assert(cmd_doctor_growth(500, 10, 1000, -1, 1000, 100) == 600);
+	ck_assert(cmd_doctor_growth(5000, 10, 1000, 60000, 1000, 100) == 0);
+	ck_assert(cmd_doctor_growth(0, 10, 1000, INT64_MAX, INT64_MAX, INT32_MAX) == 10000);
+}
+END_TEST
+
+START_TEST(clocks_are_judged_by_the_middle_one)
+{
+	ck_assert_int_eq(cmd_doctor_middle(NULL, 0), 0);
+	ck_assert_int_eq(cmd_doctor_middle((int64_t[]){9000}, 1), 0);
+	ck_assert_int_eq(cmd_doctor_middle((int64_t[]){3, 9000, -2}, 3), 0);
+	ck_assert_int_eq(cmd_doctor_middle((int64_t[]){9001, 9000, 9002}, 3), 9000); /* ours is wrong */
+	ck_assert_int_eq(cmd_doctor_middle((int64_t[]){-9001, -9000}, 2), -9000);
+}
+END_TEST
+
+START_TEST(versions_are_compared_by_their_numbers)
+{
+	static const char *const older[] = {"1.8.1", "0.11.6", "v1.6.0-RC1", "1.8", "1"},
+			  *const others[] = {"1.8.2", "1.10.0", "2.0.2", "1.8.2-dirty", "unknown", "", "99999999999999999999"};
+
+	for (uint32_t i = 0; i < rk_countof(older); i++)
+		ck_assert_msg(cmd_version_before(rk_str_of(older[i]), "1.8.2"), "%s", older[i]);
+	for (uint32_t i = 0; i < rk_countof(others); i++)
+		ck_assert_msg(!cmd_version_before(rk_str_of(others[i]), "1.8.2"), "%s", others[i]);
+}
+END_TEST
+
+static int64_t
+written(int64_t bytes, int64_t start, int64_t end, int32_t leader)
+{
+	struct cmd_log before = {.part = &(struct cmd_part){.leader = 1}, .bytes = 1000, .start = 0, .end = 100},
+		       now = {.part = &(struct cmd_part){.leader = leader}, .bytes = bytes, .start = start, .end = end};
+
+	return cmd_log_written(&now, &before);
+}
+
+START_TEST(what_was_written_is_known_when_segments_went_meanwhile)
+{
+	ck_assert_int_eq(written(1300, 0, 120, 1), 300);
+	ck_assert_int_eq(written(700, 50, 120, 1), 200);  /* retention */
+	ck_assert_int_eq(written(1100, 50, 160, 1), 600); /* less of it than came */
+	ck_assert_int_eq(written(5000, 0, 100, 2), 0);    /* another leader, which has compacted less */
+	ck_assert_int_eq(written(-1, -1, -1, -1), 0);
+	ck_assert_int_eq(written(0, 120, 120, 1), 0);
+}
+END_TEST
+
+START_TEST(series_are_found_by_their_whole_name)
+{
+	struct rk_str text = rk_lit("# HELP m x\nmm 1\nm_total 2\nm{a=\"}\\\" \",b=\"y\"} 3.5 17\n"
+				    "m{a=\"open} 4\nm NaN\nm -1e3");
+	struct cmd_series s;
+
+	ck_assert(cmd_series_next(&text, "m", &s) && s.value == 3.5);
+	ck_assert(rk_str_is(cmd_series_label(&s, "a"), "}\\\" "));
+	ck_assert(rk_str_is(cmd_series_label(&s, "b"), "y"));
+	ck_assert_int_eq(cmd_series_label(&s, "c").len, -1);
+	ck_assert(cmd_series_next(&text, "m", &s) && s.value == -1000 && s.labels.len == 0);
+	ck_assert(!cmd_series_next(&text, "m", &s));
+}
+END_TEST
+
+int
+main(void)
+{
+	Suite *s = suite_create("doctor");
+	TCase *t = tcase_create("all");
+	SRunner *run;
+	int failed;
+
+	tcase_add_test(t, a_name_is_one_word_for_a_shell_whatever_is_in_it);
+	tcase_add_test(t, of_many_names_the_first_are_told);
+	tcase_add_test(t, a_partition_grows_until_retention_holds_it);
+	tcase_add_test(t, clocks_are_judged_by_the_middle_one);
+	tcase_add_test(t, versions_are_compared_by_their_numbers);
+	tcase_add_test(t, what_was_written_is_known_when_segments_went_meanwhile);
+	tcase_add_test(t, series_are_found_by_their_whole_name);
+	suite_add_tcase(s, t);
+	run = srunner_create(s);
+	srunner_run_all(run, CK_NORMAL);
+	failed = srunner_ntests_failed(run);
+	srunner_free(run);
+	return failed != 0;
+}
