@@ -5,7 +5,11 @@
 
 #define PREFIX "KAFKA_"
 #define SECRETS "/etc/kafka/secrets/"
-enum { SLIP = 2, OURS = 32 }; /* letters that a finger gets wrong; settings that are added here */
+enum {
+	SLIP = 2,  /* letters that a finger gets wrong */
+	QUOTE = 6, /* a shorter value may stand in a message by chance */
+	OURS = 32  /* settings that are added here */
+};
 
 /* Variables that are no settings: the JVM's and log4j's, and what Kubernetes tells of a service kafka. */
 static const char not_settings[] =
@@ -26,7 +30,6 @@ static const struct secret {
 
 static const char *const alone[][2] = {
     {"process.roles", "broker,controller"},
-    {"node.id", "1"},
     {"listeners", "PLAINTEXT://:9092,CONTROLLER://localhost:9093"},
     {"controller.listener.names", "CONTROLLER"},
     {"offsets.topic.replication.factor", "1"},
@@ -257,9 +260,9 @@ said(const struct cmd_vars *e, const struct cmd_props *file, const char *key)
 
 /* The same listeners on every address. */
 static const char *
-listeners_for(struct rk_arena *a, const char *advertised, const char *more)
+listeners_for(struct rk_arena *a, const char *advertised)
 {
-	char *all = room(a, strlen(advertised) + strlen(more)), *to = all;
+	char *all = room(a, strlen(advertised)), *to = all;
 
 	for (const char *p = advertised; *p != 0;) {
 		size_t len = strcspn(p, ",");
@@ -273,7 +276,6 @@ listeners_for(struct rk_arena *a, const char *advertised, const char *more)
 		to = mempcpy(to, p, len);
 		p += len;
 	}
-	strcpy(to, more);
 	return all;
 }
 
@@ -289,31 +291,42 @@ data_dir(const struct conf_world *w)
 	return "/var/lib/kafka/data";
 }
 
+/* What a cluster of one needs, and the variables have not said. */
 static void
-fill_in(struct cmd_vars *e, const struct cmd_props *file)
+fill_in_alone(struct cmd_vars *e)
 {
-	bool one = file == NULL && said(e, file, "process.roles") == NULL;
-	const struct cmd_setting *advertised = find(e, rk_lit("advertised.listeners"));
+	const char *id = said(e, NULL, "broker.id"); /* node.id's former name */
+	struct cmd_setting *listeners = find(e, rk_lit("listeners"));
 
-	if (advertised != NULL && said(e, file, "listeners") == NULL)
-		set(e, advertised->variable, "listeners",
-		    listeners_for(e->arena, advertised->value, one ? ",CONTROLLER://localhost:9093" : ""));
-	if (said(e, file, "log.dirs") == NULL && said(e, file, "log.dir") == NULL)
-		set(e, NULL, "log.dirs", data_dir(e->world));
-	if (!one)
-		return;
-	if (said(e, file, "controller.quorum.voters") != NULL
-	    || said(e, file, "controller.quorum.bootstrap.servers") != NULL) {
+	if (said(e, NULL, "controller.quorum.voters") != NULL
+	    || said(e, NULL, "controller.quorum.bootstrap.servers") != NULL) {
 		WRONG(e, "KAFKA_PROCESS_ROLES is not set, but a quorum is: set it to broker, controller or broker,controller");
 		return;
 	}
-	if (said(e, file, "listeners") == NULL)
+	if (listeners == NULL)
 		set(e, NULL, "advertised.listeners", "PLAINTEXT://localhost:9092");
+	else if (said(e, NULL, "controller.listener.names") == NULL && strcasestr(listeners->value, "CONTROLLER:") == NULL)
+		listeners->value = rk_arena_print(e->arena, "%s,CONTROLLER://localhost:9093", listeners->value).at;
+	if (said(e, NULL, "node.id") == NULL)
+		set(e, NULL, "node.id", id != NULL ? id : "1");
 	for (uint32_t i = 0; i < rk_countof(alone); i++)
-		if (said(e, file, alone[i][0]) == NULL)
+		if (said(e, NULL, alone[i][0]) == NULL)
 			set(e, NULL, alone[i][0], alone[i][1]);
-	set(e, find(e, rk_lit("node.id"))->variable, "controller.quorum.voters",
-	    rk_arena_print(e->arena, "%s@localhost:9093", said(e, file, "node.id")).at);
+	const struct cmd_setting *node = find(e, rk_lit("node.id"));
+	set(e, node->variable, "controller.quorum.voters", rk_arena_print(e->arena, "%s@localhost:9093", node->value).at);
+}
+
+static void
+fill_in(struct cmd_vars *e, const struct cmd_props *file)
+{
+	const struct cmd_setting *advertised = find(e, rk_lit("advertised.listeners"));
+
+	if (advertised != NULL && said(e, file, "listeners") == NULL)
+		set(e, advertised->variable, "listeners", listeners_for(e->arena, advertised->value));
+	if (said(e, file, "log.dirs") == NULL && said(e, file, "log.dir") == NULL)
+		set(e, NULL, "log.dirs", data_dir(e->world));
+	if (file == NULL && said(e, file, "process.roles") == NULL)
+		fill_in_alone(e);
 }
 
 bool
@@ -362,6 +375,11 @@ cmd_vars_blame(const struct cmd_vars *e, struct rk_str message, bool unset)
 			return s->variable;
 		if (first == NULL)
 			first = conf_row_find(CONF_BROKERS, word);
+	}
+	for (uint32_t i = 0; i < e->count && first == NULL; i++) { /* it may quote a value instead */
+		size_t len = strlen(e->at[i].value);
+		if (e->at[i].variable != NULL && len >= QUOTE && memmem(message.at, (size_t)message.len, e->at[i].value, len))
+			return e->at[i].variable;
 	}
 	return unset && first != NULL ? variable_of(e->arena, first->name) : NULL;
 }

@@ -26,6 +26,7 @@ struct cmd_vars {
  * away from a setting's is an error. Errors and warnings are said, a line each. False: there were errors. */
 bool cmd_vars_read(struct cmd_vars *, const struct cmd_props *file);
 /* The variable that a message about the configuration speaks of: that of the first key in it that one has set, else
- * (unset true) the one that would set the first key in it. NULL: it names no key. */
+ * (unset true) the one that would set the first key in it. Without a key, the one whose value it quotes;
+ * or NULL. */
 const char *cmd_vars_blame(const struct cmd_vars *, struct rk_str message, bool unset);
 #endif

@@ -138,6 +138,9 @@ START_TEST(without_roles_or_a_file_it_is_a_cluster_of_one)
 	ck_assert_str_eq(get("offsets.topic.replication.factor"), "1");
 	ck_assert(READ("KAFKA_PROCESS_ROLES=broker"));
 	ck_assert_str_eq(get("offsets.topic.replication.factor"), "(not set)");
+	ck_assert(READ("KAFKA_BROKER_ID=2", "KAFKA_LISTENERS=PLAINTEXT://:1"));
+	ck_assert_str_eq(get("controller.quorum.voters"), "2@localhost:9093");
+	ck_assert_str_eq(get("listeners"), "PLAINTEXT://:1,CONTROLLER://localhost:9093");
 	ck_assert(!READ("KAFKA_CONTROLLER_QUORUM_VOTERS=1@a:1"));
 	cmd_props_set(&file, "log.dir", "/a");
 	ck_assert(READ("PATH=/bin"));
@@ -189,6 +192,8 @@ START_TEST(a_message_is_traced_to_its_variable)
 	ck_assert_str_eq(cmd_vars_blame(&vars, rk_lit("Missing \"broker.rack\""), true), "KAFKA_BROKER_RACK");
 	ck_assert_ptr_null(cmd_vars_blame(&vars, rk_lit("Missing \"broker.rack\""), false));
 	ck_assert_ptr_null(cmd_vars_blame(&vars, rk_lit("num.partitions.max"), true));
+	ck_assert(READ("KAFKA_ADVERTISED_LISTENERS=host:9092"));
+	ck_assert_str_eq(cmd_vars_blame(&vars, rk_lit("Unable to parse host:9092"), true), "KAFKA_ADVERTISED_LISTENERS");
 }
 END_TEST
 
