@@ -184,14 +184,11 @@ check_limits(void)
 
 	if (getrlimit(RLIMIT_NOFILE, &r) != 0)
 		return;
-	if (r.rlim_cur < FILES_WANTED)
-		rk_say(RK_WARN,
-		    "only %" PRIu64 " files may be open (%" PRIu64
-		    " at most): connections and warm segments share them; raise "
-		    "it with ulimit -n or systemd's LimitNOFILE=",
-		    (uint64_t)r.rlim_cur, (uint64_t)r.rlim_max);
+	if (r.rlim_max < FILES_WANTED) /* the node raises the soft limit itself */
+		rk_say(RK_WARN, "only %" PRIu64 " files may be open: connections and warm segments share them; raise it with "
+		    "ulimit -Hn or systemd's LimitNOFILE=", (uint64_t)r.rlim_max);
 	else
-		rk_say(RK_INFO, "%" PRIu64 " files may be open", (uint64_t)r.rlim_cur);
+		rk_say(RK_INFO, "%" PRIu64 " files may be open", (uint64_t)r.rlim_max);
 }
 
 /* A controller among static voters must be one of them. */

@@ -30,7 +30,7 @@ static const struct secret {
 
 static const char *const alone[][2] = {
     {"process.roles", "broker,controller"},
-    {"listeners", "PLAINTEXT://:9092,CONTROLLER://localhost:9093"},
+    {"listeners", "PLAINTEXT://:9092,CONTROLLER://127.0.0.1:9093"},
     {"controller.listener.names", "CONTROLLER"},
     {"offsets.topic.replication.factor", "1"},
     {"transaction.state.log.replication.factor", "1"},
@@ -306,14 +306,14 @@ fill_in_alone(struct cmd_vars *e)
 	if (listeners == NULL)
 		set(e, NULL, "advertised.listeners", "PLAINTEXT://localhost:9092");
 	else if (said(e, NULL, "controller.listener.names") == NULL && strcasestr(listeners->value, "CONTROLLER:") == NULL)
-		listeners->value = rk_arena_print(e->arena, "%s,CONTROLLER://localhost:9093", listeners->value).at;
+		listeners->value = rk_arena_print(e->arena, "%s,CONTROLLER://127.0.0.1:9093", listeners->value).at;
 	if (said(e, NULL, "node.id") == NULL)
 		set(e, NULL, "node.id", id != NULL ? id : "1");
 	for (uint32_t i = 0; i < rk_countof(alone); i++)
 		if (said(e, NULL, alone[i][0]) == NULL)
 			set(e, NULL, alone[i][0], alone[i][1]);
 	const struct cmd_setting *node = find(e, rk_lit("node.id"));
-	set(e, node->variable, "controller.quorum.voters", rk_arena_print(e->arena, "%s@localhost:9093", node->value).at);
+	set(e, node->variable, "controller.quorum.voters", rk_arena_print(e->arena, "%s@127.0.0.1:9093", node->value).at);
 }
 
 static void

@@ -133,14 +133,14 @@ END_TEST
 START_TEST(without_roles_or_a_file_it_is_a_cluster_of_one)
 {
 	ck_assert(READ("KAFKA_NODE_ID=7"));
-	ck_assert_str_eq(get("controller.quorum.voters"), "7@localhost:9093");
+	ck_assert_str_eq(get("controller.quorum.voters"), "7@127.0.0.1:9093");
 	ck_assert_str_eq(get("advertised.listeners"), "PLAINTEXT://localhost:9092");
 	ck_assert_str_eq(get("offsets.topic.replication.factor"), "1");
 	ck_assert(READ("KAFKA_PROCESS_ROLES=broker"));
 	ck_assert_str_eq(get("offsets.topic.replication.factor"), "(not set)");
 	ck_assert(READ("KAFKA_BROKER_ID=2", "KAFKA_LISTENERS=PLAINTEXT://:1"));
-	ck_assert_str_eq(get("controller.quorum.voters"), "2@localhost:9093");
-	ck_assert_str_eq(get("listeners"), "PLAINTEXT://:1,CONTROLLER://localhost:9093");
+	ck_assert_str_eq(get("controller.quorum.voters"), "2@127.0.0.1:9093");
+	ck_assert_str_eq(get("listeners"), "PLAINTEXT://:1,CONTROLLER://127.0.0.1:9093");
 	ck_assert(!READ("KAFKA_CONTROLLER_QUORUM_VOTERS=1@a:1"));
 	cmd_props_set(&file, "log.dir", "/a");
 	ck_assert(READ("PATH=/bin"));
@@ -154,7 +154,7 @@ START_TEST(listeners_follow_from_those_advertised)
 	    "KAFKA_ADVERTISED_LISTENERS=A://a:1,B://[::1]:2,odd"));
 	ck_assert_str_eq(get("listeners"), "A://:1,B://:2,odd");
 	ck_assert(READ("KAFKA_ADVERTISED_LISTENERS=PLAINTEXT://a:1"));
-	ck_assert_str_eq(get("listeners"), "PLAINTEXT://:1,CONTROLLER://localhost:9093");
+	ck_assert_str_eq(get("listeners"), "PLAINTEXT://:1,CONTROLLER://127.0.0.1:9093");
 	cmd_props_set(&file, "listeners", "A://:5");
 	ck_assert(READ("KAFKA_ADVERTISED_LISTENERS=A://a:1"));
 	ck_assert_str_eq(get("listeners"), "(not set)");
