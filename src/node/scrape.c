@@ -25,7 +25,7 @@ own(struct node *n, const struct meta_view *v, struct rk_sheet *s)
 	const struct raft *r = &q->raft;
 	bool leads = raft_leads(r);
 
-	*rk_sheet_one(s, node) = (struct rk_node_row){ .active = node_quorum_leads(n), .topics = (double)meta_topics_count(v),
+	*rk_sheet_one(s, node) = (struct rk_node_row){ .active = node_active_is(n), .topics = (double)meta_topics_count(v),
 		.ready = node_why(n) == NULL && !n->leaving && !n->stopping, .connections = (double)n->connections,
 		.waiting = (double)node_calls_in(n, NODE_WAITS),
 		.answers = (double)(node_calls_in(n, NODE_ANSWERED) + node_calls_in(n, NODE_LEAVES)),
@@ -79,7 +79,7 @@ broker(struct node *n, const struct meta_view *v, struct rk_arena *a, struct rk_
 		return;
 	struct rk_str id = rk_sheet_number(s, b.broker_id), host = rk_sheet_text(s, b.end_points.at[0].host);
 	struct rk_str port = rk_sheet_number(s, b.end_points.at[0].port), rack = rk_sheet_text(s, b.rack);
-	rk_sheet_row(s, address, id, host, port, rack, rk_str_of(node_quorum_leads(n) ? "true" : "false"))->is = 1;
+	rk_sheet_row(s, address, id, host, port, rack, rk_str_of(node_active_is(n) ? "true" : "false"))->is = 1;
 }
 
 /* --- the steps. True: it is to be called again. */
@@ -94,7 +94,7 @@ of_node(struct node *n, struct rk_sheet *s)
 	rk_arena_init(&a, ARENA_MAX);
 	meta_view_begin(n->image, &v);
 	own(n, &v, s);
-	if (node_quorum_leads(n))
+	if (node_active_is(n))
 		cluster(n, &v, &a, s);
 	if (n->conf->is_broker)
 		broker(n, &v, &a, s);

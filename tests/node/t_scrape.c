@@ -4,7 +4,7 @@
 #include "protocol/gen/create_topics.h"
 #include "protocol/gen/fetch.h"
 #include "protocol/gen/keys.h"
-#include "src/node/inside.h"
+#include "src/node/quorum_in.h"
 #include "tests/claim.h"
 #include "tests/scrape.h"
 #include "tests/sim/one.h"
@@ -124,12 +124,22 @@ START_TEST(the_active_controller_tells_of_the_cluster)
 }
 END_TEST
 
+START_TEST(it_is_the_active_one_while_a_batch_is_under_way_too)
+{
+	one_node()->quorum->applied--;
+	const char *text = SCRAPE(node_metrics, one_node(), RK_JMX, one_arena());
+	one_node()->quorum->applied++;
+	ck_assert_double_eq(sheet_value(text, "kafka_controller_kafkacontroller_activecontrollercount"), 1);
+	ck_assert_double_eq(sheet_value(text, "kafka_controller_kafkacontroller_activebrokercount"), 1);
+}
+END_TEST
+
 int
 main(void)
 {
 	const TTest *all[] = { requests_and_every_error_code_of_their_answers_are_counted,
 		the_answer_of_every_api_can_be_counted, a_connection_counts_for_the_software_that_it_named_last,
-		the_active_controller_tells_of_the_cluster };
+		the_active_controller_tells_of_the_cluster, it_is_the_active_one_while_a_batch_is_under_way_too };
 
 	return claims("scrape", all, rk_countof(all), begin, one_stop);
 }
