@@ -374,6 +374,7 @@ run(struct cmd_args *a)
 		rc = produce(&j);
 	if (j.rk != NULL)
 		j.rd->destroy(j.rk);
+	rk_mem_put(j.state.spread.id);
 	cmd_props_free(&props);
 	cmd_props_free(&j.r.props);
 	return rc;

@@ -426,6 +426,7 @@ run(struct cmd_args *a)
 	if (cmd_given(a, "print-metrics") && j.state.statistics != NULL)
 		printf("\n%s\n", j.state.statistics);
 	j.rd->destroy(j.rk);
+	rk_mem_put(j.state.spread.id);
 	cmd_props_free(&j.props);
 	rk_mem_put(j.state.statistics);
 	rk_mem_put(j.all.sample_ms);

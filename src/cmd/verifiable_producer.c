@@ -223,6 +223,7 @@ run(struct cmd_args *a)
 	produce(&j);
 	say_end(&j);
 	j.rd->destroy(j.rk);
+	rk_mem_put(j.state.spread.id);
 	cmd_props_free(&j.props);
 	return cmd_rd_stopped() ? 128 + cmd_rd_signal() : j.state.failed;
 }
