@@ -350,7 +350,7 @@ carry_out(struct balance *b)
 	if (b->passed > 0)
 		return cmd_fail(b->a, "%u partitions were left as they are; the same command plans anew", b->passed);
 	if (b->steps > 0)
-		puts("The cluster is balanced.");
+		puts(b->topics == NULL ? "The cluster is balanced." : "The topics are where the plan has them.");
 	return rc;
 }
 

@@ -29,12 +29,22 @@ set_topic(struct cmd_doctor *d, const struct cmd_topic *t, const char *key, cons
 }
 
 static void
+set_brokers(struct cmd_doctor *d, const char *key, const char *how)
+{
+	if (strncmp(key, "log.", 4) == 0)
+		cmd_doctor_or(d, "may keep records for less long", "configs --alter %s", how);
+	else
+		cmd_doctor_mend(d, "configs --alter %s", how);
+}
+
+static void
 set_cluster(struct cmd_doctor *d, const char *key, struct rk_str value)
 {
 	bool list = memchr(value.at, ',', (size_t)value.len) != NULL;
+	struct rk_str pair = rk_arena_print(d->arena, list ? "%s=[%.*s]" : "%s=%.*s", key, value.len, value.at);
 
-	cmd_doctor_mend(d, "configs --alter --entity-type brokers --entity-default --add-config %s",
-	    cmd_shell_word(d->arena, rk_arena_print(d->arena, list ? "%s=[%.*s]" : "%s=%.*s", key, value.len, value.at)));
+	set_brokers(d, key, rk_arena_print(d->arena, "--entity-type brokers --entity-default --add-config %s",
+				cmd_shell_word(d->arena, pair)).at);
 }
 
 static void
@@ -144,7 +154,8 @@ differences(struct cmd_doctor *d)
 			cmd_doctor_found(d, "broker %d has %s=%.*s, others have %.*s", b->id, keys[k], of[i].len, of[i].at,
 			    most.len, most.at);
 			if (v.origin == CMD_OF_BROKER)
-				cmd_doctor_mend(d, "configs --alter --broker %d --delete-config %s", b->id, keys[k]);
+				set_brokers(d, keys[k],
+				    rk_arena_print(d->arena, "--broker %d --delete-config %s", b->id, keys[k]).at);
 			else if (!v.read_only && v.origin != CMD_OF_CLUSTER)
 				set_cluster(d, keys[k], most);
 			else
