@@ -196,8 +196,8 @@ def first_look():
     c = Nodes().begin()
     c.hush()
     c[3].term()
-    doctor, top, test = c[3].types(page["Running rookery"][0], may_fail="doctor")
-    check("the doctor names a node that is away, top the others, and -t finds nothing against a start", "brokers:" in doctor and top and "would start" in test, doctor[:200])
+    doctor, top, test = c[3].types(page["Running rookery"][0], may_fail="--bootstrap-server")
+    check("doctor and top name a node that is away, and -t finds nothing against a start", "brokers:" in doctor and "3 (down)" in top and "would start" in test)
 
 
 # --- doc/backup.md

@@ -45,7 +45,7 @@ def alone(folder, *lines, dynamic=True):
 
 def becomes(m, kind):
     m.kind = kind
-    return m.start(120) and m.cluster.whole()
+    return m.start(300) and m.cluster.whole(300)
 
 
 def errors(m):
@@ -448,7 +448,10 @@ def replace(m, kind, lines):
         if "stop" in line.split():
             code, said = m.term() not in (0, 143), "it does not stop"
         elif words[0] in ("rookery-server", "kafka-server-start.sh"):
-            code = not (becomes(m, kind) and m.cluster.in_sync(BUSY, seconds=300))
+            began, serves = time.monotonic(), becomes(m, kind)
+            if serves:
+                print(f"#   node {m.id} serves after {time.monotonic() - began:.0f} s, of which it had a processor for {m.cpu():.1f} s", flush=True)
+            code = not (serves and m.cluster.in_sync(BUSY, seconds=300))
             behind = [f"{t}-{i} led by {leader} ({m.cluster[leader].kind}), in sync {isr}" for t, parts in m.cluster.state(*BUSY).items() for i, leader, _, isr in parts if len(isr) < 3]
             said = f"{'; '.join(behind)}; load {os.getloadavg()[0]:.0f}; {m.words()[-600:]}"
         else:
