@@ -33,6 +33,7 @@ include src/core/core.am
 include src/coord/coord.am
 include src/api/api.am
 include src/node/node.am
+include src/page/page.am
 include src/host/host.am
 include src/cmd/cmd.am
 include tests/tests.am

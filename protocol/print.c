@@ -16,22 +16,32 @@ number(struct rk_out *o, int64_t v)
 	text(o, b);
 }
 
-/* A quoted string; what is neither a letter nor a sign of ASCII is escaped as a byte. */
-static void
-quoted(struct rk_out *o, struct rk_str s)
+void
+kp_print_text(struct rk_str s, struct rk_out *o)
 {
+	int32_t from = 0;
 	char b[8];
 
 	text(o, "\"");
 	for (int32_t i = 0; i < s.len; i++) {
 		uint8_t c = (uint8_t)s.at[i];
 		if (c >= ' ' && c != '"' && c != '\\' && c != 0x7f)
-			snprintf(b, sizeof b, "%c", c);
-		else
-			snprintf(b, sizeof b, c == '"' || c == '\\' ? "\\%c" : "\\u%04x", c);
+			continue;
+		if (i > from)
+			rk_out_put(o, s.at + from, (uint32_t)(i - from));
+		snprintf(b, sizeof b, c == '"' || c == '\\' ? "\\%c" : "\\u%04x", c);
 		text(o, b);
+		from = i + 1;
 	}
+	if (s.len > from)
+		rk_out_put(o, s.at + from, (uint32_t)(s.len - from));
 	text(o, "\"");
+}
+
+static void
+quoted(struct rk_out *o, struct rk_str s)
+{
+	kp_print_text(s, o);
 }
 
 static void

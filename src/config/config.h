@@ -236,6 +236,10 @@ const char *conf_listener_own(const struct conf *, const char *listener, const c
 bool conf_reaches(const struct conf *, bool controllers, struct conf_listener *);
 /* Whether who comes there has to log in (SASL), with TLS or without. */
 bool conf_logs_in(const struct conf_listener *);
+/* Whether who comes there has to show a certificate. */
+bool conf_wants_certificate(const struct conf *, const struct conf_listener *);
+/* The listener whose clients the page's visitors are; NULL: the page is off. */
+const struct conf_listener *conf_page_listener(const struct conf *);
 /* Whether the listener's value of that key, a list, has the word. */
 bool conf_listener_lists(const struct conf *, const struct conf_listener *, const char *key, const char *word);
 /* The effective text of any key, in the table or not (super.users, rsm.config.*); NULL: not set and

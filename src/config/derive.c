@@ -184,9 +184,12 @@ conf_reaches(const struct conf *c, bool controllers, struct conf_listener *l)
 			*l = c->listener[i];
 			return true;
 		}
-	if (!controllers || name == NULL)
+	if (!controllers) /* a controller alone asks brokers only for its page */
+		name = c->is_broker || conf_page_listener(c) == NULL ? NULL
+		    : c->inter_broker_listener_name != NULL ? c->inter_broker_listener_name : c->security_inter_broker_protocol;
+	if (name == NULL)
 		return false;
-	*l = (struct conf_listener){.name = name, .is_controller = true}; /* a broker alone listens to no controller */
+	*l = (struct conf_listener){.name = name, .is_controller = controllers}; /* a broker alone listens to no controller */
 	int protocol = conf_protocol(c, name);
 	if (protocol >= 0)
 		l->protocol = (enum conf_security)protocol;
@@ -587,19 +590,16 @@ listener_roles(const struct conf *c, struct conf_notes *n)
 }
 
 static bool
-http_addresses(const struct conf *c, struct conf_notes *n)
+http_addresses(const char *key, struct conf_list list, struct conf_notes *n)
 {
 	struct endpoint e;
 
-	for (uint32_t i = 0; i < c->rookery_http_listeners.count; i++) {
-		const char *text = c->rookery_http_listeners.at[i];
+	for (uint32_t i = 0; i < list.count; i++) {
+		const char *text = list.at[i];
 		if (host_port(rk_str_of(text), &e) && e.port <= UINT16_MAX)
 			continue;
 		conf_say(n, RK_ERROR, NULL,
-		    "Invalid value %s for configuration rookery.http.listeners: each entry should "
-		    "be in "
-		    "the form {host}:{port}",
-		    text);
+		    "Invalid value %s for configuration %s: each entry should be in the form {host}:{port}", text, key);
 		return false;
 	}
 	return true;
@@ -621,13 +621,15 @@ derive(struct conf *c, struct conf_notes *n)
 	for (uint32_t i = 0; i < c->listeners.count; i++)
 		if (!add_listener(c, c->listeners.at[i], all, n))
 			return;
-	if (!http_addresses(c, n) || !parse_voters(c, n) || !parse_bootstrap(c, n)
+	if (!http_addresses("rookery.http.listeners", c->rookery_http_listeners, n)
+	    || !http_addresses("rookery.page.https", c->rookery_page_https, n) || !parse_voters(c, n) || !parse_bootstrap(c, n)
 	    || !voter_roles(c, n) || !listener_roles(c, n) || !early_start(c, n)
 	    || !advertise(c, n))
 		return;
 	if (c->is_broker && !broker_listeners(c, n))
 		return;
-	(void)!inter_broker(c, n);
+	if (inter_broker(c, n))
+		conf_page_rules(c, n);
 }
 
 void

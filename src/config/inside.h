@@ -99,4 +99,5 @@ int64_t conf_retention_ms(const struct conf *);
 int64_t conf_roll_ms(const struct conf *);
 int64_t conf_roll_jitter_ms(const struct conf *);
 int64_t conf_flush_ms(const struct conf *);
+void conf_page_rules(const struct conf *, struct conf_notes *); /* page.c; when the listeners are known */
 #endif

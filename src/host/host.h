@@ -29,6 +29,8 @@ struct host_options {
 	int backlog;                /* 50, as in Kafka */
 	const struct host_listen *http; /* metrics and health; index has no meaning */
 	uint32_t http_count;
+	const struct host_listen *https; /* the page alone, with the TLS of its listener */
+	uint32_t https_count;
 	uint32_t workers;           /* 8 */
 	uint32_t files_max;         /* descriptors for files: half of RLIMIT_NOFILE */
 	uint32_t conns_max;         /* connections: what RLIMIT_NOFILE leaves; past it accepting waits */
@@ -78,8 +80,8 @@ char *host_own_orphan(const struct host_secured *);
 struct host_settings {
 	struct host_secure secure;
 	struct host_options options;
-	struct host_listen listen[32], http[8];
-	char http_host[8][256];
+	struct host_listen listen[32], http[8], https[8];
+	char http_host[8][256], https_host[8][256];
 };
 /* False: rookery.http.listeners cannot be understood, which was said. The conf must outlive it. */
 rk_must_use bool host_settings_of(struct host_settings *, struct conf *);

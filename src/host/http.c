@@ -1,9 +1,13 @@
-/* http.c - /metrics, /health/live and /health/ready for machines that watch us. */
+/* http.c - /metrics, /health/live and /health/ready for machines that watch us; the page (page.c) for people. */
 #include <event2/buffer.h>
+#include <event2/bufferevent.h>
 #include <event2/http.h>
+#include <netinet/in.h>
+#include <netinet/tcp.h>
 #include <sys/socket.h>
 #include "src/config/config.h"
 #include "src/host/world.h"
+#include "src/page/page.h"
 
 enum { BACKLOG = 128 };
 
@@ -38,38 +42,65 @@ ready(struct host_world *w, struct evhttp_request *q)
 	plain(q, why == NULL ? 200 : 503, why == NULL ? "ready\n" : line);
 }
 
+static const char *
+path_of(struct evhttp_request *q)
+{
+	const char *path = evhttp_uri_get_path(evhttp_request_get_evhttp_uri(q));
+
+	return path == NULL ? "" : path;
+}
+
+/* True: it is the page's. */
+static bool
+begin(struct host_world *w, struct evhttp_request *q)
+{
+	/* What is sent behind a request while its answer is made stays in the socket. */
+	bufferevent_setwatermark(evhttp_connection_get_bufferevent(evhttp_request_get_connection(q)), EV_READ, 0,
+	    2 * PAGE_BODY_MAX);
+	w->called = true;
+	host_turn_begin(w);
+	host_look_at_clocks(w);
+	return w->page != NULL && host_page_takes(w, q, path_of(q));
+}
+
 static void
 on_request(struct evhttp_request *q, void *arg)
 {
 	struct host_world *w = arg;
-	const char *path = evhttp_uri_get_path(evhttp_request_get_evhttp_uri(q));
+	const char *path = path_of(q);
 
-	if (path == NULL)
-		path = "";
-	w->called = true;
-	host_turn_begin(w);
-	host_look_at_clocks(w);
+	if (begin(w, q))
+		return;
 	if (strcmp(path, "/metrics") == 0 && w->node != NULL)
 		host_metrics_answer(w, q);
 	else if (strcmp(path, "/health/live") == 0)
 		plain(q, 200, "alive\n");
 	else if (strcmp(path, "/health/ready") != 0)
-		plain(q, 404, "try /metrics, /health/live or /health/ready\n");
+		plain(q, 404, "try /metrics, /health/live or /health/ready; rookery.page.listener puts a page at /\n");
 	else if (w->stopping)
 		plain(q, 503, "not ready: the server is stopping\n");
 	else
 		ready(w, q);
 }
 
+static void
+on_secure_request(struct evhttp_request *q, void *arg)
+{
+	if (!begin(arg, q))
+		plain(q, 404, "only the page is here, at /\n");
+}
+
 static bool
-bind_http(struct host_world *w, const struct host_listen *l)
+bind_http(struct evhttp *http, const struct host_listen *l)
 {
 	struct host_sockets s;
 	uint32_t good = 0;
 
 	if (!host_bind(l, 0, &s))
 		return false;
-	while (good < s.count && listen(s.fd[good], BACKLOG) == 0 && evhttp_accept_socket(w->http, s.fd[good]) == 0)
+	for (uint32_t i = 0; i < s.count; i++) /* connections inherit it: the end of an answer does not wait */
+		(void)setsockopt(s.fd[i], IPPROTO_TCP, TCP_NODELAY, &(int){ 1 }, sizeof(int));
+	while (good < s.count && listen(s.fd[good], BACKLOG) == 0 && evhttp_accept_socket(http, s.fd[good]) == 0)
 		good++; /* the socket is libevent's from here */
 	if (good == s.count)
 		return true;
@@ -79,31 +110,52 @@ bind_http(struct host_world *w, const struct host_listen *l)
 	return false;
 }
 
+static bool
+serve(struct host_world *w, struct evhttp **http, const struct host_listen *l, uint32_t count, bool tls)
+{
+	if (count == 0)
+		return true;
+	*http = evhttp_new(w->base);
+	if (*http == NULL) {
+		rk_say(RK_ERROR, "cannot serve %s: no memory", l->key);
+		return false;
+	}
+	evhttp_set_allowed_methods(*http, EVHTTP_REQ_GET | EVHTTP_REQ_HEAD | (w->page != NULL ? EVHTTP_REQ_POST : 0));
+	evhttp_set_max_headers_size(*http, 8192);
+	evhttp_set_max_body_size(*http, w->page != NULL ? PAGE_BODY_MAX : 0);
+	evhttp_set_timeout(*http, 30);
+	evhttp_set_gencb(*http, tls ? on_secure_request : on_request, w);
+	if (tls)
+		evhttp_set_bevcb(*http, host_page_tls, w);
+	for (uint32_t i = 0; i < count; i++) {
+		if (!bind_http(*http, &l[i]))
+			return false;
+		bool v6 = l[i].host != NULL && strchr(l[i].host, ':') != NULL;
+		if (w->page != NULL)
+			rk_say(RK_INFO, "the page is at http%s://%s%s%s:%u/", tls ? "s" : "", v6 ? "[" : "",
+			    l[i].host[0] == '\0' ? "localhost" : l[i].host, v6 ? "]" : "", l[i].port);
+	}
+	return true;
+}
+
 bool
 host_http_open(struct host_world *w)
 {
-	if (w->opt.http_count == 0)
-		return true;
-	w->http = evhttp_new(w->base);
-	if (w->http == NULL) {
-		rk_say(RK_ERROR, "cannot serve metrics: no memory");
-		return false;
-	}
-	evhttp_set_allowed_methods(w->http, EVHTTP_REQ_GET | EVHTTP_REQ_HEAD);
-	evhttp_set_max_headers_size(w->http, 8192);
-	evhttp_set_max_body_size(w->http, 0);
-	evhttp_set_timeout(w->http, 30);
-	evhttp_set_gencb(w->http, on_request, w);
-	for (uint32_t i = 0; i < w->opt.http_count; i++)
-		if (!bind_http(w, &w->opt.http[i]))
-			return false;
-	return true;
+	if (w->opt.conf != NULL && conf_page_listener(w->opt.conf) != NULL)
+		w->page = page_open(w->node, &w->env, w->opt.conf);
+	return serve(w, &w->http, w->opt.http, w->opt.http_count, false)
+	    && serve(w, &w->https, w->opt.https, w->opt.https_count, true);
 }
 
 void
 host_http_close(struct host_world *w)
 {
+	if (w->page != NULL)
+		page_close(w->page);
 	if (w->http != NULL)
 		evhttp_free(w->http);
-	w->http = NULL;
+	if (w->https != NULL)
+		evhttp_free(w->https);
+	w->page = NULL;
+	w->http = w->https = NULL;
 }

@@ -88,11 +88,11 @@ host_run(const struct host_options *o)
 	else
 		w->status = 1;
 	host_listen_close(w);
-	host_http_close(w);
 	if (w->node != NULL) {
 		host_conns_close(w);
 		host_tokens_stop(w);
 		host_stop_workers(w);
+		host_http_close(w);
 		node_free(w->node);
 		w->node = NULL;
 		host_tokens_close(w);

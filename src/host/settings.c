@@ -34,18 +34,15 @@ http_address(const char *text, char host[256], uint16_t *port)
 }
 
 static bool
-http_listeners(struct host_settings *s, const struct conf *c)
+http_listeners(const char *key, struct conf_list list, struct host_listen to[8], char host[8][256])
 {
-	for (uint32_t i = 0; i < c->rookery_http_listeners.count; i++) {
-		const char *text = c->rookery_http_listeners.at[i];
-		if (i == rk_countof(s->http) || !http_address(text, s->http_host[i], &s->http[i].port)) {
-			rk_say(RK_ERROR, "rookery.http.listeners: \"%s\" is not host:port, or is one too many (%zu may be)",
-			    text, rk_countof(s->http));
+	for (uint32_t i = 0; i < list.count; i++) {
+		if (i == 8 || !http_address(list.at[i], host[i], &to[i].port)) {
+			rk_say(RK_ERROR, "%s: \"%s\" is not host:port, or is one too many (8 may be)", key, list.at[i]);
 			return false;
 		}
-		s->http[i].host = s->http_host[i];
-		s->http[i].key = "rookery.http.listeners";
-		s->options.http_count++;
+		to[i].host = host[i];
+		to[i].key = key;
 	}
 	return true;
 }
@@ -59,6 +56,9 @@ host_settings_of(struct host_settings *s, struct conf *c)
 		.listen_count = c->listener_count,
 		.backlog = c->socket_listen_backlog_size,
 		.http = s->http,
+		.http_count = c->rookery_http_listeners.count,
+		.https = s->https,
+		.https_count = c->rookery_page_https.count,
 		.workers = (uint32_t)rk_min(8, c->background_threads),
 		.request_max_bytes = (uint32_t)c->socket_request_max_bytes,
 		.idle_ms = c->connections_max_idle_ms < 0 ? INT64_MAX / 4 : rk_max(c->connections_max_idle_ms, 1),
@@ -70,5 +70,6 @@ host_settings_of(struct host_settings *s, struct conf *c)
 	for (uint32_t i = 0; i < c->listener_count; i++)
 		s->listen[i] = (struct host_listen){ .host = c->listener[i].host,
 			.port = (uint16_t)c->listener[i].port, .index = i };
-	return http_listeners(s, c);
+	return http_listeners("rookery.http.listeners", c->rookery_http_listeners, s->http, s->http_host)
+	    && http_listeners("rookery.page.https", c->rookery_page_https, s->https, s->https_host);
 }

@@ -380,7 +380,9 @@ struct host_world {
 	bool unasked;                /* there was a round since */
 	int64_t watchdog_ms, fed_ms; /* how often it wants to hear that the loop turns, 0: never; when it last did */
 	char told_status[200];
-	struct evhttp *http;
+	struct evhttp *http, *https;
+	struct page *page;   /* NULL: it is off */
+	uint64_t page_bytes; /* of its answers that have not left */
 	struct host_tokens *tokens; /* NULL: nobody logs in by them */
 	struct host_scrapes *scrapes; /* NULL: nobody asks for the metrics now */
 	struct host_turns turns;
@@ -492,7 +494,11 @@ void host_notify_turn(struct host_world *);  /* after every round */
 void host_notify_alive(struct host_world *); /* looks at the clocks, too */
 int64_t host_notify_next_ms(const struct host_world *);
 rk_must_use bool host_http_open(struct host_world *);
-void host_http_close(struct host_world *);
+void host_http_close(struct host_world *); /* after the workers, before the node */
+/* page.c. False: the request is none of the page's. */
+struct evhttp_request;
+bool host_page_takes(struct host_world *, struct evhttp_request *, const char *path);
+struct bufferevent *host_page_tls(struct event_base *, void *world); /* for a new connection */
 /* No worker runs any more and none will. */
 void host_stop_workers(struct host_world *);
 /* Raises RLIMIT_NOFILE and divides it; sets up the heap. Once per process. */

@@ -22,6 +22,7 @@ struct node_conn {
 	struct rk_conn *conn;
 	uint32_t listener;
 	struct access_who *who; /* the client; its calls hold it too */
+	struct access_who *visitor; /* whose its next request is (visit.h); NULL: the client's */
 	struct node_login *login; /* NULL: its listener has no logins */
 	struct rk_list calls;   /* under way, in order of arrival */
 	struct rk_list sending; /* answered, not yet gone */
@@ -223,6 +224,10 @@ bool node_who_open(struct node *); /* false: a rule for names is wrong, which wa
 void node_who_close(struct node *);
 /* Held once. NULL: its certificate makes no user here, which was said; it is not to be served. */
 struct access_who *node_who(struct node *, const struct rk_conn *, uint32_t listener);
+struct access_who *node_who_of(struct node *, const char *subject, const char *peer, uint32_t listener); /* the same */
+
+/* --- visit.c: true, the call vouches for a visitor, or is none that a visitor may make, and is answered */
+bool node_visit_takes(struct node_call *);
 
 /* --- forward.c: requests for the active controller that came to another node, and those that others send on */
 bool node_leads(const struct node *);      /* raft says so; the image may lag */

@@ -434,7 +434,7 @@ start(struct node_conn *c, struct node_call *k)
 	c->bytes += k->len;
 	node_calls_begin(k);
 	rk_event("request", k->api.head.key, k->api.head.correlation_id);
-	if (node_login_takes(k))
+	if (node_login_takes(k) || node_visit_takes(k))
 		return;
 	if (k->row == NULL)
 		answer_odd_api_versions(k);
@@ -607,6 +607,7 @@ node_gone(struct node *n, struct rk_conn *conn)
 	n->connections--;
 	rk_list_del(&c->link);
 	access_who_drop(c->who);
+	access_who_drop(c->visitor);
 	node_login_free(c->login);
 	rk_mem_put(c);
 }

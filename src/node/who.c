@@ -39,22 +39,27 @@ node_who_close(struct node *n)
 struct access_who *
 node_who(struct node *n, const struct rk_conn *conn, uint32_t listener)
 {
-	const char *peer = rk_conn_peer(conn);
+	return node_who_of(n, conn->subject, rk_conn_peer(conn), listener);
+}
+
+struct access_who *
+node_who_of(struct node *n, const char *subject, const char *peer, uint32_t listener)
+{
 	struct access_who *who = NULL;
 	struct rk_arena a;
 
 	rk_assert(listener < rk_countof(n->subjects));
-	if (conn->subject == NULL || n->subjects[listener] == NULL)
+	if (subject == NULL || n->subjects[listener] == NULL)
 		return access_who_new(rk_lit("User:ANONYMOUS"), rk_str_of(peer));
 	rk_arena_init(&a, MEMORY);
-	struct rk_str name = access_subject_user(n->subjects[listener], rk_str_of(conn->subject), &a);
+	struct rk_str name = access_subject_user(n->subjects[listener], rk_str_of(subject), &a);
 	if (name.len >= 0)
 		name = rk_arena_print(&a, "User:%.*s", name.len, name.at);
 	if (name.len >= 0)
 		who = access_who_new(name, rk_str_of(peer));
 	else
 		rk_say_limited(&n->no_names, rk_now(n->env), RK_WARN, "connection of %s closed: no rule of "
-			"ssl.principal.mapping.rules makes a user's name of %s", peer, conn->subject);
+			"ssl.principal.mapping.rules makes a user's name of %s", peer, subject);
 	rk_arena_free(&a);
 	return who;
 }

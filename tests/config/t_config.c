@@ -839,6 +839,29 @@ START_TEST(http_addresses_are_checked)
 }
 END_TEST
 
+START_TEST(a_page_that_cannot_be_shown_as_it_is_set_is_refused)
+{
+	static const char *const rows[][2] = {
+		{ "rookery.page.listener=plaintext;rookery.http.listeners=:9644", NULL },
+		{ "rookery.page.listener=PLAINTEXT", "set rookery.http.listeners" },
+		{ "rookery.page.listener=true;rookery.http.listeners=:9644", "none of this node's listeners" },
+		{ "rookery.page.listener=CONTROLLER;rookery.http.listeners=:9644", "none of this node's listeners" },
+		{ "rookery.page.listener=PLAINTEXT;rookery.page.https=:9645", "which has no TLS" },
+		{ "rookery.page.https=:9645", "the page is off" },
+		{ "rookery.page.https=9645", "{host}:{port}" },
+	};
+
+	for (size_t i = 0; i < rk_countof(rows); i++) {
+		struct conf *c = with(rows[i][0]);
+		if (rows[i][1] == NULL)
+			ck_assert(notes.errors == 0 && conf_page_listener(c) != NULL);
+		else
+			ck_assert_msg(strstr(first_error(), rows[i][1]) != NULL, "%s: %s", rows[i][0], first_error());
+		conf_free(c);
+	}
+}
+END_TEST
+
 START_TEST(a_fresh_file_changes_what_may_change)
 {
 	struct conf *c = with("message.max.bytes=4;num.partitions=2");
@@ -902,6 +925,7 @@ main(void)
 	tcase_add_test(c, a_running_node_keeps_its_listeners);
 	tcase_add_test(c, null_values_are_refused_together);
 	tcase_add_test(c, http_addresses_are_checked);
+	tcase_add_test(c, a_page_that_cannot_be_shown_as_it_is_set_is_refused);
 	tcase_add_test(c, a_fresh_file_changes_what_may_change);
 	tcase_add_test(c, the_sample_is_a_valid_file);
 	suite_add_tcase(s, c);
