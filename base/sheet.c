@@ -2,7 +2,7 @@
 #include "base/sheet.h"
 #include "base/mem.h"
 
-enum { ARENA_MAX = 256 << 20, LABELS_MAX = 5, ROW_MAX = 512, NUMBER_MAX = 32, LINE_MAX_BYTES = 16384 };
+enum { ARENA_MAX = 256 << 20, LABELS_MAX = 5, ROW_MAX = 512, RUN_MAX = 255, NUMBER_MAX = 32, LINE_MAX_BYTES = 16384 };
 enum { JMX = RK_JMX, STRIMZI = RK_STRIMZI, CONFLUENT = RK_CONFLUENT, EXPORTER = RK_EXPORTER, KAFKA_UI = RK_KAFKA_UI,
 	GRAFANA = RK_GRAFANA, KMINION = RK_KMINION, MINION = RK_MINION, LAG_EXPORTER = RK_LAG_EXPORTER, BURROW = RK_BURROW };
 enum is { KIND, GAUGE, COUNTER, SAME };
@@ -114,6 +114,20 @@ rk_sheet_open(struct rk_sheet *s, enum rk_rows of)
 	s->rows[of].known = true;
 }
 
+/* The rows of a kind lie together, in runs that grow: they are read again for each of their names. */
+static struct rk_sheet_row *
+place(struct rk_sheet *s, struct rk_sheet_rows *rows, size_t size)
+{
+	if (rows->room > 0) {
+		rows->room--;
+		return (struct rk_sheet_row *)(void *)((char *)rows->last + size);
+	}
+	uint32_t more = (uint32_t)rk_min(rows->count, RUN_MAX);
+	struct rk_sheet_row *r = rk_arena_get(&s->arena, more + 1, size);
+	rows->room = r == NULL ? 0 : more;
+	return r;
+}
+
 void *
 rk_sheet_add(struct rk_sheet *s, enum rk_rows of, const struct rk_str *label, uint32_t labels)
 {
@@ -124,7 +138,7 @@ rk_sheet_add(struct rk_sheet *s, enum rk_rows of, const struct rk_str *label, ui
 	rk_assert(labels == k->count && labels <= LABELS_MAX && size <= ROW_MAX);
 	rk_sheet_open(s, of);
 	s->work--;
-	struct rk_sheet_row *r = rows->count < k->most ? rk_arena_get(&s->arena, 1, size) : NULL;
+	struct rk_sheet_row *r = rows->count < k->most ? place(s, rows, size) : NULL;
 	if (r == NULL) {
 		s->left_out++;
 		return memset(s->spare, 0, ROW_MAX);
@@ -190,6 +204,8 @@ digits(char *to, uint64_t v)
 static char *
 number(char *to, double v)
 {
+	if (v >= 0 && v < 10 && v == (int)v) /* most are */
+		return *to = (char)('0' + (int)v), to + 1;
 	if (!(v > -1e18 && v < 1e18))
 		return to + snprintf(to, NUMBER_MAX, "%.17g", v);
 	if (v < 0)
@@ -311,8 +327,8 @@ line(const struct rk_sheet *s, const struct form *f, const struct rk_sheet_row *
 			continue;
 		memcpy(to, x->text, sizeof x->text);
 		to += x->len;
-		for (int32_t i = 0; i < value.len; i++)
-			*to++ = value.at[i];
+		if (value.len > 0)
+			to = (char *)memcpy(to, value.at, (size_t)value.len) + value.len;
 		*to = '"';
 		to += x->last;
 	}

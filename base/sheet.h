@@ -44,7 +44,7 @@ struct rk_sheet {
 	/* sheet.c's */
 	struct rk_sheet_rows {
 		struct rk_sheet_row *first, *last;
-		uint32_t count;
+		uint32_t count, room; /* room: for so many behind the last */
 		bool known;
 	} rows[RK_ROWS];
 	struct rk_sheet_row *next;

@@ -7,7 +7,7 @@
 #include "src/core/follow.h"
 #include "src/core/inside.h"
 
-enum { LOOKS_MAX = 200, LOOK_WORK = 1000, QUARTER_MS = 15 * RK_MINUTE_MS };
+enum { LOOKS_MAX = 200, LOOK_WORK = 500, QUARTER_MS = 15 * RK_MINUTE_MS };
 
 struct walk {
 	struct rk_broker_row *all;

@@ -10,7 +10,7 @@
 #include "src/coord/txn.h"
 #include "src/node/quorum_in.h"
 
-enum { TURN_WORK = 2000, ARENA_MAX = 16 << 20 };
+enum { TURN_WORK = 1000, ARENA_MAX = 16 << 20 };
 
 static double
 rate(struct node *n, struct rk_rate *r, uint64_t count)
