@@ -278,11 +278,13 @@ def voters():
     for m in c.members:
         m.types(restart)
     c.dynamic = True
-    for m in c.new("controller"), c.new("controller"):
+    for m in c.new("broker,controller"), c.new("controller"):
         m.types(page["One more voter"][0])
     c.votes("a static quorum has become dynamic, and has grown", 1, 2, 3, 4, 5)
-    for m in c[5], c[4]:
-        m.types(page["One voter less"][0])
+    less = page["One voter less"][0]
+    c[5].types(less)
+    c[4].types(less[:2] + page["One broker less"][0] + less[3:])
+    c.gone.add(4)
     c.votes("it has shrunk", 1, 2, 3)
     c.has_all("voters more, and less")
 
@@ -328,10 +330,14 @@ def disk():
     m.types(stop)
     m.fault = []
     shutil.rmtree(m.data + "2"), os.mkdir(m.data + "2")
-    check("a start on the empty mount point says to mount it", not m.activate() and "mount it" in m.words(), m.words()[26:].strip())
+    check("a start on the empty mount point says to mount it", not m.activate() and "mount it" in m.words())
     m.types(anew)
-    c.votes("a new disk", 1, 2, 3)
-    c.has_all("a new disk")
+    c.goes_on()
+    m.types(["systemctl stop rookery"])
+    m.configure(f"log.dirs={m.data}")
+    m.types(anew[2:])
+    c.votes("a new disk, and one less", 1, 2, 3)
+    c.has_all("a new disk, and one less")
 
 
 def node(dynamic):
@@ -345,6 +351,17 @@ def node(dynamic):
     assert c[2].activate()
     c.votes(what, 1, 2, 3)
     c.has_all(what)
+
+
+def not_replaced():
+    c = Nodes()
+    c.new("broker")
+    c.begin()[4].lose()
+    c.gone.add(4)
+    had = c.holds(4)
+    c[4].types(chapters("growing")["One broker less"][0])
+    check("a lost broker's replicas go to the others", had and until(lambda: not c.holds(4)))
+    c.has_all("it is not replaced")
 
 
 def last_replica():
@@ -409,7 +426,7 @@ def site():
 
 
 SCENES = {"operating": [(first_look,)], "backup": [(cold, 1), (cold, 3), (warm,)], "upgrade": [(releases,)], "growing": [(brokers,), (voters,), (one_to_three,)],
-          "lost": [(disk,), (node, True), (node, False), (last_replica,), (majority, True), (majority, False), (site,)]}
+          "lost": [(disk,), (node, True), (node, False), (not_replaced,), (last_replica,), (majority, True), (majority, False), (site,)]}
 page, variables, clusters, only = chapters(PAGE), {}, [], os.environ.get("SCENES")
 unused = {id(b) for blocks in page.values() for b in blocks}
 os.makedirs(FOLDER)
