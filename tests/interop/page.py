@@ -1,4 +1,5 @@
 """page.py ROOKERY FOLDER [PART...]: what tests/interop/page does, in namespaces of its own."""
+import contextlib
 import http.client
 import json
 import os
@@ -501,6 +502,7 @@ listener.name.clients.plain.sasl.jaas.config=org.apache.kafka.common.security.pl
 listener.name.clients.oauthbearer.sasl.jaas.config=org.apache.kafka.common.security.oauthbearer.OAuthBearerLoginModule required;
 sasl.oauthbearer.jwks.endpoint.url=file://{keys}/set.json
 sasl.oauthbearer.expected.audience=kafka
+sasl.oauthbearer.expected.issuer=https://issuer
 {AUTHORIZER}
 super.users=User:ANONYMOUS;User:root
 """)
@@ -535,7 +537,27 @@ super.users=User:ANONYMOUS;User:root
     shows("in a browser on the node's machine", cells("topics", "Topic"), [["orders"]])
     ask("logout", session=alice)
     r.check("a session that was left is over", topic_names(session=alice) == 401)
-    ends_well(n)
+    other = Node(ROOKERY, f"{FOLDER}/unguarded", 9102, f"""process.roles=broker
+node.id=2
+listeners=NODES://127.0.0.1:9102
+advertised.listeners=NODES://127.0.0.1:9102
+listener.security.protocol.map=NODES:PLAINTEXT,CONTROLLER:PLAINTEXT
+inter.broker.listener.name=NODES
+controller.quorum.bootstrap.servers=127.0.0.1:9093
+rookery.http.listeners=127.0.0.1:{PAGE + 10}
+rookery.page.listener=NODES""")
+    sh(ROOKERY, "storage", "format", "-t", "AAAAAAAAAAAAAAAAAAAAAQ", "-c", other.properties)
+    assert other.start(120) and ready(port=PAGE + 10), other.words()
+    got = ask("Fetch", {**fetch("secret"), "broker": 1}, port=PAGE + 10)
+    r.check("the page of a node without logins shows nothing of one with them", got[0] == 502 and "it is protected" in got[1]["error"])
+    other.stop()
+    root = session("root", "its")
+
+    def pester():
+        with contextlib.suppress(OSError, http.client.HTTPException):
+            topic_names(session=root), session("alice", "his")
+    with Again(pester, 0), Again(pester, 0), Again(pester, 0):  # so that questions and logins are under way
+        ends_well(n)
 
 
 def protected_nodes(name, count, *lines):
