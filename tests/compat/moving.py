@@ -368,7 +368,7 @@ def apart(folder):
 
 def large(folder):
     """Kafka would need minutes to make them: rookery does, and writes Kafka's files."""
-    c, m = alone(folder, "metadata.log.max.record.bytes.between.snapshots=1000000000")
+    c, m = alone(folder, "metadata.log.max.record.bytes.between.snapshots=1000000000", "initial.broker.registration.timeout.ms=600000")  # on a busy machine
     try:
         assert becomes(m, "rookery") and c.create("a", 5000, 1) == c.create("b", 5000, 1) == 0, m.words()
         with m.conn(60) as k:
@@ -380,7 +380,7 @@ def large(folder):
         records = int(re.search(r"its (\d+) records", ours("storage", "inspect", m.data)[1])[1])
         began = time.monotonic()
         good = becomes(m, "rookery") and sum(map(len, c.state("a", "b").values())) == 10000
-        check("a large log is taken over", good and records > 500000, f"{records} records in {time.monotonic() - began:.2f} s, {m.cpu():.2f} s of CPU")
+        check("a large log is taken over", good and records > 500000, f"{records} records in {time.monotonic() - began:.2f} s, {m.cpu():.2f} s of CPU" if good else m.words())
     finally:
         c.close()
 
