@@ -65,7 +65,7 @@ struct node_link {
 	int64_t pause_ms;
 	const char *why;
 	struct node_traffic *traffic; /* NULL: nobody counts */
-	bool refused, tried;
+	bool refused, tried, for_others;
 	uint16_t port;
 	enum rk_to to;
 	char *client_id, *host, *address;
@@ -567,7 +567,7 @@ look_for_denial(struct wire *w, int16_t key, const void *res)
 {
 	struct node *n = w->node;
 
-	if (w->link == NULL || !api_failed(key, res, RK_CLUSTER_AUTHORIZATION_FAILED))
+	if (w->link == NULL || w->link->for_others || !api_failed(key, res, RK_CLUSTER_AUTHORIZATION_FAILED))
 		return;
 	rk_say_limited(&n->own_logins, rk_now(n->env), RK_ERROR, "%s takes no %s from this node: the user that it comes as "
 	    "is no node there (CLUSTER_AUTHORIZATION_FAILED). Name that user in super.users there; the log of that node "
@@ -725,6 +725,12 @@ void
 node_link_count(struct node_link *l, struct node_traffic *t)
 {
 	l->traffic = t;
+}
+
+void
+node_link_for_others(struct node_link *l)
+{
+	l->for_others = true;
 }
 
 void

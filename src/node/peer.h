@@ -60,6 +60,8 @@ struct node_traffic {
 void node_link_count(struct node_link *, struct node_traffic *);
 /* Asks under way hear RK_NETWORK_EXCEPTION from inside this call. NULL is allowed. */
 void node_link_free(struct node_link *);
+/* Its requests are in others' names (visit.h): that one is denied says nothing of this node. */
+void node_link_for_others(struct node_link *);
 /* The node has moved: what is under way on the old connection is waited for, everything asked from now on goes
  * to the new address. Harmless when it is the same address. */
 void node_link_to(struct node_link *, const char *host, uint16_t port);

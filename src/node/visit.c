@@ -117,6 +117,7 @@ way_to(struct node_visits *all, int32_t broker, const struct access_who *who, co
 	w = rk_new(struct node_way);
 	*w = (struct node_way){ .all = all, .broker = broker, .user = user, .idle = { .at_ms = INT64_MAX, .fire = idled },
 		.wire = node_link_new(all->node, RK_TO_BROKER, "rookery-page", host, port) };
+	node_link_for_others(w->wire);
 	rk_list_init(&w->link);
 	return w;
 }
