@@ -75,7 +75,7 @@ look(struct cmd_reassign *r, int32_t id, struct look *l, char *why, size_t size)
 		cmd_moves_mark(now, nows, &v);
 	for (uint32_t i = 0; ok && i < c.brokers; i++)
 		if (busy(r, &v, c.broker[i].id))
-			(void)!cmd_view_places(&places, &c, c.broker[i].id);
+			(void)!cmd_view_places_of(&places, &c, c.broker[i].id, &v);
 	for (uint32_t i = 0; ok && i < r->moves; i++) {
 		struct cmd_move *m = &r->move[i];
 		struct cmd_part *p = cmd_view_part(&v, m->topic, m->partition);

@@ -363,11 +363,35 @@ add_place(struct cmd_places *p)
 bool
 cmd_view_places(struct cmd_places *p, struct cmd_client *c, int32_t broker)
 {
+	return cmd_view_places_of(p, c, broker, NULL);
+}
+
+static void
+moving_ones(struct cmd_client *c, const struct cmd_view *v, struct kp_describe_log_dirs_req *req)
+{
+	req->topics.at = rk_arena_get(&c->arena, v->topics, sizeof *req->topics.at);
+	req->topics.len = 0;
+	for (const struct cmd_topic *t = v->topic; t < v->topic + v->topics; t++) {
+		struct kp_describe_log_dirs_req_topics *to = &req->topics.at[req->topics.len];
+		to->topic = t->name;
+		to->partitions.at = rk_arena_get(&c->arena, t->parts, sizeof *to->partitions.at);
+		for (uint32_t i = 0; i < t->parts; i++)
+			if (t->part[i].moving)
+				to->partitions.at[to->partitions.len++] = t->part[i].index;
+		req->topics.len += to->partitions.len > 0;
+	}
+}
+
+bool
+cmd_view_places_of(struct cmd_places *p, struct cmd_client *c, int32_t broker, const struct cmd_view *moving)
+{
 	struct kp_describe_log_dirs_req req;
 	struct kp_describe_log_dirs_res res;
 
 	kp_defaults(kp_api(KP_DESCRIBE_LOG_DIRS)->req, &req);
 	req.topics.len = -1;
+	if (moving != NULL)
+		moving_ones(c, moving, &req);
 	if (!cmd_client_call(c, broker, KP_DESCRIBE_LOG_DIRS, &req, &res))
 		return false;
 	if (!cmd_client_good(c, res.error_code, RK_STR_NULL))

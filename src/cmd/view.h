@@ -86,6 +86,8 @@ struct cmd_places {
 /* Adds what a broker's directories hold. A directory that has failed adds one row with topic null.
  */
 rk_must_use bool cmd_view_places(struct cmd_places *, struct cmd_client *, int32_t broker);
+/* The same of the partitions that a view marks as moving; NULL: of all. */
+rk_must_use bool cmd_view_places_of(struct cmd_places *, struct cmd_client *, int32_t broker, const struct cmd_view *);
 const struct cmd_place *cmd_place_find(
     struct cmd_places *, int32_t broker, struct rk_str topic, int32_t partition, bool future);
 void cmd_places_free(struct cmd_places *);
