@@ -223,6 +223,7 @@ cmd_moves_unthrottle(const struct cmd_args *a, const struct rk_str *own, uint32_
 		ok = cmd_client_fail(&s.c, RK_UNKNOWN_SERVER_ERROR, "%s", s.no_moves);
 	if (ok && s.moves == 0) {
 		cmd_survey_configs(&s);
+		s.c.give_up_ms = cmd_now_ms() + PATIENCE_MS; /* a change waits for a controller, as a look does not */
 		ok = cmd_survey_unthrottle(&s, own, owns, all, &any);
 	}
 	if (!ok)

@@ -158,15 +158,12 @@ cmd_survey_recover(struct cmd_survey *s)
 bool
 cmd_survey_take(struct cmd_survey *s, const struct cmd_args *a)
 {
-	/* Who looks for what is broken does not wait a minute for each thing that is. */
-	static const char *const patience[][2] = {{"default.api.timeout.ms", "3000"}, {"request.timeout.ms", "15000"}};
-
 	*s = (struct cmd_survey){.a = a};
 	if (!cmd_client_from(&s->c, a))
 		return false;
-	for (uint32_t i = 0; i < rk_countof(patience); i++)
-		if (cmd_props_get(&s->c.props, patience[i][0]) == NULL)
-			cmd_props_set(&s->c.props, patience[i][0], patience[i][1]);
+	/* Who looks for what is broken does not try for a minute where something is. */
+	if (cmd_props_get(&s->c.props, "default.api.timeout.ms") == NULL)
+		cmd_props_set(&s->c.props, "default.api.timeout.ms", "3000");
 	if (!cmd_client_brokers(&s->c) || !find_logs(s) || !find_sites(s))
 		return false;
 	find_sizes(s);

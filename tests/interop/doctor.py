@@ -622,7 +622,7 @@ def watched():
 
 
 def many():
-    begin(["rookery"] * 3)
+    begin(["rookery"] * 3, lines=["controller.quorum.fetch.timeout.ms=30000", "broker.session.timeout.ms=60000"])  # on a busy machine, too
     names = [f"t{i:05}" for i in range(10000)]
     for at in range(0, len(names), 500):
         with c[1].conn(120) as conn:
@@ -635,7 +635,7 @@ def many():
         got = run(*words)
         now = resource.getrusage(resource.RUSAGE_CHILDREN)
         cpu = now.ru_utime + now.ru_stime - cpu.ru_utime - cpu.ru_stime
-        check(f"10,000 topics: {what}", good(got) and cpu < 30, f"{cpu:.2f} s of CPU, {time.time() - began:.1f} s" + got.stderr[:200])
+        check(f"10,000 topics: {what}", good(got) and cpu < 30, f"{cpu:.2f} s of CPU, {time.time() - began:.1f} s {got.stderr[:200]}".strip())
     timed("doctor", lambda got: "and 9997 more" in got.stdout and "broker 1 holds 10000 replicas" in got.stdout, "cluster", "doctor", "--sample", 1)
     timed("top", lambda got: "10000 topics" in got.stdout, "top", "--once", "-i", 1, "-n", 5)
     timed("drain --dry-run", lambda got: "5000 to 2; 5000 to 3" in got.stdout, "cluster", "drain", 1, "--dry-run", "--sample", 0)
