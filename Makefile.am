@@ -33,6 +33,7 @@ include src/core/core.am
 include src/coord/coord.am
 include src/api/api.am
 include src/node/node.am
+include src/page/page.am
 include src/host/host.am
 include src/cmd/cmd.am
 include tests/tests.am
@@ -40,6 +41,7 @@ include tests/sim/sim.am
 include tests/fuzz/fuzz.am
 include tests/bench/bench.am
 include man/man.am
+include pack/pack.am
 
 # Which lines the tests reach, by folder; gcov's files are left in cover-build.
 COVER = cover-build
@@ -59,4 +61,4 @@ san-built:
 san: san-built
 	$(MAKE) -C $(SAN) check
 mostlyclean-local:
-	rm -rf $(SAN) $(COVER)
+	rm -rf $(SAN) $(COVER) deb

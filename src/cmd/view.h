@@ -68,14 +68,26 @@ struct cmd_place {
 	bool future; /* on its way into this directory */
 	enum rk_err err; /* of the directory */
 };
+/* One directory of one broker. */
+struct cmd_disk {
+	int32_t broker;
+	struct rk_str dir;
+	int64_t total_bytes, free_bytes; /* of its file system; -1: not told */
+	bool cordoned;
+	enum rk_err err;
+};
 struct cmd_places {
 	struct cmd_place *at;
 	uint32_t count, cap;
+	struct cmd_disk *disk; /* those of a broker stand together */
+	uint32_t disks, disk_cap;
 	bool sorted; /* since the last was added */
 };
 /* Adds what a broker's directories hold. A directory that has failed adds one row with topic null.
  */
 rk_must_use bool cmd_view_places(struct cmd_places *, struct cmd_client *, int32_t broker);
+/* The same of the partitions that a view marks as moving; NULL: of all. */
+rk_must_use bool cmd_view_places_of(struct cmd_places *, struct cmd_client *, int32_t broker, const struct cmd_view *);
 const struct cmd_place *cmd_place_find(
     struct cmd_places *, int32_t broker, struct rk_str topic, int32_t partition, bool future);
 void cmd_places_free(struct cmd_places *);

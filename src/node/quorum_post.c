@@ -115,6 +115,8 @@ peer_for(struct node *n, const struct raft_msg *m)
 	snprintf(client, sizeof client, "raft-client-%" PRId32, n->conf->node_id);
 	p->fetching = node_link_new(n, RK_TO_CONTROLLER, client, at->host, at->port);
 	p->talking = node_link_new(n, RK_TO_CONTROLLER, client, at->host, at->port);
+	node_link_count(p->fetching, &n->quorum->traffic);
+	node_link_count(p->talking, &n->quorum->traffic);
 	rk_list_add(&post->peers, &p->link);
 	return p;
 }
@@ -158,6 +160,10 @@ answered(struct node_ask *a, enum rk_err err, const void *res, int16_t version)
 			.leader = -1 };
 		heard = true;
 	}
+	if (heard && m.err == RK_INCONSISTENT_CLUSTER_ID)
+		rk_say_limited(&q->post.foreign, rk_now(n->env), RK_WARN, "A controller that this node asks is of another "
+		    "cluster than its directories (%s): correct log.dirs or controller.quorum.*; or empty them, and format "
+		    "them with that cluster's id.", n->cluster_id);
 	m.call = call;
 	if (heard) {
 		q->slice = mem->records;
