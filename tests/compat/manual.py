@@ -248,6 +248,7 @@ def releases():
             m.types(page[title][0])
             c.goes_on()
         check(f"{title}: all three run that release", {os.readlink(f"/proc/{m.server.pid}/exe") for m in c.members} == {os.path.realpath(OLD if "back" in title else ROOKERY)})
+    assert until(lambda: not c[1].shell(page["The features"][0][1])[0])  # voters tell their versions seconds after an election
     c[1].types(page["The features"][0])
     check("the features are raised", until(lambda: re.search(r"metadata.version.*FinalizedVersionLevel: 4\.4", rookery(c, "features", "describe"))))
     c.has_all("upgraded, taken back and upgraded")
