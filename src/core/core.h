@@ -77,9 +77,9 @@ struct core_partition {
 	uint8_t dir;           /* which of the core's directories holds it, or shall */
 	bool found;            /* its folder was there at start and has not been opened yet */
 	bool mine;             /* this node is a replica */
-	bool reassigned;       /* replicas are being added or removed */
-	bool leads;            /* this node leads it */
-	bool preferred;        /* its first replica does */
+	bool reassigned : 1;   /* replicas are being added or removed */
+	bool preferred : 1;    /* its first replica leads it */
+	bool leads;            /* this node does */
 	bool unsynced;         /* wants a sync at the end of this round */
 	bool moved;            /* readers are to be woken at the end of this round */
 	bool broken;           /* a write failed: no append is taken until the node starts anew */
