@@ -176,7 +176,7 @@ class Nodes(Cluster):
     def roles(self):
         """{node: what it is in the quorum} of those that have caught up."""
         rows = [x.split() for x in rookery(self, "metadata-quorum", "describe", "--replication").splitlines()[1:]]
-        return {int(x[0]): x[-1] for x in rows if int(x[2]) > 0}
+        return {int(x[0]): x[-1] for x in reversed(rows) if int(x[2]) > 0}  # a voter's lost disk stays below, as an observer
 
     def votes(self, what, *ids):
         check(f"{what}: the voters are {ids}", until(lambda: {i for i, role in self.roles().items() if role != "Observer"} == set(ids)))
