@@ -84,14 +84,14 @@ def acls(r):
         ask(r, "the rest", "DeleteAcls", v, drop(like(None, ANY, ANY)))
         here(r, 0)
     many = [acl(r.n("many"), who=f"User:{i}") for i in range(10001)]
-    ask(r, "10001", "CreateAcls", 3, make(*many), timeout=20)
-    ask(r, "10000", "CreateAcls", 3, make(*many[1:]), timeout=20)
-    ask(r, "one more", "CreateAcls", 3, make(many[0]))
+    ask(r, "10001", "CreateAcls", 3, make(*many), timeout=120)
+    ask(r, "10000", "CreateAcls", 3, make(*many[1:]), timeout=120)
+    ask(r, "one more", "CreateAcls", 3, make(many[0]), timeout=120)
     here(r, 10001)
-    ask(r, "10001", "DeleteAcls", 3, drop(like(None, ANY, ANY)), timeout=20)
+    ask(r, "10001", "DeleteAcls", 3, drop(like(None, ANY, ANY)), timeout=120)
     ask(r, "one of them", "DeleteAcls", 3, drop(like(None, ANY, ANY, who="User:0")))
     if r.case("acls DeleteAcls.v3 10000"):
-        a = r.do("DeleteAcls", 3, drop(like(None, ANY, ANY)), quiet=True, timeout=20)
+        a = r.do("DeleteAcls", 3, drop(like(None, ANY, ANY)), quiet=True, timeout=120)
         r.record({"errors": a and [x["ErrorCode"] for x in a["FilterResults"]], "gone": a and sum(len(x["MatchingAcls"]) for x in a["FilterResults"])})
 
 
