@@ -207,7 +207,7 @@ node_quorum_flush(struct node *n)
 		upgrade_if_asked(n);
 	}
 	node_snap_if_due(n);
-	if (!q->flush_wanted || n->failed)
+	if (!q->flush_wanted || n->failed || q->closing)
 		return;
 	q->flush_wanted = false;
 	struct quorum_flush *f = rk_new(struct quorum_flush);
@@ -322,18 +322,26 @@ say_role(struct node *n)
 }
 
 static void
+flushed_last(void *arg, enum rk_err err)
+{
+	struct node_quorum *q = arg;
+
+	rk_assert(q->closing && !st_mlog_busy(q->log));
+	q->stopped(q->stopped_arg, err);
+}
+
+static void
 stop_when_over(struct node *n)
 {
 	struct node_quorum *q = n->quorum;
-	rk_done *done = q->stopped;
 
-	if (done == NULL || (!q->todo.stopped && !n->failed))
+	if (q->stopped == NULL || q->closing || (!q->todo.stopped && !n->failed))
 		return;
-	q->stopped = NULL;
+	q->closing = true;
 	if (n->failed)
-		done(q->stopped_arg, RK_OK);
+		q->stopped(q->stopped_arg, RK_OK);
 	else
-		st_mlog_flush(q->log, done, q->stopped_arg);
+		st_mlog_flush(q->log, flushed_last, q);
 }
 
 void

@@ -57,6 +57,7 @@ struct node_quorum {
 	uint64_t flushes, flushed;  /* begun; done */
 	uint64_t need;              /* messages wait for this flush */
 	bool flush_wanted, snapshot_wanted, began;
+	bool closing;               /* the last flush is begun: what is staged from now on is not kept, and not told */
 	/* snapshots */
 	struct quorum_snapshot snap[QUORUM_SNAPS_MAX]; /* ascending */
 	uint32_t snaps;
