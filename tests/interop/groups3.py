@@ -255,12 +255,12 @@ def hand_over(group, node):
     return False
 
 
-def settled(group, seconds=12):
-    """The group's epochs when they have not changed for six heartbeats."""
+def settled(group, least=1, seconds=60):
+    """The group's epochs when there are so many, and they have not changed for six heartbeats."""
     last, end = None, time.monotonic() + seconds
     while time.monotonic() < end:
         now = group_epochs(group)
-        if now and now == last:
+        if len(now) >= least and now == last:
             return now
         last = now
         time.sleep(3)
@@ -283,7 +283,7 @@ def travels(group):
 
     def step(what, done, rises, other):
         nonlocal before
-        now = settled(group)
+        now = settled(group, len(before) + rises)
         if not done or not before or now[:len(before)] != before or len(now) - len(before) != rises or (now[-1][1] != before[-1][1]) != other:
             wrong.append(f"{what}{'' if done else ' (it did not come to pass)'}: {before and before[-2:]} became {now and now[-4:]}")
         told.append(f"{now[-1][1] & 0xffffffffffffffff:x}" if now else "none")

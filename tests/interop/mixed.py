@@ -5,6 +5,7 @@
 import argparse
 import glob
 import hashlib
+import itertools
 import os
 import re
 import shutil
@@ -50,7 +51,7 @@ def say(what):
 
 class Admin(threading.Thread):
     """Creates, changes and deletes topics until told to stop; keeps what must be there. Each change is repeated until
-    it is known to be done, so the model is certain."""
+    it is known to be done. A topic that took several tries to make is kept: a try that is late would make it again."""
 
     def __init__(self, cluster):
         super().__init__(daemon=True)
@@ -59,8 +60,9 @@ class Admin(threading.Thread):
                                    "topic.metadata.refresh.interval.ms": 2000})
 
     def until_done(self, what, fine):
+        """Returns how many tries it took."""
         began, end = time.time(), time.time() + 90
-        while True:
+        for tries in itertools.count(1):
             try:
                 for future in what().values():
                     future.result(10)
@@ -76,15 +78,17 @@ class Admin(threading.Thread):
                 raise RuntimeError(f"not done within 90 s, the last answer was {word}")
             time.sleep(0.1)
         self.slowest, self.done = max(self.slowest, time.time() - began), self.done + 1
+        return tries
 
     def run(self):
-        n = 0
+        n, may_go = 0, []
         try:
             while not self.stop.is_set():
                 n += 1
                 topic = f"made-{n}"
-                self.until_done(lambda: self.client.create_topics([NewTopic(topic, 2, 3, config={"retention.ms": str(1000000 + n)})], operation_timeout=3,
-                                                                  request_timeout=5), {KafkaError.TOPIC_ALREADY_EXISTS})
+                new = NewTopic(topic, 2, 3, config={"retention.ms": str(1000000 + n)})
+                if self.until_done(lambda: self.client.create_topics([new], operation_timeout=3, request_timeout=5), {KafkaError.TOPIC_ALREADY_EXISTS}) == 1:
+                    may_go.append(topic)
                 self.model[topic] = (2, {"retention.ms": str(1000000 + n)})
                 if n % 2:
                     entry = ConfigEntry("max.message.bytes", str(100000 + n), incremental_operation=AlterConfigOpType.SET)
@@ -94,8 +98,8 @@ class Admin(threading.Thread):
                 if n % 3 == 0:
                     self.until_done(lambda: self.client.create_partitions([NewPartitions(topic, 5)], request_timeout=5), {KafkaError.INVALID_PARTITIONS})
                     self.model[topic] = (5, self.model[topic][1])
-                if n > 5 and n % 6:
-                    gone = sorted(self.model)[n % len(self.model)]
+                if n > 5 and n % 6 and may_go:
+                    gone = may_go.pop(n % len(may_go))
                     self.until_done(lambda: self.client.delete_topics([gone], operation_timeout=3, request_timeout=5), {KafkaError.UNKNOWN_TOPIC_OR_PART})
                     del self.model[gone]
                 self.stop.wait(0.2)

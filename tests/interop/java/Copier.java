@@ -14,6 +14,18 @@ public class Copier {
         System.out.flush();
     }
 
+    // A commit or abort that timed out may only be tried again. A new producer in its place would fence whoever has the id by now.
+    static void untilDone(Runnable call) {
+        while (true) {
+            try {
+                call.run();
+                return;
+            } catch (TimeoutException e) {
+                say("again TimeoutException: " + e.getMessage());
+            }
+        }
+    }
+
     // Back to what is committed: what was read since then is read again.
     static void back(KafkaConsumer<String, String> in) {
         Map<TopicPartition, OffsetAndMetadata> at = in.committed(in.assignment());
@@ -60,11 +72,11 @@ public class Copier {
                 out.sendOffsetsToTransaction(at, in.groupMetadata());
                 if (abort) {
                     out.flush();
-                    out.abortTransaction();
+                    untilDone(out::abortTransaction);
                     back(in);
                     say("aborted " + ++aborted);
                 } else {
-                    out.commitTransaction();
+                    untilDone(out::commitTransaction);
                     committed += got.count();
                     say("committed " + committed);
                 }
@@ -75,7 +87,7 @@ public class Copier {
                 again = true;
                 say("again " + e.getClass().getSimpleName() + ": " + e.getMessage());
                 try {
-                    out.abortTransaction();
+                    untilDone(out::abortTransaction);
                 } catch (RuntimeException worse) {
                     if (worse instanceof ProducerFencedException || worse.getCause() instanceof ProducerFencedException) {
                         say("fenced at the abort " + worse.getClass().getSimpleName());
