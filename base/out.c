@@ -2,7 +2,7 @@
 #include "base/out.h"
 #include "base/env.h"
 
-enum { CHUNK = 512, SCRATCH = 64 };
+enum { CHUNK = 512, SCRATCH = 64, LINE = 1024 };
 
 void
 rk_out_init(struct rk_out *o, struct rk_arena *a)
@@ -73,6 +73,19 @@ rk_out_put(struct rk_out *o, const void *mem, uint32_t len)
 	uint8_t *to = rk_out_room(o, len);
 	if (to != NULL && !o->over)
 		memcpy(to, mem, len);
+}
+
+void
+rk_out_print(struct rk_out *o, const char *fmt, ...)
+{
+	char text[LINE];
+	va_list ap;
+
+	va_start(ap, fmt);
+	int len = vsnprintf(text, sizeof text, fmt, ap);
+	va_end(ap);
+	rk_assert(len >= 0 && len < LINE);
+	rk_out_put(o, text, (uint32_t)len);
 }
 
 void

@@ -33,6 +33,7 @@ void rk_out_init(struct rk_out *, struct rk_arena *);
  * over it returns a scratch place (n <= 64) or NULL for more. */
 uint8_t *rk_out_room(struct rk_out *, uint32_t n);
 void rk_out_put(struct rk_out *, const void *, uint32_t len);  /* copies */
+void rk_out_print(struct rk_out *, const char *fmt, ...) rk_format(2, 3); /* less than 1,024 bytes */
 void rk_out_mem(struct rk_out *, const void *, uint32_t len);  /* borrows until sent */
 void rk_out_file(struct rk_out *, struct rk_file *, uint64_t pos, uint32_t len); /* holds */
 /* Moves the pieces of from behind to's; from is empty then. Both in one arena. */

@@ -320,21 +320,15 @@ access_series_push(struct access_series *b, const struct access_push *push, int6
 static void
 head(struct rk_out *o, struct rk_str name, const char *help, bool counter)
 {
-	char text[3 * WORD_MAX];
-	int n = snprintf(text, sizeof text, "# HELP %.*s %s\n# TYPE %.*s %s\n", name.len, name.at, help, name.len, name.at,
+	rk_out_print(o, "# HELP %.*s %s\n# TYPE %.*s %s\n", name.len, name.at, help, name.len, name.at,
 	    counter ? "counter" : "gauge");
-
-	rk_assert((size_t)n < sizeof text);
-	rk_out_put(o, text, (uint32_t)n);
 }
 
 static void
 own(struct rk_out *o, const char *name, const char *help, bool counter, uint64_t value)
 {
-	char text[100];
-
 	head(o, rk_str_of(name), help, counter);
-	rk_out_put(o, text, (uint32_t)snprintf(text, sizeof text, "%s %" PRIu64 "\n", name, value));
+	rk_out_print(o, "%s %" PRIu64 "\n", name, value);
 }
 
 void

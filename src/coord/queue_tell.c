@@ -28,23 +28,11 @@ coord_queue_flights(struct coord_queues *h, const struct coord_share_key *key, s
 	return true;
 }
 
-static void rk_format(2, 3)
-put(struct rk_out *out, const char *fmt, ...)
-{
-	char text[400];
-	va_list ap;
-
-	va_start(ap, fmt);
-	int len = vsnprintf(text, sizeof text, fmt, ap);
-	va_end(ap);
-	rk_assert(len > 0 && len < (int)sizeof text);
-	rk_out_put(out, text, (uint32_t)len);
-}
-
 static void
 head(struct rk_out *out, const char *name, const char *help)
 {
-	put(out, "# HELP %s %s\n# TYPE %s %s\n", name, help, name, strstr(name, "_total") != NULL ? "counter" : "gauge");
+	rk_out_print(out, "# HELP %s %s\n# TYPE %s %s\n", name, help, name,
+	    strstr(name, "_total") != NULL ? "counter" : "gauge");
 }
 
 void
@@ -81,12 +69,12 @@ coord_queues_metrics(const struct coord_queues *h, struct rk_out *out)
 	};
 	for (size_t i = 0; i < rk_countof(rows); i++) {
 		head(out, rows[i].name, rows[i].help);
-		put(out, "%s %" PRIu64 "\n", rows[i].name, rows[i].value);
+		rk_out_print(out, "%s %" PRIu64 "\n", rows[i].name, rows[i].value);
 	}
 	head(out, acks, "Records that members of share groups have acknowledged, by type.");
 	for (size_t i = 0; i < rk_countof(type); i++)
-		put(out, "%s{type=\"%s\"} %" PRIu64 "\n", acks, type[i], h->counts.acks[i]);
+		rk_out_print(out, "%s{type=\"%s\"} %" PRIu64 "\n", acks, type[i], h->counts.acks[i]);
 	head(out, flight, "Offsets between the first unfinished and the last delivered one, by state.");
 	for (size_t i = 0; i < rk_countof(state); i++)
-		put(out, "%s{state=\"%s\"} %" PRIu64 "\n", flight, state[i], records[i]);
+		rk_out_print(out, "%s{state=\"%s\"} %" PRIu64 "\n", flight, state[i], records[i]);
 }

@@ -311,7 +311,6 @@ bool
 node_meter_metrics(struct node *n, struct rk_sheet *s)
 {
 	struct rk_out *o = &s->text;
-	char head[300];
 	struct access_use u;
 	struct rk_str name;
 
@@ -321,10 +320,9 @@ node_meter_metrics(struct node *n, struct rk_sheet *s)
 		return true;
 	for (int kind = 0; kind < ACCESS_METERS; kind++)
 		for (int c = 0; c < (int)rk_countof(counters); c++) {
-			int len = snprintf(head, sizeof head, "# HELP rookery_%s_%s_total %s %s; rest: of all that have no own line.\n"
+			rk_out_print(o, "# HELP rookery_%s_%s_total %s %s; rest: of all that have no own line.\n"
 			    "# TYPE rookery_%s_%s_total counter\n", kinds[kind].word, counters[c].word, counters[c].help,
 			    kinds[kind].of, kinds[kind].word, counters[c].word);
-			rk_out_put(o, head, (uint32_t)len);
 			for (uint32_t i = 0; access_meter_next(n->meter->meter, kind, &i, &name, &u);)
 				value(o, kind, c, name, false, &u);
 			u = access_meter_rest(n->meter->meter, kind);

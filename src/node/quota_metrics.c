@@ -16,12 +16,8 @@ static const struct {
 static void
 head(struct rk_out *o, const char *name, const char *what, const char *help)
 {
-	char text[300];
-	int n = snprintf(text, sizeof text, "# HELP kafka_server_%s_%s %s, of each that has a quota.\n"
-	    "# TYPE kafka_server_%s_%s gauge\n", name, what, help, name, what);
-
-	rk_assert(n < (int)sizeof text);
-	rk_out_put(o, text, (uint32_t)n);
+	rk_out_print(o, "# HELP kafka_server_%s_%s %s, of each that has a quota.\n# TYPE kafka_server_%s_%s gauge\n", name,
+	    what, help, name, what);
 }
 
 static void

@@ -249,7 +249,7 @@ checked(void *arg, enum rk_err err)
 	(void)err;
 	node_visit_login(p->node, p->listener, l->mechanism, l->peer, l->user, l->why);
 	if (l->why == NULL) {
-		page_put(&c->out, "{\"session\":\"%s\"}", begin(p, l)->id);
+		rk_out_print(&c->out, "{\"session\":\"%s\"}", begin(p, l)->id);
 		page_answer(c, 200);
 		return;
 	}

@@ -8,19 +8,6 @@ struct making {
 	struct rk_str why;
 };
 
-void
-page_put(struct rk_out *o, const char *fmt, ...)
-{
-	char text[256];
-	va_list ap;
-
-	va_start(ap, fmt);
-	int len = vsnprintf(text, sizeof text, fmt, ap);
-	va_end(ap);
-	rk_assert(len >= 0 && (size_t)len < sizeof text);
-	rk_out_put(o, text, (uint32_t)len);
-}
-
 static bool
 wrong(struct making *m, struct rk_str name, const char *what)
 {

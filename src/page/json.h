@@ -5,7 +5,6 @@
 #include "protocol/codec.h"
 
 /* --- json.c */
-void page_put(struct rk_out *, const char *fmt, ...) rk_format(2, 3); /* less than 256 bytes */
 /* A message out of an object that has its fields by name; those left out have their defaults. It can be written in
  * every version from min to max. Null: it is made; else why not, in the arena. */
 struct rk_str page_message(const struct kp_desc *, int16_t min, int16_t max, const struct rk_json *, struct rk_arena *,

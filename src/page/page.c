@@ -90,9 +90,9 @@ page_refuse(struct page_call *c, int status, const char *fmt, ...)
 	rk_mem_put(c->json);
 	c->json = NULL;
 	rk_out_init(&c->out, &c->arena);
-	page_put(&c->out, "{\"error\":");
+	rk_out_print(&c->out, "{\"error\":");
 	kp_print_text(rk_str_of(text), &c->out);
-	page_put(&c->out, "}");
+	rk_out_print(&c->out, "}");
 	page_answer(c, status);
 }
 
@@ -102,15 +102,15 @@ static void
 print_fetched(struct page_call *c, const struct kp_fetch_res *res)
 {
 	if (res->responses.len != 1 || res->responses.at[0].partitions.len != 1) { /* a quota has it wait */
-		page_put(&c->out, "{\"error_code\":%d}", res->error_code != 0 ? res->error_code
+		rk_out_print(&c->out, "{\"error_code\":%d}", res->error_code != 0 ? res->error_code
 		    : rk_err_wire(RK_THROTTLING_QUOTA_EXCEEDED));
 		return;
 	}
 	const struct kp_fetch_res_responses_partitions *p = res->responses.at[0].partitions.at;
-	page_put(&c->out, "{\"error_code\":%d,\"high_watermark\":%" PRId64 ",\"log_start_offset\":%" PRId64 ",", p->error_code,
-	    p->high_watermark, p->log_start_offset);
+	rk_out_print(&c->out, "{\"error_code\":%d,\"high_watermark\":%" PRId64 ",\"log_start_offset\":%" PRId64 ",",
+	    p->error_code, p->high_watermark, p->log_start_offset);
 	page_records(p->records.at, (size_t)rk_max(p->records.len, 0), c->offset, c->most, &c->out);
-	page_put(&c->out, "}");
+	rk_out_print(&c->out, "}");
 }
 
 /* On a worker. */
@@ -225,16 +225,16 @@ hello(struct page_call *c, const struct access_who *who)
 	const struct conf_listener *l = &p->conf->listener[p->listener];
 	bool logins = conf_logs_in(l);
 
-	page_put(&c->out, "{\"logins\":%s,\"tokens\":%s", logins ? "true" : "false",
+	rk_out_print(&c->out, "{\"logins\":%s,\"tokens\":%s", logins ? "true" : "false",
 	    logins && conf_listener_lists(p->conf, l, "sasl.enabled.mechanisms", "OAUTHBEARER") ? "true" : "false");
 	if (who != NULL) {
 		const char *why = node_why(p->node);
-		page_put(&c->out, ",\"node\":%" PRId32 ",\"version\":\"" PACKAGE_VERSION "\",\"user\":", p->conf->node_id);
+		rk_out_print(&c->out, ",\"node\":%" PRId32 ",\"version\":\"" PACKAGE_VERSION "\",\"user\":", p->conf->node_id);
 		kp_print_text(who->user, &c->out);
-		page_put(&c->out, ",\"not_ready\":");
+		rk_out_print(&c->out, ",\"not_ready\":");
 		kp_print_text(rk_str_of(why == NULL ? "" : why), &c->out);
 	}
-	page_put(&c->out, "}");
+	rk_out_print(&c->out, "}");
 	page_answer(c, 200);
 }
 
@@ -242,11 +242,11 @@ hello(struct page_call *c, const struct access_who *who)
 static void
 errors(struct page_call *c)
 {
-	page_put(&c->out, "{\"-1\":\"UNKNOWN_SERVER_ERROR\"");
+	rk_out_print(&c->out, "{\"-1\":\"UNKNOWN_SERVER_ERROR\"");
 	for (enum rk_err e = 0; e < RK_ERR_COUNT; e++)
 		if (rk_err_wire(e) > 0 && rk_err_of_wire(rk_err_wire(e)) == e)
-			page_put(&c->out, ",\"%d\":\"%s\"", rk_err_wire(e), rk_err_name(e));
-	page_put(&c->out, "}");
+			rk_out_print(&c->out, ",\"%d\":\"%s\"", rk_err_wire(e), rk_err_name(e));
+	rk_out_print(&c->out, "}");
 	page_answer(c, 200);
 }
 

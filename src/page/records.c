@@ -18,14 +18,14 @@ static void
 bytes(struct rk_out *o, struct rk_str s, int32_t most)
 {
 	if (s.len < 0) {
-		page_put(o, "null");
+		rk_out_print(o, "null");
 		return;
 	}
 	struct rk_str text = rk_base64((struct rk_str){ s.at, (int32_t)rk_min(s.len, most) }, o->arena);
-	page_put(o, "{\"bytes\":%" PRId32 ",\"base64\":\"", s.len);
+	rk_out_print(o, "{\"bytes\":%" PRId32 ",\"base64\":\"", s.len);
 	if (text.len > 0)
 		rk_out_put(o, text.at, (uint32_t)text.len);
-	page_put(o, "\"}");
+	rk_out_print(o, "\"}");
 }
 
 static void
@@ -35,22 +35,22 @@ record(struct reading *r, const void *batch, struct kp_record *k)
 	int16_t attr = kp_batch_attr(batch);
 	struct rk_str key, value;
 
-	page_put(o, "%s{\"offset\":%" PRId64 ",\"timestamp\":%" PRId64 ",\"codec\":\"%s\",\"producer_id\":%" PRId64
+	rk_out_print(o, "%s{\"offset\":%" PRId64 ",\"timestamp\":%" PRId64 ",\"codec\":\"%s\",\"producer_id\":%" PRId64
 	    ",\"transactional\":%s,\"control\":%s,\"header_count\":%" PRId32 ",\"key\":", r->any ? "," : "", k->offset, k->ms,
 	    kp_codec_name(attr & KP_ATTR_CODEC), kp_batch_producer(batch), attr & KP_ATTR_TXN ? "true" : "false",
 	    attr & KP_ATTR_CONTROL ? "true" : "false", k->headers);
 	bytes(o, k->key, PAGE_SHOWN);
-	page_put(o, ",\"value\":");
+	rk_out_print(o, ",\"value\":");
 	bytes(o, k->value, PAGE_SHOWN);
-	page_put(o, ",\"headers\":[");
+	rk_out_print(o, ",\"headers\":[");
 	for (int i = 0; i < PAGE_HEADERS && kp_record_header(k, &key, &value); i++) {
-		page_put(o, "%s[", i > 0 ? "," : "");
+		rk_out_print(o, "%s[", i > 0 ? "," : "");
 		bytes(o, key, HEADER_SHOWN);
-		page_put(o, ",");
+		rk_out_print(o, ",");
 		bytes(o, value, HEADER_SHOWN);
-		page_put(o, "]");
+		rk_out_print(o, "]");
 	}
-	page_put(o, "]}");
+	rk_out_print(o, "]}");
 	r->any = true;
 	r->left--;
 }
@@ -105,7 +105,7 @@ page_records(const uint8_t *p, size_t len, int64_t offset, int32_t most, struct 
 	struct rk_arena a;
 
 	rk_arena_init(&a, MEMORY);
-	page_put(o, "\"records\":[");
+	rk_out_print(o, "\"records\":[");
 	while (len > 16 && trouble == NULL && !full(&r) && r.opened < PAGE_PLAIN_MAX) {
 		int64_t size = kp_batch_bytes(p), base = kp_batch_base(p);
 		if (size > (int64_t)len)
@@ -119,8 +119,8 @@ page_records(const uint8_t *p, size_t len, int64_t offset, int32_t most, struct 
 		p += sound ? size : 0;
 		len -= sound ? (size_t)size : 0;
 	}
-	page_put(o, "],\"next\":%" PRId64, r.next);
+	rk_out_print(o, "],\"next\":%" PRId64, r.next);
 	if (trouble != NULL)
-		page_put(o, ",\"trouble\":\"%s\"", trouble);
+		rk_out_print(o, ",\"trouble\":\"%s\"", trouble);
 	rk_arena_free(&a);
 }

@@ -34,9 +34,9 @@ batches(const uint8_t *p, size_t n, struct rk_arena *a)
 		kp_batch_seal(copy, n);
 	for (int sealed = 0; sealed < 2; sealed++) {
 		rk_out_init(&o, a);
-		page_put(&o, "{");
+		rk_out_print(&o, "{");
 		page_records(sealed ? copy : p, n, 1, 5, &o);
-		page_put(&o, "}");
+		rk_out_print(&o, "}");
 		const struct rk_json *j = rk_json_read(rk_out_flat(&o, a), a, &why);
 		rk_assert(j != NULL && rk_json_get(j, "records")->count <= 5);
 		rk_assert(rk_json_int(rk_json_get(j, "next"), &next) && next >= 1);

@@ -31,9 +31,9 @@ shown(int64_t offset, int32_t most, int32_t cut)
 	struct rk_out o;
 
 	rk_out_init(&o, &arena);
-	page_put(&o, "{");
+	rk_out_print(&o, "{");
 	page_records((const uint8_t *)all.at, (size_t)(all.len - cut), offset, most, &o);
-	page_put(&o, "}");
+	rk_out_print(&o, "}");
 	const struct rk_json *j = rk_json_read(rk_out_flat(&o, &arena), &arena, &why);
 	ck_assert_ptr_nonnull(j);
 	return j;
