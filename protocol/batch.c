@@ -57,14 +57,16 @@ kp_batch_seal(void *b, size_t len)
 void
 kp_records_start(struct kp_records_iter *it, const void *b, const uint8_t *plain, size_t len)
 {
-	rk_assert((plain != NULL) == ((kp_batch_attr(b) & KP_ATTR_CODEC) != KP_NONE));
-	if (plain == NULL) {
+	bool packed = (kp_batch_attr(b) & KP_ATTR_CODEC) != KP_NONE, opened = plain != NULL;
+
+	rk_assert(packed || !opened);
+	if (!opened) {
 		plain = (const uint8_t *)b + KP_BATCH_HEAD;
 		len = (size_t)kp_batch_bytes(b) - KP_BATCH_HEAD;
 	}
 	*it = (struct kp_records_iter){ .p = plain, .end = plain + len,
 		.base_offset = kp_batch_base(b), .base_ms = kp_batch_base_ms(b),
-		.left = kp_batch_count(b), .max_ms = kp_batch_max_ms(b),
+		.left = kp_batch_count(b), .max_ms = kp_batch_max_ms(b), .bad = packed && !opened,
 		.append_time = (kp_batch_attr(b) & KP_ATTR_APPEND_TIME) != 0 };
 }
 

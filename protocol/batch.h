@@ -60,7 +60,7 @@ struct kp_records_iter {
 	bool bad, large;          /* sticky: the bytes are not records */
 };
 /* Walks a batch's records. For a compressed batch plain holds its decompressed records (kp_inflate);
- * pass NULL for an uncompressed one. */
+ * pass NULL for an uncompressed one. Without plain a compressed one is bad. */
 void kp_records_start(struct kp_records_iter *, const void *batch, const uint8_t *plain, size_t plain_len);
 bool kp_records_next(struct kp_records_iter *, struct kp_record *); /* false: end, or bad */
 bool kp_record_header(struct kp_record *, struct rk_str *key, struct rk_str *value);

@@ -193,6 +193,7 @@ found_batches(struct found *f, struct rk_str bytes, bool snapshot)
 			kp_records_start(&it, b, NULL, 0);
 			while (kp_records_next(&it, &r))
 				found_record(f, &r, snapshot ? -1 : r.offset);
+			f->bad |= it.bad;
 		}
 		at += (int32_t)kp_batch_bytes(b);
 	}

@@ -2,19 +2,20 @@
  * record can be read and that goes on, or with a refusal that has changed no record; never with a
  * crash.
  *
- * An input is a byte of switches and then files: u8 which, u16 length, bytes. */
+ * An input is a byte of switches and then files as folder.h packs them. */
 #include "storage/log_in.h"
 #include "protocol/batch.h"
+#include "tests/fuzz/folder.h"
 #include "tests/fuzz/fuzz.h"
 #include "tests/storage/posix_world.h"
 
 enum { CLEAN = 1, SEALED = 2, SECOND = 100, MANY = 12 };
-static const char *const names[] = {"t-0/00000000000000000000.log", "t-0/00000000000000000100.log",
-    "t-0/00000000000000000000.index", "t-0/00000000000000000000.timeindex",
-    "t-0/00000000000000000000.txnindex", "t-0/00000000000000000100.index",
-    "t-0/00000000000000000100.snapshot", "t-0/00000000000000000100.batches",
-    "t-0/leader-epoch-checkpoint", "t-0/partition.metadata", "recovery-point-offset-checkpoint",
-    "log-start-offset-checkpoint"};
+static const char *const names[] = {"/t-0/00000000000000000000.log", "/t-0/00000000000000000100.log",
+    "/t-0/00000000000000000000.index", "/t-0/00000000000000000000.timeindex",
+    "/t-0/00000000000000000000.txnindex", "/t-0/00000000000000000100.index",
+    "/t-0/00000000000000000100.snapshot", "/t-0/00000000000000000100.batches",
+    "/t-0/leader-epoch-checkpoint", "/t-0/partition.metadata", "/recovery-point-offset-checkpoint",
+    "/log-start-offset-checkpoint"};
 static const struct st_meta meta = {.version = 1, .node_id = 1};
 static struct st_rules rules = {.segment_bytes = 1 << 20,
     .segment_ms = INT64_MAX / 2,
@@ -35,52 +36,6 @@ silent(void *arg, enum rk_level level, const char *line)
 	(void)arg;
 	(void)level;
 	(void)line;
-}
-
-/* Makes the checksums of what looks like batches right, so that more than checksums is tried. */
-static void
-seal_all(uint8_t *p, size_t n)
-{
-	while (n >= KP_BATCH_HEAD) {
-		int64_t len = kp_batch_bytes(p);
-		if (len < KP_BATCH_HEAD || len > (int64_t)n)
-			return;
-		rk_put32(p + 17, rk_crc32c(0, p + 21, (size_t)len - 21));
-		p += len;
-		n -= (size_t)len;
-	}
-}
-
-static void
-put_file(const char *name, const uint8_t *p, size_t n, bool seal)
-{
-	static uint8_t copy[65536];
-	char path[PATH_MAX];
-	struct rk_file *f;
-
-	memcpy(copy, p, n);
-	if (seal)
-		seal_all(copy, n);
-	snprintf(path, sizeof path, "%s/%s", root, name);
-	rk_assert(rk_file_open(&w.env, path, RK_OPEN_CREATE, &f) == RK_OK);
-	rk_assert(rk_file_write(f, 0, copy, (uint32_t)n) == RK_OK);
-	rk_file_drop(f);
-}
-
-static void
-unpack(const uint8_t *p, size_t n, bool sealed)
-{
-	char path[PATH_MAX];
-
-	snprintf(path, sizeof path, "%s/t-0", root);
-	rk_assert(rk_dir_make(&w.env, path) == RK_OK);
-	while (n >= 3) {
-		size_t len = rk_get16(p + 1) < n - 3 ? rk_get16(p + 1) : n - 3;
-		uint32_t which = p[0] % MANY;
-		put_file(names[which], p + 3, len, sealed && which < 2);
-		p += 3 + len;
-		n -= 3 + len;
-	}
 }
 
 static enum rk_err
@@ -154,6 +109,7 @@ use(struct st_log *l)
 int
 LLVMFuzzerTestOneInput(const uint8_t *p, size_t n)
 {
+	char path[PATH_MAX];
 	struct st_log *l;
 
 	if (n < 1)
@@ -161,9 +117,11 @@ LLVMFuzzerTestOneInput(const uint8_t *p, size_t n)
 	rk_say_to(silent, NULL, RK_FATAL);
 	posix_world_init(&w);
 	posix_scratch(root);
-	if ((p[0] & CLEAN) != 0)
-		put_file(".kafka_cleanshutdown", (const uint8_t *)"{}", 2, false);
-	unpack(p + 1, n - 1, (p[0] & SEALED) != 0);
+	snprintf(path, sizeof path, "%s/.kafka_cleanshutdown", root);
+	rk_assert((p[0] & CLEAN) == 0 || rk_env_spill(&w.env, path, "{}", 2) == RK_OK);
+	snprintf(path, sizeof path, "%s/t-0", root);
+	rk_assert(rk_dir_make(&w.env, path) == RK_OK);
+	fuzz_unpack(&w.env, root, names, MANY, (p[0] & SEALED) != 0 ? 2 : 0, p + 1, n - 1);
 	enum rk_err err = start(&l, true);
 	struct st_found found = {.recovery_point = -1};
 	/* What nobody vouched for was read and checked. */
@@ -185,15 +143,6 @@ LLVMFuzzerTestOneInput(const uint8_t *p, size_t n)
 	rk_assert(w.files == 0);
 	posix_remove(root);
 	return 0;
-}
-
-static size_t
-pack(uint8_t *to, uint8_t which, const void *p, size_t n)
-{
-	to[0] = which;
-	rk_put16(to + 1, (uint16_t)n);
-	memcpy(to + 3, p, n);
-	return 3 + n;
 }
 
 /* Writes a sound log with the layer itself and packs its files. */
@@ -235,10 +184,9 @@ fuzz_sample(uint64_t seed, uint8_t *to, size_t size)
 	st_dir_close(dir);
 	to[0] = (uint8_t)(fuzz_draw(&s) % 4);
 	for (uint8_t i = 0; i < MANY; i++) {
-		snprintf(path, sizeof path, "%s/%s", root, names[i]);
-		if (fuzz_draw(&s) % 8 != 0 && rk_env_slurp(&w.env, path, &a, &text) == RK_OK
-		    && n + 3 + (size_t)text.len < size)
-			n += pack(to + n, i, text.at, (size_t)text.len);
+		snprintf(path, sizeof path, "%s%s", root, names[i]);
+		if (fuzz_draw(&s) % 8 != 0 && rk_env_slurp(&w.env, path, &a, &text) == RK_OK)
+			n += fuzz_pack(to + n, size - n, i, text);
 	}
 	rk_arena_free(&a);
 	posix_remove(root);

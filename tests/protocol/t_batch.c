@@ -227,6 +227,16 @@ START_TEST(records_that_do_not_add_up_are_bad)
 }
 END_TEST
 
+START_TEST(a_compressed_batch_that_is_not_opened_is_bad)
+{
+	struct kp_records_iter it;
+	struct kp_record r;
+
+	kp_records_start(&it, hex(seen[_i]).at, NULL, 0);
+	ck_assert(!kp_records_next(&it, &r) && it.bad);
+}
+END_TEST
+
 START_TEST(a_large_batch_grows_in_the_arena)
 {
 	static char value[100];
@@ -306,6 +316,7 @@ main(void)
 	tcase_add_test(t, every_flipped_bit_behind_the_checksum_is_found);
 	tcase_add_test(t, a_senseless_head_is_refused);
 	tcase_add_test(t, records_that_do_not_add_up_are_bad);
+	tcase_add_loop_test(t, a_compressed_batch_that_is_not_opened_is_bad, KP_NONE + 1, KP_CODECS);
 	tcase_add_test(t, a_large_batch_grows_in_the_arena);
 	tcase_add_test(t, compaction_keeps_offsets_times_headers_and_the_end);
 	tcase_add_test(t, a_batch_that_does_not_fit_is_null);
