@@ -217,6 +217,8 @@ read_lines(struct st_dir *d, enum st_point kind, struct rk_str rest)
 			e->high = offset;
 		else if (e != NULL && kind == ST_CLEANER)
 			e->cleaned = offset;
+		else
+			d->cleaned_stale = true;
 	}
 	return true;
 }

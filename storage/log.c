@@ -336,18 +336,19 @@ st_log_make(struct st_dir *d, struct rk_str topic, int32_t partition, struct rk_
 		rk_mem_put(tail);
 		return RK_KAFKA_STORAGE_ERROR;
 	}
-	/* A deleted log of the same name may have left a recovery point that would vouch for this
-	 * one. */
-	enum rk_err err = d->stale ? st_dir_save(d) : RK_OK;
-	struct st_entry *e = st_dir_entry(d, topic, partition, true);
-	if (e->found || e->log != NULL) {
+	struct st_entry *e = st_dir_entry(d, topic, partition, false);
+	if (e != NULL && (e->found || e->log != NULL)) {
 		rk_mem_put(tail);
 		return RK_EXISTS;
 	}
-	rk_mem_put(e->tail);
+	/* An earlier log of that name, deleted by this process or another one, may have left lines in the checkpoints.
+	 * After a crash they would vouch for this one's records, and hide those below the old start. */
+	if (e != NULL)
+		st_dir_forget(d, e);
+	enum rk_err err = d->stale || d->cleaned_stale ? st_dir_save(d) : RK_OK;
+	e = st_dir_entry(d, topic, partition, true);
 	e->tail = tail;
 	struct st_log *l = new_log(d, e, rules);
-	e->recovery = e->start = e->high = -1;
 	if (err == RK_OK)
 		err = rk_dir_make(d->env, st_log_path(l, path));
 	if (err == RK_OK)

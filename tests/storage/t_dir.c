@@ -149,6 +149,31 @@ START_TEST(an_unchanged_checkpoint_is_not_written_again)
 }
 END_TEST
 
+/* The process dies between the deletion and the next checkpoints, which still tell of the deleted log. */
+START_TEST(a_new_log_inherits_no_line_of_a_deleted_one)
+{
+	struct st_found f;
+
+	scratch_log();
+	append(log_batch_of(100, 10, 1000), 1);
+	sync_all();
+	ck_assert_int_eq(st_log_set_start(x.log, 90), RK_OK);
+	x.log->entry->cleaned = 50;
+	ck_assert(st_dir_save(x.dir) == RK_OK && st_dir_save_cleaned(x.dir) == RK_OK);
+	ck_assert_int_eq(st_log_delete(x.log), RK_OK);
+	posix_forget(&x.w);
+	st_dir_free(x.dir);
+	scratch_open();
+	scratch_log();
+	append(log_batch_of(95, 10, 2000), 1);
+	sync_all();
+	scratch_crash();
+	ck_assert_int_eq(st_log_start(x.log), 0);
+	ck_assert_int_eq(st_log_end(x.log), 95);
+	ck_assert(st_dir_lookup(x.dir, rk_lit("t"), 0, &f) && f.recovery_point <= 95 && x.log->entry->cleaned == -1);
+}
+END_TEST
+
 static int64_t
 ms(void)
 {
@@ -212,6 +237,7 @@ main(void)
 	tcase_add_test(c, a_spoilt_checkpoint_makes_a_start_unclean);
 	tcase_add_test(c, points_are_written_as_kafka_reads_them);
 	tcase_add_test(c, an_unchanged_checkpoint_is_not_written_again);
+	tcase_add_test(c, a_new_log_inherits_no_line_of_a_deleted_one);
 	tcase_add_test(c, ten_thousand_cold_logs_are_small_and_quick);
 	suite_add_tcase(s, c);
 	SRunner *r = srunner_create(s);
