@@ -175,18 +175,43 @@ let_go(struct rk_file **f)
 	*f = NULL;
 }
 
-static void
-forget_new(struct st_compact *c)
+/* A file of the new segment is not there afterwards. */
+static enum rk_err
+remove_new(struct st_compact *c, const char *kind, const char *tail)
 {
 	char path[PATH_MAX], name[32];
 
+	rk_assert(c->log != NULL && c->group < c->sources);
+	snprintf(name, sizeof name, "%s%s", kind, tail);
+	enum rk_err err = st_segment_path(c->log, c->source[c->group].base, name, path) ? rk_path_remove(c->env, path)
+	    : RK_KAFKA_STORAGE_ERROR;
+	return err == RK_NOT_FOUND ? RK_OK : err;
+}
+
+static void
+forget_new(struct st_compact *c)
+{
 	rk_assert(c->group <= c->sources);
 	let_go(&c->to);
-	for (uint32_t i = 0; c->log != NULL && i < FILES; i++) {
-		snprintf(name, sizeof name, "%s.cleaned", suffix[i]);
-		if (c->group < c->sources && st_segment_path(c->log, c->source[c->group].base, name, path))
-			(void)!rk_path_remove(st_log_env(c->log), path);
-	}
+	for (uint32_t i = 0; c->log != NULL && c->group < c->sources && i < FILES; i++)
+		(void)!remove_new(c, suffix[i], ".cleaned");
+}
+
+/* The exchange will not come. A start would put the .swap files in the place of whatever the log has there by then. */
+static enum rk_err
+unswap(struct st_compact *c)
+{
+	char path[PATH_MAX];
+	enum rk_err err = RK_OK;
+
+	rk_assert(c->log != NULL);
+	if (!c->swapped)
+		return RK_OK;
+	rk_assert(c->phase == ST_SYNCING);
+	c->swapped = false;
+	for (uint32_t i = 0; err == RK_OK && i < FILES; i++) /* the log first: it is what counts */
+		err = remove_new(c, suffix[i], ".swap");
+	return err == RK_OK ? rk_dir_sync(c->env, st_log_path(c->log, path)) : err;
 }
 
 void
@@ -244,6 +269,16 @@ st_compact_void(struct st_log *l)
 	c->over = true;
 }
 
+enum rk_err
+st_compact_cut(struct st_log *l)
+{
+	enum rk_err err = l->compact == NULL ? RK_OK : unswap(l->compact);
+
+	st_compact_void(l);
+	rk_assert(l->compact == NULL);
+	return err;
+}
+
 bool
 st_compact_over(const struct st_compact *c)
 {
@@ -266,8 +301,9 @@ answer(struct st_compact *c, enum rk_err err)
 	c->busy = false;
 	c->done = NULL;
 	if (err != RK_OK) {
-		if (c->log != NULL)
-			forget_new(c);
+		forget_new(c);
+		if (c->log != NULL && unswap(c) != RK_OK)
+			st_log_break(c->log, "a compacted segment could not be taken back", err);
 		c->told.err = err;
 		c->over = true;
 	}
@@ -438,7 +474,7 @@ spill(struct st_compact *c, const char *kind, const struct st_buffer *b)
 	return err;
 }
 
-/* The aborted transactions that were met, as lines of a .txnindex. */
+/* The aborted transactions that were met, as lines of a .txnindex. One that a broken-off round has left goes. */
 static enum rk_err
 spill_aborted(struct st_compact *c)
 {
@@ -454,7 +490,9 @@ spill_aborted(struct st_compact *c)
 		rk_put64(p + 18, (uint64_t)t[i].last);
 		rk_put64(p + 26, (uint64_t)t[i].stable);
 	}
-	enum rk_err err = n > 0 ? spill(c, ".txnindex", &lines) : RK_OK;
+	enum rk_err err = n > 0 ? spill(c, ".txnindex", &lines) : remove_new(c, ".txnindex", ".cleaned");
+	if (err == RK_OK)
+		err = remove_new(c, ".txnindex", ".swap");
 	rk_mem_put(lines.at);
 	return err;
 }
@@ -494,6 +532,7 @@ exchange(struct st_compact *c)
 
 	rk_assert(c->to != NULL && c->phase == ST_SYNCING);
 	rk_assert(l->hot->seg[at].base == c->source[c->group].base && at + (c->group_end - c->group) < l->hot->count);
+	c->swapped = false;
 	for (uint32_t i = c->group; err == RK_OK && i < c->group_end; i++) {
 		rk_assert(l->hot->seg[at].base == c->source[i].base);
 		err = st_log_drop_segment(l, at);
@@ -560,6 +599,7 @@ files_synced(struct st_compact *c)
 	c->parts = 0;
 	if (c->log == NULL)
 		err = RK_NOT_FOUND;
+	c->swapped = err == RK_OK;
 	if (err == RK_OK)
 		err = rename_all(c, ".cleaned", ".swap");
 	if (err == RK_OK)

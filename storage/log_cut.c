@@ -21,7 +21,8 @@ reload_producers(struct st_log *l)
 static enum rk_err
 lower(struct st_log *l, int64_t offset)
 {
-	st_compact_void(l);
+	enum rk_err err = st_compact_cut(l);
+
 	st_log_unfill(l);
 	l->stable = rk_min(l->stable, offset);
 	l->synced = rk_min(l->synced, offset);
@@ -32,7 +33,8 @@ lower(struct st_log *l, int64_t offset)
 	l->begun = -1;
 	l->hot->settled = l->hot->settling = false;
 	st_log_forget_recent(l);
-	enum rk_err err = st_dir_lower(l->dir, l->entry, offset);
+	if (err == RK_OK)
+		err = st_dir_lower(l->dir, l->entry, offset);
 	rk_assert(l->start <= l->end && l->stable <= l->end);
 	return err == RK_OK ? st_dir_lower_start(l->dir, l->entry) : err;
 }

@@ -259,7 +259,8 @@ rk_must_use enum rk_err st_log_settle(struct st_log *);
 rk_must_use enum rk_err st_log_scan(struct st_log *, bool verify, int64_t recovery_point);
 
 /* --- compact.c */
-void st_compact_void(struct st_log *); /* the log is cut or goes away: its round, if there is one, is over */
+void st_compact_void(struct st_log *); /* the log goes away: its round, if there is one, is over */
+rk_must_use enum rk_err st_compact_cut(struct st_log *); /* the same before a cut: no start will finish it. Waits */
 
 /* --- log_read.c */
 struct st_place {

@@ -45,7 +45,7 @@ take_path(struct st_log *l, struct list *x, const char *path)
 	return err;
 }
 
-/* A world whose folders are not files: then it waits. */
+/* Where it cannot be opened as a file, it waits. */
 static enum rk_err
 take_folder(struct st_log *l, struct list *x, const char *path)
 {

@@ -96,7 +96,7 @@ synced(void *arg, enum rk_err err)
 	r->file = NULL;
 	if (err == RK_OK && rk_file_open(d->env, d->path, RK_OPEN_READ, &r->file) != RK_OK) {
 		r->file = NULL;
-		err = rk_dir_sync(d->env, d->path); /* a world whose folders are not files: then it waits */
+		err = rk_dir_sync(d->env, d->path); /* it waits, then */
 	}
 	if (r->file != NULL)
 		rk_file_sync(r->file, synced, r);

@@ -591,6 +591,47 @@ START_TEST(a_log_that_goes_away_takes_its_round_with_it)
 }
 END_TEST
 
+/* With the last ones of the steps the new segment has the name by which a start would put it in place. */
+START_TEST(a_cut_at_any_moment_of_a_round_is_for_good)
+{
+	struct st_dirty d;
+	bool done = true;
+
+	put_many("k", 25, 2, KP_NONE);
+	roll();
+	ck_assert_int_eq(st_compact_look(x.log, &how, st_log_end(x.log), x.w.wall_ms, &d), RK_OK);
+	struct st_compact *c = st_compact_begin(x.log, &how, &d, x.w.wall_ms);
+	for (int i = 0; i < _i && !st_compact_over(c); i++) {
+		if (done) {
+			done = false;
+			st_compact_step(c, stepped, &done);
+		}
+		posix_pump_some(&x.w, 1);
+	}
+	ck_assert_int_eq(st_log_truncate(x.log, 10), RK_OK);
+	posix_pump(&x.w);
+	told = st_compact_end(c);
+	put_many("new", 60, 1, KP_NONE);
+	const char *before = contents();
+	scratch_stop();
+	scratch_start();
+	ck_assert_int_eq(strcmp(contents(), before), 0);
+}
+END_TEST
+
+START_TEST(no_list_of_aborted_transactions_is_left_by_an_earlier_round)
+{
+	static const char *const left[] = { "00000000000000000000.txnindex.cleaned", "00000000000000000000.txnindex.swap" };
+
+	put_many("k", 25, 2, KP_NONE);
+	roll();
+	ck_assert_int_eq(rk_env_spill(&x.w.env, file_of(left[_i]), (char[34]){ 0 }, 34), RK_OK);
+	compact();
+	ck_assert_int_eq(told.err, RK_OK);
+	ck_assert_int_eq(size_of("00000000000000000000.txnindex"), -1);
+}
+END_TEST
+
 int
 main(void)
 {
@@ -618,6 +659,8 @@ main(void)
 	tcase_add_test(c, a_crash_at_any_step_loses_nothing);
 	tcase_add_test(c, every_name_a_crash_can_leave_is_understood);
 	tcase_add_test(c, a_log_that_goes_away_takes_its_round_with_it);
+	tcase_add_loop_test(c, a_cut_at_any_moment_of_a_round_is_for_good, 0, 20);
+	tcase_add_loop_test(c, no_list_of_aborted_transactions_is_left_by_an_earlier_round, 0, 2);
 	suite_add_tcase(s, c);
 	SRunner *r = srunner_create(s);
 	srunner_run_all(r, CK_NORMAL);
