@@ -489,7 +489,7 @@ answer(struct coord_turn *t, struct coord_group_asker *a, const req_t *q, res_t 
 		&& (q->subscribed_topic_names.len >= 0 || q->subscribed_topic_regex.len >= 0));
 	enum rk_err err = RK_OK;
 
-	res->member_id = t->id;
+	res->member_id = rk_arena_str(a->arena, t->id); /* the member may go before the answer leaves */
 	res->member_epoch = t->at.epoch;
 	res->heartbeat_interval_ms = coord_group_times(t->group->home->all, t->group->name).heartbeat_ms;
 	/* Whoever comes on another connection may have given up the last answer. librdkafka 2.12 does not ask for everything

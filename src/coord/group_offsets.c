@@ -394,7 +394,7 @@ coord_group_commit(struct coord_shard *s, struct coord_group_asker *a, const str
 	if (fresh)
 		g = coord_group_make(home, q->group_id, COORD_GROUP_SIMPLE);
 	int64_t expire = txn == NULL && a->version <= 4 && q->retention_time_ms >= 0
-	    ? rk_wall(home->all->env) + q->retention_time_ms : -1;
+	    ? rk_after(rk_wall(home->all->env), q->retention_time_ms) : -1;
 	for (int32_t i = 0; i < q->topics.len; i++)
 		commit_topic(&x, g, a, &q->topics.at[i], &res->topics.at[i], expire);
 	a->put.done = committed;

@@ -13,6 +13,7 @@ START_TEST(the_first_member_gets_everything_at_once)
 	ck_assert_str_eq(coord_consumers_state(group()), "Stable");
 	ck_assert_int_eq(beat(&c[0]), 0);
 	ck_assert_int_eq(c[0].epoch, 2);
+	ck_assert_ptr_ne(c[0].beat.member_id.at, member(&c[0])->id.at); /* an answer that waits may outlive the member */
 }
 END_TEST
 
