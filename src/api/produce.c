@@ -109,18 +109,29 @@ record_errors(struct api_call *c, const struct core_append *a, part_out *o)
 	}
 }
 
+/* Null: it is named by an id that nobody knows. */
+static struct rk_str
+name_of(const struct api_call *c, const topic_in *t)
+{
+	if (c->head.version < 13)
+		return t->name;
+	const struct core_topic *known = core_topic_of(c->shared->core, t->topic_id);
+	return known == NULL ? RK_STR_NULL : known->name;
+}
+
 /* Who sent what, and why it was refused. That a partition has moved or a disk has failed is not the client's
  * doing, and is said elsewhere. */
 static void
-say_refused(struct api_call *c, struct rk_str topic, int32_t partition, enum rk_err err, struct rk_str why)
+say_refused(struct api_call *c, const topic_in *t, int32_t partition, enum rk_err err, struct rk_str why)
 {
 	if (err == RK_NOT_LEADER_OR_FOLLOWER || err == RK_UNKNOWN_TOPIC_OR_PARTITION
 	    || err == RK_UNKNOWN_TOPIC_ID || err == RK_KAFKA_STORAGE_ERROR
 	    || err == RK_NOT_ENOUGH_REPLICAS)
 		return;
+	struct rk_str topic = name_of(c, t).len > 0 ? name_of(c, t) : rk_lit("?");
 	rk_say_limited(&c->shared->odd_records, c->now_ms, RK_WARN,
 	    "Records from %s (client id %.*s) to %.*s-%d are refused: %s, %s%.*s", c->who->peer,
-	    (int)rk_max(c->head.client_id.len, 0), c->head.client_id.at, (int)rk_max(topic.len, 0), topic.at, partition,
+	    (int)rk_max(c->head.client_id.len, 0), c->head.client_id.at, topic.len, topic.at, partition,
 	    rk_err_name(err), why.len > 0 ? "" : rk_err_text(err), (int)rk_max(why.len, 0), why.at);
 }
 
@@ -174,7 +185,7 @@ append(struct api_call *c, const struct kp_produce_req *q, const topic_in *t, co
 	if (err != RK_OK) {
 		fail(o, err);
 		o->error_message = v == NULL ? RK_STR_NULL : v->message;
-		say_refused(c, t->name, in->index, err, RK_STR_NULL);
+		say_refused(c, t, in->index, err, RK_STR_NULL);
 		if (rk_err_retriable(err))
 			core_missed(c->shared->core, &a);
 		if (err == RK_NOT_LEADER_OR_FOLLOWER)
@@ -192,7 +203,7 @@ append(struct api_call *c, const struct kp_produce_req *q, const topic_in *t, co
 	if (a.err != RK_OK) {
 		o->base_offset = -1;
 		record_errors(c, &a, o);
-		say_refused(c, p->topic->name, in->index, a.err, a.message);
+		say_refused(c, t, in->index, a.err, a.message);
 		if (rk_err_retriable(a.err))
 			core_missed(c->shared->core, &a);
 		if (a.err == RK_NOT_LEADER_OR_FOLLOWER) {
@@ -209,17 +220,10 @@ append(struct api_call *c, const struct kp_produce_req *q, const topic_in *t, co
 static bool
 may_write(struct api_call *c, const topic_in *t, bool only_asked)
 {
-	struct rk_str name = t->name;
-
 	if (api_free(c))
 		return true;
-	if (c->head.version >= 13) {
-		const struct core_topic *known = core_topic_of(c->shared->core, t->topic_id);
-		if (known == NULL)
-			return true;
-		name = known->name;
-	}
-	return api_judged(c, ACCESS_WRITE, ACCESS_TOPIC, name, only_asked);
+	struct rk_str name = name_of(c, t);
+	return name.len < 0 || api_judged(c, ACCESS_WRITE, ACCESS_TOPIC, name, only_asked);
 }
 
 /* What may not be written is answered, and has no records any more: nobody looks at them or asks about them. */
@@ -449,7 +453,7 @@ refuse(struct api_call *c, const struct kp_produce_req *q, struct kp_produce_res
 {
 	fail_all(res, err, message);
 	if (q->topic_data.len > 0 && q->topic_data.at[0].partition_data.len > 0)
-		say_refused(c, q->topic_data.at[0].name, q->topic_data.at[0].partition_data.at[0].index, err, message);
+		say_refused(c, q->topic_data.at, q->topic_data.at[0].partition_data.at[0].index, err, message);
 	return q->acks != 0 ? API_NOW : API_CLOSE;
 }
 
