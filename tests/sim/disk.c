@@ -378,7 +378,8 @@ move_names(struct names *t, const char *from, const char *to)
 	}
 	rk_mem_put(n->path);
 	n->path = rk_mem_str(to, strlen(to));
-	for (uint32_t i = 0; i < t->count; i++) {
+	n->hash = hash_of(to);
+	for (uint32_t i = 0; n->inode->folder && i < t->count; i++) {
 		move_path(&t->at[i].path, from, to);
 		t->at[i].hash = hash_of(t->at[i].path);
 	}
@@ -552,7 +553,7 @@ sim_disk_rename(struct sim_disk *d, const char *from, const char *to)
 	if (old != NULL && old->inode->folder)
 		return RK_KAFKA_STORAGE_ERROR;
 	/* What is still to be done in a folder is done there under its new name. */
-	for (uint32_t i = 0; i < d->changes; i++) {
+	for (uint32_t i = 0; n->inode->folder && i < d->changes; i++) {
 		move_path(&d->journal[i].path, from, to);
 		move_path(&d->journal[i].to, from, to);
 	}

@@ -95,6 +95,11 @@ say(void *arg, enum rk_level level, const char *line)
 {
 	struct rig *g = arg;
 
+	if (strstr(line, "cannot be compacted") != NULL) {
+		const struct sim_faults *f = sim_disk_faults(g->disk);
+		if (f->read_eio + f->write_eio + f->sync_eio == 0 && f->space_bytes == 0)
+			fail(g, "on a sound disk: %s", line);
+	}
 	/* The worst moment for the power to go. */
 	if (strstr(line, "Metadata snapshot at") != NULL && g->producing && sim_chance(&g->sim, 300000))
 		g->doomed = true;
@@ -307,7 +312,7 @@ create(struct rig *g, const char *name)
 	struct kp_create_topics_req q;
 	struct kp_create_topics_res r;
 	struct kp_create_topics_req_topics_configs how[] = { { rk_lit("cleanup.policy"), rk_lit("compact") },
-		{ rk_lit("internal.segment.bytes"), rk_lit("6000") },
+		{ rk_lit("internal.segment.bytes"), rk_lit("6000") }, { rk_lit("file.delete.delay.ms"), rk_lit("100") },
 		{ rk_lit("min.cleanable.dirty.ratio"), rk_lit("0.01") } };
 	struct kp_create_topics_req_topics t = { .name = rk_str_of(name), .num_partitions = PARTITIONS,
 		.replication_factor = 1, .configs = { how, compact ? rk_countof(how) : 0 } };

@@ -221,7 +221,6 @@ START_TEST(an_opened_folders_sync_keeps_the_names_of_before)
 	for (uint64_t seed = 1; seed < 50; seed++) {
 		struct rk_file *d;
 		setup(seed);
-		w.folders = true;
 		struct rk_file *f = file("/d/waited");
 		ck_assert_int_eq(rk_file_open(e, "/d", RK_OPEN_READ, &d), RK_OK);
 		ck_assert_int_eq(rk_file_sync_wait(d), RK_OK);

@@ -122,7 +122,7 @@ file_open(struct rk_env *e, const char *path, enum rk_open how, struct rk_file *
 	enum rk_err err = sim_disk_open(of(e)->disk, path, how, &i);
 
 	*out = NULL;
-	if (err == RK_OK && sim_inode_folder(i) && !of(e)->folders) {
+	if (err == RK_OK && sim_inode_folder(i) && of(e)->no_folders) {
 		sim_inode_drop(of(e)->disk, i);
 		err = RK_KAFKA_STORAGE_ERROR;
 	}

@@ -40,7 +40,7 @@ struct sim_world {
 	int64_t asleep_us;              /* stopped (SIGSTOP) until then: time goes on, nothing runs */
 	const char *real;               /* a real folder: made folders below it are made for real too (LMDB) */
 	char boot[16];                  /* the boot of this machine, by name */
-	bool folders;          /* may be opened, to be synced; else who wants that waits (rk_dir_sync) */
+	bool no_folders;       /* none can be opened: who wants to sync one waits (rk_dir_sync) */
 	int64_t wake_us, armed_us;      /* what the node wants; the earliest event there is for it */
 	struct sim_link *links, *graves; /* open connections; those of the last life */
 	uint64_t link_number;

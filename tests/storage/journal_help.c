@@ -95,7 +95,6 @@ shelf_begin(uint64_t seed, uint32_t journal_bytes)
 	shelf.disk = sim_disk_new(&shelf.sim);
 	sim_disk_faults(shelf.disk)->torn = 0;
 	sim_world_init(&shelf.w, &shelf.sim, shelf.disk, NULL, &hooks);
-	shelf.w.folders = true;
 	rk_assert(rk_dir_make(&shelf.w.env, "/d") == RK_OK && rk_dir_sync(&shelf.w.env, "/") == RK_OK);
 	rk_assert(shelf_start() == 0);
 }

@@ -427,7 +427,7 @@ history(uint64_t seed)
 	disk = sim_disk_new(&sim);
 	sim_disk_faults(disk)->torn = 300000;
 	sim_world_init(&w, &sim, disk, NULL, &none);
-	w.folders = seed % 2 == 0;
+	w.no_folders = seed % 2 == 1;
 	sim_world_begin(&w, &sim);
 	rules = (struct st_rules){.segment_bytes = restless ? 500 + below(8000) : 4000 + below(60000),
 	    .segment_ms = INT64_MAX / 2,
