@@ -69,8 +69,8 @@ value(struct fill *f, const struct kp_field *k, void *out, bool null)
 	}
 }
 
-static void
-field(struct fill *f, const struct kp_field *k, char *out)
+void
+fill_field(struct fill *f, const struct kp_field *k, void *out)
 {
 	bool null = f->version >= k->null_from && f->version <= k->null_to && fill_chance(f, 4) == 0;
 	uint32_t each = kp_type_size(k);
@@ -105,6 +105,6 @@ fill_message(struct fill *f, const struct kp_desc *d, void *msg)
 		if (f->version < k->from || f->version > k->to)
 			continue;
 		if (must || fill_chance(f, k->tag >= 0 ? 2 : 8) != 0)
-			field(f, k, (char *)msg + k->at);
+			fill_field(f, k, (char *)msg + k->at);
 	}
 }

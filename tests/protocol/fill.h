@@ -12,4 +12,5 @@ struct fill {
 uint32_t fill_chance(struct fill *, uint32_t below);
 /* Fills msg for f's version: nulls where they may be, empty and full arrays, defaults now and then. */
 void fill_message(struct fill *, const struct kp_desc *, void *msg);
+void fill_field(struct fill *, const struct kp_field *, void *out);
 #endif

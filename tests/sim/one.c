@@ -19,6 +19,7 @@ static struct {
 	uint8_t *answer;
 	uint32_t answer_len;
 } g;
+uint64_t one_seed = 1;
 
 static void
 must(bool good, const char *what)
@@ -156,6 +157,22 @@ configure(const char *root, const char *pair, struct conf_notes *notes)
 	g.conf = conf_make(pairs, rk_countof(pairs), notes);
 }
 
+static bool
+live(void)
+{
+	must(node_start(&g.w.env, g.conf, &g.node) == RK_OK, "it cannot be started");
+	sim_world_begin(&g.w, g.node);
+	return until(60 * ONE_SECOND, node_ready(g.node));
+}
+
+static void
+die(void)
+{
+	sim_world_crash(&g.w, false);
+	node_free(g.node);
+	sim_world_bury(&g.w);
+}
+
 void
 one_start(rk_sink *say)
 {
@@ -171,7 +188,7 @@ one_start_with(rk_sink *say, const char *pair, const char **why)
 	struct conf_notes notes = { .count = 0 };
 
 	memset(&g, 0, sizeof g);
-	sim_start(&g.sim, 1);
+	sim_start(&g.sim, one_seed);
 	rk_say_to(say, NULL, RK_INFO);
 	rk_arena_init(&g.arena, SIZE_MAX);
 	snprintf(root, sizeof root, "%s", sim_scratch());
@@ -190,17 +207,20 @@ one_start_with(rk_sink *say, const char *pair, const char **why)
 			return false;
 		}
 	must(sim_format(&g.w.env, data, 1, (struct rk_uuid){ { 1, 2, 3 } }), "its directory cannot be formatted");
-	must(node_start(&g.w.env, g.conf, &g.node) == RK_OK, "it cannot be started");
-	sim_world_begin(&g.w, g.node);
-	return until(60 * ONE_SECOND, node_ready(g.node));
+	return live();
+}
+
+bool
+one_again(void)
+{
+	die();
+	return live();
 }
 
 void
 one_stop(void)
 {
-	sim_world_crash(&g.w, false);
-	node_free(g.node);
-	sim_world_bury(&g.w);
+	die();
 	sim_end(&g.sim);
 	sim_disk_free(g.disk);
 	sim_mdisk_free(g.mdisk);

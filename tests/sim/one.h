@@ -16,12 +16,15 @@ struct sim_client;
 enum { ONE_BROKER, ONE_CONTROLLER }; /* its listeners */
 enum { ONE_SECOND = 1000000 };
 
+extern uint64_t one_seed; /* of the next one's world; 1 */
+
 /* Starts it on an empty disk, ready for clients; what it says goes to the sink. A check fails where it does not. */
 void one_start(rk_sink *);
 /* The same with one more "key=value". False: it is refused, and *why says how; or it is not ready within a minute, and
  * one_stop is for that one too. */
 bool one_start_with(rk_sink *, const char *pair, const char **why);
 void one_stop(void);
+bool one_again(void); /* kill -9 and a new start. False: it is not ready within a minute */
 
 /* Sends a request as the client "app" and waits for the answer, which lives until one_stop; NULL: the connection was
  * closed instead. */
