@@ -42,7 +42,8 @@ st_compact_look(struct st_log *l, const struct st_compact_rules *r, int64_t limi
 		return RK_KAFKA_STORAGE_ERROR;
 	int64_t cleaned = l->entry->cleaned;
 	d->first = rk_max(cleaned > l->end ? 0 : cleaned, rk_max(l->start, l->hot->seg[0].base));
-	d->end = rk_min(rk_min(limit, l->copies != NULL ? l->copies->segment : st_log_active(l)->base), l->synced);
+	d->end = rk_min(rk_min(limit, l->copies != NULL ? l->copies->segment : st_log_active(l)->base),
+	    st_log_recovery_point(l));
 	for (uint32_t i = 0; i + 1 < l->hot->count; i++) {
 		struct st_segment *s = &l->hot->seg[i];
 		if (s->base < d->first)
@@ -649,7 +650,11 @@ sync_files(struct st_compact *c)
 	}
 	rk_file_hold(c->to);
 	c->part[c->parts++] = c->to;
-	err = spill(c, ".index", &c->offsets);
+	/* Holes must lie below the recovery point on the disk: by the next start the topic may be compacted no more. */
+	err = c->pointed ? RK_OK : st_dir_save(c->log->dir);
+	c->pointed = true;
+	if (err == RK_OK)
+		err = spill(c, ".index", &c->offsets);
 	if (err == RK_OK)
 		err = spill(c, ".timeindex", &c->times);
 	if (err == RK_OK)

@@ -632,6 +632,20 @@ START_TEST(no_list_of_aborted_transactions_is_left_by_an_earlier_round)
 }
 END_TEST
 
+/* In a log that is not compacted, a hole behind the recovery point would be the sign of an end that was lost. */
+START_TEST(holes_outlive_a_crash_when_the_topic_is_compacted_no_more)
+{
+	put_many("k", 25, 8, KP_NONE);
+	roll();
+	compact();
+	const char *before = contents();
+	x.rules.compact = false;
+	scratch_crash();
+	ck_assert_int_eq(st_log_end(x.log), 201);
+	ck_assert_int_eq(strcmp(contents(), before), 0);
+}
+END_TEST
+
 int
 main(void)
 {
@@ -661,6 +675,7 @@ main(void)
 	tcase_add_test(c, a_log_that_goes_away_takes_its_round_with_it);
 	tcase_add_loop_test(c, a_cut_at_any_moment_of_a_round_is_for_good, 0, 20);
 	tcase_add_loop_test(c, no_list_of_aborted_transactions_is_left_by_an_earlier_round, 0, 2);
+	tcase_add_test(c, holes_outlive_a_crash_when_the_topic_is_compacted_no_more);
 	suite_add_tcase(s, c);
 	SRunner *r = srunner_create(s);
 	srunner_run_all(r, CK_NORMAL);
