@@ -3,6 +3,7 @@
 #include "protocol/batch.h"
 #include "protocol/gen/join_group.h"
 #include "src/config/config.h"
+#include "tests/sim/one.h"
 #include "tests/sim/whole.h"
 
 enum { JOINS, IS_BRIEF, TELLS_ALL, MOODS }; /* one holds for a whole request */
@@ -107,6 +108,8 @@ text(struct babbler *b, const struct kp_desc *in, const struct kp_field *k)
 		return one_of(b, "producer_byte_rate consumer_byte_rate request_percentage controller_mutation_rate");
 	if (strcmp(k->name, "resource_name") == 0 && b->scope != 2)
 		return one_of(b, b->scope == 4 ? "1 _" : "@");
+	if (strcmp(k->name, "path") == 0)
+		return rk_str_of(one_dir(fill_chance(&b->fill, 2)));
 	if (strcmp(k->name, "member_id") == 0)
 		return in == &kp_join_group_req_d ? rk_lit("") : rk_str_of(b->me);
 	return usual(b, texts, k);
@@ -116,7 +119,7 @@ static struct kp_records
 records(struct babbler *b)
 {
 	struct sim_batch x = { .seed = b->fill.seed, .count = 1 + (int32_t)fill_chance(&b->fill, 4), .value_max = 40,
-		.ms = b->wall_ms, .producer = -1, .keys = 3 };
+		.ms = one_wall_ms(), .producer = -1, .keys = 3 };
 
 	if (b->echo[PRODUCER].len > 0 && fill_chance(&b->fill, 3) > 0) {
 		memcpy(&x.producer, b->echo[PRODUCER].bytes, sizeof x.producer);

@@ -14,7 +14,6 @@ struct babbler {
 	const char *me;     /* its member id, until it is told another */
 	const char *home;   /* its usual group and transactional id */
 	struct rk_uuid *topic; /* BABBLE_TOPICS of them, which all babblers share */
-	int64_t wall_ms;
 	/* babble.c's */
 	struct babble_echo {
 		uint8_t bytes[64];

@@ -3,8 +3,8 @@
  *	babble_sim [--seeds A-B] [--trace] [--count]
  *
  * What must hold: no assert fails, every answer can be read, the node tells of no error of its own and comes to rest,
- * and after kill -9 it starts again with all of its logs. --trace prints requests and answers; --count for each API how
- * many answers had no error at all. */
+ * and after kill -9 or a power cut it starts again with what its logs had. --trace prints requests and answers; --count
+ * for each API how many answers had no error at all. */
 #include "base/wary.h"
 #include "protocol/gen/create_topics.h"
 #include "protocol/gen/keys.h"
@@ -34,11 +34,12 @@ static const int16_t themes[][16] = {
 	    KP_END_TXN, KP_END_TXN, KP_WRITE_TXN_MARKERS, KP_DESCRIBE_TRANSACTIONS, KP_DESCRIBE_PRODUCERS, KP_FETCH,
 	    KP_API_VERSIONS },
 	{ KP_PRODUCE, KP_PRODUCE, KP_FETCH, KP_FETCH, KP_LIST_OFFSETS, KP_DELETE_RECORDS, KP_OFFSET_FOR_LEADER_EPOCH,
-	    KP_API_VERSIONS },
+	    KP_ALTER_REPLICA_LOG_DIRS, KP_DESCRIBE_LOG_DIRS, KP_API_VERSIONS },
 	{ KP_INCREMENTAL_ALTER_CONFIGS, KP_INCREMENTAL_ALTER_CONFIGS, KP_INCREMENTAL_ALTER_CONFIGS, KP_ALTER_CONFIGS,
 	    KP_DESCRIBE_CONFIGS, KP_PRODUCE, KP_API_VERSIONS },
 	{ KP_CREATE_TOPICS, KP_CREATE_TOPICS, KP_DELETE_TOPICS, KP_CREATE_PARTITIONS, KP_METADATA,
-	    KP_ALTER_PARTITION_REASSIGNMENTS, KP_ELECT_LEADERS, KP_API_VERSIONS },
+	    KP_ALTER_PARTITION_REASSIGNMENTS, KP_ELECT_LEADERS, KP_ALTER_REPLICA_LOG_DIRS, KP_PRODUCE, KP_PRODUCE,
+	    KP_DELETE_RECORDS, KP_API_VERSIONS },
 };
 
 static struct client {
@@ -141,7 +142,6 @@ ask(struct client *c, const struct kp_api *api)
 	struct kp_head *h = &c->asked[c->sent % FLIGHT];
 	void *req = rk_arena_get(&arena, 1, kp_desc_size(api->req));
 	*h = (struct kp_head){ .key = api->key, .version = version, .flex = version >= api->flex };
-	c->b.wall_ms = one_wall_ms();
 	babble_say(&c->b, api->req, version, req);
 	told(c, "asks", h, api->req, req);
 	sim_client_ask(&c->c, api->key, version, (int32_t)c->sent++, req);
@@ -164,10 +164,13 @@ look_at_topics(bool makes)
 {
 	static const char *const name[] = { "t", "u", "v", "__consumer_offsets", "__transaction_state",
 		"__share_group_state" };
+	static const char *const policy[] = { "delete", "compact", "compact,delete" };
+	struct kp_create_topics_req_topics_configs how[] = { { rk_lit("internal.segment.bytes"), rk_lit("1000") },
+		{ rk_lit("cleanup.policy"), rk_str_of(policy[sim_below(one_sim(), rk_countof(policy))]) } };
 
 	for (uint32_t i = 0; i < rk_countof(name); i++) {
 		struct kp_create_topics_req_topics t = { .name = rk_str_of(name[i]), .num_partitions = PARTITIONS,
-			.replication_factor = 1 };
+			.replication_factor = 1, .configs = { how, i < BABBLE_TOPICS ? rk_countof(how) : 0 } };
 		struct kp_create_topics_req q = { .topics = { &t, 1 }, .timeout_ms = 1000 };
 		if (makes && i != BABBLE_TOPICS - 1 && core_topic_named(one_core(), t.name) == NULL)
 			(void)one_ask(ONE_BROKER, KP_CREATE_TOPICS, 7, &q);
@@ -205,12 +208,13 @@ static void
 kill_and_start(void)
 {
 	int64_t start[BABBLE_TOPICS * PARTITIONS], end[BABBLE_TOPICS * PARTITIONS];
+	bool power = sim_below(one_sim(), 2) == 0;
 
 	for (uint32_t i = 0; i < rk_countof(end); i++) {
 		start[i] = bound(i, st_log_start);
-		end[i] = bound(i, st_log_end);
+		end[i] = bound(i, power ? st_log_stable : st_log_end);
 	}
-	if (!one_again())
+	if (!one_again(power))
 		fail("the node is not ready a minute after a new start");
 	for (uint32_t i = 0; i < rk_countof(end) && failure[0] == '\0'; i++)
 		if (end[i] > start[i] && bound(i, st_log_end) >= 0
@@ -247,6 +251,7 @@ run(uint64_t seed)
 	memset(topic, 0, sizeof topic);
 	rk_arena_init(&arena, SIZE_MAX);
 	one_seed = seed;
+	one_dirs = 1 + seed % 2;
 	rk_assert(one_start_with(said, "group.streams.topology.description.plugin.class="
 	    "org.apache.kafka.server.streams.InMemoryTopologyDescriptionPlugin", &why));
 	for (uint32_t i = 0; i < CLIENTS; i++)

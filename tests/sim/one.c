@@ -15,11 +15,13 @@ static struct {
 	struct conf *conf;
 	struct rk_arena conf_arena, arena;
 	struct node *node;
+	char dir[2][80];
 	struct sim_client client[2]; /* by listener */
 	uint8_t *answer;
 	uint32_t answer_len;
 } g;
 uint64_t one_seed = 1;
+uint32_t one_dirs = 1;
 
 static void
 must(bool good, const char *what)
@@ -140,10 +142,16 @@ one_arena(void)
 	return &g.arena;
 }
 
-static void
-configure(const char *root, const char *pair, struct conf_notes *notes)
+const char *
+one_dir(uint32_t i)
 {
-	char dirs[128];
+	return g.dir[i];
+}
+
+static void
+configure(const char *pair, struct conf_notes *notes)
+{
+	char dirs[200];
 	const char *const pairs[] = { "process.roles=broker,controller", "node.id=1",
 		"controller.quorum.voters=1@127.0.0.1:9093", "controller.listener.names=CONTROLLER",
 		"listeners=PLAINTEXT://127.0.0.1:9092,CONTROLLER://127.0.0.1:9093", dirs, "offsets.topic.replication.factor=1",
@@ -151,7 +159,7 @@ configure(const char *root, const char *pair, struct conf_notes *notes)
 		"share.coordinator.state.topic.replication.factor=1", "share.coordinator.state.topic.min.isr=1",
 		"metadata.max.idle.interval.ms=0", pair };
 
-	snprintf(dirs, sizeof dirs, "log.dirs=%s/data", root);
+	snprintf(dirs, sizeof dirs, "log.dirs=%s%s%s", g.dir[0], one_dirs > 1 ? "," : "", one_dirs > 1 ? g.dir[1] : "");
 	rk_arena_init(&g.conf_arena, SIZE_MAX);
 	notes->arena = &g.conf_arena;
 	g.conf = conf_make(pairs, rk_countof(pairs), notes);
@@ -184,36 +192,42 @@ one_start(rk_sink *say)
 bool
 one_start_with(rk_sink *say, const char *pair, const char **why)
 {
-	static char root[64], data[80];
 	struct conf_notes notes = { .count = 0 };
 
 	memset(&g, 0, sizeof g);
 	sim_start(&g.sim, one_seed);
 	rk_say_to(say, NULL, RK_INFO);
 	rk_arena_init(&g.arena, SIZE_MAX);
-	snprintf(root, sizeof root, "%s", sim_scratch());
-	snprintf(data, sizeof data, "%s/data", root);
+	const char *root = sim_scratch();
+	snprintf(g.dir[0], sizeof g.dir[0], "%s/data", root);
+	snprintf(g.dir[1], sizeof g.dir[1], "%s/more", root);
 	g.disk = sim_disk_new(&g.sim);
 	g.mdisk = sim_mdisk_new();
 	for (int i = 0; i < 2; i++)
 		g.client[i] = (struct sim_client){ .answer = answered, .closed = closed };
 	sim_world_init(&g.w, &g.sim, g.disk, g.mdisk, &sim_node_hooks);
 	g.w.real = root;
-	configure(root, pair, &notes);
+	configure(pair, &notes);
 	for (uint32_t i = 0; i < notes.count; i++)
 		if (notes.at[i].level == RK_ERROR) {
 			*why = notes.at[i].text.at;
 			sim_scratch_clear();
 			return false;
 		}
-	must(sim_format(&g.w.env, data, 1, (struct rk_uuid){ { 1, 2, 3 } }), "its directory cannot be formatted");
+	for (uint8_t i = 0; i < one_dirs; i++)
+		must(sim_format(&g.w.env, g.dir[i], 1, (struct rk_uuid){ { 1, 2, 3, i } }), "a directory cannot be formatted");
 	return live();
 }
 
 bool
-one_again(void)
+one_again(bool power)
 {
 	die();
+	if (power) {
+		sim_disk_faults(g.disk)->torn = 500000;
+		sim_disk_crash(g.disk);
+		sim_mdisk_crash(g.mdisk);
+	}
 	return live();
 }
 

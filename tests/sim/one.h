@@ -17,6 +17,7 @@ enum { ONE_BROKER, ONE_CONTROLLER }; /* its listeners */
 enum { ONE_SECOND = 1000000 };
 
 extern uint64_t one_seed; /* of the next one's world; 1 */
+extern uint32_t one_dirs; /* how many directories it has, 1 or 2; 1 */
 
 /* Starts it on an empty disk, ready for clients; what it says goes to the sink. A check fails where it does not. */
 void one_start(rk_sink *);
@@ -24,7 +25,8 @@ void one_start(rk_sink *);
  * one_stop is for that one too. */
 bool one_start_with(rk_sink *, const char *pair, const char **why);
 void one_stop(void);
-bool one_again(void); /* kill -9 and a new start. False: it is not ready within a minute */
+bool one_again(bool power); /* kill -9, or a power cut, and a new start. False: it is not ready within a minute */
+const char *one_dir(uint32_t); /* of the two, whether it has the second or not */
 
 /* Sends a request as the client "app" and waits for the answer, which lives until one_stop; NULL: the connection was
  * closed instead. */
