@@ -43,11 +43,11 @@ coord_turn_replace(struct coord_turn *t, struct coord_consumer *m, struct rk_str
 	struct coord_parts has = coord_parts_sum(m->at.has, (struct coord_parts){ NULL, 0 }, t->arena);
 
 	rk_assert(m->known && m->says.instance_id.len >= 0);
-	coord_turn_leave(t, m);
 	for (int32_t i = 0; i < has.count; i++)
 		has.at[i].epoch = 0;
 	t->id = id;
 	t->says = m->says;
+	coord_turn_leave(t, m); /* its regular expression stays, as its heir's */
 	t->said = &m->says;
 	t->target = m->target;
 	t->at = t->was = (struct coord_consumer_at){ .has = has };
@@ -366,7 +366,7 @@ match_topics(const struct coord_turn *t, struct rk_str text, struct rk_str **top
 	return rk_min(n, kept);
 }
 
-/* The member's regular expression is matched now when nobody has had it before. */
+/* The member's regular expression is matched now, unless the group knows its topics. */
 static void
 match(struct coord_turn *t)
 {
@@ -375,7 +375,7 @@ match(struct coord_turn *t)
 
 	if (text.len <= 0 || coord_consumer_pattern(t->k, text) != NULL)
 		return;
-	t->pattern = text;
+	t->pattern = rk_arena_str(t->arena, text);
 	t->pattern_topics = match_topics(t, text, &t->pattern_topic);
 	if (t->pattern_topics >= 0)
 		coord_turn_put(t, coord_consumer_pattern_record(t->group, text, t->pattern_topic, t->pattern_topics, wall, t->arena));
@@ -404,16 +404,18 @@ coord_turn_subscribe(struct coord_turn *t)
 	rk_assert(t->id.len >= 0);
 	if (t->said != NULL)
 		was = coord_consumer_member_record(t->group, t->id, old, t->arena);
-	if (t->said != NULL && rk_str_eq(now.value, was.value))
-		return;
-	coord_turn_put(t, now);
-	if (!rk_str_eq(old->subscribed_topic_regex, t->says.subscribed_topic_regex)) {
-		match(t);
-		forget_pattern(t, t->old);
-		t->changed = matched(t, t->says.subscribed_topic_regex, &ignored) > 0
-		    || matched(t, old->subscribed_topic_regex, &ignored) > 0;
+	if (t->said == NULL || !rk_str_eq(now.value, was.value)) {
+		coord_turn_put(t, now);
+		t->changed |= !same_names(old, &t->says);
 	}
-	t->changed |= !same_names(old, &t->says);
+	match(t);
+	if (!rk_str_eq(old->subscribed_topic_regex, t->says.subscribed_topic_regex)) {
+		forget_pattern(t, t->old != NULL ? t->old : t->gone);
+		t->changed |= matched(t, old->subscribed_topic_regex, &ignored) > 0;
+	} else if (t->pattern.len < 0) {
+		return;
+	}
+	t->changed |= matched(t, t->says.subscribed_topic_regex, &ignored) > 0;
 }
 
 void

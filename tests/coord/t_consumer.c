@@ -257,6 +257,40 @@ START_TEST(a_regular_expression_finds_topics_old_and_new)
 }
 END_TEST
 
+START_TEST(a_static_member_comes_back_to_its_regular_expression)
+{
+	for (int i = 0; i < 3; i++) {
+		c[i].instance = "i";
+		c[i].topics = "";
+		c[i].regex = i < 2 ? "[tu]" : "t+";
+		join(&c[i]);
+		pass(1100);
+		topic_is(i == 0 ? "v" : i == 1 ? "w" : "x", (uint8_t)(0x20 + i), 1); /* so that it looks at its topics again */
+		beats(3);
+		ck_assert_int_eq(count(&c[i]), i < 2 ? 7 : 4);
+		ck_assert_int_eq(send_beat(&c[i], -2, false), 0);
+		c[i].epoch = 0;
+		memset(c[i].reads, 0, sizeof c[i].reads);
+	}
+	ck_assert_ptr_null(coord_consumer_pattern(state(), rk_lit("[tu]")));
+}
+END_TEST
+
+/* As a coordinator of Kafka's leaves it that fails before it has matched it. */
+START_TEST(a_regular_expression_that_was_never_matched_is_now)
+{
+	c[0].topics = "";
+	c[0].regex = "[tu]";
+	join(&c[0]);
+	struct kp_pair gone = coord_consumer_pattern_record(group(), rk_lit("[tu]"), NULL, -1, 0, &b.arena);
+	ck_assert_int_eq(coord_shard_write(group_shard(), &gone, 1, -1, -1, NULL), RK_OK);
+	survives();
+	pass(1100);
+	beats(3);
+	ck_assert_int_eq(count(&c[0]), 7);
+}
+END_TEST
+
 START_TEST(regular_expressions_are_res)
 {
 	static const char *const good[] = { "a|b", "(ab)*c", "[^a-z]+", "\\d{2,3}x?", "(?i)abc", "(?:x)+?", "(?P<n>x)",
@@ -421,6 +455,8 @@ main(void)
 		who_is_silent_is_out, who_does_not_give_back_in_time_is_out, a_static_member_comes_back_to_what_it_had,
 		topics_that_grow_come_and_go_are_seen, replicas_and_racks_that_are_others_are_seen_and_nothing_else_is,
 		a_regular_expression_finds_topics_old_and_new,
+		a_static_member_comes_back_to_its_regular_expression,
+		a_regular_expression_that_was_never_matched_is_now,
 		regular_expressions_are_res, a_new_coordinator_knows_it_all, whatever_happens_no_partition_has_two_readers,
 		what_an_answer_that_never_left_said_is_said_again, too_many_are_too_many, a_lost_coordinator_tells_who_waits };
 

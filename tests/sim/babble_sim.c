@@ -68,7 +68,8 @@ said(void *arg, enum rk_level level, const char *line)
 	(void)arg;
 	if (trace)
 		printf("the node says: %s\n", line);
-	if (level >= RK_ERROR && strstr(line, "without a dead letter") == NULL) /* that is a babbler's config */
+	/* Those two come of a babbler's configs. */
+	if (level >= RK_ERROR && strstr(line, "without a dead letter") == NULL && strstr(line, "Raise ") == NULL)
 		fail(line);
 	if (strstr(line, ") to -0 are") != NULL) /* records are refused, and their topic is not named */
 		fail(line);
