@@ -485,6 +485,7 @@ st_log_delete(struct st_log *l)
 		return err;
 	}
 	rk_assert(e->log == l && l->dir == d);
+	d->stale |= l->start > 0; /* its start may be on its way to the checkpoint, and the entry not know */
 	st_journal_leave(l, true);
 	st_log_free(l);
 	st_dir_forget(d, e);

@@ -174,6 +174,25 @@ START_TEST(a_new_log_inherits_no_line_of_a_deleted_one)
 }
 END_TEST
 
+START_TEST(nor_a_start_that_was_on_its_way_to_the_disk)
+{
+	scratch_log();
+	append(log_batch_of(100, 10, 1000), 1);
+	sync_all();
+	ck_assert_int_eq(st_log_set_start(x.log, 90), RK_OK);
+	st_log_keep_start(x.log);
+	st_dir_keep_starts(x.dir);
+	ck_assert_int_eq(st_log_delete(x.log), RK_OK);
+	if (_i == 0)
+		posix_pump(&x.w);
+	scratch_log();
+	append(log_batch_of(95, 10, 2000), 1);
+	sync_all();
+	scratch_crash();
+	ck_assert_int_eq(st_log_start(x.log), 0);
+}
+END_TEST
+
 static int64_t
 ms(void)
 {
@@ -238,6 +257,7 @@ main(void)
 	tcase_add_test(c, points_are_written_as_kafka_reads_them);
 	tcase_add_test(c, an_unchanged_checkpoint_is_not_written_again);
 	tcase_add_test(c, a_new_log_inherits_no_line_of_a_deleted_one);
+	tcase_add_loop_test(c, nor_a_start_that_was_on_its_way_to_the_disk, 0, 2);
 	tcase_add_test(c, ten_thousand_cold_logs_are_small_and_quick);
 	suite_add_tcase(s, c);
 	SRunner *r = srunner_create(s);
