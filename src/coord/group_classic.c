@@ -14,6 +14,7 @@
 #include "base/mem.h"
 
 enum { FIRST_JOIN_MS = 300000 }; /* a new member may take so long to come back with its first join answered */
+enum { ABSENT_MS = 100 };        /* static members that are away are looked for no more often, whatever they said */
 
 static void completed(struct rk_timer *, int64_t);
 
@@ -450,7 +451,7 @@ completed(struct rk_timer *t, int64_t now_ms)
 	drop_absent(g);
 	if (g->count > 0 && g->leader == NULL) { /* only static members, and none of them is here */
 		g->timer.fire = completed;
-		rk_timer_set(coord_group_timers(g), &g->timer, now_ms + longest(g));
+		rk_timer_set(coord_group_timers(g), &g->timer, now_ms + rk_max(longest(g), ABSENT_MS));
 		return;
 	}
 	g->generation++;

@@ -509,6 +509,21 @@ START_TEST(a_static_member_comes_back_without_a_rebalance)
 }
 END_TEST
 
+START_TEST(a_static_member_without_time_to_join_holds_nobody_up)
+{
+	snprintf(c[0].instance, sizeof c[0].instance, "one");
+	ck_assert_int_eq(join(&c[0]), -100);
+	pass(3000), pass(3000);
+	take(&c[0]);
+	group()->leader->rebalance_ms = 0;
+	coord_group_prepare(group());
+	pass(1);
+	ck_assert_int_eq(group()->state, COORD_GROUP_PREPARING);
+	pass(60000), pass(1000);
+	ck_assert_int_eq(group()->state, COORD_GROUP_EMPTY);
+}
+END_TEST
+
 START_TEST(protocols_must_have_one_in_common)
 {
 	come(&c[0]);
@@ -628,7 +643,8 @@ main(void)
 		the_last_who_leaves_leaves_an_empty_group, a_group_survives_its_coordinator,
 		commits_are_for_members_of_this_generation, a_consumer_without_a_group_commits_too,
 		offsets_expire_when_their_group_is_empty_for_long, a_deleted_group_stays_deleted,
-		a_static_member_comes_back_without_a_rebalance, protocols_must_have_one_in_common,
+		a_static_member_comes_back_without_a_rebalance, a_static_member_without_time_to_join_holds_nobody_up,
+		protocols_must_have_one_in_common,
 		who_makes_up_protocols_holds_nobody_up, who_says_what_cannot_be_read_may_read_anything,
 		a_lost_partition_sends_everybody_away, who_is_gone_is_not_answered };
 
