@@ -151,7 +151,7 @@ turn(struct rk_timer *t, int64_t now_ms)
 		rk_times_add(&s->coord->loads, (now_ms - s->began_ms) * 1000, 1, now_ms);
 		s->coord->kind->loaded(s->state);
 	} else if (s->phase == REPLAYING) {
-		rk_timer_set(s->coord->all->timers, t, now_ms);
+		rk_timer_set(s->coord->all->timers, t, now_ms + 1); /* after others' requests */
 	}
 }
 
