@@ -186,7 +186,8 @@ rk_timers_next(const struct rk_timers *h)
 void
 rk_timers_run(struct rk_timers *h, int64_t now_ms)
 {
-	while (h->count > 0 && h->heap[0]->at_ms <= now_ms) {
+	for (uint64_t left = (uint64_t)h->count + RK_TIMERS_MORE; left > 0 && h->count > 0 && h->heap[0]->at_ms <= now_ms;
+	     left--) {
 		struct rk_timer *t = h->heap[0];
 		rk_timer_stop(h, t);
 		t->fire(t, now_ms);

@@ -83,7 +83,9 @@ struct rk_timers {
 void rk_timer_set(struct rk_timers *, struct rk_timer *, int64_t at_ms); /* arms or moves */
 void rk_timer_stop(struct rk_timers *, struct rk_timer *);
 int64_t rk_timers_next(const struct rk_timers *);                         /* INT64_MAX: none */
-/* Fires everything due, in order of time; a fired timer is disarmed before its function runs. */
+/* Fires everything due, in order of time; a fired timer is disarmed before its function runs. Of those that become
+ * due meanwhile all but so many wait for the next run: one that sets itself to now for ever must not stop all else. */
+enum { RK_TIMERS_MORE = 10000 };
 void rk_timers_run(struct rk_timers *, int64_t now_ms);
 void rk_timers_free(struct rk_timers *);
 #endif

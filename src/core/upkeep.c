@@ -253,8 +253,7 @@ fire_flush(struct rk_timer *timer, int64_t now_ms)
 			if (p != NULL && p->log != NULL
 			    && st_log_stable(p->log) < st_log_end(p->log)) {
 				st_log_flush(p->log, rk_wall(c->env));
-				core_flush_in(
-				    c, t->conf->flush_ms); /* what came since is younger */
+				core_flush_in(c, rk_max(t->conf->flush_ms, 1)); /* what came since is younger */
 			}
 		}
 }
@@ -263,7 +262,7 @@ void
 core_flush_in(struct core *c, int64_t ms)
 {
 	rk_assert(ms >= 0);
-	int64_t at = rk_now(c->env) + ms;
+	int64_t at = rk_after(rk_now(c->env), ms);
 
 	if (at < c->flush_timer.at_ms && !c->stopping)
 		rk_timer_set(c->timers, &c->flush_timer, at);

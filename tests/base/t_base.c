@@ -125,6 +125,24 @@ START_TEST(timers_fire_in_order_of_time)
 }
 END_TEST
 
+static struct rk_timers restless;
+static void
+again(struct rk_timer *t, int64_t now_ms)
+{
+	rk_timer_set(&restless, t, now_ms);
+}
+
+START_TEST(a_timer_that_never_rests_lets_the_run_end)
+{
+	struct rk_timer t = { .fire = again };
+	rk_timer_set(&restless, &t, 5);
+	rk_timers_run(&restless, 5);
+	ck_assert_int_eq(rk_timers_next(&restless), 5);
+	rk_timer_stop(&restless, &t);
+	rk_timers_free(&restless);
+}
+END_TEST
+
 START_TEST(a_map_finds_what_was_put_in)
 {
 	struct rk_map m = { 0 };
@@ -207,6 +225,7 @@ main(void)
 	tcase_add_test(c, an_arena_says_when_it_is_over);
 	tcase_add_test(c, pieces_become_one_run);
 	tcase_add_test(c, timers_fire_in_order_of_time);
+	tcase_add_test(c, a_timer_that_never_rests_lets_the_run_end);
 	tcase_add_test(c, a_map_finds_what_was_put_in);
 	tcase_add_test(c, errors_have_kafkas_codes);
 	tcase_add_test(c, a_line_stays_one_line);

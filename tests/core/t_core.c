@@ -85,6 +85,20 @@ START_TEST(with_write_caching_an_append_is_acknowledged_at_once)
 }
 END_TEST
 
+START_TEST(a_flush_ms_of_0_syncs_at_once_and_then_rests)
+{
+	struct core_partition *p = part("t", 0);
+
+	config_is("t", "write.caching", "true");
+	config_is("t", "flush.ms", "0");
+	put(p, batch_of(3, 1000));
+	rk_timers_run(&b.timers, b.w.now_ms);
+	ck_assert_int_gt(rk_timers_next(&b.timers), b.w.now_ms);
+	settle();
+	ck_assert_int_eq(st_log_stable(p->log), 3);
+}
+END_TEST
+
 START_TEST(what_was_acknowledged_survives_a_crash)
 {
 	put(part("t", 0), batch_of(3, 1000));
@@ -425,6 +439,7 @@ main(void)
 	    an_append_is_acknowledged_when_it_is_on_stable_storage,
 	    one_sync_serves_all_appends_of_a_round,
 	    with_write_caching_an_append_is_acknowledged_at_once,
+	    a_flush_ms_of_0_syncs_at_once_and_then_rests,
 	    what_was_acknowledged_survives_a_crash, an_acknowledged_deletion_survives_a_crash,
 	    a_deletion_that_finds_no_room_says_so, a_clean_stop_leaves_nothing_to_do,
 	    a_failed_sync_takes_the_partition_out_of_service_for_writes,
