@@ -171,7 +171,6 @@ on_crash(int sig)
 void
 host_crash_setup(void)
 {
-	static const int deadly[] = { SIGABRT, SIGSEGV, SIGILL, SIGFPE, SIGSYS, SIGTRAP };
 	struct sigaction a = { .sa_sigaction = on_bus_error, .sa_flags = SA_SIGINFO | SA_RESETHAND },
 			 b = { .sa_handler = on_crash, .sa_flags = (int)SA_RESETHAND };
 
@@ -180,6 +179,7 @@ host_crash_setup(void)
 	sigemptyset(&b.sa_mask);
 	strings = getauxval(AT_RANDOM);
 #ifndef __SANITIZE_ADDRESS__ /* which has handlers of its own */
+	static const int deadly[] = { SIGABRT, SIGSEGV, SIGILL, SIGFPE, SIGSYS, SIGTRAP };
 	for (size_t i = 0; i < rk_countof(deadly); i++)
 		(void)sigaction(deadly[i], &b, NULL);
 #endif
