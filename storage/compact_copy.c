@@ -336,7 +336,9 @@ rebuild(struct st_compact *c, const uint8_t *batch, struct kp_records_iter it, i
 static int64_t
 new_horizon(const struct st_compact *c, const uint8_t *batch, bool wanted)
 {
-	return wanted && (kp_batch_attr(batch) & KP_ATTR_HORIZON) == 0 ? c->now_ms + c->rules.delete_retention_ms : -1;
+	int64_t at = rk_after(c->now_ms, c->rules.delete_retention_ms);
+
+	return wanted && (kp_batch_attr(batch) & KP_ATTR_HORIZON) == 0 && at < INT64_MAX ? at : -1;
 }
 
 static enum rk_err
