@@ -1,16 +1,37 @@
-"""disk_image.py: a disk whose power can be cut: an ext4 image on a loop device.
+"""disk_image.py: a disk whose power can be cut: an ext4, XFS or btrfs image on a loop device.
 
 Power goes with the file system's shutdown ioctl, which stops it without letting its journal out: what was not
-synced is lost, as with the plug pulled.
+synced is lost, as with the plug pulled. btrfs has that ioctl since Linux 6.19.
 """
 import fcntl
 import os
+import shutil
 import signal
 import struct
 import subprocess
 import time
 
 FS_IOC_SHUTDOWN, NOLOGFLUSH = 0x8004587d, 2
+
+# For each file system: the command that makes it, and the smallest size in MiB that the command accepts.
+FILE_SYSTEMS = {
+    "ext4": (["mkfs.ext4", "-q", "-F"], 8),
+    "xfs": (["mkfs.xfs", "-q", "-f"], 300),
+    "btrfs": (["mkfs.btrfs", "-q", "-f"], 128),
+}
+
+
+def missing(fs):
+    """The capability that this machine lacks to make and mount the file system, or None."""
+    if os.geteuid() != 0:
+        return "it needs root and a loop device"
+    if not shutil.which(FILE_SYSTEMS[fs][0][0]):
+        return f"it needs {FILE_SYSTEMS[fs][0][0]}"
+    with open("/proc/filesystems") as f:
+        known = fs in f.read().split()
+    if not known and not os.path.isdir(f"/lib/modules/{os.uname().release}/kernel/fs/{fs}"):
+        return f"it needs a kernel with {fs}"
+    return None
 
 
 def run(*argv):
@@ -20,12 +41,15 @@ def run(*argv):
 
 
 class Disk:
-    def __init__(self, folder, name, mib=400):
-        self.image, self.at = os.path.join(folder, name + ".img"), os.path.join(folder, name)
+    def __init__(self, folder, name, mib=400, fs="ext4", mkfs_options=(), image=None):
+        """A sparse image of at least `mib` MiB, mounted at folder/name. It is stored in `image`, or beside the mount point."""
+        mkfs, least_mib = FILE_SYSTEMS[fs]
+        self.fs = fs
+        self.image, self.at = image or os.path.join(folder, name + ".img"), os.path.join(folder, name)
         os.makedirs(self.at, exist_ok=True)
         with open(self.image, "wb") as f:
-            f.truncate(mib << 20)
-        run("mkfs.ext4", "-q", "-F", self.image)
+            f.truncate(max(mib, least_mib) << 20)
+        run(*mkfs, *mkfs_options, self.image)
         self.mount()
 
     def mount(self):
