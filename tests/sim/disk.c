@@ -9,6 +9,7 @@
 struct page {
 	uint8_t *cached, *safe;  /* safe NULL: zeros */
 	uint64_t first, last;    /* stamps of writes; first 0: clean */
+	bool unwritten;          /* clean, although a failed sync kept it from the device */
 };
 
 struct sim_inode {
@@ -16,7 +17,10 @@ struct sim_inode {
 	uint32_t pages, cap;
 	uint64_t size, safe_size, resized; /* resized: stamp of the last change of size, 0: durable */
 	uint32_t refs;           /* names in both tables, journal entries, open files */
-	bool folder, broken;
+	uint64_t written;        /* the end of all writes: a write behind it is an append */
+	uint64_t version;        /* see sim_inode_version */
+	uint64_t rewritten;      /* stamp of the last change that was no append; 0: it is durable */
+	bool folder;
 };
 
 struct name {
@@ -28,6 +32,7 @@ struct name {
 struct names {
 	struct name *at;
 	uint32_t count, cap;
+	uint64_t version; /* counts its changes */
 };
 
 enum what { LINK, UNLINK, RENAME };
@@ -47,6 +52,39 @@ struct sim_disk {
 	uint64_t stamp;
 	uint32_t crashes;
 };
+
+static bool below(const char *path, const char *folder);
+
+/* --- faults */
+
+static bool
+in_scope(const char *folder, const char *path)
+{
+	return path != NULL && (strcmp(path, folder) == 0 || below(path, folder));
+}
+
+/* Whether a fault of this probability strikes the path, or the inode when path is NULL. */
+static bool
+strikes(struct sim_disk *d, uint32_t in_a_million, const char *path, const struct sim_inode *i)
+{
+	return sim_chance(d->sim, in_a_million)
+	    && (d->faults.only == NULL || in_scope(d->faults.only, path != NULL ? path : sim_inode_path(d, i)));
+}
+
+static bool
+unreadable(const struct sim_disk *d, const char *path)
+{
+	return d->faults.unreadable != NULL && in_scope(d->faults.unreadable, path);
+}
+
+static bool
+no_room_for_name(struct sim_disk *d, const char *path)
+{
+	const struct sim_faults *f = &d->faults;
+
+	return strikes(d, f->enospc, path, NULL)
+	    || (f->names_need_space && f->space_bytes > 0 && sim_disk_used(d) + SIM_PAGE > f->space_bytes);
+}
 
 /* --- inodes */
 
@@ -99,7 +137,7 @@ sim_inode_read(struct sim_disk *d, struct sim_inode *i, uint64_t pos, void *to, 
 {
 	uint8_t *out = to;
 
-	if (sim_chance(d->sim, d->faults.read_eio))
+	if (strikes(d, d->faults.read_eio, NULL, i))
 		return RK_KAFKA_STORAGE_ERROR;
 	if (pos > i->size || len > i->size - pos)
 		return RK_NOT_FOUND;
@@ -125,10 +163,12 @@ sim_disk_used(const struct sim_disk *d)
 }
 
 static bool
-full(const struct sim_disk *d, const struct sim_inode *i, uint64_t end)
+full(struct sim_disk *d, const struct sim_inode *i, uint64_t end)
 {
-	return d->faults.space_bytes > 0 && end > i->size
-	    && sim_disk_used(d) + (int64_t)(end - i->size) > d->faults.space_bytes;
+	if (end <= i->size)
+		return strikes(d, d->faults.enospc_cow, NULL, i);
+	return strikes(d, d->faults.enospc, NULL, i)
+	    || (d->faults.space_bytes > 0 && sim_disk_used(d) + (int64_t)(end - i->size) > d->faults.space_bytes);
 }
 
 static void
@@ -136,6 +176,9 @@ put(struct sim_disk *d, struct sim_inode *i, uint64_t pos, const uint8_t *from, 
 {
 	uint64_t stamp = ++d->stamp;
 
+	if (pos < i->written)
+		i->version = i->rewritten = stamp;
+	i->written = rk_max(i->written, pos + len);
 	for (uint32_t n; len > 0; len -= n, pos += n, from += n) {
 		uint32_t at = (uint32_t)(pos % SIM_PAGE);
 		struct page *p = page_at(i, (uint32_t)(pos / SIM_PAGE));
@@ -157,23 +200,24 @@ enum rk_err
 sim_inode_write(struct sim_disk *d, struct sim_inode *i, uint64_t pos, const void *from, uint32_t len)
 {
 	rk_assert(!i->folder);
-	if (i->broken)
-		return RK_KAFKA_STORAGE_ERROR;
-	bool bad = sim_chance(d->sim, d->faults.write_eio), no_room = full(d, i, pos + len);
+	bool bad = strikes(d, d->faults.write_eio, NULL, i), no_room = full(d, i, pos + len);
 	if (bad || no_room) /* a part of it may be there all the same */
 		len = no_room ? 0 : (uint32_t)sim_below(d->sim, len);
-	put(d, i, pos, from, len);
+	if (!no_room)
+		put(d, i, pos, from, len);
 	return no_room ? RK_NO_SPACE : bad ? RK_KAFKA_STORAGE_ERROR : RK_OK;
 }
 
 enum rk_err
 sim_inode_resize(struct sim_disk *d, struct sim_inode *i, uint64_t len)
 {
-	if (i->broken)
-		return RK_KAFKA_STORAGE_ERROR;
 	if (full(d, i, len))
 		return RK_NO_SPACE;
 	uint64_t stamp = ++d->stamp;
+	if (len < i->written) {
+		i->version = i->rewritten = stamp;
+		i->written = len;
+	}
 	/* What lies behind a shorter end reads as zeros when the file grows again. */
 	for (uint32_t k = (uint32_t)(len / SIM_PAGE); len < i->size && k < i->pages; k++) {
 		struct page *p = &i->page[k];
@@ -201,6 +245,15 @@ settle(struct page *p)
 	if (p->safe == NULL)
 		p->safe = rk_mem_get(SIM_PAGE);
 	memcpy(p->safe, p->cached, SIM_PAGE);
+	p->unwritten = false;
+}
+
+static enum rk_err
+sync_fault(struct sim_disk *d, const char *path, const struct sim_inode *i)
+{
+	if (strikes(d, d->faults.sync_eio, path, i))
+		return RK_KAFKA_STORAGE_ERROR;
+	return strikes(d, d->faults.enospc_cow, path, i) ? RK_NO_SPACE : RK_OK;
 }
 
 static enum rk_err sync_folder(struct sim_disk *, const char *path, uint64_t begun);
@@ -219,13 +272,22 @@ sim_sync_end(struct sim_disk *d, struct sim_inode *i, uint64_t begun)
 		const char *path = sim_inode_path(d, i);
 		return path == NULL ? RK_OK : sync_folder(d, path, begun);
 	}
-	bool bad = i->broken || sim_chance(d->sim, d->faults.sync_eio), lies = sim_chance(d->sim, d->faults.sync_lies);
+	enum rk_err err = sync_fault(d, NULL, i);
+	bool bad = err != RK_OK, lies = sim_chance(d->sim, d->faults.sync_lies);
 
+	if (i->rewritten != 0)
+		i->version = ++d->stamp;
+	if (i->rewritten <= begun)
+		i->rewritten = 0;
 	for (uint32_t k = 0; k < i->pages; k++) {
 		struct page *p = &i->page[k];
 		if (p->first == 0 || p->first > begun)
 			continue;
-		if (!bad && !lies)
+		if (p->unwritten)
+			i->version = ++d->stamp;
+		if (bad && sim_chance(d->sim, 750000))
+			p->unwritten = true;
+		else if (!lies)
 			settle(p);
 		p->first = p->last > begun ? p->last : 0;
 	}
@@ -233,8 +295,40 @@ sim_sync_end(struct sim_disk *d, struct sim_inode *i, uint64_t begun)
 		i->safe_size = i->size;
 		i->resized = 0;
 	}
-	i->broken |= bad;
-	return bad ? RK_KAFKA_STORAGE_ERROR : RK_OK;
+	return err;
+}
+
+/* The page is read from the device again. */
+static void
+reload(struct page *p)
+{
+	if (p->safe == NULL) {
+		rk_mem_put(p->cached);
+		p->cached = NULL;
+	} else {
+		if (p->cached == NULL)
+			p->cached = rk_mem_get(SIM_PAGE);
+		memcpy(p->cached, p->safe, SIM_PAGE);
+	}
+	p->first = p->last = 0;
+	p->unwritten = false;
+}
+
+void
+sim_inode_evict(struct sim_disk *d, struct sim_inode *i, uint32_t in_a_million)
+{
+	for (uint32_t k = 0; k < i->pages; k++)
+		if (i->page[k].unwritten && i->page[k].first == 0 && sim_chance(d->sim, in_a_million)) {
+			reload(&i->page[k]);
+			i->version = ++d->stamp;
+		}
+}
+
+void
+sim_disk_evict(struct sim_disk *d, uint32_t in_a_million)
+{
+	for (uint32_t k = 0; k < d->now.count; k++)
+		sim_inode_evict(d, d->now.at[k].inode, in_a_million);
 }
 
 /* What of a page was on the platter: all, nothing, or its beginning. */
@@ -249,15 +343,7 @@ fall(struct sim_disk *d, struct page *p)
 		if (n > 0 && sim_chance(d->sim, d->faults.flip))
 			p->safe[sim_below(d->sim, n)] ^= 1u << sim_below(d->sim, 8);
 	}
-	if (p->safe == NULL) {
-		rk_mem_put(p->cached);
-		p->cached = NULL;
-	} else {
-		if (p->cached == NULL)
-			p->cached = rk_mem_get(SIM_PAGE);
-		memcpy(p->cached, p->safe, SIM_PAGE);
-	}
-	p->first = p->last = 0;
+	reload(p);
 }
 
 static void
@@ -276,7 +362,8 @@ crash_inode(struct sim_disk *d, struct sim_inode *i)
 		fall(d, &i->page[k]);
 	i->size = i->safe_size;
 	i->resized = 0;
-	i->broken = false;
+	i->written = i->size;
+	i->version = ++d->stamp;
 	/* Nothing lies behind the end. */
 	for (uint32_t k = (uint32_t)(i->size / SIM_PAGE); k < i->pages; k++) {
 		uint32_t from = k == i->size / SIM_PAGE ? (uint32_t)(i->size % SIM_PAGE) : 0;
@@ -313,6 +400,7 @@ take_out(struct names *t, struct name *n)
 
 	rk_mem_put(n->path);
 	*n = t->at[--t->count];
+	t->version++;
 	drop(i);
 }
 
@@ -327,6 +415,7 @@ put_in(struct names *t, const char *path, struct sim_inode *i)
 	*(struct name *)rk_mem_room((void **)&t->at, t->count, &t->cap, sizeof *t->at) =
 	    (struct name){ rk_mem_str(path, strlen(path)), i, hash_of(path) };
 	t->count++;
+	t->version++;
 }
 
 static bool
@@ -379,6 +468,7 @@ move_names(struct names *t, const char *from, const char *to)
 	rk_mem_put(n->path);
 	n->path = rk_mem_str(to, strlen(to));
 	n->hash = hash_of(to);
+	t->version++;
 	for (uint32_t i = 0; n->inode->folder && i < t->count; i++) {
 		move_path(&t->at[i].path, from, to);
 		t->at[i].hash = hash_of(t->at[i].path);
@@ -432,6 +522,7 @@ create(struct sim_disk *d, const char *path, bool folder)
 	struct sim_inode *i = rk_new(struct sim_inode);
 
 	i->folder = folder;
+	i->version = ++d->stamp;
 	put_in(&d->now, path, i);
 	record(d, LINK, path, NULL, i);
 	return i;
@@ -449,10 +540,14 @@ sim_disk_open(struct sim_disk *d, const char *path, enum rk_open how, struct sim
 	struct name *n = find(&d->now, path);
 
 	*out = NULL;
+	if (unreadable(d, path))
+		return RK_KAFKA_STORAGE_ERROR;
 	if (n != NULL && n->inode->folder && how != RK_OPEN_READ) /* to be synced a folder may be opened */
 		return RK_KAFKA_STORAGE_ERROR;
 	if (n == NULL && (how < RK_OPEN_CREATE || folder_of(d, path) == NULL))
 		return RK_NOT_FOUND;
+	if (n == NULL && no_room_for_name(d, path))
+		return RK_NO_SPACE;
 	*out = hold(n != NULL ? n->inode : create(d, path, false));
 	return RK_OK;
 }
@@ -471,10 +566,14 @@ sim_disk_mkdir(struct sim_disk *d, const char *path)
 {
 	struct name *n = find(&d->now, path);
 
+	if (unreadable(d, path))
+		return RK_KAFKA_STORAGE_ERROR;
 	if (n != NULL)
 		return n->inode->folder ? RK_OK : RK_KAFKA_STORAGE_ERROR;
 	if (folder_of(d, path) == NULL)
 		return RK_NOT_FOUND;
+	if (no_room_for_name(d, path))
+		return RK_NO_SPACE;
 	create(d, path, true);
 	return RK_OK;
 }
@@ -492,6 +591,8 @@ sim_disk_list(struct sim_disk *d, const char *path, rk_entry *fn, void *arg)
 	struct name *n = find(&d->now, path), *list;
 	uint32_t count = 0;
 
+	if (unreadable(d, path))
+		return RK_KAFKA_STORAGE_ERROR;
 	if (n == NULL)
 		return RK_NOT_FOUND;
 	list = rk_mem_get((d->now.count + 1) * sizeof *list);
@@ -518,9 +619,10 @@ sync_folder(struct sim_disk *d, const char *path, uint64_t begun)
 {
 	uint32_t kept = 0;
 	uint64_t moved = 0;
+	enum rk_err err = sync_fault(d, path, NULL);
 
-	if (sim_chance(d->sim, d->faults.sync_eio))
-		return RK_KAFKA_STORAGE_ERROR;
+	if (err != RK_OK)
+		return err;
 	for (uint32_t i = 0; i < d->changes; i++)
 		if (d->journal[i].what == RENAME && d->journal[i].stamp <= begun && strcmp(d->journal[i].path, path) == 0)
 			moved = d->journal[i].stamp;
@@ -552,6 +654,8 @@ sim_disk_rename(struct sim_disk *d, const char *from, const char *to)
 		return RK_OK;
 	if (old != NULL && old->inode->folder)
 		return RK_KAFKA_STORAGE_ERROR;
+	if (old == NULL ? no_room_for_name(d, to) : strikes(d, d->faults.enospc_cow, to, NULL))
+		return RK_NO_SPACE;
 	/* What is still to be done in a folder is done there under its new name. */
 	for (uint32_t i = 0; n->inode->folder && i < d->changes; i++) {
 		move_path(&d->journal[i].path, from, to);
@@ -572,6 +676,8 @@ sim_disk_remove(struct sim_disk *d, const char *path)
 	for (uint32_t i = 0; n->inode->folder && i < d->now.count; i++)
 		if (below(d->now.at[i].path, path))
 			return RK_KAFKA_STORAGE_ERROR; /* not empty */
+	if (strikes(d, d->faults.enospc_cow, path, NULL))
+		return RK_NO_SPACE;
 	record(d, UNLINK, path, NULL, n->inode);
 	take_out(&d->now, n);
 	return RK_OK;
@@ -672,6 +778,18 @@ sim_disk_each(const struct sim_disk *d, bool safe, const char *folder, sim_look 
 			fn(arg, t->at[i].path, t->at[i].inode, safe ? t->at[i].inode->safe_size : t->at[i].inode->size);
 }
 
+uint64_t
+sim_disk_version(const struct sim_disk *d, bool safe)
+{
+	return safe ? d->durable.version : d->now.version;
+}
+
+uint64_t
+sim_inode_version(const struct sim_inode *i)
+{
+	return i->version;
+}
+
 bool
 sim_inode_peek(const struct sim_inode *i, bool safe, uint64_t pos, void *to, uint32_t len)
 {
@@ -699,14 +817,31 @@ wipe(struct names *t, const char *folder)
 			take_out(t, &t->at[i]);
 }
 
-void
-sim_disk_wipe(struct sim_disk *d, const char *folder)
+static void
+finish_all(struct sim_disk *d)
 {
 	for (uint32_t i = 0; i < d->changes; i++)
 		finish(d, &d->journal[i], true);
 	d->changes = 0;
+}
+
+void
+sim_disk_wipe(struct sim_disk *d, const char *folder)
+{
+	finish_all(d);
 	wipe(&d->now, folder);
 	wipe(&d->durable, folder);
+}
+
+bool
+sim_disk_move(struct sim_disk *d, const char *from, const char *to)
+{
+	finish_all(d);
+	if (find(&d->now, from) == NULL || find(&d->now, to) != NULL)
+		return false;
+	move_names(&d->now, from, to);
+	move_names(&d->durable, from, to);
+	return true;
 }
 
 uint64_t
@@ -734,6 +869,7 @@ sim_disk_flip(struct sim_disk *d, const char *path, uint64_t bit)
 	if (n == NULL || pos >= n->inode->size || pos / SIM_PAGE >= n->inode->pages)
 		return false;
 	struct page *p = &n->inode->page[pos / SIM_PAGE];
+	n->inode->version = ++d->stamp;
 	if (p->cached != NULL)
 		p->cached[pos % SIM_PAGE] ^= 1u << bit % 8;
 	if (p->safe != NULL)

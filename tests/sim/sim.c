@@ -11,9 +11,9 @@ sim_start(struct sim *s, uint64_t seed)
 {
 	runs = seed;
 	rk_wary = true;
-	*s = (struct sim){ .rng = seed * 0x9e3779b97f4a7c15u + 1, .digest = seed };
-	for (int i = 0; i < 4; i++)
-		sim_random(s);
+	*s = (struct sim){ .rng = seed, .digest = seed };
+	/* The generator's state is a counter. Mixing the seed gives neighbouring seeds unrelated streams. */
+	s->rng = sim_random(s);
 }
 
 /* splitmix64 */

@@ -320,10 +320,81 @@ START_TEST(faults_come_when_they_are_asked_for)
 	settle();
 	ck_assert(dones == 1 && errors == 1);
 	sim_disk_faults(disk)->sync_eio = 0;
-	ck_assert_int_eq(rk_file_sync_wait(f), RK_KAFKA_STORAGE_ERROR); /* broken for good */
-	ck_assert_int_eq(rk_file_write(f, 0, b, 1), RK_KAFKA_STORAGE_ERROR);
+	ck_assert_int_eq(rk_file_sync_wait(f), RK_OK); /* the error is reported once */
 	rk_file_drop(f);
 	teardown();
+}
+END_TEST
+
+enum { PAGES = 20 };
+
+static int
+pages_with(struct rk_file *f, char byte)
+{
+	int count = 0;
+	char got;
+
+	for (int i = 0; i < PAGES; i++) {
+		ck_assert_int_eq(rk_file_read(f, (uint64_t)i * SIM_PAGE, &got, 1), RK_OK);
+		count += got == byte;
+	}
+	return count;
+}
+
+START_TEST(a_failed_sync_leaves_clean_pages_that_only_a_rewrite_saves)
+{
+	setup(1);
+	struct rk_file *f = file("/d/a");
+	for (int rewrites = 0; rewrites < 2; rewrites++) {
+		for (int i = 0; i < PAGES; i++)
+			put(f, (uint64_t)i * SIM_PAGE, 'x', SIM_PAGE);
+		sim_disk_faults(disk)->sync_eio = 1000000;
+		ck_assert_int_eq(rk_file_sync_wait(f), RK_KAFKA_STORAGE_ERROR);
+		sim_disk_faults(disk)->sync_eio = 0;
+		for (int i = 0; i < PAGES * rewrites; i++)
+			put(f, (uint64_t)i * SIM_PAGE, 'x', 1);
+		ck_assert_int_eq(rk_file_sync_wait(f), RK_OK);
+		ck_assert_int_eq(pages_with(f, 'x'), PAGES);
+		sim_disk_evict(disk, 1000000);
+		ck_assert_int_eq(pages_with(f, 'x') == PAGES, rewrites);
+	}
+	rk_file_drop(f);
+	teardown();
+}
+END_TEST
+
+START_TEST(new_names_need_space_and_faults_stay_in_their_folder)
+{
+	struct rk_file *g;
+
+	setup(1);
+	rk_file_drop(file("/d/a"));
+	*sim_disk_faults(disk) = (struct sim_faults){ .enospc = 1000000, .only = "/d" };
+	ck_assert_int_eq(rk_file_open(e, "/d/b", RK_OPEN_CREATE, &g), RK_NO_SPACE);
+	ck_assert_int_eq(rk_dir_make(e, "/d/c"), RK_NO_SPACE);
+	ck_assert_int_eq(rk_path_rename(e, "/d/a", "/d/b"), RK_NO_SPACE);
+	ck_assert_int_eq(rk_dir_make(e, "/other"), RK_OK);
+	*sim_disk_faults(disk) = (struct sim_faults){ .enospc_cow = 1000000 };
+	ck_assert_int_eq(rk_path_remove(e, "/d/a"), RK_NO_SPACE);
+	*sim_disk_faults(disk) = (struct sim_faults){ .space_bytes = 1, .names_need_space = true };
+	ck_assert_int_eq(rk_dir_make(e, "/d/c"), RK_NO_SPACE);
+	ck_assert_int_eq(rk_path_remove(e, "/d/a"), RK_OK);
+	teardown();
+}
+END_TEST
+
+START_TEST(neighbouring_seeds_share_no_random_numbers)
+{
+	uint64_t drawn[64];
+	struct sim s;
+
+	sim_start(&s, 7);
+	for (uint32_t i = 0; i < rk_countof(drawn); i++)
+		drawn[i] = sim_random(&s);
+	sim_start(&s, 8);
+	uint64_t first = sim_random(&s);
+	for (uint32_t i = 0; i < rk_countof(drawn); i++)
+		ck_assert_uint_ne(drawn[i], first);
 }
 END_TEST
 
@@ -556,7 +627,8 @@ main(void)
 		unsynced_bytes_are_sometimes_there_sometimes_gone_sometimes_torn,
 		a_crash_loses_the_callback_of_a_sync, a_replaced_file_is_the_old_one_or_the_new_one,
 		an_opened_folders_sync_keeps_the_names_of_before, files_follow_their_folders_name,
-		a_listing_is_sorted_and_one_level_deep,
+		a_listing_is_sorted_and_one_level_deep, a_failed_sync_leaves_clean_pages_that_only_a_rewrite_saves,
+		new_names_need_space_and_faults_stay_in_their_folder, neighbouring_seeds_share_no_random_numbers,
 		faults_come_when_they_are_asked_for, a_file_that_shrinks_and_grows_reads_zeros,
 		jobs_of_a_lane_keep_their_order, frames_and_answers_keep_their_order,
 		a_crash_breaks_connections_and_loses_answers, a_client_that_hangs_up_is_gone,
