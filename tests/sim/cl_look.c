@@ -1,26 +1,67 @@
 /* cl_look.c - what lies on the simulated disks: a partition's batches, as they are cached or as a power cut would
- * leave them. See cluster.h. The node is not asked: its files are read past it. */
+ * leave them. See cluster.h. The node is not asked: its files are read past it.
+ *
+ * Every acknowledgement and every replica fetch leads to a look, so folder listings, batch positions and the journal's
+ * contents are cached. The disk's version numbers say when a cached entry is stale. */
 #include "storage/journal.h"
 #include "tests/sim/cluster.h"
+
+enum { INDEXES = 128, JOURNAL_BLOCKS = 64 };
 
 struct segment {
 	struct sim_inode *inode;
 	int64_t base;
-	uint64_t size;
-	const struct folder *folder;
+	struct folder *folder;
 };
 
-struct folder {
-	char path[160];
+struct copy { /* of batches, in the journal's durable bytes */
+	uint64_t tag;
+	int64_t base; /* of the segment */
+	uint64_t pos, len, at;
+};
+
+struct copies {
+	struct copy *at;
+	uint32_t count, cap;
+};
+
+struct folder { /* of one partition in one log directory, cached or durable */
+	struct folder *next;
+	const struct cl_part *part;
+	uint32_t dir;
+	bool safe;
+	uint64_t names, journal_changes; /* the versions that this entry reflects */
 	struct segment *at;
 	uint32_t count, cap;
 	struct st_tags tags;
 	struct sim_inode *journal;
-	struct copy { /* that the journal has for one of the tags, on the platter */
-		int64_t base;
-		uint64_t pos, len, at;
-	} *copy;
-	uint32_t copies, copy_cap;
+	struct copies copies; /* those with one of the tags */
+	uint32_t last_copy;
+};
+
+struct journal {
+	uint8_t secret[8];
+	uint64_t changes;
+	struct block {
+		uint8_t head[ST_WRITE_HEAD];
+		bool torn; /* it has the secret but not its checksum, so it is read again */
+		struct copies copies;
+	} block[JOURNAL_BLOCKS];
+};
+
+struct index { /* the sound batches at the start of a segment file */
+	uint64_t version;
+	struct place {
+		int64_t last;
+		uint64_t end;
+	} *at;
+	uint32_t count, cap;
+};
+
+struct cl_disk_cache {
+	struct folder *folders[64]; /* by partition number */
+	struct journal journal[2];  /* by directory */
+	struct index index[2][INDEXES];
 };
 
 static void
@@ -29,12 +70,13 @@ file(void *arg, const char *path, struct sim_inode *inode, uint64_t size)
 	struct folder *f = arg;
 	size_t n = strlen(path);
 
+	(void)size;
 	if (n > 47 && strcmp(path + n - 10, ST_TAG_SUFFIX) == 0)
 		st_tags_listed(&f->tags, strtoll(path + n - 47, NULL, 10), path + n - 27);
 	if (n < 24 || strcmp(path + n - 4, ".log") != 0)
 		return;
 	*(struct segment *)rk_mem_room((void **)&f->at, f->count, &f->cap, sizeof *f->at) =
-	    (struct segment){ inode, strtoll(path + n - 24, NULL, 10), size, NULL };
+	    (struct segment){ inode, strtoll(path + n - 24, NULL, 10), f };
 	f->count++;
 }
 
@@ -49,41 +91,84 @@ by_base(const void *a, const void *b)
 /* --- the journal, read by its description (storage/journal.h) and not by the node's code */
 
 static void
-take_write(struct folder *f, const uint8_t *w, uint32_t len, uint64_t at)
+add_copy(struct copies *to, struct copy c)
 {
-	for (uint32_t in = ST_WRITE_HEAD; in < len; in += ST_COPY_HEAD + rk_get32(w + in + 12))
-		for (uint32_t i = 0; i < f->tags.count; i++)
-			if (f->tags.at[i].number == rk_get64(w + in))
-				*(struct copy *)rk_mem_room((void **)&f->copy, f->copies++, &f->copy_cap, sizeof *f->copy) =
-				    (struct copy){ f->tags.at[i].segment, rk_get32(w + in + 8), rk_get32(w + in + 12),
-					    at + in + ST_COPY_HEAD };
+	*(struct copy *)rk_mem_room((void **)&to->at, to->count++, &to->cap, sizeof c) = c;
 }
 
 static void
-journal(void *arg, const char *path, struct sim_inode *inode, uint64_t size)
+find_journal(void *arg, const char *path, struct sim_inode *inode, uint64_t size)
+{
+	(void)size;
+	if (strcmp(strrchr(path, '/') + 1, ST_JOURNAL_FILE) == 0)
+		((struct folder *)arg)->journal = inode;
+}
+
+static void
+read_write(struct block *b, const struct sim_inode *inode, uint64_t at)
 {
 	static uint8_t w[ST_WRITE_MAX];
-	uint8_t head[ST_JOURNAL_HEAD];
-	struct folder *f = arg;
+	uint32_t len = rk_get32(b->head + 12);
 
-	if (strcmp(strrchr(path, '/') + 1, ST_JOURNAL_FILE) != 0 || !sim_inode_peek(inode, true, 0, head, sizeof head))
-		return;
-	f->journal = inode;
-	for (uint64_t at = RK_BLOCK; at < size && sim_inode_peek(inode, true, at, w, ST_WRITE_HEAD); at += RK_BLOCK) {
-		uint32_t len = rk_get32(w + 12);
-		if (memcmp(w, head + 24, 8) == 0 && len >= ST_WRITE_HEAD && len <= sizeof w
-		    && sim_inode_peek(inode, true, at, w, len) && rk_get32(w + 8) == st_journal_crc(w, len))
-			take_write(f, w, len, at);
+	b->torn = len < ST_WRITE_HEAD || len > sizeof w || !sim_inode_peek(inode, true, at, w, len)
+	    || rk_get32(w + 8) != st_journal_crc(w, len);
+	for (uint32_t in = ST_WRITE_HEAD; !b->torn && in < len; in += ST_COPY_HEAD + rk_get32(w + in + 12))
+		add_copy(&b->copies, (struct copy){ rk_get64(w + in), -1, rk_get32(w + in + 8), rk_get32(w + in + 12),
+		    at + in + ST_COPY_HEAD });
+}
+
+static void
+read_journal(struct journal *j, const struct sim_inode *inode)
+{
+	uint8_t head[ST_JOURNAL_HEAD] = { 0 };
+
+	(void)sim_inode_peek(inode, true, 0, head, sizeof head);
+	rk_assert(rk_get64(head + 32) <= JOURNAL_BLOCKS * RK_BLOCK);
+	bool fresh = memcmp(j->secret, head + 24, 8) != 0;
+	memcpy(j->secret, head + 24, 8);
+	for (uint32_t i = 1; i < JOURNAL_BLOCKS; i++) {
+		struct block *b = &j->block[i];
+		uint8_t now[ST_WRITE_HEAD] = { 0 };
+		bool there = sim_inode_peek(inode, true, (uint64_t)i * RK_BLOCK, now, sizeof now);
+		if (!fresh && !b->torn && memcmp(now, b->head, sizeof now) == 0)
+			continue;
+		memcpy(b->head, now, sizeof now);
+		b->copies.count = 0;
+		b->torn = false;
+		j->changes++;
+		if (there && memcmp(now, j->secret, 8) == 0)
+			read_write(b, inode, (uint64_t)i * RK_BLOCK);
 	}
+}
+
+static void
+take_copies(struct folder *f, struct journal *j)
+{
+	read_journal(j, f->journal);
+	if (f->journal_changes == j->changes)
+		return;
+	f->journal_changes = j->changes;
+	f->copies.count = 0;
+	for (const struct block *b = j->block; b < j->block + JOURNAL_BLOCKS; b++)
+		for (uint32_t k = 0; k < b->copies.count; k++)
+			for (uint32_t i = 0; i < f->tags.count; i++)
+				if (f->tags.at[i].number == b->copies.at[k].tag) {
+					add_copy(&f->copies, b->copies.at[k]);
+					f->copies.at[f->copies.count - 1].base = f->tags.at[i].segment;
+				}
 }
 
 static bool
 peek(const struct segment *s, bool safe, uint64_t pos, void *to, uint32_t len)
 {
-	for (uint32_t i = 0; i < s->folder->copies; i++) {
-		const struct copy *c = &s->folder->copy[i];
-		if (c->base == s->base && c->pos <= pos && pos + len <= c->pos + c->len)
-			return sim_inode_peek(s->folder->journal, true, c->at + pos - c->pos, to, len);
+	struct folder *f = s->folder;
+
+	for (uint32_t n = 0, i = f->last_copy; n < f->copies.count; n++, i++) {
+		const struct copy *c = &f->copies.at[i = i < f->copies.count ? i : 0];
+		if (c->base == s->base && c->pos <= pos && pos + len <= c->pos + c->len) {
+			f->last_copy = i;
+			return sim_inode_peek(f->journal, true, c->at + pos - c->pos, to, len);
+		}
 	}
 	return sim_inode_peek(s->inode, safe, pos, to, len);
 }
@@ -119,6 +204,36 @@ skip(const struct segment *s, uint64_t pos, int64_t from, bool safe, int64_t nex
 	return (uint64_t)kp_batch_bytes(head);
 }
 
+/* The position behind the batches of the file itself that are known to end below from. */
+static uint64_t
+indexed(struct cl_disk_cache *cache, const struct segment *s, int64_t from, bool safe)
+{
+	uint64_t version = sim_inode_version(s->inode);
+	struct index *x = &cache->index[safe][version % INDEXES];
+	struct folder no_journal = { .count = 0 };
+	const struct segment own = { s->inode, s->base, &no_journal };
+	uint32_t lo = 0, hi;
+
+	if (x->version != version)
+		x->count = 0;
+	x->version = version;
+	struct place at = x->count > 0 ? x->at[x->count - 1] : (struct place){ -1, 0 };
+	for (uint8_t *b; at.last + 1 < from && (b = batch_at(&own, at.end, safe)) != NULL;) {
+		bool follows = kp_batch_base(b) > at.last;
+		at = (struct place){ kp_batch_last(b), at.end + (uint64_t)kp_batch_bytes(b) };
+		rk_mem_put(b);
+		if (!follows)
+			break;
+		*(struct place *)rk_mem_room((void **)&x->at, x->count++, &x->cap, sizeof at) = at;
+	}
+	for (hi = x->count; lo < hi;)
+		if (x->at[lo + (hi - lo) / 2].last < from)
+			lo += (hi - lo) / 2 + 1;
+		else
+			hi = lo + (hi - lo) / 2;
+	return lo == 0 ? 0 : x->at[lo - 1].end;
+}
+
 uint64_t
 cl_batch_hash(const uint8_t *b)
 {
@@ -129,9 +244,9 @@ cl_batch_hash(const uint8_t *b)
 
 /* -1: the caller has enough; 0: hangs together no more; 1: read to its end. */
 static int
-segment(const struct segment *s, int64_t from, bool safe, int64_t *next, cl_look_fn *fn, void *arg)
+segment(const struct segment *s, uint64_t pos, int64_t from, bool safe, int64_t *next, cl_look_fn *fn, void *arg)
 {
-	uint64_t pos = 0, n;
+	uint64_t n;
 
 	while ((n = skip(s, pos, from, safe, *next)) > 0)
 		pos += n;
@@ -153,69 +268,113 @@ segment(const struct segment *s, int64_t from, bool safe, int64_t *next, cl_look
 }
 
 static void
-list(struct cl_node *n, const char *dir, const struct cl_part *p, bool safe, struct folder *f)
+list(struct cl_node *n, struct folder *f)
 {
-	*f = (struct folder){ .count = 0 };
-	snprintf(f->path, sizeof f->path, "%s/%s-%d", dir, p->topic->name, p->index);
-	sim_disk_each(n->disk, safe, f->path, file, f);
+	const char *dir = f->dir == 0 ? n->data : n->second;
+	char path[160];
+
+	f->count = f->tags.count = f->copies.count = 0;
+	f->journal = NULL;
+	f->journal_changes = UINT64_MAX;
+	snprintf(path, sizeof path, "%s/%s-%d", dir, f->part->topic->name, f->part->index);
+	sim_disk_each(n->disk, f->safe, path, file, f);
 	if (f->count > 0)
 		qsort(f->at, f->count, sizeof *f->at, by_base);
 	if (f->tags.count > 0)
-		sim_disk_each(n->disk, true, dir, journal, f);
+		sim_disk_each(n->disk, true, dir, find_journal, f);
 }
 
-static void
-forget(struct folder *f)
+static struct folder *
+folder_in(struct cl_node *n, uint32_t dir, const struct cl_part *p, bool safe)
 {
-	rk_mem_put(f->at);
-	rk_mem_put(f->tags.at);
-	rk_mem_put(f->copy);
-}
+	if (n->cache == NULL)
+		n->cache = rk_new(struct cl_disk_cache);
+	struct folder **at = &n->cache->folders[p->number % rk_countof(n->cache->folders)];
+	uint64_t names = sim_disk_version(n->disk, true) + (safe ? 0 : sim_disk_version(n->disk, false));
 
-/* Where does it end, about? */
-static int64_t
-reach(const struct folder *f)
-{
-	return f->count == 0 ? -1 : f->at[f->count - 1].base + (int64_t)f->at[f->count - 1].size;
-}
-
-/* Of two folders (a crash came when a move was all but over) the one that goes on is the fuller one. */
-static void
-folder_of(struct cl_node *n, const struct cl_part *p, bool safe, struct folder *f)
-{
-	struct folder other;
-
-	list(n, n->data, p, safe, f);
-	if (n->second[0] == 0)
-		return;
-	list(n, n->second, p, safe, &other);
-	if (reach(&other) > reach(f)) {
-		forget(f);
-		*f = other;
-	} else {
-		forget(&other);
+	while (*at != NULL && ((*at)->part != p || (*at)->dir != dir || (*at)->safe != safe))
+		at = &(*at)->next;
+	if (*at == NULL) {
+		*at = rk_new(struct folder);
+		**at = (struct folder){ .part = p, .dir = dir, .safe = safe };
 	}
+	struct folder *f = *at;
+	if (f->names != names)
+		list(n, f);
+	f->names = names;
+	if (f->journal != NULL)
+		take_copies(f, &n->cache->journal[dir]);
+	return f;
 }
 
-bool
-cl_look(struct cl_node *n, const struct cl_part *p, int64_t from, bool safe, cl_look_fn *fn, void *arg)
+void
+cl_look_free(struct cl_node *n)
 {
-	struct folder f;
+	struct cl_disk_cache *c = n->cache;
+
+	if (c == NULL)
+		return;
+	for (uint32_t i = 0; i < rk_countof(c->folders); i++)
+		for (struct folder *f = c->folders[i], *next; f != NULL; f = next) {
+			next = f->next;
+			rk_mem_put(f->at);
+			rk_mem_put(f->tags.at);
+			rk_mem_put(f->copies.at);
+			rk_mem_put(f);
+		}
+	for (uint32_t k = 0; k < 2; k++) {
+		for (uint32_t i = 0; i < JOURNAL_BLOCKS; i++)
+			rk_mem_put(c->journal[k].block[i].copies.at);
+		for (uint32_t i = 0; i < INDEXES; i++)
+			rk_mem_put(c->index[k][i].at);
+	}
+	rk_mem_put(c);
+	n->cache = NULL;
+}
+
+static bool
+walk(struct cl_node *n, const struct folder *f, int64_t from, cl_look_fn *fn, void *arg)
+{
 	int64_t next = 0;
 	int how = 1;
 	uint32_t i = 0;
 
-	folder_of(n, p, safe, &f);
-	while (i + 1 < f.count && f.at[i + 1].base <= from)
+	while (i + 1 < f->count && f->at[i + 1].base <= from)
 		i++;
-	for (; i < f.count && how > 0; i++) {
-		f.at[i].folder = &f;
-		how = segment(&f.at[i], from, safe, &next, fn, arg);
-		if (how > 0 && i + 1 < f.count && next != f.at[i + 1].base)
+	for (; i < f->count && how > 0; i++) {
+		uint64_t pos = from > f->at[i].base ? indexed(n->cache, &f->at[i], from, f->safe) : 0;
+		how = segment(&f->at[i], pos, from, f->safe, &next, fn, arg);
+		if (how > 0 && i + 1 < f->count && next != f->at[i + 1].base)
 			how = 0;
 	}
-	forget(&f);
 	return how != 0;
+}
+
+static bool
+note_end(void *arg, const struct cl_batch *b)
+{
+	*(int64_t *)arg = b->base + b->count;
+	return true;
+}
+
+static int64_t
+end_of(struct cl_node *n, const struct folder *f)
+{
+	int64_t end = f->at[f->count - 1].base;
+
+	(void)walk(n, f, end, note_end, &end);
+	return end;
+}
+
+/* A crash at the end of a move, or a directory that returns, leaves two folders. The longer log counts. */
+bool
+cl_look(struct cl_node *n, const struct cl_part *p, int64_t from, bool safe, cl_look_fn *fn, void *arg)
+{
+	const struct folder *f = folder_in(n, 0, p, safe), *other = n->second[0] == 0 ? NULL : folder_in(n, 1, p, safe);
+
+	if (other != NULL && other->count > 0 && (f->count == 0 || end_of(n, other) > end_of(n, f)))
+		f = other;
+	return walk(n, f, from, fn, arg);
 }
 
 struct wanted {
@@ -238,5 +397,8 @@ cl_look_has(struct cl_node *n, const struct cl_part *p, int64_t base, uint64_t h
 {
 	struct wanted w = { base, hash, false };
 
-	return cl_look(n, p, base, safe, is_it, &w) && w.there;
+	for (uint32_t dir = 0; dir < (n->second[0] == 0 ? 1 : 2); dir++)
+		if (walk(n, folder_in(n, dir, p, safe), base, is_it, &w) && w.there)
+			return true;
+	return false;
 }

@@ -432,6 +432,7 @@ cl_node_free(struct cl_node *n)
 		return;
 	if (n->state != CL_DOWN)
 		off(n, false);
+	cl_look_free(n);
 	conf_free(n->conf);
 	rk_arena_free(&n->conf_arena);
 }

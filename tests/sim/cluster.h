@@ -96,6 +96,7 @@ struct cl_node {
 	struct sim_world w;
 	struct sim_disk *disk;
 	struct sim_mdisk *mdisk;
+	struct cl_disk_cache *cache; /* cl_look.c */
 	struct conf *conf;
 	struct rk_arena conf_arena;
 	struct node *node;
@@ -634,6 +635,7 @@ typedef bool cl_look_fn(void *arg, const struct cl_batch *); /* false: enough */
  * do not hang together. */
 bool cl_look(struct cl_node *, const struct cl_part *, int64_t from, bool safe, cl_look_fn *, void *arg);
 bool cl_look_has(struct cl_node *, const struct cl_part *, int64_t base, uint64_t hash, bool safe);
+void cl_look_free(struct cl_node *);
 
 /* cl_wire.c */
 sim_tap cl_wire;
