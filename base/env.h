@@ -87,6 +87,12 @@ struct rk_world {
 	void (*file_unpin)(struct rk_file *);
 	enum rk_err (*job_read)(struct rk_file *, uint64_t pos, void *to, uint32_t len);
 	enum rk_err (*job_write)(struct rk_file *, uint64_t pos, const void *, uint32_t len);
+	/* Past the page cache, for a pinned file: base/device.h. All three are NULL in a world without one. */
+	/* As job_read, but returns what the device holds once the dirty pages of the range are written. */
+	enum rk_err (*job_read_device)(struct rk_file *, uint64_t pos, void *to, uint32_t len);
+	/* pos is a multiple of RK_BLOCK, and so is len unless the file ends there. Durable after a sync. Waits. */
+	enum rk_err (*file_write_device)(struct rk_file *, uint64_t pos, const void *, uint32_t len);
+	bool (*file_take_error)(struct rk_file *); /* rk_file_take_error; the file need not be pinned */
 
 	/* --- the file system around them. All may wait; none syncs unless it says so. */
 	enum rk_err (*dir_make)(struct rk_env *, const char *path); /* one level; exists is OK */

@@ -3,6 +3,7 @@
  *
  * A file whose sync failed is broken for good: the kernel marks the pages clean after the failure, so a
  * second fdatasync would say all is well when it is not. */
+#include <stdatomic.h>
 #include "src/config/config.h"
 #include "src/host/world.h"
 
@@ -37,6 +38,8 @@ workers(struct host_file *f)
 	return w->disk[f->disk] != NULL && !w->ending ? w->disk[f->disk] : &w->pool;
 }
 
+enum stage { QUEUED, RUNNING, FINISHED };
+
 /* One sync on its way through a worker. */
 struct sync {
 	struct host_task task;
@@ -46,6 +49,7 @@ struct sync {
 	rk_done *done;
 	void *arg;
 	int fd, error;
+	atomic_int stage; /* enum stage; error is final once it is FINISHED */
 	const void *from; /* of file_keep; else NULL */
 	uint64_t pos;
 	uint32_t len;
@@ -68,9 +72,30 @@ run_sync(void *arg)
 	struct sync *s = arg;
 
 	s->error = host_fault_wait(s->error);
+	atomic_store(&s->stage, RUNNING);
 	if (s->fd >= 0 && s->error == 0)
 		s->error = s->from != NULL ? host_fd_write(s->fd, s->pos, s->from, s->len)
 		    : sync_fd(s->fd, s->file->how == RK_OPEN_READ);
+	atomic_store(&s->stage, FINISHED);
+}
+
+/* Linux reports a failed writeback to one sync only. If a worker's sync of the same file got the error, ours has
+ * succeeded without a right to. */
+static int
+error_of_workers(struct host_file *f)
+{
+	int error = 0;
+
+	rk_list_each(&world_of(f)->syncing, m) {
+		struct sync *s = rk_of(m, struct sync, in);
+		if (s->file->name != f->name)
+			continue;
+		while (atomic_load(&s->stage) == RUNNING)
+			usleep(100);
+		if (error == 0 && atomic_load(&s->stage) == FINISHED)
+			error = s->error;
+	}
+	return error;
 }
 
 /* A full disk on delayed allocation shows up here too, and it is as final as an I/O error. */
@@ -157,7 +182,9 @@ host_file_sync_wait(struct rk_file *file)
 	if (err != RK_OK)
 		return err;
 	f->dirty = false;
-	err = judge(f, error != 0 ? error : sync_fd(f->fd, f->how == RK_OPEN_READ));
+	if (error == 0)
+		error = sync_fd(f->fd, f->how == RK_OPEN_READ);
+	err = judge(f, error != 0 ? error : error_of_workers(f));
 	if (!world_of(f)->serving)
 		host_notify_alive(world_of(f));
 	return err;

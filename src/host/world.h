@@ -162,6 +162,9 @@ enum rk_err host_file_pin_for_jobs(struct rk_file *);
 void host_file_unpin_for_jobs(struct rk_file *);
 enum rk_err host_job_read(struct rk_file *, uint64_t pos, void *, uint32_t len);
 enum rk_err host_job_write(struct rk_file *, uint64_t pos, const void *, uint32_t len);
+enum rk_err host_job_read_device(struct rk_file *, uint64_t pos, void *, uint32_t len);
+enum rk_err host_file_write_device(struct rk_file *, uint64_t pos, const void *, uint32_t len);
+bool host_file_take_error(struct rk_file *);
 enum rk_err host_file_rename(struct rk_file *, const char *to);
 void host_file_warm(struct rk_file *, uint64_t pos, uint32_t len);
 /* Waits until these bytes are in the page cache. Any thread. */

@@ -152,6 +152,25 @@ sim_inode_read(struct sim_disk *d, struct sim_inode *i, uint64_t pos, void *to, 
 	return RK_OK;
 }
 
+enum rk_err
+sim_inode_read_device(struct sim_disk *d, struct sim_inode *i, uint64_t pos, void *to, uint32_t len)
+{
+	enum rk_err err = sim_inode_read(d, i, pos, to, len);
+	uint8_t *out = to;
+
+	for (uint32_t n; err == RK_OK && len > 0; len -= n, pos += n, out += n) {
+		uint32_t at = (uint32_t)(pos % SIM_PAGE), k = (uint32_t)(pos / SIM_PAGE);
+		n = (uint32_t)rk_min(SIM_PAGE - at, len);
+		if (k >= i->pages || !i->page[k].unwritten || i->page[k].first != 0)
+			continue;
+		if (i->page[k].safe != NULL)
+			memcpy(out, i->page[k].safe + at, n);
+		else
+			memset(out, 0, n);
+	}
+	return err;
+}
+
 int64_t
 sim_disk_used(const struct sim_disk *d)
 {

@@ -68,6 +68,9 @@ void sim_inode_drop(struct sim_disk *, struct sim_inode *);
 void sim_inode_evict(struct sim_disk *, struct sim_inode *, uint32_t in_a_million);
 uint64_t sim_inode_size(const struct sim_inode *);
 rk_must_use enum rk_err sim_inode_read(struct sim_disk *, struct sim_inode *, uint64_t pos, void *, uint32_t len);
+/* As O_DIRECT reads: pages that a failed sync left clean and unwritten show what the device has. */
+rk_must_use enum rk_err sim_inode_read_device(struct sim_disk *, struct sim_inode *, uint64_t pos, void *,
+    uint32_t len);
 rk_must_use enum rk_err sim_inode_write(struct sim_disk *, struct sim_inode *, uint64_t pos, const void *,
     uint32_t len);
 rk_must_use enum rk_err sim_inode_resize(struct sim_disk *, struct sim_inode *, uint64_t len);

@@ -178,6 +178,12 @@ sim_world_read(struct rk_file *file, uint64_t pos, void *to, uint32_t len)
 }
 
 static enum rk_err
+read_device(struct rk_file *file, uint64_t pos, void *to, uint32_t len)
+{
+	return sim_inode_read_device(of(file->env)->disk, file_of(file)->inode, pos, to, len);
+}
+
+static enum rk_err
 file_write(struct rk_file *file, uint64_t pos, const void *from, uint32_t len)
 {
 	rk_assert(file_of(file)->how != RK_OPEN_READ);
@@ -463,6 +469,7 @@ static const struct rk_world functions = {
 	.conn_send = sim_net_send, .conn_resume = sim_net_resume, .conn_close = sim_net_close, .conn_peer = sim_net_peer,
 	.conn_open = sim_net_open, .file_warm = file_warm, .file_pin = file_pin, .file_unpin = file_unpin,
 	.job_read = file_read, .job_write = file_write, .file_keep = file_keep,
+	.job_read_device = read_device, .file_write_device = file_write,
 };
 
 void

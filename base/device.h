@@ -1,0 +1,26 @@
+/* device.h - makes sure that the device holds what the page cache shows of a file.
+ *
+ * After a failed writeback Linux marks the pages clean and keeps them. Reads return the data and later syncs succeed,
+ * but the device never gets it. A process that starts without a reboot therefore cannot trust a successful sync of
+ * bytes that its predecessor wrote. */
+#ifndef RK_DEVICE_H
+#define RK_DEVICE_H
+#include "base/env.h"
+
+/* Reads the range from the device and compares it with *crc (CRC-32C), or with the page cache if crc is NULL.
+ * RK_CORRUPT_MESSAGE: it differs. For a job on a pinned file; changes nothing. */
+rk_must_use enum rk_err rk_job_verify(struct rk_file *, uint64_t pos, uint64_t len, const uint32_t *crc);
+
+struct rk_repair {
+	uint32_t crc;   /* CRC-32C of the range, as the device has it now */
+	bool differed;  /* the device lacked some of it */
+};
+/* Rewrites the parts of the range that the device lacks, and syncs the file if there were any. It may be interrupted
+ * and repeated. The file is open for writing. RK_NOT_FOUND: the file ends before the range does. Waits. */
+rk_must_use enum rk_err rk_file_repair(struct rk_file *, uint64_t pos, uint64_t len, struct rk_repair *);
+/* The same for a whole file that nobody has open; a missing file is not an error. Logs a repair. Waits. */
+rk_must_use enum rk_err rk_path_repair(struct rk_env *, const char *path);
+
+/* Whether a writeback of the file failed and no process has been told yet. The next sync will not report it. */
+bool rk_file_take_error(struct rk_file *);
+#endif
