@@ -11,6 +11,7 @@
 #include "src/api/quota.h"
 #include "src/config/config.h"
 #include "src/core/core.h"
+#include "src/core/lease.h"
 #include "src/core/session.h"
 
 typedef struct kp_fetch_req_topics_partitions part_in;
@@ -269,6 +270,8 @@ judge(struct want *w, struct api_fetch_place *at)
 	if (p == NULL)
 		return w->err;
 	enum rk_err err = w->fetch->anywhere ? core_check_replica(p, w->leader_epoch) : core_check_leader(p, w->leader_epoch);
+	if (err != RK_OK && core_lease_may_fetch(p, w->leader_epoch, w->fetch->anywhere, w->offset, w->fetch->committed))
+		err = RK_OK;
 	return err != RK_OK ? err : api_fetch_place(p, w->offset, w->last_epoch, at);
 }
 

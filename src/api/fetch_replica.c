@@ -7,6 +7,7 @@
 #include "src/api/fetch_part.h"
 #include "src/config/config.h"
 #include "src/core/feed.h"
+#include "src/core/lease.h"
 #include "src/core/replica.h"
 #include "src/core/throttle.h"
 
@@ -161,6 +162,7 @@ answer(struct replica_fetch *r, struct kp_fetch_res *res)
 	res->responses.len = 0;
 	res->responses.at = rk_arena_get(a, (size_t)n + 1, sizeof *res->responses.at);
 	res->session_id = s->id;
+	core_lease_responded(s);
 	if (o == NULL || res->responses.at == NULL)
 		return; /* the arena is over; the node closes the connection and says so */
 	struct rk_list *m = ring->next;
@@ -196,7 +198,9 @@ finish(struct replica_fetch *r)
 
 	rk_timer_stop(c->shared->timers, &r->timer);
 	c->abandon = NULL;
-	if (!c->gone)
+	if (c->gone)
+		r->session->established = false;
+	else
 		answer(r, c->res);
 	settle(r);
 	api_finish(c);
@@ -235,7 +239,7 @@ wait_for(struct replica_fetch *r, int32_t max_wait_ms, enum urgency most)
 		wait = rk_min(wait, CORE_HURRY_WAIT_MS);
 	if (most == LATER)
 		wait = rk_min(wait, CORE_NEWS_MS);
-	if (wait == 0) {
+	if (wait == 0 || core_lease_urgent(s)) {
 		answer(r, c->res);
 		settle(r);
 		return API_NOW;
@@ -342,6 +346,7 @@ session_of(struct api_call *c, const struct kp_fetch_req *q, int32_t replica, en
 	if (*err != RK_OK)
 		return NULL;
 	core_feed_session_touch(s);
+	core_lease_fetched(s);
 	s->epoch = s->epoch == INT32_MAX ? 1 : s->epoch + 1;
 	return s;
 }

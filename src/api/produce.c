@@ -213,7 +213,7 @@ append(struct api_call *c, const struct kp_produce_req *q, const topic_in *t, co
 		return NULL;
 	}
 	*need = a.need;
-	return q->acks == -1 && !core_acked(p, &a) ? p : NULL;
+	return a.acks == -1 && !core_acked(p, &a) ? p : NULL; /* the core may have raised acks=1 (lease.h) */
 }
 
 /* May the caller write to it? An id that nobody knows is told before any right is asked for. */

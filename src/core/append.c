@@ -11,7 +11,7 @@ may_append(const struct core_partition *p, const struct core_append *a)
 	rk_assert(a->acks >= -1 && a->acks <= 1);
 	if (!a->own && !a->admin && p->topic->internal)
 		return RK_INVALID_TOPIC_EXCEPTION;
-	if (!p->leads || core_of(p)->cut_off)
+	if (core_check_leader(p, -1) != RK_OK)
 		return RK_NOT_LEADER_OR_FOLLOWER;
 	if (p->broken || core_of(p)->stopping)
 		return p->broken ? RK_KAFKA_STORAGE_ERROR : RK_NOT_LEADER_OR_FOLLOWER;
@@ -182,6 +182,8 @@ core_unchecked(struct core_append *a)
 void
 core_append(struct core_partition *p, struct core_append *a)
 {
+	if (a->acks == 1 && core_lease_needs_commit(p))
+		a->acks = -1;
 	enum rk_err err = may_append(p, a);
 
 	rk_assert(core_of(p)->loaded);
@@ -212,7 +214,7 @@ core_delete_records(struct core_partition *p, int64_t offset, int64_t *low)
 	struct st_log *log;
 
 	*low = -1;
-	if (!p->leads || core_of(p)->cut_off)
+	if (core_check_leader(p, -1) != RK_OK)
 		return RK_NOT_LEADER_OR_FOLLOWER;
 	if (core_open(p, &log) != RK_OK || p->broken)
 		return RK_KAFKA_STORAGE_ERROR;

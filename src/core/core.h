@@ -134,10 +134,10 @@ void core_stop(struct core *, int64_t broker_epoch, rk_done *done, void *arg);
 void core_resync(struct core *, const struct meta_view *);
 /* The dynamic broker configs are what the view says: for a controller alone, which never loads. */
 void core_follow_configs(struct core *, const struct meta_view *);
-/* This node has lost touch with the controllers for longer than its session, or has found it again:
- * while it is cut off, another may lead what it believes to lead, so it answers no client
- * (NOT_LEADER_OR_FOLLOWER). What was appended before is still acknowledged when every replica has
- * it: that stays true whoever leads. */
+/* While the broker is cut off, it appends nothing and serves no client (NOT_LEADER_OR_FOLLOWER). This is for the time
+ * between loading the logs and its first registration, when the image still has the leader epochs of the previous
+ * process. Earlier appends are still acknowledged when every replica has them. A broker that loses contact with the
+ * controllers later is not cut off: see lease.h. */
 void core_cut_off(struct core *, bool);
 void core_free(struct core *); /* without a write: after a stop, or as a crash would */
 

@@ -42,7 +42,9 @@ struct core_feed_session {
 	int32_t id, epoch;     /* id 0: not in the cache, one fetch long; epoch: what the next request must have */
 	int32_t replica;
 	int64_t replica_epoch, fetch_ms, hurry_ms; /* hurry: until then it has partitions here that it did not name */
+	int64_t responded_round, confirmed_round; /* the lease's round of the last response; of the last one received */
 	uint32_t count;
+	bool established;      /* an incremental fetch has come, and its connection is not known to be closed */
 	bool ids;              /* topics are named by id */
 	struct rk_timer late;  /* news that can wait a little */
 	/* The fetch that waits; NULL: none. late: whatever there is has to be said now. */

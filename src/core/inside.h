@@ -4,6 +4,7 @@
 #include "protocol/batch.h"
 #include "src/config/config.h"
 #include "src/core/core.h"
+#include "src/core/lease.h"
 #include "src/core/session.h"
 #include "src/core/throttle.h"
 #include "src/core/txn_world.h"
@@ -73,7 +74,8 @@ struct core {
 	uint32_t cleaned;      /* partitions that retention has looked at in this round */
 	uint32_t visit;        /* see core_visit */
 	bool loaded, stopping;
-	bool cut_off;          /* from the controllers: clients are not answered */
+	bool cut_off;          /* not registered yet: clients are not served */
+	struct core_lease lease;
 	/* leading with others: replica.c, isr.c, feed.c */
 	struct rk_list brokers;        /* of core_broker */
 	struct rk_list sets, wishes;   /* of core_set */

@@ -18,6 +18,7 @@ void
 core_lead_init(struct core *c)
 {
 	rk_list_init(&c->loadings);
+	core_lease_init(c);
 }
 
 void
@@ -137,12 +138,14 @@ take_leadership(struct core_partition *p, const struct kp_partition_record *r, b
 static void
 lose_leadership(struct core_partition *p, int32_t epoch)
 {
+	bool unloaded = core_lease_suspended(p);
+
 	rk_assert(!p->leads);
 	core_set_drop(p);
 	core_guards_free(p);
 	core_marked_free(p);
 	core_wake_all(p, RK_NOT_LEADER_OR_FOLLOWER);
-	if (p->topic->internal)
+	if (p->topic->internal && !unloaded)
 		tell(p, CORE_LOST, epoch);
 }
 
@@ -152,6 +155,7 @@ core_lead(struct core_partition *p, const struct kp_partition_record *r)
 	struct core *c = core_of(p);
 	bool leads = r->leader == c->node_id, led = p->leads;
 	bool newly = leads && (!led || r->leader_epoch != p->leader_epoch);
+	bool was_suspended = core_lease_suspended(p);
 	int32_t before = p->leader_epoch;
 
 	rk_assert(r->leader_epoch >= p->leader_epoch);
@@ -166,14 +170,34 @@ core_lead(struct core_partition *p, const struct kp_partition_record *r)
 	else
 		core_follow_take(p, r->leader);
 	core_advance(p);
-	if (newly && p->topic->internal && c->loaded)
+	if (leads && (newly || was_suspended) && !core_lease_suspended(p) && p->topic->internal && c->loaded)
+		won(p);
+	core_lease_on_record(p, r, newly);
+}
+
+void
+core_lead_suspend(struct core_partition *p)
+{
+	rk_assert(p->leads && !p->set->suspended);
+	p->set->suspended = true;
+	core_wake_all(p, RK_NOT_LEADER_OR_FOLLOWER);
+	if (p->topic->internal)
+		tell(p, CORE_LOST, p->leader_epoch);
+}
+
+void
+core_lead_resume(struct core_partition *p)
+{
+	rk_assert(p->leads && p->set->suspended);
+	p->set->suspended = false;
+	if (p->topic->internal)
 		won(p);
 }
 
 void
 core_lead_over(struct core_partition *p, enum rk_err err)
 {
-	bool tells = err != RK_OK && p->leads && p->topic->internal;
+	bool tells = err != RK_OK && p->leads && p->topic->internal && !core_lease_suspended(p);
 
 	if (err != RK_OK)
 		core_wake_all(p, err);
@@ -205,6 +229,7 @@ core_cut_off(struct core *c, bool off)
 void
 core_lead_free(struct core *c)
 {
+	core_lease_free(c);
 	while (!rk_list_empty(&c->loadings)) {
 		struct loading *l = rk_of(c->loadings.next, struct loading, link);
 		rk_list_del(&l->wait.link);

@@ -179,9 +179,9 @@ append(struct core_partition *p, const marker_in *in, struct rk_arena *arena, in
 	struct core *c = core_of(p);
 	struct core_append a = { .acks = -1, .own = true, .transactional = true, .arena = arena,
 		.raised = in->transaction_version >= VERSION_2, .wall_ms = rk_wall(c->env) };
-	enum rk_err err = p->leads ? judge_epoch(p, in) : RK_NOT_LEADER_OR_FOLLOWER;
+	enum rk_err err = core_check_leader(p, -1) == RK_OK ? judge_epoch(p, in) : RK_NOT_LEADER_OR_FOLLOWER;
 
-	if (err == RK_OK && !c->cut_off && !c->stopping && !p->broken && (*need = waits_already(p, in)) >= 0)
+	if (err == RK_OK && !c->stopping && !p->broken && (*need = waits_already(p, in)) >= 0)
 		return RK_OK;
 	if (err != RK_OK)
 		return err;
@@ -431,7 +431,7 @@ core_unverified(struct core_partition *p, const struct core_intent *x, uint64_t 
 	*guard = 0;
 	if (!x->adds && !c->conf->transaction_partition_verification_enable)
 		return RK_OK;
-	if (!p->leads || c->cut_off)
+	if (core_check_leader(p, -1) != RK_OK)
 		return RK_NOT_LEADER_OR_FOLLOWER;
 	if (is_open(p, x))
 		return RK_OK;

@@ -59,7 +59,7 @@ topic(struct core *c, struct rk_sheet *s, const struct walk *w, struct core_topi
 			.replicated_in = counted(n->replicated_in, 0), .replicated_out = counted(n->replicated_out, 0) };
 	if (w->flows)
 		flows(c, s, w->name, n, &t->flows);
-	if (!w->topics || first == NULL || !first->leads || c->cut_off)
+	if (!w->topics || first == NULL || core_check_leader(first, -1) != RK_OK)
 		return;
 	struct rk_str count = rk_sheet_number(s, t->partitions), replicas = rk_sheet_number(s, first->replicas);
 	const char *policy = !t->rules.compact ? (t->rules.delete_old ? "delete" : "") : t->rules.delete_old ? "compact,delete"
@@ -117,7 +117,7 @@ partition(struct core *c, struct rk_sheet *s, struct walk *w, struct core_partit
 	all->under_min_isr += p->isr < least;
 	all->at_min_isr += p->isr == least;
 	all->reassigning += p->reassigned;
-	if (!w->led || c->cut_off) /* another may lead it by now */
+	if (!w->led || core_check_leader(p, -1) != RK_OK) /* another may lead it by now */
 		return;
 	double high = known && !core_end_unknown(p) ? (double)p->high : RK_NONE;
 	*rk_sheet_row(s, led, w->name, index) = (struct rk_led_row){ .replicas = p->replicas, .isr = p->isr,
@@ -149,7 +149,8 @@ begin(struct core *c, struct rk_sheet *s)
 	*w->all = (struct rk_broker_row){ .partitions = c->partitions, .leaders = c->leaders,
 		.isr_shrinks = (double)c->isr_shrinks, .isr_expands = (double)c->isr_expands,
 		.sessions = c->sessions.count + c->feed_sessions.count, .session_partitions = (double)c->sessions.partitions,
-		.evictions = (double)c->sessions.evicted, .dirs_lost = c->dirs_lost, .converted = (double)c->converted };
+		.evictions = (double)c->sessions.evicted, .dirs_lost = c->dirs_lost, .converted = (double)c->converted,
+		.lease_expired = c->lease.expired, .suspended = c->lease.suspended };
 	sources(c, w->all);
 	if (w->flows)
 		flows(c, s, rk_lit(""), &c->counts, &c->flows);

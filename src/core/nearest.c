@@ -30,7 +30,7 @@ core_nearest(const struct core_partition *p, struct rk_str rack, int64_t offset)
 
 	if (rack.len <= 0 || p->set == NULL || !p->leads || chooser == NULL
 	    || strcmp(chooser, "org.apache.kafka.common.replica.RackAwareReplicaSelector") != 0
-	    || in_rack(c, c->node_id, rack))
+	    || in_rack(c, c->node_id, rack) || c->lease.expired) /* followers without a lease let no consumer wait */
 		return -1;
 	for (uint32_t i = 0; i < p->set->count; i++) {
 		const struct core_follower *f = &p->set->other[i];

@@ -226,7 +226,9 @@ core_end_unknown(struct core_partition *p)
 enum rk_err
 core_check_leader(const struct core_partition *p, int32_t client_epoch)
 {
-	return core_of(p)->cut_off ? RK_NOT_LEADER_OR_FOLLOWER : core_check_epoch(p, client_epoch);
+	bool refuses = core_of(p)->cut_off || (p->set != NULL && p->set->suspended);
+
+	return refuses ? RK_NOT_LEADER_OR_FOLLOWER : core_check_epoch(p, client_epoch);
 }
 
 enum rk_err
@@ -235,7 +237,9 @@ core_check_replica(const struct core_partition *p, int32_t client_epoch)
 	enum rk_err err = core_check_leader(p, client_epoch);
 
 	rk_assert(err != RK_OK || p->leads);
-	return err == RK_NOT_LEADER_OR_FOLLOWER && p->mine && !p->leads && !core_of(p)->cut_off ? RK_OK : err;
+	if (core_of(p)->cut_off || core_of(p)->lease.expired)
+		return err; /* a consumer must not wait for records at a follower that may be isolated */
+	return err == RK_NOT_LEADER_OR_FOLLOWER && p->mine && !p->leads ? RK_OK : err;
 }
 
 enum rk_err

@@ -17,6 +17,7 @@ struct core_follower {
 	int32_t id;
 	bool isr;          /* in the ISR, as the metadata has it */
 	bool wanted;       /* in the ISR that the controller is, or will be, asked for */
+	bool electable;    /* in the ISR or the ELR of the latest partition record (lease.c) */
 	int64_t end;       /* its log's end; -1: it has not fetched since this leader epoch began */
 	int64_t start;     /* its log's start, as it last told; -1: likewise */
 	int64_t epoch;     /* its broker epoch, as it last told; -1: it did not */
@@ -35,7 +36,10 @@ struct core_set {
 	struct core_follower *other;
 	int64_t epoch_start;  /* where this leader epoch begins; -1: the log was not opened yet */
 	int64_t patient_ms;   /* until then a gap in a producer's sequence comes from the takeover (append.c) */
+	int64_t suspended_round; /* the lease's round in which it was last suspended (lease.h) */
+	int32_t record_epoch; /* the partition epoch of the latest partition record */
 	uint16_t count;       /* of others */
+	bool suspended;       /* the lease has expired, and another broker may lead it */
 	bool asked;           /* the request under way is about it */
 	bool recovering;      /* an unclean election is not told to be recovered from */
 };

@@ -2,8 +2,9 @@
  *
  * The lease: the controllers fence a broker that they have not heard of for its session's time. So a broker that for
  * so long, counted from when its last answered heartbeat was sent, has not heard from them may have been
- * replaced, and answers no client until it has. */
+ * replaced. Until it hears from them, it serves only what src/core/lease.h allows. */
 #include "base/say.h"
+#include "src/core/lease.h"
 #include "src/node/broker_in.h"
 
 /* Which directories are cordoned, as one number; 0: none. */
@@ -81,8 +82,9 @@ node_broker_lift(struct node_broker *b)
 	if (!b->cut_off || rk_now(n->env) >= n->lease_ms)
 		return;
 	b->cut_off = false;
-	rk_say(RK_INFO, "The controllers are heard again: this broker answers clients.");
-	core_cut_off(n->core, false);
+	rk_say(RK_INFO, "Reconnected to the active controller (node %" PRId32 ") after %" PRId64 " s.", n->shared.leader_id,
+	    (rk_now(n->env) - b->lost_ms) / 1000);
+	core_lease_set_expired(n->core, false);
 }
 
 static void
@@ -224,10 +226,11 @@ node_broker_lease(struct node *n, int64_t now_ms)
 		return;
 	b->cut_off = true;
 	b->amended = false;
-	rk_say(RK_WARN, "Nothing was heard from the controllers for %d ms: other brokers may have been given what this one "
-	    "led, so it answers no client until it hears from them. Look at the network between them.",
-	    n->conf->broker_session_timeout_ms);
-	core_cut_off(n->core, true);
+	b->lost_ms = b->heard_ms;
+	rk_say(RK_WARN, "No controller has responded for %d ms (broker.session.timeout.ms). This broker keeps serving the "
+	    "partitions whose in-sync followers still fetch from it. Leaders, ISRs, topics and configs cannot change. Check "
+	    "the controllers and the network to them.", n->conf->broker_session_timeout_ms);
+	core_lease_set_expired(n->core, true);
 }
 
 void

@@ -126,7 +126,7 @@ node_broker_enter_there(struct node_broker *b)
 
 /* Cut off, and a controller answers again: it may have fenced this broker and given away what it led, and this node's
  * image may be from before that. The registration, told again, is a record behind all of it: when the heartbeat
- * says that the image has it (caught up), and the broker is unfenced, clients are answered again. */
+ * says that the image has it (caught up), and the broker is unfenced, the lease holds again. */
 void
 node_broker_amend(struct node_broker *b)
 {

@@ -29,6 +29,7 @@ struct node_broker {
 	struct rk_timer amend_again;
 	bool beat_again;          /* something changed while one was under way */
 	bool cut_off;             /* the lease is over */
+	int64_t lost_ms;          /* the last contact with a controller before that */
 	bool amended;             /* and the registration was told again since */
 	struct node_errand proof;
 	bool proving;
@@ -61,7 +62,7 @@ void node_broker_gave_up(struct rk_timer *, int64_t now_ms);
 uint64_t node_broker_cordoned(const struct node *);          /* which directories are, as one number; 0: none */
 void node_broker_say_beat(struct node_broker *, struct kp_broker_heartbeat_req *, struct rk_arena *);
 bool node_broker_needless(struct node_broker *);             /* it need not tell itself that it lives */
-void node_broker_lift(struct node_broker *);                 /* clients are answered again, if they may be */
+void node_broker_lift(struct node_broker *);                 /* the lease holds again, if it may */
 void node_broker_beat_now(struct node_broker *);
 void node_broker_stay(struct node_broker *);                 /* the active controller's own broker goes on */
 void node_broker_beaten(struct node_ask *, enum rk_err, const void *answer, int16_t version); /* of beat */

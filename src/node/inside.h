@@ -325,7 +325,7 @@ void node_broker_turn(struct node *);                          /* after every ro
 void node_broker_heard(struct node *, int16_t type, const void *record);
 bool node_broker_loaded(const struct node *);                  /* core_load has been */
 void node_broker_changed(struct node *);                       /* the next heartbeat goes at once: a directory failed */
-/* A broker that has not heard from a controller for its session's time answers no client. */
+/* Notes that the lease has expired, if it has: no controller has responded for a session (src/core/lease.h). */
 void node_broker_lease(struct node *, int64_t now_ms);
 /* Controlled shutdown; done comes from the loop when leaderships have moved, or it cannot be. */
 void node_broker_leave(struct node *, void (*done)(struct node *));
@@ -349,6 +349,7 @@ void node_controller_free(struct node *);
 
 /* --- wishes.c: what the broker asks of the controller for its clients: producer ids, new topics */
 enum rk_err node_wishes_id(struct api_shared *, int64_t *id);       /* of api_node */
+void node_wishes_prefetch_ids(struct node *);                       /* asks for a block if few IDs are left */
 void node_wishes_topic(struct api_call *, struct rk_str topic);     /* of api_node */
 /* The same for the node itself: a coordinator's topic, or one for dead letters. */
 void node_wishes_make(struct node *, struct rk_str topic, bool dead);

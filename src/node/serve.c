@@ -12,6 +12,7 @@
 #include "src/api/may.h"
 #include "src/coord/queue.h"
 #include "src/node/inside.h"
+#include "src/node/lease.h"
 #include "src/node/login.h"
 #include "src/node/peer.h"
 
@@ -281,12 +282,27 @@ doubted(struct node_call *k)
 	return true;
 }
 
+static void
+run_here(struct node_call *k)
+{
+	bool needs_view = (k->row->where & API_RUNS) == API_BROKER;
+
+	if (needs_view)
+		meta_view_begin(k->node->image, &k->api.view);
+	enum api_fate fate = k->row->run(&k->api, k->api.req, k->api.res);
+	if (needs_view)
+		meta_view_end(&k->api.view);
+	if (fate != API_LATER)
+		node_serve_answer(k, fate);
+	else
+		node_calls_stage(k, NODE_RESTS);
+}
+
 void
 node_serve_run(struct node_call *k)
 {
 	struct node *n = k->node;
 	uint8_t runs = k->row->where & API_RUNS;
-	enum api_fate fate;
 
 	kp_defaults(k->api.api->res, k->api.res);
 	if (runs == API_CONTROL && node_leads(n)) {
@@ -302,17 +318,8 @@ node_serve_run(struct node_call *k)
 		run_elsewhere(k);
 		return;
 	}
-	if (doubted(k))
-		return;
-	if (runs == API_BROKER)
-		meta_view_begin(n->image, &k->api.view);
-	fate = k->row->run(&k->api, k->api.req, k->api.res);
-	if (runs == API_BROKER)
-		meta_view_end(&k->api.view);
-	if (fate != API_LATER)
-		node_serve_answer(k, fate);
-	else
-		node_calls_stage(k, NODE_RESTS);
+	if (!doubted(k) && !node_lease_holds(k, run_here))
+		run_here(k);
 }
 
 /* KIP-511: a version of ApiVersions we do not know is answered in version 0, with our range. */
@@ -504,6 +511,9 @@ node_frame(struct node *n, struct rk_conn *conn, void *frame, uint32_t len)
 	}
 	rk_assert(c != NULL && c->node == n);
 	rk_assert(c->reading && c->held == NULL);
+	/* This may finish earlier requests of the connection, which must not ask for another frame yet. */
+	if (n->lease_ms <= rk_now(n->env) && !n->conf->listener[c->listener].is_controller)
+		node_broker_lease(n, rk_now(n->env));
 	c->reading = false;
 	/* The quorum is served to the end: it hands over its leadership last. */
 	if (c->closing || (n->stopping && !n->conf->listener[c->listener].is_controller) || (k = node_call_take(n)) == NULL) {
@@ -511,8 +521,6 @@ node_frame(struct node *n, struct rk_conn *conn, void *frame, uint32_t len)
 		return;
 	}
 	n->requests++;
-	if (n->lease_ms <= rk_now(n->env) && !n->conf->listener[c->listener].is_controller)
-		node_broker_lease(n, rk_now(n->env));
 	k->conn = c;
 	k->frame = frame;
 	k->len = len;

@@ -80,6 +80,18 @@ ids_came(struct node_ask *ask, enum rk_err err, const void *res, int16_t version
 		take_block(w, res);
 }
 
+void
+node_wishes_prefetch_ids(struct node *n)
+{
+	struct node_wishes *w = n->wishes;
+
+	if (w->end_id - w->next_id >= LOW_IDS || w->asking || w->more_id != w->more_end)
+		return;
+	w->asking = true;
+	wish_ids(w);
+	node_desk_ask(n, &w->ids, KP_ALLOCATE_PRODUCER_IDS, 0, 0, &w->ids_req, n->conf->request_timeout_ms);
+}
+
 enum rk_err
 node_wishes_id(struct api_shared *s, int64_t *id)
 {
@@ -91,11 +103,7 @@ node_wishes_id(struct api_shared *s, int64_t *id)
 		w->end_id = w->more_end;
 		w->more_id = w->more_end = 0;
 	}
-	if (w->end_id - w->next_id < LOW_IDS && !w->asking && w->more_id == w->more_end) {
-		w->asking = true;
-		wish_ids(w);
-		node_desk_ask(n, &w->ids, KP_ALLOCATE_PRODUCER_IDS, 0, 0, &w->ids_req, n->conf->request_timeout_ms);
-	}
+	node_wishes_prefetch_ids(n);
 	if (w->next_id == w->end_id)
 		return RK_COORDINATOR_LOAD_IN_PROGRESS;
 	*id = w->next_id++;

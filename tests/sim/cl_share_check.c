@@ -2,7 +2,7 @@
  *
  * That a record is handed out is written nowhere, and its answer may be lost or overtaken. So it is seen where it
  * happens: the linker puts this file between coord_seat_take and its caller, and likewise at coord_share_post and
- * core_cut_off.
+ * core_lead_suspend.
  *
  * A leader that has not heard of its successor hands out what it likes; it gets no acknowledgement written. So what an
  * answer promises binds the leaders from its own epoch on. */
@@ -114,18 +114,18 @@ __wrap_coord_seat_take(struct coord_seat *seat, const struct coord_pick *k)
 	__real_coord_seat_take(seat, k);
 }
 
-void __real_core_cut_off(struct core *, bool);
-void __wrap_core_cut_off(struct core *, bool);
+void __real_core_lead_suspend(struct core_partition *);
+void __wrap_core_lead_suspend(struct core_partition *);
 
-/* A broker whose lease is over is as good as deposed, though it may go on in the same epoch: its locks are void. */
+/* A suspended partition may resume in the same leader epoch, but its record locks are gone. */
 void
-__wrap_core_cut_off(struct core *c, bool off)
+__wrap_core_lead_suspend(struct core_partition *p)
 {
-	for (int32_t p = 0; off && watched != NULL && p < CL_PARTS; p++)
-		for (uint32_t i = 0; i < watched->part[p].count; i++)
-			if (watched->part[p].at[i].core == c)
-				watched->part[p].at[i].holder = 0;
-	__real_core_cut_off(c, off);
+	if (watched != NULL && rk_str_is(p->topic->name, watched->cl->topic[0].name))
+		for (uint32_t i = 0; i < watched->part[p->index].count; i++)
+			if (watched->part[p->index].at[i].core == p->topic->core)
+				watched->part[p->index].at[i].holder = 0;
+	__real_core_lead_suspend(p);
 }
 
 void

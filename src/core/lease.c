@@ -1,0 +1,288 @@
+/* lease.c - serving clients after the broker's lease has expired: see lease.h. */
+#include "src/core/lease.h"
+#include "src/core/feed.h"
+#include "src/core/inside.h"
+#include "src/core/replica.h"
+
+enum { NOT_FETCHING = -1, LOG_EVERY_MS = 5000, SETS_PER_MS = 1000 };
+
+struct survey {          /* of all replicated partitions that are led here */
+	int64_t confirmed;   /* the latest round that all have confirmed, suspended ones aside */
+	uint32_t sets, suspended;
+	const struct core_partition *example; /* a suspended one */
+	int32_t absent;      /* a candidate of the example that does not fetch */
+};
+
+/* An AlterPartition response does not name the ELR: until its record arrives, any replica may be in it. */
+static bool
+is_candidate(const struct core_set *s, const struct core_follower *f)
+{
+	const struct core_partition *p = s->partition;
+
+	return f->electable || f->wanted || s->record_epoch != p->partition_epoch
+	    || core_conf(p)->unclean_leader_election_enable;
+}
+
+/* The latest round in which the follower still followed this leader epoch, or NOT_FETCHING. */
+static int64_t
+follower_round(const struct core_set *s, int32_t replica, int64_t now_ms)
+{
+	const struct core_partition *p = s->partition;
+	int64_t silent_ms = (int64_t)CORE_LEASE_SILENT_MS + core_of(p)->conf->replica_fetch_wait_max_ms;
+	int64_t round = NOT_FETCHING;
+
+	rk_list_each(&s->feeds, m) {
+		const struct core_feed *f = rk_of(m, struct core_feed, in_set);
+		const struct core_feed_session *x = f->session;
+		if (x->replica == replica && x->established && f->leader_epoch == p->leader_epoch
+		    && now_ms - x->fetch_ms <= silent_ms)
+			round = rk_max(round, x->confirmed_round);
+	}
+	return round;
+}
+
+/* The latest round that every candidate has confirmed. NOT_FETCHING: *absent names a candidate. */
+static int64_t
+set_round(const struct core_set *s, int64_t now_ms, int32_t *absent)
+{
+	int64_t round = INT64_MAX;
+
+	for (uint16_t i = 0; i < s->count; i++) {
+		if (!is_candidate(s, &s->other[i]))
+			continue;
+		round = rk_min(round, follower_round(s, s->other[i].id, now_ms));
+		if (round == NOT_FETCHING) {
+			*absent = s->other[i].id;
+			break;
+		}
+	}
+	return round;
+}
+
+static void
+suspend(struct core_set *s)
+{
+	s->suspended_round = core_of(s->partition)->lease.round;
+	core_lead_suspend(s->partition);
+}
+
+/* Suspends and resumes partitions. Waiters that are woken may append, but they add and remove no set. */
+static struct survey
+survey(struct core *c, int64_t now_ms)
+{
+	struct survey v = { .confirmed = c->lease.round };
+
+	rk_assert(c->lease.expired && !c->stopping);
+	rk_list_each(&c->sets, m) {
+		struct core_set *s = rk_of(m, struct core_set, link);
+		int32_t absent = -1;
+		int64_t round = set_round(s, now_ms, &absent);
+		if (!s->suspended && round == NOT_FETCHING)
+			suspend(s);
+		else if (s->suspended && round > s->suspended_round)
+			core_lead_resume(s->partition);
+		v.sets++;
+		v.suspended += s->suspended;
+		if (!s->suspended) {
+			v.confirmed = rk_min(v.confirmed, round);
+		} else if (absent >= 0) {
+			v.example = s->partition;
+			v.absent = absent;
+		}
+	}
+	rk_assert(v.confirmed >= 0);
+	c->lease.suspended = v.suspended;
+	return v;
+}
+
+static void
+log_changes(struct core *c, const struct survey *v, int64_t now_ms)
+{
+	struct core_lease *l = &c->lease;
+
+	if (v->suspended == l->logged || now_ms - l->logged_ms < LOG_EVERY_MS || (v->suspended > 0 && v->example == NULL))
+		return;
+	l->logged = v->suspended;
+	l->logged_ms = now_ms;
+	if (v->suspended == 0) {
+		rk_say(RK_INFO, "No partition is suspended any more. The controllers are still unreachable.");
+		return;
+	}
+	rk_say(RK_WARN, "Suspended %" PRIu32 " of the %" PRIu32 " partitions that this broker leads, because they may have a "
+	    "new leader. For example, broker %" PRId32 " does not fetch %s-%" PRId32 ". They serve only committed records "
+	    "until their followers fetch again or a controller is reachable.", v->suspended, c->leaders, v->absent,
+	    v->example->topic->name.at, v->example->index);
+}
+
+static void
+release_reads(struct core_lease *l, int64_t confirmed)
+{
+	while (!rk_list_empty(&l->reads)) {
+		struct core_wait *w = rk_of(l->reads.next, struct core_wait, link);
+		if (w->need > confirmed)
+			break;
+		rk_list_del(&w->link);
+		w->wake(w, RK_OK);
+	}
+}
+
+static void
+tick_by(struct core *c, int64_t at_ms)
+{
+	if (at_ms < c->lease.timer.at_ms && !c->stopping)
+		rk_timer_set(c->timers, &c->lease.timer, at_ms);
+}
+
+static void
+tick(struct rk_timer *t, int64_t now_ms)
+{
+	struct core *c = rk_of(t, struct core, lease.timer);
+	struct core_lease *l = &c->lease;
+
+	rk_assert(c->magic == CORE_MAGIC);
+	if (c->stopping) /* reads that still wait end with their connections */
+		return;
+	if (!l->expired) {
+		release_reads(l, INT64_MAX);
+		return;
+	}
+	struct survey v = survey(c, now_ms);
+	log_changes(c, &v, now_ms);
+	release_reads(l, v.confirmed);
+
+	/* Reads that arrive during a round share the next one. A survey visits every set, so with many sets the rounds
+	 * are further apart. */
+	bool wanted = !rk_list_empty(&l->reads) && v.confirmed == l->round;
+	int64_t next_ms = l->round_ms + (wanted ? 1 + v.sets / SETS_PER_MS : CORE_LEASE_ROUND_MS);
+	if (now_ms < next_ms) {
+		tick_by(c, next_ms);
+		return;
+	}
+	l->round++;
+	l->round_ms = now_ms;
+	core_feed_sessions_wake_all(c);
+	tick_by(c, rk_list_empty(&l->reads) ? now_ms + CORE_LEASE_ROUND_MS : now_ms + 1); /* there may be no candidate */
+}
+
+void
+core_lease_set_expired(struct core *c, bool expired)
+{
+	struct core_lease *l = &c->lease;
+	int64_t now_ms = rk_now(c->env);
+
+	rk_assert(c->magic == CORE_MAGIC);
+	if (l->expired == expired || c->stopping)
+		return;
+	l->expired = expired;
+	l->suspended = l->logged = 0;
+	l->logged_ms = now_ms - LOG_EVERY_MS;
+	tick_by(c, now_ms);
+	if (expired) {
+		(void)survey(c, now_ms);
+		return;
+	}
+	rk_list_each(&c->sets, m)
+		if (rk_of(m, struct core_set, link)->suspended)
+			core_lead_resume(rk_of(m, struct core_set, link)->partition);
+}
+
+bool
+core_lease_expired(const struct core *c)
+{
+	return c->lease.expired;
+}
+
+void
+core_lease_wait(struct core *c, struct core_wait *w)
+{
+	struct core_lease *l = &c->lease;
+
+	rk_assert(l->expired && w->wake != NULL);
+	if (rk_list_empty(&l->reads))
+		tick_by(c, rk_now(c->env));
+	w->need = l->round + 1;
+	rk_list_add(&l->reads, &w->link);
+}
+
+bool
+core_lease_suspended(const struct core_partition *p)
+{
+	return p->set != NULL && p->set->suspended;
+}
+
+bool
+core_lease_needs_commit(const struct core_partition *p)
+{
+	if (!core_of(p)->lease.expired || p->set == NULL)
+		return false;
+	for (uint16_t i = 0; i < p->set->count; i++)
+		if (is_candidate(p->set, &p->set->other[i]))
+			return true;
+	return false;
+}
+
+bool
+core_lease_may_fetch(struct core_partition *p, int32_t client_epoch, bool from_follower, int64_t offset,
+    bool read_committed)
+{
+	const struct core *c = core_of(p);
+	struct st_log *log;
+
+	if (!c->lease.expired || c->cut_off || !p->mine || !(p->leads || from_follower))
+		return false;
+	if ((client_epoch != -1 && client_epoch != p->leader_epoch) || core_open(p, &log) != RK_OK)
+		return false;
+	return offset >= core_start(p) && offset < (read_committed ? core_stable(p) : p->high);
+}
+
+void
+core_lease_fetched(struct core_feed_session *s)
+{
+	struct core *c = s->core;
+
+	rk_assert(s->confirmed_round <= s->responded_round && s->responded_round <= c->lease.round);
+	if (s->confirmed_round < s->responded_round && !rk_list_empty(&c->lease.reads))
+		tick_by(c, rk_now(c->env));
+	s->confirmed_round = s->responded_round;
+	s->established = true;
+}
+
+void
+core_lease_responded(struct core_feed_session *s)
+{
+	s->responded_round = s->core->lease.round;
+}
+
+bool
+core_lease_urgent(const struct core_feed_session *s)
+{
+	return s->core->lease.expired && s->id > 0 && s->responded_round < s->core->lease.round;
+}
+
+void
+core_lease_on_record(struct core_partition *p, const struct kp_partition_record *r, bool new_epoch)
+{
+	struct core_set *s = p->set;
+
+	if (s == NULL)
+		return;
+	s->record_epoch = r->partition_epoch;
+	for (uint16_t i = 0; i < s->count; i++)
+		s->other[i].electable = core_among(r->isr.at, r->isr.len, s->other[i].id)
+		    || core_among(r->eligible_leader_replicas.at, r->eligible_leader_replicas.len, s->other[i].id);
+	if (new_epoch && !s->suspended && core_lease_needs_commit(p))
+		suspend(s);
+}
+
+void
+core_lease_init(struct core *c)
+{
+	rk_list_init(&c->lease.reads);
+	c->lease.timer = (struct rk_timer){ .at_ms = INT64_MAX, .fire = tick };
+}
+
+void
+core_lease_free(struct core *c)
+{
+	rk_timer_stop(c->timers, &c->lease.timer);
+}

@@ -1,0 +1,73 @@
+/* lease.h - serving clients after the broker's lease has expired.
+ *
+ * While the lease holds, the controllers have not fenced this broker. Once it has expired, the broker cannot tell a
+ * controller outage from its own isolation, so each partition needs other evidence that it has no new leader. The
+ * evidence comes from its candidates: the replicas that a controller could elect without this broker's help. They are
+ * the members of the ISR and the ELR, replicas proposed for the ISR, and with unclean.leader.election.enable every
+ * replica. A replica stops fetching from the old leader before it leads. A partition without candidates needs nothing.
+ *
+ * A fetch shows only what the follower believed when it sent it, and a paused process finds old fetches in its
+ * sockets. So the evidence is ordered by cause and not by time:
+ *
+ *   writes   are acknowledged only when they are committed, with acks=1 too. Every candidate has them then.
+ *   reads    wait for a round that begins after they arrived. In a round the leader responds to every follower's
+ *            fetch at once. The next fetch of the same session was sent after that response arrived. If the session
+ *            still has the partition in this leader epoch, the follower did not lead it when the read arrived.
+ *
+ * A partition is suspended while one of its candidates does not fetch. It then behaves as if another broker led it:
+ * waiters get NOT_LEADER_OR_FOLLOWER and its coordinator is unloaded. Only committed records are still served. Timeouts
+ * decide when a partition is suspended, never whether a response is correct. Followers need only Kafka's fetch
+ * sessions, so they may be Apache Kafka brokers or older releases. */
+#ifndef CORE_LEASE_H
+#define CORE_LEASE_H
+#include "src/core/core.h"
+
+struct core_feed_session;
+struct kp_partition_record;
+
+enum {
+	CORE_LEASE_ROUND_MS = 200,   /* between rounds when no read waits */
+	CORE_LEASE_SILENT_MS = 2000, /* beyond replica.fetch.wait.max.ms: the follower does not fetch any more */
+};
+
+struct core_lease {
+	bool expired;
+	int64_t round;          /* the latest that has begun */
+	int64_t round_ms;       /* when it began */
+	struct rk_list reads;   /* of core_wait, in order of arrival; need is a round */
+	struct rk_timer timer;
+	uint32_t suspended;     /* partitions, as last counted */
+	uint32_t logged;        /* the count in the last log line */
+	int64_t logged_ms;
+};
+
+/* The lease has expired, or was renewed and the metadata is up to date. Waiters of partitions that are suspended at
+ * once are woken from inside. */
+void core_lease_set_expired(struct core *, bool);
+bool core_lease_expired(const struct core *);
+/* Only while the lease is expired. Wakes w from a timer, in order of arrival, when every partition that is led here is
+ * either suspended or known to have had no other leader at the time of this call. The read must run inside wake.
+ * core_unwait cancels. */
+void core_lease_wait(struct core *, struct core_wait *w);
+bool core_lease_suspended(const struct core_partition *);
+/* True if an append with acks=1 has to be treated as one with acks=all. */
+bool core_lease_needs_commit(const struct core_partition *);
+/* For a fetch that core_check_leader or core_check_replica refused: true if it asks for committed records that this
+ * replica has, which no other leader can change. */
+bool core_lease_may_fetch(struct core_partition *, int32_t client_epoch, bool from_follower, int64_t offset,
+    bool read_committed);
+
+/* --- followers' fetch sessions */
+void core_lease_fetched(struct core_feed_session *);   /* an incremental fetch has arrived */
+void core_lease_responded(struct core_feed_session *); /* a response is being built */
+bool core_lease_urgent(const struct core_feed_session *); /* a round waits for the next response */
+
+/* --- the core's own */
+void core_lease_init(struct core *);
+void core_lease_free(struct core *);
+/* After core_set_take, for a partition that is led here. new_epoch: no follower has fetched in this leader epoch. */
+void core_lease_on_record(struct core_partition *, const struct kp_partition_record *, bool new_epoch);
+/* In lead.c: the partition, which has a set, is suspended or resumed, with all that follows for its waiters. */
+void core_lead_suspend(struct core_partition *);
+void core_lead_resume(struct core_partition *);
+#endif
