@@ -123,7 +123,8 @@ consume(struct broker *at, int64_t offset, int32_t leader_epoch)
 		.last_fetched_epoch = -1, .partition_max_bytes = 1 << 20 };
 	struct kp_fetch_req_topics t = { .topic = rk_lit("t"), .partitions = { &p, 1 } };
 	static const struct api_node node;
-	struct api_shared shared = { .node = &node, .env = &at->w.env, .conf = t_conf, .core = at->core, .timers = &at->timers };
+	struct api_shared shared = { .node = &node, .env = &at->w.env, .conf = t_conf, .core = at->core,
+		.timers = &at->timers };
 	struct api_call call = { .shared = &shared, .head.version = 12 };
 	struct kp_fetch_req q;
 	struct kp_fetch_res res;
