@@ -508,7 +508,8 @@ rename_one(struct st_compact *c, const char *kind, const char *from_tail, const 
 	snprintf(b, sizeof b, "%s%s", kind, to_tail);
 	if (!st_segment_path(c->log, base, a, from) || !st_segment_path(c->log, base, b, to))
 		return RK_KAFKA_STORAGE_ERROR;
-	enum rk_err err = strcmp(kind, ".log") == 0 ? rk_file_rename(c->to, to) : rk_path_rename(st_log_env(c->log), from, to);
+	enum rk_err err = st_with_reserve(c->log->dir,
+	    strcmp(kind, ".log") == 0 ? rk_file_rename(c->to, to) : rk_path_rename(st_log_env(c->log), from, to));
 	return err == RK_NOT_FOUND && strcmp(kind, ".txnindex") == 0 ? RK_OK : err;
 }
 

@@ -272,7 +272,7 @@ take_marker(struct st_dir *d, struct st_dir_opened *o)
 		const char *at = strstr(text.at, "\"brokerEpoch\":");
 		if (at != NULL)
 			o->broker_epoch = strtoll(at + strlen("\"brokerEpoch\":"), NULL, 10);
-		err = rk_path_remove(d->env, path);
+		err = st_dir_unlink(d, path);
 	}
 	rk_arena_free(&a);
 	return err == RK_OK ? rk_dir_sync(d->env, d->path) : err;
@@ -306,11 +306,9 @@ st_dir_open(struct rk_env *env, const char *path, const struct st_meta *meta, st
 	if (err == RK_OK)
 		err = read_points(d, ST_CLEANER, &whole);
 	if (err != RK_OK) {
-		rk_say(RK_ERROR,
-		    "Log directory %s cannot be opened: %s. Check that the disk is mounted and "
-		    "that this user may "
-		    "read and write it.",
-		    path, rk_err_text(err));
+		rk_say(RK_ERROR, "Log directory %s cannot be opened: %s. %s", path, rk_err_text(err),
+		    err == RK_NO_SPACE ? "Nothing is lost: free some space outside that directory, then start the node again."
+				       : "Check that the disk is mounted and that this user may read and write it.");
 		st_dir_close(d);
 		return err;
 	}
@@ -383,28 +381,9 @@ st_dir_each(struct st_dir *d, void (*fn)(void *arg, const struct st_found *), vo
 enum rk_err
 st_dir_stray(struct st_dir *d, struct rk_str topic, int32_t partition)
 {
-	char from[PATH_MAX], to[PATH_MAX];
 	struct st_entry *e = st_dir_entry(d, topic, partition, false);
-	int n = snprintf(
-	    from, sizeof from, "%s/%.*s-%" PRId32, d->path, topic.len, topic.at, partition);
 
-	rk_assert(e == NULL || e->log == NULL);
-	if (n >= PATH_MAX
-	    || snprintf(to, sizeof to, "%s.%016" PRIx64 "%016" PRIx64 "-stray", from,
-		   rk_chance(d->env), rk_chance(d->env))
-		   >= PATH_MAX)
-		return RK_KAFKA_STORAGE_ERROR;
-	enum rk_err err = rk_path_rename(d->env, from, to);
-	if (err == RK_OK)
-		err = rk_dir_sync(d->env, d->path);
-	if (err != RK_OK)
-		return err;
-	rk_say(RK_WARN,
-	    "%s belongs to no partition of this node; it is kept as %s and may be removed", from,
-	    to);
-	if (e != NULL)
-		st_dir_forget(d, e);
-	return RK_OK;
+	return e == NULL || !e->found ? RK_NOT_FOUND : st_leftover_add(d, e, ST_LEFTOVER_STRAY);
 }
 
 struct st_points *
@@ -527,6 +506,8 @@ save_one(struct st_dir *d, enum st_point kind, struct st_entry **all, uint32_t c
 		for (uint32_t i = 0; kind == ST_RECOVERY_POINT && i < count; i++)
 			all[i]->recovery = rk_max(all[i]->recovery, point_of(all[i], kind));
 		enum rk_err err = st_points_end(p);
+		if (kind == ST_LOG_START)
+			d->starts_unsure = err != RK_OK;
 		if (err != RK_OK)
 			return err;
 		*saved = now;
@@ -577,16 +558,14 @@ st_dir_save(struct st_dir *d)
 
 	if (checked(d)->failed)
 		return RK_KAFKA_STORAGE_ERROR;
-	if (d->cleaned_stale && st_dir_save_cleaned(d) != RK_OK)
-		return RK_KAFKA_STORAGE_ERROR;
-	if (!changed(d))
-		return RK_OK;
+	enum rk_err err = d->cleaned_stale ? st_dir_save_cleaned(d) : RK_OK;
+	if (err != RK_OK || !changed(d))
+		return err;
 	struct st_entry **all = sorted(d, &count);
-	enum rk_err err = save_one(d, ST_RECOVERY_POINT, all, count);
-	if (err == RK_OK) {
-		d->stale = false;
+	err = save_one(d, ST_RECOVERY_POINT, all, count);
+	if (err == RK_OK)
 		err = save_one(d, ST_LOG_START, all, count);
-	}
+	d->stale &= err != RK_OK; /* both files may have a line of a deleted log */
 	rk_mem_put(all);
 	return err;
 }
@@ -621,7 +600,7 @@ st_dir_lower(struct st_dir *d, struct st_entry *e, int64_t offset)
 	if (e->recovery <= offset)
 		return RK_OK;
 	rk_assert(e->log == NULL || st_log_recovery_point(e->log) <= offset);
-	enum rk_err err = st_dir_save(d);
+	enum rk_err err = st_with_reserve(d, st_dir_save(d));
 	rk_assert(err != RK_OK || e->recovery <= offset);
 	return err;
 }
@@ -631,7 +610,9 @@ st_dir_lower_start(struct st_dir *d, struct st_entry *e)
 {
 	rk_assert(checked(d) == d && e->log != NULL);
 	/* What a round of starts.c carries may be on the disk already. */
-	return e->start <= st_log_start(e->log) && d->starts == NULL ? RK_OK : st_dir_save(d);
+	if (e->start <= st_log_start(e->log) && d->starts == NULL && !d->starts_unsure)
+		return RK_OK;
+	return st_with_reserve(d, st_dir_save(d));
 }
 
 enum rk_err
@@ -707,13 +688,13 @@ remove_folder(struct st_dir *d, const char *path)
 
 	for (size_t i = 0; err == RK_OK && i < all.len; i += strlen(all.at + i) + 1)
 		if (snprintf(file, sizeof file, "%s/%s", path, all.at + i) < PATH_MAX)
-			err = rk_path_remove(d->env, file);
+			err = st_dir_unlink(d, file);
 	rk_mem_put(all.at);
-	return err == RK_OK ? rk_path_remove(d->env, path) : err;
+	return err == RK_OK ? st_dir_unlink(d, path) : err;
 }
 
-int64_t
-st_dir_tick(struct st_dir *d, int64_t now_ms)
+static int64_t
+remove_due(struct st_dir *d, int64_t now_ms)
 {
 	bool hurry = !rk_list_empty(&checked(d)->waiting) && st_dir_hurries(d);
 
@@ -722,7 +703,9 @@ st_dir_tick(struct st_dir *d, int64_t now_ms)
 		if (w->due_ms > now_ms && !hurry)
 			return w->due_ms;
 		enum rk_err err =
-		    w->is_dir ? remove_folder(d, w->path) : rk_path_remove(d->env, w->path);
+		    w->is_dir ? remove_folder(d, w->path) : st_dir_unlink(d, w->path);
+		if (err == RK_NO_SPACE)
+			return now_ms + ST_FULL_RETRY_MS;
 		if (err != RK_OK && err != RK_NOT_FOUND)
 			rk_say(RK_WARN, "%s could not be removed (%s); remove it by hand", w->path,
 			    rk_err_text(err));
@@ -734,6 +717,15 @@ st_dir_tick(struct st_dir *d, int64_t now_ms)
 	return rk_list_empty(&d->waiting) ? INT64_MAX
 	       : hurry			  ? now_ms
 		   : rk_max(now_ms, rk_of(d->waiting.next, struct waiting, in)->due_ms);
+}
+
+int64_t
+st_dir_tick(struct st_dir *d, int64_t now_ms)
+{
+	int64_t next_ms = remove_due(d, now_ms);
+
+	st_leftovers_retry(d);
+	return d->leftovers > 0 && !d->failed ? rk_min(next_ms, now_ms + ST_FULL_RETRY_MS) : next_ms;
 }
 
 void

@@ -69,10 +69,11 @@ st_log_promote(struct st_log *l)
 	if (err != RK_OK)
 		return err;
 	e->tail = NULL;
-	err = rk_path_rename(st_log_env(l), from, st_log_path(l, to));
+	err = st_with_reserve(l->dir, rk_path_rename(st_log_env(l), from, st_log_path(l, to)));
 	if (err != RK_OK) {
 		e->tail = tail;
-		st_log_break(l, "the folder could not be renamed", err);
+		if (err != RK_NO_SPACE)
+			st_log_break(l, "the folder could not be renamed", err);
 		return err;
 	}
 	rk_mem_put(tail);
@@ -128,7 +129,9 @@ st_dir_discard(struct st_dir *d, struct rk_str topic, int32_t partition)
 	enum rk_err err = set_aside(d, name);
 	if (err == RK_OK)
 		st_dir_forget(d, e);
-	else
+	else if (err == RK_NO_SPACE)
+		err = st_leftover_add(d, e, ST_LEFTOVER_DELETE);
+	if (err != RK_OK)
 		st_dir_fail(d, "a folder could not be removed");
 	return err;
 }

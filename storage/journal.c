@@ -210,8 +210,8 @@ st_dir_journal(struct st_dir *d, uint32_t bytes)
 
 	rk_assert(d->magic == ST_DIR_MAGIC && d->journal == NULL);
 	d->journal_half = bytes == 0 ? 0 : (uint32_t)rk_max(bytes / (2 * RK_BLOCK), 2) * RK_BLOCK;
-	if (d->journal_half == 0 && !owed(d) && st_journal_path(d, path))
-		(void)!rk_path_remove(d->env, path);
+	if (d->journal_half == 0 && !owed(d) && st_journal_path(d, path) && rk_path_remove(d->env, path) == RK_OK)
+		(void)st_replay_reserve_release(d);
 }
 
 /* The one that is there has blocks that were written before, which are the quick ones. NULL: not now. */
@@ -227,7 +227,8 @@ open_file(struct st_dir *d, uint64_t size)
 	if (!st_journal_path(d, path) || rk_space_of(d->env, d->path, &space) != RK_OK
 	    || space.free_bytes < SPARE * (int64_t)size || rk_file_open(d->env, path, RK_OPEN_BLOCKS, &f) != RK_OK)
 		return NULL;
-	if (rk_file_size(f, &had) == RK_OK && (had == size || rk_file_reserve(f, size) == RK_OK))
+	if (rk_file_size(f, &had) == RK_OK && (had == size || rk_file_reserve(f, size) == RK_OK)
+	    && st_replay_reserve_hold(d, size))
 		return f;
 	rk_file_drop(f);
 	return NULL;
@@ -332,7 +333,7 @@ untag(struct st_log *l)
 	char path[PATH_MAX];
 
 	rk_assert(l->synced >= rk_min(l->copies->to, l->end));
-	enum rk_err err = st_tag_path(l, l->copies->segment, l->copies->tag, path) ? rk_path_remove(st_log_env(l), path)
+	enum rk_err err = st_tag_path(l, l->copies->segment, l->copies->tag, path) ? st_dir_unlink(l->dir, path)
 										  : RK_KAFKA_STORAGE_ERROR;
 	st_journal_leave(l, true);
 	rk_assert(l->copies == NULL);

@@ -253,7 +253,7 @@ st_log_warm(struct st_log *l)
 	l->end = end;
 	l->start = start;
 	l->stable = l->synced = end;
-	l->broken = err != RK_NO_DESCRIPTOR; /* that one passes: the next who asks tries again */
+	l->broken = err != RK_NO_DESCRIPTOR && err != RK_NO_SPACE; /* those pass: the next who asks tries again */
 	return RK_KAFKA_STORAGE_ERROR;
 }
 
@@ -317,6 +317,17 @@ st_log_free(struct st_log *l)
 	rk_mem_put(l);
 }
 
+/* Removes a folder that did not get its first segment, which a start on the full disk could not make either. */
+static void
+unmake(struct st_log *l)
+{
+	char path[PATH_MAX];
+
+	if (l->has_id && st_log_file(l, "partition.metadata", path))
+		(void)!rk_path_remove(st_log_env(l), path);
+	(void)!rk_path_remove(st_log_env(l), st_log_path(l, path));
+}
+
 enum rk_err
 st_log_create(struct st_dir *d, struct rk_str topic, int32_t partition, struct rk_uuid topic_id,
     const struct st_rules *rules, struct st_log **out)
@@ -343,9 +354,18 @@ st_log_make(struct st_dir *d, struct rk_str topic, int32_t partition, struct rk_
 	}
 	/* An earlier log of that name, deleted by this process or another one, may have left lines in the checkpoints.
 	 * After a crash they would vouch for this one's records, and hide those below the old start. */
-	if (e != NULL)
+	enum rk_err err = RK_OK;
+	if (e != NULL && e->leftover != ST_NO_LEFTOVER)
+		err = st_leftover_clear(d, e);
+	else if (e != NULL)
 		st_dir_forget(d, e);
-	enum rk_err err = d->stale || d->cleaned_stale ? st_dir_save(d) : RK_OK;
+	if (err == RK_OK && !st_dir_refill(d)) /* the reserve is not for new folders */
+		err = RK_NO_SPACE;
+	if (err != RK_OK) {
+		rk_mem_put(tail);
+		return err;
+	}
+	err = d->stale || d->cleaned_stale ? st_dir_save(d) : RK_OK;
 	e = st_dir_entry(d, topic, partition, true);
 	e->tail = tail;
 	struct st_log *l = new_log(d, e, rules);
@@ -358,6 +378,8 @@ st_log_make(struct st_dir *d, struct rk_str topic, int32_t partition, struct rk_
 		err = st_log_grow(l, 0);
 	if (err != RK_OK) {
 		rk_say(RK_ERROR, "%s cannot be made: %s", st_log_path(l, path), rk_err_text(err));
+		if (err == RK_NO_SPACE)
+			unmake(l);
 		st_log_free(l);
 		st_dir_forget(d, e);
 		return err;
@@ -398,17 +420,12 @@ start_of(struct st_log *l)
 	return err;
 }
 
-enum rk_err
-st_log_open(struct st_dir *d, struct rk_str topic, int32_t partition, bool clean,
-    const struct st_rules *rules, struct st_log **out)
+static enum rk_err
+open_entry(struct st_dir *d, struct st_entry *e, bool clean, const struct st_rules *rules, struct st_log **out)
 {
-	struct st_entry *e = st_dir_entry(d, topic, partition, false);
+	struct st_log *l = new_log(d, e, rules);
 	enum rk_err err;
 
-	*out = NULL;
-	if (e == NULL || !e->found)
-		return RK_NOT_FOUND;
-	struct st_log *l = new_log(d, e, rules);
 	if (clean && e->recovery >= 0) {
 		l->end = l->stable = l->synced = e->recovery;
 		err = start_of(l);
@@ -429,12 +446,38 @@ st_log_open(struct st_dir *d, struct rk_str topic, int32_t partition, bool clean
 	/* Records behind the start were lost with the power (write.caching): those that take their offsets are not deleted. */
 	if (e->start > l->start && (err = st_dir_lower_start(d, e)) != RK_OK) {
 		st_log_free(l);
+		e->left |= !clean;
 		return err;
 	}
 	e->left = false;
 	st_log_check(l);
 	*out = l;
 	return RK_OK;
+}
+
+/* Recovery can be repeated from any step, as after a crash. It reads much, so on a full disk it waits for room. */
+enum rk_err
+st_log_open(struct st_dir *d, struct rk_str topic, int32_t partition, bool clean,
+    const struct st_rules *rules, struct st_log **out)
+{
+	struct st_entry *e = st_dir_entry(d, topic, partition, false);
+
+	*out = NULL;
+	if (e == NULL || !e->found)
+		return RK_NOT_FOUND;
+	if (e->retry_ms != 0 && (rk_now(d->env) < e->retry_ms || !st_dir_refill(d)))
+		return RK_NO_SPACE;
+	enum rk_err err = open_entry(d, e, clean, rules, out);
+	while (err == RK_NO_SPACE && !d->failed && (st_replay_reserve_release(d) || st_dir_spare(d)))
+		err = open_entry(d, e, clean, rules, out);
+	if (err == RK_NO_SPACE && d->failed) /* it was a sync */
+		return RK_KAFKA_STORAGE_ERROR;
+	if (err == RK_NO_SPACE && e->retry_ms == 0)
+		rk_say(RK_ERROR, "%s/%s-%" PRId32 " cannot be recovered yet: the disk is full. Nothing is lost. Delete topics or "
+		    "free other space, and leave this folder in place: the partition returns by itself.", d->path, e->topic,
+		    e->partition);
+	e->retry_ms = err == RK_NO_SPACE ? rk_now(d->env) + ST_FULL_RETRY_MS : 0;
+	return err;
 }
 
 enum rk_err
@@ -480,7 +523,7 @@ st_log_delete(struct st_log *l)
 	    >= PATH_MAX)
 		return RK_KAFKA_STORAGE_ERROR;
 	enum rk_err err = rk_path_rename(d->env, st_log_path(l, from), to);
-	if (err != RK_OK) {
+	if (err != RK_OK && err != RK_NO_SPACE) {
 		st_log_break(l, "the folder could not be renamed", err);
 		return err;
 	}
@@ -488,8 +531,12 @@ st_log_delete(struct st_log *l)
 	d->stale |= l->start > 0; /* its start may be on its way to the checkpoint, and the entry not know */
 	st_journal_leave(l, true);
 	st_log_free(l);
-	st_dir_forget(d, e);
-	st_dir_remove_later(d, to, true, delay);
+	if (err == RK_OK) {
+		st_dir_forget(d, e);
+		st_dir_remove_later(d, to, true, delay);
+	} else if (st_leftover_add(d, e, ST_LEFTOVER_DELETE) != RK_OK) {
+		st_dir_fail(d, "a folder could not be removed");
+	}
 	return RK_OK;
 }
 
@@ -538,7 +585,7 @@ st_log_grow(struct st_log *l, int64_t base)
 	if (err != RK_OK) {
 		/* A name without a segment would be taken for one by the next start. */
 		if (s.log != NULL && st_segment_path(l, base, ".log", path))
-			(void)!rk_path_remove(st_log_env(l), path);
+			(void)!st_dir_unlink(l->dir, path);
 		h->folder_dirty = true;
 		st_segment_close(&s);
 		return err;
@@ -576,6 +623,8 @@ st_log_roll(struct st_log *l, int64_t base)
 
 	rk_assert(s->bytes > 0 && base >= l->end);
 	st_log_unfill(l);
+	if (l->hot->excess)
+		return RK_NO_SPACE;
 	/* Compaction makes holes between segments, so that there a lost end could not be told from
 	 * one. */
 	enum rk_err err = l->rules->compact ? st_log_sync_wait(l) : RK_OK;
@@ -621,7 +670,10 @@ st_log_drop_segment(struct st_log *l, uint32_t at)
 				      : rk_path_rename(st_log_env(l), from, to);
 		if (err == RK_OK)
 			st_dir_remove_later(l->dir, to, false, l->rules->file_delete_delay_ms);
-		else if (err != RK_NOT_FOUND)
+		else if (err == RK_NO_SPACE) /* no room for the longer name */
+			err = st_dir_unlink(l->dir, from);
+		/* An index that outlives its segment is emptied when that name is used again. */
+		if (err != RK_OK && err != RK_NOT_FOUND && (i == 0 || err != RK_NO_SPACE))
 			return err;
 	}
 	st_log_remove_snapshot(l, s->base);

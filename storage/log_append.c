@@ -21,7 +21,21 @@ recent(struct st_log *l, const struct st_segment *s, const uint8_t *b, uint32_t 
 		.len = len};
 }
 
-/* A failed write leaves nothing behind, or the log is broken. Of a batch that was filled in only the head is
+/* Cuts off what lies behind the last batch. On btrfs that needs a free block; without one it is put off. */
+static enum rk_err
+cut_excess(struct st_log *l)
+{
+	struct st_segment *s = st_log_active(l);
+	enum rk_err err = st_segment_open(l, s, false);
+
+	if (err == RK_OK)
+		err = rk_file_truncate(s->log, s->bytes);
+	st_journal_pass(l);
+	l->hot->excess = err == RK_NO_SPACE;
+	return l->hot->excess ? RK_OK : err;
+}
+
+/* A failed write leaves nothing behind, or excess, or the log is broken. Of a batch that was filled in only the head is
  * missing. */
 static enum rk_err
 write_out(struct st_log *l, struct st_segment *s, const uint8_t *p, uint32_t len)
@@ -34,8 +48,7 @@ write_out(struct st_log *l, struct st_segment *s, const uint8_t *p, uint32_t len
 	memset(&l->hot->fill, 0, sizeof l->hot->fill);
 	if (err == RK_OK)
 		return RK_OK;
-	enum rk_err cut = rk_file_truncate(s->log, s->bytes);
-	st_journal_pass(l);
+	enum rk_err cut = cut_excess(l);
 	if (err != RK_NO_SPACE || cut != RK_OK)
 		st_log_break(l, "records could not be written", err != RK_NO_SPACE ? err : cut);
 	return err;
@@ -173,6 +186,10 @@ append(struct st_log *l, const uint8_t *p, uint32_t len, int64_t now_ms)
 	rk_assert(p != NULL && len > 0 && l->hot != NULL);
 	if (!h->fill.taken)
 		st_log_unfill(l);
+	if (h->excess) {
+		st_dir_refused(l->dir);
+		return RK_NO_SPACE;
+	}
 	h->settled = h->settling = false;
 	if (h->unsynced_ms < 0) {
 		h->unsynced_ms = now_ms;
@@ -239,14 +256,12 @@ void
 st_log_unfill(struct st_log *l)
 {
 	struct st_hot *h = l->hot;
-	bool any = h->fill.ticket != 0;
+	bool any = h->fill.ticket != 0 || h->excess;
 
 	memset(&h->fill, 0, sizeof h->fill);
 	if (!any || st_log_broken(l))
 		return;
-	rk_assert(st_log_active(l)->log != NULL);
-	st_journal_pass(l);
-	enum rk_err err = rk_file_truncate(st_log_active(l)->log, st_log_active(l)->bytes);
+	enum rk_err err = cut_excess(l);
 	if (err != RK_OK)
 		st_log_break(l, "a part of a batch could not be taken back", err);
 }
@@ -259,6 +274,8 @@ begin_fill(struct st_log *l, const uint8_t *b, uint32_t len, int64_t now_ms, uin
 
 	rk_assert(len > KP_BATCH_HEAD && (*ticket & 0xff) < TRIES);
 	st_log_unfill(l);
+	if (l->hot->excess)
+		return RK_NO_SPACE;
 	l->hot->settled = l->hot->settling = false;
 	enum rk_err err = must_roll(l, st_log_active(l), len, last, kp_batch_max_ms(b), now_ms) ? roll_for(l, l->end, last)
 											       : RK_OK;
@@ -348,6 +365,8 @@ st_log_leap(struct st_log *l, int64_t offset)
 	if (err != RK_OK)
 		return err;
 	st_log_unfill(l);
+	if (l->hot->excess)
+		return RK_NO_SPACE;
 	err = st_log_active(l)->bytes > 0 ? st_log_roll(l, offset) : st_log_grow(l, offset);
 	if (err != RK_OK)
 		return err;
@@ -355,7 +374,7 @@ st_log_leap(struct st_log *l, int64_t offset)
 	l->end = offset;
 	err = st_log_sync_wait(l);
 	if (err == RK_OK)
-		err = st_dir_save(l->dir);
+		err = st_with_reserve(l->dir, st_dir_save(l->dir));
 	if (err != RK_OK)
 		st_log_break(l, "its end could not be made durable", err);
 	st_log_check(l);

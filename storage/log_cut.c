@@ -17,6 +17,19 @@ reload_producers(struct st_log *l)
 	return err;
 }
 
+/* Lowers the recovery point on disk before anything else changes, so that a full disk refuses the cut and leaves the
+ * log whole. The point rises again with the next round of sync. */
+static enum rk_err
+prepare(struct st_log *l, int64_t offset)
+{
+	if (l->entry->recovery <= offset)
+		return RK_OK;
+	l->hot->epochs_safe = rk_min(l->hot->epochs_safe, offset);
+	l->hot->epochs_dirty = true;
+	l->hot->settled = l->hot->settling = false;
+	return st_dir_lower(l->dir, l->entry, offset);
+}
+
 /* The log ends at offset from now on, as far as anybody can see. */
 static enum rk_err
 lower(struct st_log *l, int64_t offset)
@@ -61,7 +74,7 @@ cut_row(struct st_log *l, uint32_t at, uint32_t pos, int64_t offset)
 		err = drop_last(l);
 	struct st_segment *s = st_log_active(l);
 	if (err == RK_OK)
-		err = st_segment_cut(l, s, pos, offset);
+		err = st_with_reserve(l->dir, st_segment_cut(l, s, pos, offset));
 	s->dirty = s->closing = true;
 	return err;
 }
@@ -100,7 +113,9 @@ st_log_truncate(struct st_log *l, int64_t offset)
 		return st_log_restart(l, offset);
 	uint32_t at = st_log_floor(l, offset), pos = 0;
 	err = st_segment_below(l, &l->hot->seg[at], offset, &pos, &offset);
-	if (err == RK_NO_DESCRIPTOR)
+	if (err == RK_OK)
+		err = prepare(l, offset);
+	if (err == RK_NO_DESCRIPTOR || err == RK_NO_SPACE)
 		return err; /* nothing has changed yet */
 	enum rk_err lowered = lower(l, offset);
 	if (err == RK_OK)
@@ -120,6 +135,8 @@ st_log_restart(struct st_log *l, int64_t offset)
 	if (st_log_broken(l))
 		return RK_KAFKA_STORAGE_ERROR;
 	enum rk_err err = st_log_warm(l);
+	if (err == RK_OK)
+		err = prepare(l, rk_min(offset, l->hot->seg[0].base));
 	if (err != RK_OK)
 		return err;
 	err = lower(l, rk_min(offset, l->hot->seg[0].base));
@@ -131,7 +148,7 @@ st_log_restart(struct st_log *l, int64_t offset)
 	l->hot->epochs.count = 0;
 	l->last_epoch = -1;
 	if (err == RK_OK)
-		err = st_log_grow(l, offset);
+		err = st_with_reserve(l->dir, st_log_grow(l, offset));
 	if (err != RK_OK && l->hot->count == 0) {
 		/* A row without a segment is no log: what is said of it next is that it is broken.
 		 */
@@ -225,10 +242,7 @@ succeeded(struct st_log *l)
 		h->settled = false;
 		if (l->stable < l->end)
 			return false;
-		enum rk_err err = st_log_roll(l, l->end);
-		if (err == RK_NO_SPACE && st_dir_spare(l->dir))
-			err = st_log_roll(l, l->end);
-		if (err != RK_OK)
+		if (st_with_reserve(l->dir, st_log_roll(l, l->end)) != RK_OK)
 			return false;
 	}
 	if (h->count > 2 || st_log_active(l)->bytes > 0 || (!h->folder_dirty && l->sync == NULL))

@@ -25,12 +25,18 @@
 enum { ST_LOG_MAGIC = 0x726c6f67, ST_DIR_MAGIC = 0x72646972, ST_RECENT = 32, ST_NAME_MAX = 249,
 	ST_STRAYS = 2 };
 
+/* What is still to be done with a folder that is no partition any more (leftover.c). */
+enum st_leftover { ST_NO_LEFTOVER, ST_LEFTOVER_DELETE, ST_LEFTOVER_STRAY };
+enum { ST_FULL_RETRY_MS = 1000 }; /* pause before work that found the disk full is retried */
+
 /* One partition's lines in the checkpoints. It lives as long as the folder. */
 struct st_entry {
 	struct rk_node node;
 	struct st_log *log;              /* NULL: not open */
 	int64_t recovery, start, high;   /* as on disk; -1: no line */
 	int64_t cleaned;                 /* compacted below; -1: never */
+	int64_t retry_ms;                /* recovery found the disk full, and is not retried before; 0: it did not */
+	enum st_leftover leftover;
 	int32_t partition;
 	bool found;                      /* the folder was there at open */
 	bool left;                       /* not opened since a crash, or freed without a close: no clean stop */
@@ -55,6 +61,9 @@ struct st_dir {
 	struct rk_list futures;          /* while it is opened: names of -future folders */
 	uint64_t saved[2];               /* hashes of the checkpoints last written */
 	bool tight;                      /* what was held back for deletions is used up (reserve.c) */
+	bool starts_unsure;              /* a failed write of the log starts may have reached the disk */
+	int64_t freed_ms, probe_ms;      /* when a file was last removed while tight (0: never); the next probe for room */
+	uint32_t leftovers;              /* entries that are leftovers */
 	int64_t refused_ms;              /* when a record last found no room; -1: never */
 	uint64_t saves;                  /* how often the one of log starts was, by st_dir_save */
 	struct rk_list keeps;            /* of st_log: whose start the next round is to keep (starts.c) */
@@ -106,6 +115,7 @@ struct st_hot {
 	uint32_t brought_count;          /* ever */
 	uint32_t recent_count;           /* ever noted; the ring holds the last ST_RECENT */
 	bool folder_dirty, root_dirty;   /* a name in it is not on stable storage */
+	bool excess;                     /* a full disk kept bytes behind the last batch from being cut off */
 	bool epochs_dirty;               /* the checkpoint's text is behind */
 	bool epochs_named;               /* a new text has its name, but the folder was not synced since */
 	bool ours;                       /* a companion of a snapshot was seen */
@@ -185,6 +195,21 @@ bool st_dir_refill(struct st_dir *);         /* false: no record is to be taken 
 bool st_dir_spare(struct st_dir *);          /* a deletion found no room; true: now there is some, try again */
 bool st_dir_hurries(const struct st_dir *);
 void st_dir_refused(struct st_dir *);
+/* Runs the call; if the disk is full, releases the reserve and runs it once more. For work that frees space or that a
+ * log cannot do without. The call must be safe to repeat. */
+#define st_with_reserve(d, call) \
+	({ enum rk_err first_ = (call); first_ == RK_NO_SPACE && st_dir_spare(d) ? (call) : first_; })
+rk_must_use enum rk_err st_dir_unlink(struct st_dir *, const char *path); /* rk_path_remove, with the reserve */
+/* Holds back so many bytes for the replay of the journal after a power cut. False: there is no room for them. */
+bool st_replay_reserve_hold(struct st_dir *, uint64_t bytes);
+bool st_replay_reserve_release(struct st_dir *); /* false: there was none */
+
+/* --- leftover.c */
+/* Deletes the entry's folder without a rename, or renames it to a stray, durably, and frees the entry. On a full disk
+ * that is put off, and the answer is RK_OK as well. The log is not open. */
+rk_must_use enum rk_err st_leftover_add(struct st_dir *, struct st_entry *, enum st_leftover);
+rk_must_use enum rk_err st_leftover_clear(struct st_dir *, struct st_entry *); /* RK_OK: the entry is freed */
+void st_leftovers_retry(struct st_dir *);
 
 /* --- starts.c */
 void st_starts_forget(struct st_dir *, bool crash); /* the directory is closed; crash: nobody will call back */
@@ -226,7 +251,8 @@ uint32_t st_log_floor(const struct st_log *, int64_t offset); /* the segment wit
 /* Offset below which a start after a crash has nothing to read. */
 int64_t st_log_recovery_point(const struct st_log *);
 void st_log_forget_recent(struct st_log *);
-/* The active segment ends where its last batch does: what was written behind it for st_log_fill goes. */
+/* The active segment ends where its last batch does: what was written behind it for st_log_fill, or by a failed
+ * append, goes. If hot->excess is set afterwards the disk is too full for that, and nothing may be appended. */
 void st_log_unfill(struct st_log *);
 
 /* --- log_state.c: epochs and producers on disk */
@@ -244,7 +270,7 @@ rk_must_use enum rk_err st_log_load_producers(struct st_log *, int64_t from, int
  * abort goes to the segment's .txnindex. */
 rk_must_use enum rk_err st_log_note_producer(struct st_log *, uint32_t seg, const uint8_t *batch, uint32_t got,
     bool note_aborts);
-void st_log_remove_snapshot(struct st_log *, int64_t offset);
+enum rk_err st_log_remove_snapshot(struct st_log *, int64_t offset); /* RK_OK also when there is none */
 rk_must_use enum rk_err st_log_drop_snapshots(struct st_log *); /* all */
 /* An epoch of a batch at offset; a new one makes the checkpoint dirty. */
 void st_log_note_epoch(struct st_log *, int32_t epoch, int64_t offset);

@@ -197,17 +197,19 @@ write_file(struct st_log *l, int64_t offset, const char *suffix, struct rk_str b
 	return err;
 }
 
-void
+enum rk_err
 st_log_remove_snapshot(struct st_log *l, int64_t offset)
 {
+	static const char *const suffix[] = {".batches", ".snapshot"};
 	char path[PATH_MAX];
 
 	rk_assert(offset >= 0);
-	/* Either may be absent; one that stays is past its use, and found out by its offset. */
-	if (st_segment_path(l, offset, ".snapshot", path))
-		(void)!rk_path_remove(st_log_env(l), path);
-	if (st_segment_path(l, offset, ".batches", path))
-		(void)!rk_path_remove(st_log_env(l), path);
+	for (uint32_t i = 0; i < rk_countof(suffix); i++) {
+		enum rk_err err = st_segment_path(l, offset, suffix[i], path) ? st_dir_unlink(l->dir, path) : RK_OK;
+		if (err != RK_OK && err != RK_NOT_FOUND)
+			return err;
+	}
+	return RK_OK;
 }
 
 static bool
@@ -345,8 +347,11 @@ prune(struct st_log *l, struct offsets *o)
 
 	for (uint32_t i = 0; i < ST_STRAYS; i++)
 		l->hot->stray[i] = -1;
-	while (o->count > 0 && o->at[o->count - 1] > l->end)
-		st_log_remove_snapshot(l, o->at[--o->count]);
+	while (o->count > 0 && o->at[o->count - 1] > l->end) {
+		enum rk_err err = st_log_remove_snapshot(l, o->at[--o->count]);
+		if (err != RK_OK)
+			return err;
+	}
 	for (uint32_t i = 0; i < o->count; i++)
 		if (i + ST_STRAYS >= o->count)
 			l->hot->stray[i + ST_STRAYS - o->count] = o->at[i];
@@ -372,8 +377,8 @@ st_log_drop_snapshots(struct st_log *l)
 	struct offsets o = {0};
 	enum rk_err err = list_snapshots(l, &o);
 
-	for (uint32_t i = 0; i < o.count; i++)
-		st_log_remove_snapshot(l, o.at[i]);
+	for (uint32_t i = 0; err == RK_OK && i < o.count; i++)
+		err = st_log_remove_snapshot(l, o.at[i]);
 	rk_mem_put(o.at);
 	for (uint32_t i = 0; i < ST_STRAYS; i++)
 		l->hot->stray[i] = -1;

@@ -171,6 +171,10 @@ round_epochs(struct st_log *l, const struct st_sync *r)
 	enum rk_err err = rk_path_rename(st_log_env(l), from, to);
 	if (err == RK_NOT_FOUND)
 		return; /* a truncation has written a newer one meanwhile */
+	if (err == RK_NO_SPACE) {
+		h->epochs_dirty = true; /* the next round tries again; until then the recovery point stays below them */
+		return;
+	}
 	if (err != RK_OK) {
 		st_log_break(l, "the leader epochs could not be written", err);
 		return;
@@ -310,7 +314,7 @@ st_log_settle(struct st_log *l)
 
 	rk_assert(l->sync == NULL || !l->hot->settling);
 	st_log_unfill(l);
-	enum rk_err err = st_segment_finish(l, s);
+	enum rk_err err = l->hot->excess ? RK_NO_SPACE : st_segment_finish(l, s);
 	if (err == RK_OK && l->rules->preallocate)
 		err = rk_file_truncate(s->log, s->bytes);
 	if (err == RK_OK)

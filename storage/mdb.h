@@ -11,10 +11,13 @@ const char *st_mdb_damage(int fd);
  * asked, and deletions, find room there. used: bytes of the pages in use; have: the caller's, 0 at first: bytes of the
  * file that have their blocks. Where a file system cannot do it, nothing happens. */
 enum { ST_MDB_SPARE = 4 << 20 };
-static inline void
-st_mdb_spare(int fd, int64_t used, int64_t *have)
-{
-	if (*have < used + ST_MDB_SPARE / 2 && fallocate(fd, FALLOC_FL_KEEP_SIZE, 0, used + ST_MDB_SPARE) == 0)
-		*have = used + ST_MDB_SPARE;
-}
+void st_mdb_spare(int fd, int64_t used, int64_t *have);
+
+/* Creates the file, unless it exists, so that it is overwritten in place. Otherwise btrfs needs a free block for every
+ * page that is written again, whatever the file has ahead. Errors are left for LMDB to meet. */
+void st_mdb_create(const char *path);
+
+/* On a nearly full disk, makes the file an empty database that keeps its blocks, for freed blocks might not be had
+ * again. False: there is room or no such file, or it failed. */
+bool st_mdb_empty_in_place(const char *path);
 #endif

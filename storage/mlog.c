@@ -634,6 +634,8 @@ static void
 submit(struct st_mlog *ml)
 {
 	seal(ml->front);
+	if (ml->body->prepare != NULL)
+		ml->body->prepare(ml);
 	rk_work(ml->env, ml->lane, commit, committed, ml);
 }
 

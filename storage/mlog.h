@@ -120,6 +120,8 @@ struct st_mlog_body {
 	enum rk_err (*get)(struct st_mlog *, int64_t offset, int64_t limit, uint32_t max_bytes,
 	    struct rk_arena *, struct rk_str *);
 	void (*shut)(struct st_mlog *); /* frees the body's struct too */
+	/* On the core, before a commit is given to a worker. May be NULL. */
+	void (*prepare)(struct st_mlog *);
 };
 
 /* A body embeds this as its first member. */

@@ -4,9 +4,14 @@
  * "state" and "lists", the blobs of mlog.c. Every commit is synced (no MDB_NOSYNC, no MDB_NOMETASYNC), so a
  * crash leaves the last committed transaction.
  *
- * Only the worker writes; the core reads in short transactions of its own (MDB_NOTLS) and copies out.
+ * Only the worker writes; the core reads in transactions of its own and copies out.
  * The map may only be replaced when no transaction is open: a worker that runs out of map ends its
- * transaction and says so, and the core, which holds no reader between two calls, grows the map. */
+ * transaction and says so, and the core ends its reader and grows the map.
+ *
+ * LMDB runs without its lock file: it writes to that file through a mapping, which is SIGBUS on a full disk. It then
+ * knows no readers, and keeps the last two commits whole. While a commit is under way the core reads the commit
+ * before it, through a transaction that began earlier. A command that reads the log of a running node checks after
+ * each read that the node has not gone further, and otherwise reads again. */
 #include <lmdb.h>
 #include <sys/stat.h>
 #include "storage/mdb.h"
@@ -15,12 +20,13 @@
 #include "base/say.h"
 #include "protocol/batch.h"
 
-enum { MAP_MIN_BYTES = 16 << 20 };
+enum { MAP_MIN_BYTES = 16 << 20, READ_TRIES = 100 };
 
 struct lmdb {
 	struct st_mlog ml;
 	MDB_env *env;
 	MDB_dbi log, meta;
+	MDB_txn *before; /* the core's reader while a commit is under way; NULL: none */
 	size_t map_bytes;
 	int64_t have_bytes; /* the worker's: see st_mdb_spare */
 	const char *why; /* what st_mdb_damage saw */
@@ -174,13 +180,34 @@ lmdb_commit(struct st_mlog *ml, const struct st_mlog_tx *tx)
 
 /* --- the core's side */
 
+static void
+end_reader(struct lmdb *l)
+{
+	if (l->before != NULL)
+		mdb_txn_abort(l->before);
+	l->before = NULL;
+}
+
+static void
+lmdb_prepare(struct st_mlog *ml)
+{
+	struct lmdb *l = of(ml);
+
+	end_reader(l);
+	if (mdb_txn_begin(l->env, NULL, MDB_RDONLY, &l->before) != 0)
+		l->before = NULL; /* the next read meets the error, and reports it */
+}
+
 static enum rk_err
 lmdb_grow(struct st_mlog *ml)
 {
 	struct lmdb *l = of(ml);
 
 	l->map_bytes *= 2;
+	end_reader(l);
 	int rc = mdb_env_set_mapsize(l->env, l->map_bytes);
+	if (rc == 0)
+		lmdb_prepare(ml);
 	return rc == 0 ? RK_OK : complain(l, "mapping more of it", rc);
 }
 
@@ -236,23 +263,39 @@ gather(MDB_cursor *c, int64_t offset, int64_t limit, uint32_t max_bytes, struct 
 	return rc;
 }
 
+/* Another process has committed so often that it may have reused this reader's pages. */
+static bool
+overtaken(const struct lmdb *l, MDB_txn *t)
+{
+	MDB_envinfo info;
+
+	return mdb_env_info(l->env, &info) == 0 && info.me_last_txnid > mdb_txn_id(t) + 1;
+}
+
 static enum rk_err
 lmdb_get(struct st_mlog *ml, int64_t offset, int64_t limit, uint32_t max_bytes, struct rk_arena *a,
     struct rk_str *out)
 {
 	struct lmdb *l = of(ml);
-	MDB_txn *t;
-	MDB_cursor *c;
-	int rc = mdb_txn_begin(l->env, NULL, MDB_RDONLY, &t);
+	bool again = true;
+	int rc = 0;
 
-	if (rc != 0)
-		return complain(l, "starting to read", rc);
-	rc = mdb_cursor_open(t, l->log, &c);
-	if (rc == 0) {
-		rc = gather(c, offset, limit, max_bytes, a, out);
-		mdb_cursor_close(c);
+	for (uint32_t tries = 0; again && tries < READ_TRIES; tries++) {
+		MDB_txn *own = NULL, *t = st_mlog_busy(ml) ? l->before : NULL;
+		MDB_cursor *c;
+		if (t == NULL && (rc = mdb_txn_begin(l->env, NULL, MDB_RDONLY, &own)) != 0)
+			return complain(l, "starting to read", rc);
+		rc = mdb_cursor_open(t != NULL ? t : own, l->log, &c);
+		if (rc == 0) {
+			rc = gather(c, offset, limit, max_bytes, a, out);
+			mdb_cursor_close(c);
+		}
+		again = own != NULL && overtaken(l, own);
+		if (own != NULL)
+			mdb_txn_abort(own);
 	}
-	mdb_txn_abort(t);
+	if (again)
+		rc = EAGAIN;
 	if (rc == ENOMEM)
 		return RK_NO_MEMORY;
 	return rc == 0 ? RK_OK : complain(l, "reading a batch", rc);
@@ -264,11 +307,12 @@ lmdb_shut(struct st_mlog *ml)
 	struct lmdb *l = of(ml);
 
 	rk_assert(l->env != NULL);
+	end_reader(l);
 	mdb_env_close(l->env);
 	rk_mem_put(l);
 }
 
-static const struct st_mlog_body body = { lmdb_commit, lmdb_grow, lmdb_get, lmdb_shut };
+static const struct st_mlog_body body = { lmdb_commit, lmdb_grow, lmdb_get, lmdb_shut, lmdb_prepare };
 
 /* --- opening */
 
@@ -307,6 +351,7 @@ open_env(struct lmdb *l)
 
 	if (rc != 0)
 		return rc;
+	st_mdb_create(l->path);
 	l->map_bytes = MAP_MIN_BYTES;
 	if (stat(l->path, &file) == 0)
 		while (l->map_bytes < (size_t)file.st_size + MAP_MIN_BYTES / 4)
@@ -315,7 +360,7 @@ open_env(struct lmdb *l)
 	if (rc == 0)
 		rc = mdb_env_set_mapsize(l->env, l->map_bytes);
 	if (rc == 0)
-		rc = mdb_env_open(l->env, l->path, MDB_NOSUBDIR | MDB_NOTLS | MDB_NORDAHEAD, 0644);
+		rc = mdb_env_open(l->env, l->path, MDB_NOSUBDIR | MDB_NOLOCK | MDB_NORDAHEAD, 0644);
 	if (rc == 0)
 		rc = mdb_env_set_userctx(l->env, l);
 	if (rc == 0)

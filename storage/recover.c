@@ -525,10 +525,10 @@ keep(struct check *c, uint32_t at, uint32_t pos)
 		    "the log in files that end in .cut. Check the disk; `rookery-dump-log --files` "
 		    "shows what they hold.",
 		    st_log_path(l, from));
-	else
+	else if (err != RK_NO_SPACE)
 		rk_say(RK_ERROR,
 		    "%s: what follows the damage could not be set aside (%s): nothing was changed. "
-		    "Make room on the disk and restart this node.",
+		    "Check the disk and restart this node.",
 		    st_log_path(l, from), rk_err_text(err));
 	return err;
 }
@@ -755,11 +755,11 @@ check_all(struct check *c)
 		    ": the disk lost what it had "
 		    "confirmed, or files were removed. Records between are gone from this replica.",
 		    st_log_path(l, path), l->end, c->recovery_point);
-	if (err != RK_OK)
+	if (err != RK_OK && err != RK_NO_SPACE) /* st_log_open reports a full disk, and retries */
 		rk_say(RK_ERROR,
 		    "%s cannot be opened: segment %020" PRId64
-		    ": %s. Repair the disk, or move the folder away to have "
-		    "it copied from another replica.",
+		    ": %s. Repair the disk and restart the node. Keep the folder: "
+		    "it may hold the only copy of its records.",
 		    st_log_path(l, path), st_log_active(l)->base, what(err));
 	return err;
 }

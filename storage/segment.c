@@ -77,6 +77,10 @@ index_file(struct st_log *l, struct st_segment *s, struct st_index *x)
 		err = rk_file_size(x->file, &size);
 	if (err == RK_OK && x->written == 0 && size > 0)
 		err = rk_file_truncate(x->file, 0);
+	if (err != RK_OK && x->file != NULL) { /* the next call empties it */
+		rk_file_drop(x->file);
+		x->file = NULL;
+	}
 	return err;
 }
 
@@ -129,6 +133,20 @@ st_segment_note(
 	s->since_entry += len;
 }
 
+/* The last entry of a time index stands for the segment's largest timestamp, so a file that lacks it would let
+ * retention delete the segment early. Without the file the index is rebuilt when the segment is next opened. */
+static void
+drop_times(struct st_log *l, struct st_segment *s)
+{
+	char path[PATH_MAX];
+
+	st_index_close(&s->times);
+	s->times.known = true;
+	if (st_segment_path(l, s->base, ".timeindex", path))
+		(void)!st_dir_unlink(l->dir, path);
+	l->hot->folder_dirty = true;
+}
+
 enum rk_err
 st_segment_finish(struct st_log *l, struct st_segment *s)
 {
@@ -141,6 +159,8 @@ st_segment_finish(struct st_log *l, struct st_segment *s)
 		err = st_index_flush(&s->offsets);
 	if (err == RK_OK)
 		err = st_index_flush(&s->times);
+	if (err == RK_NO_SPACE)
+		drop_times(l, s);
 	return err;
 }
 
@@ -175,7 +195,8 @@ make_indexes(struct st_log *l, struct st_segment *s)
 		    "there on cannot be served. Restore the file from a replica.",
 		    l->dir->path, l->entry->topic, l->entry->partition, s->base, scan.at);
 	st_scan_end(&scan);
-	return st_segment_finish(l, s);
+	err = st_segment_finish(l, s);
+	return err == RK_NO_SPACE ? RK_OK : err; /* without indexes it is only read more slowly */
 }
 
 /* Seldom, and nothing to stop in the middle of: whoever is in haste waits, too. */

@@ -67,6 +67,7 @@ finish(struct st_starts *r, enum rk_err err)
 	if (d != NULL) {
 		rk_assert(d->magic == ST_DIR_MAGIC && d->starts == r);
 		d->starts = NULL;
+		d->starts_unsure |= err != RK_OK && r->renamed;
 		if (err != RK_OK && err != RK_NO_SPACE)
 			st_dir_fail(d, "a checkpoint could not be written");
 		tell(d, &r->logs, err == RK_OK && r->saves == d->saves, err == RK_OK);
@@ -91,7 +92,8 @@ synced(void *arg, enum rk_err err)
 		return;
 	}
 	r->renamed = true;
-	err = st_dir_point_path(d, ST_LOG_START, to) ? rk_file_rename(r->file, to) : RK_KAFKA_STORAGE_ERROR;
+	err = st_dir_point_path(d, ST_LOG_START, to) ? st_with_reserve(d, rk_file_rename(r->file, to))
+						     : RK_KAFKA_STORAGE_ERROR;
 	rk_file_drop(r->file);
 	r->file = NULL;
 	if (err == RK_OK && rk_file_open(d->env, d->path, RK_OPEN_READ, &r->file) != RK_OK) {

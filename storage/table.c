@@ -1,13 +1,16 @@
 /* table.c - the metadata image's tables: LMDB, never synced while open, thrown away when in doubt.
  *
  *	PATH/data.mdb    LMDB's pages
- *	PATH/lock.mdb    LMDB's reader slots; means nothing after a stop
  *	PATH/clean       the mark: "size N txn M", written after everything was synced at a clean close
  *
  * The mark names the size and the last transaction of the data it vouches for, so that a file which was
  * cut short or put in its place by hand is not trusted. Without a mark that fits, the folder's files
  * are removed and the image is fed anew. The first write transaction after an open removes the mark and
  * syncs the folder before it touches a page: a crash later finds no mark.
+ *
+ * LMDB runs without its lock file: it writes to that file through a mapping, which is SIGBUS on a full disk. One thread
+ * uses the tables, so the only thing lost is the list of readers. LMDB then keeps the last two commits whole, and a
+ * reader must not be used once it is older (usable asserts it).
  *
  * This file does its own I/O, as LMDB beneath it does; it is built without the poison. */
 #include "storage/mdb.h"
@@ -26,6 +29,7 @@ struct st_txn {
 	struct st_txn *next;   /* among the spare readers */
 	MDB_txn *txn;
 	bool reader;
+	uint64_t commits;      /* of the tables when this reader began */
 	int error;             /* the first LMDB refused with; sticky until the commit answers it */
 };
 
@@ -39,6 +43,7 @@ struct st_tables {
 	uint32_t spares;
 	bool marked;          /* the mark is (or may be) there */
 	bool writing;
+	uint64_t commits;     /* of top write transactions */
 	int64_t used_bytes, have_bytes; /* see st_mdb_spare */
 };
 
@@ -69,8 +74,9 @@ err_of(int rc)
 static enum rk_err
 failed(const struct st_tables *t, const char *what, int rc)
 {
-	rk_say(RK_ERROR, "the metadata image %s cannot be %s: %s. It can be removed: it is rebuilt "
-	    "from the newest snapshot and the log.", t->path, what, mdb_strerror(rc));
+	rk_say(RK_ERROR, "the metadata image %s cannot be %s: %s. %s", t->path, what, mdb_strerror(rc),
+	    rc == ENOSPC || rc == EDQUOT ? "Nothing is lost: free some space on that disk, then start the node again."
+	    : "It can be removed: it is rebuilt from the newest snapshot and the log.");
 	return err_of(rc);
 }
 
@@ -154,15 +160,21 @@ mark_clear(struct st_tables *t)
 
 /* --- opening */
 
-static void
-throw_away(const struct st_tables *t)
+/* Leaves an empty data.mdb and no mark. Earlier releases made a lock.mdb. */
+static int
+throw_away(struct st_tables *t)
 {
-	static const char *const name[] = { "clean", "data.mdb", "lock.mdb" };
 	char path[PATH_MAX];
 
-	for (uint32_t i = 0; i < rk_countof(name); i++)
-		if (place(t, name[i], path))
-			unlink(path);
+	if (place(t, "lock.mdb", path))
+		unlink(path);
+	int rc = place(t, "clean", path) && access(path, F_OK) == 0 ? mark_clear(t) : 0;
+	if (rc != 0 || !place(t, "data.mdb", path) || st_mdb_empty_in_place(path))
+		return rc;
+	if (unlink(path) != 0 && errno != ENOENT)
+		return errno;
+	st_mdb_create(path);
+	return 0;
 }
 
 /* The map is address space only; memory is what pages were touched. */
@@ -176,10 +188,8 @@ open_env(struct st_tables *t)
 	if (rc == 0)
 		rc = mdb_env_set_maxdbs(t->env, TABLES_MAX);
 	if (rc == 0)
-		rc = mdb_env_set_maxreaders(t->env, 1024);
-	if (rc == 0)
 		rc = mdb_env_open(t->env, t->path,
-		    MDB_NOSYNC | MDB_NOMETASYNC | MDB_NOTLS | MDB_NORDAHEAD | MDB_NOMEMINIT, 0644);
+		    MDB_NOSYNC | MDB_NOMETASYNC | MDB_NOLOCK | MDB_NORDAHEAD | MDB_NOMEMINIT, 0644);
 	return rc;
 }
 
@@ -233,12 +243,16 @@ open_marked(struct st_tables *t)
 static enum rk_err
 open_fresh(struct st_tables *t)
 {
-	throw_away(t);
-	int rc = open_env(t);
+	int rc = throw_away(t);
+
+	if (rc == 0)
+		rc = open_env(t);
 	if (rc == 0)
 		rc = open_tables(t);
 	return rc == 0 ? RK_OK : failed(t, "made", rc);
 }
+
+static void spare(struct st_tables *);
 
 enum rk_err
 st_tables_open(const char *path, uint32_t count, struct st_tables **out, bool *fresh)
@@ -264,11 +278,13 @@ st_tables_open(const char *path, uint32_t count, struct st_tables **out, bool *f
 		*fresh = true;
 		err = open_fresh(t);
 	}
-	if (err == RK_OK)
-		*out = t;
-	else
+	if (err != RK_OK) {
 		st_tables_free(t);
-	return err;
+		return err;
+	}
+	spare(t);
+	*out = t;
+	return RK_OK;
 }
 
 static void
@@ -403,8 +419,10 @@ st_write_commit(struct st_txn *x)
 	if (rc != 0 && x->parent != NULL && x->parent->error == 0)
 		x->parent->error = rc; /* the parent lacks what it was told */
 	enum rk_err err = rc == 0 ? RK_OK : failed(x->tables, "written", rc);
-	if (rc == 0 && x->parent == NULL)
+	if (rc == 0 && x->parent == NULL) {
+		x->tables->commits++;
 		spare(x->tables);
+	}
 	write_end(x);
 	return err;
 }
@@ -433,7 +451,8 @@ st_read_begin(struct st_tables *t)
 		x->error = mdb_txn_begin(t->env, NULL, MDB_RDONLY, &x->txn);
 	}
 	if (x->error != 0)
-		rk_die(__FILE__, __LINE__, mdb_strerror(x->error)); /* reader slots ran out: a leak of ours */
+		rk_die(__FILE__, __LINE__, mdb_strerror(x->error)); /* no memory */
+	x->commits = t->commits;
 	rk_assert(x->reader && x->magic == TXN_MAGIC);
 	return x;
 }
@@ -476,6 +495,7 @@ usable(struct st_txn *x, uint32_t table)
 {
 	rk_assert(x->magic == TXN_MAGIC);
 	rk_assert(table < x->tables->count);
+	rk_assert(!x->reader || x->tables->commits - x->commits <= 2);
 	return x->error == 0;
 }
 
@@ -608,7 +628,7 @@ st_cursor_next(struct st_cursor *c)
 {
 	MDB_val k, v;
 
-	return c->own != NULL && c->txn->error == 0 && settle(c, &k, &v, MDB_NEXT);
+	return c->own != NULL && usable(c->txn, 0) && settle(c, &k, &v, MDB_NEXT);
 }
 
 void

@@ -111,7 +111,8 @@ replay_some(struct coord_shard *s)
 
 	rk_assert(p != NULL && s->phase == REPLAYING);
 	if (core_open(p, &log) != RK_OK) {
-		fail(s, "the log cannot be opened");
+		if (p->broken) /* else the disk is full or descriptors are short, and that passes */
+			fail(s, "the log cannot be opened");
 		return false;
 	}
 	if (log == NULL)
@@ -151,7 +152,8 @@ turn(struct rk_timer *t, int64_t now_ms)
 		rk_times_add(&s->coord->loads, (now_ms - s->began_ms) * 1000, 1, now_ms);
 		s->coord->kind->loaded(s->state);
 	} else if (s->phase == REPLAYING) {
-		rk_timer_set(s->coord->all->timers, t, now_ms + 1); /* after others' requests */
+		/* after others' requests; later if the log could not be opened */
+		rk_timer_set(s->coord->all->timers, t, now_ms + (s->partition->log != NULL ? 1 : 1000));
 	}
 }
 

@@ -51,19 +51,26 @@ static void
 forget_log(struct core_partition *p)
 {
 	struct st_log *log;
+	enum rk_err err = core_open(p, &log);
 
-	if (core_open(p, &log) != RK_OK || log == NULL)
+	if (err == RK_NO_SPACE) { /* it could not be recovered, and deleting it is what makes room */
+		(void)!st_dir_discard(core_of(p)->dir[p->dir], p->topic->name, p->index);
+		core_dirs_tick(core_of(p));
+	}
+	if (err != RK_OK || log == NULL)
 		return;
 	st_log_watch(log, NULL, NULL);
 	p->log = NULL;
 	p->found = false;
 	p->unsynced = false;
-	if (st_log_delete(log) != RK_OK)
+	if (st_log_delete(log) != RK_OK) {
+		st_log_free(log);
 		rk_say(RK_ERROR,
 		    "The folder of %s-%d in %s could not be set aside for deletion; remove it by "
 		    "hand while the "
 		    "node is stopped.",
 		    p->topic->name.at, p->index, st_dir_path(core_of(p)->dir[p->dir]));
+	}
 	core_dirs_tick(core_of(p));
 }
 

@@ -86,6 +86,8 @@ shrink(struct core_set *s, int64_t now)
 	struct core *c = core_of(s->partition);
 	int64_t end = core_end(s->partition);
 
+	if (s->partition->log == NULL && s->partition->found) /* it cannot be opened now, so its end is unknown */
+		return;
 	rk_assert(s->partition->leads && s->partition->high <= end);
 
 	for (uint16_t i = 0; i < s->count && !s->asked; i++) {

@@ -58,7 +58,8 @@ set_aside(struct core_partition *p, struct st_log *log)
 	enum rk_err stray = st_dir_stray(d, p->topic->name, p->index);
 	p->found = false;
 	p->high = 0;
-	return err != RK_OK ? err : stray;
+	core_dirs_tick(core_of(p));
+	return err != RK_OK && err != RK_NO_SPACE ? err : stray;
 }
 
 /* One log that cannot be read makes its directory fail, as in Kafka, when others have its records: that is how the
@@ -82,7 +83,7 @@ open_found(struct core_partition *p)
 	    c->dir[p->dir], p->topic->name, p->index, c->clean[p->dir], &p->topic->rules, &log);
 	if (err == RK_OK && (err = st_log_topic_id(log, &id)) != RK_OK)
 		st_log_free(log); /* whose is it? */
-	if (err == RK_NO_DESCRIPTOR)
+	if (err == RK_NO_DESCRIPTOR || err == RK_NO_SPACE)
 		return err; /* said already; the next who asks tries again */
 	if (err != RK_OK) {
 		rk_say(RK_ERROR,

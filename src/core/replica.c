@@ -191,6 +191,10 @@ core_set_grew(struct core_partition *p, int64_t from)
 int64_t
 core_set_epoch_start(struct core_set *s)
 {
+	struct st_log *log;
+
+	if (s->epoch_start < 0 && core_open(s->partition, &log) != RK_OK)
+		return INT64_MAX; /* unknown until a later try opens it */
 	if (s->epoch_start < 0)
 		s->epoch_start = core_end(s->partition);
 	rk_assert(s->epoch_start >= 0);

@@ -234,7 +234,7 @@ sim_shut(struct st_mlog *ml)
 	rk_mem_put(rk_of(ml, struct sim_mlog, ml));
 }
 
-static const struct st_mlog_body body = { sim_commit, sim_grow, sim_get, sim_shut };
+static const struct st_mlog_body body = { sim_commit, sim_grow, sim_get, sim_shut, NULL };
 
 enum rk_err
 sim_mlog_open(struct rk_env *env, struct sim_mdisk *d, uint32_t lane, struct st_mlog **out)
