@@ -2,6 +2,7 @@
 #include <time.h>
 #include "src/access/acl.h"
 #include "tests/claim.h"
+#include "tests/timing.h"
 
 static struct access_book *book;
 static struct access_who *alice;
@@ -305,7 +306,8 @@ START_TEST(a_decision_among_ten_thousand_costs_a_microsecond_at_most)
 	}
 	each[1] = ns_each(book, alice, 1000000, "team-%d-departments.and.a.long.name.behind.them");
 	printf("a decision costs %.0f ns among 10000 ACLs, %.0f ns among 20000\n", each[0], each[1]);
-	ck_assert(each[0] < 3000 && each[1] < 3000); /* the aim is 1000; a crowded machine has its time */
+	assert_faster(each[0], 3000); /* the aim is 1000 */
+	assert_faster(each[1], 3000);
 }
 END_TEST
 

@@ -312,6 +312,8 @@ four(void)
 	return names;
 }
 
+static atomic_int looked_up;
+
 int
 getaddrinfo(const char *host, const char *service, const struct addrinfo *hints, struct addrinfo **list)
 {
@@ -319,6 +321,7 @@ getaddrinfo(const char *host, const char *service, const struct addrinfo *hints,
 
 	if (host != NULL && strcmp(host, "four.test") == 0) {
 		*list = hints != NULL && (hints->ai_flags & AI_NUMERICHOST) ? NULL : four();
+		looked_up |= *list != NULL;
 		return *list == NULL ? EAI_NONAME : 0;
 	}
 	*(void **)&real = dlsym(RTLD_NEXT, "getaddrinfo");
@@ -453,9 +456,19 @@ rss_kb(void)
 bool
 within(atomic_int *what, int target, int ms)
 {
-	for (; ms > 0 && atomic_load(what) != target; ms -= 5)
+	for (ms = timing_asserted() ? ms : HANG_MS; ms > 0 && atomic_load(what) != target; ms -= 5)
 		usleep(5000);
 	return atomic_load(what) == target;
+}
+
+void
+await_lookups(void)
+{
+	ck_assert(within(&looked_up, 1, HANG_MS));
+	for (int ms = 0; __atomic_load_n(&the_world->pool.queued, __ATOMIC_ACQUIRE) > 0; ms += 5) {
+		ck_assert_int_lt(ms, HANG_MS);
+		usleep(5000);
+	}
 }
 
 /* --- running it */

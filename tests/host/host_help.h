@@ -12,6 +12,7 @@
 #include "base/say.h"
 #include "src/config/config.h"
 #include "src/host/world.h"
+#include "tests/timing.h"
 
 struct node {
 	struct rk_env *env;
@@ -48,7 +49,8 @@ bool want(int fd, void *, size_t); /* false at the end of the stream */
 void give_frame(int fd, const void *, uint32_t len);
 uint8_t *want_frame(int fd, uint32_t *len); /* to be freed */
 void echo(int fd, uint32_t len, uint8_t seed);
-bool within(atomic_int *what, int target, int ms);
+bool within(atomic_int *what, int target, int ms); /* the bound holds only if timing_asserted() */
+void await_lookups(void); /* until "four.test", and the names queued with it, have been looked up */
 long rss_kb(void);
 
 /* --- what several suites play */

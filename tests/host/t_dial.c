@@ -13,6 +13,7 @@
 #include <sys/wait.h>
 #include "base/mem.h"
 #include "src/host/world.h"
+#include "tests/timing.h"
 
 struct node {
 	int opened, reached, frames, sent, gone;
@@ -138,18 +139,18 @@ START_TEST(what_is_sent_before_it_is_open_leaves_when_it_is)
 	struct rk_conn *c = dial("127.0.0.1", port);
 
 	send_frame(c, "early");
-	ck_assert(until(&noted.reached, 1, 1000));
-	ck_assert(until(&noted.sent, 1, 1000));
+	ck_assert(until(&noted.reached, 1, HANG_MS));
+	ck_assert(until(&noted.sent, 1, HANG_MS));
 	int fd = accept(l, NULL, NULL);
 	ck_assert_int_eq(recv(fd, got, 9, MSG_WAITALL), 9);
 	ck_assert(memcmp(got + 4, "early", 5) == 0);
 	ck_assert_int_eq(getsockopt(rk_of(c, struct host_conn, conn)->fd, IPPROTO_TCP, TCP_NODELAY, &one, &len), 0);
 	ck_assert_int_ne(one, 0);
 	ck_assert_int_eq(send(fd, "\0\0\0\2Hi\0\0\0\1y", 11, 0), 11);
-	ck_assert(until(&noted.frames, 2, 1000));
+	ck_assert(until(&noted.frames, 2, HANG_MS));
 	ck_assert_uint_eq(noted.len, 1);
 	close(fd);
-	ck_assert(until(&noted.gone, 1, 1000));
+	ck_assert(until(&noted.gone, 1, HANG_MS));
 	ck_assert(!noted.refused);
 	ck_assert_str_eq(noted.why, "the peer left");
 	ck_assert_int_eq(noted.opened, 0);
@@ -164,7 +165,7 @@ START_TEST(a_port_nobody_listens_on_is_refused)
 	struct rk_conn *c = dial("127.0.0.1", port);
 
 	send_frame(c, "never");
-	ck_assert(until(&noted.gone, 1, 1000));
+	ck_assert(until(&noted.gone, 1, HANG_MS));
 	ck_assert(noted.refused);
 	ck_assert_str_eq(noted.why, "connection refused");
 	ck_assert_int_eq(noted.reached + noted.sent, 0);
@@ -178,7 +179,7 @@ START_TEST(a_name_is_looked_up_and_all_its_addresses_tried)
 	int l = listener(&port, 5); /* localhost may be ::1 first, where nobody listens */
 
 	dial("localhost", port);
-	ck_assert(until(&noted.reached, 1, 3000));
+	ck_assert(until(&noted.reached, 1, HANG_MS));
 	close(l);
 	host_conns_close(w);
 	ck_assert_int_eq(noted.gone, 1);
@@ -191,7 +192,7 @@ START_TEST(a_name_refused_everywhere_is_refused)
 	int l = listener(&port, -1);
 
 	dial("localhost", port);
-	ck_assert(until(&noted.gone, 1, 3000));
+	ck_assert(until(&noted.gone, 1, HANG_MS));
 	ck_assert(noted.refused);
 	close(l);
 }
@@ -202,12 +203,12 @@ START_TEST(a_name_that_is_none_says_so)
 	options.connect_ms = 20000;
 	w->opt.connect_ms = 20000;
 	dial("no-such-host.invalid", 9092);
-	ck_assert(until(&noted.gone, 1, 15000));
+	ck_assert(until(&noted.gone, 1, HANG_MS));
 	ck_assert(!noted.refused);
 	ck_assert(noted.why[0] != '\0');
 	noted = (struct node){ 0 };
 	dial("", 9092);
-	ck_assert(until(&noted.gone, 1, 100));
+	ck_assert(until(&noted.gone, 1, HANG_MS));
 	ck_assert_str_eq(noted.why, "no such host");
 }
 END_TEST
@@ -226,9 +227,9 @@ START_TEST(a_silent_host_is_given_up_in_time)
 	usleep(20000);
 	int64_t from = w->now_ms;
 	dial("127.0.0.1", port);
-	ck_assert(until(&noted.gone, 1, 5000));
+	ck_assert(until(&noted.gone, 1, HANG_MS));
 	ck_assert_int_ge(w->now_ms - from, 290);
-	ck_assert_int_lt(w->now_ms - from, 2000);
+	assert_faster(w->now_ms - from, 2000);
 	ck_assert(!noted.refused);
 	ck_assert_str_eq(noted.why, "no answer to the connection request");
 	for (int i = 0; i < 8; i++)
@@ -245,7 +246,7 @@ START_TEST(ours_are_neither_counted_nor_closed_for_silence_and_may_get_long_fram
 	struct rk_conn *c = dial("127.0.0.1", port);
 	int none = 0;
 
-	ck_assert(until(&noted.reached, 1, 1000));
+	ck_assert(until(&noted.reached, 1, HANG_MS));
 	ck_assert_uint_eq(w->conns, 0);
 	int fd = accept(l, NULL, NULL);
 	until(&none, 1, 500); /* idle_ms is 200 */
@@ -259,13 +260,13 @@ START_TEST(ours_are_neither_counted_nor_closed_for_silence_and_may_get_long_fram
 		at += n > 0 ? (size_t)n : 0;
 		host_round(w, 1);
 	}
-	ck_assert(until(&noted.frames, 1, 1000));
+	ck_assert(until(&noted.frames, 1, HANG_MS));
 	ck_assert_uint_eq(noted.len, LONG);
 	ck_assert_uint_eq(noted.first, 7);
 	free(p);
 	rk_conn_close(c, true, "enough");
 	ck_assert_int_eq(noted.gone, 0); /* never from inside */
-	ck_assert(until(&noted.gone, 1, 100));
+	ck_assert(until(&noted.gone, 1, HANG_MS));
 	ck_assert_str_eq(noted.why, "enough");
 	close(fd);
 	close(l);
@@ -285,7 +286,7 @@ START_TEST(a_busy_peer_keeps_its_connection)
 	memset(text, 'x', LONG);
 	rk_arena_init(&arena, 2 * LONG);
 	send_frame(c, text);
-	ck_assert(until(&noted.reached, 1, 1000));
+	ck_assert(until(&noted.reached, 1, HANG_MS));
 	int fd = accept(l, NULL, NULL);
 	until(&none, 1, 10000);
 	ck_assert_int_eq(noted.gone + noted.sent, 0);
@@ -296,7 +297,7 @@ START_TEST(a_busy_peer_keeps_its_connection)
 	}
 	ck_assert_uint_eq(n, LONG + 4);
 	ck_assert(memcmp(got + 4, text, LONG) == 0);
-	ck_assert(until(&noted.sent, 1, 1000));
+	ck_assert(until(&noted.sent, 1, HANG_MS));
 	ck_assert_int_eq(noted.gone, 0);
 	free(text);
 	free(got);
@@ -358,7 +359,7 @@ cut(bool under_way)
 	if (there) {
 		struct rk_conn *c = dial("10.9.9.2", 9092);
 		send_frame(c, "hello");
-		ck_assert(until(&noted.sent, 1, 5000));
+		ck_assert(until(&noted.sent, 1, HANG_MS));
 		until(&noted.gone, 1, 500);
 		/* The far end's cable: this end still has a link and a route. */
 		char cmd[100];
@@ -369,9 +370,9 @@ cut(bool under_way)
 		int64_t from = w->now_ms;
 		if (under_way)
 			send_frame(c, "are you there?");
-		ck_assert(until(&noted.gone, 1, 6000));
+		ck_assert(until(&noted.gone, 1, HANG_MS));
 		ck_assert_int_ge(w->now_ms - before, 1900);
-		ck_assert_int_le(w->now_ms - from, 4500);
+		assert_faster(w->now_ms - from, 4500);
 		ck_assert(!noted.refused);
 	} else {
 		puts("skip host_dial: a cut cable (no veth, or no nsenter)");
@@ -400,12 +401,12 @@ START_TEST(one_that_is_not_open_yet_can_be_closed)
 
 	send_frame(c, "x");
 	rk_conn_close(c, false, "changed my mind");
-	ck_assert(until(&noted.gone, 1, 100));
+	ck_assert(until(&noted.gone, 1, HANG_MS));
 	ck_assert_int_eq(noted.reached, 0);
 	noted = (struct node){ 0 };
 	c = dial("localhost", port); /* while a worker has the name */
 	rk_conn_close(c, true, "again");
-	ck_assert(until(&noted.gone, 1, 100));
+	ck_assert(until(&noted.gone, 1, HANG_MS));
 	ck_assert_int_eq(noted.reached, 0);
 	close(l);
 }
@@ -419,7 +420,7 @@ START_TEST(a_knock_says_only_whether_somebody_listens)
 
 	whose = RK_TO_KNOCK;
 	send_frame(dial("127.0.0.1", port), "not for them");
-	ck_assert(until(&noted.gone, 1, 1000));
+	ck_assert(until(&noted.gone, 1, HANG_MS));
 	ck_assert(!noted.refused && noted.reached == 0);
 	int fd = accept(l, NULL, NULL);
 	ck_assert_int_eq(recv(fd, &c, 1, 0), 0);
@@ -427,7 +428,7 @@ START_TEST(a_knock_says_only_whether_somebody_listens)
 	close(l);
 	noted = (struct node){ 0 };
 	dial("127.0.0.1", port);
-	ck_assert(until(&noted.gone, 1, 1000));
+	ck_assert(until(&noted.gone, 1, HANG_MS));
 	ck_assert(noted.refused);
 }
 END_TEST

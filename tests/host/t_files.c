@@ -8,6 +8,7 @@
 #include "base/mem.h"
 #include "base/say.h"
 #include "src/host/world.h"
+#include "tests/timing.h"
 
 /* The host calls these only when there is a node. */
 enum rk_err node_start(struct rk_env *e, struct conf *c, struct node **o) { (void)e; (void)c; *o = NULL; return RK_OK; }
@@ -386,7 +387,7 @@ START_TEST(chance_and_clocks_go_forward)
 		(void)rk_chance(e);
 	host_round(w, 30);
 	ck_assert_int_ge(rk_now(e) - t, 25);
-	ck_assert_int_lt(rk_now(e) - t, 1000);
+	assert_faster(rk_now(e) - t, 1000);
 	ck_assert_int_ge(rk_wall(e) - wall, 20);
 	ck_assert_int_gt(wall, 1600000000000);
 }

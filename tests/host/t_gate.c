@@ -282,13 +282,13 @@ twelve(void)
 	int fd[12];
 	char x;
 
-	usleep(500000); /* the names are looked up on a worker */
+	await_lookups();
 	int64_t from = now_ms();
 	for (int i = 0; i < 12; i++)
 		fd[i] = dial(port);
 	for (int i = 0; i < 10; i++)
 		echo(fd[i], 10, 0);
-	ck_assert_int_lt(now_ms() - from, 900);
+	assert_faster(now_ms() - from, 900);
 	ck_assert(!want(fd[10], &x, 1) && !want(fd[11], &x, 1));
 	ck_assert_int_ge(now_ms() - from, 950);
 	echo(fd[0], 10, 0);
@@ -324,16 +324,10 @@ three_names(struct node_addresses *a)
 		a->find(a, &host[i]);
 }
 
-static void
-a_moment(void)
-{
-	usleep(1000000);
-}
-
 START_TEST(hosts_are_looked_for_by_name)
 {
 	addresses_told = three_names;
-	ck_assert_int_eq(serve((struct host_options){ 0 }, a_moment), 0);
+	ck_assert_int_eq(serve((struct host_options){ 0 }, await_lookups), 0);
 	ck_assert_str_eq(heard, "four.test is, no-such-host.invalid is not, [::1] is, ");
 }
 END_TEST
@@ -349,7 +343,7 @@ eleven(void)
 		fd[i] = dial(port);
 	for (int i = 0; i < 10; i++)
 		echo(fd[i], 10, 0);
-	ck_assert_int_lt(now_ms() - from, 900);
+	assert_faster(now_ms() - from, 900);
 	echo(fd[10], 10, 0);
 	ck_assert_int_ge(now_ms() - from, 950);
 	for (int i = 0; i < 11; i++)

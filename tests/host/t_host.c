@@ -334,7 +334,7 @@ by_name(void)
 	int a, b, c;
 	char x;
 
-	usleep(300000); /* the name is looked up on a worker */
+	await_lookups();
 	a = dial(port);
 	b = dial(port);
 	c = dial(port);

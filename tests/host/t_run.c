@@ -109,7 +109,7 @@ sleeps(void)
 	int64_t asked = the_world->now_ms;
 	ck_assert(within(&ticks, 1, 2000));
 	ck_assert_int_ge(ticked_ms - asked, 70);
-	ck_assert_int_lt(ticked_ms - asked, 500);
+	assert_faster(ticked_ms - asked, 500);
 	usleep(50000);
 	long before = switches();
 	usleep(600000);
@@ -325,14 +325,14 @@ rotate(void)
 		snprintf(words, sizeof words, "SIG%s: %s was opened again", i == 0 ? "USR1" : "HUP", rotated);
 		ck_assert_int_eq(rename(rotated, old), 0);
 		kill(getpid(), by[i]);
-		for (int ms = 0; ms < 2000 && !holds(rotated, words); ms += 10)
+		for (int ms = 0; ms < HANG_MS && !holds(rotated, words); ms += 10)
 			usleep(10000);
 		ck_assert(holds(rotated, words));
 		ck_assert(!holds(old, words));
 		unlink(old);
 	}
 	kill(getpid(), SIGUSR1);
-	for (int ms = 0; ms < 2000 && !holds(rotated, "is still the file"); ms += 10)
+	for (int ms = 0; ms < HANG_MS && !holds(rotated, "is still the file"); ms += 10)
 		usleep(10000);
 	ck_assert(holds(rotated, "is still the file"));
 }

@@ -90,7 +90,7 @@ shown(void)
 static bool
 shows(const char *name)
 {
-	for (int i = 0; i < 200; i++) {
+	for (int i = 0; i < HANG_MS / 10; i++) {
 		if (strcmp(shown(), name) == 0)
 			return true;
 		usleep(10000);
@@ -136,7 +136,7 @@ changes(void)
 	echo(old, 1000, 1); /* who was there stays */
 	put("/etc/hostname");
 	kill(getpid(), SIGHUP);
-	for (int i = 0; i < 200 && strstr(last_line, "the old keys") == NULL; i++)
+	for (int i = 0; i < HANG_MS / 10 && strstr(last_line, "the old keys") == NULL; i++)
 		usleep(10000);
 	ck_assert_msg(strstr(last_line, "so the old keys and rules stay: ssl.keystore.location=") != NULL, "%s", last_line);
 	ck_assert_str_eq(shown(), "second");

@@ -244,7 +244,7 @@ static void
 tries(void)
 {
 	came = client_try(port, &error);
-	for (int ms = 0; ms < 2000 && came != 1 && last_line[0] == '\0'; ms += 5)
+	for (int ms = 0; ms < HANG_MS && came != 1 && last_line[0] == '\0'; ms += 5)
 		usleep(5000);
 }
 

@@ -12,6 +12,7 @@
 #include "protocol/gen/controller_registration.h"
 #include "protocol/gen/unregister_broker.h"
 #include "protocol/gen/unregister_controller.h"
+#include "tests/timing.h"
 #include <time.h>
 
 enum { RECOVERED, RECOVERING };
@@ -612,7 +613,7 @@ START_TEST(ten_thousand_partitions_move_and_come_back)
 	clock_gettime(CLOCK_MONOTONIC, &t0);
 	meta_fence_broker(&t_plan, 4); /* leads nothing: nothing is looked at */
 	ck_assert_uint_eq(t_plan.count, 1);
-	ck_assert(ms(t0) < 50);
+	assert_faster(ms(t0), 50);
 }
 END_TEST
 

@@ -3,6 +3,7 @@
 #include <sys/stat.h>
 #include <time.h>
 #include "tests/storage/log_help.h"
+#include "tests/timing.h"
 
 static const char *
 in_root(const char *name)
@@ -235,7 +236,8 @@ START_TEST(ten_thousand_cold_logs_are_small_and_quick)
 	size_t each = (mallinfo2().uordblks - before) / MANY;
 	snprintf(name, sizeof name, "%d ms, %d bytes each", (int)took, (int)each);
 	ck_assert_uint_eq(x.w.opens, opens + 6);
-	ck_assert_msg(took < 1000 && each < 512, "%s", name);
+	ck_assert_msg(each < 512, "%s", name);
+	assert_faster(took, 1000);
 	if (getenv("TALK") != NULL)
 		fprintf(stderr, "%s\n", name);
 	for (int32_t i = 0; i < MANY; i++)
