@@ -1,5 +1,5 @@
-"""screen.py ROWS COLUMNS KEYS COMMAND...: what a command shows on a terminal of that size when the keys are typed, one
-every three seconds. Prints the last picture that it drew from the upper left corner on, and ends with its status; 99:
+"""screen.py ROWS COLUMNS KEYS COMMAND...: what a command shows on a terminal of that size when the keys are typed, each
+after two more pictures. Prints the last picture that it drew from the upper left corner on, and ends with its status; 99:
 a picture did not fit."""
 import fcntl, os, pty, re, select, struct, sys, termios, time
 
@@ -12,16 +12,16 @@ if child == 0:
     os.execvp(command[0], command)
 fcntl.ioctl(terminal, termios.TIOCSWINSZ, struct.pack("HHHH", rows, columns, 0, 0))
 os.close(go)
-out, begun, typed = b"", time.monotonic(), 0
-while time.monotonic() - begun < 3 * len(keys) + 20:
+out, begun, typed, drawn = b"", time.monotonic(), 0, 0
+while time.monotonic() - begun < 120:
     try:
         if select.select([terminal], [], [], 0.1)[0]:
             out += os.read(terminal, 65536)
     except OSError:  # it hung up
         break
-    if typed < len(keys) and time.monotonic() - begun > 3 * (typed + 1):
+    if typed < len(keys) and out.count(b"\x1b[H") >= drawn + 2:
         os.write(terminal, keys[typed].encode())
-        typed += 1
+        typed, drawn = typed + 1, out.count(b"\x1b[H")
 else:
     os.kill(child, 9)
 status = os.waitstatus_to_exitcode(os.waitpid(child, 0)[1])

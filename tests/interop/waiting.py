@@ -1,0 +1,13 @@
+"""waiting.py: how a suite waits. It polls for a condition; the time limit only guards against a hang."""
+import os
+import time
+
+TIMING = bool(os.environ.get("ROOKERY_TIMING"))  # bounds on elapsed time are asserted; .ci/explore sets it, the gate does not
+
+
+def until(condition, seconds=120):
+    """Calls condition until it returns a true value or the time is over; returns its last result."""
+    end = time.monotonic() + seconds
+    while not (result := condition()) and time.monotonic() < end:
+        time.sleep(0.02)
+    return result
