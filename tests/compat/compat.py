@@ -14,6 +14,7 @@ from raw import Closed, Conn
 from node import Node, Report, metric
 import data
 import promises
+from waiting import until
 
 PORT, HTTP = 9092, "127.0.0.1:9644"
 EXTRA = f"""rookery.http.listeners={HTTP}
@@ -147,8 +148,9 @@ def node(folder, then, now):
     killed = Life(d, topics, since)
     killed.served = None
     writing = threading.Thread(target=write_on, args=(d,))
+    enough = d.acked + 300
     writing.start()
-    time.sleep(0.5)
+    assert until(lambda: d.acked >= enough), "the released build takes no records"
     n.kill()
     writing.join()
     n.rookery = now
@@ -177,7 +179,7 @@ def write_on(d):
 def back(folder, then, now):
     import cluster
     if not cluster.kafka_there():
-        report.skip("Apache Kafka opens the directory", "no java or maven here")
+        report.no("Apache Kafka cannot be fetched: see tests/interop/kafka/fetch")
         return
     n, sent = Node(then, folder, PORT, EXTRA), []
     assert n.format()[0] == 0
