@@ -19,6 +19,9 @@ PORT, HTTP, PARTITIONS = 19092, 19644, 10000
 MADE = open(os.path.join(os.path.dirname(ROOKERY), "Makefile")).read()
 TUNED = re.search(r"^CFLAGS =.*-O[23]", MADE, re.M) and not re.search(r"^\w+ =.*(-fsanitize|--coverage)", MADE, re.M)
 report = Report("boards")
+if not TUNED:
+    report.no("the bounds on memory and processor time need an optimized build without sanitizers: run ./dev build")
+    sys.exit(1)
 
 
 def scrape(query="", method="GET", over=None):
@@ -105,7 +108,7 @@ def readers():
     before = value("process_resident_memory_bytes")
     deaf = [asks() for _ in range(6)]
     report.check("six that do not read keep nobody out", (after := value("process_resident_memory_bytes")) > 0)
-    report.check("and their text is not kept in memory", after - before < 4 * 15e6 or not TUNED, f"{(after - before) / 1e6:.0f} MB more")
+    report.check("and their text is not kept in memory", after - before < 4 * 15e6, f"{(after - before) / 1e6:.0f} MB more")
     report.check("the one that was broken off can tell", not deaf[0].makefile("rb").read().endswith(b"\r\n0\r\n\r\n"))
     deaf += [asks() for _ in range(6)]
     report.check("the node stops cleanly while they wait", node.stop(300) == 0)
@@ -118,7 +121,7 @@ fill(topic_count, PARTITIONS // topic_count)
 measure("?names=jmx")
 took, in_turns = measure("")
 what = "a scrape takes at most 100 ms of processor time, a turn less than 1 ms in the mean"
-report.check(what, took <= 100 and took < in_turns) if TUNED else report.skip(what, "this build is not optimized")
+report.check(what, took <= 100 and took < in_turns)
 measure("?names=all")
 readers()
 sys.exit(report.failures > 0)

@@ -100,7 +100,8 @@ alone() {
 	rm -rf "$W"
 	ROOKERY_ALONE=yes exec unshare -n -m -p -f --kill-child --mount-proc sh -c 'ip link set lo up; exec "$@"' sh "$@"
 }
-# with_client: python with confluent-kafka, made once; its name in $python
+# with_client: python with confluent-kafka, made once; its name in $python. The version is fixed, so that a new release
+# cannot change what the gate does.
 with_client() {
 	cache=${ROOKERY_TEST_CACHE:-$HOME/.cache/rookery-tests}
 	mkdir -p "$cache"
@@ -108,7 +109,7 @@ with_client() {
 	! python3 -c 'import confluent_kafka' 2> /dev/null || return 0
 	python=$cache/venv/bin/python
 	[ -x "$python" ] || python3 -m venv "$cache/venv" > "$W/venv.log" 2>&1
-	"$python" -c 'import confluent_kafka' 2> /dev/null || "$cache/venv/bin/pip" install -q confluent-kafka > "$W/pip.log" 2>&1
+	"$python" -c 'import confluent_kafka' 2> /dev/null || "$cache/venv/bin/pip" install -q confluent-kafka==2.16.2 > "$W/pip.log" 2>&1
 	"$python" -c 'import confluent_kafka' 2> /dev/null
 }
 # with_python_clients, with_kafkajs, with_franz: strangers' clients in $cache, made once (there must be a network then)

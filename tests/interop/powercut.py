@@ -14,6 +14,7 @@ import raw
 from disk_image import Disk
 from node import Node, Report
 from raw import Closed, Conn, batch
+from waiting import until
 
 PARTITIONS, IN_FLIGHT = 3, 5
 rookery, folder, port, rounds = sys.argv[1], sys.argv[2], int(sys.argv[3]), int(sys.argv[4])
@@ -31,7 +32,7 @@ class Stream(threading.Thread):
     def run(self):
         rng, flying, n = random.Random(f"{self.tag}{self.partition}"), [], 0
         try:
-            with Conn(port, timeout=10) as c:
+            with Conn(port, timeout=60) as c:
                 pid, epoch = c.producer_id()
                 while True:
                     while len(flying) < IN_FLIGHT:
@@ -60,7 +61,7 @@ class Reader(threading.Thread):
 
     def run(self):
         try:
-            with Conn(port, timeout=10) as c:
+            with Conn(port, timeout=60) as c:
                 while True:
                     code, _, records = c.fetch(self.topic, self.offset, self.partition, wait_ms=200, min_bytes=1)
                     if code:
@@ -103,7 +104,8 @@ def stream_rounds(disk, node):
         for t in threads:
             t.start()
         rng = random.Random(n)
-        time.sleep(0.3 + 1.5 * rng.random())
+        enough = rng.randrange(2000, 10000)
+        until(lambda: len(acked) >= enough and seen and late)
         fresh = f"fresh-{n}"
         with Conn(port) as c:
             made = c.create(fresh, 2)

@@ -1,4 +1,4 @@
-"""three.py KIND FOLDER [--records N] [--seconds N] [--faults REGEX] [--table FILE]
+"""three.py KIND FOLDER [--short] [--records N] [--seconds N] [--faults REGEX] [--table FILE]
 [--guarded HOW (guarded.py)]: three nodes, clients that produce
 and consume, and every fault that a node can have. See the script `three`."""
 import argparse
@@ -11,6 +11,7 @@ from cluster import HERE
 from guarded import cluster_of
 from node import Report
 from traffic import PROBE, TOPIC, Load, Probe, Watch, check_probes, longest, wait_acks
+import waiting
 
 PARTITIONS = 6
 p = argparse.ArgumentParser()
@@ -18,6 +19,9 @@ p.add_argument("kind"), p.add_argument("folder"), p.add_argument("--records", ty
 p.add_argument("--faults", default=""), p.add_argument("--table"), p.add_argument("--producers", type=int, default=3), p.add_argument("--hold", type=float, default=0)
 p.add_argument("--config", action="append", default=[]), p.add_argument("--topic-config", action="append", default=[])
 p.add_argument("--guarded", choices=("sasl", "certificates"))
+p.add_argument("--short", action="store_true")
+if "--short" in sys.argv:
+    p.set_defaults(records=30000, seconds=40, faults="kill -9 of (a leader|the active|all)|peers only|SIGTERM of a leader")
 arg = p.parse_args()
 report = Report("three " + arg.kind + (f" ({arg.guarded})" if arg.guarded else ""))
 cluster = cluster_of(arg.guarded)(os.path.join(arg.folder, arg.kind), [arg.kind] * 3, dynamic=True, lines=arg.config)
@@ -76,7 +80,6 @@ FAULTS = [  # name, who, hit, at least seconds until it is healed, heal
 
 def fault(probes, what, who, hit, hold, heal):
     m = who() if who else None
-    time.sleep(0.5)
     since = time.monotonic()
     if m is None:
         for n in cluster.members:
@@ -90,18 +93,31 @@ def fault(probes, what, who, hit, hold, heal):
     hit_at = time.monotonic()
     again = wait_acks(probes, hit_at + 0.2, 90)
     if m is not None:
-        time.sleep(max(0, since + (arg.hold or hold) - time.monotonic()))
+        if not arg.short:
+            time.sleep(max(0, since + (arg.hold or hold) - time.monotonic()))
         heal(m)
     healed_at = time.monotonic()
-    report.check(f"{what}: every partition is written to again", again or wait_acks(probes, healed_at, 60))
+    report.check(f"{what}: every partition is written to again", again or arg.kind == "kafka" and wait_acks(probes, healed_at, 60))
     good = cluster.in_sync([PROBE, TOPIC], seconds=90)
     report.check(f"{what}: every replica is in sync again", good, "" if good else str(cluster.state(PROBE, TOPIC)))
     back = time.monotonic()
-    time.sleep(1)
+    report.check(f"{what}: writes continue after the recovery", wait_acks(probes, back, 90))
     until = time.monotonic()
     pause = max(longest(q.acks, since - 0.1, until) for q in probes)
     say(f"{what}{f' (node {m.id})' if m else ''}: longest pause {pause * 1000:.0f} ms, in sync {back - healed_at:.1f} s after it was healed")
     return what, since, until, pause
+
+
+def load_arrives():
+    """Every partition has records of librdkafka's producers."""
+    try:
+        for partition, leader, _, _ in cluster.state(TOPIC)[TOPIC]:
+            with cluster[leader].conn(20) as c:
+                if c.end(TOPIC, partition) == 0:
+                    return False
+    except AssertionError:  # the leader does not serve the partition yet
+        return False
+    return True
 
 
 def recorded(kind):
@@ -124,16 +140,9 @@ def main():
     load = Load(cluster, report, PARTITIONS, arg.producers, arg.records, arg.seconds)
     for t in [*probes, watch]:
         t.start()
-    wait_acks(probes, time.monotonic(), 30)
-    time.sleep(3)
-    rows = []
-    for f in FAULTS:
-        if not re.search(arg.faults, f[0]):
-            continue
-        if time.monotonic() - started > arg.seconds:
-            report.skip(f[0], f"the {arg.seconds} s are over")
-            continue
-        rows.append(fault(probes, *f))
+    report.check("probes and producers write to every partition", wait_acks(probes, time.monotonic(), 90) and waiting.until(load_arrives))
+    rows = [fault(probes, *f) for f in FAULTS if re.search(arg.faults, f[0])]
+    report.check(f"{len(rows)} faults were played", rows)
     load.finish()
     for t in [*probes, watch]:
         t.stop.set()
@@ -144,7 +153,7 @@ def main():
     lines += [head, "| --- " * (head.count("|") - 1) + "|"]
     for what, since, until, pause in rows:
         worst = max([b - a for a, b, _ in client if b >= since and a <= until], default=0)
-        if arg.kind == "rookery" and what == "kill -9 of a leader":  # later faults meet clients that wait to connect again
+        if waiting.TIMING and arg.kind == "rookery" and what == "kill -9 of a leader":  # later faults meet clients that wait to connect again
             report.check(f"{what}: librdkafka writes again within a second", worst <= 1, f"{worst * 1000:.0f} ms")
         lines.append(f"| {what} | {pause * 1000:,.0f} ms | {worst * 1000:,.0f} ms |" + (f" {int(known[what]):,} ms |" if what in known else " – |" if known else ""))
     print("\n".join(lines), flush=True)

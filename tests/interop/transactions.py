@@ -15,8 +15,9 @@ import sys
 import threading
 import time
 
-from confluent_kafka import OFFSET_BEGINNING, Consumer, KafkaException, Producer, TopicPartition
+from confluent_kafka import OFFSET_BEGINNING, Consumer, KafkaError, KafkaException, Producer, TopicPartition
 from stream import QUICK
+from waiting import until
 
 PARTITIONS, ABORTS = 4, 0.16
 
@@ -95,7 +96,7 @@ if sys.argv[1] == "copier":
     copier(*sys.argv[2:])
     sys.exit(0)
 
-from cluster import HERE, Cluster, kafka, kafka_there, libs  # noqa: E402
+from cluster import HERE, Cluster, kafka, libs  # noqa: E402
 from node import Report  # noqa: E402
 
 arguments = argparse.ArgumentParser()
@@ -111,10 +112,7 @@ cluster.lines = [f"default.replication.factor={arg.nodes}", f"min.insync.replica
                  f"transaction.state.log.replication.factor={arg.nodes}", f"transaction.state.log.min.isr={isr}", "transaction.state.log.num.partitions=4",
                  "transaction.abort.timed.out.transaction.cleanup.interval.ms=1000", "auto.create.topics.enable=false", "group.initial.rebalance.delay.ms=0"]
 started = time.monotonic()
-java = os.path.exists(os.path.join(arg.folder, "classes"))
-KINDS = ["java", "librdkafka"] if java else ["librdkafka"]
-if not java:
-    report.skip("Kafka's own client", "no JDK or Kafka jars here")
+KINDS = ["java", "librdkafka"]
 
 
 def note(what):
@@ -182,19 +180,27 @@ class Watch(threading.Thread):
         self.topic, self.seen, self.wrong, self.count = topic, {}, [], 0
 
     def run(self):
-        self.seen = read(self.topic, "read_committed", lambda seen: False, self)
+        read(self.topic, "read_committed", self)
+
+    def passed(self, number):
+        """Every partition has shown a record that was fed after that one."""
+        return all(self.seen.get(p) and int(self.seen[p][-1][1].split()[0]) > number for p in range(PARTITIONS))
 
 
-def read(topic, isolation, enough, watch=None):
-    """Everything there is: {partition: [(offset, value)]}; ends when enough says so, or when nothing comes for 3 s after that."""
-    c = Consumer({"bootstrap.servers": cluster.bootstrap(), "group.id": "nobody", "isolation.level": isolation, "enable.auto.commit": False, **QUICK})
+def read(topic, isolation, watch=None):
+    """{partition: [(offset, value)]} up to the end of every partition. With a watch, it fills that and never returns."""
+    c = Consumer({"bootstrap.servers": cluster.bootstrap(), "group.id": "nobody", "isolation.level": isolation, "enable.auto.commit": False,
+                  "enable.partition.eof": not watch, **QUICK})
     c.assign([TopicPartition(topic, i, OFFSET_BEGINNING) for i in range(PARTITIONS)])
-    seen = {i: [] for i in range(PARTITIONS)}
+    seen, at_end, deadline = {i: [] for i in range(PARTITIONS)}, set(), time.monotonic() + 120
     if watch:
         watch.seen = seen
-    while not enough(seen):
+    while len(at_end) < PARTITIONS:
+        assert watch or time.monotonic() < deadline, f"only partitions {at_end} of {topic} could be read to their end"
         for m in c.consume(1000, 0.3):
             if m.error():
+                if m.error().code() == KafkaError._PARTITION_EOF:
+                    at_end.add(m.partition())
                 continue
             seen[m.partition()].append((m.offset(), m.value().decode()))
             if watch:
@@ -203,24 +209,8 @@ def read(topic, isolation, enough, watch=None):
     return seen
 
 
-def all_of(topic, isolation):
-    ends = {}
-    c = Consumer({"bootstrap.servers": cluster.bootstrap(), "group.id": "nobody", "isolation.level": isolation, **QUICK})
-    for i in range(PARTITIONS):
-        ends[i] = c.get_watermark_offsets(TopicPartition(topic, i), timeout=20)[1]
-    c.close()
-    quiet = [0, time.monotonic()]
-
-    def enough(seen):
-        n = sum(map(len, seen.values()))
-        if n != quiet[0]:
-            quiet[:] = n, time.monotonic()
-        return time.monotonic() - quiet[1] > 3
-    return read(topic, isolation, enough), ends
-
-
 # ---------------------------------------------------------------- what goes wrong
-copiers, watches, ended = {}, {}, []
+copiers, watches, ended, feed = {}, {}, [], Feed()
 
 
 def some(kind):
@@ -237,13 +227,13 @@ def look_after():
 
 
 def going_on(what, seconds=120):
-    """Every kind's committed records go on: each reader of them sees new ones."""
-    began, before = time.monotonic(), {k: w.count for k, w in watches.items()}
+    """Every kind's committed records go on: each reader of them sees, in every partition, records that were fed from now on."""
+    began, before = time.monotonic(), feed.sent
     waits = {}
     while len(waits) < len(KINDS) and time.monotonic() - began < seconds:
         look_after()
         for k in KINDS:
-            if k not in waits and watches[k].count > before[k] + 50:
+            if k not in waits and watches[k].passed(before):
                 waits[k] = f"{k} after {time.monotonic() - began:.1f} s"
         time.sleep(0.05)
     report.check(f"{what}: copying goes on", len(waits) == len(KINDS), ", ".join(waits.values()))
@@ -258,7 +248,7 @@ def kill_copier(kind):
 def kill_server():
     m = random.choice(cluster.members)
     m.kill()
-    time.sleep(random.uniform(0, 1))
+    time.sleep(random.uniform(0, 1))  # the length of the outage
     m.start(60)
 
 
@@ -281,11 +271,9 @@ def leave(kind):
     i = some(kind)
     i.working()
     i.kill()
-    time.sleep(18)  # its session, and its transaction
-    before = {p: len(watches[kind].seen[p]) for p in range(PARTITIONS)}
-    time.sleep(6)
-    stuck = [p for p in range(PARTITIONS) if len(watches[kind].seen[p]) <= before[p]]
-    report.check(f"a {kind} copier is killed and stays away: its transaction is aborted, the other copies what was its share", not stuck, f"stuck: {stuck}" if stuck else "")
+    fed = feed.sent
+    report.check(f"a {kind} copier is killed and stays away: its transaction is aborted, the other copies what was its share",
+                 until(lambda: watches[kind].passed(fed)))
     i.start()
 
 
@@ -312,13 +300,12 @@ def zombie(kind):
 def copy():
     for topic in ["from"] + ["to-" + k for k in KINDS]:
         assert cluster.create(topic, PARTITIONS, arg.nodes) == 0
-    feed = Feed()
     feed.start()
     for k in KINDS:
         watches[k] = Watch("to-" + k)
         watches[k].start()
         copiers[k] = [Instance(k, f"{k}-{n}") for n in range(2)]
-    going_on("four copiers of two kinds start" if java else "two copiers start")
+    going_on("four copiers of two kinds start")
     faults = [(f"kill -9 of a {k} copier", lambda k=k: kill_copier(k)) for k in KINDS]
     faults += [("kill -9 of a server", kill_server), ("SIGTERM of a server", end_server), ("kill -9 of a server and of copiers", kill_all)]
     faults += [(f"a sleeping {k} copier", lambda k=k: zombie(k)) for k in KINDS] + [(f"a {k} copier that stays away", lambda k=k: leave(k)) for k in KINDS]
@@ -329,7 +316,7 @@ def copy():
             note(what)
             do()
             going_on(what)
-            time.sleep(1.5)
+    until(lambda: all(any(s.startswith("aborted") for i in copiers[k] for s in i.said()) for k in KINDS))  # judge() needs aborted records
     feed.over = True
     feed.join(120)
     arg.records = feed.sent
@@ -338,7 +325,6 @@ def copy():
     while time.monotonic() < end and any(w.count < arg.records for w in watches.values()):
         look_after()
         time.sleep(0.2)
-    time.sleep(1)
     for k in KINDS:
         for i in copiers[k]:
             i.kill()
@@ -350,7 +336,7 @@ def copy():
 
 def judge(kind):
     topic = "to-" + kind
-    final, ends = all_of(topic, "read_committed")
+    final = read(topic, "read_committed")
     values = {i: [v for _, v in final[i]] for i in range(PARTITIONS)}
     bad = sum(v.endswith("aborted") for i in range(PARTITIONS) for v in values[i])
     report.check(f"{kind}: no aborted record is seen by a reader of committed ones", bad == 0, f"{bad} are" if bad else "")
@@ -361,7 +347,7 @@ def judge(kind):
     report.check(f"{kind}: {arg.records} records were copied exactly once, in order", values == wanted, f"{lost} lost, {twice} twice, {order} not in their place" if values != wanted else "")
     live = watches[kind].seen
     report.check(f"{kind}: the reader that was there all the time saw the same", {i: list(live[i]) for i in live} == final, f"{watches[kind].count} records")
-    whole, _ = all_of(topic, "read_uncommitted")
+    whole = read(topic, "read_uncommitted")
     total, aborted = sum(map(len, whole.values())), sum(v.endswith("aborted") for i in whole for _, v in whole[i])
     report.check(f"{kind}: there was something to hide", aborted > 0 and total > arg.records, f"{total} records in all, {aborted} aborted on purpose, {total - arg.records - aborted} cut short by faults")
     said = [line.split()[0] for i in copiers[kind] for line in i.said()]
@@ -473,10 +459,7 @@ try:
     if arg.only != "tools":
         copy()
     if arg.only != "copy":
-        if kafka_there():
-            tools()
-        else:
-            report.skip("Kafka's tools", "Kafka's jars cannot be fetched")
+        tools()
     wrong = [e for m in cluster.members for e in m.errors()]
     report.check("no server said that something is wrong with it", arg.kind == "kafka" or not wrong, str(wrong[:3]) if wrong and arg.kind != "kafka" else "")
 finally:
