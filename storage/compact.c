@@ -136,6 +136,7 @@ rewind_to(struct st_compact *c, uint32_t source)
 	rk_assert(source < c->sources);
 	c->at = source;
 	c->pos = c->window.len = 0;
+	c->next_offset = c->source[source].base;
 }
 
 struct st_compact *
@@ -151,7 +152,7 @@ st_compact_begin(struct st_log *l, const struct st_compact_rules *r, const struc
 	rk_arena_init(&c->arena, BATCH_ROOM);
 	c->source = rk_mem_get(l->hot->count * sizeof *c->source);
 	for (uint32_t i = 0; i + 1 < l->hot->count && l->hot->seg[i].base < d->end; i++)
-		c->source[c->sources++] = (struct st_source){ l->hot->seg[i].base, l->hot->seg[i].bytes };
+		c->source[c->sources++] = (struct st_source){ l->hot->seg[i].base, l->hot->seg[i].bytes, upper(l, i) };
 	if (!st_keys_init(&c->keys, (uint64_t)(d->end - d->first), r->table_bytes, r->table_full, seed) || !learn_producers(c)
 	    || !learn_aborted(c)) {
 		st_compact_free(c);
@@ -422,6 +423,8 @@ worked(void *arg, enum rk_err err)
 	}
 	if (err == RK_OK)
 		err = c->err;
+	if (err == RK_CORRUPT_MESSAGE && c->fault != ST_SOUND)
+		st_damage_suspect(c->log, c->source[c->at].base, c->pos, c->next_offset, c->fault);
 	if (err == RK_OK && ((c->phase == ST_NOTING && c->full) || c->pos >= c->from_size))
 		turn(c);
 	answer(c, err);

@@ -64,12 +64,34 @@ fill(struct st_compact *c, uint32_t need)
 	return RK_OK;
 }
 
+/* The base offset decides which records stay, so it must be right. A damaged epoch is copied, and stays detectable. */
+static enum rk_err
+check_offset(struct st_compact *c, const uint8_t *batch, uint32_t len)
+{
+	struct st_order order = { .next = c->next_offset, .end = c->source[c->at].end, .epoch = kp_batch_epoch(batch) };
+	uint8_t copy[KP_BATCH_HEAD];
+	const uint8_t *after = NULL;
+	uint32_t next = c->pos + len;
+
+	if (st_order_continues(&order, batch))
+		return RK_OK;
+	if (next + KP_BATCH_HEAD <= c->window_pos + c->window.len)
+		after = batch + len;
+	else if (c->from_size - next >= KP_BATCH_HEAD)
+		after = copy;
+	if (after == copy && rk_job_read(c->from, next, copy, sizeof copy) != RK_OK)
+		return RK_KAFKA_STORAGE_ERROR;
+	c->fault = st_order_check(&order, batch, after);
+	return c->fault == ST_SOUND ? RK_OK : RK_CORRUPT_MESSAGE;
+}
+
 /* The whole batch at pos. RK_NOT_FOUND: the segment's end. */
 static enum rk_err
 next(struct st_compact *c, const uint8_t **batch, uint32_t *len)
 {
 	if (c->pos >= c->from_size)
 		return RK_NOT_FOUND;
+	c->fault = ST_BAD_HEADER;
 	enum rk_err err = fill(c, KP_BATCH_HEAD);
 	if (err != RK_OK)
 		return err;
@@ -82,7 +104,8 @@ next(struct st_compact *c, const uint8_t **batch, uint32_t *len)
 	rk_assert(c->pos + bytes <= c->from_size);
 	*batch = c->window.at + (c->pos - c->window_pos);
 	*len = (uint32_t)bytes;
-	return kp_batch_check(*batch, *len);
+	c->fault = kp_batch_check(*batch, *len) == RK_OK ? ST_SOUND : ST_BAD_CRC;
+	return c->fault == ST_SOUND ? check_offset(c, *batch, *len) : RK_CORRUPT_MESSAGE;
 }
 
 /* Its records, inflated where they must be: into the arena, until the next batch's. it stands before the first. */
@@ -114,6 +137,7 @@ static bool
 spend(struct st_compact *c, uint32_t len)
 {
 	rk_assert(len > 0 && c->pos + (uint64_t)len <= c->from_size);
+	c->next_offset = kp_batch_last(c->window.at + (c->pos - c->window_pos)) + 1;
 	c->pos += len;
 	c->budget -= rk_min(c->budget, len);
 	return c->budget > 0;

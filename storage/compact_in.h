@@ -51,6 +51,7 @@ struct st_last { /* a producer, and where its last batch ends; -1: it has none, 
 struct st_source { /* one segment of the round */
 	int64_t base;
 	uint32_t bytes;
+	int64_t end; /* the base offset of the next segment */
 };
 
 struct st_buffer {
@@ -82,6 +83,7 @@ struct st_compact {
 	struct st_txns txns;
 	struct rk_file *from;        /* pinned */
 	uint32_t from_size, pos;     /* of source[at] */
+	int64_t next_offset;         /* after the batch before pos */
 	struct st_buffer window;     /* bytes of it from window_pos on */
 	uint32_t window_pos;
 	struct rk_arena arena;       /* of one batch */
@@ -89,6 +91,7 @@ struct st_compact {
 	bool full;
 	uint64_t budget;             /* of this slice */
 	enum rk_err err;             /* of this slice */
+	enum st_fault fault;         /* of the batch at pos */
 	/* The new segment. */
 	uint32_t group, group_end;   /* sources from group on, up to group_end, become one */
 	struct rk_file *to;          /* pinned */

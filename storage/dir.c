@@ -6,6 +6,7 @@
  * that an unchanged checkpoint is not written again and a truncation knows whether it must lower
  * its recovery point first. */
 #include "storage/log_in.h"
+#include "storage/aside.h"
 #include "storage/text.h"
 #include "base/mem.h"
 
@@ -685,11 +686,16 @@ remove_folder(struct st_dir *d, const char *path)
 	struct names all = {NULL, 0};
 	char file[PATH_MAX];
 	enum rk_err err = rk_dir_list(d->env, path, collect, &all);
+	bool keeps = false;
 
 	for (size_t i = 0; err == RK_OK && i < all.len; i += strlen(all.at + i) + 1)
-		if (snprintf(file, sizeof file, "%s/%s", path, all.at + i) < PATH_MAX)
+		if (st_aside_is_name(all.at + i))
+			keeps = true;
+		else if (snprintf(file, sizeof file, "%s/%s", path, all.at + i) < PATH_MAX)
 			err = st_dir_unlink(d, file);
 	rk_mem_put(all.at);
+	if (err == RK_OK && keeps)
+		return st_aside_keep_folder(d, path);
 	return err == RK_OK ? st_dir_unlink(d, path) : err;
 }
 

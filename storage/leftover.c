@@ -9,12 +9,14 @@
  * topic ID goes last, so a new topic of the same name never adopts old records. */
 #include "storage/log_in.h"
 #include "base/mem.h"
+#include "storage/aside.h"
 
 #define ID_FILE "partition.metadata"
 
 struct files {
 	char **name;
 	uint32_t count, cap;
+	bool keeps; /* there are .cut files, which stay (aside.h) */
 };
 
 static void
@@ -22,7 +24,8 @@ collect(void *arg, const char *name, bool is_dir)
 {
 	struct files *all = arg;
 
-	if (is_dir || strcmp(name, ID_FILE) == 0)
+	all->keeps |= st_aside_is_name(name);
+	if (is_dir || strcmp(name, ID_FILE) == 0 || st_aside_is_name(name))
 		return;
 	*(char **)rk_mem_room((void **)&all->name, all->count, &all->cap, sizeof *all->name) = rk_mem_str(name, strlen(name));
 	all->count++;
@@ -49,6 +52,20 @@ remove_file(struct st_dir *d, const char *folder, const char *name)
 }
 
 static enum rk_err
+rename_stray(struct st_dir *d, const char *from)
+{
+	char to[PATH_MAX];
+	uint64_t high = rk_chance(d->env), low = rk_chance(d->env);
+
+	if (snprintf(to, sizeof to, "%s.%016" PRIx64 "%016" PRIx64 "-stray", from, high, low) >= PATH_MAX)
+		return RK_KAFKA_STORAGE_ERROR;
+	enum rk_err err = rk_path_rename(d->env, from, to);
+	if (err == RK_OK)
+		rk_say(RK_WARN, "%s belongs to no partition of this node; it is kept as %s and may be removed", from, to);
+	return err;
+}
+
+static enum rk_err
 remove_in_place(struct st_dir *d, const char *folder)
 {
 	struct files all = {0};
@@ -64,23 +81,11 @@ remove_in_place(struct st_dir *d, const char *folder)
 	rk_mem_put(all.name);
 	if (err == RK_OK)
 		err = rk_dir_sync(d->env, folder);
+	if (err == RK_OK && all.keeps)
+		return rename_stray(d, folder);
 	if (err == RK_OK)
 		err = remove_file(d, folder, ID_FILE);
 	return err == RK_OK ? st_dir_unlink(d, folder) : err;
-}
-
-static enum rk_err
-rename_stray(struct st_dir *d, const char *from)
-{
-	char to[PATH_MAX];
-	uint64_t high = rk_chance(d->env), low = rk_chance(d->env);
-
-	if (snprintf(to, sizeof to, "%s.%016" PRIx64 "%016" PRIx64 "-stray", from, high, low) >= PATH_MAX)
-		return RK_KAFKA_STORAGE_ERROR;
-	enum rk_err err = rk_path_rename(d->env, from, to);
-	if (err == RK_OK)
-		rk_say(RK_WARN, "%s belongs to no partition of this node; it is kept as %s and may be removed", from, to);
-	return err;
 }
 
 enum rk_err

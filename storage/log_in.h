@@ -16,6 +16,7 @@
  * them too, for the marker says that they are right. */
 #ifndef ST_LOG_IN_H
 #define ST_LOG_IN_H
+#include "storage/damage.h"
 #include "storage/dir.h"
 #include "storage/epochs.h"
 #include "storage/journal.h"
@@ -72,6 +73,8 @@ struct st_dir {
 	struct st_journal *journal;      /* NULL: not begun */
 	struct st_redo *redo;            /* the last process's, while logs are recovered */
 	uint32_t journal_half;           /* bytes; 0: there is to be none */
+	struct st_suspicion suspicion;   /* damage.h */
+	struct rk_say_limit damage_lines;
 	int64_t journal_ms;              /* it is not begun before */
 };
 
@@ -138,6 +141,12 @@ struct st_hot {
 	} fill;
 };
 
+/* The part of a scrub (scrub.h) that its log knows. */
+struct st_scrubbed {
+	struct st_log *log;              /* NULL: the scrub is cancelled */
+	int64_t segment;
+};
+
 struct st_log {
 	uint32_t magic;
 	bool broken, again;              /* again: another round of sync follows the one under way */
@@ -163,6 +172,10 @@ struct st_log {
 	struct rk_list keeps;            /* in the directory's, or a round's, of starts to be kept */
 	int64_t keeps_start;             /* what the round carries */
 	struct st_compact *compact;      /* a round of compaction; NULL: none */
+	struct st_scrubbed *scrubbed;    /* NULL: no scrub is running */
+	struct st_damage *damage;        /* known damaged ranges, ascending */
+	uint32_t damage_count;
+	bool sets_aside;                 /* during a cut: dropped segments become .cut files (aside.h) */
 	struct st_hot *hot;              /* NULL: cold */
 };
 

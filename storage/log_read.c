@@ -93,11 +93,15 @@ slice(struct st_log *l, int64_t offset, int64_t limit, struct st_place *p, uint3
 	limit = rk_min(limit, st_log_broken(l) ? l->stable : l->end);
 	if (offset >= limit)
 		return RK_OK;
+	if (l->damage_count > 0 && st_damage_covers(l, offset))
+		return RK_KAFKA_STORAGE_ERROR;
 	enum rk_err err = st_log_warm(l);
 	if (err == RK_OK)
 		err = st_log_place(l, offset, p);
 	if (err == RK_OK)
 		err = end_in(l, p, limit, &end);
+	if (err == RK_OK && l->damage_count > 0)
+		end = st_damage_limit(l, l->hot->seg[p->seg].base, p->pos, end);
 	if (err == RK_OK && p->len > 0 && end > p->pos)
 		*len = end - p->pos;
 	if (err == RK_OK && *len > 0)
@@ -157,17 +161,26 @@ st_log_bytes_between(struct st_log *l, int64_t offset, int64_t limit)
 	return sum;
 }
 
-/* How many of the len bytes at p are whole batches. */
+/* How many of the len bytes, which were read from the place of offset, are whole batches in order. */
 static uint32_t
-whole(const uint8_t *p, uint32_t len)
+whole(struct st_log *l, const struct st_place *from, int64_t offset, const uint8_t *p, uint32_t len)
 {
+	struct st_segment *s = &l->hot->seg[from->seg];
+	struct st_order order = st_segment_order(l, s, rk_max(s->base, rk_min(offset, kp_batch_base(p))));
 	uint32_t n = 0;
 
 	while (len - n >= KP_BATCH_HEAD) {
-		int64_t one = kp_batch_bytes(p + n);
-		if (one < KP_BATCH_HEAD || one > len - n)
+		enum st_fault fault;
+		if (st_segment_check(s, &order, from->pos + n, p + n, len - n, &fault) != RK_OK)
 			break;
-		n += (uint32_t)one;
+		if (fault != ST_SOUND) {
+			st_damage_suspect(l, s->base, from->pos + n, order.next, fault);
+			break;
+		}
+		if (kp_batch_bytes(p + n) > len - n)
+			break;
+		st_order_advance(&order, p + n);
+		n += (uint32_t)kp_batch_bytes(p + n);
 	}
 	rk_assert(n <= len);
 	return n;
@@ -193,7 +206,7 @@ st_log_load(struct st_log *l, int64_t offset, int64_t limit, uint32_t max_bytes,
 	err = rk_file_read(l->hot->seg[p.seg].log, p.pos, to, len);
 	if (err != RK_OK)
 		return RK_KAFKA_STORAGE_ERROR;
-	*batches = (struct rk_str){(char *)to, (int32_t)whole(to, len)};
+	*batches = (struct rk_str){(char *)to, len < KP_BATCH_HEAD ? 0 : (int32_t)whole(l, &p, offset, to, len)};
 	return batches->len > 0 ? RK_OK : RK_CORRUPT_MESSAGE;
 }
 

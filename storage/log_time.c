@@ -147,7 +147,15 @@ in_segment(struct st_log *l, struct st_segment *s, int64_t ms, int64_t from, str
 	if (err != RK_OK)
 		return err;
 	st_scan_begin(&scan, s, pos, 0, false);
-	while ((err = st_scan_next(&scan)) == RK_OK) {
+	scan.order = st_segment_order(l, s, s->base);
+	while ((err = st_scan_next(&scan)) == RK_OK || err == RK_CORRUPT_MESSAGE) {
+		if (err != RK_OK) {
+			st_damage_suspect(l, s->base, scan.at, scan.order.next, scan.fault);
+			/* The timestamp of a batch with a damaged offset or epoch is still right. */
+			if (scan.len > 0 && kp_batch_max_ms(scan.window + (scan.at - scan.from)) < ms && st_scan_skip(&scan))
+				continue;
+			break;
+		}
 		if (kp_batch_max_ms(scan.batch) < ms || kp_batch_last(scan.batch) < next)
 			continue;
 		err = in_batch(l, s, scan.at, scan.len, ms, from, k, to);

@@ -58,6 +58,37 @@ get(struct st_walk *w, void *to, uint32_t len)
 	return err == RK_OK || err == RK_NOT_AT_HAND ? err : RK_KAFKA_STORAGE_ERROR;
 }
 
+/* Checks the batch where the walk stands against the previous one, which has w->len bytes. */
+static enum rk_err
+check(struct st_walk *w, const uint8_t *head)
+{
+	struct st_log *l = w->log;
+	struct st_segment *s = &l->hot->seg[w->seg];
+	struct st_order order = st_segment_order(l, s, rk_max(s->base, w->next < 0 ? kp_batch_base(head) : w->next));
+	struct rk_lack lack = { 0 };
+	enum st_fault fault;
+
+	if (l->damage_count > 0 && st_damage_limit(l, s->base, w->pos, w->pos + 1) == w->pos)
+		return RK_KAFKA_STORAGE_ERROR;
+	order.epoch = w->next < 0 ? -1 : w->epoch;
+	st_log_env(l)->haste = w->patient ? NULL : &lack;
+	enum rk_err err = st_segment_check(s, &order, w->pos, head, w->from + w->have - w->pos, &fault);
+	if (err == RK_OK && fault == ST_SOUND && w->pos > 0 && kp_batch_base(head) > order.next)
+		err = st_segment_check_hole(l, s, w->pos - w->len, w->pos);
+	st_log_env(l)->haste = NULL;
+	if (err == RK_NOT_AT_HAND) {
+		bring(l, lack);
+		return err;
+	}
+	if (fault != ST_SOUND || err == RK_CORRUPT_MESSAGE)
+		st_damage_suspect(l, s->base, w->pos, order.next, fault != ST_SOUND ? fault : ST_BAD_CRC);
+	if (err != RK_OK || fault != ST_SOUND)
+		return RK_KAFKA_STORAGE_ERROR;
+	w->next = kp_batch_last(head) + 1;
+	w->epoch = kp_batch_epoch(head);
+	return RK_OK;
+}
+
 /* The batch that begins where the walk stands, or in the next segment that has one. */
 static enum rk_err
 look(struct st_walk *w)
@@ -82,9 +113,9 @@ look(struct st_walk *w)
 		w->have = len;
 	}
 	const uint8_t *head = w->window + (w->pos - w->from);
-	if (kp_batch_bytes(head) < KP_BATCH_HEAD || kp_batch_bytes(head) > left || kp_batch_last_delta(head) < 0
-	    || kp_batch_base(head) < 0 || kp_batch_base(head) >= w->log->end)
-		return RK_KAFKA_STORAGE_ERROR;
+	enum rk_err checked = check(w, head);
+	if (checked != RK_OK || kp_batch_base(head) >= w->log->end)
+		return checked != RK_OK ? checked : RK_KAFKA_STORAGE_ERROR;
 	w->head = head;
 	w->len = (uint32_t)kp_batch_bytes(head);
 	w->steps++;
@@ -106,6 +137,7 @@ leap(struct st_walk *w, int64_t offset)
 	w->pos = p.pos;
 	w->len = p.len;
 	w->steps = 0;
+	w->next = -1;
 	enum rk_err err = look(w);
 	return err == RK_OK && kp_batch_last(w->head) < offset ? RK_KAFKA_STORAGE_ERROR : err;
 }

@@ -13,6 +13,7 @@
  * compaction that was not put in place yet: that is done first (unless a .cleaned file shows that
  * it was not finished). */
 #include "storage/log_in.h"
+#include "storage/aside.h"
 #include "storage/pledge.h"
 #include "base/mem.h"
 #include "protocol/batch.h"
@@ -469,41 +470,14 @@ unwritten(struct st_segment *s, uint32_t pos)
 	return false;
 }
 
-/* Copies what is behind pos to <base>.log.<pos>.cut, durably but for its name. */
-static enum rk_err
-keep_tail(struct st_log *l, struct st_segment *s, uint32_t pos)
-{
-	char path[PATH_MAX], tail[32];
-	struct rk_file *to;
-
-	snprintf(tail, sizeof tail, ".log.%" PRIu32 ".cut", pos);
-	if (!st_segment_path(l, s->base, tail, path))
-		return RK_KAFKA_STORAGE_ERROR;
-	enum rk_err err = rk_file_open(st_log_env(l), path, RK_OPEN_CREATE, &to);
-	if (err != RK_OK)
-		return err;
-	uint8_t *block = rk_mem_get(BLOCK);
-	err = rk_file_truncate(to, 0);
-	for (uint32_t at = pos, n; err == RK_OK && at < s->bytes; at += n) {
-		n = (uint32_t)rk_min(BLOCK, s->bytes - at);
-		err = rk_file_read(s->log, at, block, n);
-		if (err == RK_OK)
-			err = rk_file_write(to, at - pos, block, n);
-	}
-	if (err == RK_OK)
-		err = rk_file_sync_wait(to);
-	rk_mem_put(block);
-	rk_file_drop(to);
-	return err;
-}
-
 /* Sets aside what was not torn but damaged: the segment's tail, and the segments behind it. */
 static enum rk_err
 keep(struct check *c, uint32_t at, uint32_t pos)
 {
 	struct st_log *l = c->log;
-	char from[PATH_MAX], to[PATH_MAX];
-	enum rk_err err = pos < l->hot->seg[at].bytes ? keep_tail(l, &l->hot->seg[at], pos) : RK_OK;
+	struct st_segment *damaged = &l->hot->seg[at];
+	char from[PATH_MAX];
+	enum rk_err err = pos < damaged->bytes ? st_aside_copy(l, damaged, pos, damaged->bytes, from) : RK_OK;
 
 	rk_assert(at < l->hot->count && pos <= l->hot->seg[at].bytes);
 	for (uint32_t i = at + 1; err == RK_OK && i < l->hot->count; i++) {
@@ -511,10 +485,7 @@ keep(struct check *c, uint32_t at, uint32_t pos)
 		if (s->log != NULL) /* by its name, which changes */
 			rk_file_drop(s->log);
 		s->log = NULL;
-		err = st_segment_path(l, s->base, ".log", from)
-			      && st_segment_path(l, s->base, ".log.cut", to)
-			  ? rk_path_rename(st_log_env(l), from, to)
-			  : RK_KAFKA_STORAGE_ERROR;
+		err = st_aside_segment(l, s);
 	}
 	if (err == RK_OK)
 		err = rk_dir_sync(st_log_env(l), st_log_path(l, from));
@@ -592,9 +563,12 @@ check_batches(struct check *c, uint32_t at, uint32_t pos, int64_t next)
 
 	rk_assert(at < l->hot->count && next >= s->base);
 	st_scan_begin(&scan, s, pos, next, true);
+	scan.order.end = at + 1 < l->hot->count ? s[1].base : c->recovery_point;
 	while ((err = st_scan_next(&scan)) == RK_OK) {
 		st_segment_note(l, s, scan.batch, scan.at, scan.len);
-		if (kp_batch_epoch(scan.batch) > st_epochs_last(&l->hot->epochs))
+		if (scan.fault == ST_BAD_EPOCH) /* its records are intact, so the log is not cut */
+			st_damage_suspect(l, s->base, scan.at, kp_batch_base(scan.batch), scan.fault);
+		else if (kp_batch_epoch(scan.batch) > st_epochs_last(&l->hot->epochs))
 			st_log_note_epoch(l, kp_batch_epoch(scan.batch), kp_batch_base(scan.batch));
 		c->producers |= kp_batch_producer(scan.batch) >= 0;
 		c->done += scan.len;
@@ -676,8 +650,9 @@ epochs_of_batches(struct st_log *l)
 		if (err != RK_OK)
 			return err;
 		st_scan_begin(&scan, s, 0, s->base, false);
-		while ((err = st_scan_next(&scan)) == RK_OK)
-			st_log_note_epoch(l, kp_batch_epoch(scan.batch), kp_batch_base(scan.batch));
+		while ((err = st_scan_next(&scan)) == RK_OK || (err == RK_CORRUPT_MESSAGE && st_scan_skip(&scan)))
+			if (scan.fault == ST_SOUND)
+				st_log_note_epoch(l, kp_batch_epoch(scan.batch), kp_batch_base(scan.batch));
 		st_scan_end(&scan);
 		if (err == RK_KAFKA_STORAGE_ERROR || err == RK_NO_DESCRIPTOR)
 			return err;

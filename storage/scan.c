@@ -18,7 +18,7 @@ enum {
 static uint32_t
 width(const struct st_scan *s)
 {
-	return s->check ? WINDOW : HEADERS;
+	return s->width;
 }
 
 void
@@ -30,8 +30,31 @@ st_scan_begin(struct st_scan *s, struct st_segment *g, uint32_t pos, int64_t nex
 	    .pos = pos,
 	    .check = check,
 	    .next = rk_max(next, g->base),
-	    .base = g->base};
+	    .base = g->base,
+	    .width = check ? WINDOW : HEADERS};
+	s->order = (struct st_order){.next = s->next, .end = INT64_MAX, .epoch = -1, .cautious = check};
 	s->window = rk_mem_grow(NULL, width(s));
+}
+
+void
+st_scan_begin_job(struct st_scan *s, struct rk_file *file, const struct st_segment *g, uint32_t pos, uint32_t bytes)
+{
+	rk_assert(pos <= g->bytes && bytes >= HEADERS);
+	*s = (struct st_scan){.file = file, .size = g->bytes, .pos = pos, .check = true, .next = g->base,
+	    .base = g->base, .width = bytes, .in_job = true};
+	s->order = (struct st_order){.next = s->next, .end = INT64_MAX, .epoch = -1};
+	s->window = rk_mem_grow(NULL, width(s));
+}
+
+static enum rk_err
+read_bytes(struct st_scan *s, uint32_t pos, void *to, uint32_t len)
+{
+	const struct rk_world *world = s->file->env->world;
+
+	s->bytes_read += len;
+	if (!s->in_job)
+		return rk_file_read(s->file, pos, to, len);
+	return (world->job_read_device != NULL ? world->job_read_device : world->job_read)(s->file, pos, to, len);
 }
 
 void
@@ -50,7 +73,7 @@ fill(struct st_scan *s, uint32_t pos, uint32_t need)
 		return RK_OK;
 	uint32_t n = (uint32_t)rk_min(width(s), s->size - pos);
 	s->have = 0;
-	enum rk_err err = rk_file_read(s->file, pos, s->window, n);
+	enum rk_err err = read_bytes(s, pos, s->window, n);
 	if (err != RK_OK)
 		return err == RK_NOT_FOUND ? RK_TRUNCATED : err;
 	s->from = pos;
@@ -107,12 +130,45 @@ check_shape(const struct st_scan *s, const uint8_t *h)
 		left = (int64_t)s->size - s->pos - KP_BATCH_LOG_OVERHEAD;
 
 	rk_assert(s->pos <= s->size && s->size - s->pos >= KP_BATCH_HEAD);
-	if (len < LEAST || kp_batch_magic(h) != 2 || base < s->next || kp_batch_last_delta(h) < 0
+	if (len < LEAST || kp_batch_magic(h) != 2 || base < s->order.next || kp_batch_last_delta(h) < 0
 	    || kp_batch_count(h) < 0)
 		return RK_CORRUPT_MESSAGE;
 	if (base > INT64_MAX - INT32_MAX || kp_batch_last(h) - s->base > INT32_MAX)
 		return RK_CORRUPT_MESSAGE;
 	return len > left ? RK_TRUNCATED : RK_OK;
+}
+
+/* The batch at pos has a plausible header h, in the window. */
+static enum rk_err
+check_order(struct st_scan *s, const uint8_t *h)
+{
+	uint8_t copy[KP_BATCH_HEAD];
+	const uint8_t *after = NULL;
+	uint32_t next = s->pos + s->len;
+
+	s->fault = ST_SOUND;
+	if (st_order_continues(&s->order, h))
+		return RK_OK;
+	if (next + KP_BATCH_HEAD <= s->from + s->have) {
+		after = h + s->len;
+	} else if (s->size - next >= KP_BATCH_HEAD) {
+		enum rk_err err = read_bytes(s, next, copy, sizeof copy);
+		if (err != RK_OK && err != RK_NOT_FOUND)
+			return err;
+		after = err == RK_OK ? copy : NULL;
+	}
+	s->fault = st_order_check(&s->order, h, after);
+	return s->fault == ST_SOUND || (s->fault == ST_BAD_EPOCH && s->order.epochs == NULL) ? RK_OK : RK_CORRUPT_MESSAGE;
+}
+
+bool
+st_scan_skip(struct st_scan *s)
+{
+	if (s->len == 0 || (s->fault != ST_BAD_OFFSET && s->fault != ST_BAD_EPOCH))
+		return false;
+	s->pos = s->at + s->len;
+	rk_assert(s->pos <= s->size);
+	return true;
 }
 
 /* Whether the file begins with a message of before Kafka 0.11, whole: i64 offset, i32 length, u32
@@ -140,6 +196,8 @@ st_scan_next(struct st_scan *s)
 {
 	rk_assert(s->window != NULL && s->pos <= s->size);
 	s->at = s->pos;
+	s->len = 0;
+	s->fault = ST_BAD_HEADER;
 	if (s->pos == s->size)
 		return RK_NOT_FOUND;
 	if (s->size - s->pos < KP_BATCH_HEAD)
@@ -151,17 +209,26 @@ st_scan_next(struct st_scan *s)
 	err = check_shape(s, h);
 	if (err == RK_CORRUPT_MESSAGE && old_message(s))
 		return RK_UNSUPPORTED_FOR_MESSAGE_FORMAT;
+	if (st_order_is_header(h, s->size - s->pos) && kp_batch_count(h) >= 0) {
+		s->len = (uint32_t)kp_batch_bytes(h);
+		s->fault = ST_BAD_OFFSET; /* the only part of the shape that is left */
+	}
+	if (err == RK_OK)
+		err = check_order(s, h);
 	if (err != RK_OK)
 		return err;
-	uint32_t len = (uint32_t)kp_batch_bytes(h);
+	uint32_t len = s->len;
 	bool whole = (kp_batch_attr(h) & KP_ATTR_CONTROL) != 0 && len <= HEADERS;
 	err = s->check ? check_crc(s, len) : whole ? fill(s, s->pos, len) : RK_OK;
-	if (err != RK_OK)
+	if (err != RK_OK) {
+		s->fault = ST_BAD_CRC;
 		return err;
+	}
 	s->batch = s->window + (s->pos - s->from);
-	s->len = len;
 	s->got = (uint32_t)rk_min(len, s->have - (s->pos - s->from));
-	s->next = kp_batch_last(s->batch) + 1;
+	s->next = s->order.next = kp_batch_last(s->batch) + 1;
+	if (s->fault == ST_SOUND)
+		s->order.epoch = kp_batch_epoch(s->batch);
 	s->pos += len;
 	rk_assert(s->got >= KP_BATCH_HEAD && s->pos <= s->size);
 	return RK_OK;

@@ -3,7 +3,7 @@
 #include "base/mem.h"
 #include "protocol/batch.h"
 
-enum { LOOK = 4096, TXN_EACH = 34, TXN_MAX = 64 << 20 };
+enum { TXN_EACH = 34, TXN_MAX = 64 << 20 };
 
 void
 st_segment_init(struct st_segment *s, int64_t base)
@@ -186,8 +186,10 @@ make_indexes(struct st_log *l, struct st_segment *s)
 	s->since_entry = 0;
 	rk_assert(st_index_count(&s->offsets) == 0 && st_index_count(&s->times) == 0);
 	st_scan_begin(&scan, s, 0, s->base, false);
-	while ((err = st_scan_next(&scan)) == RK_OK)
-		st_segment_note(l, s, scan.batch, scan.at, scan.len);
+	scan.order.end = s == st_log_active(l) ? INT64_MAX : s[1].base;
+	while ((err = st_scan_next(&scan)) == RK_OK || (err == RK_CORRUPT_MESSAGE && st_scan_skip(&scan)))
+		if (err == RK_OK)
+			st_segment_note(l, s, scan.batch, scan.at, scan.len);
 	if (err != RK_NOT_FOUND)
 		rk_say(RK_ERROR,
 		    "%s/%s-%" PRId32 ": segment %020" PRId64 " holds no batch at position %" PRIu32
@@ -285,69 +287,42 @@ near(struct st_log *l, struct st_segment *s, int64_t offset, uint32_t *pos, int6
 	return err == RK_NOT_FOUND ? RK_OK : err;
 }
 
-/* What was looked for: the first batch whose last offset is not below, or the segment's end with len 0. */
-struct spot {
-	uint32_t pos, len;
-	int64_t below; /* where the batches before it end, when it was looked for from one of them on */
-};
-
 static enum rk_err
-walk(struct st_log *l, struct st_segment *s, int64_t from_offset, int64_t offset, struct spot *to)
+walk(struct st_log *l, struct st_segment *s, int64_t from_offset, int64_t offset, struct st_spot *to)
 {
-	uint8_t look[LOOK];
-	uint32_t p, from = 0, have = 0;
+	uint32_t pos;
 	int64_t last;
-	enum rk_err err = near(l, s, from_offset, &p, &last);
+	enum rk_err err = near(l, s, from_offset, &pos, &last);
 
-	*to = (struct spot){.pos = s->bytes, .below = s->base};
+	*to = (struct st_spot){.fault = ST_SOUND};
 	if (err == RK_OK)
 		err = st_segment_open(l, s, false);
-	if (err == RK_OK && last >= 0 && (int64_t)p + KP_BATCH_HEAD > s->bytes)
-		return RK_CORRUPT_MESSAGE;
-	while (err == RK_OK && p < s->bytes && s->bytes - p >= KP_BATCH_HEAD) {
-		if (p < from || p + KP_BATCH_HEAD > from + have) {
-			have = (uint32_t)rk_min(LOOK, s->bytes - p);
-			from = p;
-			err = rk_file_read(s->log, from, look, have);
-			if (err != RK_OK)
-				break;
-		}
-		const uint8_t *h = look + (p - from);
-		int64_t bytes = kp_batch_bytes(h);
-		if (bytes < KP_BATCH_HEAD || bytes > s->bytes - p
-		    || (last >= 0 && kp_batch_last(h) != last))
-			return RK_CORRUPT_MESSAGE;
-		last = -1;
-		if (kp_batch_last(h) >= offset) {
-			rk_assert(p + bytes <= s->bytes);
-			to->pos = p;
-			to->len = (uint32_t)bytes;
-			return RK_OK;
-		}
-		to->below = rk_max(to->below, kp_batch_last(h) + 1);
-		p += (uint32_t)bytes;
-	}
-	return err;
+	return err == RK_OK ? st_segment_lookup(l, s, pos, last, offset, to) : err;
 }
 
 static enum rk_err
-find(struct st_log *l, struct st_segment *s, int64_t from_offset, int64_t offset, struct spot *to)
+find(struct st_log *l, struct st_segment *s, int64_t from_offset, int64_t offset, struct st_spot *to)
 {
 	enum rk_err err = walk(l, s, from_offset, offset, to);
 
 	rk_assert(from_offset <= offset);
-	/* Once: when the log itself is damaged, another index does not help. */
-	if (err != RK_CORRUPT_MESSAGE || s->rebuilt)
-		return err;
-	err = rebuild(l, s);
-	return err == RK_OK ? walk(l, s, from_offset, offset, to) : err;
+	/* The index may be wrong. If the log itself is damaged, the index is kept: it leads past the damage. */
+	if (err == RK_CORRUPT_MESSAGE && !s->rebuilt) {
+		s->rebuilt = true;
+		err = st_segment_headers_sound(l, s) ? rebuild(l, s) : RK_OK;
+		if (err == RK_OK)
+			err = walk(l, s, from_offset, offset, to);
+	}
+	if (err == RK_CORRUPT_MESSAGE && to->fault != ST_SOUND)
+		st_damage_suspect(l, s->base, to->pos, rk_min(to->below, offset), to->fault);
+	return err;
 }
 
 enum rk_err
 st_segment_find(
     struct st_log *l, struct st_segment *s, int64_t offset, uint32_t *pos, uint32_t *len)
 {
-	struct spot to;
+	struct st_spot to;
 	enum rk_err err = find(l, s, offset, offset, &to);
 
 	if (err != RK_OK || to.len == 0)
@@ -360,7 +335,7 @@ st_segment_find(
 enum rk_err
 st_segment_below(struct st_log *l, struct st_segment *s, int64_t offset, uint32_t *pos, int64_t *end)
 {
-	struct spot to;
+	struct st_spot to;
 	enum rk_err err = find(l, s, offset - 1, offset, &to);
 
 	rk_assert(offset >= s->base);
@@ -474,6 +449,8 @@ st_segment_cut(struct st_log *l, struct st_segment *s, uint32_t pos, int64_t off
 	int64_t end;
 
 	rk_assert(pos <= s->bytes && offset >= s->base);
+	st_damage_cancel_scrub(l, s->base, s->base);
+	st_damage_clear(l, s->base, pos, UINT32_MAX);
 	enum rk_err err = st_segment_indexed(l, s);
 	if (err == RK_OK)
 		err = st_segment_open(l, s, false);

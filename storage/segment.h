@@ -6,6 +6,7 @@
 #ifndef ST_SEGMENT_H
 #define ST_SEGMENT_H
 #include "storage/index.h"
+#include "storage/order.h"
 
 struct st_log;
 
@@ -56,6 +57,25 @@ rk_must_use enum rk_err st_segment_tail(struct st_log *, struct st_segment *, in
 /* Cuts log and indexes to pos, the first offset of what goes being offset. */
 rk_must_use enum rk_err st_segment_cut(struct st_log *, struct st_segment *, uint32_t pos, int64_t offset);
 
+/* --- lookup.c */
+struct st_spot {
+	uint32_t pos, len;   /* of the first batch whose last offset is not below the wanted one; len 0: there is none */
+	int64_t below;       /* the offset after the batches before it, if the lookup read any */
+	enum st_fault fault; /* with RK_CORRUPT_MESSAGE: the damage at pos */
+};
+/* Reads headers from pos on. indexed: the last offset of the batch there, from the index; -1: pos is 0. */
+rk_must_use enum rk_err st_segment_lookup(struct st_log *, struct st_segment *, uint32_t pos, int64_t indexed,
+    int64_t offset, struct st_spot *);
+/* The state of a reader of this segment that expects the offset next. */
+struct st_order st_segment_order(const struct st_log *, const struct st_segment *, int64_t next);
+/* Checks the header at pos; have bytes from there on are in memory. May read the next header, and fail at that. */
+rk_must_use enum rk_err st_segment_check(struct st_segment *, const struct st_order *, uint32_t pos,
+    const uint8_t *head, uint32_t have, enum st_fault *);
+/* RK_CORRUPT_MESSAGE: the hole before pos is none, because the batch at previous does not end at pos. */
+rk_must_use enum rk_err st_segment_check_hole(const struct st_log *, struct st_segment *, uint32_t previous,
+    uint32_t pos);
+bool st_segment_headers_sound(struct st_log *, struct st_segment *); /* reads all of them; blocks on I/O */
+
 /* --- the aborted transactions of a segment: .txnindex, 34 bytes each: i16 version 0, i64 producer id, i64 first
  * offset, i64 last offset (the marker), i64 last stable offset then */
 struct st_aborted;
@@ -78,12 +98,22 @@ struct st_scan {
 	uint32_t at, len, got;
 	uint8_t *window;
 	uint32_t from, have;      /* what of the file is in the window */
+	uint32_t width;           /* of the window */
+	bool in_job;
+	uint64_t bytes_read;
+	struct st_order order;    /* the caller may set what it knows; order.next equals next after each batch */
+	/* Why st_scan_next failed. Without order.epochs, ST_BAD_EPOCH is only noted here, and the batch is returned. */
+	enum st_fault fault;
 };
 /* Reads from pos on; offsets must be >= next. */
 void st_scan_begin(struct st_scan *, struct st_segment *, uint32_t pos, int64_t next, bool check);
+/* For a job: reads the pinned file past the page cache, width bytes at a time, and checks CRCs. */
+void st_scan_begin_job(struct st_scan *, struct rk_file *, const struct st_segment *, uint32_t pos, uint32_t width);
 /* RK_NOT_FOUND: the end, exactly. RK_TRUNCATED: the file ends inside a batch. RK_CORRUPT_MESSAGE: what is there is
  * no batch, or not this log's; at is its place. RK_UNSUPPORTED_FOR_MESSAGE_FORMAT: a message set of before Kafka 0.11.
  * RK_KAFKA_STORAGE_ERROR: it cannot be read. A control batch of up to 64 KiB is whole in the window. */
 rk_must_use enum rk_err st_scan_next(struct st_scan *);
+/* After a failure: steps over the batch if only its offset or epoch is wrong. */
+bool st_scan_skip(struct st_scan *);
 void st_scan_end(struct st_scan *);
 #endif

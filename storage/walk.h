@@ -13,6 +13,8 @@ struct st_walk {
 	int64_t limit;
 	bool patient;
 	uint32_t seg, pos, steps;
+	int64_t next;  /* the offset after the previous batch; -1: the walk begins here */
+	int32_t epoch; /* of the previous batch */
 	uint32_t from, have; /* what of the segment is in the window */
 	uint8_t window[ST_WALK_WINDOW];
 };

@@ -252,8 +252,8 @@ dump_file(struct job *j, const char *path)
 	const char *kind = dot == NULL ? "" : dot + 1;
 
 	printf("Dumping %s\n", path);
-	if (strcmp(kind, "log") == 0 || strcmp(kind, "checkpoint") == 0)
-		return dump_log(j, path, name, kind[0] == 'c');
+	if (strcmp(kind, "log") == 0 || strcmp(kind, "cut") == 0 || strcmp(kind, "checkpoint") == 0)
+		return dump_log(j, path, name, strcmp(kind, "checkpoint") == 0);
 	rk_arena_reset(&j->arena);
 	if (strcmp(kind, "index") == 0)
 		cmd_dump_index(path, base_of(name), j->look);

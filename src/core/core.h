@@ -92,6 +92,7 @@ struct core_partition {
 	struct core_move *move; /* to another directory of this node; NULL: none */
 	struct rk_list place;  /* in core->misplaced or core->placing (place.c) */
 	int64_t high;          /* high watermark */
+	int64_t opened_end;    /* records below it are from an earlier process, and may be committed (truncate.h) */
 	struct rk_list acks;   /* of core_wait, ascending by need */
 	struct rk_list lows;   /* of core_wait: DeleteRecords that is not on stable storage everywhere yet (low.c) */
 	struct rk_list

@@ -3,6 +3,8 @@
 #include "protocol/gen/fetch.h"
 #include "src/core/follow_in.h"
 #include "src/core/throttle.h"
+#include "src/core/truncate.h"
+#include "storage/order.h"
 
 enum { FIRST_PAUSE_MS = 20, TRIES_MAX = 16, CUTS_MS = 50 };
 
@@ -202,21 +204,11 @@ cut_to(struct core_follow *f, int64_t to)
 	int64_t end = st_log_end(p->log);
 
 	rk_assert(to >= 0 && !p->leads);
-	if (to < p->high) {
-		rk_say(RK_WARN,
-		    "%s-%d: broker %d became leader without records that were committed here (an unclean election, or "
-		    "it lost its disk): cut from offset %" PRId64 " to %" PRId64 ", below the high watermark %" PRId64
-		    ".",
-		    p->topic->name.at, p->index, p->leader, end, to, p->high);
-	} else if (to < end) {
-		rk_say(RK_INFO, "%s-%d: cut from offset %" PRId64 " to %" PRId64 ", where broker %d's log differs.",
-		    p->topic->name.at, p->index, end, to, p->leader);
-	}
 	if (to < end) {
 		core_cleaner_forget(p);
 		core_move_cut(p, to);
 	}
-	enum rk_err err = st_log_truncate(p->log, to);
+	enum rk_err err = core_truncate(p, to);
 	p->high = rk_min(p->high, st_log_end(p->log)); /* as far as it was cut, if it was */
 	core_dirty(p);
 	core_advance(p);
@@ -284,7 +276,7 @@ restart_at(struct core_follow *f, int64_t start)
 		rk_say(RK_INFO, "%s-%d: broker %d's log starts at offset %" PRId64 ", past the end here (%" PRId64
 		    "): it is copied from there.", p->topic->name.at, p->index, p->leader, start, st_log_end(log));
 		core_cleaner_forget(p);
-		err = st_log_restart(log, start);
+		err = core_truncate_all(p, start);
 	}
 	if (err != RK_OK) {
 		core_follow_pause(f, err);
@@ -344,6 +336,20 @@ core_follow_listed(struct core_follow *f, bool start, enum rk_err err, int64_t o
 }
 
 /* --- appending */
+/* Checks the base offset and epoch of a batch against its neighbours in the response; left bytes begin with it. The
+ * last batch has no successor. If it needs one, it is fetched again (RK_TRUNCATED), and then comes first: the leader
+ * checks the first batch against its own log. */
+static enum rk_err
+check_order(const struct st_order *order, const uint8_t *batch, int32_t left, bool first)
+{
+	if (st_order_continues(order, batch))
+		return RK_OK;
+	const uint8_t *after = left - kp_batch_bytes(batch) >= KP_BATCH_HEAD ? batch + kp_batch_bytes(batch) : NULL;
+	if (st_order_check(order, batch, after) != ST_SOUND)
+		return RK_CORRUPT_MESSAGE;
+	return after != NULL || first ? RK_OK : RK_TRUNCATED;
+}
+
 /* How many bytes of whole, sound batches stand at the beginning, none of an epoch that we do not know yet. An empty log
  * begins where the leader's does, and that may be inside a batch. */
 static int32_t
@@ -352,22 +358,25 @@ fit(const struct core_partition *p, const uint8_t *at, int32_t len, enum rk_err 
 	int32_t n = 0;
 	int64_t next = p->log == NULL ? 0 : st_log_end(p->log);
 	bool empty = p->log == NULL || st_log_start(p->log) == next;
+	struct st_order order = { .next = next, .end = INT64_MAX, .epoch = empty ? -1 : st_log_last_epoch(p->log) };
 
 	*why = RK_OK;
 	while (len - n >= KP_BATCH_HEAD) {
 		const uint8_t *b = at + n;
 		enum rk_err err = kp_batch_check(b, (size_t)(len - n));
+		if (err == RK_OK && empty && n == 0 && kp_batch_base(b) >= 0 && kp_batch_last(b) >= next)
+			order.next = rk_min(next, kp_batch_base(b));
+		if (err == RK_OK)
+			err = check_order(&order, b, len - n, n == 0);
 		if (err == RK_TRUNCATED)
 			break;
-		if (err == RK_OK && (empty && n == 0 ? kp_batch_last(b) : kp_batch_base(b)) < next)
-			err = RK_CORRUPT_MESSAGE;
 		if (err == RK_OK && kp_batch_epoch(b) > p->leader_epoch)
 			err = RK_UNKNOWN_LEADER_EPOCH;
 		if (err != RK_OK) {
 			*why = err;
 			break;
 		}
-		next = kp_batch_last(b) + 1;
+		st_order_advance(&order, b);
 		n += (int32_t)kp_batch_bytes(b);
 	}
 	rk_assert(n <= len);

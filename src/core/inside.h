@@ -94,6 +94,9 @@ struct core {
 	void *source_due_arg;
 	int64_t cuts_ms;                /* when this round's first cut of a log began; -1: there was none */
 	struct rk_say_limit odd_copies; /* of lines about damaged batches that a leader sent */
+	struct rk_say_limit aside_lines; /* truncate.c */
+	uint64_t committed_truncations, set_aside_bytes;
+	struct core_scrub *scrub;        /* scrub.h */
 	const struct core_above *above; /* lead.c; NULL: nobody */
 	struct rk_list loadings;
 	struct core_txn_world txn_world; /* of transactions (mark.c); mark NULL: there is none */

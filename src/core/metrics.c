@@ -151,6 +151,8 @@ begin(struct core *c, struct rk_sheet *s)
 		.sessions = c->sessions.count + c->feed_sessions.count, .session_partitions = (double)c->sessions.partitions,
 		.evictions = (double)c->sessions.evicted, .dirs_lost = c->dirs_lost, .converted = (double)c->converted,
 		.lease_expired = c->lease.expired, .suspended = c->lease.suspended };
+	w->all->committed_truncations = (double)c->committed_truncations;
+	w->all->set_aside_bytes = (double)c->set_aside_bytes;
 	sources(c, w->all);
 	if (w->flows)
 		flows(c, s, rk_lit(""), &c->counts, &c->flows);

@@ -101,6 +101,7 @@ open_found(struct core_partition *p)
 		(void)!st_log_set_topic_id(log, p->topic->id); /* a later start tries again */
 	p->log = log;
 	p->found = false;
+	p->opened_end = st_log_end(log);
 	p->high = rk_max(rk_min(p->high, st_log_end(log)), st_log_start(log));
 	rk_assert(st_log_start(log) <= p->high && p->high <= st_log_end(log));
 	rk_assert(st_log_stable(log) <= st_log_end(log));

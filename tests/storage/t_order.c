@@ -1,0 +1,247 @@
+/* t_order.c - damage to the header fields that no CRC covers: base offset, length and leader epoch. */
+#include "storage/compact.h"
+#include "storage/walk.h"
+#include "tests/storage/log_help.h"
+
+#define FIRST "00000000000000000000.log"
+#define SECOND "00000000000000000200.log"
+
+/* Three segments of 100 batches of two records. A batch has 256 bytes. */
+enum { EACH = 256, PER_SEGMENT = 100, BATCHES = 300, END = 2 * BATCHES, EPOCH = 3 };
+enum { BASE_HIGH = 1, BASE_MIDDLE = 6, BASE_LOW = 7, LENGTH_MIDDLE = 10, EPOCH_LOW = 15 };
+
+static struct rk_str
+batch_at(int64_t offset)
+{
+	struct kp_build w;
+	static const char value[84] = "value";
+
+	kp_build_start(&w, &x.arena, offset, 0, 1000 + offset);
+	kp_build_add(&w, 1000 + offset, rk_lit("left"), (struct rk_str){ value, sizeof value });
+	kp_build_add(&w, 1001 + offset, rk_lit("right"), (struct rk_str){ value, sizeof value });
+	struct rk_str batch = kp_build_end(&w, EPOCH, -1, -1, -1);
+	ck_assert_int_eq(batch.len, EACH);
+	return batch;
+}
+
+static void
+copy_in(int64_t offset)
+{
+	ck_assert_int_eq(st_log_append_as_is(x.log, (const uint8_t *)batch_at(offset).at, EACH, x.w.wall_ms), RK_OK);
+}
+
+static void
+begin(void)
+{
+	scratch_begin();
+	x.rules.segment_bytes = PER_SEGMENT * EACH;
+	scratch_log();
+	for (int64_t offset = 0; offset < END; offset += 2)
+		copy_in(offset);
+	sync_all();
+}
+
+static void
+restart(void)
+{
+	scratch_stop();
+	scratch_start();
+}
+
+/* The base offset of the first batch that a fetch of the offset gets; -1: the fetch fails. */
+static int64_t
+fetch(int64_t offset)
+{
+	uint8_t head[KP_BATCH_HEAD];
+	struct rk_out out;
+
+	rk_out_init(&out, &x.arena);
+	if (st_log_read(x.log, offset, st_log_end(x.log), EACH, true, &out) != RK_OK)
+		return -1;
+	ck_assert_uint_eq(out.count, 1);
+	ck_assert_int_eq(rk_file_read(out.piece[0].u.in.file, out.piece[0].u.in.pos, head, sizeof head), RK_OK);
+	rk_out_drop(&out);
+	return kp_batch_base(head);
+}
+
+/* Every bit of the base offset, epoch and magic of a batch: the first and last of a segment, one that the index names,
+ * and one that it does not. Only the damaged batch is refused. */
+START_TEST(a_fetch_refuses_a_damaged_header_and_serves_the_rest)
+{
+	static const int32_t batches[] = { 0, 5, 17, PER_SEGMENT - 1 };
+	int32_t batch = batches[_i];
+
+	scratch_stop();
+	for (int32_t bit = 0; bit < 17 * 8; bit++) {
+		if (bit / 8 >= 8 && bit / 8 < 12)
+			continue;
+		spoil(SECOND, batch * EACH + bit / 8, (uint8_t)(1 << bit % 8));
+		scratch_open();
+		ck_assert_int_eq(st_log_open(x.dir, rk_lit("t"), 0, true, &x.rules, &x.log), RK_OK);
+		for (int32_t k = -2; k <= 20; k++) {
+			int64_t base = 2 * (PER_SEGMENT + batch + k), got = fetch(base + 1);
+			ck_assert_msg(got == (k == 0 ? -1 : base), "bit %d, batch %+d: base offset %" PRId64, bit, k, got);
+		}
+		st_log_free(x.log);
+		st_dir_free(x.dir);
+		x.log = NULL;
+		x.dir = NULL;
+		spoil(SECOND, batch * EACH + bit / 8, (uint8_t)(1 << bit % 8));
+	}
+}
+END_TEST
+
+START_TEST(a_length_that_spans_the_next_batches_is_not_taken_for_a_hole)
+{
+	restart();
+	spoil(FIRST, 5 * EACH + LENGTH_MIDDLE, 2);
+	ck_assert_int_eq(fetch(12), -1);
+	ck_assert_int_eq(fetch(40), 40);
+}
+END_TEST
+
+START_TEST(a_rebuilt_index_reaches_past_a_damaged_base_offset)
+{
+	scratch_stop();
+	spoil(FIRST, 5 * EACH + BASE_MIDDLE, 1);
+	cut_file("00000000000000000000.index", 3);
+	scratch_start();
+	ck_assert_int_eq(fetch(10), -1);
+	ck_assert_int_eq(fetch(12), 12);
+	ck_assert_int_eq(fetch(190), 190);
+}
+END_TEST
+
+START_TEST(holes_are_accepted_whatever_the_cleanup_policy)
+{
+	for (int64_t offset = END + 8; offset < END + 2000; offset += 2 + offset % 7)
+		copy_in(offset);
+	int64_t end = st_log_end(x.log);
+	sync_all();
+	scratch_crash();
+	ck_assert_int_eq(st_log_end(x.log), end);
+	restart();
+	for (int64_t offset = END; offset < end; offset++)
+		ck_assert_int_ge(fetch(offset), offset - 1);
+}
+END_TEST
+
+START_TEST(a_load_ends_before_a_damaged_base_offset)
+{
+	struct rk_str got;
+
+	restart();
+	spoil(FIRST, 5 * EACH + BASE_LOW, 64);
+	ck_assert_int_eq(st_log_load(x.log, 0, END, 6 * EACH, &x.arena, &got), RK_OK);
+	ck_assert_int_eq(got.len, 5 * EACH);
+	ck_assert_int_ne(st_log_load(x.log, 10, END, 1 << 20, &x.arena, &got), RK_OK);
+}
+END_TEST
+
+START_TEST(a_walk_ends_before_a_damaged_base_offset)
+{
+	static struct st_walk w;
+
+	restart();
+	spoil(FIRST, 5 * EACH + BASE_LOW, 64);
+	st_walk_begin(&w, x.log, END, true);
+	for (int64_t offset = 0; offset < 10; offset += 2)
+		ck_assert_int_eq(st_walk_to(&w, offset), RK_OK);
+	ck_assert_int_eq(st_walk_to(&w, 10), RK_KAFKA_STORAGE_ERROR);
+	st_walk_end(&w, 10);
+}
+END_TEST
+
+START_TEST(a_search_by_time_returns_no_damaged_offset)
+{
+	struct st_stamp found;
+
+	restart();
+	spoil(FIRST, 5 * EACH + BASE_LOW, 64);
+	ck_assert_int_eq(st_log_find_time(x.log, 1010, END, &found), RK_KAFKA_STORAGE_ERROR);
+	ck_assert_int_eq(st_log_find_time(x.log, 1012, END, &found), RK_OK);
+	ck_assert_int_eq(found.offset, 12);
+}
+END_TEST
+
+static void
+stepped(void *arg, enum rk_err err)
+{
+	(void)arg;
+	(void)err;
+}
+
+START_TEST(the_cleaner_stops_at_a_damaged_base_offset)
+{
+	struct st_compact_rules rules = { .table_bytes = 1 << 20, .table_full = 0.9, .slice_bytes = 3000,
+		.max_lag_ms = INT64_MAX };
+	struct st_dirty dirty;
+
+	x.rules.compact = true;
+	restart();
+	spoil(SECOND, 5 * EACH + (_i == 0 ? BASE_LOW : BASE_HIGH), _i == 0 ? 64 : 1);
+	ck_assert_int_eq(st_compact_look(x.log, &rules, END, x.w.wall_ms, &dirty), RK_OK);
+	struct st_compact *round = st_compact_begin(x.log, &rules, &dirty, x.w.wall_ms);
+	while (!st_compact_over(round)) {
+		st_compact_step(round, stepped, NULL);
+		posix_pump(&x.w);
+	}
+	ck_assert_int_eq(st_compact_end(round).err, RK_CORRUPT_MESSAGE);
+	ck_assert_int_eq(size_of(SECOND), PER_SEGMENT * EACH);
+}
+END_TEST
+
+START_TEST(recovery_cuts_before_a_raised_base_offset)
+{
+	int32_t batch = _i == 0 ? 5 : PER_SEGMENT - 1;
+
+	spoil(FIRST, batch * EACH + BASE_MIDDLE, 16);
+	scratch_crash();
+	ck_assert_int_eq(st_log_end(x.log), 2 * batch);
+}
+END_TEST
+
+START_TEST(the_recovery_point_bounds_the_last_batch)
+{
+	ck_assert_int_eq(st_dir_save(x.dir), RK_OK);
+	spoil("00000000000000000400.log", (PER_SEGMENT - 1) * EACH + BASE_MIDDLE, 16);
+	scratch_crash();
+	ck_assert_int_eq(st_log_end(x.log), END - 2);
+}
+END_TEST
+
+START_TEST(recovery_does_not_adopt_a_damaged_epoch)
+{
+	spoil(FIRST, 5 * EACH + EPOCH_LOW, 64);
+	scratch_crash();
+	ck_assert_int_eq(st_log_end(x.log), END);
+	ck_assert_int_eq(st_log_last_epoch(x.log), EPOCH);
+}
+END_TEST
+
+int
+main(void)
+{
+	Suite *s = suite_create("order");
+	TCase *t = tcase_create("order");
+
+	tcase_add_checked_fixture(t, begin, scratch_end);
+	tcase_set_timeout(t, 60);
+	tcase_add_loop_test(t, a_fetch_refuses_a_damaged_header_and_serves_the_rest, 0, 4);
+	tcase_add_test(t, a_length_that_spans_the_next_batches_is_not_taken_for_a_hole);
+	tcase_add_test(t, a_rebuilt_index_reaches_past_a_damaged_base_offset);
+	tcase_add_test(t, holes_are_accepted_whatever_the_cleanup_policy);
+	tcase_add_test(t, a_load_ends_before_a_damaged_base_offset);
+	tcase_add_test(t, a_walk_ends_before_a_damaged_base_offset);
+	tcase_add_test(t, a_search_by_time_returns_no_damaged_offset);
+	tcase_add_loop_test(t, the_cleaner_stops_at_a_damaged_base_offset, 0, 2);
+	tcase_add_loop_test(t, recovery_cuts_before_a_raised_base_offset, 0, 2);
+	tcase_add_test(t, the_recovery_point_bounds_the_last_batch);
+	tcase_add_test(t, recovery_does_not_adopt_a_damaged_epoch);
+	suite_add_tcase(s, t);
+	SRunner *r = srunner_create(s);
+	srunner_run_all(r, CK_NORMAL);
+	int failed = srunner_ntests_failed(r);
+	srunner_free(r);
+	return failed == 0 ? 0 : 1;
+}
