@@ -116,6 +116,7 @@ st_dir_forget(struct st_dir *d, struct st_entry *e)
 	rk_assert(e->log == NULL);
 	d->stale |= e->recovery > 0 || e->start > 0;
 	d->cleaned_stale |= e->cleaned >= 0;
+	d->highs_stale |= e->high > 0;
 	rk_map_del(&checked(d)->parts, &e->node);
 	rk_mem_put(e->tail);
 	rk_mem_put(e);

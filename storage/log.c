@@ -390,6 +390,7 @@ st_log_make(struct st_dir *d, struct rk_str topic, int32_t partition, struct rk_
 	l->hot->folder_dirty = l->hot->root_dirty = true;
 	l->last_epoch = -1;
 	e->found = true;
+	st_outdated_lower(l);
 	rk_assert(l->start == 0 && l->end == 0 && l->hot->count == 1);
 	*out = l;
 	return RK_OK;
@@ -452,6 +453,7 @@ open_entry(struct st_dir *d, struct st_entry *e, bool clean, const struct st_rul
 		return err;
 	}
 	e->left = false;
+	st_outdated_lower(l);
 	st_log_check(l);
 	*out = l;
 	return RK_OK;

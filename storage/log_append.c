@@ -174,6 +174,9 @@ ready(struct st_log *l)
 		st_dir_refused(l->dir);
 		return RK_NO_SPACE;
 	}
+	enum rk_err err = l->outdated ? st_outdated_save(l) : RK_OK;
+	if (err != RK_OK)
+		return err;
 	return st_log_producers(l) == NULL ? RK_KAFKA_STORAGE_ERROR : RK_OK;
 }
 

@@ -41,6 +41,7 @@ lower(struct st_log *l, int64_t offset)
 	l->synced = rk_min(l->synced, offset);
 	l->end = rk_min(l->end, offset);
 	l->start = rk_min(l->start, offset);
+	st_outdated_lower(l);
 	if (l->sync != NULL)
 		l->sync->target = rk_min(l->sync->target, offset);
 	l->begun = -1;

@@ -53,6 +53,10 @@ struct st_dir {
 	char *path;
 	bool failed;
 	bool pledge_broken;              /* pledge.h */
+	bool cached;                     /* pledge.h: acknowledged records may be in the page cache only */
+	int64_t cached_retry_ms;         /* recording that failed, and is not retried before; 0: it did not */
+	uint32_t broker_dirs;            /* pledge.h: how many directories the broker has online; 0: unknown */
+	bool highs_stale;                /* the high watermark checkpoint has a line of records that are gone (outdated.c) */
 	bool cleaned_stale;              /* the cleaner's checkpoint has a line of a log that was deleted */
 	bool stale;                      /* a checkpoint has a line of a log that was deleted, or lacks a closed one's */
 	struct rk_map parts;             /* of st_entry */
@@ -151,6 +155,7 @@ struct st_log {
 	uint32_t magic;
 	bool broken, again;              /* again: another round of sync follows the one under way */
 	bool has_id;
+	bool outdated;                   /* st_outdated_save comes before the next append */
 	bool more;                       /* st_log_clean waits for a sync before it goes on */
 	bool cooled;                     /* while it is cold, bytes says how many it has */
 	bool looked;                     /* the next three are as when it was last looked at by retention */
@@ -160,6 +165,7 @@ struct st_log {
 	const struct st_rules *rules;
 	int64_t start, end, stable;
 	int64_t synced;                  /* below it the log's own files are stable */
+	int64_t cached_end;              /* below it records may have been acknowledged without a sync (pledge.h) */
 	struct st_copies *copies;        /* NULL: it has no tag */
 	int32_t begun;                   /* an epoch that began at the end and has no record yet, -1 */
 	int32_t last_epoch;              /* as in the checkpoint, ST_EPOCH_UNREAD: not looked yet (cold) */
@@ -201,6 +207,10 @@ rk_must_use enum rk_err st_dir_lower_start(struct st_dir *, struct st_entry *);
 rk_must_use enum rk_err st_points_beside(struct st_dir *, enum st_point, struct st_points *, struct rk_file **file);
 void st_points_overtake(struct st_dir *, enum st_point); /* a newer one is written */
 void st_points_forget(struct st_dir *, bool crash);
+
+/* --- outdated.c */
+void st_outdated_lower(struct st_log *); /* the log is new or may have become shorter; writes nothing */
+rk_must_use enum rk_err st_outdated_save(struct st_log *); /* waits */
 
 /* --- reserve.c */
 void st_reserve_open(struct st_dir *);

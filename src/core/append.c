@@ -3,6 +3,7 @@
 #include "src/core/feed.h"
 #include "src/core/inside.h"
 #include "src/core/mark.h"
+#include "src/core/promised.h"
 #include "src/core/replica.h"
 
 static enum rk_err
@@ -47,7 +48,7 @@ core_want_sync(struct core_partition *p)
 	const struct conf_topic *f = core_conf(p);
 
 	rk_assert(p->log != NULL);
-	if (!f->write_caching) {
+	if (!core_may_cache(p)) {
 		p->unsynced = true;
 		core_touch(p);
 	} else if (f->flush_ms != INT64_MAX) {

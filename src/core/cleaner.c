@@ -3,8 +3,12 @@
  * One round at a time; its work is done by jobs off the core (storage/compact.h), and between two of them the core
  * looks at the throttle. A timer comes after the start, when configs changed, and every log.cleaner.backoff.ms while
  * some compacted log has changed since it was last looked at; it stands still otherwise. The logs are looked at some
- * at a time. A round that fails is said, and its partition left alone until the node starts anew, as in Kafka. */
+ * at a time. A round that fails is said, and its partition left alone until the node starts anew, as in Kafka.
+ *
+ * A log that moves to another directory is not compacted: the copy would keep records whose tombstones and abort
+ * markers the cleaner removes before they are copied. */
 #include "src/core/inside.h"
+#include "src/core/promised.h"
 #include "base/mem.h"
 
 enum { SLICE_BYTES = 4 << 20, KEY_BYTES = 24, LOOKS = 64, LOOKS_MS = 1 };
@@ -33,7 +37,7 @@ worth_a_look(struct core_partition *p)
 {
 	const struct conf_topic *f = core_conf(p);
 
-	if (p->broken || p->uncleanable || (p->log == NULL && !p->found))
+	if (p->broken || p->uncleanable || p->move != NULL || (p->log == NULL && !p->found))
 		return false;
 	return p->log == NULL || st_log_end(p->log) != p->cleaned_seen || f->min_compaction_lag_ms > 0
 	       || f->max_compaction_lag_ms != INT64_MAX;
@@ -139,8 +143,10 @@ end_round(struct core *c)
 	k->round = NULL;
 	k->at = NULL;
 	k->rounds++;
-	if (p != NULL)
+	if (p != NULL) {
 		tell(p, &told);
+		core_move_soon(p); /* a move waits for the end of the round */
+	}
 	if (told.err == RK_OK && p != NULL)
 		core_dirs_tick(c); /* replaced segments wait to be deleted */
 	if (!c->stopping)
@@ -159,6 +165,17 @@ core_cleaner_forget(struct core_partition *p)
 		k->best = NULL;
 }
 
+bool
+core_cleaner_pause(struct core_partition *p)
+{
+	struct core *c = core_of(p);
+
+	rk_assert(p->move != NULL);
+	if (c->cleaner.at == p && !c->cleaner.busy)
+		end_round(c);
+	return c->cleaner.at != p;
+}
+
 static void
 stepped(void *arg, enum rk_err err)
 {
@@ -174,7 +191,7 @@ stepped(void *arg, enum rk_err err)
 		core_stop_counted(c);
 		return;
 	}
-	if (st_compact_over(k->round)) {
+	if (st_compact_over(k->round) || (k->at != NULL && k->at->move != NULL)) {
 		end_round(c);
 		return;
 	}
@@ -205,7 +222,7 @@ begin_round(struct core *c, struct core_partition *p)
 	struct st_dirty d;
 
 	rk_assert(k->round == NULL && !k->busy);
-	if (!look(p, &rules, &d))
+	if (p->move != NULL || !look(p, &rules, &d))
 		return;
 	k->round = st_compact_begin(p->log, &rules, &d, rk_wall(c->env));
 	if (k->round == NULL) {

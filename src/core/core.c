@@ -5,7 +5,9 @@
 #include "src/core/feed.h"
 #include "src/core/follow_in.h"
 #include "src/core/inside.h"
+#include "src/core/promised.h"
 #include "src/core/replica.h"
+#include "storage/pledge.h"
 
 enum { TOPIC_CONFIGS = 2, BROKER_CONFIGS = 4, GROUP_CONFIGS = 32, ARENA_MAX = 64 << 20 };
 
@@ -82,7 +84,10 @@ drop_partition(struct core_partition *p)
 	core_cleaner_forget(p);
 	core_move_drop(p);
 	core_lead_over(p, RK_UNKNOWN_TOPIC_OR_PARTITION);
+	if (p->found || p->log != NULL)
+		core_inventory_remove(p, p->dir);
 	forget_log(p);
+	core_cached_soon(c);
 	rk_list_del(&p->touched);
 	rk_list_del(&p->place);
 	rk_assert(c->partitions > 0 && c->held[p->dir] > 0);
@@ -154,18 +159,6 @@ struct seen { /* st_dir_each's listing, kept: logs may not be opened while it ru
 	uint32_t found, strays;
 };
 
-/* It was found in another directory before the one that the metadata names: a move was over, but for the removal. */
-static void
-give_way(struct core_partition *p)
-{
-	struct core *c = core_of(p);
-
-	rk_say(RK_WARN, "%s-%d lies in two directories; the copy in %s is older, and is removed.", p->topic->name.at,
-	    p->index, st_dir_path(c->dir[p->dir]));
-	if (st_dir_discard(c->dir[p->dir], p->topic->name, p->index) == RK_OK)
-		p->found = false;
-}
-
 static void
 see(void *arg, const struct st_found *f)
 {
@@ -180,9 +173,9 @@ see(void *arg, const struct st_found *f)
 		core_move_found(p, s->dir);
 		return;
 	}
-	if (p != NULL && p->found && p->told == s->dir)
-		give_way(p);
-	if (p == NULL || p->found) { /* not ours, or here a second time */
+	if (p != NULL && p->found && !core_duplicate_resolve(p, s->dir))
+		return;
+	if (p == NULL) {
 		struct stray *one = rk_arena_get(&s->arena, 1, sizeof *one);
 		if (one == NULL)
 			return;
@@ -328,8 +321,9 @@ core_load(struct core *c, struct meta_image *image)
 		good += list_dir(c, (uint8_t)d) == RK_OK;
 	core_moves_load(c);
 	core_missing_look(c);
-	core_promised_look(c);
+	core_inventory_check(c, view);
 	recover(c);
+	core_cached_load(c);
 	core_configured(c, view);
 	meta_view_end(view);
 	c->loaded = true;
@@ -594,6 +588,14 @@ close_log(struct core_partition *p)
 		c->stop_err = err;
 }
 
+/* A directory that has lost records gets no broker epoch, so that the next registration is unclean. */
+static enum rk_err
+mark_clean(const struct core *c, struct st_dir *d)
+{
+	(void)st_pledge_uncache(d);
+	return st_dir_mark_clean(d, st_pledge_broken(d) ? -1 : c->stop_epoch);
+}
+
 static void
 stop_now(struct rk_timer *timer, int64_t now_ms)
 {
@@ -612,7 +614,7 @@ stop_now(struct rk_timer *timer, int64_t now_ms)
 			c->stop_err = st_dir_save(c->dir[d]);
 	for (uint32_t d = 0; d < c->dirs && c->stop_err == RK_OK; d++)
 		if (!st_dir_failed(c->dir[d]) && (c->loaded || c->clean[d]))
-			c->stop_err = st_dir_mark_clean(c->dir[d], c->stop_epoch);
+			c->stop_err = mark_clean(c, c->dir[d]);
 	rk_assert(c->stopped != NULL);
 	c->stopped(c->stopped_arg, c->stop_err);
 }

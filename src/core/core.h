@@ -113,9 +113,6 @@ struct core *core_new(struct rk_env *, struct conf *, struct rk_timers *, int32_
  * cleanly, saying how far it is. The image is to stay as long as the core serves: what the core does not keep it looks
  * up there. RK_KAFKA_STORAGE_ERROR: every directory has failed. Waits. */
 rk_must_use enum rk_err core_load(struct core *, struct meta_image *);
-/* Before core_load, with such an image: does this node have a replica with write.caching=true? After a power cut
- * its end may be missing. */
-bool core_caches(struct core *, const struct meta_view *);
 /* A committed metadata record, after the image has it; view shows the image with it. Before
  * core_load nothing happens. Never fails: what a disk refuses marks the partition or the directory.
  */

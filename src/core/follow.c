@@ -2,6 +2,7 @@
 #include "base/mem.h"
 #include "protocol/gen/fetch.h"
 #include "src/core/follow_in.h"
+#include "src/core/promised.h"
 #include "src/core/throttle.h"
 #include "src/core/truncate.h"
 #include "storage/order.h"
@@ -83,7 +84,7 @@ want_stable(struct core_follow *f)
 	struct core_partition *p = f->partition;
 
 	rk_assert(p->log != NULL && f->source != NULL);
-	if (core_conf(p)->write_caching) {
+	if (core_may_cache(p)) {
 		core_want_sync(p);
 		return;
 	}

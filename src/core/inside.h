@@ -203,9 +203,6 @@ void core_lies_in(struct core_partition *, uint8_t dir); /* from now on; files a
 void core_dirs_look(struct core *);       /* has a directory failed? */
 void core_missing_look(struct core *);    /* at start: what lies in a directory that is not there is offline */
 
-/* --- promised.c */
-void core_promised_look(struct core *);   /* at start: has a partition lost its folder? */
-
 /* --- move.c */
 void core_moves_init(struct core *);
 uint8_t core_move_near(const struct core_partition *); /* it has caught up in that directory; CORE_DIRS_MAX: no */

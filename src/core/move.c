@@ -4,11 +4,16 @@
  * controller is told where the partition is going to lie (place.c); when the metadata says so, what was appended
  * meanwhile is copied and brought to stable storage, the new folder gets the partition's name, and only then the old
  * one goes. So at every moment a folder of the right name has all that was promised; a start that finds two of them
- * believes the metadata.
+ * compares them (duplicate.c).
+ *
+ * The future log must hold exactly the partition's batches. So the cleaner pauses during a move, and a future log found
+ * at start, which may have missed a compaction or a truncation, is compared with the partition before it is continued.
  *
  * Copying goes in small steps between the other events, with the next step's pages asked for ahead. */
 #include "src/core/inside.h"
 #include "base/mem.h"
+#include "src/core/promised.h"
+#include "storage/pledge.h"
 
 enum { STEP = 512 << 10, SYNC_EVERY = 32 << 20, AHEAD = 64 << 20, LAST = 1 << 20, AGAIN_MS = 1000 };
 
@@ -18,7 +23,9 @@ struct core_move {
 	struct st_log *log;       /* NULL: not made, or not opened, yet */
 	uint8_t dir;
 	bool found;               /* it was there at start */
+	bool unchecked;           /* and is open, but was not compared with the partition yet */
 	bool near;                /* has caught up once: the controller is told */
+	bool recopied;            /* it differed from the partition when it had caught up, and was begun again */
 	int64_t since_sync;
 	int64_t not_before_ms;
 };
@@ -99,6 +106,7 @@ core_move_drop(struct core_partition *p)
 	free_move(m);
 	core_place(p);
 	core_dirs_tick(c);
+	core_cleaner_soon(c);
 }
 
 /* A directory has failed: what was copied there is lost. What was copied from there stays for the next start. */
@@ -117,6 +125,7 @@ core_move_lost(struct core_partition *p, uint8_t dir)
 	    st_dir_path(core_of(p)->dir[p->dir]));
 	free_move(m);
 	core_place(p);
+	core_cleaner_soon(core_of(p));
 }
 
 static void
@@ -128,7 +137,7 @@ heard_stable(void *arg, struct st_log *log)
 	core_move_soon(m->p);
 }
 
-/* What is there of an earlier life may go past what the partition kept: committed records never change. */
+/* Opens the future log that was found at start. m->log stays NULL if it belonged to an earlier topic of that name. */
 static enum rk_err
 open_found(struct core_move *m)
 {
@@ -146,11 +155,50 @@ open_found(struct core_move *m)
 		return err;
 	m->found = false;
 	if (rk_uuid_eq(id, p->topic->id))
-		return st_log_truncate(m->log, rk_min(p->high, st_log_end(m->log)));
-	err = st_log_delete(m->log); /* of an earlier topic of that name */
+		return RK_OK;
+	err = st_log_delete(m->log);
 	if (err != RK_OK)
 		st_log_free(m->log);
 	m->log = NULL;
+	return err;
+}
+
+/* Whether both logs have as many bytes for the offsets that the future log has reached. */
+static bool
+same_size(struct st_log *future, struct st_log *from)
+{
+	int64_t start = rk_max(st_log_start(from), st_log_start(future)), end = st_log_end(future);
+
+	return st_log_bytes_between(future, start, end) == st_log_bytes_between(from, start, end);
+}
+
+static enum rk_err
+copy_again(struct core_move *m, struct st_log *from)
+{
+	struct core_partition *p = m->p;
+
+	rk_say(RK_INFO, "The future log of %s-%d in %s no longer matches the partition, and is copied again.",
+	    p->topic->name.at, p->index, st_dir_path(core_of(p)->dir[m->dir]));
+	return st_log_restart(m->log, st_log_start(from));
+}
+
+/* Keeps the committed records of a future log from an earlier run if they are still the partition's. Logs that have the
+ * same leader epoch at an offset had the same records below it, and differ in size only if one was compacted. */
+static enum rk_err
+resume(struct core_move *m, struct st_log *from)
+{
+	enum rk_err err = m->found ? open_found(m) : RK_OK;
+
+	m->unchecked = m->log != NULL;
+	if (err == RK_OK && m->log != NULL)
+		err = st_log_truncate(m->log, rk_min(m->p->high, st_log_end(m->log)));
+	if (err != RK_OK || m->log == NULL)
+		return err;
+	int64_t last = st_log_end(m->log) - 1;
+	bool same = st_log_start(m->log) <= st_log_start(from) && same_size(m->log, from)
+		    && (last < st_log_start(from) || st_log_epoch_at(m->log, last) == st_log_epoch_at(from, last));
+	err = same ? RK_OK : copy_again(m, from);
+	m->unchecked = err != RK_OK;
 	return err;
 }
 
@@ -159,7 +207,7 @@ static enum rk_err
 ready(struct core_move *m, struct st_log *from)
 {
 	struct core_partition *p = m->p;
-	enum rk_err err = m->found ? open_found(m) : RK_OK;
+	enum rk_err err = m->found || m->unchecked ? resume(m, from) : RK_OK;
 
 	if (err == RK_OK && m->log == NULL)
 		err = st_log_create_future(core_of(p)->dir[m->dir], p->topic->name, p->index, p->topic->id,
@@ -244,6 +292,8 @@ swap(struct core_move *m, struct st_log *old)
 	rk_assert(st_log_end(fresh) == st_log_end(old) && st_log_stable(fresh) == st_log_end(fresh));
 	enum rk_err err = st_log_set_start(fresh, st_log_start(old));
 	if (err == RK_OK)
+		err = core_inventory_add(p, m->dir);
+	if (err == RK_OK)
 		err = st_log_promote(fresh);
 	if (err != RK_OK)
 		return err;
@@ -256,7 +306,9 @@ swap(struct core_move *m, struct st_log *old)
 	m->log = NULL;
 	free_move(m);
 	core_watch(p);
+	core_inventory_remove(p, from);
 	remove_log(c, from, old);
+	core_cached_soon(c);
 	rk_say(RK_INFO, "%s-%d lies in %s now; it was in %s.", p->topic->name.at, p->index, st_dir_path(c->dir[p->dir]),
 	    st_dir_path(c->dir[from]));
 	core_place(p);
@@ -283,6 +335,13 @@ finish(struct core_move *m, struct st_log *old)
 		st_log_sync(m->log);
 		return RK_OK;
 	}
+	if (!same_size(m->log, old)) {
+		if (m->recopied)
+			return RK_CORRUPT_MESSAGE;
+		m->recopied = true;
+		core_move_soon(p);
+		return copy_again(m, old);
+	}
 	enum rk_err err = st_log_sync_now(m->log);
 	return err == RK_OK ? swap(m, old) : err;
 }
@@ -297,6 +356,8 @@ step(struct core *c, struct core_move *m)
 
 	if (p->broken || m->not_before_ms > now)
 		return !p->broken;
+	if (!core_cleaner_pause(p))
+		return false; /* the end of its round wakes us */
 	enum rk_err err = core_open(p, &from);
 	if (err == RK_OK && from != NULL)
 		err = ready(m, from);
@@ -371,50 +432,78 @@ core_move_found(struct core_partition *p, uint8_t dir)
 		(void)!st_dir_discard(core_of(p)->dir[dir], p->topic->name, p->index);
 }
 
-/* The log that was filled is all there is of the partition: its directory was lost after the metadata had
- * been changed, or the start before this one found it so. */
+/* Every directory is readable and none has the partition's folder: the future log is all that is left on this broker.
+ * It may be incomplete, so the broker counts as one that lost records. */
 static void
 inherit(struct core_move *m)
 {
 	struct core_partition *p = m->p;
 	struct core *c = core_of(p);
-	enum rk_err err = st_log_open(
-	    c->dir[m->dir], p->topic->name, p->index, c->clean[m->dir], &p->topic->rules, &m->log);
+	enum rk_err err = open_found(m);
 
+	if (err == RK_OK && m->log == NULL) {
+		free_move(m);
+		return;
+	}
+	st_pledge_break(c->dir[m->dir], "the source of a move into it is gone");
 	if (err == RK_OK)
 		err = st_log_promote(m->log);
-	rk_say(err == RK_OK ? RK_WARN : RK_ERROR, "%s-%d was moving to %s when the node stopped; what is there %s.",
-	    p->topic->name.at, p->index, st_dir_path(c->dir[m->dir]),
-	    err == RK_OK ? "is the partition now, as the metadata says" : "cannot be used");
 	if (err != RK_OK) {
-		if (m->log != NULL)
-			st_log_free(m->log);
+		rk_say(RK_ERROR, "%s-%d was moving to %s, its source is gone, and the copy cannot be used (%s). The partition is "
+		    "offline on this broker. Check the disk, then restart.", p->topic->name.at, p->index,
+		    st_dir_path(c->dir[m->dir]), rk_err_name(err));
+		st_log_free(m->log);
 		p->broken = p->offline = true;
 		free_move(m);
 		return;
 	}
+	rk_say(RK_WARN, "%s-%d was moving to %s and its source is gone. The copy, which ends at offset %" PRId64 " and may be "
+	    "incomplete, is the replica now. If the source directory still exists, put it back into log.dirs and restart.",
+	    p->topic->name.at, p->index, st_dir_path(c->dir[m->dir]), st_log_end(m->log));
 	core_lies_in(p, m->dir);
 	p->log = m->log;
-	p->broken = p->offline = false;
 	p->high = st_log_start(p->log);
 	m->log = NULL;
 	free_move(m);
 	core_watch(p);
+	core_place(p);
+	core_advance(p);
+}
+
+/* The source may be in the directory that cannot be read. The future log is kept for the next start; it is recovered now
+ * only so that its directory can be stopped cleanly. */
+static void
+suspend(struct core_move *m)
+{
+	struct core_partition *p = m->p;
+
+	if (open_found(m) == RK_OK && m->log == NULL) {
+		free_move(m);
+		return;
+	}
+	rk_say(RK_ERROR, "%s-%d was moving to %s from a directory that cannot be read. It is offline on this broker, and the "
+	    "partial copy is kept. Repair that directory and restart.", p->topic->name.at, p->index,
+	    st_dir_path(core_of(p)->dir[m->dir]));
+	p->broken = p->offline = true;
+	core_place(p);
 }
 
 void
 core_moves_load(struct core *c)
 {
+	bool unreadable = false;
+
+	for (uint32_t d = 0; d < c->dirs; d++)
+		unreadable |= st_dir_failed(c->dir[d]);
 	rk_list_each_safe(&c->moves, n, next)
 	{
 		struct core_move *m = rk_of(n, struct core_move, in);
-		struct core_partition *p = m->p;
-		if (p->found && p->dir != m->dir)
+		if (m->p->found)
 			continue; /* it goes on */
-		if (p->told == m->dir)
+		if (unreadable)
+			suspend(m);
+		else
 			inherit(m);
-		else if (!p->offline)
-			core_move_drop(p);
 	}
 }
 

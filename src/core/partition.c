@@ -7,6 +7,7 @@
 #include "src/core/inside.h"
 #include "src/core/feed.h"
 #include "src/core/follow.h"
+#include "src/core/promised.h"
 #include "src/core/replica.h"
 
 void
@@ -55,6 +56,7 @@ set_aside(struct core_partition *p, struct st_log *log)
 	    "stray.",
 	    p->topic->name.at, p->index, st_dir_path(d));
 	enum rk_err err = st_log_close(log);
+	core_inventory_remove(p, p->dir);
 	enum rk_err stray = st_dir_stray(d, p->topic->name, p->index);
 	p->found = false;
 	p->high = 0;
@@ -135,6 +137,12 @@ core_log_for_write(struct core_partition *p, struct st_log **log)
 	rk_assert(!p->found && p->high == 0);
 	err = st_log_create(
 	    c->dir[p->dir], p->topic->name, p->index, p->topic->id, &p->topic->rules, log);
+	if (err == RK_OK && (err = core_inventory_add(p, p->dir)) != RK_OK) {
+		if (st_log_delete(*log) != RK_OK)
+			st_log_free(*log);
+		*log = NULL;
+		core_dirs_tick(c);
+	}
 	if (err != RK_OK) {
 		rk_say(RK_ERROR,
 		    "The folder of %s-%d cannot be made in %s (%s); produce requests to it are "
@@ -284,7 +292,7 @@ static void
 advance_high(struct core_partition *p)
 {
 	struct st_log *log = p->log;
-	int64_t own = core_conf(p)->write_caching && !p->broken ? st_log_end(log) : st_log_stable(log);
+	int64_t own = !p->broken && core_may_cache(p) ? st_log_end(log) : st_log_stable(log);
 	int64_t to = p->set != NULL ? core_set_high(p, own) : p->isr <= 1 ? own : p->high;
 
 	rk_assert(p->leads && log != NULL);

@@ -1,59 +1,124 @@
 /* promised.c - whether this node still has what others were told it has (storage/pledge.h): what the logs themselves
  * cannot see when they are checked. */
-#include "src/core/inside.h"
+#include "src/core/promised.h"
+#include "storage/inventory.h"
 #include "storage/pledge.h"
 
-static bool
-replica_here(const struct core *c, const struct meta_view *view, const struct meta_topic *t)
+struct check {
+	struct core *core;
+	uint32_t done; /* the visit stamp of partitions that need no further look */
+	uint8_t dir;
+	uint32_t lost;
+	const struct core_partition *first_lost;
+};
+
+enum rk_err
+core_inventory_add(const struct core_partition *p, uint8_t dir)
 {
+	rk_assert(dir < core_of(p)->dirs);
+	return st_inventory_add(core_of(p)->dir[dir], p->topic->id, p->index);
+}
+
+void
+core_inventory_remove(const struct core_partition *p, uint8_t dir)
+{
+	rk_assert(dir < core_of(p)->dirs);
+	st_inventory_remove(core_of(p)->dir[dir], p->topic->id, p->index);
+}
+
+static bool
+has_folder(const struct core_partition *p)
+{
+	return p->found || p->log != NULL;
+}
+
+static void
+note_loss(struct check *k, struct core_partition *p, uint8_t dir)
+{
+	st_pledge_break(k->core->dir[dir], "a partition that this broker had is gone");
+	if (k->lost++ == 0)
+		k->first_lost = p;
+	p->visit = k->done;
+}
+
+static void
+check_entry(void *arg, struct rk_uuid topic_id, int32_t index)
+{
+	struct check *k = arg;
+	struct core_partition *p = core_partition(core_topic_of(k->core, topic_id), index);
+
+	if (p != NULL && p->offline)
+		return;
+	if (p != NULL && has_folder(p) && p->dir == k->dir) {
+		p->visit = k->done;
+		return;
+	}
+	if (p != NULL && !has_folder(p))
+		note_loss(k, p, k->dir); /* durably, before the evidence goes */
+	st_inventory_remove(k->core->dir[k->dir], topic_id, index);
+}
+
+/* Whether the metadata places the replica in a real directory that this broker no longer has. */
+static bool
+directory_gone(const struct core_partition *p, const struct meta_view *view)
+{
+	static const uint8_t reserved[15]; /* the IDs for "unassigned" and "lost" begin so */
 	struct kp_partition_record r;
 	struct rk_arena a;
-	bool here = false;
+	bool gone = false;
 
+	if (p->told != CORE_DIR_OTHER)
+		return false;
 	rk_arena_init(&a, 1u << 20);
-	for (int32_t i = 0; i < t->partitions && !here; i++, rk_arena_reset(&a))
-		here = meta_partition(view, t->id, i, &a, &r) && core_among(r.replicas.at, r.replicas.len, c->node_id);
+	if (meta_partition(view, p->topic->id, p->index, &a, &r))
+		for (int32_t i = 0; i < r.replicas.len && i < r.directories.len; i++)
+			gone |= r.replicas.at[i] == core_of(p)->node_id
+				&& memcmp(r.directories.at[i].id, reserved, sizeof reserved) != 0;
 	rk_arena_free(&a);
-	return here;
+	return gone;
 }
 
-bool
-core_caches(struct core *c, const struct meta_view *view)
+/* Evidence besides the inventory, which goes with its directory, and which Kafka and earlier releases do not keep. (Of a
+ * topic that was deleted and made again the checkpoints may still name the former one: then this broker is believed less
+ * than it could be.) */
+static void
+check_absent(struct check *k, struct core_partition *p, const struct meta_view *view)
 {
-	struct meta_topics it;
-	bool found = false;
-
-	rk_assert(c->magic == CORE_MAGIC && !c->stopping);
-	core_follow_configs(c, view);
-	for (bool more = meta_topics_begin(&it, view, rk_lit("")); more && !found; more = meta_topics_next(&it)) {
-		struct conf_topic f;
-		struct meta_configs own;
-		conf_topic_defaults(c->conf, &f);
-		for (bool any = meta_configs_begin(&own, view, 2, it.topic.name); any; any = meta_configs_next(&own))
-			(void)!conf_topic_apply(&f, own.name, own.value);
-		meta_configs_end(&own);
-		found = f.write_caching && replica_here(c, view, &it.topic);
-	}
-	meta_topics_end(&it);
-	return found;
-}
-
-/* The checkpoints name a partition of ours that no directory has: somebody removed its folder. (Of a topic that was
- * deleted and made again they may still name the former one: then this broker is believed less than it could be.) */
-void
-core_promised_look(struct core *c)
-{
+	struct core *c = k->core;
+	bool gone = directory_gone(p, view);
 	struct st_found f;
 
+	for (uint32_t d = 0; d < c->dirs && p->visit != k->done; d++)
+		if (!st_dir_failed(c->dir[d])
+		    && (gone || (st_dir_lookup(c->dir[d], p->topic->name, p->index, &f) && f.recovery_point > 0)))
+			note_loss(k, p, (uint8_t)d);
+}
+
+void
+core_inventory_check(struct core *c, const struct meta_view *view)
+{
+	struct check k = {.core = c, .done = core_visit(c)};
+	uint64_t added = 0;
+
 	rk_assert(c->magic == CORE_MAGIC && !c->loaded);
+	for (k.dir = 0; k.dir < c->dirs; k.dir++)
+		if (!st_dir_failed(c->dir[k.dir]) && st_inventory_each(c->dir[k.dir], check_entry, &k) != RK_OK)
+			st_pledge_break(c->dir[k.dir], "it cannot be listed");
 	for (struct core_topic *t = core_topics_walk(c, NULL); t != NULL; t = core_topics_walk(c, t))
 		for (uint32_t i = 0; i < t->partitions; i++) {
-			const struct core_partition *p = t->partition[i];
-			if (p == NULL || p->found || p->log != NULL || p->offline)
+			struct core_partition *p = t->partition[i];
+			if (p == NULL || p->offline || p->visit == k.done)
 				continue;
-			for (uint32_t d = 0; d < c->dirs; d++)
-				if (!st_dir_failed(c->dir[d]) && st_dir_lookup(c->dir[d], t->name, p->index, &f)
-				    && f.recovery_point > 0)
-					st_pledge_break(c->dir[d], "a partition that it had is gone");
+			if (!has_folder(p))
+				check_absent(&k, p, view);
+			else if (core_inventory_add(p, p->dir) == RK_OK) /* else the checkpoints have to do */
+				added |= UINT64_C(1) << p->dir;
 		}
+	for (uint32_t d = 0; d < c->dirs; d++)
+		if ((added >> d & 1) != 0 && rk_dir_sync(c->env, st_dir_path(c->dir[d])) == RK_KAFKA_STORAGE_ERROR)
+			st_dir_fail(c->dir[d], "it could not be synced");
+	if (k.lost > 0)
+		rk_say(RK_WARN, "The folders of %" PRIu32 " partitions (the first is %s-%d) are in none of the directories of "
+		    "log.dirs. These replicas start empty and are fetched again where another broker has them. If the folders "
+		    "still exist, stop this broker and put them back.", k.lost, k.first_lost->topic->name.at, k.first_lost->index);
 }

@@ -4,6 +4,7 @@
 #include "src/core/mark.h"
 #include "src/core/feed.h"
 #include "src/core/follow.h"
+#include "src/core/promised.h"
 
 enum { CLEAN_STEP = 256, CLEAN_STEP_MS = 50, ALL_MS = 60000 };
 
@@ -214,6 +215,7 @@ core_upkeep_changed(struct core *c)
 {
 	core_clean_soon(c);
 	core_cleaner_soon(c);
+	core_cached_soon(c);
 }
 
 /* --- folders that wait to be deleted */
@@ -256,6 +258,7 @@ fire_flush(struct rk_timer *timer, int64_t now_ms)
 				core_flush_in(c, rk_max(t->conf->flush_ms, 1)); /* what came since is younger */
 			}
 		}
+	core_cached_drain(c);
 }
 
 void

@@ -1,5 +1,6 @@
 /* dir.c - folders, names and space: the file system around the files. */
 #include <dirent.h>
+#include <fcntl.h>
 #include <sys/stat.h>
 #include <sys/statvfs.h>
 #include <sys/vfs.h>
@@ -165,12 +166,24 @@ host_path_lock(struct rk_env *e, const char *path)
 	return RK_OK;
 }
 
+static int64_t
+ms_of(struct statx_timestamp t)
+{
+	return t.tv_sec * 1000 + t.tv_nsec / 1000000;
+}
+
+/* The status change time also moves with chmod and chown, so it serves only where there is no birth time. */
 int64_t
 host_path_changed_ms(struct rk_env *e, const char *path)
 {
+	enum { COARSEST_MS = 1000 }; /* of a modification time */
+	struct statx x;
 	struct stat s;
 
 	(void)e;
+	if (statx(AT_FDCWD, path, 0, STATX_BTIME | STATX_MTIME, &x) == 0 && (x.stx_mask & STATX_BTIME) != 0
+	    && (x.stx_mask & STATX_MTIME) != 0 && x.stx_btime.tv_sec > 0)
+		return ms_of(x.stx_mtime) + COARSEST_MS < ms_of(x.stx_btime) ? INT64_MAX : ms_of(x.stx_mtime);
 	return stat(path, &s) != 0 ? -1 : (int64_t)s.st_ctim.tv_sec * 1000 + s.st_ctim.tv_nsec / 1000000;
 }
 

@@ -52,6 +52,7 @@ node_broker_takes_back(struct node_broker *b)
 	rk_say(RK_WARN, "Records that this broker was to have are gone: it registers again, as one that lost some.");
 	n->broker_incarnation = rk_env_uuid(n->env);
 	b->previous_epoch = -1;
+	n->shared.broker_epoch = -1; /* a clean stop before the next registration must not name the one just taken back */
 	b->pledged = false;
 	b->phase = OUT;
 	node_broker_arm(b, 0);

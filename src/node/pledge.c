@@ -5,7 +5,8 @@
  * too, when
  *
  *	each of its directories vouches for the incarnation that the image has as the last one (storage/pledge.h),
- *	and the machine was not started anew since, or no replica here has write.caching=true.
+ *	which none does after a reboot if it had acknowledged records in the page cache only (write.caching),
+ *	and no directory is missing. A missing directory voids a clean stop as well.
  *
  * Of the damage that a log shows when it is checked it may know too late, for the logs are loaded when it is
  * registered: then it takes back what it said and registers once more, as another incarnation (broker.c). Until then it
@@ -38,15 +39,24 @@ alone(struct node *n)
 	return count < 2;
 }
 
+/* The remaining directories cannot vouch for one that is unreadable or was taken out of log.dirs. */
 static bool
-caches(struct node *n)
+directory_missing(struct node *n)
 {
-	struct meta_view v;
+	uint32_t online = 0, before = 0;
 
-	meta_view_begin(n->image, &v);
-	bool any = core_caches(n->core, &v);
-	meta_view_end(&v);
-	return any;
+	for (uint32_t i = 0; i < n->dirs; i++)
+		online += !st_dir_failed(n->dir[i]);
+	for (uint32_t i = 0; i < n->dirs; i++) {
+		if (st_dir_failed(n->dir[i]))
+			continue;
+		before = (uint32_t)rk_max(before, st_pledge_dirs(n->dir[i]));
+		st_pledge_set_dirs(n->dir[i], online);
+	}
+	if (before > online)
+		rk_say(RK_WARN, "This broker had %" PRIu32 " log directories and now has %" PRIu32 " online. It registers as one "
+		    "that lost records, and rejoins each ISR after it has caught up.", before, online);
+	return before > online;
 }
 
 /* Who asked after that one and did nothing else, as all directories have it; zero: nobody. */
@@ -71,15 +81,13 @@ node_pledge_renew(struct node *n, int64_t clean, bool asks)
 {
 	struct node_seen last = node_broker_seen(n, n->conf->node_id);
 	struct rk_uuid none = { { 0 } };
-	bool holds = last.epoch >= 0, rebooted = false;
-	int64_t previous = clean;
+	bool missing = directory_missing(n), holds = last.epoch >= 0 && !missing, rebooted = false;
+	int64_t previous = missing ? -1 : clean;
 
 	rk_assert(!rk_uuid_zero(n->broker_incarnation) && !rk_uuid_eq(last.incarnation, n->broker_incarnation));
 	for (uint32_t i = 0; i < n->dirs; i++)
 		if (!st_dir_failed(n->dir[i]))
 			holds = holds && st_pledge_holds(n->dir[i], last.incarnation, &rebooted);
-	if (holds && clean < 0 && rebooted && caches(n))
-		holds = false;
 	if (holds && clean < 0 && !alone(n)) {
 		rk_say(RK_INFO, "The last stop was not clean, but nothing that was acknowledged is lost%s.",
 		    rebooted ? "" : " (this machine has run on)");
@@ -101,7 +109,8 @@ node_pledge_begin(struct node *n)
 {
 	for (uint32_t i = 0; i < n->dirs; i++) {
 		struct st_dir *d = n->dir[i];
-		if (st_dir_failed(d) || st_pledge_broken(d) || rk_uuid_zero(st_pledge_asker(d)))
+		/* A loss found before the broker serves is covered by this registration (node_broker_takes_back). */
+		if (st_dir_failed(d) || (st_pledge_broken(d) ? n->ready : rk_uuid_zero(st_pledge_asker(d))))
 			continue;
 		if (st_pledge_give(d, n->broker_incarnation, n->broker_incarnation, false) != RK_OK)
 			st_pledge_break(d, "it could not be written down that this broker is registered");

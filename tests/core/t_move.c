@@ -5,6 +5,7 @@
 #include <dirent.h>
 #include <sys/stat.h>
 #include "base/mem.h"
+#include "storage/pledge.h"
 #include "tests/core/core_help.h"
 
 static struct st_dir *dirs[2];
@@ -14,6 +15,7 @@ static const struct st_meta meta[2] = {
     {.version = 1, .node_id = 1, .cluster_id = "abc", .directory_id = {{8}}}};
 
 static bool unreadable; /* the second directory, at start */
+static bool unlisted;   /* the second directory is not in log.dirs */
 
 static void
 start(void)
@@ -26,7 +28,7 @@ start(void)
 	else
 		ck_assert_int_eq(st_dir_open(&b.w.env, second, &meta[1], &dirs[1], &how[1]), RK_OK);
 	b.dir = dirs[0];
-	b.core = core_new(&b.w.env, t_conf, &b.timers, 1, dirs, how, 2);
+	b.core = core_new(&b.w.env, t_conf, &b.timers, 1, dirs, how, unlisted ? 1 : 2);
 	broker_load(b.core);
 }
 
@@ -462,6 +464,294 @@ START_TEST(a_topic_removed_on_the_way_leaves_nothing)
 }
 END_TEST
 
+/* --- compaction and moves */
+static void
+write_key(struct core_partition *p, const char *key, const char *value)
+{
+	struct kp_build w;
+
+	kp_build_start(&w, &b.arena, 0, 0, b.w.wall_ms);
+	kp_build_add(&w, b.w.wall_ms, rk_str_of(key), value == NULL ? RK_STR_NULL : rk_str_of(value));
+	ck_assert_int_eq(put(p, kp_build_end(&w, -1, -1, -1, -1)).err, RK_OK);
+}
+
+/* The key "gone" at offset 0, more than one step of a move, the key's tombstone, and a segment behind it. */
+static struct core_partition *
+with_a_deleted_key(void)
+{
+	static char big[100000];
+	struct core_partition *p = part("t", 0);
+	char key[16];
+
+	config_is("t", "cleanup.policy", "compact");
+	config_is("t", "delete.retention.ms", "1");
+	config_is("t", "min.cleanable.dirty.ratio", "0");
+	config_is("t", "internal.segment.bytes", "250000");
+	memset(big, 'x', sizeof big - 1);
+	write_key(p, "gone", "value");
+	for (int i = 0; i < 20; i++) {
+		snprintf(key, sizeof key, "k%d", i);
+		write_key(p, i == 14 ? "gone" : key, i == 14 ? NULL : big);
+	}
+	settle();
+	return p;
+}
+
+/* Gives the cleaner two rounds: the first removes the value, the second the tombstone. */
+static void
+let_the_cleaner_run(struct core_partition *p)
+{
+	static char big[200000];
+
+	memset(big, 'y', sizeof big - 1);
+	for (int i = 0; i < 3; i++) {
+		write_key(p, "filler", big);
+		settle();
+		pass(20000);
+		pass(1);
+	}
+}
+
+/* Whether a consumer that reads the whole log ends up with a value for "gone". */
+static bool
+deleted_key_is_back(struct core_partition *p)
+{
+	bool live = false;
+
+	for (int64_t at = 0; at < core_end(p);) {
+		struct rk_str one;
+		ck_assert_int_eq(st_log_load(p->log, at, core_end(p), 1, &b.arena, &one), RK_OK);
+		ck_assert_int_gt(one.len, 0);
+		if (memmem(one.at, (size_t)one.len, "gone", 4) != NULL)
+			live = memmem(one.at, (size_t)one.len, "value", 5) != NULL;
+		at = kp_batch_last((const uint8_t *)one.at) + 1;
+	}
+	return live;
+}
+
+/* Copies one step, and then nothing until finish_move. */
+static void
+begin_slow_move(const char *to)
+{
+	t_conf->replica_alter_log_dirs_io_max_bytes_per_second = 1000;
+	ck_assert_int_eq(move(to), RK_OK);
+	turns(3);
+}
+
+static void
+finish_move(void)
+{
+	t_conf->replica_alter_log_dirs_io_max_bytes_per_second = INT64_MAX;
+	told(8);
+	pass(3600000);
+	turns(30);
+	ck_assert_uint_eq(part("t", 0)->dir, 1);
+}
+
+START_TEST(the_cleaner_pauses_while_a_partition_moves)
+{
+	struct core_partition *p = with_a_deleted_key();
+
+	begin_slow_move(second);
+	let_the_cleaner_run(p);
+	uint64_t rounds = b.core->cleaner.rounds;
+	finish_move();
+	ck_assert(!deleted_key_is_back(p));
+	ck_assert_uint_eq(rounds, 0);
+	pass(20000);
+	ck_assert_uint_gt(b.core->cleaner.rounds, 0);
+}
+END_TEST
+
+START_TEST(a_move_ends_the_round_of_the_cleaner_that_is_under_way)
+{
+	struct core_partition *p = with_a_deleted_key();
+
+	t_conf->log_cleaner_io_max_bytes_per_second = 10000;
+	pass(20000);
+	ck_assert_ptr_eq(b.core->cleaner.at, p);
+	begin_slow_move(second);
+	ck_assert_ptr_null(b.core->cleaner.round);
+	let_the_cleaner_run(p);
+	finish_move();
+	ck_assert(!deleted_key_is_back(p));
+}
+END_TEST
+
+START_TEST(the_cleaner_resumes_when_a_move_is_cancelled)
+{
+	with_a_deleted_key();
+	begin_slow_move(second);
+	pass(20000);
+	pass(20000);
+	ck_assert_uint_eq(b.core->cleaner.rounds, 0);
+	ck_assert_int_eq(move(b.path), RK_OK);
+	pass(20000);
+	ck_assert_uint_gt(b.core->cleaner.rounds, 0);
+}
+END_TEST
+
+START_TEST(a_future_log_that_missed_a_compaction_is_copied_again)
+{
+	with_a_deleted_key();
+	begin_slow_move(second);
+	unreadable = true;
+	crash();
+	let_the_cleaner_run(part("t", 0));
+	unreadable = false;
+	crash();
+	finish_move();
+	ck_assert(!deleted_key_is_back(part("t", 0)));
+}
+END_TEST
+
+START_TEST(a_future_log_that_missed_a_truncation_is_copied_again)
+{
+	struct rk_str last;
+
+	config_is("t", "retention.ms", "-1");
+	write_to(part("t", 0), 5);
+	ck_assert_int_eq(move(second), RK_OK);
+	turns(3);
+	unreadable = true;
+	crash();
+	struct core_partition *p = part("t", 0);
+	ck_assert_int_eq(st_log_truncate(p->log, 40), RK_OK);
+	p->high = 40;
+	partition_is(1, 0, 1, (const int32_t[]){1}, 1, true);
+	ck_assert_int_eq(put(p, batch_with(10, 1000, 0, "new")).err, RK_OK);
+	settle();
+	unreadable = false;
+	crash();
+	finish_move();
+	ck_assert_int_eq(st_log_load(part("t", 0)->log, 40, 50, 1 << 20, &b.arena, &last), RK_OK);
+	ck_assert_ptr_nonnull(memmem(last.at, (size_t)last.len, "new", 3));
+}
+END_TEST
+
+/* --- directories that are missing for one start */
+static void
+lies_in_the_second(int batches)
+{
+	ck_assert_int_eq(move(second), RK_OK);
+	told(8);
+	write_to(part("t", 0), batches);
+}
+
+/* 50 of 100 records are copied to the first directory when the node crashes. */
+static void
+half_copied(bool controller_knows)
+{
+	lies_in_the_second(5);
+	ck_assert_int_eq(move(b.path), RK_OK);
+	turns(3);
+	if (controller_knows)
+		told(9);
+	write_to(part("t", 0), 5);
+}
+
+static void
+source_unreadable_for_one_start(void)
+{
+	unreadable = true;
+	crash();
+	turns(3);
+	ck_assert(part("t", 0)->offline);
+	ck_assert_int_eq(folders(b.path, "-future"), 1);
+	unreadable = false;
+	crash();
+	told(9);
+	turns(5);
+	ck_assert_uint_eq(part("t", 0)->dir, 0);
+	ck_assert_int_eq(core_end(part("t", 0)), 100);
+}
+
+START_TEST(a_future_log_does_not_replace_a_source_that_is_unreadable)
+{
+	half_copied(true);
+	source_unreadable_for_one_start();
+}
+END_TEST
+
+START_TEST(a_future_log_is_kept_while_its_source_is_unreadable)
+{
+	half_copied(false);
+	source_unreadable_for_one_start();
+}
+END_TEST
+
+START_TEST(a_complete_log_that_returns_replaces_its_half_copy)
+{
+	half_copied(true);
+	unlisted = true;
+	crash();
+	ck_assert_int_eq(core_end(part("t", 0)), 50);
+	ck_assert(st_pledge_broken(dirs[0]));
+	unlisted = false;
+	crash();
+	ck_assert_int_eq(core_end(part("t", 0)), 100);
+	ck_assert_int_eq(folders(b.path, "-stray"), 1);
+}
+END_TEST
+
+START_TEST(a_directory_that_leaves_log_dirs_with_a_replica_is_a_loss)
+{
+	lies_in_the_second(5);
+	unlisted = true;
+	crash();
+	ck_assert(st_pledge_broken(dirs[0]));
+}
+END_TEST
+
+START_TEST(a_stale_log_that_returns_is_set_aside_and_not_deleted)
+{
+	char away[PATH_MAX], home[PATH_MAX];
+
+	write_to(part("t", 0), 5);
+	snprintf(home, sizeof home, "%s/t-0", b.path);
+	snprintf(away, sizeof away, "%s/away", b.path);
+	ck_assert_int_eq(rename(home, away), 0);
+	crash();
+	partition_is(1, 0, 1, (const int32_t[]){1}, 1, true);
+	lies_in_the_second(2);
+	ck_assert_int_eq(rename(away, home), 0);
+	crash();
+	ck_assert_uint_eq(part("t", 0)->dir, 1);
+	ck_assert_int_eq(core_end(part("t", 0)), 20);
+	ck_assert_int_eq(folders(b.path, "-stray"), 1);
+}
+END_TEST
+
+START_TEST(the_folder_of_a_partition_that_has_just_moved_is_missed)
+{
+	char path[PATH_MAX];
+
+	write_to(part("t", 0), 5);
+	ck_assert_int_eq(move(second), RK_OK);
+	told(8);
+	turns(3);
+	ck_assert_uint_eq(part("t", 0)->dir, 1);
+	snprintf(path, sizeof path, "%s/t-0", second);
+	posix_remove(path);
+	crash();
+	ck_assert(st_pledge_broken(dirs[1]));
+}
+END_TEST
+
+START_TEST(the_future_log_of_a_deleted_topic_is_not_inherited)
+{
+	half_copied(true);
+	struct core *core = b.core;
+	b.core = NULL; /* the node is down and hears nothing */
+	topic_gone(1);
+	topic_is("t", 2, 1);
+	b.core = core;
+	unlisted = true;
+	crash();
+	ck_assert_int_eq(core_end(part("t", 0)), 0);
+}
+END_TEST
+
 int
 main(void)
 {
@@ -474,7 +764,13 @@ main(void)
 	    a_directory_that_fails_takes_its_partitions_and_no_others,
 	    what_lies_in_a_directory_that_cannot_be_read_is_not_made_anew,
 	    a_move_to_a_directory_that_fails_is_given_up, a_throttle_is_kept,
-	    a_topic_removed_on_the_way_leaves_nothing};
+	    a_topic_removed_on_the_way_leaves_nothing, the_cleaner_pauses_while_a_partition_moves,
+	    a_move_ends_the_round_of_the_cleaner_that_is_under_way, the_cleaner_resumes_when_a_move_is_cancelled,
+	    a_future_log_that_missed_a_compaction_is_copied_again, a_future_log_that_missed_a_truncation_is_copied_again,
+	    a_future_log_does_not_replace_a_source_that_is_unreadable, a_future_log_is_kept_while_its_source_is_unreadable,
+	    a_complete_log_that_returns_replaces_its_half_copy, a_directory_that_leaves_log_dirs_with_a_replica_is_a_loss,
+	    a_stale_log_that_returns_is_set_aside_and_not_deleted, the_folder_of_a_partition_that_has_just_moved_is_missed,
+	    the_future_log_of_a_deleted_topic_is_not_inherited};
 
 	return broker_claims("core_move", all, rk_countof(all), setup, teardown);
 }
