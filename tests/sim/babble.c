@@ -3,7 +3,6 @@
 #include "protocol/batch.h"
 #include "protocol/gen/join_group.h"
 #include "src/config/config.h"
-#include "tests/sim/one.h"
 #include "tests/sim/whole.h"
 
 enum { JOINS, IS_BRIEF, TELLS_ALL, MOODS }; /* one holds for a whole request */
@@ -109,7 +108,7 @@ text(struct babbler *b, const struct kp_desc *in, const struct kp_field *k)
 	if (strcmp(k->name, "resource_name") == 0 && b->scope != 2)
 		return one_of(b, b->scope == 4 ? "1 _" : "@");
 	if (strcmp(k->name, "path") == 0)
-		return rk_str_of(one_dir(fill_chance(&b->fill, 2)));
+		return rk_str_of(b->dir[fill_chance(&b->fill, 2)]);
 	if (strcmp(k->name, "member_id") == 0)
 		return in == &kp_join_group_req_d ? rk_lit("") : rk_str_of(b->me);
 	return usual(b, texts, k);
@@ -119,7 +118,7 @@ static struct kp_records
 records(struct babbler *b)
 {
 	struct sim_batch x = { .seed = b->fill.seed, .count = 1 + (int32_t)fill_chance(&b->fill, 4), .value_max = 40,
-		.ms = one_wall_ms(), .producer = -1, .keys = 3 };
+		.ms = b->wall_ms, .producer = -1, .keys = 3 };
 
 	if (b->echo[PRODUCER].len > 0 && fill_chance(&b->fill, 3) > 0) {
 		memcpy(&x.producer, b->echo[PRODUCER].bytes, sizeof x.producer);
@@ -132,6 +131,14 @@ records(struct babbler *b)
 	return (struct kp_records){ .at = (uint8_t *)(uintptr_t)bytes.at, .len = bytes.len };
 }
 
+static bool
+names_a_node(const struct babbler *b, const struct kp_field *k)
+{
+	return strcmp(k->name, "broker_id") == 0 || strcmp(k->name, "broker_ids") == 0 || strcmp(k->name, "replicas") == 0
+	    || strcmp(k->name, "new_isr") == 0
+	    || (b->broker_epoch != NULL && b->mood == JOINS && strcmp(k->name, "replica_id") == 0);
+}
+
 static int64_t
 number(struct babbler *b, const struct kp_field *k)
 {
@@ -139,6 +146,10 @@ number(struct babbler *b, const struct kp_field *k)
 
 	if (strstr(k->name, "session_epoch") != NULL)
 		return fill_chance(&b->fill, 20) == 0 ? -1 : (b->session_epoch = b->mood == JOINS ? 0 : b->session_epoch + 1);
+	if (b->nodes > 0 && names_a_node(b, k))
+		return 1 + (b->node = fill_chance(&b->fill, b->nodes));
+	if (b->broker_epoch != NULL && (strstr(k->name, "broker_epoch") != NULL || strstr(k->name, "replica_epoch") != NULL))
+		return b->broker_epoch[b->node];
 	rk_assert(rk_str_int(usual(b, numbers, k), &n));
 	if (strcmp(k->name, "resource_type") == 0)
 		b->scope = (int32_t)n;

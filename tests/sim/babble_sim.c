@@ -13,40 +13,12 @@
 #include "tests/sim/one.h"
 #include "tests/sim/whole.h"
 
-enum { CLIENTS = 4, FLIGHT = 3, LIVES = 4, STEPS = 500, PARTITIONS = 3 };
+enum { CLIENTS = 4, LIVES = 4, STEPS = 500, PARTITIONS = 3 };
 enum { KEYS = 128, CHECK_SEEDS = 12, RESTLESS = 2000000 };
 
-/* What belongs together; a seed takes one or two of them. Each ends with ApiVersions. */
-static const int16_t themes[][16] = {
-	{ KP_JOIN_GROUP, KP_JOIN_GROUP, KP_SYNC_GROUP, KP_SYNC_GROUP, KP_HEARTBEAT, KP_LEAVE_GROUP, KP_OFFSET_COMMIT,
-	    KP_OFFSET_FETCH, KP_OFFSET_DELETE, KP_DESCRIBE_GROUPS, KP_DELETE_GROUPS, KP_API_VERSIONS },
-	{ KP_CONSUMER_GROUP_HEARTBEAT, KP_CONSUMER_GROUP_HEARTBEAT, KP_CONSUMER_GROUP_HEARTBEAT, KP_CONSUMER_GROUP_HEARTBEAT,
-	    KP_CONSUMER_GROUP_DESCRIBE, KP_OFFSET_COMMIT, KP_OFFSET_DELETE, KP_DELETE_GROUPS, KP_API_VERSIONS },
-	{ KP_STREAMS_GROUP_HEARTBEAT, KP_STREAMS_GROUP_HEARTBEAT, KP_STREAMS_GROUP_HEARTBEAT, KP_STREAMS_GROUP_HEARTBEAT,
-	    KP_STREAMS_GROUP_HEARTBEAT, KP_STREAMS_GROUP_DESCRIBE, KP_STREAMS_GROUP_TOPOLOGY_DESCRIPTION_UPDATE,
-	    KP_OFFSET_COMMIT, KP_DELETE_GROUPS, KP_API_VERSIONS },
-	{ KP_SHARE_GROUP_HEARTBEAT, KP_SHARE_GROUP_HEARTBEAT, KP_SHARE_FETCH, KP_SHARE_FETCH, KP_SHARE_FETCH,
-	    KP_SHARE_ACKNOWLEDGE, KP_PRODUCE, KP_PRODUCE, KP_SHARE_GROUP_DESCRIBE, KP_DESCRIBE_SHARE_GROUP_OFFSETS,
-	    KP_ALTER_SHARE_GROUP_OFFSETS, KP_DELETE_SHARE_GROUP_OFFSETS, KP_DELETE_GROUPS, KP_API_VERSIONS },
-	{ KP_INITIALIZE_SHARE_GROUP_STATE, KP_READ_SHARE_GROUP_STATE, KP_WRITE_SHARE_GROUP_STATE,
-	    KP_DELETE_SHARE_GROUP_STATE, KP_READ_SHARE_GROUP_STATE_SUMMARY, KP_API_VERSIONS },
-	{ KP_INIT_PRODUCER_ID, KP_ADD_PARTITIONS_TO_TXN, KP_ADD_OFFSETS_TO_TXN, KP_PRODUCE, KP_PRODUCE, KP_TXN_OFFSET_COMMIT,
-	    KP_END_TXN, KP_END_TXN, KP_WRITE_TXN_MARKERS, KP_DESCRIBE_TRANSACTIONS, KP_DESCRIBE_PRODUCERS, KP_FETCH,
-	    KP_API_VERSIONS },
-	{ KP_PRODUCE, KP_PRODUCE, KP_FETCH, KP_FETCH, KP_LIST_OFFSETS, KP_DELETE_RECORDS, KP_OFFSET_FOR_LEADER_EPOCH,
-	    KP_ALTER_REPLICA_LOG_DIRS, KP_DESCRIBE_LOG_DIRS, KP_API_VERSIONS },
-	{ KP_INCREMENTAL_ALTER_CONFIGS, KP_INCREMENTAL_ALTER_CONFIGS, KP_INCREMENTAL_ALTER_CONFIGS, KP_ALTER_CONFIGS,
-	    KP_DESCRIBE_CONFIGS, KP_PRODUCE, KP_API_VERSIONS },
-	{ KP_CREATE_TOPICS, KP_CREATE_TOPICS, KP_DELETE_TOPICS, KP_CREATE_PARTITIONS, KP_METADATA,
-	    KP_ALTER_PARTITION_REASSIGNMENTS, KP_ELECT_LEADERS, KP_ALTER_REPLICA_LOG_DIRS, KP_PRODUCE, KP_PRODUCE,
-	    KP_DELETE_RECORDS, KP_API_VERSIONS },
-};
-
 static struct client {
-	struct sim_client c;
+	struct babble_conn conn;
 	struct babbler b;
-	struct kp_head asked[FLIGHT];
-	uint32_t sent, heard;
 } client[CLIENTS];
 
 static struct rk_uuid topic[BABBLE_TOPICS];
@@ -103,21 +75,17 @@ has_error(const char *text)
 static void
 answered(struct sim_client *from, const uint8_t *frame, uint32_t len)
 {
-	struct client *c = rk_of(from, struct client, c);
-
-	/* Those before it were Produce requests that wanted no answer. */
-	c->heard = rk_get32(frame);
-	const struct kp_head *h = &c->asked[c->heard++ % FLIGHT];
+	struct client *c = rk_of(from, struct client, conn.c);
+	const struct kp_head *h;
+	const void *res = babble_read(&c->b, &c->conn, frame, len, &h);
 	const struct kp_api *api = kp_api(h->key);
-	uint32_t head = h->flex && h->key != KP_API_VERSIONS ? 5 : 4;
-	void *res = rk_arena_get(&arena, 1, kp_desc_size(api->res));
-	if (kp_read(api->res, h->version, frame + head, len - head, &arena, res, NULL) != RK_OK) {
+
+	if (res == NULL) {
 		fail(rk_arena_print(&arena, "an answer to %s %d cannot be read", api->name, h->version).at);
 		return;
 	}
 	answers[h->key]++;
 	good[h->key] += !has_error(told(c, "hears", h, api->res, res).at);
-	babble_hear(&c->b, api->res, h->version, res);
 }
 
 static void
@@ -129,23 +97,16 @@ closed(struct sim_client *c)
 static void
 ask(struct client *c, const struct kp_api *api)
 {
-	struct sim *s = one_sim();
+	const struct kp_head *h;
 
-	if (c->c.link != NULL && c->sent - c->heard == FLIGHT && sim_below(s, 10) == 0)
-		sim_client_close(&c->c);
-	if (c->c.link == NULL) {
-		one_dial(&c->c);
-		c->heard = c->sent;
-	}
-	if (c->sent - c->heard == FLIGHT)
+	if (babble_must_dial(&c->conn, one_sim()))
+		one_dial(&c->conn.c);
+	c->b.wall_ms = one_wall_ms();
+	const void *req = babble_write(&c->b, &c->conn, one_sim(), api, &h);
+	if (req == NULL)
 		return;
-	int16_t version = (int16_t)(api->max - (sim_below(s, 2) > 0 ? 0 : sim_below(s, api->max - api->min + 1)));
-	struct kp_head *h = &c->asked[c->sent % FLIGHT];
-	void *req = rk_arena_get(&arena, 1, kp_desc_size(api->req));
-	*h = (struct kp_head){ .key = api->key, .version = version, .flex = version >= api->flex };
-	babble_say(&c->b, api->req, version, req);
 	told(c, "asks", h, api->req, req);
-	sim_client_ask(&c->c, api->key, version, (int32_t)c->sent++, req);
+	babble_send(&c->conn, req);
 }
 
 static void
@@ -179,17 +140,6 @@ look_at_topics(bool makes)
 		if (there != NULL && i < BABBLE_TOPICS)
 			topic[i] = there->id;
 	}
-}
-
-static const struct kp_api *
-of_theme(const int16_t *keys)
-{
-	int64_t count = 1;
-
-	while (keys[count - 1] != KP_API_VERSIONS)
-		count++;
-	int16_t key = keys[sim_below(one_sim(), count)];
-	return key != KP_API_VERSIONS ? kp_api(key) : &kp_apis[sim_below(one_sim(), kp_apis_count)];
 }
 
 /* Of a partition's log; -1: there is none. */
@@ -227,11 +177,11 @@ static void
 live(void)
 {
 	struct sim *s = one_sim();
-	const int16_t *theme[2] = { themes[sim_below(s, rk_countof(themes))], themes[sim_below(s, rk_countof(themes))] };
+	const int16_t *theme[2] = { babble_theme(s), babble_theme(s) };
 
 	for (int i = 0; i < STEPS && failure[0] == '\0'; i++) {
 		look_at_topics(i % 50 == 0);
-		ask(&client[sim_below(s, CLIENTS)], of_theme(theme[sim_below(s, 2)]));
+		ask(&client[sim_below(s, CLIENTS)], babble_api(s, theme[sim_below(s, 2)]));
 		int64_t pause = sim_below(s, 200);
 		pass(sim_below(s, pause == 0 ? 60 * ONE_SECOND : pause % 2 * ONE_SECOND / 20));
 		rk_arena_reset(&arena);
@@ -246,6 +196,7 @@ run(uint64_t seed)
 {
 	static const char *const me[CLIENTS] = { "a", "b", "c", "d" };
 	static const uint32_t wild[] = { 3, 20, 100 };
+	static char dirs[2][PATH_MAX];
 	const char *why;
 
 	failure[0] = '\0';
@@ -255,8 +206,11 @@ run(uint64_t seed)
 	one_dirs = 1 + seed % 2;
 	rk_assert(one_start_with(said, "group.streams.topology.description.plugin.class="
 	    "org.apache.kafka.server.streams.InMemoryTopologyDescriptionPlugin", &why));
+	for (uint32_t i = 0; i < rk_countof(dirs); i++)
+		snprintf(dirs[i], sizeof dirs[i], "%s", one_dir(i));
 	for (uint32_t i = 0; i < CLIENTS; i++)
-		client[i] = (struct client){ .c = { .answer = answered, .closed = closed }, .b = { .me = me[i], .topic = topic,
+		client[i] = (struct client){ .conn.c = { .answer = answered, .closed = closed }, .b = { .me = me[i],
+			.topic = topic, .dir = { dirs[0], dirs[1] },
 			.fill = { .seed = sim_random(one_sim()), .arena = &arena }, .wild = wild[seed % rk_countof(wild)],
 			.home = sim_below(one_sim(), 2) == 0 ? "g" : "h" } };
 	for (int i = 0; i < LIVES; i++)

@@ -25,7 +25,7 @@ create(struct cl *cl, const char *name, int32_t parts, cl_done *done, void *arg)
 		{ rk_lit("min.insync.replicas"), rk_str_of(min) }, { rk_lit("internal.segment.bytes"), rk_str_of(segment) },
 		{ rk_lit("write.caching"), cl->plan.caching ? rk_lit("true") : rk_lit("false") } };
 	struct kp_create_topics_req_topics t = { .name = rk_str_of(name), .num_partitions = parts,
-		.replication_factor = cl->plan.factor, .configs = { config, 3 } };
+		.replication_factor = cl->plan.factor, .configs = { config, cl->plan.switches && cl->seed % 2 == 0 ? 2 : 3 } };
 
 	snprintf(min, sizeof min, "%d", cl->plan.min_isr);
 	snprintf(segment, sizeof segment, "%d", cl->plan.segment_bytes);

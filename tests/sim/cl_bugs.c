@@ -15,27 +15,39 @@
 static enum cl_bug planted;
 static uint64_t calls;
 
-static const struct {
-	const char *name;
-	uint64_t within;
-} bug[CL_BUGS] = {
-	[CL_NO_BUG] = { "nothing", 0 },
-	[CL_BUG_VOTE] = { "a vote that is not synced", 10 },
-	[CL_BUG_ACK] = { "an acknowledgement before the sync", 10 },
-	[CL_BUG_ISR] = { "an ISR expanded too early", 40 },
-	[CL_BUG_HIGH] = { "a high watermark that moves back", 10 },
-	[CL_BUG_EPOCH] = { "a partition epoch that is not compared", 40 },
-	[CL_BUG_COMPLETE] = { "a transaction complete before its markers are written", 15 },
-	[CL_BUG_MARKER] = { "a marker acknowledged before it is committed", 450 },
-	[CL_BUG_VERIFY] = { "a partition that is not verified", 240 },
-	[CL_BUG_OWNER] = { "what a classic member has is free for consumers", 30 },
-	[CL_BUG_PLEDGE] = { "a broker without its disk that says it has lost nothing", 20 },
-	[CL_BUG_ACL] = { "an ACL that goes on acting when it is gone", 10 },
-	[CL_BUG_TASK] = { "a task that is free while its process holds it", 60 },
-	[CL_BUG_EARLY] = { "a record's acknowledgement answered before it is written", 30 },
-	[CL_BUG_MERGE] = { "an update of share state that takes the place of those before", 30 },
-	[CL_BUG_LOCK] = { "a record's lock that ends too early", 10 },
-	[CL_BUG_LETTER] = { "a dead letter that goes astray", 10 }, /* cl_share_check.c */
+static const struct cl_bug_row bug[CL_BUGS] = {
+	[CL_BUG_VOTE] = { "a vote that is not synced", "--quorum", 1, 1,
+	    "that vote is not on its disk" },
+	[CL_BUG_ACK] = { "an acknowledgement before the sync", "", 1, 1,
+	    "stable storage" },
+	[CL_BUG_ISR] = { "an ISR expanded too early", "", 1, 1,
+	    "in the ISR that its leader wishes for" },
+	[CL_BUG_HIGH] = { "a high watermark that moves back", "", 1, 1,
+	    "goes back from" },
+	[CL_BUG_EPOCH] = { "a partition epoch that is not compared", "", 1, 1,
+	    "grants an ISR that was wished for in" },
+	[CL_BUG_COMPLETE] = { "a transaction complete before its markers are written", "", 3, CL_EACH_TXN,
+	    "is on the stable storage of 0 nodes in" },
+	[CL_BUG_MARKER] = { "a marker acknowledged before it is committed", "", 3, CL_EACH_TXN,
+	    "is said to be complete" },
+	[CL_BUG_VERIFY] = { "a partition that is not verified", "", 3, CL_EACH_TXN,
+	    "is given, of a transaction" },
+	[CL_BUG_OWNER] = { "what a classic member has is free for consumers", "--both", 1, 1,
+	    "'s already" },
+	[CL_BUG_PLEDGE] = { "a broker without its disk that says it has lost nothing", "--lose", 1, 1,
+	    "is not on the disk of node" },
+	[CL_BUG_ACL] = { "an ACL that goes on acting when it is gone", "--rights", 1, 1,
+	    "no ACLs that it has had" },
+	[CL_BUG_TASK] = { "a task that is free while its process holds it", "--streams", 1, 1,
+	    "is given task" },
+	[CL_BUG_EARLY] = { "a record's acknowledgement answered before it is written", "--share", 1, 1,
+	    "its acknowledgement was answered" },
+	[CL_BUG_MERGE] = { "an update of share state that takes the place of those before", "--share", 1, 1,
+	    "its acknowledgement was answered" },
+	[CL_BUG_LOCK] = { "a record's lock that ends too early", "--share", 1, 1,
+	    "another session has it locked" },
+	[CL_BUG_LETTER] = { "a dead letter that goes astray", "--share", 1, 1,
+	    "has no dead letter" }, /* cl_share_check.c */
 };
 
 void
@@ -55,16 +67,10 @@ cl_bug_is(enum cl_bug b)
 	return planted == b;
 }
 
-const char *
-cl_bug_name(enum cl_bug b)
+const struct cl_bug_row *
+cl_bug_row(enum cl_bug b)
 {
-	return bug[b].name;
-}
-
-uint64_t
-cl_bug_within(enum cl_bug b)
-{
-	return bug[b].within;
+	return &bug[b];
 }
 
 /* --- what the linker calls instead (sim.am: --wrap) */

@@ -8,6 +8,13 @@ enum cl_bug { CL_NO_BUG, CL_BUG_VOTE, CL_BUG_ACK, CL_BUG_ISR, CL_BUG_HIGH, CL_BU
 	CL_BUG_MERGE, CL_BUG_LOCK, CL_BUG_LETTER, CL_BUGS };
 void cl_bug_plant(struct cl *, enum cl_bug);
 bool cl_bug_is(enum cl_bug); /* planted now */
-const char *cl_bug_name(enum cl_bug);
-uint64_t cl_bug_within(enum cl_bug); /* found within so many seeds; 0: not proved in make check */
+
+struct cl_bug_row {
+	const char *name;
+	const char *flags;   /* the modes of cluster_sim */
+	uint64_t seed;       /* that finds it */
+	uint64_t step;       /* only multiples of this have the clients that it needs */
+	const char *message; /* a part of the failure that shows it */
+};
+const struct cl_bug_row *cl_bug_row(enum cl_bug);
 #endif

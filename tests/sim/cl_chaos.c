@@ -25,8 +25,8 @@ static const struct {
 	[CL_LOSE] = { "lose", 10, true },
 };
 
-static int64_t
-one_of(struct cl *cl, int64_t a, int64_t b, int64_t c)
+int64_t
+cl_one_of(struct cl *cl, int64_t a, int64_t b, int64_t c)
 {
 	int64_t which = sim_below(&cl->sim, 3);
 
@@ -92,22 +92,57 @@ share(struct cl *cl)
 	p->share.copies = sim_chance(&own, 500000);
 }
 
+/* Config changes, the keyed topic, the fuzzers and the faults that go with them; from a stream of its own, too. */
+static void
+storage(struct cl *cl)
+{
+	struct cl_plan *p = &cl->plan;
+	struct sim own = { .rng = rk_hash(&cl->seed, sizeof cl->seed, 0xd15c) };
+
+	p->jbod |= cl_storage && sim_chance(&own, 700000);
+	p->switches = sim_chance(&own, 120000) && !cl_lose;
+	p->keyed = sim_chance(&own, cl_storage ? 1000000 : p->jbod ? 500000 : 100000);
+	p->keyed_factor = sim_chance(&own, 500000) ? 1 : p->factor;
+	p->babbles = sim_chance(&own, 100000);
+	if (p->switches || p->keyed || sim_chance(&own, 400000))
+		p->config_gap_us = sim_chance(&own, 500000) ? 400 * MS : 2 * SECOND;
+	for (enum cl_fault k = CL_SYNC_EIO; k <= CL_LOSE; k++)
+		if (!p->caching && !cl_lose && sim_chance(&own, cl_storage ? 500000 : 100000))
+			p->fault[k] += 1 + (uint32_t)sim_below(&own, 9);
+	p->caching |= p->switches;
+	for (enum cl_fault k = 0; k < CL_FAULTS; k++)
+		if (p->switches && kinds[k].forgets)
+			p->fault[k] = k == CL_LOSE ? 5 : 0;
+	if (p->min_isr == 1)
+		p->fault[CL_LOSE] = 0;
+}
+
+static void
+only_babble(struct cl_plan *p)
+{
+	p->topics = p->producers = p->consumers = p->groups = p->tills = p->members = p->readers = p->threads = p->tids = 0;
+	p->share.workers = 0;
+	p->both = p->twins = p->again = p->deletes = p->rights = p->keyed = false;
+	p->config_gap_us = 0;
+	p->babbles = true;
+}
+
 void
 cl_plan(struct cl *cl)
 {
 	struct cl_plan *p = &cl->plan;
 
 	shape(cl);
-	p->session_ms = (int32_t)one_of(cl, 2000, 4000, 9000);
+	p->session_ms = (int32_t)cl_one_of(cl, 2000, 4000, 9000);
 	p->beat_ms = p->session_ms / 4;
-	p->lag_ms = (int32_t)one_of(cl, 1500, 5000, 30000);
-	p->election_ms = (int32_t)one_of(cl, 500, 1000, 1000);
+	p->lag_ms = (int32_t)cl_one_of(cl, 1500, 5000, 30000);
+	p->election_ms = (int32_t)cl_one_of(cl, 500, 1000, 1000);
 	p->fetch_ms = 2 * p->election_ms;
-	p->segment_bytes = (int32_t)one_of(cl, 4096, 20000, 1 << 20);
-	p->journal_bytes = (int32_t)one_of(cl, 0, 40000, 200000);
-	p->snapshot_bytes = (int32_t)one_of(cl, 2000, 10000, 20 << 20);
+	p->segment_bytes = (int32_t)cl_one_of(cl, 4096, 20000, 1 << 20);
+	p->journal_bytes = (int32_t)cl_one_of(cl, 0, 40000, 200000);
+	p->snapshot_bytes = (int32_t)cl_one_of(cl, 2000, 10000, 20 << 20);
 	p->chaos_us = (5 + sim_below(&cl->sim, 35)) * SECOND;
-	p->gap_us = one_of(cl, SECOND, 3 * SECOND, 8 * SECOND);
+	p->gap_us = cl_one_of(cl, SECOND, 3 * SECOND, 8 * SECOND);
 	p->ops = 100 + (uint32_t)sim_below(&cl->sim, 900);
 	for (enum cl_fault k = 0; k < CL_FAULTS; k++)
 		p->fault[k] = k != CL_LOSE || p->min_isr > 1 ? weight(cl, kinds[k].in_a_hundred) : 0;
@@ -126,7 +161,7 @@ cl_plan(struct cl *cl)
 		p->txn_level = sim_chance(&cl->sim, 250000) ? (int16_t)sim_below(&cl->sim, 2) : 2;
 	}
 	if (p->dynamic && p->controllers > 1 && sim_chance(&cl->sim, 300000))
-		p->voters = (uint32_t)one_of(cl, 100000, 300000, 600000);
+		p->voters = (uint32_t)cl_one_of(cl, 100000, 300000, 600000);
 	p->caching = sim_chance(&cl->sim, 100000);
 	for (enum cl_fault k = 0; k < CL_FAULTS; k++)
 		if (p->caching && kinds[k].forgets)
@@ -150,7 +185,11 @@ cl_plan(struct cl *cl)
 		share(cl);
 	p->again = cl->seed % 12 == 10 && !cl_quorum;
 	p->twins = p->members > 0 && !p->both && !cl_lose;
-	p->admin = (uint32_t)one_of(cl, cl_quorum ? 900000 : 0, 100000, 400000);
+	p->admin = (uint32_t)cl_one_of(cl, cl_quorum ? 900000 : 0, 100000, 400000);
+	if (!cl_quorum)
+		storage(cl);
+	if (cl_babble_only)
+		only_babble(p);
 }
 
 void
@@ -170,6 +209,12 @@ cl_plan_tell(struct cl *cl)
 		cl_tell(cl, "%u transactional ids, transaction.version %d", p->tids, p->txn_level);
 	if (p->deletes)
 		cl_tell(cl, "records are deleted");
+	if (p->config_gap_us > 0)
+		cl_tell(cl, "configs change%s", p->switches ? ", write.caching too" : "");
+	if (p->keyed)
+		cl_tell(cl, "a compacted topic with %d replicas", p->keyed_factor);
+	if (p->babbles)
+		cl_tell(cl, "request fuzzers take part");
 	if (p->logins)
 		cl_tell(cl, "nodes log in at controllers");
 	if (p->rights)
@@ -211,8 +256,8 @@ restart(void *arg, bool lost)
 		cl_after(n->cl, SECOND, restart, n);
 }
 
-static void
-back_in(struct cl_node *n, int64_t at_most_us)
+void
+cl_restart_within(struct cl_node *n, int64_t at_most_us)
 {
 	cl_after(n->cl, 50 * MS + sim_below(&n->cl->sim, at_most_us), restart, n);
 }
@@ -225,18 +270,7 @@ die(struct cl *cl, bool power)
 	if (n == NULL)
 		return;
 	cl_node_die(n, power);
-	back_in(n, one_of(cl, SECOND, 5 * SECOND, 15 * SECOND));
-}
-
-/* One copy may be lost at a time: not while another node has none yet, or has a disk that is failing or failed before
- * it died (what such a disk has is not vouched for). The others may crash, before and after: they keep theirs. */
-static bool
-may_lose(const struct cl *cl)
-{
-	for (uint32_t i = 0; i < cl->nodes; i++)
-		if (cl->node[i].empty_handed || cl->node[i].spoilt || cl->node[i].doubted)
-			return false;
-	return cl->plan.fault[CL_LOSE] > 0;
+	cl_restart_within(n, cl_one_of(cl, SECOND, 5 * SECOND, 15 * SECOND));
 }
 
 /* All at once; some come back late, and perhaps one without its disk. */
@@ -244,14 +278,14 @@ static void
 all_die(struct cl *cl)
 {
 	uint32_t late = (uint32_t)sim_below(&cl->sim, 2 * (int64_t)cl->nodes), lost = (uint32_t)sim_below(&cl->sim, cl->nodes);
-	bool loses = may_lose(cl) && sim_chance(&cl->sim, 500000) && cl->node[lost].broker;
+	bool loses = cl_may_lose(cl) && sim_chance(&cl->sim, 500000) && cl->node[lost].broker;
 
 	for (uint32_t i = 0; i < cl->nodes; i++)
 		if (cl->node[i].state != CL_DOWN) {
 			cl_node_die(&cl->node[i], true);
 			if (loses && i == lost)
-				cl_node_lose(&cl->node[i]);
-			back_in(&cl->node[i], i == late ? 30 * SECOND : 5 * SECOND);
+				cl_disk_lose(&cl->node[i], cl_some_loss(&cl->node[i]));
+			cl_restart_within(&cl->node[i], i == late ? 30 * SECOND : 5 * SECOND);
 		}
 }
 
@@ -263,14 +297,14 @@ stop(struct cl *cl)
 	if (n == NULL)
 		return;
 	cl_node_stop(n);
-	back_in(n, 8 * SECOND);
+	cl_restart_within(n, 8 * SECOND);
 }
 
 static void
 fall_asleep(struct cl *cl)
 {
 	struct cl_node *n = some_node(cl);
-	int64_t us = 100 * MS + sim_below(&cl->sim, one_of(cl, SECOND, 8 * SECOND, 20 * SECOND));
+	int64_t us = 100 * MS + sim_below(&cl->sim, cl_one_of(cl, SECOND, 8 * SECOND, 20 * SECOND));
 
 	if (n == NULL || n->w.asleep_us > cl->sim.now_us)
 		return;
@@ -327,7 +361,7 @@ for_a_while(struct cl *cl, struct mend *m)
 		for (uint32_t b = 0; b < SIM_PLACES; b++)
 			cl->net.cut[a][b] |= m->cut[a][b];
 	m->cl = cl;
-	cl_after(cl, 200 * MS + sim_below(&cl->sim, one_of(cl, 2 * SECOND, 8 * SECOND, 20 * SECOND)), mended, m);
+	cl_after(cl, 200 * MS + sim_below(&cl->sim, cl_one_of(cl, 2 * SECOND, 8 * SECOND, 20 * SECOND)), mended, m);
 }
 
 static void
@@ -362,7 +396,7 @@ reset(struct cl *cl)
 	struct mend *m = rk_new(struct mend);
 
 	m->reset = true;
-	cl->net.reset = (uint32_t)one_of(cl, 500, 5000, 50000);
+	cl->net.reset = (uint32_t)cl_one_of(cl, 500, 5000, 50000);
 	cl_tell(cl, "connections break: %u in a million", cl->net.reset);
 	for_a_while(cl, m);
 }
@@ -373,8 +407,8 @@ slow(struct cl *cl)
 	struct mend *m = rk_new(struct mend);
 
 	m->slow = 1 + (uint32_t)sim_below(&cl->sim, cl->nodes);
-	cl->net.slow_us[m->slow] = one_of(cl, 5 * MS, 50 * MS, 500 * MS);
-	cl->node[m->slow - 1].w.disk_us = one_of(cl, 10 * MS, 100 * MS, SECOND);
+	cl->net.slow_us[m->slow] = cl_one_of(cl, 5 * MS, 50 * MS, 500 * MS);
+	cl->node[m->slow - 1].w.disk_us = cl_one_of(cl, 10 * MS, 100 * MS, SECOND);
 	cl_tell(cl, "node %u is slow", m->slow);
 	for_a_while(cl, m);
 }
@@ -385,48 +419,40 @@ static void
 spoil(struct cl *cl, enum cl_fault kind)
 {
 	struct cl_node *n = some_node(cl);
-	struct sim_faults *f;
 
-	for (uint32_t i = 0; i < cl->nodes; i++)
-		if (cl->node[i].empty_handed) /* one copy less already */
-			return;
-	if (n == NULL)
-		return;
-	f = sim_disk_faults(n->disk);
-	n->spoilt = true;
-	if (kind == CL_SYNC_EIO)
-		f->sync_eio = 50000;
-	else if (kind == CL_WRITE_EIO)
-		f->write_eio = 20000;
-	else if (n->controller && sim_chance(&cl->sim, 500000))
-		sim_mdisk_fail(n->mdisk, (uint32_t)sim_below(&cl->sim, 3), RK_NO_SPACE);
-	else
-		f->space_bytes = sim_disk_used(n->disk) + sim_below(&cl->sim, 20000);
-	cl_tell(cl, "node %d: its disk fails (%s)", n->id,
-	    kind == CL_SYNC_EIO ? "syncs" : kind == CL_WRITE_EIO ? "writes" : "no space");
+	if (n != NULL)
+		cl_disk_fail(n, kind);
 }
 
-/* Every spoilt node dies some day: what its page cache holds is not to be trusted. */
+/* Every spoilt node is restarted some day, and pages that a failed sync left behind are evicted. */
 static void
 end_spoilt(struct cl *cl)
 {
-	for (uint32_t i = 0; i < cl->nodes; i++)
-		if (cl->node[i].spoilt && cl->node[i].state == CL_UP && sim_chance(&cl->sim, 300000)) {
-			cl_node_die(&cl->node[i], true);
-			back_in(&cl->node[i], 5 * SECOND);
+	for (struct cl_node *n = cl->node; n < cl->node + cl->nodes; n++) {
+		sim_disk_evict(n->disk, 100000);
+		if (n->spoilt && n->state == CL_UP && sim_chance(&cl->sim, 300000)) {
+			cl_node_die(n, cl_node_may_reboot(n));
+			cl_restart_within(n, 5 * SECOND);
 		}
+	}
 }
 
 static void
 lose(struct cl *cl)
 {
-	struct cl_node *n = may_lose(cl) ? some_node(cl) : NULL;
+	struct cl_node *n = cl_may_lose(cl) ? some_node(cl) : NULL;
+	int64_t how = sim_below(&cl->sim, 3);
 
 	if (n == NULL || !n->broker)
 		return;
-	cl_node_die(n, true);
-	cl_node_lose(n);
-	back_in(n, 5 * SECOND);
+	bool cache = cl->plan.switches && sim_chance(&cl->sim, 700000);
+	if (cache || how > 0)
+		cl_node_die(n, cache || how == 1);
+	else
+		cl_node_stop(n);
+	cl_disk_lose(n, cache ? CL_LOSS_CACHE : cl_some_loss(n));
+	cl->losses += cl->plan.switches; /* the page cache counts, whatever happens to the directory */
+	cl_restart_within(n, 5 * SECOND);
 }
 
 static void
@@ -486,8 +512,9 @@ cl_heal(struct cl *cl)
 	for (uint32_t i = 0; i < cl->nodes; i++) {
 		struct cl_node *n = &cl->node[i];
 		n->w.disk_us = 3000;
+		cl_disk_repair(n);
 		if (n->spoilt && n->state != CL_DOWN)
-			cl_node_die(n, true);
-		back_in(n, SECOND);
+			cl_node_die(n, cl_node_may_reboot(n));
+		cl_restart_within(n, SECOND);
 	}
 }

@@ -170,7 +170,7 @@ record_of(struct cl *cl, struct cl_node *n, const struct cl_part *p, struct kp_p
 static void
 must_hold(struct cl *cl, struct cl_part *p, int64_t base, uint64_t hash, int32_t id, const char *whose)
 {
-	if (id < 1 || id > (int32_t)cl->nodes || cl->node[id - 1].empty_handed)
+	if (id < 1 || id > (int32_t)cl->nodes || cl_disk_excused(&cl->node[id - 1]))
 		return;
 	if (!cl_look_has(&cl->node[id - 1], p, base, hash, !cl->plan.caching))
 		cl_fail(cl, "%s-%d: what was acknowledged at %" PRId64 " is not on the disk of node %d, which is in the %s",
@@ -368,23 +368,31 @@ watch_metadata(struct cl *cl, struct cl_node *n)
 	n->applied = rk_max(n->applied, x.applied);
 }
 
-static bool part_whole(struct cl *, struct cl_node *, struct cl_part *, struct kp_partition_record *, char why[256]);
-static bool inner_whole(struct cl *, struct cl_node *, char why[256]);
+static bool
+lists(const int32_t *id, int32_t count, int32_t wanted)
+{
+	for (int32_t i = 0; i < count; i++)
+		if (id[i] == wanted)
+			return true;
+	return false;
+}
 
 /* Registered as the one that has lost its disk, and in every ISR again. */
 static bool
 back_again(struct cl *cl, struct cl_node *n, struct cl_node *lost)
 {
 	struct kp_partition_record r;
-	char why[256];
+	struct meta_view v;
+	struct meta_topics it;
+	bool back = lost->state == CL_UP && !lost->spoilt && (!lost->broker || node_ready(lost->node));
 
-	if (lost->state != CL_UP || !node_ready(lost->node))
-		return false;
-	for (uint32_t t = 0; t < cl->plan.topics; t++)
-		for (int32_t i = 0; i < cl->topic[t].parts; i++)
-			if (!part_whole(cl, n, &cl->topic[t].part[i], &r, why))
-				return false;
-	return inner_whole(cl, n, why);
+	meta_view_begin(n->node->image, &v);
+	for (bool more = meta_topics_begin(&it, &v, rk_lit("")); more && back; more = meta_topics_next(&it))
+		for (int32_t i = 0; back && meta_partition(&v, it.topic.id, i, &cl->arena, &r); i++)
+			back = r.replicas.len == 1 || r.isr.len == r.replicas.len || !lists(r.replicas.at, r.replicas.len, lost->id);
+	meta_topics_end(&it);
+	meta_view_end(&v);
+	return back;
 }
 
 void
@@ -400,9 +408,11 @@ cl_watch(struct cl *cl)
 	rk_arena_reset(&cl->arena);
 	if (n != NULL)
 		tell_brokers(cl, n);
-	for (uint32_t i = 0; i < cl->nodes; i++)
-		if ((cl->node[i].empty_handed || cl->node[i].doubted) && n != NULL && back_again(cl, n, &cl->node[i]))
-			cl->node[i].empty_handed = cl->node[i].doubted = false;
+	for (struct cl_node *m = cl->node; m < cl->node + cl->nodes && n != NULL; m++) {
+		m->rejoined |= m->state == CL_UP && node_ready(m->node);
+		if ((m->empty_handed || m->doubted) && back_again(cl, n, m))
+			m->empty_handed = m->doubted = false;
+	}
 	for (uint32_t t = 0; n != NULL && t < cl->plan.topics; t++)
 		for (int32_t i = 0; i < cl->topic[t].parts && cl->failure[0] == 0; i++)
 			watch_part(cl, n, &cl->topic[t].part[i]);
@@ -486,7 +496,7 @@ cl_whole(struct cl *cl, char why[256])
 
 	for (uint32_t i = 0; i < cl->nodes; i++)
 		if (n == NULL || cl->node[i].state != CL_UP || (cl->node[i].broker && !node_ready(cl->node[i].node))
-		    || cl->node[i].w.asleep_us > cl->sim.now_us || cl->node[i].spoilt) {
+		    || cl->node[i].w.asleep_us > cl->sim.now_us || cl->node[i].spoilt || cl->node[i].full) {
 			snprintf(why, 256, "node %d is not ready", cl->node[i].id);
 			return false;
 		}
@@ -512,7 +522,7 @@ cl_settled(struct cl *cl, char why[256])
 	}
 	for (uint32_t i = 0; i < cl->nodes; i++) {
 		struct cl_node *m = &cl->node[i];
-		if (m->state != CL_UP || (m->broker && !cl_quorum && !node_ready(m->node))) {
+		if (m->state != CL_UP || (m->broker && !cl_quorum && !cl_babble_only && !node_ready(m->node))) {
 			snprintf(why, 256, "node %d is not ready", m->id);
 			return false;
 		}

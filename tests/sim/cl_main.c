@@ -2,6 +2,7 @@
  *
  * A whole cluster, as it ships, and its clients in one thread, on virtual time, from a seed. See cluster.h for the
  * parts and doc/simulator.md for what is promised. */
+#include <malloc.h>
 #include <signal.h>
 #include <sys/stat.h>
 #include <unistd.h>
@@ -10,9 +11,10 @@
 #include "tests/sim/cl_bugs.h"
 #include "tests/sim/cl_rights.h"
 
-enum { LAST = 400, LINE = 240, CHECK_SEEDS = 10, SHARE_SEEDS = 6, QUORUM_SEEDS = 20, EVENTS_MAX = 20000000 };
+enum { LAST = 400, LINE = 240, PIN_SEEDS = 3000, EVENTS_MAX = 20000000 };
 
 bool cl_say_all, cl_trace_all, cl_single, cl_quorum, cl_both, cl_streams, cl_shares, cl_lose, cl_rights_always;
+bool cl_babble_only, cl_storage;
 int cl_factor;
 static char last[LAST][LINE];
 static uint64_t lines;
@@ -95,8 +97,7 @@ build(struct cl *cl, uint64_t seed)
 {
 	cl->seed = seed;
 	sim_start(&cl->sim, seed);
-	/* One seed's stream of chance is its neighbour's, moved by one: here they are to have nothing in common. */
-	cl->sim.rng = rk_hash(&seed, sizeof seed, 0x5eed);
+	cl->sim.rng = rk_hash(&seed, sizeof seed, 0x5eed); /* the kept seeds have their shapes and faults from this */
 	sim_net_init(&cl->net, &cl->sim);
 	cl->net.tap = cl_wire;
 	rk_say_to(say, cl, cl_say_all ? RK_DEBUG : RK_INFO);
@@ -105,8 +106,8 @@ build(struct cl *cl, uint64_t seed)
 	cl_plan(cl);
 	cl->rights = cl->plan.rights ? rk_new(struct cl_rights) : NULL;
 	sim_format_txn_level = cl->plan.txn_level;
-	sim_format_streams = cl->plan.threads > 0;
-	sim_format_share = cl->plan.share.workers > 0;
+	sim_format_streams = cl->plan.threads > 0 || cl->plan.babbles;
+	sim_format_share = cl->plan.share.workers > 0 || cl->plan.babbles;
 	st_journal_after = seed % 7 == 0 ? ST_JOURNAL_AFTER : 1;
 	core_early_bytes = seed % 4 == 0 ? 0 : CORE_EARLY_BYTES; /* 0: every batch is treated as a long one */
 	cl->nodes = cl->plan.combined ? cl->plan.controllers : cl->plan.controllers + cl->plan.brokers;
@@ -153,6 +154,9 @@ raze(struct cl *cl)
 	for (uint32_t i = 0; i < cl->plan.tids; i++)
 		cl_txn_free(&cl->tid[i]);
 	cl_client_free(&cl->admin);
+	cl_client_free(&cl->configurer);
+	cl_keyed_free(cl);
+	cl_babble_free(cl);
 	cl_share_hang_up(cl);
 	for (uint32_t i = 0; i < cl->nodes; i++)
 		cl_node_free(&cl->node[i]);
@@ -269,7 +273,7 @@ static bool
 all_done(struct cl *cl, int64_t peace_us, char why[256])
 {
 	return cl_settled(cl, why) && cl_groups_told(cl, peace_us, why) && cl_again_told(cl, peace_us, why)
-	    && cl_delete_told(cl, peace_us, why) && cl_rights_done(cl, why)
+	    && cl_delete_told(cl, peace_us, why) && cl_rights_done(cl, why) && cl_keyed_done(cl, why)
 	    && cl_tills_told(cl, peace_us, why) && cl_members_done(cl, peace_us, why) && cl_readers_done(cl, peace_us, why)
 	    && cl_threads_done(cl, peace_us, why) && cl_txns_done(cl, peace_us, why) && cl_share_done(cl, peace_us, why);
 }
@@ -282,6 +286,33 @@ at_rest(struct cl *cl, int64_t peace_us, char why[256])
 		return cl->at_rest;
 	cl->look_us = cl->sim.now_us + 73 * MS;
 	return cl->at_rest = all_done(cl, peace_us, why);
+}
+
+static void
+start_clients(struct cl *cl)
+{
+	cl_share_start(cl);
+	for (uint32_t i = 0; i < cl->plan.producers; i++)
+		cl_producer_start(cl, i);
+	for (uint32_t i = 0; i < cl->plan.consumers; i++)
+		cl_consumer_start(cl, i);
+	for (uint32_t i = 0; i < cl->plan.groups; i++)
+		cl_group_start(cl, i);
+	cl_again_start(cl);
+	cl_delete_start(cl);
+	cl_rights_start(cl);
+	for (uint32_t i = 0; i < cl->plan.tills; i++)
+		cl_till_start(cl, i);
+	cl_both_start(cl);
+	for (uint32_t i = 0; i < cl->plan.members; i++)
+		cl_member_start(cl, i);
+	for (uint32_t i = 0; i < cl->plan.readers; i++)
+		cl_reader_start(cl, i);
+	for (uint32_t i = 0; i < cl->plan.threads; i++)
+		cl_thread_start(cl, i);
+	for (uint32_t i = 0; i < cl->plan.tids; i++)
+		cl_txn_start(cl, i);
+	cl_keyed_start(cl);
 }
 
 static void
@@ -304,31 +335,13 @@ play(struct cl *cl)
 		cl_fail(cl, "the share group cannot be configured within a minute of peace");
 		return;
 	}
-	cl_share_start(cl);
-	for (uint32_t i = 0; i < cl->plan.producers; i++)
-		cl_producer_start(cl, i);
-	for (uint32_t i = 0; i < cl->plan.consumers; i++)
-		cl_consumer_start(cl, i);
-	for (uint32_t i = 0; i < cl->plan.groups; i++)
-		cl_group_start(cl, i);
-	cl_again_start(cl);
-	cl_delete_start(cl);
-	cl_rights_start(cl);
-	for (uint32_t i = 0; i < cl->plan.tills; i++)
-		cl_till_start(cl, i);
-	cl_both_start(cl);
-	for (uint32_t i = 0; i < cl->plan.members; i++)
-		cl_member_start(cl, i);
-	for (uint32_t i = 0; i < cl->plan.readers; i++)
-		cl_reader_start(cl, i);
-	for (uint32_t i = 0; i < cl->plan.threads; i++)
-		cl_thread_start(cl, i);
-	for (uint32_t i = 0; i < cl->plan.tids; i++)
-		cl_txn_start(cl, i);
+	start_clients(cl);
 	cl->producing = true;
 	(void)!until(cl, SECOND, false);
 	cl_admin_start(cl);
 	cl_chaos_start(cl);
+	cl_config_start(cl);
+	cl_babble_start(cl);
 	(void)!until(cl, cl->plan.chaos_us, false);
 	cl_heal(cl);
 	cl->healed_us = cl->sim.now_us;
@@ -408,52 +421,115 @@ seeds(uint64_t from, uint64_t to, bool quiet, bool once, enum cl_bug bug)
 	return bad;
 }
 
+/* --- modes */
+
+static const struct mode {
+	const char *flag;
+	bool *on;
+} modes[] = {
+	{ "--single", &cl_single }, { "--quorum", &cl_quorum }, { "--both", &cl_both }, { "--streams", &cl_streams },
+	{ "--share", &cl_shares }, { "--rights", &cl_rights_always }, { "--lose", &cl_lose }, { "--storage", &cl_storage },
+	{ "--babble", &cl_babble_only },
+};
+
+/* Turns on the modes that the text names, and turns off the others. */
+static void
+set_modes(const char *flags)
+{
+	for (const struct mode *m = modes; m < modes + rk_countof(modes); m++)
+		*m->on = strstr(flags, m->flag) != NULL;
+}
+
+static bool
+add_mode(const char *flag)
+{
+	for (const struct mode *m = modes; m < modes + rk_countof(modes); m++)
+		if (strcmp(flag, m->flag) == 0)
+			return *m->on = true;
+	return false;
+}
+
+/* --- what make check runs */
+
 static int
 once_found(uint64_t seed)
 {
+	set_modes(seed == 20338 ? "--share" : "");
 	return seeds(seed, seed, true, true, CL_NO_BUG);
 }
 
-/* The proof that the checks see: each planted bug falls to one of the first seeds. */
-static int
-sees(enum cl_bug bug, uint64_t within)
+/* Any other failure does not count: it proves nothing about the check that is meant to see this bug. */
+static bool
+finds(enum cl_bug bug, uint64_t seed, struct result *r)
 {
+	set_modes(cl_bug_row(bug)->flags);
+	run(seed, bug, r);
+	return strstr(r->failure, cl_bug_row(bug)->message) != NULL;
+}
+
+static int
+sees(enum cl_bug bug)
+{
+	const struct cl_bug_row *row = cl_bug_row(bug);
 	struct result r;
 
-	cl_quorum = bug == CL_BUG_VOTE;
-	cl_both = bug == CL_BUG_OWNER;
-	cl_streams = bug == CL_BUG_TASK;
-	cl_shares = bug >= CL_BUG_EARLY;
-	cl_lose = bug == CL_BUG_PLEDGE;
-	cl_rights_always = bug == CL_BUG_ACL;
-	uint64_t step = bug >= CL_BUG_COMPLETE && bug < CL_BUG_OWNER ? CL_EACH_TXN : 1;
-	for (uint64_t s = step; s <= within; s += step) {
-		run(s, bug, &r);
-		if (r.digest == 0) {
-			printf("%s falls to seed %" PRIu64 ": %s\n", cl_bug_name(bug), s, r.failure);
-			return 0;
-		}
+	if (finds(bug, row->seed, &r)) {
+		printf("%s falls to seed %" PRIu64 ": %s\n", row->name, row->seed, r.failure);
+		return 0;
 	}
-	printf("%s is not found in %" PRIu64 " seeds\n", cl_bug_name(bug), within);
+	printf("planted bug %d (%s) is not found at seed %" PRIu64 ", which %s%s\n"
+	    "If the seed's history has changed, cluster_sim --pin prints new seeds for tests/sim/cl_bugs.c.\n", bug, row->name,
+	    row->seed, r.digest == 0 ? "fails otherwise: " : "passes", r.failure);
 	return 1;
+}
+
+/* For each planted bug, the pinned seed if it still finds it, else the first one that does. */
+static int
+pin(void)
+{
+	struct result r;
+	int bad = 0;
+
+	for (enum cl_bug bug = 1; bug < CL_BUGS; bug++) {
+		uint64_t seed = cl_bug_row(bug)->seed, tried = 0;
+		while (!finds(bug, seed, &r) && tried < PIN_SEEDS) {
+			if (r.digest == 0)
+				printf("  seed %" PRIu64 " fails otherwise: %s\n", seed, r.failure);
+			seed = tried += cl_bug_row(bug)->step;
+		}
+		bad |= tried >= PIN_SEEDS;
+		printf("bug %d (%s): seed %" PRIu64 "%s\n", bug, cl_bug_row(bug)->name, seed, tried >= PIN_SEEDS ? ", not found" : "");
+		fflush(stdout);
+	}
+	return bad;
 }
 
 static int
 alone(void)
 {
+	static const struct {
+		const char *flags;
+		uint64_t count;
+	} twice[] = { { "--quorum", 20 }, { "", 10 }, { "--share", 4 }, { "--storage", 4 }, { "--babble", 4 } };
 	int bad = sim_kept("cluster", once_found);
 
-	cl_quorum = true;
-	bad |= seeds(1, QUORUM_SEEDS, true, false, CL_NO_BUG);
-	cl_quorum = false;
-	bad |= seeds(1, CHECK_SEEDS, true, false, CL_NO_BUG);
-	cl_shares = true;
-	bad |= seeds(1, SHARE_SEEDS, true, false, CL_NO_BUG);
-
-	for (enum cl_bug b = 1; b < CL_BUGS && bad == 0; b++)
-		if (cl_bug_within(b) > 0)
-			bad |= sees(b, cl_bug_within(b));
+	for (uint32_t i = 0; i < rk_countof(twice); i++) {
+		set_modes(twice[i].flags);
+		bad |= seeds(1, twice[i].count, true, false, CL_NO_BUG);
+	}
+	for (enum cl_bug b = 1; b < CL_BUGS; b++)
+		bad |= sees(b);
 	return bad;
+}
+
+static int
+usage(void)
+{
+	fprintf(stderr, "usage: cluster_sim [--seeds A-B]");
+	for (const struct mode *m = modes; m < modes + rk_countof(modes); m++)
+		fprintf(stderr, " [%s]", m->flag);
+	fprintf(stderr, " [--factor N] [--once] [--say] [--trace] [--quiet] [--bug N]\n       cluster_sim --pin\n");
+	return 2;
 }
 
 int
@@ -465,41 +541,28 @@ main(int argc, char **argv)
 
 	signal(SIGABRT, dies);
 	signal(SIGSEGV, dies);
+	/* Each seed would give its heap back to the kernel, and the next one would fault it in again. */
+	mallopt(M_TRIM_THRESHOLD, 1 << 30);
+	mallopt(M_MMAP_THRESHOLD, 1 << 25);
 	for (int i = 1; i < argc; i++) {
-		if (strcmp(argv[i], "--say") == 0) {
+		if (strcmp(argv[i], "--say") == 0)
 			cl_say_all = true;
-		} else if (strcmp(argv[i], "--trace") == 0) {
+		else if (strcmp(argv[i], "--trace") == 0)
 			cl_trace_all = true;
-		} else if (strcmp(argv[i], "--single") == 0) {
-			cl_single = true;
-		} else if (strcmp(argv[i], "--quorum") == 0) {
-			cl_quorum = true;
-		} else if (strcmp(argv[i], "--both") == 0) {
-			cl_both = true;
-		} else if (strcmp(argv[i], "--streams") == 0) {
-			cl_streams = true;
-		} else if (strcmp(argv[i], "--share") == 0) {
-			cl_shares = true;
-		} else if (strcmp(argv[i], "--rights") == 0) {
-			cl_rights_always = true;
-		} else if (strcmp(argv[i], "--lose") == 0) {
-			cl_lose = true;
-		} else if (strcmp(argv[i], "--factor") == 0 && i + 1 < argc) {
+		else if (strcmp(argv[i], "--factor") == 0 && i + 1 < argc)
 			cl_factor = (int)strtol(argv[++i], NULL, 10);
-		} else if (strcmp(argv[i], "--once") == 0) {
+		else if (strcmp(argv[i], "--once") == 0)
 			once = true;
-		} else if (strcmp(argv[i], "--quiet") == 0) {
+		else if (strcmp(argv[i], "--quiet") == 0)
 			quiet = true;
-		} else if (strcmp(argv[i], "--seeds") == 0 && i + 1 < argc) {
+		else if (strcmp(argv[i], "--seeds") == 0 && i + 1 < argc)
 			sim_seeds(argv[++i], &from, &to);
-		} else if (strcmp(argv[i], "--bug") == 0 && i + 1 < argc) {
+		else if (strcmp(argv[i], "--bug") == 0 && i + 1 < argc)
 			bug = (enum cl_bug)strtol(argv[++i], NULL, 10);
-		} else {
-			fprintf(stderr,
-			    "usage: cluster_sim [--seeds A-B] [--single | --quorum] [--both] [--streams] [--share] [--rights] "
-			    "[--lose] [--factor N] [--once] [--say] [--trace] [--quiet] [--bug N]\n");
-			return 2;
-		}
+		else if (strcmp(argv[i], "--pin") == 0)
+			return pin();
+		else if (!add_mode(argv[i]))
+			return usage();
 	}
 	if (to == 0)
 		return alone();

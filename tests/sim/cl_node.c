@@ -202,6 +202,35 @@ shares(struct rk_arena *a, const char **at, uint32_t k, const struct cl_plan *p)
 	return pair(a, at, k, "errors.deadletterqueue.auto.create.topics.enable=true");
 }
 
+/* Where configs change, so does the file between two starts. */
+static uint32_t
+storage(struct rk_arena *a, const char **at, uint32_t k, struct cl_node *n)
+{
+	struct cl *cl = n->cl;
+	const struct cl_plan *p = &cl->plan;
+	bool changes = p->config_gap_us > 0 && sim_chance(&cl->sim, 300000);
+
+	if (!n->broker)
+		k = pair(a, at, k, "log.dirs=%s", n->meta);
+	else if (n->second[0] != 0 && n->unlisted == NULL)
+		k = pair(a, at, k, "log.dirs=%s,%s", n->data, n->second);
+	else
+		k = pair(a, at, k, "log.dirs=%s", n->unlisted == n->data ? n->second : n->data);
+	k = pair(a, at, k, "rookery.journal.bytes=%d", changes ? (int)cl_one_of(cl, 0, 40000, 200000) : p->journal_bytes);
+	if (p->config_gap_us > 0)
+		k = pair(a, at, k, "log.segment.bytes=1048576");
+	if (changes && sim_chance(&cl->sim, 500000))
+		k = pair(a, at, k, "log.preallocate=true");
+	if (changes && p->switches)
+		k = pair(a, at, k, "log.write.caching=true");
+	if (p->compacts || p->config_gap_us > 0) { /* a config change may roll the internal topics too */
+		k = pair(a, at, k, "log.cleaner.backoff.ms=300");
+		k = pair(a, at, k, "log.cleaner.min.cleanable.ratio=0.01");
+		k = pair(a, at, k, "log.cleaner.min.compaction.lag.ms=15000"); /* what is read along is read before */
+	}
+	return k;
+}
+
 static void
 configure(struct cl_node *n)
 {
@@ -212,7 +241,8 @@ configure(struct cl_node *n)
 	char voters[160] = "", servers[160] = "", users[40] = "";
 	uint32_t k = 0;
 
-	rk_arena_init(a, SIZE_MAX);
+	conf_free(n->conf);
+	rk_arena_reset(a);
 	for (uint32_t i = 0; i < p->controllers; i++) {
 		const struct cl_node *v = &n->cl->node[i];
 		snprintf(voters + strlen(voters), sizeof voters - strlen(voters), "%s%d@%s:9093", i > 0 ? "," : "", v->id, v->host);
@@ -231,13 +261,9 @@ configure(struct cl_node *n)
 	else
 		k = pair(a, at, k, "listeners=%s://%s:%d%s", n->broker ? "PLAINTEXT" : "CONTROLLER", n->host,
 		    n->broker ? 9092 : 9093, users);
-	if (n->broker) {
-		k = pair(a, at, k, "log.dirs=%s%s%s", n->data, n->second[0] != 0 ? "," : "", n->second);
+	if (n->broker)
 		k = pair(a, at, k, "broker.rack=r%d", n->id % 3);
-	} else {
-		k = pair(a, at, k, "log.dirs=%s", n->meta);
-	}
-	k = pair(a, at, k, "rookery.journal.bytes=%d", p->journal_bytes);
+	k = storage(a, at, k, n);
 	k = pair(a, at, k, "metadata.log.dir=%s", n->meta);
 	k = shares(a, at, groups(a, at, k, p), p);
 	k = pair(a, at, k, "transaction.state.log.replication.factor=%d", p->factor);
@@ -252,11 +278,6 @@ configure(struct cl_node *n)
 	k = pair(a, at, k, "controller.quorum.election.timeout.ms=%d", p->election_ms);
 	k = pair(a, at, k, "controller.quorum.fetch.timeout.ms=%d", p->fetch_ms);
 	k = protect(a, at, k, p);
-	if (p->compacts) {
-		k = pair(a, at, k, "log.cleaner.backoff.ms=300");
-		k = pair(a, at, k, "log.cleaner.min.cleanable.ratio=0.01");
-		k = pair(a, at, k, "log.cleaner.min.compaction.lag.ms=15000"); /* what is read along is read before */
-	}
 	rk_assert(k <= rk_countof(at));
 	n->conf = conf_make(at, k, &notes);
 	if (notes.errors > 0)
@@ -270,6 +291,7 @@ cl_node_make(struct cl *cl, uint32_t index)
 	struct cl_plan *p = &cl->plan;
 
 	n->cl = cl;
+	rk_arena_init(&n->conf_arena, SIZE_MAX);
 	n->id = (int32_t)index + 1;
 	n->controller = index < p->controllers;
 	n->broker = p->combined || index >= p->controllers;
@@ -300,7 +322,6 @@ cl_node_make(struct cl *cl, uint32_t index)
 static void
 first_time(struct cl_node *n)
 {
-	configure(n);
 	format(n);
 	if (n->cl->lies_vote)
 		sim_mdisk_lie(n->mdisk);
@@ -315,20 +336,22 @@ cl_node_start(struct cl_node *n)
 		return false;
 	if (n->lives == 0 && n->conf == NULL)
 		first_time(n);
+	cl_disk_before_start(n);
+	configure(n);
 	cl->net.dark[n->w.place] = false;
 	sim_disk_faults(n->disk)->sync_lies = cl->lies_sync ? 1000000 : 0;
 	cl->speaks = n->id;
-	n->spoilt = n->stopped = false;
+	n->stopped = false;
 	enum rk_err err = node_start(&n->w.env, n->conf, &n->node);
 	cl_tell(cl, "node %d starts: %s", n->id, rk_err_name(err));
 	if (err != RK_OK) {
 		sim_world_crash(&n->w, false); /* what it had begun */
 		sim_world_bury(&n->w);
-		if (++n->dead_starts > 3)
+		n->doubted |= n->spoilt;
+		if (!n->spoilt)
 			cl_fail(cl, "node %d does not start: %s", n->id, rk_err_name(err));
 		return false;
 	}
-	n->dead_starts = 0;
 	n->lives++;
 	cl->lives++;
 	n->state = CL_UP;
@@ -357,18 +380,22 @@ off(struct cl_node *n, bool power)
 		cl->net.dark[n->w.place] = true;
 	}
 	n->state = CL_DOWN;
-	*sim_disk_faults(n->disk) = (struct sim_faults){ .torn = 500000 };
+	n->doubted |= n->spoilt;
+	n->spoilt = false;
 	sim_mdisk_fail(n->mdisk, 0, RK_OK);
 }
 
 void
 cl_node_die(struct cl_node *n, bool power)
 {
-	power |= n->spoilt;
-	n->doubted |= n->spoilt;
 	cl_tell(n->cl, "node %d dies by %s", n->id, power ? "a power cut" : "kill -9");
 	off(n, power);
-	n->spoilt = false;
+}
+
+bool
+cl_node_may_reboot(struct cl_node *n)
+{
+	return !n->cl->plan.caching && sim_chance(&n->cl->sim, 400000);
 }
 
 static void
@@ -393,17 +420,6 @@ cl_node_stop(struct cl_node *n)
 }
 
 void
-cl_node_lose(struct cl_node *n)
-{
-	rk_assert(n->state == CL_DOWN && n->broker);
-	cl_tell(n->cl, "node %d loses its data directory", n->id);
-	sim_disk_wipe(n->disk, n->data);
-	n->empty_handed = true;
-	if (!sim_format(&n->w.env, n->data, n->id, cl_dir_id(n->id, (uint8_t)(n->lives + 2))))
-		cl_fail(n->cl, "node %d cannot be formatted again", n->id);
-}
-
-void
 cl_nodes_look(struct cl *cl)
 {
 	for (uint32_t i = 0; i < cl->nodes; i++) {
@@ -416,11 +432,12 @@ cl_nodes_look(struct cl *cl)
 			sim_world_bury(&n->w);
 			n->state = CL_DOWN;
 			if (n->spoilt)
-				off(n, true);
+				off(n, cl_node_may_reboot(n));
 		} else if (n->state != CL_DOWN && node_failed(n->node)) {
 			if (!n->spoilt)
 				cl_fail(cl, "node %d gave up without a fault of its disk", n->id);
-			cl_node_die(n, true);
+			cl_node_die(n, cl_node_may_reboot(n));
+			cl_restart_within(n, 5 * SECOND);
 		}
 	}
 }

@@ -417,7 +417,8 @@ end_leaves(struct cl_ask *a, const void *res)
 	const struct kp_end_txn_res *r = res;
 	struct cl_writer *w = a->arg;
 
-	bool counts = !w->client.cl->plan.compacts && (w->of->v2 || w->began);
+	const struct cl_plan *plan = &w->client.cl->plan;
+	bool counts = !plan->compacts && plan->config_gap_us == 0 && (w->of->v2 || w->began);
 	if (r->error_code == 0 && counts && sim_chance(&w->client.cl->sim, 200000))
 		cl_txn_ended(w->client.cl, w->of, w->of->answered + 1);
 }

@@ -141,6 +141,10 @@ state_record(struct cl *cl, const struct kp_record *r)
 	bool read = coord_txn_read(r->key, r->value, &cl->arena, &name, &gone, &v);
 	if (read && gone && name.len == 0) /* of a refusal: it changes nothing */
 		return;
+	if (read && tid_named(cl, name) == NULL && (cl->plan.babbles || rk_str_is(name, CL_KEYED_TOPIC))) {
+		rk_mem_put(v.parts);
+		return;
+	}
 	if (!read || gone || (t = tid_named(cl, name)) == NULL) {
 		cl_fail(cl, "the coordinators' log has a record at %" PRId64 " that nobody knows", r->offset);
 		return;
@@ -249,7 +253,7 @@ cl_txn_ended(struct cl *cl, const struct cl_tid *t, uint32_t ends)
 		struct ends x = { cl, t->name, 0 };
 		if (!cl->node[i].broker)
 			continue;
-		(void)cl_look(&cl->node[i], &cl->inner[0].part[part], 0, true, count_ends, &x);
+		(void)cl_look(&cl->node[i], &cl->inner[0].part[part], 0, !cl->plan.switches, count_ends, &x);
 		safe += x.count >= ends || cl->node[i].empty_handed;
 	}
 	if (safe < cl->plan.min_isr)

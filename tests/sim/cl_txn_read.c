@@ -77,22 +77,24 @@ judge(struct cl *cl, struct cl_part *p, struct cl_op *op, bool given, int64_t ba
 }
 
 bool
+cl_shown_visible(struct cl_shown *s, const uint8_t *b)
+{
+	begin_aborted(s, kp_batch_last(b));
+	if ((kp_batch_attr(b) & KP_ATTR_CONTROL) == 0)
+		return (kp_batch_attr(b) & KP_ATTR_TXN) == 0 || !is_aborted(s, kp_batch_producer(b));
+	if (kp_batch_count(b) > 0 && !is_commit(b)) /* the cleaner may leave an empty batch */
+		end_aborted(s, kp_batch_producer(b));
+	return false;
+}
+
+bool
 cl_shown(struct cl *cl, struct cl_part *p, struct cl_shown *s, const uint8_t *b, const char *who)
 {
-	int64_t id = kp_batch_producer(b);
-	bool given = true;
+	bool given = cl_shown_visible(s, b);
 
 	if (kp_batch_last(b) >= s->from->last_stable_offset)
 		cl_fail(cl, "%s: %s-%d at %" PRId64 " is shown to who reads what is committed, although %" PRId64
 		    " is the last stable offset", who, p->topic->name, p->index, kp_batch_last(b), s->from->last_stable_offset);
-	begin_aborted(s, kp_batch_last(b));
-	if ((kp_batch_attr(b) & KP_ATTR_CONTROL) != 0) {
-		if (!is_commit(b))
-			end_aborted(s, id);
-		return false;
-	}
-	if ((kp_batch_attr(b) & KP_ATTR_TXN) != 0)
-		given = !is_aborted(s, id);
 	struct cl_op *op = cl_op_of(cl, cl_batch_hash(b));
 	if (op != NULL && op->tx > 0)
 		judge(cl, p, op, given, kp_batch_base(b), who);

@@ -22,6 +22,10 @@
  * cl_txn_read.c  what read_committed is shown
  * cl_txn_check.c what must hold of transactions
  * cl_admin.c   the admin: topics come, grow and go, replicas move, leaders change
+ * cl_config.c  dynamic configs change
+ * cl_keyed.c   a compacted topic with tombstones, transactions, moves, deletion and re-creation
+ * cl_babble.c  request fuzzers
+ * cl_disk.c    disks fail or fill up; directories vanish and return
  * cl_look.c    what lies on the simulated disks
  * cl_check.c   what must hold: asked at every acknowledgement, every so often, and at the end
  * cl_chaos.c   each seed's own shape and mix of faults
@@ -49,13 +53,24 @@ enum cl_fault { /* cl_chaos.c says what each is */
 	CL_WRITE_EIO, CL_FULL, CL_LOSE, CL_FAULTS
 };
 
+enum cl_loss { /* cl_disk.c */
+	CL_LOSS_NONE, CL_LOSS_CACHE, CL_LOSS_WIPED, CL_LOSS_FOLDER, CL_LOSS_UNLISTED, CL_LOSS_UNREADABLE, CL_LOSS_UNMOUNTED,
+	CL_LOSSES
+};
+
+#define CL_KEYED_TOPIC "keyed" /* also a transactional ID */
+
 struct cl;
 
 /* --- the shape and the faults of one seed */
 struct cl_plan {
 	uint32_t controllers, brokers; /* combined: nodes 1..controllers are both, brokers are added behind them */
 	bool combined, dynamic;
-	bool caching;                  /* write.caching=true: a record is safe in the page cache; nothing takes that away */
+	bool caching;                  /* write.caching may be true: the page cache counts as a copy */
+	bool switches;                 /* write.caching changes, and a power cut is a loss */
+	bool keyed, babbles;           /* the clients of cl_keyed.c and of cl_babble.c take part */
+	int16_t keyed_factor;
+	int64_t config_gap_us;         /* between two config changes, at most; 0: there are none */
 	bool compacts;                 /* internal topics have small segments, which are compacted */
 	bool deletes;                  /* somebody deletes records */
 	bool logins;                   /* nodes log in at controllers, again and again */
@@ -88,11 +103,16 @@ struct cl_node {
 	int32_t id;
 	bool broker, controller;
 	enum cl_state state;
-	bool spoilt;     /* its disk has failed in this life: it dies by a power cut */
+	bool failing, full; /* its disk returns errors; or only ENOSPC, from calls that allocate */
+	bool spoilt;     /* its disk has failed in this life: it needs a restart */
 	bool stopped;    /* the clean stop is over */
-	bool empty_handed; /* its data directory was lost and it is not back in every ISR yet */
+	bool empty_handed; /* it has suffered a loss and is not back in every ISR yet */
+	bool rejoined;     /* it has been unfenced since */
+	enum cl_loss loss; /* takes effect before its next start */
+	const char *unlisted, *unmounted; /* the directory that is not in log.dirs; the one that is missing; or NULL */
+	char lost_folder[40]; /* the name of a partition folder that may return */
 	bool doubted;      /* it died with a disk that failed, and is not back either: it does not vouch for what it has */
-	uint32_t lives, dead_starts;
+	uint32_t lives;
 	struct sim_world w;
 	struct sim_disk *disk;
 	struct sim_mdisk *mdisk;
@@ -437,7 +457,9 @@ struct cl {
 	struct cl_reader reader[CL_READERS];
 	struct cl_thread thread[CL_READERS];
 	struct cl_crowd crowd, readers, app;
-	struct cl_client admin;
+	struct cl_client admin, configurer;
+	struct cl_keyed *keyed;   /* NULL: the plan has none */
+	struct cl_babble *babble; /* the same */
 	struct cl_op *op;
 	uint32_t ops, op_cap, acked;
 	struct sim_known known; /* ops by hash */
@@ -454,7 +476,7 @@ struct cl {
 	int64_t healed_us, look_us, ack_us, pause_us; /* last acknowledgement by all; the longest gap */
 	uint64_t asked[96]; /* requests between nodes, by API */
 	uint64_t reads, answers;
-	uint32_t lives;
+	uint32_t lives, losses; /* losses: those that destroy records */
 	struct cl_heard heard[32];
 	struct cl_wish wish[256];
 	uint32_t heards, wishes;
@@ -468,6 +490,8 @@ extern bool cl_streams; /* there is a Streams application */
 extern bool cl_shares; /* there is a share group */
 extern bool cl_rights_always; /* there is an authorizer, and people whom it judges */
 extern bool cl_lose; /* all nodes lose their power, again and again, and one of them its disk */
+extern bool cl_babble_only; /* the request fuzzers are the only clients */
+extern bool cl_storage; /* every seed has config changes, the keyed topic, two directories and disk faults */
 extern int cl_factor; /* replicas of each partition; 0: as the seed says */
 
 void cl_fail(struct cl *, const char *fmt, ...) rk_format(2, 3);
@@ -479,6 +503,26 @@ void cl_plan(struct cl *);
 void cl_plan_tell(struct cl *);
 void cl_chaos_start(struct cl *);
 void cl_heal(struct cl *);
+int64_t cl_one_of(struct cl *, int64_t a, int64_t b, int64_t c);
+void cl_restart_within(struct cl_node *, int64_t us);
+
+/* cl_disk.c */
+void cl_disk_fail(struct cl_node *, enum cl_fault); /* for a while, across restarts */
+void cl_disk_repair(struct cl_node *);
+bool cl_may_lose(const struct cl *);
+enum cl_loss cl_some_loss(struct cl_node *);
+void cl_disk_lose(struct cl_node *, enum cl_loss); /* the node is down or stopping */
+void cl_disk_before_start(struct cl_node *);
+/* The node may lack records while the metadata still lists it in an ISR or ELR. */
+bool cl_disk_excused(const struct cl_node *);
+
+/* cl_config.c, cl_keyed.c, cl_babble.c: all harmless when the plan has no such client */
+void cl_config_start(struct cl *);
+void cl_keyed_start(struct cl *);
+bool cl_keyed_done(const struct cl *, char why[256]); /* every replica was read after the last write */
+void cl_keyed_free(struct cl *);
+void cl_babble_start(struct cl *);
+void cl_babble_free(struct cl *);
 
 /* cl_node.c */
 struct rk_uuid cl_dir_id(int32_t id, uint8_t which); /* 0: the metadata's */
@@ -486,8 +530,8 @@ void cl_node_make(struct cl *, uint32_t index);
 void cl_node_free(struct cl_node *);
 bool cl_node_start(struct cl_node *);
 void cl_node_die(struct cl_node *, bool power);
+bool cl_node_may_reboot(struct cl_node *); /* by chance, unless the page cache counts as a copy */
 void cl_node_stop(struct cl_node *);
-void cl_node_lose(struct cl_node *);  /* its data directory is empty from the next start on; it is down */
 void cl_nodes_look(struct cl *);      /* those that failed die */
 
 /* cl_call.c */
@@ -603,7 +647,8 @@ struct cl_shown {
 	bool taken[64]; /* rows of aborted_transactions */
 };
 void cl_shown_begin(struct cl_shown *, const struct kp_fetch_res_responses_partitions *);
-/* The next batch: true when the client is given its records. */
+/* The next batch: true when the client is given its records. cl_shown also checks that against what is known. */
+bool cl_shown_visible(struct cl_shown *, const uint8_t *batch);
 bool cl_shown(struct cl *, struct cl_part *, struct cl_shown *, const uint8_t *batch, const char *who);
 
 /* cl_txn_check.c */
