@@ -657,6 +657,8 @@ sync_files(struct st_compact *c)
 	/* Holes must lie below the recovery point on the disk: by the next start the topic may be compacted no more. */
 	err = c->pointed ? RK_OK : st_dir_save(c->log->dir);
 	c->pointed = true;
+	if (err == RK_OK) /* and they must outlive the loss of that checkpoint */
+		err = st_gaps_allow(c->log, upper(c->log, st_log_floor(c->log, c->source[c->group_end - 1].base)));
 	if (err == RK_OK)
 		err = spill(c, ".index", &c->offsets);
 	if (err == RK_OK)

@@ -742,6 +742,7 @@ st_dir_free(struct st_dir *d)
 	{
 		struct st_sync *s = rk_of(m, struct st_sync, in_dir);
 		rk_list_del(m);
+		st_verify_free(s->verify);
 		for (uint32_t i = 0; i < s->count; i++)
 			rk_file_drop(s->file[i]);
 		rk_mem_put(s);

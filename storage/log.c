@@ -132,7 +132,7 @@ st_log_check(const struct st_log *l)
 
 /* --- the topic's id: partition.metadata, "version: 0\ntopic_id: <base64>" */
 static enum rk_err
-write_id(struct st_log *l, struct rk_uuid id)
+write_id(struct st_log *l, struct rk_uuid id, bool sync)
 {
 	char path[PATH_MAX], text[ID_TEXT], b64[RK_UUID_TEXT];
 	struct rk_file *f;
@@ -147,6 +147,8 @@ write_id(struct st_log *l, struct rk_uuid id)
 	err = rk_file_truncate(f, 0);
 	if (err == RK_OK)
 		err = rk_file_write(f, 0, text, (uint32_t)n);
+	if (err == RK_OK && sync)
+		err = rk_file_sync_wait(f);
 	rk_file_drop(f);
 	l->topic_id = id;
 	l->has_id = true;
@@ -191,7 +193,7 @@ st_log_set_topic_id(struct st_log *l, struct rk_uuid id)
 	char path[PATH_MAX];
 
 	rk_assert(l->magic == ST_LOG_MAGIC);
-	enum rk_err err = write_id(l, id);
+	enum rk_err err = write_id(l, id, true);
 	return err == RK_OK && st_log_file(l, "", path) ? rk_dir_sync(st_log_env(l), path) : err;
 }
 
@@ -202,7 +204,7 @@ new_hot(void)
 	struct st_hot *h = rk_new(struct st_hot);
 
 	h->epochs_safe = INT64_MAX;
-	h->unsynced_ms = -1;
+	h->unsynced_ms = h->contiguous = -1;
 	for (uint32_t i = 0; i < ST_STRAYS; i++)
 		h->stray[i] = -1;
 	return h;
@@ -219,6 +221,7 @@ free_hot(struct st_log *l)
 	for (uint32_t i = 0; i < h->count; i++)
 		st_segment_close(&h->seg[i]);
 	rk_mem_put(h->seg);
+	st_verify_forget(l);
 	st_epochs_free(&h->epochs);
 	st_producers_free(h->producers);
 	rk_mem_put(h);
@@ -374,7 +377,7 @@ st_log_make(struct st_dir *d, struct rk_str topic, int32_t partition, struct rk_
 	if (err == RK_OK)
 		err = rk_dir_make(d->env, st_log_path(l, path));
 	if (err == RK_OK)
-		err = write_id(l, topic_id);
+		err = write_id(l, topic_id, false);
 	l->hot = new_hot();
 	if (err == RK_OK)
 		err = st_log_grow(l, 0);
@@ -564,8 +567,8 @@ st_log_floor(const struct st_log *l, int64_t offset)
 	return lo;
 }
 
-enum rk_err
-st_log_grow(struct st_log *l, int64_t base)
+static enum rk_err
+add_segment(struct st_log *l, int64_t base)
 {
 	struct st_hot *h = l->hot;
 	struct st_segment s;
@@ -581,9 +584,11 @@ st_log_grow(struct st_log *l, int64_t base)
 		err = rk_file_size(s.log, &size);
 	if (err == RK_OK && size > 0)
 		err = rk_file_truncate(s.log, 0);
-	/* A crash while an earlier segment of this name was dropped may have left its aborted transactions. */
+	/* A crash while an earlier segment of this name was dropped may have left its indexes. */
 	if (err == RK_OK)
 		err = st_segment_cut_aborted(l, &s, base);
+	if (err == RK_OK)
+		err = st_segment_remove_indexes(l, &s);
 	if (err == RK_OK && l->rules->preallocate)
 		err = rk_file_reserve(s.log, (uint64_t)l->rules->segment_bytes);
 	if (err != RK_OK) {
@@ -603,6 +608,22 @@ st_log_grow(struct st_log *l, int64_t base)
 	h->jitter_ms = jitter > 0 ? (int64_t)(rk_chance(st_log_env(l)) % (uint64_t)jitter) : 0;
 	rk_assert(h->count <= h->cap && h->jitter_ms >= 0);
 	return RK_OK;
+}
+
+enum rk_err
+st_log_grow(struct st_log *l, int64_t base)
+{
+	if (l->hot->count == 0)
+		return add_segment(l, base);
+	enum rk_err err = st_segment_trim(l, st_log_active(l));
+	if (err == RK_OK)
+		err = st_gaps_before_roll(l, base);
+	if (err == RK_OK)
+		err = add_segment(l, base);
+	/* Without room for the file's new name the gap is still safe: it lies below the recovery point, or is too wide. */
+	if (err == RK_OK && base > l->end)
+		(void)!st_gaps_allow(l, base);
+	return err;
 }
 
 /* Gives back what only a growing segment needs; an index that could not be completed is read anew.
@@ -629,8 +650,7 @@ st_log_roll(struct st_log *l, int64_t base)
 	st_log_unfill(l);
 	if (l->hot->excess)
 		return RK_NO_SPACE;
-	/* Compaction makes holes between segments, so that there a lost end could not be told from
-	 * one. */
+	/* Kafka and earlier releases take every hole in a compacted log for the cleaner's: no end may be lost there. */
 	enum rk_err err = l->rules->compact ? st_log_sync_wait(l) : RK_OK;
 	if (err != RK_OK)
 		return err;
@@ -640,8 +660,6 @@ st_log_roll(struct st_log *l, int64_t base)
 		    "%s: the indexes of segment %020" PRId64
 		    " could not be completed (%s); reads of it will be slower",
 		    st_log_path(l, path), s->base, rk_err_text(err));
-	if (l->rules->preallocate && (err = rk_file_truncate(s->log, s->bytes)) != RK_OK)
-		return err;
 	err = st_log_snapshot(l);
 	if (err != RK_OK)
 		return err;

@@ -36,6 +36,8 @@ lower(struct st_log *l, int64_t offset)
 {
 	enum rk_err err = st_compact_cut(l);
 
+	if (err == RK_OK)
+		err = st_verify_now(l);
 	st_log_unfill(l);
 	l->stable = rk_min(l->stable, offset);
 	l->synced = rk_min(l->synced, offset);
@@ -53,15 +55,16 @@ lower(struct st_log *l, int64_t offset)
 	return err == RK_OK ? st_dir_lower_start(l->dir, l->entry) : err;
 }
 
-/* In a compacted log for good: should it come back after a crash, the hole before it would pass for compaction's. */
+/* Durably, if it could come back after a crash behind a hole that would pass for compaction's. */
 static enum rk_err
 drop_last(struct st_log *l)
 {
 	char path[PATH_MAX];
 
 	rk_assert(l->magic == ST_LOG_MAGIC && l->hot->count > 0);
+	bool durably = l->hot->contiguous < 0 || l->rules->compact || st_gaps_allowed(l, st_log_active(l)->base);
 	enum rk_err err = st_log_drop_segment(l, l->hot->count - 1);
-	return err == RK_OK && l->rules->compact ? rk_dir_sync(st_log_env(l), st_log_path(l, path)) : err;
+	return err == RK_OK && durably ? rk_dir_sync(st_log_env(l), st_log_path(l, path)) : err;
 }
 
 /* Leaves the first pos bytes of a segment, which end at offset, and nothing behind it. */
@@ -83,6 +86,8 @@ cut_row(struct st_log *l, uint32_t at, uint32_t pos, int64_t offset)
 static enum rk_err
 finish(struct st_log *l, enum rk_err err)
 {
+	if (err == RK_OK)
+		err = st_gaps_lower(l);
 	if (err == RK_OK)
 		err = reload_producers(l);
 	if (err == RK_OK)

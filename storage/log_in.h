@@ -108,6 +108,7 @@ struct st_sync {
 	bool settles;                    /* carries all that a close would write */
 	bool brief;                      /* what only it carries would have suited the journal */
 	uint64_t half;                   /* of the journal when it began */
+	struct st_verify *verify;        /* its comparison with the device, on a worker; NULL: none */
 	struct rk_file *file[];
 };
 
@@ -129,6 +130,8 @@ struct st_hot {
 	bool all_known;                  /* the producers' table was loaded with all five batches of each */
 	bool settled;                    /* nothing to write at close: indexes and snapshot are there, synced */
 	bool settling;                   /* the round under way, if nothing comes between, makes it so */
+	struct st_unverified *unverified; /* what the next sync compares with the device; NULL: nothing */
+	int64_t contiguous;              /* no gap between segments was made above it; -1: not known */
 	int64_t epochs_safe;             /* epochs that begin below it are on stable storage */
 	int64_t stray[ST_STRAYS];        /* snapshots besides those of segments' bases, older first; -1: none */
 	uint64_t since_snapshot;         /* bytes appended since the last one */
@@ -302,6 +305,30 @@ void st_log_note_epoch(struct st_log *, int32_t epoch, int64_t offset);
 rk_must_use enum rk_err st_log_sync_wait(struct st_log *); /* all of it, before it returns */
 /* Writes indexes and snapshot; the next sync of either kind then leaves nothing to do at close. */
 rk_must_use enum rk_err st_log_settle(struct st_log *);
+
+/* --- log_verify.c */
+/* Recovery is about to check this segment, and has checked this batch of it. */
+void st_verify_segment(struct st_log *, const struct st_segment *, int64_t recovery_point);
+rk_must_use enum rk_err st_verify_batch(struct st_log *, const struct st_scan *);
+/* Takes the writeback errors that the last process left on the segment's files. True: its records had one. */
+bool st_verify_take_errors(struct st_log *, struct st_segment *);
+/* False: the log ends in a block of zeros, of which a comparison proves nothing. Only st_verify_now handles that. */
+bool st_verify_can_wait(struct st_log *);
+/* The round's files are synced. True: there is something to compare, and done is called with the round afterwards. */
+bool st_verify_begin(struct st_sync *, rk_done *done);
+/* Compares and repairs. After an error the log must not be used any more. Waits. */
+rk_must_use enum rk_err st_verify_now(struct st_log *);
+void st_verify_forget(struct st_log *);
+void st_verify_free(struct st_verify *); /* its job will not come back */
+
+/* --- log_gaps.c. Changes are durable with the next sync of the folder. */
+void st_gaps_listed(struct st_log *, int64_t offset, const char *suffix); /* a file of the folder */
+/* Before a segment is added at base. Waits if that leaves a gap: st_gaps_allow must follow then. */
+rk_must_use enum rk_err st_gaps_before_roll(struct st_log *, int64_t base);
+/* There may be gaps up to the segment at base. Everything before it is synced. */
+rk_must_use enum rk_err st_gaps_allow(struct st_log *, int64_t base);
+rk_must_use enum rk_err st_gaps_lower(struct st_log *);      /* segments have gone from the end */
+bool st_gaps_allowed(const struct st_log *, int64_t base);   /* a gap before this segment is no loss */
 
 /* --- recover.c */
 /* Fills an empty hot from the folder. With verify: all from the recovery point on is checked and cut. */

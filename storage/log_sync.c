@@ -5,6 +5,8 @@
  * log's end was when it began. Whoever asks meanwhile is served by the one round that follows. What
  * a round carries is told in log_in.h. */
 #include "storage/log_in.h"
+#include "storage/pledge.h"
+#include "base/device.h"
 #include "base/mem.h"
 
 enum { STATE_MAX = 256 << 20 };
@@ -45,6 +47,17 @@ take_path(struct st_log *l, struct list *x, const char *path)
 	return err;
 }
 
+/* After a crash such a file is compared with the device, so an error that the last process left on it means nothing. */
+static enum rk_err
+take_small(struct st_log *l, struct list *x, const char *path)
+{
+	enum rk_err err = take_path(l, x, path);
+
+	if (err == RK_OK && l->hot->unverified != NULL)
+		(void)rk_file_take_error(x->at[x->count - 1]);
+	return err;
+}
+
 /* Where it cannot be opened as a file, it waits. */
 static enum rk_err
 take_folder(struct st_log *l, struct list *x, const char *path)
@@ -82,9 +95,9 @@ take_snapshot(struct st_log *l, struct list *x, int64_t offset)
 	char path[PATH_MAX];
 
 	if (st_segment_path(l, offset, ".snapshot", path))
-		(void)!take_path(l, x, path);
+		(void)!take_small(l, x, path);
 	if (st_segment_path(l, offset, ".batches", path))
-		(void)!take_path(l, x, path);
+		(void)!take_small(l, x, path);
 }
 
 /* Writes the epochs' text beside the checkpoint. A full disk only puts it off. */
@@ -139,7 +152,7 @@ take_all(struct st_log *l, struct list *x, bool *epochs)
 	if (err == RK_OK && h->settling)
 		take_snapshot(l, x, l->end);
 	if (err == RK_OK && h->root_dirty && st_log_file(l, "partition.metadata", path)) {
-		err = take_path(l, x, path);
+		err = take_small(l, x, path);
 		if (err == RK_NOT_FOUND)
 			err = RK_OK; /* lost with the power, before anything was promised: it is written anew */
 	}
@@ -183,6 +196,15 @@ round_epochs(struct st_log *l, const struct st_sync *r)
 	l->again = true;
 }
 
+/* The pages may be evicted now, and with write.caching their records were acknowledged: even a full disk loses them. */
+static void
+sync_failed(struct st_log *l, enum rk_err err)
+{
+	st_log_break(l, "records could not be brought to stable storage", err);
+	if (l->rules->cached)
+		st_pledge_break(l->dir, "acknowledged records could not be written");
+}
+
 static void
 finish_round(struct st_sync *r)
 {
@@ -196,7 +218,7 @@ finish_round(struct st_sync *r)
 		rk_assert(l->magic == ST_LOG_MAGIC && l->sync == r);
 		l->sync = NULL;
 		if (r->err != RK_OK)
-			st_log_break(l, "records could not be brought to stable storage", r->err);
+			sync_failed(l, r->err);
 		if (!st_log_broken(l)) {
 			l->synced = rk_max(l->synced, rk_min(r->target, l->end));
 			l->stable = rk_max(l->stable, l->synced);
@@ -226,6 +248,8 @@ synced(void *arg, enum rk_err err)
 	rk_assert(r->left > 0);
 	if (r->err == RK_OK)
 		r->err = err;
+	if (r->left == 1 && r->err == RK_OK && st_verify_begin(r, synced))
+		return;
 	if (--r->left == 0)
 		finish_round(r);
 }
@@ -315,8 +339,8 @@ st_log_settle(struct st_log *l)
 	rk_assert(l->sync == NULL || !l->hot->settling);
 	st_log_unfill(l);
 	enum rk_err err = l->hot->excess ? RK_NO_SPACE : st_segment_finish(l, s);
-	if (err == RK_OK && l->rules->preallocate)
-		err = rk_file_truncate(s->log, s->bytes);
+	if (err == RK_OK)
+		err = st_segment_trim(l, s);
 	if (err == RK_OK)
 		err = st_log_snapshot(l);
 	if (err != RK_OK)
@@ -343,10 +367,12 @@ st_log_sync_wait(struct st_log *l)
 		rk_file_drop(x.at[i]);
 	}
 	rk_mem_put(x.at);
+	if (err == RK_OK)
+		err = st_verify_now(l);
 	if (err == RK_OK && (epochs || l->hot->epochs_named || l->hot->epochs_safe != INT64_MAX))
 		err = st_log_save_epochs(l, l->hot->epochs_safe);
 	if (err != RK_OK) {
-		st_log_break(l, "records could not be brought to stable storage", err);
+		sync_failed(l, err);
 		return err;
 	}
 	l->hot->folder_dirty = l->hot->root_dirty = false;

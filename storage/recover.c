@@ -7,7 +7,9 @@
  * goes away, as in Kafka, and a line says how much. Below the recovery point only as much of the
  * index is believed as ascends; when even that is not there, the whole segment is read. A file that
  * cannot be read (EIO) is never cut: the log is then not opened. Before a segment is checked it gets what the
- * journal has for it (journal.h).
+ * journal has for it (journal.h). What was checked may be in the page cache only, and is compared with the
+ * device before it counts as stable (log_verify.c). What stays is decided by the files, never by the topic's
+ * config, which may have changed since they were written.
  *
  * Leftovers, as Kafka treats them: .deleted and .cleaned files go away; .swap files are a finished
  * compaction that was not put in place yet: that is done first (unless a .cleaned file shows that
@@ -19,7 +21,7 @@
 #include "protocol/batch.h"
 
 enum { DIGITS = 20, PROGRESS_MS = 3000, ASK_EVERY = 256, BLOCK = 65536, LOOK_BEHIND = 16 << 20 };
-enum { PAGE = 4096, BLANK = 4 };
+enum { PAGE = 4096, BLANK = 4, NEWEST = 16 };
 
 struct listing {
 	struct st_log *log;
@@ -80,6 +82,7 @@ listed(void *arg, const char *name, bool is_dir)
 		push(&x->base, &x->count, &x->cap, base);
 	} else {
 		st_tags_listed(x->tags, base, name + DIGITS);
+		st_gaps_listed(x->log, base, name + DIGITS);
 	}
 }
 
@@ -186,8 +189,16 @@ put_swaps_in_place(struct st_log *l, struct listing *x)
 }
 
 /* --- the row */
+/* Earlier releases left the zeros in a segment if preallocate was switched off while it was active. To spare a long log
+ * a read from each segment, older ones are examined only if their size looks like a value of segment.bytes. */
+static bool
+may_be_padded(uint64_t size, uint32_t newer_segments)
+{
+	return newer_segments < NEWEST || size % 1000 == 0 || size % 1024 == 0 || size == INT32_MAX;
+}
+
 static enum rk_err
-add_segment(struct st_log *l, int64_t base)
+add_segment(struct st_log *l, int64_t base, uint32_t newer_segments)
 {
 	struct st_segment s;
 	uint64_t size = 0;
@@ -206,6 +217,7 @@ add_segment(struct st_log *l, int64_t base)
 		err = RK_CORRUPT_MESSAGE;
 	}
 	s.bytes = (uint32_t)size;
+	s.padded = err == RK_OK && newer_segments > 0 && may_be_padded(size, newer_segments) && st_segment_ends_in_zeros(&s);
 	s.made_ms = rk_wall(st_log_env(l));
 	if (s.log != NULL)
 		rk_file_drop(s.log);
@@ -226,7 +238,7 @@ build_row(struct st_log *l, struct st_tags *tags)
 	if (err == RK_OK && (x.swaps > 0 || x.index_swaps))
 		err = put_swaps_in_place(l, &x);
 	for (uint32_t i = 0; err == RK_OK && i < x.count; i++)
-		err = add_segment(l, x.base[i]);
+		err = add_segment(l, x.base[i], x.count - i - 1);
 	forget(&x);
 	if (err == RK_OK && l->hot->count == 0)
 		err = st_log_grow(l, l->start);
@@ -235,6 +247,23 @@ build_row(struct st_log *l, struct st_tags *tags)
 }
 
 /* --- believing */
+/* The first count segments are taken as they are, but for zeros between their last batch and the next segment. */
+static enum rk_err
+unpad_closed(struct st_log *l, uint32_t count)
+{
+	enum rk_err err = RK_OK;
+
+	rk_assert(count < l->hot->count);
+	for (uint32_t i = 0; err == RK_OK && i < count; i++) {
+		struct st_segment *s = &l->hot->seg[i];
+		if (!s->padded)
+			continue;
+		err = st_segment_unpad(l, s, s[1].base);
+		st_segment_close(s);
+	}
+	return err;
+}
+
 static const char *
 what(enum rk_err err)
 {
@@ -246,14 +275,18 @@ what(enum rk_err err)
 }
 
 static enum rk_err
-believe(struct st_log *l)
+believe(struct st_log *l, int64_t end)
 {
 	struct st_segment *s = st_log_active(l);
 	char path[PATH_MAX];
 
 	l->end = s->base;
-	enum rk_err err = st_segment_indexed(l, s);
+	enum rk_err err = unpad_closed(l, l->hot->count - 1);
 	if (err == RK_OK)
+		err = st_segment_indexed(l, s);
+	if (err == RK_OK)
+		err = st_segment_tail(l, s, &l->end);
+	if ((err == RK_CORRUPT_MESSAGE || err == RK_TRUNCATED) && st_segment_unpad(l, s, end) == RK_OK)
 		err = st_segment_tail(l, s, &l->end);
 	if (err == RK_OK)
 		return RK_OK;
@@ -339,6 +372,20 @@ behind_last(struct st_segment *s, uint32_t *pos, int64_t *next)
 	return RK_OK;
 }
 
+/* The two indexes are written at different times, so the time index may lack entries for batches that the offset index
+ * has. Their timestamps are known only up to its last entry: the check begins no later. */
+static enum rk_err
+cut_to_times(struct st_segment *s)
+{
+	uint8_t entry[ST_OFFSETS];
+	uint32_t i;
+
+	if (st_index_count(&s->times) == 0)
+		return RK_NOT_FOUND;
+	enum rk_err err = st_index_floor(&s->offsets, (int32_t)rk_get32(s->times.last + 8), entry, &i);
+	return err == RK_OK ? st_index_cut(&s->offsets, i + 1) : err;
+}
+
 /* Where to begin in a segment; its indexes are cut to what is below. */
 static enum rk_err
 believed(
@@ -362,12 +409,22 @@ believed(
 	if (err == RK_OK)
 		err = st_index_cut(&s->times, m);
 	if (err == RK_OK)
+		err = cut_to_times(s);
+	if (err == RK_OK)
 		err = behind_last(s, pos, next);
 	if (err == RK_OK && m > 0) {
 		s->max_ms = st_index_key(&s->times, s->times.last);
 		s->max_last = s->base + (int32_t)rk_get32(s->times.last + 8);
 	}
 	return err;
+}
+
+/* A short segment that was closed below the recovery point: one time entry at most, which is still right. */
+static bool
+has_closing_entry_only(const struct st_segment *s, int64_t recovery_point)
+{
+	return s->offsets.file != NULL && s->times.file != NULL && s->offsets.written == 0 && s->times.written <= 1
+	       && (s->times.written == 0 || s->base + (int32_t)rk_get32(s->times.last + 8) < recovery_point);
 }
 
 static void
@@ -397,23 +454,6 @@ progress(struct check *c, uint32_t *asked)
 	rk_say(RK_INFO,
 	    "%s: checking records, %" PRId64 "%% of %" PRId64 " MiB, at offset %" PRId64,
 	    st_log_path(l, path), c->done * 100 / rk_max(1, c->total), c->total >> 20, l->end);
-}
-
-/* Zeros up to the end of the file were reserved, or never reached the disk: nothing that was ever
- * promised. */
-static bool
-only_zeros(struct st_segment *s, uint32_t pos)
-{
-	uint8_t *block = rk_mem_get(BLOCK);
-	bool zero = true;
-
-	for (; zero && pos < s->bytes; pos += BLOCK) {
-		uint32_t n = (uint32_t)rk_min(BLOCK, s->bytes - pos);
-		zero = rk_file_read(s->log, pos, block, n) == RK_OK && block[0] == 0
-		       && memcmp(block, block + 1, n - 1) == 0;
-	}
-	rk_mem_put(block);
-	return zero;
 }
 
 /* A torn tail is the last thing in a log. Where whole batches follow, what is at pos was damaged.
@@ -519,7 +559,7 @@ cut_here(struct check *c, uint32_t at, uint32_t pos, enum rk_err why)
 	for (uint32_t i = at + 1; i < l->hot->count; i++)
 		lost += l->hot->seg[i].bytes;
 	st_log_path(l, path);
-	if (later == 0 && only_zeros(s, pos))
+	if (later == 0 && st_segment_only_zeros(s, pos))
 		rk_say(RK_INFO,
 		    "%s/%020" PRId64 ".log: %" PRId64
 		    " bytes of zeros behind the last batch (position %" PRIu32 ", offset %" PRId64
@@ -574,12 +614,19 @@ check_batches(struct check *c, uint32_t at, uint32_t pos, int64_t next)
 		c->done += scan.len;
 		l->end = scan.next;
 		progress(c, &asked);
+		if ((err = st_verify_batch(l, &scan)) != RK_OK)
+			break;
 	}
 	pos = scan.at;
 	st_scan_end(&scan);
-	if (err == RK_TRUNCATED || err == RK_CORRUPT_MESSAGE)
+	if (err != RK_TRUNCATED && err != RK_CORRUPT_MESSAGE)
+		return err == RK_NOT_FOUND ? RK_OK : err;
+	if (at + 1 == l->hot->count || s[1].base != l->end || !st_segment_only_zeros(s, pos))
 		return cut_here(c, at, pos, err);
-	return err == RK_NOT_FOUND ? RK_OK : err;
+	/* No record is missing: the segment was preallocated, and not trimmed when it was rolled. */
+	c->cut = true;
+	s->bytes = pos;
+	return st_segment_trim(l, s);
 }
 
 static enum rk_err
@@ -597,7 +644,9 @@ check_segment(struct check *c, uint32_t at)
 	if (err != RK_OK)
 		return err;
 	err = believed(l, s, c->recovery_point, &pos, &next);
-	if (err == RK_NOT_FOUND || err == RK_CORRUPT_MESSAGE || err == RK_TRUNCATED) {
+	bool anew = err == RK_NOT_FOUND || err == RK_CORRUPT_MESSAGE || err == RK_TRUNCATED;
+	bool harmless = anew && has_closing_entry_only(s, c->recovery_point);
+	if (anew) {
 		from_scratch(s);
 		pos = 0;
 		next = rk_max(s->base, l->end);
@@ -610,7 +659,10 @@ check_segment(struct check *c, uint32_t at)
 		c->from = next;
 		st_epochs_cut_end(&l->hot->epochs, next);
 	}
+	st_verify_segment(l, s, c->recovery_point);
 	err = st_segment_cut_aborted(l, s, rk_max(next, c->recovery_point));
+	if (st_verify_take_errors(l, s))
+		st_pledge_break(l->dir, "a write failed before the last stop");
 	for (uint32_t i = 0; err == RK_OK && i < c->tags.count; i++)
 		if (c->tags.at[i].segment == s->base)
 			err = st_redo_segment(l, s, c->tags.at[i].number, pos);
@@ -618,6 +670,8 @@ check_segment(struct check *c, uint32_t at)
 		err = check_batches(c, at, pos, next);
 	s = &l->hot->seg[at];
 	s->dirty = s->closing = true;
+	if (err == RK_OK && anew && (!harmless || l->end < c->recovery_point))
+		err = st_segment_remove_indexes(l, s);
 	if (err != RK_OK || at + 1 == l->hot->count)
 		return err;
 	err = st_segment_finish(l, s);
@@ -694,7 +748,7 @@ follows(const struct check *c, uint32_t at)
 	int64_t base = l->hot->seg[at].base;
 
 	rk_assert(at > 0);
-	return base <= l->end || base <= c->recovery_point || l->rules->compact
+	return base <= l->end || base <= c->recovery_point || st_gaps_allowed(l, base)
 	       || base - l->hot->seg[at - 1].base > INT32_MAX;
 }
 
@@ -707,7 +761,7 @@ check_all(struct check *c)
 	uint32_t first = st_log_floor(l, rk_max(0, c->recovery_point - 1));
 	while (first > 0 && l->hot->seg[first].bytes == 0)
 		first--;
-	enum rk_err err = RK_OK;
+	enum rk_err err = unpad_closed(l, first);
 	char path[PATH_MAX];
 
 	for (uint32_t i = first; i < l->hot->count; i++)
@@ -739,6 +793,19 @@ check_all(struct check *c)
 	return err;
 }
 
+/* Other records will take the offsets of those that are gone, so nothing may describe them any more. Below the recovery
+ * point the check has believed the indexes and the aborted transactions. */
+static enum rk_err
+drop_derived(struct check *c)
+{
+	struct st_log *l = c->log;
+	struct st_segment *s = st_log_active(l);
+
+	rk_assert(l->end < c->recovery_point);
+	c->cut = true;
+	return st_segment_cut(l, s, s->bytes, l->end);
+}
+
 /* Checked is not yet stable: what a killed process left may be in the page cache only. Where that is all
  * that was promised (write.caching) the start does not wait for it. */
 static enum rk_err
@@ -764,7 +831,8 @@ make_stable(struct check *c, const struct st_epochs *had)
 	}
 	l->hot->epochs_dirty = false;
 	l->hot->epochs_safe = INT64_MAX;
-	bool async = l->rules->cached && !c->cut && c->tags.count == 0;
+	bool async = l->rules->cached && !c->cut && c->tags.count == 0
+		     && (l->end == c->recovery_point || st_verify_can_wait(l));
 	if (err == RK_OK && !same_epochs(had, &l->hot->epochs)) {
 		l->hot->epochs_dirty = async; /* with the sync that begins below */
 		if (async)
@@ -777,7 +845,7 @@ make_stable(struct check *c, const struct st_epochs *had)
 	/* Nor are names: a process that was killed may have made them without coming to their sync. */
 	l->hot->folder_dirty = l->hot->root_dirty = true;
 	if (err == RK_OK && lags && async) {
-		l->stable = l->synced = rk_min(rk_max(c->recovery_point, l->start), l->end);
+		l->stable = l->synced = rk_min(c->recovery_point, l->end);
 		st_log_sync_files(l); /* the stable end follows when the disk has it */
 		return RK_OK;
 	}
@@ -800,7 +868,11 @@ st_log_scan(struct st_log *l, bool verify, int64_t recovery_point)
 	if (err == RK_OK && verify && st_log_load_epochs(l, &had) != RK_OK)
 		had.count = 0;
 	if (err == RK_OK)
-		err = verify ? check_all(&c) : believe(l);
+		err = verify ? check_all(&c) : believe(l, recovery_point);
+	if (err == RK_OK && verify && l->end < recovery_point)
+		err = drop_derived(&c);
+	if (err == RK_OK)
+		err = st_gaps_lower(l);
 	if (err == RK_OK) {
 		l->start = rk_min(rk_max(l->start, l->hot->seg[0].base), l->end);
 		st_epochs_cut_end(&l->hot->epochs, l->end);
@@ -813,6 +885,9 @@ st_log_scan(struct st_log *l, bool verify, int64_t recovery_point)
 	}
 	if (err == RK_OK)
 		err = st_tags_remove(l, &c.tags);
+	/* Last: while it stands above the end, a start after another crash does all of this again. */
+	if (err == RK_OK && verify)
+		err = st_dir_lower(l->dir, l->entry, l->end);
 	rk_mem_put(c.tags.at);
 	st_epochs_free(&had);
 	rk_assert(err != RK_OK || (l->start <= l->end && l->hot->count > 0));

@@ -84,6 +84,21 @@ index_file(struct st_log *l, struct st_segment *s, struct st_index *x)
 	return err;
 }
 
+enum rk_err
+st_segment_remove_indexes(struct st_log *l, struct st_segment *s)
+{
+	struct st_index *both[] = {&s->offsets, &s->times};
+	char path[PATH_MAX];
+	enum rk_err err = RK_OK;
+
+	for (uint32_t i = 0; (err == RK_OK || err == RK_NOT_FOUND) && i < rk_countof(both); i++) {
+		rk_assert(both[i]->file != NULL || both[i]->written == 0);
+		if (both[i]->file == NULL && st_segment_path(l, s->base, suffix_of(both[i]), path))
+			err = st_dir_unlink(l->dir, path);
+	}
+	return err == RK_NOT_FOUND ? RK_OK : err;
+}
+
 static void
 put(struct st_log *l, struct st_segment *s, struct st_index *x, const uint8_t *entry)
 {

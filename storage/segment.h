@@ -19,6 +19,7 @@ struct st_segment {
 	bool closing;             /* rolled: its indexes are to be synced with it */
 	bool txn_dirty;           /* .txnindex was written since the last round */
 	bool txn_none;            /* there is no .txnindex: it was looked for */
+	bool padded;              /* found with zeros at its end, which may be from preallocation */
 	bool rebuilt;             /* its indexes were made anew since it was opened */
 	bool ms_known;            /* the next two are right (an active segment's always are) */
 	int64_t max_ms, max_last; /* largest timestamp, last offset of the first batch that has it; -1, -1 */
@@ -75,6 +76,18 @@ rk_must_use enum rk_err st_segment_check(struct st_segment *, const struct st_or
 rk_must_use enum rk_err st_segment_check_hole(const struct st_log *, struct st_segment *, uint32_t previous,
     uint32_t pos);
 bool st_segment_headers_sound(struct st_log *, struct st_segment *); /* reads all of them; blocks on I/O */
+
+/* Removes the index files that are not open: their entries may describe records that are gone. */
+rk_must_use enum rk_err st_segment_remove_indexes(struct st_log *, struct st_segment *);
+
+/* --- segment_trim.c */
+/* Cuts the file to its batches if it is longer. */
+rk_must_use enum rk_err st_segment_trim(struct st_log *, struct st_segment *);
+/* For an opened file whose whole size is in bytes. A read error counts as "no". */
+bool st_segment_only_zeros(struct st_segment *, uint32_t pos);
+bool st_segment_ends_in_zeros(struct st_segment *);
+/* If the batches end at this offset and only zeros follow, cuts the zeros off. Anything else is left alone. */
+rk_must_use enum rk_err st_segment_unpad(struct st_log *, struct st_segment *, int64_t end);
 
 /* --- the aborted transactions of a segment: .txnindex, 34 bytes each: i16 version 0, i64 producer id, i64 first
  * offset, i64 last offset (the marker), i64 last stable offset then */

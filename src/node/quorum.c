@@ -8,6 +8,7 @@
  *
  * Nobody is called from between two steps of raft: what its orders bring about (answers that leave, records that are
  * applied, a leadership that is lost) comes after the last one. */
+#include "base/device.h"
 #include "base/mem.h"
 #include "base/say.h"
 #include "protocol/batch.h"
@@ -541,6 +542,21 @@ begin(struct node *n, struct rk_arena *a)
 	return true;
 }
 
+/* A commit whose sync failed in the last process may have left pages that only the page cache has. */
+static enum rk_err
+repair_log(struct node *n, const char *folder)
+{
+	char path[PATH_MAX];
+
+	if (snprintf(path, sizeof path, "%s/log.mdb", folder) >= (int)sizeof path)
+		return RK_KAFKA_STORAGE_ERROR;
+	enum rk_err err = rk_path_repair(n->env, path);
+	if (err != RK_OK)
+		rk_say(RK_FATAL, "The metadata log %s could not be checked against the disk (%s). Keep the file; free space "
+		    "or repair the disk, then restart this node.", path, rk_err_text(err));
+	return err;
+}
+
 enum rk_err
 node_quorum_open(struct node *n, const char *folder)
 {
@@ -556,7 +572,9 @@ node_quorum_open(struct node *n, const char *folder)
 		n->conf->controller_listener_names.count > 0 ? n->conf->controller_listener_names.at[0] : "" };
 	node_post_init(n);
 	snprintf(q->folder, sizeof q->folder, "%s", folder);
-	enum rk_err err = st_mlog_open(n->env, folder, LANE, &q->log);
+	enum rk_err err = repair_log(n, folder);
+	if (err == RK_OK)
+		err = st_mlog_open(n->env, folder, LANE, &q->log);
 	if (err != RK_OK)
 		return err;
 	if (!node_takeover(q->log, folder, n->conf->is_controller, &n->kafkas))

@@ -42,6 +42,9 @@ die(bool power)
 	for (int i = 0; power && i < SHELF_LOGS; i++)
 		saved += (uint64_t)rk_max(0, shelf.at[i].told - shelf.at[i].log->synced);
 	shelf_die(power);
+	sim_disk_evict(shelf.disk, (uint32_t)below(3) * 400000);
+	if (below(4) == 0)
+		shelf.journal_bytes = (uint32_t)below(18) * 8192;
 	start();
 }
 
@@ -98,7 +101,7 @@ seldom(int log)
 		shelf_stop();
 		start();
 	} else {
-		die(faulty || what > 12); /* a file whose sync failed stays broken until then */
+		die(what > 12);
 	}
 }
 
@@ -127,7 +130,7 @@ history(uint64_t seed)
 		else
 			seldom(log);
 		if (st_dir_failed(shelf.dir))
-			die(true);
+			die(below(3) == 0);
 	}
 	die(true);
 	shelf_end();

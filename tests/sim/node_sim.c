@@ -637,6 +637,8 @@ die(struct rig *g, bool power)
 	sim_world_bury(&g->w);
 	if (power)
 		sim_disk_crash(g->disk);
+	else
+		sim_disk_evict(g->disk, (uint32_t)sim_below(&g->sim, 3) * 400000);
 	*sim_disk_faults(g->disk) = (struct sim_faults){ .torn = 500000 };
 	g->doomed = false;
 	sim_mdisk_fail(g->mdisk, 0, RK_OK); /* the next life has a good disk */
@@ -706,7 +708,7 @@ live(struct rig *g)
 			fail(g, "the node does not stop");
 		die(g, sim_chance(&g->sim, 500000));
 	} else {
-		die(g, how != 7);
+		die(g, how <= 3 ? sim_chance(&g->sim, 300000) : how != 7);
 	}
 }
 

@@ -1,7 +1,9 @@
 /* t_power.c - the power goes, at any moment, on a disk that keeps what was synced and what it likes
  * of the rest: a start finds every record that was stable, whole and in place, and of the others a
- * beginning; epochs, producers and aborted transactions agree with the records. One seed, one
- * history: t_power SEED runs one, loudly. */
+ * beginning; epochs, producers, aborted transactions and indexes agree with the records. The topic's
+ * config changes at any moment, a failed sync is often followed by a start without a reboot, and in
+ * some histories stable records are damaged. One seed, one history:
+ * t_power SEED runs one, loudly. */
 #include "storage/log_in.h"
 #include "base/mem.h"
 #include "protocol/batch.h"
@@ -29,6 +31,7 @@ static int32_t epoch, sequence[4];
 static bool in_txn[4], forgot; /* forgot: retention took records that producers are known from */
 static bool restless;          /* mostly transactions, and a death is often followed by another */
 static bool loud, faulty;      /* faulty: the disk is full at times, and fails at times */
+static bool fickle, damaging;  /* the config changes; stable records are destroyed */
 static const struct st_meta meta = {.version = 1, .node_id = 1, .cluster_id = "x"};
 
 static void
@@ -65,7 +68,7 @@ some_batch(void)
 	struct kp_build b;
 	uint8_t key[4], end[6];
 	int64_t kind = restless ? 4 + below(10) : below(10), who = below(restless ? 2 : 4);
-	int64_t ms = w.env.world->wall_ms(&w.env) + below(5);
+	int64_t ms = w.env.world->wall_ms(&w.env) + (below(30) == 0 ? below(100000) : below(5));
 
 	if (kind < 5) {
 		kp_build_start(&b, &arena, 0, 0, ms);
@@ -152,6 +155,7 @@ truncate_some(void)
 	int64_t to = model[i].base;
 	if (to < st_log_start(lg))
 		return;
+	floor_of = rk_min(floor_of, to);
 	enum rk_err err = st_log_truncate(lg, to);
 	if (err != RK_OK) { /* it is broken, and ends somewhere from there on */
 		rk_assert(faulty && st_log_broken(lg) && st_log_stable(lg) <= to);
@@ -239,7 +243,41 @@ check_records(void)
 	rk_arena_free(&a);
 }
 
+static void
+check_times(void)
+{
+	struct st_stamp got;
+	int64_t largest = -1;
+
+	if (lg->hot->seg[0].base < st_log_start(lg)) /* a deleted segment is back, and counts as in Kafka */
+		return;
+	for (uint32_t i = 0; i < count; i++)
+		if (model[i].base >= st_log_start(lg))
+			largest = rk_max(largest, kp_batch_max_ms(model[i].bytes.at));
+	must(st_log_find_max_time(lg, &got));
+	rk_assert(got.ms == largest);
+}
+
 /* --- life and death */
+/* Every rule that storage reads, but for retention: retain sets that. */
+static void
+change_rules(void)
+{
+	rules.segment_bytes = restless ? 500 + below(8000) : 4000 + below(60000);
+	rules.index_interval_bytes = below(3) * 1000;
+	rules.preallocate = below(fickle ? 2 : 4) == 0;
+	if (!fickle)
+		return;
+	rules.segment_ms = below(4) == 0 ? 1 + below(2000) : INT64_MAX / 2;
+	rules.segment_jitter_ms = below(2) * 1000;
+	rules.segment_index_bytes = below(4) == 0 ? 4 + below(100) : 1 << 20;
+	rules.flush_messages = below(4) == 0 ? 1 + below(20) : INT64_MAX;
+	rules.file_delete_delay_ms = below(2) * 60000;
+	rules.record_max = (int32_t)below(2) * 100;
+	rules.compact = below(3) == 0;
+	rules.cached = below(3) == 0;
+}
+
 static void
 set_faults(bool on)
 {
@@ -254,6 +292,8 @@ static void
 start(void)
 {
 	set_faults(false);
+	if (fickle && below(2) == 0)
+		change_rules();
 	if (faulty && below(3) == 0)
 		sim_disk_faults(disk)->space_bytes = sim_disk_used(disk) + below(1000);
 	must(st_dir_open(&w.env, "/d", &meta, &dir, &how));
@@ -261,6 +301,7 @@ start(void)
 	enum rk_err err = st_log_open(dir, rk_lit("t"), 0, how.clean, &rules, &lg);
 	if (err == RK_NO_SPACE && faulty) { /* then not now */
 		sim_disk_faults(disk)->space_bytes = 0;
+		w.clock_ms += ST_FULL_RETRY_MS;
 		err = st_log_open(dir, rk_lit("t"), 0, how.clean, &rules, &lg);
 	}
 	if (err == RK_NOT_FOUND) {
@@ -278,7 +319,8 @@ start(void)
 	check_records();
 	check_producers();
 	check_aborted();
-	floor_of = st_log_stable(lg);
+	check_times();
+	floor_of = rk_max(floor_of, st_log_stable(lg));
 	set_faults(true);
 }
 
@@ -286,7 +328,33 @@ start(void)
 static void
 killed(void)
 {
-	floor_of = st_log_stable(lg);
+	floor_of = rk_max(floor_of, st_log_stable(lg));
+	sim_world_crash(&w, true);
+	st_log_free(lg);
+	st_dir_free(dir);
+	sim_disk_evict(disk, (uint32_t)below(3) * 400000);
+	sim_world_begin(&w, &sim);
+	start();
+}
+
+/* The last segment loses its end while the node is down, however stable that was. */
+static void
+damaged(void)
+{
+	char path[PATH_MAX];
+	struct rk_file *f;
+
+	must(st_log_warm(lg));
+	must(st_log_sync_now(lg));
+	must(st_dir_save(dir));
+	const struct st_segment *s = st_log_active(lg);
+	uint32_t bytes = (uint32_t)below(s->bytes + 1);
+	floor_of = s->base;
+	rk_assert(st_segment_path(lg, s->base, ".log", path));
+	must(rk_file_open(&w.env, path, RK_OPEN_WRITE, &f));
+	must(rk_file_truncate(f, bytes));
+	must(rk_file_sync_wait(f));
+	rk_file_drop(f);
 	sim_world_crash(&w, true);
 	st_log_free(lg);
 	st_dir_free(dir);
@@ -297,7 +365,7 @@ killed(void)
 static void
 power_goes(void)
 {
-	floor_of = lg == NULL ? floor_of : st_log_stable(lg);
+	floor_of = lg == NULL ? floor_of : rk_max(floor_of, st_log_stable(lg));
 	sim_world_crash(&w, true);
 	st_log_free(lg);
 	st_dir_free(dir);
@@ -358,8 +426,12 @@ step(void)
 		fprintf(stderr, "%3d: end %" PRId64 " stable %" PRId64 " point %" PRId64 "\n",
 		    (int)what, st_log_end(lg), st_log_stable(lg), st_log_recovery_point(lg));
 
-	if (restless && what < 10)
-		what < 6 || faulty ? power_goes() : killed();
+	if (fickle && below(20) == 0)
+		change_rules();
+	else if (damaging && below(50) == 0)
+		damaged();
+	else if (restless && what < 10)
+		what < 6 ? power_goes() : killed();
 	else if (restless && what < 25)
 		rk_assert(st_dir_save(dir) == RK_OK || faulty);
 	else if (what < 120)
@@ -418,6 +490,8 @@ history(uint64_t seed)
 	forgot = false;
 	faulty = seed % 3 == 0;
 	restless = seed % 5 < 2;
+	fickle = seed % 7 < 4;
+	damaging = !faulty && seed % 4 == 1;
 	st_journal_after = 1;
 	lg = NULL;
 	memset(in_txn, 0, sizeof in_txn);
@@ -429,15 +503,13 @@ history(uint64_t seed)
 	sim_world_init(&w, &sim, disk, NULL, &none);
 	w.no_folders = seed % 2 == 1;
 	sim_world_begin(&w, &sim);
-	rules = (struct st_rules){.segment_bytes = restless ? 500 + below(8000) : 4000 + below(60000),
-	    .segment_ms = INT64_MAX / 2,
+	rules = (struct st_rules){.segment_ms = INT64_MAX / 2,
 	    .segment_index_bytes = 1 << 20,
-	    .index_interval_bytes = below(3) * 1000,
 	    .retention_bytes = -1,
 	    .retention_ms = -1,
 	    .flush_messages = INT64_MAX,
-	    .flush_ms = INT64_MAX,
-	    .preallocate = below(4) == 0};
+	    .flush_ms = INT64_MAX};
+	change_rules();
 	must(rk_dir_make(&w.env, "/d"));
 	must(rk_dir_sync(&w.env, "/"));
 	start();
@@ -445,12 +517,12 @@ history(uint64_t seed)
 		step();
 		if (st_log_broken(lg)) {
 			rk_assert(faulty);
-			power_goes();
+			below(3) == 0 ? power_goes() : killed();
 		}
 		if (below(2) == 0)
 			st_dir_flush(dir);
 		if (st_log_broken(lg))
-			power_goes();
+			below(3) == 0 ? power_goes() : killed();
 	}
 	power_goes();
 	sim_world_crash(&w, true);
