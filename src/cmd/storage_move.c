@@ -1,6 +1,7 @@
 /* storage_move.c - rookery storage inspect and give-back: from Apache Kafka and back to it (doc/moving.md). */
 #include "src/cmd/format.h"
 #include "src/cmd/posix.h"
+#include "src/cmd/storage_migrate.h"
 #include "src/node/disks.h"
 #include "src/node/takeover.h"
 #include "src/node/voters.h"
@@ -216,6 +217,8 @@ write_back(struct cmd_format *f, const char *folder)
 	const struct st_mlog_info *info = st_mlog_info(log);
 	if (info->end > 0 || info->vote.epoch > 0) { /* else a takeover was broken off: Kafka's files are what counts */
 		err = st_kafkas_there(env, folder) ? st_kafkas_set_aside(log, folder) : RK_OK;
+		if (err == RK_OK)
+			err = cmd_storage_migrate_configs(f->conf, log, folder);
 		if (err == RK_OK)
 			err = st_kafkas_write(log, folder, NULL, NULL, &segments);
 		if (err == RK_OK)

@@ -4,6 +4,7 @@
  * AlterConfigs replaces all configs of a resource: it becomes sets of what it names and deletes of what it does
  * not. From there on both are one. */
 #include "src/meta/image.h"
+#include "src/meta/own_configs.h"
 #include "protocol/gen/alter_configs.h"
 #include "protocol/gen/incremental_alter_configs.h"
 #include "src/access/access.h"
@@ -403,7 +404,7 @@ write_changes(struct resource *r)
 			continue;
 		struct kp_config_record rec = { .resource_type = r->type, .resource_name = r->name, .name = c->name,
 			.value = c->value };
-		meta_plan_add(r->p, KP_CONFIG_RECORD, &rec);
+		meta_plan_config(r->p, &rec);
 		r->clears |= rk_str_is(c->name, "min.insync.replicas") && (r->type == META_OF_TOPIC || r->type == META_OF_BROKER);
 	}
 }

@@ -14,6 +14,7 @@
  * A client id is a part of its own, as always. Kafka keeps such a quota, tells it, and does nothing with it. */
 #include <math.h>
 #include "src/meta/image.h"
+#include "src/meta/own_configs.h"
 #include "protocol/desc.h"
 #include "protocol/gen/alter_client_quotas.h"
 #include "protocol/gen/describe_client_quotas.h"
@@ -82,6 +83,8 @@ meta_limit_read(const struct kp_client_quota_record *r, struct meta_limit *q)
 	*q = (struct meta_limit){ .key = r->key, .limit = r->remove ? -1 : r->value };
 	for (int32_t i = 0; i < r->entity.len; i++) {
 		int kind = kind_of(r->entity.at[i].entity_type);
+		if (kind == USER && starts(r->entity.at[i].entity_name, META_CARRIER_PREFIX))
+			return false; /* it stores a config, and limits nobody */
 		if (kind == USER)
 			read_user(r->entity.at[i].entity_name, q);
 		else if (kind == CLIENT || kind == IP)
@@ -335,6 +338,8 @@ odd_part(struct setting *s, const named *n, struct rk_str name)
 	if (kind == USER && starts(name, IN_TOPIC))
 		return TOLD(s, "A quota of %.*s is a topic's: name the topic, as an entity of the type topic", (int)name.len,
 		    name.at);
+	if (kind == USER && starts(name, META_CARRIER_PREFIX))
+		return rk_lit("User names that begin with " META_CARRIER_PREFIX " are reserved for configs of topics and groups");
 	if (kind == TOPIC && name.len > 0)
 		(void)meta_topic_name_check(name, s->p->arena, &why);
 	return why;

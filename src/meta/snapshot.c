@@ -7,6 +7,7 @@
  *
  * Offsets count from 0 in the file itself; the leader epoch of every batch is the snapshot's. */
 #include "src/meta/image.h"
+#include "src/meta/own_configs.h"
 #include "base/say.h"
 #include "protocol/batch.h"
 #include "protocol/desc.h"
@@ -311,6 +312,8 @@ meta_snapshot_load(struct meta_image *im, const uint8_t *p, uint32_t len, int64_
 	for (uint32_t t = 0; t < META_TABLES; t++)
 		st_del_prefix(ap.txn, t, rk_lit(""));
 	enum rk_err err = load(&ap, p, len);
+	if (err == RK_OK)
+		err = meta_restore_own_configs(&ap);
 	if (err != RK_OK) {
 		st_write_abort(ap.txn);
 		rk_say(RK_ERROR, "The snapshot up to offset %" PRId64 " cannot be loaded (%s). Remove the file: the next older "

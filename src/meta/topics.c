@@ -1,5 +1,6 @@
 /* topics.c - CreateTopics, DeleteTopics and CreatePartitions on the controller: Kafka's checks in Kafka's order. */
 #include "src/meta/image.h"
+#include "src/meta/own_configs.h"
 #include "protocol/desc.h"
 #include "protocol/gen/create_partitions.h"
 #include "protocol/gen/create_topics.h"
@@ -341,7 +342,7 @@ add_topic(struct making *m, const wish *t, const answer *r, const struct conf_pa
 	for (uint32_t i = 0; i < count; i++) {
 		struct kp_config_record c = { .resource_type = META_OF_TOPIC, .resource_name = t->name, .name = pair[i].name,
 			.value = pair[i].value };
-		meta_plan_add(m->p, KP_CONFIG_RECORD, &c);
+		meta_plan_config(m->p, &c);
 	}
 	for (int32_t i = 0; i < l->count && !m->p->arena->over; i++)
 		add_partition(m->p, &m->brokers, topic.topic_id, i, l->replica + (size_t)i * (size_t)l->factor, l->factor);
@@ -554,6 +555,7 @@ remove_topic(struct deleting *d, struct rk_str name, struct rk_uuid id)
 		return;
 	}
 	meta_plan_add(d->p, KP_REMOVE_TOPIC_RECORD, &r);
+	meta_plan_drop_carriers(d->p, id);
 	told(d, name, id, RK_OK, RK_STR_NULL);
 }
 

@@ -1,4 +1,4 @@
-"""moving.py one|apart|live|refusals|strangers|large FOLDER: see the script `moving`."""
+"""moving.py one|settings|apart|live|refusals|strangers|large FOLDER: see the script `moving`."""
 import glob
 import hashlib
 import json
@@ -21,6 +21,7 @@ from compat import PORT, go_on, report, same, same_records
 from raw import Conn, string
 from sharing import until
 from traffic import PROBE, TOPIC, Load, Probe, check_probes, longest, wait_acks
+import cluster
 import data
 
 check, RELEASE = report.check, tuple(map(int, VERSION.split(".")[:2]))
@@ -251,6 +252,67 @@ listener.name.sasl_plaintext.scram-sha-256.sasl.jaas.config=org.apache.kafka.com
             d.go_on("Kafka again", tools)
     finally:
         tools.jvm.kill()
+        c.close()
+
+
+# --- configs that Kafka does not know
+
+def settings(folder):
+    c, m = alone(folder, "metadata.log.max.record.bytes.between.snapshots=500", "log.write.caching=true")
+    earlier, delay = os.environ["ROOKERY_EARLIER"], "share.delivery.delay.ms"
+
+    def configs(*argv):
+        code, said = ours("configs", "--bootstrap-server", c.bootstrap(), *argv)
+        assert code == 0, said
+        return said
+
+    def own(kind, name):
+        found = re.search(rf"^ *(?:write\.caching|{delay})=(\S+)", configs("--describe", "--entity-type", kind, "--entity-name", name), re.M)
+        return found and found[1]
+
+    def run(program):
+        cluster.ROOKERY = program
+        assert becomes(m, "rookery"), m.words()[-800:]
+
+    def snapshots():
+        return sorted(glob.glob(m.data + "/__cluster_metadata-0/*.checkpoint"))
+
+    def through_kafka(meanwhile=lambda: None):
+        assert m.term() == 0 and not errors(m), errors(m)
+        code, said = ours("storage", "give-back", "-c", m.properties)
+        assert code == 0 and becomes(m, "kafka"), said + m.words()[-800:]
+        meanwhile()
+        before = snapshots()
+        check("Kafka writes a snapshot", until(lambda: snapshots()[-1:] != before[-1:], 120))
+        m.term()
+        run(ROOKERY)
+
+    def recreate():
+        with m.conn(30) as k:
+            assert k.delete_topic("remade") == 0
+        assert c.create("remade", 1, 1) == 0
+
+    try:
+        run(earlier)
+        assert c.create("old", 1, 1, **{"write.caching": "false"}) == 0
+        configs("--alter", "--group", "old", "--add-config", delay + "=250")
+        through_kafka()
+        got = own("topics", "old"), own("groups", "old")
+        check("give-back keeps the configs that an earlier release wrote", got == ("false", "250"), str(got))
+        for topic in "new", "remade", "unset":
+            assert c.create(topic, 1, 1, **{"write.caching": "false"}) == 0
+        configs("--alter", "--topic", "unset", "--delete-config", "write.caching")
+        configs("--alter", "--group", "new", "--add-config", delay + "=0")
+        through_kafka(recreate)
+        got = [own("topics", t) for t in ("old", "new")] + [own("groups", g) for g in ("old", "new")]
+        check("the configs of this release survive too", got == ["false", "false", "250", "0"], str(got))
+        got = own("topics", "remade"), own("topics", "unset")
+        check("a deleted config stays deleted, and a topic that Kafka re-created inherits nothing", got == (None, None), str(got))
+        check("the carriers are not listed as quotas", "rookery-config" not in configs("--describe", "--entity-type", "users"))
+        m.kill()
+        run(earlier)
+        check("the earlier release reads the configs again", own("topics", "new") == "false" and own("groups", "old") == "250")
+    finally:
         c.close()
 
 
@@ -493,5 +555,5 @@ def live(folder):
         c.close()
 
 
-{"one": one, "apart": apart, "strangers": strangers, "live": live, "refusals": refusals, "large": large}[sys.argv[1]](sys.argv[2])
+{"one": one, "settings": settings, "apart": apart, "strangers": strangers, "live": live, "refusals": refusals, "large": large}[sys.argv[1]](sys.argv[2])
 sys.exit(report.failures > 0)

@@ -18,7 +18,8 @@
 #include "tests/sim/world.h"
 
 enum { TOPICS = 3, COMPACTED = 2, PARTITIONS = 3, SENT_MAX = 2048, STEPS = 120, SEEDS = 60, COW_CHANCE = 15000 };
-enum disk { ROOMY, FULL, FLAKY, FLAKY_COW, DISKS };
+/* FULL: space that the node frees is its own. CLOGGED: another program takes it at once, the reserves too. */
+enum disk { ROOMY, FULL, CLOGGED, FLAKY, FLAKY_COW, DISKS };
 
 struct partition {
 	struct {
@@ -40,6 +41,7 @@ static struct {
 	uint64_t random, batches;
 } g;
 
+static uint32_t waited; /* recoveries that had to wait for room, in all histories */
 static const char *const names[TOPICS] = { "orders", "preallocated", "compacted" };
 
 static void
@@ -63,7 +65,10 @@ say(void *arg, enum rk_level level, const char *line)
 {
 	(void)arg;
 	(void)level;
-	g.waits |= strstr(line, "cannot be recovered yet") != NULL;
+	if (strstr(line, "cannot be recovered yet") != NULL) {
+		g.waits = true;
+		waited++;
+	}
 	if (g.cow_later != NULL && strstr(line, "ends are checked now") != NULL)
 		g.cow_later->enospc_cow = COW_CHANCE;
 	if (getenv("TALK") != NULL)
@@ -85,7 +90,7 @@ set_disk(enum disk kind)
 	g.disk = kind;
 	g.flaky |= kind >= FLAKY;
 	f->names_need_space = true;
-	f->space_bytes = kind == FULL ? sim_disk_used(disk()) + below(2) * below(6000) : 0;
+	f->space_bytes = kind == FULL ? sim_disk_used(disk()) + below(2) * below(6000) : kind == CLOGGED;
 	f->enospc = kind >= FLAKY ? 150000 : 0;
 	f->enospc_cow = kind == FLAKY_COW ? COW_CHANCE : 0;
 }
@@ -257,7 +262,7 @@ step(void)
 		set_disk(below(2) == 0 ? (enum disk)below(one_seed % 2 == 0 ? FLAKY : DISKS) : ROOMY);
 		one_pass(2 * ONE_SECOND);
 	} else if (what < 20) {
-		set_disk(one_seed % 4 == 3 ? FLAKY_COW : FULL);
+		set_disk(one_seed % 4 == 3 ? FLAKY_COW : one_seed % 4 == 2 ? CLOGGED : FULL);
 	} else if (what < 28) {
 		restart(below(3) > 0);
 	} else if (what < 33) {
@@ -311,6 +316,8 @@ main(int argc, char **argv)
 
 	for (uint64_t seed = first; seed <= last; seed++)
 		run(seed);
-	printf("%" PRIu64 " histories on a full disk passed\n", last - first + 1);
+	expect(argc > 1 || waited > 0, "no recovery had to wait for room");
+	printf("%" PRIu64 " histories on a full disk passed; %" PRIu32 " recoveries waited for room\n", last - first + 1,
+	    waited);
 	return 0;
 }
