@@ -368,7 +368,8 @@ START_TEST(new_names_need_space_and_faults_stay_in_their_folder)
 	struct rk_file *g;
 
 	setup(1);
-	rk_file_drop(file("/d/a"));
+	g = file("/d/a");
+	rk_file_drop(g);
 	*sim_disk_faults(disk) = (struct sim_faults){ .enospc = 1000000, .only = "/d" };
 	ck_assert_int_eq(rk_file_open(e, "/d/b", RK_OPEN_CREATE, &g), RK_NO_SPACE);
 	ck_assert_int_eq(rk_dir_make(e, "/d/c"), RK_NO_SPACE);
