@@ -9,6 +9,7 @@
 #include "src/core/early.h"
 #include "tests/sim/cluster.h"
 #include "tests/sim/cl_bugs.h"
+#include "tests/sim/cl_outage.h"
 #include "tests/sim/cl_rights.h"
 
 enum { LAST = 400, LINE = 240, PIN_SEEDS = 3000, EVENTS_MAX = 20000000 };
@@ -141,6 +142,7 @@ raze(struct cl *cl)
 	cl_client_free(&cl->again.client);
 	cl_client_free(&cl->deleter.client);
 	cl_rights_free(cl);
+	cl_outage_free();
 	for (uint32_t i = 0; i < cl->plan.tills; i++)
 		cl_client_free(&cl->till[i].client);
 	for (uint32_t i = 0; i < cl->plan.members; i++) {
@@ -338,6 +340,7 @@ play(struct cl *cl)
 	start_clients(cl);
 	cl->producing = true;
 	(void)!until(cl, SECOND, false);
+	cl_outage_play(cl);
 	cl_admin_start(cl);
 	cl_chaos_start(cl);
 	cl_config_start(cl);
@@ -429,7 +432,7 @@ static const struct mode {
 } modes[] = {
 	{ "--single", &cl_single }, { "--quorum", &cl_quorum }, { "--both", &cl_both }, { "--streams", &cl_streams },
 	{ "--share", &cl_shares }, { "--rights", &cl_rights_always }, { "--lose", &cl_lose }, { "--storage", &cl_storage },
-	{ "--babble", &cl_babble_only },
+	{ "--babble", &cl_babble_only }, { "--outage", &cl_outage },
 };
 
 /* Turns on the modes that the text names, and turns off the others. */
