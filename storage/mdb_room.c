@@ -2,9 +2,12 @@
  *
  * This file does its own I/O, as LMDB does; it is built without the poison. */
 #include <linux/fs.h>
+#include <linux/magic.h>
 #include <sys/ioctl.h>
+#include <sys/sendfile.h>
 #include <sys/stat.h>
 #include <sys/statvfs.h>
+#include <sys/vfs.h>
 #include "storage/mdb.h"
 #include "base/mem.h"
 
@@ -78,4 +81,49 @@ st_mdb_empty_in_place(const char *path)
 	bool emptied = scarce && write_empty_meta(fd);
 	close(fd);
 	return emptied;
+}
+
+static bool
+copies_on_write(int fd)
+{
+	struct statfs fs;
+	int flags = 0;
+
+	return fstatfs(fd, &fs) == 0 && (uint32_t)fs.f_type == BTRFS_SUPER_MAGIC && ioctl(fd, FS_IOC_GETFLAGS, &flags) == 0
+	    && (flags & FS_NOCOW_FL) == 0;
+}
+
+static bool
+copy_durably(int from, const char *path)
+{
+	struct stat st;
+	int to = open(path, O_WRONLY | O_CLOEXEC);
+	bool good = to >= 0 && !copies_on_write(to) && fstat(from, &st) == 0;
+
+	for (off_t at = 0; good && at < st.st_size;)
+		good = sendfile(to, from, &at, (size_t)(st.st_size - at)) > 0;
+	good = good && fchmod(to, st.st_mode & 0777) == 0 && fsync(to) == 0;
+	if (to >= 0)
+		close(to);
+	return good;
+}
+
+void
+st_mdb_convert(const char *folder, const char *name)
+{
+	char path[PATH_MAX], copy[PATH_MAX];
+
+	if (snprintf(path, sizeof path, "%s/%s", folder, name) >= PATH_MAX
+	    || snprintf(copy, sizeof copy, "%s/%s.new", folder, name) >= PATH_MAX)
+		return;
+	int fd = open(path, O_RDONLY | O_CLOEXEC);
+	if (fd < 0)
+		return;
+	if (copies_on_write(fd)) {
+		unlink(copy);
+		st_mdb_create(copy);
+		if (!copy_durably(fd, copy) || rename(copy, path) != 0)
+			unlink(copy);
+	}
+	close(fd);
 }

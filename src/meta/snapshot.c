@@ -230,6 +230,8 @@ to_file(struct out *o, const char *path, int16_t kraft_version, struct rk_str vo
 	if (o->err == RK_OK)
 		o->err = settle(o->env, o->file, path);
 	rk_file_drop(o->file);
+	if (o->err == RK_NO_SPACE) /* the partial file holds the last free blocks */
+		(void)!rk_path_remove(o->env, part);
 	return o->err;
 }
 

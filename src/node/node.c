@@ -13,6 +13,7 @@
 #include "src/node/inside.h"
 #include "src/node/peer.h"
 #include "src/node/ticket.h"
+#include "storage/mdb.h"
 
 enum { STOP_WITHIN_MS = 30000, LEAVE_WITHIN_MS = 15000, LEAVE_LOOK_MS = 2000, LEAVE_SILENT_MS = 6000 };
 
@@ -108,9 +109,11 @@ open_metadata(struct node *n)
 	/* Durably: a vote and a snapshot in a folder that a power cut takes away would be no vote and no snapshot. */
 	if (rk_dir_make(n->env, folder) != RK_OK || rk_dir_sync(n->env, root) != RK_OK ||
 	    rk_dir_make(n->env, path) != RK_OK) {
-		rk_say(RK_FATAL, "%s cannot be made: look at the permissions of %s.", path, root);
+		rk_say(RK_FATAL, "%s cannot be made: check the permissions and the free space of %s.", path, root);
 		return false;
 	}
+	st_mdb_convert(folder, "log.mdb");
+	st_mdb_convert(path, "data.mdb");
 	if (meta_open(path, &n->image, &fresh) != RK_OK)
 		return false;
 	n->shared.image = n->image;

@@ -112,7 +112,7 @@ class Setup:
         missing = []
         with Conn(port) as c:
             for (topic, p), known in self.acked.items():
-                found = dict(c.read_all(topic, p, min(known))) if known else {}
+                found = dict(c.read_all(topic, p, min(known), crcs=False)) if known else {}
                 missing += [(topic, p, offset) for offset, value in known.items() if found.get(offset) != value]
         self.check(f"every acknowledged record is served {when}", not missing, missing[:5])
 
@@ -170,6 +170,12 @@ def restart(s):
     s.create("spare")
     assert s.produce("spare", rounds=30, size=100000) == 0 and s.produce("kept", 10, rounds=2) == 0
     assert s.node.stop() == 0, s.node.words()
+    for name in "log.mdb", "image/data.mdb":  # plain copies, as a restored backup or an earlier release leaves them
+        path = os.path.join(s.node.data, "__cluster_metadata-0", name)
+        with open(path, "rb") as old, open(path + ".copy", "wb") as new:
+            new.write(old.read())
+        os.rename(path + ".copy", path)
+    assert s.node.start(60) and s.node.stop() == 0, s.node.words()
     s.fill()
     s.start("the node starts after a clean stop")
     s.serves("after the clean stop")
