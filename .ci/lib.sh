@@ -2,7 +2,7 @@
 # shellcheck shell=bash
 
 # A test may be skipped only if its line "skip WHAT (WHY)" names one of these machine capabilities.
-capabilities='\broot\b|namespace|loop device|device.mapper|kernel|IPv6'
+capabilities='\broot\b|namespace|loop device|device.mapper|kernel|Linux [0-9]|IPv6'
 
 # rows FILE: the lines that are neither empty nor comments
 rows() { grep -v '^[[:space:]]*\(#\|$\)' "$1"; }
