@@ -104,10 +104,10 @@ struct rk_world {
 	/* Locks the file (made when absent) against every other process until this world ends, as Kafka's
 	 * .lock is. RK_EXISTS: another process holds it. NULL in a world of one process. */
 	enum rk_err (*path_lock)(struct rk_env *, const char *path);
-	/* When anything about the file was last changed (its bytes, its name, its rights), as wall_ms tells it; -1: nobody
-	 * knows. What a copy cannot take along. NULL likewise. */
+	/* When the file's bytes were written, as wall_ms tells it; a change of owner or mode should not count. INT64_MAX:
+	 * it is a copy that was given an earlier time. -1: unknown. NULL likewise. */
 	int64_t (*path_changed_ms)(struct rk_env *, const char *path);
-	/* A name for this boot of the machine, without blanks: with the next one what was in the page cache only is gone.
+	/* A name without blanks for this boot and these mounts of log.dirs: with another one the page cache is gone.
 	 * NULL, or an answer of NULL: nobody knows. */
 	const char *(*boot)(struct rk_env *);
 

@@ -39,7 +39,8 @@ st_inventory_add(struct st_dir *d, struct rk_uuid topic_id, int32_t partition)
 	return err;
 }
 
-/* An entry that cannot be removed is removed by the next start, or makes that start report a loss that did not happen. */
+/* An entry that cannot be removed is removed by the next start, or makes that start report a loss that did not
+ * happen. */
 void
 st_inventory_remove(struct st_dir *d, struct rk_uuid topic_id, int32_t partition)
 {

@@ -5,8 +5,8 @@
  *
  *	.rookery-log.<topic id>.<partition>
  *
- * The file needs no sync of its own: the sync of the directory that makes the folder durable, before the first record is
- * acknowledged, covers it. Apache Kafka and earlier releases ignore it. */
+ * The file needs no sync of its own: the sync of the directory that makes the folder durable, before the first record
+ * is acknowledged, covers it. Apache Kafka and earlier releases ignore it. */
 #ifndef ST_INVENTORY_H
 #define ST_INVENTORY_H
 #include "storage/dir.h"

@@ -1,9 +1,9 @@
 /* outdated.c - high watermarks and cleaner offsets in the checkpoints that describe records which are gone.
  *
- * When a log is deleted, truncated or cut by recovery, its lines may name offsets past its end. That is harmless while the
- * log stays short, because a start limits them to the end. Once other records take those offsets, a crash would make them
- * count as committed or as compacted. So the lines are lowered in memory at once, and on disk before the log's next append.
- * One write covers all logs of the directory, however many a power cut has shortened. */
+ * When a log is deleted, truncated or cut by recovery, its lines may name offsets past its end. That is harmless while
+ * the log stays short, because a start limits them to the end. Once other records take those offsets, a crash would
+ * make them count as committed or as compacted. So the lines are lowered in memory at once, and on disk before the
+ * log's next append. One write covers all logs of the directory, however many a power cut has shortened. */
 #include "storage/log_in.h"
 
 void

@@ -3,7 +3,7 @@
 #include "storage/log_in.h"
 #include "storage/text.h"
 
-enum { PROCESSES = 16, TEXT_MAX = 4096, WORD = 64, COPIED_MS = 60000, RETRY_MS = 1000 };
+enum { PROCESSES = 16, TEXT_MAX = 4096, WORD = 64, COPIED_MS = 60000, RETRY_MS = 1000, POINTS_MAX = 64 << 20 };
 #define FILE_NAME ".rookery-pledge"
 
 struct process {
@@ -116,6 +116,25 @@ checkpoints_copied(struct st_dir *d)
 	return false;
 }
 
+/* Writes restored checkpoints again as they are, so that one restore is reported by one start only. */
+static void
+adopt_checkpoints(struct st_dir *d)
+{
+	char path[PATH_MAX];
+	struct rk_arena a;
+	struct rk_str text;
+
+	for (enum st_point kind = ST_RECOVERY_POINT; kind <= ST_HIGH_WATERMARK; kind++) {
+		if (d->env->world->path_changed_ms == NULL || !st_dir_point_path(d, kind, path)
+		    || d->env->world->path_changed_ms(d->env, path) != INT64_MAX)
+			continue;
+		rk_arena_init(&a, POINTS_MAX);
+		if (rk_env_slurp(d->env, path, &a, &text) == RK_OK)
+			(void)!rk_env_spill(d->env, path, text.at, (uint32_t)text.len);
+		rk_arena_free(&a);
+	}
+}
+
 /* Replaces the file. The last line gets the current time. */
 static enum rk_err
 store(struct st_dir *d, struct pledge *p)
@@ -191,7 +210,10 @@ st_pledge_give(struct st_dir *d, struct rk_uuid since, struct rk_uuid process, b
 	rk_str_copy(x->boot, WORD, rk_str_of(boot(d)));
 	p.asks = asks;
 	d->pledge_broken = false;
-	return store(d, &p);
+	enum rk_err err = store(d, &p);
+	if (err == RK_OK && p.count == 1)
+		adopt_checkpoints(d);
+	return err;
 }
 
 void

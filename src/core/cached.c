@@ -1,7 +1,8 @@
 /* cached.c - records that are acknowledged from the page cache (write.caching=true).
  *
  * The directory's pledge says "cached" from before the first such acknowledgement until all of them are synced. The
- * config only decides how the next record is acknowledged: it may change at any moment, also while the broker is down. */
+ * config only decides how the next record is acknowledged: it may change at any moment, also while the broker is
+ * down. */
 #include "src/core/promised.h"
 #include "storage/pledge.h"
 

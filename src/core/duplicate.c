@@ -1,8 +1,8 @@
 /* duplicate.c - a partition that has a folder in two directories at start.
  *
  * Either a crash interrupted the end of a move, or a directory has returned after the partition was created again
- * elsewhere. The log with the later last record stays; between equals the metadata decides. The other log may hold the only
- * copy of acknowledged records, so it is set aside and never deleted. */
+ * elsewhere. The log with the later last record stays; between equals the metadata decides. The other log may hold the
+ * only copy of acknowledged records, so it is set aside and never deleted. */
 #include "src/core/promised.h"
 #include "storage/pledge.h"
 
@@ -51,8 +51,8 @@ core_duplicate_resolve(struct core_partition *p, uint8_t dir)
 	uint8_t stays = second_stays ? dir : p->dir, goes = second_stays ? p->dir : dir;
 	struct tip kept = second_stays ? second : first, other = second_stays ? first : second;
 
-	rk_say(RK_WARN, "%s-%d has a folder in two directories. The one in %s (end offset %" PRId64 ") is used. The one in %s (end "
-	    "offset %" PRId64 ") is renamed to end in -stray; check it with rookery-dump-log before you remove it.",
+	rk_say(RK_WARN, "%s-%d has a folder in two directories. The one in %s (end offset %" PRId64 ") is used. The one "
+	    "in %s (end offset %" PRId64 ") is renamed to end in -stray; check it with rookery-dump-log before you remove it.",
 	    p->topic->name.at, p->index, st_dir_path(c->dir[stays]), kept.end, st_dir_path(c->dir[goes]), other.end);
 	/* Only the log that the metadata names is known to have everything that this broker acknowledged. */
 	if (p->told != stays && !other.foreign && (kept.epoch != other.epoch || kept.end != other.end))

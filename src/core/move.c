@@ -470,8 +470,8 @@ inherit(struct core_move *m)
 	core_advance(p);
 }
 
-/* The source may be in the directory that cannot be read. The future log is kept for the next start; it is recovered now
- * only so that its directory can be stopped cleanly. */
+/* The source may be in the directory that cannot be read. The future log is kept for the next start; it is recovered
+ * now only so that its directory can be stopped cleanly. */
 static void
 suspend(struct core_move *m)
 {

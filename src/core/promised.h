@@ -8,8 +8,8 @@
 /* Records that the partition has a folder in that directory. Durable with the directory's next sync. */
 rk_must_use enum rk_err core_inventory_add(const struct core_partition *, uint8_t dir);
 void core_inventory_remove(const struct core_partition *, uint8_t dir); /* before the broker removes the folder */
-/* At start, when all directories are listed: breaks the pledge if a replica's folder or directory is gone, and brings the
- * inventory up to date. Waits. */
+/* At start, when all directories are listed: breaks the pledge if a replica's folder or directory is gone, and brings
+ * the inventory up to date. Waits. */
 void core_inventory_check(struct core *, const struct meta_view *);
 
 /* --- duplicate.c */
@@ -21,7 +21,7 @@ bool core_duplicate_resolve(struct core_partition *, uint8_t dir);
 /* Whether the log's current end may be acknowledged without a sync. Waits the first time for a directory. */
 bool core_may_cache(struct core_partition *);
 void core_cached_load(struct core *); /* after recovery, which may have left records in the page cache */
-void core_cached_soon(struct core *); /* a config has changed or a log has left its directory: core_cached_drain is due */
+void core_cached_soon(struct core *); /* a config changed or a log left its directory: drain soon */
 /* Syncs the cached records of topics that no longer cache, and clears the mark of directories that have none left. */
 void core_cached_drain(struct core *);
 

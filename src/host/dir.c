@@ -3,7 +3,9 @@
 #include <fcntl.h>
 #include <sys/stat.h>
 #include <sys/statvfs.h>
+#include <sys/sysmacros.h>
 #include <sys/vfs.h>
+#include "src/config/config.h"
 #include "src/host/world.h"
 
 enum rk_err
@@ -187,18 +189,55 @@ host_path_changed_ms(struct rk_env *e, const char *path)
 	return stat(path, &s) != 0 ? -1 : (int64_t)s.st_ctim.tv_sec * 1000 + s.st_ctim.tv_nsec / 1000000;
 }
 
+/* A number that changes whenever the file system of path is mounted anew, but not with bind mounts or mount
+ * namespaces: ext4 and XFS make a folder in sysfs for each mounted device. 0: unknown. */
+static uint64_t
+mount_instance(const char *path)
+{
+	static const char *const kind[] = {"ext4", "xfs"};
+	char name[PATH_MAX], device[NAME_MAX + 1];
+	struct stat s;
+
+	if (stat(path, &s) != 0)
+		return 0;
+	snprintf(name, sizeof name, "/sys/dev/block/%u:%u", major(s.st_dev), minor(s.st_dev));
+	char *real = realpath(name, NULL);
+	if (real == NULL)
+		return 0;
+	snprintf(device, sizeof device, "%s", strrchr(real, '/') + 1);
+	free(real);
+	for (uint32_t i = 0; i < rk_countof(kind); i++) {
+		snprintf(name, sizeof name, "/sys/fs/%s/%s", kind[i], device);
+		if (stat(name, &s) == 0)
+			return s.st_ino;
+	}
+	return 0;
+}
+
+/* The page cache also goes when a volume is detached and mounted again, so the mounts of log.dirs are in the name. */
 const char *
 host_boot(struct rk_env *e)
 {
 	static char id[64]; /* the same for every world of this process */
+	const struct conf *c = host_of(e)->opt.conf;
+	uint64_t mounts = 0;
+	char boot[40];
 
-	(void)e;
-	FILE *f = id[0] == '\0' ? fopen("/proc/sys/kernel/random/boot_id", "re") : NULL;
-	if (f != NULL && fscanf(f, "%63s", id) != 1)
-		id[0] = '\0';
-	if (f != NULL)
-		fclose(f);
-	return id[0] == '\0' ? NULL : id;
+	if (id[0] != '\0')
+		return id;
+	FILE *f = fopen("/proc/sys/kernel/random/boot_id", "re");
+	if (f == NULL)
+		return NULL;
+	bool known = fscanf(f, "%39s", boot) == 1;
+	fclose(f);
+	if (!known)
+		return NULL;
+	for (uint32_t i = 0; c != NULL && i < c->dirs.count; i++) {
+		uint64_t instance = mount_instance(c->dirs.at[i]);
+		mounts += rk_hash(&instance, sizeof instance, 0);
+	}
+	snprintf(id, sizeof id, "%s+%016" PRIx64, boot, mounts);
+	return id;
 }
 
 enum rk_err

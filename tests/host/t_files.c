@@ -3,6 +3,7 @@
 #include <fcntl.h>
 #include <stdatomic.h>
 #include <sys/mman.h>
+#include <sys/stat.h>
 #include <sys/vfs.h>
 #include <sys/wait.h>
 #include "base/mem.h"
@@ -408,6 +409,25 @@ START_TEST(small_files_are_replaced_whole)
 }
 END_TEST
 
+START_TEST(a_change_of_mode_is_no_copy_but_an_earlier_time_is)
+{
+	const struct timespec long_ago[2] = {{1000000, 0}, {1000000, 0}};
+	struct statx made, now;
+
+	ck_assert_int_eq(rk_env_spill(e, in("pledge"), "1", 1), RK_OK);
+	int64_t written_ms = e->world->path_changed_ms(e, in("pledge"));
+	ck_assert_int_eq(statx(AT_FDCWD, in("pledge"), 0, STATX_BTIME | STATX_CTIME, &made), 0);
+	do { /* until the file system's clock has moved on */
+		ck_assert_int_eq(chmod(in("pledge"), 0660), 0);
+		ck_assert_int_eq(statx(AT_FDCWD, in("pledge"), 0, STATX_CTIME, &now), 0);
+	} while (now.stx_ctime.tv_sec * 1000 + now.stx_ctime.tv_nsec / 1000000 <= written_ms);
+	if ((made.stx_mask & STATX_BTIME) != 0) /* without birth times the two cannot be told apart */
+		ck_assert_int_eq(e->world->path_changed_ms(e, in("pledge")), written_ms);
+	ck_assert_int_eq(utimensat(AT_FDCWD, in("pledge"), long_ago, 0), 0);
+	ck_assert_int_gt(e->world->path_changed_ms(e, in("pledge")), written_ms);
+}
+END_TEST
+
 /* A child that maps two pages of a file of one, and reads the second. */
 START_TEST(a_bus_error_names_the_file)
 {
@@ -486,6 +506,7 @@ main(void)
 	tcase_add_test(t, the_loop_ends_with_jobs_under_way);
 	tcase_add_test(t, chance_and_clocks_go_forward);
 	tcase_add_test(t, small_files_are_replaced_whole);
+	tcase_add_test(t, a_change_of_mode_is_no_copy_but_an_earlier_time_is);
 	tcase_add_test(t, a_bus_error_names_the_file);
 	tcase_add_test(t, a_file_system_of_another_machine_is_named);
 	suite_add_tcase(s, t);

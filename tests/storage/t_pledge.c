@@ -4,7 +4,7 @@
 
 static const struct rk_uuid one = { { 1 } }, two = { { 2 } }, three = { { 3 } }, none;
 static const char *boot_name;
-static int64_t changed_ms;
+static int64_t changed_ms, checkpoint_changed_ms;
 static bool rebooted;
 static struct rk_world world;
 
@@ -19,8 +19,7 @@ static int64_t
 changed(struct rk_env *e, const char *path)
 {
 	(void)e;
-	(void)path;
-	return changed_ms;
+	return strstr(path, "checkpoint") != NULL ? checkpoint_changed_ms : changed_ms;
 }
 
 static void
@@ -116,6 +115,40 @@ START_TEST(what_was_put_back_from_a_copy_vouches_for_nothing)
 }
 END_TEST
 
+START_TEST(a_restore_that_leaves_the_pledge_in_place_shows_in_the_checkpoints)
+{
+	ck_assert_int_eq(st_pledge_give(x.dir, none, one, false), RK_OK);
+	checkpoint_changed_ms = rk_wall(&x.w.env) + 3600000;
+	ck_assert(holds(one));
+	checkpoint_changed_ms = INT64_MAX;
+	ck_assert(!holds(one));
+}
+END_TEST
+
+START_TEST(a_pledge_of_an_earlier_release_holds_until_a_reboot)
+{
+	static const char text[] = "1\nAQAAAAAAAAAAAAAAAAAAAA first 1\n";
+	char path[PATH_MAX];
+
+	snprintf(path, sizeof path, "%s/.rookery-pledge", x.path);
+	ck_assert_int_eq(rk_env_spill(&x.w.env, path, text, sizeof text - 1), RK_OK);
+	ck_assert(holds(one));
+	ck_assert_uint_eq(st_pledge_dirs(x.dir), 0);
+	boot_name = "second"; /* it does not say whether records were in the page cache */
+	ck_assert(!holds(one));
+}
+END_TEST
+
+START_TEST(it_remembers_how_many_directories_the_broker_had)
+{
+	st_pledge_set_dirs(x.dir, 3);
+	ck_assert_int_eq(st_pledge_give(x.dir, none, one, true), RK_OK);
+	open_it();
+	ck_assert_uint_eq(st_pledge_dirs(x.dir), 3);
+	ck_assert(rk_uuid_eq(st_pledge_asker(x.dir), one));
+}
+END_TEST
+
 START_TEST(a_broken_pledge_is_gone_for_the_next_start_too)
 {
 	ck_assert_int_eq(st_pledge_give(x.dir, none, one, false), RK_OK);
@@ -157,6 +190,9 @@ main(void)
 	tcase_add_test(c, a_name_can_be_had_again_while_it_only_asks);
 	tcase_add_test(c, another_boot_is_told);
 	tcase_add_test(c, what_was_put_back_from_a_copy_vouches_for_nothing);
+	tcase_add_test(c, a_restore_that_leaves_the_pledge_in_place_shows_in_the_checkpoints);
+	tcase_add_test(c, a_pledge_of_an_earlier_release_holds_until_a_reboot);
+	tcase_add_test(c, it_remembers_how_many_directories_the_broker_had);
 	tcase_add_test(c, a_broken_pledge_is_gone_for_the_next_start_too);
 	tcase_add_test(c, anything_else_in_the_file_is_no_pledge);
 	suite_add_tcase(s, c);

@@ -1,0 +1,277 @@
+"""lost_directory.py FILE_SYSTEM FOLDER CASE...: see the script `lost-directory`."""
+import glob
+import os
+import shutil
+import sys
+import time
+import uuid
+
+from cluster import ROOKERY, Cluster, sh
+from disk_image import Disk, missing
+from node import Report
+from raw import Closed, batch
+
+BOOT_ID = "/proc/sys/kernel/random/boot_id"
+PARTITIONS, PATIENCE = 2, 90
+
+
+def wait(what, condition):
+    end = time.monotonic() + PATIENCE
+    while time.monotonic() < end:
+        try:
+            if condition():
+                return
+        except (OSError, Closed):
+            pass
+        time.sleep(0.02)
+    raise TimeoutError(what)
+
+
+class Pair:
+    """Brokers 1 and 2, controller 3, and the records that each partition has acknowledged."""
+
+    def __init__(self, folder, fs, report):
+        self.report, self.folder, self.acked, self.topic = report, folder, {}, None
+        self.cluster = Cluster(folder, ["rookery"] * 3, roles={1: "broker", 2: "broker", 3: "controller"}, flat=True,
+                               lines=["auto.leader.rebalance.enable=false"])
+        self.one, self.two = self.cluster[1], self.cluster[2]
+        self.disks = [Disk(folder, name, 100, fs) for name in ("a", "b")]
+        self.dirs = [os.path.join(d.at, "data") for d in self.disks]
+        self.one.data = ",".join(self.dirs)
+        self.boot_id = os.path.join(folder, "boot_id")
+        self.reboot()
+        sh("mount", "--bind", self.boot_id, BOOT_ID)  # in this suite's own mount namespace
+
+    def close(self):
+        self.cluster.close()
+        sh("umount", BOOT_ID)
+        for d in self.disks:
+            d.umount()
+
+    def check(self, what, good, detail):
+        self.report.check(f"{self.topic}: {what}", good, "" if good else str(detail))
+
+    def reboot(self):
+        with open(self.boot_id, "w") as f:
+            f.write(f"{uuid.uuid4()}\n")
+
+    def power_cut(self, reboot=True):
+        for d in self.disks:
+            d.cut(self.one.server)
+        self.one.kill()
+        for d in self.disks:
+            d.umount()
+            d.mount()
+        if reboot:
+            self.reboot()
+
+    def use_dirs(self, dirs):
+        self.one.data = ",".join(dirs)
+        self.one.configure()
+
+    def partitions(self, member):
+        with member.conn() as c:
+            return c.metadata(self.topic)[1][self.topic][1]
+
+    def start(self, member):
+        member.start()
+        wait(f"broker {member.id} serves", lambda: "ready in" in member.words() or not member.runs())
+        assert member.runs(), member.words()
+
+    def in_sync(self):
+        if not self.cluster.in_sync([self.topic], 2, PATIENCE):
+            raise TimeoutError("both replicas are in sync")
+
+    def create(self, topic, **configs):
+        """Each directory of broker 1 gets one partition."""
+        self.topic, self.acked = topic, {i: [] for i in range(PARTITIONS)}
+        code = self.cluster.create(topic, assigned=[[1, 2]] * PARTITIONS, min_insync_replicas=2, **configs)
+        assert code == 0, code
+        self.in_sync()
+
+    def produce(self, count=100):
+        for i, leader, _, _ in self.partitions(self.two):
+            values = [f"{self.topic}-{i}-{len(self.acked[i]) + n}".encode() for n in range(count)]
+            with self.cluster[leader].conn(PATIENCE) as c:
+                code, _, message = c.produce(self.topic, batch(values), i)
+            assert code == 0, (code, message)
+            self.acked[i] += values
+
+    def caching_off(self):
+        sh(ROOKERY, "configs", "--bootstrap-server", f"{self.two.addr}:9092", "--alter", "--topic", self.topic,
+           "--add-config", "write.caching=false")
+
+    def one_is_out(self):
+        wait("broker 1 leaves the ISR", lambda: all(isr == [2] for *_, isr in self.partitions(self.two)))
+
+    def check_records(self, when):
+        def committed():
+            for i, leader, _, _ in self.partitions(self.two):
+                with self.cluster[leader].conn() as c:
+                    try:
+                        c.end(self.topic, i)  # refused until a new leader knows its high watermark
+                        found[i] = [value for _, value in c.read_all(self.topic, i)]
+                    except AssertionError:
+                        return False
+            return True
+        found = {}
+        self.in_sync()
+        wait("the leaders serve", committed)
+        self.check(f"every acknowledged record is there {when}", found == self.acked,
+                   {i: f"{len(found[i])} of {len(self.acked[i])}" for i in found})
+
+    def one_returns_first(self, leads):
+        """Broker 1 is down. leads: whether it must be elected from the ELR; None: either is right."""
+        self.one_is_out()
+        assert self.two.term() == 0
+        self.start(self.one)
+        wait("broker 1 is listed", lambda: self.listed(self.one))
+        leaders = [leader for _, leader, _, _ in self.partitions(self.one)]
+        if leads:
+            self.check("broker 1 has lost nothing and leads", leaders == [1] * PARTITIONS, leaders)
+        elif leads is not None:
+            self.check("broker 1 has lost records and does not lead", 1 not in leaders, leaders)
+        self.start(self.two)
+        self.check_records("when both are back")
+
+    @staticmethod
+    def listed(member):
+        with member.conn() as c:
+            return member.id in c.metadata()[0]
+
+    def folders(self, directory, pattern=""):
+        return glob.glob(os.path.join(directory, f"{self.topic}-[0-9]{pattern}"))
+
+    def delete(self):
+        with self.two.conn() as c:
+            assert c.delete_topic(self.topic) == 0
+        wait("the topic's folders go", lambda: not any(self.folders(d) for d in self.dirs))
+
+
+def lose_directory(p, stop):
+    p.produce()
+    assert p.folders(p.dirs[1]), "the second directory has no partition"
+    stop()
+    p.use_dirs(p.dirs[:1])
+    p.one_returns_first(leads=False)
+    p.produce()
+    assert p.one.term() == 0
+    p.use_dirs(p.dirs[::-1])  # the stale folder is found first
+    with open(p.one.properties, "a") as f:
+        f.write(f"metadata.log.dir={p.dirs[0]}\n")
+    p.start(p.one)
+    p.check_records("when the directory has returned")
+    p.check("the stale log is set aside, not deleted", len(p.folders(p.dirs[1], ".*-stray")) == 1, os.listdir(p.dirs[1]))
+    p.use_dirs(p.dirs)
+
+
+def crash(p):
+    p.create("crash")
+    lose_directory(p, p.one.kill)
+
+
+def stop(p):
+    p.create("stop")
+    lose_directory(p, p.one.term)
+
+
+def folder(p):
+    p.create("folder")
+    p.produce()
+    p.one.kill()
+    shutil.rmtree(p.folders(p.dirs[0])[0])
+    p.one_returns_first(leads=False)
+
+
+def pledge_is_older(p, seconds):
+    return time.time() > os.stat(os.path.join(p.dirs[1], ".rookery-pledge")).st_mtime + seconds
+
+
+def chmod(p, topic="chmod", age=0):
+    p.create(topic)
+    p.produce()
+    p.one.kill()
+    wait("the pledge is old enough", lambda: pledge_is_older(p, age))
+    sh("chown", "-R", ":1000", *p.dirs)
+    sh("chmod", "-R", "g+rwX", *p.dirs)
+    p.one_returns_first(leads=True)
+
+
+def restore(p):
+    copy = os.path.join(p.folder, "copy")
+    p.create("restore")
+    p.produce()
+    p.one.pause()
+    sh("cp", "-a", p.dirs[1], copy)
+    p.one.resume()
+    p.produce()
+    p.one.kill()
+    wait("file times can tell the copy from the original", lambda: pledge_is_older(p, 1.1))
+    shutil.rmtree(p.dirs[1])
+    sh("cp", "-a", copy, p.dirs[1])
+    sh("sync", "-f", p.dirs[1])
+    p.one_returns_first(leads=False)
+
+
+def switch(p):
+    p.create("switch", write_caching="true")
+    p.produce()
+    p.caching_off()
+    p.power_cut()
+    p.one_returns_first(leads=None)  # its sync may have been faster than the power cut
+
+
+def remount(p):
+    p.create("remount", write_caching="true")
+    p.produce()
+    p.power_cut(reboot=False)
+    p.one_returns_first(leads=False)
+
+
+def killed(p):
+    p.create("killed", write_caching="true")
+    p.produce()
+    p.one.kill()
+    p.one_returns_first(leads=True)
+
+
+def down(p, topic="down", restart=False):
+    p.create(topic, write_caching="true")
+    p.produce()
+    if restart:
+        p.one.kill()
+        p.start(p.one)
+        p.in_sync()
+        p.produce()
+    p.power_cut()
+    p.one_is_out()
+    p.caching_off()
+    p.one_returns_first(leads=False)
+
+
+CASES = {"crash": crash, "stop": stop, "folder": folder, "chmod": chmod, "restore": restore, "switch": switch, "down": down,
+         "twice": lambda p: down(p, "twice", restart=True), "remount": remount, "killed": killed,
+         "chmod-late": lambda p: chmod(p, "chmod-late", 61)}
+
+
+def main(fs, scratch, *cases):
+    report = Report(f"lost-directory {fs}")
+    if missing(fs):
+        report.skip("lost directories", missing(fs))
+        return 0
+    p = Pair(os.path.join(scratch, fs), fs, report)
+    try:
+        p.cluster.format()
+        if report.check("two brokers and a controller start", p.cluster.start(PATIENCE)):
+            for case in cases:
+                CASES[case](p)
+                p.delete()
+    except TimeoutError as e:
+        report.no(f"{p.topic}: waited in vain until {e}")
+    finally:
+        p.close()
+    return int(report.failures > 0)
+
+
+if __name__ == "__main__":
+    sys.exit(main(*sys.argv[1:]))
