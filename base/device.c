@@ -38,26 +38,22 @@ rk_file_take_error(struct rk_file *f)
 }
 
 enum rk_err
-rk_job_verify(struct rk_file *f, uint64_t pos, uint64_t len, const uint32_t *crc)
+rk_job_verify(struct rk_file *f, uint64_t pos, uint64_t len)
 {
 	size_t room = len < CHUNK ? (size_t)len : CHUNK;
 	uint8_t *device = rk_mem_try(2 * room + 1);
 	enum rk_err err = device == NULL ? RK_NO_MEMORY : RK_OK;
-	uint32_t sum = 0;
 
 	for (uint64_t end = pos + len, n; err == RK_OK && pos < end; pos += n) {
 		n = chunk_len(pos, end);
-		if (crc == NULL)
-			err = rk_job_read(f, pos, device + room, (uint32_t)n);
+		err = rk_job_read(f, pos, device + room, (uint32_t)n);
 		if (err == RK_OK)
 			err = read_device(f, pos, device, (uint32_t)n);
-		if (err == RK_OK && crc != NULL)
-			sum = rk_crc32c(sum, device, n);
-		else if (err == RK_OK && memcmp(device, device + room, n) != 0)
+		if (err == RK_OK && memcmp(device, device + room, n) != 0)
 			err = RK_CORRUPT_MESSAGE;
 	}
 	rk_mem_put(device);
-	return err == RK_OK && crc != NULL && sum != *crc ? RK_CORRUPT_MESSAGE : err;
+	return err;
 }
 
 /* A block of zeros that was never written reads back correctly. It is rewritten all the same if it is the file's last:
@@ -70,24 +66,21 @@ ends_in_zero_block(const uint8_t *bytes, uint32_t len)
 	return bytes[from] == 0 && memcmp(bytes + from, bytes + from + 1, len - from - 1) == 0;
 }
 
-/* Repairs the blocks from pos to end; the CRC covers first to last, which lie within them. */
 static enum rk_err
-repair_blocks(struct rk_file *f, uint64_t pos, uint64_t end, uint64_t first, uint64_t last, struct rk_repair *out)
+repair_blocks(struct rk_file *f, uint64_t pos, uint64_t end, bool *differed)
 {
 	size_t room = end - pos < CHUNK ? (size_t)(end - pos) : CHUNK;
 	uint8_t *cached = rk_mem_grow(NULL, 2 * room + 1), *device = cached + room;
 	enum rk_err err = RK_OK;
 	bool written = false;
 
-	rk_assert(pos % RK_BLOCK == 0 && pos <= first && last <= end);
+	rk_assert(pos % RK_BLOCK == 0 && pos < end);
 	for (uint32_t n; err == RK_OK && pos < end; pos += n) {
 		n = chunk_len(pos, end);
 		if ((err = rk_file_read(f, pos, cached, n)) != RK_OK)
 			break;
-		uint64_t from = first > pos ? first : pos, to = last < pos + n ? last : pos + n;
-		out->crc = rk_crc32c(out->crc, cached + (from - pos), to - from);
 		bool unread = read_device(f, pos, device, n) != RK_OK, differs = !unread && memcmp(cached, device, n) != 0;
-		out->differed |= differs;
+		*differed |= differs;
 		if (unread || differs || (pos + n == end && ends_in_zero_block(cached, n))) {
 			err = write_device(f, pos, cached, n);
 			written = true;
@@ -98,11 +91,10 @@ repair_blocks(struct rk_file *f, uint64_t pos, uint64_t end, uint64_t first, uin
 }
 
 enum rk_err
-rk_file_repair(struct rk_file *f, uint64_t pos, uint64_t len, struct rk_repair *out)
+rk_file_repair(struct rk_file *f, uint64_t pos, uint64_t len, bool *differed)
 {
 	uint64_t size = 0, end = (pos + len + RK_BLOCK - 1) / RK_BLOCK * RK_BLOCK;
 
-	*out = (struct rk_repair){0};
 	if (len == 0)
 		return RK_OK;
 	enum rk_err err = rk_file_size(f, &size);
@@ -110,7 +102,7 @@ rk_file_repair(struct rk_file *f, uint64_t pos, uint64_t len, struct rk_repair *
 		err = pos + len > size ? RK_NOT_FOUND : rk_file_pin(f);
 	if (err != RK_OK)
 		return err;
-	err = repair_blocks(f, pos / RK_BLOCK * RK_BLOCK, end < size ? end : size, pos, pos + len, out);
+	err = repair_blocks(f, pos / RK_BLOCK * RK_BLOCK, end < size ? end : size, differed);
 	rk_file_unpin(f);
 	return err;
 }
@@ -118,7 +110,7 @@ rk_file_repair(struct rk_file *f, uint64_t pos, uint64_t len, struct rk_repair *
 enum rk_err
 rk_path_repair(struct rk_env *env, const char *path)
 {
-	struct rk_repair repair = {0};
+	bool differed = false;
 	struct rk_file *f;
 	uint64_t size = 0;
 	enum rk_err err = rk_file_open(env, path, RK_OPEN_WRITE, &f);
@@ -128,9 +120,9 @@ rk_path_repair(struct rk_env *env, const char *path)
 	(void)rk_file_take_error(f);
 	err = rk_file_size(f, &size);
 	if (err == RK_OK)
-		err = rk_file_repair(f, 0, size, &repair);
+		err = rk_file_repair(f, 0, size, &differed);
 	rk_file_drop(f);
-	if (err == RK_OK && repair.differed)
+	if (err == RK_OK && differed)
 		rk_say(RK_WARN, "%s: an earlier write had not reached the disk and was repeated. Check the disk.", path);
 	return err;
 }

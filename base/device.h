@@ -7,17 +7,13 @@
 #define RK_DEVICE_H
 #include "base/env.h"
 
-/* Reads the range from the device and compares it with *crc (CRC-32C), or with the page cache if crc is NULL.
- * RK_CORRUPT_MESSAGE: it differs. For a job on a pinned file; changes nothing. */
-rk_must_use enum rk_err rk_job_verify(struct rk_file *, uint64_t pos, uint64_t len, const uint32_t *crc);
+/* Reads the range from the device and compares it with the page cache. RK_CORRUPT_MESSAGE: they differ. For a job on a
+ * pinned file; changes nothing. */
+rk_must_use enum rk_err rk_job_verify(struct rk_file *, uint64_t pos, uint64_t len);
 
-struct rk_repair {
-	uint32_t crc;   /* CRC-32C of the range, as the device has it now */
-	bool differed;  /* the device lacked some of it */
-};
-/* Rewrites the parts of the range that the device lacks, and syncs the file if there were any. It may be interrupted
- * and repeated. The file is open for writing. RK_NOT_FOUND: the file ends before the range does. Waits. */
-rk_must_use enum rk_err rk_file_repair(struct rk_file *, uint64_t pos, uint64_t len, struct rk_repair *);
+/* Rewrites the parts of the range that the device lacks. If there were any, syncs the file and sets *differed. It may
+ * be interrupted and repeated. The file is open for writing. RK_NOT_FOUND: it ends before the range does. Waits. */
+rk_must_use enum rk_err rk_file_repair(struct rk_file *, uint64_t pos, uint64_t len, bool *differed);
 /* The same for a whole file that nobody has open; a missing file is not an error. Logs a repair. Waits. */
 rk_must_use enum rk_err rk_path_repair(struct rk_env *, const char *path);
 

@@ -30,6 +30,30 @@ prepare(struct st_log *l, int64_t offset)
 	return st_dir_lower(l->dir, l->entry, offset);
 }
 
+/* The file is never synced, because it matters only if the machine keeps running. Without room the cut goes ahead. */
+void
+st_log_cut_begins(struct st_log *l)
+{
+	char path[PATH_MAX];
+	struct rk_file *f;
+
+	if (l->hot->cutting || !st_segment_path(l, 0, ST_CUTTING_SUFFIX, path)
+	    || rk_file_open(st_log_env(l), path, RK_OPEN_CREATE, &f) != RK_OK)
+		return;
+	rk_file_drop(f);
+	l->hot->cutting = true;
+}
+
+void
+st_log_cut_ends(struct st_log *l)
+{
+	char path[PATH_MAX];
+
+	if (l->hot->cutting && st_segment_path(l, 0, ST_CUTTING_SUFFIX, path))
+		(void)!rk_path_remove(st_log_env(l), path); /* if it stays, one more start waits for a sync */
+	l->hot->cutting = false;
+}
+
 /* The log ends at offset from now on, as far as anybody can see. */
 static enum rk_err
 lower(struct st_log *l, int64_t offset)
@@ -38,6 +62,7 @@ lower(struct st_log *l, int64_t offset)
 
 	if (err == RK_OK)
 		err = st_verify_now(l);
+	st_log_cut_begins(l);
 	st_log_unfill(l);
 	l->stable = rk_min(l->stable, offset);
 	l->synced = rk_min(l->synced, offset);
@@ -94,11 +119,13 @@ finish(struct st_log *l, enum rk_err err)
 		err = st_log_save_epochs(l, l->end);
 	if (err == RK_OK)
 		err = st_log_sync_wait(l);
-	if (err != RK_OK)
+	if (err != RK_OK) {
 		st_log_break(l, "the log could not be cut", err);
-	if (err == RK_OK)
-		st_log_check(l);
-	return err;
+		return err;
+	}
+	st_log_cut_ends(l);
+	st_log_check(l);
+	return RK_OK;
 }
 
 enum rk_err

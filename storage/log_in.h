@@ -124,6 +124,7 @@ struct st_hot {
 	uint32_t recent_count;           /* ever noted; the ring holds the last ST_RECENT */
 	bool folder_dirty, root_dirty;   /* a name in it is not on stable storage */
 	bool excess;                     /* a full disk kept bytes behind the last batch from being cut off */
+	bool cutting;                    /* the folder has the file of st_log_cut_begins */
 	bool epochs_dirty;               /* the checkpoint's text is behind */
 	bool epochs_named;               /* a new text has its name, but the folder was not synced since */
 	bool ours;                       /* a companion of a snapshot was seen */
@@ -306,13 +307,20 @@ rk_must_use enum rk_err st_log_sync_wait(struct st_log *); /* all of it, before 
 /* Writes indexes and snapshot; the next sync of either kind then leaves nothing to do at close. */
 rk_must_use enum rk_err st_log_settle(struct st_log *);
 
+/* --- log_cut.c */
+/* From before records are cut off until that is durable, the folder has an empty file with this suffix. A start that
+ * finds it syncs the log first: otherwise a power cut could bring the old records back among the new ones. */
+#define ST_CUTTING_SUFFIX ".truncating"
+void st_log_cut_begins(struct st_log *);
+void st_log_cut_ends(struct st_log *);
+
 /* --- log_verify.c */
 /* Recovery is about to check this segment, and has checked this batch of it. */
 void st_verify_segment(struct st_log *, const struct st_segment *, int64_t recovery_point);
-rk_must_use enum rk_err st_verify_batch(struct st_log *, const struct st_scan *);
+void st_verify_batch(struct st_log *, const struct st_scan *);
 /* Takes the writeback errors that the last process left on the segment's files. True: its records had one. */
 bool st_verify_take_errors(struct st_log *, struct st_segment *);
-/* False: the log ends in a block of zeros, of which a comparison proves nothing. Only st_verify_now handles that. */
+/* False: a segment ends in a block of zeros, of which a comparison proves nothing. Only st_verify_now handles that. */
 bool st_verify_can_wait(struct st_log *);
 /* The round's files are synced. True: there is something to compare, and done is called with the round afterwards. */
 bool st_verify_begin(struct st_sync *, rk_done *done);

@@ -6,19 +6,20 @@
  * device and rewrites what differs. The stable end and the recovery point move only after that, so a second crash
  * starts from the same ranges.
  *
- * Records are compared with the CRC that recovery computed, because their pages may have been evicted since. Indexes,
- * producer snapshots and partition.metadata are compared with the page cache. Other files need no check: recovery
- * rewrites .txnindex from the recovery point on, checkpoints get their names after a successful sync, and the journal
- * bypasses the page cache. */
+ * Pages may be evicted at any time, so records are not compared with the page cache. On the device each batch must
+ * match its CRC, and all headers a digest that recovery computed. Indexes, producer snapshots and partition.metadata
+ * are compared with the page cache. Other files need no check: recovery rewrites .txnindex from the recovery point on,
+ * checkpoints get their names after a successful sync, and the journal bypasses the page cache. */
 #include "storage/log_in.h"
 #include "base/device.h"
 #include "base/mem.h"
 
 enum { LANE = 0x766572, LONG_BYTES = 4 << 20 }; /* long jobs share one worker, and short ones do not wait for them */
+enum { WINDOW_MIN = 64 << 10, WINDOW_MAX = 4 << 20 };
 
 struct range {
 	int64_t segment;
-	uint32_t pos, len, crc;
+	uint32_t pos, len, digest;
 };
 
 struct st_unverified {
@@ -30,8 +31,9 @@ struct st_unverified {
 struct part {
 	struct rk_file *file;
 	uint64_t pos, len;
-	uint32_t crc;
-	bool records, pinned;
+	int64_t segment; /* of records; -1: another file */
+	uint32_t digest;
+	bool pinned;
 };
 
 struct st_verify {
@@ -60,30 +62,20 @@ st_verify_segment(struct st_log *l, const struct st_segment *s, int64_t recovery
 	u->count++;
 }
 
-enum rk_err
+void
 st_verify_batch(struct st_log *l, const struct st_scan *scan)
 {
-	enum { PIECE = 1 << 20 };
 	struct st_unverified *u = l->hot->unverified;
 	struct range *r = &u->range[u->count - 1];
-	enum rk_err err = RK_OK;
 
 	u->end = scan->next;
 	if (scan->next <= u->from)
-		return RK_OK;
+		return;
 	if (r->len == 0)
 		r->pos = scan->at;
 	rk_assert(r->segment == scan->base && r->pos + r->len == scan->at);
 	r->len += scan->len;
-	r->crc = rk_crc32c(r->crc, scan->batch, scan->got);
-	uint8_t *piece = scan->got < scan->len ? rk_mem_grow(NULL, PIECE) : NULL;
-	for (uint32_t done = scan->got, n; err == RK_OK && done < scan->len; done += n) {
-		n = (uint32_t)rk_min(PIECE, scan->len - done);
-		if ((err = rk_file_read(scan->file, (uint64_t)scan->at + done, piece, n)) == RK_OK)
-			r->crc = rk_crc32c(r->crc, piece, n);
-	}
-	rk_mem_put(piece);
-	return err;
+	r->digest = rk_crc32c(r->digest, scan->batch, KP_BATCH_HEAD);
 }
 
 bool
@@ -105,13 +97,26 @@ st_verify_take_errors(struct st_log *l, struct st_segment *s)
 	return rk_file_take_error(s->log);
 }
 
+/* Such a block reads correctly from the device even if it was never written: see rk_file_repair. */
+static bool
+ends_in_zero_block(struct rk_file *file, uint64_t end)
+{
+	struct st_segment s = {.log = file, .bytes = (uint32_t)end};
+
+	return st_segment_only_zeros(&s, (s.bytes - 1) / RK_BLOCK * RK_BLOCK);
+}
+
 bool
 st_verify_can_wait(struct st_log *l)
 {
-	struct st_segment *s = st_log_active(l);
-	uint32_t from = s->bytes == 0 ? 0 : (s->bytes - 1) / RK_BLOCK * RK_BLOCK;
+	const struct st_unverified *u = l->hot->unverified;
 
-	return s->bytes == 0 || !st_segment_only_zeros(s, from);
+	for (uint32_t i = 0; i < u->count; i++) {
+		const struct range *r = &u->range[i];
+		if (r->len > 0 && ends_in_zero_block(l->hot->seg[st_log_floor(l, r->segment)].log, r->pos + r->len))
+			return false;
+	}
+	return true;
 }
 
 void
@@ -139,7 +144,7 @@ add(struct st_verify *v, struct part p)
 static enum rk_err
 add_path(struct st_log *l, struct st_verify *v, const char *path)
 {
-	struct part p = {0};
+	struct part p = {.segment = -1};
 	enum rk_err err = rk_file_open(st_log_env(l), path, RK_OPEN_WRITE, &p.file);
 
 	if (err != RK_OK)
@@ -168,9 +173,9 @@ add_segment(struct st_log *l, struct st_verify *v, const struct range *r)
 	if (s->base != r->segment) /* retention has deleted it */
 		return RK_OK;
 	enum rk_err err = st_segment_open(l, s, false);
-	add(v, (struct part){.file = s->log, .pos = r->pos, .len = r->len, .crc = r->crc, .records = true});
-	add(v, (struct part){.file = s->offsets.file, .len = (uint64_t)s->offsets.written * ST_OFFSETS});
-	add(v, (struct part){.file = s->times.file, .len = (uint64_t)s->times.written * ST_TIMES});
+	add(v, (struct part){.file = s->log, .pos = r->pos, .len = r->len, .segment = s->base, .digest = r->digest});
+	add(v, (struct part){.file = s->offsets.file, .segment = -1, .len = (uint64_t)s->offsets.written * ST_OFFSETS});
+	add(v, (struct part){.file = s->times.file, .segment = -1, .len = (uint64_t)s->times.written * ST_TIMES});
 	if (err == RK_OK && s->base > 0 && s->base >= l->hot->unverified->from)
 		err = add_snapshot(l, v, s->base);
 	return err;
@@ -205,7 +210,42 @@ st_verify_free(struct st_verify *v)
 	rk_mem_put(v);
 }
 
+/* RK_CORRUPT_MESSAGE: the device has something else. The file is pinned; any thread may call this. */
+static enum rk_err
+compare_part(const struct part *p)
+{
+	if (p->segment < 0)
+		return rk_job_verify(p->file, p->pos, p->len);
+	struct st_segment s = {.base = p->segment, .bytes = (uint32_t)(p->pos + p->len)};
+	struct st_scan scan;
+	uint32_t digest = 0;
+	enum rk_err err;
+
+	st_scan_begin_job(&scan, p->file, &s, (uint32_t)p->pos, (uint32_t)rk_min(rk_max(p->len, WINDOW_MIN), WINDOW_MAX));
+	scan.order.cautious = true;
+	while ((err = st_scan_next(&scan)) == RK_OK)
+		digest = rk_crc32c(digest, scan.batch, KP_BATCH_HEAD);
+	st_scan_end(&scan);
+	return err == RK_KAFKA_STORAGE_ERROR ? err : err == RK_NOT_FOUND && digest == p->digest ? RK_OK : RK_CORRUPT_MESSAGE;
+}
+
 /* --- comparing and repairing while the caller waits */
+
+static enum rk_err
+repair_part(struct part *p, bool zero_block, bool *differed)
+{
+	enum rk_err err = rk_file_pin(p->file);
+
+	if (err != RK_OK)
+		return err;
+	if (zero_block || compare_part(p) != RK_OK) {
+		err = rk_file_repair(p->file, p->pos, p->len, differed);
+		if (err == RK_OK && p->segment >= 0)
+			err = compare_part(p);
+	}
+	rk_file_unpin(p->file);
+	return err;
+}
 
 enum rk_err
 st_verify_now(struct st_log *l)
@@ -218,12 +258,8 @@ st_verify_now(struct st_log *l)
 	struct st_verify *v = rk_new(struct st_verify);
 	enum rk_err err = plan(l, v);
 	for (uint32_t i = 0; err == RK_OK && i < v->count; i++) {
-		const struct part *p = &v->part[i];
-		struct rk_repair repair;
-		err = rk_file_repair(p->file, p->pos, p->len, &repair);
-		differed |= repair.differed;
-		if (err == RK_OK && p->records && repair.crc != p->crc)
-			err = RK_CORRUPT_MESSAGE;
+		struct part *p = &v->part[i];
+		err = repair_part(p, p->segment >= 0 && ends_in_zero_block(p->file, p->pos + p->len), &differed);
 	}
 	st_verify_free(v);
 	if (err == RK_CORRUPT_MESSAGE)
@@ -245,10 +281,8 @@ compare(void *arg)
 {
 	struct st_verify *v = arg;
 
-	for (uint32_t i = 0; v->err == RK_OK && i < v->count; i++) {
-		const struct part *p = &v->part[i];
-		v->err = rk_job_verify(p->file, p->pos, p->len, p->records ? &p->crc : NULL);
-	}
+	for (uint32_t i = 0; v->err == RK_OK && i < v->count; i++)
+		v->err = compare_part(&v->part[i]);
 }
 
 /* The repair is rare and runs on the core, where no append or truncation can come between its reads and its writes. */

@@ -80,6 +80,8 @@ listed(void *arg, const char *name, bool is_dir)
 		x->index_swaps = true;
 	} else if (strcmp(name + DIGITS, ".log") == 0) {
 		push(&x->base, &x->count, &x->cap, base);
+	} else if (strcmp(name + DIGITS, ST_CUTTING_SUFFIX) == 0) {
+		x->log->hot->cutting = true;
 	} else {
 		st_tags_listed(x->tags, base, name + DIGITS);
 		st_gaps_listed(x->log, base, name + DIGITS);
@@ -579,6 +581,7 @@ cut_here(struct check *c, uint32_t at, uint32_t pos, enum rk_err why)
 		    path, s->base, pos, l->end, what(why), lost, later);
 	if (l->end < c->recovery_point || (why == RK_CORRUPT_MESSAGE && !coming && !unwritten(s, pos)))
 		st_pledge_break(l->dir, "a log is damaged where it was on stable storage");
+	st_log_cut_begins(l);
 	if (later > 0 || (!coming && batches_follow(c, s, pos)))
 		err = keep(c, at, pos);
 	if (err != RK_OK)
@@ -614,8 +617,7 @@ check_batches(struct check *c, uint32_t at, uint32_t pos, int64_t next)
 		c->done += scan.len;
 		l->end = scan.next;
 		progress(c, &asked);
-		if ((err = st_verify_batch(l, &scan)) != RK_OK)
-			break;
+		st_verify_batch(l, &scan);
 	}
 	pos = scan.at;
 	st_scan_end(&scan);
@@ -863,6 +865,7 @@ st_log_scan(struct st_log *l, bool verify, int64_t recovery_point)
 	struct st_epochs had = {0};
 	enum rk_err err = build_row(l, &c.tags);
 
+	c.cut = l->hot->cutting;
 	if (err == RK_OK)
 		err = load_epochs(l);
 	if (err == RK_OK && verify && st_log_load_epochs(l, &had) != RK_OK)
@@ -885,6 +888,8 @@ st_log_scan(struct st_log *l, bool verify, int64_t recovery_point)
 	}
 	if (err == RK_OK)
 		err = st_tags_remove(l, &c.tags);
+	if (err == RK_OK)
+		st_log_cut_ends(l);
 	/* Last: while it stands above the end, a start after another crash does all of this again. */
 	if (err == RK_OK && verify)
 		err = st_dir_lower(l->dir, l->entry, l->end);

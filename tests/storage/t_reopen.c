@@ -415,6 +415,22 @@ START_TEST(pages_are_evicted_between_the_check_and_the_repair)
 }
 END_TEST
 
+START_TEST(a_truncation_that_was_not_synced_is_durable_before_the_next_append)
+{
+	rules.cached = _i;
+	fill(2);
+	checkpoint();
+	fill(5);
+	sync_all();
+	sim_disk_faults(disk)->sync_eio = ALWAYS;
+	ck_assert_int_ne(st_log_truncate(lg, 2), RK_OK);
+	kill_and_start();
+	check_log(2);
+	cut_power_and_start();
+	check_log(2);
+}
+END_TEST
+
 static void
 same_on_device(void *arg, const char *path, struct sim_inode *inode, uint64_t size)
 {
@@ -578,6 +594,7 @@ main(void)
 	tcase_add_loop_test(c, records_survive_a_failed_sync_and_a_restart_without_reboot, 0, 2);
 	tcase_add_loop_test(c, a_second_kill_comes_before_the_repair, 0, 2);
 	tcase_add_test(c, pages_are_evicted_between_the_check_and_the_repair);
+	tcase_add_loop_test(c, a_truncation_that_was_not_synced_is_durable_before_the_next_append, 0, 2);
 	tcase_add_loop_test(c, every_file_of_the_log_is_repaired, 0, 2);
 	tcase_add_loop_test(c, aborted_transactions_go_with_their_records, 0, 2);
 	tcase_add_loop_test(c, the_recovery_point_goes_down_with_the_log, 0, 2);
