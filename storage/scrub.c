@@ -17,6 +17,8 @@ struct st_scrub {
 	uint32_t step_pos;       /* the step began here, or with a damaged range that begins here */
 	struct st_damage damage; /* fault ST_SOUND: none; len 0: its end is not found yet */
 	bool at_end;
+	rk_done *done;
+	void *arg;
 };
 
 bool
@@ -87,7 +89,8 @@ verify(void *arg)
 	struct st_scrub *s = arg;
 	struct st_scan *scan = &s->scan;
 
-	while (s->damage.fault == ST_SOUND && scan->bytes_read == 0 && !s->at_end) {
+	/* A step ends after one read, unless that read has reached the end of the segment. */
+	while (s->damage.fault == ST_SOUND && !s->at_end && (scan->bytes_read == 0 || scan->from + scan->have == scan->size)) {
 		enum rk_err err = st_scan_next(scan);
 		if (err == RK_KAFKA_STORAGE_ERROR) /* a read error may be temporary */
 			err = st_scan_next(scan);
@@ -165,12 +168,22 @@ st_scrub_begin(struct st_log *l, int64_t offset, bool suspicion)
 	return s;
 }
 
+static void
+verified(void *arg, enum rk_err err)
+{
+	const struct st_scrub *s = arg;
+
+	s->done(s->arg, err);
+}
+
 void
 st_scrub_step(struct st_scrub *s, rk_done *done, void *arg)
 {
 	rk_assert(s->damage.len == 0 && !s->at_end);
 	s->scan.bytes_read = 0;
-	rk_work(s->env, LANE, verify, done, arg);
+	s->done = done;
+	s->arg = arg;
+	rk_work(s->env, LANE, verify, verified, s);
 }
 
 static void

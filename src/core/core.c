@@ -7,6 +7,7 @@
 #include "src/core/inside.h"
 #include "src/core/promised.h"
 #include "src/core/replica.h"
+#include "src/core/scrub.h"
 #include "storage/pledge.h"
 
 enum { TOPIC_CONFIGS = 2, BROKER_CONFIGS = 4, GROUP_CONFIGS = 32, ARENA_MAX = 64 << 20 };
@@ -35,6 +36,7 @@ core_new(struct rk_env *env, struct conf *conf, struct rk_timers *timers, int32_
 	c->stop_timer = (struct rk_timer){.at_ms = INT64_MAX, .fire = stop_now};
 	core_upkeep_init(c);
 	core_cleaner_init(c);
+	core_scrub_init(c);
 	core_moves_init(c);
 	core_sessions_init(&c->sessions);
 	core_isr_init(c);
@@ -332,6 +334,7 @@ core_load(struct core *c, struct meta_image *image)
 		rk_timer_set(c->timers, &c->move_timer, rk_now(c->env));
 	core_clean_soon(c);
 	core_cleaner_soon(c);
+	core_scrub_start(c);
 	core_dirs_tick(c);
 	rk_say(RK_INFO, "This broker holds %" PRIu32 " partitions and leads %" PRIu32 " of them.",
 	    c->partitions, c->leaders);
@@ -351,6 +354,7 @@ core_reconfigure(struct core *c, const struct meta_view *view)
 	}
 	core_configured(c, view);
 	core_upkeep_changed(c);
+	core_scrub_schedule(c);
 }
 
 static void
@@ -668,6 +672,7 @@ core_stop(struct core *c, int64_t broker_epoch, rk_done *done, void *arg)
 	each_partition(c, send_away);
 	core_flush(c);
 	c->stop_left += core_cleaner_stop(c);
+	c->stop_left += core_scrub_stop(c);
 	core_feed_sessions_wake_all(c);
 	if (c->loaded)
 		each_partition(c, ask_last_sync);
@@ -684,6 +689,7 @@ core_free(struct core *c)
 	core_upkeep_stop(c);
 	rk_timer_stop(c->timers, &c->move_timer);
 	core_cleaner_free(c);
+	core_scrub_free(c);
 	if (c->above != NULL && c->above->over != NULL)
 		c->above->over(c->above->arg);
 	core_isr_stop(c);

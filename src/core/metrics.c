@@ -6,6 +6,7 @@
 #include "base/sheet.h"
 #include "src/core/follow.h"
 #include "src/core/inside.h"
+#include "src/core/scrub.h"
 
 enum { LOOKS_MAX = 200, LOOK_WORK = 500, QUARTER_MS = 15 * RK_MINUTE_MS };
 
@@ -153,6 +154,12 @@ begin(struct core *c, struct rk_sheet *s)
 		.lease_expired = c->lease.expired, .suspended = c->lease.suspended };
 	w->all->committed_truncations = (double)c->committed_truncations;
 	w->all->set_aside_bytes = (double)c->set_aside_bytes;
+	struct core_scrub_counts scrub = core_scrub_counts(c);
+	w->all->scrub_bytes = (double)scrub.bytes;
+	w->all->scrub_passes = (double)scrub.passes;
+	w->all->scrub_found = (double)scrub.damaged;
+	w->all->scrub_repaired = (double)scrub.repaired;
+	w->all->scrub_damaged = scrub.unrepaired;
 	sources(c, w->all);
 	if (w->flows)
 		flows(c, s, rk_lit(""), &c->counts, &c->flows);

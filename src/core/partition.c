@@ -9,6 +9,7 @@
 #include "src/core/follow.h"
 #include "src/core/promised.h"
 #include "src/core/replica.h"
+#include "src/core/scrub.h"
 
 void
 core_touch(struct core_partition *p)
@@ -440,6 +441,7 @@ core_flush(struct core *c)
 	core_feed_sessions_flush(c);
 	core_follow_flush(c);
 	core_isr_flush(c);
+	core_scrub_flush(c);
 	if (c->above != NULL && c->above->rested != NULL)
 		c->above->rested(c->above->arg);
 	for (uint32_t d = 0; d < c->dirs; d++)

@@ -9,6 +9,7 @@
 #include "src/core/follow.h"
 #include "src/node/inside.h"
 #include "src/node/peer.h"
+#include "src/node/repair.h"
 
 enum { ARENA_MAX = 64 << 20, AGAIN_MS = 50, DOUBT_MS = 250, LIST_VERSION = 9, FETCH_IDS = 13 };
 
@@ -32,6 +33,7 @@ struct source {
 struct node_follow {
 	struct node *node;
 	struct rk_list sources;
+	struct node_repair *repair;
 };
 
 static void go(struct source *);
@@ -221,6 +223,7 @@ node_follow_open(struct node *n)
 
 	f->node = n;
 	rk_list_init(&f->sources);
+	f->repair = node_repair_new(n);
 	n->follow = f;
 	core_follow_listen(n->core, due, f);
 }
@@ -243,6 +246,7 @@ node_follow_free(struct node *n)
 		s->core->node = NULL;
 		rk_mem_put(s);
 	}
+	node_repair_free(f->repair);
 	rk_mem_put(f);
 	n->follow = NULL;
 }

@@ -44,7 +44,7 @@ class Machine(Member):
         self.properties, self.data = self.folder + "/etc/rookery/server.properties", self.folder + "/var/lib/rookery/data"
         for x in "etc/rookery", "var/lib/rookery", "backup", "bin":
             os.makedirs(os.path.join(self.folder, x))
-        for name in "server storage cluster topics configs features leader-election metadata-quorum top".split():
+        for name in "server storage cluster topics configs features leader-election metadata-quorum top dump-log console-consumer".split():
             os.symlink(ROOKERY, f"{self.folder}/bin/rookery-{name}")
 
     def command(self, *argv):
@@ -382,6 +382,22 @@ def last_replica():
         check("a replica that was behind leads with what it had, and takes records", len(k.read_all("orders")) == 101)
 
 
+def set_aside():
+    c, (look, restore) = Nodes(), page["Records that a replica set aside"]
+    c.new("broker")
+    c.format()
+    assert c.start() and c.create("orders", -1, -1, [[3, 4]], min_insync_replicas=1) == 0 and c.in_sync(["orders"], 2)
+    c.order(100)
+    c[4].term()
+    c.order(7)
+    c[3].term()
+    assert c[4].activate()
+    c[1].types(page["The last replica in sync"][0])
+    assert c[3].activate() and c.in_sync(["orders"], 2)
+    check("dump-log shows the records that an unclean election removed", c[3].types(look)[0].count("payload: order") == 7)
+    check("a consumer reads them from a new topic", c[3].types(restore)[-1].splitlines().count("order") == 7)
+
+
 def rebuild(c, steps):
     c[1].types(steps[0])
     for m in c.members[3:]:
@@ -427,7 +443,7 @@ def site():
 
 
 SCENES = {"operating": [(first_look,)], "backup": [(cold, 1), (cold, 3), (warm,)], "upgrade": [(releases,)], "growing": [(brokers,), (voters,), (one_to_three,)],
-          "lost": [(disk,), (node, True), (node, False), (not_replaced,), (last_replica,), (majority, True), (majority, False), (site,)]}
+          "lost": [(disk,), (node, True), (node, False), (not_replaced,), (last_replica,), (set_aside,), (majority, True), (majority, False), (site,)]}
 page, variables, clusters, only = chapters(PAGE), {}, [], os.environ.get("SCENES")
 unused = {id(b) for blocks in page.values() for b in blocks}
 os.makedirs(FOLDER)

@@ -1,0 +1,144 @@
+"""scrub.py FOLDER: see the script `scrub`."""
+import atexit
+import glob
+import os
+import shutil
+import struct
+import subprocess
+import sys
+import urllib.request
+
+from cluster import ROOKERY, Cluster, sh
+from node import Report
+from raw import batch
+from waiting import until
+
+HTTP, BATCHES, RECORDS, STORAGE_ERROR = 9644, 24, 10, 56
+BASE_OFFSET, LENGTH, EPOCH, PAYLOAD = 7, 10, 15, 500
+check = Report("scrub").check
+
+
+def metric(member, name):
+    with urllib.request.urlopen(f"http://{member.addr}:{HTTP}/metrics", timeout=30) as response:
+        lines = response.read().decode().splitlines()
+    return next((float(line.split()[1]) for line in lines if line.startswith(name + " ")), -1)
+
+
+def value(offset):
+    return f"{offset}-".ljust(10000, "x")
+
+
+def produce(member, topic, first, batches):
+    with member.conn(30) as conn:
+        for base in range(first, first + batches * RECORDS, RECORDS):
+            values = [value(base + i).encode() for i in range(RECORDS)]
+            code, offset, _ = conn.produce(topic, batch(values))
+            assert (code, offset) == (0, base), (code, offset)
+
+
+def segments(member, topic):
+    return sorted(glob.glob(f"{member.data}/{topic}-0/*.log"))
+
+
+def content(member, topic):
+    data = b""
+    for path in segments(member, topic):
+        with open(path, "rb") as file:
+            data += file.read()
+    return data
+
+
+def flip(member, topic, offset, byte):
+    """Flips bits in the batch that begins at the offset."""
+    path = [p for p in segments(member, topic) if int(os.path.basename(p)[:20]) <= offset][-1]
+    with open(path, "r+b") as file:
+        data, pos = file.read(), 0
+        while struct.unpack_from(">q", data, pos)[0] != offset:
+            pos += 12 + struct.unpack_from(">i", data, pos + 8)[0]
+        file.seek(pos + byte)
+        file.write(bytes([data[pos + byte] ^ 0x41]))
+        file.flush()
+        os.fsync(file.fileno())
+
+
+def reads(topic, offsets):
+    """True if kcat gets exactly these records, with valid CRCs."""
+    got = subprocess.run(["kcat", "-C", "-b", cluster.bootstrap(), "-t", topic, "-o", str(offsets[0]),
+                          "-c", str(len(offsets)), "-X", "check.crcs=true", "-q", "-f", "%o %s\n"],
+                         capture_output=True, text=True, timeout=60, check=False)
+    return got.stdout.splitlines() == [f"{offset} {value(offset)}" for offset in offsets]
+
+
+def configure(*settings):
+    sh(ROOKERY, "configs", "--bootstrap-server", cluster.bootstrap(), "--alter", "--entity-type", "brokers",
+       "--entity-default", "--add-config", ",".join(settings))
+
+
+def leader_of(topic):
+    partitions = cluster.state(topic).get(topic)
+    return partitions[0][1] if partitions else -1
+
+
+def damage():
+    for topic, replicas in (("both", [1, 2]), ("sole", [1])):
+        cluster.create(topic, assigned=[replicas], segment_bytes=1 << 20)
+        cluster.in_sync([topic], len(replicas))
+        produce(one, topic, 0, BATCHES)
+    sound = content(one, "both")
+    flip(two, "both", 30, PAYLOAD)
+    flip(two, "both", 110, EPOCH)
+    flip(one, "both", 40, BASE_OFFSET)
+    flip(one, "both", 120, LENGTH)
+    flip(one, "sole", 50, BASE_OFFSET)
+    damaged = content(one, "sole")
+    configure("rookery.scrub.interval.ms=200", "rookery.scrub.bytes.per.second=20000000")
+    for member, role in ((one, "leader"), (two, "follower")):
+        repaired = until(lambda m=member: metric(m, "rookery_scrub_repaired_ranges_total") == 2)
+        check(f"the {role} repairs both of its damaged batches", repaired and content(member, "both") == sound)
+        check(f"the {role} sets the damaged bytes aside", len(glob.glob(f"{member.data}/both-0/*.cut")) == 2)
+    check("the log names the file, the position and the cause",
+          "both-0/00000000000000000000.log is damaged at position" in two.words() and "CRC" in two.words())
+    check("kcat reads every record of the repaired topic", reads("both", range(BATCHES * RECORDS)))
+    check("the sole replica reports its damage", until(lambda: metric(one, "rookery_scrub_damaged_ranges") == 1))
+    check("the sole replica changes nothing", content(one, "sole") == damaged)
+    with one.conn() as conn:
+        check("the sole replica refuses the damaged batch", conn.fetch("sole", 50)[0] == STORAGE_ERROR)
+    check("kcat reads the records before and after it",
+          reads("sole", range(50)) and reads("sole", range(60, BATCHES * RECORDS)))
+
+
+def truncation():
+    cluster.create("lost", assigned=[[1, 2]], unclean_leader_election_enable="true")
+    cluster.create("rescue", assigned=[[1]], retention_ms=-1)
+    cluster.in_sync(["lost"], 2)
+    produce(one, "lost", 0, 1)
+    two.term()
+    produce(one, "lost", RECORDS, 2)
+    one.term()
+    two.start(30)
+    check("an unclean election makes the stale replica the leader", until(lambda: leader_of("lost") == 2))
+    one.start(30)
+    check("the other replica counts a truncation of committed records",
+          until(lambda: metric(one, "rookery_log_committed_truncations_total") == 1))
+    files = glob.glob(f"{one.data}/lost-0/*.cut")
+    dump = sh(ROOKERY, "dump-log", "--print-data-log", "--files", ",".join(files))
+    check("dump-log prints the records that were set aside", all(value(o) in dump for o in range(10, 30)))
+    one.term()
+    os.makedirs(f"{one.data}/rescue-0", exist_ok=True)
+    for path in files:
+        shutil.copy(path, f"{one.data}/rescue-0/{os.path.basename(path)[:20]}.log")
+    one.start(30)
+    check("kcat reads them from a new topic", cluster.in_sync(["rescue"], 1) and reads("rescue", range(10, 30)))
+
+
+cluster = Cluster(sys.argv[1], ["rookery"] * 3, roles={1: "broker", 2: "broker", 3: "controller"},
+                  lines=["min.insync.replicas=1", "unclean.leader.election.interval.ms=1000"])
+atexit.register(cluster.close)
+one, two = cluster[1], cluster[2]
+for broker in (one, two):
+    broker.extra = [f"rookery.http.listeners={broker.addr}:{HTTP}"]
+cluster.format()
+if check("the cluster starts", cluster.start()):
+    damage()
+    truncation()
+    check("all nodes stop cleanly while the scrub runs", cluster.term() == [0, 0, 0])
