@@ -75,17 +75,17 @@ struct core_partition {
 	int32_t leader_epoch, partition_epoch;
 	int16_t replicas, isr; /* counts */
 	uint8_t dir;           /* which of the core's directories holds it, or shall */
-	bool found;            /* its folder was there at start and has not been opened yet */
-	bool mine;             /* this node is a replica */
+	bool found : 1;        /* its folder was there at start and has not been opened yet */
+	bool mine : 1;         /* this node is a replica */
 	bool reassigned : 1;   /* replicas are being added or removed */
 	bool preferred : 1;    /* its first replica leads it */
-	bool leads;            /* this node does */
-	bool unsynced;         /* wants a sync at the end of this round */
-	bool moved;            /* readers are to be woken at the end of this round */
-	bool broken;           /* a write failed: no append is taken until the node starts anew */
-	bool offline;          /* its directory has failed, or was not there at start */
-	bool last_sync;        /* core_stop waits for its last sync */
-	bool uncleanable;      /* compacting it failed in this life */
+	bool leads : 1;        /* this node does */
+	bool unsynced : 1;     /* wants a sync at the end of this round */
+	bool moved : 1;        /* readers are to be woken at the end of this round */
+	bool broken : 1;       /* a write failed: no append is taken until the node starts anew */
+	bool offline : 1;      /* its directory has failed, or was not there at start */
+	bool last_sync : 1;    /* core_stop waits for its last sync */
+	bool uncleanable : 1;  /* compacting it failed in this life */
 	uint8_t told;          /* the directory that the metadata names: an index, or one of CORE_DIR_* */
 	struct core_guards *guards; /* of producers that are being verified (mark.h); NULL: none */
 	struct core_marked *marked; /* markers that are not committed yet (mark.c); NULL: none */
