@@ -70,9 +70,12 @@ st_damage_add(struct st_log *l, const struct st_damage *d)
 	uint32_t at = 0;
 
 	rk_assert(d->len > 0 && d->first_offset <= d->end_offset && d->fault != ST_SOUND);
-	for (uint32_t i = 0; i < l->damage_count; i++)
-		if (l->damage[i].segment == d->segment && l->damage[i].pos == d->pos && l->damage[i].len == d->len)
+	for (uint32_t i = 0; i < l->damage_count; i++) {
+		const struct st_damage *known = &l->damage[i];
+		if (known->segment == d->segment && known->pos == d->pos && known->len == d->len
+		    && (known->scrubbed || !d->scrubbed))
 			return false;
+	}
 	st_damage_clear(l, d->segment, d->pos, d->pos + d->len);
 	if (l->damage_count == RANGES_MAX)
 		return true;

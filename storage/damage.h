@@ -13,6 +13,7 @@ struct st_damage {
 	uint32_t pos, len;
 	int64_t first_offset, end_offset; /* the offsets that the range may have held */
 	enum st_fault fault;
+	bool scrubbed;                    /* the scrub has confirmed it */
 	bool set_aside;                   /* a .cut file has the damaged bytes */
 };
 
@@ -30,7 +31,7 @@ bool st_dir_take_suspicion(struct st_dir *, struct st_suspicion *);
 /* --- for storage */
 /* A reader met damage in the segment while it looked for the offset. Logs it, and leaves a suspicion. */
 void st_damage_suspect(struct st_log *, int64_t segment, uint32_t pos, int64_t offset, enum st_fault);
-/* Records a range in place of those that it overlaps. True if it was not known. */
+/* Records a range in place of those that it overlaps. True if it was not known, or is confirmed only now. */
 bool st_damage_add(struct st_log *, const struct st_damage *);
 /* The bytes of the segment from pos to end were verified. */
 void st_damage_clear(struct st_log *, int64_t segment, uint32_t pos, uint32_t end);

@@ -148,13 +148,15 @@ st_segment_lookup(struct st_log *l, struct st_segment *s, uint32_t pos, int64_t 
 	struct lookup k;
 
 	*to = (struct st_spot){ .pos = s->bytes, .below = s->base };
+	if (indexed >= 0 && (int64_t)pos + KP_BATCH_HEAD > s->bytes) {
+		*to = (struct st_spot){ .pos = pos, .below = s->base, .fault = ST_BAD_HEADER };
+		return RK_CORRUPT_MESSAGE;
+	}
 	k.log = l;
 	k.segment = s;
 	k.order = st_segment_order(l, s, s->base);
 	k.skipped = ST_SOUND;
 	k.from = k.have = 0;
-	if (indexed >= 0 && (int64_t)pos + KP_BATCH_HEAD > s->bytes)
-		return damaged(&k, pos, ST_BAD_HEADER, to);
 	const struct st_damage *known = st_damage_before(l, s->base, offset);
 	if (known != NULL && known->pos + known->len > pos) {
 		pos = known->pos + known->len;

@@ -35,7 +35,7 @@ begin_damage(struct st_scrub *s, enum rk_err err)
 	bool unreadable = err != RK_CORRUPT_MESSAGE && err != RK_TRUNCATED;
 
 	s->damage = (struct st_damage){ .segment = s->head.segment, .pos = scan->at, .first_offset = scan->order.next,
-		.fault = unreadable ? ST_UNREADABLE : scan->fault };
+		.fault = unreadable ? ST_UNREADABLE : scan->fault, .scrubbed = true };
 	rk_assert(s->damage.fault != ST_SOUND);
 	scan->pos = scan->at;
 }

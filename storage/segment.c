@@ -410,18 +410,37 @@ st_segment_first(struct st_log *l, struct st_segment *s)
 	return err;
 }
 
-/* Whether the last offset entry names the batch that ends with its offset. */
+/* Whether the last offset entry names the batch that ends with its offset; *base is where that batch begins. */
 static bool
-last_entry_holds(struct st_segment *s)
+last_entry_holds(struct st_segment *s, int64_t *base)
 {
 	uint8_t head[KP_BATCH_HEAD];
 	uint32_t pos = rk_get32(s->offsets.last + 4);
 
+	*base = s->base;
 	if (st_index_count(&s->offsets) == 0)
 		return true;
-	return (int64_t)pos + KP_BATCH_HEAD <= s->bytes
-	       && rk_file_read(s->log, pos, head, sizeof head) == RK_OK
-	       && kp_batch_last(head) == s->base + (int32_t)rk_get32(s->offsets.last);
+	if ((int64_t)pos + KP_BATCH_HEAD > s->bytes || rk_file_read(s->log, pos, head, sizeof head) != RK_OK
+	    || kp_batch_last(head) != s->base + (int32_t)rk_get32(s->offsets.last))
+		return false;
+	*base = kp_batch_base(head);
+	return true;
+}
+
+/* As st_scan_next, but a batch with a damaged base offset is recorded and stepped over if a sound one follows it. */
+static enum rk_err
+next_sound(struct st_log *l, struct st_scan *scan)
+{
+	enum rk_err err = st_scan_next(scan);
+	struct st_damage d = {.segment = scan->base, .pos = scan->at, .len = scan->len, .first_offset = scan->next,
+	    .fault = scan->fault};
+
+	if (err != RK_CORRUPT_MESSAGE || !st_scan_skip(scan) || st_scan_next(scan) != RK_OK)
+		return err;
+	d.end_offset = kp_batch_base(scan->batch);
+	if (st_damage_add(l, &d))
+		st_damage_suspect(l, d.segment, d.pos, d.first_offset, d.fault);
+	return RK_OK;
 }
 
 enum rk_err
@@ -429,12 +448,13 @@ st_segment_tail(struct st_log *l, struct st_segment *s, int64_t *end)
 {
 	struct st_scan scan;
 	uint32_t from = 0;
+	int64_t next = s->base;
 	enum rk_err err = st_segment_first(l, s);
 
 	if (err == RK_OK)
 		err = st_segment_open(l, s, false);
-	if (err == RK_OK && !last_entry_holds(s))
-		err = rebuild(l, s);
+	if (err == RK_OK && !last_entry_holds(s, &next) && (err = rebuild(l, s)) == RK_OK)
+		(void)last_entry_holds(s, &next);
 	if (err != RK_OK)
 		return err;
 	s->ms_known = true;
@@ -444,8 +464,8 @@ st_segment_tail(struct st_log *l, struct st_segment *s, int64_t *end)
 		s->max_ms = st_index_key(&s->times, s->times.last);
 		s->max_last = s->base + (int32_t)rk_get32(s->times.last + 8);
 	}
-	st_scan_begin(&scan, s, from, 0, false);
-	while ((err = st_scan_next(&scan)) == RK_OK) {
+	st_scan_begin(&scan, s, from, from > 0 ? next : 0, false);
+	while ((err = next_sound(l, &scan)) == RK_OK) {
 		if (kp_batch_max_ms(scan.batch) > s->max_ms) {
 			s->max_ms = kp_batch_max_ms(scan.batch);
 			s->max_last = kp_batch_last(scan.batch);

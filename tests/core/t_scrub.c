@@ -234,6 +234,33 @@ START_TEST(replicas_damaged_in_different_places_repair_each_other)
 }
 END_TEST
 
+/* The batches are larger than a read of the scrub, and the range is larger than one patch. */
+START_TEST(a_long_run_of_zeros_is_repaired_in_parts)
+{
+	enum { LARGE = 400000, COUNT = 30, ZEROS = 25 * LARGE };
+	char *zeros = rk_arena_get(&b.arena, ZEROS, 1), *value = memset(rk_arena_raw(&b.arena, LARGE), 'v', LARGE);
+
+	topic_of("u", 2, 1, both, 2);
+	flow();
+	for (int i = 0; i < COUNT; i++) {
+		struct kp_build w;
+		kp_build_start(&w, &b.arena, 0, 0, b.w.wall_ms);
+		kp_build_add(&w, b.w.wall_ms, rk_lit("key"), (struct rk_str){ value, LARGE });
+		ck_assert_int_eq(put(part("u", 0), kp_build_end(&w, -1, -1, -1, -1)).err, RK_OK);
+		flow();
+	}
+	both_pass(1000);
+	int fd = open_segment(&o, "u-0", 0);
+	ck_assert_int_eq(pwrite(fd, zeros, ZEROS, LARGE + 1000), ZEROS);
+	close(fd);
+	run(90000);
+	ck_assert_uint_eq(core_scrub_counts(o.core).damaged, 1);
+	ck_assert_uint_eq(core_scrub_counts(o.core).repaired, 1);
+	ck_assert_uint_eq(cut_files(&o), 1);
+	ck_assert(rk_str_eq(all_of(part("u", 0)), all_of(other("u", 0))));
+}
+END_TEST
+
 START_TEST(damage_on_every_replica_is_left_as_it_is)
 {
 	flip(&b, "t-0", 20, RECORD);
@@ -423,7 +450,7 @@ main(void)
 		a_full_disk_postpones_the_repair, a_compacted_log_is_repaired_from_a_replica_that_is_compacted_further,
 		the_rate_limits_the_scrub_and_zero_stops_it, frequent_crashes_do_not_starve_the_last_partition,
 		an_idle_partition_keeps_no_file, a_truncation_cancels_the_job, retention_cancels_the_job,
-		a_deletion_cancels_the_job, a_stop_waits_for_the_job };
+		a_deletion_cancels_the_job, a_stop_waits_for_the_job, a_long_run_of_zeros_is_repaired_in_parts };
 
 	return broker_claims("core_scrub", all, rk_countof(all), begin, pair_end);
 }

@@ -112,6 +112,23 @@ START_TEST(a_rebuilt_index_reaches_past_a_damaged_base_offset)
 }
 END_TEST
 
+START_TEST(a_log_opens_with_a_damaged_base_offset_after_its_last_index_entry)
+{
+	struct rk_out out;
+
+	scratch_stop();
+	spoil("00000000000000000400.log", (PER_SEGMENT - 3) * EACH + BASE_MIDDLE, _i == 0 ? 16 : 2);
+	scratch_start();
+	rk_out_init(&out, &x.arena);
+	ck_assert_int_eq(st_log_read(x.log, END - 10, END, 1 << 20, true, &out), RK_OK);
+	ck_assert_int_eq(out.bytes, 2 * EACH);
+	rk_out_drop(&out);
+	ck_assert_int_eq(fetch(END - 6), -1);
+	ck_assert_int_eq(fetch(END - 4), END - 4);
+	copy_in(END);
+}
+END_TEST
+
 START_TEST(holes_are_accepted_whatever_the_cleanup_policy)
 {
 	for (int64_t offset = END + 8; offset < END + 2000; offset += 2 + offset % 7)
@@ -230,6 +247,7 @@ main(void)
 	tcase_add_loop_test(t, a_fetch_refuses_a_damaged_header_and_serves_the_rest, 0, 4);
 	tcase_add_test(t, a_length_that_spans_the_next_batches_is_not_taken_for_a_hole);
 	tcase_add_test(t, a_rebuilt_index_reaches_past_a_damaged_base_offset);
+	tcase_add_loop_test(t, a_log_opens_with_a_damaged_base_offset_after_its_last_index_entry, 0, 2);
 	tcase_add_test(t, holes_are_accepted_whatever_the_cleanup_policy);
 	tcase_add_test(t, a_load_ends_before_a_damaged_base_offset);
 	tcase_add_test(t, a_walk_ends_before_a_damaged_base_offset);
