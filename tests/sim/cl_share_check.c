@@ -99,6 +99,10 @@ void __wrap_coord_seat_take(struct coord_seat *, const struct coord_pick *);
 void
 __wrap_coord_seat_take(struct coord_seat *seat, const struct coord_pick *k)
 {
+	if (watched == NULL) { /* a request fuzzer's group, in a seed without a share group */
+		__real_coord_seat_take(seat, k);
+		return;
+	}
 	struct cl *cl = watched->cl;
 	const struct cl_node *n = cl->node;
 
@@ -121,7 +125,7 @@ void __wrap_core_lead_suspend(struct core_partition *);
 void
 __wrap_core_lead_suspend(struct core_partition *p)
 {
-	if (watched != NULL && rk_str_is(p->topic->name, watched->cl->topic[0].name))
+	if (watched != NULL && p->index < CL_PARTS && rk_str_is(p->topic->name, watched->cl->topic[0].name))
 		for (uint32_t i = 0; i < watched->part[p->index].count; i++)
 			if (watched->part[p->index].at[i].core == p->topic->core)
 				watched->part[p->index].at[i].holder = 0;
