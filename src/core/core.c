@@ -375,6 +375,26 @@ heard_partition(struct core *c, const struct meta_view *view, struct rk_uuid top
 	rk_arena_free(&arena);
 }
 
+/* Every partition that had an ELR has a new partition epoch now, which its leader needs for AlterPartition. An empty
+ * name means all topics. */
+static void
+heard_elr_cleared(struct core *c, const struct meta_view *view, struct rk_str name)
+{
+	for (struct core_topic *t = core_topics_walk(c, NULL); t != NULL; t = core_topics_walk(c, t)) {
+		if (name.len > 0 && !rk_str_eq(name, t->name))
+			continue;
+		for (uint32_t i = 0; i < t->partitions; i++) {
+			struct kp_partition_record r;
+			struct rk_arena arena;
+			rk_arena_init(&arena, ARENA_MAX);
+			if (t->partition[i] != NULL && meta_partition(view, t->id, (int32_t)i, &arena, &r)
+			    && r.partition_epoch > t->partition[i]->partition_epoch)
+				take_partition(t, &r);
+			rk_arena_free(&arena);
+		}
+	}
+}
+
 static void
 heard_removed(struct core *c, struct rk_uuid topic)
 {
@@ -519,6 +539,9 @@ core_heard(struct core *c, const struct meta_view *view, int16_t type, const voi
 		heard_partition(c, view, r->topic_id, r->partition_id, r->replicas.len >= 0);
 		break;
 	}
+	case KP_CLEAR_ELR_RECORD:
+		heard_elr_cleared(c, view, ((const struct kp_clear_elr_record *)record)->topic_name);
+		break;
 	case KP_REMOVE_TOPIC_RECORD:
 		heard_removed(c, ((const struct kp_remove_topic_record *)record)->topic_id);
 		break;

@@ -290,16 +290,43 @@ expire_with_one_out_of_sync(void)
 	ck_assert_int_eq(serves("u"), RK_OK);
 }
 
+static void
+broker_3_joins_the_elr(void)
+{
+	struct kp_partition_change_record r;
+	int32_t elr[] = { 3 };
+
+	kp_defaults(&kp_partition_change_record_d, &r);
+	r.topic_id = part("u", 0)->topic->id;
+	r.partition_id = 0;
+	r.eligible_leader_replicas.at = elr;
+	r.eligible_leader_replicas.len = 1;
+	committed(KP_PARTITION_CHANGE_RECORD, &r);
+}
+
 START_TEST(a_member_of_the_elr_must_fetch)
 {
-	int32_t replicas[] = { 1, 2, 3 };
-	struct kp_partition_record r = { .replicas = { replicas, 3 }, .isr = { replicas, 2 },
-		.eligible_leader_replicas = { replicas + 2, 1 }, .leader = 1, .partition_epoch = 2 };
-
 	expire_with_one_out_of_sync();
-	core_lead(part("u", 0), &r);
+	broker_3_joins_the_elr();
 	both_pass(CORE_LEASE_ROUND_MS);
 	ck_assert_int_eq(serves("u"), RK_NOT_LEADER_OR_FOLLOWER);
+}
+END_TEST
+
+/* With an old partition epoch, the controller would refuse every later change of the ISR. */
+START_TEST(a_leader_learns_that_the_elr_was_cleared)
+{
+	const struct kp_clear_elr_record clear[] = { { .topic_name = rk_lit("u") }, { .topic_name = rk_lit("") } };
+
+	expire_with_one_out_of_sync();
+	for (size_t i = 0; i < rk_countof(clear); i++) {
+		broker_3_joins_the_elr();
+		int32_t epoch = part("u", 0)->partition_epoch;
+		committed(KP_CLEAR_ELR_RECORD, &clear[i]);
+		ck_assert_int_eq(part("u", 0)->partition_epoch, epoch + 1);
+		both_pass(3 * CORE_LEASE_ROUND_MS);
+		ck_assert_int_eq(serves("u"), RK_OK);
+	}
 }
 END_TEST
 
@@ -398,7 +425,8 @@ main(void)
 		a_read_waits_for_a_fetch_that_was_sent_after_it, a_read_at_a_deposed_leader_finds_the_partition_suspended,
 		acks_1_is_acknowledged_only_when_committed, an_isolated_leader_serves_only_committed_records_at_once,
 		a_follower_without_a_lease_serves_only_committed_records, a_closed_connection_suspends_without_a_timeout,
-		a_member_of_the_elr_must_fetch, with_unclean_elections_every_replica_must_fetch,
+		a_member_of_the_elr_must_fetch, a_leader_learns_that_the_elr_was_cleared,
+		with_unclean_elections_every_replica_must_fetch,
 		a_replica_proposed_for_the_isr_must_fetch, followers_get_sessions_although_the_cache_has_no_slots,
 		a_coordinator_is_unloaded_while_its_partition_is_suspended, a_renewed_lease_resumes_partitions_and_reads };
 
