@@ -410,6 +410,8 @@ believed(
 		err = RK_CORRUPT_MESSAGE;
 	if (err == RK_OK)
 		err = st_index_cut(&s->times, m);
+	if (err == RK_OK && m > 0 && s->times.last[ST_TIMES - 1] == 0) /* its end may lie in a page that was lost */
+		err = st_index_cut(&s->times, --m);
 	if (err == RK_OK)
 		err = cut_to_times(s);
 	if (err == RK_OK)
@@ -808,6 +810,19 @@ drop_derived(struct check *c)
 	return st_segment_cut(l, s, s->bytes, l->end);
 }
 
+/* A cut clears the rest of the file's last block. If that write failed, the device still has old batches there. */
+static enum rk_err
+rewrite_last_block(struct st_segment *s)
+{
+	uint8_t last;
+
+	rk_assert(s->log != NULL && s->dirty);
+	if (s->bytes % RK_BLOCK == 0)
+		return RK_OK;
+	enum rk_err err = rk_file_read(s->log, s->bytes - 1, &last, 1);
+	return err == RK_OK ? rk_file_write(s->log, s->bytes - 1, &last, 1) : err;
+}
+
 /* Checked is not yet stable: what a killed process left may be in the page cache only. Where that is all
  * that was promised (write.caching) the start does not wait for it. */
 static enum rk_err
@@ -874,6 +889,8 @@ st_log_scan(struct st_log *l, bool verify, int64_t recovery_point)
 		err = verify ? check_all(&c) : believe(l, recovery_point);
 	if (err == RK_OK && verify && l->end < recovery_point)
 		err = drop_derived(&c);
+	if (err == RK_OK && verify && l->hot->cutting)
+		err = rewrite_last_block(st_log_active(l));
 	if (err == RK_OK)
 		err = st_gaps_lower(l);
 	if (err == RK_OK) {

@@ -311,6 +311,10 @@ sim_sync_end(struct sim_disk *d, struct sim_inode *i, uint64_t begun)
 		p->first = p->last > begun ? p->last : 0;
 	}
 	if (i->resized != 0 && !bad) {
+		/* A truncation frees the blocks behind the end, whatever an earlier sync failed to write there. */
+		for (uint64_t k = (i->size + SIM_PAGE - 1) / SIM_PAGE; k < i->pages; k++)
+			if (i->page[k].unwritten)
+				settle(&i->page[k]);
 		i->safe_size = i->size;
 		i->resized = 0;
 	}
@@ -336,9 +340,12 @@ reload(struct page *p)
 void
 sim_inode_evict(struct sim_disk *d, struct sim_inode *i, uint32_t in_a_million)
 {
-	for (uint32_t k = 0; k < i->pages; k++)
+	for (uint32_t k = 0; k < i->pages && (uint64_t)k * SIM_PAGE < i->size; k++)
 		if (i->page[k].unwritten && i->page[k].first == 0 && sim_chance(d->sim, in_a_million)) {
 			reload(&i->page[k]);
+			/* The kernel clears what it reads behind the end of the file. */
+			if (k == i->size / SIM_PAGE && i->page[k].cached != NULL)
+				memset(i->page[k].cached + i->size % SIM_PAGE, 0, SIM_PAGE - i->size % SIM_PAGE);
 			i->version = ++d->stamp;
 		}
 }

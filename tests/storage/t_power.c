@@ -547,8 +547,13 @@ main(int argc, char **argv)
 		rk_event("seed", (int64_t)seed, 0);
 		history(seed);
 	}
-	/* A .txnindex that was cut before a kill -9 came back with a later power cut: lines too many, and lines hidden. */
-	for (uint32_t i = 0; argc == 1 && i < 2; i++)
-		history(i == 0 ? 1645 : 5160);
+	static const uint64_t kept[] = {
+	    840,  /* a truncation whose sync failed was undone by a later power cut */
+	    1576, /* the last entry of a time index was torn */
+	    1645, 5160, /* a .txnindex that was cut before a kill -9 came back with a later power cut */
+	    1923, /* a truncation could not clear the rest of the last block */
+	};
+	for (uint32_t i = 0; argc == 1 && i < rk_countof(kept); i++)
+		history(kept[i]);
 	return 0;
 }
