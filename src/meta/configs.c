@@ -409,16 +409,6 @@ write_changes(struct resource *r)
 	}
 }
 
-/* Behind all configs of the request: the ELRs of each topic (or, of a broker's config, of all) are forgotten. */
-static void
-clear_elrs(struct meta_plan *p, const struct rk_str *topic, uint32_t count)
-{
-	for (uint32_t i = 0; i < count && meta_plan_feature(p, "eligible.leader.replicas.version") > 0; i++) {
-		struct kp_clear_elr_record rec = { .topic_name = topic[i] };
-		meta_plan_add(p, KP_CLEAR_ELR_RECORD, &rec);
-	}
-}
-
 static enum rk_err
 alter(struct resource *r, bool validate_only)
 {
@@ -492,7 +482,7 @@ meta_alter_configs(struct meta_plan *p, int16_t version, const struct kp_alter_c
 		if (r.clears && topic != NULL)
 			topic[topics++] = r.type == META_OF_TOPIC ? r.name : rk_lit("");
 	}
-	clear_elrs(p, topic, topics);
+	meta_plan_clear_elrs(p, topic, topics);
 }
 
 void
@@ -520,5 +510,5 @@ meta_incremental_alter_configs(struct meta_plan *p, int16_t version, const struc
 		if (r.clears && topic != NULL)
 			topic[topics++] = r.type == META_OF_TOPIC ? r.name : rk_lit("");
 	}
-	clear_elrs(p, topic, topics);
+	meta_plan_clear_elrs(p, topic, topics);
 }

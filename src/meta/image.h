@@ -171,6 +171,8 @@ struct meta_change {
 /* Adds a PartitionChange when the partition changes; false: it does not. */
 bool meta_plan_change(struct meta_plan *, struct rk_str topic, const struct kp_partition_record *,
     const struct meta_change *);
+/* Empties the ELRs of these topics ("": of all), except in partitions without a leader. */
+void meta_plan_clear_elrs(struct meta_plan *, const struct rk_str *topic, uint32_t count);
 /* Asserts what must always hold of a partition's replicas, whoever changed them. */
 void meta_check_partition(const struct kp_partition_record *);
 bool meta_reassigning(const struct kp_partition_record *);

@@ -579,6 +579,18 @@ START_TEST(another_min_insync_replicas_forgets_who_was_eligible)
 }
 END_TEST
 
+START_TEST(another_min_insync_replicas_leaves_an_offline_partition_its_candidates)
+{
+	have("t", IDS(1, 2), 1, "min.insync.replicas", "2");
+	meta_fence_broker(&t_plan, 1);
+	meta_fence_broker(&t_plan, 2);
+	config(META_OF_TOPIC, "t", "min.insync.replicas", "1");
+	ck_assert_int_eq(now("t", 0).leader, -1);
+	LIST(now("t", 0), eligible_leader_replicas, 1, 2);
+	LIST(now("t", 0), last_known_elr, 2);
+}
+END_TEST
+
 /* --- many */
 
 static double
@@ -643,6 +655,7 @@ main(void)
 	tcase_add_test(c, a_broker_is_forgotten);
 	tcase_add_test(c, a_controller_is_forgotten);
 	tcase_add_test(c, another_min_insync_replicas_forgets_who_was_eligible);
+	tcase_add_test(c, another_min_insync_replicas_leaves_an_offline_partition_its_candidates);
 	tcase_add_test(c, ten_thousand_partitions_move_and_come_back);
 	suite_add_tcase(s, c);
 	SRunner *r = srunner_create(s);
