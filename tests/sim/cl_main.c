@@ -455,9 +455,9 @@ add_mode(const char *flag)
 /* --- what make check runs */
 
 static int
-once_found(uint64_t seed)
+once_found(uint64_t seed, const char *flags)
 {
-	set_modes(seed == 20338 ? "--share" : "");
+	set_modes(flags);
 	return seeds(seed, seed, true, true, CL_NO_BUG);
 }
 

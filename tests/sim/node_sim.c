@@ -813,6 +813,8 @@ run(uint64_t seed, bool lies, char failure[256], uint32_t *acked, uint32_t *agai
 	return digest;
 }
 
+static bool lying; /* --lies: syncs do nothing, so seeds should fail */
+
 static int
 seeds(uint64_t from, uint64_t to, bool quiet)
 {
@@ -821,8 +823,8 @@ seeds(uint64_t from, uint64_t to, bool quiet)
 	int bad = 0;
 
 	for (uint64_t s = from; s <= to; s++) {
-		uint64_t a = run(s, false, why, &acked, &again, &deletions);
-		uint64_t b = a == 0 ? 0 : run(s, false, why, &acked, &again, &deletions);
+		uint64_t a = run(s, lying, why, &acked, &again, &deletions);
+		uint64_t b = a == 0 ? 0 : run(s, lying, why, &acked, &again, &deletions);
 		if (a == 0) {
 			printf("seed %" PRIu64 " fails: %s\n", s, why);
 			bad = 1;
@@ -839,9 +841,12 @@ seeds(uint64_t from, uint64_t to, bool quiet)
 }
 
 static int
-once_found(uint64_t seed)
+once_found(uint64_t seed, const char *flags)
 {
-	return seeds(seed, seed, true);
+	compact = strstr(flags, "--compact") != NULL;
+	int bad = seeds(seed, seed, true);
+	compact = false;
+	return bad;
 }
 
 /* A compacted topic. */
@@ -857,20 +862,18 @@ keeps_every_key(void)
 	return bad == 0 && holes > 0;
 }
 
+enum { LYING_SEED = 6 }; /* if its history changes, --lies --seeds 1-20 shows a new one */
+
 /* The proof that the checks see: a disk whose syncs do nothing must be found out. */
 static bool
 sees_a_lying_disk(void)
 {
-	char why[256];
+	char why[256] = "";
 	uint32_t acked, again, deletions;
+	bool found = run(LYING_SEED, true, why, &acked, &again, &deletions) == 0 && strstr(why, "is lost") != NULL;
 
-	for (uint64_t s = 1; s <= 20; s++)
-		if (run(s, true, why, &acked, &again, &deletions) == 0) {
-			printf("a disk that lies falls to seed %" PRIu64 ": %s\n", s, why);
-			return true;
-		}
-	printf("a disk that lies is not found in 20 seeds\n");
-	return false;
+	printf("a disk that lies %s seed %d: %s\n", found ? "falls to" : "is not found by a lost record at", LYING_SEED, why);
+	return found;
 }
 
 int
@@ -887,10 +890,12 @@ main(int argc, char **argv)
 			alone = false;
 		} else if (strcmp(argv[i], "--quiet") == 0) {
 			quiet = true;
+		} else if (strcmp(argv[i], "--lies") == 0) {
+			lying = true;
 		} else if (strcmp(argv[i], "--compact") == 0) {
 			compact = true;
 		} else {
-			fprintf(stderr, "usage: node_sim [--compact] [--seeds A-B] [--say] [--quiet]\n");
+			fprintf(stderr, "usage: node_sim [--compact] [--lies] [--seeds A-B] [--say] [--quiet]\n");
 			return 2;
 		}
 	}

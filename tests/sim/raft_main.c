@@ -2,10 +2,9 @@
  *
  * Without arguments: what `make check` wants of it: the kept seeds, 300 others run twice each, and the proof
  * that planted bugs are found. A seed that fails is named, and the exit status is 1. */
-#include <sys/wait.h>
 #include "tests/sim/raft_sim.h"
 
-enum { CHECK_SEEDS = 300, BUG_SEEDS = 1000 };
+enum { CHECK_SEEDS = 300 };
 
 static double
 seconds(void)
@@ -57,41 +56,35 @@ twice(uint64_t seed)
 	return a == 0 || a != b;
 }
 
-/* In a process of its own: a bug may also die on an assertion, which is a find too. */
 static int
-found(enum sim_bug bug, const char *name)
+once_found(uint64_t seed, const char *flags)
 {
-	for (uint64_t s = 1; s <= BUG_SEEDS; s++) {
-		fflush(stdout);
-		pid_t pid = fork();
-		if (pid == 0) {
-			uint64_t steps = 0;
-			char why[256];
-			if (freopen("/dev/null", "w", stderr) == NULL)
-				_exit(3);
-			_exit(sim_raft(s, bug, false, &steps, why) == 0);
-		}
-		int status = 0;
-		waitpid(pid, &status, 0);
-		if (status != 0) {
-			printf("planted bug \"%s\" falls to seed %" PRIu64 "\n", name, s);
-			return 0;
-		}
-	}
-	printf("planted bug \"%s\" is not found in %d seeds\n", name, BUG_SEEDS);
-	return 1;
+	rk_assert(flags[0] == '\0');
+	return twice(seed);
+}
+
+/* Any other failure does not count. If a seed's history changes, --bug N --seeds 1-1000 shows a new one. */
+static int
+found(enum sim_bug bug, uint64_t seed, const char *message, const char *name)
+{
+	uint64_t steps = 0;
+	char why[256] = "";
+	bool seen = sim_raft(seed, bug, false, &steps, why) == 0 && strstr(why, message) != NULL;
+
+	printf("planted bug %d (%s) %s seed %" PRIu64 ": %s\n", bug, name, seen ? "falls to" : "is not found at", seed, why);
+	return !seen;
 }
 
 static int
 check(void)
 {
-	int bad = sim_kept("raft", twice);
+	int bad = sim_kept("raft", once_found);
 
 	for (uint64_t s = 1; s <= CHECK_SEEDS; s++)
 		bad += twice(s);
-	bad += found(BUG_VOTE_TOLD_BEFORE_SYNC, "a vote is told before it is on disk");
-	bad += found(BUG_ACK_BEFORE_SYNC, "records are acknowledged before they are on disk");
-	bad += found(BUG_VOTE_FORGOTTEN, "the vote is never saved");
+	bad += found(BUG_VOTE_TOLD_BEFORE_SYNC, 101, "votes for", "a vote is told before it is on disk");
+	bad += found(BUG_ACK_BEFORE_SYNC, 1, "voters have on disk", "records are acknowledged before they are on disk");
+	bad += found(BUG_VOTE_FORGOTTEN, 148, "votes for", "the vote is never saved");
 	return bad > 0;
 }
 

@@ -113,7 +113,7 @@ sim_end(struct sim *s)
 }
 
 int
-sim_kept(const char *of, int (*seed)(uint64_t))
+sim_kept(const char *of, int (*seed)(uint64_t, const char *flags))
 {
 	const char *top = getenv("srcdir");
 	char path[512], line[512];
@@ -125,9 +125,16 @@ sim_kept(const char *of, int (*seed)(uint64_t))
 		printf("cannot read %s\n", path);
 		return 1;
 	}
-	while (fgets(line, sizeof line, f) != NULL)
-		if (line[0] >= '0' && line[0] <= '9')
-			bad |= seed(strtoull(line, NULL, 10));
+	while (fgets(line, sizeof line, f) != NULL) {
+		char *flags, *end;
+		uint64_t number = strtoull(line, &flags, 10);
+		if (flags == line)
+			continue;
+		for (end = flags; strncmp(end, " --", 3) == 0;)
+			end += 1 + strcspn(end + 1, " \n");
+		*end = '\0';
+		bad |= seed(number, flags);
+	}
 	fclose(f);
 	return bad;
 }

@@ -38,8 +38,9 @@ bool sim_chance(struct sim *, uint32_t in_a_million);
 void sim_note(struct sim *, uint64_t a, uint64_t b);
 
 /* --- seeds */
-/* Runs the seeds of tests/sim/seeds/OF: a seed at the start of a line, then what it once found. 0: each gave 0. */
-int sim_kept(const char *of, int (*seed)(uint64_t));
+/* Runs the seeds of tests/sim/seeds/OF: a seed at the start of a line, the flags that it needs ("--share"), then what
+ * it once found. 0: each gave 0. */
+int sim_kept(const char *of, int (*seed)(uint64_t, const char *flags));
 /* "A-B" or "A": the first seed and the last one. From then on a seed that dies of a signal says its number. */
 void sim_seeds(const char *text, uint64_t *from, uint64_t *to);
 #endif
