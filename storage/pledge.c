@@ -216,6 +216,24 @@ st_pledge_give(struct st_dir *d, struct rk_uuid since, struct rk_uuid process, b
 	return err;
 }
 
+/* Removes the file durably. A disk that is too full even for that may still let it be emptied. */
+static enum rk_err
+withdraw(struct st_dir *d, const char *path)
+{
+	struct rk_file *f;
+	enum rk_err err = st_dir_unlink(d, path);
+
+	if (err == RK_OK || err == RK_NOT_FOUND)
+		return err == RK_OK ? rk_dir_sync(d->env, d->path) : err;
+	if (rk_file_open(d->env, path, RK_OPEN_WRITE, &f) != RK_OK)
+		return err;
+	err = rk_file_truncate(f, 0);
+	if (err == RK_OK)
+		err = rk_file_sync_wait(f);
+	rk_file_drop(f);
+	return err;
+}
+
 void
 st_pledge_break(struct st_dir *d, const char *why)
 {
@@ -225,11 +243,9 @@ st_pledge_break(struct st_dir *d, const char *why)
 	if (d->pledge_broken || !path_of(d, path))
 		return;
 	d->pledge_broken = true;
-	enum rk_err err = rk_path_remove(d->env, path);
+	enum rk_err err = withdraw(d, path);
 	if (err == RK_NOT_FOUND)
 		return;
-	if (err == RK_OK)
-		err = rk_dir_sync(d->env, d->path);
 	rk_say(RK_WARN, "%s: %s. This broker does not vouch for what it had there any more%s.", d->path, why,
 	    err == RK_OK ? "" : " (and could not write that down)");
 }
@@ -284,8 +300,8 @@ declare_cached(struct st_dir *d)
 		return false;
 	rk_say(RK_WARN, "%s could not be updated (%s) and is removed: after a crash this broker registers as one that lost "
 	    "records. Check the disk and its free space.", path, rk_err_text(err));
-	err = rk_path_remove(d->env, path);
-	return (err == RK_OK || err == RK_NOT_FOUND) && rk_dir_sync(d->env, d->path) == RK_OK;
+	err = withdraw(d, path);
+	return (err == RK_NOT_FOUND ? rk_dir_sync(d->env, d->path) : err) == RK_OK; /* an earlier try may not have synced */
 }
 
 bool

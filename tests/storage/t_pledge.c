@@ -161,6 +161,24 @@ START_TEST(a_broken_pledge_is_gone_for_the_next_start_too)
 }
 END_TEST
 
+static enum rk_err
+no_space_to_remove(struct rk_env *e, const char *path)
+{
+	(void)e;
+	(void)path;
+	return RK_NO_SPACE;
+}
+
+START_TEST(a_pledge_is_broken_on_a_disk_too_full_to_remove_it)
+{
+	ck_assert_int_eq(st_pledge_give(x.dir, none, one, false), RK_OK);
+	world.path_remove = no_space_to_remove;
+	st_pledge_break(x.dir, "a test");
+	open_it();
+	ck_assert(!holds(one));
+}
+END_TEST
+
 START_TEST(anything_else_in_the_file_is_no_pledge)
 {
 	static const char *const text[] = { "", "1", "1\n", "2\nAQAAAAAAAAAAAAAAAAAAAA first 1\n",
@@ -194,6 +212,7 @@ main(void)
 	tcase_add_test(c, a_pledge_of_an_earlier_release_holds_until_a_reboot);
 	tcase_add_test(c, it_remembers_how_many_directories_the_broker_had);
 	tcase_add_test(c, a_broken_pledge_is_gone_for_the_next_start_too);
+	tcase_add_test(c, a_pledge_is_broken_on_a_disk_too_full_to_remove_it);
 	tcase_add_test(c, anything_else_in_the_file_is_no_pledge);
 	suite_add_tcase(s, c);
 	SRunner *r = srunner_create(s);
