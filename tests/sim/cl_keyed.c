@@ -327,6 +327,8 @@ write_one(struct cl_keyed *k)
 
 	*w = (struct write){ number / WRITES_PER_KEY + (int32_t)sim_below(&cl->sim, 4), sim_chance(&cl->sim, 400000),
 		in_txn ? ABORTED : UNKNOWN, -1 };
+	if (w->tombstone && sim_chance(&cl->sim, 500000)) /* its value lies in a segment that a move may have copied */
+		w->key = (int32_t)sim_below(&cl->sim, w->key + 1);
 	rk_arena_reset(&cl->arena);
 	kp_build_start(&b, &cl->arena, 0, in_txn ? KP_ATTR_TXN : 0, ms);
 	kp_build_add_with(&b, ms, (struct rk_str){ (const char *)&w->key, sizeof w->key },
