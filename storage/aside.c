@@ -131,7 +131,7 @@ st_log_truncate_aside(struct st_log *l, int64_t offset, int64_t *bytes)
 {
 	enum rk_err err = st_log_broken(l) ? RK_KAFKA_STORAGE_ERROR : st_log_warm(l);
 	char copy[PATH_MAX] = "";
-	int64_t end, old_end = l->end;
+	int64_t end;
 	uint32_t pos;
 
 	rk_assert(offset >= 0 && offset < l->end);
@@ -149,7 +149,7 @@ st_log_truncate_aside(struct st_log *l, int64_t offset, int64_t *bytes)
 		return err;
 	*bytes = s->bytes - pos;
 	err = cut_keeping(l, at + 1, st_log_truncate, offset, bytes);
-	if (err != RK_OK && !st_log_broken(l) && l->end == old_end && copy[0] != '\0')
+	if (err != RK_OK && !st_log_broken(l) && copy[0] != '\0' && l->hot->seg[at].bytes > pos)
 		(void)!rk_path_remove(st_log_env(l), copy); /* the log still has the records, and a retry copies them */
 	return err;
 }

@@ -12,7 +12,8 @@
 #include "storage/log.h"
 
 /* As st_log_truncate and st_log_restart, but the records are set aside first, durably. *bytes is their size. If they
- * cannot be copied (RK_NO_SPACE, for example), the log is unchanged. Blocks on I/O: at most one segment is copied. */
+ * cannot all be set aside (RK_NO_SPACE, for example), the rest stays in the log. Blocks on I/O: at most one segment
+ * is copied. */
 rk_must_use enum rk_err st_log_truncate_aside(struct st_log *, int64_t offset, int64_t *bytes);
 rk_must_use enum rk_err st_log_restart_aside(struct st_log *, int64_t offset, int64_t *bytes);
 /* True if the log start lies inside a segment, which only DeleteRecords causes. */

@@ -1,6 +1,5 @@
 /* log.c - a log's life: made, opened, warm, cold, closed, deleted; and its row of segments. */
 #include "storage/log_in.h"
-#include "storage/aside.h"
 #include "storage/pledge.h"
 #include "base/mem.h"
 #include "base/wary.h"
@@ -682,12 +681,8 @@ st_log_drop_segment(struct st_log *l, uint32_t at)
 	char from[PATH_MAX], to[PATH_MAX], gone[32];
 
 	rk_assert(at < l->hot->count);
-	bool aside = l->sets_aside && s->bytes > 0;
-	enum rk_err kept = aside ? st_aside_segment(l, s) : RK_OK;
-	if (kept != RK_OK)
-		return kept;
 	st_damage_forget(l, s->base, s->base);
-	for (uint32_t i = aside ? 1 : 0; i < rk_countof(suffix); i++) {
+	for (uint32_t i = 0; i < rk_countof(suffix); i++) {
 		snprintf(gone, sizeof gone, "%s.deleted", suffix[i]);
 		if (!st_segment_path(l, s->base, suffix[i], from)
 		    || !st_segment_path(l, s->base, gone, to))

@@ -5,6 +5,7 @@
  * go, the newest first, so that the row never has a hole; and nothing is answered before it all is
  * on stable storage. */
 #include "storage/log_in.h"
+#include "storage/aside.h"
 
 /* Snapshots past the end tell of batches that are no more. */
 static enum rk_err
@@ -128,6 +129,54 @@ finish(struct st_log *l, enum rk_err err)
 	return RK_OK;
 }
 
+/* Ends the log at offset, which is at pos in that segment. After an earlier error the log is broken instead. */
+static enum rk_err
+cut_at(struct st_log *l, uint32_t at, uint32_t pos, int64_t offset, enum rk_err err)
+{
+	enum rk_err lowered = lower(l, offset);
+	if (err == RK_OK)
+		err = lowered;
+	if (err == RK_OK)
+		err = cut_row(l, at, pos, offset);
+	st_epochs_cut_end(&l->hot->epochs, offset);
+	l->last_epoch = st_epochs_last(&l->hot->epochs);
+	rk_assert(l->end == offset);
+	return finish(l, err);
+}
+
+/* Renames the segments from first on to .cut files, newest first; the cut then finds them gone. If a rename fails, on
+ * a full disk for example, the log stays usable and ends before the segments that were renamed. */
+static enum rk_err
+rename_aside(struct st_log *l, uint32_t first)
+{
+	uint32_t kept = l->hot->count, pos = 0;
+	char path[PATH_MAX];
+	enum rk_err err = st_compact_cut(l), synced = RK_OK;
+
+	if (err == RK_OK)
+		err = st_verify_now(l);
+	if (err != RK_OK)
+		return finish(l, err);
+	st_log_unfill(l);
+	for (; kept > first && synced == RK_OK; kept--) {
+		struct st_segment *s = &l->hot->seg[kept - 1];
+		if (s->bytes == 0)
+			continue;
+		if ((err = st_aside_segment(l, s)) != RK_OK)
+			break;
+		st_segment_close(s);
+		synced = rk_dir_sync(st_log_env(l), st_log_path(l, path));
+	}
+	if (synced != RK_OK)
+		return finish(l, synced);
+	if (err == RK_OK || kept == l->hot->count)
+		return err;
+	int64_t end = rk_min(l->hot->seg[kept].base, l->end);
+	enum rk_err found = st_segment_below(l, &l->hot->seg[kept - 1], end, &pos, &end);
+	enum rk_err cut = cut_at(l, kept - 1, pos, end, found);
+	return cut == RK_OK ? err : cut;
+}
+
 enum rk_err
 st_log_truncate(struct st_log *l, int64_t offset)
 {
@@ -150,15 +199,9 @@ st_log_truncate(struct st_log *l, int64_t offset)
 		err = prepare(l, offset);
 	if (err == RK_NO_DESCRIPTOR || err == RK_NO_SPACE)
 		return err; /* nothing has changed yet */
-	enum rk_err lowered = lower(l, offset);
-	if (err == RK_OK)
-		err = lowered;
-	if (err == RK_OK)
-		err = cut_row(l, at, pos, offset);
-	st_epochs_cut_end(&l->hot->epochs, offset);
-	l->last_epoch = st_epochs_last(&l->hot->epochs);
-	rk_assert(l->end == offset);
-	return finish(l, err);
+	if (err == RK_OK && l->sets_aside && (err = rename_aside(l, at + 1)) != RK_OK)
+		return err;
+	return cut_at(l, at, pos, offset, err);
 }
 
 enum rk_err
@@ -170,6 +213,8 @@ st_log_restart(struct st_log *l, int64_t offset)
 	enum rk_err err = st_log_warm(l);
 	if (err == RK_OK)
 		err = prepare(l, rk_min(offset, l->hot->seg[0].base));
+	if (err == RK_OK && l->sets_aside)
+		err = rename_aside(l, 0);
 	if (err != RK_OK)
 		return err;
 	err = lower(l, rk_min(offset, l->hot->seg[0].base));

@@ -87,8 +87,10 @@ core_truncate_all(struct core_partition *p, int64_t start)
 	if (deleted_on_purpose(p))
 		return st_log_restart(p->log, start);
 	enum rk_err err = st_log_restart_aside(p->log, start, &bytes);
-	if (err != RK_OK)
+	if (err != RK_OK) {
+		p->high = rk_min(p->high, st_log_end(p->log)); /* some segments may have been set aside */
 		return postponed(p, first, err);
+	}
 	core_of(p)->set_aside_bytes += (uint64_t)bytes;
 	rk_say(RK_WARN,
 	    "%s-%d: broker %d no longer has offsets %" PRId64 " to %" PRId64 ", although retention has not expired them. "

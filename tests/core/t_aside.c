@@ -159,10 +159,24 @@ START_TEST(a_full_disk_postpones_the_truncation)
 }
 END_TEST
 
+START_TEST(a_failed_rename_leaves_the_log_usable)
+{
+	leader_loses(15);
+	o.w.fail_rename_after = 0;
+	flow();
+	ck_assert(!other("t", 0)->broken);
+	ck_assert_int_eq(core_end(other("t", 0)), ALL);
+	o.w.fail_rename_after = -1;
+	both_pass(600);
+	ck_assert_int_eq(core_end(other("t", 0)), 15);
+	ck_assert_int_eq(records_set_aside(), ALL - 15);
+}
+END_TEST
+
 START_TEST(a_crash_between_two_renames_loses_nothing)
 {
 	leader_loses(15);
-	o.w.fail_rename_after = 5;
+	o.w.fail_rename_after = 2;
 	flow();
 	o.w.fail_rename_after = -1;
 	other_crash();
@@ -260,7 +274,8 @@ main(void)
 		records_are_set_aside_when_the_checkpoint_lags, uncommitted_records_are_not_set_aside,
 		a_full_disk_postpones_the_truncation, a_crash_between_two_renames_loses_nothing,
 		a_restart_at_the_leaders_start_sets_records_aside, records_that_retention_deletes_are_not_set_aside,
-		the_files_outlive_the_replica, a_follower_copies_no_damaged_offset_or_epoch };
+		the_files_outlive_the_replica, a_follower_copies_no_damaged_offset_or_epoch,
+		a_failed_rename_leaves_the_log_usable };
 
 	return broker_claims("core_aside", all, rk_countof(all), begin, pair_end);
 }
