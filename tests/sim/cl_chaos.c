@@ -23,6 +23,7 @@ static const struct {
 	[CL_WRITE_EIO] = { "write", 10, true },
 	[CL_FULL] = { "full", 10, true },
 	[CL_LOSE] = { "lose", 10, true },
+	[CL_DAMAGE] = { "damage", 0, true },
 };
 
 int64_t
@@ -113,8 +114,13 @@ storage(struct cl *cl)
 	for (enum cl_fault k = 0; k < CL_FAULTS; k++)
 		if (p->switches && kinds[k].forgets)
 			p->fault[k] = k == CL_LOSE ? 5 : 0;
+	/* The checkers of transactions and share groups read whole logs, and would stop at a damaged batch. */
+	if (!p->caching && !cl_lose && !cl_shares && p->tids == 0 && sim_chance(&own, cl_storage ? 400000 : 100000)) {
+		p->fault[CL_DAMAGE] = 10;
+		p->segment_bytes = 4096;
+	}
 	if (p->min_isr == 1)
-		p->fault[CL_LOSE] = 0;
+		p->fault[CL_LOSE] = p->fault[CL_DAMAGE] = 0;
 }
 
 static void
@@ -124,6 +130,7 @@ only_babble(struct cl_plan *p)
 	p->share.workers = 0;
 	p->both = p->twins = p->again = p->deletes = p->rights = p->keyed = false;
 	p->config_gap_us = 0;
+	p->fault[CL_DAMAGE] = 0;
 	p->babbles = true;
 }
 
@@ -144,7 +151,7 @@ cl_plan(struct cl *cl)
 	p->chaos_us = (5 + sim_below(&cl->sim, 35)) * SECOND;
 	p->gap_us = cl_one_of(cl, SECOND, 3 * SECOND, 8 * SECOND);
 	p->ops = 100 + (uint32_t)sim_below(&cl->sim, 900);
-	for (enum cl_fault k = 0; k < CL_FAULTS; k++)
+	for (enum cl_fault k = 0; k <= CL_LOSE; k++)
 		p->fault[k] = k != CL_LOSE || p->min_isr > 1 ? weight(cl, kinds[k].in_a_hundred) : 0;
 	p->jbod = cl->seed % 4 == 3 && !cl_quorum;
 	p->deletes = cl->seed % 5 == 2 && !cl_quorum;
@@ -420,7 +427,9 @@ spoil(struct cl *cl, enum cl_fault kind)
 {
 	struct cl_node *n = some_node(cl);
 
-	if (n != NULL)
+	if (n != NULL && kind == CL_DAMAGE)
+		cl_damage(n);
+	else if (n != NULL)
 		cl_disk_fail(n, kind);
 }
 

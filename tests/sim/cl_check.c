@@ -167,12 +167,18 @@ record_of(struct cl *cl, struct cl_node *n, const struct cl_part *p, struct kp_p
 
 /* --- an acknowledgement by all */
 
+static bool
+has_stored(struct cl_node *n, const struct cl_part *p, int64_t base, uint64_t hash)
+{
+	return cl_is_damaged(n, p, base) || cl_look_has(n, p, base, hash, !n->cl->plan.caching);
+}
+
 static void
 must_hold(struct cl *cl, struct cl_part *p, int64_t base, uint64_t hash, int32_t id, const char *whose)
 {
 	if (id < 1 || id > (int32_t)cl->nodes || cl_disk_excused(&cl->node[id - 1]))
 		return;
-	if (!cl_look_has(&cl->node[id - 1], p, base, hash, !cl->plan.caching))
+	if (!has_stored(&cl->node[id - 1], p, base, hash))
 		cl_fail(cl, "%s-%d: what was acknowledged at %" PRId64 " is not on the disk of node %d, which is in the %s",
 		    p->topic->name,
 		    p->index, base, id, whose);
@@ -190,7 +196,7 @@ durable(struct cl *cl, struct cl_op *op, int64_t base)
 
 	for (uint32_t i = 0; i < cl->nodes; i++)
 		safe += cl->node[i].broker
-		    && (cl->node[i].empty_handed || cl_look_has(&cl->node[i], p, base, op->hash, !cl->plan.caching));
+		    && (cl->node[i].empty_handed || has_stored(&cl->node[i], p, base, op->hash));
 	if (safe < cl->plan.min_isr)
 		cl_fail(cl, "batch %u of %s-%d is acknowledged at %" PRId64 " and is on the stable storage of %d nodes",
 		    (uint32_t)(op - cl->op), p->topic->name, p->index, base, safe);

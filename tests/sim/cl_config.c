@@ -145,6 +145,8 @@ is_allowed(const struct cl *cl, const struct key *k)
 		return cl->plan.switches;
 	if (k == &keys[MIN_ISR])
 		return cl->plan.fault[CL_LOSE] == 0;
+	if (strstr(k->name, ".scrub.") != NULL) /* damage must be found before the end */
+		return cl->plan.fault[CL_DAMAGE] == 0;
 	return k->scope != KEYED || cl->plan.keyed;
 }
 

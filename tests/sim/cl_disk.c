@@ -104,16 +104,22 @@ cl_disk_fail(struct cl_node *n, enum cl_fault kind)
 
 /* --- losses */
 
-/* The others may crash, before and after a loss: they keep their copies. */
 bool
-cl_may_lose(const struct cl *cl)
+cl_all_copies_sound(const struct cl *cl)
 {
 	for (uint32_t i = 0; i < cl->nodes; i++) {
 		const struct cl_node *n = &cl->node[i];
 		if (n->empty_handed || n->spoilt || n->doubted || n->failing || n->full)
 			return false;
 	}
-	return cl->plan.fault[CL_LOSE] > 0;
+	return cl->damage.node == NULL;
+}
+
+/* The others may crash, before and after a loss: they keep their copies. */
+bool
+cl_may_lose(const struct cl *cl)
+{
+	return cl->plan.fault[CL_LOSE] > 0 && cl_all_copies_sound(cl);
 }
 
 void

@@ -210,11 +210,13 @@ static void
 watch(void *arg, bool lost)
 {
 	struct cl *cl = arg;
+	char why[256];
 
 	if (lost || cl->ending || cl->failure[0] != 0)
 		return;
 	cl_watch(cl);
 	cl_share_watch(cl);
+	(void)cl_damage_repaired(cl, why);
 	cl_after(cl, 50 * MS + sim_below(&cl->sim, 50 * MS), watch, cl);
 }
 
@@ -274,7 +276,8 @@ print_asked(struct cl *cl)
 static bool
 all_done(struct cl *cl, int64_t peace_us, char why[256])
 {
-	return cl_settled(cl, why) && cl_groups_told(cl, peace_us, why) && cl_again_told(cl, peace_us, why)
+	return cl_damage_repaired(cl, why) && cl_settled(cl, why)
+	    && cl_groups_told(cl, peace_us, why) && cl_again_told(cl, peace_us, why)
 	    && cl_delete_told(cl, peace_us, why) && cl_rights_done(cl, why) && cl_keyed_done(cl, why)
 	    && cl_tills_told(cl, peace_us, why) && cl_members_done(cl, peace_us, why) && cl_readers_done(cl, peace_us, why)
 	    && cl_threads_done(cl, peace_us, why) && cl_txns_done(cl, peace_us, why) && cl_share_done(cl, peace_us, why);

@@ -26,6 +26,7 @@
  * cl_keyed.c   a compacted topic with tombstones, transactions, moves, deletion and re-creation
  * cl_babble.c  request fuzzers
  * cl_disk.c    disks fail or fill up; directories vanish and return
+ * cl_damage.c  bits flip in closed segments
  * cl_look.c    what lies on the simulated disks
  * cl_check.c   what must hold: asked at every acknowledgement, every so often, and at the end
  * cl_chaos.c   each seed's own shape and mix of faults
@@ -50,7 +51,7 @@ enum { CL_CLIENT_PLACE = 10, CL_SHARE_STATE_PARTS = 3 };
 
 enum cl_fault { /* cl_chaos.c says what each is */
 	CL_KILL, CL_POWER, CL_ALL_POWER, CL_STOP, CL_SLEEP, CL_CUT, CL_ONE_WAY, CL_ISOLATE, CL_RESET, CL_SLOW, CL_SYNC_EIO,
-	CL_WRITE_EIO, CL_FULL, CL_LOSE, CL_FAULTS
+	CL_WRITE_EIO, CL_FULL, CL_LOSE, CL_DAMAGE, CL_FAULTS
 };
 
 enum cl_loss { /* cl_disk.c */
@@ -410,6 +411,14 @@ struct cl_crowd { /* a group, as its members know it */
 	struct { int64_t sure_us; int32_t epoch; uint32_t era; } app[CL_MEMBERS];
 };
 
+struct cl_damage { /* the first batch of a segment */
+	struct cl_node *node; /* NULL: nothing is damaged */
+	const struct cl_part *part;
+	int64_t base;
+	uint64_t hash;
+	uint32_t bytes;
+};
+
 struct cl_heard { /* a request between nodes, until its answer comes */
 	uint64_t pair;
 	int32_t correlation, candidate, epoch;
@@ -457,6 +466,7 @@ struct cl {
 	struct cl_reader reader[CL_READERS];
 	struct cl_thread thread[CL_READERS];
 	struct cl_crowd crowd, readers, app;
+	struct cl_damage damage;
 	struct cl_client admin, configurer;
 	struct cl_keyed *keyed;   /* NULL: the plan has none */
 	struct cl_babble *babble; /* the same */
@@ -509,12 +519,18 @@ void cl_restart_within(struct cl_node *, int64_t us);
 /* cl_disk.c */
 void cl_disk_fail(struct cl_node *, enum cl_fault); /* for a while, across restarts */
 void cl_disk_repair(struct cl_node *);
+bool cl_all_copies_sound(const struct cl *); /* no node has lost, may have lost, or may soon lose anything */
 bool cl_may_lose(const struct cl *);
 enum cl_loss cl_some_loss(struct cl_node *);
 void cl_disk_lose(struct cl_node *, enum cl_loss); /* the node is down or stopping */
 void cl_disk_before_start(struct cl_node *);
 /* The node may lack records while the metadata still lists it in an ISR or ELR. */
 bool cl_disk_excused(const struct cl_node *);
+
+/* cl_damage.c */
+void cl_damage(struct cl_node *);
+bool cl_is_damaged(const struct cl_node *, const struct cl_part *, int64_t base);
+bool cl_damage_repaired(struct cl *, char why[256]);
 
 /* cl_config.c, cl_keyed.c, cl_babble.c: all harmless when the plan has no such client */
 void cl_config_start(struct cl *);
