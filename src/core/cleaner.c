@@ -110,6 +110,12 @@ sweep(struct core *c)
 }
 
 /* --- one round */
+static bool
+is_temporary(enum rk_err err)
+{
+	return err == RK_NO_SPACE || err == RK_NO_DESCRIPTOR;
+}
+
 static void
 tell(struct core_partition *p, const struct st_compacted *t)
 {
@@ -117,6 +123,11 @@ tell(struct core_partition *p, const struct st_compacted *t)
 		rk_say(RK_DEBUG,
 		    "%s-%d is compacted up to offset %" PRId64 ": %" PRIu64 " of %" PRIu64 " records stay.",
 		    p->topic->name.at, p->index, t->end, t->records_kept, t->records_read);
+		return;
+	}
+	if (is_temporary(t->err)) {
+		rk_say(RK_WARN, "Compaction of %s-%d in %s failed: %s. Retrying after log.cleaner.backoff.ms.", p->topic->name.at,
+		    p->index, st_dir_path(core_of(p)->dir[p->dir]), rk_err_text(t->err));
 		return;
 	}
 	p->uncleanable = true;
@@ -149,8 +160,9 @@ end_round(struct core *c)
 	}
 	if (told.err == RK_OK && p != NULL)
 		core_dirs_tick(c); /* replaced segments wait to be deleted */
+	int64_t pause_ms = is_temporary(told.err) ? rk_max(c->conf->log_cleaner_backoff_ms, 1) : 0;
 	if (!c->stopping)
-		rk_timer_set(c->timers, &k->timer, rk_now(c->env)); /* is there another? */
+		rk_timer_set(c->timers, &k->timer, rk_after(rk_now(c->env), pause_ms)); /* is there another? */
 }
 
 /* The partition's log is gone, or was cut, under the round. */

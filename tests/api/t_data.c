@@ -465,6 +465,20 @@ START_TEST(a_batch_does_not_take_the_place_of_a_refused_one_before_it)
 }
 END_TEST
 
+START_TEST(a_batch_does_not_take_the_place_of_one_that_found_the_disk_full)
+{
+	int32_t each = kp_batch_count(batch_from(7, 0, 0).at);
+
+	topic_is("new", 2, 1);
+	b.w.fail_write_after = 0;
+	b.w.fail_with = RK_NO_SPACE;
+	b.w.fail_on = "new-0/partition.metadata";
+	ck_assert_int_eq(numbered("new", 0), RK_KAFKA_STORAGE_ERROR);
+	ck_assert_int_eq(numbered("new", each), RK_NOT_LEADER_OR_FOLLOWER);
+	ck_assert_int_eq(numbered("new", 0), RK_OK);
+}
+END_TEST
+
 START_TEST(a_refused_batch_is_not_waited_for_for_ever)
 {
 	core_cut_off(b.core, true);
@@ -642,7 +656,8 @@ main(void)
 	    the_cache_of_sessions_has_its_size,
 	    acks_all_is_answered_once_when_every_partition_is_stable, acks_1_and_0_do_not_wait,
 	    a_worker_opens_what_is_large_inside, who_leaves_while_a_worker_checks_has_produced,
-	    odd_acks_are_refused_whatever_comes_with_them, a_refused_batch_is_not_waited_for_for_ever,
+	    odd_acks_are_refused_whatever_comes_with_them, a_batch_does_not_take_the_place_of_one_that_found_the_disk_full,
+	    a_refused_batch_is_not_waited_for_for_ever,
 	    a_batch_does_not_take_the_place_of_a_refused_one_before_it,
 	    a_long_batch_that_comes_again_leaves_nobody_waiting, a_node_that_ends_waits_for_no_check,
 	    a_sync_that_never_comes_back_times_out,

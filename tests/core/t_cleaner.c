@@ -52,6 +52,21 @@ START_TEST(a_dirty_log_is_compacted_after_the_backoff)
 }
 END_TEST
 
+START_TEST(a_round_that_found_the_disk_full_is_repeated)
+{
+	put_keys(30);
+	b.w.fail_write_after = 0;
+	b.w.fail_with = RK_NO_SPACE;
+	b.w.fail_on = ".cleaned";
+	pass(16000);
+	ck_assert_uint_eq(rounds(), 1);
+	ck_assert_int_eq(b.w.fail_write_after, -1); /* a write has failed */
+	int64_t before = st_log_bytes(p->log);
+	pass(16000);
+	ck_assert_int_lt(st_log_bytes(p->log), before);
+}
+END_TEST
+
 START_TEST(an_unchanged_log_is_not_looked_at_again)
 {
 	put_keys(30);
@@ -197,6 +212,7 @@ main(void)
 	tcase_add_test(c, a_log_that_was_dirty_at_the_stop_is_compacted_after_the_start);
 	tcase_add_test(c, a_segment_is_closed_in_time_for_the_compaction_lag);
 	tcase_add_test(c, a_stop_in_the_middle_of_a_round_is_clean);
+	tcase_add_test(c, a_round_that_found_the_disk_full_is_repeated);
 	tcase_add_test(c, a_topic_may_go_while_it_is_compacted);
 	suite_add_tcase(s, c);
 	SRunner *r = srunner_create(s);

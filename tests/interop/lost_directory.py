@@ -2,6 +2,7 @@
 import glob
 import os
 import shutil
+import subprocess
 import sys
 import time
 import uuid
@@ -136,8 +137,10 @@ class Pair:
 
     @staticmethod
     def listed(member):
-        with member.conn() as c:
-            return member.id in c.metadata()[0]
+        """Its own metadata has it as unfenced. A Metadata response also lists a broker that was fenced a moment ago."""
+        endpoints = subprocess.run([ROOKERY, "cluster", "list-endpoints", "--bootstrap-server", f"{member.addr}:9092"],
+                                   capture_output=True, text=True).stdout
+        return any(line.split()[:1] == [str(member.id)] for line in endpoints.splitlines())
 
     def folders(self, directory, pattern=""):
         return glob.glob(os.path.join(directory, f"{self.topic}-[0-9]{pattern}"))
