@@ -2,7 +2,8 @@
  *
  * Beside the checked clients, the fuzzers work on their own topics, groups and transactional IDs and leave out the
  * requests that rightly affect everybody. With --babble they are the only clients, send every request, and know the
- * brokers' epochs. What must hold: no assertion fails, every response can be read, no node stops, and all start again. */
+ * brokers' epochs. What must hold: no assertion fails, every response can be read, no node stops, and all start
+ * again. */
 #include "protocol/gen/alter_configs.h"
 #include "protocol/gen/create_topics.h"
 #include "protocol/gen/elect_leaders.h"

@@ -2,7 +2,8 @@
  *
  * It sends one request at a time. It writes values and tombstones, alone or in transactions, moves the partition
  * between directories, deletes the topic and creates it again, and reads it from any replica with read_committed. Every
- * record has its number in a header. Keys fall out of use, so that a value that comes back stays visible. What must hold:
+ * record has its number in a header. Keys fall out of use, so that a value that comes back stays visible.
+ * What must hold:
  *
  *	no record of an aborted transaction or of a deleted topic is read
  *	a record has one offset, and an offset has one record
@@ -143,6 +144,8 @@ located(struct cl_ask *a, const void *res)
 	}
 	if (!rk_uuid_eq(k->id, none) && !rk_uuid_eq(k->id, t->topic_id))
 		cl_fail(k->client.cl, "keyed: the topic has a new ID, although nobody deleted it");
+	if (k->leader != t->partitions.at[0].leader_id - 1)
+		cl_tell(k->client.cl, "keyed: the leader is %d", t->partitions.at[0].leader_id);
 	k->id = t->topic_id;
 	k->leader = t->partitions.at[0].leader_id - 1;
 	k->replicas = t->partitions.at[0].replica_nodes.len;
@@ -253,8 +256,11 @@ initialized(struct cl_ask *a, const void *res)
 		k->producer = r->producer_id;
 		k->epoch = r->producer_epoch;
 		k->sequence = 0;
+	} else {
+		cl_tell(k->client.cl, "keyed: InitProducerId at node %d: %s", a->node + 1,
+		    r == NULL ? "no response" : rk_err_name(rk_err_of_wire(r->error_code)));
 	}
-	next(k, CHOOSE, k->producer < 0 ? 200 * MS : MS);
+	next(k, k->producer < 0 ? LOCATE : CHOOSE, k->producer < 0 ? 200 * MS : MS);
 }
 
 static void

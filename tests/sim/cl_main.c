@@ -504,7 +504,8 @@ pin(void)
 			seed = tried += cl_bug_row(bug)->step;
 		}
 		bad |= tried >= PIN_SEEDS;
-		printf("bug %d (%s): seed %" PRIu64 "%s\n", bug, cl_bug_row(bug)->name, seed, tried >= PIN_SEEDS ? ", not found" : "");
+		printf("bug %d (%s): seed %" PRIu64 "%s\n", bug, cl_bug_row(bug)->name, seed,
+		    tried >= PIN_SEEDS ? ", not found" : "");
 		fflush(stdout);
 	}
 	return bad;

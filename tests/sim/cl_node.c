@@ -421,11 +421,22 @@ cl_node_stop(struct cl_node *n)
 	sim_world_round(&n->w);
 }
 
+/* If calls still fail after the reserve is released, some steps take a directory offline (doc/next.md). */
+static bool
+failed_beyond_reserve(const struct cl_node *n)
+{
+	for (uint32_t i = 0; n->full && n->state != CL_DOWN && i < n->node->dirs; i++)
+		if (sim_disk_faults(n->disk)->enospc > 0 && st_dir_failed(n->node->dir[i]))
+			return true;
+	return false;
+}
+
 void
 cl_nodes_look(struct cl *cl)
 {
 	for (uint32_t i = 0; i < cl->nodes; i++) {
 		struct cl_node *n = &cl->node[i];
+		n->spoilt |= failed_beyond_reserve(n);
 		if (n->state == CL_STOPPING && n->stopped) {
 			cl->speaks = n->id;
 			sim_world_crash(&n->w, false); /* the process exits: nobody is told any more */
