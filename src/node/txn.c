@@ -478,6 +478,17 @@ turn(struct rk_timer *t, int64_t now_ms)
 		soon(x, next);
 }
 
+/* The markers that were queued behind an abandoned request look for their leader again. */
+static void
+reroute(struct node_txn *x, struct lane *l)
+{
+	while (!rk_list_empty(&l->queue)) {
+		struct item *i = rk_of(l->queue.next, struct item, link);
+		rk_list_del(&i->link);
+		later(x, i);
+	}
+}
+
 /* Is anybody waited for who is not there any more? */
 static void
 look(struct rk_timer *t, int64_t now_ms)
@@ -496,6 +507,7 @@ look(struct rk_timer *t, int64_t now_ms)
 				node_ask_forget(&c->ask);
 				take_answer(c, RK_NETWORK_EXCEPTION, NULL);
 				unload(c);
+				reroute(x, &d->lane[k]);
 			}
 			any |= d->lane[k].busy != NULL;
 		}

@@ -530,6 +530,27 @@ START_TEST(nobody_waits_for_a_broker_that_is_fenced)
 }
 END_TEST
 
+START_TEST(markers_behind_an_abandoned_request_are_sent)
+{
+	owe(0, 10, "there", 0);
+	mark(0);
+	turn(0);
+	hello(last());
+	core_txn_world_of(b.core)->unmark(node, &txn[0].m); /* the coordinator is unloaded, and loaded again */
+	owe(1, 10, "there", 0);
+	mark(1);
+	turn(0);
+	broker_is(2, true);
+	partition_is(2, 0, 3, (const int32_t[]){ 3 }, 1, true);
+	for (int i = 0; i < 5; i++)
+		turn(500);
+	ck_assert_uint_eq(conns, 2);
+	hello(last());
+	ck_assert_int_eq(confirm(last(), RK_OK), 1);
+	ck_assert_int_eq(txn[1].said[0], RK_OK);
+}
+END_TEST
+
 START_TEST(what_is_taken_back_is_not_told)
 {
 	const struct core_txn_world *w = core_txn_world_of(b.core);
@@ -726,7 +747,7 @@ main(void)
 		a_coordinator_that_is_fenced_hears_of_it_and_sends_no_more,
 		a_topic_that_was_deleted_is_owed_nothing, without_a_leader_it_waits_for_one, a_connection_that_breaks_is_made_again,
 		nobody_waits_for_a_broker_that_is_fenced, what_is_taken_back_is_not_told, the_end_may_come_at_any_time,
-		questions_to_one_coordinator_go_together_each_id_once,
+		markers_behind_an_abandoned_request_are_sent, questions_to_one_coordinator_go_together_each_id_once,
 		who_cannot_be_asked_is_told_as_such, what_is_between_brokers_is_not_for_clients,
 		a_question_taken_back_is_not_answered, a_coordinator_that_is_fenced_meanwhile_is_not_waited_for,
 		this_nodes_own_coordinator_is_asked_without_a_socket };
