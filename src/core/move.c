@@ -463,6 +463,7 @@ inherit(struct core_move *m)
 	core_lies_in(p, m->dir);
 	p->log = m->log;
 	p->high = st_log_start(p->log);
+	p->opened_end = st_log_end(p->log);
 	m->log = NULL;
 	free_move(m);
 	core_watch(p);

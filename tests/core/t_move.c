@@ -5,6 +5,7 @@
 #include <dirent.h>
 #include <sys/stat.h>
 #include "base/mem.h"
+#include "src/core/truncate.h"
 #include "storage/pledge.h"
 #include "tests/core/core_help.h"
 
@@ -694,6 +695,21 @@ START_TEST(a_complete_log_that_returns_replaces_its_half_copy)
 }
 END_TEST
 
+START_TEST(an_inherited_future_log_is_set_aside_when_an_empty_leader_truncates_it)
+{
+	half_copied(true);
+	replicas_are(1, 0, (const int32_t[]){1, 2}, 2);
+	partition_is(1, 0, 2, (const int32_t[]){2}, 1, true);
+	unlisted = true;
+	crash();
+	struct core_partition *p = part("t", 0);
+	ck_assert_int_eq(core_end(p), 50);
+	ck_assert_int_eq(p->high, 0);
+	ck_assert_int_eq(core_truncate(p, 0), RK_OK);
+	ck_assert_uint_gt(b.core->set_aside_bytes, 0);
+}
+END_TEST
+
 START_TEST(a_directory_that_leaves_log_dirs_with_a_replica_is_a_loss)
 {
 	lies_in_the_second(5);
@@ -770,6 +786,7 @@ main(void)
 	    a_future_log_does_not_replace_a_source_that_is_unreadable, a_future_log_is_kept_while_its_source_is_unreadable,
 	    a_complete_log_that_returns_replaces_its_half_copy, a_directory_that_leaves_log_dirs_with_a_replica_is_a_loss,
 	    a_stale_log_that_returns_is_set_aside_and_not_deleted, the_folder_of_a_partition_that_has_just_moved_is_missed,
+	    an_inherited_future_log_is_set_aside_when_an_empty_leader_truncates_it,
 	    the_future_log_of_a_deleted_topic_is_not_inherited};
 
 	return broker_claims("core_move", all, rk_countof(all), setup, teardown);

@@ -186,7 +186,12 @@ p_rename(struct rk_env *e, const char *from, const char *to)
 static enum rk_err
 f_rename(struct rk_file *f, const char *to)
 {
-	enum rk_err err = p_rename(f->env, file(f)->path, to);
+	char link[32], from[PATH_MAX] = "";
+
+	snprintf(link, sizeof link, "/proc/self/fd/%d", file(f)->fd); /* its folder may have been renamed */
+	if (readlink(link, from, sizeof from - 1) < 0)
+		return why();
+	enum rk_err err = p_rename(f->env, from, to);
 	if (err == RK_OK) {
 		rk_mem_put(file(f)->path);
 		file(f)->path = rk_mem_str(to, strlen(to));
