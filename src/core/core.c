@@ -375,24 +375,31 @@ heard_partition(struct core *c, const struct meta_view *view, struct rk_uuid top
 	rk_arena_free(&arena);
 }
 
+static void
+take_newer_partitions(struct core_topic *t, const struct meta_view *view)
+{
+	struct kp_partition_record r;
+	struct rk_arena arena;
+
+	rk_arena_init(&arena, ARENA_MAX);
+	for (uint32_t i = 0; t != NULL && i < t->partitions; i++, rk_arena_reset(&arena))
+		if (t->partition[i] != NULL && meta_partition(view, t->id, (int32_t)i, &arena, &r)
+		    && r.partition_epoch > t->partition[i]->partition_epoch)
+			take_partition(t, &r);
+	rk_arena_free(&arena);
+}
+
 /* Every partition that had an ELR has a new partition epoch now, which its leader needs for AlterPartition. An empty
  * name means all topics. */
 static void
 heard_elr_cleared(struct core *c, const struct meta_view *view, struct rk_str name)
 {
-	for (struct core_topic *t = core_topics_walk(c, NULL); t != NULL; t = core_topics_walk(c, t)) {
-		if (name.len > 0 && !rk_str_eq(name, t->name))
-			continue;
-		for (uint32_t i = 0; i < t->partitions; i++) {
-			struct kp_partition_record r;
-			struct rk_arena arena;
-			rk_arena_init(&arena, ARENA_MAX);
-			if (t->partition[i] != NULL && meta_partition(view, t->id, (int32_t)i, &arena, &r)
-			    && r.partition_epoch > t->partition[i]->partition_epoch)
-				take_partition(t, &r);
-			rk_arena_free(&arena);
-		}
+	if (name.len > 0) {
+		take_newer_partitions(core_topic_named(c, name), view);
+		return;
 	}
+	for (struct core_topic *t = core_topics_walk(c, NULL); t != NULL; t = core_topics_walk(c, t))
+		take_newer_partitions(t, view);
 }
 
 static void
