@@ -9,7 +9,7 @@
 #include "src/core/inside.h"
 #include "src/core/mark.h"
 #include "src/core/replica.h"
-#include "storage/pledge.h"
+#include "src/node/inside.h"
 #include "tests/sim/cluster.h"
 
 static enum cl_bug planted;
@@ -115,13 +115,23 @@ __wrap_meta_alter_partition(struct meta_plan *p, int16_t version, const struct k
 }
 
 /* Whoever crashed has lost nothing, it says, whatever became of its disk. */
-bool __real_st_pledge_holds(struct st_dir *, struct rk_uuid process, bool *rebooted);
-bool __wrap_st_pledge_holds(struct st_dir *, struct rk_uuid process, bool *rebooted);
+int64_t __real_node_pledge_renew(struct node *, int64_t clean, bool asks);
+int64_t __wrap_node_pledge_renew(struct node *, int64_t clean, bool asks);
+bool __real_node_pledge_broken(const struct node *);
+bool __wrap_node_pledge_broken(const struct node *);
+
+int64_t
+__wrap_node_pledge_renew(struct node *n, int64_t clean, bool asks)
+{
+	int64_t previous = __real_node_pledge_renew(n, clean, asks);
+
+	return planted == CL_BUG_PLEDGE ? node_broker_seen(n, n->conf->node_id).epoch : previous;
+}
 
 bool
-__wrap_st_pledge_holds(struct st_dir *d, struct rk_uuid process, bool *rebooted)
+__wrap_node_pledge_broken(const struct node *n)
 {
-	return __real_st_pledge_holds(d, process, rebooted) || planted == CL_BUG_PLEDGE;
+	return planted != CL_BUG_PLEDGE && __real_node_pledge_broken(n);
 }
 
 /* --- transactions */
