@@ -3,6 +3,7 @@
  * crash.
  *
  * An input is a byte of switches and then files as folder.h packs them. */
+#include "storage/damage.h"
 #include "storage/log_in.h"
 #include "protocol/batch.h"
 #include "tests/fuzz/folder.h"
@@ -128,8 +129,12 @@ LLVMFuzzerTestOneInput(const uint8_t *p, size_t n)
 	bool sound = !how.clean
 		     && (!st_dir_lookup(dir, rk_lit("t"), 0, &found) || found.recovery_point <= 0);
 	if (err == RK_OK) {
+		/* Recovery keeps a batch whose leader epoch is damaged and reports it; reads then refuse it. */
+		struct st_suspicion suspicion;
+		bool reported = st_dir_take_suspicion(dir, &suspicion);
 		err = read_all(l, sound);
-		rk_assert(!sound || err == RK_OK);
+		bool refused = err == RK_CORRUPT_MESSAGE || err == RK_KAFKA_STORAGE_ERROR;
+		rk_assert(!sound || err == RK_OK || (reported && refused));
 		use(l);
 	}
 	crash(l);
