@@ -25,10 +25,10 @@ some_directory(struct cl_node *n)
 }
 
 static bool
-any_empty_handed(const struct cl *cl)
+any_empty_handed(const struct cl *cl, const struct cl_node *except)
 {
 	for (uint32_t i = 0; i < cl->nodes; i++)
-		if (cl->node[i].empty_handed)
+		if (cl->node[i].empty_handed && &cl->node[i] != except)
 			return true;
 	return false;
 }
@@ -87,7 +87,7 @@ cl_disk_fail(struct cl_node *n, enum cl_fault kind)
 	struct sim_faults *f = sim_disk_faults(n->disk);
 	const char *what = kind == CL_SYNC_EIO ? "syncs" : "writes";
 
-	if (any_empty_handed(cl) || n->failing || n->full)
+	if (any_empty_handed(cl, NULL) || n->failing || n->full)
 		return;
 	f->only = n->broker && sim_chance(&cl->sim, HALF) ? directory(n, some_directory(n)) : NULL;
 	if (kind == CL_SYNC_EIO)
@@ -253,8 +253,10 @@ cl_disk_before_start(struct cl_node *n)
 	if (n->unmounted != NULL)
 		bring_back(n, "unmounted", n->unmounted);
 	n->unmounted = NULL;
-	if (n->unlisted != NULL && sim_chance(&cl->sim, HALF)) {
+	/* As in Kafka, a broker with an added directory registers as unclean, so its copies stop counting for a while. */
+	if (n->unlisted != NULL && !any_empty_handed(cl, n) && sim_chance(&cl->sim, HALF)) {
 		bring_back(n, "unlisted", n->unlisted);
+		n->doubted = true;
 		n->unlisted = NULL;
 	}
 	if (n->lost_folder[0] != 0 && sim_chance(&cl->sim, HALF))
