@@ -148,7 +148,8 @@ st_segment_lookup(struct st_log *l, struct st_segment *s, uint32_t pos, int64_t 
 	struct lookup k;
 
 	*to = (struct st_spot){ .pos = s->bytes, .below = s->base };
-	if (indexed >= 0 && (int64_t)pos + KP_BATCH_HEAD > s->bytes) {
+	/* A damaged index entry may point past the end, or have a negative offset. */
+	if (indexed >= 0 ? (int64_t)pos + KP_BATCH_HEAD > s->bytes : pos > 0) {
 		*to = (struct st_spot){ .pos = pos, .below = s->base, .fault = ST_BAD_HEADER };
 		return RK_CORRUPT_MESSAGE;
 	}
