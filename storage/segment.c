@@ -174,7 +174,7 @@ st_segment_finish(struct st_log *l, struct st_segment *s)
 		err = st_index_flush(&s->offsets);
 	if (err == RK_OK)
 		err = st_index_flush(&s->times);
-	if (err == RK_NO_SPACE)
+	if (err != RK_OK)
 		drop_times(l, s);
 	return err;
 }

@@ -552,6 +552,7 @@ main(int argc, char **argv)
 	    1576, /* the last entry of a time index was torn */
 	    1645, 5160, /* a .txnindex that was cut before a kill -9 came back with a later power cut */
 	    1923, /* a truncation could not clear the rest of the last block */
+	    3990, /* the last entry of a time index could not be written at a roll */
 	};
 	for (uint32_t i = 0; argc == 1 && i < rk_countof(kept); i++)
 		history(kept[i]);
