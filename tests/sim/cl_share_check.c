@@ -55,9 +55,14 @@ name_of(const struct coord_session *x)
 static bool
 has_session(const struct coord_queues *all, uint32_t name)
 {
-	for (struct rk_node *n = rk_map_walk(&all->sessions, NULL); n != NULL; n = rk_map_walk(&all->sessions, n))
-		if (name_of(rk_of(n, struct coord_session, node)) == name)
+	char member[16];
+
+	snprintf(member, sizeof member, "s%u", name); /* the request fuzzers' sessions have other names */
+	for (struct rk_node *n = rk_map_walk(&all->sessions, NULL); n != NULL; n = rk_map_walk(&all->sessions, n)) {
+		const struct coord_session *x = rk_of(n, struct coord_session, node);
+		if (rk_str_is((struct rk_str){ x->member, x->member_len }, member))
 			return true;
+	}
 	return false;
 }
 
