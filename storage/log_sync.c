@@ -358,6 +358,8 @@ st_log_sync_wait(struct st_log *l)
 
 	rk_assert(l->hot != NULL);
 	enum rk_err err = take_all(l, &x, &epochs);
+	if (err == RK_OK && l->sync != NULL) /* a file of that round may have failed, which no second sync reports */
+		err = l->sync->err;
 	if (l->sync != NULL) /* its files are under way, and not in the list: once more */
 		for (uint32_t i = 0; i < l->sync->count; i++)
 			take_held(&x, l->sync->file[i]);

@@ -553,6 +553,7 @@ main(int argc, char **argv)
 	    1645, 5160, /* a .txnindex that was cut before a kill -9 came back with a later power cut */
 	    1923, /* a truncation could not clear the rest of the last block */
 	    3990, /* the last entry of a time index could not be written at a roll */
+	    4233, /* a truncation synced a file again whose sync had failed in the unfinished round */
 	};
 	for (uint32_t i = 0; argc == 1 && i < rk_countof(kept); i++)
 		history(kept[i]);
