@@ -213,6 +213,9 @@ make_indexes(struct st_log *l, struct st_segment *s)
 		    l->dir->path, l->entry->topic, l->entry->partition, s->base, scan.at);
 	st_scan_end(&scan);
 	err = st_segment_finish(l, s);
+	/* No round of sync carries a closed segment again, and a start believes its time index. */
+	if (err == RK_OK && s != st_log_active(l) && rk_file_sync_wait(s->times.file) != RK_OK)
+		drop_times(l, s);
 	return err == RK_NO_SPACE ? RK_OK : err; /* without indexes it is only read more slowly */
 }
 

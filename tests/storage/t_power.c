@@ -554,6 +554,7 @@ main(int argc, char **argv)
 	    1923, /* a truncation could not clear the rest of the last block */
 	    3990, /* the last entry of a time index could not be written at a roll */
 	    4233, /* a truncation synced a file again whose sync had failed in the unfinished round */
+	    6636, /* the rebuilt time index of a closed segment was not synced */
 	};
 	for (uint32_t i = 0; argc == 1 && i < rk_countof(kept); i++)
 		history(kept[i]);
