@@ -1,12 +1,17 @@
 /* mem.c - the heap, behind four words. */
 #include "base/mem.h"
 
+enum { SMALL_BYTES = 1024 };
+
+/* glibc's calloc bypasses the per-thread cache of small blocks, which malloc uses. */
 void *
 rk_mem_get(size_t bytes)
 {
-	void *p = calloc(1, bytes > 0 ? bytes : 1);
+	void *p = bytes <= SMALL_BYTES ? rk_mem_try(bytes) : calloc(1, bytes);
 	if (p == NULL)
 		rk_die(__FILE__, __LINE__, "the machine has no memory left");
+	if (bytes <= SMALL_BYTES)
+		explicit_bzero(p, bytes); /* the compiler would turn malloc and memset into calloc */
 	return p;
 }
 

@@ -460,6 +460,19 @@ progress(struct check *c, uint32_t *asked)
 	    st_log_path(l, path), c->done * 100 / rk_max(1, c->total), c->total >> 20, l->end);
 }
 
+/* The first position from pos on where a batch can begin, as far as the window shows. */
+static uint32_t
+next_magic(const struct st_scan *s, uint32_t pos)
+{
+	enum { MAGIC_AT = 16 };
+
+	if (pos < s->from || pos - s->from + MAGIC_AT >= s->have)
+		return pos;
+	const uint8_t *from = s->window + (pos - s->from) + MAGIC_AT, *end = s->window + s->have;
+	const uint8_t *magic = memchr(from, 2, (size_t)(end - from));
+	return pos + (uint32_t)((magic != NULL ? magic : end) - from);
+}
+
 /* A torn tail is the last thing in a log. Where whole batches follow, what is at pos was damaged.
  */
 static bool
@@ -470,7 +483,7 @@ batches_follow(struct check *c, struct st_segment *s, uint32_t pos)
 	bool found = false;
 
 	st_scan_begin(&scan, s, pos, c->log->end, true);
-	for (uint32_t p = pos + 1; !found && p + KP_BATCH_HEAD <= end; p++) {
+	for (uint32_t p = pos + 1; !found && p + KP_BATCH_HEAD <= end; p = next_magic(&scan, p + 1)) {
 		scan.pos = p;
 		found = st_scan_next(&scan) == RK_OK;
 	}
