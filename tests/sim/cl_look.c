@@ -30,16 +30,20 @@ struct folder { /* of one partition in one log directory, cached or durable */
 	const struct cl_part *part;
 	uint32_t dir;
 	bool safe;
+	char path[160];
+	uint64_t hash;                   /* of the path */
 	uint64_t names, journal_changes; /* the versions that this entry reflects */
 	struct segment *at;
 	uint32_t count, cap;
 	struct st_tags tags;
-	struct sim_inode *journal;
+	const struct sim_inode *journal;
 	struct copies copies; /* those with one of the tags */
 	uint32_t last_copy;
 };
 
 struct journal {
+	uint64_t hash, names; /* of the directory's path; the version of its list */
+	const struct sim_inode *inode; /* NULL: there is none */
 	uint8_t secret[8];
 	uint64_t changes;
 	struct block {
@@ -101,7 +105,7 @@ find_journal(void *arg, const char *path, struct sim_inode *inode, uint64_t size
 {
 	(void)size;
 	if (strcmp(strrchr(path, '/') + 1, ST_JOURNAL_FILE) == 0)
-		((struct folder *)arg)->journal = inode;
+		((struct journal *)arg)->inode = inode;
 }
 
 static void
@@ -142,8 +146,24 @@ read_journal(struct journal *j, const struct sim_inode *inode)
 }
 
 static void
-take_copies(struct folder *f, struct journal *j)
+take_copies(struct cl_node *n, struct folder *f)
 {
+	struct journal *j = &n->cache->journal[f->dir];
+	const char *dir = f->dir == 0 ? n->data : n->second;
+
+	if (j->hash == 0)
+		j->hash = rk_hash(dir, strlen(dir), 0);
+	if (j->names != sim_disk_version(n->disk, true, j->hash)) {
+		j->names = sim_disk_version(n->disk, true, j->hash);
+		j->inode = NULL;
+		sim_disk_each(n->disk, true, dir, find_journal, j);
+	}
+	f->journal = j->inode;
+	if (f->journal == NULL) {
+		f->copies.count = 0;
+		f->journal_changes = UINT64_MAX;
+		return;
+	}
 	read_journal(j, f->journal);
 	if (f->journal_changes == j->changes)
 		return;
@@ -270,18 +290,11 @@ segment(const struct segment *s, uint64_t pos, int64_t from, bool safe, int64_t 
 static void
 list(struct cl_node *n, struct folder *f)
 {
-	const char *dir = f->dir == 0 ? n->data : n->second;
-	char path[160];
-
 	f->count = f->tags.count = f->copies.count = 0;
-	f->journal = NULL;
 	f->journal_changes = UINT64_MAX;
-	snprintf(path, sizeof path, "%s/%s-%d", dir, f->part->topic->name, f->part->index);
-	sim_disk_each(n->disk, f->safe, path, file, f);
+	sim_disk_each(n->disk, f->safe, f->path, file, f);
 	if (f->count > 0)
 		qsort(f->at, f->count, sizeof *f->at, by_base);
-	if (f->tags.count > 0)
-		sim_disk_each(n->disk, true, dir, find_journal, f);
 }
 
 static struct folder *
@@ -290,20 +303,23 @@ folder_in(struct cl_node *n, uint32_t dir, const struct cl_part *p, bool safe)
 	if (n->cache == NULL)
 		n->cache = rk_new(struct cl_disk_cache);
 	struct folder **at = &n->cache->folders[p->number % rk_countof(n->cache->folders)];
-	uint64_t names = sim_disk_version(n->disk, true) + (safe ? 0 : sim_disk_version(n->disk, false));
 
 	while (*at != NULL && ((*at)->part != p || (*at)->dir != dir || (*at)->safe != safe))
 		at = &(*at)->next;
 	if (*at == NULL) {
 		*at = rk_new(struct folder);
 		**at = (struct folder){ .part = p, .dir = dir, .safe = safe };
+		int len = snprintf((*at)->path, sizeof (*at)->path, "%s/%s-%d", dir == 0 ? n->data : n->second, p->topic->name,
+		    p->index);
+		(*at)->hash = rk_hash((*at)->path, (size_t)len, 0);
 	}
 	struct folder *f = *at;
+	uint64_t names = sim_disk_version(n->disk, safe, f->hash);
 	if (f->names != names)
 		list(n, f);
 	f->names = names;
-	if (f->journal != NULL)
-		take_copies(f, &n->cache->journal[dir]);
+	if (f->tags.count > 0)
+		take_copies(n, f);
 	return f;
 }
 

@@ -3,6 +3,7 @@
 #include "protocol/gen/control_records.h"
 #include "src/node/inside.h"
 #include "storage/dir.h"
+#include "storage/mdb.h"
 #include "tests/sim/cl_rights.h"
 
 enum { CLIENTS_PORT = 9092, QUORUM_PORT = 9093 };
@@ -61,6 +62,16 @@ h_reached(void *n, struct rk_conn *c)
 }
 
 static const struct sim_hooks hooks = { h_opened, h_frame, h_sent, h_gone, h_tick, h_flush, h_reached };
+
+/* The image lies in a real scratch folder, which never fills up. Reserving space there would cost 5% of the time. */
+void __wrap_st_mdb_spare(int fd, int64_t used, int64_t *have);
+
+void
+__wrap_st_mdb_spare(int fd, int64_t used, int64_t *have)
+{
+	(void)fd;
+	*have = used + ST_MDB_SPARE;
+}
 
 /* --- formatted */
 

@@ -6,6 +6,8 @@
 #include "tests/sim/disk.h"
 #include "base/mem.h"
 
+enum { BUCKETS = 256, HINTS = 4096 };
+
 struct page {
 	uint8_t *cached, *safe;  /* safe NULL: zeros */
 	uint64_t first, last;    /* stamps of writes; first 0: clean */
@@ -32,7 +34,8 @@ struct name {
 struct names {
 	struct name *at;
 	uint32_t count, cap;
-	uint64_t version; /* counts its changes */
+	uint32_t hint[HINTS]; /* by hash: where a name probably is */
+	uint64_t folder_changes, file_changes[BUCKETS]; /* the latter by a hash of the file's folder */
 };
 
 enum what { LINK, UNLINK, RENAME };
@@ -412,7 +415,10 @@ static struct name *
 find(const struct names *t, const char *path)
 {
 	uint64_t hash = hash_of(path);
+	uint32_t hint = t->hint[hash % HINTS];
 
+	if (hint < t->count && t->at[hint].hash == hash && strcmp(t->at[hint].path, path) == 0)
+		return &t->at[hint];
 	for (uint32_t i = 0; i < t->count; i++)
 		if (t->at[i].hash == hash && strcmp(t->at[i].path, path) == 0)
 			return &t->at[i];
@@ -420,13 +426,23 @@ find(const struct names *t, const char *path)
 }
 
 static void
+count_change(struct names *t, const struct name *n)
+{
+	if (n->inode->folder)
+		t->folder_changes++;
+	else
+		t->file_changes[rk_hash(n->path, (size_t)(strrchr(n->path, '/') - n->path), 0) % BUCKETS]++;
+}
+
+static void
 take_out(struct names *t, struct name *n)
 {
 	struct sim_inode *i = n->inode;
 
+	count_change(t, n);
 	rk_mem_put(n->path);
 	*n = t->at[--t->count];
-	t->version++;
+	t->hint[n->hash % HINTS] = (uint32_t)(n - t->at);
 	drop(i);
 }
 
@@ -440,8 +456,8 @@ put_in(struct names *t, const char *path, struct sim_inode *i)
 		take_out(t, old);
 	*(struct name *)rk_mem_room((void **)&t->at, t->count, &t->cap, sizeof *t->at) =
 	    (struct name){ rk_mem_str(path, strlen(path)), i, hash_of(path) };
-	t->count++;
-	t->version++;
+	t->hint[t->at[t->count].hash % HINTS] = t->count;
+	count_change(t, &t->at[t->count++]);
 }
 
 static bool
@@ -491,10 +507,12 @@ move_names(struct names *t, const char *from, const char *to)
 		take_out(t, old);
 		n = find(t, from);
 	}
+	count_change(t, n);
 	rk_mem_put(n->path);
 	n->path = rk_mem_str(to, strlen(to));
 	n->hash = hash_of(to);
-	t->version++;
+	t->hint[n->hash % HINTS] = (uint32_t)(n - t->at);
+	count_change(t, n);
 	for (uint32_t i = 0; n->inode->folder && i < t->count; i++) {
 		move_path(&t->at[i].path, from, to);
 		t->at[i].hash = hash_of(t->at[i].path);
@@ -790,8 +808,10 @@ sim_disk_crash(struct sim_disk *d)
 	for (uint32_t i = 0; i < d->now.count; i++)
 		put_in(&d->durable, d->now.at[i].path, d->now.at[i].inode);
 	qsort(d->now.at, d->now.count, sizeof *d->now.at, by_name);
-	for (uint32_t i = 0; i < d->now.count; i++)
+	for (uint32_t i = 0; i < d->now.count; i++) {
+		d->now.hint[d->now.at[i].hash % HINTS] = i;
 		crash_inode(d, d->now.at[i].inode);
+	}
 }
 
 void
@@ -805,9 +825,11 @@ sim_disk_each(const struct sim_disk *d, bool safe, const char *folder, sim_look 
 }
 
 uint64_t
-sim_disk_version(const struct sim_disk *d, bool safe)
+sim_disk_version(const struct sim_disk *d, bool safe, uint64_t folder_hash)
 {
-	return safe ? d->durable.version : d->now.version;
+	const struct names *t = safe ? &d->durable : &d->now;
+
+	return t->folder_changes + t->file_changes[folder_hash % BUCKETS];
 }
 
 uint64_t

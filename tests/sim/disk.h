@@ -51,8 +51,8 @@ void sim_disk_each(const struct sim_disk *, bool safe, const char *below, sim_lo
 /* What is there, or (safe) what would be there after a crash that keeps nothing that was not synced. False: past the
  * end. */
 bool sim_inode_peek(const struct sim_inode *, bool safe, uint64_t pos, void *to, uint32_t len);
-/* Changes whenever the list that sim_disk_each gives has changed. */
-uint64_t sim_disk_version(const struct sim_disk *, bool safe);
+/* Changes whenever a file comes or goes in the folder whose path has this rk_hash (with seed 0). */
+uint64_t sim_disk_version(const struct sim_disk *, bool safe, uint64_t folder_hash);
 /* Changes whenever bytes that were written to the file may read differently, cached or durable; appends do not change
  * it. No two files of a disk have the same version. */
 uint64_t sim_inode_version(const struct sim_inode *);
