@@ -129,6 +129,8 @@ rewrite(struct st_log *l, struct st_segment *s, const struct st_damage *d, const
 	enum rk_err err = st_log_sync_wait(l);
 	if (err == RK_OK)
 		err = st_dir_save(l->dir);
+	if (err == RK_OK) /* a gap before the next segment must outlive that checkpoint; remove_indexes syncs the name */
+		err = st_gaps_allow(l, s[1].base);
 	if (err == RK_OK)
 		err = rk_file_open(st_log_env(l), draft, RK_OPEN_CREATE, &file);
 	if (err != RK_OK)

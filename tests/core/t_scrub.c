@@ -335,6 +335,29 @@ START_TEST(a_compacted_log_is_repaired_from_a_replica_that_is_compacted_further)
 }
 END_TEST
 
+/* The repair removes the last batch of a segment. Recovery must not take that gap for a lost end. */
+START_TEST(a_gap_from_a_repair_survives_the_loss_of_the_recovery_point)
+{
+	char path[PATH_MAX];
+
+	produce("t", 0, 2 * PER_SEGMENT - 1, 1, BATCHES);
+	produce("t", 0, 100, PER_SEGMENT, 1000);
+	flip(&o, "t-0", 2 * PER_SEGMENT - 1, RECORD);
+	other("t", 0)->uncleanable = true;
+	config_is("t", "cleanup.policy", "compact");
+	run(20000);
+	config_is("t", "min.compaction.lag.ms", "86400000");
+	scrub();
+	ck_assert_uint_eq(core_scrub_counts(o.core).repaired, 1);
+	snprintf(path, sizeof path, "%s/recovery-point-offset-checkpoint", o.path);
+	ck_assert_int_eq(unlink(path), 0);
+	other_crash();
+	run(1000);
+	ck_assert_uint_eq(cut_files(&o), 1);
+	ck_assert_int_eq(core_end(other("t", 0)), BATCHES + 1 + PER_SEGMENT);
+}
+END_TEST
+
 START_TEST(the_rate_limits_the_scrub_and_zero_stops_it)
 {
 	broker_config("rookery.scrub.bytes.per.second", "0");
@@ -450,7 +473,8 @@ main(void)
 		a_full_disk_postpones_the_repair, a_compacted_log_is_repaired_from_a_replica_that_is_compacted_further,
 		the_rate_limits_the_scrub_and_zero_stops_it, frequent_crashes_do_not_starve_the_last_partition,
 		an_idle_partition_keeps_no_file, a_truncation_cancels_the_job, retention_cancels_the_job,
-		a_deletion_cancels_the_job, a_stop_waits_for_the_job, a_long_run_of_zeros_is_repaired_in_parts };
+		a_deletion_cancels_the_job, a_stop_waits_for_the_job, a_long_run_of_zeros_is_repaired_in_parts,
+		a_gap_from_a_repair_survives_the_loss_of_the_recovery_point };
 
 	return broker_claims("core_scrub", all, rk_countof(all), begin, pair_end);
 }
