@@ -50,6 +50,24 @@ st_inventory_remove(struct st_dir *d, struct rk_uuid topic_id, int32_t partition
 		(void)!rk_path_remove(d->env, path);
 }
 
+bool
+st_inventory_moved(struct st_dir *from, struct st_dir *to, struct rk_str topic, struct rk_uuid topic_id,
+    int32_t partition)
+{
+	struct st_entry *e = st_dir_entry(to, topic, partition, false);
+	char path[PATH_MAX];
+	struct rk_file *f;
+
+	if (e == NULL || !path_of(to, topic_id, partition, path))
+		return false;
+	enum rk_err err = rk_file_open(to->env, path, RK_OPEN_READ, &f);
+	if (err == RK_OK)
+		rk_file_drop(f);
+	if (err == RK_NOT_FOUND)
+		e->origin = from;
+	return err == RK_NOT_FOUND;
+}
+
 static void
 listed(void *arg, const char *name, bool is_dir)
 {

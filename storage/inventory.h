@@ -15,6 +15,11 @@
 rk_must_use enum rk_err st_inventory_add(struct st_dir *, struct rk_uuid topic_id, int32_t partition);
 void st_inventory_remove(struct st_dir *, struct rk_uuid topic_id, int32_t partition);
 
+/* After a crash, from has the entry and to has the folder. If to lacks the entry, the folder was moved by hand: returns
+ * true, and its recovery reads the journal of from. The broker's own moves add the entry first. */
+bool st_inventory_moved(struct st_dir *from, struct st_dir *to, struct rk_str topic, struct rk_uuid topic_id,
+    int32_t partition);
+
 /* Calls fn for every entry; fn may add and remove entries. On an error it calls fn for none. Waits. */
 typedef void st_inventory_fn(void *arg, struct rk_uuid topic_id, int32_t partition);
 rk_must_use enum rk_err st_inventory_each(struct st_dir *, st_inventory_fn *fn, void *arg);

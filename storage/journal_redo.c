@@ -233,8 +233,9 @@ redo(struct st_redo *r, const struct copy *c, struct st_segment *s, uint32_t *po
 enum rk_err
 st_redo_segment(struct st_log *l, struct st_segment *s, uint64_t tag, uint32_t pos)
 {
-	enum rk_err err = l->dir->redo == NULL ? load(l->dir) : RK_OK;
-	struct st_redo *r = l->dir->redo;
+	struct st_dir *d = l->entry->origin != NULL ? l->entry->origin : l->dir;
+	enum rk_err err = d->redo == NULL ? load(d) : RK_OK;
+	struct st_redo *r = d->redo;
 	uint32_t i = 0;
 
 	rk_assert(s->log != NULL && pos <= s->bytes);

@@ -455,6 +455,7 @@ open_entry(struct st_dir *d, struct st_entry *e, bool clean, const struct st_rul
 		return err;
 	}
 	e->left = false;
+	e->origin = NULL;
 	st_outdated_lower(l);
 	st_log_check(l);
 	*out = l;

@@ -37,6 +37,7 @@ struct st_entry {
 	int64_t recovery, start, high;   /* as on disk; -1: no line */
 	int64_t cleaned;                 /* compacted below; -1: never */
 	int64_t retry_ms;                /* recovery found the disk full, and is not retried before; 0: it did not */
+	struct st_dir *origin;           /* moved here by hand after a crash: that directory's journal has its records */
 	enum st_leftover leftover;
 	int32_t partition;
 	bool found;                      /* the folder was there at open */

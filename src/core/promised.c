@@ -55,6 +55,9 @@ check_entry(void *arg, struct rk_uuid topic_id, int32_t index)
 	}
 	if (p != NULL && !has_folder(p))
 		note_loss(k, p, k->dir); /* durably, before the evidence goes */
+	else if (p != NULL && !k->core->clean[k->dir]
+	    && st_inventory_moved(k->core->dir[k->dir], k->core->dir[p->dir], p->topic->name, topic_id, index))
+		st_pledge_break(k->core->dir[k->dir], "a partition's folder was moved to another directory after a crash");
 	st_inventory_remove(k->core->dir[k->dir], topic_id, index);
 }
 
