@@ -6,7 +6,9 @@
 #include "base/mem.h"
 #include "storage/log_in.h"
 
-enum { STEP_BYTES = 128 << 10, LANE = 0x736372 };
+/* Each read delays the syncs that meet it on the device, so a few long reads disturb fewer requests than many short
+ * ones. */
+enum { STEP_BYTES = 1 << 20, SEARCH_BYTES = 128 << 10, LANE = 0x736372 };
 
 struct st_scrub {
 	struct st_scrubbed head;
@@ -69,12 +71,12 @@ search(struct st_scrub *s)
 
 	if (pos == s->damage.pos && scan->len > 0 && try_resume(s, pos + scan->len) == RK_OK)
 		return;
-	for (uint32_t tried = 0; tried < STEP_BYTES && scan->size - pos > KP_BATCH_HEAD; tried++) {
+	for (uint32_t tried = 0; tried < SEARCH_BYTES && scan->size - pos > KP_BATCH_HEAD; tried++) {
 		enum rk_err err = try_resume(s, ++pos);
 		if (err == RK_OK)
 			return;
 		if (err != RK_CORRUPT_MESSAGE && err != RK_TRUNCATED) {
-			pos = (uint32_t)rk_min((int64_t)pos + STEP_BYTES, scan->size);
+			pos = (uint32_t)rk_min((int64_t)pos + SEARCH_BYTES, scan->size);
 			break;
 		}
 	}
