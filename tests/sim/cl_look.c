@@ -351,6 +351,8 @@ cl_look_free(struct cl_node *n)
 static bool
 walk(struct cl_node *n, const struct folder *f, int64_t from, cl_look_fn *fn, void *arg)
 {
+	const struct cl_topic *topic = f->part->topic;
+	bool compacted = topic == &f->part->cl->inner[0] || topic == &f->part->cl->inner[1];
 	int64_t next = 0;
 	int how = 1;
 	uint32_t i = 0;
@@ -360,7 +362,8 @@ walk(struct cl_node *n, const struct folder *f, int64_t from, cl_look_fn *fn, vo
 	for (; i < f->count && how > 0; i++) {
 		uint64_t pos = from > f->at[i].base ? indexed(n->cache, &f->at[i], from, f->safe) : 0;
 		how = segment(&f->at[i], pos, from, f->safe, &next, fn, arg);
-		if (how > 0 && i + 1 < f->count && next != f->at[i + 1].base)
+		/* Compaction can remove the last batches of a segment. In other logs, a gap is a loss. */
+		if (how > 0 && i + 1 < f->count && (compacted ? next > f->at[i + 1].base : next != f->at[i + 1].base))
 			how = 0;
 	}
 	return how != 0;
