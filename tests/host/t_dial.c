@@ -66,7 +66,8 @@ node_gone(struct node *n, struct rk_conn *c)
 static void
 setup(void)
 {
-	options = (struct host_options){ .idle_ms = 200, .connect_ms = 300, .request_max_bytes = 1000, .conns_max = 1 };
+	options = (struct host_options){ .idle_ms = 200, .connect_ms = HANG_MS, .request_max_bytes = 1000,
+		.conns_max = 1 };
 	noted = (struct node){ 0 };
 	w = host_open(&options);
 	ck_assert_ptr_nonnull(w);
@@ -225,6 +226,7 @@ START_TEST(a_silent_host_is_given_up_in_time)
 		(void)!connect(fill[i], (struct sockaddr *)&a, sizeof a);
 	}
 	usleep(20000);
+	w->opt.connect_ms = 300;
 	int64_t from = w->now_ms;
 	dial("127.0.0.1", port);
 	ck_assert(until(&noted.gone, 1, HANG_MS));

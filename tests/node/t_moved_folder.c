@@ -3,7 +3,7 @@
 #include "protocol/gen/create_topics.h"
 #include "protocol/gen/keys.h"
 #include "protocol/gen/produce.h"
-#include "src/core/inside.h"
+#include "src/core/core.h"
 #include "src/node/inside.h"
 #include "tests/sim/one.h"
 #include "tests/sim/whole.h"
