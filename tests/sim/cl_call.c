@@ -165,7 +165,7 @@ late(void *arg, bool lost)
 
 	if (!lost && cl_asleep(c->who, late, t))
 		return;
-	for (struct cl_ask *a = c->first; !lost && a != NULL; a = a->next)
+	for (struct cl_ask *a = lost ? NULL : c->first; a != NULL; a = a->next)
 		waits |= a->correlation == t->correlation;
 	if (waits && c->opens == t->opens && c->c.link != NULL) {
 		sim_client_close(&c->c);
