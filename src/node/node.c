@@ -106,9 +106,10 @@ open_metadata(struct node *n)
 		return false;
 	}
 	snprintf(path, sizeof path, "%.*s/image", PATH_MAX - 8, folder);
-	/* Durably: a vote and a snapshot in a folder that a power cut takes away would be no vote and no snapshot. */
+	/* Durably: a vote and a snapshot in a folder that a power cut takes away would be no vote and no snapshot.
+	 * The image's folder could not be created again on a full disk. */
 	if (rk_dir_make(n->env, folder) != RK_OK || rk_dir_sync(n->env, root) != RK_OK ||
-	    rk_dir_make(n->env, path) != RK_OK) {
+	    rk_dir_make(n->env, path) != RK_OK || rk_dir_sync(n->env, folder) != RK_OK) {
 		rk_say(RK_FATAL, "%s cannot be made: check the permissions and the free space of %s.", path, root);
 		return false;
 	}
