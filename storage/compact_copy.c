@@ -283,6 +283,33 @@ put_empty(struct st_compact *c, const uint8_t *batch)
 	return put(c, head, sizeof head);
 }
 
+/* Replicas learn where a leader epoch begins from its first batch. Without that batch they would place the beginning
+ * too late, and a former leader would keep records that it never replicated. The header stays, but without its
+ * producer: the marker of its transaction may go. */
+static enum rk_err
+put_epoch_start(struct st_compact *c, const uint8_t *batch)
+{
+	uint8_t head[KP_BATCH_HEAD];
+
+	memcpy(head, batch, sizeof head);
+	rk_put16(head + 21, (uint16_t)(kp_batch_attr(batch) & ~(KP_ATTR_TXN | KP_ATTR_CONTROL)));
+	memset(head + 43, 0xff, 14); /* producer ID, producer epoch, base sequence */
+	c->changed |= kp_batch_producer(batch) >= 0;
+	return put_empty(c, head);
+}
+
+/* No record of the batch stays. */
+static enum rk_err
+drop(struct st_compact *c, const uint8_t *batch)
+{
+	if (header_stays(c, batch))
+		return put_empty(c, batch);
+	if (kp_batch_epoch(batch) > 0 && kp_batch_epoch(batch) != c->last_epoch)
+		return put_epoch_start(c, batch);
+	c->changed = true;
+	return RK_OK;
+}
+
 /* --- which records stay */
 static bool
 horizon_over(const struct st_compact *c, const uint8_t *batch)
@@ -377,12 +404,8 @@ copy_data(struct st_compact *c, const uint8_t *batch, uint32_t len)
 		err = judge(c, batch, it, &rest);
 	if (err != RK_OK)
 		return err;
-	if (rest.count == 0) {
-		if (header_stays(c, batch))
-			return put_empty(c, batch);
-		c->changed = true;
-		return RK_OK;
-	}
+	if (rest.count == 0)
+		return drop(c, batch);
 	int64_t horizon = new_horizon(c, batch, rest.tombstone && kp_batch_last(batch) < c->noted_end);
 	if (rest.count == kp_batch_count(batch) && horizon < 0)
 		return put(c, batch, len);
@@ -399,12 +422,8 @@ copy_marker(struct st_compact *c, const uint8_t *batch, uint32_t len)
 		return put(c, batch, len);
 	if (kept.first >= 0 && !push(&c->aborted, &kept, sizeof kept))
 		return RK_NO_MEMORY;
-	if (useless && horizon_over(c, batch)) {
-		if (header_stays(c, batch))
-			return put_empty(c, batch);
-		c->changed = true;
-		return RK_OK;
-	}
+	if (useless && horizon_over(c, batch))
+		return drop(c, batch);
 	int64_t horizon = new_horizon(c, batch, useless);
 	if (horizon < 0 || kp_batch_count(batch) == 0)
 		return put(c, batch, len);
@@ -423,6 +442,7 @@ st_compact_copy_job(void *round)
 	rk_assert(c->busy && c->phase == ST_COPYING);
 	while ((c->err = next(c, &batch, &len)) == RK_OK) {
 		c->err = (kp_batch_attr(batch) & KP_ATTR_CONTROL) ? copy_marker(c, batch, len) : copy_data(c, batch, len);
+		c->last_epoch = kp_batch_epoch(batch);
 		if (c->err != RK_OK || !spend(c, len))
 			break;
 	}

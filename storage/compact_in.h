@@ -84,6 +84,7 @@ struct st_compact {
 	struct rk_file *from;        /* pinned */
 	uint32_t from_size, pos;     /* of source[at] */
 	int64_t next_offset;         /* after the batch before pos */
+	int32_t last_epoch;          /* the leader epoch of the batch that was copied or dropped last */
 	struct st_buffer window;     /* bytes of it from window_pos on */
 	uint32_t window_pos;
 	struct rk_arena arena;       /* of one batch */

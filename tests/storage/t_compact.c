@@ -493,8 +493,34 @@ START_TEST(the_batch_that_ends_at_the_high_watermark_leaves_its_header)
 	roll();
 	compact();
 	ck_assert_uint_eq(count_of("=null"), 0);
-	ck_assert_int_eq(kp_batch_base(first_batch()), 1);
-	ck_assert_int_eq(kp_batch_count(first_batch()), 0);
+	const uint8_t *second = first_batch() + KP_BATCH_HEAD; /* the first one begins a leader epoch */
+	ck_assert_int_eq(kp_batch_base(second), 1);
+	ck_assert_int_eq(kp_batch_count(second), 0);
+}
+END_TEST
+
+/* A replica that copies the log must find each leader epoch at the offset where it began. */
+START_TEST(the_first_batch_of_a_leader_epoch_leaves_its_header)
+{
+	struct rk_str bytes;
+
+	for (int32_t i = 0; i < 6; i++) {
+		struct kp_build b;
+		kp_build_start(&b, &x.arena, 0, 0, x.w.wall_ms);
+		kp_build_add(&b, x.w.wall_ms, rk_lit("k"), rk_lit("v"));
+		append(kp_build_end(&b, -1, 77, 3, i), i < 3 ? 0 : 1);
+	}
+	for (int round = 0; round < 2; round++) {
+		roll();
+		compact();
+		ck_assert_int_eq(st_log_load(x.log, 0, st_log_end(x.log), 1 << 20, &x.arena, &bytes), RK_OK);
+		ck_assert_int_eq(kp_batch_check(bytes.at, (size_t)bytes.len), RK_OK);
+		ck_assert_int_eq(kp_batch_base(bytes.at), 3);
+		ck_assert_int_eq(kp_batch_epoch(bytes.at), 1);
+		ck_assert_int_eq(kp_batch_count(bytes.at), 0);
+		ck_assert_int_eq(kp_batch_producer(bytes.at), -1);
+		ck_assert_int_eq(kp_batch_base(bytes.at + KP_BATCH_HEAD), 5);
+	}
 }
 END_TEST
 
@@ -681,6 +707,7 @@ main(void)
 	tcase_add_test(c, an_open_transaction_bounds_the_round);
 	tcase_add_test(c, a_producers_last_batch_leaves_its_header);
 	tcase_add_test(c, the_batch_that_ends_at_the_high_watermark_leaves_its_header);
+	tcase_add_test(c, the_first_batch_of_a_leader_epoch_leaves_its_header);
 	tcase_add_test(c, a_record_without_a_key_goes);
 	tcase_add_test(c, a_record_above_the_limit_ends_the_round);
 	tcase_add_test(c, a_crash_at_any_step_loses_nothing);
