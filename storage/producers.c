@@ -405,6 +405,13 @@ st_producers_first_unstable(struct st_producers *t, int64_t high)
 	return first;
 }
 
+void
+st_producers_stable_up_to(struct st_producers *t, int64_t offset)
+{
+	for (uint32_t i = 0; i < t->ended_count; i++)
+		t->ended[i].first = rk_max(t->ended[i].first, rk_min(offset, t->ended[i].last));
+}
+
 static void
 write_one(uint8_t *to, const struct st_producer *p)
 {

@@ -60,6 +60,8 @@ int64_t st_producers_first_open(const struct st_producers *); /* -1: no open tra
 /* As first_open, but a transaction whose marker is at or past high (not yet replicated) still counts: the
  * bound of read_committed. Forgets the ended ones below high, which never moves back. */
 int64_t st_producers_first_unstable(struct st_producers *, int64_t high);
+/* Transactions that have ended no longer keep the first unstable offset below this one. */
+void st_producers_stable_up_to(struct st_producers *, int64_t offset);
 
 /* The snapshot's bytes as Kafka writes them, and the companion's; read answers RK_CORRUPT_MESSAGE for a
  * wrong version, length or CRC, and the table is then empty. more may be the null string. */

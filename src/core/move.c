@@ -298,6 +298,10 @@ swap(struct core_move *m, struct st_log *old)
 	if (err != RK_OK)
 		return err;
 	rk_assert(st_log_start(fresh) >= st_log_start(old) && m->dir != from);
+	/* The last stable offset must not go back. Producer state from a snapshot lacks the transactions whose markers are
+	 * not committed yet; the copy has replayed them. */
+	if (st_log_producers(fresh) != NULL)
+		st_producers_stable_up_to(st_log_producers(fresh), core_stable(p));
 	st_log_watch(old, NULL, NULL);
 	core_cleaner_forget(p);
 	core_lies_in(p, m->dir);

@@ -137,6 +137,8 @@ START_TEST(a_transaction_is_open_until_its_marker)
 	ck_assert(e.aborted && e.producer_id == 7 && e.first == 100 && e.last == 115);
 	ck_assert_int_eq(st_producers_first_open(t), 110);
 	ck_assert_int_eq(st_producers_first_unstable(t, 115), 100);
+	st_producers_stable_up_to(t, 107);
+	ck_assert_int_eq(st_producers_first_unstable(t, 115), 107);
 	ck_assert_int_eq(st_producers_first_unstable(t, 116), 110);
 	ck_assert_int_eq(st_producers_check(t, marker(7, 1, 116, true, 2), &base, &ms),
 	    RK_TRANSACTION_COORDINATOR_FENCED);
