@@ -233,16 +233,18 @@ expect_no_suspension(struct cl *cl)
 			}
 }
 
-/* A controller that was paused finds every session expired, and fences brokers as Kafka's does: then leaders change. */
+/* A controller that was paused, or a sole one that was cut off, finds every session expired and fences brokers, as
+ * Kafka's does: then leaders change. */
 static void
 expect_renewal(struct cl *cl, enum failure how)
 {
 	int64_t end_us = cl->sim.now_us + 2 * PATIENCE;
+	bool fences = how == PAUSE || (how == CUT && cl->plan.controllers == 1);
 
 	while (cl->failure[0] == 0 && leases_expired(cl) > 0) {
 		if (cl->sim.now_us > end_us)
 			cl_fail(cl, "a broker's lease is not renewed, although the quorum is back");
-		if (how != PAUSE || cl->plan.combined)
+		if (!fences || cl->plan.combined)
 			expect_no_suspension(cl);
 		step(cl);
 	}
@@ -292,9 +294,11 @@ outage(struct cl *cl)
 	quorum_fails(cl, how);
 	for (int i = 0; i < 3; i++) {
 		run_for(cl, session_us);
-		expect_progress(cl, "during the controller outage");
+		if (i == 0)
+			step(cl);
 		if (i == 0 && leases_expired(cl) != cl->plan.brokers)
 			cl_fail(cl, "a broker still has its lease during the controller outage");
+		expect_progress(cl, "during the controller outage");
 	}
 	if (sim_chance(&cl->sim, 500000)) {
 		cl_after(cl, sim_below(&cl->sim, cl->plan.chaos_us), quorum_returns, cl);

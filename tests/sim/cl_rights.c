@@ -128,12 +128,16 @@ cl_rights_answered(struct cl_person *p, int32_t node, int16_t code)
 	if ((p->could & (denied ? CL_DENIED : CL_ALLOWED)) == 0)
 		cl_fail(cl, "node %d %s User:%s to %s (%d), and no ACLs that it has had since say so", node + 1,
 		    denied ? "denies" : "allows", p->name, want[p->wants].does, code);
+	/* A broker forwards a request again if its connection breaks, as Kafka's does. The first may have been allowed. */
+	bool maybe_done = p->judge == CL_WHOEVER_LEADS && (p->could & CL_ALLOWED) != 0;
 	p->judge = CL_NOBODY;
 	*(denied ? &p->denied : &p->allowed) += 1;
 	if (!denied) {
 		p->allowed_us = cl->sim.now_us;
 		return;
 	}
+	if (maybe_done)
+		return;
 	if (p->try != 0 && p->of->trace[p->try].there)
 		cl_fail(cl, "User:%s is denied to %s, and it is done", p->name, want[p->wants].does);
 	p->of->trace[p->try].denied = p->try != 0;
