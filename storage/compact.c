@@ -545,6 +545,7 @@ exchange(struct st_compact *c)
 	if (err == RK_OK)
 		err = rename_all(c, ".swap", "");
 	if (err != RK_OK) {
+		l->incomplete = true;
 		st_log_break(l, "compacted segments could not be put in place", err);
 		return err;
 	}

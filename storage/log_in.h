@@ -158,6 +158,7 @@ struct st_scrubbed {
 
 struct st_log {
 	uint32_t magic;
+	bool incomplete;                 /* broken, and segments are missing from the list: a reader would skip records */
 	bool broken, again;              /* again: another round of sync follows the one under way */
 	bool has_id;
 	bool outdated;                   /* st_outdated_save comes before the next append */

@@ -36,6 +36,8 @@ enum rk_err
 st_log_place(struct st_log *l, int64_t offset, struct st_place *to)
 {
 	rk_assert(l->hot != NULL && offset >= 0);
+	if (l->incomplete)
+		return RK_KAFKA_STORAGE_ERROR;
 	if (offset >= l->end) {
 		*to = (struct st_place){l->hot->count - 1, st_log_active(l)->bytes, 0};
 		return RK_OK;

@@ -221,7 +221,7 @@ enum rk_err
 st_log_search(struct st_log *l, int64_t ms, int64_t limit, struct st_search *k, struct st_stamp *to)
 {
 	struct rk_env *e = st_log_env(l);
-	enum rk_err err = st_log_warm(l);
+	enum rk_err err = l->incomplete ? RK_KAFKA_STORAGE_ERROR : st_log_warm(l);
 
 	rk_assert(k == NULL || (k->lack->file == NULL && !k->opens));
 	*to = (struct st_stamp){-1, -1, -1};

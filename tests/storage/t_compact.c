@@ -577,6 +577,22 @@ START_TEST(a_crash_at_any_step_loses_nothing)
 }
 END_TEST
 
+START_TEST(a_failed_exchange_lets_no_reader_skip_records)
+{
+	struct rk_str bytes;
+
+	put("only", "1", KP_NONE), put("a", "1", KP_NONE), put("a", "2", KP_NONE);
+	roll();
+	x.w.fail_rename_after = _i;
+	compact();
+	x.w.fail_rename_after = -1;
+	if (st_log_load(x.log, 0, st_log_end(x.log), 1 << 20, &x.arena, &bytes) == RK_OK)
+		ck_assert_int_eq(kp_batch_base(bytes.at), 0);
+	scratch_crash();
+	ck_assert_uint_eq(count_of("only=1@0"), 1);
+}
+END_TEST
+
 START_TEST(every_name_a_crash_can_leave_is_understood)
 {
 	bool failed = true;
@@ -711,6 +727,7 @@ main(void)
 	tcase_add_test(c, a_record_without_a_key_goes);
 	tcase_add_test(c, a_record_above_the_limit_ends_the_round);
 	tcase_add_test(c, a_crash_at_any_step_loses_nothing);
+	tcase_add_loop_test(c, a_failed_exchange_lets_no_reader_skip_records, 0, 14);
 	tcase_add_test(c, every_name_a_crash_can_leave_is_understood);
 	tcase_add_test(c, a_log_that_goes_away_takes_its_round_with_it);
 	tcase_add_loop_test(c, a_cut_at_any_moment_of_a_round_is_for_good, 0, 20);
