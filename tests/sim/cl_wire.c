@@ -139,7 +139,7 @@ kept_to(struct cl *cl, uint32_t place, int32_t to, struct rk_uuid topic, const s
 		/* A request may have waited for its connection: what it names may have been cut back and written anew since. Who
 		 * leads is asked once at a time. */
 		sim_mdisk_each(n->mdisk, p->fetch_offset - 1, any_meta, &there);
-		there |= p->fetch_offset > node_quorum_end(n->node) || p->current_leader_epoch < node_quorum_epoch(n->node);
+		there |= p->fetch_offset != node_quorum_end(n->node) || p->current_leader_epoch < node_quorum_epoch(n->node);
 		there |= !node_quorum_leader(n->node, &leader, &host, &port) || leader != to;
 		if (n->controller && cl->plan.voters == 0 && !there
 		    && !sim_mdisk_has(n->mdisk, p->fetch_offset - 1, p->last_fetched_epoch))
