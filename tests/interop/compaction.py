@@ -421,6 +421,7 @@ def compare(round_, theirs, ours):
     for t in TOPICS:
         x, y = plainly(told["Kafka"].get(t, [])), plainly(told["rookery"].get(t, []))
         only_extra = {f for f, _ in batches(ours, t)} - {f for f, _ in batches(theirs, t)}
+        only_extra |= {f"Log starting offset: {int(f[:-4])}" for f in only_extra}
         y = [line for line in y if line not in only_extra and not line.startswith(tuple(f"baseOffset: {base} " for base in extra[t]))]
         check(f"{round_}: {t}: it finds the same records ({sum('| offset' in line for line in x)} in {sum('baseOffset' in line for line in x)} batches)", x == y, first_difference(x, y))
     code, _, said = dump(ours, [".index", ".timeindex"], "--index-sanity-check")
