@@ -531,7 +531,8 @@ START_TEST(records_at_reused_offsets_are_dirty)
 		}
 		start();
 	}
-	ck_assert_int_eq(st_log_end(lg), 0);
+	/* The first segment still has the empty batch that begins the leader epoch. */
+	ck_assert_int_eq(st_log_end(lg), _i == 0 ? 0 : 1);
 	fill(100);
 	sync_all();
 	cut_power_and_start();
