@@ -167,7 +167,7 @@ st_log_expired(struct st_log *l, int64_t wall_ms)
 		return false;
 	for (uint32_t i = l->hot->count; i-- > 0;) {
 		struct st_segment *s = &l->hot->seg[i];
-		if (s->bytes > 0 && (st_segment_times(l, s) != RK_OK || s->max_ms >= wall_ms - l->rules->retention_ms))
+		if (s->bytes > 0 && st_segment_written_ms(l, s) >= wall_ms - l->rules->retention_ms)
 			return false;
 	}
 	return true;

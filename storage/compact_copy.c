@@ -285,7 +285,7 @@ put_empty(struct st_compact *c, const uint8_t *batch)
 
 /* Replicas learn where a leader epoch begins from its first batch. Without that batch they would place the beginning
  * too late, and a former leader would keep records that it never replicated. The header stays, but without its
- * producer: the marker of its transaction may go. */
+ * producer, because the marker of its transaction may go, and without a timestamp, which no record has any more. */
 static enum rk_err
 put_epoch_start(struct st_compact *c, const uint8_t *batch)
 {
@@ -294,7 +294,8 @@ put_epoch_start(struct st_compact *c, const uint8_t *batch)
 	memcpy(head, batch, sizeof head);
 	rk_put16(head + 21, (uint16_t)(kp_batch_attr(batch) & ~(KP_ATTR_TXN | KP_ATTR_CONTROL)));
 	memset(head + 43, 0xff, 14); /* producer ID, producer epoch, base sequence */
-	c->changed |= kp_batch_producer(batch) >= 0;
+	rk_put64(head + 35, UINT64_MAX); /* largest timestamp */
+	c->changed |= kp_batch_producer(batch) >= 0 || kp_batch_max_ms(batch) >= 0;
 	return put_empty(c, head);
 }
 

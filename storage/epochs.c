@@ -67,7 +67,7 @@ st_epochs_end(
 	while (n > 0 && e->at[n - 1].epoch > asked)
 		n--;
 	*epoch = n == 0 ? -1 : e->at[n - 1].epoch;
-	*end = n == 0 ? -1 : n == e->count ? log_end : e->at[n].start;
+	*end = e->count == 0 ? -1 : n == e->count ? log_end : e->at[n].start;
 	rk_assert(n == 0 || *epoch <= asked);
 }
 

@@ -22,7 +22,8 @@ int32_t st_epochs_last(const struct st_epochs *); /* -1: none */
  * when it was known with that start or an earlier one: nothing changed. */
 bool st_epochs_begin(struct st_epochs *, int32_t epoch, int64_t start);
 int32_t st_epochs_at(const struct st_epochs *, int64_t offset); /* the epoch of an offset; -1: unknown */
-/* The largest epoch not above asked, and its end when the log ends at log_end; -1, -1: none. */
+/* The largest epoch not above asked, and its end when the log ends at log_end. If there is none: -1, and the start
+ * of the first epoch or -1. */
 void st_epochs_end(const struct st_epochs *, int32_t asked, int64_t log_end, int32_t *epoch, int64_t *end);
 /* Forgets epochs that begin at or past offset (truncation). True: something changed. */
 bool st_epochs_cut_end(struct st_epochs *, int64_t offset);

@@ -138,8 +138,8 @@ void st_log_keep_start(struct st_log *);
 bool st_log_start_waits(const struct st_log *);
 /* Removes segments that retention by time or size asks for, or that lie below the log start, never past limit
  * (the high watermark). Rolls the active segment when its records have all outlived retention. (As in Kafka,
- * segment.ms is seen to by appends only, and an idle segment is not rolled by it.) Segments without any
- * timestamp are not removed by time. Returns bytes freed. When a log becomes empty its new segment is synced first:
+ * segment.ms is seen to by appends only, and an idle segment is not rolled by it.) A segment without any
+ * timestamp is as old as its file. Returns bytes freed. When a log becomes empty its new segment is synced first:
  * st_log_cleans is true when that is done and there is more to free. */
 int64_t st_log_clean(struct st_log *, int64_t limit, int64_t now_ms);
 bool st_log_cleans(const struct st_log *);
@@ -193,7 +193,7 @@ enum { ST_EPOCH_UNREAD = -2 };
 int32_t st_log_last_epoch(struct st_log *); /* -1: none; ST_EPOCH_UNREAD: its files cannot be read, now or ever */
 int32_t st_log_epoch_at(struct st_log *, int64_t offset);      /* -1: unknown */
 /* The largest epoch not above the asked one and where it ends (the next one's start, or the log end);
- * -1, -1 when there is none. RK_KAFKA_STORAGE_ERROR: its files cannot be read. */
+ * when there is none, -1 and the start of the first epoch or -1. RK_KAFKA_STORAGE_ERROR: its files cannot be read. */
 rk_must_use enum rk_err st_log_epoch_end(struct st_log *, int32_t asked, int32_t *epoch, int64_t *end);
 
 /* --- idempotent and transactional producers of this log */

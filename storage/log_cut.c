@@ -277,8 +277,7 @@ outlived(struct st_log *l, int64_t over, int64_t now_ms)
 		return false;
 	if (r->retention_bytes >= 0 && over >= s->bytes && s->bytes > 0)
 		return true;
-	return r->retention_ms >= 0 && st_segment_times(l, s) == RK_OK && s->max_ms >= 0
-	       && now_ms - s->max_ms > r->retention_ms;
+	return r->retention_ms >= 0 && now_ms - st_segment_written_ms(l, s) > r->retention_ms;
 }
 
 /* A cold log does not grow, so what was seen when it was last looked at still tells whether to look
@@ -303,7 +302,7 @@ look(struct st_log *l)
 {
 	rk_assert(l->hot != NULL && l->hot->count > 0);
 	l->looked = st_segment_times(l, &l->hot->seg[0]) == RK_OK;
-	l->oldest_ms = l->hot->seg[0].max_ms;
+	l->oldest_ms = l->hot->seg[0].bytes > 0 || l->hot->count > 1 ? st_segment_written_ms(l, &l->hot->seg[0]) : -1;
 	l->oldest_end = l->hot->count > 1 ? upper(l, 0) : INT64_MAX;
 	l->bytes = st_log_bytes(l);
 }

@@ -13,7 +13,7 @@
  *
  * Leftovers, as Kafka treats them: .deleted and .cleaned files go away; .swap files are a finished
  * compaction that was not put in place yet: that is done first (unless a .cleaned file shows that
- * it was not finished). */
+ * it was not finished, and the original segment is still there). */
 #include "storage/log_in.h"
 #include "storage/aside.h"
 #include "storage/pledge.h"
@@ -131,9 +131,9 @@ rename_all(struct st_log *l, int64_t base, const char *from_tail, const char *to
 	return err == RK_NOT_FOUND ? RK_OK : err;
 }
 
-/* The offset behind the last record of a swap file. */
+/* The offset behind the last record of a .log or .log.swap file. */
 static enum rk_err
-swap_end(struct st_log *l, int64_t base, int64_t *end)
+file_end(struct st_log *l, int64_t base, const char *kind, int64_t *end)
 {
 	struct st_segment s;
 	struct st_scan scan;
@@ -141,7 +141,7 @@ swap_end(struct st_log *l, int64_t base, int64_t *end)
 	uint64_t size = 0;
 
 	st_segment_init(&s, base);
-	if (!st_segment_path(l, base, ".log.swap", path))
+	if (!st_segment_path(l, base, kind, path))
 		return RK_KAFKA_STORAGE_ERROR;
 	enum rk_err err = rk_file_open(st_log_env(l), path, RK_OPEN_READ, &s.log);
 	if (err == RK_OK)
@@ -161,29 +161,50 @@ swap_end(struct st_log *l, int64_t base, int64_t *end)
 	return err == RK_NOT_FOUND ? RK_OK : err;
 }
 
+/* A .cleaned file may be left from an earlier round. Once the original is gone, the swap file is the only copy. */
+static enum rk_err
+swap_is_unfinished(struct st_log *l, const struct listing *x, int64_t base, bool *unfinished)
+{
+	uint32_t n = x->count;
+	int64_t end = INT64_MAX;
+
+	*unfinished = false;
+	while (n > 0 && x->base[n - 1] > base)
+		n--;
+	if (base < x->cleaned || n == 0)
+		return RK_OK;
+	enum rk_err err = x->base[n - 1] == base ? RK_OK : file_end(l, x->base[n - 1], ".log", &end);
+	*unfinished = end > base;
+	return err == RK_CORRUPT_MESSAGE ? RK_OK : err; /* the damage is found again when that segment is read */
+}
+
+static enum rk_err
+put_swap_in_place(struct st_log *l, const struct listing *x, int64_t base)
+{
+	int64_t end;
+	enum rk_err err = file_end(l, base, ".log.swap", &end);
+
+	for (uint32_t i = 0; err == RK_OK && i < x->count; i++)
+		if (x->base[i] >= base && x->base[i] < end)
+			err = rename_all(l, x->base[i], "", ".deleted", false);
+	return err == RK_OK ? rename_all(l, base, ".swap", "", false) : err;
+}
+
 static enum rk_err
 put_swaps_in_place(struct st_log *l, struct listing *x)
 {
-	int64_t least = INT64_MAX, most = -1, end;
 	enum rk_err err = RK_OK;
 	char path[PATH_MAX];
+	bool unfinished;
 
-	for (uint32_t i = 0; err == RK_OK && i < x->swaps; i++) {
-		if (x->swap[i] >= x->cleaned) {
+	for (uint32_t i = 0; err == RK_OK && i < x->swaps; i++)
+		if ((err = swap_is_unfinished(l, x, x->swap[i], &unfinished)) == RK_OK && unfinished) {
 			err = rename_all(l, x->swap[i], ".swap", "", true);
 			x->swap[i] = -1;
-			continue;
 		}
-		err = swap_end(l, x->swap[i], &end);
-		least = rk_min(least, x->swap[i]);
-		most = rk_max(most, err == RK_OK ? end : -1);
-	}
-	for (uint32_t i = 0; err == RK_OK && i < x->count; i++)
-		if (x->base[i] >= least && x->base[i] < most)
-			err = rename_all(l, x->base[i], "", ".deleted", false);
 	for (uint32_t i = 0; err == RK_OK && i < x->swaps; i++)
 		if (x->swap[i] >= 0)
-			err = rename_all(l, x->swap[i], ".swap", "", false);
+			err = put_swap_in_place(l, x, x->swap[i]);
 	rk_say(RK_INFO, "%s: a compaction that was interrupted has been %s", st_log_path(l, path),
 	    err == RK_OK ? "completed" : "left as it was, for a file cannot be read");
 	l->hot->folder_dirty = true;

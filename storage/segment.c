@@ -284,6 +284,20 @@ st_segment_times(struct st_log *l, struct st_segment *s)
 	return RK_OK;
 }
 
+int64_t
+st_segment_written_ms(struct st_log *l, struct st_segment *s)
+{
+	struct rk_env *e = st_log_env(l);
+	char path[PATH_MAX];
+
+	if (st_segment_times(l, s) != RK_OK)
+		return INT64_MAX;
+	int64_t ms = s->max_ms;
+	if (ms < 0 && e->world->path_changed_ms != NULL && st_segment_path(l, s->base, ".log", path))
+		ms = e->world->path_changed_ms(e, path);
+	return ms < 0 ? INT64_MAX : ms;
+}
+
 /* --- finding */
 /* Where to begin to look for offset: at the last entry not above it; *last is the offset that it
  * gives for the batch there, -1: the segment's beginning. */

@@ -50,6 +50,9 @@ rk_must_use enum rk_err st_segment_below(struct st_log *, struct st_segment *, i
     uint32_t *pos, int64_t *end);
 /* Makes max_ms and max_last right. */
 rk_must_use enum rk_err st_segment_times(struct st_log *, struct st_segment *);
+/* The time that retention counts from: the largest timestamp, or else the file's modification time. INT64_MAX:
+ * unknown. */
+int64_t st_segment_written_ms(struct st_log *, struct st_segment *);
 /* Reads the first batch's timestamp (what the age of a segment is counted from). */
 rk_must_use enum rk_err st_segment_first(struct st_log *, struct st_segment *);
 /* Makes an opened segment ready to grow: from its last index entry on, reads to the end, which becomes *end. Answers

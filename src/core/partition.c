@@ -222,7 +222,7 @@ core_epoch_end(struct core_partition *p, int32_t asked, int32_t *epoch, int64_t 
 	rk_assert(*end <= st_log_end(log) && (*epoch < 0 || *epoch <= asked));
 	if (*epoch < 0) {
 		*epoch = asked;
-		*end = st_log_start(log);
+		*end = rk_max(*end, st_log_start(log)); /* compaction may have removed all of epoch 0 */
 	}
 	return RK_OK;
 }

@@ -524,6 +524,48 @@ START_TEST(the_first_batch_of_a_leader_epoch_leaves_its_header)
 }
 END_TEST
 
+START_TEST(an_epoch_that_was_compacted_away_ends_where_the_next_begins)
+{
+	int32_t epoch;
+	int64_t end;
+	struct rk_str bytes;
+	uint8_t copy[500];
+
+	for (int32_t i = 0; i < 6; i++) {
+		struct kp_build b;
+		kp_build_start(&b, &x.arena, 0, 0, x.w.wall_ms);
+		kp_build_add(&b, x.w.wall_ms, rk_lit("k"), rk_lit("v"));
+		append(kp_build_end(&b, -1, -1, -1, -1), i < 3 ? 0 : 1);
+	}
+	roll();
+	compact();
+	ck_assert_int_eq(st_log_load(x.log, 0, 6, 1 << 20, &x.arena, &bytes), RK_OK);
+	ck_assert_uint_le((size_t)bytes.len, sizeof copy);
+	memcpy(copy, bytes.at, (size_t)bytes.len);
+	scratch_end();
+	begin(); /* a new replica */
+	ck_assert_int_eq(st_log_append_as_is(x.log, copy, (uint32_t)bytes.len, x.w.wall_ms), RK_OK);
+	ck_assert_int_eq(st_log_epoch_end(x.log, 0, &epoch, &end), RK_OK);
+	ck_assert_int_eq(end, 3);
+}
+END_TEST
+
+START_TEST(the_header_of_a_leader_epoch_does_not_hide_the_largest_timestamp)
+{
+	struct kp_build b;
+	struct st_stamp found;
+
+	kp_build_start(&b, &x.arena, 0, 0, x.w.wall_ms + 5);
+	kp_build_add(&b, x.w.wall_ms + 5, rk_lit("k"), rk_lit("v"));
+	append(kp_build_end(&b, -1, -1, -1, -1), 1);
+	put("k", "w", KP_NONE);
+	roll();
+	compact();
+	ck_assert_int_eq(st_log_find_max_time(x.log, &found), RK_OK);
+	ck_assert_int_eq(found.offset, 1);
+}
+END_TEST
+
 START_TEST(a_record_without_a_key_goes)
 {
 	append(log_batch_of(3, 10, x.w.wall_ms), 1);
@@ -590,6 +632,48 @@ START_TEST(a_failed_exchange_lets_no_reader_skip_records)
 		ck_assert_int_eq(kp_batch_base(bytes.at), 0);
 	scratch_crash();
 	ck_assert_uint_eq(count_of("only=1@0"), 1);
+}
+END_TEST
+
+/* A round that a truncation ended leaves such a file. */
+START_TEST(an_old_cleaned_file_does_not_undo_an_exchange)
+{
+	struct rk_file *old;
+
+	put_many("a", 30, 1, KP_NONE); /* these stay as they are */
+	put_many("k", 25, 8, KP_NONE);
+	put_many("z", 30, 1, KP_NONE);
+	roll();
+	x.w.fail_rename_after = _i;
+	compact();
+	x.w.fail_rename_after = -1;
+	ck_assert_int_eq(rk_file_open(&x.w.env, file_of("00000000000000000001.log.cleaned"), RK_OPEN_CREATE, &old), RK_OK);
+	rk_file_drop(old);
+	scratch_crash();
+	ck_assert_uint_eq(count_of("value 7"), 25);
+	ck_assert_uint_eq(count_of("of a"), 30);
+	ck_assert_uint_eq(count_of("of z"), 30);
+	check_indexes();
+}
+END_TEST
+
+/* Kafka splits a segment into several and renames them to .swap from the last to the first. */
+START_TEST(an_unfinished_split_is_undone)
+{
+	struct rk_file *f;
+	struct rk_str bytes;
+
+	put("a", "1", KP_NONE), put("b", "1", KP_NONE), put("c", "1", KP_NONE);
+	roll();
+	ck_assert_int_eq(st_log_load(x.log, 1, 3, 1 << 20, &x.arena, &bytes), RK_OK);
+	ck_assert_int_eq(rk_file_open(&x.w.env, file_of("00000000000000000001.log.swap"), RK_OPEN_CREATE, &f), RK_OK);
+	ck_assert_int_eq(rk_file_write(f, 0, bytes.at, (uint32_t)bytes.len), RK_OK);
+	rk_file_drop(f);
+	ck_assert_int_eq(rk_file_open(&x.w.env, file_of("00000000000000000000.log.cleaned"), RK_OPEN_CREATE, &f), RK_OK);
+	rk_file_drop(f);
+	scratch_crash();
+	ck_assert_int_eq(size_of("00000000000000000001.log"), -1);
+	ck_assert_str_eq(contents(), "a=1@0 b=1@1 c=1@2 active=record@3 ");
 }
 END_TEST
 
@@ -724,10 +808,14 @@ main(void)
 	tcase_add_test(c, a_producers_last_batch_leaves_its_header);
 	tcase_add_test(c, the_batch_that_ends_at_the_high_watermark_leaves_its_header);
 	tcase_add_test(c, the_first_batch_of_a_leader_epoch_leaves_its_header);
+	tcase_add_test(c, an_epoch_that_was_compacted_away_ends_where_the_next_begins);
+	tcase_add_test(c, the_header_of_a_leader_epoch_does_not_hide_the_largest_timestamp);
 	tcase_add_test(c, a_record_without_a_key_goes);
 	tcase_add_test(c, a_record_above_the_limit_ends_the_round);
 	tcase_add_test(c, a_crash_at_any_step_loses_nothing);
 	tcase_add_loop_test(c, a_failed_exchange_lets_no_reader_skip_records, 0, 14);
+	tcase_add_loop_test(c, an_old_cleaned_file_does_not_undo_an_exchange, 0, 100);
+	tcase_add_test(c, an_unfinished_split_is_undone);
 	tcase_add_test(c, every_name_a_crash_can_leave_is_understood);
 	tcase_add_test(c, a_log_that_goes_away_takes_its_round_with_it);
 	tcase_add_loop_test(c, a_cut_at_any_moment_of_a_round_is_for_good, 0, 20);

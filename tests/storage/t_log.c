@@ -447,6 +447,31 @@ START_TEST(a_follower_takes_offsets_as_they_come)
 }
 END_TEST
 
+static int64_t
+written_at_1000(struct rk_env *e, const char *path)
+{
+	(void)e, (void)path;
+	return 1000;
+}
+
+START_TEST(a_segment_without_timestamps_expires_by_its_modification_time)
+{
+	static struct rk_world world;
+
+	world = *x.w.env.world;
+	world.path_changed_ms = written_at_1000;
+	x.w.env.world = &world;
+	x.rules.retention_ms = 500;
+	append(log_batch_of(1, 100, -1), 1);
+	ck_assert_int_eq(st_log_roll(x.log, 1), RK_OK);
+	append(log_batch_of(1, 100, 1400), 1);
+	sync_all();
+	ck_assert_int_eq(st_log_clean(x.log, 2, 1500), 0);
+	ck_assert_int_gt(st_log_clean(x.log, 2, 1501), 0);
+	ck_assert_int_eq(st_log_start(x.log), 1);
+}
+END_TEST
+
 START_TEST(retention_by_time_and_size_removes_whole_segments)
 {
 	x.rules.segment_bytes = 5000;
@@ -799,7 +824,7 @@ START_TEST(epochs_end_where_the_next_begins)
 	ck_assert_int_eq(st_log_epoch_end(x.log, 4, &e, &end), RK_OK);
 	ck_assert(e == 1 && end == 20);
 	ck_assert_int_eq(st_log_epoch_end(x.log, 0, &e, &end), RK_OK);
-	ck_assert(e == -1 && end == -1);
+	ck_assert(e == -1 && end == 0);
 	fill(1, 8);
 	ck_assert_int_eq(st_log_epoch_end(x.log, 8, &e, &end), RK_OK);
 	ck_assert(e == 8 && end == 50);
@@ -950,6 +975,7 @@ main(void)
 	tcase_add_test(c, a_leap_for_which_there_is_no_room_leaves_nothing_behind);
 	tcase_add_test(c, a_restart_forgets_everything);
 	tcase_add_test(c, a_follower_takes_offsets_as_they_come);
+	tcase_add_test(c, a_segment_without_timestamps_expires_by_its_modification_time);
 	tcase_add_test(c, retention_by_time_and_size_removes_whole_segments);
 	tcase_add_test(c, deleted_records_are_out_of_range);
 	tcase_add_test(c, what_is_not_at_hand_is_there_the_next_time);
