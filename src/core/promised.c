@@ -41,6 +41,16 @@ note_loss(struct check *k, struct core_partition *p, uint8_t dir)
 	p->visit = k->done;
 }
 
+/* The inventory alone shows whose journal has the folder's records, so it may change only after their recovery. */
+static void
+recover_moved(struct core_partition *p, struct st_dir *from)
+{
+	struct st_log *log;
+
+	st_pledge_break(from, "a partition's folder was moved to another directory after a crash");
+	(void)!core_open(p, &log);
+}
+
 static void
 check_entry(void *arg, struct rk_uuid topic_id, int32_t index)
 {
@@ -57,7 +67,7 @@ check_entry(void *arg, struct rk_uuid topic_id, int32_t index)
 		note_loss(k, p, k->dir); /* durably, before the evidence goes */
 	else if (p != NULL && !k->core->clean[k->dir]
 	    && st_inventory_moved(k->core->dir[k->dir], k->core->dir[p->dir], p->topic->name, topic_id, index))
-		st_pledge_break(k->core->dir[k->dir], "a partition's folder was moved to another directory after a crash");
+		recover_moved(p, k->core->dir[k->dir]);
 	st_inventory_remove(k->core->dir[k->dir], topic_id, index);
 }
 

@@ -39,6 +39,29 @@ produce(uint64_t seed)
 	ck_assert_int_eq(res->responses.at[0].partition_responses.at[0].error_code, 0);
 }
 
+static const struct rk_world *real;
+static int tags;
+
+static enum rk_err
+checked_remove(struct rk_env *e, const char *path)
+{
+	tags += strstr(path, ".journaled") != NULL;
+	/* A second crash would otherwise read the wrong journal. */
+	ck_assert_msg(strstr(path, "/.rookery-log.") == NULL || tags > 0, "the inventory changed before the recovery");
+	return real->path_remove(e, path);
+}
+
+static void
+watch_removals(void)
+{
+	static struct rk_world world;
+
+	real = one_node()->env->world;
+	world = *real;
+	world.path_remove = checked_remove;
+	one_node()->env->world = &world;
+}
+
 START_TEST(it_gets_its_records_from_the_journal_that_it_left)
 {
 	struct kp_create_topics_req_topics t = { .name = rk_lit("t"), .num_partitions = 1, .replication_factor = 1 };
@@ -54,8 +77,10 @@ START_TEST(it_gets_its_records_from_the_journal_that_it_left)
 	snprintf(from, sizeof from, "%s/t-0", one_dir(partition()->dir));
 	snprintf(to, sizeof to, "%s/t-0", one_dir(1 - partition()->dir));
 	ck_assert(sim_disk_move(rk_of(one_node()->env, struct sim_world, env)->disk, from, to));
+	watch_removals();
 	ck_assert(one_again(true)); /* the node did nothing between the move and the power cut */
 	ck_assert_int_eq(core_end(partition()), BATCHES);
+	ck_assert_int_gt(tags, 0);
 	one_stop();
 }
 END_TEST
