@@ -110,7 +110,8 @@ open_metadata(struct node *n)
 	 * The image's folder could not be created again on a full disk. */
 	if (rk_dir_make(n->env, folder) != RK_OK || rk_dir_sync(n->env, root) != RK_OK ||
 	    rk_dir_make(n->env, path) != RK_OK || rk_dir_sync(n->env, folder) != RK_OK) {
-		rk_say(RK_FATAL, "%s cannot be made: check the permissions and the free space of %s.", path, root);
+		rk_say(RK_FATAL, "%s could not be created or synced. Check the permissions, the free space and the disk of %s.",
+		    path, root);
 		return false;
 	}
 	st_mdb_convert(folder, "log.mdb");
