@@ -2,7 +2,7 @@
 #include <sys/stat.h>
 #include "protocol/gen/control_records.h"
 #include "src/node/inside.h"
-#include "storage/dir.h"
+#include "storage/log_in.h"
 #include "storage/mdb.h"
 #include "tests/sim/cl_rights.h"
 
@@ -437,7 +437,7 @@ static bool
 failed_beyond_reserve(const struct cl_node *n)
 {
 	for (uint32_t i = 0; n->full && n->state != CL_DOWN && i < n->node->dirs; i++)
-		if (sim_disk_faults(n->disk)->enospc > 0 && st_dir_failed(n->node->dir[i]))
+		if (sim_disk_faults(n->disk)->enospc > 0 && st_dir_failed(n->node->dir[i]) && n->node->dir[i]->tight)
 			return true;
 	return false;
 }
