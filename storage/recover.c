@@ -30,7 +30,8 @@ struct listing {
 	int64_t *swap; /* of .log.swap files */
 	uint32_t swaps, swap_cap;
 	int64_t cleaned; /* least base of a .cleaned file, INT64_MAX: none */
-	bool index_swaps;
+	int64_t *index_swap; /* of the other .swap files; a base may repeat */
+	uint32_t index_swaps, index_swap_cap;
 	struct st_tags *tags;
 };
 
@@ -77,7 +78,7 @@ listed(void *arg, const char *name, bool is_dir)
 	} else if (strcmp(name + DIGITS, ".log.swap") == 0) {
 		push(&x->swap, &x->swaps, &x->swap_cap, base);
 	} else if (ends(name, ".swap")) {
-		x->index_swaps = true;
+		push(&x->index_swap, &x->index_swaps, &x->index_swap_cap, base);
 	} else if (strcmp(name + DIGITS, ".log") == 0) {
 		push(&x->base, &x->count, &x->cap, base);
 	} else if (strcmp(name + DIGITS, ST_CUTTING_SUFFIX) == 0) {
@@ -93,6 +94,7 @@ forget(struct listing *x)
 {
 	rk_mem_put(x->base);
 	rk_mem_put(x->swap);
+	rk_mem_put(x->index_swap);
 	*x = (struct listing){.log = x->log, .cleaned = INT64_MAX, .tags = x->tags};
 }
 
@@ -190,6 +192,26 @@ put_swap_in_place(struct st_log *l, const struct listing *x, int64_t base)
 	return err == RK_OK ? rename_all(l, base, ".swap", "", false) : err;
 }
 
+/* Index .swap files without a .log.swap. If a .cleaned file shows an unfinished copy, they describe that copy.
+ * Otherwise Kafka, which renames the log first, was interrupted: the aborted transactions are needed, and the other
+ * indexes are rebuilt. */
+static enum rk_err
+settle_index_swaps(struct st_log *l, const struct listing *x, int64_t base)
+{
+	char from[PATH_MAX], to[PATH_MAX];
+	struct rk_file *f;
+
+	if (!st_segment_path(l, base, ".txnindex.swap", from) || !st_segment_path(l, base, ".txnindex", to))
+		return RK_KAFKA_STORAGE_ERROR;
+	enum rk_err err = rk_file_open(st_log_env(l), to, RK_OPEN_READ, &f);
+	if (err == RK_OK)
+		rk_file_drop(f);
+	if (err == RK_NOT_FOUND && base < x->cleaned && x->count > 0
+	    && bsearch(&base, x->base, x->count, sizeof base, rk_by_i64) != NULL)
+		err = rk_path_rename(st_log_env(l), from, to);
+	return err == RK_OK || err == RK_NOT_FOUND ? rename_all(l, base, ".swap", "", true) : err;
+}
+
 static enum rk_err
 put_swaps_in_place(struct st_log *l, struct listing *x)
 {
@@ -205,6 +227,8 @@ put_swaps_in_place(struct st_log *l, struct listing *x)
 	for (uint32_t i = 0; err == RK_OK && i < x->swaps; i++)
 		if (x->swap[i] >= 0)
 			err = put_swap_in_place(l, x, x->swap[i]);
+	for (uint32_t i = 0; err == RK_OK && i < x->index_swaps; i++)
+		err = settle_index_swaps(l, x, x->index_swap[i]);
 	rk_say(RK_INFO, "%s: a compaction that was interrupted has been %s", st_log_path(l, path),
 	    err == RK_OK ? "completed" : "left as it was, for a file cannot be read");
 	l->hot->folder_dirty = true;
@@ -258,7 +282,7 @@ build_row(struct st_log *l, struct st_tags *tags)
 	struct listing x = {.log = l, .cleaned = INT64_MAX, .tags = tags};
 	enum rk_err err = list(&x);
 
-	if (err == RK_OK && (x.swaps > 0 || x.index_swaps))
+	if (err == RK_OK && (x.swaps > 0 || x.index_swaps > 0))
 		err = put_swaps_in_place(l, &x);
 	for (uint32_t i = 0; err == RK_OK && i < x.count; i++)
 		err = add_segment(l, x.base[i], x.count - i - 1);

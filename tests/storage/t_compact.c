@@ -635,11 +635,37 @@ START_TEST(a_failed_exchange_lets_no_reader_skip_records)
 }
 END_TEST
 
+static void
+touch(const char *name)
+{
+	struct rk_file *f;
+
+	ck_assert_int_eq(rk_file_open(&x.w.env, file_of(name), RK_OPEN_CREATE, &f), RK_OK);
+	rk_file_drop(f);
+}
+
+/* Kafka renames the log first, and rookery last. Kafka would install whatever .swap file is left. */
+START_TEST(index_swap_files_without_their_log_are_installed_or_removed)
+{
+	bool ours = _i == 0;
+
+	put("a", "1", KP_NONE);
+	roll();
+	touch("00000000000000000000.txnindex.swap");
+	touch("00000000000000000000.timeindex.swap");
+	if (ours)
+		touch("00000000000000000000.log.cleaned");
+	scratch_crash();
+	ck_assert_int_eq(size_of("00000000000000000000.txnindex.swap"), -1);
+	ck_assert_int_eq(size_of("00000000000000000000.timeindex.swap"), -1);
+	ck_assert_int_eq(size_of("00000000000000000000.txnindex"), ours ? -1 : 0);
+	check_indexes();
+}
+END_TEST
+
 /* A round that a truncation ended leaves such a file. */
 START_TEST(an_old_cleaned_file_does_not_undo_an_exchange)
 {
-	struct rk_file *old;
-
 	put_many("a", 30, 1, KP_NONE); /* these stay as they are */
 	put_many("k", 25, 8, KP_NONE);
 	put_many("z", 30, 1, KP_NONE);
@@ -647,8 +673,7 @@ START_TEST(an_old_cleaned_file_does_not_undo_an_exchange)
 	x.w.fail_rename_after = _i;
 	compact();
 	x.w.fail_rename_after = -1;
-	ck_assert_int_eq(rk_file_open(&x.w.env, file_of("00000000000000000001.log.cleaned"), RK_OPEN_CREATE, &old), RK_OK);
-	rk_file_drop(old);
+	touch("00000000000000000001.log.cleaned");
 	scratch_crash();
 	ck_assert_uint_eq(count_of("value 7"), 25);
 	ck_assert_uint_eq(count_of("of a"), 30);
@@ -669,8 +694,7 @@ START_TEST(an_unfinished_split_is_undone)
 	ck_assert_int_eq(rk_file_open(&x.w.env, file_of("00000000000000000001.log.swap"), RK_OPEN_CREATE, &f), RK_OK);
 	ck_assert_int_eq(rk_file_write(f, 0, bytes.at, (uint32_t)bytes.len), RK_OK);
 	rk_file_drop(f);
-	ck_assert_int_eq(rk_file_open(&x.w.env, file_of("00000000000000000000.log.cleaned"), RK_OPEN_CREATE, &f), RK_OK);
-	rk_file_drop(f);
+	touch("00000000000000000000.log.cleaned");
 	scratch_crash();
 	ck_assert_int_eq(size_of("00000000000000000001.log"), -1);
 	ck_assert_str_eq(contents(), "a=1@0 b=1@1 c=1@2 active=record@3 ");
@@ -815,6 +839,7 @@ main(void)
 	tcase_add_test(c, a_crash_at_any_step_loses_nothing);
 	tcase_add_loop_test(c, a_failed_exchange_lets_no_reader_skip_records, 0, 14);
 	tcase_add_loop_test(c, an_old_cleaned_file_does_not_undo_an_exchange, 0, 100);
+	tcase_add_loop_test(c, index_swap_files_without_their_log_are_installed_or_removed, 0, 2);
 	tcase_add_test(c, an_unfinished_split_is_undone);
 	tcase_add_test(c, every_name_a_crash_can_leave_is_understood);
 	tcase_add_test(c, a_log_that_goes_away_takes_its_round_with_it);
