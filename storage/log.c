@@ -474,6 +474,7 @@ st_log_open(struct st_dir *d, struct rk_str topic, int32_t partition, bool clean
 		return RK_NOT_FOUND;
 	if (e->retry_ms != 0 && (rk_now(d->env) < e->retry_ms || !st_dir_refill(d)))
 		return RK_NO_SPACE;
+	clean &= e->origin == NULL;
 	enum rk_err err = open_entry(d, e, clean, rules, out);
 	while (err == RK_NO_SPACE && !d->failed && (st_replay_reserve_release(d) || st_dir_spare(d)))
 		err = open_entry(d, e, clean, rules, out);

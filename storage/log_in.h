@@ -54,6 +54,7 @@ struct st_dir {
 	char *path;
 	bool failed;
 	bool pledge_broken;              /* pledge.h */
+	uint32_t losses;                 /* calls of st_pledge_break */
 	bool cached;                     /* pledge.h: acknowledged records may be in the page cache only */
 	int64_t cached_retry_ms;         /* recording that failed, and is not retried before; 0: it did not */
 	uint32_t broker_dirs;            /* pledge.h: how many directories the broker has online; 0: unknown */

@@ -240,6 +240,7 @@ st_pledge_break(struct st_dir *d, const char *why)
 	char path[PATH_MAX];
 
 	rk_assert(d->magic == ST_DIR_MAGIC && why != NULL);
+	d->losses++;
 	if (d->pledge_broken || !path_of(d, path))
 		return;
 	d->pledge_broken = true;
@@ -248,6 +249,13 @@ st_pledge_break(struct st_dir *d, const char *why)
 		return;
 	rk_say(RK_WARN, "%s: %s. This broker does not vouch for what it had there any more%s.", d->path, why,
 	    err == RK_OK ? "" : " (and could not write that down)");
+}
+
+uint32_t
+st_pledge_losses(const struct st_dir *d)
+{
+	rk_assert(d->magic == ST_DIR_MAGIC);
+	return d->losses;
 }
 
 bool

@@ -35,6 +35,7 @@ rk_must_use enum rk_err st_pledge_give(struct st_dir *, struct rk_uuid since, st
  * because of it. Waits. */
 void st_pledge_break(struct st_dir *, const char *why);
 bool st_pledge_broken(const struct st_dir *); /* since it was opened, or given last */
+uint32_t st_pledge_losses(const struct st_dir *); /* grows with every call of st_pledge_break */
 
 /* The number of directories that the last process had online; 0: unknown. Waits. */
 uint32_t st_pledge_dirs(struct st_dir *);

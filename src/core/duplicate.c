@@ -36,7 +36,9 @@ ahead(struct tip a, struct tip b)
 {
 	if (!a.readable || !b.readable || a.foreign)
 		return false;
-	return b.foreign || a.epoch > b.epoch || (a.epoch == b.epoch && a.end > b.end);
+	if (b.foreign)
+		return true;
+	return a.epoch == b.epoch || a.epoch < 0 || b.epoch < 0 ? a.end > b.end : a.epoch > b.epoch;
 }
 
 bool

@@ -10,6 +10,7 @@
 #include "src/core/promised.h"
 #include "src/core/replica.h"
 #include "src/core/scrub.h"
+#include "storage/pledge.h"
 
 void
 core_touch(struct core_partition *p)
@@ -80,10 +81,16 @@ open_found(struct core_partition *p)
 	struct core *c = core_of(p);
 	struct rk_uuid id;
 	struct st_log *log;
+	uint32_t losses = st_pledge_losses(c->dir[p->dir]);
 
 	rk_assert(p->log == NULL && p->found);
 	enum rk_err err = st_log_open(
 	    c->dir[p->dir], p->topic->name, p->index, c->clean[p->dir], &p->topic->rules, &log);
+	/* The controller may count on this replica by now. Only a failed directory tells it otherwise. */
+	if (c->loaded && p->replicas > 1 && st_pledge_losses(c->dir[p->dir]) != losses) {
+		st_log_free(log);
+		err = RK_CORRUPT_MESSAGE;
+	}
 	if (err == RK_OK && (err = st_log_topic_id(log, &id)) != RK_OK)
 		st_log_free(log); /* whose is it? */
 	if (err == RK_NO_DESCRIPTOR || err == RK_NO_SPACE)

@@ -48,7 +48,11 @@ recover_moved(struct core_partition *p, struct st_dir *from)
 	struct st_log *log;
 
 	st_pledge_break(from, "a partition's folder was moved to another directory after a crash");
-	(void)!core_open(p, &log);
+	if (core_open(p, &log) == RK_OK)
+		return;
+	/* That leaves the journal and both inventories as they are for the next start. */
+	st_dir_fail(from, "its journal has records of a folder that was moved by hand and could not be recovered");
+	p->broken = p->offline = true;
 }
 
 static void

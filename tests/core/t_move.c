@@ -768,6 +768,87 @@ START_TEST(the_future_log_of_a_deleted_topic_is_not_inherited)
 }
 END_TEST
 
+START_TEST(an_empty_log_that_begins_later_outranks_a_stale_one)
+{
+	char away[PATH_MAX], home[PATH_MAX];
+
+	write_to(part("t", 0), 5);
+	snprintf(home, sizeof home, "%s/t-0", b.path);
+	snprintf(away, sizeof away, "%s/away", b.path);
+	ck_assert_int_eq(rename(home, away), 0);
+	crash();
+	lies_in_the_second(1);
+	ck_assert_int_eq(st_log_restart(part("t", 0)->log, 5000), RK_OK);
+	ck_assert_int_eq(rename(away, home), 0);
+	crash();
+	ck_assert_int_eq(core_end(part("t", 0)), 5000);
+}
+END_TEST
+
+/* --- a recovery that has to wait */
+static const struct rk_world *real_world;
+static bool segments_closed;
+
+static enum rk_err
+open_unless_closed(struct rk_env *e, const char *path, enum rk_open how, struct rk_file **f)
+{
+	return segments_closed && strstr(path, "0.log") != NULL ? RK_NO_DESCRIPTOR : real_world->file_open(e, path, how, f);
+}
+
+static void
+crash_without_recovery(void)
+{
+	static struct rk_world world;
+
+	real_world = b.w.env.world;
+	world = *real_world;
+	world.file_open = open_unless_closed;
+	b.w.env.world = &world;
+	segments_closed = true;
+	crash();
+	segments_closed = false;
+}
+
+static void
+move_by_hand(void)
+{
+	char from[PATH_MAX], to[PATH_MAX];
+
+	snprintf(from, sizeof from, "%s/t-0", b.path);
+	snprintf(to, sizeof to, "%s/t-0", second);
+	ck_assert_int_eq(rename(from, to), 0);
+}
+
+START_TEST(a_moved_folder_keeps_its_journal_until_it_is_recovered)
+{
+	write_to(part("t", 0), 5);
+	move_by_hand();
+	crash_without_recovery();
+	ck_assert(st_dir_failed(dirs[0]) && part("t", 0)->offline);
+	crash();
+	ck_assert(st_pledge_broken(dirs[0])); /* this start still sees the move */
+	ck_assert_int_eq(core_end(part("t", 0)), 50);
+}
+END_TEST
+
+START_TEST(a_loss_that_a_late_recovery_finds_takes_the_replica_offline)
+{
+	char path[PATH_MAX];
+	struct st_log *log;
+
+	write_to(part("t", 0), 5);
+	ck_assert_int_eq(st_log_sync_now(part("t", 0)->log), RK_OK);
+	ck_assert_int_eq(st_dir_save(dirs[0]), RK_OK);
+	replicas_are(1, 0, (const int32_t[]){1, 2}, 2);
+	snprintf(path, sizeof path, "%s/t-0/00000000000000000000.log", b.path);
+	ck_assert_int_eq(truncate(path, 0), 0);
+	crash_without_recovery();
+	ck_assert(!st_pledge_broken(dirs[0]));
+	ck_assert_int_eq(core_open(part("t", 0), &log), RK_KAFKA_STORAGE_ERROR);
+	ck_assert(st_dir_failed(dirs[0]));
+}
+END_TEST
+
 int
 main(void)
 {
@@ -787,7 +868,9 @@ main(void)
 	    a_complete_log_that_returns_replaces_its_half_copy, a_directory_that_leaves_log_dirs_with_a_replica_is_a_loss,
 	    a_stale_log_that_returns_is_set_aside_and_not_deleted, the_folder_of_a_partition_that_has_just_moved_is_missed,
 	    an_inherited_future_log_is_set_aside_when_an_empty_leader_truncates_it,
-	    the_future_log_of_a_deleted_topic_is_not_inherited};
+	    the_future_log_of_a_deleted_topic_is_not_inherited, an_empty_log_that_begins_later_outranks_a_stale_one,
+	    a_moved_folder_keeps_its_journal_until_it_is_recovered,
+	    a_loss_that_a_late_recovery_finds_takes_the_replica_offline};
 
 	return broker_claims("core_move", all, rk_countof(all), setup, teardown);
 }

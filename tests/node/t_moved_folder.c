@@ -5,6 +5,7 @@
 #include "protocol/gen/produce.h"
 #include "src/core/core.h"
 #include "src/node/inside.h"
+#include "storage/dir.h"
 #include "tests/sim/one.h"
 #include "tests/sim/whole.h"
 #include "tests/sim/world.h"
@@ -77,6 +78,8 @@ START_TEST(it_gets_its_records_from_the_journal_that_it_left)
 	snprintf(from, sizeof from, "%s/t-0", one_dir(partition()->dir));
 	snprintf(to, sizeof to, "%s/t-0", one_dir(1 - partition()->dir));
 	ck_assert(sim_disk_move(rk_of(one_node()->env, struct sim_world, env)->disk, from, to));
+	if (_i % 2 == 0) /* the other directory was stopped cleanly */
+		ck_assert_int_eq(st_dir_mark_clean(one_node()->dir[1 - partition()->dir], 1), RK_OK);
 	watch_removals();
 	ck_assert(one_again(true)); /* the node did nothing between the move and the power cut */
 	ck_assert_int_eq(core_end(partition()), BATCHES);
@@ -91,7 +94,7 @@ main(void)
 	Suite *s = suite_create("moved_folder");
 	TCase *c = tcase_create("moved_folder");
 
-	tcase_add_loop_test(c, it_gets_its_records_from_the_journal_that_it_left, 1, 6);
+	tcase_add_loop_test(c, it_gets_its_records_from_the_journal_that_it_left, 1, 11);
 	suite_add_tcase(s, c);
 	SRunner *r = srunner_create(s);
 	srunner_run_all(r, CK_NORMAL);
