@@ -538,17 +538,16 @@ replaced(struct coord_write *w, enum rk_err err)
 	struct coord_group_asker *a = rk_of(w, struct coord_group_asker, put);
 	struct kp_join_group_res *res = a->res;
 
-	if (err != RK_OK) {
-		res->error_code = rk_err_wire(err);
-		res->generation_id = -1;
-	}
+	if (err != RK_OK)
+		(void)refused(res, err, rk_lit("")); /* the new ID may never be committed */
 	coord_group_answer(a);
 }
 
 /* A static member comes back under a new id, and what it has to do is known: no rebalance. A leader of before version 9
  * (KIP-814) is told the old leader's id, for it would assign among the members it is not told of. */
 static bool
-replace_stable(struct coord_group_member *m, struct coord_group_asker *a, struct rk_str leader_before)
+replace_stable(struct coord_group_member *m, struct coord_group_asker *a, struct rk_str leader_before,
+    struct rk_str id_before)
 {
 	struct coord_group *g = m->group;
 	struct kp_join_group_res *res = a->res;
@@ -562,7 +561,10 @@ replace_stable(struct coord_group_member *m, struct coord_group_asker *a, struct
 	coord_group_heard(m);
 	a->put.done = replaced;
 	enum rk_err err = coord_group_write(g->home, &r, 1, &a->put);
-	return err == RK_OK || refused(res, err, res->member_id);
+	if (err == RK_OK)
+		return true;
+	coord_group_set(&m->id, id_before); /* as the log has it */
+	return refused(res, err, rk_lit(""));
 }
 
 static bool
@@ -570,13 +572,16 @@ join_static(struct coord_group *g, struct coord_group_member *m, struct coord_gr
     const struct kp_join_group_req *q)
 {
 	struct rk_str leader = g->leader == NULL ? rk_lit("") : rk_arena_str(a->arena, g->leader->id);
+	struct rk_str id = rk_arena_str(a->arena, m->id);
 
+	if (id.len < 0)
+		return refused(a->res, RK_UNKNOWN_SERVER_ERROR, rk_lit(""));
 	coord_group_refuse_join(m, RK_FENCED_INSTANCE_ID);
 	coord_group_refuse_sync(m, RK_FENCED_INSTANCE_ID);
 	coord_group_set(&m->id, new_id(g, a, q));
 	learn(m, a, q);
 	if (g->state == COORD_GROUP_STABLE && rk_str_eq(coord_known_elect(g), g->protocol))
-		return replace_stable(m, a, leader);
+		return replace_stable(m, a, leader, id);
 	enter(m, a, q);
 	return true;
 }

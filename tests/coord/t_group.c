@@ -509,6 +509,25 @@ START_TEST(a_static_member_comes_back_without_a_rebalance)
 }
 END_TEST
 
+START_TEST(a_static_member_is_not_replaced_without_a_record)
+{
+	struct client *one[1] = { &c[0] };
+
+	snprintf(c[0].instance, sizeof c[0].instance, "one");
+	snprintf(c[1].instance, sizeof c[1].instance, "one");
+	ck_assert_int_eq(join(&c[0]), -100);
+	pass(3000), pass(3000);
+	take(&c[0]);
+	ck_assert_int_eq(sync_group(&c[0], one, 1), -100);
+	settle();
+	b.w.fail_write_after = 0;
+	ck_assert_int_ne(join(&c[1]), 0);
+	ck_assert(c[1].told);
+	ck_assert_str_eq(c[1].id, "");
+	ck_assert_int_eq(beat(&c[0]), 0);
+}
+END_TEST
+
 START_TEST(a_static_member_without_time_to_join_holds_nobody_up)
 {
 	snprintf(c[0].instance, sizeof c[0].instance, "one");
@@ -644,6 +663,7 @@ main(void)
 		commits_are_for_members_of_this_generation, a_consumer_without_a_group_commits_too,
 		offsets_expire_when_their_group_is_empty_for_long, a_deleted_group_stays_deleted,
 		a_static_member_comes_back_without_a_rebalance, a_static_member_without_time_to_join_holds_nobody_up,
+		a_static_member_is_not_replaced_without_a_record,
 		protocols_must_have_one_in_common,
 		who_makes_up_protocols_holds_nobody_up, who_says_what_cannot_be_read_may_read_anything,
 		a_lost_partition_sends_everybody_away, who_is_gone_is_not_answered };
