@@ -431,16 +431,15 @@ open_entry(struct st_dir *d, struct st_entry *e, bool clean, const struct st_rul
 	struct st_log *l = new_log(d, e, rules);
 	enum rk_err err;
 
-	if (clean && e->recovery >= 0) {
+	if (clean) {
 		l->end = l->stable = l->synced = e->recovery;
 		err = start_of(l);
 		if (err == RK_OK && l->start > l->end)
 			l->start = l->end;
 	} else {
 		l->hot = new_hot();
-		l->hot->settled = clean;
 		l->start = rk_max(0, e->start);
-		err = st_log_scan(l, !clean, rk_max(0, e->recovery));
+		err = st_log_scan(l, true, rk_max(0, e->recovery));
 	}
 	if (err != RK_OK) {
 		st_log_free(l);
@@ -474,7 +473,8 @@ st_log_open(struct st_dir *d, struct rk_str topic, int32_t partition, bool clean
 		return RK_NOT_FOUND;
 	if (e->retry_ms != 0 && (rk_now(d->env) < e->retry_ms || !st_dir_refill(d)))
 		return RK_NO_SPACE;
-	clean &= e->origin == NULL;
+	/* A clean stop speaks only for the logs that it recorded, not for a folder that was put there afterwards. */
+	clean &= e->origin == NULL && e->recovery >= 0;
 	enum rk_err err = open_entry(d, e, clean, rules, out);
 	while (err == RK_NO_SPACE && !d->failed && (st_replay_reserve_release(d) || st_dir_spare(d)))
 		err = open_entry(d, e, clean, rules, out);

@@ -221,6 +221,15 @@ list_dir(struct core *c, uint8_t dir)
 	return err;
 }
 
+static bool
+closed_cleanly(const struct core_partition *p)
+{
+	const struct core *c = core_of(p);
+	struct st_found f;
+
+	return c->clean[p->dir] && st_dir_lookup(c->dir[p->dir], p->topic->name, p->index, &f) && f.recovery_point >= 0;
+}
+
 /* Opens, and so recovers, what was not closed cleanly. */
 static void
 recover(struct core *c)
@@ -234,7 +243,7 @@ recover(struct core *c)
 	     t = core_topics_walk(c, t))
 		for (uint32_t i = 0; i < t->partitions; i++) {
 			struct core_partition *p = t->partition[i];
-			if (p == NULL || !p->found || c->clean[p->dir])
+			if (p == NULL || !p->found || closed_cleanly(p))
 				continue;
 			(void)!core_open(p, &log);
 			done++;

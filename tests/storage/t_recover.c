@@ -431,6 +431,23 @@ START_TEST(old_formats_are_refused_not_cut)
 }
 END_TEST
 
+/* As when a folder that was missing after a crash is put back after a clean stop. */
+START_TEST(a_log_that_the_clean_stop_did_not_record_is_recovered)
+{
+	char path[PATH_MAX];
+
+	append(log_batch_of(10, 100, 1000), 1);
+	append(log_batch_of(10, 100, 1000), 1);
+	scratch_stop();
+	cut_file("00000000000000000000.log", size_of("00000000000000000000.log") - 7);
+	snprintf(path, sizeof path, "%s/recovery-point-offset-checkpoint", x.path);
+	ck_assert_int_eq(unlink(path), 0);
+	scratch_start();
+	ck_assert(x.how.clean);
+	ck_assert_int_eq(st_log_end(x.log), 10);
+}
+END_TEST
+
 START_TEST(a_folder_without_files_is_an_empty_log)
 {
 	posix_forget(&x.w);
@@ -476,6 +493,7 @@ main(void)
 	tcase_add_test(c, five_batches_are_known_after_a_crash);
 	tcase_add_test(c, a_finished_compaction_is_put_in_place);
 	tcase_add_test(c, old_formats_are_refused_not_cut);
+	tcase_add_test(c, a_log_that_the_clean_stop_did_not_record_is_recovered);
 	tcase_add_test(c, a_folder_without_files_is_an_empty_log);
 	suite_add_tcase(s, c);
 	SRunner *r = srunner_create(s);
