@@ -636,7 +636,16 @@ st_dir_mark_clean(struct st_dir *d, int64_t broker_epoch)
 		    d->path);
 		return RK_KAFKA_STORAGE_ERROR;
 	}
-	/* The marker makes recovery points the logs' ends: they must be on disk before it. */
+	/* The marker makes recovery points the logs' ends: they must be on disk before it. A missing folder may return with
+	 * another end. */
+	for (struct rk_node *x = d->parts.count > 0 ? rk_map_walk(&d->parts, NULL) : NULL; x != NULL;
+	     x = rk_map_walk(&d->parts, x)) {
+		struct st_entry *e = rk_of(x, struct st_entry, node);
+		if (!e->found && e->recovery >= 0) {
+			e->recovery = -1;
+			d->stale = true;
+		}
+	}
 	enum rk_err err = st_dir_save(d);
 	if (err != RK_OK)
 		return err;

@@ -431,20 +431,31 @@ START_TEST(old_formats_are_refused_not_cut)
 }
 END_TEST
 
-/* As when a folder that was missing after a crash is put back after a clean stop. */
-START_TEST(a_log_that_the_clean_stop_did_not_record_is_recovered)
+/* The folder is missing after a crash, and is put back after a clean stop. _i: a checkpoint names it. */
+START_TEST(a_log_that_the_clean_stop_did_not_close_is_recovered)
 {
-	char path[PATH_MAX];
+	char home[PATH_MAX], away[PATH_MAX];
 
 	append(log_batch_of(10, 100, 1000), 1);
+	ck_assert_int_eq(st_log_sync_now(x.log), RK_OK);
+	if (_i)
+		ck_assert_int_eq(st_dir_save(x.dir), RK_OK);
 	append(log_batch_of(10, 100, 1000), 1);
-	scratch_stop();
-	cut_file("00000000000000000000.log", size_of("00000000000000000000.log") - 7);
-	snprintf(path, sizeof path, "%s/recovery-point-offset-checkpoint", x.path);
-	ck_assert_int_eq(unlink(path), 0);
+	append(log_batch_of(10, 100, 1000), 1);
+	cut_file(LOG0, size_of(LOG0) - 7);
+	posix_forget(&x.w);
+	st_log_free(x.log);
+	st_dir_free(x.dir);
+	snprintf(home, sizeof home, "%s/t-0", x.path);
+	snprintf(away, sizeof away, "%s/away", x.path);
+	ck_assert_int_eq(rename(home, away), 0);
+	scratch_open();
+	ck_assert_int_eq(st_dir_mark_clean(x.dir, 5), RK_OK);
+	st_dir_close(x.dir);
+	ck_assert_int_eq(rename(away, home), 0);
 	scratch_start();
 	ck_assert(x.how.clean);
-	ck_assert_int_eq(st_log_end(x.log), 10);
+	ck_assert_int_eq(st_log_end(x.log), 20);
 }
 END_TEST
 
@@ -493,7 +504,7 @@ main(void)
 	tcase_add_test(c, five_batches_are_known_after_a_crash);
 	tcase_add_test(c, a_finished_compaction_is_put_in_place);
 	tcase_add_test(c, old_formats_are_refused_not_cut);
-	tcase_add_test(c, a_log_that_the_clean_stop_did_not_record_is_recovered);
+	tcase_add_loop_test(c, a_log_that_the_clean_stop_did_not_close_is_recovered, 0, 2);
 	tcase_add_test(c, a_folder_without_files_is_an_empty_log);
 	suite_add_tcase(s, c);
 	SRunner *r = srunner_create(s);
