@@ -3,6 +3,7 @@
  *
  * AlterConfigs replaces all configs of a resource: it becomes sets of what it names and deletes of what it does
  * not. From there on both are one. */
+#include "base/set.h"
 #include "src/meta/image.h"
 #include "src/meta/own_configs.h"
 #include "protocol/gen/alter_configs.h"
@@ -29,6 +30,7 @@ struct resource {
 	bool clears; /* min.insync.replicas changes: who was eligible under the old one is so no more */
 	struct conf_pair *own, *after; /* what it has, what it will have */
 	uint32_t owns, afters;
+	struct rk_set named, owned;    /* the names of change and of own; value of owned: the index in after */
 	struct rk_str why;
 };
 
@@ -47,19 +49,22 @@ no(struct resource *r, enum rk_err err, struct rk_str why)
 static enum rk_err
 check_shape(struct resource *r)
 {
-	struct rk_str nulls = RK_STR_NULL;
+	struct rk_out nulls;
+	uint32_t count = 0;
 
+	r->named = rk_set_make(r->p->arena, r->count);
 	for (uint32_t i = 0; i < r->count; i++)
-		for (uint32_t k = 0; k < i; k++)
-			if (rk_str_eq(r->change[i].name, r->change[k].name))
-				return no(r, RK_INVALID_REQUEST, rk_lit("Error due to duplicate config keys"));
+		if (rk_set_seen(&r->named, r->change[i].name, 0))
+			return no(r, RK_INVALID_REQUEST, rk_lit("Error due to duplicate config keys"));
+	rk_out_init(&nulls, r->p->arena);
 	for (uint32_t i = 0; i < r->count; i++) {
 		const struct change *c = &r->change[i];
 		if (c->op == DELETE || c->value.len >= 0)
 			continue;
-		nulls = nulls.len < 0 ? c->name : TOLD("%.*s, %.*s", S(nulls), S(c->name));
+		rk_out_print(&nulls, "%s", count++ == 0 ? "Null value not supported for : " : ", ");
+		rk_out_put(&nulls, c->name.at, (uint32_t)c->name.len);
 	}
-	return nulls.len < 0 ? RK_OK : no(r, RK_INVALID_REQUEST, TOLD("Null value not supported for : %.*s", S(nulls)));
+	return count == 0 ? RK_OK : no(r, RK_INVALID_REQUEST, rk_out_flat(&nulls, r->p->arena));
 }
 
 static enum rk_err
@@ -146,23 +151,35 @@ read_own(struct resource *r)
 	if (r->owns > 0)
 		memcpy(r->after, r->own, r->owns * sizeof *r->after);
 	r->afters = r->owns;
+	r->owned = rk_set_make(r->p->arena, r->owns);
+	for (uint32_t i = 0; i < r->owns; i++)
+		rk_set_add(&r->owned, r->own[i].name, 0)->value = i;
 	return !r->p->arena->over;
 }
 
 static struct conf_pair *
-find(struct conf_pair *at, uint32_t count, struct rk_str name)
+find_own(const struct resource *r, struct rk_str name)
 {
-	for (uint32_t i = 0; i < count; i++)
-		if (rk_str_eq(at[i].name, name))
-			return &at[i];
-	return NULL;
+	const struct rk_set_entry *e = rk_set_find(&r->owned, name, 0);
+
+	return e == NULL ? NULL : &r->own[e->index];
+}
+
+/* Removes a pair from r->after; the last pair takes its place. */
+static void
+remove_after(struct resource *r, struct conf_pair *gone)
+{
+	*gone = r->after[--r->afters];
+	struct rk_set_entry *moved = rk_set_find(&r->owned, gone->name, 0);
+	if (moved != NULL)
+		moved->value = (uint32_t)(gone - r->after);
 }
 
 /* What a list is before it is added to: the resource's own value, else the one in effect. */
 static struct rk_str
 list_before(struct resource *r, struct rk_str name)
 {
-	struct conf_pair *own = find(r->own, r->owns, name);
+	struct conf_pair *own = find_own(r, name);
 	struct conf_want want = { &name, 1 };
 	struct conf_entries e = { NULL, 0 };
 	char key[256];
@@ -194,29 +211,32 @@ next_word(struct rk_str *list, struct rk_str *word)
 	return n > 0;
 }
 
-static bool
-has_word(struct rk_str list, struct rk_str word)
+static void
+put_word(struct rk_out *list, struct rk_str word)
 {
-	struct rk_str w;
-
-	while (next_word(&list, &w))
-		if (rk_str_eq(w, word))
-			return true;
-	return false;
+	if (list->bytes > 0)
+		rk_out_put(list, ",", 1);
+	rk_out_put(list, word.at, (uint32_t)word.len);
 }
 
 /* Appends the words of value that are not there yet, or takes out those that are. */
 static struct rk_str
 edit_list(struct resource *r, struct rk_str before, struct rk_str value, bool add)
 {
-	struct rk_str from = before, all = rk_lit(""), w;
+	struct rk_set words = rk_set_make(r->p->arena, (before.len + value.len) / 8);
+	struct rk_str from = add ? before : value, w;
+	struct rk_out out;
 
+	rk_out_init(&out, r->p->arena);
 	while (next_word(&from, &w))
-		if (add || !has_word(value, w))
-			all = all.len <= 0 ? w : TOLD("%.*s,%.*s", S(all), S(w));
+		rk_set_add(&words, w, 0);
+	while (next_word(&before, &w))
+		if (add || rk_set_find(&words, w, 0) == NULL)
+			put_word(&out, w);
 	while (add && next_word(&value, &w))
-		if (!has_word(all, w))
-			all = all.len <= 0 ? w : TOLD("%.*s,%.*s", S(all), S(w));
+		if (!rk_set_seen(&words, w, 0))
+			put_word(&out, w);
+	struct rk_str all = rk_out_flat(&out, r->p->arena);
 	return all.len < 0 ? rk_lit("") : all;
 }
 
@@ -242,7 +262,8 @@ work_out(struct resource *r)
 {
 	for (uint32_t i = 0; i < r->count; i++) {
 		struct change *c = &r->change[i];
-		struct conf_pair *had = find(r->after, r->afters, c->name);
+		const struct rk_set_entry *own = rk_set_find(&r->owned, c->name, 0); /* no name is changed twice */
+		struct conf_pair *had = own == NULL ? NULL : &r->after[own->value];
 		if (c->op < 0 || c->op >= OPS)
 			return RK_UNKNOWN_SERVER_ERROR;
 		if (c->op == APPEND || c->op == SUBTRACT) {
@@ -254,7 +275,7 @@ work_out(struct resource *r)
 		if (c->op == DELETE) {
 			c->value = RK_STR_NULL;
 			if (had != NULL)
-				*had = r->after[--r->afters];
+				remove_after(r, had);
 			continue;
 		}
 		if (c->value.len > VALUE_MAX)
@@ -382,13 +403,9 @@ add_deletes(struct resource *r)
 		return false;
 	if (named > 0)
 		memcpy(all, r->change, named * sizeof *all);
-	for (uint32_t i = 0; i < r->owns; i++) {
-		bool kept = false;
-		for (uint32_t k = 0; k < named && !kept; k++)
-			kept = rk_str_eq(r->change[k].name, r->own[i].name);
-		if (!kept)
+	for (uint32_t i = 0; i < r->owns; i++)
+		if (rk_set_find(&r->named, r->own[i].name, 0) == NULL)
 			all[r->count++] = (struct change){ r->own[i].name, RK_STR_NULL, DELETE };
-	}
 	r->change = all;
 	return true;
 }
@@ -398,7 +415,7 @@ write_changes(struct resource *r)
 {
 	for (uint32_t i = 0; i < r->count; i++) {
 		const struct change *c = &r->change[i];
-		struct conf_pair *had = find(r->own, r->owns, c->name);
+		struct conf_pair *had = find_own(r, c->name);
 		/* A broker's config is said again even when it is the same: that makes the broker read its files anew. */
 		if (r->type != META_OF_BROKER && (had == NULL ? c->value.len < 0 : rk_str_eq(had->value, c->value)))
 			continue;
@@ -435,13 +452,12 @@ alter(struct resource *r, bool validate_only)
 /* --- both requests */
 
 #define ALTER(kind, req_type, OP)                                                                          \
-	static bool kind##_twice(const struct req_type *q, int32_t i)                                        \
+	static struct rk_set kind##_resources(struct meta_plan *p, const struct req_type *q)               \
 	{                                                                                                  \
-		for (int32_t k = 0; k < q->resources.len; k++)                                             \
-			if (k != i && q->resources.at[k].resource_type == q->resources.at[i].resource_type && \
-			    rk_str_eq(q->resources.at[k].resource_name, q->resources.at[i].resource_name))  \
-				return true;                                                               \
-		return false;                                                                              \
+		struct rk_set s = rk_set_make(p->arena, q->resources.len);                                 \
+		for (int32_t i = 0; i < q->resources.len; i++)                                             \
+			rk_set_add(&s, q->resources.at[i].resource_name, q->resources.at[i].resource_type);\
+		return s;                                                                                  \
 	}                                                                                                  \
 	static bool kind##_changes(struct resource *r, const struct req_type##_resources *q)               \
 	{                                                                                                  \
@@ -461,6 +477,7 @@ void
 meta_alter_configs(struct meta_plan *p, int16_t version, const struct kp_alter_configs_req *q,
     struct kp_alter_configs_res *res)
 {
+	struct rk_set all = whole_resources(p, q);
 	struct rk_str *topic = rk_arena_get(p->arena, (size_t)rk_max(q->resources.len, 0), sizeof *topic);
 	uint32_t topics = 0;
 
@@ -471,7 +488,7 @@ meta_alter_configs(struct meta_plan *p, int16_t version, const struct kp_alter_c
 		struct resource r = { .p = p, .type = q->resources.at[i].resource_type, .name = q->resources.at[i].resource_name,
 			.why = RK_STR_NULL };
 		enum rk_err err = RK_INVALID_REQUEST;
-		if (whole_twice(q, i))
+		if (rk_set_times(&all, r.name, r.type) > 1)
 			r.why = TWICE;
 		else
 			err = whole_changes(&r, &q->resources.at[i]) ? alter(&r, q->validate_only) : RK_UNKNOWN_SERVER_ERROR;
@@ -489,6 +506,7 @@ void
 meta_incremental_alter_configs(struct meta_plan *p, int16_t version, const struct kp_incremental_alter_configs_req *q,
     struct kp_incremental_alter_configs_res *res)
 {
+	struct rk_set all = some_resources(p, q);
 	struct rk_str *topic = rk_arena_get(p->arena, (size_t)rk_max(q->resources.len, 0), sizeof *topic);
 	uint32_t topics = 0;
 
@@ -499,7 +517,7 @@ meta_incremental_alter_configs(struct meta_plan *p, int16_t version, const struc
 		struct resource r = { .p = p, .type = q->resources.at[i].resource_type, .name = q->resources.at[i].resource_name,
 			.incremental = true, .why = RK_STR_NULL };
 		enum rk_err err = RK_INVALID_REQUEST;
-		if (some_twice(q, i))
+		if (rk_set_times(&all, r.name, r.type) > 1)
 			r.why = TWICE;
 		else
 			err = some_changes(&r, &q->resources.at[i]) ? alter(&r, q->validate_only) : RK_UNKNOWN_SERVER_ERROR;
