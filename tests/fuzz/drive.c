@@ -2,12 +2,13 @@
  *
  *	f_NAME [SEED [RUNS]]     mutations of valid inputs (default 1 and 3000)
  *	f_NAME FILE...           the inputs in the files
+ *	f_NAME --samples DIR     writes valid inputs into DIR, as the first corpus of tools/fuzz
  *
  * Before an input breaks a promise its seed is on stderr: f_NAME SEED 1 runs it alone. */
 #include <signal.h>
 #include "tests/fuzz/fuzz.h"
 
-enum { INPUT = 1 << 16 };
+enum { INPUT = 1 << 16, SAMPLES = 256 };
 static uint64_t at; /* the seed of the input that runs */
 
 uint64_t
@@ -95,6 +96,24 @@ file(const char *path)
 	(void)LLVMFuzzerTestOneInput(b, n);
 }
 
+static int
+write_samples(const char *dir)
+{
+	static uint8_t b[INPUT];
+	char path[4096];
+
+	for (uint64_t seed = 0; seed < SAMPLES; seed++) {
+		size_t n = fuzz_sample(seed, b, sizeof b);
+		snprintf(path, sizeof path, "%s/sample-%" PRIu64, dir, seed);
+		FILE *f = fopen(path, "wb");
+		if (f == NULL || fwrite(b, 1, n, f) != n || fclose(f) != 0) {
+			perror(path);
+			return 2;
+		}
+	}
+	return 0;
+}
+
 static void
 told(int sig)
 {
@@ -109,6 +128,8 @@ main(int argc, char **argv)
 	uint64_t seed = argc > 1 ? strtoull(argv[1], NULL, 0) : 1;
 	uint64_t runs = argc > 2 ? strtoull(argv[2], NULL, 0) : 3000;
 
+	if (argc == 3 && strcmp(argv[1], "--samples") == 0)
+		return write_samples(argv[2]);
 	signal(SIGABRT, told);
 	if (argc > 1 && strspn(argv[1], "0123456789") != strlen(argv[1])) {
 		for (int i = 1; i < argc; i++)
