@@ -1,7 +1,8 @@
 /* say.c - the operator's lines, the event ring, and dying with both. */
 #include "base/wary.h"
 #include "base/say.h"
-#include "base/str.h"
+#include "base/always.h"
+#include "base/escape.h"
 
 enum { RING = 256, LINE = 2048 };
 static struct {
@@ -25,9 +26,9 @@ rk_say_to(rk_sink *s, void *arg, enum rk_level l)
 static void
 out(enum rk_level l, char *line)
 {
-	for (char *p = line; *p != 0; p++)
-		if ((uint8_t)*p < ' ' || *p == 0x7f)
-			*p = '?';
+	for (int32_t at = 0, len = (int32_t)strlen(line), n; at < len; at += (int32_t)rk_max(n, 1))
+		if ((n = rk_printable((struct rk_str){ line + at, len - at })) == 0)
+			line[at] = '?';
 	if (sink != NULL)
 		sink(sink_arg, l, line);
 	else
@@ -46,6 +47,18 @@ rk_say(enum rk_level l, const char *fmt, ...)
 	vsnprintf(line, sizeof line, fmt, ap);
 	va_end(ap);
 	out(l, line);
+}
+
+void
+rk_say_always(const char *fmt, ...)
+{
+	char line[LINE];
+	va_list ap;
+
+	va_start(ap, fmt);
+	vsnprintf(line, sizeof line, fmt, ap);
+	va_end(ap);
+	out(RK_INFO, line);
 }
 
 void

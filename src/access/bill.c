@@ -1,4 +1,5 @@
 /* bill.c - what each principal used in one month, and its form as a text file. */
+#include "base/escape.h"
 #include "base/list.h"
 #include "base/mem.h"
 #include "src/access/bill.h"
@@ -28,22 +29,10 @@ struct access_bill {
 static int32_t
 character(const uint8_t *p, int32_t left)
 {
-	int32_t n = p[0] < 0x80 ? 1 : p[0] < 0xc2 ? 0 : p[0] < 0xe0 ? 2 : p[0] < 0xf0 ? 3 : p[0] < 0xf5 ? 4 : 0;
+	uint32_t code;
+	int32_t n = rk_utf8_decode((struct rk_str){ (const char *)p, left }, &code);
 
-	if (n == 1)
-		return p[0] >= 0x20 && p[0] != 0x7f;
-	if (n == 0 || n > left)
-		return 0;
-	uint32_t code = p[0] & (0x7fu >> n);
-	for (int32_t i = 1; i < n; i++) {
-		if ((p[i] & 0xc0) != 0x80)
-			return 0;
-		code = code << 6 | (p[i] & 0x3f);
-	}
-	if (code < 0xa0 || (code >= 0xd800 && code < 0xe000) || code > 0x10ffff || (n == 3 && code < 0x800)
-	    || (n == 4 && code < 0x10000))
-		return 0;
-	return n;
+	return code < 0x20 || (code >= 0x7f && code < 0xa0) ? 0 : n;
 }
 
 /* Nothing but printable ASCII: what nearly every name is, eight bytes at a time. */

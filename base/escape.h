@@ -1,0 +1,24 @@
+/* escape.h - untrusted names as text that stays text in a log line, on a terminal and in a shell command. */
+#ifndef RK_ESCAPE_H
+#define RK_ESCAPE_H
+#include "base/arena.h"
+
+/* Decodes the UTF-8 character at the start of a non-empty string and returns its length in bytes. Returns 0 if the
+ * bytes are invalid or incomplete. */
+int32_t rk_utf8_decode(struct rk_str, uint32_t *code);
+/* The length of the first character of a non-empty string, or 0 if it is unsafe to display: invalid UTF-8, a control
+ * character (C0, DEL, C1), a Unicode line separator, or a bidirectional override. */
+int32_t rk_printable(struct rk_str);
+bool rk_all_printable(struct rk_str);
+
+/* The string without its first n bytes. */
+static inline struct rk_str
+rk_str_from(struct rk_str s, int32_t n)
+{
+	return (struct rk_str){ s.at + n, s.len - n };
+}
+
+/* Quotes a string as one word of a shell command. Unprintable bytes become octal escapes in $'...', so the result is
+ * always printable. Returns '' if the arena is full. */
+const char *rk_shell_word(struct rk_arena *, struct rk_str);
+#endif
