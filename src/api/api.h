@@ -108,6 +108,10 @@ struct api_shared {
 	struct rk_say_limit odd_records; /* of lines about records that were refused */
 	struct rk_say_limit odd_pushes;  /* the same of metrics */
 	struct rk_say_limits denials;    /* of lines about what somebody may not do */
+	struct api_audit_limit {
+		int64_t refilled_ms[32]; /* budgets for refusals in the audit log, by the hash of the principal */
+		uint64_t suppressed;     /* refusals since the last report */
+	} audit;
 	uint64_t judged[2];              /* rights that were asked for: denied, allowed */
 };
 
@@ -130,6 +134,7 @@ struct api_call {
 	void *req, *res;             /* res has its defaults when the handler gets it */
 	int64_t now_ms, wall_ms;     /* when it arrived */
 	bool gone;                   /* the connection died while it waited: finish it all the same */
+	bool waited;                 /* its handler returned API_LATER */
 	bool first;                  /* with API_LATER: what comes after it on its connection waits until api_pass */
 	enum api_fate fate;          /* what api_finish does: API_NOW, unless the handler says otherwise */
 	void (*abandon)(struct api_call *); /* set by a handler with API_LATER: stop waiting, finish now */
@@ -173,9 +178,6 @@ bool api_senseless(const struct api_call *);
 /* Whether the request changes configs of another broker than the one it came to; it is answered then. To be asked
  * before it is forwarded. */
 bool api_strays(struct api_call *);
-/* It changes something for an administrator: rookery.audit has a line for it. */
-bool api_audited(const struct api_row *);
-void api_audit(const struct api_call *, enum api_fate); /* it has been answered */
 /* Whether it wants to make or change a delegation token, and who asks may not, whatever the controller says; it is
  * answered then. To be asked before it is forwarded. */
 bool api_token_barred(struct api_call *);

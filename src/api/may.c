@@ -1,9 +1,40 @@
 /* may.c - rights are asked for, and denials told. */
 #include "src/api/may.h"
+#include "base/escape.h"
 #include "base/wary.h"
 #include "protocol/gen/keys.h"
 
 #define CLUSTER_NAME rk_lit("kafka-cluster")
+
+enum { WHY_MAX = 900, SHOWN_MAX = 255 }; /* bytes; the whole line fits the log's limit */
+
+/* The options of the acls command that would allow the operation, quoted for a shell. A command that does not fit is
+ * left out: a cut one would grant something else, or leave a quote open. */
+static void
+suggest_acl(char why[WHY_MAX], struct rk_str principal, enum access_op op, enum access_kind kind, struct rk_str name)
+{
+	struct rk_arena a;
+	int len = WHY_MAX;
+
+	rk_arena_init(&a, SIZE_MAX);
+	if (principal.len + name.len < WHY_MAX)
+		len = snprintf(why, WHY_MAX, "no ACL allows it; one would be: --add --allow-principal %s --operation %s --%s%s%s",
+		    rk_shell_word(&a, principal), access_op_name(op), access_kind_name(kind),
+		    kind == ACCESS_CLUSTER ? "" : name.len > 0 && name.at[0] == '-' ? "=" : " ",
+		    kind == ACCESS_CLUSTER ? "" : rk_shell_word(&a, name));
+	if (len >= WHY_MAX || rk_str_is(name, "*") || rk_str_is(principal, "User:*")) /* in an ACL these are wildcards */
+		snprintf(why, WHY_MAX, "no ACL allows it");
+	rk_arena_free(&a);
+}
+
+/* A client's text in the sentence before the suggestion, quoted so that it cannot pose as one. */
+static const char *
+shown(struct rk_arena *a, struct rk_str s)
+{
+	const char *word = s.len <= 0 ? "" : rk_shell_word(a, (struct rk_str){ s.at, (int32_t)rk_min(s.len, SHOWN_MAX) });
+
+	return s.len > SHOWN_MAX || strlen(word) > SHOWN_MAX + 2 ? "(too long to show)" : word;
+}
 
 /* Who, what, from where, and the ACL that decided or is missing. */
 static void
@@ -12,8 +43,14 @@ say_denied(struct api_call *c, enum access_op op, enum access_kind kind, struct 
 {
 	const struct access_who *w = c->who;
 	const struct access_acl *a = v->by;
-	char why[512];
+	char why[WHY_MAX];
+	struct rk_arena words;
+	struct rk_say_limit *often = rk_say_share(&c->shared->denials, w->principal.at, w->principal.len);
 
+	if (often->last_ms != 0 && c->now_ms - often->last_ms < 1000) { /* held back: spare the formatting */
+		often->held++;
+		return;
+	}
 	if (v->cause == ACCESS_BY_ACL)
 		snprintf(why, sizeof why, "the ACL that denies it is for %.*s from %.*s on the %s %.*s%s", a->principal.len,
 		    a->principal.at, a->host.len, a->host.at, access_kind_name(a->kind), a->name.len, a->name.at,
@@ -23,13 +60,12 @@ say_denied(struct api_call *c, enum access_op op, enum access_kind kind, struct 
 	else if (op == ACCESS_CLUSTER_ACTION)
 		snprintf(why, sizeof why, "only nodes of the cluster do that; if it is one, name it in super.users on every node");
 	else
-		snprintf(why, sizeof why, "no ACL allows it; one would be: --add --allow-principal %.*s --operation %s --%s%s%.*s",
-		    w->principal.len, w->principal.at, access_op_name(op), access_kind_name(kind),
-		    kind == ACCESS_CLUSTER ? "" : " ", kind == ACCESS_CLUSTER ? 0 : name.len, name.at);
-	struct rk_say_limit *often = rk_say_share(&c->shared->denials, w->principal.at, w->principal.len);
-	rk_say_limited(often, c->now_ms, RK_WARN, "%.*s from %s is denied %s on the %s %.*s (%s, client id %.*s): %s.",
-	    w->principal.len, w->principal.at, w->peer, access_op_name(op), access_kind_name(kind), name.len,
-	    name.at, c->api == NULL ? "" : c->api->name, (int)rk_max(c->head.client_id.len, 0), c->head.client_id.at, why);
+		suggest_acl(why, w->principal, op, kind, name);
+	rk_arena_init(&words, SIZE_MAX);
+	rk_say_limited(often, c->now_ms, RK_WARN, "%.*s from %s is denied %s on the %s %s (%s, client id %s): %s.",
+	    (int)rk_min(w->principal.len, SHOWN_MAX), w->principal.at, w->peer, access_op_name(op), access_kind_name(kind),
+	    shown(&words, name), c->api == NULL ? "" : c->api->name, shown(&words, c->head.client_id), why);
+	rk_arena_free(&words);
 }
 
 bool

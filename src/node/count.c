@@ -1,6 +1,7 @@
 /* count.c - logins by listener, mechanism and outcome, and what the authorizer decided, for the metrics. */
 #include "base/mem.h"
 #include "src/access/acl.h"
+#include "src/api/audit.h"
 #include "src/node/login.h"
 
 struct node_logins {
@@ -32,6 +33,7 @@ node_count_turn(struct node *n)
 	if (now - n->counted_ms < 1000)
 		return;
 	n->counted_ms = now;
+	api_audit_report(&n->shared);
 	uint32_t denials = rk_say_left(&n->shared.denials, now), logins = rk_say_left(&n->refused_logins, now);
 	if (denials > 0)
 		rk_say(RK_WARN, "%" PRIu32 " more requests were denied than the lines before tell.", denials);

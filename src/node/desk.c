@@ -11,6 +11,7 @@
 #include "base/mem.h"
 #include "protocol/desc.h"
 #include "protocol/gen/keys.h"
+#include "src/api/audit.h"
 #include "src/node/inside.h"
 
 enum { AGAIN_MS = 20, LEADERS = 64 };
@@ -151,9 +152,11 @@ planned(struct node_errand *e, enum rk_err err)
 		rk_arena_free(&i->api.arena);
 		rk_mem_put(i);
 	} else if (err == RK_NOT_CONTROLLER) {
+		if (i->asker->who != NULL && e->planned)
+			api_audit_in_doubt(&i->api);
 		rest(i);
 	} else {
-		if (i->asker->who != NULL && i->node->conf->rookery_audit && api_audited(i->row))
+		if (i->asker->who != NULL)
 			api_audit(&i->api, err == RK_OK ? API_NOW : API_CLOSE);
 		finish(i, err, err == RK_OK ? i->api.res : NULL, i->api.head.version);
 	}

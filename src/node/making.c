@@ -7,6 +7,7 @@
 #include "base/mem.h"
 #include "protocol/gen/create_topics.h"
 #include "protocol/gen/envelope.h"
+#include "src/api/audit.h"
 #include "src/node/inside.h"
 
 enum { AT_ONCE = 1000, UNDER_WAY_MAX = 10000, REFUSED_MAX = 10000, WHY_MAX = 500, ANSWER_MS = 30000,
@@ -161,6 +162,8 @@ answered(struct node_ask *a, enum rk_err err, const void *answer, int16_t versio
 		ask(b);
 		return;
 	}
+	if (err == RK_REQUEST_TIMED_OUT) /* otherwise the controller has logged the outcome */
+		api_audit_auto_create(&b->node->shared, b->who, &b->q, NULL, err);
 	if (err == RK_OK && a->key == KP_ENVELOPE && (err = node_forward_error(packed)) == RK_OK) {
 		answer = &res;
 		if (packed->response_data.len < HEAD || kp_read(&kp_create_topics_res_d, SPOKEN, packed->response_data.at + HEAD,

@@ -9,6 +9,7 @@
 #include "base/mem.h"
 #include "protocol/gen/api_versions.h"
 #include "protocol/gen/keys.h"
+#include "src/api/audit.h"
 #include "src/api/may.h"
 #include "src/coord/queue.h"
 #include "src/node/inside.h"
@@ -162,6 +163,7 @@ node_serve_finish(struct api_call *a)
 
 	int64_t *before = node_time_on(k);
 	a->first = false;
+	a->waited = true;
 	node_serve_answer(k, a->fate);
 	node_time_back(n, before);
 	if (c != NULL)
@@ -214,6 +216,8 @@ call_planned(struct node_errand *e, enum rk_err err)
 	struct node_call *k = rk_of(e, struct node_call, errand);
 	struct node_conn *c = k->conn;
 
+	if (err == RK_NOT_CONTROLLER && e->planned)
+		api_audit_in_doubt(&k->api);
 	if (err == RK_NOT_CONTROLLER) /* leadership went away under the request: it looks for the controller again */
 		node_serve_run(k);
 	else

@@ -4,6 +4,7 @@
 #include "base/say.h"
 #include "protocol/gen/allocate_producer_ids.h"
 #include "protocol/gen/create_topics.h"
+#include "src/api/audit.h"
 #include "src/api/quota.h"
 #include "src/node/inside.h"
 
@@ -12,6 +13,7 @@ enum { CREATES_MAX = 1000, CREATE_MS = 30000, LOW_IDS = 100, NAME_BYTES = 250 };
 struct create { /* one topic that auto.create.topics.enable asks for */
 	struct rk_list link;
 	struct node_wishes *wishes;
+	struct access_who *client; /* for the audit log; NULL: the node itself */
 	struct node_ask ask;
 	struct kp_create_topics_req q;
 	struct kp_create_topics_req_topics topic;
@@ -117,9 +119,9 @@ created(struct node_ask *ask, enum rk_err err, const void *res, int16_t version)
 {
 	struct create *c = rk_of(ask, struct create, ask);
 
-	(void)err; /* the client asks again and sees */
-	(void)res;
 	(void)version;
+	api_audit_auto_create(&c->wishes->node->shared, c->client, &c->q, res, err);
+	access_who_drop(c->client);
 	c->wishes->creating--;
 	rk_list_del(&c->link);
 	rk_mem_put(c);
@@ -209,6 +211,7 @@ wish(struct node *n, const struct api_call *call, struct rk_str topic, bool dead
 		rk_mem_put(c);
 		return;
 	}
+	c->client = call == NULL ? NULL : access_who_hold(call->who);
 	c->q.topics.at = &c->topic;
 	c->q.topics.len = 1;
 	node_ask_init(&c->ask, created);
@@ -252,6 +255,7 @@ node_wishes_free(struct node *n)
 	while (!rk_list_empty(&w->creates)) {
 		struct create *c = rk_of(w->creates.next, struct create, link);
 		node_desk_forget(n, &c->ask);
+		access_who_drop(c->client);
 		rk_list_del(&c->link);
 		rk_mem_put(c);
 	}
