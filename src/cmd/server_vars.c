@@ -117,6 +117,15 @@ meant(struct rk_arena *a, const char *key)
 	return NULL;
 }
 
+/* The setting that a key with a wrong prefix is meant for; NULL: none. */
+static const char *
+setting_in(struct rk_arena *a, const char *key)
+{
+	const char *near = meant(a, key);
+
+	return near != NULL ? near : is_key(key) || strncmp(key, "listener.name.", 14) == 0 ? key : NULL;
+}
+
 /* Beside the right name a similar one is somebody's own, and no slip: false. */
 static bool
 mistyped(struct cmd_vars *e, const char *name, const char *right)
@@ -146,7 +155,7 @@ look_at_other(struct cmd_vars *e, const char *name)
 
 	if (strcmp(key, "clusterid") == 0 || (is_nearly(first, "cluster") && strcmp(rest, "id") == 0))
 		(void)mistyped(e, name, "CLUSTER_ID");
-	else if (is_nearly(first, "kafka") && is_key(rest))
+	else if (is_nearly(first, "kafka") && (is_key(rest) || strncmp(rest, "listener.name.", 14) == 0))
 		(void)mistyped(e, name, variable_of(e->arena, rest));
 }
 
@@ -232,8 +241,8 @@ take(struct cmd_vars *e, const char *name, const char *text)
 	const char *key = key_of(e->arena, name + sizeof PREFIX - 1), *right = meant(e->arena, key), *value;
 	const struct secret *secret = secret_of(key);
 
-	if (strncmp(key, "cfg.", 4) == 0 && is_key(key + 4)) /* as another maker's image has them */
-		right = key + 4;
+	if (strncmp(key, "cfg.", 4) == 0) /* as another maker's image has them */
+		right = setting_in(e->arena, key + 4);
 	if (right != NULL && mistyped(e, name, variable_of(e->arena, right)))
 		return;
 	if (*key == 0 || strcmp(key, "cluster.id") == 0)
