@@ -3,6 +3,7 @@
 #include "src/cmd/conf.h"
 #include "src/cmd/cmd.h"
 #include "src/host/host.h"
+#include "src/host/regular.h"
 
 enum { LARGEST = 1 << 20 };
 
@@ -16,18 +17,23 @@ variable(void *arg, const char *name)
 static struct rk_str
 file(void *arg, const char *path, struct rk_arena *a, struct rk_str *why)
 {
-	char said[PATH_MAX + 200];
-	size_t len;
-	char *text = cmd_file_read(path, RK_TEXT_JAVA, &len, said, sizeof said);
+	const char *wrong;
+	size_t len = 0;
+	uint32_t line;
+	char *bytes = host_read_regular(path, LARGEST, &len, &wrong);
 	struct rk_str out = RK_STR_NULL;
 
 	(void)arg;
-	if (text == NULL)
-		*why = rk_arena_str(a, rk_str_of(said));
-	else if (len > LARGEST)
-		*why = rk_arena_print(a, "%s: it is larger than 1 MiB", path);
+	if (bytes == NULL) {
+		*why = rk_arena_print(a, "%s: %s", path, len > LARGEST ? "it is larger than 1 MiB" : wrong);
+		return out;
+	}
+	char *text = rk_mem_get(rk_text_room(len));
+	if ((wrong = rk_text_read(bytes, len, RK_TEXT_JAVA, text, &len, &line)) != NULL)
+		*why = rk_arena_print(a, "%s, line %u: %s", path, line, wrong);
 	else
 		out = rk_arena_str(a, (struct rk_str){text, (int32_t)len});
+	rk_mem_put(bytes);
 	rk_mem_put(text);
 	return out;
 }
