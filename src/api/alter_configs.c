@@ -7,6 +7,7 @@ enum api_fate
 api_alter_configs(struct api_call *c, const struct kp_alter_configs_req *q, struct kp_alter_configs_res *a)
 {
 	api_guard(c);
+	c->plan->super_user = api_is_super_user(c);
 	c->plan->others = c->controller;
 	c->plan->direct = c->controller && !c->sent_on;
 	meta_alter_configs(c->plan, c->head.version, q, a);

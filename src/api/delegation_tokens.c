@@ -10,6 +10,7 @@
 #include "protocol/gen/renew_delegation_token.h"
 #include "src/api/handlers.h"
 #include "src/api/may.h"
+#include "src/meta/revoke.h"
 
 static bool
 barred(const struct api_call *c)
@@ -17,12 +18,23 @@ barred(const struct api_call *c)
 	return c->who->token || rk_str_is(c->who->principal, "User:ANONYMOUS");
 }
 
+/* The principal whose tokens an administrator revokes (src/meta/revoke.h); null: the request is Kafka's. */
+static struct rk_str
+revoked(const struct kp_expire_delegation_token_req *q)
+{
+	const int32_t skip = sizeof META_REVOKE_PREFIX - 1;
+
+	if (q->hmac.len <= skip || memcmp(q->hmac.at, META_REVOKE_PREFIX, (size_t)skip) != 0)
+		return RK_STR_NULL;
+	return (struct rk_str){ q->hmac.at + skip, q->hmac.len - skip };
+}
+
 bool
 api_token_barred(struct api_call *c)
 {
 	bool changes = c->head.key >= KP_CREATE_DELEGATION_TOKEN && c->head.key <= KP_EXPIRE_DELEGATION_TOKEN;
 
-	if (!changes || !barred(c))
+	if (!changes || !barred(c) || (c->head.key == KP_EXPIRE_DELEGATION_TOKEN && revoked(c->req).len >= 0))
 		return false;
 	enum api_fate fate = api_row(c->head.key)->run(c, c->req, c->res);
 	rk_assert(fate == API_NOW);
@@ -124,7 +136,13 @@ enum api_fate
 api_expire_delegation_token(struct api_call *c, const struct kp_expire_delegation_token_req *q,
     struct kp_expire_delegation_token_res *a)
 {
-	if (!refused(c, &a->error_code, &a->expiry_timestamp_ms))
+	struct rk_str principal = revoked(q);
+
+	if (principal.len >= 0 && api_may_cluster(c, ACCESS_ALTER))
+		a->expiry_timestamp_ms = meta_revoke_tokens(c->plan, principal);
+	else if (principal.len >= 0)
+		a->error_code = rk_err_wire(RK_CLUSTER_AUTHORIZATION_FAILED);
+	else if (!refused(c, &a->error_code, &a->expiry_timestamp_ms))
 		a->error_code = rk_err_wire(meta_expire_token(c->plan, c->who->principal, q, &a->expiry_timestamp_ms));
 	return API_NOW;
 }

@@ -8,6 +8,7 @@ api_incremental_alter_configs(struct api_call *c, const struct kp_incremental_al
     struct kp_incremental_alter_configs_res *a)
 {
 	api_guard(c);
+	c->plan->super_user = api_is_super_user(c);
 	c->plan->others = c->controller;
 	c->plan->direct = c->controller && !c->sent_on;
 	meta_incremental_alter_configs(c->plan, c->head.version, q, a);

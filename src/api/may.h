@@ -34,6 +34,13 @@ api_may(struct api_call *c, struct rk_str name)
 {
 	return api_free(c) || api_judged(c, api_row(c->head.key)->right.op, api_row(c->head.key)->right.kind, name, false);
 }
+/* Whether the caller is in super.users. Without an authorizer every caller counts as a super user. */
+static inline bool
+api_is_super_user(const struct api_call *c)
+{
+	return api_free(c) || access_judge(c->shared->book, c->who, ACCESS_ALTER_CONFIGS, ACCESS_CLUSTER,
+	    rk_lit("kafka-cluster")).cause == ACCESS_SUPER_USER;
+}
 bool api_may_cluster(struct api_call *, enum access_op);
 bool api_sees_cluster(struct api_call *, enum access_op);
 /* The operation on any resource of the kind at all. */

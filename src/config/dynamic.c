@@ -3,6 +3,7 @@
  * The order of the checks, and their words, are Kafka's: first keys that may not change at all,
  * then security keys without a listener, then types and rules of single values, then keys that
  * belong to one broker only, then the rules across keys, tried on a copy. */
+#include "src/config/guard.h"
 #include "src/config/inside.h"
 #include "base/mem.h"
 
@@ -277,28 +278,45 @@ conf_dynamic_check(const struct conf *c, enum conf_target target, const struct c
 	struct rk_str demand = conf_new_demand(conf_demands(c, a), conf_demands(tried, a));
 	if (why->len < 0 && demand.len >= 0)
 		*why = invalid_change(a, "%.*s", demand.len, demand.at);
+	if (why->len >= 0) { /* the rules across keys also see what was stored before */
+		char text[2048];
+		rk_str_copy(text, sizeof text, *why);
+		conf_conceal(tried, text, sizeof text);
+		*why = rk_arena_str(a, rk_str_of(text));
+	}
 	conf_free(tried);
 	return why->len >= 0 || a->over ? RK_INVALID_REQUEST : RK_OK;
 }
 
-/* What the value's placeholders stand for; null: it has none. false: a provider failed. */
+/* What the value's placeholders stand for; null: it has none. false: one of them has no value. Such a text must not be
+ * used as it is written, because the placeholder itself could become a password. */
 static bool
-find(const struct conf *c, struct rk_str name, struct rk_str value, struct rk_arena *a, struct rk_str *found,
-    struct rk_str *why)
+find(const struct conf *c, struct rk_str value, struct rk_arena *a, struct rk_str *found, struct rk_str *why)
 {
 	struct conf_notes notes = {.arena = a};
 	struct conf_providers from = conf_providers(c);
 
 	*found = RK_STR_NULL;
-	if (value.len < 0 || conf_begins(name, "config.providers"))
+	if (value.len < 0)
 		return true;
-	*found = conf_provide(&from, value, NULL, &notes);
+	*found = conf_provide_all(&from, value, &notes);
 	if (found->len < 0)
 		*why = notes.count > 0 ? notes.at[notes.count - 1].text : rk_lit("there is no memory for it");
 	bool good = found->len >= 0;
 	if (found->at == value.at)
 		*found = RK_STR_NULL;
 	return good;
+}
+
+struct rk_str
+conf_unresolved(const struct conf *c, const struct conf_pair *p, uint32_t n, struct rk_arena *a)
+{
+	struct rk_str found, why;
+
+	for (uint32_t i = 0; i < n; i++)
+		if (!find(c, p[i].value, a, &found, &why))
+			return invalid_change(a, "%.*s: %.*s", p[i].name.len, p[i].name.at, (int)rk_max(why.len, 0), why.at);
+	return RK_STR_NULL;
 }
 
 struct conf *
@@ -310,8 +328,7 @@ conf_changed(const struct conf *c, const struct conf_pair *p, uint32_t n, bool w
 	for (struct conf_extra *e = to->extra; e != NULL && whole; e = e->next)
 		put(to, CONF_THIS_BROKER, rk_str_of(e->name), RK_STR_NULL, RK_STR_NULL);
 	for (uint32_t i = 0; i < n; i++)
-		put(to, CONF_THIS_BROKER, p[i].name, p[i].value, find(c, p[i].name, p[i].value, a, &found, &why) ? found
-			: RK_STR_NULL);
+		put(to, CONF_THIS_BROKER, p[i].name, p[i].value, find(c, p[i].value, a, &found, &why) ? found : RK_STR_NULL);
 	return to;
 }
 
@@ -358,13 +375,18 @@ conf_set_dynamic(struct conf *c, enum conf_target target, struct rk_str name, st
 	struct rk_str found;
 
 	*why = RK_STR_NULL;
-	bool good = find(c, name, value, a, &found, why);
-	if (good && r != NULL && value.len >= 0 && !conf_value_parse(r, found.len >= 0 ? found : value, a, &v, why)) {
-		good = false;
+	if (conf_file_only(name)) {
+		if (value.len >= 0)
+			*why = rk_lit("it is read from server.properties only; set it there and delete the dynamic config");
+		return value.len >= 0 ? RK_INVALID_CONFIG : RK_OK;
+	}
+	if (!find(c, value, a, &found, why)) {
+		put(c, target, name, RK_STR_NULL, RK_STR_NULL);
+		return RK_INVALID_CONFIG;
+	}
+	if (r != NULL && value.len >= 0 && !conf_value_parse(r, found.len >= 0 ? found : value, a, &v, why)) {
 		if (found.len >= 0) /* it may be a secret */
 			*why = rk_arena_print(a, "what %.*s stands for does not fit", value.len, value.at);
-	}
-	if (!good) {
 		put(c, target, name, value, RK_STR_NULL);
 		return RK_INVALID_CONFIG;
 	}

@@ -61,6 +61,8 @@ const struct conf_extra *conf_extra_of(const struct conf *, const char *listener
 const struct conf_row *conf_listener_row(struct rk_str name);
 
 struct conf_providers conf_providers(const struct conf *); /* those that its own keys name */
+/* As conf_provide, but a placeholder without a value is an error. */
+struct rk_str conf_provide_all(const struct conf_providers *, struct rk_str text, struct conf_notes *);
 /* Writes the absolute path of text, without a step "." or an empty one; ".." stays, for a link may stand before it.
  * to has room for the folder, the text and 3 bytes. world NULL: a relative one stays as it is. */
 void conf_absolute(const struct conf_world *, const char *text, char *to);

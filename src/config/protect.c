@@ -4,6 +4,7 @@
  * log in by what is not known here. TLS, logins by PLAIN, SCRAM, GSSAPI and OAUTHBEARER and Kafka's own authorizer are
  * there; of the plugins that Java loads none is. What Kafka overlooks, too, is no demand: keys of TLS and SASL where
  * every listener is PLAINTEXT, super.users without an authorizer. Quotas keep nobody from the data. */
+#include "src/config/guard.h"
 #include "src/config/inside.h"
 
 enum { MOST = 14 * CONF_LISTENERS + 8 };
@@ -257,7 +258,8 @@ conf_protection(const struct conf *c, struct conf_notes *n)
 		conf_say(n, c->rookery_unprotected ? RK_WARN : RK_ERROR, d.at[i].line > 0 ? where : n->file, "%.*s",
 		    d.at[i].says.len, d.at[i].says.at);
 	}
-	if (d.count > 0 && !c->rookery_unprotected)
+	uint32_t misnamed = conf_misnamed_protection(c, c->rookery_unprotected ? RK_WARN : RK_ERROR, n);
+	if (d.count + misnamed > 0 && !c->rookery_unprotected)
 		conf_say(n, RK_WARN, n->file, "take out what is not there; or, where this node may serve without it, set "
 		    "rookery.unprotected=true");
 }

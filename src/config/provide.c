@@ -242,8 +242,8 @@ next(struct rk_str text, int32_t *at, struct place *p)
 	return false;
 }
 
-struct rk_str
-conf_provide(const struct conf_providers *from, struct rk_str text, const char *where, struct conf_notes *notes)
+static struct rk_str
+provide(const struct conf_providers *from, struct rk_str text, const char *where, struct conf_notes *notes, bool all)
 {
 	struct rk_arena *a = notes->arena;
 	struct rk_str out = rk_lit("");
@@ -258,6 +258,10 @@ conf_provide(const struct conf_providers *from, struct rk_str text, const char *
 		const char *why = NULL;
 		if (!ask(&q, &value, &why))
 			return RK_STR_NULL;
+		if (value.len < 0 && all) {
+			conf_say(notes, RK_ERROR, where, "%.*s has no value: %s", p.all.len, p.all.at, why);
+			return RK_STR_NULL;
+		}
 		if (value.len < 0) {
 			conf_say(notes, RK_WARN, where, "%.*s is taken as it is written: %s", p.all.len, p.all.at, why);
 			continue;
@@ -273,4 +277,16 @@ conf_provide(const struct conf_providers *from, struct rk_str text, const char *
 	if (out.len < 0)
 		conf_say(notes, RK_ERROR, where, "what its placeholders stand for is too long");
 	return out;
+}
+
+struct rk_str
+conf_provide(const struct conf_providers *from, struct rk_str text, const char *where, struct conf_notes *notes)
+{
+	return provide(from, text, where, notes, false);
+}
+
+struct rk_str
+conf_provide_all(const struct conf_providers *from, struct rk_str text, struct conf_notes *notes)
+{
+	return provide(from, text, NULL, notes, true);
 }

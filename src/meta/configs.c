@@ -10,7 +10,7 @@
 #include "protocol/gen/incremental_alter_configs.h"
 #include "src/access/access.h"
 #include "src/access/regex.h"
-#include "src/config/config.h"
+#include "src/config/guard.h"
 
 enum op { SET, DELETE, APPEND, SUBTRACT, OPS };
 enum { VALUE_MAX = 32767 };
@@ -182,14 +182,13 @@ list_before(struct resource *r, struct rk_str name)
 	struct conf_pair *own = find_own(r, name);
 	struct conf_want want = { &name, 1 };
 	struct conf_entries e = { NULL, 0 };
-	char key[256];
 
 	if (own != NULL)
 		return own->value;
 	if (r->type == META_OF_TOPIC)
 		e = conf_describe_topic(r->p->conf, r->own, r->owns, want, r->p->arena);
-	if (r->type == META_OF_BROKER)
-		return rk_str_of(conf_text(r->p->conf, rk_str_copy(key, sizeof key, name)));
+	if (r->type == META_OF_BROKER) /* with its placeholders as they are written */
+		e = conf_describe_broker(r->p->conf, want, r->p->arena);
 	return e.count == 1 ? rk_arena_str(r->p->arena, e.at[0].value) : rk_lit("");
 }
 
@@ -381,6 +380,62 @@ check_right(struct resource *r)
 	return RK_OK; /* a kind that is not is refused for that */
 }
 
+/* AlterConfigs has to name a config in order to keep it. Hidden values never count as kept, because the result would
+ * confirm a guessed password. */
+static bool
+is_kept(const struct resource *r, const struct change *c)
+{
+	const struct conf_pair *own = r->incremental || c->op != SET ? NULL : find_own(r, c->name);
+
+	return own != NULL && rk_str_eq(own->value, c->value) && conf_is_shown(c->name);
+}
+
+static enum rk_err
+check_broker_keys(struct resource *r)
+{
+	bool super_user = r->p->may == NULL || r->p->super_user;
+
+	for (uint32_t i = 0; i < r->count && r->type == META_OF_BROKER; i++) {
+		const struct change *c = &r->change[i];
+		if (is_kept(r, c))
+			continue;
+		if (!super_user && conf_needs_super_user(c->name, c->op == DELETE ? RK_STR_NULL : c->value))
+			return no(r, RK_CLUSTER_AUTHORIZATION_FAILED, TOLD("Only a super user (super.users) may %s %.*s%s. "
+			    "AlterConfigs on the cluster does not cover security configs, unknown configs or placeholders.",
+			    c->op == DELETE ? "delete" : "change", (int)rk_min(c->name.len, 255), c->name.at,
+			    c->op == DELETE && !r->incremental ? ", which this request omits; use IncrementalAlterConfigs" : ""));
+		if (c->op != DELETE && conf_file_only(c->name))
+			return no(r, RK_INVALID_REQUEST, TOLD("Cannot update these configs dynamically: [%.*s]. Set them in "
+			    "server.properties.", (int)rk_min(c->name.len, 255), c->name.at));
+	}
+	return RK_OK;
+}
+
+/* Brokers write a group's dead letters, and may create their topic, without authorization. So the principal that
+ * decides where they go or what they contain needs Write on that topic. */
+static enum rk_err
+check_dead_letters(struct resource *r)
+{
+	struct rk_str topic = RK_STR_NULL;
+	bool changes = false;
+
+	if (r->type != META_OF_GROUP)
+		return RK_OK;
+	for (uint32_t i = 0; i < r->count; i++) {
+		const struct change *c = &r->change[i];
+		changes |= c->op != DELETE && !is_kept(r, c) && (rk_str_is(c->name, "errors.deadletterqueue.topic.name")
+		    || rk_str_is(c->name, "errors.deadletterqueue.copy.record.enable"));
+	}
+	for (uint32_t i = 0; i < r->afters; i++)
+		if (rk_str_is(r->after[i].name, "errors.deadletterqueue.topic.name"))
+			topic = rk_str_trim(r->after[i].value);
+	if (!changes || topic.len <= 0 || meta_may(r->p, ACCESS_WRITE, ACCESS_TOPIC, topic))
+		return RK_OK;
+	return no(r, RK_TOPIC_AUTHORIZATION_FAILED,
+	    TOLD("Configuring the dead-letter topic %.*s requires Write on that topic.",
+	    (int)rk_min(topic.len, 255), topic.at));
+}
+
 static enum rk_err
 check_name(struct resource *r)
 {
@@ -441,7 +496,8 @@ alter(struct resource *r, bool validate_only)
 		return err;
 	if (!read_own(r) || (!r->incremental && !add_deletes(r)))
 		return RK_UNKNOWN_SERVER_ERROR;
-	if ((err = work_out(r)) != RK_OK || (err = check_min_isr(r)) != RK_OK || (err = check_name(r)) != RK_OK ||
+	if ((err = check_broker_keys(r)) != RK_OK || (err = work_out(r)) != RK_OK || (err = check_dead_letters(r)) != RK_OK ||
+	    (err = check_min_isr(r)) != RK_OK || (err = check_name(r)) != RK_OK ||
 	    (err = check_values(r)) != RK_OK || (err = check_exists(r)) != RK_OK)
 		return err;
 	if (!validate_only)

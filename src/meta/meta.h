@@ -299,6 +299,7 @@ struct meta_plan {
 	/* Who asks is about to make or remove so many partitions: false: a quota says not now. NULL: any number. */
 	bool (*changes)(void *asker, int32_t partitions);
 	void *asker;
+	bool super_user;         /* the asker is one; set by the handlers that need it, and read only if may is set */
 	struct rk_arena *scratch;
 	struct rk_arena *work;   /* of the partition that is changed at the moment */
 	int16_t version;         /* the finalised metadata.version */

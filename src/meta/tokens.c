@@ -9,6 +9,7 @@
 #include "protocol/gen/renew_delegation_token.h"
 #include "src/config/config.h"
 #include "src/meta/image.h"
+#include "src/meta/revoke.h"
 
 typedef struct kp_delegation_token_record token;
 
@@ -246,8 +247,9 @@ meta_expire_token(struct meta_plan *p, struct rk_str who, const struct kp_expire
 	return RK_OK;
 }
 
-bool
-meta_forget_tokens(struct meta_plan *p, uint32_t limit)
+/* Removes at most limit tokens: those of the principal or, if that is null, those that have ended. */
+static uint32_t
+forget_some(struct meta_plan *p, struct rk_str principal, uint32_t limit)
 {
 	struct rk_str *id = rk_arena_get(p->arena, limit, sizeof *id);
 	int64_t now = rk_wall(p->env);
@@ -256,15 +258,29 @@ meta_forget_tokens(struct meta_plan *p, uint32_t limit)
 
 	rk_assert(limit > 0);
 	if (id == NULL)
-		return false;
+		return 0;
 	rk_arena_reset(p->work); /* however many there are, one at a time is in memory */
 	for (bool more = meta_tokens_begin(&w, &p->view, p->work); more && n < limit; more = meta_tokens_next(&w)) {
-		if (meta_token_ended(&w.token, now))
+		if (principal.len < 0 ? meta_token_ended(&w.token, now)
+		    : rk_str_eq(w.token.owner, principal) || rk_str_eq(w.token.requester, principal))
 			id[n++] = rk_arena_str(p->arena, w.token.token_id);
 		rk_arena_reset(p->work);
 	}
 	meta_tokens_end(&w);
 	for (uint32_t i = 0; i < n && !p->arena->over; i++)
 		forget(p, id[i]);
-	return n == limit;
+	return n;
+}
+
+bool
+meta_forget_tokens(struct meta_plan *p, uint32_t limit)
+{
+	return forget_some(p, RK_STR_NULL, limit) == limit;
+}
+
+uint32_t
+meta_revoke_tokens(struct meta_plan *p, struct rk_str principal)
+{
+	rk_assert(principal.len >= 0);
+	return forget_some(p, principal, META_REVOKE_MAX);
 }

@@ -2,11 +2,13 @@
  *
  * The broker they are for is the one that is asked, and the only one that has the files. So it looks here, on the way
  * to the active controller, as Kafka's brokers do: what it cannot use is refused, and what it has stays. A request with
- * one such resource is refused as a whole, for clients send each broker its own. */
+ * one such resource is refused as a whole, for clients send each broker its own. Only a super user's request is tried:
+ * the controller refuses these configs to everybody else, and the reason would reveal which files exist. */
 #include "protocol/gen/alter_configs.h"
 #include "protocol/gen/incremental_alter_configs.h"
 #include "protocol/gen/keys.h"
 #include "src/api/may.h"
+#include "src/config/guard.h"
 #include "src/node/inside.h"
 
 enum { OF_BROKER = 4, DELETE = 1 };
@@ -18,11 +20,19 @@ tried(struct node_call *k, const struct conf_pair *p, uint32_t count, bool whole
 	struct node *n = k->node;
 	struct rk_arena *a = &k->api.arena;
 	struct rk_str why;
+	char text[1024];
 
 	if (conf_dynamic_check(n->conf, CONF_THIS_BROKER, p, count, a, &why) != RK_OK)
 		return RK_STR_NULL;
+	if ((why = conf_unresolved(n->conf, p, count, a)).len >= 0)
+		return why;
 	struct conf *with = conf_changed(n->conf, p, count, whole, a);
 	why = n->env->world->keys_fit(n->env, with, a);
+	if (why.len >= 0) {
+		rk_str_copy(text, sizeof text, why);
+		conf_conceal(with, text, sizeof text);
+		why = rk_str_of(text);
+	}
 	conf_free(with);
 	if (why.len < 0)
 		return why;
@@ -83,7 +93,7 @@ node_keys_refuse(struct node_call *k)
 	bool old = c->head.key == KP_ALTER_CONFIGS;
 
 	if ((!old && c->head.key != KP_INCREMENTAL_ALTER_CONFIGS) || c->controller || !k->node->conf->is_broker
-	    || k->node->env->world->keys_fit == NULL || !api_sees_cluster(c, ACCESS_ALTER_CONFIGS))
+	    || k->node->env->world->keys_fit == NULL || !api_is_super_user(c))
 		return false;
 	kp_defaults(c->api->res, c->res);
 	if (old ? !old_way(k, c->req, c->res) : !new_way(k, c->req, c->res))

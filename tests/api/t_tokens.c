@@ -2,9 +2,11 @@
 #include "protocol/desc.h"
 #include "protocol/gen/create_delegation_token.h"
 #include "protocol/gen/describe_delegation_token.h"
+#include "protocol/gen/expire_delegation_token.h"
 #include "protocol/gen/keys.h"
 #include "src/access/acl.h"
 #include "src/api/handlers.h"
+#include "src/meta/revoke.h"
 #include "tests/meta/meta_help.h"
 #include "tests/claim.h"
 
@@ -208,6 +210,46 @@ START_TEST(who_sees_one_token_among_many_needs_memory_for_one)
 }
 END_TEST
 
+/* The number of removed tokens, or the negated error code. */
+static int64_t
+revoke_alice(void)
+{
+	struct kp_expire_delegation_token_req q = { rk_lit(META_REVOKE_PREFIX "User:alice"), -1 };
+	struct kp_expire_delegation_token_res r = { 0 };
+
+	call.api = kp_api(KP_EXPIRE_DELEGATION_TOKEN);
+	call.head = (struct kp_head){ .key = KP_EXPIRE_DELEGATION_TOKEN, .version = 2 };
+	call.req = &q;
+	ck_assert(!api_token_barred(&call));
+	t_begin();
+	call.plan = &t_plan;
+	ck_assert_int_eq(api_expire_delegation_token(&call, &q, &r), API_NOW);
+	if (r.expiry_timestamp_ms > 0)
+		t_commit();
+	else
+		meta_plan_abort(&t_plan);
+	return r.error_code == 0 ? r.expiry_timestamp_ms : -r.error_code;
+}
+
+START_TEST(an_administrator_revokes_the_tokens_that_a_user_owns_or_requested)
+{
+	allow(ACCESS_CREATE_TOKENS, ACCESS_USER, rk_lit("User:zed"), "User:alice");
+	as("User:alice");
+	ck_assert_int_eq(make(RK_STR_NULL, RK_STR_NULL, "User"), 0);
+	ck_assert_int_eq(make(rk_lit("User"), rk_lit("zed"), "User"), 0);
+	as("User:alice2");
+	ck_assert_int_eq(make(RK_STR_NULL, RK_STR_NULL, "User"), 0);
+	ck_assert_int_eq(revoke_alice(), -31);
+	allow(ACCESS_ALTER, ACCESS_CLUSTER, rk_lit("kafka-cluster"), "User:ANONYMOUS");
+	as("User:ANONYMOUS");
+	ck_assert_int_eq(revoke_alice(), 2);
+	ck_assert_int_eq(revoke_alice(), 0);
+	as("User:r");
+	ck_assert_int_eq(seen(-1), 1);
+	ck_assert(rk_str_is(told.tokens.at[0].principal_name, "alice2"));
+}
+END_TEST
+
 int
 main(void)
 {
@@ -215,7 +257,8 @@ main(void)
 		names_and_lists_that_no_record_holds_are_refused,
 		who_has_not_logged_in_or_did_by_a_token_gets_none,
 		tokens_are_seen_by_those_whom_they_concern_and_those_who_may,
-		who_sees_one_token_among_many_needs_memory_for_one };
+		who_sees_one_token_among_many_needs_memory_for_one,
+		an_administrator_revokes_the_tokens_that_a_user_owns_or_requested };
 
 	return claims("api_tokens", all, rk_countof(all), start, stop);
 }

@@ -1,0 +1,245 @@
+/* t_guard.c - the classes of dynamic keys, providers and placeholders, and misnamed keys that ask for protection. */
+#include "src/config/guard.h"
+#include "tests/claim.h"
+
+#define PROVIDER "org.apache.kafka.common.config.provider."
+
+static struct rk_arena arena;
+static struct conf_notes notes;
+static struct conf *conf;
+static struct rk_str why;
+
+static const char *
+variable(void *arg, const char *name)
+{
+	(void)arg;
+	return strcmp(name, "OPEN") == 0 ? "hunter2,swordfish" : strcmp(name, "CLOSED") == 0 ? "closed" : NULL;
+}
+
+static bool
+matches(void *arg, const char *pattern, const char *text, struct rk_arena *a, struct rk_str *wrong)
+{
+	(void)arg;
+	(void)a;
+	(void)wrong;
+	return strcmp(pattern, text) == 0;
+}
+
+/* A node with the listeners IN (PLAINTEXT), EXT (SSL) and SASL_SSL, and these lines. */
+static void
+configure(const char *lines)
+{
+	static const struct conf_world world = { .folder = "/", .variable = variable, .matches = matches };
+
+	conf_free(conf);
+	notes = (struct conf_notes){ .arena = &arena };
+	conf = conf_read(&world, "f", rk_arena_print(&arena, "%s\nprocess.roles=broker\nnode.id=1\n"
+	    "controller.listener.names=CONTROLLER\ncontroller.quorum.bootstrap.servers=h:9\ninter.broker.listener.name=IN\n"
+	    "listeners=IN://h:1,EXT://h:2,SASL_SSL://h:3\nsasl.enabled.mechanisms=PLAIN\nsuper.users=User:admin\n"
+	    "listener.security.protocol.map=IN:PLAINTEXT,EXT:SSL,SASL_SSL:SASL_SSL,CONTROLLER:PLAINTEXT,ELSEWHERE:SSL\n"
+	    "config.providers=env\nconfig.providers.env.class=" PROVIDER "EnvVarConfigProvider\n"
+	    "config.providers.env.param.allowlist.pattern=OPEN\n", lines), NULL, 0, &notes);
+	ck_assert_msg(notes.errors == 0, "%s", notes.at[notes.count - 1].text.at);
+}
+
+static void
+setup(void)
+{
+	rk_arena_init(&arena, 64 << 20);
+	configure("");
+}
+
+static void
+teardown(void)
+{
+	conf_free(conf);
+	conf = NULL;
+	rk_arena_free(&arena);
+}
+
+static enum rk_err
+store(const char *name, const char *value)
+{
+	return conf_set_dynamic(conf, CONF_THIS_BROKER, rk_str_of(name), rk_str_of(value), &arena, &why);
+}
+
+static bool
+needs_super_user(const char *prefix, const char *key)
+{
+	return conf_needs_super_user(rk_arena_print(&arena, "%s%s", prefix, key), rk_lit("1"));
+}
+
+START_TEST(every_dynamic_key_is_classified)
+{
+	uint32_t count, listed = 0, lines = 0;
+	const struct conf_row *row = conf_rows(CONF_BROKERS, &count);
+
+	for (uint32_t i = 0; i < count; i++) {
+		bool dynamic = row[i].mode != CONF_READ_ONLY || row[i].shown == CONF_PLUGIN;
+		bool classified = conf_guard_listed(rk_str_of(row[i].name)) != CONF_UNCLASSIFIED;
+		ck_assert_msg(dynamic == classified, "%s: %s src/config/guard.tbl", row[i].name,
+		    dynamic ? "add it to" : "remove it from");
+		listed += classified;
+	}
+#define GUARD(name, guard) lines++;
+#include "src/config/guard.tbl"
+#undef GUARD
+	ck_assert_uint_eq(lines, listed);
+}
+END_TEST
+
+START_TEST(security_keys_need_a_super_user_with_every_prefix)
+{
+	static const char *const prefixes[] = { "listener.name.ext.", "listener.name.ext.oauthbearer.",
+		"listener.name.a.b.scram-sha-256." };
+	uint32_t count;
+	const struct conf_row *row = conf_rows(CONF_BROKERS, &count);
+
+	for (uint32_t i = 0; i < count; i++) {
+		const char *key = row[i].name;
+		bool limit = strcmp(key, "max.connections") == 0 || strcmp(key, "max.connection.creation.rate") == 0
+		    || strcmp(key, "num.network.threads") == 0;
+		bool security = strncmp(key, "ssl.", 4) == 0 || strncmp(key, "sasl.", 5) == 0 || row[i].type == CONF_CLASS
+		    || row[i].type == CONF_PASSWORD;
+		for (size_t k = 0; k < rk_countof(prefixes); k++)
+			ck_assert_msg(needs_super_user(prefixes[k], key) == (!limit || k == 2), "%s%s", prefixes[k], key);
+		ck_assert_msg(!security || row[i].mode == CONF_READ_ONLY || needs_super_user("", key), "%s", key);
+	}
+	ck_assert(!needs_super_user("", "log.retention.ms"));
+	ck_assert(needs_super_user("", "no.such.key"));
+	ck_assert(conf_needs_super_user(rk_lit("listener.name.ext.ssl.client.auth\0.max.connections"), rk_lit("none")));
+	ck_assert(conf_needs_super_user(rk_lit("errors.deadletterqueue.topic.name.prefix"), rk_lit("a${env:OPEN}")));
+}
+END_TEST
+
+START_TEST(stored_providers_and_super_users_are_ignored)
+{
+	static const char *const stored[][2] = { { "config.providers", "env,more" },
+		{ "config.providers.more.class", PROVIDER "EnvVarConfigProvider" },
+		{ "config.providers.env.param.allowlist.pattern", "CLOSED" }, { "super.users", "User:ops" },
+		{ "allow.everyone.if.no.acl.found", "true" } };
+	static const char key[] = "listener.name.ext.ssl.key.password";
+
+	for (size_t i = 0; i < rk_countof(stored); i++) {
+		ck_assert_int_eq(store(stored[i][0], stored[i][1]), RK_INVALID_CONFIG);
+		ck_assert_ptr_nonnull(strstr(why.at, "server.properties only"));
+	}
+	ck_assert_str_eq(conf_text(conf, "super.users"), "User:admin");
+	ck_assert(!conf->allow_everyone_if_no_acl_found);
+	ck_assert_int_eq(store(key, "${env:CLOSED}"), RK_INVALID_CONFIG);
+	ck_assert_int_eq(store(key, "${more:CLOSED}"), RK_INVALID_CONFIG);
+	ck_assert_int_eq(store(key, "${env:OPEN}"), RK_OK);
+	ck_assert_int_eq(store("super.users", NULL), RK_OK);
+}
+END_TEST
+
+START_TEST(a_stored_placeholder_without_a_value_does_not_become_a_password)
+{
+	static const char key[] = "listener.name.sasl_ssl.plain.sasl.jaas.config";
+
+	configure("listener.name.sasl_ssl.plain.sasl.jaas.config=m required user_a=b;");
+	ck_assert_int_eq(store(key, "m required user_a=\"${vault:a}\";"), RK_INVALID_CONFIG);
+	ck_assert_str_eq(why.at, "${vault:a} has no value: config.providers does not name its provider");
+	ck_assert_str_eq(conf_text(conf, key), "m required user_a=b;");
+}
+END_TEST
+
+static const char *
+concealed(const char *message)
+{
+	static char text[300];
+
+	snprintf(text, sizeof text, "%s", message);
+	conf_conceal(conf, text, sizeof text);
+	return text;
+}
+
+START_TEST(messages_show_the_placeholder)
+{
+	static const char withheld[] = "the reason is not shown because it may quote the value of "
+	    "listener.name.ext.ssl.keystore.location=${env:OPEN}; check that value";
+
+	ck_assert_int_eq(store("listener.name.ext.ssl.keystore.location", "${env:OPEN}"), RK_OK);
+	ck_assert_str_eq(concealed("hunter2,swordfish: No such file (hunter2,swordfish)"),
+	    "${env:OPEN}: No such file (${env:OPEN})");
+	ck_assert_str_eq(concealed("no such word: HUNTER2"), withheld);
+	ck_assert_str_eq(concealed("cut: swordfis"), withheld);
+	ck_assert_str_eq(concealed("something else"), "something else");
+}
+END_TEST
+
+START_TEST(refusing_one_key_does_not_reveal_the_value_of_another)
+{
+	const struct conf_pair change = { rk_lit("log.retention.ms"), rk_lit("5") };
+
+	ck_assert_int_eq(store("max.connections.per.ip.overrides", "h:${env:OPEN}"), RK_OK);
+	ck_assert_int_eq(conf_dynamic_check(conf, CONF_THIS_BROKER, &change, 1, &arena, &why), RK_INVALID_REQUEST);
+	ck_assert_msg(strstr(why.at, "hunter2") == NULL && strstr(why.at, "${env:OPEN}") != NULL, "%s", why.at);
+}
+END_TEST
+
+START_TEST(a_misnamed_demand_for_protection_stops_the_start)
+{
+	static const char *const cases[][2] = {
+		{ "cfg.listener.name.ext.ssl.client.auth=required", "write listener.name.ext.ssl.client.auth," },
+		{ "listener.name.EXT.ssl.client.auth=required", "write listener.name.ext.ssl.client.auth," },
+		{ "listener.ext.ssl.client.auth=required", "write listener.name.ext.ssl.client.auth," },
+		{ "listener.name.ext.ssl.cleint.auth=required", "write listener.name.ext.ssl.client.auth," },
+		{ "listener.name.sasl.ssl.ssl.client.auth=required", "write listener.name.sasl_ssl.ssl.client.auth," },
+		{ "listener.name.sasl_ssl.plain.ssl.client.auth=required", "write listener.name.sasl_ssl.ssl.client.auth," },
+		{ "listener.name.external.ssl.client.auth=required", "this node has no listener external;" },
+		{ "listener.name.in.ssl.client.auth=required", "listener IN uses PLAINTEXT" },
+		{ "listener.name.EXT.ssl.enabled.protocols=TLSv1.3", "write listener.name.ext.ssl.enabled.protocols," },
+		{ "listener.name.extt.ssl.truststore.location=/ca", "this node has no listener extt;" },
+		{ "SSL_CLIENT_AUTH=required", "write ssl.client.auth," },
+		{ "tls.client.auth=required", "write ssl.client.auth," },
+		{ "authoriser.class.name=" CONF_AUTHORIZER, "write authorizer.class.name," },
+		{ "kafka.authorizer.class.name=" CONF_AUTHORIZER, "write authorizer.class.name," },
+	};
+
+	for (size_t i = 0; i < rk_countof(cases); i++) {
+		configure(cases[i][0]);
+		uint32_t first = notes.count;
+		conf_protection(conf, &notes);
+		ck_assert_msg(notes.errors == 1, "%s: %u errors", cases[i][0], notes.errors);
+		ck_assert_str_eq(notes.at[first].where.at, "f:1");
+		ck_assert_msg(strstr(notes.at[first].text.at, cases[i][1]) != NULL, "%s", notes.at[first].text.at);
+		configure(rk_arena_print(&arena, "%s\nrookery.unprotected=true", cases[i][0]).at);
+		conf_protection(conf, &notes);
+		ck_assert_uint_eq(notes.errors, 0);
+	}
+}
+END_TEST
+
+START_TEST(a_demand_that_is_met_or_is_for_others_does_not)
+{
+	static const char *const cases[] = {
+		"listener.name.ext.ssl.client.auth=required\nlistener.name.sasl_ssl.ssl.client.auth=required",
+		"listener.name.EXT.ssl.client.auth=required\nssl.client.auth=required",
+		"listener.name.EXT.ssl.client.auth=none",
+		"listener.name.elsewhere.ssl.client.auth=required\nlistener.name.controller.ssl.client.auth=required",
+		"listener.name.removed.ssl.truststore.location=/ca",
+		"listener.name.sasl_ssl.plain.connections.max.reauth.ms=5\nlistener.name.in.ssl.enabled.protocols=TLSv1.3",
+		"rsm.config.ssl.truststore.location=/ca\nconfluent.http.server.ssl.client.auth=required",
+		"ssl.keystore.passwort=x",
+	};
+
+	for (size_t i = 0; i < rk_countof(cases); i++) {
+		configure(cases[i]);
+		ck_assert_int_eq(store("listener.name.IN.ssl.client.auth", "required"), RK_OK);
+		conf_protection(conf, &notes);
+		ck_assert_msg(notes.errors == 0, "%s", cases[i]);
+	}
+}
+END_TEST
+
+int
+main(void)
+{
+	const TTest *const all[] = { every_dynamic_key_is_classified, security_keys_need_a_super_user_with_every_prefix,
+		stored_providers_and_super_users_are_ignored, a_stored_placeholder_without_a_value_does_not_become_a_password,
+		messages_show_the_placeholder, refusing_one_key_does_not_reveal_the_value_of_another,
+		a_misnamed_demand_for_protection_stops_the_start, a_demand_that_is_met_or_is_for_others_does_not };
+
+	return claims("guard", all, rk_countof(all), setup, teardown);
+}
