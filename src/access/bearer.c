@@ -60,7 +60,7 @@ cut_pair(struct rk_str *rest, struct words *w)
 	if (end == NULL || end == value)
 		return false;
 	for (const char *p = value; p < end; p++)
-		if ((*p < ' ' || *p == 0x7f) && *p != '\t' && *p != '\r' && *p != '\n')
+		if (((uint8_t)*p < ' ' || (uint8_t)*p >= 0x7f) && *p != '\t' && *p != '\r' && *p != '\n')
 			return false;
 	if (n == 4 && memcmp(rest->at, "auth", 4) == 0 && !cut_token((struct rk_str){ value, (int32_t)(end - value) }, w))
 		return false;
@@ -86,7 +86,7 @@ cut_identity(struct rk_str *rest, struct words *w)
 	w->identity = (struct rk_str){ w->identity.at + 2, w->identity.len - 2 };
 	for (int32_t i = 0; i < w->identity.len; i++) {
 		const char *p = w->identity.at + i;
-		if (*p <= 0 || (*p == '=' && (i + 2 >= w->identity.len
+		if (*p == 0 || (uint8_t)*p > 0x7f || (*p == '=' && (i + 2 >= w->identity.len
 			|| (memcmp(p, "=2C", 3) != 0 && memcmp(p, "=3D", 3) != 0))))
 			return false;
 	}

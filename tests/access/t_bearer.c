@@ -65,7 +65,8 @@ START_TEST(what_is_no_message_is_refused_in_general_words)
 		"n,,|auth=||", "n,,|k1=v|auth=Bearer alices.to-k_en||", "n,,|=v|auth=Bearer alices.to-k_en||",
 		"n,,|k=|auth=Bearer alices.to-k_en||", "n,,|k|auth=Bearer alices.to-k_en||", "n,,|k=!|auth=Bearer alices.to-k_en||",
 		"n,,|x=y||", "n,b=alice,|auth=Bearer alices.to-k_en||", "n,a=,|auth=Bearer alices.to-k_en||",
-		"n,a=a=b,|auth=Bearer alices.to-k_en||", "n,,|k=\xc3\xa4|auth=Bearer alices.to-k_en||" };
+		"n,a=a=b,|auth=Bearer alices.to-k_en||", "n,,|k=\xc3\xa4|auth=Bearer alices.to-k_en||",
+		"n,a=\xc3\xa4,|auth=Bearer alices.to-k_en||" };
 	struct access_login l;
 	struct rk_str answer;
 
