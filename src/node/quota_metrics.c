@@ -34,6 +34,31 @@ line(struct rk_out *o, const char *name, const char *what, const struct quota_ha
 	rk_out_put(o, text, (uint32_t)n);
 }
 
+/* Labels are cleaned and cut, so that different names can have the same labels. Their budgets become one series, with
+ * the sum of the rates and the longest throttle time. Returns the number of series. */
+static uint32_t
+merge_equal_labels(struct quota_had *had, uint32_t count, struct rk_arena *a)
+{
+	char clean[ACCESS_NAME_MAX];
+	uint32_t kept = 0;
+
+	for (uint32_t i = 0; i < count; i++) {
+		struct quota_had next = had[i];
+		uint32_t k = 0;
+		next.user = rk_arena_str(a, access_name_clean(next.user, clean));
+		next.client = rk_arena_str(a, access_name_clean(next.client, clean));
+		while (k < kept && !(rk_str_eq(had[k].user, next.user) && rk_str_eq(had[k].client, next.client)))
+			k++;
+		if (k == kept) {
+			had[kept++] = next;
+			continue;
+		}
+		had[k].rate += next.rate;
+		had[k].silent_ms = next.silent_ms > had[k].silent_ms ? next.silent_ms : had[k].silent_ms;
+	}
+	return kept;
+}
+
 void
 node_quota_metrics(struct node *n, struct rk_out *o)
 {
@@ -43,6 +68,7 @@ node_quota_metrics(struct node *n, struct rk_out *o)
 		const char *name = rows[i].name;
 		uint32_t count = n->shared.quotas == NULL || !access_quota_any(n->shared.quotas, rows[i].kind)
 		    ? 0 : access_quota_show(n->shared.quotas, rows[i].kind, rk_now(n->env), had);
+		count = merge_equal_labels(had, count, o->arena);
 		if (count > 0)
 			head(o, name, rows[i].rate, rows[i].help);
 		for (uint32_t k = 0; k < count; k++)
