@@ -151,7 +151,7 @@ cmd_rd_conf(const struct cmd_args *a, const struct cmd_props *props, struct cmd_
 	if (s->rebalance != NULL)
 		rd->conf_set_rebalance_cb(conf, s->rebalance);
 	cmd_token_lend(rd, conf, props);
-	if (cmd_rd_put(a, rd, conf, props))
+	if (cmd_rd_put(s, rd, conf, props))
 		return conf;
 	rd->conf_destroy(conf);
 	return NULL;

@@ -34,6 +34,7 @@
 				    F(incremental_unassign) F(rebalance_protocol)                  \
 					F(topic_partition_list_sort) F(query_watermark_offsets)                    \
 	F(conf_set_oauthbearer_token_refresh_cb)                                                   \
+	F(conf_set_ssl_cert_verify_cb)                                                             \
 	F(conf_enable_sasl_queue)                                                                  \
 	F(sasl_background_callbacks_enable)                                                        \
 	F(oauthbearer_set_token)                                                                   \
@@ -74,6 +75,7 @@ struct cmd_rd_state {
 	void (*rebalance)(
 	    rd_kafka_t *, rd_kafka_resp_err_t, rd_kafka_topic_partition_list_t *, void *);
 	struct cmd_rd_spread spread; /* cmd_rd_open sets batch */
+	const struct cmd_rd_trust *trust; /* rd_trust.c; NULL: no trust store is set */
 	char *statistics; /* the last JSON of statistics; the owner's to free */
 };
 
@@ -83,7 +85,12 @@ struct cmd_rd_state {
 rd_kafka_conf_t *cmd_rd_conf(
     const struct cmd_args *, const struct cmd_props *, struct cmd_rd_state *);
 /* The properties alone; false: said. */
-bool cmd_rd_put(const struct cmd_args *, const struct cmd_rd *, rd_kafka_conf_t *, const struct cmd_props *);
+bool cmd_rd_put(struct cmd_rd_state *, const struct cmd_rd *, rd_kafka_conf_t *, const struct cmd_props *);
+/* Has brokers verified against the trust store by Java's rules. The store's certificates are then those that belong
+ * into librdkafka's CA file. The state must be the configuration's opaque. */
+struct host_keystore;
+void cmd_rd_trust(const struct cmd_rd *, rd_kafka_conf_t *, struct cmd_rd_state *, struct host_keystore *,
+    bool allow_weak);
 /* Kafka's name of the first setting that a text of librdkafka's speaks of; NULL: none. */
 const char *cmd_rd_java_name(const char *text);
 /* A client of these properties; first, when no encryption is asked for, whether any bootstrap

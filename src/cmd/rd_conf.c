@@ -6,6 +6,7 @@
 #include <openssl/ssl.h>
 #include "src/cmd/rd.h"
 #include "src/host/keystore.h"
+#include "src/host/tls.h"
 
 enum kind { NUMBER, YES, WORDS, TEXT, CLASS, SILENT };
 
@@ -246,11 +247,7 @@ put_one(const struct job *j, const char *key, const char *value)
 static bool
 store_wrong(const struct job *j, const char *key, const char *path, const struct host_keystore *s, const char *why)
 {
-	bool key_password = strncmp(why, "the key's", 9) == 0, trust = strstr(key, "truststore") != NULL;
-	const char *name = strstr(why, "password") == NULL ? NULL
-			   : key_password		   ? "ssl.key.password"
-			   : trust			   ? "ssl.truststore.password"
-							   : "ssl.keystore.password";
+	const char *name = host_keystore_blamed(s, strstr(key, "truststore") != NULL);
 	const char *value = name == NULL ? NULL : cmd_props_get(j->props, name);
 
 	cmd_fail(j->a, "%s=%s%s%s%s: %s%s%s%s%s", key, path, s->form == NULL ? "" : " (", s->form == NULL ? "" : s->form,
@@ -271,8 +268,9 @@ put_part(const struct job *j, const char *key, const char *to, const struct host
 }
 
 static bool
-trust(const struct job *j)
+trust(const struct job *j, struct cmd_rd_state *state)
 {
+	const char *weak = cmd_props_get(j->props, HOST_TLS_ALLOW_WEAK);
 	const char *path = cmd_props_get(j->props, "ssl.truststore.location");
 	const char *text = cmd_props_get(j->props, "ssl.truststore.certificates");
 	const char *key = text != NULL ? "ssl.truststore.certificates" : "ssl.truststore.location";
@@ -281,11 +279,13 @@ trust(const struct job *j)
 
 	if (text == NULL && path == NULL)
 		return true;
-	if (text != NULL ? !host_keystore_text(&s, text, NULL, why, sizeof why)
-			 : !host_keystore_read(&s, path, cmd_props_get(j->props, "ssl.truststore.password"), NULL, why, sizeof why))
+	if (text != NULL ? !host_truststore_text(&s, text, why, sizeof why)
+			 : !host_truststore_read(&s, path, cmd_props_get(j->props, "ssl.truststore.password"), why, sizeof why))
 		return store_wrong(j, key, text != NULL ? "..." : path, &s, why);
+	if (s.certs > 0)
+		cmd_rd_trust(j->rd, j->conf, state, &s, weak != NULL && strcasecmp(weak, "true") == 0);
 	bool good = s.certs > 0 ? put_part(j, key, "ssl.ca.location", &s, false)
-				: store_wrong(j, key, text != NULL ? "..." : path, &s, "there is no certificate in it");
+				: store_wrong(j, key, text != NULL ? "..." : path, &s, s.warning[0]);
 	host_keystore_free(&s);
 	return good;
 }
@@ -303,7 +303,7 @@ identity_text(const struct job *j, const char *key, const char *chain)
 	bool good = s.key != NULL ? put_part(j, key_name, "ssl.key.location", &s, true)
 				  : store_wrong(j, key_name, "...", &s, why);
 	if (good)
-		good = host_keystore_text(&c, chain, NULL, why, sizeof why)
+		good = host_truststore_text(&c, chain, why, sizeof why)
 		    ? put_part(j, chain_name, "ssl.certificate.location", &c, false)
 		    : store_wrong(j, chain_name, "...", &c, why);
 	host_keystore_free(&s);
@@ -341,6 +341,7 @@ static bool
 of_store(const struct cmd_props *p, const char *key)
 {
 	return strncmp(key, "ssl.truststore.", 15) == 0 || strncmp(key, "ssl.keystore.", 13) == 0
+	       || strcmp(key, HOST_TLS_ALLOW_WEAK) == 0
 	       || (strcmp(key, "ssl.key.password") == 0 && cmd_props_get(p, "ssl.key.location") == NULL
 		   && cmd_props_get(p, "ssl.key.pem") == NULL);
 }
@@ -370,8 +371,9 @@ in_order(const struct job *j)
 }
 
 bool
-cmd_rd_put(const struct cmd_args *a, const struct cmd_rd *rd, rd_kafka_conf_t *conf, const struct cmd_props *props)
+cmd_rd_put(struct cmd_rd_state *state, const struct cmd_rd *rd, rd_kafka_conf_t *conf, const struct cmd_props *props)
 {
+	const struct cmd_args *a = state->a;
 	struct job j = {a, rd, conf, props};
 	const char *security = cmd_props_get(props, "security.protocol");
 	const char *versions = cmd_props_get(props, "ssl.enabled.protocols");
@@ -383,7 +385,7 @@ cmd_rd_put(const struct cmd_args *a, const struct cmd_rd *rd, rd_kafka_conf_t *c
 	if (ok && security != NULL && strcasestr(security, "SSL") != NULL) {
 		if (versions != NULL && (strstr(versions, "TLSv1.2") == NULL || strstr(versions, "TLSv1.3") == NULL))
 			cmd_fail(a, "ssl.enabled.protocols=%s has no effect in this command: TLSv1.2 and TLSv1.3 are spoken", versions);
-		ok = trust(&j) && identity(&j);
+		ok = trust(&j, state) && identity(&j);
 	}
 	return ok;
 }

@@ -2,6 +2,7 @@
 #include "src/cmd/format.h"
 #include "src/cmd/posix.h"
 #include "src/cmd/storage_migrate.h"
+#include "src/host/tls.h"
 #include "src/node/disks.h"
 #include "src/node/takeover.h"
 #include "src/node/voters.h"
@@ -163,6 +164,16 @@ protects(struct cmd_format *f)
 	return notes.errors == 0;
 }
 
+static void
+print_tls_finding(void *arg, enum rk_level level, const char *line)
+{
+	(void)arg;
+	if (level >= RK_ERROR)
+		refuse(line);
+	else
+		printf("%s: %s\n", level == RK_WARN ? "Warning" : "Note", line);
+}
+
 int
 cmd_storage_inspect(struct cmd_format *f)
 {
@@ -181,6 +192,7 @@ cmd_storage_inspect(struct cmd_format *f)
 		d.metadata = has(f, dir[i], METADATA) ? dir[i] : d.metadata;
 	}
 	bool good = (dirs > 0 || protects(f)) && inspect_disks(f, &d);
+	good = (dirs > 0 || host_secure_inspect(f->conf, print_tls_finding, NULL)) && good;
 	printf("rookery-server %s start on this. Nothing was changed.\n", good ? "can" : "cannot");
 	return !good;
 }

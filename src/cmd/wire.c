@@ -276,6 +276,13 @@ translate(struct cmd_props *p)
 	}
 }
 
+static void
+print_warning(void *arg, const char *line)
+{
+	(void)arg;
+	fprintf(stderr, "Warning: %s\n", line);
+}
+
 bool
 cmd_wire_context(struct cmd_props *p, SSL_CTX **ctx, bool *identifies, char *why, size_t why_size)
 {
@@ -283,7 +290,9 @@ cmd_wire_context(struct cmd_props *p, SSL_CTX **ctx, bool *identifies, char *why
 
 	translate(p);
 	const char *algorithm = cmd_props_get(p, name);
-	struct host_tls_rules r = {.name = "this command", .dials = true,
+	const char *weak = cmd_props_get(p, HOST_TLS_ALLOW_WEAK);
+	struct host_tls_rules r = {.name = "this command", .dials = true, .warn = print_warning,
+	    .allow_weak = weak != NULL && strcasecmp(weak, "true") == 0,
 	    .keystore = cmd_props_get(p, "ssl.keystore.location"),
 	    .keystore_password = cmd_props_get(p, "ssl.keystore.password"),
 	    .key_password = cmd_props_get(p, "ssl.key.password"),

@@ -1,304 +1,297 @@
-/* keystore.c - opens PKCS12 and PEM with OpenSSL, and JKS by hand.
- *
- * JKS: magic, version, count; then the entries: tag, name, time, and for a trusted certificate (2) its type and bytes,
- * for a key (1) the protected key and its chain of certificates. The last 20 bytes are SHA-1 of the password (UTF-16),
- * a phrase and all that is before them. A key is protected by a stream of SHA-1: of the password and 20 random bytes
- * first, of the password and the block before after that; SHA-1 of password and key follows it. */
+/* keystore.c - recognizes a store's format, runs its reader, and reports errors and warnings. */
 #include <openssl/err.h>
-#include <openssl/evp.h>
 #include <openssl/pem.h>
-#include <openssl/pkcs12.h>
-#include <openssl/provider.h>
 #include <sys/mman.h>
 #include "base/mem.h"
 #include "base/text.h"
-#include "src/host/host.h"
-#include "src/host/keystore.h"
+#include "src/host/keystore_in.h"
+#include "src/host/regular.h"
 
-enum { SHA = 20, CERTS_MAX = 10000 };
-
-struct job {
-	struct host_keystore *s;
-	const char *password, *key_password;
-	const char *wrong; /* the first thing that is */
+enum {
+	FILE_BYTES_MAX = 32 << 20,
+	ITERATIONS_MAX = 20000000, /* Java allows 5,000,000 each for the MAC, the certificates and a key */
 };
 
-static void
-fail(struct job *j, const char *what)
+/* --- messages */
+
+void
+host_store_at(struct store_reader *r, const char *fmt, ...)
 {
-	if (j->wrong == NULL)
-		j->wrong = what;
+	va_list ap;
+
+	va_start(ap, fmt);
+	vsnprintf(r->place, sizeof r->place, fmt, ap);
+	va_end(ap);
 }
 
-/* Takes a count of its own. */
-static void
-add_cert(struct job *j, X509 *x)
+static void rk_format(4, 0)
+print_at_place(const struct store_reader *r, char *to, size_t size, const char *fmt, va_list ap)
 {
-	if (x == NULL || j->s->certs == CERTS_MAX) {
-		fail(j, x == NULL ? "a certificate in it cannot be read" : "it has more than 10,000 certificates");
+	size_t n = (size_t)snprintf(to, size, "%s%s", r->place, r->place[0] == '\0' ? "" : ": ");
+
+	rk_assert(n < size);
+	vsnprintf(to + n, size - n, fmt, ap);
+}
+
+void
+host_store_fail(struct store_reader *r, enum host_keystore_password blamed, const char *fmt, ...)
+{
+	va_list ap;
+
+	if (!store_ok(r))
 		return;
-	}
-	rk_assert(X509_up_ref(x) == 1 && sk_X509_push(j->s->cert, x) > 0);
-	j->s->certs++;
+	r->out->blamed = blamed;
+	va_start(ap, fmt);
+	print_at_place(r, r->error, sizeof r->error, fmt, ap);
+	va_end(ap);
 }
 
-/* --- JKS */
-
-struct in {
-	const uint8_t *at, *end;
-	bool over; /* sticky */
-};
-
-static const uint8_t *
-take(struct in *in, size_t n)
+void
+host_store_warn(struct store_reader *r, const char *fmt, ...)
 {
-	const uint8_t *p = in->at;
+	struct host_keystore *s = r->out;
+	char text[600] = "further warnings about this store are left out";
+	va_list ap;
 
-	if (in->over || n > (size_t)(in->end - p)) {
-		in->over = true;
-		return (const uint8_t *)"\0\0\0"; /* any number is 0 */
-	}
-	in->at += n;
-	return p;
-}
-
-/* A certificate with its type before it; NULL: none. */
-static X509 *
-jks_cert(struct in *in)
-{
-	(void)take(in, rk_get16(take(in, 2))); /* "X.509" */
-	uint32_t len = rk_get32(take(in, 4));
-	const uint8_t *p = take(in, len);
-
-	return in->over ? NULL : d2i_X509(NULL, &p, (long)len);
-}
-
-/* SHA-1 of the password in UTF-16 and what follows it. */
-static void
-digest(const char *password, const void *a, size_t a_len, const void *b, size_t b_len, uint8_t to[SHA])
-{
-	EVP_MD_CTX *c = EVP_MD_CTX_new();
-	uint16_t unit[2];
-	uint8_t two[2];
-
-	rk_assert(c != NULL && EVP_DigestInit_ex(c, EVP_sha1(), NULL) == 1);
-	for (int32_t i = 0, len = (int32_t)strlen(password); i < len;)
-		for (int k = 0, n = rk_utf16_next((struct rk_str){password, len}, &i, unit); k < n; k++) {
-			rk_put16(two, unit[k]);
-			EVP_DigestUpdate(c, two, 2);
-		}
-	EVP_DigestUpdate(c, a, a_len);
-	EVP_DigestUpdate(c, b, b_len);
-	EVP_DigestFinal_ex(c, to, NULL);
-	EVP_MD_CTX_free(c);
-}
-
-static EVP_PKEY *
-jks_key(struct job *j, const uint8_t *p, uint32_t len)
-{
-	const char *password = j->key_password == NULL ? "" : j->key_password;
-	X509_SIG *sig = d2i_X509_SIG(NULL, &p, (long)len);
-	const ASN1_OCTET_STRING *box = NULL;
-	uint8_t block[SHA], check[SHA];
-	EVP_PKEY *key = NULL;
-
-	if (sig != NULL)
-		X509_SIG_get0(sig, NULL, &box);
-	int n = box == NULL ? 0 : ASN1_STRING_length(box) - 2 * SHA;
-	if (n > 0) {
-		const uint8_t *from = ASN1_STRING_get0_data(box);
-		uint8_t *plain = rk_mem_get((size_t)n);
-		memcpy(block, from, SHA);
-		for (int i = 0; i < n; i++) {
-			if (i % SHA == 0)
-				digest(password, block, SHA, "", 0, block);
-			plain[i] = from[SHA + i] ^ block[i % SHA];
-		}
-		digest(password, plain, (size_t)n, "", 0, check);
-		const uint8_t *q = plain;
-		if (memcmp(check, from + SHA + n, SHA) == 0)
-			key = d2i_AutoPrivateKey(NULL, &q, n);
-		else
-			fail(j, "the key's password is wrong");
-		OPENSSL_cleanse(plain, (size_t)n);
-		rk_mem_put(plain);
-	}
-	X509_SIG_free(sig);
-	if (key == NULL)
-		fail(j, "the private key in it cannot be read");
-	return key;
-}
-
-static void
-jks(struct job *j, const uint8_t *p, size_t len)
-{
-	static const char phrase[] = "Mighty Aphrodite";
-	struct in in = {p + 4, p + len - SHA, len < 12 + SHA};
-	uint8_t sum[SHA];
-
-	uint32_t version = rk_get32(take(&in, 4)), count = rk_get32(take(&in, 4));
-	if (in.over || version != 2 || count > CERTS_MAX) {
-		fail(j, "it is damaged, or of a version that is not known");
+	if (s->warnings == HOST_KEYSTORE_WARNINGS)
 		return;
-	}
-	if (j->password != NULL && *j->password != 0) {
-		digest(j->password, phrase, sizeof phrase - 1, p, len - SHA, sum);
-		if (memcmp(sum, p + len - SHA, SHA) != 0)
-			fail(j, "the password is wrong");
-	}
-	for (uint32_t i = 0; i < count && j->wrong == NULL && !in.over; i++) {
-		uint32_t tag = rk_get32(take(&in, 4)), chain = 1;
-		(void)take(&in, rk_get16(take(&in, 2)));
-		(void)take(&in, 8);
-		if (tag == 1) {
-			uint32_t n = rk_get32(take(&in, 4));
-			const uint8_t *box = take(&in, n);
-			if (!in.over && j->s->key == NULL)
-				j->s->key = jks_key(j, box, n);
-			chain = rk_get32(take(&in, 4));
-		}
-		for (uint32_t k = 0; k < chain && !in.over && j->wrong == NULL; k++) {
-			X509 *x = jks_cert(&in);
-			add_cert(j, x);
-			X509_free(x);
-		}
-	}
-	if (in.over)
-		fail(j, "it is damaged: it ends too early");
+	va_start(ap, fmt);
+	if (s->warnings < HOST_KEYSTORE_WARNINGS - 1)
+		print_at_place(r, text, sizeof text, fmt, ap);
+	va_end(ap);
+	s->warning[s->warnings++] = rk_mem_str(text, strlen(text));
 }
 
-/* --- PKCS12 and PEM */
-
-/* What old programs encrypted is opened by a provider that has to be asked for. */
-static void
-old_ciphers(void)
+const char *
+host_keystore_blamed(const struct host_keystore *s, bool trust)
 {
-	(void)OSSL_PROVIDER_load(NULL, "default");
-	(void)OSSL_PROVIDER_load(NULL, "legacy");
+	if (s->blamed == HOST_STORE_PASSWORD)
+		return trust ? "ssl.truststore.password" : "ssl.keystore.password";
+	return s->blamed == HOST_KEY_PASSWORD ? "ssl.key.password" : NULL;
 }
 
-static void
-pkcs12(struct job *j, const uint8_t *p, size_t len)
-{
-	const char *password = j->password == NULL ? "" : j->password;
-	PKCS12 *box = d2i_PKCS12(NULL, &p, (long)len);
-	STACK_OF(X509) *others = NULL;
-	X509 *own = NULL;
+/* --- formats */
 
-	if (box == NULL) {
-		fail(j, "it is damaged");
-		return;
-	}
-	if (PKCS12_mac_present(box) && PKCS12_verify_mac(box, password, -1) != 1
-	    && (*password != 0 || PKCS12_verify_mac(box, NULL, 0) != 1)) {
-		fail(j, *password == 0 ? "it needs the password" : "the password is wrong");
-	} else if (PKCS12_parse(box, password, &j->s->key, &own, &others) != 1) {
-		old_ciphers();
-		if (PKCS12_parse(box, password, &j->s->key, &own, &others) != 1)
-			fail(j, "what is in it cannot be decrypted: is the key's password another one?");
-	}
-	if (own != NULL)
-		add_cert(j, own);
-	for (int i = 0; i < sk_X509_num(others); i++)
-		add_cert(j, sk_X509_value(others, i));
-	sk_X509_pop_free(others, X509_free);
-	X509_free(own);
-	PKCS12_free(box);
-}
-
-static int
-give_password(char *to, int size, int writing, void *arg)
-{
-	const char *password = arg;
-
-	(void)writing;
-	if (password == NULL || (int)strlen(password) >= size)
-		return -1;
-	memcpy(to, password, strlen(password));
-	return (int)strlen(password);
-}
-
-/* Whether there are several: each is named where it begins and where it ends. */
 static bool
-has_two_keys(const char *text, size_t len)
+begins_with(const struct store_reader *r, const char *magic)
 {
-	static const char name[] = "PRIVATE KEY-----";
-	const char *end = text + len;
-	uint32_t n = 0;
-
-	for (const char *p = text; (p = memmem(p, (size_t)(end - p), name, sizeof name - 1)) != NULL; p++)
-		n++;
-	return n > 2;
+	return r->in.len >= strlen(magic) && memcmp(r->in.bytes, magic, strlen(magic)) == 0;
 }
 
-static void
-pem(struct job *j, const char *text, size_t len)
+/* Binary certificates, one after the other. False: the file does not begin with one. */
+static bool
+read_der(struct store_reader *r)
 {
-	BIO *in = BIO_new_mem_buf(text, (int)len);
-	X509 *x;
+	const uint8_t *start = r->in.bytes, *p = start, *end = start + r->in.len;
 
-	rk_assert(in != NULL);
-	while ((x = PEM_read_bio_X509(in, NULL, give_password, NULL)) != NULL) {
-		add_cert(j, x);
-		X509_free(x);
+	while (p < end && store_ok(r)) {
+		size_t pos = (size_t)(p - start);
+		X509 *x = d2i_X509(NULL, &p, end - p);
+		if (x == NULL && pos == 0)
+			return false;
+		r->out->form = "DER";
+		host_store_at(r, "byte %zu", pos);
+		(void)host_store_add_cert(r, x, true);
+		while (p < end && (*p == '\r' || *p == '\n'))
+			p++;
 	}
-	BIO_free(in);
-	if (memmem(text, len, "PRIVATE KEY-----", 16) == NULL)
-		return;
-	if (has_two_keys(text, len)) {
-		fail(j, "there is more than one private key in it: leave the node's own");
-		return;
-	}
-	in = BIO_new_mem_buf(text, (int)len);
-	j->s->key = PEM_read_bio_PrivateKey(in, NULL, give_password, (void *)(uintptr_t)j->key_password);
-	BIO_free(in);
-	if (j->s->key == NULL)
-		fail(j, j->key_password == NULL ? "the private key cannot be read without the key's password"
-						: "the key's password is wrong, or the private key is damaged");
-}
-
-/* --- what comes out */
-
-/* A store may have others before the certificate that belongs to its key. */
-static void
-put_own_first(struct host_keystore *s)
-{
-	for (int i = 1; s->key != NULL && i < sk_X509_num(s->cert); i++)
-		if (X509_check_private_key(sk_X509_value(s->cert, 0), s->key) != 1
-		    && X509_check_private_key(sk_X509_value(s->cert, i), s->key) == 1) {
-			X509 *own = sk_X509_delete(s->cert, i);
-			rk_assert(sk_X509_unshift(s->cert, own) > 0);
-			return;
-		}
+	return true;
 }
 
 static bool
-finish(struct job *j, char *why, size_t why_size)
+has_pem_marker(const void *text, size_t len)
 {
-	put_own_first(j->s);
+	return memmem(text, len, "-BEGIN", 6) != NULL || memmem(text, len, "-END ", 5) != NULL;
+}
+
+/* False: it is not PEM. */
+static bool
+read_pem(struct store_reader *r)
+{
+	const char *text = r->in.bytes;
+	size_t len = r->in.len, room = 0;
+	char *decoded = NULL;
+	const char *trouble = NULL;
+	uint32_t line = 0;
+
+	if (begins_with(r, "\xff\xfe") || begins_with(r, "\xfe\xff")) { /* UTF-16, as PowerShell writes it */
+		room = rk_text_room(len);
+		text = decoded = rk_mem_get(room);
+		trouble = rk_text_read(r->in.bytes, r->in.len, RK_TEXT_JAVA, decoded, &len, &line);
+	}
+	bool is_pem = trouble != NULL || has_pem_marker(text, len);
+	if (is_pem)
+		r->out->form = "PEM";
+	if (trouble != NULL)
+		host_store_fail(r, HOST_NO_PASSWORD, "line %" PRIu32 ": %s", line, trouble);
+	else if (is_pem)
+		host_store_pem(r, text, len, true, !r->in.trust);
+	if (decoded != NULL)
+		OPENSSL_cleanse(decoded, room);
+	rk_mem_put(decoded);
+	return is_pem;
+}
+
+static void
+read_any(struct store_reader *r)
+{
+	const uint8_t *p = r->in.bytes;
+	bool asn1 = r->in.len >= 3 && p[0] == 0x30 && ((p[1] >= 0x80 && p[1] <= 0x84) || p[2] == V_ASN1_INTEGER);
+
+	if (r->in.len == 0) {
+		host_store_fail(r, HOST_NO_PASSWORD, "it is empty");
+	} else if (begins_with(r, "\xfe\xed\xfe\xed")) {
+		r->out->form = "JKS";
+		host_store_jks(r);
+	} else if (begins_with(r, "\xce\xce\xce\xce")) {
+		r->out->form = "JCEKS";
+		host_store_fail(r, HOST_NO_PASSWORD, "JCEKS is not supported: convert it with \"keytool -importkeystore "
+			"-srckeystore FILE -srcstoretype JCEKS -destkeystore NEW.p12 -deststoretype PKCS12\"");
+	} else if (asn1) {
+		if (!read_der(r))
+			host_store_pkcs12(r);
+	} else if (!read_pem(r)) {
+		bool base64 = begins_with(r, "MII") || begins_with(r, "/u3+7Q") || begins_with(r, "LS0tLS1");
+		host_store_fail(r, HOST_NO_PASSWORD, "it is neither PKCS12 nor JKS nor PEM%s",
+		    base64 ? "; it looks like base64: decode it with \"base64 -d\"" : "");
+	}
+}
+
+/* --- entry points */
+
+static struct store_reader
+begin(struct host_keystore *s, const struct host_keystore_source *in)
+{
+	struct store_reader r = { .out = s, .in = *in };
+
+	*s = (struct host_keystore){ .cert = sk_X509_new_null() };
+	rk_assert(s->cert != NULL);
+	if (in->iterations_max == 0)
+		r.in.iterations_max = ITERATIONS_MAX;
+	if (in->password != NULL && in->password[0] == '\0')
+		r.in.password = NULL;
+	if (in->key_password == NULL)
+		r.in.key_password = r.in.password;
+	return r;
+}
+
+static bool
+finish(struct store_reader *r, char *why, size_t why_size)
+{
+	r->place[0] = '\0';
+	if (store_ok(r))
+		host_store_select(r);
+	for (uint32_t i = 0; i < r->certs; i++)
+		X509_free(r->cert[i].x509);
+	for (uint32_t i = 0; i < r->keys; i++)
+		EVP_PKEY_free(r->key[i].key);
+	rk_mem_put(r->cert);
+	rk_mem_put(r->key);
 	ERR_clear_error();
-	if (j->wrong == NULL)
+	if (store_ok(r))
 		return true;
-	host_keystore_free(j->s);
-	snprintf(why, why_size, "%s", j->wrong);
+	host_keystore_free(r->out);
+	snprintf(why, why_size, "%s", r->error);
 	return false;
 }
 
-static void
-begin(struct host_keystore *s)
+bool
+host_keystore_parse(struct host_keystore *s, const struct host_keystore_source *in, char *why, size_t why_size)
 {
-	*s = (struct host_keystore){.cert = sk_X509_new_null()};
-	rk_assert(s->cert != NULL);
+	struct store_reader r = begin(s, in);
+
+	read_any(&r);
+	return finish(&r, why, why_size);
+}
+
+static bool
+read_file(struct host_keystore *s, const char *path, struct host_keystore_source in, char *why, size_t why_size)
+{
+	const char *trouble;
+	char *bytes = host_read_regular(path, FILE_BYTES_MAX, &in.len, &trouble);
+
+	*s = (struct host_keystore){ 0 };
+	if (bytes == NULL) {
+		snprintf(why, why_size, "%s", trouble);
+		return false;
+	}
+	in.bytes = bytes;
+	bool good = host_keystore_parse(s, &in, why, why_size);
+	OPENSSL_cleanse(bytes, in.len);
+	rk_mem_put(bytes);
+	return good;
+}
+
+bool
+host_keystore_read(struct host_keystore *s, const char *path, const char *password, const char *key_password, char *why,
+    size_t why_size)
+{
+	struct host_keystore_source in = { .password = password, .key_password = key_password };
+
+	return read_file(s, path, in, why, why_size);
+}
+
+bool
+host_truststore_read(struct host_keystore *s, const char *path, const char *password, char *why, size_t why_size)
+{
+	return read_file(s, path, (struct host_keystore_source){ .trust = true, .password = password }, why, why_size);
+}
+
+static bool
+read_text(struct host_keystore *s, const char *pem, struct host_keystore_source in, char *why, size_t why_size)
+{
+	struct store_reader r = begin(s, &in);
+
+	s->form = "PEM";
+	host_store_pem(&r, pem, strlen(pem), true, !in.trust);
+	return finish(&r, why, why_size);
+}
+
+bool
+host_keystore_text(struct host_keystore *s, const char *pem, const char *key_password, char *why, size_t why_size)
+{
+	return read_text(s, pem, (struct host_keystore_source){ .key_password = key_password }, why, why_size);
+}
+
+bool
+host_truststore_text(struct host_keystore *s, const char *pem, char *why, size_t why_size)
+{
+	return read_text(s, pem, (struct host_keystore_source){ .trust = true }, why, why_size);
+}
+
+bool
+host_keystore_pair(struct host_keystore *s, const char *key, const char *chain, const char *key_password, char *why,
+    size_t why_size)
+{
+	struct store_reader r = begin(s, &(struct host_keystore_source){ .key_password = key_password });
+	const char *property = "ssl.keystore.key";
+	char cause[sizeof r.error];
+
+	s->form = "PEM";
+	host_store_pem(&r, key, strlen(key), false, true);
+	if (store_ok(&r)) {
+		host_store_pem(&r, chain, strlen(chain), true, false);
+		if (!store_ok(&r))
+			property = "ssl.keystore.certificate.chain";
+	}
+	if (finish(&r, cause, sizeof cause))
+		return true;
+	snprintf(why, why_size, "%s: %s", property, cause);
+	return false;
 }
 
 void
 host_keystore_free(struct host_keystore *s)
 {
 	sk_X509_pop_free(s->cert, X509_free);
+	sk_X509_pop_free(s->untrusted, X509_free);
 	EVP_PKEY_free(s->key);
-	s->cert = NULL;
-	s->key = NULL;
-	s->certs = 0;
+	if (s->next != NULL)
+		host_keystore_free(s->next);
+	rk_mem_put(s->next);
+	while (s->warnings > 0)
+		rk_mem_put(s->warning[--s->warnings]);
+	*s = (struct host_keystore){ .form = s->form, .blamed = s->blamed };
 }
 
 bool
@@ -317,96 +310,4 @@ host_keystore_file(const struct host_keystore *s, bool key, char path[40])
 	BIO_free(b);
 	snprintf(path, 40, "/proc/self/fd/%d", fd);
 	return good;
-}
-
-static void
-any(struct job *j, const uint8_t *p, size_t len)
-{
-	const uint8_t *q = p;
-	X509 *x;
-
-	if (len >= 4 && rk_get32(p) == 0xfeedfeed) {
-		j->s->form = "JKS";
-		jks(j, p, len);
-	} else if (len >= 4 && rk_get32(p) == 0xcececece) {
-		j->s->form = "JCEKS";
-		fail(j, "this form is not known here: \"keytool -importkeystore -srckeystore FILE -srcstoretype JCEKS "
-			"-destkeystore NEW.p12 -deststoretype PKCS12\" makes one that is");
-	} else if (memmem(p, len, "-----BEGIN", 10) != NULL) {
-		j->s->form = "PEM";
-		pem(j, (const char *)p, len);
-	} else if ((x = d2i_X509(NULL, &q, (long)len)) != NULL) {
-		j->s->form = "DER";
-		add_cert(j, x);
-		X509_free(x);
-	} else if (len > 0 && *p == 0x30) {
-		j->s->form = "PKCS12";
-		pkcs12(j, p, len);
-	} else {
-		fail(j, len == 0 ? "it is empty" : "it is neither PKCS12 nor JKS nor PEM");
-	}
-}
-
-bool
-host_keystore_read(struct host_keystore *s, const char *path, const char *password, const char *key_password, char *why,
-    size_t why_size)
-{
-	struct job j = {s, password, key_password != NULL ? key_password : password, NULL};
-	size_t len;
-	char *bytes = host_read_all(path, &len);
-
-	*s = (struct host_keystore){0};
-	if (bytes == NULL) {
-		snprintf(why, why_size, "%s", strerror(errno));
-		return false;
-	}
-	begin(s);
-	any(&j, (const uint8_t *)bytes, len);
-	rk_mem_put(bytes);
-	return finish(&j, why, why_size);
-}
-
-/* "-----BEGIN X----- aGVsbG8= -----END X-----" in lines, as OpenSSL wants it. */
-static char *
-in_lines(const char *p)
-{
-	char *all = rk_mem_get(strlen(p) * 2 + 1), *to = all;
-	uint32_t column = 0;
-
-	while (*p != 0) {
-		const char *end = strncmp(p, "-----", 5) == 0 ? strstr(p + 5, "-----") : NULL;
-		if (end != NULL) {
-			if (column > 0)
-				*to++ = '\n';
-			to = mempcpy(to, p, (size_t)(end + 5 - p));
-			*to++ = '\n';
-			p = end + 5;
-			column = 0;
-		} else if (strchr(" \t\r\n", *p) != NULL) {
-			p++;
-		} else {
-			*to++ = *p++;
-			if (++column == 64) {
-				*to++ = '\n';
-				column = 0;
-			}
-		}
-	}
-	return all;
-}
-
-bool
-host_keystore_text(struct host_keystore *s, const char *text, const char *key_password, char *why, size_t why_size)
-{
-	struct job j = {s, NULL, key_password, NULL};
-	char *lines = in_lines(text);
-
-	begin(s);
-	s->form = "PEM";
-	pem(&j, lines, strlen(lines));
-	OPENSSL_cleanse(lines, strlen(lines));
-	rk_mem_put(lines);
-	if (s->certs == 0 && s->key == NULL)
-		fail(&j, "there is no certificate and no key in it");
-	return finish(&j, why, why_size);
 }

@@ -24,12 +24,50 @@ static const struct {
 #undef ROW
 };
 
+/* Where one pass over all listeners reports. They usually share their stores, so a line is reported once. */
+struct report {
+	rk_sink *sink; /* NULL: the log */
+	void *arg;
+	uint64_t seen[64];
+	uint32_t count;
+};
+
+static void rk_format(3, 4)
+report(struct report *to, enum rk_level level, const char *fmt, ...)
+{
+	char line[1100];
+	va_list ap;
+
+	va_start(ap, fmt);
+	vsnprintf(line, sizeof line, fmt, ap);
+	va_end(ap);
+	uint64_t hash = rk_hash(line, strlen(line), 0);
+	for (uint32_t i = 0; i < to->count; i++)
+		if (to->seen[i] == hash)
+			return;
+	if (to->count < rk_countof(to->seen))
+		to->seen[to->count++] = hash;
+	if (to->sink != NULL)
+		to->sink(to->arg, level, line);
+	else
+		rk_say(level, "%s", line);
+}
+
 static void
-rules_of(const struct conf *c, const struct host_secured *one, struct host_tls_rules *r)
+report_warning(void *to, const char *line)
+{
+	report(to, RK_WARN, "%s", line);
+}
+
+/* to: NULL if warnings are not wanted. */
+static void
+rules_of(const struct conf *c, const struct host_secured *one, struct report *to, struct host_tls_rules *r)
 {
 	const struct conf_listener l = { .name = one->listener };
 
-	*r = (struct host_tls_rules){ .dials = one->dials, .name = one->name };
+	*r = (struct host_tls_rules){ .dials = one->dials, .name = one->name,
+		.allow_weak = c->rookery_ssl_allow_weak_certificates, .reviews = to != NULL,
+		.warn = to == NULL ? NULL : report_warning, .warn_arg = to };
 	for (size_t i = 0; i < rk_countof(rows); i++)
 		*(const char **)(void *)((char *)r + rows[i].at) = conf_listener_value(c, &l, NULL, rows[i].key);
 	if (one->logins) /* who logs in needs no certificate, unless it is asked for on this very listener */
@@ -86,7 +124,7 @@ host_secure_warn(struct host_secure *s, int64_t wall_ms)
 
 /* Whoever comes looks for the name that he dialled, nodes too. */
 static void
-look_at_name(const struct host_secured *one, const struct host_tls_rules *r, const struct conf *c)
+look_at_name(const struct host_secured *one, const struct host_tls_rules *r, const struct conf *c, struct report *to)
 {
 	if (one->dials || r->identification == NULL || r->identification[0] == '\0')
 		return;
@@ -95,14 +133,23 @@ look_at_name(const struct host_secured *one, const struct host_tls_rules *r, con
 		if (host == NULL || host[0] == '\0' || strcmp(c->listener[i].name, one->listener) != 0
 		    || host_tls_is_for(one->tls, host))
 			continue;
-		rk_say(RK_WARN, "listener %s: clients and nodes are told to come to %s, which is none of its certificate's "
+		report(to, RK_WARN, "listener %s: clients and nodes are told to come to %s, which is none of its certificate's "
 			"alternative names, so they will refuse it; get one with that name, or correct advertised.listeners",
 			one->listener, host);
 	}
 }
 
+/* A node cannot see its clients' certificates before they connect, so it states the difference from Kafka. */
+static void
+mention_weak_clients(const struct host_tls_rules *r, struct report *to)
+{
+	if (!r->dials && !r->allow_weak && r->client_auth != NULL && strncmp(r->client_auth, "requ", 4) == 0)
+		report(to, RK_INFO, "Client certificates with RSA keys of less than 2048 bits or SHA-1 signatures are refused. "
+			"Apache Kafka accepts them; if clients still use them, set " HOST_TLS_ALLOW_WEAK "=true");
+}
+
 static bool
-add(struct host_secure *s, const struct conf *c, const struct conf_listener *l, bool dials)
+add(struct host_secure *s, const struct conf *c, const struct conf_listener *l, bool dials, struct report *to)
 {
 	struct host_secured *one = &s->at[s->count];
 	struct host_tls_rules r;
@@ -111,15 +158,18 @@ add(struct host_secure *s, const struct conf *c, const struct conf_listener *l, 
 	rk_assert(s->count < rk_countof(s->at));
 	*one = (struct host_secured){ .listener = l->name, .logins = l->protocol == CONF_SASL_SSL, .dials = dials,
 		.name = !dials ? l->name : l->is_controller ? "to controllers" : "to brokers" };
-	rules_of(c, one, &r);
+	rules_of(c, one, to, &r);
 	one->stamp = stamp_of(&r);
 	one->tls = host_tls_new(&r, why, sizeof why);
-	if (one->tls == NULL)
-		rk_say(RK_ERROR, "listener %s speaks %s, which does not work: %s", l->name, conf_security_name(l->protocol), why);
-	else
-		look_at_name(one, &r, c);
-	s->count += one->tls != NULL;
-	return one->tls != NULL;
+	if (one->tls == NULL) {
+		report(to, RK_ERROR, "listener %s speaks %s, which does not work: %s", l->name, conf_security_name(l->protocol),
+		    why);
+		return false;
+	}
+	look_at_name(one, &r, c, to);
+	mention_weak_clients(&r, to);
+	s->count++;
+	return true;
 }
 
 static bool
@@ -130,21 +180,22 @@ is_tls(const struct conf_listener *l)
 
 /* A cluster whose brokers refuse each other is noticed late: so this one tries itself, as Kafka's do. */
 static bool
-brokers_meet(const struct host_secure *s, const struct host_secured *ours)
+brokers_meet(const struct host_secure *s, const struct host_secured *ours, struct report *to)
 {
 	char why[600];
 
 	for (uint32_t i = 0; i < s->count; i++)
 		if (!s->at[i].dials && strcmp(s->at[i].listener, ours->listener) == 0
 		    && !host_tls_meet(ours->tls, s->at[i].tls, why, sizeof why)) {
-			rk_say(RK_ERROR, "brokers with the keys of listener %s could not connect to each other: %s", ours->listener, why);
+			report(to, RK_ERROR, "brokers with the keys of listener %s could not connect to each other: %s", ours->listener,
+			    why);
 			return false;
 		}
 	return true;
 }
 
-bool
-host_settings_secure(struct host_settings *s, const struct conf *c)
+static bool
+add_all(struct host_settings *s, const struct conf *c, struct report *out)
 {
 	struct host_secure *all = &s->secure;
 	struct conf_listener l;
@@ -153,7 +204,7 @@ host_settings_secure(struct host_settings *s, const struct conf *c)
 	for (uint32_t i = 0; i < c->listener_count; i++) {
 		if (!is_tls(&c->listener[i]))
 			continue;
-		if (!add(all, c, &c->listener[i], false))
+		if (!add(all, c, &c->listener[i], false, out))
 			return false;
 		s->listen[i].line = &all->at[all->count - 1].tls->line;
 	}
@@ -161,13 +212,30 @@ host_settings_secure(struct host_settings *s, const struct conf *c)
 		if (!conf_reaches(c, to == RK_TO_CONTROLLER, &l) || !is_tls(&l))
 			continue;
 		l.is_controller = to == RK_TO_CONTROLLER;
-		if (!add(all, c, &l, true))
+		if (!add(all, c, &l, true, out))
 			return false;
 		s->options.line[to] = &all->at[all->count - 1].tls->line;
-		if (to == RK_TO_BROKER && !brokers_meet(all, &all->at[all->count - 1]))
+		if (to == RK_TO_BROKER && !brokers_meet(all, &all->at[all->count - 1], out))
 			return false;
 	}
 	return true;
+}
+
+bool
+host_settings_secure(struct host_settings *s, const struct conf *c)
+{
+	return add_all(s, c, &(struct report){ .sink = NULL });
+}
+
+bool
+host_secure_inspect(const struct conf *c, rk_sink *sink, void *arg)
+{
+	struct host_settings *s = rk_new(struct host_settings);
+	bool good = add_all(s, c, &(struct report){ .sink = sink, .arg = arg });
+
+	host_settings_free(s);
+	rk_mem_put(s);
+	return good;
 }
 
 void
@@ -178,17 +246,17 @@ host_settings_free(struct host_settings *s)
 }
 
 static void
-look(struct host_secured *one, const struct conf *c, int64_t wall_ms)
+look(struct host_secured *one, const struct conf *c, int64_t wall_ms, struct report *to)
 {
 	struct host_tls_rules r;
 	char why[600];
 
-	rules_of(c, one, &r);
+	rules_of(c, one, to, &r);
 	uint64_t stamp = stamp_of(&r);
 	if (stamp != one->stamp && host_tls_renew(one->tls, &r, why, sizeof why)) {
 		rk_say(RK_INFO, "TLS %s%s: new connections get the keys and rules that were changed", one->dials ? ""
 			: "of listener ", r.name);
-		look_at_name(one, &r, c);
+		look_at_name(one, &r, c, to);
 	} else if (stamp != one->stamp)
 		rk_say(RK_ERROR, "TLS %s%s: what was changed does not work, so the old keys and rules stay: %s", one->dials ? ""
 			: "of listener ", r.name, why);
@@ -226,7 +294,7 @@ fits(const struct host_secure *s, const struct host_secured *one, const struct c
 {
 	struct host_tls_rules r;
 
-	rules_of(c, one, &r);
+	rules_of(c, one, NULL, &r);
 	if (stamp_of(&r) == one->stamp)
 		return true;
 	struct host_tls *fresh = host_tls_new(&r, why, why_size);
@@ -252,13 +320,14 @@ void
 host_secure_look(struct host_world *w)
 {
 	struct host_secure *s = w->opt.secure;
+	struct report to = { .sink = NULL };
 
 	if (s == NULL || s->count == 0 || w->opt.conf == NULL)
 		return;
 	s->look_ms = w->now_ms + LOOK_MS;
 	s->changes = w->opt.conf->changes;
 	for (uint32_t i = 0; i < s->count; i++)
-		look(&s->at[i], w->opt.conf, w->wall_ms);
+		look(&s->at[i], w->opt.conf, w->wall_ms, &to);
 }
 
 int64_t

@@ -17,7 +17,12 @@ struct host_tls_rules {
 	const char *client_auth;    /* none, requested, required */
 	const char *identification; /* "https": whom we dial has to show a certificate for the name that was dialled */
 	int64_t rekey_bytes;        /* so much is sent with one key, in TLS 1.3; 0: 128 GiB, as Java does it */
+	bool allow_weak;            /* HOST_TLS_ALLOW_WEAK */
+	bool reviews;               /* also warn of expired and weak certificates */
+	void (*warn)(void *arg, const char *line); /* gets the warnings about stores and cipher suites; NULL: dropped */
+	void *warn_arg;
 };
+#define HOST_TLS_ALLOW_WEAK "rookery.ssl.allow.weak.certificates"
 
 struct host_tls {
 	struct host_line line; /* what a listener or a connection is given */
@@ -48,6 +53,10 @@ rk_must_use bool host_tls_meet(const struct host_tls *dials, const struct host_t
 bool host_tls_heir(const struct host_tls *old, const struct host_tls *fresh, bool any_subject, bool any_names,
     char *why, size_t why_size);
 
+/* Loads all TLS settings as a start would, and passes each warning and error to the sink. False: a start would fail. */
+struct conf;
+bool host_secure_inspect(const struct conf *, rk_sink *, void *arg);
+
 /* --- between the files of it: tls.c speaks, tls_keys.c makes contexts, tls_say.c finds the words. The commands' own
  * client (src/cmd/wire.c) stands on the same. */
 struct ssl_st;
@@ -76,4 +85,19 @@ bool host_tls_expect(struct ssl_st *, const char *peer, bool identifies);
 const char *host_tls_reason(void);
 /* What a client speaks that begins with this byte where a TLS client begins with 22. */
 const char *host_tls_stranger(uint8_t first);
+
+/* tls_verify.c: Java's rules for certificates. Weak means weak but accepted by Java, which MD5 and RSA-512 are not. */
+void host_tls_set_verify(struct ssl_ctx_st *, int mode, bool allow_weak);
+void host_tls_allow_weak_identity(struct ssl_ctx_st *); /* our own chain may be weak; peers decide */
+bool host_tls_java_wildcard(const struct x509_st *, const char *host);
+bool host_tls_weak_key(const struct x509_st *);
+bool host_tls_weak_signature(struct x509_st *);
+bool host_tls_weak_error(int verify_error, struct x509_st *); /* allow_weak would excuse this error */
+
+/* tls_review.c: warnings about a store's certificates. primary: the chain that most peers are shown. */
+struct stack_st_X509;
+void host_tls_review_anchors(const struct host_tls_rules *, const char *store, const struct stack_st_X509 *);
+void host_tls_review_chain(const struct host_tls_rules *, const char *store, const struct stack_st_X509 *,
+    bool primary);
+void host_tls_warn(const struct host_tls_rules *, const char *fmt, ...) rk_format(2, 3);
 #endif

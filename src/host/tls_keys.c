@@ -1,7 +1,7 @@
 /* tls_keys.c - from ssl.* of server.properties to what OpenSSL wants: keys, trust, versions, ciphers.
  *
- * The form of a store is seen in it, whatever ssl.keystore.type says. Java's rules hold: every certificate in a trust
- * store is trusted, whether it may sign others or not; without a trust store the system's authorities are. */
+ * The form of a store is seen in it, whatever ssl.keystore.type says. Java's rules hold: every anchor of a trust
+ * store is trusted, whether it is a root or not; without a trust store the system's authorities are. */
 #include <openssl/err.h>
 #include <openssl/ssl.h>
 #include <openssl/x509v3.h>
@@ -43,68 +43,91 @@ reason(void)
 	return text == NULL ? "OpenSSL does not say why" : text;
 }
 
-/* --- who we are */
-
-/* The certificates between ours and the authority's own, in order, from whatever else is in the store. */
-static STACK_OF(X509) *
-chain_of(const struct host_keystore *certs)
+void
+host_tls_warn(const struct host_tls_rules *r, const char *fmt, ...)
 {
-	STACK_OF(X509) *chain = sk_X509_new_null();
-	X509 *last = sk_X509_value(certs->cert, 0), *next = last;
+	char line[1000];
+	va_list ap;
 
-	rk_assert(chain != NULL);
-	for (uint32_t n = 0; n < certs->certs && next != NULL && X509_check_issued(last, last) != X509_V_OK; n++) {
-		next = NULL;
-		for (int i = 1; i < sk_X509_num(certs->cert) && next == NULL; i++)
-			if (X509_check_issued(sk_X509_value(certs->cert, i), last) == X509_V_OK)
-				next = sk_X509_value(certs->cert, i);
-		if (next != NULL)
-			rk_assert(sk_X509_push(chain, next) > 0);
-		last = next == NULL ? last : next;
-	}
-	return chain;
+	if (r->warn == NULL)
+		return;
+	va_start(ap, fmt);
+	vsnprintf(line, sizeof line, fmt, ap);
+	va_end(ap);
+	r->warn(r->warn_arg, line);
+}
+
+static void
+pass_warnings(const struct job *j, const char *name, const struct host_keystore *s)
+{
+	for (uint32_t i = 0; i < s->warnings; i++)
+		host_tls_warn(j->r, "%s: %s", name, s->warning[i]);
 }
 
 static bool
-use(struct job *j, const char *key_name, const struct host_keystore *key, const struct host_keystore *certs)
+unreadable(struct job *j, const char *name, const struct host_keystore *s, bool trust, const char *why)
 {
-	if (key->key == NULL)
-		return wrong(j, "%s: there is no private key in it: is it a trust store?", key_name);
-	if (certs->certs == 0)
-		return wrong(j, "%s: there is no certificate in it", key_name);
-	X509 *own = sk_X509_value(certs->cert, 0);
-	if (X509_check_private_key(own, key->key) != 1)
-		return wrong(j, "%s: the certificate belongs to another private key", key_name);
-	STACK_OF(X509) *chain = chain_of(certs);
-	bool good = SSL_CTX_use_cert_and_key(j->ctx, own, key->key, chain, 1) == 1;
-	sk_X509_free(chain);
-	return good || wrong(j, "%s: it cannot be used: %s", key_name, reason());
+	const char *password = host_keystore_blamed(s, trust);
+
+	return password == NULL ? wrong(j, "%s: %s", name, why) : wrong(j, "%s: %s (%s)", name, why, password);
+}
+
+/* --- who we are */
+
+/* OpenSSL keeps one key for each algorithm. The primary one is set last, which makes it the context's current one. */
+static bool
+use_entries(struct job *j, const char *name, const struct host_keystore *s, bool primary)
+{
+	if (s->next != NULL && !use_entries(j, name, s->next, false))
+		return false;
+	STACK_OF(X509) *issuers = sk_X509_dup(s->cert);
+	rk_assert(issuers != NULL);
+	X509 *own = sk_X509_shift(issuers);
+	bool good = SSL_CTX_use_cert_and_key(j->ctx, own, s->key, issuers, 1) == 1;
+	sk_X509_free(issuers);
+	if (good && j->r->reviews)
+		host_tls_review_chain(j->r, name, s->cert, primary);
+	return good || wrong(j, "%s: it cannot be used: %s", name, reason());
+}
+
+/* Frees the store. */
+static bool
+use(struct job *j, const char *name, struct host_keystore *s)
+{
+	bool good;
+
+	pass_warnings(j, name, s);
+	if (s->key == NULL)
+		good = wrong(j, "%s: there is no private key in it: is it a trust store?", name);
+	else if (s->certs == 0)
+		good = wrong(j, "%s: there is no certificate in it", name);
+	else
+		good = use_entries(j, name, s, true);
+	host_keystore_free(s);
+	return good;
 }
 
 /* The key and its certificates stand in properties of their own. */
 static bool
 identity_text(struct job *j)
 {
-	struct host_keystore key, certs = { 0 };
-	char why[300];
+	struct host_keystore s;
+	char why[400];
 
 	if (!is_set(j->r->key) || !is_set(j->r->chain))
 		return wrong(j, "ssl.keystore.key and ssl.keystore.certificate.chain go together, and one is missing");
-	if (!host_keystore_text(&key, j->r->key, j->r->key_password, why, sizeof why))
-		return wrong(j, "ssl.keystore.key: %s", why);
-	bool good = host_keystore_text(&certs, j->r->chain, NULL, why, sizeof why)
-	    ? use(j, "ssl.keystore.key", &key, &certs) : wrong(j, "ssl.keystore.certificate.chain: %s", why);
-	host_keystore_free(&key);
-	host_keystore_free(&certs);
-	return good;
+	if (!host_keystore_pair(&s, j->r->key, j->r->chain, j->r->key_password, why, sizeof why))
+		return wrong(j, "%s%s", why, s.blamed == HOST_KEY_PASSWORD ? " (ssl.key.password)" : "");
+	return use(j, "ssl.keystore.key and ssl.keystore.certificate.chain", &s);
 }
 
 static bool
 identity(struct job *j)
 {
 	struct host_keystore s;
-	char why[300], name[500];
+	char why[400], name[500];
 
+	host_tls_allow_weak_identity(j->ctx);
 	if (is_set(j->r->key) || is_set(j->r->chain))
 		return identity_text(j);
 	if (!is_set(j->r->keystore))
@@ -112,21 +135,27 @@ identity(struct job *j)
 			"certificate");
 	snprintf(name, sizeof name, "ssl.keystore.location=%s", j->r->keystore);
 	if (!host_keystore_read(&s, j->r->keystore, j->r->keystore_password, j->r->key_password, why, sizeof why))
-		return wrong(j, "%s: %s%s", name, why, strncmp(why, "the key's", 9) == 0 ? " (ssl.key.password)"
-		    : strstr(why, "password") != NULL ? " (ssl.keystore.password)" : "");
-	bool good = use(j, name, &s, &s);
-	host_keystore_free(&s);
-	return good;
+		return unreadable(j, name, &s, false, why);
+	return use(j, name, &s);
 }
 
 /* --- whom we trust */
 
 static bool
+verifies_peers(const struct host_tls_rules *r)
+{
+	return r->dials || (is_set(r->client_auth) && strcmp(r->client_auth, "none") != 0);
+}
+
+/* Kafka starts with a store that has no anchors. That is harmless only where no peer is verified. */
+static bool
 trust_store(struct job *j, const struct host_keystore *s, const char *name)
 {
-	X509_STORE *all = X509_STORE_new();
 	bool asks = !j->r->dials && s->certs <= NAMES_MAX;
 
+	if (s->certs == 0 && verifies_peers(j->r))
+		return wrong(j, "%s: %s", name, s->warning[0]);
+	X509_STORE *all = X509_STORE_new();
 	rk_assert(all != NULL);
 	X509_STORE_set_flags(all, X509_V_FLAG_PARTIAL_CHAIN);
 	for (int i = 0; i < sk_X509_num(s->cert); i++) {
@@ -134,25 +163,27 @@ trust_store(struct job *j, const struct host_keystore *s, const char *name)
 		rk_assert(X509_STORE_add_cert(all, x) == 1 && (!asks || SSL_CTX_add_client_CA(j->ctx, x) == 1));
 	}
 	SSL_CTX_set_cert_store(j->ctx, all);
-	return s->certs > 0 || wrong(j, "%s: there is no certificate in it", name);
+	pass_warnings(j, name, s);
+	if (j->r->reviews && verifies_peers(j->r))
+		host_tls_review_anchors(j->r, name, s->cert);
+	return true;
 }
 
 static bool
 trust(struct job *j)
 {
-	static const char text_name[] = "ssl.truststore.certificates";
 	const struct host_tls_rules *r = j->r;
 	struct host_keystore s;
-	char why[300], name[500];
+	char why[400], name[500] = "ssl.truststore.certificates";
 
 	if (!is_set(r->trusted) && !is_set(r->truststore))
 		return SSL_CTX_set_default_verify_paths(j->ctx) == 1 || wrong(j, "the system's authorities: %s", reason());
-	snprintf(name, sizeof name, "ssl.truststore.location=%s", is_set(r->truststore) ? r->truststore : "");
-	if (is_set(r->trusted) ? !host_keystore_text(&s, r->trusted, NULL, why, sizeof why)
-	    : !host_keystore_read(&s, r->truststore, r->truststore_password, NULL, why, sizeof why))
-		return wrong(j, "%s: %s%s", is_set(r->trusted) ? text_name : name, why,
-		    strstr(why, "password") != NULL ? " (ssl.truststore.password)" : "");
-	bool good = trust_store(j, &s, is_set(r->trusted) ? text_name : name);
+	if (!is_set(r->trusted))
+		snprintf(name, sizeof name, "ssl.truststore.location=%s", r->truststore);
+	if (is_set(r->trusted) ? !host_truststore_text(&s, r->trusted, why, sizeof why)
+	    : !host_truststore_read(&s, r->truststore, r->truststore_password, why, sizeof why))
+		return unreadable(j, name, &s, true, why);
+	bool good = trust_store(j, &s, name);
 	host_keystore_free(&s);
 	return good;
 }
@@ -170,7 +201,7 @@ demand(struct job *j)
 		mode |= SSL_VERIFY_FAIL_IF_NO_PEER_CERT;
 	else if (strcmp(auth, "requested") != 0)
 		return wrong(j, "ssl.client.auth=%s is none of required, requested and none", auth);
-	SSL_CTX_set_verify(j->ctx, mode, host_tls_verified);
+	host_tls_set_verify(j->ctx, mode, j->r->allow_weak);
 	return true;
 }
 
@@ -209,6 +240,20 @@ versions(struct job *j)
 	return SSL_CTX_set_min_proto_version(j->ctx, least) == 1 && SSL_CTX_set_max_proto_version(j->ctx, most) == 1;
 }
 
+/* OpenSSL's name for one of Java's; NULL: it has no such suite, or only one without encryption or authentication. */
+static const char *
+openssl_suite(const char *java)
+{
+	char standard[100];
+
+	snprintf(standard, sizeof standard, "%s", java);
+	if (strncmp(standard, "SSL_", 4) == 0) /* Java's prefix for the oldest suites */
+		memcpy(standard, "TLS_", 4);
+	const char *name = OPENSSL_cipher_name(standard);
+	bool unprotected = strstr(java, "_NULL_") != NULL || strstr(java, "_anon_") != NULL;
+	return name == NULL || strcmp(name, "(NONE)") == 0 || unprotected ? NULL : name;
+}
+
 /* Java has one list for both versions; a version without a suite in it is not spoken. */
 static bool
 ciphers(struct job *j)
@@ -220,12 +265,17 @@ ciphers(struct job *j)
 		return true;
 	for (const char *p = j->r->ciphers; word(&p, name);) {
 		bool new = strstr(name, "_WITH_") == NULL;
-		const char *theirs = OPENSSL_cipher_name(name);
-		if (theirs == NULL || strcmp(theirs, "(NONE)") == 0)
-			return wrong(j, "ssl.cipher.suites: %s is not known here", name);
-		if (len[new] + strlen(theirs) + 2 < sizeof list[new])
+		const char *theirs = openssl_suite(name);
+		if (strcmp(name, "TLS_EMPTY_RENEGOTIATION_INFO_SCSV") == 0) /* a signal, which OpenSSL sends by itself */
+			continue;
+		if (theirs == NULL)
+			host_tls_warn(j->r, "ssl.cipher.suites: %s is not supported and is ignored; clients that have no other suite "
+				"of the list cannot connect", name);
+		else if (len[new] + strlen(theirs) + 2 < sizeof list[new])
 			len[new] += (size_t)sprintf(list[new] + len[new], "%s%s", len[new] > 0 ? ":" : "", theirs);
 	}
+	if (len[0] + len[1] == 0)
+		return wrong(j, "ssl.cipher.suites=%s: none of these suites is supported", j->r->ciphers);
 	if ((len[0] > 0 && SSL_CTX_set_cipher_list(j->ctx, list[0]) != 1) || SSL_CTX_set_ciphersuites(j->ctx, list[1]) != 1)
 		return wrong(j, "ssl.cipher.suites=%s: %s", j->r->ciphers, reason());
 	if (len[0] == 0 ? SSL_CTX_get_max_proto_version(j->ctx) == TLS1_2_VERSION
@@ -258,7 +308,8 @@ host_tls_is_for(const struct host_tls *t, const char *host)
 	X509 *own = SSL_CTX_get0_certificate(t->ctx);
 	int as_address = own == NULL ? 1 : X509_check_ip_asc(own, host, 0); /* -2: it is none */
 
-	return as_address == 1 || (as_address == -2 && X509_check_host(own, host, 0, 0, NULL) == 1);
+	return as_address == 1
+	    || (as_address == -2 && (X509_check_host(own, host, 0, 0, NULL) == 1 || host_tls_java_wildcard(own, host)));
 }
 
 static int64_t

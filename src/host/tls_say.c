@@ -192,7 +192,7 @@ int
 host_tls_verified(int good, X509_STORE_CTX *s)
 {
 	SSL *ssl = X509_STORE_CTX_get_ex_data(s, SSL_get_ex_data_X509_STORE_CTX_idx());
-	const X509 *x = X509_STORE_CTX_get_current_cert(s);
+	X509 *x = X509_STORE_CTX_get_current_cert(s);
 	char *to = good ? NULL : host_tls_cause(ssl);
 
 	if (good || to[0] != '\0')
@@ -203,6 +203,10 @@ host_tls_verified(int good, X509_STORE_CTX *s)
 		snprintf(to, HOST_TLS_CAUSE, "%s", X509_verify_cert_error_string(error));
 	else if (error == X509_V_ERR_HOSTNAME_MISMATCH || error == X509_V_ERR_IP_ADDRESS_MISMATCH)
 		explain_name(s, x, subject, to);
+	else if (host_tls_weak_error(error, x))
+		snprintf(to, HOST_TLS_CAUSE, "the certificate of %s has %s; replace it, or set " HOST_TLS_ALLOW_WEAK "=true to "
+			"accept it as Apache Kafka does", subject,
+		    error == X509_V_ERR_CA_MD_TOO_WEAK ? "a SHA-1 signature" : "a key of less than 2048 bits");
 	else
 		explain(error, x, subject, to);
 	rk_mem_put(subject);

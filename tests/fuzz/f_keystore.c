@@ -1,39 +1,57 @@
-/* f_keystore.c - any bytes as a Java key store: it is read, or a reason is given; nothing is read past its end. */
-#include <fcntl.h>
-#include <sys/mman.h>
-#include <unistd.h>
+/* f_keystore.c - any bytes as a key store and as a trust store: they are read, or a cause is given. */
+#include <openssl/x509.h>
 #include "src/host/keystore.h"
 #include "tests/fuzz/fuzz.h"
+#include "tests/fuzz/store_samples.h"
 #include "tests/host/stores.h"
 
+static void
+read_as(const uint8_t *p, size_t n, bool trust, const char *password)
+{
+	struct host_keystore_source in = { p, n, trust, password, "k\xc3\xa9ypwd", .iterations_max = 1000 };
+	struct host_keystore s;
+	char why[400] = "";
+
+	if (!host_keystore_parse(&s, &in, why, sizeof why)) {
+		rk_assert(why[0] != 0 && s.cert == NULL && s.key == NULL && s.warnings == 0);
+		return;
+	}
+	rk_assert(s.form != NULL && s.blamed == HOST_NO_PASSWORD);
+	rk_assert(!trust || (s.key == NULL && (s.certs > 0 || s.warnings > 0)));
+	for (const struct host_keystore *e = &s; e != NULL; e = e->next) {
+		rk_assert((int)e->certs == sk_X509_num(e->cert));
+		rk_assert(e->key == NULL || e->certs == 0 || X509_check_private_key(sk_X509_value(e->cert, 0), e->key) == 1);
+	}
+	host_keystore_free(&s);
+}
+
+/* Without the store's password no checksum hides a mutation from the parser. */
 int
 LLVMFuzzerTestOneInput(const uint8_t *p, size_t n)
 {
-	struct host_keystore s;
-	char path[40], why[300] = "";
-	int fd = memfd_create("store", 0);
-
-	rk_assert(fd >= 0 && write(fd, p, n) == (ssize_t)n);
-	snprintf(path, sizeof path, "/proc/self/fd/%d", fd);
-	bool ok = host_keystore_read(&s, path, "storepw", "k\xc3\xa9ypwd", why, sizeof why);
-	rk_assert(ok || why[0] != 0);
-	rk_assert(ok ? s.form != NULL && s.cert != NULL : s.cert == NULL && s.key == NULL);
-	host_keystore_free(&s);
-	close(fd);
+	read_as(p, n, false, "storepw");
+	read_as(p, n, false, NULL);
+	read_as(p, n, true, NULL);
 	return 0;
 }
 
 size_t
 fuzz_sample(uint64_t seed, uint8_t *to, size_t size)
 {
-	rk_assert(sizeof key_p12 + sizeof key_jks + sizeof trust_p12 + sizeof trust_jks + sizeof cert_pem <= size);
-	if (seed % 64 == 0) /* their keys are dear to make */
-		return memcpy(to, key_p12, sizeof key_p12), sizeof key_p12;
-	if (seed % 64 == 1)
-		return memcpy(to, trust_p12, sizeof trust_p12), sizeof trust_p12;
-	if (seed % 64 == 2)
-		return memcpy(to, cert_pem, sizeof cert_pem - 1), sizeof cert_pem - 1;
-	if (seed % 2 == 0)
-		return memcpy(to, key_jks, sizeof key_jks), sizeof key_jks;
-	return memcpy(to, trust_jks, sizeof trust_jks), sizeof trust_jks;
+	static const struct {
+		const void *bytes;
+		size_t len;
+	} from_keytool[] = { { key_jks, sizeof key_jks }, { trust_jks, sizeof trust_jks }, { key_p12, sizeof key_p12 },
+		{ cert_pem, sizeof cert_pem - 1 } };
+	size_t i = seed % (rk_countof(from_keytool) + rk_countof(store_sample));
+
+	if (i < rk_countof(from_keytool)) {
+		rk_assert(from_keytool[i].len <= size);
+		memcpy(to, from_keytool[i].bytes, from_keytool[i].len);
+		return from_keytool[i].len;
+	}
+	const char *base64 = store_sample[i - rk_countof(from_keytool)];
+	size_t len = strlen(base64);
+	rk_assert(len <= size);
+	return (size_t)EVP_DecodeBlock(to, (const uint8_t *)base64, (int)len) - (len - strcspn(base64, "="));
 }

@@ -1,5 +1,7 @@
 /* t_keystore.c - one key and one certificate come out of every form that Java keeps them in. */
 #include <check.h>
+#include <sys/stat.h>
+#include "base/mem.h"
 #include "src/host/keystore.h"
 #include "tests/host/stores.h"
 
@@ -118,13 +120,73 @@ START_TEST(what_is_wrong_is_said)
 }
 END_TEST
 
+static bool
+parse(struct host_keystore_source in)
+{
+	host_keystore_free(&s);
+	return host_keystore_parse(&s, &in, why, sizeof why);
+}
+
+START_TEST(a_key_store_read_as_a_trust_store_needs_no_key_password)
+{
+	ck_assert_msg(parse((struct host_keystore_source){key_jks, sizeof key_jks, .trust = true, "storepw"}), "%s", why);
+	ck_assert(s.key == NULL && s.certs == 1 && s.warnings == 0);
+	ck_assert_str_eq(content(false), cert_pem);
+	ck_assert(parse((struct host_keystore_source){key_p12, sizeof key_p12, .trust = true, "changeit"}));
+	ck_assert(s.key == NULL && s.certs == 1 && s.warnings == 0);
+}
+END_TEST
+
+/* keytool derives keys for the MAC, the key and the certificates in 10,000 iterations each. */
+START_TEST(key_derivation_is_bounded_for_the_whole_store)
+{
+	struct host_keystore_source in = {key_p12, sizeof key_p12, .password = "changeit", .iterations_max = 30000};
+
+	ck_assert_msg(parse(in), "%s", why);
+	in.iterations_max--;
+	ck_assert(!parse(in));
+	ck_assert_ptr_nonnull(strstr(why, "more than 29999 iterations"));
+	ck_assert_int_eq(s.blamed, HOST_NO_PASSWORD);
+}
+END_TEST
+
+START_TEST(warnings_about_one_store_are_bounded)
+{
+	static const char crl[] = "-----BEGIN X509 CRL-----\nAAAA\n-----END X509 CRL-----\n";
+	char *text = rk_mem_get(100000 * sizeof crl + sizeof cert_pem), *end = stpcpy(text, cert_pem);
+
+	for (int i = 0; i < 100000; i++)
+		end = stpcpy(end, crl);
+	ck_assert(parse((struct host_keystore_source){text, (size_t)(end - text), .trust = true}));
+	ck_assert(s.certs == 1 && s.warnings == HOST_KEYSTORE_WARNINGS);
+	ck_assert_ptr_nonnull(strstr(s.warning[0], "the X509 CRL block is ignored"));
+	ck_assert_ptr_nonnull(strstr(s.warning[s.warnings - 1], "further warnings"));
+	rk_mem_put(text);
+}
+END_TEST
+
+START_TEST(a_named_pipe_is_refused_without_waiting_for_it)
+{
+	char dir[] = "/tmp/t_keystore.XXXXXX", path[60];
+
+	snprintf(path, sizeof path, "%s/pipe", mkdtemp(dir));
+	ck_assert_int_eq(mkfifo(path, 0600), 0);
+	host_keystore_free(&s);
+	ck_assert(!host_truststore_read(&s, path, NULL, why, sizeof why));
+	ck_assert_msg(strstr(why, "regular file") != NULL, "%s", why);
+	ck_assert(unlink(path) == 0 && rmdir(dir) == 0);
+}
+END_TEST
+
 int
 main(void)
 {
 	Suite *suite = suite_create("keystore");
 	TCase *t = tcase_create("keystore");
 	const TTest *all[] = {a_trust_store_gives_its_certificate, a_key_store_gives_its_key_whatever_its_form,
-	    pem_in_a_property_may_be_one_line, what_is_wrong_is_said};
+	    pem_in_a_property_may_be_one_line, what_is_wrong_is_said,
+	    a_key_store_read_as_a_trust_store_needs_no_key_password, key_derivation_is_bounded_for_the_whole_store,
+	    warnings_about_one_store_are_bounded, a_named_pipe_is_refused_without_waiting_for_it};
 
 	for (size_t i = 0; i < rk_countof(all); i++)
 		tcase_add_test(t, all[i]);

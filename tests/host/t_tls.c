@@ -601,7 +601,7 @@ START_TEST(what_is_wrong_is_said)
 	refused((struct host_tls_rules){ .keystore = key, .client_auth = "maybe" }, "ssl.client.auth=maybe");
 	refused((struct host_tls_rules){ .keystore = key, .protocols = "TLSv1.1" }, "only TLSv1.2 and TLSv1.3 are spoken");
 	refused((struct host_tls_rules){ .keystore = key, .protocols = "TLSv9" }, "TLSv9 is not known");
-	refused((struct host_tls_rules){ .keystore = key, .ciphers = "TLS_FOO" }, "ssl.cipher.suites: TLS_FOO is not known");
+	refused((struct host_tls_rules){ .keystore = key, .ciphers = "TLS_FOO" }, "none of these suites is supported");
 	refused((struct host_tls_rules){ .keystore = key, .protocols = "TLSv1.2", .ciphers = "TLS_AES_128_GCM_SHA256" },
 	    "has none for the versions");
 	ids_end();
