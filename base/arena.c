@@ -1,5 +1,6 @@
 /* arena.c - blocks in a chain, given back together. */
 #include "base/arena.h"
+#include "base/budget.h"
 #include "base/mem.h"
 
 enum { BLOCK = 4096 - 64 };
@@ -15,6 +16,20 @@ rk_arena_init(struct rk_arena *a, size_t limit)
 	*a = (struct rk_arena){ .limit = limit };
 }
 
+static bool
+charge(struct rk_arena *a, size_t size)
+{
+	if (a->budget == NULL || a->used + size <= BLOCK)
+		return true;
+	if (a->exempt)
+		rk_budget_add_shared(a->budget, (int64_t)size);
+	else if (!rk_budget_take(a->budget, size, a->used + size))
+		a->refused = true;
+	if (!a->refused) /* the core may read it while a worker uses the arena */
+		__atomic_store_n(&a->charged, a->charged + size, __ATOMIC_RELAXED);
+	return !a->refused;
+}
+
 /* A fresh block with room for n; false: past the limit or no memory. */
 static bool
 more(struct rk_arena *a, size_t n)
@@ -27,7 +42,7 @@ more(struct rk_arena *a, size_t n)
 		size = a->limit - a->used;
 	if (size < n)
 		size = n;
-	struct rk_block *b = rk_mem_try(sizeof *b + size);
+	struct rk_block *b = charge(a, size) ? rk_mem_try(sizeof *b + size) : NULL;
 	if (b == NULL)
 		return false;
 	b->next = a->block;
@@ -105,6 +120,9 @@ give_back(struct rk_arena *a, struct rk_block *keep)
 		if (b != keep)
 			rk_mem_put(b);
 	}
+	if (a->charged > 0)
+		rk_budget_add_shared(a->budget, -(int64_t)a->charged);
+	*a = (struct rk_arena){ .limit = a->limit, .budget = a->budget };
 }
 
 void
@@ -116,7 +134,6 @@ rk_arena_reset(struct rk_arena *a)
 		if (b->next == NULL && b->size <= BLOCK)
 			keep = b;
 	give_back(a, keep);
-	rk_arena_init(a, a->limit);
 	if (keep != NULL) {
 		keep->next = NULL;
 		a->block = keep;
@@ -130,5 +147,4 @@ void
 rk_arena_free(struct rk_arena *a)
 {
 	give_back(a, NULL);
-	rk_arena_init(a, a->limit);
 }

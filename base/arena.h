@@ -8,12 +8,19 @@
 #include "base/str.h"
 
 struct rk_block;
+struct rk_budget;
 struct rk_arena {
 	struct rk_block *block; /* newest first; the arena's own */
 	char *at, *end;         /* free bytes of the newest block */
 	size_t used;            /* bytes of all blocks */
 	size_t limit;           /* never past this */
+	/* Set by the owner, and kept by reset and free: further blocks are charged to this budget (base/budget.h), except a
+	 * small first one. NULL: nothing is charged. */
+	struct rk_budget *budget;
+	size_t charged;         /* bytes of used that are charged */
+	bool exempt;            /* set by the owner, until reset or free: charged, but never refused by the budget */
 	bool over;              /* sticky: some request did not fit */
+	bool refused;           /* over, because the budget's ceiling was reached: a later attempt may succeed */
 };
 
 void rk_arena_init(struct rk_arena *, size_t limit_bytes);

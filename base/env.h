@@ -6,6 +6,7 @@
  * comes from the world's loop, never from inside the call that asked for it. */
 #ifndef RK_ENV_H
 #define RK_ENV_H
+#include "base/budget.h"
 #include "base/err.h"
 #include "base/gss.h"
 #include "base/out.h"
@@ -29,6 +30,7 @@ struct rk_conn {
 	int64_t took_ns;     /* of the core's thread, since the node took it to 0: see rk_work_for */
 	bool ours;           /* made by conn_open: frames on it are answers */
 	bool refused;        /* nobody listens there: the process is not running */
+	bool exempt;         /* set by the node: the peer is another node, so the memory budget never delays or closes it */
 };
 
 typedef void rk_done(void *arg, enum rk_err);
@@ -170,6 +172,7 @@ struct rk_env {
 	struct rk_lack *haste;
 	bool timed; /* set by a node that wants to know what its connections take of the thread */
 	int64_t *for_ns, since_ns; /* of rk_work_for */
+	struct rk_budget budget;   /* the world sets its bounds; the world and the node charge it */
 };
 
 /* What the core's thread does from now on is done for whoever has their time counted in *took_ns, until the next call;

@@ -336,6 +336,7 @@ check_records(const struct core_fit *fit, struct core_append *a)
 	struct rk_arena
 	    room; /* of its own: a batch that inflates without end must not cost the answer */
 	rk_arena_init(&room, ROOM_MAX);
+	room.budget = a->arena->budget;
 	enum rk_err err =
 	    opened ? kp_inflate_all(has, plain.at, (size_t)plain.len, fit->haste ? AT_ONCE : INFLATED_MAX, &room, &plain)
 		   : RK_OK;
@@ -349,6 +350,8 @@ check_records(const struct core_fit *fit, struct core_append *a)
 		walk_records(fit, a, (const uint8_t *)plain.at, (size_t)plain.len, &max_ms);
 	if (a->err == RK_OK && want != has)
 		recompress(fit, a, want, plain, &room);
+	if (room.refused || (a->arena->refused && a->err != RK_OK))
+		a->err = RK_REQUEST_TIMED_OUT; /* the memory budget is exhausted: producers retry this error */
 	rk_arena_free(&room);
 	if (a->err == RK_OK)
 		stamp(fit, a, max_ms);

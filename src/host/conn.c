@@ -4,10 +4,13 @@
  * drained. Small reads go through the world's scratch buffer, so that an idle connection holds no
  * buffer. A frame's memory is reserved when its size is known, but costs nothing until the kernel is
  * handed bytes for it: pages that were never written are not there (transparent huge pages are off).
- * What was received behind a frame waits in the stash until the node wants more. */
+ * What was received behind a frame waits in the stash until the node wants more; so does the beginning of a frame that
+ * waits for the memory budget (budget.h). */
 #include <event2/event.h>
 #include <sys/socket.h>
 #include "src/host/porter.h"
+
+enum { TIGHT_READ_BYTES = 4096 }; /* of a new frame, once half of the memory budget is used */
 
 static struct host_world *
 world_of(struct host_conn *c)
@@ -34,7 +37,7 @@ host_conn_wants_read(struct host_conn *c)
 	struct host_world *w = world_of(c);
 	bool much = c->stash_len > 0 || c->frame != NULL || (c->ahead != NULL && c->ahead->next != NULL);
 
-	if (!c->paused && !c->closing && !c->dead && rk_list_empty(&c->ready))
+	if (!c->paused && !c->closing && !c->dead && !c->account.waiting && rk_list_empty(&c->ready))
 		rk_list_add(much ? &w->eager : &w->ready, &c->ready);
 }
 
@@ -63,7 +66,7 @@ host_conn_io(evutil_socket_t fd, short what, void *arg)
 		host_conn_greet(c);
 	if (c->dead || c->dial != NULL || c->greeting)
 		return;
-	if (c->paused && (what & EV_WRITE) && (what & EV_READ) && broken(fd)) {
+	if ((c->paused || c->account.waiting) && (what & EV_WRITE) && (what & EV_READ) && broken(fd)) {
 		host_conn_kill(c, RK_DEBUG, c->conn.ours ? "the peer broke it off"
 		    : "the peer broke it off while its request was served");
 		return;
@@ -211,6 +214,7 @@ host_conn_stop(struct host_conn *c)
 	struct host_world *w = world_of(c);
 
 	c->dead = true;
+	host_budget_leave(c);
 	rk_list_del(&c->ready);
 	rk_list_del(&c->dirty);
 	rk_list_del(&c->lru);
@@ -247,6 +251,7 @@ host_conn_close(struct rk_conn *conn, bool now, const char *why)
 		return;
 	rk_say(RK_DEBUG, "connection of %s closes when its last answer has left: %s", c->peer, why);
 	c->closing = true;
+	host_budget_leave(c);
 	host_loan_recall(c);
 	c->active_ms = world_of(c)->now_ms + HOST_DRAIN_MS;
 	rk_list_del(&c->ready);
@@ -260,6 +265,7 @@ host_conn_resume(struct rk_conn *conn)
 	struct host_conn *c = host_conn_of(conn);
 
 	c->paused = false;
+	host_budget_resume(c);
 	if (c->conn.frame_max > 0)
 		host_loan_recall(c);
 	if (c->stash_len > 0 || c->readable || c->ahead != NULL)
@@ -358,6 +364,8 @@ deliver(struct host_conn *c, uint8_t *frame, uint32_t len)
 		return;
 	}
 	host_crew_offer(c);
+	if (len > HOST_SMALL_FRAME)
+		c->account.proven = true;
 	c->paused = true;
 	w->frames++;
 	w->called = true;
@@ -365,8 +373,8 @@ deliver(struct host_conn *c, uint8_t *frame, uint32_t len)
 }
 
 /* Takes one frame's worth from the front of the n bytes at p: how many were used; 0: the size itself is
- * not all there, or the connection died. A frame that is all there comes back in *whole; one that is not
- * becomes the arriving one. */
+ * not all there, the frame waits for memory, or the connection died. A frame that is all there comes back in
+ * *whole; one that is not becomes the arriving one. */
 static uint32_t
 take(struct host_conn *c, const uint8_t *p, uint32_t n, uint8_t **whole, uint32_t *len)
 {
@@ -374,6 +382,8 @@ take(struct host_conn *c, const uint8_t *p, uint32_t n, uint8_t **whole, uint32_
 	if (n < 4 || !size_ok(c, p))
 		return 0;
 	uint32_t want = rk_get32(p), have = (uint32_t)rk_min(want, n - 4);
+	if (have < want && !host_budget_admits(c, want))
+		return 0;
 	uint8_t *frame = rk_mem_try(want);
 	if (frame == NULL) {
 		host_conn_kill(c, RK_ERROR, "no memory for its request");
@@ -415,7 +425,7 @@ stash(struct host_conn *c, const uint8_t *p, uint32_t n)
 	c->stash_len = n;
 }
 
-/* True when the stash gave a frame. Else the stash is empty, or holds less than a frame's size. */
+/* True when the stash gave a frame. Else the stash is empty, holds less than a frame's size, or waits for memory. */
 static bool
 from_stash(struct host_conn *c)
 {
@@ -444,6 +454,7 @@ receive(struct host_conn *c, uint8_t *to, uint32_t room)
 	if (step == HOST_DONE) {
 		rk_assert(n > 0 && n <= room);
 		world_of(c)->bytes_in += n;
+		c->account.moved += n;
 		host_conn_touch(c);
 		return n;
 	}
@@ -470,6 +481,7 @@ receive_rest(struct host_conn *c)
 	uint32_t len = c->want;
 	c->frame = NULL;
 	c->want = c->got = 0;
+	host_budget_settle(c); /* the node charges the frame from here on */
 	deliver(c, frame, len);
 }
 
@@ -480,11 +492,16 @@ receive_new(struct host_conn *c)
 	struct host_world *w = world_of(c);
 	uint8_t *p = w->scratch, *whole;
 	uint32_t kept = c->stash_len, len;
+	bool tight = host_budget_tight(&w->budget);
 
 	rk_assert(kept < 4);
+	if (tight && w->porter != NULL) {
+		host_conn_stop(c);
+		return;
+	}
 	if (kept > 0)
 		memcpy(p, c->stash + c->stash_at, kept);
-	uint32_t n = receive(c, p + kept, HOST_SCRATCH / 2 - kept);
+	uint32_t n = receive(c, p + kept, (tight ? TIGHT_READ_BYTES : HOST_SCRATCH / 2) - kept);
 	if (n == 0)
 		return;
 	unstash(c);
@@ -505,6 +522,7 @@ shift_ahead(struct host_conn *c)
 
 	rk_mem_put(c->ahead);
 	c->ahead = f.next;
+	host_budget_add(world_of(c), -(int64_t)f.len);
 	return f;
 }
 
@@ -531,8 +549,9 @@ read_turn(struct host_conn *c)
 	else if (c->frame != NULL)
 		receive_rest(c);
 	else if (c->stash_len < 4 || !from_stash(c))
-		if (!c->dead && c->frame == NULL && c->readable)
+		if (!c->dead && c->frame == NULL && c->readable && !c->account.waiting)
 			receive_new(c);
+	host_budget_settle(c);
 	if (c->readable || c->stash_len >= 4)
 		host_conn_wants_read(c);
 }
@@ -584,6 +603,7 @@ bury(struct host_conn *c)
 	}
 	while (c->ahead != NULL)
 		rk_mem_put(shift_ahead(c).bytes);
+	host_budget_add(w, -(int64_t)c->account.charged);
 	rk_mem_put(c->frame);
 	rk_mem_put(c->stash);
 	rk_mem_put(c);
@@ -603,7 +623,7 @@ host_conns_expire(struct host_world *w)
 		struct host_conn *c = rk_of(m, struct host_conn, lru);
 		if (w->now_ms - c->active_ms < w->opt.idle_ms)
 			break;
-		if (c->paused && c->head == NULL)
+		if ((c->paused || c->account.waiting) && c->head == NULL)
 			host_conn_touch(c); /* it waits for us, not we for it */
 		else
 			host_conn_kill(c, RK_DEBUG, "silent for connections.max.idle.ms");

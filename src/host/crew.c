@@ -60,7 +60,7 @@ host_crew_offer(struct host_conn *c)
 	struct host_world *w = host_of(c->conn.env);
 
 	if ((w->crew.lends == 0 && !w->crew.forced) || c->loan != NULL || c->conn.ours || c->conn.frame_max > 0 || c->half
-	    || c->head != NULL || c->ahead != NULL)
+	    || c->head != NULL || c->ahead != NULL || host_budget_tight(&w->budget))
 		return;
 	struct host_porter *p = choose(w);
 	w->crew.lends = p == NULL || w->crew.forced ? 0 : w->crew.lends - 1;

@@ -5,7 +5,7 @@
 #include <sys/statvfs.h>
 #include "base/sheet.h"
 #include "src/config/config.h"
-#include "src/host/world.h"
+#include "src/host/http_limit.h"
 
 static double
 rate(struct host_world *w, struct rk_rate *r, double count)
@@ -117,6 +117,16 @@ directories(const struct conf *c, struct rk_sheet *s)
 	}
 }
 
+static void
+budget(const struct host_budget *b, struct rk_host_row *h)
+{
+	h->budget = (double)b->total->limit;
+	h->budget_used = (double)rk_budget_used(b->total);
+	h->budget_waiting = b->waiting + b->total->deferred;
+	h->budget_closed = (double)b->closed;
+	h->budget_refused = (double)__atomic_load_n(&b->total->refused, __ATOMIC_RELAXED);
+}
+
 void
 host_figures(struct host_world *w, struct rk_sheet *s)
 {
@@ -129,6 +139,8 @@ host_figures(struct host_world *w, struct rk_sheet *s)
 		.files_open = w->files.open, .files_max = w->files.max, .jobs = host_pool_queued(&w->pool),
 		.born_s = (double)w->born_ms / 1e3, .wall_s = (double)w->wall_ms / 1e3, .is = 1 };
 	process(h);
+	budget(&w->budget, h);
+	host_http_figures(w, &h->http_conns, &h->http_evicted);
 	idleness(w, h);
 	if (w->opt.conf != NULL) {
 		listeners(w, s);

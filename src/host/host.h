@@ -36,6 +36,9 @@ struct host_options {
 	uint32_t conns_max;         /* connections: what RLIMIT_NOFILE leaves; past it accepting waits */
 	uint32_t conns_per_ip_max;  /* no limit */
 	uint32_t request_max_bytes; /* 100 MiB, as in Kafka */
+	int64_t budget_bytes;       /* queued.max.request.bytes: a quarter of the memory that the process may use */
+	uint32_t http_conns_max;    /* 256, and at most a sixteenth of RLIMIT_NOFILE */
+	int64_t http_idle_ms;       /* 30,000 */
 	int64_t idle_ms;            /* 600,000; a connection that is silent so long is closed */
 	int64_t connect_ms;         /* 10,000; how long one address may take to accept a connection of ours */
 	/* What connections of ours speak below Kafka's protocol, by whose listener they go to; NULL: plain TCP. */

@@ -6,7 +6,7 @@
 #include <netinet/tcp.h>
 #include <sys/socket.h>
 #include "src/config/config.h"
-#include "src/host/world.h"
+#include "src/host/http_limit.h"
 #include "src/page/page.h"
 
 enum { BACKLOG = 128 };
@@ -57,6 +57,7 @@ begin(struct host_world *w, struct evhttp_request *q)
 	/* What is sent behind a request while its answer is made stays in the socket. */
 	bufferevent_setwatermark(evhttp_connection_get_bufferevent(evhttp_request_get_connection(q)), EV_READ, 0,
 	    2 * PAGE_BODY_MAX);
+	host_http_busy(w, q);
 	w->called = true;
 	host_turn_begin(w);
 	host_look_at_clocks(w);
@@ -91,7 +92,7 @@ on_secure_request(struct evhttp_request *q, void *arg)
 }
 
 static bool
-bind_http(struct evhttp *http, const struct host_listen *l)
+bind_http(struct host_world *w, struct evhttp *http, const struct host_listen *l, bool tls)
 {
 	struct host_sockets s;
 	uint32_t good = 0;
@@ -100,7 +101,7 @@ bind_http(struct evhttp *http, const struct host_listen *l)
 		return false;
 	for (uint32_t i = 0; i < s.count; i++) /* connections inherit it: the end of an answer does not wait */
 		(void)setsockopt(s.fd[i], IPPROTO_TCP, TCP_NODELAY, &(int){ 1 }, sizeof(int));
-	while (good < s.count && listen(s.fd[good], BACKLOG) == 0 && evhttp_accept_socket(http, s.fd[good]) == 0)
+	while (good < s.count && listen(s.fd[good], BACKLOG) == 0 && host_http_accept(w, http, s.fd[good], tls))
 		good++; /* the socket is libevent's from here */
 	if (good == s.count)
 		return true;
@@ -123,12 +124,10 @@ serve(struct host_world *w, struct evhttp **http, const struct host_listen *l, u
 	evhttp_set_allowed_methods(*http, EVHTTP_REQ_GET | EVHTTP_REQ_HEAD | (w->page != NULL ? EVHTTP_REQ_POST : 0));
 	evhttp_set_max_headers_size(*http, 8192);
 	evhttp_set_max_body_size(*http, w->page != NULL ? PAGE_BODY_MAX : 0);
-	evhttp_set_timeout(*http, 30);
+	evhttp_set_timeout_tv(*http, &(struct timeval){ w->opt.http_idle_ms / 1000, w->opt.http_idle_ms % 1000 * 1000 });
 	evhttp_set_gencb(*http, tls ? on_secure_request : on_request, w);
-	if (tls)
-		evhttp_set_bevcb(*http, host_page_tls, w);
 	for (uint32_t i = 0; i < count; i++) {
-		if (!bind_http(*http, &l[i]))
+		if (!bind_http(w, *http, &l[i], tls))
 			return false;
 		bool v6 = l[i].host != NULL && strchr(l[i].host, ':') != NULL;
 		if (w->page != NULL)
@@ -156,6 +155,7 @@ host_http_close(struct host_world *w)
 		evhttp_free(w->http);
 	if (w->https != NULL)
 		evhttp_free(w->https);
+	host_http_limit_free(w);
 	w->page = NULL;
 	w->http = w->https = NULL;
 }

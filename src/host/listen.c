@@ -58,12 +58,13 @@ rest_all(struct host_world *w)
 /* A reader that does not read keeps what it has asked for in the kernel's memory, which all connections share
  * (net.ipv4.tcp_mem): left alone, a thousand of them take 4 MiB each and starve everybody. What was not yet sent
  * may be a mebibyte while there are few connections, so that a fast reader is served in long strokes, and less
- * when there are many. */
+ * when there are many. A cgroup pays for this memory too, so it shrinks with the memory budget. */
 static void
 limit_unsent(struct host_world *w, int fd)
 {
 	enum { ALL = 256 << 20, LEAST = 64 << 10, MOST = 1 << 20 };
-	int bytes = (int)rk_max(LEAST, rk_min(MOST, ALL / (int64_t)(w->conns + 1)));
+	int64_t all = rk_min(ALL, w->env.budget.limit / 4);
+	int bytes = (int)rk_max(LEAST, rk_min(MOST, all / (int64_t)(w->conns + 1)));
 
 	(void)setsockopt(fd, IPPROTO_TCP, TCP_NOTSENT_LOWAT, &bytes, sizeof bytes);
 }

@@ -19,6 +19,8 @@ hand_over(struct host_conn *from, struct host_conn *to)
 	to->stash = from->stash;
 	to->stash_at = from->stash_at;
 	to->stash_len = from->stash_len;
+	to->account.charged += from->account.charged;
+	from->account.charged = 0;
 	to->half = from->half;
 	to->corked = from->corked;
 	to->readable = true;
@@ -182,6 +184,7 @@ back(struct host_loan *l)
 	}
 	count_in(l, begun(twin));
 	hand_over(twin, c);
+	host_budget_settle(c);
 	c->loan = NULL;
 	rk_list_del(&l->in);
 	w->crew.lent--;

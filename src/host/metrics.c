@@ -8,7 +8,7 @@
 #include <event2/http.h>
 #include <event2/keyvalq_struct.h>
 #include "base/sheet.h"
-#include "src/host/world.h"
+#include "src/host/http_limit.h"
 
 enum { AT_ONCE = 4, PATIENCE_MS = 5000, LOOK_MS = 500, PIECE = 256 * 1024 };
 
@@ -69,7 +69,7 @@ forget(struct scrape *x)
 	struct evhttp_request *q = x->request;
 
 	if (evhttp_request_get_connection(q) != NULL)
-		evhttp_connection_set_closecb(evhttp_request_get_connection(q), NULL, NULL);
+		host_http_on_close(w, evhttp_request_get_connection(q), NULL, NULL);
 	rk_list_del(&x->link);
 	rk_sheet_free(x->sheet);
 	rk_mem_put(x);
@@ -237,6 +237,6 @@ host_metrics_answer(struct host_world *w, struct evhttp_request *q)
 	struct scrape *x = rk_new(struct scrape);
 	*x = (struct scrape){ .world = w, .request = q, .names = names };
 	rk_list_add(&w->scrapes->all, &x->link);
-	evhttp_connection_set_closecb(evhttp_request_get_connection(q), closed, x);
+	host_http_on_close(w, evhttp_request_get_connection(q), closed, x);
 	again(w, 0);
 }

@@ -16,6 +16,7 @@ host_porter_frame(struct host_conn *c, uint8_t *frame, uint32_t len)
 {
 	struct host_loan *l = c->conn.node;
 
+	host_budget_add(host_of(c->conn.env), len);
 	l->bytes += len;
 	c->paused = ++l->frames == AHEAD_FRAMES || l->bytes >= AHEAD_BYTES;
 	(void)rk_work_for(c->conn.env, &c->conn.took_ns);
@@ -147,6 +148,7 @@ host_porter_start(struct host_world *core, uint32_t number)
 	char name[32];
 
 	p->world.porter = p;
+	p->world.budget.total = core->budget.total;
 	p->world.opt.request_max_bytes = core->opt.request_max_bytes;
 	p->world.no_cachestat = core->no_cachestat;
 	atomic_init(&p->timed, core->env.timed);

@@ -44,6 +44,8 @@ start(struct host_world *w)
 {
 	rk_say(RK_INFO, "descriptors that may be open: %" PRIu32 " for files, %" PRIu32 " for connections",
 	    w->opt.files_max, w->opt.conns_max);
+	rk_say(RK_INFO, "The memory budget for requests and responses is %" PRId64 " MiB (queued.max.request.bytes).",
+	    w->env.budget.limit >> 20);
 	host_say_look();
 	host_signals_open(w);
 	if (!host_listen_bind(w))

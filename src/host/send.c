@@ -218,6 +218,7 @@ void
 host_conn_advance(struct host_conn *c, uint64_t n)
 {
 	world_of(c)->bytes_out += n;
+	c->account.moved += (uint32_t)n;
 	for (struct host_send *s = c->head; s != NULL && n > 0; s = s->next)
 		while (n > 0 && s->at < s->count) {
 			struct rk_piece *p = &s->piece[s->at];
@@ -441,6 +442,8 @@ send_turn(struct host_conn *c)
 	}
 	if (c->closing && c->head == NULL)
 		host_conn_kill(c, RK_DEBUG, "the last answer has left");
+	if (c->blocked || c->account.charged > 0)
+		host_budget_settle(c);
 	c->heavy = c->head != NULL;
 	host_conn_wants_write(c);
 }

@@ -13,7 +13,7 @@
 #include "src/host/gss.h"
 #include "src/host/porter.h"
 
-enum { RESERVED_FDS = 64, TRIM_EVERY = 64 * 1024 * 1024, PASSES = 4, SLICE_NS = 100000 };
+enum { RESERVED_FDS = 64, HTTP_CONNS = 256, TRIM_EVERY = 64 * 1024 * 1024, PASSES = 4, SLICE_NS = 100000 };
 
 static int64_t
 clock_ms(clockid_t id)
@@ -141,13 +141,16 @@ descriptors(void)
 }
 
 /* A quarter of the descriptors for files, which can be closed and opened again, the rest for connections, which
- * cannot, and a reserve for LMDB, pipes and the like. */
+ * cannot, and a reserve for LMDB, pipes and the like. HTTP connections come out of the rest. */
 static void
 divide_descriptors(struct host_options *o)
 {
 	uint64_t all = descriptors();
 	uint32_t files = (uint32_t)rk_min((int64_t)(all / 4), INT32_MAX);
-	uint64_t left = all - files;
+	uint32_t http = o->http_conns_max > 0 ? o->http_conns_max : HTTP_CONNS;
+
+	o->http_conns_max = (uint32_t)rk_max(rk_min(http, (int64_t)(all / 16)), 1);
+	uint64_t left = all - files - (o->http_count + o->https_count > 0 ? o->http_conns_max : 0);
 	uint32_t rest = left > RESERVED_FDS + 16 ? (uint32_t)rk_min((int64_t)left - RESERVED_FDS, INT32_MAX) : 16;
 
 	if (o->files_max == 0 || o->files_max > files)
@@ -199,6 +202,8 @@ host_process_setup(struct host_options *o)
 		o->request_max_bytes = 100 * 1024 * 1024;
 	if (o->idle_ms == 0)
 		o->idle_ms = 600000;
+	if (o->http_idle_ms == 0)
+		o->http_idle_ms = 30000;
 	if (o->connect_ms == 0)
 		o->connect_ms = 10000;
 }
@@ -277,6 +282,7 @@ host_open(const struct host_options *o)
 	w->born_ms = w->wall_ms;
 	w->up_ms = w->now_ms;
 	host_crew_open(w);
+	host_budget_open(w);
 	if (!host_loop_open(w) || host_pool_start(&w->pool, w->opt.workers) != RK_OK) {
 		if (w->base != NULL)
 			event_base_free(w->base);
@@ -395,7 +401,7 @@ host_busy(const struct host_world *w)
 static void
 wait_for_events(struct host_world *w, int64_t wait_ms)
 {
-	int64_t at = rk_min(rk_min(w->wake_ms, next_chore_ms(w)), host_crew_next_ms(w));
+	int64_t at = rk_min(rk_min(w->wake_ms, next_chore_ms(w)), rk_min(host_crew_next_ms(w), host_budget_next_ms(w)));
 	int flags = EVLOOP_ONCE;
 
 	if (host_busy(w) || at <= w->now_ms || wait_ms == 0 || !host_crew_sleep(w))
@@ -431,6 +437,7 @@ pass(struct host_world *w)
 	host_crew_wake(w);
 	host_conns_send(w);
 	host_conns_bury(w);
+	host_budget_turn(w);
 	if (w->gate != NULL && w->crew.dying == 0) /* they still count */
 		host_gate_shed(w);
 }

@@ -12,6 +12,7 @@
 #include "base/list.h"
 #include "base/mem.h"
 #include "base/say.h"
+#include "src/host/budget.h"
 #include "src/host/gate.h"
 #include "src/host/host.h"
 
@@ -261,6 +262,7 @@ struct host_conn {
 	struct host_dial *dial; /* ours, and not open yet */
 	struct host_loan *loan; /* a porter has its socket */
 	struct host_frame *ahead; /* what one has read */
+	struct host_account account;
 	char peer[];
 };
 
@@ -390,6 +392,8 @@ struct host_world {
 	struct host_scrapes *scrapes; /* NULL: nobody asks for the metrics now */
 	struct host_turns turns;
 	struct host_crew crew;
+	struct host_budget budget;
+	struct host_http_limit *http_limit; /* NULL: nothing serves HTTP */
 	struct host_porter *porter; /* whose world this is; NULL: the core's */
 	uint64_t frames, bytes_in, bytes_out, accepted, dialled, warmups, syncs, keeps, trimmed_at;
 	uint8_t *scratch; /* HOST_SCRATCH bytes, for one receive or one gathered write */

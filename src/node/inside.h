@@ -15,6 +15,7 @@
 /* Requests of one connection that may be under way at once, and the bytes of them past which no further one
  * is read: only writes go ahead of an answer (serve.c), so that one sync serves several of them. */
 enum { NODE_CALLS_MAX = 64, NODE_AHEAD_BYTES = 4 << 20 };
+enum { NODE_CALL_BYTES = 5 << 10 }; /* charged to the memory budget for a call and its arena's first block */
 
 struct node_conn {
 	struct rk_list link; /* in node->conns */
@@ -33,6 +34,8 @@ struct node_conn {
 	struct rk_timer silent; /* until then a quota has it wait, and nothing of it is read */
 	struct node_verdict *verdict; /* by which limits: relent.c */
 	struct node_software *software; /* what it said that it is: calls.c; NULL: not known */
+	struct rk_list deferred; /* in node->deferred while held waits for memory, not yet decoded: budget.c */
+	bool classified;        /* it is known whether the peer is another node */
 	bool light;             /* the time of its last request that was counted throttled nobody */
 	bool reading;           /* the host may give us a frame */
 	bool closing;
@@ -146,6 +149,10 @@ struct node {
 	struct node_found kafkas; /* what the start found of Apache Kafka's metadata log */
 	struct rk_list conns;
 	struct rk_list wastes;    /* memory that workers give back (waste.c) */
+	struct rk_list deferred;  /* connections, in order of arrival; valid while env->budget.deferred > 0 (budget.c) */
+	struct node_call *large;  /* the latest request that may have a large response, until that has been sent */
+	struct rk_timer deferred_turn;
+	struct rk_say_limit refusals;
 	struct rk_list wires;     /* connections we made (peer.c) */
 	struct node_kept *told;   /* the answer that somebody is being told of; NULL: none */
 	uint64_t connections;     /* open */
@@ -188,9 +195,18 @@ void node_serve_forget(struct api_call *); /* abandon, of a call that waits for 
 void node_serve_ready(struct node *);      /* lets in what came before the node was ready */
 void node_serve_run(struct node_call *);   /* by its row, from a new beginning */
 void node_serve_read_on(struct node_conn *); /* lets the next request in when those under way, and quotas, allow it */
+void node_serve_deferred(struct node_conn *); /* decodes and starts the request that waited for memory */
 void node_serve_free(struct node *);
 struct node_call *node_call_take(struct node *); /* NULL: no memory */
 void node_call_drop(struct node_call *);
+
+/* --- budget.c: the node's part of the memory budget */
+bool node_budget_defers(struct node_call *);   /* before decoding. True: it is held until node_serve_deferred */
+void node_budget_answered(struct node_call *); /* its response is encoded */
+void node_budget_refused(struct node_call *);  /* its arena reached the ceiling: says so, and closes the connection */
+void node_budget_classify(struct node_conn *, struct rk_str client_id); /* exempts the connections of other nodes */
+void node_budget_forget(struct node_conn *);   /* the connection is gone */
+void node_budget_turn(struct node *);          /* after every round of events */
 
 /* --- waste.c */
 void node_waste(struct node *, void *frame, uint32_t len); /* frees what the world gave for a request */

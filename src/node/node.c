@@ -221,6 +221,7 @@ void
 node_flush(struct node *n)
 {
 	if (!n->failed && !n->ended) {
+		node_budget_turn(n);
 		node_active_turn(n);
 		node_broker_turn(n);
 		node_book_turn(n);

@@ -29,6 +29,8 @@ void node_opened(struct node *, struct rk_conn *, uint32_t listener);
 void node_frame(struct node *, struct rk_conn *, void *frame, uint32_t len);
 /* One rk_conn_send's pieces have all left. */
 void node_sent(struct node *, struct rk_conn *);
+/* Bytes of the memory budget that the requests and responses of an accepted connection hold. */
+int64_t node_budget_held(const struct rk_conn *);
 /* A connection made with rk_conn_open is open now. */
 void node_reached(struct node *, struct rk_conn *);
 /* The connection is closed, or (one of ours) could not be opened; the node forgets it before this returns. */

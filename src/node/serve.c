@@ -36,7 +36,9 @@ node_call_take(struct node *n)
 			return NULL;
 		*k = (struct node_call){ 0 };
 		rk_arena_init(&k->api.arena, 0);
+		k->api.arena.budget = &n->env->budget;
 	}
+	rk_budget_add(&n->env->budget, NODE_CALL_BYTES);
 	rk_list_init(&k->api.link);
 	rk_list_init(&k->link);
 	rk_list_init(&k->errand.link);
@@ -56,6 +58,9 @@ node_call_drop(struct node_call *k)
 	rk_out_drop(&k->out);
 	node_waste(n, k->frame, k->len);
 	k->frame = NULL;
+	rk_budget_add(&n->env->budget, -NODE_CALL_BYTES);
+	if (n->large == k)
+		n->large = NULL;
 	access_who_drop(k->api.who);
 	k->api.who = NULL;
 	rk_list_del(&k->link);
@@ -93,6 +98,8 @@ leave(struct node_conn *c, struct node_call *k)
 	rk_assert(c->count > 0 && c->bytes >= k->len);
 	c->count--;
 	c->bytes -= k->len;
+	if (!c->classified)
+		node_budget_classify(c, k->api.head.client_id);
 	node_call_drop(k);
 }
 
@@ -139,17 +146,21 @@ node_serve_answer(struct node_call *k, enum api_fate fate)
 		return;
 	}
 	if (fate == API_NOW && !k->passed && !encode(k)) {
-		rk_say(RK_ERROR, "The answer to %s from %s does not fit in memory set aside for one request; closing the connection.",
-		    k->api.api->name, rk_conn_peer(c->conn));
+		if (!k->api.arena.refused)
+			rk_say(RK_ERROR, "The answer to %s from %s does not fit in memory set aside for one request; closing the "
+			    "connection.", k->api.api->name, rk_conn_peer(c->conn));
 		fate = API_CLOSE;
 	}
 	if (fate == API_CLOSE) {
+		if (k->api.arena.refused)
+			node_budget_refused(k);
 		rk_out_drop(&k->out);
 		rk_out_init(&k->out, &k->api.arena);
 		c->closing = true;
 		rk_conn_close(c->conn, false, "the request cannot be answered");
 		return;
 	}
+	node_budget_answered(k);
 	if (!c->closing)
 		pump(c);
 }
@@ -401,7 +412,10 @@ decode(struct node_conn *c, struct node_call *k, uint32_t len)
 	a->res = rk_arena_raw(&a->arena, kp_desc_size(a->api->res));
 	if (a->res == NULL || kp_read(a->api->req, a->head.version, (char *)k->frame + a->head.body,
 	    len - a->head.body, &a->arena, a->req, &used) != RK_OK) { /* Kafka, too, overlooks bytes behind the body */
-		odd_frame(c, &a->head, "the request body cannot be read");
+		if (a->arena.refused)
+			node_budget_refused(k);
+		else
+			odd_frame(c, &a->head, "the request body cannot be read");
 		return false;
 	}
 	if (api_senseless(a)) {
@@ -460,7 +474,7 @@ node_serve_read_on(struct node_conn *c)
 	if (c->closing || c->reading || node_throttled(c))
 		return;
 	if (c->held != NULL) {
-		if (c->count > 0 || !open_for(c))
+		if (c->count > 0 || !open_for(c) || !rk_list_empty(&c->deferred))
 			return;
 		struct node_call *k = c->held;
 		struct node *n = c->node;
@@ -472,7 +486,7 @@ node_serve_read_on(struct node_conn *c)
 			return;
 	}
 	if (c->count == 0 || (c->count < NODE_CALLS_MAX && c->bytes < NODE_AHEAD_BYTES && !rk_list_empty(&c->calls)
-	    && only_writes(c))) {
+	    && only_writes(c) && (c->conn->exempt || !rk_budget_full(&c->node->env->budget)))) {
 		c->reading = true;
 		rk_conn_resume(c->conn);
 	}
@@ -492,11 +506,50 @@ node_opened(struct node *n, struct rk_conn *conn, uint32_t listener)
 	}
 	rk_list_init(&c->calls);
 	rk_list_init(&c->sending);
+	rk_list_init(&c->deferred);
 	node_throttle_open(c);
 	conn->node = c;
 	node_login_open(c);
 	rk_list_add(&n->conns, &c->link);
 	n->connections++;
+}
+
+/* Decodes the request, and starts it unless it has to wait its turn. */
+static void
+admit(struct node_conn *c, struct node_call *k)
+{
+	struct node *n = c->node;
+	int64_t *before = node_time_on(k);
+
+	k->api.now_ms = rk_now(n->env);
+	k->api.wall_ms = rk_wall(n->env);
+	if (node_login_bare(c->login)) {
+		k->api.head.key = SASL_AUTHENTICATE;
+	} else if (!decode(c, k, k->len)) {
+		node_call_drop(k);
+		node_time_back(n, before);
+		return;
+	}
+	if (!open_for(c) || node_throttled(c) || (c->count > 0 && !(goes_ahead(k->api.head.key) && only_writes(c)))) {
+		c->held = k;
+		node_time_back(n, before);
+		return;
+	}
+	start(c, k);
+	node_time_back(n, before);
+	node_serve_read_on(c);
+}
+
+void
+node_serve_deferred(struct node_conn *c)
+{
+	struct node_call *k = c->held;
+
+	c->held = NULL;
+	if (c->closing)
+		node_call_drop(k);
+	else
+		admit(c, k);
 }
 
 void
@@ -528,8 +581,9 @@ node_frame(struct node *n, struct rk_conn *conn, void *frame, uint32_t len)
 	k->conn = c;
 	k->frame = frame;
 	k->len = len;
+	rk_budget_add(&n->env->budget, len);
+	k->api.arena.exempt = conn->exempt;
 	node_calls_come(k);
-	int64_t *before = node_time_on(k);
 	/* What a decoded request may grow to, and its answer. Whoever has yet to log in has little to ask. */
 	k->api.arena.limit = 2u * len + (conn->frame_max > 0 ? 8u << 20 : 256u << 20);
 	rk_out_init(&k->out, &k->api.arena);
@@ -538,23 +592,8 @@ node_frame(struct node *n, struct rk_conn *conn, void *frame, uint32_t len)
 	k->api.listener = n->conf->listener[c->listener].name;
 	k->api.controller = n->conf->listener[c->listener].is_controller;
 	k->api.node = c;
-	k->api.now_ms = rk_now(n->env);
-	k->api.wall_ms = rk_wall(n->env);
-	if (node_login_bare(c->login)) {
-		k->api.head.key = SASL_AUTHENTICATE;
-	} else if (!decode(c, k, len)) {
-		node_call_drop(k);
-		node_time_back(n, before);
-		return;
-	}
-	if (!open_for(c) || node_throttled(c) || (c->count > 0 && !(goes_ahead(k->api.head.key) && only_writes(c)))) {
-		c->held = k;
-		node_time_back(n, before);
-		return;
-	}
-	start(c, k);
-	node_time_back(n, before);
-	node_serve_read_on(c);
+	if (!node_budget_defers(k))
+		admit(c, k);
 }
 
 void
@@ -608,6 +647,7 @@ node_gone(struct node *n, struct rk_conn *conn)
 		else if (k->api.abandon != NULL)
 			k->api.abandon(&k->api); /* a waiting fetch ends now; an append goes its way */
 	}
+	node_budget_forget(c);
 	if (c->held != NULL)
 		node_call_drop(c->held);
 	if (n->shared.queues != NULL)

@@ -8,6 +8,8 @@ enum { LONG_BYTES = 1 << 20 };
 struct waste {
 	struct rk_list link; /* in node.wastes */
 	void *frame;         /* NULL: it is gone */
+	struct rk_budget *budget;
+	uint32_t len;        /* charged until then */
 };
 
 static void
@@ -25,6 +27,7 @@ given_back(void *arg, enum rk_err err)
 	struct waste *x = arg;
 
 	(void)err;
+	rk_budget_add(x->budget, -(int64_t)x->len);
 	rk_list_del(&x->link);
 	rk_mem_put(x);
 }
@@ -33,11 +36,12 @@ void
 node_waste(struct node *n, void *frame, uint32_t len)
 {
 	if (len < LONG_BYTES || frame == NULL || n->ended) {
+		rk_budget_add(&n->env->budget, -(int64_t)len);
 		rk_mem_put(frame);
 		return;
 	}
 	struct waste *x = rk_new(struct waste);
-	x->frame = frame;
+	*x = (struct waste){ .frame = frame, .budget = &n->env->budget, .len = len };
 	rk_list_init(&x->link);
 	rk_list_add(&n->wastes, &x->link);
 	rk_work(n->env, 0, give_back, given_back, x);

@@ -13,6 +13,7 @@
 struct talk { /* one connection */
 	struct rk_arena arena;
 	uint8_t *frame;
+	uint32_t len; /* charged to the memory budget */
 	bool busy;
 };
 
@@ -112,7 +113,8 @@ dial_for(struct node *n, struct rk_conn *c, const uint8_t *p, uint32_t len)
 
 /* 'D' port u16, host: dials that and echoes there; 'E' echoes with a size in front; 'F' pos u32, len u32: that range
  * of the file, between two memory pieces; 'S' many small ranges; 'T' asks for a tick; 'H' holds on for ever; 'C' closes
- * after an echo; 'X' closes at once; 'L' echoes, and takes no longer frame from then on. */
+ * after an echo; 'X' closes at once; 'L' echoes, and takes no longer frame from then on; 'N' echoes, and is another
+ * node from then on. */
 void
 node_frame(struct node *n, struct rk_conn *c, void *frame, uint32_t len)
 {
@@ -134,6 +136,9 @@ node_frame(struct node *n, struct rk_conn *c, void *frame, uint32_t len)
 	frames++;
 	t->busy = true;
 	t->frame = p;
+	t->len = len;
+	rk_budget_add(&n->env->budget, len);
+	c->exempt |= len > 0 && p[0] == 'N';
 	rk_out_init(&out, &t->arena);
 	if (len == 0 || p[0] == 'H')
 		return;
@@ -179,6 +184,8 @@ node_sent(struct node *n, struct rk_conn *c)
 	t->busy = false;
 	rk_mem_put(t->frame);
 	t->frame = NULL;
+	rk_budget_add(&c->env->budget, -(int64_t)t->len);
+	t->len = 0;
 	rk_arena_reset(&t->arena);
 	rk_conn_resume(c);
 }
@@ -200,9 +207,16 @@ node_gone(struct node *n, struct rk_conn *c)
 	if (c->ours && asker != NULL)
 		say(asker, c->why);
 	rk_mem_put(t->frame);
+	rk_budget_add(&c->env->budget, -(int64_t)t->len);
 	rk_arena_free(&t->arena);
 	rk_mem_put(t);
 	gone += !c->ours;
+}
+
+int64_t
+node_budget_held(const struct rk_conn *c)
+{
+	return ((const struct talk *)c->node)->len;
 }
 
 atomic_int flushes;

@@ -37,6 +37,7 @@ void node_opened(struct node *n, struct rk_conn *c, uint32_t l) { (void)c; (void
 void node_sent(struct node *n, struct rk_conn *c) { (void)c; n->sent++; }
 void node_reached(struct node *n, struct rk_conn *c) { n->ours = c->ours; n->reached++; }
 void node_tick(struct node *n, int64_t t) { (void)n; (void)t; }
+int64_t node_budget_held(const struct rk_conn *c) { (void)c; return 0; }
 void node_flush(struct node *n) { (void)n; }
 void node_tokens(struct node *n, struct node_tokens *t) { (void)n; (void)t; }
 void node_stop(struct node *n, rk_done *d, void *a) { (void)n; (void)d; (void)a; }

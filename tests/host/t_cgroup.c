@@ -1,0 +1,114 @@
+/* t_cgroup.c - the memory limit, read from directories laid out as /proc and the cgroup mounts are. */
+#include <sys/resource.h>
+#include <sys/stat.h>
+#include "src/host/cgroup.h"
+#include "tests/claim.h"
+
+#define V1 "30 25 0:26 %s /sys/memory rw,nosuid shared:9 - cgroup cgroup rw,memory\n"
+#define V2 "31 25 0:27 / /sys/unified rw shared:4 - cgroup2 cgroup2 rw,nsdelegate\n"
+
+static char root[64];
+static int64_t machine;
+
+static void put(const char *name, const char *fmt, ...) rk_format(2, 3);
+
+static void
+put(const char *name, const char *fmt, ...)
+{
+	char path[256];
+	va_list ap;
+
+	snprintf(path, sizeof path, "%s/%s", root, name);
+	for (char *slash = path + strlen(root); (slash = strchr(slash + 1, '/')) != NULL; *slash = '/') {
+		*slash = '\0';
+		(void)mkdir(path, 0700);
+	}
+	FILE *f = fopen(path, "w");
+	ck_assert_ptr_nonnull(f);
+	va_start(ap, fmt);
+	vfprintf(f, fmt, ap);
+	va_end(ap);
+	fclose(f);
+}
+
+static void
+before(void)
+{
+	strcpy(root, "/tmp/t_cgroup.XXXXXX");
+	ck_assert_ptr_nonnull(mkdtemp(root));
+	machine = host_memory_bytes(root);
+}
+
+static void
+after(void)
+{
+	char cmd[128];
+
+	snprintf(cmd, sizeof cmd, "rm -rf %s", root);
+	ck_assert_int_eq(system(cmd), 0);
+}
+
+START_TEST(version_2_takes_the_least_limit_of_all_ancestors)
+{
+	put("proc/self/mountinfo", "25 1 8:1 / / rw - ext4 /dev/sda1 rw\n" V2);
+	put("proc/self/cgroup", "0::/system.slice/rookery.service\n");
+	put("sys/unified/system.slice/rookery.service/memory.max", "max\n");
+	ck_assert_int_eq(host_memory_bytes(root), machine);
+	put("sys/unified/system.slice/memory.max", "5000000\n");
+	ck_assert_int_eq(host_memory_bytes(root), 5000000);
+	put("sys/unified/system.slice/rookery.service/memory.high", "4000000\n");
+	ck_assert_int_eq(host_memory_bytes(root), 4000000);
+}
+END_TEST
+
+START_TEST(a_cgroup_namespace_has_its_limit_at_the_mount_point)
+{
+	put("proc/self/mountinfo", "31 25 0:27 / /my\\040sys rw - cgroup2 cgroup2 rw\n");
+	put("proc/self/cgroup", "0::/\n");
+	put("my sys/memory.max", "3000000\n");
+	ck_assert_int_eq(host_memory_bytes(root), 3000000);
+}
+END_TEST
+
+START_TEST(version_1_counts_beside_a_version_2_mount)
+{
+	put("proc/self/mountinfo", V2 V1, "/");
+	put("proc/self/cgroup", "5:cpu,cpuacct:/other\n4:memory:/a:b\n0::/\n");
+	put("sys/memory/other/memory.limit_in_bytes", "1000\n");
+	put("sys/memory/memory.limit_in_bytes", "9223372036854771712\n");
+	ck_assert_int_eq(host_memory_bytes(root), machine);
+	put("sys/memory/a:b/memory.limit_in_bytes", "2000000\n");
+	ck_assert_int_eq(host_memory_bytes(root), 2000000);
+}
+END_TEST
+
+START_TEST(a_container_may_mount_only_its_own_part_of_version_1)
+{
+	put("proc/self/mountinfo", V1, "/docker/abc");
+	put("sys/memory/memory.limit_in_bytes", "2000000\n");
+	put("proc/self/cgroup", "4:memory:/docker/abc\n");
+	ck_assert_int_eq(host_memory_bytes(root), 2000000);
+	put("proc/self/cgroup", "4:memory:/docker/abcd\n");
+	ck_assert_int_eq(host_memory_bytes(root), machine);
+}
+END_TEST
+
+START_TEST(without_cgroups_the_machines_memory_counts)
+{
+	struct rlimit data;
+	int64_t physical = (int64_t)sysconf(_SC_PHYS_PAGES) * sysconf(_SC_PAGESIZE);
+
+	ck_assert_int_eq(getrlimit(RLIMIT_DATA, &data), 0);
+	ck_assert_int_eq(machine, data.rlim_cur < (rlim_t)physical ? (int64_t)data.rlim_cur : physical);
+}
+END_TEST
+
+int
+main(void)
+{
+	const TTest *const all[] = { version_2_takes_the_least_limit_of_all_ancestors,
+		a_cgroup_namespace_has_its_limit_at_the_mount_point, version_1_counts_beside_a_version_2_mount,
+		a_container_may_mount_only_its_own_part_of_version_1, without_cgroups_the_machines_memory_counts };
+
+	return claims("host_cgroup", all, rk_countof(all), before, after);
+}
