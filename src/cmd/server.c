@@ -7,6 +7,7 @@
 #include <sys/resource.h>
 #include "src/cmd/conf.h"
 #include "src/cmd/server.h"
+#include "src/host/gss.h"
 #include "src/host/host.h"
 
 static const struct cmd_opt opts[] = {
@@ -142,6 +143,7 @@ serve(struct cmd_server *s)
 {
 	struct host_settings h;
 
+	host_gss_place_replay_cache(s->conf->metadata_dir);
 	if (!host_settings_of(&h, s->conf))
 		return 1;
 	if (!host_settings_secure(&h, s->conf)) {

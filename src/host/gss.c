@@ -8,6 +8,15 @@
 #include "base/arena.h"
 #include "base/mem.h"
 
+void
+host_gss_place_replay_cache(const char *dir)
+{
+	const char *usual = getenv("TMPDIR");
+
+	if (access(usual != NULL ? usual : "/var/tmp", W_OK | X_OK) != 0)
+		setenv("KRB5RCACHEDIR", dir, 0); /* KRB5RCACHENAME and krb5.conf take precedence over it */
+}
+
 #ifdef HAVE_GSSAPI
 #include <dlfcn.h>
 #include <gssapi/gssapi_ext.h>

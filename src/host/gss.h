@@ -16,6 +16,10 @@ void host_gss_step(struct host_gss *, struct rk_str heard, struct rk_gss_said *)
 bool host_gss_key(struct host_gss *, struct rk_gss_said *s);
 void host_gss_free(struct host_gss *); /* NULL is allowed */
 
+/* The library keeps a replay cache in /var/tmp, and refuses every login if it cannot write there. In that case this
+ * moves the cache to dir, unless the operator has chosen a place. Call it before any thread is started. */
+void host_gss_place_replay_cache(const char *dir);
+
 struct rk_env;
 bool host_gss_look(struct rk_env *, const struct rk_gss_rules *, char *why, size_t size); /* env.h */
 #endif
