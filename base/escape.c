@@ -39,6 +39,14 @@ rk_all_printable(struct rk_str s)
 	return true;
 }
 
+void
+rk_mask_unprintable(char *text)
+{
+	for (int32_t at = 0, len = (int32_t)strlen(text), n; at < len; at += (int32_t)rk_max(n, 1))
+		if ((n = rk_printable((struct rk_str){ text + at, len - at })) == 0)
+			text[at] = '?';
+}
+
 static bool
 needs_no_quotes(struct rk_str s)
 {

@@ -10,6 +10,8 @@ int32_t rk_utf8_decode(struct rk_str, uint32_t *code);
  * character (C0, DEL, C1), a Unicode line separator, or a bidirectional override. */
 int32_t rk_printable(struct rk_str);
 bool rk_all_printable(struct rk_str);
+/* Replaces each unprintable byte with a question mark. */
+void rk_mask_unprintable(char *text);
 
 /* The string without its first n bytes. */
 static inline struct rk_str

@@ -26,9 +26,7 @@ rk_say_to(rk_sink *s, void *arg, enum rk_level l)
 static void
 out(enum rk_level l, char *line)
 {
-	for (int32_t at = 0, len = (int32_t)strlen(line), n; at < len; at += (int32_t)rk_max(n, 1))
-		if ((n = rk_printable((struct rk_str){ line + at, len - at })) == 0)
-			line[at] = '?';
+	rk_mask_unprintable(line);
 	if (sink != NULL)
 		sink(sink_arg, l, line);
 	else

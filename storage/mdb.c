@@ -8,6 +8,7 @@
  *	tree    pad u32, flags u16, depth u16, branches, leaves, overflows, entries, root, u64 each
  *	meta    pages 0 and 1, from 16 on: magic u32, version u32, address u64, map size u64, tree of free pages
  *	        (its pad is the page size), main tree, last page u64, transaction u64 */
+#include <lmdb.h>
 #include <sys/mman.h>
 #include <sys/stat.h>
 #include "storage/mdb.h"
@@ -27,6 +28,15 @@ struct walk {
 	const char *why;
 	bool free_list;
 };
+
+bool
+st_mdb_supported(const char **version)
+{
+	int major, minor, patch;
+
+	*version = mdb_version(&major, &minor, &patch);
+	return major == 0 && minor == 9;
+}
 
 static uint64_t
 num(const uint8_t *p, uint32_t bytes)

@@ -2,6 +2,9 @@
 #ifndef ST_MDB_H
 #define ST_MDB_H
 
+/* True if the LMDB library in this process has the file format that this code reads. *version: the library's name. */
+bool st_mdb_supported(const char **version);
+
 /* Walks every page that the newest commit reaches, and the list of free pages, without LMDB: each page is where
  * and what it says, points only into the file, and is reached once. Touches the pages' heads and nodes, not
  * the values behind them. Nobody may write meanwhile. NULL: sound; else what is not. */

@@ -2,6 +2,7 @@
  * judged here, by the rules of the nodes (src/access/acl.h), on the ACLs that concern the resource.
  * What only the nodes' files say is named, not guessed: super.users and
  * allow.everyone.if.no.acl.found. */
+#include "base/escape.h"
 #include "src/cmd/acls.h"
 
 struct question {
@@ -56,30 +57,6 @@ book_of(const struct access_acl *a, uint32_t count)
 	return b;
 }
 
-/* A name as a shell takes it. */
-static const char *
-word(struct cmd_acls_job *j, struct rk_str s)
-{
-	static const char safe[] =
-	    "abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ0123456789._:=@/,-";
-	char *to = rk_arena_raw(&j->c.arena, (size_t)s.len * 4 + 3), *p = to;
-	bool plain = s.len > 0;
-
-	if (to == NULL)
-		return "";
-	*p++ = '\'';
-	for (int32_t i = 0; i < s.len; i++) {
-		plain = plain && memchr(safe, s.at[i], sizeof safe - 1) != NULL;
-		if (s.at[i] == '\'')
-			p = mempcpy(p, "'\\''", 4);
-		else
-			*p++ = s.at[i];
-	}
-	p[0] = plain ? 0 : '\'';
-	p[1] = 0;
-	return plain ? to + 1 : to;
-}
-
 static void
 print_reason(const struct question *q, const struct access_verdict *v)
 {
@@ -97,9 +74,9 @@ print_reason(const struct question *q, const struct access_verdict *v)
 	else
 		puts("No ACL allows it.");
 	printf("This one would: rookery acls --add --allow-principal %s --operation %s --%s%s%s\n",
-	    word(j, rk_str_of(q->who)), access_op_name((int)q->op), access_kind_name(q->on->kind),
+	    rk_shell_word(&j->c.arena, rk_str_of(q->who)), access_op_name((int)q->op), access_kind_name(q->on->kind),
 	    q->on->kind == ACCESS_CLUSTER ? "" : " ",
-	    q->on->kind == ACCESS_CLUSTER ? "" : word(j, q->on->name));
+	    q->on->kind == ACCESS_CLUSTER ? "" : rk_shell_word(&j->c.arena, q->on->name));
 }
 
 /* Without a host only those ACLs count that are for all; others may change the answer for some. */

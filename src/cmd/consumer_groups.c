@@ -2,6 +2,7 @@
  * their offsets. */
 #include "base/re2.h"
 #include "src/cmd/consumer_groups.h"
+#include "src/cmd/terminal.h"
 #include <ctype.h>
 #include <unistd.h>
 
@@ -29,7 +30,8 @@ static const struct cmd_opt opts[] = {
 	"--execute, too."},
     {"execute", CMD_FLAG, 0, 0, 0, NULL, NULL, "With --reset-offsets: commit the new offsets."},
     {"export", CMD_FLAG, 0, 0, 0, NULL, NULL,
-	"With --reset-offsets: print CSV that --from-file reads, not a table."},
+	"With --reset-offsets: print CSV that --from-file reads, not a table. A name that a spreadsheet would "
+	"run as a formula gets a leading apostrophe."},
     {"from-file", CMD_TEXT, 0, 0, 0, "path to CSV file", NULL,
 	"With --reset-offsets: to the offsets of a file with lines topic,partition,offset; with "
 	"the group before "
@@ -244,8 +246,10 @@ cmd_groups_list_kind(struct cmd_groups_job *j, const char *const *states)
 		return rc;
 	if (!cmd_group_list(&j->c, cmd_text(j->a, "state"), j->kind->name, &g, &n))
 		return cmd_groups_failed(j, state ? 1 : 2);
-	for (uint32_t i = 0; i < n; i++)
+	for (uint32_t i = 0; i < n; i++) {
+		g[i].id = cmd_terminal_name(&j->c.arena, g[i].id);
 		width = j->kind->is(&g[i]) ? (int)rk_max(width, g[i].id.len) : width;
+	}
 	if (state)
 		printf("%-*s STATE\n", width, "GROUP");
 	for (uint32_t i = 0; i < n; i++)
@@ -276,6 +280,7 @@ list(struct cmd_groups_job *j)
 	for (uint32_t i = 0; i < n; i++) {
 		if (!j->kind->is(&g[i]))
 			continue;
+		g[i].id = cmd_terminal_name(&j->c.arena, g[i].id);
 		g[kept++] = g[i];
 		width = (int)rk_max(width, g[i].id.len);
 	}

@@ -2,6 +2,7 @@
  * --from-file reads them. */
 #include <ctype.h>
 #include "src/cmd/consumer_groups.h"
+#include "src/cmd/csv.h"
 
 /* The number in a column; one that is not there is 0, as Kafka reads it. */
 static bool
@@ -69,9 +70,9 @@ read_line(struct rk_arena *a, const char *text, char sep, bool grouped, struct l
 	while (n > most && piece[n - 1][0] == 0) /* a spreadsheet's empty columns */
 		n--;
 	*l = (struct line){
-	    .group = grouped ? rk_str_of(piece[0]) : RK_STR_NULL, .topic = rk_lit("")};
+	    .group = grouped ? cmd_csv_name(piece[0]) : RK_STR_NULL, .topic = rk_lit("")};
 	if (n > first)
-		l->topic = rk_str_of(piece[first]);
+		l->topic = cmd_csv_name(piece[first]);
 	if (!column(piece, n, first + 1, "int", &l->partition, why, why_size)
 	    || !column(piece, n, first + 2, "long", &l->offset, why, why_size))
 		return false;
@@ -208,10 +209,12 @@ cmd_plan_read(struct cmd_groups_job *j, const char *path, struct cmd_plan **plan
 		cmd_fail(j->a, "%s", why);
 		return cmd_groups_broke(j, "java.io.IOException: Unable to read file %s", path) + 1;
 	}
-	uint32_t rows = cmd_split(a, text, '\n', &row);
+	uint32_t rows = cmd_csv_rows(a, text, &row);
 	bool blank = strspn(text, " \t\n") == len;
 	rk_mem_put(text);
 	*plan = rk_arena_get(a, (size_t)rows + 1, sizeof **plan);
+	if (*plan == NULL)
+		return cmd_fail(j->a, "%s has too many lines: split it into smaller files", path) + 1;
 	int rc = blank ? cmd_groups_broke(j,
 					  "com.fasterxml.jackson.databind.exc.MismatchedInputException:"
 					  " No content to map due to "

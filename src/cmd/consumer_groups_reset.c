@@ -2,6 +2,7 @@
  * shall have, shown and, with --execute, committed. */
 #include "src/cmd/consumer_groups.h"
 #include "src/cmd/perf.h"
+#include "src/cmd/csv.h"
 
 enum way { NOTHING, OFFSET, DATETIME, DURATION, EARLIEST, LATEST, CURRENT, SHIFT, FILE_ };
 
@@ -232,23 +233,11 @@ prepare(struct reset *r, struct rk_str group, struct cmd_spots *s)
 	return clamp(r, s);
 }
 
-/* A field of CSV, in quotes where Kafka's command puts them: what is long, or has a quote or comma
- * in it. */
 static void
-print_field(struct rk_str s)
+print_field(const struct reset *r, struct rk_str s)
 {
-	bool quoted = s.len > 24;
-
-	for (int32_t i = 0; i < s.len; i++)
-		quoted = quoted || strchr(",\"\r\n", s.at[i]) != NULL;
-	if (quoted)
-		putchar('"');
-	for (int32_t i = 0; i < s.len; i++) {
-		if (s.at[i] == '"')
-			putchar('"');
-		putchar(s.at[i]);
-	}
-	fputs(quoted ? "\"," : ",", stdout);
+	cmd_csv_write(stdout, &r->j->c.arena, s);
+	putchar(',');
 }
 
 static void
@@ -258,8 +247,8 @@ print_csv(const struct reset *r)
 		for (uint32_t k = 0; k < r->got[i].spots.count; k++) {
 			const struct cmd_spot *s = &r->got[i].spots.at[k];
 			if (r->j->ids > 1 || cmd_given(r->j->a, "all-groups"))
-				print_field(r->got[i].group);
-			print_field(s->topic);
+				print_field(r, r->got[i].group);
+			print_field(r, s->topic);
 			printf("%d,%" PRId64 "\n", s->partition, s->offset);
 		}
 	putchar('\n');

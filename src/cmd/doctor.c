@@ -1,5 +1,4 @@
 /* doctor.c - rookery cluster doctor: surveys the cluster twice, runs the checks, and prints what they find. */
-#include <ctype.h>
 #include <unistd.h>
 #include "src/cmd/doctor.h"
 
@@ -21,32 +20,6 @@ static const struct {
 };
 
 /* --- words */
-
-const char *
-cmd_shell_word(struct rk_arena *a, struct rk_str s)
-{
-	bool plain = s.len > 0, control = false;
-	char *to = rk_arena_get(a, 4 * (size_t)rk_max(s.len, 0) + 4, 1), *p = to;
-
-	for (int32_t i = 0; i < s.len; i++) {
-		plain = plain && s.at[i] != 0 && (isalnum((uint8_t)s.at[i]) || strchr("._-:,/@+=", s.at[i]) != NULL);
-		control = control || iscntrl((uint8_t)s.at[i]);
-	}
-	if (to == NULL)
-		return "''";
-	p = stpcpy(p, plain ? "" : control ? "$'" : "'");
-	for (int32_t i = 0; i < s.len; i++) {
-		uint8_t c = (uint8_t)s.at[i];
-		if (control && (iscntrl(c) || c == '\'' || c == '\\'))
-			p += sprintf(p, "\\%03o", c);
-		else if (c == '\'')
-			p = stpcpy(p, "'\\''");
-		else
-			*p++ = (char)c;
-	}
-	strcpy(p, plain ? "" : "'");
-	return to;
-}
 
 void
 cmd_some_add(struct rk_arena *a, struct cmd_some *s, struct rk_str name, int32_t partition)
@@ -71,8 +44,8 @@ put(FILE *f, const char *fmt, va_list ap)
 
 	if (vasprintf(&text, fmt, ap) < 0)
 		return;
-	for (const char *p = text; *p != 0; p++)
-		fputc(iscntrl((uint8_t)*p) ? '?' : *p, f);
+	rk_mask_unprintable(text);
+	fputs(text, f);
 	free(text);
 }
 #define PUT(f, fmt)                  \
@@ -188,8 +161,8 @@ connect_options(struct cmd_doctor *d)
 	const char *file = cmd_text(d->a, cmd_given(d->a, "config") ? "config" : "command-config");
 
 	return rk_arena_print(d->arena, "--bootstrap-server %s%s%s",
-	    cmd_shell_word(d->arena, rk_str_of(cmd_text(d->a, "bootstrap-server"))), file == NULL ? "" : " --command-config ",
-	    file == NULL ? "" : cmd_shell_word(d->arena, rk_str_of(file))).at;
+	    rk_shell_word(d->arena, rk_str_of(cmd_text(d->a, "bootstrap-server"))), file == NULL ? "" : " --command-config ",
+	    file == NULL ? "" : rk_shell_word(d->arena, rk_str_of(file))).at;
 }
 
 static void

@@ -5,6 +5,7 @@
  * it. */
 #ifndef CMD_DOCTOR_H
 #define CMD_DOCTOR_H
+#include "base/escape.h"
 #include "src/cmd/survey.h"
 
 struct cmd_doctor {
@@ -33,8 +34,6 @@ void cmd_doctor_or(struct cmd_doctor *, const char *price, const char *fmt, ...)
 /* What could not be looked at, and why; on standard error. */
 void cmd_doctor_unseen(struct cmd_doctor *, const char *fmt, ...) rk_format(2, 3);
 
-/* A name as one word of a shell's command line, without a control character in it. */
-const char *cmd_shell_word(struct rk_arena *, struct rk_str);
 
 /* Names, of which the first few are told: "a, b, c and 7 more". */
 struct cmd_some {

@@ -25,7 +25,7 @@ factor(const struct cmd_topic *t)
 static void
 set_topic(struct cmd_doctor *d, const struct cmd_topic *t, const char *key, const char *value)
 {
-	cmd_doctor_mend(d, "configs --alter --topic=%s --add-config %s=%s", cmd_shell_word(d->arena, t->name), key, value);
+	cmd_doctor_mend(d, "configs --alter --topic=%s --add-config %s=%s", rk_shell_word(d->arena, t->name), key, value);
 }
 
 static void
@@ -44,7 +44,7 @@ set_cluster(struct cmd_doctor *d, const char *key, struct rk_str value)
 	struct rk_str pair = rk_arena_print(d->arena, list ? "%s=[%.*s]" : "%s=%.*s", key, value.len, value.at);
 
 	set_brokers(d, key, rk_arena_print(d->arena, "--entity-type brokers --entity-default --add-config %s",
-				cmd_shell_word(d->arena, pair)).at);
+				rk_shell_word(d->arena, pair)).at);
 }
 
 static void
@@ -52,7 +52,7 @@ one_topic(struct cmd_doctor *d, const struct cmd_topic *t, struct all *all)
 {
 	struct cmd_setting isr = cmd_topic_config(d->now, t, MIN_ISR), unclean = cmd_topic_config(d->now, t, UNCLEAN);
 	int64_t need = cmd_setting_number(isr, -1), has = factor(t);
-	const char *name = cmd_shell_word(d->arena, t->name);
+	const char *name = rk_shell_word(d->arena, t->name);
 
 	if (has == 1 && all->open > 1) {
 		cmd_some_add(d->arena, &all->lone, t->name, -1);
@@ -160,7 +160,7 @@ differences(struct cmd_doctor *d)
 				set_cluster(d, keys[k], most);
 			else
 				cmd_doctor_on(d, b->host, "echo %s >> " CMD_PROPERTIES "; " CMD_RESTART,
-				    cmd_shell_word(d->arena, pair));
+				    rk_shell_word(d->arena, pair));
 		}
 	}
 }

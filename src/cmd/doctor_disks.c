@@ -67,7 +67,7 @@ shorten(struct cmd_doctor *d, const struct cmd_disk *k, const struct share *of, 
 	int64_t segment = rk_min((int64_t)each / 4, cmd_setting_number(cmd_topic_config(s, t, "segment.bytes"), INT32_MAX));
 	cmd_doctor_or(d, "deletes its oldest records",
 	    "configs --alter --topic=%s --add-config retention.bytes=%" PRId64 ",segment.bytes=%" PRId64,
-	    cmd_shell_word(d->arena, t->name), (int64_t)each - segment, segment);
+	    rk_shell_word(d->arena, t->name), (int64_t)each - segment, segment);
 }
 
 static const char *
@@ -83,7 +83,7 @@ one_disk(struct cmd_doctor *d, const struct cmd_disk *k, uint32_t *at, struct sh
 {
 	const struct cmd_survey *s = d->now;
 	const struct cmd_site *b = cmd_survey_site(s, k->broker);
-	const char *dir = cmd_shell_word(d->arena, k->dir);
+	const char *dir = rk_shell_word(d->arena, k->dir);
 	struct share all = {0};
 	char left[24], total[24], rate[24];
 

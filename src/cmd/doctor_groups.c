@@ -33,7 +33,7 @@ describe(struct cmd_doctor *d, const struct cmd_reader *r, struct cmd_group *g)
 	if (!rk_str_is(r->is.protocol, "consumer") || cmd_group_describe(&d->now->c, g))
 		return true;
 	if (d->now->c.err != RK_GROUP_ID_NOT_FOUND)
-		cmd_doctor_unseen(d, "%s: %s", cmd_shell_word(d->arena, r->is.id), d->now->c.why);
+		cmd_doctor_unseen(d, "%s: %s", rk_shell_word(d->arena, r->is.id), d->now->c.why);
 	cmd_survey_recover(d->now);
 	return false;
 }
@@ -41,7 +41,7 @@ describe(struct cmd_doctor *d, const struct cmd_reader *r, struct cmd_group *g)
 static void
 rebalancing(struct cmd_doctor *d, const struct cmd_reader *r)
 {
-	const char *id = cmd_shell_word(d->arena, r->is.id);
+	const char *id = rk_shell_word(d->arena, r->is.id);
 	struct cmd_group g;
 	uint32_t late = 0;
 
@@ -53,7 +53,7 @@ rebalancing(struct cmd_doctor *d, const struct cmd_reader *r)
 	for (const struct cmd_member *m = g.member; g.modern && m < g.member + g.members; m++)
 		if (m->epoch != g.target_epoch && late++ < 3)
 			cmd_doctor_on(d, host_of(m), "restart the consumer %s, which does not give its partitions up",
-			    cmd_shell_word(d->arena, m->client));
+			    rk_shell_word(d->arena, m->client));
 	if (late == 0)
 		cmd_doctor_on(d, rk_lit("its members' machines"),
 		    "restart the one that does not poll, or that joins again and again");
@@ -102,17 +102,17 @@ standing(struct cmd_doctor *d, const struct cmd_reader *r, const struct cmd_read
 	}
 	if (first == NULL)
 		return;
-	const char *id = cmd_shell_word(d->arena, r->is.id);
+	const char *id = rk_shell_word(d->arena, r->is.id);
 	cmd_doctor_found(d, "%s stands still before records older than %" PRId64 " s, %" PRId64 " behind: %s", id,
 	    stuck_ms(d) / 1000, lag, cmd_some_text(d->arena, &where));
 	if (who == NULL) {
 		cmd_doctor_on(d, rk_lit("its members' machines"), "restart the application");
 		return;
 	}
-	cmd_doctor_on(d, host_of(who), "restart the consumer %s", cmd_shell_word(d->arena, who->client));
+	cmd_doctor_on(d, host_of(who), "restart the consumer %s", rk_shell_word(d->arena, who->client));
 	cmd_doctor_or(d, "with all its members stopped; skips a record that it cannot take",
 	    "consumer-groups --reset-offsets --group=%s --topic=%s:%d --shift-by 1 --execute", id,
-	    cmd_shell_word(d->arena, first->topic), first->partition);
+	    rk_shell_word(d->arena, first->topic), first->partition);
 }
 
 /* The partitions in which any group stands, each once. */
@@ -179,7 +179,7 @@ long_open(struct cmd_doctor *d, struct cmd_txn_job *j)
 	for (uint32_t i = 0; i < n; i++) {
 		if (!rk_str_is(x[i].state, "Ongoing"))
 			continue;
-		const char *id = cmd_shell_word(d->arena, x[i].id);
+		const char *id = rk_shell_word(d->arena, x[i].id);
 		cmd_doctor_found(d, "that of %s has been open for more than %" PRId64 " s: read_committed readers wait for it", id,
 		    stuck_ms(d) / 1000);
 		cmd_doctor_on(d, rk_lit("its producer's machine"), "restart the producer");
@@ -202,7 +202,7 @@ hanging(struct cmd_doctor *d, struct cmd_txn_job *j)
 	bool good = led.count == 0
 		    || (cmd_producers(j, &led, CMD_ANY, &p, &n) && cmd_txn_hanging(j, p, &n, cmd_perf_wall_ms() - stuck_ms(d)));
 	for (uint32_t i = 0; good && i < n; i++) {
-		const char *topic = cmd_shell_word(d->arena, p[i].topic);
+		const char *topic = rk_shell_word(d->arena, p[i].topic);
 		cmd_doctor_found(d, "one of producer %" PRId64 " hangs in %s-%d from offset %" PRId64 " on, and no coordinator "
 				    "knows it: read_committed readers and compaction stop there",
 		    p[i].id, topic, p[i].partition, p[i].start);

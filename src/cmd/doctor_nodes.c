@@ -160,7 +160,7 @@ static void
 certificate(struct cmd_doctor *d, const struct cmd_site *b, struct rk_str listener, double days)
 {
 	struct rk_str file = cmd_site_config(b, "ssl.keystore.location").value;
-	const char *which = listener.len < 0 ? "the listener that this command uses" : cmd_shell_word(d->arena, listener);
+	const char *which = listener.len < 0 ? "the listener that this command uses" : rk_shell_word(d->arena, listener);
 
 	if (days >= CMD_SOON_DAYS)
 		return;
@@ -168,7 +168,7 @@ certificate(struct cmd_doctor *d, const struct cmd_site *b, struct rk_str listen
 				     : "broker %d: the certificate of %s ends in %.1f days",
 	    b->id, which, days < 0 ? -days : days);
 	cmd_doctor_on(d, b->host, "put a new key and certificate into %s; systemctl reload rookery",
-	    file.len > 0 ? cmd_shell_word(d->arena, file) : "the listener's ssl.keystore.location");
+	    file.len > 0 ? rk_shell_word(d->arena, file) : "the listener's ssl.keystore.location");
 }
 
 void
@@ -231,7 +231,7 @@ refused_before(const struct cmd_site *then, const struct cmd_series *now)
 static const char *
 label(struct cmd_doctor *d, const struct cmd_series *s, const char *name)
 {
-	return cmd_shell_word(d->arena, cmd_series_label(s, name));
+	return rk_shell_word(d->arena, cmd_series_label(s, name));
 }
 
 /* A client that is refused tries again and again: one that has not while we watched is gone, or mended. */

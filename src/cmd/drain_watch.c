@@ -6,6 +6,7 @@
 #include <unistd.h>
 #include "src/cmd/drain.h"
 #include "src/cmd/survey.h"
+#include "src/cmd/terminal.h"
 
 /* HEARD_MS: by then a broker has heard of what the controller did. */
 enum { FIRST_MS = 50, LOOK_MS = 1000, LINE_MS = 10000, HEARD_MS = 30000, ELECT_MS = 5000, PATIENCE_MS = 60000 };
@@ -108,16 +109,15 @@ line(const struct cmd_reassign *r, struct cmd_watch *w, const struct look *l, co
 	if (!w->open && !last && w->said_ms != 0 && cmd_now_ms() - w->said_ms < LINE_MS)
 		return;
 	w->said_ms = cmd_now_ms();
-	printf("%s%u of %u partitions are there", w->open ? "\r\033[?7l" : "", w->before + l->moved,
-	    w->before + r->moves + w->after);
+	cmd_terminal_control(stdout, w->open ? "\r\033[?7l" : "");
+	printf("%u of %u partitions are there", w->before + l->moved, w->before + r->moves + w->after);
 	if (w->id >= 0)
 		printf(", %u still led by it", l->leads);
 	if (l->whole > 0)
 		printf("; under way %s of %s", cmd_bytes(l->copied, done), cmd_bytes(l->whole, all));
 	if (each > 0 && !last)
 		printf(", %s/s, about %" PRId64 " s to go", cmd_bytes(each, rate), (left + w->after_bytes) / each + 1);
-	fputs(w->open ? "\033[K\033[?7h" : "\n", stdout); /* a line that wraps could not be written again */
-	fflush(stdout);
+	cmd_terminal_control(stdout, w->open ? "\033[K\033[?7h" : "\n"); /* a line that wraps could not be written again */
 }
 
 static void

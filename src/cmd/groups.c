@@ -2,6 +2,7 @@
 #include <ctype.h>
 #include <unistd.h>
 #include "src/cmd/group.h"
+#include "src/cmd/terminal.h"
 
 static const struct cmd_opt opts[] = {
     {"bootstrap-server", CMD_TEXT, CMD_REQUIRED, 0, 0, "server to connect to", NULL,
@@ -44,22 +45,23 @@ wanted(const struct cmd_args *a, const struct cmd_listed *g)
 }
 
 static void
-print(const struct cmd_args *a, const struct cmd_listed *g, uint32_t n)
+print(const struct cmd_args *a, struct rk_arena *arena, const struct cmd_listed *g, uint32_t n)
 {
 	int width = 20;
 
 	for (uint32_t i = 0; i < n; i++)
 		if (wanted(a, &g[i]))
-			width = (int)rk_max(width, rk_max(g[i].id.len, g[i].protocol.len));
+			width = (int)rk_max(width, rk_max(cmd_terminal_name(arena, g[i].id).len, g[i].protocol.len));
 	printf("%-*s %-*s %-*s\n", width, "GROUP", width, "TYPE", width, "PROTOCOL");
 	for (uint32_t i = 0; i < n; i++) {
-		struct rk_str type = g[i].type;
+		struct rk_str type = g[i].type, id = cmd_terminal_name(arena, g[i].id);
+		struct rk_str protocol = cmd_terminal_name(arena, g[i].protocol);
 		if (!wanted(a, &g[i]))
 			continue;
-		printf("%-*.*s %c%-*.*s %-*.*s \n", width, g[i].id.len, g[i].id.at,
+		printf("%-*.*s %c%-*.*s %-*.*s \n", width, id.len, id.at,
 		    type.len > 0 ? toupper((unsigned char)type.at[0]) : ' ', width - 1,
 		    (int)rk_max(type.len - 1, 0), type.len > 0 ? type.at + 1 : "", width,
-		    g[i].protocol.len, g[i].protocol.at);
+		    protocol.len, protocol.at);
 	}
 }
 
@@ -103,7 +105,7 @@ run(struct cmd_args *a)
 	if (!cmd_client_start(&c, a))
 		return 1;
 	if (cmd_group_list(&c, NULL, NULL, &g, &n))
-		print(a, g, n);
+		print(a, &c.arena, g, n);
 	else
 		rc = cmd_say("%s: %s", cmd_java_error(c.err, name, sizeof name), c.why);
 	cmd_client_close(&c);

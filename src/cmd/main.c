@@ -1,6 +1,8 @@
 /* main.c - one program, many commands: "rookery topics", or "rookery-topics" or "kafka-topics.sh" through a link. */
 #include "src/cmd/cmd.h"
 #include "src/cmd/complete.h"
+#include "src/cmd/terminal.h"
+#include "storage/mdb.h"
 
 static const struct cmd_spec *const specs[] = {
 #define CMD(name, text) &cmd_##name##_spec,
@@ -92,7 +94,9 @@ manual(void)
 	     "each is also\n"
 	     "installed under the name \\fBrookery\\-\\fIcommand\\fR. A broker that cannot be "
 	     "reached is reported at once, with\n"
-	     "the cause, where Kafka's commands try for a minute.\n.SH COMMANDS");
+	     "the cause, where Kafka's commands try for a minute.\n.PP\n"
+	     "On a terminal, control characters in names and records are shown as octal escapes. "
+	     "Output to a file\nor a pipe is exact.\n.SH COMMANDS");
 	for (uint32_t i = 0; i < rk_countof(specs); i++)
 		printf(".TP\n.BR rookery\\-%s (%d)\n%s\n", specs[i]->name,
 		    strcmp(specs[i]->name, "server") == 0 ? 8 : 1, says[i]);
@@ -109,6 +113,20 @@ manual(void)
 	return 0;
 }
 
+/* With another LMDB, a sound metadata directory would be reported as damaged. Returns the exit status. */
+static int
+check_lmdb(const struct cmd_args *a)
+{
+	bool opens_metadata = a->spec == &cmd_server_spec || a->spec == &cmd_storage_spec
+	    || a->spec == &cmd_export_metadata_spec;
+	const char *version;
+
+	if (!opens_metadata || st_mdb_supported(&version))
+		return 0;
+	return cmd_fail(a, "%s is not supported: the metadata directory uses the file format of LMDB 0.9. Install a 0.9 "
+	    "release of liblmdb. No file was changed.", version);
+}
+
 static int
 run(const struct cmd_spec *s, int argc, char **argv)
 {
@@ -119,8 +137,10 @@ run(const struct cmd_spec *s, int argc, char **argv)
 		cmd_print_man(s, stdout);
 		return 0;
 	}
+	if (s != &cmd_server_spec) /* its log escapes names itself */
+		cmd_terminal_protect();
 	rc = cmd_parse(&a, s, argc, argv);
-	if (rc < 0)
+	if (rc < 0 && (rc = check_lmdb(&a)) == 0)
 		rc = s->run(&a);
 	cmd_args_free(&a);
 	if (fflush(stdout) != 0 && rc == 0) {

@@ -1,10 +1,11 @@
 /* screen.c - draws on a terminal, and takes its keys. */
-#include <ctype.h>
 #include <poll.h>
 #include <sys/ioctl.h>
 #include <termios.h>
+#include "base/escape.h"
 #include "src/cmd/drain.h"
 #include "src/cmd/screen.h"
+#include "src/cmd/terminal.h"
 
 enum { LINE_MAX_BYTES = 1024 };
 static struct termios was;
@@ -41,7 +42,8 @@ cmd_screen_open(struct cmd_screen *s, bool once, int64_t first_ms)
 	if (!s->terminal)
 		return;
 	s->keys = take_keys();
-	printf("\033[2J\033[HThe first numbers come in %d s.\n", (int)(first_ms / 1000));
+	cmd_terminal_control(stdout, "\033[2J\033[H");
+	printf("The first numbers come in %d s.\n", (int)(first_ms / 1000));
 	fflush(stdout);
 }
 
@@ -55,7 +57,7 @@ cmd_screen_begin(struct cmd_screen *s)
 	bool known = ioctl(STDOUT_FILENO, TIOCGWINSZ, &size) == 0 && size.ws_row > 0 && size.ws_col > 0;
 	s->columns = (known ? size.ws_col : 80) - 1; /* where the rest of a line is cleared */
 	s->lines = (known ? size.ws_row : 24) - 1;   /* the cursor's */
-	fputs("\033[H", stdout);
+	cmd_terminal_control(stdout, "\033[H");
 }
 
 void
@@ -67,8 +69,7 @@ cmd_screen_line(struct cmd_screen *s, const char *fmt, ...)
 	va_start(ap, fmt);
 	int len = (int)rk_min(vsnprintf(text, sizeof text, fmt, ap), (int)sizeof text - 1);
 	va_end(ap);
-	for (int i = 0; i < len; i++) /* names come from clients */
-		text[i] = iscntrl((uint8_t)text[i]) ? '?' : text[i];
+	rk_mask_unprintable(text); /* names come from clients */
 	if (!s->terminal) {
 		puts(text);
 		return;
@@ -78,14 +79,14 @@ cmd_screen_line(struct cmd_screen *s, const char *fmt, ...)
 	if (len > s->columns)
 		for (len = s->columns; len > 0 && ((uint8_t)text[len] & 0xc0) == 0x80;)
 			len--; /* no half characters */
-	printf("%.*s\033[K\n", len, text);
+	printf("%.*s", len, text);
+	cmd_terminal_control(stdout, "\033[K\n");
 }
 
 void
 cmd_screen_end(struct cmd_screen *s)
 {
-	fputs(s->terminal ? "\033[J" : "\n", stdout);
-	fflush(stdout);
+	cmd_terminal_control(stdout, s->terminal ? "\033[J" : "\n");
 }
 
 void

@@ -5,6 +5,7 @@
 #include "src/cmd/perf.h"
 #include "src/cmd/quotas.h"
 #include "src/cmd/survey.h"
+#include "src/cmd/terminal.h"
 
 static const char *
 why(struct cmd_survey *s)
@@ -189,12 +190,14 @@ cmd_survey_twice(struct cmd_survey two[2], const struct cmd_args *a, int64_t sec
 		if (more != NULL)
 			more(&two[i], arg);
 		for (int64_t left = seconds; i == 0 && left > 0; left--) {
-			if (shown)
-				fprintf(stderr, "\rWatching the cluster for %" PRId64 " s more (--sample)\033[K", left);
+			if (shown) {
+				cmd_terminal_control(stderr, "\r\033[K");
+				fprintf(stderr, "Watching the cluster for %" PRId64 " s more (--sample)", left);
+			}
 			cmd_perf_sleep_us(1000000);
 		}
 		if (shown && i == 0)
-			fputs("\r\033[K", stderr);
+			cmd_terminal_control(stderr, "\r\033[K");
 	}
 	cmd_survey_rates(&two[1], &two[0]);
 	return true;

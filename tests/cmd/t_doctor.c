@@ -26,7 +26,7 @@ word(const char *name)
 {
 	rk_arena_init(&a, 1 << 20);
 	static char text[200];
-	snprintf(text, sizeof text, "%s", cmd_shell_word(&a, rk_str_of(name)));
+	snprintf(text, sizeof text, "%s", rk_shell_word(&a, rk_str_of(name)));
 	rk_arena_free(&a);
 	return text;
 }

@@ -34,7 +34,7 @@ LLVMFuzzerTestOneInput(const uint8_t *p, size_t n)
 		rk_assert(s.labels.at > first && s.labels.len >= 0 && s.labels.at + s.labels.len < text.at);
 		rk_assert(s.value == s.value);
 		rk_assert(v.len < 0 || (v.at > s.labels.at && v.at + v.len < s.labels.at + s.labels.len));
-		for (const char *w = cmd_shell_word(&a, v); *w != 0; w++)
+		for (const char *w = rk_shell_word(&a, v); *w != 0; w++)
 			rk_assert((uint8_t)*w >= ' ');
 		(void)cmd_version_before(v, "1.8.2");
 	}
