@@ -78,7 +78,7 @@ is_anchor(const struct host_keystore *s, const X509_NAME *name)
 	return false;
 }
 
-/* Java trusts the trusted certificate entries and the first certificate of each key entry, never the rest of a chain. */
+/* Java trusts trusted certificate entries and the first certificate of each key entry, never the rest of a chain. */
 static void
 select_anchors(struct store_reader *r)
 {
@@ -96,7 +96,8 @@ select_anchors(struct store_reader *r)
 		const X509 *x = r->cert[i].x509;
 		if (!r->cert[i].trusted && !is_anchor(r->out, X509_get_subject_name(x)))
 			host_store_warn(r, "the certificate of %s is not trusted, as in Java, because it is not a trusted "
-				"certificate entry; to trust it, add it with \"keytool -importcert\"", subject(x, name));
+				"certificate entry; to trust it, add it with \"keytool -importcert\"",
+			    subject(x, name));
 	}
 	if (r->out->certs == 0 && r->out->warnings == 0)
 		host_store_warn(r, "there is no certificate in it");
