@@ -6,7 +6,7 @@
 #include <arpa/inet.h>
 #include <netdb.h>
 #include <sys/socket.h>
-#include "src/config/config.h"
+#include "src/config/guard.h"
 #include "src/host/world.h"
 
 enum { AGAIN_MS = 60000 };
@@ -111,9 +111,13 @@ lookup_done(void *arg, enum rk_err err)
 	drop(w->limits);
 	w->limits = l;
 	w->limits_ms = l->lost[0] == '\0' ? INT64_MAX : w->now_ms + AGAIN_MS;
-	if (l->lost[0] != '\0')
-		rk_say(RK_WARN, "max.connections.per.ip.overrides: the host %s cannot be found, so its limit has no effect yet; "
-		    "it is looked for again in %d s", l->lost, AGAIN_MS / 1000);
+	if (l->lost[0] == '\0')
+		return;
+	char why[600];
+	snprintf(why, sizeof why, "the host %s cannot be found", l->lost);
+	conf_conceal(w->opt.conf, why, sizeof why);
+	rk_say(RK_WARN, "max.connections.per.ip.overrides: %s, so its limit has no effect yet; it is looked for again in %d s",
+	    why, AGAIN_MS / 1000);
 }
 
 static struct host_limits *

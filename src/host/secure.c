@@ -5,7 +5,7 @@
  * is what connections get from then on. What is bad is said once, and the old stays. */
 #include <event2/buffer.h>
 #include <sys/stat.h>
-#include "src/config/config.h"
+#include "src/config/guard.h"
 #include "src/host/tls.h"
 
 enum { LOOK_MS = 60000, DAY_S = 86400, SOON_DAYS = 14 };
@@ -26,6 +26,7 @@ static const struct {
 
 /* Where one pass over all listeners reports. They usually share their stores, so a line is reported once. */
 struct report {
+	const struct conf *conf; /* whose dynamic placeholders are concealed; NULL: it has none yet */
 	rk_sink *sink; /* NULL: the log */
 	void *arg;
 	uint64_t seen[64];
@@ -41,6 +42,8 @@ report(struct report *to, enum rk_level level, const char *fmt, ...)
 	va_start(ap, fmt);
 	vsnprintf(line, sizeof line, fmt, ap);
 	va_end(ap);
+	if (to->conf != NULL)
+		conf_conceal(to->conf, line, sizeof line);
 	uint64_t hash = rk_hash(line, strlen(line), 0);
 	for (uint32_t i = 0; i < to->count; i++)
 		if (to->seen[i] == hash)
@@ -257,9 +260,11 @@ look(struct host_secured *one, const struct conf *c, int64_t wall_ms, struct rep
 		rk_say(RK_INFO, "TLS %s%s: new connections get the keys and rules that were changed", one->dials ? ""
 			: "of listener ", r.name);
 		look_at_name(one, &r, c, to);
-	} else if (stamp != one->stamp)
+	} else if (stamp != one->stamp) {
+		conf_conceal(c, why, sizeof why);
 		rk_say(RK_ERROR, "TLS %s%s: what was changed does not work, so the old keys and rules stay: %s", one->dials ? ""
 			: "of listener ", r.name, why);
+	}
 	one->stamp = stamp;
 	warn(one, wall_ms);
 }
@@ -320,7 +325,7 @@ void
 host_secure_look(struct host_world *w)
 {
 	struct host_secure *s = w->opt.secure;
-	struct report to = { .sink = NULL };
+	struct report to = { .conf = w->opt.conf };
 
 	if (s == NULL || s->count == 0 || w->opt.conf == NULL)
 		return;
