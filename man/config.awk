@@ -24,7 +24,10 @@ function entry(name, type, def, rule, when, later, doc) {
 	printf "\n"
 }
 # src/config/dynamic.c: a running node keeps its listeners
-function changes(name, m) { return mode[name ~ /^listener(s|\.security\.protocol\.map)$/ ? "READ_ONLY" : m] }
+function changes(name, m) {
+	if (name == "config.providers") return "set in the file only"
+	return mode[name ~ /^listener(s|\.security\.protocol\.map)$/ ? "READ_ONLY" : m]
+}
 function section(title, says) { printf ".SH %s\n%s\n", title, says }
 BEGIN {
 	mode["READ_ONLY"] = "needs a restart"
@@ -43,6 +46,11 @@ BEGIN {
 	print ".BR rookery\\-configs (1)"
 	print "or in the file, which is read again on SIGHUP. A key of one listener is written"
 	print ".BR listener.name. NAME . KEY ."
+	print ".PP"
+	print "A misnamed key that asks for protection, such as ssl.client.auth for a listener that does not exist,"
+	print "stops the start. With an authorizer, only a super user may change the following at run time: keys of"
+	print "TLS, SASL, listeners and classes; a listener's keys other than its connection limits and threads;"
+	print "unknown keys; and values that contain a placeholder. Config providers read regular files only."
 }
 FNR == 1 { row = ""; part++
 	if (part == 1) section("BROKERS AND CONTROLLERS", "Keys of the file.")
