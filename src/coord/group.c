@@ -6,8 +6,8 @@
 
 enum { GROUP_METADATA = 2, VALUE_VERSION = 3, RECORD_MAX = 64 << 20, AGAIN_MS = 1000 };
 
-static uint64_t
-hash(struct rk_str name)
+uint64_t
+coord_group_hash(struct rk_str name)
 {
 	return rk_hash(name.at, (size_t)rk_max(name.len, 0), 11);
 }
@@ -17,7 +17,7 @@ coord_group_get(struct coord_groups *g, struct rk_str name)
 {
 	if (name.len < 0)
 		return NULL;
-	for (struct rk_node *n = rk_map_first(&g->by_name, hash(name)); n != NULL; n = rk_map_next(n))
+	for (struct rk_node *n = rk_map_first(&g->by_name, coord_group_hash(name)); n != NULL; n = rk_map_next(n))
 		if (rk_str_eq(rk_of(n, struct coord_group, node)->name, name))
 			return rk_of(n, struct coord_group, node);
 	return NULL;
@@ -51,7 +51,7 @@ coord_group_make(struct coord_groups *home, struct rk_str name, enum coord_group
 	coord_group_set(&g->name, name);
 	rk_list_init(&g->members);
 	rk_list_init(&g->pending);
-	rk_map_add(&home->by_name, &g->node, hash(name));
+	rk_map_add(&home->by_name, &g->node, coord_group_hash(name));
 	return g;
 }
 
@@ -90,6 +90,9 @@ coord_group_drop(struct coord_group *g)
 	coord_offset_free(&g->offsets);
 	coord_offset_free(&g->undecided);
 	coord_known_free(&g->known);
+	rk_map_free(&g->member_ids);
+	rk_map_free(&g->instance_ids);
+	rk_map_free(&g->pending_ids);
 	rk_map_del(&home->by_name, &g->node);
 	rk_mem_put((char *)(uintptr_t)g->name.at);
 	rk_mem_put((char *)(uintptr_t)g->protocol_type.at);
@@ -100,18 +103,18 @@ coord_group_drop(struct coord_group *g)
 struct coord_group_member *
 coord_group_member(const struct coord_group *g, struct rk_str id)
 {
-	rk_list_each(&g->members, m)
-		if (rk_str_eq(rk_of(m, struct coord_group_member, link)->id, id))
-			return rk_of(m, struct coord_group_member, link);
+	for (struct rk_node *n = rk_map_first(&g->member_ids, coord_group_hash(id)); n != NULL; n = rk_map_next(n))
+		if (rk_str_eq(rk_of(n, struct coord_group_member, by_id)->id, id))
+			return rk_of(n, struct coord_group_member, by_id);
 	return NULL;
 }
 
 struct coord_group_member *
 coord_group_static(const struct coord_group *g, struct rk_str instance)
 {
-	rk_list_each(&g->members, m)
-		if (instance.len >= 0 && rk_str_eq(rk_of(m, struct coord_group_member, link)->instance, instance))
-			return rk_of(m, struct coord_group_member, link);
+	for (struct rk_node *n = rk_map_first(&g->instance_ids, coord_group_hash(instance)); n != NULL; n = rk_map_next(n))
+		if (rk_str_eq(rk_of(n, struct coord_group_member, by_instance)->instance, instance))
+			return rk_of(n, struct coord_group_member, by_instance);
 	return NULL;
 }
 

@@ -59,6 +59,9 @@ coord_group_add_member(struct coord_group *g, struct rk_str id, struct rk_str in
 	coord_group_set(&m->client_id, client_id.len < 0 ? rk_lit("") : client_id);
 	coord_group_set(&m->client_host, host);
 	rk_list_add(&g->members, &m->link);
+	rk_map_add(&g->member_ids, &m->by_id, coord_group_hash(m->id));
+	if (m->instance.len >= 0)
+		rk_map_add(&g->instance_ids, &m->by_instance, coord_group_hash(m->instance));
 	g->count++;
 	return m;
 }
@@ -78,6 +81,9 @@ coord_group_remove(struct coord_group_member *m)
 	if (g->leader == m)
 		g->leader = NULL;
 	rk_list_del(&m->link);
+	rk_map_del(&g->member_ids, &m->by_id);
+	if (m->instance.len >= 0)
+		rk_map_del(&g->instance_ids, &m->by_instance);
 	coord_known_take(m);
 	g->count--;
 	free_member(m);
@@ -145,6 +151,7 @@ coord_group_drop_pending(struct coord_group_pending *p)
 	rk_assert(g->pendings > 0);
 	rk_timer_stop(coord_group_timers(g), &p->timer);
 	rk_list_del(&p->link);
+	rk_map_del(&g->pending_ids, &p->by_id);
 	g->pendings--;
 	rk_mem_put((char *)(uintptr_t)p->id.at);
 	rk_mem_put(p);
@@ -153,9 +160,9 @@ coord_group_drop_pending(struct coord_group_pending *p)
 struct coord_group_pending *
 coord_group_pending_of(const struct coord_group *g, struct rk_str id)
 {
-	rk_list_each(&g->pending, l)
-		if (rk_str_eq(rk_of(l, struct coord_group_pending, link)->id, id))
-			return rk_of(l, struct coord_group_pending, link);
+	for (struct rk_node *n = rk_map_first(&g->pending_ids, coord_group_hash(id)); n != NULL; n = rk_map_next(n))
+		if (rk_str_eq(rk_of(n, struct coord_group_pending, by_id)->id, id))
+			return rk_of(n, struct coord_group_pending, by_id);
 	return NULL;
 }
 
@@ -179,6 +186,7 @@ add_pending(struct coord_group *g, struct rk_str id, int32_t session_ms)
 		.timer = { .at_ms = INT64_MAX, .fire = pending_over } };
 	coord_group_set(&p->id, id);
 	rk_list_add(&g->pending, &p->link);
+	rk_map_add(&g->pending_ids, &p->by_id, coord_group_hash(p->id));
 	g->pendings++;
 	rk_timer_set(coord_group_timers(g), &p->timer, now(g) + session_ms);
 }
@@ -578,7 +586,9 @@ join_static(struct coord_group *g, struct coord_group_member *m, struct coord_gr
 		return refused(a->res, RK_UNKNOWN_SERVER_ERROR, rk_lit(""));
 	coord_group_refuse_join(m, RK_FENCED_INSTANCE_ID);
 	coord_group_refuse_sync(m, RK_FENCED_INSTANCE_ID);
+	rk_map_del(&g->member_ids, &m->by_id);
 	coord_group_set(&m->id, new_id(g, a, q));
+	rk_map_add(&g->member_ids, &m->by_id, coord_group_hash(m->id));
 	learn(m, a, q);
 	if (g->state == COORD_GROUP_STABLE && rk_str_eq(coord_known_elect(g), g->protocol))
 		return replace_stable(m, a, leader, id);

@@ -207,5 +207,4 @@ enum rk_err coord_consumer_may_commit(const struct coord_group *, struct rk_str 
 enum rk_err coord_consumer_may_commit_part(const struct coord_group *, struct rk_str id, int32_t epoch,
     struct rk_uuid topic, int32_t index);
 enum rk_err coord_consumer_may_fetch(const struct coord_group *, struct rk_str id, int32_t epoch);
-bool coord_consumer_subscribed(const struct coord_group *, struct rk_str topic);
 #endif

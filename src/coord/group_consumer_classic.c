@@ -5,6 +5,7 @@
  * partitions are an assignment that nobody but the coordinator made. A group of classic consumers becomes one of these
  * when a member of the new protocol joins, and is a classic one again when only classic members are left; either way
  * if group.consumer.migration.policy allows it. */
+#include "base/set.h"
 #include "protocol/gen/consumer_protocol.h"
 #include "protocol/gen/heartbeat.h"
 #include "protocol/gen/join_group.h"
@@ -453,11 +454,33 @@ coord_consumer_classic_heartbeat(struct coord_group *g, const struct kp_heartbea
 	return false;
 }
 
+struct statics {
+	struct rk_set instances;
+	struct coord_consumer **member; /* by the index in instances */
+};
+
+static struct statics
+statics_of(const struct coord_consumers *k, struct rk_arena *a)
+{
+	struct statics s = { rk_set_make(a, k->count), rk_arena_get(a, (size_t)k->count + 1, sizeof *s.member) };
+
+	rk_list_each(&k->members, l) {
+		struct coord_consumer *m = rk_of(l, struct coord_consumer, link);
+		if (s.member != NULL && m->known && m->says.instance_id.len >= 0
+		    && !rk_set_seen(&s.instances, m->says.instance_id, 0))
+			s.member[s.instances.count - 1] = m;
+	}
+	return s;
+}
+
 /* --- LeaveGroup */
 static enum rk_err
-leaver(const struct coord_consumers *k, struct rk_str id, struct rk_str instance, struct coord_consumer **m)
+leaver(const struct coord_consumers *k, const struct statics *s, struct rk_str id, struct rk_str instance,
+    struct coord_consumer **m)
 {
-	*m = instance.len >= 0 ? coord_consumer_static(k, instance) : coord_consumer_get(k, id);
+	const struct rk_set_entry *e = rk_set_find(&s->instances, instance, 0);
+
+	*m = instance.len < 0 ? coord_consumer_get(k, id) : e != NULL ? s->member[e->index] : NULL;
 	if (*m == NULL || !(*m)->known)
 		return RK_UNKNOWN_MEMBER_ID;
 	return instance.len >= 0 && id.len > 0 && !rk_str_eq((*m)->id, id) ? RK_FENCED_INSTANCE_ID : RK_OK;
@@ -468,6 +491,8 @@ coord_consumer_classic_leave(struct coord_group *g, struct coord_group_asker *a,
     struct kp_leave_group_res *res)
 {
 	int32_t n = a->version < 3 ? 1 : rk_max(q->members.len, 0), count = 0;
+	struct statics statics = statics_of(g->consumers, a->arena);
+	struct rk_set left = rk_set_make(a->arena, n);
 	struct coord_consumer **gone = rk_arena_get(a->arena, (size_t)n + 1, sizeof(struct coord_consumer *));
 
 	if (a->version >= 3)
@@ -479,10 +504,9 @@ coord_consumer_classic_leave(struct coord_group *g, struct coord_group_asker *a,
 	for (int32_t i = 0; i < n; i++) {
 		struct rk_str id = a->version < 3 ? q->member_id : q->members.at[i].member_id;
 		struct rk_str instance = a->version < 3 ? RK_STR_NULL : q->members.at[i].group_instance_id;
-		enum rk_err err = leaver(g->consumers, id, instance, &gone[count]);
-		for (int32_t k = 0; err == RK_OK && k < count; k++)
-			if (gone[k] == gone[count])
-				err = RK_UNKNOWN_MEMBER_ID;
+		enum rk_err err = leaver(g->consumers, &statics, id, instance, &gone[count]);
+		if (err == RK_OK && rk_set_seen(&left, gone[count]->id, 0))
+			err = RK_UNKNOWN_MEMBER_ID;
 		count += err == RK_OK;
 		if (a->version < 3) {
 			res->error_code = rk_err_wire(err);
@@ -493,7 +517,7 @@ coord_consumer_classic_leave(struct coord_group *g, struct coord_group_asker *a,
 		res->members.at[i].error_code = rk_err_wire(err);
 		res->members.len = i + 1;
 	}
-	if (count == 0)
+	if (count == 0 || a->arena->over) /* without memory a member may be listed twice */
 		return false;
 	a->code = &res->error_code;
 	a->put.done = settled;
@@ -642,15 +666,6 @@ coord_consumer_upgrade(struct coord_turn *t, struct rk_str *why)
 }
 
 /* --- and back */
-static bool
-leaves(const struct coord_consumer *m, struct coord_consumer *const *gone, int32_t count)
-{
-	for (int32_t i = 0; i < count; i++)
-		if (gone[i] == m)
-			return true;
-	return false;
-}
-
 struct stayer { /* a member of the classic group that comes out of it */
 	struct rk_str id;
 	const coord_consumer_says *says;
@@ -662,13 +677,16 @@ static int32_t
 stayers(struct coord_turn *t, struct coord_consumer *const *gone, int32_t count, struct stayer **s)
 {
 	int32_t n = 0;
+	struct rk_set leaving = rk_set_make(t->arena, count);
 
+	for (int32_t i = 0; i < count; i++)
+		rk_set_add(&leaving, gone[i]->id, 0);
 	*s = rk_arena_get(t->arena, (size_t)t->k->count + 1, sizeof **s);
 	if (*s == NULL)
 		return 0;
 	rk_list_each(&t->k->members, l) {
 		const struct coord_consumer *m = rk_of(l, struct coord_consumer, link);
-		if (leaves(m, gone, count))
+		if (rk_set_find(&leaving, m->id, 0) != NULL)
 			continue;
 		if (!m->known || !coord_consumer_classic(m))
 			return 0;

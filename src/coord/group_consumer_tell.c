@@ -62,24 +62,6 @@ coord_consumer_may_fetch(const struct coord_group *g, struct rk_str id, int32_t 
 	return epoch == m->at.epoch ? RK_OK : RK_STALE_MEMBER_EPOCH;
 }
 
-bool
-coord_consumer_subscribed(const struct coord_group *g, struct rk_str topic)
-{
-	const struct coord_consumers *k = g->consumers;
-
-	if (k == NULL || k->count == 0)
-		return false;
-	if (coord_consumer_named(k, topic))
-		return true;
-	rk_list_each(&k->patterns, l) {
-		const struct coord_pattern *p = rk_of(l, struct coord_pattern, link);
-		for (int32_t i = 0; p->users > 0 && i < p->topics; i++)
-			if (rk_str_eq(p->topic[i], topic))
-				return true;
-	}
-	return false;
-}
-
 /* --- ConsumerGroupDescribe. Both lists of a member look alike. */
 #define FILL(list, p)                                                                                                \
 	do {                                                                                                             \

@@ -8,6 +8,7 @@
  *	then it has the target's epoch, and what of its target is free; what is another's it gets when it is free.
  *
  * So no partition is ever with two members, and nobody waits for anybody else. */
+#include "base/set.h"
 #include "src/config/config.h"
 #include "src/coord/group_consumer.h"
 #include "src/coord/topic_hash.h"
@@ -64,23 +65,33 @@ coord_turn_put(struct coord_turn *t, struct kp_pair r)
 }
 
 /* --- topics. What the group is subscribed to when this turn is over. */
-static bool
-names(const coord_consumer_says *s, struct rk_str topic)
+static int32_t
+names_count(const coord_consumer_says *s)
 {
-	for (int32_t i = 0; i < s->subscribed_topic_names.len; i++)
-		if (rk_str_eq(s->subscribed_topic_names.at[i], topic))
-			return true;
-	return false;
+	return s == NULL ? 0 : s->subscribed_topic_names.len;
 }
 
-static int32_t
-times_named(const struct coord_consumer *m, struct rk_str topic)
+/* s may be NULL. */
+static void
+add_names(struct rk_set *set, const coord_consumer_says *s)
 {
-	int32_t n = 0;
+	for (int32_t i = 0; i < names_count(s); i++)
+		rk_set_add(set, s->subscribed_topic_names.at[i], 0);
+}
 
-	for (int32_t i = 0; m != NULL && m->known && i < m->says.subscribed_topic_names.len; i++)
-		n += rk_str_eq(m->says.subscribed_topic_names.at[i], topic);
-	return n;
+static struct rk_set
+names_of(const struct coord_turn *t, const coord_consumer_says *s)
+{
+	struct rk_set set = rk_set_make(t->arena, names_count(s));
+
+	add_names(&set, s);
+	return set;
+}
+
+static const coord_consumer_says *
+says_of(const struct coord_consumer *m)
+{
+	return m != NULL && m->known ? &m->says : NULL;
 }
 
 static bool
@@ -133,10 +144,13 @@ find_names(struct coord_turn *t, struct found *f)
 	const struct rk_node *n = NULL;
 	struct rk_str name;
 	int32_t count;
+	struct rk_set ended = rk_set_make(t->arena, (int64_t)names_count(says_of(t->old)) + names_count(says_of(t->gone)));
+	struct rk_set begun = names_of(t, t->id.len >= 0 ? &t->says : NULL);
 
+	add_names(&ended, says_of(t->old));
+	add_names(&ended, t->gone != t->old ? says_of(t->gone) : NULL);
 	while ((name = coord_consumer_names(t->k, &n, &count)).len >= 0) {
-		count -= times_named(t->old, name) + (t->gone != t->old ? times_named(t->gone, name) : 0);
-		if (count > 0 || (t->id.len >= 0 && names(&t->says, name)))
+		if (count > (int32_t)rk_set_times(&ended, name, 0) || rk_set_find(&begun, name, 0) != NULL)
 			find(t, f, name);
 	}
 	for (int32_t i = 0; t->id.len >= 0 && i < t->says.subscribed_topic_names.len; i++)
@@ -305,34 +319,22 @@ places(struct coord_turn *t, const coord_consumer_says *s, int32_t *count)
 	return at;
 }
 
-static bool
-wants(struct coord_turn *t, const coord_consumer_says *s, struct rk_uuid id)
-{
-	const struct core_topic *topic = core_topic_of(t->group->home->core, id);
-	struct rk_str *more;
-	int32_t extra;
-
-	if (topic == NULL)
-		return false;
-	if (names(s, topic->name))
-		return true;
-	extra = matched(t, s->subscribed_topic_regex, &more);
-	for (int32_t i = 0; i < extra; i++)
-		if (rk_str_eq(more[i], topic->name))
-			return true;
-	return false;
-}
-
 /* Those of the partitions whose topics the member is subscribed to. */
 static struct coord_parts
 wanted(struct coord_turn *t, struct coord_parts p)
 {
 	struct coord_parts out = coord_parts_make(p.count, t->arena);
-	int32_t to;
+	struct rk_str *more;
+	int32_t to, extra = matched(t, t->says.subscribed_topic_regex, &more);
+	struct rk_set names = rk_set_make(t->arena, (int64_t)names_count(&t->says) + extra);
 
+	add_names(&names, &t->says);
+	for (int32_t i = 0; i < extra; i++)
+		rk_set_add(&names, more[i], 0);
 	for (int32_t i = 0; out.at != NULL && i < p.count; i = to) {
+		const struct core_topic *topic = core_topic_of(t->group->home->core, p.at[i].topic);
 		to = coord_parts_run(p, i);
-		if (!wants(t, &t->says, p.at[i].topic))
+		if (topic == NULL || rk_set_find(&names, topic->name, 0) == NULL)
 			continue;
 		memcpy(&out.at[out.count], &p.at[i], (size_t)(to - i) * sizeof *p.at);
 		out.count += to - i;
@@ -342,12 +344,18 @@ wanted(struct coord_turn *t, struct coord_parts p)
 
 /* --- subscription */
 static bool
-same_names(const coord_consumer_says *a, const coord_consumer_says *b)
+same_names(const struct coord_turn *t, const coord_consumer_says *a, const coord_consumer_says *b)
 {
-	if (a->subscribed_topic_names.len != b->subscribed_topic_names.len)
+	int32_t i = 0, count = names_count(a);
+
+	if (count != names_count(b))
 		return false;
-	for (int32_t i = 0; i < a->subscribed_topic_names.len; i++)
-		if (!names(b, a->subscribed_topic_names.at[i]))
+	while (i < count && rk_str_eq(a->subscribed_topic_names.at[i], b->subscribed_topic_names.at[i]))
+		i++;
+	/* Our lists are sorted. A record that Kafka wrote may have another order. */
+	struct rk_set others = names_of(t, i < count ? b : NULL);
+	for (; i < count; i++)
+		if (rk_set_find(&others, a->subscribed_topic_names.at[i], 0) == NULL)
 			return false;
 	return true;
 }
@@ -406,7 +414,7 @@ coord_turn_subscribe(struct coord_turn *t)
 		was = coord_consumer_member_record(t->group, t->id, old, t->arena);
 	if (t->said == NULL || !rk_str_eq(now.value, was.value)) {
 		coord_turn_put(t, now);
-		t->changed |= !same_names(old, &t->says);
+		t->changed |= !same_names(t, old, &t->says);
 	}
 	match(t);
 	if (!rk_str_eq(old->subscribed_topic_regex, t->says.subscribed_topic_regex)) {
@@ -520,7 +528,7 @@ fill_members(struct coord_turn *t, struct coord_assign_member *m, struct coord_c
 			continue;
 		who[n] = x;
 		m[n] = (struct coord_assign_member){ .id = x->id, .instance = s->instance_id, .has = x->target };
-		if (last != NULL && same_names(last, s) && rk_str_eq(last->subscribed_topic_regex, s->subscribed_topic_regex)) {
+		if (last != NULL && same_names(t, last, s) && rk_str_eq(last->subscribed_topic_regex, s->subscribed_topic_regex)) {
 			m[n].topic = m[n - 1].topic;
 			m[n].topics = m[n - 1].topics;
 		} else {

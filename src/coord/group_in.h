@@ -4,6 +4,7 @@
 #include "protocol/gen/group_records.h"
 #include "src/coord/group.h"
 #include "src/coord/inside.h"
+#include "src/coord/subscribed.h"
 
 /* simple: offsets alone */
 enum coord_group_kind {
@@ -23,6 +24,7 @@ struct coord_group_protocol {
 
 struct coord_group_member {
 	struct rk_list link;          /* in the group's members, in the order they joined */
+	struct rk_node by_id, by_instance; /* in the group's maps; the latter only if it is static */
 	struct coord_group *group;
 	struct rk_str id, instance;   /* instance null: dynamic */
 	struct rk_str client_id, client_host;
@@ -38,6 +40,7 @@ struct coord_group_member {
 
 struct coord_group_pending {      /* an id given out with MEMBER_ID_REQUIRED, whose owner has not come back yet */
 	struct rk_list link;
+	struct rk_node by_id;
 	struct coord_group *group;
 	struct rk_str id;
 	struct rk_timer timer;
@@ -80,6 +83,7 @@ struct coord_group {
 	struct rk_str protocol_type, protocol; /* own allocations; null: none */
 	struct coord_group_member *leader;
 	struct rk_list members, pending;
+	struct rk_map member_ids, instance_ids, pending_ids; /* of the same, by coord_group_hash */
 	int32_t count, pendings;      /* of each */
 	int32_t joining;              /* members whose join waits */
 	struct rk_timer timer;        /* of the rebalance: its first wait, its end, or the wait for syncs */
@@ -116,9 +120,9 @@ struct coord_ways {
 	enum rk_err (*may_commit_part)(const struct coord_group *, struct rk_str id, int32_t epoch, struct rk_uuid topic,
 	    int32_t index);
 	enum rk_err (*may_fetch)(const struct coord_group *, struct rk_str id, int32_t epoch);
-	bool (*subscribed)(const struct coord_group *, struct rk_str topic); /* is somebody in it? */
+	bool (*subscribed)(struct coord_subscribed *, struct rk_str topic); /* is somebody in it? */
 	/* Since when an offset is of no use to it (wall time); -1: it is. */
-	int64_t (*idle_ms)(const struct coord_group *, const struct coord_offset *);
+	int64_t (*idle_ms)(struct coord_subscribed *, const struct coord_offset *);
 	/* Tombstones of the group itself, when nobody is in it; at most 4. NULL: offsets are all that it is. */
 	int (*tombstones)(const struct coord_group *, struct kp_pair *, struct rk_arena *);
 	/* Deletes it when nobody is in it, and wakes the asker's put. NULL: coord_group_erase is all. */
@@ -137,6 +141,7 @@ struct coord_group *coord_group_clear_for(struct coord_groups *, struct rk_str n
 void coord_group_drop(struct coord_group *); /* from memory; nobody waits in it */
 /* Walks the groups: NULL first, NULL at the end. The one after a group may be asked for before that is dropped. */
 struct coord_group *coord_group_next(const struct coord_groups *, const struct coord_group *);
+uint64_t coord_group_hash(struct rk_str id);
 struct coord_group_member *coord_group_member(const struct coord_group *, struct rk_str id);
 struct coord_group_member *coord_group_static(const struct coord_group *, struct rk_str instance);
 void coord_group_set(struct rk_str *, struct rk_str to); /* a string of its own */
@@ -216,7 +221,6 @@ bool coord_classic_sync(struct coord_group *, struct coord_group_asker *, const 
 bool coord_classic_heartbeat(struct coord_group *, const struct kp_heartbeat_req *, struct kp_heartbeat_res *);
 bool coord_classic_leave(struct coord_group *, struct coord_group_asker *, const struct kp_leave_group_req *,
     struct kp_leave_group_res *);
-bool coord_classic_subscribed(const struct coord_group *, struct rk_str topic);
 enum rk_err coord_classic_may_commit(struct coord_group *, const struct kp_offset_commit_req *, int16_t version,
     bool in_txn);
 void coord_classic_check(const struct coord_group *, bool dear);

@@ -9,7 +9,6 @@
 #include "protocol/gen/offset_commit.h"
 #include "protocol/gen/offset_delete.h"
 #include "protocol/gen/offset_fetch.h"
-#include "protocol/gen/consumer_protocol.h"
 #include "src/config/config.h"
 #include "src/coord/group_consumer.h"
 #include "src/core/mark.h"
@@ -529,46 +528,6 @@ coord_offset_tombstones(const struct coord_group *g, struct rk_arena *a, struct 
 		*count += coord_ways(g)->tombstones(g, &r[*count], a);
 }
 
-/* Does the member read the topic, by what it said with the group's protocol (while there is none: with any)? What
- * cannot be read may name it. */
-static bool
-reads(const struct coord_group *g, const struct coord_group_member *m, struct rk_str topic, struct rk_arena *a)
-{
-	struct kp_consumer_protocol_subscription v;
-
-	for (int32_t i = 0; i < m->protocols; i++) {
-		struct rk_str b = m->protocol[i].metadata;
-		int16_t version = b.len < 2 ? -1 : (int16_t)rk_get16(b.at);
-		if (g->protocol.len >= 0 && !rk_str_eq(m->protocol[i].name, g->protocol))
-			continue;
-		if (version < 0 || kp_read(&kp_consumer_protocol_subscription_d, (int16_t)rk_min(version, 3), b.at + 2,
-		    (size_t)b.len - 2, a, &v, NULL) != RK_OK)
-			return true;
-		for (int32_t k = 0; k < v.topics.len; k++)
-			if (rk_str_eq(v.topics.at[k], topic))
-				return true;
-	}
-	return false;
-}
-
-/* Is a member subscribed to the topic? Of groups whose members are consumers; others use everything. */
-bool
-coord_classic_subscribed(const struct coord_group *g, struct rk_str topic)
-{
-	struct rk_arena a;
-	bool found = false;
-
-	if (g->count == 0)
-		return false;
-	if (!rk_str_is(g->protocol_type, "consumer"))
-		return true;
-	rk_arena_init(&a, ARENA_MAX);
-	rk_list_each(&g->members, l)
-		found = found || reads(g, rk_of(l, struct coord_group_member, link), topic, &a);
-	rk_arena_free(&a);
-	return found;
-}
-
 static void
 deleted(struct coord_write *w, enum rk_err err)
 {
@@ -581,10 +540,11 @@ deleted(struct coord_write *w, enum rk_err err)
 
 /* Tombstones of one topic's offsets, added behind the n there are; the rows' errors are set. */
 static int32_t
-forget_topic(struct coord_group *g, struct kp_offset_delete_res_topics *t, struct rk_arena *a, struct kp_pair *r,
+forget_topic(struct coord_subscribed *s, struct kp_offset_delete_res_topics *t, struct rk_arena *a, struct kp_pair *r,
     int32_t n)
 {
-	bool used = coord_ways(g)->subscribed(g, t->name);
+	const struct coord_group *g = s->group;
+	bool used = coord_ways(g)->subscribed(s, t->name);
 
 	for (int32_t k = 0; k < t->partitions.len; k++) {
 		struct kp_offset_delete_res_topics_partitions *p = &t->partitions.at[k];
@@ -619,8 +579,11 @@ coord_group_delete_offsets(struct coord_shard *s, struct coord_group_asker *a, s
 	r = rk_arena_get(a->arena, most, sizeof *r);
 	if (err == RK_OK && r == NULL)
 		err = RK_UNKNOWN_SERVER_ERROR;
+	struct coord_subscribed subscribed;
+	coord_subscribed_begin(&subscribed, g);
 	for (int32_t i = 0; err == RK_OK && i < res->topics.len; i++)
-		n = forget_topic(g, &res->topics.at[i], a->arena, r, n);
+		n = forget_topic(&subscribed, &res->topics.at[i], a->arena, r, n);
+	coord_subscribed_end(&subscribed);
 	a->put.done = deleted;
 	if (err == RK_OK)
 		err = coord_group_write(home, r, n, &a->put);
@@ -670,8 +633,9 @@ coord_group_delete(struct coord_shard *s, struct coord_group_asker *a, struct rk
 
 /* --- expiry */
 static bool
-over(const struct coord_group *g, const struct coord_offset *o, int64_t wall_ms)
+over(struct coord_subscribed *s, const struct coord_offset *o, int64_t wall_ms)
 {
+	const struct coord_group *g = s->group;
 	int64_t keep = (int64_t)g->home->all->conf->offsets_retention_minutes * MINUTE_MS;
 
 	if (g->undecided.count > 0 && coord_offset_get(&g->undecided, o->topic, o->partition) != NULL)
@@ -680,19 +644,19 @@ over(const struct coord_group *g, const struct coord_offset *o, int64_t wall_ms)
 		return wall_ms >= o->expire_ms;
 	if (wall_ms - o->commit_ms < keep)
 		return false;
-	int64_t since = coord_ways(g)->idle_ms(g, o);
+	int64_t since = coord_ways(g)->idle_ms(s, o);
 	return since >= 0 && wall_ms - since >= keep;
 }
 
 static void
-expire_group(struct coord_group *g, int64_t wall_ms)
+expire_group(struct coord_group *g, struct coord_subscribed *s, int64_t wall_ms)
 {
 	struct rk_arena a;
 	uint32_t gone = 0;
 	int32_t n = 0;
 
 	for (struct coord_offset *o = next(&g->offsets, NULL); o != NULL; o = next(&g->offsets, o))
-		gone += over(g, o, wall_ms);
+		gone += over(s, o, wall_ms);
 	if (coord_group_nothing(g)) {
 		coord_group_drop(g);
 		return;
@@ -704,7 +668,7 @@ expire_group(struct coord_group *g, int64_t wall_ms)
 	rk_arena_init(&a, ARENA_MAX);
 	struct kp_pair *r = rk_arena_get(&a, gone + 4, sizeof *r);
 	for (struct coord_offset *o = next(&g->offsets, NULL); r != NULL && o != NULL; o = next(&g->offsets, o))
-		if (over(g, o, wall_ms))
+		if (over(s, o, wall_ms))
 			r[n++] = (struct kp_pair){ key_of(g, o->topic, o->partition, &a), RK_STR_NULL };
 	if (r != NULL && whole && coord_ways(g)->tombstones != NULL)
 		n += coord_ways(g)->tombstones(g, &r[n], &a);
@@ -722,8 +686,11 @@ coord_offsets_expire(struct coord_groups *home)
 
 	for (struct coord_group *g = coord_group_next(home, NULL); g != NULL; g = after) {
 		after = coord_group_next(home, g);
+		struct coord_subscribed subscribed;
+		coord_subscribed_begin(&subscribed, g);
 		if (!coord_ways(g)->apart)
-			expire_group(g, wall);
+			expire_group(g, &subscribed, wall);
+		coord_subscribed_end(&subscribed);
 	}
 }
 

@@ -1,5 +1,7 @@
 /* group_streams_tell.c - what is told of a streams group: to its members, why they wait and where the others are; to
  * people, all of it. And what others ask of it: may offsets be committed, does it read a topic. */
+#include "base/join.h"
+#include "base/set.h"
 #include "protocol/desc.h"
 #include "protocol/gen/create_topics.h"
 #include "protocol/gen/join_group.h"
@@ -61,16 +63,17 @@ status(beat_t *res, int8_t code, struct rk_str text)
 static void
 lacking_tags(const struct coord_streams_turn *t, beat_t *res)
 {
-	struct rk_str *tag, all = rk_lit("");
+	struct rk_str *tag;
+	struct rk_set has = rk_set_make(t->arena, t->says.client_tags.len);
+	struct rk_join lacking = rk_join_make(t->arena, ", ");
 	int32_t tags = coord_streams_tags(t->group, t->arena, &tag);
 
-	for (int32_t i = 0; i < tags && all.len >= 0; i++) {
-		bool has = false;
-		for (int32_t k = 0; k < t->says.client_tags.len; k++)
-			has = has || rk_str_eq(t->says.client_tags.at[k].key, tag[i]);
-		if (!has)
-			all = rk_arena_print(t->arena, "%.*s%sclient.tag.%.*s", all.len, all.at, all.len > 0 ? ", " : "", TEXT(tag[i]));
-	}
+	for (int32_t k = 0; tags > 0 && k < t->says.client_tags.len; k++)
+		rk_set_add(&has, t->says.client_tags.at[k].key, 0);
+	for (int32_t i = 0; i < tags; i++)
+		if (rk_set_find(&has, tag[i], 0) == NULL)
+			rk_join_add(&lacking, rk_arena_print(t->arena, "client.tag.%.*s", TEXT(tag[i])));
+	struct rk_str all = rk_join_text(&lacking);
 	if (all.len > 0)
 		status(res, MISSING_CLIENT_TAGS, rk_arena_print(t->arena, "The group's streams.rack.aware.assignment.tags want "
 		    "the application to set %.*s.", all.len, all.at));

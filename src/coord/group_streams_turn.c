@@ -5,6 +5,7 @@
  *	a member is not where its target is                                                           -> a step (tasks.c)
  *
  * While the topology is not ready the target is that nobody has anything. */
+#include "base/join.h"
 #include "protocol/desc.h"
 #include "src/coord/group_streams.h"
 #include "src/coord/topic_hash.h"
@@ -191,16 +192,17 @@ static bool
 note_configs(struct coord_streams_turn *t)
 {
 	config_t *now = rk_arena_get(t->arena, 2, sizeof *now);
-	struct rk_str *tag, all = rk_lit("");
+	struct rk_str *tag;
+	struct rk_join all = rk_join_make(t->arena, ",");
 	int32_t tags = coord_streams_tags(t->group, t->arena, &tag), n = 0;
 
 	if (now == NULL)
 		return false;
 	now[n++] = (config_t){ rk_lit("num.standby.replicas"), rk_arena_print(t->arena, "%d", t->conf.standbys) };
 	for (int32_t i = 0; i < tags && !t->arena->over; i++)
-		all = rk_arena_print(t->arena, "%.*s%s%.*s", all.len, all.at, i == 0 ? "" : ",", tag[i].len, tag[i].at);
+		rk_join_add(&all, tag[i]);
 	if (tags > 0)
-		now[n++] = (config_t){ rk_lit("rack.aware.assignment.tags"), all };
+		now[n++] = (config_t){ rk_lit("rack.aware.assignment.tags"), rk_join_text(&all) };
 	if (t->arena->over)
 		return false;
 	bool same = t->epochs.last_assignment_configs.len == n;

@@ -251,6 +251,7 @@ coord_classic_check(const struct coord_group *g, bool dear)
 
 	rk_assert(g->consumers == NULL && g->streams == NULL && g->generation >= 0);
 	rk_assert(g->count >= 0 && g->pendings >= 0 && g->joining >= 0 && g->joining <= g->count);
+	rk_assert(g->member_ids.count == (uint32_t)g->count && g->pending_ids.count == (uint32_t)g->pendings);
 	rk_assert(g->leader == NULL || g->leader->group == g);
 	rk_assert(g->kind == COORD_GROUP_CLASSIC || g->count == 0);
 	if (!dear)

@@ -15,13 +15,15 @@ classic_state(const struct coord_group *g)
 }
 
 static int64_t
-classic_idle(const struct coord_group *g, const struct coord_offset *o)
+classic_idle(struct coord_subscribed *s, const struct coord_offset *o)
 {
+	const struct coord_group *g = s->group;
+
 	if (g->count == 0)
 		return rk_max(o->commit_ms, g->state_ms);
 	/* At work: what nobody is subscribed to any more. */
 	return rk_str_is(g->protocol_type, "consumer") && g->state == COORD_GROUP_STABLE
-	    && !coord_classic_subscribed(g, o->topic) ? o->commit_ms : -1;
+	    && !coord_subscribed_classic(s, o->topic) ? o->commit_ms : -1;
 }
 
 static int
@@ -32,9 +34,9 @@ classic_tombstones(const struct coord_group *g, struct kp_pair *r, struct rk_are
 }
 
 static int64_t
-simple_idle(const struct coord_group *g, const struct coord_offset *o)
+simple_idle(struct coord_subscribed *s, const struct coord_offset *o)
 {
-	return g->count == 0 ? o->commit_ms : -1;
+	return s->group->count == 0 ? o->commit_ms : -1;
 }
 
 /* --- the consumer protocol, and that of Streams */
@@ -45,9 +47,9 @@ consumer_may_commit(struct coord_group *g, const struct kp_offset_commit_req *q,
 }
 
 static int64_t
-unread_idle(const struct coord_group *g, const struct coord_offset *o)
+unread_idle(struct coord_subscribed *s, const struct coord_offset *o)
 {
-	return coord_ways(g)->subscribed(g, o->topic) ? -1 : o->commit_ms;
+	return coord_ways(s->group)->subscribed(s, o->topic) ? -1 : o->commit_ms;
 }
 
 /* --- kinds that have no classic members, or no offsets */
@@ -72,23 +74,23 @@ never_joins(struct coord_group *g, struct coord_group_asker *a, const struct kp_
 static const struct coord_ways ways[] = {
 	[COORD_GROUP_SIMPLE] = { .type = "classic", .classic = true, .state = classic_state, .sync = coord_classic_sync,
 		.heartbeat = coord_classic_heartbeat, .leave = coord_classic_leave, .may_commit = coord_classic_may_commit,
-		.subscribed = coord_classic_subscribed, .idle_ms = simple_idle, .check = coord_classic_check },
+		.subscribed = coord_subscribed_classic, .idle_ms = simple_idle, .check = coord_classic_check },
 	[COORD_GROUP_CLASSIC] = { .type = "classic", .classic = true, .state = classic_state, .sync = coord_classic_sync,
 		.heartbeat = coord_classic_heartbeat, .leave = coord_classic_leave, .may_commit = coord_classic_may_commit,
-		.subscribed = coord_classic_subscribed, .idle_ms = classic_idle, .tombstones = classic_tombstones,
+		.subscribed = coord_subscribed_classic, .idle_ms = classic_idle, .tombstones = classic_tombstones,
 		.check = coord_classic_check },
 	[COORD_GROUP_CONSUMER] = { .type = "consumer", .protocol_type = "consumer", .state = coord_consumers_state,
 		.join = coord_consumer_join, .sync = coord_consumer_sync, .heartbeat = coord_consumer_classic_heartbeat,
 		.leave = coord_consumer_classic_leave, .may_commit = consumer_may_commit,
 		.may_commit_part = coord_consumer_may_commit_part, .may_fetch = coord_consumer_may_fetch,
-		.subscribed = coord_consumer_subscribed, .idle_ms = unread_idle, .tombstones = coord_consumers_tombstones,
+		.subscribed = coord_subscribed_consumer, .idle_ms = unread_idle, .tombstones = coord_consumers_tombstones,
 		.check = coord_consumers_check },
 	/* It has no classic members: those ways find nobody. */
 	[COORD_GROUP_STREAMS] = { .type = "streams", .protocol_type = "streams", .state = coord_streams_state,
 		.join = never_joins, .sync = coord_classic_sync, .heartbeat = coord_classic_heartbeat,
 		.leave = coord_classic_leave, .may_commit = coord_streams_may_commit,
 		.may_commit_part = coord_streams_may_commit_part, .may_fetch = coord_streams_may_fetch,
-		.subscribed = coord_streams_reads, .idle_ms = unread_idle, .tombstones = coord_streams_tombstones,
+		.subscribed = coord_subscribed_streams, .idle_ms = unread_idle, .tombstones = coord_streams_tombstones,
 		.check = coord_streams_check },
 	[COORD_GROUP_SHARE] = { .type = "share", .protocol_type = "share", .apart = true, .state = coord_sharers_state,
 		.join = never_joins, .sync = coord_classic_sync, .heartbeat = coord_classic_heartbeat,

@@ -41,8 +41,11 @@ START_TEST(commits_come_from_who_has_the_partition)
 	ck_assert_int_eq(beat(&c[0]), 0);
 	ck_assert_int_eq(c[0].epoch, 3);
 	ck_assert_int_eq(commit(&c[0], 2, 9), 0); /* it has had the partition since then */
-	ck_assert(coord_consumer_subscribed(group(), rk_lit("u")));
-	ck_assert(!coord_consumer_subscribed(group(), rk_lit("v")));
+	struct coord_subscribed topics;
+	coord_subscribed_begin(&topics, group());
+	ck_assert(coord_subscribed_consumer(&topics, rk_lit("u")));
+	ck_assert(!coord_subscribed_consumer(&topics, rk_lit("v")));
+	coord_subscribed_end(&topics);
 	ck_assert_int_eq(coord_consumer_may_fetch(group(), rk_lit("m0"), 3), RK_OK);
 	ck_assert_int_eq(coord_consumer_may_fetch(group(), rk_lit("m0"), 2), RK_STALE_MEMBER_EPOCH);
 	ck_assert_int_eq(coord_consumer_may_fetch(group(), rk_lit("x"), 2), RK_UNKNOWN_MEMBER_ID);
