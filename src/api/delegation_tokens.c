@@ -3,6 +3,7 @@
  *
  * Who has logged in by a token gets no other one, nor does who has not logged in at all. That is looked at where the
  * request comes in, too, before it is forwarded: Kafka's controllers take the word of the broker for the latter. */
+#include "base/set.h"
 #include "protocol/gen/create_delegation_token.h"
 #include "protocol/gen/describe_delegation_token.h"
 #include "protocol/gen/expire_delegation_token.h"
@@ -158,25 +159,24 @@ concerns(const struct kp_delegation_token_record *t, struct rk_str principal)
 }
 
 /* The owners that a request names, as records have them. */
-static struct rk_str *
+static struct rk_set
 owners(struct api_call *c, const struct kp_describe_delegation_token_req *q)
 {
-	struct rk_str *p = rk_arena_get(&c->arena, (size_t)rk_max(q->owners.len, 0), sizeof *p);
+	struct rk_set all = rk_set_make(&c->arena, q->owners.len);
 
-	for (int32_t i = 0; i < q->owners.len && p != NULL; i++)
-		p[i] = rk_arena_print(&c->arena, "%.*s:%.*s", q->owners.at[i].principal_type.len,
-		    q->owners.at[i].principal_type.at, q->owners.at[i].principal_name.len, q->owners.at[i].principal_name.at);
-	return p;
+	for (int32_t i = 0; i < q->owners.len; i++)
+		rk_set_add(&all, rk_arena_print(&c->arena, "%.*s:%.*s", q->owners.at[i].principal_type.len,
+		    q->owners.at[i].principal_type.at, q->owners.at[i].principal_name.len, q->owners.at[i].principal_name.at), 0);
+	return all;
 }
 
-/* count < 0: all are asked for; 0: none. */
 static bool
-asked(const struct rk_str *owner, int32_t count, const struct kp_delegation_token_record *t)
+asked(const struct rk_set *owner, const struct kp_delegation_token_record *t)
 {
-	bool found = count < 0;
+	bool found = rk_set_find(owner, t->requester, 0) != NULL || rk_set_find(owner, t->owner, 0) != NULL;
 
-	for (int32_t i = 0; i < count && !found; i++)
-		found = concerns(t, owner[i]);
+	for (int32_t i = 0; i < t->renewers.len && !found; i++)
+		found = rk_set_find(owner, t->renewers.at[i], 0) != NULL;
 	return found;
 }
 
@@ -211,14 +211,14 @@ find(struct rk_arena *a, struct found *f, struct rk_str id)
 static struct found
 search(struct api_call *c, const struct kp_describe_delegation_token_req *q)
 {
-	const struct rk_str *owner = owners(c, q);
+	const struct rk_set owner = owners(c, q);
 	struct found f = { .count = 0 };
 	struct meta_tokens w;
 	struct rk_arena one;
 
 	rk_arena_init(&one, c->arena.limit);
 	for (bool more = meta_tokens_begin(&w, &c->view, &one); more && !c->arena.over; more = meta_tokens_next(&w)) {
-		if (asked(owner, q->owners.len, &w.token) && shown(c, &w.token))
+		if ((q->owners.len < 0 || asked(&owner, &w.token)) && shown(c, &w.token))
 			find(&c->arena, &f, w.token.token_id);
 		rk_arena_reset(&one);
 	}

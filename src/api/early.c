@@ -22,11 +22,13 @@ static struct core_partition *
 partition(struct api_early *e, uint32_t n)
 {
 	struct api_call *c = e->call;
-	const struct kp_produce_req_topic_data *t = e->req->topic_data.at;
+	const struct kp_produce_req_topic_data *t = &e->req->topic_data.at[e->topic];
 	struct core_partition *p;
 
-	for (; n >= (uint32_t)t->partition_data.len; t++)
-		n -= (uint32_t)t->partition_data.len;
+	rk_assert(n >= e->first);
+	for (; n - e->first >= (uint32_t)t->partition_data.len; t++, e->topic++)
+		e->first += (uint32_t)t->partition_data.len;
+	n -= e->first;
 	return core_find(c->shared->core, c->head.version >= 13, t->topic_id, t->name, t->partition_data.at[n].index, &p)
 		       == RK_OK ? p : NULL;
 }
@@ -119,7 +121,7 @@ api_early(struct api_early *e, struct api_call *c, const struct kp_produce_req *
 	e->call = c;
 	e->req = q;
 	e->at = NULL;
-	e->count = e->next = 0;
+	e->count = e->next = e->topic = e->first = 0;
 	if (q->acks < -1 || q->acks > 1)
 		return false; /* nothing of it will be appended */
 	for (int32_t i = 0; i < q->topic_data.len; i++)

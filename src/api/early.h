@@ -15,6 +15,7 @@ struct api_early {
 	struct api_call *call;
 	const struct kp_produce_req *req;
 	uint32_t count, next; /* next: to be written */
+	uint32_t topic, first; /* the topic that next was last found in, and the number of its first batch */
 };
 /* True: done comes later. */
 rk_must_use bool api_early(struct api_early *, struct api_call *, const struct kp_produce_req *);

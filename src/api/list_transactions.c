@@ -1,5 +1,6 @@
 /* list_transactions.c - key 66: the transactional ids this broker coordinates; from version 1 those whose transaction
  * is older than so many milliseconds (KIP-994), from 2 those whose name matches an expression (KIP-1152). */
+#include "base/set.h"
 #include "protocol/gen/list_transactions.h"
 #include "src/api/may.h"
 #include "src/api/txn.h"
@@ -12,21 +13,26 @@ typedef struct kp_list_transactions_req req;
 typedef struct kp_list_transactions_res res_t;
 typedef struct kp_list_transactions_res_transaction_states row;
 
-/* False: the arena is over. */
+struct filters {
+	struct rk_set states, producers;
+};
+
+/* Reads the filters, and names the states that do not exist. False: the arena is over. */
 static bool
-tell_unknown(struct api_call *c, const req *q, res_t *res)
+read_filters(struct api_call *c, const req *q, struct filters *f, res_t *res)
 {
 	int32_t n = rk_max(q->state_filters.len, 0);
 
+	*f = (struct filters){ rk_set_make(&c->arena, n), rk_set_make(&c->arena, q->producer_id_filters.len) };
+	for (int32_t i = 0; i < q->producer_id_filters.len; i++)
+		rk_set_add(&f->producers, RK_STR_NULL, q->producer_id_filters.at[i]);
 	res->unknown_state_filters.at = rk_arena_get(&c->arena, (size_t)n + 1, sizeof *res->unknown_state_filters.at);
 	if (res->unknown_state_filters.at == NULL)
 		return false;
 	for (int32_t i = 0; i < n; i++) {
-		bool known = false;
+		bool known = rk_set_seen(&f->states, q->state_filters.at[i], 0);
 		for (size_t k = 0; k < rk_countof(state_names); k++)
 			known |= rk_str_is(q->state_filters.at[i], state_names[k]);
-		for (int32_t k = 0; k < res->unknown_state_filters.len; k++)
-			known |= rk_str_eq(res->unknown_state_filters.at[k], q->state_filters.at[i]);
 		if (!known) /* once each */
 			res->unknown_state_filters.at[res->unknown_state_filters.len++] = q->state_filters.at[i];
 	}
@@ -34,14 +40,11 @@ tell_unknown(struct api_call *c, const req *q, res_t *res)
 }
 
 static bool
-wanted(const struct api_call *c, const req *q, const row *r, int64_t since_ms)
+wanted(const struct api_call *c, const req *q, const struct filters *f, const row *r, int64_t since_ms)
 {
-	bool state = q->state_filters.len <= 0, id = q->producer_id_filters.len <= 0;
+	bool state = f->states.count == 0 || rk_set_find(&f->states, r->transaction_state, 0) != NULL;
+	bool id = f->producers.count == 0 || rk_set_find(&f->producers, RK_STR_NULL, r->producer_id) != NULL;
 
-	for (int32_t i = 0; i < q->state_filters.len && !state; i++)
-		state = rk_str_eq(q->state_filters.at[i], r->transaction_state);
-	for (int32_t i = 0; i < q->producer_id_filters.len && !id; i++)
-		id = q->producer_id_filters.at[i] == r->producer_id;
 	return state && id && (q->duration_filter < 0 || c->wall_ms - since_ms > q->duration_filter);
 }
 
@@ -63,7 +66,7 @@ add(struct api_call *c, res_t *res, int32_t *cap, const row *r)
 
 /* False: the arena is over. *loading: there are coordinators that do not know yet. */
 static bool
-fill(struct api_call *c, const req *q, struct coord_regex *name, res_t *res, bool *loading)
+fill(struct api_call *c, const req *q, const struct filters *f, struct coord_regex *name, res_t *res, bool *loading)
 {
 	struct coord_shard *s = NULL;
 	int32_t cap = 0;
@@ -73,7 +76,7 @@ fill(struct api_call *c, const req *q, struct coord_regex *name, res_t *res, boo
 			row r = { 0 };
 			int64_t since;
 			coord_txn_list(t, &c->arena, &r, &since);
-			if (wanted(c, q, &r, since) && (name == NULL || coord_regex_is(name, r.transactional_id))
+			if (wanted(c, q, f, &r, since) && (name == NULL || coord_regex_is(name, r.transactional_id))
 			    && api_sees(c, ACCESS_DESCRIBE, ACCESS_TRANSACTIONAL_ID, r.transactional_id) && !add(c, res, &cap, &r))
 				return false;
 		}
@@ -84,6 +87,7 @@ enum api_fate
 api_list_transactions(struct api_call *c, const req *q, res_t *res)
 {
 	struct coord_regex *name = NULL;
+	struct filters f;
 	struct rk_str why;
 	bool loading = false;
 
@@ -91,7 +95,7 @@ api_list_transactions(struct api_call *c, const req *q, res_t *res)
 		res->error_code = rk_err_wire(RK_COORDINATOR_NOT_AVAILABLE);
 		return API_NOW;
 	}
-	if (!tell_unknown(c, q, res))
+	if (!read_filters(c, q, &f, res))
 		return API_CLOSE;
 	if (q->transactional_id_pattern.len > 0) {
 		if (coord_regex_check(q->transactional_id_pattern, &c->arena, &why) != RK_OK) {
@@ -103,7 +107,7 @@ api_list_transactions(struct api_call *c, const req *q, res_t *res)
 		if (name == NULL)
 			return API_CLOSE;
 	}
-	bool whole = fill(c, q, name, res, &loading);
+	bool whole = fill(c, q, &f, name, res, &loading);
 	if (name != NULL)
 		coord_regex_free(name);
 	if (!whole)

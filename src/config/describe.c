@@ -4,6 +4,7 @@
  * .minutes, then .hours). The synonyms of a key are the values of its whole family, by layer and
  * within a layer by precedence, from the key's own first value on. A topic's or group's synonyms
  * are its own value and then those of the broker key that gives its default. */
+#include "base/set.h"
 #include "src/config/inside.h"
 
 enum { FAMILY = 3 };
@@ -87,15 +88,20 @@ broker_synonyms(const struct conf *c, const char *name, struct conf_entry *e, st
 		}
 }
 
-static bool
-wanted(struct conf_want want, const char *name)
+static struct rk_set
+names_of(struct conf_want want, struct rk_arena *a)
 {
-	if (want.names == NULL)
-		return true;
-	for (uint32_t i = 0; i < want.count; i++)
-		if (rk_str_is(want.names[i], name))
-			return true;
-	return false;
+	struct rk_set names = rk_set_make(a, want.count);
+
+	for (uint32_t i = 0; want.names != NULL && i < want.count; i++)
+		rk_set_add(&names, want.names[i], 0);
+	return names;
+}
+
+static bool
+wanted(struct conf_want want, const struct rk_set *names, const char *name)
+{
+	return want.names == NULL || rk_set_find(names, rk_str_of(name), 0) != NULL;
 }
 
 /* The text as its type prints it; as it stands when it does not parse. */
@@ -222,16 +228,17 @@ brokers(const struct conf *c, struct conf_want want, bool all_brokers, struct rk
 	uint32_t n, most;
 	const struct conf_row *r = conf_rows(CONF_BROKERS, &n);
 	struct conf_entries out = {0};
+	struct rk_set names = names_of(want, a);
 
 	most = n;
 	for (const struct conf_extra *x = c->extra; x != NULL; x = x->next)
 		most++;
 	out.at = rk_arena_get(a, most, sizeof *out.at);
 	for (uint32_t i = 0; i < n && !a->over; i++)
-		if (is_shown(c, &r[i], all_brokers) && wanted(want, r[i].name))
+		if (is_shown(c, &r[i], all_brokers) && wanted(want, &names, r[i].name))
 			broker_row(c, &r[i], all_brokers, &out.at[out.count++], a);
 	for (const struct conf_extra *x = c->extra; x != NULL && !a->over; x = x->next)
-		if (extra_is_set(x, all_brokers) && wanted(want, x->name))
+		if (extra_is_set(x, all_brokers) && wanted(want, &names, x->name))
 			extra_row(c, x, all_brokers, &out.at[out.count++], a);
 	return a->over ? (struct conf_entries){0} : out;
 }
@@ -350,10 +357,11 @@ resource(const struct conf *c, enum conf_scope scope, int8_t source, const struc
 	uint32_t n;
 	const struct conf_row *r = conf_rows(scope, &n);
 	struct conf_entries out = {.at = rk_arena_get(a, n, sizeof *out.at)};
+	struct rk_set names = names_of(want, a);
 
 	for (uint32_t i = 0; i < n && !a->over; i++) {
 		bool hidden = r[i].shown == CONF_INTERNAL || (r[i].shown == CONF_OURS && scope == CONF_GROUPS);
-		if ((!hidden || own_value(own, own_count, r[i].name) != NULL) && wanted(want, r[i].name))
+		if ((!hidden || own_value(own, own_count, r[i].name) != NULL) && wanted(want, &names, r[i].name))
 			resource_row(c, &r[i], own_value(own, own_count, r[i].name), source,
 			    &out.at[out.count++], a);
 	}

@@ -3,6 +3,7 @@
  * The order of the checks, and their words, are Kafka's: first keys that may not change at all,
  * then security keys without a listener, then types and rules of single values, then keys that
  * belong to one broker only, then the rules across keys, tried on a copy. */
+#include "base/join.h"
 #include "src/config/guard.h"
 #include "src/config/inside.h"
 #include "base/mem.h"
@@ -59,14 +60,14 @@ faulty(enum fault f, enum conf_target target, const struct conf_pair *p, uint32_
 	     "listener prefix"),
 	    "Cannot update these configs at default cluster level, broker id must be specified",
 	};
-	struct rk_str all = RK_STR_NULL;
+	struct rk_join names = rk_join_make(a, ", ");
 
 	for (uint32_t i = 0; i < n; i++)
 		if (p[i].value.len >= 0 && has_fault(f, target, p[i].name))
-			all = rk_arena_print(a, "%.*s%s%.*s", all.len > 0 ? all.len : 0, all.at,
-			    all.len > 0 ? ", " : "", p[i].name.len, p[i].name.at);
-	if (all.len < 0)
+			rk_join_add(&names, p[i].name);
+	if (names.count == 0)
 		return RK_STR_NULL;
+	struct rk_str all = rk_join_text(&names);
 	return rk_arena_print(a, "%s: [%.*s]", says[f], all.len, all.at);
 }
 
@@ -241,6 +242,19 @@ put(struct conf *c, enum conf_target target, struct rk_str name, struct rk_str v
 	rk_mem_put(old[1]);
 }
 
+/* Keys outside the table are kept in a list, so the work grows with the square of their number. */
+static struct rk_str
+too_many(const struct conf_pair *p, uint32_t n, struct rk_arena *a)
+{
+	enum { VALUES_MAX = 1000 };
+	uint32_t values = 0;
+
+	for (uint32_t i = 0; i < n; i++)
+		values += p[i].value.len >= 0;
+	return values <= VALUES_MAX ? RK_STR_NULL : rk_arena_print(a, "The request sets %u configs of one broker; the limit "
+	    "is %d. Split it into several IncrementalAlterConfigs requests.", values, VALUES_MAX);
+}
+
 enum rk_err
 conf_dynamic_check(const struct conf *c, enum conf_target target, const struct conf_pair *p,
     uint32_t n, struct rk_arena *a, struct rk_str *why)
@@ -264,6 +278,8 @@ conf_dynamic_check(const struct conf *c, enum conf_target target, const struct c
 	if (why->len >= 0)
 		return RK_INVALID_REQUEST;
 
+	if ((*why = too_many(p, n, a)).len >= 0)
+		return RK_INVALID_REQUEST;
 	struct conf *tried = conf_clone(c);
 	for (uint32_t i = 0; i < n; i++)
 		put(tried, target, p[i].name, p[i].value, RK_STR_NULL);

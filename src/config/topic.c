@@ -1,4 +1,5 @@
 /* topic.c - what a topic's configs come to, and whether Kafka would take them. */
+#include "base/join.h"
 #include "src/config/inside.h"
 #include "base/mem.h"
 
@@ -169,14 +170,14 @@ across(const struct conf *c, const struct conf_topic *t, bool was_remote, struct
 struct rk_str
 conf_nulls(const char *kind, const struct conf_pair *p, uint32_t n, struct rk_arena *a)
 {
-	struct rk_str all = RK_STR_NULL;
+	struct rk_join names = rk_join_make(a, ",");
 
 	for (uint32_t i = 0; i < n; i++)
 		if (p[i].value.len < 0)
-			all = rk_arena_print(a, "%.*s%s%.*s", all.len > 0 ? all.len : 0, all.at,
-			    all.len > 0 ? "," : "", p[i].name.len, p[i].name.at);
-	if (all.len < 0)
-		return all;
+			rk_join_add(&names, p[i].name);
+	if (names.count == 0)
+		return RK_STR_NULL;
+	struct rk_str all = rk_join_text(&names);
 	return rk_arena_print(
 	    a, "Null value not supported for %s configs: %.*s", kind, all.len, all.at);
 }

@@ -1,6 +1,7 @@
 /* value.c - one value: its type, its rule, its text. */
 #include <ctype.h>
 #include <math.h>
+#include "base/join.h"
 #include "src/config/inside.h"
 
 enum { WORDS_MAX = 1024 }; /* of a list whose words must differ: telling them apart is quadratic */
@@ -304,7 +305,7 @@ static bool
 throttled(const struct conf_row *r, struct rk_arena *a, struct conf_value *v, struct rk_str *why)
 {
 	bool fine = true;
-	struct rk_str all = rk_lit("");
+	struct rk_join words = rk_join_make(a, ", ");
 
 	if (v->count == 1 && rk_str_is(v->word[0], "*"))
 		return true;
@@ -317,8 +318,8 @@ throttled(const struct conf_row *r, struct rk_arena *a, struct conf_value *v, st
 	if (fine)
 		return true;
 	for (uint32_t i = 0; i < v->count; i++)
-		all = rk_arena_print(a, "%.*s%s%.*s", all.len, all.at, i > 0 ? ", " : "",
-		    v->word[i].len, v->word[i].at);
+		rk_join_add(&words, v->word[i]);
+	struct rk_str all = rk_join_text(&words);
 	return refuse(why, a, r, rk_arena_print(a, "[%.*s]", all.len, all.at),
 	    rk_arena_print(a,
 		"%s must be the literal '*' or a list of replicas in the following format: "

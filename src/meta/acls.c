@@ -2,6 +2,7 @@
  *
  * ACLs are found by what they say: a creation that is there already is answered with success and writes nothing. One
  * pass over the table serves all that a request names, however many there are. */
+#include "base/set.h"
 #include "src/meta/image.h"
 #include "protocol/gen/create_acls.h"
 #include "protocol/gen/delete_acls.h"
@@ -145,66 +146,48 @@ record_of(const wish *w)
 		.operation = w->operation, .permission_type = w->permission_type };
 }
 
-static uint64_t
-hash(const acl *a)
+/* An ACL as the key of a set: its texts with their lengths, and its four numbers. */
+static struct rk_str
+key_of(const acl *a, struct rk_arena *to)
 {
-	uint8_t kinds[4] = { (uint8_t)a->resource_type, (uint8_t)a->pattern_type, (uint8_t)a->operation,
-		(uint8_t)a->permission_type };
-	uint64_t h = rk_hash(kinds, sizeof kinds, 0);
+	const struct rk_str text[] = { a->resource_name, a->principal, a->host };
+	int32_t len = 4 + 3 * 4 + text[0].len + text[1].len + text[2].len;
+	char *key = rk_arena_raw(to, (size_t)len), *at = key;
 
-	h = rk_hash(a->resource_name.at, (size_t)a->resource_name.len, h);
-	h = rk_hash(a->principal.at, (size_t)a->principal.len, h);
-	return rk_hash(a->host.at, (size_t)a->host.len, h);
-}
-
-static bool
-same(const acl *a, const acl *b)
-{
-	return a->resource_type == b->resource_type && a->pattern_type == b->pattern_type && a->operation == b->operation
-	    && a->permission_type == b->permission_type && rk_str_eq(a->resource_name, b->resource_name)
-	    && rk_str_eq(a->principal, b->principal) && rk_str_eq(a->host, b->host);
+	if (key == NULL)
+		return RK_STR_NULL;
+	*at++ = (char)a->resource_type, *at++ = (char)a->pattern_type;
+	*at++ = (char)a->operation, *at++ = (char)a->permission_type;
+	for (size_t i = 0; i < rk_countof(text); at += 4 + text[i++].len) {
+		rk_put32(at, (uint32_t)text[i].len);
+		if (text[i].len > 0)
+			memcpy(at + 4, text[i].at, (size_t)text[i].len);
+	}
+	return (struct rk_str){ key, len };
 }
 
 /* The ACLs that a request wants, each once, to be found by what they say. */
 struct wanted {
 	acl *at;
-	uint32_t count, cap, *slot; /* slot: 1 + the place in at; cap is a power of two, and never full */
+	struct rk_set set; /* index: the place in at */
+	uint32_t count;
 	bool *there;
 };
 
 static bool
 wanted_new(struct wanted *s, struct rk_arena *a, uint32_t most)
 {
-	*s = (struct wanted){ .cap = 16 };
-	while (s->cap < most * 2)
-		s->cap *= 2;
+	*s = (struct wanted){ .set = rk_set_make(a, most) };
 	s->at = rk_arena_get(a, most, sizeof *s->at);
 	s->there = rk_arena_get(a, most, sizeof *s->there);
-	s->slot = rk_arena_get(a, s->cap, sizeof *s->slot);
-	return s->at != NULL && s->there != NULL && s->slot != NULL;
-}
-
-/* Where it is, or where it belongs. */
-static uint32_t *
-wanted_slot(const struct wanted *s, const acl *a)
-{
-	uint32_t i = (uint32_t)hash(a) & (s->cap - 1);
-
-	while (s->slot[i] != 0 && !same(&s->at[s->slot[i] - 1], a))
-		i = (i + 1) & (s->cap - 1);
-	return &s->slot[i];
+	return s->at != NULL && s->there != NULL;
 }
 
 static void
 want(struct wanted *s, const acl *a)
 {
-	uint32_t *slot = wanted_slot(s, a);
-
-	if (*slot != 0)
-		return;
-	rk_assert(s->count < s->cap);
-	s->at[s->count++] = *a;
-	*slot = s->count;
+	if (!rk_set_seen(&s->set, key_of(a, s->set.arena), 0))
+		s->at[s->count++] = *a;
 }
 
 /* How many of them the image has not yet. */
@@ -215,9 +198,10 @@ missing(const struct meta_plan *p, struct wanted *s)
 	uint32_t n = s->count;
 
 	for (bool more = n > 0 && meta_acls_begin(&w, &p->view); more; more = meta_acls_next(&w)) {
-		uint32_t i = *wanted_slot(s, &w.acl);
-		if (i != 0 && !s->there[i - 1]) {
-			s->there[i - 1] = true;
+		rk_arena_reset(p->work);
+		const struct rk_set_entry *e = rk_set_find(&s->set, key_of(&w.acl, p->work), 0);
+		if (e != NULL && !s->there[e->index]) {
+			s->there[e->index] = true;
 			n--;
 		}
 	}
@@ -284,6 +268,8 @@ struct finding {
 	const struct kp_delete_acls_req *q;
 	struct kp_delete_acls_res *res;
 	int32_t *cap; /* of each filter's matches */
+	struct rk_set filters; /* by the name and the principal that they demand; value: the first of a chain, from 1 */
+	uint32_t *next;        /* in that chain */
 	struct rk_uuid *gone;
 	uint32_t count, matches; /* matches: of all filters, as Kafka limits them */
 };
@@ -323,17 +309,60 @@ note(struct finding *d, int32_t i, const acl *a)
 	return true;
 }
 
+static int64_t
+principal_hash(struct rk_str principal)
+{
+	return principal.len < 0 ? 0 : (int64_t)(rk_hash(principal.at, (size_t)principal.len, 0) | 1);
+}
+
+static void
+index_filter(struct finding *d, uint32_t i)
+{
+	const struct kp_delete_acls_req_filters *f = &d->q->filters.at[i];
+	struct rk_str name = f->pattern_type_filter == MATCH ? RK_STR_NULL : f->resource_name_filter;
+	struct rk_set_entry *e = rk_set_add(&d->filters, name, principal_hash(f->principal_filter));
+
+	d->next[i] = e->value;
+	e->value = i + 1;
+}
+
+/* Fills in the chains of filters that may find the ACL: they demand its name or none, and its principal or none. */
+static void
+candidates(const struct finding *d, const acl *a, uint32_t chain[4])
+{
+	for (int k = 0; k < 4; k++) {
+		const struct rk_set_entry *e = rk_set_find(&d->filters, k & 1 ? a->resource_name : RK_STR_NULL,
+		    principal_hash(k & 2 ? a->principal : RK_STR_NULL));
+		chain[k] = e == NULL ? 0 : e->value;
+	}
+}
+
+/* The next filter of the chains; -1: there is none. */
+static int32_t
+next_filter(const struct finding *d, uint32_t chain[4])
+{
+	for (int k = 0; k < 4; k++)
+		if (chain[k] != 0) {
+			uint32_t i = chain[k] - 1;
+			chain[k] = d->next[i];
+			return (int32_t)i;
+		}
+	return -1;
+}
+
 /* Adds one ACL to the answers of all filters that find it. */
 static bool
 try_all(struct finding *d, const acl *found)
 {
 	acl a = *found;
 	bool kept = false;
+	uint32_t chain[4];
 
-	for (int32_t i = 0; i < d->res->filter_results.len; i++) {
+	candidates(d, found, chain);
+	for (int32_t i; (i = next_filter(d, chain)) >= 0;) {
 		const struct kp_delete_acls_req_filters *f = &d->q->filters.at[i];
 		const struct meta_acl_filter like = META_ACL_FILTER(f);
-		if (d->res->filter_results.at[i].error_code != 0 || !meta_acl_found(&like, found))
+		if (!meta_acl_found(&like, found))
 			continue;
 		if (!kept) { /* the row moves with the next write: its texts are the answer's from now on */
 			a.resource_name = rk_arena_str(d->p->arena, a.resource_name);
@@ -354,6 +383,7 @@ meta_delete_acls(struct meta_plan *p, const struct kp_delete_acls_req *q, struct
 {
 	size_t n = (size_t)rk_max(q->filters.len, 0);
 	struct finding d = { .p = p, .q = q, .res = res, .cap = rk_arena_get(p->arena, n, sizeof *d.cap),
+		.filters = rk_set_make(p->arena, (int64_t)n), .next = rk_arena_get(p->arena, n, sizeof *d.next),
 		.gone = rk_arena_get(p->arena, META_RECORDS_MAX, sizeof *d.gone) };
 	struct meta_acls w;
 
@@ -365,6 +395,8 @@ meta_delete_acls(struct meta_plan *p, const struct kp_delete_acls_req *q, struct
 		struct rk_str why = odd_filter(&q->filters.at[i]);
 		res->filter_results.at[i].error_code = why.len < 0 ? 0 : rk_err_wire(RK_INVALID_REQUEST);
 		res->filter_results.at[i].error_message = why;
+		if (why.len < 0)
+			index_filter(&d, (uint32_t)i);
 	}
 	for (bool more = meta_acls_begin(&w, &p->view); more && try_all(&d, &w.acl); more = meta_acls_next(&w))
 		;

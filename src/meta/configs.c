@@ -3,6 +3,7 @@
  *
  * AlterConfigs replaces all configs of a resource: it becomes sets of what it names and deletes of what it does
  * not. From there on both are one. */
+#include "base/join.h"
 #include "base/set.h"
 #include "src/meta/image.h"
 #include "src/meta/own_configs.h"
@@ -49,22 +50,17 @@ no(struct resource *r, enum rk_err err, struct rk_str why)
 static enum rk_err
 check_shape(struct resource *r)
 {
-	struct rk_out nulls;
-	uint32_t count = 0;
+	struct rk_join nulls = rk_join_make(r->p->arena, ", ");
 
 	r->named = rk_set_make(r->p->arena, r->count);
 	for (uint32_t i = 0; i < r->count; i++)
 		if (rk_set_seen(&r->named, r->change[i].name, 0))
 			return no(r, RK_INVALID_REQUEST, rk_lit("Error due to duplicate config keys"));
-	rk_out_init(&nulls, r->p->arena);
-	for (uint32_t i = 0; i < r->count; i++) {
-		const struct change *c = &r->change[i];
-		if (c->op == DELETE || c->value.len >= 0)
-			continue;
-		rk_out_print(&nulls, "%s", count++ == 0 ? "Null value not supported for : " : ", ");
-		rk_out_put(&nulls, c->name.at, (uint32_t)c->name.len);
-	}
-	return count == 0 ? RK_OK : no(r, RK_INVALID_REQUEST, rk_out_flat(&nulls, r->p->arena));
+	for (uint32_t i = 0; i < r->count; i++)
+		if (r->change[i].op != DELETE && r->change[i].value.len < 0)
+			rk_join_add(&nulls, r->change[i].name);
+	struct rk_str all = rk_join_text(&nulls);
+	return nulls.count == 0 ? RK_OK : no(r, RK_INVALID_REQUEST, TOLD("Null value not supported for : %.*s", S(all)));
 }
 
 static enum rk_err
@@ -210,33 +206,23 @@ next_word(struct rk_str *list, struct rk_str *word)
 	return n > 0;
 }
 
-static void
-put_word(struct rk_out *list, struct rk_str word)
-{
-	if (list->bytes > 0)
-		rk_out_put(list, ",", 1);
-	rk_out_put(list, word.at, (uint32_t)word.len);
-}
-
 /* Appends the words of value that are not there yet, or takes out those that are. */
 static struct rk_str
 edit_list(struct resource *r, struct rk_str before, struct rk_str value, bool add)
 {
 	struct rk_set words = rk_set_make(r->p->arena, (before.len + value.len) / 8);
 	struct rk_str from = add ? before : value, w;
-	struct rk_out out;
+	struct rk_join out = rk_join_make(r->p->arena, ",");
 
-	rk_out_init(&out, r->p->arena);
 	while (next_word(&from, &w))
 		rk_set_add(&words, w, 0);
 	while (next_word(&before, &w))
 		if (add || rk_set_find(&words, w, 0) == NULL)
-			put_word(&out, w);
+			rk_join_add(&out, w);
 	while (add && next_word(&value, &w))
 		if (!rk_set_seen(&words, w, 0))
-			put_word(&out, w);
-	struct rk_str all = rk_out_flat(&out, r->p->arena);
-	return all.len < 0 ? rk_lit("") : all;
+			rk_join_add(&out, w);
+	return rk_join_text(&out);
 }
 
 static enum rk_err

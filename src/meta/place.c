@@ -4,20 +4,20 @@
  * further than the one before. After each round the order is another, by chance: small topics spread over a large
  * cluster, and what one broker led is led by many others when it goes. Fenced brokers come last and never first,
  * those about to leave not at all. */
+#include "base/set.h"
 #include "src/meta/image.h"
 
 static bool
-all_cordoned(const struct kp_register_broker_record *b)
+all_cordoned(const struct kp_register_broker_record *b, struct rk_arena *a)
 {
-	int32_t left = rk_max(b->log_dirs.len, 0);
+	struct rk_set cordoned = rk_set_make(a, b->cordoned_log_dirs.len);
 
+	for (int32_t i = 0; i < b->cordoned_log_dirs.len; i++)
+		rk_set_add(&cordoned, rk_set_id(&b->cordoned_log_dirs.at[i]), 0);
 	for (int32_t i = 0; i < b->log_dirs.len; i++)
-		for (int32_t k = 0; k < b->cordoned_log_dirs.len; k++)
-			if (rk_uuid_eq(b->log_dirs.at[i], b->cordoned_log_dirs.at[k])) {
-				left--;
-				break;
-			}
-	return b->log_dirs.len > 0 && left == 0;
+		if (rk_set_find(&cordoned, rk_set_id(&b->log_dirs.at[i]), 0) == NULL)
+			return false;
+	return b->log_dirs.len > 0;
 }
 
 struct meta_candidates
@@ -47,7 +47,7 @@ meta_candidates(const struct meta_plan *p)
 			c->directory.id[15] = 1; /* Kafka's UNASSIGNED */
 		c->dirs = b.log_dirs.at;
 		c->dir_count = b.log_dirs.len > 0 ? b.log_dirs.len : 0;
-		c->full = all_cordoned(&b);
+		c->full = all_cordoned(&b, p->arena);
 		c->sure = p->sessions == NULL || p->sessions->sure == NULL || p->sessions->sure(p->sessions, b.broker_id);
 	}
 	return all;

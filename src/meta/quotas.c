@@ -13,6 +13,7 @@
  *
  * A client id is a part of its own, as always. Kafka keeps such a quota, tells it, and does nothing with it. */
 #include <math.h>
+#include "base/set.h"
 #include "src/meta/image.h"
 #include "src/meta/own_configs.h"
 #include "protocol/desc.h"
@@ -213,8 +214,7 @@ struct setting {
 	struct meta_plan *p;
 	record *add; /* META_RECORDS_MAX of them */
 	uint32_t count;
-	uint32_t *slot, mask; /* a hash table of the entities that were answered: places, and 1 more */
-	uint64_t *hash;
+	struct rk_set answered; /* the hashes of the entities; index: the place of the answer */
 	bool removing; /* the entry sets nothing */
 	struct meta_hosts hosts;
 };
@@ -278,22 +278,6 @@ entity_hash(const answer *t)
 		sum += rk_hash(n->entity_name.at, (size_t)rk_max(n->entity_name.len, 0), h);
 	}
 	return sum;
-}
-
-/* Was the entity there already? Where its answer is; otherwise the place is its own from now on. */
-static uint32_t
-place_of(struct setting *s, const answer *t, uint32_t next)
-{
-	uint64_t h = entity_hash(t);
-	uint32_t at = (uint32_t)h & s->mask;
-
-	while (s->slot[at] != 0 && s->hash[s->slot[at] - 1] != h)
-		at = (at + 1) & s->mask;
-	if (s->slot[at] != 0)
-		return s->slot[at] - 1;
-	s->slot[at] = next + 1;
-	s->hash[next] = h;
-	return next;
 }
 
 #define TOLD(s, ...) rk_arena_print((s)->p->arena, __VA_ARGS__)
@@ -474,14 +458,10 @@ key_twice(const entry *e)
 static bool
 setting_new(struct setting *s, struct meta_plan *p, uint32_t n)
 {
-	s->mask = 15;
-	while (s->mask < 2 * n)
-		s->mask = 2 * s->mask + 1;
 	s->p = p;
 	s->add = rk_arena_get(p->arena, META_RECORDS_MAX, sizeof *s->add);
-	s->slot = rk_arena_get(p->arena, s->mask + 1, sizeof *s->slot);
-	s->hash = rk_arena_get(p->arena, n, sizeof *s->hash);
-	return s->add != NULL && s->slot != NULL && s->hash != NULL;
+	s->answered = rk_set_make(p->arena, n);
+	return s->add != NULL;
 }
 
 /* An entity that is named twice gets one answer; what its first entry said is done all the same, as in Kafka. */
@@ -499,7 +479,7 @@ meta_alter_quotas(struct meta_plan *p, const struct kp_alter_client_quotas_req *
 		answer *t = &res->entries.at[res->entries.len];
 		if (!entity_of(&q->entries.at[i], p->arena, t))
 			return;
-		uint32_t at = place_of(&s, t, (uint32_t)res->entries.len);
+		uint32_t at = rk_set_add(&s.answered, RK_STR_NULL, (int64_t)entity_hash(t))->index;
 		bool twice = at != (uint32_t)res->entries.len || key_twice(&q->entries.at[i]);
 		res->entries.len += at == (uint32_t)res->entries.len;
 		t = &res->entries.at[at];

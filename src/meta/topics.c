@@ -1,4 +1,6 @@
 /* topics.c - CreateTopics, DeleteTopics and CreatePartitions on the controller: Kafka's checks in Kafka's order. */
+#include "base/join.h"
+#include "base/set.h"
 #include "src/meta/image.h"
 #include "src/meta/own_configs.h"
 #include "protocol/desc.h"
@@ -21,7 +23,7 @@ typedef struct kp_create_topics_res_topics answer;
 
 struct names {
 	struct rk_str *name;
-	uint32_t *times, *first; /* times: at the first place only; first: of each place */
+	uint32_t *times;         /* at the first place only */
 	bool *barred;            /* who asks may not do it to this one; NULL: it may do it to all */
 	uint32_t count;
 };
@@ -47,27 +49,17 @@ barred(const struct names *s, uint32_t i)
 static bool
 names_of(struct names *s, struct rk_arena *a, uint32_t count)
 {
-	uint32_t cap = 16, *slot;
+	struct rk_set set = rk_set_make(a, count);
 
-	while (cap < count * 2)
-		cap *= 2;
 	s->times = rk_arena_get(a, count, sizeof *s->times);
-	s->first = rk_arena_get(a, count, sizeof *s->first);
-	slot = rk_arena_get(a, cap, sizeof *slot);
 	s->count = count;
-	if (slot == NULL || s->times == NULL || s->first == NULL)
-		return false;
-	for (uint32_t i = 0; i < count; i++) {
-		struct rk_str n = s->name[i];
-		uint32_t at = (uint32_t)rk_hash(n.at, (size_t)(n.len > 0 ? n.len : 0), 0) & (cap - 1);
-		while (slot[at] != 0 && !rk_str_eq(s->name[slot[at] - 1], n))
-			at = (at + 1) & (cap - 1);
-		if (slot[at] == 0)
-			slot[at] = i + 1;
-		s->first[i] = slot[at] - 1;
-		s->times[s->first[i]]++;
+	for (uint32_t i = 0; i < count && !a->over; i++) {
+		struct rk_set_entry *e = rk_set_add(&set, s->name[i], 0);
+		if (e->times == 1)
+			e->value = i;
+		s->times[e->value]++;
 	}
-	return true;
+	return !a->over;
 }
 
 /* --- creating */
@@ -212,17 +204,17 @@ by_hand(struct making *m, const wish *t, answer *r, struct layout *l)
 		    "was not set to -1.")), false;
 	l->count = t->assignments.len;
 	l->factor = t->assignments.at[0].broker_ids.len;
-	l->replica = rk_arena_get(m->p->arena, (size_t)l->count * (size_t)(l->factor > 0 ? l->factor : 1), sizeof *l->replica);
-	bool *seen = rk_arena_get(m->p->arena, (size_t)l->count, sizeof *seen), gap = false;
-	if (l->replica == NULL || seen == NULL)
+	/* More replicas than brokers is refused with the first partition; do not ask for their memory. */
+	size_t room = (uint32_t)l->factor > m->brokers.count ? 1 : (size_t)l->count * (size_t)l->factor;
+	struct rk_set seen = rk_set_make(m->p->arena, l->count);
+	bool gap = false;
+	l->replica = rk_arena_get(m->p->arena, room, sizeof *l->replica);
+	if (l->replica == NULL)
 		return false;
 	for (int32_t i = 0; i < l->count; i++) {
 		int32_t part = t->assignments.at[i].partition_index, *id = t->assignments.at[i].broker_ids.at;
 		int32_t n = t->assignments.at[i].broker_ids.len;
-		bool twice = part >= 0 && part < l->count && seen[part];
-		for (int32_t k = 0; !twice && k < i && (part < 0 || part >= l->count); k++)
-			twice = t->assignments.at[k].partition_index == part;
-		if (twice)
+		if (rk_set_seen(&seen, RK_STR_NULL, part))
 			return fail(r, RK_INVALID_REPLICA_ASSIGNMENT,
 			    TOLD(m->p, "Found multiple manual partition assignments for partition %d", part)), false;
 		rk_arena_reset(m->p->work);
@@ -235,12 +227,11 @@ by_hand(struct making *m, const wish *t, answer *r, struct layout *l)
 			gap = true;
 			continue;
 		}
-		seen[part] = true;
 		memcpy(l->replica + (size_t)part * (size_t)n, id, (size_t)n * sizeof *id);
 	}
 	if (gap)
 		fail(r, RK_INVALID_REPLICA_ASSIGNMENT, rk_lit("partitions should be a consecutive 0-based integer sequence"));
-	return !gap;
+	return !gap && !m->p->arena->over;
 }
 
 static bool
@@ -275,25 +266,22 @@ by_count(struct making *m, const wish *t, answer *r, struct layout *l)
 static bool
 configs_of(struct making *m, const wish *t, struct conf_pair *pair, uint32_t *count, struct rk_str *why)
 {
-	struct rk_str nulls = RK_STR_NULL;
+	struct rk_join nulls = rk_join_make(m->p->arena, ",");
+	struct rk_set names = rk_set_make(m->p->arena, t->configs.len);
 
-	*count = 0;
 	for (int32_t i = 0; i < t->configs.len; i++) {
-		struct rk_str name = t->configs.at[i].name;
-		uint32_t k = 0;
-		if (t->configs.at[i].value.len < 0) {
-			nulls = nulls.len < 0 ? name : TOLD(m->p, "%.*s,%.*s", (int)nulls.len, nulls.at, (int)name.len, name.at);
-			continue;
-		}
-		while (k < *count && !rk_str_eq(pair[k].name, name))
-			k++;
-		pair[k] = (struct conf_pair){ name, t->configs.at[i].value };
-		*count += k == *count;
+		struct conf_pair one = { t->configs.at[i].name, t->configs.at[i].value };
+		if (one.value.len < 0)
+			rk_join_add(&nulls, one.name);
+		else
+			pair[rk_set_add(&names, one.name, 0)->index] = one;
 	}
+	*count = names.count;
 	meta_java_pairs(pair, *count, m->p->arena);
-	*why = nulls.len < 0 ? RK_STR_NULL :
-	    TOLD(m->p, "Null value not supported for topic configs: %.*s", (int)nulls.len, nulls.at);
-	return nulls.len < 0 && conf_topic_check(m->p->conf, pair, *count, NULL, 0, m->p->arena, why) == RK_OK;
+	struct rk_str all = rk_join_text(&nulls);
+	*why = nulls.count == 0 ? RK_STR_NULL :
+	    TOLD(m->p, "Null value not supported for topic configs: %.*s", (int)all.len, all.at);
+	return nulls.count == 0 && conf_topic_check(m->p->conf, pair, *count, NULL, 0, m->p->arena, why) == RK_OK;
 }
 
 /* From version 5 the answer lists all configs of the new topic. */
@@ -598,8 +586,10 @@ static void
 by_names(struct deleting *d, const struct names *names, struct rk_uuid *taken, uint32_t *n)
 {
 	struct rk_uuid id, none = { { 0 } };
-	uint32_t given = *n;
+	struct rk_set given = rk_set_make(d->p->arena, *n);
 
+	for (uint32_t k = 0; k < *n; k++) /* copies, because taken changes below */
+		rk_set_add(&given, rk_arena_str(d->p->arena, rk_set_id(&taken[k])), 0)->value = k;
 	for (uint32_t i = 0; i < names->count; i++) {
 		if (names->times[i] == 0)
 			continue;
@@ -617,11 +607,9 @@ by_names(struct deleting *d, const struct names *names, struct rk_uuid *taken, u
 		}
 		if (!deletable(d, names->name[i], id, false))
 			continue;
-		uint32_t k = 0;
-		while (k < given && !rk_uuid_eq(taken[k], id))
-			k++;
-		if (k < given) {
-			memset(&taken[k], 0, sizeof taken[k]);
+		const struct rk_set_entry *e = rk_set_find(&given, rk_set_id(&id), 0);
+		if (e != NULL) {
+			memset(&taken[e->value], 0, sizeof *taken);
 			told(d, names->name[i], id, RK_INVALID_REQUEST,
 			    rk_lit("The provided topic name maps to an ID that was already supplied."));
 		} else {
