@@ -6,13 +6,14 @@
  *
  * A single struct that may be null begins with int8 (-1 null, 1 there); inside a tag with a uvarint
  * (0 null, 1 there). Bytes that run short set bad, which sticks; the walk ends at the next look. */
-#include "protocol/desc.h"
+#include "protocol/large.h"
 
 enum { DEPTH_MAX = 8 };
 
 struct reader {
 	const uint8_t *p, *end;
 	struct rk_arena *arena;
+	int64_t entries; /* that may still come; below 0: there were too many */
 	int16_t version;
 	bool flex, bad;
 };
@@ -185,6 +186,8 @@ read_array(struct reader *r, const struct kp_field *f, char *out, unsigned depth
 	if (a.len > 8 && (uint64_t)a.len * least(f, r->version, r->flex, true, depth)
 	    > (uint64_t)(r->end - r->p))
 		r->bad = true;
+	if (a.len > 0 && !r->bad && (r->entries -= a.len) < 0)
+		r->bad = true;
 	if (a.len > 0 && !r->bad && (a.at = rk_arena_get(r->arena, (size_t)a.len, each)) == NULL)
 		r->bad = true;
 	if (r->bad)
@@ -297,6 +300,7 @@ read_tags(struct reader *r, const struct kp_desc *d, char *out, unsigned depth)
 
 	for (uint32_t n = uvarint(r); n > 0 && !r->bad; n--) {
 		uint32_t tag = uvarint(r), size = uvarint(r);
+		r->bad |= --r->entries < 0;
 		const struct kp_field *f = tagged(d, r->version, tag);
 		const uint8_t *at = take(r, size), *end = r->end;
 		if (at == NULL || f == NULL)
@@ -333,7 +337,14 @@ enum rk_err
 kp_read(const struct kp_desc *d, int16_t version, const void *p, size_t len, struct rk_arena *a,
     void *out, size_t *used)
 {
-	struct reader r = { .p = p, .end = (const uint8_t *)p + len, .arena = a, .version = version,
+	return kp_read_limited(d, version, p, len, a, out, used, &(uint32_t){ UINT32_MAX });
+}
+
+enum rk_err
+kp_read_limited(const struct kp_desc *d, int16_t version, const void *p, size_t len, struct rk_arena *a,
+    void *out, size_t *used, uint32_t *entries)
+{
+	struct reader r = { .p = p, .end = (const uint8_t *)p + len, .arena = a, .entries = *entries, .version = version,
 		.flex = version >= d->flex };
 
 	rk_assert(d->family != NULL);
@@ -343,6 +354,9 @@ kp_read(const struct kp_desc *d, int16_t version, const void *p, size_t len, str
 	read_struct(&r, d, out, 0);
 	if (a->over)
 		return RK_NO_MEMORY;
+	if (r.entries < 0)
+		return RK_MESSAGE_TOO_LARGE;
+	*entries -= (uint32_t)r.entries;
 	if (r.bad || (used == NULL && r.p != r.end))
 		return RK_INVALID_REQUEST;
 	if (used != NULL)

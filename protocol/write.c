@@ -2,7 +2,7 @@
  *
  * Bytes are gathered in a small stage and given to the answer in runs. A tag's size stands before its
  * value: the value is walked twice, once only counting. */
-#include "protocol/desc.h"
+#include "protocol/large.h"
 
 enum { STAGE = 480, DEPTH_MAX = 8 };
 
@@ -269,17 +269,24 @@ write_struct(struct writer *w, const struct kp_desc *d, const char *at, unsigned
 		write_tags(w, d, at, depth);
 }
 
+/* The stage is not worth clearing. */
+static void
+begin(struct writer *w, const struct kp_desc *d, int16_t version, struct rk_out *out, bool cuts)
+{
+	rk_assert(d->family != NULL && version >= d->min && version <= d->max);
+	w->out = out;
+	w->bytes = w->used = 0;
+	w->version = version;
+	w->flex = version >= d->flex;
+	w->cuts = cuts;
+}
+
 static void
 write_message(const struct kp_desc *d, int16_t version, const void *msg, struct rk_out *out, bool cuts)
 {
-	struct writer w; /* the stage is not worth clearing */
+	struct writer w;
 
-	rk_assert(d->family != NULL && version >= d->min && version <= d->max);
-	w.out = out;
-	w.bytes = w.used = 0;
-	w.version = version;
-	w.flex = version >= d->flex;
-	w.cuts = cuts;
+	begin(&w, d, version, out, cuts);
 	write_struct(&w, d, msg, 0);
 	flush(&w);
 }
@@ -294,4 +301,41 @@ void
 kp_write_answer(const struct kp_desc *d, int16_t version, const void *msg, struct rk_out *out)
 {
 	write_message(d, version, msg, out, true);
+}
+
+void
+kp_write_entries(const struct kp_desc *d, int16_t version, const void *msg, struct kp_encoded *e)
+{
+	const struct kp_field *f = e->list;
+	const struct kp_any *a = (const void *)((const char *)msg + f->at);
+	struct writer w;
+
+	rk_assert(f >= d->field && f < d->field + d->plain && f->shape == KP_ARRAY && f->type == KP_T_STRUCT);
+	rk_assert(in(version, f->from, f->to) && a->len >= 0);
+	begin(&w, d, version, &e->out, true);
+	for (int32_t i = 0; i < a->len; i++)
+		write_struct(&w, f->sub, (char *)a->at + (size_t)i * f->sub->size, 1);
+	flush(&w);
+	e->count += a->len;
+}
+
+void
+kp_write_answer_with(const struct kp_desc *d, int16_t version, const void *msg, struct kp_encoded *e,
+    struct rk_out *out)
+{
+	struct writer w;
+
+	begin(&w, d, version, out, true);
+	for (const struct kp_field *f = d->field, *end = f + d->plain; f < end; f++) {
+		if (f == e->list) {
+			length(&w, f, e->count, 4);
+			flush(&w);
+			rk_out_join(out, &e->out);
+		} else if (in(version, f->from, f->to)) {
+			write_field(&w, f, (const char *)msg + f->at, 0);
+		}
+	}
+	if (w.flex)
+		write_tags(&w, d, msg, 0);
+	flush(&w);
 }

@@ -25,6 +25,8 @@ struct core;
 struct coord;
 struct coord_queues;
 struct kp_create_topics_req;
+struct kp_encoded;
+struct kp_field;
 
 enum api_fate {
 	API_NOW,    /* the answer is filled in: send it */
@@ -78,6 +80,10 @@ struct api_node {
 	/* Of quotas (quota.h: api_fetch_fits; meta.h: meta_changes). NULL: there are none. */
 	bool (*fetch_fits)(struct api_call *, uint64_t bytes);
 	bool (*changes)(struct api_call *, int32_t partitions);
+	/* For responses in slices (slices.h); either may be NULL. charged runs the work, which may finish the call, and counts
+	 * its time for the request quota. count_errors adds the error codes in one list of the response to the metrics. */
+	void (*charged)(struct api_call *, void (*work)(struct api_call *));
+	void (*count_errors)(struct api_call *, const struct kp_field *list);
 };
 
 /* What the node tells handlers about itself: one for all calls, kept current by src/node. */
@@ -132,6 +138,7 @@ struct api_call {
 	int32_t throttle_ms;         /* what quotas have said to it so far: its answer tells, and its client is silent */
 	struct rk_arena arena;       /* lives until the answer has left; decoded request and answer too */
 	void *req, *res;             /* res has its defaults when the handler gets it */
+	struct kp_encoded *encoded;  /* not NULL: one list of res was built in slices, and its entries are here */
 	int64_t now_ms, wall_ms;     /* when it arrived */
 	bool gone;                   /* the connection died while it waited: finish it all the same */
 	bool waited;                 /* its handler returned API_LATER */

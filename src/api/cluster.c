@@ -104,37 +104,3 @@ api_part_of(struct api_call *c, const struct api_brokers *all, struct rk_uuid to
 	}
 	return true;
 }
-
-static bool
-widen(struct api_call *c, struct api_names *n)
-{
-	uint32_t cap = n->cap == 0 ? 16 : n->cap * 2;
-	struct rk_str *slot = rk_arena_get(&c->arena, cap, sizeof *slot);
-
-	if (slot == NULL)
-		return false;
-	for (uint32_t i = 0; i < n->cap; i++)
-		if (n->slot[i].at != NULL) {
-			uint64_t h = rk_hash(n->slot[i].at, (size_t)n->slot[i].len, 5);
-			while (slot[h & (cap - 1)].at != NULL)
-				h++;
-			slot[h & (cap - 1)] = n->slot[i];
-		}
-	n->slot = slot;
-	n->cap = cap;
-	return true;
-}
-
-bool
-api_seen(struct api_call *c, struct api_names *n, struct rk_str name)
-{
-	if (name.len <= 0 || (n->count * 2 >= n->cap && !widen(c, n)))
-		return false;
-	uint64_t h = rk_hash(name.at, (size_t)name.len, 5);
-	for (; n->slot[h & (n->cap - 1)].at != NULL; h++)
-		if (rk_str_eq(n->slot[h & (n->cap - 1)], name))
-			return true;
-	n->slot[h & (n->cap - 1)] = name;
-	n->count++;
-	return false;
-}

@@ -35,11 +35,4 @@ struct api_part {
  */
 bool api_part_of(struct api_call *, const struct api_brokers *, struct rk_uuid topic, int32_t index,
     bool old_errors, struct api_part *);
-
-/* Remembers strings: true the second time. Grows in the arena. */
-struct api_names {
-	struct rk_str *slot;
-	uint32_t cap, count;
-};
-bool api_seen(struct api_call *, struct api_names *, struct rk_str);
 #endif

@@ -2,6 +2,7 @@
 #include "protocol/gen/consumer_group_describe.h"
 #include "src/api/group.h"
 #include "src/api/may.h"
+#include "src/api/slices.h"
 
 /* A group that has a topic, or is to have one, which the caller may not describe is not told of. */
 static void
@@ -50,18 +51,22 @@ one(struct api_call *c, struct api_group_many *m, struct rk_str name, bool opera
 	return true;
 }
 
+static void
+fill_slice(struct api_slices *s)
+{
+	const struct kp_consumer_group_describe_req *q = s->call->req;
+	struct kp_consumer_group_describe_res *res = s->call->res;
+
+	for (; api_slices_more(s); s->next++)
+		one(s->call, s->many, q->group_ids.at[s->next], q->include_authorized_operations,
+		    &res->groups.at[res->groups.len++]);
+}
+
 enum api_fate
 api_consumer_group_describe(struct api_call *c, const struct kp_consumer_group_describe_req *q,
     struct kp_consumer_group_describe_res *res)
 {
-	int32_t n = rk_max(q->group_ids.len, 0);
-	struct api_group_many *m = api_group_many(c, n);
-
-	res->groups.at = rk_arena_get(&c->arena, (size_t)n + 1, sizeof *res->groups.at);
-	if (m == NULL || res->groups.at == NULL)
-		return API_CLOSE;
-	res->groups.len = n;
-	for (int32_t i = 0; i < n; i++)
-		one(c, m, q->group_ids.at[i], q->include_authorized_operations, &res->groups.at[i]);
-	return api_group_all(m);
+	rk_assert(q == c->req && res == c->res);
+	return api_slices_run(&(struct api_slices){ .call = c, .list = "groups", .count = q->group_ids.len,
+		.asks_groups = true, .fill = fill_slice });
 }

@@ -2,6 +2,7 @@
 #include "protocol/gen/describe_configs.h"
 #include "src/api/handlers.h"
 #include "src/api/may.h"
+#include "src/api/slices.h"
 #include "src/config/config.h"
 
 typedef struct kp_describe_configs_req_resources asked;
@@ -76,8 +77,7 @@ fill(struct api_call *c, const struct kp_describe_configs_req *q, result *r, str
 	}
 }
 
-/* Most topics have no config of their own: asked for everything, those share one answer, so that ten thousand
- * of them (as user interfaces ask) fit into the memory of a request. */
+/* Most topics have no config of their own: asked for everything, those of a slice share one answer. */
 static void
 fill_topic(struct api_call *c, const struct kp_describe_configs_req *q, const asked *one, struct conf_want want,
     const result **plain, result *r)
@@ -212,33 +212,38 @@ describe(struct api_call *c, const struct kp_describe_configs_req *q, const aske
 	}
 }
 
+static void
+fill_slice(struct api_slices *s)
+{
+	struct api_call *c = s->call;
+	const struct kp_describe_configs_req *q = c->req;
+	struct kp_describe_configs_res *a = c->res;
+	const result *plain = NULL;
+
+	for (; api_slices_more(s); s->next++) {
+		const asked *one = &q->resources.at[s->next];
+		result *r = &a->results.at[a->results.len++];
+		r->resource_type = one->resource_type;
+		r->resource_name = one->resource_name;
+		/* Success has a message in Kafka: an empty one. */
+		r->error_message = rk_lit("");
+		if (s->arg != NULL)
+			refuse(c, r, RK_INVALID_REQUEST, "%.*s", rk_str_of(rk_err_text(RK_INVALID_REQUEST)));
+		else if (may_describe(c, one, r))
+			describe(c, q, one, &plain, r);
+	}
+}
+
 enum api_fate
 api_describe_configs(struct api_call *c, const struct kp_describe_configs_req *q, struct kp_describe_configs_res *a)
 {
-	int32_t n = q->resources.len > 0 ? q->resources.len : 0;
-	const result *plain = NULL;
-	bool known = true;
+	asked *unknown = NULL;
 
+	rk_assert(q == c->req && a == c->res);
 	/* One resource of a kind that is not, and none is described. */
-	for (int32_t i = 0; i < n; i++)
-		known = known && is_kind(q->resources.at[i].resource_type);
-
-	a->results.at = rk_arena_get(&c->arena, (size_t)rk_max(n, 1), sizeof(result));
-	if (a->results.at == NULL)
-		return API_CLOSE;
-	a->results.len = n;
-	for (int32_t i = 0; i < n; i++) {
-		result *r = &a->results.at[i];
-		r->resource_type = q->resources.at[i].resource_type;
-		r->resource_name = q->resources.at[i].resource_name;
-		/* Success has a message in Kafka: an empty one. */
-		r->error_message = rk_lit("");
-		if (known && !may_describe(c, &q->resources.at[i], r))
-			continue;
-		if (known)
-			describe(c, q, &q->resources.at[i], &plain, r);
-		else
-			refuse(c, r, RK_INVALID_REQUEST, "%.*s", rk_str_of(rk_err_text(RK_INVALID_REQUEST)));
-	}
-	return API_NOW;
+	for (int32_t i = 0; i < q->resources.len && unknown == NULL; i++)
+		if (!is_kind(q->resources.at[i].resource_type))
+			unknown = &q->resources.at[i];
+	return api_slices_run(&(struct api_slices){ .call = c, .list = "results", .count = q->resources.len,
+		.fill = fill_slice, .arg = unknown });
 }

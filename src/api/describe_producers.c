@@ -3,6 +3,7 @@
 #include "protocol/gen/describe_producers.h"
 #include "src/api/handlers.h"
 #include "src/api/may.h"
+#include "src/api/slices.h"
 #include "src/core/core.h"
 
 typedef struct kp_describe_producers_res_topics_partitions part_out;
@@ -54,23 +55,34 @@ one(struct api_call *c, bool may, struct rk_str topic, int32_t index, part_out *
 	o->error_code = rk_err_wire(err);
 }
 
+static void
+describe(struct api_call *c, const struct kp_describe_producers_req_topics *in,
+    struct kp_describe_producers_res_topics *o)
+{
+	int32_t n = (int32_t)rk_max(in->partition_indexes.len, 0);
+	bool may = api_may(c, in->name);
+
+	o->name = in->name;
+	o->partitions.at = rk_arena_get(&c->arena, (size_t)n, sizeof *o->partitions.at);
+	for (; o->partitions.len < n && !c->arena.over; o->partitions.len++)
+		one(c, may, in->name, in->partition_indexes.at[o->partitions.len], &o->partitions.at[o->partitions.len]);
+}
+
+static void
+fill_slice(struct api_slices *s)
+{
+	const struct kp_describe_producers_req *q = s->call->req;
+	struct kp_describe_producers_res *res = s->call->res;
+
+	for (; api_slices_more(s); s->next++)
+		describe(s->call, &q->topics.at[s->next], &res->topics.at[res->topics.len++]);
+}
+
 enum api_fate
 api_describe_producers(struct api_call *c, const struct kp_describe_producers_req *q,
     struct kp_describe_producers_res *res)
 {
-	res->topics.at =
-	    rk_arena_get(&c->arena, (size_t)rk_max(q->topics.len, 1), sizeof *res->topics.at);
-	res->topics.len = res->topics.at == NULL ? 0 : (int32_t)rk_max(q->topics.len, 0);
-	for (int32_t i = 0; i < res->topics.len; i++) {
-		int32_t n = (int32_t)rk_max(q->topics.at[i].partition_indexes.len, 0);
-		bool may = api_may(c, q->topics.at[i].name);
-		res->topics.at[i].name = q->topics.at[i].name;
-		res->topics.at[i].partitions.at = rk_arena_get(
-		    &c->arena, (size_t)rk_max(n, 1), sizeof *res->topics.at[i].partitions.at);
-		res->topics.at[i].partitions.len = res->topics.at[i].partitions.at == NULL ? 0 : n;
-		for (int32_t k = 0; k < res->topics.at[i].partitions.len; k++)
-			one(c, may, q->topics.at[i].name, q->topics.at[i].partition_indexes.at[k],
-			    &res->topics.at[i].partitions.at[k]);
-	}
-	return API_NOW;
+	rk_assert(q == c->req && res == c->res);
+	return api_slices_run(&(struct api_slices){ .call = c, .list = "topics", .count = q->topics.len,
+		.fill = fill_slice });
 }

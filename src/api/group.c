@@ -126,18 +126,26 @@ one_answered(struct coord_group_asker *a)
 	o->waits = false;
 	if (--m->left > 0)
 		return;
+	if (m->done != NULL) {
+		m->done(m);
+		return;
+	}
 	m->call->abandon = NULL;
 	api_finish(m->call);
+}
+
+void
+api_group_forget(struct api_group_many *m)
+{
+	for (int32_t i = 0; i < m->count; i++)
+		if (m->one[i].waits)
+			coord_group_forget(&m->one[i].ask);
 }
 
 static void
 many_abandoned(struct api_call *c)
 {
-	struct api_group_many *m = c->wait;
-
-	for (int32_t i = 0; i < m->count; i++)
-		if (m->one[i].waits)
-			coord_group_forget(&m->one[i].ask);
+	api_group_forget(c->wait);
 	c->abandon = NULL;
 	api_finish(c);
 }

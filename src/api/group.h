@@ -45,9 +45,11 @@ struct api_group_many {
 		bool waits;
 	} *one;
 	int32_t count;
+	void (*done)(struct api_group_many *); /* instead of finishing the call; may be NULL */
 };
 struct api_group_many *api_group_many(struct api_call *, int32_t count); /* NULL: the arena is over */
 struct coord_group_asker *api_group_next(struct api_group_many *);
 void api_group_kept(struct coord_group_asker *);                         /* it waits */
 enum api_fate api_group_all(struct api_group_many *);                    /* every group was asked */
+void api_group_forget(struct api_group_many *);                          /* nobody waits any more */
 #endif

@@ -1,40 +1,33 @@
 /* metadata.c - key 3: who is there, which topics, who leads what. */
+#include "base/set.h"
 #include "protocol/gen/metadata.h"
 #include "src/api/cluster.h"
 #include "src/api/handlers.h"
 #include "src/api/may.h"
+#include "src/api/slices.h"
 #include "src/config/config.h"
 #include "src/core/broker.h"
 
 typedef struct kp_metadata_res_topics topic_out;
 typedef struct kp_metadata_res_topics_partitions part_out;
 
-enum { IDS_FROM = 12 };
+enum { IDS_FROM = 12, TOPIC_NAME_MAX = 249 };
 
 struct asked {
 	struct api_call *c;
 	const struct kp_metadata_req *q;
 	struct kp_metadata_res *res;
 	struct api_brokers brokers;
-	int32_t cap;
+	bool *skipped;           /* of each topic of the request: it is a repetition, or left out */
+	char from[TOPIC_NAME_MAX + 1]; /* of all topics: the first one of the next slice */
 };
 
 static topic_out *
 next(struct asked *a)
 {
 	struct kp_metadata_res *res = a->res;
-
-	if (res->topics.len == a->cap) {
-		int32_t cap = a->cap == 0 ? 16 : a->cap * 2;
-		topic_out *to = rk_arena_raw(&a->c->arena, (size_t)cap * sizeof *to);
-		if (to == NULL)
-			return NULL;
-		if (res->topics.len > 0)
-			memcpy(to, res->topics.at, (size_t)res->topics.len * sizeof *to);
-		res->topics.at = to;
-		a->cap = cap;
-	}
 	topic_out *t = &res->topics.at[res->topics.len++];
+
 	*t = (topic_out){.name = RK_STR_NULL, .topic_authorized_operations = INT32_MIN};
 	return t;
 }
@@ -68,8 +61,6 @@ add_topic(struct asked *a, const struct meta_topic *m)
 {
 	topic_out *t = next(a);
 
-	if (t == NULL)
-		return;
 	t->name = rk_arena_str(&a->c->arena, m->name);
 	t->topic_id = m->id;
 	t->is_internal = meta_topic_internal(m->name);
@@ -83,8 +74,6 @@ add_error(struct asked *a, struct rk_str name, struct rk_uuid id, enum rk_err er
 {
 	topic_out *t = next(a);
 
-	if (t == NULL)
-		return;
 	t->error_code = rk_err_wire(err);
 	t->name = name;
 	t->topic_id = id;
@@ -99,8 +88,6 @@ add_barred(struct asked *a, struct rk_str name, struct rk_uuid id)
 {
 	topic_out *t = next(a);
 
-	if (t == NULL)
-		return;
 	t->error_code = rk_err_wire(RK_TOPIC_AUTHORIZATION_FAILED);
 	t->name = name;
 	t->topic_id = id;
@@ -135,23 +122,30 @@ any_id(const struct asked *a)
 }
 
 static void
-add_named(struct asked *a)
+find_skipped(struct asked *a)
 {
-	struct api_names seen = {0};
-	struct meta_topic m;
+	struct rk_set seen = rk_set_make(&a->c->arena, a->q->topics.len);
 	bool ids = any_id(a); /* then what is only named is left out, as Kafka does */
 
-	for (int32_t i = 0; i < a->q->topics.len; i++) {
-		struct rk_uuid id = a->q->topics.at[i].topic_id;
-		struct rk_str name = a->q->topics.at[i].name;
+	a->skipped = rk_arena_get(&a->c->arena, (size_t)a->q->topics.len, sizeof *a->skipped);
+	for (int32_t i = 0; a->skipped != NULL && i < a->q->topics.len; i++) {
+		const struct kp_metadata_req_topics *t = &a->q->topics.at[i];
+		a->skipped[i] = ids ? rk_uuid_zero(t->topic_id) || rk_set_seen(&seen, rk_set_id(&t->topic_id), 0)
+		    : t->name.len > 0 && rk_set_seen(&seen, t->name, 0);
+	}
+}
+
+static void
+add_named(struct api_slices *s)
+{
+	struct asked *a = s->arg;
+	struct meta_topic m;
+
+	for (; api_slices_more(s); s->next++) {
+		struct rk_uuid id = a->q->topics.at[s->next].topic_id;
+		struct rk_str name = a->q->topics.at[s->next].name;
 		bool by_id = a->c->head.version >= IDS_FROM && !rk_uuid_zero(id);
-
-		if (ids && !by_id)
-			continue;
-
-		if (by_id ? api_seen(
-			a->c, &seen, (struct rk_str){(char *)a->q->topics.at[i].topic_id.id, 16})
-			  : api_seen(a->c, &seen, name))
+		if (a->skipped[s->next])
 			continue;
 		bool known = by_id && meta_topic_of(&a->c->view, id, &m);
 		if (known ? !api_may(a->c, m.name) : !by_id && name.len >= 0 && !api_may(a->c, name))
@@ -168,14 +162,19 @@ add_named(struct asked *a)
 }
 
 static void
-add_all(struct asked *a)
+add_all(struct api_slices *s)
 {
+	struct asked *a = s->arg;
 	struct meta_topics it;
+	bool more = meta_topics_begin(&it, &a->c->view, rk_str_of(a->from));
 
-	for (bool more = meta_topics_begin(&it, &a->c->view, rk_lit("")); more;
-	     more = meta_topics_next(&it))
+	for (; more && api_slices_more(s); more = meta_topics_next(&it), s->next++)
 		if (api_sees(a->c, ACCESS_DESCRIBE, ACCESS_TOPIC, it.topic.name))
 			add_topic(a, &it.topic);
+	if (more)
+		rk_str_copy(a->from, sizeof a->from, it.topic.name);
+	else
+		s->count = s->next;
 	meta_topics_end(&it);
 }
 
@@ -215,6 +214,9 @@ malformed(const struct asked *a)
 static enum api_fate
 refuse(struct asked *a, enum rk_err err)
 {
+	a->res->topics.at = rk_arena_get(&a->c->arena, (size_t)a->q->topics.len, sizeof *a->res->topics.at);
+	if (a->res->topics.at == NULL)
+		return API_CLOSE;
 	for (int32_t i = 0; i < a->q->topics.len; i++) {
 		struct rk_str name = a->q->topics.at[i].name;
 		add_error(a, name.len < 0 ? rk_lit("") : name, a->q->topics.at[i].topic_id, err);
@@ -228,22 +230,25 @@ refuse(struct asked *a, enum rk_err err)
 enum api_fate
 api_metadata(struct api_call *c, const struct kp_metadata_req *q, struct kp_metadata_res *res)
 {
-	struct asked a = {.c = c, .q = q, .res = res};
+	struct asked *a = rk_arena_get(&c->arena, 1, sizeof *a);
+	bool all = q->topics.len < 0 || (c->head.version == 0 && q->topics.len == 0);
 
-	rk_assert(c->view.txn != NULL);
-	enum rk_err err = malformed(&a);
-	if (err != RK_OK)
-		return refuse(&a, err);
-	if (!api_brokers_of(c, &a.brokers))
+	rk_assert(c->view.txn != NULL && res == c->res);
+	if (a == NULL)
 		return API_CLOSE;
-	add_brokers(&a);
+	*a = (struct asked){.c = c, .q = q, .res = res};
+	enum rk_err err = malformed(a);
+	if (err != RK_OK)
+		return refuse(a, err);
+	if (!api_brokers_of(c, &a->brokers))
+		return API_CLOSE;
+	add_brokers(a);
 	res->cluster_id = rk_str_of(c->shared->cluster_id);
-	res->controller_id = api_any_broker(c, &a.brokers);
-	if (q->topics.len < 0 || (c->head.version == 0 && q->topics.len == 0))
-		add_all(&a);
-	else
-		add_named(&a);
+	res->controller_id = api_any_broker(c, &a->brokers);
 	if (q->include_cluster_authorized_operations)
 		res->cluster_authorized_operations = api_cluster_ops(c);
-	return API_NOW;
+	if (!all)
+		find_skipped(a);
+	return api_slices_run(&(struct api_slices){.call = c, .list = "topics", .count = all ? INT32_MAX : q->topics.len,
+	    .fill = all ? add_all : add_named, .arg = a});
 }

@@ -2,6 +2,7 @@
 #include "protocol/gen/offset_fetch.h"
 #include "src/api/group.h"
 #include "src/api/may.h"
+#include "src/api/slices.h"
 
 typedef struct kp_offset_fetch_req_groups group_in;
 typedef struct kp_offset_fetch_res_groups group_out;
@@ -180,31 +181,40 @@ fetch_old(struct api_call *c, const struct kp_offset_fetch_req *q, struct kp_off
 	return API_NOW;
 }
 
+static void
+fetch_group(struct api_call *c, struct api_group_many *m, const group_in *in, bool stable, group_out *o)
+{
+	const group_in *g = with_names(c, in);
+	struct coord_shard *s;
+	enum rk_err err = place(c, g->group_id, &s);
+	struct coord_group_asker *a = api_group_next(m);
+
+	o->group_id = in->group_id;
+	o->error_code = rk_err_wire(err);
+	if (err != RK_OK)
+		return;
+	if (coord_group_fetch(s, a, g, stable, o))
+		api_group_kept(a);
+	unknown_ids(c, o);
+	bar(c, g, o);
+}
+
+static void
+fill_slice(struct api_slices *s)
+{
+	const struct kp_offset_fetch_req *q = s->call->req;
+	struct kp_offset_fetch_res *res = s->call->res;
+
+	for (; api_slices_more(s); s->next++)
+		fetch_group(s->call, s->many, &q->groups.at[s->next], q->require_stable, &res->groups.at[res->groups.len++]);
+}
+
 enum api_fate
 api_offset_fetch(struct api_call *c, const struct kp_offset_fetch_req *q, struct kp_offset_fetch_res *res)
 {
-	struct api_group_many *m;
-	struct coord_shard *s;
-
 	if (c->head.version < 8)
 		return fetch_old(c, q, res);
-	m = api_group_many(c, q->groups.len);
-	res->groups.at = rk_arena_get(&c->arena, (size_t)rk_max(q->groups.len, 0) + 1, sizeof *res->groups.at);
-	if (m == NULL || res->groups.at == NULL)
-		return API_CLOSE;
-	res->groups.len = rk_max(q->groups.len, 0);
-	for (int32_t i = 0; i < res->groups.len; i++) {
-		const group_in *g = with_names(c, &q->groups.at[i]);
-		enum rk_err err = place(c, g->group_id, &s);
-		struct coord_group_asker *a = api_group_next(m);
-		res->groups.at[i].group_id = q->groups.at[i].group_id;
-		res->groups.at[i].error_code = rk_err_wire(err);
-		if (err == RK_OK && coord_group_fetch(s, a, g, q->require_stable, &res->groups.at[i]))
-			api_group_kept(a);
-		if (err == RK_OK) {
-			unknown_ids(c, &res->groups.at[i]);
-			bar(c, g, &res->groups.at[i]);
-		}
-	}
-	return api_group_all(m);
+	rk_assert(q == c->req && res == c->res);
+	return api_slices_run(&(struct api_slices){ .call = c, .list = "groups", .count = q->groups.len,
+		.asks_groups = true, .fill = fill_slice });
 }

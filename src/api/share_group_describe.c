@@ -2,6 +2,7 @@
 #include "protocol/gen/share_group_describe.h"
 #include "src/api/group.h"
 #include "src/api/may.h"
+#include "src/api/slices.h"
 
 typedef struct kp_share_group_describe_res_groups group_t;
 
@@ -38,18 +39,22 @@ one(struct api_call *c, struct api_group_many *m, struct rk_str name, bool opera
 		o->authorized_operations = api_ops(c, ACCESS_GROUP, name);
 }
 
+static void
+fill_slice(struct api_slices *s)
+{
+	const struct kp_share_group_describe_req *q = s->call->req;
+	struct kp_share_group_describe_res *res = s->call->res;
+
+	for (; api_slices_more(s); s->next++)
+		one(s->call, s->many, q->group_ids.at[s->next], q->include_authorized_operations,
+		    &res->groups.at[res->groups.len++]);
+}
+
 enum api_fate
 api_share_group_describe(struct api_call *c, const struct kp_share_group_describe_req *q,
     struct kp_share_group_describe_res *res)
 {
-	struct api_group_many *m = api_group_many(c, q->group_ids.len);
-
-	rk_assert(q->group_ids.len >= 0);
-	res->groups.at = rk_arena_get(&c->arena, (size_t)q->group_ids.len + 1, sizeof *res->groups.at);
-	if (m == NULL || res->groups.at == NULL)
-		return API_CLOSE;
-	res->groups.len = q->group_ids.len;
-	for (int32_t i = 0; i < q->group_ids.len; i++)
-		one(c, m, q->group_ids.at[i], q->include_authorized_operations, &res->groups.at[i]);
-	return api_group_all(m);
+	rk_assert(q == c->req && res == c->res);
+	return api_slices_run(&(struct api_slices){ .call = c, .list = "groups", .count = q->group_ids.len,
+		.asks_groups = true, .fill = fill_slice });
 }

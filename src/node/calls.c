@@ -219,6 +219,17 @@ node_calls_begin(struct node_call *k)
 }
 
 void
+node_calls_count_errors(struct api_call *a, const struct kp_field *list)
+{
+	struct node_calls *all = rk_of(a, struct node_call, api)->node->calls;
+	struct kind *x = all == NULL ? NULL : kind_of(all, a->head.key);
+
+	for (uint32_t i = 0; x != NULL && i < x->steps; i = x->step[i].end)
+		if (x->step[i].field == list)
+			codes(x, i, x->step[i].end, a->head.version, a->res);
+}
+
+void
 node_calls_answer(struct node_call *k, enum api_fate fate)
 {
 	const struct api_call *a = &k->api;

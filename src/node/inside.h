@@ -410,6 +410,8 @@ void node_count_free(struct node *);
 void node_calls_come(struct node_call *);                  /* it has its frame */
 void node_calls_begin(struct node_call *);                 /* it is decoded, and its turn has come */
 void node_calls_stage(struct node_call *, enum node_stage); /* harmless when it is past that */
+void node_calls_count_errors(struct api_call *, const struct kp_field *list);
+void node_serve_charged(struct api_call *, void (*work)(struct api_call *));
 void node_calls_answer(struct node_call *, enum api_fate);
 void node_calls_end(struct node_call *);                   /* answered or not */
 void node_calls_old(struct node_call *);                   /* its version is older than any that is served */

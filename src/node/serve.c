@@ -9,6 +9,7 @@
 #include "base/mem.h"
 #include "protocol/gen/api_versions.h"
 #include "protocol/gen/keys.h"
+#include "protocol/large.h"
 #include "src/api/audit.h"
 #include "src/api/may.h"
 #include "src/coord/queue.h"
@@ -83,8 +84,13 @@ encode(struct node_call *k)
 	struct rk_out *o = &k->out;
 	uint8_t *size = rk_out_room(o, 4);
 
+	if (k->api.arena.over) /* the response is incomplete, and may have nulls where the schema allows none */
+		return false;
 	kp_answer_head(k->api.head.key, k->api.head.version, k->api.head.correlation_id, o);
-	kp_write_answer(k->api.api->res, k->api.head.version, k->api.res, o);
+	if (k->api.encoded != NULL)
+		kp_write_answer_with(k->api.api->res, k->api.head.version, k->api.res, k->api.encoded, o);
+	else
+		kp_write_answer(k->api.api->res, k->api.head.version, k->api.res, o);
 	if (o->over || o->bytes - 4 > INT32_MAX)
 		return false;
 	rk_put32(size, (uint32_t)(o->bytes - 4));
@@ -179,6 +185,17 @@ node_serve_finish(struct api_call *a)
 	node_time_back(n, before);
 	if (c != NULL)
 		node_serve_read_on(c);
+}
+
+void
+node_serve_charged(struct api_call *a, void (*work)(struct api_call *))
+{
+	struct node_call *k = rk_of(a, struct node_call, api);
+	struct node *n = k->node;
+	int64_t *before = node_time_on(k);
+
+	work(a);
+	node_time_back(n, before);
 }
 
 void

@@ -89,6 +89,8 @@ metadata(int16_t version, int32_t topics)
 	mq.topics.at = mt;
 	mq.topics.len = topics;
 	kp_defaults(&kp_metadata_res_d, &mr);
+	call.head.key = KP_METADATA;
+	call.res = &mr;
 	ck_assert_int_eq(api_metadata(&call, &mq, &mr), API_NOW);
 }
 
@@ -353,20 +355,6 @@ START_TEST(rows_stand_in_the_order_of_their_keys)
 }
 END_TEST
 
-START_TEST(a_name_is_seen_once)
-{
-	struct api_names n = {0};
-	char name[16];
-
-	for (int round = 0; round < 2; round++)
-		for (int i = 0; i < 1000; i++) {
-			snprintf(name, sizeof name, "n%d", i);
-			ck_assert_int_eq(
-			    api_seen(&call, &n, rk_arena_str(&call.arena, rk_str_of(name))), round);
-		}
-}
-END_TEST
-
 /* Before such a request is forwarded: the controller would change any broker's configs. */
 START_TEST(configs_of_another_broker_go_no_further)
 {
@@ -486,7 +474,7 @@ main(void)
 	    topics_are_described_page_by_page, a_replica_in_no_directory_of_its_brokers_is_offline,
 	    a_cluster_tells_its_brokers_and_no_controllers,
 	    a_directory_lists_partitions_without_a_folder_too, producer_ids_come_from_the_node,
-	    rows_stand_in_the_order_of_their_keys, a_name_is_seen_once,
+	    rows_stand_in_the_order_of_their_keys,
 	    before_version_2_each_offset_carries_its_groups_error,
 	    a_client_that_means_another_node_is_told_so, a_group_that_stays_is_told_without_words};
 

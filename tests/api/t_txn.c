@@ -362,6 +362,9 @@ START_TEST(transactional_ids_are_described)
 	ends(asks_add(3, "t", 1));
 	ask(0, &dr);
 	kp_defaults(&kp_describe_transactions_res_d, &dr);
+	call.head.key = KP_DESCRIBE_TRANSACTIONS;
+	call.req = &q;
+	call.res = &dr;
 	ends(api_describe_transactions(&call, &q, &dr));
 	ck_assert_int_eq(dr.transaction_states.len, 3);
 	ck_assert(rk_str_is(dr.transaction_states.at[0].transaction_state, "Ongoing"));
