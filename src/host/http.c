@@ -11,25 +11,22 @@
 
 enum { BACKLOG = 128 };
 
-static void
-answer(struct evhttp_request *q, int status, const char *type, const void *text, size_t len)
+void
+host_http_reply(struct evhttp_request *q, int status)
 {
-	struct evbuffer *b = evbuffer_new();
+	struct evbuffer *body = evhttp_request_get_output_buffer(q);
 
-	if (b == NULL) {
-		evhttp_send_error(q, 500, NULL);
-		return;
-	}
-	evhttp_add_header(evhttp_request_get_output_headers(q), "Content-Type", type);
-	evbuffer_add(b, text, len);
-	evhttp_send_reply(q, status, status == 200 ? "OK" : status == 404 ? "Not Found" : "Service Unavailable", b);
-	evbuffer_free(b);
+	if (evhttp_request_get_command(q) == EVHTTP_REQ_HEAD)
+		evbuffer_drain(body, evbuffer_get_length(body));
+	evhttp_send_reply(q, status, NULL, NULL);
 }
 
 static void
 plain(struct evhttp_request *q, int status, const char *line)
 {
-	answer(q, status, "text/plain; charset=utf-8", line, strlen(line));
+	evhttp_add_header(evhttp_request_get_output_headers(q), "Content-Type", "text/plain; charset=utf-8");
+	evbuffer_add(evhttp_request_get_output_buffer(q), line, strlen(line));
+	host_http_reply(q, status);
 }
 
 static void

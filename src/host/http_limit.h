@@ -17,6 +17,8 @@ void host_http_busy(struct host_world *, struct evhttp_request *); /* not idle u
 /* Replaces evhttp_connection_set_closecb, which this file uses itself. fn may be NULL. */
 void host_http_on_close(struct host_world *, struct evhttp_connection *, void (*fn)(struct evhttp_connection *, void *),
     void *arg);
+/* Sends the request's output buffer as the response. Replaces evhttp_send_reply, which sends a body for HEAD too. */
+void host_http_reply(struct evhttp_request *, int status);
 void host_http_figures(const struct host_world *, double *open, double *evicted);
 void host_http_limit_free(struct host_world *); /* after evhttp_free */
 #endif

@@ -52,7 +52,7 @@ refuse(struct evhttp_request *q, int status, const char *what, const char *more)
 	evhttp_remove_header(headers, "Content-Type");
 	evhttp_add_header(headers, "Content-Type", "text/plain; charset=utf-8");
 	evbuffer_add_printf(evhttp_request_get_output_buffer(q), "%s%s\n", what, more);
-	evhttp_send_reply(q, status, NULL, NULL);
+	host_http_reply(q, status);
 }
 
 static void

@@ -6,6 +6,7 @@
 #include <event2/http.h>
 #include <openssl/ssl.h>
 #include "src/config/config.h"
+#include "src/host/http_limit.h"
 #include "src/host/tls.h"
 #include "src/page/page.h"
 
@@ -22,7 +23,7 @@ reply(struct evhttp_request *q, int status, const char *type)
 	    "require-trusted-types-for 'script'");
 	evhttp_add_header(h, "X-Content-Type-Options", "nosniff");
 	evhttp_add_header(h, "Cache-Control", "no-store");
-	evhttp_send_reply(q, status, NULL, NULL);
+	host_http_reply(q, status);
 }
 
 static void
