@@ -1,4 +1,5 @@
-/* cgroup.c - finds this process's control groups and reads their memory limits: see cgroup.h. */
+/* cgroup.c - finds this process's control groups and reads their limits: see cgroup.h. */
+#include <sched.h>
 #include <sys/resource.h>
 #include "src/host/cgroup.h"
 
@@ -127,4 +128,40 @@ host_memory_bytes(const char *root)
 		least = (int64_t)data.rlim_cur;
 	host_cgroup_each(root, "memory", lower_to_limits, &least);
 	return least;
+}
+
+/* Reads up to two numbers from the start of a file. */
+static void
+read_numbers(const char *dir, const char *name, int64_t *first, int64_t *second)
+{
+	FILE *f = open_in(dir, name);
+
+	if (f == NULL)
+		return;
+	if (fscanf(f, "%" SCNd64, first) == 1 && second != NULL)
+		(void)!fscanf(f, "%" SCNd64, second);
+	fclose(f);
+}
+
+/* Without a quota, version 2 says "max" and version 1 says -1. */
+static void
+lower_to_quota(void *arg, const char *dir)
+{
+	int64_t *least = arg, quota = 0, period = 0;
+
+	read_numbers(dir, "cpu.max", &quota, &period);
+	read_numbers(dir, "cpu.cfs_quota_us", &quota, NULL);
+	read_numbers(dir, "cpu.cfs_period_us", &period, NULL);
+	if (quota > 0 && period > 0)
+		*least = rk_min(*least, (quota - 1) / period + 1);
+}
+
+int
+host_processors(const char *root)
+{
+	cpu_set_t set;
+	int64_t least = sched_getaffinity(0, sizeof set, &set) == 0 ? CPU_COUNT(&set) : INT_MAX;
+
+	host_cgroup_each(root, "cpu", lower_to_quota, &least);
+	return (int)least;
 }

@@ -9,4 +9,6 @@
 void host_cgroup_each(const char *root, const char *controller, void (*fn)(void *arg, const char *dir), void *arg);
 /* The memory that this process may use: the least of the machine's memory, its cgroups' limits and RLIMIT_DATA. */
 int64_t host_memory_bytes(const char *root);
+/* The processors that this process may use: the least of its affinity mask and its cgroup quotas, rounded up. */
+int host_processors(const char *root);
 #endif

@@ -6,8 +6,8 @@
  *
  * ROOKERY_THREADS=N in the environment is for tests: N porters whatever the configuration and the machine say, every
  * connection is lent as soon as it can be, and called back at each look. With "any" each start draws its N, 0 to 4. */
-#include <sched.h>
 #include "src/config/config.h"
+#include "src/host/cgroup.h"
 #include "src/host/porter.h"
 
 enum { LOOK_MS = 100, REVIEW_MS = 1000, SILENT_MS = 3000 };
@@ -18,11 +18,10 @@ host_crew_open(struct host_world *w)
 {
 	const char *forced = getenv("ROOKERY_THREADS");
 	struct host_crew *c = &w->crew;
-	cpu_set_t set;
 
 	rk_list_init(&c->loans);
 	c->forced = forced != NULL && forced[0] != '\0';
-	int most = sched_getaffinity(0, sizeof set, &set) == 0 ? CPU_COUNT(&set) - 1 : INT_MAX;
+	int most = host_processors("") - 1;
 	if (c->forced)
 		most = strcmp(forced, "any") == 0 ? (int)(host_world_calls.chance(&w->env) % 5) : atoi(forced);
 	c->most = (uint32_t)rk_max(0, rk_min(most, HOST_PORTERS));

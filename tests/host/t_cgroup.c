@@ -1,4 +1,4 @@
-/* t_cgroup.c - the memory limit, read from directories laid out as /proc and the cgroup mounts are. */
+/* t_cgroup.c - memory and CPU limits, read from directories laid out as /proc and the cgroup mounts are. */
 #include <sys/resource.h>
 #include <sys/stat.h>
 #include "src/host/cgroup.h"
@@ -103,12 +103,33 @@ START_TEST(without_cgroups_the_machines_memory_counts)
 }
 END_TEST
 
+START_TEST(a_cpu_quota_lowers_the_number_of_processors)
+{
+	int all = host_processors(root);
+
+	put("proc/self/mountinfo", V2 "32 25 0:28 / /sys/cpu rw - cgroup cgroup rw,cpu,cpuacct\n");
+	put("proc/self/cgroup", "3:cpu,cpuacct:/pod\n0::/slice/unit\n");
+	put("sys/unified/slice/unit/cpu.max", "max 100000\n");
+	put("sys/cpu/pod/cpu.cfs_quota_us", "-1\n");
+	put("sys/cpu/pod/cpu.cfs_period_us", "50000\n");
+	ck_assert_int_eq(host_processors(root), all);
+	put("sys/unified/slice/cpu.max", "150000 100000\n");
+	ck_assert_int_eq(host_processors(root), rk_min(all, 2));
+	put("sys/unified/slice/cpu.max", "20000 100000\n");
+	ck_assert_int_eq(host_processors(root), 1);
+	put("sys/unified/slice/cpu.max", "max 100000\n");
+	put("sys/cpu/pod/cpu.cfs_quota_us", "50000\n");
+	ck_assert_int_eq(host_processors(root), 1);
+}
+END_TEST
+
 int
 main(void)
 {
 	const TTest *const all[] = { version_2_takes_the_least_limit_of_all_ancestors,
 		a_cgroup_namespace_has_its_limit_at_the_mount_point, version_1_counts_beside_a_version_2_mount,
-		a_container_may_mount_only_its_own_part_of_version_1, without_cgroups_the_machines_memory_counts };
+		a_container_may_mount_only_its_own_part_of_version_1, without_cgroups_the_machines_memory_counts,
+		a_cpu_quota_lowers_the_number_of_processors };
 
 	return claims("host_cgroup", all, rk_countof(all), before, after);
 }
