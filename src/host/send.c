@@ -5,10 +5,13 @@
  * beside the memory pieces around them; for a long one cachestat (Linux 6.5) or a few probing reads tell.
  * What is cold is read by a worker first, and the connection goes on when it is there. While pieces
  * follow that cannot go in the same call the socket is corked, so that no half-filled packet leaves. */
+#include <linux/magic.h>
 #include <netinet/in.h>
 #include <netinet/tcp.h>
+#include <sys/mman.h>
 #include <sys/syscall.h>
 #include <sys/uio.h>
+#include <sys/vfs.h>
 #include "src/host/porter.h"
 
 #ifndef SYS_cachestat
@@ -165,6 +168,36 @@ probe(struct host_world *w, int fd, uint64_t pos, uint32_t len)
 }
 
 static bool
+is_on_overlay(int fd)
+{
+	struct statfs fs;
+
+	return fstatfs(fd, &fs) == 0 && fs.f_type == OVERLAYFS_SUPER_MAGIC;
+}
+
+/* On overlayfs the pages belong to the underlying file: cachestat counts none, and RWF_NOWAIT is not supported. A
+ * mapping does reach that file. */
+static bool
+is_resident(int fd, uint64_t pos, uint32_t len)
+{
+	size_t page = (size_t)getpagesize(), bytes = pos % page + len, pages = (bytes + page - 1) / page;
+	char *map = mmap(NULL, bytes, PROT_READ, MAP_SHARED, fd, (off_t)(pos - pos % page));
+	unsigned char in_core[1024];
+	bool all = true;
+
+	if (map == MAP_FAILED)
+		return false;
+	for (size_t at = 0; all && at < pages; at += sizeof in_core) {
+		size_t count = (size_t)rk_min((int64_t)(pages - at), sizeof in_core);
+		all = mincore(map + at * page, count * page, in_core) == 0;
+		for (size_t i = 0; all && i < count; i++)
+			all = (in_core[i] & 1) != 0;
+	}
+	munmap(map, bytes);
+	return all;
+}
+
+static bool
 is_warm(struct host_world *w, int fd, uint64_t pos, uint32_t len)
 {
 	struct { uint64_t off, len; } range = { pos, len };
@@ -172,12 +205,12 @@ is_warm(struct host_world *w, int fd, uint64_t pos, uint32_t len)
 	uint64_t page = (uint64_t)getpagesize();
 	char last;
 
-	if (w->no_cachestat)
-		return probe(w, fd, pos, len);
-	if (syscall(SYS_cachestat, fd, &range, &st, 0) != 0) {
+	if (w->no_cachestat || syscall(SYS_cachestat, fd, &range, &st, 0) != 0) {
 		w->no_cachestat = true;
-		return probe(w, fd, pos, len);
+		return w->no_nowait && is_on_overlay(fd) ? is_resident(fd, pos, len) : probe(w, fd, pos, len);
 	}
+	if (st.cached == 0 && is_on_overlay(fd))
+		return is_resident(fd, pos, len);
 	/* What is being read is counted, too; its end comes last. */
 	return st.cached >= (pos + len - 1) / page - pos / page + 1
 	    && (peek(w, fd, pos + len - 1, &last, 1, false) >= 0 || errno != EAGAIN);

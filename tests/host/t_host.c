@@ -1,5 +1,7 @@
 /* t_host.c - the sockets of the real world: frames, answers, limits, ends of connections. */
 #include <netinet/tcp.h>
+#include <sched.h>
+#include <sys/mount.h>
 #include <sys/resource.h>
 #include <sys/syscall.h>
 #include "tests/host/host_help.h"
@@ -85,6 +87,44 @@ START_TEST(older_kernels_are_asked_page_by_page)
 {
 	old_kernel = true;
 	ck_assert_int_eq(serve((struct host_options){ 0 }, ranges), 0);
+}
+END_TEST
+
+static void
+reads_twice(void)
+{
+	int fd = dial(port);
+
+	make_file(4 << 20);
+	ask_range(fd, 'F', 0, 4 << 20);
+	check_range(fd, 0, 4 << 20);
+	close(fd);
+	cold_reads = the_world->warmups;
+	fd = dial(port);
+	ask_range(fd, 'F', 1000, 3 << 20);
+	check_range(fd, 1000, 3 << 20);
+	close(fd);
+	ck_assert_uint_eq(the_world->warmups, cold_reads);
+}
+
+START_TEST(cached_pages_on_overlayfs_need_no_worker)
+{
+	char top[] = "/tmp/t_overlay.XXXXXX", text[256];
+
+	ck_assert_ptr_nonnull(mkdtemp(top));
+	snprintf(text, sizeof text, "cd %s && mkdir lower upper work", top);
+	ck_assert_int_eq(system(text), 0);
+	snprintf(text, sizeof text, "lowerdir=%s/lower,upperdir=%s/upper,workdir=%s/work", top, top, top);
+	if (unshare(CLONE_NEWNS) == 0 && mount(NULL, "/", NULL, MS_REC | MS_PRIVATE, NULL) == 0
+	    && mount("overlay", "/tmp", "overlay", 0, text) == 0) {
+		ck_assert_int_eq(serve((struct host_options){ 0 }, reads_twice), 0);
+		fprintf(stderr, "%" PRIu64 " pieces waited for the disk on overlayfs\n", cold_reads);
+		ck_assert_int_eq(umount2("/tmp", MNT_DETACH), 0);
+	} else {
+		fprintf(stderr, "overlayfs is not tested: this process cannot mount it (%s)\n", strerror(errno));
+	}
+	snprintf(text, sizeof text, "rm -rf %s", top);
+	ck_assert_int_eq(system(text), 0);
 }
 END_TEST
 
@@ -498,6 +538,7 @@ main(void)
 	tcase_add_test(t, the_loop_waits_for_no_long_slice);
 	tcase_add_test(t, file_ranges_leave_as_they_are_on_disk);
 	tcase_add_test(t, older_kernels_are_asked_page_by_page);
+	tcase_add_test(t, cached_pages_on_overlayfs_need_no_worker);
 	tcase_add_test(t, a_slow_reader_holds_up_nobody_and_no_memory);
 	tcase_add_test(t, a_claimed_size_costs_nothing);
 	tcase_add_test(t, a_node_may_want_short_frames_of_one_connection);
