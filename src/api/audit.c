@@ -2,6 +2,7 @@
 #include "src/api/audit.h"
 #include "base/always.h"
 #include "base/digest.h"
+#include "base/escape.h"
 #include "base/mem.h"
 #include "protocol/gen/alter_client_quotas.h"
 #include "protocol/gen/create_delegation_token.h"
@@ -13,6 +14,7 @@
 #include "src/api/audit_entry.h"
 #include "src/api/may.h"
 #include "src/config/config.h"
+#include "src/meta/revoke.h"
 
 enum { REFUSALS_INDEXED = 4096 }; /* of one response; far more than the rate limit lets through at once */
 
@@ -129,11 +131,17 @@ add_token(struct audit *a, bool created)
 	const struct api_call *c = a->call;
 	const struct kp_field *f = api_field_named(created ? c->api->res : c->api->req, "hmac");
 	const struct rk_str *hmac = (const void *)((const char *)(created ? c->res : c->req) + f->at);
+	const struct rk_str revoke = rk_lit(META_REVOKE_PREFIX);
 	uint8_t hash[RK_DIGEST_MAX];
 	char text[17];
 
 	if (hmac->len <= 0)
 		return;
+	if (c->head.key == KP_EXPIRE_DELEGATION_TOKEN && hmac->len > revoke.len
+	    && memcmp(hmac->at, revoke.at, (size_t)revoke.len) == 0) {
+		api_entry_string(&a->entry, "all_tokens_of", rk_str_from(*hmac, revoke.len));
+		return;
+	}
 	if (created)
 		api_entry_string(&a->entry, "token_id", ((const struct kp_create_delegation_token_res *)c->res)->token_id);
 	rk_digest(RK_SHA256, *hmac, hash);

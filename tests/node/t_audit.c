@@ -17,6 +17,7 @@
 #include "protocol/gen/offset_delete.h"
 #include "src/access/acl.h"
 #include "src/api/audit.h"
+#include "src/meta/revoke.h"
 #include "src/node/inside.h"
 #include "tests/api/request_help.h"
 #include "tests/claim.h"
@@ -484,6 +485,9 @@ START_TEST(secrets_are_not_logged)
 	audit((struct api_call){ .req = &expire, .res = &(struct kp_expire_delegation_token_res){ 0 } }, "User:a",
 	    KP_EXPIRE_DELEGATION_TOKEN, NULL);
 	ck_assert_str_eq(entry(0), "ExpireDelegationToken expiry_time_period_ms 0, token_hash ba7816bf8f01cfea: done");
+	expire.hmac = rk_lit(META_REVOKE_PREFIX "User:b");
+	ask(KP_EXPIRE_DELEGATION_TOKEN, &expire);
+	expect_part(0, ", all_tokens_of User:b: ");
 }
 END_TEST
 
