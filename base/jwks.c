@@ -144,14 +144,19 @@ rk_jwks_read(struct rk_str text, char *why, size_t why_size)
 	for (const struct rk_json *k = most == 0 ? NULL : keys->first; k != NULL && s->count < most; k = k->next)
 		s->count += take(&s->key[s->count], k, &a);
 	ERR_clear_error();
-	if (s->count == 0) {
-		snprintf(why, why_size, "%s", keys != NULL && keys->kind == RK_JSON_ARRAY
-		    ? "none of its keys can check a signature (RSA, EC and Ed25519 are known)" : odd);
+	if (keys == NULL || keys->kind != RK_JSON_ARRAY) {
+		snprintf(why, why_size, "%s", odd);
 		rk_jwks_free(s);
 		s = NULL;
 	}
 	rk_arena_free(&a);
 	return s;
+}
+
+uint32_t
+rk_jwks_count(const struct rk_jwks *s)
+{
+	return s->count;
 }
 
 void

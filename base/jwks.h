@@ -9,8 +9,9 @@
 enum { RK_JWKS_MAX = 1000 }; /* keys; further ones are left out */
 struct rk_jwks;
 
-/* NULL: the text has no usable key; why tells. */
+/* NULL: the text is not a key set; why tells. A set may have no usable key: that is how an issuer revokes them all. */
 struct rk_jwks *rk_jwks_read(struct rk_str text, char *why, size_t why_size);
+uint32_t rk_jwks_count(const struct rk_jwks *); /* usable keys */
 void rk_jwks_free(struct rk_jwks *); /* NULL is harmless */
 
 /* UNKNOWN_ALGORITHM: neither RS, PS or ES with 256, 384 or 512, nor EdDSA: "none" and secrets shared with the issuer

@@ -7,6 +7,7 @@
  * unknown key brings the next look forward, at most once in EARLY_MS. */
 #include <stdatomic.h>
 #include "base/jwks.h"
+#include "src/config/guard.h"
 #include "src/host/token.h"
 #include "src/node/login.h"
 
@@ -96,7 +97,7 @@ get(void *arg)
 	t->fresh = rk_jwks_read((struct rk_str){ t->fetch.text, (int32_t)t->fetch.len }, why, sizeof why);
 	t->good = t->fresh != NULL;
 	if (!t->good)
-		snprintf(t->cause, sizeof t->cause, "%.100s has no keys: %s", t->fetch.url, why);
+		snprintf(t->cause, sizeof t->cause, "%.100s is not a JWKS: %s", t->fetch.url, why);
 	rk_mem_put(t->fetch.text);
 	t->fetch.text = NULL;
 }
@@ -143,6 +144,9 @@ take(struct thing *t)
 	t->failed = false;
 	t->pause_ms = 0;
 	if (!t->own) {
+		if (rk_jwks_count(t->fresh) == 0 && (t->keys == NULL || rk_jwks_count(t->keys) > 0))
+			rk_say(RK_WARN, "The JWKS of listener %s has no RSA, EC or Ed25519 signing key. Every token is rejected "
+			    "until the issuer publishes one.", t->at.name);
 		rk_jwks_free(t->keys);
 		t->keys = t->fresh;
 		t->fresh = NULL;
@@ -161,6 +165,7 @@ miss(struct thing *t)
 	int64_t most = number(t, t->own ? "sasl.login.retry.backoff.max.ms"
 					: "sasl.oauthbearer.jwks.endpoint.retry.backoff.max.ms", 10000);
 
+	conf_conceal(t->all->world->opt.conf, t->cause, sizeof t->cause);
 	t->pause_ms = rk_min(rk_max(t->pause_ms * 2, rk_max(least, 10)), rk_max(most, 10));
 	if (!t->failed || strcmp(t->why, t->cause) != 0)
 		rk_say(RK_ERROR, "%s listener %s cannot be had: %s. It is tried again%s.", title(t), t->at.name, t->cause,

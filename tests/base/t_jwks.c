@@ -168,9 +168,10 @@ START_TEST(the_name_the_use_and_the_algorithm_choose_a_key)
 }
 END_TEST
 
-START_TEST(a_set_without_usable_keys_is_none)
+START_TEST(a_set_without_usable_keys_is_valid_and_accepts_no_token)
 {
-	static const char *const bad[] = { "", "{", "[]", "{}", "{\"keys\":{}}", "{\"keys\":[]}", "{\"keys\":[1,null,{}]}",
+	static const char *const bad[] = { "", "{", "[]", "{}", "{\"keys\":{}}", "{\"keys\":null}", "{\"keys\":[" };
+	static const char *const empty[] = { "{\"keys\":[]}", "{\"keys\":[1,null,{}]}",
 		"{\"keys\":[{\"kty\":\"oct\",\"k\":\"c2VjcmV0\"}]}", "{\"keys\":[{\"kty\":\"RSA\",\"n\":\"!\",\"e\":\"AQAB\"}]}",
 		"{\"keys\":[{\"kty\":\"RSA\",\"n\":\"\",\"e\":\"\"}]}", "{\"keys\":[{\"kty\":\"RSA\",\"n\":5}]}",
 		"{\"keys\":[{\"kty\":\"EC\",\"crv\":\"P-256\",\"x\":\"AQ\",\"y\":\"AQ\"}]}",
@@ -180,6 +181,12 @@ START_TEST(a_set_without_usable_keys_is_none)
 	for (size_t i = 0; i < rk_countof(bad); i++) {
 		why[0] = 0;
 		ck_assert_msg(rk_jwks_read(rk_str_of(bad[i]), why, sizeof why) == NULL && why[0] != 0, "%s", bad[i]);
+	}
+	for (size_t i = 0; i < rk_countof(empty); i++) {
+		struct rk_jwks *s = rk_jwks_read(rk_str_of(empty[i]), why, sizeof why);
+		ck_assert_msg(s != NULL && rk_jwks_count(s) == 0, "%s", empty[i]);
+		ck_assert_int_eq(rk_jwks_check(s, rk_lit("RS256"), RK_STR_NULL, rk_lit("a"), rk_lit("b")), RK_NO_KEY);
+		rk_jwks_free(s);
 	}
 	size_t n = 2 << 20;
 	char *big = malloc(n);
@@ -194,7 +201,7 @@ main(void)
 {
 	const TTest *const all[] = { each_algorithm_knows_its_own_signatures,
 		no_signature_and_shared_secrets_are_no_algorithms,
-		the_name_the_use_and_the_algorithm_choose_a_key, a_set_without_usable_keys_is_none };
+		the_name_the_use_and_the_algorithm_choose_a_key, a_set_without_usable_keys_is_valid_and_accepts_no_token };
 
 	rk_arena_init(&a, 1 << 20);
 	return claims("jwks", all, rk_countof(all), NULL, NULL);
