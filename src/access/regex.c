@@ -3,6 +3,7 @@
 #include <pcre2.h>
 #include "base/mem.h"
 #include "src/access/regex.h"
+#include "src/access/regex_java.h"
 
 enum { STEPS_MAX = 200000, HEAP_KIB = 1024, TEXT_MAX_BYTES = 16384 };
 
@@ -15,29 +16,49 @@ static pcre2_code *
 compile(struct rk_str s, uint32_t how, int *error, PCRE2_SIZE *at)
 {
 	return pcre2_compile((PCRE2_SPTR)s.at, (PCRE2_SIZE)s.len,
-	    PCRE2_UTF | PCRE2_MATCH_INVALID_UTF | PCRE2_ALT_BSUX | PCRE2_NEVER_BACKSLASH_C | how, error, at, NULL);
+	    PCRE2_UTF | PCRE2_MATCH_INVALID_UTF | how, error, at, NULL);
+}
+
+static struct access_regex *
+new_regex(struct rk_str pattern, bool posix, struct rk_arena *a, struct rk_str *why)
+{
+	struct access_translation t = access_regex_translate(pattern, posix);
+	struct rk_str text = { t.text, (int32_t)t.len };
+	int shown = rk_min(pattern.len, 1000), error;
+	PCRE2_UCHAR message[200];
+	PCRE2_SIZE at;
+
+	rk_assert(a != NULL && why != NULL);
+	if (t.text == NULL) {
+		*why = rk_arena_print(a, "%.*s is no regular expression: %s, near character %d", shown, pattern.at, t.error,
+		    t.error_at);
+		return NULL;
+	}
+	struct access_regex *r = rk_new(struct access_regex);
+	r->whole = compile(text, PCRE2_ANCHORED | PCRE2_ENDANCHORED, &error, &at);
+	r->part = r->whole == NULL ? NULL : compile(text, 0, &error, &at);
+	rk_mem_put(t.text);
+	if (r->part != NULL) {
+		(void)pcre2_pattern_info(r->whole, PCRE2_INFO_CAPTURECOUNT, &r->groups);
+		return r;
+	}
+	pcre2_get_error_message(error, message, sizeof message);
+	*why = rk_arena_print(a, "the regular expression %.*s is invalid or not supported: %s", shown, pattern.at,
+	    (char *)message);
+	access_regex_free(r);
+	return NULL;
 }
 
 struct access_regex *
 access_regex_new(struct rk_str pattern, struct rk_arena *a, struct rk_str *why)
 {
-	struct access_regex *r = rk_new(struct access_regex);
-	PCRE2_UCHAR text[200];
-	PCRE2_SIZE at;
-	int error;
+	return new_regex(pattern, false, a, why);
+}
 
-	rk_assert(pattern.len >= 0 && a != NULL && why != NULL);
-	r->whole = compile(pattern, PCRE2_ANCHORED | PCRE2_ENDANCHORED, &error, &at);
-	r->part = r->whole == NULL ? NULL : compile(pattern, 0, &error, &at);
-	if (r->part != NULL) {
-		(void)pcre2_pattern_info(r->whole, PCRE2_INFO_CAPTURECOUNT, &r->groups);
-		return r;
-	}
-	pcre2_get_error_message(error, text, sizeof text);
-	*why = rk_arena_print(a, "%.*s is no regular expression: %s, near character %zu", pattern.len, pattern.at,
-	    (char *)text, (size_t)at);
-	access_regex_free(r);
-	return NULL;
+struct access_regex *
+access_regex_new_posix(struct rk_str pattern, struct rk_arena *a, struct rk_str *why)
+{
+	return new_regex(pattern, true, a, why);
 }
 
 void
@@ -193,19 +214,23 @@ replace(struct writer *w, const struct job *j, pcre2_match_data *m, pcre2_match_
 	return !w->over;
 }
 
+/* Java also knows the mappings that are not one to one: sharp s, Turkish i, and the final sigma. */
 struct rk_str
 access_letters(struct rk_str s, char letters, struct rk_arena *a)
 {
-	const char *to = letters == 'L' ? "\\L$0" : "\\U$0";
+	const char *from = letters == 'L' ? "(?s)(\\x{130})|((?<=\\p{L&})\\x{3a3}(?!\\p{L&}))|."
+					  : "(?s)(\\x{df})|(\\x{131})|.";
+	const char *to = letters == 'L' ? "${1:+i\\x{307}:${2:+\\x{3c2}:\\L$0}}" : "${1:+SS:${2:+I:\\U$0}}";
 	PCRE2_SIZE len = (PCRE2_SIZE)s.len * 3 + 1, at;
 	int error;
 
 	if (letters == 0 || s.len == 0)
 		return s;
-	pcre2_code *all = compile(rk_lit("(?s).+"), PCRE2_UCP, &error, &at);
+	pcre2_code *all = compile(rk_str_of(from), PCRE2_UCP, &error, &at);
 	char *out = rk_arena_get(a, len, 1);
 	int n = all == NULL || a->over ? -1 : pcre2_substitute(all, (PCRE2_SPTR)s.at, (PCRE2_SIZE)s.len, 0,
-		PCRE2_SUBSTITUTE_EXTENDED | PCRE2_SUBSTITUTE_GLOBAL, NULL, NULL, (PCRE2_SPTR)to, 4, (PCRE2_UCHAR *)out, &len);
+		PCRE2_SUBSTITUTE_EXTENDED | PCRE2_SUBSTITUTE_GLOBAL, NULL, NULL, (PCRE2_SPTR)to, strlen(to),
+		(PCRE2_UCHAR *)out, &len);
 	pcre2_code_free(all);
 	return n < 0 ? RK_STR_NULL : (struct rk_str){ out, (int32_t)len };
 }

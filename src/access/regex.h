@@ -1,4 +1,4 @@
-/* regex.h - Java's regular expressions, as the rules for users' names have them, and what is put in a match's place.
+/* regex.h - Java's regular expressions, for mapping rules, configs and commands, and Java's replacement strings.
  *
  * PCRE2 matches what Java would, within bounds: what takes too many steps is an error. The text that replaces a match
  * is put together here, for Java and PCRE2 spell it differently: $1 and ${name} are groups, a backslash takes the next
@@ -12,6 +12,8 @@ struct access_regex;
 
 /* NULL: *why tells what is wrong with it, in the arena. */
 struct access_regex *access_regex_new(struct rk_str pattern, struct rk_arena *, struct rk_str *why);
+/* The same, but [[:digit:]] and its like are POSIX classes, as the commands accept them. */
+struct access_regex *access_regex_new_posix(struct rk_str pattern, struct rk_arena *, struct rk_str *why);
 void access_regex_free(struct access_regex *); /* NULL is allowed */
 enum access_match { ACCESS_MATCHES, ACCESS_DIFFERS, ACCESS_TOO_MUCH };
 /* The whole text. TOO_MUCH: steps or memory ran short, and nobody knows. */

@@ -64,7 +64,7 @@ static const struct {
 	{ "RULE:CN=a, b/x/", "CN=a, b", "x" },
 	{ "RULE:CN=a/x, y/,DEFAULT", "CN=a", "x, y" },
 	{ "RULE:(.)(.)(.)(.)(.)(.)(.)(.)(.)(.)(.)/$11-$12-$1/", "abcdefghijk", "k-a2-a" },
-	{ "RULE:^CN=(.*)$/$1/U", "CN=stra\xc3\x9f" "e\xc3\xa4", "STRA\xe1\xba\x9e" "E\xc3\x84" }, /* Java has SS */
+	{ "RULE:^CN=(.*)$/$1/U", "CN=stra\xc3\x9f" "e\xc3\xa4", "STRASSE\xc3\x84" },
 };
 
 static struct rk_arena arena;
@@ -160,11 +160,34 @@ START_TEST(what_is_wrong_is_said)
 }
 END_TEST
 
+START_TEST(an_expression_is_limited_in_length_and_depth)
+{
+	static const struct {
+		const char *piece, *why;
+		int count;
+	} bad[] = { { "(", "nested more than 50", 51 }, { "[", "nested more than 50", 20000 }, { "a", "longer than", 32768 },
+		{ "$", "too complex", 30000 } };
+	static char rules[40000];
+
+	rk_arena_init(&arena, 1 << 20);
+	for (size_t i = 0; i < rk_countof(bad); i++) {
+		char *to = stpcpy(rules, "RULE:");
+		for (int n = 0; n < bad[i].count; n++)
+			to = stpcpy(to, bad[i].piece);
+		strcpy(to, "/x/");
+		ck_assert_ptr_null(access_subjects_new(rk_str_of(rules), &arena, &why));
+		ck_assert_msg(strstr(why.at, bad[i].why) != NULL, "%s", bad[i].why);
+	}
+	rk_arena_free(&arena);
+}
+END_TEST
+
 int
 main(void)
 {
 	const TTest *const all[] = { names_are_those_of_kafka, an_expression_that_never_ends_gives_no_name,
-		rules_that_do_not_match_take_no_memory, without_memory_there_is_no_name, what_is_wrong_is_said };
+		rules_that_do_not_match_take_no_memory, without_memory_there_is_no_name, what_is_wrong_is_said,
+		an_expression_is_limited_in_length_and_depth };
 
 	return claims("subject", all, rk_countof(all), NULL, NULL);
 }

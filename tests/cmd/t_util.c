@@ -138,6 +138,9 @@ START_TEST(an_expression_matches_the_whole_name)
 	    {"\\u0061", "a", true},
 	    {"[[:digit:]]+", "17", true},
 	    {"[^]x]", "a", true},
+	    {"[^[:digit:]]", "1", false},
+	    {"[a-z&&[^b]]+", "ac", true},
+	    {"[a-z&&[^b]]+", "ab", false},
 	    {" 'a', b ", "b", true},
 	};
 	char why[100];
@@ -155,7 +158,7 @@ END_TEST
 START_TEST(what_is_no_expression_is_refused_with_its_place)
 {
 	static const char *const bad[][2] = {{"ord(ers", "missing closing parenthesis, near character 7"},
-	    {"*", ".* is anything"}, {"[a-z&&[^b]]", "sets in sets"}, {"[a[b]]", "sets in sets"},
+	    {"*", ".* is anything"}, {"[a&&]", "on each side"}, {"[a[b]", "missing terminating ]"},
 	    {"(*ACCEPT)", "nothing before *"}, {"a\\", "at end of pattern"}};
 	char why[300];
 

@@ -49,6 +49,7 @@ fuzz_sample(uint64_t seed, uint8_t *to, size_t size)
 		"RULE:^CN=(.*?),O=(.*)$/$1@$2/L, DEFAULT\nCN=Alice,O=B\xc3\xa4r",
 		"RULE:CN=x/y/,RULE:.*=(.*)/a\\/$1${n}$12/U\nCN=a\\, b",
 		"RULE:(?<n>a*)|./<${n}>$0/\naab\xc3\xa4",
+		"RULE:(?iu)CN=([a-z&&[^x]\\p{IsLatin}\\W]{1,9}?)\\Q.\\E(?x: \\u00e4|\\1 )$/$1/\nCN=ab.ab",
 		"RULE:[1:$1@$0](.*@R)s/@.*//L, DEFAULT\nAlice@R",
 		"RULE:[2:$1;$2](^.*;admin$)s/;admin$//,RULE:[2:$2]/U\nbob/admin@B\xc3\xa4r",
 		"RULE:[1:$1x]s/(?<n>a*)|./<${n}>$0$12\\$/g\naab\xc3\xa4@R",

@@ -1,0 +1,20 @@
+/* regex_java.h - rewrites a java.util.regex pattern for PCRE2. Only regex.c uses it.
+ *
+ * The result means what the pattern means to Java, or the pattern is refused with the cause. Not supported: Unicode
+ * blocks other than Basic Latin, Latin-1, Greek and Cyrillic, \N{name}, \b{g}, the flag c, a few \p{java...}
+ * properties, and an intersection with an empty side. \b is that of Java 19 and later: ASCII, unless (?U) is set. */
+#ifndef ACCESS_REGEX_JAVA_H
+#define ACCESS_REGEX_JAVA_H
+#include "base/arena.h"
+
+enum { ACCESS_PATTERN_MAX = 32767, ACCESS_PATTERN_DEPTH = 50 }; /* bytes; groups and classes within each other */
+
+struct access_translation {
+	char *text; /* the caller frees it (base/mem.h); NULL: see error */
+	size_t len;
+	const char *error; /* a literal */
+	int32_t error_at;  /* in characters */
+};
+/* posix: [[:digit:]] is the POSIX class. To Java it is a set of five characters. */
+struct access_translation access_regex_translate(struct rk_str pattern, bool posix);
+#endif
