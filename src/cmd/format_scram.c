@@ -17,34 +17,48 @@ static const struct mechanism {
 
 #define SAID(...) (fprintf(stderr, __VA_ARGS__), 1)
 
-/* The value of one name in "a=b,c=d", without quotes, in the arena; NULL: not there. */
-static char *
-part(struct cmd_format *f, const char *text, const char *name)
-{
-	char **piece;
-	uint32_t n = cmd_split(&f->arena, text, ',', &piece);
-	size_t len = strlen(name);
+enum key { NAME, PASSWORD, SALTED_PASSWORD, SALT, ITERATIONS, KEYS };
 
-	for (uint32_t i = 0; i < n; i++) {
-		if (strncmp(piece[i], name, len) != 0 || piece[i][len] != '=')
-			continue;
-		char *v = piece[i] + len + 1;
-		size_t end = strlen(v);
-		if (end >= 2 && v[0] == '"' && v[end - 1] == '"') {
-			v[end - 1] = '\0';
-			v++;
-		}
-		return v;
+/* Splits "a=b,c=d" as Kafka does: at every comma, even within quotes, and without trimming. The last value of a key
+ * counts, and trailing commas are ignored. A message shows no part of what may be a password. */
+static int
+split(struct cmd_format *f, struct rk_str text, const char *value[KEYS])
+{
+	static const char *const keys[KEYS] = { "name", "password", "saltedpassword", "salt", "iterations" };
+	const char *end = text.at + text.len;
+	bool after_password = false;
+
+	while (end > text.at && end[-1] == ',')
+		end--;
+	for (const char *at = text.at, *stop; at < end; at = stop + 1) {
+		stop = memchr(at, ',', (size_t)(end - at));
+		stop = stop == NULL ? end : stop;
+		const char *equals = memchr(at, '=', (size_t)(stop - at));
+		struct rk_str name = { at, (int32_t)((equals == NULL ? stop : equals) - at) };
+		const char *hint = after_password ? " (a password cannot contain a comma, even in quotes)" : "";
+		struct rk_str shown = after_password ? rk_lit("[hidden]") : name;
+		enum key k = 0;
+		if (equals == NULL)
+			return SAID("No equals sign found in SCRAM component: %.*s%s\n", shown.len, shown.at, hint);
+		while (k < KEYS && !rk_str_is(name, keys[k]))
+			k++;
+		if (k == KEYS)
+			return SAID("Unknown SCRAM configurations: %.*s%s. The keys are name, password, saltedpassword, salt and "
+			    "iterations, without spaces around them.\n", shown.len, shown.at, hint);
+		struct rk_str v = { equals + 1, (int32_t)(stop - equals - 1) };
+		if (v.len >= 2 && v.at[0] == '"' && v.at[v.len - 1] == '"')
+			v = (struct rk_str){ v.at + 1, v.len - 2 };
+		value[k] = rk_arena_str(&f->arena, v).at;
+		after_password = k == PASSWORD;
 	}
-	return NULL;
+	return 0;
 }
 
 static int
-credential(struct cmd_format *f, const struct mechanism *m, const char *text)
+credential(struct cmd_format *f, const struct mechanism *m, const char *const value[KEYS])
 {
-	const char *name = part(f, text, "name"), *password = part(f, text, "password");
-	const char *ready = part(f, text, "saltedpassword"), *salt = part(f, text, "salt");
-	const char *times = part(f, text, "iterations");
+	const char *name = value[NAME], *password = value[PASSWORD], *ready = value[SALTED_PASSWORD];
+	const char *salt = value[SALT], *times = value[ITERATIONS];
 	struct kp_user_scram_credential_record *r = &f->scram[f->scrams];
 	int64_t iterations = ACCESS_ITERATIONS_MIN;
 	struct rk_str salted;
@@ -52,8 +66,8 @@ credential(struct cmd_format *f, const struct mechanism *m, const char *text)
 
 	if (name == NULL)
 		return SAID("You must supply 'name' to add-scram\n");
-	if (times != NULL && !rk_str_int(rk_str_of(times), &iterations))
-		return SAID("The 'iterations' value of add-scram is not a number: %s\n", times);
+	if (times != NULL && !rk_str_int(rk_str_of(times + (times[0] == '+')), &iterations))
+		return SAID("Failed to parse iterations count: %s\n", times);
 	if (iterations < ACCESS_ITERATIONS_MIN)
 		return SAID("The 'iterations' value must be >= %d for add-scram using %s\n",
 		    ACCESS_ITERATIONS_MIN, m->java);
@@ -63,13 +77,15 @@ credential(struct cmd_format *f, const struct mechanism *m, const char *text)
 		    ACCESS_ITERATIONS_MAX, m->java);
 	if (password == NULL && ready == NULL)
 		return SAID("You must supply one of 'password' or 'saltedpassword' to add-scram\n");
+	if (password != NULL && password[0] == '\0')
+		return SAID("The 'password' of add-scram is empty\n");
 	if (password == NULL && salt == NULL)
 		return SAID("You must supply 'salt' with 'saltedpassword' to add-scram\n");
 	*r = (struct kp_user_scram_credential_record){
 	    .name = rk_str_of(name), .mechanism = m->id, .iterations = (int32_t)iterations};
 	if (salt != NULL) {
 		r->salt = rk_unbase64(rk_str_of(salt), &f->arena);
-		if (r->salt.len <= 0)
+		if (r->salt.len < 0)
 			return SAID("The 'salt' of add-scram is not base64\n");
 	} else {
 		uint64_t *chance = rk_arena_get(&f->arena, SALT_BYTES / 8, 8);
@@ -92,23 +108,22 @@ credential(struct cmd_format *f, const struct mechanism *m, const char *text)
 int
 cmd_format_scram(struct cmd_format *f, const char *text)
 {
-	const char *eq = strchr(text, '=');
+	struct rk_str all = rk_str_trim(rk_str_of(text));
+	const char *equals = memchr(all.at, '=', (size_t)all.len), *value[KEYS] = { NULL };
+	const struct mechanism *m = mechanism;
 
-	if (eq == NULL)
-		return SAID("Failed to find equals sign in SCRAM argument '%s'\n", text);
-	struct rk_str name = {text, (int32_t)(eq - text)};
-	for (uint32_t i = 0; i < rk_countof(mechanism); i++) {
-		if (!rk_str_is(name, mechanism[i].name))
-			continue;
-		size_t len = strlen(eq + 1);
-		if (len < 2 || eq[1] != '[' || eq[len] != ']')
-			return SAID(
-			    "Expected configuration string to start with [ and end with ]\n");
-		if (f->scrams == CMD_SCRAMS)
-			return SAID(
-			    "At most %d credentials can be added while formatting\n", CMD_SCRAMS);
-		return credential(f, &mechanism[i],
-		    rk_arena_str(&f->arena, (struct rk_str){eq + 2, (int32_t)len - 2}).at);
-	}
-	return SAID("The add-scram mechanism %.*s is not supported.\n", (int)name.len, name.at);
+	if (equals == NULL)
+		return SAID("Failed to find equals sign in SCRAM argument '%.*s'\n", all.len, all.at);
+	struct rk_str name = { all.at, (int32_t)(equals - all.at) }, list = { equals + 1, all.len - name.len - 1 };
+	while (m < mechanism + rk_countof(mechanism) && !rk_str_is(name, m->name))
+		m++;
+	if (m == mechanism + rk_countof(mechanism))
+		return SAID("The add-scram mechanism %.*s is not supported.\n", (int)name.len, name.at);
+	if (list.len == 0 || list.at[0] != '[')
+		return SAID("Expected configuration string to start with [\n");
+	if (list.at[list.len - 1] != ']')
+		return SAID("Expected configuration string to end with ]\n");
+	if (f->scrams == CMD_SCRAMS)
+		return SAID("At most %d credentials can be added while formatting\n", CMD_SCRAMS);
+	return split(f, (struct rk_str){ list.at + 1, list.len - 2 }, value) || credential(f, m, value);
 }
