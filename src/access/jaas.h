@@ -1,18 +1,16 @@
-/* jaas.h - one option out of a JAAS line, the form of sasl.jaas.config and of JAAS files. Nothing is kept, and nothing
- * is ever shown. */
+/* jaas.h - looks up options in one login module, given in the form of sasl.jaas.config (base/jaas.h).
+ *
+ * Values are validated where they enter a configuration. One that Kafka would reject can still come from the metadata
+ * log of an earlier release, and is then read leniently, so that it keeps its meaning. Nothing is kept or logged. */
 #ifndef ACCESS_JAAS_H
 #define ACCESS_JAAS_H
 #include "base/arena.h"
 
-/* The value of the option that is called prefix and name ("user_" and "alice"), in the arena. False: the line has none,
- * is broken before it, or the arena is over. */
-rk_must_use bool access_jaas_get(struct rk_str line, const char *prefix, struct rk_str name, struct rk_arena *,
+/* The value of the option that is called prefix and name ("user_" and "alice"), in the arena. False: there is no such
+ * option, the module cannot be read, or the arena is full. */
+rk_must_use bool access_jaas_get(struct rk_str module, const char *prefix, struct rk_str name, struct rk_arena *,
     struct rk_str *value);
-/* All options whose name begins so, as "name=value" without the prefix, a byte 1 behind each. Null: the arena is
- * over. */
-struct rk_str access_jaas_all(struct rk_str line, const char *prefix, struct rk_arena *);
-/* The line out of a JAAS file, to its end: of the first section with that name whose module's name ends so.
- *	NAME { MODULE required name="value"; MODULE ...; };
- * Null: there is none. */
-struct rk_str access_jaas_line(struct rk_str file, const char *section, const char *module);
+/* All options whose name begins with prefix, as "name=value" without the prefix, each followed by a byte 1. Null: the
+ * arena is full. */
+struct rk_str access_jaas_all(struct rk_str module, const char *prefix, struct rk_arena *);
 #endif

@@ -3,6 +3,7 @@
 #include "protocol/gen/metadata.h"
 #include "protocol/gen/unregister_controller.h"
 #include "src/cmd/client_in.h"
+#include "src/cmd/jaas.h"
 
 bool
 cmd_client_fail(struct cmd_client *c, enum rk_err e, const char *fmt, ...)
@@ -94,7 +95,11 @@ cmd_client_begin(struct cmd_client *c, bool controllers)
 static bool
 enter(struct cmd_client *c, const char *addresses)
 {
+	char why[600];
+
 	cmd_props_unquote(&c->props);
+	if (!cmd_jaas_check(&c->props, why, sizeof why))
+		return cmd_client_fail(c, RK_INVALID_REQUEST, "%s", why);
 	return cmd_link_security(c) && dial_one(c, addresses);
 }
 

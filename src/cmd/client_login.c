@@ -5,22 +5,22 @@
 #include "src/access/jaas.h"
 #include "src/access/sasl.h"
 #include "src/cmd/client_in.h"
+#include "src/cmd/jaas.h"
 #include "src/cmd/posix.h"
 #include "src/cmd/token.h"
 
 bool
 cmd_login_word(struct cmd_client *c, const char *name, const char *plain, struct rk_str *value)
 {
-	const char *line = cmd_props_get(&c->props, "sasl.jaas.config"), *own = cmd_props_get(&c->props, plain);
+	const char *own = cmd_props_get(&c->props, plain);
 
 	*value = rk_str_of(own);
-	return own != NULL || (line != NULL && access_jaas_get(rk_str_of(line), "", rk_str_of(name), &c->arena, value));
+	return own != NULL || access_jaas_get(cmd_jaas(&c->props), "", rk_str_of(name), &c->arena, value);
 }
 
 static bool
 token_of(struct cmd_client *c, struct access_client *a)
 {
-	const char *line = cmd_props_get(&c->props, "sasl.jaas.config");
 	char why[600];
 	const struct host_token *t = cmd_token(&c->props, why, sizeof why);
 
@@ -28,7 +28,7 @@ token_of(struct cmd_client *c, struct access_client *a)
 		return cmd_client_fail(c, RK_SASL_AUTHENTICATION_FAILED, "there is no token to log in with: %s", why);
 	a->user = rk_arena_str(&c->arena, rk_str_of(t->user));
 	a->password = rk_arena_str(&c->arena, rk_str_of(t->text));
-	a->extensions = access_jaas_all(rk_str_of(line), "extension_", &c->arena);
+	a->extensions = access_jaas_all(cmd_jaas(&c->props), "extension_", &c->arena);
 	return true;
 }
 
@@ -50,10 +50,9 @@ login_as(struct cmd_client *c, const struct cmd_link *l, struct access_client *a
 	    || !cmd_login_word(c, "password", "sasl.password", &a->password))
 		return cmd_client_fail(c, RK_INVALID_REQUEST,
 		    "who logs in? sasl.jaas.config is to have username=\"...\" and password=\"...\" in it; or set sasl.username "
-		    "and sasl.password");
-	const char *line = cmd_props_get(&c->props, "sasl.jaas.config");
+		    "and sasl.password, or name a JAAS file with a KafkaClient section in KAFKA_OPTS");
 	struct rk_str token;
-	a->token = line != NULL && access_jaas_get(rk_str_of(line), "", rk_lit("tokenauth"), &c->arena, &token)
+	a->token = access_jaas_get(cmd_jaas(&c->props), "", rk_lit("tokenauth"), &c->arena, &token)
 	    && strcasecmp(token.at, "true") == 0;
 	for (uint32_t i = 0; i < ACCESS_NONCE; i += 8) {
 		uint64_t chance = rk_chance(cmd_env());

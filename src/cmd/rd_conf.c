@@ -2,8 +2,9 @@
  *
  * A value is checked as Kafka checks it, and refused in its words and with the name it was given under. What Kafka
  * takes and librdkafka does not (a wait of a month) becomes the nearest that it takes. */
-#include <ctype.h>
 #include <openssl/ssl.h>
+#include "src/access/jaas.h"
+#include "src/cmd/jaas.h"
 #include "src/cmd/rd.h"
 #include "src/host/keystore.h"
 #include "src/host/tls.h"
@@ -115,48 +116,34 @@ put(const struct job *j, const char *key, const char *to, const char *value)
 	return refuse(key, value, "%s", why);
 }
 
-/* What a login module's line says: word="..." or word=...; false: it does not say it. */
+/* librdkafka's own properties, if they are given too, take precedence. */
 static bool
-jaas(const char *line, const char *word, char *to, size_t size)
+put_jaas(const struct job *j)
 {
-	size_t n = 0, len = strlen(word);
-	const char *p = line;
-	char quote = 0;
-
-	while ((p = strstr(p, word)) != NULL
-	       && !(p > line && isspace((unsigned char)p[-1]) && p[len + strspn(p + len, " ")] == '='))
-		p += len;
-	if (p == NULL)
-		return false;
-	p = strchr(p, '=') + 1;
-	p += strspn(p, " ");
-	if (*p == '"' || *p == '\'')
-		quote = *p++;
-	for (; *p != 0 && n + 1 < size && (quote != 0 ? *p != quote : strchr(" \t;", *p) == NULL); p++) {
-		if (*p == '\\' && p[1] != 0)
-			p++;
-		to[n++] = *p;
-	}
-	to[n] = 0;
-	return true;
-}
-
-static bool
-put_jaas(const struct job *j, const char *line)
-{
-	static const char *const words[][2] = {{"username", "sasl.username"}, {"password", "sasl.password"},
+	static const char *const options[][2] = {{"username", "sasl.username"}, {"password", "sasl.password"},
 	    {"principal", "sasl.kerberos.principal"}, {"keyTab", "sasl.kerberos.keytab"},
 	    {"serviceName", "sasl.kerberos.service.name"}};
-	bool plain = strstr(line, "PlainLoginModule") != NULL || strstr(line, "ScramLoginModule") != NULL;
-	char text[1000];
+	struct rk_arena a;
+	char why[600];
 	bool ok = true;
 
-	for (uint32_t i = 0; i < rk_countof(words) && ok; i++) {
-		if (jaas(line, words[i][0], text, sizeof text))
-			ok = put(j, "sasl.jaas.config", words[i][1], text);
-		else if (i < 2 && plain) /* the line itself has a secret in it */
-			ok = refuse("sasl.jaas.config", "[hidden]", "there is no %s=\"...\" in it", words[i][0]);
+	if (!cmd_jaas_check(j->props, why, sizeof why)) {
+		cmd_fail(j->a, "%s", why);
+		return false;
 	}
+	struct rk_str module = cmd_jaas(j->props), value;
+	bool by_password = module.len > 0 && (memmem(module.at, (size_t)module.len, "PlainLoginModule", 16) != NULL
+		|| memmem(module.at, (size_t)module.len, "ScramLoginModule", 16) != NULL);
+	rk_arena_init(&a, 8 << 20);
+	for (uint32_t i = 0; i < rk_countof(options) && ok; i++) {
+		if (cmd_props_get(j->props, options[i][1]) != NULL)
+			continue;
+		if (access_jaas_get(module, "", rk_str_of(options[i][0]), &a, &value))
+			ok = put(j, "sasl.jaas.config", options[i][1], value.at);
+		else if (i < 2 && by_password) /* the module itself has a secret in it */
+			ok = refuse("sasl.jaas.config", "[hidden]", "there is no %s=\"...\" in it", options[i][0]);
+	}
+	rk_arena_free(&a);
 	return ok;
 }
 
@@ -227,10 +214,8 @@ put_one(const struct job *j, const char *key, const char *value)
 	while (r < table + rk_countof(table) && strcmp(r->name, key) != 0)
 		r++;
 	bool known = r < table + rk_countof(table);
-	if (strcmp(key, "sasl.jaas.config") == 0)
-		return put_jaas(j, value);
-	if (strncmp(key, "sasl.oauthbearer.", 17) == 0)
-		return true; /* token.c reads them */
+	if (strcmp(key, "sasl.jaas.config") == 0 || strncmp(key, "sasl.oauthbearer.", 17) == 0)
+		return true; /* put_jaas and token.c read them */
 	if (known && !check(r, value))
 		return false;
 	if (known && r->kind == CLASS && *value != 0)
@@ -377,7 +362,7 @@ cmd_rd_put(struct cmd_rd_state *state, const struct cmd_rd *rd, rd_kafka_conf_t 
 	struct job j = {a, rd, conf, props};
 	const char *security = cmd_props_get(props, "security.protocol");
 	const char *versions = cmd_props_get(props, "ssl.enabled.protocols");
-	bool ok = true;
+	bool ok = put_jaas(&j);
 
 	for (uint32_t i = 0; ok && i < props->count; i++)
 		ok = of_store(props, props->at[i].key) || put_one(&j, props->at[i].key, props->at[i].value);

@@ -30,6 +30,9 @@ int cmd_server_check(struct cmd_server *, bool thorough);
 /* The thorough part alone, for directories that are still to be formatted. */
 int cmd_server_check_machine(struct cmd_server *);
 
+/* Compiles the principal mapping rules of every SSL listener. Returns 0, or 1 after logging the error. */
+int cmd_server_check_rules(const struct conf *, struct rk_arena *);
+
 struct host_secure;
 /* What is odd about certificates, logins and super users, a line each. */
 void cmd_server_secure(struct cmd_server *, const struct host_secure *);

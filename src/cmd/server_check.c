@@ -6,6 +6,7 @@
 #include "src/access/subject.h"
 #include "src/cmd/conf.h"
 #include "src/cmd/posix.h"
+#include "src/cmd/encoding.h"
 #include "src/cmd/server.h"
 #include "src/host/host.h"
 #include "src/node/disks.h"
@@ -130,17 +131,17 @@ check_ports(struct cmd_server *s)
 }
 
 /* The node will read them again, and not start with wrong ones. */
-static int
-check_names(struct cmd_server *s)
+int
+cmd_server_check_rules(const struct conf *c, struct rk_arena *a)
 {
 	static const char key[] = "ssl.principal.mapping.rules";
 	struct rk_str why;
 	int rc = 0;
 
-	for (uint32_t i = 0; i < s->conf->listener_count; i++) {
-		const struct conf_listener *l = &s->conf->listener[i];
-		const char *rules = l->protocol == CONF_SSL ? conf_listener_value(s->conf, l, NULL, key) : NULL;
-		struct access_subjects *all = rules == NULL ? NULL : access_subjects_new(rk_str_of(rules), &s->arena, &why);
+	for (uint32_t i = 0; i < c->listener_count; i++) {
+		const struct conf_listener *l = &c->listener[i];
+		const char *rules = l->protocol == CONF_SSL ? conf_listener_value(c, l, NULL, key) : NULL;
+		struct access_subjects *all = rules == NULL ? NULL : access_subjects_new(rk_str_of(rules), a, &why);
 		if (rules != NULL && all == NULL)
 			rc = no("%s of listener %s: %.*s", key, l->name, why.len, why.at);
 		access_subjects_free(all);
@@ -209,9 +210,10 @@ cmd_server_check_machine(struct cmd_server *s)
 	int rc = check_quorum(s->conf);
 
 	rc |= check_ports(s);
-	rc |= check_names(s);
+	rc |= cmd_server_check_rules(s->conf, &s->arena);
 	rc |= !node_tickets_look(cmd_env(), s->conf);
 	check_strangers(s->conf);
+	cmd_encoding_warn(s->path, s->conf);
 	check_limits();
 	return rc;
 }

@@ -1,6 +1,8 @@
 /* storage_move.c - rookery storage inspect and give-back: from Apache Kafka and back to it (doc/moving.md). */
+#include "src/cmd/encoding.h"
 #include "src/cmd/format.h"
 #include "src/cmd/posix.h"
+#include "src/cmd/server.h"
 #include "src/cmd/storage_migrate.h"
 #include "src/host/tls.h"
 #include "src/node/disks.h"
@@ -191,8 +193,11 @@ cmd_storage_inspect(struct cmd_format *f)
 			return cmd_fail(f->args, "%s is no directory. A properties file goes behind --config.", dir[i]);
 		d.metadata = has(f, dir[i], METADATA) ? dir[i] : d.metadata;
 	}
+	if (dirs == 0)
+		cmd_encoding_warn(cmd_text(f->args, "config"), f->conf);
 	bool good = (dirs > 0 || protects(f)) && inspect_disks(f, &d);
 	good = (dirs > 0 || host_secure_inspect(f->conf, print_tls_finding, NULL)) && good;
+	good = (dirs > 0 || cmd_server_check_rules(f->conf, &f->arena) == 0) && good;
 	printf("rookery-server %s start on this. Nothing was changed.\n", good ? "can" : "cannot");
 	return !good;
 }

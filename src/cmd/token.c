@@ -1,5 +1,6 @@
 /* token.c - one token for all connections of a program, had anew when it is about to end. */
 #include <pthread.h>
+#include "src/cmd/jaas.h"
 #include "src/cmd/token.h"
 
 enum { SOON_MS = 30000 };
@@ -46,8 +47,7 @@ wall_ms(void)
 const struct host_token *
 cmd_token(const struct cmd_props *p, char *why, size_t why_size)
 {
-	const char *line = cmd_props_get(p, "sasl.jaas.config");
-	struct host_token_words words = {p, value, rk_str_of(line)};
+	struct host_token_words words = {p, value, cmd_jaas(p)};
 	struct host_fetch f;
 	struct rk_arena a;
 

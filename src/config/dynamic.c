@@ -6,6 +6,7 @@
 #include "base/join.h"
 #include "src/config/guard.h"
 #include "src/config/inside.h"
+#include "src/config/jaas.h"
 #include "base/mem.h"
 
 /* Keys that Kafka lets change only for one listener: listener.name.NAME.KEY. */
@@ -271,7 +272,7 @@ conf_dynamic_check(const struct conf *c, enum conf_target target, const struct c
 		if (r != NULL && p[i].value.len >= 0
 		    && !conf_value_parse(r, p[i].value, a, &v, why))
 			return RK_INVALID_REQUEST;
-		*why = RK_STR_NULL;
+		*why = conf_jaas_refusal(c, p[i], a);
 	}
 	if (why->len < 0)
 		*why = faulty(NEEDS_BROKER, target, p, n, a);
@@ -410,6 +411,7 @@ conf_set_dynamic(struct conf *c, enum conf_target target, struct rk_str name, st
 		*why = rk_arena_print(a, "%s cannot be changed while running", r->name);
 		return RK_INVALID_CONFIG;
 	}
+	conf_jaas_warn_stored((struct conf_pair){name, found.len >= 0 ? found : value});
 	put(c, target, name, value, found);
 	if (!conf_listens(name) || derive_running(c, &notes))
 		return RK_OK;

@@ -73,7 +73,7 @@ bool conf_same_folder(const struct conf *, const char *word, const char *folder)
 /* Fills in dirs and metadata_dir. */
 void conf_folders(struct conf *, struct conf_notes *);
 /* Fills in jaas_file. */
-void conf_find_jaas(struct conf *, struct conf_notes *);
+void conf_find_jaas(struct conf *);
 /* A text that lives as long as the conf: whoever listens holds on to names while they change. */
 const char *conf_keep(struct conf *, struct rk_str);
 /* What conf_protection complains of, a line each; and the first of them that were not there before (null: none). */

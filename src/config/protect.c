@@ -6,6 +6,7 @@
  * every listener is PLAINTEXT, super.users without an authorizer. Quotas keep nobody from the data. */
 #include "src/config/guard.h"
 #include "src/config/inside.h"
+#include "src/config/jaas.h"
 
 enum { MOST = 14 * CONF_LISTENERS + 8 };
 
@@ -262,6 +263,7 @@ conf_protection(const struct conf *c, struct conf_notes *n)
 	if (d.count + misnamed > 0 && !c->rookery_unprotected)
 		conf_say(n, RK_WARN, n->file, "take out what is not there; or, where this node may serve without it, set "
 		    "rookery.unprotected=true");
+	conf_jaas_check(c, n);
 }
 
 struct rk_str

@@ -163,7 +163,9 @@ set_extra(struct reading *in, struct rk_str key, struct rk_str value, struct rk_
 	struct conf_extra *e = conf_extra_get(in->c, key, true);
 	conf_slot_set(&e->slot.file, rk_str_trim(value));
 	e->line = in->line;
-	if (r == NULL && !of_a_plugin(in->c, key))
+	/* A client's key, which also applies when a node requests its own tokens. */
+	bool of_client = memmem(key.at, (size_t)key.len, "sasl.oauthbearer.header.urlencode", 33) != NULL;
+	if (r == NULL && !of_client && !of_a_plugin(in->c, key))
 		gone_or_misspelt(in, key);
 }
 
@@ -359,7 +361,7 @@ conf_read(const struct conf_world *world, const char *file, struct rk_str bytes,
 	if (notes->errors == 0)
 		conf_derive(in.c, notes);
 	if (notes->errors == 0)
-		conf_find_jaas(in.c, notes);
+		conf_find_jaas(in.c);
 	if (notes->errors == 0)
 		conf_rules(in.c, notes);
 	if (in.idle.len > 0)

@@ -1,4 +1,5 @@
 /* t_jaas.c - users and passwords out of the lines that Kafka's configurations have. */
+#include "base/jaas.h"
 #include "src/access/jaas.h"
 #include "tests/claim.h"
 
@@ -58,32 +59,35 @@ START_TEST(a_broken_line_gives_nobody_away)
 }
 END_TEST
 
-START_TEST(a_file_has_lines_in_sections)
+/* Such values are refused today, but an earlier release may have stored them as dynamic configs. */
+START_TEST(a_stored_value_that_kafka_rejects_keeps_its_meaning)
 {
-	struct rk_str file = rk_lit("/* of a broker */ KafkaServer {\n  x.PlainLoginModule required user_a=\"1;}\";\n"
-		"  x.ScramLoginModule required\n username=\"s\";\n};\n"
-		"sasl.KafkaServer{x.PlainLoginModule required user_a=2;};\nClient { x.Krb5LoginModule required; };");
-	static const struct {
-		const char *section, *module, *option, *value;
-	} want[] = { { "KafkaServer", "PlainLoginModule", "user_a", "1;}" },
-		{ "KafkaServer", "ScramLoginModule", "username", "s" },
-		{ "sasl.KafkaServer", "PlainLoginModule", "user_a", "2" },
-		{ "sasl.KafkaServer", "ScramLoginModule", "username", NULL },
-		{ "Client", "PlainLoginModule", "user_a", NULL }, { "Nobody", "PlainLoginModule", "user_a", NULL } };
-	struct rk_arena a;
-	struct rk_str value;
+	has("user_a=\"x\"", "a", "x");
+	has("user_a=12/ab user_b=\"y\";", "a", "12/ab");
+	has("user_a@b.c=\"x\";", "a@b.c", "x");
+}
+END_TEST
 
-	rk_arena_init(&a, 1 << 16);
-	for (uint32_t i = 0; i < rk_countof(want); i++) {
-		struct rk_str line = access_jaas_line(file, want[i].section, want[i].module);
-		ck_assert_int_eq(line.len >= 0, want[i].value != NULL);
-		ck_assert(want[i].value == NULL || (access_jaas_get(line, "", rk_str_of(want[i].option), &a, &value)
-		    && rk_str_is(value, want[i].value)));
+START_TEST(an_error_has_the_place_and_the_cause_but_no_password)
+{
+	static const char *const bad[][2] = {
+		{ "m required a=\"hush\"", "character 20 of the value: the login module must end with a semicolon" },
+		{ "m required a=\"hush;", "character 14 of the value: the quote is not closed" },
+		{ "m required a=hush/hush;", "character 18 of the value: a slash outside quotes" },
+		{ "m required a=1hush;", "character 14 of the value: a value that does not begin with a letter" },
+		{ "m required a=hush!hush;", "character 18 of the value: this character is only allowed in quotes" },
+		{ "m required user_a@b=\"hush\";", "character 18 of the value: this character is only allowed in quotes" },
+		{ "m required a=\"hush\", b=c;", "character 20 of the value: unexpected comma" },
+		{ "m required a=b; c=\"hush\";", "character 17 of the value: the property takes one login module" },
+		{ "m a=\"hush\";", "character 3 of the value: expected required" },
+		{ "KafkaServer { m required; };", "without a section around it" },
+	};
+	char why[300];
+
+	for (size_t i = 0; i < rk_countof(bad); i++) {
+		ck_assert(!rk_jaas_valid(rk_str_of(bad[i][0]), why, sizeof why));
+		ck_assert_msg(strstr(why, bad[i][1]) != NULL && strstr(why, "hush") == NULL, "%s: %s", bad[i][0], why);
 	}
-	for (int32_t len = 0; len < file.len; len++) /* whatever is cut off */
-		(void)access_jaas_line((struct rk_str){ file.at, len }, "Client", "PlainLoginModule");
-	ck_assert_int_lt(access_jaas_line(RK_STR_NULL, "Client", "x").len, 0);
-	rk_arena_free(&a);
 }
 END_TEST
 
@@ -91,7 +95,8 @@ int
 main(void)
 {
 	const TTest *const all[] = { each_user_has_a_password, passwords_are_written_as_in_java,
-		a_file_has_lines_in_sections, a_broken_line_gives_nobody_away };
+		a_stored_value_that_kafka_rejects_keeps_its_meaning, an_error_has_the_place_and_the_cause_but_no_password,
+		a_broken_line_gives_nobody_away };
 
 	return claims("jaas", all, rk_countof(all), NULL, NULL);
 }

@@ -96,6 +96,7 @@ stop(void)
 	ck_assert_int_eq(system(rm), 0);
 }
 
+#define PLAIN "org.apache.kafka.common.security.plain.PlainLoginModule required "
 #define SAYS(text) ck_assert_msg(strstr(said, text) != NULL, "%s", said)
 #define SILENT(text) ck_assert_msg(strstr(said, text) == NULL, "%s", said)
 
@@ -177,7 +178,7 @@ END_TEST
 START_TEST(super_users_can_log_in_and_nodes_are_some)
 {
 	const char *more = AUTHORIZER "sasl.enabled.mechanisms=PLAIN\n"
-		"listener.name.more.plain.sasl.jaas.config=x.PlainLoginModule required username=\"node\" password=\"p\" "
+		"listener.name.more.plain.sasl.jaas.config=" PLAIN "username=\"node\" password=\"p\" "
 		"user_node=\"p\" user_alice=\"q\";\n"
 		"sasl.mechanism.inter.broker.protocol=PLAIN\ninter.broker.listener.name=MORE\n";
 	char all[1000];
@@ -198,6 +199,87 @@ START_TEST(super_users_can_log_in_and_nodes_are_some)
 }
 END_TEST
 
+#define BY_PLAIN "sasl.enabled.mechanisms=PLAIN\n"
+#define JAAS_KEY "listener.name.more.plain.sasl.jaas.config"
+
+static int
+with_jaas_file(const char *text, const char *more)
+{
+	FILE *f = file("jaas.conf");
+	char options[200];
+
+	fputs(text, f);
+	fclose(f);
+	snprintf(options, sizeof options, "-Dset=x -Djava.security.auth.login.config=file://%s/jaas.conf", dir);
+	setenv("KAFKA_OPTS", options, 1);
+	return test("SASL_PLAINTEXT", more);
+}
+
+START_TEST(a_jaas_error_stops_the_check_with_the_place_and_the_cause)
+{
+	ck_assert_int_eq(with_jaas_file("KafkaServer {\n" PLAIN "\n  user_alice=\"${alice.pw}\";\n};", BY_PLAIN), 1);
+	SAYS("/jaas.conf, line 3, column 14: the system property in ${alice.pw} is not set");
+	ck_assert_int_eq(run("storage inspect -c"), 1);
+	SAYS("/jaas.conf, line 3, column 14");
+	ck_assert_int_eq(run("storage format --standalone --ignore-formatted -t AAAAAAAAAAAAAAAAAAAAAQ -c"), 0);
+	ck_assert_int_eq(with_jaas_file("KafkaServer {\n" PLAIN "user_a=\"hush\"\n};", BY_PLAIN), 1);
+	SAYS("/jaas.conf, line 3, column 1: the login module must end with a semicolon");
+	SILENT("hush");
+	ck_assert_int_eq(with_jaas_file("KafkaServer {\n" PLAIN ";\ncom.example.Ldap required;\n};", BY_PLAIN), 1);
+	SAYS("/jaas.conf, line 3: the login module com.example.Ldap is not built in");
+	ck_assert_int_eq(with_jaas_file("KafkaSever { " PLAIN "; };", BY_PLAIN), 1);
+	SAYS("/jaas.conf has no KafkaServer section");
+	ck_assert_int_eq(with_jaas_file("unused", BY_PLAIN JAAS_KEY "=" PLAIN "user_a=\"x\";"), 0);
+	ck_assert_int_eq(with_jaas_file("", BY_PLAIN JAAS_KEY "=" PLAIN "user_a=\"x\"; " PLAIN "user_b=\"y\";"), 1);
+	SAYS("/s.p:10: " JAAS_KEY ": character 78 of the value: the property takes one login module");
+	ck_assert_int_eq(with_jaas_file("", BY_PLAIN JAAS_KEY "=" PLAIN "user_a=1;\nrookery.unprotected=true"), 0);
+	SAYS("must be in double quotes");
+	setenv("KAFKA_OPTS", "-Djava.security.auth.login.config=/nowhere/jaas.conf", 1);
+	ck_assert_int_eq(test("SASL_PLAINTEXT", BY_PLAIN), 1);
+	SAYS("KAFKA_OPTS: JAAS file /nowhere/jaas.conf: No such file");
+}
+END_TEST
+
+START_TEST(an_unsupported_mapping_rule_fails_the_check_and_inspect)
+{
+	char more[300];
+
+	store("good.pem", 400, true);
+	snprintf(more, sizeof more, "ssl.keystore.location=%s/good.pem\nssl.principal.mapping.rules=RULE:[a&&]/x/", dir);
+	ck_assert_int_eq(test("SSL", more), 1);
+	SAYS("ssl.principal.mapping.rules of listener MORE: [a&&] is no regular expression: && needs a class on each side");
+	ck_assert_int_eq(run("storage inspect -c"), 1);
+	SAYS("&& needs a class on each side");
+}
+END_TEST
+
+START_TEST(a_jaas_file_may_be_saved_on_windows)
+{
+	ck_assert_int_eq(with_jaas_file("\xef\xbb\xbfKafkaServer {\r\n" PLAIN "\r\nuser_alice=\"${set}\";\r\n};\r\n",
+	    BY_PLAIN AUTHORIZER "super.users=User:alice;User:ANONYMOUS"), 0);
+	SILENT("super.users has User:alice");
+	SILENT("JAAS");
+	ck_assert_int_eq(with_jaas_file("KafkaServer {\n" PLAIN "user_a=\"p\xe4ss\";\n};", BY_PLAIN), 0);
+	SAYS("/jaas.conf, line 2: this is not UTF-8");
+}
+END_TEST
+
+START_TEST(a_password_in_utf8_is_reported_by_the_check_and_by_inspect)
+{
+	static const char warning[] = "/s.p:10: " JAAS_KEY " has non-ASCII characters in UTF-8";
+
+	ck_assert_int_eq(test("SASL_PLAINTEXT", BY_PLAIN JAAS_KEY "=" PLAIN "\\\n user_a=\"hush\xc3\xa4\";"), 0);
+	SAYS(warning);
+	SAYS("will fail to authenticate");
+	SILENT("hush");
+	ck_assert_int_eq(run("storage inspect -c"), 0);
+	SAYS(warning);
+	/* Java and rookery agree on escapes and on ISO 8859-1, and a comment does not matter. */
+	ck_assert_int_eq(test("SASL_PLAINTEXT", BY_PLAIN JAAS_KEY "=" PLAIN "user_a=\"\\u00e4\xe4\";\n# \xc3\xa4"), 0);
+	SILENT("non-ASCII");
+}
+END_TEST
+
 int
 main(void)
 {
@@ -210,6 +292,10 @@ main(void)
 	tcase_add_test(t, a_listener_for_everybody_is_told_of);
 	tcase_add_test(t, super_users_can_log_in_and_nodes_are_some);
 	tcase_add_test(t, beside_an_authorizer_strangers_are_told_of);
+	tcase_add_test(t, a_jaas_error_stops_the_check_with_the_place_and_the_cause);
+	tcase_add_test(t, an_unsupported_mapping_rule_fails_the_check_and_inspect);
+	tcase_add_test(t, a_jaas_file_may_be_saved_on_windows);
+	tcase_add_test(t, a_password_in_utf8_is_reported_by_the_check_and_by_inspect);
 	suite_add_tcase(s, t);
 	SRunner *r = srunner_create(s);
 	srunner_run_all(r, CK_NORMAL);
