@@ -19,6 +19,8 @@ PKG_CHECK_MODULES([ZLIB], [zlib])
 PKG_CHECK_MODULES([PCRE2], [libpcre2-8])
 PKG_CHECK_MODULES([XXHASH], [libxxhash])
 PKG_CHECK_MODULES([RDKAFKA], [rdkafka])
+# libcurl is loaded when it is first needed, so its headers are enough.
+PKG_CHECK_MODULES([CURL], [libcurl >= 7.85])
 PKG_CHECK_MODULES([JANSSON], [jansson])
 PKG_CHECK_MODULES([CRYPTO], [openssl >= 3])
 # Kerberos: its library is looked up when a login wants it, so its headers are enough.

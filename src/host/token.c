@@ -14,7 +14,7 @@ word(const struct host_token_words *w, struct rk_arena *a, const char *key, cons
 	struct rk_str value;
 
 	if (text != NULL && *text != '\0')
-		return rk_arena_str(a, rk_str_of(text)).at;
+		return rk_arena_str(a, rk_str_trim(rk_str_of(text))).at;
 	return option != NULL && w->jaas.len > 0 && access_jaas_get(w->jaas, "", rk_str_of(option), a, &value) && value.len > 0
 	    ? value.at : NULL;
 }
@@ -83,6 +83,7 @@ host_token_plan(const struct host_token_words *w, struct rk_arena *a, struct hos
 		snprintf(why, why_size, "%s=%s: %s", url_key, f->url, f->why);
 		return false;
 	}
+	f->sub_claim = word(w, a, "sasl.oauthbearer.sub.claim.name", NULL);
 	if (strncasecmp(f->url, "file:", 5) == 0)
 		return true;
 	const char *id = word(w, a, "sasl.oauthbearer.client.credentials.client.id", "clientId");
@@ -90,6 +91,19 @@ host_token_plan(const struct host_token_words *w, struct rk_arena *a, struct hos
 	const char *scope = word(w, a, "sasl.oauthbearer.scope", "scope");
 	if (id == NULL || secret == NULL) {
 		snprintf(why, why_size, "sasl.oauthbearer.client.credentials.client.%s is not set", id == NULL ? "id" : "secret");
+		return false;
+	}
+	const char *encode = word(w, a, "sasl.oauthbearer.header.urlencode", NULL);
+	if (encode != NULL && strcasecmp(encode, "true") != 0 && strcasecmp(encode, "false") != 0) {
+		snprintf(why, why_size, "sasl.oauthbearer.header.urlencode must be true or false, not %s", encode);
+		return false;
+	}
+	if (encode != NULL && strcasecmp(encode, "true") == 0) { /* RFC 6749, 2.3.1 */
+		id = encoded(id, a).at;
+		secret = encoded(secret, a).at;
+	}
+	if (a->over) {
+		snprintf(why, why_size, "the client credentials are too long");
 		return false;
 	}
 	struct rk_str both = rk_arena_print(a, "%s:%s", id, secret);
@@ -109,15 +123,18 @@ in_answer(const struct host_fetch *f, struct rk_arena *a, const char **why)
 
 	if (token.len < 0)
 		token = rk_json_text(j, "id_token");
-	if (j != NULL && token.len <= 0)
-		*why = "there is no access_token in its answer";
+	if (j != NULL && token.len <= 0) {
+		char error[320];
+		host_fetch_oauth_error((struct rk_str){ f->text, (int32_t)f->len }, error, sizeof error);
+		*why = rk_arena_print(a, "the response has no access_token%s", error).at;
+	}
 	return token;
 }
 
 bool
 host_token_get(struct host_fetch *f, struct host_token *t, char *why, size_t why_size)
 {
-	static const struct access_jwt_rules rules; /* only to read it: whoever gets it decides */
+	const struct access_jwt_rules rules = { .sub_name = f->sub_claim }; /* the broker checks all other claims */
 	struct rk_arena a;
 	struct rk_str user = RK_STR_NULL;
 	const char *odd = NULL;

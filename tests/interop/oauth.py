@@ -107,7 +107,7 @@ class Issuer(http.server.BaseHTTPRequestHandler):
             f.write(f"{self.path} {who.split(':')[0]} {form.get('grant_type')} {form.get('scope')}\n")
         name, _, secret = who.partition(":")
         if secret != name + "-secret" or form.get("grant_type") != ["client_credentials"]:
-            return self.answer(401, '{"error":"invalid_client"}')
+            return self.answer(401, '{"error":"invalid_client","error_description":"the secret is wrong"}')
         life = 20 if self.path == "/short" else 3600
         self.answer(200, json.dumps({"access_token": token(self.folder, sub=name, exp=int(time.time()) + life), "token_type": "Bearer", "expires_in": life}))
 
