@@ -30,13 +30,20 @@ conf_file_only(struct rk_str name)
 	return conf_begins(name, "config.providers.") || conf_guard_listed(name) == CONF_FILE_ONLY;
 }
 
+static bool
+contains(struct rk_str text, struct rk_str part)
+{
+	return text.len > 0 && memmem(text.at, (size_t)text.len, part.at, (size_t)part.len) != NULL;
+}
+
 bool
 conf_needs_super_user(struct rk_str name, struct rk_str value)
 {
 	const struct conf_row *plain = conf_row_find(CONF_BROKERS, name);
 	const struct conf_row *row = plain != NULL ? plain : conf_listener_row(name);
 
-	if (row == NULL || (value.len > 0 && memmem(value.at, (size_t)value.len, "${", 2) != NULL))
+	/* A text with a zero byte is stored cut short, so it would not be what was classified. */
+	if (row == NULL || contains(name, rk_lit("\0")) || contains(value, rk_lit("\0")) || contains(value, rk_lit("${")))
 		return true;
 	enum conf_guard guard = conf_guard_listed(rk_str_of(row->name));
 	if (plain == NULL)

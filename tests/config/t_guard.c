@@ -108,6 +108,8 @@ START_TEST(security_keys_need_a_super_user_with_every_prefix)
 	ck_assert(!needs_super_user("", "log.retention.ms"));
 	ck_assert(needs_super_user("", "no.such.key"));
 	ck_assert(conf_needs_super_user(rk_lit("listener.name.ext.ssl.client.auth\0.max.connections"), rk_lit("none")));
+	ck_assert(conf_needs_super_user(rk_lit("listener.name.ext.listeners\0.max.connections"), rk_lit("1")));
+	ck_assert(conf_needs_super_user(rk_lit("errors.deadletterqueue.topic.name.prefix"), rk_lit("a\0b")));
 	ck_assert(conf_needs_super_user(rk_lit("errors.deadletterqueue.topic.name.prefix"), rk_lit("a${env:OPEN}")));
 }
 END_TEST
