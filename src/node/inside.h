@@ -173,6 +173,7 @@ struct node {
 	bool acls_read;           /* all that were committed when this node came: they decide (book.c) */
 	struct node_addresses *addresses; /* NULL: nobody wants to hear of their limits */
 	struct rk_list asking;    /* quotas of hosts whose names are being looked up: hosts.c */
+	bool credentials_changed; /* since the last turn a SCRAM credential or a token may have ended (login.c) */
 	bool acls_held;           /* an ACL came since the last metadata transaction began or ended */
 	bool quotas_held;         /* as acls_held, of a quota (quotas.c) */
 	bool limits_changed, topics_changed; /* since the last turn: a quota of whomever, of a topic */

@@ -10,7 +10,8 @@
  * and nothing more is read from the connection meanwhile: a password costs whoever guesses that time. Until the login
  * is over its frames may have sasl.server.max.receive.size bytes, and what it remembers lies in a small arena of its
  * own. Users of PLAIN are in the listener's JAAS line, users of SCRAM and delegation tokens in the metadata; they count
- * as they are at that moment. No secret is shown or logged. */
+ * as they are at that moment, and a session ends when its SCRAM credential or its token is removed. No secret is
+ * shown or logged. */
 #include "src/node/login.h"
 #include "base/mem.h"
 #include "protocol/gen/api_versions.h"
@@ -38,6 +39,7 @@ struct node_login {
 	int64_t ends_ms;       /* IN: of the session; INT64_MAX: never */
 	int64_t renewed_ms;    /* when it was to be renewed last; INT64_MIN: never */
 	int64_t waits_ms;      /* since when its message waits; INT64_MAX: it does not */
+	char token[RK_UUID_TEXT]; /* the delegation token that it authenticated with; "": none */
 	enum state state;
 	enum access_mechanism mechanism; /* it came in by */
 	bool renews;                     /* it was in before */
@@ -175,6 +177,39 @@ delegated(void *arg, struct access_login *l, struct rk_str id, struct access_scr
 	return node_token_key(n, l->mechanism, r.token_id, k);
 }
 
+/* The wall-clock time until which a user's SCRAM credential, or the delegation token with that ID, is valid: INT64_MAX
+ * if it has no end or the mechanism keeps nothing in the metadata, INT64_MIN if it was removed. */
+static int64_t
+valid_until(const struct meta_view *v, enum access_mechanism m, struct rk_str name, bool token)
+{
+	struct kp_user_scram_credential_record credential;
+	struct kp_delegation_token_record r;
+	struct rk_arena a;
+
+	if (m != ACCESS_SCRAM_SHA_256 && m != ACCESS_SCRAM_SHA_512)
+		return INT64_MAX;
+	if (!token)
+		return meta_scram(v, m == ACCESS_SCRAM_SHA_256 ? 1 : 2, name, &credential) ? INT64_MAX : INT64_MIN;
+	rk_arena_init(&a, MEMORY);
+	int64_t until = meta_token(v, name, &a, &r) ? rk_min(r.expiration_timestamp, r.max_timestamp) : INT64_MIN;
+	rk_arena_free(&a);
+	return until;
+}
+
+/* SCRAM looks its credential up at the first message, and a client can delay the last one. */
+static bool
+still_valid(struct node_login *l, const struct meta_view *v)
+{
+	bool token = l->exchange.owner.len >= 0;
+	int64_t until = valid_until(v, l->mechanism, l->exchange.user, token);
+
+	if (token && until != INT64_MIN)
+		l->exchange.ends_ms = until;
+	if (until == INT64_MIN)
+		l->exchange.why = "its credential was removed during the authentication";
+	return until != INT64_MIN;
+}
+
 /* --- the end of a login */
 
 static void
@@ -262,6 +297,7 @@ enter(struct node_conn *c, struct rk_str *says)
 		access_who_drop(c->who);
 		c->who = who;
 	}
+	rk_str_copy(l->token, sizeof l->token, token ? l->exchange.user : rk_lit(""));
 	l->state = IN;
 	l->ends_ms = rk_after(rk_now(c->node->env), life);
 	c->conn->frame_max = 0;
@@ -298,6 +334,8 @@ hear(struct node_call *k, struct rk_str message)
 	l->exchange.hurried = rk_now(k->node->env) - l->waits_ms >= WAIT_MS;
 	meta_view_begin(k->node->image, &u.view);
 	s.turn = access_login_hear(&l->exchange, &keeper, message, &s.answer);
+	if (s.turn == ACCESS_PASSED && !still_valid(l, &u.view))
+		s.turn = ACCESS_REFUSED;
 	meta_view_end(&u.view);
 	if (s.turn == ACCESS_WAIT)
 		return s;
@@ -470,6 +508,59 @@ handshake(struct node_call *k)
 	a->error_code = rk_err_wire(RK_UNSUPPORTED_SASL_MECHANISM);
 	refuse(k, l->state == IN ? API_CLOSE : API_NOW, "it wants a mechanism that is not enabled here "
 	    "(sasl.enabled.mechanisms)");
+}
+
+/* --- credentials that are removed */
+
+void
+node_login_heard(struct node *n, int16_t type)
+{
+	n->credentials_changed |= type == KP_REMOVE_USER_SCRAM_CREDENTIAL_RECORD || type == KP_DELEGATION_TOKEN_RECORD
+	    || type == KP_REMOVE_DELEGATION_TOKEN_RECORD || type == KP_END_TRANSACTION_RECORD;
+}
+
+static void
+review(struct node_conn *c, const struct meta_view *v)
+{
+	struct node *n = c->node;
+	struct node_login *l = c->login;
+	bool token = l->token[0] != '\0';
+	int64_t until = valid_until(v, l->mechanism, token ? rk_str_of(l->token) : c->who->user, token);
+	int64_t now_ms = rk_now(n->env), wall_ms = rk_wall(n->env);
+
+	if (until == INT64_MAX)
+		return;
+	l->ends_ms = rk_min(l->ends_ms, until <= wall_ms ? now_ms : rk_after(now_ms, until - wall_ms));
+	if (until > wall_ms)
+		return;
+	/* A user who deletes their own credential gets the response; the next request closes the connection. */
+	if (!rk_list_empty(&c->calls)
+	    && rk_of(c->calls.next, struct node_call, link)->api.head.key == KP_ALTER_USER_SCRAM_CREDENTIALS)
+		return;
+	rk_say_limited(rk_say_share(&n->refused_logins, c->who->host, (int32_t)strlen(c->who->host)), now_ms, RK_INFO,
+	    "Closing the connection of %.*s from %s on listener %s: its %s.", (int)rk_min(c->who->principal.len, SHOWN),
+	    c->who->principal.at, c->who->peer, listener_of(c)->name,
+	    token ? "delegation token has expired" : "SCRAM credential was deleted");
+	c->closing = true;
+	rk_conn_close(c->conn, true, "its credential was removed");
+}
+
+/* One pass over the connections, however many records there were. */
+void
+node_login_turn(struct node *n)
+{
+	struct meta_view v;
+
+	if (!n->credentials_changed)
+		return;
+	n->credentials_changed = false;
+	meta_view_begin(n->image, &v);
+	rk_list_each(&n->conns, m) {
+		struct node_conn *c = rk_of(m, struct node_conn, link);
+		if (c->login != NULL && c->login->state == IN && !c->closing)
+			review(c, &v);
+	}
+	meta_view_end(&v);
 }
 
 /* --- for serve.c */

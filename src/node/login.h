@@ -18,6 +18,10 @@ enum access_turn node_bearer_hear(const struct node_conn *, struct access_login 
 /* delegated.c: what SCRAM needs to know of a delegation token's secret; it is the node's, until the next event. False:
  * no memory. */
 bool node_token_key(struct node *, enum access_mechanism, struct rk_str id, struct access_scram_key *);
+/* A metadata record was applied. If it can end a SCRAM credential or a delegation token, the next turn closes the
+ * connections that authenticated with it. */
+void node_login_heard(struct node *, int16_t type);
+void node_login_turn(struct node *);
 /* The connection is new. */
 void node_login_open(struct node_conn *);
 void node_login_free(struct node_login *); /* NULL is harmless */

@@ -11,6 +11,7 @@
 #include "src/coord/queue.h"
 #include "src/coord/txn.h"
 #include "src/node/inside.h"
+#include "src/node/login.h"
 #include "src/node/peer.h"
 #include "src/node/ticket.h"
 #include "storage/mdb.h"
@@ -69,6 +70,7 @@ node_heard(void *arg, int16_t type, int16_t version, const void *record, int64_t
 	node_broker_heard(n, type, record);
 	node_controller_heard(n, type, record);
 	node_book_heard(n, type, record);
+	node_login_heard(n, type);
 	node_quotas_heard(n, type, record);
 	if (n->broker == NULL || !node_broker_loaded(n)) {
 		if (!n->conf->is_broker && type == KP_CONFIG_RECORD)
@@ -86,6 +88,7 @@ node_resync(struct node *n)
 {
 	struct meta_view v;
 
+	n->credentials_changed = true;
 	meta_view_begin(n->image, &v);
 	if (n->broker != NULL && node_broker_loaded(n))
 		core_resync(n->core, &v);
@@ -225,6 +228,7 @@ node_flush(struct node *n)
 		node_active_turn(n);
 		node_broker_turn(n);
 		node_book_turn(n);
+		node_login_turn(n);
 		node_quotas_turn(n);
 		node_count_turn(n);
 		node_share_turn(n);

@@ -14,6 +14,7 @@
 #include "protocol/gen/sasl_handshake.h"
 #include "src/access/sasl.h"
 #include "src/node/inside.h"
+#include "src/node/login.h"
 #include "src/node/peer.h"
 #include "src/node/ticket.h"
 #include "tests/core/core_help.h"
@@ -558,6 +559,97 @@ START_TEST(a_token_is_its_owners_login_until_it_ends)
 }
 END_TEST
 
+/* Commits one record, and lets the node react to it. */
+static void
+apply(int16_t type, const void *record)
+{
+	t_begin();
+	meta_plan_add(&t_plan, type, record);
+	t_commit();
+	node_login_heard(node, type);
+	node_login_turn(node);
+}
+
+static void
+delete_credential(const char *user, int8_t mechanism)
+{
+	apply(KP_REMOVE_USER_SCRAM_CREDENTIAL_RECORD,
+	    &(struct kp_remove_user_scram_credential_record){ .name = rk_str_of(user), .mechanism = mechanism });
+}
+
+/* Authenticates as carol by SCRAM-SHA-256; the last response, or NULL. */
+static const struct kp_sasl_authenticate_res *
+as_carol(bool deleted_midway)
+{
+	struct access_client c = { .arena = &arena, .mechanism = ACCESS_SCRAM_SHA_256, .user = rk_lit("carol"),
+		.password = rk_lit("pw") };
+	const struct kp_sasl_authenticate_res *a = NULL;
+	struct kp_sasl_authenticate_req q;
+
+	add_user("carol", 1, "pw");
+	connect_();
+	ck_assert_int_eq(handshake("SCRAM-SHA-256"), 0);
+	while (access_client_say(&c, a == NULL ? RK_STR_NULL : a->auth_bytes, &q.auth_bytes) == ACCESS_MORE) {
+		if (a != NULL && deleted_midway)
+			delete_credential("carol", 1);
+		if ((a = ask(KP_SASL_AUTHENTICATE, 1, &q)) == NULL)
+			break;
+	}
+	return a;
+}
+
+START_TEST(deleting_a_credential_closes_its_connections_and_no_others)
+{
+	ck_assert_int_eq(as_carol(false)->error_code, 0);
+	add_user("carol", 1, "another");
+	add_user("carol", 2, "pw");
+	delete_credential("carol", 2);
+	delete_credential("node", 1);
+	ck_assert_ptr_nonnull(ordinary());
+	delete_credential("carol", 1);
+	ck_assert(world.host.closed);
+	hang_up();
+	add_user("alice", 1, "pw");
+	connect_();
+	ck_assert_int_eq(plain("alice", "b")->error_code, 0);
+	delete_credential("alice", 1);
+	ck_assert_ptr_nonnull(ordinary());
+}
+END_TEST
+
+START_TEST(an_authentication_does_not_outlast_its_credential)
+{
+	ck_assert_ptr_null(as_carol(true));
+	later(100);
+	const struct kp_sasl_authenticate_res *a = heard(KP_SASL_AUTHENTICATE, 1);
+	ck_assert_int_eq(a->error_code, rk_err_wire(RK_SASL_AUTHENTICATION_FAILED));
+	ck_assert(world.host.closed);
+}
+END_TEST
+
+START_TEST(a_token_that_is_ended_early_ends_its_sessions)
+{
+	const struct kp_delegation_token_record shorter = { .owner = rk_lit("User:alice"), .requester = rk_lit("User:bob"),
+		.max_timestamp = world.now_ms + 3000, .expiration_timestamp = world.now_ms + 1000,
+		.token_id = rk_lit("AAAAAAAAAAAAAAAAAAAAAQ") };
+
+	node->conf->delegation_token_secret_key = "secret";
+	connect_();
+	ck_assert_int_eq(by_token(ACCESS_SCRAM_SHA_256, world.now_ms + 3000)->error_code, 0);
+	apply(KP_DELEGATION_TOKEN_RECORD, &shorter);
+	later(999);
+	ck_assert_ptr_nonnull(ordinary());
+	later(1);
+	ck_assert_ptr_null(ordinary());
+	hang_up();
+	connect_();
+	ck_assert_int_eq(by_token(ACCESS_SCRAM_SHA_512, world.now_ms + 3000)->error_code, 0);
+	apply(KP_REMOVE_DELEGATION_TOKEN_RECORD, &(struct kp_remove_delegation_token_record){ .token_id = shorter.token_id });
+	ck_assert(world.host.closed);
+	node->conf->delegation_token_secret_key = NULL;
+}
+END_TEST
+
 static int answers;
 static enum rk_err last;
 
@@ -735,6 +827,9 @@ main(void)
 	tcase_add_test(c, a_session_ends_unless_its_user_renews_it);
 	tcase_add_test(c, a_session_is_renewed_by_the_mechanism_that_began_it);
 	tcase_add_test(c, a_token_is_its_owners_login_until_it_ends);
+	tcase_add_test(c, deleting_a_credential_closes_its_connections_and_no_others);
+	tcase_add_test(c, an_authentication_does_not_outlast_its_credential);
+	tcase_add_test(c, a_token_that_is_ended_early_ends_its_sessions);
 	tcase_add_loop_test(c, nodes_log_in_to_nodes_and_stay, 0, ACCESS_PASSWORDS);
 	tcase_add_loop_test(c, a_node_that_is_refused_says_why, 0, 2);
 	tcase_add_test(c, a_login_waits_for_its_ticket_to_be_read);
