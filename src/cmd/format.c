@@ -436,6 +436,33 @@ format_all(struct cmd_format *f)
 	return 0;
 }
 
+/* --scram-file: a credential on each line that is not blank. */
+static int
+scram_file(struct cmd_format *f, const char *path)
+{
+	FILE *in = strcmp(path, "-") == 0 ? stdin : fopen(path, "re");
+	uint32_t before = f->scrams;
+	char line[4096];
+	int rc = 0;
+
+	if (in == NULL)
+		return SAID("--scram-file %s: %s\n", path, strerror(errno));
+	for (uint32_t n = 1; rc == 0 && fgets(line, sizeof line, in) != NULL; n++) {
+		struct rk_str text = rk_str_trim(rk_str_of(line));
+		if (strchr(line, '\n') == NULL && !feof(in))
+			rc = SAID("--scram-file %s: line %u is not text of at most %zu bytes\n", path, n, sizeof line - 2);
+		else if (text.len > 0 && strstr(line, "=[") == NULL) /* it may be a bare password, so it is not quoted */
+			rc = SAID("--scram-file %s: line %u is not of the form MECHANISM=[name=...]\n", path, n);
+		else if (text.len > 0)
+			rc = cmd_format_scram(f, rk_arena_str(&f->arena, text).at);
+	}
+	if (rc == 0 && (ferror(in) || f->scrams == before))
+		rc = SAID("--scram-file %s: %s\n", path, ferror(in) ? strerror(errno) : "it contains no credential");
+	if (in != stdin)
+		fclose(in);
+	return rc;
+}
+
 int
 cmd_format_run(struct cmd_format *f)
 {
@@ -459,6 +486,8 @@ cmd_format_run(struct cmd_format *f)
 		rc = quorum(f);
 	for (uint32_t i = 0; rc == 0 && (text = cmd_nth(f->args, "add-scram", i)) != NULL; i++)
 		rc = cmd_format_scram(f, text);
+	if (rc == 0 && cmd_given(f->args, "scram-file"))
+		rc = scram_file(f, cmd_text(f->args, "scram-file"));
 	if (rc == 0 && f->scrams > 0 && f->version < CMD_SCRAM_NEEDS)
 		rc = SAID("SCRAM is only supported in metadata.version %s or later.\n",
 		    meta_version_name(CMD_SCRAM_NEEDS));

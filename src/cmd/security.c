@@ -27,15 +27,19 @@ static const struct cmd_opt opts[] = {
 	"It may write to these: names, or orders-* for all that begin so."},
     {"consume", CMD_TEXT, CMD_REPEAT, 0, IN_USER, "TOPICS", NULL, "It may read from these."},
     {"group", CMD_TEXT, CMD_REPEAT, 0, IN_USER, "GROUPS", NULL,
-	"It may read in these groups. Without it, with --consume: those that begin with its name."},
+	"It may read in these groups: names, or app-* for a prefix. With --consume the default is the one group that has "
+	"the user's name."},
     {"transactional-id", CMD_TEXT, CMD_REPEAT, 0, IN_USER, "IDS", NULL,
 	"It may write in transactions under these ids."},
     {"password-file", CMD_TEXT, 0, 0, IN_USER, "FILE", NULL,
 	"Its password, one line; -: it is asked for. Without it one is made."},
     {"new-password", CMD_FLAG, 0, 0, IN_USER, NULL, NULL, "A new one for a user who has one already."},
     {"to", CMD_TEXT, 0, 0, IN_USER, "FOLDER", NULL, "Where its settings are written (default: its name)."},
+    {"super-user", CMD_FLAG, 0, 0, IN_USER, NULL, NULL,
+	"Confirms that the name is in super.users, as nodes is in a cluster made by init. It grants nothing."},
     {"delete", CMD_FLAG, 0, 0, IN_USER, NULL, NULL,
-	"Take its password and all its rights away; with --produce and the like only those rights."},
+	"Removes the user's passwords, ALLOW ACLs and delegation tokens, which closes their connections. DENY ACLs stay. "
+	"With --produce and the like, removes only those rights."},
 };
 
 static int

@@ -131,7 +131,7 @@ librdkafka(FILE *f, const struct cmd_settings *s, const char *folder)
 	if (s->trusted != NULL)
 		fprintf(f, "ssl.ca.location=%s/ca.pem\n", folder);
 	if (s->group != NULL)
-		fprintf(f, "# %s reads in groups whose names begin so: kcat -G %s TOPIC\n", s->user, s->group);
+		fprintf(f, "# The consumer group of %s: kcat -G %s TOPIC\n", s->user, s->group);
 }
 
 static void
@@ -149,7 +149,7 @@ python(FILE *f, const struct cmd_settings *s)
 	fprintf(f, "\nservers = \"%s\"\nuser = %s\npassword = %s\n", s->servers, user, password);
 	if (s->group != NULL) {
 		quote(user, sizeof user, s->group);
-		fprintf(f, "group = %s  # the groups that it may read in begin so\n", user);
+		fprintf(f, "group = %s  # the consumer group of this user\n", user);
 	}
 	fprintf(f, "\n# confluent_kafka.Producer(confluent)\nconfluent = {\n\t\"bootstrap.servers\": servers,\n"
 		   "\t\"security.protocol\": \"%s\",\n%s\t\"sasl.mechanism\": \"%s\",\n\t\"sasl.username\": user,\n"

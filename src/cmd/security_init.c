@@ -137,7 +137,7 @@ know(struct job *j, struct host *h, bool write_down)
 	return true;
 }
 
-/* What --add-scram is given: the password as the cluster keeps it. */
+/* What --scram-file is given: the password as the cluster keeps it. */
 static const char *
 credential(struct job *j, const char *password)
 {
@@ -317,8 +317,8 @@ format_script(struct job *j, const struct host *h)
 	const char *all = remembered(j, "controllers"), *scram = remembered(j, "admin.scram");
 	bool alone = strchr(all, ',') == NULL;
 	struct rk_str first = !is_controller(j, h) ? rk_lit("--no-initial-controllers")
-	    : rk_arena_print(&j->arena, "%s%s \\\n\t--add-scram '%s'", alone ? "--standalone" : "--initial-controllers ",
-		alone ? "" : all, scram);
+	    : rk_arena_print(&j->arena, "%s%s \\\n\t--scram-file - <<'END'\n%s\nEND",
+		alone ? "--standalone" : "--initial-controllers ", alone ? "" : all, scram);
 
 	return rk_arena_print(&j->arena, "#!/bin/sh\n"
 		"# Once, before the first start of node %d. ROOKERY says where the program is, if not in the PATH.\n"

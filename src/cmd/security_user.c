@@ -6,13 +6,18 @@
 #include "protocol/gen/alter_user_scram_credentials.h"
 #include "protocol/gen/create_acls.h"
 #include "protocol/gen/delete_acls.h"
+#include "protocol/gen/describe_cluster.h"
+#include "protocol/gen/describe_delegation_token.h"
 #include "protocol/gen/describe_user_scram_credentials.h"
+#include "protocol/gen/expire_delegation_token.h"
 #include "src/access/acl.h"
+#include "src/access/jaas.h"
 #include "src/access/sasl.h"
 #include "src/cmd/security.h"
 #include "src/host/host.h"
 #include "src/host/keystore.h"
 #include "src/meta/meta.h"
+#include "src/meta/revoke.h"
 
 enum { RIGHTS_MAX = 1000, NAME_MAX_LEN = 255, PASSWORD_MAX = 256, MECHANISMS = 2, ANY = 1, TRIES = 50 };
 
@@ -57,6 +62,12 @@ is_name(const struct job *j)
 {
 	if (strncmp(j->name, "User:", 5) == 0)
 		return cmd_fail(j->a, "add-user %s: the name alone is meant, %s", j->name, j->name + 5) == 0;
+	if (strcmp(j->name, "*") == 0 || strcmp(j->name, "ANONYMOUS") == 0)
+		return cmd_fail(j->a, "add-user %s: ACLs for this name apply to %s. Choose another name, or use rookery acls",
+			   j->name, j->name[0] == '*' ? "every user" : "every client that does not authenticate") == 0;
+	if (strcmp(j->name, "nodes") == 0 && !cmd_given(j->a, "super-user"))
+		return cmd_fail(j->a, "add-user nodes: in a cluster made by init this is the nodes' own name, a super user. "
+				      "Choose another name, or confirm it with --super-user") == 0;
 	return is_line(j->name, NAME_MAX_LEN)
 	       || cmd_fail(j->a, "a user's name has 1 to %d bytes, without control characters", NAME_MAX_LEN) == 0;
 }
@@ -87,12 +98,12 @@ fits_topic(struct job *j, const char *pattern)
 	return meta_topic_name_check(some, &j->c.arena, &why);
 }
 
-/* "orders-*" is all that begin so, "*" is all, everything else a name. */
+/* "orders-*" is all that begin so, "*" is all, everything else a name. literal: a star has no meaning. */
 static bool
-grant(struct job *j, size_t g, const char *pattern)
+grant(struct job *j, size_t g, const char *pattern, bool literal)
 {
 	size_t len = strlen(pattern);
-	const char *star = strchr(pattern, '*');
+	const char *star = literal ? NULL : strchr(pattern, '*');
 	bool prefix = star != NULL && len > 1;
 
 	if (star != NULL && star != pattern + len - 1) {
@@ -126,11 +137,11 @@ read_rights(struct job *j)
 	for (size_t g = 0; g < rk_countof(grants); g++)
 		for (uint32_t i = 0; (list = cmd_nth(j->a, grants[g].option, i)) != NULL; i++)
 			for (uint32_t k = 0, n = cmd_split(&j->c.arena, list, ',', &piece); k < n; k++)
-				if (piece[k][0] != '\0' && !grant(j, g, piece[k]))
+				if (piece[k][0] != '\0' && !grant(j, g, piece[k], false))
 					return false;
 	if (!cmd_given(j->a, "consume") || cmd_given(j->a, "group") || cmd_given(j->a, "delete"))
 		return true; /* who reads less may still read something in these groups */
-	return grant(j, 2, rk_arena_print(&j->c.arena, "%s*", j->name).at);
+	return grant(j, 2, j->name, true); /* any prefix could cover the groups of another user */
 }
 
 static int
@@ -150,7 +161,7 @@ add_rights(struct job *j)
 	return 0;
 }
 
-/* The ones that are named; all of its own when none is. */
+/* The ones that are named; all of its ALLOW ACLs when none is. Removing a DENY would grant access. */
 static int
 take_rights(struct job *j)
 {
@@ -160,7 +171,7 @@ take_rights(struct job *j)
 
 	rk_assert(q.filters.at != NULL);
 	q.filters.at[0] =
-	    (struct kp_delete_acls_req_filters){ANY, RK_STR_NULL, ANY, j->principal, RK_STR_NULL, ANY, ANY};
+	    (struct kp_delete_acls_req_filters){ANY, RK_STR_NULL, ANY, j->principal, RK_STR_NULL, ANY, ACCESS_ALLOW};
 	for (int32_t i = 0; i < j->rights; i++) {
 		const struct kp_create_acls_req_creations *c = &j->right[i];
 		q.filters.at[i] = (struct kp_delete_acls_req_filters){c->resource_type, c->resource_name,
@@ -274,6 +285,72 @@ set_password(struct job *j, int8_t mechanism)
 	return change_password(j, &q);
 }
 
+/* --- its delegation tokens
+ *
+ * A rookery controller revokes them all (src/meta/revoke.h). With Apache Kafka or an earlier release the tokens are
+ * listed and expired one by one, which works only for those that name the administrator as a renewer. */
+
+/* False: the client's err and why have the reason. */
+static bool
+expire(struct cmd_client *c, struct rk_str hmac, int64_t *result)
+{
+	struct kp_expire_delegation_token_req q = { .hmac = hmac, .expiry_time_period_ms = -1 };
+	struct kp_expire_delegation_token_res r;
+
+	if (!cmd_client_call(c, CMD_DECIDER, KP_EXPIRE_DELEGATION_TOKEN, &q, &r))
+		return false;
+	*result = r.expiry_timestamp_ms;
+	return cmd_client_good(c, r.error_code, RK_STR_NULL);
+}
+
+static int
+expire_each(const struct cmd_args *a, struct cmd_client *c, const char *name, int64_t *count)
+{
+	struct kp_describe_delegation_token_req_owners owner = { rk_lit("User"), rk_str_of(name) };
+	struct kp_describe_delegation_token_req q = { .owners = { &owner, 1 } };
+	struct kp_describe_delegation_token_res r;
+	int64_t ends_ms;
+	int rc = 0;
+
+	if (!cmd_client_call(c, CMD_ANY, KP_DESCRIBE_DELEGATION_TOKEN, &q, &r)
+	    || !cmd_client_good(c, r.error_code, RK_STR_NULL)) {
+		if (c->err != RK_DELEGATION_TOKEN_AUTH_DISABLED)
+			fprintf(stderr, "Warning: the delegation tokens of %s cannot be listed, so any that exist still work: %s\n",
+			    name, c->why);
+		return 0;
+	}
+	for (int32_t i = 0; i < r.tokens.len; i++) {
+		const struct kp_describe_delegation_token_res_tokens *t = &r.tokens.at[i];
+		if (!rk_str_is(t->principal_name, name) && !rk_str_is(t->token_requester_principal_name, name))
+			continue; /* the user is only a renewer */
+		if (expire(c, t->hmac, &ends_ms))
+			++*count;
+		else
+			rc = cmd_fail(a, "the delegation token %.*s of %s still works: %s On this cluster only its owner or a renewer can "
+			    "expire it; until then, deny the user with an ACL", t->token_id.len, t->token_id.at, name, c->why);
+	}
+	return rc;
+}
+
+static int
+revoke_tokens(const struct cmd_args *a, struct cmd_client *c, const char *name)
+{
+	struct rk_str request = rk_arena_print(&c->arena, META_REVOKE_PREFIX "User:%s", name);
+	int64_t count = 0, removed;
+	bool good;
+	int rc = 0;
+
+	while ((good = expire(c, request, &removed)) && removed > 0)
+		count += removed;
+	if (!good && (c->err == RK_DELEGATION_TOKEN_NOT_FOUND || c->err == RK_DELEGATION_TOKEN_REQUEST_NOT_ALLOWED))
+		rc = expire_each(a, c, name, &count);
+	else if (!good && c->err != RK_DELEGATION_TOKEN_AUTH_DISABLED && c->err != RK_UNSUPPORTED_VERSION)
+		rc = cmd_fail(a, "the delegation tokens of %s may still work; run the command again: %s", name, c->why);
+	if (count > 0)
+		printf("%s: %" PRId64 " delegation tokens have expired\n", name, count);
+	return rc;
+}
+
 /* --- and how it gets there */
 
 /* Whom the administrator trusts, the new user shall trust. The caller frees it; NULL: the system's authorities. */
@@ -298,6 +375,21 @@ trusted(struct job *j)
 	return pem;
 }
 
+/* Clients cannot read super.users. But this command never grants ClusterAction, so a user who has it is privileged. */
+static void
+warn_if_privileged(const struct job *j, struct cmd_client *user)
+{
+	struct kp_describe_cluster_req q;
+	struct kp_describe_cluster_res r;
+
+	kp_defaults(&kp_describe_cluster_req_d, &q);
+	q.include_cluster_authorized_operations = true;
+	if (!cmd_given(j->a, "super-user") && cmd_client_call(user, CMD_ANY, KP_DESCRIBE_CLUSTER, &q, &r) && r.error_code == 0
+	    && (r.cluster_authorized_operations & 1 << ACCESS_CLUSTER_ACTION) != 0)
+		fprintf(stderr, "Warning: %s has the rights of a node on this cluster: the name is in super.users, or ACLs do not "
+		    "protect the cluster. If that is not intended, remove the user with --delete.\n", j->name);
+}
+
 /* Every node hears of a new password a moment later. */
 static bool
 lets_in(struct job *j)
@@ -312,6 +404,8 @@ lets_in(struct job *j)
 		bool wait = !in && c.err == RK_SASL_AUTHENTICATION_FAILED;
 		if (!in && (!wait || i == TRIES - 1))
 			cmd_fail(j->a, "%s was made, but these settings do not work: %s", j->name, c.why);
+		if (in)
+			warn_if_privileged(j, &c);
 		cmd_client_close(&c);
 		if (!in && !wait)
 			return false;
@@ -381,7 +475,18 @@ add(struct job *j)
 	return rc != 0 || keeps ? rc : hand_out(j);
 }
 
-/* With patterns only those rights go; without, the user does. */
+/* Deleting the password would close this command's own connection, and leave the rest undone. */
+static bool
+is_self(struct job *j)
+{
+	const char *by = cmd_props_get(&j->props, "sasl.mechanism"), *line = cmd_props_get(&j->props, "sasl.jaas.config");
+	struct rk_str user;
+
+	return j->c.logs_in && by != NULL && strncmp(by, "SCRAM-", 6) == 0 && line != NULL
+	    && access_jaas_get(rk_str_of(line), "", rk_lit("username"), &j->c.arena, &user) && rk_str_is(user, j->name);
+}
+
+/* With patterns only those rights go; without, the user does. Tokens go last, when the user can create no more. */
 static int
 delete(struct job *j)
 {
@@ -389,6 +494,8 @@ delete(struct job *j)
 		return 1;
 	if (j->rights > 0)
 		return take_rights(j);
+	if (is_self(j))
+		return cmd_fail(j->a, "--command-config authenticates as %s; delete this user as another administrator", j->name);
 	int has = has_passwords(j);
 	if (has < 0)
 		return 1;
@@ -399,7 +506,8 @@ delete(struct job *j)
 			return 1;
 	}
 	printf("%s %s\n", j->name, has > 0 ? "cannot log in any more" : "had no password");
-	return take_rights(j);
+	int rc = take_rights(j);
+	return revoke_tokens(j->a, &j->c, j->name) != 0 ? 1 : rc;
 }
 
 int

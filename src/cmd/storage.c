@@ -42,6 +42,9 @@ static const struct cmd_opt opts[] = {
 	"A SCRAM_CREDENTIAL to add to the __cluster_metadata log e.g. "
 	"'SCRAM-SHA-256=[name=alice,password=alice-secret]' "
 	"'SCRAM-SHA-512=[name=alice,iterations=8192,salt=\"N3E=\",saltedpassword=\"YCE=\"]'"},
+    {"scram-file", CMD_TEXT, 0, 0, IN_FORMAT, "FILE", NULL,
+	"A file with one argument of --add-scram on each line; - is the standard input. This keeps passwords out of "
+	"the process list."},
     {"ignore-formatted", CMD_FLAG, 0, 'g', IN_FORMAT, NULL, NULL,
 	"When this option is passed, the format command will "
 	"skip over already formatted directories rather than failing."},
