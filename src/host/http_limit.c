@@ -144,8 +144,6 @@ adopt(struct host_http_limit *l)
 	bufferevent_decref(b);
 	if (conn == NULL) /* libevent has closed it already */
 		return;
-	if (l->open >= l->world->opt.http_conns_max)
-		evict(l);
 	struct client *c = rk_new(struct client);
 	*c = (struct client){ .limit = l, .conn = conn };
 	rk_list_init(&c->link);
@@ -168,6 +166,8 @@ resume(evutil_socket_t fd, short what, void *arg)
 	struct host_http_limit *l = arg;
 
 	(void)fd, (void)what;
+	while (l->open + (l->fresh != NULL) > l->world->opt.http_conns_max) /* here no connection is in its callback */
+		evict(l);
 	adopt(l);
 	for (uint32_t i = 0; i < l->listeners; i++)
 		evconnlistener_enable(l->listener[i]);

@@ -60,6 +60,30 @@ START_TEST(a_new_connection_replaces_the_one_that_was_idle_longest)
 }
 END_TEST
 
+/* The loop often sees the new connection and the request of the one that it replaces in the same round. */
+static void
+race(void)
+{
+	static const char *const request[] = { "GET /health/live HTTP/1.1\r\n\r\n", "GET /metrics HTTP/1.1\r\n\r\n" };
+	int fd[LIMIT];
+
+	for (int i = 0; i < LIMIT; i++)
+		fd[i] = dial(http_port);
+	for (int i = 0; i < 500; i++) {
+		int fresh = dial(http_port);
+		(void)send(fd[i % LIMIT], request[i % 2], strlen(request[i % 2]), MSG_NOSIGNAL);
+		get(fresh, "/health/live", "alive\n");
+		close(fd[i % LIMIT]);
+		fd[i % LIMIT] = fresh;
+	}
+}
+
+START_TEST(a_connection_may_be_replaced_just_as_its_request_arrives)
+{
+	run(HANG_MS, race);
+}
+END_TEST
+
 static void
 dawdlers(void)
 {
@@ -86,7 +110,7 @@ int
 main(void)
 {
 	const TTest *const all[] = { a_new_connection_replaces_the_one_that_was_idle_longest,
-		a_request_that_never_ends_is_closed_like_silence };
+		a_connection_may_be_replaced_just_as_its_request_arrives, a_request_that_never_ends_is_closed_like_silence };
 
 	return claims("host_http_limit", all, rk_countof(all), NULL, NULL);
 }
