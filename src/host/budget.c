@@ -99,7 +99,7 @@ host_budget_admits(struct host_conn *c, uint32_t bytes)
 	a->queue = queue_for(a, bytes);
 	if (rk_list_empty(&b->queue[a->queue].waiting) && grant(b, a, bytes))
 		return true;
-	a->waiting = true;
+	a->waiting = a->waited = true;
 	a->wanted = bytes;
 	rk_list_init(&a->link);
 	rk_list_add(&b->queue[a->queue].waiting, &a->link);

@@ -33,6 +33,7 @@ struct host_account { /* of one connection */
 	uint16_t stalls;     /* checks without progress */
 	uint8_t queue;       /* enum host_queue */
 	bool waiting : 1, proven : 1;
+	bool waited : 1;     /* the arriving frame had to wait */
 	bool peers_turn : 1; /* at the last check the node was waiting for the peer, not the reverse */
 };
 

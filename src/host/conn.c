@@ -474,13 +474,18 @@ receive_rest(struct host_conn *c)
 {
 	if (!still_ok(c, c->want))
 		return;
-	c->got += receive(c, c->frame + c->got, (uint32_t)rk_min(c->want - c->got, HOST_TURN));
+	uint32_t n = receive(c, c->frame + c->got, (uint32_t)rk_min(c->want - c->got, HOST_TURN));
+	c->got += n;
+	/* A reset behind unread bytes has no event of its own: only a further read finds it, and frees the frame. */
+	if (n > 0 && c->got < c->want && c->account.waited)
+		c->readable = true;
 	if (c->dead || c->got < c->want)
 		return;
 	uint8_t *frame = c->frame;
 	uint32_t len = c->want;
 	c->frame = NULL;
 	c->want = c->got = 0;
+	c->account.waited = false;
 	host_budget_settle(c); /* the node charges the frame from here on */
 	deliver(c, frame, len);
 }
