@@ -5,10 +5,20 @@
 #include "base/mem.h"
 #include "src/host/keystore_in.h"
 
+static OSSL_PROVIDER *legacy;
+
 static void
-load_providers(void)
+unload_legacy(void)
 {
-	(void)OSSL_PROVIDER_try_load(NULL, "legacy", 1); /* 1: the default provider stays available */
+	(void)OSSL_PROVIDER_unload(legacy);
+}
+
+static void
+load_legacy(void)
+{
+	legacy = OSSL_PROVIDER_try_load(NULL, "legacy", 1); /* 1: the default provider stays available */
+	if (legacy != NULL)
+		(void)OPENSSL_atexit(unload_legacy);
 }
 
 /* RC2, RC4 and DES, which older tools encrypted stores with. */
@@ -17,7 +27,7 @@ host_store_load_legacy_ciphers(void)
 {
 	static pthread_once_t once = PTHREAD_ONCE_INIT;
 
-	(void)pthread_once(&once, load_providers);
+	(void)pthread_once(&once, load_legacy);
 }
 
 static double

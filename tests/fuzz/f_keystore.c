@@ -5,7 +5,8 @@
 #include "tests/fuzz/store_samples.h"
 #include "tests/host/stores.h"
 
-static void
+/* Returns the password that a failure is blamed on. */
+static enum host_keystore_password
 read_as(const uint8_t *p, size_t n, bool trust, const char *password)
 {
 	struct host_keystore_source in = { p, n, trust, password, "k\xc3\xa9ypwd", .iterations_max = 1000 };
@@ -14,7 +15,7 @@ read_as(const uint8_t *p, size_t n, bool trust, const char *password)
 
 	if (!host_keystore_parse(&s, &in, why, sizeof why)) {
 		rk_assert(why[0] != 0 && s.cert == NULL && s.key == NULL && s.warnings == 0);
-		return;
+		return s.blamed;
 	}
 	rk_assert(s.form != NULL && s.blamed == HOST_NO_PASSWORD);
 	rk_assert(!trust || (s.key == NULL && (s.certs > 0 || s.warnings > 0)));
@@ -23,15 +24,16 @@ read_as(const uint8_t *p, size_t n, bool trust, const char *password)
 		rk_assert(e->key == NULL || e->certs == 0 || X509_check_private_key(sk_X509_value(e->cert, 0), e->key) == 1);
 	}
 	host_keystore_free(&s);
+	return HOST_NO_PASSWORD;
 }
 
 /* Without the store's password no checksum hides a mutation from the parser. */
 int
 LLVMFuzzerTestOneInput(const uint8_t *p, size_t n)
 {
-	read_as(p, n, false, "storepw");
-	read_as(p, n, false, NULL);
-	read_as(p, n, true, NULL);
+	if (read_as(p, n, false, "storepw") == HOST_STORE_PASSWORD)
+		(void)read_as(p, n, false, NULL);
+	(void)read_as(p, n, true, NULL);
 	return 0;
 }
 
