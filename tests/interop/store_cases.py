@@ -207,10 +207,13 @@ def pkcs12_stores(p):
     for name, password in ("its password", STORE), ("a MAC", None):
         yield Case(f"an unencrypted PKCS12 trust store without {name}", mutual(p, "PKCS12", pkcs12([("ca", p.root)], password)), "admits alice", clients=both)
     unmarked = exported(p.root.pem, STORE, "-nokeys")
-    for name, password, words in ("from openssl -nokeys", STORE, "keytool -importcert"), ("that is encrypted, without its password", None, "it needs the password"):
-        settings = mutual(p, "PKCS12", unmarked, password)
-        yield Case(f"a PKCS12 trust store {name}", settings, "refused", [words], "admits nobody", both)
-        yield Case(f"a PKCS12 trust store {name}, where no client is verified", {**settings, "ssl.client.auth": "none"}, NODE, [words])
+    yield Case("a PKCS12 trust store from openssl -nokeys", mutual(p, "PKCS12", unmarked, STORE), "admits alice", ["Java would trust none of them"],
+               "admits nobody", both)
+    yield Case("PKCS12 with an unencrypted key as a trust store", mutual(p, "PKCS12", exported(p.alice.bundle(), STORE, "-keypbe", "NONE"), STORE), "refused",
+               ["a bag of the type keyBag is ignored, as in Java"], "admits nobody", both)
+    locked = mutual(p, "PKCS12", unmarked)
+    yield Case("an encrypted PKCS12 trust store without its password", locked, "refused", ["it needs the password"], "admits nobody", both)
+    yield Case("the same where no client is verified", {**locked, "ssl.client.auth": "none"}, NODE, ["it needs the password"])
     yield Case("a DER key as a key store", keys("PKCS12", openssl("pkey", "-in", p.node.key_file, "-outform", "DER"), STORE), "refused",
                ["it is a private key in DER"])
 
