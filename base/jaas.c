@@ -218,7 +218,7 @@ static bool
 is_flag(const struct rk_jaas_token *t)
 {
 	static const char *const flags[] = { "required", "requisite", "sufficient", "optional" };
-	char text[16];
+	char text[16] = "";
 	int32_t len = 0, at = 0;
 
 	while (at < t->raw.len && len < 12)

@@ -68,4 +68,20 @@ row ~ /"\)$/ {
 }
 function type_of(t) { return t == "WORD" ? "STRING" : t == "WORDS" ? "LIST" : t }
 function broker(s) { return s == "NULL" ? "" : "broker's key " text(s) }
-END { print ".SH SEE ALSO\n.BR rookery\\-server (8),\n.BR rookery\\-configs (1)" }
+function security_files() {
+	print ".SH JAAS"
+	print "sasl.jaas.config holds one login module: CLASS FLAG NAME=\"VALUE\" ... ; A name or value that is not a plain"
+	print "word needs double quotes. A mechanism without that key uses the section LISTENER.KafkaServer or KafkaServer of"
+	print "the JAAS file. A syntax error, or a login module that is not built in, stops the start."
+	print ".PP"
+	print "This file is read as UTF-8, but Java reads it as ISO 8859-1. Write the non-ASCII characters of a password as"
+	print "\\euXXXX escapes, here and in the files of Java clients."
+	print ".SH ENVIRONMENT"
+	print ".TP\n.B KAFKA_OPTS"
+	print "\\-Djava.security.auth.login.config names the JAAS file, by its path or a file: URL. \\-DNAME=VALUE defines"
+	print "${NAME} in that file. \\-Dhttps.proxyHost, \\-Dhttps.proxyPort, their http forms and \\-Dhttp.nonProxyHosts choose"
+	print "the proxy for requests to an OAuth issuer."
+	print ".TP\n.B https_proxy, http_proxy, all_proxy, no_proxy"
+	print "Choose that proxy if KAFKA_OPTS names none. Loopback hosts are always reached directly."
+}
+END { security_files(); print ".SH SEE ALSO\n.BR rookery\\-server (8),\n.BR rookery\\-configs (1)" }

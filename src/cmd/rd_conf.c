@@ -132,7 +132,7 @@ put_jaas(const struct job *j)
 		return false;
 	}
 	struct rk_str module = cmd_jaas(j->props), value;
-	bool by_password = module.len > 0 && (memmem(module.at, (size_t)module.len, "PlainLoginModule", 16) != NULL
+	bool by_password = module.at != NULL && (memmem(module.at, (size_t)module.len, "PlainLoginModule", 16) != NULL
 		|| memmem(module.at, (size_t)module.len, "ScramLoginModule", 16) != NULL);
 	rk_arena_init(&a, 8 << 20);
 	for (uint32_t i = 0; i < rk_countof(options) && ok; i++) {

@@ -245,10 +245,10 @@ parse(struct reading *r)
 bool
 conf_jaas_read(const struct conf_world *w, struct rk_arena *a, struct conf_jaas_file *f)
 {
+	*f = (struct conf_jaas_file){ .text = RK_STR_NULL, .error = RK_STR_NULL };
 	struct reading r = { w, a, f, w == NULL || w->variable == NULL ? NULL : w->variable(w->arg, "KAFKA_OPTS"), 0 };
 	struct rk_str name = conf_java_property(r.options, "java.security.auth.login.config");
 
-	*f = (struct conf_jaas_file){ .text = RK_STR_NULL, .error = RK_STR_NULL };
 	bool good = name.len < 0 || (open_file(&r, name) && parse(&r));
 	if (a->over)
 		f->error = rk_lit("there is not enough memory for it");

@@ -5,15 +5,14 @@
 
 static pthread_mutex_t lock = PTHREAD_MUTEX_INITIALIZER;
 static struct host_curl calls;
+static void *library;
 static bool loaded;
 
 /* NULL: it is ready. */
 static const char *
 load(void)
 {
-	void *library = dlopen("libcurl.so.4", RTLD_NOW | RTLD_LOCAL);
-
-	if (library == NULL)
+	if (library == NULL && (library = dlopen("libcurl.so.4", RTLD_NOW | RTLD_LOCAL)) == NULL)
 		return dlerror();
 #define ONE(name) \
 	if ((*(void **)&calls.name = dlsym(library, "curl_" #name)) == NULL) \
