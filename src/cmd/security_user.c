@@ -365,8 +365,8 @@ trusted(struct job *j)
 
 	if (j->c.tls == NULL || (text == NULL && path == NULL))
 		return NULL;
-	if (text != NULL ? !host_keystore_text(&s, text, NULL, why, sizeof why)
-			 : !host_keystore_read(&s, path, cmd_props_get(&j->c.props, "ssl.truststore.password"), NULL, why, sizeof why))
+	if (text != NULL ? !host_truststore_text(&s, text, why, sizeof why)
+			 : !host_truststore_read(&s, path, cmd_props_get(&j->c.props, "ssl.truststore.password"), why, sizeof why))
 		return NULL;
 	char *bytes = host_keystore_file(&s, false, copy) ? host_read_all(copy, &len) : NULL;
 	char *pem = bytes == NULL ? NULL : rk_mem_str(bytes, len);
