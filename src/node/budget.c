@@ -2,12 +2,13 @@
  *
  * The host admits a frame by its size, which says little about the response to a request that describes or lists.
  * Above the budget those requests therefore wait, undecoded and in order of arrival, and start one at a time. The ones
- * that producers and consumers need in order to work never wait here; the ceiling bounds them. */
+ * that producers and consumers need in order to work never wait here; the ceiling bounds them. Responses that are being
+ * built in slices take turns in the same way, ahead of the requests that have not started. */
 #include "protocol/gen/keys.h"
 #include "src/access/acl.h"
 #include "src/node/inside.h"
 
-enum { SMALL_FRAME_BYTES = 64 << 10, METADATA_FLEXIBLE = 9 };
+enum { SMALL_FRAME_BYTES = 64 << 10, MODEST_RESPONSE_BYTES = 1 << 20, METADATA_FLEXIBLE = 9 };
 
 static bool
 asks_for_all_topics(const struct kp_head *h, const uint8_t *body, uint32_t len)
@@ -35,21 +36,44 @@ may_be_large(const struct node_call *k)
 	    && h.key != KP_OFFSET_FOR_LEADER_EPOCH;
 }
 
+static void
+enqueue(struct node_conn *c, bool first)
+{
+	struct node *n = c->node;
+
+	rk_assert(c->held == NULL && c->sliced == NULL && rk_list_empty(&c->deferred));
+	if (n->env->budget.deferred++ == 0)
+		rk_list_init(&n->deferred);
+	rk_list_add(first ? n->deferred.next : &n->deferred, &c->deferred);
+}
+
 bool
 node_budget_defers(struct node_call *k)
 {
 	struct node_conn *c = k->conn;
-	struct node *n = k->node;
-	struct rk_budget *b = &n->env->budget;
+	const struct rk_budget *b = &k->node->env->budget;
 
 	if ((b->deferred == 0 && !rk_budget_full(b)) || c->conn->exempt || c->conn->frame_max > 0 || !may_be_large(k))
 		return false;
-	rk_assert(c->held == NULL && rk_list_empty(&c->deferred));
-	if (b->deferred++ == 0)
-		rk_list_init(&n->deferred);
-	rk_list_add(&n->deferred, &c->deferred);
+	enqueue(c, false);
 	c->held = k;
 	return true;
+}
+
+void
+node_budget_slice(struct api_call *a, void (*work)(struct api_call *))
+{
+	struct node_call *k = rk_of(a, struct node_call, api);
+	struct node_conn *c = k->conn;
+
+	if (c == NULL || c->conn->exempt || k->node->large == k || !rk_budget_full(&k->node->env->budget)
+	    || (a->arena.used < MODEST_RESPONSE_BYTES && !may_be_large(k))) {
+		node_serve_charged(a, work);
+		return;
+	}
+	enqueue(c, true);
+	c->sliced = k;
+	c->next_slice = work;
 }
 
 void
@@ -109,8 +133,12 @@ node_budget_turn(struct node *n)
 		return;
 	struct node_conn *c = rk_of(n->deferred.next, struct node_conn, deferred);
 	node_budget_forget(c);
-	n->large = c->held;
-	node_serve_deferred(c);
+	n->large = c->sliced != NULL ? c->sliced : c->held;
+	c->sliced = NULL;
+	if (n->large == c->held)
+		node_serve_deferred(c);
+	else
+		node_serve_charged(&n->large->api, c->next_slice);
 	if (c->held != NULL) /* it now waits for a quota or an earlier request, which must not hold up the others */
 		n->large = NULL;
 	if (!may_start(n))

@@ -34,7 +34,9 @@ struct node_conn {
 	struct rk_timer silent; /* until then a quota has it wait, and nothing of it is read */
 	struct node_verdict *verdict; /* by which limits: relent.c */
 	struct node_software *software; /* what it said that it is: calls.c; NULL: not known */
-	struct rk_list deferred; /* in node->deferred while held waits for memory, not yet decoded: budget.c */
+	struct rk_list deferred; /* in node->deferred while held, not yet decoded, or sliced waits for memory: budget.c */
+	struct node_call *sliced; /* its response is partly built, and next_slice continues it */
+	void (*next_slice)(struct api_call *);
 	bool classified;        /* it is known whether the peer is another node */
 	bool light;             /* the time of its last request that was counted throttled nobody */
 	bool reading;           /* the host may give us a frame */
@@ -203,6 +205,8 @@ void node_call_drop(struct node_call *);
 
 /* --- budget.c: the node's part of the memory budget */
 bool node_budget_defers(struct node_call *);   /* before decoding. True: it is held until node_serve_deferred */
+/* Of api_node: node_serve_charged, at once or when there is memory for the next slice of the response. */
+void node_budget_slice(struct api_call *, void (*work)(struct api_call *));
 void node_budget_answered(struct node_call *); /* its response is encoded */
 void node_budget_refused(struct node_call *);  /* its arena reached the ceiling: says so, and closes the connection */
 void node_budget_classify(struct node_conn *, struct rk_str client_id); /* exempts the connections of other nodes */

@@ -130,7 +130,7 @@ share(struct node *n)
 {
 	static const struct api_node what = {
 		.fetch_fits = node_throttle_fetch, .changes = node_throttle_changes, .finish = node_serve_finish,
-		.pass = node_serve_pass, .charged = node_serve_charged, .count_errors = node_calls_count_errors,
+		.pass = node_serve_pass, .charged = node_budget_slice, .count_errors = node_calls_count_errors,
 		.auto_create = node_wishes_topic, .make_topics = node_making_topics, .topic_refused = node_making_refused,
 		.quorum = node_post_asked,
 		.unpacked = node_forward_unpacked,

@@ -111,12 +111,37 @@ START_TEST(above_the_limit_large_responses_are_built_one_at_a_time)
 
 	post(0, "app", KP_DESCRIBE_GROUPS, 4, q);
 	int64_t one = peak_until(1);
-	ck_assert_int_gt(one, GROUPS * (int64_t)sizeof(struct kp_describe_groups_res_groups));
+	ck_assert_int_gt(one, MIB);
 	rk_budget_add(budget, LIMIT);
 	for (int i = 0; i < CLIENTS; i++)
 		post(i, "app", KP_DESCRIBE_GROUPS, 4, q);
 	ck_assert_int_lt(peak_until(1 + CLIENTS) - LIMIT, 2 * one);
 	rk_budget_add(budget, -LIMIT);
+}
+END_TEST
+
+static int
+started(void)
+{
+	int count = 0;
+
+	rk_list_each(&one_node()->conns, m)
+		count += (int)rk_of(m, struct node_conn, link)->count;
+	return count;
+}
+
+START_TEST(responses_that_grow_together_take_turns_and_none_is_refused)
+{
+	const struct kp_describe_groups_req *q = many_groups();
+
+	for (int i = 0; i < CLIENTS; i++)
+		post(i, "app", KP_DESCRIBE_GROUPS, 4, q);
+	while (started() < CLIENTS)
+		ck_assert(sim_run(one_sim(), one_sim()->now_us + ONE_SECOND));
+	budget->limit = rk_budget_used(budget);
+	budget->ceiling = budget->limit + budget->limit / 4 + 2 * MIB; /* room for one response, not for all */
+	(void)peak_until(CLIENTS);
+	ck_assert_uint_eq(budget->refused, 0);
 }
 END_TEST
 
@@ -137,7 +162,7 @@ relieve(void)
 	one_pass(ONE_SECOND);
 }
 
-START_TEST(listings_wait_in_order_while_what_clients_need_is_served)
+START_TEST(listings_wait_while_what_clients_need_is_served)
 {
 	struct kp_metadata_req_topics topic = { .name = rk_lit("t") };
 	struct kp_metadata_req all = { .topics.len = -1 }, named = { .topics = { &topic, 1 } };
@@ -257,7 +282,8 @@ int
 main(void)
 {
 	const TTest *const all[] = { above_the_limit_large_responses_are_built_one_at_a_time,
-		listings_wait_in_order_while_what_clients_need_is_served,
+		responses_that_grow_together_take_turns_and_none_is_refused,
+		listings_wait_while_what_clients_need_is_served,
 		only_brokers_and_controllers_with_cluster_action_are_exempt,
 		a_request_that_would_pass_the_ceiling_is_closed_and_a_small_one_is_served,
 		decompression_at_the_ceiling_gets_a_retriable_error };
