@@ -542,7 +542,7 @@ review(struct node_conn *c, const struct meta_view *v)
 	    c->who->principal.at, c->who->peer, listener_of(c)->name,
 	    token ? "delegation token has expired" : "SCRAM credential was deleted");
 	c->closing = true;
-	rk_conn_close(c->conn, true, "its credential was removed");
+	rk_conn_close(c->conn, false, "its credential was removed"); /* that response may be on its way already */
 }
 
 /* One pass over the connections, however many records there were. */
