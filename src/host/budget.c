@@ -50,7 +50,13 @@ queue_for(const struct host_account *a, uint32_t bytes)
 		return HOST_QUEUE_SMALL;
 	if (bytes <= HOST_MEDIUM_FRAME)
 		return a->proven ? HOST_QUEUE_PROVEN : HOST_QUEUE_MEDIUM;
-	return HOST_QUEUE_LARGE;
+	return a->proven ? HOST_QUEUE_LARGE_PROVEN : HOST_QUEUE_LARGE;
+}
+
+static int64_t *
+share_of(struct host_budget *b, enum host_queue q)
+{
+	return &b->queue[rk_min(q, HOST_QUEUE_LARGE)].shared;
 }
 
 /* Large frames leave a quarter of the budget to the others; small ones may use part of the room above it. */
@@ -58,7 +64,7 @@ static bool
 fits(const struct rk_budget *t, enum host_queue q, uint32_t bytes)
 {
 	int64_t most = q == HOST_QUEUE_SMALL ? t->ceiling - t->limit / 2
-	    : q == HOST_QUEUE_LARGE	     ? t->limit - t->limit / 4
+	    : q >= HOST_QUEUE_LARGE	     ? t->limit - t->limit / 4
 					     : t->limit;
 
 	return rk_budget_used(t) + bytes <= most;
@@ -68,7 +74,7 @@ fits(const struct rk_budget *t, enum host_queue q, uint32_t bytes)
 static bool
 grant(struct host_budget *b, struct host_account *a, uint32_t bytes)
 {
-	int64_t *shared = &b->queue[a->queue].shared;
+	int64_t *shared = share_of(b, a->queue);
 
 	rk_assert(a->share == 0 && *shared >= 0);
 	if (fits(b->total, a->queue, bytes))
@@ -76,6 +82,8 @@ grant(struct host_budget *b, struct host_account *a, uint32_t bytes)
 	if (*shared > 0 && *shared + bytes > b->total->limit / 16)
 		return false;
 	*shared += a->share = bytes;
+	if (a->queue >= HOST_QUEUE_LARGE)
+		b->proven_next = a->queue == HOST_QUEUE_LARGE;
 	return true;
 }
 
@@ -124,7 +132,7 @@ host_budget_resume(struct host_conn *c)
 	a->stalls = 0;
 	if (a->share == 0)
 		return;
-	host_of(c->conn.env)->budget.queue[a->queue].shared -= a->share;
+	*share_of(&host_of(c->conn.env)->budget, a->queue) -= a->share;
 	a->share = 0;
 }
 
@@ -137,10 +145,27 @@ host_budget_leave(struct host_conn *c)
 	host_budget_resume(c);
 }
 
+bool
+host_budget_awaited(const struct host_conn *c)
+{
+	const struct host_budget *b = &host_of(c->conn.env)->budget;
+	enum host_queue q = c->account.queue;
+
+	if (c->account.share == 0)
+		return false;
+	if (q < HOST_QUEUE_LARGE)
+		return !rk_list_empty(&b->queue[q].waiting);
+	return !rk_list_empty(&b->queue[HOST_QUEUE_LARGE].waiting)
+	    || !rk_list_empty(&b->queue[HOST_QUEUE_LARGE_PROVEN].waiting);
+}
+
 static void
 admit_waiting(struct host_budget *b)
 {
-	for (int q = 0; q < HOST_QUEUES; q++)
+	bool swap = b->proven_next;
+
+	for (int i = 0; i < HOST_QUEUES; i++) {
+		int q = swap && i >= HOST_QUEUE_LARGE ? HOST_QUEUE_LARGE + HOST_QUEUE_LARGE_PROVEN - i : i;
 		while (!rk_list_empty(&b->queue[q].waiting)) {
 			struct host_conn *c = rk_of(b->queue[q].waiting.next, struct host_conn, account.link);
 			if (!grant(b, &c->account, c->account.wanted))
@@ -150,6 +175,7 @@ admit_waiting(struct host_budget *b)
 			host_budget_settle(c);
 			host_conn_wants_read(c);
 		}
+	}
 }
 
 /* The heap keeps freed memory that lies between blocks in use. It is returned a second after the use has halved. */

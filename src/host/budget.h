@@ -21,6 +21,7 @@ enum host_queue {
 	HOST_QUEUE_PROVEN, /* medium frames of connections that have completed one before: established producers */
 	HOST_QUEUE_MEDIUM,
 	HOST_QUEUE_LARGE,
+	HOST_QUEUE_LARGE_PROVEN, /* has no share of its own: the two queues of large frames take turns at one */
 	HOST_QUEUES
 };
 
@@ -43,6 +44,7 @@ struct host_budget {
 		struct rk_list waiting;
 		int64_t shared; /* bytes of the guaranteed share that are in use */
 	} queue[HOST_QUEUES];
+	bool proven_next; /* of the two queues of large frames */
 	uint32_t waiting;
 	uint64_t closed;
 	int64_t check_ms;      /* the next check for stalled connections; INT64_MAX: none is needed */
@@ -67,6 +69,7 @@ void host_budget_resume(struct host_conn *); /* the node asks for its next frame
 void host_budget_leave(struct host_conn *);  /* it will not be read again */
 void host_budget_turn(struct host_world *);  /* after each pass */
 int64_t host_budget_next_ms(const struct host_world *);
+bool host_budget_awaited(const struct host_conn *); /* it uses a share that others wait for */
 /* reclaim.c: one check for stalled connections. */
 void host_reclaim(struct host_world *);
 #endif

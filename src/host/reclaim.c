@@ -3,6 +3,7 @@
  * Waiting alone would never end if the memory is held by clients that do not finish their requests, do not read their
  * responses, or ask the node to wait for hours. Patience is counted in checks, ten a second, and not in time, so that a
  * node that was itself stalled does not blame its clients. */
+#include <sys/ioctl.h>
 #include "src/host/porter.h"
 
 enum {
@@ -37,11 +38,22 @@ stalled(const struct host_conn *c)
 	return !c->conn.exempt && c->account.stalls >= (c->account.peers_turn ? PEER_CHECKS : NODE_CHECKS);
 }
 
+/* It waits with a large frame, of which it has sent no more than the node has read. */
+static bool
+only_announced(const struct host_conn *c)
+{
+	int unread = 0;
+
+	return c->account.waiting && c->account.queue >= HOST_QUEUE_LARGE && ioctl(c->fd, FIONREAD, &unread) == 0
+	    && unread == 0;
+}
+
 static void
 observe(struct host_conn *c, int64_t held)
 {
 	struct host_account *a = &c->account;
-	bool peers_turn = c->head != NULL || c->frame != NULL;
+	bool silent = c->head == NULL && only_announced(c), peers_turn = c->head != NULL || c->frame != NULL || silent;
+	bool idle = silent || (c->head != NULL ? c->blocked : c->frame != NULL ? !c->readable : c->paused);
 
 	if (c->loan != NULL) { /* only the thread that has the socket sees its progress */
 		if (!c->conn.exempt)
@@ -54,7 +66,7 @@ observe(struct host_conn *c, int64_t held)
 		a->moved = 0;
 	}
 	a->peers_turn = peers_turn;
-	if (a->stalls < NODE_CHECKS && (c->head != NULL ? c->blocked : c->frame != NULL ? !c->readable : c->paused))
+	if (a->stalls < NODE_CHECKS && idle)
 		a->stalls++;
 }
 
@@ -108,7 +120,7 @@ host_reclaim(struct host_world *w)
 		struct host_conn *c = rk_of(m, struct host_conn, lru);
 		if (!stalled(c))
 			continue;
-		bool blocks_queue = c->account.share > 0 && !rk_list_empty(&b->queue[c->account.queue].waiting);
+		bool blocks_queue = host_budget_awaited(c) || only_announced(c);
 		if (!blocks_queue && log2_of(held_by(c)) < least)
 			continue;
 		b->closed++;

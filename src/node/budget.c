@@ -3,12 +3,13 @@
  * The host admits a frame by its size, which says little about the response to a request that describes or lists.
  * Above the budget those requests therefore wait, undecoded and in order of arrival, and start one at a time. The ones
  * that producers and consumers need in order to work never wait here; the ceiling bounds them. Responses that are being
- * built in slices take turns in the same way, ahead of the requests that have not started. */
+ * built in slices take turns in the same way, ahead of the long requests that have not started. Short requests have
+ * a list of their own, and the two lists alternate. */
 #include "protocol/gen/keys.h"
 #include "src/access/acl.h"
 #include "src/node/inside.h"
 
-enum { SMALL_FRAME_BYTES = 64 << 10, MODEST_RESPONSE_BYTES = 1 << 20, METADATA_FLEXIBLE = 9 };
+enum { SHORT_FRAME_BYTES = 4096, SMALL_FRAME_BYTES = 64 << 10, MODEST_RESPONSE_BYTES = 1 << 20, METADATA_FLEXIBLE = 9 };
 
 static bool
 asks_for_all_topics(const struct kp_head *h, const uint8_t *body, uint32_t len)
@@ -37,14 +38,16 @@ may_be_large(const struct node_call *k)
 }
 
 static void
-enqueue(struct node_conn *c, bool first)
+enqueue(struct node_conn *c, bool small, bool first)
 {
 	struct node *n = c->node;
 
 	rk_assert(c->held == NULL && c->sliced == NULL && rk_list_empty(&c->deferred));
-	if (n->env->budget.deferred++ == 0)
-		rk_list_init(&n->deferred);
-	rk_list_add(first ? n->deferred.next : &n->deferred, &c->deferred);
+	if (n->env->budget.deferred++ == 0) {
+		rk_list_init(&n->deferred[0]);
+		rk_list_init(&n->deferred[1]);
+	}
+	rk_list_add(first ? n->deferred[!small].next : &n->deferred[!small], &c->deferred);
 }
 
 bool
@@ -55,7 +58,7 @@ node_budget_defers(struct node_call *k)
 
 	if ((b->deferred == 0 && !rk_budget_full(b)) || c->conn->exempt || c->conn->frame_max > 0 || !may_be_large(k))
 		return false;
-	enqueue(c, false);
+	enqueue(c, k->len <= SHORT_FRAME_BYTES, false);
 	c->held = k;
 	return true;
 }
@@ -71,7 +74,7 @@ node_budget_slice(struct api_call *a, void (*work)(struct api_call *))
 		node_serve_charged(a, work);
 		return;
 	}
-	enqueue(c, true);
+	enqueue(c, false, true);
 	c->sliced = k;
 	c->next_slice = work;
 }
@@ -131,7 +134,9 @@ node_budget_turn(struct node *n)
 {
 	if (!may_start(n))
 		return;
-	struct node_conn *c = rk_of(n->deferred.next, struct node_conn, deferred);
+	int list = rk_list_empty(&n->deferred[n->deferred_next]) ? !n->deferred_next : n->deferred_next;
+	struct node_conn *c = rk_of(n->deferred[list].next, struct node_conn, deferred);
+	n->deferred_next = !list;
 	node_budget_forget(c);
 	n->large = c->sliced != NULL ? c->sliced : c->held;
 	c->sliced = NULL;
@@ -158,7 +163,8 @@ names_a_broker(struct rk_str id)
 }
 
 /* The name only tells a broker from a super user's tool on a shared listener; the right is what grants the exemption.
- * A refusal is not final, because the ACLs may not be loaded yet. */
+ * A refusal is not final, because the ACLs may not be loaded yet. Nor is a request without a client ID: an Apache Kafka
+ * broker sends none while it authenticates. */
 void
 node_budget_classify(struct node_conn *c, struct rk_str client_id)
 {
@@ -170,7 +176,7 @@ node_budget_classify(struct node_conn *c, struct rk_str client_id)
 		c->classified = c->conn->exempt =
 		    access_may(c->node->shared.book, c->who, ACCESS_CLUSTER_ACTION, ACCESS_CLUSTER, rk_lit("kafka-cluster"));
 	else
-		c->classified = true;
+		c->classified = !l->is_inter_broker || client_id.len > 0;
 }
 
 static int64_t

@@ -55,6 +55,8 @@ node_forward_error(const struct kp_envelope_res *res)
 	/* An older controller knows the Envelope, and not what is in it. */
 	if (err == RK_UNSUPPORTED_VERSION || err == RK_INVALID_REQUEST)
 		return RK_UNSUPPORTED_VERSION;
+	if (err == RK_REQUEST_TIMED_OUT) /* the controller's memory budget is exhausted */
+		return err;
 	return err == RK_OK && res->response_data.len >= 4 ? RK_OK : RK_UNKNOWN_SERVER_ERROR;
 }
 
@@ -118,8 +120,8 @@ node_forward_answer(struct node_call *k, enum api_fate fate)
 	struct rk_out o;
 
 	rk_out_init(&o, a);
-	if (fate != API_NOW) {
-		res->error_code = rk_err_wire(RK_UNKNOWN_SERVER_ERROR);
+	if (fate != API_NOW || k->api.arena.over) { /* clients retry a timeout, and memory may be free by then */
+		res->error_code = rk_err_wire(k->api.arena.refused ? RK_REQUEST_TIMED_OUT : RK_UNKNOWN_SERVER_ERROR);
 	} else if (api_failed(k->api.head.key, k->api.res, RK_NOT_CONTROLLER)) {
 		res->error_code = rk_err_wire(RK_NOT_CONTROLLER);
 	} else {
@@ -172,9 +174,10 @@ node_forward_unpacked(struct api_call *outer, const struct api_packed *p)
 	k->api.res = rk_arena_raw(&k->api.arena, kp_desc_size(k->api.api->res));
 	if (k->api.who == NULL || k->api.res == NULL || kp_read(k->api.api->req, p->head.version, p->at + p->head.body,
 	    p->len - p->head.body, &k->api.arena, k->api.req, &used) != RK_OK) {
+		enum rk_err err = k->api.arena.refused ? RK_REQUEST_TIMED_OUT : RK_INVALID_REQUEST;
 		k->outer = NULL;
 		node_call_drop(k);
-		return RK_INVALID_REQUEST;
+		return err;
 	}
 	k->api.who->token = p->token;
 	if ((k->row->where & API_RUNS) == API_CONTROL) {

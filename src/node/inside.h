@@ -151,7 +151,8 @@ struct node {
 	struct node_found kafkas; /* what the start found of Apache Kafka's metadata log */
 	struct rk_list conns;
 	struct rk_list wastes;    /* memory that workers give back (waste.c) */
-	struct rk_list deferred;  /* connections, in order of arrival; valid while env->budget.deferred > 0 (budget.c) */
+	struct rk_list deferred[2]; /* connections, of small requests and of others; valid while env->budget.deferred > 0 */
+	uint8_t deferred_next;    /* the list whose turn it is (budget.c) */
 	struct node_call *large;  /* the latest request that may have a large response, until that has been sent */
 	struct rk_timer deferred_turn;
 	struct rk_say_limit refusals;

@@ -154,7 +154,6 @@ half_frames(void)
 	echo(fd[CLIENTS + 2] = client(), 20000, 1);
 	echo(good, MIB, 2);
 	echo(node, 4 * MIB, 3);
-	ck_assert_uint_ge(waiting(), 1); /* none of the three waited behind the others */
 	await(closed() > 0);
 	ck_assert_int_ge(warnings, 1);
 	ck_assert_int_le(peak, BUDGET + 8 * MIB);
@@ -164,6 +163,52 @@ half_frames(void)
 START_TEST(small_frames_established_producers_and_nodes_pass_stalled_frames)
 {
 	run(half_frames);
+}
+END_TEST
+
+/* Announces a large frame. With a body, the socket holds unread bytes, as a real client's does. */
+static void
+queue_up(int *fd, size_t body)
+{
+	for (int i = 0; i < CLIENTS; i++) {
+		announce(fd[i] = client(), 16 * MIB, 'E');
+		await(waiting() >= (uint32_t)i || closed() > 0);
+		(void)send(fd[i], zeros, body, MSG_NOSIGNAL);
+	}
+}
+
+static void
+announcers(void)
+{
+	int fd[CLIENTS + 1];
+
+	queue_up(fd, 0);
+	echo(fd[CLIENTS] = client(), 4 * MIB, 0); /* one by one, they would outlast this test's timeout */
+	ck_assert_uint_ge(closed(), CLIENTS - 1);
+	finish(fd, CLIENTS + 1);
+}
+
+START_TEST(clients_that_only_announce_large_frames_are_closed_together)
+{
+	run(announcers);
+}
+END_TEST
+
+static void
+established(void)
+{
+	int fd[CLIENTS + 1], good = fd[CLIENTS] = client();
+
+	echo(good, MIB, 0);
+	queue_up(fd, 10000);
+	echo(good, 4 * MIB, 1);
+	ck_assert_uint_ge(waiting(), 1);
+	finish(fd, CLIENTS + 1);
+}
+
+START_TEST(an_established_client_with_a_large_frame_passes_new_ones)
+{
+	run(established);
 }
 END_TEST
 
@@ -215,7 +260,8 @@ main(void)
 {
 	const TTest *const all[] = { frames_of_five_times_the_budget_all_arrive_within_it,
 		a_frame_larger_than_the_budget_is_served, small_frames_established_producers_and_nodes_pass_stalled_frames,
-		a_client_that_never_reads_is_closed_for_one_that_waits,
+		clients_that_only_announce_large_frames_are_closed_together,
+		an_established_client_with_a_large_frame_passes_new_ones, a_client_that_never_reads_is_closed_for_one_that_waits,
 		connections_that_break_while_they_wait_leave_nothing_behind };
 
 	return claims("host_budget", all, rk_countof(all), NULL, NULL);

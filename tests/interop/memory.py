@@ -18,6 +18,7 @@ import sys
 import threading
 import time
 import urllib.request
+from concurrent.futures import ThreadPoolExecutor
 
 import raw
 from node import Node, Report, metric
@@ -72,15 +73,17 @@ class Crowd:
 
     def __init__(self, data, count=CLIENTS, to=port):
         way = {"ca": f"{folder}/node.crt"} if to == TLS else None
-        self.conns, self.left = [], {}
-        for _ in range(count):
+
+        def connect(_):
             c = Conn(to, timeout=PATIENCE, receive=4096, way=way)
             c.s.setsockopt(socket.SOL_SOCKET, socket.SO_SNDBUF, 65536)
             c.s.setsockopt(socket.SOL_SOCKET, socket.SO_LINGER, struct.pack("ii", 1, 0))
             c.api_versions()  # a network thread takes a connection at its first request
             c.s.setblocking(False)
-            self.conns.append(c)
-            self.left[c] = memoryview(data)
+            return c
+        with ThreadPoolExecutor(16) as pool:  # on a busy machine a TLS handshake is mostly waiting
+            self.conns = list(pool.map(connect, range(count)))
+        self.left = dict.fromkeys(self.conns, memoryview(data))
 
     def push(self, most=100 * MIB):
         """Sends until the node takes nothing more, or has taken about so many bytes."""

@@ -3,6 +3,7 @@
 #include "protocol/gen/api_versions.h"
 #include "protocol/gen/create_topics.h"
 #include "protocol/gen/describe_groups.h"
+#include "protocol/gen/envelope.h"
 #include "protocol/gen/keys.h"
 #include "protocol/gen/metadata.h"
 #include "protocol/gen/produce.h"
@@ -186,6 +187,45 @@ START_TEST(listings_wait_while_what_clients_need_is_served)
 }
 END_TEST
 
+START_TEST(a_short_listing_does_not_wait_behind_all_long_ones)
+{
+	struct kp_metadata_req all = { .topics.len = -1 };
+
+	exhaust();
+	for (int i = 1; i < CLIENTS; i++)
+		post(i, "app", KP_DESCRIBE_GROUPS, 4, many_groups());
+	one_pass(ONE_SECOND);
+	post(0, "app", KP_METADATA, 12, &all);
+	one_pass(ONE_SECOND);
+	node_call_drop(one_node()->large);
+	node_flush(one_node());
+	(void)peak_until(CLIENTS);
+	ck_assert_int_le(clients[0].turn, 2);
+	rk_budget_add(budget, -LIMIT);
+}
+END_TEST
+
+START_TEST(a_forwarded_request_at_the_ceiling_gets_a_retriable_error)
+{
+	static struct kp_create_topics_req_topics topics[10000];
+	struct kp_create_topics_req inner = { .topics = { topics, rk_countof(topics) } };
+	struct access_who *who = access_who_new(rk_lit("User:ANONYMOUS"), rk_lit("127.0.0.1:1"));
+	struct kp_envelope_req q;
+	struct rk_out o;
+
+	rk_out_init(&o, one_arena());
+	kp_head_write(&(struct kp_head){ .key = KP_CREATE_TOPICS, .version = 4, .client_id = rk_lit("app") }, &o);
+	kp_write(&kp_create_topics_req_d, 4, &inner, &o);
+	node_forward_pack(&q, rk_out_flat(&o, one_arena()), who, one_arena());
+	rk_budget_add(budget, budget->ceiling);
+	const struct kp_envelope_res *res = one_ask(ONE_CONTROLLER, KP_ENVELOPE, 0, &q);
+	ck_assert_ptr_nonnull(res);
+	ck_assert_int_eq(node_forward_error(res), RK_REQUEST_TIMED_OUT);
+	rk_budget_add(budget, -budget->ceiling);
+	access_who_drop(who);
+}
+END_TEST
+
 static int
 exempt_connections(void)
 {
@@ -210,6 +250,7 @@ START_TEST(only_brokers_and_controllers_with_cluster_action_are_exempt)
 	ck_assert_int_eq(exempt_connections(), 0);
 	one_book(NULL);
 	access_book_free(nobody);
+	post(1, "", KP_API_VERSIONS, 0, &hello); /* as Apache Kafka's brokers authenticate */
 	post(1, "broker-2-fetcher-0", KP_API_VERSIONS, 0, &hello);
 	post(2, "broker-tool", KP_API_VERSIONS, 0, &hello);
 	ck_assert_ptr_nonnull(one_ask(ONE_CONTROLLER, KP_API_VERSIONS, 0, &hello));
@@ -219,7 +260,7 @@ START_TEST(only_brokers_and_controllers_with_cluster_action_are_exempt)
 	post(1, "broker-2-fetcher-0", KP_METADATA, 12, &all);
 	post(2, "broker-tool", KP_METADATA, 12, &all);
 	one_pass(ONE_SECOND);
-	ck_assert_int_eq(clients[1].turn, 4);
+	ck_assert_int_eq(clients[1].turn, 5);
 	ck_assert_uint_eq(budget->deferred, 1);
 	relieve();
 }
@@ -283,7 +324,8 @@ main(void)
 {
 	const TTest *const all[] = { above_the_limit_large_responses_are_built_one_at_a_time,
 		responses_that_grow_together_take_turns_and_none_is_refused,
-		listings_wait_while_what_clients_need_is_served,
+		listings_wait_while_what_clients_need_is_served, a_short_listing_does_not_wait_behind_all_long_ones,
+		a_forwarded_request_at_the_ceiling_gets_a_retriable_error,
 		only_brokers_and_controllers_with_cluster_action_are_exempt,
 		a_request_that_would_pass_the_ceiling_is_closed_and_a_small_one_is_served,
 		decompression_at_the_ceiling_gets_a_retriable_error };
