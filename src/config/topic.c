@@ -2,6 +2,7 @@
 #include "base/join.h"
 #include "src/config/inside.h"
 #include "base/mem.h"
+#include "src/config/topic.h"
 
 static void
 store(const struct conf_row *r, struct conf_topic *t, const struct conf_value *v)
@@ -201,12 +202,20 @@ enum rk_err
 conf_topic_check(const struct conf *c, const struct conf_pair *p, uint32_t n,
     const struct conf_pair *before, uint32_t before_count, struct rk_arena *a, struct rk_str *why)
 {
-	struct conf_topic t;
+	return conf_topic_check_cached(c, &(struct conf_topic_cache){ .filled = false }, p, n, before, before_count, a, why);
+}
 
+enum rk_err
+conf_topic_check_cached(const struct conf *c, struct conf_topic_cache *cache, const struct conf_pair *p, uint32_t n,
+    const struct conf_pair *before, uint32_t before_count, struct rk_arena *a, struct rk_str *why)
+{
 	*why = conf_null_or_unknown(CONF_TOPICS, "topic", p, n, a);
 	if (why->len >= 0)
 		return RK_INVALID_CONFIG;
-	conf_topic_defaults(c, &t);
+	if (!cache->filled)
+		conf_topic_defaults(c, &cache->defaults);
+	cache->filled = true;
+	struct conf_topic t = cache->defaults;
 	for (uint32_t i = 0; i < n; i++)
 		if (!set(conf_row_find(CONF_TOPICS, p[i].name), &t, p[i].value, a, why))
 			return RK_INVALID_CONFIG;

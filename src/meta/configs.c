@@ -5,6 +5,7 @@
  * not. From there on both are one. */
 #include "base/join.h"
 #include "base/set.h"
+#include "src/config/topic.h"
 #include "src/meta/image.h"
 #include "src/meta/own_configs.h"
 #include "protocol/gen/alter_configs.h"
@@ -23,6 +24,7 @@ struct change {
 
 struct resource {
 	struct meta_plan *p;
+	struct conf_topic_cache *cache;
 	int8_t type;
 	struct rk_str name;
 	struct change *change;
@@ -315,7 +317,7 @@ check_values(struct resource *r)
 	meta_java_pairs(r->after, r->afters, a);
 	switch (r->type) {
 	case META_OF_TOPIC:
-		return conf_topic_check(r->p->conf, r->after, r->afters, r->own, r->owns, a, &r->why);
+		return conf_topic_check_cached(r->p->conf, r->cache, r->after, r->afters, r->own, r->owns, a, &r->why);
 	case META_OF_GROUP:
 		return conf_group_check(r->p->conf, r->after, r->afters, a, &r->why);
 	case META_OF_METRICS:
@@ -520,6 +522,7 @@ meta_alter_configs(struct meta_plan *p, int16_t version, const struct kp_alter_c
     struct kp_alter_configs_res *res)
 {
 	struct rk_set all = whole_resources(p, q);
+	struct conf_topic_cache cache = { .filled = false };
 	struct rk_str *topic = rk_arena_get(p->arena, (size_t)rk_max(q->resources.len, 0), sizeof *topic);
 	uint32_t topics = 0;
 
@@ -528,7 +531,7 @@ meta_alter_configs(struct meta_plan *p, int16_t version, const struct kp_alter_c
 	res->responses.len = res->responses.at == NULL ? 0 : q->resources.len;
 	for (int32_t i = 0; i < res->responses.len; i++) {
 		struct resource r = { .p = p, .type = q->resources.at[i].resource_type, .name = q->resources.at[i].resource_name,
-			.why = RK_STR_NULL };
+			.cache = &cache, .why = RK_STR_NULL };
 		enum rk_err err = RK_INVALID_REQUEST;
 		if (rk_set_times(&all, r.name, r.type) > 1)
 			r.why = TWICE;
@@ -549,6 +552,7 @@ meta_incremental_alter_configs(struct meta_plan *p, int16_t version, const struc
     struct kp_incremental_alter_configs_res *res)
 {
 	struct rk_set all = some_resources(p, q);
+	struct conf_topic_cache cache = { .filled = false };
 	struct rk_str *topic = rk_arena_get(p->arena, (size_t)rk_max(q->resources.len, 0), sizeof *topic);
 	uint32_t topics = 0;
 
@@ -557,7 +561,7 @@ meta_incremental_alter_configs(struct meta_plan *p, int16_t version, const struc
 	res->responses.len = res->responses.at == NULL ? 0 : q->resources.len;
 	for (int32_t i = 0; i < res->responses.len; i++) {
 		struct resource r = { .p = p, .type = q->resources.at[i].resource_type, .name = q->resources.at[i].resource_name,
-			.incremental = true, .why = RK_STR_NULL };
+			.incremental = true, .cache = &cache, .why = RK_STR_NULL };
 		enum rk_err err = RK_INVALID_REQUEST;
 		if (rk_set_times(&all, r.name, r.type) > 1)
 			r.why = TWICE;

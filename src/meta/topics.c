@@ -1,6 +1,7 @@
 /* topics.c - CreateTopics, DeleteTopics and CreatePartitions on the controller: Kafka's checks in Kafka's order. */
 #include "base/join.h"
 #include "base/set.h"
+#include "src/config/topic.h"
 #include "src/meta/image.h"
 #include "src/meta/own_configs.h"
 #include "protocol/desc.h"
@@ -71,6 +72,12 @@ struct making {
 	struct meta_candidates brokers;
 	int16_t version;
 	uint32_t planned; /* records of this request */
+	struct conf_topic_cache cache;
+	struct {          /* the last topic whose configs were listed: the next one often has the same */
+		const answer *r;
+		const struct conf_pair *pair;
+		uint32_t count;
+	} shown;
 };
 
 static void
@@ -281,7 +288,18 @@ configs_of(struct making *m, const wish *t, struct conf_pair *pair, uint32_t *co
 	struct rk_str all = rk_join_text(&nulls);
 	*why = nulls.count == 0 ? RK_STR_NULL :
 	    TOLD(m->p, "Null value not supported for topic configs: %.*s", (int)all.len, all.at);
-	return nulls.count == 0 && conf_topic_check(m->p->conf, pair, *count, NULL, 0, m->p->arena, why) == RK_OK;
+	return nulls.count == 0
+	    && conf_topic_check_cached(m->p->conf, &m->cache, pair, *count, NULL, 0, m->p->arena, why) == RK_OK;
+}
+
+static bool
+was_shown(const struct making *m, const struct conf_pair *pair, uint32_t count)
+{
+	bool same = m->shown.r != NULL && m->shown.count == count;
+
+	for (uint32_t i = 0; same && i < count; i++)
+		same = rk_str_eq(pair[i].name, m->shown.pair[i].name) && rk_str_eq(pair[i].value, m->shown.pair[i].value);
+	return same;
 }
 
 /* From version 5 the answer lists all configs of the new topic. */
@@ -299,6 +317,11 @@ show(struct making *m, answer *r, const struct conf_pair *pair, uint32_t count, 
 		r->topic_config_error_code = rk_err_wire(RK_TOPIC_AUTHORIZATION_FAILED);
 		return;
 	}
+	if (was_shown(m, pair, count)) {
+		r->configs = m->shown.r->configs;
+		return;
+	}
+	m->shown = (typeof(m->shown)){ r, pair, count };
 	struct conf_entries e = conf_describe_topic(m->p->conf, pair, count, all, m->p->arena);
 	r->configs.at = rk_arena_get(m->p->arena, e.count, sizeof *r->configs.at);
 	r->configs.len = r->configs.at == NULL ? 0 : (int32_t)e.count;

@@ -5,6 +5,7 @@
  * audit names it. A topic is not asked for again while that is under way, nor for a while after it was refused; why it
  * was is kept for so long, and told. Topics under way are bounded, and refusals give way to newer ones. */
 #include "base/mem.h"
+#include "base/set.h"
 #include "protocol/gen/create_topics.h"
 #include "protocol/gen/envelope.h"
 #include "src/api/audit.h"
@@ -127,15 +128,19 @@ static void
 take(struct batch *b, const struct kp_create_topics_res *res)
 {
 	rk_assert(res->topics.len >= 0);
-	rk_list_each_safe(&b->topics, l, next)
-		for (int32_t i = 0; i < res->topics.len; i++) {
-			struct topic *t = rk_of(l, struct topic, link);
-			enum rk_err err = rk_err_of_wire(res->topics.at[i].error_code);
-			if (err == RK_OK || err == RK_TOPIC_ALREADY_EXISTS || !rk_str_eq(res->topics.at[i].name, t->name))
-				continue;
-			refuse(b, t, err, res->topics.at[i].error_message);
-			break;
-		}
+	struct rk_set failed = rk_set_make(&b->arena, res->topics.len); /* value: the first place in res */
+
+	for (int32_t i = res->topics.len; i-- > 0;) {
+		enum rk_err err = rk_err_of_wire(res->topics.at[i].error_code);
+		if (err != RK_OK && err != RK_TOPIC_ALREADY_EXISTS)
+			rk_set_add(&failed, res->topics.at[i].name, 0)->value = (uint32_t)i;
+	}
+	rk_list_each_safe(&b->topics, l, next) {
+		struct topic *t = rk_of(l, struct topic, link);
+		const struct rk_set_entry *e = rk_set_find(&failed, t->name, 0);
+		if (e != NULL)
+			refuse(b, t, rk_err_of_wire(res->topics.at[e->value].error_code), res->topics.at[e->value].error_message);
+	}
 }
 
 static void

@@ -1,4 +1,5 @@
 /* quorum_why.c - what people are told when a change of the voters is refused, in the words Kafka's tools print. */
+#include "base/join.h"
 #include "protocol/gen/add_raft_voter.h"
 #include "protocol/gen/remove_raft_voter.h"
 #include "src/node/quorum_in.h"
@@ -29,13 +30,13 @@ all(const struct raft_voters *v, struct rk_arena *a)
 static struct rk_str
 ends(const struct kp_add_raft_voter_req *q, struct rk_arena *a)
 {
-	struct rk_str s = rk_lit("");
+	struct rk_join all = rk_join_make(a, ", ");
 
-	for (int32_t i = 0; i < q->listeners.len && !a->over; i++)
-		s = rk_arena_print(a, "%.*s%sListenerName(%.*s)=%.*s/<unresolved>:%u", s.len, s.at, i > 0 ? ", " : "",
-		    q->listeners.at[i].name.len, q->listeners.at[i].name.at, q->listeners.at[i].host.len,
-		    q->listeners.at[i].host.at, q->listeners.at[i].port);
-	return s;
+	/* The response cuts a message at 32,767 bytes. */
+	for (int32_t i = 0; i < q->listeners.len && !a->over && all.out.bytes <= INT16_MAX; i++)
+		rk_join_add(&all, rk_arena_print(a, "ListenerName(%.*s)=%.*s/<unresolved>:%u", q->listeners.at[i].name.len,
+		    q->listeners.at[i].name.at, q->listeners.at[i].host.len, q->listeners.at[i].host.at, q->listeners.at[i].port));
+	return rk_join_text(&all);
 }
 
 static struct rk_str

@@ -12,6 +12,7 @@ enum { CREATES_MAX = 1000, CREATE_MS = 30000, LOW_IDS = 100, NAME_BYTES = 250 };
 
 struct create { /* one topic that auto.create.topics.enable asks for */
 	struct rk_list link;
+	struct rk_node by_name;
 	struct node_wishes *wishes;
 	struct access_who *client; /* for the audit log; NULL: the node itself */
 	struct node_ask ask;
@@ -29,7 +30,7 @@ struct node_wishes {
 	struct node_ask ids;
 	struct kp_allocate_producer_ids_req ids_req;
 	struct rk_list creates;
-	uint32_t creating;
+	struct rk_map creating; /* the same, by name */
 };
 
 /* --- producer ids */
@@ -122,7 +123,7 @@ created(struct node_ask *ask, enum rk_err err, const void *res, int16_t version)
 	(void)version;
 	api_audit_auto_create(&c->wishes->node->shared, c->client, &c->q, res, err);
 	access_who_drop(c->client);
-	c->wishes->creating--;
+	rk_map_del(&c->wishes->creating, &c->by_name);
 	rk_list_del(&c->link);
 	rk_mem_put(c);
 }
@@ -190,10 +191,11 @@ wish(struct node *n, const struct api_call *call, struct rk_str topic, bool dead
 {
 	struct node_wishes *w = n->wishes;
 
-	if (topic.len <= 0 || topic.len >= NAME_BYTES || w->creating >= CREATES_MAX)
+	if (topic.len <= 0 || topic.len >= NAME_BYTES || w->creating.count >= CREATES_MAX)
 		return;
-	rk_list_each(&w->creates, m)
-		if (rk_str_is(topic, rk_of(m, struct create, link)->name))
+	uint64_t hash = rk_hash(topic.at, (size_t)topic.len, 0);
+	for (struct rk_node *m = rk_map_first(&w->creating, hash); m != NULL; m = rk_map_next(m))
+		if (rk_str_is(topic, rk_of(m, struct create, by_name)->name))
 			return;
 	struct create *c = rk_new(struct create);
 	c->wishes = w;
@@ -216,7 +218,7 @@ wish(struct node *n, const struct api_call *call, struct rk_str topic, bool dead
 	c->q.topics.len = 1;
 	node_ask_init(&c->ask, created);
 	rk_list_add(&w->creates, &c->link);
-	w->creating++;
+	rk_map_add(&w->creating, &c->by_name, hash);
 	node_desk_ask(n, &c->ask, KP_CREATE_TOPICS, 2, 7, &c->q, CREATE_MS);
 }
 
@@ -259,6 +261,7 @@ node_wishes_free(struct node *n)
 		rk_list_del(&c->link);
 		rk_mem_put(c);
 	}
+	rk_map_free(&w->creating);
 	rk_mem_put(w);
 	n->wishes = NULL;
 }
