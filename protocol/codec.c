@@ -14,6 +14,7 @@ struct reader {
 	const uint8_t *p, *end;
 	struct rk_arena *arena;
 	int64_t entries; /* that may still come; below 0: there were too many */
+	int32_t longest; /* of the strings so far in this struct and in those around it */
 	int16_t version;
 	bool flex, bad;
 };
@@ -128,6 +129,8 @@ read_string(struct reader *r, const struct kp_field *f, struct rk_str *s)
 	s->len = length(r, f, f->type == KP_T_STRING ? 2 : 4);
 	if (f->type == KP_T_STRING && s->len > INT16_MAX)
 		r->bad = true;
+	if (f->type == KP_T_STRING && s->len > r->longest)
+		r->longest = s->len;
 	s->at = s->len < 0 ? NULL : (const char *)take(r, (uint64_t)s->len);
 }
 
@@ -181,12 +184,13 @@ read_array(struct reader *r, const struct kp_field *f, char *out, unsigned depth
 {
 	uint32_t each = kp_type_size(f);
 	struct kp_any a = { .len = length(r, f, 4) };
+	int32_t longest = r->longest;
 
 	/* A few elements are not worth the sum; so many bytes are at hand as length has seen. */
 	if (a.len > 8 && (uint64_t)a.len * least(f, r->version, r->flex, true, depth)
 	    > (uint64_t)(r->end - r->p))
 		r->bad = true;
-	if (a.len > 0 && !r->bad && (r->entries -= a.len) < 0)
+	if (a.len > 0 && !r->bad && (r->entries -= (int64_t)a.len * (1 + longest / 256)) < 0)
 		r->bad = true;
 	if (a.len > 0 && !r->bad && (a.at = rk_arena_get(r->arena, (size_t)a.len, each)) == NULL)
 		r->bad = true;
@@ -198,6 +202,7 @@ read_array(struct reader *r, const struct kp_field *f, char *out, unsigned depth
 			read_struct(r, f->sub, e, depth + 1);
 		else
 			read_value(r, f, e);
+		r->longest = longest;
 		/* Only the array itself may be null, whatever the schema allows. */
 		if ((f->type == KP_T_STRING || f->type == KP_T_BYTES) && ((struct rk_str *)(void *)e)->len < 0)
 			r->bad = true;
@@ -337,14 +342,14 @@ enum rk_err
 kp_read(const struct kp_desc *d, int16_t version, const void *p, size_t len, struct rk_arena *a,
     void *out, size_t *used)
 {
-	return kp_read_limited(d, version, p, len, a, out, used, &(uint32_t){ UINT32_MAX });
+	return kp_read_limited(d, version, p, len, a, out, used, INT64_MAX);
 }
 
 enum rk_err
 kp_read_limited(const struct kp_desc *d, int16_t version, const void *p, size_t len, struct rk_arena *a,
-    void *out, size_t *used, uint32_t *entries)
+    void *out, size_t *used, int64_t entries)
 {
-	struct reader r = { .p = p, .end = (const uint8_t *)p + len, .arena = a, .entries = *entries, .version = version,
+	struct reader r = { .p = p, .end = (const uint8_t *)p + len, .arena = a, .entries = entries, .version = version,
 		.flex = version >= d->flex };
 
 	rk_assert(d->family != NULL);
@@ -356,7 +361,6 @@ kp_read_limited(const struct kp_desc *d, int16_t version, const void *p, size_t 
 		return RK_NO_MEMORY;
 	if (r.entries < 0)
 		return RK_MESSAGE_TOO_LARGE;
-	*entries -= (uint32_t)r.entries;
 	if (r.bad || (used == NULL && r.p != r.end))
 		return RK_INVALID_REQUEST;
 	if (used != NULL)

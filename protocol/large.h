@@ -3,10 +3,12 @@
 #define KP_LARGE_H
 #include "protocol/desc.h"
 
-/* As kp_read. *entries is how many list entries and tagged fields the message may have in all, and becomes how many it
- * has. RK_MESSAGE_TOO_LARGE: it has more; reading stops as soon as that is known. */
+/* As kp_read, for a message with at most so many list entries and tagged fields in all.
+ * RK_MESSAGE_TOO_LARGE: it has more; reading stops as soon as that is known. An entry counts once more for
+ * every 256 bytes of the longest string before its list, such as a topic name, because handlers repeat their work on
+ * that string for each entry. */
 rk_must_use enum rk_err kp_read_limited(const struct kp_desc *, int16_t version, const void *p, size_t len,
-    struct rk_arena *, void *out, size_t *used, uint32_t *entries);
+    struct rk_arena *, void *out, size_t *used, int64_t entries);
 
 /* The entries of one list of a response, already encoded. The list is an untagged field of the response itself. */
 struct kp_encoded {

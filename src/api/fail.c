@@ -47,30 +47,39 @@ say(const struct kp_desc *d, void *at, enum rk_err err, struct rk_str why)
 	return true;
 }
 
-/* What both structs call by one name goes over; arrays only of the same elements. */
+/* The bytes that go from an entry of the request to the one of the answer. */
+struct copies {
+	struct { uint32_t from, to, size; } at[16];
+	uint32_t count;
+};
+
 static void
-share(const struct kp_desc *from, const void *source, const struct kp_desc *to, void *target)
+add_copy(struct copies *c, uint32_t from, uint32_t to, size_t size)
 {
-	for (uint32_t i = 0; i < to->count; i++) {
+	rk_assert(c->count < rk_countof(c->at));
+	c->at[c->count++] = (typeof(*c->at)){ from, to, (uint32_t)size };
+}
+
+/* What both structs call by one name goes over; arrays only of the same elements. So does a user's name, though the
+ * answer calls it otherwise. from NULL: the request's entry is only a name. */
+static struct copies
+shared_fields(const struct kp_desc *from, const struct kp_desc *to)
+{
+	struct copies c = { .count = 0 };
+
+	if (from == NULL && field(to, "name") != NULL)
+		add_copy(&c, 0, field(to, "name")->at, sizeof(struct rk_str));
+	for (uint32_t i = 0; from != NULL && i < to->count; i++) {
 		const struct kp_field *t = &to->field[i], *f = field(from, t->name);
 		if (f == NULL || f->type != t->type || f->shape != t->shape || f->shape == KP_POINTER)
 			continue;
 		if (f->type == KP_T_STRUCT && (f->sub->size != t->sub->size || f->sub->count != t->sub->count))
 			continue;
-		size_t size = f->shape == KP_ARRAY ? sizeof(struct kp_any) : kp_type_size(f);
-		memcpy((char *)target + t->at, (const char *)source + f->at, size);
+		add_copy(&c, f->at, t->at, f->shape == KP_ARRAY ? sizeof(struct kp_any) : kp_type_size(f));
 	}
-}
-
-/* A user's name goes over, too, though the answer calls it otherwise. */
-static void
-share_all(const struct kp_desc *from, const void *source, const struct kp_desc *to, void *target)
-{
-	const struct kp_field *name = field(from, "name"), *user = field(to, "user");
-
-	share(from, source, to, target);
-	if (name != NULL && user != NULL)
-		memcpy((char *)target + user->at, (const char *)source + name->at, sizeof(struct rk_str));
+	if (from != NULL && field(from, "name") != NULL && field(to, "user") != NULL)
+		add_copy(&c, field(from, "name")->at, field(to, "user")->at, sizeof(struct rk_str));
+	return c;
 }
 
 static void
@@ -89,15 +98,18 @@ echo(struct api_call *c, const struct echo *e, enum rk_err err, struct rk_str wh
 	out->len = out->at == NULL ? 0 : had + in->len;
 	if (out->len > 0 && had > 0)
 		memcpy(out->at, before, (size_t)had * t->sub->size);
+	struct copies copies = shared_fields(f->type == KP_T_STRUCT ? f->sub : NULL, t->sub);
 	for (int32_t i = 0; i < out->len - had; i++) {
 		char *to = (char *)out->at + (size_t)(had + i) * t->sub->size;
 		const char *from = (const char *)in->at + (size_t)i * kp_type_size(f);
-		kp_defaults(t->sub, to);
-		if (f->type == KP_T_STRUCT)
-			share_all(f->sub, from, t->sub, to);
-		else if (field(t->sub, "name") != NULL)
-			memcpy(to + field(t->sub, "name")->at, from, sizeof(struct rk_str));
-		say(t->sub, to, err, why);
+		if (i > 0) {
+			memcpy(to, to - t->sub->size, t->sub->size);
+		} else {
+			kp_defaults(t->sub, to);
+			say(t->sub, to, err, why);
+		}
+		for (uint32_t k = 0; k < copies.count; k++)
+			memcpy(to + copies.at[k].to, from + copies.at[k].from, copies.at[k].size);
 	}
 }
 

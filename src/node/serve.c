@@ -11,6 +11,7 @@
 #include "protocol/gen/keys.h"
 #include "protocol/large.h"
 #include "src/api/audit.h"
+#include "src/api/limits.h"
 #include "src/api/may.h"
 #include "src/coord/queue.h"
 #include "src/node/inside.h"
@@ -392,11 +393,22 @@ odd_frame(struct node_conn *c, const struct kp_head *h, const char *what)
 	rk_conn_close(c->conn, true, what);
 }
 
+static void
+too_long(struct node_conn *c, const struct node_call *k)
+{
+	struct node *n = c->node;
+
+	rk_say_limited(&n->odd_frames, rk_now(n->env), RK_WARN, "Closing the connection from %s on listener %s: its %s "
+	    "request has more than %u list entries. The client must split it into smaller requests.", rk_conn_peer(c->conn),
+	    n->conf->listener[c->listener].name, k->api.api->name, api_entries_max(k->api.head.key));
+	c->closing = true;
+	rk_conn_close(c->conn, true, "the request has too many list entries");
+}
+
 /* Reads the request; false: the connection is being closed, the call is dropped. */
 static bool
 decode(struct node_conn *c, struct node_call *k, uint32_t len)
 {
-	size_t used;
 	struct api_call *a = &k->api;
 	enum rk_err err = kp_head_read(k->frame, len, &a->head);
 
@@ -427,10 +439,12 @@ decode(struct node_conn *c, struct node_call *k, uint32_t len)
 	}
 	a->req = rk_arena_raw(&a->arena, kp_desc_size(a->api->req));
 	a->res = rk_arena_raw(&a->arena, kp_desc_size(a->api->res));
-	if (a->res == NULL || kp_read(a->api->req, a->head.version, (char *)k->frame + a->head.body,
-	    len - a->head.body, &a->arena, a->req, &used) != RK_OK) { /* Kafka, too, overlooks bytes behind the body */
+	err = a->res == NULL ? RK_NO_MEMORY : api_read_request(a, (char *)k->frame + a->head.body, len - a->head.body);
+	if (err != RK_OK) {
 		if (a->arena.refused)
 			node_budget_refused(k);
+		else if (err == RK_MESSAGE_TOO_LARGE)
+			too_long(c, k);
 		else
 			odd_frame(c, &a->head, "the request body cannot be read");
 		return false;
@@ -478,10 +492,14 @@ start(struct node_conn *c, struct node_call *k)
 	rk_event("request", k->api.head.key, k->api.head.correlation_id);
 	if (node_login_takes(k) || node_visit_takes(k))
 		return;
-	if (k->row == NULL)
+	if (k->row == NULL) {
 		answer_odd_api_versions(k);
-	else if (!node_keys_refuse(k))
+	} else if (k->api.too_long) {
+		api_refuse_too_long(&k->api);
+		node_serve_answer(k, API_NOW);
+	} else if (!node_keys_refuse(k)) {
 		node_serve_run(k);
+	}
 }
 
 /* Lets the next request in when the ones under way allow it. */

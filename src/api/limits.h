@@ -1,0 +1,13 @@
+/* limits.h - how many list entries one request may have, so that it cannot block the event loop for long.
+ * protocol/large.h says how entries are counted. */
+#ifndef API_LIMITS_H
+#define API_LIMITS_H
+#include "src/api/api.h"
+
+uint32_t api_entries_max(int16_t key);
+/* Decodes the body into call->req, with kp_read's errors. A request above its limit is treated in one of two ways.
+ * If its response can say so, the result is RK_OK with call->too_long set, and api_refuse_too_long makes the response.
+ * Otherwise the result is RK_MESSAGE_TOO_LARGE. */
+rk_must_use enum rk_err api_read_request(struct api_call *, const void *body, size_t len);
+void api_refuse_too_long(struct api_call *);
+#endif
