@@ -1,0 +1,50 @@
+/* lists.h - the parts of t_lists: requests generated from the schemas, and a simulated node that measures them. */
+#ifndef TESTS_LISTS_H
+#define TESTS_LISTS_H
+#include "protocol/desc.h"
+
+/* --- lists_fill.c: a request in which one list is long */
+
+enum lists_mode {
+	LISTS_UNKNOWN,  /* distinct entries that name nothing that exists */
+	LISTS_REPEATED, /* one entry, many times */
+	LISTS_KNOWN,    /* distinct entries that name topics, partitions, groups and so on that exist */
+	LISTS_DENIED,   /* as LISTS_UNKNOWN, from a user without ACLs */
+	LISTS_MODES
+};
+
+/* The value of the fields whose path ("fetch.topics.topic") matches the shell pattern. In a value, '#' is the index of
+ * the entry and '@' the number of the case. "null" is null, and a list with the value "none" is empty. */
+struct lists_rule {
+	const char *pattern, *value;
+	const char *varied; /* instead of value, in the entries of the long list itself; may be NULL */
+};
+
+struct lists_case {
+	const struct kp_api *api;
+	int16_t version;
+	char path[200];                 /* of the long list */
+	enum lists_mode mode;
+	const struct lists_rule *rules; /* take precedence over the general ones; end with a NULL pattern; may be NULL */
+	int32_t number, size;
+};
+
+void *lists_fill(const struct lists_case *, struct rk_arena *);
+
+/* --- lists_node.c: a node whose state grows with the size of the lists */
+
+struct lists_cost {
+	int64_t cpu_ns, longest_ns; /* in all, and of the longest event */
+	int64_t compares;           /* of strings and IDs */
+	uint64_t digest;            /* of the response */
+	int16_t error;              /* the first error code in the response; LISTS_CLOSED: there was no response */
+};
+enum { LISTS_CLOSED = -2 };
+
+/* Starts a node with `size` topics t#, partitions of t0, groups g#, transactional IDs x# and ACLs. */
+void lists_start(int32_t size);
+void lists_stop(void);
+struct rk_uuid lists_topic_id(int32_t index);
+/* Prepares the state that the case needs, sends its request and measures the node's work. */
+struct lists_cost lists_run(const struct lists_case *);
+#endif

@@ -1,0 +1,234 @@
+/* t_lists.c - the work for a request grows about linearly with each of its lists.
+ *
+ * The cases come from the schemas: every list of every API, in the first and the last version that has it, with each
+ * kind of entries (enum lists_mode). They run on a node with n topics, groups and so on and lists of n entries, and on
+ * one with 10n of both. Linear work then grows 10 times, and pairwise comparisons 100 times.
+ *
+ * Comparisons of strings and IDs are counted exactly. Other work shows in the thread's CPU time, which does not include
+ * waiting for a processor. An API whose time seems to grow too fast is measured again, and the least time counts.
+ *
+ * ROOKERY_LISTS=SIZE prints the cost of every case at that size. ROOKERY_LISTS_API=PATTERN selects APIs. */
+#include "base/mem.h"
+#include "src/api/api.h"
+#include "tests/node/lists.h"
+#include "tests/claim.h"
+#include <fnmatch.h>
+
+enum {
+	SMALL = 300, LARGE = 10 * SMALL, CASES_MAX = 4000, ROUNDS = 4,
+	COMPARES_GROWTH = 20, COMPARES_SLACK = 10 * LARGE, /* a sort grows 14 times */
+	TIME_GROWTH = 35, TIME_SLACK_NS = 2000000,
+};
+
+/* Further runs of some lists, with values that lead to other code. */
+static const struct variant {
+	const char *lists, *name;
+	struct lists_rule rules[5];
+} variants[] = {
+	{ "*", "", { { NULL, NULL, NULL } } },
+	{ "*configs.resources.config*", "broker",
+		{ { "*.resource_type", "4", NULL }, { "*.resource_name", "1", NULL }, { "*.validate_only", "1", NULL } } },
+	{ "*alter_configs.resources.configs", "listeners", { { "*.resource_type", "4", NULL }, { "*.resource_name", "", NULL },
+		{ "*.configs.name", "listener.name.l#.ssl.keystore.type", NULL }, { "*.validate_only", "1", NULL } } },
+	{ "*alter_configs.resources", "group", { { "*.resource_type", "32", NULL },
+		{ "*.configs.name", "consumer.session.timeout.ms", NULL }, { "*.configs.value", "50000", NULL } } },
+	{ "create_topics.topics.configs", "valid", { { "*.configs.name", "retention.ms", NULL } } },
+	{ "*.configs", "null", { { "*.configs.value", "null", NULL } } },
+	{ "delete_topics.topics", "by ID", { { "*.name", "null", NULL }, { "*.topic_id", "t#", NULL } } },
+	{ "metadata.topics", "by ID", { { "*.topic_id", "t#", NULL } } },
+	{ "fetch.*", "follower", { { "*.replica_id", "2", NULL } } },
+};
+
+/* Lists that never get a response without an error here. They are still sent and measured up to that error. */
+static const struct {
+	const char *lists, *reason;
+} refused[] = {
+	{ "create_*.broker_ids", "the node is the only broker" },
+	{ "alter_partition_reassignments.*.replicas", "the node is the only broker" },
+	{ "alter_partition.*.new_isr*", "the node is the only broker" },
+	{ "elect_leaders.*", "the node is the only broker, so no election is needed" },
+	{ "create_partitions.topics", "t0 has more partitions already; the other topics are accepted" },
+	{ "offset_delete.*", "the group is subscribed to half of the topics, on purpose" },
+	{ "leave_group.members", "most entries name members that have left or never joined" },
+	{ "describe_client_quotas.components", "there are four entity types, and each may appear once" },
+	{ "alter_client_quotas.entries.entity", "there are four entity types" },
+	{ "alter_client_quotas.entries.ops", "there are five quotas, and each may appear once" },
+	{ "describe_user_scram_credentials.users", "the users do not exist: each is looked up" },
+	{ "alter_user_scram_credentials.deletions", "the users do not exist: each is looked up" },
+	{ "*alter_configs.resources.configs", "a topic has few configs, and a broker's are limited to 1,000 entries" },
+	{ "update_features.*", "limited to 1,000 entries" },
+	{ "broker_registration.*", "limited to 1,000 entries" },
+	{ "create_delegation_token.renewers", "limited to 1,000 entries" },
+	{ "streams_group_heartbeat.client_tags", "limited to 1,000 entries" },
+	{ "streams_group_heartbeat.topology.subtopologies.source_topic_regex", "patterns are not supported" },
+	{ "*.subtopologies.repartition_source_topics", "nothing writes them: the whole topology is checked" },
+	{ "vote.*", "the metadata log is one partition" },
+	{ "*_quorum*.*", "the metadata log is one partition" },
+	{ "fetch_snapshot.*", "the metadata log is one partition" },
+	{ "*_raft_voter.listeners", "the quorum is static" },
+	{ "share_acknowledge.*", "no records are acquired: each entry is checked and looked up" },
+	{ "share_fetch.*.acknowledgement_batches*", "no records are acquired: each entry is checked and looked up" },
+};
+
+static struct measured {
+	struct lists_case of;
+	const char *variant;
+	struct lists_cost cost[2]; /* small, large */
+} *cases;
+static int32_t count;
+
+static void
+add_cases(const struct api_row *row, const char *path, int16_t from, int16_t to)
+{
+	for (const struct variant *v = variants; v < variants + rk_countof(variants); v++)
+		for (int16_t version = from; fnmatch(v->lists, path, 0) == 0; version = to) {
+			for (enum lists_mode mode = 0; mode < LISTS_MODES; mode++) {
+				rk_assert(count < CASES_MAX);
+				cases[count] = (struct measured){ .variant = v->name,
+					.of = { .api = kp_api(row->key), .version = version, .mode = mode, .rules = v->rules, .number = count } };
+				snprintf(cases[count++].of.path, sizeof cases->of.path, "%s", path);
+			}
+			if (version == to)
+				break;
+		}
+}
+
+static void
+find_lists(const struct api_row *row, const struct kp_desc *d, const char *parent, int16_t min, int16_t max)
+{
+	for (const struct kp_field *f = d->field; f < d->field + d->count; f++) {
+		int16_t from = (int16_t)rk_max(min, f->from), to = (int16_t)rk_min(max, f->to);
+		char path[sizeof cases->of.path];
+		snprintf(path, sizeof path, "%s.%s", parent, f->name);
+		if (from <= to && f->shape == KP_ARRAY)
+			add_cases(row, path, from, to);
+		if (from <= to && f->type == KP_T_STRUCT)
+			find_lists(row, f->sub, path, from, to);
+	}
+}
+
+static void
+before(void)
+{
+	const char *only = getenv("ROOKERY_LISTS_API");
+
+	cases = rk_mem_get(CASES_MAX * sizeof *cases);
+	for (const struct api_row *r = api_rows; r < api_rows + api_rows_count; r++)
+		if (only == NULL || fnmatch(only, kp_api(r->key)->req->family, 0) == 0)
+			find_lists(r, kp_api(r->key)->req, kp_api(r->key)->req->family, r->min, r->max);
+}
+
+static void
+after(void)
+{
+	rk_mem_put(cases);
+}
+
+static void
+print_case(const struct measured *m)
+{
+	static const char *const modes[LISTS_MODES] = { "unknown", "repeated", "known", "denied" };
+
+	printf("%s v%d %s%s%s:", m->of.path, m->of.version, modes[m->of.mode], m->variant[0] == '\0' ? "" : ",", m->variant);
+	for (const struct lists_cost *c = m->cost; c < m->cost + 2; c++)
+		if (c->cpu_ns > 0)
+			printf(" [ error %d, %" PRId64 " compares, %" PRId64 " us, longest %" PRId64 " us, response %016" PRIx64 " ]",
+			    c->error, c->compares, c->cpu_ns / 1000, c->longest_ns / 1000, c->digest);
+	printf("\n");
+	fflush(stdout);
+}
+
+static bool
+compares_too_much(const struct measured *m)
+{
+	return m->cost[1].compares > COMPARES_GROWTH * m->cost[0].compares + COMPARES_SLACK;
+}
+
+static bool
+takes_too_long(const struct measured *m)
+{
+	return m->cost[1].cpu_ns > TIME_GROWTH * m->cost[0].cpu_ns + TIME_SLACK_NS;
+}
+
+/* Runs the cases of the chosen APIs on a fresh node, and keeps the least time of each. */
+static void
+measure(const bool *chosen, int which, int32_t size)
+{
+	lists_start(size);
+	for (struct measured *m = cases; m < cases + count; m++) {
+		if (chosen != NULL && !chosen[m->of.api->key])
+			continue;
+		m->of.size = size;
+		struct lists_cost c = lists_run(&m->of);
+		if (m->cost[which].cpu_ns == 0)
+			m->cost[which] = c;
+		m->cost[which].cpu_ns = rk_min(m->cost[which].cpu_ns, c.cpu_ns);
+	}
+	lists_stop();
+}
+
+/* Prints each list that was never accepted and has no reason for that, or has a reason although it was accepted. */
+static int
+uncovered(void)
+{
+	int faults = 0;
+
+	for (int32_t i = 0, end; i < count; i = end) {
+		bool accepted = false, excused = false;
+		for (end = i; end < count && strcmp(cases[end].of.path, cases[i].of.path) == 0; end++)
+			accepted |= cases[end].of.mode != LISTS_DENIED && cases[end].cost[1].error == 0;
+		for (size_t k = 0; k < rk_countof(refused); k++)
+			excused |= fnmatch(refused[k].lists, cases[i].of.path, 0) == 0;
+		if (accepted == excused)
+			printf("%s: %s\n", cases[i].of.path, accepted ? "accepted: take it out of the table of refused lists"
+			    : "always refused: give it valid values in lists_fill.c, or a reason in the table of refused lists");
+		faults += accepted == excused;
+	}
+	return faults;
+}
+
+START_TEST(the_work_grows_linearly_with_every_list_of_every_request)
+{
+	int faults = 0;
+	int64_t compares = 0;
+
+	measure(NULL, 0, SMALL);
+	measure(NULL, 1, LARGE);
+	for (int round = 1; round < ROUNDS; round++) {
+		bool again[INT8_MAX] = { false }, any = false;
+		for (const struct measured *m = cases; m < cases + count; m++)
+			if (takes_too_long(m) && !compares_too_much(m))
+				any = again[m->of.api->key] = true;
+		if (any)
+			measure(again, 1, LARGE);
+	}
+	for (const struct measured *m = cases; m < cases + count; m++) {
+		bool bad = compares_too_much(m) || takes_too_long(m) || m->cost[1].error == LISTS_CLOSED;
+		if (bad)
+			print_case(m);
+		faults += bad;
+		compares += m->cost[1].compares;
+	}
+	faults += uncovered();
+	fflush(stdout);
+	ck_assert_msg(compares > 0, "comparisons are not counted: the linker's --wrap has no effect");
+	ck_assert_msg(faults == 0, "%d faults in %d cases", faults, count);
+}
+END_TEST
+
+int
+main(void)
+{
+	const TTest *const all[] = { the_work_grows_linearly_with_every_list_of_every_request };
+	const char *size = getenv("ROOKERY_LISTS");
+
+	setenv("CK_TIMEOUT_MULTIPLIER", "10", 0); /* it needs some seconds of CPU, which take long on a busy machine */
+	if (size == NULL)
+		return claims("lists", all, rk_countof(all), before, after);
+	before();
+	measure(NULL, 0, (int32_t)strtol(size, NULL, 10));
+	for (int32_t i = 0; i < count; i++)
+		print_case(&cases[i]);
+	after();
+	return 0;
+}
