@@ -541,6 +541,14 @@ is_full(const struct coord_group *g)
 }
 
 static void
+set_member_id(struct coord_group_member *m, struct rk_str id)
+{
+	rk_map_del(&m->group->member_ids, &m->by_id);
+	coord_group_set(&m->id, id);
+	rk_map_add(&m->group->member_ids, &m->by_id, coord_group_hash(m->id));
+}
+
+static void
 replaced(struct coord_write *w, enum rk_err err)
 {
 	struct coord_group_asker *a = rk_of(w, struct coord_group_asker, put);
@@ -571,7 +579,7 @@ replace_stable(struct coord_group_member *m, struct coord_group_asker *a, struct
 	enum rk_err err = coord_group_write(g->home, &r, 1, &a->put);
 	if (err == RK_OK)
 		return true;
-	coord_group_set(&m->id, id_before); /* as the log has it */
+	set_member_id(m, id_before); /* as the log has it */
 	return refused(res, err, rk_lit(""));
 }
 
@@ -586,9 +594,7 @@ join_static(struct coord_group *g, struct coord_group_member *m, struct coord_gr
 		return refused(a->res, RK_UNKNOWN_SERVER_ERROR, rk_lit(""));
 	coord_group_refuse_join(m, RK_FENCED_INSTANCE_ID);
 	coord_group_refuse_sync(m, RK_FENCED_INSTANCE_ID);
-	rk_map_del(&g->member_ids, &m->by_id);
-	coord_group_set(&m->id, new_id(g, a, q));
-	rk_map_add(&g->member_ids, &m->by_id, coord_group_hash(m->id));
+	set_member_id(m, new_id(g, a, q));
 	learn(m, a, q);
 	if (g->state == COORD_GROUP_STABLE && rk_str_eq(coord_known_elect(g), g->protocol))
 		return replace_stable(m, a, leader, id);

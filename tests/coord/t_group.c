@@ -524,6 +524,7 @@ START_TEST(a_static_member_is_not_replaced_without_a_record)
 	ck_assert_int_ne(join(&c[1]), 0);
 	ck_assert(c[1].told);
 	ck_assert_str_eq(c[1].id, "");
+	ck_assert_ptr_nonnull(coord_group_member(group(), rk_str_of(c[0].id)));
 	ck_assert_int_eq(beat(&c[0]), 0);
 }
 END_TEST
