@@ -63,7 +63,8 @@ node_trip_begin(struct node_share *x, struct coord_share_ask *a)
 	rk_assert(t->name.len > 0);
 	t->key.group.at = t->name.at;
 	a->carried = t;
-	rk_map_add(&x->trips, &t->node, hash(&t->key));
+	/* A summary is looked up by its key only in a letter. Until then, many for one key must not share a chain. */
+	rk_map_add(&x->trips, &t->node, t->ordered ? hash(&t->key) : rk_hash(&t, sizeof t, 0));
 	rk_list_add(&x->by_age, &t->age);
 	rk_list_init(&t->at);
 	if (t->before != NULL)
@@ -169,6 +170,8 @@ set_off(struct node_trip *t)
 	else if (topic->partitions > 0)
 		id = node_share_leader(n, topic, coord_slot(t->name, (int32_t)topic->partitions));
 	if (id >= 0 && id != n->conf->node_id) {
+		rk_map_del(&t->share->trips, &t->node);
+		rk_map_add(&t->share->trips, &t->node, hash(&t->key));
 		node_letter_put(node_share_dest(t->share, id), t);
 		return;
 	}

@@ -165,11 +165,12 @@ ask_latest(int16_t key, const void *request)
 struct rk_uuid
 lists_topic_id(int32_t index)
 {
+	static const struct rk_uuid unknown = { { 2 } };
 	char name[16];
 
 	snprintf(name, sizeof name, "t%d", index);
 	const struct core_topic *t = core_topic_named(one_core(), rk_str_of(name));
-	return t == NULL ? (struct rk_uuid){ { 2 } } : t->id;
+	return t == NULL ? unknown : t->id;
 }
 
 static void

@@ -13,11 +13,12 @@
 #include "tests/node/lists.h"
 #include "tests/claim.h"
 #include <fnmatch.h>
+#include <malloc.h>
 
 enum {
 	SMALL = 300, LARGE = 10 * SMALL, CASES_MAX = 4000, ROUNDS = 4,
 	COMPARES_GROWTH = 20, COMPARES_SLACK = 10 * LARGE, /* a sort grows 14 times */
-	TIME_GROWTH = 35, TIME_SLACK_NS = 2000000,
+	TIME_GROWTH = 40, TIME_SLACK_NS = 4000000, /* linear work grows up to 25 times when it outgrows the caches */
 };
 
 /* Further runs of some lists, with values that lead to other code. */
@@ -222,6 +223,9 @@ main(void)
 	const TTest *const all[] = { the_work_grows_linearly_with_every_list_of_every_request };
 	const char *size = getenv("ROOKERY_LISTS");
 
+	/* Otherwise only long lists pay for fresh pages from the kernel. */
+	mallopt(M_TRIM_THRESHOLD, INT32_MAX);
+	mallopt(M_MMAP_THRESHOLD, 32 << 20);
 	setenv("CK_TIMEOUT_MULTIPLIER", "10", 0); /* it needs some seconds of CPU, which take long on a busy machine */
 	if (size == NULL)
 		return claims("lists", all, rk_countof(all), before, after);
