@@ -22,6 +22,7 @@ void node_frame(struct node *n, struct rk_conn *c, void *f, uint32_t l) { (void)
 void node_sent(struct node *n, struct rk_conn *c) { (void)n; (void)c; }
 void node_reached(struct node *n, struct rk_conn *c) { (void)n; (void)c; }
 void node_gone(struct node *n, struct rk_conn *c) { (void)n; (void)c; }
+int64_t node_budget_held(const struct rk_conn *c) { (void)c; return 0; }
 void node_tick(struct node *n, int64_t t) { (void)n; (void)t; }
 void node_flush(struct node *n) { (void)n; }
 void node_tokens(struct node *n, struct node_tokens *t) { (void)n; (void)t; }

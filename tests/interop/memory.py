@@ -64,8 +64,8 @@ def frame(key, version, body):
     return struct.pack(">i", len(head) + len(body)) + head + body
 
 
-def describe_groups(count):
-    return frame(15, 4, struct.pack(">i", count) + string("g") * count + b"\0")
+def describe_groups(count, name="g"):
+    return frame(15, 4, struct.pack(">i", count) + string(name) * count + b"\0")
 
 
 class Crowd:
@@ -153,7 +153,7 @@ def release(node, what, crowd, idle):
 
 
 def eight_unread(node):
-    hoard(node, "8 unread responses of 20 MB", describe_groups(800000), count=8)
+    hoard(node, "8 unread responses of 20 MB", describe_groups(190000, "g" * 80), count=8)
 
 
 def unauthenticated(node):
