@@ -43,8 +43,9 @@ asker(void)
 static void
 allow(enum access_op op, enum access_kind kind, const char *name)
 {
-	static uint8_t id;
-	const struct access_acl a = { .id = { { ++id } }, .kind = (uint8_t)kind, .pattern = ACCESS_LITERAL, .op = (uint8_t)op,
+	static uint8_t count;
+	uint8_t id = ++count;
+	const struct access_acl a = { .id = { { id } }, .kind = (uint8_t)kind, .pattern = ACCESS_LITERAL, .op = (uint8_t)op,
 		.permission = ACCESS_ALLOW, .name = rk_str_of(name), .principal = rk_str_of(asker()), .host = rk_lit("*") };
 
 	ck_assert_int_eq(access_book_add(book, &a), RK_OK);
