@@ -35,7 +35,7 @@ answer(int fd)
 	SSL *s = server.ctx == NULL ? NULL : SSL_new(server.ctx);
 	ssize_t n = 0, got = 1;
 
-	if (server.halts && recv(fd, server.heard, 1, MSG_PEEK) == 1)
+	if (server.halts && recv(fd, &(char){ 0 }, 1, MSG_PEEK) == 1)
 		pthread_kill(server.client, SIGUSR1);
 	if (server.tunnels && (recv(fd, server.tunnel, sizeof server.tunnel - 1, 0) <= 0
 		|| send(fd, "HTTP/1.1 200 OK\r\n\r\n", 19, MSG_NOSIGNAL) != 19))
