@@ -204,7 +204,7 @@ append(struct api_call *c, const struct kp_produce_req *q, const topic_in *t, co
 		o->base_offset = -1;
 		record_errors(c, &a, o);
 		say_refused(c, t, in->index, a.err, a.message);
-		if (rk_err_retriable(rk_err_of_wire(o->error_code))) /* a full disk is KAFKA_STORAGE_ERROR to the client */
+		if (rk_err_retriable(a.err))
 			core_missed(c->shared->core, &a);
 		if (a.err == RK_NOT_LEADER_OR_FOLLOWER) {
 			o->current_leader.leader_id = p->leader;

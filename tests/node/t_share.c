@@ -13,6 +13,7 @@
 #include "tests/sim/net.h"
 #include "tests/sim/one.h"
 #include "tests/sim/whole.h"
+#include "tests/sim/world.h"
 
 enum { ASKS = 100, PARTS = 100 };
 
@@ -305,6 +306,20 @@ START_TEST(a_dead_letter_goes_to_its_partition_of_a_topic_that_is_made_when_it_m
 }
 END_TEST
 
+START_TEST(a_dead_letter_waits_for_space)
+{
+	struct sim_faults *faults = sim_disk_faults(rk_of(one_node()->env, struct sim_world, env)->disk);
+
+	faults->enospc = 1000000;
+	post("t", 0, false);
+	later(2000);
+	ck_assert_int_eq(turns, 0);
+	faults->enospc = 0;
+	later(20000);
+	ck_assert(turns == 1 && letter_err == RK_OK && core_partition(named("t"), 0)->high == 2);
+}
+END_TEST
+
 START_TEST(a_dead_letter_that_cannot_arrive_is_given_up)
 {
 	make_topic("__consumer_offsets", 1);
@@ -367,7 +382,7 @@ main(void)
 		a_topic_that_cannot_be_made_is_told_of_after_half_a_minute, a_share_coordinator_is_found_from_version_6_on,
 		each_partition_of_a_request_has_its_own_answer, writes_of_one_connection_do_not_wait_for_each_others_syncs,
 		a_dead_letter_goes_to_its_partition_of_a_topic_that_is_made_when_it_may_be,
-		a_dead_letter_that_cannot_arrive_is_given_up,
+		a_dead_letter_waits_for_space, a_dead_letter_that_cannot_arrive_is_given_up,
 		a_share_consumer_has_no_more_than_its_quota_and_loses_no_delivery_by_it };
 
 	return claims("node_share", claim, rk_countof(claim), begin, one_stop);
