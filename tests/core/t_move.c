@@ -719,19 +719,24 @@ START_TEST(a_directory_that_leaves_log_dirs_with_a_replica_is_a_loss)
 }
 END_TEST
 
+static void
+rename_and_crash(const char *from, const char *to)
+{
+	char old[PATH_MAX], new[PATH_MAX];
+
+	snprintf(old, sizeof old, "%s/%s", b.path, from);
+	snprintf(new, sizeof new, "%s/%s", b.path, to);
+	ck_assert_int_eq(rename(old, new), 0);
+	crash();
+}
+
 START_TEST(a_stale_log_that_returns_is_set_aside_and_not_deleted)
 {
-	char away[PATH_MAX], home[PATH_MAX];
-
 	write_to(part("t", 0), 5);
-	snprintf(home, sizeof home, "%s/t-0", b.path);
-	snprintf(away, sizeof away, "%s/away", b.path);
-	ck_assert_int_eq(rename(home, away), 0);
-	crash();
+	rename_and_crash("t-0", "away");
 	partition_is(1, 0, 1, (const int32_t[]){1}, 1, true);
 	lies_in_the_second(2);
-	ck_assert_int_eq(rename(away, home), 0);
-	crash();
+	rename_and_crash("away", "t-0");
 	ck_assert_uint_eq(part("t", 0)->dir, 1);
 	ck_assert_int_eq(core_end(part("t", 0)), 20);
 	ck_assert_int_eq(folders(b.path, "-stray"), 1);
@@ -770,17 +775,11 @@ END_TEST
 
 START_TEST(an_empty_log_that_begins_later_outranks_a_stale_one)
 {
-	char away[PATH_MAX], home[PATH_MAX];
-
 	write_to(part("t", 0), 5);
-	snprintf(home, sizeof home, "%s/t-0", b.path);
-	snprintf(away, sizeof away, "%s/away", b.path);
-	ck_assert_int_eq(rename(home, away), 0);
-	crash();
+	rename_and_crash("t-0", "away");
 	lies_in_the_second(1);
 	ck_assert_int_eq(st_log_restart(part("t", 0)->log, 5000), RK_OK);
-	ck_assert_int_eq(rename(away, home), 0);
-	crash();
+	rename_and_crash("away", "t-0");
 	ck_assert_int_eq(core_end(part("t", 0)), 5000);
 }
 END_TEST
