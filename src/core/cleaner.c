@@ -242,6 +242,7 @@ begin_round(struct core *c, struct core_partition *p)
 		tell(p, &none);
 		return;
 	}
+	rk_timer_stop(c->timers, &k->timer); /* the sweep may have armed it, and it must not fire during a step */
 	k->at = p;
 	k->began_ms = rk_now(c->env);
 	p->cleaned_seen = -1; /* what came meanwhile is looked at afterwards */
