@@ -158,6 +158,28 @@ START_TEST(a_log_that_was_dirty_at_the_stop_is_compacted_after_the_start)
 }
 END_TEST
 
+/* Opening the log raises its high watermark, which asks for another search while this one begins a round. */
+START_TEST(a_step_may_take_longer_than_the_backoff)
+{
+	char path[128];
+
+	put_keys(30);
+	broker_stop();
+	snprintf(path, sizeof path, "%s/replication-offset-checkpoint", b.path);
+	ck_assert_int_eq(remove(path), 0);
+	broker_start();
+	p = part("t", 0);
+	ck_assert_ptr_null(p->log);
+	for (int i = 0; i < 2; i++) { /* timers fire, but no job ends */
+		b.w.now_ms += 16000;
+		rk_timers_run(&b.timers, b.w.now_ms);
+		ck_assert(b.core->cleaner.busy);
+	}
+	settle();
+	ck_assert_uint_eq(rounds(), 1);
+}
+END_TEST
+
 START_TEST(a_segment_is_closed_in_time_for_the_compaction_lag)
 {
 	config_is("t", "internal.segment.bytes", "1000000");
@@ -210,6 +232,7 @@ main(void)
 	tcase_add_test(c, what_may_be_cleaned_before_an_overdue_segment_that_may_not_is);
 	tcase_add_test(c, a_config_that_changes_has_the_log_looked_at_again);
 	tcase_add_test(c, a_log_that_was_dirty_at_the_stop_is_compacted_after_the_start);
+	tcase_add_test(c, a_step_may_take_longer_than_the_backoff);
 	tcase_add_test(c, a_segment_is_closed_in_time_for_the_compaction_lag);
 	tcase_add_test(c, a_stop_in_the_middle_of_a_round_is_clean);
 	tcase_add_test(c, a_round_that_found_the_disk_full_is_repeated);
