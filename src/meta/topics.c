@@ -114,7 +114,7 @@ bool
 meta_check_assignment(struct meta_plan *p, const struct meta_candidates *all, const int32_t *id, int32_t count,
     int32_t factor, struct rk_str *why)
 {
-	int32_t unknown = INT32_MAX, full = INT32_MAX, twice = INT32_MAX;
+	int64_t unknown = INT64_MAX, full = INT64_MAX, twice = INT64_MAX; /* above every broker ID */
 	bool *seen = rk_arena_get(p->work, all->count, sizeof *seen);
 
 	*why = RK_STR_NULL;
@@ -125,21 +125,22 @@ meta_check_assignment(struct meta_plan *p, const struct meta_candidates *all, co
 	for (int32_t i = 0; i < count; i++) {
 		const struct meta_candidate *c = meta_candidate(all, id[i]);
 		if (c == NULL)
-			unknown = (int32_t)rk_min(unknown, id[i]);
+			unknown = rk_min(unknown, id[i]);
 		else if (c->full)
-			full = (int32_t)rk_min(full, id[i]);
+			full = rk_min(full, id[i]);
 		else if (seen[c - all->at])
-			twice = (int32_t)rk_min(twice, id[i]);
+			twice = rk_min(twice, id[i]);
 		else
 			seen[c - all->at] = true;
 	}
-	if (unknown != INT32_MAX && unknown < full && unknown < twice)
-		*why = TOLD(p, "The manual partition assignment includes broker %d, but no such broker is registered.", unknown);
-	else if (full != INT32_MAX && full < twice)
+	if (unknown < full && unknown < twice)
+		*why = TOLD(p, "The manual partition assignment includes broker %d, but no such broker is registered.",
+		    (int)unknown);
+	else if (full < twice)
 		*why = TOLD(p, "The manual partition assignment includes broker %d, but all its log directories are cordoned.",
-		    full);
-	else if (twice != INT32_MAX)
-		*why = TOLD(p, "The manual partition assignment includes the broker %d more than once.", twice);
+		    (int)full);
+	else if (twice != INT64_MAX)
+		*why = TOLD(p, "The manual partition assignment includes the broker %d more than once.", (int)twice);
 	else if (factor != 0 && count != factor)
 		*why = TOLD(p, "The manual partition assignment includes a partition with %d replica(s), but this is not "
 		    "consistent with previous partitions, which have %d replica(s).", count, factor);

@@ -229,6 +229,8 @@ static const struct by_hand {
 		"Found multiple manual partition assignments for partition 0" },
 	{ -1, -1, { { 0, { 99 }, 1 } }, 1, RK_INVALID_REPLICA_ASSIGNMENT,
 		"The manual partition assignment includes broker 99, but no such broker is registered." },
+	{ -1, -1, { { 0, { 1, INT32_MAX }, 2 } }, 1, RK_INVALID_REPLICA_ASSIGNMENT,
+		"The manual partition assignment includes broker 2147483647, but no such broker is registered." },
 	{ -1, -1, { { 0, { 1, 1 }, 2 } }, 1, RK_INVALID_REPLICA_ASSIGNMENT,
 		"The manual partition assignment includes the broker 1 more than once." },
 	{ -1, -1, { { 0, { 0 }, 0 } }, 1, RK_INVALID_REPLICA_ASSIGNMENT,
