@@ -95,7 +95,7 @@ node_budget_answered(struct node_call *k)
 {
 	enum { LARGE_BYTES = 128 << 10 };
 
-	if (k->api.arena.charged + k->len >= LARGE_BYTES && may_be_large(k))
+	if (k->api.arena.charged + k->len >= LARGE_BYTES && !k->conn->conn->exempt && may_be_large(k))
 		k->node->large = k;
 	else if (k->node->large == k)
 		k->node->large = NULL;
@@ -144,7 +144,8 @@ node_budget_turn(struct node *n)
 		node_serve_deferred(c);
 	else
 		node_serve_charged(&n->large->api, c->next_slice);
-	if (c->held != NULL) /* it now waits for a quota or an earlier request, which must not hold up the others */
+	/* If it now waits for a quota, an earlier request or the controller, it must not hold up the others. */
+	if (c->held != NULL || (n->large != NULL && !rk_list_empty(&n->large->ask.at)))
 		n->large = NULL;
 	if (!may_start(n))
 		return;

@@ -266,6 +266,20 @@ START_TEST(only_brokers_and_controllers_with_cluster_action_are_exempt)
 }
 END_TEST
 
+START_TEST(an_exempt_peer_does_not_take_the_turn_of_large_responses)
+{
+	post(0, "broker-2-fetcher-0", KP_API_VERSIONS, 0, &(struct kp_api_versions_req){ 0 });
+	one_pass(ONE_SECOND);
+	ck_assert_int_eq(exempt_connections(), 1);
+	exhaust();
+	struct node_call *holder = one_node()->large;
+	post(0, "broker-2-fetcher-0", KP_DESCRIBE_GROUPS, 4, many_groups());
+	(void)peak_until(2);
+	ck_assert_ptr_eq(one_node()->large, holder);
+	relieve();
+}
+END_TEST
+
 START_TEST(a_request_that_would_pass_the_ceiling_is_closed_and_a_small_one_is_served)
 {
 	struct kp_api_versions_req hello = { 0 };
@@ -327,6 +341,7 @@ main(void)
 		listings_wait_while_what_clients_need_is_served, a_short_listing_does_not_wait_behind_all_long_ones,
 		a_forwarded_request_at_the_ceiling_gets_a_retriable_error,
 		only_brokers_and_controllers_with_cluster_action_are_exempt,
+		an_exempt_peer_does_not_take_the_turn_of_large_responses,
 		a_request_that_would_pass_the_ceiling_is_closed_and_a_small_one_is_served,
 		decompression_at_the_ceiling_gets_a_retriable_error };
 
