@@ -56,7 +56,7 @@ split(struct rk_str principal, struct rk_str *type, struct rk_str *name)
 /* --- create */
 
 /* What a record holds: no text is longer than the wire takes, and no list longer than every node will read. */
-enum { RENEWERS_MAX = 1000 };
+enum { RENEWERS_MAX = 1000, RENEWERS_BYTES_MAX = 16 << 10 };
 
 static bool
 fits(struct rk_str type, struct rk_str name)
@@ -86,10 +86,10 @@ look(struct api_call *c, const struct kp_create_delegation_token_req *q, struct 
 	for (int32_t i = 0; i < q->renewers.len; i++)
 		if (!rk_str_is(q->renewers.at[i].principal_type, "User"))
 			return RK_INVALID_PRINCIPAL_TYPE;
+	int64_t bytes = 0; /* a user without ACLs writes them to the metadata log and the audit log */
 	for (int32_t i = 0; i < q->renewers.len; i++)
-		if (q->renewers.len > RENEWERS_MAX || !fits(q->renewers.at[i].principal_type, q->renewers.at[i].principal_name))
-			return RK_INVALID_REQUEST;
-	return RK_OK;
+		bytes += rk_max(q->renewers.at[i].principal_name.len, 0);
+	return q->renewers.len > RENEWERS_MAX || bytes > RENEWERS_BYTES_MAX ? RK_INVALID_REQUEST : RK_OK;
 }
 
 enum api_fate

@@ -130,6 +130,15 @@ START_TEST(names_and_lists_that_no_record_holds_are_refused)
 		ck_assert_int_eq(api_create_delegation_token(&call, &q, &made), API_NOW);
 		ck_assert_int_eq(made.error_code, 42);
 	}
+	for (int i = 0; i < 3; i++)
+		many[i].principal_name = (struct rk_str){ text, 8000 };
+	for (q.renewers.at = many, q.renewers.len = 2; q.renewers.len <= 3; q.renewers.len++) {
+		kp_defaults(&kp_create_delegation_token_res_d, &made);
+		t_begin();
+		ck_assert_int_eq(api_create_delegation_token(&call, &q, &made), API_NOW);
+		meta_plan_abort(&t_plan);
+		ck_assert_int_eq(made.error_code, q.renewers.len == 2 ? 0 : 42); /* together too long */
+	}
 }
 END_TEST
 
