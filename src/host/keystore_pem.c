@@ -80,6 +80,8 @@ parse_marker(const struct pem *p, const char *word, struct marker *m)
 	for (m->end = at; m->end < p->end && *m->end == '-';)
 		m->end++;
 	bool known = strstr(m->label, "CERTIFICATE") != NULL || strstr(m->label, "PRIVATE KEY") != NULL;
+	if (word - m->start == 1 && m->start > p->text && isalnum((uint8_t)m->start[-1]) && isspace((uint8_t)at[-1]))
+		return false; /* a comment such as "FRONT-END CERTIFICATE", followed by the dashes of the next block */
 	return m->start < word && m->end > at && len > 0 && (known || word - m->start >= 5);
 }
 

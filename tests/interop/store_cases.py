@@ -130,6 +130,7 @@ def pem_bundles(p):
     yield bundle("a cut end", between("")[:-100], "refused", [f"line {first}: the CERTIFICATE block has no matching END"], "admits alice")
     yield bundle("typographic dashes", p.root.pem + p.other.pem.replace("-----", "\u2014\u2013"), "admits alice", [f"line {first}: BEGIN CERTIFICATE is ignored"])
     yield bundle("two files joined without a line break", p.root.pem.rstrip() + p.other.pem, "admits alice bob", kafka="admits alice")
+    yield bundle("a comment that contains END CERTIFICATE", between("# FRONT-END CERTIFICATE\n"), "admits alice bob")
     yield bundle("a commented-out certificate", p.root.pem + textwrap.indent(p.other.pem, "# "), "admits alice")
     yield bundle("a TRUSTED CERTIFICATE", p.root.pem + p.other.pem.replace("CERTIFICATE", "TRUSTED CERTIFICATE"), "admits alice bob")
     yield bundle("a public key", between(openssl("pkey", "-pubout", "-in", p.node.key_file).decode()), "admits alice bob",
