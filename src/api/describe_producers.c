@@ -48,8 +48,8 @@ one(struct api_call *c, bool may, struct rk_str topic, int32_t index, part_out *
 		o->error_message = rk_str_of(rk_err_text(err = RK_TOPIC_AUTHORIZATION_FAILED));
 	else if (err != RK_OK && core_topic_named(c->shared->core, topic) == NULL)
 		o->error_message = rk_str_of(rk_err_text(err));
-	if (err == RK_OK)
-		err = core_open(p, &log);
+	if (err == RK_OK) /* between two slices, a stopping broker may have closed its logs */
+		err = core_stopping(c->shared->core) ? RK_NOT_LEADER_OR_FOLLOWER : core_open(p, &log);
 	if (err == RK_OK && log != NULL)
 		err = add_producers(c, log, o);
 	o->error_code = rk_err_wire(err);
