@@ -36,6 +36,8 @@ listener.name.tls.ssl.keystore.location={folder}/node.pem
 rookery.http.listeners=127.0.0.1:{HTTP}
 socket.listen.backlog.size=2000
 """
+PLAIN_LOGIN = f"""sasl.enabled.mechanisms=PLAIN
+listener.name.login.plain.sasl.jaas.config={MODULE}.plain.PlainLoginModule required user_alice="secret";"""
 report = Report("memory")
 check = report.check
 BIG_BATCH = batch([bytes(900000)])
@@ -204,8 +206,7 @@ def capped(threads, scenarios):
     with open(wrapper, "w") as f:
         f.write(f'#!/bin/bash\nulimit -d 524288\nROOKERY_THREADS={threads} exec "{rookery}" "$@"\n')
     os.chmod(wrapper, 0o755)
-    node = Node(wrapper, f"{folder}/capped{threads}", port, LISTENERS + f"""sasl.enabled.mechanisms=PLAIN
-listener.name.login.plain.sasl.jaas.config={MODULE}.plain.PlainLoginModule required user_alice="secret";""")
+    node = Node(wrapper, f"{folder}/capped{threads}", port, LISTENERS + PLAIN_LOGIN)
     follower = Node(rookery, f"{folder}/follower{threads}", FOLLOWER)
     follower.configure(f"process.roles=broker\nlisteners=PLAINTEXT://127.0.0.1:{FOLLOWER}\n"
                        f"controller.quorum.bootstrap.servers=127.0.0.1:{port + 1}", node_id=2)
@@ -291,6 +292,15 @@ sasl.oauthbearer.jwks.endpoint.refresh.ms=500""")
     check("the node with few descriptors stops cleanly", node.stop() == 0)
 
 
+def configured():
+    if not re.search(only, "configured"):
+        return
+    node = Node(rookery, f"{folder}/configured", port, LISTENERS + f"queued.max.request.bytes={200 * MIB}\n" + PLAIN_LOGIN)
+    assert node.format()[0] == 0 and node.start(), node.words()
+    check("queued.max.request.bytes sets the budget", figure("budget_bytes") == 200 * MIB)
+    check("the node with a configured budget stops cleanly", node.stop() == 0)
+
+
 def run(scenario, node):
     try:
         scenario(node)
@@ -305,6 +315,7 @@ def main():
                    shell=True, check=True, capture_output=True)
     capped(0, [eight_unread, unauthenticated, unfinished, unread, producers])
     capped(2, [unread_tls, unfinished, producers])
+    configured()
     few_descriptors([idle_http, no_descriptors])
     sys.exit(report.failures > 0)
 
