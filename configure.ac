@@ -46,5 +46,10 @@ AS_IF([test "x$enable_san" = xyes],
   [AC_SUBST([SAN_CFLAGS], ["-fsanitize=address,undefined -fno-sanitize-recover=undefined -fno-omit-frame-pointer"])])
 AC_ARG_ENABLE([tsan], AS_HELP_STRING([--enable-tsan], [ThreadSanitizer, for tests/interop/soak]))
 AS_IF([test "x$enable_tsan" = xyes], [AC_SUBST([SAN_CFLAGS], [-fsanitize=thread])])
+# The program prints its own man pages and shell completions, so a cross build has them only if it can run it.
+AC_ARG_VAR([EMULATOR], [command that runs the programs of a cross build, such as "qemu-aarch64 -L SYSROOT"])
+AM_CONDITIONAL([PROGRAM_RUNS], [test "x$cross_compiling" != xyes || test -n "$EMULATOR"])
+AM_COND_IF([PROGRAM_RUNS], [],
+  [AC_MSG_WARN([this cross build leaves out the commands' man pages and the shell completions; set EMULATOR to build them])])
 AC_CONFIG_FILES([Makefile])
 AC_OUTPUT

@@ -56,7 +56,7 @@ run(const char *what)
 {
 	char line[300];
 
-	snprintf(line, sizeof line, "./rookery %s %s/s.p 2>&1", what, dir);
+	snprintf(line, sizeof line, "$EMULATOR ./rookery %s %s/s.p 2>&1", what, dir);
 	FILE *f = popen(line, "r");
 	ck_assert_ptr_nonnull(f);
 	said[fread(said, 1, sizeof said - 1, f)] = '\0';

@@ -67,7 +67,7 @@ run(const char *fmt, ...)
 	va_start(ap, fmt);
 	vsnprintf(args, sizeof args, fmt, ap);
 	va_end(ap);
-	snprintf(line, sizeof line, "./rookery storage %s 2>&1", args);
+	snprintf(line, sizeof line, "$EMULATOR ./rookery storage %s 2>&1", args);
 	FILE *f = popen(line, "r");
 	ck_assert_ptr_nonnull(f);
 	size_t n = fread(said, 1, sizeof said - 1, f);
@@ -211,7 +211,7 @@ START_TEST(a_scram_credential_is_the_rfcs)
 	FILE *f = NULL;
 	char line[500], path[200];
 	snprintf(path, sizeof path, "%s/a/" FIRST, dir);
-	snprintf(line, sizeof line, "./rookery dump-log --cluster-metadata-decoder --files %s 2>&1", path);
+	snprintf(line, sizeof line, "$EMULATOR ./rookery dump-log --cluster-metadata-decoder --files %s 2>&1", path);
 	ck_assert_ptr_nonnull(f = popen(line, "r"));
 	said[fread(said, 1, sizeof said - 1, f)] = '\0';
 	ck_assert_int_eq(pclose(f), 0);
