@@ -18,6 +18,7 @@ enum { HEAD = 16, NODE = 8, TREE = 48, DEPTH_MAX = 32 };
 enum { BRANCH = 1, LEAF = 2, OVERFLOW = 4, DIRTY = 16 };
 enum { BIG = 1, SUB = 2 };
 static const uint32_t magic = 0xbeefc0de;
+const char st_mdb_unmapped[] = "there is no address space to check it in";
 
 struct walk {
 	const uint8_t *file;
@@ -227,7 +228,7 @@ st_mdb_damage(int fd)
 		return "it is cut short";
 	void *file = mmap(NULL, (size_t)st.st_size, PROT_READ, MAP_SHARED, fd, 0);
 	if (file == MAP_FAILED)
-		return "it cannot be mapped";
+		return errno == ENOMEM ? st_mdb_unmapped : "it cannot be mapped";
 	const char *why = walk(file, (uint64_t)st.st_size);
 	munmap(file, (size_t)st.st_size);
 	return why;

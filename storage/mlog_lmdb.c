@@ -14,20 +14,21 @@
  * each read that the node has not gone further, and otherwise reads again. */
 #include <lmdb.h>
 #include <sys/stat.h>
+#include "storage/map.h"
 #include "storage/mdb.h"
 #include "storage/mlog.h"
 #include "base/mem.h"
 #include "base/say.h"
 #include "protocol/batch.h"
 
-enum { MAP_MIN_BYTES = 16 << 20, READ_TRIES = 100 };
+enum { MAP_MIN_BYTES = 16 << 20, MAP_STEP_BYTES = 4 << 20, READ_TRIES = 100 };
 
 struct lmdb {
 	struct st_mlog ml;
 	MDB_env *env;
 	MDB_dbi log, meta;
 	MDB_txn *before; /* the core's reader while a commit is under way; NULL: none */
-	size_t map_bytes;
+	size_t map_bytes; /* 0: the map was lost in an attempt to replace it */
 	int64_t have_bytes; /* the worker's: see st_mdb_spare */
 	const char *why; /* what st_mdb_damage saw */
 	char path[];
@@ -46,6 +47,10 @@ complain(const struct lmdb *l, const char *doing, int rc)
 		rk_say(RK_ERROR, "metadata log %s: %s: the disk is full. Nothing that was acknowledged is lost; make "
 		    "room and restart this node.", l->path, doing);
 		return RK_NO_SPACE;
+	}
+	if (rc == ENOMEM) {
+		rk_say(RK_ERROR, "metadata log %s: %s: %s. %s", l->path, doing, mdb_strerror(rc), ST_MAP_ADVICE);
+		return RK_KAFKA_STORAGE_ERROR;
 	}
 	if (rc == EIO || rc == EACCES || rc == EROFS || rc == EPERM || rc == ENOENT || rc == EAGAIN) {
 		rk_say(RK_ERROR, "metadata log %s: %s: %s. Look at the disk and the file's rights, then restart this node.",
@@ -194,21 +199,47 @@ lmdb_prepare(struct st_mlog *ml)
 	struct lmdb *l = of(ml);
 
 	end_reader(l);
-	if (mdb_txn_begin(l->env, NULL, MDB_RDONLY, &l->before) != 0)
+	if (l->map_bytes == 0 || mdb_txn_begin(l->env, NULL, MDB_RDONLY, &l->before) != 0)
 		l->before = NULL; /* the next read meets the error, and reports it */
+}
+
+/* Doubles the map, or adds what still fits. LMDB unmaps the file first and has no map if the new one fails, so the
+ * address space is probed beforehand; another thread may still take it in between. */
+static int
+remap(struct lmdb *l)
+{
+	size_t more = l->map_bytes;
+
+	while (more > MAP_STEP_BYTES && !st_map_fits(2 * more))
+		more = (more / 2 + MAP_STEP_BYTES - 1) / MAP_STEP_BYTES * MAP_STEP_BYTES;
+	if (more == 0 || !st_map_fits(more))
+		return ENOMEM;
+	end_reader(l);
+	int rc = mdb_env_set_mapsize(l->env, l->map_bytes + more);
+	l->map_bytes = rc == 0 ? l->map_bytes + more : 0;
+	return rc;
 }
 
 static enum rk_err
 lmdb_grow(struct st_mlog *ml)
 {
 	struct lmdb *l = of(ml);
+	int rc = remap(l);
 
-	l->map_bytes *= 2;
-	end_reader(l);
-	int rc = mdb_env_set_mapsize(l->env, l->map_bytes);
 	if (rc == 0)
 		lmdb_prepare(ml);
 	return rc == 0 ? RK_OK : complain(l, "mapping more of it", rc);
+}
+
+/* MDB_MAP_RESIZED: a command reads the log of a running node, which has written beyond the command's map. */
+static int
+begin_reader(struct lmdb *l, MDB_txn **t)
+{
+	int rc = l->map_bytes == 0 ? ENOMEM : 0;
+
+	while (rc == 0 && (rc = mdb_txn_begin(l->env, NULL, MDB_RDONLY, t)) == MDB_MAP_RESIZED && !st_mlog_busy(&l->ml))
+		rc = remap(l);
+	return rc;
 }
 
 /* Stands on the batch that holds offset: the last key not above it. */
@@ -283,7 +314,7 @@ lmdb_get(struct st_mlog *ml, int64_t offset, int64_t limit, uint32_t max_bytes, 
 	for (uint32_t tries = 0; again && tries < READ_TRIES; tries++) {
 		MDB_txn *own = NULL, *t = st_mlog_busy(ml) ? l->before : NULL;
 		MDB_cursor *c;
-		if (t == NULL && (rc = mdb_txn_begin(l->env, NULL, MDB_RDONLY, &own)) != 0)
+		if (t == NULL && (rc = begin_reader(l, &own)) != 0)
 			return complain(l, "starting to read", rc);
 		rc = mdb_cursor_open(t != NULL ? t : own, l->log, &c);
 		if (rc == 0) {
@@ -330,7 +361,7 @@ check_pages(struct lmdb *l)
 		return rc;
 	l->map_bytes = info.me_mapsize;
 	l->why = st_mdb_damage(fd);
-	return l->why == NULL ? 0 : MDB_CORRUPTED;
+	return l->why == NULL ? 0 : l->why == st_mdb_unmapped ? ENOMEM : MDB_CORRUPTED;
 }
 
 /* What only shows while running: LMDB gives up, and the operator should know on what. */
@@ -354,8 +385,8 @@ open_env(struct lmdb *l)
 	st_mdb_create(l->path);
 	l->map_bytes = MAP_MIN_BYTES;
 	if (stat(l->path, &file) == 0)
-		while (l->map_bytes < (size_t)file.st_size + MAP_MIN_BYTES / 4)
-			l->map_bytes *= 2;
+		while (l->map_bytes < (size_t)file.st_size + MAP_STEP_BYTES)
+			l->map_bytes += MAP_STEP_BYTES;
 	rc = mdb_env_set_maxdbs(l->env, 2);
 	if (rc == 0)
 		rc = mdb_env_set_mapsize(l->env, l->map_bytes);

@@ -122,10 +122,12 @@ int64_t
 host_memory_bytes(const char *root)
 {
 	int64_t pages = sysconf(_SC_PHYS_PAGES), least = pages > 0 ? pages * sysconf(_SC_PAGESIZE) : INT64_MAX / 2;
-	struct rlimit data;
+	static const int resources[] = { RLIMIT_DATA, RLIMIT_AS };
+	struct rlimit limit;
 
-	if (getrlimit(RLIMIT_DATA, &data) == 0 && data.rlim_cur < (rlim_t)least)
-		least = (int64_t)data.rlim_cur;
+	for (size_t i = 0; i < rk_countof(resources); i++)
+		if (getrlimit(resources[i], &limit) == 0 && limit.rlim_cur < (rlim_t)least)
+			least = (int64_t)limit.rlim_cur;
 	host_cgroup_each(root, "memory", lower_to_limits, &least);
 	return least;
 }

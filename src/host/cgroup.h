@@ -7,7 +7,8 @@
 /* Calls fn with the directory of this process's cgroup and of each visible ancestor, in the version 1 hierarchy that
  * has the controller ("memory", "cpu") and in the version 2 hierarchy. A directory may lack the controller's files. */
 void host_cgroup_each(const char *root, const char *controller, void (*fn)(void *arg, const char *dir), void *arg);
-/* The memory that this process may use: the least of the machine's memory, its cgroups' limits and RLIMIT_DATA. */
+/* The memory that this process may use: the least of the machine's memory, its cgroups' limits, RLIMIT_DATA
+ * and RLIMIT_AS. */
 int64_t host_memory_bytes(const char *root);
 /* The processors that this process may use: the least of its affinity mask and its cgroup quotas, rounded up. */
 int host_processors(const char *root);

@@ -5,6 +5,7 @@
 #include "protocol/batch.h"
 #include "protocol/desc.h"
 #include "src/config/config.h"
+#include "storage/map.h"
 
 enum { SCRATCH_MAX = 64 << 20, BATCH_BYTES = 4 << 20 };
 
@@ -88,7 +89,7 @@ meta_plan_add(struct meta_plan *p, int16_t type, const void *record)
 	enum rk_err err = meta_apply_record(&ap, &r, value);
 	/* A record that we planned speaks of what exists, unless the disk let us down. */
 	rk_assert(err == RK_OK || err == RK_NO_MEMORY || st_failed(p->view.txn));
-	if (err != RK_OK)
+	if (err != RK_OK || st_out_of_memory(p->view.txn))
 		p->arena->over = true;
 	if (type == KP_FEATURE_LEVEL_RECORD || type == KP_END_TRANSACTION_RECORD)
 		learn_version(p);

@@ -11,6 +11,7 @@
 #include "base/say.h"
 #include "protocol/batch.h"
 #include "protocol/desc.h"
+#include "storage/map.h"
 #include "protocol/gen/control_records.h"
 
 enum { HEADER = 3, FOOTER = 4, KRAFT_VERSION = 5, VOTERS = 6, CHUNK_BYTES = 1 << 20, ARENA_MAX = 64 << 20 };
@@ -316,6 +317,10 @@ meta_snapshot_load(struct meta_image *im, const uint8_t *p, uint32_t len, int64_
 	enum rk_err err = load(&ap, p, len);
 	if (err == RK_OK)
 		err = meta_restore_own_configs(&ap);
+	if (st_out_of_memory(ap.txn)) {
+		st_write_abort(ap.txn);
+		return RK_NO_MEMORY;
+	}
 	if (err != RK_OK) {
 		st_write_abort(ap.txn);
 		rk_say(RK_ERROR, "The snapshot up to offset %" PRId64 " cannot be loaded (%s). Remove the file: the next older "

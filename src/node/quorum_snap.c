@@ -13,6 +13,7 @@
 #include "protocol/gen/control_records.h"
 #include "src/node/quorum_in.h"
 #include "src/node/voters.h"
+#include "storage/map.h"
 
 enum { RECORD_BYTES = 200, HEAD_BYTES = 4096, SNAPSHOT_HEADER = 3 };
 
@@ -432,6 +433,10 @@ node_snap_load(struct node *n, struct raft_snap snap)
 	if (err == RK_OK)
 		err = meta_snapshot_load(n->image, (const uint8_t *)bytes.at, (uint32_t)bytes.len, snap.end, snap.epoch);
 	rk_arena_free(&a);
+	if (err == RK_NO_MEMORY) {
+		rk_say(RK_FATAL, "The metadata snapshot %s cannot be loaded. %s", path, ST_MAP_ADVICE);
+		return false;
+	}
 	if (err != RK_OK) {
 		rk_say(RK_FATAL, "The metadata snapshot %s cannot be read (%s), and the log before it is gone. Put the file "
 		    "back from a copy of this directory.", path, rk_err_name(err));

@@ -95,11 +95,13 @@ END_TEST
 
 START_TEST(without_cgroups_the_machines_memory_counts)
 {
-	struct rlimit data;
+	struct rlimit data, space;
 	int64_t physical = (int64_t)sysconf(_SC_PHYS_PAGES) * sysconf(_SC_PAGESIZE);
 
 	ck_assert_int_eq(getrlimit(RLIMIT_DATA, &data), 0);
-	ck_assert_int_eq(machine, data.rlim_cur < (rlim_t)physical ? (int64_t)data.rlim_cur : physical);
+	ck_assert_int_eq(getrlimit(RLIMIT_AS, &space), 0);
+	rlim_t limit = rk_min(data.rlim_cur, space.rlim_cur);
+	ck_assert_int_eq(machine, limit < (rlim_t)physical ? (int64_t)limit : physical);
 }
 END_TEST
 
