@@ -1,4 +1,4 @@
-# Alert rules for Prometheus (doc/watch.md). A cluster is a job whose name begins with "rookery".
+# Alert rules for Prometheus (doc/monitoring.md). A cluster is a job whose name begins with "rookery".
 # Their tests: promtool test rules tests/interop/boards-alerts.yml
 groups:
   - name: rookery

@@ -1,5 +1,5 @@
 # Recording rules for the names of kminion and kafka-minion that are sums over several nodes, which no node knows.
-# They need a scrape with names=kminion,kafka_minion (doc/watch.md).
+# They need a scrape with names=kminion,kafka_minion (doc/monitoring.md).
 groups:
   - name: rookery-sums
     rules:

@@ -231,7 +231,7 @@ def warm():
     for m in c.members:
         m.lose()
     c[1].types(page["A single node, or a cluster that may stop"][2])
-    rebuild(c, chapters("lost")["The majority"])
+    rebuild(c, chapters("recovery")["The majority"])
     c.has_all("all is lost but one node's backup")
 
 
@@ -254,7 +254,7 @@ def releases():
     c.has_all("upgraded, taken back and upgraded")
 
 
-# --- doc/growing.md
+# --- doc/scaling.md
 
 def brokers():
     c = Nodes().begin()
@@ -314,7 +314,7 @@ def one_to_three():
     c.has_all("and the first may be away")
 
 
-# --- doc/lost.md
+# --- doc/recovery.md
 
 def disk():
     c, (stop, anew) = Nodes(), page["A disk"]
@@ -360,7 +360,7 @@ def not_replaced():
     c.begin()[4].lose()
     c.gone.add(4)
     had = c.holds(4)
-    c[4].types(chapters("growing")["One broker less"][0])
+    c[4].types(chapters("scaling")["One broker less"][0])
     check("a lost broker's replicas go to the others", had and until(lambda: not c.holds(4)))
     c.has_all("it is not replaced")
 
@@ -442,8 +442,8 @@ def site():
     c.has_all("a site was away")
 
 
-SCENES = {"operating": [(first_look,)], "backup": [(cold, 1), (cold, 3), (warm,)], "upgrade": [(releases,)], "growing": [(brokers,), (voters,), (one_to_three,)],
-          "lost": [(disk,), (node, True), (node, False), (not_replaced,), (last_replica,), (set_aside,), (majority, True), (majority, False), (site,)]}
+SCENES = {"operating": [(first_look,)], "backup": [(cold, 1), (cold, 3), (warm,)], "upgrade": [(releases,)], "scaling": [(brokers,), (voters,), (one_to_three,)],
+          "recovery": [(disk,), (node, True), (node, False), (not_replaced,), (last_replica,), (set_aside,), (majority, True), (majority, False), (site,)]}
 page, variables, clusters, only = chapters(PAGE), {}, [], os.environ.get("SCENES")
 unused = {id(b) for blocks in page.values() for b in blocks}
 os.makedirs(FOLDER)

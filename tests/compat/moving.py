@@ -499,7 +499,7 @@ BUSY = [TOPIC, PROBE, "books", "__consumer_offsets", "__transaction_state"]
 
 
 def chapter(title):
-    with open(os.path.join(ROOT, "doc/moving.md")) as f:
+    with open(os.path.join(ROOT, "doc/migration.md")) as f:
         return re.search(rf"^## {title}\n.*?^```sh\n(.*?)^```", f.read(), re.M | re.S)[1].splitlines()
 
 
