@@ -98,14 +98,17 @@ rk_arena_str(struct rk_arena *a, struct rk_str s)
 struct rk_str
 rk_arena_print(struct rk_arena *a, const char *fmt, ...)
 {
+	char small[256]; /* most texts fit, and are formatted only once */
 	va_list ap, again;
 
 	va_start(ap, fmt);
 	va_copy(again, ap);
-	int n = vsnprintf(NULL, 0, fmt, ap);
+	int n = vsnprintf(small, sizeof small, fmt, ap);
 	va_end(ap);
 	char *p = n < 0 ? NULL : rk_arena_raw(a, (size_t)n + 1);
-	if (p != NULL)
+	if (p != NULL && (size_t)n < sizeof small)
+		memcpy(p, small, (size_t)n + 1);
+	else if (p != NULL)
 		vsnprintf(p, (size_t)n + 1, fmt, again);
 	va_end(again);
 	return p == NULL ? RK_STR_NULL : (struct rk_str){ p, n };

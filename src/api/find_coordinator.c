@@ -7,6 +7,7 @@
 #include "src/api/cluster.h"
 #include "src/api/group.h"
 #include "src/api/may.h"
+#include "src/api/slices.h"
 #include "src/coord/share_state.h"
 
 enum { GROUP = 0, TRANSACTION = 1, SHARE = 2, SHARES_FROM = 6 };
@@ -63,31 +64,19 @@ find(struct api_call *c, const struct api_brokers *all, struct rk_str key, int8_
 	*f = (struct found){ .err = RK_OK, .id = b->id, .port = b->port, .host = b->host };
 }
 
-enum api_fate
-api_find_coordinator(struct api_call *c, const struct kp_find_coordinator_req *q, struct kp_find_coordinator_res *res)
+static void
+add_keys(struct api_slices *s)
 {
-	struct api_brokers all;
+	struct api_call *c = s->call;
+	const struct kp_find_coordinator_req *q = c->req;
+	struct kp_find_coordinator_res *res = c->res;
+	int8_t type = q->key_type;
 	struct found f;
-	int8_t type = c->head.version >= 1 ? q->key_type : GROUP;
 
-	if (!api_brokers_of(c, &all))
-		return API_CLOSE;
-	if (c->head.version < 4) {
-		find(c, &all, q->key, type, &f);
-		res->error_code = rk_err_wire(f.err);
-		res->error_message = f.err == RK_OK ? rk_lit("NONE") : rk_str_of(rk_err_text(f.err));
-		res->node_id = f.id;
-		res->host = f.host;
-		res->port = f.port;
-		return API_NOW;
-	}
-	res->coordinators.at = rk_arena_get(&c->arena, (size_t)rk_max(q->coordinator_keys.len, 0) + 1,
-	    sizeof *res->coordinators.at);
-	res->coordinators.len = res->coordinators.at == NULL ? 0 : q->coordinator_keys.len;
-	for (int32_t i = 0; i < res->coordinators.len; i++) {
-		struct kp_find_coordinator_res_coordinators *o = &res->coordinators.at[i];
-		find(c, &all, q->coordinator_keys.at[i], type, &f);
-		o->key = q->coordinator_keys.at[i];
+	for (; api_slices_more(s); s->next++) {
+		struct kp_find_coordinator_res_coordinators *o = &res->coordinators.at[res->coordinators.len++];
+		o->key = q->coordinator_keys.at[s->next];
+		find(c, s->arg, o->key, type, &f);
 		o->error_code = rk_err_wire(f.err);
 		bool whole = type < GROUP || type > SHARE || f.err == RK_CLUSTER_AUTHORIZATION_FAILED; /* these have words */
 		o->error_message = whole ? rk_str_of(rk_err_text(f.err)) : rk_lit("");
@@ -95,5 +84,24 @@ api_find_coordinator(struct api_call *c, const struct kp_find_coordinator_req *q
 		o->host = f.host;
 		o->port = f.port;
 	}
+}
+
+enum api_fate
+api_find_coordinator(struct api_call *c, const struct kp_find_coordinator_req *q, struct kp_find_coordinator_res *res)
+{
+	struct api_brokers *all = rk_arena_get(&c->arena, 1, sizeof *all);
+	struct found f;
+
+	if (all == NULL || !api_brokers_of(c, all))
+		return API_CLOSE;
+	if (c->head.version >= 4)
+		return api_slices_run(&(struct api_slices){ .call = c, .list = "coordinators", .count = q->coordinator_keys.len,
+		    .fill = add_keys, .arg = all });
+	find(c, all, q->key, c->head.version >= 1 ? q->key_type : GROUP, &f);
+	res->error_code = rk_err_wire(f.err);
+	res->error_message = f.err == RK_OK ? rk_lit("NONE") : rk_str_of(rk_err_text(f.err));
+	res->node_id = f.id;
+	res->host = f.host;
+	res->port = f.port;
 	return API_NOW;
 }

@@ -2,14 +2,46 @@
 #include "src/api/limits.h"
 #include "protocol/gen/keys.h"
 #include "protocol/large.h"
+#include "src/api/group.h"
 #include "src/api/may.h"
 
-enum {
-	SLICED_MAX = 500000,    /* only decoding happens at once */
-	BROKER_MAX = 200000,
-	MEMBERS_MAX = 50000,
-	CONTROLLER_MAX = 50000, /* one request writes 10,000 records at most */
-	ECHOED_MAX = 100000,    /* up to here, a refusal can name each entry */
+/* A request may have `fixed` entries. In a large cluster it may have more: enough to name everything that exists. */
+struct limit {
+	uint32_t fixed;
+	uint8_t per_topic, per_partition, per_group;
+};
+
+static const struct limit usual = { 25000, 1, 1, 0 }, limits[] = {
+	/* Only decoding happens at once. */
+	[KP_FIND_COORDINATOR] = { 200000, 0, 0, 0 },
+	[KP_DESCRIBE_GROUPS] = { 200000, 0, 0, 0 },
+	[KP_CONSUMER_GROUP_DESCRIBE] = { 200000, 0, 0, 0 },
+	[KP_SHARE_GROUP_DESCRIBE] = { 200000, 0, 0, 0 },
+	[KP_STREAMS_GROUP_DESCRIBE] = { 200000, 0, 0, 0 },
+	[KP_DESCRIBE_TRANSACTIONS] = { 200000, 0, 0, 0 },
+	[KP_DESCRIBE_CONFIGS] = { 100000, 10, 0, 0 },
+	/* Entries are cheap. */
+	[KP_SHARE_FETCH] = { 100000, 2, 2, 0 },
+	[KP_SHARE_ACKNOWLEDGE] = { 100000, 2, 2, 0 },
+	[KP_METADATA] = { 50000, 2, 0, 0 },
+	[KP_OFFSET_FETCH] = { 50000, 1, 1, 0 },
+	[KP_JOIN_GROUP] = { 50000, 0, 0, 0 },
+	[KP_SYNC_GROUP] = { 50000, 0, 0, 0 },
+	[KP_LEAVE_GROUP] = { 50000, 0, 0, 0 },
+	/* A topic can be in two lists. */
+	[KP_FETCH] = { 25000, 2, 1, 0 },
+	[KP_CONSUMER_GROUP_HEARTBEAT] = { 25000, 2, 1, 0 },
+	[KP_DELETE_GROUPS] = { 25000, 0, 0, 1 },
+	/* Kafka's controller writes 10,000 records for a request at most. A partition comes with its replicas. */
+	[KP_CREATE_TOPICS] = { 50000, 0, 0, 0 },
+	[KP_CREATE_PARTITIONS] = { 50000, 0, 0, 0 },
+	[KP_ALTER_PARTITION_REASSIGNMENTS] = { 50000, 1, 4, 0 }, /* tools also name partitions that need no change */
+	[KP_DELETE_TOPICS] = { 25000, 0, 0, 0 },
+	[KP_ALTER_CONFIGS] = { 25000, 0, 0, 0 },
+	[KP_INCREMENTAL_ALTER_CONFIGS] = { 25000, 0, 0, 0 },
+	[KP_CREATE_ACLS] = { 25000, 0, 0, 0 },
+	[KP_DELETE_ACLS] = { 25000, 0, 0, 0 },
+	[KP_ALTER_USER_SCRAM_CREDENTIALS] = { 10000, 0, 0, 0 },
 };
 
 static bool
@@ -18,25 +50,38 @@ is_planned(int16_t key)
 	return (api_row(key)->where & API_RUNS) == API_CONTROL;
 }
 
-uint32_t
-api_entries_max(int16_t key)
+static const struct limit *
+limit_of(int16_t key)
 {
-	switch (key) {
-	case KP_DESCRIBE_CONFIGS:
-	case KP_OFFSET_FETCH:
-	case KP_STREAMS_GROUP_HEARTBEAT: /* its handler begins with tighter limits of its own */
-		return SLICED_MAX;
-	case KP_JOIN_GROUP:
-	case KP_SYNC_GROUP:
-	case KP_LEAVE_GROUP:
-		return MEMBERS_MAX;
-	case KP_ELECT_LEADERS:
-	case KP_ALTER_PARTITION_REASSIGNMENTS:
-	case KP_LIST_PARTITION_REASSIGNMENTS:
-		return BROKER_MAX; /* tools name every partition, also those that need no change */
-	default:
-		return is_planned(key) ? CONTROLLER_MAX : BROKER_MAX;
-	}
+	rk_assert(key >= 0);
+	return (size_t)key < rk_countof(limits) && limits[key].fixed > 0 ? &limits[key] : &usual;
+}
+
+static uint64_t
+count_groups(const struct api_shared *shared)
+{
+	struct coord_shard *s = NULL;
+	bool loading = false;
+	uint64_t n = 0;
+
+	while (shared->groups != NULL && (s = coord_walk(shared->groups, s, &loading)) != NULL)
+		for (struct coord_group *g = coord_group_walk(s, NULL); g != NULL; g = coord_group_walk(s, g))
+			n++;
+	return n;
+}
+
+uint32_t
+api_entries_max(const struct api_shared *shared, int16_t key)
+{
+	const struct limit *l = limit_of(key);
+	struct meta_view view;
+
+	meta_view_begin(shared->image, &view);
+	uint64_t all = l->per_topic * meta_topics_count(&view) + l->per_partition * meta_partitions_count(&view);
+	meta_view_end(&view);
+	if (l->per_group > 0)
+		all += l->per_group * count_groups(shared);
+	return (uint32_t)rk_min(rk_max(all, (uint64_t)l->fixed), (uint64_t)INT32_MAX);
 }
 
 static enum rk_err
@@ -60,18 +105,21 @@ enum rk_err
 api_read_request(struct api_call *c, const void *body, size_t len)
 {
 	int16_t key = c->head.key;
-	enum rk_err err = read_body(c, body, len, api_entries_max(key));
+	enum rk_err err = read_body(c, body, len, limit_of(key)->fixed);
 
 	if (err != RK_MESSAGE_TOO_LARGE)
 		return err;
 	/* Replication and the other requests between nodes grow with the cluster, and must never be refused. */
 	if (api_names(key, ACCESS_CLUSTER_ACTION, ACCESS_CLUSTER) && api_sees_cluster(c, ACCESS_CLUSTER_ACTION))
 		return read_body(c, body, len, INT64_MAX);
+	uint32_t most = api_entries_max(c->shared, key);
+	if (most > limit_of(key)->fixed && (err = read_body(c, body, len, most)) != RK_MESSAGE_TOO_LARGE)
+		return err;
 	if (!is_planned(key))
 		return err;
 	c->too_long = true;
 	if (!has_own_error(c->api->res, c->head.version))
-		return read_body(c, body, len, ECHOED_MAX);
+		return read_body(c, body, len, 2 * (int64_t)most); /* up to here, the refusal names each entry */
 	kp_defaults(c->api->req, c->req);
 	return RK_OK;
 }
@@ -81,5 +129,5 @@ api_refuse_too_long(struct api_call *c)
 {
 	rk_assert(c->too_long);
 	api_fail(c, RK_INVALID_REQUEST, rk_arena_print(&c->arena, "The request has more than %u list entries. Split it.",
-	    api_entries_max(c->head.key)));
+	    api_entries_max(c->shared, c->head.key)));
 }

@@ -4,7 +4,8 @@
 #define API_LIMITS_H
 #include "src/api/api.h"
 
-uint32_t api_entries_max(int16_t key);
+/* The present limit. Most limits grow with the number of topics and partitions in the cluster. */
+uint32_t api_entries_max(const struct api_shared *, int16_t key);
 /* Decodes the body into call->req, with kp_read's errors. A request above its limit is treated in one of two ways.
  * If its response can say so, the result is RK_OK with call->too_long set, and api_refuse_too_long makes the response.
  * Otherwise the result is RK_MESSAGE_TOO_LARGE. */

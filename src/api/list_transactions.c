@@ -3,6 +3,7 @@
 #include "base/set.h"
 #include "protocol/gen/list_transactions.h"
 #include "src/api/may.h"
+#include "src/api/slices.h"
 #include "src/api/txn.h"
 #include "src/coord/regex.h"
 
@@ -66,7 +67,7 @@ add(struct api_call *c, res_t *res, int32_t *cap, const row *r)
 
 /* False: the arena is over. *loading: there are coordinators that do not know yet. */
 static bool
-fill(struct api_call *c, const req *q, const struct filters *f, struct coord_regex *name, res_t *res, bool *loading)
+fill(struct api_call *c, const req *q, const struct filters *f, res_t *res, bool *loading)
 {
 	struct coord_shard *s = NULL;
 	int32_t cap = 0;
@@ -76,19 +77,60 @@ fill(struct api_call *c, const req *q, const struct filters *f, struct coord_reg
 			row r = { 0 };
 			int64_t since;
 			coord_txn_list(t, &c->arena, &r, &since);
-			if (wanted(c, q, f, &r, since) && (name == NULL || coord_regex_is(name, r.transactional_id))
+			if (wanted(c, q, f, &r, since)
 			    && api_sees(c, ACCESS_DESCRIBE, ACCESS_TRANSACTIONAL_ID, r.transactional_id) && !add(c, res, &cap, &r))
 				return false;
 		}
 	return true;
 }
 
+/* --- the pattern is matched last, in slices, because a name can take half a millisecond */
+
+struct matching {
+	struct coord_regex *pattern;
+	const row *candidate;
+};
+
+static void
+add_matches(struct api_slices *s)
+{
+	const struct matching *m = s->arg;
+	struct rk_env *env = s->call->shared->env;
+	res_t *res = s->call->res;
+	int64_t until_ns = rk_now_ns(env) + COORD_REGEX_SLICE_NS;
+
+	while (api_slices_more(s)) {
+		const row *r = &m->candidate[s->next++];
+		if (coord_regex_is(m->pattern, r->transactional_id))
+			res->transaction_states.at[res->transaction_states.len++] = *r;
+		if (rk_now_ns(env) >= until_ns)
+			return;
+	}
+}
+
+static void
+end_matching(void *arg)
+{
+	coord_regex_free(((struct matching *)arg)->pattern);
+}
+
+static enum api_fate
+keep_matches(struct api_call *c, struct rk_str pattern, res_t *res)
+{
+	struct matching *m = rk_arena_get(&c->arena, 1, sizeof *m);
+
+	if (m == NULL || (m->pattern = coord_regex_new(pattern)) == NULL)
+		return API_CLOSE;
+	m->candidate = res->transaction_states.at;
+	return api_slices_run(&(struct api_slices){ .call = c, .list = "transaction_states",
+	    .count = res->transaction_states.len, .fill = add_matches, .release = end_matching, .arg = m });
+}
+
 enum api_fate
 api_list_transactions(struct api_call *c, const req *q, res_t *res)
 {
-	struct coord_regex *name = NULL;
+	struct rk_str pattern = q->transactional_id_pattern, why;
 	struct filters f;
-	struct rk_str why;
 	bool loading = false;
 
 	if (c->shared->txns == NULL) {
@@ -97,24 +139,16 @@ api_list_transactions(struct api_call *c, const req *q, res_t *res)
 	}
 	if (!read_filters(c, q, &f, res))
 		return API_CLOSE;
-	if (q->transactional_id_pattern.len > 0) {
-		if (coord_regex_check(q->transactional_id_pattern, &c->arena, &why) != RK_OK) {
-			res->error_code = rk_err_wire(RK_INVALID_REGULAR_EXPRESSION);
-			res->unknown_state_filters.len = 0;
-			return API_NOW;
-		}
-		name = coord_regex_new(q->transactional_id_pattern);
-		if (name == NULL)
-			return API_CLOSE;
+	if (pattern.len > 0 && coord_regex_check(pattern, &c->arena, &why) != RK_OK) {
+		res->error_code = rk_err_wire(RK_INVALID_REGULAR_EXPRESSION);
+		res->unknown_state_filters.len = 0;
+		return API_NOW;
 	}
-	bool whole = fill(c, q, &f, name, res, &loading);
-	if (name != NULL)
-		coord_regex_free(name);
-	if (!whole)
+	if (!fill(c, q, &f, res, &loading))
 		return API_CLOSE;
 	if (loading) {
 		res->transaction_states.len = res->unknown_state_filters.len = 0;
 		res->error_code = rk_err_wire(RK_COORDINATOR_LOAD_IN_PROGRESS);
 	}
-	return API_NOW;
+	return pattern.len > 0 && !loading ? keep_matches(c, pattern, res) : API_NOW;
 }

@@ -74,8 +74,16 @@ is_whole(const struct api_slices *s)
 }
 
 static void
+release(const struct api_slices *s)
+{
+	if (s->release != NULL)
+		s->release(s->arg);
+}
+
+static void
 finish(struct api_slices *s)
 {
+	release(s);
 	s->call->abandon = NULL;
 	api_finish(s->call);
 }
@@ -173,8 +181,10 @@ api_slices_run(const struct api_slices *how)
 	const struct kp_desc *d = kp_api(c->head.key)->res;
 	const struct kp_field *f = d->field;
 
-	if (s == NULL)
+	if (s == NULL) {
+		release(how);
 		return API_CLOSE;
+	}
 	while (strcmp(f->name, how->list) != 0) {
 		f++;
 		rk_assert(f < d->field + d->plain);
@@ -187,5 +197,7 @@ api_slices_run(const struct api_slices *how)
 	enum api_fate fate = run_slice(s);
 	if (fate == API_LATER)
 		c->abandon = abandoned;
+	else
+		release(s);
 	return fate;
 }

@@ -17,6 +17,7 @@ struct api_slices {
 	bool asks_groups; /* fill needs `many` */
 	/* Runs steps while api_slices_more allows, and appends to the list, which is empty and has room and zeroed entries. */
 	void (*fill)(struct api_slices *);
+	void (*release)(void *arg); /* may be NULL; called once, when no slice follows */
 	void *arg;
 
 	/* --- for fill */

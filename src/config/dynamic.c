@@ -505,6 +505,7 @@ conf_reload(struct conf *c, const struct conf *fresh, struct conf_notes *notes)
 	struct taking t = {.c = c, .fresh = fresh, .notes = notes};
 
 	(void)conf_diff(c, fresh, take, &t);
+	c->changes += t.count > 0;
 	if (t.count > 0)
 		(void)!derive_running(c, notes);
 	if (t.fixed.len > 0)

@@ -1,5 +1,6 @@
 /* group.c - groups, client-metrics subscriptions, quotas. */
 #include "src/config/inside.h"
+#include "src/config/topic.h"
 
 static bool
 set(const struct conf_row *r, struct conf_group *g, struct rk_str text, struct rk_arena *a,
@@ -49,6 +50,15 @@ conf_group_defaults(const struct conf *c, struct conf_group *g)
 	rk_arena_free(&a);
 }
 
+const struct conf_group *
+conf_cached_group(const struct conf *c, struct conf_defaults_cache *cache)
+{
+	if (cache->group_stamp != (uint64_t)c->changes + 1)
+		conf_group_defaults(c, &cache->group);
+	cache->group_stamp = (uint64_t)c->changes + 1;
+	return &cache->group;
+}
+
 enum rk_err
 conf_group_apply(
     const struct conf *c, struct conf_group *g, struct rk_str name, struct rk_str value)
@@ -92,12 +102,17 @@ enum rk_err
 conf_group_check(const struct conf *c, const struct conf_pair *p, uint32_t n, struct rk_arena *a,
     struct rk_str *why)
 {
-	struct conf_group g;
+	return conf_group_check_cached(c, &(struct conf_defaults_cache){ 0 }, p, n, a, why);
+}
 
+enum rk_err
+conf_group_check_cached(const struct conf *c, struct conf_defaults_cache *cache, const struct conf_pair *p, uint32_t n,
+    struct rk_arena *a, struct rk_str *why)
+{
 	*why = conf_null_or_unknown(CONF_GROUPS, "group", p, n, a);
 	if (why->len >= 0)
 		return RK_INVALID_CONFIG;
-	conf_group_defaults(c, &g);
+	struct conf_group g = *conf_cached_group(c, cache);
 	for (uint32_t i = 0; i < n; i++)
 		if (!set(conf_row_find(CONF_GROUPS, p[i].name), &g, p[i].value, a, why) || !names_fit(c, &p[i], a, why))
 			return RK_INVALID_CONFIG;

@@ -77,6 +77,15 @@ conf_topic_defaults(const struct conf *c, struct conf_topic *t)
 	t->flush_ms = conf_flush_ms(c);
 }
 
+const struct conf_topic *
+conf_cached_topic(const struct conf *c, struct conf_defaults_cache *cache)
+{
+	if (cache->topic_stamp != (uint64_t)c->changes + 1)
+		conf_topic_defaults(c, &cache->topic);
+	cache->topic_stamp = (uint64_t)c->changes + 1;
+	return &cache->topic;
+}
+
 enum rk_err
 conf_topic_apply(struct conf_topic *t, struct rk_str name, struct rk_str value)
 {
@@ -202,20 +211,17 @@ enum rk_err
 conf_topic_check(const struct conf *c, const struct conf_pair *p, uint32_t n,
     const struct conf_pair *before, uint32_t before_count, struct rk_arena *a, struct rk_str *why)
 {
-	return conf_topic_check_cached(c, &(struct conf_topic_cache){ .filled = false }, p, n, before, before_count, a, why);
+	return conf_topic_check_cached(c, &(struct conf_defaults_cache){ 0 }, p, n, before, before_count, a, why);
 }
 
 enum rk_err
-conf_topic_check_cached(const struct conf *c, struct conf_topic_cache *cache, const struct conf_pair *p, uint32_t n,
+conf_topic_check_cached(const struct conf *c, struct conf_defaults_cache *cache, const struct conf_pair *p, uint32_t n,
     const struct conf_pair *before, uint32_t before_count, struct rk_arena *a, struct rk_str *why)
 {
 	*why = conf_null_or_unknown(CONF_TOPICS, "topic", p, n, a);
 	if (why->len >= 0)
 		return RK_INVALID_CONFIG;
-	if (!cache->filled)
-		conf_topic_defaults(c, &cache->defaults);
-	cache->filled = true;
-	struct conf_topic t = cache->defaults;
+	struct conf_topic t = *conf_cached_topic(c, cache);
 	for (uint32_t i = 0; i < n; i++)
 		if (!set(conf_row_find(CONF_TOPICS, p[i].name), &t, p[i].value, a, why))
 			return RK_INVALID_CONFIG;

@@ -324,6 +324,7 @@ over(void *arg)
 	}
 	coord_group_confs_free(all);
 	coord_ends_free(all);
+	coord_regex_jobs_free(all);
 	all->magic = 0;
 	rk_mem_put(all);
 }

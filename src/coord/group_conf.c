@@ -134,12 +134,11 @@ coord_group_conf_read(struct coord_all *c, const struct meta_view *view, struct 
 {
 	struct own *o = own_of(c, group);
 	struct meta_configs it;
-	struct conf_group f;
+	struct conf_group f = *conf_cached_group(c->conf, &c->defaults);
 	struct rk_str tags = RK_STR_NULL;
 	struct coord_share_conf texts = { .dead = RK_STR_NULL };
 	bool any = false;
 
-	conf_group_defaults(c->conf, &f);
 	for (bool more = meta_configs_begin(&it, view, GROUP_CONFIGS, group); more; more = meta_configs_next(&it)) {
 		if (conf_group_apply(c->conf, &f, it.name, it.value) != RK_OK)
 			continue;

@@ -16,6 +16,7 @@
 #include "src/coord/assign.h"
 #include "src/coord/group_in.h"
 #include "src/coord/regex.h"
+#include "src/coord/regex.h"
 
 typedef struct kp_consumer_group_member_metadata_value coord_consumer_says;
 
@@ -100,10 +101,6 @@ struct kp_pair coord_consumer_pattern_record(const struct coord_group *, struct 
 /* Tombstones of a member (three); of a group that has nobody (6, 4, 3). */
 int coord_consumer_tombstones(const struct coord_group *, struct rk_str id, struct kp_pair *, struct rk_arena *);
 int coord_consumers_tombstones(const struct coord_group *, struct kp_pair *, struct rk_arena *);
-
-/* --- group_regex.c: regular expressions as RE2 has them */
-/* The topics it matches whole, sorted by name; borrowed from the core. -1: the arena is over. */
-int32_t coord_regex_topics(struct core *, struct rk_str text, struct rk_arena *, struct rk_str **topic);
 
 /* --- group_conf.c: what a group may have configured for itself (in inside.h: how the core hears of it) */
 struct coord_group_times {

@@ -383,10 +383,12 @@ match(struct coord_turn *t)
 
 	if (text.len <= 0 || coord_consumer_pattern(t->k, text) != NULL)
 		return;
+	int32_t n = match_topics(t, text, &t->pattern_topic);
+	if (n < 0)
+		return; /* the next heartbeat tries again */
 	t->pattern = rk_arena_str(t->arena, text);
-	t->pattern_topics = match_topics(t, text, &t->pattern_topic);
-	if (t->pattern_topics >= 0)
-		coord_turn_put(t, coord_consumer_pattern_record(t->group, text, t->pattern_topic, t->pattern_topics, wall, t->arena));
+	t->pattern_topics = n;
+	coord_turn_put(t, coord_consumer_pattern_record(t->group, text, t->pattern_topic, t->pattern_topics, wall, t->arena));
 }
 
 /* One that nobody is subscribed by any more is forgotten. */

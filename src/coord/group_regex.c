@@ -8,7 +8,7 @@
 #include "base/mem.h"
 #include "base/re2.h"
 #include "base/say.h"
-#include "src/coord/group_consumer.h"
+#include "src/coord/regex.h"
 
 enum { TEXT_MAX = 4096, STEPS_MAX = 20000, HEAP_KIB = 512, GIVE_UP = 16 };
 
@@ -40,12 +40,6 @@ coord_regex_check(struct rk_str s, struct rk_arena *a, struct rk_str *why)
 	}
 	*why = rk_arena_print(a, "%s", text);
 	return RK_INVALID_REGULAR_EXPRESSION;
-}
-
-static int
-by_text(const void *a, const void *b)
-{
-	return rk_str_cmp(*(const struct rk_str *)a, *(const struct rk_str *)b);
 }
 
 /* --- matching */
@@ -104,22 +98,4 @@ coord_regex_free(struct coord_regex *r)
 	pcre2_match_data_free(r->data);
 	pcre2_code_free(r->code);
 	rk_mem_put(r);
-}
-
-int32_t
-coord_regex_topics(struct core *core, struct rk_str text, struct rk_arena *a, struct rk_str **topic)
-{
-	struct coord_regex *r = coord_regex_new(text);
-	int32_t n = 0;
-
-	*topic = rk_arena_get(a, (size_t)core_topics_count(core) + 1, sizeof **topic);
-	for (struct core_topic *t = core_topics_walk(core, NULL); t != NULL && *topic != NULL && r != NULL;
-	     t = core_topics_walk(core, t))
-		if (coord_regex_is(r, t->name))
-			(*topic)[n++] = t->name;
-	if (n > 1)
-		qsort(*topic, (size_t)n, sizeof **topic, by_text);
-	if (r != NULL)
-		coord_regex_free(r);
-	return *topic == NULL ? -1 : n;
 }

@@ -1,10 +1,11 @@
 /* inside.h - what the files of src/coord share: the coordinators of one core, and what stands beside them. */
 #ifndef COORD_INSIDE_H
 #define COORD_INSIDE_H
-#include "src/config/config.h"
+#include "src/config/topic.h"
 #include "src/coord/coord.h"
 
 struct coord_queues;
+struct coord_regex_jobs;
 struct coord_share_world;
 
 /* Made with the first coordinator, gone with the core. */
@@ -17,6 +18,8 @@ struct coord_all {
 	struct core_above above;
 	struct rk_list coords;     /* of coord */
 	struct rk_map group_confs; /* of groups that have configs of their own (group_conf.c) */
+	struct conf_defaults_cache defaults;
+	struct coord_regex_jobs *regex_jobs; /* regex_topics.c; NULL: there has been none */
 	struct rk_map ends;        /* of coord_end (ends.h) */
 	struct rk_list ends_due;
 	void (*ask_ends)(void *), *ends_asker;
@@ -54,6 +57,8 @@ struct coord_share_conf {
 };
 /* What holds for a share group: its own configs within the broker's bounds, else the broker's. One look into a map. */
 struct coord_share_conf coord_share_conf(const struct coord_all *, struct rk_str group);
+
+void coord_regex_jobs_free(struct coord_all *);
 
 /* --- ends.c */
 void coord_ends_forget(struct coord_all *, struct rk_str topic); /* it is gone: one of its name has other ends */

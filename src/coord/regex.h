@@ -6,6 +6,9 @@
 #include "base/str.h"
 
 struct coord_regex;
+struct core;
+
+enum { COORD_REGEX_SLICE_NS = 5000000 }; /* whoever matches many names lets others run after this time */
 
 /* RK_INVALID_REGULAR_EXPRESSION: *why is what is wrong with it, in the arena: RE2's words (base/re2.h), or
  * PCRE2's for the little that it does not take of RE2's. */
@@ -16,4 +19,8 @@ struct coord_regex *coord_regex_new(struct rk_str text);
 bool coord_regex_is(struct coord_regex *, struct rk_str name);
 bool coord_regex_given_up(const struct coord_regex *);
 void coord_regex_free(struct coord_regex *); /* and says what took too many steps */
+
+/* The topics that it matches, sorted by name and borrowed from the core (regex_topics.c). -1: ask again later. Matching
+ * takes long and continues in the background, or memory is short. */
+int32_t coord_regex_topics(struct core *, struct rk_str text, struct rk_arena *, struct rk_str **topic);
 #endif

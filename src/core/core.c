@@ -427,12 +427,91 @@ heard_removed(struct core *c, struct rk_uuid topic)
 	core_topic_free(t);
 }
 
+/* Dynamic configs that were taken back while the records passed us by. */
+static void
+drop_broker_configs(struct core *c, const struct meta_view *view)
+{
+	uint32_t n;
+	const struct conf_row *row = conf_rows(CONF_BROKERS, &n);
+	struct rk_str ignored;
+	char own[12];
+
+	snprintf(own, sizeof own, "%d", c->node_id);
+	for (uint32_t i = 0; i < n && i < CONF_SLOTS; i++) {
+		struct rk_str name = rk_str_of(row[i].name);
+		if (c->conf->slot[i].broker_default != NULL
+		    && !meta_config(view, BROKER_CONFIGS, rk_lit(""), name, &ignored))
+			take_broker_config(c, rk_lit(""), name, RK_STR_NULL);
+		if (c->conf->slot[i].broker != NULL
+		    && !meta_config(view, BROKER_CONFIGS, rk_str_of(own), name, &ignored))
+			take_broker_config(c, rk_str_of(own), name, RK_STR_NULL);
+	}
+}
+
+/* NULL for keys outside the table, which affect neither topics nor groups. */
+static const struct conf_slot *
+slot_of(const struct core *c, struct rk_str name)
+{
+	uint32_t n;
+	const struct conf_row *row = conf_row_find(CONF_BROKERS, name);
+
+	return row == NULL ? NULL : &c->conf->slot[row - conf_rows(CONF_BROKERS, &n)];
+}
+
+/* Changes when a dynamic value does, or what its placeholders stand for. */
+static uint64_t
+stamp_of(const struct conf_slot *s)
+{
+	uint64_t hash = 0;
+
+	if (s == NULL)
+		return 0;
+	const char *const text[] = { s->broker, s->broker_default, s->found[0], s->found[1] };
+	for (size_t i = 0; i < rk_countof(text); i++)
+		hash = rk_hash(text[i], text[i] == NULL ? 0 : strlen(text[i]) + 1, hash);
+	return hash;
+}
+
+/* The view already has the rest of the batch. Taking its values now spares a walk over all topics for each of them. */
+static void
+take_rest_of_batch(struct core *c, const struct meta_view *view, struct rk_str resource)
+{
+	struct meta_configs it;
+
+	drop_broker_configs(c, view);
+	for (bool more = meta_configs_begin(&it, view, BROKER_CONFIGS, resource); more; more = meta_configs_next(&it)) {
+		const struct conf_slot *slot = slot_of(c, it.name);
+		const char *has = slot == NULL ? NULL : resource.len == 0 ? slot->broker_default : slot->broker;
+		if (slot != NULL && (has == NULL || !rk_str_is(rk_str_trim(it.value), has)))
+			take_broker_config(c, resource, it.name, it.value);
+	}
+	meta_configs_end(&it);
+}
+
+static void
+heard_broker_config(struct core *c, const struct meta_view *view, const struct kp_config_record *r)
+{
+	const struct conf_slot *slot = slot_of(c, r->name);
+	uint64_t before = stamp_of(slot);
+	struct rk_str latest;
+
+	take_broker_config(c, r->resource_name, r->name, r->value);
+	if (stamp_of(slot) == before) {
+		core_upkeep_changed(c);
+		core_scrub_schedule(c);
+		return;
+	}
+	bool is_set = meta_config(view, BROKER_CONFIGS, r->resource_name, r->name, &latest);
+	if (is_set ? rk_str_eq(latest, r->value) : r->value.len < 0)
+		take_rest_of_batch(c, view, r->resource_name);
+	core_reconfigure(c, view);
+}
+
 static void
 heard_config(struct core *c, const struct meta_view *view, const struct kp_config_record *r)
 {
 	if (r->resource_type == BROKER_CONFIGS) {
-		take_broker_config(c, r->resource_name, r->name, r->value);
-		core_reconfigure(c, view);
+		heard_broker_config(c, view, r);
 		return;
 	}
 	if (r->resource_type == GROUP_CONFIGS && c->above != NULL && c->above->group_configured != NULL)
@@ -459,27 +538,6 @@ heard_broker(struct core *c, const struct meta_view *view, int32_t id)
 	for (struct core_source *s = core_sources_walk(c, NULL); s != NULL; s = core_sources_walk(c, s))
 		if (s->broker == id)
 			core_source_due(s);
-}
-
-/* Dynamic configs that were taken back while the records passed us by. */
-static void
-drop_broker_configs(struct core *c, const struct meta_view *view)
-{
-	uint32_t n;
-	const struct conf_row *row = conf_rows(CONF_BROKERS, &n);
-	struct rk_str ignored;
-	char own[12];
-
-	snprintf(own, sizeof own, "%d", c->node_id);
-	for (uint32_t i = 0; i < n && i < CONF_SLOTS; i++) {
-		struct rk_str name = rk_str_of(row[i].name);
-		if (c->conf->slot[i].broker_default != NULL
-		    && !meta_config(view, BROKER_CONFIGS, rk_lit(""), name, &ignored))
-			take_broker_config(c, rk_lit(""), name, RK_STR_NULL);
-		if (c->conf->slot[i].broker != NULL
-		    && !meta_config(view, BROKER_CONFIGS, rk_str_of(own), name, &ignored))
-			take_broker_config(c, rk_str_of(own), name, RK_STR_NULL);
-	}
 }
 
 void

@@ -2,7 +2,7 @@
 #ifndef CORE_INSIDE_H
 #define CORE_INSIDE_H
 #include "protocol/batch.h"
-#include "src/config/config.h"
+#include "src/config/topic.h"
 #include "src/core/core.h"
 #include "src/core/lease.h"
 #include "src/core/session.h"
@@ -50,6 +50,7 @@ struct core {
 	int64_t moves_rest_ms;        /* the throttle: no move copies before then */
 	struct rk_map by_name, by_id; /* of core_topic */
 	struct conf_pool pool;
+	struct conf_defaults_cache defaults;
 	uint32_t partitions, leaders;
 	struct rk_list touched;      /* partitions with something for core_flush to do */
 	struct rk_timer points;      /* writes the checkpoints a while after something changed */

@@ -347,9 +347,8 @@ core_topic_configure(struct core_topic *t, const struct meta_view *view)
 	struct core *c = t->core;
 	const struct conf_topic *old = t->conf;
 	struct meta_configs it;
-	struct conf_topic f;
+	struct conf_topic f = *conf_cached_topic(c->conf, &c->defaults);
 
-	conf_topic_defaults(c->conf, &f);
 	bool more = meta_configs_begin(&it, view, 2, t->name);
 	for (; more; more = meta_configs_next(&it))
 		if (conf_topic_apply(&f, it.name, it.value) != RK_OK)

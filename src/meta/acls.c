@@ -13,6 +13,8 @@ typedef struct kp_create_acls_res_results answer;
 typedef struct kp_access_control_entry_record acl;
 
 enum { ANY = 1, MATCH = 2 }; /* of a pattern, and ANY of everything */
+/* DeleteAcls may compare so many filters with ACLs: once, and for each ACL that there is. */
+enum { TRIES_AT_FIRST = 1000000, TRIES_PER_ACL = 16 };
 #define CLUSTER_NAME "kafka-cluster"
 #define TOLD(p, ...) rk_arena_print((p)->arena, __VA_ARGS__)
 
@@ -272,6 +274,7 @@ struct finding {
 	uint32_t *next;        /* in that chain */
 	struct rk_uuid *gone;
 	uint32_t count, matches; /* matches: of all filters, as Kafka limits them */
+	int64_t tries_left;
 };
 
 static struct rk_str
@@ -359,9 +362,12 @@ try_all(struct finding *d, const acl *found)
 	uint32_t chain[4];
 
 	candidates(d, found, chain);
+	d->tries_left += TRIES_PER_ACL;
 	for (int32_t i; (i = next_filter(d, chain)) >= 0;) {
 		const struct kp_delete_acls_req_filters *f = &d->q->filters.at[i];
 		const struct meta_acl_filter like = META_ACL_FILTER(f);
+		if (--d->tries_left < 0)
+			return false;
 		if (!meta_acl_found(&like, found))
 			continue;
 		if (!kept) { /* the row moves with the next write: its texts are the answer's from now on */
@@ -384,7 +390,7 @@ meta_delete_acls(struct meta_plan *p, const struct kp_delete_acls_req *q, struct
 	size_t n = (size_t)rk_max(q->filters.len, 0);
 	struct finding d = { .p = p, .q = q, .res = res, .cap = rk_arena_get(p->arena, n, sizeof *d.cap),
 		.filters = rk_set_make(p->arena, (int64_t)n), .next = rk_arena_get(p->arena, n, sizeof *d.next),
-		.gone = rk_arena_get(p->arena, META_RECORDS_MAX, sizeof *d.gone) };
+		.gone = rk_arena_get(p->arena, META_RECORDS_MAX, sizeof *d.gone), .tries_left = TRIES_AT_FIRST };
 	struct meta_acls w;
 
 	res->filter_results.at = rk_arena_get(p->arena, n, sizeof *res->filter_results.at);
@@ -401,10 +407,12 @@ meta_delete_acls(struct meta_plan *p, const struct kp_delete_acls_req *q, struct
 	for (bool more = meta_acls_begin(&w, &p->view); more && try_all(&d, &w.acl); more = meta_acls_next(&w))
 		;
 	meta_acls_end(&w);
-	if (d.matches > META_RECORDS_MAX) {
+	if (d.matches > META_RECORDS_MAX || d.tries_left < 0) {
+		struct rk_str why = d.tries_left >= 0 ? rk_lit("Cannot remove more than 10000 acls in a single delete operation.")
+		    : rk_lit("Too many filters have to be compared with the same ACLs. Split the request.");
 		for (size_t i = 0; i < n; i++)
 			res->filter_results.at[i] = (struct kp_delete_acls_res_filter_results){ rk_err_wire(RK_INVALID_REQUEST),
-				rk_lit("Cannot remove more than 10000 acls in a single delete operation."), { NULL, 0 } };
+				why, { NULL, 0 } };
 		return;
 	}
 	for (uint32_t i = 0; i < d.count && !p->arena->over; i++) {

@@ -24,7 +24,7 @@ struct change {
 
 struct resource {
 	struct meta_plan *p;
-	struct conf_topic_cache *cache;
+	struct conf_defaults_cache *cache;
 	int8_t type;
 	struct rk_str name;
 	struct change *change;
@@ -319,7 +319,7 @@ check_values(struct resource *r)
 	case META_OF_TOPIC:
 		return conf_topic_check_cached(r->p->conf, r->cache, r->after, r->afters, r->own, r->owns, a, &r->why);
 	case META_OF_GROUP:
-		return conf_group_check(r->p->conf, r->after, r->afters, a, &r->why);
+		return conf_group_check_cached(r->p->conf, r->cache, r->after, r->afters, a, &r->why);
 	case META_OF_METRICS:
 		return conf_client_metrics_check(r->after, r->afters, is_regex, a, &r->why);
 	default:
@@ -522,7 +522,7 @@ meta_alter_configs(struct meta_plan *p, int16_t version, const struct kp_alter_c
     struct kp_alter_configs_res *res)
 {
 	struct rk_set all = whole_resources(p, q);
-	struct conf_topic_cache cache = { .filled = false };
+	struct conf_defaults_cache cache = { 0 };
 	struct rk_str *topic = rk_arena_get(p->arena, (size_t)rk_max(q->resources.len, 0), sizeof *topic);
 	uint32_t topics = 0;
 
@@ -552,7 +552,7 @@ meta_incremental_alter_configs(struct meta_plan *p, int16_t version, const struc
     struct kp_incremental_alter_configs_res *res)
 {
 	struct rk_set all = some_resources(p, q);
-	struct conf_topic_cache cache = { .filled = false };
+	struct conf_defaults_cache cache = { 0 };
 	struct rk_str *topic = rk_arena_get(p->arena, (size_t)rk_max(q->resources.len, 0), sizeof *topic);
 	uint32_t topics = 0;
 

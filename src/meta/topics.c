@@ -72,7 +72,7 @@ struct making {
 	struct meta_candidates brokers;
 	int16_t version;
 	uint32_t planned; /* records of this request */
-	struct conf_topic_cache cache;
+	struct conf_defaults_cache cache;
 	struct {          /* the last topic whose configs were listed: the next one often has the same */
 		const answer *r;
 		const struct conf_pair *pair;

@@ -10,6 +10,7 @@
 
 enum {
 	BATCH_BYTES = 4 << 20, /* no further request past it: Raft takes batches of 8 MiB */
+	BATCH_RECORDS = 1000,  /* nor past this: a batch is planned in one turn of the loop, and applied in one */
 	GROW_BYTES = 8 << 20,
 	SHRINK_BYTES = 1 << 20
 };
@@ -109,7 +110,7 @@ node_control_run(struct node *n)
 	c->plan.cluster_id = n->cluster_id;
 	c->plan.sessions = node_sessions_of(n);
 	c->plan.quorum = node_quorum_meta(n);
-	while (!rk_list_empty(&c->waiting) && c->plan.bytes < BATCH_BYTES) {
+	while (!rk_list_empty(&c->waiting) && c->plan.bytes < BATCH_BYTES && c->plan.count < BATCH_RECORDS) {
 		struct node_errand *e = rk_of(c->waiting.next, struct node_errand, link);
 		rk_list_del(&e->link);
 		rk_list_add(&c->planned, &e->link);

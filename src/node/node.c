@@ -17,6 +17,7 @@
 #include "storage/mdb.h"
 
 enum { STOP_WITHIN_MS = 30000, LEAVE_WITHIN_MS = 15000, LEAVE_LOOK_MS = 2000, LEAVE_SILENT_MS = 6000 };
+enum { BROKER_CONFIGS = 4 };
 
 void
 node_fail(struct node *n, const char *why)
@@ -73,7 +74,8 @@ node_heard(void *arg, int16_t type, int16_t version, const void *record, int64_t
 	node_login_heard(n, type);
 	node_quotas_heard(n, type, record);
 	if (n->broker == NULL || !node_broker_loaded(n)) {
-		if (!n->conf->is_broker && type == KP_CONFIG_RECORD)
+		if (!n->conf->is_broker && type == KP_CONFIG_RECORD
+		    && ((const struct kp_config_record *)record)->resource_type == BROKER_CONFIGS)
 			node_resync(n);
 		return; /* core_load will see the image whole */
 	}

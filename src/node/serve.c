@@ -400,7 +400,8 @@ too_long(struct node_conn *c, const struct node_call *k)
 
 	rk_say_limited(&n->odd_frames, rk_now(n->env), RK_WARN, "Closing the connection from %s on listener %s: its %s "
 	    "request has more than %u list entries. The client must split it into smaller requests.", rk_conn_peer(c->conn),
-	    n->conf->listener[c->listener].name, k->api.api->name, api_entries_max(k->api.head.key));
+	    n->conf->listener[c->listener].name, k->api.api->name,
+	    api_entries_max(&n->shared, k->api.head.key));
 	c->closing = true;
 	rk_conn_close(c->conn, true, "the request has too many list entries");
 }

@@ -1,19 +1,26 @@
 /* t_large.c - large responses are built in slices, and requests with too many list entries are refused. */
 #include "base/wary.h"
+#include "protocol/gen/consumer_group_heartbeat.h"
+#include "protocol/gen/create_acls.h"
 #include "protocol/gen/create_topics.h"
+#include "protocol/gen/delete_acls.h"
 #include "protocol/gen/describe_configs.h"
 #include "protocol/gen/describe_groups.h"
 #include "protocol/gen/elect_leaders.h"
 #include "protocol/gen/fetch.h"
+#include "protocol/gen/find_coordinator.h"
 #include "protocol/gen/incremental_alter_configs.h"
+#include "protocol/gen/init_producer_id.h"
 #include "protocol/gen/join_group.h"
 #include "protocol/gen/keys.h"
 #include "protocol/gen/list_offsets.h"
+#include "protocol/gen/list_transactions.h"
 #include "protocol/gen/metadata.h"
 #include "protocol/gen/offset_commit.h"
 #include "protocol/gen/offset_fetch.h"
 #include "src/access/acl.h"
 #include "src/api/limits.h"
+#include "src/core/core.h"
 #include "src/node/inside.h"
 #include "tests/claim.h"
 #include "tests/sim/one.h"
@@ -66,11 +73,11 @@ numbered(const char *prefix, int32_t i)
 
 /* Topics t00000 and so on, each with a retention.ms of its own. */
 static void
-create_topics(int32_t count)
+create_topics_from(int32_t from, int32_t count)
 {
 	struct kp_create_topics_req q = { .timeout_ms = 1000 };
 
-	for (int32_t from = 0; from < count; from += q.topics.len) {
+	for (; from < count; from += q.topics.len) {
 		ARRAY(q.topics, (int32_t)rk_min(count - from, 3000));
 		for (int32_t i = 0; i < q.topics.len; i++) {
 			struct kp_create_topics_req_topics *t = &q.topics.at[i];
@@ -81,6 +88,12 @@ create_topics(int32_t count)
 		const struct kp_create_topics_res *r = one_ask(ONE_BROKER, KP_CREATE_TOPICS, 4, &q);
 		ck_assert(r != NULL && r->topics.at[0].error_code == 0);
 	}
+}
+
+static void
+create_topics(int32_t count)
+{
+	create_topics_from(0, count);
 }
 
 static void
@@ -241,6 +254,186 @@ START_TEST(a_response_that_exceeds_its_memory_closes_only_that_connection)
 }
 END_TEST
 
+START_TEST(the_coordinators_of_many_groups_are_found_in_slices)
+{
+	struct kp_find_coordinator_req q = { .key_type = 0 };
+	int32_t right = 0;
+
+	start_coordinator();
+	ARRAY(q.coordinator_keys, 2000);
+	for (int32_t i = 0; i < q.coordinator_keys.len; i++)
+		q.coordinator_keys.at[i] = numbered("g", i);
+	const struct kp_find_coordinator_res *r = one_ask(ONE_BROKER, KP_FIND_COORDINATOR, 4, &q);
+	for (int32_t i = 0; i < r->coordinators.len; i++)
+		right += rk_str_eq(r->coordinators.at[i].key, numbered("g", i)) && r->coordinators.at[i].node_id == 1
+		    && rk_str_is(r->coordinators.at[i].host, "127.0.0.1");
+	ck_assert_int_eq(right, q.coordinator_keys.len);
+}
+END_TEST
+
+/* --- short requests that cost much */
+
+static int64_t
+ticking_ns(struct rk_env *env)
+{
+	static int64_t now_ns;
+
+	(void)env;
+	return now_ns += 1000000;
+}
+
+/* From now on, each piece of work that is timed takes a millisecond. */
+static void
+slow_down(void)
+{
+	static struct rk_world slow;
+
+	slow = *one_node()->env->world;
+	slow.now_ns = ticking_ns;
+	one_node()->env->world = &slow;
+}
+
+/* Sends a heartbeat of a group's only member, and returns the number of topics in its assignment. */
+static int32_t
+heartbeat(struct rk_str group, struct rk_str regex, int32_t *epoch)
+{
+	struct kp_consumer_group_heartbeat_req q;
+
+	kp_defaults(&kp_consumer_group_heartbeat_req_d, &q);
+	q.group_id = group;
+	q.member_id = rk_lit("m");
+	q.member_epoch = *epoch;
+	q.rebalance_timeout_ms = 60000;
+	q.subscribed_topic_regex = regex;
+	q.topic_partitions.len = 0;
+	const struct kp_consumer_group_heartbeat_res *r = one_ask(ONE_BROKER, KP_CONSUMER_GROUP_HEARTBEAT, 1, &q);
+	ck_assert(r != NULL && r->error_code == 0);
+	*epoch = r->member_epoch;
+	return r->assignment == NULL ? 0 : r->assignment->topic_partitions.len;
+}
+
+START_TEST(a_slow_regular_expression_is_matched_between_heartbeats)
+{
+	int32_t epoch = 0, second = 0;
+
+	create_topics(100);
+	start_coordinator();
+	slow_down();
+	ck_assert_int_eq(heartbeat(rk_lit("g"), rk_lit("t.*7"), &epoch), 0);
+	create_topics_from(100, 110); /* after the matching has begun */
+	one_pass(2 * ONE_SECOND);
+	ck_assert_int_eq(heartbeat(rk_lit("g"), rk_lit("t.*7"), &epoch), 11);
+	ck_assert_int_eq(heartbeat(rk_lit("h"), rk_lit("t.*7"), &second), 11);
+	create_topics_from(110, 200); /* too many to match at once */
+	one_pass(11 * ONE_SECOND);
+	ck_assert_int_eq(heartbeat(rk_lit("g"), rk_lit("t.*7"), &epoch), 11);
+	one_pass(2 * ONE_SECOND);
+	ck_assert_int_eq(heartbeat(rk_lit("g"), rk_lit("t.*7"), &epoch), 20);
+}
+END_TEST
+
+START_TEST(more_slow_expressions_than_jobs_are_all_matched)
+{
+	enum { GROUPS = 40 };
+	int32_t epoch[GROUPS] = { 0 }, served = 0;
+
+	create_topics(GROUPS);
+	start_coordinator();
+	slow_down();
+	for (int round = 0; round < 4; round++, one_pass(5 * ONE_SECOND)) {
+		served = 0;
+		for (int32_t i = 0; i < GROUPS; i++)
+			served += heartbeat(numbered("g", i), numbered("t", i), &epoch[i]);
+		ck_assert(round > 0 || served == 0);
+	}
+	ck_assert_int_eq(served, GROUPS);
+}
+END_TEST
+
+START_TEST(a_slow_pattern_of_transactional_ids_is_matched_in_slices)
+{
+	struct kp_create_topics_req_topics t = { rk_lit("__transaction_state"), 1, 1, { NULL, 0 }, { NULL, 0 } };
+	struct kp_init_producer_id_req init = { .transaction_timeout_ms = 1000, .producer_id = -1, .producer_epoch = -1 };
+	struct kp_list_transactions_req q = { .duration_filter = -1, .transactional_id_pattern = rk_lit("x.*7") };
+
+	one_ask(ONE_BROKER, KP_CREATE_TOPICS, 4, &(struct kp_create_topics_req){ .topics = { &t, 1 }, .timeout_ms = 1000 });
+	one_pass(ONE_SECOND);
+	for (int32_t i = 0; i < 100; i++) {
+		init.transactional_id = numbered("x", i);
+		ck_assert(((struct kp_init_producer_id_res *)one_ask(ONE_BROKER, KP_INIT_PRODUCER_ID, 4, &init))->error_code == 0);
+	}
+	slow_down();
+	int64_t before_us = one_sim()->now_us;
+	const struct kp_list_transactions_res *r = one_ask(ONE_BROKER, KP_LIST_TRANSACTIONS, 2, &q);
+	ck_assert_int_eq(r->transaction_states.len, 10);
+	ck_assert_int_ge(one_sim()->now_us - before_us, 15000); /* 20 slices, and the pauses between them */
+	sim_client_ask(&other, KP_LIST_TRANSACTIONS, 2, 1, &q);
+	one_pass(5000);
+	sim_client_close(&other); /* the pattern must be freed */
+	one_pass(ONE_SECOND);
+	ck_assert_int_eq(other_answered_us, -1);
+}
+END_TEST
+
+START_TEST(filters_that_are_all_compared_with_all_acls_are_refused)
+{
+	enum { COUNT = 2000, MATCH = 2 };
+	struct kp_create_acls_req create;
+	struct kp_delete_acls_req q;
+	struct access_book *book = access_book_new(rk_lit("User:ANONYMOUS"), false);
+
+	access_book_ready(book);
+	one_book(book);
+	ARRAY(create.creations, COUNT);
+	ARRAY(q.filters, COUNT);
+	for (int32_t i = 0; i < COUNT; i++) {
+		create.creations.at[i] = (typeof(*create.creations.at)){ ACCESS_TOPIC, numbered("t", i), ACCESS_LITERAL,
+			rk_lit("User:a"), rk_lit("*"), ACCESS_READ, ACCESS_ALLOW };
+		q.filters.at[i] = (typeof(*q.filters.at)){ ACCESS_TOPIC, numbered("t", i), MATCH, RK_STR_NULL, RK_STR_NULL,
+			ACCESS_READ, ACCESS_ALLOW };
+	}
+	one_ask(ONE_BROKER, KP_CREATE_ACLS, 1, &create);
+	const struct kp_delete_acls_res *r = one_ask(ONE_BROKER, KP_DELETE_ACLS, 1, &q);
+	ck_assert(r->filter_results.at[0].error_code == rk_err_wire(RK_INVALID_REQUEST) && one_said("Split the request."));
+	ck_assert_uint_eq(access_book_count(book), COUNT);
+	q.filters.len = 400;
+	one_ask(ONE_BROKER, KP_DELETE_ACLS, 1, &q);
+	ck_assert_uint_eq(access_book_count(book), COUNT - 400);
+}
+END_TEST
+
+/* A value of NULL deletes the key. */
+static void
+set_defaults(const char *const (*pairs)[2], int32_t count)
+{
+	struct kp_incremental_alter_configs_req_resources all = { .resource_type = 4, .resource_name = rk_lit("") };
+	struct kp_incremental_alter_configs_req q = { .resources = { &all, 1 } };
+
+	ARRAY(all.configs, count);
+	for (int32_t i = 0; i < count; i++)
+		all.configs.at[i] = (typeof(*all.configs.at)){ rk_str_of(pairs[i][0]), pairs[i][1] == NULL, rk_str_of(pairs[i][1]) };
+	const struct kp_incremental_alter_configs_res *r = one_ask(ONE_BROKER, KP_INCREMENTAL_ALTER_CONFIGS, 1, &q);
+	ck_assert_int_eq(r->responses.at[0].error_code, 0);
+}
+
+START_TEST(all_defaults_of_one_request_reach_old_and_new_topics)
+{
+	static const char *const first[][2] = { { "log.retention.bytes", "111" }, { "message.max.bytes", "222" } },
+	    *const second[][2] = { { "log.roll.ms", "333" }, { "log.retention.bytes", NULL }, { "message.max.bytes", "444" } };
+
+	create_topics(1);
+	set_defaults(first, 2);
+	const struct conf_topic *t = core_topic_named(one_core(), numbered("t", 0))->conf;
+	ck_assert(t->retention_bytes == 111 && t->max_message_bytes == 222);
+	set_defaults(second, 3);
+	create_topics_from(1, 2);
+	for (int32_t i = 0; i < 2; i++) {
+		t = core_topic_named(one_core(), numbered("t", i))->conf;
+		ck_assert(t->segment_ms == 333 && t->retention_bytes == -1 && t->max_message_bytes == 444);
+	}
+}
+END_TEST
+
 /* --- limits */
 
 static const struct kp_list_offsets_res *
@@ -255,7 +448,7 @@ list_offsets(int32_t name_len, int32_t partitions)
 
 START_TEST(a_request_above_its_limit_closes_the_connection_with_the_reason)
 {
-	int32_t limit = (int32_t)api_entries_max(KP_LIST_OFFSETS);
+	int32_t limit = (int32_t)api_entries_max(&one_node()->shared, KP_LIST_OFFSETS);
 
 	ck_assert_ptr_nonnull(list_offsets(249, limit - 1));
 	ck_assert_ptr_null(list_offsets(249, limit));
@@ -263,9 +456,24 @@ START_TEST(a_request_above_its_limit_closes_the_connection_with_the_reason)
 }
 END_TEST
 
+START_TEST(a_request_may_name_every_partition_of_a_large_cluster)
+{
+	struct kp_create_topics_req_topics t = { .num_partitions = 9000, .replication_factor = 1 };
+	struct kp_create_topics_req q = { .topics = { &t, 1 }, .timeout_ms = 1000 };
+
+	for (int32_t i = 0; i < 3; i++) {
+		t.name = numbered("t", i);
+		one_ask(ONE_BROKER, KP_CREATE_TOPICS, 4, &q);
+	}
+	ck_assert_ptr_nonnull(list_offsets(1, 27002));
+	ck_assert_ptr_null(list_offsets(1, 27003));
+	ck_assert_msg(strstr(warning, "more than 27003 list entries") != NULL, "%s", warning);
+}
+END_TEST
+
 START_TEST(entries_under_a_long_name_count_more)
 {
-	int32_t limit = (int32_t)api_entries_max(KP_LIST_OFFSETS) / 100;
+	int32_t limit = (int32_t)api_entries_max(&one_node()->shared, KP_LIST_OFFSETS) / 100;
 
 	ck_assert_ptr_nonnull(list_offsets(99 * 256, limit - 1));
 	ck_assert_ptr_null(list_offsets(99 * 256, limit));
@@ -278,13 +486,13 @@ START_TEST(the_controllers_requests_are_refused_with_a_message)
 	struct kp_elect_leaders_req_topic_partitions t = { .topic = rk_lit("t") };
 	struct kp_elect_leaders_req elect = { .topic_partitions = { &t, 1 } };
 
-	ARRAY(q.resources, (int32_t)api_entries_max(KP_INCREMENTAL_ALTER_CONFIGS) + 1);
+	ARRAY(q.resources, (int32_t)api_entries_max(&one_node()->shared, KP_INCREMENTAL_ALTER_CONFIGS) + 1);
 	q.resources.at[7].resource_name = rk_lit("seven");
 	const struct kp_incremental_alter_configs_res *r = one_ask(ONE_BROKER, KP_INCREMENTAL_ALTER_CONFIGS, 1, &q);
 	ck_assert(r != NULL && r->responses.len == q.resources.len && one_said("list entries. Split it."));
 	ck_assert(rk_str_is(r->responses.at[7].resource_name, "seven"));
 	ck_assert_int_eq(r->responses.at[7].error_code, rk_err_wire(RK_INVALID_REQUEST));
-	ARRAY(t.partitions, (int32_t)api_entries_max(KP_ELECT_LEADERS));
+	ARRAY(t.partitions, (int32_t)api_entries_max(&one_node()->shared, KP_ELECT_LEADERS));
 	const struct kp_elect_leaders_res *e = one_ask(ONE_BROKER, KP_ELECT_LEADERS, 2, &elect);
 	ck_assert(e != NULL && e->error_code == rk_err_wire(RK_INVALID_REQUEST));
 }
@@ -301,7 +509,7 @@ START_TEST(nodes_of_the_cluster_have_no_limit)
 
 	kp_defaults(&kp_fetch_req_d, &q);
 	q.forgotten_topics_data = (typeof(q.forgotten_topics_data)){ &t, 1 };
-	ARRAY(t.partitions, (int32_t)api_entries_max(KP_FETCH));
+	ARRAY(t.partitions, (int32_t)api_entries_max(&one_node()->shared, KP_FETCH));
 	access_book_ready(book);
 	one_book(book); /* the node frees it */
 	ck_assert_ptr_null(one_ask(ONE_BROKER, KP_FETCH, 11, &q));
@@ -317,7 +525,11 @@ main(void)
 		a_client_may_leave_between_the_slices, metadata_lists_each_topic_once_across_slices,
 		slices_wait_for_the_coordinator, a_response_that_exceeds_its_memory_closes_only_that_connection,
 		a_request_above_its_limit_closes_the_connection_with_the_reason, entries_under_a_long_name_count_more,
-		the_controllers_requests_are_refused_with_a_message, nodes_of_the_cluster_have_no_limit };
+		the_controllers_requests_are_refused_with_a_message, nodes_of_the_cluster_have_no_limit,
+		a_request_may_name_every_partition_of_a_large_cluster, the_coordinators_of_many_groups_are_found_in_slices,
+		a_slow_regular_expression_is_matched_between_heartbeats, more_slow_expressions_than_jobs_are_all_matched,
+		a_slow_pattern_of_transactional_ids_is_matched_in_slices, filters_that_are_all_compared_with_all_acls_are_refused,
+		all_defaults_of_one_request_reach_old_and_new_topics };
 
 	return claims("large", all, rk_countof(all), before, one_stop);
 }
