@@ -54,6 +54,11 @@ bool st_dir_full(struct st_dir *);
 rk_must_use enum rk_err st_dir_each(struct st_dir *, void (*fn)(void *arg, const struct st_found *), void *arg);
 /* What the checkpoints say of one partition; false: nothing is known of it. */
 bool st_dir_lookup(const struct st_dir *, struct rk_str topic, int32_t partition, struct st_found *);
+/* Kafka's cleaner leaves gaps between segments, and only the checkpoints of the folder's directory tell them from lost
+ * records. For folders that were moved into dirs by hand, this records the gaps in the folder itself, durably.
+ * of_kafka: Apache Kafka ran on the directories last. Before a log is opened. Waits. */
+rk_must_use enum rk_err st_dirs_keep_gaps(struct st_dir *const *dirs, const struct st_dir_opened *, uint32_t count,
+    bool of_kafka);
 /* Removes a partition's folder that is of no use any more (a move that was given up, a copy that was left behind): at
  * once and durably by name, its files later. RK_NOT_FOUND: there is none. Its log is not open. Waits. */
 rk_must_use enum rk_err st_dir_discard(struct st_dir *, struct rk_str topic, int32_t partition);

@@ -79,3 +79,80 @@ st_gaps_allowed(const struct st_log *l, int64_t base)
 {
 	return base <= l->entry->cleaned || (l->hot->contiguous >= 0 ? base <= l->hot->contiguous : l->rules->compact);
 }
+
+/* --- folders that were moved by hand */
+
+struct moved {
+	int64_t last_base, marker;
+	uint32_t segments;
+};
+
+static void
+moved_file(void *arg, const char *name, bool is_dir)
+{
+	enum { DIGITS = 20 };
+	struct moved *m = arg;
+	int64_t offset;
+
+	if (is_dir || strlen(name) <= DIGITS || !rk_str_int((struct rk_str){name, DIGITS}, &offset))
+		return;
+	if (strcmp(name + DIGITS, SUFFIX) == 0)
+		m->marker = rk_max(m->marker, offset);
+	if (strcmp(name + DIGITS, ".log") == 0) {
+		m->last_base = rk_max(m->last_base, offset);
+		m->segments++;
+	}
+}
+
+/* Allows every gap that the folder has now. Its own marker is out of date only if Kafka has run since. */
+static enum rk_err
+keep_gaps(const struct st_dir *d, const struct st_entry *e, bool of_kafka)
+{
+	char folder[PATH_MAX - 40], from[PATH_MAX], to[PATH_MAX];
+	struct moved m = {.last_base = -1, .marker = -1};
+	struct rk_file *f;
+
+	if ((size_t)snprintf(folder, sizeof folder, "%s/%s-%" PRId32, d->path, e->topic, e->partition) >= sizeof folder
+	    || rk_dir_list(d->env, folder, moved_file, &m) != RK_OK)
+		return RK_OK; /* the log cannot be opened either */
+	if (m.segments < 2 || m.marker >= (of_kafka ? m.last_base : 0))
+		return RK_OK;
+	snprintf(from, sizeof from, "%s/%020" PRId64 SUFFIX, folder, m.marker);
+	snprintf(to, sizeof to, "%s/%020" PRId64 SUFFIX, folder, m.last_base);
+	enum rk_err err = m.marker >= 0 ? rk_path_rename(d->env, from, to) : rk_file_open(d->env, to, RK_OPEN_CREATE, &f);
+	if (err == RK_OK && m.marker < 0)
+		rk_file_drop(f);
+	return err == RK_OK ? rk_dir_sync(d->env, folder) : err;
+}
+
+/* Whether a directory closed this log at a clean stop, and has no folder for it now. */
+static bool
+left_cleanly(struct st_dir *const *dirs, const struct st_dir_opened *opened, uint32_t count, const struct st_entry *e)
+{
+	for (uint32_t i = 0; i < count; i++) {
+		const struct st_entry *was = st_dir_entry(dirs[i], (struct rk_str){e->topic, e->topic_len}, e->partition, false);
+		if (opened[i].clean && was != NULL && !was->found && was->recovery > 0)
+			return true;
+	}
+	return false;
+}
+
+/* Kafka's recovery never cuts a log at a gap, so of_kafka needs no evidence of where the folder came from. */
+enum rk_err
+st_dirs_keep_gaps(struct st_dir *const *dirs, const struct st_dir_opened *opened, uint32_t count, bool of_kafka)
+{
+	enum rk_err err = RK_OK;
+
+	for (uint32_t i = 0; i < count; i++) {
+		struct rk_map *parts = &dirs[i]->parts;
+		for (struct rk_node *n = parts->count > 0 ? rk_map_walk(parts, NULL) : NULL; n != NULL && err == RK_OK;
+		     n = rk_map_walk(parts, n)) {
+			const struct st_entry *e = rk_of(n, struct st_entry, node);
+			rk_assert(e->log == NULL);
+			if (e->found && e->tail == NULL && e->recovery < 0 && e->high < 0
+			    && (of_kafka || (opened[i].clean && left_cleanly(dirs, opened, count, e))))
+				err = keep_gaps(dirs[i], e, of_kafka);
+		}
+	}
+	return err;
+}

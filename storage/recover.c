@@ -316,9 +316,18 @@ what(enum rk_err err)
 {
 	return err == RK_TRUNCATED         ? "the file ends inside a batch"
 	       : err == RK_CORRUPT_MESSAGE ? "no valid batch is there"
-	       : err == RK_UNSUPPORTED_FOR_MESSAGE_FORMAT
-		   ? "it holds messages in a format of before Kafka 0.11"
-		   : rk_err_text(err);
+					   : rk_err_text(err);
+}
+
+static enum rk_err
+refuse_old_format(struct st_log *l)
+{
+	char path[PATH_MAX];
+
+	rk_say(RK_ERROR, "%s holds messages in a format from before Kafka 0.11, which rookery cannot read. They are not "
+	    "damaged, and are left as they are. Run rookery-storage give-back, and convert or copy them with Apache Kafka "
+	    "(doc/migration.md).", st_log_path(l, path));
+	return RK_UNSUPPORTED_FOR_MESSAGE_FORMAT;
 }
 
 static enum rk_err
@@ -337,6 +346,8 @@ believe(struct st_log *l, int64_t end)
 		err = st_segment_tail(l, s, &l->end);
 	if (err == RK_OK)
 		return RK_OK;
+	if (err == RK_UNSUPPORTED_FOR_MESSAGE_FORMAT)
+		return refuse_old_format(l);
 	rk_say(RK_ERROR,
 	    "%s/%020" PRId64
 	    ".log was closed cleanly, but has changed: %s. Restart the node without "
@@ -846,6 +857,8 @@ check_all(struct check *c)
 		    ": the disk lost what it had "
 		    "confirmed, or files were removed. Records between are gone from this replica.",
 		    st_log_path(l, path), l->end, c->recovery_point);
+	if (err == RK_UNSUPPORTED_FOR_MESSAGE_FORMAT)
+		return refuse_old_format(l);
 	if (err != RK_OK && err != RK_NO_SPACE) /* st_log_open reports a full disk, and retries */
 		rk_say(RK_ERROR,
 		    "%s cannot be opened: segment %020" PRId64

@@ -6,6 +6,7 @@
 #include "storage/segment.h"
 #include "base/mem.h"
 #include "protocol/batch.h"
+#include "protocol/old_message.h"
 
 enum {
 	WINDOW = 1 << 20,
@@ -171,24 +172,27 @@ st_scan_skip(struct st_scan *s)
 	return true;
 }
 
-/* Whether the file begins with a message of before Kafka 0.11, whole: i64 offset, i32 length, u32
- * CRC-32 of what follows, i8 magic 0 or 1. A torn batch may look like one, but for the CRC. */
-static bool
-old_message(struct st_scan *s)
+/* No batch is at pos. Returns RK_UNSUPPORTED_FOR_MESSAGE_FORMAT if a message from before Kafka 0.11 is, else fault. */
+static enum rk_err
+old_message_or(struct st_scan *s, enum rk_err fault)
 {
-	const uint8_t *h = s->window;
-	uint32_t len = rk_get32(h + 8), crc = UINT32_MAX;
+	uint32_t left = s->size - s->pos;
+	uint8_t value_length[4];
 
-	if (s->pos != 0 || s->from != 0 || (h[16] != 0 && h[16] != 1) || len < 14 || len > HEADERS
-	    || len > s->size - KP_BATCH_LOG_OVERHEAD
-	    || fill(s, 0, KP_BATCH_LOG_OVERHEAD + len) != RK_OK)
-		return false;
-	for (uint32_t i = 16; i < KP_BATCH_LOG_OVERHEAD + len; i++) {
-		crc ^= s->window[i];
-		for (uint32_t bit = 0; bit < 8; bit++)
-			crc = crc >> 1 ^ (0xedb88320 & (0 - (crc & 1)));
-	}
-	return ~crc == rk_get32(s->window + 12);
+	if (left < KP_OLD_MESSAGE_MIN)
+		return fault;
+	enum rk_err err = fill(s, s->pos, (uint32_t)rk_min(left, KP_OLD_MESSAGE_HEAD));
+	if (err != RK_OK)
+		return err;
+	const uint8_t *h = s->window + (s->pos - s->from);
+	uint32_t at = kp_old_message_value_at(h, left);
+	if (at == 0)
+		return fault;
+	if (s->pos + at + sizeof value_length <= s->from + s->have)
+		memcpy(value_length, h + at, sizeof value_length);
+	else if ((err = read_bytes(s, s->pos + at, value_length, sizeof value_length)) != RK_OK)
+		return err == RK_NOT_FOUND ? fault : err;
+	return kp_old_message_ends(h, at, value_length) ? RK_UNSUPPORTED_FOR_MESSAGE_FORMAT : fault;
 }
 
 enum rk_err
@@ -201,14 +205,14 @@ st_scan_next(struct st_scan *s)
 	if (s->pos == s->size)
 		return RK_NOT_FOUND;
 	if (s->size - s->pos < KP_BATCH_HEAD)
-		return RK_TRUNCATED;
+		return old_message_or(s, RK_TRUNCATED);
 	enum rk_err err = fill(s, s->pos, KP_BATCH_HEAD);
 	if (err != RK_OK)
 		return err;
 	const uint8_t *h = s->window + (s->pos - s->from);
 	err = check_shape(s, h);
-	if (err == RK_CORRUPT_MESSAGE && old_message(s))
-		return RK_UNSUPPORTED_FOR_MESSAGE_FORMAT;
+	if (kp_batch_magic(h) != 2)
+		return old_message_or(s, err);
 	if (st_order_is_header(h, s->size - s->pos) && kp_batch_count(h) >= 0) {
 		s->len = (uint32_t)kp_batch_bytes(h);
 		s->fault = ST_BAD_OFFSET; /* the only part of the shape that is left */
@@ -218,7 +222,7 @@ st_scan_next(struct st_scan *s)
 	if (err != RK_OK)
 		return err;
 	uint32_t len = s->len;
-	bool whole = (kp_batch_attr(h) & KP_ATTR_CONTROL) != 0 && len <= HEADERS;
+	bool whole = (kp_batch_attr(h) & KP_ATTR_CONTROL) != 0 && len <= rk_min(HEADERS, width(s));
 	err = s->check ? check_crc(s, len) : whole ? fill(s, s->pos, len) : RK_OK;
 	if (err != RK_OK) {
 		s->fault = ST_BAD_CRC;

@@ -75,7 +75,7 @@ search(struct st_scrub *s)
 		enum rk_err err = try_resume(s, ++pos);
 		if (err == RK_OK)
 			return;
-		if (err != RK_CORRUPT_MESSAGE && err != RK_TRUNCATED) {
+		if (err != RK_CORRUPT_MESSAGE && err != RK_TRUNCATED && err != RK_UNSUPPORTED_FOR_MESSAGE_FORMAT) {
 			pos = (uint32_t)rk_min((int64_t)pos + SEARCH_BYTES, scan->size);
 			break;
 		}

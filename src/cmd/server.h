@@ -33,6 +33,15 @@ int cmd_server_check_machine(struct cmd_server *);
 /* Compiles the principal mapping rules of every SSL listener. Returns 0, or 1 after logging the error. */
 int cmd_server_check_rules(const struct conf *, struct rk_arena *);
 
+/* Whether this user may write to the directories, and a controller is among its static voters. Returns 0, or 1 after
+ * logging the error. */
+int cmd_server_check_node(const struct conf *);
+
+struct node_disks;
+/* Whether a node can start on what is in its formatted directories; if not, logs why. Without thorough it leaves out
+ * what the node checks itself. Writes nothing. */
+bool cmd_storage_check(struct node_disks *, bool thorough);
+
 struct host_secure;
 /* What is odd about certificates, logins and super users, a line each. */
 void cmd_server_secure(struct cmd_server *, const struct host_secure *);

@@ -39,6 +39,16 @@ check_access(const char *dir)
 	return 0;
 }
 
+static int
+check_all_access(const struct conf *c)
+{
+	int rc = conf_list_has(c->dirs, c->metadata_dir) ? 0 : check_access(c->metadata_dir);
+
+	for (uint32_t i = 0; i < c->dirs.count; i++)
+		rc |= check_access(c->dirs.at[i]);
+	return rc;
+}
+
 static void
 check_room(const char *dir, bool thorough)
 {
@@ -76,16 +86,11 @@ check_dirs(struct cmd_server *s, bool thorough)
 	const char *meta = c->metadata_dir;
 	const char *one, *other;
 	struct node_disks d = node_disks_of(c);
-	int rc = 0;
 
 	if (cmd_conf_same_dirs(c, &one, &other))
 		return no("Duplicate log directory found: %s is %s by another name; name it once", other, one);
-	if (!conf_list_has(c->dirs, meta))
-		rc = check_access(meta);
-	for (uint32_t i = 0; i < c->dirs.count; i++)
-		rc |= check_access(c->dirs.at[i]);
-	if (rc != 0)
-		return rc;
+	if (check_all_access(c) != 0)
+		return 1;
 	if (!node_disks_fit(cmd_env(), &d))
 		return no("%s", d.why);
 	snprintf(s->cluster_id, sizeof s->cluster_id, "%s", d.cluster_id);
@@ -94,7 +99,7 @@ check_dirs(struct cmd_server *s, bool thorough)
 		check_room(meta, thorough);
 	for (uint32_t i = 0; i < c->dirs.count; i++)
 		check_room(c->dirs.at[i], thorough);
-	return 0;
+	return !cmd_storage_check(&d, thorough);
 }
 
 static int
@@ -202,6 +207,12 @@ check_quorum(const struct conf *c)
 		if (c->voter[i].id == c->node_id)
 			return 0;
 	return no("controller.quorum.voters does not name node %d, which has the role of a controller", c->node_id);
+}
+
+int
+cmd_server_check_node(const struct conf *c)
+{
+	return check_all_access(c) | check_quorum(c);
 }
 
 int

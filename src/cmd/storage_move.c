@@ -48,10 +48,7 @@ in_use(struct cmd_format *f, const char *dir, bool keep)
 static void
 count_partition(void *count, const char *name, bool is_dir)
 {
-	const char *dash = strrchr(name, '-');
-	int64_t index;
-
-	*(uint32_t *)count += is_dir && dash != NULL && rk_str_int(rk_str_of(dash + 1), &index) && strcmp(name, METADATA) != 0;
+	*(uint32_t *)count += is_dir && node_takeover_partition(name);
 }
 
 static uint32_t
@@ -60,6 +57,84 @@ partitions_in(const char *dir)
 	uint32_t count = 0;
 
 	return rk_dir_list(cmd_env(), dir, count_partition, &count) == RK_OK ? count : 0;
+}
+
+/* --- what a start would refuse */
+
+static const char *
+first_in_use(struct cmd_format *f, const struct node_disks *d)
+{
+	const char *used = in_use(f, d->metadata, false) ? d->metadata : NULL;
+
+	for (uint32_t i = 0; used == NULL && i < d->dirs.count; i++)
+		used = in_use(f, d->dirs.at[i], false) ? d->dirs.at[i] : NULL;
+	return used == NULL ? NULL
+	    : rk_arena_print(&f->arena, "%s is in use by a node that runs: stop that one first.", used).at;
+}
+
+/* The node checks what Kafka has left. Without any metadata log, the partitions may be Kafka's all the same. */
+static bool
+first_start_fits(struct cmd_format *f, struct node_disks *d)
+{
+	const char *folder = in(f, d->metadata, METADATA);
+
+	return has(f, folder, "log.mdb") || st_kafkas_there(cmd_env(), folder) || node_disks_readable(cmd_env(), d);
+}
+
+/* Why rookery's metadata log cannot be used, or NULL. end, epoch and the voters in s are set if it can be opened. */
+static const char *
+read_ours(struct cmd_format *f, const char *folder, int64_t *end, int32_t *epoch, struct raft_start *s)
+{
+	static const struct conf no_voters; /* static ones stand in the file, and have no directories */
+	struct st_mlog *log;
+
+	if (st_mlog_open(cmd_env(), folder, LANE, &log) != RK_OK)
+		return "the metadata log cannot be opened.";
+	const struct st_mlog_info *info = st_mlog_info(log);
+	*end = info->end;
+	*epoch = info->epochs > 0 ? info->epoch[info->epochs - 1].epoch : info->snap.epoch;
+	bool good = node_voters_find(cmd_env(), &no_voters, log, folder, &f->arena, s);
+	st_mlog_close(log);
+	return good ? NULL : "the voters cannot be read.";
+}
+
+#define OLD_FORMAT "%s holds messages in a format from before Kafka 0.11, which rookery cannot serve (doc/migration.md)."
+
+static void
+log_old_format(void *arg, const char *folder)
+{
+	(void)arg;
+	rk_say(RK_WARN, OLD_FORMAT, folder);
+}
+
+static const char *
+test_refusal(struct cmd_format *f, struct node_disks *d)
+{
+	const char *folder = in(f, d->metadata, METADATA), *used = first_in_use(f, d);
+	struct raft_start s = { .changes = 0 };
+	struct node_found found;
+	int64_t end;
+	int32_t epoch;
+
+	if (!node_disks_kafkas(cmd_env(), d, &found))
+		return d->why;
+	if (used != NULL || !has(f, folder, "log.mdb"))
+		return used;
+	node_takeover_old_formats(cmd_env(), d->dirs, log_old_format, NULL);
+	return read_ours(f, folder, &end, &epoch, &s);
+}
+
+bool
+cmd_storage_check(struct node_disks *d, bool thorough)
+{
+	struct cmd_format f = { .conf = NULL };
+
+	rk_arena_init(&f.arena, 64 << 20);
+	const char *why = !first_start_fits(&f, d) ? d->why : thorough ? test_refusal(&f, d) : NULL;
+	if (why != NULL)
+		rk_say(RK_ERROR, "%s", why);
+	rk_arena_free(&f.arena);
+	return why == NULL;
 }
 
 /* --- inspect */
@@ -92,20 +167,23 @@ print_voters(const struct raft_start *s)
 static bool
 inspect_ours(struct cmd_format *f, const char *folder)
 {
-	static const struct conf no_voters; /* static ones stand in the file, and have no directories */
 	struct raft_start s = { .changes = 0 };
-	struct st_mlog *log;
+	int64_t end = -1;
+	int32_t epoch;
+	const char *why = read_ours(f, folder, &end, &epoch, &s);
 
-	if (st_mlog_open(cmd_env(), folder, LANE, &log) != RK_OK)
-		return refuse("the metadata log cannot be opened.");
-	const struct st_mlog_info *info = st_mlog_info(log);
-	printf("The metadata log is rookery's, up to offset %" PRId64 " in epoch %" PRId32 ". rookery-storage give-back "
-	    "makes it Apache Kafka's.\n", info->end,
-	    info->epochs > 0 ? info->epoch[info->epochs - 1].epoch : info->snap.epoch);
-	bool good = node_voters_find(cmd_env(), &no_voters, log, folder, &f->arena, &s);
-	st_mlog_close(log);
+	if (end >= 0)
+		printf("The metadata log is rookery's, up to offset %" PRId64 " in epoch %" PRId32 ". rookery-storage give-back "
+		    "makes it Apache Kafka's.\n", end, epoch);
 	print_voters(&s);
-	return good || refuse("the voters cannot be read.");
+	return why == NULL || refuse(why);
+}
+
+static void
+print_old_format(void *arg, const char *folder)
+{
+	(void)arg;
+	printf("Warning: " OLD_FORMAT "\n", folder);
 }
 
 static bool
@@ -114,10 +192,11 @@ inspect_metadata(struct cmd_format *f, struct node_disks *d)
 	const char *folder = in(f, d->metadata, METADATA);
 	struct node_found found;
 
+	node_takeover_old_formats(cmd_env(), d->dirs, print_old_format, NULL);
+	if (!first_start_fits(f, d) || !node_disks_kafkas(cmd_env(), d, &found))
+		return refuse(d->why);
 	if (has(f, folder, "log.mdb"))
 		return in_use(f, d->metadata, false) || inspect_ours(f, folder);
-	if (!node_disks_kafkas(cmd_env(), d, &found))
-		return refuse(d->why);
 	if (!found.there) {
 		printf("No metadata log has been begun.\n");
 		return true;
@@ -136,7 +215,7 @@ inspect_metadata(struct cmd_format *f, struct node_disks *d)
 static bool
 inspect_disks(struct cmd_format *f, struct node_disks *d)
 {
-	const char *used = in_use(f, d->metadata, false) ? d->metadata : NULL;
+	const char *used = first_in_use(f, d);
 
 	if (!node_disks_fit(cmd_env(), d))
 		return refuse(d->why);
@@ -144,13 +223,11 @@ inspect_disks(struct cmd_format *f, struct node_disks *d)
 	for (uint32_t i = 0; i < d->dirs.count; i++) {
 		const char *dir = d->dirs.at[i];
 		bool runs = in_use(f, dir, false);
-		used = runs ? dir : used;
 		printf("%s: %" PRIu32 " partitions, which stay as they are%s.\n", dir, partitions_in(dir), runs ? ""
 		    : has(f, dir, ".kafka_cleanshutdown") ? "; closed cleanly"
 		    : "; not closed cleanly, so a start checks their ends");
 	}
-	return inspect_metadata(f, d) && (used == NULL
-	    || refuse(rk_arena_print(&f->arena, "%s is in use by a node that runs: stop that one first.", used).at));
+	return inspect_metadata(f, d) && (used == NULL || refuse(used));
 }
 
 /* Java's plugins, which the server refuses and the formatter does not mind. */
@@ -197,6 +274,7 @@ cmd_storage_inspect(struct cmd_format *f)
 		cmd_encoding_warn(cmd_text(f->args, "config"), f->conf);
 	bool good = (dirs > 0 || protects(f)) && inspect_disks(f, &d);
 	good = (dirs > 0 || host_secure_inspect(f->conf, print_tls_finding, NULL)) && good;
+	good = (dirs > 0 || cmd_server_check_node(f->conf) == 0) && good;
 	good = (dirs > 0 || cmd_server_check_rules(f->conf, &f->arena) == 0) && good;
 	printf("rookery-server %s start on this. Nothing was changed.\n", good ? "can" : "cannot");
 	return !good;

@@ -1,6 +1,7 @@
 /* follow.c - what a follower does with what its leader answers: see follow.h. */
 #include "base/mem.h"
 #include "protocol/gen/fetch.h"
+#include "protocol/old_message.h"
 #include "src/core/follow_in.h"
 #include "src/core/promised.h"
 #include "src/core/throttle.h"
@@ -381,6 +382,8 @@ fit(const struct core_partition *p, const uint8_t *at, int32_t len, enum rk_err 
 		n += (int32_t)kp_batch_bytes(b);
 	}
 	rk_assert(n <= len);
+	if (n < len && kp_old_message(at + n, (uint32_t)(len - n)))
+		*why = RK_UNSUPPORTED_FOR_MESSAGE_FORMAT;
 	return n;
 }
 
@@ -399,6 +402,11 @@ copy(struct core_follow *f, const uint8_t *at, int32_t len)
 		    "%s-%d: broker %d sends a damaged batch behind offset %" PRId64
 		    "; it is not copied, and asked for again. Look at that broker's disk and memory.",
 		    p->topic->name.at, p->index, p->leader, core_end(p));
+	if (why == RK_UNSUPPORTED_FOR_MESSAGE_FORMAT)
+		rk_say_limited(&core_of(p)->odd_copies, rk_now(core_of(p)->env), RK_ERROR,
+		    "%s-%d: broker %d sends messages in a format from before Kafka 0.11 after offset %" PRId64 ", which rookery "
+		    "cannot store. This replica stays out of sync. Keep the partition on Apache Kafka brokers until those messages "
+		    "are converted or deleted (doc/migration.md).", p->topic->name.at, p->index, p->leader, core_end(p));
 	if (n == 0) {
 		if (len > 0)
 			core_follow_pause(f, why == RK_OK ? RK_CORRUPT_MESSAGE : why);

@@ -80,6 +80,32 @@ node_disks_fit(struct rk_env *env, struct node_disks *d)
 	return absent == NULL || missing(d, absent);
 }
 
+struct old_formats {
+	uint32_t count;
+	char first[400];
+};
+
+static void
+count_old(void *arg, const char *folder)
+{
+	struct old_formats *old = arg;
+
+	if (old->count++ == 0)
+		rk_str_copy(old->first, sizeof old->first, rk_str_of(folder));
+}
+
+bool
+node_disks_readable(struct rk_env *env, struct node_disks *d)
+{
+	struct old_formats old = { 0 };
+
+	node_takeover_old_formats(env, d->dirs, count_old, &old);
+	return old.count == 0 || UNFIT(d, "%s holds messages in a format from before Kafka 0.11, which rookery cannot read "
+	    "(such partitions: %" PRIu32 "; rookery-storage inspect lists them). Start Kafka again. From 4.0 on, its "
+	    "cleaner converts compacted topics such as __consumer_offsets; copy any other topic into a new one, or wait "
+	    "until retention has deleted those segments (doc/migration.md).", old.first, old.count);
+}
+
 bool
 node_disks_kafkas(struct rk_env *env, struct node_disks *d, struct node_found *found)
 {
@@ -87,18 +113,17 @@ node_disks_kafkas(struct rk_env *env, struct node_disks *d, struct node_found *f
 
 	snprintf(folder, sizeof folder, "%.*s/__cluster_metadata-0", PATH_MAX - 32, d->metadata);
 	bool fit = node_takeover_look(env, folder, found);
-	if (!found->there || found->ours)
+	if (!found->there)
 		return true;
+	if (found->ours) /* Kafka may have run here since */
+		return node_disks_readable(env, d);
 	if (!fit)
 		return UNFIT(d, "%s", found->why);
 	if (d->tiered)
 		return UNFIT(d, "Records in Kafka's remote storage cannot be read here. Switch remote.storage.enable off for every "
 		    "topic with Kafka first, then take remote.log.storage.system.enable out of the file.");
 	_Static_assert(sizeof d->why >= ST_KAFKAS_WHY, "room for why");
-	for (uint32_t i = 0; i < d->dirs.count; i++)
-		if (!node_takeover_whole(env, d->dirs.at[i], d->why))
-			return false;
-	return true;
+	return node_disks_readable(env, d) && node_takeover_whole(env, d->dirs, d->why);
 }
 
 /* --- a node opens them */
@@ -138,14 +163,57 @@ claim(struct node *n, struct node_disks *d, struct st_meta *meta)
 	return false;
 }
 
+/* Kafka before 3.7 wrote no directory.id. It is added, as later releases do; earlier ones ignore it. */
+static enum rk_err
+identify(struct node *n, const char *path, struct st_meta *m)
+{
+	if (!rk_uuid_zero(m->directory_id))
+		return RK_OK;
+	m->directory_id = rk_env_uuid(n->env);
+	enum rk_err err = st_meta_write(n->env, path, m);
+	if (err != RK_OK)
+		rk_say(RK_ERROR, "A directory.id cannot be added to %s/meta.properties (%s). Check the disk, its free space and the "
+		    "permissions.", path, rk_err_text(err));
+	return err;
+}
+
+/* For a metadata.log.dir that is not one of log.dirs. */
+static bool
+identify_metadata(struct node *n, const struct node_disks *d)
+{
+	struct st_meta m;
+	char why[256];
+
+	if (conf_list_has(d->dirs, d->metadata))
+		return true;
+	if (st_meta_read(n->env, d->metadata, &m, why) == RK_OK && identify(n, d->metadata, &m) == RK_OK)
+		return true;
+	rk_say(RK_FATAL, "The directory %s cannot be opened.", d->metadata);
+	return false;
+}
+
+/* Before the takeover is committed, so that a crash repeats it. */
+static bool
+keep_gaps(struct node *n)
+{
+	enum rk_err err = st_dirs_keep_gaps(n->dir, n->dir_opened, n->dirs, n->kafkas.there);
+
+	if (err != RK_OK)
+		rk_say(RK_FATAL, "A partition's folder that was moved by hand cannot be written (%s). Nothing is lost: check the "
+		    "disks, their free space and the permissions, and start again.", rk_err_text(err));
+	return err == RK_OK;
+}
+
 /* The next of log.dirs. One whose disk fails is offline, if it can be spared. */
 static bool
-open_dir(struct node *n, const struct node_disks *d, const struct st_meta *m)
+open_dir(struct node *n, const struct node_disks *d, struct st_meta *m)
 {
 	const char *path = d->dirs.at[n->dirs];
 	struct st_dir_opened *how = &n->dir_opened[n->dirs];
-	enum rk_err err = m->version < 0 ? RK_KAFKA_STORAGE_ERROR : st_dir_open(n->env, path, m, &n->dir[n->dirs], how);
+	enum rk_err err = m->version < 0 ? RK_KAFKA_STORAGE_ERROR : identify(n, path, m);
 
+	if (err == RK_OK)
+		err = st_dir_open(n->env, path, m, &n->dir[n->dirs], how);
 	if (err == RK_OK) {
 		st_dir_journal(n->dir[n->dirs++], (uint32_t)n->conf->rookery_journal_bytes);
 		return true;
@@ -191,9 +259,9 @@ node_disks_open(struct node *n, int64_t *previous_epoch)
 	n->dir = rk_mem_get(d.dirs.count * sizeof *n->dir);
 	n->dir_opened = rk_mem_get(d.dirs.count * sizeof *n->dir_opened);
 	struct st_meta *meta = rk_mem_get(d.dirs.count * sizeof *meta);
-	bool good = claim(n, &d, meta);
+	bool good = claim(n, &d, meta) && identify_metadata(n, &d);
 	while (good && n->dirs < d.dirs.count)
 		good = open_dir(n, &d, &meta[n->dirs]);
 	rk_mem_put(meta);
-	return good && last_life(n, previous_epoch);
+	return good && last_life(n, previous_epoch) && keep_gaps(n);
 }

@@ -20,4 +20,6 @@ struct node_disks node_disks_of(const struct conf *);
 bool node_disks_fit(struct rk_env *, struct node_disks *);
 /* Whether what Apache Kafka has left in them, if anything, can be taken over. Changes nothing. Waits. */
 bool node_disks_kafkas(struct rk_env *, struct node_disks *, struct node_found *);
+/* Part of that: whether no partition has messages in a format from before Kafka 0.11. */
+bool node_disks_readable(struct rk_env *, struct node_disks *);
 #endif

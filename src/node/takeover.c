@@ -66,6 +66,9 @@ unfit(const struct look *l, char why[ST_KAFKAS_WHY])
 	if (l->migrating)
 		return snprintf(why, ST_KAFKAS_WHY, "The cluster is on its way from ZooKeeper: finish that migration with Kafka 3.9 "
 		    "first.");
+	if (l->level[0] == 0 && l->found->topics > 0)
+		return snprintf(why, ST_KAFKAS_WHY, "The metadata log has no metadata.version, as with Kafka 3.2 and earlier: "
+		    "upgrade Kafka first, and raise it to %s or later with kafka-features upgrade.", meta_version_name(s->min));
 	if (l->level[0] > 0 && l->level[0] < s->min)
 		return snprintf(why, ST_KAFKAS_WHY, "The cluster's metadata.version is %d, older than %s: raise it first, with "
 		    "kafka-features upgrade.", l->level[0], meta_version_name(s->min));

@@ -11,19 +11,33 @@ enum { DIGITS = 20, ENTRY_BYTES = 8, POINTS_MAX = 256 << 20 };
 
 #define JOIN(buf, ...) ((size_t)snprintf(buf, sizeof buf, __VA_ARGS__) < sizeof buf)
 
+bool
+node_takeover_partition(const char *name)
+{
+	const char *dash = strrchr(name, '-');
+	int64_t index;
+
+	return dash != NULL && rk_str_int(rk_str_of(dash + 1), &index) && strcmp(name, "__cluster_metadata-0") != 0;
+}
+
+bool
+node_takeover_segment(const char *name, int64_t *base)
+{
+	return strlen(name) > DIGITS && strcmp(name + DIGITS, ".log") == 0 && rk_str_int((struct rk_str){ name, DIGITS }, base)
+	    && *base >= 0;
+}
+
 static void
 later_segment(void *base, const char *name, bool is_dir)
 {
 	int64_t its;
 
-	if (!is_dir && strlen(name) > DIGITS && strcmp(name + DIGITS, ".log") == 0
-	    && rk_str_int((struct rk_str){ name, DIGITS }, &its))
+	if (!is_dir && node_takeover_segment(name, &its))
 		*(int64_t *)base = rk_max(*(int64_t *)base, its);
 }
 
-/* NULL: it cannot be had. */
-static struct rk_file *
-opened(struct rk_env *env, const char *folder, int64_t base, const char *suffix, uint64_t *size)
+struct rk_file *
+node_takeover_open(struct rk_env *env, const char *folder, int64_t base, const char *suffix, uint64_t *size)
 {
 	char path[PATH_MAX];
 	struct rk_file *f;
@@ -41,7 +55,7 @@ last_indexed(struct rk_env *env, const char *folder, int64_t base)
 {
 	uint8_t entry[ENTRY_BYTES];
 	uint64_t size, pos = 0;
-	struct rk_file *f = opened(env, folder, base, ".index", &size);
+	struct rk_file *f = node_takeover_open(env, folder, base, ".index", &size);
 
 	if (f == NULL)
 		return 0;
@@ -57,7 +71,7 @@ reaches(struct rk_env *env, const char *folder, int64_t base, int64_t point)
 {
 	uint8_t head[KP_BATCH_HEAD];
 	uint64_t size, pos = last_indexed(env, folder, base);
-	struct rk_file *f = opened(env, folder, base, ".log", &size);
+	struct rk_file *f = node_takeover_open(env, folder, base, ".log", &size);
 	bool good = false;
 
 	rk_assert(base < point);
@@ -65,7 +79,7 @@ reaches(struct rk_env *env, const char *folder, int64_t base, int64_t point)
 		int64_t bytes = kp_batch_bytes(head);
 		if (bytes < KP_BATCH_HEAD || (pos += (uint64_t)bytes) > size)
 			break;
-		good = kp_batch_magic(head) < 2 || kp_batch_last(head) >= point - 1; /* older formats have no such field */
+		good = kp_batch_last(head) >= point - 1;
 	}
 	if (f != NULL)
 		rk_file_drop(f);
@@ -85,17 +99,21 @@ set_aside(void *arg, const char *name, bool is_dir)
 	a->found |= is_dir && strncmp(name, a->name.at, (size_t)a->name.len) == 0 && name[a->name.len] == '.';
 }
 
-/* NULL: nothing. */
+/* NULL: nothing. *dir: the directory whose checkpoint names the partition; then the one that has its folder. */
 static const char *
-lacks(struct rk_env *env, const char *dir, const char *name, int64_t point, bool clean)
+lacks(struct rk_env *env, struct conf_list dirs, const char **dir, const char *name, int64_t point, bool clean)
 {
 	struct aside a = { .name = rk_str_of(name) };
 	char folder[PATH_MAX];
 	int64_t base = -1;
 
 	rk_assert(point > 0);
-	if (!JOIN(folder, "%s/%s", dir, name) || rk_dir_list(env, folder, later_segment, &base) != RK_OK)
-		return rk_dir_list(env, dir, set_aside, &a) == RK_OK && a.found ? NULL : "is missing";
+	bool found = JOIN(folder, "%s/%s", *dir, name) && rk_dir_list(env, folder, later_segment, &base) == RK_OK;
+	for (uint32_t i = 0; !found && i < dirs.count; i++)
+		if ((found = JOIN(folder, "%s/%s", dirs.at[i], name) && rk_dir_list(env, folder, later_segment, &base) == RK_OK))
+			*dir = dirs.at[i];
+	if (!found)
+		return rk_dir_list(env, *dir, set_aside, &a) == RK_OK && a.found ? NULL : "is missing";
 	if (base < 0)
 		return "has no segment";
 	return !clean || base >= point || reaches(env, folder, base, point) ? NULL : "is cut short";
@@ -109,12 +127,12 @@ slurp(struct rk_env *env, const char *dir, const char *name, struct rk_arena *a,
 	return JOIN(path, "%s/%s", dir, name) && rk_env_slurp(env, path, a, text) == RK_OK;
 }
 
-bool
-node_takeover_whole(struct rk_env *env, const char *dir, char why[ST_KAFKAS_WHY])
+static bool
+is_whole(struct rk_env *env, struct conf_list dirs, const char *dir, char why[ST_KAFKAS_WHY])
 {
 	struct rk_str text, line, topic;
 	struct rk_arena a;
-	const char *wrong = NULL;
+	const char *wrong = NULL, *in = dir;
 	char name[300];
 	int64_t count, index, point;
 
@@ -123,12 +141,23 @@ node_takeover_whole(struct rk_env *env, const char *dir, char why[ST_KAFKAS_WHY]
 	bool known = slurp(env, dir, "recovery-point-offset-checkpoint", &a, &text) && st_text_head(&text, &count);
 	while (known && wrong == NULL && st_text_line(&text, &line))
 		if (st_text_word(&line, &topic) && st_text_int(&line, 0, &index) && st_text_int(&line, 1, &point)
-		    && JOIN(name, "%.*s-%" PRId64, topic.len, topic.at, index))
-			wrong = lacks(env, dir, name, point, clean);
+		    && JOIN(name, "%.*s-%" PRId64, topic.len, topic.at, index)) {
+			in = dir;
+			wrong = lacks(env, dirs, &in, name, point, clean);
+		}
 	if (wrong != NULL)
-		snprintf(why, ST_KAFKAS_WHY, "%.150s/%.120s %s, though it had records up to offset %" PRId64 ". Copy the "
-		    "directory again, whole; or, to go on without them, remove its recovery-point-offset-checkpoint and "
-		    ".kafka_cleanshutdown.", dir, name, wrong, point);
+		snprintf(why, ST_KAFKAS_WHY, "%.100s/%.100s %s, though it had records up to offset %" PRId64 ". Copy the "
+		    "directory again, whole; or, to go on without them, remove recovery-point-offset-checkpoint and "
+		    ".kafka_cleanshutdown from %.100s.", in, name, wrong, point, dir);
 	rk_arena_free(&a);
 	return wrong == NULL;
+}
+
+bool
+node_takeover_whole(struct rk_env *env, struct conf_list dirs, char why[ST_KAFKAS_WHY])
+{
+	for (uint32_t i = 0; i < dirs.count; i++)
+		if (!is_whole(env, dirs, dirs.at[i], why))
+			return false;
+	return true;
 }

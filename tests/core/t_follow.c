@@ -1,6 +1,7 @@
 /* t_follow.c - claims about a follower and its leader: two brokers, and what passes between them. */
 #include "src/core/early.h"
 #include "tests/core/replica_help.h"
+#include "tests/old_message.h"
 
 static const int32_t both[] = {1, 2}, only_1[] = {1}, only_2[] = {2};
 
@@ -567,6 +568,31 @@ START_TEST(a_damaged_batch_is_not_copied)
 }
 END_TEST
 
+static void
+count_old_format(void *count, enum rk_level level, const char *line)
+{
+	*(int *)count += level == RK_ERROR && strstr(line, "before Kafka 0.11") != NULL;
+	ck_assert_ptr_null(strstr(line, "damaged"));
+}
+
+START_TEST(old_messages_from_a_leader_are_named_and_not_copied)
+{
+	static int lines;
+	struct core_partition *p = other("t", 0);
+	uint8_t m[200];
+
+	rk_say_to(count_old_format, &lines, RK_TRACE);
+	for (int i = 0; i < 4; i++) { /* of both formats, shorter and longer than a batch's header */
+		struct kp_fetch_res_responses_partitions a = {.high_watermark = 1, .diverging_epoch = {-1, -1},
+		    .records = {.at = m, .len = (int32_t)old_message_put(m, 0, (uint8_t)(i % 2), -1, i / 2 * 100)}};
+		both_pass(20000);
+		core_follow_answer(p->follow, &a);
+		ck_assert(core_end(p) == 0 && p->high == 0 && p->follow->state == CORE_PAUSED);
+		ck_assert_int_eq(lines, i + 1);
+	}
+}
+END_TEST
+
 START_TEST(producers_are_known_to_the_next_leader)
 {
 	put(part("t", 0), batch_from(77, 0, 0));
@@ -690,7 +716,8 @@ main(void)
 	    a_start_that_only_the_segments_tell_after_a_crash_is_noted_at_once,
 	    a_follower_that_crashes_goes_on_from_what_it_kept,
 	    a_leader_without_its_session_is_named_everything_anew, an_error_sets_aside_its_partition_alone,
-	    a_damaged_batch_is_not_copied, producers_are_known_to_the_next_leader,
+	    a_damaged_batch_is_not_copied, old_messages_from_a_leader_are_named_and_not_copied,
+	    producers_are_known_to_the_next_leader,
 	    a_leader_alone_takes_over_and_the_other_comes_back, a_folder_that_cannot_be_listed_stops_no_source,
 	    who_cannot_read_its_epochs_now_does_not_pass_for_one_without,
 	    a_leader_that_cannot_read_its_epochs_now_has_nobody_cut_its_log,

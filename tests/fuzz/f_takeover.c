@@ -26,6 +26,13 @@ silent(void *arg, enum rk_level level, const char *line)
 }
 
 static void
+old_format(void *arg, const char *folder)
+{
+	(void)arg;
+	rk_assert(strcmp(folder, "//t-0") == 0);
+}
+
+static void
 look_and_take(struct sim_world *w, struct sim_mdisk *ours)
 {
 	char why[ST_KAFKAS_WHY] = "";
@@ -33,7 +40,8 @@ look_and_take(struct sim_world *w, struct sim_mdisk *ours)
 	struct st_mlog *log;
 	uint64_t before = sim_disk_hash(w->disk);
 
-	rk_assert(node_takeover_whole(&w->env, "", why) == (why[0] == '\0'));
+	node_takeover_old_formats(&w->env, (struct conf_list){ (const char *[]){ "/" }, 1 }, old_format, NULL);
+	rk_assert(node_takeover_whole(&w->env, (struct conf_list){ (const char *[]){ "" }, 1 }, why) == (why[0] == '\0'));
 	bool fit = node_takeover_look(&w->env, "/meta", &found);
 	rk_assert(fit == (found.why[0] == '\0') && sim_disk_hash(w->disk) == before);
 	rk_assert(sim_mlog_open(&w->env, ours, 1, &log) == RK_OK);

@@ -5,6 +5,7 @@
 #include "src/meta/image.h"
 #include "src/node/takeover.h"
 #include "tests/claim.h"
+#include "tests/old_message.h"
 #include "tests/sim/mlog_sim.h"
 #include "tests/sim/world.h"
 
@@ -21,6 +22,8 @@ static struct rk_str theirs[BATCHES + 1]; /* a record each */
 static int64_t end;
 static const struct st_mlog_vote vote = { .epoch = 9, .leader = 2, .voted = 3, .voted_dir = { { 7 } } };
 static struct node_found found;
+static const char *only_dir[] = { FOLDER };
+static const struct conf_list dirs = { only_dir, 1 };
 
 static void
 quiet(void *arg, enum rk_level level, const char *line)
@@ -254,25 +257,84 @@ START_TEST(a_partition_that_is_half_copied_is_named)
 		memcpy(longer + log.len, theirs[i].at, (size_t)theirs[i].len);
 		log = (struct rk_str){ longer, log.len + theirs[i].len };
 	}
-	ck_assert(node_takeover_whole(env, FOLDER, found.why)); /* nothing is known of it */
+	ck_assert(node_takeover_whole(env, dirs, found.why)); /* nothing is known of it */
 	file_is(FOLDER "/recovery-point-offset-checkpoint", rk_lit("0\n3\nunused 0 0\ncoming 1 7\nt 0 4\n"));
 	ck_assert_int_eq(rk_dir_make(env, FOLDER "/coming-1.abc-future"), RK_OK);
-	ck_assert(!node_takeover_whole(env, FOLDER, found.why) && strstr(found.why, "/t-0 is missing") != NULL);
+	ck_assert(!node_takeover_whole(env, dirs, found.why) && strstr(found.why, "/t-0 is missing") != NULL);
 	ck_assert_int_eq(rk_dir_make(env, FOLDER "/t-0"), RK_OK);
-	ck_assert(!node_takeover_whole(env, FOLDER, found.why) && strstr(found.why, "/t-0 has no segment") != NULL);
+	ck_assert(!node_takeover_whole(env, dirs, found.why) && strstr(found.why, "/t-0 has no segment") != NULL);
 	file_is(FOLDER "/.kafka_cleanshutdown", rk_lit("{}"));
 	for (int32_t indexed = 0; indexed <= 8; indexed += 4) {
 		file_is(FOLDER "/t-0/00000000000000000000.index", (struct rk_str){ (const char *)entry, indexed });
 		for (int32_t len = 1; len <= log.len; len++) {
 			file_is(FOLDER "/t-0/00000000000000000000.log", (struct rk_str){ log.at, len });
-			ck_assert_msg(node_takeover_whole(env, FOLDER, found.why) == (len == log.len), "%d bytes of %d", len, log.len);
+			ck_assert_msg(node_takeover_whole(env, dirs, found.why) == (len == log.len), "%d bytes of %d", len, log.len);
 		}
 	}
 	for (uint64_t bit = 0; bit < 8 * (uint64_t)log.len; bit++) { /* whatever a header says, the walk ends */
 		ck_assert(sim_disk_flip(world.disk, FOLDER "/t-0/00000000000000000000.log", bit));
-		ck_assert(node_takeover_whole(env, FOLDER, found.why) || strstr(found.why, "/t-0 is cut short") != NULL);
+		ck_assert(node_takeover_whole(env, dirs, found.why) || strstr(found.why, "/t-0 is cut short") != NULL);
 		ck_assert(sim_disk_flip(world.disk, FOLDER "/t-0/00000000000000000000.log", bit));
 	}
+}
+END_TEST
+
+START_TEST(a_log_without_a_metadata_version_is_refused)
+{
+	end = 0;
+	add(KP_TOPIC_RECORD, &(struct kp_topic_record){ .name = rk_lit("t") });
+	written(0);
+	ck_assert(!starts(true) && strstr(found.why, "Kafka 3.2") != NULL);
+}
+END_TEST
+
+static void
+count_folder(void *count, const char *folder)
+{
+	ck_assert_str_eq(folder, FOLDER "/t-0");
+	++*(int *)count;
+}
+
+/* Offsets from <= old < to are old messages. Each segment has PER offsets, every third is in its index, and the index
+ * ends in zeros. Leader epochs begin after the last old message, as Kafka leaves them. */
+static void
+partition_with_old(int64_t from, int64_t to)
+{
+	enum { PER = 10 };
+
+	for (int64_t base = 0; base <= BATCHES; base += PER) {
+		uint8_t log[PER * 200], index[PER * 8] = { 0 }, *entry = index;
+		uint32_t len = 0;
+		for (int64_t i = base; i < rk_min(base + PER, BATCHES); i++) {
+			if (i % PER % 3 == 2) {
+				rk_put32(entry, (uint32_t)(i - base));
+				rk_put32(entry + 4, len);
+				entry += 8;
+			}
+			memcpy(log + len, theirs[i].at, (size_t)theirs[i].len);
+			len += i >= from && i < to ? old_message_put(log + len, i, (uint8_t)(i % 2), 1, (int32_t)i)
+			    : (uint32_t)theirs[i].len;
+		}
+		const char *name = rk_arena_print(&arena, FOLDER "/t-0/%020" PRId64, base).at;
+		file_is(rk_arena_print(&arena, "%s.log", name).at, (struct rk_str){ (const char *)log, (int32_t)len });
+		file_is(rk_arena_print(&arena, "%s.index", name).at, (struct rk_str){ (const char *)index, sizeof index });
+	}
+	file_is(FOLDER "/t-0/leader-epoch-checkpoint",
+	    to == BATCHES ? rk_lit("0\n0\n") : rk_arena_print(&arena, "0\n1\n1 %" PRId64 "\n", to));
+}
+
+START_TEST(old_messages_are_found_wherever_kafka_can_have_left_them)
+{
+	ck_assert_int_eq(rk_dir_make(env, FOLDER "/t-0"), RK_OK);
+	for (int64_t from = 0; from <= BATCHES; from++)
+		for (int64_t to = from; to <= BATCHES; to++) {
+			int count = 0;
+			partition_with_old(from, to);
+			uint64_t before = sim_disk_hash(world.disk);
+			node_takeover_old_formats(env, dirs, count_folder, &count);
+			ck_assert_msg(count == (from < to), "old messages from %" PRId64 " to %" PRId64, from, to);
+			ck_assert_uint_eq(sim_disk_hash(world.disk), before);
+		}
 }
 END_TEST
 
@@ -281,7 +343,8 @@ main(void)
 {
 	const TTest *const all[] = { a_takeover_may_be_broken_off_anywhere, a_half_written_end_is_left_out,
 		of_a_damaged_log_at_most_the_last_batch_is_left_out, what_is_not_known_here_is_refused_with_the_step_before,
-		a_broker_lets_kafka_in_and_takes_its_newer_checkpoint, a_partition_that_is_half_copied_is_named };
+		a_broker_lets_kafka_in_and_takes_its_newer_checkpoint, a_partition_that_is_half_copied_is_named,
+		a_log_without_a_metadata_version_is_refused, old_messages_are_found_wherever_kafka_can_have_left_them };
 
 	return claims("takeover", all, rk_countof(all), begin, over);
 }

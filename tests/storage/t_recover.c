@@ -1,4 +1,5 @@
 /* t_recover.c - what a start makes of what a crash, or a disk, has left. */
+#include "tests/old_message.h"
 #include "tests/storage/log_help.h"
 #include <sys/stat.h>
 #include <zlib.h>
@@ -431,6 +432,26 @@ START_TEST(old_formats_are_refused_not_cut)
 }
 END_TEST
 
+/* _i: the magic; after batches or alone; shorter than a batch's header, with a long key, or with a long value. */
+START_TEST(old_messages_are_never_taken_for_damage)
+{
+	static const int32_t lengths[][2] = {{-1, 1}, {3, 100}, {2 << 20, -1}, {-1, 2 << 20}};
+	static uint8_t m[3 << 20];
+
+	fill(_i / 2 % 2 == 0 ? 0 : 3, 0);
+	uint32_t bytes = old_message_put(m, st_log_end(x.log), _i % 2, lengths[_i / 4][0], lengths[_i / 4][1]);
+	posix_forget(&x.w);
+	st_log_free(x.log);
+	x.log = NULL;
+	int64_t size = size_of(LOG0);
+	int fd = open(file_of(LOG0), O_RDWR);
+	ck_assert_int_eq(pwrite(fd, m, bytes, size), bytes);
+	close(fd);
+	ck_assert_int_eq(st_log_open(x.dir, rk_lit("t"), 0, false, &x.rules, &x.log), RK_UNSUPPORTED_FOR_MESSAGE_FORMAT);
+	ck_assert_int_eq(size_of(LOG0), size + bytes);
+}
+END_TEST
+
 /* The folder is missing after a crash, and is put back after a clean stop. _i: a checkpoint names it. */
 START_TEST(a_log_that_the_clean_stop_did_not_close_is_recovered)
 {
@@ -504,6 +525,7 @@ main(void)
 	tcase_add_test(c, five_batches_are_known_after_a_crash);
 	tcase_add_test(c, a_finished_compaction_is_put_in_place);
 	tcase_add_test(c, old_formats_are_refused_not_cut);
+	tcase_add_loop_test(c, old_messages_are_never_taken_for_damage, 0, 16);
 	tcase_add_loop_test(c, a_log_that_the_clean_stop_did_not_close_is_recovered, 0, 2);
 	tcase_add_test(c, a_folder_without_files_is_an_empty_log);
 	suite_add_tcase(s, c);
