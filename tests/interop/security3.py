@@ -55,7 +55,7 @@ def finish(cluster, probes, load):
 def steps():
     """[(number, title, [(kind, text)])] of the page's chapter"""
     with open(os.path.join(ROOT, "doc/security.md")) as f:
-        chapter = re.search(r"^## A cluster that is running\n(.*?)^## ", f.read(), re.M | re.S)[1]
+        chapter = re.search(r"^## Secure a running cluster\n(.*?)^## ", f.read(), re.M | re.S)[1]
     found = re.findall(r"^### Step (\d+): (.*?)\n(.*?)(?=^### |\Z)", chapter, re.M | re.S)
     return [(int(n), title, re.findall(r"^```(properties|sh)\n(.*?)^```", text, re.M | re.S)) for n, title, text in found]
 
