@@ -196,7 +196,7 @@ def first_look():
     c = Nodes().begin()
     c.hush()
     c[3].term()
-    doctor, top, test = c[3].types(page["Running rookery"][0], may_fail="--bootstrap-server")
+    doctor, top, test = c[3].types(page["Check the cluster"][0], may_fail="--bootstrap-server")
     check("doctor and top name a node that is away, and -t finds nothing against a start", "brokers:" in doctor and "3 (down)" in top and "would start" in test)
 
 
@@ -209,7 +209,7 @@ def restore(c, blocks):
 
 
 def cold(count):
-    c, blocks = Nodes(count), page["A single node, or a cluster that may stop"]
+    c, blocks = Nodes(count), page["Offline backup"]
     c.lines += [f"{x}.replication.factor={count}" for x in ("default", "offsets.topic")] + [f"min.insync.replicas={min(count, 2)}"]
     c.begin().hush()
     restore(c, blocks[:2])
@@ -224,14 +224,14 @@ def cold(count):
 def warm():
     c = Nodes().begin()
     before = [dict(q.acked) for q in c.probes]
-    c[1].types(page["A cluster that must not stop"][0])
+    c[1].types(page["Backup without downtime"][0])
     c.goes_on(), c.hush()
     for q, acked in zip(c.probes, before):
         q.acked = acked
     for m in c.members:
         m.lose()
-    c[1].types(page["A single node, or a cluster that may stop"][2])
-    rebuild(c, chapters("recovery")["The majority"])
+    c[1].types(page["Offline backup"][2])
+    rebuild(c, chapters("recovery")["Lost quorum majority"])
     c.has_all("all is lost but one node's backup")
 
 
@@ -243,13 +243,13 @@ def releases():
     for m in c.members:
         m.program = OLD
     c.begin()
-    for title in "The programs", "The way back", "The programs":
+    for title in "Rolling upgrade", "Downgrade", "Rolling upgrade":
         for m in c.members:
             m.types(page[title][0])
             c.goes_on()
-        check(f"{title}: all three run that release", {os.readlink(f"/proc/{m.server.pid}/exe") for m in c.members} == {os.path.realpath(OLD if "back" in title else ROOKERY)})
-    assert until(lambda: not c[1].shell(page["The features"][0][1])[0])  # voters tell their versions seconds after an election
-    c[1].types(page["The features"][0])
+        check(f"{title}: all three run that release", {os.readlink(f"/proc/{m.server.pid}/exe") for m in c.members} == {os.path.realpath(OLD if title == "Downgrade" else ROOKERY)})
+    assert until(lambda: not c[1].shell(page["Raise the feature levels"][0][1])[0])  # voters tell their versions seconds after an election
+    c[1].types(page["Raise the feature levels"][0])
     check("the features are raised", until(lambda: re.search(r"metadata.version.*FinalizedVersionLevel: 4\.4", rookery(c, "features", "describe"))))
     c.has_all("upgraded, taken back and upgraded")
 
@@ -258,14 +258,14 @@ def releases():
 
 def brokers():
     c = Nodes().begin()
-    m, file = c.add("rookery", "broker"), page["Grow and shrink"][0]
+    m, file = c.add("rookery", "broker"), page["Prepare a new node"][0]
     unused.discard(id(file))
     with open(m.properties, "w") as f:
         f.write("".join(m.ours(x) + "\n" for x in file))
-    m.types(page["One more broker"][0])
+    m.types(page["Add a broker"][0])
     check("a fourth broker has replicas", until(lambda: c.holds(4)), f"{c.holds(4)}")
     c.goes_on()
-    m.types(page["One broker less"][0])
+    m.types(page["Remove a broker"][0])
     c.gone.add(4)
     check("it is gone, and has none", until(lambda: not c.holds(4) and c.net + "4" not in rookery(c, "cluster", "list-endpoints", "--include-fenced-brokers")))
     c.has_all("a broker more, and less")
@@ -273,25 +273,25 @@ def brokers():
 
 def voters():
     c = Nodes(dynamic=False).begin()
-    raised, restart = page["From a static quorum to a dynamic one"]
+    raised, restart = page["Convert a static quorum to a dynamic quorum"]
     assert until(lambda: not c[1].shell(raised[0] + " --dry-run")[0])  # voters tell their versions seconds after an election
     c[1].types(raised)
     for m in c.members:
         m.types(restart)
     c.dynamic = True
     for m in c.new("broker,controller"), c.new("controller"):
-        m.types(page["One more voter"][0])
+        m.types(page["Add a controller"][0])
     c.votes("a static quorum has become dynamic, and has grown", 1, 2, 3, 4, 5)
-    less = page["One voter less"][0]
+    less = page["Remove a controller"][0]
     c[5].types(less)
-    c[4].types(less[:2] + page["One broker less"][0] + less[3:])
+    c[4].types(less[:2] + page["Remove a broker"][0] + less[3:])
     c.gone.add(4)
     c.votes("it has shrunk", 1, 2, 3)
     c.has_all("voters more, and less")
 
 
 def one_to_three():
-    c, (restart, copies) = Nodes(1), page["From one node to three"]
+    c, (restart, copies) = Nodes(1), page["Grow from one node to three"]
     m, c.lines = c[1], []
     with open(os.path.join(ROOT, "pack/server.properties")) as f:
         first = "".join(m.ours(x) for x in f)
@@ -305,7 +305,7 @@ def one_to_three():
     m.types(restart)
     c.fill()
     for n in c.new("broker,controller"), c.new("broker,controller"):
-        n.types(page["One more voter"][0])
+        n.types(page["Add a controller"][0])
     m.types(copies)
     c.votes("one has become three", 1, 2, 3)
     m.kill()
@@ -317,7 +317,7 @@ def one_to_three():
 # --- doc/recovery.md
 
 def disk():
-    c, (stop, anew) = Nodes(), page["A disk"]
+    c, (stop, anew) = Nodes(), page["Failed disk"]
     m = c[3]
     m.extra = [f"log.dirs={m.data},{m.data}2"]
     c.lines.append("replica.lag.time.max.ms=3600000")  # nobody waits for that
@@ -327,7 +327,7 @@ def disk():
     assert m.activate()
     assert until(m.errors), m.words()
     c.goes_on()
-    check("a disk fails: its node and the writes go on, and the first look names its partitions", m.runs() and until(lambda: PROBE in c[1].types(page["When something is lost"][0])[2]))
+    check("a disk fails: its node and the writes go on, and the first look names its partitions", m.runs() and until(lambda: PROBE in c[1].types(page["Disaster recovery"][0])[2]))
     m.types(stop)
     m.fault = []
     shutil.rmtree(m.data + "2"), os.mkdir(m.data + "2")
@@ -345,7 +345,7 @@ def node(dynamic):
     c, what = Nodes(dynamic=dynamic).begin(), f"a new node in a {'dynamic' if dynamic else 'static'} quorum"
     c[3].lose()
     c.goes_on()
-    for block in page["A node"][:1 + dynamic]:
+    for block in page["Lost node"][:1 + dynamic]:
         c[3].types(block)
     c[2].kill()
     c.goes_on()
@@ -360,13 +360,13 @@ def not_replaced():
     c.begin()[4].lose()
     c.gone.add(4)
     had = c.holds(4)
-    c[4].types(chapters("scaling")["One broker less"][0])
+    c[4].types(chapters("scaling")["Remove a broker"][0])
     check("a lost broker's replicas go to the others", had and until(lambda: not c.holds(4)))
     c.has_all("it is not replaced")
 
 
 def last_replica():
-    c, (elect, alone) = Nodes(), page["The last replica in sync"]
+    c, (elect, alone) = Nodes(), page["All in-sync replicas lost"]
     c.new("broker"), c.new("broker")
     c.format()
     assert c.start() and c.create("orders", -1, -1, [[4, 5, 1]]) == 0 and c.in_sync(["orders"])
@@ -375,7 +375,7 @@ def last_replica():
     c.order(7)
     c[4].lose(), c[5].lose()
     assert c[1].activate()
-    check("the first look names the partition", until(lambda: "orders" in c[1].types(page["When something is lost"][0])[1]))
+    check("the first look names the partition", until(lambda: "orders" in c[1].types(page["Disaster recovery"][0])[1]))
     c[1].types(elect), c[1].types(alone)
     c.order(1)
     with c[1].conn() as k:
@@ -392,7 +392,7 @@ def set_aside():
     c.order(7)
     c[3].term()
     assert c[4].activate()
-    c[1].types(page["The last replica in sync"][0])
+    c[1].types(page["All in-sync replicas lost"][0])
     assert c[3].activate() and c.in_sync(["orders"], 2)
     check("dump-log shows the records that an unclean election removed", c[3].types(look)[0].count("payload: order") == 7)
     check("a consumer reads them from a new topic", c[3].types(restore)[-1].splitlines().count("order") == 7)
@@ -423,18 +423,18 @@ def majority(dynamic):
     assert c[4].activate()
     c[2].lose(), c[3].lose()
     c.hush()
-    rebuild(c, page["The majority"])
+    rebuild(c, page["Lost quorum majority"])
     c.has_all(f"two of three {'dynamic' if dynamic else 'static'} voters are lost")
 
 
 def site():
-    c, (before, after) = Nodes(), page["A site"]
+    c, (before, after) = Nodes(), page["Lost site"]
     for m in c.members:
         m.extra = [f"broker.rack=site{m.id}"]
     c.begin()
     c[1].types(before)
     c[3].cut()
-    assert until(lambda: c[1].types(page["When something is lost"][0], may_fail="rookery-")[2].count("Isr: ") >= 9)
+    assert until(lambda: c[1].types(page["Disaster recovery"][0], may_fail="rookery-")[2].count("Isr: ") >= 9)
     c.goes_on()
     c[3].heal()
     c[1].types(after)
