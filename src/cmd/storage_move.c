@@ -98,7 +98,8 @@ read_ours(struct cmd_format *f, const char *folder, int64_t *end, int32_t *epoch
 	return good ? NULL : "the voters cannot be read.";
 }
 
-#define OLD_FORMAT "%s holds messages in a format from before Kafka 0.11, which rookery cannot serve (doc/migration.md)."
+#define OLD_FORMAT \
+	"%s holds messages in a format from before Kafka 0.11, which rookery cannot serve (doc/migration.md)."
 
 static void
 log_old_format(void *arg, const char *folder)
