@@ -20,11 +20,12 @@ static const struct limit usual = { 25000, 1, 1, 0 }, limits[] = {
 	[KP_STREAMS_GROUP_DESCRIBE] = { 200000, 0, 0, 0 },
 	[KP_DESCRIBE_TRANSACTIONS] = { 200000, 0, 0, 0 },
 	[KP_DESCRIBE_CONFIGS] = { 100000, 10, 0, 0 },
+	[KP_OFFSET_FETCH] = { 200000, 1, 1, 0 }, /* each group is one piece */
+	[KP_STREAMS_GROUP_HEARTBEAT] = { 500000, 0, 0, 0 }, /* its handler begins with tighter limits of its own */
 	/* Entries are cheap. */
 	[KP_SHARE_FETCH] = { 100000, 2, 2, 0 },
 	[KP_SHARE_ACKNOWLEDGE] = { 100000, 2, 2, 0 },
 	[KP_METADATA] = { 50000, 2, 0, 0 },
-	[KP_OFFSET_FETCH] = { 50000, 1, 1, 0 },
 	[KP_JOIN_GROUP] = { 50000, 0, 0, 0 },
 	[KP_SYNC_GROUP] = { 50000, 0, 0, 0 },
 	[KP_LEAVE_GROUP] = { 50000, 0, 0, 0 },
@@ -37,11 +38,12 @@ static const struct limit usual = { 25000, 1, 1, 0 }, limits[] = {
 	[KP_CREATE_PARTITIONS] = { 50000, 0, 0, 0 },
 	[KP_ALTER_PARTITION_REASSIGNMENTS] = { 50000, 1, 4, 0 }, /* tools also name partitions that need no change */
 	[KP_DELETE_TOPICS] = { 25000, 0, 0, 0 },
-	[KP_ALTER_CONFIGS] = { 25000, 0, 0, 0 },
-	[KP_INCREMENTAL_ALTER_CONFIGS] = { 25000, 0, 0, 0 },
 	[KP_CREATE_ACLS] = { 25000, 0, 0, 0 },
 	[KP_DELETE_ACLS] = { 25000, 0, 0, 0 },
-	[KP_ALTER_USER_SCRAM_CREDENTIALS] = { 10000, 0, 0, 0 },
+	[KP_ALTER_USER_SCRAM_CREDENTIALS] = { 4000, 0, 0, 0 }, /* each needs three digests */
+	/* MirrorMaker 2 sends every config of every topic in one request. */
+	[KP_ALTER_CONFIGS] = { 50000, 40, 0, 0 },
+	[KP_INCREMENTAL_ALTER_CONFIGS] = { 50000, 40, 0, 0 },
 };
 
 static bool

@@ -4,6 +4,7 @@
  * The job keeps a verdict for each name, and a later heartbeat gets the result. Kafka, too, resolves expressions
  * between heartbeats. Groups with the same expression share its job. */
 #include "base/mem.h"
+#include "base/say.h"
 #include "base/set.h"
 #include "src/coord/inside.h"
 #include "src/coord/regex.h"
@@ -11,6 +12,7 @@
 enum {
 	AT_ONCE_NS = 15000000, AT_ONCE_NAMES = 8, /* so many names are matched at once, whatever the clock says */
 	PAUSE_MS = 5, KEEP_MS = 60000, JOBS_MAX = 16,
+	UNCLAIMED_MS = 15000, /* a result that no heartbeat has asked for in this time makes room for another job */
 };
 
 struct job {
@@ -21,7 +23,7 @@ struct job {
 	struct rk_set verdicts; /* by name; value: it matches */
 	struct rk_str *pending; /* names without a verdict, from next on */
 	uint32_t next, count;
-	int64_t expires_ms;     /* once nothing is pending */
+	int64_t advanced_ms;    /* its last slice */
 	bool delivered;         /* a group has got the result, so another job may take its place */
 };
 
@@ -30,6 +32,8 @@ struct coord_regex_jobs {
 	struct rk_list list;
 	uint32_t count;
 	struct rk_timer timer;
+	uint64_t waiting[256]; /* hashes of slow expressions that found no room; they are not tried at once again */
+	struct rk_say_limit full;
 };
 
 static void
@@ -53,7 +57,7 @@ advance(struct job *j, struct rk_env *env)
 		struct rk_str name = j->pending[j->next++];
 		rk_set_add(&j->verdicts, name, 0)->value = coord_regex_is(j->regex, name);
 	} while (j->next < j->count && rk_now_ns(env) < until_ns);
-	j->expires_ms = rk_now(env) + KEEP_MS;
+	j->advanced_ms = rk_now(env);
 }
 
 /* One job gets a slice and goes to the end of the list. */
@@ -65,7 +69,7 @@ fire(struct rk_timer *timer, int64_t now_ms)
 
 	rk_list_each_safe(&jobs->list, l, next) {
 		struct job *j = rk_of(l, struct job, link);
-		if (j->arena.over || (j->next == j->count && j->expires_ms <= now_ms))
+		if (j->arena.over || (j->next == j->count && j->advanced_ms + KEEP_MS <= now_ms))
 			drop(jobs, j);
 		else if (j->next < j->count && busy == NULL)
 			busy = j;
@@ -90,6 +94,36 @@ find(const struct coord_regex_jobs *jobs, struct rk_str text)
 	return NULL;
 }
 
+static uint64_t
+hash_of(struct rk_str text)
+{
+	return rk_hash(text.at, (size_t)text.len, 0);
+}
+
+static uint64_t *
+waiting_slot(struct coord_regex_jobs *jobs, struct rk_str text)
+{
+	return &jobs->waiting[hash_of(text) % rk_countof(jobs->waiting)];
+}
+
+static bool
+make_room(struct coord_regex_jobs *jobs, struct rk_str text)
+{
+	int64_t now_ms = rk_now(jobs->all->env);
+
+	rk_list_each_safe(&jobs->list, l, next) {
+		struct job *j = rk_of(l, struct job, link);
+		if (jobs->count == JOBS_MAX && j->next == j->count && (j->delivered || j->advanced_ms + UNCLAIMED_MS <= now_ms))
+			drop(jobs, j);
+	}
+	*waiting_slot(jobs, text) = jobs->count < JOBS_MAX ? 0 : hash_of(text);
+	if (jobs->count == JOBS_MAX)
+		rk_say_limited(&jobs->full, now_ms, RK_WARN, "The subscription to the regular expression %.*s has to wait: %d slow "
+		    "expressions are being matched already. If this lasts, simplify the consumers' expressions.",
+		    (int)rk_min(text.len, 200), text.at, JOBS_MAX);
+	return jobs->count < JOBS_MAX;
+}
+
 /* NULL: there is no room now. */
 static struct job *
 add_job(struct coord_all *all, struct rk_str text)
@@ -101,10 +135,7 @@ add_job(struct coord_all *all, struct rk_str text)
 		*jobs = (struct coord_regex_jobs){ .all = all, .timer = { .at_ms = INT64_MAX, .fire = fire } };
 		rk_list_init(&jobs->list);
 	}
-	rk_list_each_safe(&jobs->list, l, next)
-		if (jobs->count == JOBS_MAX && rk_of(l, struct job, link)->delivered)
-			drop(jobs, rk_of(l, struct job, link));
-	if (jobs->count == JOBS_MAX)
+	if (!make_room(jobs, text))
 		return NULL;
 	struct job *j = rk_new(struct job);
 	rk_arena_init(&j->arena, (size_t)core_topics_count(all->core) * 1024 + (1 << 20));
@@ -168,14 +199,17 @@ coord_regex_topics(struct core *core, struct rk_str text, struct rk_arena *a, st
 	*topic = NULL;
 	if (j != NULL && (j->next < j->count || j->arena.over))
 		return -1;
-	*topic = rk_arena_get(a, (size_t)core_topics_count(core) + 1, sizeof **topic);
-	struct coord_regex *r = *topic == NULL ? NULL : j != NULL ? j->regex : coord_regex_new(text);
-	if (r == NULL)
-		return -1;
-	int32_t n = collect(all, r, j, *topic);
-	if (j == NULL)
+	int32_t n = -1;
+	if (j != NULL || all->regex_jobs == NULL || *waiting_slot(all->regex_jobs, text) != hash_of(text)) {
+		*topic = rk_arena_get(a, (size_t)core_topics_count(core) + 1, sizeof **topic);
+		/* Not the job's own: a name that hits the step limit at each call would make that one give up. */
+		struct coord_regex *r = *topic == NULL ? NULL : coord_regex_new(text);
+		if (r == NULL)
+			return -1;
+		n = collect(all, r, j, *topic);
 		coord_regex_free(r);
-	else
+	}
+	if (j != NULL)
 		j->delivered = true;
 	if (n < 0 && (j != NULL || (j = add_job(all, text)) != NULL))
 		enqueue(all, j);

@@ -8,6 +8,7 @@
 #include "src/core/promised.h"
 #include "src/core/replica.h"
 #include "src/core/scrub.h"
+#include "src/meta/image.h"
 #include "storage/pledge.h"
 
 enum { TOPIC_CONFIGS = 2, BROKER_CONFIGS = 4, GROUP_CONFIGS = 32, ARENA_MAX = 64 << 20 };
@@ -472,13 +473,11 @@ stamp_of(const struct conf_slot *s)
 	return hash;
 }
 
-/* The view already has the rest of the batch. Taking its values now spares a walk over all topics for each of them. */
 static void
-take_rest_of_batch(struct core *c, const struct meta_view *view, struct rk_str resource)
+take_changed_configs(struct core *c, const struct meta_view *view, struct rk_str resource)
 {
 	struct meta_configs it;
 
-	drop_broker_configs(c, view);
 	for (bool more = meta_configs_begin(&it, view, BROKER_CONFIGS, resource); more; more = meta_configs_next(&it)) {
 		const struct conf_slot *slot = slot_of(c, it.name);
 		const char *has = slot == NULL ? NULL : resource.len == 0 ? slot->broker_default : slot->broker;
@@ -488,12 +487,24 @@ take_rest_of_batch(struct core *c, const struct meta_view *view, struct rk_str r
 	meta_configs_end(&it);
 }
 
+/* The view already has the rest of the batch. Taking all of it now spares a walk over all topics for each record.
+ * It must be all, of both resources: a mix of old and new values could acknowledge what no committed state allows. */
+static void
+take_rest_of_batch(struct core *c, const struct meta_view *view)
+{
+	char own[12];
+
+	snprintf(own, sizeof own, "%d", c->node_id);
+	drop_broker_configs(c, view);
+	take_changed_configs(c, view, rk_lit(""));
+	take_changed_configs(c, view, rk_str_of(own));
+}
+
 static void
 heard_broker_config(struct core *c, const struct meta_view *view, const struct kp_config_record *r)
 {
 	const struct conf_slot *slot = slot_of(c, r->name);
 	uint64_t before = stamp_of(slot);
-	struct rk_str latest;
 
 	take_broker_config(c, r->resource_name, r->name, r->value);
 	if (stamp_of(slot) == before) {
@@ -501,9 +512,8 @@ heard_broker_config(struct core *c, const struct meta_view *view, const struct k
 		core_scrub_schedule(c);
 		return;
 	}
-	bool is_set = meta_config(view, BROKER_CONFIGS, r->resource_name, r->name, &latest);
-	if (is_set ? rk_str_eq(latest, r->value) : r->value.len < 0)
-		take_rest_of_batch(c, view, r->resource_name);
+	if (!meta_transaction_open(view->txn)) /* else the view may lack this record */
+		take_rest_of_batch(c, view);
 	core_reconfigure(c, view);
 }
 

@@ -350,6 +350,27 @@ START_TEST(more_slow_expressions_than_jobs_are_all_matched)
 }
 END_TEST
 
+START_TEST(results_that_nobody_asks_for_make_room)
+{
+	int32_t epoch = 0;
+
+	create_topics(40);
+	start_coordinator();
+	slow_down();
+	for (int32_t i = 0; i < 16; i++)
+		heartbeat(numbered("g", i), numbered("t", i), &(int32_t){ 0 });
+	ck_assert_int_eq(heartbeat(rk_lit("late"), rk_lit("t.*7"), &epoch), 0);
+	ck_assert_msg(strstr(warning, "t.*7 has to wait") != NULL, "%s", warning);
+	int64_t before_ns = ticking_ns(NULL);
+	ck_assert_int_eq(heartbeat(rk_lit("late"), rk_lit("t.*7"), &epoch), 0);
+	ck_assert_int_lt(ticking_ns(NULL) - before_ns, 30000000); /* an attempt to match reads the clock 32 times */
+	one_pass(20 * ONE_SECOND);
+	ck_assert_int_eq(heartbeat(rk_lit("late"), rk_lit("t.*7"), &epoch), 0);
+	one_pass(2 * ONE_SECOND);
+	ck_assert_int_eq(heartbeat(rk_lit("late"), rk_lit("t.*7"), &epoch), 4);
+}
+END_TEST
+
 START_TEST(a_slow_pattern_of_transactional_ids_is_matched_in_slices)
 {
 	struct kp_create_topics_req_topics t = { rk_lit("__transaction_state"), 1, 1, { NULL, 0 }, { NULL, 0 } };
@@ -434,7 +455,49 @@ START_TEST(all_defaults_of_one_request_reach_old_and_new_topics)
 }
 END_TEST
 
+/* The core hears of the first record only, while the view has the whole batch. */
+START_TEST(a_batch_of_broker_configs_takes_effect_as_a_whole)
+{
+	struct kp_incremental_alter_configs_req_resources_configs all = { rk_lit("log.roll.ms"), 0, rk_lit("111") },
+	    own = { rk_lit("log.retention.bytes"), 0, rk_lit("222") };
+	struct kp_incremental_alter_configs_req_resources both[] = { { 4, rk_lit(""), { &all, 1 } },
+		{ 4, rk_lit("1"), { &own, 1 } } };
+	struct kp_config_record first = { .resource_type = 4, .resource_name = rk_lit(""), .name = all.name,
+		.value = rk_lit("5") }; /* superseded within the batch */
+	struct meta_view view;
+	struct rk_str why;
+
+	create_topics(1);
+	one_ask(ONE_BROKER, KP_INCREMENTAL_ALTER_CONFIGS, 1, &(struct kp_incremental_alter_configs_req){ { both, 2 }, false });
+	ck_assert(conf_set_dynamic(one_node()->conf, CONF_THIS_BROKER, own.name, RK_STR_NULL, one_arena(), &why) == RK_OK);
+	meta_view_begin(one_node()->image, &view);
+	core_heard(one_core(), &view, KP_CONFIG_RECORD, &first);
+	meta_view_end(&view);
+	const struct conf_topic *t = core_topic_named(one_core(), numbered("t", 0))->conf;
+	ck_assert(t->segment_ms == 111 && t->retention_bytes == 222);
+}
+END_TEST
+
 /* --- limits */
+
+START_TEST(all_configs_of_all_topics_fit_in_one_request)
+{
+	struct kp_incremental_alter_configs_req q = { .validate_only = false };
+	typeof(q.resources.at->configs) deletes;
+	uint32_t rows;
+	const struct conf_row *row = conf_rows(CONF_TOPICS, &rows);
+
+	ARRAY(deletes, (int32_t)rk_min(rows, 39));
+	for (int32_t i = 0; i < deletes.len; i++)
+		deletes.at[i] = (typeof(*deletes.at)){ rk_str_of(row[i].name), 1, RK_STR_NULL };
+	ARRAY(q.resources, 2000);
+	for (int32_t i = 0; i < q.resources.len; i++)
+		q.resources.at[i] = (typeof(*q.resources.at)){ 2, numbered("t", i), deletes };
+	create_topics(q.resources.len);
+	const struct kp_incremental_alter_configs_res *r = one_ask(ONE_BROKER, KP_INCREMENTAL_ALTER_CONFIGS, 1, &q);
+	ck_assert(r != NULL && r->responses.at[q.resources.len - 1].error_code == 0);
+}
+END_TEST
 
 static const struct kp_list_offsets_res *
 list_offsets(int32_t name_len, int32_t partitions)
@@ -529,7 +592,8 @@ main(void)
 		a_request_may_name_every_partition_of_a_large_cluster, the_coordinators_of_many_groups_are_found_in_slices,
 		a_slow_regular_expression_is_matched_between_heartbeats, more_slow_expressions_than_jobs_are_all_matched,
 		a_slow_pattern_of_transactional_ids_is_matched_in_slices, filters_that_are_all_compared_with_all_acls_are_refused,
-		all_defaults_of_one_request_reach_old_and_new_topics };
+		all_defaults_of_one_request_reach_old_and_new_topics, a_batch_of_broker_configs_takes_effect_as_a_whole,
+		results_that_nobody_asks_for_make_room, all_configs_of_all_topics_fit_in_one_request };
 
 	return claims("large", all, rk_countof(all), before, one_stop);
 }
