@@ -72,7 +72,7 @@ number_named(const struct kp_desc *d, const void *message, const char *name)
 {
 	const struct kp_field *f = api_field_named(d, name);
 
-	return f == NULL ? 0 : api_field_number(f, (const char *)message + f->at);
+	return f == NULL ? 0 : kp_field_number(f, (const char *)message + f->at);
 }
 
 /* --- outcomes */

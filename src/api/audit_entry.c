@@ -158,8 +158,8 @@ put_scalar(struct api_entry *e, const struct kp_field *f, const void *value, boo
 		word = rk_uuid_text(*(const struct rk_uuid *)value, text);
 	else if (f->type == KP_T_FLOAT64)
 		snprintf(text, sizeof text, "%.17g", *(const double *)value);
-	else if ((word = acl_word(e, f->name, (int)api_field_number(f, value))) == NULL)
-		snprintf(text, sizeof text, "%" PRId64, api_field_number(f, value));
+	else if ((word = acl_word(e, f->name, (int)kp_field_number(f, value))) == NULL)
+		snprintf(text, sizeof text, "%" PRId64, kp_field_number(f, value));
 	put_word(e, word != NULL ? word : text);
 }
 

@@ -28,28 +28,6 @@ first_of(const struct kp_desc *d, const char *const *names)
 	return f;
 }
 
-int64_t
-api_field_number(const struct kp_field *f, const void *value)
-{
-	switch (f->type) {
-	case KP_T_BOOL:
-		return *(const bool *)value;
-	case KP_T_INT8:
-		return *(const int8_t *)value;
-	case KP_T_INT16:
-		return *(const int16_t *)value;
-	case KP_T_UINT16:
-		return *(const uint16_t *)value;
-	case KP_T_INT32:
-		return *(const int32_t *)value;
-	case KP_T_UINT32:
-		return *(const uint32_t *)value;
-	default:
-		rk_assert(f->type == KP_T_INT64);
-		return *(const int64_t *)value;
-	}
-}
-
 bool
 api_items_begin(struct api_items *it, const struct kp_desc *d, int16_t version, const void *message, const char *path)
 {
@@ -113,15 +91,16 @@ static struct api_item_key
 entity_key(const struct kp_field *f, const struct kp_any *parts)
 {
 	const struct kp_field *type = api_field_named(f->sub, "entity_type"), *name = api_field_named(f->sub, "entity_name");
-	struct api_item_key key = { RK_STR_NULL, RK_STR_NULL, 0, 0 };
+	struct api_item_key key = { RK_STR_NULL, RK_STR_NULL, RK_STR_NULL, 0, 0 };
 
 	for (int32_t i = 0; i < parts->len; i++) {
 		const char *part = (const char *)parts->at + (size_t)i * f->sub->size;
 		struct rk_str is = string_at(part + type->at);
-		int bit = rk_str_is(is, "user") ? 1 : rk_str_is(is, "client-id") ? 2 : rk_str_is(is, "ip") ? 4 : 8;
+		int bit = rk_str_is(is, "user") ? 1 : rk_str_is(is, "client-id") ? 2 : rk_str_is(is, "ip") ? 4
+		    : rk_str_is(is, "topic") ? 8 : 16;
 		key.number |= bit;
-		if (bit != 8)
-			*(bit == 1 ? &key.name : &key.second_name) = string_at(part + name->at);
+		if (bit != 16)
+			*(bit == 1 ? &key.name : bit == 8 ? &key.third_name : &key.second_name) = string_at(part + name->at);
 	}
 	return key;
 }
@@ -129,13 +108,13 @@ entity_key(const struct kp_field *f, const struct kp_any *parts)
 struct api_item_key
 api_item_key_of_id(const struct rk_uuid *id)
 {
-	return (struct api_item_key){ { (const char *)id->id, sizeof id->id }, RK_STR_NULL, BY_ID, 0 };
+	return (struct api_item_key){ { (const char *)id->id, sizeof id->id }, RK_STR_NULL, RK_STR_NULL, BY_ID, 0 };
 }
 
 struct api_item_key
 api_items_key(const struct api_items *it)
 {
-	struct api_item_key key = { RK_STR_NULL, RK_STR_NULL, 0, 0 };
+	struct api_item_key key = { RK_STR_NULL, RK_STR_NULL, RK_STR_NULL, 0, 0 };
 
 	for (const struct api_items_level *l = it->level; l < it->level + it->depth; l++) {
 		if (l->entity != NULL)
@@ -143,15 +122,15 @@ api_items_key(const struct api_items *it)
 		if (l->list->type == KP_T_STRING)
 			key.name = string_at(l->element);
 		else if (l->list->type != KP_T_STRUCT)
-			key.number = api_field_number(l->list, l->element);
+			key.number = kp_field_number(l->list, l->element);
 		if (l->name != NULL)
 			key.name = string_at(l->element + l->name->at);
 		if (l->id != NULL && key.name.len < 0)
 			return api_item_key_of_id((const void *)(l->element + l->id->at));
 		if (l->number != NULL)
-			key.number = api_field_number(l->number, l->element + l->number->at);
+			key.number = kp_field_number(l->number, l->element + l->number->at);
 		if (l->producer != NULL)
-			key.producer = api_field_number(l->producer, l->element + l->producer->at);
+			key.producer = kp_field_number(l->producer, l->element + l->producer->at);
 	}
 	return key;
 }
@@ -164,7 +143,8 @@ api_item_key_cmp(const struct api_item_key *a, const struct api_item_key *b)
 	if (a->producer != b->producer)
 		return a->producer < b->producer ? -1 : 1;
 	int order = rk_str_cmp(a->name, b->name);
-	return order != 0 ? order : rk_str_cmp(a->second_name, b->second_name);
+	order = order != 0 ? order : rk_str_cmp(a->second_name, b->second_name);
+	return order != 0 ? order : rk_str_cmp(a->third_name, b->third_name);
 }
 
 int16_t
@@ -174,6 +154,6 @@ api_items_error(const struct api_items *it)
 
 	for (const struct api_items_level *l = it->level; code == 0 && l < it->level + it->depth; l++)
 		if (l->error != NULL)
-			code = (int16_t)api_field_number(l->error, l->element + l->error->at);
+			code = (int16_t)kp_field_number(l->error, l->element + l->error->at);
 	return code;
 }

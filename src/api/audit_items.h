@@ -2,7 +2,7 @@
  * that an item of a request can be paired with its result in the response. */
 #ifndef API_AUDIT_ITEMS_H
 #define API_AUDIT_ITEMS_H
-#include "protocol/desc.h"
+#include "protocol/field.h"
 
 enum { API_ITEMS_DEPTH = 3 };
 
@@ -19,7 +19,7 @@ struct api_items {
 };
 
 struct api_item_key {
-	struct rk_str name, second_name;
+	struct rk_str name, second_name, third_name;
 	int64_t number, producer;
 };
 
@@ -35,5 +35,4 @@ int api_item_key_cmp(const struct api_item_key *, const struct api_item_key *);
 int16_t api_items_error(const struct api_items *);
 
 const struct kp_field *api_field_named(const struct kp_desc *, const char *name); /* NULL if there is none */
-int64_t api_field_number(const struct kp_field *, const void *value);
 #endif

@@ -1,4 +1,5 @@
 /* json.c - a message as JSON, by its table of fields, as Kafka's tools print it. */
+#include "protocol/field.h"
 #include "src/cmd/dump.h"
 
 static cmd_nested *nest; /* of the cmd_json under way; commands have one thread */
@@ -123,29 +124,6 @@ print_field(const struct kp_field *f, int16_t version, const char *v)
 	}
 }
 
-static int64_t
-number(const struct kp_field *f, const void *v)
-{
-	switch ((enum kp_type)f->type) {
-	case KP_T_BOOL:
-		return *(const bool *)v;
-	case KP_T_INT8:
-		return *(const int8_t *)v;
-	case KP_T_INT16:
-		return *(const int16_t *)v;
-	case KP_T_INT32:
-		return *(const int32_t *)v;
-	case KP_T_INT64:
-		return *(const int64_t *)v;
-	case KP_T_UINT16:
-		return *(const uint16_t *)v;
-	case KP_T_UINT32:
-		return *(const uint32_t *)v;
-	default:
-		return INT64_MAX; /* never a default */
-	}
-}
-
 static bool
 is_default(const struct kp_field *f, const char *v)
 {
@@ -159,7 +137,7 @@ is_default(const struct kp_field *f, const char *v)
 		return ((const struct rk_str *)v)->len == f->def;
 	if (f->type == KP_T_UUID)
 		return rk_uuid_zero(*(const struct rk_uuid *)v);
-	return number(f, v) == f->def;
+	return f->type < KP_T_FLOAT64 && kp_field_number(f, v) == f->def;
 }
 
 static void

@@ -374,6 +374,26 @@ START_TEST(a_quota_shows_its_value_and_a_duplicate_cannot_hide_it)
 }
 END_TEST
 
+/* The repeated entity is answered once, so the results are paired by their keys. */
+START_TEST(the_quotas_of_two_topics_have_their_own_outcomes)
+{
+	static const char *const names[] = { "a", "b", "c", "c" };
+	struct kp_alter_client_quotas_req *q = make(KP_ALTER_CLIENT_QUOTAS);
+
+	REPEAT(q->entries, 4);
+	for (int i = 0; i < 4; i++) {
+		REPEAT(q->entries.at[i].entity, 1);
+		REPEAT(q->entries.at[i].ops, 1);
+		q->entries.at[i].entity.at[0] = (typeof(*q->entries.at->entity.at)){ rk_lit("topic"), rk_str_of(names[i]) };
+		q->entries.at[i].ops.at[0] = (typeof(*q->entries.at->ops.at)){ rk_lit("producer_byte_rate"),
+			i == 1 ? -1 : 1024, false };
+	}
+	ask(KP_ALTER_CLIENT_QUOTAS, q);
+	expect_part(0, "entity_name a], ops [key producer_byte_rate, value 1024]]: done");
+	expect_part(1, "entity_name b], ops [key producer_byte_rate, value -1]]: unknown, INVALID_REQUEST");
+}
+END_TEST
+
 START_TEST(an_election_in_all_partitions_names_them)
 {
 	struct kp_elect_leaders_req *q = make(KP_ELECT_LEADERS);
@@ -534,7 +554,8 @@ main(void)
 		share_offsets_and_an_administrators_markers_are_logged, only_a_node_can_write_markers_without_an_entry,
 		an_automatically_created_topic_names_the_client, every_acl_that_is_created_or_deleted_has_an_entry,
 		each_item_has_its_own_outcome_whatever_the_order_of_the_response, a_long_validation_does_not_read_as_done,
-		a_quota_shows_its_value_and_a_duplicate_cannot_hide_it, an_election_in_all_partitions_names_them,
+		a_quota_shows_its_value_and_a_duplicate_cannot_hide_it, the_quotas_of_two_topics_have_their_own_outcomes,
+		an_election_in_all_partitions_names_them,
 		a_change_that_may_have_happened_is_not_a_refusal, a_long_entry_continues_in_further_lines,
 		a_long_name_is_not_multiplied_by_the_items_under_it, a_name_cannot_forge_a_field_or_an_outcome,
 		secrets_are_not_logged, refusals_are_limited_and_counted_and_changes_are_not,
