@@ -170,8 +170,11 @@ int
 rk_utf16_cmp(struct rk_str a, struct rk_str b)
 {
 	uint16_t x[2], y[2];
-	int32_t i = 0, k = 0;
+	int32_t i = 0;
 
+	while (i < a.len && i < b.len && a.at[i] == b.at[i] && (uint8_t)a.at[i] < 0x80)
+		i++;
+	int32_t k = i;
 	while (i < a.len && k < b.len) {
 		int n = rk_utf16_next(a, &i, x), m = rk_utf16_next(b, &k, y);
 		if (x[0] != y[0])
@@ -187,8 +190,11 @@ rk_java_hash(struct rk_str s)
 {
 	uint16_t unit[2];
 	uint32_t h = 0;
+	int32_t i = 0;
 
-	for (int32_t i = 0; i < s.len;)
+	for (; i < s.len && (uint8_t)s.at[i] < 0x80; i++)
+		h = h * 31 + (uint8_t)s.at[i];
+	while (i < s.len)
 		for (int k = 0, n = rk_utf16_next(s, &i, unit); k < n; k++)
 			h = h * 31 + unit[k];
 	return h;

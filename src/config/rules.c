@@ -248,6 +248,21 @@ of_group(const char *broker_name)
 	return conf_row_find(CONF_GROUPS, rk_str_of(broker_name + sizeof "group." - 1));
 }
 
+/* The group's rows for both sides of a bound. They are looked up once, because a request can check many groups. */
+static const struct conf_row *const *
+rows_of_bound(size_t i)
+{
+	static const struct conf_row *rows[rk_countof(bounds)][2];
+	static bool known[rk_countof(bounds)];
+
+	if (!known[i]) {
+		rows[i][0] = of_group(bounds[i].a);
+		rows[i][1] = of_group(bounds[i].b);
+		known[i] = true;
+	}
+	return rows[i];
+}
+
 static int32_t *
 group_number(struct conf_group *g, const struct conf_row *r)
 {
@@ -259,7 +274,7 @@ conf_group_in_bounds(
     const struct conf *c, struct conf_group *g, struct rk_arena *a, struct rk_str *why)
 {
 	for (size_t i = 0; i < rk_countof(bounds); i++) {
-		const struct conf_row *r = of_group(bounds[i].a), *than = of_group(bounds[i].b);
+		const struct conf_row *r = rows_of_bound(i)[0], *than = rows_of_bound(i)[1];
 		if (r == NULL)
 			continue;
 		int32_t mine = *group_number(g, r);
@@ -280,8 +295,8 @@ void
 conf_group_clamp(const struct conf *c, struct conf_group *g)
 {
 	for (size_t i = 0; i < rk_countof(bounds); i++) {
-		const struct conf_row *r = of_group(bounds[i].a);
-		if (r == NULL || of_group(bounds[i].b) != NULL)
+		const struct conf_row *r = rows_of_bound(i)[0];
+		if (r == NULL || rows_of_bound(i)[1] != NULL)
 			continue;
 		int32_t *mine = group_number(g, r), its = number(c, bounds[i].b_at);
 		if (!holds(bounds[i].order, *mine, its))

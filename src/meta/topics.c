@@ -65,6 +65,8 @@ names_of(struct names *s, struct rk_arena *a, uint32_t count)
 
 /* --- creating */
 
+typedef struct kp_create_topics_res_topics_configs shown_config;
+
 struct making {
 	struct meta_plan *p;
 	const struct kp_create_topics_req *q;
@@ -73,11 +75,10 @@ struct making {
 	int16_t version;
 	uint32_t planned; /* records of this request */
 	struct conf_defaults_cache cache;
-	struct {          /* the last topic whose configs were listed: the next one often has the same */
-		const answer *r;
-		const struct conf_pair *pair;
-		uint32_t count;
-	} shown;
+	struct shown { /* the configs of a topic that sets none; len 0: not listed yet */
+		shown_config *at;
+		int32_t len;
+	} plain;
 };
 
 static void
@@ -293,22 +294,49 @@ configs_of(struct making *m, const wish *t, struct conf_pair *pair, uint32_t *co
 	    && conf_topic_check_cached(m->p->conf, &m->cache, pair, *count, NULL, 0, m->p->arena, why) == RK_OK;
 }
 
-static bool
-was_shown(const struct making *m, const struct conf_pair *pair, uint32_t count)
+/* The configs in the pairs, or all defaults if there are no pairs. Both are sorted by name. */
+static struct shown
+describe(struct making *m, const struct conf_pair *pair, uint32_t count)
 {
-	bool same = m->shown.r != NULL && m->shown.count == count;
+	struct rk_arena *a = m->p->arena;
+	struct rk_str *name = rk_arena_get(a, count, sizeof *name);
 
-	for (uint32_t i = 0; same && i < count; i++)
-		same = rk_str_eq(pair[i].name, m->shown.pair[i].name) && rk_str_eq(pair[i].value, m->shown.pair[i].value);
-	return same;
+	if (name == NULL)
+		return (struct shown){ NULL, 0 };
+	for (uint32_t i = 0; i < count; i++)
+		name[i] = pair[i].name;
+	struct conf_want want = { count == 0 ? NULL : name, count };
+	rk_arena_reset(m->p->work);
+	struct conf_entries e = conf_describe_topic(m->p->conf, pair, count, want, m->p->work);
+	struct shown s = { rk_arena_get(a, e.count, sizeof *s.at), 0 };
+	a->over |= m->p->work->over;
+	for (const struct conf_entry *x = e.at; s.at != NULL && x < e.at + e.count; x++) {
+		/* What only this server knows is not told to clients that did not ask for it. */
+		if (count == 0 && conf_row_find(CONF_TOPICS, rk_str_of(x->name))->shown == CONF_OURS)
+			continue;
+		s.at[s.len++] = (shown_config){ .name = rk_str_of(x->name), .value = rk_arena_str(a, x->value),
+			.read_only = x->read_only, .config_source = x->value_source, .is_sensitive = x->sensitive };
+	}
+	return s;
+}
+
+static struct shown
+merge(struct shown plain, struct shown own, struct rk_arena *a)
+{
+	struct shown s = { rk_arena_get(a, (size_t)(plain.len + own.len), sizeof *s.at), 0 };
+
+	for (int32_t i = 0, k = 0; s.at != NULL && (i < plain.len || k < own.len);) {
+		int order = k == own.len ? -1 : i == plain.len ? 1 : rk_str_cmp(plain.at[i].name, own.at[k].name);
+		s.at[s.len++] = order < 0 ? plain.at[i] : own.at[k++];
+		i += order <= 0;
+	}
+	return s;
 }
 
 /* From version 5 the answer lists all configs of the new topic. */
 static void
 show(struct making *m, answer *r, const struct conf_pair *pair, uint32_t count, const struct layout *l)
 {
-	struct conf_want all = { NULL, 0 };
-
 	r->num_partitions = l->count;
 	r->replication_factor = (int16_t)l->factor;
 	if (m->version < 5)
@@ -318,30 +346,11 @@ show(struct making *m, answer *r, const struct conf_pair *pair, uint32_t count, 
 		r->topic_config_error_code = rk_err_wire(RK_TOPIC_AUTHORIZATION_FAILED);
 		return;
 	}
-	if (was_shown(m, pair, count)) {
-		r->configs = m->shown.r->configs;
-		return;
-	}
-	m->shown = (typeof(m->shown)){ r, pair, count };
-	struct conf_entries e = conf_describe_topic(m->p->conf, pair, count, all, m->p->arena);
-	r->configs.at = rk_arena_get(m->p->arena, e.count, sizeof *r->configs.at);
-	r->configs.len = r->configs.at == NULL ? 0 : (int32_t)e.count;
-	int32_t n = 0;
-	for (int32_t i = 0; i < r->configs.len; i++) {
-		/* What only this server knows is not told to clients that did not ask for it. */
-		const struct conf_row *row = conf_row_find(CONF_TOPICS, rk_str_of(e.at[i].name));
-		if (row != NULL && row->shown == CONF_OURS && e.at[i].value_source != CONF_FROM_TOPIC)
-			continue;
-		e.at[n++] = e.at[i];
-	}
-	r->configs.len = r->configs.len > n ? n : r->configs.len;
-	for (int32_t i = 0; i < r->configs.len; i++) {
-		r->configs.at[i].name = rk_str_of(e.at[i].name);
-		r->configs.at[i].value = rk_arena_str(m->p->arena, e.at[i].value);
-		r->configs.at[i].read_only = e.at[i].read_only;
-		r->configs.at[i].config_source = e.at[i].value_source;
-		r->configs.at[i].is_sensitive = e.at[i].sensitive;
-	}
+	if (m->plain.len == 0)
+		m->plain = describe(m, NULL, 0);
+	struct shown s = count == 0 ? m->plain : merge(m->plain, describe(m, pair, count), m->p->arena);
+	r->configs.at = s.at;
+	r->configs.len = s.len;
 }
 
 static void

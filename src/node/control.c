@@ -10,7 +10,7 @@
 
 enum {
 	BATCH_BYTES = 4 << 20, /* no further request past it: Raft takes batches of 8 MiB */
-	BATCH_RECORDS = 1000,  /* nor past this: a batch is planned in one turn of the loop, and applied in one */
+	BATCH_RECORDS = 500,   /* nor past this: a batch is planned in one turn of the loop, and applied in one */
 	GROW_BYTES = 8 << 20,
 	SHRINK_BYTES = 1 << 20
 };
