@@ -1,4 +1,4 @@
-/* lists.h - the parts of t_lists: requests generated from the schemas, and a simulated node that measures them. */
+/* lists.h - the parts of t_lists and turns: requests made from the schemas, and a node that measures them. */
 #ifndef TESTS_LISTS_H
 #define TESTS_LISTS_H
 #include "protocol/desc.h"
@@ -23,6 +23,7 @@ struct lists_rule {
 struct lists_case {
 	const struct kp_api *api;
 	int16_t version;
+	bool is_last_version;           /* of those that have the list */
 	char path[200];                 /* of the long list */
 	enum lists_mode mode;
 	const struct lists_rule *rules; /* take precedence over the general ones; end with a NULL pattern; may be NULL */
@@ -30,11 +31,20 @@ struct lists_case {
 };
 
 void *lists_fill(const struct lists_case *, struct rk_arena *);
+/* The size at which the request has as many list entries as the limit allows. */
+int32_t lists_size_for(const struct lists_case *, int64_t entries);
+
+/* --- lists_cases.c: every list, in the first and the last version that has it, in every mode */
+
+extern const char *const lists_mode_name[LISTS_MODES];
+typedef void lists_add(const struct lists_case *, const char *variant);
+/* apis: a shell pattern such as "@(fetch|list_*)", or NULL for all. The cases have no number and no size yet. */
+void lists_each_case(const char *apis, lists_add *);
 
 /* --- lists_node.c: a node whose state grows with the size of the lists */
 
 struct lists_cost {
-	int64_t cpu_ns, longest_ns; /* in all, and of the longest event */
+	int64_t cpu_ns, longest_ns; /* until the response, and of the longest event, also soon after it */
 	int64_t compares;           /* of strings and IDs */
 	uint64_t digest;            /* of the response */
 	int16_t error;              /* the first error code in the response; LISTS_CLOSED: there was no response */

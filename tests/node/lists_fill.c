@@ -216,3 +216,35 @@ lists_fill(const struct lists_case *c, struct rk_arena *a)
 	fill_struct(g, c->api->req, c->api->req->family, (struct place){ 0, 0 }, request);
 	return request;
 }
+
+static int64_t
+count_entries(const struct kp_desc *d, const char *at)
+{
+	int64_t n = 0;
+
+	for (const struct kp_field *f = d->field; f < d->field + d->count; f++) {
+		struct kp_any list = { (void *)(uintptr_t)(at + f->at), 1 };
+		if (f->shape == KP_POINTER)
+			list.at = *(void *const *)(const void *)(at + f->at);
+		if (f->shape == KP_ARRAY)
+			list = *(const struct kp_any *)(const void *)(at + f->at);
+		n += f->shape == KP_ARRAY ? rk_max(list.len, 0) : 0;
+		for (int32_t i = 0; f->type == KP_T_STRUCT && list.at != NULL && i < list.len; i++)
+			n += count_entries(f->sub, (const char *)list.at + (size_t)i * f->sub->size);
+	}
+	return n;
+}
+
+int32_t
+lists_size_for(const struct lists_case *c, int64_t entries)
+{
+	struct lists_case probe = *c;
+	struct rk_arena a;
+	int64_t with[2];
+
+	rk_arena_init(&a, SIZE_MAX);
+	for (probe.size = 0; probe.size < 2; probe.size++)
+		with[probe.size] = count_entries(c->api->req, lists_fill(&probe, &a));
+	rk_arena_free(&a);
+	return (int32_t)((entries - with[0]) / (with[1] - with[0]));
+}

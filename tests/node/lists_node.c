@@ -7,6 +7,7 @@
 #include "protocol/gen/consumer_protocol.h"
 #include "protocol/gen/create_partitions.h"
 #include "protocol/gen/create_topics.h"
+#include "protocol/gen/delete_topics.h"
 #include "protocol/gen/fetch.h"
 #include "protocol/gen/init_producer_id.h"
 #include "protocol/gen/join_group.h"
@@ -351,7 +352,7 @@ prepare_classic(const struct lists_case *c, void *request)
 		sync->assignments.at[i].member_id = r->members.at[i % r->members.len].member_id;
 }
 
-/* Another member with the same subscription is in the group already, and a new assignment is due. */
+/* Nine members with the same subscription are in the group already, and a new assignment is due. */
 static void
 prepare_consumer(const struct lists_case *c, struct kp_consumer_group_heartbeat_req *q)
 {
@@ -359,9 +360,11 @@ prepare_consumer(const struct lists_case *c, struct kp_consumer_group_heartbeat_
 	bool owns = q->topic_partitions.len > 0;
 
 	first.topic_partitions.len = 0;
-	first.member_id = owns ? q->member_id : rk_lit("first");
-	const struct kp_consumer_group_heartbeat_res *r = ask(c->api->key, c->version, &first);
-	q->member_epoch = owns ? r->member_epoch : 0;
+	for (int i = 0; i < (owns ? 1 : 9); i++) {
+		first.member_id = owns ? q->member_id : rk_arena_print(&g.arena, "earlier%d", i);
+		const struct kp_consumer_group_heartbeat_res *r = ask(c->api->key, c->version, &first);
+		q->member_epoch = owns ? r->member_epoch : 0;
+	}
 	one_pass(2 * ONE_SECOND);
 }
 
@@ -395,7 +398,7 @@ prepare_txn(const struct lists_case *c, void *request)
 	add->v3_and_below_producer_id = r->producer_id;
 	add->v3_and_below_producer_epoch = r->producer_epoch;
 	for (int32_t i = 0; i < add->transactions.len; i++) {
-		add->transactions.at[i].producer_id = i > 0 && c->mode == LISTS_KNOWN ? g.producer[i] : r->producer_id;
+		add->transactions.at[i].producer_id = i > 0 && c->mode == LISTS_KNOWN ? g.producer[i % g.size] : r->producer_id;
 		if (i == 0 || c->mode == LISTS_REPEATED)
 			add->transactions.at[i].transactional_id = id;
 	}
@@ -525,7 +528,8 @@ prepare(const struct lists_case *c, void *request)
 		return prepare_group(c, KP_STREAMS_GROUP_HEARTBEAT, "");
 	case KP_DELETE_SHARE_GROUP_OFFSETS:
 		ask_latest(KP_ALTER_SHARE_GROUP_OFFSETS,
-		    generated(KP_ALTER_SHARE_GROUP_OFFSETS, "alter_share_group_offsets.topics", c->size, c->number));
+		    generated(KP_ALTER_SHARE_GROUP_OFFSETS, "alter_share_group_offsets.topics", (int32_t)rk_min(c->size, g.size),
+			c->number));
 		return;
 	case KP_CREATE_DELEGATION_TOKEN:
 	case KP_DESCRIBE_DELEGATION_TOKEN:
@@ -539,10 +543,14 @@ prepare(const struct lists_case *c, void *request)
 	}
 }
 
-/* Restores what the case has removed. */
+/* Restores what the case has removed, and deletes the topic that it has created. */
 static void
 restore(const struct lists_case *c)
 {
+	struct rk_str created = rk_arena_print(&g.arena, "new%d", c->number);
+
+	if (c->api->key == KP_CREATE_TOPICS)
+		ask(KP_DELETE_TOPICS, 5, &(struct kp_delete_topics_req){ .topic_names = { &created, 1 }, .timeout_ms = 1000 });
 	if (c->mode != LISTS_KNOWN && c->mode != LISTS_REPEATED)
 		return;
 	if (c->api->key == KP_DELETE_TOPICS)
@@ -551,6 +559,16 @@ restore(const struct lists_case *c)
 		make_groups();
 	if (c->api->key == KP_DELETE_ACLS)
 		make_acls();
+}
+
+static int64_t
+longest_within(int64_t us)
+{
+	int64_t until_us = one_sim()->now_us + us, longest = 0;
+
+	for (int64_t before = cpu_ns(); sim_run(one_sim(), until_us); before = cpu_ns())
+		longest = rk_max(longest, cpu_ns() - before);
+	return longest;
 }
 
 struct lists_cost
@@ -569,6 +587,7 @@ lists_run(const struct lists_case *c)
 	struct lists_cost cost = g.cost;
 	cost.error = res == NULL ? LISTS_CLOSED : first_error(c->api->res, res);
 	cost.digest = rk_hash(g.answer.at, (size_t)rk_max(g.answer.len, 0), 0);
+	cost.longest_ns = rk_max(cost.longest_ns, longest_within(ONE_SECOND / 20));
 	one_book(g.open);
 	if (res != NULL)
 		restore(c);

@@ -9,7 +9,6 @@
  *
  * ROOKERY_LISTS=SIZE prints the cost of every case at that size. ROOKERY_LISTS_API=PATTERN selects APIs. */
 #include "base/mem.h"
-#include "src/api/api.h"
 #include "tests/node/lists.h"
 #include "tests/claim.h"
 #include <fnmatch.h>
@@ -19,25 +18,6 @@ enum {
 	SMALL = 300, LARGE = 10 * SMALL, CASES_MAX = 4000, ROUNDS = 4,
 	COMPARES_GROWTH = 20, COMPARES_SLACK = 10 * LARGE, /* a sort grows 14 times */
 	TIME_GROWTH = 40, TIME_SLACK_NS = 4000000, /* linear work grows up to 25 times when it outgrows the caches */
-};
-
-/* Further runs of some lists, with values that lead to other code. */
-static const struct variant {
-	const char *lists, *name;
-	struct lists_rule rules[5];
-} variants[] = {
-	{ "*", "", { { NULL, NULL, NULL } } },
-	{ "*configs.resources.config*", "broker",
-		{ { "*.resource_type", "4", NULL }, { "*.resource_name", "1", NULL }, { "*.validate_only", "1", NULL } } },
-	{ "*alter_configs.resources.configs", "listeners", { { "*.resource_type", "4", NULL }, { "*.resource_name", "", NULL },
-		{ "*.configs.name", "listener.name.l#.ssl.keystore.type", NULL }, { "*.validate_only", "1", NULL } } },
-	{ "*alter_configs.resources", "group", { { "*.resource_type", "32", NULL },
-		{ "*.configs.name", "consumer.session.timeout.ms", NULL }, { "*.configs.value", "50000", NULL } } },
-	{ "create_topics.topics.configs", "valid", { { "*.configs.name", "retention.ms", NULL } } },
-	{ "*.configs", "null", { { "*.configs.value", "null", NULL } } },
-	{ "delete_topics.topics", "by ID", { { "*.name", "null", NULL }, { "*.topic_id", "t#", NULL } } },
-	{ "metadata.topics", "by ID", { { "*.topic_id", "t#", NULL } } },
-	{ "fetch.*", "follower", { { "*.replica_id", "2", NULL } } },
 };
 
 /* Lists that never get a response without an error here. They are still sent and measured up to that error. */
@@ -79,44 +59,19 @@ static struct measured {
 static int32_t count;
 
 static void
-add_cases(const struct api_row *row, const char *path, int16_t from, int16_t to)
+add_case(const struct lists_case *c, const char *variant)
 {
-	for (const struct variant *v = variants; v < variants + rk_countof(variants); v++)
-		for (int16_t version = from; fnmatch(v->lists, path, 0) == 0; version = to) {
-			for (enum lists_mode mode = 0; mode < LISTS_MODES; mode++) {
-				rk_assert(count < CASES_MAX);
-				cases[count] = (struct measured){ .variant = v->name,
-					.of = { .api = kp_api(row->key), .version = version, .mode = mode, .rules = v->rules, .number = count } };
-				snprintf(cases[count++].of.path, sizeof cases->of.path, "%s", path);
-			}
-			if (version == to)
-				break;
-		}
-}
-
-static void
-find_lists(const struct api_row *row, const struct kp_desc *d, const char *parent, int16_t min, int16_t max)
-{
-	for (const struct kp_field *f = d->field; f < d->field + d->count; f++) {
-		int16_t from = (int16_t)rk_max(min, f->from), to = (int16_t)rk_min(max, f->to);
-		char path[sizeof cases->of.path];
-		snprintf(path, sizeof path, "%s.%s", parent, f->name);
-		if (from <= to && f->shape == KP_ARRAY)
-			add_cases(row, path, from, to);
-		if (from <= to && f->type == KP_T_STRUCT)
-			find_lists(row, f->sub, path, from, to);
-	}
+	rk_assert(count < CASES_MAX);
+	cases[count] = (struct measured){ .of = *c, .variant = variant };
+	cases[count].of.number = count;
+	count++;
 }
 
 static void
 before(void)
 {
-	const char *only = getenv("ROOKERY_LISTS_API");
-
 	cases = rk_mem_get(CASES_MAX * sizeof *cases);
-	for (const struct api_row *r = api_rows; r < api_rows + api_rows_count; r++)
-		if (only == NULL || fnmatch(only, kp_api(r->key)->req->family, 0) == 0)
-			find_lists(r, kp_api(r->key)->req, kp_api(r->key)->req->family, r->min, r->max);
+	lists_each_case(getenv("ROOKERY_LISTS_API"), add_case);
 }
 
 static void
@@ -128,9 +83,8 @@ after(void)
 static void
 print_case(const struct measured *m)
 {
-	static const char *const modes[LISTS_MODES] = { "unknown", "repeated", "known", "denied" };
-
-	printf("%s v%d %s%s%s:", m->of.path, m->of.version, modes[m->of.mode], m->variant[0] == '\0' ? "" : ",", m->variant);
+	printf("%s v%d %s%s%s:", m->of.path, m->of.version, lists_mode_name[m->of.mode], m->variant[0] == '\0' ? "" : ",",
+	    m->variant);
 	for (const struct lists_cost *c = m->cost; c < m->cost + 2; c++)
 		if (c->cpu_ns > 0)
 			printf(" [ error %d, %" PRId64 " compares, %" PRId64 " us, longest %" PRId64 " us, response %016" PRIx64 " ]",
