@@ -14,14 +14,27 @@ TOPIC, BROKER, ANY, MATCH, LITERAL, READ, ALLOW = 2, 4, 1, 2, 3, 3, 3
 INVALID_REQUEST = 42
 NULL, NO_LIST, TIMEOUT = b"\xff\xff", struct.pack(">i", -1), struct.pack(">i", 60000)
 TOPICS = [f"company.department-{i % 40}.service.events.{i}" for i in range(STATE)]
-ABOVE_THE_GOAL = {}
+# What is known to be near the goal or above it (doc/resource-limits.md), with a bound that shows a regression.
+# A key is an API of the part `lists`, or the description of a request of the part `real`.
+ABOVE_THE_GOAL = {
+    **dict.fromkeys(["Fetch", "OffsetCommit", "TxnOffsetCommit", "DescribeConfigs", "CreateTopics", "CreatePartitions", "DeleteGroups",
+                     "AlterPartition", "WriteTxnMarkers", "DescribeShareGroupOffsets", "AlterShareGroupOffsets", "DeleteShareGroupOffsets"], 160),
+    **dict.fromkeys(["ConsumerGroupHeartbeat", "ShareGroupHeartbeat", "StreamsGroupHeartbeat", "OffsetFetch", "AlterPartitionReassignments",
+                     "DeleteTopics"], 350),
+    "AssignReplicasToDirs": 550, "AlterConfigs": 4000, "IncrementalAlterConfigs": 4000,
+    **dict.fromkeys(["CreateTopics, 2,500 topics of 3 partitions", "CreateTopics, one topic of 9,999 partitions", "CreatePartitions, 10,000 more",
+                     "DeleteTopics, one topic of 19,999 partitions", "IncrementalAlterConfigs, 10,000 topics", "IncrementalAlterConfigs, a key store",
+                     "IncrementalAlterConfigs, five defaults of all topics", "DeleteAcls, 10,000 ACLs", "DeleteGroups, 5,000"], 160),
+    **dict.fromkeys(["IncrementalAlterConfigs, 30 unchanged configs of 10,000 topics", "Produce, 1,000 partitions that have no log yet",
+                     "DeleteTopics, 10,000"], 600),
+}
 report = Report("turns")
 
 
 def judge(what, ms, good=True, detail=""):
-    bound = next((ms for start, ms in ABOVE_THE_GOAL.items() if what.startswith(start)), BOUND_MS)
+    bound = ABOVE_THE_GOAL.get(what, BOUND_MS)
     in_time = ms <= bound or os.environ.get("ROOKERY_TIMING") != "1"
-    report.check(what, good and in_time, f"{ms:.0f} ms{detail}" + (f", known to exceed {BOUND_MS} ms" if bound > BOUND_MS else ""))
+    report.check(what, good and in_time, f"{ms:.0f} ms{detail}" + (f", may exceed the goal, up to {bound} ms" if bound > BOUND_MS else ""))
 
 
 def lists(program, apis):

@@ -15,7 +15,7 @@
 #include <malloc.h>
 
 enum {
-	SMALL = 300, LARGE = 10 * SMALL, CASES_MAX = 4000, ROUNDS = 4,
+	SMALL = 300, LARGE = 10 * SMALL, CASES_MAX = 4000, ROUNDS = 8,
 	COMPARES_GROWTH = 20, COMPARES_SLACK = 10 * LARGE, /* a sort grows 14 times */
 	TIME_GROWTH = 40, TIME_SLACK_NS = 4000000, /* linear work grows up to 25 times when it outgrows the caches */
 };
