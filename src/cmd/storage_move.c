@@ -15,6 +15,7 @@
 #include <pwd.h>
 
 enum { LANE = 1 };
+static const struct conf no_voters; /* static ones stand in the file, and have no directories */
 #define METADATA "__cluster_metadata-0"
 
 static const char *
@@ -85,7 +86,6 @@ first_start_fits(struct cmd_format *f, struct node_disks *d)
 static const char *
 read_ours(struct cmd_format *f, const char *folder, int64_t *end, int32_t *epoch, struct raft_start *s)
 {
-	static const struct conf no_voters; /* static ones stand in the file, and have no directories */
 	struct st_mlog *log;
 
 	if (st_mlog_open(cmd_env(), folder, LANE, &log) != RK_OK)
@@ -298,6 +298,18 @@ gone(const char *path)
 	return nftw(path, remove_one, 8, FTW_DEPTH | FTW_PHYS) == 0 || errno == ENOENT;
 }
 
+/* Only a dynamic quorum needs the vote's directory, and Kafka before 3.8 cannot read a quorum-state that has one. */
+static enum rk_err
+write_vote(struct cmd_format *f, struct st_mlog *log, const char *folder)
+{
+	struct raft_start s = { .changes = 0 };
+	bool dynamic = !node_voters_find(cmd_env(), &no_voters, log, folder, &f->arena, &s);
+
+	for (uint32_t i = 0; i < s.changes; i++)
+		dynamic |= s.change[i].version > 0 || s.change[i].voters != NULL;
+	return st_kafkas_write_vote(log, folder, dynamic && !rk_uuid_zero(st_mlog_info(log)->vote.voted_dir));
+}
+
 /* While log.mdb is there it counts, and a node of ours sets aside what is written here; Kafka is let in last. So this
  * may be broken off anywhere, and be begun again. */
 static enum rk_err
@@ -318,7 +330,7 @@ write_back(struct cmd_format *f, const char *folder)
 		if (err == RK_OK)
 			err = st_kafkas_write(log, folder, NULL, NULL, &segments);
 		if (err == RK_OK)
-			err = st_kafkas_write_vote(log, folder, !rk_uuid_zero(info->vote.voted_dir));
+			err = write_vote(f, log, folder);
 	}
 	st_mlog_close(log);
 	if (err == RK_OK && gone(in(f, folder, "image")) && rk_dir_sync(env, folder) == RK_OK

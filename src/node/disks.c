@@ -128,15 +128,28 @@ node_disks_kafkas(struct rk_env *env, struct node_disks *d, struct node_found *f
 
 /* --- a node opens them */
 
+static const char *
+lock_path(const char *dir, char path[PATH_MAX])
+{
+	snprintf(path, PATH_MAX, "%.*s/.lock", PATH_MAX - 8, dir);
+	return path;
+}
+
+/* *made: the lock file was not there before. */
 static bool
-lock_dir(struct node *n, const char *dir)
+lock_dir(struct node *n, const char *dir, bool *made)
 {
 	char path[PATH_MAX];
+	struct rk_file *f;
 
 	if (n->env->world->path_lock == NULL)
 		return true;
-	snprintf(path, sizeof path, "%.*s/.lock", PATH_MAX - 8, dir);
-	enum rk_err err = n->env->world->path_lock(n->env, path);
+	enum rk_err err = rk_file_open(n->env, lock_path(dir, path), RK_OPEN_READ, &f);
+	bool absent = err == RK_NOT_FOUND;
+	if (err == RK_OK)
+		rk_file_drop(f);
+	err = n->env->world->path_lock(n->env, path);
+	*made = absent && err == RK_OK;
 	if (err == RK_EXISTS)
 		rk_say(RK_FATAL, "%s is in use by another process (rookery or Kafka): stop that one first.", dir);
 	else if (err != RK_OK)
@@ -144,23 +157,27 @@ lock_dir(struct node *n, const char *dir)
 	return err == RK_OK;
 }
 
-/* Locks them all, and reads what Apache Kafka has left. meta: of each of log.dirs; version < 0: its disk fails. */
+/* Locks them all, and reads what Apache Kafka has left. meta: of each of log.dirs; version < 0: its disk fails.
+ * A refusal leaves no new lock file behind: Kafka may run as another user, who could not open it. */
 static bool
 claim(struct node *n, struct node_disks *d, struct st_meta *meta)
 {
-	char why[256];
+	char why[256], path[PATH_MAX];
+	bool *made = rk_mem_get((d->dirs.count + 1) * sizeof *made);
+	bool good = lock_dir(n, d->metadata, &made[0]);
 
-	if (!lock_dir(n, d->metadata))
-		return false;
-	for (uint32_t i = 0; i < d->dirs.count; i++)
+	for (uint32_t i = 0; good && i < d->dirs.count; i++)
 		if (st_meta_read(n->env, d->dirs.at[i], &meta[i], why) != RK_OK)
 			meta[i].version = -1;
-		else if (nth(d, i + 1) != NULL && !lock_dir(n, d->dirs.at[i]))
-			return false;
-	if (node_disks_kafkas(n->env, d, &n->kafkas))
-		return true;
-	rk_say(RK_FATAL, "%s", d->why);
-	return false;
+		else if (nth(d, i + 1) != NULL)
+			good = lock_dir(n, d->dirs.at[i], &made[i + 1]);
+	if (good && !(good = node_disks_kafkas(n->env, d, &n->kafkas)))
+		rk_say(RK_FATAL, "%s", d->why);
+	for (uint32_t i = 0; !good && i <= d->dirs.count; i++)
+		if (made[i])
+			(void)!rk_path_remove(n->env, lock_path(nth(d, i), path));
+	rk_mem_put(made);
+	return good;
 }
 
 /* Kafka before 3.7 wrote no directory.id. It is added, as later releases do; earlier ones ignore it. */
