@@ -348,12 +348,29 @@ far_peer(int *told, bool reads)
 	return pid;
 }
 
+/* Bytes under way are watched through TCP_INFO, of which qemu-user returns only the first four bytes. */
+static bool
+has_tcp_info(void)
+{
+	struct tcp_info info;
+	socklen_t len = sizeof info;
+	int fd = socket(AF_INET, SOCK_STREAM, 0);
+
+	ck_assert_int_eq(getsockopt(fd, IPPROTO_TCP, TCP_INFO, &info, &len), 0);
+	close(fd);
+	return len > sizeof(int);
+}
+
 /* What was sent and not acknowledged, or nothing at all: either way it takes three seconds and a bit. */
 static void
 cut(bool under_way)
 {
 	int there;
 
+	if (under_way && !has_tcp_info()) {
+		puts("skip host_dial: a cut cable with bytes under way (the kernel's TCP_INFO is not available)");
+		return;
+	}
 	if (unshare(CLONE_NEWNET) != 0 || !sh("ip link set lo up 2>/dev/null")) {
 		puts("skip host_dial: a cut cable (no right to a network namespace, or no ip)");
 		return;
