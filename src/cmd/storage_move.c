@@ -339,6 +339,31 @@ write_back(struct cmd_format *f, const char *folder)
 	return err != RK_OK ? err : RK_KAFKA_STORAGE_ERROR;
 }
 
+/* Kafka 3.3 and 3.4 want equal meta.properties in all directories. At their metadata.version nothing refers to a
+ * directory.id, and whoever needs one adds it again. */
+static enum rk_err
+drop_directory_ids(struct cmd_format *f, const char *folder)
+{
+	enum { VERSION_3_5_IV0 = 9 };
+	const char **dir;
+	uint32_t dirs = cmd_format_dirs(f, &dir);
+	struct node_found found;
+	enum rk_err err = RK_OK;
+
+	if (dirs < 2 || !node_takeover_look(cmd_env(), folder, &found) || found.version == 0
+	    || found.version >= VERSION_3_5_IV0)
+		return RK_OK;
+	for (uint32_t i = 0; err == RK_OK && i < dirs; i++) {
+		struct st_meta m;
+		char why[256];
+		if (st_meta_read(cmd_env(), dir[i], &m, why) != RK_OK || rk_uuid_zero(m.directory_id))
+			continue;
+		memset(&m.directory_id, 0, sizeof m.directory_id);
+		err = st_meta_write(cmd_env(), dir[i], &m);
+	}
+	return err;
+}
+
 int
 cmd_storage_give_back(struct cmd_format *f)
 {
@@ -365,6 +390,8 @@ cmd_storage_give_back(struct cmd_format *f)
 			    "rookery-server once, and stop it.", dir[i]);
 	}
 	enum rk_err err = ours ? write_back(f, folder) : RK_OK;
+	if (err == RK_OK)
+		err = drop_directory_ids(f, folder);
 	if (err == RK_OK)
 		err = st_kafkas_bar(cmd_env(), folder, false);
 	if (err != RK_OK)

@@ -180,7 +180,7 @@ claim(struct node *n, struct node_disks *d, struct st_meta *meta)
 	return good;
 }
 
-/* Kafka before 3.7 wrote no directory.id. It is added, as later releases do; earlier ones ignore it. */
+/* Kafka before 3.7 wrote no directory.id. It is added, as later releases do. */
 static enum rk_err
 identify(struct node *n, const char *path, struct st_meta *m)
 {
