@@ -387,6 +387,7 @@ listed(const char *state_name, int64_t producer, int64_t duration, const char *p
 		.transactional_id_pattern = rk_str_of(pattern) };
 	ask(2, &lr);
 	kp_defaults(&kp_list_transactions_res_d, &lr);
+	call.head.key = KP_LIST_TRANSACTIONS;
 	ends(api_list_transactions(&call, &lq, &lr));
 	return lr.error_code != 0 ? -lr.error_code : lr.transaction_states.len;
 }
