@@ -104,9 +104,10 @@ moved_file(void *arg, const char *name, bool is_dir)
 	}
 }
 
-/* Allows every gap that the folder has now. Its own marker is out of date only if Kafka has run since. */
+/* Allows every gap that the folder has now, if the log is known to be whole. After a crash the recovery point in its
+ * former directory may be that of an earlier log of this name, so it counts only for a folder without a marker. */
 static enum rk_err
-keep_gaps(const struct st_dir *d, const struct st_entry *e, bool of_kafka)
+keep_gaps(const struct st_dir *d, const struct st_entry *e, bool whole, int64_t recovery)
 {
 	char folder[PATH_MAX - 40], from[PATH_MAX], to[PATH_MAX];
 	struct moved m = {.last_base = -1, .marker = -1};
@@ -115,7 +116,7 @@ keep_gaps(const struct st_dir *d, const struct st_entry *e, bool of_kafka)
 	if ((size_t)snprintf(folder, sizeof folder, "%s/%s-%" PRId32, d->path, e->topic, e->partition) >= sizeof folder
 	    || rk_dir_list(d->env, folder, moved_file, &m) != RK_OK)
 		return RK_OK; /* the log cannot be opened either */
-	if (m.segments < 2 || m.marker >= (of_kafka ? m.last_base : 0))
+	if (m.segments < 2 || m.marker >= m.last_base || (!whole && (m.marker >= 0 || recovery < m.last_base)))
 		return RK_OK;
 	snprintf(from, sizeof from, "%s/%020" PRId64 SUFFIX, folder, m.marker);
 	snprintf(to, sizeof to, "%s/%020" PRId64 SUFFIX, folder, m.last_base);
@@ -125,16 +126,19 @@ keep_gaps(const struct st_dir *d, const struct st_entry *e, bool of_kafka)
 	return err == RK_OK ? rk_dir_sync(d->env, folder) : err;
 }
 
-/* Whether a directory closed this log at a clean stop, and has no folder for it now. */
-static bool
-left_cleanly(struct st_dir *const *dirs, const struct st_dir_opened *opened, uint32_t count, const struct st_entry *e)
+/* The log's recovery point in a directory that has no folder for it now, or -1. *clean: that one was closed cleanly. */
+static int64_t
+former_recovery(struct st_dir *const *dirs, const struct st_dir_opened *opened, uint32_t count,
+    const struct st_entry *e, bool *clean)
 {
 	for (uint32_t i = 0; i < count; i++) {
 		const struct st_entry *was = st_dir_entry(dirs[i], (struct rk_str){e->topic, e->topic_len}, e->partition, false);
-		if (opened[i].clean && was != NULL && !was->found && was->recovery > 0)
-			return true;
+		if (was != NULL && !was->found && was->recovery > 0) {
+			*clean = opened[i].clean;
+			return was->recovery;
+		}
 	}
-	return false;
+	return -1;
 }
 
 /* Kafka's recovery never cuts a log at a gap, so of_kafka needs no evidence of where the folder came from. */
@@ -149,9 +153,12 @@ st_dirs_keep_gaps(struct st_dir *const *dirs, const struct st_dir_opened *opened
 		     n = rk_map_walk(parts, n)) {
 			const struct st_entry *e = rk_of(n, struct st_entry, node);
 			rk_assert(e->log == NULL);
-			if (e->found && e->tail == NULL && e->recovery < 0 && e->high < 0
-			    && (of_kafka || (opened[i].clean && left_cleanly(dirs, opened, count, e))))
-				err = keep_gaps(dirs[i], e, of_kafka);
+			if (!e->found || e->tail != NULL || e->recovery >= 0 || e->high >= 0)
+				continue;
+			bool clean = false;
+			int64_t recovery = former_recovery(dirs, opened, count, e, &clean);
+			if (of_kafka || recovery > 0)
+				err = keep_gaps(dirs[i], e, of_kafka || (clean && opened[i].clean), recovery);
 		}
 	}
 	return err;
