@@ -14,7 +14,8 @@ bool st_map_fits(size_t bytes);
  * heap. least itself if address space is scarce. */
 size_t st_map_bytes(size_t least);
 
-/* True if this transaction of table.h has failed for lack of address space or memory. Ending it logs the cause. */
+/* True if this transaction of table.h has failed for lack of address space, memory or descriptors.
+ * Ending it logs the cause. */
 struct st_txn;
 bool st_out_of_memory(const struct st_txn *);
 #endif

@@ -81,6 +81,8 @@ err_of(int rc)
 	case EDQUOT:
 		return RK_NO_SPACE;
 	case ENOMEM:
+	case EMFILE: /* a larger map needs descriptors too */
+	case ENFILE:
 		return RK_NO_MEMORY;
 	case MDB_CORRUPTED:
 	case MDB_INVALID:
@@ -98,6 +100,7 @@ failed(const struct st_tables *t, const char *what, int rc)
 	rk_say(RK_ERROR, "the metadata image %s cannot be %s: %s. %s", t->path, what, mdb_strerror(rc),
 	    rc == ENOSPC || rc == EDQUOT ? "Nothing is lost: free some space on that disk, then start the node again."
 	    : rc == ENOMEM ? ST_MAP_ADVICE
+	    : rc == EMFILE || rc == ENFILE ? "The file is not damaged. Raise the limit on open files (ulimit -n)."
 	    : "It can be removed: it is rebuilt from the newest snapshot and the log.");
 	return err_of(rc);
 }
@@ -327,7 +330,7 @@ st_tables_open(const char *path, uint32_t count, struct st_tables **out, bool *f
 	if (mkdir(path, 0755) != 0 && errno != EEXIST)
 		err = failed(t, "made", errno);
 	int rc = err == RK_OK ? open_marked(t) : 0;
-	if (rc == ENOMEM) {
+	if (err_of(rc) == RK_NO_MEMORY) {
 		err = failed(t, "opened", rc);
 	} else if (rc != 0) {
 		if (rc != ENOENT)
@@ -707,7 +710,7 @@ st_failed(const struct st_txn *x)
 bool
 st_out_of_memory(const struct st_txn *x)
 {
-	return st_failed(x) && x->error == ENOMEM;
+	return st_failed(x) && err_of(x->error) == RK_NO_MEMORY;
 }
 
 bool

@@ -3,6 +3,7 @@
  * The limit on address space is imitated by this program's own mmap, because sanitizers and qemu-user do not work
  * with RLIMIT_AS. tests/e2e/address-space uses the real limit. */
 #include <sys/mman.h>
+#include <sys/resource.h>
 #include <sys/syscall.h>
 #include "base/say.h"
 #include "protocol/batch.h"
@@ -243,6 +244,25 @@ START_TEST(a_child_without_address_space_leaves_its_parent_whole)
 }
 END_TEST
 
+START_TEST(a_lack_of_descriptors_is_not_called_damage)
+{
+	struct st_txn *top = st_write_begin(t_image->tables, NULL);
+	struct rlimit usual;
+
+	put_rows(top, 0, 5);
+	struct st_txn *child = st_write_begin(t_image->tables, top);
+	ck_assert_int_eq(getrlimit(RLIMIT_NOFILE, &usual), 0);
+	ck_assert_int_eq(setrlimit(RLIMIT_NOFILE, &(struct rlimit){ 0, usual.rlim_max }), 0);
+	put_rows(child, 5, MANY);
+	ck_assert_int_eq(setrlimit(RLIMIT_NOFILE, &usual), 0);
+	ck_assert(st_out_of_memory(child));
+	st_write_abort(child);
+	ck_assert_msg(strstr(said, "ulimit -n") != NULL && strstr(said, "remove") == NULL, "%s", said);
+	ck_assert_int_eq(st_write_commit(top), RK_OK);
+	expect_rows(0, 5);
+}
+END_TEST
+
 START_TEST(an_image_that_cannot_be_mapped_is_kept)
 {
 	bool fresh;
@@ -464,7 +484,7 @@ main(void)
 		a_removed_file_is_not_replaced_by_an_empty_one, a_plan_without_address_space_yields_no_batch,
 		a_plan_and_its_replay_outgrow_the_map, a_snapshot_outgrows_the_map,
 		a_log_without_address_space_keeps_what_it_flushed, a_log_that_has_lost_its_map_reports_it,
-		a_command_reads_a_log_that_outgrows_its_map };
+		a_command_reads_a_log_that_outgrows_its_map, a_lack_of_descriptors_is_not_called_damage };
 
 	return claims("map", all, rk_countof(all), start, t_stop);
 }
