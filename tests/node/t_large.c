@@ -6,6 +6,7 @@
 #include "protocol/gen/delete_acls.h"
 #include "protocol/gen/describe_configs.h"
 #include "protocol/gen/describe_groups.h"
+#include "protocol/gen/describe_producers.h"
 #include "protocol/gen/elect_leaders.h"
 #include "protocol/gen/fetch.h"
 #include "protocol/gen/find_coordinator.h"
@@ -581,6 +582,30 @@ START_TEST(nodes_of_the_cluster_have_no_limit)
 }
 END_TEST
 
+static void
+stopped(void *arg, enum rk_err err)
+{
+	(void)arg;
+	ck_assert_int_eq(err, RK_OK);
+}
+
+/* Slices go on after a stopping broker has closed its logs, which would then seem to have no producers. */
+START_TEST(a_stopping_broker_describes_no_producers)
+{
+	struct kp_describe_producers_req_topics topic = { numbered("t", 0), { &(int32_t){ 0 }, 1 } };
+	struct kp_describe_producers_req q = { .topics = { &topic, 1 } };
+
+	create_topics(1);
+	for (int stopping = 0; stopping <= 1; stopping++) {
+		if (stopping)
+			core_stop(one_core(), -1, stopped, NULL);
+		const struct kp_describe_producers_res *res = one_ask(ONE_BROKER, KP_DESCRIBE_PRODUCERS, 0, &q);
+		ck_assert_int_eq(rk_err_of_wire(res->topics.at[0].partitions.at[0].error_code),
+		    stopping ? RK_NOT_LEADER_OR_FOLLOWER : RK_OK);
+	}
+}
+END_TEST
+
 int
 main(void)
 {
@@ -593,7 +618,8 @@ main(void)
 		a_slow_regular_expression_is_matched_between_heartbeats, more_slow_expressions_than_jobs_are_all_matched,
 		a_slow_pattern_of_transactional_ids_is_matched_in_slices, filters_that_are_all_compared_with_all_acls_are_refused,
 		all_defaults_of_one_request_reach_old_and_new_topics, a_batch_of_broker_configs_takes_effect_as_a_whole,
-		results_that_nobody_asks_for_make_room, all_configs_of_all_topics_fit_in_one_request };
+		results_that_nobody_asks_for_make_room, all_configs_of_all_topics_fit_in_one_request,
+		a_stopping_broker_describes_no_producers };
 
 	return claims("large", all, rk_countof(all), before, one_stop);
 }
