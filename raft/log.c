@@ -282,7 +282,7 @@ raft_up_to_date(const struct raft *r, int32_t last_epoch, int64_t last_offset)
 	return last_epoch > mine || (last_epoch == mine && last_offset >= r->log_end);
 }
 
-/* facts/kraft.md, Fetch, "the position": the order of these lines is the protocol's. */
+/* The order of these checks of a fetch position is part of the protocol. */
 struct raft_spot
 raft_look(const struct raft *r, int64_t offset, int32_t epoch)
 {

@@ -43,7 +43,7 @@ start_log(struct raft *r, const struct raft_start *s)
 	rk_assert(r->log_start >= 0 && r->log_start <= r->log_end);
 }
 
-/* The role that the stored election state asks for: facts/kraft.md, section 3, "At start". */
+/* The role that the stored election state asks for at start, as in KRaft. */
 static void
 start_role(struct raft *r)
 {

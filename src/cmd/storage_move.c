@@ -1,4 +1,4 @@
-/* storage_move.c - rookery storage inspect and give-back: from Apache Kafka and back to it (doc/moving.md). */
+/* storage_move.c - rookery storage inspect and give-back: from Apache Kafka and back to it (doc/migration.md). */
 #include "src/cmd/encoding.h"
 #include "src/cmd/format.h"
 #include "src/cmd/posix.h"
@@ -147,7 +147,7 @@ refuse(const char *why)
 	return false;
 }
 
-/* As format --initial-controllers takes them: who has lost a majority needs that (doc/lost.md). */
+/* As format --initial-controllers takes them: who has lost a majority needs that (doc/recovery.md). */
 static void
 print_voters(const struct raft_start *s)
 {

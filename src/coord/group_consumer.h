@@ -16,7 +16,6 @@
 #include "src/coord/assign.h"
 #include "src/coord/group_in.h"
 #include "src/coord/regex.h"
-#include "src/coord/regex.h"
 
 typedef struct kp_consumer_group_member_metadata_value coord_consumer_says;
 

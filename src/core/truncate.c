@@ -31,7 +31,7 @@ truncate_aside(struct core_partition *p, int64_t offset)
 		rk_say(RK_WARN,
 		    "%s-%d: broker %d leads without offsets %" PRId64 " to %" PRId64 ". They were written before this "
 		    "node restarted, so it does not know whether they were committed. They are set aside in %s/*.cut; "
-		    "see doc/lost.md.",
+		    "see doc/recovery.md.",
 		    p->topic->name.at, p->index, p->leader, offset, end - 1, st_log_path(p->log, path));
 		return RK_OK;
 	}
@@ -39,7 +39,7 @@ truncate_aside(struct core_partition *p, int64_t offset)
 	rk_say(RK_ERROR,
 	    "%s-%d: broker %d became leader without records that were committed here (an unclean election, or it lost "
 	    "its disk): cut from offset %" PRId64 " to %" PRId64 ", below the high watermark %" PRId64 ". The records are "
-	    "set aside in %s/*.cut; doc/lost.md describes how to get them back.",
+	    "set aside in %s/*.cut; doc/recovery.md describes how to get them back.",
 	    p->topic->name.at, p->index, p->leader, end, offset, p->high, st_log_path(p->log, path));
 	return RK_OK;
 }
@@ -94,7 +94,8 @@ core_truncate_all(struct core_partition *p, int64_t start)
 	core_of(p)->set_aside_bytes += (uint64_t)bytes;
 	rk_say(RK_WARN,
 	    "%s-%d: broker %d no longer has offsets %" PRId64 " to %" PRId64 ", although retention has not expired them. "
-	    "They are set aside in %s/*.cut. If DeleteRecords removed them, delete those files; otherwise see doc/lost.md.",
+	    "They are set aside in %s/*.cut. If DeleteRecords removed them, delete those files; otherwise see "
+	    "doc/recovery.md.",
 	    p->topic->name.at, p->index, p->leader, first, end - 1, st_log_path(p->log, path));
 	return RK_OK;
 }

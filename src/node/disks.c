@@ -33,7 +33,7 @@ missing(struct node_disks *d, const char *path)
 {
 	if (d->cluster_id[0] != '\0' && path == d->metadata) /* the next of log.dirs would be taken for it */
 		return UNFIT(d, "%.400s has no meta.properties. If its disk is not mounted, mount it; if it is lost, the metadata "
-		    "is: make this node anew (doc/lost.md).", path);
+		    "is: make this node anew (doc/recovery.md).", path);
 	if (d->cluster_id[0] != '\0')
 		return UNFIT(d, "%.400s has no meta.properties. If its disk is not mounted, mount it; if it is lost, take it out of "
 		    "log.dirs; if it is new: rookery-storage format --ignore-formatted --no-initial-controllers -t %s -c FILE", path,

@@ -1,4 +1,4 @@
-/* takeover.h - a node starts on the directory of one of Apache Kafka's (doc/moving.md).
+/* takeover.h - a node starts on the directory of one of Apache Kafka's (doc/migration.md).
  *
  * Partitions are the same files for both. The metadata log is not: it is read into ours, and Kafka's files are set
  * aside. From before that on, Kafka is kept from starting on a controller's folder: it would go on from an old log and

@@ -1,4 +1,4 @@
-/* page.h - the page to look at: its files, and the answers to what its script asks (doc/page.md).
+/* page.h - the page to look at: its files, and the answers to what its script asks (doc/web-console.md).
  *
  * The script is a client of Kafka's protocol that speaks JSON: a question is a request by the names of its schema, the
  * answer is the response. No handler is here and no right is judged here: a question goes to a broker as its visitor's

@@ -376,7 +376,7 @@ START_TEST(fetches_are_checked_in_kafkas_order)
 }
 END_TEST
 
-/* The epochs of facts/kraft.md: 1 from 0, 2 from 1205, 4 from 1376, 6 from 1393; the answers are Kafka's. */
+/* The epochs of a log of Kafka's: 1 from 0, 2 from 1205, 4 from 1376, 6 from 1393; the answers are Kafka's. */
 START_TEST(positions_diverge_where_kafkas_do)
 {
 	static const struct raft_epoch epochs[] = { { 1, 0 }, { 2, 1205 }, { 4, 1376 }, { 6, 1393 } };

@@ -1,4 +1,4 @@
-/* cl_check.c - what must hold in cluster_sim, whatever befalls the cluster. See cluster.h and doc/simulator.md. */
+/* cl_check.c - what must hold in cluster_sim, whatever befalls the cluster. See doc/internals/simulator.md. */
 #include "src/core/inside.h"
 #include "src/node/inside.h"
 #include "storage/mlog.h"

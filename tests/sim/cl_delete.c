@@ -3,7 +3,7 @@
  * It has a topic of its own, to which it writes, of which it deletes all that is committed, and whose beginning it asks
  * for. What DeleteRecords has acknowledged is deleted on the disks of all that were in the ISR: whatever dies, and
  * whichever of them leads then, the partition never begins earlier again. One that was only eligible may bring records
- * back (doc/next.md). */
+ * back (doc/limitations.md). */
 #include "protocol/gen/create_topics.h"
 #include "protocol/gen/delete_records.h"
 #include "protocol/gen/list_offsets.h"

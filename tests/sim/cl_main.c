@@ -1,7 +1,7 @@
 /* cl_main.c - cluster_sim [--seeds A-B] [--both] [--streams] [--share] [--rights] [--lose] [--trace] [--quiet] ...
  *
  * A whole cluster, as it ships, and its clients in one thread, on virtual time, from a seed. See cluster.h for the
- * parts and doc/simulator.md for what is promised. */
+ * parts and doc/internals/simulator.md for what is promised. */
 #include <malloc.h>
 #include <signal.h>
 #include <sys/stat.h>

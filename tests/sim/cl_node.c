@@ -432,7 +432,7 @@ cl_node_stop(struct cl_node *n)
 	sim_world_round(&n->w);
 }
 
-/* If calls still fail after the reserve is released, some steps take a directory offline (doc/next.md). */
+/* If calls still fail after the reserve is released, some steps take a directory offline (doc/limitations.md). */
 static bool
 failed_beyond_reserve(const struct cl_node *n)
 {
