@@ -1,9 +1,13 @@
 /* limits.c - see limits.h. doc/resource-limits.md states the limits and what requests of that size cost. */
 #include "src/api/limits.h"
+#include "protocol/gen/alter_configs.h"
+#include "protocol/gen/incremental_alter_configs.h"
 #include "protocol/gen/keys.h"
 #include "protocol/large.h"
 #include "src/api/group.h"
 #include "src/api/may.h"
+
+enum { RESOURCES_MAX = 20000 };
 
 /* A request may have `fixed` entries. In a large cluster it may have more: enough to name everything that exists. */
 struct limit {
@@ -86,6 +90,29 @@ api_entries_max(const struct api_shared *shared, int16_t key)
 	return (uint32_t)rk_min(rk_max(all, (uint64_t)l->fixed), (uint64_t)INT32_MAX);
 }
 
+uint32_t
+api_resources_max(const struct api_shared *shared, int16_t key)
+{
+	struct meta_view view;
+
+	if (key != KP_ALTER_CONFIGS && key != KP_INCREMENTAL_ALTER_CONFIGS)
+		return INT32_MAX;
+	meta_view_begin(shared->image, &view);
+	uint64_t topics = meta_topics_count(&view);
+	meta_view_end(&view);
+	return (uint32_t)rk_max(topics, (uint64_t)RESOURCES_MAX);
+}
+
+const char *
+api_limits_text(const struct api_shared *shared, int16_t key, char to[64])
+{
+	uint32_t resources = api_resources_max(shared, key);
+	int len = resources == INT32_MAX ? 0 : snprintf(to, 32, "%u resources or ", resources);
+
+	snprintf(to + len, 32, "%u list entries", api_entries_max(shared, key));
+	return to;
+}
+
 static enum rk_err
 read_body(struct api_call *c, const void *body, size_t len, int64_t entries)
 {
@@ -103,8 +130,8 @@ has_own_error(const struct kp_desc *response, int16_t version)
 	return false;
 }
 
-enum rk_err
-api_read_request(struct api_call *c, const void *body, size_t len)
+static enum rk_err
+read_entries(struct api_call *c, const void *body, size_t len)
 {
 	int16_t key = c->head.key;
 	enum rk_err err = read_body(c, body, len, limit_of(key)->fixed);
@@ -126,10 +153,34 @@ api_read_request(struct api_call *c, const void *body, size_t len)
 	return RK_OK;
 }
 
+static int32_t
+resources_of(const struct api_call *c)
+{
+	if (c->head.key == KP_ALTER_CONFIGS)
+		return ((const struct kp_alter_configs_req *)c->req)->resources.len;
+	if (c->head.key == KP_INCREMENTAL_ALTER_CONFIGS)
+		return ((const struct kp_incremental_alter_configs_req *)c->req)->resources.len;
+	return 0;
+}
+
+enum rk_err
+api_read_request(struct api_call *c, const void *body, size_t len)
+{
+	enum rk_err err = read_entries(c, body, len);
+
+	if (err != RK_OK || resources_of(c) <= RESOURCES_MAX)
+		return err;
+	int64_t most = api_resources_max(c->shared, c->head.key);
+	c->too_long |= resources_of(c) > most;
+	return resources_of(c) > 2 * most ? RK_MESSAGE_TOO_LARGE : RK_OK;
+}
+
 void
 api_refuse_too_long(struct api_call *c)
 {
+	char text[64];
+
 	rk_assert(c->too_long);
-	api_fail(c, RK_INVALID_REQUEST, rk_arena_print(&c->arena, "The request has more than %u list entries. Split it.",
-	    api_entries_max(c->shared, c->head.key)));
+	api_fail(c, RK_INVALID_REQUEST, rk_arena_print(&c->arena, "The request has more than %s. Split it.",
+	    api_limits_text(c->shared, c->head.key, text)));
 }

@@ -6,6 +6,11 @@
 
 /* The present limit. Most limits grow with the number of topics and partitions in the cluster. */
 uint32_t api_entries_max(const struct api_shared *, int16_t key);
+/* The two requests that alter configs also have a limit on their resources, which cost far more than their configs.
+ * INT32_MAX for other requests. */
+uint32_t api_resources_max(const struct api_shared *, int16_t key);
+/* The limits in words: "25000 list entries". */
+const char *api_limits_text(const struct api_shared *, int16_t key, char to[64]);
 /* Decodes the body into call->req, with kp_read's errors. A request above its limit is treated in one of two ways.
  * If its response can say so, the result is RK_OK with call->too_long set, and api_refuse_too_long makes the response.
  * Otherwise the result is RK_MESSAGE_TOO_LARGE. */

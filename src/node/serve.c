@@ -397,11 +397,12 @@ static void
 too_long(struct node_conn *c, const struct node_call *k)
 {
 	struct node *n = c->node;
+	char limits[64];
 
 	rk_say_limited(&n->odd_frames, rk_now(n->env), RK_WARN, "Closing the connection from %s on listener %s: its %s "
-	    "request has more than %u list entries. The client must split it into smaller requests.", rk_conn_peer(c->conn),
+	    "request has more than %s. The client must split it into smaller requests.", rk_conn_peer(c->conn),
 	    n->conf->listener[c->listener].name, k->api.api->name,
-	    api_entries_max(&n->shared, k->api.head.key));
+	    api_limits_text(&n->shared, k->api.head.key, limits));
 	c->closing = true;
 	rk_conn_close(c->conn, true, "the request has too many list entries");
 }

@@ -550,15 +550,21 @@ START_TEST(the_controllers_requests_are_refused_with_a_message)
 	struct kp_elect_leaders_req_topic_partitions t = { .topic = rk_lit("t") };
 	struct kp_elect_leaders_req elect = { .topic_partitions = { &t, 1 } };
 
-	ARRAY(q.resources, (int32_t)api_entries_max(&one_node()->shared, KP_INCREMENTAL_ALTER_CONFIGS) + 1);
+	ARRAY(q.resources, (int32_t)api_resources_max(&one_node()->shared, KP_INCREMENTAL_ALTER_CONFIGS) + 1);
 	q.resources.at[7].resource_name = rk_lit("seven");
 	const struct kp_incremental_alter_configs_res *r = one_ask(ONE_BROKER, KP_INCREMENTAL_ALTER_CONFIGS, 1, &q);
 	ck_assert(r != NULL && r->responses.len == q.resources.len && one_said("list entries. Split it."));
 	ck_assert(rk_str_is(r->responses.at[7].resource_name, "seven"));
 	ck_assert_int_eq(r->responses.at[7].error_code, rk_err_wire(RK_INVALID_REQUEST));
+	q.resources.len--;
+	ck_assert(one_ask(ONE_BROKER, KP_INCREMENTAL_ALTER_CONFIGS, 1, &q) != NULL && !one_said("Split it."));
 	ARRAY(t.partitions, (int32_t)api_entries_max(&one_node()->shared, KP_ELECT_LEADERS));
 	const struct kp_elect_leaders_res *e = one_ask(ONE_BROKER, KP_ELECT_LEADERS, 2, &elect);
 	ck_assert(e != NULL && e->error_code == rk_err_wire(RK_INVALID_REQUEST));
+	int32_t twice = 2 * q.resources.len;
+	ARRAY(q.resources, twice + 1);
+	ck_assert_ptr_null(one_ask(ONE_BROKER, KP_INCREMENTAL_ALTER_CONFIGS, 1, &q));
+	ck_assert_msg(strstr(warning, "more than 20000 resources or 50000 list entries") != NULL, "%s", warning);
 }
 END_TEST
 

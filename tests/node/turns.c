@@ -48,6 +48,9 @@ run_case(const struct lists_case *c, const char *variant)
 	if (!c->is_last_version)
 		return;
 	int32_t size = lists_size_for(c, api_entries_max(&one_node()->shared, c->api->key) - TAGGED);
+	const char *list = strrchr(c->path, '.');
+	if (list != NULL && strcmp(list, ".resources") == 0)
+		size = (int32_t)rk_min((uint32_t)size, api_resources_max(&one_node()->shared, c->api->key));
 	if (is_from_node(c, variant)) {
 		measure(*c, variant, RECORDS);
 		return;
