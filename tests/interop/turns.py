@@ -21,7 +21,7 @@ ABOVE_THE_GOAL = {
                      "AlterPartition", "WriteTxnMarkers", "DescribeShareGroupOffsets", "AlterShareGroupOffsets", "DeleteShareGroupOffsets"], 160),
     **dict.fromkeys(["ConsumerGroupHeartbeat", "ShareGroupHeartbeat", "StreamsGroupHeartbeat", "OffsetFetch", "AlterPartitionReassignments",
                      "DeleteTopics"], 350),
-    "AssignReplicasToDirs": 550, "AlterConfigs": 4000, "IncrementalAlterConfigs": 4000,
+    "AssignReplicasToDirs": 550, "AlterConfigs": 2200, "IncrementalAlterConfigs": 2200,
     **dict.fromkeys(["CreateTopics, 2,500 topics of 3 partitions", "CreateTopics, one topic of 9,999 partitions", "CreatePartitions, 10,000 more",
                      "DeleteTopics, one topic of 19,999 partitions", "IncrementalAlterConfigs, 10,000 topics", "IncrementalAlterConfigs, a key store",
                      "IncrementalAlterConfigs, five defaults of all topics", "DeleteAcls, 10,000 ACLs", "DeleteGroups, 5,000"], 160),
