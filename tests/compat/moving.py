@@ -534,7 +534,7 @@ def live(folder):
         end = time.time() + 120
         while not books.read and time.time() < end:
             time.sleep(0.2)
-        for kind, title in (("rookery", "A cluster that runs"), ("kafka", "The way back")):
+        for kind, title in (("rookery", "Replace a node"), ("kafka", "Return to Kafka")):
             for m in c.members:
                 since, wrong = time.monotonic(), replace(m, kind, chapter(title))
                 good = not wrong and wait_acks(probes, time.monotonic(), 60)
