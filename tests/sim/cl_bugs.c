@@ -28,7 +28,7 @@ static const struct cl_bug_row bug[CL_BUGS] = {
 	    "grants an ISR that was wished for in" },
 	[CL_BUG_COMPLETE] = { "a transaction complete before its markers are written", "", 3, CL_EACH_TXN,
 	    "is on the stable storage of 0 nodes in" },
-	[CL_BUG_MARKER] = { "a marker acknowledged before it is committed", "", 99, CL_EACH_TXN,
+	[CL_BUG_MARKER] = { "a marker acknowledged before it is committed", "", 204, CL_EACH_TXN,
 	    "is said to be complete" },
 	[CL_BUG_VERIFY] = { "a partition that is not verified", "", 84, CL_EACH_TXN,
 	    "is given, of a transaction" },
