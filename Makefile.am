@@ -34,7 +34,7 @@ include src/core/core.am
 include src/coord/coord.am
 include src/api/api.am
 include src/node/node.am
-include src/page/page.am
+include src/console/console.am
 include src/host/host.am
 include src/cmd/cmd.am
 include tests/tests.am

@@ -30,7 +30,7 @@ AS_IF([test "x$with_gssapi" != xno],
     [AS_IF([test "x$with_gssapi" != xauto], [AC_MSG_ERROR([--with-gssapi wants MIT's Kerberos: libkrb5-dev])])])])
 AC_CHECK_HEADER([snappy-c.h], [], [AC_MSG_ERROR([libsnappy-dev is needed])])
 AC_CHECK_HEADER([lmdb.h], [], [AC_MSG_ERROR([liblmdb-dev is needed])])
-# storage/mdb.c checks LMDB's files page by page, and knows the format of 0.9 only.
+# storage/metadata/mdb.c checks LMDB's files page by page, and knows the format of 0.9 only.
 AC_COMPILE_IFELSE([AC_LANG_PROGRAM([[#include <lmdb.h>
 #if MDB_VERSION_MAJOR != 0 || MDB_VERSION_MINOR != 9
 #error

@@ -1,8 +1,8 @@
 /* gss.h - a login by Kerberos: SASL's GSSAPI (RFC 4752) without a security layer, on either side.
  *
  * Tickets, keys and what remembers them lie in files and at the KDC, so the world does it: env.h has the calls for a
- * node, src/host/gss.h those for a command. One message after the other: what the other side said goes in, what it is
- * to hear comes out. */
+ * node, src/host/auth/gss.h those for a command. One message after the other: what the other side said goes in, what it
+ * is to hear comes out. */
 #ifndef RK_GSS_H
 #define RK_GSS_H
 #include "base/str.h"

@@ -2,7 +2,7 @@
 #include "base/wary.h"
 #include "base/say.h"
 #include "base/always.h"
-#include "base/escape.h"
+#include "base/formats/escape.h"
 
 enum { RING = 256, LINE = 2048 };
 static struct {

@@ -6,7 +6,7 @@
  * epoch begins where, and what is durable.
  *
  * How to drive it: give an event to raft_step, then carry out the todo's orders from top to bottom. All
- * changes of the log and the vote are staged at once, in order (storage/mlog.h does that); messages
+ * changes of the log and the vote are staged at once, in order (storage/metadata/mlog.h does that); messages
  * leave in order, and none leaves before every save up to and including its own todo is durable. When a
  * flush is started take raft_mark first, and give it back with RAFT_FLUSHED when the flush is done.
  *

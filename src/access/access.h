@@ -7,7 +7,7 @@
 #define ACCESS_H
 #include "base/str.h"
 #include "src/access/host.h"
-#include "src/access/quota.h"
+#include "src/access/quota/quota.h"
 
 /* Operations and kinds of resources, by their numbers on the wire. */
 enum access_op {
@@ -36,7 +36,7 @@ const char *access_kind_name(int kind);
 /* In capitals or not; 0: there is none of that name. */
 int access_op_named(struct rk_str);
 
-/* What a connection's client has said of itself, and how its telemetry went (src/api/telemetry.h). */
+/* What a connection's client has said of itself, and how its telemetry went (src/api/cluster/telemetry.h). */
 struct access_app {
 	char software[64], version[32];
 	struct rk_uuid instance;

@@ -11,7 +11,7 @@
 #include "protocol/gen/list_partition_reassignments.h"
 #include "protocol/gen/write_txn_markers.h"
 #include "src/api/may.h"
-#include "src/api/share_state.h"
+#include "src/api/share/share_state.h"
 
 #define DENIED RK_CLUSTER_AUTHORIZATION_FAILED
 

@@ -4,7 +4,7 @@
 #include "protocol/gen/incremental_alter_configs.h"
 #include "protocol/gen/keys.h"
 #include "protocol/large.h"
-#include "src/api/group.h"
+#include "src/api/group/group.h"
 #include "src/api/may.h"
 
 enum { RESOURCES_MAX = 20000 };

@@ -1,6 +1,6 @@
 /* may.c - rights are asked for, and denials told. */
 #include "src/api/may.h"
-#include "base/escape.h"
+#include "base/formats/escape.h"
 #include "base/wary.h"
 #include "protocol/gen/keys.h"
 

@@ -2,7 +2,7 @@
 #include "src/api/quota.h"
 #include "protocol/desc.h"
 #include "protocol/gen/produce.h"
-#include "src/access/quota_topics.h"
+#include "src/access/quota/quota_topics.h"
 #include "src/core/core.h"
 
 struct quota_who

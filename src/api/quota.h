@@ -1,8 +1,8 @@
 /* quota.h - how a request meets its caller's quotas: who counts, where an answer says for how long to be silent.
- * src/node/throttle.c counts and acts; here is what handlers need of it, and what the schemas' tables know. */
+ * src/node/request/throttle.c counts and acts; here is what handlers need of it, and what the schemas' tables know. */
 #ifndef API_QUOTA_H
 #define API_QUOTA_H
-#include "src/access/quota.h"
+#include "src/access/quota/quota.h"
 #include "src/api/api.h"
 
 /* The caller, as quotas know it: the principal's name without its type, and the request's client id. */

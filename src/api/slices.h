@@ -7,7 +7,7 @@
 #ifndef API_SLICES_H
 #define API_SLICES_H
 #include "protocol/large.h"
-#include "src/api/group.h"
+#include "src/api/group/group.h"
 
 struct api_slices {
 	/* --- set by the handler */

@@ -8,7 +8,7 @@
 #include "base/arena.h"
 #include "base/err.h"
 #include "base/mem.h"
-#include "base/text.h"
+#include "base/formats/text.h"
 #include "src/cmd/opt.h"
 
 #define CMD(name, text) extern const struct cmd_spec cmd_##name##_spec;

@@ -3,7 +3,7 @@
 #include "src/cmd/conf.h"
 #include "src/cmd/cmd.h"
 #include "src/host/host.h"
-#include "src/host/regular.h"
+#include "src/host/disk/regular.h"
 
 enum { LARGEST = 1 << 20 };
 

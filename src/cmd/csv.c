@@ -1,6 +1,6 @@
 /* csv.c - see csv.h. */
 #include "src/cmd/csv.h"
-#include "base/escape.h"
+#include "base/formats/escape.h"
 
 enum { UNQUOTED_MAX = 24 }; /* Kafka's commands quote longer fields */
 

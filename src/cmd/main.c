@@ -2,7 +2,7 @@
 #include "src/cmd/cmd.h"
 #include "src/cmd/complete.h"
 #include "src/cmd/terminal.h"
-#include "storage/mdb.h"
+#include "storage/metadata/mdb.h"
 
 static const struct cmd_spec *const specs[] = {
 #define CMD(name, text) &cmd_##name##_spec,

@@ -1,7 +1,7 @@
 /* posix.c - struct rk_env for commands: plain calls that wait. */
 #include "src/cmd/posix.h"
 #include "base/mem.h"
-#include "src/host/gss.h"
+#include "src/host/auth/gss.h"
 #include <dirent.h>
 #include <sys/random.h>
 #include <sys/stat.h>

@@ -1,5 +1,5 @@
 /* props.c - text files of people; Java's properties. */
-#include "base/text.h"
+#include "base/formats/text.h"
 #include "src/cmd/cmd.h"
 #include "src/cmd/conf.h"
 #include "src/config/config.h"

@@ -1,5 +1,5 @@
-/* regex.c - regular expressions in the options of commands; src/access/regex.h does the work. */
-#include "src/access/regex.h"
+/* regex.c - regular expressions in the options of commands; src/access/authn/regex.h does the work. */
+#include "src/access/authn/regex.h"
 #include "src/cmd/cmd.h"
 
 /* A struct cmd_regex is a struct access_regex. */

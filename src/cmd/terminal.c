@@ -1,6 +1,6 @@
 /* terminal.c - see terminal.h. */
 #include "src/cmd/terminal.h"
-#include "base/escape.h"
+#include "base/formats/escape.h"
 
 enum { CHARACTER_MAX = 4, ESCAPE_LEN = 4 };
 

@@ -1,7 +1,7 @@
 /* when.c - dates and durations as Java reads them: a date by SimpleDateFormat, not lenient, with
  * milliseconds and a time zone behind it or not; a duration by ISO 8601, days to seconds. */
 #include <ctype.h>
-#include "src/cmd/consumer_groups.h"
+#include "src/cmd/groups/consumer_groups.h"
 
 /* A number of at least one digit, at most as many as fit; moves *s behind it. */
 static bool

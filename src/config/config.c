@@ -1,7 +1,7 @@
 /* config.c - the rows of the broker's table, the texts a conf holds, and the fields they give. */
 #include "src/config/inside.h"
 #include "base/mem.h"
-#include "base/text.h"
+#include "base/formats/text.h"
 
 /* clang-format off */
 #define REQUIRED NULL, .required = true

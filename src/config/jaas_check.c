@@ -2,7 +2,7 @@
  *
  * As in Kafka, only the enabled mechanisms of SASL listeners count, and the JAAS file only if one of them has no
  * sasl.jaas.config of its own. rookery.unprotected turns the errors into warnings. */
-#include "base/jaas.h"
+#include "base/formats/jaas.h"
 #include "src/config/inside.h"
 #include "src/config/jaas.h"
 

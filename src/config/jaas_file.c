@@ -1,5 +1,5 @@
 /* jaas_file.c - finds and reads the JAAS file as a JVM does: -Djava.security.auth.login.config in KAFKA_OPTS. */
-#include "base/jaas.h"
+#include "base/formats/jaas.h"
 #include "src/config/inside.h"
 #include "src/config/jaas.h"
 

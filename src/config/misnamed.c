@@ -3,7 +3,7 @@
  * An unknown key is normally a warning. It is an error if it is recognizably a key that restricts access (misspelled,
  * in upper case, with a foreign prefix, or for the wrong listener) and the restriction is not in force. Only the file,
  * the environment and the command line are examined, so a stored dynamic config never stops a start. */
-#include "base/text.h"
+#include "base/formats/text.h"
 #include "src/config/guard.h"
 #include "src/config/inside.h"
 

@@ -1,5 +1,5 @@
 /* read.c - from the bytes of a server.properties to a conf and a list of what is odd. */
-#include "base/text.h"
+#include "base/formats/text.h"
 #include "src/config/inside.h"
 #include "base/mem.h"
 

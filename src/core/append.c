@@ -1,10 +1,10 @@
 /* append.c - the leader's append: may it be, is it fit, was it there before, and then one write. */
 #include "src/core/early.h"
-#include "src/core/feed.h"
+#include "src/core/replication/feed.h"
 #include "src/core/inside.h"
 #include "src/core/mark.h"
 #include "src/core/promised.h"
-#include "src/core/replica.h"
+#include "src/core/replication/replica.h"
 
 static enum rk_err
 may_append(const struct core_partition *p, const struct core_append *a)

@@ -2,7 +2,7 @@
 #include "src/core/broker.h"
 #include "base/mem.h"
 #include "src/core/inside.h"
-#include "src/core/replica.h"
+#include "src/core/replication/replica.h"
 
 struct core_broker *
 core_broker(const struct core *c, int32_t id)

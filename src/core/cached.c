@@ -4,7 +4,7 @@
  * config only decides how the next record is acknowledged: it may change at any moment, also while the broker is
  * down. */
 #include "src/core/promised.h"
-#include "storage/pledge.h"
+#include "storage/dir/pledge.h"
 
 enum { DRAIN_MS = 100 };
 

@@ -1,6 +1,6 @@
 /* cleaner.c - compacts the logs whose topics ask for it (cleanup.policy=compact), the dirtiest first.
  *
- * One round at a time; its work is done by jobs off the core (storage/compact.h), and between two of them the core
+ * One round at a time; its work is done by jobs off the core (storage/log/compact.h), and between two of them the core
  * looks at the throttle. A timer comes after the start, when configs changed, and every log.cleaner.backoff.ms while
  * some compacted log has changed since it was last looked at; it stands still otherwise. The logs are looked at some
  * at a time. A round that fails is said, and its partition left alone until the node starts anew, as in Kafka.

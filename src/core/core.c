@@ -2,14 +2,14 @@
  * changes, how it stops. */
 #include "base/mem.h"
 #include "src/core/broker.h"
-#include "src/core/feed.h"
-#include "src/core/follow_in.h"
+#include "src/core/replication/feed.h"
+#include "src/core/replication/follow_in.h"
 #include "src/core/inside.h"
 #include "src/core/promised.h"
-#include "src/core/replica.h"
+#include "src/core/replication/replica.h"
 #include "src/core/scrub.h"
 #include "src/meta/image.h"
-#include "storage/pledge.h"
+#include "storage/dir/pledge.h"
 
 enum { TOPIC_CONFIGS = 2, BROKER_CONFIGS = 4, GROUP_CONFIGS = 32, ARENA_MAX = 64 << 20 };
 

@@ -4,7 +4,7 @@
  * elsewhere. The log with the later last record stays; between equals the metadata decides. The other log may hold the
  * only copy of acknowledged records, so it is set aside and never deleted. */
 #include "src/core/promised.h"
-#include "storage/pledge.h"
+#include "storage/dir/pledge.h"
 
 struct tip {
 	bool readable;

@@ -6,9 +6,9 @@
 #include "src/core/core.h"
 #include "src/core/lease.h"
 #include "src/core/session.h"
-#include "src/core/throttle.h"
+#include "src/core/replication/throttle.h"
 #include "src/core/txn_world.h"
-#include "storage/compact.h"
+#include "storage/log/compact.h"
 
 /* What the metadata says of a replica's directory besides those that are here. */
 enum { CORE_DIR_NONE = 253, CORE_DIR_OTHER = 254, CORE_DIR_UNTOLD = 255 };

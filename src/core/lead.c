@@ -1,10 +1,10 @@
 /* lead.c - leadership: who leads a partition as the metadata has it, and what follows from a change. */
 #include "base/mem.h"
-#include "src/core/follow.h"
+#include "src/core/replication/follow.h"
 #include "src/core/inside.h"
-#include "src/core/feed.h"
+#include "src/core/replication/feed.h"
 #include "src/core/mark.h"
-#include "src/core/replica.h"
+#include "src/core/replication/replica.h"
 
 /* --- who wants to hear of it */
 struct loading { /* a partition whose records of before are not all committed yet */

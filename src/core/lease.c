@@ -1,8 +1,8 @@
 /* lease.c - serving clients after the broker's lease has expired: see lease.h. */
 #include "src/core/lease.h"
-#include "src/core/feed.h"
+#include "src/core/replication/feed.h"
 #include "src/core/inside.h"
-#include "src/core/replica.h"
+#include "src/core/replication/replica.h"
 
 enum { NOT_FETCHING = -1, LOG_EVERY_MS = 5000, SETS_PER_MS = 1000 };
 

@@ -5,7 +5,7 @@
  * core_flush), and for every live replica to say in its next fetch that it has the start on its own disk. */
 #include "src/core/broker.h"
 #include "src/core/inside.h"
-#include "src/core/replica.h"
+#include "src/core/replication/replica.h"
 
 int64_t
 core_low(const struct core_partition *p)

@@ -4,7 +4,7 @@
  * A log that nobody has looked at since the start has no size yet. A scrape looks at a few of those, and leaves the
  * others to the next one, and to retention's first round. */
 #include "base/sheet.h"
-#include "src/core/follow.h"
+#include "src/core/replication/follow.h"
 #include "src/core/inside.h"
 #include "src/core/scrub.h"
 

@@ -13,7 +13,7 @@
 #include "src/core/inside.h"
 #include "base/mem.h"
 #include "src/core/promised.h"
-#include "storage/pledge.h"
+#include "storage/dir/pledge.h"
 
 enum { STEP = 512 << 10, SYNC_EVERY = 32 << 20, AHEAD = 64 << 20, LAST = 1 << 20, AGAIN_MS = 1000 };
 

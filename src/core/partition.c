@@ -5,12 +5,12 @@
  * (write.caching=false), or the log's end (write.caching=true); with other replicas see replica.h. It is kept in the
  * partition and only ever grows; a log that is opened anew begins with what is on the disk, which is stable. */
 #include "src/core/inside.h"
-#include "src/core/feed.h"
-#include "src/core/follow.h"
+#include "src/core/replication/feed.h"
+#include "src/core/replication/follow.h"
 #include "src/core/promised.h"
-#include "src/core/replica.h"
+#include "src/core/replication/replica.h"
 #include "src/core/scrub.h"
-#include "storage/pledge.h"
+#include "storage/dir/pledge.h"
 
 void
 core_touch(struct core_partition *p)

@@ -2,8 +2,8 @@
  *
  * The controller knows of every replica the directory it lies in (KIP-858), because it moves leaders away from
  * a directory that fails. A partition whose directory it does not know, or knows otherwise, stands in
- * core->misplaced until the node has told it (src/node/dirs.c); while that request is under way, and until the record
- * comes, it stands in core->placing. */
+ * core->misplaced until the node has told it (src/node/broker/dirs.c); while that request is under way, and until the
+ * record comes, it stands in core->placing. */
 #include "src/core/inside.h"
 
 static int32_t

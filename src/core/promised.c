@@ -1,8 +1,8 @@
-/* promised.c - whether this node still has what others were told it has (storage/pledge.h): what the logs themselves
- * cannot see when they are checked. */
+/* promised.c - whether this node still has what others were told it has (storage/dir/pledge.h): what the logs
+ * themselves cannot see when they are checked. */
 #include "src/core/promised.h"
-#include "storage/inventory.h"
-#include "storage/pledge.h"
+#include "storage/dir/inventory.h"
+#include "storage/dir/pledge.h"
 
 struct check {
 	struct core *core;

@@ -1,5 +1,5 @@
 /* promised.h - what the broker records, and checks at start, so that it never claims to have records that it has lost
- * (storage/pledge.h). For the files of src/core only. */
+ * (storage/dir/pledge.h). For the files of src/core only. */
 #ifndef CORE_PROMISED_H
 #define CORE_PROMISED_H
 #include "src/core/inside.h"

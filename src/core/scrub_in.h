@@ -3,7 +3,7 @@
 #define CORE_SCRUB_IN_H
 #include "src/core/inside.h"
 #include "src/core/scrub.h"
-#include "storage/scrub.h"
+#include "storage/integrity/scrub.h"
 
 /* Partitions are named by ID and looked up at each step, because they may be deleted between two steps. */
 struct core_scrub_place {

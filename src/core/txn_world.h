@@ -1,6 +1,6 @@
 /* txn_world.h - what transactions ask of the world: markers to the leaders of their partitions, questions of leaders to
- * the coordinators of transactional ids. src/node/txn.c carries both; the coordinator (src/coord/txn.h) stands at one
- * end, a partition's leader (mark.h) at the other. */
+ * the coordinators of transactional ids. src/node/senders/txn.c carries both; the coordinator (src/coord/txn/txn.h)
+ * stands at one end, a partition's leader (mark.h) at the other. */
 #ifndef COORD_TXN_WORLD_H
 #define COORD_TXN_WORLD_H
 #include "base/err.h"

@@ -2,8 +2,8 @@
  * a timer that runs only while there is something for it to do. */
 #include "src/core/inside.h"
 #include "src/core/mark.h"
-#include "src/core/feed.h"
-#include "src/core/follow.h"
+#include "src/core/replication/feed.h"
+#include "src/core/replication/follow.h"
 #include "src/core/promised.h"
 
 enum { CLEAN_STEP = 256, CLEAN_STEP_MS = 50, ALL_MS = 60000 };

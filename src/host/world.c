@@ -10,8 +10,8 @@
 #include <sys/random.h>
 #include <sys/resource.h>
 #include <sys/syscall.h>
-#include "src/host/gss.h"
-#include "src/host/porter.h"
+#include "src/host/auth/gss.h"
+#include "src/host/net/porter.h"
 
 enum { RESERVED_FDS = 64, HTTP_CONNS = 256, TRIM_EVERY = 64 * 1024 * 1024, PASSES = 4, SLICE_NS = 100000 };
 

@@ -12,8 +12,8 @@
 #include "base/list.h"
 #include "base/mem.h"
 #include "base/say.h"
-#include "src/host/budget.h"
-#include "src/host/gate.h"
+#include "src/host/net/budget.h"
+#include "src/host/net/gate.h"
 #include "src/host/host.h"
 
 enum {

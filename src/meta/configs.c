@@ -11,7 +11,7 @@
 #include "protocol/gen/alter_configs.h"
 #include "protocol/gen/incremental_alter_configs.h"
 #include "src/access/access.h"
-#include "src/access/regex.h"
+#include "src/access/authn/regex.h"
 #include "src/config/guard.h"
 
 enum op { SET, DELETE, APPEND, SUBTRACT, OPS };

@@ -1,6 +1,6 @@
 /* meta.h - the cluster's metadata: records make the image (apply), wishes make records (plan).
  *
- * The image is ordered tables on LMDB (storage/table.h). Its values are Kafka's own metadata records in
+ * The image is ordered tables on LMDB (storage/metadata/table.h). Its values are Kafka's own metadata records in
  * their highest version: a partition's row is its PartitionRecord with all changes folded in. So the image's
  * structs are protocol/'s record structs, read into an arena. One thread: the core's. */
 #ifndef META_H
@@ -8,8 +8,8 @@
 #include "base/env.h"
 #include "protocol/codec.h"
 #include "protocol/gen/metadata_records.h"
-#include "src/access/quota.h"
-#include "storage/table.h"
+#include "src/access/quota/quota.h"
+#include "storage/metadata/table.h"
 
 struct conf;
 struct meta_image;
@@ -253,7 +253,7 @@ rk_must_use enum rk_err meta_apply(struct meta_image *, const uint8_t *batches, 
 rk_must_use enum rk_err meta_each(const uint8_t *batches, uint32_t len, struct rk_arena *,
     meta_heard *, void *arg);
 
-/* What the active controller knows of brokers beyond the log: src/node/sessions.c. */
+/* What the active controller knows of brokers beyond the log: src/node/controller/sessions.c. */
 struct meta_sessions {
 	/* It was heard of within its session, and nothing says that it has died since. same_address: somebody with its
 	 * number listens where it did. */

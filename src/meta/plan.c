@@ -5,7 +5,7 @@
 #include "protocol/batch.h"
 #include "protocol/desc.h"
 #include "src/config/config.h"
-#include "storage/map.h"
+#include "storage/metadata/map.h"
 
 enum { SCRATCH_MAX = 64 << 20, BATCH_BYTES = 4 << 20 };
 

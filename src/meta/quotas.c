@@ -20,7 +20,7 @@
 #include "protocol/gen/alter_client_quotas.h"
 #include "protocol/gen/describe_client_quotas.h"
 #include "src/access/host.h"
-#include "src/access/quota.h"
+#include "src/access/quota/quota.h"
 
 #define IN_TOPIC "rookery-topic:"
 enum { USER = META_WHO_USER, CLIENT = META_WHO_CLIENT, IP = META_WHO_IP, TOPIC = META_WHO_TOPIC, KINDS = META_WHOS };

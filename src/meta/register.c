@@ -84,8 +84,8 @@ check_directories(struct meta_plan *p, const struct kp_broker_registration_req *
 
 /* The former incarnation is gone: it leads nothing any more, at least not in the same epoch. A broker that names its
  * former epoch has lost nothing: it was stopped cleanly, or crashed with all on stable storage that anybody was told it
- * has (src/node/pledge.c). It stays eligible then, and in the ISR where nobody is sure to lead (change.c). The only
- * broker, stopped cleanly, goes on as it was: nobody could have taken what it led. */
+ * has (src/node/broker/pledge.c). It stays eligible then, and in the ISR where nobody is sure to lead (change.c). The
+ * only broker, stopped cleanly, goes on as it was: nobody could have taken what it led. */
 static void
 clean_up(struct meta_plan *p, const struct kp_broker_registration_req *q, const struct kp_register_broker_record *old)
 {

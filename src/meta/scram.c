@@ -5,7 +5,7 @@
 #include "protocol/desc.h"
 #include "protocol/gen/alter_user_scram_credentials.h"
 #include "protocol/gen/describe_user_scram_credentials.h"
-#include "src/access/sasl.h"
+#include "src/access/authn/sasl.h"
 
 enum { SHA_256 = 1, SHA_512 = 2 }; /* mechanisms, in records and requests */
 

@@ -11,7 +11,7 @@
 #include "base/say.h"
 #include "protocol/batch.h"
 #include "protocol/desc.h"
-#include "storage/map.h"
+#include "storage/metadata/map.h"
 #include "protocol/gen/control_records.h"
 
 enum { HEADER = 3, FOOTER = 4, KRAFT_VERSION = 5, VOTERS = 6, CHUNK_BYTES = 1 << 20, ARENA_MAX = 64 << 20 };

@@ -2,15 +2,15 @@
 #ifndef NODE_INSIDE_H
 #define NODE_INSIDE_H
 #include "base/list.h"
-#include "src/access/quota.h"
+#include "src/access/quota/quota.h"
 #include "src/api/api.h"
 #include "src/config/config.h"
-#include "src/coord/share.h"
+#include "src/coord/share/share.h"
 #include "src/core/core.h"
 #include "src/node/node.h"
-#include "src/node/peer.h"
-#include "src/node/takeover.h"
-#include "storage/dir.h"
+#include "src/node/client/peer.h"
+#include "src/node/quorum/takeover.h"
+#include "storage/dir/dir.h"
 
 /* Requests of one connection that may be under way at once, and the bytes of them past which no further one
  * is read: only writes go ahead of an answer (serve.c), so that one sync serves several of them. */
@@ -394,12 +394,12 @@ bool node_follow_doubts(struct node *, int64_t now_ms);
 void node_isr_open(struct node *);
 void node_isr_free(struct node *);
 
-/* --- txn.c, txn_ask.c: markers, and questions about transactions, carried between brokers (src/coord/txn.h) */
+/* --- txn.c, txn_ask.c: markers, and questions about transactions, carried between brokers (src/coord/txn/txn.h) */
 void node_txn_open(struct node *);  /* before core_load */
 void node_txn_close(struct node *); /* nothing is under way any more: before the core's end */
 void node_txn_free(struct node *);  /* after it */
 
-/* --- share.c: share groups' coordinator and queues, and what is carried between them (src/coord/share.h) */
+/* --- share.c: share groups' coordinator and queues, and what is carried between them (src/coord/share/share.h) */
 void node_share_open(struct node *);  /* as node_txn_open */
 void node_share_turn(struct node *);  /* after every round of events, before the core's flush */
 void node_share_close(struct node *); /* as node_txn_close; no connection is left */

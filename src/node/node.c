@@ -5,16 +5,16 @@
  * new frames, the logs synced, the checkpoints, the image, and last the clean-shutdown marker. */
 #include "base/mem.h"
 #include "base/say.h"
-#include "src/access/series.h"
-#include "src/api/early.h"
-#include "src/coord/group.h"
-#include "src/coord/queue.h"
-#include "src/coord/txn.h"
+#include "src/access/usage/series.h"
+#include "src/api/records/early.h"
+#include "src/coord/group/group.h"
+#include "src/coord/share/queue.h"
+#include "src/coord/txn/txn.h"
 #include "src/node/inside.h"
-#include "src/node/login.h"
-#include "src/node/peer.h"
-#include "src/node/ticket.h"
-#include "storage/mdb.h"
+#include "src/node/auth/login.h"
+#include "src/node/client/peer.h"
+#include "src/node/auth/ticket.h"
+#include "storage/metadata/mdb.h"
 
 enum { STOP_WITHIN_MS = 30000, LEAVE_WITHIN_MS = 15000, LEAVE_LOOK_MS = 2000, LEAVE_SILENT_MS = 6000 };
 enum { BROKER_CONFIGS = 4 };

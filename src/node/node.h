@@ -49,7 +49,7 @@ void node_stop(struct node *, rk_done *done, void *arg);
 /* Frees everything without writing a byte: after a stop, or as a crash would leave the disk. */
 void node_free(struct node *);
 
-/* What the world knows of tokens for logins by OAUTHBEARER (src/host/tokens.c). None of it waits. */
+/* What the world knows of tokens for logins by OAUTHBEARER (src/host/auth/tokens.c). None of it waits. */
 struct rk_jwks;
 struct node_tokens {
 	/* The keys that sign the tokens of a listener's clients. NULL: there are none, *why tells; *comes: they are on their

@@ -1,5 +1,5 @@
 /* t_bearer.c - OAUTHBEARER message by message: what is one, what is none, and what a refusal looks like. */
-#include "src/access/sasl.h"
+#include "src/access/authn/sasl.h"
 #include "tests/claim.h"
 
 static struct rk_arena a;

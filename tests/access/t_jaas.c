@@ -1,6 +1,6 @@
 /* t_jaas.c - users and passwords out of the lines that Kafka's configurations have. */
-#include "base/jaas.h"
-#include "src/access/jaas.h"
+#include "base/formats/jaas.h"
+#include "src/access/authn/jaas.h"
 #include "tests/claim.h"
 
 static const char module[] = "org.apache.kafka.common.security.plain.PlainLoginModule required ";

@@ -1,6 +1,6 @@
 /* t_jwt.c - whose a token is and how long, and every claim that makes it nobody's. */
 #include "base/digest.h"
-#include "src/access/jwt.h"
+#include "src/access/authn/jwt.h"
 #include "tests/claim.h"
 
 enum { NOW_S = 1800000000 };

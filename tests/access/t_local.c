@@ -1,6 +1,6 @@
 /* t_local.c - what rules make of Kerberos principals: a row is what Kafka 4.4 does with it, where EXAMPLE.TEST is the
  * default realm. */
-#include "src/access/local.h"
+#include "src/access/authn/local.h"
 #include "tests/claim.h"
 
 #define NONE NULL

@@ -1,6 +1,6 @@
 /* t_meter.c - who used how much: counters that never go back, however many names come; bills read as written. */
 #include <check.h>
-#include "src/access/meter.h"
+#include "src/access/usage/meter.h"
 
 static struct access_meter *m;
 static struct access_bill *bill;

@@ -1,5 +1,5 @@
 /* t_quota.c - limits by Kafka's precedence, silences by its formulas, budgets shared as it shares them. */
-#include "src/access/quota.h"
+#include "src/access/quota/quota.h"
 #include "tests/claim.h"
 
 static struct quota_book *b;

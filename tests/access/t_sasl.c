@@ -1,6 +1,6 @@
 /* t_sasl.c - logins message by message: the standard's example, both of our sides together, and every refusal. */
 #include <check.h>
-#include "src/access/sasl.h"
+#include "src/access/authn/sasl.h"
 
 static struct rk_arena a;
 static const uint8_t chance[ACCESS_NONCE] = "twenty-four random bytes";

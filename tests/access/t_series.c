@@ -1,6 +1,6 @@
 /* t_series.c - claims about what becomes of the metrics that clients push. */
 #include <math.h>
-#include "src/access/series.h"
+#include "src/access/usage/series.h"
 #include "tests/access/otlp_help.h"
 #include "tests/claim.h"
 

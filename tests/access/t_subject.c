@@ -1,5 +1,5 @@
 /* t_subject.c - what rules make of certificates' subjects: a row is what Kafka 4.4 does with it. */
-#include "src/access/subject.h"
+#include "src/access/authn/subject.h"
 #include "tests/claim.h"
 
 #define NONE NULL

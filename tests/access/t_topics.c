@@ -1,6 +1,6 @@
 /* t_topics.c - what one may have of a topic: whose limit counts, and who shares it. */
 #include <check.h>
-#include "src/access/quota_topics.h"
+#include "src/access/quota/quota_topics.h"
 
 #define NAMED(s) ((struct quota_part){ QUOTA_NAMED, rk_lit(s) })
 #define ABSENT ((struct quota_part){ QUOTA_ABSENT, RK_STR_NULL })

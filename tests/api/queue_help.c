@@ -1,6 +1,6 @@
 /* queue_help.c - see queue_help.h. */
 #include "tests/api/queue_help.h"
-#include "src/coord/group.h"
+#include "src/coord/group/group.h"
 
 struct member m[MEMBERS];
 struct api_shared shared;

@@ -6,7 +6,7 @@
 #include "protocol/gen/share_acknowledge.h"
 #include "protocol/gen/share_fetch.h"
 #include "src/api/handlers.h"
-#include "src/api/share.h"
+#include "src/api/share/share.h"
 #include "tests/core/core_help.h"
 
 enum { T = 0x11, MEMBERS = 1000, OFFSETS = 20000, LOCK_MS = 30000 };

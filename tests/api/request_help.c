@@ -1,8 +1,8 @@
 /* request_help.c - see request_help.h. */
 #include "tests/api/request_help.h"
 #include "protocol/desc.h"
-#include "tests/sim/one.h"
-#include "tests/sim/whole.h"
+#include "tests/sim/world/one.h"
+#include "tests/sim/world/whole.h"
 
 struct rk_uuid request_topic_id;
 

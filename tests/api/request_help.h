@@ -1,4 +1,4 @@
-/* request_help.h - generates a request of any API from its schema, for the simulated node of tests/sim/one.h.
+/* request_help.h - generates a request of any API from its schema, for the simulated node of tests/sim/world/one.h.
  *
  * Every list of structs or partitions has one element. The topic is "t", the group "g" and the transactional ID "x". */
 #ifndef REQUEST_HELP_H

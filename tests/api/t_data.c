@@ -2,7 +2,7 @@
  * told. */
 #include "protocol/gen/fetch.h"
 #include "protocol/gen/produce.h"
-#include "src/api/early.h"
+#include "src/api/records/early.h"
 #include "tests/core/core_help.h"
 
 static struct api_shared shared;

@@ -38,8 +38,8 @@
 #include "src/core/core.h"
 #include "tests/api/request_help.h"
 #include "tests/coord/streams_help.h"
-#include "tests/sim/one.h"
-#include "tests/sim/whole.h"
+#include "tests/sim/world/one.h"
+#include "tests/sim/world/whole.h"
 #include <check.h>
 
 enum { BROKER = ONE_BROKER, CONTROLLER = ONE_CONTROLLER };

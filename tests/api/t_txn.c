@@ -7,7 +7,7 @@
 #include "protocol/gen/init_producer_id.h"
 #include "protocol/gen/list_transactions.h"
 #include "src/api/handlers.h"
-#include "src/coord/txn_in.h"
+#include "src/coord/txn/txn_in.h"
 #include "tests/core/core_help.h"
 
 enum { WAITS = -100, MINUTE = 60000 };

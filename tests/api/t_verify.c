@@ -3,7 +3,7 @@
 #include "protocol/gen/produce.h"
 #include "protocol/gen/write_txn_markers.h"
 #include "src/api/handlers.h"
-#include "src/api/verify.h"
+#include "src/api/records/verify.h"
 #include "src/core/mark.h"
 #include "tests/core/core_help.h"
 

@@ -1,5 +1,5 @@
 /* t_json.c - what is JSON and what is not, and what it says. */
-#include "base/json.h"
+#include "base/formats/json.h"
 #include "tests/claim.h"
 
 static struct rk_arena a;

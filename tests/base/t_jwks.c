@@ -4,7 +4,7 @@
 #include <openssl/evp.h>
 #include <openssl/rsa.h>
 #include "base/digest.h"
-#include "base/jwks.h"
+#include "base/formats/jwks.h"
 #include "tests/claim.h"
 
 static struct rk_arena a;

@@ -1,6 +1,6 @@
 /* t_re2.c - what RE2 takes and what it refuses, in its words. */
 #include <check.h>
-#include "base/re2.h"
+#include "base/formats/re2.h"
 
 static const char *
 re2(const char *text)

@@ -1,6 +1,6 @@
 /* t_text.c - one text, as editors of all kinds save it. */
 #include <check.h>
-#include "base/text.h"
+#include "base/formats/text.h"
 
 static char got[200];
 static size_t got_len;

@@ -6,8 +6,8 @@
 #include <sys/socket.h>
 #include "protocol/gen/api_versions.h"
 #include "protocol/gen/metadata.h"
-#include "src/cmd/client.h"
-#include "src/host/tls.h"
+#include "src/cmd/client/client.h"
+#include "src/host/tls/tls.h"
 #include "tests/host/stores.h"
 
 /* The program's own says it on standard error. */

@@ -1,7 +1,7 @@
 /* t_even.c - what every plan keeps to, in clusters drawn from seeds; and what it comes to in some that are known. */
 #include <check.h>
-#include "src/cmd/even.h"
-#include "src/cmd/view.h"
+#include "src/cmd/ops/even.h"
+#include "src/cmd/client/view.h"
 
 enum { BROKERS_MAX = 32, PARTS_MAX = 30000, WIDE = 5, SEEDS = 300 };
 static const int64_t GB = 1000000000;

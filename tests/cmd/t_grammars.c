@@ -1,13 +1,13 @@
 /* t_grammars.c - JAAS files and properties, --add-scram and principal mapping rules mean what they mean to Kafka.
  *
  * The cases and Kafka's answers are in grammars.tsv, or in the file that GRAMMAR_CASES names. */
-#include "base/jaas.h"
-#include "src/access/jaas.h"
-#include "src/access/subject.h"
+#include "base/formats/jaas.h"
+#include "src/access/authn/jaas.h"
+#include "src/access/authn/subject.h"
 #include "src/cmd/conf.h"
-#include "src/cmd/format.h"
+#include "src/cmd/server/format.h"
 #include "src/config/jaas.h"
-#include "src/node/login.h"
+#include "src/node/auth/login.h"
 #include "tests/claim.h"
 
 static struct rk_arena arena;

@@ -1,6 +1,6 @@
 /* t_groups.c - dates and durations are taken as Kafka's command takes them. */
 #include <check.h>
-#include "src/cmd/consumer_groups.h"
+#include "src/cmd/groups/consumer_groups.h"
 
 static char why[200];
 

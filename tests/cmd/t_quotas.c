@@ -1,6 +1,6 @@
 /* t_quotas.c - what rookery quotas top makes of the metrics of a node, look after look. */
 #include <check.h>
-#include "src/cmd/quotas.h"
+#include "src/cmd/ops/quotas.h"
 
 /* The program's own says it on standard error. */
 int

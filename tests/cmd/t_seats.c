@@ -1,9 +1,9 @@
 /* t_seats.c - replicas go where there are fewest, racks apart; lists of ids and of moves; JSON is read in
  * Kafka's words. */
 #include <check.h>
-#include "src/cmd/admin.h"
+#include "src/cmd/client/admin.h"
 #include "src/cmd/jread.h"
-#include "src/cmd/seats.h"
+#include "src/cmd/admin/seats.h"
 
 enum { SEATS = 4 };
 static struct cmd_seat seat[SEATS];

@@ -1,10 +1,10 @@
 /* t_security.c - what rookery security writes is what nodes and clients read. */
 #include <sys/stat.h>
-#include "src/access/jaas.h"
+#include "src/access/authn/jaas.h"
 #include "src/cmd/conf.h"
-#include "src/cmd/security.h"
+#include "src/cmd/security/security.h"
 #include "src/host/host.h"
-#include "src/host/tls.h"
+#include "src/host/tls/tls.h"
 #include "tests/claim.h"
 
 static char complaint[700];

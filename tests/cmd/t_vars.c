@@ -1,5 +1,5 @@
 /* t_vars.c - the variables of Kafka's container image become its settings, and mistyped ones are named. */
-#include "src/cmd/server_vars.h"
+#include "src/cmd/server/server_vars.h"
 #include "tests/claim.h"
 
 static struct rk_arena arena;

@@ -2,7 +2,7 @@
  *
  * Messages are literals seen from Apache Kafka 4.4.0 (KafkaConfig, and a running broker). */
 #include <check.h>
-#include "base/re2.h"
+#include "base/formats/re2.h"
 #include "src/config/config.h"
 #include "tests/config/cases.h"
 

@@ -1,4 +1,4 @@
-/* consumer_help.h - consumers of one group, "g", for the tests of src/core/group_consumer*.c: what each has been told,
+/* consumer_help.h - consumers of one group, "g", for the tests of src/coord/consumer/: what each has been told,
  * what it reads, and that no partition is read by two. A broker of core_help below them; topics t (4) and u (3). */
 #ifndef CONSUMER_HELP_H
 #define CONSUMER_HELP_H
@@ -7,7 +7,7 @@
 #include "protocol/gen/join_group.h"
 #include "protocol/gen/leave_group.h"
 #include "protocol/gen/sync_group.h"
-#include "src/coord/group_consumer.h"
+#include "src/coord/consumer/group_consumer.h"
 #include "tests/core/core_help.h"
 
 enum { CLIENTS = 5, PARTS = 16 };

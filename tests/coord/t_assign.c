@@ -1,7 +1,7 @@
 /* t_assign.c - claims about sets of partitions and the assignors. */
 #include <check.h>
 #include "base/mem.h"
-#include "src/coord/assign.h"
+#include "src/coord/group/assign.h"
 
 enum { TOPICS = 6, MEMBERS = 12 };
 

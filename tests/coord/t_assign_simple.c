@@ -1,6 +1,6 @@
 /* t_assign_simple.c - claims about the assignor of share groups, at all small sizes, from any assignment. */
 #include <check.h>
-#include "src/coord/assign.h"
+#include "src/coord/group/assign.h"
 
 enum { MEMBERS = 1000, SMALL = 14 };
 

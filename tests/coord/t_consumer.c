@@ -1,6 +1,6 @@
 /* t_consumer.c - claims about groups of consumers (KIP-848): epochs, who has what, who is out, what survives. */
 #include "src/config/config.h"
-#include "src/coord/regex.h"
+#include "src/coord/consumer/regex.h"
 #include "tests/coord/consumer_help.h"
 
 START_TEST(the_first_member_gets_everything_at_once)

@@ -3,7 +3,7 @@
 #include <check.h>
 #include "base/mem.h"
 #include "src/coord/coord.h"
-#include "src/core/replica.h"
+#include "src/core/replication/replica.h"
 #include "tests/core/core_help.h"
 
 struct words {

@@ -10,8 +10,8 @@
 #include "protocol/gen/offset_fetch.h"
 #include "protocol/gen/sync_group.h"
 #include "base/mem.h"
-#include "src/coord/group.h"
-#include "src/coord/group_in.h"
+#include "src/coord/group/group.h"
+#include "src/coord/group/group_in.h"
 #include "tests/core/core_help.h"
 
 static struct coord *coord;

@@ -2,8 +2,8 @@
 #include <check.h>
 #include "protocol/gen/offset_commit.h"
 #include "base/mem.h"
-#include "src/coord/group.h"
-#include "src/coord/ends.h"
+#include "src/coord/group/group.h"
+#include "src/coord/group/ends.h"
 #include "tests/core/core_help.h"
 #include "tests/scrape.h"
 

@@ -4,7 +4,7 @@
 #include "protocol/gen/offset_commit.h"
 #include "protocol/gen/offset_fetch.h"
 #include "protocol/gen/write_txn_markers.h"
-#include "src/coord/group_in.h"
+#include "src/coord/group/group_in.h"
 #include "src/core/mark.h"
 #include "tests/core/core_help.h"
 

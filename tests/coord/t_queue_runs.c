@@ -1,6 +1,6 @@
 /* t_queue_runs.c - claims about runs of offsets: beside a model that keeps every offset for itself, through seeded
  * histories with writes that fail and leaders that start anew; what they take of memory and time. */
-#include "src/coord/queue_runs.h"
+#include "src/coord/share/queue_runs.h"
 #include "base/mem.h"
 #include "tests/claim.h"
 

@@ -1,7 +1,7 @@
 /* t_share_state.c - claims about the share coordinator: its merge rule, its records, whom it refuses, and how its log
  * stays short. A broker of core_help below it, with one partition of __share_group_state and the topic t. */
 #include <check.h>
-#include "src/coord/share_state_in.h"
+#include "src/coord/share/share_state_in.h"
 #include "tests/core/core_help.h"
 
 enum { MINUTE = 60000, T = 2 };

@@ -7,8 +7,8 @@
 #include "protocol/gen/metadata_records.h"
 #include "protocol/gen/share_group_describe.h"
 #include "protocol/gen/share_group_heartbeat.h"
-#include "src/coord/ends.h"
-#include "src/coord/group_share.h"
+#include "src/coord/group/ends.h"
+#include "src/coord/share/group_share.h"
 #include "tests/coord/consumer_help.h"
 #include "tests/scrape.h"
 

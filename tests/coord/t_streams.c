@@ -6,7 +6,7 @@
 #include "protocol/gen/offset_commit.h"
 #include "protocol/gen/streams_group_describe.h"
 #include "protocol/gen/streams_group_topology_description_update.h"
-#include "src/coord/group_streams.h"
+#include "src/coord/streams/group_streams.h"
 #include "tests/coord/consumer_help.h"
 #include "tests/coord/streams_help.h"
 #include "tests/scrape.h"

@@ -1,5 +1,5 @@
 /* t_tasks.c - claims about who gets which task (sticky.c), and a member's step towards that (tasks.c). */
-#include "src/coord/tasks.h"
+#include "src/coord/streams/tasks.h"
 #include "tests/claim.h"
 
 enum { MEMBERS = 12, A = COORD_ACTIVE, S = COORD_STANDBY, W = COORD_WARMUP };

@@ -1,6 +1,6 @@
 /* t_topic_hash.c - claims about the hash of topics: it is Kafka's. The numbers are what Kafka 4.3.0's own class
  * (org.apache.kafka.coordinator.group.Utils) gives for the same. */
-#include "src/coord/topic_hash.h"
+#include "src/coord/group/topic_hash.h"
 #include "tests/core/core_help.h"
 
 static const struct rk_uuid id

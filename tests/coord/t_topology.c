@@ -1,5 +1,5 @@
 /* t_topology.c - claims about topologies: how many partitions and tasks follow from them, and which are none. */
-#include "src/coord/topology.h"
+#include "src/coord/streams/topology.h"
 #include "tests/claim.h"
 #include "tests/coord/streams_help.h"
 

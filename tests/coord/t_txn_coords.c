@@ -1,5 +1,5 @@
 /* t_txn_coords.c - claims about what outlives a coordinator of transactions, and about its time. */
-#include "src/core/replica.h"
+#include "src/core/replication/replica.h"
 #include "tests/coord/txn_help.h"
 
 /* --- coordinators come and go */

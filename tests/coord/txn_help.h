@@ -1,4 +1,4 @@
-/* txn_help.h - a coordinator of the transactional id "x" for the tests of src/coord/txn*.c. The world here notes which
+/* txn_help.h - a coordinator of the transactional id "x" for the tests of src/coord/txn/. The world here notes which
  * markers it is asked for, and the test says when they are written. A broker of core_help below it. */
 #ifndef TXN_HELP_H
 #define TXN_HELP_H
@@ -7,7 +7,7 @@
 #include "protocol/gen/add_partitions_to_txn.h"
 #include "protocol/gen/end_txn.h"
 #include "protocol/gen/init_producer_id.h"
-#include "src/coord/txn_in.h"
+#include "src/coord/txn/txn_in.h"
 #include "tests/core/core_help.h"
 
 enum { WAITS = -100, TV0 = 3, TV2 = 5, MINUTE = 60000 };

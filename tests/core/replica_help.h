@@ -6,9 +6,9 @@
 #include "protocol/gen/list_offsets.h"
 #include "src/api/handlers.h"
 #include "src/core/broker.h"
-#include "src/core/feed.h"
-#include "src/core/follow_in.h"
-#include "src/core/replica.h"
+#include "src/core/replication/feed.h"
+#include "src/core/replication/follow_in.h"
+#include "src/core/replication/replica.h"
 #include "tests/core/core_help.h"
 
 extern struct broker o; /* node 2 */

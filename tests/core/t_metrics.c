@@ -1,7 +1,7 @@
 /* t_metrics.c - what the core tells of its partitions, and only of those that it knows. */
 #include <check.h>
 #include <math.h>
-#include "storage/log_in.h"
+#include "storage/log/log_in.h"
 #include "tests/core/core_help.h"
 #include "tests/scrape.h"
 

@@ -5,8 +5,8 @@
 #include <dirent.h>
 #include <sys/stat.h>
 #include "base/mem.h"
-#include "src/core/truncate.h"
-#include "storage/pledge.h"
+#include "src/core/replication/truncate.h"
+#include "storage/dir/pledge.h"
 #include "tests/core/core_help.h"
 
 static struct st_dir *dirs[2];

@@ -1,7 +1,7 @@
 /* t_nearest.c - to which replica a consumer is sent, and what a follower answers (KIP-392). */
 #include "base/mem.h"
 #include "src/core/broker.h"
-#include "src/core/replica.h"
+#include "src/core/replication/replica.h"
 #include "tests/core/replica_help.h"
 
 static const int32_t both[] = {1, 2};

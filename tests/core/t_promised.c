@@ -2,7 +2,7 @@
  * outlive their records.
  *
  * Node 1 (b) and node 2 (o) are replica_help's pair. A reboot is a new boot ID; the files stay as they are. */
-#include "storage/pledge.h"
+#include "storage/dir/pledge.h"
 #include "tests/core/replica_help.h"
 
 static const struct rk_uuid process = {{1}}, next_process = {{2}}, none;

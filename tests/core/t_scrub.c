@@ -3,7 +3,7 @@
 #include <glob.h>
 #include <unistd.h>
 #include "src/core/scrub.h"
-#include "storage/damage.h"
+#include "storage/integrity/damage.h"
 #include "tests/core/replica_help.h"
 
 /* A batch has one record and 256 bytes, a segment 16 batches. */

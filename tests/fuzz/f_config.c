@@ -1,7 +1,7 @@
 /* f_config.c - any bytes as a server.properties, as a broker's changes, as a topic's and a group's
  * configs: never a crash; what is taken can be shown, and what is shown is taken again as the same.
  */
-#include "base/re2.h"
+#include "base/formats/re2.h"
 #include "src/config/config.h"
 #include "tests/fuzz/fuzz.h"
 

@@ -1,5 +1,5 @@
 /* f_csv.c - any name stays in one row, is no formula, and reads back. Any text as a file causes no crash. */
-#include "base/text.h"
+#include "base/formats/text.h"
 #include "src/cmd/csv.h"
 #include "tests/fuzz/fuzz.h"
 

@@ -1,7 +1,7 @@
 /* f_jaas.c - any bytes as a JAAS file and as sasl.jaas.config. A rejection has a cause, and a file that is accepted
  * says the same through its index as through its tree. */
-#include "base/jaas.h"
-#include "src/access/jaas.h"
+#include "base/formats/jaas.h"
+#include "src/access/authn/jaas.h"
 #include "src/config/jaas.h"
 #include "tests/fuzz/fuzz.h"
 

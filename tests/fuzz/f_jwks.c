@@ -1,6 +1,6 @@
 /* f_jwks.c - any bytes as a JSON Web Key Set: it is refused with a cause, or its keys can be used for every algorithm.
  * The first line of the input is the signature to check. */
-#include "base/jwks.h"
+#include "base/formats/jwks.h"
 #include "tests/fuzz/fuzz.h"
 
 int

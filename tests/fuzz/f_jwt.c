@@ -1,5 +1,5 @@
 /* f_jwt.c - any bytes as JSON, as a set of keys, as a token: read or refused, and nobody gets in. */
-#include "src/access/jwt.h"
+#include "src/access/authn/jwt.h"
 #include "tests/fuzz/fuzz.h"
 
 static void

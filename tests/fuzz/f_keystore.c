@@ -1,6 +1,6 @@
 /* f_keystore.c - any bytes as a key store and as a trust store: they are read, or a cause is given. */
 #include <openssl/x509.h>
-#include "src/host/keystore.h"
+#include "src/host/tls/keystore.h"
 #include "tests/fuzz/fuzz.h"
 #include "tests/fuzz/store_samples.h"
 #include "tests/host/stores.h"

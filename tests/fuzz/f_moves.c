@@ -1,6 +1,6 @@
 /* f_moves.c - any bytes as the files of rookery reassign-partitions: never a crash; what is taken is
  * sorted, names no partition and no broker twice, and every list has somebody in it. */
-#include "src/cmd/reassign.h"
+#include "src/cmd/admin/reassign.h"
 #include "tests/fuzz/fuzz.h"
 
 static uint32_t said;

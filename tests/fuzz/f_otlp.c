@@ -1,5 +1,5 @@
 /* f_otlp.c - any bytes as a client's metrics: never a crash, and each line of the page is a comment or a series. */
-#include "src/access/series.h"
+#include "src/access/usage/series.h"
 #include "tests/access/otlp_help.h"
 #include "tests/fuzz/fuzz.h"
 

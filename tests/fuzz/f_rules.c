@@ -1,7 +1,7 @@
 /* f_rules.c - any text as rules for users' names, and any other as the subject or the Kerberos principal that a client
  * shows: a name, none, or a reason. */
-#include "src/access/local.h"
-#include "src/access/subject.h"
+#include "src/access/authn/local.h"
+#include "src/access/authn/subject.h"
 #include "tests/fuzz/fuzz.h"
 
 static void

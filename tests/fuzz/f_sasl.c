@@ -1,6 +1,6 @@
 /* f_sasl.c - any messages, as a client's and as a server's: they are refused or answered, and nobody gets in without
  * the password. The first byte chooses mechanism and side, the second the length of the first message. */
-#include "src/access/sasl.h"
+#include "src/access/authn/sasl.h"
 #include "tests/fuzz/fuzz.h"
 
 static const uint8_t chance[ACCESS_NONCE] = "twenty-four random bytes";

@@ -3,8 +3,8 @@
  * crash.
  *
  * An input is a byte of switches and then files as folder.h packs them. */
-#include "storage/damage.h"
-#include "storage/log_in.h"
+#include "storage/integrity/damage.h"
+#include "storage/log/log_in.h"
 #include "protocol/batch.h"
 #include "tests/fuzz/folder.h"
 #include "tests/fuzz/fuzz.h"

@@ -6,11 +6,11 @@
 #include "protocol/batch.h"
 #include "protocol/gen/metadata_records.h"
 #include "src/meta/image.h"
-#include "src/node/takeover.h"
+#include "src/node/quorum/takeover.h"
 #include "tests/fuzz/folder.h"
 #include "tests/fuzz/fuzz.h"
-#include "tests/sim/mlog_sim.h"
-#include "tests/sim/world.h"
+#include "tests/sim/world/mlog_sim.h"
+#include "tests/sim/world/world.h"
 
 enum { FIRST, SECOND, CHECKPOINT, PARTITION, VOTE, PRODUCERS, INDEX, POINTS, CLEAN, FILES };
 enum { HALF = 4 }; /* records in each segment */

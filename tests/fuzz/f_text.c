@@ -1,6 +1,6 @@
 /* f_text.c - any bytes as a text file of a person: what is read is UTF-8 without a zero, within the room that was said,
  * and reads again. */
-#include "base/text.h"
+#include "base/formats/text.h"
 #include "tests/fuzz/fuzz.h"
 
 enum { ROOM = 2 * (1 << 16) + 2 };

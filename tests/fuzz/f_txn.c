@@ -1,7 +1,7 @@
 /* f_txn.c - what lies in __transaction_state: any bytes are a record of a transactional id or none, and one that is
  * reads the same when it is written again; a set of partitions holds what was put into it, once. */
 #include "protocol/batch.h"
-#include "src/coord/txn_in.h"
+#include "src/coord/txn/txn_in.h"
 #include "base/mem.h"
 #include "tests/fuzz/fuzz.h"
 

@@ -1,6 +1,6 @@
 /* f_usage.c - any bytes as a month's file of what principals used, and as a node's metrics: never a crash; what is
  * taken is written and read again as it was. */
-#include "src/cmd/quotas.h"
+#include "src/cmd/ops/quotas.h"
 #include "tests/fuzz/fuzz.h"
 
 static void

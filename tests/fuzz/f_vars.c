@@ -1,5 +1,5 @@
 /* f_vars.c - any bytes as an environment: each key is set once, and a node that is let start has a directory. */
-#include "src/cmd/server_vars.h"
+#include "src/cmd/server/server_vars.h"
 #include "tests/fuzz/fuzz.h"
 
 int

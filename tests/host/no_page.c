@@ -1,5 +1,5 @@
 /* no_page.c - for suites that stand on a little node of their own, which has no page. */
-#include "src/page/page.h"
+#include "src/console/page.h"
 
 const struct page_file *page_file(const char *path) { (void)path; return NULL; }
 struct page *page_open(struct node *n, struct rk_env *e, const struct conf *c) { (void)n; (void)e; (void)c; abort(); }

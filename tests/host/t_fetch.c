@@ -6,8 +6,8 @@
 #include <signal.h>
 #include <sys/resource.h>
 #include <sys/stat.h>
-#include "src/host/fetch.h"
-#include "src/host/token.h"
+#include "src/host/http/fetch.h"
+#include "src/host/auth/token.h"
 #include "tests/host/tls_help.h"
 #include "tests/claim.h"
 

@@ -2,7 +2,7 @@
 #include <check.h>
 #include <sys/stat.h>
 #include "base/mem.h"
-#include "src/host/keystore.h"
+#include "src/host/tls/keystore.h"
 #include "tests/host/stores.h"
 
 static struct host_keystore s;

@@ -1,5 +1,5 @@
 /* t_porter.c - connections that are lent to porters, and called back ten times a second, behave as the others. */
-#include "src/host/porter.h"
+#include "src/host/net/porter.h"
 #include "tests/host/host_help.h"
 
 /* --- a plain line that tells who uses it, and may hold up a porter */

@@ -1,6 +1,6 @@
 /* t_secure.c - TLS as server.properties asks for it, and keys that change while the server runs. */
 #include <signal.h>
-#include "src/host/tls.h"
+#include "src/host/tls/tls.h"
 #include "tests/host/tls_help.h"
 
 static struct id authority, first, second;

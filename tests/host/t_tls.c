@@ -2,7 +2,7 @@
 #include <openssl/err.h>
 #include <signal.h>
 #include <sys/resource.h>
-#include "src/host/tls.h"
+#include "src/host/tls/tls.h"
 #include "tests/host/tls_help.h"
 
 static struct id authority, server, client;

@@ -6,7 +6,7 @@
  *TOPIC PARTITION           opens (recovering if need be) and prints every record's value logtool
  *state DATA_DIR TOPIC PARTITION          prints end, epochs, producers, open transaction logtool
  *speed DATA_DIR MIB SIZE                 appends batches of SIZE bytes; prints what one costs */
-#include "storage/log_in.h"
+#include "storage/log/log_in.h"
 #include "protocol/batch.h"
 #include "tests/storage/posix_world.h"
 

@@ -26,9 +26,9 @@
 #include "src/core/core.h"
 #include "src/node/inside.h"
 #include "tests/node/lists.h"
-#include "tests/sim/one.h"
-#include "tests/sim/whole.h"
-#include "tests/sim/world.h"
+#include "tests/sim/world/one.h"
+#include "tests/sim/world/whole.h"
+#include "tests/sim/world/world.h"
 #include <check.h>
 #include <time.h>
 

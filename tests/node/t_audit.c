@@ -16,13 +16,13 @@
 #include "protocol/gen/offset_commit.h"
 #include "protocol/gen/offset_delete.h"
 #include "src/access/acl.h"
-#include "src/api/audit.h"
+#include "src/api/security/audit.h"
 #include "src/meta/revoke.h"
 #include "src/node/inside.h"
 #include "tests/api/request_help.h"
 #include "tests/claim.h"
-#include "tests/sim/one.h"
-#include "tests/sim/whole.h"
+#include "tests/sim/world/one.h"
+#include "tests/sim/world/whole.h"
 
 static char **lines; /* the entries since forget() */
 static uint32_t count, capacity;

@@ -2,8 +2,8 @@
  * short in the log. */
 #include <openssl/evp.h>
 #include "base/digest.h"
-#include "base/jwks.h"
-#include "src/node/login.h"
+#include "base/formats/jwks.h"
+#include "src/node/auth/login.h"
 #include "tests/claim.h"
 
 enum { NOW_S = 1800000000 };

@@ -10,8 +10,8 @@
 #include "src/access/acl.h"
 #include "src/node/inside.h"
 #include "tests/claim.h"
-#include "tests/sim/net.h"
-#include "tests/sim/one.h"
+#include "tests/sim/world/net.h"
+#include "tests/sim/world/one.h"
 
 enum { MIB = 1 << 20, LIMIT = 8 * MIB, CLIENTS = 6, GROUPS = 20000 };
 

@@ -13,9 +13,9 @@
 #include "protocol/gen/keys.h"
 #include "protocol/gen/produce.h"
 #include "src/node/inside.h"
-#include "tests/sim/one.h"
-#include "tests/sim/whole.h"
-#include "tests/sim/world.h"
+#include "tests/sim/world/one.h"
+#include "tests/sim/world/whole.h"
+#include "tests/sim/world/world.h"
 
 enum { TOPICS = 3, COMPACTED = 2, PARTITIONS = 3, SENT_MAX = 2048, STEPS = 120, SEEDS = 60, COW_CHANCE = 15000 };
 /* FULL: space that the node frees is its own. CLOGGED: another program takes it at once, the reserves too. */

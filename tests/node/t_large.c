@@ -24,8 +24,8 @@
 #include "src/core/core.h"
 #include "src/node/inside.h"
 #include "tests/claim.h"
-#include "tests/sim/one.h"
-#include "tests/sim/whole.h"
+#include "tests/sim/world/one.h"
+#include "tests/sim/world/whole.h"
 
 #define ARRAY(list, n) ((list).len = (n), (list).at = rk_arena_get(one_arena(), (size_t)(n), sizeof *(list).at))
 

@@ -12,11 +12,11 @@
 #include "protocol/gen/metadata.h"
 #include "protocol/gen/sasl_authenticate.h"
 #include "protocol/gen/sasl_handshake.h"
-#include "src/access/sasl.h"
+#include "src/access/authn/sasl.h"
 #include "src/node/inside.h"
-#include "src/node/login.h"
-#include "src/node/peer.h"
-#include "src/node/ticket.h"
+#include "src/node/auth/login.h"
+#include "src/node/client/peer.h"
+#include "src/node/auth/ticket.h"
 #include "tests/core/core_help.h"
 
 struct end { /* of the wire: what its side has sent and the other has not had */

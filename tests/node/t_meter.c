@@ -4,12 +4,12 @@
 #include "protocol/gen/fetch.h"
 #include "protocol/gen/keys.h"
 #include "protocol/gen/produce.h"
-#include "src/access/bill.h"
+#include "src/access/usage/bill.h"
 #include "src/config/config.h"
 #include "src/node/inside.h"
-#include "tests/sim/one.h"
-#include "tests/sim/whole.h"
-#include "tests/sim/world.h"
+#include "tests/sim/world/one.h"
+#include "tests/sim/world/whole.h"
+#include "tests/sim/world/world.h"
 #include "tests/scrape.h"
 
 static void

@@ -5,10 +5,10 @@
 #include "protocol/gen/produce.h"
 #include "src/core/core.h"
 #include "src/node/inside.h"
-#include "storage/dir.h"
-#include "tests/sim/one.h"
-#include "tests/sim/whole.h"
-#include "tests/sim/world.h"
+#include "storage/dir/dir.h"
+#include "tests/sim/world/one.h"
+#include "tests/sim/world/whole.h"
+#include "tests/sim/world/world.h"
 
 enum { BATCHES = 40 }; /* enough for the journal to take them */
 

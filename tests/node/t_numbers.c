@@ -11,8 +11,8 @@
 #include "protocol/gen/offset_commit.h"
 #include "protocol/gen/produce.h"
 #include "src/config/config.h"
-#include "tests/sim/one.h"
-#include "tests/sim/whole.h"
+#include "tests/sim/world/one.h"
+#include "tests/sim/world/whole.h"
 
 enum { ALONE_S = 30 };
 

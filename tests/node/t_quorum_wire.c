@@ -6,8 +6,8 @@
 #include "protocol/gen/fetch.h"
 #include "protocol/gen/fetch_snapshot.h"
 #include "protocol/gen/vote.h"
-#include "src/node/quorum_wire.h"
-#include "src/node/voters.h"
+#include "src/node/quorum/quorum_wire.h"
+#include "src/node/quorum/voters.h"
 
 static const struct node_wire wire = { "the-cluster", "CONTROLLER" };
 static struct rk_arena arena;

@@ -1,7 +1,7 @@
 /* t_quotas.c - claims about the limits that a node holds users and clients to, and tells the world of addresses: they
  * are those of the committed image, at once. */
 #include "protocol/batch.h"
-#include "src/access/quota.h"
+#include "src/access/quota/quota.h"
 #include "src/node/inside.h"
 #include "tests/claim.h"
 #include "tests/meta/meta_help.h"

@@ -10,7 +10,7 @@
 #include "src/meta/own_configs.h"
 #include "src/node/inside.h"
 #include "tests/claim.h"
-#include "tests/sim/one.h"
+#include "tests/sim/world/one.h"
 
 #define JWKS "listener.name.plaintext.oauthbearer.sasl.oauthbearer.jwks.endpoint.url"
 #define JAAS "listener.name.plaintext.plain.sasl.jaas.config"

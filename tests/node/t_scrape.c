@@ -4,10 +4,10 @@
 #include "protocol/gen/create_topics.h"
 #include "protocol/gen/fetch.h"
 #include "protocol/gen/keys.h"
-#include "src/node/quorum_in.h"
+#include "src/node/quorum/quorum_in.h"
 #include "tests/claim.h"
 #include "tests/scrape.h"
-#include "tests/sim/one.h"
+#include "tests/sim/world/one.h"
 
 #define REQUEST "kafka_network_requestmetrics_"
 

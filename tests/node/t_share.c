@@ -8,12 +8,12 @@
 #include "protocol/gen/keys.h"
 #include "protocol/gen/share_fetch.h"
 #include "protocol/gen/write_share_group_state.h"
-#include "src/node/share.h"
+#include "src/node/senders/share.h"
 #include "tests/claim.h"
-#include "tests/sim/net.h"
-#include "tests/sim/one.h"
-#include "tests/sim/whole.h"
-#include "tests/sim/world.h"
+#include "tests/sim/world/net.h"
+#include "tests/sim/world/one.h"
+#include "tests/sim/world/whole.h"
+#include "tests/sim/world/world.h"
 
 enum { ASKS = 100, PARTS = 100 };
 

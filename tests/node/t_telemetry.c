@@ -8,7 +8,7 @@
 #include "protocol/gen/push_telemetry.h"
 #include "src/node/node.h"
 #include "tests/access/otlp_help.h"
-#include "tests/sim/one.h"
+#include "tests/sim/world/one.h"
 #include "tests/scrape.h"
 
 enum { TOO_EARLY = 89, UNKNOWN_SUBSCRIPTION = 117, MS = ONE_SECOND / 1000 };

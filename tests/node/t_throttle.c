@@ -8,7 +8,7 @@
 #include "protocol/gen/fetch.h"
 #include "protocol/gen/keys.h"
 #include "protocol/gen/produce.h"
-#include "src/access/quota_topics.h"
+#include "src/access/quota/quota_topics.h"
 #include "src/api/quota.h"
 #include "src/node/inside.h"
 #include "tests/core/core_help.h"

@@ -6,7 +6,7 @@
 #include "protocol/gen/keys.h"
 #include "protocol/gen/write_txn_markers.h"
 #include "src/core/mark.h"
-#include "src/coord/txn.h"
+#include "src/coord/txn/txn.h"
 #include "src/node/inside.h"
 #include "tests/core/core_help.h"
 

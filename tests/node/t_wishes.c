@@ -3,9 +3,9 @@
 #include "protocol/gen/find_coordinator.h"
 #include "protocol/gen/keys.h"
 #include "protocol/gen/metadata.h"
-#include "src/access/quota.h"
+#include "src/access/quota/quota.h"
 #include "src/node/inside.h"
-#include "tests/sim/one.h"
+#include "tests/sim/world/one.h"
 
 static void
 quiet(void *arg, enum rk_level level, const char *line)

@@ -8,7 +8,7 @@
 #include "src/api/limits.h"
 #include "src/node/inside.h"
 #include "tests/node/lists.h"
-#include "tests/sim/one.h"
+#include "tests/sim/world/one.h"
 #include <malloc.h>
 
 enum { STATE = 10000, RECORDS = 9000, BOUND_NS = 50000000, TRIES = 2 };

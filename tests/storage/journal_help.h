@@ -1,8 +1,8 @@
 /* journal_help.h - some logs and their directory's journal, on the simulator's disk, and what was appended to them. */
 #ifndef JOURNAL_HELP_H
 #define JOURNAL_HELP_H
-#include "storage/log_in.h"
-#include "tests/sim/world.h"
+#include "storage/log/log_in.h"
+#include "tests/sim/world/world.h"
 
 enum { SHELF_LOGS = 4, SHELF_BATCHES = 2048 };
 #define SHELF_JOURNAL "/d/" ST_JOURNAL_FILE

@@ -2,7 +2,7 @@
 #ifndef LOG_HELP_H
 #define LOG_HELP_H
 #include <check.h>
-#include "storage/log_in.h"
+#include "storage/log/log_in.h"
 #include "protocol/batch.h"
 #include "tests/storage/posix_world.h"
 

@@ -1,6 +1,6 @@
 /* t_compact.c - compaction: what may go goes, what must stay stays, whatever happens between. */
 #include "tests/storage/log_help.h"
-#include "storage/compact_in.h"
+#include "storage/log/compact_in.h"
 #include "base/mem.h"
 
 enum { DAY = 86400000 };

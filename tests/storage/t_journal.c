@@ -1,6 +1,6 @@
 /* t_journal.c - what the journal promises, case by case; tests/sim/journal_sim has the random histories. */
 #include <check.h>
-#include "storage/pledge.h"
+#include "storage/dir/pledge.h"
 #include "tests/storage/journal_help.h"
 
 enum { BYTES = 256 << 10, JOINED = 3, COPIED = 10, ALL = JOINED + COPIED };

@@ -8,8 +8,8 @@
 #include "base/say.h"
 #include "protocol/batch.h"
 #include "protocol/desc.h"
-#include "storage/map.h"
-#include "storage/mlog.h"
+#include "storage/metadata/map.h"
+#include "storage/metadata/mlog.h"
 #include "tests/claim.h"
 #include "tests/meta/meta_help.h"
 

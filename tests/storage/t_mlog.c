@@ -1,14 +1,14 @@
-/* t_mlog.c - the contract of storage/mlog.h, held by both bodies: LMDB's and the simulator's.
+/* t_mlog.c - the contract of storage/metadata/mlog.h, held by both bodies: LMDB's and the simulator's.
  *
  * Every test runs twice. The world here is a queue of jobs that pump() runs; a crash forgets the queue. */
 #include <check.h>
 #include <sys/stat.h>
 #include <sys/wait.h>
-#include "storage/mlog.h"
+#include "storage/metadata/mlog.h"
 #include "protocol/batch.h"
 #include "base/mem.h"
 #include "base/say.h"
-#include "tests/sim/mlog_sim.h"
+#include "tests/sim/world/mlog_sim.h"
 
 enum { LMDB, SIM, BODIES };
 static struct {

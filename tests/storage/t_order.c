@@ -1,6 +1,6 @@
 /* t_order.c - damage to the header fields that no CRC covers: base offset, length and leader epoch. */
-#include "storage/compact.h"
-#include "storage/walk.h"
+#include "storage/log/compact.h"
+#include "storage/log/walk.h"
 #include "tests/storage/log_help.h"
 
 #define FIRST "00000000000000000000.log"

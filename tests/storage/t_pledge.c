@@ -1,5 +1,5 @@
 /* t_pledge.c - claims about what a directory vouches for over a crash. */
-#include "storage/pledge.h"
+#include "storage/dir/pledge.h"
 #include "tests/storage/log_help.h"
 
 static const struct rk_uuid one = { { 1 } }, two = { { 2 } }, three = { { 3 } }, none;

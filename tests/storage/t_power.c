@@ -4,10 +4,10 @@
  * config changes at any moment, a failed sync is often followed by a start without a reboot, and in
  * some histories stable records are damaged. One seed, one history:
  * t_power SEED runs one, loudly. */
-#include "storage/log_in.h"
+#include "storage/log/log_in.h"
 #include "base/mem.h"
 #include "protocol/batch.h"
-#include "tests/sim/world.h"
+#include "tests/sim/world/world.h"
 
 enum { SEEDS = 150, STEPS = 250, BATCHES = 4096 };
 

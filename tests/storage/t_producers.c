@@ -1,6 +1,6 @@
 /* t_producers.c - who may append what, and what is remembered over a restart. */
 #include <check.h>
-#include "storage/producers.h"
+#include "storage/log/producers.h"
 #include "protocol/batch.h"
 
 static struct st_producers *t;

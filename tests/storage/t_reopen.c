@@ -1,9 +1,9 @@
 /* t_reopen.c - a crash that meets a second event: a config change, a failed sync, or damage. On the simulated disk. */
 #include <check.h>
-#include "storage/compact.h"
-#include "storage/log_in.h"
+#include "storage/log/compact.h"
+#include "storage/log/log_in.h"
 #include "protocol/batch.h"
-#include "tests/sim/world.h"
+#include "tests/sim/world/world.h"
 
 #define FOLDER "/d/t-0/"
 #define LOG0 FOLDER "00000000000000000000.log"

@@ -1,5 +1,5 @@
-/* t_table.c - claims about storage/table.c. */
-#include "storage/table.h"
+/* t_table.c - claims about storage/metadata/table.c. */
+#include "storage/metadata/table.h"
 #include <check.h>
 #include <sys/stat.h>
 

@@ -1,0 +1,83 @@
+/* escape.c - see escape.h. */
+#include "base/formats/escape.h"
+
+int32_t
+rk_utf8_decode(struct rk_str s, uint32_t *code)
+{
+	const uint8_t *p = (const uint8_t *)s.at;
+
+	rk_assert(s.len > 0);
+	int32_t n = p[0] < 0x80 ? 1 : p[0] < 0xc2 ? 0 : p[0] < 0xe0 ? 2 : p[0] < 0xf0 ? 3 : p[0] < 0xf5 ? 4 : 0;
+	*code = n == 1 ? p[0] : p[0] & (0x7fu >> n);
+	if (n > s.len)
+		return 0;
+	for (int32_t i = 1; i < n; i++) {
+		if ((p[i] & 0xc0) != 0x80)
+			return 0;
+		*code = *code << 6 | (p[i] & 0x3f);
+	}
+	bool overlong = (n == 3 && *code < 0x800) || (n == 4 && *code < 0x10000);
+	return overlong || (*code >= 0xd800 && *code < 0xe000) || *code > 0x10ffff ? 0 : n;
+}
+
+int32_t
+rk_printable(struct rk_str s)
+{
+	uint32_t code;
+	int32_t n = rk_utf8_decode(s, &code);
+	bool control = code < 0x20 || (code >= 0x7f && code < 0xa0);
+
+	return control || (code >= 0x2028 && code <= 0x202e) || (code >= 0x2066 && code <= 0x2069) ? 0 : n;
+}
+
+bool
+rk_all_printable(struct rk_str s)
+{
+	for (int32_t n; s.len > 0; s = rk_str_from(s, n))
+		if ((n = rk_printable(s)) == 0)
+			return false;
+	return true;
+}
+
+void
+rk_mask_unprintable(char *text)
+{
+	for (int32_t at = 0, len = (int32_t)strlen(text), n; at < len; at += (int32_t)rk_max(n, 1))
+		if ((n = rk_printable((struct rk_str){ text + at, len - at })) == 0)
+			text[at] = '?';
+}
+
+static bool
+needs_no_quotes(struct rk_str s)
+{
+	for (int32_t i = 0; i < s.len; i++) {
+		char c = s.at[i];
+		bool alphanumeric = (c >= 'a' && c <= 'z') || (c >= 'A' && c <= 'Z') || (c >= '0' && c <= '9');
+		if (!alphanumeric && (c == '\0' || strchr("._-:,/@+=", c) == NULL))
+			return false;
+	}
+	return s.len > 0;
+}
+
+const char *
+rk_shell_word(struct rk_arena *a, struct rk_str s)
+{
+	bool bare = needs_no_quotes(s), escaped = !rk_all_printable(s);
+	char *word = rk_arena_get(a, 4 * (size_t)rk_max(s.len, 0) + 4, 1);
+
+	if (word == NULL)
+		return "''";
+	char *to = stpcpy(word, bare ? "" : escaped ? "$'" : "'");
+	while (s.len > 0) {
+		int32_t n = rk_printable(s);
+		if (n == 0 || (escaped && (*s.at == '\'' || *s.at == '\\')))
+			to += sprintf(to, "\\%03o", (uint8_t)*s.at);
+		else if (*s.at == '\'')
+			to = stpcpy(to, "'\\''");
+		else
+			to = mempcpy(to, s.at, (size_t)n);
+		s = rk_str_from(s, (int32_t)rk_max(n, 1));
+	}
+	strcpy(to, bare ? "" : "'");
+	return word;
+}

@@ -1,0 +1,321 @@
+/* json.c - one pass over the text; what it finds hangs in a tree of the arena. */
+#include "base/formats/json.h"
+
+struct read {
+	const char *at, *end;
+	struct rk_arena *arena;
+	const char *why; /* sticky */
+	int depth;
+};
+
+static bool
+wrong(struct read *r, const char *why)
+{
+	r->why = r->why == NULL ? why : r->why;
+	return false;
+}
+
+static void
+skip(struct read *r)
+{
+	while (r->at < r->end && (*r->at == ' ' || *r->at == '\t' || *r->at == '\n' || *r->at == '\r'))
+		r->at++;
+}
+
+/* The next sign, behind blanks, if it is this one. */
+static bool
+take(struct read *r, char c)
+{
+	skip(r);
+	if (r->at == r->end || *r->at != c)
+		return false;
+	r->at++;
+	return true;
+}
+
+/* --- texts */
+
+static int
+hex(struct read *r)
+{
+	int n = 0;
+
+	for (int i = 0; i < 4; i++, r->at++) {
+		char c = r->at < r->end ? *r->at : 0;
+		int d = c >= '0' && c <= '9' ? c - '0' : c >= 'a' && c <= 'f' ? c - 'a' + 10
+		    : c >= 'A' && c <= 'F' ? c - 'A' + 10 : -1;
+		if (d < 0)
+			return -1;
+		n = n << 4 | d;
+	}
+	return n;
+}
+
+/* Writes a character in UTF-8. */
+static char *
+put(char *to, int32_t c)
+{
+	if (c < 0x80) {
+		*to++ = (char)c;
+		return to;
+	}
+	int more = c < 0x800 ? 1 : c < 0x10000 ? 2 : 3;
+	*to++ = (char)((0xff00 >> (more + 1) & 0xff) | c >> (6 * more));
+	while (more-- > 0)
+		*to++ = (char)(0x80 | (c >> (6 * more) & 0x3f));
+	return to;
+}
+
+/* What stands behind a backslash. */
+static bool
+escaped(struct read *r, char **to)
+{
+	static const char sign[] = "\"\\/bfnrt", means[] = "\"\\/\b\f\n\r\t";
+	char c = r->at < r->end ? *r->at++ : 0;
+	const char *at = c == 0 ? NULL : strchr(sign, c);
+
+	if (at != NULL) {
+		*(*to)++ = means[at - sign];
+		return true;
+	}
+	int32_t n = c == 'u' ? hex(r) : -1;
+	if (n >= 0xd800 && n < 0xdc00) { /* the first half of a pair */
+		bool pair = r->end - r->at > 6 && r->at[0] == '\\' && r->at[1] == 'u';
+		r->at += pair ? 2 : 0;
+		int32_t low = pair ? hex(r) : -1;
+		n = low >= 0xdc00 && low < 0xe000 ? 0x10000 + ((n - 0xd800) << 10) + (low - 0xdc00) : -1;
+	} else if (n >= 0xdc00 && n < 0xe000) {
+		n = -1;
+	}
+	if (n < 0)
+		return wrong(r, "a text has a backslash with nothing that it could mean");
+	*to = put(*to, n);
+	return true;
+}
+
+/* How many bytes the character at p has; 0: it is not UTF-8. */
+static int
+width(const char *p, const char *end)
+{
+	uint8_t c = (uint8_t)*p;
+	int n = c < 0x80 ? 1 : c >= 0xc2 && c < 0xe0 ? 2 : c >= 0xe0 && c < 0xf0 ? 3 : c >= 0xf0 && c < 0xf5 ? 4 : 0;
+
+	if (n == 0 || end - p < n)
+		return 0;
+	for (int i = 1; i < n; i++)
+		if (((uint8_t)p[i] & 0xc0) != 0x80)
+			return 0;
+	uint8_t second = n > 2 ? (uint8_t)p[1] : 0x90;
+	return (c == 0xe0 && second < 0xa0) || (c == 0xed && second >= 0xa0) || (c == 0xf0 && second < 0x90)
+	    || (c == 0xf4 && second >= 0x90) ? 0 : n;
+}
+
+/* Behind the first quote. */
+static bool
+read_text(struct read *r, struct rk_str *text)
+{
+	const char *end = r->at;
+
+	while (end < r->end && *end != '"')
+		end += *end == '\\' && end + 1 < r->end ? 2 : 1;
+	char *start = rk_arena_raw(r->arena, (size_t)(end - r->at) + 1), *to = start;
+	if (start == NULL)
+		return wrong(r, "it is too long");
+	while (r->at < r->end && *r->at != '"') {
+		int n = width(r->at, r->end);
+		if (n == 0 || (uint8_t)*r->at < ' ')
+			return wrong(r, "a text has bytes that are no characters");
+		if (*r->at == '\\') {
+			r->at++;
+			if (!escaped(r, &to))
+				return false;
+			continue;
+		}
+		memcpy(to, r->at, (size_t)n);
+		to += n;
+		r->at += n;
+	}
+	if (r->at == r->end)
+		return wrong(r, "it ends in the middle");
+	r->at++;
+	*to = 0;
+	*text = (struct rk_str){ start, (int32_t)(to - start) };
+	return true;
+}
+
+/* --- numbers and words */
+
+static bool
+digits(struct read *r)
+{
+	const char *from = r->at;
+
+	while (r->at < r->end && *r->at >= '0' && *r->at <= '9')
+		r->at++;
+	return r->at > from;
+}
+
+static bool
+read_number(struct read *r, struct rk_json *j)
+{
+	const char *from = r->at;
+
+	r->at += *r->at == '-';
+	const char *whole = r->at;
+	bool good = digits(r) && (*whole != '0' || r->at - whole == 1);
+	if (good && r->at < r->end && *r->at == '.') {
+		r->at++;
+		good = digits(r);
+	}
+	if (good && r->at < r->end && (*r->at == 'e' || *r->at == 'E')) {
+		r->at++;
+		r->at += r->at < r->end && (*r->at == '+' || *r->at == '-');
+		good = digits(r);
+	}
+	*j = (struct rk_json){ .kind = RK_JSON_NUMBER, .name = j->name, .text = { from, (int32_t)(r->at - from) } };
+	return good || wrong(r, "it has a number that is none");
+}
+
+static bool
+read_word(struct read *r, struct rk_json *j)
+{
+	static const char *const word[] = { [RK_JSON_NULL] = "null", [RK_JSON_FALSE] = "false", [RK_JSON_TRUE] = "true" };
+
+	for (size_t i = 0; i < rk_countof(word); i++) {
+		size_t n = strlen(word[i]);
+		if ((size_t)(r->end - r->at) >= n && memcmp(r->at, word[i], n) == 0) {
+			r->at += n;
+			j->kind = (enum rk_json_kind)i;
+			return true;
+		}
+	}
+	return wrong(r, r->at == r->end ? "it ends in the middle" : "it has a word that is none");
+}
+
+/* --- objects and arrays */
+
+static int
+by_hash(const void *a, const void *b)
+{
+	uint64_t x = *(const uint64_t *)a, y = *(const uint64_t *)b;
+
+	return (x > y) - (x < y);
+}
+
+static bool
+unique(struct read *r, const struct rk_json *object)
+{
+	uint64_t *hash = rk_arena_get(r->arena, object->count, sizeof *hash);
+	uint32_t n = 0;
+
+	if (hash == NULL)
+		return wrong(r, "it is too long");
+	for (const struct rk_json *m = object->first; m != NULL; m = m->next)
+		hash[n++] = rk_hash(m->name.at, (size_t)m->name.len, 1);
+	qsort(hash, n, sizeof *hash, by_hash);
+	for (uint32_t i = 1; i < n; i++)
+		if (hash[i] == hash[i - 1])
+			return wrong(r, "an object has a name twice");
+	return true;
+}
+
+static bool read_value(struct read *, struct rk_json *);
+
+static bool
+read_members(struct read *r, struct rk_json *j, char end)
+{
+	struct rk_json **last = &j->first;
+
+	if (++r->depth > RK_JSON_DEPTH)
+		return wrong(r, "it is nested too deeply");
+	for (bool more = !take(r, end); more; more = !take(r, end)) {
+		struct rk_json *m = rk_arena_get(r->arena, 1, sizeof *m);
+		if (m == NULL)
+			return wrong(r, "it is too long");
+		m->name = RK_STR_NULL;
+		if (j->count > 0 && !take(r, ','))
+			return wrong(r, r->at == r->end ? "it ends in the middle" : "a comma is missing");
+		if (end == '}' && (!take(r, '"') || !read_text(r, &m->name) || !take(r, ':')))
+			return wrong(r, "an object has a member without a name");
+		if (!read_value(r, m))
+			return false;
+		*last = m;
+		last = &m->next;
+		j->count++;
+	}
+	r->depth--;
+	return end == ']' || unique(r, j);
+}
+
+static bool
+read_value(struct read *r, struct rk_json *j)
+{
+	if (take(r, '"')) {
+		j->kind = RK_JSON_STRING;
+		return read_text(r, &j->text);
+	}
+	if (take(r, '{')) {
+		j->kind = RK_JSON_OBJECT;
+		return read_members(r, j, '}');
+	}
+	if (take(r, '[')) {
+		j->kind = RK_JSON_ARRAY;
+		return read_members(r, j, ']');
+	}
+	return r->at < r->end && (*r->at == '-' || (*r->at >= '0' && *r->at <= '9')) ? read_number(r, j) : read_word(r, j);
+}
+
+const struct rk_json *
+rk_json_read(struct rk_str text, struct rk_arena *a, const char **why)
+{
+	struct read r = { .at = text.at, .end = text.at + rk_max(text.len, 0), .arena = a };
+	struct rk_json *j = rk_arena_get(a, 1, sizeof *j);
+
+	*why = "it is too long";
+	if (j == NULL || text.len <= 0) {
+		*why = j == NULL ? *why : "it is empty";
+		return NULL;
+	}
+	j->name = RK_STR_NULL;
+	bool good = read_value(&r, j);
+	skip(&r);
+	if (good && r.at < r.end)
+		good = wrong(&r, "something stands behind its end");
+	*why = r.why;
+	rk_assert(good == (r.why == NULL));
+	return good ? j : NULL;
+}
+
+/* --- questions */
+
+const struct rk_json *
+rk_json_get(const struct rk_json *j, const char *name)
+{
+	const struct rk_json *m = j == NULL || j->kind != RK_JSON_OBJECT ? NULL : j->first;
+
+	while (m != NULL && !rk_str_is(m->name, name))
+		m = m->next;
+	return m;
+}
+
+struct rk_str
+rk_json_text(const struct rk_json *j, const char *name)
+{
+	const struct rk_json *m = rk_json_get(j, name);
+
+	return m == NULL || m->kind != RK_JSON_STRING ? RK_STR_NULL : m->text;
+}
+
+bool
+rk_json_int(const struct rk_json *j, int64_t *n)
+{
+	char text[64];
+
+	if (j == NULL || j->kind != RK_JSON_NUMBER)
+		return false;
+	if (rk_str_int(j->text, n))
+		return true;
+	double d = strtod(rk_str_copy(text, sizeof text, j->text), NULL);
+	*n = d >= 9223372036854775807.0 ? INT64_MAX : d <= -9223372036854775808.0 ? INT64_MIN : (int64_t)d;
+	return true;
+}

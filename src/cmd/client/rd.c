@@ -1,0 +1,260 @@
+/* rd.c - loads librdkafka; Kafka's names of client settings in librdkafka's words. */
+#include <dlfcn.h>
+#include <signal.h>
+#include "protocol/gen/keys.h"
+#include "src/cmd/client/token.h"
+
+static volatile sig_atomic_t stopped;
+
+static void
+on_signal(int n)
+{
+	if (stopped)
+		_exit(128 + n);
+	stopped = n;
+}
+
+void
+cmd_rd_listen(void)
+{
+	struct sigaction act = {.sa_handler = on_signal};
+
+	sigaction(SIGINT, &act, NULL);
+	sigaction(SIGTERM, &act, NULL);
+}
+
+bool
+cmd_rd_stopped(void)
+{
+	return stopped != 0;
+}
+
+int
+cmd_rd_signal(void)
+{
+	return stopped;
+}
+
+const struct cmd_rd *
+cmd_rd(const struct cmd_args *a)
+{
+	static struct cmd_rd rd;
+	static void *lib;
+
+	if (lib != NULL)
+		return &rd;
+	lib = dlopen("librdkafka.so.1", RTLD_NOW | RTLD_LOCAL);
+	if (lib == NULL) {
+		cmd_fail(a,
+		    "this command needs librdkafka, which could not be loaded (%s): install the "
+		    "package librdkafka1",
+		    dlerror());
+		return NULL;
+	}
+#define F(name)                                                                                   \
+	rd.name = (__typeof__(rd.name))(uintptr_t)dlsym(lib, "rd_kafka_" #name);                  \
+	if (rd.name == NULL) {                                                                    \
+		cmd_fail(a,                                                                       \
+		    "this librdkafka has no rd_kafka_" #name ": version 1.9 or newer is needed"); \
+		dlclose(lib);                                                                     \
+		lib = NULL;                                                                       \
+		return NULL;                                                                      \
+	}
+	CMD_RD_FUNCTIONS(F)
+#undef F
+	return &rd;
+}
+
+/* The settings that such a failure has to do with; NULL: it is not told, librdkafka tries again. */
+static const char *
+see(int err, const char *reason)
+{
+	if (strstr(reason, "certificate required") != NULL || strstr(reason, "alert bad certificate") != NULL)
+		return "ssl.keystore.location: the broker wants a certificate";
+	if (strstr(reason, "certificate verify failed") != NULL)
+		return "ssl.truststore.location, ssl.endpoint.identification.algorithm";
+	if (err == RD_KAFKA_RESP_ERR__SSL || strstr(reason, "SSL routines") != NULL)
+		return "security.protocol";
+	return err == RD_KAFKA_RESP_ERR__AUTHENTICATION ? "sasl.mechanism, sasl.jaas.config" : NULL;
+}
+
+static void
+on_error(rd_kafka_t *rk, int err, const char *reason, void *opaque)
+{
+	struct cmd_rd_state *s = opaque;
+
+	(void)rk;
+	if (err == RD_KAFKA_RESP_ERR__FATAL) {
+		cmd_fail(s->a, "%s", reason);
+		s->failed = true;
+	} else if (err == RD_KAFKA_RESP_ERR__ALL_BROKERS_DOWN || see(err, reason) != NULL) {
+		const char *where = see(err, reason);
+		cmd_fail(s->a, "%s (trying again; see %s)", reason, where == NULL ? "--bootstrap-server" : where);
+	}
+}
+
+static void
+on_log(const rd_kafka_t *rk, int level, const char *what, const char *text)
+{
+	const char *name = cmd_rd_java_name(text);
+
+	(void)rk;
+	if (level <= 3 && strcmp(what, "FAIL") != 0)
+		fprintf(stderr, "librdkafka: %s%s%s%s\n", text, name == NULL ? "" : " (see ", name == NULL ? "" : name,
+		    name == NULL ? "" : ")");
+}
+
+static void
+on_delivery(rd_kafka_t *rk, const rd_kafka_message_t *m, void *opaque)
+{
+	struct cmd_rd_state *s = opaque;
+
+	(void)rk;
+	if (m->err != 0 && s->lost++ < 20 && !s->quiet)
+		cmd_fail(s->a,
+		    "a record for topic %s (key: %zd bytes, value: %zd bytes) was not delivered: "
+		    "%s",
+		    s->topic == NULL ? "?" : s->topic,
+		    m->key == NULL ? (ssize_t)-1 : (ssize_t)m->key_len,
+		    m->payload == NULL ? (ssize_t)-1 : (ssize_t)m->len,
+		    cmd_rd(s->a)->err2str(m->err));
+	s->done += m->err == 0;
+	if (s->delivered != NULL)
+		s->delivered(s->arg, m);
+}
+
+static int
+on_stats(rd_kafka_t *rk, char *json, size_t len, void *opaque)
+{
+	struct cmd_rd_state *s = opaque;
+
+	(void)rk;
+	rk_mem_put(s->statistics);
+	s->statistics = rk_mem_str(json, len);
+	return 0;
+}
+
+rd_kafka_conf_t *
+cmd_rd_conf(const struct cmd_args *a, const struct cmd_props *props, struct cmd_rd_state *s)
+{
+	const struct cmd_rd *rd = cmd_rd(a);
+	rd_kafka_conf_t *conf;
+
+	if (rd == NULL)
+		return NULL;
+	conf = rd->conf_new();
+	s->a = a;
+	rd->conf_set_opaque(conf, s);
+	rd->conf_set_error_cb(conf, on_error);
+	rd->conf_set_log_cb(conf, on_log);
+	rd->conf_set_stats_cb(conf, on_stats);
+	if (s->rebalance != NULL)
+		rd->conf_set_rebalance_cb(conf, s->rebalance);
+	cmd_token_lend(rd, conf, props);
+	if (cmd_rd_put(s, rd, conf, props))
+		return conf;
+	rd->conf_destroy(conf);
+	return NULL;
+}
+
+/* Kafka's producer is idempotent unless it is told otherwise or acks forbids it. Where the cluster
+ * cannot do that, one batch at a time keeps the order when one has to be sent again. */
+static void
+keep_order(const struct cmd_rd *rd, rd_kafka_conf_t *conf, const struct cmd_props *props, bool cluster_can)
+{
+	const char *acks = cmd_props_get(props, "acks"), *retries = cmd_props_get(props, "retries");
+	const char *flight = cmd_props_get(props, "max.in.flight.requests.per.connection");
+	bool may = (acks == NULL || strcmp(acks, "all") == 0 || strcmp(acks, "-1") == 0)
+		   && (retries == NULL || strcmp(retries, "0") != 0)
+		   && (flight == NULL || strtol(flight, NULL, 10) <= 5);
+
+	if (cmd_props_get(props, "enable.idempotence") != NULL
+	    || cmd_props_get(props, "transactional.id") != NULL)
+		return;
+	if (cluster_can && may)
+		rd->conf_set(conf, "enable.idempotence", "true", NULL, 0);
+	else if (flight == NULL)
+		rd->conf_set(conf, "max.in.flight.requests.per.connection", "1", NULL, 0);
+}
+
+/* By a mechanism that our own client may not have. */
+static bool
+logs_in_otherwise(const struct cmd_props *p)
+{
+	const char *protocol = cmd_props_get(p, "security.protocol"), *by = cmd_props_get(p, "sasl.mechanism");
+
+	by = by != NULL ? by : cmd_props_get(p, "sasl.mechanisms");
+	return protocol != NULL && strncasecmp(protocol, "SASL_", 5) == 0
+	       && (by == NULL || (strcmp(by, "PLAIN") != 0 && strncmp(by, "SCRAM-", 6) != 0 && !cmd_token_wanted(p)));
+}
+
+/* Our own client looks first: it has words for what is wrong, and does not try for ever. */
+static bool
+reachable(const struct cmd_args *a, const struct cmd_rd *rd, rd_kafka_conf_t *conf, const struct cmd_props *props,
+    const struct cmd_rd_state *s)
+{
+	struct cmd_client c;
+	int16_t min, max;
+	bool ok;
+
+	if (logs_in_otherwise(props)) {
+		if (s->ordered)
+			keep_order(rd, conf, props, true);
+		return true;
+	}
+	ok = cmd_client_open_as(&c, cmd_props_get(props, "bootstrap.servers"), props, false);
+	if (!ok)
+		cmd_fail(a, "%s", c.why);
+	else if (s->grouped && !(ok = cmd_client_knows(&c, KP_JOIN_GROUP, &min, &max)))
+		cmd_fail(a, "this cluster has no consumer groups: leave out --group to read all "
+			    "partitions");
+	if (ok && s->ordered)
+		keep_order(rd, conf, props, cmd_client_knows(&c, KP_INIT_PRODUCER_ID, &min, &max));
+	cmd_client_close(&c);
+	return ok;
+}
+
+/* Records go where Kafka's clients put them. */
+static void
+partition(struct cmd_props *props, struct cmd_rd_spread *s)
+{
+	const char *batch = cmd_props_get(props, "batch.size");
+	int64_t n;
+
+	s->batch = batch != NULL && rk_str_int(rk_str_of(batch), &n) ? rk_max(n, 1) : 16384;
+	if (!cmd_props_true(props, "partitioner.ignore.keys", false))
+		cmd_props_set(props, "partitioner", "murmur2_random");
+}
+
+rd_kafka_t *
+cmd_rd_open(
+    const struct cmd_args *a, rd_kafka_type_t type, struct cmd_props *props, struct cmd_rd_state *s)
+{
+	const struct cmd_rd *rd = cmd_rd(a);
+	rd_kafka_conf_t *conf;
+	rd_kafka_t *rk;
+	char why[300];
+
+	cmd_props_unquote(props);
+	if (type == RD_KAFKA_PRODUCER && cmd_props_get(props, "partitioner") == NULL)
+		partition(props, &s->spread);
+	if (rd == NULL || (conf = cmd_rd_conf(a, props, s)) == NULL)
+		return NULL;
+	if (!reachable(a, rd, conf, props, s)) {
+		rd->conf_destroy(conf);
+		return NULL;
+	}
+	if (type == RD_KAFKA_PRODUCER)
+		rd->conf_set_dr_msg_cb(conf, on_delivery);
+	rk = rd->new (type, conf, why, sizeof why);
+	if (rk == NULL) {
+		const char *name = cmd_rd_java_name(why);
+		cmd_fail(a, "the client's settings do not go together: %s%s%s%s", why, name == NULL ? "" : " (see ",
+		    name == NULL ? "" : name, name == NULL ? "" : ")");
+		rd->conf_destroy(conf);
+		return NULL;
+	}
+	cmd_token_start(rd, rk);
+	cmd_rd_listen();
+	return rk;
+}

@@ -1,0 +1,105 @@
+/* rd_trust.c - makes librdkafka read a trust store as Java does.
+ *
+ * librdkafka accepts a chain only if it ends in a self-signed certificate of its CA file, so it cannot pin a broker's
+ * own certificate or an intermediate. It therefore gets the anchors and the store's untrusted chain certificates. The
+ * callback here excuses what Java excuses, and refuses a chain that contains no anchor. */
+#include <openssl/x509.h>
+#include "base/mem.h"
+#include "src/cmd/client/rd.h"
+#include "src/host/tls/keystore.h"
+#include "src/host/tls/tls.h"
+
+/* Lives as long as the process, because librdkafka's threads use it until they end. */
+struct cmd_rd_trust {
+	STACK_OF(X509) *certs; /* the anchors come first */
+	int anchors;
+	bool allow_weak;
+	struct cmd_rd_trust *next;
+};
+
+static struct cmd_rd_trust *all;
+/* OpenSSL reports a chain from the top down, and each broker has its own thread. */
+static _Thread_local bool saw_anchor;
+
+/* Its position in the store; INT_MAX: it is not there. */
+static int
+position(const struct cmd_rd_trust *t, const X509 *x)
+{
+	for (int i = 0; i < sk_X509_num(t->certs); i++)
+		if (X509_cmp(sk_X509_value(t->certs, i), x) == 0)
+			return i;
+	return INT_MAX;
+}
+
+static bool
+matches_broker(const X509 *x, const char *host_and_port)
+{
+	char host[256];
+
+	rk_str_copy(host, sizeof host, (struct rk_str){ host_and_port, (int32_t)strcspn(host_and_port, ":") });
+	return host_tls_java_wildcard(x, host);
+}
+
+static bool
+accepts(const struct cmd_rd_trust *t, X509 *x, int error, int depth, const char *broker)
+{
+	int at = position(t, x);
+	bool is_anchor = at < t->anchors;
+
+	switch (error) {
+	case X509_V_OK:
+	case X509_V_ERR_UNABLE_TO_GET_ISSUER_CERT:
+	case X509_V_ERR_UNABLE_TO_GET_ISSUER_CERT_LOCALLY:
+	case X509_V_ERR_UNABLE_TO_VERIFY_LEAF_SIGNATURE:
+		if (error != X509_V_OK && at == INT_MAX)
+			return false;
+		bool anchored = saw_anchor || is_anchor;
+		saw_anchor = anchored && depth > 0;
+		return anchored || depth > 0;
+	case X509_V_ERR_CERT_HAS_EXPIRED:
+	case X509_V_ERR_CERT_NOT_YET_VALID:
+		return is_anchor;
+	case X509_V_ERR_HOSTNAME_MISMATCH:
+		return matches_broker(x, broker);
+	default:
+		return t->allow_weak && host_tls_weak_error(error, x);
+	}
+}
+
+static int
+verify(rd_kafka_t *rk, const char *broker, int32_t broker_id, int *error, int depth, const char *der, size_t len,
+    char *why, size_t why_size, void *state)
+{
+	const uint8_t *p = (const uint8_t *)der;
+	X509 *x = d2i_X509(NULL, &p, (long)len);
+	bool good = x != NULL && accepts(((struct cmd_rd_state *)state)->trust, x, *error, depth, broker);
+
+	(void)rk;
+	(void)broker_id;
+	X509_free(x);
+	if (good) {
+		*error = X509_V_OK;
+		return 1;
+	}
+	saw_anchor = false;
+	if (*error == X509_V_OK)
+		*error = X509_V_ERR_CERT_UNTRUSTED;
+	snprintf(why, why_size, "%s", X509_verify_cert_error_string(*error));
+	return 0;
+}
+
+void
+cmd_rd_trust(const struct cmd_rd *rd, rd_kafka_conf_t *conf, struct cmd_rd_state *state, struct host_keystore *s,
+    bool allow_weak)
+{
+	struct cmd_rd_trust *t = rk_new(struct cmd_rd_trust);
+
+	t->anchors = sk_X509_num(s->cert);
+	for (X509 *x; (x = sk_X509_shift(s->untrusted)) != NULL; s->certs++)
+		rk_assert(sk_X509_push(s->cert, x) > 0);
+	t->certs = X509_chain_up_ref(s->cert);
+	t->allow_weak = allow_weak;
+	t->next = all;
+	state->trust = all = t;
+	rk_assert(t->certs != NULL && rd->conf_set_ssl_cert_verify_cb(conf, verify) == RD_KAFKA_CONF_OK);
+}

@@ -1,0 +1,435 @@
+/* streams_groups.c - rookery streams-groups: lists, describes and deletes the groups of Kafka Streams applications,
+ * their offsets and their internal topics. */
+#include "protocol/gen/delete_topics.h"
+#include "src/cmd/groups/streams_groups.h"
+
+#define TEXT(s) (s).len, (s).at
+
+static const struct cmd_opt opts[] = {
+    {"all-groups", CMD_FLAG, 0, 0, 0, NULL, NULL, "Instead of --group: all streams groups there are."},
+    {"all-input-topics", CMD_FLAG, 0, 0, 0, NULL, NULL,
+	"With --reset-offsets and --delete-offsets: all partitions of source topics that the group has committed offsets "
+	"of."},
+    {"bootstrap-server", CMD_TEXT, CMD_REQUIRED, 0, 0, "server to connect to", NULL, "Brokers to ask: host:port,..."},
+    {"by-duration", CMD_TEXT, 0, 0, 0, "duration", NULL,
+	"With --reset-offsets: to the first record that is not older than this. PnDTnHnMnS: P1D, PT2H30M."},
+    {"command-config", CMD_TEXT, 0, 0, 0, "command config property file", NULL,
+	"A properties file with client settings."},
+    {"delete", CMD_FLAG, 0, 0, 0, NULL, NULL,
+	"Delete groups that have no members, with their topologies and all they committed."},
+    {"delete-all-internal-topics", CMD_FLAG, 0, 0, 0, NULL, NULL,
+	"With --delete, or --reset-offsets --execute: delete the group's repartition topics and changelogs, too."},
+    {"delete-internal-topic", CMD_TEXT, CMD_REPEAT, 0, 0, "topic", NULL,
+	"With --reset-offsets --execute: delete this topic, too; may be given many times."},
+    {"delete-offsets", CMD_FLAG, 0, 0, 0, NULL, NULL,
+	"Delete what one --group committed for topics (--input-topic, --all-input-topics)."},
+    {"describe", CMD_FLAG, 0, 0, 0, NULL, NULL,
+	"Show how far groups are behind, or their --members, --state or --topology."},
+    {"dry-run", CMD_FLAG, 0, 0, 0, NULL, NULL,
+	"With --reset-offsets: show what would be committed, and change nothing."},
+    {"execute", CMD_FLAG, 0, 0, 0, NULL, NULL, "With --reset-offsets: commit the new offsets."},
+    {"export", CMD_FLAG, 0, 0, 0, NULL, NULL, "With --reset-offsets: print CSV that --from-file reads, not a table."},
+    {"from-file", CMD_TEXT, 0, 0, 0, "path to CSV file", NULL,
+	"With --reset-offsets: to the offsets of a file with lines topic,partition,offset; with the group before that "
+	"where more than one --group is given."},
+    {"group", CMD_TEXT, CMD_REPEAT, 0, 0, "group id", NULL,
+	"The group, which is the application.id; may be given many times."},
+    {"input-topic", CMD_TEXT, CMD_REPEAT, 0, 0, "topic", NULL,
+	"With --reset-offsets and --delete-offsets: a topic, or partitions of it, topic:0,1,2; may be given many times."},
+    {"list", CMD_FLAG, 0, 0, 0, NULL, NULL, "List the names of streams groups."},
+    {"members", CMD_FLAG, 0, 0, 0, NULL, NULL, "With --describe: the members of the group, and their tasks."},
+    {"offsets", CMD_FLAG, 0, 0, 0, NULL, NULL,
+	"With --describe: the lag of each partition that an active task reads, which is also shown when nothing else is "
+	"asked for."},
+    {"reset-offsets", CMD_FLAG, 0, 0, 0, NULL, NULL,
+	"Commit other offsets for groups that have no members: --to-earliest, --to-latest, --to-current, --to-offset, "
+	"--to-datetime, --by-duration, --shift-by or --from-file, for --input-topic or --all-input-topics; with --dry-run "
+	"or --execute."},
+    {"shift-by", CMD_LONG, CMD_LATE, 0, 0, "number-of-offsets", NULL,
+	"With --reset-offsets: so many records forth, or back when it is negative."},
+    {"state", CMD_MAYBE, 0, 0, 0, NULL, NULL,
+	"With --describe: the state and the coordinator of the group. With --list: the state of each group; a value lists "
+	"only groups in these states (Empty, NotReady, Assigning, Reconciling, Stable, Dead)."},
+    {"timeout", CMD_LONG, CMD_LATE, 0, 0, "timeout (ms)", "30000",
+	"How long to wait for an answer, and to try again while a group's coordinator loads."},
+    {"to-current", CMD_FLAG, 0, 0, 0, NULL, NULL,
+	"With --reset-offsets: to the committed offset; where there is none, to the end."},
+    {"to-datetime", CMD_TEXT, 0, 0, 0, "datetime", NULL,
+	"With --reset-offsets: to the first record that is not older than this: YYYY-MM-DDThh:mm:ss.sss, in UTC unless a "
+	"time zone (Z, +02, +0200, +02:00) follows."},
+    {"to-earliest", CMD_FLAG, 0, 0, 0, NULL, NULL, "With --reset-offsets: to the first record there is."},
+    {"to-latest", CMD_FLAG, 0, 0, 0, NULL, NULL, "With --reset-offsets: to the end."},
+    {"to-offset", CMD_LONG, CMD_LATE, 0, 0, "offset", NULL,
+	"With --reset-offsets: to this offset, or to the nearest there is."},
+    {"topology", CMD_FLAG, 0, 0, 0, NULL, NULL,
+	"With --describe: sources, processors and sinks, where brokers keep descriptions "
+	"(group.streams.topology.description.plugin.class)."},
+    {"verbose", CMD_FLAG, 0, 0, 0, NULL, NULL, "With --describe: more columns."},
+};
+
+static bool
+is(const struct cmd_listed *g)
+{
+	return g->type.len == 7 && strncasecmp(g->type.at, "streams", 7) == 0;
+}
+
+static int
+list(struct cmd_groups_job *j)
+{
+	static const char *const states[] = {"Empty", "NotReady", "Assigning", "Reconciling", "Stable", "Dead", NULL};
+
+	return cmd_groups_list_kind(j, states);
+}
+
+/* --- internal topics. They are kept as spots without a partition. */
+/* Only what is named as Streams names its own is deleted with a group: a changelog may be a topic of the user's. */
+static bool
+named_internal(struct rk_str topic, struct rk_str group)
+{
+	char why[200];
+	struct cmd_regex *re = cmd_regex_new(".*-(changelog|repartition|subscription-(registration|response)-topic)"
+					     "|.+-KTABLE-FK-JOIN-SUBSCRIPTION-(REGISTRATION|RESPONSE)-\\d+-topic", why, sizeof why);
+	bool is_so = re != NULL && cmd_regex_is(re, topic) && topic.len > group.len
+		     && memcmp(topic.at, group.at, (size_t)group.len) == 0 && topic.at[group.len] == '-';
+
+	cmd_regex_free(re);
+	return is_so;
+}
+
+static void
+add_internal(struct cmd_client *c, const struct cmd_streams_group *g, struct rk_str topic, struct cmd_spots *s)
+{
+	if (cmd_streams_reads(g, topic, false) || cmd_spots_find(s, topic, -1) != NULL)
+		return;
+	if (named_internal(topic, g->told->group_id))
+		cmd_spots_add(&c->arena, s, topic, -1);
+	else
+		cmd_groups_wrong("The internal topic '%.*s' is not inferred as internal and thus will not be deleted with the "
+				 "group '%.*s'.", TEXT(topic), TEXT(g->told->group_id));
+	cmd_spots_sort(s);
+}
+
+static void
+internal_topics(struct cmd_groups_job *j, struct rk_str id, struct cmd_spots *s)
+{
+	struct cmd_streams_group g;
+	char name[100];
+
+	if (!cmd_streams_ask(&j->c, id, &g)) {
+		cmd_groups_wrong("Retrieving internal topics failed due to %s: %s", cmd_java_error(j->c.err, name, sizeof name),
+		    j->c.why);
+		return;
+	}
+	for (int32_t i = 0; i < g.told->topology->subtopologies.len; i++) {
+		const typeof(*g.told->topology->subtopologies.at) *sub = &g.told->topology->subtopologies.at[i];
+		for (int32_t k = 0; k < sub->repartition_source_topics.len; k++)
+			add_internal(&j->c, &g, sub->repartition_source_topics.at[k].name, s);
+		for (int32_t k = 0; k < sub->state_changelog_topics.len; k++)
+			add_internal(&j->c, &g, sub->state_changelog_topics.at[k].name, s);
+	}
+}
+
+/* Returns the first error; each spot has its own. */
+static enum rk_err
+delete_topics(struct cmd_client *c, struct cmd_spots *s)
+{
+	struct kp_delete_topics_req req = {.timeout_ms = 60000};
+	struct kp_delete_topics_res res;
+	enum rk_err first = RK_OK;
+
+	if (s->count == 0)
+		return RK_OK;
+	req.topics.at = rk_arena_get(&c->arena, s->count, sizeof *req.topics.at);
+	for (uint32_t i = 0; req.topics.at != NULL && i < s->count; i++)
+		req.topics.at[req.topics.len++].name = s->at[i].topic;
+	if (!cmd_client_call(c, CMD_ANY, KP_DELETE_TOPICS, &req, &res))
+		return c->err;
+	for (int32_t i = 0; i < res.responses.len; i++) {
+		struct cmd_spot *one = cmd_spots_find(s, res.responses.at[i].name, -1);
+		if (one != NULL && (one->err = rk_err_of_wire(res.responses.at[i].error_code)) != RK_OK && first == RK_OK)
+			first = one->err;
+	}
+	return first;
+}
+
+/* --- --delete */
+struct gone {
+	struct rk_str why;       /* the group is not; null: it is */
+	struct cmd_spots topics;
+	enum rk_err topics_err;
+};
+
+static struct rk_str
+why_not(struct cmd_groups_job *j, const struct cmd_listed *g, uint32_t n, struct rk_str id)
+{
+	for (uint32_t i = 0; i < n; i++)
+		if (is(&g[i]) && rk_str_eq(g[i].id, id))
+			return rk_str_is(g[i].state, "Empty") ? RK_STR_NULL : rk_arena_print(&j->c.arena,
+			    "org.apache.kafka.common.errors.GroupNotEmptyException: Streams group '%.*s' is not EMPTY.", TEXT(id));
+	return rk_arena_print(&j->c.arena,
+	    "java.lang.IllegalArgumentException: Group '%.*s' does not exist or is not a streams group.", TEXT(id));
+}
+
+static void
+delete_one(struct cmd_groups_job *j, struct rk_str id, struct gone *x)
+{
+	enum rk_err e;
+	char name[100];
+
+	if (cmd_given(j->a, "delete-all-internal-topics"))
+		internal_topics(j, id, &x->topics);
+	if (!cmd_group_delete(&j->c, id, &e))
+		e = j->c.err;
+	if (e != RK_OK) {
+		x->why = rk_arena_print(&j->c.arena, "%s: %s", cmd_java_error(e, name, sizeof name), rk_err_text(e));
+		return;
+	}
+	x->topics_err = delete_topics(&j->c, &x->topics);
+	for (uint32_t i = 0; i < x->topics.count; i++)
+		if (x->topics.at[i].err != RK_OK)
+			printf("Failed to delete internal topic: %.*s\n", TEXT(x->topics.at[i].topic));
+}
+
+/* The groups that are gone; topics: of them those that had internal ones. */
+static void
+print_gone(const struct cmd_groups_job *j, const struct gone *x, bool topics, const char *before, const char *behind)
+{
+	printf("%s'", before);
+	for (uint32_t i = 0, n = 0; i < j->ids; i++)
+		if (x[i].why.len < 0 && (!topics || x[i].topics.count > 0))
+			printf("%s%.*s", n++ == 0 ? "" : "', '", TEXT(j->id[i]));
+	printf("'%s\n", behind);
+}
+
+static void
+tell_gone(const struct cmd_groups_job *j, const struct gone *x)
+{
+	uint32_t bad = 0, topics = 0, topics_bad = 0;
+	char name[100];
+
+	for (uint32_t i = 0; i < j->ids; i++) {
+		if (x[i].why.len >= 0 && bad++ == 0)
+			cmd_groups_wrong("Deletion of some streams groups failed:");
+		if (x[i].why.len >= 0)
+			printf("* Group '%.*s' could not be deleted due to: %.*s\n", TEXT(j->id[i]), TEXT(x[i].why));
+		topics += x[i].why.len < 0 && x[i].topics.count > 0;
+	}
+	if (bad == 0)
+		print_gone(j, x, false, "Deletion of requested streams groups (", ") was successful.");
+	else if (bad < j->ids)
+		print_gone(j, x, false, "\nThese streams groups were deleted successfully: ", ".");
+	for (uint32_t i = 0; i < j->ids; i++) {
+		if (x[i].topics_err == RK_OK)
+			continue;
+		if (topics_bad++ == 0)
+			puts("Deletion of some associated internal topics failed:");
+		printf("* Internal topics of the streams group '%.*s' could not be deleted due to: %s: %s\n", TEXT(j->id[i]),
+		    cmd_java_error(x[i].topics_err, name, sizeof name), rk_err_text(x[i].topics_err));
+	}
+	if (topics > 0 && topics_bad == 0)
+		print_gone(j, x, true, "Deletion of associated internal topics of the streams groups (", ") was successful.");
+}
+
+static int
+delete_groups(struct cmd_groups_job *j)
+{
+	struct gone *x = rk_arena_get(&j->c.arena, j->ids, sizeof *x);
+	struct cmd_listed *g;
+	uint32_t n;
+
+	if (!cmd_group_list(&j->c, NULL, "streams", &g, &n))
+		return cmd_groups_failed(j, 2);
+	for (uint32_t i = 0; i < j->ids; i++)
+		if ((x[i].why = why_not(j, g, n, j->id[i])).len < 0)
+			delete_one(j, j->id[i], &x[i]);
+	tell_gone(j, x);
+	return 0;
+}
+
+/* --- offsets */
+static int
+delete_offsets(struct cmd_groups_job *j)
+{
+	struct cmd_spots s = {0};
+	int rc = 0;
+
+	if (!cmd_given(j->a, "all-input-topics"))
+		rc = cmd_groups_topics(j, true, &s);
+	else if (!cmd_streams_committed(&j->c, j->id[0], false, &s))
+		return cmd_groups_failed(j, 2);
+	return rc != 0 ? rc - 1 : cmd_groups_forget(j, &s);
+}
+
+static bool
+state_of(struct cmd_groups_job *j, struct rk_str id, struct rk_str *state)
+{
+	struct cmd_streams_group g;
+	bool there = cmd_streams_ask(&j->c, id, &g);
+
+	*state = there ? g.told->group_state : RK_STR_NULL;
+	return there;
+}
+
+static bool
+committed(struct cmd_groups_job *j, struct rk_str id, struct cmd_spots *s)
+{
+	return cmd_streams_committed(&j->c, id, true, s);
+}
+
+/* Of partitions that are named the group must have committed something, or none of them is reset. */
+static int
+scope(struct cmd_groups_job *j, struct rk_str id, struct cmd_spots *s)
+{
+	struct cmd_spots done = {0};
+	int rc;
+
+	if (cmd_given(j->a, "all-input-topics"))
+		return cmd_streams_committed(&j->c, id, false, s) ? 0 : cmd_groups_failed(j, 2) + 1;
+	if (!cmd_given(j->a, "input-topic"))
+		return cmd_usage(j->a, "One of the reset scopes should be defined: --all-input-topics, --input-topic.") + 1;
+	if ((rc = cmd_groups_topics(j, false, s)) != 0 || (rc = cmd_groups_exist(j, s)) != 0)
+		return rc;
+	if (!cmd_group_committed(&j->c, id, &done))
+		return cmd_groups_failed(j, 2) + 1;
+	for (uint32_t i = 0; i < s->count; i++)
+		if (cmd_spots_find(&done, s->at[i].topic, s->at[i].partition) == NULL) {
+			cmd_groups_wrong("One or more topics are not part of the group '%.*s'.", TEXT(id));
+			s->count = 0;
+		}
+	return 0;
+}
+
+static void
+executed(struct cmd_groups_job *j, struct rk_str id)
+{
+	struct cmd_spots s = {0};
+	const char *topic;
+	char name[100];
+
+	if (cmd_given(j->a, "delete-all-internal-topics"))
+		internal_topics(j, id, &s);
+	else
+		for (uint32_t i = 0; (topic = cmd_nth(j->a, "delete-internal-topic", i)) != NULL; i++)
+			if (cmd_spots_find(&s, rk_str_of(topic), -1) == NULL) {
+				cmd_spots_add(&j->c.arena, &s, rk_str_of(topic), -1);
+				cmd_spots_sort(&s);
+			}
+	enum rk_err e = delete_topics(&j->c, &s);
+	if (e == RK_UNKNOWN_TOPIC_OR_PARTITION)
+		cmd_groups_wrong("Deleting internal topics for group '%.*s' failed because the topics do not exist.", TEXT(id));
+	else if (e != RK_OK)
+		cmd_groups_wrong("Deleting internal topics for group '%.*s' failed due to %s: %s", TEXT(id),
+		    cmd_java_error(e, name, sizeof name), rk_err_text(e));
+}
+
+static void
+table(const struct cmd_groups_job *j, const struct cmd_plan *got)
+{
+	if (j->ids > 0)
+		printf("\n%-30s %-30s %-10s %-15s", "GROUP", "TOPIC", "PARTITION", "NEW-OFFSET");
+	for (uint32_t i = 0; i < j->ids; i++)
+		for (const struct cmd_spot *s = got[i].spots.at; s != NULL && s < got[i].spots.at + got[i].spots.count; s++)
+			printf("\n%-30.*s %-30.*s %-10d %-15" PRId64, TEXT(got[i].group), TEXT(s->topic), s->partition, s->offset);
+	putchar('\n');
+}
+
+/* --- what may stand beside what, in the order in which Kafka's command looks: the first rule that is broken */
+static const char *
+broken_rule(const struct cmd_args *a)
+{
+#define HAS(option) cmd_given(a, option)
+	bool groups = HAS("group") || HAS("all-groups"), topics = HAS("input-topic") || HAS("all-input-topics");
+	bool reset = HAS("reset-offsets"), all_internal = HAS("delete-all-internal-topics");
+	const struct {
+		bool broken;
+		const char *text;
+	} rule[] = {
+	    {HAS("describe") && !groups, "Option [describe] takes one of these options: [all-groups], [group]"},
+	    {HAS("describe") && HAS("members") + HAS("offsets") + HAS("state") + HAS("topology") > 1,
+		"Option [describe] takes at most one of these options: [members], [offsets], [state], [topology]"},
+	    {HAS("describe") && cmd_text(a, "state") != NULL, "Option [describe] does not take a value for [state]"},
+	    {HAS("delete") && !groups, "Option [delete] takes one of these options: [all-groups], [group]"},
+	    {HAS("delete") && topics, "Kafka Streams does not support topic-specific offset deletion from a streams group."},
+	    {HAS("delete-offsets") && (!topics || !HAS("group")),
+		"Option [delete-offsets] takes the [group] and one of these options: [all-input-topics], [input-topic]"},
+	    {HAS("delete-offsets") && cmd_nth(a, "group", 1) != NULL,
+		"Option [delete-offsets] supports only one [group] at a time"},
+	    {reset && HAS("dry-run") && HAS("execute"), "Option [reset-offsets] only accepts one of [execute] and [dry-run]"},
+	    {reset && !HAS("dry-run") && !HAS("execute"), "Option [reset-offsets] takes the option: [execute] or [dry-run]"},
+	    {reset && !groups, "Option [reset-offsets] takes one of these options: [all-groups], [group]"},
+	    {all_internal && !reset && !HAS("delete"),
+		"Option [delete-all-internal-topics] takes one of these options: [delete], [reset-offsets]"},
+	    {all_internal && reset && !HAS("execute"),
+		"Option [delete-all-internal-topics] takes [execute] when [reset-offsets] is used."},
+	    {!all_internal && HAS("delete-internal-topic") && !(reset && HAS("execute")),
+		"Option [delete-internal-topic] takes [reset-offsets] when [execute] is used."},
+	    {!reset && (HAS("dry-run") || HAS("execute")), "Only Option [reset-offsets] accepts [execute] or [dry-run]"},
+	};
+
+	for (size_t i = 0; i < rk_countof(rule); i++)
+		if (rule[i].broken)
+			return rule[i].text;
+	return NULL;
+}
+
+static int
+check(const struct cmd_args *a)
+{
+	static const char *const only[] = {"members", "offsets", "topology", "verbose", "state"};
+	const char *text = broken_rule(a);
+	int rc = 0;
+
+	for (size_t i = 0; i < rk_countof(only) && !HAS("describe"); i++)
+		if (HAS(only[i]) && !(HAS("list") && strcmp(only[i], "state") == 0))
+			return cmd_say("Option(s) [%s] are unavailable given other options on the command line", only[i]);
+	if ((rc = cmd_require(a, "bootstrap-server", NULL)) != 0 || (text != NULL && (rc = cmd_usage(a, text)) != 0)
+	    || (HAS("reset-offsets") && (rc = cmd_groups_one_way(a)) != 0)
+	    || (rc = cmd_exclude(a, "list", "members", "offsets", "topology", NULL)) != 0
+	    || (rc = cmd_exclude(a, "group", "all-groups", "list", NULL)) != 0
+	    || (rc = cmd_exclude(a, "input-topic", "list", "describe", NULL)) != 0)
+		return rc;
+	return HAS("list") + HAS("describe") + HAS("delete") + HAS("reset-offsets") + HAS("delete-offsets") == 1 ? 0
+	    : cmd_usage(a, "Command must include exactly one action: --list, --describe, --delete, --reset-offsets, or "
+			   "--delete-offsets.");
+}
+
+static int
+act(struct cmd_groups_job *j)
+{
+	const struct cmd_args *a = j->a;
+
+	if (HAS("list"))
+		return list(j);
+	if (!cmd_groups_choose(j))
+		return 1;
+	return HAS("describe") ? cmd_streams_describe(j) : HAS("delete") ? delete_groups(j)
+	    : HAS("delete-offsets") ? delete_offsets(j) : cmd_groups_reset(j);
+}
+
+static int
+run(struct cmd_args *a)
+{
+	static const struct cmd_groups_kind kind = {.name = "streams", .topic = "input-topic", .broken = 1, .is = is,
+	    .state = state_of, .committed = committed, .scope = scope, .executed = executed, .table = table};
+	int rc = check(a);
+
+	return rc != 0 ? rc : cmd_groups_run(a, &kind, act);
+}
+
+const struct cmd_spec cmd_streams_groups_spec = {
+    .name = "streams-groups",
+    .peer = "kafka-streams-groups",
+    .style = CMD_JOPT,
+    .opt = opts,
+    .count = rk_countof(opts),
+    .summary = "Lists, describes and deletes streams groups, deletes and resets their offsets.",
+    .about = "A streams group is the threads of a Kafka Streams application with group.protocol=streams. One of "
+	     "--list, --describe, --delete, --delete-offsets and --reset-offsets says what to do.\n.PP\nA group keeps the "
+	     "topology that it began with: to run another one under the same application.id, stop the application and "
+	     "--delete the group. To process everything again, stop it, and --reset-offsets --all-input-topics "
+	     "--to-earliest --delete-all-internal-topics --execute.\n.PP\nAs Kafka's command this one ends with 0 also when "
+	     "a group refuses to be reset or deleted; the message on standard output tells.",
+    .help_exit = 1,
+    .bare_exit = 1,
+    .run = run,
+};

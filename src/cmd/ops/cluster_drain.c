@@ -1,0 +1,417 @@
+/* cluster_drain.c - rookery cluster drain: moves replicas and leaderships away from a broker, and
+ * back.
+ *
+ * Each replica on the broker goes where it weighs least by bytes, rate and number, racks apart (even.h).
+ * Where no other broker is left to hold it, it stays, but another replica is put first and leads.
+ * What was before is kept in a file in Kafka's own form: the way back, for --undo or for
+ * reassign-partitions. */
+#include <unistd.h>
+#include "src/cmd/ops/drain.h"
+#include "src/cmd/ops/layout.h"
+
+enum { HEARD_MS = 15000, SAMPLE_S = 2, PAGE = 2000 };
+
+struct drain {
+	struct cmd_reassign r;
+	int32_t id;
+	const char *path; /* the way back */
+	struct cmd_survey two[2], *s;
+	struct cmd_even e;
+	bool fenced; /* the broker itself */
+	bool opened; /* its directories, just now */
+	struct cmd_move *before; /* what r.move changes, as it was */
+	uint32_t leads, replicas, leaving, stays, full, stuck;
+	int64_t bytes;
+};
+
+static int
+no(struct drain *d)
+{
+	return cmd_fail(d->r.a, "%s", d->r.c.why);
+}
+
+static int
+gather(struct drain *d, int64_t seconds)
+{
+	const struct cmd_site *self;
+
+	if (!cmd_survey_twice(d->two, d->r.a, seconds, NULL, NULL))
+		return 1;
+	if (d->s->no_moves != NULL)
+		return cmd_fail(d->r.a, "%s", d->s->no_moves);
+	if ((self = cmd_survey_site(d->s, d->id)) == NULL)
+		return cmd_cluster_node(d->r.a, NULL, 0, d->id) == NULL;
+	d->fenced = self->fenced;
+	d->r.view = d->s->view; /* both stay the survey's */
+	d->r.now = d->s->move;
+	d->r.nows = d->s->moves;
+	/* Of a broker that does not answer the sizes are not known, and it is given nothing. */
+	for (uint32_t i = 0; i < d->s->sites; i++)
+		if (d->s->site[i].why != NULL)
+			cmd_fail(d->r.a, "%s", d->s->site[i].why);
+	return cmd_client_reopen(&d->r.c, cmd_text(d->r.a, "bootstrap-server")) ? 0 : no(d);
+}
+
+/* Nobody is there to copy from: a dead broker has the only good replica. */
+static bool
+is_stuck(const struct drain *d, const struct cmd_part *p)
+{
+	return d->fenced && p->leader < 0;
+}
+
+/* Whether a broker could have had a replica of it, but for its disk. */
+static bool
+lacks_room(const struct cmd_even *e, const struct cmd_even_part *p)
+{
+	for (int32_t b = 0; b < (int32_t)e->brokers; b++)
+		if (e->broker[b].open && !cmd_ids_has((struct cmd_ids){p->at, p->len}, b))
+			return true;
+	return false;
+}
+
+/* Partition i has a replica on the broker. */
+static void
+plan_one(struct drain *d, uint32_t i)
+{
+	struct cmd_reassign *r = &d->r;
+	const struct cmd_log *l = &d->s->log[i];
+	const struct cmd_even_part *p = &d->e.part[i];
+	struct cmd_ids to = cmd_layout_ids(&d->e, d->s, i);
+	bool stays = cmd_ids_has(to, d->id);
+
+	d->leaving += !stays; /* some are on their way already, from an earlier drain */
+	d->bytes += stays ? 0 : p->bytes;
+	*(stays && lacks_room(&d->e, p) ? &d->full : &d->stays) += stays;
+	if (stays && !cmd_even_changes(p))
+		return;
+	d->before[r->moves] = (struct cmd_move){.topic = l->topic->name,
+	    .partition = l->part->index,
+	    .to = cmd_ids_without(&r->c.arena, l->part->replicas, l->part->adding)};
+	r->move[r->moves++] = (struct cmd_move){.topic = l->topic->name, .partition = l->part->index, .to = to};
+	if (r->topics == 0 || !rk_str_eq(r->topic[r->topics - 1], l->topic->name))
+		r->topic[r->topics++] = l->topic->name;
+}
+
+static void
+plan(struct drain *d)
+{
+	struct cmd_reassign *r = &d->r;
+	struct cmd_survey *s = d->s;
+
+	cmd_layout_of(&d->e, s, CMD_BALANCE_PERCENT);
+	struct cmd_even_broker *self = &d->e.broker[cmd_survey_site(s, d->id) - s->site];
+	self->open = false;
+	self->leaving = d->e.only_leaving = true;
+	for (uint32_t i = 0; i < s->logs; i++)
+		d->e.part[i].fixed = !cmd_ids_has(s->log[i].part->replicas, d->id) || is_stuck(d, s->log[i].part);
+	cmd_even_plan(&d->e);
+	r->move = rk_arena_get(&r->c.arena, s->logs, sizeof *r->move);
+	d->before = rk_arena_get(&r->c.arena, s->logs, sizeof *d->before);
+	r->topic = rk_arena_get(&r->c.arena, s->view.topics, sizeof *r->topic);
+	for (uint32_t i = 0; i < s->logs; i++) {
+		const struct cmd_part *p = s->log[i].part;
+		if (!cmd_ids_has(p->replicas, d->id))
+			continue;
+		d->replicas++;
+		d->leads += p->leader == d->id;
+		if (is_stuck(d, p))
+			d->stuck++;
+		else
+			plan_one(d, i);
+	}
+}
+
+static void
+tell(struct drain *d)
+{
+	struct cmd_reassign *r = &d->r;
+	char size[24];
+
+	printf("Broker %d%s holds %u replicas and leads %u of them.\n", d->id,
+	    d->fenced ? ", which is not there," : "", d->replicas, d->leads);
+	if (d->leaving > 0)
+		printf("%u replicas (%s) go to other brokers:", d->leaving, cmd_bytes(d->bytes, size));
+	for (uint32_t i = 0; d->leaving > 0 && i < d->s->sites; i++) {
+		uint32_t n = 0;
+		for (uint32_t k = 0; k < r->moves; k++)
+			n += cmd_ids_has(r->move[k].to, d->s->site[i].id)
+			     && !cmd_ids_has(d->before[k].to, d->s->site[i].id);
+		if (n > 0)
+			printf(" %u to %d;", n, d->s->site[i].id);
+	}
+	if (d->leaving > 0)
+		putchar('\n');
+	if (d->leaving > 0)
+		cmd_layout_print(&d->e, d->s);
+	if (d->full > 0)
+		printf("%u replicas stay because no other broker has room for them: add a disk or a broker.\n", d->full);
+	if (d->stays > 0)
+		printf("%u replicas stay: every other broker that is there has one already. Others "
+		       "lead them; what min.insync.replicas asks for is to be looked at before it "
+		       "is stopped (rookery cluster can-stop %d).\n",
+		    d->stays, d->id);
+	if (d->stuck > 0)
+		printf("%u partition%s no leader: the only replica in sync is on this broker. %s for "
+		       "it to come back (or for an unclean election).\n",
+		    d->stuck, d->stuck == 1 ? " has" : "s have", d->stuck == 1 ? "It waits" : "They wait");
+}
+
+/* The way back. One that is there already is from an earlier drain that was not undone: it stays, and
+ * what this one changes besides is added. */
+static int
+save(struct drain *d)
+{
+	struct cmd_reassign old = {.a = d->r.a};
+	uint32_t n = 0;
+	int rc = 0;
+
+	rk_arena_init(&old.c.arena, 256u << 20);
+	if (access(d->path, F_OK) == 0)
+		rc = cmd_reassign_read(&old, d->path, cmd_reassign_parse);
+	struct cmd_move *all =
+	    rk_arena_get(&old.c.arena, old.moves + d->r.moves, sizeof *all);
+	for (; n < old.moves; n++)
+		all[n] = old.move[n];
+	for (uint32_t i = 0; i < d->r.moves; i++)
+		if (cmd_move_find(old.move, old.moves, d->before[i].topic, d->before[i].partition)
+		    == NULL)
+			all[n++] = d->before[i];
+	cmd_moves_sort(all, n);
+	FILE *f = rc == 0 ? fopen(d->path, "w") : NULL;
+	if (f != NULL) {
+		cmd_reassign_json(&old, f, all, n, false);
+		rc = fflush(f) != 0 || fsync(fileno(f)) != 0;
+		rc = fclose(f) != 0 || rc;
+	}
+	if (f == NULL || rc != 0)
+		rc = cmd_fail(d->r.a, "the way back cannot be written to %s (--save names another "
+				      "file); nothing was moved",
+		    d->path);
+	cmd_read_free(&old.json);
+	rk_arena_free(&old.c.arena);
+	return rc;
+}
+
+/* New replicas shall not land on it while it is drained; on goes it back. */
+static void
+cordon(struct drain *d, bool on)
+{
+	struct cmd_set set = {"cordoned.log.dirs", on ? "*" : NULL};
+
+	d->opened = !on;
+	if (d->fenced || cmd_client_broker(&d->r.c, d->id) == NULL)
+		return;
+	if (!cmd_admin_config(&d->r.c, d->id, CMD_BROKER_CONFIG,
+		rk_arena_print(&d->r.c.arena, "%d", d->id).at, &set, 1))
+		fprintf(stderr,
+		    "Its directories could not be %s (cordoned.log.dirs: %s): new partitions may "
+		    "%s.\n",
+		    on ? "cordoned" : "opened again", d->r.c.why,
+		    on ? "still be placed on it" : "keep away from it");
+}
+
+/* Whether moves are refused only because the controller has not heard yet that the directories are open
+ * again: the broker's next heartbeat tells. */
+static bool
+unheard(const struct drain *d)
+{
+	for (uint32_t i = 0; i < d->r.moves && d->opened; i++)
+		if (d->r.move[i].err != RK_OK && strstr(d->r.move[i].says, "cordoned") != NULL)
+			return true;
+	return false;
+}
+
+/* A controller takes 10,000 changes of one request. */
+static bool
+ask(struct cmd_reassign *r, bool elect)
+{
+	struct cmd_elected *e;
+	uint32_t n;
+
+	for (uint32_t i = 0; i < r->moves; i += PAGE) {
+		uint32_t count = (uint32_t)rk_min(r->moves - i, PAGE);
+		if (elect ? !cmd_admin_elect(&r->c, 0, r->move + i, (int32_t)count, &e, &n)
+			  : !cmd_admin_reassign(&r->c, r->move + i, count, true))
+			return false;
+	}
+	return true;
+}
+
+static int
+start(struct drain *d)
+{
+	struct cmd_reassign *r = &d->r;
+	int64_t until = cmd_now_ms() + HEARD_MS;
+	uint32_t bad = 0;
+
+	if (!ask(r, false))
+		return no(d);
+	while (unheard(d) && cmd_now_ms() < until) {
+		nanosleep(&(struct timespec){.tv_nsec = 300000000}, NULL);
+		if (!ask(r, false))
+			return no(d);
+	}
+	for (uint32_t i = 0; i < r->moves; i++) {
+		if (r->move[i].err == RK_OK)
+			continue;
+		fprintf(stderr, "%.*s-%d: %s\n", r->move[i].topic.len, r->move[i].topic.at,
+		    r->move[i].partition, r->move[i].says);
+		bad++;
+	}
+	if (bad > 0)
+		return cmd_fail(r->a, "%u of %u moves were refused; the others have begun (back: "
+				      "rookery cluster drain %d --undo)",
+		    bad, r->moves, d->id);
+	/* Who moves is led by another when the move is done; who stays is led by another now. */
+	if (!ask(r, true))
+		return no(d);
+	return 0;
+}
+
+static int
+go(struct drain *d)
+{
+	struct cmd_reassign *r = &d->r;
+	int64_t rate = cmd_number(r->a, "throttle", -1);
+	int rc = save(d);
+
+	if (rc != 0)
+		return rc;
+	if (rate >= 0 && !cmd_reassign_throttle(r, rate, true))
+		return no(d);
+	/* The controller refuses a cordoned broker even where it has a replica already, which stays but leads no more:
+	 * so it is cordoned last, and opened first where an earlier drain has cordoned it. */
+	if (d->stays + d->full > 0)
+		cordon(d, false);
+	rc = start(d);
+	cordon(d, true);
+	if (rc != 0)
+		return rc;
+	printf("The moves have begun. The way back is in %s: rookery cluster drain %d --undo\n",
+	    d->path, d->id);
+	return 0;
+}
+
+/* Until the moves are done and the broker id leads none of them. */
+static int
+watch(struct cmd_reassign *r, int32_t id)
+{
+	struct cmd_watch w = {.id = id};
+	enum cmd_waited how = cmd_moves_watch(r, &w);
+
+	cmd_watch_end(&w);
+	if (how == CMD_GAVE_UP)
+		return 1;
+	/* Also the throttle of an earlier run, which was broken off or did not wait. */
+	return cmd_moves_unthrottle(r->a, r->topic, cmd_given(r->a, "throttle") ? r->topics : 0, false) != 0
+	       || how != CMD_THERE;
+}
+
+static int
+drain(struct drain *d)
+{
+	struct cmd_reassign *r = &d->r;
+	int64_t rate = cmd_number(r->a, "throttle", -1);
+	int rc = gather(d, SAMPLE_S);
+
+	if (rc != 0)
+		return rc;
+	plan(d);
+	tell(d);
+	if (cmd_given(r->a, "dry-run"))
+		cmd_reassign_json(r, stdout, r->move, r->moves, false);
+	fflush(stdout);
+	if (rate >= 0 && !cmd_layout_passes(&d->e, d->s, r->a, rate))
+		return 1;
+	if (cmd_given(r->a, "dry-run"))
+		return 0;
+	if (r->moves > 0 && (rc = go(d)) != 0) {
+		if (rate >= 0) /* if no move has begun */
+			(void)cmd_moves_unthrottle(r->a, r->topic, r->topics, false);
+		return rc;
+	}
+	if (!cmd_given(r->a, "wait")) {
+		if (r->moves > 0)
+			printf("It goes on by itself; rookery cluster drain %d --wait shows how far it is%s.\n", d->id,
+			    rate < 0 ? "" : ", and takes the throttle away at the end");
+		return d->full > 0;
+	}
+	if ((rc = watch(r, d->id)) != 0 || d->full > 0)
+		return 1;
+	printf("Broker %d is drained; rookery cluster can-stop %d tells whether it may be stopped.\n", d->id, d->id);
+	return 0;
+}
+
+/* Topics that were deleted meanwhile are left out. */
+static uint32_t
+still_there(struct cmd_reassign *r)
+{
+	uint32_t n = 0;
+
+	for (uint32_t i = 0; i < r->moves; i++)
+		if (cmd_view_part(&r->view, r->move[i].topic, r->move[i].partition) != NULL)
+			r->move[n++] = r->move[i];
+	return n;
+}
+
+static int
+undo(struct drain *d)
+{
+	struct cmd_reassign *r = &d->r;
+	int64_t rate = cmd_number(r->a, "throttle", -1);
+	int rc;
+
+	if (access(d->path, R_OK) != 0)
+		return cmd_fail(r->a, "%s: %s; the drain that is to be undone wrote it (--save)",
+		    d->path, strerror(errno));
+	if ((rc = cmd_reassign_read(r, d->path, cmd_reassign_parse)) != 0 || (rc = gather(d, 0)) != 0)
+		return rc;
+	r->moves = still_there(r);
+	printf("%u partitions go back to where %s says they were.\n", r->moves, d->path);
+	if (cmd_given(r->a, "dry-run")) {
+		cmd_reassign_json(r, stdout, r->move, r->moves, false);
+		return 0;
+	}
+	cordon(d, false);
+	if (r->moves > 0 && rate >= 0 && !cmd_reassign_throttle(r, rate, true))
+		return no(d);
+	if (r->moves > 0 && (rc = start(d)) != 0)
+		return rc;
+	if (!cmd_given(r->a, "wait")) {
+		printf("It goes on by itself; rookery cluster drain %d --undo --wait shows how far "
+		       "it is, gives leaderships back and takes the file away.\n",
+		    d->id);
+		return 0;
+	}
+	if ((rc = watch(r, -1)) != 0)
+		return rc;
+	if (!ask(r, true))
+		return no(d);
+	if (unlink(d->path) != 0)
+		return cmd_fail(r->a, "%s cannot be taken away: %s", d->path, strerror(errno));
+	printf("Broker %d has its replicas and leaderships back.\n", d->id);
+	return 0;
+}
+
+int
+cmd_cluster_drain(const struct cmd_args *a, int32_t id)
+{
+	struct drain *d = rk_new(struct drain);
+	int rc = 1;
+
+	d->r.a = a;
+	d->id = id;
+	d->s = &d->two[1];
+	if (cmd_client_start(&d->r.c, a)) {
+		d->path = cmd_text(a, "save");
+		if (d->path == NULL)
+			d->path = rk_arena_print(&d->r.c.arena, "drain-%d.json", id).at;
+		rc = cmd_given(a, "undo") ? undo(d) : drain(d);
+		cmd_client_close(&d->r.c);
+	}
+	cmd_survey_free(&d->two[0]);
+	cmd_survey_free(&d->two[1]);
+	cmd_read_free(&d->r.json);
+	rk_mem_put(d);
+	return rc;
+}

@@ -1,0 +1,58 @@
+/* doctor.h - rookery cluster doctor: what its checks are given, and how they speak.
+ *
+ * A check is a row in doctor.tbl and a function. It looks at two surveys that are --sample seconds apart, may ask more
+ * through the client of the second one, and changes nothing. What passes by itself is a finding only when both show
+ * it. */
+#ifndef CMD_DOCTOR_H
+#define CMD_DOCTOR_H
+#include "base/formats/escape.h"
+#include "src/cmd/ops/survey.h"
+
+struct cmd_doctor {
+	const struct cmd_args *a;
+	struct cmd_survey *now, *before; /* the same one when there is no time between them */
+	struct rk_arena *arena;
+	const char *connect; /* the options that lead a mend to this cluster */
+	const char *check;   /* the one that runs */
+	uint32_t found, of_check;
+	bool hushed;         /* this finding is one too many for a terminal */
+};
+
+int cmd_cluster_doctor(const struct cmd_args *); /* the exit status */
+#define CHECK(name, text) void cmd_doctor_##name(struct cmd_doctor *);
+#include "src/cmd/ops/doctor.tbl"
+#undef CHECK
+
+/* A finding; what follows belongs to it. */
+void cmd_doctor_found(struct cmd_doctor *, const char *fmt, ...) rk_format(2, 3);
+/* "mend: rookery ...": a command that can be run here and loses no record. */
+void cmd_doctor_mend(struct cmd_doctor *, const char *fmt, ...) rk_format(2, 3);
+/* "on HOST: ...": what is to be done on another machine. */
+void cmd_doctor_on(struct cmd_doctor *, struct rk_str host, const char *fmt, ...) rk_format(3, 4);
+/* "or: rookery ...  # price": a command that gives something up. */
+void cmd_doctor_or(struct cmd_doctor *, const char *price, const char *fmt, ...) rk_format(3, 4);
+/* What could not be looked at, and why; on standard error. */
+void cmd_doctor_unseen(struct cmd_doctor *, const char *fmt, ...) rk_format(2, 3);
+
+
+/* Names, of which the first few are told: "a, b, c and 7 more". */
+struct cmd_some {
+	uint32_t count;
+	const char *text;
+};
+void cmd_some_add(struct rk_arena *, struct cmd_some *, struct rk_str name, int32_t partition); /* -1: none */
+const char *cmd_some_text(struct rk_arena *, const struct cmd_some *);
+
+#define CMD_RESTART "systemctl restart rookery"
+#define CMD_PROPERTIES "/etc/rookery/server.properties"
+
+/* --- arithmetic */
+
+/* What a partition grows by in so many seconds at its rate, until retention holds it; limits below 0: none. */
+double cmd_doctor_growth(
+    int64_t size, double rate, int64_t seconds, int64_t retention_ms, int64_t retention_bytes, int64_t segment_bytes);
+/* Of clocks, told as their distances from ours: the middle one, ours counted too; of two middle ones the nearer. */
+int64_t cmd_doctor_middle(int64_t *ahead_ms, uint32_t count);
+/* Whether "1.6.0-RC1" comes before "1.8.2"; never, when it does not begin with a number. */
+bool cmd_version_before(struct rk_str version, const char *other);
+#endif

@@ -1,0 +1,207 @@
+/* doctor_configs.c - the doctor's check of what topics and brokers are set to. */
+#include "src/cmd/ops/doctor.h"
+
+enum { NAMED_MAX = 10, SAFE_REPLICAS = 3 };
+#define MIN_ISR "min.insync.replicas"
+#define UNCLEAN "unclean.leader.election.enable"
+
+/* What is told once for all topics. */
+struct all {
+	int64_t open; /* brokers that can take replicas */
+	struct cmd_some lone, alone, unclean, throttled;
+	const char *lone_list;
+};
+
+static int32_t
+factor(const struct cmd_topic *t)
+{
+	int32_t least = INT32_MAX;
+
+	for (uint32_t i = 0; i < t->parts; i++)
+		least = (int32_t)rk_min(least, t->part[i].replicas.len - t->part[i].removing.len);
+	return least;
+}
+
+static void
+set_topic(struct cmd_doctor *d, const struct cmd_topic *t, const char *key, const char *value)
+{
+	cmd_doctor_mend(d, "configs --alter --topic=%s --add-config %s=%s", rk_shell_word(d->arena, t->name), key, value);
+}
+
+static void
+set_brokers(struct cmd_doctor *d, const char *key, const char *how)
+{
+	if (strncmp(key, "log.", 4) == 0)
+		cmd_doctor_or(d, "may keep records for less long", "configs --alter %s", how);
+	else
+		cmd_doctor_mend(d, "configs --alter %s", how);
+}
+
+static void
+set_cluster(struct cmd_doctor *d, const char *key, struct rk_str value)
+{
+	bool list = memchr(value.at, ',', (size_t)value.len) != NULL;
+	struct rk_str pair = rk_arena_print(d->arena, list ? "%s=[%.*s]" : "%s=%.*s", key, value.len, value.at);
+
+	set_brokers(d, key, rk_arena_print(d->arena, "--entity-type brokers --entity-default --add-config %s",
+				rk_shell_word(d->arena, pair)).at);
+}
+
+static void
+one_topic(struct cmd_doctor *d, const struct cmd_topic *t, struct all *all)
+{
+	struct cmd_setting isr = cmd_topic_config(d->now, t, MIN_ISR), unclean = cmd_topic_config(d->now, t, UNCLEAN);
+	int64_t need = cmd_setting_number(isr, -1), has = factor(t);
+	const char *name = rk_shell_word(d->arena, t->name);
+
+	if (has == 1 && all->open > 1) {
+		cmd_some_add(d->arena, &all->lone, t->name, -1);
+		if (all->lone.count <= NAMED_MAX)
+			all->lone_list = all->lone.count == 1 ? name : rk_arena_print(d->arena, "%s,%s", all->lone_list, name).at;
+	}
+	if (has > 1 && need >= has) {
+		cmd_doctor_found(d, "%s has %" PRId64 " replicas and " MIN_ISR "=%" PRId64 ": acks=all is refused whenever one "
+				    "broker is away", name, has, need);
+		if (has < SAFE_REPLICAS && need < SAFE_REPLICAS && all->open >= SAFE_REPLICAS)
+			cmd_doctor_mend(d, "cluster balance --topic=%s --min-replicas %d", name, SAFE_REPLICAS);
+		else
+			set_topic(d, t, MIN_ISR, rk_arena_print(d->arena, "%" PRId64, has - 1).at);
+	}
+	if (has >= SAFE_REPLICAS && need == 1 && isr.origin != CMD_OF_TOPIC) {
+		cmd_some_add(d->arena, &all->alone, t->name, -1);
+	} else if (has >= SAFE_REPLICAS && need == 1) {
+		cmd_doctor_found(d, "%s has " MIN_ISR "=1: one of its %" PRId64 " replicas may acknowledge alone", name, has);
+		set_topic(d, t, MIN_ISR, "2");
+	}
+	if (has > 1 && rk_str_is(unclean.value, "true") && unclean.origin != CMD_OF_TOPIC) {
+		cmd_some_add(d->arena, &all->unclean, t->name, -1);
+	} else if (has > 1 && rk_str_is(unclean.value, "true")) {
+		cmd_doctor_found(d, "%s has " UNCLEAN "=true: a replica that lacks acknowledged records may lead", name);
+		set_topic(d, t, UNCLEAN, "false");
+	}
+	const struct cmd_topic *then = cmd_view_topic(&d->before->view, t->name);
+	if (then != NULL && cmd_topic_throttled(d->now, t) == CMD_SOME_REPLICAS
+	    && cmd_topic_throttled(d->before, then) == CMD_SOME_REPLICAS)
+		cmd_some_add(d->arena, &all->throttled, t->name, -1);
+}
+
+static void
+all_topics(struct cmd_doctor *d, const struct all *all)
+{
+	if (all->lone.count > 0) {
+		bool named = all->lone.count <= NAMED_MAX;
+		cmd_doctor_found(d, "one replica only, which is lost with its disk: %s", cmd_some_text(d->arena, &all->lone));
+		cmd_doctor_mend(d, "cluster balance%s%s --min-replicas %" PRId64, named ? " --topic=" : "",
+		    named ? all->lone_list : "", rk_min(all->open, SAFE_REPLICAS));
+	}
+	if (all->alone.count > 0) {
+		cmd_doctor_found(d, "the brokers' " MIN_ISR "=1 lets one replica of three or more acknowledge alone: %s",
+		    cmd_some_text(d->arena, &all->alone));
+		set_cluster(d, MIN_ISR, rk_lit("2"));
+	}
+	if (all->unclean.count > 0) {
+		cmd_doctor_found(d, "the brokers' " UNCLEAN "=true lets a replica lead that lacks acknowledged records: %s",
+		    cmd_some_text(d->arena, &all->unclean));
+		set_cluster(d, UNCLEAN, rk_lit("false"));
+	}
+	if (all->throttled.count > 0 && d->now->moves + d->before->moves == 0 && d->now->no_moves == NULL) {
+		cmd_doctor_found(d, "no move is under way, but a throttle is left that slows replicas which catch up: %s",
+		    cmd_some_text(d->arena, &all->throttled));
+		cmd_doctor_mend(d, "cluster balance --cancel");
+	}
+}
+
+/* --- brokers */
+
+/* What most brokers have; among equals what the first one has. Null: nobody tells. */
+static struct rk_str
+usual(const struct cmd_survey *s, const char *key, struct rk_str *of)
+{
+	struct rk_str best = RK_STR_NULL;
+	uint32_t most = 0;
+
+	for (uint32_t i = 0; i < s->sites; i++)
+		of[i] = cmd_site_config(&s->site[i], key).value;
+	for (uint32_t i = 0; i < s->sites; i++) {
+		uint32_t n = 0;
+		for (uint32_t k = 0; k < s->sites && of[i].len >= 0; k++)
+			n += rk_str_eq(of[i], of[k]);
+		best = n > most ? of[i] : best;
+		most = (uint32_t)rk_max(most, n);
+	}
+	return best;
+}
+
+/* Where these differ, what a client gets depends on whom it asks, or on who leads. */
+static void
+differences(struct cmd_doctor *d)
+{
+	static const char *const keys[] = {"auto.create.topics.enable", "default.replication.factor", "num.partitions",
+	    MIN_ISR, UNCLEAN, "message.max.bytes", "log.cleanup.policy", "log.retention.hours", "log.retention.ms",
+	    "log.retention.bytes", "offsets.topic.num.partitions", "offsets.retention.minutes",
+	    "transaction.max.timeout.ms"};
+	const struct cmd_survey *s = d->now;
+	struct rk_str *of = rk_arena_get(d->arena, s->sites, sizeof *of);
+
+	for (uint32_t k = 0; k < rk_countof(keys); k++) {
+		struct rk_str most = usual(s, keys[k], of);
+		for (uint32_t i = 0; i < s->sites; i++) {
+			const struct cmd_site *b = &s->site[i];
+			if (of[i].len < 0 || rk_str_eq(of[i], most))
+				continue;
+			struct cmd_setting v = cmd_site_config(b, keys[k]);
+			struct rk_str pair = rk_arena_print(d->arena, "%s=%.*s", keys[k], most.len, most.at);
+			cmd_doctor_found(d, "broker %d has %s=%.*s, others have %.*s", b->id, keys[k], of[i].len, of[i].at,
+			    most.len, most.at);
+			if (v.origin == CMD_OF_BROKER)
+				set_brokers(d, keys[k],
+				    rk_arena_print(d->arena, "--broker %d --delete-config %s", b->id, keys[k]).at);
+			else if (!v.read_only && v.origin != CMD_OF_CLUSTER)
+				set_cluster(d, keys[k], most);
+			else
+				cmd_doctor_on(d, b->host, "echo %s >> " CMD_PROPERTIES "; " CMD_RESTART,
+				    rk_shell_word(d->arena, pair));
+		}
+	}
+}
+
+/* Topics that brokers make when they are first needed, and cannot. */
+static void
+too_many(struct cmd_doctor *d, const struct cmd_site *b)
+{
+	static const struct {
+		const char *key, *topic, *without;
+	} made[] = {
+	    {"offsets.topic.replication.factor", "__consumer_offsets", "no group can begin"},
+	    {"transaction.state.log.replication.factor", "__transaction_state", "no transaction can begin"},
+	    {"default.replication.factor", "", "no topic can be made without a number of its own"},
+	};
+
+	for (uint32_t i = 0; i < rk_countof(made); i++) {
+		int64_t asked = cmd_setting_number(cmd_site_config(b, made[i].key), 0);
+		if (asked <= d->now->sites || cmd_view_topic(&d->now->view, rk_str_of(made[i].topic)) != NULL)
+			continue;
+		cmd_doctor_found(d, "broker %d has %s=%" PRId64 " in a cluster of %u: %s", b->id, made[i].key, asked,
+		    d->now->sites, made[i].without);
+		cmd_doctor_on(d, b->host, "echo %s=%u >> " CMD_PROPERTIES "; " CMD_RESTART, made[i].key, d->now->sites);
+	}
+}
+
+void
+cmd_doctor_configs(struct cmd_doctor *d)
+{
+	const struct cmd_survey *s = d->now;
+	struct all all = {0};
+
+	if (s->no_configs != NULL)
+		cmd_doctor_unseen(d, "some or all: %s", s->no_configs);
+	for (uint32_t i = 0; i < s->sites; i++) {
+		all.open += !s->site[i].fenced && !s->site[i].cordoned;
+		too_many(d, &s->site[i]);
+	}
+	differences(d);
+	for (uint32_t i = 0; i < s->view.topics; i++)
+		if (s->view.topic[i].parts > 0)
+			one_topic(d, &s->view.topic[i], &all);
+	all_topics(d, &all);
+}

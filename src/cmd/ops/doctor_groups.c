@@ -1,0 +1,234 @@
+/* doctor_groups.c - the doctor's checks of readers that do not get on, and of the transactions that can be why.
+ *
+ * A group stands still in a partition when a member has it, its offset was the same at both looks, and the record there
+ * is older than --stuck. One record behind is nothing: that may be the marker of a transaction. */
+#include "src/cmd/ops/doctor.h"
+#include "src/cmd/records/perf.h"
+#include "src/cmd/groups/transactions.h"
+
+static int64_t
+stuck_ms(const struct cmd_doctor *d)
+{
+	return cmd_number(d->a, "stuck", 0) * 1000;
+}
+
+static bool
+rebalances(struct rk_str state)
+{
+	return rk_str_is(state, "PreparingRebalance") || rk_str_is(state, "CompletingRebalance")
+	       || rk_str_is(state, "Assigning") || rk_str_is(state, "Reconciling") || rk_str_is(state, "NotReady");
+}
+
+static struct rk_str
+host_of(const struct cmd_member *m)
+{
+	return m->host.len > 0 && m->host.at[0] == '/' ? (struct rk_str){m->host.at + 1, m->host.len - 1} : m->host;
+}
+
+/* Groups of other kinds than consumers' have no members here. False: it is gone, or it is said why not. */
+static bool
+describe(struct cmd_doctor *d, const struct cmd_reader *r, struct cmd_group *g)
+{
+	*g = (struct cmd_group){.id = r->is.id};
+	if (!rk_str_is(r->is.protocol, "consumer") || cmd_group_describe(&d->now->c, g))
+		return true;
+	if (d->now->c.err != RK_GROUP_ID_NOT_FOUND)
+		cmd_doctor_unseen(d, "%s: %s", rk_shell_word(d->arena, r->is.id), d->now->c.why);
+	cmd_survey_recover(d->now);
+	return false;
+}
+
+static void
+rebalancing(struct cmd_doctor *d, const struct cmd_reader *r)
+{
+	const char *id = rk_shell_word(d->arena, r->is.id);
+	struct cmd_group g;
+	uint32_t late = 0;
+
+	if (!describe(d, r, &g))
+		return;
+	cmd_doctor_found(d, "%s was in a rebalance at both looks, %" PRId64 " s apart (%.*s)", id,
+	    (d->now->at_ms - d->before->at_ms) / 1000, r->is.state.len, r->is.state.at);
+	/* The classic protocol does not tell who is waited for. */
+	for (const struct cmd_member *m = g.member; g.modern && m < g.member + g.members; m++)
+		if (m->epoch != g.target_epoch && late++ < 3)
+			cmd_doctor_on(d, host_of(m), "restart the consumer %s, which does not give its partitions up",
+			    rk_shell_word(d->arena, m->client));
+	if (late == 0)
+		cmd_doctor_on(d, rk_lit("its members' machines"),
+		    "restart the one that does not poll, or that joins again and again");
+}
+
+static bool
+stands(const struct cmd_doctor *d, const struct cmd_reader *then, const struct cmd_spot *now)
+{
+	const struct cmd_spot *was = cmd_spots_find(&then->committed, now->topic, now->partition);
+
+	return was != NULL && was->offset == now->offset && cmd_survey_lag(d->before, was) > 1;
+}
+
+static const struct cmd_member *
+owner(const struct cmd_group *g, const struct cmd_spot *at)
+{
+	for (uint32_t i = 0; i < g->members; i++)
+		if (cmd_spots_find(&g->member[i].now, at->topic, at->partition) != NULL)
+			return &g->member[i];
+	return NULL;
+}
+
+/* young: of each partition the first record that is not old; none: all are old. */
+static void
+standing(struct cmd_doctor *d, const struct cmd_reader *r, const struct cmd_reader *then, const struct cmd_spots *young)
+{
+	const struct cmd_spot *first = NULL;
+	const struct cmd_member *who = NULL;
+	struct cmd_some where = {0};
+	struct cmd_group g = {.id = RK_STR_NULL};
+	int64_t lag = 0;
+
+	for (const struct cmd_spot *at = r->committed.at; at < r->committed.at + r->committed.count; at++) {
+		const struct cmd_spot *y = stands(d, then, at) ? cmd_spots_find(young, at->topic, at->partition) : NULL;
+		int64_t behind = cmd_survey_lag(d->now, at);
+		if (y == NULL || y->err != RK_OK || behind - (y->offset < 0 ? 0 : cmd_survey_lag(d->now, y)) <= 1)
+			continue;
+		if (g.id.len < 0 && !describe(d, r, &g))
+			return;
+		if (rk_str_is(r->is.protocol, "consumer") && owner(&g, at) == NULL)
+			continue; /* it has read that once, and does no more */
+		who = first == NULL ? owner(&g, at) : who;
+		first = first == NULL ? at : first;
+		lag += behind;
+		cmd_some_add(d->arena, &where, at->topic, at->partition);
+	}
+	if (first == NULL)
+		return;
+	const char *id = rk_shell_word(d->arena, r->is.id);
+	cmd_doctor_found(d, "%s stands still before records older than %" PRId64 " s, %" PRId64 " behind: %s", id,
+	    stuck_ms(d) / 1000, lag, cmd_some_text(d->arena, &where));
+	if (who == NULL) {
+		cmd_doctor_on(d, rk_lit("its members' machines"), "restart the application");
+		return;
+	}
+	cmd_doctor_on(d, host_of(who), "restart the consumer %s", rk_shell_word(d->arena, who->client));
+	cmd_doctor_or(d, "with all its members stopped; skips a record that it cannot take",
+	    "consumer-groups --reset-offsets --group=%s --topic=%s:%d --shift-by 1 --execute", id,
+	    rk_shell_word(d->arena, first->topic), first->partition);
+}
+
+/* The partitions in which any group stands, each once. */
+static void
+suspects(struct cmd_doctor *d, struct cmd_spots *to)
+{
+	const struct cmd_survey *s = d->now;
+	bool *is = rk_arena_get(d->arena, s->logs, sizeof *is);
+
+	for (const struct cmd_reader *r = s->reader; r < s->reader + s->readers; r++) {
+		const struct cmd_reader *then = cmd_survey_reader(d->before, r->is.id);
+		for (uint32_t i = 0; then != NULL && i < r->committed.count; i++) {
+			const struct cmd_log *l = cmd_survey_log(s, r->committed.at[i].topic, r->committed.at[i].partition);
+			if (l != NULL && stands(d, then, &r->committed.at[i]))
+				is[l - s->log] = true;
+		}
+	}
+	for (uint32_t i = 0; i < s->logs; i++)
+		if (is[i])
+			cmd_spots_add(d->arena, to, s->log[i].topic->name, s->log[i].part->index);
+}
+
+void
+cmd_doctor_groups(struct cmd_doctor *d)
+{
+	struct cmd_survey *s = d->now;
+	struct cmd_spots young = {0};
+	struct cmd_some shared = {0};
+
+	if (d->before == d->now) {
+		cmd_doctor_unseen(d, "--sample 0");
+		return;
+	}
+	if (s->no_groups != NULL || d->before->no_groups != NULL || s->no_offsets != NULL)
+		cmd_doctor_unseen(d, "some or all: %s",
+		    s->no_groups != NULL ? s->no_groups : s->no_offsets != NULL ? s->no_offsets : d->before->no_groups);
+	suspects(d, &young);
+	if (young.count > 0 && !cmd_spots_ask(&s->c, &s->view, &young, rk_max(cmd_perf_wall_ms() - stuck_ms(d), 0)))
+		cmd_doctor_unseen(d, "how old the records are that wait: %s", s->c.why);
+	cmd_survey_recover(s);
+	for (const struct cmd_reader *r = s->reader; r < s->reader + s->readers; r++) {
+		const struct cmd_reader *then = cmd_survey_reader(d->before, r->is.id);
+		if (rk_str_is(r->is.protocol, "share") && !rk_str_is(r->is.state, "Empty"))
+			cmd_some_add(d->arena, &shared, r->is.id, -1);
+		if (then != NULL && rebalances(r->is.state) && rebalances(then->is.state))
+			rebalancing(d, r);
+		else if (then != NULL)
+			standing(d, r, then, &young);
+	}
+	if (shared.count > 0)
+		cmd_doctor_unseen(d, "share groups, whose locks end by themselves: %s", cmd_some_text(d->arena, &shared));
+}
+
+/* --- transactions */
+
+static bool
+long_open(struct cmd_doctor *d, struct cmd_txn_job *j)
+{
+	struct cmd_txn *x;
+	uint32_t n;
+
+	if (!cmd_txn_list(j, NULL, 0, stuck_ms(d), NULL, &x, &n))
+		return false;
+	for (uint32_t i = 0; i < n; i++) {
+		if (!rk_str_is(x[i].state, "Ongoing"))
+			continue;
+		const char *id = rk_shell_word(d->arena, x[i].id);
+		cmd_doctor_found(d, "that of %s has been open for more than %" PRId64 " s: read_committed readers wait for it", id,
+		    stuck_ms(d) / 1000);
+		cmd_doctor_on(d, rk_lit("its producer's machine"), "restart the producer");
+		cmd_doctor_or(d, "aborts it", "transactions forceTerminateTransaction --transactionalId=%s", id);
+	}
+	return true;
+}
+
+static bool
+hanging(struct cmd_doctor *d, struct cmd_txn_job *j)
+{
+	const struct cmd_survey *s = d->now;
+	struct cmd_producer *p = NULL;
+	struct cmd_spots led = {0};
+	uint32_t n = 0;
+
+	for (const struct cmd_log *l = s->log; l < s->log + s->logs; l++)
+		if (l->end > l->start)
+			cmd_spots_add(&j->c.arena, &led, l->topic->name, l->part->index);
+	bool good = led.count == 0
+		    || (cmd_producers(j, &led, CMD_ANY, &p, &n) && cmd_txn_hanging(j, p, &n, cmd_perf_wall_ms() - stuck_ms(d)));
+	for (uint32_t i = 0; good && i < n; i++) {
+		const char *topic = rk_shell_word(d->arena, p[i].topic);
+		cmd_doctor_found(d, "one of producer %" PRId64 " hangs in %s-%d from offset %" PRId64 " on, and no coordinator "
+				    "knows it: read_committed readers and compaction stop there",
+		    p[i].id, topic, p[i].partition, p[i].start);
+		/* Coordinators tell only of the ids that one may describe. */
+		cmd_doctor_or(d, "aborts it; be sure that this user may describe all transactional ids",
+		    "transactions abort --topic=%s --partition %d --start-offset %" PRId64, topic, p[i].partition, p[i].start);
+	}
+	rk_mem_put(p);
+	return good;
+}
+
+void
+cmd_doctor_transactions(struct cmd_doctor *d)
+{
+	/* A coordinator that is away would make its transactions look as if they hung. */
+	const struct cmd_topic *t = cmd_view_topic(&d->now->view, rk_lit("__transaction_state"));
+	for (uint32_t i = 0; t != NULL && i < t->parts; i++)
+		if (cmd_client_broker(&d->now->c, t->part[i].leader) == NULL) {
+			cmd_doctor_unseen(d, "a coordinator is away");
+			return;
+		}
+	/* The survey's client is lent to the job, arena and all. */
+	struct cmd_txn_job j = {d->a, d->now->c, d->now->view};
+	d->arena = &j.c.arena;
+	if (!long_open(d, &j) || !hanging(d, &j))
+		cmd_doctor_unseen(d, "%s", j.c.why);
+	d->now->c = j.c;
+	d->arena = &d->now->c.arena;
+}

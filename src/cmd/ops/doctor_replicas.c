@@ -1,0 +1,306 @@
+/* doctor_replicas.c - the doctor's checks of who is there and what lies where: brokers, quorum, replicas, racks,
+ * balance. */
+#include "protocol/gen/describe_quorum.h"
+#include "src/cmd/ops/doctor.h"
+#include "src/cmd/ops/drain.h"
+#include "src/cmd/ops/layout.h"
+
+enum { PERCENT = 25 };
+
+static bool
+is_up(const struct cmd_site *b)
+{
+	return !b->fenced && b->why == NULL;
+}
+
+void
+cmd_doctor_brokers(struct cmd_doctor *d)
+{
+	const struct cmd_survey *s = d->now;
+
+	for (const struct cmd_site *b = s->site; b < s->site + s->sites; b++) {
+		uint32_t holds = 0;
+		if (is_up(b))
+			continue;
+		for (uint32_t i = 0; i < s->logs; i++)
+			holds += cmd_ids_has(s->log[i].part->replicas, b->id);
+		if (b->fenced)
+			cmd_doctor_found(d, "broker %d is down; replicas on it: %u", b->id, holds);
+		else
+			cmd_doctor_found(d, "broker %d does not answer: %s", b->id, b->why);
+		cmd_doctor_on(d, b->host, CMD_RESTART);
+		if (b->fenced && holds > 0)
+			cmd_doctor_or(d, "if it will not come back", "cluster drain %d --wait", b->id);
+		else if (b->fenced)
+			cmd_doctor_or(d, "if it will not come back", "cluster unregister --id %d", b->id);
+	}
+}
+
+static struct rk_str
+voter_host(const struct cmd_survey *s, const struct kp_describe_quorum_res *res, int32_t id)
+{
+	const struct cmd_site *b = cmd_survey_site(s, id);
+
+	for (int32_t i = 0; i < res->nodes.len; i++)
+		if (res->nodes.at[i].node_id == id && res->nodes.at[i].listeners.len > 0)
+			return res->nodes.at[i].listeners.at[0].host;
+	return b == NULL ? RK_STR_NULL : b->host;
+}
+
+void
+cmd_doctor_quorum(struct cmd_doctor *d)
+{
+	struct cmd_client *c = &d->now->c;
+	struct kp_describe_quorum_res res;
+	int64_t now = 0;
+
+	if (!cmd_view_quorum(c, &res)) {
+		if (!rk_err_retriable(c->err)) {
+			cmd_doctor_unseen(d, "%s", c->why);
+			return;
+		}
+		cmd_doctor_found(d, "no controller answers, so nothing in the cluster can change: %s", c->why);
+		cmd_doctor_on(d, rk_lit("each controller that is down"), CMD_RESTART);
+		return;
+	}
+	const struct kp_describe_quorum_res_topics_partitions *q = &res.topics.at[0].partitions.at[0];
+	for (int32_t i = 0; i < q->current_voters.len; i++)
+		now = rk_max(now, q->current_voters.at[i].last_caught_up_timestamp);
+	for (int32_t i = 0; i < q->current_voters.len; i++) {
+		int32_t id = q->current_voters.at[i].replica_id;
+		int64_t last = q->current_voters.at[i].last_caught_up_timestamp;
+		if (last >= now - CMD_BEHIND_MS)
+			continue;
+		if (last < 0)
+			cmd_doctor_found(d, "voter %d, one of %d, has not caught up since controller %d leads", id,
+			    q->current_voters.len, q->leader_id);
+		else
+			cmd_doctor_found(d, "voter %d, one of %d, is %" PRId64 " s behind", id, q->current_voters.len,
+			    (now - last) / 1000);
+		cmd_doctor_on(d, voter_host(d->now, &res, id), CMD_RESTART);
+	}
+}
+
+/* --- replicas */
+
+/* What waits for one broker. */
+struct missed {
+	struct cmd_some dead, behind;
+	uint32_t refuse;
+	bool throttled;
+	const struct cmd_log *unclean; /* one without a leader that has a replica on a broker that is up */
+};
+
+/* Whom a partition without a leader waits for. */
+static int32_t
+last_good(const struct cmd_part *p)
+{
+	return p->isr.len > 0 ? p->isr.at[0] : p->elr.len > 0 ? p->elr.at[0] : p->last_elr.len > 0 ? p->last_elr.at[0]
+												   : p->replicas.at[0];
+}
+
+static void
+miss(struct cmd_doctor *d, const struct cmd_log *l, const struct cmd_part *then, struct missed *of)
+{
+	const struct cmd_survey *s = d->now;
+	const struct cmd_part *p = l->part;
+	int64_t need = cmd_setting_number(cmd_topic_config(s, l->topic, "min.insync.replicas"), 1);
+
+	if (p->leader < 0 && then->leader < 0 && p->replicas.len > 0) {
+		const struct cmd_site *b = cmd_survey_site(s, last_good(p));
+		struct missed *m = &of[(b != NULL ? b : cmd_survey_site(s, p->replicas.at[0])) - s->site];
+		cmd_some_add(d->arena, &m->dead, l->topic->name, p->index);
+		for (int32_t i = 0; i < p->replicas.len; i++)
+			if (p->replicas.at[i] != last_good(p) && is_up(cmd_survey_site(s, p->replicas.at[i])))
+				m->unclean = l;
+	}
+	for (int32_t i = 0; i < p->replicas.len && p->leader >= 0; i++) {
+		int32_t id = p->replicas.at[i];
+		const struct cmd_site *b = cmd_survey_site(s, id);
+		struct missed *m = &of[b - s->site];
+		/* One that is being added is behind by its nature. */
+		if (cmd_ids_has(p->isr, id) || cmd_ids_has(p->adding, id)
+		    || (!b->fenced && (cmd_ids_has(then->isr, id) || !cmd_ids_has(then->replicas, id))))
+			continue;
+		cmd_some_add(d->arena, &m->behind, l->topic->name, p->index);
+		m->refuse += p->isr.len < rk_min(need, p->replicas.len);
+		m->throttled = m->throttled || cmd_topic_throttled(s, l->topic) != CMD_FREE;
+	}
+}
+
+static void
+tell_missed(struct cmd_doctor *d, const struct cmd_site *b, const struct missed *m)
+{
+	const char *state = b->fenced ? ", which is down" : "";
+	bool held = m->throttled && is_up(b) && d->now->moves == 0 && d->now->no_moves == NULL;
+
+	if (m->dead.count > 0) {
+		cmd_doctor_found(d, "no leader without broker %d%s: %s", b->id, state, cmd_some_text(d->arena, &m->dead));
+		cmd_doctor_on(d, b->host, CMD_RESTART);
+		if (m->unclean != NULL)
+			cmd_doctor_or(d, "loses the records that only it has",
+			    "leader-election --election-type unclean --all-topic-partitions");
+	}
+	if (m->behind.count == 0)
+		return;
+	cmd_doctor_found(d, "out of sync on broker %d%s: %s%s", b->id, held ? ", held back by a throttle" : state,
+	    cmd_some_text(d->arena, &m->behind),
+	    m->refuse == 0 ? "" : rk_arena_print(d->arena, "; acks=all is refused in %u of them", m->refuse).at);
+	if (held)
+		cmd_doctor_mend(d, "cluster balance --cancel");
+	else
+		cmd_doctor_on(d, b->host, CMD_RESTART "%s", is_up(b) ? "  # unless it has just started, and is catching up" : "");
+}
+
+void
+cmd_doctor_replicas(struct cmd_doctor *d)
+{
+	const struct cmd_survey *s = d->now;
+	struct missed *of = rk_arena_get(d->arena, s->sites, sizeof *of);
+
+	if (s->no_moves != NULL)
+		cmd_doctor_unseen(d, "which replicas are only being moved: %s", s->no_moves);
+	for (uint32_t i = 0; i < s->logs; i++) {
+		const struct cmd_log *l = &s->log[i], *then = cmd_survey_log(d->before, l->topic->name, l->part->index);
+		if (then != NULL)
+			miss(d, l, then->part, of);
+	}
+	for (uint32_t i = 0; i < s->sites; i++)
+		tell_missed(d, &s->site[i], &of[i]);
+}
+
+/* --- racks and balance */
+
+/* Whether balance would plan; else it is said why not. */
+static bool
+can_plan(struct cmd_doctor *d, struct cmd_even *e, int64_t percent)
+{
+	struct cmd_survey *s = d->now;
+
+	if (s->no_sizes != NULL || s->moves > 0) {
+		cmd_doctor_unseen(d, "%s", s->moves > 0 ? "replicas are being moved" : s->no_sizes);
+		return false;
+	}
+	cmd_layout_of(e, s, percent);
+	e->only_needed = true;
+	cmd_even_plan(e);
+	for (uint32_t i = 0; i < s->sites; i++)
+		if (s->site[i].why != NULL || (s->site[i].fenced && e->broker[i].before[CMD_REPLICAS] > 0)) {
+			cmd_doctor_unseen(d, "broker %d is away", s->site[i].id);
+			return false;
+		}
+	return true;
+}
+
+void
+cmd_doctor_racks(struct cmd_doctor *d)
+{
+	const struct cmd_survey *s = d->now;
+	struct cmd_some crowded = {0};
+	struct cmd_even e;
+	bool any = false;
+
+	for (uint32_t i = 0; i < s->sites; i++)
+		any = any || (!s->site[i].fenced && s->site[i].rack.len > 0);
+	for (const struct cmd_site *b = s->site; any && b < s->site + s->sites; b++)
+		if (!b->fenced && b->rack.len <= 0) {
+			cmd_doctor_found(d, "broker %d has no rack, and others have one", b->id);
+			cmd_doctor_on(d, b->host, "set broker.rack in " CMD_PROPERTIES "; " CMD_RESTART);
+		}
+	if (!any || !can_plan(d, &e, PERCENT))
+		return;
+	for (uint32_t i = 0; i < e.parts; i++)
+		if (cmd_even_arrivals(&e.part[i]) > 0)
+			cmd_some_add(d->arena, &crowded, s->log[i].topic->name, s->log[i].part->index);
+	if (crowded.count == 0)
+		return;
+	cmd_doctor_found(d, "replicas share a rack and need not: %s", cmd_some_text(d->arena, &crowded));
+	cmd_doctor_mend(d, "cluster balance");
+}
+
+static double
+distance(double a, double b)
+{
+	return a < b ? b - a : a - b;
+}
+
+/* The broker that is farthest outside the band of a load, of those that the plan brings nearer; -1: none. */
+static int32_t
+farthest(const struct cmd_even *e, enum cmd_load load)
+{
+	double most = e->band[load];
+	int32_t who = -1;
+
+	for (int32_t i = 0; i < (int32_t)e->brokers; i++) {
+		double now = distance(e->broker[i].before[load], e->mean[load]);
+		if (e->broker[i].open && now > most
+		    && distance(e->broker[i].load[load], e->mean[load]) < now - e->band[load] / 10) {
+			most = now;
+			who = i;
+		}
+	}
+	return who;
+}
+
+static void
+uneven(struct cmd_doctor *d, struct cmd_even *e, int64_t percent)
+{
+	static const char *const words[CMD_LOADS] = {"holds %s", "is written to at %s", "holds %s replicas",
+	    "is to lead %s partitions", "is to lead partitions written to at %s"};
+	const char *text = NULL;
+	char is[32], mean[32], does[100];
+	bool moves = false;
+
+	/* What its mend would not change is no finding. */
+	e->only_needed = false;
+	e->tolerance = (double)rk_min(percent, CMD_BALANCE_PERCENT) / 100;
+	cmd_even_plan(e);
+	for (uint32_t i = 0; i < e->parts; i++)
+		moves = moves || cmd_even_changes(&e->part[i]);
+	for (enum cmd_load load = 0; load < CMD_LOADS && moves; load++) {
+		e->band[load] *= (double)percent / 100 / e->tolerance;
+		int32_t who = farthest(e, load);
+		if (who < 0)
+			continue;
+		snprintf(does, sizeof does, words[load], cmd_load_text(load, e->broker[who].before[load], is));
+		text = rk_arena_print(d->arena, "%s%sbroker %d %s (mean %s)", text == NULL ? "" : text, text == NULL ? "" : "; ",
+		    d->now->site[who].id, does, cmd_load_text(load, e->mean[load], mean)).at;
+	}
+	if (text == NULL)
+		return;
+	cmd_doctor_found(d, "uneven: %s", text);
+	if (percent < CMD_BALANCE_PERCENT)
+		cmd_doctor_mend(d, "cluster balance --tolerance %" PRId64, percent);
+	else
+		cmd_doctor_mend(d, "cluster balance");
+}
+
+static bool
+is_misled(const struct cmd_part *p)
+{
+	return !p->moving && p->replicas.len > 0 && p->leader >= 0 && p->leader != p->replicas.at[0]
+	       && cmd_ids_has(p->isr, p->replicas.at[0]);
+}
+
+void
+cmd_doctor_balance(struct cmd_doctor *d)
+{
+	const struct cmd_survey *s = d->now;
+	int64_t percent = cmd_number(d->a, "tolerance", PERCENT);
+	struct cmd_some misled = {0};
+	struct cmd_even e;
+
+	for (uint32_t i = 0; i < s->logs; i++) {
+		const struct cmd_log *l = &s->log[i], *then = cmd_survey_log(d->before, l->topic->name, l->part->index);
+		if (then != NULL && is_misled(l->part) && is_misled(then->part))
+			cmd_some_add(d->arena, &misled, l->topic->name, l->part->index);
+	}
+	if (misled.count > 0) {
+		cmd_doctor_found(d, "not led by the preferred leader, which is in sync: %s", cmd_some_text(d->arena, &misled));
+		cmd_doctor_mend(d, "leader-election --election-type preferred --all-topic-partitions");
+	}
+	if (d->before == d->now)
+		cmd_doctor_unseen(d, "rates (--sample 0)");
+	if (can_plan(d, &e, percent))
+		uneven(d, &e, percent);
+}

@@ -1,0 +1,51 @@
+/* drain.h - rookery cluster drain, balance and can-stop: moving replicas, and taking a broker out, without anybody
+ * noticing. */
+#ifndef CMD_DRAIN_H
+#define CMD_DRAIN_H
+#include <signal.h>
+#include "src/cmd/admin/reassign.h"
+
+/* Each returns the exit status; id is the broker. The client of the arguments is opened inside. */
+int cmd_cluster_drain(const struct cmd_args *, int32_t id);
+int cmd_cluster_can_stop(const struct cmd_args *, int32_t id);
+int cmd_cluster_balance(const struct cmd_args *);
+enum { CMD_BEHIND_MS = 10000 };    /* a voter that has not caught up for so long is not counted on */
+enum { CMD_BALANCE_PERCENT = 10 }; /* its --tolerance */
+
+/* A broker as DescribeCluster tells it, fenced ones too. */
+struct cmd_node {
+	int32_t id;
+	struct rk_str rack;
+	bool fenced;
+};
+/* All that are registered. False: the client tells. */
+rk_must_use bool cmd_cluster_nodes(struct cmd_client *, struct cmd_node **, uint32_t *count);
+/* The one of that number; NULL after saying that it is not there. */
+const struct cmd_node *cmd_cluster_node(
+    const struct cmd_args *, const struct cmd_node *, uint32_t count, int32_t id);
+
+/* --- drain_watch.c */
+
+/* One progress line, for one wait or for several in a row. */
+struct cmd_watch {
+	int32_t id;             /* the broker that is to lead none of the partitions; -1: none */
+	uint32_t before, after; /* partitions of the waits before this one, and after it */
+	int64_t after_bytes;
+	int64_t said_ms;
+	bool open;              /* the line is on a terminal, and has no end yet */
+	bool catches;
+	sigset_t signals;
+};
+enum cmd_waited { CMD_THERE, CMD_ELSEWHERE, CMD_BROKEN_OFF, CMD_GAVE_UP };
+/* Waits until the partitions of r->move are where they shall be. CMD_ELSEWHERE (somebody has sent one elsewhere) and
+ * CMD_GAVE_UP (nobody answers) are said. r's client is connected anew. */
+enum cmd_waited cmd_moves_watch(struct cmd_reassign *, struct cmd_watch *);
+/* From here to cmd_watch_end the signals that end a command wait for cmd_watch_sleep, which is false when one came. */
+void cmd_watch_signals(struct cmd_watch *);
+bool cmd_watch_sleep(struct cmd_watch *, int64_t ms);
+void cmd_watch_end(struct cmd_watch *);
+/* cmd_survey_unthrottle, unless moves are under way; says what it did. The exit status. */
+int cmd_moves_unthrottle(const struct cmd_args *, const struct rk_str *own, uint32_t owns, bool all);
+/* "1.2 GB" */
+const char *cmd_bytes(int64_t, char to[24]);
+#endif

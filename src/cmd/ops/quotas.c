@@ -1,0 +1,177 @@
+/* quotas.c - rookery quotas: who uses what right now, and who used how much in a month. */
+#include "src/cmd/conf.h"
+#include "src/cmd/posix.h"
+#include "src/cmd/ops/quotas.h"
+
+enum { ACT_TOP, ACT_BILL, FILE_MAX = 16 << 20 };
+enum { IN_TOP = 1 << ACT_TOP, IN_BILL = 1 << ACT_BILL };
+
+static const struct cmd_act acts[] = {
+    {"top", "Show who uses what right now, like top."},
+    {"bill", "Print what each principal used in a month."},
+    {NULL, NULL},
+};
+static const struct cmd_opt opts[] = {
+    {"metrics", CMD_TEXT, 0, 'm', IN_TOP, "HOST:PORT,...", "127.0.0.1:9644",
+	"Where the brokers tell their metrics: their rookery.http.listeners. Several are added up."},
+    {"bootstrap-server", CMD_TEXT, 0, 0, IN_TOP, "HOST:PORT,...", NULL,
+	"Instead of --metrics: any broker of a cluster; all of them are asked where that is, and added up."},
+    {"command-config", CMD_TEXT, 0, 0, IN_TOP, "FILE", NULL,
+	"A client's properties for --bootstrap-server: TLS, a login. It needs the right to describe the cluster's configs."},
+    {"by", CMD_TEXT, 0, 0, IN_TOP, "KIND", NULL, "Only principal, client or topic."},
+    {"sort", CMD_TEXT, 0, 0, IN_TOP, "WORD", "bytes", "By bytes, received, sent or requests."},
+    {"interval", CMD_INT, 0, 'i', IN_TOP, "SECONDS", "2", "Between two looks; what is shown is the average of it."},
+    {"rows", CMD_INT, 0, 'n', IN_TOP, "COUNT", "10", "At most so many rows of each kind."},
+    {"once", CMD_FLAG, 0, 0, IN_TOP, NULL, NULL, "Look twice, print it, and end; 1: a broker did not answer."},
+    {"config", CMD_TEXT, CMD_REPEAT, 'c', IN_BILL, "CONFIG", NULL,
+	"A broker's properties file; its metadata directory has the sums, up to a minute old while it runs. Several are "
+	"added up."},
+    {"dir", CMD_TEXT, CMD_REPEAT, 'd', IN_BILL, "DIR", NULL,
+	"A metadata directory, or a folder with a copy of its .rookery-usage files. Several are added up."},
+    {"month", CMD_TEXT, 0, 0, IN_BILL, "MONTH", NULL, "2026-12, say; the present one (of UTC) without it."},
+};
+
+/* --- bill */
+
+struct sum {
+	struct rk_str name;
+	struct access_use use;
+};
+
+static int
+more_bytes(const void *a, const void *b)
+{
+	const struct sum *x = a, *y = b;
+	uint64_t m = x->use.in_bytes + x->use.out_bytes, n = y->use.in_bytes + y->use.out_bytes;
+
+	return m < n ? 1 : m > n ? -1 : rk_str_cmp(x->name, y->name);
+}
+
+static void
+print(const struct sum *s, uint32_t count)
+{
+	printf("%15s %20s %20s %s\n", "REQUESTS", "RECEIVED-BYTES", "SENT-BYTES", "PRINCIPAL");
+	for (uint32_t i = 0; i < count; i++)
+		printf("%15" PRIu64 " %20" PRIu64 " %20" PRIu64 " %.*s\n", s[i].use.requests, s[i].use.in_bytes,
+		    s[i].use.out_bytes, s[i].name.len, s[i].name.at);
+}
+
+static void
+print_bill(const struct access_bill *b)
+{
+	struct sum *s = rk_mem_get((ACCESS_BILL_MAX + 1) * sizeof *s);
+	uint32_t n = 0;
+
+	while (access_bill_row(b, n, &s[n].name, &s[n].use))
+		n++;
+	struct access_use rest = access_bill_rest(b);
+	if (rest.requests > 0)
+		s[n++] = (struct sum){rk_lit("(all others)"), rest};
+	qsort(s, n, sizeof *s, more_bytes);
+	print(s, n);
+	rk_mem_put(s);
+}
+
+/* Adds one node's file, if it has one: who served nobody has none, which is said. Returns 1 when there is no sum. */
+static int
+read_file(const struct cmd_args *a, struct access_bill *b, const char *dir, uint32_t *found)
+{
+	char path[PATH_MAX], month[ACCESS_MONTH_TEXT];
+	struct rk_arena arena;
+	struct rk_str text;
+	uint32_t line = 0;
+	int rc = 0;
+
+	access_month_text(access_bill_month(b), month);
+	if ((size_t)snprintf(path, sizeof path, "%s/.rookery-usage-%s", dir, month) >= sizeof path)
+		return cmd_fail(a, "%s: the path is too long", dir);
+	rk_arena_init(&arena, FILE_MAX);
+	enum rk_err err = rk_env_slurp(cmd_env(), path, &arena, &text);
+	*found += err == RK_OK;
+	if (err == RK_NOT_FOUND && access(dir, F_OK) != 0)
+		rc = cmd_fail(a, "there is no directory %s", dir);
+	else if (err == RK_NOT_FOUND)
+		cmd_fail(a, "there is no %s: in %s the broker of this directory served no client, or only in the last "
+			    "minute; the newest 25 months are kept", path, month);
+	else if (err != RK_OK)
+		rc = cmd_fail(a, "%s cannot be read: %s", path, strerror(errno));
+	else if (!access_bill_read(b, text, &line))
+		rc = cmd_fail(a, "%s: line %u is none of a file of rookery's; take the file from a copy", path, line);
+	rk_arena_free(&arena);
+	return rc;
+}
+
+static int
+read_config(const struct cmd_args *a, struct access_bill *b, const char *path, uint32_t *found)
+{
+	struct rk_arena arena;
+	struct conf_notes notes = {.arena = &arena};
+	int rc;
+
+	rk_arena_init(&arena, FILE_MAX);
+	struct conf *c = cmd_conf_read(path, NULL, 0, &notes);
+	if (c == NULL)
+		rc = cmd_fail(a, "%s cannot be read: %s", path, strerror(errno));
+	else if (c->metadata_dir == NULL)
+		rc = cmd_fail(a, "%s names no log.dirs", path);
+	else
+		rc = read_file(a, b, c->metadata_dir, found);
+	conf_free(c);
+	rk_arena_free(&arena);
+	return rc;
+}
+
+static int
+bill(const struct cmd_args *a)
+{
+	const char *text = cmd_text(a, "month"), *from;
+	int32_t month = access_month_of(rk_wall(cmd_env()));
+	uint32_t found = 0;
+	int rc = 0;
+
+	if (text != NULL && !access_month_parse(rk_str_of(text), &month))
+		return cmd_usage(a, "argument --month: 2026-12, say");
+	if (!cmd_given(a, "config") && !cmd_given(a, "dir"))
+		return cmd_usage(a, "one of the arguments --config/-c --dir/-d is required");
+	struct access_bill *b = access_bill_new(month);
+	for (uint32_t i = 0; rc == 0 && (from = cmd_nth(a, "config", i)) != NULL; i++)
+		rc = read_config(a, b, from, &found);
+	for (uint32_t i = 0; rc == 0 && (from = cmd_nth(a, "dir", i)) != NULL; i++)
+		rc = read_file(a, b, from, &found);
+	if (rc == 0 && found > 0)
+		print_bill(b);
+	access_bill_free(b);
+	return rc != 0 || found == 0;
+}
+
+static int
+run(struct cmd_args *a)
+{
+	char line[200];
+
+	if (a->rest_count > 0) {
+		snprintf(line, sizeof line, "unrecognized arguments: '%.100s'", a->rest[0]);
+		return cmd_usage(a, line);
+	}
+	return a->act == ACT_TOP ? cmd_quotas_top(a) : bill(a);
+}
+
+const struct cmd_spec cmd_quotas_spec = {
+    .name = "quotas",
+    .peer = NULL,
+    .style = CMD_ARGPARSE,
+    .opt = opts,
+    .count = rk_countof(opts),
+    .act = acts,
+    .summary = "Shows who uses how much: right now, and in a month.",
+    .about = "top shows what principals, client ids and topics send and get, the busiest first: on a terminal in "
+	     "place (s takes the next order, q ends it), elsewhere table after table, in whole bytes. It reads the counters "
+	     "that brokers tell at /metrics, and needs rookery.http.listeners there. That is plain HTTP, also where "
+	     "--bootstrap-server is asked in TLS.\n.PP\n"
+	     "bill prints what each principal used in a month, for those who bill. Each broker sums what its own clients "
+	     "used, in its metadata directory; give all of them for the cluster's. A broker that is killed loses at most "
+	     "the last minute. What nodes ask of each other is not counted.",
+    .help_exit = 0,
+    .bare_exit = 1,
+    .run = run,
+};

@@ -1,0 +1,285 @@
+/* quotas_ask.c - where brokers tell who uses how much, and what they say there.
+ *
+ * Kafka's protocol has no word for it: the numbers are the counters in /metrics of each broker. Where that is, a broker
+ * says in its configs, which --bootstrap-server and --command-config lead to, with TLS and logins. */
+#include "protocol/gen/describe_configs.h"
+#include "src/cmd/client/client.h"
+#include "src/cmd/ops/drain.h"
+#include "src/cmd/ops/quotas.h"
+#include "src/cmd/client/wire.h"
+
+/* LATE_MS: for one that did not answer the last time, so that it does not hold up the others for long. FIND_MS: how
+ * often a cluster is asked for its brokers. */
+enum { TIME_MS = 5000, LATE_MS = 1000, FIND_MS = 30000, SOURCES_MAX = 100, ANSWER_MAX = 64 << 20, PIECE = 64 << 10 };
+enum { BROKER_RESOURCE = 4 };
+static const char key[] = "rookery.http.listeners";
+
+static void rk_format(2, 3)
+fails(struct cmd_source *s, const char *fmt, ...)
+{
+	va_list ap;
+
+	va_start(ap, fmt);
+	vsnprintf(s->why, sizeof s->why, fmt, ap);
+	va_end(ap);
+}
+
+/* --- where they are */
+
+static struct cmd_source *
+more(struct cmd_sources *all)
+{
+	return rk_mem_room((void **)&all->at, all->count++, &all->cap, sizeof *all->at);
+}
+
+static bool
+read_address(struct cmd_source *s, const char *text)
+{
+	const char *colon = strrchr(text, ':');
+	bool v6 = text[0] == '[';
+	int64_t port;
+
+	if (colon == NULL || colon == text || !rk_str_int(rk_str_of(colon + 1), &port) || port < 1 || port > 65535
+	    || (v6 && (colon[-1] != ']' || colon - text < 3)) || colon - text > 255)
+		return false;
+	rk_str_copy(s->host, sizeof s->host, (struct rk_str){text + v6, (int32_t)(colon - text - 2 * v6)});
+	snprintf(s->port, sizeof s->port, "%d", (int)port);
+	snprintf(s->name, sizeof s->name, "%s", text);
+	return true;
+}
+
+static bool
+begins(struct rk_str s, const char *with)
+{
+	return s.len >= (int32_t)strlen(with) && memcmp(s.at, with, strlen(with)) == 0;
+}
+
+/* Only this machine reaches it. */
+static bool
+is_loop(struct rk_str host)
+{
+	return begins(host, "127.") || rk_str_is(host, "localhost") || rk_str_is(host, "::1") || rk_str_is(host, "[::1]");
+}
+
+static bool
+is_any(struct rk_str host)
+{
+	return host.len == 0 || rk_str_is(host, "0.0.0.0") || rk_str_is(host, "[::]") || rk_str_is(host, "::");
+}
+
+bool
+cmd_source_of(struct rk_str listeners, struct rk_str host, char *to, size_t size)
+{
+	struct rk_arena a;
+	char **piece;
+	bool found = false;
+
+	rk_arena_init(&a, 1 << 20);
+	const char *text = rk_arena_print(&a, "%.*s", (int)rk_max(listeners.len, 0), listeners.at).at;
+	uint32_t n = cmd_split(&a, text, ',', &piece);
+	snprintf(to, size, *text == 0 ? "it has no %s" : "its %s is for its own machine alone (%s)", key, text);
+	for (uint32_t i = 0; i < n && !found; i++) {
+		const char *colon = strrchr(piece[i], ':');
+		struct rk_str at = {piece[i], colon == NULL ? 0 : (int32_t)(colon - piece[i])};
+		if (colon == NULL || (is_loop(at) && !is_loop(host)))
+			continue;
+		at = is_any(at) ? host : at;
+		bool bare = memchr(at.at, ':', (size_t)at.len) != NULL && at.at[0] != '[';
+		snprintf(to, size, bare ? "[%.*s]%s" : "%.*s%s", at.len, at.at, colon);
+		found = true;
+	}
+	rk_arena_free(&a);
+	return found;
+}
+
+bool
+cmd_source_find(struct cmd_client *c, const struct cmd_broker *b, struct cmd_source *s)
+{
+	struct rk_str name = rk_str_of(key), value = rk_lit("");
+	struct kp_describe_configs_req_resources r = {.resource_type = BROKER_RESOURCE,
+	    .resource_name = rk_arena_print(&c->arena, "%" PRId32, b->id), .configuration_keys = {&name, 1}};
+	struct kp_describe_configs_req req;
+	struct kp_describe_configs_res res;
+	char at[300];
+
+	kp_defaults(kp_api(KP_DESCRIBE_CONFIGS)->req, &req);
+	req.resources.at = &r;
+	req.resources.len = 1;
+	if (!cmd_client_call(c, b->id, KP_DESCRIBE_CONFIGS, &req, &res) || res.results.len != 1
+	    || !cmd_client_good(c, res.results.at[0].error_code, res.results.at[0].error_message)) {
+		fails(s, "its configs are not told: %s", c->why);
+		return false;
+	}
+	if (res.results.at[0].configs.len == 1)
+		value = res.results.at[0].configs.at[0].value;
+	if (cmd_source_of(value, b->host, at, sizeof at) && read_address(s, at))
+		return true;
+	fails(s, "%s", at);
+	return false;
+}
+
+/* All that are registered. False: the client tells. */
+static bool
+ask_cluster(struct cmd_client *c, struct cmd_sources *to)
+{
+	struct cmd_node *node;
+	uint32_t nodes;
+
+	if (!cmd_cluster_nodes(c, &node, &nodes) || !cmd_client_brokers(c))
+		return false;
+	for (uint32_t i = 0; i < nodes; i++) {
+		const struct cmd_broker *b = cmd_client_broker(c, node[i].id);
+		struct cmd_source *s = more(to);
+		s->broker = node[i].id;
+		if (b == NULL)
+			fails(s, "broker %" PRId32 " is down", s->broker);
+		else if (!cmd_source_find(c, b, s))
+			fails(s, "broker %" PRId32 " does not tell who uses it: %s", b->id,
+			    rk_arena_print(&c->arena, "%s", s->why).at);
+	}
+	return true;
+}
+
+static struct cmd_source *
+of_broker(struct cmd_sources *all, int32_t id)
+{
+	for (uint32_t i = 0; i < all->count; i++)
+		if (all->at[i].broker == id)
+			return &all->at[i];
+	return NULL;
+}
+
+/* Asks the cluster. Who is known where it was keeps its numbers; who is new, or was down the last time, comes in. */
+static bool
+find_brokers(struct cmd_sources *all)
+{
+	struct cmd_sources now = {0};
+	struct cmd_client c;
+	bool good = cmd_client_from(&c, all->args) && ask_cluster(&c, &now);
+
+	if (!good && all->count == 0)
+		cmd_fail(all->args, "%s", c.why);
+	for (uint32_t i = 0; good && i < now.count; i++) {
+		struct cmd_source *s = &now.at[i], *known = of_broker(all, s->broker), old;
+		if (known != NULL && (s->port[0] == 0 || strcmp(s->name, known->name) == 0))
+			continue;
+		known = known == NULL ? more(all) : known;
+		old = *known;
+		*known = *s;
+		*s = old;
+	}
+	all->found_ms = cmd_now_ms();
+	cmd_sources_free(&now);
+	cmd_client_close(&c);
+	return good;
+}
+
+bool
+cmd_sources_find(const struct cmd_args *a, struct cmd_sources *all)
+{
+	struct rk_arena arena;
+	bool good = true;
+	char **piece;
+
+	*all = (struct cmd_sources){.args = a};
+	if (cmd_given(a, "bootstrap-server"))
+		return find_brokers(all);
+	rk_arena_init(&arena, 1 << 20);
+	uint32_t n = cmd_split(&arena, cmd_text(a, "metrics"), ',', &piece);
+	if (n > SOURCES_MAX)
+		good = cmd_fail(a, "--metrics names %u brokers; %d may be", n, SOURCES_MAX) == 0;
+	for (uint32_t i = 0; good && i < n; i++)
+		if (!read_address(more(all), piece[i]))
+			good = cmd_fail(a, "--metrics \"%s\": HOST:PORT is meant", piece[i]) == 0;
+	rk_arena_free(&arena);
+	return good;
+}
+
+/* --- what they say */
+
+/* All that comes until the other side hangs up; NULL: it did not come whole. */
+static char *
+hear(struct cmd_wire *w, int64_t until_ms, size_t *len)
+{
+	char *to = NULL;
+	size_t n;
+
+	for (*len = 0; *len < ANSWER_MAX; *len += n) {
+		to = rk_mem_grow(to, *len + PIECE + 1);
+		n = cmd_wire_some(w, to + *len, PIECE, until_ms);
+		if (n == 0 && errno != 0)
+			break;
+		if (n == 0) {
+			to[*len] = 0;
+			return to;
+		}
+	}
+	rk_mem_put(to);
+	return NULL;
+}
+
+char *
+cmd_source_get(struct cmd_source *s, size_t *len)
+{
+	int64_t time_ms = s->why[0] == 0 ? TIME_MS : LATE_MS, until = cmd_now_ms() + time_ms;
+	struct cmd_wire w;
+	char ask[400];
+	int gai;
+
+	if (!cmd_wire_dial(&w, s->host, s->port, time_ms, &gai)) {
+		fails(s, "%s: %s", s->name, gai != 0 ? "no such host" : strerror(errno));
+		return NULL;
+	}
+	snprintf(ask, sizeof ask, "GET /metrics?names=jmx HTTP/1.0\r\nHost: %s\r\n\r\n", s->name);
+	char *text = cmd_wire_send(&w, ask, strlen(ask), until) ? hear(&w, until, len) : NULL;
+	int err = errno;
+	cmd_wire_close(&w);
+	if (text == NULL)
+		fails(s, "%s: %s", s->name, err == 0 ? "it hung up" : strerror(err));
+	return text;
+}
+
+static void
+look(struct cmd_source *s)
+{
+	static const char off[] = "The numbers come from /metrics, which a broker has when its rookery.http.listeners is set "
+				  "(say, to 127.0.0.1:9644); name that address with --metrics";
+	size_t len;
+
+	if (s->port[0] == 0)
+		return;
+	char *text = cmd_source_get(s, &len);
+	if (text == NULL)
+		snprintf(s->why + strlen(s->why), sizeof s->why - strlen(s->why), ". %s", off);
+	else if (strncmp(text, "HTTP/1.", 7) != 0 || !cmd_usage_read(&s->usage, (struct rk_str){text, (int32_t)len}))
+		fails(s, "%s answers, but not with a rookery broker's numbers. %s", s->name, off);
+	else {
+		s->why[0] = 0;
+		s->took_ms = cmd_now_ms() - s->at_ms;
+		s->at_ms += s->took_ms;
+	}
+	rk_mem_put(text);
+}
+
+uint32_t
+cmd_sources_look(struct cmd_sources *all)
+{
+	uint32_t good = 0;
+
+	if (cmd_given(all->args, "bootstrap-server") && cmd_now_ms() - all->found_ms >= FIND_MS)
+		(void)find_brokers(all);
+	for (uint32_t i = 0; i < all->count; i++) {
+		look(&all->at[i]);
+		good += all->at[i].why[0] == 0;
+	}
+	return good;
+}
+
+void
+cmd_sources_free(struct cmd_sources *all)
+{
+	for (uint32_t i = 0; i < all->count; i++)
+		cmd_usage_free(&all->at[i].usage);
+	rk_mem_put(all->at);
+	*all = (struct cmd_sources){0};
+}

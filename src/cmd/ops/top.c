@@ -1,0 +1,363 @@
+/* top.c - rookery top: brokers, topics and groups as they are right now, the busiest first.
+ *
+ * Every picture is the difference of two surveys, so memory does not grow with the time that it runs, and a broker that
+ * goes away ends nothing. Only what consumers fetch is not in Kafka's requests: that comes from /metrics, or is "-". */
+#include "src/cmd/ops/drain.h"
+#include "src/cmd/ops/screen.h"
+#include "src/cmd/ops/series.h"
+#include "src/cmd/ops/survey.h"
+
+enum { BROKERS, TOPICS, GROUPS, KINDS };
+enum { BY_RATE, BY_SIZE, BY_NAME, ORDERS };
+enum { COLUMNS = 7 };
+static const char *const kinds[] = {"brokers", "topics", "groups"};
+static const char *const orders[] = {"rate", "size", "name"};
+
+static const struct cmd_opt opts[] = {
+    {"bootstrap-server", CMD_TEXT, CMD_REQUIRED, 'b', 0, "HOST:PORT,...", NULL, "Brokers to ask."},
+    {"command-config", CMD_TEXT, 0, 'c', 0, "FILE", NULL, "A properties file with client settings."},
+    {"by", CMD_TEXT, 0, 0, 0, "KIND", NULL, "Only brokers, topics or groups."},
+    {"sort", CMD_TEXT, 0, 0, 0, "WORD", "rate", "By rate, size (of groups: lag) or name."},
+    {"interval", CMD_INT, 0, 'i', 0, "SECONDS", "2", "Between two looks; rates are the average of it."},
+    {"rows", CMD_INT, 0, 'n', 0, "COUNT", NULL,
+	"At most so many rows of each kind; else what fits the terminal, or all."},
+    {"once", CMD_FLAG, 0, 0, 0, NULL, NULL, "Look twice, print it, and end; 1: a broker is down or did not answer."},
+};
+
+/* Of each kind the first column is its rate and the second its size. */
+static const struct {
+	const char *name;
+	const char *head[COLUMNS];
+	uint32_t of_bytes; /* so many columns, from the first on */
+} tables[KINDS] = {
+    {"BROKER", {"IN/s", "SIZE", "OUT/s", "FREE", "REPLICAS", "LEADS", "BEHIND"}, 4},
+    {"TOPIC", {"IN/s", "SIZE", "OUT/s", "RECORDS/s", "PARTS", "BEHIND"}, 3},
+    {"GROUP", {"RECORDS/s", "LAG", "PARTS"}, 0},
+};
+enum { RATE, SIZE, OUT, B_FREE, B_REPLICAS, B_LEADS, B_BEHIND, T_RECORDS = 3, T_PARTS, T_BEHIND, G_PARTS = 2 };
+
+struct row {
+	uint32_t place; /* in the survey, which has them by name */
+	struct rk_str name, note;
+	double of[COLUMNS]; /* below 0: not known */
+};
+struct top {
+	const struct cmd_args *a;
+	struct cmd_screen screen;
+	struct cmd_survey now, before;
+	struct row *row[KINDS];
+	uint32_t rows[KINDS];
+	uint32_t away, leaderless, behind;
+	int only;
+	char why[600]; /* the last look failed */
+};
+static int order;
+
+static bool
+is_shown(const struct top *t, int kind)
+{
+	return t->only < 0 || t->only == kind;
+}
+
+/* --- what there is to show */
+
+static void
+count_logs(struct top *t)
+{
+	const struct cmd_survey *s = &t->now;
+
+	t->leaderless = t->behind = 0;
+	for (const struct cmd_log *l = s->log; l < s->log + s->logs; l++) {
+		double *topic = t->row[TOPICS][l->topic - s->view.topic].of;
+		bool behind = false;
+		for (int32_t i = 0; i < l->part->replicas.len; i++) {
+			int32_t id = l->part->replicas.at[i];
+			double *broker = t->row[BROKERS][cmd_survey_site(s, id) - s->site].of;
+			bool out = !cmd_ids_has(l->part->isr, id) && !cmd_ids_has(l->part->adding, id);
+			broker[B_REPLICAS]++;
+			broker[B_BEHIND] += out;
+			broker[B_LEADS] += id == l->part->leader;
+			broker[RATE] += id == l->part->leader ? l->rate : 0;
+			behind = behind || out;
+		}
+		topic[RATE] += l->rate;
+		topic[SIZE] = l->bytes < 0 || topic[SIZE] < 0 ? -1 : topic[SIZE] + (double)l->bytes;
+		topic[T_RECORDS] += l->records;
+		topic[T_PARTS]++;
+		topic[T_BEHIND] += behind;
+		t->behind += behind;
+		t->leaderless += l->part->leader < 0;
+	}
+	for (uint32_t i = 0; i < s->places.count; i++)
+		t->row[BROKERS][cmd_survey_site(s, s->places.at[i].broker) - s->site].of[SIZE] += (double)s->places.at[i].size;
+}
+
+/* Adds what a broker's counters of fetched bytes say, times sign, to each topic. */
+static void
+fetched(struct cmd_survey *s, struct rk_str text, double sign, double *of)
+{
+	struct cmd_series one;
+
+	while (cmd_series_next(&text, "kafka_server_brokertopicmetrics_bytesout_total", &one)) {
+		const struct cmd_topic *topic = cmd_view_topic(&s->view, cmd_series_label(&one, "topic"));
+		if (topic != NULL)
+			of[topic - s->view.topic] += sign * one.value;
+	}
+}
+
+/* A topic's is known when that of every broker that is up is. */
+static void
+count_fetches(struct top *t)
+{
+	struct cmd_survey *s = &t->now;
+	double *of = rk_arena_get(&s->c.arena, s->view.topics, sizeof *of);
+	bool all = true;
+
+	for (uint32_t i = 0; i < s->sites; i++) {
+		const struct cmd_site *b = &s->site[i], *then = cmd_survey_site(&t->before, b->id);
+		if (then == NULL || b->metrics.len <= 0 || then->metrics.len <= 0) {
+			t->row[BROKERS][i].of[OUT] = -1;
+			all = all && b->fenced;
+			continue;
+		}
+		double seconds = (double)rk_max(b->asked_ms - then->asked_ms, 1) / 1000;
+		fetched(s, b->metrics, 1, of);
+		fetched(s, then->metrics, -1, of);
+		for (uint32_t k = 0; k < s->view.topics; of[k++] = 0)
+			if (of[k] > 0) { /* else it was started anew */
+				t->row[BROKERS][i].of[OUT] += of[k] / seconds;
+				t->row[TOPICS][k].of[OUT] += of[k] / seconds;
+			}
+	}
+	for (uint32_t k = 0; k < s->view.topics && !all; k++)
+		t->row[TOPICS][k].of[OUT] = -1;
+}
+
+static void
+count_group(struct top *t, const struct cmd_reader *r, struct row *to)
+{
+	const struct cmd_reader *then = cmd_survey_reader(&t->before, r->is.id);
+	double seconds = (double)rk_max(t->now.at_ms - t->before.at_ms, 1) / 1000;
+
+	to->name = r->is.id;
+	to->note = r->is.state;
+	to->of[RATE] = to->of[SIZE] = r->told ? 0 : -1;
+	to->of[G_PARTS] = r->told ? (double)r->committed.count : -1;
+	for (const struct cmd_spot *at = r->committed.at; at < r->committed.at + r->committed.count; at++) {
+		const struct cmd_spot *was = then == NULL ? NULL : cmd_spots_find(&then->committed, at->topic, at->partition);
+		to->of[SIZE] += (double)rk_max(cmd_survey_lag(&t->now, at), 0);
+		to->of[RATE] += was == NULL || at->offset < was->offset ? 0 : (double)(at->offset - was->offset) / seconds;
+	}
+}
+
+static void
+count(struct top *t)
+{
+	struct cmd_survey *s = &t->now;
+
+	cmd_survey_rates(s, &t->before);
+	t->rows[BROKERS] = s->sites;
+	t->rows[TOPICS] = s->view.topics;
+	t->rows[GROUPS] = s->readers;
+	for (int k = 0; k < KINDS; k++) {
+		t->row[k] = rk_arena_get(&s->c.arena, t->rows[k], sizeof *t->row[k]);
+		for (uint32_t i = 0; i < t->rows[k]; i++)
+			t->row[k][i].place = i;
+	}
+	for (uint32_t i = 0; i < s->view.topics; i++)
+		t->row[TOPICS][i].name = s->view.topic[i].name;
+	for (uint32_t i = 0; i < s->readers; i++)
+		count_group(t, &s->reader[i], &t->row[GROUPS][i]);
+	count_logs(t);
+	count_fetches(t);
+	t->away = 0;
+	for (uint32_t i = 0; i < s->sites; i++) {
+		const struct cmd_site *b = &s->site[i];
+		struct row *r = &t->row[BROKERS][i];
+		r->name = rk_arena_print(&s->c.arena, "%d", b->id);
+		r->note = rk_str_of(b->fenced ? "down" : b->why != NULL ? "silent" : b->cordoned ? "cordoned" : "");
+		r->of[SIZE] = b->disks == 0 ? -1 : r->of[SIZE];
+		r->of[B_FREE] = -1; /* that of the fullest directory */
+		for (uint32_t k = 0; k < b->disks; k++)
+			if (r->of[B_FREE] < 0 || (b->disk[k].free_bytes >= 0 && (double)b->disk[k].free_bytes < r->of[B_FREE]))
+				r->of[B_FREE] = (double)b->disk[k].free_bytes;
+		t->away += b->fenced || b->why != NULL;
+	}
+}
+
+/* --- showing it */
+
+static int
+busier(const void *a, const void *b)
+{
+	const struct row *x = a, *y = b;
+
+	for (int i = order; i < BY_NAME; i++)
+		if (x->of[i] != y->of[i])
+			return x->of[i] < y->of[i] ? 1 : -1;
+	return (x->place > y->place) - (x->place < y->place);
+}
+
+/* The head, where there is no row. */
+static void
+show_row(struct top *t, int kind, const struct row *r)
+{
+	char text[COLUMNS * 32], cell[24];
+	int len = 0;
+
+	for (uint32_t i = 0; i < COLUMNS && tables[kind].head[i] != NULL; i++) {
+		if (r == NULL || r->of[i] < 0)
+			snprintf(cell, sizeof cell, "%s", r == NULL ? tables[kind].head[i] : "-");
+		else if (i < tables[kind].of_bytes)
+			cmd_screen_bytes(&t->screen, r->of[i], cell);
+		else
+			snprintf(cell, sizeof cell, "%.0f", r->of[i]);
+		len += snprintf(text + len, sizeof text - (size_t)len, "%*s ", !t->screen.terminal ? 12 : i < 4 ? 9 : 8, cell);
+	}
+	if (r == NULL)
+		cmd_screen_line(&t->screen, "%s%s", text, tables[kind].name);
+	else
+		cmd_screen_line(&t->screen, r->note.len > 0 ? "%s%.*s (%.*s)" : "%s%.*s", text, r->name.len, r->name.at,
+		    r->note.len, r->note.at);
+}
+
+static void
+trouble(struct top *t, const char *what, const char *why)
+{
+	if (why != NULL && *why != 0 && t->screen.terminal)
+		cmd_screen_line(&t->screen, "%s%s", what, why);
+	else if (why != NULL && *why != 0)
+		cmd_fail(t->a, "%s%s", what, why);
+}
+
+static void
+show(struct top *t)
+{
+	const struct cmd_survey *s = &t->now;
+	uint32_t most[KINDS], *shown[KINDS];
+	double in = 0;
+	char rate[24];
+
+	for (uint32_t i = 0; i < t->rows[TOPICS]; i++)
+		in += t->row[TOPICS][i].of[RATE];
+	cmd_screen_begin(&t->screen);
+	cmd_screen_line(&t->screen, "%u of %u brokers up, %u topics, %u groups, %s/s in; by %s%s",
+	    s->sites - t->away, s->sites, s->view.topics, s->readers, cmd_bytes((int64_t)in, rate), orders[order],
+	    t->screen.keys ? " (s: next)" : "");
+	cmd_screen_line(&t->screen, "%u partitions: %u without a leader, %u with a replica behind, %u moving", s->logs,
+	    t->leaderless, t->behind, s->moves);
+	trouble(t, "these numbers are old: ", t->why);
+	trouble(t, "sizes: ", s->no_sizes);
+	trouble(t, "offsets: ", s->no_offsets);
+	trouble(t, "groups: ", s->no_groups);
+	t->screen.lines--;
+	for (int k = 0; k < KINDS; k++) {
+		most[k] = (uint32_t)rk_min(t->rows[k], cmd_number(t->a, "rows", INT32_MAX));
+		shown[k] = is_shown(t, k) ? &most[k] : NULL;
+	}
+	cmd_screen_fit(&t->screen, shown, KINDS);
+	t->screen.lines++;
+	for (int k = 0; k < KINDS; k++) {
+		if (!is_shown(t, k))
+			continue;
+		if (t->rows[k] > 0)
+			qsort(t->row[k], t->rows[k], sizeof *t->row[k], busier);
+		cmd_screen_line(&t->screen, "%s", "");
+		show_row(t, k, NULL);
+		for (uint32_t i = 0; i < most[k]; i++)
+			show_row(t, k, &t->row[k][i]);
+	}
+	cmd_screen_end(&t->screen);
+}
+
+/* --- the command */
+
+/* False: why tells, and the last picture stays. */
+static bool
+look(struct top *t)
+{
+	struct cmd_survey s;
+	bool good = cmd_survey_take(&s, t->a);
+
+	snprintf(t->why, sizeof t->why, "%s", good ? "" : s.c.why);
+	if (!good) {
+		cmd_survey_free(&s);
+		return false;
+	}
+	if (t->only != GROUPS)
+		cmd_survey_metrics(&s);
+	if (is_shown(t, GROUPS))
+		cmd_survey_groups(&s, true);
+	cmd_survey_free(&t->before);
+	t->before = t->now;
+	t->now = s;
+	count(t);
+	return true;
+}
+
+static int
+watch(struct top *t, int64_t every_ms)
+{
+	bool once = cmd_given(t->a, "once");
+
+	if (!look(t))
+		return cmd_fail(t->a, "%s", t->why);
+	cmd_screen_open(&t->screen, once, every_ms);
+	for (int64_t until = cmd_now_ms() + every_ms;;) {
+		int key = cmd_screen_key(&t->screen, until);
+		if (key == 'q')
+			return 0;
+		order = (order + (key == 's')) % ORDERS;
+		if (key == 0) {
+			if (!look(t) && once)
+				return cmd_fail(t->a, "%s", t->why);
+			until = cmd_now_ms() + every_ms;
+		}
+		show(t);
+		if (once || ferror(stdout))
+			return t->away > 0;
+	}
+}
+
+static int
+run(struct cmd_args *a)
+{
+	struct top t = {.a = a, .only = -1};
+	int64_t every = cmd_number(a, "interval", 2);
+	char line[200];
+
+	if (a->rest_count > 0) {
+		snprintf(line, sizeof line, "unrecognized arguments: '%.100s'", a->rest[0]);
+		return cmd_usage(a, line);
+	}
+	if (cmd_given(a, "by") && (t.only = cmd_word_of(cmd_text(a, "by"), kinds, KINDS)) < 0)
+		return cmd_usage(a, "argument --by: brokers, topics or groups");
+	if ((order = cmd_word_of(cmd_text(a, "sort"), orders, ORDERS)) < 0)
+		return cmd_usage(a, "argument --sort: rate, size or name");
+	if (every < 1 || every > 3600)
+		return cmd_usage(a, "argument --interval: 1 to 3600");
+	if (cmd_number(a, "rows", 1) < 1)
+		return cmd_usage(a, "argument --rows: 1 or more");
+	int rc = watch(&t, every * 1000);
+	cmd_survey_free(&t.now);
+	cmd_survey_free(&t.before);
+	return rc;
+}
+
+const struct cmd_spec cmd_top_spec = {
+    .name = "top",
+    .style = CMD_ARGPARSE,
+    .opt = opts,
+    .count = rk_countof(opts),
+    .summary = "Shows what brokers, topics and groups do right now.",
+    .about = "On a terminal in place (s takes the next order, q ends it), elsewhere table after table, in whole bytes. "
+	     "It works against Apache Kafka's brokers, too.\n.PP\n"
+	     "IN/s is what producers write, at the leaders. OUT/s is what consumers fetch; it comes from /metrics, and is - "
+	     "for a broker without rookery.http.listeners. SIZE is that of all replicas on a broker, and of one replica of "
+	     "each partition for a topic. FREE is of the broker's fullest directory. BEHIND counts replicas out of sync, or "
+	     "partitions with one. A group's RECORDS/s and LAG go by what it commits; share groups have -.\n.PP\n"
+	     "rookery quotas top shows the same traffic by principal and client id.",
+    .help_exit = 0,
+    .bare_exit = 1,
+    .run = run,
+};

@@ -1,0 +1,232 @@
+/* console.c - properties and formatters of the two console consumers. */
+#include "src/cmd/records/console.h"
+
+static bool
+add_list(const struct cmd_args *a, const char *file, const char *list, const char *old,
+    struct cmd_props *p)
+{
+	if (!cmd_props_from(a, p, file))
+		return false;
+	for (uint32_t i = 0; cmd_nth(a, list, i) != NULL; i++)
+		if (!cmd_props_add(p, cmd_nth(a, list, i)))
+			cmd_props_set(p, cmd_nth(a, list, i), "");
+	for (uint32_t i = 0; cmd_nth(a, old, i) != NULL; i++)
+		if (!cmd_props_add(p, cmd_nth(a, old, i)))
+			cmd_props_set(p, cmd_nth(a, old, i), "");
+	return true;
+}
+
+int
+cmd_console_check(const struct cmd_args *a, const char *old_config)
+{
+	const char *const pairs[][2] = {{"property", "formatter-property"},
+	    {"consumer-property", "command-property"}, {old_config, "command-config"}};
+	char line[200];
+
+	for (uint32_t i = 0; i < rk_countof(pairs); i++) {
+		if (cmd_given(a, pairs[i][0]) && cmd_given(a, pairs[i][1])) {
+			snprintf(line, sizeof line, "Options --%s and --%s cannot be specified together.",
+			    pairs[i][0], pairs[i][1]);
+			return cmd_usage(a, line);
+		}
+		if (cmd_given(a, pairs[i][0]))
+			fprintf(stderr,
+			    "Option --%s is deprecated and will be removed in a future version. "
+			    "Use --%s instead.\n",
+			    pairs[i][0], pairs[i][1]);
+	}
+	return 0;
+}
+
+bool
+cmd_console_props(const struct cmd_args *a, const char *old_config, struct cmd_props *p)
+{
+	const char *file = cmd_text(a, cmd_given(a, "command-config") ? "command-config" : old_config);
+
+	if (!add_list(a, file, "command-property", "consumer-property", p))
+		return false;
+	cmd_props_unquote(p);
+	cmd_props_set(p, "bootstrap.servers", cmd_text(a, "bootstrap-server"));
+	return true;
+}
+
+void
+cmd_console_late(void)
+{
+	fputs("org.apache.kafka.common.errors.TimeoutException: no record came within --timeout-ms\n", stderr);
+}
+
+/* --- formatters */
+
+static const struct {
+	const char *name;
+	enum cmd_codec codec;
+	uint32_t size;
+} codecs[] = {
+    {"StringDeserializer", CMD_AS_BYTES, 0},
+    {"ByteArrayDeserializer", CMD_AS_BYTES, 0},
+    {"BytesDeserializer", CMD_AS_BYTES, 0},
+    {"ByteBufferDeserializer", CMD_AS_BYTES, 0},
+    {"LongDeserializer", CMD_AS_LONG, 8},
+    {"IntegerDeserializer", CMD_AS_INTEGER, 4},
+    {"ShortDeserializer", CMD_AS_SHORT, 2},
+    {"DoubleDeserializer", CMD_AS_DOUBLE, 8},
+    {"FloatDeserializer", CMD_AS_FLOAT, 4},
+};
+
+static int
+codec_of(const struct cmd_args *a, const char *class, enum cmd_codec *to)
+{
+	const char *dot;
+
+	if (class == NULL)
+		return 0;
+	dot = strrchr(class, '.');
+	for (uint32_t i = 0; i < rk_countof(codecs); i++)
+		if (strcmp(codecs[i].name, dot == NULL ? class : dot + 1) == 0) {
+			*to = codecs[i].codec;
+			return 0;
+		}
+	return cmd_usage(a, class);
+}
+
+static const char *
+or_else(const struct cmd_props *p, const char *key, const char *otherwise)
+{
+	const char *v = cmd_props_get(p, key);
+
+	return v == NULL ? otherwise : v;
+}
+
+int
+cmd_formatter_set(struct cmd_formatter *f, const struct cmd_args *a)
+{
+	const char *key = cmd_text(a, "key-deserializer"),
+		   *value = cmd_text(a, "value-deserializer");
+	const char *class = cmd_text(a, "formatter");
+	int rc;
+
+	if (!add_list(a, cmd_text(a, "formatter-config"), "formatter-property", "property", &f->props))
+		return 1;
+	f->timestamp = cmd_props_true(&f->props, "print.timestamp", false);
+	f->key = cmd_props_true(&f->props, "print.key", false);
+	f->offset = cmd_props_true(&f->props, "print.offset", false);
+	f->delivery = cmd_props_true(&f->props, "print.delivery", false);
+	f->epoch = cmd_props_true(&f->props, "print.epoch", false);
+	f->partition = cmd_props_true(&f->props, "print.partition", false);
+	f->headers = cmd_props_true(&f->props, "print.headers", false);
+	f->value = cmd_props_true(&f->props, "print.value", true);
+	f->key_sep = or_else(&f->props, "key.separator", "\t");
+	f->line_sep = or_else(&f->props, "line.separator", "\n");
+	f->header_sep = or_else(&f->props, "headers.separator", ",");
+	f->null_text = or_else(&f->props, "null.literal", "null");
+	f->silent = strstr(class, "NoOpMessageFormatter") != NULL;
+	f->log = strstr(class, "LoggingMessageFormatter") != NULL;
+	if (!f->silent && !f->log && strstr(class, "DefaultMessageFormatter") == NULL)
+		return cmd_usage(a, class);
+	if ((rc = codec_of(
+		 a, key != NULL ? key : cmd_props_get(&f->props, "key.deserializer"), &f->key_is))
+		!= 0
+	    || (rc = codec_of(a,
+		    value != NULL ? value : cmd_props_get(&f->props, "value.deserializer"),
+		    &f->value_is))
+		   != 0)
+		return rc;
+	return codec_of(a, cmd_props_get(&f->props, "headers.deserializer"), &f->header_is);
+}
+
+/* False: the bytes are not such a number; that has been said. */
+static bool
+print_field(const struct cmd_formatter *f, enum cmd_codec codec, struct rk_str field)
+{
+	static const uint32_t sizes[] = {0, 8, 4, 2, 8, 4};
+	static const char *const names[] = {"", "Long", "Integer", "Short", "Double", "Float"};
+	const void *p = field.at;
+	size_t len = (size_t)field.len;
+	char text[40];
+	uint64_t bits;
+	uint32_t half;
+	double d;
+	float g;
+
+	if (p == NULL || codec == CMD_AS_BYTES) {
+		fwrite(p == NULL ? f->null_text : p, 1, p == NULL ? strlen(f->null_text) : len,
+		    stdout);
+		return true;
+	}
+	if (len != sizes[codec]) {
+		fflush(stdout);
+		fprintf(stderr,
+		    "org.apache.kafka.common.errors.SerializationException: Size of data received "
+		    "by %sDeserializer is "
+		    "not %u\n",
+		    names[codec], sizes[codec]);
+		return false;
+	}
+	if (codec == CMD_AS_SHORT) {
+		printf("%d", (int16_t)rk_get16(p));
+	} else if (codec == CMD_AS_INTEGER) {
+		printf("%d", (int32_t)rk_get32(p));
+	} else if (codec == CMD_AS_LONG) {
+		printf("%" PRId64, (int64_t)rk_get64(p));
+	} else if (codec == CMD_AS_FLOAT) {
+		half = rk_get32(p);
+		memcpy(&g, &half, 4);
+		printf("%g", (double)g);
+	} else {
+		bits = rk_get64(p);
+		memcpy(&d, &bits, 8);
+		fputs(cmd_double(d, text), stdout);
+	}
+	return true;
+}
+
+static bool
+print_headers(const struct cmd_formatter *f, const struct cmd_shown *r)
+{
+	struct rk_str name, value;
+	bool any = false;
+
+	for (; r->header(r->arg, &name, &value); any = true) {
+		printf("%s%.*s:", any ? f->header_sep : "", name.len, name.at);
+		if (!print_field(f, f->header_is, value))
+			return false;
+	}
+	if (!any)
+		fputs("NO_HEADERS", stdout);
+	return true;
+}
+
+bool
+cmd_formatter_print(const struct cmd_formatter *f, const struct cmd_shown *r)
+{
+	const char *sep = "";
+	bool ok = true;
+
+	if (f->silent)
+		return true;
+#define NEXT (fputs(sep, stdout), sep = f->key_sep)
+	if (f->timestamp)
+		NEXT, r->clock == NULL ? printf("NO_TIMESTAMP") : printf("%s:%" PRId64, r->clock, r->ms);
+	if (f->partition)
+		NEXT, printf("Partition:%d", r->partition);
+	if (f->offset)
+		NEXT, printf("Offset:%" PRId64, r->offset);
+	if (f->delivery)
+		NEXT, r->deliveries == 0 ? printf("Delivery:NOT_PRESENT") : printf("Delivery:%d", r->deliveries);
+	if (f->epoch)
+		NEXT, fputs("Epoch:NOT_PRESENT", stdout); /* what Kafka's commands print, too */
+	if (f->headers)
+		NEXT, ok = print_headers(f, r);
+	if (f->key && ok)
+		NEXT, ok = print_field(f, f->key_is, r->key);
+	if (f->value && ok)
+		NEXT, ok = print_field(f, f->value_is, r->value);
+#undef NEXT
+	if (ok)
+		fputs(f->line_sep, stdout);
+	if (f->log)
+		fprintf(stderr, "offset %" PRId64 ", key %d bytes, value %d bytes\n", r->offset, r->key.len,
+		    r->value.len);
+	return ok;
+}

@@ -1,0 +1,305 @@
+/* console_consumer.c - rookery console-consumer: prints the records of topics.
+ *
+ * With --group the partitions come from the group's coordinator. Without it the command reads all
+ * partitions of the topics that there are when it starts, and leaves no trace in the cluster
+ * (Kafka's command makes up a group for that). */
+#include "src/cmd/records/console.h"
+#include "src/cmd/client/follow.h"
+
+static const struct cmd_opt opts[] = {
+    CMD_CONSOLE_CLIENT_OPTS,
+    {"consumer.config", CMD_TEXT, CMD_OLD, 0, 0, "config file", NULL, "As --command-config."},
+    {"enable-systest-events", CMD_FLAG, 0, 0, 0, NULL, NULL, "Has no effect here."},
+    CMD_CONSOLE_FORMAT_OPTS,
+    {"from-beginning", CMD_FLAG, 0, 0, 0, NULL, NULL,
+	"Begin with the oldest record where no offset is known."},
+    {"group", CMD_TEXT, 0, 0, 0, "consumer group id", NULL,
+	"Read as a member of this group, and commit what was read."},
+    {"include", CMD_TEXT, 0, 0, 0, "Java regex (String)", NULL,
+	"The topics whose name matches; instead of --topic."},
+    {"isolation-level", CMD_TEXT, 0, 0, 0, NULL, "read_uncommitted",
+	"read_committed leaves out records of transactions that were not committed."},
+    CMD_CONSOLE_KEY_AND_MOST_OPTS,
+    {"offset", CMD_TEXT, 0, 0, 0, "consume offset", "latest",
+	"With --partition: a number, earliest or latest."},
+    {"partition", CMD_INT, 0, 0, 0, "partition", NULL,
+	"Only this partition; from its end unless --offset says otherwise."},
+    {"property", CMD_TEXT, CMD_REPEAT | CMD_OLD, 0, 0, "prop", NULL, "As --formatter-property."},
+    {"skip-message-on-error", CMD_FLAG, 0, 0, 0, NULL, NULL,
+	"Go on with the next record when one cannot be printed."},
+    CMD_CONSOLE_LAST_OPTS,
+};
+
+struct job {
+	const struct cmd_args *a;
+	const struct cmd_rd *rd;
+	rd_kafka_t *rk;
+	struct cmd_rd_state state;
+	struct cmd_props props;
+	struct cmd_formatter f;
+	struct cmd_follow follow;
+	uint64_t count;
+};
+
+struct headers {
+	const struct cmd_rd *rd;
+	rd_kafka_headers_t *all; /* NULL: none */
+	size_t next;
+};
+
+static bool
+next_header(void *arg, struct rk_str *name, struct rk_str *value)
+{
+	struct headers *h = arg;
+	const char *key;
+	const void *at;
+	size_t len;
+
+	if (h->all == NULL || h->rd->header_get_all(h->all, h->next++, &key, &at, &len) != 0)
+		return false;
+	*name = rk_str_of(key);
+	*value = (struct rk_str){at, at == NULL ? -1 : (int32_t)len};
+	return true;
+}
+
+static bool
+print_record(struct job *j, const rd_kafka_message_t *m)
+{
+	struct headers h = {.rd = j->rd};
+	rd_kafka_timestamp_type_t type;
+	struct cmd_shown r = {.partition = m->partition,
+	    .offset = m->offset,
+	    .ms = j->rd->message_timestamp(m, &type),
+	    .key = {m->key, m->key == NULL ? -1 : (int32_t)m->key_len},
+	    .value = {m->payload, m->payload == NULL ? -1 : (int32_t)m->len},
+	    .header = next_header,
+	    .arg = &h};
+
+	if (type != RD_KAFKA_TIMESTAMP_NOT_AVAILABLE)
+		r.clock = type == RD_KAFKA_TIMESTAMP_CREATE_TIME ? "CreateTime" : "LogAppendTime";
+	if (j->f.headers && j->rd->message_headers(m, &h.all) != RD_KAFKA_RESP_ERR_NO_ERROR)
+		h.all = NULL;
+	return cmd_formatter_print(&j->f, &r);
+}
+
+/* One message or error of librdkafka's. False: the end, with status rc. */
+static bool
+take(struct job *j, const rd_kafka_message_t *m, int *rc)
+{
+	if (m->err == RD_KAFKA_RESP_ERR_UNKNOWN_TOPIC_OR_PART
+	    || m->err == RD_KAFKA_RESP_ERR__PARTITION_EOF)
+		return true;
+	if (m->err != 0) {
+		*rc = cmd_fail(j->a, "%s",
+		    m->payload != NULL ? (const char *)m->payload : j->rd->err2str(m->err));
+		return j->rd->err2name(m->err)[0] == '_' && !j->state.failed && (*rc = 0) == 0;
+	}
+	j->count++;
+	if (!print_record(j, m) && !cmd_given(j->a, "skip-message-on-error")) {
+		*rc = 1;
+		return false;
+	}
+	return true;
+}
+
+/* What ends a wait without a record. A topic that never came is an error: its name is wrong. */
+static int
+late(const struct job *j)
+{
+	cmd_console_late();
+	return j->follow.have->cnt == 0;
+}
+
+static int
+consume(struct job *j)
+{
+	int64_t most = cmd_number(j->a, "max-messages", -1), patience = cmd_number(j->a, "timeout-ms", -1);
+	int64_t heard_ms = cmd_now_ms();
+	int rc = 0;
+
+	while (!cmd_rd_stopped() && !j->state.failed && (most < 0 || (int64_t)j->count < most)) {
+		rd_kafka_message_t *m = j->rd->consumer_poll(j->rk, 0);
+		if (m == NULL) {
+			int64_t left = patience < 0 ? 100 : heard_ms + patience - cmd_now_ms();
+			fflush(stdout);
+			if (left <= 0) {
+				rc = late(j);
+				break;
+			}
+			if ((rc = cmd_follow(&j->follow)) != 0)
+				break;
+			if ((m = j->rd->consumer_poll(j->rk, (int)rk_min(left, 100))) == NULL)
+				continue;
+		}
+		bool record = m->err == 0, on = take(j, m, &rc);
+		j->rd->message_destroy(m);
+		heard_ms = record ? cmd_now_ms() : heard_ms;
+		if (!on || ferror(stdout))
+			break;
+	}
+	fflush(stdout);
+	fprintf(stderr, "Processed a total of %" PRIu64 " messages\n", j->count);
+	return j->state.failed ? 1 : rc;
+}
+
+/* Where to begin, from --from-beginning, --offset and auto.offset.reset; the last is set for
+ * groups. */
+static int
+begin_at(struct job *j)
+{
+	const char *reset = cmd_props_get(&j->props, "auto.offset.reset"),
+		   *offset = cmd_text(j->a, "offset");
+	bool first = cmd_given(j->a, "from-beginning");
+
+	if (first && reset != NULL && strcmp(reset, "earliest") != 0) {
+		fprintf(stderr,
+		    "Can't simultaneously specify --from-beginning and 'auto.offset.reset=%s', "
+		    "please remove one option\n",
+		    reset);
+		return 1;
+	}
+	first = first || (reset != NULL && strcmp(reset, "earliest") == 0);
+	cmd_props_set(&j->props, "auto.offset.reset", first ? "earliest" : "latest");
+	j->follow.start = first ? RD_KAFKA_OFFSET_BEGINNING : RD_KAFKA_OFFSET_END;
+	if (!cmd_given(j->a, "offset"))
+		return 0;
+	if (strcmp(offset, "earliest") == 0) {
+		j->follow.start = RD_KAFKA_OFFSET_BEGINNING;
+	} else if (strcmp(offset, "latest") == 0) {
+		j->follow.start = RD_KAFKA_OFFSET_END;
+	} else if (!rk_str_int(rk_str_of(offset), &j->follow.start) || j->follow.start < 0) {
+		char line[200];
+		snprintf(line, sizeof line,
+		    "The provided offset value '%s' is incorrect. Valid values are 'earliest', "
+		    "'latest', or a "
+		    "non-negative long.",
+		    offset);
+		return cmd_usage(j->a, line);
+	}
+	return 0;
+}
+
+static int
+check(const struct cmd_args *a)
+{
+	if (cmd_given(a, "topic") == cmd_given(a, "include"))
+		return cmd_usage(
+		    a, "Exactly one of the following arguments is required: [topic], [include]");
+	if (cmd_given(a, "partition") && !cmd_given(a, "topic"))
+		return cmd_usage(a, "The topic is required when partition is specified.");
+	if (cmd_given(a, "offset") && !cmd_given(a, "partition"))
+		return cmd_usage(a, "The partition is required when offset is specified.");
+	if (cmd_given(a, "offset") && cmd_given(a, "from-beginning"))
+		return cmd_usage(
+		    a, "from-beginning and offset options cannot be specified together.");
+	if (cmd_given(a, "group") && cmd_given(a, "partition"))
+		return cmd_usage(a, "Options group and partition cannot be specified together.");
+	if (cmd_console_check(a, "consumer.config") != 0)
+		return 1;
+	return cmd_require(a, "bootstrap-server", NULL);
+}
+
+static int
+prepare(struct job *j)
+{
+	const struct cmd_args *a = j->a;
+	const char *isolation, *group = cmd_text(a, "group");
+	int rc;
+
+	if (!cmd_console_props(a, "consumer.config", &j->props))
+		return 1;
+	if ((rc = begin_at(j)) != 0 || (rc = cmd_formatter_set(&j->f, a)) != 0)
+		return rc;
+	if (cmd_given(a, "isolation-level") || cmd_props_get(&j->props, "isolation.level") == NULL)
+		cmd_props_set(&j->props, "isolation.level", cmd_text(a, "isolation-level"));
+	isolation = cmd_props_get(&j->props, "isolation.level");
+	if (strcmp(isolation, "read_committed") != 0
+	    && strcmp(isolation, "read_uncommitted") != 0) {
+		fprintf(stderr,
+		    "org.apache.kafka.common.config.ConfigException: Invalid value %s for "
+		    "configuration isolation.level: "
+		    "String must be one of: read_committed, read_uncommitted\n",
+		    isolation);
+		return 1;
+	}
+	if (cmd_props_get(&j->props, "client.id") == NULL)
+		cmd_props_set(&j->props, "client.id", "console-consumer");
+	if (cmd_props_get(&j->props, "allow.auto.create.topics") == NULL)
+		cmd_props_set(&j->props, "allow.auto.create.topics", "false");
+	if (group != NULL)
+		cmd_props_set(&j->props, "group.id", group);
+	else if (cmd_props_get(&j->props, "group.id") == NULL || cmd_given(a, "partition")) {
+		cmd_props_set(&j->props, "group.id",
+		    "console-consumer"); /* librdkafka wants one; nothing is committed */
+		cmd_props_set(&j->props, "enable.auto.commit", "false");
+	}
+	return 0;
+}
+
+static void
+follow(struct job *j, bool grouped)
+{
+	const char *age = cmd_props_get(&j->props, "metadata.max.age.ms");
+	struct cmd_follow *f = &j->follow;
+	int64_t each_ms;
+
+	f->a = j->a;
+	f->rd = j->rd;
+	f->rk = j->rk;
+	f->topic = cmd_text(j->a, "topic");
+	f->include = cmd_text(j->a, "include");
+	f->partition = (int32_t)cmd_number(j->a, "partition", -1);
+	f->grouped = grouped;
+	f->internal = !cmd_props_true(&j->props, "exclude.internal.topics", true);
+	f->each_ms = age != NULL && rk_str_int(rk_str_of(age), &each_ms) ? rk_max(each_ms, 100) : 30000;
+}
+
+static int
+run(struct cmd_args *a)
+{
+	struct job j = {.a = a};
+	bool grouped;
+	int rc = check(a);
+
+	if (rc == 0)
+		rc = prepare(&j);
+	grouped =
+	    cmd_given(a, "group")
+	    || (rc == 0 && strcmp(cmd_props_get(&j.props, "group.id"), "console-consumer") != 0);
+	j.state.grouped = grouped;
+	if (rc == 0
+	    && ((j.rd = cmd_rd(a)) == NULL
+		|| (j.rk = cmd_rd_open(a, RD_KAFKA_CONSUMER, &j.props, &j.state)) == NULL))
+		rc = 1;
+	if (rc == 0) {
+		j.rd->poll_set_consumer(j.rk);
+		follow(&j, grouped);
+		if ((rc = cmd_follow_start(&j.follow)) == 0)
+			rc = consume(&j);
+		cmd_follow_free(&j.follow);
+		j.rd->consumer_close(j.rk);
+	}
+	if (j.rk != NULL)
+		j.rd->destroy(j.rk);
+	cmd_props_free(&j.props);
+	cmd_props_free(&j.f.props);
+	return rc;
+}
+
+const struct cmd_spec cmd_console_consumer_spec = {
+    .name = "console-consumer",
+    .peer = "kafka-console-consumer",
+    .style = CMD_JOPT,
+    .opt = opts,
+    .count = rk_countof(opts),
+    .summary = "Prints the records of topics to standard output.",
+    .about = "Without --group all partitions of the topics are read, and "
+	     "nothing is committed; Kafka's command "
+	     "makes up a group for that. With --group the partitions are shared among the group's "
+	     "members and the offsets are "
+	     "committed. A topic that does not exist yet is waited for, and never made. Needs librdkafka.",
+    .odd_usage = true,
+    .help_exit = 1,
+    .bare_exit = 1,
+    .run = run,
+};

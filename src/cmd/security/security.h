@@ -1,0 +1,48 @@
+/* security.h - what the files of rookery security share: certificates, and the settings that people are given. */
+#ifndef CMD_SECURITY_H
+#define CMD_SECURITY_H
+#include "src/cmd/client/client.h"
+
+enum { CMD_PASSWORD = 24 }; /* characters of one that is made here */
+/* Random letters, digits, '-' and '_'; to has room for a zero behind them. */
+void cmd_security_password(char to[CMD_PASSWORD + 1]);
+
+/* --- security_cert.c: an authority, and who it vouches for. All texts are PEM, and the caller frees them. */
+struct cmd_authority {
+	struct evp_pkey_st *key;
+	struct x509_st *cert;
+};
+void cmd_authority_new(struct cmd_authority *, const char *name, int days);
+/* False: why tells. */
+bool cmd_authority_read(struct cmd_authority *, const char *cert_path, const char *key_path, char *why, size_t size);
+void cmd_authority_free(struct cmd_authority *);
+char *cmd_authority_text(const struct cmd_authority *, bool key);
+/* A new key and its certificate "CN=name,OU=unit", good for the names ("DNS:a,IP:10.0.0.1") as a server's and as a
+ * client's. NULL: the names are none. */
+char *cmd_authority_issue(
+    const struct cmd_authority *, const char *name, const char *unit, const char *names, int days);
+
+/* --- security_files.c */
+/* Writes a file that is not there yet; false: why tells. */
+enum cmd_written { CMD_WRITTEN, CMD_THERE, CMD_NOT_WRITTEN };
+enum cmd_written cmd_security_write(const char *folder, const char *name, int mode, const char *text, char *why,
+    size_t size);
+/* Whether a folder has any such settings; path is one of them. */
+bool cmd_security_settings_in(const char *folder, char *path, size_t size);
+/* How somebody reaches the cluster. */
+struct cmd_settings {
+	const char *servers, *protocol, *mechanism, *user, *password;
+	const char *trusted; /* PEM; NULL: the system's authorities */
+	const char *group;   /* NULL: no group to begin with */
+};
+/* The settings for Java, librdkafka with kcat, and Python in a folder, which is made: those that are not there yet.
+ * CMD_THERE: all were. */
+enum cmd_written cmd_security_settings(const char *folder, const struct cmd_settings *, char *why, size_t size);
+
+/* --- the actions; the exit status */
+int cmd_security_init(const struct cmd_args *, const char *folder);
+int cmd_security_user(const struct cmd_args *, const char *name);
+int cmd_security_check(const struct cmd_args *, const char *address);
+
+enum { CMD_SOON_DAYS = 30 }; /* a certificate that ends within them is told of */
+#endif

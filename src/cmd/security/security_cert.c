@@ -1,0 +1,142 @@
+/* security_cert.c - a small authority of one's own, by OpenSSL's library. */
+#include <openssl/bn.h>
+#include <openssl/ec.h>
+#include <openssl/err.h>
+#include <openssl/pem.h>
+#include <openssl/x509v3.h>
+#include "src/cmd/security/security.h"
+#include "src/host/tls/keystore.h"
+
+enum { EARLIER_S = 3600 }; /* for machines whose clocks are late */
+
+static void
+add(X509 *x, X509V3_CTX *ctx, int nid, const char *value)
+{
+	X509_EXTENSION *e = X509V3_EXT_conf_nid(NULL, ctx, nid, value);
+
+	rk_assert(e != NULL && X509_add_ext(x, e, -1) == 1);
+	X509_EXTENSION_free(e);
+}
+
+/* The last name is the one that is read first: "CN=name,OU=unit". */
+static X509 *
+blank(EVP_PKEY *key, const char *name, const char *unit, int days)
+{
+	X509 *x = X509_new();
+	BIGNUM *serial = BN_new();
+	X509_NAME *subject = X509_get_subject_name(x);
+
+	rk_assert(x != NULL && serial != NULL && X509_set_version(x, 2) == 1);
+	rk_assert(BN_rand(serial, 127, BN_RAND_TOP_ONE, BN_RAND_BOTTOM_ANY) == 1);
+	rk_assert(BN_to_ASN1_INTEGER(serial, X509_get_serialNumber(x)) != NULL);
+	BN_free(serial);
+	rk_assert(X509_gmtime_adj(X509_getm_notBefore(x), -EARLIER_S) != NULL);
+	rk_assert(X509_time_adj_ex(X509_getm_notAfter(x), days, 0, NULL) != NULL);
+	if (unit != NULL)
+		rk_assert(X509_NAME_add_entry_by_txt(subject, "OU", MBSTRING_UTF8, (const unsigned char *)unit, -1, -1, 0) == 1);
+	/* a subject's name has 64 characters at most; who looks at hosts looks at the alternative names */
+	rk_assert(X509_NAME_add_entry_by_txt(subject, "CN", MBSTRING_UTF8, (const unsigned char *)name,
+		      (int)rk_min((int64_t)strlen(name), 64), -1, 0) == 1);
+	rk_assert(X509_set_pubkey(x, key) == 1);
+	return x;
+}
+
+void
+cmd_authority_new(struct cmd_authority *a, const char *name, int days)
+{
+	X509V3_CTX ctx;
+
+	a->key = EVP_EC_gen("P-256");
+	rk_assert(a->key != NULL);
+	a->cert = blank(a->key, name, NULL, days);
+	rk_assert(X509_set_issuer_name(a->cert, X509_get_subject_name(a->cert)) == 1);
+	X509V3_set_ctx(&ctx, a->cert, a->cert, NULL, NULL, 0);
+	add(a->cert, &ctx, NID_basic_constraints, "critical,CA:TRUE,pathlen:0");
+	add(a->cert, &ctx, NID_key_usage, "critical,keyCertSign,cRLSign");
+	add(a->cert, &ctx, NID_subject_key_identifier, "hash");
+	rk_assert(X509_sign(a->cert, a->key, EVP_sha256()) > 0);
+}
+
+bool
+cmd_authority_read(struct cmd_authority *a, const char *cert_path, const char *key_path, char *why, size_t size)
+{
+	struct host_keystore cert, key;
+	char said[300];
+
+	*a = (struct cmd_authority){NULL, NULL};
+	if (!host_keystore_read(&cert, cert_path, NULL, NULL, said, sizeof said)) {
+		snprintf(why, size, "%s: %s", cert_path, said);
+		return false;
+	}
+	if (!host_keystore_read(&key, key_path, NULL, NULL, said, sizeof said)) {
+		snprintf(why, size, "%s: %s", key_path, said);
+		host_keystore_free(&cert);
+		return false;
+	}
+	X509 *x = cert.certs == 1 ? sk_X509_value(cert.cert, 0) : NULL;
+	bool good = x != NULL && key.key != NULL && X509_check_private_key(x, key.key) == 1;
+	if (good && X509_up_ref(x) == 1 && EVP_PKEY_up_ref(key.key) == 1)
+		*a = (struct cmd_authority){key.key, x};
+	else
+		snprintf(why, size, "%s is not the key of the one certificate in %s", key_path, cert_path);
+	host_keystore_free(&cert);
+	host_keystore_free(&key);
+	ERR_clear_error();
+	return good;
+}
+
+void
+cmd_authority_free(struct cmd_authority *a)
+{
+	EVP_PKEY_free(a->key);
+	X509_free(a->cert);
+	*a = (struct cmd_authority){NULL, NULL};
+}
+
+static char *
+text_of(EVP_PKEY *key, X509 *cert)
+{
+	BIO *b = BIO_new(BIO_s_secmem());
+	char *text;
+
+	rk_assert(b != NULL && (key == NULL || PEM_write_bio_PKCS8PrivateKey(b, key, NULL, NULL, 0, NULL, NULL) == 1)
+		  && (cert == NULL || PEM_write_bio_X509(b, cert) == 1));
+	long len = BIO_get_mem_data(b, &text);
+	char *copy = rk_mem_str(text, (size_t)len);
+	BIO_free(b);
+	return copy;
+}
+
+char *
+cmd_authority_text(const struct cmd_authority *a, bool key)
+{
+	return text_of(key ? a->key : NULL, key ? NULL : a->cert);
+}
+
+char *
+cmd_authority_issue(const struct cmd_authority *a, const char *name, const char *unit, const char *names, int days)
+{
+	EVP_PKEY *key = EVP_EC_gen("P-256");
+	X509V3_CTX ctx;
+
+	rk_assert(key != NULL);
+	X509 *x = blank(key, name, unit, days);
+	rk_assert(X509_set_issuer_name(x, X509_get_subject_name(a->cert)) == 1);
+	X509V3_set_ctx(&ctx, a->cert, x, NULL, NULL, 0);
+	X509_EXTENSION *e = X509V3_EXT_conf_nid(NULL, &ctx, NID_subject_alt_name, names);
+	char *text = NULL;
+	if (e != NULL && X509_add_ext(x, e, -1) == 1) {
+		add(x, &ctx, NID_basic_constraints, "critical,CA:FALSE");
+		add(x, &ctx, NID_key_usage, "critical,digitalSignature");
+		add(x, &ctx, NID_ext_key_usage, "serverAuth,clientAuth");
+		add(x, &ctx, NID_subject_key_identifier, "hash");
+		add(x, &ctx, NID_authority_key_identifier, "keyid");
+		rk_assert(X509_sign(x, a->key, EVP_sha256()) > 0);
+		text = text_of(key, x);
+	}
+	X509_EXTENSION_free(e);
+	EVP_PKEY_free(key);
+	X509_free(x);
+	ERR_clear_error();
+	return text;
+}

@@ -1,0 +1,68 @@
+/* server.h - the pieces of rookery server: the configuration, the checks, the throw-away cluster.
+ */
+#ifndef CMD_SERVER_H
+#define CMD_SERVER_H
+#include "src/cmd/cmd.h"
+#include "src/cmd/server/server_vars.h"
+#include "src/config/config.h"
+
+enum { CMD_DEV_OVERRIDES = 16 };
+
+struct cmd_server {
+	const struct cmd_args *a;
+	const char *path; /* server.properties; NULL: none */
+	const char **override;
+	uint32_t overrides;
+	struct rk_arena arena;
+	struct conf *conf;
+	struct cmd_vars vars; /* --env; else empty */
+	char cluster_id[64]; /* as the directories say; "" before cmd_server_check */
+	char dev_dir[64];    /* --dev: what goes at the end; "" when there is none */
+};
+
+/* Reads the file and the overrides. NULL: the file cannot be read; said. */
+struct conf *cmd_server_conf(struct cmd_server *, struct conf_notes *);
+
+/* Directories, meta.properties, and with thorough also ports, limits and space, each with what was
+ * found. Returns 0 or 1, the exit status; what is wrong has been said, with what to do. Writes
+ * nothing. */
+int cmd_server_check(struct cmd_server *, bool thorough);
+/* The thorough part alone, for directories that are still to be formatted. */
+int cmd_server_check_machine(struct cmd_server *);
+
+/* Compiles the principal mapping rules of every SSL listener. Returns 0, or 1 after logging the error. */
+int cmd_server_check_rules(const struct conf *, struct rk_arena *);
+
+/* Whether this user may write to the directories, and a controller is among its static voters. Returns 0, or 1 after
+ * logging the error. */
+int cmd_server_check_node(const struct conf *);
+
+struct node_disks;
+/* Whether a node can start on what is in its formatted directories; if not, logs why. Without thorough it leaves out
+ * what the node checks itself. Writes nothing. */
+bool cmd_storage_check(struct node_disks *, bool thorough);
+
+struct host_secure;
+/* What is odd about certificates, logins and super users, a line each. */
+void cmd_server_secure(struct cmd_server *, const struct host_secure *);
+
+/* --env: the variables become overrides, and a mounted file the path. False: said. */
+bool cmd_server_env(struct cmd_server *);
+/* Whether all its directories are empty or missing. */
+bool cmd_server_is_new(const struct cmd_server *);
+/* Formats such ones as CLUSTER_ID and ROOKERY_FORMAT say; really false: only looks whether that can be done. This and
+ * the next return an exit status, and have said why. */
+int cmd_server_format(struct cmd_server *, bool really);
+/* Whether CLUSTER_ID, if it is set, is what cmd_server_check has found. */
+int cmd_server_same_cluster(const struct cmd_server *);
+
+/* --dev: the temporary directory alone. False: said. */
+bool cmd_server_dev_dir(struct cmd_server *);
+/* --dev --nodes N: a cluster of so many nodes, each a process of its own, until SIGINT or SIGTERM. The exit status. */
+int cmd_server_nodes(struct cmd_server *, int64_t nodes);
+/* --dev: a temporary directory, formatted, and the overrides that make one node of it. False: said.
+ */
+bool cmd_server_dev(struct cmd_server *);
+/* Removes it. */
+void cmd_server_dev_end(struct cmd_server *);
+#endif

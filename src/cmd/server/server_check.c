@@ -1,0 +1,264 @@
+/* server_check.c - what must be true of the machine before a node starts, and what should be. */
+#include <sys/resource.h>
+#include <sys/stat.h>
+#include <sys/statvfs.h>
+#include "src/access/acl.h"
+#include "src/access/authn/subject.h"
+#include "src/cmd/conf.h"
+#include "src/cmd/posix.h"
+#include "src/cmd/server/encoding.h"
+#include "src/cmd/server/server.h"
+#include "src/host/host.h"
+#include "src/node/broker/disks.h"
+
+enum { FILES_WANTED = 65536 };
+
+static int
+no(const char *fmt, ...)
+{
+	char line[1100];
+	va_list ap;
+
+	va_start(ap, fmt);
+	vsnprintf(line, sizeof line, fmt, ap);
+	va_end(ap);
+	rk_say(RK_ERROR, "%s", line);
+	return 1;
+}
+
+static int
+check_access(const char *dir)
+{
+	struct stat st;
+
+	if (stat(dir, &st) == 0 && !S_ISDIR(st.st_mode))
+		return no("%s is not a directory", dir);
+	if (access(dir, R_OK | W_OK | X_OK) != 0 && errno != ENOENT && errno != EIO) /* of those node_disks_fit tells */
+		return no("directory %s cannot be written by user %u: %s. Change its owner or mode",
+		    dir, (unsigned)geteuid(), strerror(errno));
+	return 0;
+}
+
+static int
+check_all_access(const struct conf *c)
+{
+	int rc = conf_list_has(c->dirs, c->metadata_dir) ? 0 : check_access(c->metadata_dir);
+
+	for (uint32_t i = 0; i < c->dirs.count; i++)
+		rc |= check_access(c->dirs.at[i]);
+	return rc;
+}
+
+static void
+check_room(const char *dir, bool thorough)
+{
+	struct statvfs fs;
+
+	if (statvfs(dir, &fs) == 0) {
+		int64_t total = (int64_t)fs.f_blocks * (int64_t)fs.f_frsize,
+			left = (int64_t)fs.f_bavail * (int64_t)fs.f_frsize;
+		if (left < total / 20)
+			rk_say(RK_WARN,
+			    "directory %s: %" PRId64
+			    " MiB are left, less than a twentieth of the disk",
+			    dir, left >> 20);
+		else if (thorough)
+			rk_say(RK_INFO, "directory %s: formatted, writable, %" PRId64 " MiB left",
+			    dir, left >> 20);
+	}
+}
+
+/* LMDB maps its file into memory and locks it: neither holds on a file system that another machine serves. */
+static void
+check_remote(const char *dir)
+{
+	const char *fs = host_remote_fs(dir);
+
+	if (fs != NULL)
+		rk_say(RK_WARN, "directory %s is on %s, where the metadata log (LMDB) may be damaged without notice: set "
+		    "metadata.log.dir to a local disk", dir, fs);
+}
+
+static int
+check_dirs(struct cmd_server *s, bool thorough)
+{
+	const struct conf *c = s->conf;
+	const char *meta = c->metadata_dir;
+	const char *one, *other;
+	struct node_disks d = node_disks_of(c);
+
+	if (cmd_conf_same_dirs(c, &one, &other))
+		return no("Duplicate log directory found: %s is %s by another name; name it once", other, one);
+	if (check_all_access(c) != 0)
+		return 1;
+	if (!node_disks_fit(cmd_env(), &d))
+		return no("%s", d.why);
+	snprintf(s->cluster_id, sizeof s->cluster_id, "%s", d.cluster_id);
+	check_remote(meta);
+	if (!conf_list_has(c->dirs, meta))
+		check_room(meta, thorough);
+	for (uint32_t i = 0; i < c->dirs.count; i++)
+		check_room(c->dirs.at[i], thorough);
+	return !cmd_storage_check(&d, thorough);
+}
+
+static int
+check_port(const struct host_listen *l, const char *name)
+{
+	if (!host_can_bind(l))
+		return 1;
+	rk_say(RK_INFO, "listener %s: %s:%d is free", name, l->host, l->port);
+	return 0;
+}
+
+/* What the node itself would listen on. */
+static int
+check_ports(struct cmd_server *s)
+{
+	struct conf *c = s->conf;
+	struct host_settings h;
+	int rc = 0;
+
+	if (!host_settings_of(&h, c))
+		return 1;
+	for (uint32_t i = 0; i < h.options.listen_count; i++)
+		rc |= check_port(&h.listen[i], c->listener[i].name);
+	for (uint32_t i = 0; i < h.options.http_count; i++)
+		rc |= check_port(&h.http[i], "for metrics and health");
+	if (host_settings_secure(&h, c)) {
+		host_secure_warn(&h.secure, (int64_t)time(NULL) * 1000);
+		cmd_server_secure(s, &h.secure);
+	} else {
+		rc = 1;
+	}
+	host_settings_free(&h);
+	return rc;
+}
+
+/* The node will read them again, and not start with wrong ones. */
+int
+cmd_server_check_rules(const struct conf *c, struct rk_arena *a)
+{
+	static const char key[] = "ssl.principal.mapping.rules";
+	struct rk_str why;
+	int rc = 0;
+
+	for (uint32_t i = 0; i < c->listener_count; i++) {
+		const struct conf_listener *l = &c->listener[i];
+		const char *rules = l->protocol == CONF_SSL ? conf_listener_value(c, l, NULL, key) : NULL;
+		struct access_subjects *all = rules == NULL ? NULL : access_subjects_new(rk_str_of(rules), a, &why);
+		if (rules != NULL && all == NULL)
+			rc = no("%s of listener %s: %.*s", key, l->name, why.len, why.at);
+		access_subjects_free(all);
+	}
+	return rc;
+}
+
+/* Beside an authorizer a listener that lets in whoever comes is right for some, and a slip of others. */
+static void
+check_strangers(const struct conf *c)
+{
+	struct access_who *stranger = access_who_new(rk_lit("User:ANONYMOUS"), rk_lit("127.0.0.1:1"));
+	struct access_book *b = access_book_new(rk_str_of(conf_text(c, "super.users")), false);
+	const char *class = c->authorizer_class_name;
+
+	bool super = access_may(b, stranger, ACCESS_CLUSTER_ACTION, ACCESS_CLUSTER, rk_lit("kafka-cluster"));
+	for (uint32_t i = 0; i < c->listener_count && class != NULL && class[0] != '\0'; i++) {
+		const struct conf_listener *l = &c->listener[i];
+		const char *auth = l->protocol == CONF_SSL ? conf_listener_value(c, l, NULL, "ssl.client.auth") : "none";
+		bool nodes = l->is_controller || l->is_inter_broker, shown = auth != NULL && strcmp(auth, "none") != 0;
+		if (conf_logs_in(l) || (shown && strcmp(auth, "required") == 0))
+			continue;
+		if (super)
+			rk_say(RK_WARN, "listener %s: who connects %s is User:ANONYMOUS, a super user (super.users), and may do "
+				"everything", l->name, shown ? "without a certificate" : "there");
+		else if (nodes && !shown)
+			rk_say(RK_WARN, "listener %s: other nodes of the cluster connect there as User:ANONYMOUS, and are refused unless "
+				"super.users or an ACL for ClusterAction has that name; or let them log in, or show certificates", l->name);
+		else
+			rk_say(RK_WARN, "listener %s: who connects %s is User:ANONYMOUS, and may do what ACLs allow that name", l->name,
+			    shown ? "without a certificate" : "there");
+	}
+	access_book_free(b);
+	access_who_drop(stranger);
+}
+
+static void
+check_limits(void)
+{
+	struct rlimit r;
+
+	if (getrlimit(RLIMIT_NOFILE, &r) != 0)
+		return;
+	if (r.rlim_max < FILES_WANTED) /* the node raises the soft limit itself */
+		rk_say(RK_WARN, "only %" PRIu64 " files may be open: connections and warm segments share them; raise it with "
+		    "ulimit -Hn or systemd's LimitNOFILE=", (uint64_t)r.rlim_max);
+	else
+		rk_say(RK_INFO, "%" PRIu64 " files may be open", (uint64_t)r.rlim_max);
+}
+
+/* A controller among static voters must be one of them. */
+static int
+check_quorum(const struct conf *c)
+{
+	if (!c->is_controller || c->voter_count == 0 || c->bootstrap_count > 0)
+		return 0;
+	for (uint32_t i = 0; i < c->voter_count; i++)
+		if (c->voter[i].id == c->node_id)
+			return 0;
+	return no("controller.quorum.voters does not name node %d, which has the role of a controller", c->node_id);
+}
+
+int
+cmd_server_check_node(const struct conf *c)
+{
+	return check_all_access(c) | check_quorum(c);
+}
+
+int
+cmd_server_check_machine(struct cmd_server *s)
+{
+	int rc = check_quorum(s->conf);
+
+	rc |= check_ports(s);
+	rc |= cmd_server_check_rules(s->conf, &s->arena);
+	rc |= !node_tickets_look(cmd_env(), s->conf);
+	check_strangers(s->conf);
+	cmd_encoding_warn(s->path, s->conf);
+	check_limits();
+	return rc;
+}
+
+/* A service may see another file system than the shell in which its directory looked right. */
+static int
+check_unit(const char *dir)
+{
+	static const char *const hidden[][2] = {
+	    {"/tmp/", "PrivateTmp"}, {"/var/tmp/", "PrivateTmp"}, {"/home/", "ProtectHome"}, {"/root/", "ProtectHome"}};
+
+	if (getenv("INVOCATION_ID") == NULL || access(dir, W_OK) == 0)
+		return 0;
+	if (errno == EROFS)
+		return no("directory %s is read-only for this service: unless its disk is, give the unit ReadWritePaths=%s "
+		    "(systemctl edit rookery)", dir, dir);
+	for (uint32_t i = 0; i < rk_countof(hidden); i++)
+		if (strncmp(dir, hidden[i][0], strlen(hidden[i][0])) == 0)
+			rk_say(RK_WARN, "directory %s may be hidden from this service: if it is there, move it, or give the unit "
+			    "%s=no and ReadWritePaths=%s (systemctl edit rookery)", dir, hidden[i][1], dir);
+	return 0;
+}
+
+int
+cmd_server_check(struct cmd_server *s, bool thorough)
+{
+	int rc = 0;
+
+	for (uint32_t i = 0; i < s->conf->dirs.count; i++)
+		rc |= check_unit(s->conf->dirs.at[i]);
+	if (rc == 0 && !conf_list_has(s->conf->dirs, s->conf->metadata_dir))
+		rc = check_unit(s->conf->metadata_dir);
+	if (rc == 0)
+		rc = check_dirs(s, thorough);
+
+	return thorough ? rc | cmd_server_check_machine(s) : rc;
+}

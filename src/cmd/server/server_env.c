@@ -1,0 +1,142 @@
+/* server_env.c - rookery server --env: what the start script of Kafka's container image does.
+ *
+ * The variables become overrides, so no secret is written to a file and the root may be read-only. Directories are
+ * formatted only when every one of them is empty: one empty among others is a disk that is missing. */
+#include <dirent.h>
+#include "src/cmd/server/format.h"
+#include "src/cmd/conf.h"
+#include "src/cmd/server/server.h"
+
+#define MOUNTED "/mnt/shared/config/server.properties"
+/* What Kafka's image takes without CLUSTER_ID: nodes of which none is told one must agree, with Kafka's too. */
+#define CLUSTER "5L6g3nShT-eMCtK--X86sw"
+
+static const char *
+variable(const char *name)
+{
+	const char *value = getenv(name);
+
+	return value == NULL || *value == 0 ? NULL : value;
+}
+
+bool
+cmd_server_env(struct cmd_server *s)
+{
+	struct cmd_props file = {0};
+	char why[PATH_MAX + 200];
+	bool good;
+
+	if (s->path == NULL && access(MOUNTED, F_OK) == 0)
+		s->path = MOUNTED;
+	s->vars = (struct cmd_vars){.arena = &s->arena, .world = cmd_world(), .all = environ};
+	good = s->path == NULL || cmd_props_load(&file, s->path, why, sizeof why);
+	if (!good)
+		rk_say(RK_ERROR, "%s. Give a server.properties that user %u can read, or none.", why, (unsigned)geteuid());
+	good = good && cmd_vars_read(&s->vars, s->path == NULL ? NULL : &file);
+	cmd_props_free(&file);
+	if (!good)
+		return false;
+	const char **all = rk_arena_get(&s->arena, s->vars.count + s->overrides + 1, sizeof *all);
+	rk_assert(all != NULL);
+	for (uint32_t i = 0; i < s->vars.count; i++)
+		all[i] = rk_arena_print(&s->arena, "%s=%s", s->vars.at[i].key, s->vars.at[i].value).at;
+	memcpy(all + s->vars.count, s->override, s->overrides * sizeof *all); /* the last one wins */
+	s->override = all;
+	s->overrides += s->vars.count;
+	return true;
+}
+
+/* Not there, or with nothing but what a file system or a container engine puts into a new volume. */
+static bool
+is_empty(const char *path)
+{
+	DIR *d = opendir(path);
+	const struct dirent *e;
+
+	if (d == NULL)
+		return errno == ENOENT;
+	while ((e = readdir(d)) != NULL && (e->d_name[0] == '.' || strcmp(e->d_name, "lost+found") == 0))
+		continue;
+	closedir(d);
+	return e == NULL;
+}
+
+bool
+cmd_server_is_new(const struct cmd_server *s)
+{
+	for (uint32_t i = 0; i < s->conf->dirs.count; i++)
+		if (!is_empty(s->conf->dirs.at[i]))
+			return false;
+	return is_empty(s->conf->metadata_dir);
+}
+
+/* Whether the directory can be written, or be made. */
+static bool
+can_format(struct cmd_server *s, const char *dir)
+{
+	char *at = (char *)rk_arena_str(&s->arena, rk_str_of(dir)).at, *slash;
+
+	while (access(at, F_OK) != 0 && errno == ENOENT && (slash = strrchr(at, '/')) != NULL && at[1] != 0)
+		slash[slash == at] = 0;
+	if (access(at, W_OK | X_OK) == 0)
+		return true;
+	rk_say(RK_ERROR, "directory %s cannot be written by user %u: %s. Mount a volume on %s that belongs to this user",
+	    at, (unsigned)geteuid(), strerror(errno), dir);
+	return false;
+}
+
+int
+cmd_server_format(struct cmd_server *s, bool really)
+{
+	const char *cluster = variable("CLUSTER_ID"), *more = variable("ROOKERY_FORMAT");
+	struct cmd_args a = {.spec = &cmd_storage_spec};
+	char **word = NULL;
+	uint32_t words = more == NULL ? 0 : cmd_split(&s->arena, more, ' ', &word);
+	char **argv = rk_arena_get(&s->arena, words + 5, sizeof *argv);
+	int argc = 0;
+
+	for (uint32_t i = 0; i <= s->conf->dirs.count; i++)
+		if (!can_format(s, i < s->conf->dirs.count ? s->conf->dirs.at[i] : s->conf->metadata_dir))
+			return 1;
+	if (more == NULL && s->conf->is_controller && s->conf->voter_count == 0) {
+		rk_say(RK_ERROR, "a new controller needs KAFKA_CONTROLLER_QUORUM_VOTERS or, for a dynamic quorum, ROOKERY_FORMAT "
+		    "with --standalone (the first one) or --no-initial-controllers (the others)");
+		return 1;
+	}
+	rk_say(RK_INFO, "the directories are empty: they %s formatted", really ? "are" : "would be");
+	if (!really)
+		return 0;
+	rk_assert(argv != NULL);
+	argv[argc++] = "storage";
+	argv[argc++] = "format";
+	argv[argc++] = "--config=";
+	argv[argc++] = (char *)rk_arena_print(&s->arena, "--cluster-id=%s", cluster == NULL ? CLUSTER : cluster).at;
+	for (uint32_t i = 0; i < words; i++)
+		if (*word[i] != 0)
+			argv[argc++] = word[i];
+	struct cmd_format *f = rk_new(struct cmd_format);
+	f->args = &a;
+	f->conf = s->conf;
+	rk_arena_init(&f->arena, 64u << 20);
+	bool done = cmd_parse(&a, a.spec, argc, argv) < 0 && a.rest_count == 0 && cmd_format_run(f) == 0;
+	fflush(stdout);
+	if (!done)
+		rk_say(RK_ERROR, "the directories are not formatted: look at CLUSTER_ID and at ROOKERY_FORMAT, which takes "
+		    "options of rookery storage format");
+	cmd_args_free(&a);
+	rk_arena_free(&f->arena);
+	rk_mem_put(f);
+	return !done;
+}
+
+int
+cmd_server_same_cluster(const struct cmd_server *s)
+{
+	const char *cluster = variable("CLUSTER_ID");
+
+	if (cluster == NULL || strcmp(cluster, s->cluster_id) == 0)
+		return 0;
+	rk_say(RK_ERROR, "CLUSTER_ID is %s, but %s belongs to cluster %s: correct the variable, or mount another volume",
+	    cluster, s->conf->metadata_dir, s->cluster_id);
+	return 1;
+}

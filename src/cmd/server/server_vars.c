@@ -1,0 +1,394 @@
+/* server_vars.c - from the variables of Kafka's container image to settings; the names of those that are mistyped. */
+#include <ctype.h>
+#include "base/formats/text.h"
+#include "src/cmd/server/server_vars.h"
+
+#define PREFIX "KAFKA_"
+#define SECRETS "/etc/kafka/secrets/"
+enum {
+	SLIP = 2,  /* letters that a finger gets wrong */
+	QUOTE = 6, /* a shorter value may stand in a message by chance */
+	OURS = 32  /* settings that are added here */
+};
+
+/* Variables that are no settings: the JVM's and log4j's, and what Kubernetes tells of a service kafka. */
+static const char not_settings[] =
+    "KAFKA_(VERSION|HOME|DEBUG|(.*_)?OPTS|(TOOLS_)?LOG4J_.*|JMX_.*"
+    "|(.*_)?SERVICE_(HOST|PORT.*)|(.*_)?PORT(_[0-9]+_.*)?)";
+
+/* Variables that name a file in SECRETS. */
+static const struct secret {
+	const char *name, *key;
+	bool content; /* the value is what stands in the file, not its path */
+} secrets[] = {
+    {"ssl.keystore.filename", "ssl.keystore.location", false},
+    {"ssl.keystore.credentials", "ssl.keystore.password", true},
+    {"ssl.key.credentials", "ssl.key.password", true},
+    {"ssl.truststore.filename", "ssl.truststore.location", false},
+    {"ssl.truststore.credentials", "ssl.truststore.password", true},
+};
+
+static const char *const alone[][2] = {
+    {"process.roles", "broker,controller"},
+    {"listeners", "PLAINTEXT://:9092,CONTROLLER://127.0.0.1:9093"},
+    {"controller.listener.names", "CONTROLLER"},
+    {"offsets.topic.replication.factor", "1"},
+    {"transaction.state.log.replication.factor", "1"},
+    {"transaction.state.log.min.isr", "1"},
+    {"share.coordinator.state.topic.replication.factor", "1"},
+    {"share.coordinator.state.topic.min.isr", "1"},
+};
+
+#define WRONG(e, ...) ((e)->errors++, rk_say(RK_ERROR, __VA_ARGS__))
+
+/* --- names */
+
+static char *
+room(struct rk_arena *a, size_t len)
+{
+	char *to = rk_arena_get(a, len + 1, 1);
+
+	rk_assert(to != NULL); /* the kernel limits the environment to much less than the arena */
+	return to;
+}
+
+static const char *
+key_of(struct rk_arena *a, const char *name)
+{
+	char *key = room(a, strlen(name)), *to = key;
+
+	while (*name != 0) {
+		size_t run = rk_min(strspn(name, "_."), (size_t)3);
+		*to++ = run == 0 ? (char)tolower((unsigned char)*name) : " ._-"[run];
+		name += rk_max(run, (size_t)1);
+	}
+	return key;
+}
+
+static const char *
+variable_of(struct rk_arena *a, const char *key)
+{
+	char *name = room(a, sizeof PREFIX + 3 * strlen(key)), *to = stpcpy(name, PREFIX);
+
+	for (; *key != 0; key++)
+		if (strchr("._-", *key) != NULL)
+			to = stpcpy(to, *key == '.' ? "_" : *key == '_' ? "__" : "___");
+		else
+			*to++ = (char)toupper((unsigned char)*key);
+	return name;
+}
+
+static const struct secret *
+secret_of(const char *key)
+{
+	for (uint32_t i = 0; i < rk_countof(secrets); i++)
+		if (strcmp(key, secrets[i].name) == 0)
+			return &secrets[i];
+	return NULL;
+}
+
+static bool
+is_key(const char *key)
+{
+	return conf_row_find(CONF_BROKERS, rk_str_of(key)) != NULL || secret_of(key) != NULL;
+}
+
+/* The key that was meant by one that is none; NULL: it is one, or no slip. */
+static const char *
+meant(struct rk_arena *a, const char *key)
+{
+	static const char listener[] = "listener.name.";
+	const char *tail[2] = {key, NULL}, *dot;
+
+	if (strncmp(key, listener, sizeof listener - 1) == 0 && (dot = strchr(key + sizeof listener - 1, '.')) != NULL) {
+		tail[0] = dot + 1; /* behind the listener's name, and behind a mechanism's */
+		tail[1] = (dot = strchr(tail[0], '.')) == NULL ? NULL : dot + 1;
+	}
+	if (is_key(tail[0]) || (tail[1] != NULL && is_key(tail[1])))
+		return NULL;
+	for (uint32_t i = 0; i < 2 && tail[i] != NULL; i++) {
+		const char *near = conf_nearest(CONF_BROKERS, rk_str_of(tail[i]));
+		if (near != NULL && rk_text_apart(tail[i], near) <= SLIP)
+			return rk_arena_print(a, "%.*s%s", (int)(tail[i] - key), key, near).at;
+	}
+	for (uint32_t i = 0; i < rk_countof(secrets); i++)
+		if (rk_text_apart(key, secrets[i].name) <= SLIP)
+			return secrets[i].name;
+	return NULL;
+}
+
+/* The setting that a key with a wrong prefix is meant for; NULL: none. */
+static const char *
+setting_in(struct rk_arena *a, const char *key)
+{
+	const char *near = meant(a, key);
+
+	return near != NULL ? near : is_key(key) || strncmp(key, "listener.name.", 14) == 0 ? key : NULL;
+}
+
+/* Beside the right name a similar one is somebody's own, and no slip: false. */
+static bool
+mistyped(struct cmd_vars *e, const char *name, const char *right)
+{
+	size_t len = strlen(right);
+
+	for (char *const *v = e->all; *v != NULL; v++)
+		if (strncmp(*v, right, len) == 0 && (*v)[len] == '=')
+			return false;
+	WRONG(e, "the variable %s sets nothing: write %s, or remove it", name, right);
+	return true;
+}
+
+/* The word, but for one letter or their order. */
+static bool
+is_nearly(const char *text, const char *word)
+{
+	return rk_text_apart(text, word) <= 1 || (strlen(text) == strlen(word) && text[strspn(text, word)] == 0);
+}
+
+/* A variable of somebody else, unless the slip is in its first word. */
+static void
+look_at_other(struct cmd_vars *e, const char *name)
+{
+	const char *key = key_of(e->arena, name), *dot = strchrnul(key, '.'), *rest = dot + (*dot != 0);
+	const char *first = rk_arena_str(e->arena, (struct rk_str){key, (int32_t)(dot - key)}).at;
+
+	if (strcmp(key, "clusterid") == 0 || (is_nearly(first, "cluster") && strcmp(rest, "id") == 0))
+		(void)mistyped(e, name, "CLUSTER_ID");
+	else if (is_nearly(first, "kafka") && (is_key(rest) || strncmp(rest, "listener.name.", 14) == 0))
+		(void)mistyped(e, name, variable_of(e->arena, rest));
+}
+
+/* --- values */
+
+static struct cmd_setting *
+find(const struct cmd_vars *e, struct rk_str key)
+{
+	for (uint32_t i = 0; i < e->count; i++)
+		if (rk_str_is(key, e->at[i].key))
+			return &e->at[i];
+	return NULL;
+}
+
+static void
+set(struct cmd_vars *e, const char *variable, const char *key, const char *value)
+{
+	struct cmd_setting *s = find(e, rk_str_of(key));
+
+	rk_assert(e->count < CMD_VARS_MAX + OURS);
+	if (s == NULL)
+		e->at[e->count++] = (struct cmd_setting){variable, key, value};
+	else if (strcmp(s->value, value) != 0)
+		WRONG(e, "%s and %s both set %s: remove one", s->variable, variable, key);
+}
+
+struct unescaping {
+	struct rk_arena *arena;
+	const char *value;
+};
+
+static void
+take_value(void *arg, struct rk_str key, struct rk_str value, uint32_t line)
+{
+	struct unescaping *u = arg;
+
+	(void)key;
+	(void)line;
+	u->value = rk_arena_str(u->arena, value).at;
+}
+
+/* Kafka's image writes the text into a properties file, so people have escaped it for one. There a bare line's end
+ * would cut the value off; here it belongs to it. NULL: a malformed \uXXXX. */
+static const char *
+value_of(struct rk_arena *a, const char *text)
+{
+	char *line = room(a, 2 + 2 * strlen(text)), *to = stpcpy(line, "v=");
+	struct unescaping u = {a, NULL};
+	bool escaped = false;
+	uint32_t bad;
+
+	for (; *text != 0; text++) {
+		if (*text == '\r')
+			continue;
+		if (*text == '\n' && !escaped)
+			to = stpcpy(to, "\\n");
+		else
+			*to++ = *text;
+		escaped = *text == '\\' && !escaped;
+	}
+	return conf_properties(rk_str_of(line), a, take_value, &u, &bad) ? u.value : NULL;
+}
+
+static void
+take_secret(struct cmd_vars *e, const char *name, const struct secret *s, const char *file)
+{
+	const char *path = rk_arena_print(e->arena, SECRETS "%s", file).at;
+	struct rk_str why = RK_STR_NULL, value = rk_str_of(path);
+
+	if (s->content)
+		value = e->world->file(e->world->arg, path, e->arena, &why);
+	else if (!e->world->exists(e->world->arg, path))
+		why = rk_arena_print(e->arena, "%s is not there", path);
+	if (why.len >= 0)
+		WRONG(e, "%s: %.*s. Mount the folder with that file on " SECRETS, name, why.len, why.at);
+	else
+		set(e, name, s->key, rk_arena_str(e->arena, rk_str_trim(value)).at);
+}
+
+static void
+take(struct cmd_vars *e, const char *name, const char *text)
+{
+	const char *key = key_of(e->arena, name + sizeof PREFIX - 1), *right = meant(e->arena, key), *value;
+	const struct secret *secret = secret_of(key);
+
+	if (strncmp(key, "cfg.", 4) == 0) /* as another maker's image has them */
+		right = setting_in(e->arena, key + 4);
+	if (right != NULL && mistyped(e, name, variable_of(e->arena, right)))
+		return;
+	if (*key == 0 || strcmp(key, "cluster.id") == 0)
+		rk_say(RK_WARN, "%s is ignored, as by Kafka's image; the cluster's id is CLUSTER_ID", name);
+	else if (*text == 0 && (secret != NULL || strcmp(key, "listeners") == 0 || strcmp(key, "advertised.listeners") == 0))
+		return;
+	else if (secret != NULL)
+		take_secret(e, name, secret, text);
+	else if ((value = value_of(e->arena, text)) == NULL)
+		WRONG(e, "%s: behind \\u four hexadecimal digits are wanted; a backslash itself is written \\\\", name);
+	else
+		set(e, name, key, value);
+}
+
+/* --- what nobody has said */
+
+static const char *
+said(const struct cmd_vars *e, const struct cmd_props *file, const char *key)
+{
+	const struct cmd_setting *s = find(e, rk_str_of(key));
+
+	return s != NULL ? s->value : file != NULL ? cmd_props_get(file, key) : NULL;
+}
+
+/* The same listeners on every address. */
+static const char *
+listeners_for(struct rk_arena *a, const char *advertised)
+{
+	char *all = room(a, strlen(advertised)), *to = all;
+
+	for (const char *p = advertised; *p != 0;) {
+		size_t len = strcspn(p, ",");
+		const char *host = memmem(p, len, "://", 3), *port = memrchr(p, ':', len);
+		if (host != NULL && port > host) {
+			to = mempcpy(to, p, (size_t)(host + 3 - p));
+			len -= (size_t)(port - p);
+			p = port;
+		}
+		len += p[len] == ',';
+		to = mempcpy(to, p, len);
+		p += len;
+	}
+	return all;
+}
+
+/* A volume that was mounted where Kafka's image keeps its data by default goes before ours. */
+static const char *
+data_dir(const struct conf_world *w)
+{
+	static const char *const kafkas[] = {"/tmp/kraft-combined-logs", "/tmp/kafka-logs"};
+
+	for (uint32_t i = 0; i < rk_countof(kafkas); i++)
+		if (w->exists(w->arg, kafkas[i]))
+			return kafkas[i];
+	return "/var/lib/kafka/data";
+}
+
+/* What a cluster of one needs, and the variables have not said. */
+static void
+fill_in_alone(struct cmd_vars *e)
+{
+	const char *id = said(e, NULL, "broker.id"); /* node.id's former name */
+	struct cmd_setting *listeners = find(e, rk_lit("listeners"));
+
+	if (said(e, NULL, "controller.quorum.voters") != NULL
+	    || said(e, NULL, "controller.quorum.bootstrap.servers") != NULL) {
+		WRONG(e, "KAFKA_PROCESS_ROLES is not set, but a quorum is: set it to broker, controller or broker,controller");
+		return;
+	}
+	if (listeners == NULL)
+		set(e, NULL, "advertised.listeners", "PLAINTEXT://localhost:9092");
+	else if (said(e, NULL, "controller.listener.names") == NULL && strcasestr(listeners->value, "CONTROLLER:") == NULL)
+		listeners->value = rk_arena_print(e->arena, "%s,CONTROLLER://127.0.0.1:9093", listeners->value).at;
+	if (said(e, NULL, "node.id") == NULL)
+		set(e, NULL, "node.id", id != NULL ? id : "1");
+	for (uint32_t i = 0; i < rk_countof(alone); i++)
+		if (said(e, NULL, alone[i][0]) == NULL)
+			set(e, NULL, alone[i][0], alone[i][1]);
+	const struct cmd_setting *node = find(e, rk_lit("node.id"));
+	set(e, node->variable, "controller.quorum.voters", rk_arena_print(e->arena, "%s@127.0.0.1:9093", node->value).at);
+}
+
+static void
+fill_in(struct cmd_vars *e, const struct cmd_props *file)
+{
+	const struct cmd_setting *advertised = find(e, rk_lit("advertised.listeners"));
+
+	if (advertised != NULL && said(e, file, "listeners") == NULL)
+		set(e, advertised->variable, "listeners", listeners_for(e->arena, advertised->value));
+	if (said(e, file, "log.dirs") == NULL && said(e, file, "log.dir") == NULL)
+		set(e, NULL, "log.dirs", data_dir(e->world));
+	if (file == NULL && said(e, file, "process.roles") == NULL)
+		fill_in_alone(e);
+}
+
+bool
+cmd_vars_read(struct cmd_vars *e, const struct cmd_props *file)
+{
+	char why[100];
+	struct cmd_regex *others = cmd_regex_new(not_settings, why, sizeof why);
+
+	e->at = rk_arena_get(e->arena, CMD_VARS_MAX + OURS, sizeof *e->at);
+	rk_assert(others != NULL && e->at != NULL);
+	for (char *const *v = e->all; *v != NULL && e->count + e->errors <= CMD_VARS_MAX; v++) {
+		const char *is = strchr(*v, '=');
+		if (is == NULL || is - *v > RK_TEXT_NEAR)
+			continue;
+		struct rk_str name = rk_arena_str(e->arena, (struct rk_str){*v, (int32_t)(is - *v)});
+		if (strncmp(name.at, PREFIX, sizeof PREFIX - 1) != 0)
+			look_at_other(e, name.at);
+		else if (is_key(key_of(e->arena, name.at + sizeof PREFIX - 1)) || !cmd_regex_is(others, name))
+			take(e, name.at, is + 1);
+	}
+	cmd_regex_free(others);
+	if (e->count > CMD_VARS_MAX)
+		WRONG(e, "more than %d variables begin with " PREFIX ": put the settings into a file", CMD_VARS_MAX);
+	if (e->errors == 0)
+		fill_in(e, file);
+	return e->errors == 0;
+}
+
+static bool
+in_key(char c)
+{
+	return isalnum((unsigned char)c) || c == '.' || c == '_' || c == '-';
+}
+
+const char *
+cmd_vars_blame(const struct cmd_vars *e, struct rk_str message, bool unset)
+{
+	const struct conf_row *first = NULL;
+
+	for (int32_t at = 0, end; at < message.len; at = end + 1) {
+		for (end = at; end < message.len && in_key(message.at[end]);)
+			end++;
+		struct rk_str word = {message.at + at, end - at - (end > at && message.at[end - 1] == '.')};
+		const struct cmd_setting *s = find(e, word);
+		if (s != NULL && s->variable != NULL)
+			return s->variable;
+		if (first == NULL)
+			first = conf_row_find(CONF_BROKERS, word);
+	}
+	for (uint32_t i = 0; i < e->count && first == NULL; i++) { /* it may quote a value instead */
+		size_t len = strlen(e->at[i].value);
+		if (e->at[i].variable != NULL && len >= QUOTE && memmem(message.at, (size_t)message.len, e->at[i].value, len))
+			return e->at[i].variable;
+	}
+	return unset && first != NULL ? variable_of(e->arena, first->name) : NULL;
+}

@@ -1,0 +1,402 @@
+/* storage_move.c - rookery storage inspect and give-back: from Apache Kafka and back to it (doc/migration.md). */
+#include "src/cmd/server/encoding.h"
+#include "src/cmd/server/format.h"
+#include "src/cmd/posix.h"
+#include "src/cmd/server/server.h"
+#include "src/cmd/server/storage_migrate.h"
+#include "src/host/tls/tls.h"
+#include "src/node/broker/disks.h"
+#include "src/node/quorum/takeover.h"
+#include "src/node/quorum/voters.h"
+#include "storage/dir/dir.h"
+#include "storage/dir/journal.h"
+#include <fcntl.h>
+#include <ftw.h>
+#include <pwd.h>
+
+enum { LANE = 1 };
+static const struct conf no_voters; /* static ones stand in the file, and have no directories */
+#define METADATA "__cluster_metadata-0"
+
+static const char *
+in(struct cmd_format *f, const char *dir, const char *name)
+{
+	return rk_arena_print(&f->arena, "%s/%s", dir, name).at;
+}
+
+static bool
+has(struct cmd_format *f, const char *dir, const char *name)
+{
+	return access(in(f, dir, name), F_OK) == 0;
+}
+
+/* Whether a node has the directory. keep: from now on none gets it, until this process ends. */
+static bool
+in_use(struct cmd_format *f, const char *dir, bool keep)
+{
+	struct flock l = { .l_type = F_WRLCK, .l_whence = SEEK_SET };
+	int fd = open(in(f, dir, ".lock"), keep ? O_RDWR : O_RDONLY);
+
+	if (fd < 0) /* Kafka removes it when it stops */
+		return false;
+	if (keep)
+		return fcntl(fd, F_SETLK, &l) != 0;
+	bool used = fcntl(fd, F_GETLK, &l) == 0 && l.l_type != F_UNLCK;
+	close(fd);
+	return used;
+}
+
+static void
+count_partition(void *count, const char *name, bool is_dir)
+{
+	*(uint32_t *)count += is_dir && node_takeover_partition(name);
+}
+
+static uint32_t
+partitions_in(const char *dir)
+{
+	uint32_t count = 0;
+
+	return rk_dir_list(cmd_env(), dir, count_partition, &count) == RK_OK ? count : 0;
+}
+
+/* --- what a start would refuse */
+
+static const char *
+first_in_use(struct cmd_format *f, const struct node_disks *d)
+{
+	const char *used = in_use(f, d->metadata, false) ? d->metadata : NULL;
+
+	for (uint32_t i = 0; used == NULL && i < d->dirs.count; i++)
+		used = in_use(f, d->dirs.at[i], false) ? d->dirs.at[i] : NULL;
+	return used == NULL ? NULL
+	    : rk_arena_print(&f->arena, "%s is in use by a node that runs: stop that one first.", used).at;
+}
+
+/* The node checks what Kafka has left. Without any metadata log, the partitions may be Kafka's all the same. */
+static bool
+first_start_fits(struct cmd_format *f, struct node_disks *d)
+{
+	const char *folder = in(f, d->metadata, METADATA);
+
+	return has(f, folder, "log.mdb") || st_kafkas_there(cmd_env(), folder) || node_disks_readable(cmd_env(), d);
+}
+
+/* Why rookery's metadata log cannot be used, or NULL. end, epoch and the voters in s are set if it can be opened. */
+static const char *
+read_ours(struct cmd_format *f, const char *folder, int64_t *end, int32_t *epoch, struct raft_start *s)
+{
+	struct st_mlog *log;
+
+	if (st_mlog_open(cmd_env(), folder, LANE, &log) != RK_OK)
+		return "the metadata log cannot be opened.";
+	const struct st_mlog_info *info = st_mlog_info(log);
+	*end = info->end;
+	*epoch = info->epochs > 0 ? info->epoch[info->epochs - 1].epoch : info->snap.epoch;
+	bool good = node_voters_find(cmd_env(), &no_voters, log, folder, &f->arena, s);
+	st_mlog_close(log);
+	return good ? NULL : "the voters cannot be read.";
+}
+
+#define OLD_FORMAT \
+	"%s holds messages in a format from before Kafka 0.11, which rookery cannot serve (doc/migration.md)."
+
+static void
+log_old_format(void *arg, const char *folder)
+{
+	(void)arg;
+	rk_say(RK_WARN, OLD_FORMAT, folder);
+}
+
+static const char *
+test_refusal(struct cmd_format *f, struct node_disks *d)
+{
+	const char *folder = in(f, d->metadata, METADATA), *used = first_in_use(f, d);
+	struct raft_start s = { .changes = 0 };
+	struct node_found found;
+	int64_t end;
+	int32_t epoch;
+
+	if (!node_disks_kafkas(cmd_env(), d, &found))
+		return d->why;
+	if (used != NULL || !has(f, folder, "log.mdb"))
+		return used;
+	node_takeover_old_formats(cmd_env(), d->dirs, log_old_format, NULL);
+	return read_ours(f, folder, &end, &epoch, &s);
+}
+
+bool
+cmd_storage_check(struct node_disks *d, bool thorough)
+{
+	struct cmd_format f = { .conf = NULL };
+
+	rk_arena_init(&f.arena, 64 << 20);
+	const char *why = !first_start_fits(&f, d) ? d->why : thorough ? test_refusal(&f, d) : NULL;
+	if (why != NULL)
+		rk_say(RK_ERROR, "%s", why);
+	rk_arena_free(&f.arena);
+	return why == NULL;
+}
+
+/* --- inspect */
+
+static bool
+refuse(const char *why)
+{
+	printf("A start is refused: %s\n", why);
+	return false;
+}
+
+/* As format --initial-controllers takes them: who has lost a majority needs that (doc/recovery.md). */
+static void
+print_voters(const struct raft_start *s)
+{
+	const struct raft_voters *all = NULL;
+	char dir[RK_UUID_TEXT];
+
+	for (uint32_t i = 0; i < s->changes; i++)
+		all = s->change[i].voters != NULL ? s->change[i].voters : all;
+	for (uint32_t i = 0; all != NULL && i < all->count; i++) {
+		const struct raft_voter *v = &all->voter[i];
+		const struct raft_end *e = &v->ends.end[0];
+		bool six = strchr(e->host, ':') != NULL;
+		printf("%s%" PRId32 "@%s%s%s:%u:%s%s", i == 0 ? "Voters: " : "", v->key.id, six ? "[" : "", e->host, six ? "]" : "",
+		    e->port, rk_uuid_text(v->key.dir, dir), i + 1 < all->count ? "," : "\n");
+	}
+}
+
+static bool
+inspect_ours(struct cmd_format *f, const char *folder)
+{
+	struct raft_start s = { .changes = 0 };
+	int64_t end = -1;
+	int32_t epoch;
+	const char *why = read_ours(f, folder, &end, &epoch, &s);
+
+	if (end >= 0)
+		printf("The metadata log is rookery's, up to offset %" PRId64 " in epoch %" PRId32 ". rookery-storage give-back "
+		    "makes it Apache Kafka's.\n", end, epoch);
+	print_voters(&s);
+	return why == NULL || refuse(why);
+}
+
+static void
+print_old_format(void *arg, const char *folder)
+{
+	(void)arg;
+	printf("Warning: " OLD_FORMAT "\n", folder);
+}
+
+static bool
+inspect_metadata(struct cmd_format *f, struct node_disks *d)
+{
+	const char *folder = in(f, d->metadata, METADATA);
+	struct node_found found;
+
+	node_takeover_old_formats(cmd_env(), d->dirs, print_old_format, NULL);
+	if (!first_start_fits(f, d) || !node_disks_kafkas(cmd_env(), d, &found))
+		return refuse(d->why);
+	if (has(f, folder, "log.mdb"))
+		return in_use(f, d->metadata, false) || inspect_ours(f, folder);
+	if (!found.there) {
+		printf("No metadata log has been begun.\n");
+		return true;
+	}
+	printf("The metadata log is Apache Kafka's: %" PRId64 " topics, metadata.version %s, up to offset %" PRId64
+	    " in epoch %" PRId32 ".\n", found.topics, found.version > 0 ? meta_version_name(found.version) : "not set",
+	    found.log.end, found.log.vote.epoch);
+	if (found.log.torn > 0)
+		printf("Its last %" PRIu64 " bytes are half written, and are left out.\n", found.log.torn);
+	printf("A start reads its %" PRId64 " records into rookery's, and keeps Kafka's files in %s/" ST_KAFKAS_KEPT ".\n",
+	    found.records, folder);
+	return true;
+}
+
+/* That a node runs is said last: all else may be asked before it is stopped. */
+static bool
+inspect_disks(struct cmd_format *f, struct node_disks *d)
+{
+	const char *used = first_in_use(f, d);
+
+	if (!node_disks_fit(cmd_env(), d))
+		return refuse(d->why);
+	printf("Node %" PRId32 " of cluster %s.\n", d->node_id, d->cluster_id);
+	for (uint32_t i = 0; i < d->dirs.count; i++) {
+		const char *dir = d->dirs.at[i];
+		bool runs = in_use(f, dir, false);
+		printf("%s: %" PRIu32 " partitions, which stay as they are%s.\n", dir, partitions_in(dir), runs ? ""
+		    : has(f, dir, ".kafka_cleanshutdown") ? "; closed cleanly"
+		    : "; not closed cleanly, so a start checks their ends");
+	}
+	return inspect_metadata(f, d) && (used == NULL || refuse(used));
+}
+
+/* Java's plugins, which the server refuses and the formatter does not mind. */
+static bool
+protects(struct cmd_format *f)
+{
+	struct conf_notes notes = { .arena = &f->arena };
+
+	conf_protection(f->conf, &notes);
+	for (uint32_t i = 0; i < notes.count; i++)
+		if (notes.at[i].level >= RK_ERROR)
+			refuse(rk_arena_str(&f->arena, notes.at[i].text).at);
+	return notes.errors == 0;
+}
+
+static void
+print_tls_finding(void *arg, enum rk_level level, const char *line)
+{
+	(void)arg;
+	if (level >= RK_ERROR)
+		refuse(line);
+	else
+		printf("%s: %s\n", level == RK_WARN ? "Warning" : "Note", line);
+}
+
+int
+cmd_storage_inspect(struct cmd_format *f)
+{
+	const char **dir = (const char **)f->args->rest;
+	uint32_t dirs = (uint32_t)f->args->rest_count;
+
+	if (cmd_given(f->args, "config") == (dirs > 0))
+		return cmd_usage(f->args, "give either directories or --config");
+	if (dirs == 0 && !cmd_format_config(f, cmd_text(f->args, "config")))
+		return 1;
+	struct node_disks d = dirs == 0 ? node_disks_of(f->conf) : (struct node_disks){ { dir, dirs }, dir[0], .node_id = -1 };
+	for (uint32_t i = 0; i < dirs; i++) {
+		struct stat st;
+		if (stat(dir[i], &st) == 0 && !S_ISDIR(st.st_mode))
+			return cmd_fail(f->args, "%s is no directory. A properties file goes behind --config.", dir[i]);
+		d.metadata = has(f, dir[i], METADATA) ? dir[i] : d.metadata;
+	}
+	if (dirs == 0)
+		cmd_encoding_warn(cmd_text(f->args, "config"), f->conf);
+	bool good = (dirs > 0 || protects(f)) && inspect_disks(f, &d);
+	good = (dirs > 0 || host_secure_inspect(f->conf, print_tls_finding, NULL)) && good;
+	good = (dirs > 0 || cmd_server_check_node(f->conf) == 0) && good;
+	good = (dirs > 0 || cmd_server_check_rules(f->conf, &f->arena) == 0) && good;
+	printf("rookery-server %s start on this. Nothing was changed.\n", good ? "can" : "cannot");
+	return !good;
+}
+
+/* --- give-back */
+
+static int
+remove_one(const char *path, const struct stat *s, int kind, struct FTW *where)
+{
+	(void)s;
+	(void)kind;
+	(void)where;
+	return remove(path);
+}
+
+static bool
+gone(const char *path)
+{
+	return nftw(path, remove_one, 8, FTW_DEPTH | FTW_PHYS) == 0 || errno == ENOENT;
+}
+
+/* Only a dynamic quorum needs the vote's directory, and Kafka before 3.8 cannot read a quorum-state that has one. */
+static enum rk_err
+write_vote(struct cmd_format *f, struct st_mlog *log, const char *folder)
+{
+	struct raft_start s = { .changes = 0 };
+	bool dynamic = !node_voters_find(cmd_env(), &no_voters, log, folder, &f->arena, &s);
+
+	for (uint32_t i = 0; i < s.changes; i++)
+		dynamic |= s.change[i].version > 0 || s.change[i].voters != NULL;
+	return st_kafkas_write_vote(log, folder, dynamic && !rk_uuid_zero(st_mlog_info(log)->vote.voted_dir));
+}
+
+/* While log.mdb is there it counts, and a node of ours sets aside what is written here; Kafka is let in last. So this
+ * may be broken off anywhere, and be begun again. */
+static enum rk_err
+write_back(struct cmd_format *f, const char *folder)
+{
+	struct rk_env *env = cmd_env();
+	struct st_mlog *log;
+	uint32_t segments;
+	enum rk_err err = st_mlog_open(env, folder, LANE, &log);
+
+	if (err != RK_OK)
+		return err;
+	const struct st_mlog_info *info = st_mlog_info(log);
+	if (info->end > 0 || info->vote.epoch > 0) { /* else a takeover was broken off: Kafka's files are what counts */
+		err = st_kafkas_there(env, folder) ? st_kafkas_set_aside(log, folder) : RK_OK;
+		if (err == RK_OK)
+			err = cmd_storage_migrate_configs(f->conf, log, folder);
+		if (err == RK_OK)
+			err = st_kafkas_write(log, folder, NULL, NULL, &segments);
+		if (err == RK_OK)
+			err = write_vote(f, log, folder);
+	}
+	st_mlog_close(log);
+	if (err == RK_OK && gone(in(f, folder, "image")) && rk_dir_sync(env, folder) == RK_OK
+	    && gone(in(f, folder, "log.mdb-lock")) && gone(in(f, folder, "log.mdb")))
+		return rk_dir_sync(env, folder);
+	return err != RK_OK ? err : RK_KAFKA_STORAGE_ERROR;
+}
+
+/* Kafka 3.3 and 3.4 want equal meta.properties in all directories. At their metadata.version nothing refers to a
+ * directory.id, and whoever needs one adds it again. */
+static enum rk_err
+drop_directory_ids(struct cmd_format *f, const char *folder)
+{
+	enum { VERSION_3_5_IV0 = 9 };
+	const char **dir;
+	uint32_t dirs = cmd_format_dirs(f, &dir);
+	struct node_found found;
+	enum rk_err err = RK_OK;
+
+	if (dirs < 2 || !node_takeover_look(cmd_env(), folder, &found) || found.version == 0
+	    || found.version >= VERSION_3_5_IV0)
+		return RK_OK;
+	for (uint32_t i = 0; err == RK_OK && i < dirs; i++) {
+		struct st_meta m;
+		char why[256];
+		if (st_meta_read(cmd_env(), dir[i], &m, why) != RK_OK || rk_uuid_zero(m.directory_id))
+			continue;
+		memset(&m.directory_id, 0, sizeof m.directory_id);
+		err = st_meta_write(cmd_env(), dir[i], &m);
+	}
+	return err;
+}
+
+int
+cmd_storage_give_back(struct cmd_format *f)
+{
+	const char **dir;
+
+	if (!cmd_format_config(f, cmd_text(f->args, "config")))
+		return 1;
+	const char *folder = in(f, f->conf->metadata_dir, METADATA);
+	bool ours = has(f, folder, "log.mdb");
+	struct node_disks d = node_disks_of(f->conf);
+	struct stat st;
+	if (!node_disks_fit(cmd_env(), &d))
+		return cmd_fail(f->args, "%s", d.why);
+	if (stat(folder, &st) == 0 && st.st_uid != geteuid() && geteuid() == 0) {
+		const struct passwd *owner = getpwuid(st.st_uid);
+		return cmd_fail(f->args, "Apache Kafka could not write to files of root's: run this as %s, who owns %s.",
+		    owner != NULL ? owner->pw_name : rk_arena_print(&f->arena, "user %u", (unsigned)st.st_uid).at, folder);
+	}
+	for (uint32_t i = 0, dirs = cmd_format_dirs(f, &dir); i < dirs; i++) {
+		if (in_use(f, dir[i], true))
+			return cmd_fail(f->args, "A node is running on %s: stop it first.", dir[i]);
+		if (ours && has(f, dir[i], ST_JOURNAL_FILE) && !has(f, dir[i], ".kafka_cleanshutdown"))
+			return cmd_fail(f->args, "%s was not closed cleanly, and Apache Kafka does not read its journal: start "
+			    "rookery-server once, and stop it.", dir[i]);
+	}
+	enum rk_err err = ours ? write_back(f, folder) : RK_OK;
+	if (err == RK_OK)
+		err = drop_directory_ids(f, folder);
+	if (err == RK_OK)
+		err = st_kafkas_bar(cmd_env(), folder, false);
+	if (err != RK_OK)
+		return cmd_fail(f->args, "%s is not given back (%s). Nothing is lost: look at the disk, and try again.", folder,
+		    rk_err_text(err));
+	printf("%s is Apache Kafka's%s: start it with the same properties.\n", folder, ours ? " now" : " already");
+	return 0;
+}

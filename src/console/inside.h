@@ -1,0 +1,54 @@
+/* inside.h - what the files of src/console share. */
+#ifndef PAGE_INSIDE_H
+#define PAGE_INSIDE_H
+#include "src/config/config.h"
+#include "src/node/auth/visit.h"
+#include "src/console/json.h"
+#include "src/console/page.h"
+
+struct page {
+	struct node *node;
+	struct rk_env *env;
+	const struct conf *conf;
+	uint32_t listener; /* whose clients visitors are */
+	struct node_visits *visits;
+	struct rk_list calls;
+	uint32_t asks, logins;   /* of the calls */
+	struct rk_list sessions; /* the longest unused first */
+	uint32_t session_count;
+};
+
+/* One question, until it is answered. */
+struct page_call {
+	struct rk_list link;
+	struct page *page;
+	page_done *done;
+	void *arg;
+	uint32_t *counted;     /* NULL, or among which it is */
+	struct rk_arena arena; /* a worker's, while that has the call */
+	struct rk_out out;     /* the answer */
+	struct rk_timer pause;
+	struct node_visit visit;
+	const struct kp_api *api;
+	const void *res;
+	int16_t version;
+	int32_t broker, most;
+	int64_t offset;
+	char *json; /* out, in one piece */
+	struct page_login *login;
+};
+
+/* --- page.c: both end the call */
+void page_answer(struct page_call *, int status); /* with its out */
+void page_refuse(struct page_call *, int status, const char *fmt, ...) rk_format(3, 4);
+
+/* --- door.c */
+/* Why this question gets no answer, whoever asks it; NULL: it may. */
+const char *page_door_bars(const struct page *, const struct page_question *);
+/* Held once; NULL: nobody, until a login. */
+struct access_who *page_door_who(struct page *, const struct page_question *, struct rk_arena *);
+void page_door_login(struct page_call *, const struct page_question *, const struct rk_json *); /* ends the call */
+void page_door_logout(struct page *, const char *session);
+void page_door_wipe(struct page_call *); /* its secrets */
+void page_door_close(struct page *);
+#endif

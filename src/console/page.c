@@ -1,0 +1,323 @@
+/* page.c - a question from its JSON to its answer's. */
+#include "base/mem.h"
+#include "protocol/gen/fetch.h"
+#include "protocol/gen/keys.h"
+#include "src/console/inside.h"
+
+enum {
+	ASKS_MAX = 32,
+	MEMORY = 64 << 20,     /* of one question and its answer */
+	FETCH_BYTES = 1 << 20, /* or one batch */
+	LANE = 0x70616765,     /* one worker for all answers */
+};
+
+/* --- the files */
+
+static const unsigned char html[] = {
+#include "src/console/index.html.inc"
+}, script[] = {
+#include "src/console/page.js.inc"
+}, asking[] = {
+#include "src/console/ask.js.inc"
+}, showing[] = {
+#include "src/console/show.js.inc"
+}, style[] = {
+#include "src/console/page.css.inc"
+}, icon[] = {
+#include "src/console/icon.svg.inc"
+};
+
+const struct page_file *
+page_file(const char *path)
+{
+	static const struct page_file all[] = {
+		{ "/", "text/html; charset=utf-8", html, sizeof html },
+		{ "/page.js", "text/javascript; charset=utf-8", script, sizeof script },
+		{ "/ask.js", "text/javascript; charset=utf-8", asking, sizeof asking },
+		{ "/show.js", "text/javascript; charset=utf-8", showing, sizeof showing },
+		{ "/page.css", "text/css; charset=utf-8", style, sizeof style },
+		{ "/icon.svg", "image/svg+xml", icon, sizeof icon },
+	};
+
+	for (uint32_t i = 0; i < rk_countof(all); i++)
+		if (strcmp(path, all[i].path) == 0)
+			return &all[i];
+	return NULL;
+}
+
+/* --- the end of a call */
+
+/* Any thread. */
+static void
+flatten(struct page_call *c)
+{
+	char *to = c->json = c->out.over || c->arena.over ? NULL : rk_mem_try(c->out.bytes);
+
+	for (uint32_t i = 0; to != NULL && i < c->out.count; i++)
+		to = mempcpy(to, c->out.piece[i].u.mem, c->out.piece[i].len);
+}
+
+void
+page_answer(struct page_call *c, int status)
+{
+	static const char huge[] = "{\"error\":\"The answer is too long: ask for less at a time.\"}";
+
+	if (c->json == NULL)
+		flatten(c);
+	if (c->json != NULL)
+		c->done(c->arg, status, c->json, c->out.bytes);
+	else
+		c->done(c->arg, 500, rk_mem_str(huge, sizeof huge - 1), sizeof huge - 1);
+	if (c->counted != NULL)
+		--*c->counted;
+	rk_timer_stop(node_visits_timers(c->page->visits), &c->pause);
+	node_visit_end(&c->visit);
+	page_door_wipe(c);
+	rk_list_del(&c->link);
+	rk_arena_free(&c->arena);
+	rk_mem_put(c);
+}
+
+void
+page_refuse(struct page_call *c, int status, const char *fmt, ...)
+{
+	char text[400];
+	va_list ap;
+
+	va_start(ap, fmt);
+	vsnprintf(text, sizeof text, fmt, ap);
+	va_end(ap);
+	rk_mem_put(c->json);
+	c->json = NULL;
+	rk_out_init(&c->out, &c->arena);
+	rk_out_print(&c->out, "{\"error\":");
+	kp_print_text(rk_str_of(text), &c->out);
+	rk_out_print(&c->out, "}");
+	page_answer(c, status);
+}
+
+/* --- Kafka's requests */
+
+static void
+print_fetched(struct page_call *c, const struct kp_fetch_res *res)
+{
+	if (res->responses.len != 1 || res->responses.at[0].partitions.len != 1) { /* a quota has it wait */
+		rk_out_print(&c->out, "{\"error_code\":%d}", res->error_code != 0 ? res->error_code
+		    : rk_err_wire(RK_THROTTLING_QUOTA_EXCEEDED));
+		return;
+	}
+	const struct kp_fetch_res_responses_partitions *p = res->responses.at[0].partitions.at;
+	rk_out_print(&c->out, "{\"error_code\":%d,\"high_watermark\":%" PRId64 ",\"log_start_offset\":%" PRId64 ",",
+	    p->error_code, p->high_watermark, p->log_start_offset);
+	page_records(p->records.at, (size_t)rk_max(p->records.len, 0), c->offset, c->most, &c->out);
+	rk_out_print(&c->out, "}");
+}
+
+/* On a worker. */
+static void
+print(void *arg)
+{
+	struct page_call *c = arg;
+
+	if (c->api->key == KP_FETCH)
+		print_fetched(c, c->res);
+	else
+		kp_print(c->api->res, c->version, c->res, &c->out);
+	flatten(c);
+}
+
+static void
+printed(void *arg, enum rk_err err)
+{
+	(void)err;
+	page_answer(arg, 200);
+}
+
+static void
+unreached(struct page_call *c, const char *why)
+{
+	if (c->broker < 0)
+		page_refuse(c, 502, "No broker can be asked: %s.", why);
+	else
+		page_refuse(c, 502, "Broker %" PRId32 " cannot be asked: %s.", c->broker, why);
+}
+
+static void
+answered(struct node_visit *v, const char *why, const void *res, int16_t version)
+{
+	struct page_call *c = rk_of(v, struct page_call, visit);
+
+	if (why != NULL) {
+		unreached(c, why);
+		return;
+	}
+	c->res = res;
+	c->version = version;
+	rk_work(c->page->env, LANE, print, printed, c);
+}
+
+/* False: it is there, and no whole number from least to most. */
+static bool
+number_of(const struct rk_json *j, const char *name, int64_t least, int64_t most, int64_t *n)
+{
+	const struct rk_json *m = rk_json_get(j, name);
+
+	return m == NULL || (m->kind == RK_JSON_NUMBER && rk_str_int(m->text, n) && *n >= least && *n <= most);
+}
+
+/* Whatever was asked for, it is a consumer's, of one partition, without a session, and does not wait. */
+static struct rk_str
+tame(struct page_call *c, struct kp_fetch_req *q)
+{
+	if (q->topics.len != 1 || q->topics.at[0].partitions.len != 1)
+		return rk_lit("a Fetch is of one partition here");
+	struct kp_fetch_req asked = *q;
+	kp_defaults(&kp_fetch_req_d, q);
+	q->topics = asked.topics;
+	q->max_bytes = q->topics.at[0].partitions.at[0].partition_max_bytes = FETCH_BYTES;
+	c->offset = q->topics.at[0].partitions.at[0].fetch_offset;
+	return RK_STR_NULL;
+}
+
+static void
+ask(struct page_call *c, const char *name, const struct access_who *who, const struct rk_json *j)
+{
+	const struct node_visit_api *row = node_visit_apis, *end = row + node_visit_apis_count;
+	int64_t broker = -1, most = 50;
+
+	while (row < end && strcmp(kp_api(row->key)->name, name) != 0)
+		row++;
+	if (row == end) {
+		page_refuse(c, 404, "The page does not ask for %.80s: it only reads.", name);
+		return;
+	}
+	c->api = kp_api(row->key);
+	void *req = rk_arena_get(&c->arena, 1, kp_desc_size(c->api->req));
+	struct rk_str bad = page_message(c->api->req, row->min, row->max, rk_json_get(j, "request"), &c->arena, req);
+	if (bad.len < 0 && row->key == KP_FETCH)
+		bad = tame(c, req);
+	if (!number_of(j, "broker", 0, INT32_MAX, &broker) || !number_of(j, "records", 1, PAGE_RECORDS_MAX, &most))
+		bad = rk_lit("broker is to be an id, records from 1 to 500");
+	if (bad.len >= 0) {
+		page_refuse(c, 400, "This is no %s: %.*s.", name, bad.len, bad.at);
+		return;
+	}
+	if (c->page->asks == ASKS_MAX) {
+		page_refuse(c, 503, "Too many questions are under way on this node: try again.");
+		return;
+	}
+	++*(c->counted = &c->page->asks);
+	c->broker = (int32_t)broker;
+	c->most = (int32_t)most;
+	c->visit.done = answered;
+	const char *why = node_visit_ask(c->page->visits, &c->visit, who, c->broker, row, req, &c->arena);
+	if (why != NULL)
+		unreached(c, why);
+}
+
+/* --- the page's own questions */
+
+/* Who has not logged in hears how to, and nothing of the cluster. */
+static void
+hello(struct page_call *c, const struct access_who *who)
+{
+	const struct page *p = c->page;
+	const struct conf_listener *l = &p->conf->listener[p->listener];
+	bool logins = conf_logs_in(l);
+
+	rk_out_print(&c->out, "{\"logins\":%s,\"tokens\":%s", logins ? "true" : "false",
+	    logins && conf_listener_lists(p->conf, l, "sasl.enabled.mechanisms", "OAUTHBEARER") ? "true" : "false");
+	if (who != NULL) {
+		const char *why = node_why(p->node);
+		rk_out_print(&c->out, ",\"node\":%" PRId32 ",\"version\":\"" PACKAGE_VERSION "\",\"user\":", p->conf->node_id);
+		kp_print_text(who->user, &c->out);
+		rk_out_print(&c->out, ",\"not_ready\":");
+		kp_print_text(rk_str_of(why == NULL ? "" : why), &c->out);
+	}
+	rk_out_print(&c->out, "}");
+	page_answer(c, 200);
+}
+
+/* Their names, by Kafka's codes. */
+static void
+errors(struct page_call *c)
+{
+	rk_out_print(&c->out, "{\"-1\":\"UNKNOWN_SERVER_ERROR\"");
+	for (enum rk_err e = 0; e < RK_ERR_COUNT; e++)
+		if (rk_err_wire(e) > 0 && rk_err_of_wire(rk_err_wire(e)) == e)
+			rk_out_print(&c->out, ",\"%d\":\"%s\"", rk_err_wire(e), rk_err_name(e));
+	rk_out_print(&c->out, "}");
+	page_answer(c, 200);
+}
+
+static void
+route(struct page_call *c, const struct page_question *q, const struct access_who *who)
+{
+	const struct rk_json *j;
+	const char *why;
+
+	if (strcmp(q->what, "hello") == 0) {
+		hello(c, who);
+	} else if (who == NULL && strcmp(q->what, "login") != 0) {
+		page_refuse(c, 401, "Log in first.");
+	} else if (strcmp(q->what, "errors") == 0) {
+		errors(c);
+	} else if (strcmp(q->what, "logout") == 0) {
+		page_door_logout(c->page, q->session);
+		hello(c, NULL);
+	} else if ((j = rk_json_read(q->body, &c->arena, &why)) == NULL) {
+		page_refuse(c, 400, "This is no JSON: %s.", why);
+	} else if (strcmp(q->what, "login") == 0) {
+		page_door_login(c, q, j);
+	} else {
+		ask(c, q->what, who, j);
+	}
+}
+
+void
+page_ask(struct page *p, const struct page_question *q)
+{
+	struct page_call *c = rk_new(struct page_call);
+	const char *barred = page_door_bars(p, q);
+
+	rk_assert(q->body.len >= 0 && q->body.len <= PAGE_BODY_MAX);
+	*c = (struct page_call){ .page = p, .done = q->done, .arg = q->arg, .pause.at_ms = INT64_MAX };
+	rk_arena_init(&c->arena, MEMORY);
+	rk_out_init(&c->out, &c->arena);
+	rk_list_add(&p->calls, &c->link);
+	if (barred != NULL) {
+		page_refuse(c, 403, "%s", barred);
+		return;
+	}
+	struct access_who *who = page_door_who(p, q, &c->arena);
+	if (who == NULL && !conf_logs_in(&p->conf->listener[p->listener]))
+		page_refuse(c, 403, "No rule of ssl.principal.mapping.rules makes a user of your certificate.");
+	else
+		route(c, q, who);
+	access_who_drop(who);
+}
+
+struct page *
+page_open(struct node *n, struct rk_env *env, const struct conf *conf)
+{
+	struct page *p = rk_new(struct page);
+	const struct conf_listener *l = conf_page_listener(conf);
+
+	rk_assert(l != NULL);
+	*p = (struct page){ .node = n, .env = env, .conf = conf, .listener = (uint32_t)(l - conf->listener),
+		.visits = node_visits_new(n) };
+	rk_list_init(&p->calls);
+	rk_list_init(&p->sessions);
+	return p;
+}
+
+void
+page_close(struct page *p)
+{
+	while (!rk_list_empty(&p->calls))
+		page_refuse(rk_of(p->calls.next, struct page_call, link), 503, "This node is stopping.");
+	rk_assert(p->asks == 0 && p->logins == 0);
+	page_door_close(p);
+	node_visits_free(p->visits);
+	rk_mem_put(p);
+}

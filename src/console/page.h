@@ -1,0 +1,40 @@
+/* page.h - the page to look at: its files, and the answers to what its script asks (doc/web-console.md).
+ *
+ * The script is a client of Kafka's protocol that speaks JSON: a question is a request by the names of its schema, the
+ * answer is the response. No handler is here and no right is judged here: a question goes to a broker as its visitor's
+ * (src/node/auth/visit.h). What is here is who a visitor is, and the translation; that of answers runs on a worker. */
+#ifndef PAGE_H
+#define PAGE_H
+#include "src/node/node.h"
+
+enum { PAGE_BODY_MAX = 128 << 10 };
+
+struct page_file {
+	const char *path, *type;
+	const unsigned char *at;
+	size_t len;
+};
+const struct page_file *page_file(const char *path); /* "/", "/page.js", ...; NULL: there is none */
+
+/* Called once for each question, perhaps from inside page_ask. status is HTTP's; json is from rk_mem_get, and the
+ * callee's. */
+typedef void page_done(void *arg, int status, char *json, size_t len);
+struct page_question { /* nothing of it is kept */
+	const char *what;    /* "hello", "login", "DescribeCluster", ... */
+	struct rk_str body;
+	const char *session; /* NULL: none is shown */
+	const char *host;    /* by which name it came: the header Host; NULL: none */
+	const char *peer;    /* "127.0.0.1:51234" */
+	const char *subject; /* of its certificate; NULL: none */
+	bool tls;
+	page_done *done;
+	void *arg;
+};
+
+struct page;
+/* conf has a listener for it. */
+struct page *page_open(struct node *, struct rk_env *, const struct conf *);
+void page_ask(struct page *, const struct page_question *);
+/* What is under way is answered with an error. When no worker runs any more, before node_free. */
+void page_close(struct page *);
+#endif

@@ -1,0 +1,126 @@
+/* records.c - fetched batches as JSON. Keys, values and headers go as base64, cut to what a person can look at: whether
+ * they are text is the script's to find out, and no byte of a record can end a string. */
+#include "base/digest.h"
+#include "protocol/batch.h"
+#include "src/console/json.h"
+
+enum { HEADER_SHOWN = 1024, OUT_BYTES = 2 << 20, MEMORY = 4 * PAGE_PLAIN_MAX };
+
+struct reading {
+	struct rk_out *out;
+	int64_t next;
+	int32_t left;
+	bool any;
+	uint64_t opened; /* bytes that came out of codecs */
+};
+
+static void
+bytes(struct rk_out *o, struct rk_str s, int32_t most)
+{
+	if (s.len < 0) {
+		rk_out_print(o, "null");
+		return;
+	}
+	struct rk_str text = rk_base64((struct rk_str){ s.at, (int32_t)rk_min(s.len, most) }, o->arena);
+	rk_out_print(o, "{\"bytes\":%" PRId32 ",\"base64\":\"", s.len);
+	if (text.len > 0)
+		rk_out_put(o, text.at, (uint32_t)text.len);
+	rk_out_print(o, "\"}");
+}
+
+static void
+record(struct reading *r, const void *batch, struct kp_record *k)
+{
+	struct rk_out *o = r->out;
+	int16_t attr = kp_batch_attr(batch);
+	struct rk_str key, value;
+
+	rk_out_print(o, "%s{\"offset\":%" PRId64 ",\"timestamp\":%" PRId64 ",\"codec\":\"%s\",\"producer_id\":%" PRId64
+	    ",\"transactional\":%s,\"control\":%s,\"header_count\":%" PRId32 ",\"key\":", r->any ? "," : "", k->offset, k->ms,
+	    kp_codec_name(attr & KP_ATTR_CODEC), kp_batch_producer(batch), attr & KP_ATTR_TXN ? "true" : "false",
+	    attr & KP_ATTR_CONTROL ? "true" : "false", k->headers);
+	bytes(o, k->key, PAGE_SHOWN);
+	rk_out_print(o, ",\"value\":");
+	bytes(o, k->value, PAGE_SHOWN);
+	rk_out_print(o, ",\"headers\":[");
+	for (int i = 0; i < PAGE_HEADERS && kp_record_header(k, &key, &value); i++) {
+		rk_out_print(o, "%s[", i > 0 ? "," : "");
+		bytes(o, key, HEADER_SHOWN);
+		rk_out_print(o, ",");
+		bytes(o, value, HEADER_SHOWN);
+		rk_out_print(o, "]");
+	}
+	rk_out_print(o, "]}");
+	r->any = true;
+	r->left--;
+}
+
+static int64_t
+behind(int64_t offset)
+{
+	return offset + (offset < INT64_MAX);
+}
+
+static bool
+full(const struct reading *r)
+{
+	return r->left <= 0 || r->out->bytes >= OUT_BYTES;
+}
+
+/* NULL: it was read, or as much of it as there is room for. */
+static const char *
+batch(struct reading *r, const uint8_t *b, size_t len, struct rk_arena *a)
+{
+	enum kp_codec codec = kp_batch_attr(b) & KP_ATTR_CODEC;
+	struct rk_str plain = RK_STR_NULL;
+	struct kp_records_iter it;
+	struct kp_record k;
+
+	if (kp_batch_check(b, len) != RK_OK || codec >= KP_CODECS)
+		return "it is damaged";
+	enum rk_err err = codec == KP_NONE ? RK_OK
+	    : kp_inflate_all(codec, b + KP_BATCH_HEAD, len - KP_BATCH_HEAD, PAGE_PLAIN_MAX, a, &plain);
+	if (err != RK_OK)
+		return err == RK_CORRUPT_MESSAGE ? "it is not compressed as it says" : "it has more than 64 MiB inside";
+	r->opened += (uint64_t)rk_max(plain.len, 0);
+	kp_records_start(&it, b, (const uint8_t *)plain.at, (size_t)rk_max(plain.len, 0));
+	while (kp_records_next(&it, &k)) {
+		if (k.offset < r->next)
+			continue;
+		if (full(r))
+			return NULL;
+		record(r, b, &k);
+		r->next = behind(k.offset);
+	}
+	if (!it.bad)
+		r->next = rk_max(r->next, behind(kp_batch_last(b))); /* compaction may have taken its last ones */
+	return it.bad ? "what is in it are no records" : NULL;
+}
+
+void
+page_records(const uint8_t *p, size_t len, int64_t offset, int32_t most, struct rk_out *o)
+{
+	struct reading r = { .out = o, .next = offset, .left = most };
+	const char *trouble = NULL;
+	struct rk_arena a;
+
+	rk_arena_init(&a, MEMORY);
+	rk_out_print(o, "\"records\":[");
+	while (len > 16 && trouble == NULL && !full(&r) && r.opened < PAGE_PLAIN_MAX) {
+		int64_t size = kp_batch_bytes(p), base = kp_batch_base(p);
+		if (size > (int64_t)len)
+			break; /* a fetch may end in the middle of one */
+		bool sound = kp_batch_magic(p) == 2 && size >= KP_BATCH_HEAD && base >= 0 && base < INT64_MAX - INT32_MAX;
+		trouble = sound ? batch(&r, p, (size_t)size, &a)
+		    : kp_batch_magic(p) < 2 ? "it is in a format from before Kafka 0.11" : "it is damaged";
+		if (trouble != NULL)
+			r.next = behind(rk_max(r.next, sound ? kp_batch_last(p) : base));
+		rk_arena_reset(&a);
+		p += sound ? size : 0;
+		len -= sound ? (size_t)size : 0;
+	}
+	rk_out_print(o, "],\"next\":%" PRId64, r.next);
+	if (trouble != NULL)
+		rk_out_print(o, ",\"trouble\":\"%s\"", trouble);
+	rk_arena_free(&a);
+}

@@ -1,0 +1,233 @@
+/* regex_topics.c - matches a regular expression against all topics without holding the event loop.
+ *
+ * Most expressions are matched at once. One that takes too long becomes a job, which a timer advances in slices.
+ * The job keeps a verdict for each name, and a later heartbeat gets the result. Kafka, too, resolves expressions
+ * between heartbeats. Groups with the same expression share its job. */
+#include "base/mem.h"
+#include "base/say.h"
+#include "base/set.h"
+#include "src/coord/inside.h"
+#include "src/coord/consumer/regex.h"
+
+enum {
+	AT_ONCE_NS = 15000000, AT_ONCE_NAMES = 8, /* so many names are matched at once, whatever the clock says */
+	PAUSE_MS = 5, KEEP_MS = 60000, JOBS_MAX = 16,
+	UNCLAIMED_MS = 15000, /* a result that no heartbeat has asked for in this time makes room for another job */
+};
+
+struct job {
+	struct rk_list link;
+	struct rk_arena arena;
+	struct rk_str text;
+	struct coord_regex *regex;
+	struct rk_set verdicts; /* by name; value: it matches */
+	struct rk_str *pending; /* names without a verdict, from next on */
+	uint32_t next, count;
+	int64_t advanced_ms;    /* its last slice */
+	bool delivered;         /* a group has got the result, so another job may take its place */
+};
+
+struct coord_regex_jobs {
+	struct coord_all *all;
+	struct rk_list list;
+	uint32_t count;
+	struct rk_timer timer;
+	uint64_t waiting[256]; /* hashes of slow expressions that found no room; they are not tried at once again */
+	struct rk_say_limit full;
+};
+
+static void
+drop(struct coord_regex_jobs *jobs, struct job *j)
+{
+	rk_assert(jobs->count > 0);
+	jobs->count--;
+	rk_list_del(&j->link);
+	coord_regex_free(j->regex);
+	rk_arena_free(&j->arena);
+	rk_mem_put(j);
+}
+
+static void
+advance(struct job *j, struct rk_env *env)
+{
+	int64_t until_ns = rk_now_ns(env) + COORD_REGEX_SLICE_NS;
+
+	rk_assert(j->next < j->count);
+	do {
+		struct rk_str name = j->pending[j->next++];
+		rk_set_add(&j->verdicts, name, 0)->value = coord_regex_is(j->regex, name);
+	} while (j->next < j->count && rk_now_ns(env) < until_ns);
+	j->advanced_ms = rk_now(env);
+}
+
+/* One job gets a slice and goes to the end of the list. */
+static void
+fire(struct rk_timer *timer, int64_t now_ms)
+{
+	struct coord_regex_jobs *jobs = rk_of(timer, struct coord_regex_jobs, timer);
+	struct job *busy = NULL;
+
+	rk_list_each_safe(&jobs->list, l, next) {
+		struct job *j = rk_of(l, struct job, link);
+		if (j->arena.over || (j->next == j->count && j->advanced_ms + KEEP_MS <= now_ms))
+			drop(jobs, j);
+		else if (j->next < j->count && busy == NULL)
+			busy = j;
+	}
+	if (busy != NULL) {
+		advance(busy, jobs->all->env);
+		rk_list_del(&busy->link);
+		rk_list_add(&jobs->list, &busy->link);
+	}
+	if (jobs->count > 0) /* the slice itself has taken part of this time */
+		rk_timer_set(jobs->all->timers, timer, now_ms + (busy != NULL ? COORD_REGEX_SLICE_NS / 1000000 + PAUSE_MS : KEEP_MS));
+}
+
+static struct job *
+find(const struct coord_regex_jobs *jobs, struct rk_str text)
+{
+	if (jobs == NULL)
+		return NULL;
+	rk_list_each(&jobs->list, l)
+		if (rk_str_eq(rk_of(l, struct job, link)->text, text))
+			return rk_of(l, struct job, link);
+	return NULL;
+}
+
+static uint64_t
+hash_of(struct rk_str text)
+{
+	return rk_hash(text.at, (size_t)text.len, 0);
+}
+
+static uint64_t *
+waiting_slot(struct coord_regex_jobs *jobs, struct rk_str text)
+{
+	return &jobs->waiting[hash_of(text) % rk_countof(jobs->waiting)];
+}
+
+static bool
+make_room(struct coord_regex_jobs *jobs, struct rk_str text)
+{
+	int64_t now_ms = rk_now(jobs->all->env);
+
+	rk_list_each_safe(&jobs->list, l, next) {
+		struct job *j = rk_of(l, struct job, link);
+		if (jobs->count == JOBS_MAX && j->next == j->count && (j->delivered || j->advanced_ms + UNCLAIMED_MS <= now_ms))
+			drop(jobs, j);
+	}
+	*waiting_slot(jobs, text) = jobs->count < JOBS_MAX ? 0 : hash_of(text);
+	if (jobs->count == JOBS_MAX)
+		rk_say_limited(&jobs->full, now_ms, RK_WARN, "The subscription to the regular expression %.*s has to wait: %d slow "
+		    "expressions are being matched already. If this lasts, simplify the consumers' expressions.",
+		    (int)rk_min(text.len, 200), text.at, JOBS_MAX);
+	return jobs->count < JOBS_MAX;
+}
+
+/* NULL: there is no room now. */
+static struct job *
+add_job(struct coord_all *all, struct rk_str text)
+{
+	struct coord_regex_jobs *jobs = all->regex_jobs;
+
+	if (jobs == NULL) {
+		jobs = all->regex_jobs = rk_new(struct coord_regex_jobs);
+		*jobs = (struct coord_regex_jobs){ .all = all, .timer = { .at_ms = INT64_MAX, .fire = fire } };
+		rk_list_init(&jobs->list);
+	}
+	if (!make_room(jobs, text))
+		return NULL;
+	struct job *j = rk_new(struct job);
+	rk_arena_init(&j->arena, (size_t)core_topics_count(all->core) * 1024 + (1 << 20));
+	j->text = rk_arena_str(&j->arena, text);
+	j->verdicts = rk_set_make(&j->arena, core_topics_count(all->core));
+	if (j->arena.over || (j->regex = coord_regex_new(j->text)) == NULL) {
+		rk_arena_free(&j->arena);
+		rk_mem_put(j);
+		return NULL;
+	}
+	rk_list_add(&jobs->list, &j->link);
+	jobs->count++;
+	return j;
+}
+
+/* Gives the job the topics for which it has no verdict. If its arena runs over, the timer drops it. */
+static void
+enqueue(struct coord_all *all, struct job *j)
+{
+	j->next = j->count = 0;
+	j->delivered = false;
+	j->pending = rk_arena_get(&j->arena, core_topics_count(all->core), sizeof *j->pending);
+	for (struct core_topic *t = core_topics_walk(all->core, NULL); t != NULL && !j->arena.over;
+	     t = core_topics_walk(all->core, t))
+		if (rk_set_find(&j->verdicts, t->name, 0) == NULL)
+			j->pending[j->count++] = rk_arena_str(&j->arena, t->name);
+	rk_timer_set(all->timers, &all->regex_jobs->timer, rk_now(all->env) + PAUSE_MS);
+}
+
+/* Uses the verdicts of the job, which may be NULL, and matches the other names. -1: that takes too long. */
+static int32_t
+collect(struct coord_all *all, struct coord_regex *r, const struct job *j, struct rk_str *topic)
+{
+	int64_t spent_ns = 0;
+	int32_t n = 0, tried = 0;
+
+	for (struct core_topic *t = core_topics_walk(all->core, NULL); t != NULL; t = core_topics_walk(all->core, t)) {
+		const struct rk_set_entry *known = j == NULL ? NULL : rk_set_find(&j->verdicts, t->name, 0);
+		if (known == NULL && tried++ >= AT_ONCE_NAMES && spent_ns > AT_ONCE_NS)
+			return -1;
+		int64_t before_ns = known == NULL ? rk_now_ns(all->env) : 0;
+		if (known == NULL ? coord_regex_is(r, t->name) : known->value != 0)
+			topic[n++] = t->name;
+		spent_ns += known == NULL ? rk_now_ns(all->env) - before_ns : 0;
+	}
+	return n;
+}
+
+static int
+by_text(const void *a, const void *b)
+{
+	return rk_str_cmp(*(const struct rk_str *)a, *(const struct rk_str *)b);
+}
+
+int32_t
+coord_regex_topics(struct core *core, struct rk_str text, struct rk_arena *a, struct rk_str **topic)
+{
+	struct coord_all *all = coord_all(core);
+	struct job *j = find(all->regex_jobs, text);
+
+	*topic = NULL;
+	if (j != NULL && (j->next < j->count || j->arena.over))
+		return -1;
+	int32_t n = -1;
+	if (j != NULL || all->regex_jobs == NULL || *waiting_slot(all->regex_jobs, text) != hash_of(text)) {
+		*topic = rk_arena_get(a, (size_t)core_topics_count(core) + 1, sizeof **topic);
+		/* Not the job's own: a name that hits the step limit at each call would make that one give up. */
+		struct coord_regex *r = *topic == NULL ? NULL : coord_regex_new(text);
+		if (r == NULL)
+			return -1;
+		n = collect(all, r, j, *topic);
+		coord_regex_free(r);
+	}
+	if (j != NULL)
+		j->delivered = true;
+	if (n < 0 && (j != NULL || (j = add_job(all, text)) != NULL))
+		enqueue(all, j);
+	if (n > 1)
+		qsort(*topic, (size_t)n, sizeof **topic, by_text);
+	return n;
+}
+
+void
+coord_regex_jobs_free(struct coord_all *all)
+{
+	struct coord_regex_jobs *jobs = all->regex_jobs;
+
+	if (jobs == NULL)
+		return;
+	while (jobs->count > 0)
+		drop(jobs, rk_of(jobs->list.next, struct job, link));
+	rk_timer_stop(all->timers, &jobs->timer);
+	rk_mem_put(jobs);
+	all->regex_jobs = NULL;
+}

@@ -1,0 +1,80 @@
+/* queue_tell.c - what queues say of themselves: their records in flight, and the lines of /metrics. */
+#include "src/coord/share/queue_in.h"
+
+bool
+coord_queue_flights(struct coord_queues *h, const struct coord_share_key *key, struct rk_arena *a, int64_t *start,
+    struct coord_flight **out, int32_t *count)
+{
+	const struct coord_name *name = coord_name_find(h, key->group);
+	const struct coord_queue *q = name == NULL ? NULL : coord_queue_find(h, name, key->topic, key->partition);
+	int64_t now_ms = rk_now(h->all->env);
+
+	if (q == NULL || q->phase < COORD_UNSAID)
+		return false;
+	const struct coord_runs *r = &q->runs;
+	*start = r->start;
+	*count = 0;
+	*out = rk_arena_get(a, (size_t)r->count + 1, sizeof **out);
+	for (int32_t i = 0; *out != NULL && i < r->count; i++) {
+		const struct coord_run *x = &r->at[i];
+		const struct coord_session *s = x->state == COORD_ACQUIRED && x->owner > 0 ? h->numbered[x->owner - 1] : NULL;
+		bool timed = x->state == COORD_ACQUIRED || x->state == COORD_DELAYED;
+		rk_assert(s == NULL || s->name == name);
+		(*out)[(*count)++] = (struct coord_flight){ coord_runs_first(r, i), coord_runs_last(r, i),
+			x->state == COORD_DELAYED ? COORD_AVAILABLE : (int8_t)x->state, x->deliveries,
+			s == NULL ? RK_STR_NULL : rk_arena_str(a, (struct rk_str){ s->member, s->member_len }),
+			timed ? (int32_t)rk_max(coord_run_left_ms(x, now_ms), 0) : -1 };
+	}
+	return true;
+}
+
+static void
+head(struct rk_out *out, const char *name, const char *help)
+{
+	rk_out_print(out, "# HELP %s %s\n# TYPE %s %s\n", name, help, name,
+	    strstr(name, "_total") != NULL ? "counter" : "gauge");
+}
+
+void
+coord_queues_metrics(const struct coord_queues *h, struct rk_out *out)
+{
+	static const char *const type[COORD_ACK_TYPES] = { "gap", "accept", "release", "reject", "renew" };
+	static const char *const state[] = { "available", "acquired", "acknowledged", "archiving", "archived", "delayed" };
+	const char *acks = "rookery_share_acknowledgements_total", *flight = "rookery_share_records_in_flight";
+	uint64_t records[rk_countof(state)] = { 0 }, bytes = 0;
+
+	rk_assert(h->magic == COORD_QUEUES_MAGIC);
+	for (struct rk_node *n = rk_map_walk(&h->queues, NULL); n != NULL; n = rk_map_walk(&h->queues, n)) {
+		const struct coord_runs *r = &rk_of(n, struct coord_queue, node)->runs;
+		bytes += (uint64_t)r->cap * sizeof *r->at;
+		for (int32_t i = 0; i < r->count; i++)
+			records[r->at[i].state] += (uint64_t)(coord_runs_last(r, i) - coord_runs_first(r, i) + 1);
+	}
+	const struct {
+		const char *name;
+		uint64_t value;
+		const char *help;
+	} rows[] = {
+		{ "rookery_share_sessions", h->sessions.count, "Share sessions." },
+		{ "rookery_share_session_partitions", h->seats.count, "Partitions in share sessions." },
+		{ "rookery_share_sessions_refused_total", h->counts.refused_sessions, "Share sessions that found no room." },
+		{ "rookery_share_partitions", h->queues.count, "Pairs of a share group and a partition that are in memory." },
+		{ "rookery_share_in_flight_bytes", bytes, "Memory that the state of their records takes." },
+		{ "rookery_share_deliveries_total", h->counts.delivered, "Records handed to members of share groups." },
+		{ "rookery_share_lock_timeouts_total", h->counts.timeouts, "Records whose lock ran out." },
+		{ "rookery_share_writes_total", h->counts.writes, "Changes that this leader sent to share coordinators." },
+		{ "rookery_share_writes_failed_total", h->counts.failed_writes, "Those of them that failed." },
+		{ "rookery_share_dead_letters_total", h->counts.letters, "Records written to dead-letter topics." },
+		{ "rookery_share_dead_letters_lost_total", h->counts.lost_letters, "Dead letters that could not be written." },
+	};
+	for (size_t i = 0; i < rk_countof(rows); i++) {
+		head(out, rows[i].name, rows[i].help);
+		rk_out_print(out, "%s %" PRIu64 "\n", rows[i].name, rows[i].value);
+	}
+	head(out, acks, "Records that members of share groups have acknowledged, by type.");
+	for (size_t i = 0; i < rk_countof(type); i++)
+		rk_out_print(out, "%s{type=\"%s\"} %" PRIu64 "\n", acks, type[i], h->counts.acks[i]);
+	head(out, flight, "Offsets between the first unfinished and the last delivered one, by state.");
+	for (size_t i = 0; i < rk_countof(state); i++)
+		rk_out_print(out, "%s{state=\"%s\"} %" PRIu64 "\n", flight, state[i], records[i]);
+}

@@ -1,0 +1,101 @@
+/* truncate.c - how a follower drops records that its leader does not have: see truncate.h. */
+#include "src/core/replication/truncate.h"
+#include "src/core/inside.h"
+#include "storage/integrity/aside.h"
+
+static enum rk_err
+postponed(struct core_partition *p, int64_t offset, enum rk_err err)
+{
+	struct core *c = core_of(p);
+	char path[PATH_MAX];
+
+	rk_say_limited(&c->aside_lines, rk_now(c->env), RK_ERROR,
+	    "%s: broker %d leads without the records from offset %" PRId64 " on, and they cannot be set aside here (%s). "
+	    "Nothing is deleted, and the replica does not follow meanwhile. Free disk space, or check the disk.",
+	    st_log_path(p->log, path), p->leader, offset, rk_err_name(err));
+	return err;
+}
+
+static enum rk_err
+truncate_aside(struct core_partition *p, int64_t offset)
+{
+	struct core *c = core_of(p);
+	int64_t end = st_log_end(p->log), bytes;
+	char path[PATH_MAX];
+	enum rk_err err = st_log_truncate_aside(p->log, offset, &bytes);
+
+	if (err != RK_OK)
+		return postponed(p, offset, err);
+	c->set_aside_bytes += (uint64_t)bytes;
+	if (offset >= p->high) {
+		rk_say(RK_WARN,
+		    "%s-%d: broker %d leads without offsets %" PRId64 " to %" PRId64 ". They were written before this "
+		    "node restarted, so it does not know whether they were committed. They are set aside in %s/*.cut; "
+		    "see doc/recovery.md.",
+		    p->topic->name.at, p->index, p->leader, offset, end - 1, st_log_path(p->log, path));
+		return RK_OK;
+	}
+	c->committed_truncations++;
+	rk_say(RK_ERROR,
+	    "%s-%d: broker %d became leader without records that were committed here (an unclean election, or it lost "
+	    "its disk): cut from offset %" PRId64 " to %" PRId64 ", below the high watermark %" PRId64 ". The records are "
+	    "set aside in %s/*.cut; doc/recovery.md describes how to get them back.",
+	    p->topic->name.at, p->index, p->leader, end, offset, p->high, st_log_path(p->log, path));
+	return RK_OK;
+}
+
+enum rk_err
+core_truncate(struct core_partition *p, int64_t offset)
+{
+	int64_t end = st_log_end(p->log), committed = rk_max(p->high, p->opened_end);
+	enum rk_err err;
+
+	rk_assert(offset >= 0 && !p->leads);
+	if (rk_max(offset, st_log_start(p->log)) < rk_min(committed, end)) {
+		err = truncate_aside(p, offset);
+	} else {
+		if (offset < end)
+			rk_say(RK_INFO, "%s-%d: cut from offset %" PRId64 " to %" PRId64 ", where broker %d's log differs.",
+			    p->topic->name.at, p->index, end, offset, p->leader);
+		err = st_log_truncate(p->log, offset);
+	}
+	p->opened_end = rk_min(p->opened_end, st_log_end(p->log));
+	return err;
+}
+
+/* Whether the leader has probably deleted this replica's records on purpose. To keep those would fill the disk with
+ * every long outage. */
+static bool
+deleted_on_purpose(struct core_partition *p)
+{
+	const struct st_rules *rules = &p->topic->rules;
+
+	if ((rules->delete_old && rules->retention_bytes >= 0) || st_log_was_trimmed(p->log))
+		return true;
+	if (rules->delete_old && st_log_expired(p->log, rk_wall(core_of(p)->env)))
+		return true;
+	return st_log_start(p->log) == st_log_end(p->log);
+}
+
+enum rk_err
+core_truncate_all(struct core_partition *p, int64_t start)
+{
+	int64_t first = st_log_start(p->log), end = st_log_end(p->log), bytes;
+	char path[PATH_MAX];
+
+	rk_assert(start > end && !p->leads);
+	if (deleted_on_purpose(p))
+		return st_log_restart(p->log, start);
+	enum rk_err err = st_log_restart_aside(p->log, start, &bytes);
+	if (err != RK_OK) {
+		p->high = rk_min(p->high, st_log_end(p->log)); /* some segments may have been set aside */
+		return postponed(p, first, err);
+	}
+	core_of(p)->set_aside_bytes += (uint64_t)bytes;
+	rk_say(RK_WARN,
+	    "%s-%d: broker %d no longer has offsets %" PRId64 " to %" PRId64 ", although retention has not expired them. "
+	    "They are set aside in %s/*.cut. If DeleteRecords removed them, delete those files; otherwise see "
+	    "doc/recovery.md.",
+	    p->topic->name.at, p->index, p->leader, first, end - 1, st_log_path(p->log, path));
+	return RK_OK;
+}

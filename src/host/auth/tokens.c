@@ -1,0 +1,399 @@
+/* tokens.c - what a node needs for logins by OAUTHBEARER, kept fresh: the keys that sign the tokens of each listener's
+ * clients, and its own tokens for brokers and for controllers.
+ *
+ * Each of them is a thing: it has a time at which it is to be had anew, and a worker gets it: one of a few of their
+ * own, for an issuer may be slow, and the others have disks to sync. What failed is tried again with growing pauses,
+ * and meanwhile the old one counts as long as it is good. Files are looked at once a minute. A login that names an
+ * unknown key brings the next look forward, at most once in EARLY_MS. */
+#include <stdatomic.h>
+#include "base/formats/jwks.h"
+#include "src/config/guard.h"
+#include "src/host/auth/token.h"
+#include "src/node/auth/login.h"
+
+enum {
+	JWKS_MAX = 1 << 20,
+	FILE_MS = 60000,
+	EARLY_MS = 5000,
+	MEMORY = 1 << 20,
+	THINGS = CONF_LISTENERS + 2,
+	WORKERS = 4,
+};
+static const char bearer[] = "OAUTHBEARER";
+
+struct thing {
+	struct host_task task;
+	struct host_tokens *all;
+	struct conf_listener at; /* the name of whose keys of server.properties hold */
+	uint32_t listener;       /* its place */
+	bool own, controllers;   /* a token of ours; for whom */
+	bool busy, early;
+	int64_t next_ms, begun_ms, pause_ms;
+	/* what a worker has: nobody else touches it while busy */
+	struct rk_arena arena;
+	struct host_fetch fetch;
+	struct rk_jwks *fresh;
+	struct host_token token;
+	bool good;
+	char cause[700];
+	/* what counts */
+	struct rk_jwks *keys;
+	struct host_token mine;
+	char why[800];
+	bool failed;
+};
+struct host_tokens {
+	struct node_tokens node;
+	struct host_world *world;
+	struct host_pool pool;
+	struct event io; /* a worker has finished */
+	atomic_bool stop;
+	struct thing thing[THINGS];
+	uint32_t count;
+};
+
+static const char *
+value(const void *arg, const char *key)
+{
+	const struct thing *t = arg;
+
+	return conf_listener_value(t->all->world->opt.conf, &t->at, bearer, key);
+}
+
+static int64_t
+number(const struct thing *t, const char *key, int64_t otherwise)
+{
+	const char *text = value(t, key);
+	int64_t n;
+
+	return text != NULL && rk_str_int(rk_str_of(text), &n) ? n : otherwise;
+}
+
+static double
+part(const struct thing *t, const char *key, double otherwise)
+{
+	const char *text = value(t, key);
+
+	return text == NULL ? otherwise : strtod(text, NULL);
+}
+
+/* --- on a worker */
+
+static void
+get(void *arg)
+{
+	struct thing *t = arg;
+	char why[300];
+
+	if (t->own) {
+		t->good = host_token_get(&t->fetch, &t->token, t->cause, sizeof t->cause);
+		return;
+	}
+	t->good = host_fetch(&t->fetch);
+	if (!t->good) {
+		snprintf(t->cause, sizeof t->cause, "%.100s: %s", t->fetch.url, t->fetch.why);
+		return;
+	}
+	t->fresh = rk_jwks_read((struct rk_str){ t->fetch.text, (int32_t)t->fetch.len }, why, sizeof why);
+	t->good = t->fresh != NULL;
+	if (!t->good)
+		snprintf(t->cause, sizeof t->cause, "%.100s is not a JWKS: %s", t->fetch.url, why);
+	rk_mem_put(t->fetch.text);
+	t->fetch.text = NULL;
+}
+
+/* --- in the loop */
+
+/* When our token is to be replaced: as Kafka's clients reckon it. */
+static int64_t
+renewal_ms(const struct thing *t, int64_t wall_ms)
+{
+	struct host_world *w = t->all->world;
+	int64_t life = rk_max(t->mine.ends_ms - wall_ms, 0);
+	int64_t least = number(t, "sasl.login.refresh.min.period.seconds", 60) * 1000;
+	int64_t buffer = number(t, "sasl.login.refresh.buffer.seconds", 300) * 1000;
+	double jitter = part(t, "sasl.login.refresh.window.jitter", 0.05) * (double)(rk_chance(&w->env) % 1000) / 1000;
+	int64_t at = (int64_t)((double)rk_min(life, INT32_MAX * 1000LL)
+	    * (part(t, "sasl.login.refresh.window.factor", 0.8) + jitter));
+
+	if (least + buffer < life)
+		at = rk_max(rk_min(at, life - buffer), least);
+	at = strncasecmp(t->fetch.url, "file:", 5) == 0 ? rk_min(at, FILE_MS) : at;
+	return rk_max(at, 1000);
+}
+
+static int64_t
+refresh_ms(const struct thing *t)
+{
+	int64_t n = rk_max(number(t, "sasl.oauthbearer.jwks.endpoint.refresh.ms", 3600000), 1000);
+
+	return strncasecmp(t->fetch.url, "file:", 5) == 0 ? rk_min(n, FILE_MS) : n;
+}
+
+static const char *
+title(const struct thing *t)
+{
+	return t->own ? "This node's token for logins to" : "The keys for tokens of clients of";
+}
+
+static void
+take(struct thing *t)
+{
+	if (t->failed)
+		rk_say(RK_INFO, "%s listener %s: there again.", title(t), t->at.name);
+	t->failed = false;
+	t->pause_ms = 0;
+	if (!t->own) {
+		if (rk_jwks_count(t->fresh) == 0 && (t->keys == NULL || rk_jwks_count(t->keys) > 0))
+			rk_say(RK_WARN, "The JWKS of listener %s has no RSA, EC or Ed25519 signing key. Every token is rejected "
+			    "until the issuer publishes one.", t->at.name);
+		rk_jwks_free(t->keys);
+		t->keys = t->fresh;
+		t->fresh = NULL;
+		return;
+	}
+	host_token_free(&t->mine);
+	t->mine = t->token;
+	t->token = (struct host_token){ 0 };
+}
+
+static void
+miss(struct thing *t)
+{
+	int64_t least = number(t, t->own ? "sasl.login.retry.backoff.ms"
+					 : "sasl.oauthbearer.jwks.endpoint.retry.backoff.ms", 100);
+	int64_t most = number(t, t->own ? "sasl.login.retry.backoff.max.ms"
+					: "sasl.oauthbearer.jwks.endpoint.retry.backoff.max.ms", 10000);
+
+	conf_conceal(t->all->world->opt.conf, t->cause, sizeof t->cause);
+	t->pause_ms = rk_min(rk_max(t->pause_ms * 2, rk_max(least, 10)), rk_max(most, 10));
+	if (!t->failed || strcmp(t->why, t->cause) != 0)
+		rk_say(RK_ERROR, "%s listener %s cannot be had: %s. It is tried again%s.", title(t), t->at.name, t->cause,
+		    t->keys != NULL || t->mine.text != NULL ? ", and what was there before still counts" : "");
+	t->failed = true;
+	rk_str_copy(t->why, sizeof t->why, rk_str_of(t->cause));
+}
+
+static void
+done(void *arg, enum rk_err err)
+{
+	struct thing *t = arg;
+	struct host_world *w = t->all->world;
+
+	(void)err;
+	t->busy = t->early = false;
+	if (atomic_load(&t->all->stop))
+		return;
+	host_look_at_clocks(w);
+	if (t->good)
+		take(t);
+	else
+		miss(t);
+	t->next_ms = w->now_ms + (!t->good ? t->pause_ms : t->own ? renewal_ms(t, w->wall_ms) : refresh_ms(t));
+}
+
+/* Mechanisms may be added while the node runs. */
+static bool
+wanted(const struct thing *t)
+{
+	return t->own || conf_listener_lists(t->all->world->opt.conf, &t->at, "sasl.enabled.mechanisms", bearer);
+}
+
+/* What is to be asked: read anew each time, into memory that the worker has to itself. */
+static bool
+plan(struct thing *t)
+{
+	struct host_token_words words = { .arg = t, .key = value };
+	struct host_tokens *all = t->all;
+
+	rk_arena_free(&t->arena);
+	words.jaas = node_jaas(all->world->opt.conf, t->at.name, ACCESS_OAUTHBEARER);
+	if (t->own) {
+		if (!host_token_plan(&words, &t->arena, &t->fetch, t->cause, sizeof t->cause))
+			return false;
+	} else {
+		const char *url = value(t, "sasl.oauthbearer.jwks.endpoint.url");
+		t->fetch = (struct host_fetch){ .url = rk_arena_str(&t->arena, rk_str_of(url == NULL ? "" : url)).at,
+			.most = JWKS_MAX, .limit_ms = 10000 };
+		host_token_trust(&words, &t->arena, &t->fetch.trust);
+	}
+	t->fetch.stop = &all->stop;
+	return true;
+}
+
+static void
+look(struct thing *t)
+{
+	struct host_world *w = t->all->world;
+
+	t->next_ms = w->now_ms + FILE_MS;
+	if (!wanted(t))
+		return;
+	t->begun_ms = w->now_ms;
+	t->good = false;
+	if (!plan(t)) {
+		miss(t);
+		t->next_ms = w->now_ms + t->pause_ms;
+		return;
+	}
+	t->busy = true;
+	t->task = (struct host_task){ .fn = get, .done = done, .arg = t };
+	rk_list_init(&t->task.link);
+	host_pool_give(&t->all->pool, &t->task);
+}
+
+void
+host_tokens_look(struct host_world *w)
+{
+	for (uint32_t i = 0; w->tokens != NULL && i < w->tokens->count; i++)
+		if (!w->tokens->thing[i].busy && w->now_ms >= w->tokens->thing[i].next_ms)
+			look(&w->tokens->thing[i]);
+}
+
+int64_t
+host_tokens_next_ms(const struct host_world *w)
+{
+	int64_t at = INT64_MAX;
+
+	for (uint32_t i = 0; w->tokens != NULL && i < w->tokens->count; i++)
+		if (!w->tokens->thing[i].busy)
+			at = rk_min(at, w->tokens->thing[i].next_ms);
+	return at;
+}
+
+/* --- for the node */
+
+static struct thing *
+keys_of(struct node_tokens *n, uint32_t listener)
+{
+	struct host_tokens *all = rk_of(n, struct host_tokens, node);
+
+	for (uint32_t i = 0; i < all->count; i++)
+		if (!all->thing[i].own && all->thing[i].listener == listener)
+			return &all->thing[i];
+	return NULL;
+}
+
+static const struct rk_jwks *
+keys(struct node_tokens *n, uint32_t listener, bool *comes, const char **why)
+{
+	struct thing *t = keys_of(n, listener);
+
+	if (t != NULL && t->keys == NULL && !t->failed && !t->busy)
+		t->next_ms = 0;
+	*comes = t != NULL && t->keys == NULL;
+	*why = t == NULL ? "this listener has no keys for tokens (sasl.oauthbearer.jwks.endpoint.url)"
+	    : t->failed ? t->why : "the keys for tokens are not there yet";
+	return t == NULL ? NULL : t->keys;
+}
+
+static bool
+missed(struct node_tokens *n, uint32_t listener)
+{
+	struct thing *t = keys_of(n, listener);
+
+	if (t == NULL)
+		return false;
+	if (!t->busy && !t->early && t->all->world->now_ms - t->begun_ms >= EARLY_MS) {
+		t->early = true;
+		t->next_ms = 0;
+	}
+	return t->busy || t->early;
+}
+
+static struct rk_str
+own(struct node_tokens *n, bool controllers, struct rk_str *user, const char **why)
+{
+	struct host_tokens *all = rk_of(n, struct host_tokens, node);
+
+	*why = "it is not there yet";
+	for (uint32_t i = 0; i < all->count; i++) {
+		struct thing *t = &all->thing[i];
+		if (!t->own || t->controllers != controllers)
+			continue;
+		*user = rk_str_of(t->mine.user);
+		*why = t->failed ? t->why : *why;
+		return t->mine.ends_ms > all->world->wall_ms ? rk_str_of(t->mine.text) : RK_STR_NULL;
+	}
+	return RK_STR_NULL;
+}
+
+/* --- the beginning and the end */
+
+static struct thing *
+add(struct host_tokens *all, const struct conf_listener *l)
+{
+	struct thing *t = &all->thing[all->count++];
+
+	rk_assert(all->count <= THINGS);
+	*t = (struct thing){ .all = all, .at = *l };
+	rk_arena_init(&t->arena, MEMORY);
+	return t;
+}
+
+static void
+finished(evutil_socket_t fd, short what, void *arg)
+{
+	struct host_tokens *all = arg;
+
+	(void)fd;
+	(void)what;
+	host_pool_reap(&all->pool);
+}
+
+void
+host_tokens_open(struct host_world *w)
+{
+	const struct conf *c = w->opt.conf;
+	struct host_tokens *all = rk_new(struct host_tokens);
+	struct conf_listener to;
+
+	*all = (struct host_tokens){ .node = { keys, missed, own }, .world = w };
+	for (uint32_t i = 0; c != NULL && i < c->listener_count; i++)
+		if (conf_logs_in(&c->listener[i])
+		    && conf_listener_value(c, &c->listener[i], bearer, "sasl.oauthbearer.jwks.endpoint.url") != NULL)
+			add(all, &c->listener[i])->listener = i;
+	for (int controllers = 0; c != NULL && controllers < 2; controllers++) {
+		const char *by = conf_text(c, controllers ? "sasl.mechanism.controller.protocol"
+							     : "sasl.mechanism.inter.broker.protocol");
+		if (!conf_reaches(c, controllers, &to) || !conf_logs_in(&to) || by == NULL || strcmp(by, bearer) != 0)
+			continue;
+		struct thing *t = add(all, &to);
+		t->own = true;
+		t->controllers = controllers;
+	}
+	if (all->count == 0 || host_pool_start(&all->pool, WORKERS) != RK_OK) {
+		rk_mem_put(all);
+		return;
+	}
+	event_assign(&all->io, w->base, all->pool.wake_fd, EV_READ | EV_ET | EV_PERSIST, finished, all);
+	event_add(&all->io, NULL);
+	w->tokens = all;
+	host_tokens_look(w);
+	node_tokens(w->node, &all->node);
+}
+
+void
+host_tokens_stop(struct host_world *w)
+{
+	if (w->tokens == NULL)
+		return;
+	atomic_store(&w->tokens->stop, true);
+	event_del(&w->tokens->io);
+	host_pool_stop(&w->tokens->pool);
+}
+
+void
+host_tokens_close(struct host_world *w)
+{
+	for (uint32_t i = 0; w->tokens != NULL && i < w->tokens->count; i++) {
+		struct thing *t = &w->tokens->thing[i];
+		rk_jwks_free(t->keys);
+		rk_jwks_free(t->fresh);
+		host_token_free(&t->mine);
+		host_token_free(&t->token);
+		rk_arena_free(&t->arena);
+	}
+	rk_mem_put(w->tokens);
+	w->tokens = NULL;
+}

@@ -1,0 +1,158 @@
+/* http.c - /metrics, /health/live and /health/ready for machines that watch us; the page (page.c) for people. */
+#include <event2/buffer.h>
+#include <event2/bufferevent.h>
+#include <event2/http.h>
+#include <netinet/in.h>
+#include <netinet/tcp.h>
+#include <sys/socket.h>
+#include "src/config/config.h"
+#include "src/host/http/http_limit.h"
+#include "src/console/page.h"
+
+enum { BACKLOG = 128 };
+
+void
+host_http_reply(struct evhttp_request *q, int status)
+{
+	struct evbuffer *body = evhttp_request_get_output_buffer(q);
+
+	if (evhttp_request_get_command(q) == EVHTTP_REQ_HEAD)
+		evbuffer_drain(body, evbuffer_get_length(body));
+	evhttp_send_reply(q, status, NULL, NULL);
+}
+
+static void
+plain(struct evhttp_request *q, int status, const char *line)
+{
+	evhttp_add_header(evhttp_request_get_output_headers(q), "Content-Type", "text/plain; charset=utf-8");
+	evbuffer_add(evhttp_request_get_output_buffer(q), line, strlen(line));
+	host_http_reply(q, status);
+}
+
+static void
+ready(struct host_world *w, struct evhttp_request *q)
+{
+	const char *why = w->node == NULL ? "starting" : node_why(w->node);
+	char line[300];
+
+	snprintf(line, sizeof line, "not ready: %s\n", why == NULL ? "" : why);
+	plain(q, why == NULL ? 200 : 503, why == NULL ? "ready\n" : line);
+}
+
+static const char *
+path_of(struct evhttp_request *q)
+{
+	const char *path = evhttp_uri_get_path(evhttp_request_get_evhttp_uri(q));
+
+	return path == NULL ? "" : path;
+}
+
+/* True: it is the page's. */
+static bool
+begin(struct host_world *w, struct evhttp_request *q)
+{
+	/* What is sent behind a request while its answer is made stays in the socket. */
+	bufferevent_setwatermark(evhttp_connection_get_bufferevent(evhttp_request_get_connection(q)), EV_READ, 0,
+	    2 * PAGE_BODY_MAX);
+	host_http_busy(w, q);
+	w->called = true;
+	host_turn_begin(w);
+	host_look_at_clocks(w);
+	return w->page != NULL && host_page_takes(w, q, path_of(q));
+}
+
+static void
+on_request(struct evhttp_request *q, void *arg)
+{
+	struct host_world *w = arg;
+	const char *path = path_of(q);
+
+	if (begin(w, q))
+		return;
+	if (strcmp(path, "/metrics") == 0 && w->node != NULL)
+		host_metrics_answer(w, q);
+	else if (strcmp(path, "/health/live") == 0)
+		plain(q, 200, "alive\n");
+	else if (strcmp(path, "/health/ready") != 0)
+		plain(q, 404, "try /metrics, /health/live or /health/ready; rookery.page.listener puts a page at /\n");
+	else if (w->stopping)
+		plain(q, 503, "not ready: the server is stopping\n");
+	else
+		ready(w, q);
+}
+
+static void
+on_secure_request(struct evhttp_request *q, void *arg)
+{
+	if (!begin(arg, q))
+		plain(q, 404, "only the page is here, at /\n");
+}
+
+static bool
+bind_http(struct host_world *w, struct evhttp *http, const struct host_listen *l, bool tls)
+{
+	struct host_sockets s;
+	uint32_t good = 0;
+
+	if (!host_bind(l, 0, &s))
+		return false;
+	for (uint32_t i = 0; i < s.count; i++) /* connections inherit it: the end of an answer does not wait */
+		(void)setsockopt(s.fd[i], IPPROTO_TCP, TCP_NODELAY, &(int){ 1 }, sizeof(int));
+	while (good < s.count && listen(s.fd[good], BACKLOG) == 0 && host_http_accept(w, http, s.fd[good], tls))
+		good++; /* the socket is libevent's from here */
+	if (good == s.count)
+		return true;
+	host_say_refused(l, errno);
+	for (; good < s.count; good++)
+		close(s.fd[good]);
+	return false;
+}
+
+static bool
+serve(struct host_world *w, struct evhttp **http, const struct host_listen *l, uint32_t count, bool tls)
+{
+	if (count == 0)
+		return true;
+	*http = evhttp_new(w->base);
+	if (*http == NULL) {
+		rk_say(RK_ERROR, "cannot serve %s: no memory", l->key);
+		return false;
+	}
+	evhttp_set_allowed_methods(*http, EVHTTP_REQ_GET | EVHTTP_REQ_HEAD | (w->page != NULL ? EVHTTP_REQ_POST : 0));
+	evhttp_set_max_headers_size(*http, 8192);
+	evhttp_set_max_body_size(*http, w->page != NULL ? PAGE_BODY_MAX : 0);
+	evhttp_set_timeout_tv(*http, &(struct timeval){ w->opt.http_idle_ms / 1000, w->opt.http_idle_ms % 1000 * 1000 });
+	evhttp_set_gencb(*http, tls ? on_secure_request : on_request, w);
+	for (uint32_t i = 0; i < count; i++) {
+		if (!bind_http(w, *http, &l[i], tls))
+			return false;
+		bool v6 = l[i].host != NULL && strchr(l[i].host, ':') != NULL;
+		if (w->page != NULL)
+			rk_say(RK_INFO, "the page is at http%s://%s%s%s:%u/", tls ? "s" : "", v6 ? "[" : "",
+			    l[i].host[0] == '\0' ? "localhost" : l[i].host, v6 ? "]" : "", l[i].port);
+	}
+	return true;
+}
+
+bool
+host_http_open(struct host_world *w)
+{
+	if (w->opt.conf != NULL && conf_page_listener(w->opt.conf) != NULL)
+		w->page = page_open(w->node, &w->env, w->opt.conf);
+	return serve(w, &w->http, w->opt.http, w->opt.http_count, false)
+	    && serve(w, &w->https, w->opt.https, w->opt.https_count, true);
+}
+
+void
+host_http_close(struct host_world *w)
+{
+	if (w->page != NULL)
+		page_close(w->page);
+	if (w->http != NULL)
+		evhttp_free(w->http);
+	if (w->https != NULL)
+		evhttp_free(w->https);
+	host_http_limit_free(w);
+	w->page = NULL;
+	w->http = w->https = NULL;
+}

@@ -1,0 +1,215 @@
+/* crew.c - when connections are lent, to which porter, and when they come back: see porter.h.
+ *
+ * To hand a frame from thread to thread costs time and CPU, so it is done only while the core's thread has all of a
+ * processor and another one is idle. Then some of the connections that give a frame are lent, more with each look.
+ * They come back when the core could do all of the work again, and each one when it falls silent.
+ *
+ * ROOKERY_THREADS=N in the environment is for tests: N porters whatever the configuration and the machine say, every
+ * connection is lent as soon as it can be, and called back at each look. With "any" each start draws its N, 0 to 4. */
+#include "src/config/config.h"
+#include "src/host/cgroup.h"
+#include "src/host/net/porter.h"
+
+enum { LOOK_MS = 100, REVIEW_MS = 1000, SILENT_MS = 3000 };
+enum { BUSY = 85, FREE = 30, CALM = 70 }; /* percent of one processor */
+
+void
+host_crew_open(struct host_world *w)
+{
+	const char *forced = getenv("ROOKERY_THREADS");
+	struct host_crew *c = &w->crew;
+
+	rk_list_init(&c->loans);
+	c->forced = forced != NULL && forced[0] != '\0';
+	int most = host_processors("") - 1;
+	if (c->forced)
+		most = strcmp(forced, "any") == 0 ? (int)(host_world_calls.chance(&w->env) % 5) : atoi(forced);
+	c->most = (uint32_t)rk_max(0, rk_min(most, HOST_PORTERS));
+	c->looked_ms = c->reviewed_ms = w->now_ms;
+	c->idle_ms = -1;
+}
+
+static uint32_t
+allowed(const struct host_world *w)
+{
+	const struct host_crew *c = &w->crew;
+
+	return c->forced ? c->most : w->opt.conf == NULL ? 0 : (uint32_t)rk_min(c->most, w->opt.conf->num_network_threads);
+}
+
+/* The one with the least to do; a new one rather than one that has something. NULL: there is none. */
+static struct host_porter *
+choose(struct host_world *w)
+{
+	struct host_crew *c = &w->crew;
+	struct host_porter *best = NULL;
+
+	for (uint32_t i = 0; i < c->porters && i < allowed(w); i++)
+		if (!c->porter[i]->silent && (best == NULL || c->porter[i]->loans < best->loans))
+			best = c->porter[i];
+	if ((best == NULL || best->loans > 0) && c->porters < allowed(w)
+	    && (c->porter[c->porters] = host_porter_start(w, c->porters + 1)) != NULL)
+		best = c->porter[c->porters++];
+	return best;
+}
+
+void
+host_crew_offer(struct host_conn *c)
+{
+	struct host_world *w = host_of(c->conn.env);
+
+	if ((w->crew.lends == 0 && !w->crew.forced) || c->loan != NULL || c->conn.ours || c->conn.frame_max > 0 || c->half
+	    || c->head != NULL || c->ahead != NULL || host_budget_tight(&w->budget))
+		return;
+	struct host_porter *p = choose(w);
+	w->crew.lends = p == NULL || w->crew.forced ? 0 : w->crew.lends - 1;
+	if (p != NULL)
+		host_loan_begin(c, p);
+}
+
+/* --- looks */
+
+static int64_t
+cpu_ms(pthread_t thread)
+{
+	struct timespec t = { 0 };
+	clockid_t id;
+
+	if (pthread_getcpuclockid(thread, &id) == 0)
+		clock_gettime(id, &t);
+	return (int64_t)t.tv_sec * 1000 + t.tv_nsec / 1000000;
+}
+
+int64_t
+host_crew_cpu_ms(const struct host_world *w)
+{
+	int64_t ms = 0;
+
+	for (uint32_t i = 0; i < w->crew.porters; i++)
+		ms += cpu_ms(w->crew.porter[i]->thread);
+	return ms;
+}
+
+/* Of all processors since the boot. Where nobody tells, one of them is taken to be idle always. */
+static int64_t
+idle_ms(const struct host_world *w)
+{
+	FILE *f = fopen("/proc/stat", "re");
+	int64_t idle, waiting;
+
+	if (f == NULL)
+		return w->now_ms;
+	bool told = fscanf(f, "cpu %*d %*d %*d %" SCNd64 " %" SCNd64, &idle, &waiting) == 2;
+	fclose(f);
+	return told ? (idle + waiting) * 1000 / sysconf(_SC_CLK_TCK) : w->now_ms;
+}
+
+static void
+ping(struct host_world *w, uint32_t i)
+{
+	struct host_porter *p = w->crew.porter[i];
+
+	p->waited_ms += rk_min(w->now_ms - w->crew.reviewed_ms, REVIEW_MS); /* the whole process may have been stopped */
+	if (!p->pinged) {
+		if (p->silent)
+			rk_say(RK_INFO, "The thread network-%" PRIu32 " answers again.", i + 1);
+		p->silent = false;
+		p->pinged = true;
+		p->waited_ms = 0;
+		host_ring_put(&p->to, (struct host_message){ .what = HOST_PING });
+	} else if (!p->silent && p->waited_ms >= SILENT_MS) {
+		p->silent = true;
+		rk_say(RK_ERROR, "The thread network-%" PRIu32 " has not answered for %" PRId64 " s: %" PRIu32 " connections "
+		    "wait for it, and it gets no others. Look for a disk that hangs; if it goes on, restart the node.", i + 1,
+		    p->waited_ms / 1000, p->loans);
+	}
+}
+
+static void
+review(struct host_world *w)
+{
+	struct host_crew *c = &w->crew;
+	int64_t all_ms = c->core_ms + host_crew_cpu_ms(w);
+	bool surplus = false;
+
+	for (uint32_t i = 0; i < c->porters; i++) {
+		surplus |= i >= allowed(w) && c->porter[i]->loans > 0;
+		if (c->porter[i]->loans > 0 || c->porter[i]->silent)
+			ping(w, i);
+	}
+	bool calm = c->lends == 0 && (all_ms - c->all_ms) * 100 < CALM * (w->now_ms - c->reviewed_ms);
+	rk_list_each(&c->loans, m) {
+		struct host_loan *l = rk_of(m, struct host_loan, in);
+		if (c->forced || calm || surplus || !l->used)
+			host_loan_recall(l->conn);
+		l->used = false;
+	}
+	c->all_ms = all_ms;
+	c->reviewed_ms = w->now_ms;
+}
+
+static void
+look(struct host_world *w)
+{
+	struct host_crew *c = &w->crew;
+	int64_t span = w->now_ms - c->looked_ms, core = cpu_ms(pthread_self());
+	int64_t idle = allowed(w) > 0 && (core - c->core_ms) * 100 >= BUSY * span ? idle_ms(w) : -1;
+
+	c->lends = idle >= 0 && c->idle_ms >= 0 && (idle - c->idle_ms) * 100 >= FREE * span ? 1 + c->lent / 2 : 0;
+	c->idle_ms = idle;
+	c->core_ms = core;
+	c->looked_ms = w->now_ms;
+	if (c->forced || w->now_ms - c->reviewed_ms >= REVIEW_MS)
+		review(w);
+}
+
+int64_t
+host_crew_next_ms(const struct host_world *w)
+{
+	return w->crew.lent > 0 ? w->crew.looked_ms + LOOK_MS : INT64_MAX;
+}
+
+/* --- around the core's passes */
+
+void
+host_crew_hear(struct host_world *w)
+{
+	for (uint32_t i = 0; i < w->crew.porters; i++) {
+		host_ring_awake(&w->crew.porter[i]->from);
+		host_loans_hear(w->crew.porter[i]);
+	}
+	if (w->now_ms - w->crew.looked_ms >= LOOK_MS)
+		look(w);
+}
+
+void
+host_crew_wake(struct host_world *w)
+{
+	for (uint32_t i = 0; i < w->crew.porters; i++) {
+		atomic_store_explicit(&w->crew.porter[i]->timed, w->env.timed, memory_order_relaxed);
+		host_ring_wake(&w->crew.porter[i]->to);
+	}
+}
+
+bool
+host_crew_sleep(struct host_world *w)
+{
+	host_crew_wake(w);
+	for (uint32_t i = 0; i < w->crew.porters; i++)
+		if (!host_ring_sleep(&w->crew.porter[i]->from))
+			return false;
+	return true;
+}
+
+void
+host_crew_end(struct host_world *w)
+{
+	while (w->crew.lent > 0) {
+		host_crew_wake(w);
+		usleep(100);
+		host_look_at_clocks(w);
+		host_crew_hear(w);
+	}
+	while (w->crew.porters > 0)
+		host_porter_end(w->crew.porter[--w->crew.porters]);
+}

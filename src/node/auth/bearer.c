@@ -1,0 +1,86 @@
+/* bearer.c - whose a token is that a client shows: its signature, its claims, and the listener's keys for them.
+ *
+ * Only signed tokens count. Keys that are on their way are waited for, by those whose token is short: a stranger's
+ * message is read again each time. */
+#include "src/access/authn/jwt.h"
+#include "src/node/auth/login.h"
+
+enum { MEMORY = 24 << 20, SHORT = 16384, SHOWN = 300 };
+
+static const char *
+value(const struct node_conn *c, const char *key)
+{
+	return conf_listener_value(c->node->conf, &c->node->conf->listener[c->listener], "OAUTHBEARER", key);
+}
+
+static void
+rules_of(const struct node_conn *c, struct access_jwt_rules *r)
+{
+	const char *any = value(c, "sasl.oauthbearer.allow.unverified.audience");
+	const char *skew = value(c, "sasl.oauthbearer.clock.skew.seconds");
+
+	*r = (struct access_jwt_rules){
+		.issuer = value(c, "sasl.oauthbearer.expected.issuer"),
+		.audience = value(c, "sasl.oauthbearer.expected.audience"),
+		.any_audience = any != NULL && strcasecmp(any, "true") == 0,
+		.scope_name = value(c, "sasl.oauthbearer.scope.claim.name"),
+		.sub_name = value(c, "sasl.oauthbearer.sub.claim.name"),
+	};
+	if (skew == NULL || !rk_str_int(rk_str_of(skew), &r->skew_s))
+		r->skew_s = 30;
+}
+
+/* A reason with a stranger's text in it, for our log. */
+static enum access_turn
+refuse(struct access_login *l, const char *why)
+{
+	struct rk_str text = rk_arena_print(l->arena, "%.*s", SHOWN, why);
+
+	l->why = text.len < 0 ? "its token takes more memory than a login is given" : text.at;
+	return ACCESS_REFUSED;
+}
+
+static const char *
+unsigned_why(enum rk_signed s, const struct access_jwt *j, struct rk_arena *a)
+{
+	if (s == RK_FORGED)
+		return "the signature of its token is not that of the issuer's key";
+	if (s == RK_WEAK_KEY)
+		return "the issuer's key has less than 2048 bits";
+	if (s == RK_UNKNOWN_ALGORITHM)
+		return rk_arena_print(a, "its token is not signed in a way that counts here (alg %s)",
+		    j->alg.len < 0 ? "is not named" : j->alg.at).at;
+	return rk_arena_print(a, "its token is signed with a key that is not among those of "
+	    "sasl.oauthbearer.jwks.endpoint.url (alg %s, kid %s)", j->alg.at, j->kid.len < 0 ? "is not named" : j->kid.at).at;
+}
+
+enum access_turn
+node_bearer_hear(const struct node_conn *c, struct access_login *l, struct rk_str token)
+{
+	struct node_tokens *t = c->node->tokens;
+	struct access_jwt_rules rules;
+	struct access_jwt j;
+	struct rk_arena a;
+	const char *why = "this node has no keys for tokens";
+	bool comes = false, patient = !l->hurried && token.len < SHORT;
+	const struct rk_jwks *keys = t == NULL ? NULL : t->keys(t, c->listener, &comes, &why);
+
+	if (keys == NULL)
+		return comes && patient ? ACCESS_WAIT : refuse(l, why);
+	rk_arena_init(&a, MEMORY);
+	rules_of(c, &rules);
+	bool waits = false, good = access_jwt_read(token, &a, &j, &why);
+	if (good) {
+		enum rk_signed s = rk_jwks_check(keys, j.alg, j.kid, j.text, j.signature);
+		waits = s == RK_NO_KEY && patient && t->missed(t, c->listener);
+		if (s != RK_SIGNED)
+			why = unsigned_why(s, &j, &a);
+		good = s == RK_SIGNED
+		    && access_jwt_holds(&j, &rules, rk_wall(c->node->env), &a, &l->user, &l->ends_ms, &why);
+	}
+	l->user = good ? rk_arena_str(l->arena, l->user) : RK_STR_NULL;
+	if (!good && !waits)
+		(void)refuse(l, why == NULL ? "its token is too long" : why);
+	rk_arena_free(&a);
+	return waits ? ACCESS_WAIT : good && l->user.len > 0 ? ACCESS_PASSED : ACCESS_REFUSED;
+}

@@ -1,0 +1,180 @@
+/* ticket.c - logins by Kerberos, between the world that understands tickets and the logins that wait for it.
+ *
+ * Whose key: keyTab and principal of the listener's JAAS line, else rookery.kerberos.keytab and .principal, else what
+ * the machine has. Kafka wants the name of the service beside it; here it counts where we go to others. */
+#include "src/node/auth/ticket.h"
+#include "base/mem.h"
+#include "src/access/authn/jaas.h"
+#include "src/access/authn/local.h"
+#include "src/node/auth/login.h"
+
+enum { MEMORY = 256 << 10 };
+
+struct node_ticket {
+	struct rk_env *env;
+	struct rk_gss *gss;
+	const struct rk_gss_said *said; /* NULL: not yet */
+	void (*woken)(void *arg);
+	void *arg;
+	bool asked;
+};
+
+/* --- what the configuration says */
+
+/* An option of the JAAS line, else a key; NULL: neither. In the arena. */
+static const char *
+option(const struct conf *c, const struct conf_listener *l, const char *name, const char *key, struct rk_arena *a)
+{
+	struct rk_str value;
+
+	if (access_jaas_get(node_jaas(c, l->name, ACCESS_GSSAPI), "", rk_str_of(name), a, &value) && value.len > 0)
+		return value.at;
+	const char *text = conf_listener_value(c, l, access_mechanism_name(ACCESS_GSSAPI), key);
+	return text == NULL || text[0] == '\0' ? NULL : text;
+}
+
+static void
+rules(const struct conf *c, const char *listener, const char *host, struct rk_arena *a, struct rk_gss_rules *r)
+{
+	struct conf_listener l = { .name = listener };
+
+	*r = (struct rk_gss_rules){ .begins = host != NULL, .host = host };
+	r->keytab = option(c, &l, "keyTab", "rookery.kerberos.keytab", a);
+	r->principal = option(c, &l, "principal", "rookery.kerberos.principal", a);
+	r->service = option(c, &l, "serviceName", "sasl.kerberos.service.name", a);
+	if (r->service == NULL)
+		r->service = "kafka";
+	if (r->keytab != NULL && strncmp(r->keytab, "file:", 5) == 0) /* Java takes an address, too */
+		r->keytab += strncmp(r->keytab, "file://", 7) == 0 ? 7 : 5;
+}
+
+/* --- names */
+
+static bool
+takes_tickets(const struct conf *c, const struct conf_listener *l)
+{
+	return conf_logs_in(l) && conf_listener_lists(c, l, "sasl.enabled.mechanisms", access_mechanism_name(ACCESS_GSSAPI));
+}
+
+/* The rules of a listener; NULL: they are wrong, or there is no key, which was said. */
+static struct access_locals *
+open_one(struct rk_env *e, const struct conf *c, const struct conf_listener *l)
+{
+	const char *text = conf_listener_value(c, l, NULL, "sasl.kerberos.principal.to.local.rules");
+	struct access_locals *names;
+	struct rk_gss_rules r;
+	struct rk_arena a;
+	struct rk_str wrong;
+	char why[400];
+
+	rk_arena_init(&a, MEMORY);
+	names = access_locals_new(rk_str_of(text == NULL ? "DEFAULT" : text), &a, &wrong);
+	rules(c, l->name, NULL, &a, &r);
+	if (names == NULL) {
+		rk_say(RK_ERROR, "sasl.kerberos.principal.to.local.rules of listener %s: %.*s", l->name, wrong.len, wrong.at);
+	} else if (e->world->gss_look != NULL && !e->world->gss_look(e, &r, why, sizeof why)) {
+		rk_say(RK_ERROR, "clients of listener %s are to log in by GSSAPI (sasl.enabled.mechanisms; so it is when that is "
+		    "not set): %s", l->name, why);
+		access_locals_free(names);
+		names = NULL;
+	}
+	rk_arena_free(&a);
+	return names;
+}
+
+bool
+node_tickets_look(struct rk_env *e, const struct conf *c)
+{
+	bool good = true;
+
+	for (uint32_t i = 0; i < c->listener_count; i++) {
+		if (!takes_tickets(c, &c->listener[i]))
+			continue;
+		struct access_locals *names = open_one(e, c, &c->listener[i]);
+		good = good && names != NULL;
+		access_locals_free(names);
+	}
+	return good;
+}
+
+bool
+node_tickets_open(struct node *n)
+{
+	for (uint32_t i = 0; i < n->conf->listener_count; i++) {
+		const struct conf_listener *l = &n->conf->listener[i];
+		if (takes_tickets(n->conf, l) && (n->locals[i] = open_one(n->env, n->conf, l)) == NULL)
+			return false;
+	}
+	return true;
+}
+
+void
+node_tickets_close(struct node *n)
+{
+	for (uint32_t i = 0; i < rk_countof(n->locals); i++)
+		access_locals_free(n->locals[i]);
+}
+
+struct rk_str
+node_ticket_user(struct node *n, uint32_t listener, const struct rk_gss_said *s, struct rk_arena *a)
+{
+	rk_assert(s->turn == RK_GSS_PASSED && listener < rk_countof(n->locals));
+	return n->locals[listener] == NULL ? RK_STR_NULL : access_local_user(n->locals[listener], s->peer, s->realm, a);
+}
+
+/* --- an exchange */
+
+struct node_ticket *
+node_ticket_new(struct node *n, const char *listener, const char *host, void (*woken)(void *arg), void *arg,
+    const char **why)
+{
+	struct rk_gss_rules r;
+	struct rk_arena a;
+	struct rk_gss *g = NULL;
+
+	*why = "there is no Kerberos in this world";
+	rk_arena_init(&a, MEMORY);
+	rules(n->conf, listener, host, &a, &r);
+	if (n->env->world->gss_begin != NULL)
+		g = n->env->world->gss_begin(n->env, &r, why);
+	rk_arena_free(&a);
+	if (g == NULL)
+		return NULL;
+	struct node_ticket *t = rk_new(struct node_ticket);
+	*t = (struct node_ticket){ .env = n->env, .gss = g, .woken = woken, .arg = arg };
+	return t;
+}
+
+static void
+done(void *arg, const struct rk_gss_said *s)
+{
+	struct node_ticket *t = arg;
+
+	rk_assert(t->asked && t->said == NULL);
+	t->said = s;
+	t->woken(t->arg);
+}
+
+enum access_turn
+node_ticket_turn(struct node_ticket *t, struct rk_str message, const struct rk_gss_said **s)
+{
+	if (!t->asked) {
+		t->asked = true;
+		t->env->world->gss_turn(t->gss, message, done, t);
+	}
+	if (t->said == NULL)
+		return ACCESS_WAIT;
+	*s = t->said;
+	t->said = NULL;
+	t->asked = false;
+	return (*s)->turn == RK_GSS_MORE ? ACCESS_MORE : (*s)->turn == RK_GSS_PASSED ? ACCESS_PASSED : ACCESS_REFUSED;
+}
+
+void
+node_ticket_free(struct node_ticket *t)
+{
+	if (t == NULL)
+		return;
+	t->env->world->gss_end(t->gss);
+	rk_mem_put(t);
+}

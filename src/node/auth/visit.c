@@ -1,0 +1,367 @@
+/* visit.c - requests in a visitor's name: the side that asks, the side that is asked, and who the visitor is.
+ *
+ * The word that vouches and the request are given to the link together, so they leave on one connection or not at all.
+ * Whatever comes back to a request counts only after a yes to the word before it. */
+#include "src/node/auth/visit.h"
+#include "base/mem.h"
+#include "protocol/gen/keys.h"
+#include "protocol/gen/metadata_records.h"
+#include "protocol/gen/sasl_authenticate.h"
+#include "src/access/acl.h"
+#include "src/access/authn/jaas.h"
+#include "src/node/auth/login.h"
+
+#define VOUCH "\0\0rookery visitor " /* then the address, a blank, the principal; no mechanism's message begins so */
+enum { ANSWER_MS = 8000, IDLE_MS = 30000, IDLE_MAX = 32, VOUCH_MAX = 4400, SHOWN = 80 };
+
+/* Not Metadata and FindCoordinator: they make topics. */
+const struct node_visit_api node_visit_apis[] = {
+	{ KP_FETCH, 12, 12 }, { KP_LIST_OFFSETS, 6, 7 }, { KP_OFFSET_FETCH, 8, 9 }, { KP_DESCRIBE_GROUPS, 5, 5 },
+	{ KP_LIST_GROUPS, 4, 5 }, { KP_API_VERSIONS, 3, 3 }, { KP_DESCRIBE_CONFIGS, 4, 4 }, { KP_DESCRIBE_LOG_DIRS, 4, 5 },
+	{ KP_DESCRIBE_QUORUM, 1, 2 }, { KP_DESCRIBE_CLUSTER, 1, 2 }, { KP_CONSUMER_GROUP_DESCRIBE, 0, 1 },
+	{ KP_DESCRIBE_TOPIC_PARTITIONS, 0, 0 }, { KP_SHARE_GROUP_DESCRIBE, 1, 1 }, { KP_STREAMS_GROUP_DESCRIBE, 0, 1 },
+	{ KP_DESCRIBE_SHARE_GROUP_OFFSETS, 0, 1 },
+};
+const uint32_t node_visit_apis_count = rk_countof(node_visit_apis);
+
+/* --- who asks */
+
+struct node_way { /* for one user, so that a quota's silence is nobody else's */
+	struct rk_list link; /* in idle, or in none */
+	struct node_visits *all;
+	struct node_link *wire;
+	struct rk_timer idle;
+	int32_t broker;
+	uint64_t user;
+};
+
+struct node_visits {
+	struct node *node;
+	struct rk_list idle; /* the longest first */
+	uint32_t idles;
+};
+
+struct node_visits *
+node_visits_new(struct node *n)
+{
+	struct node_visits *all = rk_new(struct node_visits);
+
+	all->node = n;
+	rk_list_init(&all->idle);
+	return all;
+}
+
+struct rk_timers *
+node_visits_timers(struct node_visits *all)
+{
+	return &all->node->timers;
+}
+
+static struct node_way *
+take_way(struct node_way *w)
+{
+	rk_assert(w->all->idles > 0);
+	w->all->idles--;
+	rk_list_del(&w->link);
+	rk_timer_stop(&w->all->node->timers, &w->idle);
+	return w;
+}
+
+static void
+free_way(struct node_way *w)
+{
+	node_link_free(w->wire);
+	rk_mem_put(w);
+}
+
+static void
+idled(struct rk_timer *t, int64_t now_ms)
+{
+	(void)now_ms;
+	free_way(take_way(rk_of(t, struct node_way, idle)));
+}
+
+static void
+give_back(struct node_way *w)
+{
+	struct node_visits *all = w->all;
+
+	if (all->idles == IDLE_MAX)
+		free_way(take_way(rk_of(all->idle.next, struct node_way, link)));
+	all->idles++;
+	rk_list_add(&all->idle, &w->link);
+	rk_timer_set(&all->node->timers, &w->idle, rk_now(all->node->env) + IDLE_MS);
+}
+
+void
+node_visits_free(struct node_visits *all)
+{
+	while (!rk_list_empty(&all->idle))
+		free_way(take_way(rk_of(all->idle.next, struct node_way, link)));
+	rk_mem_put(all);
+}
+
+static struct node_way *
+way_to(struct node_visits *all, int32_t broker, const struct access_who *who, const char *host, uint16_t port)
+{
+	uint64_t user = rk_hash(who->principal.at, (size_t)who->principal.len, 0);
+	struct node_way *w;
+
+	rk_list_each(&all->idle, m) {
+		w = rk_of(m, struct node_way, link);
+		if (w->broker != broker || w->user != user)
+			continue;
+		node_link_to(w->wire, host, port);
+		return take_way(w);
+	}
+	w = rk_new(struct node_way);
+	*w = (struct node_way){ .all = all, .broker = broker, .user = user, .idle = { .at_ms = INT64_MAX, .fire = idled },
+		.wire = node_link_new(all->node, RK_TO_BROKER, "rookery-page", host, port) };
+	node_link_for_others(w->wire);
+	rk_list_init(&w->link);
+	return w;
+}
+
+static bool
+registered(struct node *n, int32_t id, struct rk_arena *a, struct kp_register_broker_record *r)
+{
+	struct meta_view v;
+	bool found;
+
+	meta_view_begin(n->image, &v);
+	if (id >= 0 || n->conf->is_broker) {
+		found = meta_broker(&v, id >= 0 ? id : n->conf->node_id, a, r);
+	} else {
+		found = meta_broker_next(&v, 0, a, r);
+		while (found && r->fenced)
+			found = meta_broker_next(&v, (int64_t)r->broker_id + 1, a, r);
+	}
+	meta_view_end(&v);
+	return found;
+}
+
+/* Who has no name here gets nothing of a broker that asks for names. A controller cannot know whether TLS does. */
+static bool
+guarded(const struct node *n, const struct kp_register_broker_record *r)
+{
+	for (int32_t i = 0; i < r->end_points.len; i++)
+		if (r->end_points.at[i].security_protocol >= (n->conf->is_broker ? CONF_SASL_PLAINTEXT : CONF_SSL))
+			return true;
+	return false;
+}
+
+static void
+vouched(struct node_ask *a, enum rk_err err, const void *answer, int16_t version)
+{
+	const struct kp_sasl_authenticate_res *res = answer;
+
+	(void)version;
+	rk_of(a, struct node_visit, vouch)->vouched = err != RK_OK ? err : rk_err_of_wire(res->error_code);
+}
+
+static const char *
+why_not(const struct node_visit *v, enum rk_err err)
+{
+	struct node *n = v->all->node;
+	struct conf_listener between;
+
+	if (err == RK_REQUEST_TIMED_OUT || v->vouched == RK_REQUEST_TIMED_OUT)
+		return "it does not answer in time";
+	if (err == RK_UNSUPPORTED_VERSION)
+		return "it is too old for this question";
+	if (err != RK_OK)
+		return node_link_refused(v->way->wire) ? "it does not run" : "this node's connection to it fails";
+	if (v->vouched == RK_CLUSTER_AUTHORIZATION_FAILED)
+		return "it does not take this node for one of the cluster: name this node's user in super.users there";
+	bool equals = v->nobody && n->shared.book == NULL && conf_reaches(n->conf, false, &between)
+	    && between.protocol == CONF_PLAINTEXT;
+	return v->vouched == RK_OK || (v->vouched == RK_ILLEGAL_SASL_STATE && equals) ? NULL
+	    : "it answers no question in a user's name: it is Apache Kafka's, or of an older release";
+}
+
+static void
+answered(struct node_ask *a, enum rk_err err, const void *res, int16_t version)
+{
+	struct node_visit *v = rk_of(a, struct node_visit, ask);
+	const char *why = why_not(v, err);
+
+	if (why == NULL) {
+		rk_assert(!node_ask_busy(&v->vouch));
+		node_answer_keep(v->all->node, &v->kept);
+		give_back(v->way);
+		v->way = NULL;
+	}
+	v->done(v, why, why == NULL ? res : NULL, version);
+}
+
+const char *
+node_visit_ask(struct node_visits *all, struct node_visit *v, const struct access_who *who, int32_t broker,
+    const struct node_visit_api *api, const void *req, struct rk_arena *a)
+{
+	struct node *n = all->node;
+	struct kp_sasl_authenticate_req *word = rk_arena_get(a, 1, sizeof *word);
+	struct kp_register_broker_record r;
+	struct conf_listener between;
+	struct rk_out o;
+	int32_t i = 0;
+
+	if (n->stopping || n->failed || n->ended)
+		return "this node is stopping";
+	if (!registered(n, broker, a, &r))
+		return "this node knows no such broker";
+	v->nobody = rk_str_is(who->principal, "User:ANONYMOUS");
+	if (v->nobody && guarded(n, &r))
+		return "it is protected, and rookery.page.listener of this node names a listener that has no login";
+	bool named = conf_reaches(n->conf, false, &between);
+	while (named && i < r.end_points.len && strcasecmp(rk_arena_str(a, r.end_points.at[i].name).at, between.name) != 0)
+		i++;
+	if (!named || i == r.end_points.len)
+		return "it has no listener of the name in this node's inter.broker.listener.name";
+	const char *host = rk_arena_str(a, r.end_points.at[i].host).at;
+	rk_out_init(&o, a);
+	rk_out_put(&o, VOUCH, sizeof VOUCH - 1);
+	rk_out_put(&o, who->peer, (uint32_t)strlen(who->peer));
+	rk_out_put(&o, " ", 1);
+	rk_out_put(&o, who->principal.at, (uint32_t)who->principal.len);
+	struct rk_str bytes = rk_out_flat(&o, a);
+	if (a->over)
+		return "the question is too long";
+	word->auth_bytes = bytes;
+	v->all = all;
+	v->way = way_to(all, r.broker_id, who, host, r.end_points.at[i].port);
+	v->vouched = RK_NETWORK_EXCEPTION;
+	node_ask_init(&v->vouch, vouched);
+	node_ask_init(&v->ask, answered);
+	node_link_ask(v->way->wire, &v->vouch, KP_SASL_AUTHENTICATE, 0, -1, word, ANSWER_MS);
+	node_link_ask(v->way->wire, &v->ask, api->key, api->min, api->max, req, ANSWER_MS);
+	return NULL;
+}
+
+void
+node_visit_end(struct node_visit *v)
+{
+	node_kept_drop(&v->kept);
+	if (v->way == NULL)
+		return;
+	node_ask_forget(&v->vouch);
+	node_ask_forget(&v->ask);
+	free_way(v->way);
+	v->way = NULL;
+}
+
+/* --- who is asked */
+
+static enum rk_err
+hear(struct node_call *k, struct rk_str word)
+{
+	const struct access_book *book = k->node->shared.book;
+	const char *blank = memchr(word.at, ' ', (size_t)word.len);
+
+	if (book != NULL && !access_judge(book, k->api.who, ACCESS_CLUSTER_ACTION, ACCESS_CLUSTER,
+	    rk_lit("kafka-cluster")).allowed)
+		return RK_CLUSTER_AUTHORIZATION_FAILED;
+	if (blank == NULL || word.len > VOUCH_MAX)
+		return RK_INVALID_REQUEST;
+	struct rk_str peer = { word.at, (int32_t)(blank - word.at) }, name = { blank + 1, word.len - peer.len - 1 };
+	struct access_host from;
+	if (name.len <= 5 || memcmp(name.at, "User:", 5) != 0 || !access_host_read(peer, &from))
+		return RK_INVALID_REQUEST;
+	k->conn->visitor = access_who_new(name, peer);
+	return k->conn->visitor == NULL ? RK_UNKNOWN_SERVER_ERROR : RK_OK;
+}
+
+/* The call is the visitor's from here. */
+static bool
+lend(struct node_call *k)
+{
+	access_who_drop(k->api.who);
+	k->api.who = k->conn->visitor;
+	k->conn->visitor = NULL;
+	for (uint32_t i = 0; i < node_visit_apis_count; i++)
+		if (node_visit_apis[i].key == k->api.head.key)
+			return true;
+	return false;
+}
+
+bool
+node_visit_takes(struct node_call *k)
+{
+	const struct kp_sasl_authenticate_req *q = k->api.req;
+	struct kp_sasl_authenticate_res *res = k->api.res;
+	const int32_t skip = sizeof VOUCH - 1;
+
+	if (k->conn->visitor != NULL && !lend(k)) {
+		node_serve_answer(k, API_CLOSE);
+		return true;
+	}
+	if (k->api.head.key != KP_SASL_AUTHENTICATE || !k->node->conf->listener[k->conn->listener].is_inter_broker
+	    || q->auth_bytes.len < skip || memcmp(q->auth_bytes.at, VOUCH, (size_t)skip) != 0)
+		return false;
+	kp_defaults(k->api.api->res, res);
+	res->error_code = rk_err_wire(hear(k, (struct rk_str){ q->auth_bytes.at + skip, q->auth_bytes.len - skip }));
+	node_serve_answer(k, API_NOW);
+	return true;
+}
+
+/* --- who a visitor is */
+
+struct access_who *
+node_visit_who(struct node *n, uint32_t listener, const char *subject, const char *peer)
+{
+	return node_who_of(n, subject, peer, listener);
+}
+
+static bool
+enabled(const struct node *n, uint32_t listener, enum access_mechanism m)
+{
+	return conf_listener_lists(n->conf, &n->conf->listener[listener], "sasl.enabled.mechanisms",
+	    access_mechanism_name(m));
+}
+
+void
+node_visit_secrets(struct node *n, uint32_t listener, struct rk_str user, struct rk_arena *a, struct node_secrets *s)
+{
+	struct kp_user_scram_credential_record r;
+	struct meta_view v;
+
+	*s = (struct node_secrets){ 0 };
+	if (!enabled(n, listener, ACCESS_PLAIN)
+	    || !access_jaas_get(node_jaas(n->conf, n->conf->listener[listener].name, ACCESS_PLAIN), "user_", user, a,
+		&s->plain))
+		s->plain = RK_STR_NULL;
+	s->plain = rk_arena_str(a, s->plain);
+	if (n->ended)
+		return;
+	meta_view_begin(n->image, &v);
+	for (int8_t i = 0; i < 2; i++)
+		if (enabled(n, listener, ACCESS_SCRAM_SHA_256 + i) && meta_scram(&v, i + 1, user, &r))
+			s->scram[i] = (struct access_scram_key){ rk_arena_str(a, r.salt), rk_arena_str(a, r.stored_key),
+				RK_STR_NULL, r.iterations };
+	meta_view_end(&v);
+	if (a->over)
+		*s = (struct node_secrets){ .plain = RK_STR_NULL };
+}
+
+bool
+node_visit_token(struct node *n, uint32_t listener, struct rk_str token, struct access_login *l)
+{
+	const struct node_conn at = { .node = n, .listener = listener };
+
+	l->hurried = true; /* a person tries again */
+	l->why = "it names no user, and OAUTHBEARER is not enabled here";
+	return enabled(n, listener, ACCESS_OAUTHBEARER) && node_bearer_hear(&at, l, token) == ACCESS_PASSED;
+}
+
+void
+node_visit_login(struct node *n, uint32_t listener, enum access_mechanism m, const char *peer, struct rk_str user,
+    const char *why)
+{
+	const char *port = strrchr(peer, ':');
+
+	rk_assert(port != NULL);
+	node_login_count(n, listener, m, false, why == NULL);
+	user = user.len > 0 ? user : rk_lit("not named");
+	if (why != NULL)
+		rk_say_limited(rk_say_share(&n->refused_logins, peer, (int32_t)(port - peer)), rk_now(n->env), RK_WARN,
+		    "Refused a login from %s on the page: %s (user %.*s).", peer, why, (int)rk_min(user.len, SHOWN), user.at);
+}

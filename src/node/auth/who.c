@@ -1,0 +1,65 @@
+/* who.c - who a connection is when it opens: whom its certificate names, on a listener of TLS without logins; anybody
+ * else is User:ANONYMOUS, until a login says more. */
+#include "base/mem.h"
+#include "base/say.h"
+#include "src/access/authn/subject.h"
+#include "src/node/inside.h"
+
+enum { MEMORY = 256 << 10 };
+
+bool
+node_who_open(struct node *n)
+{
+	struct rk_arena a;
+	struct rk_str why;
+	bool good = true;
+
+	rk_arena_init(&a, MEMORY);
+	for (uint32_t i = 0; i < n->conf->listener_count && good; i++) {
+		const struct conf_listener *l = &n->conf->listener[i];
+		if (l->protocol != CONF_SSL)
+			continue;
+		const char *rules = conf_listener_value(n->conf, l, NULL, "ssl.principal.mapping.rules");
+		n->subjects[i] = access_subjects_new(rk_str_of(rules == NULL ? "DEFAULT" : rules), &a, &why);
+		good = n->subjects[i] != NULL;
+		if (!good)
+			rk_say(RK_ERROR, "ssl.principal.mapping.rules of listener %s: %.*s", l->name, why.len, why.at);
+	}
+	rk_arena_free(&a);
+	return good;
+}
+
+void
+node_who_close(struct node *n)
+{
+	for (uint32_t i = 0; i < rk_countof(n->subjects); i++)
+		access_subjects_free(n->subjects[i]);
+}
+
+struct access_who *
+node_who(struct node *n, const struct rk_conn *conn, uint32_t listener)
+{
+	return node_who_of(n, conn->subject, rk_conn_peer(conn), listener);
+}
+
+struct access_who *
+node_who_of(struct node *n, const char *subject, const char *peer, uint32_t listener)
+{
+	struct access_who *who = NULL;
+	struct rk_arena a;
+
+	rk_assert(listener < rk_countof(n->subjects));
+	if (subject == NULL || n->subjects[listener] == NULL)
+		return access_who_new(rk_lit("User:ANONYMOUS"), rk_str_of(peer));
+	rk_arena_init(&a, MEMORY);
+	struct rk_str name = access_subject_user(n->subjects[listener], rk_str_of(subject), &a);
+	if (name.len >= 0)
+		name = rk_arena_print(&a, "User:%.*s", name.len, name.at);
+	if (name.len >= 0)
+		who = access_who_new(name, rk_str_of(peer));
+	else
+		rk_say_limited(&n->no_names, rk_now(n->env), RK_WARN, "connection of %s closed: no rule of "
+			"ssl.principal.mapping.rules makes a user's name of %s", peer, subject);
+	rk_arena_free(&a);
+	return who;
+}

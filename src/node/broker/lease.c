@@ -1,0 +1,93 @@
+/* lease.c - client requests while the broker's lease is expired: see lease.h. */
+#include "src/node/broker/lease.h"
+#include "protocol/gen/fetch.h"
+#include "protocol/gen/keys.h"
+#include "protocol/gen/list_offsets.h"
+#include "protocol/gen/offset_for_leader_epoch.h"
+#include "src/core/lease.h"
+#include "src/node/inside.h"
+
+struct held { /* in the request's arena */
+	struct core_wait wait;
+	struct node_call *call;
+	void (*run)(struct node_call *);
+};
+
+/* A request waits unless it is known to be safe, so a new API is safe by default. A follower's requests must not wait:
+ * the round needs its next fetch, on the same connection. */
+static bool
+must_wait(const struct api_call *a)
+{
+	const struct kp_fetch_req *fetch = a->req;
+	const struct kp_list_offsets_req *list = a->req;
+	const struct kp_offset_for_leader_epoch_req *epochs = a->req;
+
+	switch (a->head.key) {
+	case KP_PRODUCE: /* writes are acknowledged when they are committed */
+	case KP_WRITE_TXN_MARKERS:
+	case KP_API_VERSIONS: /* these read only the metadata */
+	case KP_METADATA:
+	case KP_FIND_COORDINATOR:
+	case KP_DESCRIBE_CLUSTER:
+		return false;
+	case KP_FETCH:
+		return (a->head.version >= 15 ? fetch->replica_state.replica_id : fetch->replica_id) < 0;
+	case KP_LIST_OFFSETS:
+		return list->replica_id < 0;
+	case KP_OFFSET_FOR_LEADER_EPOCH:
+		return a->head.version < 3 || epochs->replica_id < 0;
+	default:
+		return true;
+	}
+}
+
+static void
+confirmed(struct core_wait *w, enum rk_err err)
+{
+	struct held *h = rk_of(w, struct held, wait);
+	struct node_call *k = h->call;
+	struct node_conn *c = k->conn;
+	struct node *n = k->node;
+
+	rk_assert(err == RK_OK && c != NULL);
+	k->api.abandon = NULL;
+	k->api.first = false;
+	k->api.now_ms = rk_now(n->env);
+	k->api.wall_ms = rk_wall(n->env);
+	int64_t *before = node_time_on(k);
+	h->run(k);
+	node_time_back(n, before);
+	node_serve_read_on(c);
+}
+
+static void
+abandoned(struct api_call *a)
+{
+	struct held *h = a->wait;
+
+	core_unwait(&h->wait);
+	a->abandon = NULL;
+	a->fate = API_CLOSE;
+	api_finish(a);
+}
+
+bool
+node_lease_holds(struct node_call *k, void (*run)(struct node_call *))
+{
+	struct core *core = k->node->core;
+
+	if (k->api.controller || k->conn == NULL || !core_lease_expired(core) || !must_wait(&k->api))
+		return false;
+	struct held *h = rk_arena_get(&k->api.arena, 1, sizeof *h);
+	if (h == NULL) {
+		node_serve_answer(k, API_CLOSE);
+		return true;
+	}
+	*h = (struct held){ .wait.wake = confirmed, .call = k, .run = run };
+	k->api.wait = h;
+	k->api.abandon = abandoned;
+	k->api.first = true; /* pipelined requests keep their order */
+	node_calls_stage(k, NODE_RESTS);
+	core_lease_wait(core, &h->wait);
+	return true;
+}

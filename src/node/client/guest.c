@@ -1,0 +1,222 @@
+/* guest.c - the client's side of a login between nodes. A refusal is said here, once a second at most: to whom, as
+ * whom, and which keys to look at; never a password. */
+#include "src/node/client/guest.h"
+#include "base/mem.h"
+#include "protocol/gen/keys.h"
+#include "protocol/gen/sasl_authenticate.h"
+#include "protocol/gen/sasl_handshake.h"
+#include "src/access/authn/jaas.h"
+#include "src/node/auth/login.h"
+#include "src/node/auth/ticket.h"
+
+enum { MEMORY = 1 << 22 };
+
+struct node_guest {
+	struct node *node;
+	struct conf_listener at; /* its name and protocol */
+	enum rk_to to;
+	struct access_client client;
+	struct rk_arena arena; /* until it is in */
+	struct node_ticket *ticket; /* GSSAPI's part of it */
+	void (*woken)(void *arg);
+	void *arg;
+	struct kp_sasl_handshake_req hello;
+	struct kp_sasl_authenticate_req token;
+	int64_t life_ms;
+	bool greeted;
+};
+
+struct node_guest *
+node_guest_new(struct node *n, enum rk_to to, void (*woken)(void *arg), void *arg)
+{
+	struct conf_listener at;
+
+	if (to == RK_TO_KNOCK || !conf_reaches(n->conf, to == RK_TO_CONTROLLER, &at) || !conf_logs_in(&at))
+		return NULL;
+	struct node_guest *g = rk_new(struct node_guest);
+	*g = (struct node_guest){ .node = n, .at = at, .to = to, .woken = woken, .arg = arg };
+	rk_arena_init(&g->arena, MEMORY);
+	return g;
+}
+
+void
+node_guest_free(struct node_guest *g)
+{
+	if (g != NULL) {
+		node_ticket_free(g->ticket);
+		rk_arena_free(&g->arena);
+	}
+	rk_mem_put(g);
+}
+
+int64_t
+node_guest_life_ms(const struct node_guest *g)
+{
+	return g->life_ms;
+}
+
+static enum access_turn
+give_up(struct node_guest *g, const char *address, struct node_guest_says *s, const char *fmt, ...) rk_format(4, 5);
+
+static enum access_turn
+give_up(struct node_guest *g, const char *address, struct node_guest_says *s, const char *fmt, ...)
+{
+	char why[300];
+	va_list ap;
+
+	va_start(ap, fmt);
+	vsnprintf(why, sizeof why, fmt, ap);
+	va_end(ap);
+	rk_say_limited(&g->node->own_logins, rk_now(g->node->env), RK_ERROR,
+	    "This node cannot log in to %s (listener %s): %s.", address, g->at.name, why);
+	s->why = "this node's login was refused";
+	return ACCESS_REFUSED;
+}
+
+/* As whom, by mechanism: MORE when that is known. */
+static enum access_turn
+by_password(struct node_guest *g, const char *address, struct node_guest_says *s)
+{
+	const char *name = access_mechanism_name(g->client.mechanism);
+	struct rk_str line = node_jaas(g->node->conf, g->at.name, g->client.mechanism);
+
+	if (access_jaas_get(line, "", rk_lit("username"), &g->arena, &g->client.user)
+	    && access_jaas_get(line, "", rk_lit("password"), &g->arena, &g->client.password))
+		return ACCESS_MORE;
+	return give_up(g, address, s, "there is no username=\"...\" password=\"...\" in listener.name.%s.%s.sasl.jaas.config "
+	    "(name and mechanism in small letters)", g->at.name, name);
+}
+
+static enum access_turn
+say_ticket(void *arg, struct access_client *c, struct rk_str heard, struct rk_str *say)
+{
+	struct node_guest *g = arg;
+	const struct rk_gss_said *s;
+
+	enum access_turn t = node_ticket_turn(g->ticket, heard, &s);
+	if (t == ACCESS_WAIT)
+		return t;
+	*say = rk_arena_str(&g->arena, s->say);
+	c->why = s->why;
+	return t;
+}
+
+/* address: host:port, [host]:port for an IPv6 one. */
+static enum access_turn
+by_ticket(struct node_guest *g, const char *address, struct node_guest_says *s)
+{
+	size_t v6 = address[0] == '[', len = (size_t)(strrchr(address, ':') - address);
+	struct rk_str host = rk_arena_str(&g->arena, (struct rk_str){ address + v6, (int32_t)(len - 2 * v6) });
+	const char *why;
+
+	node_ticket_free(g->ticket);
+	g->ticket = node_ticket_new(g->node, g->at.name, host.at, g->woken, g->arg, &why);
+	g->client.user = rk_lit("its Kerberos principal");
+	g->client.password = rk_lit("");
+	g->client.ticket = say_ticket;
+	g->client.arg = g;
+	return g->ticket != NULL ? ACCESS_MORE : give_up(g, address, s, "%s", why);
+}
+
+static enum access_turn
+by_token(struct node_guest *g, const char *address, struct node_guest_says *s)
+{
+	struct node_tokens *t = g->node->tokens;
+	struct access_client *a = &g->client;
+	const char *why = "it is not there yet";
+	struct rk_str user = RK_STR_NULL, token = t == NULL ? RK_STR_NULL : t->own(t, g->to == RK_TO_CONTROLLER, &user, &why);
+
+	if (token.len < 0)
+		return give_up(g, address, s, "it has no token: %s", why);
+	a->user = rk_arena_str(&g->arena, user);
+	a->password = rk_arena_str(&g->arena, token);
+	a->extensions = access_jaas_all(node_jaas(g->node->conf, g->at.name, ACCESS_OAUTHBEARER), "extension_", &g->arena);
+	return g->arena.over ? give_up(g, address, s, "its token is too long") : ACCESS_MORE;
+}
+
+/* Everything is read anew each time, for it may have been changed. */
+static enum access_turn
+begin(struct node_guest *g, const char *address, struct node_guest_says *s)
+{
+	const struct conf *c = g->node->conf;
+	const char *key = g->to == RK_TO_CONTROLLER ? "sasl.mechanism.controller.protocol"
+	    : "sasl.mechanism.inter.broker.protocol";
+	const char *name = conf_text(c, key);
+	enum access_mechanism m;
+	uint64_t chance[ACCESS_NONCE / 8];
+
+	if (name == NULL || !access_mechanism_of(rk_str_of(name), &m))
+		return give_up(g, address, s, "%s=%s is not known here", key, name == NULL ? "" : name);
+	rk_arena_free(&g->arena);
+	g->client = (struct access_client){ .arena = &g->arena, .mechanism = m };
+	if ((m == ACCESS_GSSAPI ? by_ticket : m == ACCESS_OAUTHBEARER ? by_token : by_password)(g, address, s)
+	    == ACCESS_REFUSED)
+		return ACCESS_REFUSED;
+	for (uint32_t i = 0; i < rk_countof(chance); i++)
+		chance[i] = rk_chance(g->node->env);
+	memcpy(g->client.chance, chance, sizeof g->client.chance);
+	kp_defaults(&kp_sasl_handshake_req_d, &g->hello);
+	g->hello.mechanism = rk_str_of(access_mechanism_name(m));
+	g->greeted = false;
+	s->key = KP_SASL_HANDSHAKE;
+	s->req = &g->hello;
+	return ACCESS_MORE;
+}
+
+/* What the other side heard of it, in its own words. */
+static enum access_turn
+refused(struct node_guest *g, const char *address, struct node_guest_says *s, int16_t code, struct rk_str says)
+{
+	const char *text = says.len > 0 ? says.at : rk_err_text(rk_err_of_wire(code));
+	int len = says.len > 0 ? (int)rk_min(says.len, 200) : (int)strlen(text);
+
+	return give_up(g, address, s, "as %.*s, by %s, it hears \"%.*s\"", (int)rk_min(g->client.user.len, 80),
+	    g->client.user.at, access_mechanism_name(g->client.mechanism), len, text);
+}
+
+static enum access_turn
+say_next(struct node_guest *g, struct rk_str heard, const char *address, struct node_guest_says *s)
+{
+	struct rk_str say = rk_lit("");
+
+	*s = (struct node_guest_says){ .key = KP_SASL_AUTHENTICATE, .req = &g->token };
+	enum access_turn turn = access_client_say(&g->client, heard, &say);
+	if (turn == ACCESS_REFUSED)
+		return give_up(g, address, s, "%s", g->client.why);
+	kp_defaults(&kp_sasl_authenticate_req_d, &g->token);
+	g->token.auth_bytes = say;
+	if (turn != ACCESS_PASSED)
+		return turn;
+	node_ticket_free(g->ticket);
+	g->ticket = NULL;
+	rk_arena_free(&g->arena);
+	return turn;
+}
+
+enum access_turn
+node_guest_turn(struct node_guest *g, const void *res, const char *address, struct node_guest_says *s)
+{
+	struct rk_str heard = RK_STR_NULL;
+
+	if (res == NULL)
+		return begin(g, address, s);
+	if (!g->greeted) {
+		const struct kp_sasl_handshake_res *a = res;
+		if (a->error_code != 0)
+			return refused(g, address, s, a->error_code, RK_STR_NULL);
+		g->greeted = true;
+	} else {
+		const struct kp_sasl_authenticate_res *a = res;
+		if (a->error_code != 0)
+			return refused(g, address, s, a->error_code, a->error_message);
+		heard = a->auth_bytes;
+		g->life_ms = a->session_lifetime_ms;
+	}
+	return say_next(g, heard, address, s);
+}
+
+enum access_turn
+node_guest_again(struct node_guest *g, const char *address, struct node_guest_says *s)
+{
+	return say_next(g, RK_STR_NULL, address, s);
+}

@@ -1,0 +1,160 @@
+/* scrape.c - a scrape of the metrics, step by step; and the rows of the node itself, its quorum and its controller
+ * (base/metric.tbl).
+ *
+ * What is true of the whole cluster is told by the active controller alone, what is a broker's only by brokers: so sums
+ * over all nodes come out right. */
+#include "base/sheet.h"
+#include "src/access/usage/series.h"
+#include "src/coord/group/group.h"
+#include "src/coord/share/queue.h"
+#include "src/coord/txn/txn.h"
+#include "src/node/quorum/quorum_in.h"
+
+enum { TURN_WORK = 1000, ARENA_MAX = 16 << 20 };
+
+static double
+rate(struct node *n, struct rk_rate *r, uint64_t count)
+{
+	return rk_rate_look(r, (double)count, n->started_ms, rk_now(n->env), RK_MINUTE_MS);
+}
+
+static void
+own(struct node *n, const struct meta_view *v, struct rk_sheet *s)
+{
+	struct node_quorum *q = n->quorum;
+	const struct raft *r = &q->raft;
+	bool leads = raft_leads(r);
+
+	*rk_sheet_one(s, node) = (struct rk_node_row){ .active = node_active_is(n), .topics = (double)meta_topics_count(v),
+		.ready = node_why(n) == NULL && !n->leaving && !n->stopping, .connections = (double)n->connections,
+		.waiting = (double)node_calls_in(n, NODE_WAITS),
+		.answers = (double)(node_calls_in(n, NODE_ANSWERED) + node_calls_in(n, NODE_LEAVES)),
+		.high = (double)n->shared.quorum_high, .end = (double)r->log_end, .epoch = n->shared.leader_epoch,
+		.leader = n->shared.leader_id, .vote = r->vote.voted.id,
+		.append_rate = rate(n, &q->append_rate, q->appended),
+		.fetch_rate = rate(n, &q->fetch_rate, q->records_in - q->appended),
+		.commit_ms = leads ? rk_times_mean(&n->control.commits) : RK_NONE,
+		.commit_max_ms = leads ? rk_times_quantile(&n->control.commits, 1) : RK_NONE,
+		.election_max_ms = rk_times_quantile(&q->elections, 1),
+		.asked = (double)q->traffic.requests, .answered = (double)q->traffic.answers,
+		.asked_bytes = (double)q->traffic.out_bytes, .answered_bytes = (double)q->traffic.in_bytes };
+	rk_sheet_row(s, role, rk_str_of(!leads && !raft_is_voter(r) ? "observer" : raft_role_name(r->role)))->is = 1;
+	if (n->conf->is_controller)
+		*rk_sheet_one(s, controller) = (struct rk_controller_row){ .errors = n->failed,
+			.unclean = (double)n->control.unclean,
+			.lag_ms = leads ? 0 : q->applied_ms > 0 ? (double)rk_max(rk_wall(n->env) - q->applied_ms, 0) : RK_NONE };
+}
+
+static void
+cluster(struct node *n, const struct meta_view *v, struct rk_arena *a, struct rk_sheet *s)
+{
+	const struct raft *r = &n->quorum->raft;
+	struct rk_cluster_row c = { .partitions = (double)meta_partitions_count(v),
+		.offline = (double)meta_leaderless_count(v), .unpreferred = (double)meta_unpreferred_count(v),
+		.voters = raft_set_now(r)->voters.count, .voters_heard = raft_is_voter(r), .is = 1 };
+	struct kp_register_broker_record b;
+
+	for (int64_t from = 0; meta_broker_next(v, from, a, &b); from = (int64_t)b.broker_id + 1, rk_arena_reset(a))
+		*(b.fenced ? &c.fenced : &c.brokers) += 1;
+	for (const struct raft_replica *x = r->replica; x < r->replica + r->replicas; x++)
+		c.voters_heard += x->voter && x->key.id != r->self.key.id && x->fetch_ms >= 0
+		    && rk_now(n->env) - x->fetch_ms <= r->conf.fetch_timeout_ms;
+	struct rk_str brokers = rk_sheet_number(s, (int64_t)c.brokers), id = rk_sheet_number(s, n->conf->node_id);
+	struct rk_str version = rk_str_of(meta_version_name(meta_feature(v, rk_lit("metadata.version"))));
+	*rk_sheet_row(s, cluster, brokers, s->cluster, version, id) = c;
+	for (int i = 0; i < RK_QUANTILES; i++)
+		*rk_sheet_row(s, errand, rk_str_of(rk_quantiles[i].label)) = (struct rk_errand_row){
+			.waits = rk_times_quantile(&n->control.waits, rk_quantiles[i].share),
+			.takes = rk_times_quantile(&n->control.takes, rk_quantiles[i].share) };
+	s->work -= (int32_t)rk_min((int64_t)(c.offline / 4 + c.brokers * 4), TURN_WORK);
+}
+
+static void
+broker(struct node *n, const struct meta_view *v, struct rk_arena *a, struct rk_sheet *s)
+{
+	struct kp_register_broker_record b;
+
+	rk_sheet_one(s, serving)->state = n->stopping ? 6 : n->ready ? 3 : 1;
+	if (!n->ready || !meta_broker(v, n->conf->node_id, a, &b) || b.fenced || b.end_points.len <= 0)
+		return;
+	struct rk_str id = rk_sheet_number(s, b.broker_id), host = rk_sheet_text(s, b.end_points.at[0].host);
+	struct rk_str port = rk_sheet_number(s, b.end_points.at[0].port), rack = rk_sheet_text(s, b.rack);
+	rk_sheet_row(s, address, id, host, port, rack, rk_str_of(node_active_is(n) ? "true" : "false"))->is = 1;
+}
+
+/* --- the steps. True: it is to be called again. */
+
+static bool
+of_node(struct node *n, struct rk_sheet *s)
+{
+	struct meta_view v;
+	struct rk_arena a;
+
+	s->cluster = rk_sheet_text(s, rk_str_of(n->cluster_id));
+	rk_arena_init(&a, ARENA_MAX);
+	meta_view_begin(n->image, &v);
+	own(n, &v, s);
+	if (node_active_is(n))
+		cluster(n, &v, &a, s);
+	if (n->conf->is_broker)
+		broker(n, &v, &a, s);
+	meta_view_end(&v);
+	rk_arena_free(&a);
+	node_count_metrics(n, &s->text, &s->arena);
+	node_quota_metrics(n, &s->text);
+	return false;
+}
+
+static bool
+of_core(struct node *n, struct rk_sheet *s)
+{
+	return n->conf->is_broker && core_metrics(n->core, s);
+}
+
+static bool
+of_groups(struct node *n, struct rk_sheet *s)
+{
+	if (n->shared.groups != NULL && coord_group_metrics(n->shared.groups, s))
+		return true;
+	node_lag_ask(n);
+	return false;
+}
+
+static bool
+of_transactions(struct node *n, struct rk_sheet *s)
+{
+	if (n->shared.txns != NULL)
+		coord_txn_metrics(n->shared.txns, s);
+	return false;
+}
+
+/* These two write their own text, and have a turn each. */
+static bool
+of_queues(struct node *n, struct rk_sheet *s)
+{
+	if (n->shared.queues != NULL)
+		coord_queues_metrics(n->shared.queues, &s->text);
+	s->work = 0;
+	return false;
+}
+
+static bool
+of_clients(struct node *n, struct rk_sheet *s)
+{
+	if (n->shared.series != NULL)
+		access_series_print(n->shared.series, rk_now(n->env), &s->text);
+	s->work = 0;
+	return false;
+}
+
+bool
+node_metrics(struct node *n, struct rk_sheet *s)
+{
+	static bool (*const steps[])(struct node *, struct rk_sheet *) = { of_queues, of_clients, of_node, node_calls_metrics,
+		of_core, of_groups, of_transactions, node_meter_metrics };
+
+	for (s->work = TURN_WORK; s->step < rk_countof(steps) && !n->ended; s->step++, s->walk = NULL)
+		if (s->work <= 0 || steps[s->step](n, s))
+			return true;
+	return false;
+}

@@ -1,0 +1,282 @@
+/* journal_redo.c - after a crash: what the journal has goes back into the segments. See journal.h.
+ *
+ * The journal is read when the first tag is met, every block of it: a copy is right whatever its age, so their order
+ * does not matter, and damage hides nothing but itself. Copies are written even where the segment seems to have them:
+ * after a failed sync the page cache shows what the disk has not. */
+#include "storage/log/log_in.h"
+#include "storage/dir/pledge.h"
+#include "base/mem.h"
+#include "protocol/batch.h"
+
+struct copy {
+	uint64_t tag, at; /* at: of its batches in the journal */
+	uint32_t pos, len;
+};
+
+struct st_redo {
+	struct rk_file *file; /* NULL: there is none */
+	struct copy *copy;    /* by tag and position */
+	uint32_t copies, copy_cap;
+	uint64_t *number;     /* of the whole writes */
+	uint32_t writes, write_cap;
+	uint64_t secret, size;
+	uint64_t last, oldest; /* the last write, and from which one on it says that they count */
+	uint8_t *bytes;        /* room for one write */
+};
+
+void
+st_redo_forget(struct st_dir *d)
+{
+	struct st_redo *r = d->redo;
+
+	if (r == NULL)
+		return;
+	rk_assert(r->copies <= r->copy_cap && r->writes <= r->write_cap);
+	if (r->file != NULL)
+		rk_file_drop(r->file);
+	rk_mem_put(r->bytes);
+	rk_mem_put(r->copy);
+	rk_mem_put(r->number);
+	rk_mem_put(r);
+	d->redo = NULL;
+}
+
+/* --- reading the journal */
+
+/* The write of len bytes that was read from at. */
+static void
+take_write(struct st_redo *r, uint64_t at, uint32_t len)
+{
+	uint64_t number = rk_get64(r->bytes + 16);
+
+	rk_assert(len >= ST_WRITE_HEAD && len <= ST_WRITE_MAX);
+	rk_assert(at + len <= r->size);
+	*(uint64_t *)rk_mem_room((void **)&r->number, r->writes++, &r->write_cap, sizeof number) = number;
+	if (number > r->last) {
+		r->last = number;
+		r->oldest = rk_get64(r->bytes + 24);
+	}
+	for (uint32_t in = ST_WRITE_HEAD; len - in >= ST_COPY_HEAD;) {
+		const uint8_t *p = r->bytes + in;
+		struct copy c = {rk_get64(p), at + in + ST_COPY_HEAD, rk_get32(p + 8), rk_get32(p + 12)};
+		if (c.len > len - in - ST_COPY_HEAD || c.pos > INT32_MAX - c.len)
+			return;
+		*(struct copy *)rk_mem_room((void **)&r->copy, r->copies++, &r->copy_cap, sizeof c) = c;
+		in += ST_COPY_HEAD + c.len;
+	}
+}
+
+static enum rk_err
+read_writes(struct st_redo *r)
+{
+	rk_assert(r->file != NULL && r->writes == 0);
+	for (uint64_t at = RK_BLOCK; at + ST_WRITE_HEAD <= r->size; at += RK_BLOCK) {
+		enum rk_err err = rk_file_read(r->file, at, r->bytes, ST_WRITE_HEAD);
+		if (err != RK_OK)
+			return err;
+		uint32_t len = rk_get32(r->bytes + 12);
+		if (rk_get64(r->bytes) != r->secret || len < ST_WRITE_HEAD || len > ST_WRITE_MAX || at + len > r->size)
+			continue;
+		if ((err = rk_file_read(r->file, at, r->bytes, len)) != RK_OK)
+			return err;
+		if (rk_get32(r->bytes + 8) != st_journal_crc(r->bytes, len))
+			continue;
+		take_write(r, at, len);
+		at += (len - 1) / RK_BLOCK * RK_BLOCK;
+	}
+	return RK_OK;
+}
+
+/* A write begins when the one before it is stable: only the last can be torn. */
+static bool
+whole(const struct st_redo *r)
+{
+	uint64_t counting = 0;
+
+	for (uint32_t i = 0; i < r->writes; i++)
+		counting += r->number[i] >= r->oldest;
+	rk_assert(counting <= r->writes);
+	return r->writes == 0 || counting == r->last - r->oldest + 1;
+}
+
+/* *wrong: what is, as the end of a sentence; what can be used of the file has been read all the same. */
+static enum rk_err
+read_file(struct st_dir *d, struct st_redo *r, const char *path, const char **wrong)
+{
+	uint8_t h[ST_JOURNAL_HEAD];
+	enum rk_err err = rk_file_open(d->env, path, RK_OPEN_READ, &r->file);
+
+	rk_assert(*wrong == NULL && r->copies == 0);
+	if (err == RK_OK)
+		err = rk_file_size(r->file, &r->size);
+	if (err == RK_OK)
+		err = rk_file_read(r->file, 0, h, sizeof h);
+	if (err == RK_NOT_FOUND)
+		*wrong = "is missing or empty";
+	else if (err != RK_OK)
+		return err;
+	else if (rk_get32(h) != rk_crc32c(0, h + 4, sizeof h - 4))
+		*wrong = "is damaged at its beginning";
+	else if (rk_get32(h + 4) != ST_JOURNAL_VERSION)
+		*wrong = "was written by a later release";
+	else if (memcmp(h + 8, d->id.id, sizeof d->id.id) != 0)
+		*wrong = "belongs to another directory";
+	if (*wrong != NULL)
+		return RK_OK;
+	r->secret = rk_get64(h + 24);
+	err = read_writes(r);
+	if (err == RK_OK)
+		*wrong = r->size < rk_get64(h + 32) ? "is shorter than it was" : whole(r) ? NULL : "is damaged in its middle";
+	return err;
+}
+
+static int
+by_place(const void *a, const void *b)
+{
+	const struct copy *x = a, *y = b;
+
+	return x->tag != y->tag ? (x->tag > y->tag) - (x->tag < y->tag) : (x->pos > y->pos) - (x->pos < y->pos);
+}
+
+static enum rk_err
+load(struct st_dir *d)
+{
+	const char *wrong = NULL;
+	char path[PATH_MAX];
+
+	rk_assert(d->magic == ST_DIR_MAGIC && d->redo == NULL);
+	struct st_redo *r = d->redo = rk_new(struct st_redo);
+	r->bytes = rk_mem_grow(NULL, ST_WRITE_MAX);
+	enum rk_err err = st_journal_path(d, path) ? read_file(d, r, path, &wrong) : RK_KAFKA_STORAGE_ERROR;
+	if (err != RK_OK) {
+		st_redo_forget(d);
+		return err == RK_NOT_FOUND ? RK_KAFKA_STORAGE_ERROR : err;
+	}
+	if (r->copies > 1)
+		qsort(r->copy, r->copies, sizeof r->copy[0], by_place);
+	if (wrong == NULL)
+		return RK_OK;
+	rk_say(RK_ERROR, "%s %s, and the last stop was not clean. If the machine lost power, the last records of partitions "
+	    "there may be lost to this replica; they are copied from others that have them. Check the disk, and copy a "
+	    "directory only when its node is stopped.", path, wrong);
+	st_pledge_break(d, "its journal is not whole");
+	return RK_OK;
+}
+
+/* --- writing the segments */
+
+/* Whether the segment has whole batches from pos to end, and nothing else. */
+static enum rk_err
+sound(struct st_segment *s, uint32_t pos, int64_t end, bool *is)
+{
+	struct st_scan scan;
+	enum rk_err err;
+
+	*is = pos == end;
+	if (pos >= end || end > s->bytes)
+		return RK_OK;
+	st_scan_begin(&scan, s, pos, s->base, true);
+	scan.size = (uint32_t)end;
+	while ((err = st_scan_next(&scan)) == RK_OK)
+		;
+	st_scan_end(&scan);
+	*is = err == RK_NOT_FOUND;
+	rk_assert(!*is || scan.pos == end);
+	return err == RK_KAFKA_STORAGE_ERROR || err == RK_NO_DESCRIPTOR ? err : RK_OK;
+}
+
+/* Whether another whole batch stands where this one stood: a program that knows no journal has had the log since. */
+static enum rk_err
+replaced(struct st_segment *s, uint32_t pos, const uint8_t *batch, bool *is)
+{
+	enum { CRC_AT = 17 };
+	uint8_t h[KP_BATCH_HEAD];
+
+	rk_assert(pos <= s->bytes);
+	*is = false;
+	if (s->bytes - pos < sizeof h)
+		return RK_OK;
+	enum rk_err err = rk_file_read(s->log, pos, h, sizeof h);
+	if (err != RK_OK || kp_batch_magic(h) != 2 || kp_batch_bytes(h) < KP_BATCH_HEAD
+	    || (rk_get32(h + CRC_AT) == rk_get32(batch + CRC_AT) && kp_batch_epoch(h) <= kp_batch_epoch(batch)))
+		return err;
+	return sound(s, pos, pos + kp_batch_bytes(h), is);
+}
+
+/* *pos: behind the batches that are known to be whole. RK_NOT_FOUND: this copy does not continue them. */
+static enum rk_err
+redo(struct st_redo *r, const struct copy *c, struct st_segment *s, uint32_t *pos)
+{
+	enum rk_err err = rk_file_read(r->file, c->at, r->bytes, c->len);
+
+	rk_assert(c->len <= ST_WRITE_MAX && *pos <= s->bytes);
+	for (uint32_t in = 0, len; err == RK_OK && c->len - in >= KP_BATCH_HEAD; in += len) {
+		const uint8_t *b = r->bytes + in;
+		bool joins, other = false;
+		if (kp_batch_bytes(b) < KP_BATCH_HEAD || kp_batch_bytes(b) > c->len - in)
+			return RK_NOT_FOUND;
+		len = (uint32_t)kp_batch_bytes(b);
+		if (c->pos + in + len <= *pos)
+			continue;
+		err = sound(s, *pos, c->pos + in, &joins);
+		if (err == RK_OK && joins)
+			err = replaced(s, c->pos + in, b, &other);
+		if (err == RK_OK)
+			err = joins && !other ? rk_file_write(s->log, c->pos + in, b, len) : RK_NOT_FOUND;
+		if (err == RK_OK)
+			*pos = c->pos + in + len;
+		s->bytes = (uint32_t)rk_max(s->bytes, *pos);
+	}
+	return err;
+}
+
+enum rk_err
+st_redo_segment(struct st_log *l, struct st_segment *s, uint64_t tag, uint32_t pos)
+{
+	struct st_dir *d = l->entry->origin != NULL ? l->entry->origin : l->dir;
+	enum rk_err err = d->redo == NULL ? load(d) : RK_OK;
+	struct st_redo *r = d->redo;
+	uint32_t i = 0;
+
+	rk_assert(s->log != NULL && pos <= s->bytes);
+	if (err != RK_OK)
+		return err;
+	for (uint32_t end = r->copies; i < end;) {
+		uint32_t mid = i + (end - i) / 2;
+		if (r->copy[mid].tag < tag)
+			i = mid + 1;
+		else
+			end = mid;
+	}
+	for (; err == RK_OK && i < r->copies && r->copy[i].tag == tag; i++)
+		if (r->copy[i].pos + r->copy[i].len > pos)
+			err = redo(r, &r->copy[i], s, &pos);
+	rk_assert(pos <= s->bytes);
+	return err == RK_NOT_FOUND ? RK_OK : err;
+}
+
+/* --- the tags that a start finds */
+
+void
+st_tags_listed(struct st_tags *t, int64_t segment, const char *rest)
+{
+	enum { HEX = 16 };
+
+	rk_assert(segment >= 0 && t->count <= t->cap);
+	if (rest[0] == '.' && strspn(rest + 1, "0123456789abcdef") == HEX && strcmp(rest + 1 + HEX, ST_TAG_SUFFIX) == 0)
+		*(struct st_tag *)rk_mem_room((void **)&t->at, t->count++, &t->cap, sizeof *t->at) =
+		    (struct st_tag){segment, strtoull(rest + 1, NULL, 16)};
+}
+
+enum rk_err
+st_tags_remove(struct st_log *l, const struct st_tags *t)
+{
+	enum rk_err err = RK_OK;
+	char path[PATH_MAX];
+
+	rk_assert(l->copies == NULL && (t->count == 0 || l->synced == l->end));
+	for (uint32_t i = 0; err == RK_OK && i < t->count; i++)
+		err = st_tag_path(l, t->at[i].segment, t->at[i].number, path) ? rk_path_remove(st_log_env(l), path)
+									      : RK_KAFKA_STORAGE_ERROR;
+	return err == RK_OK && t->count > 0 ? rk_dir_sync(st_log_env(l), st_log_path(l, path)) : err;
+}

@@ -1,0 +1,142 @@
+/* leftover.c - folders that must lose their partition's name on a disk that has no room for a rename.
+ *
+ * A rename can need a new block in the log directory, because the new name is longer. A folder that is to be
+ * deleted is then emptied in place, which frees space at once. If even that fails (btrfs needs room to unlink), or
+ * the folder is a stray that must be kept, its entry stays as a leftover: it is no partition any more, the operation
+ * is retried every second, and no log of that name is created before it has succeeded.
+ *
+ * A crash can interrupt the removal. Segments go first, newest first, so the rest is a valid prefix of the log. The
+ * topic ID goes last, so a new topic of the same name never adopts old records. */
+#include "storage/log/log_in.h"
+#include "base/mem.h"
+#include "storage/integrity/aside.h"
+
+#define ID_FILE "partition.metadata"
+
+struct files {
+	char **name;
+	uint32_t count, cap;
+	bool keeps; /* there are .cut files, which stay (aside.h) */
+};
+
+static void
+collect(void *arg, const char *name, bool is_dir)
+{
+	struct files *all = arg;
+
+	all->keeps |= st_aside_is_name(name);
+	if (is_dir || strcmp(name, ID_FILE) == 0 || st_aside_is_name(name))
+		return;
+	*(char **)rk_mem_room((void **)&all->name, all->count, &all->cap, sizeof *all->name) = rk_mem_str(name, strlen(name));
+	all->count++;
+}
+
+static int
+removal_order(const void *a, const void *b)
+{
+	const char *x = *(char *const *)a, *y = *(char *const *)b;
+	int segments_first = (strstr(y, ".log") != NULL) - (strstr(x, ".log") != NULL);
+
+	return segments_first != 0 ? segments_first : strcmp(y, x);
+}
+
+static enum rk_err
+remove_file(struct st_dir *d, const char *folder, const char *name)
+{
+	char path[PATH_MAX];
+
+	if (snprintf(path, sizeof path, "%s/%s", folder, name) >= PATH_MAX)
+		return RK_KAFKA_STORAGE_ERROR;
+	enum rk_err err = st_dir_unlink(d, path);
+	return err == RK_NOT_FOUND ? RK_OK : err;
+}
+
+static enum rk_err
+rename_stray(struct st_dir *d, const char *from)
+{
+	char to[PATH_MAX];
+	uint64_t high = rk_chance(d->env), low = rk_chance(d->env);
+
+	if (snprintf(to, sizeof to, "%s.%016" PRIx64 "%016" PRIx64 "-stray", from, high, low) >= PATH_MAX)
+		return RK_KAFKA_STORAGE_ERROR;
+	enum rk_err err = rk_path_rename(d->env, from, to);
+	if (err == RK_OK)
+		rk_say(RK_WARN, "%s belongs to no partition of this node; it is kept as %s and may be removed", from, to);
+	return err;
+}
+
+static enum rk_err
+remove_in_place(struct st_dir *d, const char *folder)
+{
+	struct files all = {0};
+	enum rk_err err = rk_dir_list(d->env, folder, collect, &all);
+
+	if (all.count > 1)
+		qsort(all.name, all.count, sizeof *all.name, removal_order);
+	for (uint32_t i = 0; i < all.count; i++) {
+		if (err == RK_OK)
+			err = remove_file(d, folder, all.name[i]);
+		rk_mem_put(all.name[i]);
+	}
+	rk_mem_put(all.name);
+	if (err == RK_OK)
+		err = rk_dir_sync(d->env, folder);
+	if (err == RK_OK && all.keeps)
+		return rename_stray(d, folder);
+	if (err == RK_OK)
+		err = remove_file(d, folder, ID_FILE);
+	return err == RK_OK ? st_dir_unlink(d, folder) : err;
+}
+
+enum rk_err
+st_leftover_clear(struct st_dir *d, struct st_entry *e)
+{
+	char path[PATH_MAX];
+	enum rk_err err = RK_KAFKA_STORAGE_ERROR;
+
+	rk_assert(e->leftover != ST_NO_LEFTOVER && e->log == NULL && !e->found);
+	rk_assert(d->leftovers > 0);
+	if (snprintf(path, sizeof path, "%s/%s-%" PRId32 "%s", d->path, e->topic, e->partition,
+	    e->tail == NULL ? "" : e->tail) < PATH_MAX)
+		err = e->leftover == ST_LEFTOVER_STRAY ? rename_stray(d, path) : remove_in_place(d, path);
+	if (err == RK_OK || err == RK_NOT_FOUND)
+		err = rk_dir_sync(d->env, d->path);
+	if (err != RK_OK)
+		return err;
+	d->leftovers--;
+	st_dir_forget(d, e);
+	return RK_OK;
+}
+
+enum rk_err
+st_leftover_add(struct st_dir *d, struct st_entry *e, enum st_leftover kind)
+{
+	rk_assert(kind != ST_NO_LEFTOVER && e->leftover == ST_NO_LEFTOVER && e->log == NULL);
+	d->stale |= e->recovery > 0 || e->start > 0;
+	d->cleaned_stale |= e->cleaned >= 0;
+	e->recovery = e->start = e->high = e->cleaned = -1;
+	e->found = false;
+	e->left = true; /* no clean-shutdown marker may vouch for it */
+	e->leftover = kind;
+	d->leftovers++;
+	enum rk_err err = st_leftover_clear(d, e);
+	if (err != RK_NO_SPACE)
+		return err;
+	rk_say(RK_WARN, "The folder of %s-%" PRId32 " in %s cannot be %s yet: the disk is full. Retrying every second.",
+	    e->topic, e->partition, d->path, kind == ST_LEFTOVER_STRAY ? "set aside" : "deleted");
+	return RK_OK;
+}
+
+void
+st_leftovers_retry(struct st_dir *d)
+{
+	rk_assert(d->magic == ST_DIR_MAGIC);
+	if (d->leftovers == 0 || d->failed)
+		return;
+	for (struct rk_node *n = rk_map_walk(&d->parts, NULL), *next; n != NULL; n = next) {
+		struct st_entry *e = rk_of(n, struct st_entry, node);
+		next = rk_map_walk(&d->parts, n);
+		if (e->leftover != ST_NO_LEFTOVER)
+			(void)!st_leftover_clear(d, e);
+	}
+}

@@ -1,0 +1,171 @@
+/* starts.c - log starts that somebody waits for, on stable storage: one checkpoint for all that ask at once.
+ *
+ * What DeleteRecords answers must outlive the node, and Kafka keeps a log's start in one small text for the whole
+ * directory. A round writes that text beside the checkpoint, syncs it, renames it and syncs the folder, without
+ * waiting anywhere; whoever asks meanwhile is served by the next one. Of every other log it says what the disk says
+ * already, so that an entry goes on to know what stands there. A checkpoint written in the ordinary way (st_dir_save)
+ * while a round is under way is newer, and on the disk when it returns: then the round has nothing left to rename. */
+#include "storage/log/log_in.h"
+#include "base/mem.h"
+
+struct st_starts {
+	struct st_dir *dir;  /* NULL: closed meanwhile */
+	struct rk_list logs; /* of st_log: those that it serves */
+	struct rk_file *file;
+	uint64_t saves;      /* of the directory when it began */
+	bool renamed;
+};
+
+int64_t
+st_log_start_kept(const struct st_log *l)
+{
+	rk_assert(l->magic == ST_LOG_MAGIC && l->start >= 0);
+	return rk_min(l->start, rk_max(l->entry->start, 0));
+}
+
+bool
+st_log_start_waits(const struct st_log *l)
+{
+	rk_assert(l->magic == ST_LOG_MAGIC);
+	return !rk_list_empty(&l->keeps);
+}
+
+void
+st_log_keep_start(struct st_log *l)
+{
+	rk_assert(l->magic == ST_LOG_MAGIC && l->dir->magic == ST_DIR_MAGIC);
+	if (st_log_start_kept(l) == l->start || st_log_broken(l) || !rk_list_empty(&l->keeps))
+		return; /* what the round under way does not carry, the next one does */
+	rk_list_add(&l->dir->keeps, &l->keeps);
+}
+
+/* Those that were served hear of it; each may close its log, or ask again. */
+static void
+tell(struct st_dir *d, struct rk_list *logs, bool kept, bool again)
+{
+	while (!rk_list_empty(logs)) {
+		struct st_log *l = rk_of(logs->next, struct st_log, keeps);
+		rk_assert(l->magic == ST_LOG_MAGIC && l->dir == d);
+		rk_list_del(&l->keeps);
+		if (kept)
+			l->entry->start = l->keeps_start;
+		if (again)
+			st_log_keep_start(l);
+		if (l->on_stable != NULL)
+			l->on_stable(l->on_stable_arg, l);
+	}
+}
+
+static void
+finish(struct st_starts *r, enum rk_err err)
+{
+	struct st_dir *d = r->dir;
+
+	rk_assert(d == NULL || d->magic == ST_DIR_MAGIC);
+	if (r->file != NULL)
+		rk_file_drop(r->file);
+	if (d != NULL) {
+		rk_assert(d->magic == ST_DIR_MAGIC && d->starts == r);
+		d->starts = NULL;
+		d->starts_unsure |= err != RK_OK && r->renamed;
+		if (err != RK_OK && err != RK_NO_SPACE)
+			st_dir_fail(d, "a checkpoint could not be written");
+		tell(d, &r->logs, err == RK_OK && r->saves == d->saves, err == RK_OK);
+		st_dir_keep_starts(d);
+	}
+	rk_assert(rk_list_empty(&r->logs));
+	rk_mem_put(r);
+}
+
+/* The text is on the disk, or its name is. */
+static void
+synced(void *arg, enum rk_err err)
+{
+	struct st_starts *r = arg;
+	struct st_dir *d = r->dir;
+	char to[PATH_MAX];
+
+	if (d != NULL && d->failed && err == RK_OK)
+		err = RK_KAFKA_STORAGE_ERROR;
+	if (err != RK_OK || d == NULL || r->renamed || r->saves != d->saves) {
+		finish(r, err);
+		return;
+	}
+	r->renamed = true;
+	err = st_dir_point_path(d, ST_LOG_START, to) ? st_with_reserve(d, rk_file_rename(r->file, to))
+						     : RK_KAFKA_STORAGE_ERROR;
+	rk_file_drop(r->file);
+	r->file = NULL;
+	if (err == RK_OK && rk_file_open(d->env, d->path, RK_OPEN_READ, &r->file) != RK_OK) {
+		r->file = NULL;
+		err = rk_dir_sync(d->env, d->path); /* it waits, then */
+	}
+	if (r->file != NULL)
+		rk_file_sync(r->file, synced, r);
+	else
+		finish(r, err);
+}
+
+/* Writes the text beside the checkpoint. */
+static enum rk_err
+write_text(struct st_dir *d, struct rk_file **file)
+{
+	struct st_points *p = st_points_begin(d, ST_LOG_START);
+
+	rk_assert(!d->failed);
+	for (struct rk_node *n = rk_map_walk(&d->parts, NULL); n != NULL; n = rk_map_walk(&d->parts, n)) {
+		const struct st_entry *e = rk_of(n, struct st_entry, node);
+		int64_t start = e->log != NULL && !rk_list_empty(&e->log->keeps) ? e->log->start : e->start;
+		if (start >= 0)
+			st_points_add(p, (struct rk_str){e->topic, e->topic_len}, e->partition, start);
+	}
+	return st_points_beside(d, ST_LOG_START, p, file);
+}
+
+void
+st_dir_keep_starts(struct st_dir *d)
+{
+	rk_assert(d->magic == ST_DIR_MAGIC);
+	if (rk_list_empty(&d->keeps) || d->starts != NULL)
+		return;
+	struct st_starts *r = rk_new(struct st_starts);
+	r->dir = d;
+	r->saves = d->saves;
+	rk_list_init(&r->logs);
+	d->starts = r;
+	enum rk_err err = d->failed ? RK_KAFKA_STORAGE_ERROR : write_text(d, &r->file);
+	if (err == RK_NO_SPACE && st_dir_spare(d)) {
+		if (r->file != NULL)
+			rk_file_drop(r->file);
+		err = write_text(d, &r->file);
+	}
+	while (!rk_list_empty(&d->keeps)) {
+		struct st_log *l = rk_of(d->keeps.next, struct st_log, keeps);
+		l->keeps_start = l->start;
+		rk_list_del(&l->keeps);
+		rk_list_add(&r->logs, &l->keeps);
+	}
+	d->saved[1] = 0; /* whatever happens, the disk may say something else now */
+	if (err == RK_OK)
+		rk_file_sync(r->file, synced, r);
+	else
+		finish(r, err);
+}
+
+void
+st_starts_forget(struct st_dir *d, bool crash)
+{
+	struct st_starts *r = d->starts;
+
+	rk_assert(rk_list_empty(&d->keeps));
+	if (r == NULL)
+		return;
+	rk_assert(rk_list_empty(&r->logs));
+	r->dir = NULL;
+	d->starts = NULL;
+	if (!crash)
+		return;
+	if (r->file != NULL)
+		rk_file_drop(r->file);
+	rk_mem_put(r);
+}

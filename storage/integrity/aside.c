@@ -1,0 +1,190 @@
+/* aside.c - removes records from a log without destroying them: see aside.h.
+ *
+ * Whole segments are synced and then renamed, so a crash leaves each under its old or its new name. The part of the
+ * segment that remains active is copied and synced, with its name, before the segment is truncated. */
+#include "storage/integrity/aside.h"
+#include "base/mem.h"
+#include "storage/log/log_in.h"
+
+enum { BLOCK = 1 << 20 };
+
+bool
+st_aside_is_name(const char *name)
+{
+	size_t len = strlen(name);
+
+	return len > 4 && strcmp(name + len - 4, ".cut") == 0;
+}
+
+/* An unused name for the whole segment (pos -1), or for a copy that begins at pos. */
+static enum rk_err
+unused_path(const struct st_log *l, int64_t base, int64_t pos, char to[PATH_MAX])
+{
+	char place[16] = "", number[16] = "", suffix[40];
+
+	rk_assert(pos >= -1 && pos <= INT32_MAX);
+	if (pos >= 0)
+		snprintf(place, sizeof place, ".%" PRId32, (int32_t)pos);
+	for (uint32_t n = 2; n < UINT32_MAX; n++) {
+		struct rk_file *taken;
+		snprintf(suffix, sizeof suffix, ".log%s%s.cut", place, number);
+		if (!st_segment_path(l, base, suffix, to))
+			break;
+		enum rk_err err = rk_file_open(st_log_env(l), to, RK_OPEN_READ, &taken);
+		if (err != RK_OK)
+			return err == RK_NOT_FOUND ? RK_OK : err;
+		rk_file_drop(taken);
+		snprintf(number, sizeof number, "-%" PRIu32, n);
+	}
+	return RK_KAFKA_STORAGE_ERROR;
+}
+
+enum rk_err
+st_aside_segment(struct st_log *l, struct st_segment *s)
+{
+	char from[PATH_MAX], to[PATH_MAX];
+	enum rk_err err = unused_path(l, s->base, -1, to);
+
+	if (err != RK_OK || !st_segment_path(l, s->base, ".log", from))
+		return err != RK_OK ? err : RK_KAFKA_STORAGE_ERROR;
+	if (s->log != NULL)
+		return st_with_reserve(l->dir, rk_file_rename(s->log, to));
+	return st_with_reserve(l->dir, rk_path_rename(st_log_env(l), from, to));
+}
+
+enum rk_err
+st_copy_bytes(struct rk_file *from, uint32_t from_pos, struct rk_file *to, uint32_t to_pos, uint32_t len)
+{
+	uint8_t *block = rk_mem_get(BLOCK);
+	enum rk_err err = RK_OK;
+
+	rk_assert(len <= INT32_MAX);
+	for (uint32_t done = 0; err == RK_OK && done < len; done += BLOCK) {
+		uint32_t part = (uint32_t)rk_min(BLOCK, len - done);
+		err = rk_file_read(from, from_pos + done, block, part);
+		if (err == RK_OK)
+			err = rk_file_write(to, to_pos + done, block, part);
+	}
+	rk_mem_put(block);
+	return err;
+}
+
+enum rk_err
+st_aside_copy(struct st_log *l, struct st_segment *s, uint32_t pos, uint32_t end, char path[PATH_MAX])
+{
+	struct rk_env *env = st_log_env(l);
+	char folder[PATH_MAX];
+	struct rk_space space;
+	struct rk_file *to;
+
+	rk_assert(pos < end && end <= s->bytes);
+	/* The caller retries, and must not fill the disk again with every attempt. */
+	if (rk_space_of(env, l->dir->path, &space) == RK_OK && space.free_bytes < end - pos)
+		return RK_NO_SPACE;
+	enum rk_err err = st_segment_open(l, s, false);
+	if (err == RK_OK)
+		err = unused_path(l, s->base, pos, path);
+	if (err == RK_OK)
+		err = rk_file_open(env, path, RK_OPEN_CREATE, &to);
+	if (err != RK_OK)
+		return err;
+	err = st_copy_bytes(s->log, pos, to, 0, end - pos);
+	if (err == RK_OK)
+		err = rk_file_sync_wait(to);
+	rk_file_drop(to);
+	if (err == RK_OK)
+		err = rk_dir_sync(env, st_log_path(l, folder));
+	if (err != RK_OK)
+		(void)!rk_path_remove(env, path);
+	return err;
+}
+
+/* Runs the truncation or restart so that it renames the segments from first on instead of deleting them. */
+static enum rk_err
+cut_keeping(struct st_log *l, uint32_t first, enum rk_err (*cut)(struct st_log *, int64_t), int64_t offset,
+    int64_t *bytes)
+{
+	enum rk_err err = first < l->hot->count ? st_log_sync_wait(l) : RK_OK;
+
+	rk_assert(!l->sets_aside);
+	if (err != RK_OK)
+		return err;
+	for (uint32_t i = first; i < l->hot->count; i++)
+		*bytes += l->hot->seg[i].bytes;
+	l->sets_aside = true;
+	err = cut(l, offset);
+	l->sets_aside = false;
+	return err;
+}
+
+enum rk_err
+st_log_restart_aside(struct st_log *l, int64_t offset, int64_t *bytes)
+{
+	enum rk_err err = st_log_broken(l) ? RK_KAFKA_STORAGE_ERROR : st_log_warm(l);
+
+	*bytes = 0;
+	return err == RK_OK ? cut_keeping(l, 0, st_log_restart, offset, bytes) : err;
+}
+
+enum rk_err
+st_log_truncate_aside(struct st_log *l, int64_t offset, int64_t *bytes)
+{
+	enum rk_err err = st_log_broken(l) ? RK_KAFKA_STORAGE_ERROR : st_log_warm(l);
+	char copy[PATH_MAX] = "";
+	int64_t end;
+	uint32_t pos;
+
+	rk_assert(offset >= 0 && offset < l->end);
+	*bytes = 0;
+	if (err != RK_OK)
+		return err;
+	if (offset <= l->hot->seg[0].base)
+		return st_log_restart_aside(l, offset, bytes);
+	uint32_t at = st_log_floor(l, offset);
+	struct st_segment *s = &l->hot->seg[at];
+	err = st_segment_below(l, s, offset, &pos, &end);
+	if (err == RK_OK && pos < s->bytes)
+		err = st_aside_copy(l, s, pos, s->bytes, copy);
+	if (err != RK_OK)
+		return err;
+	*bytes = s->bytes - pos;
+	err = cut_keeping(l, at + 1, st_log_truncate, offset, bytes);
+	if (err != RK_OK && !st_log_broken(l) && copy[0] != '\0' && l->hot->seg[at].bytes > pos)
+		(void)!rk_path_remove(st_log_env(l), copy); /* the log still has the records, and a retry copies them */
+	return err;
+}
+
+bool
+st_log_was_trimmed(struct st_log *l)
+{
+	return st_log_warm(l) == RK_OK && l->start > l->hot->seg[st_log_floor(l, l->start)].base;
+}
+
+bool
+st_log_expired(struct st_log *l, int64_t wall_ms)
+{
+	if (l->rules->retention_ms < 0 || st_log_warm(l) != RK_OK)
+		return false;
+	for (uint32_t i = l->hot->count; i-- > 0;) {
+		struct st_segment *s = &l->hot->seg[i];
+		if (s->bytes > 0 && st_segment_written_ms(l, s) >= wall_ms - l->rules->retention_ms)
+			return false;
+	}
+	return true;
+}
+
+enum rk_err
+st_aside_keep_folder(struct st_dir *d, const char *path)
+{
+	const char *dash = strrchr(path, '-');
+	char to[PATH_MAX];
+
+	rk_assert(dash != NULL);
+	if (snprintf(to, sizeof to, "%.*s-stray", (int)(dash - path), path) >= PATH_MAX)
+		return RK_KAFKA_STORAGE_ERROR;
+	enum rk_err err = rk_path_rename(d->env, path, to);
+	if (err == RK_OK)
+		rk_say(RK_WARN, "A deleted replica had records that were set aside. Its .cut files are kept in %s. "
+		    "Delete that folder when you no longer need them.", to);
+	return err;
+}

@@ -1,0 +1,375 @@
+/* log_cut.c - forgetting: the end (truncation), the beginning (retention), or everything (restart).
+ *
+ * A crash may come between any two steps. So first the recovery point on disk is lowered to where
+ * the log is going to end (what is written there later is not what it vouches for); then segments
+ * go, the newest first, so that the row never has a hole; and nothing is answered before it all is
+ * on stable storage. */
+#include "storage/log/log_in.h"
+#include "storage/integrity/aside.h"
+
+/* Snapshots past the end tell of batches that are no more. */
+static enum rk_err
+reload_producers(struct st_log *l)
+{
+	enum rk_err err = st_log_load_producers(l, l->end, INT64_MAX);
+
+	rk_assert(l->hot != NULL && l->hot->count > 0);
+	l->hot->folder_dirty = true;
+	return err;
+}
+
+/* Lowers the recovery point on disk before anything else changes, so that a full disk refuses the cut and leaves the
+ * log whole. The point rises again with the next round of sync. */
+static enum rk_err
+prepare(struct st_log *l, int64_t offset)
+{
+	if (l->entry->recovery <= offset)
+		return RK_OK;
+	l->hot->epochs_safe = rk_min(l->hot->epochs_safe, offset);
+	l->hot->epochs_dirty = true;
+	l->hot->settled = l->hot->settling = false;
+	return st_dir_lower(l->dir, l->entry, offset);
+}
+
+/* The file is never synced, because it matters only if the machine keeps running. Without room the cut goes ahead. */
+void
+st_log_cut_begins(struct st_log *l)
+{
+	char path[PATH_MAX];
+	struct rk_file *f;
+
+	if (l->hot->cutting || !st_segment_path(l, 0, ST_CUTTING_SUFFIX, path)
+	    || rk_file_open(st_log_env(l), path, RK_OPEN_CREATE, &f) != RK_OK)
+		return;
+	rk_file_drop(f);
+	l->hot->cutting = true;
+}
+
+void
+st_log_cut_ends(struct st_log *l)
+{
+	char path[PATH_MAX];
+
+	if (l->hot->cutting && st_segment_path(l, 0, ST_CUTTING_SUFFIX, path))
+		(void)!rk_path_remove(st_log_env(l), path); /* if it stays, one more start waits for a sync */
+	l->hot->cutting = false;
+}
+
+/* The log ends at offset from now on, as far as anybody can see. */
+static enum rk_err
+lower(struct st_log *l, int64_t offset)
+{
+	enum rk_err err = st_compact_cut(l);
+
+	if (err == RK_OK)
+		err = st_verify_now(l);
+	st_log_cut_begins(l);
+	st_log_unfill(l);
+	l->stable = rk_min(l->stable, offset);
+	l->synced = rk_min(l->synced, offset);
+	l->end = rk_min(l->end, offset);
+	l->start = rk_min(l->start, offset);
+	st_outdated_lower(l);
+	if (l->sync != NULL)
+		l->sync->target = rk_min(l->sync->target, offset);
+	l->begun = -1;
+	l->hot->settled = l->hot->settling = false;
+	st_log_forget_recent(l);
+	if (err == RK_OK)
+		err = st_dir_lower(l->dir, l->entry, offset);
+	rk_assert(l->start <= l->end && l->stable <= l->end);
+	return err == RK_OK ? st_dir_lower_start(l->dir, l->entry) : err;
+}
+
+/* Durably, if it could come back after a crash behind a hole that would pass for compaction's. */
+static enum rk_err
+drop_last(struct st_log *l)
+{
+	char path[PATH_MAX];
+
+	rk_assert(l->magic == ST_LOG_MAGIC && l->hot->count > 0);
+	bool durably = l->hot->contiguous < 0 || l->rules->compact || st_gaps_allowed(l, st_log_active(l)->base);
+	enum rk_err err = st_log_drop_segment(l, l->hot->count - 1);
+	return err == RK_OK && durably ? rk_dir_sync(st_log_env(l), st_log_path(l, path)) : err;
+}
+
+/* Leaves the first pos bytes of a segment, which end at offset, and nothing behind it. */
+static enum rk_err
+cut_row(struct st_log *l, uint32_t at, uint32_t pos, int64_t offset)
+{
+	enum rk_err err = RK_OK;
+
+	rk_assert(at < l->hot->count && l->end <= offset);
+	while (err == RK_OK && l->hot->count > at + 1)
+		err = drop_last(l);
+	struct st_segment *s = st_log_active(l);
+	if (err == RK_OK)
+		err = st_with_reserve(l->dir, st_segment_cut(l, s, pos, offset));
+	s->dirty = s->closing = true;
+	return err;
+}
+
+static enum rk_err
+finish(struct st_log *l, enum rk_err err)
+{
+	if (err == RK_OK)
+		err = st_gaps_lower(l);
+	if (err == RK_OK)
+		err = reload_producers(l);
+	if (err == RK_OK)
+		err = st_log_save_epochs(l, l->end);
+	if (err == RK_OK)
+		err = st_log_sync_wait(l);
+	if (err != RK_OK) {
+		st_log_break(l, "the log could not be cut", err);
+		return err;
+	}
+	st_log_cut_ends(l);
+	st_log_check(l);
+	return RK_OK;
+}
+
+/* Ends the log at offset, which is at pos in that segment. After an earlier error the log is broken instead. */
+static enum rk_err
+cut_at(struct st_log *l, uint32_t at, uint32_t pos, int64_t offset, enum rk_err err)
+{
+	enum rk_err lowered = lower(l, offset);
+	if (err == RK_OK)
+		err = lowered;
+	if (err == RK_OK)
+		err = cut_row(l, at, pos, offset);
+	st_epochs_cut_end(&l->hot->epochs, offset);
+	l->last_epoch = st_epochs_last(&l->hot->epochs);
+	rk_assert(l->end == offset);
+	return finish(l, err);
+}
+
+/* Renames the segments from first on to .cut files, newest first; the cut then finds them gone. If a rename fails, on
+ * a full disk for example, the log stays usable and ends before the segments that were renamed. */
+static enum rk_err
+rename_aside(struct st_log *l, uint32_t first)
+{
+	uint32_t kept = l->hot->count, pos = 0;
+	char path[PATH_MAX];
+	enum rk_err err = st_compact_cut(l), synced = RK_OK;
+
+	if (err == RK_OK)
+		err = st_verify_now(l);
+	if (err != RK_OK)
+		return finish(l, err);
+	st_log_unfill(l);
+	for (; kept > first && synced == RK_OK; kept--) {
+		struct st_segment *s = &l->hot->seg[kept - 1];
+		if (s->bytes == 0)
+			continue;
+		if ((err = st_aside_segment(l, s)) != RK_OK)
+			break;
+		st_segment_close(s);
+		synced = rk_dir_sync(st_log_env(l), st_log_path(l, path));
+	}
+	if (synced != RK_OK)
+		return finish(l, synced);
+	if (err == RK_OK || kept == l->hot->count)
+		return err;
+	int64_t end = rk_min(l->hot->seg[kept].base, l->end);
+	enum rk_err found = st_segment_below(l, &l->hot->seg[kept - 1], end, &pos, &end);
+	enum rk_err cut = cut_at(l, kept - 1, pos, end, found);
+	return cut == RK_OK ? err : cut;
+}
+
+enum rk_err
+st_log_truncate(struct st_log *l, int64_t offset)
+{
+	rk_assert(l->magic == ST_LOG_MAGIC && offset >= 0);
+	if (st_log_broken(l))
+		return RK_KAFKA_STORAGE_ERROR;
+	if (offset >= l->end && (l->hot == NULL || st_log_active(l)->base <= l->end)) {
+		l->begun = -1;
+		return RK_OK;
+	}
+	offset = rk_min(offset, l->end);
+	enum rk_err err = st_log_warm(l);
+	if (err != RK_OK)
+		return err;
+	if (offset < l->hot->seg[0].base)
+		return st_log_restart(l, offset);
+	uint32_t at = st_log_floor(l, offset), pos = 0;
+	err = st_segment_below(l, &l->hot->seg[at], offset, &pos, &offset);
+	if (err == RK_OK)
+		err = prepare(l, offset);
+	if (err == RK_NO_DESCRIPTOR || err == RK_NO_SPACE)
+		return err; /* nothing has changed yet */
+	if (err == RK_OK && l->sets_aside && (err = rename_aside(l, at + 1)) != RK_OK)
+		return err;
+	return cut_at(l, at, pos, offset, err);
+}
+
+enum rk_err
+st_log_restart(struct st_log *l, int64_t offset)
+{
+	rk_assert(l->magic == ST_LOG_MAGIC && offset >= 0);
+	if (st_log_broken(l))
+		return RK_KAFKA_STORAGE_ERROR;
+	enum rk_err err = st_log_warm(l);
+	if (err == RK_OK)
+		err = prepare(l, rk_min(offset, l->hot->seg[0].base));
+	if (err == RK_OK && l->sets_aside)
+		err = rename_aside(l, 0);
+	if (err != RK_OK)
+		return err;
+	err = lower(l, rk_min(offset, l->hot->seg[0].base));
+	if (err == RK_OK)
+		err = st_log_drop_snapshots(l);
+	while (err == RK_OK && l->hot->count > 0)
+		err = drop_last(l);
+	l->start = l->end = l->stable = l->synced = offset;
+	l->hot->epochs.count = 0;
+	l->last_epoch = -1;
+	if (err == RK_OK)
+		err = st_with_reserve(l->dir, st_log_grow(l, offset));
+	if (err != RK_OK && l->hot->count == 0) {
+		/* A row without a segment is no log: what is said of it next is that it is broken.
+		 */
+		st_log_break(l, "no segment could be made", err);
+		return err;
+	}
+	rk_assert(err != RK_OK || (l->hot->count == 1 && st_log_active(l)->base == offset));
+	return finish(l, err);
+}
+
+enum rk_err
+st_log_set_start(struct st_log *l, int64_t offset)
+{
+	rk_assert(l->magic == ST_LOG_MAGIC);
+	if (offset > l->end)
+		return RK_OFFSET_OUT_OF_RANGE;
+	if (offset <= l->start)
+		return RK_OK;
+	l->start = offset;
+	/* The file follows with the next change or truncation; when it is read, it is cut to the
+	 * start. */
+	if (l->hot != NULL)
+		st_epochs_cut_start(&l->hot->epochs, offset);
+	rk_assert(l->start <= l->end);
+	return RK_OK;
+}
+
+/* --- retention */
+static int64_t
+upper(const struct st_log *l, uint32_t i)
+{
+	rk_assert(i < l->hot->count);
+	return i + 1 < l->hot->count ? l->hot->seg[i + 1].base : l->end;
+}
+
+/* Whether the oldest segment has outlived the rules; over: bytes that the log holds past
+ * retention.bytes. */
+static bool
+outlived(struct st_log *l, int64_t over, int64_t now_ms)
+{
+	struct st_segment *s = &l->hot->seg[0];
+	const struct st_rules *r = l->rules;
+
+	rk_assert(l->hot->count > 0);
+	if (upper(l, 0) <= l->start && (l->hot->count > 1 || s->bytes > 0))
+		return true;
+	if (!r->delete_old)
+		return false;
+	if (r->retention_bytes >= 0 && over >= s->bytes && s->bytes > 0)
+		return true;
+	return r->retention_ms >= 0 && now_ms - st_segment_written_ms(l, s) > r->retention_ms;
+}
+
+/* A cold log does not grow, so what was seen when it was last looked at still tells whether to look
+ * again. */
+static bool
+worth_a_look(const struct st_log *l, int64_t now_ms)
+{
+	const struct st_rules *r = l->rules;
+
+	if (l->hot != NULL || !l->looked)
+		return l->hot != NULL || r->delete_old;
+	if (l->start >= l->oldest_end)
+		return true;
+	return r->delete_old
+	       && ((r->retention_bytes >= 0 && l->bytes > r->retention_bytes)
+		   || (r->retention_ms >= 0 && l->oldest_ms >= 0
+		       && now_ms - l->oldest_ms > r->retention_ms));
+}
+
+static void
+look(struct st_log *l)
+{
+	rk_assert(l->hot != NULL && l->hot->count > 0);
+	l->looked = st_segment_times(l, &l->hot->seg[0]) == RK_OK;
+	l->oldest_ms = l->hot->seg[0].bytes > 0 || l->hot->count > 1 ? st_segment_written_ms(l, &l->hot->seg[0]) : -1;
+	l->oldest_end = l->hot->count > 1 ? upper(l, 0) : INT64_MAX;
+	l->bytes = st_log_bytes(l);
+}
+
+/* The only segment goes: another must be there first, also after a loss of power, or the log would begin anew at 0.
+ * False: not yet. */
+static bool
+succeeded(struct st_log *l)
+{
+	struct st_hot *h = l->hot;
+
+	rk_assert(h->count > 0);
+	if (h->count == 1) {
+		h->settled = false;
+		if (l->stable < l->end)
+			return false;
+		if (st_with_reserve(l->dir, st_log_roll(l, l->end)) != RK_OK)
+			return false;
+	}
+	if (h->count > 2 || st_log_active(l)->bytes > 0 || (!h->folder_dirty && l->sync == NULL))
+		return true;
+	l->more = true;
+	st_log_sync_files(l);
+	return false;
+}
+
+bool
+st_log_cleans(const struct st_log *l)
+{
+	rk_assert(l->magic == ST_LOG_MAGIC);
+	return l->more && l->sync == NULL;
+}
+
+int64_t
+st_log_clean(struct st_log *l, int64_t limit, int64_t now_ms)
+{
+	char path[PATH_MAX];
+	int64_t freed = 0;
+	bool cold = l->hot == NULL;
+
+	l->more = false;
+	if (l->compact != NULL) /* it owns the row; there is a next time */
+		return 0;
+	if (st_log_broken(l) || !worth_a_look(l, now_ms) || st_log_warm(l) != RK_OK)
+		return 0;
+	int64_t over =
+	    l->rules->retention_bytes < 0 ? -1 : st_log_bytes(l) - l->rules->retention_bytes;
+	while (upper(l, 0) <= limit && st_log_active(l)->bytes + (int64_t)l->hot->count > 1
+	       && outlived(l, over, now_ms)) {
+		int64_t bytes = l->hot->seg[0].bytes, next = upper(l, 0);
+		if (!succeeded(l))
+			break;
+		enum rk_err err = st_log_drop_segment(l, 0);
+		if (err != RK_OK) {
+			rk_say(RK_WARN,
+			    "%s: an old segment could not be removed (%s); it is tried again later",
+			    st_log_path(l, path), rk_err_text(err));
+			break;
+		}
+		l->start = rk_max(l->start, next);
+		st_epochs_cut_start(&l->hot->epochs, l->start);
+		over -= bytes;
+		freed += bytes;
+	}
+	st_log_check(l);
+	look(l);
+	if (cold)
+		st_log_cool(l);
+	return freed;
+}

@@ -1,0 +1,411 @@
+/* log_in.h - what the files of a log and of its directory know of each other. Not for other layers.
+ *
+ * What is on stable storage when. A log's folder, its partition.metadata and its first segment are made
+ * without a sync; so is every later segment. st_log_sync's round then syncs, at once and side by side:
+ * every segment file written since the last round; of a rolled segment also its indexes and the producer
+ * snapshot behind it; the aborted-transaction index when it has a new line; the folder when a name in it
+ * is new; the directory when the folder is new; and the text of a new epoch checkpoint, which is renamed
+ * into place when all of them are done. Only then the stable end moves. So below st_log_stable hold: the
+ * bytes, the names that lead to them, and, below the recovery point, the epochs as well.
+ *
+ * Short appends are stable sooner than that, by the directory's journal (journal.h). The files' own rounds follow at
+ * leisure; recovery points and compaction go by those (synced).
+ *
+ * Rebuilt, not synced: the active segment's indexes, and producer snapshots between rolls. A start after
+ * a crash makes them anew from the recovery point, or from the last good snapshot, on. A clean close syncs
+ * them too, for the marker says that they are right. */
+#ifndef ST_LOG_IN_H
+#define ST_LOG_IN_H
+#include "storage/integrity/damage.h"
+#include "storage/dir/dir.h"
+#include "storage/log/epochs.h"
+#include "storage/dir/journal.h"
+#include "storage/log/segment.h"
+#include "base/say.h"
+
+enum { ST_LOG_MAGIC = 0x726c6f67, ST_DIR_MAGIC = 0x72646972, ST_RECENT = 32, ST_NAME_MAX = 249,
+	ST_STRAYS = 2 };
+
+/* What is still to be done with a folder that is no partition any more (leftover.c). */
+enum st_leftover { ST_NO_LEFTOVER, ST_LEFTOVER_DELETE, ST_LEFTOVER_STRAY };
+enum { ST_FULL_RETRY_MS = 1000 }; /* pause before work that found the disk full is retried */
+
+/* One partition's lines in the checkpoints. It lives as long as the folder. */
+struct st_entry {
+	struct rk_node node;
+	struct st_log *log;              /* NULL: not open */
+	int64_t recovery, start, high;   /* as on disk; -1: no line */
+	int64_t cleaned;                 /* compacted below; -1: never */
+	int64_t retry_ms;                /* recovery found the disk full, and is not retried before; 0: it did not */
+	struct st_dir *origin;           /* moved here by hand after a crash: that directory's journal has its records */
+	enum st_leftover leftover;
+	int32_t partition;
+	bool found;                      /* the folder was there at open */
+	bool left;                       /* not opened since a crash, or freed without a close: no clean stop */
+	char *tail;                      /* ".<32 hex>-future": a replica that moves here; NULL: the partition's own folder */
+	uint8_t topic_len;
+	char topic[];                    /* zero-terminated */
+};
+
+struct st_dir {
+	uint32_t magic;
+	struct rk_env *env;
+	struct rk_uuid id;
+	char *path;
+	bool failed;
+	bool pledge_broken;              /* pledge.h */
+	uint32_t losses;                 /* calls of st_pledge_break */
+	bool cached;                     /* pledge.h: acknowledged records may be in the page cache only */
+	int64_t cached_retry_ms;         /* recording that failed, and is not retried before; 0: it did not */
+	uint32_t broker_dirs;            /* pledge.h: how many directories the broker has online; 0: unknown */
+	bool highs_stale;                /* the high watermark checkpoint has a line of records that are gone (outdated.c) */
+	bool cleaned_stale;              /* the cleaner's checkpoint has a line of a log that was deleted */
+	bool stale;                      /* a checkpoint has a line of a log that was deleted, or lacks a closed one's */
+	struct rk_map parts;             /* of st_entry */
+	struct rk_list syncs;            /* of st_sync: rounds under way */
+	struct rk_list brings;           /* of st_bring, whose logs are gone */
+	struct rk_list waiting;          /* of what is to be removed, in order of due_ms */
+	struct rk_list futures;          /* while it is opened: names of -future folders */
+	uint64_t saved[2];               /* hashes of the checkpoints last written */
+	bool tight;                      /* what was held back for deletions is used up (reserve.c) */
+	bool starts_unsure;              /* a failed write of the log starts may have reached the disk */
+	int64_t freed_ms, probe_ms;      /* when a file was last removed while tight (0: never); the next probe for room */
+	uint32_t leftovers;              /* entries that are leftovers */
+	int64_t refused_ms;              /* when a record last found no room; -1: never */
+	uint64_t saves;                  /* how often the one of log starts was, by st_dir_save */
+	struct rk_list keeps;            /* of st_log: whose start the next round is to keep (starts.c) */
+	struct st_starts *starts;        /* that round, under way */
+	struct st_later *later[2];       /* recovery points and high watermarks under way (points.c) */
+	struct st_journal *journal;      /* NULL: not begun */
+	struct st_redo *redo;            /* the last process's, while logs are recovered */
+	uint32_t journal_half;           /* bytes; 0: there is to be none */
+	struct st_suspicion suspicion;   /* damage.h */
+	struct rk_say_limit damage_lines;
+	int64_t journal_ms;              /* it is not begun before */
+};
+
+/* Where a recent batch is: what spares the tail's readers a look at the file. */
+struct st_recent {
+	int64_t base, last, segment;
+	uint32_t pos, len;
+};
+
+/* Where an offset is that a reader waited for (bring.c). segment -1: it could not be found out. */
+enum { ST_BROUGHT = 16 };
+struct st_brought {
+	int64_t offset, segment;
+	uint32_t pos, len;
+};
+
+/* A round of group commit under way: it may outlive its log. */
+struct st_sync {
+	struct rk_list in_dir;
+	struct st_log *log;              /* NULL: closed or freed meanwhile */
+	struct st_dir *dir;
+	int64_t target;                  /* the stable end when all went well */
+	uint32_t left, count;
+	enum rk_err err;
+	bool epochs;                     /* carries the epoch checkpoint's text */
+	bool named;                      /* carries the folder with the checkpoint's new name */
+	bool settles;                    /* carries all that a close would write */
+	bool brief;                      /* what only it carries would have suited the journal */
+	uint64_t half;                   /* of the journal when it began */
+	struct st_verify *verify;        /* its comparison with the device, on a worker; NULL: none */
+	struct rk_file *file[];
+};
+
+/* What a log needs only while it is used. */
+struct st_hot {
+	struct st_segment *seg;          /* ascending; the last one is active */
+	uint32_t count, cap;
+	struct st_epochs epochs;
+	struct st_producers *producers;
+	struct st_recent recent[ST_RECENT];
+	struct st_brought brought[ST_BROUGHT];
+	uint32_t brought_count;          /* ever */
+	uint32_t recent_count;           /* ever noted; the ring holds the last ST_RECENT */
+	bool folder_dirty, root_dirty;   /* a name in it is not on stable storage */
+	bool excess;                     /* a full disk kept bytes behind the last batch from being cut off */
+	bool cutting;                    /* the folder has the file of st_log_cut_begins */
+	bool epochs_dirty;               /* the checkpoint's text is behind */
+	bool epochs_named;               /* a new text has its name, but the folder was not synced since */
+	bool ours;                       /* a companion of a snapshot was seen */
+	bool all_known;                  /* the producers' table was loaded with all five batches of each */
+	bool settled;                    /* nothing to write at close: indexes and snapshot are there, synced */
+	bool settling;                   /* the round under way, if nothing comes between, makes it so */
+	struct st_unverified *unverified; /* what the next sync compares with the device; NULL: nothing */
+	int64_t contiguous;              /* no gap between segments was made above it; -1: not known */
+	int64_t epochs_safe;             /* epochs that begin below it are on stable storage */
+	int64_t stray[ST_STRAYS];        /* snapshots besides those of segments' bases, older first; -1: none */
+	uint64_t since_snapshot;         /* bytes appended since the last one */
+	int64_t unsynced_ms;             /* wall time of the oldest append not asked to be stable; -1: none */
+	int64_t unsynced_from;           /* first offset of those */
+	int64_t jitter_ms;
+	uint64_t behind, uncopied;       /* bytes since the last round began; those that the journal did not take */
+	uint32_t short_rounds;           /* in a row: after st_journal_after of them the journal is used */
+	struct {                         /* a long batch that comes in part by part (log_append.c) */
+		uint64_t ticket;         /* 0: there is none */
+		uint32_t len, done;
+		uint32_t waits;          /* how often others were told to wait for it */
+		bool taken;              /* the append under way is its own */
+	} fill;
+};
+
+/* The part of a scrub (scrub.h) that its log knows. */
+struct st_scrubbed {
+	struct st_log *log;              /* NULL: the scrub is cancelled */
+	int64_t segment;
+};
+
+struct st_log {
+	uint32_t magic;
+	bool incomplete;                 /* broken, and segments are missing from the list: a reader would skip records */
+	bool broken, again;              /* again: another round of sync follows the one under way */
+	bool has_id;
+	bool outdated;                   /* st_outdated_save comes before the next append */
+	bool more;                       /* st_log_clean waits for a sync before it goes on */
+	bool cooled;                     /* while it is cold, bytes says how many it has */
+	bool looked;                     /* the next three are as when it was last looked at by retention */
+	int64_t oldest_ms, oldest_end, bytes;
+	struct st_dir *dir;
+	struct st_entry *entry;
+	const struct st_rules *rules;
+	int64_t start, end, stable;
+	int64_t synced;                  /* below it the log's own files are stable */
+	int64_t cached_end;              /* below it records may have been acknowledged without a sync (pledge.h) */
+	struct st_copies *copies;        /* NULL: it has no tag */
+	int32_t begun;                   /* an epoch that began at the end and has no record yet, -1 */
+	int32_t last_epoch;              /* as in the checkpoint, ST_EPOCH_UNREAD: not looked yet (cold) */
+	struct rk_uuid topic_id;
+	void (*on_stable)(void *, struct st_log *);
+	void *on_stable_arg;
+	struct st_sync *sync;            /* under way */
+	struct rk_list brings;           /* of st_bring: look-ups under way */
+	bool news;                       /* one is done */
+	struct rk_list keeps;            /* in the directory's, or a round's, of starts to be kept */
+	int64_t keeps_start;             /* what the round carries */
+	struct st_compact *compact;      /* a round of compaction; NULL: none */
+	struct st_scrubbed *scrubbed;    /* NULL: no scrub is running */
+	struct st_damage *damage;        /* known damaged ranges, ascending */
+	uint32_t damage_count;
+	bool sets_aside;                 /* during a cut: dropped segments become .cut files (aside.h) */
+	struct st_hot *hot;              /* NULL: cold */
+};
+
+/* --- dir.c */
+struct st_entry *st_dir_entry(struct st_dir *, struct rk_str topic, int32_t partition, bool make);
+void st_dir_forget(struct st_dir *, struct st_entry *); /* frees the entry; its lines go with the next save */
+/* Has path removed (a folder with all in it) after delay_ms. */
+void st_dir_remove_later(struct st_dir *, const char *path, bool is_dir, int64_t delay_ms);
+/* Writes the cleaner's checkpoint anew. Waits. */
+rk_must_use enum rk_err st_dir_save_cleaned(struct st_dir *);
+/* Lowers a partition's recovery point on disk to offset, durably, when it stands above. */
+rk_must_use enum rk_err st_dir_lower(struct st_dir *, struct st_entry *, int64_t offset);
+
+bool st_dir_point_path(const struct st_dir *, enum st_point, char to[PATH_MAX]);
+/* The whole text, ready to be written; null: it is too long. st_points_drop frees it without a write. */
+struct rk_str st_points_text(struct st_points *);
+void st_points_drop(struct st_points *);
+/* The log begins earlier than the disk may say: that is put right, durably. */
+rk_must_use enum rk_err st_dir_lower_start(struct st_dir *, struct st_entry *);
+
+/* --- points.c */
+/* Writes the text beside its checkpoint, and frees it. *file, unless it is NULL, is the caller's, whatever it says. */
+rk_must_use enum rk_err st_points_beside(struct st_dir *, enum st_point, struct st_points *, struct rk_file **file);
+void st_points_overtake(struct st_dir *, enum st_point); /* a newer one is written */
+void st_points_forget(struct st_dir *, bool crash);
+
+/* --- outdated.c */
+void st_outdated_lower(struct st_log *); /* the log is new or may have become shorter; writes nothing */
+rk_must_use enum rk_err st_outdated_save(struct st_log *); /* waits */
+
+/* --- reserve.c */
+void st_reserve_open(struct st_dir *);
+bool st_dir_refill(struct st_dir *);         /* false: no record is to be taken now */
+bool st_dir_spare(struct st_dir *);          /* a deletion found no room; true: now there is some, try again */
+bool st_dir_hurries(const struct st_dir *);
+void st_dir_refused(struct st_dir *);
+/* Runs the call; if the disk is full, releases the reserve and runs it once more. For work that frees space or that a
+ * log cannot do without. The call must be safe to repeat. */
+#define st_with_reserve(d, call) \
+	({ enum rk_err first_ = (call); first_ == RK_NO_SPACE && st_dir_spare(d) ? (call) : first_; })
+rk_must_use enum rk_err st_dir_unlink(struct st_dir *, const char *path); /* rk_path_remove, with the reserve */
+/* Holds back so many bytes for the replay of the journal after a power cut. False: there is no room for them. */
+bool st_replay_reserve_hold(struct st_dir *, uint64_t bytes);
+bool st_replay_reserve_release(struct st_dir *); /* false: there was none */
+
+/* --- leftover.c */
+/* Deletes the entry's folder without a rename, or renames it to a stray, durably, and frees the entry. On a full disk
+ * that is put off, and the answer is RK_OK as well. The log is not open. */
+rk_must_use enum rk_err st_leftover_add(struct st_dir *, struct st_entry *, enum st_leftover);
+rk_must_use enum rk_err st_leftover_clear(struct st_dir *, struct st_entry *); /* RK_OK: the entry is freed */
+void st_leftovers_retry(struct st_dir *);
+
+/* --- starts.c */
+void st_starts_forget(struct st_dir *, bool crash); /* the directory is closed; crash: nobody will call back */
+
+/* --- future.c */
+void st_future_listed(struct st_dir *, const char *name); /* a -future folder, met while the directory is listed */
+void st_futures_take(struct st_dir *);                    /* the listing is over: they get entries */
+
+/* --- log.c */
+/* st_log_create with a folder of another name: tail, from the heap, is the entry's from here. */
+rk_must_use enum rk_err st_log_make(struct st_dir *, struct rk_str topic, int32_t partition, struct rk_uuid topic_id,
+    const struct st_rules *, char *tail, struct st_log **);
+static inline struct rk_env *
+st_log_env(const struct st_log *l)
+{
+	rk_assert(l->magic == ST_LOG_MAGIC);
+	return l->dir->env;
+}
+static inline struct st_segment *
+st_log_active(const struct st_log *l)
+{
+	rk_assert(l->hot != NULL && l->hot->count > 0);
+	return &l->hot->seg[l->hot->count - 1];
+}
+/* The path of a file of the log; false: too long. */
+bool st_log_file(const struct st_log *, const char *name, char to[PATH_MAX]);
+/* Makes a cold log hot. RK_KAFKA_STORAGE_ERROR: its files cannot be read; it is broken then, and it has been said. */
+rk_must_use enum rk_err st_log_warm(struct st_log *);
+void st_log_check(const struct st_log *); /* what must hold between any two calls */
+/* No more writes: says why, once, and tells the watcher from the next round on. */
+void st_log_break(struct st_log *, const char *why, enum rk_err);
+/* Adds a segment behind the last one; its file is made. */
+rk_must_use enum rk_err st_log_grow(struct st_log *, int64_t base);
+/* Closes the active segment and starts another at base. */
+rk_must_use enum rk_err st_log_roll(struct st_log *, int64_t base);
+/* Renames a segment's files to .deleted and has them removed later; takes it out of the row. */
+rk_must_use enum rk_err st_log_drop_segment(struct st_log *, uint32_t at);
+uint32_t st_log_floor(const struct st_log *, int64_t offset); /* the segment with the largest base <= offset, or 0 */
+/* Offset below which a start after a crash has nothing to read. */
+int64_t st_log_recovery_point(const struct st_log *);
+void st_log_forget_recent(struct st_log *);
+/* The active segment ends where its last batch does: what was written behind it for st_log_fill, or by a failed
+ * append, goes. If hot->excess is set afterwards the disk is too full for that, and nothing may be appended. */
+void st_log_unfill(struct st_log *);
+
+/* --- log_state.c: epochs and producers on disk */
+rk_must_use enum rk_err st_log_load_epochs(struct st_log *, struct st_epochs *);
+/* Durable; waits. A full disk only puts it off: the recovery point then stays at or below below, from where a start
+ * after a crash makes them anew. */
+rk_must_use enum rk_err st_log_save_epochs(struct st_log *, int64_t below);
+/* Writes <end>.snapshot (and .batches), unsynced: a torn one is found out by its CRC. Keeps those of segment
+ * bases and the last two. */
+rk_must_use enum rk_err st_log_snapshot(struct st_log *);
+/* Loads the newest good snapshot at or below from and replays batches up to the end; aborted transactions
+ * whose marker is at or past txn_from are written to the segments' .txnindex. Removes snapshots past the end. */
+rk_must_use enum rk_err st_log_load_producers(struct st_log *, int64_t from, int64_t txn_from);
+/* Tells the producers' table of a batch of this segment, of which got bytes are there; with note_aborts, an
+ * abort goes to the segment's .txnindex. */
+rk_must_use enum rk_err st_log_note_producer(struct st_log *, uint32_t seg, const uint8_t *batch, uint32_t got,
+    bool note_aborts);
+enum rk_err st_log_remove_snapshot(struct st_log *, int64_t offset); /* RK_OK also when there is none */
+rk_must_use enum rk_err st_log_drop_snapshots(struct st_log *); /* all */
+/* An epoch of a batch at offset; a new one makes the checkpoint dirty. */
+void st_log_note_epoch(struct st_log *, int32_t epoch, int64_t offset);
+
+/* --- log_sync.c */
+rk_must_use enum rk_err st_log_sync_wait(struct st_log *); /* all of it, before it returns */
+/* Writes indexes and snapshot; the next sync of either kind then leaves nothing to do at close. */
+rk_must_use enum rk_err st_log_settle(struct st_log *);
+
+/* --- log_cut.c */
+/* From before records are cut off until that is durable, the folder has an empty file with this suffix. A start that
+ * finds it syncs the log first: otherwise a power cut could bring the old records back among the new ones. */
+#define ST_CUTTING_SUFFIX ".truncating"
+void st_log_cut_begins(struct st_log *);
+void st_log_cut_ends(struct st_log *);
+
+/* --- log_verify.c */
+/* Recovery is about to check this segment, and has checked this batch of it. */
+void st_verify_segment(struct st_log *, const struct st_segment *, int64_t recovery_point);
+void st_verify_batch(struct st_log *, const struct st_scan *);
+/* Takes the writeback errors that the last process left on the segment's files. True: its records had one. */
+bool st_verify_take_errors(struct st_log *, struct st_segment *);
+/* False: a segment ends in a block of zeros, of which a comparison proves nothing. Only st_verify_now handles that. */
+bool st_verify_can_wait(struct st_log *);
+/* The round's files are synced. True: there is something to compare, and done is called with the round afterwards. */
+bool st_verify_begin(struct st_sync *, rk_done *done);
+/* Compares and repairs. After an error the log must not be used any more. Waits. */
+rk_must_use enum rk_err st_verify_now(struct st_log *);
+void st_verify_forget(struct st_log *);
+void st_verify_free(struct st_verify *); /* its job will not come back */
+
+/* --- log_gaps.c. Changes are durable with the next sync of the folder. */
+void st_gaps_listed(struct st_log *, int64_t offset, const char *suffix); /* a file of the folder */
+/* Before a segment is added at base. Waits if that leaves a gap: st_gaps_allow must follow then. */
+rk_must_use enum rk_err st_gaps_before_roll(struct st_log *, int64_t base);
+/* There may be gaps up to the segment at base. Everything before it is synced. */
+rk_must_use enum rk_err st_gaps_allow(struct st_log *, int64_t base);
+rk_must_use enum rk_err st_gaps_lower(struct st_log *);      /* segments have gone from the end */
+bool st_gaps_allowed(const struct st_log *, int64_t base);   /* a gap before this segment is no loss */
+
+/* --- recover.c */
+/* Fills an empty hot from the folder. With verify: all from the recovery point on is checked and cut. */
+rk_must_use enum rk_err st_log_scan(struct st_log *, bool verify, int64_t recovery_point);
+
+/* --- compact.c */
+void st_compact_void(struct st_log *); /* the log goes away: its round, if there is one, is over */
+rk_must_use enum rk_err st_compact_cut(struct st_log *); /* the same before a cut: no start will finish it. Waits */
+
+/* --- log_read.c */
+struct st_place {
+	uint32_t seg, pos, len; /* index in the row, position, bytes of the batch there (0: the log's end) */
+};
+rk_must_use enum rk_err st_log_place(struct st_log *, int64_t offset, struct st_place *);
+bool st_log_recent(const struct st_log *, int64_t offset, struct st_place *); /* among the last batches */
+
+/* --- log_time.c */
+struct st_opened { /* a batch that is looked into for a time */
+	int64_t segment, ms, from;
+	uint32_t pos, len;
+	int32_t record_max;
+	struct rk_file *file; /* it is in; while a worker is at it held, and pinned */
+	enum rk_err err; /* RK_NOT_FOUND: no such record in it */
+	struct st_stamp found;
+};
+void st_opened_look(void *opened); /* a job: reads it, too, so that those who wait take no memory */
+/* A search that may not hold up its thread: of RK_NOT_AT_HAND it says what it waits for (lack), or what is to be
+ * opened first; with neither it only makes room for others. */
+struct st_search {
+	struct rk_lack *lack;
+	struct st_opened look;
+	bool patient;       /* reads wait after all */
+	bool opens, opened; /* look is to be done; it was, and tells */
+	int64_t next;       /* the batches below were opened, and have no such record, whatever their headers say */
+	uint32_t segments;
+};
+/* ms -1: the largest timestamp of all. k NULL: waits, and answers. */
+rk_must_use enum rk_err st_log_search(struct st_log *, int64_t ms, int64_t limit, struct st_search *,
+    struct st_stamp *);
+
+/* --- bring.c */
+enum { ST_ROUNDS = 100 };
+/* Somebody who waits for the disk or a worker: a reader of an offset, or a search (log_seek.c). */
+struct st_bring {
+	struct rk_list in;   /* in the log's, or when that is gone in its directory's */
+	struct st_log *log;  /* NULL: freed meanwhile */
+	int64_t offset;      /* that a reader waits for; -1: it is a search */
+	struct rk_lack lack; /* what is to be read */
+	uint32_t rounds;     /* so often something was brought: not for ever (st_bring_patient) */
+	void (*again)(struct st_bring *); /* it is there; also when the log is gone */
+	void (*drop)(struct st_bring *);  /* nobody comes back: frees it */
+};
+/* Puts it into the log's list, unless it is there, and has again called when what lacks is in memory. */
+void st_bring_wait(struct st_bring *);
+/* Memory does not keep what is brought, or the world errs: the next look is to wait for the disk after all. */
+static inline bool
+st_bring_patient(const struct st_bring *b)
+{
+	return b->rounds >= ST_ROUNDS;
+}
+/* again and drop for one that is no part of something larger: both free it, the first has the readers look anew. */
+void st_bring_tell(struct st_bring *);
+void st_bring_free(struct st_bring *);
+/* Runs the job on the one worker that searches have, then again. */
+void st_bring_work(struct st_bring *, rk_job *, void *arg);
+bool st_log_brought_place(const struct st_log *, int64_t offset, struct st_place *);
+void st_brings_free(struct st_dir *);    /* of logs that are gone; no job will come back */
+void st_log_bring_over(struct st_log *); /* the log goes: nobody is to come back to it */
+#endif

@@ -1,0 +1,58 @@
+/* order.h - continuity of offsets and leader epochs from one batch to the next.
+ *
+ * The CRC of a batch does not cover its base offset, length and leader epoch, so these are checked against the
+ * neighbouring batches. The checks do not depend on cleanup.policy, because any log may have holes: its topic may have
+ * been compacted earlier. In a log without holes, a changed base offset always overlaps a neighbour. A change that
+ * moves a batch within a hole cannot be detected.
+ *
+ * A batch that continues its predecessor costs three comparisons. The next header is needed only for other batches.
+ * These functions do no I/O, so jobs may call them. */
+#ifndef ST_ORDER_H
+#define ST_ORDER_H
+#include "protocol/batch.h"
+#include "storage/log/epochs.h"
+
+enum st_fault { ST_SOUND, ST_BAD_HEADER, ST_BAD_OFFSET, ST_BAD_EPOCH, ST_BAD_CRC, ST_UNREADABLE };
+
+/* The state before the next batch. */
+struct st_order {
+	int64_t next;                   /* the offset after the previous batch */
+	int64_t end;                    /* the offset after the segment; INT64_MAX: unknown */
+	int32_t epoch;                  /* of the previous batch; -1: unknown */
+	const struct st_epochs *epochs; /* the leader epoch checkpoint; NULL: unknown */
+	/* For recovery, where the next header may be torn: an overlap is blamed on the earlier batch only if that
+	 * batch fits exactly between its neighbours. */
+	bool cautious;
+};
+
+/* True if the header has a plausible length, magic and offsets. left: the bytes from the header to the file's end. */
+static inline bool
+st_order_is_header(const uint8_t *head, int64_t left)
+{
+	return kp_batch_bytes(head) >= KP_BATCH_HEAD && kp_batch_bytes(head) <= left && kp_batch_magic(head) == 2
+	       && kp_batch_last_delta(head) >= 0;
+}
+
+/* True if the batch is in order whatever follows it. Otherwise st_order_check decides. */
+static inline bool
+st_order_continues(const struct st_order *o, const uint8_t *head)
+{
+	if (kp_batch_base(head) != o->next)
+		return false;
+	return kp_batch_epoch(head) == o->epoch
+	       || (o->epochs != NULL && kp_batch_epoch(head) == st_epochs_at(o->epochs, o->next));
+}
+
+/* Returns ST_SOUND, ST_BAD_OFFSET or ST_BAD_EPOCH. after is the next header of the segment; NULL: there is none. */
+enum st_fault st_order_check(const struct st_order *, const uint8_t *head, const uint8_t *after);
+
+/* Moves past a batch that is in order. */
+static inline void
+st_order_advance(struct st_order *o, const uint8_t *head)
+{
+	o->next = kp_batch_last(head) + 1;
+	o->epoch = kp_batch_epoch(head);
+}
+
+const char *st_fault_text(enum st_fault); /* the cause, for a log line */
+#endif

@@ -1,0 +1,65 @@
+/* segment_trim.c - removes the zeros that preallocation leaves behind a segment's last batch.
+ *
+ * The file tells whether it was preallocated: the topic's config may have changed after it was made. */
+#include "storage/log/log_in.h"
+#include "base/mem.h"
+
+enum { BLOCK = 65536, PROBE = 8 };
+
+enum rk_err
+st_segment_trim(struct st_log *l, struct st_segment *s)
+{
+	uint64_t size = 0;
+	enum rk_err err = st_segment_open(l, s, false);
+
+	if (err == RK_OK)
+		err = rk_file_size(s->log, &size);
+	if (err != RK_OK || size <= s->bytes)
+		return err;
+	s->dirty = true;
+	return rk_file_truncate(s->log, s->bytes);
+}
+
+bool
+st_segment_only_zeros(struct st_segment *s, uint32_t pos)
+{
+	rk_assert(s->log != NULL && pos <= s->bytes);
+	uint8_t *block = rk_mem_grow(NULL, (size_t)rk_min(BLOCK, s->bytes - pos) + 1);
+	bool zero = true;
+
+	for (; zero && pos < s->bytes; pos += BLOCK) {
+		uint32_t n = (uint32_t)rk_min(BLOCK, s->bytes - pos);
+		zero = rk_file_read(s->log, pos, block, n) == RK_OK && block[0] == 0 && memcmp(block, block + 1, n - 1) == 0;
+	}
+	rk_mem_put(block);
+	return zero;
+}
+
+bool
+st_segment_ends_in_zeros(struct st_segment *s)
+{
+	return s->bytes >= PROBE && st_segment_only_zeros(s, s->bytes - PROBE);
+}
+
+enum rk_err
+st_segment_unpad(struct st_log *l, struct st_segment *s, int64_t end)
+{
+	struct st_scan scan;
+	enum rk_err err = st_segment_indexed(l, s);
+
+	if (err == RK_OK)
+		err = st_segment_open(l, s, false);
+	if (err != RK_OK)
+		return err;
+	st_scan_begin(&scan, s, st_index_count(&s->offsets) > 0 ? rk_get32(s->offsets.last + 4) : 0, s->base, false);
+	while ((err = st_scan_next(&scan)) == RK_OK)
+		;
+	uint32_t pos = scan.at;
+	bool padded = (err == RK_CORRUPT_MESSAGE || err == RK_TRUNCATED) && scan.next == end;
+	st_scan_end(&scan);
+	if (!padded || !st_segment_only_zeros(s, pos))
+		return RK_OK;
+	/* Not synced: if the zeros come back, they are removed again. */
+	s->bytes = pos;
+	return rk_file_truncate(s->log, pos);
+}

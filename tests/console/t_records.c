@@ -1,0 +1,118 @@
+/* t_records.c - fetched batches as JSON. */
+#include "base/digest.h"
+#include "protocol/batch.h"
+#include "src/console/json.h"
+#include "tests/claim.h"
+
+static struct rk_arena arena;
+static struct rk_out fetched;
+
+/* Returns its bytes among the fetched ones. */
+static uint8_t *
+add(int64_t base, enum kp_codec codec, int count, int32_t value_bytes)
+{
+	struct rk_str value = { rk_arena_get(&arena, 1, (size_t)value_bytes), value_bytes };
+	struct kp_build b;
+
+	kp_build_start(&b, &arena, base, (int16_t)codec, 1000);
+	for (int i = 0; i < count; i++)
+		kp_build_add(&b, 1000, rk_lit("key"), value);
+	struct rk_str s = kp_build_end(&b, 0, -1, -1, -1);
+	ck_assert_int_gt(s.len, 0);
+	rk_out_mem(&fetched, s.at, (uint32_t)s.len);
+	return (uint8_t *)(uintptr_t)s.at;
+}
+
+static const struct rk_json *
+shown(int64_t offset, int32_t most, int32_t cut)
+{
+	struct rk_str all = rk_out_flat(&fetched, &arena);
+	const char *why;
+	struct rk_out o;
+
+	rk_out_init(&o, &arena);
+	rk_out_print(&o, "{");
+	page_records((const uint8_t *)all.at, (size_t)(all.len - cut), offset, most, &o);
+	rk_out_print(&o, "}");
+	const struct rk_json *j = rk_json_read(rk_out_flat(&o, &arena), &arena, &why);
+	ck_assert_ptr_nonnull(j);
+	return j;
+}
+
+static void
+has(const struct rk_json *j, uint32_t records, const char *next, const char *trouble)
+{
+	ck_assert_uint_eq(rk_json_get(j, "records")->count, records);
+	ck_assert(rk_str_is(rk_json_get(j, "next")->text, next));
+	ck_assert_pstr_eq(rk_json_text(j, "trouble").at, trouble);
+}
+
+START_TEST(records_of_every_codec_come_from_an_offset_on)
+{
+	for (int codec = 0; codec < KP_CODECS; codec++)
+		add(10 * codec, codec, 10, 3);
+	has(shown(0, 500, 0), 50, "50", NULL);
+	const struct rk_json *j = shown(13, 20, 0), *first = rk_json_get(j, "records")->first;
+	has(j, 20, "33", NULL);
+	ck_assert(rk_str_is(rk_json_get(first, "offset")->text, "13"));
+	ck_assert_str_eq(rk_json_text(first, "codec").at, "gzip");
+	ck_assert_str_eq(rk_json_text(rk_json_get(first, "key"), "base64").at, "a2V5");
+}
+END_TEST
+
+START_TEST(half_a_batch_at_the_end_is_no_trouble)
+{
+	add(0, KP_NONE, 2, 3);
+	int64_t last = kp_batch_bytes(add(2, KP_NONE, 2, 3));
+	for (int32_t cut = 1; cut <= last; cut++)
+		has(shown(0, 50, cut), 2, "2", NULL);
+}
+END_TEST
+
+START_TEST(a_damaged_batch_is_said_and_passed)
+{
+	add(0, KP_NONE, 2, 3);
+	add(2, KP_NONE, 2, 3)[KP_BATCH_HEAD] ^= 1;
+	add(4, KP_NONE, 2, 3);
+	has(shown(0, 50, 0), 2, "4", "it is damaged");
+}
+END_TEST
+
+START_TEST(a_bomb_is_not_opened)
+{
+	add(0, KP_ZSTD, 1, PAGE_PLAIN_MAX);
+	has(shown(0, 50, 0), 0, "1", "it has more than 64 MiB inside");
+}
+END_TEST
+
+START_TEST(long_values_are_cut_and_an_answer_has_an_end)
+{
+	add(0, KP_LZ4, 50, 2 * PAGE_SHOWN);
+	const struct rk_json *j = shown(0, 50, 0), *value = rk_json_get(rk_json_get(j, "records")->first, "value");
+	has(j, 24, "24", NULL);
+	ck_assert(rk_str_is(rk_json_get(value, "bytes")->text, "131072"));
+	ck_assert_int_eq(rk_unbase64(rk_json_text(value, "base64"), &arena).len, PAGE_SHOWN);
+}
+END_TEST
+
+static void
+before(void)
+{
+	rk_arena_init(&arena, 1 << 30);
+	rk_out_init(&fetched, &arena);
+}
+
+static void
+after(void)
+{
+	rk_arena_free(&arena);
+}
+
+int
+main(void)
+{
+	const TTest *all[] = { records_of_every_codec_come_from_an_offset_on, half_a_batch_at_the_end_is_no_trouble,
+		a_damaged_batch_is_said_and_passed, a_bomb_is_not_opened, long_values_are_cut_and_an_answer_has_an_end };
+
+	return claims("page_records", all, rk_countof(all), before, after);
+}

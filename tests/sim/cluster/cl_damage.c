@@ -1,0 +1,125 @@
+/* cl_damage.c - a bit flips in a closed segment, and the scrub must repair it from another replica. See cluster.h.
+ *
+ * The segment lies below the recovery point, where no start reads it. One batch is damaged at a time, and meanwhile no
+ * other copy is put at risk. Fetches do not check CRCs, so consumers may be sent that batch. */
+#include "tests/sim/cluster/cluster.h"
+
+enum { CHECKPOINT_MAX = 1 << 16 };
+
+struct search {
+	const struct cl_part *part;
+	struct sim *sim;
+	int64_t recovery_point;
+	int64_t base, newest; /* of the segment that was chosen; of the last one below the recovery point */
+	uint32_t candidates;
+	const struct sim_inode *inode;
+	char path[PATH_MAX];
+};
+
+static void
+read_checkpoint(void *arg, const char *path, struct sim_inode *inode, uint64_t size)
+{
+	static char text[CHECKPOINT_MAX];
+	struct search *s = arg;
+	char line[64];
+
+	if (strcmp(strrchr(path, '/'), "/recovery-point-offset-checkpoint") != 0 || size >= sizeof text
+	    || !sim_inode_peek(inode, true, 0, text, (uint32_t)size))
+		return;
+	text[size] = '\0';
+	snprintf(line, sizeof line, "\n%s %d ", s->part->topic->name, s->part->index);
+	const char *at = strstr(text, line);
+	if (at != NULL)
+		s->recovery_point = strtoll(at + strlen(line), NULL, 10);
+}
+
+/* -1: the file is no segment. */
+static int64_t
+base_of(const char *path)
+{
+	char *end;
+	int64_t base = strtoll(strrchr(path, '/') + 1, &end, 10);
+
+	return strcmp(end, ".log") == 0 ? base : -1;
+}
+
+static void
+find_newest(void *arg, const char *path, struct sim_inode *inode, uint64_t size)
+{
+	struct search *s = arg;
+
+	(void)inode;
+	(void)size;
+	if (base_of(path) <= rk_min(s->recovery_point, s->part->acked_end))
+		s->newest = rk_max(s->newest, base_of(path));
+}
+
+static void
+choose_segment(void *arg, const char *path, struct sim_inode *inode, uint64_t size)
+{
+	struct search *s = arg;
+
+	if (base_of(path) < 0 || base_of(path) >= s->newest || size == 0 || sim_below(s->sim, ++s->candidates) > 0)
+		return;
+	s->base = base_of(path);
+	s->inode = inode;
+	snprintf(s->path, sizeof s->path, "%s", path);
+}
+
+static bool
+note_batch(void *arg, const struct cl_batch *b)
+{
+	struct cl_damage *d = arg;
+
+	d->hash = b->hash;
+	d->bytes = (uint32_t)kp_batch_bytes(b->at);
+	return false;
+}
+
+void
+cl_damage(struct cl_node *n)
+{
+	struct cl *cl = n->cl;
+	struct cl_topic *t = &cl->topic[sim_below(&cl->sim, cl->plan.topics)];
+	struct search s = { .part = &t->part[sim_below(&cl->sim, t->parts)], .sim = &cl->sim };
+	const char *dir = n->second[0] != 0 && sim_chance(&cl->sim, 500000) ? n->second : n->data;
+	char folder[160];
+
+	if (!cl_all_copies_sound(cl))
+		return;
+	snprintf(folder, sizeof folder, "%s/%s-%d", dir, t->name, s.part->index);
+	sim_disk_each(n->disk, true, dir, read_checkpoint, &s);
+	sim_disk_each(n->disk, false, folder, find_newest, &s);
+	sim_disk_each(n->disk, false, folder, choose_segment, &s);
+	struct cl_damage d = { .node = n, .part = s.part, .base = s.base };
+	if (s.inode == NULL || !cl_look(n, s.part, s.base, true, note_batch, &d) || d.bytes == 0)
+		return;
+	uint64_t pos = KP_BATCH_HEAD + (uint64_t)sim_below(&cl->sim, d.bytes - KP_BATCH_HEAD);
+	if (!sim_disk_flip(n->disk, s.path, pos * 8))
+		return;
+	cl->damage = d;
+	cl_tell(cl, "node %d: a bit flips at position %" PRIu64 " of %s", n->id, pos, s.path);
+}
+
+bool
+cl_is_damaged(const struct cl_node *n, const struct cl_part *p, int64_t base)
+{
+	const struct cl_damage *d = &n->cl->damage;
+
+	return d->node == n && d->part == p && d->base == base;
+}
+
+bool
+cl_damage_repaired(struct cl *cl, char why[256])
+{
+	struct cl_damage *d = &cl->damage;
+
+	if (d->node != NULL && cl_look_has(d->node, d->part, d->base, d->hash, true)) {
+		cl_tell(cl, "node %d: the damaged batch is whole again", d->node->id);
+		d->node = NULL;
+	}
+	if (d->node != NULL)
+		snprintf(why, 256, "node %d has not repaired offset %" PRId64 " of %s-%d", d->node->id, d->base,
+		    d->part->topic->name, d->part->index);
+	return d->node == NULL;
+}

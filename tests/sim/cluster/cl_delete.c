@@ -1,0 +1,218 @@
+/* cl_delete.c - somebody who deletes records in cluster_sim. See cluster.h.
+ *
+ * It has a topic of its own, to which it writes, of which it deletes all that is committed, and whose beginning it asks
+ * for. What DeleteRecords has acknowledged is deleted on the disks of all that were in the ISR: whatever dies, and
+ * whichever of them leads then, the partition never begins earlier again. One that was only eligible may bring records
+ * back (doc/limitations.md). */
+#include "protocol/gen/create_topics.h"
+#include "protocol/gen/delete_records.h"
+#include "protocol/gen/list_offsets.h"
+#include "protocol/gen/produce.h"
+#include "src/meta/meta.h"
+#include "src/node/inside.h"
+#include "tests/sim/cluster/cluster.h"
+
+enum { PRODUCE = 0, LIST_OFFSETS = 2, CREATE_TOPICS = 19, DELETE_RECORDS = 21, EXISTS = 36, TIMEOUT = 6 * SECOND };
+
+static void go(void *arg, bool lost);
+
+static void
+again(struct cl_deleter *d)
+{
+	cl_after(d->client.cl, 1 + sim_below(&d->client.cl->sim, 100 * MS), go, d);
+}
+
+/* Whoever answers well leads; else another is tried. */
+static bool
+good(struct cl_deleter *d, const struct cl_ask *a, int16_t code)
+{
+	if (code == 0)
+		d->node = a->node;
+	else if (d->node == a->node)
+		d->node = -1;
+	again(d);
+	return code == 0;
+}
+
+static void
+made(struct cl_ask *a, const void *res)
+{
+	struct cl_deleter *d = a->arg;
+	const struct kp_create_topics_res *r = res;
+
+	int16_t code = r == NULL || r->topics.len != 1 ? -1 : r->topics.at[0].error_code;
+	d->made |= code == 0 || code == EXISTS;
+	again(d);
+}
+
+static void
+make(struct cl_deleter *d)
+{
+	struct cl *cl = d->client.cl;
+	struct kp_create_topics_req q;
+	char min[8];
+	struct kp_create_topics_req_topics_configs config[2] = { { rk_lit("min.insync.replicas"), { min, 0 } },
+		{ rk_lit("internal.segment.bytes"), rk_lit("5000") } };
+	struct kp_create_topics_req_topics t = { .name = rk_lit("deleted"), .num_partitions = 1,
+		.replication_factor = cl->plan.factor, .configs = { config, 2 } };
+
+	config[0].value.len = snprintf(min, sizeof min, "%d", cl->plan.min_isr);
+	kp_defaults(&kp_create_topics_req_d, &q);
+	q.topics.at = &t;
+	q.topics.len = 1;
+	q.timeout_ms = 5000;
+	cl_ask(&d->client, cl_some_broker(cl), CREATE_TOPICS, 7, &q, TIMEOUT, made, d);
+}
+
+static void
+produced(struct cl_ask *a, const void *res)
+{
+	const struct kp_produce_res *r = res;
+
+	(void)!good(a->arg, a, r == NULL ? -1 : r->responses.at[0].partition_responses.at[0].error_code);
+}
+
+static void
+produce(struct cl_deleter *d, int32_t node)
+{
+	struct cl *cl = d->client.cl;
+	const struct sim_batch b = { .seed = sim_random(&cl->sim), .count = 1 + (int32_t)sim_below(&cl->sim, 5),
+		.value_max = 300, .seq = -1, .ms = rk_wall(&cl->node[node].w.env), .producer = -1, .epoch = -1 };
+	struct kp_produce_req q;
+	struct kp_produce_req_topic_data_partition_data part = { .index = 0 };
+	struct kp_produce_req_topic_data topic = { .name = rk_lit("deleted"), .partition_data = { &part, 1 } };
+	struct rk_arena arena;
+
+	rk_arena_init(&arena, SIZE_MAX);
+	struct rk_str bytes = sim_batch_make(&b, &arena);
+	part.records.at = (uint8_t *)(uintptr_t)bytes.at;
+	part.records.len = bytes.len;
+	kp_defaults(&kp_produce_req_d, &q);
+	q.acks = -1;
+	q.timeout_ms = 5000;
+	q.topic_data.at = &topic;
+	q.topic_data.len = 1;
+	cl_ask(&d->client, node, PRODUCE, 12, &q, TIMEOUT, produced, d);
+	rk_arena_free(&arena);
+}
+
+/* Who is in the ISR, as that node knows it. */
+static uint64_t
+in_sync(struct cl *cl, const struct cl_node *n)
+{
+	struct kp_partition_record r;
+	struct meta_view v;
+	struct meta_topic t;
+	uint64_t all = 0;
+
+	if (n->node == NULL)
+		return 0;
+	meta_view_begin(n->node->image, &v);
+	if (meta_topic_named(&v, rk_lit("deleted"), &t) && meta_partition(&v, t.id, 0, &cl->arena, &r))
+		for (int32_t i = 0; i < r.isr.len; i++)
+			all |= 1ull << r.isr.at[i];
+	meta_view_end(&v);
+	return all;
+}
+
+static void
+deleted(struct cl_ask *a, const void *res)
+{
+	struct cl_deleter *d = a->arg;
+	const struct kp_delete_records_res *r = res;
+
+	if (!good(d, a, r == NULL ? -1 : r->topics.at[0].partitions.at[0].error_code))
+		return;
+	int64_t low = r->topics.at[0].partitions.at[0].low_watermark;
+	cl_tell(d->client.cl, "records below %" PRId64 " are deleted, says node %d", low, a->node + 1);
+	uint64_t by = in_sync(d->client.cl, &d->client.cl->node[a->node]);
+	d->promised = low > d->gone ? by : low == d->gone ? d->promised | by : d->promised;
+	d->gone = rk_max(d->gone, low);
+	d->deletions++;
+}
+
+static void
+delete(struct cl_deleter *d, int32_t node)
+{
+	struct kp_delete_records_req q;
+	struct kp_delete_records_req_topics_partitions part = { .partition_index = 0, .offset = -1 };
+	struct kp_delete_records_req_topics topic = { .name = rk_lit("deleted"), .partitions = { &part, 1 } };
+
+	kp_defaults(&kp_delete_records_req_d, &q);
+	q.topics.at = &topic;
+	q.topics.len = 1;
+	q.timeout_ms = 5000;
+	cl_ask(&d->client, node, DELETE_RECORDS, 2, &q, TIMEOUT, deleted, d);
+}
+
+static void
+told(struct cl_ask *a, const void *res)
+{
+	struct cl_deleter *d = a->arg;
+	struct cl *cl = d->client.cl;
+	const struct kp_list_offsets_res *r = res;
+
+	if (!good(d, a, r == NULL ? -1 : r->topics.at[0].partitions.at[0].error_code))
+		return;
+	d->told_us = cl->sim.now_us;
+	int64_t begins = r->topics.at[0].partitions.at[0].offset;
+	if (begins < a->number && (d->promised >> cl->node[a->node].id & 1) == 0)
+		d->gone = rk_min(d->gone, begins);
+	else if (begins < a->number)
+		cl_fail(cl, "node %d tells that a partition begins at %" PRId64 ", and its records were deleted below %" PRId64,
+		    a->node + 1, begins, a->number);
+}
+
+static void
+look(struct cl_deleter *d, int32_t node)
+{
+	struct kp_list_offsets_req q;
+	struct kp_list_offsets_req_topics_partitions part = { .partition_index = 0, .current_leader_epoch = -1,
+		.timestamp = -2 };
+	struct kp_list_offsets_req_topics topic = { .name = rk_lit("deleted"), .partitions = { &part, 1 } };
+
+	kp_defaults(&kp_list_offsets_req_d, &q);
+	q.replica_id = -1;
+	q.topics.at = &topic;
+	q.topics.len = 1;
+	cl_ask(&d->client, node, LIST_OFFSETS, 7, &q, TIMEOUT, told, d)->number = d->gone;
+}
+
+static void
+go(void *arg, bool lost)
+{
+	struct cl_deleter *d = arg;
+	struct cl *cl = d->client.cl;
+
+	if (lost || cl->ending || cl->failure[0] != 0)
+		return;
+	int32_t node = d->node >= 0 ? d->node : cl_some_broker(cl);
+	int64_t what = cl->producing ? sim_below(&cl->sim, 10) : 9;
+	if (!d->made)
+		make(d);
+	else if (what < 4)
+		produce(d, node);
+	else if (what < 7)
+		delete(d, node);
+	else
+		look(d, node);
+}
+
+void
+cl_delete_start(struct cl *cl)
+{
+	if (!cl->plan.deletes)
+		return;
+	cl_client_init(cl, &cl->deleter.client, CL_CLIENT_PLACE + 6);
+	cl->deleter.node = -1;
+	again(&cl->deleter);
+}
+
+bool
+cl_delete_told(const struct cl *cl, int64_t since_us, char why[256])
+{
+	if (!cl->plan.deletes || cl->deleter.told_us >= since_us)
+		return true;
+	snprintf(why, 256, "nobody tells where the partition begins whose records were deleted");
+	return false;
+}

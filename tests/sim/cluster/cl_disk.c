@@ -1,0 +1,277 @@
+/* cl_disk.c - disk faults of cluster_sim: errors, full disks, and directories that vanish or return. See cluster.h.
+ *
+ * A node whose disk reported an I/O error is "spoilt": it may stop, and it needs a restart, with or without a reboot.
+ * A node whose disk is only full must keep running, must be able to start, and must recover without a restart.
+ *
+ * A loss destroys one copy of acknowledged records. The node is "empty-handed" until it is back in every ISR, and
+ * meanwhile no other copy is put at risk: no cluster survives the loss of all copies. */
+#include "tests/sim/cluster/cluster.h"
+
+enum { ALWAYS = 1000000, HALF = 500000 };
+
+static const char *
+directory(const struct cl_node *n, uint32_t which)
+{
+	return which == 0 ? n->data : n->second;
+}
+
+/* One of those that are in log.dirs. */
+static uint32_t
+some_directory(struct cl_node *n)
+{
+	if (n->second[0] == 0)
+		return 0;
+	return n->unlisted != NULL ? n->unlisted == n->data : (uint32_t)sim_below(&n->cl->sim, 2);
+}
+
+static bool
+any_empty_handed(const struct cl *cl, const struct cl_node *except)
+{
+	for (uint32_t i = 0; i < cl->nodes; i++)
+		if (cl->node[i].empty_handed && &cl->node[i] != except)
+			return true;
+	return false;
+}
+
+/* --- errors and full disks */
+
+void
+cl_disk_repair(struct cl_node *n)
+{
+	struct sim_faults *f = sim_disk_faults(n->disk);
+
+	if (n->failing || n->full)
+		cl_tell(n->cl, "node %d: its disk works again", n->id);
+	*f = (struct sim_faults){ .torn = HALF, .sync_lies = f->sync_lies, .unreadable = f->unreadable };
+	n->failing = n->full = false;
+}
+
+static void
+repair_later(void *arg, bool lost)
+{
+	if (!lost)
+		cl_disk_repair(arg);
+}
+
+static const char *
+fill(struct cl_node *n, struct sim_faults *f)
+{
+	struct cl *cl = n->cl;
+	int64_t how = sim_below(&cl->sim, 8);
+
+	if (how == 0 && n->controller) {
+		sim_mdisk_fail(n->mdisk, (uint32_t)sim_below(&cl->sim, 3), RK_NO_SPACE);
+		n->spoilt = true;
+		return "the metadata log has no space";
+	}
+	if (how <= 1) { /* a sync that fails with ENOSPC loses pages like any other */
+		f->enospc = f->enospc_cow = (uint32_t)cl_one_of(cl, 20000, 200000, ALWAYS);
+		n->spoilt = n->failing = true;
+		return "ENOSPC from any call";
+	}
+	n->full = true;
+	if (how <= 4) {
+		f->enospc = (uint32_t)cl_one_of(cl, 20000, 300000, ALWAYS);
+		return "ENOSPC from calls that allocate";
+	}
+	f->only = NULL;
+	f->names_need_space = true;
+	f->space_bytes = sim_disk_used(n->disk) + sim_below(&cl->sim, 20000);
+	return "no space";
+}
+
+void
+cl_disk_fail(struct cl_node *n, enum cl_fault kind)
+{
+	struct cl *cl = n->cl;
+	struct sim_faults *f = sim_disk_faults(n->disk);
+	const char *what = kind == CL_SYNC_EIO ? "syncs" : "writes";
+
+	if (any_empty_handed(cl, NULL) || n->failing || n->full)
+		return;
+	f->only = n->broker && sim_chance(&cl->sim, HALF) ? directory(n, some_directory(n)) : NULL;
+	if (kind == CL_SYNC_EIO)
+		f->sync_eio = (uint32_t)cl_one_of(cl, 20000, 200000, ALWAYS);
+	else if (kind == CL_WRITE_EIO)
+		f->write_eio = (uint32_t)cl_one_of(cl, 20000, 20000, 300000);
+	else
+		what = fill(n, f);
+	if (kind != CL_FULL)
+		n->spoilt = n->failing = true;
+	cl_tell(cl, "node %d: its disk fails (%s) in %s", n->id, what, f->only != NULL ? f->only : "every directory");
+	cl_after(cl, 100 * MS + sim_below(&cl->sim, cl_one_of(cl, SECOND, 5 * SECOND, 20 * SECOND)), repair_later, n);
+}
+
+/* --- losses */
+
+bool
+cl_all_copies_sound(const struct cl *cl)
+{
+	for (uint32_t i = 0; i < cl->nodes; i++) {
+		const struct cl_node *n = &cl->node[i];
+		if (n->empty_handed || n->spoilt || n->doubted || n->failing || n->full)
+			return false;
+	}
+	return cl->damage.node == NULL;
+}
+
+/* The others may crash, before and after a loss: they keep their copies. */
+bool
+cl_may_lose(const struct cl *cl)
+{
+	return cl->plan.fault[CL_LOSE] > 0 && cl_all_copies_sound(cl);
+}
+
+void
+cl_disk_lose(struct cl_node *n, enum cl_loss loss)
+{
+	rk_assert(n->broker && n->state != CL_UP && !n->empty_handed);
+	n->loss = loss;
+	n->empty_handed = true;
+	n->rejoined = false;
+	n->cl->losses += loss != CL_LOSS_UNREADABLE && loss != CL_LOSS_UNMOUNTED;
+}
+
+enum cl_loss
+cl_some_loss(struct cl_node *n)
+{
+	enum cl_loss loss = CL_LOSS_WIPED + (enum cl_loss)sim_below(&n->cl->sim, CL_LOSSES - CL_LOSS_WIPED);
+
+	if (loss == CL_LOSS_UNLISTED && (n->second[0] == 0 || n->unlisted != NULL))
+		return CL_LOSS_WIPED;
+	return loss;
+}
+
+static const char *
+attic(const struct cl_node *n, const char *name, char path[static 128])
+{
+	snprintf(path, 128, "%s/%s", n->root, name);
+	return path;
+}
+
+static void
+erase(struct cl_node *n, const char *path)
+{
+	sim_disk_wipe(n->disk, path);
+	(void)!sim_disk_remove(n->disk, path);
+}
+
+/* An earlier occupant of that place is destroyed. */
+static bool
+put_away(struct cl_node *n, const char *path, const char *name)
+{
+	char to[128];
+
+	erase(n, attic(n, name, to));
+	return sim_disk_move(n->disk, path, to);
+}
+
+static void
+bring_back(struct cl_node *n, const char *name, const char *path)
+{
+	char from[128];
+
+	erase(n, path);
+	if (!sim_disk_move(n->disk, attic(n, name, from), path))
+		cl_fail(n->cl, "%s cannot be brought back", path);
+	cl_tell(n->cl, "node %d: %s is back", n->id, path);
+}
+
+static void
+lose_folder(struct cl_node *n)
+{
+	struct cl *cl = n->cl;
+	struct cl_topic *t = cl->plan.topics == 0 || sim_chance(&cl->sim, 200000) ? &cl->inner[sim_below(&cl->sim, CL_INNER)]
+	    : &cl->topic[sim_below(&cl->sim, cl->plan.topics)];
+	char name[sizeof n->lost_folder], path[160];
+
+	snprintf(name, sizeof name, "%s-%d", t->name, (int)sim_below(&cl->sim, t->parts));
+	for (uint32_t i = 0; i < (n->second[0] == 0 ? 1 : 2); i++) {
+		snprintf(path, sizeof path, "%s/%s", directory(n, i), name);
+		n->lost_folder[0] = 0;
+		if (!put_away(n, path, "folder"))
+			continue;
+		cl_tell(cl, "node %d loses %s", n->id, path);
+		memcpy(n->lost_folder, name, sizeof name);
+		return;
+	}
+}
+
+/* It never replaces the folder that the node has made meanwhile: that would be a second loss. */
+static void
+return_folder(struct cl_node *n)
+{
+	char from[128], path[160];
+
+	snprintf(path, sizeof path, "%s/%s", directory(n, some_directory(n)), n->lost_folder);
+	if (sim_disk_move(n->disk, attic(n, "folder", from), path))
+		cl_tell(n->cl, "node %d: an old %s is back", n->id, path);
+	n->lost_folder[0] = 0;
+}
+
+static void
+lose(struct cl_node *n)
+{
+	static const char *const told[CL_LOSSES] = { [CL_LOSS_WIPED] = "is replaced by an empty one",
+		[CL_LOSS_UNLISTED] = "is removed from log.dirs", [CL_LOSS_UNREADABLE] = "is unreadable for one start",
+		[CL_LOSS_UNMOUNTED] = "is missing for one start" };
+	const char *dir = directory(n, some_directory(n));
+
+	if (told[n->loss] != NULL)
+		cl_tell(n->cl, "node %d: %s %s", n->id, dir, told[n->loss]);
+	switch (n->loss) {
+	case CL_LOSS_WIPED:
+		sim_disk_wipe(n->disk, dir);
+		if (!sim_format(&n->w.env, dir, n->id, cl_dir_id(n->id, (uint8_t)(n->cl->losses + 1))))
+			cl_fail(n->cl, "node %d cannot be formatted again", n->id);
+		break;
+	case CL_LOSS_FOLDER:
+		lose_folder(n);
+		break;
+	case CL_LOSS_UNLISTED:
+		n->unlisted = put_away(n, dir, "unlisted") ? dir : NULL;
+		break;
+	case CL_LOSS_UNREADABLE:
+		sim_disk_faults(n->disk)->unreadable = dir;
+		break;
+	case CL_LOSS_UNMOUNTED:
+		n->unmounted = put_away(n, dir, "unmounted") ? dir : NULL;
+		break;
+	default:
+		break;
+	}
+	n->loss = CL_LOSS_NONE;
+}
+
+void
+cl_disk_before_start(struct cl_node *n)
+{
+	struct sim_faults *f = sim_disk_faults(n->disk);
+	struct cl *cl = n->cl;
+
+	f->unreadable = NULL;
+	if (n->unmounted != NULL)
+		bring_back(n, "unmounted", n->unmounted);
+	n->unmounted = NULL;
+	/* As in Kafka, a broker with an added directory registers as unclean, so its copies stop counting for a while. */
+	if (n->unlisted != NULL && !any_empty_handed(cl, n) && sim_chance(&cl->sim, HALF)) {
+		bring_back(n, "unlisted", n->unlisted);
+		n->doubted = true;
+		n->unlisted = NULL;
+	}
+	if (n->lost_folder[0] != 0 && sim_chance(&cl->sim, HALF))
+		return_folder(n);
+	if (!cl->chaos && (n->loss == CL_LOSS_UNREADABLE || n->loss == CL_LOSS_UNMOUNTED))
+		n->loss = CL_LOSS_NONE; /* the time of faults is over, and nobody would restart the node */
+	if (n->loss != CL_LOSS_NONE)
+		lose(n);
+	if (sim_chance(&cl->sim, 300000))
+		sim_disk_evict(n->disk, HALF);
+	n->spoilt = n->failing || f->unreadable != NULL || n->unmounted != NULL;
+}
+
+bool
+cl_disk_excused(const struct cl_node *n)
+{
+	return n->empty_handed && (!n->rejoined || n->unmounted != NULL);
+}
