@@ -12,7 +12,7 @@
 #include "protocol/gen/metadata.h"
 #include "protocol/gen/offset_fetch.h"
 #include "protocol/gen/offset_for_leader_epoch.h"
-#include "src/api/cluster/cluster.h"
+#include "src/api/cluster.h"
 #include "src/api/handlers.h"
 #include "tests/core/core_help.h"
 

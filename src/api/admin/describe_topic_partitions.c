@@ -4,7 +4,7 @@
  * Topics come in the order of their names. A page ends after the limit of partitions; the cursor
  * then names the next one. */
 #include "protocol/gen/describe_topic_partitions.h"
-#include "src/api/cluster/cluster.h"
+#include "src/api/cluster.h"
 #include "src/api/handlers.h"
 #include "src/api/may.h"
 #include "src/config/config.h"

@@ -1,7 +1,7 @@
 /* describe_cluster.c - key 60: the nodes of the cluster (KIP-700, KIP-919, KIP-1073). A broker's
  * listener tells of brokers, a controller's of controllers; who asks for the others has reached the wrong one. */
 #include "protocol/gen/describe_cluster.h"
-#include "src/api/cluster/cluster.h"
+#include "src/api/cluster.h"
 #include "src/api/handlers.h"
 #include "src/api/may.h"
 

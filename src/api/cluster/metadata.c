@@ -1,7 +1,7 @@
 /* metadata.c - key 3: who is there, which topics, who leads what. */
 #include "base/set.h"
 #include "protocol/gen/metadata.h"
-#include "src/api/cluster/cluster.h"
+#include "src/api/cluster.h"
 #include "src/api/handlers.h"
 #include "src/api/may.h"
 #include "src/api/slices.h"

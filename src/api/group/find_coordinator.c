@@ -4,7 +4,7 @@
  * That is the leader of the partition of the internal topic in which the name has its place. When the topic is
  * not there yet it is made, and the client asks again. */
 #include "protocol/gen/find_coordinator.h"
-#include "src/api/cluster/cluster.h"
+#include "src/api/cluster.h"
 #include "src/api/group/group.h"
 #include "src/api/may.h"
 #include "src/api/slices.h"

@@ -2,7 +2,7 @@
 #ifndef API_SHARE_H
 #define API_SHARE_H
 #include "protocol/gen/describe_share_group_offsets.h"
-#include "src/api/cluster/cluster.h"
+#include "src/api/cluster.h"
 #include "src/coord/share/queue.h"
 
 struct api_share;

@@ -3,7 +3,7 @@
 #include "protocol/gen/metadata.h"
 #include "protocol/gen/share_group_heartbeat.h"
 #include "src/cmd/client/client_in.h"
-#include "src/cmd/records/perf.h"
+#include "src/cmd/perf.h"
 #include "src/cmd/client/sharer.h"
 
 enum { AGAIN_MS = 100, WARN_MS = 10000, PARTITIONS_MAX = 1 << 20 };

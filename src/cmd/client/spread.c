@@ -3,7 +3,7 @@
  * They stay with one partition until batch.size bytes have gone there, then with another that is chosen by chance
  * among those that have a leader. librdkafka changes by the clock, so that lines typed one after the other would come
  * back in another order. */
-#include "src/cmd/records/perf.h"
+#include "src/cmd/perf.h"
 #include "src/cmd/client/rd.h"
 
 enum { ANSWER_MS = 5000, AGAIN_MS = 1000, AGE_MS = 300000 };

@@ -1,7 +1,7 @@
 /* consumer_groups_reset.c - --reset-offsets of the commands of groups: which offsets each group
  * shall have, shown and, with --execute, committed. */
 #include "src/cmd/groups/consumer_groups.h"
-#include "src/cmd/records/perf.h"
+#include "src/cmd/perf.h"
 #include "src/cmd/csv.h"
 
 enum way { NOTHING, OFFSET, DATETIME, DURATION, EARLIEST, LATEST, CURRENT, SHIFT, FILE_ };

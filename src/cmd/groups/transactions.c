@@ -5,7 +5,7 @@
 #include "protocol/gen/init_producer_id.h"
 #include "protocol/gen/list_transactions.h"
 #include "protocol/gen/write_txn_markers.h"
-#include "src/cmd/records/perf.h"
+#include "src/cmd/perf.h"
 #include "src/cmd/groups/transactions.h"
 
 enum { ACT_LIST, ACT_DESCRIBE, ACT_PRODUCERS, ACT_ABORT, ACT_HANGING, ACT_FORCE };

@@ -1,7 +1,7 @@
 /* transactions_hanging.c - rookery transactions find-hanging: open in a partition, unknown to every
  * coordinator. */
 #include "protocol/gen/describe_transactions.h"
-#include "src/cmd/records/perf.h"
+#include "src/cmd/perf.h"
 #include "src/cmd/groups/transactions.h"
 
 /* The partitions to look at. False: the client's why tells; *topics is how many were to be

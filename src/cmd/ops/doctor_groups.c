@@ -3,7 +3,7 @@
  * A group stands still in a partition when a member has it, its offset was the same at both looks, and the record there
  * is older than --stuck. One record behind is nothing: that may be the marker of a transaction. */
 #include "src/cmd/ops/doctor.h"
-#include "src/cmd/records/perf.h"
+#include "src/cmd/perf.h"
 #include "src/cmd/groups/transactions.h"
 
 static int64_t

@@ -5,7 +5,7 @@
 #include <ctype.h>
 #include "protocol/gen/describe_quorum.h"
 #include "src/cmd/ops/doctor.h"
-#include "src/cmd/records/perf.h"
+#include "src/cmd/perf.h"
 #include "src/cmd/security/security.h"
 #include "src/cmd/ops/series.h"
 

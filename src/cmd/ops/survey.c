@@ -2,7 +2,7 @@
 #include <unistd.h>
 #include "protocol/gen/describe_cluster.h"
 #include "protocol/gen/describe_configs.h"
-#include "src/cmd/records/perf.h"
+#include "src/cmd/perf.h"
 #include "src/cmd/ops/quotas.h"
 #include "src/cmd/ops/survey.h"
 #include "src/cmd/terminal.h"

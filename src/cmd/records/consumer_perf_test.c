@@ -1,5 +1,5 @@
 /* consumer_perf_test.c - rookery consumer-perf-test: how fast a consumer is. */
-#include "src/cmd/records/perf.h"
+#include "src/cmd/perf.h"
 #include "src/cmd/client/follow.h"
 
 static const struct cmd_opt opts[] = {

@@ -2,7 +2,7 @@
  * at a time. */
 #include <unistd.h>
 #include "protocol/gen/create_topics.h"
-#include "src/cmd/records/perf.h"
+#include "src/cmd/perf.h"
 #include "src/cmd/client/rd.h"
 
 static const struct cmd_opt opts[] = {

@@ -1,6 +1,6 @@
 /* producer_perf_test.c - rookery producer-perf-test: how fast a producer is, and how long records
  * take. */
-#include "src/cmd/records/perf.h"
+#include "src/cmd/perf.h"
 #include "src/cmd/client/rd.h"
 
 static const struct cmd_opt opts[] = {

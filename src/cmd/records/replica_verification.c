@@ -8,7 +8,7 @@
 #include "protocol/batch.h"
 #include "protocol/gen/fetch.h"
 #include "protocol/gen/list_offsets.h"
-#include "src/cmd/records/perf.h"
+#include "src/cmd/perf.h"
 #include "src/cmd/client/view.h"
 
 static const struct cmd_opt opts[] = {

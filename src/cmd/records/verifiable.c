@@ -1,6 +1,6 @@
 /* verifiable.c - events of verifiable-producer and verifiable-consumer. */
 #include "src/cmd/jread.h"
-#include "src/cmd/records/perf.h"
+#include "src/cmd/perf.h"
 #include "src/cmd/records/verifiable.h"
 
 void

@@ -1,7 +1,7 @@
 /* verifiable_consumer.c - rookery verifiable-consumer: reads as a member of a group and says what
  * it gets and commits. */
 #include <pthread.h>
-#include "src/cmd/records/perf.h"
+#include "src/cmd/perf.h"
 #include "src/cmd/records/verifiable.h"
 
 enum {

@@ -1,6 +1,6 @@
 /* verifiable_producer.c - rookery verifiable-producer: sends numbers and says of each what became
  * of it. */
-#include "src/cmd/records/perf.h"
+#include "src/cmd/perf.h"
 #include "src/cmd/records/verifiable.h"
 
 static const struct cmd_opt opts[] = {

@@ -1,5 +1,5 @@
 /* cluster.c - brokers and partitions as answers show them. */
-#include "src/api/cluster/cluster.h"
+#include "src/api/cluster.h"
 
 static void
 add(struct api_call *c, struct api_broker *b, const struct kp_register_broker_record *r)

@@ -1,5 +1,5 @@
 /* perf.c - clocks and dates for the measurements. */
-#include "src/cmd/records/perf.h"
+#include "src/cmd/perf.h"
 
 int64_t
 cmd_perf_us(void)
