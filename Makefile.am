@@ -22,6 +22,7 @@ EXTRA_DIST += dev .ci LICENSE README .clang-format doc tools tests/e2e tests/com
 EXTRA_DIST += tests/sim/modes
 dist-hook:
 	find $(distdir) -name __pycache__ -prune -exec rm -rf {} +
+	(cd $(srcdir) && find base protocol raft storage src tests -name README.md | tar cf - -T -) | tar xf - -C $(distdir)
 
 include base/base.am
 include protocol/protocol.am
