@@ -1,5 +1,5 @@
 # Alert rules for Prometheus (doc/monitoring.md). A cluster is a job whose name begins with "rookery".
-# Their tests: promtool test rules tests/interop/boards-alerts.yml
+# Their tests: promtool test rules tests/interop/ops/boards-alerts.yml
 groups:
   - name: rookery
     rules:

@@ -5,7 +5,7 @@ Three nodes of rookery and three of Apache Kafka on this machine (127.0.0.1 to .
 configs: acks=all, three replicas, min.insync.replicas=2. "rookery" has log.write.caching=true (Kafka's promise: an
 acknowledgement says that the record is in the page cache of every in-sync replica), "safe" is rookery's default (on stable storage).
 CPU is that of all three servers, from /proc. Kafka does the same work once before it is measured.
-The longest pauses under faults are measured by tests/interop/three.
+The longest pauses under faults are measured by tests/interop/faults/three.
 Run it alone: `unshare -n -p -f --kill-child --mount-proc tests/bench/bench3.py` has ports of its own."""
 import argparse
 import os
@@ -17,7 +17,7 @@ import tempfile
 import time
 
 ROOT = os.path.dirname(os.path.dirname(os.path.dirname(os.path.abspath(__file__))))
-sys.path.insert(0, os.path.join(ROOT, "tests/interop"))
+sys.path.insert(0, os.path.join(ROOT, "tests/interop/lib"))
 from cluster import BROKER, ROOKERY, Cluster, kafka_there, sh  # noqa: E402
 from raw import Closed  # noqa: E402
 

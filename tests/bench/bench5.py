@@ -25,7 +25,7 @@ import time
 
 ROOT = os.path.dirname(os.path.dirname(os.path.dirname(os.path.abspath(__file__))))
 GROUP = os.path.join(os.environ.get("ROOKERY_BUILD", os.path.join(ROOT, "build")), "tests/bench/group")
-sys.path.insert(0, os.path.join(ROOT, "tests/interop"))
+sys.path.insert(0, os.path.join(ROOT, "tests/interop/lib"))
 from cluster import BROKER, Cluster, kafka_there  # noqa: E402
 from raw import PRODUCE, Closed, batch, string  # noqa: E402
 from sharing import configure  # noqa: E402

@@ -27,7 +27,7 @@ import time
 ROOT = os.path.dirname(os.path.dirname(os.path.dirname(os.path.abspath(__file__))))
 BUILD = os.environ.get("ROOKERY_BUILD", os.path.join(ROOT, "build"))
 LOAD, ROOKERY = os.path.join(BUILD, "tests/bench/load"), os.path.join(BUILD, "rookery")
-sys.path.insert(0, os.path.join(ROOT, "tests/interop"))
+sys.path.insert(0, os.path.join(ROOT, "tests/interop/lib"))
 from raw import Conn, string  # noqa: E402
 
 PLAIN, CONTROLLER, TLS, LOGIN, NODES = 24200, 24201, 24202, 24203, 24204

@@ -22,7 +22,7 @@ import time
 from calm import calm
 
 ROOT = os.path.dirname(os.path.dirname(os.path.dirname(os.path.abspath(__file__))))
-sys.path.insert(0, os.path.join(ROOT, "tests/interop"))
+sys.path.insert(0, os.path.join(ROOT, "tests/interop/lib"))
 from cluster import BROKER, ROOKERY, Cluster, kafka_there, sh  # noqa: E402
 from raw import string  # noqa: E402
 

@@ -8,7 +8,7 @@ import threading
 import time
 
 HERE = os.path.dirname(os.path.abspath(__file__))
-sys.path[:0] = [os.path.join(HERE, "../interop"), HERE]
+sys.path[:0] = [os.path.join(HERE, "../interop/lib"), HERE]
 
 from raw import Closed, Conn
 from node import Node, Report, metric

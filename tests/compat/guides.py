@@ -9,7 +9,7 @@ import sys
 from dataclasses import dataclass
 
 HERE = os.path.dirname(os.path.abspath(__file__))
-sys.path[:0] = [os.path.join(HERE, "../interop")]
+sys.path[:0] = [os.path.join(HERE, "../interop/lib")]
 
 from cluster import ROOKERY, ROOT
 from node import Report

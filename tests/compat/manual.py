@@ -8,7 +8,7 @@ import sys
 import time
 
 HERE = os.path.dirname(os.path.abspath(__file__))
-sys.path[:0] = [os.path.join(HERE, "../interop")]
+sys.path[:0] = [os.path.join(HERE, "../interop/lib")]
 
 from cluster import ROOKERY, ROOT, Cluster, Member, sh
 from node import Report

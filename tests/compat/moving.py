@@ -12,7 +12,7 @@ import threading
 import time
 
 HERE = os.path.dirname(os.path.abspath(__file__))
-sys.path[:0] = [os.path.join(HERE, "../interop"), HERE]
+sys.path[:0] = [os.path.join(HERE, "../interop/lib"), HERE]
 
 from confluent_kafka import Consumer, KafkaException, Producer
 

@@ -11,7 +11,7 @@ import subprocess
 import sys
 
 HERE = os.path.dirname(os.path.abspath(__file__))
-sys.path[:0] = [os.path.join(HERE, "../interop"), HERE]
+sys.path[:0] = [os.path.join(HERE, "../interop/lib"), HERE]
 
 from node import Report
 from old_format import contents, message_set

@@ -9,7 +9,7 @@ from groups import ready
 from scenarios import vs
 import rights
 
-sys.path.append(os.path.join(os.path.dirname(os.path.abspath(__file__)), ".."))
+sys.path.append(os.path.join(os.path.dirname(os.path.abspath(__file__)), "../lib"))
 from raw import _varint as varint
 
 HB, DESCRIBE, DRAW = "StreamsGroupHeartbeat", "StreamsGroupDescribe", "StreamsGroupTopologyDescriptionUpdate"

@@ -22,7 +22,7 @@ import org.apache.kafka.common.quota.ClientQuotaAlteration;
 import org.apache.kafka.common.quota.ClientQuotaEntity;
 import org.apache.kafka.common.serialization.ByteArraySerializer;
 
-/** Quotas limit BOOTSTRAP CLIENT=KEY=VALUE... - sets quotas. Quotas VERB BOOTSTRAP CLIENT TOPIC SIZE FIRST SECONDS - Kafka's own client: see ../quotas.py. */
+/** Quotas limit BOOTSTRAP CLIENT=KEY=VALUE... - sets quotas. Quotas VERB BOOTSTRAP CLIENT TOPIC SIZE FIRST SECONDS - Kafka's own client: see ../quotas/client_quotas.py. */
 class Quotas {
     static final AtomicLong had = new AtomicLong();
     static volatile Map<MetricName, ? extends Metric> metrics = Map.of();

@@ -21,7 +21,7 @@ func (l *longest) OnBrokerThrottle(_ kgo.BrokerMetadata, d time.Duration, _ bool
 	}
 }
 
-// quotas VERB BOOTSTRAP CLIENT TOPIC SIZE FIRST SECONDS: see ../../quotas.py.
+// quotas VERB BOOTSTRAP CLIENT TOPIC SIZE FIRST SECONDS: see ../../quotas/client_quotas.py.
 func quotas(args []string) {
 	var throttled longest
 	var had atomic.Int64

@@ -1,0 +1,242 @@
+"""badlogins.py PORT --pid PID --log FILE --folder DIR: clients that do not get in, at the listeners that badlogins sets up:
+PORT lets in anybody, PORT+2 speaks TLS, at PORT+3 one logs in, at PORT+4 are the metrics. Standard library only."""
+import argparse
+import os
+import re
+import resource
+import socket
+import ssl
+import struct
+import threading
+import time
+import urllib.request
+
+from neighbour import Neighbour
+from node import Report
+from raw import Closed, Conn, batch, name, string
+
+HANDSHAKE, AUTHENTICATE, CREATE_ACLS, DELETE_ACLS = 17, 36, 30, 31
+ap = argparse.ArgumentParser()
+ap.add_argument("port", type=int)
+ap.add_argument("--pid", type=int)
+ap.add_argument("--log")
+ap.add_argument("--folder")
+opt = ap.parse_args()
+TLS, LOGIN, HTTP = opt.port + 2, opt.port + 3, opt.port + 4
+report = Report("badlogins")
+check = report.check
+
+
+def rss():
+    with open(f"/proc/{opt.pid}/status") as f:
+        return int(re.search(r"VmRSS:\s+(\d+)", f.read()).group(1)) * 1024
+
+
+def cpu():
+    with open(f"/proc/{opt.pid}/stat") as f:
+        own = f.read().split(")")[1].split()
+    return (int(own[11]) + int(own[12])) / os.sysconf("SC_CLK_TCK")
+
+
+def lines(pattern, at=0):
+    with open(opt.log, errors="replace") as f:
+        f.seek(at)
+        return [line for line in f if re.search(pattern, line)]
+
+
+def said(pattern, at, seconds=3):
+    end = time.time() + seconds
+    while not lines(pattern, at) and time.time() < end:
+        time.sleep(0.1)
+    return bool(lines(pattern, at))
+
+
+def metric(pattern):
+    text = urllib.request.urlopen(f"http://127.0.0.1:{HTTP}/metrics", timeout=20).read().decode()
+    return sum(float(n) for n in re.findall(pattern + r" ([0-9.]+)", text))
+
+
+def half_a_handshake(neighbour):
+    at = os.path.getsize(opt.log)
+    hello = ssl.MemoryBIO()
+    half = ssl.create_default_context().wrap_bio(ssl.MemoryBIO(), hello, server_hostname="x")
+    try:
+        half.do_handshake()
+    except ssl.SSLWantReadError:
+        pass
+    hello = hello.read()
+    all = []
+    for _ in range(200):
+        all.append(socket.create_connection(("127.0.0.1", TLS)))
+        all[-1].sendall(hello[:len(hello) // 2])
+    neighbour.undisturbed("200 with half a handshake")
+    ended = sum(Wait(s).closed(25) for s in all)
+    check("each of them is closed when it has been silent for too long", ended == len(all), f"{ended} of {len(all)}")
+    check("the log says who, where and why", said(r"no TLS connection of 127.0.0.1:\d+ to port %d \(listener TLS\): \w+" % TLS, at))
+
+
+class Wait:
+    def __init__(self, s):
+        self.s = s
+
+    def closed(self, seconds):
+        self.s.settimeout(seconds)
+        try:
+            return self.s.recv(100) == b""
+        except ConnectionError:
+            return True
+        except TimeoutError:
+            return False
+        finally:
+            self.s.close()
+
+
+def many_that_never_log_in(neighbour, count=10000):
+    most = resource.getrlimit(resource.RLIMIT_NOFILE)[0]
+    if most < count * 4 // 3 + 1000:
+        report.skip(f"{count} connections that never log in", f"only {most} files may be open")
+        return
+    before, all = rss(), []
+    for i in range(count):
+        all.append(socket.create_connection(("127.0.0.1", LOGIN if i % 2 else TLS), 20))
+    each = (rss() - before) / count
+    check(f"{count} connections that never log in cost less than 2 KiB each", each < 2048, f"{each:.0f} bytes")
+    neighbour.undisturbed(f"{count} that never log in")
+    ended = sum(Wait(s).closed(40) for s in all)
+    check("all are closed when they have been silent for too long", ended == count, f"{ended}")
+
+
+def login(mechanism="PLAIN"):
+    c = Conn(LOGIN)
+    c.call(HANDSHAKE, 1, string(mechanism))
+    return c
+
+
+def token(c, token):
+    """(error code, bytes)"""
+    a = c.call(AUTHENTICATE, 0, struct.pack(">i", len(token)) + token)
+    code = a.take("h")
+    a.string()
+    return code, a.bytes(a.take("i"))
+
+
+def frames_of_two_gigabytes(neighbour):
+    at, before = os.path.getsize(opt.log), rss()
+    good = 0
+    for _ in range(20):
+        for c in (login(), Conn(LOGIN)):
+            try:
+                c.raw(struct.pack(">i", 0x7fffffff) + b"x" * 100000)
+            except Closed:
+                pass
+            good += c.closed()
+            c.close()
+    check("a frame of 2 GB before a login ends its connection", good == 40, f"{good} of 40")
+    check("and takes no memory", rss() - before < 4 << 20, f"{(rss() - before) >> 10} KiB")
+    check("the log names the key", said(r"sasl.server.max.receive.size", at))
+    neighbour.undisturbed("frames of 2 GB")
+
+
+def wrong(mechanism, times, refused):
+    for _ in range(times):
+        with login(mechanism) as c:
+            if mechanism == "PLAIN":
+                code, _ = token(c, b"\0alice\0guess")
+            else:
+                _, first = token(c, b"n,,n=bob,r=nonce")
+                code, _ = token(c, b"c=biws,r=" + re.search(rb"r=([^,]+)", first).group(1) + b",p=" + b"A" * 86 + b"==")
+            refused.append(code)
+
+
+def a_thousand_wrong_passwords(neighbour):
+    at, refused, used, began = os.path.getsize(opt.log), [], cpu(), time.time()
+    os.system(f"{os.environ.get('ROOKERY', '../../../build/rookery')} configs --bootstrap-server 127.0.0.1:{opt.port} --alter --entity-type users "
+              "--entity-name bob --add-config SCRAM-SHA-512=[iterations=16384,password=x] > /dev/null 2>&1")
+    all = [threading.Thread(target=wrong, args=(m, 50, refused)) for m in ("PLAIN", "SCRAM-SHA-512") for _ in range(10)]
+    for t in all:
+        t.start()
+    for t in all:
+        t.join()
+    took, used = time.time() - began, cpu() - used
+    check("a thousand wrong passwords are refused", refused == [58] * 1000, f"{len(refused)}, {set(refused)}")
+    check("each waits for its answer, and costs a millisecond or two", took > 5 and used < 3 + took * 0.3, f"{took:.1f} s, {used:.1f} s of CPU")
+    told, logins, end = [], 0, time.time() + 10
+    while logins < 1000 and time.time() < end:
+        time.sleep(0.2)
+        told = lines("Refused a login from .*wrong password|more logins were refused", at)
+        logins = sum("Refused a login" in t for t in told) + sum(int(n) for t in told for n in re.findall(r"(\d+) (?:lines like this|more logins)", t))
+    check("the log has some of them a second, and counts the others", logins == 1000 and len(told) <= 2 * took + 4, f"{logins} in {len(told)} lines")
+    check("the metrics have them all", metric(r'kafka_server_socket_server_metrics_failed_authentication_total{listener="LOGIN",.*}') == 1000)
+    with login() as c:
+        check("the right one is let in", token(c, b"\0alice\0alice-secret")[0] == 0)
+    neighbour.undisturbed("a thousand wrong passwords")
+
+
+def a_certificate_without_a_name(neighbour):
+    at = os.path.getsize(opt.log)
+    how = ssl.SSLContext(ssl.PROTOCOL_TLS_CLIENT)
+    how.load_verify_locations(f"{opt.folder}/node.crt")
+    how.load_cert_chain(f"{opt.folder}/nameless.crt", f"{opt.folder}/nameless.key")
+    with how.wrap_socket(socket.create_connection(("127.0.0.1", TLS), 10), server_hostname="127.0.0.1") as s:
+        s.settimeout(10)
+        try:
+            s.sendall(struct.pack(">ihhi", 10, 18, 0, 1) + b"\xff\xff")
+            got = s.recv(4)
+        except OSError:
+            got = b""
+    check("who shows a certificate without a name is nobody", got == b"")
+    check("the log says why", said("no rule of ssl.principal.mapping.rules makes a user's name of", at))
+
+
+def hundred_thousand_acls(neighbour):
+    longest = 0
+    with Conn(opt.port, timeout=60) as c:
+        for part in range(10):
+            body = struct.pack(">i", 10000)
+            for i in range(part * 10000, part * 10000 + 10000):
+                who = "User:alice" if i == 77777 else f"User:u{i}"
+                body += b"\2" + string(f"topic-{i % 5000}" if i != 77777 else "orders") + b"\3" + string(who) + string("*") + b"\4\3"
+            began = time.time()
+            a = c.call(CREATE_ACLS, 1, body)
+            longest = max(longest, time.time() - began)
+            a.take("i")
+            codes = set()
+            for _ in range(a.take("i")):
+                codes.add(a.take("h"))
+                a.string()
+            if codes != {0}:
+                report.no(f"ACLs are refused: {codes}")
+                return
+        report.ok(f"100,000 ACLs are written, 10,000 in {longest * 1000:.0f} ms at most")
+        neighbour.undisturbed("100,000 ACLs", worst=3000)
+        began = time.time()
+        code = c.create("another")
+        took = (time.time() - began) * 1000
+        check("a topic is made as quickly as before", code == 0 and took < 500, f"{name(code)}, {took:.0f} ms")
+        # one filter that finds them all: more than a request may remove
+        a = c.call(DELETE_ACLS, 1, struct.pack(">i", 1) + b"\2" + b"\xff\xff" + b"\1" + b"\xff\xff\xff\xff" + b"\1\1")
+        a.take("ii")
+        check("nobody removes them all at once by mistake", a.take("h") == 42)
+    with login() as c:
+        token(c, b"\0alice\0alice-secret")
+        code, _, _ = c.produce("orders", batch([b"x"]))
+        check("and the one among them that lets alice write does", code == 0, name(code))
+
+
+def main():
+    with Conn(opt.port) as c:
+        c.create("neighbour")
+    time.sleep(1)
+    neighbour = Neighbour(opt.port, report)
+    time.sleep(1)
+    neighbour.report()
+    for part in (half_a_handshake, frames_of_two_gigabytes, a_thousand_wrong_passwords, a_certificate_without_a_name,
+                 many_that_never_log_in, hundred_thousand_acls):
+        try:
+            part(neighbour)
+        except (OSError, Closed, AssertionError) as e:
+            report.no(f"{part.__name__}: {e!r}")
+    neighbour.stop()
+
+
+main()
