@@ -36,6 +36,12 @@ def pages(root):
     return sorted(root.glob("doc/**/*.md"))
 
 
+def linking_pages(root):
+    """Returns the pages whose links are checked: the README, the manual and the README of each folder."""
+    return [root / "README", *pages(root),
+            *(file for file in source_files(root) if file.name == "README.md" and file.is_file())]
+
+
 def anchors(page):
     """Returns the anchors of a page's headings, formed as GitHub forms them."""
     seen, found = collections.Counter(), set()
@@ -73,14 +79,14 @@ def source_files(root):
 
 
 def broken_links(root):
-    for page in [root / "README", *pages(root)]:
+    for page in linking_pages(root):
         for line, target, file, _ in links(page):
             if not file.exists() or not file.is_relative_to(root):
                 yield f"{page.relative_to(root)}:{line}: {target}"
 
 
 def broken_anchors(root):
-    for page in [root / "README", *pages(root)]:
+    for page in linking_pages(root):
         for line, target, file, anchor in links(page):
             if anchor and file.is_file() and anchor not in anchors(file):
                 yield f"{page.relative_to(root)}:{line}: {target}"
@@ -110,13 +116,16 @@ PLANTED = {
                 "[1](#the-ab-page-one) [2](#twice-1) [3](#comment) [4](sub/b.md#b) [5](sub/b.md#twice)\n",
     "doc/sub/b.md": "# B\n[up](../a.md#twice) [`wrong`](a.md)\n\n[label]: lost.md\n",
     "src/x.c": "/* doc/a.md, doc/sub/b.md, /usr/share/doc/other/c.md,\n * doc/old.md. */\n",
+    "src/sub/README.md": "[1](../../doc/a.md#twice) [2](../x.c)\n[3](../README.md) [4](../../doc/a.md#never)\n",
+    "build/README.md": "[generated](no.md)\n",
     "build/log": "doc/stale.md\n",
 }
 # What must hold, the function that lists the violations, and its findings in the planted tree.
 CHECKS = [
     ("every relative link leads to a file", broken_links,
-     ["README:3: gone.md", "doc/sub/b.md:2: a.md", "doc/sub/b.md:4: lost.md"]),
-    ("every anchor is a heading", broken_anchors, ["doc/a.md:8: #comment", "doc/a.md:8: sub/b.md#twice"]),
+     ["README:3: gone.md", "doc/sub/b.md:2: a.md", "doc/sub/b.md:4: lost.md", "src/sub/README.md:2: ../README.md"]),
+    ("every anchor is a heading", broken_anchors,
+     ["doc/a.md:8: #comment", "doc/a.md:8: sub/b.md#twice", "src/sub/README.md:2: ../../doc/a.md#never"]),
     ("the README links to every page", unlisted_pages, ["doc/sub/b.md"]),
     ("every page that a file names exists", missing_pages, ["src/x.c:2: doc/old.md"]),
 ]
