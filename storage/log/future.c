@@ -167,6 +167,27 @@ parse(const char *name, struct rk_str *topic, int32_t *partition)
 	return head;
 }
 
+/* The partition has a second folder here, which someone put there by hand. The recovery point may belong to either, so
+ * it goes first, durably. The future log may have records that the other folder lacks, so it is kept. After a failure
+ * the next start finds both folders again. */
+static void
+keep_as_stray(struct st_dir *d, struct st_entry *e, const char *name)
+{
+	char from[PATH_MAX], to[PATH_MAX];
+	int stem = (int)(strlen(name) - (sizeof FUTURE - 1));
+
+	rk_assert(e->found && e->log == NULL);
+	e->recovery = -1;
+	d->stale = true;
+	if (snprintf(from, sizeof from, "%s/%s", d->path, name) >= PATH_MAX
+	    || snprintf(to, sizeof to, "%s/%.*s-stray", d->path, stem, name) >= PATH_MAX)
+		return;
+	bool renamed = st_dir_save(d) == RK_OK && rk_path_rename(d->env, from, to) == RK_OK;
+	rk_say(RK_WARN, "%s has a second folder of %s-%" PRId32 ", from an unfinished move between log directories. It is "
+	    "not used. Check %s with rookery-dump-log before you remove it.", d->path, e->topic, e->partition,
+	    renamed ? to : from);
+}
+
 void
 st_futures_take(struct st_dir *d)
 {
@@ -179,8 +200,7 @@ st_futures_take(struct st_dir *d)
 		if (e == NULL) {
 			rk_say(RK_WARN, "%s/%s is no folder that this node makes; it is left alone", d->path, l->name);
 		} else if (e->found) {
-			rk_say(RK_WARN, "%s/%s is a copy of what is here already; it is removed", d->path, l->name);
-			(void)!set_aside(d, l->name);
+			keep_as_stray(d, e, l->name);
 		} else {
 			e->found = true;
 			e->tail = rk_mem_str(l->name + head, strlen(l->name + head));

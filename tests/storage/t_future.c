@@ -152,24 +152,34 @@ START_TEST(one_given_up_goes_away)
 }
 END_TEST
 
-/* As after a crash that no order of ours leaves behind: somebody copied folders. */
-START_TEST(beside_the_partition_itself_it_is_removed)
+/* The partition's own folder is put beside a future log by hand. The recovery point there is the future log's. */
+START_TEST(a_folder_beside_it_is_recovered_and_both_are_kept)
 {
-	char cmd[300];
+	char cmd[3 * PATH_MAX];
 
 	scratch_log();
 	append(log_batch_of(3, 10, 1), 1);
-	sync_all();
-	posix_forget(&x.w);
-	st_log_free(x.log);
-	st_dir_free(x.dir);
-	snprintf(cmd, sizeof cmd, "mkdir %s/t-0.0123456789abcdef0123456789abcdef-future %s/odd.name-future", x.path, x.path);
+	scratch_stop();
+	snprintf(cmd, sizeof cmd, "cd %s && mv t-0 away && mkdir odd.name-future", x.path);
 	ck_assert_int_eq(system(cmd), 0);
+	scratch_open();
+	future_from(0);
+	copy_in(0, 10);
+	scratch_stop();
+	snprintf(cmd, sizeof cmd, "cd %s && mv away t-0", x.path);
+	ck_assert_int_eq(system(cmd), 0);
+	if (_i == 1) { /* a start that ends before it opens the log must not lose the evidence */
+		scratch_open();
+		ck_assert_int_eq(st_dir_mark_clean(x.dir, 1), RK_OK);
+		st_dir_free(x.dir);
+	}
 	scratch_start();
-	ck_assert(!st_log_is_future(x.log));
+	ck_assert(x.how.clean && !st_log_is_future(x.log));
 	ck_assert_int_eq(st_log_end(x.log), 3);
+	ck_assert_int_eq(append(log_batch_of(1, 10, 2), 1), 3);
 	st_dir_tick(x.dir, rk_now(&x.w.env));
-	ends_in("t-0");
+	snprintf(cmd, sizeof cmd, "cd %s && test -s t-0.*-stray/00000000000000000000.log && test -d odd.name-future", x.path);
+	ck_assert_int_eq(system(cmd), 0);
 }
 END_TEST
 
@@ -186,7 +196,7 @@ main(void)
 	tcase_add_test(t, there_is_room_for_one_folder_of_a_partition);
 	tcase_add_test(t, a_name_too_long_is_refused);
 	tcase_add_test(t, one_given_up_goes_away);
-	tcase_add_test(t, beside_the_partition_itself_it_is_removed);
+	tcase_add_loop_test(t, a_folder_beside_it_is_recovered_and_both_are_kept, 0, 2);
 	suite_add_tcase(s, t);
 	SRunner *r = srunner_create(s);
 	srunner_run_all(r, CK_NORMAL);
