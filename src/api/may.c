@@ -18,7 +18,8 @@ suggest_acl(char why[WHY_MAX], struct rk_str principal, enum access_op op, enum 
 
 	rk_arena_init(&a, SIZE_MAX);
 	if (principal.len + name.len < WHY_MAX)
-		len = snprintf(why, WHY_MAX, "no ACL allows it; one would be: --add --allow-principal %s --operation %s --%s%s%s",
+		len = snprintf(why, WHY_MAX, "no ACL allows it; to allow it, run rookery-acls with: --add --allow-principal %s "
+		    "--operation %s --%s%s%s",
 		    rk_shell_word(&a, principal), access_op_name(op), access_kind_name(kind),
 		    kind == ACCESS_CLUSTER ? "" : name.len > 0 && name.at[0] == '-' ? "=" : " ",
 		    kind == ACCESS_CLUSTER ? "" : rk_shell_word(&a, name));
@@ -52,13 +53,14 @@ say_denied(struct api_call *c, enum access_op op, enum access_kind kind, struct 
 		return;
 	}
 	if (v->cause == ACCESS_BY_ACL)
-		snprintf(why, sizeof why, "the ACL that denies it is for %.*s from %.*s on the %s %.*s%s", a->principal.len,
+		snprintf(why, sizeof why, "a DENY ACL matches, for %.*s from host %.*s on the %s %.*s%s", a->principal.len,
 		    a->principal.at, a->host.len, a->host.at, access_kind_name(a->kind), a->name.len, a->name.at,
 		    a->pattern == ACCESS_PREFIXED ? "*" : "");
 	else if (v->cause == ACCESS_NOT_READY)
-		snprintf(why, sizeof why, "the ACLs are not read yet, until then only super users are served");
+		snprintf(why, sizeof why, "the ACLs are not loaded yet; until then only super users are authorized");
 	else if (op == ACCESS_CLUSTER_ACTION)
-		snprintf(why, sizeof why, "only nodes of the cluster do that; if it is one, name it in super.users on every node");
+		snprintf(why, sizeof why, "this operation is for brokers and controllers; if the client is one, add its principal to "
+		    "super.users on every node");
 	else
 		suggest_acl(why, w->principal, op, kind, name);
 	rk_arena_init(&words, SIZE_MAX);

@@ -94,8 +94,8 @@ fail(struct coord_shard *s, const char *why)
 {
 	rk_assert(why != NULL && s->partition != NULL);
 	rk_say(RK_ERROR,
-	    "%s-%d cannot be read at offset %" PRId64 " (%s): what it coordinates is not available here. Look at the disk, or "
-	    "move the partition's leadership to another replica.",
+	    "Failed to load the coordinator state from %s-%d at offset %" PRId64 ": %s. Its groups or transactions are "
+	    "unavailable on this broker. Check the disk, or move the partition's leadership to another replica.",
 	    s->partition->topic->name.at, s->partition->index, s->applied, why);
 	s->phase = FAILED;
 }
@@ -123,16 +123,16 @@ replay_some(struct coord_shard *s)
 	rk_arena_init(&a, ARENA_MAX);
 	rk_arena_init(&one, ARENA_MAX);
 	if (st_log_load(log, s->applied, st_log_end(log), TURN_BYTES, &a, &got) != RK_OK)
-		fail(s, "the disk");
+		fail(s, "the log cannot be read");
 	else if (got.len == 0) /* compaction left nothing up to the end */
 		s->applied = st_log_end(log);
 	for (int32_t at = 0; at < got.len && s->phase == REPLAYING; at += (int32_t)kp_batch_bytes(got.at + at)) {
 		const uint8_t *b = (const uint8_t *)got.at + at;
 		rk_arena_reset(&one);
 		if (kp_batch_check(b, (size_t)(got.len - at)) != RK_OK)
-			fail(s, "a batch is damaged");
+			fail(s, "a batch is corrupt");
 		else if (kp_batch_last(b) >= s->applied && !apply_batch(s, b, &one))
-			fail(s, s->unread ? "a record is damaged, or of a newer release" : "a record is damaged");
+			fail(s, s->unread ? "a record is corrupt, or was written by a newer release" : "a record is corrupt");
 	}
 	rk_arena_free(&one);
 	rk_arena_free(&a);
@@ -147,8 +147,8 @@ turn(struct rk_timer *t, int64_t now_ms)
 	rk_assert(s->magic == SHARD_MAGIC && s->phase == REPLAYING);
 	if (replay_some(s)) {
 		s->phase = ACTIVE;
-		rk_say(RK_DEBUG, "%s-%d is loaded: %" PRIu64 " records in %" PRId64 " ms.", s->partition->topic->name.at,
-		    s->partition->index, s->records, now_ms - s->began_ms);
+		rk_say(RK_DEBUG, "Loaded the coordinator state from %s-%d: %" PRIu64 " records in %" PRId64 " ms.",
+		    s->partition->topic->name.at, s->partition->index, s->records, now_ms - s->began_ms);
 		rk_times_add(&s->coord->loads, (now_ms - s->began_ms) * 1000, 1, now_ms);
 		s->coord->kind->loaded(s->state);
 	} else if (s->phase == REPLAYING) {

@@ -409,7 +409,7 @@ meta_delete_acls(struct meta_plan *p, const struct kp_delete_acls_req *q, struct
 	meta_acls_end(&w);
 	if (d.matches > META_RECORDS_MAX || d.tries_left < 0) {
 		struct rk_str why = d.tries_left >= 0 ? rk_lit("Cannot remove more than 10000 acls in a single delete operation.")
-		    : rk_lit("Too many filters have to be compared with the same ACLs. Split the request.");
+		    : rk_lit("The request has too many filters to evaluate against the existing ACLs. Split the request.");
 		for (size_t i = 0; i < n; i++)
 			res->filter_results.at[i] = (struct kp_delete_acls_res_filter_results){ rk_err_wire(RK_INVALID_REQUEST),
 				why, { NULL, 0 } };

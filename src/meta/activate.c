@@ -10,7 +10,7 @@ meta_activate(struct meta_plan *p)
 
 	rk_assert(p->view.txn != NULL);
 	if (meta_transaction_open(p->view.txn)) {
-		rk_say(RK_WARN, "A controller before this one left a metadata transaction open; it is aborted.");
+		rk_say(RK_WARN, "Aborting a metadata transaction that a previous controller left open.");
 		meta_plan_add(p, KP_ABORT_TRANSACTION_RECORD, &r);
 	}
 	rk_assert(p->arena->over || !meta_transaction_open(p->view.txn));

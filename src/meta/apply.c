@@ -16,8 +16,8 @@ bad(const struct meta_apply *ap, const char *why)
 {
 	if (st_failed(ap->txn))
 		return RK_KAFKA_STORAGE_ERROR; /* it is the disk, not the record: the commit says so */
-	rk_say(RK_ERROR, "The metadata record at offset %" PRId64 " %s. The log is damaged or was not written by a "
-	    "controller; this node cannot follow it.", ap->offset, why);
+	rk_say(RK_ERROR, "Cannot apply the metadata record at offset %" PRId64 ": it %s. The metadata log is corrupt, or was "
+	    "not written by a controller.", ap->offset, why);
 	return RK_CORRUPT_MESSAGE;
 }
 
@@ -95,7 +95,7 @@ get_broker(struct meta_apply *ap, int32_t id, int64_t epoch, struct kp_register_
 	if (!meta_broker(&v, id, ap->scratch, r))
 		return ap->scratch->over ? RK_NO_MEMORY : bad(ap, "changes a broker that is not registered");
 	if (r->broker_epoch != epoch)
-		return bad(ap, "changes a broker under an epoch that is not its");
+		return bad(ap, "changes a broker with the wrong broker epoch");
 	*offset = meta_broker_offset(&v, id);
 	return RK_OK;
 }
@@ -146,7 +146,7 @@ apply_broker_registration_change(struct meta_apply *ap, const struct kp_broker_r
 	if (err != RK_OK)
 		return err;
 	if (r->fenced < -1 || r->fenced > 1 || r->in_controlled_shutdown < 0 || r->in_controlled_shutdown > 1)
-		return bad(ap, "changes a broker's state to one there is not");
+		return bad(ap, "changes a broker to an invalid state");
 	if (r->fenced != 0)
 		b.fenced = r->fenced == 1;
 	if (r->in_controlled_shutdown == 1)
@@ -178,7 +178,7 @@ apply_unregister_controller(struct meta_apply *ap, const struct kp_unregister_co
 	struct meta_key k = number_key(r->controller_id);
 
 	if (!st_del(ap->txn, META_CONTROLLER, meta_key_str(&k)))
-		return bad(ap, "forgets a controller that is not registered");
+		return bad(ap, "unregisters a controller that is not registered");
 	return RK_OK;
 }
 
@@ -202,9 +202,9 @@ apply_topic(struct meta_apply *ap, const struct kp_topic_record *r)
 	struct rk_str old;
 
 	if (r->name.len <= 0 || r->name.len > META_TOPIC_NAME_MAX)
-		return bad(ap, "names a topic with a name of no or too many bytes");
+		return bad(ap, "creates a topic whose name is empty or too long");
 	if (st_get(ap->txn, META_TOPIC, meta_key_str(&k), &old) || st_get(ap->txn, META_NAME, r->name, &old))
-		return bad(ap, "makes a topic that is there already");
+		return bad(ap, "creates a topic that already exists");
 	put_topic(ap, r->name, r->topic_id, 0);
 	struct meta_key alike = meta_alike_key(r->name, true);
 	if (alike.len > 0)
@@ -318,11 +318,11 @@ apply_partition(struct meta_apply *ap, const struct kp_partition_record *r)
 	int32_t partitions;
 
 	if (!st_get(ap->txn, META_TOPIC, meta_key_str(&k), &name))
-		return bad(ap, "makes a partition of a topic that is not there");
+		return bad(ap, "creates a partition of an unknown topic");
 	if (r->partition_id < 0 || r->replicas.len <= 0 || r->replicas.len > REPLICAS_MAX || r->isr.len > REPLICAS_MAX ||
 	    r->eligible_leader_replicas.len > REPLICAS_MAX || r->leader < META_NO_LEADER ||
 	    (r->directories.len > 0 && r->directories.len != r->replicas.len))
-		return bad(ap, "makes a partition that makes no sense");
+		return bad(ap, "creates a partition with invalid fields");
 	bool there = meta_partition_get(ap->txn, r->topic_id, r->partition_id, ap->scratch, &old);
 	if (!there) {
 		name = rk_arena_str(ap->scratch, name);
@@ -367,9 +367,9 @@ apply_partition_change(struct meta_apply *ap, const struct kp_partition_change_r
 	struct kp_partition_record old, now;
 
 	if (!meta_partition_get(ap->txn, r->topic_id, r->partition_id, ap->scratch, &old))
-		return ap->scratch->over ? RK_NO_MEMORY : bad(ap, "changes a partition that is not there");
+		return ap->scratch->over ? RK_NO_MEMORY : bad(ap, "changes an unknown partition");
 	if (old.leader_epoch == INT32_MAX || old.partition_epoch == INT32_MAX)
-		return bad(ap, "changes a partition that has used up its epochs");
+		return bad(ap, "changes a partition whose epoch would overflow");
 	now = old;
 	TAKE(isr);
 	TAKE(removing_replicas);
@@ -379,7 +379,7 @@ apply_partition_change(struct meta_apply *ap, const struct kp_partition_change_r
 	if (r->replicas.len == 0 || r->replicas.len > REPLICAS_MAX || r->isr.len > REPLICAS_MAX ||
 	    r->eligible_leader_replicas.len > REPLICAS_MAX || r->leader < META_NO_CHANGE || r->leader_recovery_state < -1 ||
 	    r->leader_recovery_state > 1)
-		return bad(ap, "changes a partition to what makes no sense");
+		return bad(ap, "changes a partition to an invalid state");
 	if (r->replicas.len > 0) {
 		now.replicas.at = r->replicas.at;
 		now.replicas.len = r->replicas.len;
@@ -389,7 +389,7 @@ apply_partition_change(struct meta_apply *ap, const struct kp_partition_change_r
 	}
 	if (r->directories.len > 0) {
 		if (r->directories.len != now.replicas.len)
-			return bad(ap, "gives a partition as many directories as it has no replicas");
+			return bad(ap, "gives a partition different numbers of directories and replicas");
 		now.directories.at = r->directories.at;
 		now.directories.len = r->directories.len;
 	}
@@ -424,7 +424,7 @@ apply_remove_topic(struct meta_apply *ap, const struct kp_remove_topic_record *r
 	int32_t partitions;
 
 	if (!st_get(ap->txn, META_TOPIC, meta_key_str(&k), &name))
-		return bad(ap, "removes a topic that is not there");
+		return bad(ap, "removes an unknown topic");
 	name = rk_arena_str(ap->scratch, name);
 	if (name.len < 0 || !meta_topic_id(ap->txn, name, &id, &partitions))
 		return RK_NO_MEMORY;
@@ -483,7 +483,7 @@ apply_clear_elr(struct meta_apply *ap, const struct kp_clear_elr_record *r)
 
 	if (r->topic_name.len > 0) {
 		if (!meta_topic_id(ap->txn, r->topic_name, &id, &partitions))
-			return bad(ap, "clears the ELR of a topic that is not there");
+			return bad(ap, "clears the ELR of an unknown topic");
 		return clear_elr(ap, id, partitions);
 	}
 	for (bool more = meta_topics_begin(&w, &v, rk_lit("")); more && err == RK_OK; more = meta_topics_next(&w))
@@ -512,7 +512,7 @@ apply_feature_level(struct meta_apply *ap, const struct kp_feature_level_record 
 	char level[2];
 
 	if (r->name.len <= 0 || r->name.len > 500 || r->feature_level < 0)
-		return bad(ap, "finalises a feature that makes no sense");
+		return bad(ap, "finalizes a feature with an invalid name or level");
 	rk_put16(level, (uint16_t)r->feature_level);
 	if (r->feature_level > 0)
 		st_put(ap->txn, META_FEATURE, r->name, (struct rk_str){ level, 2 });
@@ -544,7 +544,7 @@ apply_remove_access_control_entry(struct meta_apply *ap, const struct kp_remove_
 {
 	struct meta_key k = id_key(r->id);
 
-	return st_del(ap->txn, META_ACL, meta_key_str(&k)) ? RK_OK : bad(ap, "removes an ACL that is not there");
+	return st_del(ap->txn, META_ACL, meta_key_str(&k)) ? RK_OK : bad(ap, "removes an unknown ACL");
 }
 
 static enum rk_err
@@ -560,7 +560,7 @@ apply_remove_user_scram_credential(struct meta_apply *ap, const struct kp_remove
 {
 	struct meta_key k = meta_scram_key(r->mechanism, r->name);
 
-	return st_del(ap->txn, META_SCRAM, meta_key_str(&k)) ? RK_OK : bad(ap, "removes a credential that is not there");
+	return st_del(ap->txn, META_SCRAM, meta_key_str(&k)) ? RK_OK : bad(ap, "removes an unknown SCRAM credential");
 }
 
 static enum rk_err
@@ -576,7 +576,7 @@ apply_remove_delegation_token(struct meta_apply *ap, const struct kp_remove_dele
 {
 	struct meta_key k = word_key(r->token_id);
 
-	return st_del(ap->txn, META_TOKEN, meta_key_str(&k)) ? RK_OK : bad(ap, "removes a token that is not there");
+	return st_del(ap->txn, META_TOKEN, meta_key_str(&k)) ? RK_OK : bad(ap, "removes an unknown delegation token");
 }
 
 static enum rk_err
@@ -742,7 +742,7 @@ apply_batch(struct meta_apply *ap, const uint8_t *batch, struct rk_arena *copy)
 		if (err != RK_OK)
 			return err;
 	}
-	return it.bad ? bad(ap, "is cut short") : RK_OK;
+	return it.bad ? bad(ap, "is truncated") : RK_OK;
 }
 
 static enum rk_err

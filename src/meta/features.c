@@ -187,7 +187,7 @@ static bool
 hand_over(struct updating *g, const struct wish *w, bool validate_only, struct rk_str *why)
 {
 	struct meta_quorum *quorum = g->p->quorum;
-	struct rk_str because = rk_lit("The quorum cannot change it.");
+	struct rk_str because = rk_lit("The metadata quorum cannot change this feature.");
 
 	if (w->level == w->now)
 		return true;

@@ -170,7 +170,8 @@ meta_row_read(const struct kp_desc *d, struct rk_str row, struct rk_arena *a, vo
 	enum rk_err err = kp_read(d, d->max, row.at, (size_t)row.len, a, out, NULL);
 
 	if (err == RK_CORRUPT_MESSAGE || err == RK_INVALID_REQUEST)
-		rk_die(__FILE__, __LINE__, "a row of the metadata image is damaged: remove the folder, it is rebuilt");
+		rk_die(__FILE__, __LINE__, "the metadata image is corrupt: remove only the folder __cluster_metadata-0/image, which "
+		    "is rebuilt at the next start");
 	return err == RK_OK;
 }
 

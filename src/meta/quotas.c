@@ -303,8 +303,8 @@ odd_host(struct setting *s, struct rk_str name)
 		if (rk_str_eq(s->hosts.at[i], name))
 			return RK_STR_NULL;
 	return TOLD(s, "%.*s is not a valid IP or resolvable host.%s", (int)name.len, name.at,
-	    s->hosts.at == NULL ? " Names are not looked up here: give the address."
-	    : s->hosts.more ? " More names than are looked up for one request: give addresses, or ask again with fewer." : "");
+	    s->hosts.at == NULL ? " Host names are not resolved here: use an IP address."
+	    : s->hosts.more ? " The request has too many host names to resolve: use IP addresses, or split the request." : "");
 }
 
 static struct rk_str
@@ -320,7 +320,7 @@ odd_part(struct setting *s, const named *n, struct rk_str name)
 	if (kind == IP && name.len > 0)
 		return odd_host(s, name);
 	if (kind == USER && starts(name, IN_TOPIC))
-		return TOLD(s, "A quota of %.*s is a topic's: name the topic, as an entity of the type topic", (int)name.len,
+		return TOLD(s, "The user name %.*s is reserved for topic quotas: use the entity type topic instead", (int)name.len,
 		    name.at);
 	if (kind == USER && starts(name, META_CARRIER_PREFIX))
 		return rk_lit("User names that begin with " META_CARRIER_PREFIX " are reserved for configs of topics and groups");
@@ -343,7 +343,7 @@ odd_entity(struct setting *s, const answer *t)
 	if (why.len < 0 && ip && t->entity.len > 1)
 		return rk_lit("Invalid quota entity combination, IP entity shouldnot be combined with User or ClientId");
 	if (why.len < 0 && user != NULL && user->entity_name.len > USER_MAX && part_named(t, TOPIC) != NULL)
-		return TOLD(s, "In a topic the name of a user with a quota has %d bytes at most", USER_MAX);
+		return TOLD(s, "The user name in a topic quota must not be longer than %d bytes", USER_MAX);
 	return why;
 }
 

@@ -145,7 +145,7 @@ meta_alter_partition_reassignments(struct meta_plan *p, int16_t version,
 	res->responses.at = rk_arena_get(p->arena, (size_t)rk_max(q->topics.len, 0), sizeof *res->responses.at);
 	if (asked(q) > META_ASKED_MAX) {
 		res->error_code = rk_err_wire(RK_INVALID_REQUEST);
-		res->error_message = rk_lit("The request names more partitions than one may.");
+		res->error_message = rk_lit("The request has too many partitions. Split the request.");
 		return;
 	}
 	if (res->responses.at == NULL || q->topics.len <= 0)

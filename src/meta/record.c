@@ -51,8 +51,8 @@ meta_record_version(int16_t type, int16_t metadata_version)
 static enum rk_err
 odd(enum rk_err err, const char *what, uint32_t n)
 {
-	rk_say(RK_ERROR, "The metadata log holds a record with %s %u, which this release does not know. It was written by "
-	    "a newer controller or is damaged; finish the upgrade of this node.", what, n);
+	rk_say(RK_ERROR, "The metadata log has a record with unknown %s %u. It was written by a newer controller, or is "
+	    "corrupt. If an upgrade is in progress, upgrade this node.", what, n);
 	return err;
 }
 
@@ -64,7 +64,7 @@ meta_unframe(struct rk_str value, struct rk_arena *a, struct meta_record *r)
 
 	if (value.len <= 0 || !kp_uvarint(&p, end, &frame) || !kp_uvarint(&p, end, &type) ||
 	    !kp_uvarint(&p, end, &version)) {
-		rk_say(RK_ERROR, "The metadata log holds a record that ends in its head; the log is damaged.");
+		rk_say(RK_ERROR, "The metadata log is corrupt: a record has a truncated header.");
 		return RK_CORRUPT_MESSAGE;
 	}
 	if (frame != FRAME)
@@ -82,7 +82,7 @@ meta_unframe(struct rk_str value, struct rk_arena *a, struct meta_record *r)
 	enum rk_err err = kp_read(r->desc, r->version, p, (size_t)(end - p), a, r->msg, NULL);
 	if (err == RK_OK || err == RK_NO_MEMORY)
 		return err;
-	rk_say(RK_ERROR, "The metadata log holds a %s that cannot be read; the log is damaged.", r->desc->name);
+	rk_say(RK_ERROR, "The metadata log is corrupt: a %s cannot be parsed.", r->desc->name);
 	return RK_CORRUPT_MESSAGE;
 }
 

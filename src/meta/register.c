@@ -169,12 +169,12 @@ check_shape(struct meta_plan *p, const struct kp_broker_registration_req *q, str
 		return *why = rk_arena_print(p->arena, "Expected cluster ID %s, but got cluster ID %.*s", p->cluster_id,
 		    (int)rk_min(q->cluster_id.len, 250), q->cluster_id.at), RK_INCONSISTENT_CLUSTER_ID;
 	if (q->broker_id < 0)
-		return *why = rk_lit("a broker's id is not negative"), RK_INVALID_REQUEST;
+		return *why = rk_lit("the broker ID must not be negative"), RK_INVALID_REQUEST;
 	if (q->listeners.len > LISTS_MAX || q->features.len > LISTS_MAX || q->log_dirs.len > LISTS_MAX)
-		return *why = rk_lit("it names more listeners, features or directories than there can be"), RK_INVALID_REQUEST;
+		return *why = rk_lit("the request has too many listeners, features or log directories"), RK_INVALID_REQUEST;
 	for (int32_t i = 0; i < q->listeners.len; i++)
 		if (q->listeners.at[i].security_protocol < 0 || q->listeners.at[i].security_protocol > SASL_SSL)
-			return *why = rk_lit("a listener has a security protocol that there is not"), RK_UNKNOWN_SERVER_ERROR;
+			return *why = rk_lit("a listener has an unknown security protocol"), RK_UNKNOWN_SERVER_ERROR;
 	return RK_OK;
 }
 
@@ -189,8 +189,8 @@ register_broker(struct meta_plan *p, const struct kp_broker_registration_req *q,
 	bool known = meta_broker(&p->view, q->broker_id, p->arena, &old);
 	bool same = known && rk_uuid_eq(old.incarnation_id, q->incarnation_id);
 	if (known && !same && taken(p, &old, q))
-		return *why = rk_lit("another process is registered with this id; when this broker was restarted, that is over "
-		    "as soon as the former process's session is"), RK_DUPLICATE_BROKER_REGISTRATION;
+		return *why = rk_lit("another process is registered with this broker ID; check that node.id is unique. After a "
+		    "restart, this ends when the previous process's session expires"), RK_DUPLICATE_BROKER_REGISTRATION;
 	if (q->is_migrating_zk_broker)
 		return *why = rk_lit("Controller does not support registering ZK brokers."), RK_BROKER_ID_NOT_REGISTERED;
 	if ((err = check_directories(p, q, why)) != RK_OK || (err = check_features(p, q, why)) != RK_OK)
@@ -214,7 +214,7 @@ meta_register_broker(struct meta_plan *p, int16_t version, const struct kp_broke
 	res->error_code = rk_err_wire(err);
 	res->broker_epoch = err == RK_OK ? epoch : -1;
 	if (err != RK_OK) /* the answer has no room for words */
-		rk_say(RK_WARN, "Broker %d cannot register: %s (%.*s)", q->broker_id, rk_err_name(err),
+		rk_say(RK_WARN, "Rejected the registration of broker %d: %s (%.*s)", q->broker_id, rk_err_name(err),
 		    (int)rk_max(why.len, 0), why.len > 0 ? why.at : "");
 }
 
@@ -233,7 +233,7 @@ meta_register_controller(struct meta_plan *p, const struct kp_controller_registr
 	}
 	if (q->controller_id < 0) {
 		res->error_code = rk_err_wire(RK_INVALID_REQUEST);
-		res->error_message = rk_lit("A controller's id is not negative.");
+		res->error_message = rk_lit("The controller ID must not be negative.");
 		return;
 	}
 	kp_defaults(&kp_register_controller_record_d, &r);

@@ -323,8 +323,8 @@ meta_snapshot_load(struct meta_image *im, const uint8_t *p, uint32_t len, int64_
 	}
 	if (err != RK_OK) {
 		st_write_abort(ap.txn);
-		rk_say(RK_ERROR, "The snapshot up to offset %" PRId64 " cannot be loaded (%s). Remove the file: the next older "
-		    "one, or the leader's, is taken instead.", end_offset, rk_err_name(err));
+		rk_say(RK_ERROR, "Failed to load the metadata snapshot that ends at offset %" PRId64 ": %s.", end_offset,
+		    rk_err_name(err));
 		return err;
 	}
 	meta_set_applied(ap.txn, end_offset, epoch);
@@ -384,9 +384,9 @@ meta_bootstrap(struct meta_plan *p, const uint8_t *checkpoint, uint32_t len)
 	if (b.version == 0)
 		return RK_NOT_FOUND;
 	if (b.version < meta_supported[0].min || b.version > meta_supported[0].max) {
-		rk_say(RK_FATAL, "The directory was formatted for metadata.version %d; this release speaks %d to %d. Format it "
-		    "again with a --release-version in between.", b.version, meta_supported[0].min,
-		    meta_supported[0].max);
+		rk_say(RK_FATAL, "The directory was formatted for metadata.version level %d, but this release supports levels %d to "
+		    "%d. Run a release that supports it. If the directory has no data yet, format it again with a supported "
+		    "--release-version.", b.version, meta_supported[0].min, meta_supported[0].max);
 		return RK_UNSUPPORTED_VERSION;
 	}
 	bool whole = b.version >= 13; /* before it there are no metadata transactions: one batch is atomic too */

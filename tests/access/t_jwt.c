@@ -67,7 +67,7 @@ START_TEST(clocks_may_differ_a_little)
 {
 #define WHO "{\"iss\":\"https://issuer\",\"aud\":\"kafka\",\"sub\":\"alice\","
 	ck_assert(holds(WHO "\"iat\":1,\"exp\":1799999971}"));
-	ck_assert(!holds(WHO "\"iat\":1,\"exp\":1799999970}") && strstr(why, "ended 30 s ago") != NULL);
+	ck_assert(!holds(WHO "\"iat\":1,\"exp\":1799999970}") && strstr(why, "expired 30 s ago") != NULL);
 	ck_assert(holds(WHO "\"iat\":1,\"exp\":1900000000,\"nbf\":1800000030}"));
 	ck_assert(!holds(WHO "\"iat\":1,\"exp\":1900000000,\"nbf\":1800000031}"));
 	ck_assert(holds(WHO "\"iat\":1800003000,\"exp\":1900000000}"));
@@ -81,15 +81,15 @@ START_TEST(each_claim_can_spoil_it)
 		const char *claims, *says;
 	} bad[] = {
 		{ "{}", "exp" }, { WHO "\"iat\":1}", "exp" }, { WHO "\"exp\":1900000000}", "iat" },
-		{ WHO "\"iat\":1,\"exp\":\"1900000000\"}", "no number" },
-		    { WHO "\"iat\":1900000001,\"exp\":1900000000}", "before it begins" },
+		{ WHO "\"iat\":1,\"exp\":\"1900000000\"}", "not a number" },
+		    { WHO "\"iat\":1900000001,\"exp\":1900000000}", "earlier than its iat" },
 		{ "{\"iss\":\"https://issuer\",\"sub\":\"a\"," LASTS "}", "no audience" },
 		{ "{\"iss\":\"https://issuer\",\"sub\":\"a\",\"aud\":\"x\"," LASTS "}", "audience x" },
 		{ "{\"iss\":\"https://issuer\",\"sub\":\"a\",\"aud\":[]," LASTS "}", "audience" },
 		{ "{\"iss\":\"https://issuer\",\"sub\":\"a\",\"aud\":[\"x\",\"kafka,\"]," LASTS "}", "x and others" },
 		{ "{\"iss\":\"https://issuer\",\"sub\":\"a\",\"aud\":5," LASTS "}", "audience" },
-		{ "{\"iss\":\"x\",\"sub\":\"a\",\"aud\":\"kafka\"," LASTS "}", "issued by x" },
-		{ "{\"sub\":\"a\",\"aud\":\"kafka\"," LASTS "}", "issued by nobody" },
+		{ "{\"iss\":\"x\",\"sub\":\"a\",\"aud\":\"kafka\"," LASTS "}", "issuer is x" },
+		{ "{\"sub\":\"a\",\"aud\":\"kafka\"," LASTS "}", "issuer is absent" },
 		{ "{\"iss\":\"https://issuer\",\"aud\":\"kafka\"," LASTS "}", "no user" },
 		{ "{\"iss\":\"https://issuer\",\"aud\":\"kafka\",\"sub\":\" \"," LASTS "}", "no user" },
 		{ "{\"iss\":\"https://issuer\",\"aud\":\"kafka\",\"sub\":\"a\\u0000b\"," LASTS "}", "no user" },

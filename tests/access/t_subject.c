@@ -150,8 +150,8 @@ START_TEST(what_is_wrong_is_said)
 {
 	rk_arena_init(&arena, 1 << 20);
 	ck_assert_ptr_null(access_subjects_new(rk_lit("DEFAULT, RULE:CN=(a/x/"), &arena, &why));
-	ck_assert_msg(memmem(why.at, (size_t)why.len, "CN=(a is no regular expression: missing closing", 47) != NULL, "%.*s",
-	    why.len, why.at);
+	ck_assert_msg(memmem(why.at, (size_t)why.len, "CN=(a is not a valid regular expression: missing closing", 56) != NULL,
+	    "%.*s", why.len, why.at);
 	ck_assert_ptr_null(access_subjects_new(rk_lit("RULE:CN=a/x"), &arena, &why));
 	ck_assert_msg(memmem(why.at, (size_t)why.len, "slashes are missing", 19) != NULL, "%.*s", why.len, why.at);
 	ck_assert_ptr_null(access_subjects_new(rk_lit("CN=a"), &arena, &why));

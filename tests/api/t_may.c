@@ -746,7 +746,7 @@ START_TEST(internal_topics_are_made_for_who_may_create_them_all)
 	grant_to("User:ANONYMOUS", ACCESS_DESCRIBE, ACCESS_TOPIC, "app-", ACCESS_PREFIXED);
 	grant(ACCESS_CREATE, ACCESS_TOPIC, "app-r");
 	ck_assert_int_eq(stream(topology)->error_code, 0);
-	ck_assert(one_said("app-log cannot be made: the application has no right to CREATE it."));
+	ck_assert(one_said("Cannot create topic app-log: the application is not authorized to create it."));
 	ck_assert_ptr_null(core_topic_named(one_core(), rk_lit("app-r")));
 	grant(ACCESS_CREATE, ACCESS_TOPIC, "app-log");
 	stream(topology);
@@ -769,9 +769,9 @@ START_TEST(why_an_internal_topic_was_refused_is_told_for_a_while)
 	everybody();
 	for (int i = 0; i < 2; i++) {
 		stream("t >app-r; <app-r:2000000000");
-		ck_assert(one_said("do not exist: app-r.") && !one_said("cannot be made"));
+		ck_assert(one_said("do not exist: app-r.") && !one_said("Cannot create topic"));
 		stream("t >app-r; <app-r:2000000000");
-		ck_assert(one_said("app-r cannot be made: "));
+		ck_assert(one_said("Cannot create topic app-r: "));
 		one_pass(10 * ONE_SECOND);
 	}
 }
@@ -1077,7 +1077,7 @@ START_TEST(a_denial_names_the_acl_that_denies)
 
 	ck_assert(access_book_add(book, &a) == RK_OK);
 	(void)described("secret", (struct rk_uuid){ { 0 } });
-	ck_assert_msg(strstr(said, "the ACL that denies it is for User:* from * on the topic sec*") != NULL, "%s", said);
+	ck_assert_msg(strstr(said, "a DENY ACL matches, for User:* from host * on the topic sec*") != NULL, "%s", said);
 }
 END_TEST
 

@@ -247,7 +247,8 @@ START_TEST(an_unsupported_mapping_rule_fails_the_check_and_inspect)
 	store("good.pem", 400, true);
 	snprintf(more, sizeof more, "ssl.keystore.location=%s/good.pem\nssl.principal.mapping.rules=RULE:[a&&]/x/", dir);
 	ck_assert_int_eq(test("SSL", more), 1);
-	SAYS("ssl.principal.mapping.rules of listener MORE: [a&&] is no regular expression: && needs a class on each side");
+	SAYS("ssl.principal.mapping.rules of listener MORE: [a&&] is not a valid regular expression: "
+	    "&& needs a class on each side");
 	ck_assert_int_eq(run("storage inspect -c"), 1);
 	SAYS("&& needs a class on each side");
 }

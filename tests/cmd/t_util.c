@@ -158,7 +158,7 @@ END_TEST
 START_TEST(what_is_no_expression_is_refused_with_its_place)
 {
 	static const char *const bad[][2] = {{"ord(ers", "missing closing parenthesis, near character 7"},
-	    {"*", ".* is anything"}, {"[a&&]", "on each side"}, {"[a[b]", "missing terminating ]"},
+	    {"*", ".* to match anything"}, {"[a&&]", "on each side"}, {"[a[b]", "missing terminating ]"},
 	    {"(*ACCEPT)", "nothing before *"}, {"a\\", "at end of pattern"}};
 	char why[300];
 

@@ -495,7 +495,7 @@ START_TEST(a_token_is_asked_for_in_the_clients_name)
 	ck_assert_msg(host_token_get(&f, &t, why, sizeof why), "%s", why);
 	ck_assert(strcmp(t.text, token) == 0 && strcmp(t.user, "bob") == 0 && t.made_ms == 1000 && t.ends_ms == 2000000);
 	server.says = "HTTP/1.0 200 OK\r\n\r\n{\"access_token\":\"opaque\"}";
-	ck_assert(!host_token_get(&f, &t, why, sizeof why) && strstr(why, "no signed JWT") != NULL && t.text != NULL);
+	ck_assert(!host_token_get(&f, &t, why, sizeof why) && strstr(why, "not a signed JWT") != NULL && t.text != NULL);
 	server.says = "HTTP/1.0 200 OK\r\n\r\n{\"token\":\"opaque\"}";
 	ck_assert(!host_token_get(&f, &t, why, sizeof why) && strstr(why, "access_token") != NULL);
 	server.says = "HTTP/1.0 200 OK\r\n\r\n{\"access_token\":\"\"}";

@@ -133,7 +133,7 @@ START_TEST(a_host_that_cannot_be_found_is_refused_and_can_be_removed)
 	double v;
 
 	alter(&e, 1);
-	says(0, "shop.example is not a valid IP or resolvable host. Names are not looked up here: give the address.");
+	says(0, "shop.example is not a valid IP or resolvable host. Host names are not resolved here: use an IP address.");
 	hosts.at = &known;
 	alter(&e, 1);
 	says(0, "shop.example is not a valid IP or resolvable host.");
@@ -252,7 +252,7 @@ START_TEST(a_users_name_has_to_fit_behind_a_topics)
 	says(0, NULL);
 	who[1].entity_name.len = 32001;
 	alter(&e, 1);
-	says(0, "In a topic the name of a user with a quota has 32000 bytes at most");
+	says(0, "The user name in a topic quota must not be longer than 32000 bytes");
 	e.entity = (typeof(e.entity)){ &who[1], 1 };
 	who[1].entity_name.len = 32767;
 	alter(&e, 1);

@@ -115,12 +115,12 @@ access_bearer_hear(struct access_login *l, const struct access_keeper *k, struct
 		return access_refuse(l, l->doubt, rk_str_of(refusal));
 	l->doubt = NULL;
 	if (!read_words(message, &w))
-		return access_refuse(l, "its message is not SASL/OAUTHBEARER's", RK_STR_NULL);
+		return access_refuse(l, "invalid SASL/OAUTHBEARER message", RK_STR_NULL);
 	enum access_turn t = k->bearer == NULL ? ACCESS_REFUSED : k->bearer(k->arg, l, w.token);
 	if (t == ACCESS_WAIT)
 		return t;
 	if (t == ACCESS_REFUSED) {
-		l->doubt = l->why != NULL ? l->why : "no token is good here";
+		l->doubt = l->why != NULL ? l->why : "the token is not valid for this listener";
 		if (++l->doubts == TRIES_MAX)
 			return access_refuse(l, l->doubt, rk_str_of(refusal));
 		l->why = NULL;
@@ -129,7 +129,7 @@ access_bearer_hear(struct access_login *l, const struct access_keeper *k, struct
 	}
 	rk_assert(t == ACCESS_PASSED && l->user.len > 0);
 	if (w.identity.len > 0 && !rk_str_eq(w.identity, l->user))
-		return access_refuse(l, "it asks for another identity than its token's", rk_arena_print(l->arena,
+		return access_refuse(l, "the requested authorization ID differs from the token's principal", rk_arena_print(l->arena,
 		    "Authentication failed: Client requested an authorization id (%.*s) that is different from the token's "
 		    "principal name (%.*s)", w.identity.len, w.identity.at, l->user.len, l->user.at));
 	return ACCESS_PASSED;
@@ -148,6 +148,6 @@ access_bearer_say(struct access_client *c, struct rk_str heard, struct rk_str *s
 	    c->password.at, (int)rk_max(c->extensions.len, 0), c->extensions.at == NULL ? "" : c->extensions.at);
 	if (say->len >= 0)
 		return ACCESS_MORE;
-	c->why = c->said > 2 ? "it goes on after a refusal" : "no memory";
+	c->why = c->said > 2 ? "the server continued the SASL exchange after rejecting the token" : "out of memory";
 	return ACCESS_REFUSED;
 }

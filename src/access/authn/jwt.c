@@ -2,7 +2,7 @@
 #include "src/access/authn/jwt.h"
 #include "base/digest.h"
 
-static const char no_memory[] = "its token is too long";
+static const char no_memory[] = "the token is too long";
 
 static bool
 wrong(const char **why, struct rk_str text)
@@ -27,20 +27,20 @@ access_jwt_read(struct rk_str token, struct rk_arena *a, struct access_jwt *j, c
 			from = i + 1;
 		}
 	if (n != 3 || from != token.len + 1)
-		return wrong(why, rk_lit("its token is no signed JWT: that has three parts, with a point between them"));
-	const char *odd = "it is no base64";
+		return wrong(why, rk_lit("the token is not a signed JWT (three parts separated by dots)"));
+	const char *odd = "invalid base64";
 	struct rk_str head = rk_unbase64_url(part[0], a), claims = rk_unbase64_url(part[1], a);
 	const struct rk_json *h = head.len < 0 ? NULL : rk_json_read(head, a, &odd);
 	if (h == NULL || h->kind != RK_JSON_OBJECT)
-		return wrong(why, rk_arena_print(a, "the header of its token cannot be read: %s",
-		    h == NULL ? odd : "it is no object"));
-	odd = "they are no base64";
+		return wrong(why, rk_arena_print(a, "the token's header cannot be parsed: %s",
+		    h == NULL ? odd : "not a JSON object"));
+	odd = "invalid base64";
 	j->claims = claims.len < 0 ? NULL : rk_json_read(claims, a, &odd);
 	if (j->claims == NULL || j->claims->kind != RK_JSON_OBJECT)
-		return wrong(why, rk_arena_print(a, "the claims of its token cannot be read: %s",
-		    j->claims == NULL ? odd : "they are no object"));
+		return wrong(why, rk_arena_print(a, "the token's claims cannot be parsed: %s",
+		    j->claims == NULL ? odd : "not a JSON object"));
 	if (rk_json_get(h, "crit") != NULL)
-		return wrong(why, rk_lit("its token wants something (crit) that is not known here"));
+		return wrong(why, rk_lit("the token has a crit header, which is not supported"));
 	j->alg = rk_json_text(h, "alg");
 	j->kid = rk_json_text(h, "kid");
 	j->text = (struct rk_str){ token.at, part[0].len + 1 + part[1].len };
@@ -76,9 +76,9 @@ for_us(const struct rk_json *claims, const struct access_jwt_rules *r, struct rk
 		if (one->kind == RK_JSON_STRING && listed(r->audience, one->text))
 			return true;
 	if (aud == NULL)
-		return wrong(why, rk_arena_print(a, "its token names no audience, and %s is %s", key, r->audience));
+		return wrong(why, rk_arena_print(a, "the token has no audience (aud claim), but %s is %s", key, r->audience));
 	struct rk_str first = list && aud->first != NULL ? aud->first->text : aud->text;
-	return wrong(why, rk_arena_print(a, "its token is for the audience %.*s%s, and %s is %s", (int)rk_max(first.len, 0),
+	return wrong(why, rk_arena_print(a, "the token is for the audience %.*s%s, but %s is %s", (int)rk_max(first.len, 0),
 	    first.len < 0 ? "" : first.at, list && aud->count > 1 ? " and others" : "", key, any ? "empty" : r->audience));
 }
 
@@ -88,8 +88,8 @@ issued(const struct rk_json *claims, const struct access_jwt_rules *r, struct rk
 	struct rk_str iss = rk_json_text(claims, "iss");
 
 	return r->issuer == NULL || r->issuer[0] == 0 || rk_str_is(iss, r->issuer)
-	    || wrong(why, rk_arena_print(a, "its token was issued by %.*s, and sasl.oauthbearer.expected.issuer is %s",
-	    iss.len < 0 ? 6 : iss.len, iss.len < 0 ? "nobody" : iss.at, r->issuer));
+	    || wrong(why, rk_arena_print(a, "the token's issuer is %.*s, but sasl.oauthbearer.expected.issuer is %s",
+	    iss.len < 0 ? 6 : iss.len, iss.len < 0 ? "absent" : iss.at, r->issuer));
 }
 
 /* A moment, in seconds; false: it is there and is none. */
@@ -99,7 +99,7 @@ moment(const struct rk_json *claims, const char *name, int64_t *s, struct rk_are
 	const struct rk_json *j = rk_json_get(claims, name);
 
 	*s = INT64_MIN;
-	return j == NULL || rk_json_int(j, s) || wrong(why, rk_arena_print(a, "the claim %s of its token is no number", name));
+	return j == NULL || rk_json_int(j, s) || wrong(why, rk_arena_print(a, "the token's %s claim is not a number", name));
 }
 
 static bool
@@ -112,12 +112,13 @@ lasts(const struct rk_json *claims, int64_t skew_s, int64_t now_s, int64_t *ends
 	    || !moment(claims, "nbf", &from, a, why))
 		return false;
 	if (*ends_s == INT64_MIN || made == INT64_MIN)
-		return wrong(why, rk_arena_print(a, "its token has no claim %s", *ends_s == INT64_MIN ? "exp" : "iat"));
+		return wrong(why, rk_arena_print(a, "the token has no %s claim", *ends_s == INT64_MIN ? "exp" : "iat"));
 	if (now_s - skew_s >= *ends_s)
-		return wrong(why, rk_arena_print(a, "its token ended %" PRId64 " s ago", now_s - rk_max(*ends_s, 0)));
+		return wrong(why, rk_arena_print(a, "the token expired %" PRId64 " s ago", now_s - rk_max(*ends_s, 0)));
 	if (from != INT64_MIN && now_s + skew_s < from)
-		return wrong(why, rk_arena_print(a, "its token is not good before %" PRId64 " s from now (nbf)", from - now_s));
-	return (*ends_s >= made && *ends_s >= from && *ends_s >= 0) || wrong(why, rk_lit("its token ends before it begins"));
+		return wrong(why, rk_arena_print(a, "the token is not valid for another %" PRId64 " s (nbf claim)", from - now_s));
+	return (*ends_s >= made && *ends_s >= from && *ends_s >= 0) || wrong(why,
+	    rk_lit("the token's exp claim is earlier than its iat or nbf claim"));
 }
 
 /* A text, or a list of different ones, none of them empty. */
@@ -128,14 +129,14 @@ scoped(const struct rk_json *claims, const char *name, struct rk_arena *a, const
 	bool list = s != NULL && s->kind == RK_JSON_ARRAY, good = true;
 
 	if (s == NULL || (s->kind != RK_JSON_STRING && !list) || (list && s->count > 1000))
-		return !list || s->count <= 1000 || wrong(why, rk_lit("its token has more than 1000 scopes"));
+		return !list || s->count <= 1000 || wrong(why, rk_lit("the token has more than 1000 scopes"));
 	for (const struct rk_json *one = list ? s->first : s; one != NULL && good; one = list ? one->next : NULL) {
 		struct rk_str scope = rk_str_trim(one->text);
 		good = one->kind == RK_JSON_STRING && scope.len > 0;
 		for (const struct rk_json *o = list ? s->first : one; good && o != one; o = o->next)
 			good = !rk_str_eq(rk_str_trim(o->text), scope);
 	}
-	return good || wrong(why, rk_arena_print(a, "the claim %s of its token has an empty scope, or one twice", name));
+	return good || wrong(why, rk_arena_print(a, "the token's %s claim has an empty or duplicate scope", name));
 }
 
 static bool
@@ -143,7 +144,7 @@ owned(const struct rk_json *claims, const char *name, struct rk_arena *a, struct
 {
 	*user = rk_str_trim(rk_json_text(claims, name));
 	if (user->len <= 0 || memchr(user->at, 0, (size_t)user->len) != NULL)
-		return wrong(why, rk_arena_print(a, "its token names no user in its claim %s", name));
+		return wrong(why, rk_arena_print(a, "the token has no user name in its %s claim", name));
 	*user = rk_arena_str(a, *user);
 	return user->len > 0 || wrong(why, RK_STR_NULL);
 }
@@ -174,7 +175,7 @@ access_jwt_look(struct rk_str token, const struct access_jwt_rules *r, struct rk
 	    || !owned(j.claims, r->sub_name == NULL ? "sub" : r->sub_name, a, user, why))
 		return false;
 	if (ends < 0)
-		return wrong(why, rk_lit("its token has no claim exp"));
+		return wrong(why, rk_lit("the token has no exp claim"));
 	*made_ms = made < 0 ? 0 : rk_min(made, INT64_MAX / 1000) * 1000;
 	*ends_ms = rk_min(ends, INT64_MAX / 1000) * 1000;
 	return true;

@@ -115,8 +115,8 @@ read_one(struct access_locals *l, struct rk_str text, struct rk_arena *a, struct
 	if ((skip(&r.rest, "DEFAULT") && r.rest.len == 0) || (skip(&r.rest, "RULE:") && read_rule(&r, to)))
 		return true;
 	if (why->len < 0)
-		*why = rk_arena_print(a, "\"%.*s\" is no rule: DEFAULT or RULE:[parts:format](expression)s/from/to/ is, with "
-		    "a comma before the next", text.len, text.at);
+		*why = rk_arena_print(a, "\"%.*s\" is not a valid rule: expected DEFAULT or "
+		    "RULE:[parts:format](expression)s/from/to/, with commas between rules", text.len, text.at);
 	return false;
 }
 

@@ -28,20 +28,20 @@ access_plain_hear(struct access_login *l, const struct access_keeper *k, struct 
 
 	(void)answer; /* empty */
 	if (n != TOKENS)
-		return access_refuse(l, "its message is not SASL/PLAIN's",
+		return access_refuse(l, "invalid SASL/PLAIN message",
 		    rk_arena_print(l->arena, "Invalid SASL/PLAIN response: expected 3 tokens, got %" PRId32, n));
 	if (part[1].len == 0)
-		return access_refuse(l, "it names no user", rk_lit("Authentication failed: username not specified"));
+		return access_refuse(l, "the user name is empty", rk_lit("Authentication failed: username not specified"));
 	l->user = rk_arena_str(l->arena, part[1]);
 	if (part[2].len == 0)
-		return access_refuse(l, "it gives no password", rk_lit("Authentication failed: password not specified"));
+		return access_refuse(l, "the password is empty", rk_lit("Authentication failed: password not specified"));
 	bool known = k->password(k->arg, part[1], &password);
 	bool same = rk_secret_eq(part[2], password);
 	if (!known || !same)
 		return access_refuse(l, known ? "wrong password" : "no such user",
 		    rk_lit("Authentication failed: Invalid username or password"));
 	if (part[0].len > 0 && !rk_str_eq(part[0], part[1]))
-		return access_refuse(l, "it asks for another identity than its own",
+		return access_refuse(l, "the requested authorization ID differs from the user name",
 		    rk_lit("Authentication failed: Client requested an authorization id that is different from username"));
 	return ACCESS_PASSED;
 }
@@ -55,7 +55,7 @@ access_plain_say(struct access_client *c, struct rk_str heard, struct rk_str *sa
 	/* no other identity, a zero, the user, a zero, the password */
 	char *p = rk_arena_raw(c->arena, (size_t)c->user.len + (size_t)c->password.len + 2);
 	if (p == NULL) {
-		c->why = "no memory";
+		c->why = "out of memory";
 		return ACCESS_REFUSED;
 	}
 	p[0] = p[c->user.len + 1] = 0;

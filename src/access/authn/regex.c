@@ -30,7 +30,7 @@ new_regex(struct rk_str pattern, bool posix, struct rk_arena *a, struct rk_str *
 
 	rk_assert(a != NULL && why != NULL);
 	if (t.text == NULL) {
-		*why = rk_arena_print(a, "%.*s is no regular expression: %s, near character %d", shown, pattern.at, t.error,
+		*why = rk_arena_print(a, "%.*s is not a valid regular expression: %s, near character %d", shown, pattern.at, t.error,
 		    t.error_at);
 		return NULL;
 	}

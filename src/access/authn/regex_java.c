@@ -388,7 +388,7 @@ escape(struct parser *p, bool in_range, struct set *s)
 	}
 	if (is_one_of(c, "0xuc")) {
 		if ((c = numeric_escape(p, c)) < 0 || c > 0x10ffff)
-			fail(p, "the digits of the escape sequence are wrong");
+			fail(p, "the escape sequence has invalid digits");
 	} else if (c == END) {
 		fail(p, "\\ at end of pattern");
 	} else if (is_letter(c) || is_digit(c)) {
@@ -543,7 +543,7 @@ lookaheads(struct parser *p)
 		if (at_nested_class(p))
 			character_class(p);
 		else if (right && peek(p) == '&')
-			fail(p, "write \\& for an ampersand behind &&");
+			fail(p, "write \\& for an ampersand after &&");
 		else if (right)
 			lookaheads(p);
 		else if ((low = member(p, &high, &s)) == IS_SET)
@@ -586,7 +586,7 @@ group_name(struct parser *p)
 	while (is_letter(peek(p)) || is_digit(peek(p)))
 		put(p, "%c", (char)take(p));
 	if (!consume(p, '>'))
-		fail(p, "a group name has letters and digits only, and ends with >");
+		fail(p, "a group name must contain only letters and digits, and end with >");
 	put(p, ">");
 }
 
@@ -720,7 +720,7 @@ quantifier(struct parser *p)
 		int32_t least = is_digit(ahead(p, 0)) ? number(p, 10, INT_MAX, &count) : -1;
 		int32_t most = consume(p, ',') ? number(p, 10, INT_MAX, &count) : least;
 		if (least < 0 || !consume(p, '}') || (most >= 0 && most < least))
-			fail(p, "the repetition is illegal; \\{ is a brace");
+			fail(p, "the repetition is illegal; write \\{ for a literal brace");
 		if (most < 0)
 			put(p, "{%d,}", least);
 		else
@@ -743,9 +743,9 @@ atom(struct parser *p, int32_t c)
 	else if (c == '{') /* Java repeats the empty string */
 		put(p, "(?:)");
 	else if (c == '*')
-		fail(p, "there is nothing before * to repeat (\\* is a star; .* is anything, as * is for files)");
+		fail(p, "there is nothing before * to repeat (write .* to match anything, or \\* for a literal asterisk)");
 	else if (c == '?' || c == '+')
-		fail(p, "there is nothing before the quantifier to repeat (.* is anything, as * is for files)");
+		fail(p, "there is nothing before the quantifier to repeat (write .* to match anything)");
 	else if (take(p) == '(')
 		return group(p);
 	else if (c == '^')

@@ -4,7 +4,7 @@
 static enum access_turn
 hear_ticket(struct access_login *l, const struct access_keeper *k, struct rk_str message, struct rk_str *answer)
 {
-	return k->ticket == NULL ? access_refuse(l, "nobody reads tickets here", RK_STR_NULL)
+	return k->ticket == NULL ? access_refuse(l, "Kerberos (GSSAPI) is not available on this listener", RK_STR_NULL)
 	    : k->ticket(k->arg, l, message, answer);
 }
 
@@ -72,7 +72,7 @@ access_login_hear(struct access_login *l, const struct access_keeper *k, struct 
 		message = rk_lit("");
 	enum access_turn t = ways[l->mechanism].hear(l, k, message, answer);
 	if (l->arena->over)
-		return access_refuse(l, "its messages take more memory than a login is given", RK_STR_NULL);
+		return access_refuse(l, "the SASL messages exceed the memory limit for authentication", RK_STR_NULL);
 	rk_assert(t != ACCESS_PASSED || l->user.len > 0);
 	rk_assert(t != ACCESS_WAIT || !l->hurried);
 	return t;

@@ -144,7 +144,7 @@ static enum access_turn
 hear_first(struct access_login *l, const struct access_keeper *k, struct rk_str m, struct rk_str *answer)
 {
 	struct rk_str identity = rk_lit(""), name, nonce;
-	static const char odd[] = "its first message is not SCRAM's";
+	static const char odd[] = "invalid SCRAM client-first message";
 
 	if (m.len < 3 || m.at[0] != 'n' || m.at[1] != ',')
 		return access_refuse(l, odd, RK_STR_NULL);
@@ -160,15 +160,15 @@ hear_first(struct access_login *l, const struct access_keeper *k, struct rk_str 
 	l->user = name;
 	if (with_token(m)) {
 		if (k->token == NULL || !k->token(k->arg, l, name, &l->key))
-			return access_refuse(l, l->why != NULL ? l->why : "there is no such delegation token", RK_STR_NULL);
+			return access_refuse(l, l->why != NULL ? l->why : "unknown delegation token", RK_STR_NULL);
 		l->owner = rk_arena_str(l->arena, l->owner);
 	} else if (!k->scram(k->arg, l->mechanism, name, &l->key))
-		return access_refuse(l, "no such user, or none with this mechanism", RK_STR_NULL);
+		return access_refuse(l, "no such user, or the user has no credential for this SCRAM mechanism", RK_STR_NULL);
 	if (identity.len > 0 && !rk_str_eq(identity, name))
-		return access_refuse(l, "it asks for another identity than its own",
+		return access_refuse(l, "the requested authorization ID differs from the user name",
 		    rk_lit("Authentication failed: Client requested an authorization id that is different from username"));
 	if (l->key.iterations < ACCESS_ITERATIONS_MIN)
-		return access_refuse(l, "its credential has fewer than 4096 iterations", RK_STR_NULL);
+		return access_refuse(l, "the user's SCRAM credential has fewer than 4096 iterations", RK_STR_NULL);
 	l->key.salt = rk_arena_str(l->arena, l->key.salt);
 	l->key.stored_key = rk_arena_str(l->arena, l->key.stored_key);
 	l->key.server_key = rk_arena_str(l->arena, l->key.server_key);
@@ -204,9 +204,9 @@ hear_proof(struct access_login *l, struct rk_str m, struct rk_str *answer)
 	uint8_t key[RK_DIGEST_MAX], hash[RK_DIGEST_MAX];
 
 	if (!take(&rest, 'c', &binding) || !take(&rest, 'r', &nonce))
-		return access_refuse(l, "its second message is not SCRAM's", RK_STR_NULL);
+		return access_refuse(l, "invalid SCRAM client-final message", RK_STR_NULL);
 	if (!same_nonce(l, nonce))
-		return access_refuse(l, "its second message has another nonce", RK_STR_NULL);
+		return access_refuse(l, "wrong nonce in the SCRAM client-final message", RK_STR_NULL);
 	while (rest.len > 0 && proof.len < 0) { /* extensions may stand before the proof, which ends it */
 		const char *comma = memchr(rest.at, ',', (size_t)rest.len);
 		if (rest.at[0] == 'p' && comma == NULL && take(&rest, 'p', &proof))
@@ -218,10 +218,10 @@ hear_proof(struct access_login *l, struct rk_str m, struct rk_str *answer)
 	}
 	proof = rk_unbase64(proof, l->arena);
 	if (proof.len != len || l->key.stored_key.len != len || l->key.server_key.len != len)
-		return access_refuse(l, "its second message is not SCRAM's", RK_STR_NULL);
+		return access_refuse(l, "invalid SCRAM client-final message", RK_STR_NULL);
 	struct rk_str text = signed_text(l->arena, l->first, l->challenge, final);
 	if (text.len < 0)
-		return access_refuse(l, "no memory", RK_STR_NULL);
+		return access_refuse(l, "out of memory", RK_STR_NULL);
 	mix(d, l->key.stored_key, text, (const uint8_t *)proof.at, key);
 	rk_digest(d, (struct rk_str){ (char *)key, len }, hash);
 	rk_secret_wipe(key, sizeof key);
@@ -255,11 +255,11 @@ say_first(struct access_client *c, struct rk_str *say)
 
 	c->nonce = rk_base64((struct rk_str){ (char *)c->chance, ACCESS_NONCE }, c->arena);
 	if (name.len < 0 || c->nonce.len < 0)
-		return give_up(c, "no memory");
+		return give_up(c, "out of memory");
 	c->first = rk_arena_print(c->arena, "n=%.*s,r=%.*s%s", name.len, name.at, c->nonce.len, c->nonce.at,
 	    c->token ? ",tokenauth=true" : "");
 	*say = rk_arena_print(c->arena, "n,,%.*s", (int)rk_max(c->first.len, 0), c->first.at);
-	return say->len < 0 ? give_up(c, "no memory") : ACCESS_MORE;
+	return say->len < 0 ? give_up(c, "out of memory") : ACCESS_MORE;
 }
 
 static enum access_turn
@@ -273,19 +273,19 @@ say_proof(struct access_client *c, struct rk_str heard, struct rk_str *say)
 
 	if (!take(&rest, 'r', &nonce) || !take(&rest, 's', &salt) || !take(&rest, 'i', &times)
 	    || !rk_str_int(times, &iterations) || (salt = rk_unbase64(salt, c->arena)).len < 0)
-		return give_up(c, "its first answer is not SCRAM's");
+		return give_up(c, "invalid SCRAM server-first message");
 	if (nonce.len <= c->nonce.len || memcmp(nonce.at, c->nonce.at, (size_t)c->nonce.len) != 0)
-		return give_up(c, "its first answer has another nonce");
+		return give_up(c, "wrong nonce in the SCRAM server-first message");
 	if (iterations < ACCESS_ITERATIONS_MIN || iterations > ACCESS_ITERATIONS_MAX)
-		return give_up(c, "it asks for fewer than 4096 or more than 16384 iterations");
+		return give_up(c, "the server requested fewer than 4096 or more than 16384 SCRAM iterations");
 	struct rk_str final = rk_arena_print(c->arena, "c=biws,r=%.*s", nonce.len, nonce.at);
 	if (final.len < 0)
-		return give_up(c, "no memory");
+		return give_up(c, "out of memory");
 	struct rk_str text = signed_text(c->arena, c->first, heard, final);
 	rk_pbkdf2(d, c->password, salt, (int32_t)iterations, salted);
 	struct rk_str secret = { (char *)salted, len };
 	if (text.len < 0 || !access_scram_keys(d, secret, c->arena, &stored, &server))
-		return give_up(c, "no memory");
+		return give_up(c, "out of memory");
 	rk_hmac(d, secret, rk_lit("Client Key"), key);
 	mix(d, stored, text, key, proof);
 	rk_hmac(d, server, text, c->proof);
@@ -293,7 +293,7 @@ say_proof(struct access_client *c, struct rk_str heard, struct rk_str *say)
 	rk_secret_wipe(key, sizeof key);
 	struct rk_str shown = rk_base64((struct rk_str){ (char *)proof, len }, c->arena);
 	*say = rk_arena_print(c->arena, "%.*s,p=%.*s", final.len, final.at, (int)rk_max(shown.len, 0), shown.at);
-	return say->len < 0 ? give_up(c, "no memory") : ACCESS_MORE;
+	return say->len < 0 ? give_up(c, "out of memory") : ACCESS_MORE;
 }
 
 enum access_turn
@@ -308,6 +308,6 @@ access_scram_say(struct access_client *c, struct rk_str heard, struct rk_str *sa
 		return say_proof(c, heard, say);
 	if (!take(&heard, 'v', &shown) || (shown = rk_unbase64(shown, c->arena)).len < 0
 	    || !rk_secret_eq(shown, (struct rk_str){ (char *)c->proof, (int32_t)rk_digest_len(hash_of(c->mechanism)) }))
-		return give_up(c, "it does not know this user's password itself");
+		return give_up(c, "invalid SCRAM server signature: the server does not have this user's credential");
 	return ACCESS_PASSED;
 }

@@ -64,10 +64,11 @@ api_push_telemetry(struct api_call *c, const struct kp_push_telemetry_req *q, st
 	if (unread)
 		err = RK_INVALID_RECORD; /* also what is too large inside, as Kafka has it */
 	if (large || unread)
-		rk_say_limited(&c->shared->odd_pushes, c->now_ms, RK_WARN, "The metrics that %s (client id %.*s) pushes are "
-		    "refused: %s.", c->who->peer, (int)rk_min(rk_max(c->head.client_id.len, 0), 200), c->head.client_id.at,
-		    large ? "they are more than telemetry.max.bytes; raise that, or subscribe to fewer"
-		    : "they cannot be read; look at that client's library");
+		rk_say_limited(&c->shared->odd_pushes, c->now_ms, RK_WARN,
+		    "Rejected the telemetry metrics from %s (client id %.*s): %s.", c->who->peer,
+		    (int)rk_min(rk_max(c->head.client_id.len, 0), 200), c->head.client_id.at,
+		    large ? "the payload exceeds telemetry.max.bytes. Raise that limit, or subscribe to fewer metrics"
+		    : "the payload cannot be decoded. Check the client library");
 	res->error_code = rk_err_wire(err);
 	return API_NOW;
 }

@@ -37,7 +37,7 @@ one(struct api_call *c, struct api_group_many *m, const struct kp_streams_group_
 		api_group_kept(a);
 	if (hidden(c, o))
 		coord_streams_undescribed(o, name, RK_TOPIC_AUTHORIZATION_FAILED,
-		    rk_lit("The group's topology has a topic that the client may not describe."));
+		    rk_lit("The group's topology uses a topic that the client is not authorized to describe."));
 	else if (q->include_authorized_operations && o->error_code == 0)
 		o->authorized_operations = api_ops(c, ACCESS_GROUP, name);
 }

@@ -14,7 +14,7 @@ static bool
 has_fault(struct api_call *c, struct rk_str name, enum fault f, struct rk_str *why)
 {
 	if (f == INTERNAL && meta_topic_internal(name)) {
-		*why = rk_arena_print(&c->arena, "A topology cannot use %.*s, which is the cluster's own.", name.len, name.at);
+		*why = rk_arena_print(&c->arena, "A topology cannot use the internal topic %.*s.", name.len, name.at);
 		return true;
 	}
 	return f == UNNAMED ? !meta_topic_name_check(name, &c->arena, why)
@@ -47,7 +47,7 @@ may(struct api_call *c, const struct kp_streams_group_heartbeat_req *q, struct r
 	for (int32_t i = 0; i < t->subtopologies.len; i++, names++)
 		API_EACH_TOPIC(&t->subtopologies.at[i], name, names += name.len >= 0);
 	if (names > NAMES_MAX) {
-		*why = rk_arena_print(&c->arena, "The topology names %" PRId64 " subtopologies and topics; it may name %d.", names,
+		*why = rk_arena_print(&c->arena, "The topology has %" PRId64 " subtopologies and topics; the limit is %d.", names,
 		    NAMES_MAX);
 		return RK_STREAMS_INVALID_TOPOLOGY;
 	}
@@ -67,7 +67,7 @@ tell(struct api_call *c, struct kp_streams_group_heartbeat_res *res, struct rk_s
 	rk_assert(i < res->status.len);
 	rk_assert(topic.len > 0 && why.len >= 0);
 	struct rk_str *text = &res->status.at[i].status_detail;
-	struct rk_str more = rk_arena_print(&c->arena, "%.*s %.*s cannot be made: %.*s", text->len, text->at, topic.len,
+	struct rk_str more = rk_arena_print(&c->arena, "%.*s Cannot create topic %.*s: %.*s", text->len, text->at, topic.len,
 	    topic.at, why.len, why.at);
 	if (more.len >= 0)
 		*text = more;
@@ -83,7 +83,7 @@ make(struct api_call *c, struct kp_create_topics_req *missing, struct kp_streams
 	rk_assert(missing->topics.len > 0 && res->error_code == 0);
 	for (int32_t i = 0; !all && i < missing->topics.len && told < TOLD; i++)
 		if (!api_may_do(c, ACCESS_CREATE, ACCESS_TOPIC, missing->topics.at[i].name)) {
-			tell(c, res, missing->topics.at[i].name, rk_lit("the application has no right to CREATE it."));
+			tell(c, res, missing->topics.at[i].name, rk_lit("the application is not authorized to create it."));
 			told++;
 		}
 	if (told > 0 || c->shared->node->make_topics == NULL)

@@ -34,7 +34,7 @@ one(struct api_call *c, struct api_group_many *m, struct rk_str name, bool opera
 		api_group_kept(a);
 	if (hidden(c, o))
 		coord_sharers_undescribed(o, name, RK_TOPIC_AUTHORIZATION_FAILED,
-		    rk_lit("The group reads a topic that the client may not describe."));
+		    rk_lit("The group is subscribed to a topic that the client is not authorized to describe."));
 	else if (operations && o->error_code == 0)
 		o->authorized_operations = api_ops(c, ACCESS_GROUP, name);
 }

@@ -29,7 +29,7 @@ session_over(struct rk_timer *t, int64_t now_ms)
 {
 	struct coord_consumer *m = rk_of(t, struct coord_consumer, session);
 
-	rk_say(RK_INFO, "Member %.*s of group %.*s was silent for its session's time and is removed.", m->id.len, m->id.at,
+	rk_say(RK_INFO, "Removed member %.*s from group %.*s: no heartbeat within the session timeout.", m->id.len, m->id.at,
 	    m->group->name.len, m->group->name.at);
 	expire(m, t, now_ms);
 }
@@ -39,7 +39,8 @@ slow_over(struct rk_timer *t, int64_t now_ms)
 {
 	struct coord_consumer *m = rk_of(t, struct coord_consumer, slow);
 
-	rk_say(RK_INFO, "Member %.*s of group %.*s did not do what the rebalance asks of it in %d ms and is removed.",
+	rk_say(RK_INFO, "Removed member %.*s from group %.*s: it did not complete the rebalance within its rebalance timeout "
+	    "of %d ms (max.poll.interval.ms).",
 	    m->id.len, m->id.at, m->group->name.len, m->group->name.at, m->says.rebalance_timeout_ms);
 	expire(m, t, now_ms);
 }
@@ -217,13 +218,14 @@ coord_assignors_tell(const struct conf *c)
 {
 	for (uint32_t i = 0; i < c->group_consumer_assignors.count; i++)
 		if (coord_assignor_named(rk_str_of(c->group_consumer_assignors.at[i])) == NULL)
-			rk_say(RK_WARN, "group.consumer.assignors names %s, which this broker does not have: groups that ask for it get "
-			    "another one. Take it out of the list; there are uniform and range.", c->group_consumer_assignors.at[i]);
+			rk_say(RK_WARN, "group.consumer.assignors: the assignor %s is not supported, so groups that request it use another "
+			    "one. Remove it from the list. The supported assignors are uniform and range.",
+			    c->group_consumer_assignors.at[i]);
 	for (uint32_t i = 0; i < c->group_share_assignors.count; i++)
 		if (strcmp(c->group_share_assignors.at[i], "simple") != 0
 		    && strcmp(c->group_share_assignors.at[i], "org.apache.kafka.coordinator.group.assignor.SimpleAssignor") != 0)
-			rk_say(RK_WARN, "group.share.assignors names %s, which this broker does not have: share groups are assigned "
-			    "by simple.", c->group_share_assignors.at[i]);
+			rk_say(RK_WARN, "group.share.assignors: the assignor %s is not supported. Share groups use the simple assignor.",
+			    c->group_share_assignors.at[i]);
 }
 
 enum rk_err

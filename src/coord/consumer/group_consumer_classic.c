@@ -655,8 +655,8 @@ coord_consumer_upgrade(struct coord_turn *t, struct rk_str *why)
 	home->own = false;
 	if (err != RK_OK)
 		return err;
-	rk_say(RK_INFO, "Group %.*s is one of the consumer protocol now: its %d classic members go on in it.", g->name.len,
-	    g->name.at, g->count);
+	rk_say(RK_INFO, "Upgraded group %.*s from the classic to the consumer protocol. Its %d classic members remain in the "
+	    "group.", g->name.len, g->name.at, g->count);
 	coord_group_end_classic(g);
 	coord_consumers_start(g);
 	bool bump = t->bump;
@@ -781,7 +781,7 @@ coord_consumer_downgraded(struct coord_groups *home, struct rk_str name, bool re
 	struct coord_group *g = coord_group_get(home, name);
 
 	rk_assert(g != NULL && g->kind == COORD_GROUP_CLASSIC && g->consumers == NULL && g->count > 0);
-	rk_say(RK_INFO, "Group %.*s has classic members alone and is a classic group now.", name.len, name.at);
+	rk_say(RK_INFO, "Downgraded group %.*s to the classic protocol: only classic members remain.", name.len, name.at);
 	coord_group_start_sessions(g);
 	if (!rests)
 		coord_group_prepare(g);

@@ -91,9 +91,9 @@ void
 coord_regex_free(struct coord_regex *r)
 {
 	if (r->limited > 0)
-		rk_say(RK_WARN, "The regular expression %.*s takes too many steps for %d names, which count as not matched%s. "
-		    "Write it without repetitions of repetitions.", (int)rk_min(r->text.len, 200), r->text.at, r->limited,
-		    coord_regex_given_up(r) ? ", like all after them" : "");
+		rk_say(RK_WARN, "The subscription regular expression %.*s exceeded the match limit on %d topic names, which are "
+		    "treated as not matching%s. Avoid nested repetitions such as (a+)+.", (int)rk_min(r->text.len, 200), r->text.at,
+		    r->limited, coord_regex_given_up(r) ? ", as are all remaining topics" : "");
 	pcre2_match_context_free(r->bounds);
 	pcre2_match_data_free(r->data);
 	pcre2_code_free(r->code);

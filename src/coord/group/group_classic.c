@@ -251,8 +251,8 @@ session_over(struct rk_timer *t, int64_t now_ms)
 	struct coord_group *g = m->group;
 
 	(void)now_ms;
-	rk_say(RK_INFO, "Member %.*s of group %.*s was silent for %d ms and is removed.", m->id.len, m->id.at, g->name.len,
-	    g->name.at, m->session_ms);
+	rk_say(RK_INFO, "Removed member %.*s from group %.*s: no heartbeat within the session timeout of %d ms "
+	    "(session.timeout.ms).", m->id.len, m->id.at, g->name.len, g->name.at, m->session_ms);
 	coord_group_refuse_join(m, RK_UNKNOWN_MEMBER_ID);
 	coord_group_refuse_sync(m, RK_UNKNOWN_MEMBER_ID);
 	coord_group_lost(m);
@@ -426,8 +426,8 @@ now_empty(struct coord_group *g)
 	rk_arena_init(&a, 1u << 20);
 	struct kp_pair r = coord_group_record(g, &a);
 	if (coord_group_write(g->home, &r, 1, NULL) != RK_OK)
-		rk_say(RK_WARN, "That group %.*s is empty now could not be written; it will be with its next change.",
-		    g->name.len, g->name.at);
+		rk_say(RK_WARN, "Failed to write the Empty state of group %.*s to __consumer_offsets. The state is written again at "
+		    "the group's next change.", g->name.len, g->name.at);
 	rk_arena_free(&a);
 }
 

@@ -332,7 +332,7 @@ session_over(struct rk_timer *timer, int64_t now_ms)
 	rk_arena_init(&a, TURN_MAX);
 	struct rk_str id = rk_arena_str(&a, m->id);
 	if (remove_member(m, &a, NULL) == RK_OK)
-		rk_say(RK_INFO, "Member %.*s of share group %.*s was silent for its session's time and is removed.", TEXT(id),
+		rk_say(RK_INFO, "Removed member %.*s from share group %.*s: no heartbeat within the session timeout.", TEXT(id),
 		    TEXT(g->name));
 	else
 		rk_timer_set(coord_group_timers(g), timer, now_ms + AGAIN_MS);
@@ -371,9 +371,10 @@ enum rk_err
 coord_sharers_check_request(const req_t *q, struct rk_str *why)
 {
 	const char *text = blank(q->member_id) || blank(q->group_id) || blank(q->rack_id)
-	    ? "The ids of the group, the member and its rack must not be empty."
-	    : q->member_epoch == 0 && q->subscribed_topic_names.len <= 0 ? "A member that joins must name its topics."
-	    : q->member_epoch < LEFT ? "There is no member epoch below -1." : NULL;
+	    ? "The group ID, member ID and rack ID must not be empty."
+	    : q->member_epoch == 0 && q->subscribed_topic_names.len <= 0
+	    ? "SubscribedTopicNames must be set when a member joins."
+	    : q->member_epoch < LEFT ? "The member epoch is invalid: it must be at least -1." : NULL;
 
 	rk_assert(q->group_id.len >= 0);
 	rk_assert(q->member_id.len >= 0);
@@ -396,8 +397,8 @@ admit(const struct coord_sharers *k, const struct coord_sharer *m, const req_t *
 		return WHY(RK_UNKNOWN_MEMBER_ID, a, "The group %.*s has no member %.*s.", TEXT(q->group_id), TEXT(q->member_id));
 	if (q->member_epoch > 0 && q->member_epoch != m->epoch
 	    && (q->member_epoch > m->epoch || q->member_epoch != m->previous))
-		return WHY(RK_FENCED_MEMBER_EPOCH, a, "The member's epoch is %d, not %d: it is to join again.", m->epoch,
-		    q->member_epoch);
+		return WHY(RK_FENCED_MEMBER_EPOCH, a, "The member epoch is %d, but the request has %d. The member must rejoin the "
+		    "group.", m->epoch, q->member_epoch);
 	return RK_OK;
 }
 
@@ -494,7 +495,7 @@ refuse(res_t *res, enum rk_err err, struct rk_str why)
 	kp_defaults(&kp_share_group_heartbeat_res_d, res);
 	res->error_code = rk_err_wire(err == RK_RECORD_LIST_TOO_LARGE ? RK_UNKNOWN_SERVER_ERROR : err);
 	res->error_message = err != RK_RECORD_LIST_TOO_LARGE ? why
-	    : rk_lit("The member's topics, or the group's assignment, do not fit into a record of __consumer_offsets.");
+	    : rk_lit("The member's subscription or the group's assignment is too large for a record of __consumer_offsets.");
 	rk_assert(res->assignment == NULL);
 }
 

@@ -249,8 +249,8 @@ made(struct coord_share_job *j, struct coord_group *g, struct coord_group_asker 
 	rk_assert(j->makes && g->sharers == j->k);
 	rk_assert(a == NULL || a->res != NULL);
 	if (err != RK_OK && a == NULL)
-		rk_say(RK_WARN, "Share group %.*s has no state yet for some partitions, which nobody reads until it has: %s",
-		    (int)rk_min(g->name.len, 250), g->name.at, rk_err_text(err));
+		rk_say(RK_WARN, "Failed to initialize some partitions of share group %.*s, which cannot be consumed until that "
+		    "succeeds: %s", (int)rk_min(g->name.len, 250), g->name.at, rk_err_text(err));
 	if (err != RK_OK)
 		j->k->pause_ms = rk_now(g->home->all->env) + PAUSE_MS;
 	s.coming = coord_parts_less(s.coming, good, &j->arena);

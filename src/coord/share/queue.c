@@ -241,8 +241,8 @@ meaning(struct coord_queue *q, enum rk_err err, struct rk_str message)
 		return err;
 	default:
 		rk_say_limited(&q->home->odd_state, now_of(q->home), RK_WARN,
-		    "The share coordinator refuses the state of group %.200s in %s-%d (%s: %.*s); its consumers get an error. "
-		    "A group has state only of partitions that it has assigned to a member.", q->name->text.at,
+		    "The share coordinator rejected the state request of group %.200s for %s-%d (%s: %.*s). Its consumers get an "
+		    "error. A group has state only for partitions that it has assigned to a member.", q->name->text.at,
 		    q->at->topic->name.at, q->at->index, rk_err_name(err), (int)rk_max(message.len, 0),
 		    message.len < 0 ? "" : message.at);
 		return RK_UNKNOWN_SERVER_ERROR;

@@ -291,9 +291,9 @@ coord_seat_pick(struct coord_seat *s, struct coord_pick *k)
 	rk_assert((k->count > 0) == (k->records->bytes > 0));
 	if (k->count > 0 || err != RK_KAFKA_STORAGE_ERROR)
 		return RK_OK;
-	rk_say_limited(&q->home->odd_log, rk_now(q->home->all->env), RK_ERROR, "The log of %s-%d cannot be read at offset %"
-	    PRId64 "; share group %.200s gets no further there. Look at the disk, or move the group past it.",
-	    q->at->topic->name.at, q->at->index, p.next, q->name->text.at);
+	rk_say_limited(&q->home->odd_log, rk_now(q->home->all->env), RK_ERROR,
+	    "Failed to read %s-%d at offset %" PRId64 ", so share group %.200s is stuck at that offset. Check the disk. To "
+	    "skip the records, reset the group's offset.", q->at->topic->name.at, q->at->index, p.next, q->name->text.at);
 	return err;
 }
 

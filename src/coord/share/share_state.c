@@ -221,7 +221,7 @@ tell(struct coord_share_job *j, const struct coord_share_kept *x, bool runs, str
 	j->got.runs = copy.at;
 	j->got.count = copy.count;
 	if (runs && copy.at == NULL)
-		say(j, RK_UNKNOWN_SERVER_ERROR, "The answer is too large.");
+		say(j, RK_UNKNOWN_SERVER_ERROR, "The response is too large.");
 }
 
 /* The record that a request comes to; false: none. A read by a new leader writes its epoch: the old one is fenced. */

@@ -34,7 +34,7 @@ expire(struct coord_streamer *m, struct rk_timer *timer, int64_t now_ms, const c
 	coord_streams_begin(&t, g, &a);
 	coord_streams_leave(&t, m);
 	if (coord_streams_write(&t, NULL) == RK_OK)
-		rk_say(RK_INFO, "Member %.*s of streams group %.*s %s and is removed.", TEXT(id), TEXT(g->name), what);
+		rk_say(RK_INFO, "Removed member %.*s from streams group %.*s: %s.", TEXT(id), TEXT(g->name), what);
 	else
 		rk_timer_set(coord_group_timers(g), timer, now_ms + AGAIN_MS);
 	rk_arena_free(&a);
@@ -43,14 +43,14 @@ expire(struct coord_streamer *m, struct rk_timer *timer, int64_t now_ms, const c
 static void
 session_over(struct rk_timer *t, int64_t now_ms)
 {
-	expire(rk_of(t, struct coord_streamer, session), t, now_ms, "was silent for its session's time");
+	expire(rk_of(t, struct coord_streamer, session), t, now_ms, "no heartbeat within the session timeout");
 }
 
 static void
 slow_over(struct rk_timer *t, int64_t now_ms)
 {
 	rk_assert(rk_of(t, struct coord_streamer, slow)->at.state == COORD_TASKS_UNREVOKED);
-	expire(rk_of(t, struct coord_streamer, slow), t, now_ms, "has not given tasks back within its rebalance timeout");
+	expire(rk_of(t, struct coord_streamer, slow), t, now_ms, "it did not revoke its tasks within the rebalance timeout");
 }
 
 static void
@@ -88,7 +88,7 @@ delay_over(struct rk_timer *timer, int64_t now_ms)
 	coord_streams_begin(&t, k->group, &a);
 	coord_streams_target(&t);
 	if (coord_streams_write(&t, NULL) != RK_OK)
-		rk_say(RK_DEBUG, "The first assignment of streams group %.*s is not written yet.", TEXT(k->group->name));
+		rk_say(RK_DEBUG, "The initial assignment of streams group %.*s could not be written yet.", TEXT(k->group->name));
 	rk_arena_free(&a);
 }
 
@@ -126,25 +126,26 @@ lacks(const req_t *q)
 
 	for (int32_t i = 0; q->topology != NULL && i < q->topology->subtopologies.len; i++)
 		if (q->topology->subtopologies.at[i].source_topic_regex.len > 0)
-			return "A streams group cannot read topics by a pattern: name them, or set group.protocol=classic.";
+			return "Streams groups do not support source topic patterns. List the topics by name, or set "
+			    "group.protocol=classic.";
 	if (blank(q->member_id) || blank(q->group_id) || blank(q->instance_id) || blank(q->rack_id))
-		return "The ids of the group, the member, its instance and its rack must not be empty.";
+		return "The group ID, member ID, instance ID and rack ID must not be empty.";
 	if (q->member_epoch == 0 && (q->rebalance_timeout_ms == -1 || q->topology == NULL))
-		return "A member that joins must tell its rebalance timeout and its topology.";
+		return "RebalanceTimeoutMs and Topology must be set when a member joins.";
 	if (q->member_epoch == 0 && (q->active_tasks.len != 0 || q->standby_tasks.len != 0 || q->warmup_tasks.len != 0))
-		return "A member that joins must tell that it has no tasks: three empty lists.";
+		return "ActiveTasks, StandbyTasks and WarmupTasks must be empty lists when a member joins.";
 	if (q->member_epoch == COORD_STREAMER_AWAY && q->instance_id.len < 0)
-		return "Only a member with an instance id can leave for a while (epoch -2).";
+		return "Only a static member (with an instance ID) can leave temporarily (member epoch -2).";
 	if (q->member_epoch < COORD_STREAMER_AWAY)
-		return "There is no member epoch below -2.";
+		return "The member epoch is invalid: it must be at least -2.";
 	if (lists != 0 && lists != COORD_ROLES)
-		return "Active, standby and warm-up tasks are told together, or not at all.";
+		return "ActiveTasks, StandbyTasks and WarmupTasks must be all set or all null.";
 	if (q->member_epoch != 0 && q->topology != NULL)
-		return "Only a member that joins tells its topology.";
+		return "Topology may be set only when a member joins.";
 	if (TOO_MANY(q->active_tasks) || TOO_MANY(q->standby_tasks) || TOO_MANY(q->warmup_tasks)
 	    || rk_max(q->task_offsets.len, q->task_end_offsets.len) > COORD_TASKS_MAX)
-		return "The member tells of more tasks than a group can have.";
-	return q->client_tags.len > TAGS_MAX ? "The member has more than 1000 tags." : NULL;
+		return "The member reports more tasks than a group can have.";
+	return q->client_tags.len > TAGS_MAX ? "The member has more than 1000 client tags." : NULL;
 }
 
 enum rk_err
@@ -160,8 +161,8 @@ coord_streams_check_request(const req_t *q, struct rk_arena *a, struct rk_str *w
 		const struct kp_streams_group_heartbeat_req_topology_subtopologies *s = &q->topology->subtopologies.at[i];
 		for (int32_t k = 0; k < s->state_changelog_topics.len; k++)
 			if (s->state_changelog_topics.at[k].partitions != 0)
-				return WHY(RK_STREAMS_INVALID_TOPOLOGY, a, "The changelog %.*s has a partition for each task; the topology "
-				    "cannot ask for %d.", TEXT(s->state_changelog_topics.at[k].name),
+				return WHY(RK_STREAMS_INVALID_TOPOLOGY, a, "The changelog topic %.*s gets one partition per task, so the topology "
+				    "must not set its partition count (%d).", TEXT(s->state_changelog_topics.at[k].name),
 				    s->state_changelog_topics.at[k].partitions);
 	}
 	return RK_OK;
@@ -189,7 +190,7 @@ enter(struct beat *b, struct coord_groups *home, struct rk_str *why)
 
 	b->fresh = g == NULL;
 	if (g == NULL && !joins)
-		return WHY(RK_GROUP_ID_NOT_FOUND, a, "There is no group %.*s.", TEXT(b->q->group_id));
+		return WHY(RK_GROUP_ID_NOT_FOUND, a, "Group %.*s not found.", TEXT(b->q->group_id));
 	if (g != NULL && g->kind != COORD_GROUP_STREAMS && (!joins || !coord_ways(g)->classic || g->count > 0))
 		return WHY(RK_GROUP_ID_NOT_FOUND, a, "The group %.*s is a %s group%s.", TEXT(g->name), coord_ways(g)->type,
 		    g->count > 0 ? " with members: it can become a streams group when they have all left" : ", not a streams group");
@@ -217,7 +218,8 @@ find(const struct beat *b, struct coord_streamer **m, struct rk_str *why)
 		return WHY(RK_UNKNOWN_MEMBER_ID, b->t.arena, "The group %.*s has no %s %.*s.", TEXT(q->group_id),
 		    q->instance_id.len >= 0 ? "instance" : "member", TEXT(q->instance_id.len >= 0 ? q->instance_id : q->member_id));
 	if (!rk_str_eq((*m)->id, q->member_id))
-		return WHY(RK_FENCED_INSTANCE_ID, b->t.arena, "The instance %.*s is the member %.*s now.", TEXT(q->instance_id),
+		return WHY(RK_FENCED_INSTANCE_ID, b->t.arena,
+		    "The instance ID %.*s now belongs to member %.*s, so this member is fenced.", TEXT(q->instance_id),
 		    TEXT((*m)->id));
 	rk_assert((*m)->said.len >= 0);
 	return RK_OK;
@@ -234,7 +236,8 @@ admit(struct beat *b, struct rk_str *why)
 	if (m == NULL && b->t.k->count >= most && coord_streamer_get(b->t.k, q->member_id) == NULL)
 		return WHY(RK_GROUP_MAX_SIZE_REACHED, b->t.arena, "The group is full: group.streams.max.size is %d.", most);
 	if (m != NULL && m->at.epoch != COORD_STREAMER_AWAY)
-		return WHY(RK_UNRELEASED_INSTANCE_ID, b->t.arena, "The instance %.*s is the member %.*s, which has not left.",
+		return WHY(RK_UNRELEASED_INSTANCE_ID, b->t.arena,
+		    "The instance ID %.*s is still in use by member %.*s, which has not left the group.",
 		    TEXT(q->instance_id), TEXT(m->id));
 	if (m != NULL)
 		coord_streams_replace(&b->t, m, q->member_id);
@@ -263,8 +266,9 @@ introduce(struct beat *b, struct rk_str *why)
 		return err;
 	if (q->member_epoch != m->at.epoch && (q->member_epoch > m->at.epoch || q->member_epoch != m->at.previous
 	    || b->owned == NULL || !coord_tasks_within(b->owned, &m->at.has)))
-		return WHY(RK_FENCED_MEMBER_EPOCH, b->t.arena, "The member's epoch is %d, not %d: it is to give up its tasks and "
-		    "join again.", m->at.epoch, q->member_epoch);
+		return WHY(RK_FENCED_MEMBER_EPOCH, b->t.arena,
+		    "The member epoch is %d, but the request has %d. The member must abandon its tasks and rejoin the group.",
+		    m->at.epoch, q->member_epoch);
 	coord_streams_about(&b->t, q->member_id);
 	rk_assert(b->t.old == m);
 	return RK_OK;
@@ -291,7 +295,7 @@ hear_tags(turn_t *t, const req_t *q, struct rk_str *why)
 	qsort(tag, (size_t)q->client_tags.len, sizeof *tag, by_key);
 	for (int32_t i = 1; i < q->client_tags.len; i++)
 		if (rk_str_eq(tag[i - 1].key, tag[i].key))
-			return WHY(RK_UNKNOWN_SERVER_ERROR, t->arena, "The member has the tag %.*s twice.", TEXT(tag[i].key));
+			return WHY(RK_UNKNOWN_SERVER_ERROR, t->arena, "The member has a duplicate client tag: %.*s.", TEXT(tag[i].key));
 	t->says.client_tags.at = tag;
 	t->says.client_tags.len = q->client_tags.len;
 	return RK_OK;
@@ -343,11 +347,12 @@ hear_topology(struct beat *b, struct rk_str *why)
 		return RK_RECORD_LIST_TOO_LARGE;
 	b->brought = coord_topology_new((struct rk_str){ value.at + 2, value.len - 2 }, &wrong);
 	if (b->brought == NULL)
-		return WHY(RK_UNKNOWN_SERVER_ERROR, t->arena, "The topology is none: %s.", wrong);
+		return WHY(RK_UNKNOWN_SERVER_ERROR, t->arena, "The topology is invalid: %s.", wrong);
 	if (t->topology != NULL)
 		return t->topology->told.epoch > b->brought->told.epoch || coord_topology_same(t->topology, b->brought, t->arena)
-		    ? RK_OK : WHY(RK_INVALID_REQUEST, t->arena, "The group %.*s has another topology, which cannot be changed: "
-		    "stop the application and delete the group, or take another application.id.", TEXT(t->group->name));
+		    ? RK_OK : WHY(RK_INVALID_REQUEST, t->arena, "The group %.*s has a different topology, and topology updates are "
+		    "not supported. Use a new application.id, or stop the application and delete the group, which also deletes its "
+		    "committed offsets.", TEXT(t->group->name));
 	t->topology = b->brought;
 	for (int32_t i = 0; i < t->topology->subs; i++)
 		coord_streams_number(t->k, t->topology->sub[i].id, true);
@@ -368,11 +373,11 @@ check_owned(const struct beat *b, struct rk_str *why)
 			const struct coord_sub *s = coord_task_number(p) == COORD_NO_SUB ? NULL
 			    : coord_topology_sub(b->t.topology, b->t.k->sub[coord_task_number(p)]);
 			if (s == NULL)
-				return WHY(RK_INVALID_REQUEST, b->t.arena, "The member tells of a subtopology that there is not.");
+				return WHY(RK_INVALID_REQUEST, b->t.arena, "The member reports a task of an unknown subtopology.");
 			rk_assert(s->tasks > 0);
 			if (p->index < 0 || p->index >= s->tasks)
-				return WHY(RK_INVALID_REQUEST, b->t.arena, "The subtopology %.*s has %d tasks, and no task %d.", TEXT(s->id),
-				    s->tasks, p->index);
+				return WHY(RK_INVALID_REQUEST, b->t.arena, "The subtopology %.*s has %d tasks, so task %d does not exist.",
+				    TEXT(s->id), s->tasks, p->index);
 		}
 	return RK_OK;
 }
@@ -407,7 +412,7 @@ hear_offsets(turn_t *t, const req_t *q, struct rk_str *why)
 	TAKE_OFFSETS(t->offsets, q->task_offsets);
 	TAKE_OFFSETS(t->ends, q->task_end_offsets);
 	if ((q->task_offsets.len >= 0 && !each_once(t->offsets)) || (q->task_end_offsets.len >= 0 && !each_once(t->ends)))
-		return WHY(RK_INVALID_REQUEST, t->arena, "The member tells two offsets of one task.");
+		return WHY(RK_INVALID_REQUEST, t->arena, "The member reports two offsets for the same task.");
 	return RK_OK;
 }
 
@@ -451,7 +456,7 @@ wish_end(const struct beat *b)
 	if (!b->q->shutdown_application || b->t.k->ender.len >= 0 || b->t.k->count == 0)
 		return;
 	coord_group_set(&b->t.k->ender, b->q->member_id);
-	rk_say(RK_INFO, "Member %.*s of streams group %.*s wants the whole application to end.", TEXT(b->q->member_id),
+	rk_say(RK_INFO, "Member %.*s of streams group %.*s requested the shutdown of the application.", TEXT(b->q->member_id),
 	    TEXT(b->q->group_id));
 }
 
@@ -500,7 +505,7 @@ decide(struct beat *b, struct rk_str *why)
 	if (err != RK_OK)
 		return err;
 	if (t->topology == NULL) /* its record is lost: the member brings it when it joins */
-		return WHY(RK_FENCED_MEMBER_EPOCH, t->arena, "The group has no topology: the member is to join again.");
+		return WHY(RK_FENCED_MEMBER_EPOCH, t->arena, "The group has no topology. The member must rejoin the group.");
 	coord_streams_lay(t);
 	if (t->arena->over)
 		return RK_RECORD_LIST_TOO_LARGE;

@@ -75,8 +75,8 @@ lacking_tags(const struct coord_streams_turn *t, beat_t *res)
 			rk_join_add(&lacking, rk_arena_print(t->arena, "client.tag.%.*s", TEXT(tag[i])));
 	struct rk_str all = rk_join_text(&lacking);
 	if (all.len > 0)
-		status(res, MISSING_CLIENT_TAGS, rk_arena_print(t->arena, "The group's streams.rack.aware.assignment.tags want "
-		    "the application to set %.*s.", all.len, all.at));
+		status(res, MISSING_CLIENT_TAGS, rk_arena_print(t->arena,
+		    "Missing client tags that the group's streams.rack.aware.assignment.tags requires: %.*s.", all.len, all.at));
 }
 
 void
@@ -91,17 +91,18 @@ coord_streams_statuses(const struct coord_streams_turn *t, int16_t version, bool
 	if (ROOM(res->status, STATUSES) == NULL)
 		return;
 	if (t->says.topology_epoch < y->told.epoch)
-		status(res, STALE_TOPOLOGY, rk_arena_print(a, "The group's topology has the epoch %d, the member's only %d.",
+		status(res, STALE_TOPOLOGY, rk_arena_print(a,
+		    "The member's topology is outdated: the group's topology epoch is %d, and the member's is %d.",
 		    y->told.epoch, t->says.topology_epoch));
 	if (t->waits != COORD_WAITS_NOT)
 		status(res, ASSIGNMENT_DELAYED, t->waits == COORD_WAITS_FOR_MEMBERS
-		    ? rk_lit("The group waits for more members (streams.initial.rebalance.delay.ms).")
-		    : rk_lit("The last assignment was a moment ago (streams.assignment.interval.ms)."));
+		    ? rk_lit("The assignment is delayed to wait for more members (streams.initial.rebalance.delay.ms).")
+		    : rk_lit("The assignment is delayed because the previous one is recent (streams.assignment.interval.ms)."));
 	if (y->fit != COORD_READY)
 		status(res, (int8_t)y->fit, rk_arena_str(a, rk_str_of(y->why)));
 	if (ender.len >= 0)
-		status(res, SHUTDOWN_APPLICATION, rk_arena_print(a, "The member %.*s has failed, and wants the whole application "
-		    "to end.", TEXT(ender)));
+		status(res, SHUTDOWN_APPLICATION, rk_arena_print(a,
+		    "The member %.*s failed and requested the shutdown of the application.", TEXT(ender)));
 	if (version >= 1)
 		lacking_tags(t, res);
 }
@@ -296,11 +297,11 @@ coord_streams_plugins_tell(const struct conf *c)
 
 	for (uint32_t i = 0; i < c->group_streams_assignors.count; i++)
 		if (strcmp(c->group_streams_assignors.at[i], "sticky") != 0)
-			rk_say(RK_WARN, "group.streams.assignors names %s, which this broker does not have: all streams groups are "
-			    "assigned by sticky. Take it out of the list.", c->group_streams_assignors.at[i]);
+			rk_say(RK_WARN, "group.streams.assignors: the assignor %s is not supported. All streams groups use the sticky "
+			    "assignor. Remove it from the list.", c->group_streams_assignors.at[i]);
 	if (class != NULL && class[0] != '\0' && !coord_streams_keeps_drawings(c))
-		rk_say(RK_WARN, "group.streams.topology.description.plugin.class names %s, which this broker does not have: it "
-		    "keeps no descriptions of topologies. There is %s.", class, in_memory);
+		rk_say(RK_WARN, "group.streams.topology.description.plugin.class: %s is not supported, so topology descriptions are "
+		    "not stored. The supported class is %s.", class, in_memory);
 }
 
 bool
@@ -345,13 +346,15 @@ may_draw(const struct coord_group *g, const draw_t *q, struct rk_arena *a, struc
 	    : q->topology_epoch != y->told.epoch || !well_drawn(&q->topology_description) ? RK_INVALID_REQUEST : RK_OK;
 
 	if (err == RK_GROUP_ID_NOT_FOUND)
-		*why = rk_arena_print(a, "There is no streams group %.*s.", TEXT(q->group_id));
+		*why = rk_arena_print(a, "Streams group %.*s not found.", TEXT(q->group_id));
 	else if (err == RK_UNKNOWN_MEMBER_ID)
 		*why = rk_arena_print(a, "The group %.*s has no member %.*s.", TEXT(q->group_id), TEXT(q->member_id));
 	else if (err != RK_OK && q->topology_epoch != y->told.epoch)
-		*why = rk_arena_print(a, "The group's topology has the epoch %d, not %d.", y->told.epoch, q->topology_epoch);
+		*why = rk_arena_print(a, "The group's topology epoch is %d, but the request has %d.", y->told.epoch,
+		    q->topology_epoch);
 	else if (err != RK_OK)
-		*why = rk_lit("A node is a source, a processor or a sink; a global store has one of each of the first two.");
+		*why = rk_lit("The topology description is invalid: each node must be a source, a processor or a sink, and a global "
+		    "store needs one source and one processor.");
 	return err;
 }
 
@@ -396,7 +399,7 @@ coord_streams_draw(struct coord_shard *s, struct coord_group_asker *ask, const d
 		coord_group_set(&t.k->drawing, (struct rk_str){ bytes.at + 2, bytes.len - 2 });
 	} else {
 		res->error_code = rk_err_wire(RK_STREAMS_TOPOLOGY_DESCRIPTION_UPDATE_FAILED);
-		res->error_message = rk_lit("The description is longer than 1 MiB.");
+		res->error_message = rk_lit("The topology description is larger than 1 MiB.");
 	}
 	rk_assert(t.records <= 1);
 	return err == RK_OK;

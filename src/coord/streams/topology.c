@@ -85,7 +85,7 @@ read_subs(struct coord_topology *t)
 	if (t->arena.over)
 		return "it is too large";
 	if (t->told.epoch < 0)
-		return "its epoch is below 0";
+		return "its epoch is negative";
 	for (int32_t i = 0; i < n; i++) {
 		const coord_sub_told *s = &t->told.subtopologies.at[i];
 		struct coord_sub *to = &t->sub[i];
@@ -353,9 +353,8 @@ repartition(struct coord_topology *t, struct rk_arena *a)
 	for (int32_t i = 0; i < t->subs; i++)
 		for (int32_t k = t->sub[i].sources; k < t->sub[i].topics; k++)
 			if ((k < t->sub[i].reads || k >= t->sub[i].logs) && t->topic[t->sub[i].topic[k]].decided == 0)
-				return unfit(t, COORD_INVALID, RK_STREAMS_INVALID_TOPOLOGY, "No source topic leads to the repartition "
-				    "topic %.*s, so its partitions cannot be counted: nothing writes it, or it lies on a cycle.",
-				    TEXT(name_at(&t->sub[i], k)));
+				return unfit(t, COORD_INVALID, RK_STREAMS_INVALID_TOPOLOGY, "Cannot determine the partition count of the "
+				    "repartition topic %.*s: no subtopology writes to it, or it is part of a cycle.", TEXT(name_at(&t->sub[i], k)));
 	return true;
 }
 
@@ -383,7 +382,7 @@ static bool
 differ(struct coord_topology *t, const struct coord_use *a, const struct coord_use *b)
 {
 	rk_assert(partitions_of(a) != partitions_of(b));
-	return unfit(t, COORD_MISFIT, RK_OK, "The topics %.*s and %.*s must have equally many partitions, and have %d and %d.",
+	return unfit(t, COORD_MISFIT, RK_OK, "The topics %.*s and %.*s must be copartitioned, but have %d and %d partitions.",
 	    TEXT(a->name), TEXT(b->name), partitions_of(a), partitions_of(b));
 }
 
@@ -444,7 +443,8 @@ count_tasks(struct coord_topology *t)
 	for (int32_t i = 0; i < t->subs; i++) {
 		struct coord_sub *s = &t->sub[i];
 		if (s->reads == 0)
-			return unfit(t, COORD_INVALID, RK_STREAMS_INVALID_TOPOLOGY, "The subtopology %.*s reads no topic.", TEXT(s->id));
+			return unfit(t, COORD_INVALID, RK_STREAMS_INVALID_TOPOLOGY, "The subtopology %.*s has no source topic.",
+			    TEXT(s->id));
 		s->tasks = INT32_MIN;
 		for (int32_t k = 0; k < s->reads; k++)
 			s->tasks = rk_max(s->tasks, partitions_of(&t->topic[s->topic[k]]));
@@ -497,7 +497,7 @@ as_decided(struct coord_topology *t)
 		const struct coord_use *u = &t->topic[i];
 		rk_assert(u->maker == NULL || (u->place >= u->maker->sources && u->place < u->maker->logs));
 		if (u->maker != NULL && u->exists > 0 && u->exists != coord_topology_wants(t, u->maker, u->place))
-			return unfit(t, COORD_MISFIT, RK_OK, "The internal topic %.*s has %d partitions, and the topology needs %d.",
+			return unfit(t, COORD_MISFIT, RK_OK, "The internal topic %.*s has %d partitions, but the topology needs %d.",
 			    TEXT(u->name), u->exists, coord_topology_wants(t, u->maker, u->place));
 	}
 	return true;
@@ -512,7 +512,7 @@ few_enough(struct coord_topology *t)
 		tasks += t->sub[i].tasks;
 	rk_assert(tasks >= t->subs);
 	return tasks <= COORD_TASKS_MAX || unfit(t, COORD_INVALID, RK_STREAMS_INVALID_TOPOLOGY,
-	    "The topology has %" PRId64 " tasks; a group may have %d.", tasks, COORD_TASKS_MAX);
+	    "The topology has %" PRId64 " tasks; the limit for a group is %d.", tasks, COORD_TASKS_MAX);
 }
 
 void

@@ -137,8 +137,8 @@ coord_txn_marked(struct core_marker *k, int32_t part, enum rk_err err)
 	rk_assert(m->marking && t->move == m && part >= 0 && part < k->count && !k->part[part].done && k->left > 0);
 	if (err != RK_OK) {
 		rk_say(RK_WARN,
-		    "The marker of transactional id %.*s for %.*s-%" PRId32 " is refused (%s): a newer coordinator or producer "
-		    "is at work. This one's transaction stays as it is until it is loaded again.",
+		    "The transaction marker of transactional ID %.*s for %.*s-%" PRId32 " was rejected (%s): a newer coordinator or "
+		    "producer epoch exists. This coordinator leaves the transaction unchanged until it reloads its state.",
 		    t->id.len, t->id.at, k->part[part].topic.len, k->part[part].topic.at, k->part[part].partition,
 		    rk_err_name(err));
 		unmark(m);
@@ -382,8 +382,8 @@ fire_late(struct rk_timer *timer, int64_t now_ms)
 		if (coord_txn_decide_fence(t, &to) != RK_OK || coord_txn_start(t, &to, NULL, RK_OK) != RK_OK)
 			continue;
 		home->all->txn_timeouts++;
-		rk_say(RK_INFO, "Transactional id %.*s has not ended its transaction within %" PRId32 " ms: it is aborted.",
-		    t->id.len, t->id.at, t->now.timeout_ms);
+		rk_say(RK_INFO, "Aborting the transaction of transactional ID %.*s: it exceeded its timeout of "
+		    "%" PRId32 " ms (transaction.timeout.ms).", t->id.len, t->id.at, t->now.timeout_ms);
 	}
 	coord_txn_watch(home);
 }
