@@ -4,7 +4,7 @@
 #define CORE_HELP_H
 #include "protocol/batch.h"
 #include "src/core/inside.h"
-#include "tests/storage/posix_world.h"
+#include "tests/posix_world.h"
 #include "tests/meta/meta_help.h"
 
 struct broker {

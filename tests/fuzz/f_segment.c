@@ -8,7 +8,7 @@
 #include "protocol/batch.h"
 #include "tests/fuzz/folder.h"
 #include "tests/fuzz/fuzz.h"
-#include "tests/storage/posix_world.h"
+#include "tests/posix_world.h"
 
 enum { CLEAN = 1, SEALED = 2, SECOND = 100, MANY = 12 };
 static const char *const names[] = {"/t-0/00000000000000000000.log", "/t-0/00000000000000000100.log",

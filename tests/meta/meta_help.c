@@ -5,6 +5,7 @@
 #include "protocol/desc.h"
 #include "protocol/gen/broker_heartbeat.h"
 #include "protocol/gen/broker_registration.h"
+#include "tests/posix_world.h"
 
 struct meta_image *t_image;
 struct conf *t_conf;
@@ -32,72 +33,7 @@ now(struct rk_env *e)
 	return 1000;
 }
 
-/* A snapshot is written through the world: here, straight to the file system. */
-struct plain {
-	struct rk_file head;
-	int fd;
-	char path[PATH_MAX];
-};
-
-static enum rk_err
-file_open(struct rk_env *e, const char *path, enum rk_open how, struct rk_file **out)
-{
-	struct plain *f = calloc(1, sizeof *f);
-
-	f->head.env = e;
-	snprintf(f->path, sizeof f->path, "%s", path);
-	f->fd = open(path, how == RK_OPEN_READ ? O_RDONLY : O_RDWR | (how == RK_OPEN_CREATE ? O_CREAT : 0), 0644);
-	*out = &f->head;
-	if (f->fd >= 0)
-		return RK_OK;
-	free(f);
-	return RK_NOT_FOUND;
-}
-
-static void
-file_drop(struct rk_file *f)
-{
-	close(rk_of(f, struct plain, head)->fd);
-	free(rk_of(f, struct plain, head));
-}
-
-static enum rk_err
-file_write(struct rk_file *f, uint64_t pos, const void *p, uint32_t len)
-{
-	ssize_t n = pwrite(rk_of(f, struct plain, head)->fd, p, len, (off_t)pos);
-
-	return n == (ssize_t)len ? RK_OK : RK_KAFKA_STORAGE_ERROR;
-}
-
-static enum rk_err
-file_truncate(struct rk_file *f, uint64_t len)
-{
-	return ftruncate(rk_of(f, struct plain, head)->fd, (off_t)len) == 0 ? RK_OK : RK_KAFKA_STORAGE_ERROR;
-}
-
-static enum rk_err
-file_sync(struct rk_file *f)
-{
-	return fsync(rk_of(f, struct plain, head)->fd) == 0 ? RK_OK : RK_KAFKA_STORAGE_ERROR;
-}
-
-static enum rk_err
-file_rename(struct rk_file *f, const char *to)
-{
-	return rename(rk_of(f, struct plain, head)->path, to) == 0 ? RK_OK : RK_KAFKA_STORAGE_ERROR;
-}
-
-static enum rk_err
-dir_sync(struct rk_env *e, const char *path)
-{
-	(void)e;
-	(void)path;
-	return RK_OK;
-}
-
-static const struct rk_world world = { .now_ms = now, .wall_ms = now, .chance = chance, .file_open = file_open,
-	.file_drop = file_drop, .file_write = file_write, .file_truncate = file_truncate, .file_sync_wait = file_sync,
-	.file_rename = file_rename, .dir_sync = dir_sync };
+static struct rk_world world; /* real files, a fixed clock and repeatable randomness */
 struct rk_env t_env = { .world = &world };
 
 void
@@ -105,6 +41,9 @@ t_start(void)
 {
 	bool fresh;
 
+	world = posix_plain_calls();
+	world.now_ms = world.wall_ms = now;
+	world.chance = chance;
 	rk_wary = true;
 	chances = 0;
 	end = 0;

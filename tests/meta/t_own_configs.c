@@ -6,7 +6,7 @@
 #include "protocol/gen/incremental_alter_configs.h"
 #include "tests/claim.h"
 #include "tests/meta/meta_help.h"
-#include "tests/storage/posix_world.h"
+#include "tests/posix_world.h"
 
 #define CACHING "write.caching"
 #define DELAY "share.delivery.delay.ms"

@@ -4,7 +4,7 @@
 #include <check.h>
 #include "storage/log/log_in.h"
 #include "protocol/batch.h"
-#include "tests/storage/posix_world.h"
+#include "tests/posix_world.h"
 
 struct scratch {
 	struct posix_world w;

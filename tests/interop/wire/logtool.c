@@ -8,7 +8,7 @@
  *speed DATA_DIR MIB SIZE                 appends batches of SIZE bytes; prints what one costs */
 #include "storage/log/log_in.h"
 #include "protocol/batch.h"
-#include "tests/storage/posix_world.h"
+#include "tests/posix_world.h"
 
 static struct posix_world w;
 static struct st_rules rules = {.segment_bytes = 262144,

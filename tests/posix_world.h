@@ -24,6 +24,9 @@ struct posix_world {
 	uint32_t brought;
 };
 
+/* The calls below this world, without counters, faults or deferred callbacks (src/host/disk/posix.h). */
+struct rk_world posix_plain_calls(void);
+
 void posix_world_init(struct posix_world *);
 /* Answers the syncs asked for so far, and those asked for by their callbacks; returns how many. */
 uint32_t posix_pump(struct posix_world *);

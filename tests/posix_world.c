@@ -1,17 +1,10 @@
-/* posix_world.c - struct rk_world on plain POSIX calls, for tests. */
-#include <dirent.h>
+/* posix_world.c - adds counters, faults and deferred callbacks to the plain POSIX environment. */
 #include <ftw.h>
 #include <sys/stat.h>
-#include <sys/statvfs.h>
-#include "tests/storage/posix_world.h"
+#include "tests/posix_world.h"
 #include "base/mem.h"
+#include "src/host/disk/posix.h"
 
-struct posix_file {
-	struct rk_file file;
-	int fd;
-	uint32_t refs;
-	char *path;
-};
 struct posix_wait {
 	struct posix_wait *next;
 	struct rk_file *file; /* NULL: a job is done */
@@ -25,18 +18,10 @@ world(struct rk_env *e)
 	return rk_of(e, struct posix_world, env);
 }
 
-static struct posix_file *
+static struct host_posix_file *
 file(struct rk_file *f)
 {
-	return rk_of(f, struct posix_file, file);
-}
-
-static enum rk_err
-why(void)
-{
-	return errno == ENOENT   ? RK_NOT_FOUND
-	       : errno == ENOSPC ? RK_NO_SPACE
-				 : RK_KAFKA_STORAGE_ERROR;
+	return rk_of(f, struct host_posix_file, head);
 }
 
 static int64_t
@@ -64,58 +49,25 @@ f_open(struct rk_env *e, const char *path, enum rk_open how, struct rk_file **ou
 {
 	if (world(e)->no_descriptor)
 		return RK_NO_DESCRIPTOR;
-	int fd = open(path,
-	    how == RK_OPEN_READ    ? O_RDONLY
-	    : how == RK_OPEN_WRITE ? O_RDWR
-				   : O_RDWR | O_CREAT,
-	    0644);
+	enum rk_err err = host_posix_calls.file_open(e, path, how, out);
 	world(e)->opens++;
-	if (fd < 0)
-		return why();
-	struct posix_file *f = rk_new(struct posix_file);
-	f->file.env = e;
-	f->fd = fd;
-	f->refs = 1;
-	f->path = rk_mem_str(path, strlen(path));
-	*out = &f->file;
-	world(e)->files++;
-	return RK_OK;
-}
-
-static void
-f_hold(struct rk_file *f)
-{
-	file(f)->refs++;
+	world(e)->files += err == RK_OK;
+	return err;
 }
 
 static void
 f_drop(struct rk_file *f)
 {
-	rk_assert(file(f)->refs > 0);
-	if (--file(f)->refs > 0)
-		return;
-	world(f->env)->files--;
-	close(file(f)->fd);
-	rk_mem_put(file(f)->path);
-	rk_mem_put(file(f));
-}
-
-static enum rk_err
-f_size(struct rk_file *f, uint64_t *size)
-{
-	struct stat st;
-	if (fstat(file(f)->fd, &st) < 0)
-		return why();
-	*size = (uint64_t)st.st_size;
-	return RK_OK;
+	rk_assert(file(f)->held > 0);
+	world(f->env)->files -= file(f)->held == 1;
+	host_posix_calls.file_drop(f);
 }
 
 static enum rk_err
 f_read(struct rk_file *f, uint64_t pos, void *to, uint32_t len)
 {
 	world(f->env)->reads++;
-	ssize_t n = pread(file(f)->fd, to, len, (off_t)pos);
-	return n < 0 ? why() : n < (ssize_t)len ? RK_NOT_FOUND : RK_OK;
+	return host_posix_calls.file_read(f, pos, to, len);
 }
 
 static enum rk_err
@@ -128,10 +80,10 @@ f_write(struct rk_file *f, uint64_t pos, const void *from, uint32_t len)
 	    && (w->fail_on == NULL || strstr(file(f)->path, w->fail_on) != NULL)) {
 		uint32_t some = (uint32_t)rk_min(w->fail_write_after, len);
 		w->fail_write_after = -1;
-		(void)!pwrite(file(f)->fd, from, some, (off_t)pos);
+		(void)host_posix_calls.file_write(f, pos, from, some);
 		return w->fail_with;
 	}
-	return pwrite(file(f)->fd, from, len, (off_t)pos) == (ssize_t)len ? RK_OK : why();
+	return host_posix_calls.file_write(f, pos, from, len);
 }
 
 static enum rk_err
@@ -139,7 +91,7 @@ f_truncate(struct rk_file *f, uint64_t len)
 {
 	if (world(f->env)->fail_truncate)
 		return RK_KAFKA_STORAGE_ERROR;
-	return ftruncate(file(f)->fd, (off_t)len) < 0 ? why() : RK_OK;
+	return host_posix_calls.file_truncate(f, len);
 }
 
 static void
@@ -149,7 +101,7 @@ later(struct posix_world *w, struct rk_file *f, rk_done *done, void *arg)
 
 	*x = (struct posix_wait){NULL, f, done, arg};
 	if (f != NULL)
-		f_hold(f);
+		rk_file_hold(f);
 	if (w->last == NULL)
 		w->first = x;
 	else
@@ -180,7 +132,7 @@ p_rename(struct rk_env *e, const char *from, const char *to)
 	if (w->fail_rename_after == 0)
 		return RK_KAFKA_STORAGE_ERROR;
 	w->fail_rename_after -= w->fail_rename_after > 0;
-	return rename(from, to) < 0 ? why() : RK_OK;
+	return host_posix_calls.path_rename(e, from, to);
 }
 
 static enum rk_err
@@ -189,8 +141,8 @@ f_rename(struct rk_file *f, const char *to)
 	char link[32], from[PATH_MAX] = "";
 
 	snprintf(link, sizeof link, "/proc/self/fd/%d", file(f)->fd); /* its folder may have been renamed */
-	if (readlink(link, from, sizeof from - 1) < 0)
-		return why();
+	ssize_t len = readlink(link, from, sizeof from - 1);
+	rk_assert(len > 0);
 	enum rk_err err = p_rename(f->env, from, to);
 	if (err == RK_OK) {
 		rk_mem_put(file(f)->path);
@@ -200,30 +152,13 @@ f_rename(struct rk_file *f, const char *to)
 }
 
 static enum rk_err
-d_make(struct rk_env *e, const char *path)
-{
-	(void)e;
-	return mkdir(path, 0755) < 0 && errno != EEXIST ? why() : RK_OK;
-}
-
-static enum rk_err
 d_list(struct rk_env *e, const char *path, rk_entry *fn, void *arg)
 {
-	DIR *d = world(e)->no_descriptor ? NULL : opendir(path);
-
 	if (world(e)->no_descriptor)
 		return RK_NO_DESCRIPTOR;
-	if (d != NULL && world(e)->fail_list != NULL && strstr(path, world(e)->fail_list) != NULL) {
-		closedir(d);
+	if (world(e)->fail_list != NULL && strstr(path, world(e)->fail_list) != NULL && access(path, F_OK) == 0)
 		return RK_KAFKA_STORAGE_ERROR;
-	}
-	if (d == NULL)
-		return why();
-	for (struct dirent *x = readdir(d); x != NULL; x = readdir(d))
-		if (strcmp(x->d_name, ".") != 0 && strcmp(x->d_name, "..") != 0)
-			fn(arg, x->d_name, x->d_type == DT_DIR);
-	closedir(d);
-	return RK_OK;
+	return host_posix_calls.dir_list(e, path, fn, arg);
 }
 
 static enum rk_err
@@ -232,25 +167,6 @@ d_sync(struct rk_env *e, const char *path)
 	(void)path;
 	world(e)->syncs++;
 	return world(e)->fail_sync ? RK_KAFKA_STORAGE_ERROR : RK_OK;
-}
-
-static enum rk_err
-p_remove(struct rk_env *e, const char *path)
-{
-	(void)e;
-	return remove(path) < 0 ? why() : RK_OK;
-}
-
-static enum rk_err
-space(struct rk_env *e, const char *path, struct rk_space *to)
-{
-	struct statvfs v;
-	(void)e;
-	if (statvfs(path, &v) < 0)
-		return why();
-	*to = (struct rk_space){
-	    (int64_t)(v.f_blocks * v.f_frsize), (int64_t)(v.f_bavail * v.f_frsize)};
-	return RK_OK;
 }
 
 static bool
@@ -294,7 +210,7 @@ work(struct rk_env *e, uint32_t lane, rk_job *fn, rk_done *done, void *arg)
 static enum rk_err
 f_pin(struct rk_file *f)
 {
-	f_hold(f);
+	rk_file_hold(f);
 	return RK_OK;
 }
 
@@ -313,42 +229,49 @@ wake(struct rk_env *e, int64_t at_ms)
 	(void)at_ms;
 }
 
-static const struct rk_world posix = {
-    .now_ms = now_ms,
-    .wall_ms = wall_ms,
-    .chance = chance,
-    .wake = wake,
-    .file_open = f_open,
-    .file_hold = f_hold,
-    .file_drop = f_drop,
-    .file_size = f_size,
-    .file_read = f_read,
-    .file_write = f_write,
-    .file_truncate = f_truncate,
-    .file_reserve = f_truncate,
-    .file_sync = f_sync,
-    .file_sync_wait = f_sync_wait,
-    .file_rename = f_rename,
-    .file_warm = f_warm,
-    .file_pin = f_pin,
-    .file_unpin = f_drop,
-    .job_read = f_read,
-    .job_write = f_write,
-    .dir_make = d_make,
-    .dir_list = d_list,
-    .dir_sync = d_sync,
-    .path_rename = p_rename,
-    .path_remove = p_remove,
-    .space = space,
-    .cold = cold,
-    .file_bring = f_bring,
-    .work = work,
-};
+struct rk_world
+posix_plain_calls(void)
+{
+	return host_posix_calls;
+}
+
+static const struct rk_world *
+test_calls(void)
+{
+	static struct rk_world calls;
+
+	calls = host_posix_calls;
+	calls.now_ms = now_ms;
+	calls.wall_ms = wall_ms;
+	calls.chance = chance;
+	calls.wake = wake;
+	calls.file_open = f_open;
+	calls.file_drop = f_drop;
+	calls.file_read = f_read;
+	calls.file_write = f_write;
+	calls.file_truncate = f_truncate;
+	calls.file_reserve = f_truncate;
+	calls.file_sync = f_sync;
+	calls.file_sync_wait = f_sync_wait;
+	calls.file_rename = f_rename;
+	calls.file_warm = f_warm;
+	calls.file_pin = f_pin;
+	calls.file_unpin = f_drop;
+	calls.job_read = f_read;
+	calls.job_write = f_write;
+	calls.dir_list = d_list;
+	calls.dir_sync = d_sync;
+	calls.path_rename = p_rename;
+	calls.cold = cold;
+	calls.file_bring = f_bring;
+	calls.work = work;
+	return &calls;
+}
 
 void
 posix_world_init(struct posix_world *w)
 {
-	*w = (struct posix_world){.env.world = &posix,
+	*w = (struct posix_world){.env.world = test_calls(),
 	    .now_ms = 1000,
 	    .wall_ms = 1760000000000,
 	    .fail_write_after = -1,
