@@ -7,6 +7,7 @@ function cut(row,   n, c, word, quoted) {
 	for (c = 1; c <= length(row); c++) {
 		ch = substr(row, c, 1)
 		if (ch == "\"") quoted = !quoted
+		else if (ch ~ /[ \n]/ && !quoted) continue
 		else if (ch == "," && !quoted) { col[++n] = trim(word); word = ""; continue }
 		word = word (ch == "\"" ? "" : ch)
 	}

@@ -268,7 +268,7 @@ START_TEST(every_row_says_what_it_does)
 		const struct conf_row *r = conf_rows((enum conf_scope)scope, &n);
 		for (uint32_t i = 0; i < n; i++) {
 			ck_assert_msg(
-			    strlen(r[i].doc) > 10 && strlen(r[i].doc) <= 100, "%s", r[i].name);
+			    strlen(r[i].doc) > 10 && strlen(r[i].doc) <= 240, "%s", r[i].name);
 			ck_assert_msg(r[i].doc[strlen(r[i].doc) - 1] == '.', "%s", r[i].name);
 			ck_assert(i == 0 || strcmp(r[i - 1].name, r[i].name) < 0);
 			ck_assert_ptr_eq(
@@ -387,7 +387,7 @@ START_TEST(removed_keys_say_why)
 	struct conf *c = file("zookeeper.connect=a\nlog.message.format.version=2.0");
 
 	ck_assert(noted(RK_WARN,
-	    "zookeeper.connect was removed in Kafka 4 and is ignored: there is no ZooKeeper"));
+	    "zookeeper.connect was removed in Kafka 4 and is ignored: ZooKeeper is not supported"));
 	ck_assert(noted(RK_WARN, "log.message.format.version was removed"));
 	conf_free(c);
 	c = with("process.roles;controller.listener.names;zookeeper.connect=a");
@@ -887,6 +887,8 @@ START_TEST(the_sample_is_a_valid_file)
 	ck_assert_msg(notes.count == 0, "%s", notes.at[0].text.at);
 	ck_assert_str_eq(c->dirs.at[0], "/var/lib/rookery");
 	ck_assert_ptr_nonnull(strstr(text.at, "(needs a restart)\n#listeners="));
+	/* A long description is wrapped between two words. */
+	ck_assert_ptr_nonnull(strstr(text.at, " If true, they are\n# acknowledged from the page cache"));
 	conf_free(c);
 }
 END_TEST
