@@ -71,7 +71,8 @@ cmd_world(void)
 	    .folder = folder, .variable = variable, .file = file, .exists = exists, .matches = matches};
 
 	if (getcwd(folder, sizeof folder) == NULL || folder[0] != '/') {
-		rk_say(RK_WARN, "there is no working directory (%s): relative directories are taken from /", strerror(errno));
+		rk_say(RK_WARN,
+		    "cannot determine the working directory (%s): relative paths are resolved from /", strerror(errno));
 		strcpy(folder, "/");
 	}
 	return &here;

@@ -84,19 +84,20 @@ list(FILE *f)
 static int
 manual(void)
 {
-	puts(".TH ROOKERY 1 \"\" \"rookery " PACKAGE_VERSION "\"\n.SH NAME\n"
-	     "rookery \\- a Kafka\\-compatible event\\-streaming server and its commands\n.SH "
-	     "SYNOPSIS\n"
-	     ".B rookery\n\\fIcommand\\fR [\\fIoption\\fR ...]\n.SH DESCRIPTION\n"
-	     "One program runs a node and administers a cluster. Every command takes the options "
-	     "of\n"
-	     "Kafka's script of that name, prints what it prints and ends with the same status; "
-	     "each is also\n"
-	     "installed under the name \\fBrookery\\-\\fIcommand\\fR. A broker that cannot be "
-	     "reached is reported at once, with\n"
-	     "the cause, where Kafka's commands try for a minute.\n.PP\n"
-	     "On a terminal, control characters in names and records are shown as octal escapes. "
-	     "Output to a file\nor a pipe is exact.\n.SH COMMANDS");
+	puts(".TH ROOKERY 1 \"\" \"rookery " PACKAGE_VERSION "\"\n"
+	    ".SH NAME\n"
+	    "rookery \\- a Kafka\\-compatible event\\-streaming server and its commands\n"
+	    ".SH SYNOPSIS\n"
+	    ".B rookery\n"
+	    "\\fIcommand\\fR [\\fIoption\\fR ...]\n"
+	    ".SH DESCRIPTION\n"
+	    "One program runs a node and administers a cluster. A command that has the name of a Kafka script\n"
+	    "has the same options, output and exit status. Each command is also installed as\n"
+	    "\\fBrookery\\-\\fIcommand\\fR. An unreachable broker is reported at once, with the cause,\n"
+	    "whereas Kafka's tools retry for a minute.\n.PP\n"
+	    "On a terminal, control characters in names and records are shown as octal escapes.\n"
+	    "Output to a file or a pipe is exact.\n"
+	    ".SH COMMANDS");
 	for (uint32_t i = 0; i < rk_countof(specs); i++)
 		printf(".TP\n.BR rookery\\-%s (%d)\n%s\n", specs[i]->name,
 		    strcmp(specs[i]->name, "server") == 0 ? 8 : 1, says[i]);
@@ -186,6 +187,6 @@ main(int argc, char **argv)
 		puts("rookery " PACKAGE_VERSION);
 		return 0;
 	}
-	fprintf(stderr, "rookery: there is no command %s. \"rookery help\" lists them.\n", argv[1]);
+	fprintf(stderr, "rookery: unknown command %s. \"rookery help\" lists the commands.\n", argv[1]);
 	return 1;
 }

@@ -1,7 +1,7 @@
 /* opt.c - parses options by a command's table. */
 #include "src/cmd/cmd.h"
 
-static const struct cmd_opt help_opt = {"help", CMD_FLAG, 0, 'h', 0, NULL, NULL, "Print this."};
+static const struct cmd_opt help_opt = {"help", CMD_FLAG, 0, 'h', 0, NULL, NULL, "Print this help."};
 static const struct cmd_opt version_opt = {"version", CMD_FLAG, 0, 0, 0, NULL, NULL,
     "Print the version of Kafka this command is compatible with."};
 

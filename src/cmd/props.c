@@ -126,8 +126,8 @@ cmd_props_load(struct cmd_props *p, const char *path, char *why, size_t why_size
 	rk_mem_put(text);
 	if (ok)
 		return true;
-	snprintf(why, why_size, "%s, line %u: behind \\u four hexadecimal digits are wanted; a backslash itself is "
-		 "written \\\\", path, bad);
+	snprintf(why, why_size, "%s, line %u: \\u must be followed by four hexadecimal digits; write a literal "
+	    "backslash as \\\\", path, bad);
 	errno = EILSEQ;
 	return false;
 }

@@ -212,7 +212,7 @@ alter(struct cmd_client *c, int32_t node, int8_t kind, const struct cmd_change *
 			return false;
 		if (res.responses.len != (int32_t)count)
 			return cmd_client_fail(c, RK_UNKNOWN_SERVER_ERROR,
-			    "the answer does not speak of what was asked");
+			    "the response does not match the request");
 		for (bad = 0, e = RK_OK; bad < res.responses.len && e == RK_OK; bad++) {
 			e = rk_err_of_wire(res.responses.at[bad].error_code);
 			e = lenient && e == RK_UNKNOWN_TOPIC_OR_PARTITION ? RK_OK : e;

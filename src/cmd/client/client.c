@@ -69,7 +69,7 @@ dial_one(struct cmd_client *c, const char *addresses)
 		if (!split_address(text, &host, &port)) {
 			rk_mem_put(text);
 			return cmd_client_fail(c, RK_INVALID_REQUEST,
-			    "Invalid url in bootstrap.servers: %s (host:port is meant)", piece[i]);
+			    "Invalid url in bootstrap.servers: %s (expected host:port)", piece[i]);
 		}
 		bool done = add_link(c, CMD_ANY, host, port) != NULL;
 		rk_mem_put(text);
@@ -79,7 +79,8 @@ dial_one(struct cmd_client *c, const char *addresses)
 	}
 	if (tried > 1)
 		cmd_client_fail(
-		    c, c->err, "none of the %u addresses answers; the last one: %s", tried, c->why);
+		    c, c->err,
+		    "cannot connect to any of the %u bootstrap addresses; the last error: %s", tried, c->why);
 	return false;
 }
 
@@ -230,7 +231,8 @@ link_to(struct cmd_client *c, int32_t node)
 	if (l != NULL)
 		return l;
 	cmd_client_fail(
-	    c, c->err, "broker %d cannot be reached at the address it advertises: %s", node, c->why);
+	    c, c->err,
+	    "broker %d cannot be reached at its advertised address (advertised.listeners): %s", node, c->why);
 	return NULL;
 }
 
@@ -247,14 +249,14 @@ cmd_client_call_max(
 		return false;
 	c->version = (int16_t)rk_min(rk_min(api->stable_max, most), l->max[key]);
 	if (l->max[key] < 0 || c->version < l->min[key] || c->version < api->min)
-		return cmd_client_fail(c, RK_UNSUPPORTED_VERSION, "%s does not know %s%s", l->name, api->name,
-		    l->max[key] < 0 ? "" : " in a version that this command knows");
+		return cmd_client_fail(c, RK_UNSUPPORTED_VERSION, "%s does not support %s%s", l->name, api->name,
+		    l->max[key] < 0 ? "" : " in a version that this command supports");
 	if (!cmd_link_exchange(c, l, api, c->version, req, &body))
 		return false;
 	c->err = kp_read(api->res, c->version, body.at, (size_t)body.len, &c->arena, res, NULL);
 	if (c->err == RK_OK)
 		return true;
-	return cmd_client_fail(c, c->err, "%s answered %s version %d in a form that cannot be read (%s)",
+	return cmd_client_fail(c, c->err, "%s sent a malformed %s response of version %d (%s)",
 	    l->name, api->name, c->version, rk_err_name(c->err));
 }
 

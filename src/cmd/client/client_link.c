@@ -43,7 +43,7 @@ cmd_link_security(struct cmd_client *c)
 		i++;
 	if (i == rk_countof(names))
 		return cmd_client_fail(c, RK_INVALID_REQUEST,
-		    "security.protocol=%s is not known: PLAINTEXT, SSL, SASL_PLAINTEXT and SASL_SSL are", s);
+		    "unknown security.protocol=%s: use PLAINTEXT, SSL, SASL_PLAINTEXT or SASL_SSL", s);
 	c->logs_in = i >= 2;
 	return i % 2 == 0 || cmd_wire_context(&c->props, &c->tls, &c->identifies, why, sizeof why)
 	       || cmd_client_fail(c, RK_INVALID_REQUEST, "%s", why);
@@ -56,13 +56,13 @@ say_unreachable(struct cmd_client *c, const char *name, int e)
 {
 	if (e == ECONNREFUSED)
 		return cmd_client_fail(c, RK_BROKER_NOT_AVAILABLE,
-		    "nothing listens on %s (connection refused): is the node "
-		    "started, and is this one of its listeners?",
+		    "cannot connect to %s (connection refused): check that the node is running and has a listener at "
+		    "this address",
 		    name);
 	if (e == ETIMEDOUT)
 		return cmd_client_fail(c, RK_REQUEST_TIMED_OUT,
-		    "no answer from %s while connecting (timeout): a firewall, or a "
-		    "machine that is down?",
+		    "cannot connect to %s (connection timed out): check that the host is up and that no firewall "
+		    "blocks the port",
 		    name);
 	return cmd_client_fail(c, RK_BROKER_NOT_AVAILABLE, "cannot connect to %s: %s", name, strerror(e));
 }
@@ -76,10 +76,10 @@ say_tls(struct cmd_client *c, const struct cmd_link *l)
 		      || cmd_client_prop(c, "ssl.truststore.certificates", "ssl.ca.pem") != NULL;
 
 	if (l->wire.asked && strncmp(cause, "it ", 3) == 0)
-		cause = "it asks for a certificate, and this command has none: see ssl.keystore.location";
-	return cmd_client_fail(c, RK_NETWORK_EXCEPTION, "no TLS connection to %s: %s%s", l->name, cause,
+		cause = "the listener requires a client certificate: set ssl.keystore.location";
+	return cmd_client_fail(c, RK_NETWORK_EXCEPTION, "TLS handshake with %s failed: %s%s", l->name, cause,
 	    trusts || strstr(cause, "trust store does not have") == NULL ? ""
-		: "; ssl.truststore.location is not set, so this system's authorities count");
+		: "; ssl.truststore.location is not set, so the system's certificate authorities were used");
 }
 
 static bool
@@ -93,21 +93,20 @@ say_closed(struct cmd_client *c, struct cmd_link *l, int e)
 	l->hung_up = e == 0;
 	if (e == ETIMEDOUT)
 		return cmd_client_fail(c, RK_REQUEST_TIMED_OUT,
-		    "%s took the %s but did not answer in time (%s): is it overloaded%s?", l->name,
+		    "%s did not respond to the %s in time (%s)%s", l->name,
 		    shaken ? "request" : "TLS handshake",
 		    l->greeted ? "request.timeout.ms" : "socket.connection.setup.timeout.ms",
-		    l->greeted ? "" : ", or not a Kafka listener");
+		    l->greeted ? "" : ": the node may be overloaded, or this is not a Kafka listener");
 	if (l->wire.asked && !l->served)
 		return cmd_client_fail(c, RK_NETWORK_EXCEPTION,
-		    "%s asked for a certificate and closed the connection: this command has none to show, see "
-		    "ssl.keystore.location", l->name);
+		    "%s requested a client certificate and closed the connection: set ssl.keystore.location", l->name);
 	if (!l->greeted)
 		return cmd_client_fail(c, RK_NETWORK_EXCEPTION,
-		    "%s closed the connection at the %s%s%s: its listener "
-		    "may want %s (security.protocol), or it is not a Kafka listener",
+		    "%s closed the connection at the %s%s%s: the listener may require %s (security.protocol), or it is "
+		    "not a Kafka listener",
 		    l->name, shaken ? "first request" : "TLS handshake", e == 0 ? "" : ", ", e == 0 ? "" : strerror(e),
-		    c->tls == NULL ? "TLS or SASL" : shaken ? "a login" : "no TLS");
-	return cmd_client_fail(c, RK_NETWORK_EXCEPTION, "%s closed the connection before it answered%s%s",
+		    c->tls == NULL ? "TLS or SASL" : shaken ? "SASL authentication" : "plaintext");
+	return cmd_client_fail(c, RK_NETWORK_EXCEPTION, "%s closed the connection before it responded%s%s",
 	    l->name, e == 0 ? "" : ": ", e == 0 ? "" : strerror(e));
 }
 
@@ -115,20 +114,20 @@ say_closed(struct cmd_client *c, struct cmd_link *l, int e)
 static const char *
 use_tls(const struct cmd_client *c)
 {
-	return c->logs_in ? "TLS: security.protocol is to be SASL_SSL, or SSL where users do not log in"
-			  : "TLS: security.protocol is to be SSL, or SASL_SSL where users log in";
+	return c->logs_in ? "TLS: set security.protocol=SASL_SSL, or SSL if the listener has no SASL authentication"
+			  : "TLS: set security.protocol=SSL, or SASL_SSL if the listener requires SASL authentication";
 }
 
 static bool
 bad_size(struct cmd_client *c, const struct cmd_link *l, const uint8_t *head)
 {
 	if (head[0] == 0x15 && head[1] == 0x03)
-		return cmd_client_fail(c, RK_NETWORK_EXCEPTION, "%s speaks %s", l->name, use_tls(c));
+		return cmd_client_fail(c, RK_NETWORK_EXCEPTION, "%s uses %s", l->name, use_tls(c));
 	if (memcmp(head, "HTTP", 4) == 0)
-		return cmd_client_fail(c, RK_NETWORK_EXCEPTION, "%s speaks HTTP, not Kafka: check the port", l->name);
+		return cmd_client_fail(c, RK_NETWORK_EXCEPTION,
+		    "%s uses HTTP, not the Kafka protocol: check the port", l->name);
 	return cmd_client_fail(c, RK_NETWORK_EXCEPTION,
-	    "%s does not speak Kafka (its first bytes: %02x %02x %02x %02x): check "
-	    "the port",
+	    "%s does not use the Kafka protocol (first bytes received: %02x %02x %02x %02x): check the port",
 	    l->name, head[0], head[1], head[2], head[3]);
 }
 
@@ -145,8 +144,7 @@ dial(struct cmd_client *c, const char *host, const char *port, struct cmd_link *
 	if (!cmd_wire_dial(&l->wire, host, port, timeout, &gai))
 		return gai == 0 ? say_unreachable(c, l->name, errno)
 				: cmd_client_fail(c, RK_BROKER_NOT_AVAILABLE,
-				      "the host name %s is not known here (%s): check it, and "
-				      "/etc/hosts or DNS",
+				      "cannot resolve the host name %s (%s): check the name, and DNS or /etc/hosts",
 				      host, gai_strerror(gai));
 	if (c->tls == NULL || cmd_wire_secure(&l->wire, c->tls, l->name, c->identifies, cmd_now_ms() + timeout)) {
 		l->shaken = true;
@@ -172,7 +170,7 @@ recv_frame(struct cmd_client *c, struct cmd_link *l, struct rk_str *frame)
 		return bad_size(c, l, head);
 	char *p = rk_arena_raw(&c->arena, (size_t)len);
 	if (p == NULL)
-		return cmd_client_fail(c, RK_NO_MEMORY, "the answers take more memory than this command allows");
+		return cmd_client_fail(c, RK_NO_MEMORY, "the responses exceed this command's memory limit");
 	*frame = (struct rk_str){p, len};
 	return cmd_wire_recv(&l->wire, p, (size_t)len, until) || say_closed(c, l, errno);
 }
@@ -231,7 +229,8 @@ look_for_login(struct cmd_client *c, struct cmd_link *l)
 
 	memcpy(why, c->why, sizeof why);
 	bool again = hangs_up_again(c, l);
-	cmd_client_fail(c, err, "%s%s%s%s", why, again ? ": its listener may want a login (security.protocol=" : "",
+	cmd_client_fail(c, err, "%s%s%s%s", why, again ?
+	    ": the listener may require SASL authentication (security.protocol=" : "",
 	    !again ? "" : c->tls == NULL ? "SASL_PLAINTEXT" : "SASL_SSL", again ? ")" : "");
 	c->silent = true;
 }
@@ -262,7 +261,7 @@ cmd_link_exchange(struct cmd_client *c, struct cmd_link *l, const struct kp_api 
 		return cmd_client_fail(c, RK_NO_MEMORY, "the request does not fit in memory");
 	if (!cmd_fits(api->req, version, req))
 		return cmd_client_fail(c, RK_INVALID_REQUEST,
-		    "a text in the %s request is longer than the protocol takes (%d bytes)", api->name,
+		    "a string in the %s request exceeds the protocol's limit of %d bytes", api->name,
 		    INT16_MAX);
 	rk_out_init(&out, &c->arena);
 	kp_head_write(&head, &out);
@@ -283,7 +282,7 @@ cmd_link_exchange(struct cmd_client *c, struct cmd_link *l, const struct kp_api 
 	l->served = l->greeted;
 	if ((int32_t)rk_get32(body->at) != c->correlation || !body_of(api, version, body))
 		return l->greeted ? cmd_client_fail(c, RK_NETWORK_EXCEPTION,
-			   "%s answered something else than it was asked", l->name)
+			   "%s sent a response with a wrong correlation ID or a malformed header", l->name)
 				  : bad_size(c, l, (const uint8_t *)body->at);
 	return true;
 }
@@ -311,9 +310,9 @@ greet(struct cmd_client *c, struct cmd_link *l)
 	}
 	if (kp_read(api->res, version, body.at, (size_t)body.len, &c->arena, &res, NULL) != RK_OK)
 		return cmd_client_fail(c, RK_NETWORK_EXCEPTION,
-		    "%s answered ApiVersions in a form that cannot be read", l->name);
+		    "%s sent a malformed ApiVersions response", l->name);
 	if (res.error_code != 0)
-		return cmd_client_fail(c, rk_err_of_wire(res.error_code), "%s refuses ApiVersions: %s",
+		return cmd_client_fail(c, rk_err_of_wire(res.error_code), "%s rejected the ApiVersions request: %s",
 		    l->name, rk_err_name(rk_err_of_wire(res.error_code)));
 	for (int32_t i = 0; i < res.api_keys.len; i++) {
 		int16_t key = res.api_keys.at[i].api_key;
@@ -351,7 +350,7 @@ probe(struct cmd_client *c, const char *host, const char *port)
 		if (got && (first[0] == 0x15 || first[0] == 0x16) && first[1] == 3)
 			return use_tls(c);
 		if (got && memcmp(first, "HTTP", 4) == 0)
-			return "HTTP, not Kafka: check the port";
+			return "HTTP, not the Kafka protocol: check the port";
 	}
 	return NULL;
 }
@@ -390,10 +389,10 @@ cmd_link_open(struct cmd_client *c, struct cmd_link *l, const char *host, const 
 	if (c->tls == NULL)
 		speaks = probe(c, host, port);
 	else
-		speaks = is_plain(c, host, port) ? "plaintext, not TLS: security.protocol is to be PLAINTEXT, or SASL_PLAINTEXT "
-						   "where users log in"
+		speaks = is_plain(c, host, port) ? "plaintext, not TLS: set security.protocol=PLAINTEXT, or "
+		    "SASL_PLAINTEXT if the listener requires SASL authentication"
 						 : NULL;
-	return speaks != NULL ? cmd_client_fail(c, RK_NETWORK_EXCEPTION, "%s speaks %s", l->name, speaks)
+	return speaks != NULL ? cmd_client_fail(c, RK_NETWORK_EXCEPTION, "%s uses %s", l->name, speaks)
 			      : cmd_client_fail(c, RK_NETWORK_EXCEPTION, "%s", why);
 }
 

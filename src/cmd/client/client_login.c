@@ -25,7 +25,7 @@ token_of(struct cmd_client *c, struct access_client *a)
 	const struct host_token *t = cmd_token(&c->props, why, sizeof why);
 
 	if (t == NULL)
-		return cmd_client_fail(c, RK_SASL_AUTHENTICATION_FAILED, "there is no token to log in with: %s", why);
+		return cmd_client_fail(c, RK_SASL_AUTHENTICATION_FAILED, "cannot get an OAUTHBEARER token: %s", why);
 	a->user = rk_arena_str(&c->arena, rk_str_of(t->user));
 	a->password = rk_arena_str(&c->arena, rk_str_of(t->text));
 	a->extensions = access_jaas_all(cmd_jaas(&c->props), "extension_", &c->arena);
@@ -41,7 +41,8 @@ login_as(struct cmd_client *c, const struct cmd_link *l, struct access_client *a
 	*a = (struct access_client){.arena = &c->arena};
 	if (!access_mechanism_of(rk_str_of(name == NULL ? "GSSAPI" : name), &a->mechanism))
 		return cmd_client_fail(c, RK_UNSUPPORTED_SASL_MECHANISM,
-		    "sasl.mechanism=%s: this command logs in by PLAIN, SCRAM-SHA-256, SCRAM-SHA-512, GSSAPI and OAUTHBEARER", name);
+		    "unsupported sasl.mechanism=%s: use PLAIN, SCRAM-SHA-256, SCRAM-SHA-512, GSSAPI or OAUTHBEARER",
+		    name);
 	if (a->mechanism == ACCESS_GSSAPI)
 		return cmd_ticket_as(c, l, a);
 	if (a->mechanism == ACCESS_OAUTHBEARER)
@@ -49,8 +50,8 @@ login_as(struct cmd_client *c, const struct cmd_link *l, struct access_client *a
 	if (!cmd_login_word(c, "username", "sasl.username", &a->user)
 	    || !cmd_login_word(c, "password", "sasl.password", &a->password))
 		return cmd_client_fail(c, RK_INVALID_REQUEST,
-		    "who logs in? sasl.jaas.config is to have username=\"...\" and password=\"...\" in it; or set sasl.username "
-		    "and sasl.password, or name a JAAS file with a KafkaClient section in KAFKA_OPTS");
+		    "SASL credentials are missing: put username=\"...\" and password=\"...\" in sasl.jaas.config, set "
+		    "sasl.username and sasl.password, or name a JAAS file with a KafkaClient section in KAFKA_OPTS");
 	struct rk_str token;
 	a->token = access_jaas_get(cmd_jaas(&c->props), "", rk_lit("tokenauth"), &c->arena, &token)
 	    && strcasecmp(token.at, "true") == 0;
@@ -64,7 +65,7 @@ login_as(struct cmd_client *c, const struct cmd_link *l, struct access_client *a
 static bool
 unreadable(struct cmd_client *c, const struct cmd_link *l)
 {
-	return cmd_client_fail(c, RK_NETWORK_EXCEPTION, "%s answered a login in a form that cannot be read", l->name);
+	return cmd_client_fail(c, RK_NETWORK_EXCEPTION, "%s sent a malformed SASL response", l->name);
 }
 
 /* A node never says which of the two it was, and a user who misspelt one wants to know that. */
@@ -75,12 +76,14 @@ say_refused(struct cmd_client *c, const struct cmd_link *l, const struct access_
 	enum rk_err e = rk_err_of_wire(code);
 
 	if (a->mechanism == ACCESS_OAUTHBEARER)
-		return cmd_client_fail(c, e, "%s refuses the token of %.*s; its log says why: %s", l->name, a->user.len, a->user.at,
+		return cmd_client_fail(c, e, "authentication failed at %s: the token of %.*s was rejected (the "
+		    "broker's log has the reason): %s", l->name, a->user.len, a->user.at,
 		    cmd_client_says(c, code, says));
-	return cmd_client_fail(c, e, "%s refuses the login: %s %.*s: %s%s", l->name, a->token ? "delegation token" : "user",
+	return cmd_client_fail(c, e,
+	    "authentication failed at %s for %s %.*s: %s%s", l->name, a->token ? "delegation token" : "user",
 	    a->user.len, a->user.at, e != RK_SASL_AUTHENTICATION_FAILED || a->mechanism == ACCESS_GSSAPI ? ""
-	    : a->token ? "it has ended, there is no such token, or its HMAC is another; it says: "
-	    : "wrong password, or no such user with this mechanism; it says: ",
+	    : a->token ? "the token has expired or does not exist, or its HMAC is wrong; broker message: "
+	    : "wrong password, or no such user with this mechanism; broker message: ",
 	    cmd_client_says(c, code, says));
 }
 
@@ -96,7 +99,7 @@ one_token(struct cmd_client *c, struct cmd_link *l, const struct access_client *
 	struct rk_str body;
 
 	if (version < 0)
-		return cmd_client_fail(c, RK_UNSUPPORTED_VERSION, "%s does not know SaslAuthenticate", l->name);
+		return cmd_client_fail(c, RK_UNSUPPORTED_VERSION, "%s does not support SaslAuthenticate", l->name);
 	if (!cmd_link_exchange(c, l, api, version, &req, &body))
 		return false;
 	if (kp_read(api->res, version, body.at, (size_t)body.len, &c->arena, &res, NULL) != RK_OK)
@@ -122,11 +125,13 @@ say_no_mechanism(struct cmd_client *c, const struct cmd_link *l, const struct ac
 	}
 	if (res->error_code == rk_err_wire(RK_UNSUPPORTED_SASL_MECHANISM))
 		return cmd_client_fail(c, RK_UNSUPPORTED_SASL_MECHANISM,
-		    "%s refuses the login: sasl.mechanism=%s is not enabled there%s%s", l->name, name, n == 0 ? "" : ": it takes ",
+		    "authentication failed at %s: sasl.mechanism=%s is not enabled on this listener%s%s",
+		    l->name, name, n == 0 ? "" :
+		    "; enabled mechanisms: ",
 		    list);
 	if (res->error_code == rk_err_wire(RK_ILLEGAL_SASL_STATE))
 		return cmd_client_fail(c, RK_ILLEGAL_SASL_STATE,
-		    "%s refuses the login: its listener has none; security.protocol is to be %s", l->name,
+		    "authentication failed at %s: the listener does not use SASL; set security.protocol=%s", l->name,
 		    c->tls == NULL ? "PLAINTEXT" : "SSL");
 	return say_refused(c, l, a, res->error_code, RK_STR_NULL);
 }
@@ -151,7 +156,7 @@ log_in_as(struct cmd_client *c, struct cmd_link *l, struct access_client *a)
 		if (!one_token(c, l, a, say, &heard))
 			return false;
 	return turn == ACCESS_PASSED
-	    || cmd_client_fail(c, RK_SASL_AUTHENTICATION_FAILED, "the login at %s failed: %s", l->name, a->why);
+	    || cmd_client_fail(c, RK_SASL_AUTHENTICATION_FAILED, "authentication failed at %s: %s", l->name, a->why);
 }
 
 bool

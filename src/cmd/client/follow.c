@@ -56,13 +56,14 @@ take(struct cmd_follow *f, rd_kafka_topic_partition_list_t *news)
 	if (f->grouped || first) {
 		rd_kafka_resp_err_t e =
 		    f->grouped ? f->rd->subscribe(f->rk, f->have) : f->rd->assign(f->rk, f->have);
-		return e == 0 ? 0 : cmd_fail(f->a, "%s cannot be read: %s", news->elems[0].topic, f->rd->err2str(e));
+		return e == 0 ? 0 : cmd_fail(f->a,
+		    "cannot consume from topic %s: %s", news->elems[0].topic, f->rd->err2str(e));
 	}
 	rd_kafka_error_t *e = f->rd->incremental_assign(f->rk, news);
 	if (e == NULL)
 		return 0;
 	why = f->rd->error_string(e);
-	int rc = cmd_fail(f->a, "%s cannot be read: %s", news->elems[0].topic, why);
+	int rc = cmd_fail(f->a, "cannot consume from topic %s: %s", news->elems[0].topic, why);
 	f->rd->error_destroy(e);
 	return rc;
 }
@@ -112,7 +113,7 @@ cmd_follow(struct cmd_follow *f)
 	rd_kafka_resp_err_t e = f->rd->metadata(f->rk, f->topic == NULL, handle, &md, ANSWER_MS);
 	if (e == 0 && f->topic != NULL && md->topic_cnt == 1
 	    && md->topics[0].err == RD_KAFKA_RESP_ERR_TOPIC_EXCEPTION) {
-		rc = cmd_fail(f->a, "org.apache.kafka.common.errors.InvalidTopicException: Invalid topics: [%s]", f->topic);
+		rc = cmd_fail(f->a, "Invalid topics: [%s] (INVALID_TOPIC_EXCEPTION)", f->topic);
 		f->rd->metadata_destroy(md);
 	} else if (e == 0) {
 		rd_kafka_topic_partition_list_t *news = f->rd->topic_partition_list_new(8);

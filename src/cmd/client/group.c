@@ -264,7 +264,7 @@ cmd_group_committed(struct cmd_client *c, struct rk_str id, struct cmd_spots *s)
 			return false;
 		if (c->version >= 8 && res.groups.len != 1)
 			return cmd_client_fail(
-			    c, RK_UNKNOWN_SERVER_ERROR, "the answer does not speak of the group");
+			    c, RK_UNKNOWN_SERVER_ERROR, "the response does not contain the requested group");
 		e = c->version >= 8 ? res.groups.at[0].error_code : res.error_code;
 	} while (cmd_client_again(c, rk_err_of_wire(e)));
 	if (!cmd_client_good(c, e, RK_STR_NULL))
@@ -382,7 +382,7 @@ cmd_group_delete(struct cmd_client *c, struct rk_str id, enum rk_err *e)
 			return false;
 		if (res.results.len != 1)
 			return cmd_client_fail(
-			    c, RK_UNKNOWN_SERVER_ERROR, "the answer does not speak of the group");
+			    c, RK_UNKNOWN_SERVER_ERROR, "the response does not contain the requested group");
 		*e = rk_err_of_wire(res.results.at[0].error_code);
 	} while (cmd_client_again(c, *e));
 	return true;

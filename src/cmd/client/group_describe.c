@@ -87,7 +87,7 @@ classic(struct cmd_client *c, struct cmd_group *g)
 			return false;
 		if (res.groups.len != 1)
 			return cmd_client_fail(
-			    c, RK_UNKNOWN_SERVER_ERROR, "the answer does not speak of the group");
+			    c, RK_UNKNOWN_SERVER_ERROR, "the response does not contain the requested group");
 	} while (cmd_client_again(c, rk_err_of_wire(res.groups.at[0].error_code)));
 	return take_classic(c, g, &res.groups.at[0]);
 }
@@ -147,7 +147,7 @@ cmd_group_describe(struct cmd_client *c, struct cmd_group *g)
 			return c->err == RK_UNSUPPORTED_VERSION ? classic(c, g) : false;
 		if (res.groups.len != 1)
 			return cmd_client_fail(
-			    c, RK_UNKNOWN_SERVER_ERROR, "the answer does not speak of the group");
+			    c, RK_UNKNOWN_SERVER_ERROR, "the response does not contain the requested group");
 		e = rk_err_of_wire(res.groups.at[0].error_code);
 	} while (cmd_client_again(c, e));
 	if (e == RK_GROUP_ID_NOT_FOUND || e == RK_UNSUPPORTED_VERSION)

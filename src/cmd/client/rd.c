@@ -46,8 +46,7 @@ cmd_rd(const struct cmd_args *a)
 	lib = dlopen("librdkafka.so.1", RTLD_NOW | RTLD_LOCAL);
 	if (lib == NULL) {
 		cmd_fail(a,
-		    "this command needs librdkafka, which could not be loaded (%s): install the "
-		    "package librdkafka1",
+		    "this command needs librdkafka, which could not be loaded (%s): install the package librdkafka1",
 		    dlerror());
 		return NULL;
 	}
@@ -70,7 +69,7 @@ static const char *
 see(int err, const char *reason)
 {
 	if (strstr(reason, "certificate required") != NULL || strstr(reason, "alert bad certificate") != NULL)
-		return "ssl.keystore.location: the broker wants a certificate";
+		return "ssl.keystore.location: the broker requires a client certificate";
 	if (strstr(reason, "certificate verify failed") != NULL)
 		return "ssl.truststore.location, ssl.endpoint.identification.algorithm";
 	if (err == RD_KAFKA_RESP_ERR__SSL || strstr(reason, "SSL routines") != NULL)
@@ -89,7 +88,7 @@ on_error(rd_kafka_t *rk, int err, const char *reason, void *opaque)
 		s->failed = true;
 	} else if (err == RD_KAFKA_RESP_ERR__ALL_BROKERS_DOWN || see(err, reason) != NULL) {
 		const char *where = see(err, reason);
-		cmd_fail(s->a, "%s (trying again; see %s)", reason, where == NULL ? "--bootstrap-server" : where);
+		cmd_fail(s->a, "%s (retrying; check %s)", reason, where == NULL ? "--bootstrap-server" : where);
 	}
 }
 
@@ -206,8 +205,7 @@ reachable(const struct cmd_args *a, const struct cmd_rd *rd, rd_kafka_conf_t *co
 	if (!ok)
 		cmd_fail(a, "%s", c.why);
 	else if (s->grouped && !(ok = cmd_client_knows(&c, KP_JOIN_GROUP, &min, &max)))
-		cmd_fail(a, "this cluster has no consumer groups: leave out --group to read all "
-			    "partitions");
+		cmd_fail(a, "this cluster does not support consumer groups: omit --group to read all partitions");
 	if (ok && s->ordered)
 		keep_order(rd, conf, props, cmd_client_knows(&c, KP_INIT_PRODUCER_ID, &min, &max));
 	cmd_client_close(&c);
@@ -249,7 +247,7 @@ cmd_rd_open(
 	rk = rd->new (type, conf, why, sizeof why);
 	if (rk == NULL) {
 		const char *name = cmd_rd_java_name(why);
-		cmd_fail(a, "the client's settings do not go together: %s%s%s%s", why, name == NULL ? "" : " (see ",
+		cmd_fail(a, "invalid client configuration: %s%s%s%s", why, name == NULL ? "" : " (see ",
 		    name == NULL ? "" : name, name == NULL ? "" : ")");
 		rd->conf_destroy(conf);
 		return NULL;

@@ -141,7 +141,7 @@ put_jaas(const struct job *j)
 		if (access_jaas_get(module, "", rk_str_of(options[i][0]), &a, &value))
 			ok = put(j, "sasl.jaas.config", options[i][1], value.at);
 		else if (i < 2 && by_password) /* the module itself has a secret in it */
-			ok = refuse("sasl.jaas.config", "[hidden]", "there is no %s=\"...\" in it", options[i][0]);
+			ok = refuse("sasl.jaas.config", "[hidden]", "%s=\"...\" is missing", options[i][0]);
 	}
 	rk_arena_free(&a);
 	return ok;
@@ -238,7 +238,8 @@ store_wrong(const struct job *j, const char *key, const char *path, const struct
 	cmd_fail(j->a, "%s=%s%s%s%s: %s%s%s%s%s", key, path, s->form == NULL ? "" : " (", s->form == NULL ? "" : s->form,
 	    s->form == NULL ? "" : ")", why, name == NULL ? "" : "; see ", name == NULL ? "" : name,
 	    value == NULL && name != NULL ? ", which is not set" : "",
-	    value != NULL && (*value == '"' || *value == '\'') ? ": quotes count as part of a value there" : "");
+	    value != NULL && (*value == '"' || *value == '\'') ?
+	    "; note that quotes in a properties file are part of the value" : "");
 	return false;
 }
 
@@ -249,7 +250,7 @@ put_part(const struct job *j, const char *key, const char *to, const struct host
 	char path[40];
 
 	return host_keystore_file(s, private, path) ? put(j, key, to, path)
-						    : store_wrong(j, key, "...", s, "there is no memory for a copy of it");
+						    : store_wrong(j, key, "...", s, "out of memory");
 }
 
 static bool
@@ -281,7 +282,7 @@ identity_text(const struct job *j, const char *key, const char *chain)
 {
 	static const char key_name[] = "ssl.keystore.key", chain_name[] = "ssl.keystore.certificate.chain";
 	struct host_keystore s, c = {0};
-	char why[300] = "there is no private key in it";
+	char why[300] = "it contains no private key";
 
 	if (!host_keystore_text(&s, key, cmd_props_get(j->props, "ssl.key.password"), why, sizeof why))
 		return store_wrong(j, key_name, "...", &s, why);
@@ -315,8 +316,8 @@ identity(const struct job *j)
 		return store_wrong(j, key, path, &s, why);
 	bool good = s.key != NULL && s.certs > 0
 	    ? put_part(j, key, "ssl.key.location", &s, true) && put_part(j, key, "ssl.certificate.location", &s, false)
-	    : store_wrong(j, key, path, &s, s.key != NULL ? "there is no certificate in it"
-							  : "there is no private key in it: is it a trust store?");
+	    : store_wrong(j, key, path, &s, s.key != NULL ? "it contains no certificate"
+							  : "it contains no private key; it may be a trust store");
 	host_keystore_free(&s);
 	return good;
 }
@@ -369,7 +370,8 @@ cmd_rd_put(struct cmd_rd_state *state, const struct cmd_rd *rd, rd_kafka_conf_t 
 	ok = ok && in_order(&j);
 	if (ok && security != NULL && strcasestr(security, "SSL") != NULL) {
 		if (versions != NULL && (strstr(versions, "TLSv1.2") == NULL || strstr(versions, "TLSv1.3") == NULL))
-			cmd_fail(a, "ssl.enabled.protocols=%s has no effect in this command: TLSv1.2 and TLSv1.3 are spoken", versions);
+			cmd_fail(a, "ssl.enabled.protocols=%s has no effect in this command: it uses TLSv1.2 and "
+			    "TLSv1.3", versions);
 		ok = trust(&j, state) && identity(&j);
 	}
 	return ok;

@@ -32,7 +32,7 @@ unanswered(struct cmd_sharer *s)
 	if (e != RK_BROKER_NOT_AVAILABLE && e != RK_NETWORK_EXCEPTION && e != RK_REQUEST_TIMED_OUT) {
 		give_up(s);
 	} else if (s->warned_ms == 0 || cmd_now_ms() - s->warned_ms > WARN_MS) {
-		cmd_fail(s->a, "%s; trying again", s->c.why);
+		cmd_fail(s->a, "%s; retrying", s->c.why);
 		s->warned_ms = cmd_now_ms();
 	}
 }
@@ -248,8 +248,7 @@ fit_for_sharing(const struct cmd_args *a, const struct cmd_props *p)
 				    "batch_optimized or record_limit", v);
 	for (uint32_t i = 0; i < rk_countof(never); i++)
 		if (cmd_props_get(p, never[i]) != NULL)
-			return !cmd_fail(a, "org.apache.kafka.common.config.ConfigException: %s cannot be set when "
-					    "using a share group.", never[i]);
+			return !cmd_fail(a, "%s cannot be set when using a share group.", never[i]);
 	for (uint32_t i = 0; i < rk_countof(numbers); i++)
 		if ((v = cmd_props_get(p, numbers[i])) != NULL
 		    && !(rk_str_int(rk_str_of(v), &n) && n >= (i == 0) && n <= INT32_MAX))
@@ -271,7 +270,7 @@ cmd_sharer_open(struct cmd_sharer *s, const struct cmd_props *p)
 	if (!cmd_client_open_as(&s->c, cmd_props_get(p, "bootstrap.servers"), p, false))
 		return !cmd_fail(s->a, "%s", s->c.why);
 	if (getentropy(&me, sizeof me) != 0)
-		return !cmd_fail(s->a, "the kernel gives no entropy");
+		return !cmd_fail(s->a, "cannot get random bytes from the kernel");
 	rk_uuid_text(me, s->member);
 	s->c.name = cmd_props_get(&s->c.props, "client.id");
 	s->group = rk_str_of(cmd_props_get(&s->c.props, "group.id"));

@@ -99,7 +99,7 @@ take_records(struct cmd_sharer *s, const got_part *p)
 			break;
 		size_t len = e == RK_OK ? (size_t)kp_batch_bytes(b) : 0;
 		if (e != RK_OK || !take_batch(s, &w, b, len)) {
-			s->failed = cmd_fail(s->a, "a batch of %.*s-%d from offset %" PRId64 " on cannot be read",
+			s->failed = cmd_fail(s->a, "cannot read the record batch of %.*s-%d at offset %" PRId64,
 			    s->topic.len, s->topic.at, p->partition_index, left >= 8 ? kp_batch_base(b) : w.next);
 			return;
 		}
@@ -267,7 +267,8 @@ send_acks(struct cmd_sharer *s, const struct cmd_held *h, uint32_t count)
 	else if (res.responses.len == 1)
 		return res.responses.at;
 	else
-		cmd_client_fail(&s->c, RK_UNKNOWN_SERVER_ERROR, "broker %d did not answer for the topic", n->node);
+		cmd_client_fail(&s->c, RK_UNKNOWN_SERVER_ERROR,
+		    "the response of broker %d does not contain the topic", n->node);
 	return NULL;
 }
 
@@ -279,7 +280,8 @@ was_taken(struct cmd_sharer *s, const struct kp_share_acknowledge_res_responses 
 	for (int32_t i = 0; i < t->partitions.len; i++)
 		if (t->partitions.at[i].partition_index == partition)
 			return cmd_client_good(&s->c, t->partitions.at[i].error_code, t->partitions.at[i].error_message);
-	return cmd_client_fail(&s->c, RK_UNKNOWN_SERVER_ERROR, "the broker did not answer for partition %d", partition);
+	return cmd_client_fail(&s->c, RK_UNKNOWN_SERVER_ERROR,
+	    "the broker's response does not contain partition %d", partition);
 }
 
 void

@@ -345,7 +345,7 @@ cmd_view_quorum(struct cmd_client *c, struct kp_describe_quorum_res *res)
 		return false;
 	if (res->topics.len != 1 || res->topics.at[0].partitions.len != 1)
 		return cmd_client_fail(c, RK_UNKNOWN_SERVER_ERROR,
-		    "the answer does not speak of the metadata partition");
+		    "the DescribeQuorum response does not contain the metadata partition");
 	struct kp_describe_quorum_res_topics_partitions *q = &res->topics.at[0].partitions.at[0];
 	return cmd_client_good(c, q->error_code, q->error_message);
 }

@@ -309,7 +309,8 @@ cmd_wire_context(struct cmd_props *p, SSL_CTX **ctx, bool *identifies, char *why
 	*ctx = NULL;
 	*identifies = algorithm == NULL || (*algorithm != 0 && strcasecmp(algorithm, "none") != 0);
 	if (*identifies && algorithm != NULL && strcasecmp(algorithm, "https") != 0) {
-		snprintf(why, why_size, "%s=%s is not known: https, or nothing at all, which turns it off", name, algorithm);
+		snprintf(why, why_size,
+		    "invalid %s=%s: use https, or an empty value to disable host name verification", name, algorithm);
 		return false;
 	}
 	*ctx = host_tls_context(&r, &ends_s, why, why_size);
