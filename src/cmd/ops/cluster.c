@@ -9,58 +9,61 @@ enum { ACT_ID, ACT_UNREGISTER, ACT_UNREGISTER_CONTROLLER, ACT_ENDPOINTS, ACT_API
 	ACT_BALANCE, ACT_DOCTOR };
 enum { IN_DRAIN = 1 << ACT_DRAIN, IN_BALANCE = 1 << ACT_BALANCE, IN_DOCTOR = 1 << ACT_DOCTOR };
 static const struct cmd_act acts[] = {
-    {"cluster-id", "Print the cluster's id."},
-    {"unregister", "Make the cluster forget a broker that will not come back."},
+    {"cluster-id", "Print the cluster ID."},
+    {"unregister", "Unregister a broker that is permanently gone."},
     {"unregister-controller",
-	"Make the cluster forget a controller that will not come back; it stays a voter if it is one."},
-    {"list-endpoints", "List where brokers or controllers are reached."},
-    {"api-versions", "Show which requests each broker or controller understands."},
-    {"drain", "drain ID: move replicas and leaderships away from a broker, or back (--undo)."},
-    {"can-stop", "can-stop ID: whether all would go on without the broker: 0, or 1 and what would "
-		 "not (2: not known)."},
-    {"balance", "Move replicas and leaderships until brokers carry the same bytes, rates and numbers, racks apart."},
-    {"doctor", "Look for what is wrong, and say what mends it: 0 and no word when nothing is, else 1 (2: nobody could "
-	       "be asked)."},
+	"Unregister a controller that is permanently gone. This does not remove it from the voters."},
+    {"list-endpoints", "List the addresses of the brokers or controllers."},
+    {"api-versions", "Show the API versions that each broker or controller supports."},
+    {"drain", "drain ID: move all replicas and leaders off a broker, or back to it (--undo)."},
+    {"can-stop", "can-stop ID: check whether a broker can be stopped safely. Exits with 0 if it can, 1 if it cannot, "
+        "and 2 if the check failed."},
+    {"balance", "Reassign replicas and leaders to even out size, write rate and counts across brokers, and to spread "
+        "replicas across racks."},
+    {"doctor", "Diagnose problems and print a fix for each. Exits with 0 and no output if there are none, 1 if there "
+        "are, and 2 if the check failed."},
     {NULL, NULL},
 };
 static const struct cmd_opt opts[] = {
     {"bootstrap-server", CMD_TEXT, 0, 'b', 0, "BOOTSTRAP_SERVER", NULL,
-	"Brokers to ask: host:port,..."},
+	"Brokers to connect to: host:port,..."},
     {"bootstrap-controller", CMD_TEXT, 0, 'C', 0, "BOOTSTRAP_CONTROLLER", NULL,
-	"Controllers to ask, instead of brokers."},
-    {"config", CMD_TEXT, CMD_OLD, 0, 0, "CONFIG", NULL, "As --command-config."},
+	"Controllers to connect to, instead of brokers: host:port,..."},
+    {"config", CMD_TEXT, CMD_OLD, 0, 0, "CONFIG", NULL, "Use --command-config instead."},
     {"command-config", CMD_TEXT, 0, 'c', 0, "COMMAND_CONFIG", NULL,
-	"A properties file with client settings."},
+	"Properties file with client configs, such as TLS and SASL settings."},
     {"id", CMD_INT, 0, 'i', 1 << ACT_UNREGISTER | 1 << ACT_UNREGISTER_CONTROLLER, "ID", NULL,
-	"The broker or controller to unregister."},
+	"The ID of the broker or controller to unregister."},
     {"include-fenced-brokers", CMD_FLAG, 0, 0, 1 << ACT_ENDPOINTS, NULL, NULL,
-	"Brokers that are fenced, too."},
-    {"wait", CMD_FLAG, 0, 0, IN_DRAIN, NULL, NULL, "Wait until it is done, with progress."},
+	"Also list fenced brokers."},
+    {"wait", CMD_FLAG, 0, 0, IN_DRAIN, NULL, NULL, "Wait until the reassignments finish, and show their progress."},
     {"undo", CMD_FLAG, 0, 0, IN_DRAIN, NULL, NULL,
-	"Bring back what the drain moved away, and with --wait the leaderships."},
+	"Move the drained replicas back to the broker. With --wait, also restore its leaders."},
     {"dry-run", CMD_FLAG, 0, 0, IN_DRAIN | IN_BALANCE, NULL, NULL,
-	"Show what would be moved, also as JSON for reassign-partitions, and do nothing."},
+	"Print the plan, also as JSON for reassign-partitions, without executing it."},
     {"throttle", CMD_LONG, 0, 0, IN_DRAIN | IN_BALANCE, "THROTTLE", NULL,
-	"Bytes a second that each broker may send, and fetch, for the moves (drain: no limit; balance: 50000000). It is "
-	"taken away at the end; by drain with --wait."},
+	"Replication throttle in bytes per second, for each broker and direction (default: none for drain, 50000000 "
+	"for balance). It is removed at the end; drain removes it only with --wait."},
     {"save", CMD_TEXT, 0, 0, IN_DRAIN, "FILE", NULL,
-	"The file for the way back (default: drain-ID.json)."},
+	"The file that stores the original assignment for --undo (default: drain-ID.json)."},
     {"sample", CMD_INT, 0, 0, IN_DRAIN | IN_BALANCE | IN_DOCTOR, "SECONDS", NULL,
-	"How long the cluster is watched for its rates (drain: 2; else 10); 0: not at all."},
+	"How long to sample the cluster to measure rates (default: 2 for drain, otherwise 10). 0 skips sampling."},
     {"tolerance", CMD_INT, 0, 0, IN_BALANCE | IN_DOCTOR, "PERCENT", NULL,
-	"How far from the mean a broker may be (balance: 10; doctor: 25)."},
-    {"topic", CMD_TEXT, 0, 0, IN_BALANCE, "TOPIC,...", NULL, "Move only these topics; regular expressions will do."},
-    {"min-replicas", CMD_INT, 0, 0, IN_BALANCE, "COUNT", NULL, "Give partitions that have fewer replicas so many."},
+	"How far a broker's load can deviate from the mean, in percent (default: 10 for balance, 25 for doctor)."},
+    {"topic", CMD_TEXT, 0, 0, IN_BALANCE, "TOPIC,...", NULL, "Move only these topics: names or regular expressions."},
+    {"min-replicas", CMD_INT, 0, 0, IN_BALANCE, "COUNT", NULL,
+        "Raise the replication factor of partitions that have fewer replicas than this."},
     {"cancel", CMD_FLAG, 0, 0, IN_BALANCE, NULL, NULL,
-	"Take back all moves that are under way, whoever began them, and all throttles of replication."},
-    {"only", CMD_TEXT, 0, 0, IN_DOCTOR, "CHECK,...", NULL, "Only these checks, of:"
+	"Cancel all reassignments in progress, including those started by other tools, and remove all replication "
+	"throttles."},
+    {"only", CMD_TEXT, 0, 0, IN_DOCTOR, "CHECK,...", NULL, "Run only these checks. The checks are:"
 #define CHECK(name, text) " " #name
 #include "src/cmd/ops/doctor.tbl"
 #undef CHECK
 	"."},
-    {"skip", CMD_TEXT, 0, 0, IN_DOCTOR, "CHECK,...", NULL, "All checks but these."},
+    {"skip", CMD_TEXT, 0, 0, IN_DOCTOR, "CHECK,...", NULL, "Run all checks except these."},
     {"stuck", CMD_INT, 0, 0, IN_DOCTOR, "SECONDS", "300",
-	"How long a record may wait for a group that stands still, and a transaction be open."},
+	"Report stalled groups and open transactions after this many seconds."},
 };
 
 static int
@@ -149,7 +152,7 @@ about_one(const struct cmd_args *a)
 	if (a->rest_count == 0)
 		return cmd_usage(a, "argument ID is required");
 	if (!rk_str_int(rk_str_of(a->rest[0]), &id) || id < 0 || id != (int32_t)id)
-		return cmd_usage(a, "argument ID: a broker's number is meant");
+		return cmd_usage(a, "argument ID: must be a broker ID");
 	return a->act == ACT_DRAIN ? cmd_cluster_drain(a, (int32_t)id)
 				   : cmd_cluster_can_stop(a, (int32_t)id);
 }
@@ -160,11 +163,11 @@ day_two(const struct cmd_args *a)
 {
 	if (cmd_given(a, "bootstrap-controller"))
 		return cmd_usage(
-		    a, "argument --bootstrap-controller/-C: brokers are asked (--bootstrap-server)");
+		    a, "argument --bootstrap-controller/-C: this action requires --bootstrap-server");
 	if (cmd_number(a, "sample", 0) < 0 || cmd_number(a, "sample", 0) > 3600)
-		return cmd_usage(a, "argument --sample: 0 to 3600");
+		return cmd_usage(a, "argument --sample: must be from 0 to 3600");
 	if (cmd_number(a, "tolerance", 1) < 1 || cmd_number(a, "tolerance", 1) > 100)
-		return cmd_usage(a, "argument --tolerance: 1 to 100");
+		return cmd_usage(a, "argument --tolerance: must be from 1 to 100");
 	return a->act == ACT_BALANCE ? cmd_cluster_balance(a) : a->act == ACT_DOCTOR ? cmd_cluster_doctor(a) : about_one(a);
 }
 
@@ -214,18 +217,18 @@ const struct cmd_spec cmd_cluster_spec = {
     .opt = opts,
     .count = rk_countof(opts),
     .act = acts,
-    .summary = "Shows the cluster's id and endpoints, finds what is wrong, balances, drains and unregisters.",
-    .about = "Asks brokers (--bootstrap-server) or controllers (--bootstrap-controller).\n.PP\n"
-	     "drain, can-stop, balance and doctor are not in Kafka's command; they work against its brokers, too.\n.PP\n"
-	     "To take broker 3 out for good: drain 3 "
-	     "--wait; can-stop 3; stop it; unregister --id 3. For a while: can-stop 3, stop it, "
-	     "start it, and wait until can-stop says 0 for the next one. While a broker is drained "
-	     "its directories are cordoned, so that no new partition is placed on it; drain 3 "
-	     "--undo --wait brings everything back.\n.PP\n"
-	     "balance moves a few partitions at a time. A signal takes those back that are under way and removes the "
-	     "throttle; the same command goes on from there.\n.PP\n"
-	     "doctor changes nothing. It prints each finding with what mends it, and on standard error what it could not "
-	     "look at. Its checks:"
+    .summary = "Shows the cluster ID and endpoints, diagnoses problems, and balances, drains and unregisters brokers.",
+    .about = "Connects to brokers (--bootstrap-server) or controllers (--bootstrap-controller).\n.PP\n"
+        "drain, can-stop, balance and doctor are additions to Kafka's command. They also work with Apache Kafka "
+        "brokers.\n.PP\n"
+        "To decommission broker 3, run drain 3 --wait and can-stop 3, stop the broker, and run unregister --id 3. For "
+        "a rolling restart, run can-stop before you stop each broker, and wait until it exits with 0. The log "
+        "directories of a drained broker are cordoned, so that no new partitions are placed on it. drain 3 --undo "
+        "--wait reverses the drain.\n.PP\n"
+        "balance moves a few partitions at a time. If a signal interrupts it, it cancels the reassignments in progress "
+        "and removes the throttle. Run the same command again to continue.\n.PP\n"
+        "doctor changes nothing. It prints each finding with a fix, and lists on standard error what it could not "
+        "check. Its checks are:"
 #define CHECK(name, text) "\n.PP\n" #name ": " text
 #include "src/cmd/ops/doctor.tbl"
 #undef CHECK

@@ -43,14 +43,14 @@ static int
 all_there(const struct balance *b)
 {
 	if (b->s->no_sizes != NULL)
-		return cmd_fail(b->a, "the sizes of partitions are not told: %s", b->s->no_sizes);
+		return cmd_fail(b->a, "cannot get the partition sizes: %s", b->s->no_sizes);
 	for (uint32_t i = 0; i < b->s->sites; i++) {
 		const struct cmd_site *t = &b->s->site[i];
 		if (t->why != NULL)
-			return cmd_fail(b->a, "nothing is moved while broker %d does not answer: %s", t->id, t->why);
+			return cmd_fail(b->a, "cannot balance while broker %d is unreachable: %s", t->id, t->why);
 		if (t->fenced && b->e.broker[i].before[CMD_REPLICAS] > 0)
-			return cmd_fail(b->a, "nothing is moved while broker %d is down: start it, or move its replicas away "
-					      "(rookery cluster drain %d --wait)", t->id, t->id);
+			return cmd_fail(b->a, "cannot balance while broker %d is down: start it, or move its replicas "
+			    "to other brokers (rookery cluster drain %d --wait)", t->id, t->id);
 	}
 	return 0;
 }
@@ -117,14 +117,15 @@ tell_limits(const struct balance *b)
 			  && p->had < cmd_setting_number(cmd_topic_config(b->s, l->topic, "min.insync.replicas"), 1);
 	}
 	if (fixed > 0)
-		printf("Partitions that stay as they are, since they move, lack a replica in sync or lie on a cordoned broker: "
-		       "%u.\n", fixed);
+		printf("Partitions skipped because they are being reassigned, have an out-of-sync replica or are on a "
+		    "cordoned broker: %u.\n", fixed);
 	if (few > 0)
-		printf("Partitions that cannot be given %" PRId64 " replicas, for that or for want of room: %u.\n",
+		printf("Partitions that cannot get %" PRId64 " replicas, because they are skipped or disk space is "
+		    "short: %u.\n",
 		    cmd_number(b->a, "min-replicas", 1), few);
 	if (refuse > 0)
-		printf("Partitions that refuse writes with acks=all while they are copied, since they have fewer replicas than "
-		       "min.insync.replicas until then: %u.\n", refuse);
+		printf("Partitions that reject acks=all writes until they are copied, because they have fewer replicas "
+		    "than min.insync.replicas: %u.\n", refuse);
 	return few;
 }
 
@@ -135,7 +136,7 @@ tell(const struct balance *b)
 
 	cmd_layout_print(&b->e, b->s);
 	if (b->steps == 0)
-		puts("Nothing is to be moved: no move would make the brokers more even.");
+		puts("Nothing to move: no reassignment would improve the balance.");
 	else
 		printf("%u partition%s: %u replica%s (%s) to be copied, at most %s/s to and from each broker.\n", b->steps,
 		    b->steps == 1 ? " changes" : "s change", b->arrivals, b->arrivals == 1 ? "" : "s",
@@ -154,7 +155,8 @@ tell_steps(struct balance *b)
 		m[i] = (struct cmd_move){.topic = l->topic->name, .partition = l->part->index, .to = b->step[i].to};
 		printf("  %.*s-%d: %s -> %s (%s)\n", m[i].topic.len, m[i].topic.at, m[i].partition,
 		    cmd_ids_text(a, l->part->replicas, ","), cmd_ids_text(a, m[i].to, ","),
-		    cmd_even_arrivals(&b->e.part[b->step[i].log]) == 0 ? "another leader" : cmd_bytes(b->step[i].bytes, size));
+		    cmd_even_arrivals(&b->e.part[b->step[i].log]) == 0 ?
+		    "leader change" : cmd_bytes(b->step[i].bytes, size));
 	}
 	cmd_client_begin(&b->r.c, false);
 	cmd_reassign_json(&b->r, stdout, m, b->steps, false);
@@ -263,8 +265,8 @@ sift(struct balance *b)
 		if (now != NULL && !now->moving && cmd_ids_same(now->replicas, then->replicas) && m->err == RK_OK) {
 			r->move[kept++] = *m;
 		} else if (now != NULL) {
-			cmd_fail(b->a, "%.*s-%d is left as it is: %s", m->topic.len, m->topic.at, m->partition,
-			    m->err == RK_OK ? "somebody else has moved it" : m->says);
+			cmd_fail(b->a, "%.*s-%d was skipped: %s", m->topic.len, m->topic.at, m->partition,
+			    m->err == RK_OK ? "its assignment was changed by another client" : m->says);
 			b->passed++;
 		}
 	}
@@ -281,14 +283,16 @@ take_back(struct cmd_reassign *r)
 		r->move[i].to = (struct cmd_ids){NULL, -1};
 	if (!cmd_client_reopen(&r->c, cmd_text(r->a, "bootstrap-server"))
 	    || !cmd_admin_reassign(&r->c, r->move, r->moves, true))
-		return cmd_fail(r->a, "%s; what is under way goes on (rookery cluster balance --cancel takes it back)", r->c.why);
+		return cmd_fail(r->a, "%s; the reassignments in progress continue (rookery cluster balance --cancel "
+		    "cancels them)", r->c.why);
 	for (uint32_t i = 0; i < r->moves; i++) {
 		const struct cmd_move *m = &r->move[i];
 		n += m->err == RK_OK;
 		if (m->err != RK_OK && m->err != RK_NO_REASSIGNMENT_IN_PROGRESS && m->err != RK_UNKNOWN_TOPIC_OR_PARTITION)
-			cmd_fail(r->a, "%.*s-%d goes on moving: %s", m->topic.len, m->topic.at, m->partition, m->says);
+			cmd_fail(r->a, "cannot cancel the reassignment of %.*s-%d: %s",
+			    m->topic.len, m->topic.at, m->partition, m->says);
 	}
-	printf("Moves that were under way and are taken back: %u.\n", n);
+	printf("Reassignments cancelled: %u.\n", n);
 	return 0;
 }
 
@@ -346,11 +350,12 @@ carry_out(struct balance *b)
 		(void)take_back(&b->r);
 	int rc = cmd_moves_unthrottle(b->a, b->r.topic, b->arrivals > 0 ? b->r.topics : 0, false);
 	if (how != CMD_THERE)
-		return cmd_fail(b->a, "broken off; the same command goes on from here");
+		return cmd_fail(b->a, "balancing stopped early; run the same command again to continue");
 	if (b->passed > 0)
-		return cmd_fail(b->a, "%u partitions were left as they are; the same command plans anew", b->passed);
+		return cmd_fail(b->a,
+		    "%u partitions were skipped; run the same command again to make a new plan", b->passed);
 	if (b->steps > 0)
-		puts(b->topics == NULL ? "The cluster is balanced." : "The topics are where the plan has them.");
+		puts(b->topics == NULL ? "The cluster is balanced." : "The selected topics were moved as planned.");
 	return rc;
 }
 
@@ -375,7 +380,7 @@ wait_for_moves(struct balance *b)
 	struct cmd_watch w = {.id = -1};
 	uint32_t moves = r->moves;
 
-	printf("Moves that are under way, and are waited for first: %u.\n", moves);
+	printf("Waiting for reassignments that are already in progress: %u.\n", moves);
 	r->moves = 0; /* the throttle is for those that are under way */
 	if (cmd_given(b->a, "throttle") && !cmd_reassign_throttle(r, b->throttle, true))
 		return cmd_fail(b->a, "%s", r->c.why);
@@ -431,9 +436,9 @@ cmd_cluster_balance(const struct cmd_args *a)
 			return cmd_usage(a, why);
 		}
 	if (cmd_number(a, "throttle", THROTTLE) < 1000)
-		return cmd_usage(a, "argument --throttle: bytes a second are meant, 1000 or more");
+		return cmd_usage(a, "argument --throttle: must be at least 1000 (bytes per second)");
 	if (cmd_number(a, "min-replicas", 1) < 1)
-		return cmd_usage(a, "argument --min-replicas: 1 or more");
+		return cmd_usage(a, "argument --min-replicas: must be at least 1");
 	struct balance *b = rk_new(struct balance);
 	b->a = b->r.a = a;
 	b->s = &b->two[1];

@@ -74,7 +74,7 @@ look(struct count *n, const struct cmd_topic *t, const struct cmd_part *p, int32
 	} else if (left < need) {
 		n->refuse += !tell;
 		if (tell)
-			show(n, t, p, "writes with acks=all would be refused");
+			show(n, t, p, "writes with acks=all would be rejected");
 	}
 }
 
@@ -100,8 +100,8 @@ quorum(struct cmd_client *c, int32_t id)
 	}
 	if (!voter || good > voters / 2)
 		return 0;
-	printf("It is one of %d voters of the metadata quorum, and of the others only %d %s caught "
-	       "up: without a majority nothing in the cluster can change.\n",
+	printf("It is one of %d voters of the metadata quorum, and only %d of the others %s caught up: the quorum "
+	    "would lose its majority, and metadata could not change.\n",
 	    voters, good, good == 1 ? "is" : "are");
 	return 1;
 }
@@ -114,7 +114,7 @@ advise(const struct count *n, int32_t id)
 		puts("  - wait until the partitions are in sync again (rookery topics --describe "
 		     "--under-replicated-partitions shows them), or start the brokers that are "
 		     "missing;");
-	printf("  - or move everything away first: rookery cluster drain %d --wait\n", id);
+	printf("  - or move its replicas to other brokers first: rookery cluster drain %d --wait\n", id);
 	if (n->gone > 0)
 		puts("  - or give the topics more replicas (rookery reassign-partitions).");
 }
@@ -130,10 +130,10 @@ verdict(struct cmd_client *c, struct cmd_view *v, int32_t id)
 			look(&n, &v->topic[i], &v->topic[i].part[k], id, false);
 	q = quorum(c, id);
 	if (n.gone + n.refuse == 0 && q <= 0) {
-		printf("Broker %d can be stopped: of its %u replicas (it leads %u) each has enough "
-		       "others in sync%s.\n",
+		printf("Broker %d can be stopped: each of its %u replicas (it leads %u) has enough other in-sync "
+		    "replicas%s.\n",
 		    id, n.replicas, n.leads,
-		    q < 0 ? " (what the metadata quorum needs could not be found out)" : "");
+		    q < 0 ? " (the metadata quorum could not be checked)" : "");
 		return 0;
 	}
 	printf("Broker %d should not be stopped now.\n", id);

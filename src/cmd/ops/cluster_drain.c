@@ -128,7 +128,7 @@ tell(struct drain *d)
 	char size[24];
 
 	printf("Broker %d%s holds %u replicas and leads %u of them.\n", d->id,
-	    d->fenced ? ", which is not there," : "", d->replicas, d->leads);
+	    d->fenced ? ", which is down," : "", d->replicas, d->leads);
 	if (d->leaving > 0)
 		printf("%u replicas (%s) go to other brokers:", d->leaving, cmd_bytes(d->bytes, size));
 	for (uint32_t i = 0; d->leaving > 0 && i < d->s->sites; i++) {
@@ -144,11 +144,12 @@ tell(struct drain *d)
 	if (d->leaving > 0)
 		cmd_layout_print(&d->e, d->s);
 	if (d->full > 0)
-		printf("%u replicas stay because no other broker has room for them: add a disk or a broker.\n", d->full);
+		printf("%u replicas stay because no other broker has enough disk space: add a disk or a broker.\n",
+		    d->full);
 	if (d->stays > 0)
-		printf("%u replicas stay: every other broker that is there has one already. Others "
-		       "lead them; what min.insync.replicas asks for is to be looked at before it "
-		       "is stopped (rookery cluster can-stop %d).\n",
+		printf("%u replicas stay because every other available broker already has a replica of their "
+		    "partitions. Only their leadership moves. Check min.insync.replicas before you stop the broker "
+		    "(rookery cluster can-stop %d).\n",
 		    d->stays, d->id);
 	if (d->stuck > 0)
 		printf("%u partition%s no leader: the only replica in sync is on this broker. %s for "
@@ -184,8 +185,8 @@ save(struct drain *d)
 		rc = fclose(f) != 0 || rc;
 	}
 	if (f == NULL || rc != 0)
-		rc = cmd_fail(d->r.a, "the way back cannot be written to %s (--save names another "
-				      "file); nothing was moved",
+		rc = cmd_fail(d->r.a,
+		    "cannot save the original assignment to %s (choose another file with --save); nothing was moved",
 		    d->path);
 	cmd_read_free(&old.json);
 	rk_arena_free(&old.c.arena);
@@ -204,10 +205,9 @@ cordon(struct drain *d, bool on)
 	if (!cmd_admin_config(&d->r.c, d->id, CMD_BROKER_CONFIG,
 		rk_arena_print(&d->r.c.arena, "%d", d->id).at, &set, 1))
 		fprintf(stderr,
-		    "Its directories could not be %s (cordoned.log.dirs: %s): new partitions may "
-		    "%s.\n",
-		    on ? "cordoned" : "opened again", d->r.c.why,
-		    on ? "still be placed on it" : "keep away from it");
+		    "The broker's log directories could not be %s (cordoned.log.dirs: %s): new partitions may %s.\n",
+		    on ? "cordoned" : "uncordoned", d->r.c.why,
+		    on ? "still be placed on it" : "not be placed on it");
 }
 
 /* Whether moves are refused only because the controller has not heard yet that the directories are open
@@ -259,8 +259,8 @@ start(struct drain *d)
 		bad++;
 	}
 	if (bad > 0)
-		return cmd_fail(r->a, "%u of %u moves were refused; the others have begun (back: "
-				      "rookery cluster drain %d --undo)",
+		return cmd_fail(r->a, "%u of %u reassignments were rejected; the others have started (to revert: "
+		    "rookery cluster drain %d --undo)",
 		    bad, r->moves, d->id);
 	/* Who moves is led by another when the move is done; who stays is led by another now. */
 	if (!ask(r, true))
@@ -287,7 +287,8 @@ go(struct drain *d)
 	cordon(d, true);
 	if (rc != 0)
 		return rc;
-	printf("The moves have begun. The way back is in %s: rookery cluster drain %d --undo\n",
+	printf("The reassignments have started. The original assignment is saved in %s. To revert: rookery cluster "
+	    "drain %d --undo\n",
 	    d->path, d->id);
 	return 0;
 }
@@ -332,13 +333,14 @@ drain(struct drain *d)
 	}
 	if (!cmd_given(r->a, "wait")) {
 		if (r->moves > 0)
-			printf("It goes on by itself; rookery cluster drain %d --wait shows how far it is%s.\n", d->id,
-			    rate < 0 ? "" : ", and takes the throttle away at the end");
+			printf("They continue in the background; rookery cluster drain %d --wait shows the "
+			    "progress%s.\n", d->id,
+			    rate < 0 ? "" : "and removes the throttle at the end");
 		return d->full > 0;
 	}
 	if ((rc = watch(r, d->id)) != 0 || d->full > 0)
 		return 1;
-	printf("Broker %d is drained; rookery cluster can-stop %d tells whether it may be stopped.\n", d->id, d->id);
+	printf("Broker %d is drained. Before you stop it, run: rookery cluster can-stop %d\n", d->id, d->id);
 	return 0;
 }
 
@@ -362,12 +364,12 @@ undo(struct drain *d)
 	int rc;
 
 	if (access(d->path, R_OK) != 0)
-		return cmd_fail(r->a, "%s: %s; the drain that is to be undone wrote it (--save)",
+		return cmd_fail(r->a, "%s: %s; --undo needs the file that the drain saved (--save)",
 		    d->path, strerror(errno));
 	if ((rc = cmd_reassign_read(r, d->path, cmd_reassign_parse)) != 0 || (rc = gather(d, 0)) != 0)
 		return rc;
 	r->moves = still_there(r);
-	printf("%u partitions go back to where %s says they were.\n", r->moves, d->path);
+	printf("Restoring the assignment of %u partitions from %s.\n", r->moves, d->path);
 	if (cmd_given(r->a, "dry-run")) {
 		cmd_reassign_json(r, stdout, r->move, r->moves, false);
 		return 0;
@@ -378,8 +380,8 @@ undo(struct drain *d)
 	if (r->moves > 0 && (rc = start(d)) != 0)
 		return rc;
 	if (!cmd_given(r->a, "wait")) {
-		printf("It goes on by itself; rookery cluster drain %d --undo --wait shows how far "
-		       "it is, gives leaderships back and takes the file away.\n",
+		printf("The reassignments continue in the background; rookery cluster drain %d --undo --wait shows the "
+		    "progress, restores the leaders and deletes the file.\n",
 		    d->id);
 		return 0;
 	}
@@ -388,7 +390,7 @@ undo(struct drain *d)
 	if (!ask(r, true))
 		return no(d);
 	if (unlink(d->path) != 0)
-		return cmd_fail(r->a, "%s cannot be taken away: %s", d->path, strerror(errno));
+		return cmd_fail(r->a, "cannot delete %s: %s", d->path, strerror(errno));
 	printf("Broker %d has its replicas and leaderships back.\n", d->id);
 	return 0;
 }

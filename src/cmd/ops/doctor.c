@@ -79,7 +79,7 @@ cmd_doctor_mend(struct cmd_doctor *d, const char *fmt, ...)
 {
 	if (d->hushed)
 		return;
-	fputs("  mend: rookery ", stdout);
+	fputs("  fix: rookery ", stdout);
 	PUT(stdout, fmt);
 	printf(" %s\n", d->connect);
 }
@@ -99,7 +99,7 @@ cmd_doctor_on(struct cmd_doctor *d, struct rk_str host, const char *fmt, ...)
 {
 	if (d->hushed)
 		return;
-	host = host.len > 0 ? host : rk_lit("its machine");
+	host = host.len > 0 ? host : rk_lit("its host");
 	say("  on %.*s: ", host.len, host.at);
 	PUT(stdout, fmt);
 	putchar('\n');
@@ -109,7 +109,7 @@ void
 cmd_doctor_unseen(struct cmd_doctor *d, const char *fmt, ...)
 {
 	fflush(stdout);
-	fprintf(stderr, "not looked at: %s: ", d->check);
+	fprintf(stderr, "not checked: %s: ", d->check);
 	PUT(stderr, fmt);
 	fputc('\n', stderr);
 }
@@ -134,7 +134,8 @@ named(const struct cmd_args *a, const char *option, uint32_t *bits)
 		*bits |= 1u << k;
 		if (k < CHECKS)
 			continue;
-		int len = snprintf(line, sizeof line, "argument --%s: '%.60s' is no check; they are", option, word[i]);
+		int len = snprintf(line, sizeof line,
+		    "argument --%s: unknown check '%.60s'; the checks are", option, word[i]);
 		for (k = 0; k < CHECKS; k++)
 			len += snprintf(line + len, sizeof line - (size_t)len, " %s", checks[k].name);
 		good = cmd_usage(a, line) == 0;
@@ -179,7 +180,7 @@ examine(struct cmd_doctor *d, uint32_t wanted)
 		cmd_survey_recover(d->now);
 		checks[i].run(d);
 		if (d->hushed)
-			printf("%s: and %u more; all are printed where the output is no terminal\n", d->check,
+			printf("%s: and %u more; redirect the output to a file or pipe to see all\n", d->check,
 			    d->of_check - SHOWN);
 		fflush(stdout);
 	}
@@ -196,7 +197,7 @@ cmd_cluster_doctor(const struct cmd_args *a)
 	if (!named(a, "only", &only) || !named(a, "skip", &skip))
 		return NOT_KNOWN;
 	if (cmd_number(a, "stuck", 0) < 1) {
-		cmd_usage(a, "argument --stuck: 1 or more");
+		cmd_usage(a, "argument --stuck: must be at least 1");
 		return NOT_KNOWN;
 	}
 	only &= ~skip;

@@ -32,7 +32,7 @@ static void
 set_brokers(struct cmd_doctor *d, const char *key, const char *how)
 {
 	if (strncmp(key, "log.", 4) == 0)
-		cmd_doctor_or(d, "may keep records for less long", "configs --alter %s", how);
+		cmd_doctor_or(d, "may shorten retention and delete records", "configs --alter %s", how);
 	else
 		cmd_doctor_mend(d, "configs --alter %s", how);
 }
@@ -60,8 +60,8 @@ one_topic(struct cmd_doctor *d, const struct cmd_topic *t, struct all *all)
 			all->lone_list = all->lone.count == 1 ? name : rk_arena_print(d->arena, "%s,%s", all->lone_list, name).at;
 	}
 	if (has > 1 && need >= has) {
-		cmd_doctor_found(d, "%s has %" PRId64 " replicas and " MIN_ISR "=%" PRId64 ": acks=all is refused whenever one "
-				    "broker is away", name, has, need);
+		cmd_doctor_found(d, "%s has %" PRId64 " replicas and " MIN_ISR "=%" PRId64 ": acks=all writes fail "
+		    "whenever one broker is down", name, has, need);
 		if (has < SAFE_REPLICAS && need < SAFE_REPLICAS && all->open >= SAFE_REPLICAS)
 			cmd_doctor_mend(d, "cluster balance --topic=%s --min-replicas %d", name, SAFE_REPLICAS);
 		else
@@ -70,13 +70,15 @@ one_topic(struct cmd_doctor *d, const struct cmd_topic *t, struct all *all)
 	if (has >= SAFE_REPLICAS && need == 1 && isr.origin != CMD_OF_TOPIC) {
 		cmd_some_add(d->arena, &all->alone, t->name, -1);
 	} else if (has >= SAFE_REPLICAS && need == 1) {
-		cmd_doctor_found(d, "%s has " MIN_ISR "=1: one of its %" PRId64 " replicas may acknowledge alone", name, has);
+		cmd_doctor_found(d, "%s has " MIN_ISR "=1: an acks=all write can be acknowledged by only one of its "
+		    "%" PRId64 " replicas", name, has);
 		set_topic(d, t, MIN_ISR, "2");
 	}
 	if (has > 1 && rk_str_is(unclean.value, "true") && unclean.origin != CMD_OF_TOPIC) {
 		cmd_some_add(d->arena, &all->unclean, t->name, -1);
 	} else if (has > 1 && rk_str_is(unclean.value, "true")) {
-		cmd_doctor_found(d, "%s has " UNCLEAN "=true: a replica that lacks acknowledged records may lead", name);
+		cmd_doctor_found(d, "%s has " UNCLEAN "=true: an out-of-sync replica can become leader and lose "
+		    "acknowledged records", name);
 		set_topic(d, t, UNCLEAN, "false");
 	}
 	const struct cmd_topic *then = cmd_view_topic(&d->before->view, t->name);
@@ -90,22 +92,26 @@ all_topics(struct cmd_doctor *d, const struct all *all)
 {
 	if (all->lone.count > 0) {
 		bool named = all->lone.count <= NAMED_MAX;
-		cmd_doctor_found(d, "one replica only, which is lost with its disk: %s", cmd_some_text(d->arena, &all->lone));
+		cmd_doctor_found(d,
+		    "replication factor 1, so a disk failure loses data: %s", cmd_some_text(d->arena, &all->lone));
 		cmd_doctor_mend(d, "cluster balance%s%s --min-replicas %" PRId64, named ? " --topic=" : "",
 		    named ? all->lone_list : "", rk_min(all->open, SAFE_REPLICAS));
 	}
 	if (all->alone.count > 0) {
-		cmd_doctor_found(d, "the brokers' " MIN_ISR "=1 lets one replica of three or more acknowledge alone: %s",
+		cmd_doctor_found(d,
+		    "the broker default " MIN_ISR "=1 lets a single replica acknowledge acks=all writes: %s",
 		    cmd_some_text(d->arena, &all->alone));
 		set_cluster(d, MIN_ISR, rk_lit("2"));
 	}
 	if (all->unclean.count > 0) {
-		cmd_doctor_found(d, "the brokers' " UNCLEAN "=true lets a replica lead that lacks acknowledged records: %s",
+		cmd_doctor_found(d, "the broker default " UNCLEAN "=true lets an out-of-sync replica become leader and "
+		    "lose acknowledged records: %s",
 		    cmd_some_text(d->arena, &all->unclean));
 		set_cluster(d, UNCLEAN, rk_lit("false"));
 	}
 	if (all->throttled.count > 0 && d->now->moves + d->before->moves == 0 && d->now->no_moves == NULL) {
-		cmd_doctor_found(d, "no move is under way, but a throttle is left that slows replicas which catch up: %s",
+		cmd_doctor_found(d, "no reassignment is in progress, but a leftover replication throttle slows "
+		    "replicas that are catching up: %s",
 		    cmd_some_text(d->arena, &all->throttled));
 		cmd_doctor_mend(d, "cluster balance --cancel");
 	}
@@ -172,9 +178,9 @@ too_many(struct cmd_doctor *d, const struct cmd_site *b)
 	static const struct {
 		const char *key, *topic, *without;
 	} made[] = {
-	    {"offsets.topic.replication.factor", "__consumer_offsets", "no group can begin"},
-	    {"transaction.state.log.replication.factor", "__transaction_state", "no transaction can begin"},
-	    {"default.replication.factor", "", "no topic can be made without a number of its own"},
+	    {"offsets.topic.replication.factor", "__consumer_offsets", "consumer groups cannot be created"},
+	    {"transaction.state.log.replication.factor", "__transaction_state", "transactions cannot start"},
+	    {"default.replication.factor", "", "topics cannot be created without an explicit replication factor"},
 	};
 
 	for (uint32_t i = 0; i < rk_countof(made); i++) {

@@ -65,7 +65,7 @@ shorten(struct cmd_doctor *d, const struct cmd_disk *k, const struct share *of, 
 	if (each < 4 * SEGMENT_MIN || each > 1e18)
 		return;
 	int64_t segment = rk_min((int64_t)each / 4, cmd_setting_number(cmd_topic_config(s, t, "segment.bytes"), INT32_MAX));
-	cmd_doctor_or(d, "deletes its oldest records",
+	cmd_doctor_or(d, "deletes the topic's oldest records",
 	    "configs --alter --topic=%s --add-config retention.bytes=%" PRId64 ",segment.bytes=%" PRId64,
 	    rk_shell_word(d->arena, t->name), (int64_t)each - segment, segment);
 }
@@ -97,12 +97,12 @@ one_disk(struct cmd_doctor *d, const struct cmd_disk *k, uint32_t *at, struct sh
 		}
 	}
 	if (k->err != RK_OK) {
-		cmd_doctor_found(d, "%s of broker %d has failed", dir, b->id);
+		cmd_doctor_found(d, "log directory %s of broker %d has failed", dir, b->id);
 		cmd_doctor_on(d, b->host, "repair or replace the disk of %s; " CMD_RESTART, dir);
 		return;
 	}
 	if (k->total_bytes <= 0 || k->free_bytes < 0) {
-		cmd_doctor_unseen(d, "broker %d does not tell how much room %s has", b->id, dir);
+		cmd_doctor_unseen(d, "broker %d does not report the free space of %s", b->id, dir);
 		return;
 	}
 	bool fills = all.growth > (double)k->free_bytes;
@@ -110,9 +110,10 @@ one_disk(struct cmd_doctor *d, const struct cmd_disk *k, uint32_t *at, struct sh
 		return;
 	cmd_doctor_found(d, "%s of broker %d has %s of %s free%s", dir, b->id, cmd_bytes(k->free_bytes, left),
 	    cmd_bytes(k->total_bytes, total),
-	    !fills ? "" : rk_arena_print(d->arena, ", and at %s/s it is full in about %s", cmd_bytes((int64_t)all.rate, rate),
+	    !fills ? "" : rk_arena_print(d->arena,
+	    ", and at %s/s it will be full in about %s", cmd_bytes((int64_t)all.rate, rate),
 			      soon(d, (double)k->free_bytes / all.rate)).at);
-	cmd_doctor_on(d, b->host, "make the file system of %s larger, or add a directory to log.dirs", dir);
+	cmd_doctor_on(d, b->host, "enlarge the file system of %s, or add a directory to log.dirs", dir);
 	shorten(d, k, of, &all);
 }
 
@@ -127,7 +128,7 @@ cmd_doctor_disks(struct cmd_doctor *d)
 	if (s->no_sizes != NULL)
 		cmd_doctor_unseen(d, "%s", s->no_sizes);
 	else if (d->before == d->now || s->no_configs != NULL)
-		cmd_doctor_unseen(d, "how fast they fill: %s", d->before == d->now ? "--sample 0" : s->no_configs);
+		cmd_doctor_unseen(d, "disk growth rates: %s", d->before == d->now ? "--sample 0" : s->no_configs);
 	for (uint32_t i = 0; i < s->places.disks; i++)
 		one_disk(d, &s->places.disk[i], &at, of);
 }

@@ -47,16 +47,16 @@ rebalancing(struct cmd_doctor *d, const struct cmd_reader *r)
 
 	if (!describe(d, r, &g))
 		return;
-	cmd_doctor_found(d, "%s was in a rebalance at both looks, %" PRId64 " s apart (%.*s)", id,
+	cmd_doctor_found(d, "%s was rebalancing in both samples, %" PRId64 " s apart (%.*s)", id,
 	    (d->now->at_ms - d->before->at_ms) / 1000, r->is.state.len, r->is.state.at);
 	/* The classic protocol does not tell who is waited for. */
 	for (const struct cmd_member *m = g.member; g.modern && m < g.member + g.members; m++)
 		if (m->epoch != g.target_epoch && late++ < 3)
-			cmd_doctor_on(d, host_of(m), "restart the consumer %s, which does not give its partitions up",
+			cmd_doctor_on(d, host_of(m), "restart the consumer %s, which does not release its partitions",
 			    rk_shell_word(d->arena, m->client));
 	if (late == 0)
-		cmd_doctor_on(d, rk_lit("its members' machines"),
-		    "restart the one that does not poll, or that joins again and again");
+		cmd_doctor_on(d, rk_lit("the consumers' hosts"),
+		    "restart the consumer that does not poll, or that keeps rejoining");
 }
 
 static bool
@@ -103,14 +103,14 @@ standing(struct cmd_doctor *d, const struct cmd_reader *r, const struct cmd_read
 	if (first == NULL)
 		return;
 	const char *id = rk_shell_word(d->arena, r->is.id);
-	cmd_doctor_found(d, "%s stands still before records older than %" PRId64 " s, %" PRId64 " behind: %s", id,
+	cmd_doctor_found(d, "%s is stuck at records older than %" PRId64 " s, with a lag of %" PRId64 ": %s", id,
 	    stuck_ms(d) / 1000, lag, cmd_some_text(d->arena, &where));
 	if (who == NULL) {
-		cmd_doctor_on(d, rk_lit("its members' machines"), "restart the application");
+		cmd_doctor_on(d, rk_lit("the consumers' hosts"), "restart the application");
 		return;
 	}
 	cmd_doctor_on(d, host_of(who), "restart the consumer %s", rk_shell_word(d->arena, who->client));
-	cmd_doctor_or(d, "with all its members stopped; skips a record that it cannot take",
+	cmd_doctor_or(d, "stop all members first; skips one record, which the group never processes",
 	    "consumer-groups --reset-offsets --group=%s --topic=%s:%d --shift-by 1 --execute", id,
 	    rk_shell_word(d->arena, first->topic), first->partition);
 }
@@ -151,7 +151,7 @@ cmd_doctor_groups(struct cmd_doctor *d)
 		    s->no_groups != NULL ? s->no_groups : s->no_offsets != NULL ? s->no_offsets : d->before->no_groups);
 	suspects(d, &young);
 	if (young.count > 0 && !cmd_spots_ask(&s->c, &s->view, &young, rk_max(cmd_perf_wall_ms() - stuck_ms(d), 0)))
-		cmd_doctor_unseen(d, "how old the records are that wait: %s", s->c.why);
+		cmd_doctor_unseen(d, "the age of unconsumed records: %s", s->c.why);
 	cmd_survey_recover(s);
 	for (const struct cmd_reader *r = s->reader; r < s->reader + s->readers; r++) {
 		const struct cmd_reader *then = cmd_survey_reader(d->before, r->is.id);
@@ -163,7 +163,8 @@ cmd_doctor_groups(struct cmd_doctor *d)
 			standing(d, r, then, &young);
 	}
 	if (shared.count > 0)
-		cmd_doctor_unseen(d, "share groups, whose locks end by themselves: %s", cmd_some_text(d->arena, &shared));
+		cmd_doctor_unseen(d,
+		    "share groups, whose record locks expire automatically: %s", cmd_some_text(d->arena, &shared));
 }
 
 /* --- transactions */
@@ -180,10 +181,12 @@ long_open(struct cmd_doctor *d, struct cmd_txn_job *j)
 		if (!rk_str_is(x[i].state, "Ongoing"))
 			continue;
 		const char *id = rk_shell_word(d->arena, x[i].id);
-		cmd_doctor_found(d, "that of %s has been open for more than %" PRId64 " s: read_committed readers wait for it", id,
+		cmd_doctor_found(d, "the transaction of %s has been open for more than %" PRId64 " s and blocks "
+		    "read_committed consumers", id,
 		    stuck_ms(d) / 1000);
-		cmd_doctor_on(d, rk_lit("its producer's machine"), "restart the producer");
-		cmd_doctor_or(d, "aborts it", "transactions forceTerminateTransaction --transactionalId=%s", id);
+		cmd_doctor_on(d, rk_lit("the producer's host"), "restart the producer");
+		cmd_doctor_or(d,
+		    "aborts the transaction", "transactions forceTerminateTransaction --transactionalId=%s", id);
 	}
 	return true;
 }
@@ -203,11 +206,12 @@ hanging(struct cmd_doctor *d, struct cmd_txn_job *j)
 		    || (cmd_producers(j, &led, CMD_ANY, &p, &n) && cmd_txn_hanging(j, p, &n, cmd_perf_wall_ms() - stuck_ms(d)));
 	for (uint32_t i = 0; good && i < n; i++) {
 		const char *topic = rk_shell_word(d->arena, p[i].topic);
-		cmd_doctor_found(d, "one of producer %" PRId64 " hangs in %s-%d from offset %" PRId64 " on, and no coordinator "
-				    "knows it: read_committed readers and compaction stop there",
+		cmd_doctor_found(d, "producer %" PRId64 " has a hanging transaction in %s-%d from offset %" PRId64 ", "
+		    "unknown to any coordinator: it blocks read_committed consumers and compaction",
 		    p[i].id, topic, p[i].partition, p[i].start);
 		/* Coordinators tell only of the ids that one may describe. */
-		cmd_doctor_or(d, "aborts it; be sure that this user may describe all transactional ids",
+		cmd_doctor_or(d,
+		    "aborts the transaction; first make sure that this user can describe all transactional IDs",
 		    "transactions abort --topic=%s --partition %d --start-offset %" PRId64, topic, p[i].partition, p[i].start);
 	}
 	rk_mem_put(p);
@@ -221,7 +225,7 @@ cmd_doctor_transactions(struct cmd_doctor *d)
 	const struct cmd_topic *t = cmd_view_topic(&d->now->view, rk_lit("__transaction_state"));
 	for (uint32_t i = 0; t != NULL && i < t->parts; i++)
 		if (cmd_client_broker(&d->now->c, t->part[i].leader) == NULL) {
-			cmd_doctor_unseen(d, "a coordinator is away");
+			cmd_doctor_unseen(d, "a transaction coordinator is unavailable");
 			return;
 		}
 	/* The survey's client is lent to the job, arena and all. */

@@ -20,7 +20,7 @@ struct blind {
 static void
 blind_add(struct cmd_doctor *d, struct blind *to, int32_t id, const char *why)
 {
-	to->why = to->why != NULL ? to->why : why != NULL ? why : "its /metrics does not tell";
+	to->why = to->why != NULL ? to->why : why != NULL ? why : "its /metrics endpoint does not report this";
 	cmd_some_add(d->arena, &to->who, rk_arena_print(d->arena, "%d", id), -1);
 }
 
@@ -90,7 +90,8 @@ controllers(struct cmd_doctor *d, struct clock *clock, uint32_t *n, struct blind
 			clock[(*n)++] = clock_of(id, b == NULL ? RK_STR_NULL : b->host, now, asked, cmd_perf_wall_ms());
 			known = true;
 		} else if (b == NULL) {
-			blind_add(d, blind, id, "a controller that is no broker tells its clock only while it leads");
+			blind_add(d, blind, id,
+			    "a controller-only node reports its clock only while it is the active controller");
 		}
 	}
 }
@@ -118,9 +119,10 @@ cmd_doctor_clocks(struct cmd_doctor *d)
 		int64_t off = clock[i].ahead_ms - middle;
 		if (llabs(off) - clock[i].unsure_ms <= OFF_MS)
 			continue;
-		cmd_doctor_found(d, "the clock of node %d is %.1f s %s %s: retention, timestamps and the ends of logins go by it",
+		cmd_doctor_found(d, "the clock of node %d is %.1f s %s %s: clock skew affects retention, timestamps "
+		    "and credential expiry",
 		    clock[i].id, (double)llabs(off) / 1000, off > 0 ? "ahead of" : "behind",
-		    n == 1 ? "this machine's" : "the others'");
+		    n == 1 ? "this host's" : "the other nodes'");
 		cmd_doctor_on(d, clock[i].host, "timedatectl set-ntp true");
 	}
 	for (uint32_t i = 0, k; i < s->sites; i++) {
@@ -164,8 +166,8 @@ certificate(struct cmd_doctor *d, const struct cmd_site *b, struct rk_str listen
 
 	if (days >= CMD_SOON_DAYS)
 		return;
-	cmd_doctor_found(d, days < 0 ? "broker %d: the certificate of %s ended %.1f days ago"
-				     : "broker %d: the certificate of %s ends in %.1f days",
+	cmd_doctor_found(d, days < 0 ? "broker %d: the certificate of %s expired %.1f days ago"
+				     : "broker %d: the certificate of %s expires in %.1f days",
 	    b->id, which, days < 0 ? -days : days);
 	cmd_doctor_on(d, b->host, "put a new key and certificate into %s; systemctl reload rookery",
 	    file.len > 0 ? rk_shell_word(d->arena, file) : "the listener's ssl.keystore.location");
@@ -245,11 +247,12 @@ refused(struct cmd_doctor *d, const struct cmd_site *b, const struct cmd_site *t
 	for (int rows = 0; rows < ROWS_MAX && cmd_series_next(&text, old_requests, &one); rows++) {
 		if (one.value == refused_before(then, &one))
 			continue;
-		cmd_doctor_found(d, "broker %d refuses client %s: its %s is of version %s, older than any that is served", b->id,
+		cmd_doctor_found(d, "broker %d rejects client %s: its %s request has version %s, which is too old "
+		    "(UNSUPPORTED_VERSION)", b->id,
 		    label(d, &one, "client_id"), label(d, &one, "api"), label(d, &one, "version"));
 		cmd_doctor_on(d, cmd_series_label(&one, "host"),
-		    "give it a client library that speaks the protocol of Kafka 2.1 or later, or raise "
-		    "the version that it is set to");
+		    "upgrade the client library to one that supports Kafka 2.1 or later, or raise its configured "
+		    "protocol version");
 	}
 }
 
@@ -263,9 +266,9 @@ old_software(struct cmd_doctor *d, const struct cmd_site *b)
 		if (one.value <= 0 || !rk_str_is(cmd_series_label(&one, "client_software_name"), "librdkafka")
 		    || !cmd_version_before(cmd_series_label(&one, "client_software_version"), "1.8.2"))
 			continue;
-		cmd_doctor_found(d, "broker %d has connections of librdkafka %s (%.0f), which may need requests that are not "
-				    "served", b->id, label(d, &one, "client_software_version"), one.value);
-		cmd_doctor_on(d, rk_lit("the clients' machines"), "install librdkafka 1.8.2 or later");
+		cmd_doctor_found(d, "broker %d has connections from librdkafka %s (%.0f), which may need unsupported "
+		    "API versions", b->id, label(d, &one, "client_software_version"), one.value);
+		cmd_doctor_on(d, rk_lit("the clients' hosts"), "install librdkafka 1.8.2 or later");
 	}
 }
 
@@ -276,7 +279,7 @@ cmd_doctor_clients(struct cmd_doctor *d)
 	struct blind blind = {0};
 
 	if (d->before == d->now)
-		cmd_doctor_unseen(d, "who is refused (--sample 0)");
+		cmd_doctor_unseen(d, "rejected clients (--sample 0)");
 	for (const struct cmd_site *b = s->site; b < s->site + s->sites; b++) {
 		const struct cmd_site *then = cmd_survey_site(d->before, b->id);
 		struct rk_str text = b->metrics;

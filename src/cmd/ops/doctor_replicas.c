@@ -30,9 +30,9 @@ cmd_doctor_brokers(struct cmd_doctor *d)
 			cmd_doctor_found(d, "broker %d does not answer: %s", b->id, b->why);
 		cmd_doctor_on(d, b->host, CMD_RESTART);
 		if (b->fenced && holds > 0)
-			cmd_doctor_or(d, "if it will not come back", "cluster drain %d --wait", b->id);
+			cmd_doctor_or(d, "if the broker is permanently lost", "cluster drain %d --wait", b->id);
 		else if (b->fenced)
-			cmd_doctor_or(d, "if it will not come back", "cluster unregister --id %d", b->id);
+			cmd_doctor_or(d, "if the broker is permanently lost", "cluster unregister --id %d", b->id);
 	}
 }
 
@@ -72,7 +72,8 @@ cmd_doctor_quorum(struct cmd_doctor *d)
 		if (last >= now - CMD_BEHIND_MS)
 			continue;
 		if (last < 0)
-			cmd_doctor_found(d, "voter %d, one of %d, has not caught up since controller %d leads", id,
+			cmd_doctor_found(d,
+			    "voter %d, one of %d, has not caught up since controller %d became the leader", id,
 			    q->current_voters.len, q->leader_id);
 		else
 			cmd_doctor_found(d, "voter %d, one of %d, is %" PRId64 " s behind", id, q->current_voters.len,
@@ -135,17 +136,20 @@ tell_missed(struct cmd_doctor *d, const struct cmd_site *b, const struct missed 
 	bool held = m->throttled && is_up(b) && d->now->moves == 0 && d->now->no_moves == NULL;
 
 	if (m->dead.count > 0) {
-		cmd_doctor_found(d, "no leader without broker %d%s: %s", b->id, state, cmd_some_text(d->arena, &m->dead));
+		cmd_doctor_found(d, "offline partitions (no leader), waiting for broker %d%s: %s",
+		    b->id, state, cmd_some_text(d->arena, &m->dead));
 		cmd_doctor_on(d, b->host, CMD_RESTART);
 		if (m->unclean != NULL)
-			cmd_doctor_or(d, "loses the records that only it has",
+			cmd_doctor_or(d, "loses the records that only the unavailable replicas have",
 			    "leader-election --election-type unclean --all-topic-partitions");
 	}
 	if (m->behind.count == 0)
 		return;
-	cmd_doctor_found(d, "out of sync on broker %d%s: %s%s", b->id, held ? ", held back by a throttle" : state,
+	cmd_doctor_found(d, "under-replicated partitions, out of sync on broker %d%s: %s%s", b->id, held ?
+	    ", slowed by a replication throttle" : state,
 	    cmd_some_text(d->arena, &m->behind),
-	    m->refuse == 0 ? "" : rk_arena_print(d->arena, "; acks=all is refused in %u of them", m->refuse).at);
+	    m->refuse == 0 ? "" : rk_arena_print(d->arena,
+	    "; %u of them are below min.insync.replicas and reject acks=all writes", m->refuse).at);
 	if (held)
 		cmd_doctor_mend(d, "cluster balance --cancel");
 	else
@@ -159,7 +163,7 @@ cmd_doctor_replicas(struct cmd_doctor *d)
 	struct missed *of = rk_arena_get(d->arena, s->sites, sizeof *of);
 
 	if (s->no_moves != NULL)
-		cmd_doctor_unseen(d, "which replicas are only being moved: %s", s->no_moves);
+		cmd_doctor_unseen(d, "whether out-of-sync replicas are being reassigned: %s", s->no_moves);
 	for (uint32_t i = 0; i < s->logs; i++) {
 		const struct cmd_log *l = &s->log[i], *then = cmd_survey_log(d->before, l->topic->name, l->part->index);
 		if (then != NULL)
@@ -178,7 +182,7 @@ can_plan(struct cmd_doctor *d, struct cmd_even *e, int64_t percent)
 	struct cmd_survey *s = d->now;
 
 	if (s->no_sizes != NULL || s->moves > 0) {
-		cmd_doctor_unseen(d, "%s", s->moves > 0 ? "replicas are being moved" : s->no_sizes);
+		cmd_doctor_unseen(d, "%s", s->moves > 0 ? "a reassignment is in progress" : s->no_sizes);
 		return false;
 	}
 	cmd_layout_of(e, s, percent);
@@ -186,7 +190,7 @@ can_plan(struct cmd_doctor *d, struct cmd_even *e, int64_t percent)
 	cmd_even_plan(e);
 	for (uint32_t i = 0; i < s->sites; i++)
 		if (s->site[i].why != NULL || (s->site[i].fenced && e->broker[i].before[CMD_REPLICAS] > 0)) {
-			cmd_doctor_unseen(d, "broker %d is away", s->site[i].id);
+			cmd_doctor_unseen(d, "broker %d is unavailable", s->site[i].id);
 			return false;
 		}
 	return true;
@@ -204,7 +208,7 @@ cmd_doctor_racks(struct cmd_doctor *d)
 		any = any || (!s->site[i].fenced && s->site[i].rack.len > 0);
 	for (const struct cmd_site *b = s->site; any && b < s->site + s->sites; b++)
 		if (!b->fenced && b->rack.len <= 0) {
-			cmd_doctor_found(d, "broker %d has no rack, and others have one", b->id);
+			cmd_doctor_found(d, "broker %d has no broker.rack, but other brokers do", b->id);
 			cmd_doctor_on(d, b->host, "set broker.rack in " CMD_PROPERTIES "; " CMD_RESTART);
 		}
 	if (!any || !can_plan(d, &e, PERCENT))
@@ -214,7 +218,8 @@ cmd_doctor_racks(struct cmd_doctor *d)
 			cmd_some_add(d->arena, &crowded, s->log[i].topic->name, s->log[i].part->index);
 	if (crowded.count == 0)
 		return;
-	cmd_doctor_found(d, "replicas share a rack and need not: %s", cmd_some_text(d->arena, &crowded));
+	cmd_doctor_found(d,
+	    "replicas share a rack although other racks are available: %s", cmd_some_text(d->arena, &crowded));
 	cmd_doctor_mend(d, "cluster balance");
 }
 
@@ -245,8 +250,8 @@ farthest(const struct cmd_even *e, enum cmd_load load)
 static void
 uneven(struct cmd_doctor *d, struct cmd_even *e, int64_t percent)
 {
-	static const char *const words[CMD_LOADS] = {"holds %s", "is written to at %s", "holds %s replicas",
-	    "is to lead %s partitions", "is to lead partitions written to at %s"};
+	static const char *const words[CMD_LOADS] = {"holds %s", "receives %s", "holds %s replicas",
+	    "is the preferred leader of %s partitions", "is the preferred leader of partitions that receive %s"};
 	const char *text = NULL;
 	char is[32], mean[32], does[100];
 	bool moves = false;

@@ -110,11 +110,11 @@ line(const struct cmd_reassign *r, struct cmd_watch *w, const struct look *l, co
 		return;
 	w->said_ms = cmd_now_ms();
 	cmd_terminal_control(stdout, w->open ? "\r\033[?7l" : "");
-	printf("%u of %u partitions are there", w->before + l->moved, w->before + r->moves + w->after);
+	printf("%u of %u partitions moved", w->before + l->moved, w->before + r->moves + w->after);
 	if (w->id >= 0)
-		printf(", %u still led by it", l->leads);
+		printf(", %u still led by the broker", l->leads);
 	if (l->whole > 0)
-		printf("; under way %s of %s", cmd_bytes(l->copied, done), cmd_bytes(l->whole, all));
+		printf("; copied %s of %s", cmd_bytes(l->copied, done), cmd_bytes(l->whole, all));
 	if (each > 0 && !last)
 		printf(", %s/s, about %" PRId64 " s to go", cmd_bytes(each, rate), (left + w->after_bytes) / each + 1);
 	cmd_terminal_control(stdout, w->open ? "\033[K\033[?7h" : "\n"); /* a line that wraps could not be written again */
@@ -175,7 +175,7 @@ static enum cmd_waited
 ended(const struct cmd_reassign *r, struct cmd_watch *w, enum cmd_waited how, const char *why)
 {
 	end_line(w);
-	cmd_fail(r->a, "%s%s", why, how == CMD_GAVE_UP ? "; the moves go on by themselves" : "");
+	cmd_fail(r->a, "%s%s", why, how == CMD_GAVE_UP ? "; the reassignments continue in the background" : "");
 	return how;
 }
 
@@ -201,7 +201,8 @@ cmd_moves_watch(struct cmd_reassign *r, struct cmd_watch *w)
 			return again(r) ? CMD_THERE : ended(r, w, CMD_GAVE_UP, r->c.why);
 		moved = l.moving > 0 || l.moved == r->moves ? heard : moved;
 		if (heard - moved > HEARD_MS)
-			return ended(r, w, CMD_ELSEWHERE, "some of the moves were taken back or changed by somebody else");
+			return ended(r, w, CMD_ELSEWHERE,
+			    "another client cancelled or changed some of the reassignments");
 		/* Leaderships that were not given away at once (nobody in sync then) are asked for again. */
 		if (l.leads > 0 && heard - elected > ELECT_MS) {
 			struct cmd_elected *e;
@@ -227,11 +228,13 @@ cmd_moves_unthrottle(const struct cmd_args *a, const struct rk_str *own, uint32_
 		ok = cmd_survey_unthrottle(&s, own, owns, all, &any);
 	}
 	if (!ok)
-		cmd_fail(a, "a throttle may be left (rookery cluster balance --cancel takes it away): %s", s.c.why);
+		cmd_fail(a,
+		    "a replication throttle may remain (rookery cluster balance --cancel removes it): %s", s.c.why);
 	else if (s.moves > 0)
-		printf("Moves are still under way (%u), so throttles stay; the same command takes them away later.\n", s.moves);
+		printf("Reassignments are still in progress (%u), so the throttle remains; run the same command later "
+		    "to remove it.\n", s.moves);
 	else if (any)
-		puts("The throttle is taken away.");
+		puts("The throttle was removed.");
 	cmd_survey_free(&s);
 	return !ok;
 }

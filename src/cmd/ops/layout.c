@@ -112,7 +112,7 @@ cmd_layout_print(const struct cmd_even *e, const struct cmd_survey *s)
 			printf("  %*s", wide[d], both);
 		}
 		printf("  %.*s%s\n", b->rack.len > 0 ? b->rack.len : 1, b->rack.len > 0 ? b->rack.at : "-",
-		    b->fenced ? " (down)" : b->why != NULL ? " (silent)" : b->cordoned ? " (cordoned)" : "");
+		    b->fenced ? " (down)" : b->why != NULL ? " (unreachable)" : b->cordoned ? " (cordoned)" : "");
 	}
 }
 
@@ -137,8 +137,8 @@ cmd_layout_passes(const struct cmd_even *e, const struct cmd_survey *s, const st
 	if (most == 0 || most < throttle)
 		return true;
 	const struct cmd_log *l = &s->log[worst];
-	cmd_fail(a, "%.*s-%d is written to at %s: within %" PRId64 " bytes a second a new replica would never catch up; "
-		    "give --throttle %" PRId64 " or more",
+	cmd_fail(a, "%.*s-%d receives %s, so a new replica would never catch up at %" PRId64 " bytes per second; use "
+	    "--throttle %" PRId64 " or more",
 	    l->topic->name.len, l->topic->name.at, l->part->index, cmd_load_text(CMD_RATE, l->rate, rate), throttle, 2 * most);
 	return false;
 }

@@ -7,28 +7,33 @@ enum { ACT_TOP, ACT_BILL, FILE_MAX = 16 << 20 };
 enum { IN_TOP = 1 << ACT_TOP, IN_BILL = 1 << ACT_BILL };
 
 static const struct cmd_act acts[] = {
-    {"top", "Show who uses what right now, like top."},
-    {"bill", "Print what each principal used in a month."},
+    {"top", "Show live usage by principal, client ID and topic."},
+    {"bill", "Print each principal's usage for a month."},
     {NULL, NULL},
 };
 static const struct cmd_opt opts[] = {
     {"metrics", CMD_TEXT, 0, 'm', IN_TOP, "HOST:PORT,...", "127.0.0.1:9644",
-	"Where the brokers tell their metrics: their rookery.http.listeners. Several are added up."},
+	"The metrics endpoints of the brokers (their rookery.http.listeners). Usage is summed over them."},
     {"bootstrap-server", CMD_TEXT, 0, 0, IN_TOP, "HOST:PORT,...", NULL,
-	"Instead of --metrics: any broker of a cluster; all of them are asked where that is, and added up."},
+	"Instead of --metrics: connect to this broker to discover the metrics endpoints of all brokers."},
     {"command-config", CMD_TEXT, 0, 0, IN_TOP, "FILE", NULL,
-	"A client's properties for --bootstrap-server: TLS, a login. It needs the right to describe the cluster's configs."},
-    {"by", CMD_TEXT, 0, 0, IN_TOP, "KIND", NULL, "Only principal, client or topic."},
-    {"sort", CMD_TEXT, 0, 0, IN_TOP, "WORD", "bytes", "By bytes, received, sent or requests."},
-    {"interval", CMD_INT, 0, 'i', IN_TOP, "SECONDS", "2", "Between two looks; what is shown is the average of it."},
-    {"rows", CMD_INT, 0, 'n', IN_TOP, "COUNT", "10", "At most so many rows of each kind."},
-    {"once", CMD_FLAG, 0, 0, IN_TOP, NULL, NULL, "Look twice, print it, and end; 1: a broker did not answer."},
+	"Properties file with client configs for --bootstrap-server, such as TLS and SASL settings. The user needs "
+	"DescribeConfigs on the cluster."},
+    {"by", CMD_TEXT, 0, 0, IN_TOP, "KIND", NULL, "Show only one table: principal, client or topic."},
+    {"sort", CMD_TEXT, 0, 0, IN_TOP, "WORD", "bytes", "Sort by bytes, received, sent or requests."},
+    {"interval", CMD_INT, 0, 'i', IN_TOP, "SECONDS", "2",
+        "Seconds between samples. Rates are averages over this interval."},
+    {"rows", CMD_INT, 0, 'n', IN_TOP, "COUNT", "10", "Maximum number of rows in each table."},
+    {"once", CMD_FLAG, 0, 0, IN_TOP, NULL, NULL,
+        "Print one report and exit. Exits with 1 if a broker did not respond."},
     {"config", CMD_TEXT, CMD_REPEAT, 'c', IN_BILL, "CONFIG", NULL,
-	"A broker's properties file; its metadata directory has the sums, up to a minute old while it runs. Several are "
-	"added up."},
+	"Read the usage from the metadata directory named in this server.properties. A running broker updates it every "
+	"minute. Repeat to sum several brokers."},
     {"dir", CMD_TEXT, CMD_REPEAT, 'd', IN_BILL, "DIR", NULL,
-	"A metadata directory, or a folder with a copy of its .rookery-usage files. Several are added up."},
-    {"month", CMD_TEXT, 0, 0, IN_BILL, "MONTH", NULL, "2026-12, say; the present one (of UTC) without it."},
+	"Read the usage from this metadata directory, or from a copy of its .rookery-usage files. Repeat to sum "
+	"several brokers."},
+    {"month", CMD_TEXT, 0, 0, IN_BILL, "MONTH", NULL,
+        "The month to report, as YYYY-MM. Default: the current month in UTC."},
 };
 
 /* --- bill */
@@ -89,14 +94,14 @@ read_file(const struct cmd_args *a, struct access_bill *b, const char *dir, uint
 	enum rk_err err = rk_env_slurp(cmd_env(), path, &arena, &text);
 	*found += err == RK_OK;
 	if (err == RK_NOT_FOUND && access(dir, F_OK) != 0)
-		rc = cmd_fail(a, "there is no directory %s", dir);
+		rc = cmd_fail(a, "the directory %s does not exist", dir);
 	else if (err == RK_NOT_FOUND)
-		cmd_fail(a, "there is no %s: in %s the broker of this directory served no client, or only in the last "
-			    "minute; the newest 25 months are kept", path, month);
+		cmd_fail(a, "%s does not exist: the broker recorded no client usage in %s. Usage is saved every minute "
+		    "and kept for 25 months", path, month);
 	else if (err != RK_OK)
 		rc = cmd_fail(a, "%s cannot be read: %s", path, strerror(errno));
 	else if (!access_bill_read(b, text, &line))
-		rc = cmd_fail(a, "%s: line %u is none of a file of rookery's; take the file from a copy", path, line);
+		rc = cmd_fail(a, "%s: line %u is not a valid usage record; restore the file from a backup", path, line);
 	rk_arena_free(&arena);
 	return rc;
 }
@@ -113,7 +118,7 @@ read_config(const struct cmd_args *a, struct access_bill *b, const char *path, u
 	if (c == NULL)
 		rc = cmd_fail(a, "%s cannot be read: %s", path, strerror(errno));
 	else if (c->metadata_dir == NULL)
-		rc = cmd_fail(a, "%s names no log.dirs", path);
+		rc = cmd_fail(a, "%s does not set log.dirs", path);
 	else
 		rc = read_file(a, b, c->metadata_dir, found);
 	conf_free(c);
@@ -130,7 +135,7 @@ bill(const struct cmd_args *a)
 	int rc = 0;
 
 	if (text != NULL && !access_month_parse(rk_str_of(text), &month))
-		return cmd_usage(a, "argument --month: 2026-12, say");
+		return cmd_usage(a, "argument --month: expected YYYY-MM, such as 2026-12");
 	if (!cmd_given(a, "config") && !cmd_given(a, "dir"))
 		return cmd_usage(a, "one of the arguments --config/-c --dir/-d is required");
 	struct access_bill *b = access_bill_new(month);
@@ -163,14 +168,14 @@ const struct cmd_spec cmd_quotas_spec = {
     .opt = opts,
     .count = rk_countof(opts),
     .act = acts,
-    .summary = "Shows who uses how much: right now, and in a month.",
-    .about = "top shows what principals, client ids and topics send and get, the busiest first: on a terminal in "
-	     "place (s takes the next order, q ends it), elsewhere table after table, in whole bytes. It reads the counters "
-	     "that brokers tell at /metrics, and needs rookery.http.listeners there. That is plain HTTP, also where "
-	     "--bootstrap-server is asked in TLS.\n.PP\n"
-	     "bill prints what each principal used in a month, for those who bill. Each broker sums what its own clients "
-	     "used, in its metadata directory; give all of them for the cluster's. A broker that is killed loses at most "
-	     "the last minute. What nodes ask of each other is not counted.",
+    .summary = "Shows usage by principal, client ID and topic, live or for a month.",
+    .about = "top shows the traffic of principals, client IDs and topics, busiest first. On a terminal it updates in "
+        "place: s changes the sort order, and q quits. Otherwise it prints one table after another, with exact byte "
+        "counts. It reads each broker's /metrics endpoint, so the brokers need rookery.http.listeners. That endpoint "
+        "uses plain HTTP, even if --bootstrap-server uses TLS.\n.PP\n"
+        "bill prints each principal's usage for a month, for billing or chargeback. Each broker stores the usage of "
+        "its own clients in its metadata directory, so specify all brokers to get the cluster's total. A broker that "
+        "is killed loses at most the last minute of usage. Traffic between nodes is not counted.",
     .help_exit = 0,
     .bare_exit = 1,
     .run = run,

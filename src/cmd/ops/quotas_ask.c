@@ -77,7 +77,7 @@ cmd_source_of(struct rk_str listeners, struct rk_str host, char *to, size_t size
 	rk_arena_init(&a, 1 << 20);
 	const char *text = rk_arena_print(&a, "%.*s", (int)rk_max(listeners.len, 0), listeners.at).at;
 	uint32_t n = cmd_split(&a, text, ',', &piece);
-	snprintf(to, size, *text == 0 ? "it has no %s" : "its %s is for its own machine alone (%s)", key, text);
+	snprintf(to, size, *text == 0 ? "%s is not set" : "its %s accepts only local connections (%s)", key, text);
 	for (uint32_t i = 0; i < n && !found; i++) {
 		const char *colon = strrchr(piece[i], ':');
 		struct rk_str at = {piece[i], colon == NULL ? 0 : (int32_t)(colon - piece[i])};
@@ -107,7 +107,7 @@ cmd_source_find(struct cmd_client *c, const struct cmd_broker *b, struct cmd_sou
 	req.resources.len = 1;
 	if (!cmd_client_call(c, b->id, KP_DESCRIBE_CONFIGS, &req, &res) || res.results.len != 1
 	    || !cmd_client_good(c, res.results.at[0].error_code, res.results.at[0].error_message)) {
-		fails(s, "its configs are not told: %s", c->why);
+		fails(s, "cannot describe its configs: %s", c->why);
 		return false;
 	}
 	if (res.results.at[0].configs.len == 1)
@@ -134,7 +134,7 @@ ask_cluster(struct cmd_client *c, struct cmd_sources *to)
 		if (b == NULL)
 			fails(s, "broker %" PRId32 " is down", s->broker);
 		else if (!cmd_source_find(c, b, s))
-			fails(s, "broker %" PRId32 " does not tell who uses it: %s", b->id,
+			fails(s, "cannot read the metrics of broker %" PRId32 ": %s", b->id,
 			    rk_arena_print(&c->arena, "%s", s->why).at);
 	}
 	return true;
@@ -187,10 +187,10 @@ cmd_sources_find(const struct cmd_args *a, struct cmd_sources *all)
 	rk_arena_init(&arena, 1 << 20);
 	uint32_t n = cmd_split(&arena, cmd_text(a, "metrics"), ',', &piece);
 	if (n > SOURCES_MAX)
-		good = cmd_fail(a, "--metrics names %u brokers; %d may be", n, SOURCES_MAX) == 0;
+		good = cmd_fail(a, "--metrics lists %u brokers; the maximum is %d", n, SOURCES_MAX) == 0;
 	for (uint32_t i = 0; good && i < n; i++)
 		if (!read_address(more(all), piece[i]))
-			good = cmd_fail(a, "--metrics \"%s\": HOST:PORT is meant", piece[i]) == 0;
+			good = cmd_fail(a, "--metrics \"%s\": expected HOST:PORT", piece[i]) == 0;
 	rk_arena_free(&arena);
 	return good;
 }
@@ -235,15 +235,15 @@ cmd_source_get(struct cmd_source *s, size_t *len)
 	int err = errno;
 	cmd_wire_close(&w);
 	if (text == NULL)
-		fails(s, "%s: %s", s->name, err == 0 ? "it hung up" : strerror(err));
+		fails(s, "%s: %s", s->name, err == 0 ? "the connection was closed" : strerror(err));
 	return text;
 }
 
 static void
 look(struct cmd_source *s)
 {
-	static const char off[] = "The numbers come from /metrics, which a broker has when its rookery.http.listeners is set "
-				  "(say, to 127.0.0.1:9644); name that address with --metrics";
+	static const char off[] = "This command reads /metrics: set rookery.http.listeners on the broker (for example, "
+	    "to 127.0.0.1:9644) and pass that address to --metrics";
 	size_t len;
 
 	if (s->port[0] == 0)
@@ -252,7 +252,7 @@ look(struct cmd_source *s)
 	if (text == NULL)
 		snprintf(s->why + strlen(s->why), sizeof s->why - strlen(s->why), ". %s", off);
 	else if (strncmp(text, "HTTP/1.", 7) != 0 || !cmd_usage_read(&s->usage, (struct rk_str){text, (int32_t)len}))
-		fails(s, "%s answers, but not with a rookery broker's numbers. %s", s->name, off);
+		fails(s, "%s responded, but not with a rookery broker's metrics. %s", s->name, off);
 	else {
 		s->why[0] = 0;
 		s->took_ms = cmd_now_ms() - s->at_ms;

@@ -210,15 +210,17 @@ cmd_quotas_top(struct cmd_args *a)
 	int rc = 1;
 
 	if (by != NULL && (t.only = cmd_word_of(by, kinds, 3)) < 0)
-		return cmd_usage(a, "argument --by: principal, client or topic");
+		return cmd_usage(a, "argument --by: must be principal, client or topic");
 	if ((order = cmd_word_of(cmd_text(a, "sort"), orders, 4)) < 0)
-		return cmd_usage(a, "argument --sort: bytes, received, sent or requests");
+		return cmd_usage(a, "argument --sort: must be bytes, received, sent or requests");
 	if (every < 1 || every > 3600 || t.most < 1)
-		return cmd_usage(a, every < 1 || every > 3600 ? "argument --interval: 1 to 3600" : "argument --rows: 1 or more");
+		return cmd_usage(a, every < 1 || every > 3600 ? "argument --interval: must be from 1 to 3600" :
+		    "argument --rows: must be at least 1");
 	if (cmd_given(a, "metrics") && cmd_given(a, "bootstrap-server"))
 		return cmd_usage(a, "argument --metrics: not allowed with argument --bootstrap-server");
 	if (cmd_given(a, "command-config") && !cmd_given(a, "bootstrap-server"))
-		return cmd_usage(a, "argument --command-config: it is for --bootstrap-server; /metrics takes no login");
+		return cmd_usage(a,
+		    "argument --command-config: requires --bootstrap-server; /metrics uses no authentication");
 	if (cmd_sources_find(a, &t.from))
 		rc = watch(&t, every * 1000);
 	cmd_sources_free(&t.from);

@@ -192,7 +192,7 @@ cmd_survey_twice(struct cmd_survey two[2], const struct cmd_args *a, int64_t sec
 		for (int64_t left = seconds; i == 0 && left > 0; left--) {
 			if (shown) {
 				cmd_terminal_control(stderr, "\r\033[K");
-				fprintf(stderr, "Watching the cluster for %" PRId64 " s more (--sample)", left);
+				fprintf(stderr, "Sampling the cluster for %" PRId64 " s more (--sample)", left);
 			}
 			cmd_perf_sleep_us(1000000);
 		}
@@ -344,7 +344,7 @@ cmd_survey_metrics(struct cmd_survey *s)
 {
 	for (struct cmd_site *b = s->site; b < s->site + s->sites; b++) {
 		const struct cmd_broker *at = cmd_client_broker(&s->c, b->id);
-		struct cmd_source from = {.why = "it is away"};
+		struct cmd_source from = {.why = "the broker is unavailable"};
 		char *text = NULL;
 		size_t len = 0;
 		if (at != NULL && cmd_source_find(&s->c, at, &from)) {

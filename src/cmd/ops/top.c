@@ -14,14 +14,17 @@ static const char *const kinds[] = {"brokers", "topics", "groups"};
 static const char *const orders[] = {"rate", "size", "name"};
 
 static const struct cmd_opt opts[] = {
-    {"bootstrap-server", CMD_TEXT, CMD_REQUIRED, 'b', 0, "HOST:PORT,...", NULL, "Brokers to ask."},
-    {"command-config", CMD_TEXT, 0, 'c', 0, "FILE", NULL, "A properties file with client settings."},
-    {"by", CMD_TEXT, 0, 0, 0, "KIND", NULL, "Only brokers, topics or groups."},
-    {"sort", CMD_TEXT, 0, 0, 0, "WORD", "rate", "By rate, size (of groups: lag) or name."},
-    {"interval", CMD_INT, 0, 'i', 0, "SECONDS", "2", "Between two looks; rates are the average of it."},
+    {"bootstrap-server", CMD_TEXT, CMD_REQUIRED, 'b', 0, "HOST:PORT,...", NULL, "Brokers to connect to."},
+    {"command-config", CMD_TEXT, 0, 'c', 0, "FILE", NULL,
+        "Properties file with client configs, such as TLS and SASL settings."},
+    {"by", CMD_TEXT, 0, 0, 0, "KIND", NULL, "Show only one table: brokers, topics or groups."},
+    {"sort", CMD_TEXT, 0, 0, 0, "WORD", "rate", "Sort by rate, size (lag, for groups) or name."},
+    {"interval", CMD_INT, 0, 'i', 0, "SECONDS", "2", "Seconds between samples. Rates are averages over this interval."},
     {"rows", CMD_INT, 0, 'n', 0, "COUNT", NULL,
-	"At most so many rows of each kind; else what fits the terminal, or all."},
-    {"once", CMD_FLAG, 0, 0, 0, NULL, NULL, "Look twice, print it, and end; 1: a broker is down or did not answer."},
+	"Maximum number of rows in each table. Default: as many as fit the terminal, or all rows if the output is "
+	"redirected."},
+    {"once", CMD_FLAG, 0, 0, 0, NULL, NULL,
+        "Print one report and exit. Exits with 1 if a broker is down or did not respond."},
 };
 
 /* Of each kind the first column is its rate and the second its size. */
@@ -246,7 +249,7 @@ show(struct top *t)
 	    t->screen.keys ? " (s: next)" : "");
 	cmd_screen_line(&t->screen, "%u partitions: %u without a leader, %u with a replica behind, %u moving", s->logs,
 	    t->leaderless, t->behind, s->moves);
-	trouble(t, "these numbers are old: ", t->why);
+	trouble(t, "stale data: ", t->why);
 	trouble(t, "sizes: ", s->no_sizes);
 	trouble(t, "offsets: ", s->no_offsets);
 	trouble(t, "groups: ", s->no_groups);
@@ -331,13 +334,13 @@ run(struct cmd_args *a)
 		return cmd_usage(a, line);
 	}
 	if (cmd_given(a, "by") && (t.only = cmd_word_of(cmd_text(a, "by"), kinds, KINDS)) < 0)
-		return cmd_usage(a, "argument --by: brokers, topics or groups");
+		return cmd_usage(a, "argument --by: must be brokers, topics or groups");
 	if ((order = cmd_word_of(cmd_text(a, "sort"), orders, ORDERS)) < 0)
-		return cmd_usage(a, "argument --sort: rate, size or name");
+		return cmd_usage(a, "argument --sort: must be rate, size or name");
 	if (every < 1 || every > 3600)
-		return cmd_usage(a, "argument --interval: 1 to 3600");
+		return cmd_usage(a, "argument --interval: must be from 1 to 3600");
 	if (cmd_number(a, "rows", 1) < 1)
-		return cmd_usage(a, "argument --rows: 1 or more");
+		return cmd_usage(a, "argument --rows: must be at least 1");
 	int rc = watch(&t, every * 1000);
 	cmd_survey_free(&t.now);
 	cmd_survey_free(&t.before);
@@ -349,14 +352,15 @@ const struct cmd_spec cmd_top_spec = {
     .style = CMD_ARGPARSE,
     .opt = opts,
     .count = rk_countof(opts),
-    .summary = "Shows what brokers, topics and groups do right now.",
-    .about = "On a terminal in place (s takes the next order, q ends it), elsewhere table after table, in whole bytes. "
-	     "It works against Apache Kafka's brokers, too.\n.PP\n"
-	     "IN/s is what producers write, at the leaders. OUT/s is what consumers fetch; it comes from /metrics, and is - "
-	     "for a broker without rookery.http.listeners. SIZE is that of all replicas on a broker, and of one replica of "
-	     "each partition for a topic. FREE is of the broker's fullest directory. BEHIND counts replicas out of sync, or "
-	     "partitions with one. A group's RECORDS/s and LAG go by what it commits; share groups have -.\n.PP\n"
-	     "rookery quotas top shows the same traffic by principal and client id.",
+    .summary = "Shows the live throughput of brokers and topics, and the lag of groups.",
+    .about = "On a terminal the tables update in place: s changes the sort order, and q quits. Otherwise the command "
+        "prints one table after another, with exact byte counts. It also works with Apache Kafka brokers.\n.PP\n"
+        "IN/s is the rate at which producers write to the leaders. OUT/s is the rate at which consumers fetch; it "
+        "comes from /metrics, and is - for a broker without rookery.http.listeners. SIZE is the size of all replicas "
+        "for a broker, and of one replica of each partition for a topic. FREE is the free space of the broker's "
+        "fullest log directory. BEHIND counts out-of-sync replicas, or under-replicated partitions. A group's "
+        "RECORDS/s and LAG are based on its committed offsets, and are - for share groups.\n.PP\n"
+        "rookery quotas top shows the same traffic by principal and client ID.",
     .help_exit = 0,
     .bare_exit = 1,
     .run = run,

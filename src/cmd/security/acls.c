@@ -12,60 +12,56 @@
 static const struct cmd_opt opts[] = {
     {"add", CMD_FLAG, 0, 0, 0, NULL, NULL, "Add ACLs."},
     {"allow-host", CMD_TEXT, CMD_REPEAT, 0, 0, "allow-host", NULL,
-	"From where those of --allow-principal may: an address or, from metadata.version 4.4-IV1 "
-	"on, a range such as "
-	"10.0.0.0/8. Without it: from everywhere."},
+	"The client address to which --allow-principal applies: an IP address or, from metadata.version 4.4-IV1 on, a "
+	"range such as 10.0.0.0/8. Default: all hosts."},
     {"allow-principal", CMD_TEXT, CMD_REPEAT, 0, 0, "allow-principal", NULL,
-	"Who may, as User:NAME; User:* is everybody."},
+	"The principal to allow, as User:NAME. User:* matches all users."},
     {"bootstrap-controller", CMD_TEXT, 0, 0, 0, "controller to connect to", NULL,
-	"Controllers to ask: host:port,..."},
+	"Controllers to connect to: host:port,..."},
     {"bootstrap-server", CMD_TEXT, 0, 0, 0, "server to connect to", NULL,
-	"Brokers to ask: host:port,..."},
-    {"cluster", CMD_FLAG, 0, 0, 0, NULL, NULL, "The cluster itself."},
+	"Brokers to connect to: host:port,..."},
+    {"cluster", CMD_FLAG, 0, 0, 0, NULL, NULL, "Select the cluster resource."},
     {"command-config", CMD_MAYBE, 0, 0, 0, "command-config", NULL,
-	"A properties file with client settings."},
+	"Properties file with client configs, such as TLS and SASL settings."},
     {"consumer", CMD_FLAG, 0, 0, 0, NULL, NULL,
-	"All that a consumer needs: Read and Describe on --topic, Read on --group."},
+	"Select the ACLs that a consumer needs: Read and Describe on --topic, Read on --group."},
     {"delegation-token", CMD_TEXT, CMD_REPEAT, 0, 0, "delegation-token", NULL,
-	"A delegation token's id; * is all."},
+	"Select a delegation token by its ID; * matches all tokens."},
     {"deny-host", CMD_TEXT, CMD_REPEAT, 0, 0, "deny-host", NULL,
-	"From where those of --deny-principal may not. Without it: from everywhere."},
+	"The client address to which --deny-principal applies. Default: all hosts."},
     {"deny-principal", CMD_TEXT, CMD_REPEAT, 0, 0, "deny-principal", NULL,
-	"Who may not. What is denied stays so, whatever is allowed."},
+	"The principal to deny, as User:NAME. A DENY ACL overrides any ALLOW ACL."},
     {"explain", CMD_FLAG, 0, 0, 0, NULL, NULL,
-	"Say whether --principal may do --operation to one resource, by which ACL, or which one is "
-	"missing. The exit "
-	"status is 0 if so, 1 if not."},
-    {"force", CMD_FLAG, 0, 0, 0, NULL, NULL, "Ask nothing before ACLs are removed."},
-    {"group", CMD_TEXT, CMD_REPEAT, 0, 0, "group", NULL, "A consumer group; * is all."},
+	"Show whether --principal is authorized for --operation on one resource, and which ACL decides it or is "
+	"missing. Exits with 0 if authorized, otherwise with 1."},
+    {"force", CMD_FLAG, 0, 0, 0, NULL, NULL, "Remove ACLs without asking for confirmation."},
+    {"group", CMD_TEXT, CMD_REPEAT, 0, 0, "group", NULL, "Select a group; * matches all groups."},
     {"host", CMD_TEXT, 0, 0, 0, "address", NULL,
-	"With --explain: from where. Without it: from anywhere."},
+	"With --explain: the client's IP address. Default: any host."},
     {"idempotent", CMD_FLAG, 0, 0, 0, NULL, NULL,
-	"With --producer: IdempotentWrite on the cluster, which producers need that have no "
-	"transactional id and are "
-	"older than 3.0."},
+	"With --producer: also select IdempotentWrite on the cluster. Idempotent producers older than 3.0 need it if "
+	"they have no transactional ID."},
     {"list", CMD_FLAG, 0, 0, 0, NULL, NULL,
-	"List the ACLs of the resources that are named, or all."},
+	"List the ACLs of the selected resources, or all ACLs."},
     {"operation", CMD_TEXT, CMD_REPEAT, 0, 0, NULL, "All",
-	"What is allowed or denied: Read, Write, Create, Delete, Alter, Describe, ClusterAction, "
-	"DescribeConfigs, "
+	"The operation to allow or deny: Read, Write, Create, Delete, Alter, Describe, ClusterAction, DescribeConfigs, "
 	"AlterConfigs, IdempotentWrite, CreateTokens, DescribeTokens, TwoPhaseCommit or All."},
     {"principal", CMD_MAYBE, CMD_REPEAT, 0, 0, "principal", NULL,
-	"With --list: only ACLs of this one. With --explain: who asks."},
+	"With --list: show only the ACLs of this principal. With --explain: the principal to check."},
     {"producer", CMD_FLAG, 0, 0, 0, NULL, NULL,
-	"All that a producer needs: Write, Describe and Create on --topic, Write and Describe on "
+	"Select the ACLs that a producer needs: Write, Describe and Create on --topic, Write and Describe on "
 	"--transactional-id."},
     {"remove", CMD_FLAG, 0, 0, 0, NULL, NULL,
-	"Remove the ACLs that are described as for --add, or all of the resources that are named."},
+	"Remove ACLs, specified as for --add. Without a principal, remove all ACLs of the selected resources."},
     {"resource-pattern-type", CMD_TEXT, 0, 0, 0, "ANY|MATCH|LITERAL|PREFIXED", "LITERAL",
-	"literal: the resource of that name; prefixed: all whose names begin so. To list and "
-	"remove also any (either of "
-	"both) and match: whatever concerns a resource of that name."},
-    {"topic", CMD_TEXT, CMD_REPEAT, 0, 0, "topic", NULL, "A topic; * is all."},
+	"How resource names match. literal: the exact name. prefixed: all names with this prefix. --list and --remove "
+	"also accept any (literal or prefixed) and match (every ACL that applies to the name, including wildcards and "
+	"prefixes)."},
+    {"topic", CMD_TEXT, CMD_REPEAT, 0, 0, "topic", NULL, "Select a topic; * matches all topics."},
     {"transactional-id", CMD_TEXT, CMD_REPEAT, 0, 0, "transactional-id", NULL,
-	"A transactional id; * is all."},
+	"Select a transactional ID; * matches all IDs."},
     {"user-principal", CMD_TEXT, CMD_REPEAT, 0, 0, "user-principal", NULL,
-	"A user for whom others make and see delegation tokens."},
+	"Select a user resource, which controls who can create and describe that user's delegation tokens."},
 };
 
 /* --- words */
@@ -322,8 +318,8 @@ removal(struct cmd_acls_job *j)
 	for (uint32_t i = 0; i < all.count && rc == 0; i++) {
 		int yes = confirm(j, &all.at[i]);
 		if (yes < 0)
-			return cmd_fail(j->a, "nobody answered, so nothing more is removed: add "
-					      "--force where nobody can be asked");
+			return cmd_fail(j->a, "no confirmation was read from standard input, so no more ACLs are "
+			    "removed: use --force in scripts");
 		rc = yes ? drop(j, &all.at[i]) : 0;
 	}
 	return rc;
@@ -452,18 +448,14 @@ const struct cmd_spec cmd_acls_spec = {
     .style = CMD_JOPT,
     .opt = opts,
     .count = rk_countof(opts),
-    .summary = "Shows and changes who may do what, and says why somebody may or may not.",
+    .summary = "Adds, removes and lists ACLs, and explains authorization decisions.",
     .about =
-	"An ACL allows or denies a principal an operation on a resource, from some hosts or all. "
-	"What no ACL allows is "
-	"denied, but for those in super.users; where an ACL denies, others that allow do not help. "
-	"Read, Write, Delete "
-	"and Alter bring Describe with them, AlterConfigs brings DescribeConfigs.\n.PP\n"
-	"rookery acls --add --allow-principal User:alice --consumer --topic orders --group billing "
-	"gives all that a "
-	"consumer needs; --explain --principal User:alice --operation Read --topic orders says "
-	"whether it is enough.\n.PP\n"
-	"The cluster's nodes must have authorizer.class.name set to Kafka's StandardAuthorizer.",
+	"An ACL allows or denies a principal an operation on a resource, from one host or from all hosts. An operation "
+	"that no ACL allows is denied, except for principals in super.users. A DENY ACL overrides any ALLOW ACL. Read, "
+	"Write, Delete and Alter imply Describe, and AlterConfigs implies DescribeConfigs.\n.PP\n"
+	"rookery acls --add --allow-principal User:alice --consumer --topic orders --group billing adds the ACLs that "
+	"a consumer needs. --explain --principal User:alice --operation Read --topic orders checks the result.\n.PP\n"
+	"All nodes must have authorizer.class.name set to Kafka's StandardAuthorizer.",
     .help_exit = 1,
     .bare_exit = 1,
     .run = run,

@@ -26,12 +26,12 @@ ask_for(struct cmd_acls_job *j, struct question *q)
 				       "--operation and one resource.");
 	if (strchr(q->who, ':') == NULL)
 		return cmd_fail(
-		    j->a, "%s is no principal: they have a type, as in User:%s", q->who, q->who);
+		    j->a, "invalid principal %s: it needs a type, as in User:%s", q->who, q->who);
 	if (named < ACCESS_READ || (access_ops((enum access_kind)j->thing->kind) & 1 << named) == 0)
-		return cmd_fail(j->a, "nobody can do %s to a %s: see --operation in --help", op,
+		return cmd_fail(j->a, "the operation %s does not apply to a %s: see --operation in --help", op,
 		    access_kind_name(j->thing->kind));
 	if (from != NULL && !access_host_read(rk_str_of(from), &h))
-		return cmd_fail(j->a, "%s is no address: ACLs know clients by those alone", from);
+		return cmd_fail(j->a, "invalid --host %s: ACLs match IP addresses, not host names", from);
 	return 0;
 }
 
@@ -69,11 +69,10 @@ print_reason(const struct question *q, const struct access_verdict *v)
 		return;
 	}
 	if (v->cause == ACCESS_EVERYONE)
-		puts("No ACL is about it at all: with allow.everyone.if.no.acl.found=true "
-		     "everybody may.");
+		puts("The resource has no ACLs: with allow.everyone.if.no.acl.found=true, every principal is allowed.");
 	else
 		puts("No ACL allows it.");
-	printf("This one would: rookery acls --add --allow-principal %s --operation %s --%s%s%s\n",
+	printf("To allow it: rookery acls --add --allow-principal %s --operation %s --%s%s%s\n",
 	    rk_shell_word(&j->c.arena, rk_str_of(q->who)), access_op_name((int)q->op), access_kind_name(q->on->kind),
 	    q->on->kind == ACCESS_CLUSTER ? "" : " ",
 	    q->on->kind == ACCESS_CLUSTER ? "" : rk_shell_word(&j->c.arena, q->on->name));
@@ -90,8 +89,7 @@ print_hosts(const struct question *q, const struct access_acl *a, uint32_t count
 		    !rk_str_is(a[i].host, "*")
 		    && (rk_str_is(a[i].principal, q->who) || rk_str_is(a[i].principal, "User:*"));
 	if (some > 0)
-		printf("ACLs that are for some hosts only: %u. --host ADDRESS says what holds "
-		       "there.\n",
+		printf("ACLs that apply only to specific hosts: %u. Use --host ADDRESS to check a host.\n",
 		    some);
 }
 
@@ -121,7 +119,7 @@ cmd_acls_explain(struct cmd_acls_job *j)
 	print_reason(&q, &v);
 	print_hosts(&q, found, count);
 	if (!may)
-		puts("Who is in super.users of the nodes may do it all the same.");
+		puts("Principals in super.users are allowed regardless of ACLs.");
 	access_who_drop(who);
 	access_book_free(b);
 	return may ? 0 : 1;

@@ -8,26 +8,30 @@
 #include "src/cmd/client/client.h"
 
 static const struct cmd_opt opts[] = {
-    {"bootstrap-server", CMD_TEXT, CMD_REQUIRED, 0, 0, "server to connect to", NULL, "Brokers to ask: host:port,..."},
+    {"bootstrap-server", CMD_TEXT, CMD_REQUIRED, 0, 0, "server to connect to", NULL,
+        "Brokers to connect to: host:port,..."},
     {"command-config", CMD_TEXT, CMD_REQUIRED, 0, 0, "command config property file", NULL,
-	"A properties file with client settings: who asks has to log in."},
-    {"create", CMD_FLAG, 0, 0, 0, NULL, NULL, "Make a token. It needs --max-life-time-period."},
+	"Properties file with client configs. The client must authenticate."},
+    {"create", CMD_FLAG, 0, 0, 0, NULL, NULL, "Create a token. Requires --max-life-time-period."},
     {"describe", CMD_FLAG, 0, 0, 0, NULL, NULL,
-	"List tokens, with their secrets: one's own, those one may renew, and those one may describe."},
-    {"expire", CMD_FLAG, 0, 0, 0, NULL, NULL, "Say when a token ends. It needs --hmac and --expiry-time-period."},
-    {"expiry-time-period", CMD_LONG, 0, 0, 0, NULL, NULL, "The token ends in so many milliseconds; -1: at once."},
-    {"hmac", CMD_TEXT, 0, 0, 0, NULL, NULL, "The token's secret, as --create and --describe print it."},
+	"List the tokens that you own, can renew or are authorized to describe, with their HMACs."},
+    {"expire", CMD_FLAG, 0, 0, 0, NULL, NULL,
+        "Expire a token, or change its expiry time. Requires --hmac and --expiry-time-period."},
+    {"expiry-time-period", CMD_LONG, 0, 0, 0, NULL, NULL,
+        "Milliseconds from now until the token expires; -1 expires it immediately."},
+    {"hmac", CMD_TEXT, 0, 0, 0, NULL, NULL, "The token's HMAC (its secret), as printed by --create and --describe."},
     {"max-life-time-period", CMD_LONG, 0, 0, 0, NULL, NULL,
-	"So many milliseconds after it was made nobody can renew the token any more; -1: the server's "
-	"delegation.token.max.lifetime.ms, which is also the most."},
+	"The token's maximum lifetime in milliseconds; it cannot be renewed beyond that. -1 uses the broker's "
+	"delegation.token.max.lifetime.ms, which is also the upper limit."},
     {"owner-principal", CMD_TEXT, CMD_REPEAT, 0, 0, NULL, NULL,
-	"Whose the token shall be, as User:NAME; without it, one's own. With --describe: tokens of these, and those "
-	"that they may renew or asked for."},
-    {"renew", CMD_FLAG, 0, 0, 0, NULL, NULL, "Let a token live on. It needs --hmac and --renew-time-period."},
+	"The token's owner, as User:NAME. Default: the authenticated user. With --describe: list the tokens that these "
+	"principals own, requested or can renew."},
+    {"renew", CMD_FLAG, 0, 0, 0, NULL, NULL, "Renew a token. Requires --hmac and --renew-time-period."},
     {"renew-time-period", CMD_LONG, 0, 0, 0, NULL, NULL,
-	"So many milliseconds from now; -1: the server's delegation.token.expiry.time.ms, which is also the most."},
+	"Milliseconds from now until the renewed token expires. -1 uses the broker's delegation.token.expiry.time.ms, "
+	"which is also the upper limit."},
     {"renewer-principal", CMD_TEXT, CMD_REPEAT, 0, 0, NULL, NULL,
-	"Who else may renew and end the token, as User:NAME."},
+	"Another principal that can renew and expire the token, as User:NAME."},
 };
 
 struct job {
@@ -163,7 +167,7 @@ secret(struct job *j, struct rk_str *to)
 {
 	*to = rk_unbase64(rk_str_of(cmd_text(j->a, "hmac")), &j->c.arena);
 	if (to->len < 0)
-		cmd_say("--hmac is no base64: give what --create or --describe prints under HMAC");
+		cmd_say("--hmac is not valid base64: use the HMAC that --create or --describe prints");
 	return to->len >= 0;
 }
 
@@ -297,13 +301,13 @@ const struct cmd_spec cmd_delegation_tokens_spec = {
     .style = CMD_JOPT,
     .opt = opts,
     .count = rk_countof(opts),
-    .summary = "Makes, renews, ends and lists tokens by which others log in as their owner.",
-    .about = "A delegation token lets a job log in as whoever it works for, without that one's password, and for some "
-	     "time. It logs in by SCRAM-SHA-256 or SCRAM-SHA-512 with the token's id as username, its HMAC as password, "
-	     "and tokenauth=\"true\" in sasl.jaas.config.\n.PP\n"
-	     "Who makes, renews or lists tokens logs in by another way than a token. For a token of somebody else one needs "
-	     "the right CreateTokens on that --user-principal (rookery acls).\n.PP\n"
-	     "The cluster's nodes must all have the same delegation.token.secret.key.",
+    .summary = "Creates, renews, expires and describes delegation tokens.",
+    .about = "A delegation token lets a job authenticate as the token's owner for a limited time, without the owner's "
+        "password. The job uses SCRAM-SHA-256 or SCRAM-SHA-512 with the token ID as the username, the HMAC as the "
+        "password, and tokenauth=\"true\" in sasl.jaas.config.\n.PP\n"
+        "A client that authenticated with a token cannot create, renew or describe tokens. Creating a token for "
+        "another user requires the CreateTokens operation on that --user-principal (see rookery acls).\n.PP\n"
+        "All nodes must have the same delegation.token.secret.key.",
     .help_exit = 1,
     .bare_exit = 1,
     .run = run,

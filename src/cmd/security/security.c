@@ -5,41 +5,48 @@ enum { ACT_INIT, ACT_USER, ACT_CHECK };
 enum { IN_INIT = 1 << ACT_INIT, IN_USER = 1 << ACT_USER, IN_CHECK = 1 << ACT_CHECK };
 
 static const struct cmd_act acts[] = {
-    {"init", "init DIR --hosts a,b,c: certificates, server.properties and an admin for a new cluster, or for further "
-	     "nodes of one that was made so."},
-    {"add-user", "add-user NAME: a password, what it may do, and its client settings."},
-    {"check", "check HOST:PORT: what a listener offers, whose certificate it shows, and what fails."},
+    {"init", "init DIR --hosts a,b,c: generate certificates, server.properties files and an admin user for a new "
+        "cluster, or add nodes to a cluster that init created."},
+    {"add-user", "add-user NAME: create a SCRAM user with ACLs, and write its client configs."},
+    {"check", "check HOST:PORT: show a listener's TLS versions, certificate and SASL mechanisms, and test a client "
+        "connection."},
     {NULL, NULL},
 };
 
 static const struct cmd_opt opts[] = {
     {"hosts", CMD_TEXT, 0, 0, IN_INIT, "HOST[:PORT],...", NULL,
-	"The nodes, by the names under which clients and other nodes reach them. Each uses three ports, from PORT "
-	"(9092) on."},
-    {"days", CMD_INT, 0, 0, IN_INIT, "DAYS", "730", "How long the nodes' certificates are good."},
+	"The host names by which clients and other nodes reach the nodes. Each node uses three consecutive ports, "
+	"starting at PORT (default: 9092)."},
+    {"days", CMD_INT, 0, 0, IN_INIT, "DAYS", "730", "Validity of the node certificates, in days."},
     {"at", CMD_TEXT, 0, 0, IN_INIT, "PATH", NULL,
-	"Where each node's folder will lie on its machine; without it a node is started in its folder."},
+	"The directory in which each node's files will be installed on its host. It prefixes the certificate paths and "
+	"log.dirs (PATH/data) in server.properties. Without it the paths are relative, and a node must be started in "
+	"its directory."},
     {"bootstrap-server", CMD_TEXT, 0, 'b', IN_USER, "BOOTSTRAP_SERVER", NULL,
-	"Brokers to ask: host:port,... Without it: bootstrap.servers of --command-config."},
+	"Brokers to connect to: host:port,... Default: bootstrap.servers in --command-config."},
     {"command-config", CMD_TEXT, 0, 'c', IN_USER | IN_CHECK, "COMMAND_CONFIG", NULL,
-	"A properties file with client settings; an administrator's, for add-user."},
+	"Properties file with client configs. For add-user, use an administrator's."},
     {"produce", CMD_TEXT, CMD_REPEAT, 0, IN_USER, "TOPICS", NULL,
-	"It may write to these: names, or orders-* for all that begin so."},
-    {"consume", CMD_TEXT, CMD_REPEAT, 0, IN_USER, "TOPICS", NULL, "It may read from these."},
+	"Allow the user to produce to these topics: names, or a prefix such as orders-*."},
+    {"consume", CMD_TEXT, CMD_REPEAT, 0, IN_USER, "TOPICS", NULL,
+        "Allow the user to consume from these topics: names, or a prefix such as orders-*."},
     {"group", CMD_TEXT, CMD_REPEAT, 0, IN_USER, "GROUPS", NULL,
-	"It may read in these groups: names, or app-* for a prefix. With --consume the default is the one group that has "
-	"the user's name."},
+	"Allow the user to join these consumer groups: names, or a prefix such as app-*. With --consume, the default "
+	"is the group that has the user's name."},
     {"transactional-id", CMD_TEXT, CMD_REPEAT, 0, IN_USER, "IDS", NULL,
-	"It may write in transactions under these ids."},
+	"Allow the user to use these transactional IDs: names or prefixes."},
     {"password-file", CMD_TEXT, 0, 0, IN_USER, "FILE", NULL,
-	"Its password, one line; -: it is asked for. Without it one is made."},
-    {"new-password", CMD_FLAG, 0, 0, IN_USER, NULL, NULL, "A new one for a user who has one already."},
-    {"to", CMD_TEXT, 0, 0, IN_USER, "FOLDER", NULL, "Where its settings are written (default: its name)."},
+	"Read the password from this one-line file; - reads it from the terminal or standard input. Default: generate "
+	"a password."},
+    {"new-password", CMD_FLAG, 0, 0, IN_USER, NULL, NULL, "Replace the password of an existing user."},
+    {"to", CMD_TEXT, 0, 0, IN_USER, "FOLDER", NULL,
+        "The directory for the user's client configs (default: the user's name)."},
     {"super-user", CMD_FLAG, 0, 0, IN_USER, NULL, NULL,
-	"Confirms that the name is in super.users, as nodes is in a cluster made by init. It grants nothing."},
+	"Confirm that the name is meant to be a super user, such as \"nodes\" in a cluster created by init. This "
+	"option grants nothing."},
     {"delete", CMD_FLAG, 0, 0, IN_USER, NULL, NULL,
-	"Removes the user's passwords, ALLOW ACLs and delegation tokens, which closes their connections. DENY ACLs stay. "
-	"With --produce and the like, removes only those rights."},
+	"Delete the user's SCRAM credentials, ALLOW ACLs and delegation tokens, which closes their connections. DENY "
+	"ACLs remain. With --produce, --consume, --group or --transactional-id, remove only those ACLs."},
 };
 
 static int
@@ -56,9 +63,9 @@ run(struct cmd_args *a)
 	if (a->act == ACT_INIT && !cmd_given(a, "hosts"))
 		return cmd_usage(a, "argument --hosts is required");
 	if (a->act == ACT_INIT && (cmd_number(a, "days", 730) < 1 || cmd_number(a, "days", 730) > 3650))
-		return cmd_usage(a, "argument --days: 1 to 3650");
+		return cmd_usage(a, "argument --days: must be from 1 to 3650");
 	if (a->rest[0][0] == '\0')
-		return cmd_usage(a, "its first argument is empty");
+		return cmd_usage(a, "the action's argument must not be empty");
 	return a->act == ACT_INIT   ? cmd_security_init(a, a->rest[0])
 	       : a->act == ACT_USER ? cmd_security_user(a, a->rest[0])
 				    : cmd_security_check(a, a->rest[0]);
@@ -71,15 +78,16 @@ const struct cmd_spec cmd_security_spec = {
     .opt = opts,
     .count = rk_countof(opts),
     .act = acts,
-    .summary = "Makes certificates, users and client settings, and says what a listener offers.",
-    .about = "init makes an authority of one's own, and for each node a folder with its certificate, its "
-	     "server.properties and what formats it. Clients log in over TLS; nodes know each other by their certificates. "
-	     "What is there is never overwritten: again with further hosts it adds nodes; a file that was removed is made "
-	     "anew, which is how a node gets a new certificate.\n.PP\n"
-	     "add-user works against any cluster that has SCRAM and ACLs. The settings that it writes have been tried when it "
-	     "ends with 0.\n.PP\n"
-	     "check asks first as nobody, then as the client that --command-config describes, also at the addresses that the "
-	     "brokers advertise; 1: something is wrong, and a line says what.",
+    .summary = "Creates certificates, users and client configs, and checks listeners.",
+    .about = "init creates a private certificate authority (CA), and for each node a directory with its certificate, "
+        "server.properties and format script. Clients authenticate with SCRAM over TLS, and nodes authenticate each "
+        "other with certificates. Existing files are never overwritten. Run init again with more hosts to add nodes. "
+        "It also recreates deleted files, so to renew a node's certificate, delete the certificate and run init "
+        "again.\n.PP\n"
+        "add-user works with any cluster that has SCRAM and ACLs. It tests the client configs that it writes if "
+        "--command-config uses SASL.\n.PP\n"
+        "check connects first without credentials, then with the configs in --command-config, also to each broker's "
+        "advertised address. It prints each problem on a TROUBLE line and then exits with 1.",
     .help_exit = 0,
     .bare_exit = 1,
     .run = run,

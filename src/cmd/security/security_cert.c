@@ -78,7 +78,8 @@ cmd_authority_read(struct cmd_authority *a, const char *cert_path, const char *k
 	if (good && X509_up_ref(x) == 1 && EVP_PKEY_up_ref(key.key) == 1)
 		*a = (struct cmd_authority){key.key, x};
 	else
-		snprintf(why, size, "%s is not the key of the one certificate in %s", key_path, cert_path);
+		snprintf(why, size, "%s is not the private key of the certificate in %s, or that file does not contain "
+		    "exactly one certificate", key_path, cert_path);
 	host_keystore_free(&cert);
 	host_keystore_free(&key);
 	ERR_clear_error();

@@ -60,17 +60,17 @@ certificate(struct job *j, SSL *s)
 	if (x == NULL)
 		return;
 	print_name("certificate", X509_get_subject_name(x));
-	line(j, "  good for", "%s", host_tls_names(x, names, sizeof names));
+	line(j, "  valid for", "%s", host_tls_names(x, names, sizeof names));
 	print_name("  signed by", X509_get_issuer_name(x));
 	ASN1_TIME_to_tm(X509_get0_notAfter(x), &tm);
 	strftime(when, sizeof when, "%Y-%m-%d %H:%M UTC", &tm);
 	ASN1_TIME_diff(&days, &seconds, NULL, X509_get0_notAfter(x));
-	line(j, "  until", "%s (%d days)", when, days);
+	line(j, "  expires", "%s (%d days)", when, days);
 	if (days < 0 || seconds < 0)
-		line(j, trouble, "it has ended: put a new one into the node's ssl.keystore.location; the node notices within a "
-				 "minute");
+		line(j, trouble, "the certificate has expired: replace the file in the node's ssl.keystore.location; "
+		    "the node reloads it within a minute");
 	else if (days < CMD_SOON_DAYS)
-		line(j, trouble, "it ends soon: put a new one into the node's ssl.keystore.location in time");
+		line(j, trouble, "the certificate expires soon: replace the file in the node's ssl.keystore.location");
 	X509_free(x);
 }
 
@@ -115,7 +115,7 @@ logins(struct job *j, struct cmd_client *c, struct cmd_link *l, const char *prot
 	if (l->max[KP_SASL_HANDSHAKE] < 1 || !cmd_link_exchange(c, l, api, 1, &q, &body)
 	    || kp_read(api->res, 1, body.at, (size_t)body.len, &c->arena, &r, NULL) != RK_OK
 	    || r.error_code != rk_err_wire(RK_UNSUPPORTED_SASL_MECHANISM)) {
-		line(j, "security.protocol", "%s: clients do not log in", protocol[0]);
+		line(j, "security.protocol", "%s: no SASL authentication", protocol[0]);
 		return;
 	}
 	j->logs_in = true;
@@ -166,7 +166,7 @@ brokers(struct job *j, struct cmd_client *c)
 		kp_defaults(kp_api(KP_METADATA)->req, &q);
 		q.topics.len = 0;
 		if (cmd_client_call(c, b->id, KP_METADATA, &q, &r))
-			line(j, what, "%.*s:%d answers", b->host.len, b->host.at, b->port);
+			line(j, what, "%.*s:%d is reachable", b->host.len, b->host.at, b->port);
 		else
 			line(j, trouble, "%s", c->why);
 	}
@@ -179,16 +179,16 @@ as_client(struct job *j, const char *address)
 	struct cmd_client c;
 
 	if (config == NULL && (j->tls || j->logs_in)) {
-		printf("--command-config FILE tries it as a client with these settings.\n");
+		printf("Add --command-config FILE to test a client connection with the configs in that file.\n");
 		return;
 	}
 	if (cmd_client_open_as(&c, address, &j->props, false) && cmd_client_brokers(&c)) {
-		line(j, "this client", "is let in%s%s", config == NULL ? "" : " with ", config == NULL ? "" : config);
+		line(j, "this client", "can connect%s%s", config == NULL ? "" : " with ", config == NULL ? "" : config);
 		brokers(j, &c);
 	} else if (c.err == RK_UNSUPPORTED_VERSION) {
-		line(j, trouble, "%s is a listener for controllers: clients come in at another port", address);
+		line(j, trouble, "%s is a controller listener: clients must use a broker listener", address);
 	} else {
-		line(j, trouble, "a client %s%s is not let in: %s", config == NULL ? "without settings" : "with ",
+		line(j, trouble, "a client %s%s cannot connect: %s", config == NULL ? "without configs" : "with ",
 		    config == NULL ? "" : config, c.why);
 	}
 	cmd_client_close(&c);
@@ -204,7 +204,7 @@ read_address(struct job *j, const char *address)
 
 	if (colon == NULL || colon == text || !rk_str_int(rk_str_of(colon + 1), &port) || port < 1 || port > 65535
 	    || (v6 && colon[-1] != ']') || colon - text > 255 || strchr(text, ',') != NULL)
-		return cmd_fail(j->a, "check %s: one HOST:PORT is meant", address) == 0;
+		return cmd_fail(j->a, "check %s: expected one HOST:PORT", address) == 0;
 	rk_str_copy(j->host, sizeof j->host, (struct rk_str){text + v6, (int32_t)(colon - text - 2 * v6)});
 	snprintf(j->port, sizeof j->port, "%d", (int)port);
 	return true;
@@ -223,12 +223,14 @@ cmd_security_check(const struct cmd_args *a, const char *address)
 		j.tls = new || old;
 		if (j.tls) {
 			line(&j, "TLS", "%s%s%s", old ? "1.2" : "", old && new ? ", 1.3" : new ? "1.3" : "",
-			    j.asked ? "; a certificate of the client's is asked for (ssl.keystore.location)" : "");
+			    j.asked ? "; the listener requests a client certificate (ssl.keystore.location)" : "");
 			if (!speaks(&j, "SSL", "SASL_SSL"))
-				line(&j, "security.protocol", "SSL, or SASL_SSL: without the right certificate it does not say which");
+				line(&j, "security.protocol",
+				    "SSL or SASL_SSL: cannot tell which without a valid client certificate");
 		} else { /* nothing listens, or something else does: the client has the words for it */
 			bool now = cmd_client_open_as(&c, address, &j.props, false);
-			line(&j, trouble, "%s", now ? "it answers now, and did not a moment ago: ask again" : c.why);
+			line(&j, trouble, "%s", now ?
+			    "the listener was unreachable a moment ago and responds now: run the check again" : c.why);
 			cmd_client_close(&c);
 			cmd_props_free(&j.props);
 			return 1;

@@ -30,7 +30,7 @@ cmd_security_write(const char *folder, const char *name, int mode, const char *t
 	size_t len = strlen(text);
 
 	if (snprintf(path, sizeof path, "%s/%s", folder, name) >= (int)sizeof path) {
-		snprintf(why, size, "%s: its name is too long", folder);
+		snprintf(why, size, "%s: the path is too long", folder);
 		return CMD_NOT_WRITTEN;
 	}
 	int fd = open(path, O_WRONLY | O_CREAT | O_EXCL | O_CLOEXEC, mode);

@@ -64,11 +64,12 @@ read_host(struct job *j, const char *text, struct host *h)
 
 	struct rk_str name = {text + v6, (int32_t)((v6 ? end : colon == NULL ? text + strlen(text) : colon) - text - v6)};
 	if (name.len > 253 || (colon != NULL && !rk_str_int(rk_str_of(colon + 1), &port)) || port < 1 || port > 65533)
-		return wrong(j, "--hosts: \"%.100s\" is none: NAME, or NAME:PORT with a port from 1 to 65533, is meant", text);
+		return wrong(j,
+		    "--hosts: invalid entry \"%.100s\": expected NAME or NAME:PORT, with a port from 1 to 65533", text);
 	rk_str_copy(h->name, sizeof h->name, name);
 	if (name.len == 0 || (v6 ? !is_ip(h->name) : strspn(h->name, good) != (size_t)name.len) || h->name[0] == '-'
 	    || h->name[0] == '.')
-		return wrong(j, "--hosts: \"%.100s\" is no name of a host", text);
+		return wrong(j, "--hosts: \"%.100s\" is not a valid host name", text);
 	snprintf(h->shown, sizeof h->shown, v6 ? "[%s]" : "%s", h->name);
 	h->port = (int32_t)port;
 	return true;
@@ -89,11 +90,11 @@ read_hosts(struct job *j, const char *list)
 			return false;
 		for (uint32_t k = 0; k < j->hosts; k++)
 			if (strcmp(j->host[k].name, h->name) == 0 && labs((long)j->host[k].port - h->port) < 3)
-				return wrong(j, "--hosts: %s has two nodes at ports %d and %d; each needs three ports of its own, from the "
-						"one that is given on", h->name, j->host[k].port, h->port);
+				return wrong(j, "--hosts: the ports of two nodes on %s overlap (%d and %d); each node "
+				    "uses three consecutive ports", h->name, j->host[k].port, h->port);
 		j->hosts++;
 	}
-	return j->hosts > 0 || wrong(j, "--hosts: there is none in it");
+	return j->hosts > 0 || wrong(j, "--hosts: the list is empty");
 }
 
 /* --- what is remembered */
@@ -125,7 +126,7 @@ know(struct job *j, struct host *h, bool write_down)
 		}
 	}
 	if (id > NODES_MAX)
-		return wrong(j, "%s has %d nodes already, which are the most that this command keeps", j->folder, NODES_MAX);
+		return wrong(j, "%s already has %d nodes, the maximum for this command", j->folder, NODES_MAX);
 	h->id = id;
 	cmd_props_set(&j->state, key, place);
 	if (!write_down)
@@ -195,7 +196,7 @@ remember(struct job *j)
 	if (!cmd_props_load(&j->state, path, j->why, sizeof j->why))
 		return false;
 	if (*remembered(j, "cluster.id") == '\0' || *remembered(j, "controllers") == '\0')
-		return wrong(j, "%s is not what \"rookery security init\" writes", path);
+		return wrong(j, "%s is damaged, or was not written by \"rookery security init\"", path);
 	for (uint32_t i = 0; i < j->hosts; i++)
 		if (!know(j, &j->host[i], true))
 			return false;
@@ -215,8 +216,8 @@ authority(struct job *j)
 	if (has_cert && has_key)
 		return cmd_authority_read(&j->ca, cert, key, j->why, sizeof j->why);
 	if (has_cert != has_key)
-		return wrong(j, "%s is not there: bring it back to make certificates by the same authority, or begin in another "
-				"folder", has_cert ? key : cert);
+		return wrong(j, "%s is missing: restore it to issue certificates from the same certificate authority, "
+		    "or use a new directory", has_cert ? key : cert);
 	snprintf(name, sizeof name, "authority of %s", remembered(j, "cluster.id"));
 	cmd_authority_new(&j->ca, name, AUTHORITY_DAYS);
 	char *secret = cmd_authority_text(&j->ca, true), *open = cmd_authority_text(&j->ca, false);
@@ -364,7 +365,7 @@ node(struct job *j, const struct host *h)
 	    strcmp(h->name, "127.0.0.1") == 0 ? "" : ",IP:127.0.0.1");
 	char *own = cmd_authority_issue(&j->ca, h->name, "nodes", names, (int)cmd_number(j->a, "days", 730));
 	char *ca = cmd_authority_text(&j->ca, false), *properties = server_properties(j, h, at);
-	bool good = (own != NULL || wrong(j, "%s cannot stand in a certificate", h->name))
+	bool good = (own != NULL || wrong(j, "cannot create a certificate for the host name %s", h->name))
 		    && put(j, folder, "node.pem", 0600, own) && put(j, folder, "ca.pem", 0644, ca)
 		    && put(j, folder, "server.properties", 0644, properties)
 		    && put(j, folder, "format.sh", 0700, format_script(j, h));
@@ -374,7 +375,7 @@ node(struct job *j, const struct host *h)
 	rk_mem_put(ca);
 	if (good)
 		printf("%s/%s\tnode %d, %s:%d%s\n", j->folder, name, h->id, h->shown, h->port, j->made - before == 4 ? ""
-			: j->made == before ? ": is there already, and stays" : ": what was missing was made anew");
+			: j->made == before ? ": already exists, unchanged" : ": missing files were recreated");
 	return good;
 }
 
@@ -391,7 +392,7 @@ first_user(struct job *j)
 
 	rk_mem_put(ca);
 	if (w == CMD_WRITTEN)
-		printf("%s\tsettings of the user %s, who may do everything\n", folder, admin);
+		printf("%s\tclient configs of the super user %s\n", folder, admin);
 	return w != CMD_NOT_WRITTEN;
 }
 
@@ -401,16 +402,18 @@ advise(const struct job *j)
 	const struct host *h = &j->host[0];
 
 	if (j->nodes == 0) {
-		printf("\nCopy what is new to its machine; a running node takes a new certificate within a minute.\n");
+		printf("\nCopy the new files to their hosts. A running node reloads its certificate within "
+		    "a minute.\n");
 		return;
 	}
-	printf("\nKeep %s/ca.key and %s/%s to yourself: who has them can make nodes.\n"
-	       "Copy each node's folder to its machine. There, in the folder:\n"
-	       "\tsh format.sh\n"
-	       "\trookery server server.properties\n"
-	       "Then, from here:\n"
-	       "\trookery security check %s:%d --command-config %s/%s/client.properties\n"
-	       "\trookery security add-user NAME --command-config %s/%s/client.properties --produce 'orders-*'\n",
+	printf("\n"
+	    "Keep %s/ca.key and %s/%s secret: anyone who has them can add nodes to the cluster.\n"
+	    "Copy each node's directory to its host, and run in that directory:\n"
+	    "\tsh format.sh\n"
+	    "\trookery server server.properties\n"
+	    "Then run on this host:\n"
+	    "\trookery security check %s:%d --command-config %s/%s/client.properties\n"
+	    "\trookery security add-user NAME --command-config %s/%s/client.properties --produce 'orders-*'\n",
 	    j->folder, j->folder, state_name, h->shown, h->port, j->folder, admin, j->folder, admin);
 }
 

@@ -40,11 +40,11 @@ static int
 wrong(const struct job *j)
 {
 	if (j->c.err == RK_CLUSTER_AUTHORIZATION_FAILED)
-		return cmd_fail(j->a, "whom --command-config logs in may not see or change users: an administrator is meant, who has "
-				      "the rights Describe and Alter on the cluster");
+		return cmd_fail(j->a, "the user in --command-config is not authorized to manage users "
+		    "(CLUSTER_AUTHORIZATION_FAILED): use an administrator with Describe and Alter on the cluster");
 	if (j->c.err == RK_SECURITY_DISABLED)
-		return cmd_fail(j->a, "this cluster has no ACLs (authorizer.class.name), so everybody may do everything: leave "
-				      "--produce and the like away");
+		return cmd_fail(j->a, "this cluster has no authorizer (authorizer.class.name), so every user has full "
+		    "access: omit --produce, --consume, --group and --transactional-id");
 	return cmd_fail(j->a, "%s", j->c.why);
 }
 
@@ -61,15 +61,15 @@ static bool
 is_name(const struct job *j)
 {
 	if (strncmp(j->name, "User:", 5) == 0)
-		return cmd_fail(j->a, "add-user %s: the name alone is meant, %s", j->name, j->name + 5) == 0;
+		return cmd_fail(j->a, "add-user %s: omit the User: prefix and specify %s", j->name, j->name + 5) == 0;
 	if (strcmp(j->name, "*") == 0 || strcmp(j->name, "ANONYMOUS") == 0)
 		return cmd_fail(j->a, "add-user %s: ACLs for this name apply to %s. Choose another name, or use rookery acls",
 			   j->name, j->name[0] == '*' ? "every user" : "every client that does not authenticate") == 0;
 	if (strcmp(j->name, "nodes") == 0 && !cmd_given(j->a, "super-user"))
-		return cmd_fail(j->a, "add-user nodes: in a cluster made by init this is the nodes' own name, a super user. "
-				      "Choose another name, or confirm it with --super-user") == 0;
+		return cmd_fail(j->a, "add-user nodes: in a cluster created by init, this is the principal of the "
+		    "nodes, a super user. Choose another name, or confirm it with --super-user") == 0;
 	return is_line(j->name, NAME_MAX_LEN)
-	       || cmd_fail(j->a, "a user's name has 1 to %d bytes, without control characters", NAME_MAX_LEN) == 0;
+	       || cmd_fail(j->a, "a user name must have 1 to %d bytes and no control characters", NAME_MAX_LEN) == 0;
 }
 
 /* --- what it may do */
@@ -107,16 +107,18 @@ grant(struct job *j, size_t g, const char *pattern, bool literal)
 	bool prefix = star != NULL && len > 1;
 
 	if (star != NULL && star != pattern + len - 1) {
-		cmd_fail(j->a, "--%s %s: a star stands at the end, and means all that begin so", grants[g].option, pattern);
+		cmd_fail(j->a,
+		    "--%s %s: * is allowed only at the end, where it marks a prefix", grants[g].option, pattern);
 		return false;
 	}
 	if (grants[g].kind == ACCESS_TOPIC && !cmd_given(j->a, "delete") && !fits_topic(j, pattern)) {
-		cmd_fail(j->a, "--%s %s: no topic can be called so: letters, digits, '.', '_' and '-' are meant", grants[g].option,
+		cmd_fail(j->a,
+		    "--%s %s: invalid topic name: use only letters, digits, '.', '_' and '-'", grants[g].option,
 		    pattern);
 		return false;
 	}
 	if (j->rights + 4 > RIGHTS_MAX) {
-		cmd_fail(j->a, "more than %d ACLs at a time", RIGHTS_MAX);
+		cmd_fail(j->a, "cannot change more than %d ACLs in one command", RIGHTS_MAX);
 		return false;
 	}
 	struct rk_str name = rk_arena_str(&j->c.arena, (struct rk_str){pattern, (int32_t)(prefix ? len - 1 : len)});
@@ -186,7 +188,7 @@ take_rights(struct job *j)
 			return wrong(j);
 		taken += r.filter_results.at[i].matching_acls.len;
 	}
-	printf("%s: %d ACLs are gone\n", j->name, taken);
+	printf("%s: %d ACLs removed\n", j->name, taken);
 	return 0;
 }
 
@@ -232,7 +234,7 @@ read_password(struct job *j)
 	j->password[strcspn(j->password, "\r\n")] = '\0';
 	if (is_line(j->password, PASSWORD_MAX - 2))
 		return true;
-	return cmd_fail(j->a, "the password is to be one line of 1 to %d bytes, without control characters",
+	return cmd_fail(j->a, "the password must be one line of 1 to %d bytes, without control characters",
 		   PASSWORD_MAX - 2) == 0;
 }
 
@@ -280,7 +282,7 @@ set_password(struct job *j, int8_t mechanism)
 	struct kp_alter_user_scram_credentials_req q = {.upsertions = {&u, 1}};
 
 	if (getrandom(salt, sizeof salt, 0) != sizeof salt)
-		return cmd_fail(j->a, "this machine has no random numbers: %s", strerror(errno));
+		return cmd_fail(j->a, "cannot get random bytes from the kernel: %s", strerror(errno));
 	rk_pbkdf2(digest, rk_str_of(j->password), u.salt, u.iterations, salted);
 	return change_password(j, &q);
 }
@@ -403,7 +405,8 @@ lets_in(struct job *j)
 		in = cmd_client_open(&c, j->servers, path, false);
 		bool wait = !in && c.err == RK_SASL_AUTHENTICATION_FAILED;
 		if (!in && (!wait || i == TRIES - 1))
-			cmd_fail(j->a, "%s was made, but these settings do not work: %s", j->name, c.why);
+			cmd_fail(j->a, "the user %s was created, but connecting with its client configs failed: %s",
+			    j->name, c.why);
 		if (in)
 			warn_if_privileged(j, &c);
 		cmd_client_close(&c);
@@ -427,8 +430,8 @@ has_room(struct job *j)
 		*p = *p == '/' ? '_' : *p;
 	if (!cmd_security_settings_in(j->folder, path, sizeof path))
 		return true;
-	return cmd_fail(j->a, "%s is there, and is not written over: remove the old settings in that folder, or name "
-			      "another with --to", path) == 0;
+	return cmd_fail(j->a, "%s already exists and will not be overwritten: remove the old client configs, or choose "
+	    "another directory with --to", path) == 0;
 }
 
 static int
@@ -445,11 +448,13 @@ hand_out(struct job *j)
 	enum cmd_written w = cmd_security_settings(j->folder, &s, why, sizeof why);
 	rk_mem_put(pem);
 	if (w != CMD_WRITTEN)
-		return cmd_fail(j->a, "%s", w == CMD_THERE ? "there are settings in that folder already" : why);
-	printf("%s has its settings: client.properties (Java, rookery), librdkafka.conf (kcat -F), kafka_settings.py\n",
+		return cmd_fail(j->a, "%s", w == CMD_THERE ? "the directory already contains client configs" : why);
+	printf("Wrote client configs to %s: client.properties (Java, rookery), librdkafka.conf (kcat -F), "
+	    "kafka_settings.py\n",
 	    j->folder);
 	if (!j->c.logs_in) {
-		printf("They are for a listener with %s; this one has %s: set bootstrap.servers in them.\n", s.protocol,
+		printf("The configs are for a %s listener, but this listener uses %s: change bootstrap.servers in "
+		    "them.\n", s.protocol,
 		    protocol == NULL ? "PLAINTEXT" : protocol);
 		return 0;
 	}
@@ -471,7 +476,8 @@ add(struct job *j)
 		if (m == j->mechanism_id || (has & 1 << m) != 0)
 			rc = set_password(j, m);
 	if (rc == 0 && keeps)
-		printf("%s keeps its password; --new-password makes another, with new settings\n", j->name);
+		printf("%s keeps its password; use --new-password to replace it and write new client configs\n",
+		    j->name);
 	return rc != 0 || keeps ? rc : hand_out(j);
 }
 
@@ -505,7 +511,7 @@ delete(struct job *j)
 		    && change_password(j, &(struct kp_alter_user_scram_credentials_req){.deletions = {&gone, 1}}) != 0)
 			return 1;
 	}
-	printf("%s %s\n", j->name, has > 0 ? "cannot log in any more" : "had no password");
+	printf("%s %s\n", j->name, has > 0 ? "can no longer authenticate" : "had no password");
 	int rc = take_rights(j);
 	return revoke_tokens(j->a, &j->c, j->name) != 0 ? 1 : rc;
 }
@@ -523,7 +529,8 @@ cmd_security_user(const struct cmd_args *a, const char *name)
 		j->mechanism = j->mechanism_id == 1 ? "SCRAM-SHA-256" : "SCRAM-SHA-512";
 		j->servers = j->servers != NULL ? j->servers : cmd_props_get(&j->props, "bootstrap.servers");
 		if (j->servers == NULL)
-			cmd_fail(a, "where? Give --bootstrap-server, or bootstrap.servers in the file of --command-config");
+			cmd_fail(a, "no broker address: specify --bootstrap-server, or set bootstrap.servers in the "
+			    "--command-config file");
 		else if (!cmd_client_open_as(&j->c, j->servers, &j->props, false))
 			wrong(j);
 		else {

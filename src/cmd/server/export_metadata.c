@@ -14,8 +14,9 @@ enum { LANE = 1, KRAFT_VERSION = 5, VOTERS = 6 };
 
 static const struct cmd_opt opts[] = {
 	{ "config", CMD_TEXT, CMD_REQUIRED, 'c', 0, "CONFIG", NULL, 
-		"The node's properties file. The node must not be running." },
-	{ "output", CMD_TEXT, CMD_REQUIRED, 'o', 0, "DIR", NULL, "The folder to write; it is made, and must be empty." },
+		"The node's server.properties. The node must be stopped." },
+	{ "output", CMD_TEXT, CMD_REQUIRED, 'o', 0, "DIR", NULL,
+	    "The output directory. It is created if needed, and must be empty." },
 };
 
 struct export {
@@ -146,9 +147,11 @@ export(struct export *x)
 	bool fresh, full = false;
 
 	if (rk_dir_make(x->env, x->to) != RK_OK || rk_dir_list(x->env, x->to, not_empty, &full) != RK_OK || full)
-		return cmd_fail(x->args, "%s must be an empty folder, or one that can be made.", x->to);
+		return cmd_fail(x->args,
+		    "Cannot use %s: the output directory must be empty, or it must be possible to create it.", x->to);
 	if (mkdtemp(temp) == NULL || meta_open(temp, &x->image, &fresh) != RK_OK)
-		return cmd_fail(x->args, "There is no room in /tmp for the image.");
+		return cmd_fail(x->args,
+		    "Cannot create a temporary metadata image in /tmp. Check its permissions and free space.");
 	const struct st_mlog_info *info = st_mlog_info(x->log);
 	c.info = info;
 	enum rk_err err = rk_dir_list(x->env, x->from, copy_checkpoint, &c);
@@ -166,7 +169,7 @@ export(struct export *x)
 	if (system(rm) != 0)
 		fprintf(stderr, "rookery export-metadata: %s could not be removed\n", temp);
 	if (err != RK_OK)
-		return cmd_fail(x->args, "%s is not complete: %s.", x->to, rk_err_text(err));
+		return cmd_fail(x->args, "The export to %s is incomplete: %s.", x->to, rk_err_text(err));
 	printf("Wrote offsets %" PRId64 " to %" PRId64 " in %u segment(s) and %u checkpoint(s) to %s.\n",
 	    info->start, info->end, x->segments, x->checkpoints, x->to);
 	return 0;
@@ -192,7 +195,7 @@ run(struct cmd_args *a)
 		x->to = cmd_text(a, "output");
 		if (!JOIN(x->from, "%s/__cluster_metadata-0", f->conf->metadata_dir) || !JOIN(path, "%s/log.mdb", x->from) ||
 		    access(path, R_OK) != 0)
-			rc = cmd_fail(a, "%s holds no metadata log of rookery's.", x->from);
+			rc = cmd_fail(a, "%s contains no readable metadata log in rookery's format.", x->from);
 		else if (st_mlog_open(x->env, x->from, LANE, &x->log) != RK_OK)
 			rc = 1;
 	}
@@ -215,10 +218,10 @@ const struct cmd_spec cmd_export_metadata_spec = {
 	.style = CMD_ARGPARSE,
 	.opt = opts,
 	.count = rk_countof(opts),
-	.summary = "Writes a node's metadata log in the files of Apache Kafka.",
-	.about = "The folder that is written is what Apache Kafka keeps as __cluster_metadata-0. kafka-dump-log "
-	    "--cluster-metadata-decoder reads its segments, kafka-metadata-shell its checkpoints. The last checkpoint holds "
-	    "all that the log says.",
+	.summary = "Exports a node's metadata log in Apache Kafka's file format.",
+	.about = "The output directory has the layout of Apache Kafka's __cluster_metadata-0. Read its segments with "
+	    "kafka-dump-log --cluster-metadata-decoder, and its checkpoints with kafka-metadata-shell. The last "
+	    "checkpoint contains the complete metadata.",
 	.help_exit = 0,
 	.bare_exit = 1,
 	.run = run,

@@ -215,8 +215,8 @@ quorum(struct cmd_format *f)
 	const char *name = l != NULL ? l->name : f->conf->controller_listener_names.count > 0
 	    ? f->conf->controller_listener_names.at[0] : NULL;
 	if (f->dynamic && (name == NULL || (alone && l == NULL)))
-		return SAID("There is no listener for controllers: name it in "
-			    "controller.listener.names and listeners.\n");
+		return SAID("No controller listener is configured: add one to listeners and name it in "
+		    "controller.listener.names.\n");
 	int rc = alone             ? standalone(f, l)
 		 : initial != NULL ? initial_controllers(f, initial, name)
 				   : 0;
@@ -279,7 +279,8 @@ print_bootstrap(const struct cmd_format *f, const struct kp_feature_level_record
 	for (uint32_t i = 1; i < n; i++)
 		printf("%s%.*s %d", i + 1 < n ? ", " : " and ", (int)r[i].name.len, r[i].name.at, r[i].feature_level);
 	for (uint32_t i = 0; i < f->scrams; i++)
-		printf("%s%.*s", i == 0 ? "; with SCRAM passwords of " : ", ", (int)f->scram[i].name.len, f->scram[i].name.at);
+		printf("%s%.*s", i == 0 ?
+		    "; with SCRAM credentials for " : ", ", (int)f->scram[i].name.len, f->scram[i].name.at);
 	printf(".\n");
 }
 
@@ -361,7 +362,7 @@ format_dir(struct cmd_format *f, const char *dir, const struct meta_seed *seed)
 	if (err == RK_OK)
 		return 0;
 	return cmd_fail(f->args,
-	    "%s cannot be formatted: %s (%s). Look at its permissions and free space.", dir,
+	    "Cannot format %s: %s (%s). Check its permissions and free space.", dir,
 	    rk_err_text(err), strerror(errno));
 }
 
@@ -478,7 +479,7 @@ cmd_format_run(struct cmd_format *f)
 	if (alone && cmd_given(f->args, "no-initial-controllers"))
 		return cmd_usage(f->args, "argument --no-initial-controllers/-N: not allowed with argument --standalone/-s");
 	if (strlen(cmd_text(f->args, "cluster-id")) >= sizeof ((struct st_meta *)0)->cluster_id)
-		return cmd_fail(f->args, "The cluster id is too long; take one from rookery-storage random-uuid.");
+		return cmd_fail(f->args, "The cluster ID is too long. Generate one with rookery storage random-uuid.");
 	if (f->conf == NULL && !cmd_format_config(f, cmd_text(f->args, "config")))
 		return 1;
 	int rc = features(f);

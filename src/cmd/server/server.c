@@ -12,29 +12,27 @@
 
 static const struct cmd_opt opts[] = {
     {"override", CMD_TEXT, CMD_REPEAT, 0, 0, "key=value", NULL,
-	"A setting that wins over the file; may be given many times."},
+	"Override a config of the properties file. Can be repeated."},
     {"test", CMD_FLAG, 0, 't', 0, NULL, NULL,
-	"Check the configuration, the directories, the ports and the machine's limits; start "
-	"nothing. Exit status 0 when a node "
-	"would start."},
+	"Check the configuration, log directories, ports and system limits without starting the node. Exits with 0 if "
+	"the node would start."},
     {"dev", CMD_FLAG, 0, 0, 0, NULL, NULL,
-	"Run a cluster of this one node in a temporary directory that goes when it ends; needs no "
-	"file."},
+	"Run a single-node development cluster without a properties file. Its data is in a temporary directory that is "
+	"deleted on exit."},
     {"nodes", CMD_LONG, 0, 0, 0, "n", NULL,
-	"With --dev: a cluster of so many nodes (1 to 9), each a process of its own: node i serves "
-	"clients on 127.0.0.1:(9091+i). --override then holds for all of them."},
+	"With --dev: the number of nodes (1 to 9). Each is a separate process, and node i serves clients on "
+	"127.0.0.1:(9091+i). --override applies to all nodes."},
     {"env", CMD_FLAG, 0, 0, 0, NULL, NULL,
-	"Take settings from the environment as Apache Kafka's container image does (KAFKA_NODE_ID is node.id), over those "
-	"of the file, if there is one, and format the directories for CLUSTER_ID when all of them are empty."},
+	"Read configs from environment variables, as Apache Kafka's container image does (KAFKA_NODE_ID sets node.id). "
+	"They override the properties file, which is optional. If all log directories are empty, they are formatted "
+	"with CLUSTER_ID."},
     {"print-config", CMD_FLAG, 0, 0, 0, NULL, NULL,
-	"With a file: print the configuration in effect, secrets hidden. Without: a "
-	"server.properties with every key, its default "
-	"and a sentence. Nothing is started."},
+	"Print the effective configuration, with secrets hidden, and exit. Without a properties file, print a sample "
+	"server.properties with the default and description of every key."},
     {"daemon", CMD_FLAG, 0, 0, 0, NULL, NULL,
-	"Go to the background; what is said goes to $LOG_DIR/rookery-server.out (LOG_DIR: the "
-	"current directory)."},
+	"Run in the background and log to $LOG_DIR/rookery-server.out. LOG_DIR defaults to the current directory."},
     {"log-level", CMD_TEXT, 0, 0, 0, "level", "info",
-	"The least that is said: trace, debug, info, warn, error or fatal."},
+	"Minimum log level: trace, debug, info, warn, error or fatal."},
 };
 
 static enum rk_level
@@ -105,7 +103,7 @@ reload(void *arg, struct node *node)
 		return;
 	print_notes(s, &notes, RK_WARN);
 	if (notes.errors > 0)
-		rk_say(RK_ERROR, "%s has errors: the node keeps the configuration it has", name_of(s));
+		rk_say(RK_ERROR, "%s has errors: the node keeps its current configuration", name_of(s));
 	else
 		node_reload(node, fresh);
 	conf_free(fresh);
@@ -190,7 +188,7 @@ background(void)
 	}
 	switch (fork()) {
 	case -1:
-		rk_say(RK_ERROR, "cannot go to the background: %s", strerror(errno));
+		rk_say(RK_ERROR, "cannot run in the background (fork failed): %s", strerror(errno));
 		return 1;
 	case 0:
 		break;
@@ -282,14 +280,14 @@ run(struct cmd_args *a)
 		s.override[i] = cmd_nth(a, "override", i);
 	s.path = a->rest_count > 0 ? a->rest[0] : NULL;
 	if (dev && env)
-		rc = cmd_usage(a, "--dev makes its own configuration: leave out it or --env");
+		rc = cmd_usage(a, "--dev and --env cannot be used together");
 	else if (s.path == NULL && !dev && !env)
 		rc = cmd_usage(
 		    a, "USAGE: rookery server server.properties [--override property=value]*");
 	else if (cmd_given(a, "nodes"))
 		rc = dev ? cmd_server_nodes(&s, cmd_number(a, "nodes", 0))
-			 : cmd_usage(a, "--nodes goes with --dev: a cluster that is not thrown away "
-					"has a server.properties for each node");
+			 : cmd_usage(a,
+			     "--nodes requires --dev. A permanent cluster needs a server.properties for each node");
 	else if ((dev && !cmd_server_dev(&s)) || (env && !cmd_server_env(&s)))
 		rc = 1;
 	else
@@ -308,27 +306,26 @@ const struct cmd_spec cmd_server_spec = {
     .opt = opts,
     .count = rk_countof(opts),
     .summary = "Runs a node: a broker, a controller, or both.",
-    .about = "Reads server.properties (see server.properties(5)), says what in it is wrong or has "
-	     "no effect, and runs the node until "
-	     "SIGTERM or SIGINT. The directories must have "
-	     "been formatted with rookery storage format, or by Kafka. Relative ones lie in the working directory.\n.PP\n"
-	     "Values may stand elsewhere, as in Kafka: ${env:NAME}, ${file:PATH:KEY}, ${dir:PATH:FILE}, with "
-	     "config.providers=env,file,dir and a config.providers.NAME.class for each (EnvVarConfigProvider, "
-	     "FileConfigProvider, DirectoryConfigProvider of org.apache.kafka.common.config.provider).\n.PP\n"
-	     "Listeners speak TLS (SSL, SASL_SSL) and take logins by PLAIN, SCRAM-SHA-256, SCRAM-SHA-512, OAUTHBEARER and "
-	     "GSSAPI; ACLs act with authorizer.class.name=" CONF_AUTHORIZER ". A configuration that asks for protection of "
-	     "another kind (other authorizers, policies, plugins) is refused, unless it says rookery.unprotected=true. "
-	     "Certificates may be exchanged under a running node.\n.PP\n"
-	     "With --env a variable's name is KAFKA_ and the key in capitals, with _ for a dot, __ for an underscore and ___ "
-	     "for a dash; one that is mistyped is named, and nothing starts. ROOKERY_FORMAT has more options for rookery "
-	     "storage format. Without a file and without KAFKA_PROCESS_ROLES the node is a cluster of one on port 9092.\n.PP\n"
-	     "SIGHUP reads the file again and takes over what may change while running. SIGUSR1 opens "
-	     "the log file again, when it was given another name (SIGHUP does that, too). SIGQUIT "
-	     "makes the server say what it is doing. Other signals that tools send are ignored, "
-	     "which a line says.\n.PP\n"
-	     "Lines for people go to standard error, with a time stamp or, under systemd, with a "
-	     "priority; systemd is told when clients are served (Type=notify or notify-reload). rookery.service runs "
-	     "/etc/rookery/server.properties as the user rookery, and may write only below /var/lib/rookery.",
+    .about = "Reads server.properties (see server.properties(5)), reports configs that are invalid or have no effect, "
+        "and runs the node until SIGTERM or SIGINT. The log directories must have been formatted by rookery storage "
+        "format or by Kafka. Relative paths are resolved from the working directory.\n.PP\n"
+        "As in Kafka, config providers can supply values: ${env:NAME}, ${file:PATH:KEY} and ${dir:PATH:FILE}. Set "
+        "config.providers=env,file,dir and a config.providers.NAME.class for each (EnvVarConfigProvider, "
+        "FileConfigProvider or DirectoryConfigProvider in org.apache.kafka.common.config.provider).\n.PP\n"
+        "Listeners support TLS (SSL, SASL_SSL) and SASL authentication with PLAIN, SCRAM-SHA-256, SCRAM-SHA-512, "
+        "OAUTHBEARER and GSSAPI. To enforce ACLs, set authorizer.class.name=" CONF_AUTHORIZER ". A configuration that "
+        "requests other security features (other authorizers, policies, plugins) is rejected unless it sets "
+        "rookery.unprotected=true. Certificates can be replaced while the node runs.\n.PP\n"
+        "With --env, a variable's name is KAFKA_ followed by the key in upper case, with _ for a dot, __ for an "
+        "underscore and ___ for a dash. A misspelled variable is reported, and the node does not start. ROOKERY_FORMAT "
+        "holds additional options for rookery storage format. Without a file and without KAFKA_PROCESS_ROLES, the node "
+        "runs as a single-node cluster on port 9092.\n.PP\n"
+        "SIGHUP reloads the properties file and applies the configs that can change at run time. SIGUSR1 and SIGHUP "
+        "reopen the log file after log rotation. SIGQUIT logs the node's current state. Other signals that tools "
+        "commonly send are logged and ignored.\n.PP\n"
+        "The log goes to standard error. Each line has a timestamp or, under systemd, a priority. The node notifies "
+        "systemd when it is ready for clients (Type=notify or notify-reload). rookery.service runs "
+        "/etc/rookery/server.properties as the user rookery, and can write only below /var/lib/rookery.",
     .odd_usage = true,
     .help_exit = 1,
     .bare_exit = 1,

@@ -70,8 +70,7 @@ cmd_server_dev_dir(struct cmd_server *s)
 
 	if (s->path != NULL) {
 		rk_say(RK_ERROR,
-		    "--dev makes its own configuration: leave out %s, and change settings with "
-		    "--override",
+		    "--dev does not take a properties file: omit %s, and set configs with --override",
 		    s->path);
 		return false;
 	}
@@ -80,7 +79,7 @@ cmd_server_dev_dir(struct cmd_server *s)
 		>= (int)sizeof s->dev_dir
 	    || mkdtemp(s->dev_dir) == NULL) {
 		rk_say(RK_ERROR,
-		    "no temporary directory %s: %s. Set TMPDIR to one that can be written",
+		    "cannot create the temporary directory %s: %s. Set TMPDIR to a writable directory",
 		    s->dev_dir, strerror(errno));
 		*s->dev_dir = 0;
 		return false;

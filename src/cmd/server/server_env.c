@@ -31,7 +31,8 @@ cmd_server_env(struct cmd_server *s)
 	s->vars = (struct cmd_vars){.arena = &s->arena, .world = cmd_world(), .all = environ};
 	good = s->path == NULL || cmd_props_load(&file, s->path, why, sizeof why);
 	if (!good)
-		rk_say(RK_ERROR, "%s. Give a server.properties that user %u can read, or none.", why, (unsigned)geteuid());
+		rk_say(RK_ERROR, "%s. Specify a server.properties that user %u can read, or omit the file.",
+		    why, (unsigned)geteuid());
 	good = good && cmd_vars_read(&s->vars, s->path == NULL ? NULL : &file);
 	cmd_props_free(&file);
 	if (!good)
@@ -103,7 +104,7 @@ cmd_server_format(struct cmd_server *s, bool really)
 		    "with --standalone (the first one) or --no-initial-controllers (the others)");
 		return 1;
 	}
-	rk_say(RK_INFO, "the directories are empty: they %s formatted", really ? "are" : "would be");
+	rk_say(RK_INFO, "the log directories are empty: they %s formatted", really ? "are" : "would be");
 	if (!really)
 		return 0;
 	rk_assert(argv != NULL);
@@ -121,8 +122,8 @@ cmd_server_format(struct cmd_server *s, bool really)
 	bool done = cmd_parse(&a, a.spec, argc, argv) < 0 && a.rest_count == 0 && cmd_format_run(f) == 0;
 	fflush(stdout);
 	if (!done)
-		rk_say(RK_ERROR, "the directories are not formatted: look at CLUSTER_ID and at ROOKERY_FORMAT, which takes "
-		    "options of rookery storage format");
+		rk_say(RK_ERROR, "formatting the log directories failed: check CLUSTER_ID, and the options for rookery "
+		    "storage format in ROOKERY_FORMAT");
 	cmd_args_free(&a);
 	rk_arena_free(&f->arena);
 	rk_mem_put(f);

@@ -117,7 +117,7 @@ start(struct herd *h, int node)
 	int end[2];
 
 	if (pipe(end) != 0) {
-		rk_say(RK_ERROR, "no pipe to node %d: %s", node, strerror(errno));
+		rk_say(RK_ERROR, "cannot create a pipe to node %d: %s", node, strerror(errno));
 		return false;
 	}
 	c->pid = spawn(argv, end[1]);
@@ -182,7 +182,7 @@ count(struct herd *h)
 		if (c->pid > 0 && waitpid(c->pid, &status, WNOHANG) == c->pid) {
 			c->pid = 0;
 			if (!told_to_stop)
-				rk_say(RK_WARN, "node %d has ended (%s %d). Start it again with: rookery-server %s", i + 1,
+				rk_say(RK_WARN, "node %d exited (%s %d). Start it again with: rookery-server %s", i + 1,
 				    WIFSIGNALED(status) ? "signal" : "status", WIFSIGNALED(status) ? WTERMSIG(status)
 				    : WEXITSTATUS(status), path_of(h, i + 1, "/server.properties"));
 		}
@@ -194,7 +194,8 @@ count(struct herd *h)
 static void
 banner(struct herd *h)
 {
-	rk_say(RK_INFO, "a throw-away cluster of %d nodes in %s; Ctrl-C ends it and removes it", h->count, h->s->dev_dir);
+	rk_say(RK_INFO,
+	    "temporary cluster of %d nodes in %s; Ctrl-C stops it and deletes its data", h->count, h->s->dev_dir);
 	for (int i = 0; i < h->count; i++)
 		rk_say(RK_INFO, "node %d: process %d, clients on 127.0.0.1:%d, controllers on 127.0.0.1:%d", i + 1,
 		    (int)h->child[i].pid, CLIENTS + i + 1, CONTROLLERS + i + 1);

@@ -135,7 +135,7 @@ mistyped(struct cmd_vars *e, const char *name, const char *right)
 	for (char *const *v = e->all; *v != NULL; v++)
 		if (strncmp(*v, right, len) == 0 && (*v)[len] == '=')
 			return false;
-	WRONG(e, "the variable %s sets nothing: write %s, or remove it", name, right);
+	WRONG(e, "the environment variable %s matches no config: use %s, or remove it", name, right);
 	return true;
 }
 
@@ -228,9 +228,9 @@ take_secret(struct cmd_vars *e, const char *name, const struct secret *s, const 
 	if (s->content)
 		value = e->world->file(e->world->arg, path, e->arena, &why);
 	else if (!e->world->exists(e->world->arg, path))
-		why = rk_arena_print(e->arena, "%s is not there", path);
+		why = rk_arena_print(e->arena, "%s does not exist", path);
 	if (why.len >= 0)
-		WRONG(e, "%s: %.*s. Mount the folder with that file on " SECRETS, name, why.len, why.at);
+		WRONG(e, "%s: %.*s. Mount the directory that contains the file on " SECRETS, name, why.len, why.at);
 	else
 		set(e, name, s->key, rk_arena_str(e->arena, rk_str_trim(value)).at);
 }
@@ -246,13 +246,14 @@ take(struct cmd_vars *e, const char *name, const char *text)
 	if (right != NULL && mistyped(e, name, variable_of(e->arena, right)))
 		return;
 	if (*key == 0 || strcmp(key, "cluster.id") == 0)
-		rk_say(RK_WARN, "%s is ignored, as by Kafka's image; the cluster's id is CLUSTER_ID", name);
+		rk_say(RK_WARN, "%s is ignored, as in Kafka's image; set the cluster ID with CLUSTER_ID", name);
 	else if (*text == 0 && (secret != NULL || strcmp(key, "listeners") == 0 || strcmp(key, "advertised.listeners") == 0))
 		return;
 	else if (secret != NULL)
 		take_secret(e, name, secret, text);
 	else if ((value = value_of(e->arena, text)) == NULL)
-		WRONG(e, "%s: behind \\u four hexadecimal digits are wanted; a backslash itself is written \\\\", name);
+		WRONG(e,
+		    "%s: \\u must be followed by four hexadecimal digits; write a literal backslash as \\\\", name);
 	else
 		set(e, name, key, value);
 }
@@ -309,7 +310,8 @@ fill_in_alone(struct cmd_vars *e)
 
 	if (said(e, NULL, "controller.quorum.voters") != NULL
 	    || said(e, NULL, "controller.quorum.bootstrap.servers") != NULL) {
-		WRONG(e, "KAFKA_PROCESS_ROLES is not set, but a quorum is: set it to broker, controller or broker,controller");
+		WRONG(e, "a controller quorum is configured, but KAFKA_PROCESS_ROLES is not set: set it to broker, "
+		    "controller or broker,controller");
 		return;
 	}
 	if (listeners == NULL)

@@ -18,58 +18,47 @@ enum {
 };
 
 static const struct cmd_act acts[] = {
-    {"info", "Get information about the Kafka log directories on this node."},
-    {"format", "Format the Kafka log directories on this node."},
-    {"version-mapping", "Look up the corresponding features for a given metadata version. Using "
-			"the command with no "
-			"--release-version argument will return the mapping for the latest stable "
-			"metadata version"},
+    {"info", "Show the log directories of this node, their cluster ID and any problems."},
+    {"format", "Format the log directories of this node before its first start."},
+    {"version-mapping", "Show the feature levels that belong to a metadata version (--release-version), by default the "
+        "latest stable one."},
     {"feature-dependencies",
-	"Look up dependencies for a given feature version. If the feature is not known or the "
-	"version not yet defined, an error is thrown. Multiple features can be specified."},
+	"Show which other features each --feature depends on."},
     {"random-uuid", "Print a random UUID."},
-    {"inspect", "Say what a start on these directories (DIR... or --config) would do, and change nothing."},
-    {"give-back", "Make the metadata log of a stopped node Apache Kafka's, so that Kafka can start in its place."},
+    {"inspect", "Report whether a node can start on these directories (DIR... or --config), and what it would do. "
+        "Changes nothing."},
+    {"give-back", "Convert the metadata log of a stopped node back to Apache Kafka's format, so that Kafka can start "
+        "on its directories."},
     {NULL, NULL},
 };
 
 static const struct cmd_opt opts[] = {
     {"config", CMD_TEXT, CMD_REQUIRED, 'c', IN_FORMAT | IN_INFO | 1 << ACT_INSPECT | 1 << ACT_GIVE_BACK, "CONFIG", NULL,
-	"The Kafka configuration file to use."},
+	"The node's server.properties."},
     {"cluster-id", CMD_TEXT, CMD_REQUIRED, 't', IN_FORMAT, "CLUSTER_ID", NULL,
-	"The cluster ID to use."},
+	"The cluster ID, which must be the same on all nodes. random-uuid generates one."},
     {"add-scram", CMD_TEXT, CMD_REPEAT, 'S', IN_FORMAT, "ADD_SCRAM", NULL,
-	"A SCRAM_CREDENTIAL to add to the __cluster_metadata log e.g. "
+	"Create a SCRAM user in the initial metadata. Can be repeated. Examples: "
 	"'SCRAM-SHA-256=[name=alice,password=alice-secret]' "
 	"'SCRAM-SHA-512=[name=alice,iterations=8192,salt=\"N3E=\",saltedpassword=\"YCE=\"]'"},
     {"scram-file", CMD_TEXT, 0, 0, IN_FORMAT, "FILE", NULL,
 	"A file with one argument of --add-scram on each line; - is the standard input. This keeps passwords out of "
 	"the process list."},
     {"ignore-formatted", CMD_FLAG, 0, 'g', IN_FORMAT, NULL, NULL,
-	"When this option is passed, the format command will "
-	"skip over already formatted directories rather than failing."},
+	"Skip directories that are already formatted, instead of failing."},
     {"release-version", CMD_TEXT, 0, 'r', IN_FORMAT | IN_MAPPING, "RELEASE_VERSION", NULL,
-	"The release version to use "
-	"for the initial feature settings. The minimum is 3.3-IV3; the default is 4.4-IV2"},
+	"The metadata version that determines the initial feature levels, from 3.3-IV3 to 4.4-IV2 (the default)."},
     {"feature", CMD_TEXT, CMD_REPEAT, 'f', IN_FORMAT | IN_DEPENDENCIES, "FEATURE", NULL,
-	"The setting to use for a "
-	"specific feature, in feature=level format. For example: `kraft.version=1`."},
+	"A feature and its level, such as kraft.version=1. Can be repeated."},
     {"standalone", CMD_FLAG, 0, 's', IN_FORMAT, NULL, NULL,
-	"Used to initialize a controller as a single-node dynamic "
-	"quorum. When setting this flag, the controller.quorum.voters config must not be set, and "
-	"controller.quorum.bootstrap.servers is set instead."},
+	"Make this controller the only voter of a new dynamic quorum. Set controller.quorum.bootstrap.servers, not "
+	"controller.quorum.voters."},
     {"no-initial-controllers", CMD_FLAG, 0, 'N', IN_FORMAT, NULL, NULL,
-	"Used to initialize a server without specifying "
-	"a dynamic quorum. When setting this flag, the controller.quorum.voters config should not "
-	"be set, and "
-	"controller.quorum.bootstrap.servers is set instead."},
+	"Format a node that joins an existing dynamic quorum. Set controller.quorum.bootstrap.servers, not "
+	"controller.quorum.voters."},
     {"initial-controllers", CMD_TEXT, 0, 'I', IN_FORMAT, "INITIAL_CONTROLLERS", NULL,
-	"Used to initialize a server with "
-	"the specified dynamic quorum. The argument is a comma-separated list of "
-	"id@hostname:port:directory. The same "
-	"values must be used to format all nodes. When setting this flag, the "
-	"controller.quorum.voters config must not "
-	"be set, and controller.quorum.bootstrap.servers is set instead."},
+	"The voters of a new dynamic quorum, as a comma-separated list of id@hostname:port:directory-id. Use the same "
+	"list on all nodes. Set controller.quorum.bootstrap.servers, not controller.quorum.voters."},
 };
 
 /* --- what both info and format look at */
@@ -94,7 +83,8 @@ cmd_format_config(struct cmd_format *f, const char *path)
 	const char *one, *other;
 	if (notes.errors > 0 || !cmd_conf_same_dirs(f->conf, &one, &other))
 		return notes.errors == 0;
-	fprintf(stderr, "Duplicate log directory found: %s is %s by another name; name it once\n", other, one);
+	fprintf(stderr,
+	    "Duplicate log directory found: %s and %s are the same directory; list it only once\n", other, one);
 	return false;
 }
 
@@ -380,12 +370,10 @@ const struct cmd_spec cmd_storage_spec = {
     .opt = opts,
     .count = rk_countof(opts),
     .act = acts,
-    .summary = "The Kafka storage tool.",
-    .about = "Formats the directories of a node before its first start, and tells what is in them. "
-	     "A node refuses to "
-	     "start on a directory that is not formatted. Directories formatted by Apache Kafka "
-	     "are taken as they are, and "
-	     "Apache Kafka takes those formatted by this command.",
+    .summary = "Formats and inspects the log directories of a node.",
+    .about = "Formats the log directories of a node before its first start, and shows what they contain. A node does "
+        "not start on an unformatted directory. rookery accepts directories that Apache Kafka formatted, and Kafka "
+        "accepts directories that this command formatted.",
     .help_exit = 0,
     .bare_exit = 1,
     .run = run,
