@@ -5,9 +5,9 @@
 
 static const struct cmd_opt opts[] = {
     {"bootstrap-server", CMD_TEXT, CMD_REQUIRED, 0, 0, "server(s) to use for bootstrapping", NULL,
-	"Brokers to ask."},
+	"Brokers to connect to: host:port,..."},
     {"command-config", CMD_TEXT, 0, 0, 0, "command config property file", NULL,
-	"A properties file with client settings."},
+	"Properties file with client configs, such as TLS and SASL settings."},
 };
 
 /* What only controllers and brokers ask each other is not missed where it is not offered. */
@@ -124,10 +124,9 @@ const struct cmd_spec cmd_broker_api_versions_spec = {
     .style = CMD_JOPT,
     .opt = opts,
     .count = rk_countof(opts),
-    .summary = "Shows which requests each broker understands, and in which versions.",
-    .about = "For every broker of the cluster: each request's name and key, the versions it takes, "
-	     "and the newest one that "
-	     "this program can use.",
+    .summary = "Shows the API versions that each broker supports.",
+    .about = "For every broker, prints each API's name and key, the supported versions, and the newest version that "
+        "this program can use.",
     .help_exit = 1,
     .bare_exit = 1,
     .run = run,

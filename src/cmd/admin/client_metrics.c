@@ -9,20 +9,24 @@
 enum { CLIENT_METRICS = 16 };
 
 static const struct cmd_opt opts[] = {
-    {"alter", CMD_FLAG, 0, 0, 0, NULL, NULL, "Make a subscription, or change it."},
-    {"bootstrap-server", CMD_TEXT, CMD_REQUIRED, 0, 0, "server to connect to", NULL, "Brokers to ask: host:port,..."},
+    {"alter", CMD_FLAG, 0, 0, 0, NULL, NULL, "Create or change a subscription."},
+    {"bootstrap-server", CMD_TEXT, CMD_REQUIRED, 0, 0, "server to connect to", NULL,
+        "Brokers to connect to: host:port,..."},
     {"command-config", CMD_TEXT, 0, 0, 0, "command config property file", NULL,
-	"A properties file with client settings."},
-    {"delete", CMD_FLAG, 0, 0, 0, NULL, NULL, "Remove a subscription."},
-    {"describe", CMD_FLAG, 0, 0, 0, NULL, NULL, "Show a subscription, or all."},
-    {"generate-name", CMD_FLAG, 0, 0, 0, NULL, NULL, "Make up a name for the new subscription."},
-    {"interval", CMD_TEXT, 0, 0, 0, "push interval", NULL, "Milliseconds between two pushes; empty: the default."},
-    {"list", CMD_FLAG, 0, 0, 0, NULL, NULL, "Name the subscriptions."},
+	"Properties file with client configs, such as TLS and SASL settings."},
+    {"delete", CMD_FLAG, 0, 0, 0, NULL, NULL, "Delete a subscription."},
+    {"describe", CMD_FLAG, 0, 0, 0, NULL, NULL, "Show one subscription, or all."},
+    {"generate-name", CMD_FLAG, 0, 0, 0, NULL, NULL, "Generate a name for the new subscription."},
+    {"interval", CMD_TEXT, 0, 0, 0, "push interval", NULL,
+        "How often clients push their metrics, in milliseconds. An empty value restores the default."},
+    {"list", CMD_FLAG, 0, 0, 0, NULL, NULL, "List the names of the subscriptions."},
     {"match", CMD_TEXT, CMD_REPEAT, 0, 0, "k1=v1,k2=v2", NULL,
-	"Only clients that match all of these expressions, of client_id, client_instance_id, client_software_name, "
-	"client_software_version, client_source_address and client_source_port."},
-    {"metrics", CMD_TEXT, CMD_REPEAT, 0, 0, "m1,m2", NULL, "Beginnings of the metrics' names; * is all."},
-    {"name", CMD_TEXT, 0, 0, 0, "name", NULL, "Of the subscription."},
+	"Subscribe only clients that match all of these regular expressions. The keys are client_id, "
+	"client_instance_id, client_software_name, client_software_version, client_source_address and "
+	"client_source_port."},
+    {"metrics", CMD_TEXT, CMD_REPEAT, 0, 0, "m1,m2", NULL,
+        "Prefixes of the metric names to collect; * collects all metrics."},
+    {"name", CMD_TEXT, 0, 0, 0, "name", NULL, "The name of the subscription."},
 };
 static const struct {
 	const char *option, *key;
@@ -166,10 +170,10 @@ const struct cmd_spec cmd_client_metrics_spec = {
     .style = CMD_JOPT,
     .opt = opts,
     .count = rk_countof(opts),
-    .summary = "Shows and changes which of their own metrics clients are asked for.",
-    .about = "A subscription names metrics, how often they are wanted, and of which clients. Those push them to a "
-	     "broker, which shows them on /metrics (rookery.http.listeners) under names that begin with kafka_client_. "
-	     "A client that pushes nothing yet hears of a new subscription within five minutes.",
+    .summary = "Shows and changes client metrics subscriptions (KIP-714).",
+    .about = "A subscription specifies which metrics to collect, how often, and from which clients. The clients push "
+        "the metrics to a broker, which exposes them on /metrics (rookery.http.listeners) with the prefix "
+        "kafka_client_. A client that has no subscription yet notices a new one within five minutes.",
     .odd_usage = true,
     .help_exit = 1,
     .bare_exit = 1,

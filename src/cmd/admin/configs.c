@@ -11,42 +11,41 @@
 
 static const struct cmd_opt opts[] = {
     {"add-config", CMD_TEXT, 0, 0, 0, NULL, NULL,
-	"What to set: k1=v1,k2=[v1,v2]. Brackets hold values with commas. For users and clients "
-	"quotas (producer_byte_rate, "
-	"consumer_byte_rate, request_percentage, controller_mutation_rate), for users also "
-	"SCRAM-SHA-256=[password=P] and "
-	"SCRAM-SHA-512=[iterations=N,password=P], for ips connection_creation_rate."},
-    {"add-config-file", CMD_TEXT, 0, 0, 0, NULL, NULL, "What to set, from a properties file."},
+	"The configs to set: k1=v1,k2=[v1,v2]. Put values that contain commas in brackets. Users and clients take "
+	"quotas (producer_byte_rate, consumer_byte_rate, request_percentage, controller_mutation_rate). Users also "
+	"take SCRAM-SHA-256=[password=P] and SCRAM-SHA-512=[iterations=N,password=P]. ips take "
+	"connection_creation_rate."},
+    {"add-config-file", CMD_TEXT, 0, 0, 0, NULL, NULL, "A properties file with the configs to set."},
     {"all", CMD_FLAG, 0, 0, 0, NULL, NULL,
-	"With --describe: everything in effect, not only what was set for the entity."},
+	"With --describe: show all effective configs, not only those set on the entity."},
     {"alter", CMD_FLAG, 0, 0, 0, NULL, NULL, "Change the configuration of the entity."},
     {"bootstrap-controller", CMD_TEXT, 0, 0, 0, "controller to connect to", NULL,
-	"Controllers to ask, instead of brokers."},
+	"Controllers to connect to, instead of brokers: host:port,..."},
     {"bootstrap-server", CMD_TEXT, 0, 0, 0, "server to connect to", NULL,
-	"Brokers to ask: host:port,..."},
-    {"broker", CMD_TEXT, 0, 0, 0, NULL, NULL, "A broker, by its number."},
-    {"broker-defaults", CMD_FLAG, 0, 0, 0, NULL, NULL, "What holds for all brokers."},
-    {"broker-logger", CMD_TEXT, 0, 0, 0, NULL, NULL, "A broker's loggers, by its number."},
-    {"client", CMD_TEXT, 0, 0, 0, NULL, NULL, "A client id."},
-    {"client-defaults", CMD_FLAG, 0, 0, 0, NULL, NULL, "What holds for all other clients."},
-    {"client-metrics", CMD_TEXT, 0, 0, 0, NULL, NULL, "A subscription to clients' metrics."},
+	"Brokers to connect to: host:port,..."},
+    {"broker", CMD_TEXT, 0, 0, 0, NULL, NULL, "Select a broker by its ID."},
+    {"broker-defaults", CMD_FLAG, 0, 0, 0, NULL, NULL, "Select the cluster-wide defaults for all brokers."},
+    {"broker-logger", CMD_TEXT, 0, 0, 0, NULL, NULL, "Select the log levels of the broker with this ID."},
+    {"client", CMD_TEXT, 0, 0, 0, NULL, NULL, "Select a client ID."},
+    {"client-defaults", CMD_FLAG, 0, 0, 0, NULL, NULL, "Select the defaults for all client IDs."},
+    {"client-metrics", CMD_TEXT, 0, 0, 0, NULL, NULL, "Select a client metrics subscription."},
     {"command-config", CMD_TEXT, 0, 0, 0, "command config property file", NULL,
-	"A properties file with client settings."},
-    {"delete-config", CMD_TEXT, 0, 0, 0, NULL, NULL, "What to unset: k1,k2."},
+	"Properties file with client configs, such as TLS and SASL settings."},
+    {"delete-config", CMD_TEXT, 0, 0, 0, NULL, NULL, "The configs to remove: k1,k2."},
     {"describe", CMD_FLAG, 0, 0, 0, NULL, NULL,
 	"Show the configuration of the entity, or of all of its type."},
     {"entity-default", CMD_FLAG, CMD_REPEAT, 0, 0, NULL, NULL,
-	"Behind --entity-type: the default of that type."},
-    {"entity-name", CMD_TEXT, CMD_REPEAT, 0, 0, NULL, NULL, "Behind --entity-type: the name."},
+	"After --entity-type: select the default entity of that type."},
+    {"entity-name", CMD_TEXT, CMD_REPEAT, 0, 0, NULL, NULL, "After --entity-type: the name of the entity."},
     {"entity-type", CMD_TEXT, CMD_REPEAT, 0, 0, NULL, NULL,
-	"topics, clients, users, brokers, broker-loggers, ips, client-metrics or groups; users and "
-	"clients may stand together, and with a topic."},
-    {"group", CMD_TEXT, 0, 0, 0, NULL, NULL, "A group."},
-    {"ip", CMD_TEXT, 0, 0, 0, NULL, NULL, "An address."},
-    {"ip-defaults", CMD_FLAG, 0, 0, 0, NULL, NULL, "What holds for all other addresses."},
-    {"topic", CMD_TEXT, 0, 0, 0, NULL, NULL, "A topic."},
-    {"user", CMD_TEXT, 0, 0, 0, NULL, NULL, "A user (principal)."},
-    {"user-defaults", CMD_FLAG, 0, 0, 0, NULL, NULL, "What holds for all other users."},
+	"The entity type: topics, clients, users, brokers, broker-loggers, ips, client-metrics or groups. For quotas, "
+	"users, clients and topics can be combined."},
+    {"group", CMD_TEXT, 0, 0, 0, NULL, NULL, "Select a group."},
+    {"ip", CMD_TEXT, 0, 0, 0, NULL, NULL, "Select a client IP address."},
+    {"ip-defaults", CMD_FLAG, 0, 0, 0, NULL, NULL, "Select the defaults for all IP addresses."},
+    {"topic", CMD_TEXT, 0, 0, 0, NULL, NULL, "Select a topic."},
+    {"user", CMD_TEXT, 0, 0, 0, NULL, NULL, "Select a user (principal)."},
+    {"user-defaults", CMD_FLAG, 0, 0, 0, NULL, NULL, "Select the defaults for all users."},
 };
 
 const char *const cmd_entity_names[CMD_ENTITIES] = {
@@ -647,11 +646,10 @@ const struct cmd_spec cmd_configs_spec = {
     .style = CMD_JOPT,
     .opt = opts,
     .count = rk_countof(opts),
-    .summary = "Shows and changes the configuration of topics, brokers, groups, users, clients, "
-	       "addresses and client metrics.",
-    .about = "The entity is named by --topic, --broker, --user and so on, or by --entity-type and "
-	     "--entity-name. Where no name is given, "
-	     "--describe shows all entities of the type.",
+    .summary =
+        "Shows and changes the configs of topics, brokers, groups, users, clients, IP addresses and client metrics.",
+    .about = "Select the entity with --topic, --broker, --user or a similar option, or with --entity-type and "
+        "--entity-name. Without a name, --describe shows all entities of the type.",
     .help_exit = 1,
     .bare_exit = 1,
     .run = run,

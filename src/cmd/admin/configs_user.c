@@ -306,7 +306,7 @@ one_scram(struct cmd_configs *g, const struct cmd_change *ch,
 	}
 	if (!ok || strncmp(p, secret, sizeof secret - 1) != 0) {
 		fprintf(stderr,
-		    "Invalid credential property %s: [password=P], or [iterations=N,password=P] is meant\n",
+		    "Invalid credential property %s: expected [password=P] or [iterations=N,password=P]\n",
 		    ch->key);
 		return 1;
 	}

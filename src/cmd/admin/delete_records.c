@@ -6,13 +6,12 @@
 
 static const struct cmd_opt opts[] = {
     {"bootstrap-server", CMD_TEXT, CMD_REQUIRED, 0, 0, "server(s) to use for bootstrapping", NULL,
-	"Brokers to ask."},
+	"Brokers to connect to: host:port,..."},
     {"command-config", CMD_TEXT, 0, 0, 0, "command config property file path", NULL,
-	"A properties file with client settings."},
+	"Properties file with client configs, such as TLS and SASL settings."},
     {"offset-json-file", CMD_TEXT, CMD_REQUIRED, 0, 0, "Offset json file path", NULL,
-	"A file that says below which offset to delete (-1: everything up to the high watermark):\n"
-	"{\"partitions\": [{\"topic\": \"foo\", \"partition\": 1, \"offset\": 1}], \"version\": "
-	"1}"},
+	"A JSON file with the offset below which to delete each partition's records (-1: the high watermark):\n"
+	"{\"partitions\": [{\"topic\": \"foo\", \"partition\": 1, \"offset\": 1}], \"version\": 1}"},
 };
 
 struct cut {
@@ -176,9 +175,8 @@ const struct cmd_spec cmd_delete_records_spec = {
     .opt = opts,
     .count = rk_countof(opts),
     .summary = "Deletes the records of partitions below an offset.",
-    .about = "Moves the start of partitions forward: what lies below is not read any more, and its "
-	     "files go when they hold "
-	     "nothing else.",
+    .about = "Advances the log start offset of partitions. Records below it can no longer be read. A segment file is "
+        "deleted once all its records are below it.",
     .help_exit = 1,
     .bare_exit = 1,
     .run = run,

@@ -7,33 +7,32 @@
 
 enum { ACT_DESCRIBE, ACT_UPGRADE, ACT_DOWNGRADE, ACT_DISABLE, ACT_MAPPING, ACT_DEPENDENCIES };
 static const struct cmd_act acts[] = {
-    {"describe", "Show which features there are and at which level they stand."},
-    {"upgrade", "Raise levels."},
-    {"downgrade", "Lower levels."},
-    {"disable", "Lower levels to zero."},
-    {"version-mapping", "Show the levels that belong to a release (default: the newest)."},
-    {"feature-dependencies", "Show what a level of a feature needs."},
+    {"describe", "Show the supported and finalized level of each feature."},
+    {"upgrade", "Raise feature levels."},
+    {"downgrade", "Lower feature levels."},
+    {"disable", "Disable features, by lowering their levels to 0."},
+    {"version-mapping", "Show the feature levels that belong to a release (default: the newest)."},
+    {"feature-dependencies", "Show which other features a feature level depends on."},
     {NULL, NULL},
 };
 enum { UP_DOWN = 1 << ACT_UPGRADE | 1 << ACT_DOWNGRADE, CHANGES = UP_DOWN | 1 << ACT_DISABLE };
 static const struct cmd_opt opts[] = {
     {"bootstrap-server", CMD_TEXT, 0, 0, 0, "BOOTSTRAP_SERVER", NULL,
-	"Brokers to ask: host:port,..."},
+	"Brokers to connect to: host:port,..."},
     {"bootstrap-controller", CMD_TEXT, 0, 0, 0, "BOOTSTRAP_CONTROLLER", NULL,
-	"Controllers to ask, instead of brokers."},
+	"Controllers to connect to, instead of brokers: host:port,..."},
     {"command-config", CMD_TEXT, 0, 0, 0, "COMMAND_CONFIG", NULL,
-	"A properties file with client settings."},
-    {"node-id", CMD_INT, 0, 0, 1 << ACT_DESCRIBE, "NODE_ID", NULL, "Ask this node."},
+	"Properties file with client configs, such as TLS and SASL settings."},
+    {"node-id", CMD_INT, 0, 0, 1 << ACT_DESCRIBE, "NODE_ID", NULL, "Describe the features as this node reports them."},
     {"metadata", CMD_TEXT, CMD_OLD, 0, UP_DOWN, "METADATA", NULL,
-	"The level of metadata.version by its name, as 3.3-IV3."},
+	"The metadata.version by its name, such as 3.3-IV3."},
     {"release-version", CMD_TEXT, 0, 0, UP_DOWN | 1 << ACT_MAPPING, "RELEASE_VERSION", NULL,
-	"The release whose levels all features shall have, as 3.9-IV0."},
+	"Use the levels of this release for all features, such as 3.9-IV0."},
     {"feature", CMD_TEXT, CMD_REPEAT, 0, CHANGES | 1 << ACT_DEPENDENCIES, "FEATURE", NULL,
-	"A feature and its level: metadata.version=5 (with disable the name alone); may be given "
-	"many times."},
+	"A feature and its level, such as metadata.version=5; with disable, only the name. Can be repeated."},
     {"unsafe", CMD_FLAG, 0, 0, 1 << ACT_DOWNGRADE | 1 << ACT_DISABLE, NULL, NULL,
-	"Even if metadata is lost by it."},
-    {"dry-run", CMD_FLAG, 0, 0, CHANGES, NULL, NULL, "Check it, and do nothing."},
+	"Downgrade even if metadata is lost."},
+    {"dry-run", CMD_FLAG, 0, 0, CHANGES, NULL, NULL, "Validate the change without applying it."},
 };
 enum { WISHES = 64, SAFE_UP = 1, SAFE_DOWN = 2, UNSAFE_DOWN = 3 };
 
@@ -88,7 +87,7 @@ describe(struct job *j)
 		cmd_client_fail(&j->c, RK_REQUEST_TIMED_OUT,
 		    "Timed out waiting for a node assignment. Call: describeFeatures");
 		failed(&j->c);
-		return cmd_fail(j->a, "there is no node %d among those that can be reached", (int)node);
+		return cmd_fail(j->a, "node %d does not exist or is not available", (int)node);
 	}
 	if (!cmd_client_call(&j->c, node < 0 ? CMD_ANY : (int32_t)node, KP_API_VERSIONS, &req, &res)
 	    || !cmd_client_good(&j->c, res.error_code, RK_STR_NULL))
@@ -124,7 +123,7 @@ add_wish(struct job *j, struct rk_str name, int16_t level)
 		if (rk_str_eq(j->wish[i].name, name))
 			return cmd_say("Feature %.*s was specified more than once.", name.len, name.at);
 	if (j->wishes == WISHES)
-		return cmd_say("more than %d features", WISHES);
+		return cmd_say("At most %d features can be specified.", WISHES);
 	j->wish[j->wishes++] = (struct wish){name, level};
 	return 0;
 }
@@ -367,10 +366,10 @@ const struct cmd_spec cmd_features_spec = {
     .opt = opts,
     .count = rk_countof(opts),
     .act = acts,
-    .summary = "Shows and changes the levels of the cluster's features.",
-    .about = "A feature's level says which records and requests the nodes of a cluster may use. "
-	     "Raise levels when all nodes run the new release (upgrade --release-version); a level "
-	     "that was raised may often not be lowered again: --dry-run tells.",
+    .summary = "Shows and changes the cluster's feature levels, such as metadata.version.",
+    .about = "A feature's level determines which metadata records and requests the nodes can use. Raise the levels "
+        "after all nodes run the new release (upgrade --release-version). Many levels cannot be lowered again; "
+        "downgrade --dry-run shows whether a level can.",
     .terse_usage = true,
     .help_exit = 0,
     .bare_exit = 1,

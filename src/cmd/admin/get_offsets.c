@@ -5,28 +5,25 @@
 
 static const struct cmd_opt opts[] = {
     {"bootstrap-server", CMD_TEXT, CMD_REQUIRED, 0, 0, "HOST1:PORT1,...,HOST3:PORT3", NULL,
-	"Brokers to ask."},
+	"Brokers to connect to: host:port,..."},
     {"command-config", CMD_TEXT, 0, 0, 0, "config file", NULL,
-	"A properties file with client settings."},
+	"Properties file with client configs, such as TLS and SASL settings."},
     {"exclude-internal-topics", CMD_FLAG, 0, 0, 0, NULL, NULL,
-	"Leave out Kafka's internal topics."},
+	"Exclude internal topics."},
     {"partitions", CMD_TEXT, 0, 0, 0, "partition ids", NULL,
-	"Only these partitions, as numbers with commas. Not beside --topic-partitions."},
+	"Only these partitions, as a comma-separated list. Cannot be used with --topic-partitions."},
     {"time", CMD_TEXT, 0, 0, 0,
 	"<timestamp> / -1 or latest / -2 or earliest / -3 or max-timestamp / -4 or earliest-local "
 	"/ "
 	"-5 or latest-tiered / -6 or earliest-pending-upload",
 	"latest",
-	"Which offset: of the first record at or after this time in milliseconds, or one of the "
-	"names. A partition without "
-	"such an offset is not printed."},
+	"The offset to print: that of the first record at or after this timestamp in milliseconds, or one of the named "
+	"offsets. Partitions without such an offset are omitted."},
     {"topic", CMD_TEXT, 0, 0, 0, "topic", NULL,
-	"Only topics whose name matches this regular expression. Not beside "
-	"--topic-partitions."},
+	"Only topics that match this regular expression. Cannot be used with --topic-partitions."},
     {"topic-partitions", CMD_TEXT, 0, 0, 0, "topic1:1,topic2:0-3,topic3,topic4:5-,topic5:-3", NULL,
-	"Topics and partitions with commas: TOPIC (a regular expression, empty: any), then nothing "
-	"(all partitions), :N (one), "
-	":N-M (from N up to, not including, M), :N- or :-M."},
+	"A comma-separated list of TOPIC[:PARTITIONS]. TOPIC is a regular expression; empty matches all topics. "
+	"PARTITIONS is N, N-M (M is excluded), N- or -M; the default is all partitions."},
 };
 
 struct pattern {
@@ -331,7 +328,7 @@ const struct cmd_spec cmd_get_offsets_spec = {
     .opt = opts,
     .count = rk_countof(opts),
     .summary = "Prints the offsets of partitions.",
-    .about = "Prints a line topic:partition:offset for each partition that is asked for.",
+    .about = "Prints one line, topic:partition:offset, for each selected partition.",
     .odd_prefix = "Error occurred: ",
     .help_exit = 1,
     .bare_exit = 1,

@@ -3,21 +3,20 @@
 #include "src/cmd/jread.h"
 
 static const struct cmd_opt opts[] = {
-    {"admin.config", CMD_TEXT, CMD_OLD, 0, 0, "config file", NULL, "As --command-config."},
+    {"admin.config", CMD_TEXT, CMD_OLD, 0, 0, "config file", NULL, "Use --command-config instead."},
     {"all-topic-partitions", CMD_FLAG, 0, 0, 0, NULL, NULL,
-	"All partitions that the election is for."},
+	"Hold the election for all eligible partitions."},
     {"bootstrap-server", CMD_TEXT, 0, 0, 0, "host:port", NULL,
-	"Brokers to ask: host:port,... Required."},
+	"Brokers to connect to: host:port,... Required."},
     {"command-config", CMD_TEXT, 0, 0, 0, "Config file", NULL,
-	"A properties file with client settings."},
+	"Properties file with client configs, such as TLS and SASL settings."},
     {"election-type", CMD_TEXT, 0, 0, 0, "[PREFERRED,UNCLEAN]: election type", NULL,
-	"preferred: the first of the replicas, where it does not lead but is in sync; unclean: any "
-	"replica that is alive, where there is no leader (records may be lost). Required."},
-    {"partition", CMD_INT, 0, 0, 0, "partition id", NULL, "The partition of --topic."},
+	"preferred: elect the first replica of the assignment, if it is in sync. unclean: for partitions without a "
+	"leader, elect any live replica, which can lose records. Required."},
+    {"partition", CMD_INT, 0, 0, 0, "partition id", NULL, "The partition of --topic to hold the election for."},
     {"path-to-json-file", CMD_TEXT, 0, 0, 0, "Path to JSON file", NULL,
-	"A file with partitions:\n"
-	"{\"partitions\": [{\"topic\": \"foo\", \"partition\": 1}]}"},
-    {"topic", CMD_TEXT, 0, 0, 0, "topic name", NULL, "The topic, with --partition."},
+	"A JSON file with the partitions:\n{\"partitions\": [{\"topic\": \"foo\", \"partition\": 1}]}"},
+    {"topic", CMD_TEXT, 0, 0, 0, "topic name", NULL, "The topic to hold the election for. Requires --partition."},
 };
 
 struct job {
@@ -205,12 +204,11 @@ const struct cmd_spec cmd_leader_election_spec = {
     .style = CMD_JOPT,
     .opt = opts,
     .count = rk_countof(opts),
-    .summary = "Elects leaders of partitions: the preferred ones, or unclean ones.",
-    .about = "One of --all-topic-partitions, --topic with --partition and --path-to-json-file says "
-	     "for which partitions. A preferred election gives leaderships back to the brokers "
-	     "that shall have them, as after a restart. An unclean election brings a partition "
-	     "back whose in-sync replicas are all gone, at the price of the records that only they "
-	     "have.",
+    .summary = "Starts a preferred or unclean leader election.",
+    .about = "Select the partitions with --all-topic-partitions, with --topic and --partition, or with "
+        "--path-to-json-file. A preferred election moves leadership back to the preferred replicas, for example after "
+        "a restart. An unclean election restores an offline partition whose in-sync replicas are all unavailable, and "
+        "loses the records that only they have.",
     .help_exit = 1,
     .bare_exit = 1,
     .run = run,

@@ -6,14 +6,14 @@
 
 static const struct cmd_opt opts[] = {
     {"bootstrap-server", CMD_TEXT, CMD_REQUIRED, 0, 0, "The server(s) to use for bootstrapping",
-	NULL, "Brokers to ask."},
+	NULL, "Brokers to connect to: host:port,..."},
     {"broker-list", CMD_TEXT, 0, 0, 0, "Broker list", "",
-	"Only these brokers: \"0,1,2\". All when it is empty."},
+	"Only these broker IDs, such as 0,1,2. Empty selects all brokers."},
     {"command-config", CMD_TEXT, 0, 0, 0, "Admin client property file", NULL,
-	"A properties file with client settings."},
+	"Properties file with client configs, such as TLS and SASL settings."},
     {"describe", CMD_FLAG, CMD_REQUIRED, 0, 0, NULL, NULL, "Describe the log directories."},
     {"topic-list", CMD_TEXT, 0, 0, 0, "Topic list", "",
-	"Only these topics: \"a,b\". All when it is empty."},
+	"Only these topics, such as a,b. Empty selects all topics."},
 };
 
 struct job {
@@ -58,7 +58,7 @@ choose(struct job *j)
 			continue;
 		if (!rk_str_int(rk_str_of(piece[i]), &v) || v != (int32_t)v)
 			return cmd_fail(
-			    j->a, "--broker-list: \"%s\" is not a broker's number", piece[i]);
+			    j->a, "--broker-list: \"%s\" is not a broker ID", piece[i]);
 		if (cmd_client_broker(&j->c, (int32_t)v) == NULL)
 			odd[odds++] = (int32_t)v;
 		else
@@ -189,10 +189,9 @@ const struct cmd_spec cmd_log_dirs_spec = {
     .style = CMD_JOPT,
     .opt = opts,
     .count = rk_countof(opts),
-    .summary = "Shows what the log directories of brokers hold.",
-    .about = "Prints one JSON document with every partition in every log directory: its size in "
-	     "bytes, how far it is behind "
-	     "(offsetLag), and whether it is a copy on its way to another directory (isFuture).",
+    .summary = "Shows the replicas in the log directories of brokers, and their sizes.",
+    .about = "Prints one JSON document that lists every replica in every log directory, with its size in bytes, its "
+        "lag (offsetLag), and whether it is a copy that is being moved between directories (isFuture).",
     .help_exit = 1,
     .bare_exit = 1,
     .run = run,

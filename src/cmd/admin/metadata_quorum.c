@@ -9,32 +9,31 @@
 enum { ACT_DESCRIBE, ACT_ADD, ACT_REMOVE };
 static const struct cmd_act acts[] = {
     {"describe", "Show the state of the quorum."},
-    {"add-controller", "Make the controller that --command-config configures a voter."},
-    {"remove-controller", "Take a controller out of the voters."},
+    {"add-controller", "Add a controller to the voters. --command-config is that controller's server.properties."},
+    {"remove-controller", "Remove a controller from the voters."},
     {NULL, NULL},
 };
 static const struct cmd_opt opts[] = {
     {"bootstrap-server", CMD_TEXT, 0, 0, 0, "BOOTSTRAP_SERVER", NULL,
-	"Brokers to ask: host:port,..."},
+	"Brokers to connect to: host:port,..."},
     {"bootstrap-controller", CMD_TEXT, 0, 0, 0, "BOOTSTRAP_CONTROLLER", NULL,
-	"Controllers to ask, instead of brokers."},
+	"Controllers to connect to, instead of brokers: host:port,..."},
     {"command-config", CMD_TEXT, 0, 0, 0, "COMMAND_CONFIG", NULL,
-	"A properties file with client settings; with add-controller the new controller's "
-	"server.properties."},
+	"Properties file with client configs. With add-controller: the new controller's server.properties."},
     {"status", CMD_FLAG, 0, 0, 1 << ACT_DESCRIBE, NULL, NULL,
-	"A summary: leader, epoch, lag, voters, observers."},
+	"Show a summary: leader, epoch, lag, voters and observers."},
     {"replication", CMD_FLAG, 0, 0, 1 << ACT_DESCRIBE, NULL, NULL,
-	"A line for each voter and observer."},
+	"Show the replication state of each voter and observer."},
     {"human-readable", CMD_FLAG, 0, 0, 1 << ACT_DESCRIBE, NULL, NULL,
-	"With --replication: how long ago, not when."},
+	"With --replication: show times as \"N ms ago\" instead of as timestamps."},
     {"controller-id", CMD_INT, 0, 'i', 1 << ACT_REMOVE, "CONTROLLER_ID", NULL,
-	"The controller to remove."},
+	"The ID of the controller to remove."},
     {"controller-directory-id", CMD_TEXT, 0, 'd', 1 << ACT_REMOVE, "CONTROLLER_DIRECTORY_ID", NULL,
-	"The directory id of the controller to remove."},
+	"The directory ID of the controller to remove."},
     {"dry-run", CMD_FLAG, 0, 0, 1 << ACT_ADD | 1 << ACT_REMOVE, NULL, NULL,
-	"Say what would be done, and do nothing."},
+	"Print what would be done, without doing it."},
     {"unregister", CMD_FLAG, 0, 0, 1 << ACT_REMOVE, NULL, NULL,
-	"Make the cluster forget the controller, too, once it is no voter any more."},
+	"Also unregister the controller after removing it from the voters."},
 };
 
 typedef struct kp_describe_quorum_res_topics_partitions quorum;
@@ -56,7 +55,8 @@ wrong(const struct cmd_args *a, const struct cmd_client *c)
 
 	cmd_say("%s: %s", cmd_java_error(c->err, name, sizeof name), c->why);
 	return c->err == RK_UNSUPPORTED_VERSION
-		   ? cmd_fail(a, "the cluster cannot do this; nothing was changed")
+		   ? cmd_fail(a,
+		       "the cluster does not support this operation (UNSUPPORTED_VERSION); nothing was changed")
 		   : 1;
 }
 
@@ -436,8 +436,8 @@ const struct cmd_spec cmd_metadata_quorum_spec = {
     .opt = opts,
     .count = rk_countof(opts),
     .act = acts,
-    .summary = "Shows and changes the quorum that keeps the cluster's metadata.",
-    .about = "Asks brokers (--bootstrap-server) or controllers (--bootstrap-controller).",
+    .summary = "Shows the state of the KRaft metadata quorum, and adds and removes voters.",
+    .about = "Connects to brokers (--bootstrap-server) or controllers (--bootstrap-controller).",
     .help_exit = 0,
     .bare_exit = 1,
     .run = run,

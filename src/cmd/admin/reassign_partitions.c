@@ -4,43 +4,43 @@
 
 static const struct cmd_opt opts[] = {
     {"additional", CMD_FLAG, 0, 0, 0, NULL, NULL,
-	"With --execute: beside moves that are under way; also changes their throttle."},
+	"With --execute: start even if other reassignments are in progress. Also use it to change the throttle."},
     {"bootstrap-controller", CMD_MAYBE, 0, 0, 0, "bootstrap controller to connect to", NULL,
-	"Controllers to ask instead of brokers, with --cancel and --list."},
+	"With --cancel and --list: controllers to connect to, instead of brokers."},
     {"bootstrap-server", CMD_MAYBE, 0, 0, 0, "Server(s) to use for bootstrapping", NULL,
-	"Brokers to ask: host:port,..."},
+	"Brokers to connect to: host:port,..."},
     {"broker-list", CMD_TEXT, 0, 0, 0, "brokerlist", NULL,
-	"With --generate: the brokers that shall hold the partitions: \"0,1,2\"."},
-    {"cancel", CMD_FLAG, 0, 0, 0, NULL, NULL, "Take back the moves of the file."},
+	"With --generate: the IDs of the brokers to assign the partitions to, such as 0,1,2."},
+    {"cancel", CMD_FLAG, 0, 0, 0, NULL, NULL, "Cancel the reassignments in --reassignment-json-file."},
     {"command-config", CMD_TEXT, 0, 0, 0, "Admin client property file", NULL,
-	"A properties file with client settings."},
-    {"disable-rack-aware", CMD_FLAG, 0, 0, 0, NULL, NULL, "With --generate: no care for racks."},
+	"Properties file with client configs, such as TLS and SASL settings."},
+    {"disable-rack-aware", CMD_FLAG, 0, 0, 0, NULL, NULL, "With --generate: ignore racks."},
     {"disallow-replication-factor-change", CMD_FLAG, 0, 0, 0, NULL, NULL,
-	"With --execute: refuse what would change how many replicas a partition has."},
+	"With --execute: reject reassignments that change a partition's replication factor."},
     {"execute", CMD_FLAG, 0, 0, 0, NULL, NULL,
-	"Start the moves that --reassignment-json-file names."},
+	"Start the reassignments in --reassignment-json-file."},
     {"generate", CMD_FLAG, 0, 0, 0, NULL, NULL,
-	"Print where the partitions of topics are and a proposal of where they could be; moves "
-	"nothing."},
-    {"list", CMD_FLAG, 0, 0, 0, NULL, NULL, "List the moves under way."},
+	"Print the current assignment of the topics and a proposed one, without moving anything."},
+    {"list", CMD_FLAG, 0, 0, 0, NULL, NULL, "List the reassignments in progress."},
     {"preserve-throttles", CMD_FLAG, 0, 0, 0, NULL, NULL,
-	"With --verify and --cancel: leave throttles as they are."},
+	"With --verify and --cancel: do not remove the throttles."},
     {"reassignment-json-file", CMD_TEXT, 0, 0, 0, "manual assignment json file path", NULL,
-	"The file with the moves:\n"
-	"{\"partitions\": [{\"topic\": \"foo\", \"partition\": 1, \"replicas\": [1,2,3], "
-	"\"log_dirs\": [\"dir1\",\"any\",\"any\"]}], \"version\": 1}\n"
-	"log_dirs may be left out; a directory in it is an absolute path on that broker."},
+	"A JSON file with the target assignment:\n"
+	"{\"partitions\": [{\"topic\": \"foo\", \"partition\": 1, \"replicas\": [1,2,3], \"log_dirs\": "
+	"[\"dir1\",\"any\",\"any\"]}], \"version\": 1}\n"
+	"log_dirs is optional. Each entry is \"any\" or an absolute path on that broker."},
     {"replica-alter-log-dirs-throttle", CMD_LONG, 0, 0, 0, "replicaAlterLogDirsThrottle", "-1",
-	"With --execute: bytes a second for moves between directories of a broker."},
+	"With --execute: the throttle for moves between a broker's log directories, in bytes per second."},
     {"throttle", CMD_LONG, 0, 0, 0, "throttle", "-1",
-	"With --execute: bytes a second for moves between brokers. --verify takes it away when "
-	"the moves are done."},
+	"With --execute: the throttle for moves between brokers, in bytes per second. --verify removes it when the "
+	"reassignments are complete."},
     {"timeout", CMD_LONG, 0, 0, 0, "timeout", "10000",
-	"Milliseconds that moves between directories may take to begin."},
+	"How long to wait for moves between log directories to start, in milliseconds."},
     {"topics-to-move-json-file", CMD_TEXT, 0, 0, 0, "topics to reassign json file path", NULL,
-	"With --generate: the topics: {\"topics\": [{\"topic\": \"foo\"}], \"version\": 1}"},
+	"With --generate: a JSON file with the topics: {\"topics\": [{\"topic\": \"foo\"}], \"version\": 1}"},
     {"verify", CMD_FLAG, 0, 0, 0, NULL, NULL,
-	"Tell how far the moves of the file are, and take throttles away when they are done."},
+	"Show the status of the reassignments in --reassignment-json-file, and remove the throttles if they are "
+	"complete."},
 };
 
 int
@@ -257,13 +257,12 @@ const struct cmd_spec cmd_reassign_partitions_spec = {
     .opt = opts,
     .count = rk_countof(opts),
     .odd_prefix = "",
-    .summary = "Moves replicas of partitions between brokers and between directories.",
-    .about = "Exactly one of --generate, --execute, --verify, --cancel and --list says what to do. "
-	     "--generate proposes, --execute starts, --verify tells how far it is and takes "
-	     "throttles away at the end, --cancel goes back. What --execute prints first is the "
-	     "way back: keep it.\n.PP\n--generate keeps replicas where they are as far as the "
-	     "brokers asked for share the load evenly and racks differ, so that little moves "
-	     "(Kafka's starts anew from a random place).",
+    .summary = "Reassigns partition replicas between brokers and between log directories.",
+    .about = "Specify exactly one of --generate, --execute, --verify, --cancel and --list. --generate proposes an "
+        "assignment, --execute starts it, --verify shows its status and removes the throttles at the end, and --cancel "
+        "cancels it. --execute first prints the current assignment: save it for a rollback.\n.PP\n"
+        "To minimize data movement, --generate keeps replicas in place as far as an even load and rack awareness "
+        "allow. Kafka's tool generates a new, randomized assignment instead.",
     .help_exit = 1,
     .bare_exit = 1,
     .run = run,

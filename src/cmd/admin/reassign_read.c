@@ -165,7 +165,7 @@ choose(const struct cmd_reassign *r, char *text, const char *path)
 
 	for (uint32_t i = 0; i < rk_countof(heading); i++)
 		if (cmd_json_after(text, heading[i])) {
-			cmd_fail(r->a, "%s has more than one thing in it: taken is what follows \"%s\"", path,
+			cmd_fail(r->a, "%s contains more than one JSON document: using the one after \"%s\"", path,
 			    heading[i]);
 			return;
 		}

@@ -8,52 +8,48 @@
 
 static const struct cmd_opt opts[] = {
     {"alter", CMD_FLAG, 0, 0, 0, NULL, NULL,
-	"Raise the number of partitions (rookery configs changes configurations)."},
+	"Increase the number of partitions. To change configs, use rookery configs."},
     {"at-min-isr-partitions", CMD_FLAG, 0, 0, 0, NULL, NULL,
-	"With --describe: only partitions whose in-sync replicas are exactly as many as "
-	"min.insync.replicas asks for."},
+	"With --describe: only partitions that have exactly min.insync.replicas in-sync replicas."},
     {"bootstrap-server", CMD_TEXT, CMD_REQUIRED, 0, 0, "server to connect to", NULL,
-	"Brokers to ask: host:port,..."},
+	"Brokers to connect to: host:port,..."},
     {"command-config", CMD_TEXT, 0, 0, 0, "command config property file", NULL,
-	"A properties file with client settings."},
+	"Properties file with client configs, such as TLS and SASL settings."},
     {"config", CMD_TEXT, CMD_REPEAT, 0, 0, "name=value", NULL,
-	"With --create: a configuration of the new topic; may be given many times."},
+	"With --create: set a config of the new topic. Can be repeated."},
     {"create", CMD_FLAG, 0, 0, 0, NULL, NULL, "Create a topic."},
     {"delete", CMD_FLAG, 0, 0, 0, NULL, NULL, "Delete topics."},
     {"delete-config", CMD_TEXT, CMD_REPEAT | CMD_OLD, 0, 0, "name", NULL,
 	"Has no effect; use rookery configs."},
     {"describe", CMD_FLAG, 0, 0, 0, NULL, NULL,
-	"Show the partitions of topics, and what is configured otherwise than by default."},
+	"Show the partitions, replicas and non-default configs of topics."},
     {"exclude-internal", CMD_FLAG, 0, 0, 0, NULL, NULL,
-	"With --list and --describe: leave out Kafka's internal topics."},
+	"With --list and --describe: exclude internal topics."},
     {"if-exists", CMD_FLAG, 0, 0, 0, NULL, NULL,
-	"With --alter, --delete, --describe: a topic that is not there is no error."},
+	"With --alter, --delete and --describe: do not fail if the topic does not exist."},
     {"if-not-exists", CMD_FLAG, 0, 0, 0, NULL, NULL,
-	"With --create: a topic that is there already is no error."},
+	"With --create: do not fail if the topic already exists."},
     {"list", CMD_FLAG, 0, 0, 0, NULL, NULL, "List the names of topics."},
     {"partition-size-limit-per-response", CMD_INT, 0, 0, 0,
 	"maximum number of partitions per response", NULL,
-	"With --describe: how many partitions one answer may hold."},
+	"With --describe: the maximum number of partitions in one response."},
     {"partitions", CMD_INT, 0, 0, 0, "# of partitions", NULL,
-	"How many partitions the topic shall have. With --create the cluster's default when not "
-	"given. Records with the "
-	"same key may land in another partition once the number has changed."},
+	"The number of partitions. With --create, the default is the cluster's num.partitions. Changing the number "
+	"changes which partition a key maps to."},
     {"replica-assignment", CMD_TEXT, 0, 0, 0,
 	"broker_id_for_part1_replica1 : broker_id_for_part1_replica2 , ...", NULL,
-	"Which brokers hold which partition."},
+	"The broker IDs of each partition's replicas. For example, 1:2,2:3 is two partitions with two replicas each."},
     {"replication-factor", CMD_INT, 0, 0, 0, "replication factor", NULL,
-	"With --create: how many brokers hold each partition. The cluster's default when not "
-	"given."},
+	"With --create: the number of replicas of each partition. Default: the cluster's default.replication.factor."},
     {"topic", CMD_TEXT, 0, 0, 0, "topic", NULL,
-	"The topic; except with --create also a regular expression."},
-    {"topic-id", CMD_TEXT, 0, 0, 0, "topic-id", NULL, "With --describe: the topic by its id."},
+	"The topic name or, except with --create, a regular expression."},
+    {"topic-id", CMD_TEXT, 0, 0, 0, "topic-id", NULL, "With --describe: select the topic by its ID."},
     {"topics-with-overrides", CMD_FLAG, 0, 0, 0, NULL, NULL,
-	"With --describe: only topics with a configuration of their own."},
+	"With --describe: only topics that have config overrides."},
     {"unavailable-partitions", CMD_FLAG, 0, 0, 0, NULL, NULL,
 	"With --describe: only partitions without a leader."},
     {"under-min-isr-partitions", CMD_FLAG, 0, 0, 0, NULL, NULL,
-	"With --describe: only partitions with fewer in-sync replicas than min.insync.replicas "
-	"asks for."},
+	"With --describe: only partitions that have fewer than min.insync.replicas in-sync replicas."},
     {"under-replicated-partitions", CMD_FLAG, 0, 0, 0, NULL, NULL,
 	"With --describe: only partitions with fewer in-sync replicas than replicas."},
 };
@@ -189,8 +185,8 @@ create_shape(struct job *j, struct kp_create_topics_req_topics *t)
 	if (assignment == NULL)
 		return 0;
 	if (!parse_assignment(j, assignment, &rows, &count))
-		return wrong("the replica assignment must be broker ids, as many for each "
-			     "partition: 1:2,2:3");
+		return wrong("the replica assignment must list the same number of broker IDs for each partition, such "
+		    "as 1:2,2:3");
 	t->assignments.at = rk_arena_get(&j->c.arena, count, sizeof *t->assignments.at);
 	t->assignments.len = (int32_t)count;
 	for (uint32_t i = 0; i < count; i++) {
@@ -223,7 +219,7 @@ create(struct job *j)
 		if (!cmd_client_call(&j->c, CMD_ANY, KP_CREATE_TOPICS, &req, &res))
 			return wrong(j->c.why);
 		if (res.topics.len != 1)
-			return wrong("the broker's answer names no topic");
+			return wrong("the broker's response does not contain the topic");
 	} while (cmd_client_again(&j->c, rk_err_of_wire(res.topics.at[0].error_code)));
 	enum rk_err e = rk_err_of_wire(res.topics.at[0].error_code);
 	if (e == RK_TOPIC_ALREADY_EXISTS && cmd_given(j->a, "if-not-exists"))
@@ -373,8 +369,8 @@ alter_rows(struct job *j, const struct cmd_topic *t, struct kp_create_partitions
 	if (text == NULL)
 		return 0;
 	if (!parse_assignment(j, text, &rows, &count))
-		return wrong("the replica assignment must be broker ids, as many for each "
-			     "partition: 1:2,2:3");
+		return wrong("the replica assignment must list the same number of broker IDs for each partition, such "
+		    "as 1:2,2:3");
 	q->assignments.at = rk_arena_get(&j->c.arena, count, sizeof *q->assignments.at);
 	q->assignments.len = 0;
 	for (uint32_t i = t->parts; i < count; i++) {
@@ -487,10 +483,8 @@ const struct cmd_spec cmd_topics_spec = {
     .opt = opts,
     .count = rk_countof(opts),
     .summary = "Creates, lists, describes, changes and deletes topics.",
-    .about = "Exactly one of --create, --list, --describe, --alter and --delete says what to do. "
-	     "--topic is a name or, "
-	     "except with --create, a regular expression that the whole name must match; commas "
-	     "mean \"or\".",
+    .about = "Specify exactly one of --create, --list, --describe, --alter and --delete. --topic is a name or, except "
+        "with --create, a regular expression that must match the whole name. Commas separate alternatives.",
     .help_exit = 1,
     .bare_exit = 1,
     .run = run,

@@ -7,78 +7,65 @@
 #include <unistd.h>
 
 static const struct cmd_opt opts[] = {
-    {"all-groups", CMD_FLAG, 0, 0, 0, NULL, NULL, "Instead of --group: all groups there are."},
+    {"all-groups", CMD_FLAG, 0, 0, 0, NULL, NULL, "Select all consumer groups, instead of --group."},
     {"all-topics", CMD_FLAG, 0, 0, 0, NULL, NULL,
-	"With --reset-offsets: all partitions that the group has committed offsets of."},
+	"With --reset-offsets: select all partitions for which the group has committed offsets."},
     {"bootstrap-server", CMD_TEXT, CMD_REQUIRED, 0, 0, "server to connect to", NULL,
-	"Brokers to ask: host:port,... (--validate-regex needs none.)"},
+	"Brokers to connect to: host:port,... Not needed with --validate-regex."},
     {"by-duration", CMD_TEXT, 0, 0, 0, "duration", NULL,
-	"With --reset-offsets: to the first record that is not older than this. PnDTnHnMnS: P1D, "
-	"PT2H30M."},
+	"With --reset-offsets: reset to this long before now, in the format PnDTnHnMnS, such as P1D or PT2H30M."},
     {"command-config", CMD_TEXT, 0, 0, 0, "command config property file", NULL,
-	"A properties file with client settings."},
+	"Properties file with client configs, such as TLS and SASL settings."},
     {"delete", CMD_FLAG, 0, 0, 0, NULL, NULL,
-	"Delete groups that have no members, with all they committed."},
+	"Delete groups and their committed offsets. The groups must have no members."},
     {"delete-offsets", CMD_FLAG, 0, 0, 0, NULL, NULL,
-	"Delete what one --group committed for topics (--topic)."},
+	"Delete the committed offsets of one --group for the topics in --topic."},
     {"describe", CMD_FLAG, 0, 0, 0, NULL, NULL,
-	"Show how far groups have read and how far they are behind, or their --members or "
-	"--state."},
+	"Show the committed offsets and lag of groups, or their --members or --state."},
     {"dry-run", CMD_FLAG, 0, 0, 0, NULL, NULL,
-	"With --reset-offsets: show what would be committed, and change nothing. This is what "
-	"happens without "
-	"--execute, too."},
+	"With --reset-offsets: show the new offsets without committing them. This is the default."},
     {"execute", CMD_FLAG, 0, 0, 0, NULL, NULL, "With --reset-offsets: commit the new offsets."},
     {"export", CMD_FLAG, 0, 0, 0, NULL, NULL,
-	"With --reset-offsets: print CSV that --from-file reads, not a table. A name that a spreadsheet would "
-	"run as a formula gets a leading apostrophe."},
+	"With --reset-offsets: print CSV for --from-file instead of a table. A name that a spreadsheet would run as a "
+	"formula gets a leading apostrophe."},
     {"from-file", CMD_TEXT, 0, 0, 0, "path to CSV file", NULL,
-	"With --reset-offsets: to the offsets of a file with lines topic,partition,offset; with "
-	"the group before "
-	"that where more than one --group is given."},
+	"With --reset-offsets: reset to the offsets in a CSV file with lines topic,partition,offset. With more than "
+	"one --group, each line starts with the group."},
     {"group", CMD_TEXT, CMD_REPEAT, 0, 0, "consumer group", NULL,
-	"The group; may be given many times."},
+	"The consumer group. Can be repeated."},
     {"list", CMD_FLAG, 0, 0, 0, NULL, NULL, "List the names of consumer groups."},
-    {"members", CMD_FLAG, 0, 0, 0, NULL, NULL, "With --describe: the members of the group."},
+    {"members", CMD_FLAG, 0, 0, 0, NULL, NULL, "With --describe: show the members of the group."},
     {"offsets", CMD_FLAG, 0, 0, 0, NULL, NULL,
-	"With --describe: each partition with its committed offset, its end and the records "
-	"between, which is "
-	"also shown when nothing else is asked for."},
+	"With --describe: show each partition's committed offset, log end offset and lag. This is the default."},
     {"reset-offsets", CMD_FLAG, 0, 0, 0, NULL, NULL,
-	"Commit other offsets for groups that have no members: --to-earliest, --to-latest, "
-	"--to-current, "
-	"--to-offset, --to-datetime, --by-duration, --shift-by or --from-file, for --topic or "
-	"--all-topics."},
+	"Reset the offsets of groups that have no members. Choose the partitions with --topic or --all-topics, and the "
+	"offsets with --to-earliest, --to-latest, --to-current, --to-offset, --to-datetime, --by-duration, --shift-by "
+	"or --from-file."},
     {"shift-by", CMD_LONG, CMD_LATE, 0, 0, "number-of-offsets", NULL,
-	"With --reset-offsets: so many records forth, or back when it is negative."},
+	"With --reset-offsets: move the committed offset forward by this number, or backward if it is negative."},
     {"state", CMD_MAYBE, 0, 0, 0, NULL, NULL,
-	"With --describe: the state and the coordinator of the group. With --list: the state of "
-	"each group; a value "
-	"lists only groups in these states (stable,empty)."},
+	"With --describe: show the group's state and coordinator. With --list: show each group's state; a value such "
+	"as stable,empty lists only groups in those states."},
     {"timeout", CMD_LONG, CMD_LATE, 0, 0, "timeout (ms)", "30000",
-	"How long to wait for an answer, and to try again while a group's coordinator loads."},
+	"How long to wait for a response, and to retry while the group coordinator is loading, in milliseconds."},
     {"to-current", CMD_FLAG, 0, 0, 0, NULL, NULL,
-	"With --reset-offsets: to the committed offset; where there is none, to the end."},
+	"With --reset-offsets: reset to the committed offset, or to the latest offset if none is committed."},
     {"to-datetime", CMD_TEXT, 0, 0, 0, "datetime", NULL,
-	"With --reset-offsets: to the first record that is not older than this: "
-	"YYYY-MM-DDThh:mm:ss.sss, in UTC "
-	"unless a time zone (Z, +02, +0200, +02:00) follows."},
+	"With --reset-offsets: reset to the first record at or after this time: YYYY-MM-DDThh:mm:ss.sss, in UTC unless "
+	"a time zone (Z, +02, +0200, +02:00) follows."},
     {"to-earliest", CMD_FLAG, 0, 0, 0, NULL, NULL,
-	"With --reset-offsets: to the first record there is."},
-    {"to-latest", CMD_FLAG, 0, 0, 0, NULL, NULL, "With --reset-offsets: to the end."},
+	"With --reset-offsets: reset to the earliest offset."},
+    {"to-latest", CMD_FLAG, 0, 0, 0, NULL, NULL, "With --reset-offsets: reset to the latest offset."},
     {"to-offset", CMD_LONG, CMD_LATE, 0, 0, "offset", NULL,
-	"With --reset-offsets: to this offset, or to the nearest there is."},
+	"With --reset-offsets: reset to this offset, or to the nearest valid one if it is out of range."},
     {"topic", CMD_TEXT, CMD_REPEAT, 0, 0, "topic", NULL,
-	"With --reset-offsets and --delete-offsets: a topic, or partitions of it, topic:0,1,2; may "
-	"be given many "
-	"times."},
+	"With --reset-offsets and --delete-offsets: a topic, or some of its partitions (topic:0,1,2). Can "
+	"be repeated."},
     {"type", CMD_MAYBE, 0, 0, 0, NULL, NULL,
-	"With --list: the type of each group; a value lists only groups of these types "
-	"(classic,consumer)."},
+	"With --list: show each group's type; a value such as classic,consumer lists only groups of those types."},
     {"validate-regex", CMD_TEXT, 0, 0, 0, "regex", NULL,
-	"Say whether a regular expression that a consumer subscribes with is one that servers take "
-	"(RE2)."},
-    {"verbose", CMD_FLAG, 0, 0, 0, NULL, NULL, "With --describe: more columns."},
+	"Check whether a regular expression is valid for a consumer's subscription (RE2 syntax)."},
+    {"verbose", CMD_FLAG, 0, 0, 0, NULL, NULL, "With --describe: show additional columns, such as epochs."},
 };
 
 int
@@ -648,16 +635,14 @@ const struct cmd_spec cmd_consumer_groups_spec = {
     .style = CMD_JOPT,
     .opt = opts,
     .count = rk_countof(opts),
-    .summary = "Lists, describes and deletes consumer groups, deletes and resets their offsets.",
+    .summary = "Lists, describes and deletes consumer groups, and resets or deletes their offsets.",
     .about =
-	"One of --list, --describe, --delete, --delete-offsets, --reset-offsets and "
-	"--validate-regex says what to "
-	"do.\n.PP\nOffsets can be reset only while a group has no members. Without --execute that "
-	"only shows "
-	"what would be committed. A group that does not exist comes into being by it, so that a "
-	"consumer can begin where it shall.\n.PP\nAs Kafka's command this one ends with 0 also "
-	"when a group is not "
-	"there or refuses; the message on standard output tells.",
+	"Specify one of --list, --describe, --delete, --delete-offsets, --reset-offsets and --validate-regex.\n.PP\n"
+	"Offsets can be reset only while a group has no members. Without --execute, the new offsets are only printed. "
+	"Resetting the offsets of a group that does not exist creates it, which sets the starting position of a new "
+	"consumer.\n.PP\n"
+	"Like Kafka's tool, this command exits with 0 even if a group does not exist or the operation is rejected. "
+	"Check the message on standard output.",
     .help_exit = 1,
     .bare_exit = 1,
     .run = run,

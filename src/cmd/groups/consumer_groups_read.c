@@ -160,7 +160,7 @@ layout(struct rk_arena *a, char **row, uint32_t rows)
 static void
 say_place(const struct cmd_groups_job *j, const char *path, uint32_t row, const char *text, bool grouped)
 {
-	cmd_fail(j->a, "%s, line %u is \"%s\", but %stopic,partition,offset is meant%s", path, row + 1, text,
+	cmd_fail(j->a, "%s, line %u is \"%s\", but the format is %stopic,partition,offset%s", path, row + 1, text,
 	    grouped ? "group," : "",
 	    strstr(text, "E+") != NULL ? " (a spreadsheet has rounded the number: format the column as text)" : "");
 }

@@ -6,12 +6,12 @@
 
 static const struct cmd_opt opts[] = {
     {"bootstrap-server", CMD_TEXT, CMD_REQUIRED, 0, 0, "server to connect to", NULL,
-	"Brokers to ask: host:port,..."},
+	"Brokers to connect to: host:port,..."},
     {"command-config", CMD_TEXT, 0, 0, 0, "command config property file", NULL,
-	"A properties file with client settings."},
+	"Properties file with client configs, such as TLS and SASL settings."},
     {"consumer", CMD_FLAG, 0, 0, 0, NULL, NULL,
-	"Only consumer groups of any kind: of type consumer, and of type classic with the protocol "
-	"consumer or none."},
+	"Only consumer groups: those of type consumer, and those of type classic with the protocol consumer or no "
+	"protocol."},
     {"group-type", CMD_TEXT, 0, 0, 0, "type", NULL,
 	"Only groups of this type: classic, consumer, share or streams."},
     {"list", CMD_FLAG, 0, 0, 0, NULL, NULL, "List the groups."},
@@ -118,12 +118,9 @@ const struct cmd_spec cmd_groups_spec = {
     .style = CMD_JOPT,
     .opt = opts,
     .count = rk_countof(opts),
-    .summary = "Lists groups of all kinds.",
-    .about = "Prints each group with its type (Classic, Consumer, Share, Streams) and its protocol "
-	     "type: what kind of "
-	     "program its members are, consumer or connect for instance. "
-	     "rookery-consumer-groups(1) tells more of "
-	     "consumer groups.",
+    .summary = "Lists groups of all types.",
+    .about = "Prints each group with its type (Classic, Consumer, Share or Streams) and its protocol type, such as "
+        "consumer or connect. For details of consumer groups, see rookery-consumer-groups(1).",
     .odd_usage = true,
     .help_exit = 1,
     .bare_exit = -1,

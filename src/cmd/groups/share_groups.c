@@ -9,53 +9,55 @@
 
 static const struct cmd_opt opts[] = {
     {"all-groups", CMD_FLAG, 0, 0, 0, NULL, NULL,
-	"With --describe and --delete, instead of --group: all share groups."},
+	"With --describe and --delete: select all share groups, instead of --group."},
     {"all-topics", CMD_FLAG, 0, 0, 0, NULL, NULL,
-	"With --reset-offsets: all partitions that the group has offsets of."},
-    {"bootstrap-server", CMD_TEXT, CMD_REQUIRED, 0, 0, "server to connect to", NULL, "Brokers to ask: host:port,..."},
+	"With --reset-offsets: select all partitions for which the group has offsets."},
+    {"bootstrap-server", CMD_TEXT, CMD_REQUIRED, 0, 0, "server to connect to", NULL,
+        "Brokers to connect to: host:port,..."},
     {"command-config", CMD_TEXT, 0, 0, 0, "command config property file", NULL,
-	"A properties file with client settings."},
-    {"delete", CMD_FLAG, 0, 0, 0, NULL, NULL, "Delete groups that have no members, with their offsets."},
+	"Properties file with client configs, such as TLS and SASL settings."},
+    {"delete", CMD_FLAG, 0, 0, 0, NULL, NULL, "Delete groups and their offsets. The groups must have no members."},
     {"delete-offsets", CMD_FLAG, 0, 0, 0, NULL, NULL,
-	"Have one --group that has no members forget where it stands in whole topics (--topic)."},
+	"Delete the offsets of one --group for whole topics (--topic). The group must have no members."},
     {"describe", CMD_FLAG, 0, 0, 0, NULL, NULL,
-	"Show how far groups are behind, or their --members, --state or --records."},
-    {"dry-run", CMD_FLAG, 0, 0, 0, NULL, NULL, "With --reset-offsets: show the new offsets, and change nothing."},
+	"Show the start offsets and lag of groups, or their --members, --state or --records."},
+    {"dry-run", CMD_FLAG, 0, 0, 0, NULL, NULL, "With --reset-offsets: show the new offsets without applying them."},
     {"execute", CMD_FLAG, 0, 0, 0, NULL, NULL, "With --reset-offsets: set the new offsets."},
-    {"export", CMD_FLAG, 0, 0, 0, NULL, NULL, "With --reset-offsets: print CSV that --from-file reads, not a table."},
+    {"export", CMD_FLAG, 0, 0, 0, NULL, NULL, "With --reset-offsets: print CSV for --from-file instead of a table."},
     {"from-file", CMD_TEXT, 0, 0, 0, "path to CSV file", NULL,
-	"With --reset-offsets: to the offsets of a file with lines topic,partition,offset."},
+	"With --reset-offsets: reset to the offsets in a CSV file with lines topic,partition,offset."},
     {"group", CMD_TEXT, CMD_REPEAT, 0, 0, "group id", NULL,
-	"The group; with --describe and --delete it may be given many times."},
+	"The share group. Can be repeated with --describe and --delete."},
     {"list", CMD_FLAG, 0, 0, 0, NULL, NULL, "List the names of share groups."},
-    {"members", CMD_FLAG, 0, 0, 0, NULL, NULL, "With --describe: the members of the group, and their partitions."},
+    {"members", CMD_FLAG, 0, 0, 0, NULL, NULL,
+        "With --describe: show the members of the group and their assigned partitions."},
     {"offsets", CMD_FLAG, 0, 0, 0, NULL, NULL,
-	"With --describe: for each partition the first record that is not finished, and how many are not; also shown when "
-	"nothing else is asked for."},
+	"With --describe: show each partition's start offset (the first unfinished record) and lag. This is the "
+	"default."},
     {"records", CMD_FLAG, 0, 0, 0, NULL, NULL,
-	"With --describe: the records in flight: offsets, state, deliveries, time left of the lock or the delay, and the "
-	"member that has them. Only in rookery."},
+	"With --describe: show the in-flight records, with their offsets, state, delivery count, remaining lock or "
+	"delay time, and owner. Requires rookery brokers."},
     {"reset-offsets", CMD_FLAG, 0, 0, 0, NULL, NULL,
-	"Set where one --group that has no members goes on: --to-earliest, --to-latest, --to-current, --to-offset or "
-	"--to-datetime for --topic or --all-topics, or --from-file; with --dry-run or --execute."},
+	"Reset the start offsets of one --group that has no members. Use --from-file, or --topic or --all-topics with "
+	"--to-earliest, --to-latest, --to-current, --to-offset or --to-datetime. Requires --dry-run or --execute."},
     {"state", CMD_MAYBE, 0, 0, 0, NULL, NULL,
-	"With --describe: the state and the coordinator of the group. With --list: the state of each group; a value lists "
-	"only groups in these states (Empty, Stable, Dead)."},
+	"With --describe: show the group's state and coordinator. With --list: show each group's state; a value lists "
+	"only groups in those states (Empty, Stable, Dead)."},
     {"timeout", CMD_LONG, CMD_LATE, 0, 0, "timeout (ms)", "30000",
-	"How long to wait for an answer, and to try again while a group's coordinator loads."},
+	"How long to wait for a response, and to retry while the group coordinator is loading, in milliseconds."},
     {"to-current", CMD_FLAG, 0, 0, 0, NULL, NULL,
-	"With --reset-offsets: to the first record that is not finished; where the group has not begun, to the end."},
+	"With --reset-offsets: reset to the current start offset, or to the latest offset if the group has none."},
     {"to-datetime", CMD_TEXT, 0, 0, 0, "datetime", NULL,
-	"With --reset-offsets: to the first record that is not older than this: YYYY-MM-DDThh:mm:ss.sss, in UTC unless a "
-	"time zone (Z, +02, +0200, +02:00) follows."},
-    {"to-earliest", CMD_FLAG, 0, 0, 0, NULL, NULL, "With --reset-offsets: to the first record there is."},
-    {"to-latest", CMD_FLAG, 0, 0, 0, NULL, NULL, "With --reset-offsets: to the end."},
+	"With --reset-offsets: reset to the first record at or after this time: YYYY-MM-DDThh:mm:ss.sss, in UTC unless "
+	"a time zone (Z, +02, +0200, +02:00) follows."},
+    {"to-earliest", CMD_FLAG, 0, 0, 0, NULL, NULL, "With --reset-offsets: reset to the earliest offset."},
+    {"to-latest", CMD_FLAG, 0, 0, 0, NULL, NULL, "With --reset-offsets: reset to the latest offset."},
     {"to-offset", CMD_LONG, CMD_LATE, 0, 0, "offset", NULL,
-	"With --reset-offsets: to this offset, or to the nearest there is."},
+	"With --reset-offsets: reset to this offset, or to the nearest valid one if it is out of range."},
     {"topic", CMD_TEXT, CMD_REPEAT, 0, 0, "topic", NULL,
-	"With --reset-offsets: a topic, or partitions of it, topic:0,1,2. With --delete-offsets: a topic. May be given many "
-	"times."},
-    {"verbose", CMD_FLAG, 0, 0, 0, NULL, NULL, "With --describe: more columns."},
+	"With --reset-offsets: a topic, or some of its partitions (topic:0,1,2). With --delete-offsets: a topic. Can "
+	"be repeated."},
+    {"verbose", CMD_FLAG, 0, 0, 0, NULL, NULL, "With --describe: show additional columns, such as epochs."},
 };
 
 static bool
@@ -375,14 +377,15 @@ const struct cmd_spec cmd_share_groups_spec = {
     .style = CMD_JOPT,
     .opt = opts,
     .count = rk_countof(opts),
-    .summary = "Lists, describes and deletes share groups, deletes and resets their offsets.",
-    .about = "The members of a share group read topics as queues: each record goes to one of them, which acknowledges "
-	     "it. One of --list, --describe, --delete, --delete-offsets and --reset-offsets says what to do.\n.PP\nA reset "
-	     "forgets what was in flight and how often it was delivered. A group that does not exist comes into being by "
-	     "it, so that its first member begins where it shall.\n.PP\n--describe --records asks the partitions' leaders, "
-	     "and needs the rights of --describe. Neighbours in the same state are one line.\n.PP\nAs Kafka's command this "
-	     "one ends with 0 also when a group is not there or refuses; the message on standard output tells. With "
-	     "--records it ends with 1 when something could not be told.",
+    .summary = "Lists, describes and deletes share groups, and resets or deletes their offsets.",
+    .about = "The members of a share group consume topics as queues: each record is delivered to one member, which "
+        "acknowledges it. Specify one of --list, --describe, --delete, --delete-offsets and --reset-offsets.\n.PP\n"
+        "A reset discards the in-flight state and the delivery counts. Resetting the offsets of a group that does not "
+        "exist creates it, which sets the starting position of its first member.\n.PP\n"
+        "--describe --records queries the partition leaders, and needs the same ACLs as --describe. Consecutive "
+        "records in the same state share one line.\n.PP\n"
+        "Like Kafka's tool, this command exits with 0 even if a group does not exist or the operation is rejected. "
+        "Check the message on standard output. With --records, it exits with 1 if a partition could not be described.",
     .help_exit = 1,
     .bare_exit = 1,
     .run = run,

@@ -23,7 +23,8 @@ cmd_share_ask(struct cmd_client *c, struct rk_str id, struct cmd_share_group *g)
 		    || !cmd_client_call(c, g->coordinator, KP_SHARE_GROUP_DESCRIBE, &req, &res))
 			return false;
 		if (res.groups.len != 1)
-			return cmd_client_fail(c, RK_UNKNOWN_SERVER_ERROR, "the answer does not speak of the group");
+			return cmd_client_fail(c, RK_UNKNOWN_SERVER_ERROR,
+			    "the response does not contain the requested group");
 		g->told = &res.groups.at[0];
 	} while (cmd_client_again(c, rk_err_of_wire(g->told->error_code)));
 	return cmd_client_good(c, g->told->error_code, g->told->error_message);
@@ -43,7 +44,8 @@ cmd_share_starts(struct cmd_client *c, struct rk_str id, struct cmd_spots *s, in
 		if (!cmd_coordinator(c, 0, id, &node) || !cmd_client_call(c, node, KP_DESCRIBE_SHARE_GROUP_OFFSETS, &req, &res))
 			return false;
 		if (res.groups.len != 1)
-			return cmd_client_fail(c, RK_UNKNOWN_SERVER_ERROR, "the answer does not speak of the group");
+			return cmd_client_fail(c, RK_UNKNOWN_SERVER_ERROR,
+			    "the response does not contain the requested group");
 		e = (o = &res.groups.at[0])->error_code;
 		EACH_ROW(o, t, p)
 			e = e != 0 ? e : p->error_code;

@@ -41,7 +41,8 @@ ask_leader(struct look *l, int32_t leader)
 	if (!cmd_client_call(l->c, leader, KP_DESCRIBE_SHARE_GROUP_OFFSETS, &req, &res))
 		return false;
 	if (res.groups.len != 1)
-		return cmd_client_fail(l->c, RK_UNKNOWN_SERVER_ERROR, "the answer does not speak of the group");
+		return cmd_client_fail(l->c, RK_UNKNOWN_SERVER_ERROR,
+		    "the response does not contain the requested group");
 	for (int32_t i = 0; i < res.groups.at[0].topics.len; i++)
 		for (int32_t k = 0; k < res.groups.at[0].topics.at[i].partitions.len; k++) {
 			const row_t *p = &res.groups.at[0].topics.at[i].partitions.at[k];
@@ -132,7 +133,8 @@ cmd_share_records(struct cmd_groups_job *j, struct rk_str id)
 	for (const struct cmd_spot *s = l.spots.at; s != NULL && s < l.spots.at + l.spots.count; s++)
 		if (s->err != RK_OK)
 			rc = cmd_fail(j->a, "%.*s-%d: %s", TEXT(s->topic), s->partition, s->err == RK_UNSUPPORTED_VERSION
-			    ? "its leader is not a broker of rookery's and cannot tell records in flight" : rk_err_text(s->err));
+			    ? "its leader does not support listing in-flight "
+			    "records, which requires a rookery broker" : rk_err_text(s->err));
 	if (!any && rc == 0)
 		printf("\nShare group '%.*s' has no records in flight.\n", TEXT(id));
 	return rc;

@@ -6,65 +6,66 @@
 #define TEXT(s) (s).len, (s).at
 
 static const struct cmd_opt opts[] = {
-    {"all-groups", CMD_FLAG, 0, 0, 0, NULL, NULL, "Instead of --group: all streams groups there are."},
+    {"all-groups", CMD_FLAG, 0, 0, 0, NULL, NULL, "Select all streams groups, instead of --group."},
     {"all-input-topics", CMD_FLAG, 0, 0, 0, NULL, NULL,
-	"With --reset-offsets and --delete-offsets: all partitions of source topics that the group has committed offsets "
-	"of."},
-    {"bootstrap-server", CMD_TEXT, CMD_REQUIRED, 0, 0, "server to connect to", NULL, "Brokers to ask: host:port,..."},
+	"With --reset-offsets and --delete-offsets: select all source topic partitions for which the group has "
+	"committed offsets."},
+    {"bootstrap-server", CMD_TEXT, CMD_REQUIRED, 0, 0, "server to connect to", NULL,
+        "Brokers to connect to: host:port,..."},
     {"by-duration", CMD_TEXT, 0, 0, 0, "duration", NULL,
-	"With --reset-offsets: to the first record that is not older than this. PnDTnHnMnS: P1D, PT2H30M."},
+	"With --reset-offsets: reset to this long before now, in the format PnDTnHnMnS, such as P1D or PT2H30M."},
     {"command-config", CMD_TEXT, 0, 0, 0, "command config property file", NULL,
-	"A properties file with client settings."},
+	"Properties file with client configs, such as TLS and SASL settings."},
     {"delete", CMD_FLAG, 0, 0, 0, NULL, NULL,
-	"Delete groups that have no members, with their topologies and all they committed."},
+	"Delete groups with their topologies and committed offsets. The groups must have no members."},
     {"delete-all-internal-topics", CMD_FLAG, 0, 0, 0, NULL, NULL,
-	"With --delete, or --reset-offsets --execute: delete the group's repartition topics and changelogs, too."},
+	"With --delete, or --reset-offsets --execute: also delete the group's repartition and changelog topics."},
     {"delete-internal-topic", CMD_TEXT, CMD_REPEAT, 0, 0, "topic", NULL,
-	"With --reset-offsets --execute: delete this topic, too; may be given many times."},
+	"With --reset-offsets --execute: also delete this internal topic. Can be repeated."},
     {"delete-offsets", CMD_FLAG, 0, 0, 0, NULL, NULL,
-	"Delete what one --group committed for topics (--input-topic, --all-input-topics)."},
+	"Delete the committed offsets of one --group for --input-topic or --all-input-topics."},
     {"describe", CMD_FLAG, 0, 0, 0, NULL, NULL,
-	"Show how far groups are behind, or their --members, --state or --topology."},
+	"Show the lag of groups, or their --members, --state or --topology."},
     {"dry-run", CMD_FLAG, 0, 0, 0, NULL, NULL,
-	"With --reset-offsets: show what would be committed, and change nothing."},
+	"With --reset-offsets: show the new offsets without applying them."},
     {"execute", CMD_FLAG, 0, 0, 0, NULL, NULL, "With --reset-offsets: commit the new offsets."},
-    {"export", CMD_FLAG, 0, 0, 0, NULL, NULL, "With --reset-offsets: print CSV that --from-file reads, not a table."},
+    {"export", CMD_FLAG, 0, 0, 0, NULL, NULL, "With --reset-offsets: print CSV for --from-file instead of a table."},
     {"from-file", CMD_TEXT, 0, 0, 0, "path to CSV file", NULL,
-	"With --reset-offsets: to the offsets of a file with lines topic,partition,offset; with the group before that "
-	"where more than one --group is given."},
+	"With --reset-offsets: reset to the offsets in a CSV file with lines topic,partition,offset. With more than "
+	"one --group, each line starts with the group."},
     {"group", CMD_TEXT, CMD_REPEAT, 0, 0, "group id", NULL,
-	"The group, which is the application.id; may be given many times."},
+	"The streams group, which is the application.id. Can be repeated."},
     {"input-topic", CMD_TEXT, CMD_REPEAT, 0, 0, "topic", NULL,
-	"With --reset-offsets and --delete-offsets: a topic, or partitions of it, topic:0,1,2; may be given many times."},
+	"With --reset-offsets and --delete-offsets: a topic, or some of its partitions (topic:0,1,2). Can "
+	"be repeated."},
     {"list", CMD_FLAG, 0, 0, 0, NULL, NULL, "List the names of streams groups."},
-    {"members", CMD_FLAG, 0, 0, 0, NULL, NULL, "With --describe: the members of the group, and their tasks."},
+    {"members", CMD_FLAG, 0, 0, 0, NULL, NULL, "With --describe: show the members of the group and their tasks."},
     {"offsets", CMD_FLAG, 0, 0, 0, NULL, NULL,
-	"With --describe: the lag of each partition that an active task reads, which is also shown when nothing else is "
-	"asked for."},
+	"With --describe: show the lag of each partition that an active task reads. This is the default."},
     {"reset-offsets", CMD_FLAG, 0, 0, 0, NULL, NULL,
-	"Commit other offsets for groups that have no members: --to-earliest, --to-latest, --to-current, --to-offset, "
-	"--to-datetime, --by-duration, --shift-by or --from-file, for --input-topic or --all-input-topics; with --dry-run "
-	"or --execute."},
+	"Reset the offsets of groups that have no members. Choose the partitions with --input-topic or "
+	"--all-input-topics, and the offsets with --to-earliest, --to-latest, --to-current, --to-offset, "
+	"--to-datetime, --by-duration, --shift-by or --from-file. Requires --dry-run or --execute."},
     {"shift-by", CMD_LONG, CMD_LATE, 0, 0, "number-of-offsets", NULL,
-	"With --reset-offsets: so many records forth, or back when it is negative."},
+	"With --reset-offsets: move the committed offset forward by this number, or backward if it is negative."},
     {"state", CMD_MAYBE, 0, 0, 0, NULL, NULL,
-	"With --describe: the state and the coordinator of the group. With --list: the state of each group; a value lists "
-	"only groups in these states (Empty, NotReady, Assigning, Reconciling, Stable, Dead)."},
+	"With --describe: show the group's state and coordinator. With --list: show each group's state; a value lists "
+	"only groups in those states (Empty, NotReady, Assigning, Reconciling, Stable, Dead)."},
     {"timeout", CMD_LONG, CMD_LATE, 0, 0, "timeout (ms)", "30000",
-	"How long to wait for an answer, and to try again while a group's coordinator loads."},
+	"How long to wait for a response, and to retry while the group coordinator is loading, in milliseconds."},
     {"to-current", CMD_FLAG, 0, 0, 0, NULL, NULL,
-	"With --reset-offsets: to the committed offset; where there is none, to the end."},
+	"With --reset-offsets: reset to the committed offset, or to the latest offset if none is committed."},
     {"to-datetime", CMD_TEXT, 0, 0, 0, "datetime", NULL,
-	"With --reset-offsets: to the first record that is not older than this: YYYY-MM-DDThh:mm:ss.sss, in UTC unless a "
-	"time zone (Z, +02, +0200, +02:00) follows."},
-    {"to-earliest", CMD_FLAG, 0, 0, 0, NULL, NULL, "With --reset-offsets: to the first record there is."},
-    {"to-latest", CMD_FLAG, 0, 0, 0, NULL, NULL, "With --reset-offsets: to the end."},
+	"With --reset-offsets: reset to the first record at or after this time: YYYY-MM-DDThh:mm:ss.sss, in UTC unless "
+	"a time zone (Z, +02, +0200, +02:00) follows."},
+    {"to-earliest", CMD_FLAG, 0, 0, 0, NULL, NULL, "With --reset-offsets: reset to the earliest offset."},
+    {"to-latest", CMD_FLAG, 0, 0, 0, NULL, NULL, "With --reset-offsets: reset to the latest offset."},
     {"to-offset", CMD_LONG, CMD_LATE, 0, 0, "offset", NULL,
-	"With --reset-offsets: to this offset, or to the nearest there is."},
+	"With --reset-offsets: reset to this offset, or to the nearest valid one if it is out of range."},
     {"topology", CMD_FLAG, 0, 0, 0, NULL, NULL,
-	"With --describe: sources, processors and sinks, where brokers keep descriptions "
+	"With --describe: show the sources, processors and sinks. The brokers must store topology descriptions "
 	"(group.streams.topology.description.plugin.class)."},
-    {"verbose", CMD_FLAG, 0, 0, 0, NULL, NULL, "With --describe: more columns."},
+    {"verbose", CMD_FLAG, 0, 0, 0, NULL, NULL, "With --describe: show additional columns, such as epochs."},
 };
 
 static bool
@@ -422,13 +423,14 @@ const struct cmd_spec cmd_streams_groups_spec = {
     .style = CMD_JOPT,
     .opt = opts,
     .count = rk_countof(opts),
-    .summary = "Lists, describes and deletes streams groups, deletes and resets their offsets.",
-    .about = "A streams group is the threads of a Kafka Streams application with group.protocol=streams. One of "
-	     "--list, --describe, --delete, --delete-offsets and --reset-offsets says what to do.\n.PP\nA group keeps the "
-	     "topology that it began with: to run another one under the same application.id, stop the application and "
-	     "--delete the group. To process everything again, stop it, and --reset-offsets --all-input-topics "
-	     "--to-earliest --delete-all-internal-topics --execute.\n.PP\nAs Kafka's command this one ends with 0 also when "
-	     "a group refuses to be reset or deleted; the message on standard output tells.",
+    .summary = "Lists, describes and deletes streams groups, and resets or deletes their offsets.",
+    .about = "A streams group consists of the threads of a Kafka Streams application that has group.protocol=streams. "
+        "Specify one of --list, --describe, --delete, --delete-offsets and --reset-offsets.\n.PP\n"
+        "A group keeps its initial topology. To run another topology under the same application.id, stop the "
+        "application and --delete the group. To reprocess all input, stop the application and run --reset-offsets "
+        "--all-input-topics --to-earliest --delete-all-internal-topics --execute.\n.PP\n"
+        "Like Kafka's tool, this command exits with 0 even if a reset or deletion is rejected. Check the message on "
+        "standard output.",
     .help_exit = 1,
     .bare_exit = 1,
     .run = run,

@@ -21,7 +21,8 @@ ask(struct cmd_client *c, struct rk_str id, bool drawing, struct cmd_streams_gro
 		    || !cmd_client_call(c, g->coordinator, KP_STREAMS_GROUP_DESCRIBE, &req, &res))
 			return false;
 		if (res.groups.len != 1)
-			return cmd_client_fail(c, RK_UNKNOWN_SERVER_ERROR, "the answer does not speak of the group");
+			return cmd_client_fail(c, RK_UNKNOWN_SERVER_ERROR,
+			    "the response does not contain the requested group");
 		g->told = &res.groups.at[0];
 	} while (cmd_client_again(c, rk_err_of_wire(g->told->error_code)));
 	return cmd_client_good(c, g->told->error_code, g->told->error_message)

@@ -10,44 +10,49 @@
 
 enum { ACT_LIST, ACT_DESCRIBE, ACT_PRODUCERS, ACT_ABORT, ACT_HANGING, ACT_FORCE };
 static const struct cmd_act acts[] = {
-    {"list", "List transactional ids, their coordinators and states."},
-    {"describe", "Show one transactional id and its transaction."},
-    {"describe-producers", "Show the producers that a partition remembers."},
+    {"list", "List transactional IDs with their coordinators and states."},
+    {"describe", "Show the state of one transactional ID and its transaction."},
+    {"describe-producers", "Show the producer state of a partition."},
     {"abort",
-	"Abort a transaction that hangs in a partition: one that no coordinator will ever end."},
-    {"find-hanging", "Find such transactions."},
+	"Abort a hanging transaction in a partition."},
+    {"find-hanging",
+        "Find hanging transactions, which are open in a partition but which no coordinator will complete."},
     {"forceTerminateTransaction",
-	"Abort the open transaction of a transactional id, and fence its producer."},
+	"Abort the open transaction of a transactional ID, and fence its producer."},
     {NULL, NULL},
 };
 #define TOPIC_ACTS (1 << ACT_PRODUCERS | 1 << ACT_ABORT | 1 << ACT_HANGING)
 static const struct cmd_opt opts[] = {
     {"bootstrap-server", CMD_TEXT, CMD_REQUIRED, 0, 0, "host:port", NULL,
-	"Brokers to ask: host:port,..."},
-    {"command-config", CMD_TEXT, 0, 0, 0, "FILE", NULL, "A properties file with client settings."},
+	"Brokers to connect to: host:port,..."},
+    {"command-config", CMD_TEXT, 0, 0, 0, "FILE", NULL,
+        "Properties file with client configs, such as TLS and SASL settings."},
     {"version", CMD_FLAG, 0, 'v', 0, NULL, NULL,
-	"Print the version of Kafka this is compatible with."},
+	"Print the Kafka version that this command is compatible with."},
     {"duration-filter", CMD_LONG, 0, 0, 1 << ACT_LIST, "DURATION_FILTER", NULL,
-	"Only transactions that have been open for longer than this, in ms; below 0: all."},
+	"Only transactions that have been open for more than this many milliseconds. A negative value lists all."},
     {"transactional-id-pattern", CMD_TEXT, 0, 0, 1 << ACT_LIST, "TRANSACTIONAL_ID_PATTERN", NULL,
-	"Only transactional ids that match this regular expression (RE2)."},
+	"Only transactional IDs that match this regular expression (RE2)."},
     {"transactional-id", CMD_TEXT, 0, 0, 1 << ACT_DESCRIBE, "TRANSACTIONAL_ID", NULL,
-	"The transactional id."},
+	"The transactional ID."},
     {"transactionalId", CMD_TEXT, 0, 0, 1 << ACT_FORCE, "TRANSACTIONALID", NULL,
-	"The transactional id."},
+	"The transactional ID."},
     {"broker-id", CMD_INT, 0, 0, 1 << ACT_PRODUCERS | 1 << ACT_HANGING, "BROKER_ID", NULL,
-	"Ask this broker, not the leader; find-hanging: look at all partitions it has."},
-    {"topic", CMD_TEXT, 0, 0, TOPIC_ACTS, "TOPIC", NULL, "The topic."},
-    {"partition", CMD_INT, 0, 0, TOPIC_ACTS, "PARTITION", NULL, "The partition."},
+	"describe-producers: query this broker instead of the leader. find-hanging: search all partitions on this "
+	"broker."},
+    {"topic", CMD_TEXT, 0, 0, TOPIC_ACTS, "TOPIC", NULL, "The topic to inspect, or in which to abort the transaction."},
+    {"partition", CMD_INT, 0, 0, TOPIC_ACTS, "PARTITION", NULL, "The partition of --topic."},
     {"max-transaction-timeout", CMD_INT, 0, 0, 1 << ACT_HANGING, "MAX_TRANSACTION_TIMEOUT", "15",
-	"What has not been written to for so many minutes may hang."},
+	"The longest transaction timeout in use, in minutes. Only transactions without writes for this long are "
+	"considered hanging."},
     {"start-offset", CMD_LONG, 0, 0, 1 << ACT_ABORT, "START_OFFSET", NULL,
-	"Where in the partition the transaction begins; the rest is then asked for."},
+	"The first offset of the transaction to abort. The producer ID and epochs are looked up."},
     {"producer-id", CMD_LONG, 0, 0, 1 << ACT_ABORT, "PRODUCER_ID", NULL,
-	"Without --start-offset, as with brokers before 3.0: the producer,"},
-    {"producer-epoch", CMD_INT, 0, 0, 1 << ACT_ABORT, "PRODUCER_EPOCH", NULL, "its epoch,"},
+	"The producer ID of the transaction to abort. Use it instead of --start-offset with brokers before 3.0."},
+    {"producer-epoch", CMD_INT, 0, 0, 1 << ACT_ABORT, "PRODUCER_EPOCH", NULL,
+        "With --producer-id: the producer epoch."},
     {"coordinator-epoch", CMD_INT, 0, 0, 1 << ACT_ABORT, "COORDINATOR_EPOCH", NULL,
-	"and that of its coordinator."},
+	"With --producer-id: the coordinator epoch."},
 };
 
 /* Kafka's command says why, and how one could learn more of it. */
@@ -68,7 +73,7 @@ can_filter(struct cmd_client *c, int64_t duration_ms, const char *pattern)
 	if (need == 0 || (cmd_client_knows(c, KP_LIST_TRANSACTIONS, &lo, &hi) && hi >= need))
 		return true;
 	return cmd_client_fail(c, RK_UNSUPPORTED_VERSION,
-	    "the broker cannot filter by %s: leave out --%s",
+	    "the broker cannot filter by %s: omit --%s",
 	    pattern != NULL ? "transactional id" : "duration",
 	    pattern != NULL ? "transactional-id-pattern" : "duration-filter");
 }
@@ -155,7 +160,7 @@ cmd_txn_describe(struct cmd_txn_job *j, struct rk_str id, int32_t *coordinator,
 			return false;
 		if (res.transaction_states.len != 1)
 			return cmd_client_fail(
-			    &j->c, RK_UNKNOWN_SERVER_ERROR, "the answer does not speak of the id");
+			    &j->c, RK_UNKNOWN_SERVER_ERROR, "the response does not contain the transactional ID");
 		*to = res.transaction_states.at[0];
 	} while (cmd_client_again(&j->c, rk_err_of_wire(to->error_code)));
 	if (to->error_code == 0)
@@ -278,7 +283,7 @@ cmd_producers(struct cmd_txn_job *j, const struct cmd_spots *s, int32_t broker,
 		    cmd_view_part(&j->view, s->at[i].topic, s->at[i].partition);
 		if (p == NULL)
 			return cmd_client_fail(&j->c, RK_UNKNOWN_TOPIC_OR_PARTITION,
-			    "partition %.*s-%d is not there", s->at[i].topic.len, s->at[i].topic.at,
+			    "partition %.*s-%d does not exist", s->at[i].topic.len, s->at[i].topic.at,
 			    s->at[i].partition);
 		if (cmd_client_broker(&j->c, p->leader) == NULL)
 			return cmd_client_fail(&j->c, RK_LEADER_NOT_AVAILABLE,
@@ -505,16 +510,13 @@ const struct cmd_spec cmd_transactions_spec = {
     .opt = opts,
     .count = rk_countof(opts),
     .act = acts,
-    .summary = "Shows transactions, and finds and ends those that hang.",
+    .summary = "Lists and describes transactions, and finds and aborts hanging ones.",
     .about =
-	"A transaction is open in its coordinator, and in each partition it has written to. Where "
-	"a partition waits "
-	"for an end that no coordinator will ever write, consumers that read_committed wait, too: "
-	"find-hanging finds such partitions, abort ends the wait. Ending a transaction by hand "
-	"that its coordinator still "
-	"knows breaks its promise; forceTerminateTransaction asks the coordinator itself and "
-	"fences the "
-	"producer.",
+	"A transaction is open in its coordinator and in each partition that it has written to. It hangs if a "
+	"partition waits for a commit or abort marker that no coordinator will write, and then it blocks "
+	"read_committed consumers. find-hanging finds such transactions, and abort ends them. Do not use abort on a "
+	"transaction that its coordinator still tracks, because that breaks its atomicity. Use "
+	"forceTerminateTransaction instead, which goes through the coordinator and fences the producer.",
     .help_exit = 1,
     .bare_exit = 1,
     .run = run,

@@ -8,25 +8,25 @@
 
 static const struct cmd_opt opts[] = {
     CMD_CONSOLE_CLIENT_OPTS,
-    {"consumer.config", CMD_TEXT, CMD_OLD, 0, 0, "config file", NULL, "As --command-config."},
-    {"enable-systest-events", CMD_FLAG, 0, 0, 0, NULL, NULL, "Has no effect here."},
+    {"consumer.config", CMD_TEXT, CMD_OLD, 0, 0, "config file", NULL, "Use --command-config instead."},
+    {"enable-systest-events", CMD_FLAG, 0, 0, 0, NULL, NULL, "Has no effect; accepted for compatibility."},
     CMD_CONSOLE_FORMAT_OPTS,
     {"from-beginning", CMD_FLAG, 0, 0, 0, NULL, NULL,
-	"Begin with the oldest record where no offset is known."},
+	"Start at the earliest offset if the consumer has no committed offset."},
     {"group", CMD_TEXT, 0, 0, 0, "consumer group id", NULL,
-	"Read as a member of this group, and commit what was read."},
+	"Consume as a member of this group, and commit offsets."},
     {"include", CMD_TEXT, 0, 0, 0, "Java regex (String)", NULL,
-	"The topics whose name matches; instead of --topic."},
+	"Consume all topics that match this regular expression, instead of --topic."},
     {"isolation-level", CMD_TEXT, 0, 0, 0, NULL, "read_uncommitted",
-	"read_committed leaves out records of transactions that were not committed."},
+	"read_committed skips the records of aborted and open transactions; read_uncommitted returns all records."},
     CMD_CONSOLE_KEY_AND_MOST_OPTS,
     {"offset", CMD_TEXT, 0, 0, 0, "consume offset", "latest",
-	"With --partition: a number, earliest or latest."},
+	"With --partition: the offset to start at: a number, earliest or latest."},
     {"partition", CMD_INT, 0, 0, 0, "partition", NULL,
-	"Only this partition; from its end unless --offset says otherwise."},
-    {"property", CMD_TEXT, CMD_REPEAT | CMD_OLD, 0, 0, "prop", NULL, "As --formatter-property."},
+	"Consume only this partition, starting at its end unless --offset is given."},
+    {"property", CMD_TEXT, CMD_REPEAT | CMD_OLD, 0, 0, "prop", NULL, "Use --formatter-property instead."},
     {"skip-message-on-error", CMD_FLAG, 0, 0, 0, NULL, NULL,
-	"Go on with the next record when one cannot be printed."},
+	"Skip a record that cannot be formatted, instead of exiting."},
     CMD_CONSOLE_LAST_OPTS,
 };
 
@@ -293,11 +293,9 @@ const struct cmd_spec cmd_console_consumer_spec = {
     .opt = opts,
     .count = rk_countof(opts),
     .summary = "Prints the records of topics to standard output.",
-    .about = "Without --group all partitions of the topics are read, and "
-	     "nothing is committed; Kafka's command "
-	     "makes up a group for that. With --group the partitions are shared among the group's "
-	     "members and the offsets are "
-	     "committed. A topic that does not exist yet is waited for, and never made. Needs librdkafka.",
+    .about = "Without --group, the command reads all partitions of the topics and commits no offsets, whereas Kafka's "
+        "tool generates a group. With --group, the group's members share the partitions and commit offsets. If a topic "
+        "does not exist, the command waits for it and does not create it. Requires librdkafka.",
     .odd_usage = true,
     .help_exit = 1,
     .bare_exit = 1,

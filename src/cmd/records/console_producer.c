@@ -3,50 +3,51 @@
 
 static const struct cmd_opt opts[] = {
     {"batch-size", CMD_INT, 0, 0, 0, "size", "16384",
-	"How many bytes of records for one partition go together (batch.size)."},
+	"Maximum size of a batch for one partition, in bytes (batch.size)."},
     {"bootstrap-server", CMD_TEXT, CMD_REQUIRED, 0, 0, "server to connect to", NULL,
-	"Brokers: host:port,..."},
+	"Brokers to connect to: host:port,..."},
     {"command-config", CMD_TEXT, 0, 0, 0, "config file", NULL,
-	"A file of producer properties; --command-property wins over it."},
+	"Properties file with producer configs. --command-property overrides it."},
     {"command-property", CMD_TEXT, CMD_REPEAT, 0, 0, "producer_prop", NULL,
-	"A producer property, key=value."},
+	"A producer config, as key=value. Can be repeated."},
     {"compression-codec", CMD_MAYBE, 0, 0, 0, "compression-codec", "gzip",
-	"none, gzip, snappy, lz4 or zstd; gzip when nothing follows. Without the option: none."},
+	"The compression codec: none, gzip, snappy, lz4 or zstd. Without this option, records are not compressed; "
+	"without a value, gzip is used."},
     {"line-reader", CMD_TEXT, 0, 0, 0, "reader_class", "org.apache.kafka.tools.LineMessageReader",
-	"Which Java class reads the lines; here only the default exists."},
+	"The Java class that parses input lines. Only the default is supported."},
     {"max-block-ms", CMD_LONG, 0, 0, 0, "max block on send", "60000",
-	"How long sending may wait for metadata or room."},
+	"How long a send can wait for metadata or buffer space, in milliseconds."},
     {"max-memory-bytes", CMD_LONG, 0, 0, 0, "total memory in bytes", "33554432",
-	"How many bytes of records may wait to be sent (buffer.memory)."},
+	"Maximum size of the records that wait to be sent, in bytes (buffer.memory)."},
     {"max-partition-memory-bytes", CMD_INT, CMD_OLD, 0, 0, "memory in bytes per partition", "16384",
-	"As --batch-size."},
+	"Use --batch-size instead."},
     {"message-send-max-retries", CMD_INT, 0, 0, 0, NULL, "3",
-	"How often a batch is sent again (retries)."},
+	"How many times a failed batch is retried (retries)."},
     {"metadata-expiry-ms", CMD_LONG, 0, 0, 0, "metadata expiration interval", "300000",
-	"How often metadata is asked for when nothing fails (metadata.max.age.ms)."},
+	"The metadata refresh interval in milliseconds (metadata.max.age.ms)."},
     {"producer-property", CMD_TEXT, CMD_REPEAT | CMD_OLD, 0, 0, "producer_prop", NULL,
-	"As --command-property."},
-    {"producer.config", CMD_TEXT, CMD_OLD, 0, 0, "config file", NULL, "As --command-config."},
-    {"property", CMD_TEXT, CMD_REPEAT | CMD_OLD, 0, 0, "prop", NULL, "As --reader-property."},
+	"Use --command-property instead."},
+    {"producer.config", CMD_TEXT, CMD_OLD, 0, 0, "config file", NULL, "Use --command-config instead."},
+    {"property", CMD_TEXT, CMD_REPEAT | CMD_OLD, 0, 0, "prop", NULL, "Use --reader-property instead."},
     {"reader-config", CMD_TEXT, 0, 0, 0, "config file", NULL,
-	"A file of reader properties; --reader-property wins over it."},
+	"Properties file with reader properties. --reader-property overrides it."},
     {"reader-property", CMD_TEXT, CMD_REPEAT, 0, 0, "prop", NULL,
-	"How lines are read, key=value:\nparse.key=false, key.separator=TAB, parse.headers=false, "
-	"headers.delimiter=TAB,\n"
-	"headers.separator=, headers.key.separator=: ignore.error=false, null.marker=TEXT (a field "
-	"that is TEXT becomes "
-	"null).\nA line is then headers, key and value: h1:v1,h2:v2TABkeyTABvalue."},
+	"How input lines are parsed, as key=value. The keys and their defaults:\n"
+	"parse.key=false, key.separator=TAB, parse.headers=false, headers.delimiter=TAB,\n"
+	"headers.separator=, headers.key.separator=: ignore.error=false, null.marker=TEXT (a field equal to TEXT "
+	"becomes null).\n"
+	"With headers and keys, a line is h1:v1,h2:v2TABkeyTABvalue."},
     {"request-required-acks", CMD_TEXT, 0, 0, 0, "request required acks", "-1",
-	"Who must have a record: 0, 1, -1 or all."},
+	"The acknowledgements that the producer requires (acks): 0, 1, -1 or all."},
     {"request-timeout-ms", CMD_INT, 0, 0, 0, "request timeout ms", "1500",
-	"How long a broker may take for an acknowledgement."},
-    {"retry-backoff-ms", CMD_LONG, 0, 0, 0, NULL, "100", "How long to wait before sending again."},
+	"How long to wait for an acknowledgement, in milliseconds."},
+    {"retry-backoff-ms", CMD_LONG, 0, 0, 0, NULL, "100", "How long to wait before a retry, in milliseconds."},
     {"socket-buffer-size", CMD_INT, 0, 0, 0, "size", "102400",
-	"Bytes of the socket's send buffer."},
+	"The size of the socket's send buffer, in bytes."},
     {"sync", CMD_FLAG, 0, 0, 0, NULL, NULL,
 	"Wait for each record's acknowledgement before the next line is read."},
     {"timeout", CMD_LONG, 0, 0, 0, "timeout_ms", "1000",
-	"How long a record may wait for others to go with it (linger.ms)."},
+	"How long to wait for more records to fill a batch, in milliseconds (linger.ms)."},
     {"topic", CMD_TEXT, CMD_REQUIRED, 0, 0, "topic", NULL, "The topic to produce to."},
 };
 
@@ -342,8 +343,7 @@ check(const struct cmd_args *a)
 	}
 	if (rc == 0 && strstr(cmd_text(a, "line-reader"), "LineMessageReader") == NULL)
 		rc = cmd_fail(a,
-		    "--line-reader %s: a Java class cannot be run here; LineMessageReader is what "
-		    "there is",
+		    "--line-reader %s: Java classes cannot be loaded; only LineMessageReader is supported",
 		    cmd_text(a, "line-reader"));
 	return rc;
 }
@@ -387,9 +387,8 @@ const struct cmd_spec cmd_console_producer_spec = {
     .opt = opts,
     .count = rk_countof(opts),
     .summary = "Reads lines from standard input and sends each as a record.",
-    .about = "A record that cannot be delivered is reported on standard error; the exit status "
-	     "tells only whether the lines "
-	     "could be read. Needs librdkafka.",
+    .about = "Records that cannot be delivered are reported on standard error, but do not affect the exit status. "
+        "Requires librdkafka.",
     .odd_usage = true,
     .help_exit = 1,
     .bare_exit = 1,

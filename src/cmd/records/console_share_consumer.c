@@ -7,16 +7,17 @@
 
 static const struct cmd_opt opts[] = {
     CMD_CONSOLE_CLIENT_OPTS,
-    {"consumer-config", CMD_TEXT, CMD_OLD, 0, 0, "config file", NULL, "As --command-config."},
+    {"consumer-config", CMD_TEXT, CMD_OLD, 0, 0, "config file", NULL, "Use --command-config instead."},
     {"enable-systest-events", CMD_FLAG, 0, 0, 0, NULL, NULL, "Print shutdown_complete at the end."},
     CMD_CONSOLE_FORMAT_OPTS,
-    {"group", CMD_TEXT, 0, 0, 0, "share group id", NULL, "The share group; console-share-consumer if none is named."},
+    {"group", CMD_TEXT, 0, 0, 0, "share group id", NULL, "The share group. Default: console-share-consumer."},
     CMD_CONSOLE_KEY_AND_MOST_OPTS,
-    {"property", CMD_TEXT, CMD_REPEAT | CMD_OLD, 0, 0, "prop", NULL, "As --formatter-property."},
+    {"property", CMD_TEXT, CMD_REPEAT | CMD_OLD, 0, 0, "prop", NULL, "Use --formatter-property instead."},
     {"reject", CMD_FLAG, 0, 0, 0, NULL, NULL, "Reject the records instead of accepting them."},
     {"reject-message-on-error", CMD_FLAG, 0, 0, 0, NULL, NULL,
-	"Reject a record that cannot be printed, and go on with the next."},
-    {"release", CMD_FLAG, 0, 0, 0, NULL, NULL, "Release the records instead of accepting them: they come again."},
+	"Reject a record that cannot be formatted, and continue."},
+    {"release", CMD_FLAG, 0, 0, 0, NULL, NULL,
+        "Release the records instead of accepting them, so that they are redelivered."},
     CMD_CONSOLE_LAST_OPTS,
 };
 
@@ -161,12 +162,13 @@ const struct cmd_spec cmd_console_share_consumer_spec = {
     .opt = opts,
     .count = rk_countof(opts),
     .summary = "Prints the records of a topic to standard output, as a member of a share group.",
-    .about = "Each record goes to one member of the group, and is accepted when it has been written. What was fetched "
-	     "and not printed is released at the end. A new group begins where its config share.auto.offset.reset says: "
-	     "at the end of the topic, unless that is set. A topic that does not exist yet is waited for, and never made."
-	     "\n.PP\nBesides those of TLS and logins these properties act: client.id, client.rack, max.poll.records, "
-	     "share.acquire.mode, fetch.min.bytes, fetch.max.bytes, fetch.max.wait.ms, metadata.max.age.ms, "
-	     "request.timeout.ms.",
+    .about = "Each record is delivered to one member of the group, and is accepted once it has been printed. Records "
+        "that were fetched but not printed are released on exit. A new group starts at the end of the topic, unless "
+        "its config share.auto.offset.reset says otherwise. If the topic does not exist, the command waits for it and "
+        "does not create it.\n.PP\n"
+        "Besides the TLS and SASL configs, these are supported: client.id, client.rack, max.poll.records, "
+        "share.acquire.mode, fetch.min.bytes, fetch.max.bytes, fetch.max.wait.ms, metadata.max.age.ms, "
+        "request.timeout.ms.",
     .odd_usage = true,
     .help_exit = 1,
     .bare_exit = 1,

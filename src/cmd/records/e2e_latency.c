@@ -7,20 +7,20 @@
 
 static const struct cmd_opt opts[] = {
     {"bootstrap-server", CMD_TEXT, CMD_REQUIRED, 0, 0, "bootstrap-server", NULL,
-	"Brokers: host:port,..."},
+	"Brokers to connect to: host:port,..."},
     {"command-config", CMD_TEXT, 0, 0, 0, "config-file", NULL,
-	"A file of producer and consumer properties."},
+	"Properties file with producer and consumer configs."},
     {"num-headers", CMD_INT, 0, 0, 0, "count", "0", "How many headers each record has."},
     {"num-records", CMD_INT, CMD_REQUIRED, 0, 0, "count", NULL, "How many records to send."},
     {"producer-acks", CMD_TEXT, CMD_REQUIRED, 0, 0, "producer-acks", NULL,
-	"Who has to have a record: 1 or all."},
-    {"record-header-key-size", CMD_INT, 0, 0, 0, "bytes", "0", "The size of a header's name."},
+	"The acknowledgements that the producer requires (acks): 1 or all."},
+    {"record-header-key-size", CMD_INT, 0, 0, 0, "bytes", "0", "The size of each header key, in bytes."},
     {"record-header-size", CMD_INT, 0, 0, 0, "bytes", "0",
-	"The size of a header's value; -1: null."},
-    {"record-key-size", CMD_INT, 0, 0, 0, "bytes", "0", "The size of a record's key; 0: none."},
-    {"record-size", CMD_INT, CMD_REQUIRED, 0, 0, "bytes", NULL, "The size of a record's value."},
+	"The size of each header value, in bytes; -1 sends null."},
+    {"record-key-size", CMD_INT, 0, 0, 0, "bytes", "0", "The size of each record's key, in bytes; 0 sends no key."},
+    {"record-size", CMD_INT, CMD_REQUIRED, 0, 0, "bytes", NULL, "The size of each record's value, in bytes."},
     {"topic", CMD_TEXT, CMD_REQUIRED, 0, 0, "topic-name", NULL,
-	"The topic; it is made when it is not there."},
+	"The topic to use. It is created if it does not exist."},
 };
 
 enum { PATIENCE_MS = 60000 };
@@ -99,7 +99,7 @@ send_one(struct job *j)
 		j->rd->poll(j->producer, 100);
 	if (!j->arrived)
 		return cmd_fail(
-		    j->a, "no answer from the brokers within %d seconds", PATIENCE_MS / 1000);
+		    j->a, "no response from the brokers within %d seconds", PATIENCE_MS / 1000);
 	return j->err == 0
 		   ? 0
 		   : cmd_fail(j->a, "a record was not delivered: %s", j->rd->err2str(j->err));
@@ -141,9 +141,8 @@ receive_one(struct job *j)
 			cmd_fail(j->a, "%s", j->rd->err2str(e));
 		else if (e == 0)
 			return good ? 0
-				    : cmd_fail(j->a, "the record that was read is not the one that "
-						     "was sent: does another "
-						     "write to the topic?");
+				    : cmd_fail(j->a, "the consumed record differs from the produced one: another "
+				    "producer may be writing to the topic");
 	}
 	return cmd_fail(j->a,
 	    cmd_rd_stopped() ? "ended"
@@ -216,8 +215,8 @@ create(struct job *j)
 	    || !cmd_client_call(&c, CMD_ANY, KP_CREATE_TOPICS, &req, &res))
 		rc = cmd_fail(j->a, "%s", c.why);
 	else if (res.topics.len != 1 || res.topics.at[0].error_code != 0)
-		rc = cmd_fail(j->a, "the topic cannot be made: %s",
-		    res.topics.len != 1 ? "no answer"
+		rc = cmd_fail(j->a, "cannot create the topic: %s",
+		    res.topics.len != 1 ? "no response"
 					: cmd_client_says(&c, res.topics.at[0].error_code,
 					      res.topics.at[0].error_message));
 	cmd_client_close(&c);
@@ -242,7 +241,7 @@ assign(struct job *j, const struct rd_kafka_metadata_topic *t)
 	j->rd->topic_partition_list_destroy(list);
 	return e == 0 ? 0
 		      : cmd_fail(
-			    j->a, "the ends of %s are not known: %s", j->topic, j->rd->err2str(e));
+			    j->a, "cannot get the end offsets of %s: %s", j->topic, j->rd->err2str(e));
 }
 
 /* Whether all partitions have a leader. */
@@ -279,7 +278,7 @@ find_topic(struct job *j)
 	for (int tries = 0; tries < 100 && rc == 0 && !done && !cmd_rd_stopped(); tries++) {
 		rd_kafka_resp_err_t e = j->rd->metadata(j->consumer, 0, handle, &md, 10000);
 		if (e != 0) {
-			rc = cmd_fail(j->a, "no metadata: %s", j->rd->err2str(e));
+			rc = cmd_fail(j->a, "cannot fetch metadata: %s", j->rd->err2str(e));
 			break;
 		}
 		if ((done = md->topic_cnt == 1 && whole(&md->topics[0])))
@@ -449,12 +448,10 @@ const struct cmd_spec cmd_e2e_latency_spec = {
     .style = CMD_JOPT,
     .opt = opts,
     .count = rk_countof(opts),
-    .summary = "Measures how long a record takes from a producer to a consumer.",
-    .about = "Sends one record at a time and waits until it is read again. Prints the time of the "
-	     "first and of every "
-	     "thousandth, the average, and percentiles, in milliseconds. A topic that is not there "
-	     "is made, with one "
-	     "partition and one replica.",
+    .summary = "Measures end-to-end latency from a producer to a consumer.",
+    .about = "Produces one record at a time and waits until it is consumed. Prints the latency of the first and every "
+        "thousandth record, the average and percentiles, in milliseconds. A topic that does not exist is created with "
+        "one partition and one replica.",
     .odd_usage = true,
     .help_exit = 1,
     .bare_exit = 1,

@@ -13,15 +13,15 @@
 
 static const struct cmd_opt opts[] = {
     {"broker-list", CMD_TEXT, CMD_REQUIRED, 0, 0, "hostname:port,...,hostname:port", NULL,
-	"Brokers to ask first."},
+	"Brokers to connect to: host:port,..."},
     {"fetch-size", CMD_INT, 0, 0, 0, "bytes", "1048576",
-	"How many bytes of a partition one request may ask for."},
-    {"max-wait-ms", CMD_INT, 0, 0, 0, "ms", "1000", "How long a request may wait for records."},
-    {"report-interval-ms", CMD_LONG, 0, 0, 0, "ms", "30000", "How often to report."},
+	"Maximum bytes to fetch from one partition in one request."},
+    {"max-wait-ms", CMD_INT, 0, 0, 0, "ms", "1000", "How long a fetch request can wait for records, in milliseconds."},
+    {"report-interval-ms", CMD_LONG, 0, 0, 0, "ms", "30000", "The interval between reports, in milliseconds."},
     {"time", CMD_LONG, 0, 0, 0, "timestamp/-1(latest)/-2(earliest)", "-1",
-	"Where to begin: records of this time, the end (-1) or the beginning (-2)."},
+	"Where to start: a timestamp in milliseconds, -1 (latest) or -2 (earliest)."},
     {"topics-include", CMD_TEXT, 0, 0, 0, "Java regex (String)", ".*",
-	"Only topics that the whole expression matches; commas mean \"or\"."},
+	"Only topics whose whole name matches this regular expression. Commas separate alternatives."},
 };
 
 /* What a broker answered for a partition in this round. */
@@ -118,7 +118,7 @@ begin(struct job *j, struct part *p)
 	struct kp_list_offsets_res res;
 
 	if (p->part->leader < 0)
-		return cmd_fail(j->a, "%.*s-%d has no leader to ask where it begins",
+		return cmd_fail(j->a, "cannot get the starting offset of %.*s-%d: the partition has no leader",
 		    p->topic->name.len, p->topic->name.at, p->part->index);
 	kp_defaults(kp_api(KP_LIST_OFFSETS)->req, &req);
 	req.replica_id = -1;
@@ -130,7 +130,7 @@ begin(struct job *j, struct part *p)
 		return cmd_fail(j->a, "%s", j->c.why);
 	if (res.topics.len != 1 || res.topics.at[0].partitions.len != 1
 	    || res.topics.at[0].partitions.at[0].error_code != 0)
-		return cmd_fail(j->a, "%.*s-%d: its leader, broker %d, does not tell an offset",
+		return cmd_fail(j->a, "cannot get the starting offset of %.*s-%d from its leader, broker %d",
 		    p->topic->name.len, p->topic->name.at, p->part->index, p->part->leader);
 	p->offset = rk_max(res.topics.at[0].partitions.at[0].offset, 0);
 	return 0;
@@ -388,9 +388,8 @@ const struct cmd_spec cmd_replica_verification_spec = {
     .opt = opts,
     .count = rk_countof(opts),
     .summary = "Compares the replicas of partitions until it is stopped.",
-    .about = "Reads every replica of the topics from every broker and reports offsets and "
-	     "checksums that differ, and every --report-interval-ms how far it is behind. It ends "
-	     "with SIGTERM or SIGINT.",
+    .about = "Fetches every replica of the topics and reports offsets and checksums that differ. Prints the maximum "
+        "lag every --report-interval-ms. Runs until SIGTERM or SIGINT.",
     .help_exit = 1,
     .bare_exit = 1,
     .run = run,

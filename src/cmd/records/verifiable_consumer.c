@@ -11,34 +11,32 @@ enum {
 static const struct cmd_opt opts[] = {
     {"topic", CMD_TEXT, CMD_REQUIRED, 0, 0, "TOPIC", NULL, "The topic to read."},
     {"group-protocol", CMD_TEXT, 0, 0, 0, "GROUP-PROTOCOL", "classic",
-	"CLASSIC, or CONSUMER, the one of KIP-848, which librdkafka has from 2.4 on."},
+	"The group protocol: CLASSIC, or CONSUMER (KIP-848), which requires librdkafka 2.4 or later."},
     {"group-remote-assignor", CMD_TEXT, 0, 0, 0, "GROUP-REMOTE-ASSIGNOR", NULL,
 	"With the protocol CONSUMER: the broker's assignor, uniform or range."},
-    {"group-id", CMD_TEXT, CMD_REQUIRED, 0, 0, "GROUP-ID", NULL, "The group."},
+    {"group-id", CMD_TEXT, CMD_REQUIRED, 0, 0, "GROUP-ID", NULL, "The consumer group to join."},
     {"group-instance-id", CMD_TEXT, 0, 0, 0, "GROUP-INSTANCE-ID", NULL,
-	"Makes it a static member of this name."},
+	"Join as a static member with this group.instance.id."},
     {"max-messages", CMD_INT, 0, 0, 0, "MAX-MESSAGES", "-1",
-	"How many records to read; -1: until it is ended."},
+	"The number of records to consume; -1 runs until interrupted."},
     {"session-timeout", CMD_INT, 0, 0, 0, "TIMEOUT-MS", NULL,
-	"After how long a silence the group does without this member; with the protocol CONSUMER "
-	"the group says."},
-    {"verbose", CMD_FLAG, 0, 0, 0, NULL, NULL, "Say each record."},
+	"The session timeout in milliseconds. With the protocol CONSUMER, the broker sets it."},
+    {"verbose", CMD_FLAG, 0, 0, 0, NULL, NULL, "Print an event for each record."},
     {"enable-autocommit", CMD_FLAG, 0, 0, 0, NULL, NULL,
-	"Let the client commit by itself, now and then."},
+	"Commit offsets automatically at intervals (enable.auto.commit)."},
     {"close-timeout", CMD_INT, 0, 0, 0, "CLOSE-TIMEOUT-MS", "30000",
-	"How long the last commit and leaving the group may take at the end."},
+	"How long to wait on exit for the last commit and for leaving the group, in milliseconds."},
     {"reset-policy", CMD_TEXT, 0, 0, 0, "RESET-POLICY", "earliest",
-	"Where to begin where nothing is committed: earliest, latest or none (that ends it)."},
+	"Where to start if there is no committed offset: earliest, latest, or none (fail)."},
     {"assignment-strategy", CMD_TEXT, 0, 0, 0, "ASSIGNMENT-STRATEGY",
 	"org.apache.kafka.clients.consumer.RangeAssignor",
-	"With the protocol CLASSIC: RangeAssignor, RoundRobinAssignor or "
-	"CooperativeStickyAssignor, by Kafka's name of "
-	"the class."},
-    {"consumer.config", CMD_TEXT, CMD_OLD, 0, 0, "CONFIG-FILE", NULL, "As --command-config."},
+	"With the protocol CLASSIC: the Java class name of RangeAssignor, RoundRobinAssignor or "
+	"CooperativeStickyAssignor."},
+    {"consumer.config", CMD_TEXT, CMD_OLD, 0, 0, "CONFIG-FILE", NULL, "Use --command-config instead."},
     {"command-config", CMD_TEXT, 0, 0, 0, "CONFIG-FILE", NULL,
-	"A file of consumer properties; the options win over it."},
+	"Properties file with consumer configs. Command-line options override it."},
     {"bootstrap-server", CMD_TEXT, CMD_REQUIRED, 0, 0, "HOST1:PORT1[,HOST2:PORT2[...]]", NULL,
-	"Brokers: host:port,..."},
+	"Brokers to connect to: host:port,..."},
 };
 
 /* What of one partition came in one batch. */
@@ -295,8 +293,8 @@ can_consumer(struct job *j)
 
 	j->rd->conf_destroy(conf);
 	if (!can)
-		cmd_fail(j->a, "--group-protocol consumer: this librdkafka knows the classic "
-			       "protocol only; it needs 2.4 or newer");
+		cmd_fail(j->a, "--group-protocol consumer requires librdkafka 2.4 or later; the installed version "
+		    "supports only the classic protocol");
 	return can;
 }
 
@@ -361,7 +359,7 @@ const struct cmd_spec cmd_verifiable_consumer_spec = {
     .style = CMD_ARGPARSE,
     .opt = opts,
     .count = rk_countof(opts),
-    .summary = "Reads as a member of a group and says what it gets and commits, for tests.",
+    .summary = "Consumes in a group and reports records and commits as JSON, for tests.",
     .about = "Prints a line of JSON for each event: startup_complete, partitions_assigned, "
 	     "partitions_revoked, "
 	     "records_consumed, offsets_committed, with --verbose record_data, shutdown_requested, "

@@ -4,24 +4,24 @@
 #include "src/cmd/records/verifiable.h"
 
 static const struct cmd_opt opts[] = {
-    {"topic", CMD_TEXT, CMD_REQUIRED, 0, 0, "TOPIC", NULL, "The topic."},
+    {"topic", CMD_TEXT, CMD_REQUIRED, 0, 0, "TOPIC", NULL, "The topic to produce to."},
     {"max-messages", CMD_INT, 0, 0, 0, "MAX-MESSAGES", "-1",
-	"How many records; -1: until it is ended."},
+	"The number of records to produce; -1 runs until interrupted."},
     {"throughput", CMD_INT, 0, 0, 0, "THROUGHPUT", "-1",
-	"About so many records a second; -1: as fast as it goes."},
+	"The approximate maximum rate, in records per second; -1 is unlimited."},
     {"acks", CMD_INT, 0, 0, 0, "ACKS", "-1",
-	"Who has to have a record before it counts: 0 nobody, 1 the leader, -1 all in sync."},
-    {"producer.config", CMD_TEXT, CMD_OLD, 0, 0, "CONFIG-FILE", NULL, "As --command-config."},
+	"The acknowledgements that the producer requires: 0 (none), 1 (the leader) or -1 (all in-sync replicas)."},
+    {"producer.config", CMD_TEXT, CMD_OLD, 0, 0, "CONFIG-FILE", NULL, "Use --command-config instead."},
     {"message-create-time", CMD_LONG, 0, 0, 0, "CREATE-TIME", "-1",
-	"The time of the first record, in ms since 1970; it goes on from there as time does."},
+	"The timestamp of the first record, in milliseconds since the epoch. Later records add the elapsed time."},
     {"value-prefix", CMD_INT, 0, 0, 0, "VALUE-PREFIX", NULL,
-	"A number before each value, with a dot between."},
+	"Prefix each value with this number and a dot."},
     {"repeating-keys", CMD_INT, 0, 0, 0, "REPEATING-KEYS", NULL,
-	"Keys from 0 up to, not including, this, again and again."},
+	"Give the records keys that cycle from 0 to this number minus 1."},
     {"command-config", CMD_TEXT, 0, 0, 0, "CONFIG-FILE", NULL,
-	"A file of producer properties; the options win over it."},
+	"Properties file with producer configs. Command-line options override it."},
     {"bootstrap-server", CMD_TEXT, CMD_REQUIRED, 0, 0, "HOST1:PORT1[,HOST2:PORT2[...]]", NULL,
-	"Brokers: host:port,..."},
+	"Brokers to connect to: host:port,..."},
 };
 
 struct job {
@@ -234,7 +234,7 @@ const struct cmd_spec cmd_verifiable_producer_spec = {
     .style = CMD_ARGPARSE,
     .opt = opts,
     .count = rk_countof(opts),
-    .summary = "Sends numbers and says of each what became of it, for tests.",
+    .summary = "Produces numbered records and reports each result as JSON, for tests.",
     .about =
 	"Sends 0, 1, 2, ... as records and prints a line of JSON for each event: startup_complete, "
 	"producer_send_success and producer_send_error for each record, shutdown_complete and "

@@ -6,21 +6,21 @@
 
 static const struct cmd_opt opts[] = {
     {"topic", CMD_TEXT, CMD_REQUIRED, 0, 0, "TOPIC", NULL, "The topic to read."},
-    {"group-id", CMD_TEXT, CMD_REQUIRED, 0, 0, "GROUP-ID", NULL, "The share group."},
+    {"group-id", CMD_TEXT, CMD_REQUIRED, 0, 0, "GROUP-ID", NULL, "The share group to join."},
     {"max-messages", CMD_INT, 0, 0, 0, "MAX-MESSAGES", "-1",
-	"End when so many records have been acknowledged; -1: when it is ended."},
-    {"verbose", CMD_FLAG, 0, 0, 0, NULL, NULL, "Say each record."},
+	"Exit after this many records are acknowledged; -1 runs until interrupted."},
+    {"verbose", CMD_FLAG, 0, 0, 0, NULL, NULL, "Print an event for each record."},
     {"acknowledgement-mode", CMD_TEXT, 0, 0, 0, "ACKNOWLEDGEMENT-MODE", "auto",
-	"auto, sync or async. In each of them what a poll brought is acknowledged before the next."},
+	"auto, sync or async. In every mode, the records of a poll are acknowledged before the next poll."},
     {"ack-pattern", CMD_TEXT, 0, 0, 0, "ACK-PATTERN", "",
-	"A cycle of accept, release, reject and renew, with commas, of which a record's offset picks one; a renewed "
-	"record comes again and gets the next. Not with the mode auto."},
+	"A comma-separated cycle of accept, release, reject and renew. A record's offset selects the entry; a renewed "
+	"record is returned again and gets the next entry. Requires the mode sync or async."},
     {"offset-reset-strategy", CMD_TEXT, 0, 0, 0, "OFFSET-RESET-STRATEGY", "",
-	"earliest or latest: sets the group's share.auto.offset.reset first."},
+	"Set the group's share.auto.offset.reset to earliest or latest before consuming."},
     {"command-config", CMD_TEXT, 0, 0, 0, "CONFIG-FILE", NULL,
-	"A file of consumer properties; the options win over it."},
+	"Properties file with consumer configs. Command-line options override it."},
     {"bootstrap-server", CMD_TEXT, CMD_REQUIRED, 0, 0, "HOST1:PORT1[,HOST2:PORT2[...]]", NULL,
-	"Brokers: host:port,..."},
+	"Brokers to connect to: host:port,..."},
 };
 
 static const char *const acks[] = {
@@ -187,7 +187,8 @@ read_pattern(struct job *j, const struct cmd_args *a, bool automatic)
 		while (t <= CMD_RENEW && strcasecmp(word[i], acks[t]) != 0)
 			t++;
 		if (t > CMD_RENEW)
-			return cmd_fail(a, "--ack-pattern has '%s': accept, release, reject and renew are known", word[i]);
+			return cmd_fail(a,
+			    "invalid --ack-pattern entry '%s': use accept, release, reject or renew", word[i]);
 		j->pattern[i] = t;
 		ends |= t != CMD_RENEW;
 	}
@@ -207,10 +208,10 @@ prepare(struct job *j, const struct cmd_args *a)
 	if (cmd_verifiable_check(a, "group-id") != 0)
 		return 1;
 	if (!automatic && strcasecmp(mode, "sync") != 0 && strcasecmp(mode, "async") != 0)
-		return cmd_fail(a, "--acknowledgement-mode is '%s': auto, sync and async are known", mode);
+		return cmd_fail(a, "invalid --acknowledgement-mode '%s': use auto, sync or async", mode);
 	j->reset = strcasecmp(reset, "earliest") == 0 ? "earliest" : strcasecmp(reset, "latest") == 0 ? "latest" : NULL;
 	if (j->reset == NULL && *reset != '\0')
-		return cmd_fail(a, "--offset-reset-strategy is '%s': earliest and latest are known", reset);
+		return cmd_fail(a, "invalid --offset-reset-strategy '%s': use earliest or latest", reset);
 	if (read_pattern(j, a, automatic) != 0 || !cmd_props_from(a, &j->props, cmd_text(a, "command-config")))
 		return 1;
 	cmd_props_set(&j->props, "bootstrap.servers", cmd_text(a, "bootstrap-server"));
@@ -239,7 +240,7 @@ const struct cmd_spec cmd_verifiable_share_consumer_spec = {
     .style = CMD_ARGPARSE,
     .opt = opts,
     .count = rk_countof(opts),
-    .summary = "Reads as a member of a share group and says what it gets and acknowledges, for tests.",
+    .summary = "Consumes in a share group and reports records and acknowledgements as JSON, for tests.",
     .about = "Prints a line of JSON for each event: startup_complete, offset_reset_strategy_set, records_consumed, "
 	     "offsets_acknowledged, with --verbose record_data, shutdown_requested, shutdown_complete.",
     .help_exit = 1,
