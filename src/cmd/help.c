@@ -144,10 +144,10 @@ cmd_print_help(const struct cmd_spec *s, const char *first, FILE *f)
 			fprintf(f, "%*s(%s)\n", col, "", acts);
 	}
 	fprintf(
-	    f, "%-*s%s\n", col, s->style == CMD_ARGPARSE ? "--help, -h" : "--help", "Print this.");
+	    f, "%-*s%s\n", col, s->style == CMD_ARGPARSE ? "--help, -h" : "--help", "Print this help.");
 	if (s->style == CMD_JOPT)
 		fprintf(f, "%-*s%s\n", col, "--version",
-		    "Print the version of Kafka this is compatible with.");
+		    "Print the Kafka version that this command is compatible with.");
 }
 
 /* Text in roff: a backslash and a dot or quote at the beginning of a line mean something there. */
@@ -222,7 +222,7 @@ cmd_print_man(const struct cmd_spec *s, FILE *f)
 	if (s->peer == NULL)
 		fputc('\n', f);
 	else
-		fprintf(f, "\n.PP\nThe command takes the options of Kafka's \\fB%s\\fR and answers in the same form.\n",
+		fprintf(f, "\n.PP\nThe command has the options and the output format of Kafka's \\fB%s\\fR.\n",
 		    s->peer);
 	if (s->act != NULL) {
 		fputs(".SH ACTIONS\n", f);

@@ -3,7 +3,7 @@
 
 static const struct cmd_opt help_opt = {"help", CMD_FLAG, 0, 'h', 0, NULL, NULL, "Print this help."};
 static const struct cmd_opt version_opt = {"version", CMD_FLAG, 0, 0, 0, NULL, NULL,
-    "Print the version of Kafka this command is compatible with."};
+    "Print the Kafka version that this command is compatible with."};
 
 static const struct cmd_opt *
 lookup(const struct cmd_spec *s, const char *name, size_t len)

@@ -67,7 +67,7 @@ cmd_perf_props(
 	for (; *lists != NULL; lists++)
 		for (uint32_t i = 0; cmd_nth(a, *lists, i) != NULL; i++)
 			if (!cmd_props_add(p, cmd_nth(a, *lists, i))) {
-				cmd_fail(a, "Invalid property: %s (key=value is meant)",
+				cmd_fail(a, "Invalid property: %s (expected key=value)",
 				    cmd_nth(a, *lists, i));
 				return false;
 			}

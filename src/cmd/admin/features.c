@@ -83,12 +83,8 @@ describe(struct job *j)
 	kp_defaults(kp_api(KP_API_VERSIONS)->req, &req);
 	req.client_software_name = rk_lit("rookery");
 	req.client_software_version = rk_str_of(PACKAGE_VERSION);
-	if (node >= 0 && (!cmd_client_brokers(&j->c) || cmd_client_broker(&j->c, (int32_t)node) == NULL)) {
-		cmd_client_fail(&j->c, RK_REQUEST_TIMED_OUT,
-		    "Timed out waiting for a node assignment. Call: describeFeatures");
-		failed(&j->c);
-		return cmd_fail(j->a, "node %d does not exist or is not available", (int)node);
-	}
+	if (node >= 0 && (!cmd_client_brokers(&j->c) || cmd_client_broker(&j->c, (int32_t)node) == NULL))
+		return cmd_fail(j->a, "node %d does not exist or is down (BROKER_NOT_AVAILABLE)", (int)node);
 	if (!cmd_client_call(&j->c, node < 0 ? CMD_ANY : (int32_t)node, KP_API_VERSIONS, &req, &res)
 	    || !cmd_client_good(&j->c, res.error_code, RK_STR_NULL))
 		return failed(&j->c);

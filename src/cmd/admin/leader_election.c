@@ -49,7 +49,7 @@ read_list(struct job *j, json_t *list)
 		m->partition = cmd_read_int(r, cmd_read_field(r, e, "partition"));
 	}
 	if (r->bad)
-		return cmd_say("com.fasterxml.jackson.databind.JsonMappingException: %s", r->why);
+		return cmd_fail(j->a, "invalid --path-to-json-file: %s", r->why);
 	cmd_moves_sort(j->part, (uint32_t)j->parts);
 	twice = cmd_moves_twice(&j->c.arena, j->part, (uint32_t)j->parts);
 	return twice == NULL
@@ -64,10 +64,8 @@ read_file(struct job *j, const char *path)
 	size_t len;
 	char *text = cmd_file_read(path, RK_TEXT_STRICT, &len, why, sizeof why);
 
-	if (text == NULL) {
-		cmd_say("java.io.IOException: Unable to read file %s", path);
+	if (text == NULL)
 		return cmd_fail(j->a, "%s", why);
-	}
 	cmd_read_text(&j->json, text, len);
 	rk_mem_put(text);
 	if (j->json.broken) {
@@ -76,8 +74,7 @@ read_file(struct job *j, const char *path)
 	}
 	cmd_read_object(&j->json, j->json.root);
 	if (j->json.bad)
-		return cmd_say(
-		    "com.fasterxml.jackson.databind.JsonMappingException: %s", j->json.why);
+		return cmd_fail(j->a, "invalid --path-to-json-file: %s", j->json.why);
 	json_t *list = json_object_get(j->json.root, "partitions");
 	if (list == NULL)
 		return cmd_say("Replica election data is missing \"partitions\" field");

@@ -53,11 +53,10 @@ wrong(const struct cmd_args *a, const struct cmd_client *c)
 {
 	char name[100];
 
-	cmd_say("%s: %s", cmd_java_error(c->err, name, sizeof name), c->why);
-	return c->err == RK_UNSUPPORTED_VERSION
-		   ? cmd_fail(a,
-		       "the cluster does not support this operation (UNSUPPORTED_VERSION); nothing was changed")
-		   : 1;
+	if (c->err == RK_UNSUPPORTED_VERSION)
+		return cmd_fail(a, "the cluster does not support this operation (UNSUPPORTED_VERSION), and nothing was "
+		    "changed: %s", c->why);
+	return cmd_say("%s: %s", cmd_java_error(c->err, name, sizeof name), c->why);
 }
 
 #define STATE(r)                                                                      \

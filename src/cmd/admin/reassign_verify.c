@@ -132,12 +132,9 @@ unthrottle(struct cmd_reassign *r)
 	printf("Clearing broker-level throttles on broker%s %s\n", ids.len == 1 ? "" : "s",
 	    cmd_ids_text(&r->c.arena, ids, ","));
 	for (int32_t i = 0; i < ids.len; i++) {
-		if (cmd_client_broker(&r->c, ids.at[i]) == NULL) {
-			cmd_reassign_error("org.apache.kafka.common.errors.TimeoutException: "
-					   "Timed out waiting for a node assignment. Call: "
-					   "incrementalAlterConfigs");
-			return cmd_fail(r->a, "there is no broker %d in the cluster", ids.at[i]);
-		}
+		if (cmd_client_broker(&r->c, ids.at[i]) == NULL)
+			return cmd_reassign_error("Cannot clear the throttle: there is no broker %d in the cluster, or "
+			    "it is down (BROKER_NOT_AVAILABLE)", ids.at[i]);
 		if (!cmd_admin_config(&r->c, r->c.controllers ? CMD_DECIDER : ids.at[i],
 			CMD_BROKER_CONFIG, rk_arena_print(&r->c.arena, "%d", ids.at[i]).at,
 			of_broker, rk_countof(of_broker)))

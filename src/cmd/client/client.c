@@ -251,8 +251,13 @@ cmd_client_call_max(
 	if (l->max[key] < 0 || c->version < l->min[key] || c->version < api->min)
 		return cmd_client_fail(c, RK_UNSUPPORTED_VERSION, "%s does not support %s%s", l->name, api->name,
 		    l->max[key] < 0 ? "" : " in a version that this command supports");
-	if (!cmd_link_exchange(c, l, api, c->version, req, &body))
+	if (!cmd_link_exchange(c, l, api, c->version, req, &body)) {
+		/* A broker holds a request for the controller until the quorum has a leader. */
+		if (node == CMD_DECIDER && c->err == RK_REQUEST_TIMED_OUT)
+			cmd_client_fail(c, c->err, "%s: %s needs the active controller; check that the metadata quorum "
+			    "has a leader", c->why, api->name);
 		return false;
+	}
 	c->err = kp_read(api->res, c->version, body.at, (size_t)body.len, &c->arena, res, NULL);
 	if (c->err == RK_OK)
 		return true;

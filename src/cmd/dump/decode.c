@@ -4,7 +4,7 @@
 #include "src/cmd/dump/dump.h"
 
 static const struct cmd_opt opts[1] = {
-    {"raw", CMD_FLAG, 0, 0, 0, NULL, NULL, "Standard input holds the bytes themselves, not hex."}};
+    {"raw", CMD_FLAG, 0, 0, 0, NULL, NULL, "Read raw bytes from standard input instead of hex."}};
 
 static int
 nibble(int c)
@@ -125,26 +125,26 @@ decode(struct cmd_args *a, struct rk_arena *arena, const uint8_t *p, size_t len)
 	if (strcmp(kind, "record") == 0) {
 		const struct kp_desc *d = record_of(name);
 		if (d == NULL)
-			return cmd_fail(a, "there is no record %s; topic_record is one", name);
+			return cmd_fail(a, "unknown record type %s; use a schema name such as topic_record", name);
 		return show(d, (int16_t)version, p, len, arena)
 			   ? 0
 			   : cmd_fail(a,
-			       "these %zu bytes are no %s of version %d (it has %d to %d)", len,
+			       "these %zu bytes are not a valid %s of version %d (its versions are %d to %d)", len,
 			       name, (int)version, d->min, d->max);
 	}
 	const struct kp_api *api = api_of(name);
 	bool request = strcmp(kind, "request") == 0;
 	if (api == NULL)
 		return cmd_fail(a,
-		    "there is no request %s; rookery broker-api-versions lists names and keys",
+		    "unknown API %s; rookery broker-api-versions lists the names and keys",
 		    name);
 	if (!request && strcmp(kind, "response") != 0)
-		return cmd_fail(a, "request, response or record is meant, not %s", kind);
+		return cmd_fail(a, "expected request, response or record, not %s", kind);
 	if (version < api->min || version > api->max)
-		return cmd_fail(a, "%s has the versions %d to %d", api->name, api->min, api->max);
+		return cmd_fail(a, "%s supports versions %d to %d", api->name, api->min, api->max);
 	return show_frame(api, request, (int16_t)version, p, len, arena)
 		   ? 0
-		   : cmd_fail(a, "these %zu bytes are no %s %s of version %d", len, api->name, kind,
+		   : cmd_fail(a, "these %zu bytes are not a valid %s %s of version %d", len, api->name, kind,
 		       (int)version);
 }
 
@@ -169,7 +169,7 @@ run(struct cmd_args *a)
 	rk_arena_init(&arena, (size_t)1 << 30);
 	if (n < 0)
 		rc = cmd_fail(a,
-		    "the bytes must be an even number of hex digits; --raw takes them as they are");
+		    "the input must be an even number of hex digits; use --raw for binary input");
 	else
 		rc = decode(a, &arena, (const uint8_t *)p, (size_t)n);
 	rk_arena_free(&arena);
@@ -185,10 +185,8 @@ const struct cmd_spec cmd_decode_spec = {
     .count = rk_countof(opts),
     .summary = "Prints captured bytes of a request, response or record as JSON: decode KEY|NAME "
 	       "VERSION request|response|record HEX|-",
-    .about = "The bytes may begin with the frame's size, with the header, or with the body. KEY is "
-	     "a request's number, NAME its name "
-	     "(Fetch) or, for records, the schema's name (topic_record). - reads the bytes, in "
-	     "hex, from standard input.",
+    .about = "The bytes can start with the frame size, the header or the body. KEY is an API key. NAME is an API name "
+        "(Fetch) or, for records, a schema name (topic_record). - reads hex from standard input.",
     .odd_usage = true,
     .help_exit = 1,
     .bare_exit = 1,

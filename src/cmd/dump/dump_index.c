@@ -70,7 +70,7 @@ insane(const struct cmd_file *f, size_t each, int64_t base, size_t offset_at)
 	int64_t last = base;
 
 	if (f->len % each != 0)
-		return "its size is no multiple of an entry's";
+		return "its size is not a multiple of the entry size";
 	for (; used < n; used++) {
 		int64_t offset = base + (int32_t)rk_get32(f->at + used * each + offset_at);
 		if (used > 0 && offset == base)

@@ -3,34 +3,34 @@
 
 static const struct cmd_opt opts[] = {
     {"cluster-metadata-decoder", CMD_FLAG, 0, 0, 0, NULL, NULL,
-	"The records are cluster metadata."},
+	"Decode the records as cluster metadata."},
     {"deep-iteration", CMD_FLAG, 0, 0, 0, NULL, NULL,
-	"Print each record, too, not only each batch. --print-data-log implies it."},
+	"Print each record as well as each batch. --print-data-log implies this option."},
     {"files", CMD_TEXT, CMD_REQUIRED, 0, 0, "file1, file2, ...", NULL,
-	"The files, with commas: .log, .index, .timeindex, .txnindex, .snapshot, .checkpoint."},
+	"A comma-separated list of files: .log, .index, .timeindex, .txnindex, .snapshot or .checkpoint."},
     {"index-sanity-check", CMD_FLAG, 0, 0, 0, NULL, NULL,
-	"Of index files: only check them as a broker does when it starts."},
+	"For index files: only run the sanity check that a broker runs at startup."},
     {"key-decoder-class", CMD_MAYBE, 0, 0, 0, NULL, "org.apache.kafka.tools.api.StringDecoder",
-	"What keys are: StringDecoder, LongDecoder or IntegerDecoder."},
+	"How to decode keys: StringDecoder, LongDecoder or IntegerDecoder."},
     {"max-bytes", CMD_INT, 0, 0, 0, "size", "2147483647",
-	"Read no more than so many bytes of a log."},
+	"Read at most this many bytes of a log file."},
     {"max-message-size", CMD_INT, 0, 0, 0, "size", "5242880",
-	"Has no effect here: a batch may be as large as it is."},
-    {"offsets-decoder", CMD_FLAG, 0, 0, 0, NULL, NULL, "The records are of __consumer_offsets."},
+	"Has no effect; batches of any size are read."},
+    {"offsets-decoder", CMD_FLAG, 0, 0, 0, NULL, NULL, "Decode the records as __consumer_offsets data."},
     {"print-data-log", CMD_FLAG, 0, 0, 0, NULL, NULL,
 	"Print keys and values. Any decoder implies it."},
     {"remote-log-metadata-decoder", CMD_FLAG, 0, 0, 0, NULL, NULL,
-	"The records are of __remote_log_metadata."},
+	"Decode the records as __remote_log_metadata data."},
     {"share-group-state-decoder", CMD_FLAG, 0, 0, 0, NULL, NULL,
-	"The records are of __share_group_state."},
+	"Decode the records as __share_group_state data."},
     {"skip-record-metadata", CMD_FLAG, 0, 0, 0, NULL, NULL,
-	"Print keys and values only; leave out control records."},
+	"Print only keys and values, and skip control records."},
     {"transaction-log-decoder", CMD_FLAG, 0, 0, 0, NULL, NULL,
-	"The records are of __transaction_state."},
+	"Decode the records as __transaction_state data."},
     {"value-decoder-class", CMD_MAYBE, 0, 0, 0, NULL, "org.apache.kafka.tools.api.StringDecoder",
-	"What values are: StringDecoder, LongDecoder or IntegerDecoder."},
+	"How to decode values: StringDecoder, LongDecoder or IntegerDecoder."},
     {"verify-index-only", CMD_FLAG, 0, 0, 0, NULL, NULL,
-	"Of index files: only compare them with the log, print nothing that is right."},
+	"For index files: only verify them against the log, and print only mismatches."},
 };
 
 struct job {
@@ -194,8 +194,7 @@ dump_batches(struct job *j, const char *path)
 			break;
 		if (kp_batch_magic(b) != 2) {
 			fprintf(stderr,
-			    "%s: at position %zu is a message of format %d; only format 2 is "
-			    "read\n",
+			    "%s: the message at position %zu has format (magic) %d; only format 2 is supported\n",
 			    path, pos, kp_batch_magic(b));
 			break;
 		}
@@ -230,8 +229,7 @@ dump_log(struct job *j, const char *path, const char *name, bool checkpoint)
 	} else if (base < 0) {
 		fflush(stdout);
 		return cmd_fail(j->a,
-		    "%s: the name must be the offset the file begins with, like "
-		    "00000000000000000000.log",
+		    "%s: the file name must be the base offset, such as 00000000000000000000.log",
 		    path);
 	} else if (checkpoint) {
 		const char *dash = strchr(name, '-');
@@ -286,8 +284,7 @@ decoder_bytes(const struct cmd_args *a, const char *option, int *bytes)
 		*bytes = 4;
 	else
 		return cmd_fail(a,
-			   "--%s %s: a Java class cannot be run here; StringDecoder, LongDecoder "
-			   "and IntegerDecoder are known",
+			   "--%s %s: Java classes cannot be loaded; use StringDecoder, LongDecoder or IntegerDecoder",
 			   option, class)
 		       == 0;
 	return true;
@@ -332,8 +329,8 @@ const struct cmd_spec cmd_dump_log_spec = {
     .style = CMD_JOPT,
     .opt = opts,
     .count = rk_countof(opts),
-    .summary = "Prints log segments, indexes and snapshots, and finds what is wrong in them.",
-    .about = "Works on the files of rookery and of Apache Kafka alike; no node need run.",
+    .summary = "Prints and verifies log segments, indexes and snapshots.",
+    .about = "Reads the files of both rookery and Apache Kafka. It does not need a running node.",
     .help_exit = 1,
     .bare_exit = 1,
     .run = run,

@@ -15,10 +15,8 @@ column(char **piece, uint32_t count, uint32_t i, const char *type, int64_t *n, c
 	if (rk_str_int(rk_str_of(piece[i]), n) && (*type == 'l' || *n == (int32_t)*n))
 		return true;
 	snprintf(why, why_size,
-	    "com.fasterxml.jackson.databind.exc.InvalidFormatException: Cannot deserialize value "
-	    "of type `%s` from String "
-	    "\"%s\": not a valid `%s` value",
-	    type, piece[i], type);
+	    "Invalid CSV file: \"%s\" is not a valid %s value",
+	    piece[i], type);
 	return false;
 }
 
@@ -78,10 +76,8 @@ read_line(struct rk_arena *a, const char *text, char sep, bool grouped, struct l
 		return false;
 	if (n > most) {
 		snprintf(why, why_size,
-		    "com.fasterxml.jackson.dataformat.csv.CsvReadException: Too many entries: "
-		    "expected at most %u (value #%u "
-		    "(%zu chars) \"%s\")",
-		    most, most, strlen(piece[most]), piece[most]);
+		    "Invalid CSV file: expected at most %u columns, but found an extra value \"%s\"",
+		    most, piece[most]);
 	}
 	return n <= most;
 }
@@ -207,7 +203,7 @@ cmd_plan_read(struct cmd_groups_job *j, const char *path, struct cmd_plan **plan
 	*plans = 0;
 	if (text == NULL) {
 		cmd_fail(j->a, "%s", why);
-		return cmd_groups_broke(j, "java.io.IOException: Unable to read file %s", path) + 1;
+		return cmd_groups_broke(j, "Unable to read file %s", path) + 1;
 	}
 	uint32_t rows = cmd_csv_rows(a, text, &row);
 	bool blank = strspn(text, " \t\n") == len;
@@ -215,11 +211,7 @@ cmd_plan_read(struct cmd_groups_job *j, const char *path, struct cmd_plan **plan
 	*plan = rk_arena_get(a, (size_t)rows + 1, sizeof **plan);
 	if (*plan == NULL)
 		return cmd_fail(j->a, "%s has too many lines: split it into smaller files", path) + 1;
-	int rc = blank ? cmd_groups_broke(j,
-					  "com.fasterxml.jackson.databind.exc.MismatchedInputException:"
-					  " No content to map due to "
-					  "end-of-input")
-			     + 1
+	int rc = blank ? cmd_groups_broke(j, "Invalid CSV file: the file is empty") + 1
 		       : read_rows(j, path, row, rows, *plan, plans);
 	for (uint32_t i = 0; i < *plans; i++)
 		keep_last(&(*plan)[i].spots);

@@ -109,7 +109,7 @@ void
 cmd_doctor_unseen(struct cmd_doctor *d, const char *fmt, ...)
 {
 	fflush(stdout);
-	fprintf(stderr, "not checked: %s: ", d->check);
+	fprintf(stderr, "not looked at: %s: ", d->check);
 	PUT(stderr, fmt);
 	fputc('\n', stderr);
 }

@@ -25,7 +25,7 @@ int cmd_cluster_doctor(const struct cmd_args *); /* the exit status */
 
 /* A finding; what follows belongs to it. */
 void cmd_doctor_found(struct cmd_doctor *, const char *fmt, ...) rk_format(2, 3);
-/* "mend: rookery ...": a command that can be run here and loses no record. */
+/* "fix: rookery ...": a command that can be run here and loses no record. */
 void cmd_doctor_mend(struct cmd_doctor *, const char *fmt, ...) rk_format(2, 3);
 /* "on HOST: ...": what is to be done on another machine. */
 void cmd_doctor_on(struct cmd_doctor *, struct rk_str host, const char *fmt, ...) rk_format(3, 4);

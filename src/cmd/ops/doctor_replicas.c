@@ -13,26 +13,81 @@ is_up(const struct cmd_site *b)
 	return !b->fenced && b->why == NULL;
 }
 
+/* True if the broker sends heartbeats, but was unreachable at its advertised address in both samples. A broker that
+ * became unreachable between the samples has more likely stopped, and is not fenced yet. */
+static bool
+has_bad_address(const struct cmd_doctor *d, const struct cmd_site *b)
+{
+	const struct cmd_site *then = cmd_survey_site(d->before, b->id);
+
+	return b->unreachable && (then == NULL || !is_up(then));
+}
+
+/* Prints how to bring back a broker that is not up. A wrong advertised address does not name the broker's host. */
+static void
+advise_recovery(struct cmd_doctor *d, const struct cmd_site *b)
+{
+	bool ipv6 = b->host.len > 0 && memchr(b->host.at, ':', (size_t)b->host.len) != NULL;
+
+	if (!has_bad_address(d, b)) {
+		cmd_doctor_on(d, b->host, CMD_RESTART);
+		return;
+	}
+	cmd_doctor_on(d, rk_arena_print(d->arena, "the host of broker %d", b->id),
+	    "check advertised.listeners in " CMD_PROPERTIES ": clients must be able to reach %s%.*s%s:%d. If the "
+	    "address is correct, check DNS, firewalls and that the broker is still running",
+	    ipv6 ? "[" : "", b->host.len, b->host.at, ipv6 ? "]" : "", b->port);
+}
+
+/* True if an available broker has no replica of the partition yet. */
+static bool
+has_target(const struct cmd_survey *s, const struct cmd_part *p)
+{
+	for (const struct cmd_site *b = s->site; b < s->site + s->sites; b++)
+		if (is_up(b) && !b->cordoned && !cmd_ids_has(p->replicas, b->id))
+			return true;
+	return false;
+}
+
+static void
+report_down(struct cmd_doctor *d, const struct cmd_site *b)
+{
+	const struct cmd_survey *s = d->now;
+	uint32_t holds = 0, with_leader = 0;
+	bool movable = false;
+
+	for (uint32_t i = 0; i < s->logs; i++) {
+		const struct cmd_part *p = s->log[i].part;
+		if (!cmd_ids_has(p->replicas, b->id))
+			continue;
+		holds++;
+		with_leader += p->leader >= 0; /* a new replica is copied from the leader */
+		movable = movable || (p->leader >= 0 && has_target(s, p));
+	}
+	cmd_doctor_found(d, "broker %d is down; replicas on it: %u", b->id, holds);
+	cmd_doctor_on(d, b->host, CMD_RESTART);
+	if (holds == 0)
+		cmd_doctor_or(d, "if the broker is permanently lost", "cluster unregister --id %d", b->id);
+	else if (movable)
+		cmd_doctor_or(d, "if the broker is permanently lost", "cluster drain %d --wait", b->id);
+	else if (with_leader > 0)
+		cmd_doctor_on(d, rk_lit("a new host"),
+		    "if broker %d is permanently lost, add a broker: no other broker can take its replicas", b->id);
+}
+
 void
 cmd_doctor_brokers(struct cmd_doctor *d)
 {
 	const struct cmd_survey *s = d->now;
 
 	for (const struct cmd_site *b = s->site; b < s->site + s->sites; b++) {
-		uint32_t holds = 0;
-		if (is_up(b))
-			continue;
-		for (uint32_t i = 0; i < s->logs; i++)
-			holds += cmd_ids_has(s->log[i].part->replicas, b->id);
-		if (b->fenced)
-			cmd_doctor_found(d, "broker %d is down; replicas on it: %u", b->id, holds);
-		else
-			cmd_doctor_found(d, "broker %d does not answer: %s", b->id, b->why);
-		cmd_doctor_on(d, b->host, CMD_RESTART);
-		if (b->fenced && holds > 0)
-			cmd_doctor_or(d, "if the broker is permanently lost", "cluster drain %d --wait", b->id);
-		else if (b->fenced)
-			cmd_doctor_or(d, "if the broker is permanently lost", "cluster unregister --id %d", b->id);
+		if (b->fenced) {
+			report_down(d, b);
+		} else if (b->why != NULL) {
+			cmd_doctor_found(d, "broker %d is not fenced, but %s: %s", b->id, has_bad_address(d, b)
+			    ? "is unreachable; the likely cause is a wrong advertised.listeners" : "does not respond", b->why);
+			advise_recovery(d, b);
+		}
 	}
 }
 
@@ -59,7 +114,8 @@ cmd_doctor_quorum(struct cmd_doctor *d)
 			cmd_doctor_unseen(d, "%s", c->why);
 			return;
 		}
-		cmd_doctor_found(d, "no controller answers, so nothing in the cluster can change: %s", c->why);
+		cmd_doctor_found(d, "the metadata quorum has no leader, or the broker cannot reach it, so topics, "
+		    "configs and partition leaders cannot change (%s)", rk_err_name(c->err));
 		cmd_doctor_on(d, rk_lit("each controller that is down"), CMD_RESTART);
 		return;
 	}
@@ -138,7 +194,7 @@ tell_missed(struct cmd_doctor *d, const struct cmd_site *b, const struct missed 
 	if (m->dead.count > 0) {
 		cmd_doctor_found(d, "offline partitions (no leader), waiting for broker %d%s: %s",
 		    b->id, state, cmd_some_text(d->arena, &m->dead));
-		cmd_doctor_on(d, b->host, CMD_RESTART);
+		advise_recovery(d, b);
 		if (m->unclean != NULL)
 			cmd_doctor_or(d, "loses the records that only the unavailable replicas have",
 			    "leader-election --election-type unclean --all-topic-partitions");
@@ -152,8 +208,10 @@ tell_missed(struct cmd_doctor *d, const struct cmd_site *b, const struct missed 
 	    "; %u of them are below min.insync.replicas and reject acks=all writes", m->refuse).at);
 	if (held)
 		cmd_doctor_mend(d, "cluster balance --cancel");
+	else if (is_up(b))
+		cmd_doctor_on(d, b->host, CMD_RESTART "  # unless it has just started, and is catching up");
 	else
-		cmd_doctor_on(d, b->host, CMD_RESTART "%s", is_up(b) ? "  # unless it has just started, and is catching up" : "");
+		advise_recovery(d, b);
 }
 
 void

@@ -45,6 +45,7 @@ find_sites(struct cmd_survey *s)
 		return false;
 	for (int32_t i = 0; i < res.brokers.len; i++)
 		add_site(s, &cap, (struct cmd_site){.id = res.brokers.at[i].broker_id, .host = res.brokers.at[i].host,
+		    .port = res.brokers.at[i].port,
 				      .rack = res.brokers.at[i].rack, .fenced = res.brokers.at[i].is_fenced});
 	for (uint32_t i = 0; i < s->logs; i++)
 		for (int32_t k = 0; k < s->log[i].part->replicas.len; k++)
@@ -114,6 +115,9 @@ find_sizes(struct cmd_survey *s)
 			continue;
 		}
 		b->why = why(s);
+		/* A broker that accepts the connection and then stays silent is hung, but its address is right. */
+		b->unreachable = s->c.err == RK_BROKER_NOT_AVAILABLE || s->c.err == RK_NETWORK_EXCEPTION
+		    || (s->c.err == RK_REQUEST_TIMED_OUT && !s->c.silent);
 		forget(&s->c, b->id);
 	}
 	s->at_ms = cmd_now_ms();

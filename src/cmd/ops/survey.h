@@ -18,9 +18,10 @@ struct kp_describe_configs_res_results;
 
 /* A broker that is registered. */
 struct cmd_site {
-	int32_t id;
+	int32_t id, port;
 	struct rk_str host, rack;
 	bool fenced, cordoned;
+	bool unreachable;      /* with why: no connection could be made to its advertised address */
 	const char *why;       /* it is not fenced, and did not answer; else NULL */
 	struct cmd_disk *disk; /* among the survey's places */
 	uint32_t disks;

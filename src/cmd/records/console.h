@@ -7,21 +7,20 @@
 /* Rows of both tables of options, in runs as the alphabet has them. */
 #define CMD_CONSOLE_CLIENT_OPTS \
     {"bootstrap-server", CMD_TEXT, CMD_REQUIRED, 0, 0, "server to connect to", NULL, \
-	"Brokers: host:port,..."}, \
+	"Brokers to connect to: host:port,..."}, \
     {"command-config", CMD_TEXT, 0, 0, 0, "config file", NULL, \
-	"A file of consumer properties; --command-property wins over it."}, \
+	"Properties file with consumer configs. --command-property overrides it."}, \
     {"command-property", CMD_TEXT, CMD_REPEAT, 0, 0, "consumer_prop", NULL, \
-	"A consumer property, key=value."}, \
+	"A consumer config, as key=value. Can be repeated."}, \
     {"consumer-property", CMD_TEXT, CMD_REPEAT | CMD_OLD, 0, 0, "consumer_prop", NULL, \
-	"As --command-property."}
+	"Use --command-property instead."}
 #define CMD_CONSOLE_FORMAT_OPTS \
     {"formatter", CMD_TEXT, 0, 0, 0, "class", \
 	"org.apache.kafka.tools.consumer.DefaultMessageFormatter", \
-	"DefaultMessageFormatter, LoggingMessageFormatter (also notes each record on standard " \
-	"error) or NoOpMessageFormatter."}, \
+	"How records are printed: DefaultMessageFormatter, LoggingMessageFormatter (also logs each record " \
+	"to standard error) or NoOpMessageFormatter."}, \
     {"formatter-config", CMD_TEXT, 0, 0, 0, "config file", NULL, \
-	"A file of formatter properties; --formatter-property wins " \
-	"over it."}, \
+	"Properties file with formatter properties. --formatter-property overrides it."}, \
     {"formatter-property", CMD_TEXT, CMD_REPEAT, 0, 0, "prop", NULL, \
 	"How records are printed, key=value:\nprint.timestamp, print.key, print.offset, " \
 	"print.delivery, print.epoch, print.partition, " \
@@ -30,14 +29,15 @@
 	"null.literal=null, key.deserializer, value.deserializer, headers.deserializer."}
 #define CMD_CONSOLE_KEY_AND_MOST_OPTS \
     {"key-deserializer", CMD_TEXT, 0, 0, 0, "deserializer for keys", NULL, \
-	"What keys are: see --value-deserializer."}, \
-    {"max-messages", CMD_INT, 0, 0, 0, "num_messages", NULL, "End after so many records."}
+	"How to decode keys; see --value-deserializer."}, \
+    {"max-messages", CMD_INT, 0, 0, 0, "num_messages", NULL, "Exit after this many records."}
 #define CMD_CONSOLE_LAST_OPTS \
-    {"timeout-ms", CMD_LONG, 0, 0, 0, "timeout_ms", NULL, "End when no record comes for so long."}, \
+    {"timeout-ms", CMD_LONG, 0, 0, 0, "timeout_ms", NULL, \
+	"Exit if no record arrives for this many milliseconds."}, \
     {"topic", CMD_TEXT, 0, 0, 0, "topic", NULL, "The topic to read."}, \
     {"value-deserializer", CMD_TEXT, 0, 0, 0, "deserializer for values", NULL, \
-	"What values are: the name of Kafka's class StringDeserializer, ByteArrayDeserializer " \
-	"(both: the bytes as they are), " \
+	"How to decode values: the Java class name of StringDeserializer, ByteArrayDeserializer " \
+	"(both print the raw bytes), " \
 	"LongDeserializer, IntegerDeserializer, ShortDeserializer, DoubleDeserializer or " \
 	"FloatDeserializer."}
 

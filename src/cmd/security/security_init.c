@@ -396,6 +396,20 @@ first_user(struct job *j)
 	return w != CMD_NOT_WRITTEN;
 }
 
+/* With --at, log.dirs is PATH/data, but the systemd unit can write only below its state directory. */
+static void
+warn_log_dirs(const char *at)
+{
+	static const char writable[] = "/var/lib/rookery";
+	size_t len = sizeof writable - 1;
+
+	if (at == NULL || at[0] != '/' || (strncmp(at, writable, len) == 0 && (at[len] == '\0' || at[len] == '/')))
+		return;
+	printf("\nWarning: log.dirs is %s/data, but the systemd unit rookery.service can write only below %s.\n"
+	    "To use that unit, set log.dirs=%s/data in each server.properties before you run format.sh.\n",
+	    at, writable, writable);
+}
+
 static void
 advise(const struct job *j)
 {
@@ -415,6 +429,7 @@ advise(const struct job *j)
 	    "\trookery security check %s:%d --command-config %s/%s/client.properties\n"
 	    "\trookery security add-user NAME --command-config %s/%s/client.properties --produce 'orders-*'\n",
 	    j->folder, j->folder, state_name, h->shown, h->port, j->folder, admin, j->folder, admin);
+	warn_log_dirs(cmd_text(j->a, "at"));
 }
 
 int
