@@ -152,14 +152,14 @@ asked(struct broker b)
 
 START_TEST(who_hangs_up_twice_may_want_a_login)
 {
-	ck_assert_str_eq(asked((struct broker){.greetings = {1, 1}}), " closed the connection before it answered: its "
-		"listener may want a login (security.protocol=SASL_PLAINTEXT)");
+	ck_assert_str_eq(asked((struct broker){.greetings = {1, 1}}), " closed the connection before it responded: the "
+		"listener may require SASL authentication (security.protocol=SASL_PLAINTEXT)");
 }
 END_TEST
 
 START_TEST(who_hangs_up_once_may_have_been_stopped)
 {
-	static const char plain[] = " closed the connection before it answered";
+	static const char plain[] = " closed the connection before it responded";
 
 	ck_assert_str_eq(asked((struct broker){.greetings = {1}}), plain);
 	ck_assert_str_eq(asked((struct broker){.greetings = {1, 2}}), plain); /* and was started again */
@@ -280,7 +280,7 @@ START_TEST(a_plain_port_is_known_as_one)
 {
 	const char *why = OPENS(B(.greetings = {1, 1}), "localhost", "security.protocol=SSL", trusts);
 
-	HAS(why, " speaks plaintext, not TLS");
+	HAS(why, " uses plaintext, not TLS");
 }
 END_TEST
 
@@ -288,7 +288,7 @@ START_TEST(a_port_with_tls_is_known_as_one)
 {
 	const char *why = OPENS(B(.greetings = {1, 1}, .tls = shows(NULL)), "localhost", "client.id=x");
 
-	HAS(why, " speaks TLS: security.protocol is to be SSL");
+	HAS(why, " uses TLS: set security.protocol=SSL");
 }
 END_TEST
 
@@ -317,7 +317,7 @@ START_TEST(what_cannot_be_read_is_named)
 	cmd_client_close(&c);
 	ck_assert(cmd_props_add(&p, "security.protocol=TLS"));
 	ck_assert(!cmd_client_open_as(&c, "localhost:1", &p, false));
-	ck_assert_ptr_nonnull(strstr(c.why, "security.protocol=TLS is not known"));
+	ck_assert_ptr_nonnull(strstr(c.why, "unknown security.protocol=TLS"));
 	cmd_client_close(&c);
 	cmd_props_free(&p);
 }

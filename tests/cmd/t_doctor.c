@@ -122,6 +122,76 @@ START_TEST(series_are_found_by_their_whole_name)
 }
 END_TEST
 
+#define HAS(text, part) ck_assert_msg(strstr(text, part) != NULL, "%s", text)
+#define LACKS(text, part) ck_assert_msg(strstr(text, part) == NULL, "%s", text)
+
+/* Returns what the check "brokers" prints for two samples of count brokers. One partition is on brokers 1 and 2. */
+static const char *
+brokers_check(struct cmd_site *before, struct cmd_site *now, uint32_t count, int32_t leader)
+{
+	static char text[2000];
+	struct cmd_log log = {.part = &(struct cmd_part){.leader = leader, .replicas = {(int32_t[]){1, 2}, 2}}};
+	struct cmd_survey first = {.site = before, .sites = count, .log = &log, .logs = 1}, second = first;
+	struct cmd_doctor d = {.before = &first, .now = &second, .arena = &a, .connect = "-b x", .check = "brokers"};
+	FILE *output = tmpfile();
+	int saved = dup(STDOUT_FILENO);
+
+	second.site = now;
+	rk_arena_init(&a, 1 << 20);
+	ck_assert(output != NULL && saved >= 0 && fflush(stdout) == 0 && dup2(fileno(output), STDOUT_FILENO) >= 0);
+	cmd_doctor_brokers(&d);
+	ck_assert(fflush(stdout) == 0 && dup2(saved, STDOUT_FILENO) >= 0);
+	rewind(output);
+	text[fread(text, 1, sizeof text - 1, output)] = '\0';
+	fclose(output);
+	close(saved);
+	rk_arena_free(&a);
+	return text;
+}
+
+START_TEST(an_unreachable_unfenced_broker_points_to_advertised_listeners)
+{
+	struct cmd_site up[] = {{.id = 1}, {.id = 2}};
+	struct cmd_site now[] = {{.id = 1},
+	    {.id = 2, .host = rk_lit("wrong"), .port = 9092, .why = "refused", .unreachable = true}};
+	const char *text = brokers_check(now, now, 2, 1);
+
+	HAS(text, "on the host of broker 2: check advertised.listeners");
+	HAS(text, "wrong:9092");
+	LACKS(text, "restart");
+
+	text = brokers_check(up, now, 2, 1); /* it stopped between the samples */
+	HAS(text, "on wrong: systemctl restart rookery");
+
+	now[1].unreachable = false; /* it accepts connections, but hangs */
+	text = brokers_check(now, now, 2, 1);
+	HAS(text, "on wrong: systemctl restart rookery");
+	LACKS(text, "advertised.listeners");
+}
+END_TEST
+
+START_TEST(drain_is_suggested_only_if_it_can_move_a_replica)
+{
+	struct cmd_site site[] = {{.id = 1}, {.id = 2, .fenced = true}, {.id = 3}};
+	const char *text = brokers_check(site, site, 3, 1);
+
+	HAS(text, "or: rookery cluster drain 2 --wait");
+
+	text = brokers_check(site, site, 2, 1);
+	HAS(text, "add a broker: no other broker can take its replicas");
+	LACKS(text, "drain");
+
+	text = brokers_check(site, site, 3, -1); /* there is no leader to copy from */
+	HAS(text, "broker 2 is down");
+	LACKS(text, "drain");
+	LACKS(text, "add a broker");
+
+	site[2].cordoned = true;
+	text = brokers_check(site, site, 3, 1);
+	LACKS(text, "drain");
+}
+END_TEST
+
 int
 main(void)
 {
@@ -137,6 +207,8 @@ main(void)
 	tcase_add_test(t, versions_are_compared_by_their_numbers);
 	tcase_add_test(t, what_was_written_is_known_when_segments_went_meanwhile);
 	tcase_add_test(t, series_are_found_by_their_whole_name);
+	tcase_add_test(t, an_unreachable_unfenced_broker_points_to_advertised_listeners);
+	tcase_add_test(t, drain_is_suggested_only_if_it_can_move_a_replica);
 	suite_add_tcase(s, t);
 	run = srunner_create(s);
 	srunner_run_all(run, CK_NORMAL);

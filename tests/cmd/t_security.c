@@ -173,12 +173,46 @@ START_TEST(further_nodes_are_brokers)
 }
 END_TEST
 
+/* Runs init with --at in a new directory, and returns true if it warns about log.dirs. */
+static bool
+warns_about_log_dirs(const char *folder, const char *at)
+{
+	char text[7][40] = {"security", "init", "", "--hosts", "a", "--at", ""};
+	char *argv[] = {text[0], text[1], text[2], text[3], text[4], text[5], text[6]};
+	struct cmd_args a = {0};
+
+	snprintf(text[2], sizeof text[2], "%s", folder);
+	snprintf(text[6], sizeof text[6], "%s", at);
+	ck_assert_ptr_nonnull(freopen("output", "w", stdout));
+	ck_assert_int_eq(cmd_parse(&a, &cmd_security_spec, 7, argv), -1);
+	ck_assert_int_eq(cmd_security_spec.run(&a), 0);
+	cmd_args_free(&a);
+	fflush(stdout);
+	char *output = text_of("output");
+	bool warns = strstr(output, "set log.dirs=/var/lib/rookery/data") != NULL;
+	rk_mem_put(output);
+	return warns;
+}
+
+START_TEST(init_warns_if_the_systemd_unit_cannot_write_to_log_dirs)
+{
+	ck_assert(warns_about_log_dirs("etc", "/etc/rookery"));
+	ck_assert(warns_about_log_dirs("sibling", "/var/lib/rookery2"));
+	ck_assert(!warns_about_log_dirs("state", "/var/lib/rookery"));
+	ck_assert(!warns_about_log_dirs("below", "/var/lib/rookery/node"));
+
+	char *properties = text_of("etc/a/server.properties");
+	ck_assert_ptr_nonnull(strstr(properties, "\nlog.dirs=/etc/rookery/data\n"));
+	rk_mem_put(properties);
+}
+END_TEST
+
 START_TEST(a_lost_key_is_not_replaced)
 {
 	ck_assert_int_eq(init("a"), 0);
 	ck_assert_int_eq(unlink("made/ca.key"), 0);
 	ck_assert_int_eq(init("b"), 1);
-	ck_assert_ptr_nonnull(strstr(complaint, "made/ca.key is not there"));
+	ck_assert_ptr_nonnull(strstr(complaint, "made/ca.key is missing"));
 }
 END_TEST
 
@@ -217,7 +251,7 @@ END_TEST
 
 START_TEST(what_cannot_be_a_user_is_refused)
 {
-	static const char *const bad[][2] = {{"User:alice", "the name alone is meant, alice"},
+	static const char *const bad[][2] = {{"User:alice", "omit the User: prefix and specify alice"},
 	    {"alice\r", "control characters"}, {"a\nb", "control characters"}, {"\x7f", "control characters"}};
 	struct cmd_args a = {.spec = &cmd_security_spec};
 
@@ -238,7 +272,7 @@ START_TEST(check_wants_one_address)
 	for (size_t i = 0; i < rk_countof(bad); i++) {
 		complaint[0] = '\0';
 		ck_assert_int_eq(cmd_security_check(&a, bad[i]), 1);
-		ck_assert_msg(strstr(complaint, "one HOST:PORT is meant") != NULL, "%s", bad[i]);
+		ck_assert_msg(strstr(complaint, "expected one HOST:PORT") != NULL, "%s", bad[i]);
 	}
 }
 END_TEST
@@ -273,6 +307,7 @@ main(void)
 {
 	const TTest *const all[] = { three_nodes_know_each_other, secrets_are_their_owners_alone,
 		what_is_there_stays, further_nodes_are_brokers, a_lost_key_is_not_replaced,
+		init_warns_if_the_systemd_unit_cannot_write_to_log_dirs,
 		what_is_no_host_is_refused, settings_that_are_gone_come_back,
 		what_cannot_be_a_user_is_refused, check_wants_one_address, a_password_may_have_anything_in_it };
 

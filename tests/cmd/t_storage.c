@@ -184,7 +184,7 @@ static const struct {
 	{ "-s -f eligible.leader.replicas.version=1 -r 3.9", "s", 1,
 		"eligible.leader.replicas.version could not be set to 1 because it depends on metadata.version level 23" },
 	{ "-s -S 'SCRAM-SHA-256=[name=alice,password=alice-secret]'", "s", 0,
-		"transaction.version 2; with SCRAM passwords of alice.\n" },
+		"transaction.version 2; with SCRAM credentials for alice.\n" },
 	{ "-s -S 'SCRAM-SHA-256=[name=a,password=p,iterations=1]'", "s", 1,
 		"The 'iterations' value must be >= 4096 for add-scram using SCRAM_SHA_256\n" },
 	{ "-s -S 'SCRAM-SHA-1=[name=a,password=p]'", "s", 1, "The add-scram mechanism SCRAM-SHA-1 is not supported.\n" },

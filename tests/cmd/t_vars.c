@@ -90,7 +90,7 @@ START_TEST(a_value_is_read_as_in_a_file_and_may_have_lines)
 	ck_assert(READ("KAFKA_SUPER_USERS=a\\\\b\\nc \\\n   d\ne=f"));
 	ck_assert_str_eq(get("super.users"), "a\\b\nc d\ne=f");
 	ck_assert(!READ("KAFKA_SUPER_USERS=C:\\users"));
-	ck_assert_ptr_nonnull(strstr(said, "KAFKA_SUPER_USERS: behind \\u"));
+	ck_assert_ptr_nonnull(strstr(said, "KAFKA_SUPER_USERS: \\u must be"));
 }
 END_TEST
 
@@ -116,7 +116,8 @@ START_TEST(a_slip_is_named_with_what_was_meant)
 
 	for (uint32_t i = 0; i < rk_countof(slip); i++) {
 		ck_assert_msg(!READ(slip[i][0]), "%s is taken", slip[i][0]);
-		ck_assert_str_eq(said, rk_arena_print(&arena, "the variable %.*s sets nothing: write %s, or remove it",
+		ck_assert_str_eq(said, rk_arena_print(&arena,
+		    "the environment variable %.*s matches no config: use %s, or remove it",
 					   (int)strcspn(slip[i][0], "="), slip[i][0], slip[i][1]).at);
 	}
 }
@@ -181,7 +182,7 @@ START_TEST(secrets_come_from_their_folder)
 	ck_assert_str_eq(get("ssl.keystore.location"), there);
 	ck_assert_str_eq(get("ssl.key.password"), "se\\same");
 	ck_assert(!READ("KAFKA_SSL_TRUSTSTORE_FILENAME=b"));
-	ck_assert_ptr_nonnull(strstr(said, "KAFKA_SSL_TRUSTSTORE_FILENAME: /etc/kafka/secrets/b is not there"));
+	ck_assert_ptr_nonnull(strstr(said, "KAFKA_SSL_TRUSTSTORE_FILENAME: /etc/kafka/secrets/b does not exist"));
 	ck_assert(!READ("KAFKA_SSL_KEY_CREDENTIALS=b"));
 	ck_assert(!READ("KAFKA_SSL_KEY_CREDENTIALS=a", "KAFKA_SSL_KEY_PASSWORD=other"));
 	ck_assert_str_eq(said, "KAFKA_SSL_KEY_CREDENTIALS and KAFKA_SSL_KEY_PASSWORD both set ssl.key.password: remove one");

@@ -1,7 +1,7 @@
 """doctor.py CASE FOLDER: see the script `doctor`.
 
 Nodes keep their data on file systems of their own (tmpfs), so that what the doctor says of disks does not depend on the machine's.
-Lines "mend:" and "or:" are run by bash as they are printed. Of lines "on HOST:" the test plays the machine's part.
+Lines "fix:" and "or:" are run by bash as they are printed. Of lines "on HOST:" the test plays the machine's part.
 """
 import atexit
 import glob
@@ -144,7 +144,7 @@ def findings(got):
 def play(line):
     """Does what a line says; False: it failed."""
     kind, _, what = line.strip().partition(": ")
-    if kind in ("mend", "or"):
+    if kind in ("fix", "or"):
         got = subprocess.run(["bash", "-c", what], env=ENV, capture_output=True, text=True, timeout=600)
         if got.returncode or "ROOKERY_KEEP" in os.environ:
             print(f"# {what}: {got.returncode}\n" + "".join(f"#   {x}\n" for x in (got.stdout + got.stderr).splitlines()[-20:]), end="")
@@ -184,7 +184,7 @@ def gone(what, only, *words, sample=1):
     check(f"{what}: gone", good, "" if good else repr(last[0].stdout + last[0].stderr))
 
 
-def cure(what, only, pattern, *words, by="mend", hand=None, sample=1):
+def cure(what, only, pattern, *words, by="fix", hand=None, sample=1):
     """Sees it found, does what the first line of that kind says (hand does, where it is words for people), sees it gone."""
     f = find(what, only, pattern, *words, sample=sample)
     line = next((x for x in (f or [])[1:] if x.startswith("  " + by)), None)
@@ -231,16 +231,16 @@ def wrong_configs():
     check("it has three then", len(placed("pair")["pair", 0]) == 3)
     create("lone", [[3]])
     fill("lone", 0, MB)
-    cure("one replica", "configs", "one replica only.*: lone$")
+    cure("one replica", "configs", "replication factor 1, .*: lone$")
     check("its records are on all brokers then", all(m.holds("lone")["lone-0"] >= MB for m in c.members))
     configs("--topic", "tight", "--add-config", "min.insync.replicas=1")
     cure("a topic's min.insync.replicas=1", "configs", "tight has min.insync.replicas=1")
     configs("--entity-type", "brokers", "--entity-default", "--add-config", "min.insync.replicas=1")
-    cure("the brokers' min.insync.replicas=1", "configs", "the brokers' min.insync.replicas=1.*lone")
+    cure("the brokers' min.insync.replicas=1", "configs", "the broker default min.insync.replicas=1.*lone")
     configs("--topic", "tight", "--add-config", "unclean.leader.election.enable=true")
     cure("unclean elections", "configs", "tight has unclean")
     configs("--topic", "tight", "--add-config", "leader.replication.throttled.replicas=0:1")
-    cure("a throttle that was left", "configs", "a throttle is left.*: tight$")
+    cure("a throttle that was left", "configs", "a leftover replication throttle.*: tight$")
     configs("--broker", 2, "--add-config", "message.max.bytes=2000000")
     cure("a broker with a config of its own", "configs", "broker 2 has message.max.bytes=2000000, others have")
     c[3].set("auto.create.topics.enable=true")
@@ -253,7 +253,7 @@ def away():
     c[3].kill()
     find("a broker that was killed", "brokers", "^brokers: broker 3 is down")
     find("its voter", "quorum", "^quorum: voter 3, one of 3,")
-    find("a partition without a leader", "replicas", "no leader without broker 3, which is down: only-0$")
+    find("a partition without a leader", "replicas", "waiting for broker 3, which is down: only-0$")
     got = run("cluster", "balance", "--sample", 0)
     check("balance moves nothing meanwhile", got.returncode == 1 and "while broker 3 is down" in got.stderr, got.stderr.strip())
     got = run("top", "--once", "-i", 1)
@@ -264,7 +264,7 @@ def away():
     configs("--topic", "even", "--add-config", "leader.replication.throttled.replicas=*")
     fill("even", 0, 5 * MB)
     cure("a broker that is down", "brokers,quorum", "broker 3 is down", by="on")
-    cure("replicas that a throttle holds back", "replicas", "out of sync on broker 3, held back by a throttle: even-0")
+    cure("replicas that a throttle holds back", "replicas", "out of sync on broker 3, slowed by a replication throttle: even-0")
     run("topics", "--delete", "--topic", "only")
     cure("leaders that are not the preferred ones", "balance", "not led by the preferred leader.*even-2")
     c[2].pause()
@@ -282,7 +282,7 @@ def full_disks():
     sh("mount", "-o", "remount,size=1G", c[2].disk)
     create("grows", [[1, 2, 3]])
     writer = Again(lambda: fill("grows", 0, 100000), 0.2)
-    cure("a disk that is full soon", "disks", r"of broker 2 has .* it is full in about \d+ (min|h)", by="or", sample=3)
+    cure("a disk that is full soon", "disks", r"of broker 2 has .* it will be full in about \d+ (min|h)", by="or", sample=3)
     writer.end()
     sh("mount", "-o", "remount,size=4T", c[2].disk)
     for topic in ("big", "grows"):
@@ -294,7 +294,7 @@ def clocks_and_clients():
     if lib:
         c[2].before = ("env", "LD_PRELOAD=" + lib[0], "FAKETIME=+90s", "FAKETIME_DONT_FAKE_MONOTONIC=1", "ASAN_OPTIONS=verify_asan_link_order=0")
         c[2].restart()
-        cure("a clock that is off", "clocks", r"the clock of node 2 is (8\d|9\d)\.\d s ahead of the others'", by="on")
+        cure("a clock that is off", "clocks", r"the clock of node 2 is (8\d|9\d)\.\d s ahead of the other nodes'", by="on")
     else:
         report.skip("a clock that is off", "faketime is not installed")
 
@@ -302,10 +302,10 @@ def clocks_and_clients():
         with c[1].conn() as conn:
             conn.send(1, 3, struct.pack(">iiiii", -1, 0, 0, 1000, 0), client="till 7")
             conn.closed()
-    cure("a client that is too old", "clients", "broker 1 refuses client 'till 7': its Fetch is of version 3", by="on 10.77.0.254", hand=Again(old_fetch).end)
+    cure("a client that is too old", "clients", "broker 1 rejects client 'till 7': its Fetch request has version 3", by="on 10.77.0.254", hand=Again(old_fetch).end)
     conn = c[3].conn()
     conn.call(18, 3, b"\0\x0blibrdkafka\x061.6.0\0")
-    cure("an old librdkafka", "clients", r"broker 3 has connections of librdkafka 1.6.0 \(1\)", by="on", hand=lambda _: conn.close() or True)
+    cure("an old librdkafka", "clients", r"broker 3 has connections from librdkafka 1.6.0 \(1\)", by="on", hand=lambda _: conn.close() or True)
 
 
 def ailments():
@@ -322,7 +322,7 @@ def ailments():
     create("lopsided", [[1, 2, 3]] * 12)
     c.in_sync(["even", "tight", "pair", "lone"])
     run("leader-election", "--election-type", "preferred", "--all-topic-partitions")
-    cure("one broker leads nearly all", "balance", "uneven: broker 1 is to lead")
+    cure("one broker leads nearly all", "balance", "uneven: broker 1 is the preferred leader of")
     sound("all is mended")
 
 
@@ -364,7 +364,7 @@ def standing(name, **more):
         got = []
         until(lambda: got.append(read_one(k)) or (got[-1] and got[-1].offset() == 9))
         return good and [m.offset() for m in got if m] == list(range(2, 10))
-    cure(f"a group that stands still ({more or 'classic'})", "groups", f"stands still before records older than 1 s, 9 behind: {topic}-0$", "--stuck", 1, by="or", hand=skip)
+    cure(f"a group that stands still ({more or 'classic'})", "groups", f"is stuck at records older than 1 s, with a lag of 9: {topic}-0$", "--stuck", 1, by="or", hand=skip)
     return k, topic
 
 
@@ -374,7 +374,7 @@ def open_transaction():
     p.begin_transaction()
     p.produce("jobs-0", b"open")
     p.flush(60)
-    cure("a transaction that stays open", "transactions", "that of 'pay ments' has been open for more than 1 s", "--stuck", 1, by="or")
+    cure("a transaction that stays open", "transactions", "the transaction of 'pay ments' has been open for more than 1 s", "--stuck", 1, by="or")
 
 
 def groups():
@@ -386,7 +386,7 @@ def groups():
     # A member that does not poll does not join again.
     other = consumer(name, topic)
     polls = Again(lambda: other.poll(0.1))
-    cure("a rebalance that does not end", "groups", "was in a rebalance at both looks", by="on", hand=lambda _: k.close() or True)
+    cure("a rebalance that does not end", "groups", "was rebalancing in both samples", by="on", hand=lambda _: k.close() or True)
     polls.end()
     other.close()
     fill(topic, 0, 200000)
@@ -397,7 +397,7 @@ def groups():
         pid, epoch = conn.producer_id()
         code = conn.produce(topic, batch([b"hangs"], pid, epoch, 0, codec=0x10, payload=record(0, b"hangs")), transaction="nobody")[0]
     check("a transaction is begun behind its coordinator's back", code == 0, code)
-    cure("a transaction that hangs", "transactions", f"hangs in {topic}-0 from offset", "--stuck", 1, by="or")
+    cure("a transaction that hangs", "transactions", f"hanging transaction in {topic}-0 from offset", "--stuck", 1, by="or")
 
 
 def voters():
@@ -405,9 +405,9 @@ def voters():
                                                                                           "transaction.state.log.replication.factor=2"])
     with open("hasty", "w") as f:
         f.write("request.timeout.ms=3000\n")
-    cure("a broker without a rack", "racks", "broker 2 has no rack", by="on 10.77.0.2", hand=lambda _: c[2].set("broker.rack=b") or c[2].restart() or True)
+    cure("a broker without a rack", "racks", "broker 2 has no broker.rack", by="on 10.77.0.2", hand=lambda _: c[2].set("broker.rack=b") or c[2].restart() or True)
     c[3].kill()
-    cure("no controller", "quorum", "no controller answers", "--command-config", "hasty", by="on", hand=lambda _: c[3].start(120))
+    cure("no controller", "quorum", "the metadata quorum has no leader", "--command-config", "hasty", by="on", hand=lambda _: c[3].start(120))
 
 
 # --- a node alone
@@ -444,7 +444,7 @@ def single():
     m = c[1]
     m.set("default.replication.factor=1", "transaction.state.log.replication.factor=1")
     c.start()
-    cure("a node alone that asks for three", "configs", "offsets.topic.replication.factor=3 in a cluster of 1: no group can begin", by="on")
+    cure("a node alone that asks for three", "configs", "offsets.topic.replication.factor=3 in a cluster of 1: consumer groups cannot be created", by="on")
     create("t", [[1]])
     sound("a node alone")
     failed_directory(m)
@@ -457,7 +457,7 @@ def single():
         certificate(400)
         m.hangup()
         return f"into {folder}/store.pem; systemctl reload rookery" in line
-    cure("a certificate that ends, of another listener", "certificates", r"the certificate of SSL ends in [45]\.\d days", by="on", hand=renew)
+    cure("a certificate that ends, of another listener", "certificates", r"the certificate of SSL expires in [45]\.\d days", by="on", hand=renew)
     certificate(5)
     m.set("rookery.http.listeners=")
     m.restart()
@@ -468,9 +468,9 @@ def single():
     with open("tls properties", "w") as f:
         f.write(f"security.protocol=SSL\nssl.truststore.type=PEM\nssl.truststore.location={folder}/trusted.pem\n")
     c.moved, c.admin = {BROKER: 9094}, ("--command-config", "tls properties")
-    cure("a certificate that ends, seen in the handshake", "certificates", "the listener that this command uses ends in", by="on", hand=renew)
+    cure("a certificate that ends, seen in the handshake", "certificates", "the listener that this command uses expires in", by="on", hand=renew)
     configs("--topic", "t", "--add-config", "follower.replication.throttled.replicas=0:1")
-    cure("a mend over TLS", "configs", "a throttle is left")
+    cure("a mend over TLS", "configs", "a leftover replication throttle")
     c.moved, c.admin = {}, ()
     m.set("authorizer.class.name=org.apache.kafka.metadata.authorizer.StandardAuthorizer", "allow.everyone.if.no.acl.found=true")
     m.restart()
@@ -541,7 +541,7 @@ def broken_off(before):
     check("balance throttles its moves", until(lambda: len(set(throttles())) == 4, 30))
     p.send_signal(signal.SIGINT)
     said = p.communicate(timeout=120)[0]
-    check("Ctrl-C: it says so, and ends with 1", p.returncode == 1 and "broken off" in said, said.splitlines()[-1])
+    check("Ctrl-C: it says so, and ends with 1", p.returncode == 1 and "stopped early" in said, said.splitlines()[-1])
     no_throttle("Ctrl-C")
     check("Ctrl-C: all lies where it lay", until(lambda: {p: sorted(r) for p, r in placed("bulk").items()} == {p: sorted(r) for p, r in before.items()}, 30))
     p = begun(*slow)
@@ -557,7 +557,7 @@ def moves():
     for i in range(16):
         fill("bulk", i, 3 * MB if i < 12 else MB)
     load = Load(c, report, 3, 2, 2000, 5)
-    find("replicas in one rack", "racks", "replicas share a rack and need not: bulk-0")
+    find("replicas in one rack", "racks", "replicas share a rack although other racks are available: bulk-0")
     find("an empty broker", "balance", "uneven: .*broker 4 holds 0 replicas")
     before = placed("bulk")
     got = run("cluster", "balance", "--dry-run", "--sample", 1)
@@ -568,7 +568,7 @@ def moves():
     broken_off(before)
     meter = Meter("bulk")
     got = run("cluster", "balance", "--sample", 1, "--throttle", MB)
-    check("run again, it waits for those moves and goes on to the end", got.returncode == 0 and "waited for first" in got.stdout and "is balanced" in got.stdout, got.stderr)
+    check("run again, it waits for those moves and goes on to the end", got.returncode == 0 and "already in progress" in got.stdout and "is balanced" in got.stdout, got.stderr)
     meter.held("balance", MB, 14 * MB)
     no_throttle("balance")
     gone("racks and unevenness", "racks,balance")
@@ -577,11 +577,11 @@ def moves():
     check("the brokers hold the same, within 10 MB of the mean", max(abs(n - sum(sizes) / 4) for n in sizes) <= 10 * MB, str(sizes))
     before = placed("bulk", TOPIC)
     got = run("cluster", "balance", "--sample", 0)
-    check("once more, it finds nothing to move", got.returncode == 0 and placed("bulk", TOPIC) == before and "Nothing is to be moved" in got.stdout)
+    check("once more, it finds nothing to move", got.returncode == 0 and placed("bulk", TOPIC) == before and "Nothing to move" in got.stdout)
 
     meter = Meter("bulk")
     p = begun("cluster", "drain", 4, "--wait", "--throttle", MB)
-    until(lambda: "way back" in p.stdout.readline())
+    until(lambda: "To revert" in p.stdout.readline())
     p.send_signal(signal.SIGINT)
     p.communicate()
     got = run("cluster", "drain", 4, "--wait")
@@ -640,7 +640,7 @@ def many():
     timed("top", lambda got: "10000 topics" in got.stdout, "top", "--once", "-i", 1, "-n", 5)
     timed("drain --dry-run", lambda got: "5000 to 2; 5000 to 3" in got.stdout, "cluster", "drain", 1, "--dry-run", "--sample", 0)
     timed("balance --dry-run", lambda got: got.returncode == 0, "cluster", "balance", "--dry-run", "--sample", 0)
-    timed("balance of 600 of them, in two waves", lambda got: "600 of 600 partitions are there" in got.stdout and got.returncode == 0,
+    timed("balance of 600 of them, in two waves", lambda got: "600 of 600 partitions moved" in got.stdout and got.returncode == 0,
           "cluster", "balance", "--sample", 0, "--topic", "t00[0-5].*")
 
 
