@@ -78,8 +78,7 @@ dial_one(struct cmd_client *c, const char *addresses)
 		tried++;
 	}
 	if (tried > 1)
-		cmd_client_fail(
-		    c, c->err,
+		cmd_client_fail(c, c->err,
 		    "cannot connect to any of the %u bootstrap addresses; the last error: %s", tried, c->why);
 	return false;
 }
@@ -230,8 +229,7 @@ link_to(struct cmd_client *c, int32_t node)
 	struct cmd_link *l = add_link(c, node, rk_str_copy(host, sizeof host, b->host), port);
 	if (l != NULL)
 		return l;
-	cmd_client_fail(
-	    c, c->err,
+	cmd_client_fail(c, c->err,
 	    "broker %d cannot be reached at its advertised address (advertised.listeners): %s", node, c->why);
 	return NULL;
 }

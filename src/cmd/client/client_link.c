@@ -229,8 +229,8 @@ look_for_login(struct cmd_client *c, struct cmd_link *l)
 
 	memcpy(why, c->why, sizeof why);
 	bool again = hangs_up_again(c, l);
-	cmd_client_fail(c, err, "%s%s%s%s", why, again ?
-	    ": the listener may require SASL authentication (security.protocol=" : "",
+	cmd_client_fail(c, err, "%s%s%s%s", why, again
+	    ? ": the listener may require SASL authentication (security.protocol=" : "",
 	    !again ? "" : c->tls == NULL ? "SASL_PLAINTEXT" : "SASL_SSL", again ? ")" : "");
 	c->silent = true;
 }

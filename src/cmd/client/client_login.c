@@ -126,9 +126,7 @@ say_no_mechanism(struct cmd_client *c, const struct cmd_link *l, const struct ac
 	if (res->error_code == rk_err_wire(RK_UNSUPPORTED_SASL_MECHANISM))
 		return cmd_client_fail(c, RK_UNSUPPORTED_SASL_MECHANISM,
 		    "authentication failed at %s: sasl.mechanism=%s is not enabled on this listener%s%s",
-		    l->name, name, n == 0 ? "" :
-		    "; enabled mechanisms: ",
-		    list);
+		    l->name, name, n == 0 ? "" : "; enabled mechanisms: ", list);
 	if (res->error_code == rk_err_wire(RK_ILLEGAL_SASL_STATE))
 		return cmd_client_fail(c, RK_ILLEGAL_SASL_STATE,
 		    "authentication failed at %s: the listener does not use SASL; set security.protocol=%s", l->name,

@@ -238,8 +238,8 @@ store_wrong(const struct job *j, const char *key, const char *path, const struct
 	cmd_fail(j->a, "%s=%s%s%s%s: %s%s%s%s%s", key, path, s->form == NULL ? "" : " (", s->form == NULL ? "" : s->form,
 	    s->form == NULL ? "" : ")", why, name == NULL ? "" : "; see ", name == NULL ? "" : name,
 	    value == NULL && name != NULL ? ", which is not set" : "",
-	    value != NULL && (*value == '"' || *value == '\'') ?
-	    "; note that quotes in a properties file are part of the value" : "");
+	    value != NULL && (*value == '"' || *value == '\'')
+	    ? "; note that quotes in a properties file are part of the value" : "");
 	return false;
 }
 

@@ -155,8 +155,8 @@ tell_steps(struct balance *b)
 		m[i] = (struct cmd_move){.topic = l->topic->name, .partition = l->part->index, .to = b->step[i].to};
 		printf("  %.*s-%d: %s -> %s (%s)\n", m[i].topic.len, m[i].topic.at, m[i].partition,
 		    cmd_ids_text(a, l->part->replicas, ","), cmd_ids_text(a, m[i].to, ","),
-		    cmd_even_arrivals(&b->e.part[b->step[i].log]) == 0 ?
-		    "leader change" : cmd_bytes(b->step[i].bytes, size));
+		    cmd_even_arrivals(&b->e.part[b->step[i].log]) == 0
+		    ? "leader change" : cmd_bytes(b->step[i].bytes, size));
 	}
 	cmd_client_begin(&b->r.c, false);
 	cmd_reassign_json(&b->r, stdout, m, b->steps, false);

@@ -85,7 +85,8 @@ cmd_doctor_brokers(struct cmd_doctor *d)
 			report_down(d, b);
 		} else if (b->why != NULL) {
 			cmd_doctor_found(d, "broker %d is not fenced, but %s: %s", b->id, has_bad_address(d, b)
-			    ? "is unreachable; the likely cause is a wrong advertised.listeners" : "does not respond", b->why);
+			    ? "is unreachable; the likely cause is a wrong advertised.listeners"
+			    : "does not respond", b->why);
 			advise_recovery(d, b);
 		}
 	}
@@ -201,8 +202,8 @@ tell_missed(struct cmd_doctor *d, const struct cmd_site *b, const struct missed 
 	}
 	if (m->behind.count == 0)
 		return;
-	cmd_doctor_found(d, "under-replicated partitions, out of sync on broker %d%s: %s%s", b->id, held ?
-	    ", slowed by a replication throttle" : state,
+	cmd_doctor_found(d, "under-replicated partitions, out of sync on broker %d%s: %s%s", b->id, held
+	    ? ", slowed by a replication throttle" : state,
 	    cmd_some_text(d->arena, &m->behind),
 	    m->refuse == 0 ? "" : rk_arena_print(d->arena,
 	    "; %u of them are below min.insync.replicas and reject acks=all writes", m->refuse).at);

@@ -214,8 +214,8 @@ cmd_quotas_top(struct cmd_args *a)
 	if ((order = cmd_word_of(cmd_text(a, "sort"), orders, 4)) < 0)
 		return cmd_usage(a, "argument --sort: must be bytes, received, sent or requests");
 	if (every < 1 || every > 3600 || t.most < 1)
-		return cmd_usage(a, every < 1 || every > 3600 ? "argument --interval: must be from 1 to 3600" :
-		    "argument --rows: must be at least 1");
+		return cmd_usage(a, every < 1 || every > 3600 ? "argument --interval: must be from 1 to 3600"
+		    : "argument --rows: must be at least 1");
 	if (cmd_given(a, "metrics") && cmd_given(a, "bootstrap-server"))
 		return cmd_usage(a, "argument --metrics: not allowed with argument --bootstrap-server");
 	if (cmd_given(a, "command-config") && !cmd_given(a, "bootstrap-server"))

@@ -279,8 +279,8 @@ print_bootstrap(const struct cmd_format *f, const struct kp_feature_level_record
 	for (uint32_t i = 1; i < n; i++)
 		printf("%s%.*s %d", i + 1 < n ? ", " : " and ", (int)r[i].name.len, r[i].name.at, r[i].feature_level);
 	for (uint32_t i = 0; i < f->scrams; i++)
-		printf("%s%.*s", i == 0 ?
-		    "; with SCRAM credentials for " : ", ", (int)f->scram[i].name.len, f->scram[i].name.at);
+		printf("%s%.*s", i == 0
+		    ? "; with SCRAM credentials for " : ", ", (int)f->scram[i].name.len, f->scram[i].name.at);
 	printf(".\n");
 }
 
