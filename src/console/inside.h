@@ -2,7 +2,7 @@
 #ifndef PAGE_INSIDE_H
 #define PAGE_INSIDE_H
 #include "src/config/config.h"
-#include "src/node/auth/visit.h"
+#include "src/node/request/visit.h"
 #include "src/console/json.h"
 #include "src/console/page.h"
 

@@ -8,7 +8,7 @@
 #include "src/coord/share/share.h"
 #include "src/core/core.h"
 #include "src/node/node.h"
-#include "src/node/client/peer.h"
+#include "src/node/client/client.h"
 #include "src/node/quorum/takeover.h"
 #include "storage/dir/dir.h"
 

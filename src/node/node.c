@@ -11,8 +11,8 @@
 #include "src/coord/share/queue.h"
 #include "src/coord/txn/txn.h"
 #include "src/node/inside.h"
-#include "src/node/auth/login.h"
-#include "src/node/client/peer.h"
+#include "src/node/request/login.h"
+#include "src/node/client/client.h"
 #include "src/node/auth/ticket.h"
 #include "storage/metadata/mdb.h"
 

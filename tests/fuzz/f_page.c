@@ -1,7 +1,7 @@
 /* f_page.c - any bytes as a question of the page's: what is taken can be written, in every version that it may go in.
  * Any bytes as fetched batches: what comes of them is JSON, and goes on behind where it began. */
 #include "protocol/batch.h"
-#include "src/node/auth/visit.h"
+#include "src/node/request/visit.h"
 #include "src/console/json.h"
 #include "tests/fuzz/fuzz.h"
 

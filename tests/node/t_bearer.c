@@ -3,7 +3,7 @@
 #include <openssl/evp.h>
 #include "base/digest.h"
 #include "base/formats/jwks.h"
-#include "src/node/auth/login.h"
+#include "src/node/request/login.h"
 #include "tests/claim.h"
 
 enum { NOW_S = 1800000000 };

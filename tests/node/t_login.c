@@ -14,8 +14,8 @@
 #include "protocol/gen/sasl_handshake.h"
 #include "src/access/authn/sasl.h"
 #include "src/node/inside.h"
-#include "src/node/auth/login.h"
-#include "src/node/client/peer.h"
+#include "src/node/request/login.h"
+#include "src/node/client/client.h"
 #include "src/node/auth/ticket.h"
 #include "tests/core/core_help.h"
 

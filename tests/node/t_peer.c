@@ -9,7 +9,7 @@
 #include "protocol/gen/describe_cluster.h"
 #include "protocol/gen/fetch.h"
 #include "src/node/inside.h"
-#include "src/node/client/peer.h"
+#include "src/node/client/client.h"
 
 enum { CONNS = 64, API_VERSIONS = 18, DESCRIBE_CLUSTER = 60 };
 

@@ -3,7 +3,7 @@
  * Only signed tokens count. Keys that are on their way are waited for, by those whose token is short: a stranger's
  * message is read again each time. */
 #include "src/access/authn/jwt.h"
-#include "src/node/auth/login.h"
+#include "src/node/request/login.h"
 
 enum { MEMORY = 24 << 20, SHORT = 16384, SHOWN = 300 };
 

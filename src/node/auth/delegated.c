@@ -5,7 +5,7 @@
  * the place. Salts are this process's own. */
 #include "base/mem.h"
 #include "src/node/inside.h"
-#include "src/node/auth/login.h"
+#include "src/node/request/login.h"
 
 enum { PLACES = 256, SALT = 24 };
 

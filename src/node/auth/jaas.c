@@ -1,6 +1,6 @@
 /* jaas.c - where the users of a listener are, and as whom this node logs in there. */
 #include "src/config/jaas.h"
-#include "src/node/auth/login.h"
+#include "src/node/request/login.h"
 
 struct rk_str
 node_jaas(const struct conf *c, const char *listener, enum access_mechanism m)

@@ -6,7 +6,7 @@
 #include "base/mem.h"
 #include "src/access/authn/jaas.h"
 #include "src/access/authn/local.h"
-#include "src/node/auth/login.h"
+#include "src/node/request/login.h"
 
 enum { MEMORY = 256 << 10 };
 

@@ -6,7 +6,7 @@
 #include "protocol/gen/sasl_authenticate.h"
 #include "protocol/gen/sasl_handshake.h"
 #include "src/access/authn/jaas.h"
-#include "src/node/auth/login.h"
+#include "src/node/request/login.h"
 #include "src/node/auth/ticket.h"
 
 enum { MEMORY = 1 << 22 };

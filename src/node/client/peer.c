@@ -13,7 +13,7 @@
 #include "protocol/gen/api_versions.h"
 #include "src/node/client/guest.h"
 #include "src/node/inside.h"
-#include "src/node/client/peer.h"
+#include "src/node/client/client.h"
 
 enum {
 	KEYS = 128, /* API keys whose versions are kept */

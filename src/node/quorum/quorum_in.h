@@ -8,7 +8,7 @@
 #define NODE_QUORUM_IN_H
 #include "raft/raft.h"
 #include "src/node/inside.h"
-#include "src/node/client/peer.h"
+#include "src/node/client/client.h"
 #include "src/node/quorum/quorum_wire.h"
 #include "storage/metadata/mlog.h"
 

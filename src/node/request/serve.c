@@ -15,9 +15,9 @@
 #include "src/api/may.h"
 #include "src/coord/share/queue.h"
 #include "src/node/inside.h"
-#include "src/node/broker/lease.h"
-#include "src/node/auth/login.h"
-#include "src/node/client/peer.h"
+#include "src/node/request/lease.h"
+#include "src/node/request/login.h"
+#include "src/node/client/client.h"
 
 enum { SPARES_MAX = 64, DOUBT_LOOK_MS = 5, PRODUCE = 0, METADATA = 3, FIND_COORDINATOR = 10, API_VERSIONS = 18,
 	SASL_AUTHENTICATE = 36, DELETE_TOPICS = 20, ALTER_CONFIGS = 33, INCREMENTAL_ALTER_CONFIGS = 44 };

@@ -8,7 +8,7 @@
 #include "src/core/broker.h"
 #include "src/core/replication/follow.h"
 #include "src/node/inside.h"
-#include "src/node/client/peer.h"
+#include "src/node/client/client.h"
 #include "src/node/senders/repair.h"
 
 enum { ARENA_MAX = 64 << 20, AGAIN_MS = 50, DOUBT_MS = 250, LIST_VERSION = 9, FETCH_IDS = 13 };

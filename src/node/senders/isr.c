@@ -6,7 +6,7 @@
 #include "protocol/gen/keys.h"
 #include "src/core/replication/replica.h"
 #include "src/node/inside.h"
-#include "src/node/client/peer.h"
+#include "src/node/client/client.h"
 
 enum { ARENA_MAX = 64 << 20, WISHES_MAX = 10000, AGAIN_MS = 100, EPOCHS_LEVEL = 10, TIMEOUT_MS = 30000 };
 

@@ -6,7 +6,7 @@
 #include "src/core/broker.h"
 #include "src/core/scrub.h"
 #include "src/node/inside.h"
-#include "src/node/client/peer.h"
+#include "src/node/client/client.h"
 
 enum { ARENA_MAX = 1 << 20, FETCH_VERSION = 13, TIMEOUT_MS = 10000 };
 

@@ -2,14 +2,14 @@
  *
  * The word that vouches and the request are given to the link together, so they leave on one connection or not at all.
  * Whatever comes back to a request counts only after a yes to the word before it. */
-#include "src/node/auth/visit.h"
+#include "src/node/request/visit.h"
 #include "base/mem.h"
 #include "protocol/gen/keys.h"
 #include "protocol/gen/metadata_records.h"
 #include "protocol/gen/sasl_authenticate.h"
 #include "src/access/acl.h"
 #include "src/access/authn/jaas.h"
-#include "src/node/auth/login.h"
+#include "src/node/request/login.h"
 
 #define VOUCH "\0\0rookery visitor " /* then the address, a blank, the principal; no mechanism's message begins so */
 enum { ANSWER_MS = 8000, IDLE_MS = 30000, IDLE_MAX = 32, VOUCH_MAX = 4400, SHOWN = 80 };

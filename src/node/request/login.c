@@ -12,7 +12,7 @@
  * own. Users of PLAIN are in the listener's JAAS line, users of SCRAM and delegation tokens in the metadata; they count
  * as they are at that moment, and a session ends when its SCRAM credential or its token is removed. No secret is
  * shown or logged. */
-#include "src/node/auth/login.h"
+#include "src/node/request/login.h"
 #include "base/mem.h"
 #include "protocol/gen/api_versions.h"
 #include "protocol/gen/keys.h"

@@ -1,5 +1,5 @@
 /* lease.c - client requests while the broker's lease is expired: see lease.h. */
-#include "src/node/broker/lease.h"
+#include "src/node/request/lease.h"
 #include "protocol/gen/fetch.h"
 #include "protocol/gen/keys.h"
 #include "protocol/gen/list_offsets.h"

@@ -9,7 +9,7 @@
 #define NODE_VISIT_H
 #include "src/access/access.h"
 #include "src/access/authn/sasl.h"
-#include "src/node/client/peer.h"
+#include "src/node/client/client.h"
 
 /* What may be asked so; none of it changes anything. */
 struct node_visit_api {
