@@ -2,7 +2,8 @@
  *
  * The script is a client of Kafka's protocol that speaks JSON: a question is a request by the names of its schema, the
  * answer is the response. No handler is here and no right is judged here: a question goes to a broker as its visitor's
- * (src/node/request/visit.h). What is here is who a visitor is, and the translation; that of answers runs on a worker. */
+ * (src/node/request/visit.h). What is here is who a visitor is, and the translation; that of answers runs on a
+ * worker. */
 #ifndef PAGE_H
 #define PAGE_H
 #include "src/node/node.h"

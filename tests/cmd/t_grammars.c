@@ -7,7 +7,7 @@
 #include "src/cmd/conf.h"
 #include "src/cmd/server/format.h"
 #include "src/config/jaas.h"
-#include "src/node/request/login.h"
+#include "src/node/auth/auth.h"
 #include "tests/claim.h"
 
 static struct rk_arena arena;

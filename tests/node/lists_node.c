@@ -25,6 +25,7 @@
 #include "src/access/acl.h"
 #include "src/core/core.h"
 #include "src/node/inside.h"
+#include "src/node/request/request.h"
 #include "tests/node/lists.h"
 #include "tests/sim/world/one.h"
 #include "tests/sim/world/whole.h"

@@ -19,6 +19,7 @@
 #include "src/api/security/audit.h"
 #include "src/meta/revoke.h"
 #include "src/node/inside.h"
+#include "src/node/senders/senders.h"
 #include "tests/api/request_help.h"
 #include "tests/claim.h"
 #include "tests/sim/world/one.h"

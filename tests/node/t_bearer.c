@@ -3,14 +3,14 @@
 #include <openssl/evp.h>
 #include "base/digest.h"
 #include "base/formats/jwks.h"
-#include "src/node/request/login.h"
+#include "src/node/auth/auth.h"
+#include "src/node/inside.h"
 #include "tests/claim.h"
 
 enum { NOW_S = 1800000000 };
 static struct rk_arena a;
 static EVP_PKEY *pkey;
 static struct node node;
-static struct node_conn conn;
 static struct access_login login;
 static uint8_t chance[ACCESS_NONCE];
 static struct {
@@ -93,7 +93,7 @@ hear(struct rk_str t, bool hurried)
 {
 	access_login_begin(&login, ACCESS_OAUTHBEARER, &a, chance);
 	login.hurried = hurried;
-	return node_bearer_hear(&conn, &login, t);
+	return node_bearer_hear(&node, 1, &login, t);
 }
 
 static void
@@ -115,7 +115,6 @@ setup(void)
 	node.conf = conf_make(lines, rk_countof(lines), &notes);
 	node.env = &env;
 	node.tokens = &issuer.node;
-	conn = (struct node_conn){ .node = &node, .listener = 1 };
 }
 
 START_TEST(its_rules_are_the_listeners)

@@ -2,6 +2,7 @@
 #include "protocol/batch.h"
 #include "src/access/acl.h"
 #include "src/node/inside.h"
+#include "src/node/request/request.h"
 #include "tests/meta/meta_help.h"
 
 static struct node *node;

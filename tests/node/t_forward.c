@@ -1,7 +1,9 @@
 /* t_forward.c - what a client hears when the active controller gave no answer to what was sent on for it. */
 #include <check.h>
 #include "protocol/gen/envelope.h"
+#include "src/node/controller/controller.h"
 #include "src/node/inside.h"
+#include "src/node/request/request.h"
 
 START_TEST(a_request_that_the_controller_does_not_know_is_of_an_unsupported_version)
 {

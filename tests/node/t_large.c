@@ -23,6 +23,7 @@
 #include "src/api/limits.h"
 #include "src/core/core.h"
 #include "src/node/inside.h"
+#include "src/node/request/request.h"
 #include "tests/claim.h"
 #include "tests/sim/world/one.h"
 #include "tests/sim/world/whole.h"

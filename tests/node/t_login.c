@@ -13,10 +13,10 @@
 #include "protocol/gen/sasl_authenticate.h"
 #include "protocol/gen/sasl_handshake.h"
 #include "src/access/authn/sasl.h"
-#include "src/node/inside.h"
-#include "src/node/request/login.h"
+#include "src/node/auth/auth.h"
 #include "src/node/client/client.h"
-#include "src/node/auth/ticket.h"
+#include "src/node/inside.h"
+#include "src/node/request/request.h"
 #include "tests/core/core_help.h"
 
 struct end { /* of the wire: what its side has sent and the other has not had */
@@ -566,7 +566,7 @@ apply(int16_t type, const void *record)
 	t_begin();
 	meta_plan_add(&t_plan, type, record);
 	t_commit();
-	node_login_heard(node, type);
+	node_login_heard(node, type, NULL);
 	node_login_turn(node);
 }
 

@@ -3,6 +3,7 @@
 #include "protocol/batch.h"
 #include "src/access/quota/quota.h"
 #include "src/node/inside.h"
+#include "src/node/request/request.h"
 #include "tests/claim.h"
 #include "tests/meta/meta_help.h"
 

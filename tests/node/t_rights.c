@@ -8,6 +8,7 @@
 #include "protocol/gen/keys.h"
 #include "src/access/acl.h"
 #include "src/meta/own_configs.h"
+#include "src/node/controller/controller.h"
 #include "src/node/inside.h"
 #include "tests/claim.h"
 #include "tests/sim/world/one.h"

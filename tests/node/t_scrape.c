@@ -5,6 +5,7 @@
 #include "protocol/gen/fetch.h"
 #include "protocol/gen/keys.h"
 #include "src/node/quorum/quorum_in.h"
+#include "src/node/request/request.h"
 #include "tests/claim.h"
 #include "tests/scrape.h"
 #include "tests/sim/world/one.h"

@@ -8,6 +8,7 @@
 #include "protocol/gen/keys.h"
 #include "protocol/gen/share_fetch.h"
 #include "protocol/gen/write_share_group_state.h"
+#include "src/node/senders/senders.h"
 #include "src/node/senders/share.h"
 #include "tests/claim.h"
 #include "tests/sim/world/net.h"

@@ -11,6 +11,8 @@
 #include "src/access/quota/quota_topics.h"
 #include "src/api/quota.h"
 #include "src/node/inside.h"
+#include "src/node/metrics/metrics.h"
+#include "src/node/request/request.h"
 #include "tests/core/core_help.h"
 #include "tests/scrape.h"
 

@@ -7,7 +7,9 @@
 #include "protocol/gen/write_txn_markers.h"
 #include "src/core/mark.h"
 #include "src/coord/txn/txn.h"
+#include "src/node/client/client.h"
 #include "src/node/inside.h"
+#include "src/node/senders/senders.h"
 #include "tests/core/core_help.h"
 
 enum { CONNS = 32, UNTOLD = 12345, SENT_MAX = 64 };

@@ -2,6 +2,7 @@
 #include <check.h>
 #include "base/mem.h"
 #include "src/access/access.h"
+#include "src/node/auth/auth.h"
 #include "src/node/inside.h"
 
 static struct rk_arena arena;

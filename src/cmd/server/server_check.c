@@ -9,7 +9,7 @@
 #include "src/cmd/server/encoding.h"
 #include "src/cmd/server/server.h"
 #include "src/host/host.h"
-#include "src/node/broker/disks.h"
+#include "src/node/broker/broker.h"
 
 enum { FILES_WANTED = 65536 };
 

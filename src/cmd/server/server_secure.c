@@ -5,7 +5,7 @@
 #include "src/access/authn/subject.h"
 #include "src/cmd/server/server.h"
 #include "src/host/host.h"
-#include "src/node/request/login.h"
+#include "src/node/auth/auth.h"
 
 struct look {
 	const struct conf *c;

@@ -5,7 +5,7 @@
 #include "src/cmd/server/storage_migrate.h"
 #include "src/cmd/posix.h"
 #include "src/meta/own_configs.h"
-#include "src/node/quorum/voters.h"
+#include "src/node/quorum/quorum.h"
 
 enum { READ_BYTES = 1 << 20 };
 

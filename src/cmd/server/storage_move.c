@@ -5,9 +5,8 @@
 #include "src/cmd/server/server.h"
 #include "src/cmd/server/storage_migrate.h"
 #include "src/host/tls/tls.h"
-#include "src/node/broker/disks.h"
-#include "src/node/quorum/takeover.h"
-#include "src/node/quorum/voters.h"
+#include "src/node/broker/broker.h"
+#include "src/node/quorum/quorum.h"
 #include "storage/dir/dir.h"
 #include "storage/dir/journal.h"
 #include <fcntl.h>

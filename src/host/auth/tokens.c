@@ -9,7 +9,7 @@
 #include "base/formats/jwks.h"
 #include "src/config/guard.h"
 #include "src/host/auth/token.h"
-#include "src/node/request/login.h"
+#include "src/node/auth/auth.h"
 
 enum {
 	JWKS_MAX = 1 << 20,

@@ -3,28 +3,29 @@
  * Only signed tokens count. Keys that are on their way are waited for, by those whose token is short: a stranger's
  * message is read again each time. */
 #include "src/access/authn/jwt.h"
-#include "src/node/request/login.h"
+#include "src/node/auth/auth.h"
+#include "src/node/inside.h"
 
 enum { MEMORY = 24 << 20, SHORT = 16384, SHOWN = 300 };
 
 static const char *
-value(const struct node_conn *c, const char *key)
+value(const struct node *n, uint32_t listener, const char *key)
 {
-	return conf_listener_value(c->node->conf, &c->node->conf->listener[c->listener], "OAUTHBEARER", key);
+	return conf_listener_value(n->conf, &n->conf->listener[listener], "OAUTHBEARER", key);
 }
 
 static void
-rules_of(const struct node_conn *c, struct access_jwt_rules *r)
+rules_of(const struct node *n, uint32_t listener, struct access_jwt_rules *r)
 {
-	const char *any = value(c, "sasl.oauthbearer.allow.unverified.audience");
-	const char *skew = value(c, "sasl.oauthbearer.clock.skew.seconds");
+	const char *any = value(n, listener, "sasl.oauthbearer.allow.unverified.audience");
+	const char *skew = value(n, listener, "sasl.oauthbearer.clock.skew.seconds");
 
 	*r = (struct access_jwt_rules){
-		.issuer = value(c, "sasl.oauthbearer.expected.issuer"),
-		.audience = value(c, "sasl.oauthbearer.expected.audience"),
+		.issuer = value(n, listener, "sasl.oauthbearer.expected.issuer"),
+		.audience = value(n, listener, "sasl.oauthbearer.expected.audience"),
 		.any_audience = any != NULL && strcasecmp(any, "true") == 0,
-		.scope_name = value(c, "sasl.oauthbearer.scope.claim.name"),
-		.sub_name = value(c, "sasl.oauthbearer.sub.claim.name"),
+		.scope_name = value(n, listener, "sasl.oauthbearer.scope.claim.name"),
+		.sub_name = value(n, listener, "sasl.oauthbearer.sub.claim.name"),
 	};
 	if (skew == NULL || !rk_str_int(rk_str_of(skew), &r->skew_s))
 		r->skew_s = 30;
@@ -55,28 +56,28 @@ unsigned_why(enum rk_signed s, const struct access_jwt *j, struct rk_arena *a)
 }
 
 enum access_turn
-node_bearer_hear(const struct node_conn *c, struct access_login *l, struct rk_str token)
+node_bearer_hear(struct node *n, uint32_t listener, struct access_login *l, struct rk_str token)
 {
-	struct node_tokens *t = c->node->tokens;
+	struct node_tokens *t = n->tokens;
 	struct access_jwt_rules rules;
 	struct access_jwt j;
 	struct rk_arena a;
 	const char *why = "this node has no keys for tokens";
 	bool comes = false, patient = !l->hurried && token.len < SHORT;
-	const struct rk_jwks *keys = t == NULL ? NULL : t->keys(t, c->listener, &comes, &why);
+	const struct rk_jwks *keys = t == NULL ? NULL : t->keys(t, listener, &comes, &why);
 
 	if (keys == NULL)
 		return comes && patient ? ACCESS_WAIT : refuse(l, why);
 	rk_arena_init(&a, MEMORY);
-	rules_of(c, &rules);
+	rules_of(n, listener, &rules);
 	bool waits = false, good = access_jwt_read(token, &a, &j, &why);
 	if (good) {
 		enum rk_signed s = rk_jwks_check(keys, j.alg, j.kid, j.text, j.signature);
-		waits = s == RK_NO_KEY && patient && t->missed(t, c->listener);
+		waits = s == RK_NO_KEY && patient && t->missed(t, listener);
 		if (s != RK_SIGNED)
 			why = unsigned_why(s, &j, &a);
 		good = s == RK_SIGNED
-		    && access_jwt_holds(&j, &rules, rk_wall(c->node->env), &a, &l->user, &l->ends_ms, &why);
+		    && access_jwt_holds(&j, &rules, rk_wall(n->env), &a, &l->user, &l->ends_ms, &why);
 	}
 	l->user = good ? rk_arena_str(l->arena, l->user) : RK_STR_NULL;
 	if (!good && !waits)

@@ -2,7 +2,8 @@
 #include "base/mem.h"
 #include "src/access/acl.h"
 #include "src/api/security/audit.h"
-#include "src/node/request/login.h"
+#include "src/node/auth/auth.h"
+#include "src/node/inside.h"
 
 struct node_logins {
 	/* the last mechanism is none: it was not known; then: not the first login of the connection, it was let in */

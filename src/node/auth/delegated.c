@@ -4,8 +4,8 @@
  * thread, so it is kept here for the next login by the same token: where its id's hash says, until another token takes
  * the place. Salts are this process's own. */
 #include "base/mem.h"
+#include "src/node/auth/auth.h"
 #include "src/node/inside.h"
-#include "src/node/request/login.h"
 
 enum { PLACES = 256, SALT = 24 };
 

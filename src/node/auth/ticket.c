@@ -2,11 +2,11 @@
  *
  * Whose key: keyTab and principal of the listener's JAAS line, else rookery.kerberos.keytab and .principal, else what
  * the machine has. Kafka wants the name of the service beside it; here it counts where we go to others. */
-#include "src/node/auth/ticket.h"
+#include "src/node/auth/auth.h"
+#include "src/node/inside.h"
 #include "base/mem.h"
 #include "src/access/authn/jaas.h"
 #include "src/access/authn/local.h"
-#include "src/node/request/login.h"
 
 enum { MEMORY = 256 << 10 };
 

@@ -3,6 +3,7 @@
 #include "base/mem.h"
 #include "base/say.h"
 #include "src/access/authn/subject.h"
+#include "src/node/auth/auth.h"
 #include "src/node/inside.h"
 
 enum { MEMORY = 256 << 10 };

@@ -8,29 +8,17 @@
  *	IN          unfenced: clients are served */
 #include "base/mem.h"
 #include "base/say.h"
+#include "src/node/broker/broker.h"
 #include "src/node/broker/broker_in.h"
+#include "src/node/client/client.h"
+#include "src/node/controller/controller.h"
+#include "src/node/quorum/quorum.h"
+#include "src/node/senders/senders.h"
 
 void
 node_broker_arm(struct node_broker *b, int64_t in_ms)
 {
 	rk_timer_set(&b->node->timers, &b->next, rk_now(b->node->env) + in_ms);
-}
-
-struct node_seen
-node_broker_seen(struct node *n, int32_t id)
-{
-	struct kp_register_broker_record r;
-	struct node_seen s = { .epoch = -1 };
-	struct meta_view v;
-	struct rk_arena a;
-
-	rk_arena_init(&a, 1u << 20);
-	meta_view_begin(n->image, &v);
-	if (meta_broker(&v, id, &a, &r))
-		s = (struct node_seen){ r.broker_epoch, r.fenced, r.incarnation_id };
-	meta_view_end(&v);
-	rk_arena_free(&a);
-	return s;
 }
 
 /* Before it registers as another incarnation. */
@@ -64,9 +52,9 @@ node_broker_load(struct node_broker *b)
 {
 	struct node *n = b->node;
 
-	if (b->loaded)
+	if (n->logs_loaded)
 		return true;
-	b->loaded = true;
+	n->logs_loaded = true;
 	if (core_load(n->core, n->image) != RK_OK)
 		node_fail(n, "the logs cannot be opened");
 	/* Their recovery may have taken any time: it does not count as waiting for the controllers. */
@@ -108,7 +96,7 @@ node_broker_set_in(struct node_broker *b)
 		rk_timer_stop(&n->timers, &b->give_up);
 		rk_say(RK_INFO, "ready in %" PRId64 " ms: %" PRIu32 " partitions", rk_now(n->env) - n->started_ms,
 		    core_partitions_count(n->core));
-		node_serve_ready(n);
+		n->on_ready(n);
 	}
 	if (node_active_is(n)) {
 		node_broker_stay(b);
@@ -155,6 +143,50 @@ node_broker_turn(struct node *n)
 		n->ready = n->shared.leader_id >= 0;
 }
 
+bool
+node_broker_open(struct node *n)
+{
+	struct node_broker *b = rk_new(struct node_broker);
+
+	b->node = n;
+	b->previous_epoch = n->previous_epoch;
+	b->seen_at = -1;
+	b->next = (struct rk_timer){ .at_ms = INT64_MAX, .fire = node_broker_next };
+	b->give_up = (struct rk_timer){ .at_ms = INT64_MAX, .fire = node_broker_gave_up };
+	b->lease = (struct rk_timer){ .at_ms = INT64_MAX, .fire = node_broker_lease_over };
+	b->left_soon = (struct rk_timer){ .at_ms = INT64_MAX, .fire = node_broker_left_soon };
+	b->amend_again = (struct rk_timer){ .at_ms = INT64_MAX, .fire = node_broker_amend_again };
+	b->leader = -1;
+	rk_arena_init(&b->words, 16u << 20);
+	rk_arena_init(&b->reg_words, 16u << 20);
+	node_ask_init(&b->reg, node_broker_registered);
+	node_ask_init(&b->beat, node_broker_beaten);
+	n->broker = b;
+	n->lease_ms = INT64_MAX;
+	if (n->conf->is_broker)
+		rk_timer_set(&n->timers, &b->give_up,
+		    n->started_ms + n->conf->initial_broker_registration_timeout_ms);
+	return true;
+}
+
+void
+node_broker_free(struct node *n)
+{
+	struct node_broker *b = n->broker;
+
+	if (b == NULL)
+		return;
+	node_desk_forget(n, &b->reg);
+	node_desk_forget(n, &b->beat);
+	struct rk_timer *all[] = { &b->next, &b->give_up, &b->lease, &b->left_soon, &b->amend_again };
+	for (uint32_t i = 0; i < rk_countof(all); i++)
+		rk_timer_stop(&n->timers, all[i]);
+	rk_arena_free(&b->words);
+	rk_arena_free(&b->reg_words);
+	rk_mem_put(b);
+	n->broker = NULL;
+}
+
 const char *
 node_broker_why(const struct node *n)
 {
@@ -176,51 +208,16 @@ node_broker_why(const struct node *n)
 	return n->conf->is_broker ? why[n->broker->phase] : "starting";
 }
 
-void
-node_broker_open(struct node *n, int64_t previous_epoch)
+const char *
+node_why(const struct node *n)
 {
-	struct node_broker *b = rk_new(struct node_broker);
+	static char text[PATH_MAX + 200]; /* one thread asks, and prints it at once */
+	const char *why = node_broker_why(n), *full = why == NULL ? core_dir_full(n->core) : NULL;
 
-	b->node = n;
-	b->previous_epoch = previous_epoch;
-	b->seen_at = -1;
-	b->next = (struct rk_timer){ .at_ms = INT64_MAX, .fire = node_broker_next };
-	b->give_up = (struct rk_timer){ .at_ms = INT64_MAX, .fire = node_broker_gave_up };
-	b->lease = (struct rk_timer){ .at_ms = INT64_MAX, .fire = node_broker_lease_over };
-	b->left_soon = (struct rk_timer){ .at_ms = INT64_MAX, .fire = node_broker_left_soon };
-	b->amend_again = (struct rk_timer){ .at_ms = INT64_MAX, .fire = node_broker_amend_again };
-	b->leader = -1;
-	rk_arena_init(&b->words, 16u << 20);
-	rk_arena_init(&b->reg_words, 16u << 20);
-	node_ask_init(&b->reg, node_broker_registered);
-	node_ask_init(&b->beat, node_broker_beaten);
-	n->broker = b;
-	n->lease_ms = INT64_MAX;
-	if (n->conf->is_broker)
-		rk_timer_set(&n->timers, &b->give_up,
-		    n->started_ms + n->conf->initial_broker_registration_timeout_ms);
-}
-
-bool
-node_broker_loaded(const struct node *n)
-{
-	return n->broker->loaded;
-}
-
-void
-node_broker_free(struct node *n)
-{
-	struct node_broker *b = n->broker;
-
-	if (b == NULL)
-		return;
-	node_desk_forget(n, &b->reg);
-	node_desk_forget(n, &b->beat);
-	struct rk_timer *all[] = { &b->next, &b->give_up, &b->lease, &b->left_soon, &b->amend_again };
-	for (uint32_t i = 0; i < rk_countof(all); i++)
-		rk_timer_stop(&n->timers, all[i]);
-	rk_arena_free(&b->words);
-	rk_arena_free(&b->reg_words);
-	rk_mem_put(b);
-	n->broker = NULL;
+	rk_assert(n->core != NULL);
+	if (full == NULL)
+		return why;
+	snprintf(text, sizeof text, "the disk of %s is full and takes no records; delete topics or records, or shorten their "
+	    "retention: that works on a full disk, and frees space at once", full);
+	return text;
 }

@@ -5,7 +5,11 @@
  * replaced. Until it hears from them, it serves only what src/core/lease.h allows. */
 #include "base/say.h"
 #include "src/core/lease.h"
+#include "src/node/broker/broker.h"
 #include "src/node/broker/broker_in.h"
+#include "src/node/client/client.h"
+#include "src/node/controller/controller.h"
+#include "src/node/quorum/quorum.h"
 
 /* Which directories are cordoned, as one number; 0: none. */
 uint64_t
@@ -190,8 +194,8 @@ node_broker_stay(struct node_broker *b)
 		node_broker_lift(b);
 		return;
 	}
-	if (n->control.proof_ms > b->heard_ms)
-		set_lease(b, n->control.proof_ms);
+	if (n->control->proof_ms > b->heard_ms)
+		set_lease(b, n->control->proof_ms);
 	node_broker_lift(b);
 	node_broker_arm(b, interval);
 	if (now - b->heard_ms < interval || b->proving)

@@ -6,7 +6,12 @@
  * heartbeats to itself: a controller that lives is a broker that lives. */
 #include "base/say.h"
 #include "protocol/gen/controller_registration.h"
+#include "src/node/broker/broker.h"
 #include "src/node/broker/broker_in.h"
+#include "src/node/client/client.h"
+#include "src/node/controller/controller.h"
+#include "src/node/quorum/quorum.h"
+#include "src/node/senders/senders.h"
 
 static void
 plan_enter(struct node_errand *e, struct meta_plan *p)

@@ -3,7 +3,10 @@
 #define NODE_BROKER_IN_H
 #include "protocol/gen/broker_heartbeat.h"
 #include "protocol/gen/broker_registration.h"
+#include "src/node/client/client.h"
+#include "src/node/controller/controller.h"
 #include "src/node/inside.h"
+#include "src/node/quorum/quorum.h"
 
 enum { AGAIN_MS = 100, SOON_MS = 50, LEAVING_MS = 20 };
 enum phase { OUT, ENTERING, CATCHING, STANDING, IN };
@@ -16,7 +19,7 @@ struct node_broker {
 	int64_t previous_epoch;   /* of a life that lost nothing, or this life's registration before; -1: it may have */
 	bool pledged;             /* that is known (pledge.c) */
 	enum phase phase;
-	bool loaded, served;      /* the logs; it has been IN in this life */
+	bool served;              /* it has been IN in this life */
 	struct rk_arena words, reg_words; /* the arrays of what is asked */
 	struct node_ask reg, beat;
 	struct kp_broker_registration_req reg_req;

@@ -1,5 +1,8 @@
 /* broker_leave.c - controlled shutdown: the controllers give away what this broker leads before it goes. */
+#include "src/node/broker/broker.h"
 #include "src/node/broker/broker_in.h"
+#include "src/node/controller/controller.h"
+#include "src/node/quorum/quorum.h"
 
 void
 node_broker_leave_done(struct node_broker *b)

@@ -8,6 +8,9 @@
 #include "base/say.h"
 #include "protocol/gen/assign_replicas_to_dirs.h"
 #include "protocol/gen/keys.h"
+#include "src/node/broker/broker.h"
+#include "src/node/client/client.h"
+#include "src/node/controller/controller.h"
 #include "src/node/inside.h"
 
 enum { MOST = 2250, FIRST_PAUSE_MS = 100, LAST_PAUSE_MS = 10000, ASK_MS = 30000, FORGOTTEN_MS = 5000 };
@@ -170,7 +173,7 @@ node_dirs_turn(struct node *n)
 		ask(d);
 }
 
-void
+bool
 node_dirs_open(struct node *n)
 {
 	struct node_dirs *d = rk_new(struct node_dirs);
@@ -181,6 +184,7 @@ node_dirs_open(struct node *n)
 	node_ask_init(&d->ask, answered);
 	rk_arena_init(&d->words, 4u << 20);
 	n->dirs_told = d;
+	return true;
 }
 
 void
@@ -190,6 +194,7 @@ node_dirs_free(struct node *n)
 
 	if (d == NULL)
 		return;
+	node_desk_forget(n, &d->ask);
 	rk_timer_stop(&n->timers, &d->timer);
 	rk_arena_free(&d->words);
 	rk_mem_put(d);

@@ -1,8 +1,10 @@
 /* disks.c - see disks.h; and how a node opens them: none is changed before all are known to fit. */
+#include "src/node/broker/broker.h"
 #include "src/node/broker/disks.h"
+#include "src/node/inside.h"
+#include "src/node/quorum/quorum.h"
 #include "base/mem.h"
 #include "base/say.h"
-#include "src/node/inside.h"
 
 #define UNFIT(d, ...) (snprintf((d)->why, sizeof (d)->why, __VA_ARGS__), false)
 
@@ -171,7 +173,7 @@ claim(struct node *n, struct node_disks *d, struct st_meta *meta)
 			meta[i].version = -1;
 		else if (nth(d, i + 1) != NULL)
 			good = lock_dir(n, d->dirs.at[i], &made[i + 1]);
-	if (good && !(good = node_disks_kafkas(n->env, d, &n->kafkas)))
+	if (good && !(good = node_disks_kafkas(n->env, d, n->kafkas)))
 		rk_say(RK_FATAL, "%s", d->why);
 	for (uint32_t i = 0; !good && i <= d->dirs.count; i++)
 		if (made[i])
@@ -213,7 +215,7 @@ identify_metadata(struct node *n, const struct node_disks *d)
 static bool
 keep_gaps(struct node *n)
 {
-	enum rk_err err = st_dirs_keep_gaps(n->dir, n->dir_opened, n->dirs, n->kafkas.there);
+	enum rk_err err = st_dirs_keep_gaps(n->dir, n->dir_opened, n->dirs, n->kafkas->there);
 
 	if (err != RK_OK)
 		rk_say(RK_FATAL, "A partition's folder that was moved by hand cannot be written (%s). Nothing is lost: check the "
@@ -263,11 +265,12 @@ last_life(const struct node *n, int64_t *previous_epoch)
 }
 
 bool
-node_disks_open(struct node *n, int64_t *previous_epoch)
+node_disks_open(struct node *n)
 {
 	struct node_disks d = node_disks_of(n->conf);
 
 	rk_assert(n->dirs == 0);
+	n->kafkas = rk_new(struct node_found);
 	if (!node_disks_fit(n->env, &d)) {
 		rk_say(RK_FATAL, "%s", d.why);
 		return false;
@@ -280,5 +283,15 @@ node_disks_open(struct node *n, int64_t *previous_epoch)
 	while (good && n->dirs < d.dirs.count)
 		good = open_dir(n, &d, &meta[n->dirs]);
 	rk_mem_put(meta);
-	return good && last_life(n, previous_epoch) && keep_gaps(n);
+	return good && last_life(n, &n->previous_epoch) && keep_gaps(n);
+}
+
+void
+node_disks_free(struct node *n)
+{
+	for (uint32_t i = 0; i < n->dirs; i++)
+		st_dir_free(n->dir[i]);
+	rk_mem_put(n->dir);
+	rk_mem_put(n->dir_opened);
+	rk_mem_put(n->kafkas);
 }

@@ -3,7 +3,7 @@
 #ifndef NODE_DISKS_H
 #define NODE_DISKS_H
 #include "src/config/config.h"
-#include "src/node/quorum/takeover.h"
+#include "src/node/quorum/quorum.h"
 
 struct node_disks {
 	struct conf_list dirs; /* log.dirs */

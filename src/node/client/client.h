@@ -1,4 +1,4 @@
-/* peer.h - requests to other nodes.
+/* client.h - requests to other nodes.
  *
  * A link is a connection that this node makes to an address and keeps: opened with the first request, and opened
  * again when it broke and somebody asks (no sooner after the last try than a pause that doubles from 20 ms to 1 s while
@@ -13,8 +13,8 @@
  * Whoever asks keeps a struct node_ask (usually inside its own struct) and the request until done is called. done is
  * called once for each ask, from the loop, never from inside node_link_ask. Everything below may be called from
  * inside done, node_link_free too. */
-#ifndef NODE_PEER_H
-#define NODE_PEER_H
+#ifndef NODE_CLIENT_H
+#define NODE_CLIENT_H
 #include "base/list.h"
 #include "src/node/node.h"
 

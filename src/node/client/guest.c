@@ -1,13 +1,13 @@
 /* guest.c - the client's side of a login between nodes. A refusal is said here, once a second at most: to whom, as
  * whom, and which keys to look at; never a password. */
+#include "src/node/auth/auth.h"
 #include "src/node/client/guest.h"
+#include "src/node/inside.h"
 #include "base/mem.h"
 #include "protocol/gen/keys.h"
 #include "protocol/gen/sasl_authenticate.h"
 #include "protocol/gen/sasl_handshake.h"
 #include "src/access/authn/jaas.h"
-#include "src/node/request/login.h"
-#include "src/node/auth/ticket.h"
 
 enum { MEMORY = 1 << 22 };
 

@@ -8,7 +8,9 @@
  * tokens that have ended are removed. */
 #include "base/mem.h"
 #include "base/say.h"
+#include "src/node/controller/controller.h"
 #include "src/node/inside.h"
+#include "src/node/quorum/quorum.h"
 
 enum { SECOND_MS = 1000 };
 
@@ -268,8 +270,9 @@ node_active_turn(struct node *n)
 }
 
 void
-node_active_heard(struct node *n, int16_t type)
+node_active_heard(struct node *n, int16_t type, const void *record)
 {
+	(void)record;
 	if (n->active->epoch >= 0 && (type == KP_REGISTER_BROKER_RECORD || type == KP_REGISTER_CONTROLLER_RECORD))
 		start_tasks(n);
 }
@@ -286,7 +289,7 @@ node_active_is(const struct node *n)
 	return n->active->epoch >= 0;
 }
 
-void
+bool
 node_active_open(struct node *n)
 {
 	struct node_active *a = rk_new(struct node_active);
@@ -296,6 +299,7 @@ node_active_open(struct node *n)
 	for (int i = 0; i < JOBS; i++)
 		a->task[i] = (struct task){ .node = n, .timer = { .at_ms = INT64_MAX, .fire = fire } };
 	n->active = a;
+	return true;
 }
 
 void

@@ -4,9 +4,12 @@
  * batch for the log. Nothing is planned while a batch is under way: readers keep seeing the image as of
  * the last commit, and a lost leadership only has to abort the transaction. The answer leaves when the
  * quorum has the batch on stable storage and this node has taken it in. */
+#include "base/mem.h"
 #include "protocol/batch.h"
 #include "protocol/gen/keys.h"
+#include "src/node/controller/controller.h"
 #include "src/node/inside.h"
+#include "src/node/quorum/quorum.h"
 
 enum {
 	BATCH_BYTES = 4 << 20, /* no further request past it: Raft takes batches of 8 MiB */
@@ -15,15 +18,17 @@ enum {
 	SHRINK_BYTES = 1 << 20
 };
 
-void
-node_control_init(struct node *n)
+bool
+node_control_open(struct node *n)
 {
-	struct node_control *c = &n->control;
+	struct node_control *c = rk_new(struct node_control);
 
+	n->control = c;
 	rk_list_init(&c->waiting);
 	rk_list_init(&c->planned);
 	rk_arena_init(&c->arena, 1u << 30);
 	c->batch = RK_STR_NULL;
+	return true;
 }
 
 void
@@ -32,7 +37,7 @@ node_errand_add(struct node *n, struct node_errand *e)
 	rk_assert(e->plan != NULL && e->done != NULL);
 	e->planned = false;
 	e->since_ns = rk_now_ns(n->env);
-	rk_list_add(&n->control.waiting, &e->link);
+	rk_list_add(&n->control->waiting, &e->link);
 }
 
 void
@@ -41,7 +46,7 @@ node_errand_first(struct node *n, struct node_errand *e)
 	rk_assert(e->plan != NULL && e->done != NULL);
 	e->planned = false;
 	e->since_ns = rk_now_ns(n->env);
-	rk_list_add(n->control.waiting.next, &e->link); /* before what is first now */
+	rk_list_add(n->control->waiting.next, &e->link); /* before what is first now */
 }
 
 bool
@@ -86,12 +91,12 @@ answer(struct node *n, enum rk_err err)
 	struct rk_list mine;
 
 	rk_list_init(&mine);
-	move(&n->control.planned, &mine);
+	move(&n->control->planned, &mine);
 	if (err == RK_NOT_CONTROLLER)
-		move(&n->control.waiting, &mine);
+		move(&n->control->waiting, &mine);
 	/* The answers live in the plan's arena until they are written; a new plan may begin meanwhile. */
-	struct rk_arena held = n->control.arena;
-	rk_arena_init(&n->control.arena, held.limit);
+	struct rk_arena held = n->control->arena;
+	rk_arena_init(&n->control->arena, held.limit);
 	while (!rk_list_empty(&mine)) {
 		struct node_errand *e = rk_of(mine.next, struct node_errand, link);
 		rk_list_del(&e->link);
@@ -103,7 +108,7 @@ answer(struct node *n, enum rk_err err)
 void
 node_control_run(struct node *n)
 {
-	struct node_control *c = &n->control;
+	struct node_control *c = n->control;
 
 	if (c->batch.len >= 0 || rk_list_empty(&c->waiting) || !node_quorum_leads(n))
 		return;
@@ -140,7 +145,7 @@ node_control_run(struct node *n)
 bool
 node_control_owns(const struct node *n, int64_t offset)
 {
-	return n->control.batch.len >= 0 && offset == kp_batch_base(n->control.batch.at);
+	return n->control->batch.len >= 0 && offset == kp_batch_base(n->control->batch.at);
 }
 
 /* A leader that is to recover was not known to have all records. */
@@ -150,14 +155,14 @@ heard(void *arg, int16_t type, int16_t version, const void *record, int64_t offs
 	struct node *n = arg;
 
 	if (type == KP_PARTITION_CHANGE_RECORD)
-		n->control.unclean += ((const struct kp_partition_change_record *)record)->leader_recovery_state == 1;
-	node_heard(n, type, version, record, offset);
+		n->control->unclean += ((const struct kp_partition_change_record *)record)->leader_recovery_state == 1;
+	n->quorum_listener->on_record(n, type, version, record, offset);
 }
 
 void
 node_control_committed(struct node *n, int64_t high, int64_t *applied)
 {
-	struct node_control *c = &n->control;
+	struct node_control *c = n->control;
 	struct rk_arena arena;
 
 	if (c->batch.len < 0 || high < c->end_offset)
@@ -182,7 +187,7 @@ node_control_committed(struct node *n, int64_t high, int64_t *applied)
 void
 node_control_lost(struct node *n)
 {
-	struct node_control *c = &n->control;
+	struct node_control *c = n->control;
 
 	if (c->batch.len >= 0) {
 		meta_plan_abort(&c->plan);
@@ -191,11 +196,27 @@ node_control_lost(struct node *n)
 	answer(n, RK_NOT_CONTROLLER);
 }
 
+bool
+node_control_busy(const struct node *n)
+{
+	return n->control->batch.len >= 0;
+}
+
+/* Events that have not finished are unlinked, so that their owners can free them in any order. */
 void
 node_control_free(struct node *n)
 {
-	if (n->control.batch.len >= 0)
-		meta_plan_abort(&n->control.plan);
-	n->control.batch = RK_STR_NULL;
-	rk_arena_free(&n->control.arena);
+	struct node_control *c = n->control;
+
+	if (c->batch.len >= 0)
+		meta_plan_abort(&c->plan);
+	move(&c->planned, &c->waiting);
+	while (!rk_list_empty(&c->waiting)) {
+		struct node_errand *e = rk_of(c->waiting.next, struct node_errand, link);
+		rk_list_del(&e->link);
+		e->planned = false;
+	}
+	rk_arena_free(&c->arena);
+	rk_mem_put(c);
+	n->control = NULL;
 }

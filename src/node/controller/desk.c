@@ -12,7 +12,10 @@
 #include "protocol/desc.h"
 #include "protocol/gen/keys.h"
 #include "src/api/security/audit.h"
+#include "src/node/client/client.h"
+#include "src/node/controller/controller.h"
 #include "src/node/inside.h"
+#include "src/node/quorum/quorum.h"
 
 enum { AGAIN_MS = 20, LEADERS = 64 };
 enum lane { HEARTBEATS, PARTITIONS, CLIENTS, LANES };
@@ -323,13 +326,14 @@ node_desk_refused(const struct node *n)
 	return false;
 }
 
-void
+bool
 node_desk_open(struct node *n)
 {
 	n->desk = rk_new(struct node_desk);
 	n->desk->self = access_who_new(rk_lit("User:ANONYMOUS"), rk_lit("this node"));
 	rk_assert(n->desk->self != NULL);
 	rk_list_init(&n->desk->items);
+	return true;
 }
 
 void

@@ -2,7 +2,10 @@
 #include "base/mem.h"
 #include "protocol/gen/broker_registration.h"
 #include "protocol/gen/controller_registration.h"
+#include "src/node/client/client.h"
+#include "src/node/controller/controller.h"
 #include "src/node/inside.h"
+#include "src/node/quorum/quorum.h"
 
 enum { AGAIN_MS = 100 };
 
@@ -69,25 +72,6 @@ node_say_broker(struct node *n, int64_t previous_epoch, struct kp_broker_registr
 			q->log_dirs.at[q->log_dirs.len++] = st_dir_id(n->dir[i]);
 }
 
-int16_t
-node_metadata_version(struct node *n)
-{
-	struct meta_view v;
-
-	meta_view_begin(n->image, &v);
-	int16_t version = meta_feature(&v, rk_lit("metadata.version"));
-	meta_view_end(&v);
-	return version;
-}
-
-/* The image has all that the leader had committed when we heard of it first. */
-bool
-node_caught_up(struct node *n)
-{
-	return n->shared.leader_id >= 0 && n->shared.quorum_high > 0 && node_quorum_applied(n) >= n->shared.quorum_high
-	    && node_metadata_version(n) != 0;
-}
-
 static void
 registered(struct node_ask *ask, enum rk_err err, const void *answer, int16_t version)
 {
@@ -148,7 +132,7 @@ node_controller_turn(struct node *n)
 	node_desk_ask(n, &b->ask, KP_CONTROLLER_REGISTRATION, 0, 0, &b->req, INT64_MAX);
 }
 
-void
+bool
 node_controller_open(struct node *n)
 {
 	struct node_controller *b = rk_new(struct node_controller);
@@ -160,6 +144,7 @@ node_controller_open(struct node *n)
 	node_ask_init(&b->ask, registered);
 	n->incarnation = n->broker_incarnation = rk_env_uuid(n->env);
 	n->controller = b;
+	return true;
 }
 
 void

@@ -11,7 +11,11 @@
 #include "base/say.h"
 #include "protocol/gen/api_versions.h"
 #include "protocol/gen/broker_heartbeat.h"
+#include "src/node/client/client.h"
+#include "src/node/controller/controller.h"
 #include "src/node/inside.h"
+#include "src/node/quorum/quorum.h"
+#include "src/node/request/request.h"
 
 enum { DIAL_MS = 1000, DIALS_MAX = 8 };
 
@@ -390,7 +394,7 @@ node_sessions_lost(struct node *n)
 		rk_of(m, struct session, at)->conn = NULL;
 }
 
-void
+bool
 node_sessions_open(struct node *n)
 {
 	struct node_sessions *all = rk_new(struct node_sessions);
@@ -400,6 +404,7 @@ node_sessions_open(struct node *n)
 	all->timer = (struct rk_timer){ .at_ms = INT64_MAX, .fire = tick };
 	rk_list_init(&all->all);
 	n->sessions = all;
+	return true;
 }
 
 void

@@ -3,6 +3,7 @@
  * differ in. */
 #include "src/access/usage/meter.h"
 #include "src/node/inside.h"
+#include "src/node/metrics/metrics.h"
 
 static const struct {
 	enum quota_kind kind;

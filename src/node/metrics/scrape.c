@@ -8,7 +8,12 @@
 #include "src/coord/group/group.h"
 #include "src/coord/share/queue.h"
 #include "src/coord/txn/txn.h"
+#include "src/node/auth/auth.h"
+#include "src/node/controller/controller.h"
+#include "src/node/metrics/metrics.h"
 #include "src/node/quorum/quorum_in.h"
+#include "src/node/request/request.h"
+#include "src/node/senders/senders.h"
 
 enum { TURN_WORK = 1000, ARENA_MAX = 16 << 20 };
 
@@ -33,15 +38,15 @@ own(struct node *n, const struct meta_view *v, struct rk_sheet *s)
 		.leader = n->shared.leader_id, .vote = r->vote.voted.id,
 		.append_rate = rate(n, &q->append_rate, q->appended),
 		.fetch_rate = rate(n, &q->fetch_rate, q->records_in - q->appended),
-		.commit_ms = leads ? rk_times_mean(&n->control.commits) : RK_NONE,
-		.commit_max_ms = leads ? rk_times_quantile(&n->control.commits, 1) : RK_NONE,
+		.commit_ms = leads ? rk_times_mean(&n->control->commits) : RK_NONE,
+		.commit_max_ms = leads ? rk_times_quantile(&n->control->commits, 1) : RK_NONE,
 		.election_max_ms = rk_times_quantile(&q->elections, 1),
 		.asked = (double)q->traffic.requests, .answered = (double)q->traffic.answers,
 		.asked_bytes = (double)q->traffic.out_bytes, .answered_bytes = (double)q->traffic.in_bytes };
 	rk_sheet_row(s, role, rk_str_of(!leads && !raft_is_voter(r) ? "observer" : raft_role_name(r->role)))->is = 1;
 	if (n->conf->is_controller)
 		*rk_sheet_one(s, controller) = (struct rk_controller_row){ .errors = n->failed,
-			.unclean = (double)n->control.unclean,
+			.unclean = (double)n->control->unclean,
 			.lag_ms = leads ? 0 : q->applied_ms > 0 ? (double)rk_max(rk_wall(n->env) - q->applied_ms, 0) : RK_NONE };
 }
 
@@ -64,8 +69,8 @@ cluster(struct node *n, const struct meta_view *v, struct rk_arena *a, struct rk
 	*rk_sheet_row(s, cluster, brokers, s->cluster, version, id) = c;
 	for (int i = 0; i < RK_QUANTILES; i++)
 		*rk_sheet_row(s, errand, rk_str_of(rk_quantiles[i].label)) = (struct rk_errand_row){
-			.waits = rk_times_quantile(&n->control.waits, rk_quantiles[i].share),
-			.takes = rk_times_quantile(&n->control.takes, rk_quantiles[i].share) };
+			.waits = rk_times_quantile(&n->control->waits, rk_quantiles[i].share),
+			.takes = rk_times_quantile(&n->control->takes, rk_quantiles[i].share) };
 	s->work -= (int32_t)rk_min((int64_t)(c.offline / 4 + c.brokers * 4), TURN_WORK);
 }
 

@@ -12,6 +12,7 @@
 #include "base/mem.h"
 #include "base/say.h"
 #include "protocol/batch.h"
+#include "src/node/quorum/quorum.h"
 #include "src/node/quorum/quorum_in.h"
 #include "src/node/quorum/voters.h"
 
@@ -112,7 +113,7 @@ apply_some(struct node *n, int64_t high)
 	rk_arena_init(&a, SIZE_MAX);
 	enum rk_err err = st_mlog_read(q->log, q->applied, high, READ_BYTES, &a, &got);
 	if (err == RK_OK && got.len > 0)
-		err = meta_apply(n->image, (const uint8_t *)got.at, (uint32_t)got.len, node_heard, n);
+		err = meta_apply(n->image, (const uint8_t *)got.at, (uint32_t)got.len, n->quorum_listener->on_record, n);
 	if (err == RK_OK && got.len > 0) {
 		struct meta_view v;
 		int32_t epoch;
@@ -143,9 +144,7 @@ jump(struct node *n)
 		return;
 	}
 	rk_say(RK_INFO, "The metadata starts over from the snapshot at offset %" PRId64 ".", to.end);
-	node_book_resync(n);
-	node_quotas_resync(n);
-	node_resync(n);
+	n->quorum_listener->on_snapshot(n);
 }
 
 static void
@@ -160,8 +159,8 @@ apply(struct node *n)
 		jump(n);
 	while (q->jump.end == 0 && q->applied < q->high && !n->failed) {
 		int64_t before = q->applied, high = q->high;
-		if (node_control_owns(n, q->applied)) {
-			node_control_committed(n, high, &q->applied);
+		if (n->quorum_listener->owns_batch(n, q->applied)) {
+			n->quorum_listener->commit_batch(n, high, &q->applied);
 			if (q->applied == before && q->high == high)
 				break; /* the batch is not committed as a whole yet */
 		} else if (!apply_some(n, high)) {
@@ -204,7 +203,7 @@ node_quorum_flush(struct node *n)
 		return;
 	upgrade_if_asked(n);
 	while (node_post_send(n)) {
-		node_control_run(n);
+		n->quorum_listener->next_batch(n);
 		upgrade_if_asked(n);
 	}
 	node_snap_if_due(n);
@@ -374,10 +373,10 @@ node_quorum_step(struct node *n, struct raft_event *e)
 		rk_timer_set(&n->timers, &q->timer, q->todo.wake_ms);
 	if (moved) {
 		say_role(n);
-		node_desk_moved(n);
+		n->quorum_listener->on_leader_change(n);
 	}
 	if (lost)
-		node_control_lost(n);
+		n->quorum_listener->on_resign(n);
 	apply(n);
 	stop_when_over(n);
 }
@@ -557,8 +556,8 @@ repair_log(struct node *n, const char *folder)
 	return err;
 }
 
-enum rk_err
-node_quorum_open(struct node *n, const char *folder)
+static enum rk_err
+open_in(struct node *n, const char *folder)
 {
 	struct node_quorum *q = rk_new(struct node_quorum);
 	struct rk_arena a;
@@ -577,7 +576,7 @@ node_quorum_open(struct node *n, const char *folder)
 		err = st_mlog_open(n->env, folder, LANE, &q->log);
 	if (err != RK_OK)
 		return err;
-	if (!node_takeover(q->log, folder, n->conf->is_controller, &n->kafkas))
+	if (!node_takeover(q->log, folder, n->conf->is_controller, n->kafkas))
 		return RK_KAFKA_STORAGE_ERROR;
 	node_snap_find(n);
 	if (!feed_image(n))
@@ -589,6 +588,14 @@ node_quorum_open(struct node *n, const char *folder)
 		return RK_KAFKA_STORAGE_ERROR;
 	node_quorum_step(n, &(struct raft_event){ .kind = RAFT_TICK });
 	return n->failed ? RK_KAFKA_STORAGE_ERROR : RK_OK;
+}
+
+bool
+node_quorum_open(struct node *n)
+{
+	char folder[PATH_MAX];
+
+	return node_metadata_folder(n, folder) && open_in(n, folder) == RK_OK;
 }
 
 /* A leader with followers hands over first, for at most a moment. */
@@ -621,4 +628,17 @@ node_quorum_free(struct node *n)
 		st_mlog_close(q->log);
 	rk_mem_put(q);
 	n->quorum = NULL;
+}
+
+bool
+node_leads(const struct node *n)
+{
+	return n->shared.leader_id == n->conf->node_id;
+}
+
+bool
+node_caught_up(struct node *n)
+{
+	return n->shared.leader_id >= 0 && n->shared.quorum_high > 0 && node_quorum_applied(n) >= n->shared.quorum_high
+	    && node_metadata_version(n) != 0;
 }

@@ -2,6 +2,7 @@
  *
  * Only the leader knows; who does not lead says so, and a broker hands the question on. */
 #include "protocol/gen/describe_quorum.h"
+#include "src/node/quorum/quorum.h"
 #include "src/node/quorum/quorum_in.h"
 
 typedef struct kp_describe_quorum_res_topics_partitions partition;

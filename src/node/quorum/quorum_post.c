@@ -9,6 +9,8 @@
 #include "base/mem.h"
 #include "base/say.h"
 #include "protocol/gen/keys.h"
+#include "src/node/client/client.h"
+#include "src/node/quorum/quorum.h"
 #include "src/node/quorum/quorum_in.h"
 
 enum { PEERS_MAX = 64, REQUEST_BYTES = 1 << 16, ANSWER_BYTES = 64 << 20 };

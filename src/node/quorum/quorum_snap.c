@@ -11,6 +11,7 @@
 #include "base/say.h"
 #include "protocol/batch.h"
 #include "protocol/gen/control_records.h"
+#include "src/node/quorum/quorum.h"
 #include "src/node/quorum/quorum_in.h"
 #include "src/node/quorum/voters.h"
 #include "storage/metadata/map.h"
@@ -268,7 +269,7 @@ node_snap_if_due(struct node *n)
 	    || (n->conf->metadata_log_max_snapshot_interval_ms > 0
 	    && rk_now(n->env) - q->snapshot_ms >= n->conf->metadata_log_max_snapshot_interval_ms)))
 		q->snapshot_wanted = true;
-	if (q->snapshot_wanted && !n->failed && n->control.batch.len < 0 && q->jump.end == 0
+	if (q->snapshot_wanted && !n->failed && !n->quorum_listener->has_batch(n) && q->jump.end == 0
 	    && q->applied > q->raft.snap.end
 	    && q->applied <= q->raft.hw) /* an image that was closed cleanly may know more than this life has heard */
 		make(n);

@@ -2,6 +2,7 @@
 #include "base/join.h"
 #include "protocol/gen/add_raft_voter.h"
 #include "protocol/gen/remove_raft_voter.h"
+#include "src/node/quorum/quorum.h"
 #include "src/node/quorum/quorum_in.h"
 
 static struct rk_str

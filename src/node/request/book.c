@@ -7,6 +7,8 @@
 #include "protocol/desc.h"
 #include "src/access/acl.h"
 #include "src/node/inside.h"
+#include "src/node/quorum/quorum.h"
+#include "src/node/request/request.h"
 
 static struct access_book *
 empty(const struct node *n)
@@ -28,17 +30,18 @@ add(struct node *n, struct access_book *b, const struct kp_access_control_entry_
 		node_fail(n, "there is no memory for the cluster's ACLs");
 }
 
-void
+bool
 node_book_open(struct node *n)
 {
 	const char *class = n->conf->authorizer_class_name;
 
 	rk_assert(n->shared.book == NULL);
 	if (class == NULL || strcmp(class, CONF_AUTHORIZER) != 0)
-		return;
+		return true;
 	n->shared.book = empty(n);
 	if (n->shared.book == NULL)
 		rk_die(__FILE__, __LINE__, "there is memory for a node's first tables");
+	return true;
 }
 
 void

@@ -8,6 +8,7 @@
 #include "protocol/gen/keys.h"
 #include "src/access/acl.h"
 #include "src/node/inside.h"
+#include "src/node/request/request.h"
 
 enum { SHORT_FRAME_BYTES = 4096, SMALL_FRAME_BYTES = 64 << 10, MODEST_RESPONSE_BYTES = 1 << 20, METADATA_FLEXIBLE = 9 };
 

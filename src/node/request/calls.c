@@ -12,6 +12,7 @@
 #include "protocol/gen/keys.h"
 #include "src/access/usage/bill.h"
 #include "src/node/inside.h"
+#include "src/node/request/request.h"
 
 enum { KEYS = 128, CONSUMER = KEYS, FOLLOWER, KINDS, CODES = 192, STEPS_MAX = 16, SOFTWARES = 100, OLDS = 16 };
 enum { TIMED_ALL = 64, TIMED_ONE = 32, KIND_WORK = 200 };

@@ -6,22 +6,13 @@
  * Envelope's. NOT_CONTROLLER inside is NOT_CONTROLLER outside, so that the sender looks again. */
 #include "base/mem.h"
 #include "protocol/gen/envelope.h"
+#include "src/node/client/client.h"
+#include "src/node/controller/controller.h"
 #include "src/node/inside.h"
+#include "src/node/quorum/quorum.h"
+#include "src/node/request/request.h"
 
 enum { FORWARD_MS = 60000 }; /* Kafka's brokers try so long */
-
-bool
-node_leads(const struct node *n)
-{
-	return n->shared.leader_id == n->conf->node_id;
-}
-
-/* Four or sixteen raw bytes; what is no address counts as 0.0.0.0. */
-static struct rk_str
-raw_address(const struct access_who *w)
-{
-	return (struct rk_str){ (const char *)w->from.at, w->from.len == 0 ? 4 : w->from.len };
-}
 
 static void
 over(struct node_call *k, enum rk_err err)
@@ -47,19 +38,6 @@ pass(struct node_call *k, struct rk_str bytes)
 	api_finish(&k->api);
 }
 
-enum rk_err
-node_forward_error(const struct kp_envelope_res *res)
-{
-	enum rk_err err = rk_err_of_wire(res->error_code);
-
-	/* An older controller knows the Envelope, and not what is in it. */
-	if (err == RK_UNSUPPORTED_VERSION || err == RK_INVALID_REQUEST)
-		return RK_UNSUPPORTED_VERSION;
-	if (err == RK_REQUEST_TIMED_OUT) /* the controller's memory budget is exhausted */
-		return err;
-	return err == RK_OK && res->response_data.len >= 4 ? RK_OK : RK_UNKNOWN_SERVER_ERROR;
-}
-
 static void
 forwarded(struct node_ask *ask, enum rk_err err, const void *answer, int16_t version)
 {
@@ -75,15 +53,6 @@ forwarded(struct node_ask *ask, enum rk_err err, const void *answer, int16_t ver
 		over(k, node_forward_error(res));
 	else
 		pass(k, res->response_data);
-}
-
-void
-node_forward_pack(struct kp_envelope_req *q, struct rk_str frame, const struct access_who *who, struct rk_arena *a)
-{
-	kp_defaults(&kp_envelope_req_d, q);
-	q->request_data = frame;
-	q->request_principal = api_principal_bytes(who->principal, who->token, a);
-	q->client_host_address = raw_address(who);
 }
 
 void

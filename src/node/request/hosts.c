@@ -6,6 +6,7 @@
 #include "src/access/host.h"
 #include "src/api/may.h"
 #include "src/node/inside.h"
+#include "src/node/request/request.h"
 
 enum { NAME_MAX_LEN = 255 }; /* DNS has no longer ones */
 

@@ -10,6 +10,7 @@
 #include "src/api/may.h"
 #include "src/config/guard.h"
 #include "src/node/inside.h"
+#include "src/node/request/request.h"
 
 enum { OF_BROKER = 4, DELETE = 1 };
 

@@ -1,11 +1,11 @@
-/* lease.c - client requests while the broker's lease is expired: see lease.h. */
-#include "src/node/request/lease.h"
+/* lease.c - client requests while the broker's lease is expired (src/core/lease.h). */
+#include "src/node/inside.h"
+#include "src/node/request/request.h"
 #include "protocol/gen/fetch.h"
 #include "protocol/gen/keys.h"
 #include "protocol/gen/list_offsets.h"
 #include "protocol/gen/offset_for_leader_epoch.h"
 #include "src/core/lease.h"
-#include "src/node/inside.h"
 
 struct held { /* in the request's arena */
 	struct core_wait wait;

@@ -12,7 +12,9 @@
  * own. Users of PLAIN are in the listener's JAAS line, users of SCRAM and delegation tokens in the metadata; they count
  * as they are at that moment, and a session ends when its SCRAM credential or its token is removed. No secret is
  * shown or logged. */
-#include "src/node/request/login.h"
+#include "src/node/auth/auth.h"
+#include "src/node/inside.h"
+#include "src/node/request/request.h"
 #include "base/mem.h"
 #include "protocol/gen/api_versions.h"
 #include "protocol/gen/keys.h"
@@ -20,7 +22,6 @@
 #include "protocol/gen/sasl_authenticate.h"
 #include "protocol/gen/sasl_handshake.h"
 #include "src/access/authn/jaas.h"
-#include "src/node/auth/ticket.h"
 
 enum {
 	MEMORY = 2 << 20,
@@ -119,7 +120,7 @@ bearer(void *arg, struct access_login *l, struct rk_str token)
 {
 	const struct users *u = arg;
 
-	return node_bearer_hear(u->conn, l, token);
+	return node_bearer_hear(u->conn->node, u->conn->listener, l, token);
 }
 
 static void woken(void *conn);
@@ -513,8 +514,9 @@ handshake(struct node_call *k)
 /* --- credentials that are removed */
 
 void
-node_login_heard(struct node *n, int16_t type)
+node_login_heard(struct node *n, int16_t type, const void *record)
 {
+	(void)record;
 	n->credentials_changed |= type == KP_REMOVE_USER_SCRAM_CREDENTIAL_RECORD || type == KP_DELEGATION_TOKEN_RECORD
 	    || type == KP_REMOVE_DELEGATION_TOKEN_RECORD || type == KP_END_TRANSACTION_RECORD;
 }
@@ -546,6 +548,12 @@ review(struct node_conn *c, const struct meta_view *v)
 }
 
 /* One pass over the connections, however many records there were. */
+void
+node_login_resync(struct node *n)
+{
+	n->credentials_changed = true;
+}
+
 void
 node_login_turn(struct node *n)
 {

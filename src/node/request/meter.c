@@ -11,6 +11,7 @@
 #include "protocol/gen/fetch.h"
 #include "src/access/usage/meter.h"
 #include "src/node/inside.h"
+#include "src/node/request/request.h"
 
 enum { SAVE_MS = 50000, MONTHS_KEPT = 25, FILE_BYTES_MAX = 16 << 20, DAY_MS = 86400000 };
 static const char file_name[] = ".rookery-usage-";
@@ -183,15 +184,14 @@ save_soon(struct rk_timer *t, int64_t now_ms)
 	m->file = NULL;
 }
 
-void
+bool
 node_meter_open(struct node *n)
 {
-	if (!n->conf->is_broker)
-		return;
 	n->meter = rk_new(struct node_meter);
 	*n->meter = (struct node_meter){ .node = n, .meter = access_meter_new(),
 		.soon = { .at_ms = INT64_MAX, .fire = save_soon } };
 	begin_month(n, rk_wall(n->env));
+	return true;
 }
 
 void

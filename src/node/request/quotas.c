@@ -7,6 +7,7 @@
 #include "protocol/desc.h"
 #include "src/access/quota/quota_topics.h"
 #include "src/node/inside.h"
+#include "src/node/request/request.h"
 
 typedef struct kp_client_quota_record quota;
 
@@ -57,7 +58,7 @@ set(struct node *n, const quota *q, double limit)
 		node_fail(n, "there is no memory for the cluster's quotas");
 }
 
-void
+bool
 node_quotas_open(struct node *n)
 {
 	const struct conf *c = n->conf;
@@ -69,6 +70,7 @@ node_quotas_open(struct node *n)
 	n->shared.topics = access_topics_new((uint32_t)c->quota_window_num, c->quota_window_size_seconds * (int64_t)1000);
 	if (n->shared.quotas == NULL || n->shared.changes == NULL || n->shared.topics == NULL)
 		rk_die(__FILE__, __LINE__, "there is memory for a node's first tables");
+	return true;
 }
 
 void

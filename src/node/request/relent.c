@@ -5,6 +5,7 @@
  * higher one now, or none any more, are heard again, and weighed by it at their next request. */
 #include "base/mem.h"
 #include "src/node/inside.h"
+#include "src/node/request/request.h"
 
 struct node_verdict {
 	double limit[QUOTA_KINDS]; /* below 0: there was none */

@@ -14,10 +14,15 @@
 #include "src/api/limits.h"
 #include "src/api/may.h"
 #include "src/coord/share/queue.h"
-#include "src/node/inside.h"
-#include "src/node/request/lease.h"
-#include "src/node/request/login.h"
+#include "src/api/records/early.h"
+#include "src/node/auth/auth.h"
+#include "src/node/broker/broker.h"
 #include "src/node/client/client.h"
+#include "src/node/controller/controller.h"
+#include "src/node/inside.h"
+#include "src/node/quorum/quorum.h"
+#include "src/node/request/request.h"
+#include "src/node/senders/senders.h"
 
 enum { SPARES_MAX = 64, DOUBT_LOOK_MS = 5, PRODUCE = 0, METADATA = 3, FIND_COORDINATOR = 10, API_VERSIONS = 18,
 	SASL_AUTHENTICATE = 36, DELETE_TOPICS = 20, ALTER_CONFIGS = 33, INCREMENTAL_ALTER_CONFIGS = 44 };
@@ -707,6 +712,14 @@ node_serve_ready(struct node *n)
 	rk_assert(n->ready);
 	rk_list_each_safe(&n->conns, m, next)
 		node_serve_read_on(rk_of(m, struct node_conn, link));
+}
+
+void
+node_serve_close(struct node *n)
+{
+	while (!rk_list_empty(&n->conns))
+		node_gone(n, rk_of(n->conns.next, struct node_conn, link)->conn);
+	api_early_free(&n->shared);
 }
 
 void

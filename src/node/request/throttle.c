@@ -9,6 +9,7 @@
 #include "protocol/gen/keys.h"
 #include "src/api/quota.h"
 #include "src/node/inside.h"
+#include "src/node/request/request.h"
 
 /* Versions from which a change of too many partitions is refused; older ones are done, and their client waits. */
 static const struct {

@@ -2,6 +2,10 @@
  *
  * The word that vouches and the request are given to the link together, so they leave on one connection or not at all.
  * Whatever comes back to a request counts only after a yes to the word before it. */
+#include "src/node/auth/auth.h"
+#include "src/node/client/client.h"
+#include "src/node/inside.h"
+#include "src/node/request/request.h"
 #include "src/node/request/visit.h"
 #include "base/mem.h"
 #include "protocol/gen/keys.h"
@@ -9,7 +13,6 @@
 #include "protocol/gen/sasl_authenticate.h"
 #include "src/access/acl.h"
 #include "src/access/authn/jaas.h"
-#include "src/node/request/login.h"
 
 #define VOUCH "\0\0rookery visitor " /* then the address, a blank, the principal; no mechanism's message begins so */
 enum { ANSWER_MS = 8000, IDLE_MS = 30000, IDLE_MAX = 32, VOUCH_MAX = 4400, SHOWN = 80 };
@@ -345,11 +348,9 @@ node_visit_secrets(struct node *n, uint32_t listener, struct rk_str user, struct
 bool
 node_visit_token(struct node *n, uint32_t listener, struct rk_str token, struct access_login *l)
 {
-	const struct node_conn at = { .node = n, .listener = listener };
-
 	l->hurried = true; /* a person tries again */
 	l->why = "it names no user, and OAUTHBEARER is not enabled here";
-	return enabled(n, listener, ACCESS_OAUTHBEARER) && node_bearer_hear(&at, l, token) == ACCESS_PASSED;
+	return enabled(n, listener, ACCESS_OAUTHBEARER) && node_bearer_hear(n, listener, l, token) == ACCESS_PASSED;
 }
 
 void

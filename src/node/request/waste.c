@@ -2,6 +2,7 @@
  * megabyte. */
 #include "base/mem.h"
 #include "src/node/inside.h"
+#include "src/node/request/request.h"
 
 enum { LONG_BYTES = 1 << 20 };
 

@@ -7,9 +7,11 @@
 #include "protocol/gen/list_offsets.h"
 #include "src/core/broker.h"
 #include "src/core/replication/follow.h"
-#include "src/node/inside.h"
 #include "src/node/client/client.h"
+#include "src/node/inside.h"
+#include "src/node/quorum/quorum.h"
 #include "src/node/senders/repair.h"
+#include "src/node/senders/senders.h"
 
 enum { ARENA_MAX = 64 << 20, AGAIN_MS = 50, DOUBT_MS = 250, LIST_VERSION = 9, FETCH_IDS = 13 };
 
@@ -216,7 +218,7 @@ node_follow_doubts(struct node *n, int64_t now_ms)
 	return false;
 }
 
-void
+bool
 node_follow_open(struct node *n)
 {
 	struct node_follow *f = rk_new(struct node_follow);
@@ -226,6 +228,7 @@ node_follow_open(struct node *n)
 	f->repair = node_repair_new(n);
 	n->follow = f;
 	core_follow_listen(n->core, due, f);
+	return true;
 }
 
 void

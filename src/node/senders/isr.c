@@ -5,8 +5,11 @@
 #include "protocol/gen/alter_partition.h"
 #include "protocol/gen/keys.h"
 #include "src/core/replication/replica.h"
-#include "src/node/inside.h"
 #include "src/node/client/client.h"
+#include "src/node/controller/controller.h"
+#include "src/node/inside.h"
+#include "src/node/quorum/quorum.h"
+#include "src/node/senders/senders.h"
 
 enum { ARENA_MAX = 64 << 20, WISHES_MAX = 10000, AGAIN_MS = 100, EPOCHS_LEVEL = 10, TIMEOUT_MS = 30000 };
 
@@ -137,7 +140,7 @@ wished(void *arg)
 	go(arg);
 }
 
-void
+bool
 node_isr_open(struct node *n)
 {
 	struct node_isr *x = rk_new(struct node_isr);
@@ -148,6 +151,7 @@ node_isr_open(struct node *n)
 	rk_arena_init(&x->arena, ARENA_MAX);
 	n->isr = x;
 	core_isr_listen(n->core, wished, x);
+	return true;
 }
 
 void

@@ -8,6 +8,8 @@
 #include "protocol/gen/list_offsets.h"
 #include "protocol/gen/metadata_records.h"
 #include "src/coord/group/ends.h"
+#include "src/node/client/client.h"
+#include "src/node/senders/senders.h"
 #include "src/node/senders/txn.h"
 
 enum { ASK_MAX = 2000, PAUSE_MS = 1000, TIMEOUT_MS = 5000, LATEST = -1, BY_CONSUMER = -1, ARENA_MAX = 16 << 20 };
@@ -109,7 +111,7 @@ node_lag_ask(struct node *n)
 {
 	int64_t now_ms = rk_now(n->env);
 
-	if (n->lag == NULL || n->stopping || n->failed || !node_broker_loaded(n) || now_ms - n->lag->asked_ms < PAUSE_MS
+	if (n->lag == NULL || n->stopping || n->failed || !n->logs_loaded || now_ms - n->lag->asked_ms < PAUSE_MS
 	    || coord_ends_count(n->core) == 0)
 		return;
 	n->lag->asked_ms = now_ms;
@@ -141,13 +143,14 @@ hurry(void *arg)
 	node_lag_ask(n);
 }
 
-void
+bool
 node_lag_open(struct node *n)
 {
 	coord_ends_asker(n->core, hurry, n);
 	n->lag = rk_new(struct node_lag);
 	rk_list_init(&n->lag->letters);
 	n->lag->asked_ms = INT64_MIN / 2;
+	return true;
 }
 
 void

@@ -9,7 +9,11 @@
 #include "protocol/gen/create_topics.h"
 #include "protocol/gen/envelope.h"
 #include "src/api/security/audit.h"
+#include "src/node/client/client.h"
+#include "src/node/controller/controller.h"
 #include "src/node/inside.h"
+#include "src/node/quorum/quorum.h"
+#include "src/node/senders/senders.h"
 
 enum { AT_ONCE = 1000, UNDER_WAY_MAX = 10000, REFUSED_MAX = 10000, WHY_MAX = 500, ANSWER_MS = 30000,
 	ARENA_MAX = 64 << 20, SPOKEN = 7 /* the version of CreateTopics */ };

@@ -1,12 +1,13 @@
 /* repair.c - sends the Fetch requests that repair damaged segments, over a connection that lasts for one sweep. */
+#include "src/node/client/client.h"
+#include "src/node/inside.h"
 #include "src/node/senders/repair.h"
+#include "src/node/senders/senders.h"
 #include "base/mem.h"
 #include "protocol/gen/fetch.h"
 #include "protocol/gen/keys.h"
 #include "src/core/broker.h"
 #include "src/core/scrub.h"
-#include "src/node/inside.h"
-#include "src/node/client/client.h"
 
 enum { ARENA_MAX = 1 << 20, FETCH_VERSION = 13, TIMEOUT_MS = 10000 };
 

@@ -1,4 +1,6 @@
 /* share.c - share groups in the node: the coordinator, the queues, and the world that carries between them. */
+#include "src/node/client/client.h"
+#include "src/node/senders/senders.h"
 #include "src/node/senders/share.h"
 #include "base/mem.h"
 #include "src/coord/share/queue.h"
@@ -159,13 +161,14 @@ unpost(void *node, struct coord_share_post *p)
 	node_parcel_forget(p);
 }
 
-void
+bool
 node_share_open(struct node *n)
 {
 	n->shared.shares = coord_new(n->core, coord_share_kind());
 	n->share_world = (struct coord_share_world){ n, ask, unask, post, unpost };
 	coord_share_world(n->core, &n->share_world);
 	n->shared.queues = coord_queues_new(n->core);
+	return true;
 }
 
 void

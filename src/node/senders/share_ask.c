@@ -7,6 +7,7 @@
  * This node's own coordinator is asked without a socket. Its answer comes in the middle of the core's things, so it is
  * only noted, and told at the end of the round. */
 #include "base/mem.h"
+#include "src/node/senders/senders.h"
 #include "src/node/senders/share.h"
 
 static uint64_t

@@ -10,6 +10,8 @@
 #include "protocol/gen/read_share_group_state.h"
 #include "protocol/gen/read_share_group_state_summary.h"
 #include "protocol/gen/write_share_group_state.h"
+#include "src/node/client/client.h"
+#include "src/node/senders/senders.h"
 #include "src/node/senders/share.h"
 
 enum { FLYING_MAX = 32, TRIPS_MAX = 256, SLACK_MS = 5000 };

@@ -4,6 +4,8 @@
 #include "base/mem.h"
 #include "protocol/gen/keys.h"
 #include "protocol/gen/produce.h"
+#include "src/node/client/client.h"
+#include "src/node/senders/senders.h"
 #include "src/node/senders/share.h"
 
 enum { ALL = -1, BY_NAME_MIN = 3, BY_NAME_MAX = 12, TRY_MS = 10000, SLACK_MS = 2000 };

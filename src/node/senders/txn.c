@@ -10,6 +10,8 @@
  * is in one request at most: a transaction's markers keep their order. The partitions that this node leads itself are
  * written to without a socket. A leader that a request waits for and that is fenced meanwhile is not waited for: a
  * marker that is written twice does no harm. */
+#include "src/node/client/client.h"
+#include "src/node/senders/senders.h"
 #include "src/node/senders/txn.h"
 #include "base/mem.h"
 #include "protocol/gen/keys.h"
@@ -525,7 +527,7 @@ producer_id(void *arg, int64_t *id)
 	return n->shared.node->producer_id(&n->shared, id);
 }
 
-void
+bool
 node_txn_open(struct node *n)
 {
 	struct node_txn *x = rk_new(struct node_txn);
@@ -543,6 +545,7 @@ node_txn_open(struct node *n)
 	n->txn = x;
 	node_txn_asks_open(n);
 	core_txn_world(n->core, &w);
+	return true;
 }
 
 void

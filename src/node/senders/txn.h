@@ -3,6 +3,7 @@
 #ifndef NODE_TXN_H
 #define NODE_TXN_H
 #include "src/coord/txn/txn.h"
+#include "src/node/client/client.h"
 #include "src/node/inside.h"
 
 /* Who leads a partition, as the image has it. RK_UNKNOWN_TOPIC_OR_PARTITION: it is not there. *id -1: nobody. */

@@ -7,6 +7,8 @@
 #include "protocol/gen/add_partitions_to_txn.h"
 #include "protocol/gen/keys.h"
 #include "src/core/broker.h"
+#include "src/node/client/client.h"
+#include "src/node/senders/senders.h"
 #include "src/node/senders/txn.h"
 
 enum { FROM_BROKERS = 4, ABORTABLE = 5, LOOK_MS = 500, LETTER_MAX = 500, ARENA_MAX = 64 << 20 };

@@ -6,7 +6,10 @@
 #include "protocol/gen/create_topics.h"
 #include "src/api/security/audit.h"
 #include "src/api/quota.h"
+#include "src/node/client/client.h"
+#include "src/node/controller/controller.h"
 #include "src/node/inside.h"
+#include "src/node/senders/senders.h"
 
 enum { CREATES_MAX = 1000, CREATE_MS = 30000, LOW_IDS = 100, NAME_BYTES = 250 };
 
@@ -235,7 +238,7 @@ node_wishes_make(struct node *n, struct rk_str topic, bool dead)
 		wish(n, NULL, topic, dead);
 }
 
-void
+bool
 node_wishes_open(struct node *n)
 {
 	struct node_wishes *w = rk_new(struct node_wishes);
@@ -244,6 +247,7 @@ node_wishes_open(struct node *n)
 	node_ask_init(&w->ids, ids_came);
 	rk_list_init(&w->creates);
 	n->wishes = w;
+	return true;
 }
 
 void

@@ -10,6 +10,7 @@
 #include "src/core/mark.h"
 #include "src/core/replication/replica.h"
 #include "src/node/inside.h"
+#include "src/node/quorum/quorum.h"
 #include "tests/sim/cluster/cluster.h"
 
 static enum cl_bug planted;

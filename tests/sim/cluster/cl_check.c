@@ -1,6 +1,7 @@
 /* cl_check.c - what must hold in cluster_sim, whatever befalls the cluster. See doc/internals/simulator.md. */
 #include "src/core/inside.h"
 #include "src/node/inside.h"
+#include "src/node/quorum/quorum.h"
 #include "storage/metadata/mlog.h"
 #include "tests/sim/cluster/cluster.h"
 

@@ -7,6 +7,7 @@
 #include "protocol/gen/fetch.h"
 #include "protocol/gen/vote.h"
 #include "src/node/inside.h"
+#include "src/node/quorum/quorum.h"
 #include "tests/sim/cluster/cluster.h"
 
 static struct cl *

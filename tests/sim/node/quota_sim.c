@@ -11,6 +11,7 @@
 #include "protocol/gen/fetch.h"
 #include "protocol/gen/keys.h"
 #include "protocol/gen/produce.h"
+#include "src/node/controller/controller.h"
 #include "src/node/inside.h"
 #include "tests/sim/world/one.h"
 #include "tests/sim/world/whole.h"

@@ -3,6 +3,7 @@
 #include "base/mem.h"
 #include "protocol/gen/keys.h"
 #include "src/node/inside.h"
+#include "src/node/quorum/quorum.h"
 #include "tests/sim/world/mlog_sim.h"
 #include "tests/sim/world/whole.h"
 #include "tests/sim/world/world.h"

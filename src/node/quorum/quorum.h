@@ -1,0 +1,57 @@
+/* quorum.h - the metadata quorum: drives raft, the metadata log and the metadata image. */
+#ifndef NODE_QUORUM_H
+#define NODE_QUORUM_H
+#include "src/api/api.h"
+#include "src/node/quorum/takeover.h"
+#include "src/node/quorum/voters.h"
+
+struct node;
+struct rk_sheet;
+
+/* The quorum's only way to call the folders above it (node->quorum_listener), like Kafka's RaftClient.Listener. */
+struct node_quorum_listener {
+	/* A committed record is in the image. The first argument is the node. */
+	void (*on_record)(void *node, int16_t type, int16_t version, const void *record, int64_t offset);
+	void (*on_snapshot)(struct node *);      /* the image was replaced by a snapshot */
+	void (*on_leader_change)(struct node *); /* another leader, or none */
+	void (*on_resign)(struct node *);        /* this node no longer leads */
+	/* The active controller applies the batch that it appended itself. Does that batch begin at offset? */
+	bool (*owns_batch)(const struct node *, int64_t offset);
+	/* If the high watermark covers that batch, applies it and advances *applied. */
+	void (*commit_batch)(struct node *, int64_t high, int64_t *applied);
+	bool (*has_batch)(const struct node *); /* such a batch is not committed yet */
+	void (*next_batch)(struct node *);      /* the controller may append another one */
+};
+
+/* --- image.c: the metadata image */
+struct node_seen { /* a broker, as the image has it */
+	int64_t epoch; /* -1: it is not registered */
+	bool fenced;
+	struct rk_uuid incarnation;
+};
+rk_must_use bool node_image_open(struct node *); /* also creates the metadata folder */
+void node_image_free(struct node *);
+/* Writes the path of __cluster_metadata-0. False: it is too long, which has been logged. */
+rk_must_use bool node_metadata_folder(const struct node *, char folder[PATH_MAX]);
+struct node_seen node_broker_seen(struct node *, int32_t id);
+int16_t node_metadata_version(struct node *); /* 0: the image is empty */
+
+/* --- quorum.c, quorum_post.c: raft and the metadata log, driven */
+enum api_fate node_post_asked(struct api_call *, const void *req, void *res); /* of api_node */
+rk_must_use bool node_quorum_open(struct node *);
+bool node_leads(const struct node *);                         /* raft says so; the image may lag */
+/* The image has everything that the leader had committed at this node's first contact with it. */
+bool node_caught_up(struct node *);
+bool node_quorum_leads(const struct node *);                  /* leads, and the image has all of the log */
+/* The quorum's leader and where its controller listens; false: not known. host is valid until the next event. */
+bool node_quorum_leader(const struct node *, int32_t *id, const char **host, uint16_t *port);
+int32_t node_quorum_epoch(const struct node *);
+int64_t node_quorum_applied(const struct node *);             /* the image has all below */
+int64_t node_quorum_end(const struct node *);
+bool node_quorum_led(const struct node *); /* a leader is known, and not only remembered from before the start */
+void node_quorum_append(struct node *, struct rk_str batch);  /* as the leader */
+struct meta_quorum *node_quorum_meta(struct node *);          /* for a plan: its kraft.version, and how to raise it */
+void node_quorum_flush(struct node *);                        /* starts what was staged */
+void node_quorum_stop(struct node *, rk_done *done, void *arg); /* done: all staged is durable */
+void node_quorum_free(struct node *);
+#endif

@@ -1,0 +1,193 @@
+/* request.h - accepted connections and their requests, from the frame to the response. */
+#ifndef NODE_REQUEST_H
+#define NODE_REQUEST_H
+#include "base/list.h"
+#include "src/access/quota/quota.h"
+#include "src/api/api.h"
+#include "src/node/controller/controller.h"
+
+struct rk_sheet;
+
+/* Requests of one connection that may be under way at once, and the bytes of them past which no further one
+ * is read: only writes go ahead of an answer (serve.c), so that one sync serves several of them. */
+enum { NODE_CALLS_MAX = 64, NODE_AHEAD_BYTES = 4 << 20 };
+enum { NODE_CALL_BYTES = 5 << 10 }; /* charged to the memory budget for a call and its arena's first block */
+
+struct node_conn {
+	struct rk_list link; /* in node->conns */
+	struct node *node;
+	struct rk_conn *conn;
+	uint32_t listener;
+	struct access_who *who; /* the client; its calls hold it too */
+	struct access_who *visitor; /* whose its next request is (visit.h); NULL: the client's */
+	struct node_login *login; /* NULL: its listener has no logins */
+	struct rk_list calls;   /* under way, in order of arrival */
+	struct rk_list sending; /* answered, not yet gone */
+	uint32_t count;         /* of both */
+	uint64_t bytes;         /* of their frames */
+	uint32_t metered[2];    /* places of its principal and its client id: meter.c */
+	struct node_call *held; /* waits its turn: behind Produce, or for the node to be ready, or to be heard again */
+	struct rk_timer silent; /* until then a quota has it wait, and nothing of it is read */
+	struct node_verdict *verdict; /* by which limits: relent.c */
+	struct node_software *software; /* what it said that it is: calls.c; NULL: not known */
+	struct rk_list deferred; /* in node->deferred while held, not yet decoded, or sliced waits for memory: budget.c */
+	struct node_call *sliced; /* its response is partly built, and next_slice continues it */
+	void (*next_slice)(struct api_call *);
+	bool classified;        /* it is known whether the peer is another node */
+	bool light;             /* the time of its last request that was counted throttled nobody */
+	bool reading;           /* the host may give us a frame */
+	bool closing;
+};
+
+/* A call is read; in its handler; waits for others; has its answer; that is on its way. */
+enum node_stage { NODE_WAITS, NODE_RUNS, NODE_RESTS, NODE_ANSWERED, NODE_LEAVES, NODE_STAGES };
+struct node_timing { /* calls.c */
+	int64_t began_ns[NODE_STAGES];
+	int32_t throttle_ms;
+	uint8_t stage;
+	uint8_t weight; /* for how many its times stand; 0: no clock is looked at */
+	bool counted;
+};
+
+struct node_call {
+	struct api_call api;
+	const struct api_row *row;
+	struct node_errand errand; /* CONTROL rows */
+	struct node_conn *conn;    /* NULL once it is gone, and of one that came in an Envelope */
+	struct node_call *outer;   /* the Envelope it came in */
+	struct node_ask ask;       /* it is on its way to the active controller in an Envelope: forward.c */
+	struct rk_timer soon;      /* it came in an Envelope and runs when that one's handler has returned */
+	bool passed;               /* out holds the answer's bytes already */
+	struct node *node;
+	struct rk_list link;       /* in conn->calls or conn->sending */
+	void *frame;
+	uint32_t len;              /* of the frame */
+	struct rk_out out;
+	uint64_t sent;             /* bytes of the answer that went to the connection */
+	bool done;
+	bool weighed;              /* its time was asked for already: a fetch, before its answer was made */
+	int64_t took_ns;           /* of the core's thread, and not counted yet, while it has no connection */
+	struct node_timing timing;
+};
+
+/* --- serve.c */
+void node_serve_answer(struct node_call *, enum api_fate);
+void node_serve_finish(struct api_call *); /* of api_node, as the next */
+void node_serve_pass(struct api_call *);
+void node_serve_forget(struct api_call *); /* abandon, of a call that waits for its timer soon */
+void node_serve_ready(struct node *);      /* lets in what came before the node was ready */
+void node_serve_run(struct node_call *);   /* by its row, from a new beginning */
+void node_serve_read_on(struct node_conn *); /* lets the next request in when those under way, and quotas, allow it */
+void node_serve_deferred(struct node_conn *); /* decodes and starts the request that waited for memory */
+void node_serve_charged(struct api_call *, void (*work)(struct api_call *));
+void node_serve_close(struct node *);        /* drops every connection */
+void node_serve_free(struct node *);         /* frees the spare calls */
+struct node_call *node_call_take(struct node *); /* NULL: no memory */
+void node_call_drop(struct node_call *);
+
+/* --- login.c: the server's side of SASL. serve.c asks before it reads a request, and hands over those that
+ * authenticate. On a listener without SASL, c->login is NULL. */
+/* A metadata record was applied. If it can end a SCRAM credential or a delegation token, the next turn closes the
+ * connections that authenticated with it. */
+void node_login_heard(struct node *, int16_t type, const void *record);
+void node_login_resync(struct node *); /* the same after a snapshot */
+void node_login_turn(struct node *);
+/* The connection is new. */
+void node_login_open(struct node_conn *);
+void node_login_free(struct node_login *); /* NULL is harmless */
+/* The next frame is a message of the mechanism, without a request's header (SaslHandshake 0). */
+bool node_login_bare(const struct node_login *);
+/* Why a request with this head closes the connection, before its body is looked at; NULL: it does not. */
+const char *node_login_bars(const struct node_login *, const struct kp_head *, int64_t now_ms);
+/* The call belongs to a login, and is being answered; false: it is served like any other. */
+bool node_login_takes(struct node_call *);
+
+/* --- budget.c: the node's part of the memory budget */
+bool node_budget_defers(struct node_call *);   /* before decoding. True: it is held until node_serve_deferred */
+/* Of api_node: node_serve_charged, at once or when there is memory for the next slice of the response. */
+void node_budget_slice(struct api_call *, void (*work)(struct api_call *));
+void node_budget_answered(struct node_call *); /* its response is encoded */
+void node_budget_refused(struct node_call *);  /* its arena reached the ceiling: says so, and closes the connection */
+void node_budget_classify(struct node_conn *, struct rk_str client_id); /* exempts the connections of other nodes */
+void node_budget_forget(struct node_conn *);   /* the connection is gone */
+void node_budget_turn(struct node *);          /* after every round of events */
+
+/* --- waste.c */
+void node_waste(struct node *, void *frame, uint32_t len); /* frees what the world gave for a request */
+void node_waste_free(struct node *);
+
+/* --- throttle.c: quotas act */
+/* The core works on it from now on, and then again on what was before it. */
+int64_t *node_time_on(struct node_call *);
+void node_time_back(struct node *, int64_t *before);
+void node_time_end(struct node_call *); /* it has left: what it took since its answer counts, too */
+/* Before its answer is written: what it took is counted, the answer tells for how long its client is to be silent, and
+ * its connection is not read for so long. */
+void node_throttle(struct node_call *, enum api_fate);
+void node_throttle_open(struct node_conn *);
+bool node_throttled(const struct node_conn *);
+bool node_throttle_fetch(struct api_call *, uint64_t bytes);          /* of api_node, as the next */
+bool node_throttle_changes(struct api_call *, int32_t partitions);
+
+/* --- relent.c: quotas that are raised free whom they silenced */
+/* They are silenced by the limits that there are now; topic: by one of a topic. */
+void node_relent_note(struct node_conn *, struct quota_who, bool topic);
+void node_relent_forget(struct node_conn *);
+void node_relent_turn(struct node *);
+
+/* --- hosts.c: quotas of hosts by name */
+bool node_hosts_wait(struct node_call *); /* true: it runs again when its names have been looked up */
+void node_hosts_free(struct node *);      /* when no connection is left */
+
+/* --- visit.c: true, the call vouches for a visitor, or is none that a visitor may make, and is answered */
+bool node_visit_takes(struct node_call *);
+
+/* --- keys.c: a request of a client's that brings keys for TLS which this broker cannot use is answered */
+bool node_keys_refuse(struct node_call *);
+
+/* --- lease.c: client requests while the broker's lease is expired (src/core/lease.h) */
+/* Holds a request until the followers have confirmed this broker's leaderships, then calls run and lets the connection
+ * read on. False: the request need not wait, and run is not called. */
+bool node_lease_holds(struct node_call *, void (*run)(struct node_call *));
+
+/* --- forward.c: requests for the active controller that came to another node, and those that others send on */
+void node_forward(struct node_call *);     /* to the active controller, in an Envelope */
+bool node_forward_forget(struct node_call *); /* true: it was on its way, and nobody holds it now */
+/* The call of an Envelope is over: its answer goes to the outer call. */
+void node_forward_answer(struct node_call *, enum api_fate);
+enum rk_err node_forward_unpacked(struct api_call *outer, const struct api_packed *);
+
+/* --- book.c: who may do what, as the image has it (shared.book); without an authorizer there is none */
+bool node_book_open(struct node *);
+void node_book_heard(struct node *, int16_t type, const void *record);
+void node_book_resync(struct node *);      /* the image is another one */
+void node_book_turn(struct node *);        /* after every round of events, until the ACLs count */
+void node_book_free(struct node *);
+
+/* --- quotas.c: who may have how much, as the image has it (shared.quotas, shared.changes, shared.topics, addresses) */
+bool node_quotas_open(struct node *);
+void node_quotas_heard(struct node *, int16_t type, const void *record);
+void node_quotas_resync(struct node *);    /* the image is another one */
+void node_quotas_turn(struct node *);      /* after every round of events: what is idle is forgotten */
+void node_quotas_free(struct node *);
+
+/* --- calls.c: requests are counted and timed */
+void node_calls_come(struct node_call *);                  /* it has its frame */
+void node_calls_begin(struct node_call *);                 /* it is decoded, and its turn has come */
+void node_calls_stage(struct node_call *, enum node_stage); /* harmless when it is past that */
+void node_calls_count_errors(struct api_call *, const struct kp_field *list);
+void node_calls_answer(struct node_call *, enum api_fate);
+void node_calls_end(struct node_call *);                   /* answered or not */
+void node_calls_old(struct node_call *);                   /* its version is older than any that is served */
+void node_calls_gone(struct node_conn *);
+uint64_t node_calls_in(const struct node *, enum node_stage);
+bool node_calls_metrics(struct node *, struct rk_sheet *); /* a step of a scrape, as node_meter_metrics */
+void node_calls_free(struct node *);
+
+/* --- meter.c: who uses how much */
+bool node_meter_open(struct node *);                 /* reads what this month's bill says so far */
+void node_meter_call(struct node_call *);            /* it ends, answered or not */
+bool node_meter_metrics(struct node *, struct rk_sheet *); /* true: it is to be called again */
+void node_meter_save(struct node *);                 /* at a clean end; waits */
+void node_meter_free(struct node *);
+#endif

@@ -1,0 +1,32 @@
+/* state.c - the node's run state and its next wake-up. Every sub-folder may call this file. */
+#include "base/say.h"
+#include "src/node/inside.h"
+
+void
+node_fail(struct node *n, const char *why)
+{
+	if (!n->failed)
+		rk_say(RK_FATAL, "This node cannot go on: %s.", why);
+	n->failed = true;
+}
+
+bool
+node_ready(const struct node *n)
+{
+	return n->ready && !n->stopping && !n->failed;
+}
+
+bool
+node_failed(const struct node *n)
+{
+	return n->failed;
+}
+
+void
+node_rearm(struct node *n)
+{
+	int64_t at = rk_timers_next(&n->timers);
+
+	if (at != INT64_MAX)
+		n->env->world->wake(n->env, at);
+}
