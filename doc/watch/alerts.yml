@@ -1,86 +1,86 @@
-# Alert rules for Prometheus (doc/monitoring.md). A cluster is a job whose name begins with "rookery".
-# Their tests: promtool test rules tests/interop/ops/boards-alerts.yml
+# Alert rules for Prometheus (doc/monitoring.md). Each cluster is one job whose name starts with "rookery".
+# To test them: promtool test rules tests/interop/ops/boards-alerts.yml
 groups:
   - name: rookery
     rules:
-      # --- clients are refused now, or records are at risk
+      # --- critical: client requests fail, or records are at risk
       - alert: RookeryNodeDown
         expr: up{job=~"rookery.*"} == 0
         for: 2m
         labels: {severity: critical}
         annotations:
-          summary: "{{ $labels.instance }} does not answer"
-          action: "On that machine: systemctl status rookery"
+          summary: "{{ $labels.instance }} is down or cannot be scraped"
+          action: "Run systemctl status rookery on that machine"
       - alert: RookeryNoActiveController
         expr: sum by (job) (kafka_controller_kafkacontroller_activecontrollercount{job=~"rookery.*"}) != 1
         for: 1m
         labels: {severity: critical}
         annotations:
           summary: "{{ $labels.job }} has {{ $value }} active controllers"
-          action: "Start a majority of the controllers; see that they reach each other"
+          action: "Start a majority of the controllers, and check that they can reach each other"
       - alert: RookeryPartitionsOffline
         expr: max by (job) (kafka_controller_kafkacontroller_offlinepartitionscount{job=~"rookery.*"}) > 0
         for: 1m
         labels: {severity: critical}
         annotations:
           summary: "{{ $value }} partitions of {{ $labels.job }} have no leader"
-          action: "rookery-topics --describe --unavailable-partitions; start the brokers that it names"
+          action: "Run rookery-topics --describe --unavailable-partitions, and start the brokers that hold the replicas"
       - alert: RookeryUnderMinIsr
         expr: sum by (job) (kafka_server_replicamanager_underminisrpartitioncount{job=~"rookery.*"}) > 0
         for: 1m
         labels: {severity: critical}
         annotations:
-          summary: "{{ $value }} partitions of {{ $labels.job }} refuse acks=all"
-          action: "rookery-topics --describe --under-min-isr-partitions; bring a replica back"
+          summary: "{{ $value }} partitions of {{ $labels.job }} are below min.insync.replicas and reject writes with acks=all"
+          action: "Run rookery-topics --describe --under-min-isr-partitions, and restore the brokers that are not in the ISR"
       - alert: RookeryLogDirectoryFailed
         expr: kafka_log_logmanager_offlinelogdirectorycount{job=~"rookery.*"} > 0
         labels: {severity: critical}
         annotations:
           summary: "A log directory of {{ $labels.instance }} has failed"
-          action: "The node's log names it; replace the disk and restart the node"
+          action: "Find the directory and the error in the node's log, then repair or replace the disk and restart the node"
       - alert: RookeryDiskAlmostFull
         expr: rookery_logdirectory_free_bytes / rookery_logdirectory_total_bytes < 0.05
         for: 2m
         labels: {severity: critical}
         annotations:
           summary: "{{ $labels.logdirectory }} on {{ $labels.instance }} has {{ $value | humanizePercentage }} free"
-          action: "Shorten retention, move partitions away, or add space"
+          action: "Add disk space, reassign partitions to other brokers, or reduce retention"
       - alert: RookeryUncleanElection
         expr: sum by (job) (increase(kafka_controller_controllerstats_uncleanleaderelections_total{job=~"rookery.*"}[15m])) > 0
         labels: {severity: critical}
         annotations:
-          summary: "{{ $labels.job }} has chosen a leader that may lack acknowledged records"
-          action: "Tell the owners of the topics that had no leader; look at unclean.leader.election.enable"
+          summary: "{{ $labels.job }} had an unclean leader election, which may have lost acknowledged records"
+          action: "Inform the owners of the topics that had no leader, and review unclean.leader.election.enable"
 
-      # --- one more fault, or some time, and it is one of the above
+      # --- warning: another failure, or more time, can make these critical
       - alert: RookeryNodeNotReady
         expr: rookery_ready == 0
         for: 10m
         labels: {severity: warning}
         annotations:
-          summary: "{{ $labels.instance }} runs and serves no client"
-          action: "Its /health/ready says why"
+          summary: "{{ $labels.instance }} is running but not ready to serve clients"
+          action: "Get the reason from the node's /health/ready endpoint"
       - alert: RookeryVoterMissing
         expr: max by (job) (rookery_quorum_voters - rookery_quorum_voters_heard) > 0
         for: 5m
         labels: {severity: warning}
         annotations:
-          summary: "{{ $value }} voters of {{ $labels.job }} do not follow the leader"
-          action: "rookery-metadata-quorum describe --replication; stop no other controller"
+          summary: "{{ $value }} voters of {{ $labels.job }} are not fetching from the quorum leader"
+          action: "Run rookery-metadata-quorum describe --replication to find them. Do not stop another controller"
       - alert: RookeryBrokerFenced
         expr: max by (job) (kafka_controller_kafkacontroller_fencedbrokercount{job=~"rookery.*"}) > 0
         for: 10m
         labels: {severity: warning}
         annotations:
           summary: "{{ $value }} brokers of {{ $labels.job }} are fenced"
-          action: "Start them; one that is gone for good: rookery-cluster unregister"
+          action: "Start these brokers. Remove a permanently retired broker with rookery-cluster unregister"
       - alert: RookeryUnderReplicated
         expr: sum by (job) (kafka_server_replicamanager_underreplicatedpartitions{job=~"rookery.*"}) > 0
         for: 10m
         labels: {severity: warning}
         annotations:
-          summary: "{{ $value }} partitions of {{ $labels.job }} have a replica out of sync"
-          action: "rookery-topics --describe --under-replicated-partitions; look at the broker that is missing"
+          summary: "{{ $value }} partitions of {{ $labels.job }} are under-replicated"
+          action: "Run rookery-topics --describe --under-replicated-partitions, and check the brokers that are not in the ISR"
       - alert: RookeryDiskFullSoon
         expr: |
           predict_linear(rookery_logdirectory_free_bytes[1h], 6 * 3600) < 0
@@ -88,21 +88,21 @@ groups:
         for: 30m
         labels: {severity: warning}
         annotations:
-          summary: "{{ $labels.logdirectory }} on {{ $labels.instance }} is full within six hours"
-          action: "Shorten retention, move partitions away, or add space"
+          summary: "{{ $labels.logdirectory }} on {{ $labels.instance }} is predicted to be full within six hours"
+          action: "Add disk space, reassign partitions to other brokers, or reduce retention"
       - alert: RookeryCertificateEnds
         expr: rookery_host_certificate_days < 14
         labels: {severity: warning}
         annotations:
-          summary: "The certificate of {{ $labels.listener }} on {{ $labels.instance }} ends within 14 days"
-          action: "Replace its file"
+          summary: "The certificate of {{ $labels.listener }} on {{ $labels.instance }} expires within 14 days"
+          action: "Renew the certificate and replace the key store file. No restart is needed"
       - alert: RookeryNodeBusy
         expr: kafka_server_kafkarequesthandlerpool_requesthandleravgidle_percent{job=~"rookery.*"} < 0.1
         for: 15m
         labels: {severity: warning}
         annotations:
-          summary: "{{ $labels.instance }} is idle for less than a tenth of the time"
-          action: "rookery-quotas top names who uses it; set a quota, or spread the leaders"
+          summary: "The request thread of {{ $labels.instance }} is more than 90% busy"
+          action: "Find the busiest clients with rookery-quotas top, then set a quota or rebalance the partition leaders"
       - alert: RookeryProduceSlow
         expr: |
           kafka_network_requestmetrics_totaltimems{job=~"rookery.*", request="Produce", quantile="0.99"} > 1000
@@ -110,22 +110,22 @@ groups:
         for: 10m
         labels: {severity: warning}
         annotations:
-          summary: "One Produce in a hundred takes more than a second on {{ $labels.instance }}"
-          action: "The board shows where the time goes; waiting is for the disk, here or on a follower"
+          summary: "The p99 latency of Produce requests is above 1 s on {{ $labels.instance }}"
+          action: "Check the Produce latency breakdown in the dashboard. High remote time means slow fsync or replication"
       - alert: RookeryDescriptorsShort
         expr: process_open_fds{job=~"rookery.*"} / process_max_fds > 0.9
         for: 10m
         labels: {severity: warning}
         annotations:
-          summary: "{{ $labels.instance }} uses more than nine tenths of its descriptors"
-          action: "Raise LimitNOFILE, or find who opens the connections"
+          summary: "{{ $labels.instance }} uses more than 90% of its file descriptors"
+          action: "Raise LimitNOFILE, or find the clients that open many connections"
       - alert: RookeryClockOff
         expr: abs(rookery_time_seconds - timestamp(rookery_time_seconds)) > 30
         for: 10m
         labels: {severity: warning}
         annotations:
-          summary: "The clock of {{ $labels.instance }} is more than 30 s from Prometheus' clock"
-          action: "Look at the time service there: retention and transactions go by it"
+          summary: "The clock of {{ $labels.instance }} differs from that of Prometheus by more than 30 s"
+          action: "Check time synchronization (NTP) on that machine. Retention and transaction timeouts depend on the clock"
 
       # --- applications
       - alert: RookeryGroupBehind
@@ -135,12 +135,12 @@ groups:
         for: 5m
         labels: {severity: warning}
         annotations:
-          summary: "The group {{ $labels.consumergroup }} has members and is more than 15 minutes behind"
-          action: "rookery-consumer-groups --describe --group {{ $labels.consumergroup }}"
+          summary: "The consumer lag of the active group {{ $labels.consumergroup }} is above 15 minutes"
+          action: "Run rookery-consumer-groups --describe --group {{ $labels.consumergroup }}"
       - alert: RookeryTransactionOpen
         expr: kafka_server_transaction_coordinator_metrics_active_transaction_total_time_max{job=~"rookery.*"} > 1200000
         for: 1m
         labels: {severity: warning}
         annotations:
           summary: "A transaction on {{ $labels.instance }} has been open for more than 20 minutes"
-          action: "rookery-transactions list; read_committed consumers wait for it"
+          action: "Find it with rookery-transactions list. It blocks read_committed consumers"

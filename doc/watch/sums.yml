@@ -1,4 +1,4 @@
-# Recording rules for the names of kminion and kafka-minion that are sums over several nodes, which no node knows.
+# Recording rules for the kminion and kafka-minion metrics that are sums over several nodes.
 # They need a scrape with names=kminion,kafka_minion (doc/monitoring.md).
 groups:
   - name: rookery-sums

@@ -166,7 +166,7 @@ listener_named(const struct conf *c, const char *name)
 static struct rk_str
 listeners(const struct conf *old, const struct conf *new, struct rk_arena *a)
 {
-	static const char how[] = "change it in server.properties and start the node again";
+	static const char how[] = "change it in server.properties and restart the node";
 
 	for (uint32_t i = 0; i < old->listener_count; i++)
 		for (uint32_t j = 0; j < new->listener_count; j++) {
@@ -182,10 +182,12 @@ listeners(const struct conf *old, const struct conf *new, struct rk_arena *a)
 		}
 	for (uint32_t i = 0; i < new->listener_count; i++)
 		if (listener_named(old, new->listener[i].name) == NULL)
-			return invalid_change(a, "the listener %s cannot be opened while the node runs: %s", new->listener[i].name, how);
+			return invalid_change(a, "the listener %s cannot be added while the node is running: %s",
+			    new->listener[i].name, how);
 	for (uint32_t i = 0; i < old->listener_count; i++)
 		if (listener_named(new, old->listener[i].name) == NULL)
-			return invalid_change(a, "the listener %s cannot be closed while the node runs: %s", old->listener[i].name, how);
+			return invalid_change(a, "the listener %s cannot be removed while the node is running: %s",
+			    old->listener[i].name, how);
 	return RK_STR_NULL;
 }
 
@@ -318,7 +320,7 @@ find(const struct conf *c, struct rk_str value, struct rk_arena *a, struct rk_st
 		return true;
 	*found = conf_provide_all(&from, value, &notes);
 	if (found->len < 0)
-		*why = notes.count > 0 ? notes.at[notes.count - 1].text : rk_lit("there is no memory for it");
+		*why = notes.count > 0 ? notes.at[notes.count - 1].text : rk_lit("out of memory");
 	bool good = found->len >= 0;
 	if (found->at == value.at)
 		*found = RK_STR_NULL;
@@ -403,12 +405,13 @@ conf_set_dynamic(struct conf *c, enum conf_target target, struct rk_str name, st
 	}
 	if (r != NULL && value.len >= 0 && !conf_value_parse(r, found.len >= 0 ? found : value, a, &v, why)) {
 		if (found.len >= 0) /* it may be a secret */
-			*why = rk_arena_print(a, "what %.*s stands for does not fit", value.len, value.at);
+			*why = rk_arena_print(a, "the value that %.*s resolves to is not valid for this key",
+			    value.len, value.at);
 		put(c, target, name, value, RK_STR_NULL);
 		return RK_INVALID_CONFIG;
 	}
 	if (r != NULL && r->mode == CONF_READ_ONLY && r->shown != CONF_PLUGIN) {
-		*why = rk_arena_print(a, "%s cannot be changed while running", r->name);
+		*why = rk_arena_print(a, "%s cannot be changed dynamically", r->name);
 		return RK_INVALID_CONFIG;
 	}
 	conf_jaas_warn_stored((struct conf_pair){name, found.len >= 0 ? found : value});
@@ -417,7 +420,7 @@ conf_set_dynamic(struct conf *c, enum conf_target target, struct rk_str name, st
 		return RK_OK;
 	/* A record of another day or node. */
 	put(c, target, name, RK_STR_NULL, RK_STR_NULL);
-	*why = rk_lit("what a node listens on is read from server.properties when it starts");
+	*why = rk_lit("listeners are read from server.properties at startup and cannot be changed dynamically");
 	return RK_INVALID_CONFIG;
 }
 

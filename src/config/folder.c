@@ -96,13 +96,13 @@ meant(const char *text)
 	size_t len = strlen(text);
 	bool letter = (text[0] | 32) >= 'a' && (text[0] | 32) <= 'z';
 
-	return text[0] == '"' || text[0] == '\''        ? "quotes are part of the name here, leave them out"
-	       : text[0] == '~'                         ? "~ is no home directory here, write its path"
-	       : strncmp(text, "${", 2) == 0            ? "no config provider gave a value for it"
-	       : text[0] == '$'                         ? "variables of a shell stand for nothing here, write the path"
-	       : letter && len > 1 && text[1] == ':'    ? "this is no Windows machine, where it would be a drive"
-	       : strchr(text, '\\') != NULL             ? "directories are parted by /"
-	       : strchr(text, ';') != NULL              ? "several directories are parted by commas"
+	return text[0] == '"' || text[0] == '\''        ? "the quotes become part of the name; remove them"
+	       : text[0] == '~'                         ? "~ is not expanded; write the full path"
+	       : strncmp(text, "${", 2) == 0            ? "no config provider resolved the placeholder"
+	       : text[0] == '$'                         ? "shell variables are not expanded; write the full path"
+	       : letter && len > 1 && text[1] == ':'    ? "Windows drive letters are not supported"
+	       : strchr(text, '\\') != NULL             ? "use / as the path separator"
+	       : strchr(text, ';') != NULL              ? "separate multiple directories with commas"
 							: NULL;
 }
 
@@ -112,9 +112,9 @@ hint(const struct conf *c, const char *key, const char *text, const char *folder
 	const char *other = meant(text);
 
 	if (other != NULL)
-		conf_say(n, RK_WARN, NULL, "%s: %s is taken for the directory %s (%s)", key, text, folder, other);
+		conf_say(n, RK_WARN, NULL, "%s: %s is interpreted as the directory %s (%s)", key, text, folder, other);
 	else if (text[0] != '/' && c->world != NULL)
-		conf_say(n, RK_INFO, NULL, "%s: %s is the directory %s", key, text, folder);
+		conf_say(n, RK_INFO, NULL, "%s: the relative path %s resolves to %s", key, text, folder);
 }
 
 void

@@ -251,7 +251,7 @@ conf_jaas_read(const struct conf_world *w, struct rk_arena *a, struct conf_jaas_
 
 	bool good = name.len < 0 || (open_file(&r, name) && parse(&r));
 	if (a->over)
-		f->error = rk_lit("there is not enough memory for it");
+		f->error = rk_lit("out of memory");
 	rk_assert(good || f->error.len > 0);
 	return good && !a->over;
 }

@@ -159,8 +159,8 @@ report(const struct conf_extra *e, const struct intent *in, enum rk_level level,
 	char where[512], advice[600];
 
 	if (l != NULL && key == client_auth && !has_tls(l)) {
-		snprintf(advice, sizeof advice, "listener %s uses %s, which has no certificates; give it SSL or SASL_SSL in "
-		    "listener.security.protocol.map", l->name, conf_security_name(l->protocol));
+		snprintf(advice, sizeof advice, "listener %s uses %s, which has no certificates; map it to SSL or SASL_SSL "
+		    "in listener.security.protocol.map", l->name, conf_security_name(l->protocol));
 	} else if (l != NULL) {
 		snprintf(advice, sizeof advice, "write %s%s.%s", listener_prefix, l->name, key);
 		for (char *p = advice; *p != '\0'; p++)
@@ -171,8 +171,8 @@ report(const struct conf_extra *e, const struct intent *in, enum rk_level level,
 		snprintf(advice, sizeof advice, "write %s", key);
 	}
 	snprintf(where, sizeof where, "%s:%" PRIu32, notes->file, e->line);
-	conf_say(notes, level, e->line > 0 ? where : "--override", "%s asks for protection but has no effect: %s, or remove "
-	    "the key", e->name, advice);
+	conf_say(notes, level, e->line > 0 ? where : "--override", "%s looks like a security setting but has no effect: %s, "
+	    "or remove the key", e->name, advice);
 }
 
 uint32_t

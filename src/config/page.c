@@ -41,19 +41,21 @@ conf_page_rules(const struct conf *c, struct conf_notes *n)
 
 	if (name == NULL || name[0] == '\0') {
 		if (https)
-			conf_say(n, RK_ERROR, NULL, "rookery.page.https is set, and the page is off: name in rookery.page.listener the "
-			    "listener whose keys and users it is to have");
+			conf_say(n, RK_ERROR, NULL, "rookery.page.https is set, but the web console is disabled; set "
+			    "rookery.page.listener to the listener whose certificate and authentication the console should "
+			    "use");
 	} else if (l == NULL || (l->is_controller && c->is_broker)) {
-		conf_say(n, RK_ERROR, NULL, "rookery.page.listener=%s is none of this node's listeners for clients: give the name "
-		    "of one in `listeners`, as it stands there before ://", name);
+		conf_say(n, RK_ERROR, NULL, "rookery.page.listener=%s is not a client listener of this node; use a listener "
+		    "name from `listeners` (the part before ://)", name);
 	} else if ((other = stricter(c, l)) != NULL) {
-		conf_say(n, RK_ERROR, NULL, "rookery.page.listener=%s would show to anybody what the listener %s shows only to its "
-		    "users: name %s there", name, other->name, other->name);
+		conf_say(n, RK_ERROR, NULL, "rookery.page.listener=%s would open the web console without authentication, "
+		    "although listener %s requires it; set rookery.page.listener=%s", name, other->name, other->name);
 	} else if (https && l->protocol != CONF_SSL && l->protocol != CONF_SASL_SSL) {
-		conf_say(n, RK_ERROR, NULL, "rookery.page.https takes its keys from the listener %s, which has no TLS: name one "
-		    "that has in rookery.page.listener, or use rookery.http.listeners", name);
+		conf_say(n, RK_ERROR, NULL, "rookery.page.https uses the certificate of listener %s, which has no TLS; set "
+		    "rookery.page.listener to an SSL or SASL_SSL listener, or use rookery.http.listeners", name);
 	} else if (!https && (c->rookery_http_listeners.count == 0 || conf_wants_certificate(c, l))) {
-		conf_say(n, RK_ERROR, NULL, "rookery.page.listener=%s: the page has no address where it can be shown; set %s", name,
+		conf_say(n, RK_ERROR, NULL, "rookery.page.listener=%s: the web console has no address to listen on; set %s",
+		    name,
 		    conf_wants_certificate(c, l) ? "rookery.page.https=HOST:9645" : "rookery.http.listeners=127.0.0.1:9644");
 	}
 }

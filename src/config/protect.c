@@ -35,7 +35,7 @@ line_of(const struct conf *c, const char *listener, const char *mechanism, const
 static const char *
 unless_set(const char *text, const char *key)
 {
-	return text == conf_row_find(CONF_BROKERS, rk_str_of(key))->def ? ", which is not set" : "";
+	return text == conf_row_find(CONF_BROKERS, rk_str_of(key))->def ? ", by default" : "";
 }
 
 static void rk_format(5, 6)
@@ -99,7 +99,8 @@ of_class(const struct conf_listener *l, const char *mechanism, const char *key, 
 	    : conf_listener_value(d->c, l, NULL, key);
 
 	if (class != NULL && class[0] != '\0' && !does_the_same(class, mechanism, key))
-		add(d, l->name, mechanism, key, "%s=%s is to %s the listener %s, which this release does not", key, class, does,
+		add(d, l->name, mechanism, key, "%s=%s is not supported: rookery cannot load a Java class to %s listener %s",
+		    key, class, does,
 		    l->name);
 }
 
@@ -107,16 +108,16 @@ static void
 of_tls(const struct conf_listener *l, struct demands *d)
 {
 	if (l->protocol == CONF_SSL || l->protocol == CONF_SASL_SSL)
-		of_class(l, NULL, "ssl.engine.factory.class", "do the TLS of", d);
+		of_class(l, NULL, "ssl.engine.factory.class", "provide TLS for", d);
 }
 
 /* --- logins */
 
 #ifdef HAVE_GSSAPI
-static const char known[] = "PLAIN, SCRAM-SHA-256, SCRAM-SHA-512, OAUTHBEARER and GSSAPI are";
+static const char known[] = "use PLAIN, SCRAM-SHA-256, SCRAM-SHA-512, OAUTHBEARER or GSSAPI";
 #else
 static const char known[] =
-    "PLAIN, SCRAM-SHA-256, SCRAM-SHA-512 and OAUTHBEARER are; GSSAPI: if built with libkrb5-dev";
+    "use PLAIN, SCRAM-SHA-256, SCRAM-SHA-512 or OAUTHBEARER (GSSAPI needs a build with libkrb5-dev)";
 #endif
 
 static bool
@@ -143,8 +144,8 @@ of_mechanisms(const struct conf_listener *l, struct demands *d)
 			    strange.len > 0 ? ", " : "", one.len, one.at);
 	}
 	if (strange.len > 0)
-		add(d, l->name, NULL, key, "clients of the listener %s are to log in by %.*s (%s%s), which this release does "
-		    "not know: %s", l->name, (int)rk_min(strange.len, 200), strange.at, key, unless_set(text, key), known);
+		add(d, l->name, NULL, key, "listener %s enables the unsupported SASL mechanism %.*s (%s%s): %s",
+		    l->name, (int)rk_min(strange.len, 200), strange.at, key, unless_set(text, key), known);
 }
 
 /* As whom this node comes to others. */
@@ -161,14 +162,15 @@ of_own_login(bool controllers, struct demands *d)
 		of_tls(&to, d);
 	if (!conf_logs_in(&to))
 		return;
-	of_class(&to, NULL, "sasl.client.callback.handler.class", "log this node in to", d);
+	of_class(&to, NULL, "sasl.client.callback.handler.class", "authenticate this node to", d);
 	if (!is_known(rk_str_of(by == NULL ? "" : by)))
-		add(d, NULL, NULL, key, "this node is to log in to %s by %s (%s%s), which this release does not know: %s",
-		    controllers ? "controllers" : "brokers", by == NULL ? "nothing" : by, key,
+		add(d, NULL, NULL, key, "this node would authenticate to %s with the unsupported SASL mechanism %s (%s%s): "
+		    "%s",
+		    controllers ? "controllers" : "brokers", by == NULL ? "(empty)" : by, key,
 		    unless_set(by, key), known);
 	else if (strcmp(by, "OAUTHBEARER") == 0 && conf_listener_own(d->c, to.name, by, login_handler) != NULL) {
-		of_class(&to, by, login_handler, "get this node's tokens for", d);
-		of_class(&to, NULL, "sasl.oauthbearer.jwt.retriever.class", "get this node's tokens for", d);
+		of_class(&to, by, login_handler, "get this node's OAuth tokens for", d);
+		of_class(&to, NULL, "sasl.oauthbearer.jwt.retriever.class", "get this node's OAuth tokens for", d);
 	}
 }
 
@@ -180,8 +182,8 @@ of_tokens(const struct conf_listener *l, struct demands *d)
 	static const struct {
 		const char *key, *unless, *what;
 	} claim[] = {
-	    {"sasl.oauthbearer.expected.audience", "sasl.oauthbearer.allow.unverified.audience", "for whom a token is to be"},
-	    {"sasl.oauthbearer.expected.issuer", "sasl.oauthbearer.allow.unverified.issuer", "who is to have issued it"},
+	    {"sasl.oauthbearer.expected.audience", "sasl.oauthbearer.allow.unverified.audience", "audience"},
+	    {"sasl.oauthbearer.expected.issuer", "sasl.oauthbearer.allow.unverified.issuer", "issuer"},
 	};
 	const char *url = conf_listener_value(d->c, l, by, url_key);
 
@@ -189,18 +191,19 @@ of_tokens(const struct conf_listener *l, struct demands *d)
 		return;
 	if (url == NULL || (strncasecmp(url, "file:/", 6) != 0 && strncasecmp(url, "http://", 7) != 0
 		&& strncasecmp(url, "https://", 8) != 0))
-		add(d, l->name, by, url_key, "clients of the listener %s are to log in by OAUTHBEARER, and %s is %s: the issuer's "
-		    "keys, behind file:///, http:// or https://; without them no token counts", l->name, url_key,
-		    url == NULL ? "not set" : "no URL of them");
+		add(d, l->name, by, url_key, "listener %s enables OAUTHBEARER, but %s is %s: set it to the file:///, http:// "
+		    "or https:// URL of the issuer's signing keys, which are needed to verify tokens", l->name, url_key,
+		    url == NULL ? "not set" : "not a supported URL");
 	for (size_t i = 0; i < rk_countof(claim); i++) {
 		const char *text = conf_listener_value(d->c, l, by, claim[i].key);
 		const char *any = conf_listener_value(d->c, l, by, claim[i].unless);
 		if ((text == NULL || text[0] == '\0') && (any == NULL || strcasecmp(any, "true") != 0))
-			add(d, l->name, by, claim[i].key, "clients of the listener %s are to log in by OAUTHBEARER, and %s does not "
-			    "say %s (%s=true: it does not matter)", l->name, claim[i].key, claim[i].what, claim[i].unless);
+			add(d, l->name, by, claim[i].key, "listener %s enables OAUTHBEARER, but %s is not set: set it, or "
+			    "accept tokens with any %s by setting %s=true",
+			    l->name, claim[i].key, claim[i].what, claim[i].unless);
 	}
 	if (conf_listener_own(d->c, l->name, by, server_handler) != NULL)
-		of_class(l, NULL, "sasl.oauthbearer.jwt.validator.class", "check the tokens of", d);
+		of_class(l, NULL, "sasl.oauthbearer.jwt.validator.class", "validate OAuth tokens on", d);
 }
 
 static void
@@ -209,7 +212,7 @@ of_listener(const struct conf_listener *l, struct demands *d)
 	static const char *const by[] = {"PLAIN", "SCRAM-SHA-256", "SCRAM-SHA-512", "GSSAPI", "OAUTHBEARER"};
 
 	of_tls(l, d);
-	of_class(l, NULL, "principal.builder.class", "name the users of", d); /* on PLAINTEXT, too */
+	of_class(l, NULL, "principal.builder.class", "build the principals of", d); /* on PLAINTEXT, too */
 	if (!conf_logs_in(l))
 		return;
 	of_mechanisms(l, d);
@@ -217,7 +220,7 @@ of_listener(const struct conf_listener *l, struct demands *d)
 	for (size_t i = 0; i < rk_countof(by); i++) {
 		uint32_t before = d->count;
 		if (conf_listener_lists(d->c, l, "sasl.enabled.mechanisms", by[i]))
-			of_class(l, by[i], server_handler, "check the logins of", d);
+			of_class(l, by[i], server_handler, "authenticate clients on", d);
 		if (d->count > before)
 			break; /* one line a listener */
 	}
@@ -229,9 +232,9 @@ gather(const struct conf *c, struct demands *d)
 	static const struct {
 		const char *key, *says;
 	} plugin[] = {
-	    {"authorizer.class.name", "decide who may do what, which this release does not: it has " CONF_AUTHORIZER " alone"},
-	    {"create.topic.policy.class.name", "refuse some new topics, which this release does not"},
-	    {"alter.config.policy.class.name", "refuse some changes of configurations, which this release does not"},
+	    {"authorizer.class.name", "the only supported authorizer is " CONF_AUTHORIZER},
+	    {"create.topic.policy.class.name", "rookery cannot load a Java policy that validates new topics"},
+	    {"alter.config.policy.class.name", "rookery cannot load a Java policy that validates config changes"},
 	};
 
 	d->c = c;
@@ -242,7 +245,7 @@ gather(const struct conf *c, struct demands *d)
 	for (size_t i = 0; i < rk_countof(plugin); i++) {
 		const char *class = conf_text(c, plugin[i].key);
 		if (class != NULL && class[0] != '\0' && (i > 0 || strcmp(class, CONF_AUTHORIZER) != 0))
-			add(d, NULL, NULL, plugin[i].key, "%s=%s is to %s", plugin[i].key, class, plugin[i].says);
+			add(d, NULL, NULL, plugin[i].key, "%s=%s is not supported: %s", plugin[i].key, class, plugin[i].says);
 	}
 }
 
@@ -261,8 +264,8 @@ conf_protection(const struct conf *c, struct conf_notes *n)
 	}
 	uint32_t misnamed = conf_misnamed_protection(c, c->rookery_unprotected ? RK_WARN : RK_ERROR, n);
 	if (d.count + misnamed > 0 && !c->rookery_unprotected)
-		conf_say(n, RK_WARN, n->file, "take out what is not there; or, where this node may serve without it, set "
-		    "rookery.unprotected=true");
+		conf_say(n, RK_WARN, n->file, "correct or remove these security settings; to start without the protection "
+		    "that they request, set rookery.unprotected=true");
 	conf_jaas_check(c, n);
 }
 

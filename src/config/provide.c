@@ -131,7 +131,7 @@ file(const struct asking *q, struct rk_str *out, const char **why)
 	uint32_t bad;
 	int may = q->p->path.len > 0 ? may_read(q, path) : 1;
 
-	*why = q->p->path.len <= 0 ? "it names no file" : "its file is not among allowed.paths";
+	*why = q->p->path.len <= 0 ? "the placeholder has no file path" : "the file is not in allowed.paths";
 	if (may <= 0 || q->p->path.len <= 0)
 		return may >= 0;
 	if (!from_file(q, path, &text))
@@ -140,7 +140,7 @@ file(const struct asking *q, struct rk_str *out, const char **why)
 		conf_say(q->notes, RK_ERROR, q->where, "%s:%" PRIu32 ": Malformed \\uxxxx encoding.", path, bad);
 		return false;
 	}
-	*why = "its file has no such key";
+	*why = "the key is not in the file";
 	*out = w.value;
 	return true;
 }
@@ -153,10 +153,10 @@ directory(const struct asking *q, struct rk_str *out, const char **why)
 	int may = q->p->path.len > 0 ? may_read(q, path) : 1;
 	const char *all = zero_ended(q->a, rk_arena_print(q->a, "%s/%s", path, key));
 
-	*why = q->p->path.len <= 0 ? "it names no directory" : "its directory is not among allowed.paths";
+	*why = q->p->path.len <= 0 ? "the placeholder has no directory path" : "the directory is not in allowed.paths";
 	if (may <= 0 || q->p->path.len <= 0)
 		return may >= 0;
-	*why = "its directory has no such file";
+	*why = "the file is not in the directory";
 	if (key[0] == '\0' || strchr(key, '/') != NULL || !w->exists(w->arg, all))
 		return true;
 	return from_file(q, all, out);
@@ -174,7 +174,7 @@ environment(const struct asking *q, struct rk_str *out, const char **why)
 		    q->p->all.len, q->p->all.at, q->p->path.len, q->p->path.at);
 		return false;
 	}
-	*why = "its variable does not match allowlist.pattern";
+	*why = "the variable name does not match allowlist.pattern";
 	bool may = pattern == NULL || w->matches(w->arg, pattern, key, q->a, &wrong);
 	if (wrong.len >= 0) {
 		conf_say(q->notes, RK_ERROR, q->where, "config.providers.%.*s.param.allowlist.pattern=%s: %.*s", q->p->name.len,
@@ -182,7 +182,7 @@ environment(const struct asking *q, struct rk_str *out, const char **why)
 		return false;
 	}
 	if (may) {
-		*why = "there is no such variable in the environment";
+		*why = "the environment variable is not set";
 		*out = rk_str_of(w->variable(w->arg, key));
 	}
 	return true;
@@ -202,15 +202,16 @@ ask(const struct asking *q, struct rk_str *out, const char **why)
 	while (!named && rest.len > 0 && conf_cut(&rest, ',', &one))
 		named = rk_str_eq(one, q->p->name);
 	const char *class = named ? param(q, "class") : NULL;
-	*why = named ? "its provider has no class" : "config.providers does not name its provider";
+	*why = named ? "config.providers.NAME.class is not set for the "
+	    "provider" : "the provider is not listed in config.providers";
 	if (class == NULL)
 		return true;
 	for (size_t i = 0; i < rk_countof(known); i++)
 		if (strncmp(class, package, sizeof package - 1) == 0 && strcmp(class + sizeof package - 1, known[i].name) == 0)
 			return known[i].get(q, out, why);
 	conf_say(q->notes, RK_ERROR, q->where,
-	    "Invalid value %s for configuration config.providers.%.*s.class: Could not load config provider class; there are "
-	    "FileConfigProvider, DirectoryConfigProvider and EnvVarConfigProvider of %.*s",
+	    "Invalid value %s for configuration config.providers.%.*s.class: Could not load config provider class; the "
+	    "supported classes are FileConfigProvider, DirectoryConfigProvider and EnvVarConfigProvider in %.*s",
 	    class, q->p->name.len, q->p->name.at, (int)sizeof package - 2, package);
 	return false;
 }
@@ -263,7 +264,8 @@ provide(const struct conf_providers *from, struct rk_str text, const char *where
 			return RK_STR_NULL;
 		}
 		if (value.len < 0) {
-			conf_say(notes, RK_WARN, where, "%.*s is taken as it is written: %s", p.all.len, p.all.at, why);
+			conf_say(notes, RK_WARN, where, "%.*s is not resolved and is used literally: %s",
+			    p.all.len, p.all.at, why);
 			continue;
 		}
 		int32_t before = (int32_t)(p.all.at - text.at) - done;
@@ -275,7 +277,7 @@ provide(const struct conf_providers *from, struct rk_str text, const char *where
 		return text;
 	out = rk_arena_print(a, "%.*s%.*s", (int)rk_max(out.len, 0), out.at, text.len - done, text.at + done);
 	if (out.len < 0)
-		conf_say(notes, RK_ERROR, where, "what its placeholders stand for is too long");
+		conf_say(notes, RK_ERROR, where, "the value is too long after its placeholders are resolved");
 	return out;
 }
 

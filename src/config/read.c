@@ -120,14 +120,14 @@ hint(struct reading *in, const struct conf_row *r, struct rk_str value)
 	bool number = r->type == CONF_INT || r->type == CONF_LONG || r->type == CONF_SHORT;
 	int64_t n = number ? with_unit(s) : -1;
 	const char *says = s.len <= 0				       ? NULL
-			   : s.at[0] == '"' || s.at[0] == '\''	       ? "a value stands without quotes"
-			   : memchr(s.at, '#', (size_t)s.len) != NULL  ? "a comment has a line of its own"
-			   : s.at[s.len - 1] == ';'		       ? "a line ends without a semicolon"
-			   : number && s.at[0] >= '0' && s.at[0] <= '9' ? "a number is digits alone, in the unit of its key"
+			   : s.at[0] == '"' || s.at[0] == '\''	       ? "remove the quotes around the value"
+			   : memchr(s.at, '#', (size_t)s.len) != NULL  ? "put the comment on a separate line"
+			   : s.at[s.len - 1] == ';'		       ? "remove the semicolon at the end of the line"
+			   : number && s.at[0] >= '0' && s.at[0] <= '9' ? "write only digits, without a unit or separators"
 								       : NULL;
 
 	if (n >= 0 && strstr(r->name, "bytes") != NULL)
-		conf_say(in->notes, RK_WARN, in->where, "write %s=%" PRId64, r->name, n);
+		conf_say(in->notes, RK_WARN, in->where, "size suffixes are not supported; write %s=%" PRId64, r->name, n);
 	else if (says != NULL)
 		conf_say(in->notes, RK_WARN, in->where, "%s: %s", r->name, says);
 }
@@ -147,7 +147,8 @@ fits(struct reading *in, const struct conf_row *r, struct rk_str value, struct r
 		hint(in, r, value);
 	} else if (!good)
 		conf_say(in->notes, RK_ERROR, in->where,
-		    "Invalid value %.*s for configuration %s: what it stands for does not fit there", written.len, written.at,
+		    "Invalid value %.*s for configuration %s: the value from the config provider is not valid for this key",
+		    written.len, written.at,
 		    r->name);
 	rk_arena_free(&a);
 	return good;
@@ -208,7 +209,8 @@ pair(void *arg, struct rk_str key, struct rk_str value, uint32_t line)
 		g->last = false;
 		if (g->line > 0 && line > 0 && !rk_str_eq(rk_str_trim(g->value), rk_str_trim(value))) {
 			snprintf(in->where, sizeof in->where, "%s:%" PRIu32, in->notes->file, line);
-			conf_say(in->notes, RK_WARN, in->where, "%.*s is set again: line %" PRIu32 " does not count", key.len, key.at,
+			conf_say(in->notes, RK_WARN, in->where, "%.*s is set more than once; the value on line "
+			    "%" PRIu32 " is ignored", key.len, key.at,
 			    g->line);
 		}
 	}
@@ -275,7 +277,7 @@ same_ids(struct conf *c, struct conf_notes *notes)
 		    "please use `node.id` instead.");
 	else if (*b != NULL)
 		conf_say(notes, RK_WARN, NULL,
-		    "broker.id is the former name of node.id and goes with Kafka 5.0: write node.id=%d", c->broker_id);
+		    "broker.id is deprecated and will be removed in Kafka 5.0; use node.id=%d", c->broker_id);
 	if (*a == NULL && *b != NULL)
 		conf_slot_set(a, rk_str_of(*b));
 	if (*b == NULL && *a != NULL)
@@ -295,8 +297,9 @@ of_zookeeper(const struct reading *in, const char *file)
 		roles |= rk_str_is(in->given[i].key, "process.roles");
 	}
 	if (keeper && !roles)
-		conf_say(in->notes, RK_ERROR, file, "it is of a broker that runs with ZooKeeper; migrate its cluster to KRaft with "
-		    "Kafka 3.9 first. For a new cluster begin with rookery-server --print-config");
+		conf_say(in->notes, RK_ERROR, file, "this configuration is for a broker in ZooKeeper mode, which is not "
+		    "supported; migrate its cluster to KRaft with Kafka 3.9 first. For a new cluster, start from the output "
+		    "of rookery-server --print-config");
 }
 
 static void
@@ -318,7 +321,7 @@ text_of(const char *file, struct rk_str bytes, struct conf_notes *notes)
 {
 	size_t len = (size_t)rk_max(bytes.len, 0);
 	char *text = rk_arena_raw(notes->arena, rk_text_room(len)), where[512];
-	const char *wrong = "there is no memory for it";
+	const char *wrong = "out of memory";
 	uint32_t line = 1;
 
 	if (text != NULL)
@@ -351,7 +354,8 @@ conf_read(const struct conf_world *world, const char *file, struct rk_str bytes,
 	for (uint32_t i = 0; i < count; i++)
 		override(&in, overrides[i]);
 	if (in.too_many)
-		conf_say(notes, RK_ERROR, file, "there are more than %d keys: this is no server.properties", KEYS_MAX);
+		conf_say(notes, RK_ERROR, file, "the file has more than %d keys; check that it is a server.properties file",
+		    KEYS_MAX);
 	set_all(&in);
 	of_zookeeper(&in, file);
 	rk_mem_put(in.given);

@@ -138,12 +138,9 @@ replica_rules(const struct conf *c, struct conf_notes *n)
 		    c->offsets_topic_compression_codec);
 	if ((int64_t)c->broker_heartbeat_interval_ms * 2 > c->broker_session_timeout_ms)
 		conf_say(n, RK_WARN, NULL,
-		    "broker.heartbeat.interval.ms (%d ms) must be less than or equal to half of "
-		    "the "
-		    "broker.session.timeout.ms (%d ms): a broker that heartbeats more rarely "
-		    "loses its lease. "
-		    "Please increase broker.session.timeout.ms or decrease "
-		    "broker.heartbeat.interval.ms.",
+		    "broker.heartbeat.interval.ms (%d ms) must be less than or equal to half of the "
+		    "broker.session.timeout.ms (%d ms): with less frequent heartbeats, one lost heartbeat can get the broker "
+		    "fenced. Please increase broker.session.timeout.ms or decrease broker.heartbeat.interval.ms.",
 		    c->broker_heartbeat_interval_ms, c->broker_session_timeout_ms);
 }
 

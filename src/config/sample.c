@@ -2,9 +2,14 @@
 #include "src/config/inside.h"
 
 static const char opening[] =
-    "# server.properties of a rookery node. Every key is listed with its default.\n# The keys below are enough for a "
-    "single node that is both broker and "
-    "controller.\nprocess.roles=broker,controller\nnode.id=1\ncontroller.listener.names=CONTROLLER\nlisteners=PLAINTEXT://127.0.0.1:9092,CONTROLLER://127.0.0.1:9093\ncontroller.quorum.bootstrap.servers=127.0.0.1:9093\nlog.dirs=/var/lib/rookery\n";
+    "# server.properties of a rookery node. Every key is listed with its default.\n"
+    "# The keys below are enough for a single node that is both broker and controller.\n"
+    "process.roles=broker,controller\n"
+    "node.id=1\n"
+    "controller.listener.names=CONTROLLER\n"
+    "listeners=PLAINTEXT://127.0.0.1:9092,CONTROLLER://127.0.0.1:9093\n"
+    "controller.quorum.bootstrap.servers=127.0.0.1:9093\n"
+    "log.dirs=/var/lib/rookery\n";
 
 static const char *
 mode_words(const struct conf_row *r)

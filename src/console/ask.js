@@ -16,7 +16,7 @@ export async function post(what, body = {}) {
 		got = await fetch('ask/' + what, { method: 'POST', headers, body: JSON.stringify(body) });
 		answer = await got.json();
 	} catch {
-		throw new Error(got ? `The node answers ${got.status} ${got.statusText}.` : 'The node does not answer.');
+		throw new Error(got ? `The node responded with HTTP ${got.status} ${got.statusText}.` : 'The node is not responding.');
 	}
 	if (!got.ok)
 		throw Object.assign(new Error(answer.error), { status: got.status });
@@ -33,7 +33,7 @@ async function good(part, what) {
 	errors ??= await post('errors');
 	const name = errors[part.error_code] ?? part.error_code;
 	const denied = /AUTHORIZATION/.test(name);
-	throw Object.assign(new Error(denied ? `You may not see ${what} (${name}).` : `Cannot show ${what}: ${name}.`), { denied });
+	throw Object.assign(new Error(denied ? `You are not authorized to view ${what} (${name}).` : `Cannot show ${what}: ${name}.`), { denied });
 }
 
 function* slices(all, size) {

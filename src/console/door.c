@@ -79,13 +79,13 @@ page_door_bars(const struct page *p, const struct page_question *q)
 	if (q->tls)
 		return NULL;
 	if (conf_wants_certificate(p->conf, l))
-		return "This cluster asks for a certificate, which cannot be shown here: come to the address in "
+		return "This cluster requires a client certificate, which needs HTTPS. Open the address in "
 		    "rookery.page.https.";
 	if (l->protocol != CONF_PLAINTEXT && !loopback(q->peer))
-		return "This cluster is protected, and this connection is not: come to the address in rookery.page.https, or "
-		    "from the node's own machine (ssh -L).";
+		return "This cluster is secured, so plain HTTP is allowed only from the node's own machine. Open the address "
+		    "in rookery.page.https, or use an SSH tunnel (ssh -L).";
 	if (!conf_logs_in(l) && q->host != NULL && !own_name(p->conf, q->host))
-		return "This node does not know itself by the name in your address bar: use its address, or add the name to "
+		return "The host name in the URL is not allowed for this node. Use its IP address, or add the name to "
 		    "rookery.page.names.";
 	return NULL;
 }
@@ -235,7 +235,7 @@ static void
 refused(struct rk_timer *t, int64_t now_ms)
 {
 	(void)now_ms;
-	page_refuse(rk_of(t, struct page_call, pause), 401, "The user or the password is wrong.");
+	page_refuse(rk_of(t, struct page_call, pause), 401, "Invalid user name or password.");
 }
 
 /* A refusal takes the same time whether there is such a user or not, and keeps one of the few places that long. */
@@ -266,7 +266,7 @@ by_token(struct page_call *c)
 
 	l->mechanism = ACCESS_OAUTHBEARER;
 	l->why = !node_visit_token(c->page->node, c->page->listener, l->password, &token) ? token.why
-	    : token.user.len > NAME_MAX_BYTES ? "the user's name is too long" : NULL;
+	    : token.user.len > NAME_MAX_BYTES ? "the user name is too long" : NULL;
 	l->user = token.user;
 	if (l->why == NULL && token.ends_ms != 0)
 		l->life_ms = rk_min(LIFE_MS, token.ends_ms - rk_wall(c->page->env));
@@ -284,12 +284,12 @@ page_door_login(struct page_call *c, const struct page_question *q, const struct
 		.peer = rk_arena_str(&c->arena, rk_str_of(q->peer)).at, .why = "no such user", .mechanism = ACCESS_MECHANISMS,
 		.since_ms = rk_now(p->env), .life_ms = LIFE_MS };
 	if (!conf_logs_in(listener_of(p))) {
-		page_refuse(c, 400, "Nobody logs in here.");
+		page_refuse(c, 400, "The web console's listener does not use SASL, so there is no login.");
 	} else if (l->user.len < 0 || l->user.len > NAME_MAX_BYTES || strlen(l->user.at) != (size_t)l->user.len
 	    || l->password.len <= 0) {
-		page_refuse(c, 400, "A login has a user and a password.");
+		page_refuse(c, 400, "A login request needs a user name and a password.");
 	} else if (p->logins == LOGINS_MAX) {
-		page_refuse(c, 429, "Too many are logging in at once: try again.");
+		page_refuse(c, 429, "Too many logins are in progress. Try again.");
 	} else {
 		++*(c->counted = &p->logins);
 		if (l->user.len == 0) {

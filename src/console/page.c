@@ -60,7 +60,7 @@ flatten(struct page_call *c)
 void
 page_answer(struct page_call *c, int status)
 {
-	static const char huge[] = "{\"error\":\"The answer is too long: ask for less at a time.\"}";
+	static const char huge[] = "{\"error\":\"The response is too large. Request fewer items at a time.\"}";
 
 	if (c->json == NULL)
 		flatten(c);
@@ -137,9 +137,9 @@ static void
 unreached(struct page_call *c, const char *why)
 {
 	if (c->broker < 0)
-		page_refuse(c, 502, "No broker can be asked: %s.", why);
+		page_refuse(c, 502, "Cannot query any broker: %s.", why);
 	else
-		page_refuse(c, 502, "Broker %" PRId32 " cannot be asked: %s.", c->broker, why);
+		page_refuse(c, 502, "Cannot query broker %" PRId32 ": %s.", c->broker, why);
 }
 
 static void
@@ -170,7 +170,7 @@ static struct rk_str
 tame(struct page_call *c, struct kp_fetch_req *q)
 {
 	if (q->topics.len != 1 || q->topics.at[0].partitions.len != 1)
-		return rk_lit("a Fetch is of one partition here");
+		return rk_lit("a Fetch must name exactly one partition");
 	struct kp_fetch_req asked = *q;
 	kp_defaults(&kp_fetch_req_d, q);
 	q->topics = asked.topics;
@@ -188,7 +188,8 @@ ask(struct page_call *c, const char *name, const struct access_who *who, const s
 	while (row < end && strcmp(kp_api(row->key)->name, name) != 0)
 		row++;
 	if (row == end) {
-		page_refuse(c, 404, "The page does not ask for %.80s: it only reads.", name);
+		page_refuse(c, 404, "%.80s is not available: the web console supports only certain read-only requests.",
+		    name);
 		return;
 	}
 	c->api = kp_api(row->key);
@@ -197,13 +198,13 @@ ask(struct page_call *c, const char *name, const struct access_who *who, const s
 	if (bad.len < 0 && row->key == KP_FETCH)
 		bad = tame(c, req);
 	if (!number_of(j, "broker", 0, INT32_MAX, &broker) || !number_of(j, "records", 1, PAGE_RECORDS_MAX, &most))
-		bad = rk_lit("broker is to be an id, records from 1 to 500");
+		bad = rk_lit("broker must be a broker ID, and records must be from 1 to 500");
 	if (bad.len >= 0) {
-		page_refuse(c, 400, "This is no %s: %.*s.", name, bad.len, bad.at);
+		page_refuse(c, 400, "Invalid %s request: %.*s.", name, bad.len, bad.at);
 		return;
 	}
 	if (c->page->asks == ASKS_MAX) {
-		page_refuse(c, 503, "Too many questions are under way on this node: try again.");
+		page_refuse(c, 503, "Too many web console requests are in progress on this node. Try again.");
 		return;
 	}
 	++*(c->counted = &c->page->asks);
@@ -266,7 +267,7 @@ route(struct page_call *c, const struct page_question *q, const struct access_wh
 		page_door_logout(c->page, q->session);
 		hello(c, NULL);
 	} else if ((j = rk_json_read(q->body, &c->arena, &why)) == NULL) {
-		page_refuse(c, 400, "This is no JSON: %s.", why);
+		page_refuse(c, 400, "Invalid JSON: %s.", why);
 	} else if (strcmp(q->what, "login") == 0) {
 		page_door_login(c, q, j);
 	} else {
@@ -291,7 +292,7 @@ page_ask(struct page *p, const struct page_question *q)
 	}
 	struct access_who *who = page_door_who(p, q, &c->arena);
 	if (who == NULL && !conf_logs_in(&p->conf->listener[p->listener]))
-		page_refuse(c, 403, "No rule of ssl.principal.mapping.rules makes a user of your certificate.");
+		page_refuse(c, 403, "No rule in ssl.principal.mapping.rules matches your certificate.");
 	else
 		route(c, q, who);
 	access_who_drop(who);
@@ -315,7 +316,7 @@ void
 page_close(struct page *p)
 {
 	while (!rk_list_empty(&p->calls))
-		page_refuse(rk_of(p->calls.next, struct page_call, link), 503, "This node is stopping.");
+		page_refuse(rk_of(p->calls.next, struct page_call, link), 503, "This node is shutting down.");
 	rk_assert(p->asks == 0 && p->logins == 0);
 	page_door_close(p);
 	node_visits_free(p->visits);

@@ -44,7 +44,7 @@ const offline = p => p.leader < 0, behind = p => p.isr.length < p.replicas.lengt
 const health = parts => parts.some(offline) ? tag('offline', 'bad') : parts.some(behind) ? tag('under-replicated', 'warn')
 	: tag('in sync', 'good');
 const brokerLink = id => id < 0 ? tag('none', 'bad') : link('broker', id);
-const needs = right => empty(`Your user lacks the right ${right}.`);
+const needs = right => empty(`This requires the permission ${right}.`);
 const tabs = (...all) => h('nav', all.map((tab, i) => h('a' + ((here().tab ?? all[0]) === tab ? '.here' : ''),
 	{ href: address({ view: here().view, name: here().name, tab: i > 0 ? tab : undefined }) }, tab[0].toUpperCase() + tab.slice(1))));
 
@@ -64,7 +64,7 @@ function disksCard(c, ids) {
 	return card('disks', 'Disks', null, !c.described ? needs('Describe on the cluster') : table([
 		['Broker', d => brokerLink(d.id)], ['Directory', d => [h('code', d.log_dir), d.is_cordoned && [' ', tag('cordoned', 'warn')]]],
 		['Used', used, 'line'], ['Free', d => bytes(d.usable_bytes), 'n'], ['Size', d => bytes(d.total_bytes), 'n'],
-	], diskRows(c, ids), 'None is known yet.'));
+	], diskRows(c, ids), 'No log directories reported yet.'));
 }
 
 function quorumCard(c) {
@@ -74,12 +74,12 @@ function quorumCard(c) {
 	const role = v => v.replica_id === q.leader_id ? tag('leader', 'good') : tag(q.observers.includes(v) ? 'observer' : 'voter');
 	const heard = v => v.last_fetch_timestamp < 0 ? tag('never', 'warn')
 		: h('span' + (now - v.last_fetch_timestamp > 5000 ? '.bad' : ''), (Math.max(now - v.last_fetch_timestamp, 0) / 1000).toFixed(1), ' s ago');
-	return card('quorum', 'Metadata quorum', q && h('span.dim', `epoch ${q.leader_epoch}, committed to ${count(q.high_watermark)}`),
+	return card('quorum', 'Metadata quorum', q && h('span.dim', `epoch ${q.leader_epoch}, high watermark ${count(q.high_watermark)}`),
 		failed('quorum') || table([
 			['Node', v => v.replica_id], ['Role', role],
 			['Address', v => q.nodes.find(n => n.node_id === v.replica_id)?.listeners.map(l => `${l.host}:${l.port}`).join(', ')],
-			['Behind by', v => count(v.log_end_offset < 0 ? undefined : Math.max(q.high_watermark - v.log_end_offset, 0)), 'n'],
-			['Last heard', heard, 'n'],
+			['Lag', v => count(v.log_end_offset < 0 ? undefined : Math.max(q.high_watermark - v.log_end_offset, 0)), 'n'],
+			['Last fetch', heard, 'n'],
 		], q && [...q.current_voters, ...q.observers]));
 }
 
@@ -109,7 +109,7 @@ function clusterView() {
 			['Groups', count(theGroups(c)?.list.length)], m && ['Messages/s', rate(m.list.some(t => known(t.pace.rate)) ? sum(busy, t => t.pace.rate) : undefined)]),
 		card('brokers', 'Brokers', null, table([
 			['Broker', b => brokerLink(b.broker_id)], ['State', b => b.is_fenced ? tag('fenced', 'bad') : tag('serving', 'good')],
-			['Address for brokers', b => `${b.host}:${b.port}`], ['Rack', b => b.rack ?? '–'],
+			['Inter-broker address', b => `${b.host}:${b.port}`], ['Rack', b => b.rack ?? '–'],
 			['Leaders', b => count(parts && load(b.broker_id).leads), 'n'], ['Replicas', b => count(parts && load(b.broker_id).has), 'n'],
 			['Out of sync', b => h('span' + (load(b.broker_id).lags ? '.warn' : ''), count(parts && load(b.broker_id).lags)), 'n'],
 		], c.brokers)),
@@ -128,14 +128,14 @@ function configsCard(kind, name, broker) {
 	return card('configs', 'Configs', search('Find a config'), failed(key) || pagedTable([
 		['Name', k => h('code', { title: k.documentation ?? undefined }, k.name), 'line'],
 		['Value', k => k.is_sensitive ? tag('hidden') : k.value === null ? h('span.dim', 'null') : h('code', k.value)],
-		['Set by', k => set(k) ? tag(SOURCES[k.config_source], 'good') : h('span.dim', 'default'), 'line'],
-	], all && matching(all).toSorted((a, b) => rank(a) - rank(b) || (a.name < b.name ? -1 : 1)), 'No config has such a name.'));
+		['Source', k => set(k) ? tag(SOURCES[k.config_source], 'good') : h('span.dim', 'default'), 'line'],
+	], all && matching(all).toSorted((a, b) => rank(a) - rank(b) || (a.name < b.name ? -1 : 1)), 'No matching configs.'));
 }
 
 function brokerView({ name }) {
 	const c = theCluster(), b = c?.brokers.find(b => String(b.broker_id) === name), all = theTopics();
 	if (!b)
-		return empty(c ? 'There is no such broker.' : 'Loading…');
+		return empty(c ? 'Broker not found.' : 'Loading…');
 	const load = all && loadOf(all.flatMap(t => t.parts))(b.broker_id);
 	return [h('h1', 'Broker ' + name, h('small', `${b.host}:${b.port}`, b.rack && `, rack ${b.rack}`)),
 		tiles(['State', b.is_fenced ? 'fenced' : 'serving', { mood: b.is_fenced ? 'bad' : 'good' }], ['Leaders', count(load?.leads)],
@@ -162,10 +162,10 @@ function topicsView({ sort, internal }) {
 	const names = rows?.map(t => t.name);
 	if (m === undefined && c && names?.length)
 		m = want('some ' + names, async () => ask.measured((await ask.topics(names)).filter(t => !t.error_code), c), slower(partsOf(rows)));
-	return [h('h1', 'Topics', h('small', count(listed?.length), m === null && ', measuring all…')),
+	return [h('h1', 'Topics', h('small', count(listed?.length), m === null && ', loading statistics…')),
 		h('section', { id: 'topics' }, h('div.bar', search('Find a topic'), h('span.grow'),
 			button('Internal topics', { internal: internal ? undefined : 1, page: undefined }, internal)),
-		failed('topics') || table(columns, rows, all?.length ? 'No topic has such a name.' : 'There is no topic that you may see.'), foot)];
+		failed('topics') || table(columns, rows, all?.length ? 'No matching topics.' : 'No topics exist, or you are not authorized to view them.'), foot)];
 }
 
 function partitionsCard(t) {
@@ -173,7 +173,7 @@ function partitionsCard(t) {
 	return card('partitions', 'Partitions', null, pagedTable([
 		['Partition', p => h('a', { href: address({ view: 'topic', name: t.name, tab: 'messages', partition: p.index }) }, p.index), '', p => p.index],
 		['State', p => health([p])], ['Leader', p => brokerLink(p.leader), '', p => p.leader], ['Replicas', p => p.replicas.map(replica(p))],
-		['First offset', p => count(p.start), 'n'], ['Next offset', p => count(p.end), 'n'],
+		['Start offset', p => count(p.start), 'n'], ['End offset', p => count(p.end), 'n'],
 		['Messages', p => count(p.end - p.start), 'n', p => p.end - p.start], ['Size', p => bytes(p.bytes), 'n', p => p.bytes],
 	], t.parts));
 }
@@ -207,7 +207,7 @@ function messageRows(r, id) {
 function messagesCard(t, where) {
 	const part = t.parts.find(p => p.index === (parseInt(where.partition) || 0));
 	if (!part)
-		return empty('There is no such partition.');
+		return empty('Partition not found.');
 	const id = `${t.id} ${part.index}`, key = `messages ${id} ${where.from} ${where.at}`, there = known(part.end - part.start);
 	const got = there ? want(key, before => readMessages(part, where, before), 1000) : undefined;
 	const go = change => location.assign(changed({ from: undefined, at: undefined, ...change }));
@@ -223,14 +223,14 @@ function messagesCard(t, where) {
 		button('Later', !got?.follows && got?.next < part.end && from(got.next))),
 	failed(key) || (got?.list.length ? h('table', h('thead', h('tr', h('th.n', 'Offset'), ['Time', 'Key', 'Value', 'Headers'].map(x => h('th', x)))),
 		h('tbody', (got.follows ? got.list.toReversed() : got.list).map(r => messageRows(r, `${id} ${r.offset}`))))
-		: empty(!there ? 'This partition has no leader that answers.' : got ? 'No messages here yet.' : 'Loading…')));
+		: empty(!there ? 'The partition has no leader, or its leader is not responding.' : got ? 'No messages here yet.' : 'Loading…')));
 }
 
 function readersCard(c, name) {
 	const all = theGroups(c)?.list, m = all && want('lagging', () => ask.lagging(all), slower(10 * all.length));
 	const its = g => g.parts?.filter(p => p.topic === name && p.offset >= 0) ?? [];
-	return card('readers', 'Groups that read it', null, pagedTable([['Group', g => link('group', g.name)], ['Kind', kind], ['State', state],
-		['Lag in this topic', g => count(sum(its(g), p => p.lag)), 'n']], m?.list.filter(g => its(g).length), 'None has an offset here.'));
+	return card('readers', 'Groups that consume this topic', null, pagedTable([['Group', g => link('group', g.name)], ['Type', kind], ['State', state],
+		['Lag in this topic', g => count(sum(its(g), p => p.lag)), 'n']], m?.list.filter(g => its(g).length), 'No group has committed offsets for this topic.'));
 }
 
 function topicView(where) {
@@ -240,7 +240,7 @@ function topicView(where) {
 		return [h('h1', name), failed(key) || empty('Loading…')];
 	return [h('h1', name, h('small', t.id), health(t.parts)),
 		tiles(['Partitions', count(t.parts.length)], ['Messages', count(t.messages)], ['Messages/s', rate(t.pace.rate), t.pace],
-			['Size', bytes(t.bytes)], ['With all replicas', bytes(t.stored)], ['Growth', bytes(t.growth.rate, '/s')]),
+			['Size', bytes(t.bytes)], ['Size of all replicas', bytes(t.stored)], ['Growth', bytes(t.growth.rate, '/s')]),
 		tabs('partitions', 'messages', 'groups', 'configs'),
 		tab === 'messages' ? messagesCard(t, where) : tab === 'groups' ? readersCard(c, name)
 			: tab === 'configs' ? configsCard(ask.TOPIC, name) : partitionsCard(t)];
@@ -258,34 +258,34 @@ function groupsView({ sort }) {
 	const of = g => m?.by.get(g.name), number = (title, value, shown) => [title, g => shown(value(of(g))), 'n', g => value(of(g))];
 	const read = g => [...new Set(of(g)?.parts?.map(p => p.topic))];
 	const columns = [
-		['Group', g => link('group', g.name), '', g => g.name], ['Kind', kind, 'line', kind], ['State', state, '', g => g.state],
+		['Group', g => link('group', g.name), '', g => g.name], ['Type', kind, 'line', kind], ['State', state, '', g => g.state],
 		['Topics', g => [read(g).slice(0, 3).map((t, i) => [i > 0 && ', ', link('topic', t)]), read(g).length > 3 && ` and ${read(g).length - 3} more`]],
 		number('Members', g => g?.members?.length, count), number('Messages/s', g => g?.pace?.rate, rate), number('Lag', g => g?.lag, count),
 	];
 	const listed = all && matching(all).toSorted((a, b) => a.name < b.name ? -1 : 1), [rows, foot] = paged(columns, listed);
 	if (m === undefined && rows?.length)
 		m = want('lag ' + JSON.stringify(rows.map(g => g.name)), () => ask.lagging(rows));
-	return [h('h1', 'Groups', h('small', count(listed?.length), m === null && ', measuring all…')),
+	return [h('h1', 'Groups', h('small', count(listed?.length), m === null && ', loading statistics…')),
 		h('section', { id: 'groups' }, h('div.bar', search('Find a group')),
-			table(columns, rows, all?.length ? 'No group has such a name.' : 'There is no group that you may see.'), foot)];
+			table(columns, rows, all?.length ? 'No matching groups.' : 'No groups exist, or you are not authorized to view them.'), foot)];
 }
 
 function groupView({ name = '', tab }) {
 	const all = theGroups(theCluster())?.list, listed = all?.find(g => g.name === name);
 	const g = listed && want('group ' + name, () => ask.lagging([listed]))?.list[0];
 	if (!g)
-		return [h('h1', name), empty(all && !listed ? 'There is no such group, or you may not see it.' : 'Loading…')];
+		return [h('h1', name), empty(all && !listed ? 'The group does not exist, or you are not authorized to view it.' : 'Loading…')];
 	const offsets = () => card('offsets', 'Offsets', null, pagedTable([
-		['Topic', p => link('topic', p.topic), '', p => p.topic], ['Partition', p => p.index, 'n', p => p.index], ['Read by', p => p.clients.join(', ') || '–'],
-		[g.type === 'share' ? 'Start offset' : 'Committed', p => p.offset < 0 ? '–' : h('a',
+		['Topic', p => link('topic', p.topic), '', p => p.topic], ['Partition', p => p.index, 'n', p => p.index], ['Client ID', p => p.clients.join(', ') || '–'],
+		[g.type === 'share' ? 'Start offset' : 'Committed offset', p => p.offset < 0 ? '–' : h('a',
 			{ href: address({ view: 'topic', name: p.topic, tab: 'messages', partition: p.index, from: p.offset }) }, count(p.offset)), 'n'],
-		['Next offset', p => count(p.end), 'n'], ['Lag', p => count(p.lag), 'n', p => p.lag],
-	], (g.parts ?? []).toSorted((a, b) => (a.topic > b.topic) - (a.topic < b.topic) || a.index - b.index), 'It has committed nothing.'));
+		['End offset', p => count(p.end), 'n'], ['Lag', p => count(p.lag), 'n', p => p.lag],
+	], (g.parts ?? []).toSorted((a, b) => (a.topic > b.topic) - (a.topic < b.topic) || a.index - b.index), 'The group has no committed offsets.'));
 	const members = () => card('members', 'Members', null, pagedTable([
-		['Client', m => m.client_id], ['Host', m => m.client_host.replace(/^\//, ''), 'line'],
+		['Client ID', m => m.client_id], ['Host', m => m.client_host.replace(/^\//, ''), 'line'],
 		['Member', m => h('code', m.instance_id ?? m.group_instance_id ?? m.member_id)],
-		['Assigned', m => m.has.map(t => h('div', link('topic', t.topic_name), ' ', t.partitions.toSorted((a, b) => a - b).join(', ')))],
-	], g.members ?? [], 'It has no members.'));
+		['Assignment', m => m.has.map(t => h('div', link('topic', t.topic_name), ' ', t.partitions.toSorted((a, b) => a - b).join(', ')))],
+	], g.members ?? [], 'The group has no members.'));
 	return [h('h1', name, h('small', kind(g), g.assignor && `, assignor ${g.assignor}`), state(g)),
 		tiles(['Lag', count(g.lag)], ['Messages/s', rate(g.pace?.rate), g.pace], ['Members', count(g.members?.length)],
 			['Coordinator', brokerLink(g.broker)]),
@@ -314,7 +314,7 @@ function loginView(me) {
 		e.target.password.value = '';
 	};
 	return h('form.login', { id: 'login', onsubmit: enter }, h('h1', 'Log in'),
-		h('p.dim', 'With your user of this cluster. You see what its rights allow.', me.tokens && ' For a token, leave the user empty.'),
+		h('p.dim', 'Use your SASL credentials for this cluster. Its ACLs determine what you can view.', me.tokens && ' To use an OAuth token, leave the user empty.'),
 		h('label', 'User', h('input', { name: 'user', autocomplete: 'username', autofocus: '', required: !me.tokens })),
 		h('label', me.tokens ? 'Password or token' : 'Password',
 			h('input', { name: 'password', type: 'password', autocomplete: 'current-password', required: '' })),
@@ -342,7 +342,7 @@ function draw() {
 		h('a.brand', { href: '#cluster' }, h('img', { src: 'icon.svg', alt: '', width: 26, height: 26 }), 'rookery'),
 		inside && [h('nav', ['Cluster', 'Topics', 'Groups'].map(x => h('a' + (x.toLowerCase() === part ? '.here' : ''), { href: '#' + x.toLowerCase() }, x))),
 			h('span.dim', { id: 'who', title: 'rookery ' + me.version }, me.user !== 'ANONYMOUS' && `${me.user} at `, `node ${me.node}`),
-			h('button' + (live ? '.on' : ''), { id: 'live', title: live ? 'Pause' : 'Go on', onclick: () => soon(live = !live) }, live ? 'Live' : 'Paused'),
+			h('button' + (live ? '.on' : ''), { id: 'live', title: live ? 'Pause' : 'Resume', onclick: () => soon(live = !live) }, live ? 'Live' : 'Paused'),
 			me.logins && h('button', { id: 'logout', onclick: logOut }, 'Log out')]));
 	morph(document.querySelector('main'), h('main',
 		h('div', { id: 'troubles', role: 'status' }, [...troubles].slice(0, 5).map(text => h('p.trouble', text))), h('div', view)));

@@ -77,11 +77,12 @@ batch(struct reading *r, const uint8_t *b, size_t len, struct rk_arena *a)
 	struct kp_record k;
 
 	if (kp_batch_check(b, len) != RK_OK || codec >= KP_CODECS)
-		return "it is damaged";
+		return "it is corrupt";
 	enum rk_err err = codec == KP_NONE ? RK_OK
 	    : kp_inflate_all(codec, b + KP_BATCH_HEAD, len - KP_BATCH_HEAD, PAGE_PLAIN_MAX, a, &plain);
 	if (err != RK_OK)
-		return err == RK_CORRUPT_MESSAGE ? "it is not compressed as it says" : "it has more than 64 MiB inside";
+		return err == RK_CORRUPT_MESSAGE ? "it cannot be decompressed" : "it is larger than 64 MiB after "
+		    "decompression";
 	r->opened += (uint64_t)rk_max(plain.len, 0);
 	kp_records_start(&it, b, (const uint8_t *)plain.at, (size_t)rk_max(plain.len, 0));
 	while (kp_records_next(&it, &k)) {
@@ -94,7 +95,7 @@ batch(struct reading *r, const uint8_t *b, size_t len, struct rk_arena *a)
 	}
 	if (!it.bad)
 		r->next = rk_max(r->next, behind(kp_batch_last(b))); /* compaction may have taken its last ones */
-	return it.bad ? "what is in it are no records" : NULL;
+	return it.bad ? "its records are malformed" : NULL;
 }
 
 void
@@ -112,7 +113,7 @@ page_records(const uint8_t *p, size_t len, int64_t offset, int32_t most, struct 
 			break; /* a fetch may end in the middle of one */
 		bool sound = kp_batch_magic(p) == 2 && size >= KP_BATCH_HEAD && base >= 0 && base < INT64_MAX - INT32_MAX;
 		trouble = sound ? batch(&r, p, (size_t)size, &a)
-		    : kp_batch_magic(p) < 2 ? "it is in a format from before Kafka 0.11" : "it is damaged";
+		    : kp_batch_magic(p) < 2 ? "it uses a message format older than Kafka 0.11" : "it is corrupt";
 		if (trouble != NULL)
 			r.next = behind(rk_max(r.next, sound ? kp_batch_last(p) : base));
 		rk_arena_reset(&a);

@@ -190,6 +190,6 @@ export function inFull(title, field) {
 	if (!field?.bytes)
 		return h('div.dim', title, field ? ': empty' : ': null');
 	const { raw, text } = decoded(field);
-	return [h('div.dim', title, `, ${count(field.bytes)} bytes`, raw.length < field.bytes && `; the first ${count(raw.length)}`),
+	return [h('div.dim', title, `, ${count(field.bytes)} bytes`, raw.length < field.bytes && `; showing the first ${count(raw.length)}`),
 		h('pre', field.full ??= text !== undefined ? indented(text) : dump(raw))];
 }

@@ -794,7 +794,7 @@ START_TEST(a_running_node_keeps_its_listeners)
 	    "SSL://h:5,PLAINTEXT://127.0.0.1:1,CONTROLLER://127.0.0.1:2");
 	ck_assert_uint_eq(c->listener_count, 2);
 	ck_assert_ptr_eq(c->listener[0].name, name);
-	ck_assert(rk_str_is(why, "what a node listens on is read from server.properties when it starts"));
+	ck_assert(rk_str_is(why, "listeners are read from server.properties at startup and cannot be changed dynamically"));
 	change(c, CONF_THIS_BROKER, "listener.security.protocol.map", "PLAINTEXT:SASL_SSL,CONTROLLER:PLAINTEXT");
 	ck_assert_int_eq(c->listener[0].protocol, CONF_PLAINTEXT);
 	ck_assert_uint_eq(c->listeners.count, 2); /* nor do the texts say otherwise */
@@ -844,10 +844,10 @@ START_TEST(a_page_that_cannot_be_shown_as_it_is_set_is_refused)
 	static const char *const rows[][2] = {
 		{ "rookery.page.listener=plaintext;rookery.http.listeners=:9644", NULL },
 		{ "rookery.page.listener=PLAINTEXT", "set rookery.http.listeners" },
-		{ "rookery.page.listener=true;rookery.http.listeners=:9644", "none of this node's listeners" },
-		{ "rookery.page.listener=CONTROLLER;rookery.http.listeners=:9644", "none of this node's listeners" },
+		{ "rookery.page.listener=true;rookery.http.listeners=:9644", "is not a client listener" },
+		{ "rookery.page.listener=CONTROLLER;rookery.http.listeners=:9644", "is not a client listener" },
 		{ "rookery.page.listener=PLAINTEXT;rookery.page.https=:9645", "which has no TLS" },
-		{ "rookery.page.https=:9645", "the page is off" },
+		{ "rookery.page.https=:9645", "the web console is disabled" },
 		{ "rookery.page.https=9645", "{host}:{port}" },
 	};
 

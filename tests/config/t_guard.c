@@ -141,7 +141,7 @@ START_TEST(a_stored_placeholder_without_a_value_does_not_become_a_password)
 
 	configure("listener.name.sasl_ssl.plain.sasl.jaas.config=m required user_a=b;");
 	ck_assert_int_eq(store(key, "m required user_a=\"${vault:a}\";"), RK_INVALID_CONFIG);
-	ck_assert_str_eq(why.at, "${vault:a} has no value: config.providers does not name its provider");
+	ck_assert_str_eq(why.at, "${vault:a} has no value: the provider is not listed in config.providers");
 	ck_assert_str_eq(conf_text(conf, key), "m required user_a=b;");
 }
 END_TEST

@@ -129,7 +129,7 @@ START_TEST(a_relative_folder_lies_in_the_working_directory)
 	ck_assert_str_eq(c->metadata_dir, "/srv/k/meta");
 	ck_assert(conf_cordoned(c, "/srv/k/one") && !conf_cordoned(c, "/srv/k/meta"));
 	conf_folder_hints(c, &notes);
-	ck_assert_str_eq(said(RK_INFO), ": log.dir: one is the directory /srv/k/one");
+	ck_assert_str_eq(said(RK_INFO), ": log.dir: the relative path one resolves to /srv/k/one");
 	ck_assert_str_eq(said(RK_WARN), "");
 }
 END_TEST
@@ -140,11 +140,11 @@ START_TEST(a_folder_that_looks_like_something_else_is_a_path_and_a_warning)
 	    {"\"/srv/kafka\"", "/srv/k/\"/srv/kafka\"", "quotes"},
 	    {"C:\\kafka-logs", "/srv/k/C:kafka-logs", "Windows"}, /* one backslash is an escape in such a file */
 	    {"C:/kafka-logs", "/srv/k/C:/kafka-logs", "Windows"},
-	    {"~/data", "/srv/k/~/data", "home"},
+	    {"~/data", "/srv/k/~/data", "~ is not expanded"},
 	    {"$HOME/data", "/srv/k/$HOME/data", "shell"},
 	    {"${env:HOME}/data", "/srv/k/${env:HOME}/data", "provider"},
 	    {"/a;/b", "/a;/b", "commas"},
-	    {"a\\\\b", "/srv/k/a\\b", "parted by /"},
+	    {"a\\\\b", "/srv/k/a\\b", "use / as the path separator"},
 	};
 
 	for (size_t i = 0; i < rk_countof(odd); i++) {
@@ -246,7 +246,8 @@ START_TEST(placeholders_stand_for_what_kafka_finds)
 		/* Whoever wrote it hears that it stands for nothing. */
 		bool stays = strcmp(rack[i][0], rack[i][1]) == 0 && strchr(rack[i][0], ':') != NULL
 			     && strchr(rack[i][0], '}') != NULL;
-		ck_assert_msg(stays == (strstr(said(RK_WARN), "is taken as it is written") != NULL), "%s", rack[i][0]);
+		ck_assert_msg(stays == (strstr(said(RK_WARN), "is not resolved and is used "
+		    "literally") != NULL), "%s", rack[i][0]);
 	}
 	with(rk_arena_print(&arena, "%snum.partitions=${env:SIX}\n", providers).at);
 	ck_assert_int_eq(c->num_partitions, 6);
@@ -339,7 +340,7 @@ START_TEST(a_records_placeholder_acts_and_is_shown_as_it_is_written)
 	ck_assert_int_eq(c->message_max_bytes, 6);
 	ck_assert_int_eq(conf_set_dynamic(c, CONF_ALL_BROKERS, rk_lit("message.max.bytes"), pw, &arena, &why),
 	    RK_INVALID_CONFIG);
-	ck_assert_str_eq(why.at, "what ${env:PW} stands for does not fit");
+	ck_assert_str_eq(why.at, "the value that ${env:PW} resolves to is not valid for this key");
 	ck_assert_int_eq(c->message_max_bytes, 1048588);
 	ck_assert_int_eq(conf_set_dynamic(c, CONF_THIS_BROKER, want, RK_STR_NULL, &arena, &why), RK_OK);
 	ck_assert_ptr_null(c->ssl_keystore_location);
@@ -351,20 +352,21 @@ START_TEST(a_key_that_is_set_twice_counts_once)
 	with("num.partitions=x\nnum.partitions=4\n");
 	ck_assert_str_eq(said(RK_ERROR), "");
 	ck_assert_int_eq(c->num_partitions, 4);
-	ck_assert_str_eq(said(RK_WARN), "s.properties:7: num.partitions is set again: line 6 does not count");
+	ck_assert_str_eq(said(RK_WARN), "s.properties:7: num.partitions is set more than once; the value on line 6 is "
+	    "ignored");
 }
 END_TEST
 
 START_TEST(a_slip_is_named)
 {
 	static const char *const slip[][2] = {
-	    {"log.segment.bytes=1GB", "write log.segment.bytes=1073741824"},
-	    {"log.segment.bytes=512 MiB", "write log.segment.bytes=536870912"},
-	    {"log.segment.bytes=1_000_000", "log.segment.bytes: a number is digits alone, in the unit of its key"},
-	    {"log.retention.ms=7 m", "log.retention.ms: a number is digits alone, in the unit of its key"},
-	    {"num.partitions=3 # three", "num.partitions: a comment has a line of its own"},
-	    {"num.partitions=\"3\"", "num.partitions: a value stands without quotes"},
-	    {"num.partitions=3;", "num.partitions: a line ends without a semicolon"},
+	    {"log.segment.bytes=1GB", "size suffixes are not supported; write log.segment.bytes=1073741824"},
+	    {"log.segment.bytes=512 MiB", "size suffixes are not supported; write log.segment.bytes=536870912"},
+	    {"log.segment.bytes=1_000_000", "log.segment.bytes: write only digits, without a unit or separators"},
+	    {"log.retention.ms=7 m", "log.retention.ms: write only digits, without a unit or separators"},
+	    {"num.partitions=3 # three", "num.partitions: put the comment on a separate line"},
+	    {"num.partitions=\"3\"", "num.partitions: remove the quotes around the value"},
+	    {"num.partitions=3;", "num.partitions: remove the semicolon at the end of the line"},
 	    {"NUM_PARTITIONS=3", "unknown configuration NUM_PARTITIONS is ignored; did you mean num.partitions?"},
 	};
 
@@ -382,9 +384,9 @@ END_TEST
 	"listener.security.protocol.map=PLAINTEXT:PLAINTEXT,LOGIN:SASL_SSL,CONTROLLER:PLAINTEXT\n"
 #define TOKENS "sasl.enabled.mechanisms=OAUTHBEARER\nsasl.oauthbearer.jwks.endpoint.url=file:///keys\n"
 #ifdef HAVE_GSSAPI
-#define KNOWN "PLAIN, SCRAM-SHA-256, SCRAM-SHA-512, OAUTHBEARER and GSSAPI are"
+#define KNOWN "use PLAIN, SCRAM-SHA-256, SCRAM-SHA-512, OAUTHBEARER or GSSAPI"
 #else
-#define KNOWN "PLAIN, SCRAM-SHA-256, SCRAM-SHA-512 and OAUTHBEARER are; GSSAPI: if built with libkrb5-dev"
+#define KNOWN "use PLAIN, SCRAM-SHA-256, SCRAM-SHA-512 or OAUTHBEARER (GSSAPI needs a build with libkrb5-dev)"
 #endif
 #define AUTHORIZER "org.apache.kafka.metadata.authorizer.StandardAuthorizer"
 
@@ -392,38 +394,39 @@ START_TEST(protection_that_is_not_there_stops_the_start)
 {
 	static const char *const asks[][2] = {
 #ifndef HAVE_GSSAPI
-	    {SASL, "s.properties: clients of the listener LOGIN are to log in by GSSAPI (sasl.enabled.mechanisms, which is "
-		"not set), which this release does not know: " KNOWN},
+	    {SASL, "s.properties: listener LOGIN enables the unsupported SASL mechanism GSSAPI (sasl.enabled.mechanisms, by "
+	    "default): " KNOWN},
 #endif
 	    {SASL "sasl.enabled.mechanisms=PLAIN, DIGEST-MD5, SCRAM-SHA-256,NTLM\n",
-		"s.properties:9: clients of the listener LOGIN are to log in by DIGEST-MD5, NTLM (sasl.enabled.mechanisms), "
-		"which this release does not know: " KNOWN},
+		"s.properties:9: listener LOGIN enables the unsupported SASL mechanism DIGEST-MD5, NTLM "
+		"(sasl.enabled.mechanisms): " KNOWN},
 	    {SASL "sasl.enabled.mechanisms=PLAIN\nlistener.name.login.sasl.enabled.mechanisms=DIGEST-MD5\n",
-		"s.properties:10: clients of the listener LOGIN are to log in by DIGEST-MD5 (sasl.enabled.mechanisms), which "
-		"this release does not know: " KNOWN},
+		"s.properties:10: listener LOGIN enables the unsupported SASL mechanism DIGEST-MD5 "
+		"(sasl.enabled.mechanisms): " KNOWN},
 	    {"listener.security.protocol.map=PLAINTEXT:SASL_PLAINTEXT,CONTROLLER:PLAINTEXT\n"
 	     "sasl.enabled.mechanisms=PLAIN\nsasl.mechanism.inter.broker.protocol=NTLM\n",
-		"s.properties:8: this node is to log in to brokers by NTLM (sasl.mechanism.inter.broker.protocol), "
-		"which this release does not know: " KNOWN},
+		"s.properties:8: this node would authenticate to brokers with the unsupported SASL mechanism NTLM "
+		"(sasl.mechanism.inter.broker.protocol): " KNOWN},
 	    {"process.roles=broker\nlisteners=PLAINTEXT://127.0.0.1:1\nsasl.mechanism.controller.protocol=DIGEST-MD5\n"
 	     "listener.security.protocol.map=PLAINTEXT:PLAINTEXT,CONTROLLER:SASL_SSL\n",
-		"s.properties:8: this node is to log in to controllers by DIGEST-MD5 (sasl.mechanism.controller.protocol), "
-		"which this release does not know: " KNOWN},
+		"s.properties:8: this node would authenticate to controllers with the unsupported SASL mechanism DIGEST-MD5 "
+		"(sasl.mechanism.controller.protocol): " KNOWN},
 	    {SASL "sasl.enabled.mechanisms=OAUTHBEARER\nsasl.oauthbearer.expected.audience=a\n"
 		"sasl.oauthbearer.expected.issuer=i\n",
-		"s.properties: clients of the listener LOGIN are to log in by OAUTHBEARER, and sasl.oauthbearer.jwks.endpoint.url is "
-		"not set: the issuer's keys, behind file:///, http:// or https://; without them no token counts"},
+		"s.properties: listener LOGIN enables OAUTHBEARER, but sasl.oauthbearer.jwks.endpoint.url is not set: set it "
+		"to the file:///, http:// or https:// URL of the issuer's signing keys, which are needed to verify tokens"},
 	    {SASL TOKENS "sasl.oauthbearer.expected.audience=a\n",
-		"s.properties: clients of the listener LOGIN are to log in by OAUTHBEARER, and sasl.oauthbearer.expected.issuer does "
-		"not say who is to have issued it (sasl.oauthbearer.allow.unverified.issuer=true: it does not matter)"},
+		"s.properties: listener LOGIN enables OAUTHBEARER, but sasl.oauthbearer.expected.issuer is not set: set it, "
+		"or accept tokens with any issuer by setting sasl.oauthbearer.allow.unverified.issuer=true"},
 	    {"authorizer.class.name=x.Y\n",
-		"s.properties:6: authorizer.class.name=x.Y is to decide who may do what, which this release does not: it has "
-		AUTHORIZER " alone"},
+		"s.properties:6: authorizer.class.name=x.Y is not supported: the only supported authorizer is "
+		AUTHORIZER},
 	    {"create.topic.policy.class.name=x.Y\n",
-		"s.properties:6: create.topic.policy.class.name=x.Y is to refuse some new topics, which this release does not"},
+		"s.properties:6: create.topic.policy.class.name=x.Y is not supported: rookery cannot load a Java policy that "
+		"validates new topics"},
 	    {"\nalter.config.policy.class.name=x.Y\n",
-		"s.properties:7: alter.config.policy.class.name=x.Y is to refuse some changes of configurations, which this "
-		"release does not"},
+		"s.properties:7: alter.config.policy.class.name=x.Y is not supported: rookery cannot load a Java policy that "
+		"validates config changes"},
 	};
 
 	for (size_t i = 0; i < rk_countof(asks); i++) {
@@ -456,43 +459,51 @@ START_TEST(a_class_is_a_demand_where_kafka_uses_it)
 {
 	static const char *const asks[][2] = {
 	    {SASL "sasl.enabled.mechanisms=PLAIN,SCRAM-SHA-256\nlistener.name.login.plain." CHECKS "x.Y\n",
-		":10: sasl.server.callback.handler.class=x.Y is to check the logins of the listener LOGIN"},
+		":10: sasl.server.callback.handler.class=x.Y is not supported: rookery cannot load a Java class to "
+		"authenticate clients on listener LOGIN"},
 	    {SASL "sasl.enabled.mechanisms=PLAIN,SCRAM-SHA-256\n" CHECKS "x.Z\nlistener.name.login." CHECKS "x.Z\n"
 		"listener.name.login.scram-sha-256." CHECKS "x.Y\n",
-		":12: sasl.server.callback.handler.class=x.Y is to check the logins of the listener LOGIN"},
+		":12: sasl.server.callback.handler.class=x.Y is not supported: rookery cannot load a Java class to "
+		"authenticate clients on listener LOGIN"},
 	    {SASL "sasl.enabled.mechanisms=PLAIN\nlistener.name.login.plain." CHECKS KAFKAS
 		"OAuthBearerValidatorCallbackHandler\n",
-		":10: sasl.server.callback.handler.class=" KAFKAS "OAuthBearerValidatorCallbackHandler is to check the logins of the "
-		"listener LOGIN"},
+		":10: sasl.server.callback.handler.class=" KAFKAS "OAuthBearerValidatorCallbackHandler is not supported: "
+		    "rookery cannot load a Java class to authenticate clients on listener LOGIN"},
 	    {SIGNED "listener.name.login.oauthbearer." CHECKS "a.b.OAuthBearerValidatorCallbackHandler\n",
-		":13: sasl.server.callback.handler.class=a.b.OAuthBearerValidatorCallbackHandler is to check the logins of the "
-		"listener LOGIN"},
+		":13: sasl.server.callback.handler.class=a.b.OAuthBearerValidatorCallbackHandler is not supported: rookery "
+		"cannot load a Java class to authenticate clients on listener LOGIN"},
 	    {SIGNED KAFKA_CHECKS "sasl.oauthbearer.jwt.validator.class=" KAFKAS "ClientJwtValidator\n",
-		":14: sasl.oauthbearer.jwt.validator.class=" KAFKAS "ClientJwtValidator is to check the tokens of the listener "
-		"LOGIN"},
+		":14: sasl.oauthbearer.jwt.validator.class=" KAFKAS "ClientJwtValidator is not supported: rookery cannot "
+		    "load a Java class to validate OAuth tokens on listener LOGIN"},
 	    {SASL "sasl.enabled.mechanisms=PLAIN\nlistener.name.login.principal.builder.class=x.Y\n",
-		":10: principal.builder.class=x.Y is to name the users of the listener LOGIN"},
+		":10: principal.builder.class=x.Y is not supported: rookery cannot load a Java class to build the principals "
+		"of listener LOGIN"},
 	    {"listener.name.plaintext.principal.builder.class=x.Y\n",
-		":6: principal.builder.class=x.Y is to name the users of the listener PLAINTEXT"},
+		":6: principal.builder.class=x.Y is not supported: rookery cannot load a Java class to build the principals "
+		"of listener PLAINTEXT"},
 	    {SASL "sasl.enabled.mechanisms=PLAIN\nssl.engine.factory.class=x.Y\n",
-		":10: ssl.engine.factory.class=x.Y is to do the TLS of the listener LOGIN"},
+		":10: ssl.engine.factory.class=x.Y is not supported: rookery cannot load a Java class to provide TLS for "
+		"listener LOGIN"},
 	    {"process.roles=broker\nlisteners=PLAINTEXT://127.0.0.1:1\nssl.engine.factory.class=x.Y\n"
 	     "listener.security.protocol.map=PLAINTEXT:PLAINTEXT,CONTROLLER:SSL\n",
-		":8: ssl.engine.factory.class=x.Y is to do the TLS of the listener CONTROLLER"},
+		":8: ssl.engine.factory.class=x.Y is not supported: rookery cannot load a Java class to provide TLS for "
+		"listener CONTROLLER"},
 	    {NODES "PLAIN\nsasl.client.callback.handler.class=x.Y\n",
-		":9: sasl.client.callback.handler.class=x.Y is to log this node in to the listener PLAINTEXT"},
+		":9: sasl.client.callback.handler.class=x.Y is not supported: rookery cannot load a Java class to "
+		"authenticate this node to listener PLAINTEXT"},
 	    {NODES "OAUTHBEARER\nlistener.name.plaintext.oauthbearer." GETS "x.Y\n",
-		":9: sasl.login.callback.handler.class=x.Y is to get this node's tokens for the listener PLAINTEXT"},
+		":9: sasl.login.callback.handler.class=x.Y is not supported: rookery cannot load a Java class to get this "
+		"node's OAuth tokens for listener PLAINTEXT"},
 	    {NODES KAFKA_GETS "listener.name.plaintext.sasl.oauthbearer.jwt.retriever.class=" KAFKAS
 		"JwtBearerJwtRetriever\n",
-		":10: sasl.oauthbearer.jwt.retriever.class=" KAFKAS "JwtBearerJwtRetriever is to get this node's tokens for the "
-		"listener PLAINTEXT"},
+		":10: sasl.oauthbearer.jwt.retriever.class=" KAFKAS "JwtBearerJwtRetriever is not supported: rookery cannot "
+		    "load a Java class to get this node's OAuth tokens for listener PLAINTEXT"},
 	};
 
 	for (size_t i = 0; i < rk_countof(asks); i++) {
 		with(asks[i][0]);
 		conf_protection(c, &notes);
-		const char *says = rk_arena_print(&arena, "s.properties%s, which this release does not", asks[i][1]).at;
+		const char *says = rk_arena_print(&arena, "s.properties%s", asks[i][1]).at;
 		ck_assert_str_eq(said(RK_ERROR), says);
 		ck_assert_uint_eq(notes.errors, 1);
 	}
@@ -576,7 +587,8 @@ START_TEST(a_running_node_takes_no_demand_for_protection)
 
 	with(SASL "sasl.enabled.mechanisms=PLAIN\n");
 	ck_assert_int_eq(conf_dynamic_check(c, CONF_THIS_BROKER, more, 1, &arena, &why), RK_INVALID_REQUEST);
-	ck_assert_msg(strstr(why.at, "the listener LOGIN are to log in by DIGEST-MD5") != NULL, "%s", why.at);
+	ck_assert_msg(strstr(why.at, "listener LOGIN enables the unsupported SASL mechanism "
+	    "DIGEST-MD5") != NULL, "%s", why.at);
 	with(SASL "sasl.enabled.mechanisms=PLAIN\nrookery.unprotected=true\n");
 	ck_assert_int_eq(conf_dynamic_check(c, CONF_THIS_BROKER, more, 1, &arena, &why), RK_OK);
 }
@@ -585,8 +597,8 @@ END_TEST
 START_TEST(a_running_node_opens_and_closes_no_listener)
 {
 	static const char *const asks[][2] = {
-	    {"PLAINTEXT://127.0.0.1:1,CONTROLLER://127.0.0.1:2,X://127.0.0.1:3", "the listener X cannot be opened while"},
-	    {"PLAINTEXT://127.0.0.1:1,CONTROLLER://127.0.0.1:2", "the listener LOGIN cannot be closed while"},
+	    {"PLAINTEXT://127.0.0.1:1,CONTROLLER://127.0.0.1:2,X://127.0.0.1:3", "the listener X cannot be added while"},
+	    {"PLAINTEXT://127.0.0.1:1,CONTROLLER://127.0.0.1:2", "the listener LOGIN cannot be removed while"},
 	    {"PLAINTEXT://127.0.0.1:7,LOGIN://127.0.0.1:3,CONTROLLER://127.0.0.1:2",
 		"existing listener ListenerName(PLAINTEXT)"},
 	};

@@ -74,14 +74,14 @@ START_TEST(a_damaged_batch_is_said_and_passed)
 	add(0, KP_NONE, 2, 3);
 	add(2, KP_NONE, 2, 3)[KP_BATCH_HEAD] ^= 1;
 	add(4, KP_NONE, 2, 3);
-	has(shown(0, 50, 0), 2, "4", "it is damaged");
+	has(shown(0, 50, 0), 2, "4", "it is corrupt");
 }
 END_TEST
 
 START_TEST(a_bomb_is_not_opened)
 {
 	add(0, KP_ZSTD, 1, PAGE_PLAIN_MAX);
-	has(shown(0, 50, 0), 0, "1", "it has more than 64 MiB inside");
+	has(shown(0, 50, 0), 0, "1", "it is larger than 64 MiB after decompression");
 }
 END_TEST
 

@@ -186,13 +186,13 @@ def questions(n):
         r.check(f"{what} is answered", ask(what, {"request": request})[0] == 200)
     r.check("and none of them made a topic", ask("DescribeTopicPartitions", {"request": {}})[1]["topics"] == [])
     for what, body, status, words in [
-            ("CreateTopics", {"request": {}}, 404, "only reads"), ("Produce", {"request": {}}, 404, "only reads"),
-            ("Metadata", {"request": {}}, 404, "only reads"), ("OffsetCommit", {"request": {}}, 404, "only reads"),
-            ("DescribeCluster", b"{", 400, "no JSON"), ("DescribeCluster", b"", 400, "no JSON"), ("DescribeCluster", b"[" * 5000, 400, "no JSON"),
+            ("CreateTopics", {"request": {}}, 404, "read-only"), ("Produce", {"request": {}}, 404, "read-only"),
+            ("Metadata", {"request": {}}, 404, "read-only"), ("OffsetCommit", {"request": {}}, 404, "read-only"),
+            ("DescribeCluster", b"{", 400, "Invalid JSON"), ("DescribeCluster", b"", 400, "Invalid JSON"), ("DescribeCluster", b"[" * 5000, 400, "Invalid JSON"),
             ("DescribeCluster", b"7", 400, "to be an object"), ("DescribeCluster", {"request": {'a"\n': 1}}, 400, 'a"\n is no field'),
-            ("DescribeCluster", {"request": {}, "broker": 99}, 502, "no such broker"), ("DescribeCluster", {"request": {}, "broker": "1"}, 400, "an id"),
+            ("DescribeCluster", {"request": {}, "broker": 99}, 502, "no such broker"), ("DescribeCluster", {"request": {}, "broker": "1"}, 400, "a broker ID"),
             ("DescribeGroups", {"request": {"groups": [None]}}, 400, "groups cannot"), ("Fetch", {"request": {}}, 400, "one partition"),
-            ("login", {"user": "a", "password": "b"}, 400, "Nobody logs in")]:
+            ("login", {"user": "a", "password": "b"}, 400, "there is no login")]:
         got = ask(what, body)
         r.check(f"{what} {str(body)[:40]}: {status}, {words!r}", got[0] == status and words in got[1]["error"], "" if got[0] == status else str(got))
     r.check("what another site's form can send is refused", ask("hello", Content_Type="text/plain")[0] == 415)
@@ -243,7 +243,7 @@ def messages(at, page):
     b.shot("messages-of-all-kinds")
     b.click("#messages tbody tr:nth-child(11) button")
     shows("a long one is cut, within a character, and says so", lambda: b.text("#messages"),
-          lambda t: "300,000 bytes; the first 65,536" in t and "€" * 21845 in t and "and 6 more headers" in t)
+          lambda t: "300,000 bytes; showing the first 65,536" in t and "€" * 21845 in t and "and 6 more headers" in t)
     r.check("no markup became an element", b.run("return !window.hit && !document.querySelector('main img, main script')"))
     began = time.time()
     got = ask("Fetch", fetch("kinds", 13, replica_id=2, max_wait_ms=600000, min_bytes=1, session_epoch=0))
@@ -295,7 +295,7 @@ def groups(at, page):
     produce(at, "jobs", [{"value": "job"}] * 7)
     with Again(lambda: [m.poll(0) for m in members]):
         b.go(page + "#groups")
-        shows("groups of all kinds, with their lag", cells("groups", "Group", "Kind", "Topics", "Members", "Lag"), [
+        shows("groups of all kinds, with their lag", cells("groups", "Group", "Type", "Topics", "Members", "Lag"), [
             [MARKUP, "classic", "orders", "0", "0"], ["billing", "classic", "orders", "1", "41"], ["shipping", "consumer", "orders", "1", "41"],
             ["totals", "streams", "orders", "1", "100"], ["workers", "share", "jobs", "0", "7"]])
         b.shot("groups")
@@ -304,13 +304,13 @@ def groups(at, page):
         for name in "billing", "shipping":
             b.go(page + "#groups")
             b.follow(name)
-            shows(f"{name}: who reads which partition, and how far", cells("offsets", "Partition", "Read by", "Committed", "Next offset", "Lag"),
+            shows(f"{name}: who reads which partition, and how far", cells("offsets", "Partition", "Client ID", "Committed offset", "End offset", "Lag"),
                   [["0", name + "-1", "100", "121", "21"], ["1", name + "-1", "10", "30", "20"], ["2", name + "-1", "0", "0", "0"]])
             b.shot("group")
             b.follow("Members")
-            shows(f"{name}: its member", cells("members", "Client", "Host", "Assigned"), [[name + "-1", "127.0.0.1", "orders 0, 1, 2"]])
+            shows(f"{name}: its member", cells("members", "Client ID", "Host", "Assignment"), [[name + "-1", "127.0.0.1", "orders 0, 1, 2"]])
         b.go(page + "#group?name=workers&tab=configs")
-        shows("a group's configs", lambda: cells("configs", "Name", "Value", "Set by")()[0], ["share.auto.offset.reset", "earliest", "group"])
+        shows("a group's configs", lambda: cells("configs", "Name", "Value", "Source")()[0], ["share.auto.offset.reset", "earliest", "group"])
         b.go(page + "#groups")
         b.follow(MARKUP)
         shows("a group whose name is markup", lambda: (tiles("Lag")(), b.run("return !!window.hit")), (["0"], False))
@@ -342,15 +342,15 @@ def one():
     r.check("nothing is loaded from elsewhere", b.run("return performance.getEntriesByType('resource').every(e => e.name.startsWith(arguments[0]))", page))
     b.click("#brokers td a")
     b.type("#configs input", "node.i")
-    shows("a broker's configs", cells("configs", "Name", "Value", "Set by"), [["node.id", "1", "file"]])
+    shows("a broker's configs", cells("configs", "Name", "Value", "Source"), [["node.id", "1", "file"]])
     b.follow("Topics")
     size = sum(os.path.getsize(f"{n.data}/orders-{p}/{0:020}.log") for p in (0, 1))
     shows("topics, with the size of their files", lambda: cells("topics", "Topic", "Partitions", "Messages", "Size")()[2],
           ["orders", "3", "150", f"{size / 1024:.1f} KiB"])
     b.follow("orders")
-    shows("a topic's partitions", cells("partitions", "Partition", "Leader", "Next offset"), [["0", "1", "120"], ["1", "1", "30"], ["2", "1", "0"]])
+    shows("a topic's partitions", cells("partitions", "Partition", "Leader", "End offset"), [["0", "1", "120"], ["1", "1", "30"], ["2", "1", "0"]])
     b.follow("Configs")
-    shows("its configs, what was set first", lambda: cells("configs", "Name", "Value", "Set by")()[0], ["retention.ms", "-1", "topic"])
+    shows("its configs, what was set first", lambda: cells("configs", "Name", "Value", "Source")()[0], ["retention.ms", "-1", "topic"])
     b.shot("configs")
     messages(at, page)
     groups(at, page)
@@ -367,7 +367,7 @@ def one():
     b.click("#live")
     shows("and goes on", tiles("Messages"), ["13"])
     r.check("the node stops cleanly while it is looked at", n.stop() == 0 and "Sanitizer" not in n.words())
-    shows("the page says that it is gone", lambda: b.text("#troubles"), "The node does not answer.")
+    shows("the page says that it is gone", lambda: b.text("#troubles"), "The node is not responding.")
     n.start()
     shows("and finds it again", lambda: (b.tiles()["Messages"], b.text("#troubles")), ("13", ""))
     ends_well(n)
@@ -427,7 +427,7 @@ def three():
         b.scheme("dark")
         b.shot("cluster-with-a-dead-broker-dark")
         b.scheme("light")
-        r.check("who asks it hears why not", ask("ListGroups", {"broker": 3, "request": {}}) == (502, {"error": "Broker 3 cannot be asked: it does not run."}))
+        r.check("who asks it hears why not", ask("ListGroups", {"broker": 3, "request": {}}) == (502, {"error": "Cannot query broker 3: it does not run."}))
         b.go(page + "#topic?name=orders&tab=messages&partition=2")
         shows("its messages come from the next leader", cells("messages", "Value"), [["at broker 3"]] * 10)
         c[2].pause()
@@ -508,7 +508,7 @@ super.users=User:ANONYMOUS;User:root
 """)
     with open(n.properties, "a") as f:
         f.write("rookery.page.listener=NODES\n")
-    r.check("the page does not start at the listener without logins", not n.start() and n.said("would show to anybody", "name CLIENTS"))
+    r.check("the page does not start at the listener without logins", not n.start() and n.said("would open the web console without authentication", "set rookery.page.listener=CLIENTS"))
     with open(n.properties, "a") as f:
         f.write("rookery.page.listener=CLIENTS\n")
     assert n.start() and ready(), n.words()
@@ -520,7 +520,7 @@ super.users=User:ANONYMOUS;User:root
     r.check("without a login there is nothing, though the node's own user may do all", topic_names() == topic_names(session="0" * 64) == 401)
     r.check("and hello tells only how to log in", ask("hello")[1] == {"logins": True, "tokens": True})
     r.check("a wrong password, an unknown user and a false token are refused alike", all(
-        ask("login", {"user": u, "password": "his"}) == (401, {"error": "The user or the password is wrong."}) for u in ("alice", "bob", "")))
+        ask("login", {"user": u, "password": "his"}) == (401, {"error": "Invalid user name or password."}) for u in ("alice", "bob", "")))
     r.check("the log says who, and not the password", n.said("Refused a login", "on the page", "wrong password", "alice", seconds=20) and '"his"' not in n.words())
     alice = session("alice", "hers")
     r.check("a user sees her topics, a super user all", topic_names(session=alice) == ["orders"]
@@ -530,7 +530,7 @@ super.users=User:ANONYMOUS;User:root
     got = ask("login", {"user": "alice", "password": "hers"}, host=AWAY)
     r.check("from elsewhere without TLS no password is taken, nor a session", got[0] == topic_names(session=alice, host=AWAY) == 403, got[1].get("error"))
     b.go(f"http://{AWAY}:{PAGE}/")
-    shows("and a browser there gets no form", lambda: (b.text("#troubles")[:25], b.text("#login")), ("This cluster is protected", ""))
+    shows("and a browser there gets no form", lambda: (b.text("#troubles")[:23], b.text("#login")), ("This cluster is secured", ""))
     r.check("a token is a login", topic_names(session=session("", oauth.token(keys, sub="alice", aud="kafka"))) == ["orders"])
     b.go(f"http://127.0.0.1:{PAGE}/#topics")
     log_in("alice", "hers")
@@ -597,7 +597,7 @@ def protected():
     page = f"https://{AWAY}:{SECURE + 10}/"
     b.go(page)
     log_in("admin", "wrong")
-    shows("a wrong password is said to be", lambda: b.text("#login .trouble"), "The user or the password is wrong.")
+    shows("a wrong password is said to be", lambda: b.text("#login .trouble"), "Invalid user name or password.")
     b.shot("login")
     log_in("admin", password)
     shows("the administrator comes in, from elsewhere, by TLS", lambda: b.text("#who"), "admin at node 2")
@@ -611,12 +611,12 @@ def protected():
     b.follow("Groups")
     shows("her group", cells("groups", "Group", "Lag"), [["c", "24"]])
     b.follow("Cluster")
-    shows("neither disks nor quorum", lambda: [b.text(f"#{x} .empty") for x in ("disks", "quorum")], ["Your user lacks the right Describe on the cluster."] * 2)
+    shows("neither disks nor quorum", lambda: [b.text(f"#{x} .empty") for x in ("disks", "quorum")], ["This requires the permission Describe on the cluster."] * 2)
     b.go(page + "#topic?name=orders&tab=messages&partition=2")
     shows("her messages, from another broker", cells("messages", "Value"), [["at broker 3"]] * 10)
     for view, what in ("listed&tab=messages&partition=2", "these messages"), ("orders&tab=configs", "these configs"), ("secret", "this topic"):
         b.go(f"{page}#topic?name={view}")
-        shows(f"not {what}", lambda: (b.text("#troubles"), "at broker" in b.text()), (f"You may not see {what} (TOPIC_AUTHORIZATION_FAILED).", False))
+        shows(f"not {what}", lambda: (b.text("#troubles"), "at broker" in b.text()), (f"You are not authorized to view {what} (TOPIC_AUTHORIZATION_FAILED).", False))
         if what == "these messages":
             b.shot("a-right-is-missing")
     alice = session("alice", "hers", **tls)
