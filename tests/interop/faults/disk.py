@@ -592,7 +592,7 @@ def metadata():
         for clean in (True, False):
             node, known = prepared(f"lmdb-{what.replace(' ', '').replace(',', '').replace('.', '')}-{clean}", clean)
             if not os.path.exists(os.path.join(node.data, "__cluster_metadata-0", file)):
-                skip(f"damaged {what}", "no such file: " + ", ".join(os.listdir(os.path.join(node.data, "__cluster_metadata-0"))))
+                check(f"damaged {what}: {file} exists", False, ", ".join(os.listdir(os.path.join(node.data, "__cluster_metadata-0"))))
                 node.kill()
                 break
             what2 = f"damaged {what} ({'clean' if clean else 'killed'})"

@@ -237,6 +237,8 @@ class Cluster:
     member, admin = Member, ()  # admin: what commands need to be let in
 
     def __init__(self, folder, kinds, roles=None, dynamic=False, lines=(), flat=False):
+        # A comma would split log.dirs, and the later parts would be created below the working directory.
+        assert "," not in folder, f"a comma in the cluster's folder: {folder}"
         self.folder, self.dynamic, self.members, self.flat, self.moved = folder, dynamic, [], flat, {}  # moved: a port's new one
         self.net = "127.0.0." if flat else "10.77.0."
         self.java = ["-XX:TieredStopAtLevel=1", "-XX:+UseSerialGC"]

@@ -94,7 +94,7 @@ class Wait:
 def many_that_never_log_in(neighbour, count=10000):
     most = resource.getrlimit(resource.RLIMIT_NOFILE)[0]
     if most < count * 4 // 3 + 1000:
-        report.skip(f"{count} connections that never log in", f"only {most} files may be open")
+        report.skip(f"{count} connections that never log in", f"the kernel limits this process to {most} open files")
         return
     before, all = rss(), []
     for i in range(count):

@@ -327,7 +327,7 @@ def crowd(neighbour):
     resource.setrlimit(resource.RLIMIT_NOFILE, (hard, hard))
     want = min(10000, hard - 100)
     if want < 10000:
-        skip("10,000 connections", f"this shell may open {hard} files: {want} it is")
+        skip("10,000 connections", f"the kernel limits this process to {hard} open files; testing {want}")
     base_fds, base = (fds(), rss()) if opt.pid else (0, 0)
     neighbour.report()
     conns, slowest = [], 0.0
