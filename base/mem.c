@@ -9,7 +9,7 @@ rk_mem_get(size_t bytes)
 {
 	void *p = bytes <= SMALL_BYTES ? rk_mem_try(bytes) : calloc(1, bytes);
 	if (p == NULL)
-		rk_die(__FILE__, __LINE__, "the machine has no memory left");
+		rk_die(__FILE__, __LINE__, "out of memory");
 	if (bytes <= SMALL_BYTES)
 		explicit_bzero(p, bytes); /* the compiler would turn malloc and memset into calloc */
 	return p;
@@ -26,7 +26,7 @@ rk_mem_grow(void *old, size_t bytes)
 {
 	void *p = realloc(old, bytes > 0 ? bytes : 1);
 	if (p == NULL)
-		rk_die(__FILE__, __LINE__, "the machine has no memory left");
+		rk_die(__FILE__, __LINE__, "out of memory");
 	return p;
 }
 

@@ -75,7 +75,7 @@ rk_say_limited(struct rk_say_limit *s, int64_t now_ms, enum rk_level l, const ch
 	int n = vsnprintf(line, sizeof line, fmt, ap);
 	va_end(ap);
 	if (s->held > 0 && n >= 0 && n < LINE)
-		snprintf(line + n, sizeof line - (size_t)n, " (%" PRIu32 " lines like this held back)", s->held);
+		snprintf(line + n, sizeof line - (size_t)n, " (%" PRIu32 " similar lines suppressed)", s->held);
 	s->last_ms = now_ms > 0 ? now_ms : 1;
 	s->held = 0;
 	out(l, line);
@@ -126,7 +126,7 @@ bool rk_wary;
 void
 rk_die(const char *file, int line, const char *what)
 {
-	fprintf(stderr, "rookery: %s:%d: this must hold: %s\nlast events, oldest first:\n", file, line, what);
+	fprintf(stderr, "rookery: %s:%d: assertion failed: %s\nlast events, oldest first:\n", file, line, what);
 	rk_events_print(stderr);
 	abort();
 }

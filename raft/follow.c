@@ -136,7 +136,7 @@ diverged(struct raft *r, struct raft_snap d)
 		to = mine.epoch == d.epoch ? rk_min(mine.end, d.end) : mine.end;
 	}
 	if (to < r->log_start)
-		raft_broken(r, "the leader's log diverges below this node's snapshot");
+		raft_broken(r, "the leader's metadata log diverges from this node's before the end of this node's snapshot");
 	else
 		raft_cut(r, to);
 }

@@ -202,7 +202,7 @@ raft_cut(struct raft *r, int64_t offset)
 {
 	rk_assert(offset >= r->log_start && offset <= r->log_end);
 	if (offset < r->hw) {
-		raft_broken(r, "the leader asks to cut committed records off the metadata log");
+		raft_broken(r, "following the leader would truncate committed records of the metadata log");
 		return;
 	}
 	if (offset == r->log_end)
@@ -212,7 +212,7 @@ raft_cut(struct raft *r, int64_t offset)
 	while (r->sets > 1 && r->set[r->sets - 1].offset >= offset)
 		r->sets--;
 	if (r->set[0].offset >= offset)
-		raft_broken(r, "the voter set before a cut of the metadata log is not remembered");
+		raft_broken(r, "the metadata log must be truncated to an offset whose voter set is no longer known");
 	r->log_end = offset;
 	r->flushed_end = rk_min(r->flushed_end, offset);
 	r->cuts++;

@@ -348,7 +348,7 @@ raft_poll_nominee(struct raft *r)
 
 	rk_assert(v->count > 0);
 	if (r->vote.epoch == INT32_MAX) {
-		raft_broken(r, "the metadata quorum's epochs have run out");
+		raft_broken(r, "the metadata quorum's leader epoch has reached its maximum");
 		return;
 	}
 	count_votes(r);

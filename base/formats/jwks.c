@@ -137,7 +137,7 @@ rk_jwks_read(struct rk_str text, char *why, size_t why_size)
 	rk_arena_init(&a, TEXT_MAX * 50u);
 	const struct rk_json *j = text.len > TEXT_MAX ? NULL : rk_json_read(text, &a, &odd), *keys = rk_json_get(j, "keys");
 	if (j != NULL)
-		odd = "it has no list \"keys\"";
+		odd = "it has no \"keys\" array";
 	uint32_t most = keys == NULL || keys->kind != RK_JSON_ARRAY ? 0 : (uint32_t)rk_min(keys->count, RK_JWKS_MAX);
 	struct rk_jwks *s = rk_mem_get(sizeof *s + most * sizeof s->key[0]);
 	memset(s, 0, sizeof *s + most * sizeof s->key[0]);

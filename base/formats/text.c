@@ -109,10 +109,10 @@ rk_text_read(const void *bytes, size_t len, enum rk_text_how how, char *to, size
 		if (code == BAD && in.form == UTF8 && how == RK_TEXT_JAVA)
 			code = *from;
 		if (code == BAD) {
-			wrong = in.form == UTF8 ? "this is not UTF-8: save the file as UTF-8"
-						: "this is damaged UTF-16: save the file as UTF-8";
+			wrong = in.form == UTF8 ? "invalid UTF-8: save the file as UTF-8"
+						: "invalid UTF-16: save the file as UTF-8";
 		} else if (code == 0) {
-			wrong = "there is a zero byte: this is not a text file";
+			wrong = "found a zero byte: this is not a text file";
 		} else if (code != '\n' || last != '\r') {
 			n += rk_text_put(to + n, code == '\r' ? '\n' : code);
 			*line += code == '\r' || code == '\n';

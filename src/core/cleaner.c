@@ -121,7 +121,7 @@ tell(struct core_partition *p, const struct st_compacted *t)
 {
 	if (t->err == RK_OK || t->err == RK_NOT_FOUND) {
 		rk_say(RK_DEBUG,
-		    "%s-%d is compacted up to offset %" PRId64 ": %" PRIu64 " of %" PRIu64 " records stay.",
+		    "Compacted %s-%d up to offset %" PRId64 ": kept %" PRIu64 " of %" PRIu64 " records.",
 		    p->topic->name.at, p->index, t->end, t->records_kept, t->records_read);
 		return;
 	}
@@ -132,14 +132,14 @@ tell(struct core_partition *p, const struct st_compacted *t)
 	}
 	p->uncleanable = true;
 	rk_say(RK_ERROR,
-	    "%s-%d in %s cannot be compacted (%s) and keeps all its records until this node is "
+	    "%s-%d in %s cannot be compacted (%s). The partition is uncleanable, and keeps all its records until this node is "
 	    "restarted. %s",
 	    p->topic->name.at, p->index, st_dir_path(core_of(p)->dir[p->dir]), rk_err_name(t->err),
 	    t->err == RK_NO_MEMORY ? "Raise log.cleaner.dedupe.buffer.size or log.cleaner.io.buffer.load.factor."
-	    : t->err == RK_INVALID_RECORD ? "Raise the topic's max.decompressed.message.bytes: a record in it is larger."
+	    : t->err == RK_INVALID_RECORD ? "Raise the topic's max.decompressed.message.bytes: a record exceeds it."
 	    : t->err == RK_CORRUPT_MESSAGE
-		? "A record in it is damaged: look at the disk, `rookery-dump-log --deep-iteration` shows where."
-		: "Look at the disk and its space.");
+		? "A record is corrupt. Check the disk; `rookery-dump-log --deep-iteration` shows the position."
+		: "Check the disk and its free space.");
 }
 
 static void

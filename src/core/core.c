@@ -71,9 +71,7 @@ forget_log(struct core_partition *p)
 	if (st_log_delete(log) != RK_OK) {
 		st_log_free(log);
 		rk_say(RK_ERROR,
-		    "The folder of %s-%d in %s could not be set aside for deletion; remove it by "
-		    "hand while the "
-		    "node is stopped.",
+		    "Failed to rename the folder of the deleted replica %s-%d in %s. Remove it manually while the node is stopped.",
 		    p->topic->name.at, p->index, st_dir_path(core_of(p)->dir[p->dir]));
 	}
 	core_dirs_tick(core_of(p));
@@ -204,21 +202,20 @@ list_dir(struct core *c, uint8_t dir)
 	enum rk_err err = st_dir_each(c->dir[dir], see, &s);
 	for (struct stray *one = s.stray; one != NULL; one = one->next) {
 		rk_say(RK_WARN,
-		    "%s/%s-%d is no partition of this node in the cluster's metadata; it is set "
-		    "aside as a stray.",
-		    st_dir_path(c->dir[dir]), one->topic.at, one->partition);
+		    "Found the stray partition %s/%s-%d: the cluster metadata does not assign it to this broker. Renaming its folder "
+		    "to end in -stray.", st_dir_path(c->dir[dir]), one->topic.at, one->partition);
 		if (st_dir_stray(c->dir[dir], one->topic, one->partition) != RK_OK)
-			rk_say(RK_WARN, "It could not be renamed; remove it by hand while the node "
-					"is stopped.");
+			rk_say(RK_WARN, "Failed to rename the stray partition's folder. Move it out of the log directory while the node is "
+			    "stopped.");
 	}
 	rk_arena_free(&s.arena);
 	if (err != RK_OK)
 		st_dir_fail(c->dir[dir], "its partitions cannot be listed");
 	else if (s.found > 0)
-		rk_say(RK_INFO, "%s holds %" PRIu32 " partitions%s.", st_dir_path(c->dir[dir]),
+		rk_say(RK_INFO, "Log directory %s has %" PRIu32 " partitions%s.", st_dir_path(c->dir[dir]),
 		    s.found,
-		    c->clean[dir] ? ", closed cleanly"
-				  : "; it was not closed cleanly, so their ends are checked now");
+		    c->clean[dir] ? " and was shut down cleanly"
+				  : " and was not shut down cleanly; recovering their logs");
 	return err;
 }
 
@@ -251,12 +248,12 @@ recover(struct core *c)
 			if (rk_now(c->env) - said_ms >= 1000) {
 				said_ms = rk_now(c->env);
 				rk_say(RK_INFO,
-				    "Recovering logs after an unclean stop: %" PRIu32 " done.",
+				    "Recovering logs after an unclean shutdown: %" PRIu32 " done.",
 				    done);
 			}
 		}
 	if (done > 0)
-		rk_say(RK_INFO, "Recovered %" PRIu32 " logs after an unclean stop.", done);
+		rk_say(RK_INFO, "Recovered %" PRIu32 " logs after an unclean shutdown.", done);
 }
 
 /* Dynamic broker configs: the cluster's default first, this broker's own over it. */
@@ -273,7 +270,7 @@ take_broker_config(struct core *c, struct rk_str resource, struct rk_str name, s
 	if (conf_set_dynamic(c->conf, resource.len == 0 ? CONF_ALL_BROKERS : CONF_THIS_BROKER, name,
 		value, &arena, &why)
 	    != RK_OK)
-		rk_say(RK_WARN, "The dynamic broker config %.*s has no effect here: %.*s", name.len,
+		rk_say(RK_WARN, "Ignoring the dynamic broker config %.*s on this broker: %.*s", name.len,
 		    name.at, why.len < 0 ? 0 : why.len, why.at);
 	rk_arena_free(&arena);
 }
@@ -346,7 +343,7 @@ core_load(struct core *c, struct meta_image *image)
 	core_cleaner_soon(c);
 	core_scrub_start(c);
 	core_dirs_tick(c);
-	rk_say(RK_INFO, "This broker holds %" PRIu32 " partitions and leads %" PRIu32 " of them.",
+	rk_say(RK_INFO, "This broker hosts %" PRIu32 " partitions and leads %" PRIu32 " of them.",
 	    c->partitions, c->leaders);
 	return good > 0 ? RK_OK : RK_KAFKA_STORAGE_ERROR;
 }

@@ -53,14 +53,14 @@ core_duplicate_resolve(struct core_partition *p, uint8_t dir)
 	uint8_t stays = second_stays ? dir : p->dir, goes = second_stays ? p->dir : dir;
 	struct tip kept = second_stays ? second : first, other = second_stays ? first : second;
 
-	rk_say(RK_WARN, "%s-%d has a folder in two directories. The one in %s (end offset %" PRId64 ") is used. The one "
-	    "in %s (end offset %" PRId64 ") is renamed to end in -stray; check it with rookery-dump-log before you remove it.",
+	rk_say(RK_WARN, "%s-%d exists in two log directories. Using the copy in %s (end offset %" PRId64 "). The copy in %s "
+	    "(end offset %" PRId64 ") is renamed to end in -stray; check it with rookery-dump-log before you remove it.",
 	    p->topic->name.at, p->index, st_dir_path(c->dir[stays]), kept.end, st_dir_path(c->dir[goes]), other.end);
 	/* Only the log that the metadata names is known to have everything that this broker acknowledged. */
 	if (p->told != stays && !other.foreign && (kept.epoch != other.epoch || kept.end != other.end))
 		st_pledge_break(c->dir[stays], "a partition has two different logs");
 	core_inventory_remove(p, goes);
 	if (st_dir_stray(c->dir[goes], p->topic->name, p->index) != RK_OK)
-		st_dir_fail(c->dir[goes], "a duplicate of a partition could not be set aside");
+		st_dir_fail(c->dir[goes], "a duplicate partition folder could not be renamed");
 	return second_stays;
 }

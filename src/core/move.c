@@ -85,7 +85,7 @@ remove_log(struct core *c, uint8_t dir, struct st_log *log)
 	if (st_log_broken(log) || st_log_delete(log) != RK_OK)
 		st_log_free(log);
 	else if (rk_dir_sync(c->env, st_dir_path(c->dir[dir])) != RK_OK)
-		st_dir_fail(c->dir[dir], "the removal of a partition could not be made durable");
+		st_dir_fail(c->dir[dir], "fsync failed after the removal of a partition");
 }
 
 /* Gives the move up, and with it what was copied. */
@@ -121,8 +121,8 @@ core_move_lost(struct core_partition *p, uint8_t dir)
 		st_log_watch(m->log, NULL, NULL);
 		st_log_free(m->log);
 	}
-	rk_say(RK_ERROR, "%s-%d stays in %s: the directory it was moving to has failed.", p->topic->name.at, p->index,
-	    st_dir_path(core_of(p)->dir[p->dir]));
+	rk_say(RK_ERROR, "Cancelled the move of %s-%d, which stays in %s: the destination log directory has failed.",
+	    p->topic->name.at, p->index, st_dir_path(core_of(p)->dir[p->dir]));
 	free_move(m);
 	core_place(p);
 	core_cleaner_soon(core_of(p));
@@ -177,7 +177,7 @@ copy_again(struct core_move *m, struct st_log *from)
 {
 	struct core_partition *p = m->p;
 
-	rk_say(RK_INFO, "The future log of %s-%d in %s no longer matches the partition, and is copied again.",
+	rk_say(RK_INFO, "The future log of %s-%d in %s no longer matches the partition. Copying it again.",
 	    p->topic->name.at, p->index, st_dir_path(core_of(p)->dir[m->dir]));
 	return st_log_restart(m->log, st_log_start(from));
 }
@@ -274,9 +274,9 @@ give_up(struct core_move *m, enum rk_err err)
 
 	if (st_dir_failed(c->dir[m->dir]) || st_dir_failed(c->dir[p->dir]))
 		return; /* core_dirs_look is on its way */
-	rk_say(RK_ERROR, "%s-%d cannot be moved from %s to %s (%s); it stays where it is. Look at both disks, then move it "
-	    "again.", p->topic->name.at, p->index, st_dir_path(c->dir[p->dir]), st_dir_path(c->dir[m->dir]),
-	    rk_err_name(err));
+	rk_say(RK_ERROR, "Failed to move %s-%d from %s to %s (%s). The replica stays in its log directory. Check both disks, "
+	    "then request the move again.", p->topic->name.at, p->index, st_dir_path(c->dir[p->dir]),
+	    st_dir_path(c->dir[m->dir]), rk_err_name(err));
 	core_move_drop(p);
 }
 
@@ -313,7 +313,7 @@ swap(struct core_move *m, struct st_log *old)
 	core_inventory_remove(p, from);
 	remove_log(c, from, old);
 	core_cached_soon(c);
-	rk_say(RK_INFO, "%s-%d lies in %s now; it was in %s.", p->topic->name.at, p->index, st_dir_path(c->dir[p->dir]),
+	rk_say(RK_INFO, "Moved %s-%d to log directory %s from %s.", p->topic->name.at, p->index, st_dir_path(c->dir[p->dir]),
 	    st_dir_path(c->dir[from]));
 	core_place(p);
 	core_dirty(p);
@@ -449,21 +449,21 @@ inherit(struct core_move *m)
 		free_move(m);
 		return;
 	}
-	st_pledge_break(c->dir[m->dir], "the source of a move into it is gone");
+	st_pledge_break(c->dir[m->dir], "the source of a partition move into this directory is missing");
 	if (err == RK_OK)
 		err = st_log_promote(m->log);
 	if (err != RK_OK) {
-		rk_say(RK_ERROR, "%s-%d was moving to %s, its source is gone, and the copy cannot be used (%s). The partition is "
-		    "offline on this broker. Check the disk, then restart.", p->topic->name.at, p->index,
+		rk_say(RK_ERROR, "%s-%d was being moved to %s, but the source replica is missing and the copy cannot be used (%s). "
+		    "The partition is offline on this broker. Check the disk, then restart the node.", p->topic->name.at, p->index,
 		    st_dir_path(c->dir[m->dir]), rk_err_name(err));
 		st_log_free(m->log);
 		p->broken = p->offline = true;
 		free_move(m);
 		return;
 	}
-	rk_say(RK_WARN, "%s-%d was moving to %s and its source is gone. The copy, which ends at offset %" PRId64 " and may be "
-	    "incomplete, is the replica now. If the source directory still exists, put it back into log.dirs and restart.",
-	    p->topic->name.at, p->index, st_dir_path(c->dir[m->dir]), st_log_end(m->log));
+	rk_say(RK_WARN, "%s-%d was being moved to %s, but the source replica is missing. The copy, which ends at offset "
+	    "%" PRId64 " and may be incomplete, is now the replica. If the source directory still exists, add it back to "
+	    "log.dirs and restart the node.", p->topic->name.at, p->index, st_dir_path(c->dir[m->dir]), st_log_end(m->log));
 	core_lies_in(p, m->dir);
 	p->log = m->log;
 	p->high = st_log_start(p->log);
@@ -486,9 +486,9 @@ suspend(struct core_move *m)
 		free_move(m);
 		return;
 	}
-	rk_say(RK_ERROR, "%s-%d was moving to %s from a directory that cannot be read. It is offline on this broker, and the "
-	    "partial copy is kept. Repair that directory and restart.", p->topic->name.at, p->index,
-	    st_dir_path(core_of(p)->dir[m->dir]));
+	rk_say(RK_ERROR, "%s-%d was being moved to %s from a log directory that cannot be read. The partition is offline on "
+	    "this broker, and the partial copy is kept. Repair that directory and restart the node.", p->topic->name.at,
+	    p->index, st_dir_path(core_of(p)->dir[m->dir]));
 	p->broken = p->offline = true;
 	core_place(p);
 }
@@ -525,7 +525,8 @@ core_move_close(struct core_partition *p)
 		if (broken)
 			st_log_free(m->log);
 		if (broken || st_log_close(m->log) != RK_OK)
-			rk_say(RK_WARN, "What was copied of %s-%d is checked at the next start.", p->topic->name.at, p->index);
+			rk_say(RK_WARN, "The future log of %s-%d was not closed cleanly. It is recovered at the next start.",
+			    p->topic->name.at, p->index);
 	}
 	m->log = NULL;
 	free_move(m);
@@ -590,7 +591,7 @@ core_move(struct core *c, struct rk_str topic, int32_t index, struct rk_str path
 		give_up(p->move, err);
 		return RK_KAFKA_STORAGE_ERROR;
 	}
-	rk_say(RK_INFO, "%s-%d moves from %s to %s.", p->topic->name.at, p->index, st_dir_path(c->dir[p->dir]),
+	rk_say(RK_INFO, "Moving %s-%d from log directory %s to %s.", p->topic->name.at, p->index, st_dir_path(c->dir[p->dir]),
 	    st_dir_path(c->dir[d]));
 	core_move_soon(p);
 	return RK_OK;
@@ -605,7 +606,7 @@ core_moves_keep(struct core *c)
 	for (uint32_t d = 0; d < c->dirs; d++) {
 		if ((c->moved_in >> d & 1) == 0 || rk_dir_sync(c->env, st_dir_path(c->dir[d])) == RK_OK)
 			continue;
-		st_dir_fail(c->dir[d], "a folder could not be made durable");
+		st_dir_fail(c->dir[d], "fsync failed after a partition was moved into it");
 		err = RK_KAFKA_STORAGE_ERROR;
 	}
 	c->moved_in = 0;

@@ -54,8 +54,7 @@ set_aside(struct core_partition *p, struct st_log *log)
 	struct st_dir *d = core_of(p)->dir[p->dir];
 
 	rk_say(RK_WARN,
-	    "The folder of %s-%d in %s belongs to another topic of that name; it is set aside as a "
-	    "stray.",
+	    "The folder of %s-%d in %s has the topic ID of another topic with the same name. Renaming it to end in -stray.",
 	    p->topic->name.at, p->index, st_dir_path(d));
 	enum rk_err err = st_log_close(log);
 	core_inventory_remove(p, p->dir);
@@ -72,7 +71,7 @@ static void
 give_away(struct core_partition *p)
 {
 	if (p->replicas > 1)
-		st_dir_fail(core_of(p)->dir[p->dir], "a log in it cannot be read or written");
+		st_dir_fail(core_of(p)->dir[p->dir], "a partition's log cannot be read or written");
 }
 
 static enum rk_err
@@ -97,10 +96,8 @@ open_found(struct core_partition *p)
 		return err; /* said already; the next who asks tries again */
 	if (err != RK_OK) {
 		rk_say(RK_ERROR,
-		    "The log of %s-%d in %s cannot be opened (%s); the partition is offline on "
-		    "this node. "
-		    "Look at the disk, then restart.",
-		    p->topic->name.at, p->index, st_dir_path(c->dir[p->dir]), rk_err_name(err));
+		    "Failed to open the log of %s-%d in %s (%s). The partition is offline on this broker. Check the disk, then "
+		    "restart the node.", p->topic->name.at, p->index, st_dir_path(c->dir[p->dir]), rk_err_name(err));
 		p->broken = true;
 		give_away(p);
 		return RK_KAFKA_STORAGE_ERROR;
@@ -153,10 +150,8 @@ core_log_for_write(struct core_partition *p, struct st_log **log)
 	}
 	if (err != RK_OK) {
 		rk_say(RK_ERROR,
-		    "The folder of %s-%d cannot be made in %s (%s); produce requests to it are "
-		    "refused. "
-		    "Look at the disk and its space.",
-		    p->topic->name.at, p->index, st_dir_path(c->dir[p->dir]), rk_err_name(err));
+		    "Failed to create the folder of %s-%d in %s (%s). Produce requests to the partition are rejected. Check the disk "
+		    "and its free space.", p->topic->name.at, p->index, st_dir_path(c->dir[p->dir]), rk_err_name(err));
 		return err == RK_NO_SPACE || err == RK_NO_DESCRIPTOR ? err : RK_KAFKA_STORAGE_ERROR;
 	}
 	rk_assert(st_log_end(*log) == 0 && st_log_start(*log) == 0);
@@ -328,10 +323,8 @@ core_advance(struct core_partition *p)
 		p->broken = true;
 		give_away(p);
 		rk_say(RK_ERROR,
-		    "Writing to %s-%d in %s failed; it takes no more records until this node is "
-		    "restarted. "
-		    "What was acknowledged stays readable. Look at the disk.",
-		    p->topic->name.at, p->index, st_dir_path(c->dir[p->dir]));
+		    "Writing to %s-%d in %s failed. The replica accepts no more records until this node is restarted; acknowledged "
+		    "records stay readable. Check the disk.", p->topic->name.at, p->index, st_dir_path(c->dir[p->dir]));
 	}
 	if (p->leads)
 		advance_high(p);

@@ -149,7 +149,7 @@ lose(struct core *c, uint32_t d)
 	if (count > 0 || c->dirs_lost == c->dirs)
 		rk_say(RK_ERROR, "%" PRIu32 " partitions in %s are offline on this node; the controller moves their leaders to "
 		    "other replicas. %s", count, st_dir_path(c->dir[d]), c->dirs_lost < c->dirs
-		    ? "The other directories go on." : "No directory is left.");
+		    ? "The other log directories remain online." : "All log directories have failed.");
 	rk_assert(c->dirs_lost <= c->dirs);
 }
 
@@ -180,8 +180,8 @@ core_missing_look(struct core *c)
 			count++;
 		}
 	if (count > 0)
-		rk_say(RK_ERROR, "%" PRIu32 " partitions lie in a directory that cannot be read: they are offline on this node "
-		    "until it can.", count);
+		rk_say(RK_ERROR, "%" PRIu32 " partitions are offline on this node because their log directory cannot be read.",
+		    count);
 }
 
 const char *

@@ -35,7 +35,7 @@ has_folder(const struct core_partition *p)
 static void
 note_loss(struct check *k, struct core_partition *p, uint8_t dir)
 {
-	st_pledge_break(k->core->dir[dir], "a partition that this broker had is gone");
+	st_pledge_break(k->core->dir[dir], "the folder of a partition is missing");
 	if (k->lost++ == 0)
 		k->first_lost = p;
 	p->visit = k->done;
@@ -51,7 +51,7 @@ recover_moved(struct core_partition *p, struct st_dir *from)
 	if (core_open(p, &log) == RK_OK)
 		return;
 	/* That leaves the journal and both inventories as they are for the next start. */
-	st_dir_fail(from, "its journal has records of a folder that was moved by hand and could not be recovered");
+	st_dir_fail(from, "its journal has records of a partition whose folder was moved manually and could not be recovered");
 	p->broken = p->offline = true;
 }
 
@@ -120,7 +120,7 @@ core_inventory_check(struct core *c, const struct meta_view *view)
 	rk_assert(c->magic == CORE_MAGIC && !c->loaded);
 	for (k.dir = 0; k.dir < c->dirs; k.dir++)
 		if (!st_dir_failed(c->dir[k.dir]) && st_inventory_each(c->dir[k.dir], check_entry, &k) != RK_OK)
-			st_pledge_break(c->dir[k.dir], "it cannot be listed");
+			st_pledge_break(c->dir[k.dir], "the directory cannot be listed");
 	for (struct core_topic *t = core_topics_walk(c, NULL); t != NULL; t = core_topics_walk(c, t))
 		for (uint32_t i = 0; i < t->partitions; i++) {
 			struct core_partition *p = t->partition[i];
@@ -133,9 +133,9 @@ core_inventory_check(struct core *c, const struct meta_view *view)
 		}
 	for (uint32_t d = 0; d < c->dirs; d++)
 		if ((added >> d & 1) != 0 && rk_dir_sync(c->env, st_dir_path(c->dir[d])) == RK_KAFKA_STORAGE_ERROR)
-			st_dir_fail(c->dir[d], "it could not be synced");
+			st_dir_fail(c->dir[d], "fsync of the directory failed");
 	if (k.lost > 0)
-		rk_say(RK_WARN, "The folders of %" PRIu32 " partitions (the first is %s-%d) are in none of the directories of "
-		    "log.dirs. These replicas start empty and are fetched again where another broker has them. If the folders "
+		rk_say(RK_WARN, "The folders of %" PRIu32 " partitions (the first is %s-%d) are missing from all directories of "
+		    "log.dirs. These replicas start empty, and are replicated again if another broker has the data. If the folders "
 		    "still exist, stop this broker and put them back.", k.lost, k.first_lost->topic->name.at, k.first_lost->index);
 }

@@ -353,9 +353,8 @@ core_topic_configure(struct core_topic *t, const struct meta_view *view)
 	for (; more; more = meta_configs_next(&it))
 		if (conf_topic_apply(&f, it.name, it.value) != RK_OK)
 			rk_say(RK_WARN,
-			    "Topic %s has the config %.*s=%.*s in the metadata, which this node "
-			    "does not know or take; "
-			    "its default is used. Set it anew, or upgrade this node.",
+			    "Topic %s has the config %.*s=%.*s, which is unknown or invalid on this node. Using the default. Set a valid "
+			    "value, or upgrade this node.",
 			    t->name.at, it.name.len, it.name.at,
 			    it.value.len < 0 ? 0 : it.value.len, it.value.at);
 	t->conf = conf_pool_hold(&c->pool, &f); /* texts are borrowed from the view until here */

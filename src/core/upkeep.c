@@ -12,7 +12,7 @@ static void
 complain(struct core *c, uint32_t dir, enum rk_err err)
 {
 	rk_say(RK_ERROR,
-	    "A checkpoint of %s cannot be written (%s). Look at the disk and its space.",
+	    "Failed to write a checkpoint file in %s (%s). Check the disk and its free space.",
 	    st_dir_path(c->dir[dir]), rk_err_name(err));
 }
 

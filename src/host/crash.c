@@ -83,13 +83,13 @@ on_bus_error(int sig, siginfo_t *info, void *context)
 		return; /* the handler is gone: the same access now ends the process as it should */
 	put("FATAL ");
 	put(path);
-	put(" is damaged, or its disk fails: a part of it that should be there cannot be read. ");
+	put(" is damaged, or its disk is failing: a part of the file cannot be read. ");
 	if (strstr(path, "/image/") != NULL)
-		put("It can be removed: it is rebuilt from the newest snapshot and the log.\n");
+		put("You can remove the image: it is rebuilt from the newest snapshot and the metadata log.\n");
 	else if (strstr(path, "/log.mdb") != NULL)
-		put("Do not delete it alone (this node's vote is in it): if the quorum has other voters, remove this "
-		    "one from it, format the directory anew (rookery-storage format) and add it again; if it is the "
-		    "only voter, restore the directory from a backup.\n");
+		put("Do not just delete the file: it holds this node's vote. If the quorum has other voters, remove this node from "
+		    "the quorum, format the directory again (rookery-storage format) and add the node back. If it is the only voter, "
+		    "restore the directory from a backup.\n");
 	else
 		put("Check the disk, and restore the file from a backup.\n");
 	_exit(1);

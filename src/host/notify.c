@@ -66,7 +66,7 @@ host_notify_start(struct host_world *w)
 	if (w->managed && us != NULL && (pid == NULL || atoll(pid) == getpid()))
 		w->watchdog_ms = atoll(us) <= 0 ? 0 : rk_max(atoll(us) / 2000, 1);
 	if (w->managed)
-		tell(w, EXTEND, "Opening the directories.");
+		tell(w, EXTEND, "Opening the log directories.");
 }
 
 /* A start or a stop that takes long in one piece reads and writes files, and is seen here. */

@@ -169,7 +169,7 @@ host_pool_start(struct host_pool *p, uint32_t threads)
 		return host_fail(errno, "eventfd", "(the worker pool)");
 	begin(p, threads, fd);
 	if (p->threads == 0)
-		rk_say(RK_ERROR, "no worker thread can be started: check the limit on processes (ulimit -u)");
+		rk_say(RK_ERROR, "Cannot start any worker thread. Check the limit on processes (ulimit -u).");
 	return p->threads == 0 ? RK_NO_MEMORY : RK_OK;
 }
 

@@ -10,7 +10,8 @@ node_stopped(void *arg, enum rk_err err)
 
 	w->stopped = true;
 	if (err != RK_OK) {
-		rk_say(RK_ERROR, "the node could not stop cleanly (%s): the next start checks its logs", rk_err_name(err));
+		rk_say(RK_ERROR, "The node could not shut down cleanly (%s). Its logs are recovered at the next start.",
+		    rk_err_name(err));
 		w->status = 1;
 	}
 }
@@ -23,14 +24,14 @@ host_quit(struct host_world *w)
 	if (w->stopping && w->now_ms - w->quit_ms < SAME_MS)
 		return;
 	if (w->stopping) {
-		rk_say(RK_WARN, "told to stop a second time: leaving at once; the next start checks the logs");
+		rk_say(RK_WARN, "Received a second signal: exiting immediately. The logs are recovered at the next start.");
 		w->status = 1;
 		w->stopped = true;
 		return;
 	}
 	w->stopping = true;
 	w->quit_ms = w->now_ms;
-	rk_say(RK_INFO, "stopping; a second signal ends it at once");
+	rk_say(RK_INFO, "Shutting down. A second signal forces an immediate exit.");
 	host_notify("STOPPING=1");
 	host_listen_close(w);
 	w->called = true;
@@ -42,7 +43,7 @@ host_quit(struct host_world *w)
 static bool
 start(struct host_world *w)
 {
-	rk_say(RK_INFO, "descriptors that may be open: %" PRIu32 " for files, %" PRIu32 " for connections",
+	rk_say(RK_INFO, "File descriptor limits: %" PRIu32 " for files, %" PRIu32 " for connections.",
 	    w->opt.files_max, w->opt.conns_max);
 	rk_say(RK_INFO, "The memory budget for requests and responses is %" PRId64 " MiB (queued.max.request.bytes).",
 	    w->env.budget.limit >> 20);
@@ -101,7 +102,7 @@ host_run(const struct host_options *o)
 	}
 	host_signals_close(w);
 	int status = w->status;
-	rk_say(RK_INFO, status == 0 ? "stopped" : "ended with an error");
+	rk_say(RK_INFO, status == 0 ? "stopped" : "stopped with an error");
 	host_close(w);
 	return status;
 }

@@ -38,7 +38,7 @@ http_listeners(const char *key, struct conf_list list, struct host_listen to[8],
 {
 	for (uint32_t i = 0; i < list.count; i++) {
 		if (i == 8 || !http_address(list.at[i], host[i], &to[i].port)) {
-			rk_say(RK_ERROR, "%s: \"%s\" is not host:port, or is one too many (8 may be)", key, list.at[i]);
+			rk_say(RK_ERROR, "%s: \"%s\" is not host:port, or the list has more than 8 addresses", key, list.at[i]);
 			return false;
 		}
 		to[i].host = host[i];

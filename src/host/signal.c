@@ -12,7 +12,7 @@ static void
 quit(struct host_world *w, int sig)
 {
 	if (sig != SIGTERM && sig != SIGINT)
-		rk_say(RK_INFO, "signal %d (%s) ends this server", sig, strsignal(sig));
+		rk_say(RK_INFO, "Received signal %d (%s), which shuts down this node.", sig, strsignal(sig));
 	host_quit(w);
 }
 
@@ -21,8 +21,8 @@ ignore(struct host_world *w, int sig)
 {
 	static struct rk_say_limit limit;
 
-	rk_say_limited(&limit, w->now_ms, RK_INFO, "signal %d (%s) is ignored: SIGTERM stops this server, SIGHUP reads its "
-	    "configuration again, SIGUSR1 opens its log file again, SIGQUIT makes it say what it does", sig, strsignal(sig));
+	rk_say_limited(&limit, w->now_ms, RK_INFO, "Ignoring signal %d (%s). SIGTERM shuts down the node, SIGHUP reloads its "
+	    "configuration, SIGUSR1 reopens its log file, and SIGQUIT logs its status.", sig, strsignal(sig));
 }
 
 static void
@@ -34,17 +34,17 @@ reopen(struct host_world *w, int sig)
 	(void)sig;
 	switch (host_say_reopen(path)) {
 	case HOST_SAY_NO_FILE:
-		rk_say(RK_INFO, "SIGUSR1: what is said goes to no file, so there is none to open again");
+		rk_say(RK_INFO, "SIGUSR1: the output is not a file, so there is no log file to reopen");
 		return;
 	case HOST_SAY_SAME:
-		rk_say(RK_INFO, "SIGUSR1: %s is still the file that is written to", path);
+		rk_say(RK_INFO, "SIGUSR1: the log file %s has not been rotated, so it is not reopened", path);
 		return;
 	case HOST_SAY_FAILED:
-		rk_say(RK_WARN, "SIGUSR1: %s cannot be opened again: %s; the file that had this name is written to as before",
+		rk_say(RK_WARN, "SIGUSR1: failed to reopen the log file %s: %s. Logging continues to the previous file.",
 		    path, strerror(errno));
 		return;
 	case HOST_SAY_REOPENED:
-		rk_say(RK_INFO, "SIGUSR1: %s was opened again", path);
+		rk_say(RK_INFO, "SIGUSR1: reopened the log file %s", path);
 	}
 }
 
@@ -80,7 +80,7 @@ reload(struct host_world *w, int sig)
 	if (w->told_ready)
 		host_notify(word);
 	if (host_say_reopen(path) == HOST_SAY_REOPENED)
-		rk_say(RK_INFO, "SIGHUP: %s was opened again", path);
+		rk_say(RK_INFO, "SIGHUP: reopened the log file %s", path);
 	w->called = true;
 	w->opt.reload(w->opt.reload_arg, w->node);
 	host_secure_look(w);

@@ -50,6 +50,6 @@ host_turn_end(struct host_world *w)
 	t->sum_us += (uint64_t)took;
 	t->since_us = 0;
 	if (took >= TRACE_MS * 1000 && w->serving)
-		rk_say(RK_DEBUG, "The loop was busy for %" PRId64 " ms: %" PRIu64 " requests, %" PRIu64 " bytes in and out.",
+		rk_say(RK_DEBUG, "The event loop was busy for %" PRId64 " ms: %" PRIu64 " requests, %" PRIu64 " bytes in and out.",
 		    took / 1000, w->frames - t->frames, w->bytes_in + w->bytes_out - t->bytes);
 }

@@ -244,7 +244,7 @@ make_base(int flags)
 		event_config_free(cfg);
 	}
 	if (base == NULL)
-		rk_say(RK_ERROR, "libevent finds no epoll here: %s", strerror(errno));
+		rk_say(RK_ERROR, "Cannot initialize libevent with epoll: %s", strerror(errno));
 	return base;
 }
 

@@ -65,10 +65,8 @@ st_dir_fail(struct st_dir *d, const char *why)
 		return;
 	d->failed = true;
 	rk_say(RK_ERROR,
-	    "Log directory %s is offline: %s. Its partitions take no more writes; repair or "
-	    "replace the disk and "
-	    "restart the node.",
-	    d->path, why);
+	    "Log directory %s is offline: %s. Its partitions accept no more writes. Repair or replace the disk, then restart "
+	    "the node.", d->path, why);
 }
 
 static bool
@@ -240,9 +238,7 @@ read_points(struct st_dir *d, enum st_point kind, bool *clean)
 		err = RK_OK;
 	else if (err == RK_OK && !read_lines(d, kind, text)) {
 		rk_say(RK_WARN,
-		    "%s is not a checkpoint any more; it is taken as absent, and logs are checked "
-		    "from their "
-		    "beginning",
+		    "The checkpoint file %s is corrupt and is ignored. Logs are checked from their beginning.",
 		    path);
 		*clean = false;
 	}
@@ -471,7 +467,7 @@ st_points_end(struct st_points *p)
 	if (err == RK_OK)
 		err = rk_env_spill(d->env, path, text.at, (uint32_t)text.len);
 	if (err == RK_KAFKA_STORAGE_ERROR)
-		st_dir_fail(d, "a checkpoint could not be written");
+		st_dir_fail(d, "a checkpoint file could not be written");
 	st_points_drop(p);
 	return err;
 }
@@ -631,9 +627,8 @@ st_dir_mark_clean(struct st_dir *d, int64_t broker_epoch)
 			  && rk_of(x, struct st_entry, node)->log == NULL;
 	if (!closed) {
 		rk_say(RK_WARN,
-		    "%s is not marked as cleanly stopped: a log in it was not closed. The next "
-		    "start checks it.",
-		    d->path);
+		    "Log directory %s is not marked as cleanly shut down, because a log could not be closed. Its logs are recovered "
+		    "at the next start.", d->path);
 		return RK_KAFKA_STORAGE_ERROR;
 	}
 	/* The marker makes recovery points the logs' ends: they must be on disk before it. A missing folder may return with
@@ -723,7 +718,7 @@ remove_due(struct st_dir *d, int64_t now_ms)
 		if (err == RK_NO_SPACE)
 			return now_ms + ST_FULL_RETRY_MS;
 		if (err != RK_OK && err != RK_NOT_FOUND)
-			rk_say(RK_WARN, "%s could not be removed (%s); remove it by hand", w->path,
+			rk_say(RK_WARN, "Failed to delete %s (%s). Remove it manually.", w->path,
 			    rk_err_text(err));
 		rk_list_del(&w->in);
 		rk_mem_put(w);

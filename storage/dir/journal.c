@@ -121,8 +121,8 @@ written(void *arg, enum rk_err err)
 	}
 	rk_assert(j->dir->journal == j);
 	if (err != RK_OK) {
-		rk_say(RK_WARN, "%s/" ST_JOURNAL_FILE " could not be written (%s). Nothing is lost: until the node is "
-		    "restarted each partition there is synced by itself, which is slower. Look at the disk.", j->dir->path,
+		rk_say(RK_WARN, "%s/" ST_JOURNAL_FILE " could not be written (%s). No data is lost. Until the node is restarted, "
+		    "each partition in this directory is fsynced separately, which is slower. Check the disk.", j->dir->path,
 		    rk_err_text(err));
 		j->halted = true;
 	}

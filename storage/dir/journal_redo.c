@@ -116,7 +116,7 @@ read_file(struct st_dir *d, struct st_redo *r, const char *path, const char **wr
 	else if (err != RK_OK)
 		return err;
 	else if (rk_get32(h) != rk_crc32c(0, h + 4, sizeof h - 4))
-		*wrong = "is damaged at its beginning";
+		*wrong = "has a corrupt header";
 	else if (rk_get32(h + 4) != ST_JOURNAL_VERSION)
 		*wrong = "was written by a later release";
 	else if (memcmp(h + 8, d->id.id, sizeof d->id.id) != 0)
@@ -126,7 +126,7 @@ read_file(struct st_dir *d, struct st_redo *r, const char *path, const char **wr
 	r->secret = rk_get64(h + 24);
 	err = read_writes(r);
 	if (err == RK_OK)
-		*wrong = r->size < rk_get64(h + 32) ? "is shorter than it was" : whole(r) ? NULL : "is damaged in its middle";
+		*wrong = r->size < rk_get64(h + 32) ? "is truncated" : whole(r) ? NULL : "has a corrupt entry";
 	return err;
 }
 
@@ -156,10 +156,10 @@ load(struct st_dir *d)
 		qsort(r->copy, r->copies, sizeof r->copy[0], by_place);
 	if (wrong == NULL)
 		return RK_OK;
-	rk_say(RK_ERROR, "%s %s, and the last stop was not clean. If the machine lost power, the last records of partitions "
-	    "there may be lost to this replica; they are copied from others that have them. Check the disk, and copy a "
-	    "directory only when its node is stopped.", path, wrong);
-	st_pledge_break(d, "its journal is not whole");
+	rk_say(RK_ERROR, "The journal %s %s, and the last shutdown was unclean. If the machine lost power, this directory's "
+	    "replicas may have lost their newest records, which are replicated again if another broker has them. Check the "
+	    "disk. Copy a log directory only while its node is stopped.", path, wrong);
+	st_pledge_break(d, "the journal is missing or corrupt");
 	return RK_OK;
 }
 

@@ -61,7 +61,8 @@ rename_stray(struct st_dir *d, const char *from)
 		return RK_KAFKA_STORAGE_ERROR;
 	enum rk_err err = rk_path_rename(d->env, from, to);
 	if (err == RK_OK)
-		rk_say(RK_WARN, "%s belongs to no partition of this node; it is kept as %s and may be removed", from, to);
+		rk_say(RK_WARN, "%s is a stray partition that is not assigned to this broker. It was renamed to %s; delete it if you "
+		    "do not need its records.", from, to);
 	return err;
 }
 
@@ -123,7 +124,7 @@ st_leftover_add(struct st_dir *d, struct st_entry *e, enum st_leftover kind)
 	if (err != RK_NO_SPACE)
 		return err;
 	rk_say(RK_WARN, "The folder of %s-%" PRId32 " in %s cannot be %s yet: the disk is full. Retrying every second.",
-	    e->topic, e->partition, d->path, kind == ST_LEFTOVER_STRAY ? "set aside" : "deleted");
+	    e->topic, e->partition, d->path, kind == ST_LEFTOVER_STRAY ? "renamed as a stray" : "deleted");
 	return RK_OK;
 }
 

@@ -120,18 +120,18 @@ parse(struct rk_str text, const char *path, struct st_meta *m, char why[256])
 		rk_str_copy(copy, sizeof copy, line);
 		split(copy, &name, &value);
 		if (!take(m, name, value)) {
-			snprintf(why, 256, "%.120s: %.40s cannot be '%.60s'", path, name, value);
+			snprintf(why, 256, "%.120s: %.40s has the invalid value '%.60s'", path, name, value);
 			return RK_CORRUPT_MESSAGE;
 		}
 	}
 	if (m->version == 0) {
-		snprintf(why, 256, "%.120s is of a broker that runs with ZooKeeper; migrate its cluster to KRaft with Kafka 3.9 "
-		    "first", path);
+		snprintf(why, 256, "%.120s belongs to a ZooKeeper-mode broker; migrate its cluster to KRaft with Kafka 3.9 first",
+		    path);
 		return RK_CORRUPT_MESSAGE;
 	}
 	if (m->version < 0 || m->node_id < 0 || m->cluster_id[0] == '\0') {
 		snprintf(why, 256,
-		    "%.150s lacks %s; restore the file, or format the directory anew", path,
+		    "%.150s has no %s; restore the file, or format the directory again if it has no data", path,
 		    m->version < 0   ? "version"
 		    : m->node_id < 0 ? "node.id"
 				     : "cluster.id");

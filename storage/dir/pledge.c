@@ -83,7 +83,8 @@ copied(struct st_dir *d, const char *path, int64_t after_ms)
 {
 	if (d->env->world->path_changed_ms == NULL || d->env->world->path_changed_ms(d->env, path) <= after_ms)
 		return false;
-	rk_say(RK_WARN, "%s was put back from a copy: what this broker had is copied anew where others have it.", d->path);
+	rk_say(RK_WARN, "Log directory %s was restored from a copy, so it may lack acknowledged records. They are replicated "
+	    "again if another broker has them.", d->path);
 	return true;
 }
 
@@ -97,7 +98,7 @@ read_it(struct st_dir *d, struct pledge *p)
 		return RK_KAFKA_STORAGE_ERROR;
 	enum rk_err err = load(d, p);
 	if (err == RK_CORRUPT_MESSAGE)
-		rk_say(RK_WARN, "%s is not what this program wrote; it is passed over.", path);
+		rk_say(RK_WARN, "%s is corrupt and is ignored.", path);
 	if (err == RK_OK && copied(d, path, rk_min(p->at[p->count - 1].written_ms, INT64_MAX / 2) + COPIED_MS))
 		err = RK_CORRUPT_MESSAGE;
 	return err;
@@ -247,8 +248,9 @@ st_pledge_break(struct st_dir *d, const char *why)
 	enum rk_err err = withdraw(d, path);
 	if (err == RK_NOT_FOUND)
 		return;
-	rk_say(RK_WARN, "%s: %s. This broker does not vouch for what it had there any more%s.", d->path, why,
-	    err == RK_OK ? "" : " (and could not write that down)");
+	rk_say(RK_WARN, "Log directory %s: %s. Acknowledged records may be missing, so this broker no longer reports the "
+	    "directory as intact when it registers%s.", d->path, why, err == RK_OK ? ""
+	    : " (this could not be recorded on disk)");
 }
 
 uint32_t
@@ -306,8 +308,8 @@ declare_cached(struct st_dir *d)
 		return true;
 	if (d->failed || !path_of(d, path))
 		return false;
-	rk_say(RK_WARN, "%s could not be updated (%s) and is removed: after a crash this broker registers as one that lost "
-	    "records. Check the disk and its free space.", path, rk_err_text(err));
+	rk_say(RK_WARN, "Failed to update %s (%s), so the file is removed. After a crash, this broker will register as one "
+	    "that may have lost records. Check the disk and its free space.", path, rk_err_text(err));
 	err = withdraw(d, path);
 	return (err == RK_NOT_FOUND ? rk_dir_sync(d->env, d->path) : err) == RK_OK; /* an earlier try may not have synced */
 }

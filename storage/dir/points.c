@@ -49,7 +49,7 @@ finish(void *arg, enum rk_err err)
 		if (err == RK_OK && !x->overtaken && !d->failed && st_dir_point_path(d, x->kind, to))
 			err = rk_file_rename(x->file, to);
 		if (err == RK_KAFKA_STORAGE_ERROR)
-			st_dir_fail(d, "a checkpoint could not be written");
+			st_dir_fail(d, "a checkpoint file could not be written");
 	}
 	if (x->file != NULL)
 		rk_file_drop(x->file);

@@ -120,8 +120,8 @@ st_dir_spare(struct st_dir *d)
 {
 	if (d->tight || d->failed || !release(d, NAME))
 		return false;
-	rk_say(RK_WARN, "The disk of %s is full. Room that was held back for deletions is used now; no record is taken before "
-	    "there is space again.", d->path);
+	rk_say(RK_WARN, "The disk of log directory %s is full. Released the space that was reserved for deletions. Writes are "
+	    "rejected until space is freed.", d->path);
 	d->tight = true;
 	return true;
 }

@@ -184,7 +184,7 @@ st_aside_keep_folder(struct st_dir *d, const char *path)
 		return RK_KAFKA_STORAGE_ERROR;
 	enum rk_err err = rk_path_rename(d->env, path, to);
 	if (err == RK_OK)
-		rk_say(RK_WARN, "A deleted replica had records that were set aside. Its .cut files are kept in %s. "
+		rk_say(RK_WARN, "A deleted replica had records that were saved before a truncation. Its .cut files are kept in %s. "
 		    "Delete that folder when you no longer need them.", to);
 	return err;
 }

@@ -24,8 +24,8 @@ st_damage_suspect(struct st_log *l, int64_t segment, uint32_t pos, int64_t offse
 
 	rk_assert(fault != ST_SOUND);
 	rk_say_limited(&l->dir->damage_lines, rk_now(st_log_env(l)), RK_ERROR,
-	    "%s/%020" PRId64 ".log is damaged near position %" PRIu32 " (offset %" PRId64 "): %s. The batch is not "
-	    "served. The scrub repairs it if another replica has it. Check the disk.",
+	    "%s/%020" PRId64 ".log is corrupt near position %" PRIu32 " (offset %" PRId64 "): %s. The batch is not served. "
+	    "The background scrub repairs it if another replica has it. Check the disk.",
 	    st_log_path(l, path), segment, pos, offset, st_fault_text(fault));
 	snprintf(s->topic, sizeof s->topic, "%s", l->entry->topic);
 	s->partition = l->entry->partition;

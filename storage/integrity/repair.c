@@ -78,7 +78,7 @@ overwrite(struct st_log *l, struct st_segment *s, uint32_t pos, const struct st_
 		return err;
 	err = rk_file_sync_wait(s->log);
 	if (err != RK_OK)
-		st_log_break(l, "a repaired segment could not be synced", err);
+		st_log_break(l, "fsync of a repaired segment failed", err);
 	return err;
 }
 
@@ -152,7 +152,7 @@ rewrite(struct st_log *l, struct st_segment *s, const struct st_damage *d, const
 			l->damage[i].pos -= d->len - patch->len;
 	err = rk_dir_sync(st_log_env(l), st_log_path(l, path));
 	if (err != RK_OK)
-		st_log_break(l, "a repaired segment could not be synced", err);
+		st_log_break(l, "fsync of a repaired segment failed", err);
 	return err;
 }
 

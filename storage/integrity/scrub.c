@@ -194,9 +194,9 @@ report(const struct st_log *l, const struct st_damage *d)
 	char path[PATH_MAX];
 
 	rk_say(RK_ERROR,
-	    "%s/%020" PRId64 ".log is damaged at position %" PRIu32 " (%" PRIu32 " bytes, offsets %" PRId64 " to %" PRId64
-	    "): %s. The broker repairs the range if another replica has it, and serves all other offsets. Check the disk; "
-	    "see doc/recovery.md.",
+	    "%s/%020" PRId64 ".log is corrupt at position %" PRIu32 " (%" PRIu32 " bytes, offsets "
+	    "%" PRId64 " to %" PRId64 "): %s. The broker repairs the range if another replica has it, and serves all other "
+	    "offsets. Check the disk; see doc/recovery.md.",
 	    st_log_path(l, path), d->segment, d->pos, d->len, d->first_offset, d->end_offset - 1, st_fault_text(d->fault));
 }
 

@@ -305,7 +305,7 @@ answer(struct st_compact *c, enum rk_err err)
 	if (err != RK_OK) {
 		forget_new(c);
 		if (c->log != NULL && unswap(c) != RK_OK)
-			st_log_break(c->log, "a compacted segment could not be taken back", err);
+			st_log_break(c->log, "an unfinished compaction could not be rolled back", err);
 		c->told.err = err;
 		c->over = true;
 	}
@@ -546,7 +546,7 @@ exchange(struct st_compact *c)
 		err = rename_all(c, ".swap", "");
 	if (err != RK_OK) {
 		l->incomplete = true;
-		st_log_break(l, "compacted segments could not be put in place", err);
+		st_log_break(l, "the compacted segments could not be swapped in", err);
 		return err;
 	}
 	st_segment_init(&s, c->source[c->group].base);

@@ -79,7 +79,7 @@ st_log_promote(struct st_log *l)
 	rk_mem_put(tail);
 	err = rk_dir_sync(st_log_env(l), l->dir->path);
 	if (err != RK_OK)
-		st_log_break(l, "the directory could not be synced", err);
+		st_log_break(l, "fsync of the directory failed", err);
 	return err;
 }
 
@@ -198,7 +198,7 @@ st_futures_take(struct st_dir *d)
 		size_t head = parse(l->name, &topic, &partition);
 		struct st_entry *e = head == 0 ? NULL : st_dir_entry(d, topic, partition, true);
 		if (e == NULL) {
-			rk_say(RK_WARN, "%s/%s is no folder that this node makes; it is left alone", d->path, l->name);
+			rk_say(RK_WARN, "Ignoring %s/%s: it is not a valid name for the folder of a future log.", d->path, l->name);
 		} else if (e->found) {
 			keep_as_stray(d, e, l->name);
 		} else {

@@ -94,13 +94,13 @@ st_log_break(struct st_log *l, const char *why, enum rk_err err)
 	rk_assert(l->magic == ST_LOG_MAGIC && why != NULL && err != RK_OK);
 	if (!l->broken)
 		rk_say(RK_ERROR,
-		    "%s: %s (%s); the log takes no more records until the node is restarted",
+		    "%s: %s (%s). The log accepts no more records until the node is restarted.",
 		    st_log_path(l, path), why, rk_err_text(err));
 	l->broken = true;
 	if (l->hot != NULL)
 		st_log_forget_recent(l);
 	if (err != RK_NO_SPACE) /* what was not written was not promised; but what the kernel holds is not to be trusted */
-		st_pledge_break(l->dir, "a disk that fails");
+		st_pledge_break(l->dir, "a disk operation failed");
 	st_dir_fail(l->dir, why);
 }
 
@@ -176,7 +176,7 @@ st_log_topic_id(struct st_log *l, struct rk_uuid *id)
 		    at == NULL ? "" : at + 10, at == NULL ? 0 : (int32_t)strcspn(at + 10, " \r\n")};
 		if (!rk_uuid_parse(word, &l->topic_id))
 			rk_say(RK_WARN,
-			    "%s holds no topic id; the one that metadata assigns will be written",
+			    "%s has no valid topic ID. The ID from the cluster metadata will be written to it.",
 			    path);
 	}
 	rk_arena_free(&a);
@@ -247,10 +247,8 @@ st_log_warm(struct st_log *l)
 	}
 	if (err == RK_OK)
 		rk_say(RK_ERROR,
-		    "%s: ended at offset %" PRId64
-		    " when it was closed, and its files end at %" PRId64 "; they were changed "
-		    "since. Restart the node: it then checks every record and goes on with what is "
-		    "there.",
+		    "%s: the log ended at offset %" PRId64 " when it was closed, but its files now end at %" PRId64 ", so they were "
+		    "modified. Restart the node: it then validates every record and continues with the records that exist.",
 		    st_log_path(l, path), end, l->end);
 	free_hot(l);
 	l->end = end;
@@ -381,7 +379,7 @@ st_log_make(struct st_dir *d, struct rk_str topic, int32_t partition, struct rk_
 	if (err == RK_OK)
 		err = st_log_grow(l, 0);
 	if (err != RK_OK) {
-		rk_say(RK_ERROR, "%s cannot be made: %s", st_log_path(l, path), rk_err_text(err));
+		rk_say(RK_ERROR, "Failed to create the log %s: %s", st_log_path(l, path), rk_err_text(err));
 		if (err == RK_NO_SPACE)
 			unmake(l);
 		st_log_free(l);
@@ -482,8 +480,8 @@ st_log_open(struct st_dir *d, struct rk_str topic, int32_t partition, bool clean
 		return RK_KAFKA_STORAGE_ERROR;
 	if (err == RK_NO_SPACE && e->retry_ms == 0)
 		rk_say(RK_ERROR, "%s/%s-%" PRId32 " cannot be recovered yet: the disk is full. Nothing is lost. Delete topics or "
-		    "free other space, and leave this folder in place: the partition returns by itself.", d->path, e->topic,
-		    e->partition);
+		    "free other space, and leave this folder in place: the partition comes back online automatically.", d->path,
+		    e->topic, e->partition);
 	e->retry_ms = err == RK_NO_SPACE ? rk_now(d->env) + ST_FULL_RETRY_MS : 0;
 	return err;
 }

@@ -80,7 +80,7 @@ note_all(struct st_log *l, const uint8_t *p, uint32_t len)
 	/* A missing line of the aborted transactions would serve aborted records: no further. On a full
 	 * disk the marker is taken back. */
 	if (err != RK_OK && err != RK_NO_SPACE)
-		st_log_break(l, "an aborted transaction could not be noted", err);
+		st_log_break(l, "the transaction index could not be written", err);
 	return err;
 }
 
@@ -204,7 +204,7 @@ append(struct st_log *l, const uint8_t *p, uint32_t len, int64_t now_ms)
 		 * records that lie further than the last one reaches. */
 		enum rk_err cut = st_log_truncate(l, end);
 		if (cut != RK_OK)
-			st_log_break(l, "records could not be taken back", cut);
+			st_log_break(l, "a failed append could not be rolled back", cut);
 	}
 	if (err == RK_NO_SPACE)
 		st_dir_refused(l->dir);
@@ -266,7 +266,7 @@ st_log_unfill(struct st_log *l)
 		return;
 	enum rk_err err = cut_excess(l);
 	if (err != RK_OK)
-		st_log_break(l, "a part of a batch could not be taken back", err);
+		st_log_break(l, "a partially written batch could not be rolled back", err);
 }
 
 /* Makes the place for it. */
@@ -379,7 +379,7 @@ st_log_leap(struct st_log *l, int64_t offset)
 	if (err == RK_OK)
 		err = st_with_reserve(l->dir, st_dir_save(l->dir));
 	if (err != RK_OK)
-		st_log_break(l, "its end could not be made durable", err);
+		st_log_break(l, "the log end offset could not be made durable", err);
 	st_log_check(l);
 	return err;
 }

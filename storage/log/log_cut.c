@@ -121,7 +121,7 @@ finish(struct st_log *l, enum rk_err err)
 	if (err == RK_OK)
 		err = st_log_sync_wait(l);
 	if (err != RK_OK) {
-		st_log_break(l, "the log could not be cut", err);
+		st_log_break(l, "the log could not be truncated", err);
 		return err;
 	}
 	st_log_cut_ends(l);
@@ -230,7 +230,7 @@ st_log_restart(struct st_log *l, int64_t offset)
 	if (err != RK_OK && l->hot->count == 0) {
 		/* A row without a segment is no log: what is said of it next is that it is broken.
 		 */
-		st_log_break(l, "no segment could be made", err);
+		st_log_break(l, "a new segment could not be created", err);
 		return err;
 	}
 	rk_assert(err != RK_OK || (l->hot->count == 1 && st_log_active(l)->base == offset));
@@ -358,7 +358,7 @@ st_log_clean(struct st_log *l, int64_t limit, int64_t now_ms)
 		enum rk_err err = st_log_drop_segment(l, 0);
 		if (err != RK_OK) {
 			rk_say(RK_WARN,
-			    "%s: an old segment could not be removed (%s); it is tried again later",
+			    "%s: failed to delete an old segment (%s). Retrying later.",
 			    st_log_path(l, path), rk_err_text(err));
 			break;
 		}

@@ -298,9 +298,8 @@ read_snapshot(struct st_log *l, int64_t offset)
 	rk_arena_free(&a);
 	if (err == RK_CORRUPT_MESSAGE) {
 		rk_say(RK_WARN,
-		    "%s/%s-%" PRId32 "/%020" PRId64
-		    ".snapshot is torn and is removed; an older one is used",
-		    l->dir->path, l->entry->topic, l->entry->partition, offset);
+		    "%s/%s-%" PRId32 "/%020" PRId64 ".snapshot is a corrupt producer state snapshot. Deleting it and using an older "
+		    "one.", l->dir->path, l->entry->topic, l->entry->partition, offset);
 		st_log_remove_snapshot(l, offset);
 	}
 	return err;
@@ -452,7 +451,7 @@ st_log_load_producers(struct st_log *l, int64_t from, int64_t txn_from)
 	if (err == RK_OK)
 		err = replay(l, offset, txn_from);
 	if (err != RK_OK) {
-		rk_say(RK_ERROR, "%s: the producers' state cannot be rebuilt (%s)",
+		rk_say(RK_ERROR, "%s: failed to rebuild the producer state (%s)",
 		    st_log_path(l, path), rk_err_text(err));
 		st_producers_free(l->hot->producers);
 		l->hot->producers = NULL;

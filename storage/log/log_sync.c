@@ -189,7 +189,7 @@ round_epochs(struct st_log *l, const struct st_sync *r)
 		return;
 	}
 	if (err != RK_OK) {
-		st_log_break(l, "the leader epochs could not be written", err);
+		st_log_break(l, "the leader epoch checkpoint could not be written", err);
 		return;
 	}
 	h->epochs_named = h->folder_dirty = true;
@@ -200,7 +200,7 @@ round_epochs(struct st_log *l, const struct st_sync *r)
 static void
 sync_failed(struct st_log *l, enum rk_err err)
 {
-	st_log_break(l, "records could not be brought to stable storage", err);
+	st_log_break(l, "fsync failed", err);
 	if (l->rules->cached)
 		st_pledge_break(l->dir, "acknowledged records could not be written");
 }
@@ -267,7 +267,7 @@ start_round(struct st_log *l)
 		for (uint32_t i = 0; i < x.count; i++)
 			rk_file_drop(x.at[i]);
 		rk_mem_put(x.at);
-		st_log_break(l, "a file could not be opened to be synced", err);
+		st_log_break(l, "a file could not be opened for fsync", err);
 		return;
 	}
 	rk_assert(x.count > 0);

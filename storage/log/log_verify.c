@@ -263,9 +263,8 @@ st_verify_now(struct st_log *l)
 	}
 	st_verify_free(v);
 	if (err == RK_CORRUPT_MESSAGE)
-		rk_say(RK_ERROR, "%s: records that a failed write had left only in the page cache were evicted before they "
-		    "could be written again. Restart the node: it continues with the records that the disk has.",
-		    st_log_path(l, path));
+		rk_say(RK_ERROR, "%s: after a failed write, some records were only in the page cache, and were evicted before they "
+		    "could be rewritten. Restart the node: it continues with the records that are on disk.", st_log_path(l, path));
 	else if (err == RK_OK && differed)
 		rk_say(RK_WARN, "%s: an earlier write had not reached the disk and was repeated. Check the disk.",
 		    st_log_path(l, path));

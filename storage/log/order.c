@@ -53,8 +53,8 @@ st_fault_text(enum st_fault fault)
 	static const char *const text[] = {
 		[ST_SOUND] = "no damage",
 		[ST_BAD_HEADER] = "there is no valid batch header",
-		[ST_BAD_OFFSET] = "the base offset does not fit the neighbouring batches",
-		[ST_BAD_EPOCH] = "the leader epoch does not fit the neighbouring batches",
+		[ST_BAD_OFFSET] = "the base offset is inconsistent with the adjacent batches",
+		[ST_BAD_EPOCH] = "the leader epoch is inconsistent with the adjacent batches",
 		[ST_BAD_CRC] = "the CRC does not match",
 		[ST_UNREADABLE] = "the disk returns a read error",
 	};

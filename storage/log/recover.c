@@ -229,8 +229,8 @@ put_swaps_in_place(struct st_log *l, struct listing *x)
 			err = put_swap_in_place(l, x, x->swap[i]);
 	for (uint32_t i = 0; err == RK_OK && i < x->index_swaps; i++)
 		err = settle_index_swaps(l, x, x->index_swap[i]);
-	rk_say(RK_INFO, "%s: a compaction that was interrupted has been %s", st_log_path(l, path),
-	    err == RK_OK ? "completed" : "left as it was, for a file cannot be read");
+	rk_say(RK_INFO, "%s: an interrupted compaction was %s", st_log_path(l, path),
+	    err == RK_OK ? "completed" : "left unfinished, because a file cannot be read");
 	l->hot->folder_dirty = true;
 	return err == RK_OK ? list(x) : err;
 }
@@ -257,10 +257,8 @@ add_segment(struct st_log *l, int64_t base, uint32_t newer_segments)
 		err = rk_file_size(s.log, &size);
 	if (err == RK_OK && size > INT32_MAX) {
 		rk_say(RK_ERROR,
-		    "%s/%020" PRId64 ".log has %" PRIu64
-		    " bytes; a segment has less than 2 GiB. Move the file away to go on "
-		    "without its records.",
-		    st_log_path(l, path), base, size);
+		    "%s/%020" PRId64 ".log has %" PRIu64 " bytes, but a segment must be smaller than 2 GiB. To continue without its "
+		    "records, move the file out of the log directory.", st_log_path(l, path), base, size);
 		err = RK_CORRUPT_MESSAGE;
 	}
 	s.bytes = (uint32_t)size;
@@ -315,7 +313,7 @@ static const char *
 what(enum rk_err err)
 {
 	return err == RK_TRUNCATED         ? "the file ends inside a batch"
-	       : err == RK_CORRUPT_MESSAGE ? "no valid batch is there"
+	       : err == RK_CORRUPT_MESSAGE ? "the batch is corrupt"
 					   : rk_err_text(err);
 }
 
@@ -349,10 +347,8 @@ believe(struct st_log *l, int64_t end)
 	if (err == RK_UNSUPPORTED_FOR_MESSAGE_FORMAT)
 		return refuse_old_format(l);
 	rk_say(RK_ERROR,
-	    "%s/%020" PRId64
-	    ".log was closed cleanly, but has changed: %s. Restart the node without "
-	    ".kafka_cleanshutdown in %s: it then checks every record, and keeps those before the "
-	    "damage.",
+	    "%s/%020" PRId64 ".log was modified after a clean shutdown: %s. Stop the node, delete .kafka_cleanshutdown in %s "
+	    "and start it again: it then validates every record, and keeps those before the corruption.",
 	    st_log_path(l, path), s->base, what(err), l->dir->path);
 	return RK_KAFKA_STORAGE_ERROR;
 }
@@ -512,7 +508,7 @@ progress(struct check *c, uint32_t *asked)
 		return;
 	c->said_ms = now;
 	rk_say(RK_INFO,
-	    "%s: checking records, %" PRId64 "%% of %" PRId64 " MiB, at offset %" PRId64,
+	    "%s: recovering the log, %" PRId64 "%% of %" PRId64 " MiB, at offset %" PRId64,
 	    st_log_path(l, path), c->done * 100 / rk_max(1, c->total), c->total >> 20, l->end);
 }
 
@@ -604,16 +600,12 @@ keep(struct check *c, uint32_t at, uint32_t pos)
 		err = rk_dir_sync(st_log_env(l), st_log_path(l, from));
 	if (err == RK_OK)
 		rk_say(RK_WARN,
-		    "%s: what is cut off is no torn end, whole batches are in it; it is kept "
-		    "beside "
-		    "the log in files that end in .cut. Check the disk; `rookery-dump-log --files` "
-		    "shows what they hold.",
-		    st_log_path(l, from));
+		    "%s: the truncated data contains complete batches, so it is not just a partial write. It is saved in .cut files "
+		    "in the same folder; `rookery-dump-log --files` shows their records. Check the disk.", st_log_path(l, from));
 	else if (err != RK_NO_SPACE)
 		rk_say(RK_ERROR,
-		    "%s: what follows the damage could not be set aside (%s): nothing was changed. "
-		    "Check the disk and restart this node.",
-		    st_log_path(l, from), rk_err_text(err));
+		    "%s: failed to save the data after the corruption to .cut files (%s). Nothing was changed. Check the disk and "
+		    "restart this node.", st_log_path(l, from), rk_err_text(err));
 	return err;
 }
 
@@ -634,24 +626,19 @@ cut_here(struct check *c, uint32_t at, uint32_t pos, enum rk_err why)
 	st_log_path(l, path);
 	if (later == 0 && st_segment_only_zeros(s, pos))
 		rk_say(RK_INFO,
-		    "%s/%020" PRId64 ".log: %" PRId64
-		    " bytes of zeros behind the last batch (position %" PRIu32 ", offset %" PRId64
-		    ") are cut off",
-		    path, s->base, lost, pos, l->end);
+		    "%s/%020" PRId64 ".log: truncating %" PRId64 " bytes of zeros after the last batch (position "
+		    "%" PRIu32 ", offset %" PRId64 ")", path, s->base, lost, pos, l->end);
 	else if (coming)
 		rk_say(RK_INFO,
-		    "%s/%020" PRId64 ".log: %" PRId64
-		    " bytes of a batch that was not appended yet (position %" PRIu32 ", offset %" PRId64
-		    ") are cut off",
-		    path, s->base, lost, pos, l->end);
+		    "%s/%020" PRId64 ".log: truncating %" PRId64 " bytes of a batch whose append did not finish (position "
+		    "%" PRIu32 ", offset %" PRId64 ")", path, s->base, lost, pos, l->end);
 	else
 		rk_say(RK_WARN,
-		    "%s/%020" PRId64 ".log: at position %" PRIu32 " (offset %" PRId64
-		    ") %s; the log is cut there, and %" PRId64 " bytes behind it (%" PRIu32
-		    " later segments) are lost to this replica",
+		    "%s/%020" PRId64 ".log: at position %" PRIu32 " (offset %" PRId64 ") %s. Truncating the log there: "
+		    "%" PRId64 " bytes (including %" PRIu32 " later segments) are lost on this replica.",
 		    path, s->base, pos, l->end, what(why), lost, later);
 	if (l->end < c->recovery_point || (why == RK_CORRUPT_MESSAGE && !coming && !unwritten(s, pos)))
-		st_pledge_break(l->dir, "a log is damaged where it was on stable storage");
+		st_pledge_break(l->dir, "a log is corrupt in a range that had been fsynced");
 	st_log_cut_begins(l);
 	if (later > 0 || (!coming && batches_follow(c, s, pos)))
 		err = keep(c, at, pos);
@@ -735,7 +722,7 @@ check_segment(struct check *c, uint32_t at)
 	st_verify_segment(l, s, c->recovery_point);
 	err = st_segment_cut_aborted(l, s, rk_max(next, c->recovery_point));
 	if (st_verify_take_errors(l, s))
-		st_pledge_break(l->dir, "a write failed before the last stop");
+		st_pledge_break(l->dir, "a write failed before the last shutdown");
 	for (uint32_t i = 0; err == RK_OK && i < c->tags.count; i++)
 		if (c->tags.at[i].segment == s->base)
 			err = st_redo_segment(l, s, c->tags.at[i].number, pos);
@@ -767,8 +754,7 @@ epochs_of_batches(struct st_log *l)
 	char path[PATH_MAX];
 
 	rk_say(RK_INFO,
-	    "%s/leader-epoch-checkpoint is missing or no checkpoint; it is made anew from the "
-	    "records",
+	    "%s/leader-epoch-checkpoint is missing or corrupt. Rebuilding it from the records.",
 	    st_log_path(l, path));
 	l->hot->epochs.count = 0;
 	for (uint32_t i = 0; i < l->hot->count; i++) {
@@ -850,13 +836,11 @@ check_all(struct check *c)
 		if (l->hot->seg[i].bytes == 0 && l->hot->seg[i].base < l->end)
 			err = st_log_drop_segment(l, i);
 	if (err == RK_OK && l->end < c->recovery_point)
-		st_pledge_break(l->dir, "a log lacks what was on stable storage");
+		st_pledge_break(l->dir, "a log ends before its recovery point");
 	if (err == RK_OK && l->end < c->recovery_point)
 		rk_say(RK_ERROR,
-		    "%s ends at offset %" PRId64 ", but was on stable storage up to %" PRId64
-		    ": the disk lost what it had "
-		    "confirmed, or files were removed. Records between are gone from this replica.",
-		    st_log_path(l, path), l->end, c->recovery_point);
+		    "%s ends at offset %" PRId64 ", but had been fsynced up to offset %" PRId64 ". The disk lost data, or files were "
+		    "removed. This replica no longer has the records in between.", st_log_path(l, path), l->end, c->recovery_point);
 	if (err == RK_UNSUPPORTED_FOR_MESSAGE_FORMAT)
 		return refuse_old_format(l);
 	if (err != RK_OK && err != RK_NO_SPACE) /* st_log_open reports a full disk, and retries */

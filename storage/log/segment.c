@@ -189,10 +189,8 @@ make_indexes(struct st_log *l, struct st_segment *s)
 	if (err != RK_OK)
 		return err;
 	rk_say(RK_INFO,
-	    "%s/%s-%" PRId32 ": the indexes of segment %020" PRId64
-	    " are missing or wrong and are rebuilt from "
-	    "%" PRIu32 " bytes",
-	    l->dir->path, l->entry->topic, l->entry->partition, s->base, s->bytes);
+	    "%s/%s-%" PRId32 ": the indexes of segment %020" PRId64 " are missing or corrupt. Rebuilding them from "
+	    "%" PRIu32 " bytes of records.", l->dir->path, l->entry->topic, l->entry->partition, s->base, s->bytes);
 	s->rebuilt = true;
 	st_index_close(&s->offsets);
 	st_index_close(&s->times);
@@ -207,9 +205,8 @@ make_indexes(struct st_log *l, struct st_segment *s)
 			st_segment_note(l, s, scan.batch, scan.at, scan.len);
 	if (err != RK_NOT_FOUND)
 		rk_say(RK_ERROR,
-		    "%s/%s-%" PRId32 ": segment %020" PRId64 " holds no batch at position %" PRIu32
-		    "; records from "
-		    "there on cannot be served. Restore the file from a replica.",
+		    "%s/%s-%" PRId32 ": segment %020" PRId64 " has no valid batch at position %" PRIu32 ", so its later records "
+		    "cannot be served. Restore the file from a replica.",
 		    l->dir->path, l->entry->topic, l->entry->partition, s->base, scan.at);
 	st_scan_end(&scan);
 	err = st_segment_finish(l, s);

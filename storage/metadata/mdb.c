@@ -18,7 +18,7 @@ enum { HEAD = 16, NODE = 8, TREE = 48, DEPTH_MAX = 32 };
 enum { BRANCH = 1, LEAF = 2, OVERFLOW = 4, DIRTY = 16 };
 enum { BIG = 1, SUB = 2 };
 static const uint32_t magic = 0xbeefc0de;
-const char st_mdb_unmapped[] = "there is no address space to check it in";
+const char st_mdb_unmapped[] = "there is not enough address space to validate it";
 
 struct walk {
 	const uint8_t *file;
@@ -62,17 +62,17 @@ static const uint8_t *
 reach(struct walk *w, uint64_t number)
 {
 	if (number < 2 || number >= w->pages || number >= w->there) {
-		(void)bad(w, "a page that is not in the file is pointed to: it may have been cut short");
+		(void)bad(w, "a page reference points beyond the end of the file, which may be truncated");
 		return NULL;
 	}
 	if ((w->seen[number / 8] >> number % 8 & 1) != 0) {
-		(void)bad(w, "a page has two places");
+		(void)bad(w, "a page is referenced twice");
 		return NULL;
 	}
 	w->seen[number / 8] |= (uint8_t)(1u << number % 8);
 	const uint8_t *p = w->file + number * w->page_bytes;
 	if (num(p, 8) != number) {
-		(void)bad(w, "a page is not the one it should be");
+		(void)bad(w, "a page has the wrong page number");
 		return NULL;
 	}
 	return p;
@@ -92,7 +92,7 @@ overflow(struct walk *w, uint64_t number, uint64_t len)
 	for (uint64_t i = 1; i < count; i++) {
 		uint64_t n = number + i;
 		if ((w->seen[n / 8] >> n % 8 & 1) != 0)
-			return bad(w, "a page has two places");
+			return bad(w, "a page is referenced twice");
 		w->seen[n / 8] |= (uint8_t)(1u << n % 8);
 	}
 	return true;
@@ -111,7 +111,7 @@ free_pages(struct walk *w, const uint8_t *value, uint64_t len)
 	for (uint64_t i = 1; i <= count; i++) {
 		uint64_t n = num(value + 8 * i, 8);
 		if (n < 2 || n >= before || (w->seen[n / 8] >> n % 8 & 1) != 0)
-			return bad(w, "a page is free and in use");
+			return bad(w, "a page is both free and in use");
 		w->seen[n / 8] |= (uint8_t)(1u << n % 8);
 		before = n;
 	}
@@ -126,7 +126,7 @@ leaf_node(struct walk *w, const uint8_t *node, uint64_t room)
 	bool big = (flags & BIG) != 0;
 
 	if (key == 0 || NODE + key + (big ? 8 : len) > room || flags > (BIG | SUB))
-		return bad(w, "an entry reaches out of its page");
+		return bad(w, "an entry extends beyond its page");
 	if (big && !overflow(w, num(value, 8), len))
 		return false;
 	if (big)
@@ -157,7 +157,7 @@ page(struct walk *w, uint64_t number, uint32_t depth)
 	uint64_t count = (lower - HEAD) / 2;
 	if (kind != (depth == 1 ? LEAF : BRANCH) || lower < HEAD || lower % 2 != 0 || lower > upper
 	    || upper > w->page_bytes || count < (kind == LEAF || w->free_list ? 1 : 2))
-		return bad(w, "a page's head is damaged");
+		return bad(w, "a page header is damaged");
 	for (uint64_t i = 0; i < count; i++) {
 		uint64_t at = num(p + HEAD + 2 * i, 2);
 		if (at < upper || at > w->page_bytes - NODE || at % 2 != 0
@@ -179,7 +179,7 @@ tree(struct walk *w, const uint8_t *t)
 	uint64_t depth = num(t + 6, 2), root = num(t + 40, 8);
 
 	if (root == UINT64_MAX)
-		return depth == 0 ? true : bad(w, "an empty tree has a depth");
+		return depth == 0 ? true : bad(w, "an empty tree has a nonzero depth");
 	if (depth == 0 || depth > DEPTH_MAX)
 		return bad(w, "a tree's root is damaged");
 	return page(w, root, (uint32_t)depth);
@@ -201,13 +201,13 @@ walk(const uint8_t *file, uint64_t bytes)
 
 	if (num(file + HEAD, 4) != magic || page_bytes < 512 || page_bytes > 65536 || (page_bytes & (page_bytes - 1)) != 0
 	    || bytes < 2 * page_bytes || num(file + page_bytes + HEAD, 4) != magic)
-		return "its head is damaged";
+		return "the file header is damaged";
 	const uint8_t *meta = newest_meta(file, (uint32_t)page_bytes);
 	w.page_bytes = (uint32_t)page_bytes;
 	w.pages = num(meta + 24 + 2 * TREE, 8) + 1;
 	w.there = bytes / page_bytes;
 	if (w.pages < 2 || w.pages > 2 * w.there + 65536)
-		return "its head is damaged";
+		return "the file header is damaged";
 	w.seen = rk_mem_get(w.pages / 8 + 1);
 	bool sound = tree(&w, meta + 24 + TREE);
 	w.free_list = true;
@@ -223,12 +223,12 @@ st_mdb_damage(int fd)
 	struct stat st;
 
 	if (fstat(fd, &st) != 0)
-		return "it cannot be looked at";
+		return "fstat failed";
 	if (st.st_size < 2 * 512)
-		return "it is cut short";
+		return "the file is truncated";
 	void *file = mmap(NULL, (size_t)st.st_size, PROT_READ, MAP_SHARED, fd, 0);
 	if (file == MAP_FAILED)
-		return errno == ENOMEM ? st_mdb_unmapped : "it cannot be mapped";
+		return errno == ENOMEM ? st_mdb_unmapped : "mmap failed";
 	const char *why = walk(file, (uint64_t)st.st_size);
 	munmap(file, (size_t)st.st_size);
 	return why;

@@ -8,7 +8,7 @@ enum { DIGITS = 20, NAME_BYTES = 96, SEGMENT_BYTES = 1 << 30, PIECE_BYTES = 8 <<
 enum { SNAPSHOT_FOOTER = 4 };
 
 #define JOIN(buf, ...) ((size_t)snprintf(buf, sizeof buf, __VA_ARGS__) < sizeof buf)
-#define AGAIN "Copy the directory again, whole; or start Kafka on it once, and stop it."
+#define AGAIN "Copy the complete directory again, or start Kafka on it once and shut it down cleanly."
 
 /* --- names */
 
@@ -168,7 +168,7 @@ log_batch(struct reading *r, const struct file *segment, const uint8_t *b)
 	if (kp_batch_last(b) < r->found->snap.end && r->found->end == r->found->snap.end)
 		return RK_OK;
 	if (kp_batch_base(b) != r->found->end || kp_batch_epoch(b) < r->epoch)
-		return wrong(r, segment->name, "does not go on where the log before it, or the newest checkpoint, ends");
+		return wrong(r, segment->name, "does not start where the previous segment or the newest checkpoint ends");
 	r->found->end = kp_batch_last(b) + 1;
 	r->epoch = kp_batch_epoch(b);
 	return r->each(r->arg, b, false);
@@ -185,7 +185,7 @@ read_file(struct reading *r, const struct file *x, bool last)
 
 	rk_assert(x->kind == SEGMENT || (x->kind == CHECKPOINT && !last));
 	if (!JOIN(path, "%s/%s", r->folder, x->name) || rk_file_open(r->env, path, RK_OPEN_READ, &f) != RK_OK)
-		return wrong(r, x->name, "cannot be opened: look at its owner and permissions");
+		return wrong(r, x->name, "cannot be opened: check its owner and permissions");
 	enum rk_err err = rk_file_size(f, &size);
 	while (err == RK_OK && (err = batch_at(r, f, pos, size, &b)) == RK_OK && b != NULL) {
 		err = x->kind == SEGMENT ? log_batch(r, x, b) : snapshot_batch(r, b);
@@ -194,11 +194,11 @@ read_file(struct reading *r, const struct file *x, bool last)
 	bool damaged = err == RK_OK && pos < size && !(last && is_torn(r, f, pos, size));
 	rk_file_drop(f);
 	if (err != RK_OK)
-		return r->why[0] != '\0' ? err : wrong(r, x->name, "cannot be read, or has a record that is not understood");
+		return r->why[0] != '\0' ? err : wrong(r, x->name, "cannot be read, or has an unsupported record");
 	if (damaged)
 		return wrong(r, x->name, "is damaged");
 	r->found->torn = size - pos;
-	return x->kind == CHECKPOINT && !r->footer ? wrong(r, x->name, "is cut short") : RK_OK;
+	return x->kind == CHECKPOINT && !r->footer ? wrong(r, x->name, "is truncated") : RK_OK;
 }
 
 static bool
@@ -225,7 +225,7 @@ read_vote(struct reading *r)
 	enum rk_err err = JOIN(path, "%s/quorum-state", r->folder) ? rk_env_slurp(r->env, path, &r->arena, &text)
 	    : RK_KAFKA_STORAGE_ERROR;
 	if (err == RK_NOT_FOUND)
-		return r->found->end == 0 ? RK_OK : wrong(r, "quorum-state", "is missing: whom this node voted for is not known");
+		return r->found->end == 0 ? RK_OK : wrong(r, "quorum-state", "is missing, so this node's last vote is unknown");
 	const struct rk_json *j = err == RK_OK ? rk_json_read(text, &r->arena, &why) : NULL;
 	if (j == NULL || !number(j, "leaderEpoch", &v->epoch) || !number(j, "leaderId", &v->leader)
 	    || !number(j, "votedId", &v->voted))
@@ -259,11 +259,11 @@ st_kafkas_read(struct rk_env *env, const char *folder, struct st_kafkas *found, 
 	}
 	for (const struct file *x = all.at; err == RK_OK && last != NULL && x <= last; x++)
 		if (x->id.end > found->end)
-			err = wrong(&r, x->name, "begins behind the end of what is before it: a segment or checkpoint is missing");
+			err = wrong(&r, x->name, "starts after the end of the previous file: a segment or checkpoint is missing");
 		else if (x == last || x[1].id.end > found->snap.end)
 			err = read_file(&r, x, x == last);
 	if (err == RK_OK && closed != NULL && closed->id.end > found->end) /* Kafka writes one at the end when it stops */
-		err = wrong(&r, closed->name, "says that the log was longer than it is");
+		err = wrong(&r, closed->name, "has an offset beyond the end of the log, so records are missing");
 	if (err == RK_OK)
 		err = read_vote(&r);
 	rk_assert(err != RK_OK || (found->end >= found->snap.end && found->vote.epoch >= r.epoch));

@@ -44,23 +44,23 @@ static enum rk_err
 complain(const struct lmdb *l, const char *doing, int rc)
 {
 	if (rc == ENOSPC || rc == EDQUOT) {
-		rk_say(RK_ERROR, "metadata log %s: %s: the disk is full. Nothing that was acknowledged is lost; make "
-		    "room and restart this node.", l->path, doing);
+		rk_say(RK_ERROR, "Metadata log %s: error while %s: the disk is full. No acknowledged data is lost. Free some space "
+		    "and restart this node.", l->path, doing);
 		return RK_NO_SPACE;
 	}
 	if (rc == ENOMEM) {
-		rk_say(RK_ERROR, "metadata log %s: %s: %s. %s", l->path, doing, mdb_strerror(rc), ST_MAP_ADVICE);
+		rk_say(RK_ERROR, "Metadata log %s: error while %s: %s. %s", l->path, doing, mdb_strerror(rc), ST_MAP_ADVICE);
 		return RK_KAFKA_STORAGE_ERROR;
 	}
 	if (rc == EIO || rc == EACCES || rc == EROFS || rc == EPERM || rc == ENOENT || rc == EAGAIN) {
-		rk_say(RK_ERROR, "metadata log %s: %s: %s. Look at the disk and the file's rights, then restart this node.",
-		    l->path, doing, mdb_strerror(rc));
+		rk_say(RK_ERROR, "Metadata log %s: error while %s: %s. Check the disk and the file's permissions, then restart this "
+		    "node.", l->path, doing, mdb_strerror(rc));
 		return RK_KAFKA_STORAGE_ERROR;
 	}
-	rk_say(RK_ERROR, "metadata log %s is damaged: %s: %s. Do not delete it alone (this node's vote is in it): if the "
-	    "quorum has other voters, remove this one from it, format the directory anew (rookery-storage format) and "
-	    "add it again; if it is the only voter, restore the directory from a backup.", l->path, doing,
-	    l->why != NULL ? l->why : mdb_strerror(rc));
+	rk_say(RK_ERROR, "Metadata log %s is damaged: error while %s: %s. Do not just delete the file: it holds this node's "
+	    "vote. If the quorum has other voters, remove this node from the quorum, format the directory again "
+	    "(rookery-storage format) and add the node back. If it is the only voter, restore the directory from a backup.",
+	    l->path, doing, l->why != NULL ? l->why : mdb_strerror(rc));
 	return RK_KAFKA_STORAGE_ERROR;
 }
 
@@ -228,7 +228,7 @@ lmdb_grow(struct st_mlog *ml)
 
 	if (rc == 0)
 		lmdb_prepare(ml);
-	return rc == 0 ? RK_OK : complain(l, "mapping more of it", rc);
+	return rc == 0 ? RK_OK : complain(l, "growing the memory map", rc);
 }
 
 /* MDB_MAP_RESIZED: a command reads the log of a running node, which has written beyond the command's map. */
@@ -315,7 +315,7 @@ lmdb_get(struct st_mlog *ml, int64_t offset, int64_t limit, uint32_t max_bytes, 
 		MDB_txn *own = NULL, *t = st_mlog_busy(ml) ? l->before : NULL;
 		MDB_cursor *c;
 		if (t == NULL && (rc = begin_reader(l, &own)) != 0)
-			return complain(l, "starting to read", rc);
+			return complain(l, "starting a read transaction", rc);
 		rc = mdb_cursor_open(t != NULL ? t : own, l->log, &c);
 		if (rc == 0) {
 			rc = gather(c, offset, limit, max_bytes, a, out);
@@ -371,7 +371,7 @@ on_assert(MDB_env *env, const char *what)
 	struct lmdb *l = mdb_env_get_userctx(env);
 
 	rk_say(RK_FATAL, "LMDB: %s", what);
-	(void)complain(l, "using it", MDB_CORRUPTED);
+	(void)complain(l, "accessing the file", MDB_CORRUPTED);
 }
 
 static int

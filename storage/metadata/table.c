@@ -97,11 +97,11 @@ err_of(int rc)
 static enum rk_err
 failed(const struct st_tables *t, const char *what, int rc)
 {
-	rk_say(RK_ERROR, "the metadata image %s cannot be %s: %s. %s", t->path, what, mdb_strerror(rc),
+	rk_say(RK_ERROR, "The metadata image %s cannot be %s: %s. %s", t->path, what, mdb_strerror(rc),
 	    rc == ENOSPC || rc == EDQUOT ? "Nothing is lost: free some space on that disk, then start the node again."
 	    : rc == ENOMEM ? ST_MAP_ADVICE
 	    : rc == EMFILE || rc == ENFILE ? "The file is not damaged. Raise the limit on open files (ulimit -n)."
-	    : "It can be removed: it is rebuilt from the newest snapshot and the log.");
+	    : "You can remove the image: it is rebuilt from the newest snapshot and the metadata log.");
 	return err_of(rc);
 }
 
@@ -308,7 +308,7 @@ open_fresh(struct st_tables *t)
 		rc = open_first_map(t, true);
 	if (rc == 0)
 		rc = open_tables(t, t->map, true);
-	return rc == 0 ? RK_OK : failed(t, "made", rc);
+	return rc == 0 ? RK_OK : failed(t, "created", rc);
 }
 
 static void spare(struct st_tables *);
@@ -328,14 +328,14 @@ st_tables_open(const char *path, uint32_t count, struct st_tables **out, bool *f
 	}
 	enum rk_err err = RK_OK;
 	if (mkdir(path, 0755) != 0 && errno != EEXIST)
-		err = failed(t, "made", errno);
+		err = failed(t, "created", errno);
 	int rc = err == RK_OK ? open_marked(t) : 0;
 	if (err_of(rc) == RK_NO_MEMORY) {
 		err = failed(t, "opened", rc);
 	} else if (rc != 0) {
 		if (rc != ENOENT)
-			rk_say(RK_WARN, "The metadata image %s is damaged (%s). It is remade from the newest snapshot "
-			    "and the log; nothing needs to be done.", path, mdb_strerror(rc));
+			rk_say(RK_WARN, "The metadata image %s is damaged (%s). Rebuilding it from the newest snapshot and the metadata "
+			    "log; no action is needed.", path, mdb_strerror(rc));
 		*fresh = true;
 		err = open_fresh(t);
 	}

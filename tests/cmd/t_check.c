@@ -119,11 +119,11 @@ START_TEST(keys_and_certificates_are_looked_at)
 	ck_assert_int_eq(with_store("good"), 0);
 	SILENT("certificate");
 	ck_assert_int_eq(with_store("soon"), 0);
-	SAYS("listener MORE: its certificate ends in 3 days");
+	SAYS("The certificate of listener MORE expires in 3 days");
 	ck_assert_int_eq(with_store("late"), 0); /* a node goes on, too */
-	SAYS("listener MORE: its certificate ended 3 days ago: clients refuse it");
+	SAYS("The certificate of listener MORE expired 3 days ago, and clients reject it");
 	ck_assert_int_eq(with_store("mixed"), 1);
-	SAYS("the certificate belongs to another private key");
+	SAYS("the certificate does not match the private key");
 	ck_assert_int_eq(test("SSL", ""), 1);
 	SAYS("ssl.keystore.location is not set");
 }
@@ -135,7 +135,7 @@ START_TEST(who_dials_has_to_find_the_name_and_the_issuer)
 
 	store("nameless", 100, true);
 	ck_assert_int_eq(with_store("nameless"), 0);
-	SAYS("listener MORE: clients and nodes are told to come to 127.0.0.1, which is none of its certificate's");
+	SAYS("Listener MORE advertises the host 127.0.0.1, which is not among its certificate's");
 	SILENT("who issued");
 	names = "IP:127.0.0.1";
 	issuer = "Somebody";
@@ -261,7 +261,7 @@ START_TEST(a_jaas_file_may_be_saved_on_windows)
 	SILENT("super.users has User:alice");
 	SILENT("JAAS");
 	ck_assert_int_eq(with_jaas_file("KafkaServer {\n" PLAIN "user_a=\"p\xe4ss\";\n};", BY_PLAIN), 0);
-	SAYS("/jaas.conf, line 2: this is not UTF-8");
+	SAYS("/jaas.conf, line 2: invalid UTF-8");
 }
 END_TEST
 

@@ -351,9 +351,9 @@ def refusals(folder):
         t0, = glob.glob(m.data + "*/t0-0")
         kept = [shutil.copytree(x, os.path.join(folder, f"kept{i}")) for i, x in enumerate(disks)]
         for what, words, hurt in (
-                ("the log is half copied", "longer than it is", lambda: rewrite(newest("*.log"), lambda b: b[:-100])),
+                ("the log is half copied", "beyond the end of the log", lambda: rewrite(newest("*.log"), lambda b: b[:-100])),
                 ("a byte of it is another", "is damaged", lambda: rewrite(newest("*.log"), lambda b: b[:80] + bytes([b[80] ^ 1]) + b[81:])),
-                ("the checkpoint is half copied", "damaged|cut short", lambda: rewrite(newest("*.checkpoint"), lambda b: b[:len(b) // 2])),
+                ("the checkpoint is half copied", "damaged|truncated", lambda: rewrite(newest("*.checkpoint"), lambda b: b[:len(b) // 2])),
                 ("the vote is missing", "quorum-state is missing", lambda: os.remove(meta + "quorum-state")),
                 ("a partition is not copied", "t0-0 is missing", lambda: shutil.rmtree(t0)),
                 ("a partition is half copied", "t0-0 is cut short", lambda: rewrite(max(glob.glob(t0 + "/*.log")), lambda b: b[:-100])),

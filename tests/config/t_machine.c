@@ -206,7 +206,7 @@ START_TEST(a_file_reads_the_same_however_it_was_saved)
 		ck_assert_int_eq(c->node_id, 1);
 	}
 	read_bytes((struct rk_str){"node.id=1\n\0x", 12});
-	ck_assert_str_eq(said(RK_ERROR), "s.properties:2: there is a zero byte: this is not a text file");
+	ck_assert_str_eq(said(RK_ERROR), "s.properties:2: found a zero byte: this is not a text file");
 }
 END_TEST
 

@@ -572,7 +572,7 @@ static void
 count_old_format(void *count, enum rk_level level, const char *line)
 {
 	*(int *)count += level == RK_ERROR && strstr(line, "before Kafka 0.11") != NULL;
-	ck_assert_ptr_null(strstr(line, "damaged"));
+	ck_assert(strstr(line, "damaged") == NULL && strstr(line, "corrupt") == NULL);
 }
 
 START_TEST(old_messages_from_a_leader_are_named_and_not_copied)

@@ -154,7 +154,7 @@ START_TEST(what_is_sent_before_it_is_open_leaves_when_it_is)
 	close(fd);
 	ck_assert(until(&noted.gone, 1, HANG_MS));
 	ck_assert(!noted.refused);
-	ck_assert_str_eq(noted.why, "the peer left");
+	ck_assert_str_eq(noted.why, "the peer disconnected");
 	ck_assert_int_eq(noted.opened, 0);
 	close(l);
 }
@@ -234,7 +234,7 @@ START_TEST(a_silent_host_is_given_up_in_time)
 	ck_assert_int_ge(w->now_ms - from, 290);
 	assert_faster(w->now_ms - from, 2000);
 	ck_assert(!noted.refused);
-	ck_assert_str_eq(noted.why, "no answer to the connection request");
+	ck_assert_str_eq(noted.why, "connection timed out");
 	for (int i = 0; i < 8; i++)
 		close(fill[i]);
 	close(l);
@@ -459,7 +459,7 @@ START_TEST(after_the_end_nothing_is_dialled)
 	dial("127.0.0.1", 1);
 	host_conns_close(w);
 	ck_assert_int_eq(noted.gone, 1);
-	ck_assert_str_eq(noted.why, "this node stops");
+	ck_assert_str_eq(noted.why, "this node is shutting down");
 }
 END_TEST
 

@@ -215,7 +215,7 @@ START_TEST(nobody_is_waited_for_too_long)
 	ck_assert(!host_fetch(&f) && strstr(f.why, "within 300 ms") != NULL);
 	f.limit_ms = 60000;
 	f.stop = &stop;
-	ck_assert(!host_fetch(&f) && strstr(f.why, "stops") != NULL);
+	ck_assert(!host_fetch(&f) && strstr(f.why, "shutting down") != NULL);
 	int closed = bound(&free_port);
 	snprintf(url, sizeof url, "http://127.0.0.1:%d/", free_port);
 	f.stop = NULL;
@@ -546,9 +546,9 @@ START_TEST(a_file_may_have_no_token)
 	ck_assert(fd >= 0);
 	snprintf(url, sizeof url, "file://%s", path);
 	f = (struct host_fetch){ .url = url, .most = 100 };
-	ck_assert(!host_token_get(&f, &t, why, sizeof why) && strstr(why, "there is no token in it") != NULL);
+	ck_assert(!host_token_get(&f, &t, why, sizeof why) && strstr(why, "no token found") != NULL);
 	ck_assert(write(fd, " \n", 2) == 2);
-	ck_assert(!host_token_get(&f, &t, why, sizeof why) && strstr(why, "there is no token in it") != NULL);
+	ck_assert(!host_token_get(&f, &t, why, sizeof why) && strstr(why, "no token found") != NULL);
 	close(fd);
 	unlink(path);
 	f = (struct host_fetch){ 0 };

@@ -197,8 +197,8 @@ short_frames(void)
 	}
 	give(fd, "\0\0\0\4", 4);
 	ck_assert(!want(fd, got, 1));
-	ck_assert_msg(strstr(last_line, "allowed are 0 to 3; it has not logged in yet: raise sasl.server.max.receive.size")
-		!= NULL, "%s", last_line);
+	ck_assert_msg(strstr(last_line, "(the limit is 3). The client has not authenticated yet. If its SASL message is "
+		"that large, raise sasl.server.max.receive.size") != NULL, "%s", last_line);
 	give(other, "\0\0\0\4Eabc", 8);
 	ck_assert(want(other, got, 8));
 	close(fd);

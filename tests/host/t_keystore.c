@@ -106,7 +106,7 @@ START_TEST(what_is_wrong_is_said)
 	REFUSES(trust_jks, "wrong", NULL, "the password is wrong");
 	REFUSES(key_jks, "storepw", NULL, "the key's password is wrong");
 	REFUSES(jceks, NULL, NULL, "keytool -importkeystore");
-	REFUSES("hello", NULL, NULL, "neither PKCS12 nor JKS nor PEM");
+	REFUSES("hello", NULL, NULL, "not in PKCS12, JKS or PEM");
 	ck_assert(!open_bytes("", 0, NULL, NULL));
 	ck_assert_str_eq(why, "it is empty");
 	ck_assert(!host_keystore_read(&s, "/nonexistent/x", NULL, NULL, why, sizeof why));

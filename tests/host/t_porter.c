@@ -126,8 +126,8 @@ hear(void *arg, enum rk_level level, const char *line)
 {
 	(void)arg;
 	(void)level;
-	said_silent += strstr(line, "network-1 has not answered") != NULL;
-	said_again += strstr(line, "network-1 answers again") != NULL;
+	said_silent += strstr(line, "network-1 has not responded") != NULL;
+	said_again += strstr(line, "network-1 is responding again") != NULL;
 }
 
 static void

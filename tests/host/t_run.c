@@ -161,7 +161,7 @@ managed(void)
 	char word[200] = "";
 	long long us;
 
-	told("EXTEND_TIMEOUT_USEC=90000000\nSTATUS=Opening the directories.");
+	told("EXTEND_TIMEOUT_USEC=90000000\nSTATUS=Opening the log directories.");
 	told("EXTEND_TIMEOUT_USEC=90000000\nSTATUS=Not ready: it is not registered.");
 	unregistered = false;
 	close(dial(port)); /* an event: nodes change by events */
@@ -210,7 +210,7 @@ END_TEST
 static void
 first_of_three(void)
 {
-	told("EXTEND_TIMEOUT_USEC=90000000\nSTATUS=Opening the directories.");
+	told("EXTEND_TIMEOUT_USEC=90000000\nSTATUS=Opening the log directories.");
 	told("EXTEND_TIMEOUT_USEC=90000000\nSTATUS=Not ready: no leader is known.");
 	told("READY=1\nSTATUS=Not ready: no leader is known.");
 	waiting = false;
@@ -230,7 +230,7 @@ END_TEST
 static void
 watched(void)
 {
-	told("EXTEND_TIMEOUT_USEC=90000000\nSTATUS=Opening the directories.");
+	told("EXTEND_TIMEOUT_USEC=90000000\nSTATUS=Opening the log directories.");
 	told("READY=1\nSTATUS=Serving.");
 	int64_t from = now_us();
 	for (int i = 0; i < 5; i++)
@@ -257,7 +257,8 @@ hear(void *arg, enum rk_level level, const char *line)
 {
 	(void)arg;
 	(void)level;
-	if (strncmp(line, "signal ", 7) != 0 && strncmp(line, "SIG", 3) != 0)
+	if (strncmp(line, "Ignoring signal ", 16) != 0 && strncmp(line, "Received signal ", 16) != 0
+	    && strncmp(line, "SIG", 3) != 0)
 		return;
 	snprintf(heard_line, sizeof heard_line, "%s", line);
 	heard++;
@@ -267,7 +268,7 @@ static void
 send_all(void)
 {
 	const int silent[] = { SIGPIPE, SIGXFSZ, SIGVTALRM, SIGPROF, SIGIO, SIGSTKFLT, SIGRTMIN + 3, SIGRTMAX };
-	const struct { int sig; const char *says; } all[] = { { SIGUSR2, "is ignored" }, { SIGUSR1, "SIGUSR1: " },
+	const struct { int sig; const char *says; } all[] = { { SIGUSR2, "Ignoring" }, { SIGUSR1, "SIGUSR1: " },
 		{ SIGQUIT, "SIGQUIT: serving; 1 connections" } };
 	int fd = dial(port), n = 0;
 
@@ -285,7 +286,7 @@ send_all(void)
 	n = heard;
 	kill(getpid(), SIGALRM);
 	ck_assert(within(&heard, ++n, 2000));
-	ck_assert_msg(strstr(heard_line, "ends this server") != NULL, "%s", heard_line);
+	ck_assert_msg(strstr(heard_line, "shuts down this node") != NULL, "%s", heard_line);
 	usleep(700000);
 }
 
@@ -322,7 +323,7 @@ rotate(void)
 
 	for (int i = 0; i < 2; i++) {
 		snprintf(old, sizeof old, "%s.%d", rotated, i);
-		snprintf(words, sizeof words, "SIG%s: %s was opened again", i == 0 ? "USR1" : "HUP", rotated);
+		snprintf(words, sizeof words, "SIG%s: reopened the log file %s", i == 0 ? "USR1" : "HUP", rotated);
 		ck_assert_int_eq(rename(rotated, old), 0);
 		kill(getpid(), by[i]);
 		for (int ms = 0; ms < HANG_MS && !holds(rotated, words); ms += 10)
@@ -332,9 +333,9 @@ rotate(void)
 		unlink(old);
 	}
 	kill(getpid(), SIGUSR1);
-	for (int ms = 0; ms < HANG_MS && !holds(rotated, "is still the file"); ms += 10)
+	for (int ms = 0; ms < HANG_MS && !holds(rotated, "has not been rotated"); ms += 10)
 		usleep(10000);
-	ck_assert(holds(rotated, "is still the file"));
+	ck_assert(holds(rotated, "has not been rotated"));
 }
 
 START_TEST(a_log_file_that_was_moved_is_made_anew)

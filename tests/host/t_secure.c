@@ -131,14 +131,14 @@ changes(void)
 	ck_assert_str_eq(shown(), "first"); /* nobody has looked */
 	kill(getpid(), SIGHUP);
 	ck_assert(shows("second"));
-	ck_assert_msg(strstr(last_line, "its certificate ends in 5 days") != NULL, "%s", last_line);
+	ck_assert_msg(strstr(last_line, "expires in 5 days") != NULL, "%s", last_line);
 	ck_assert_double_eq_tol(days("LOGIN"), 5, 0.1);
 	echo(old, 1000, 1); /* who was there stays */
 	put("/etc/hostname");
 	kill(getpid(), SIGHUP);
-	for (int i = 0; i < HANG_MS / 10 && strstr(last_line, "the old keys") == NULL; i++)
+	for (int i = 0; i < HANG_MS / 10 && strstr(last_line, "the previous one") == NULL; i++)
 		usleep(10000);
-	ck_assert_msg(strstr(last_line, "so the old keys and rules stay: ssl.keystore.location=") != NULL, "%s", last_line);
+	ck_assert_msg(strstr(last_line, "previous one stays in use: ssl.keystore.location=") != NULL, "%s", last_line);
 	ck_assert_str_eq(shown(), "second");
 	put(id_file(&first, true));
 	h.secure.look_ms = 0; /* a minute is over */
@@ -209,10 +209,10 @@ START_TEST(a_new_certificate_keeps_the_names_of_the_old_one)
 	ck_assert_str_eq(fit(&w, store, ""), "");
 	ck_assert_str_eq(fit(&w, id_file(&more, true), ""), "");
 	ck_assert_str_eq(fit(&w, id_file(&alien, true), ""), ""); /* only brokers have to trust each other */
-	ck_assert_str_eq(fit(&w, id_file(&second, true), ""), "listener LOGIN: the new certificate is of CN=second, the one "
-		"in use of CN=first (ssl.allow.dn.changes)");
-	ck_assert_str_eq(fit(&w, id_file(&less, true), ""), "listener LOGIN: the new certificate lacks an alternative name of "
-		"the one in use, IP Address:127.0.0.1 (ssl.allow.san.changes)");
+	ck_assert_str_eq(fit(&w, id_file(&second, true), ""), "listener LOGIN: the new certificate's distinguished name is "
+		"CN=second, but the current one's is CN=first (ssl.allow.dn.changes)");
+	ck_assert_str_eq(fit(&w, id_file(&less, true), ""), "listener LOGIN: the new certificate lacks a subject alternative "
+		"name of the current one, IP Address:127.0.0.1 (ssl.allow.san.changes)");
 	ck_assert_str_eq(fit(&w, id_file(&less, true), "listener.name.login.ssl.allow.san.changes"), "");
 	ck_assert_ptr_nonnull(strstr(fit(&w, "/nonexistent", ""), "No such file or directory"));
 	ck_assert_int_eq(X509_cmp(SSL_CTX_get0_certificate(h.secure.at[1].tls->ctx), first.cert), 0);
@@ -247,14 +247,14 @@ START_TEST(every_listener_has_its_own_rules)
 	snprintf(text[2], sizeof text[2], "listener.name.secure.ssl.keystore.location=%s", id_file(&second, true));
 	c = configured(text[2]);
 	ck_assert(host_settings_of(&h, c) && !host_settings_secure(&h, c));
-	ck_assert_str_eq(last_line, "brokers with the keys of listener SECURE could not connect to each other: the "
-		"certificate of CN=second was issued by /CN=second, whom the trust store does not have");
+	ck_assert_str_eq(last_line, "Brokers could not connect to each other with the TLS configuration of listener SECURE: "
+		"the certificate of CN=second was issued by /CN=second, a certificate authority that is not in the trust store");
 	host_settings_free(&h);
 	conf_free(c);
 	c = configured("listener.name.login.ssl.keystore.location=/nonexistent");
 	ck_assert(host_settings_of(&h, c) && !host_settings_secure(&h, c));
-	ck_assert_str_eq(last_line, "listener LOGIN speaks SASL_SSL, which does not work: ssl.keystore.location=/nonexistent: "
-		"No such file or directory");
+	ck_assert_str_eq(last_line, "Invalid TLS configuration for listener LOGIN (SASL_SSL): "
+		"ssl.keystore.location=/nonexistent: No such file or directory");
 	host_settings_free(&h);
 	conf_free(c);
 	ids_end();
@@ -263,7 +263,7 @@ END_TEST
 
 START_TEST(a_certificate_for_another_name_is_told_before_anybody_refuses_it)
 {
-	static const char says[] = "are told to come to 127.0.0.1, which is none of its certificate's alternative names";
+	static const char says[] = "advertises the host 127.0.0.1, which is not among its certificate's subject alternative";
 	struct conf *c = configured("ssl.client.auth=none");
 
 	ck_assert(host_settings_of(&h, c) && host_settings_secure(&h, c));

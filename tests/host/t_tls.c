@@ -93,7 +93,7 @@ keep_closed(void *arg, enum rk_level level, const char *line)
 {
 	(void)arg;
 	(void)level;
-	if (strstr(line, "renews") != NULL)
+	if (strstr(line, "key updates") != NULL)
 		snprintf(closed, sizeof closed, "%s", line);
 }
 
@@ -117,7 +117,7 @@ asks_for_keys_alone(void)
 	ck_assert(!want(fd, &c, 1));
 	close(fd);
 	ck_assert(within(&gone, 1, 2000));
-	ck_assert_msg(strstr(closed, " closed: it renews keys without end, and says nothing") != NULL, "%s", closed);
+	ck_assert_msg(strstr(closed, ": the peer sent too many TLS key updates without data") != NULL, "%s", closed);
 	int other = dial(port); /* everybody else is served */
 	echo(other, 100, 1);
 	close(other);
@@ -253,8 +253,8 @@ START_TEST(a_client_without_a_certificate_may_be_refused)
 	rules.client_auth = "required";
 	run(tries);
 	ck_assert_int_ne(came, 1);
-	SAID("no TLS connection of 127.0.0.1:");
-	SAID("(listener SECURE): it shows no certificate, and ssl.client.auth=required");
+	SAID("TLS handshake failed with 127.0.0.1:");
+	SAID("(listener SECURE): the peer sent no client certificate, but ssl.client.auth=required");
 	ck_assert_int_eq(opened, 0);
 }
 END_TEST
@@ -275,7 +275,7 @@ START_TEST(a_certificate_that_has_ended_is_refused)
 	rules.client_auth = "requested";
 	run(tries);
 	ck_assert_int_ne(came, 1);
-	SAID("the certificate of CN=late ended on 20");
+	SAID("the certificate of CN=late expired on 20");
 }
 END_TEST
 
@@ -288,7 +288,7 @@ START_TEST(a_certificate_of_a_stranger_is_refused)
 	rules.client_auth = "required";
 	run(tries);
 	ck_assert_int_ne(came, 1);
-	SAID("the certificate of CN=alice was issued by /CN=stranger, whom the trust store does not have");
+	SAID("the certificate of CN=alice was issued by /CN=stranger, a certificate authority that is not in the trust store");
 }
 END_TEST
 
@@ -297,7 +297,7 @@ START_TEST(a_client_that_does_not_trust_us_is_explained)
 	client_secure(NULL, &client);
 	run(tries);
 	ck_assert_int_ne(came, 1);
-	SAID("it does not know who issued our certificate");
+	SAID("the peer does not trust the certificate authority that issued our certificate");
 }
 END_TEST
 
@@ -307,7 +307,7 @@ START_TEST(versions_and_ciphers_have_to_meet)
 	SSL_CTX_set_max_proto_version(client_ctx, TLS1_2_VERSION);
 	run(tries);
 	ck_assert_int_ne(came, 1);
-	SAID("it speaks no version of TLS that is spoken here");
+	SAID("the peer supports none of the enabled TLS versions");
 }
 END_TEST
 
@@ -317,7 +317,7 @@ START_TEST(ciphers_have_to_meet)
 	SSL_CTX_set_ciphersuites(client_ctx, "TLS_AES_128_GCM_SHA256");
 	run(tries);
 	ck_assert_int_ne(came, 1);
-	SAID("it knows no cipher suite that is spoken here");
+	SAID("the peer supports none of the enabled cipher suites");
 }
 END_TEST
 
@@ -364,7 +364,7 @@ stops_halfway(void)
 	ck_assert(!want(mute, &c, 1));
 	close(fd);
 	close(mute);
-	SAID("the peer takes too long to greet");
+	SAID("the handshake timed out");
 }
 
 START_TEST(half_a_handshake_ends)
@@ -481,7 +481,7 @@ START_TEST(we_may_be_wanted_to_show_a_certificate)
 	rules.client_auth = "required";
 	client_secure(&client, &authority);
 	dials("localhost", (struct host_tls_rules){ .truststore = rules.truststore });
-	ck_assert_str_eq(answer, "it wants a certificate of ours (ssl.keystore.location)");
+	ck_assert_str_eq(answer, "the peer requires a client certificate (ssl.keystore.location)");
 }
 END_TEST
 
@@ -497,8 +497,8 @@ START_TEST(a_certificate_for_another_name_is_refused)
 	server = id_new("CN=localhost", "DNS:elsewhere.test", 0, 10, &authority);
 	rules.keystore = id_file(&server, true);
 	dials("localhost", (struct host_tls_rules){ .truststore = rules.truststore, .identification = "https" });
-	ck_assert_str_eq(answer, "the TLS handshake failed, which a line before this explains");
-	SAID("the certificate of CN=localhost is for another name than the one that was dialled");
+	ck_assert_str_eq(answer, "the TLS handshake failed (an earlier log line has the cause)");
+	SAID("hostname verification failed: the certificate of CN=localhost is for ");
 }
 END_TEST
 
@@ -514,8 +514,8 @@ END_TEST
 START_TEST(who_is_dialled_has_to_be_trusted)
 {
 	dials("localhost", (struct host_tls_rules){ .truststore = id_file(&client, false) });
-	ck_assert_str_eq(answer, "the TLS handshake failed, which a line before this explains");
-	SAID("whom the trust store does not have");
+	ck_assert_str_eq(answer, "the TLS handshake failed (an earlier log line has the cause)");
+	SAID("a certificate authority that is not in the trust store");
 }
 END_TEST
 
@@ -595,15 +595,15 @@ START_TEST(what_is_wrong_is_said)
 	refused((struct host_tls_rules){ 0 }, "ssl.keystore.location is not set");
 	refused((struct host_tls_rules){ .keystore = "/nonexistent" }, "ssl.keystore.location=/nonexistent: No such file");
 	refused((struct host_tls_rules){ .keystore = cert }, "there is no private key in it");
-	refused((struct host_tls_rules){ .keystore = id_file(&both, true) }, "belongs to another private key");
-	refused((struct host_tls_rules){ .key = "x" }, "go together, and one is missing");
-	refused((struct host_tls_rules){ .keystore = key, .truststore = "/etc/hostname" }, "neither PKCS12 nor JKS nor PEM");
+	refused((struct host_tls_rules){ .keystore = id_file(&both, true) }, "does not match the private key");
+	refused((struct host_tls_rules){ .key = "x" }, "must be set together, but one is missing");
+	refused((struct host_tls_rules){ .keystore = key, .truststore = "/etc/hostname" }, "not in PKCS12, JKS or PEM");
 	refused((struct host_tls_rules){ .keystore = key, .client_auth = "maybe" }, "ssl.client.auth=maybe");
-	refused((struct host_tls_rules){ .keystore = key, .protocols = "TLSv1.1" }, "only TLSv1.2 and TLSv1.3 are spoken");
-	refused((struct host_tls_rules){ .keystore = key, .protocols = "TLSv9" }, "TLSv9 is not known");
+	refused((struct host_tls_rules){ .keystore = key, .protocols = "TLSv1.1" }, "only TLSv1.2 and TLSv1.3 are supported");
+	refused((struct host_tls_rules){ .keystore = key, .protocols = "TLSv9" }, "TLSv9 is unknown");
 	refused((struct host_tls_rules){ .keystore = key, .ciphers = "TLS_FOO" }, "none of these suites is supported");
 	refused((struct host_tls_rules){ .keystore = key, .protocols = "TLSv1.2", .ciphers = "TLS_AES_128_GCM_SHA256" },
-	    "has none for the versions");
+	    "has no suite for the TLS versions");
 	ids_end();
 }
 END_TEST

@@ -69,7 +69,7 @@ say(void *arg, enum rk_level level, const char *line)
 		g.waits = true;
 		waited++;
 	}
-	if (g.cow_later != NULL && strstr(line, "ends are checked now") != NULL)
+	if (g.cow_later != NULL && strstr(line, "recovering their logs") != NULL)
 		g.cow_later->enospc_cow = COW_CHANCE;
 	if (getenv("TALK") != NULL)
 		fprintf(stderr, "%s\n", line);

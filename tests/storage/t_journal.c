@@ -128,8 +128,8 @@ END_TEST
 static const struct {
 	const char *says;
 	int64_t lost; /* of each log, when the power went */
-} hurts[] = { { "is missing", COPIED }, { "belongs to another directory", COPIED }, { "is shorter", COPIED - 4 },
-	{ "damaged in its middle", COPIED - 4 }, { "damaged at its beginning", COPIED } };
+} hurts[] = { { "is missing", COPIED }, { "belongs to another directory", COPIED }, { "is truncated", COPIED - 4 },
+	{ "has a corrupt entry", COPIED - 4 }, { "has a corrupt header", COPIED } };
 
 START_TEST(a_journal_that_is_not_whole_is_said)
 {

@@ -75,10 +75,10 @@ say_tls(struct cmd_client *c, const struct cmd_link *l)
 	bool trusts = cmd_client_prop(c, "ssl.truststore.location", "ssl.ca.location") != NULL
 		      || cmd_client_prop(c, "ssl.truststore.certificates", "ssl.ca.pem") != NULL;
 
-	if (l->wire.asked && strncmp(cause, "it ", 3) == 0)
+	if (l->wire.asked && strncmp(cause, "the peer ", 9) == 0)
 		cause = "the listener requires a client certificate: set ssl.keystore.location";
 	return cmd_client_fail(c, RK_NETWORK_EXCEPTION, "TLS handshake with %s failed: %s%s", l->name, cause,
-	    trusts || strstr(cause, "trust store does not have") == NULL ? ""
+	    trusts || strstr(cause, "is not in the trust store") == NULL ? ""
 		: "; ssl.truststore.location is not set, so the system's certificate authorities were used");
 }
 

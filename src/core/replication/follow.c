@@ -192,8 +192,8 @@ core_follow_pause(struct core_follow *f, enum rk_err why)
 		return;
 	}
 	if (f->tries == TRIES_MAX / 2)
-		rk_say(RK_INFO, "%s-%d cannot be fetched from broker %d yet: %s.", f->partition->topic->name.at,
-		    f->partition->index, f->source->broker, rk_err_name(why));
+		rk_say(RK_INFO, "%s-%d: the replica fetcher cannot fetch from broker %d yet: %s. Retrying.",
+		    f->partition->topic->name.at, f->partition->index, f->source->broker, rk_err_name(why));
 	f->tries = (uint8_t)rk_min(f->tries + 1, TRIES_MAX);
 	pause_for(f, rk_min(ms, c->conf->replica_fetch_backoff_ms));
 }
@@ -275,8 +275,9 @@ restart_at(struct core_follow *f, int64_t start)
 
 	rk_assert(start > 0 && !p->leads);
 	if (err == RK_OK) {
-		rk_say(RK_INFO, "%s-%d: broker %d's log starts at offset %" PRId64 ", past the end here (%" PRId64
-		    "): it is copied from there.", p->topic->name.at, p->index, p->leader, start, st_log_end(log));
+		rk_say(RK_INFO, "%s-%d: the log of the leader (broker %d) starts at offset %" PRId64 ", after this replica's end "
+		    "offset %" PRId64 ". Replication restarts at the leader's log start offset.", p->topic->name.at, p->index,
+		    p->leader, start, st_log_end(log));
 		core_cleaner_forget(p);
 		err = core_truncate_all(p, start);
 	}
@@ -399,9 +400,8 @@ copy(struct core_follow *f, const uint8_t *at, int32_t len)
 	rk_assert(!p->leads);
 	if (why == RK_CORRUPT_MESSAGE)
 		rk_say_limited(&core_of(p)->odd_copies, rk_now(core_of(p)->env), RK_WARN,
-		    "%s-%d: broker %d sends a damaged batch behind offset %" PRId64
-		    "; it is not copied, and asked for again. Look at that broker's disk and memory.",
-		    p->topic->name.at, p->index, p->leader, core_end(p));
+		    "%s-%d: the leader (broker %d) sent a corrupt batch after offset %" PRId64 ". The batch was not appended and is "
+		    "fetched again. Check that broker's disk and memory.", p->topic->name.at, p->index, p->leader, core_end(p));
 	if (why == RK_UNSUPPORTED_FOR_MESSAGE_FORMAT)
 		rk_say_limited(&core_of(p)->odd_copies, rk_now(core_of(p)->env), RK_ERROR,
 		    "%s-%d: broker %d sends messages in a format from before Kafka 0.11 after offset %" PRId64 ", which rookery "

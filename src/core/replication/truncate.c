@@ -10,9 +10,9 @@ postponed(struct core_partition *p, int64_t offset, enum rk_err err)
 	char path[PATH_MAX];
 
 	rk_say_limited(&c->aside_lines, rk_now(c->env), RK_ERROR,
-	    "%s: broker %d leads without the records from offset %" PRId64 " on, and they cannot be set aside here (%s). "
-	    "Nothing is deleted, and the replica does not follow meanwhile. Free disk space, or check the disk.",
-	    st_log_path(p->log, path), p->leader, offset, rk_err_name(err));
+	    "%s: the leader (broker %d) does not have the records from offset %" PRId64 " on, and saving them to .cut files "
+	    "before truncation failed (%s). Nothing is deleted, and replication is paused. Free disk space, or check the "
+	    "disk.", st_log_path(p->log, path), p->leader, offset, rk_err_name(err));
 	return err;
 }
 
@@ -29,17 +29,17 @@ truncate_aside(struct core_partition *p, int64_t offset)
 	c->set_aside_bytes += (uint64_t)bytes;
 	if (offset >= p->high) {
 		rk_say(RK_WARN,
-		    "%s-%d: broker %d leads without offsets %" PRId64 " to %" PRId64 ". They were written before this "
-		    "node restarted, so it does not know whether they were committed. They are set aside in %s/*.cut; "
-		    "see doc/recovery.md.",
+		    "%s-%d: truncated the log because the leader (broker %d) does not have offsets "
+		    "%" PRId64 " to %" PRId64 ". They were written before this node restarted, so it is unknown whether they were "
+		    "committed. The records are saved in %s/*.cut; see doc/recovery.md.",
 		    p->topic->name.at, p->index, p->leader, offset, end - 1, st_log_path(p->log, path));
 		return RK_OK;
 	}
 	c->committed_truncations++;
 	rk_say(RK_ERROR,
-	    "%s-%d: broker %d became leader without records that were committed here (an unclean election, or it lost "
-	    "its disk): cut from offset %" PRId64 " to %" PRId64 ", below the high watermark %" PRId64 ". The records are "
-	    "set aside in %s/*.cut; doc/recovery.md describes how to get them back.",
+	    "%s-%d: broker %d became leader without records that were committed here (an unclean leader election, or it lost "
+	    "its disk). Truncated the log from offset %" PRId64 " to %" PRId64 ", below the high watermark "
+	    "%" PRId64 ". The records are saved in %s/*.cut; doc/recovery.md describes how to restore them.",
 	    p->topic->name.at, p->index, p->leader, end, offset, p->high, st_log_path(p->log, path));
 	return RK_OK;
 }
@@ -55,8 +55,8 @@ core_truncate(struct core_partition *p, int64_t offset)
 		err = truncate_aside(p, offset);
 	} else {
 		if (offset < end)
-			rk_say(RK_INFO, "%s-%d: cut from offset %" PRId64 " to %" PRId64 ", where broker %d's log differs.",
-			    p->topic->name.at, p->index, end, offset, p->leader);
+			rk_say(RK_INFO, "%s-%d: truncating the log from offset %" PRId64 " to %" PRId64 ", where it diverges from the "
+			    "leader (broker %d).", p->topic->name.at, p->index, end, offset, p->leader);
 		err = st_log_truncate(p->log, offset);
 	}
 	p->opened_end = rk_min(p->opened_end, st_log_end(p->log));
@@ -93,9 +93,8 @@ core_truncate_all(struct core_partition *p, int64_t start)
 	}
 	core_of(p)->set_aside_bytes += (uint64_t)bytes;
 	rk_say(RK_WARN,
-	    "%s-%d: broker %d no longer has offsets %" PRId64 " to %" PRId64 ", although retention has not expired them. "
-	    "They are set aside in %s/*.cut. If DeleteRecords removed them, delete those files; otherwise see "
-	    "doc/recovery.md.",
+	    "%s-%d: broker %d no longer has offsets %" PRId64 " to %" PRId64 ", although retention has not expired them. The "
+	    "records are saved in %s/*.cut. If DeleteRecords removed them, delete those files; otherwise see doc/recovery.md.",
 	    p->topic->name.at, p->index, p->leader, first, end - 1, st_log_path(p->log, path));
 	return RK_OK;
 }

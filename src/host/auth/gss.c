@@ -69,7 +69,7 @@ bool
 host_gss_there(const char **why)
 {
 	pthread_once(&once, look_up);
-	*why = "MIT's Kerberos library is not installed (Debian's package libgssapi-krb5-2)";
+	*why = "the MIT Kerberos library is not installed (Debian package libgssapi-krb5-2)";
 	return lib.there;
 }
 
@@ -149,9 +149,10 @@ find_key(struct host_gss *g, struct rk_gss_said *s)
 		lib.gss_release_name(&ignore, &who);
 	if (!GSS_ERROR(major))
 		return true;
-	struct rk_str what = rk_arena_print(&g->arena, "no key of %s in %s", r->principal == NULL ? "anybody" : r->principal,
-	    r->keytab != NULL ? r->keytab : "the machine's keytab");
-	s->turn = fail(g, s, r->begins && r->keytab == NULL ? "no ticket is here, as kinit gets one" : what.len < 0 ? "no key"
+	struct rk_str what = rk_arena_print(&g->arena, "no key for %s in %s", r->principal == NULL ? "any principal"
+	    : r->principal, r->keytab != NULL ? r->keytab : "the default keytab");
+	s->turn = fail(g, s, r->begins && r->keytab == NULL ? "no Kerberos ticket in the credential cache (run kinit)"
+	    : what.len < 0 ? "no Kerberos key"
 	    : what.at, major, minor);
 	return false;
 }
@@ -183,7 +184,7 @@ say_layer(struct host_gss *g, struct rk_gss_said *s)
 	OM_uint32 minor, major = lib.gss_wrap(&minor, g->context, 0, GSS_C_QOP_DEFAULT, &in, NULL, &out);
 
 	if (GSS_ERROR(major))
-		return fail(g, s, "its last message cannot be made", major, minor);
+		return fail(g, s, "cannot create the final GSSAPI message", major, minor);
 	s->say = take(g, &out);
 	g->state = OFFERED;
 	return RK_GSS_MORE;
@@ -197,12 +198,12 @@ hear_layer(struct host_gss *g, struct rk_str heard, struct rk_gss_said *s)
 	OM_uint32 minor, major = lib.gss_unwrap(&minor, g->context, &in, &out, NULL, NULL);
 
 	if (GSS_ERROR(major))
-		return fail(g, s, "its last message is not what it was", major, minor);
+		return fail(g, s, "cannot verify the peer's final GSSAPI message", major, minor);
 	struct rk_str layers = take(g, &out);
 	if (layers.len < 4)
-		return odd(s, "its last message is too short");
-	return layers.at[0] & LAYER_NONE ? RK_GSS_PASSED : odd(s, "it wants a security layer (quality of protection): "
-	    "there is TLS for that");
+		return odd(s, "the peer's final GSSAPI message is too short");
+	return layers.at[0] & LAYER_NONE ? RK_GSS_PASSED : odd(s,
+	    "the peer requires a SASL security layer (quality of protection), which is not supported: use SASL_SSL");
 }
 
 static enum rk_gss_turn
@@ -212,20 +213,20 @@ accept_one(struct host_gss *g, struct rk_str heard, struct rk_gss_said *s)
 	OM_uint32 minor, major;
 
 	if (g->state == SHAKEN)
-		return heard.len > 0 ? odd(s, "it says more than there is to say") : say_layer(g, s);
+		return heard.len > 0 ? odd(s, "the peer sent unexpected data in the GSSAPI exchange") : say_layer(g, s);
 	if (g->state == OFFERED) {
 		enum rk_gss_turn t = hear_layer(g, heard, s);
 		if (t != RK_GSS_PASSED)
 			return t;
 		major = lib.gss_display_name(&minor, g->peer, &out, NULL);
 		s->peer = take(g, &out);
-		return GSS_ERROR(major) || s->peer.len == 0 ? odd(s, "its ticket has no name") : RK_GSS_PASSED;
+		return GSS_ERROR(major) || s->peer.len == 0 ? odd(s, "the Kerberos ticket has no principal name") : RK_GSS_PASSED;
 	}
 	major = lib.gss_accept_sec_context(&minor, &g->context, g->key, &in, GSS_C_NO_CHANNEL_BINDINGS, &g->peer, NULL, &out,
 	    NULL, NULL, NULL);
 	s->say = take(g, &out);
 	if (GSS_ERROR(major))
-		return fail(g, s, "its ticket is not accepted", major, minor);
+		return fail(g, s, "the Kerberos ticket was rejected", major, minor);
 	if (major & GSS_S_CONTINUE_NEEDED)
 		return RK_GSS_MORE;
 	g->state = SHAKEN;
@@ -248,14 +249,15 @@ begin_one(struct host_gss *g, struct rk_str heard, struct rk_gss_said *s)
 		struct rk_str name = rk_arena_print(&g->own, "%s@%s", g->rules.service, g->rules.host);
 		major = import(name.len < 0 ? "" : name.at, &is_service, &g->target, &minor);
 		if (GSS_ERROR(major))
-			return fail(g, s, "the service has no proper name", major, minor);
+			return fail(g, s, "invalid Kerberos service name", major, minor);
 	}
 	major = lib.gss_init_sec_context(&minor, g->key, &g->context, g->target, &kerberos,
 	    GSS_C_MUTUAL_FLAG | GSS_C_INTEG_FLAG, 0, GSS_C_NO_CHANNEL_BINDINGS, &in, NULL, &out, NULL, NULL);
 	s->say = take(g, &out);
 	if (GSS_ERROR(major)) {
-		struct rk_str what = rk_arena_print(&g->arena, "no ticket for %s/%s", g->rules.service, g->rules.host);
-		return fail(g, s, what.len < 0 ? "no ticket" : what.at, major, minor);
+		struct rk_str what = rk_arena_print(&g->arena, "cannot get a Kerberos ticket for %s/%s", g->rules.service,
+		    g->rules.host);
+		return fail(g, s, what.len < 0 ? "cannot get a Kerberos ticket" : what.at, major, minor);
 	}
 	if (major == GSS_S_COMPLETE)
 		g->state = SHAKEN;
@@ -299,7 +301,7 @@ host_gss_step(struct host_gss *g, struct rk_str heard, struct rk_gss_said *s)
 	if (s->turn == RK_GSS_PASSED && !g->rules.begins)
 		s->realm = default_realm(g);
 	if (g->arena.over)
-		s->turn = odd(s, "its messages take more memory than a login is given");
+		s->turn = odd(s, "the GSSAPI messages exceed the memory limit for authentication");
 	if (s->turn != RK_GSS_MORE)
 		g->state = OVER;
 }
@@ -329,7 +331,7 @@ host_gss_free(struct host_gss *g)
 bool
 host_gss_there(const char **why)
 {
-	*why = "this rookery was built without Kerberos (configure --with-gssapi wants libkrb5-dev)";
+	*why = "this rookery was built without Kerberos (configure --with-gssapi requires libkrb5-dev)";
 	return false;
 }
 

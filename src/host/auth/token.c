@@ -23,7 +23,7 @@ void
 host_token_trust(const struct host_token_words *w, struct rk_arena *a, struct host_tls_rules *r)
 {
 	*r = (struct host_tls_rules){
-		.name = "to the issuer of tokens",
+		.name = "to the OAuth token issuer",
 		.dials = true,
 		.truststore = word(w, a, NULL, "ssl.truststore.location"),
 		.truststore_password = word(w, a, NULL, "ssl.truststore.password"),
@@ -76,7 +76,8 @@ host_token_plan(const struct host_token_words *w, struct rk_arena *a, struct hos
 	*f = (struct host_fetch){ .url = word(w, a, url_key, NULL), .most = TOKEN_MAX,
 		.limit_ms = wait_ms(w, "sasl.login.connect.timeout.ms") + wait_ms(w, "sasl.login.read.timeout.ms") };
 	if (f->url == NULL) {
-		snprintf(why, why_size, "%s is not set: a file (file:///PATH) with a token, or where tokens are had", url_key);
+		snprintf(why, why_size, "%s is not set: set it to the token endpoint's URL, or to a file with a token "
+		    "(file:///PATH)", url_key);
 		return false;
 	}
 	if (!host_fetch_can(f->url, f->why, sizeof f->why)) {
@@ -153,7 +154,7 @@ host_token_get(struct host_fetch *f, struct host_token *t, char *why, size_t why
 		*t = (struct host_token){ .text = rk_mem_str(token.at, (size_t)token.len),
 			.user = rk_mem_str(user.at, (size_t)user.len), .made_ms = made, .ends_ms = ends };
 	} else {
-		snprintf(why, why_size, "%s: %s", f->url, odd == NULL ? "there is no token in it" : odd);
+		snprintf(why, why_size, "%s: %s", f->url, odd == NULL ? "no token found" : odd);
 	}
 	rk_secret_wipe(f->text, f->len);
 	rk_mem_put(f->text);

@@ -133,14 +133,14 @@ refresh_ms(const struct thing *t)
 static const char *
 title(const struct thing *t)
 {
-	return t->own ? "This node's token for logins to" : "The keys for tokens of clients of";
+	return t->own ? "this node's OAuth token for" : "the JWKS for";
 }
 
 static void
 take(struct thing *t)
 {
 	if (t->failed)
-		rk_say(RK_INFO, "%s listener %s: there again.", title(t), t->at.name);
+		rk_say(RK_INFO, "Retrieved %s listener %s after earlier failures.", title(t), t->at.name);
 	t->failed = false;
 	t->pause_ms = 0;
 	if (!t->own) {
@@ -168,8 +168,8 @@ miss(struct thing *t)
 	conf_conceal(t->all->world->opt.conf, t->cause, sizeof t->cause);
 	t->pause_ms = rk_min(rk_max(t->pause_ms * 2, rk_max(least, 10)), rk_max(most, 10));
 	if (!t->failed || strcmp(t->why, t->cause) != 0)
-		rk_say(RK_ERROR, "%s listener %s cannot be had: %s. It is tried again%s.", title(t), t->at.name, t->cause,
-		    t->keys != NULL || t->mine.text != NULL ? ", and what was there before still counts" : "");
+		rk_say(RK_ERROR, "Failed to retrieve %s listener %s: %s. Retrying%s.", title(t), t->at.name, t->cause,
+		    t->keys != NULL || t->mine.text != NULL ? "; the previous one stays in use" : "");
 	t->failed = true;
 	rk_str_copy(t->why, sizeof t->why, rk_str_of(t->cause));
 }
@@ -282,8 +282,8 @@ keys(struct node_tokens *n, uint32_t listener, bool *comes, const char **why)
 	if (t != NULL && t->keys == NULL && !t->failed && !t->busy)
 		t->next_ms = 0;
 	*comes = t != NULL && t->keys == NULL;
-	*why = t == NULL ? "this listener has no keys for tokens (sasl.oauthbearer.jwks.endpoint.url)"
-	    : t->failed ? t->why : "the keys for tokens are not there yet";
+	*why = t == NULL ? "this listener has no JWKS to verify tokens (sasl.oauthbearer.jwks.endpoint.url)"
+	    : t->failed ? t->why : "the JWKS has not been retrieved yet";
 	return t == NULL ? NULL : t->keys;
 }
 
@@ -306,7 +306,7 @@ own(struct node_tokens *n, bool controllers, struct rk_str *user, const char **w
 {
 	struct host_tokens *all = rk_of(n, struct host_tokens, node);
 
-	*why = "it is not there yet";
+	*why = "the token has not been retrieved yet";
 	for (uint32_t i = 0; i < all->count; i++) {
 		struct thing *t = &all->thing[i];
 		if (!t->own || t->controllers != controllers)

@@ -67,12 +67,11 @@ host_fault_setup(const char *text)
 		char *rest = copy;
 		for (char *one; (one = strsep(&rest, ",")) != NULL;)
 			if (!parse(one))
-				rk_say(RK_WARN, "ROOKERY_FAULT: cannot make sense of this rule: it is ignored; "
-					"write OP:ERROR:PART-OF-PATH[:after=N][:times=N]");
+				rk_say(RK_WARN, "ROOKERY_FAULT: ignoring an invalid rule; expected OP:ERROR:PART-OF-PATH[:after=N][:times=N]");
 	}
 	host_faulty = rules > 0;
 	if (host_faulty)
-		rk_say(RK_WARN, "ROOKERY_FAULT is set: %" PRIu32 " kind(s) of disk failure will be made up", rules);
+		rk_say(RK_WARN, "ROOKERY_FAULT is set: injecting disk failures (%" PRIu32 " rules)", rules);
 }
 
 int

@@ -200,13 +200,13 @@ host_syncs_next_ms(const struct host_world *w)
 void
 host_syncs_look(struct host_world *w)
 {
-	char path[PATH_MAX] = "a file that is gone";
+	char path[PATH_MAX] = "a deleted file";
 
 	if (w->now_ms < host_syncs_next_ms(w))
 		return;
 	const struct sync *s = rk_of(w->syncing.next, struct sync, in);
 	(void)!host_name_path(s->file->name, path);
-	rk_say(RK_WARN, "The disk has not answered a sync of %s for %" PRId64 " s; who writes there waits. Look at the disk, "
-	    "or move its partitions away.", path, (w->now_ms - s->since_ms) / 1000);
+	rk_say(RK_WARN, "Slow disk: an fsync of %s has not completed after %" PRId64 " s, and writes to that disk are "
+	    "waiting. Check the disk, or move its partitions elsewhere.", path, (w->now_ms - s->since_ms) / 1000);
 	w->slow_ms = w->now_ms + AGAIN_MS;
 }

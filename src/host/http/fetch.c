@@ -224,7 +224,7 @@ perform(struct transfer *t, CURLM *multi, CURL *easy)
 {
 	for (int running, left;;) {
 		if (t->f->stop != NULL && atomic_load(t->f->stop))
-			return fail(t->f, "this node stops");
+			return fail(t->f, "this node is shutting down");
 		if (now_ms() >= t->until_ms)
 			return fail(t->f, "no complete response within %" PRId64 " ms", t->f->limit_ms);
 		if (t->curl->multi_perform(multi, &running) != CURLM_OK)
@@ -385,7 +385,7 @@ host_fetch_can(const char *url, char *why, size_t why_size)
 	    || (web && host != NULL && *host != '\0');
 
 	if (!good)
-		snprintf(why, why_size, "it is no URL of a file (file:///PATH) nor of http or https");
+		snprintf(why, why_size, "it is not a file:///PATH, http or https URL");
 	if (u != NULL)
 		evhttp_uri_free(u);
 	return good;

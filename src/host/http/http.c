@@ -74,7 +74,8 @@ on_request(struct evhttp_request *q, void *arg)
 	else if (strcmp(path, "/health/live") == 0)
 		plain(q, 200, "alive\n");
 	else if (strcmp(path, "/health/ready") != 0)
-		plain(q, 404, "try /metrics, /health/live or /health/ready; rookery.page.listener puts a page at /\n");
+		plain(q, 404, "try /metrics, /health/live or /health/ready; set rookery.page.listener to serve the web console at "
+		    "/\n");
 	else if (w->stopping)
 		plain(q, 503, "not ready: the server is stopping\n");
 	else
@@ -85,7 +86,7 @@ static void
 on_secure_request(struct evhttp_request *q, void *arg)
 {
 	if (!begin(arg, q))
-		plain(q, 404, "only the page is here, at /\n");
+		plain(q, 404, "this port serves only the web console, at /\n");
 }
 
 static bool
@@ -115,7 +116,7 @@ serve(struct host_world *w, struct evhttp **http, const struct host_listen *l, u
 		return true;
 	*http = evhttp_new(w->base);
 	if (*http == NULL) {
-		rk_say(RK_ERROR, "cannot serve %s: no memory", l->key);
+		rk_say(RK_ERROR, "Cannot start the HTTP server for %s: out of memory", l->key);
 		return false;
 	}
 	evhttp_set_allowed_methods(*http, EVHTTP_REQ_GET | EVHTTP_REQ_HEAD | (w->page != NULL ? EVHTTP_REQ_POST : 0));
@@ -128,7 +129,7 @@ serve(struct host_world *w, struct evhttp **http, const struct host_listen *l, u
 			return false;
 		bool v6 = l[i].host != NULL && strchr(l[i].host, ':') != NULL;
 		if (w->page != NULL)
-			rk_say(RK_INFO, "the page is at http%s://%s%s%s:%u/", tls ? "s" : "", v6 ? "[" : "",
+			rk_say(RK_INFO, "The web console is at http%s://%s%s%s:%u/", tls ? "s" : "", v6 ? "[" : "",
 			    l[i].host[0] == '\0' ? "localhost" : l[i].host, v6 ? "]" : "", l[i].port);
 	}
 	return true;

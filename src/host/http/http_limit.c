@@ -124,9 +124,9 @@ evict(struct host_http_limit *l)
 	struct host_world *w = l->world;
 
 	host_look_at_clocks(w);
-	rk_say_limited(&l->said, w->now_ms, RK_WARN, "%" PRIu32 " HTTP connections are open, which is the limit; closing the "
-	    "one that has been idle longest. If they are all expected, raise rookery.http.max.connections and the limit on "
-	    "open files.", l->open);
+	rk_say_limited(&l->said, w->now_ms, RK_WARN, "Reached the limit of %" PRIu32 " HTTP connections; closing the one that "
+	    "has been idle longest. If they are all expected, raise rookery.http.max.connections and the limit on open "
+	    "files.", l->open);
 	l->evicted++;
 	close_client(rk_of(rk_list_empty(&l->idle) ? l->busy.next : l->idle.next, struct client, link));
 }
@@ -210,8 +210,8 @@ accept_failed(struct evconnlistener *listener, void *arg)
 	if ((error == EMFILE || error == ENFILE) && host_files_shed(l->world, 16) > 0)
 		return;
 	host_look_at_clocks(l->world);
-	rk_say_limited(&l->said, l->world->now_ms, RK_WARN, "Cannot accept an HTTP connection: %s. It waits; raise the limit "
-	    "on open files (LimitNOFILE=, ulimit -n) if this repeats.", strerror(error));
+	rk_say_limited(&l->said, l->world->now_ms, RK_WARN, "Cannot accept an HTTP connection: %s. If this repeats, raise the "
+	    "limit on open files (LimitNOFILE=, ulimit -n).", strerror(error));
 	pause_listeners(l);
 	after(&l->resume, REST_MS);
 }

@@ -112,7 +112,7 @@ begin(struct host_world *w, struct scrape *x)
 
 	host_figures(w, x->sheet);
 	if (b == NULL || rk_sheet_over(x->sheet)) {
-		refuse(forget(x), 503, "there is too little memory for the metrics now", "");
+		refuse(forget(x), 503, "not enough memory to collect the metrics", "");
 	} else {
 		/* Only its end can tell HTTP/1.0 how long the answer is. */
 		const char *keep = evhttp_find_header(evhttp_request_get_input_headers(q), "Connection");
@@ -213,7 +213,7 @@ names_of(struct evhttp_request *q, uint32_t *names)
 	if (*names == 0)
 		*names = RK_NAMES_USUAL;
 	if (!good)
-		refuse(q, 400, "names= takes these, with commas between them:", rk_names_known);
+		refuse(q, 400, "names= must be a comma-separated list of:", rk_names_known);
 	return good;
 }
 

@@ -100,11 +100,11 @@ host_page_takes(struct host_world *w, struct evhttp_request *q, const char *path
 	} else if (method != EVHTTP_REQ_POST) {
 		return false;
 	} else if (strncmp(path, "/ask/", 5) != 0) {
-		refuse(q, 405, "Only questions are posted here, to /ask/WHAT.");
+		refuse(q, 405, "POST is allowed only for /ask/NAME.");
 	} else if (type == NULL || strncasecmp(type, "application/json", 16) != 0 || (type[16] != '\0' && type[16] != ';')) {
-		refuse(q, 415, "A question has Content-Type: application/json.");
+		refuse(q, 415, "The request must have Content-Type: application/json.");
 	} else if (w->page_bytes > UNSENT_MAX) {
-		refuse(q, 503, "Too many answers of this node have not been read: try again.");
+		refuse(q, 503, "This node has too many unsent responses. Try again.");
 	} else {
 		ask(w, q, path + 5);
 	}

@@ -99,11 +99,11 @@ void
 host_say_refused(const struct host_listen *o, int error)
 {
 	const char *hint = error == EADDRINUSE
-	    ? "another program listens there (see `ss -ltnp`): stop it, or change the port in"
+	    ? "another process is using the port (see `ss -ltnp`): stop it, or change the port in"
 	    : not_here(error) ? "this machine has no such address: correct the host in"
-	    : error == EACCES ? "ports below 1024 need privileges: choose another in" : "check";
+	    : error == EACCES ? "ports below 1024 need privileges: choose another port in" : "check";
 
-	rk_say(RK_ERROR, "cannot listen on %s:%u: %s; %s %s", o->host != NULL && o->host[0] != '\0' ? o->host : "*",
+	rk_say(RK_ERROR, "Cannot listen on %s:%u: %s; %s %s", o->host != NULL && o->host[0] != '\0' ? o->host : "*",
 	    o->port, strerror(error), hint, key_of(o));
 }
 
@@ -120,7 +120,7 @@ host_bind(const struct host_listen *o, int receive_bytes, struct host_sockets *s
 
 	any[0].ai_next = &any[1];
 	if (known != 0) {
-		rk_say(RK_ERROR, "cannot listen on %s:%u: %s; correct the host in %s", o->host, o->port,
+		rk_say(RK_ERROR, "Cannot listen on %s:%u: %s; correct the host in %s", o->host, o->port,
 		    gai_strerror(known), key_of(o));
 		return false;
 	}

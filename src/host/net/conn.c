@@ -67,8 +67,8 @@ host_conn_io(evutil_socket_t fd, short what, void *arg)
 	if (c->dead || c->dial != NULL || c->greeting)
 		return;
 	if ((c->paused || c->account.waiting) && (what & EV_WRITE) && (what & EV_READ) && broken(fd)) {
-		host_conn_kill(c, RK_DEBUG, c->conn.ours ? "the peer broke it off"
-		    : "the peer broke it off while its request was served");
+		host_conn_kill(c, RK_DEBUG, c->conn.ours ? "connection reset by peer"
+		    : "connection reset by peer while a request was in progress");
 		return;
 	}
 	if ((what & (EV_READ | EV_CLOSED)) || ((what & EV_WRITE) && c->read_on_write)) {
@@ -152,7 +152,7 @@ host_conn_greet(struct host_conn *c)
 
 	(void)rk_work_for(c->conn.env, before);
 	if (step == HOST_BROKEN || step == HOST_ENDED) {
-		host_conn_kill(c, RK_DEBUG, step == HOST_ENDED ? "the peer left during the greeting" : c->trouble);
+		host_conn_kill(c, RK_DEBUG, step == HOST_ENDED ? "the peer disconnected during the handshake" : c->trouble);
 		return;
 	}
 	if (step != HOST_DONE && !c->greeting)
@@ -197,7 +197,7 @@ host_conn_new(struct host_listener *l, int fd, const char *peer, struct host_ip 
 	rk_list_init(&c->dirty);
 	rk_list_init(&c->lru);
 	if (!host_conn_watch(c)) {
-		rk_say(RK_ERROR, "%s: the kernel will not watch one more connection: %s", peer, strerror(errno));
+		rk_say(RK_ERROR, "Cannot register the connection of %s with epoll: %s", peer, strerror(errno));
 		close(fd);
 		host_ip_sub(w, ip);
 		rk_mem_put(c);
@@ -231,7 +231,7 @@ host_conn_kill(struct host_conn *c, enum rk_level level, const char *why)
 	if (c->dead)
 		return;
 	if (world_of(c)->porter == NULL)
-		rk_say(level, "connection %s %s closed: %s", c->conn.ours ? "to" : "of", c->peer, why);
+		rk_say(level, "Closed the connection %s %s: %s", c->conn.ours ? "to" : "from", c->peer, why);
 	c->conn.why = why;
 	host_conn_stop(c);
 }
@@ -249,7 +249,7 @@ host_conn_close(struct rk_conn *conn, bool now, const char *why)
 	}
 	if (c->closing)
 		return;
-	rk_say(RK_DEBUG, "connection of %s closes when its last answer has left: %s", c->peer, why);
+	rk_say(RK_DEBUG, "Closing the connection from %s after its last response is sent: %s", c->peer, why);
 	c->closing = true;
 	host_budget_leave(c);
 	host_loan_recall(c);
@@ -291,16 +291,16 @@ static const char *
 tongue(struct host_conn *c, const uint8_t p[4])
 {
 	if (p[0] == 0x16 && p[1] == 3)
-		return "it looks like TLS on a PLAINTEXT listener: the client's security.protocol and the "
-		       "listener's do not match";
+		return "The data looks like TLS on a PLAINTEXT listener: the client's security.protocol does not match the "
+		    "listener's.";
 	if (memcmp(p, "GET ", 4) == 0 || memcmp(p, "POST", 4) == 0 || memcmp(p, "HEAD", 4) == 0
 	    || memcmp(p, "PUT ", 4) == 0)
-		return "it looks like HTTP: this port speaks Kafka's protocol";
+		return "The data looks like HTTP, but this port uses the Kafka protocol.";
 	if (memcmp(p, "SSH-", 4) == 0)
-		return "it looks like SSH: this port speaks Kafka's protocol";
+		return "The data looks like SSH, but this port uses the Kafka protocol.";
 	if (largest(c) < world_of(c)->opt.request_max_bytes)
-		return "it has not logged in yet: raise sasl.server.max.receive.size if its login is so long";
-	return "raise socket.request.max.bytes if it is a real request";
+		return "The client has not authenticated yet. If its SASL message is that large, raise sasl.server.max.receive.size.";
+	return "If the request is legitimate, raise socket.request.max.bytes.";
 }
 
 static bool
@@ -318,12 +318,13 @@ size_ok(struct host_conn *c, const uint8_t *p)
 	}
 	if (c->conn.ours) {
 		host_conn_kill(c, RK_WARN, p[0] == 0x15 && p[1] == 3
-		    ? "it speaks TLS, and this connection does not: do both nodes mean the same by listener.security.protocol.map?"
-		    : "what comes is no answer of Kafka's protocol");
+		    ? "the peer uses TLS, but this connection is plaintext: check that listener.security.protocol.map is the same on "
+		    "both nodes"
+		    : "the peer's response is not in the Kafka protocol");
 		return false;
 	}
 	rk_say_limited(&limit, w->now_ms, RK_WARN,
-	    "connection of %s closed: it announces a request of %" PRId32 " bytes, allowed are 0 to %" PRIu32 "; %s",
+	    "Closed the connection from %s: invalid request size of %" PRId32 " bytes (the limit is %" PRIu32 "). %s",
 	    c->peer, size, largest(c), tongue(c, p));
 	host_conn_stop(c);
 	return false;
@@ -346,9 +347,9 @@ host_conn_back(struct host_conn *c, const char *why)
 		world_of(c)->crew.dying--;
 		host_conn_stop(c);
 	} else if (why != NULL || (c->closing && c->head == NULL)) {
-		host_conn_kill(c, RK_DEBUG, why != NULL ? why : "the last answer has left");
+		host_conn_kill(c, RK_DEBUG, why != NULL ? why : "the last response was sent");
 	} else if (!host_conn_watch(c)) {
-		host_conn_kill(c, RK_ERROR, "the kernel will not watch it any more");
+		host_conn_kill(c, RK_ERROR, "epoll registration failed");
 	}
 	host_conn_wants_read(c);
 	host_conn_wants_write(c);
@@ -386,7 +387,7 @@ take(struct host_conn *c, const uint8_t *p, uint32_t n, uint8_t **whole, uint32_
 		return 0;
 	uint8_t *frame = rk_mem_try(want);
 	if (frame == NULL) {
-		host_conn_kill(c, RK_ERROR, "no memory for its request");
+		host_conn_kill(c, RK_ERROR, "out of memory for a request");
 		return 0;
 	}
 	memcpy(frame, p + 4, have);
@@ -418,7 +419,7 @@ stash(struct host_conn *c, const uint8_t *p, uint32_t n)
 		return;
 	c->stash = rk_mem_try(n);
 	if (c->stash == NULL) {
-		host_conn_kill(c, RK_ERROR, "no memory for its requests");
+		host_conn_kill(c, RK_ERROR, "out of memory for pipelined requests");
 		return;
 	}
 	memcpy(c->stash, p, n);
@@ -462,7 +463,8 @@ receive(struct host_conn *c, uint8_t *to, uint32_t room)
 		c->half = true;
 		host_conn_stop(c);
 	} else if (step == HOST_ENDED)
-		host_conn_kill(c, RK_DEBUG, c->want > 0 ? "the peer left in the middle of a frame" : "the peer left");
+		host_conn_kill(c, RK_DEBUG, c->want > 0 ? "the peer disconnected in the middle of a message"
+		    : "the peer disconnected");
 	else if (step == HOST_BROKEN)
 		host_conn_kill(c, RK_DEBUG, c->trouble);
 	return 0;
@@ -631,13 +633,13 @@ host_conns_expire(struct host_world *w)
 		if ((c->paused || c->account.waiting) && c->head == NULL)
 			host_conn_touch(c); /* it waits for us, not we for it */
 		else
-			host_conn_kill(c, RK_DEBUG, "silent for connections.max.idle.ms");
+			host_conn_kill(c, RK_DEBUG, "idle for longer than connections.max.idle.ms");
 	}
 	rk_list_each_safe(&w->closing, m, next) {
 		struct host_conn *c = rk_of(m, struct host_conn, lru);
 		if (w->now_ms < c->active_ms)
 			break;
-		host_conn_kill(c, RK_DEBUG, "it does not read its last answer");
+		host_conn_kill(c, RK_DEBUG, "the peer did not read its last response");
 	}
 	host_dials_expire(w);
 }
@@ -660,7 +662,7 @@ static void
 kill_all(struct rk_list *conns)
 {
 	while (!rk_list_empty(conns))
-		host_conn_kill(rk_of(conns->next, struct host_conn, lru), RK_DEBUG, "the server stops");
+		host_conn_kill(rk_of(conns->next, struct host_conn, lru), RK_DEBUG, "this node is shutting down");
 }
 
 void

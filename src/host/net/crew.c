@@ -112,15 +112,15 @@ ping(struct host_world *w, uint32_t i)
 	p->waited_ms += rk_min(w->now_ms - w->crew.reviewed_ms, REVIEW_MS); /* the whole process may have been stopped */
 	if (!p->pinged) {
 		if (p->silent)
-			rk_say(RK_INFO, "The thread network-%" PRIu32 " answers again.", i + 1);
+			rk_say(RK_INFO, "The thread network-%" PRIu32 " is responding again.", i + 1);
 		p->silent = false;
 		p->pinged = true;
 		p->waited_ms = 0;
 		host_ring_put(&p->to, (struct host_message){ .what = HOST_PING });
 	} else if (!p->silent && p->waited_ms >= SILENT_MS) {
 		p->silent = true;
-		rk_say(RK_ERROR, "The thread network-%" PRIu32 " has not answered for %" PRId64 " s: %" PRIu32 " connections "
-		    "wait for it, and it gets no others. Look for a disk that hangs; if it goes on, restart the node.", i + 1,
+		rk_say(RK_ERROR, "The thread network-%" PRIu32 " has not responded for %" PRId64 " s. Its %" PRIu32 " connections "
+		    "are stalled, and it gets no new ones. Check for a hung disk. If this persists, restart the node.", i + 1,
 		    p->waited_ms / 1000, p->loans);
 	}
 }

@@ -84,11 +84,11 @@ reason(int error)
 {
 	switch (error) {
 	case ECONNREFUSED: return "connection refused";
-	case ETIMEDOUT: return "no answer to the connection request";
+	case ETIMEDOUT: return "connection timed out";
 	case EHOSTUNREACH:
-	case ENETUNREACH: return "no route to the host";
+	case ENETUNREACH: return "no route to host";
 	case EMFILE:
-	case ENFILE: return "no file descriptor is left";
+	case ENFILE: return "too many open files";
 	default: return strerror(error);
 	}
 }
@@ -201,11 +201,11 @@ host_dials_expire(struct host_world *w)
 		if (w->now_ms < c->active_ms)
 			break;
 		if (c->greeting) {
-			host_conn_kill(c, RK_DEBUG, "the peer takes too long to greet");
+			host_conn_kill(c, RK_DEBUG, "the handshake timed out");
 			continue;
 		}
 		if (c->dial->looking) {
-			host_conn_kill(c, RK_DEBUG, "the name server does not answer");
+			host_conn_kill(c, RK_DEBUG, "the DNS lookup timed out");
 			continue;
 		}
 		close_fd(c);
@@ -236,7 +236,7 @@ host_conn_open(struct rk_env *e, enum rk_to to, const char *host, uint16_t port)
 	snprintf(d->port, sizeof d->port, "%u", port);
 	w->dialled++;
 	if (w->shut || strlen(host) >= HOST_MAX || host[0] == '\0') {
-		host_conn_kill(c, RK_DEBUG, w->shut ? "this node stops" : "no such host");
+		host_conn_kill(c, RK_DEBUG, w->shut ? "this node is shutting down" : "no such host");
 		return &c->conn;
 	}
 	host_conn_hurry(c);

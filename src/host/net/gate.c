@@ -106,8 +106,8 @@ host_gate_wait(struct host_listener *l)
 		return l->free_ms;
 	if (d->conns < d->most && (d->own || g->conns[d->side] < most_of_all(w)))
 		return 0;
-	rk_say_limited(&limit, w->now_ms, RK_WARN, "%" PRIu64 " connections are open, which is all there may be "
-	    "(max.connections%s); new ones wait", d->conns < d->most ? g->conns[d->side] : (uint64_t)d->conns,
+	rk_say_limited(&limit, w->now_ms, RK_WARN, "Reached the limit of %" PRIu64 " connections (max.connections%s). New "
+	    "connections wait.", d->conns < d->most ? g->conns[d->side] : (uint64_t)d->conns,
 	    d->conns < d->most ? "" : " of the listener");
 	g->waiting |= UINT32_C(1) << l->index;
 	return w->now_ms + LOOK_MS;
@@ -156,9 +156,9 @@ host_gate_shed(struct host_world *w)
 				break;
 			if (d->own || d->side != side)
 				continue;
-			rk_say_limited(&limit, w->now_ms, RK_WARN, "connection of %s closed: there are more than "
-			    "max.connections=%" PRIu32 ", and it was silent longest", c->peer, most);
-			host_conn_kill(c, RK_DEBUG, "more than max.connections");
+			rk_say_limited(&limit, w->now_ms, RK_WARN, "Closed the connection from %s: max.connections=%" PRIu32 " is exceeded, "
+			    "and this connection was idle longest.", c->peer, most);
+			host_conn_kill(c, RK_DEBUG, "max.connections is exceeded");
 			more--;
 		}
 	}

@@ -114,9 +114,9 @@ lookup_done(void *arg, enum rk_err err)
 	if (l->lost[0] == '\0')
 		return;
 	char why[600];
-	snprintf(why, sizeof why, "the host %s cannot be found", l->lost);
+	snprintf(why, sizeof why, "cannot resolve the host %s", l->lost);
 	conf_conceal(w->opt.conf, why, sizeof why);
-	rk_say(RK_WARN, "max.connections.per.ip.overrides: %s, so its limit has no effect yet; it is looked for again in %d s",
+	rk_say(RK_WARN, "max.connections.per.ip.overrides: %s, so its limit has no effect yet. Retrying in %d s.",
 	    why, AGAIN_MS / 1000);
 }
 

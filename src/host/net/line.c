@@ -58,7 +58,7 @@ send_file(struct host_conn *c, int fd, uint64_t pos, uint32_t len, uint32_t *tak
 		n = sendfile(c->fd, fd, &at, len);
 	while (n < 0 && errno == EINTR);
 	if (n == 0 || (n < 0 && errno == EIO)) {
-		c->trouble = n == 0 ? "it is shorter than it was" : strerror(EIO);
+		c->trouble = n == 0 ? "the file was truncated" : strerror(EIO);
 		return HOST_NO_FILE;
 	}
 	if (n < 0)
@@ -70,7 +70,7 @@ send_file(struct host_conn *c, int fd, uint64_t pos, uint32_t len, uint32_t *tak
 static enum host_step
 knocked(struct host_conn *c)
 {
-	c->trouble = "somebody listens there, which was the question";
+	c->trouble = "the probe succeeded: the port is open";
 	return HOST_BROKEN;
 }
 

@@ -85,8 +85,8 @@ welcome(struct host_listener *l, int fd, const struct sockaddr_storage *from)
 	d->accepted++;
 	int64_t silent_ms = host_rates_come(w, d->side, addr);
 	if (silent_ms > 0) {
-		rk_say(RK_DEBUG, "connection of %s is silent for %" PRId64 " ms and then closed: its address opens more than its "
-		    "connection_creation_rate", peer, silent_ms);
+		rk_say(RK_DEBUG, "Throttling the connection from %s for %" PRId64 " ms and then closing it: its address exceeds the "
+		    "connection_creation_rate quota.", peer, silent_ms);
 		d->silenced++;
 		d->silenced_ms += (uint64_t)silent_ms;
 		host_rates_silence(w, fd, silent_ms);
@@ -95,8 +95,9 @@ welcome(struct host_listener *l, int fd, const struct sockaddr_storage *from)
 	uint32_t most = host_limit_of(w, addr);
 	struct host_ip *ip = host_ip_add(w, d->side, addr, most);
 	if (ip == NULL) {
-		rk_say_limited(&limit, w->now_ms, RK_WARN, "connection of %s refused: it has %" PRIu32
-			" already, which is max.connections.per.ip", peer, most);
+		rk_say_limited(&limit, w->now_ms, RK_WARN,
+		    "Rejected the connection from %s: its address already has %" PRIu32 " connections (max.connections.per.ip).",
+		    peer, most);
 		close(fd);
 		return;
 	}
@@ -116,8 +117,8 @@ out_of_descriptors(struct host_listener *l, int error)
 
 	if (host_files_shed(w, 16) > 0)
 		return;
-	rk_say_limited(&limit, w->now_ms, RK_ERROR, "a connection had to be refused: %s, %" PRIu32
-		" are open; raise the limit on open files (LimitNOFILE=, ulimit -n)", strerror(error), w->conns);
+	rk_say_limited(&limit, w->now_ms, RK_ERROR, "Rejected a connection: %s (%" PRIu32 " connections are open). Raise the "
+	    "limit on open files (LimitNOFILE=, ulimit -n).", strerror(error), w->conns);
 	if (w->spare_fd >= 0) {
 		close(w->spare_fd);
 		int fd = accept4(l->fd, NULL, NULL, SOCK_CLOEXEC);
@@ -153,8 +154,8 @@ let_in(struct host_listener *l)
 
 	for (uint32_t i = 0; i < ACCEPT_BATCH && !l->paused; i++) {
 		if (w->conns + w->rates->silent >= w->opt.conns_max) {
-			rk_say_limited(&limit, w->now_ms, RK_WARN, "%" PRIu32 " connections are open, which is all that the limit on "
-				"open files leaves room for; new ones wait", w->conns);
+			rk_say_limited(&limit, w->now_ms, RK_WARN, "Reached %" PRIu32 " connections, the most that the limit on open files "
+			    "allows. New connections wait. Raise the limit (LimitNOFILE=, ulimit -n).", w->conns);
 			rest_all(w);
 			return;
 		}

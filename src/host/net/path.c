@@ -65,7 +65,7 @@ host_paths_look(struct host_world *w)
 	rk_list_each_safe(&w->kept, m, next) {
 		struct host_conn *c = rk_of(m, struct host_conn, lru);
 		if (c->unheard_ms > 0 && !look(c, w->now_ms))
-			host_conn_kill(c, RK_DEBUG, "nothing that is sent to it arrives");
+			host_conn_kill(c, RK_DEBUG, "the peer does not acknowledge TCP packets");
 		else if (c->unheard_ms > 0)
 			w->path_ms = w->now_ms + LOOK_MS;
 	}

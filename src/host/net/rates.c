@@ -177,8 +177,8 @@ lookup_done(void *arg, enum rk_err err)
 		} else {
 			n->due_ms = w->now_ms + AGAIN_MS;
 			rk_list_add(&w->rates->lost, &n->link);
-			rk_say_limited(&limit, w->now_ms, RK_WARN, "the quota connection_creation_rate=%g of the address %s has no "
-			    "effect yet: that host cannot be found; it is looked for again in %d s", n->rate, n->host, AGAIN_MS / 1000);
+			rk_say_limited(&limit, w->now_ms, RK_WARN, "The quota connection_creation_rate=%g for %s has no effect yet: cannot "
+			    "resolve that host. Retrying in %d s.", n->rate, n->host, AGAIN_MS / 1000);
 		}
 	}
 	rk_mem_put(l);

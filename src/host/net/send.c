@@ -385,9 +385,9 @@ lost_file(struct host_conn *c, struct host_file *f, const char *why)
 		return;
 	}
 	(void)!host_name_path(f->name, path);
-	rk_say_limited(&limit, world_of(c)->now_ms, RK_ERROR, "cannot send from %s to %s: %s; the connection is closed, "
-		"so that the client asks again", path, c->peer, why);
-	host_conn_kill(c, RK_DEBUG, "a file could not be read in the middle of an answer");
+	rk_say_limited(&limit, world_of(c)->now_ms, RK_ERROR,
+	    "Failed to send %s to %s: %s. Closing the connection so that the client retries.", path, c->peer, why);
+	host_conn_kill(c, RK_DEBUG, "a file could not be read while a response was being sent");
 }
 
 /* The head of the queue is a long file piece. */
@@ -401,7 +401,7 @@ send_file(struct host_conn *c, uint32_t *budget)
 	uint32_t n = 0, len = (uint32_t)rk_min(p->len - s->done, HOST_CHUNK);
 
 	if (!is_open(c, f)) {
-		lost_file(c, f, "it cannot be opened");
+		lost_file(c, f, "the file cannot be opened");
 		return false;
 	}
 	if (c->warm_to <= pos || c->cooling) {
@@ -458,7 +458,7 @@ send_turn(struct host_conn *c)
 	for (bool going = true; going && c->head != NULL && budget > 0; left += shift(c)) {
 		gather(c, &g);
 		if (g.failed)
-			lost_file(c, host_file_of(c->head->piece[c->head->at].u.in.file), "it is shorter than it was");
+			lost_file(c, host_file_of(c->head->piece[c->head->at].u.in.file), "the file was truncated");
 		if (c->dead || c->warmup != NULL)
 			break;
 		going = g.count > 0 ? send_gathered(c, &g, &budget) : send_file(c, &budget);
@@ -474,7 +474,7 @@ send_turn(struct host_conn *c)
 		node_sent(w->node, &c->conn);
 	}
 	if (c->closing && c->head == NULL)
-		host_conn_kill(c, RK_DEBUG, "the last answer has left");
+		host_conn_kill(c, RK_DEBUG, "the last response was sent");
 	if (c->blocked || c->account.charged > 0)
 		host_budget_settle(c);
 	c->heavy = c->head != NULL;

@@ -50,7 +50,7 @@ void
 host_store_warn(struct store_reader *r, const char *fmt, ...)
 {
 	struct host_keystore *s = r->out;
-	char text[600] = "further warnings about this store are left out";
+	char text[600] = "further warnings about this store are suppressed";
 	va_list ap;
 
 	if (s->warnings == HOST_KEYSTORE_WARNINGS)
@@ -152,7 +152,7 @@ read_any(struct store_reader *r)
 			host_store_pkcs12(r);
 	} else if (!read_pem(r)) {
 		bool base64 = begins_with(r, "MII") || begins_with(r, "/u3+7Q") || begins_with(r, "LS0tLS1");
-		host_store_fail(r, HOST_NO_PASSWORD, "it is neither PKCS12 nor JKS nor PEM%s",
+		host_store_fail(r, HOST_NO_PASSWORD, "it is not in PKCS12, JKS or PEM format%s",
 		    base64 ? "; it looks like base64: decode it with \"base64 -d\"" : "");
 	}
 }

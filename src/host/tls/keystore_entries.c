@@ -257,7 +257,7 @@ select_identity(struct store_reader *r)
 	select_by_algorithm(r);
 	if (r->out->key == NULL) {
 		host_store_fail(r, HOST_NO_PASSWORD, "%s", matched ? "TLS cannot use the algorithm of the private key"
-								   : "the certificate belongs to another private key");
+								   : "the certificate does not match the private key");
 		return;
 	}
 	warn_of_unused_keys(r);

@@ -218,7 +218,8 @@ static void
 read_key(struct store_reader *r, struct block *b)
 {
 	if (r->keys > 0) {
-		host_store_fail(r, HOST_NO_PASSWORD, "there is more than one private key in it: leave the node's own");
+		host_store_fail(r, HOST_NO_PASSWORD, "it has more than one private key: keep only the one that matches the "
+		    "certificate");
 		return;
 	}
 	EVP_PKEY *key = open_key(r, b);

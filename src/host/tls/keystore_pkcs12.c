@@ -128,7 +128,8 @@ read_part(struct pkcs12 *p, PKCS7 *part)
 		if (part->d.ptr != NULL && PKCS7_type_is_data(part))
 			bags = PKCS12_unpack_p7data(part);
 		if (bags == NULL)
-			host_store_fail(p->r, HOST_NO_PASSWORD, "it is damaged, or not protected by a password but by a public key");
+			host_store_fail(p->r, HOST_NO_PASSWORD,
+			    "it is damaged, or is protected by a public key instead of a password, which is not supported");
 	}
 	for (int i = 0; i < sk_PKCS12_SAFEBAG_num(bags) && store_ok(p->r); i++)
 		read_bag(p, sk_PKCS12_SAFEBAG_value(bags, i));

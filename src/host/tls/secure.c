@@ -111,11 +111,11 @@ warn(struct host_secured *one, int64_t wall_ms)
 		return;
 	one->warned_day = today;
 	if (days < 0)
-		rk_say(RK_ERROR, "listener %s: its certificate ended %.0f days ago: clients refuse it; put a new one into its key "
-			"store, which is noticed within a minute", one->listener, -days);
+		rk_say(RK_ERROR, "The certificate of listener %s expired %.0f days ago, and clients reject it. Put a new certificate "
+		    "in the key store; it is reloaded within a minute.", one->listener, -days);
 	else
-		rk_say(RK_WARN, "listener %s: its certificate ends in %.0f days; put a new one into its key store, which is "
-			"noticed within a minute", one->listener, days);
+		rk_say(RK_WARN, "The certificate of listener %s expires in %.0f days. Put a new certificate in the key store; it is "
+		    "reloaded within a minute.", one->listener, days);
 }
 
 void
@@ -136,8 +136,9 @@ look_at_name(const struct host_secured *one, const struct host_tls_rules *r, con
 		if (host == NULL || host[0] == '\0' || strcmp(c->listener[i].name, one->listener) != 0
 		    || host_tls_is_for(one->tls, host))
 			continue;
-		report(to, RK_WARN, "listener %s: clients and nodes are told to come to %s, which is none of its certificate's "
-			"alternative names, so they will refuse it; get one with that name, or correct advertised.listeners",
+		report(to, RK_WARN, "Listener %s advertises the host %s, which is not among its certificate's subject alternative "
+		    "names (SAN), so hostname verification will fail. Use a certificate with that name, or correct "
+		    "advertised.listeners.",
 			one->listener, host);
 	}
 }
@@ -165,7 +166,7 @@ add(struct host_secure *s, const struct conf *c, const struct conf_listener *l, 
 	one->stamp = stamp_of(&r);
 	one->tls = host_tls_new(&r, why, sizeof why);
 	if (one->tls == NULL) {
-		report(to, RK_ERROR, "listener %s speaks %s, which does not work: %s", l->name, conf_security_name(l->protocol),
+		report(to, RK_ERROR, "Invalid TLS configuration for listener %s (%s): %s", l->name, conf_security_name(l->protocol),
 		    why);
 		return false;
 	}
@@ -190,8 +191,8 @@ brokers_meet(const struct host_secure *s, const struct host_secured *ours, struc
 	for (uint32_t i = 0; i < s->count; i++)
 		if (!s->at[i].dials && strcmp(s->at[i].listener, ours->listener) == 0
 		    && !host_tls_meet(ours->tls, s->at[i].tls, why, sizeof why)) {
-			report(to, RK_ERROR, "brokers with the keys of listener %s could not connect to each other: %s", ours->listener,
-			    why);
+			report(to, RK_ERROR, "Brokers could not connect to each other with the TLS configuration of listener %s: %s",
+			    ours->listener, why);
 			return false;
 		}
 	return true;
@@ -257,12 +258,12 @@ look(struct host_secured *one, const struct conf *c, int64_t wall_ms, struct rep
 	rules_of(c, one, to, &r);
 	uint64_t stamp = stamp_of(&r);
 	if (stamp != one->stamp && host_tls_renew(one->tls, &r, why, sizeof why)) {
-		rk_say(RK_INFO, "TLS %s%s: new connections get the keys and rules that were changed", one->dials ? ""
+		rk_say(RK_INFO, "Reloaded the TLS configuration %s%s. New connections use it.", one->dials ? ""
 			: "of listener ", r.name);
 		look_at_name(one, &r, c, to);
 	} else if (stamp != one->stamp) {
 		conf_conceal(c, why, sizeof why);
-		rk_say(RK_ERROR, "TLS %s%s: what was changed does not work, so the old keys and rules stay: %s", one->dials ? ""
+		rk_say(RK_ERROR, "Failed to reload the TLS configuration %s%s, so the previous one stays in use: %s", one->dials ? ""
 			: "of listener ", r.name, why);
 	}
 	one->stamp = stamp;

@@ -307,18 +307,18 @@ say(struct host_conn *c, struct tls *t, const char *cause)
 	uint16_t port = ntohs(a.ss_family == AF_INET6 ? ((struct sockaddr_in6 *)&a)->sin6_port
 	    : ((struct sockaddr_in *)&a)->sin_port);
 	if (of->dials)
-		rk_say_limited(&limit, host_of(c->conn.env)->now_ms, RK_WARN, "no TLS connection to %s (%s): %s", c->peer,
-		    of->name, cause);
+		rk_say_limited(&limit, host_of(c->conn.env)->now_ms, RK_WARN, "TLS handshake failed with %s (connection %s): %s",
+		    c->peer, of->name, cause);
 	else
-		rk_say_limited(&limit, host_of(c->conn.env)->now_ms, RK_WARN, "no TLS connection of %s to port %u (listener "
-		    "%s): %s", c->peer, port, of->name, cause);
+		rk_say_limited(&limit, host_of(c->conn.env)->now_ms, RK_WARN,
+		    "TLS handshake failed with %s on port %u (listener %s): %s", c->peer, port, of->name, cause);
 }
 
 static enum host_step
 fail(struct host_conn *c, struct tls *t, const char *cause)
 {
 	say(c, t, cause);
-	c->trouble = "the TLS handshake failed, which a line before this explains";
+	c->trouble = "the TLS handshake failed (an earlier log line has the cause)";
 	return HOST_BROKEN;
 }
 
@@ -343,7 +343,7 @@ hear(struct host_conn *c, struct tls *t)
 		return errno == EAGAIN || errno == EWOULDBLOCK ? HOST_WAITS_READ : HOST_BROKEN;
 	}
 	if (left + (uint32_t)n > HEARD_MAX)
-		return fail(c, t, "it sends more than a handshake has");
+		return fail(c, t, "the peer sent too much handshake data");
 	uint8_t *all = rk_mem_get(left + (size_t)n);
 	if (left > 0)
 		memcpy(all, t->in + t->in_at, left);
@@ -399,7 +399,7 @@ greet(struct host_conn *c)
 	if (t->state == NEW && !tls_of(c)->dials && t->in[0] != HANDSHAKE)
 		return fail(c, t, host_tls_stranger(t->in[0]));
 	if (t->state == NEW && !begin(c, t))
-		return fail(c, t, "there is no memory for it, or its name is none");
+		return fail(c, t, "out of memory, or the host name is invalid");
 	t->state = SHAKING;
 	give_to_worker(c, t);
 	return HOST_WAITS_READ;
@@ -417,8 +417,8 @@ why_none(struct host_conn *c, struct tls *t, int n)
 	case SSL_ERROR_ZERO_RETURN:
 		return HOST_ENDED;
 	case SSL_ERROR_SYSCALL:
-		c->trouble = only_shakes_hands(t) ? "it renews keys without end, and says nothing"
-		    : errno != 0 ? strerror(errno) : "the peer broke it off";
+		c->trouble = only_shakes_hands(t) ? "the peer sent too many TLS key updates without data"
+		    : errno != 0 ? strerror(errno) : "connection reset by peer";
 		break;
 	default:
 		c->trouble = host_tls_reason();
@@ -542,7 +542,7 @@ send_file(struct host_conn *c, int fd, uint64_t pos, uint32_t len, uint32_t *tak
 		n = pread(fd, p, (size_t)rk_min(len, BATCH), (off_t)pos);
 	while (n < 0 && errno == EINTR);
 	if (n <= 0) {
-		c->trouble = n == 0 ? "it is shorter than it was" : strerror(errno);
+		c->trouble = n == 0 ? "the file was truncated" : strerror(errno);
 		return HOST_NO_FILE;
 	}
 	return encrypt(c, t, p, (uint32_t)n) ? settle(c, t, (uint32_t)n < len, taken) : HOST_BROKEN;

@@ -10,7 +10,8 @@ same_subject(const X509 *old, const X509 *fresh, char *why, size_t why_size)
 	bool same = strcasecmp(was, is) == 0;
 
 	if (!same)
-		snprintf(why, why_size, "the new certificate is of %s, the one in use of %s (ssl.allow.dn.changes)", is, was);
+		snprintf(why, why_size, "the new certificate's distinguished name is %s, but the current one's is %s "
+		    "(ssl.allow.dn.changes)", is, was);
 	rk_mem_put(was);
 	rk_mem_put(is);
 	return same;
@@ -25,8 +26,8 @@ say_missing(GENERAL_NAME *name, char *why, size_t why_size)
 	rk_assert(b != NULL);
 	(void)GENERAL_NAME_print(b, name);
 	int len = (int)BIO_get_mem_data(b, &text);
-	snprintf(why, why_size, "the new certificate lacks an alternative name of the one in use, %.*s "
-		"(ssl.allow.san.changes)", len, text);
+	snprintf(why, why_size, "the new certificate lacks a subject alternative name of the current one, %.*s "
+	    "(ssl.allow.san.changes)", len, text);
 	BIO_free(b);
 }
 

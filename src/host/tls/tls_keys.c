@@ -40,7 +40,7 @@ reason(void)
 {
 	const char *text = ERR_reason_error_string(ERR_peek_last_error());
 
-	return text == NULL ? "OpenSSL does not say why" : text;
+	return text == NULL ? "OpenSSL reports no reason" : text;
 }
 
 void
@@ -115,7 +115,7 @@ identity_text(struct job *j)
 	char why[400];
 
 	if (!is_set(j->r->key) || !is_set(j->r->chain))
-		return wrong(j, "ssl.keystore.key and ssl.keystore.certificate.chain go together, and one is missing");
+		return wrong(j, "ssl.keystore.key and ssl.keystore.certificate.chain must be set together, but one is missing");
 	if (!host_keystore_pair(&s, j->r->key, j->r->chain, j->r->key_password, why, sizeof why))
 		return wrong(j, "%s%s", why, s.blamed == HOST_KEY_PASSWORD ? " (ssl.key.password)" : "");
 	return use(j, "ssl.keystore.key and ssl.keystore.certificate.chain", &s);
@@ -131,8 +131,8 @@ identity(struct job *j)
 	if (is_set(j->r->key) || is_set(j->r->chain))
 		return identity_text(j);
 	if (!is_set(j->r->keystore))
-		return j->r->dials || wrong(j, "ssl.keystore.location is not set: who speaks TLS to clients needs a key and a "
-			"certificate");
+		return j->r->dials || wrong(j, "ssl.keystore.location is not set: a TLS listener needs a private key and a "
+		    "certificate");
 	snprintf(name, sizeof name, "ssl.keystore.location=%s", j->r->keystore);
 	if (!host_keystore_read(&s, j->r->keystore, j->r->keystore_password, j->r->key_password, why, sizeof why))
 		return unreadable(j, name, &s, false, why);
@@ -177,7 +177,8 @@ trust(struct job *j)
 	char why[400], name[500] = "ssl.truststore.certificates";
 
 	if (!is_set(r->trusted) && !is_set(r->truststore))
-		return SSL_CTX_set_default_verify_paths(j->ctx) == 1 || wrong(j, "the system's authorities: %s", reason());
+		return SSL_CTX_set_default_verify_paths(j->ctx) == 1 || wrong(j, "cannot load the system's CA certificates: %s",
+		    reason());
 	if (!is_set(r->trusted))
 		snprintf(name, sizeof name, "ssl.truststore.location=%s", r->truststore);
 	if (is_set(r->trusted) ? !host_truststore_text(&s, r->trusted, why, sizeof why)
@@ -200,7 +201,7 @@ demand(struct job *j)
 	else if (strcmp(auth, "required") == 0)
 		mode |= SSL_VERIFY_FAIL_IF_NO_PEER_CERT;
 	else if (strcmp(auth, "requested") != 0)
-		return wrong(j, "ssl.client.auth=%s is none of required, requested and none", auth);
+		return wrong(j, "ssl.client.auth=%s is invalid: use required, requested or none", auth);
 	host_tls_set_verify(j->ctx, mode, j->r->allow_weak);
 	return true;
 }
@@ -231,12 +232,12 @@ versions(struct job *j)
 	for (const char *p = at; word(&p, name);) {
 		int v = strcmp(name, "TLSv1.3") == 0 ? TLS1_3_VERSION : strcmp(name, "TLSv1.2") == 0 ? TLS1_2_VERSION : 0;
 		if (v == 0 && strncmp(name, "TLSv1", 5) != 0 && strncmp(name, "SSL", 3) != 0)
-			return wrong(j, "ssl.enabled.protocols: %s is not known; TLSv1.2 and TLSv1.3 are spoken", name);
+			return wrong(j, "ssl.enabled.protocols: %s is unknown; TLSv1.2 and TLSv1.3 are supported", name);
 		least = v == 0 || (least > 0 && least < v) ? least : v;
 		most = most > v ? most : v;
 	}
 	if (most == 0)
-		return wrong(j, "ssl.enabled.protocols=%s: only TLSv1.2 and TLSv1.3 are spoken", at);
+		return wrong(j, "ssl.enabled.protocols=%s: only TLSv1.2 and TLSv1.3 are supported", at);
 	return SSL_CTX_set_min_proto_version(j->ctx, least) == 1 && SSL_CTX_set_max_proto_version(j->ctx, most) == 1;
 }
 
@@ -280,7 +281,7 @@ ciphers(struct job *j)
 		return wrong(j, "ssl.cipher.suites=%s: %s", j->r->ciphers, reason());
 	if (len[0] == 0 ? SSL_CTX_get_max_proto_version(j->ctx) == TLS1_2_VERSION
 			: len[1] == 0 && SSL_CTX_get_min_proto_version(j->ctx) == TLS1_3_VERSION)
-		return wrong(j, "ssl.cipher.suites has none for the versions in ssl.enabled.protocols");
+		return wrong(j, "ssl.cipher.suites has no suite for the TLS versions in ssl.enabled.protocols");
 	return (len[0] > 0 || SSL_CTX_set_min_proto_version(j->ctx, TLS1_3_VERSION) == 1)
 	    && (len[1] > 0 || SSL_CTX_set_max_proto_version(j->ctx, TLS1_2_VERSION) == 1);
 }
@@ -337,7 +338,7 @@ host_tls_context(const struct host_tls_rules *r, int64_t *ends_s, char *why, siz
 
 	rk_assert(j.ctx != NULL);
 	ERR_clear_error();
-	snprintf(why, why_size, "OpenSSL takes none of the versions of TLS");
+	snprintf(why, why_size, "OpenSSL accepts none of the enabled TLS versions");
 	habits(&j);
 	if (!versions(&j) || !ciphers(&j) || !identity(&j) || !trust(&j) || !demand(&j)) {
 		SSL_CTX_free(j.ctx);

@@ -101,7 +101,7 @@ day(const ASN1_TIME *t, char to[40])
 	struct tm tm;
 
 	if (ASN1_TIME_to_tm(t, &tm) != 1 || strftime(to, 40, "%Y-%m-%d %H:%M UTC", &tm) == 0)
-		strcpy(to, "an unreadable day");
+		strcpy(to, "an invalid date");
 }
 
 static void
@@ -153,9 +153,9 @@ explain_name(X509_STORE_CTX *s, const X509 *x, const char *subject, char *to)
 	const char *host = X509_VERIFY_PARAM_get0_host(p, 0);
 	char *ip = host == NULL ? X509_VERIFY_PARAM_get1_ip_asc(p) : NULL, names[200];
 
-	snprintf(to, HOST_TLS_CAUSE, "the certificate of %s is for another name than the one that was dialled: for %s, not "
-		"for %s; see its alternative names, advertised.listeners and ssl.endpoint.identification.algorithm",
-	    subject, host_tls_names(x, names, sizeof names), host != NULL ? host : ip != NULL ? ip : "this one");
+	snprintf(to, HOST_TLS_CAUSE, "hostname verification failed: the certificate of %s is for %s, not for %s; check its "
+	    "subject alternative names, advertised.listeners and ssl.endpoint.identification.algorithm",
+	    subject, host_tls_names(x, names, sizeof names), host != NULL ? host : ip != NULL ? ip : "this host");
 	OPENSSL_free(ip);
 }
 
@@ -167,11 +167,11 @@ explain(int error, const X509 *x, const char *subject, char *to)
 	switch (error) {
 	case X509_V_ERR_CERT_HAS_EXPIRED:
 		day(X509_get0_notAfter(x), when);
-		snprintf(to, HOST_TLS_CAUSE, "the certificate of %s ended on %s", subject, when);
+		snprintf(to, HOST_TLS_CAUSE, "the certificate of %s expired on %s", subject, when);
 		return;
 	case X509_V_ERR_CERT_NOT_YET_VALID:
 		day(X509_get0_notBefore(x), when);
-		snprintf(to, HOST_TLS_CAUSE, "the certificate of %s begins on %s", subject, when);
+		snprintf(to, HOST_TLS_CAUSE, "the certificate of %s is not valid before %s", subject, when);
 		return;
 	case X509_V_ERR_DEPTH_ZERO_SELF_SIGNED_CERT:
 	case X509_V_ERR_SELF_SIGNED_CERT_IN_CHAIN:
@@ -179,8 +179,8 @@ explain(int error, const X509 *x, const char *subject, char *to)
 	case X509_V_ERR_UNABLE_TO_GET_ISSUER_CERT_LOCALLY:
 	case X509_V_ERR_UNABLE_TO_VERIFY_LEAF_SIGNATURE:
 		issuer = X509_NAME_oneline(X509_get_issuer_name(x), NULL, 0);
-		snprintf(to, HOST_TLS_CAUSE, "the certificate of %s was issued by %s, whom the trust store does not have", subject,
-		    issuer == NULL ? "somebody" : issuer);
+		snprintf(to, HOST_TLS_CAUSE, "the certificate of %s was issued by %s, a certificate authority that is not in the "
+		    "trust store", subject, issuer == NULL ? "an unknown issuer" : issuer);
 		OPENSSL_free(issuer);
 		return;
 	default:
@@ -217,24 +217,26 @@ static const struct {
 	int reason;
 	const char *says;
 } words[] = {
-	{ SSL_R_NO_SHARED_CIPHER, "it knows no cipher suite that is spoken here (ssl.cipher.suites)" },
-	{ SSL_R_NO_SUITABLE_SIGNATURE_ALGORITHM, "it cannot verify the kind of key that is used here" },
-	{ SSL_R_UNSUPPORTED_PROTOCOL, "it speaks no version of TLS that is spoken here (ssl.enabled.protocols)" },
-	{ SSL_R_VERSION_TOO_LOW, "it speaks no version of TLS that is spoken here (ssl.enabled.protocols)" },
+	{ SSL_R_NO_SHARED_CIPHER, "the peer supports none of the enabled cipher suites (ssl.cipher.suites)" },
+	{ SSL_R_NO_SUITABLE_SIGNATURE_ALGORITHM, "the peer supports no signature algorithm for the type of our key" },
+	{ SSL_R_UNSUPPORTED_PROTOCOL, "the peer supports none of the enabled TLS versions (ssl.enabled.protocols)" },
+	{ SSL_R_VERSION_TOO_LOW, "the peer supports none of the enabled TLS versions (ssl.enabled.protocols)" },
 	/* Java and librdkafka keep a certificate to themselves whose issuer is not among those that the handshake names. */
-	{ SSL_R_PEER_DID_NOT_RETURN_A_CERTIFICATE, "it shows no certificate, and ssl.client.auth=required (most clients show "
-		"none either if our trust store lacks its issuer)" },
-	{ SSL_R_WRONG_VERSION_NUMBER, "what it says is not TLS: is its listener a plaintext one?" },
-	{ SSL_AD_REASON_OFFSET + SSL_AD_CERTIFICATE_UNKNOWN, "it does not accept our certificate (alert: certificate "
-		"unknown)" },
-	{ SSL_AD_REASON_OFFSET + SSL_AD_UNKNOWN_CA, "it does not know who issued our certificate (alert: unknown CA)" },
-	{ SSL_AD_REASON_OFFSET + SSL_AD_BAD_CERTIFICATE, "it does not accept our certificate (alert: bad certificate)" },
-	{ SSL_AD_REASON_OFFSET + SSL_AD_CERTIFICATE_EXPIRED, "it says that our certificate has ended" },
-	{ SSL_AD_REASON_OFFSET + SSL_AD_PROTOCOL_VERSION, "it speaks no version of TLS that is spoken here "
-		"(ssl.enabled.protocols)" },
-	{ SSL_AD_REASON_OFFSET + SSL_AD_HANDSHAKE_FAILURE, "it found nothing in common: versions, cipher suites, or a "
-		"certificate that it wants" },
-	{ SSL_AD_REASON_OFFSET + TLS13_AD_CERTIFICATE_REQUIRED, "it wants a certificate of ours (ssl.keystore.location)" },
+	{ SSL_R_PEER_DID_NOT_RETURN_A_CERTIFICATE, "the peer sent no client certificate, but ssl.client.auth=required (most "
+	    "clients also send none if their certificate's issuer is not in this listener's trust store)" },
+	{ SSL_R_WRONG_VERSION_NUMBER, "the response is not TLS: check whether the peer's listener is plaintext" },
+	{ SSL_AD_REASON_OFFSET + SSL_AD_CERTIFICATE_UNKNOWN,
+	    "the peer rejected our certificate (alert: certificate unknown)" },
+	{ SSL_AD_REASON_OFFSET + SSL_AD_UNKNOWN_CA,
+	    "the peer does not trust the certificate authority that issued our certificate (alert: unknown CA)" },
+	{ SSL_AD_REASON_OFFSET + SSL_AD_BAD_CERTIFICATE, "the peer rejected our certificate (alert: bad certificate)" },
+	{ SSL_AD_REASON_OFFSET + SSL_AD_CERTIFICATE_EXPIRED, "the peer reports that our certificate has expired" },
+	{ SSL_AD_REASON_OFFSET + SSL_AD_PROTOCOL_VERSION,
+	    "the peer supports none of the enabled TLS versions (ssl.enabled.protocols)" },
+	{ SSL_AD_REASON_OFFSET + SSL_AD_HANDSHAKE_FAILURE, "the peer found no common TLS version or cipher suite, or requires "
+	    "a client certificate (alert: handshake failure)" },
+	{ SSL_AD_REASON_OFFSET + TLS13_AD_CERTIFICATE_REQUIRED,
+	    "the peer requires a client certificate (ssl.keystore.location)" },
 };
 
 const char *
@@ -246,7 +248,7 @@ host_tls_reason(void)
 	for (size_t i = 0; i < rk_countof(words); i++)
 		if (ERR_GET_REASON(e) == words[i].reason)
 			return words[i].says;
-	return text == NULL ? "it broke off the connection" : text;
+	return text == NULL ? "the peer closed the connection" : text;
 }
 
 const char *
@@ -255,6 +257,6 @@ host_tls_stranger(uint8_t first)
 	if (first == 0)
 		return "the client sent plaintext: its security.protocol is not SSL or SASL_SSL";
 	if (isupper(first))
-		return "the client sent plaintext that looks like HTTP or the like; this port speaks Kafka's protocol in TLS";
-	return "the client sent something else than TLS";
+		return "the client sent plaintext that looks like HTTP; this port uses the Kafka protocol over TLS";
+	return "the client sent data that is not TLS";
 }

@@ -73,9 +73,9 @@ def spoil(path):
 
 
 def hurts():
-    for n, (words, least, hurt) in enumerate((("is missing", 1, os.remove), ("is shorter than it was", 50, lambda p: os.truncate(p, 50 * 4096)),
+    for n, (words, least, hurt) in enumerate((("is missing", 1, os.remove), ("is truncated", 50, lambda p: os.truncate(p, 50 * 4096)),
                                               ("belongs to another directory", 1, lambda p: shutil.copy(os.path.join(folder, "other"), p)),
-                                              ("is damaged in its middle", 50, spoil))):
+                                              ("has a corrupt entry", 50, spoil))):
         with running(f"hurt{n}") as (node, disk):
             write(0, COUNT)
             kept = after_cut(node, disk, hurt)
@@ -120,7 +120,7 @@ def slow():
             time.sleep(0.01)
         check(f"a slow disk: the other directory's clients wait {1000 * max(took):.0f} ms at most", max(took) < 4)
         check("a slow disk: its own are told that their time is over", waiting.produce_answer()[1] == 7)
-    check("a slow disk: it is named", node.said("has not answered a sync of", "/slow/"))
+    check("a slow disk: it is named", node.said("Slow disk: an fsync of", "/slow/"))
     node.kill()
 
 

@@ -97,7 +97,7 @@ def damage():
         check(f"the {role} repairs both of its damaged batches", repaired and content(member, "both") == sound)
         check(f"the {role} sets the damaged bytes aside", len(glob.glob(f"{member.data}/both-0/*.cut")) == 2)
     check("the log names the file, the position and the cause",
-          "both-0/00000000000000000000.log is damaged at position" in two.words() and "CRC" in two.words())
+          "both-0/00000000000000000000.log is corrupt at position" in two.words() and "CRC" in two.words())
     check("kcat reads every record of the repaired topic", reads("both", range(BATCHES * RECORDS)))
     check("the sole replica reports its damage", until(lambda: metric(one, "rookery_scrub_damaged_ranges") == 1))
     check("the sole replica changes nothing", content(one, "sole") == damaged)

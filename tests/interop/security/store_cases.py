@@ -99,7 +99,7 @@ def pem_keys(p):
     yield Case("a traditional encrypted PEM key", keys("PEM", traditional + chain, None, KEY), NODE, kafka="refused")
     lines = whole.splitlines(True)
     yield Case("a PEM key that lacks a line", keys("PEM", "".join(lines[:2] + lines[3:])), "refused", ["line 1: the PRIVATE KEY block is damaged"])
-    yield Case("two PEM keys", keys("PEM", whole + p.second.key), "refused", [f"line {len(lines) + 1}: there is more than one private key"])
+    yield Case("two PEM keys", keys("PEM", whole + p.second.key), "refused", [f"line {len(lines) + 1}: it has more than one private key"])
     yield Case("a PEM chain in reverse order", keys("PEM", p.node.key + p.root.pem + p.issuing.pem + p.node.pem), NODE, kafka="refused")
     yield Case("a PEM chain with an expired and a renewed intermediate", keys("PEM", p.node.key + p.node.pem + p.lapsed.pem + p.issuing.pem + p.root.pem),
                NODE, ["certificate 2 (/CN=issuing) is not part of the key's chain"], kafka="refused")

@@ -145,7 +145,7 @@ def check_node(case):
         if done.returncode != (case.outcome == "refused"):
             wrong.append(f"{name} ends with {done.returncode}")
     for name, text in texts.items():
-        lines = [x for x in text.splitlines() if "ssl." in x and "no TLS connection" not in x
+        lines = [x for x in text.splitlines() if "ssl." in x and "TLS handshake failed" not in x
                  and any(level in x for level in ("WARN", "ERROR", "Warning:", "is refused:"))]
         if len(lines) != len(case.says) or not all(any(words in x for x in lines) for words in case.says):
             wrong.append(f"{name} says {lines}")
