@@ -1,88 +1,175 @@
-# config.awk - server.properties(5) from src/config/*.tbl: one entry a row, in the table's order.
-# usage: awk -f config.awk config.tbl topic.tbl group.tbl metrics.tbl
-function text(s) { gsub(/\\/, "\\e", s); gsub(/-/, "\\-", s); sub(/^\./, "\\\&.", s); sub(/^'/, "\\\&'", s); return s }
-# The columns of a row: strings may hold commas and parentheses.
-function cut(row,   n, c, word, quoted) {
-	n = 0; word = ""; quoted = 0
-	for (c = 1; c <= length(row); c++) {
-		ch = substr(row, c, 1)
-		if (ch == "\"") quoted = !quoted
-		else if (ch ~ /[ \n]/ && !quoted) continue
-		else if (ch == "," && !quoted) { col[++n] = trim(word); word = ""; continue }
-		word = word (ch == "\"" ? "" : ch)
-	}
-	col[++n] = trim(word)
-	return n
-}
-function trim(s) { gsub(/^[ \t\n]+|[ \t\n]+$/, "", s); return s }
-function entry(name, type, def, rule, when, later, doc) {
-	printf ".TP\n.B %s\n%s\n.br\n.I %s", text(name), text(doc), tolower(type)
-	if (def == "REQUIRED") printf "; required"
-	else if (def != "NULL") printf "; default %s", def == "" ? "empty" : text(def)
-	if (rule != "") printf "; %s", text(rule)
-	if (when != "") printf "; %s", when
-	if (later == "LATER") printf "; no effect in this release"
-	printf "\n"
-}
-# src/config/dynamic.c: a running node keeps its listeners
-function changes(name, m) {
-	if (name == "config.providers") return "set in the file only"
-	return mode[name ~ /^listener(s|\.security\.protocol\.map)$/ ? "READ_ONLY" : m]
-}
-function section(title, says) { printf ".SH %s\n%s\n", title, says }
+# config.awk - server.properties(5), or doc/reference/configuration.md, from the tables of src/config.
+# usage: awk [-v format=markdown] -f table.awk -f config.awk subjects.tbl config.tbl topic.tbl group.tbl metrics.tbl quota.tbl
 BEGIN {
-	mode["READ_ONLY"] = "needs a restart"
-	mode["PER_BROKER"] = "may change while running, for one broker"
-	mode["CLUSTER_WIDE"] = "may change while running"
-	print ".\\\" Made from src/config/*.tbl by man/config.awk."
+	md = format == "markdown"
+	mode["READ_ONLY"] = "no"
+	mode["PER_BROKER"] = "per broker"
+	mode["CLUSTER_WIDE"] = "cluster-wide"
+}
+
+# --- Rows are formatted as they are read, and collected in body[section].
+
+function row(macro) {
+	if (macro == "SUBJECT") add_subject(col[1], col[2])
+	else if (macro == "CONF" && col[8] != "INTERNAL") add_broker_key()
+	else if (macro ~ /^(TOPIC|GROUP)$/ && col[7] != "INTERNAL") add_resource_key(macro)
+	else if (macro == "METRICS") add(macro, col[1], col[2], col[3], "", col[4], "", "")
+	else if (macro == "QUOTA") add(macro, col[1], col[2], "NULL", "", col[5], "Applies to",
+	    col[4] == "IP" ? "IP addresses" : "users, client IDs")
+}
+
+function add_subject(title, prefixes,   list, n) {
+	subjects[++subject_count] = title
+	for (n = split(prefixes, list, " "); n > 0; n--) subject[list[n]] = title
+}
+
+function subject_of(name,   n) {
+	for (n = length(name); n > 0; n--)
+		if (substr(name, 1, n) in subject) return subject[substr(name, 1, n)]
+	fail("man/subjects.tbl has no subject for " name)
+}
+
+# src/config/dynamic.c: a running node keeps its listeners and its config providers.
+function add_broker_key(   fixed) {
+	fixed = col[2] ~ /^(listeners|listener\.security\.protocol\.map|config\.providers)$/
+	add(col[9] == "LATER" ? "unused CONF" : subject_of(col[2]), col[2], col[3], col[4], col[5], col[10], "Dynamic",
+	    mode[fixed ? "READ_ONLY" : col[6]])
+}
+
+function add_resource_key(macro) {
+	add((col[8] == "LATER" ? "unused " : "") macro, col[2], col[3], col[4], col[5], col[9], "Broker key",
+	    col[6] == "NULL" ? "" : literal(col[6]))
+}
+
+# A rule of the tables in words. "": the description says enough.
+function valid(rule,   bound, rest) {
+	if (rule ~ /^\[-?[0-9]/) {
+		rest = substr(rule, index(rule, "]") + 1)
+		split(substr(rule, 2, index(rule, "]") - 2), bound, ",")
+		return (3 in bound ? bound[1] " to " bound[3] : "at least " bound[1]) (rest == "" ? "" : ",") rest
+	}
+	if (rule !~ /\[.*, .*\]$/) return ""
+	rest = substr(rule, index(rule, "[") + 1)
+	return substr(rest, 1, length(rest) - 1) (rule ~ /^\(case/ ? " (in any case)" : "")
+}
+
+# label, value: the column that is specific to this kind of key.
+function add(to, name, type, def, rule, doc, label, value) {
+	type = type == "WORD" ? "string" : type == "WORDS" ? "list" : tolower(type)
+	def = def == "REQUIRED" ? "required" : def == "NULL" ? "none" : def == "" ? "empty" : literal(def)
+	if (valid(rule) != "") doc = doc " Valid values: " valid(rule) "."
+	if (!md) {
+		body[to] = body[to] ".TP\n.B " roff(name) "\n" roff(doc) "\n.br\n.I " type "\n(" \
+		    (def == "required" ? def : "default: " def) (value == "" ? "" : "; " tolower(label) ": " value) ")\n"
+		return
+	}
+	if (!(to in body))
+		body[to] = "\n| Key | Type | Default | " (label == "" ? "" : label " | ") "Description |\n" \
+		    "| --- | --- | --- | " (label == "" ? "" : "--- | ") "--- |\n"
+	body[to] = body[to] "| " code(name) " | " type " | " def " | " (label == "" ? "" : value " | ") markdown(doc) " |\n"
+}
+
+# --- Output
+
+function roff(s) { gsub(/\\/, "\\e", s); gsub(/-/, "\\-", s); return (s ~ /^[.']/ ? "\\&" : "") s }
+function literal(s) { return md ? code(s) : roff(s) }
+
+# In text, `...` is code, and a line break starts a paragraph.
+function paragraphs(text,   part, n, i, out) {
+	if (md) { gsub(/\n/, "\n\n", text); print "\n" text; return }
+	n = split(roff(text), part, "`")
+	for (i = 1; i <= n; i++) out = out (i % 2 ? part[i] : "\\fB" part[i] "\\fR")
+	gsub(/\n/, "\n.PP\n", out)
+	print out
+}
+
+function section(title, text, keys) {
+	print md ? "\n## " title : ".SH " toupper(title)
+	paragraphs(text)
+	printf "%s", body[keys]
+}
+
+function subsection(title, keys) {
+	if (keys in body) printf "%s\n%s", (md ? "\n### " : ".SS ") title, body[keys]
+}
+
+function link(title,   anchor) {
+	anchor = tolower(title)
+	gsub(/ /, "-", anchor)
+	return "[" title "](#" anchor ")"
+}
+
+function markdown_head(   i) {
+	print "# Configuration reference\n"
+	print "<!-- Generated from src/config/*.tbl by ./dev reference. Do not edit. -->\n"
+	print "This page lists every configuration key. `man 5 server.properties` has the same content.\n"
+	print "* " link("Broker and controller keys")
+	for (i = 1; i <= subject_count; i++) print "  * " link(subjects[i])
+	print "* " link("Topic keys") "\n* " link("Group keys") "\n* " link("Client metrics keys") "\n* " link("Quota keys")
+	print "* " link("Keys without effect") "\n* " link("JAAS") "\n* " link("Environment")
+}
+
+function man_head() {
+	print ".\\\" Generated from src/config/*.tbl by man/config.awk."
 	print ".TH SERVER.PROPERTIES 5 \"\" rookery"
 	print ".SH NAME\nserver.properties \\- configuration of a rookery node"
-	print ".SH DESCRIPTION"
-	print "A file in the syntax of Java's .properties: a key, '=' or ':', a value. Lines that begin with"
-	print "\\&'#' or '!' are comments; a backslash at the end joins the next line; \\eu0041 is a character."
-	print "Names, defaults, units and rules are those of Apache Kafka 4.4. A key that is unknown, was"
-	print "removed, or has no effect in this release gets a warning at start that names it."
-	print ".PP"
-	print "Keys that may change while running are changed with"
-	print ".BR rookery\\-configs (1)"
-	print "or in the file, which is read again on SIGHUP. A key of one listener is written"
-	print ".BR listener.name. NAME . KEY ."
-	print ".PP"
-	print "A misnamed key that asks for protection, such as ssl.client.auth for a listener that does not exist,"
-	print "stops the start. With an authorizer, only a super user may change the following at run time: keys of"
-	print "TLS, SASL, listeners and classes; a listener's keys other than its connection limits and threads;"
-	print "unknown keys; and values that contain a placeholder. Config providers read regular files only."
 }
-FNR == 1 { row = ""; part++
-	if (part == 1) section("BROKERS AND CONTROLLERS", "Keys of the file.")
-	if (part == 2) section("TOPICS", "Configurations of single topics; where unset, the broker's key gives the value.")
-	if (part == 3) section("GROUPS", "Configurations of single groups.")
-	if (part == 4) section("CLIENT METRICS", "Configurations of a subscription to clients' metrics.") }
-/^(CONF|TOPIC|GROUP|METRICS)\(/ { row = $0; sub(/^[A-Z]+\(/, "", row) }
-row != "" && !/^[A-Z]+\(/ { row = row "\n" $0 }
-row ~ /"\)$/ {
-	sub(/\)$/, "", row); n = cut(row); row = ""
-	if (part == 1 && col[8] != "INTERNAL") entry(col[2], col[3], col[4], col[5], changes(col[2], col[6]), col[9], col[10])
-	if (part == 2 && col[7] != "INTERNAL") entry(col[2], type_of(col[3]), col[4], col[5], broker(col[6]), col[8], col[9])
-	if (part == 3 && col[7] != "INTERNAL") entry(col[2], type_of(col[3]), col[4], col[5], broker(col[6]), col[8], col[9])
-	if (part == 4) entry(col[1], col[2], col[3], "", "", "", col[4])
+
+function broker_keys(   i) {
+	section("Broker and controller keys", "Set these keys in `server.properties`, a file in the Java properties format. " \
+	    "Each line has a key, `=` or `:`, and a value. Lines that start with `#` or `!` are comments. A backslash at " \
+	    "the end of a line continues it, and `\\u0041` is a Unicode escape.\n" \
+	    "Names, defaults and units are those of Apache Kafka 4.4. The keys `rookery.*`, `log.write.caching`, " \
+	    "`write.caching` and `share.delivery.delay.ms` exist only in rookery. To set a key for one listener, write " \
+	    "`listener.name.NAME.KEY` with the name in lower case.\n" \
+	    "An unknown or removed key causes a warning at startup. A misnamed security key, such as `ssl.client.auth` for " \
+	    "a listener that does not exist, prevents the node from starting. Config providers read only regular files.\n" \
+	    "A dynamic key can be changed without a restart. Use `rookery configs --alter`, or edit the file and send " \
+	    "SIGHUP (`systemctl reload rookery`). A per-broker key is set for one broker (`--broker ID`). A cluster-wide " \
+	    "key can also be set as the default for all brokers (`--broker-defaults`).\n" \
+	    "With an authorizer, only a super user can dynamically change TLS, SASL, listener and class keys, a listener's " \
+	    "keys other than its connection limits and threads, unknown keys, and values that contain a placeholder.")
+	for (i = 1; i <= subject_count; i++) subsection(subjects[i], subjects[i])
 }
-function type_of(t) { return t == "WORD" ? "STRING" : t == "WORDS" ? "LIST" : t }
-function broker(s) { return s == "NULL" ? "" : "broker's key " text(s) }
+
+function other_keys() {
+	section("Topic keys", "Set these keys with `rookery configs --alter --topic NAME --add-config KEY=VALUE`, or with " \
+	    "`--config` when you create the topic. All are dynamic. If a topic does not set a key, the broker key applies.",
+	    "TOPIC")
+	section("Group keys", "Set these keys with `rookery configs --alter --group NAME --add-config KEY=VALUE`. All are " \
+	    "dynamic. If a group does not set a key, the broker key applies. The broker keys `group.TYPE.min.*` and " \
+	    "`group.TYPE.max.*` further limit the valid values.", "GROUP")
+	section("Client metrics keys", "These keys define a client telemetry subscription. Set them with " \
+	    "`rookery client-metrics --alter`. All are dynamic.", "METRICS")
+	section("Quota keys", "Set these keys with `rookery configs --alter --user NAME --add-config KEY=VALUE`, or with " \
+	    "`--client` or `--ip`. All are dynamic. Without a quota there is no limit.", "QUOTA")
+	section("Keys without effect", "rookery accepts and validates these Kafka keys, but does not use them. The " \
+	    "descriptions give their meaning in Kafka. A node logs a warning at startup if its file sets one. If the key " \
+	    "names a security plugin that rookery cannot provide, the node does not start; see `rookery.unprotected`.")
+	subsection("Broker keys without effect", "unused CONF")
+	subsection("Topic keys without effect", "unused TOPIC")
+	subsection("Group keys without effect", "unused GROUP")
+}
+
 function security_files() {
-	print ".SH JAAS"
-	print "sasl.jaas.config holds one login module: CLASS FLAG NAME=\"VALUE\" ... ; A name or value that is not a plain"
-	print "word needs double quotes. A mechanism without that key uses the section LISTENER.KafkaServer or KafkaServer of"
-	print "the JAAS file. A syntax error, or a login module that is not built in, stops the start."
-	print ".PP"
-	print "This file is read as UTF-8, but Java reads it as ISO 8859-1. Write the non-ASCII characters of a password as"
-	print "\\euXXXX escapes, here and in the files of Java clients."
-	print ".SH ENVIRONMENT"
-	print ".TP\n.B KAFKA_OPTS"
-	print "\\-Djava.security.auth.login.config names the JAAS file, by its path or a file: URL. \\-DNAME=VALUE defines"
-	print "${NAME} in that file. \\-Dhttps.proxyHost, \\-Dhttps.proxyPort, their http forms and \\-Dhttp.nonProxyHosts choose"
-	print "the proxy for requests to an OAuth issuer."
-	print ".TP\n.B https_proxy, http_proxy, all_proxy, no_proxy"
-	print "Choose that proxy if KAFKA_OPTS names none. Loopback hosts are always reached directly."
+	section("JAAS", "`sasl.jaas.config` holds one login module: `CLASS FLAG NAME=\"VALUE\" ... ;`. A name or value that " \
+	    "is not a plain word needs double quotes. A mechanism without that key uses the section `LISTENER.KafkaServer` " \
+	    "or `KafkaServer` of the JAAS file. A syntax error, or a login module that is not built in, prevents the node " \
+	    "from starting.\n" \
+	    "rookery reads `server.properties` as UTF-8, but Java reads it as ISO 8859-1. Write the non-ASCII characters of " \
+	    "a password as `\\uXXXX` escapes, in this file and in the files of Java clients.")
+	section("Environment", "In `KAFKA_OPTS`, `-Djava.security.auth.login.config` names the JAAS file, by its path or a " \
+	    "`file:` URL. `-DNAME=VALUE` defines `${NAME}` in that file. `-Dhttps.proxyHost`, `-Dhttps.proxyPort`, their " \
+	    "`http` forms and `-Dhttp.nonProxyHosts` select the proxy for requests to an OAuth issuer.\n" \
+	    "If `KAFKA_OPTS` names no proxy, `https_proxy`, `http_proxy`, `all_proxy` and `no_proxy` apply. Loopback hosts " \
+	    "are always reached directly.")
 }
-END { security_files(); print ".SH SEE ALSO\n.BR rookery\\-server (8),\n.BR rookery\\-configs (1)" }
+
+END {
+	if (failed) exit 1
+	if (md) markdown_head(); else man_head()
+	broker_keys()
+	other_keys()
+	security_files()
+	if (!md) print ".SH SEE ALSO\n.BR rookery\\-server (8),\n.BR rookery\\-configs (1)"
+}

@@ -1,8 +1,16 @@
-/* help.c - the texts made from a command's table of options: help and man page. */
+/* help.c - the texts made from a command's table of options: help, man page and Markdown reference. */
 #include <ctype.h>
 #include "src/cmd/cmd.h"
 
 enum { WIDTH = 80, LEFT_MAX = 40 };
+
+static const struct example {
+	const char *command, *purpose, *arguments;
+} examples[] = {
+#define EXAMPLE(command, purpose, arguments) { command, purpose, arguments },
+#include "src/cmd/examples.tbl"
+#undef EXAMPLE
+};
 
 /* Writes text wrapped to width columns; every line but the first begins with indent blanks. */
 static void
@@ -170,34 +178,65 @@ roff(FILE *f, const char *t)
 	}
 }
 
+typedef void escape_fn(FILE *, const char *);
+
+static const char *
+value_name(const struct cmd_opt *o)
+{
+	return o->arg != NULL ? o->arg : o->takes == CMD_INT || o->takes == CMD_LONG ? "number" : "text";
+}
+
 static void
-man_option(const struct cmd_spec *s, const struct cmd_opt *o, FILE *f)
+describe_option(const struct cmd_spec *s, const struct cmd_opt *o, escape_fn *escape, FILE *f)
 {
 	char acts[200];
 
 	only_for(s, o, acts, sizeof acts);
+	if ((o->flags & CMD_REQUIRED) != 0)
+		fputs("Required. ", f);
+	if ((o->flags & CMD_OLD) != 0)
+		fputs("Deprecated in Kafka. ", f);
+	escape(f, o->text);
+	if (o->def != NULL) {
+		fputs(" Default: ", f);
+		escape(f, *o->def == 0 ? "empty" : o->def);
+		fputs(".", f);
+	}
+	if (*acts != 0)
+		fprintf(f, " (Only with: %s.)", acts);
+}
+
+/* Writes the command's examples as lines of a shell script, between head and tail. Writes nothing if it has none. */
+static void
+print_examples(const struct cmd_spec *s, const char *head, const char *tail, escape_fn *escape, FILE *f)
+{
+	bool any = false;
+
+	for (const struct example *e = examples; e < examples + rk_countof(examples); e++) {
+		if (strcmp(e->command, s->name) != 0)
+			continue;
+		fprintf(f, "%s# %s\nrookery ", any ? "\n" : head, e->purpose);
+		escape(f, e->command);
+		fputc(' ', f);
+		escape(f, e->arguments);
+		fputc('\n', f);
+		any = true;
+	}
+	if (any)
+		fputs(tail, f);
+}
+
+static void
+man_option(const struct cmd_spec *s, const struct cmd_opt *o, FILE *f)
+{
 	fputs(".TP\n.B \\-\\-", f);
 	roff(f, o->name);
 	if (o->brief != 0)
 		fprintf(f, ", \\-%c", o->brief);
 	if (o->takes != CMD_FLAG)
-		fprintf(f, " \\fI%s\\fR",
-		    o->arg != NULL         ? o->arg
-		    : o->takes == CMD_TEXT ? "text"
-					   : "number");
+		fprintf(f, " \\fI%s\\fR", value_name(o));
 	fputs("\n", f);
-	if ((o->flags & CMD_REQUIRED) != 0)
-		fputs("Required. ", f);
-	if ((o->flags & CMD_OLD) != 0)
-		fputs("Deprecated in Kafka. ", f);
-	roff(f, o->text);
-	if (o->def != NULL) {
-		fputs(" Default: ", f);
-		roff(f, o->def);
-		fputs(".", f);
-	}
-	if (*acts != 0)
-		fprintf(f, " (Only with: %s.)", acts);
+	describe_option(s, o, roff, f);
 	fputs("\n", f);
 }
 
@@ -235,7 +274,90 @@ cmd_print_man(const struct cmd_spec *s, FILE *f)
 	fputs(".SH OPTIONS\n", f);
 	for (uint32_t i = 0; i < s->count; i++)
 		man_option(s, &s->opt[i], f);
+	print_examples(s, ".SH EXAMPLES\n.nf\n", ".fi\n", roff, f);
 	fputs(".SH EXIT STATUS\n0 on success, 1 on failure.\n.SH SEE ALSO\n"
 	      ".BR rookery (1), rookery\\-server (8), server.properties (5)\n",
 	    f);
+}
+
+/* --- Markdown */
+
+static void
+verbatim(FILE *f, const char *text)
+{
+	fputs(text, f);
+}
+
+/* Text in Markdown, also in a table cell: line breaks become spaces, except between paragraphs. */
+static void
+markdown(FILE *f, const char *text)
+{
+	static const char paragraph[] = "\n.PP\n";
+
+	for (const char *t = text; *t != 0; t++) {
+		bool starts_word = t == text || !isalnum((unsigned char)t[-1]);
+		if (strncmp(t, paragraph, sizeof paragraph - 1) == 0) {
+			fputs("\n\n", f);
+			t += sizeof paragraph - 2;
+			continue;
+		}
+		if (strchr("\\*<|[$`~", *t) != NULL || (*t == '_' && starts_word))
+			fputc('\\', f);
+		fputc(*t == '\n' ? ' ' : *t, f);
+	}
+}
+
+static void
+markdown_option(const struct cmd_spec *s, const struct cmd_opt *o, FILE *f)
+{
+	fprintf(f, "| `--%s`", o->name);
+	if (o->brief != 0)
+		fprintf(f, ", `-%c`", o->brief);
+	fputs(" | ", f);
+	if (o->takes != CMD_FLAG)
+		markdown(f, value_name(o));
+	fputs(o->takes == CMD_MAYBE ? " (optional) | " : " | ", f);
+	describe_option(s, o, markdown, f);
+	fputs(" |\n", f);
+}
+
+static void
+markdown_command(const struct cmd_spec *s, FILE *f)
+{
+	fprintf(f, "\n## rookery %s\n\n", s->name);
+	markdown(f, s->summary);
+	if (s->peer != NULL)
+		fprintf(f, " Kafka's tool is `%s.sh`.", s->peer);
+	fputs("\n\n", f);
+	markdown(f, s->about);
+	fputc('\n', f);
+	print_examples(s, "\n```sh\n", "```\n", verbatim, f);
+	if (s->act != NULL)
+		fputs("\n| Action | Description |\n| --- | --- |\n", f);
+	for (const struct cmd_act *t = s->act; t != NULL && t->name != NULL; t++) {
+		fprintf(f, "| `%s` | ", t->name);
+		markdown(f, t->text);
+		fputs(" |\n", f);
+	}
+	if (s->count > 0)
+		fputs("\n| Option | Value | Description |\n| --- | --- | --- |\n", f);
+	for (uint32_t i = 0; i < s->count; i++)
+		markdown_option(s, &s->opt[i], f);
+}
+
+void
+cmd_print_reference(const struct cmd_spec *const *specs, const char *const *purposes, uint32_t count, FILE *f)
+{
+	fputs("# Command reference\n\n"
+	    "<!-- Generated from the option tables in src/cmd by ./dev reference. Do not edit. -->\n\n"
+	    "This page lists every command with its actions and options. `man rookery-COMMAND` has the same content.\n"
+	    "[Command-line tools](../commands.md) has guides, client settings and the differences from Kafka's tools.\n\n"
+	    "| Command | Purpose |\n| --- | --- |\n", f);
+	for (uint32_t i = 0; i < count; i++) {
+		fprintf(f, "| [`%s`](#rookery-%s) | %c", specs[i]->name, specs[i]->name, toupper((unsigned char)*purposes[i]));
+		markdown(f, purposes[i] + 1);
+		fputs(" |\n", f);
+	}
+	for (uint32_t i = 0; i < count; i++)
+		markdown_command(specs[i], f);
 }

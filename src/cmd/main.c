@@ -183,6 +183,10 @@ main(int argc, char **argv)
 		return 0;
 	if (strcmp(argv[1], "--help-man") == 0)
 		return manual();
+	if (strcmp(argv[1], "--help-markdown") == 0) {
+		cmd_print_reference(specs, says, rk_countof(specs), stdout);
+		return 0;
+	}
 	if (strcmp(argv[1], "--version") == 0) {
 		puts("rookery " PACKAGE_VERSION);
 		return 0;

@@ -95,4 +95,6 @@ int cmd_exclude(const struct cmd_args *, const char *option, ...) __attribute__(
  * summary. */
 void cmd_print_help(const struct cmd_spec *, const char *first, FILE *);
 void cmd_print_man(const struct cmd_spec *, FILE *);
+/* doc/reference/commands.md: all commands in Markdown. purposes: their texts in cmd.tbl. */
+void cmd_print_reference(const struct cmd_spec *const *, const char *const *purposes, uint32_t count, FILE *);
 #endif

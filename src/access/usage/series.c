@@ -1,5 +1,6 @@
 /* series.c - see series.h. A series belongs to a client, who is forgotten with all of them, and to a family, whose
  * lines stand together. All three are known by their text. A client or family without series is not kept. */
+#include "base/formats/metric_text.h"
 #include "src/access/usage/series.h"
 #include <math.h>
 #include "base/list.h"
@@ -325,25 +326,23 @@ head(struct rk_out *o, struct rk_str name, const char *help, bool counter)
 }
 
 static void
-own(struct rk_out *o, const char *name, const char *help, bool counter, uint64_t value)
+own(struct rk_out *o, const char *name, uint64_t value)
 {
-	head(o, rk_str_of(name), help, counter);
-	rk_out_print(o, "%s %" PRIu64 "\n", name, value);
+	rk_out_print(o, "%s%s %" PRIu64 "\n", rk_metric_header(name), name, value);
 }
 
 void
 access_series_print(struct access_series *b, int64_t now_ms, struct rk_out *o)
 {
 	sweep(b, now_ms);
-	own(o, "rookery_telemetry_clients", "Clients whose own metrics are shown.", false, b->clients.count);
-	own(o, "rookery_telemetry_series", "Their series.", false, b->series.count);
-	own(o, "rookery_telemetry_pushes_total", "Pushes of metrics that were taken.", true, b->pushes);
-	own(o, "rookery_telemetry_unreadable_pushes_total", "Pushes that were no OTLP.", true, b->refused);
-	own(o, "rookery_telemetry_dropped_points_total", "Values that found no room (rookery.telemetry.series).", true,
-	    b->dropped);
+	own(o, "rookery_telemetry_clients", b->clients.count);
+	own(o, "rookery_telemetry_series", b->series.count);
+	own(o, "rookery_telemetry_pushes_total", b->pushes);
+	own(o, "rookery_telemetry_unreadable_pushes_total", b->refused);
+	own(o, "rookery_telemetry_dropped_points_total", b->dropped);
 	for (struct rk_node *n = rk_map_walk(&b->families, NULL); n != NULL; n = rk_map_walk(&b->families, n)) {
 		struct family *f = rk_of(n, struct family, e.node);
-		head(o, f->e.text, "As clients tell it.", f->counter);
+		head(o, f->e.text, "Pushed by clients (client telemetry).", f->counter);
 		rk_list_each(&f->e.series, m) {
 			const struct series *s = rk_of(m, struct series, of_family);
 			rk_out_put(o, s->e.text.at, (uint32_t)s->e.text.len);

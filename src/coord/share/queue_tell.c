@@ -1,4 +1,5 @@
 /* queue_tell.c - what queues say of themselves: their records in flight, and the lines of /metrics. */
+#include "base/formats/metric_text.h"
 #include "src/coord/share/queue_in.h"
 
 bool
@@ -28,13 +29,6 @@ coord_queue_flights(struct coord_queues *h, const struct coord_share_key *key, s
 	return true;
 }
 
-static void
-head(struct rk_out *out, const char *name, const char *help)
-{
-	rk_out_print(out, "# HELP %s %s\n# TYPE %s %s\n", name, help, name,
-	    strstr(name, "_total") != NULL ? "counter" : "gauge");
-}
-
 void
 coord_queues_metrics(const struct coord_queues *h, struct rk_out *out)
 {
@@ -53,28 +47,25 @@ coord_queues_metrics(const struct coord_queues *h, struct rk_out *out)
 	const struct {
 		const char *name;
 		uint64_t value;
-		const char *help;
 	} rows[] = {
-		{ "rookery_share_sessions", h->sessions.count, "Share sessions." },
-		{ "rookery_share_session_partitions", h->seats.count, "Partitions in share sessions." },
-		{ "rookery_share_sessions_refused_total", h->counts.refused_sessions, "Share sessions that found no room." },
-		{ "rookery_share_partitions", h->queues.count, "Pairs of a share group and a partition that are in memory." },
-		{ "rookery_share_in_flight_bytes", bytes, "Memory that the state of their records takes." },
-		{ "rookery_share_deliveries_total", h->counts.delivered, "Records handed to members of share groups." },
-		{ "rookery_share_lock_timeouts_total", h->counts.timeouts, "Records whose lock ran out." },
-		{ "rookery_share_writes_total", h->counts.writes, "Changes that this leader sent to share coordinators." },
-		{ "rookery_share_writes_failed_total", h->counts.failed_writes, "Those of them that failed." },
-		{ "rookery_share_dead_letters_total", h->counts.letters, "Records written to dead-letter topics." },
-		{ "rookery_share_dead_letters_lost_total", h->counts.lost_letters, "Dead letters that could not be written." },
+		{ "rookery_share_sessions", h->sessions.count },
+		{ "rookery_share_session_partitions", h->seats.count },
+		{ "rookery_share_sessions_refused_total", h->counts.refused_sessions },
+		{ "rookery_share_partitions", h->queues.count },
+		{ "rookery_share_in_flight_bytes", bytes },
+		{ "rookery_share_deliveries_total", h->counts.delivered },
+		{ "rookery_share_lock_timeouts_total", h->counts.timeouts },
+		{ "rookery_share_writes_total", h->counts.writes },
+		{ "rookery_share_writes_failed_total", h->counts.failed_writes },
+		{ "rookery_share_dead_letters_total", h->counts.letters },
+		{ "rookery_share_dead_letters_lost_total", h->counts.lost_letters },
 	};
-	for (size_t i = 0; i < rk_countof(rows); i++) {
-		head(out, rows[i].name, rows[i].help);
-		rk_out_print(out, "%s %" PRIu64 "\n", rows[i].name, rows[i].value);
-	}
-	head(out, acks, "Records that members of share groups have acknowledged, by type.");
+	for (size_t i = 0; i < rk_countof(rows); i++)
+		rk_out_print(out, "%s%s %" PRIu64 "\n", rk_metric_header(rows[i].name), rows[i].name, rows[i].value);
+	rk_out_print(out, "%s", rk_metric_header(acks));
 	for (size_t i = 0; i < rk_countof(type); i++)
 		rk_out_print(out, "%s{type=\"%s\"} %" PRIu64 "\n", acks, type[i], h->counts.acks[i]);
-	head(out, flight, "Offsets between the first unfinished and the last delivered one, by state.");
+	rk_out_print(out, "%s", rk_metric_header(flight));
 	for (size_t i = 0; i < rk_countof(state); i++)
 		rk_out_print(out, "%s{state=\"%s\"} %" PRIu64 "\n", flight, state[i], records[i]);
 }

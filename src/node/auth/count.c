@@ -1,4 +1,5 @@
 /* count.c - logins by listener, mechanism and outcome, and what the authorizer decided, for the metrics. */
+#include "base/formats/metric_text.h"
 #include "base/mem.h"
 #include "src/access/acl.h"
 #include "src/api/security/audit.h"
@@ -50,9 +51,9 @@ put(struct rk_out *o, struct rk_str text)
 }
 
 static void
-logins(struct node *n, struct rk_out *o, struct rk_arena *a, const char *name, const char *help, bool again, bool good)
+logins(struct node *n, struct rk_out *o, struct rk_arena *a, const char *name, bool again, bool good)
 {
-	put(o, rk_arena_print(a, "# HELP %s %s\n# TYPE %s counter\n", name, help, name));
+	put(o, rk_str_of(rk_metric_header(name)));
 	for (uint32_t i = 0; i < n->conf->listener_count && n->logins != NULL; i++)
 		for (int m = 0; m <= ACCESS_MECHANISMS; m++)
 			if (n->logins->of[i][m][again][good] > 0)
@@ -69,15 +70,14 @@ node_count_metrics(struct node *n, struct rk_out *o, struct rk_arena *a)
 {
 	static const char judged[] = "rookery_authorizations_total";
 
-	logins(n, o, a, LOGINS "successful_authentication_total", "Logins.", false, true);
-	logins(n, o, a, LOGINS "failed_authentication_total", "Logins that were refused.", false, false);
-	logins(n, o, a, LOGINS "successful_reauthentication_total", "Logins that renewed a session.", true, true);
-	logins(n, o, a, LOGINS "failed_reauthentication_total", "Sessions that were not renewed.", true, false);
+	logins(n, o, a, LOGINS "successful_authentication_total", false, true);
+	logins(n, o, a, LOGINS "failed_authentication_total", false, false);
+	logins(n, o, a, LOGINS "successful_reauthentication_total", true, true);
+	logins(n, o, a, LOGINS "failed_reauthentication_total", true, false);
 	if (n->shared.book == NULL)
 		return;
-	put(o, rk_arena_print(a, "# HELP %s Rights that requests asked for.\n# TYPE %s counter\n"
-		"%s{outcome=\"allowed\"} %" PRIu64 "\n%s{outcome=\"denied\"} %" PRIu64 "\n", judged, judged, judged,
-	    n->shared.judged[1], judged, n->shared.judged[0]));
-	put(o, rk_arena_print(a, "# HELP rookery_acls ACLs of the cluster.\n# TYPE rookery_acls gauge\nrookery_acls %" PRIu32
-		"\n", access_book_count(n->shared.book)));
+	put(o, rk_arena_print(a, "%s%s{outcome=\"allowed\"} %" PRIu64 "\n%s{outcome=\"denied\"} %" PRIu64 "\n",
+	    rk_metric_header(judged), judged, n->shared.judged[1], judged, n->shared.judged[0]));
+	put(o, rk_arena_print(a, "%srookery_acls %" PRIu32 "\n", rk_metric_header("rookery_acls"),
+	    access_book_count(n->shared.book)));
 }

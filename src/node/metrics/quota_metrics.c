@@ -1,24 +1,27 @@
 /* quota_metrics.c - what those used lately who have quotas, under the names that Kafka's boards read. Like Kafka, it
  * tells of nobody where there is no quota of a kind, and a budget that several share has the empty text for what they
  * differ in. */
+#include "base/formats/metric_text.h"
 #include "src/access/usage/meter.h"
 #include "src/node/inside.h"
 #include "src/node/metrics/metrics.h"
 
 static const struct {
 	enum quota_kind kind;
-	const char *name, *rate, *help;
+	const char *name, *rate;
 } rows[] = {
-	{ QUOTA_PRODUCE, "produce", "byte_rate", "Bytes a second of Produce requests" },
-	{ QUOTA_FETCH, "fetch", "byte_rate", "Bytes a second of Fetch answers" },
-	{ QUOTA_REQUEST, "request", "request_time", "Percent of the thread that serves requests" },
+	{ QUOTA_PRODUCE, "produce", "byte_rate" },
+	{ QUOTA_FETCH, "fetch", "byte_rate" },
+	{ QUOTA_REQUEST, "request", "request_time" },
 };
 
 static void
-head(struct rk_out *o, const char *name, const char *what, const char *help)
+head(struct rk_out *o, const char *name, const char *what)
 {
-	rk_out_print(o, "# HELP kafka_server_%s_%s %s, of each that has a quota.\n# TYPE kafka_server_%s_%s gauge\n", name,
-	    what, help, name, what);
+	char metric[80];
+
+	snprintf(metric, sizeof metric, "kafka_server_%s_%s", name, what);
+	rk_out_print(o, "%s", rk_metric_header(metric));
 }
 
 static void
@@ -71,11 +74,11 @@ node_quota_metrics(struct node *n, struct rk_out *o)
 		    ? 0 : access_quota_show(n->shared.quotas, rows[i].kind, rk_now(n->env), had);
 		count = merge_equal_labels(had, count, o->arena);
 		if (count > 0)
-			head(o, name, rows[i].rate, rows[i].help);
+			head(o, name, rows[i].rate);
 		for (uint32_t k = 0; k < count; k++)
 			line(o, name, rows[i].rate, &had[k], had[k].rate);
 		if (count > 0)
-			head(o, name, "throttle_time", "Milliseconds of a silence, the mean of the last minute");
+			head(o, name, "throttle_time");
 		for (uint32_t k = 0; k < count; k++)
 			line(o, name, "throttle_time", &had[k], had[k].silent_ms);
 	}

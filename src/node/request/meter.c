@@ -6,6 +6,7 @@
  * A month's sums lie in the metadata directory, .rookery-usage-2026-12, which Kafka's nodes pass over. They are written
  * less than a minute after the first call that they lack: beside the file, synced by a worker, and renamed. So a crash
  * loses the last minute. The newest 25 are kept. */
+#include "base/formats/metric_text.h"
 #include "base/mem.h"
 #include "base/sheet.h"
 #include "protocol/gen/fetch.h"
@@ -258,19 +259,19 @@ node_meter_call(struct node_call *k)
 /* --- the metrics */
 
 static const struct {
-	const char *word, *label, *of;
+	const char *word, *label;
 } kinds[ACCESS_METERS] = {
-	[ACCESS_BY_PRINCIPAL] = { "principal", "principal", "of each principal" },
-	[ACCESS_BY_CLIENT] = { "client", "client_id", "of each client id" },
-	[ACCESS_BY_TOPIC] = { "topic", "topic", "for each topic" },
+	[ACCESS_BY_PRINCIPAL] = { "principal", "principal" },
+	[ACCESS_BY_CLIENT] = { "client", "client_id" },
+	[ACCESS_BY_TOPIC] = { "topic", "topic" },
 };
 static const struct {
-	const char *word, *help;
+	const char *word;
 	size_t at;
 } counters[] = {
-	{ "requests", "Requests", offsetof(struct access_use, requests) },
-	{ "received_bytes", "Bytes received", offsetof(struct access_use, in_bytes) },
-	{ "sent_bytes", "Bytes sent", offsetof(struct access_use, out_bytes) },
+	{ "requests", offsetof(struct access_use, requests) },
+	{ "received_bytes", offsetof(struct access_use, in_bytes) },
+	{ "sent_bytes", offsetof(struct access_use, out_bytes) },
 };
 
 /* What topics had since the last look. False: the turn is over first. */
@@ -320,9 +321,9 @@ node_meter_metrics(struct node *n, struct rk_sheet *s)
 		return true;
 	for (int kind = 0; kind < ACCESS_METERS; kind++)
 		for (int c = 0; c < (int)rk_countof(counters); c++) {
-			rk_out_print(o, "# HELP rookery_%s_%s_total %s %s; rest: of all that have no own line.\n"
-			    "# TYPE rookery_%s_%s_total counter\n", kinds[kind].word, counters[c].word, counters[c].help,
-			    kinds[kind].of, kinds[kind].word, counters[c].word);
+			char metric[80];
+			snprintf(metric, sizeof metric, "rookery_%s_%s_total", kinds[kind].word, counters[c].word);
+			rk_out_print(o, "%s", rk_metric_header(metric));
 			for (uint32_t i = 0; access_meter_next(n->meter->meter, kind, &i, &name, &u);)
 				value(o, kind, c, name, false, &u);
 			u = access_meter_rest(n->meter->meter, kind);
