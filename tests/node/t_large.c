@@ -362,7 +362,7 @@ START_TEST(results_that_nobody_asks_for_make_room)
 	for (int32_t i = 0; i < 16; i++)
 		heartbeat(numbered("g", i), numbered("t", i), &(int32_t){ 0 });
 	ck_assert_int_eq(heartbeat(rk_lit("late"), rk_lit("t.*7"), &epoch), 0);
-	ck_assert_msg(strstr(warning, "t.*7 has to wait") != NULL, "%s", warning);
+	ck_assert_msg(strstr(warning, "t.*7 is delayed") != NULL, "%s", warning);
 	int64_t before_ns = ticking_ns(NULL);
 	ck_assert_int_eq(heartbeat(rk_lit("late"), rk_lit("t.*7"), &epoch), 0);
 	ck_assert_int_lt(ticking_ns(NULL) - before_ns, 30000000); /* an attempt to match reads the clock 32 times */

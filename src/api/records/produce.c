@@ -130,7 +130,7 @@ say_refused(struct api_call *c, const topic_in *t, int32_t partition, enum rk_er
 		return;
 	struct rk_str topic = name_of(c, t).len > 0 ? name_of(c, t) : rk_lit("?");
 	rk_say_limited(&c->shared->odd_records, c->now_ms, RK_WARN,
-	    "Records from %s (client id %.*s) to %.*s-%d are refused: %s, %s%.*s", c->who->peer,
+	    "Rejected records from %s (client id %.*s) for partition %.*s-%d: %s, %s%.*s", c->who->peer,
 	    (int)rk_max(c->head.client_id.len, 0), c->head.client_id.at, topic.len, topic.at, partition,
 	    rk_err_name(err), why.len > 0 ? "" : rk_err_text(err), (int)rk_max(why.len, 0), why.at);
 }

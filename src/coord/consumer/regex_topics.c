@@ -118,8 +118,8 @@ make_room(struct coord_regex_jobs *jobs, struct rk_str text)
 	}
 	*waiting_slot(jobs, text) = jobs->count < JOBS_MAX ? 0 : hash_of(text);
 	if (jobs->count == JOBS_MAX)
-		rk_say_limited(&jobs->full, now_ms, RK_WARN, "The subscription to the regular expression %.*s has to wait: %d slow "
-		    "expressions are being matched already. If this lasts, simplify the consumers' expressions.",
+		rk_say_limited(&jobs->full, now_ms, RK_WARN, "The subscription to the regular expression %.*s is delayed: %d slow "
+		    "expressions are already being evaluated. If this persists, simplify the consumers' expressions.",
 		    (int)rk_min(text.len, 200), text.at, JOBS_MAX);
 	return jobs->count < JOBS_MAX;
 }

@@ -150,9 +150,9 @@ over(struct coord_letter *l, const char *why)
 	*(why == NULL ? &h->counts.letters : &h->counts.lost_letters) += (uint64_t)count;
 	if (why != NULL)
 		rk_say_limited(&h->odd_letters, rk_now(h->all->env), RK_ERROR,
-		    "Group %.200s gives up %" PRId64 " records of %s-%d, from offset %" PRId64 " on, without a dead letter in "
-		    "\"%.*s\": %s.", q->name->text.at, count, q->at->topic->name.at, q->at->index, l->range[0].first,
-		    (int)rk_min(l->post.topic.len, 250), l->post.topic.at, why);
+		    "Share group %.200s archived %" PRId64 " records of %s-%d, starting at offset %" PRId64 ", without writing them "
+		    "to the dead-letter topic \"%.*s\": %s.", q->name->text.at, count, q->at->topic->name.at, q->at->index,
+		    l->range[0].first, (int)rk_min(l->post.topic.len, 250), l->post.topic.at, why);
 	coord_runs_archive(&q->runs, l->range, l->ranges, COORD_ARCHIVING);
 	q->letter = NULL;
 	free_letter(l);
@@ -174,7 +174,7 @@ composed(void *arg, enum rk_err err)
 	if (l->queue == NULL)
 		free_letter(l);
 	else if (err != RK_OK || l->post.batch.len < 0)
-		over(l, "there is no memory for it");
+		over(l, "out of memory");
 	else
 		coord_share_post(l->queue->home->all, &l->post);
 }
@@ -190,15 +190,15 @@ refusal(struct coord_letter *l)
 	l->post.make = t == NULL;
 	l->most = t == NULL ? all->conf->message_max_bytes : t->conf->max_message_bytes;
 	if (name.len == 0 || core_share_version(all->core) < 2)
-		return "it has no dead-letter topic any more";
+		return "the group no longer has a dead-letter topic";
 	if (name.len >= 2 && memcmp(name.at, "__", 2) == 0)
-		return "such names are kept for internal topics";
+		return "names that start with __ are reserved for internal topics";
 	if (prefix.len > 0 && (name.len < prefix.len || memcmp(name.at, prefix.at, (size_t)prefix.len) != 0))
-		return "that name does not begin with errors.deadletterqueue.topic.name.prefix";
+		return "the name does not start with errors.deadletterqueue.topic.name.prefix";
 	if (t == l->queue->at->topic)
-		return "that is where they come from, so they would come back for ever";
+		return "it is the records' source topic, so they would be redelivered forever";
 	if (t == NULL && !all->conf->errors_deadletterqueue_auto_create_topics_enable)
-		return "there is no such topic; make it, or set errors.deadletterqueue.auto.create.topics.enable";
+		return "the topic does not exist; create it, or set errors.deadletterqueue.auto.create.topics.enable=true";
 	if (t != NULL && !t->conf->errors_deadletterqueue_group_enable)
 		return "that topic needs errors.deadletterqueue.group.enable=true";
 	return NULL;

@@ -41,9 +41,10 @@ said(void *arg, enum rk_level level, const char *line)
 	if (trace)
 		printf("the node says: %s\n", line);
 	/* Those two come of a babbler's configs. */
-	if (level >= RK_ERROR && strstr(line, "without a dead letter") == NULL && strstr(line, "Raise ") == NULL)
+	if (level >= RK_ERROR && strstr(line, "without writing them to the dead-letter") == NULL
+	    && strstr(line, "Raise ") == NULL)
 		fail(line);
-	if (strstr(line, ") to -0 are") != NULL) /* records are refused, and their topic is not named */
+	if (strstr(line, ") for partition -0:") != NULL) /* records are refused, and their topic is not named */
 		fail(line);
 }
 
