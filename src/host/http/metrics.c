@@ -7,6 +7,7 @@
 #include <event2/bufferevent.h>
 #include <event2/http.h>
 #include <event2/keyvalq_struct.h>
+#include "base/formats/metric_text.h"
 #include "base/sheet.h"
 #include "src/host/http/http_limit.h"
 
@@ -33,8 +34,7 @@ turns(const struct host_turns *t, struct evbuffer *to)
 	static const char name[] = "rookery_host_turn_seconds";
 	uint64_t n = 0;
 
-	evbuffer_add_printf(to, "# HELP %s How long the loop was busy at a time; nobody is served sooner.\n"
-		"# TYPE %s histogram\n", name, name);
+	evbuffer_add_printf(to, "%s", rk_metric_header(name));
 	for (uint32_t i = 0; i < HOST_TURN_BOUNDS; i++) {
 		n += t->count[i];
 		evbuffer_add_printf(to, "%s_bucket{le=\"%g\"} %" PRIu64 "\n", name, host_turn_bound_ms[i] / 1e3, n);

@@ -5,6 +5,7 @@
  * is what connections get from then on. What is bad is said once, and the old stays. */
 #include <event2/buffer.h>
 #include <sys/stat.h>
+#include "base/formats/metric_text.h"
 #include "src/config/guard.h"
 #include "src/host/tls/tls.h"
 
@@ -354,8 +355,7 @@ handshakes(const struct host_secure *s, struct evbuffer *to)
 
 	if (s == NULL || s->count == 0)
 		return;
-	evbuffer_add_printf(to, "# HELP %s TLS handshakes: of others at a listener here, or of this node at theirs.\n"
-		"# TYPE %s counter\n", name, name);
+	evbuffer_add_printf(to, "%s", rk_metric_header(name));
 	for (uint32_t i = 0; i < s->count; i++) {
 		const struct host_secured *one = &s->at[i];
 		const uint64_t n[] = { one->tls->full, one->tls->resumed, one->tls->failed };
@@ -376,8 +376,7 @@ host_secure_metrics(const struct host_world *w, struct evbuffer *to)
 		if (s->at[i].dials || s->at[i].tls->ends_s == 0)
 			continue;
 		if (n++ == 0)
-			evbuffer_add_printf(to, "# HELP %s Days until a listener's certificate ends; below 0: since it has.\n"
-				"# TYPE %s gauge\n", name, name);
+			evbuffer_add_printf(to, "%s", rk_metric_header(name));
 		evbuffer_add_printf(to, "%s{listener=\"%s\"} %.2f\n", name, s->at[i].listener, days_left(&s->at[i], w->wall_ms));
 	}
 }
