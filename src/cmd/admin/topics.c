@@ -216,7 +216,7 @@ create(struct job *j)
 	if ((rc = create_configs(j, &t)) != 0 || (rc = create_shape(j, &t)) != 0)
 		return rc;
 	do {
-		if (!cmd_client_call(&j->c, CMD_ANY, KP_CREATE_TOPICS, &req, &res))
+		if (!cmd_client_call(&j->c, CMD_DECIDER, KP_CREATE_TOPICS, &req, &res))
 			return wrong(j->c.why);
 		if (res.topics.len != 1)
 			return wrong("the broker's response does not contain the topic");
@@ -244,7 +244,7 @@ static int delete (struct job *j)
 	req.topics.len = (int32_t)j->names;
 	for (uint32_t i = 0; i < j->names; i++)
 		req.topics.at[i].name = j->name[i];
-	if (!cmd_client_call(&j->c, CMD_ANY, KP_DELETE_TOPICS, &req, &res))
+	if (!cmd_client_call(&j->c, CMD_DECIDER, KP_DELETE_TOPICS, &req, &res))
 		return wrong(j->c.why);
 	for (int32_t i = 0; i < res.responses.len; i++)
 		if (res.responses.at[i].error_code != 0)
@@ -402,7 +402,7 @@ alter(struct job *j)
 	}
 	if (rc != 0)
 		return rc;
-	if (!cmd_client_call(&j->c, CMD_ANY, KP_CREATE_PARTITIONS, &req, &res))
+	if (!cmd_client_call(&j->c, CMD_DECIDER, KP_CREATE_PARTITIONS, &req, &res))
 		return wrong(j->c.why);
 	for (int32_t i = 0; i < res.results.len; i++)
 		if (res.results.at[i].error_code != 0)

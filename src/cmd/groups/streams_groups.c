@@ -143,7 +143,7 @@ delete_topics(struct cmd_client *c, struct cmd_spots *s)
 	req.topics.at = rk_arena_get(&c->arena, s->count, sizeof *req.topics.at);
 	for (uint32_t i = 0; req.topics.at != NULL && i < s->count; i++)
 		req.topics.at[req.topics.len++].name = s->at[i].topic;
-	if (!cmd_client_call(c, CMD_ANY, KP_DELETE_TOPICS, &req, &res))
+	if (!cmd_client_call(c, CMD_DECIDER, KP_DELETE_TOPICS, &req, &res))
 		return c->err;
 	for (int32_t i = 0; i < res.responses.len; i++) {
 		struct cmd_spot *one = cmd_spots_find(s, res.responses.at[i].name, -1);

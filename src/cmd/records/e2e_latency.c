@@ -212,7 +212,7 @@ create(struct job *j)
 	req.topics.at = &t;
 	req.topics.len = 1;
 	if (!cmd_client_open(&c, j->servers, j->config, false)
-	    || !cmd_client_call(&c, CMD_ANY, KP_CREATE_TOPICS, &req, &res))
+	    || !cmd_client_call(&c, CMD_DECIDER, KP_CREATE_TOPICS, &req, &res))
 		rc = cmd_fail(j->a, "%s", c.why);
 	else if (res.topics.len != 1 || res.topics.at[0].error_code != 0)
 		rc = cmd_fail(j->a, "cannot create the topic: %s",
