@@ -59,11 +59,10 @@ check_room(const char *dir, bool thorough)
 			left = (int64_t)fs.f_bavail * (int64_t)fs.f_frsize;
 		if (left < total / 20)
 			rk_say(RK_WARN,
-			    "directory %s: %" PRId64
-			    " MiB are left, less than a twentieth of the disk",
+			    "directory %s: low disk space, %" PRId64 " MiB free (less than 5%%)",
 			    dir, left >> 20);
 		else if (thorough)
-			rk_say(RK_INFO, "directory %s: formatted, writable, %" PRId64 " MiB left",
+			rk_say(RK_INFO, "directory %s: formatted, writable, %" PRId64 " MiB free",
 			    dir, left >> 20);
 	}
 }
@@ -75,7 +74,7 @@ check_remote(const char *dir)
 	const char *fs = host_remote_fs(dir);
 
 	if (fs != NULL)
-		rk_say(RK_WARN, "directory %s is on %s, where the metadata log (LMDB) may be damaged without notice: set "
+		rk_say(RK_WARN, "directory %s is on %s, which can silently corrupt the metadata log (LMDB): set "
 		    "metadata.log.dir to a local disk", dir, fs);
 }
 
@@ -88,7 +87,8 @@ check_dirs(struct cmd_server *s, bool thorough)
 	struct node_disks d = node_disks_of(c);
 
 	if (cmd_conf_same_dirs(c, &one, &other))
-		return no("Duplicate log directory found: %s is %s by another name; name it once", other, one);
+		return no("Duplicate log directory found: %s and %s are the same directory; list it only once",
+		    other, one);
 	if (check_all_access(c) != 0)
 		return 1;
 	if (!node_disks_fit(cmd_env(), &d))
@@ -170,13 +170,16 @@ check_strangers(const struct conf *c)
 		if (conf_logs_in(l) || (shown && strcmp(auth, "required") == 0))
 			continue;
 		if (super)
-			rk_say(RK_WARN, "listener %s: who connects %s is User:ANONYMOUS, a super user (super.users), and may do "
-				"everything", l->name, shown ? "without a certificate" : "there");
+			rk_say(RK_WARN, "listener %s: clients that connect %s are User:ANONYMOUS, which is in "
+			    "super.users, so they have full access",
+			    l->name, shown ? "without a certificate" : "there");
 		else if (nodes && !shown)
-			rk_say(RK_WARN, "listener %s: other nodes of the cluster connect there as User:ANONYMOUS, and are refused unless "
-				"super.users or an ACL for ClusterAction has that name; or let them log in, or show certificates", l->name);
+			rk_say(RK_WARN, "listener %s: other nodes connect to it as User:ANONYMOUS and are denied, "
+			    "unless super.users or a ClusterAction ACL includes that principal. Configure SASL or "
+			    "client certificates between the nodes", l->name);
 		else
-			rk_say(RK_WARN, "listener %s: who connects %s is User:ANONYMOUS, and may do what ACLs allow that name", l->name,
+			rk_say(RK_WARN, "listener %s: clients that connect %s are User:ANONYMOUS, and have the access "
+			    "that ACLs grant to that principal", l->name,
 			    shown ? "without a certificate" : "there");
 	}
 	access_book_free(b);
@@ -191,10 +194,10 @@ check_limits(void)
 	if (getrlimit(RLIMIT_NOFILE, &r) != 0)
 		return;
 	if (r.rlim_max < FILES_WANTED) /* the node raises the soft limit itself */
-		rk_say(RK_WARN, "only %" PRIu64 " files may be open: connections and warm segments share them; raise it with "
-		    "ulimit -Hn or systemd's LimitNOFILE=", (uint64_t)r.rlim_max);
+		rk_say(RK_WARN, "the open file limit is only %" PRIu64 ", for connections and open log segments "
+		    "together: raise it with ulimit -Hn or systemd's LimitNOFILE=", (uint64_t)r.rlim_max);
 	else
-		rk_say(RK_INFO, "%" PRIu64 " files may be open", (uint64_t)r.rlim_max);
+		rk_say(RK_INFO, "the open file limit is %" PRIu64, (uint64_t)r.rlim_max);
 }
 
 /* A controller among static voters must be one of them. */
@@ -206,7 +209,7 @@ check_quorum(const struct conf *c)
 	for (uint32_t i = 0; i < c->voter_count; i++)
 		if (c->voter[i].id == c->node_id)
 			return 0;
-	return no("controller.quorum.voters does not name node %d, which has the role of a controller", c->node_id);
+	return no("node %d has the controller role, but is not listed in controller.quorum.voters", c->node_id);
 }
 
 int
@@ -239,12 +242,13 @@ check_unit(const char *dir)
 	if (getenv("INVOCATION_ID") == NULL || access(dir, W_OK) == 0)
 		return 0;
 	if (errno == EROFS)
-		return no("directory %s is read-only for this service: unless its disk is, give the unit ReadWritePaths=%s "
-		    "(systemctl edit rookery)", dir, dir);
+		return no("directory %s is read-only for this service: if its file system is writable, add "
+		    "ReadWritePaths=%s to the unit (systemctl edit rookery)", dir, dir);
 	for (uint32_t i = 0; i < rk_countof(hidden); i++)
 		if (strncmp(dir, hidden[i][0], strlen(hidden[i][0])) == 0)
-			rk_say(RK_WARN, "directory %s may be hidden from this service: if it is there, move it, or give the unit "
-			    "%s=no and ReadWritePaths=%s (systemctl edit rookery)", dir, hidden[i][1], dir);
+			rk_say(RK_WARN, "directory %s may be hidden from this service by systemd: if it exists, move "
+			    "it, or add %s=no and ReadWritePaths=%s to the unit (systemctl edit rookery)",
+			    dir, hidden[i][1], dir);
 	return 0;
 }
 

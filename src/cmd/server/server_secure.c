@@ -33,8 +33,9 @@ check_voter(const struct look *k, const struct conf_listener *l, const struct ho
 
 	if ((way != NULL && way[0] == '\0') || host_own_named(s, host))
 		return;
-	rk_say(RK_WARN, "listener %s: controller.quorum.voters has this node as %s, which is none of its certificate's "
-		"alternative names, so other nodes will refuse it", l->name, host);
+	rk_say(RK_WARN, "listener %s: controller.quorum.voters lists this node as %s, which is not a subject "
+	    "alternative name (SAN) of its certificate, so host name verification will fail on other nodes",
+	    l->name, host);
 }
 
 static void
@@ -43,8 +44,9 @@ check_certificate(const struct look *k, const struct conf_listener *l, const str
 	char *orphan = host_own_orphan(s);
 
 	if (orphan != NULL)
-		rk_say(RK_WARN, "listener %s: neither the key store nor the trust store has who issued the certificate of %s: who "
-			"connects has to know that issuer; put the certificates in between behind the node's own", l->name, orphan);
+		rk_say(RK_WARN, "listener %s: the issuer of the certificate of %s is in neither the key store nor the "
+		    "trust store, so clients must trust that issuer directly; add the intermediate CA certificates "
+		    "after the node's certificate", l->name, orphan);
 	rk_mem_put(orphan);
 	for (uint32_t i = 0; i < k->c->voter_count && l->is_controller; i++)
 		if (k->c->voter[i].id == k->c->node_id)
@@ -106,8 +108,9 @@ check_self(const struct look *k, bool controllers)
 	struct access_who *who = access_who_new(rk_arena_print(k->arena, "User:%.*s", user.len, user.at),
 	    rk_lit("127.0.0.1:1"));
 	if (!access_may(k->super, who, ACCESS_CLUSTER_ACTION, ACCESS_CLUSTER, rk_lit("kafka-cluster")))
-		rk_say(RK_WARN, "super.users does not have User:%.*s, as whom this node comes to %s at listener %s: unless an ACL "
-			"allows that name ClusterAction, it is refused there", user.len, user.at, controllers ? "controllers" : "brokers",
+		rk_say(RK_WARN, "super.users does not include User:%.*s, the principal with which this node connects "
+		    "to %s on listener %s: its requests are denied unless an ACL allows it ClusterAction",
+		    user.len, user.at, controllers ? "controllers" : "brokers",
 		    l.name);
 	access_who_drop(who);
 }
@@ -162,13 +165,14 @@ check_super_users(const struct look *k)
 			len--;
 		struct rk_str one = rk_arena_print(k->arena, "%.*s", len, p);
 		if (one.len > 0 && strstr(one.at, ",User:") != NULL) {
-			rk_say(RK_WARN, "super.users has %s as one name: between two stands ';'", one.at);
+			rk_say(RK_WARN,
+			    "super.users contains %s as a single principal: separate principals with ';'", one.at);
 			continue;
 		}
 		if (one.len <= 0 || (strncmp(one.at, "User:", 5) == 0 && may_be(k, one.at + 5)))
 			continue;
-		rk_say(RK_WARN, "super.users has %s, and nobody can come in under that name: no listener here has such a login or "
-			"certificate", one.at);
+		rk_say(RK_WARN, "super.users contains %s, but no listener of this node can authenticate a client as "
+		    "that principal", one.at);
 	}
 }
 
@@ -186,8 +190,9 @@ check_open(const struct look *k)
 {
 	for (uint32_t i = 0; i < k->c->listener_count; i++)
 		if (is_open(k->c, &k->c->listener[i]))
-			rk_say(RK_WARN, "listener %s: whoever reaches port %d may do everything: nobody has to log in, and there is no "
-				"authorizer (doc/security.md)", k->c->listener[i].name, k->c->listener[i].port);
+			rk_say(RK_WARN, "listener %s: anyone who can reach port %d has full access: it has no "
+			    "authentication, and no authorizer is configured (doc/security.md)",
+			    k->c->listener[i].name, k->c->listener[i].port);
 }
 
 void

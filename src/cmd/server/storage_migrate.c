@@ -95,8 +95,9 @@ migrate(const struct conf *conf, struct meta_image *image, struct st_mlog *log, 
 		meta_plan_leave(&p, true);
 		err = append(log, &p);
 	} else if (needed) {
-		fprintf(stderr, "Warning: write.caching or share.delivery.delay.ms is set in a form that Apache Kafka drops. To "
-		    "keep these configs, let a controller of this release be the active one before the last is given back.\n");
+		fprintf(stderr, "Warning: write.caching or share.delivery.delay.ms is stored in a form that Apache "
+		    "Kafka drops. To keep these configs, make a controller of this release the active controller "
+		    "before you run give-back on the last one.\n");
 	}
 	meta_plan_abort(&p);
 	return err;

@@ -69,7 +69,7 @@ first_in_use(struct cmd_format *f, const struct node_disks *d)
 	for (uint32_t i = 0; used == NULL && i < d->dirs.count; i++)
 		used = in_use(f, d->dirs.at[i], false) ? d->dirs.at[i] : NULL;
 	return used == NULL ? NULL
-	    : rk_arena_print(&f->arena, "%s is in use by a node that runs: stop that one first.", used).at;
+	    : rk_arena_print(&f->arena, "%s is in use by a running node: stop that node first.", used).at;
 }
 
 /* The node checks what Kafka has left. Without any metadata log, the partitions may be Kafka's all the same. */
@@ -142,7 +142,7 @@ cmd_storage_check(struct node_disks *d, bool thorough)
 static bool
 refuse(const char *why)
 {
-	printf("A start is refused: %s\n", why);
+	printf("The node would not start: %s\n", why);
 	return false;
 }
 
@@ -173,8 +173,8 @@ inspect_ours(struct cmd_format *f, const char *folder)
 	const char *why = read_ours(f, folder, &end, &epoch, &s);
 
 	if (end >= 0)
-		printf("The metadata log is rookery's, up to offset %" PRId64 " in epoch %" PRId32 ". rookery-storage give-back "
-		    "makes it Apache Kafka's.\n", end, epoch);
+		printf("The metadata log is in rookery's format, up to offset %" PRId64 " in epoch %" PRId32 ". "
+		    "rookery-storage give-back converts it to Apache Kafka's format.\n", end, epoch);
 	print_voters(&s);
 	return why == NULL || refuse(why);
 }
@@ -198,15 +198,17 @@ inspect_metadata(struct cmd_format *f, struct node_disks *d)
 	if (has(f, folder, "log.mdb"))
 		return in_use(f, d->metadata, false) || inspect_ours(f, folder);
 	if (!found.there) {
-		printf("No metadata log has been begun.\n");
+		printf("There is no metadata log yet.\n");
 		return true;
 	}
-	printf("The metadata log is Apache Kafka's: %" PRId64 " topics, metadata.version %s, up to offset %" PRId64
-	    " in epoch %" PRId32 ".\n", found.topics, found.version > 0 ? meta_version_name(found.version) : "not set",
+	printf("The metadata log is in Apache Kafka's format: %" PRId64 " topics, metadata.version %s, up to offset "
+	    "%" PRId64 " in epoch %" PRId32 ".\n",
+	    found.topics, found.version > 0 ? meta_version_name(found.version) : "not set",
 	    found.log.end, found.log.vote.epoch);
 	if (found.log.torn > 0)
-		printf("Its last %" PRIu64 " bytes are half written, and are left out.\n", found.log.torn);
-	printf("A start reads its %" PRId64 " records into rookery's, and keeps Kafka's files in %s/" ST_KAFKAS_KEPT ".\n",
+		printf("Its last %" PRIu64 " bytes are an incomplete write, and will be ignored.\n", found.log.torn);
+	printf("At startup, rookery imports its %" PRId64 " records and keeps Kafka's files in "
+	    "%s/" ST_KAFKAS_KEPT ".\n",
 	    found.records, folder);
 	return true;
 }
@@ -224,8 +226,8 @@ inspect_disks(struct cmd_format *f, struct node_disks *d)
 		const char *dir = d->dirs.at[i];
 		bool runs = in_use(f, dir, false);
 		printf("%s: %" PRIu32 " partitions, which stay as they are%s.\n", dir, partitions_in(dir), runs ? ""
-		    : has(f, dir, ".kafka_cleanshutdown") ? "; closed cleanly"
-		    : "; not closed cleanly, so a start checks their ends");
+		    : has(f, dir, ".kafka_cleanshutdown") ? "; clean shutdown"
+		    : "; unclean shutdown, so log recovery runs at startup");
 	}
 	return inspect_metadata(f, d) && (used == NULL || refuse(used));
 }
@@ -260,14 +262,14 @@ cmd_storage_inspect(struct cmd_format *f)
 	uint32_t dirs = (uint32_t)f->args->rest_count;
 
 	if (cmd_given(f->args, "config") == (dirs > 0))
-		return cmd_usage(f->args, "give either directories or --config");
+		return cmd_usage(f->args, "specify either directories or --config");
 	if (dirs == 0 && !cmd_format_config(f, cmd_text(f->args, "config")))
 		return 1;
 	struct node_disks d = dirs == 0 ? node_disks_of(f->conf) : (struct node_disks){ { dir, dirs }, dir[0], .node_id = -1 };
 	for (uint32_t i = 0; i < dirs; i++) {
 		struct stat st;
 		if (stat(dir[i], &st) == 0 && !S_ISDIR(st.st_mode))
-			return cmd_fail(f->args, "%s is no directory. A properties file goes behind --config.", dir[i]);
+			return cmd_fail(f->args, "%s is not a directory. Use --config for a properties file.", dir[i]);
 		d.metadata = has(f, dir[i], METADATA) ? dir[i] : d.metadata;
 	}
 	if (dirs == 0)
@@ -276,7 +278,7 @@ cmd_storage_inspect(struct cmd_format *f)
 	good = (dirs > 0 || host_secure_inspect(f->conf, print_tls_finding, NULL)) && good;
 	good = (dirs > 0 || cmd_server_check_node(f->conf) == 0) && good;
 	good = (dirs > 0 || cmd_server_check_rules(f->conf, &f->arena) == 0) && good;
-	printf("rookery-server %s start on this. Nothing was changed.\n", good ? "can" : "cannot");
+	printf("rookery-server %s start on these directories. Nothing was changed.\n", good ? "can" : "cannot");
 	return !good;
 }
 
@@ -378,15 +380,16 @@ cmd_storage_give_back(struct cmd_format *f)
 		return cmd_fail(f->args, "%s", d.why);
 	if (stat(folder, &st) == 0 && st.st_uid != geteuid() && geteuid() == 0) {
 		const struct passwd *owner = getpwuid(st.st_uid);
-		return cmd_fail(f->args, "Apache Kafka could not write to files of root's: run this as %s, who owns %s.",
+		return cmd_fail(f->args,
+		    "Apache Kafka could not write to files owned by root: run this command as %s, the owner of %s.",
 		    owner != NULL ? owner->pw_name : rk_arena_print(&f->arena, "user %u", (unsigned)st.st_uid).at, folder);
 	}
 	for (uint32_t i = 0, dirs = cmd_format_dirs(f, &dir); i < dirs; i++) {
 		if (in_use(f, dir[i], true))
 			return cmd_fail(f->args, "A node is running on %s: stop it first.", dir[i]);
 		if (ours && has(f, dir[i], ST_JOURNAL_FILE) && !has(f, dir[i], ".kafka_cleanshutdown"))
-			return cmd_fail(f->args, "%s was not closed cleanly, and Apache Kafka does not read its journal: start "
-			    "rookery-server once, and stop it.", dir[i]);
+			return cmd_fail(f->args, "%s was not shut down cleanly, and Apache Kafka cannot read its "
+			    "journal: start rookery-server once, and stop it.", dir[i]);
 	}
 	enum rk_err err = ours ? write_back(f, folder) : RK_OK;
 	if (err == RK_OK)
@@ -394,8 +397,10 @@ cmd_storage_give_back(struct cmd_format *f)
 	if (err == RK_OK)
 		err = st_kafkas_bar(cmd_env(), folder, false);
 	if (err != RK_OK)
-		return cmd_fail(f->args, "%s is not given back (%s). Nothing is lost: look at the disk, and try again.", folder,
+		return cmd_fail(f->args, "Cannot convert %s to Apache Kafka's format (%s). No data was lost: check the "
+		    "disk, and try again.", folder,
 		    rk_err_text(err));
-	printf("%s is Apache Kafka's%s: start it with the same properties.\n", folder, ours ? " now" : " already");
+	printf("%s is in Apache Kafka's format%s: start Kafka with the same properties.\n",
+	    folder, ours ? " now" : " already");
 	return 0;
 }
