@@ -172,7 +172,7 @@ check_strangers(const struct conf *c)
 		if (super)
 			rk_say(RK_WARN, "listener %s: clients that connect %s are User:ANONYMOUS, which is in "
 			    "super.users, so they have full access",
-			    l->name, shown ? "without a certificate" : "there");
+			    l->name, shown ? "without a certificate" : "to it");
 		else if (nodes && !shown)
 			rk_say(RK_WARN, "listener %s: other nodes connect to it as User:ANONYMOUS and are denied, "
 			    "unless super.users or a ClusterAction ACL includes that principal. Configure SASL or "
@@ -180,7 +180,7 @@ check_strangers(const struct conf *c)
 		else
 			rk_say(RK_WARN, "listener %s: clients that connect %s are User:ANONYMOUS, and have the access "
 			    "that ACLs grant to that principal", l->name,
-			    shown ? "without a certificate" : "there");
+			    shown ? "without a certificate" : "to it");
 	}
 	access_book_free(b);
 	access_who_drop(stranger);
