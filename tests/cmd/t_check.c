@@ -136,26 +136,26 @@ START_TEST(who_dials_has_to_find_the_name_and_the_issuer)
 	store("nameless", 100, true);
 	ck_assert_int_eq(with_store("nameless"), 0);
 	SAYS("Listener MORE advertises the host 127.0.0.1, which is not among its certificate's");
-	SILENT("who issued");
+	SILENT("the issuer of the certificate");
 	names = "IP:127.0.0.1";
 	issuer = "Somebody";
 	store("orphan", 100, true);
 	ck_assert_int_eq(with_store("orphan"), 0);
-	SAYS("listener MORE: neither the key store nor the trust store has who issued the certificate of CN=node: who");
+	SAYS("listener MORE: the issuer of the certificate of CN=node is in neither the key store nor the trust store");
 	SILENT("none of its certificate's");
 	snprintf(more, sizeof more, "ssl.keystore.location=%s/orphan\ncontroller.quorum.bootstrap.servers=\n"
 		"controller.quorum.voters=1@elsewhere:1\n"
 		"listener.security.protocol.map=PLAINTEXT:PLAINTEXT,CONTROLLER:SSL,MORE:PLAINTEXT", dir);
 	ck_assert_int_eq(test("SSL", more), 0);
-	SAYS("listener CONTROLLER: controller.quorum.voters has this node as elsewhere, which is none of its certificate's");
+	SAYS("listener CONTROLLER: controller.quorum.voters lists this node as elsewhere, which is not a subject");
 }
 END_TEST
 
 START_TEST(a_listener_for_everybody_is_told_of)
 {
 	ck_assert_int_eq(test("PLAINTEXT", "listeners=PLAINTEXT://127.0.0.1:0,CONTROLLER://127.0.0.1:0,MORE://:0"), 0);
-	SAYS("listener MORE: whoever reaches port 0 may do everything: nobody has to log in, and there is no authorizer");
-	SILENT("listener PLAINTEXT: whoever");
+	SAYS("listener MORE: anyone who can reach port 0 has full access: it has no authentication, and no authorizer");
+	SILENT("listener PLAINTEXT: anyone");
 }
 END_TEST
 
@@ -166,12 +166,12 @@ START_TEST(beside_an_authorizer_strangers_are_told_of)
 	ck_assert_int_eq(test("PLAINTEXT", ""), 0);
 	SILENT("ANONYMOUS");
 	ck_assert_int_eq(test("SASL_PLAINTEXT", "sasl.enabled.mechanisms=PLAIN\n" AUTHORIZER), 0);
-	SILENT("listener MORE: who");
-	SAYS("listener CONTROLLER: other nodes of the cluster connect there as User:ANONYMOUS, and are refused unless");
+	SILENT("listener MORE: clients that connect");
+	SAYS("listener CONTROLLER: other nodes connect to it as User:ANONYMOUS and are denied, unless");
 	ck_assert_int_eq(test("PLAINTEXT", AUTHORIZER), 0);
-	SAYS("listener MORE: who connects there is User:ANONYMOUS, and may do what ACLs allow that name");
+	SAYS("listener MORE: clients that connect to it are User:ANONYMOUS, and have the access that ACLs grant");
 	ck_assert_int_eq(test("PLAINTEXT", AUTHORIZER "super.users=User:a;User:ANONYMOUS"), 0);
-	SAYS("listener MORE: who connects there is User:ANONYMOUS, a super user (super.users), and may do everything");
+	SAYS("listener MORE: clients that connect to it are User:ANONYMOUS, which is in super.users");
 }
 END_TEST
 
@@ -185,17 +185,18 @@ START_TEST(super_users_can_log_in_and_nodes_are_some)
 
 	snprintf(all, sizeof all, "%ssuper.users=User:alice; User:bob;Group:x", more);
 	ck_assert_int_eq(test("SASL_PLAINTEXT", all), 0);
-	SAYS("super.users has User:bob, and nobody can come in under that name");
-	SAYS("super.users has Group:x, and nobody");
-	SILENT("super.users has User:alice");
-	SAYS("super.users does not have User:node, as whom this node comes to brokers at listener MORE");
+	SAYS("super.users contains User:bob, but no listener of this node can authenticate a client as that");
+	SAYS("super.users contains Group:x, but no listener");
+	SILENT("super.users contains User:alice");
+	SAYS("super.users does not include User:node, the principal with which this node connects "
+	    "to brokers on listener MORE");
 	snprintf(all, sizeof all, "%ssuper.users=User:alice;User:node", more);
 	ck_assert_int_eq(test("SASL_PLAINTEXT", all), 0);
-	SILENT("super.users has");
+	SILENT("super.users contains");
 	SILENT("super.users does not");
 	snprintf(all, sizeof all, "%ssuper.users=User:alice,User:node", more);
 	ck_assert_int_eq(test("SASL_PLAINTEXT", all), 0);
-	SAYS("super.users has User:alice,User:node as one name: between two stands ';'");
+	SAYS("super.users contains User:alice,User:node as a single principal: separate principals with ';'");
 }
 END_TEST
 
@@ -258,7 +259,7 @@ START_TEST(a_jaas_file_may_be_saved_on_windows)
 {
 	ck_assert_int_eq(with_jaas_file("\xef\xbb\xbfKafkaServer {\r\n" PLAIN "\r\nuser_alice=\"${set}\";\r\n};\r\n",
 	    BY_PLAIN AUTHORIZER "super.users=User:alice;User:ANONYMOUS"), 0);
-	SILENT("super.users has User:alice");
+	SILENT("super.users contains User:alice");
 	SILENT("JAAS");
 	ck_assert_int_eq(with_jaas_file("KafkaServer {\n" PLAIN "user_a=\"p\xe4ss\";\n};", BY_PLAIN), 0);
 	SAYS("/jaas.conf, line 2: invalid UTF-8");

@@ -229,7 +229,7 @@ listener.name.sasl_plaintext.scram-sha-256.sasl.jaas.config=org.apache.kafka.com
             end()
             was = files(m)
             code, said = ours("storage", "inspect", m.data, m.data + "2")
-            check(f"Kafka is {how}: inspect tells what it has, and changes nothing", code == 0 and f"Kafka's: {12 + SHARES} topics" in said and files(m) == was, said if code else "")
+            check(f"Kafka is {how}: inspect tells what it has, and changes nothing", code == 0 and f"Kafka's format: {12 + SHARES} topics" in said and files(m) == was, said if code else "")
             if not check(f"{how}: rookery starts in its place, and says so", becomes(m, "rookery") and "Took over" in m.words(), m.words()[-400:] * (not m.runs())):
                 return
             equal(f"{how}, then rookery", before, state(tools, topics, since))
@@ -381,7 +381,7 @@ def refusals(folder):
         check("and keeps every file of Kafka's log", was == {os.path.basename(k): v for k, v in files(m).items() if k.startswith(meta + "kafka/")})
         m.term(), os.chown(meta, 65534, 65534)
         was, (code, said) = files(m), ours("storage", "give-back", "-c", m.properties)
-        check("root does not give back what is another user's", code == 1 and "run this as" in said and files(m) == was, said.strip().replace(folder, ""))
+        check("root does not give back what is another user's", code == 1 and "run this command as" in said and files(m) == was, said.strip().replace(folder, ""))
     finally:
         c.close()
 

@@ -146,7 +146,7 @@ def check_node(case):
             wrong.append(f"{name} ends with {done.returncode}")
     for name, text in texts.items():
         lines = [x for x in text.splitlines() if "ssl." in x and "TLS handshake failed" not in x
-                 and any(level in x for level in ("WARN", "ERROR", "Warning:", "is refused:"))]
+                 and any(level in x for level in ("WARN", "ERROR", "Warning:", "would not start:"))]
         if len(lines) != len(case.says) or not all(any(words in x for x in lines) for words in case.says):
             wrong.append(f"{name} says {lines}")
     if case.logs not in log:
