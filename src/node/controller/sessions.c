@@ -15,7 +15,6 @@
 #include "src/node/controller/controller.h"
 #include "src/node/inside.h"
 #include "src/node/quorum/quorum.h"
-#include "src/node/request/request.h"
 
 enum { DIAL_MS = 1000, DIALS_MAX = 8 };
 

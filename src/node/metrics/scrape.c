@@ -10,60 +10,43 @@
 #include "src/coord/txn/txn.h"
 #include "src/node/auth/auth.h"
 #include "src/node/controller/controller.h"
+#include "src/node/inside.h"
 #include "src/node/metrics/metrics.h"
-#include "src/node/quorum/quorum_in.h"
+#include "src/node/quorum/quorum.h"
 #include "src/node/request/request.h"
 #include "src/node/senders/senders.h"
 
 enum { TURN_WORK = 1000, ARENA_MAX = 16 << 20 };
 
-static double
-rate(struct node *n, struct rk_rate *r, uint64_t count)
-{
-	return rk_rate_look(r, (double)count, n->started_ms, rk_now(n->env), RK_MINUTE_MS);
-}
-
 static void
 own(struct node *n, const struct meta_view *v, struct rk_sheet *s)
 {
-	struct node_quorum *q = n->quorum;
-	const struct raft *r = &q->raft;
-	bool leads = raft_leads(r);
-
-	*rk_sheet_one(s, node) = (struct rk_node_row){ .active = node_active_is(n), .topics = (double)meta_topics_count(v),
+	bool leads = node_leads(n);
+	struct rk_node_row row = { .active = node_active_is(n), .topics = (double)meta_topics_count(v),
 		.ready = node_why(n) == NULL && !n->leaving && !n->stopping, .connections = (double)n->connections,
 		.waiting = (double)node_calls_in(n, NODE_WAITS),
 		.answers = (double)(node_calls_in(n, NODE_ANSWERED) + node_calls_in(n, NODE_LEAVES)),
-		.high = (double)n->shared.quorum_high, .end = (double)r->log_end, .epoch = n->shared.leader_epoch,
-		.leader = n->shared.leader_id, .vote = r->vote.voted.id,
-		.append_rate = rate(n, &q->append_rate, q->appended),
-		.fetch_rate = rate(n, &q->fetch_rate, q->records_in - q->appended),
 		.commit_ms = leads ? rk_times_mean(&n->control->commits) : RK_NONE,
-		.commit_max_ms = leads ? rk_times_quantile(&n->control->commits, 1) : RK_NONE,
-		.election_max_ms = rk_times_quantile(&q->elections, 1),
-		.asked = (double)q->traffic.requests, .answered = (double)q->traffic.answers,
-		.asked_bytes = (double)q->traffic.out_bytes, .answered_bytes = (double)q->traffic.in_bytes };
-	rk_sheet_row(s, role, rk_str_of(!leads && !raft_is_voter(r) ? "observer" : raft_role_name(r->role)))->is = 1;
+		.commit_max_ms = leads ? rk_times_quantile(&n->control->commits, 1) : RK_NONE };
+
+	node_quorum_metrics(n, &row);
+	*rk_sheet_one(s, node) = row;
+	rk_sheet_row(s, role, rk_str_of(node_quorum_role(n)))->is = 1;
 	if (n->conf->is_controller)
 		*rk_sheet_one(s, controller) = (struct rk_controller_row){ .errors = n->failed,
-			.unclean = (double)n->control->unclean,
-			.lag_ms = leads ? 0 : q->applied_ms > 0 ? (double)rk_max(rk_wall(n->env) - q->applied_ms, 0) : RK_NONE };
+			.unclean = (double)n->control->unclean, .lag_ms = node_quorum_lag_ms(n) };
 }
 
 static void
 cluster(struct node *n, const struct meta_view *v, struct rk_arena *a, struct rk_sheet *s)
 {
-	const struct raft *r = &n->quorum->raft;
 	struct rk_cluster_row c = { .partitions = (double)meta_partitions_count(v),
-		.offline = (double)meta_leaderless_count(v), .unpreferred = (double)meta_unpreferred_count(v),
-		.voters = raft_set_now(r)->voters.count, .voters_heard = raft_is_voter(r), .is = 1 };
+		.offline = (double)meta_leaderless_count(v), .unpreferred = (double)meta_unpreferred_count(v), .is = 1 };
 	struct kp_register_broker_record b;
 
 	for (int64_t from = 0; meta_broker_next(v, from, a, &b); from = (int64_t)b.broker_id + 1, rk_arena_reset(a))
 		*(b.fenced ? &c.fenced : &c.brokers) += 1;
-	for (const struct raft_replica *x = r->replica; x < r->replica + r->replicas; x++)
-		c.voters_heard += x->voter && x->key.id != r->self.key.id && x->fetch_ms >= 0
-		    && rk_now(n->env) - x->fetch_ms <= r->conf.fetch_timeout_ms;
+	node_quorum_voter_metrics(n, &c);
 	struct rk_str brokers = rk_sheet_number(s, (int64_t)c.brokers), id = rk_sheet_number(s, n->conf->node_id);
 	struct rk_str version = rk_str_of(meta_version_name(meta_feature(v, rk_lit("metadata.version"))));
 	*rk_sheet_row(s, cluster, brokers, s->cluster, version, id) = c;

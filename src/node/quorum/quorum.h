@@ -6,7 +6,8 @@
 #include "src/node/quorum/voters.h"
 
 struct node;
-struct rk_sheet;
+struct rk_cluster_row;
+struct rk_node_row;
 
 /* The quorum's only way to call the folders above it (node->quorum_listener), like Kafka's RaftClient.Listener. */
 struct node_quorum_listener {
@@ -54,4 +55,10 @@ struct meta_quorum *node_quorum_meta(struct node *);          /* for a plan: its
 void node_quorum_flush(struct node *);                        /* starts what was staged */
 void node_quorum_stop(struct node *, rk_done *done, void *arg); /* done: all staged is durable */
 void node_quorum_free(struct node *);
+
+/* --- quorum_metrics.c */
+void node_quorum_metrics(struct node *, struct rk_node_row *);                /* sets the quorum's fields */
+void node_quorum_voter_metrics(const struct node *, struct rk_cluster_row *); /* likewise; on the leader only */
+const char *node_quorum_role(const struct node *);
+double node_quorum_lag_ms(const struct node *); /* age of the last applied record; 0 on the leader; or RK_NONE */
 #endif
