@@ -54,3 +54,13 @@ st_text_head(struct rk_str *rest, int64_t *count)
 		return false;
 	return st_text_line(rest, &line) && st_text_int(&line, 0, count);
 }
+
+const char *
+st_text_offset_name(const char *name, int64_t *offset)
+{
+	enum { DIGITS = 20 };
+
+	if (strlen(name) <= DIGITS || !rk_str_int((struct rk_str){name, DIGITS}, offset) || *offset < 0)
+		return NULL;
+	return name + DIGITS;
+}

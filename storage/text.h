@@ -11,4 +11,7 @@ bool st_text_word(struct rk_str *line, struct rk_str *word);
 bool st_text_int(struct rk_str *line, int64_t min, int64_t *);
 /* The two head lines: version 0 and the count. */
 bool st_text_head(struct rk_str *rest, int64_t *count);
+/* Parses the name of a file that begins with a 20-digit offset, such as a segment or its index. Returns the rest of the
+ * name (".log"), or NULL if it is no such name. */
+const char *st_text_offset_name(const char *name, int64_t *offset);
 #endif

@@ -1,6 +1,7 @@
 /* log.c - a log's life: made, opened, warm, cold, closed, deleted; and its row of segments. */
 #include "storage/log/log_in.h"
 #include "storage/dir/pledge.h"
+#include "storage/text.h"
 #include "base/mem.h"
 #include "base/wary.h"
 
@@ -400,9 +401,9 @@ static void
 least_base(void *arg, const char *name, bool is_dir)
 {
 	int64_t *least = arg, base;
+	const char *kind = st_text_offset_name(name, &base);
 
-	if (!is_dir && strlen(name) == 24 && strcmp(name + 20, ".log") == 0
-	    && rk_str_int((struct rk_str){name, 20}, &base) && base < *least)
+	if (!is_dir && kind != NULL && strcmp(kind, ".log") == 0 && base < *least)
 		*least = base;
 }
 

@@ -6,6 +6,7 @@
  * every segment that begins above this offset began at the end of the one before. The file is created before the first
  * roll, raised before a gap is made on purpose, and lowered when the log is cut. Kafka ignores it. */
 #include "storage/log/log_in.h"
+#include "storage/text.h"
 
 #define SUFFIX ".contiguous"
 
@@ -90,15 +91,15 @@ struct moved {
 static void
 moved_file(void *arg, const char *name, bool is_dir)
 {
-	enum { DIGITS = 20 };
 	struct moved *m = arg;
 	int64_t offset;
+	const char *suffix = st_text_offset_name(name, &offset);
 
-	if (is_dir || strlen(name) <= DIGITS || !rk_str_int((struct rk_str){name, DIGITS}, &offset))
+	if (is_dir || suffix == NULL)
 		return;
-	if (strcmp(name + DIGITS, SUFFIX) == 0)
+	if (strcmp(suffix, SUFFIX) == 0)
 		m->marker = rk_max(m->marker, offset);
-	if (strcmp(name + DIGITS, ".log") == 0) {
+	if (strcmp(suffix, ".log") == 0) {
 		m->last_base = rk_max(m->last_base, offset);
 		m->segments++;
 	}

@@ -17,10 +17,11 @@
 #include "storage/log/log_in.h"
 #include "storage/integrity/aside.h"
 #include "storage/dir/pledge.h"
+#include "storage/text.h"
 #include "base/mem.h"
 #include "protocol/batch.h"
 
-enum { DIGITS = 20, PROGRESS_MS = 3000, ASK_EVERY = 256, BLOCK = 65536, LOOK_BEHIND = 16 << 20 };
+enum { PROGRESS_MS = 3000, ASK_EVERY = 256, BLOCK = 65536, LOOK_BEHIND = 16 << 20 };
 enum { PAGE = 4096, BLANK = 4, NEWEST = 16 };
 
 struct listing {
@@ -66,26 +67,26 @@ listed(void *arg, const char *name, bool is_dir)
 	struct listing *x = arg;
 	char path[PATH_MAX];
 	int64_t base;
+	const char *kind = st_text_offset_name(name, &base);
 
-	if (is_dir || strlen(name) <= DIGITS || !rk_str_int((struct rk_str){name, DIGITS}, &base)
-	    || base < 0)
+	if (is_dir || kind == NULL)
 		return;
 	if (ends(name, ".deleted") || ends(name, ".cleaned")) {
 		if (ends(name, ".cleaned"))
 			x->cleaned = rk_min(x->cleaned, base);
 		if (st_log_file(x->log, name, path))
 			st_dir_remove_later(x->log->dir, path, false, 0);
-	} else if (strcmp(name + DIGITS, ".log.swap") == 0) {
+	} else if (strcmp(kind, ".log.swap") == 0) {
 		push(&x->swap, &x->swaps, &x->swap_cap, base);
 	} else if (ends(name, ".swap")) {
 		push(&x->index_swap, &x->index_swaps, &x->index_swap_cap, base);
-	} else if (strcmp(name + DIGITS, ".log") == 0) {
+	} else if (strcmp(kind, ".log") == 0) {
 		push(&x->base, &x->count, &x->cap, base);
-	} else if (strcmp(name + DIGITS, ST_CUTTING_SUFFIX) == 0) {
+	} else if (strcmp(kind, ST_CUTTING_SUFFIX) == 0) {
 		x->log->hot->cutting = true;
 	} else {
-		st_tags_listed(x->tags, base, name + DIGITS);
-		st_gaps_listed(x->log, base, name + DIGITS);
+		st_tags_listed(x->tags, base, kind);
+		st_gaps_listed(x->log, base, kind);
 	}
 }
 

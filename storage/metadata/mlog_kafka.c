@@ -1,10 +1,11 @@
 /* mlog_kafka.c - reads and writes Apache Kafka's files of the metadata log. See mlog_kafka.h. */
 #include "storage/metadata/mlog_kafka.h"
+#include "storage/text.h"
 #include "base/formats/json.h"
 #include "base/mem.h"
 #include "protocol/batch.h"
 
-enum { DIGITS = 20, NAME_BYTES = 96, SEGMENT_BYTES = 1 << 30, PIECE_BYTES = 8 << 20, BATCH_MAX = 128 << 20 };
+enum { NAME_BYTES = 96, SEGMENT_BYTES = 1 << 30, PIECE_BYTES = 8 << 20, BATCH_MAX = 128 << 20 };
 enum { SNAPSHOT_FOOTER = 4 };
 
 #define JOIN(buf, ...) ((size_t)snprintf(buf, sizeof buf, __VA_ARGS__) < sizeof buf)
@@ -28,18 +29,18 @@ listed(void *arg, const char *name, bool is_dir)
 {
 	struct files *all = arg;
 	struct file f = { .kind = OTHER };
-	size_t len = strlen(name);
+	const char *suffix = st_text_offset_name(name, &f.id.end);
 	int64_t epoch;
 
 	if (is_dir || !JOIN(f.name, "%s", name))
 		return;
-	if (len > DIGITS && rk_str_int((struct rk_str){ name, DIGITS }, &f.id.end)) {
-		if (strcmp(name + DIGITS, ".log") == 0)
+	if (suffix != NULL) {
+		if (strcmp(suffix, ".log") == 0)
 			f.kind = SEGMENT;
-		if (strcmp(name + DIGITS, ".snapshot") == 0)
+		if (strcmp(suffix, ".snapshot") == 0)
 			f.kind = PRODUCERS;
-		if (len == DIGITS + 22 && strcmp(name + DIGITS + 11, ".checkpoint") == 0
-		    && rk_str_int((struct rk_str){ name + DIGITS + 1, 10 }, &epoch) && epoch <= INT32_MAX)
+		if (strlen(suffix) == 22 && strcmp(suffix + 11, ".checkpoint") == 0
+		    && rk_str_int((struct rk_str){ suffix + 1, 10 }, &epoch) && epoch <= INT32_MAX)
 			f.kind = CHECKPOINT, f.id.epoch = (int32_t)epoch;
 	} else if (strcmp(name, "quorum-state") == 0) {
 		f.kind = VOTE;

@@ -36,4 +36,6 @@ bool node_takeover_segment(const char *name, int64_t *base);
 /* Opens one of a segment's files for reading. NULL: it cannot be opened. */
 struct rk_file *node_takeover_open(struct rk_env *, const char *folder, int64_t base, const char *suffix,
     uint64_t *size);
+/* The file position of a segment's last index entry below offset, or 0. */
+uint32_t node_takeover_position(struct rk_env *, const char *folder, int64_t base, int64_t offset);
 #endif

@@ -7,25 +7,9 @@
 #include "src/node/quorum/takeover.h"
 #include "storage/text.h"
 
-enum { DIGITS = 20, ENTRY_BYTES = 8, POINTS_MAX = 256 << 20 };
+enum { POINTS_MAX = 256 << 20 };
 
 #define JOIN(buf, ...) ((size_t)snprintf(buf, sizeof buf, __VA_ARGS__) < sizeof buf)
-
-bool
-node_takeover_partition(const char *name)
-{
-	const char *dash = strrchr(name, '-');
-	int64_t index;
-
-	return dash != NULL && rk_str_int(rk_str_of(dash + 1), &index) && strcmp(name, "__cluster_metadata-0") != 0;
-}
-
-bool
-node_takeover_segment(const char *name, int64_t *base)
-{
-	return strlen(name) > DIGITS && strcmp(name + DIGITS, ".log") == 0 && rk_str_int((struct rk_str){ name, DIGITS }, base)
-	    && *base >= 0;
-}
 
 static void
 later_segment(void *base, const char *name, bool is_dir)
@@ -36,41 +20,11 @@ later_segment(void *base, const char *name, bool is_dir)
 		*(int64_t *)base = rk_max(*(int64_t *)base, its);
 }
 
-struct rk_file *
-node_takeover_open(struct rk_env *env, const char *folder, int64_t base, const char *suffix, uint64_t *size)
-{
-	char path[PATH_MAX];
-	struct rk_file *f;
-
-	if (!JOIN(path, "%s/%020" PRId64 "%s", folder, base, suffix) || rk_file_open(env, path, RK_OPEN_READ, &f) != RK_OK)
-		return NULL;
-	if (rk_file_size(f, size) == RK_OK)
-		return f;
-	rk_file_drop(f);
-	return NULL;
-}
-
-static uint64_t
-last_indexed(struct rk_env *env, const char *folder, int64_t base)
-{
-	uint8_t entry[ENTRY_BYTES];
-	uint64_t size, pos = 0;
-	struct rk_file *f = node_takeover_open(env, folder, base, ".index", &size);
-
-	if (f == NULL)
-		return 0;
-	if (size >= sizeof entry && size % sizeof entry == 0
-	    && rk_file_read(f, size - sizeof entry, entry, sizeof entry) == RK_OK)
-		pos = rk_get32(entry + 4);
-	rk_file_drop(f);
-	return pos;
-}
-
 static bool
 reaches(struct rk_env *env, const char *folder, int64_t base, int64_t point)
 {
 	uint8_t head[KP_BATCH_HEAD];
-	uint64_t size, pos = last_indexed(env, folder, base);
+	uint64_t size, pos = node_takeover_position(env, folder, base, INT64_MAX);
 	struct rk_file *f = node_takeover_open(env, folder, base, ".log", &size);
 	bool good = false;
 

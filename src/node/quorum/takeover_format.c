@@ -11,7 +11,7 @@
 #include "storage/log/epochs.h"
 #include "storage/log/segment.h"
 
-enum { DIGITS = 20, ENTRY_BYTES = 8, EPOCHS_MAX = 64 << 20 };
+enum { EPOCHS_MAX = 64 << 20 };
 
 struct folder {
 	struct rk_env *env;
@@ -34,31 +34,6 @@ add_segment(void *arg, const char *name, bool is_dir)
 	f->count++;
 }
 
-/* The position of the last index entry below offset, or 0. After a crash Kafka's index ends in zeros. */
-static uint32_t
-indexed_below(const struct folder *f, int64_t base, int64_t offset)
-{
-	uint8_t entry[ENTRY_BYTES];
-	uint64_t size;
-	uint32_t pos = 0;
-	struct rk_file *index = node_takeover_open(f->env, f->path, base, ".index", &size);
-
-	if (index == NULL)
-		return 0;
-	for (uint64_t low = 0, high = size / sizeof entry, at = high - 1; low < high; at = low + (high - low) / 2) {
-		if (rk_file_read(index, at * sizeof entry, entry, sizeof entry) != RK_OK)
-			break;
-		if (rk_get32(entry + 4) == 0 || rk_get32(entry) >= offset - base) {
-			high = at;
-		} else {
-			pos = rk_get32(entry + 4);
-			low = at + 1;
-		}
-	}
-	rk_file_drop(index);
-	return pos;
-}
-
 /* Examines a segment from the index entry before offset up to that offset; at least one message, if it has any. */
 static enum finding
 examine(const struct folder *f, int64_t base, int64_t offset)
@@ -74,7 +49,7 @@ examine(const struct folder *f, int64_t base, int64_t offset)
 	if ((s.log = node_takeover_open(f->env, f->path, base, ".log", &size)) == NULL)
 		return NOTHING;
 	s.bytes = (uint32_t)rk_min((int64_t)size, INT32_MAX);
-	uint32_t pos = offset > base && s.bytes > 0 ? indexed_below(f, base, offset) : 0;
+	uint32_t pos = offset > base && s.bytes > 0 ? node_takeover_position(f->env, f->path, base, offset) : 0;
 	st_scan_begin(&scan, &s, pos < s.bytes ? pos : 0, base, false);
 	scan.width = RK_BLOCK; /* little more than an index interval is needed */
 	do {
