@@ -138,8 +138,8 @@ stop_late(struct rk_timer *t, int64_t now_ms)
 	struct node *n = rk_of(t, struct node, stop_timer);
 
 	(void)now_ms;
-	rk_say(RK_ERROR, "The logs were not on stable storage within %d s; stopping without the clean-shutdown mark: "
-	    "the next start will check them.", STOP_WITHIN_MS / 1000);
+	rk_say(RK_ERROR, "The logs were not synced to disk within %d s. Stopping without the clean shutdown marker; "
+	    "the next startup will run log recovery.", STOP_WITHIN_MS / 1000);
 	finish_stop(n, RK_REQUEST_TIMED_OUT);
 }
 
@@ -164,15 +164,17 @@ leave_late(struct rk_timer *t, int64_t now_ms)
 	    : n->shared.leader_id >= 0 && !node_desk_refused(n) ? LEAVE_SILENT_MS : 0;
 
 	if (now_ms - n->leave_ms < patience) {
-		rk_say(RK_INFO, "stopping: waiting for node %" PRId32 " to give %" PRIu32 " leaderships to others",
+		rk_say(RK_INFO, "Controlled shutdown: waiting for the active controller (node %" PRId32 ") to move "
+		    "%" PRIu32 " partition leaderships to other brokers.",
 		    n->shared.leader_id, core_leaders_count(n->core));
 		rk_timer_set(&n->timers, t, now_ms + LEAVE_LOOK_MS);
 		return;
 	}
-	rk_say(RK_WARN, "Leaderships could not be given away within %" PRId64 " s (%s; %" PRIu32 " are led here): stopping "
-	    "all the same.", (now_ms - n->leave_ms) / 1000, n->shared.leader_id < 0 ? "the metadata quorum has no leader"
-	    : node_broker_heard_since(n, now_ms - LEAVE_LOOK_MS) ? "the controller waits for other brokers"
-	    : "the controller does not answer", core_leaders_count(n->core));
+	rk_say(RK_WARN, "Controlled shutdown did not finish within %" PRId64 " s (%s; this broker still leads "
+	    "%" PRIu32 " partitions). Stopping anyway.",
+	    (now_ms - n->leave_ms) / 1000, n->shared.leader_id < 0 ? "the metadata quorum has no leader"
+	    : node_broker_heard_since(n, now_ms - LEAVE_LOOK_MS) ? "the controller is waiting for other brokers"
+	    : "the controller does not respond", core_leaders_count(n->core));
 	node_broker_leave_now(n);
 	close_down(n);
 }
@@ -222,7 +224,7 @@ node_reload(struct node *n, const struct conf *fresh)
 	uint32_t changed = conf_reload(n->conf, fresh, &notes);
 	for (uint32_t i = 0; i < notes.count; i++)
 		rk_say(notes.at[i].level, "%.*s", (int)notes.at[i].text.len, notes.at[i].text.at);
-	rk_say(RK_INFO, "The configuration was read again: %" PRIu32 " keys changed.", changed);
+	rk_say(RK_INFO, "Reloaded the configuration: %" PRIu32 " keys changed.", changed);
 	if (n->logs_loaded) {
 		meta_view_begin(n->image, &v);
 		core_reconfigure(n->core, &v);

@@ -6,7 +6,7 @@ void
 node_fail(struct node *n, const char *why)
 {
 	if (!n->failed)
-		rk_say(RK_FATAL, "This node cannot go on: %s.", why);
+		rk_say(RK_FATAL, "Stopping after a fatal error: %s.", why);
 	n->failed = true;
 }
 

@@ -770,8 +770,8 @@ START_TEST(a_bad_ticket_is_refused_as_kafka_does_it)
 		{ "old", NULL,
 		    "Authentication failed during authentication due to invalid credentials with SASL mechanism GSSAPI" },
 		{ "late", NULL, NULL },
-		{ "alice@R", "alice@ELSEWHERE", "Authentication failed: no rule of sasl.kerberos.principal.to.local.rules of "
-		    "this node makes a user's name of alice@ELSEWHERE" },
+		{ "alice@R", "alice@ELSEWHERE", "Authentication failed: no rule in this node's "
+		    "sasl.kerberos.principal.to.local.rules matches alice@ELSEWHERE" },
 	};
 	connect_();
 	ck_assert_int_eq(handshake("GSSAPI"), 0);

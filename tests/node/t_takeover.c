@@ -206,7 +206,7 @@ END_TEST
 START_TEST(what_is_not_known_here_is_refused_with_the_step_before)
 {
 	static const struct { const char *feature; int16_t level; const char *words; } all[] = {
-		{ "metadata.version", 6, "raise it first" }, { "metadata.version", 99, "get a newer one" },
+		{ "metadata.version", 6, "raise it first" }, { "metadata.version", 99, "Upgrade rookery first" },
 		{ "share.version", 9, "share.version is 9" }, { "new.version", 1, "the feature new.version" },
 		{ NULL, 1, "from ZooKeeper" },
 	};
@@ -273,7 +273,7 @@ START_TEST(a_partition_that_is_half_copied_is_named)
 	}
 	for (uint64_t bit = 0; bit < 8 * (uint64_t)log.len; bit++) { /* whatever a header says, the walk ends */
 		ck_assert(sim_disk_flip(world.disk, FOLDER "/t-0/00000000000000000000.log", bit));
-		ck_assert(node_takeover_whole(env, dirs, found.why) || strstr(found.why, "/t-0 is cut short") != NULL);
+		ck_assert(node_takeover_whole(env, dirs, found.why) || strstr(found.why, "/t-0 is truncated") != NULL);
 		ck_assert(sim_disk_flip(world.disk, FOLDER "/t-0/00000000000000000000.log", bit));
 	}
 }

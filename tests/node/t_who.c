@@ -89,8 +89,8 @@ START_TEST(a_certificate_names_its_user)
 	ck_assert_str_eq(who(n, 2, "CN=alice,O=x"), "User:ANONYMOUS"); /* until it has logged in */
 	ck_assert_str_eq(who(n, 3, NULL), "User:ANONYMOUS");
 	ck_assert_ptr_null(who(n, 1, "O=x"));
-	ck_assert_str_eq(last, "connection of 192.0.2.1:5 closed: no rule of ssl.principal.mapping.rules makes a user's name "
-		"of O=x");
+	ck_assert_str_eq(last, "Closing the connection from 192.0.2.1:5: no rule in ssl.principal.mapping.rules "
+		"matches the certificate subject O=x");
 }
 END_TEST
 
@@ -101,7 +101,7 @@ START_TEST(a_name_too_long_for_memory_is_none)
 
 	memset(subject, 'a', 200000);
 	ck_assert_ptr_null(who(n, 0, subject));
-	ck_assert_msg(strstr(last, "connection of 192.0.2.1:5 closed: no rule of") != NULL, "%s", last);
+	ck_assert_msg(strstr(last, "connection from 192.0.2.1:5: no rule in") != NULL, "%s", last);
 	rk_mem_put(subject);
 }
 END_TEST

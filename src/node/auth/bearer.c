@@ -37,7 +37,7 @@ refuse(struct access_login *l, const char *why)
 {
 	struct rk_str text = rk_arena_print(l->arena, "%.*s", SHOWN, why);
 
-	l->why = text.len < 0 ? "its token takes more memory than a login is given" : text.at;
+	l->why = text.len < 0 ? "the token exceeds the memory limit for authentication" : text.at;
 	return ACCESS_REFUSED;
 }
 
@@ -45,14 +45,14 @@ static const char *
 unsigned_why(enum rk_signed s, const struct access_jwt *j, struct rk_arena *a)
 {
 	if (s == RK_FORGED)
-		return "the signature of its token is not that of the issuer's key";
+		return "the token's signature does not match the issuer's key";
 	if (s == RK_WEAK_KEY)
-		return "the issuer's key has less than 2048 bits";
+		return "the issuer's key is shorter than 2048 bits";
 	if (s == RK_UNKNOWN_ALGORITHM)
-		return rk_arena_print(a, "its token is not signed in a way that counts here (alg %s)",
-		    j->alg.len < 0 ? "is not named" : j->alg.at).at;
-	return rk_arena_print(a, "its token is signed with a key that is not among those of "
-	    "sasl.oauthbearer.jwks.endpoint.url (alg %s, kid %s)", j->alg.at, j->kid.len < 0 ? "is not named" : j->kid.at).at;
+		return rk_arena_print(a, "the token's signature algorithm is not supported (alg %s)",
+		    j->alg.len < 0 ? "missing" : j->alg.at).at;
+	return rk_arena_print(a, "the token's signing key is not in the JWKS from sasl.oauthbearer.jwks.endpoint.url "
+	    "(alg %s, kid %s)", j->alg.at, j->kid.len < 0 ? "missing" : j->kid.at).at;
 }
 
 enum access_turn
@@ -62,7 +62,7 @@ node_bearer_hear(struct node *n, uint32_t listener, struct access_login *l, stru
 	struct access_jwt_rules rules;
 	struct access_jwt j;
 	struct rk_arena a;
-	const char *why = "this node has no keys for tokens";
+	const char *why = "this node has no JWKS keys to verify tokens";
 	bool comes = false, patient = !l->hurried && token.len < SHORT;
 	const struct rk_jwks *keys = t == NULL ? NULL : t->keys(t, listener, &comes, &why);
 
@@ -81,7 +81,7 @@ node_bearer_hear(struct node *n, uint32_t listener, struct access_login *l, stru
 	}
 	l->user = good ? rk_arena_str(l->arena, l->user) : RK_STR_NULL;
 	if (!good && !waits)
-		(void)refuse(l, why == NULL ? "its token is too long" : why);
+		(void)refuse(l, why == NULL ? "the token is too long" : why);
 	rk_arena_free(&a);
 	return waits ? ACCESS_WAIT : good && l->user.len > 0 ? ACCESS_PASSED : ACCESS_REFUSED;
 }

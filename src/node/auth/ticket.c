@@ -71,10 +71,11 @@ open_one(struct rk_env *e, const struct conf *c, const struct conf_listener *l)
 	names = access_locals_new(rk_str_of(text == NULL ? "DEFAULT" : text), &a, &wrong);
 	rules(c, l->name, NULL, &a, &r);
 	if (names == NULL) {
-		rk_say(RK_ERROR, "sasl.kerberos.principal.to.local.rules of listener %s: %.*s", l->name, wrong.len, wrong.at);
+		rk_say(RK_ERROR, "Invalid sasl.kerberos.principal.to.local.rules of listener %s: %.*s",
+		    l->name, wrong.len, wrong.at);
 	} else if (e->world->gss_look != NULL && !e->world->gss_look(e, &r, why, sizeof why)) {
-		rk_say(RK_ERROR, "clients of listener %s are to log in by GSSAPI (sasl.enabled.mechanisms; so it is when that is "
-		    "not set): %s", l->name, why);
+		rk_say(RK_ERROR, "Listener %s cannot authenticate clients with GSSAPI (Kerberos), which "
+		    "sasl.enabled.mechanisms enables by default: %s", l->name, why);
 		access_locals_free(names);
 		names = NULL;
 	}
@@ -132,7 +133,7 @@ node_ticket_new(struct node *n, const char *listener, const char *host, void (*w
 	struct rk_arena a;
 	struct rk_gss *g = NULL;
 
-	*why = "there is no Kerberos in this world";
+	*why = "Kerberos is not available";
 	rk_arena_init(&a, MEMORY);
 	rules(n->conf, listener, host, &a, &r);
 	if (n->env->world->gss_begin != NULL)

@@ -24,7 +24,8 @@ node_who_open(struct node *n)
 		n->subjects[i] = access_subjects_new(rk_str_of(rules == NULL ? "DEFAULT" : rules), &a, &why);
 		good = n->subjects[i] != NULL;
 		if (!good)
-			rk_say(RK_ERROR, "ssl.principal.mapping.rules of listener %s: %.*s", l->name, why.len, why.at);
+			rk_say(RK_ERROR, "Invalid ssl.principal.mapping.rules of listener %s: %.*s",
+			    l->name, why.len, why.at);
 	}
 	rk_arena_free(&a);
 	return good;
@@ -59,8 +60,8 @@ node_who_of(struct node *n, const char *subject, const char *peer, uint32_t list
 	if (name.len >= 0)
 		who = access_who_new(name, rk_str_of(peer));
 	else
-		rk_say_limited(&n->no_names, rk_now(n->env), RK_WARN, "connection of %s closed: no rule of "
-			"ssl.principal.mapping.rules makes a user's name of %s", peer, subject);
+		rk_say_limited(&n->no_names, rk_now(n->env), RK_WARN, "Closing the connection from %s: no rule in "
+		    "ssl.principal.mapping.rules matches the certificate subject %s", peer, subject);
 	rk_arena_free(&a);
 	return who;
 }

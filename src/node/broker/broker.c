@@ -37,7 +37,8 @@ node_broker_takes_back(struct node_broker *b)
 
 	if (b->previous_epoch < 0 || b->served || !node_pledge_broken(n))
 		return false;
-	rk_say(RK_WARN, "Records that this broker was to have are gone: it registers again, as one that lost some.");
+	rk_say(RK_WARN, "Log recovery found that acknowledged records are missing on this broker. It registers again "
+	    "as after an unclean shutdown, and rejoins each ISR after it has caught up.");
 	n->broker_incarnation = rk_env_uuid(n->env);
 	b->previous_epoch = -1;
 	n->shared.broker_epoch = -1; /* a clean stop before the next registration must not name the one just taken back */
@@ -56,7 +57,7 @@ node_broker_load(struct node_broker *b)
 		return true;
 	n->logs_loaded = true;
 	if (core_load(n->core, n->image) != RK_OK)
-		node_fail(n, "the logs cannot be opened");
+		node_fail(n, "the partition logs cannot be opened");
 	/* Their recovery may have taken any time: it does not count as waiting for the controllers. */
 	if (b->give_up.at_ms != INT64_MAX)
 		rk_timer_set(&n->timers, &b->give_up, rk_now(n->env) + n->conf->initial_broker_registration_timeout_ms);
@@ -192,15 +193,15 @@ node_broker_why(const struct node *n)
 {
 	static const char *const why[] = {
 		[OUT] = "this broker is not registered yet: it has not caught up with the metadata",
-		[ENTERING] = "this broker's registration is under way",
+		[ENTERING] = "this broker's registration is in progress",
 		[CATCHING] = "this broker is registered and fenced: it has not caught up with the metadata",
-		[STANDING] = "this broker has its logs and waits to be unfenced",
+		[STANDING] = "this broker has loaded its logs and is waiting to be unfenced",
 	};
 
 	if (n->stopping)
 		return "the server is stopping";
 	if (n->failed)
-		return "this node cannot go on; its log says why";
+		return "this node had a fatal error; see its log";
 	if (n->ready)
 		return NULL;
 	if (!node_quorum_led(n))
@@ -217,7 +218,7 @@ node_why(const struct node *n)
 	rk_assert(n->core != NULL);
 	if (full == NULL)
 		return why;
-	snprintf(text, sizeof text, "the disk of %s is full and takes no records; delete topics or records, or shorten their "
-	    "retention: that works on a full disk, and frees space at once", full);
+	snprintf(text, sizeof text, "the disk of %s is full and rejects writes; delete topics or records, or shorten "
+	    "their retention: that works on a full disk, and frees space at once", full);
 	return text;
 }

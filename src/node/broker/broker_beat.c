@@ -99,7 +99,7 @@ stale(struct node_broker *b)
 	if (b->phase < CATCHING) /* the heartbeat is older than the registration that has begun since */
 		return;
 	node_desk_forget(n, &b->reg); /* after an expired lease the old registration may be on its way again */
-	rk_say(RK_WARN, "The controllers do not know this broker by its epoch %" PRId64 " any more: registering again.",
+	rk_say(RK_WARN, "The active controller no longer accepts broker epoch %" PRId64 ". Registering again.",
 	    n->shared.broker_epoch);
 	b->previous_epoch = n->shared.broker_epoch; /* it has lost nothing since */
 	b->phase = OUT;

@@ -30,7 +30,7 @@ plan_enter(struct node_errand *e, struct meta_plan *p)
 	node_say_broker(n, b->previous_epoch, &rq, p->arena);
 	meta_register_broker(p, 4, &rq, &ra);
 	if (ra.error_code != 0) {
-		rk_say(RK_FATAL, "The controller refuses this broker's registration: %s.",
+		rk_say(RK_FATAL, "The controller rejected this broker's registration: %s.",
 		    rk_err_name(rk_err_of_wire(ra.error_code)));
 		node_fail(n, "the broker cannot register");
 		return;
@@ -103,10 +103,10 @@ node_broker_registered(struct node_ask *ask, enum rk_err err, const void *answer
 	}
 	b->phase = OUT;
 	rk_say_limited(&b->refused, rk_now(n->env), RK_WARN,
-	    "The controller (node %" PRId32 ") does not register this broker: %s%s", n->shared.leader_id,
+	    "The active controller (node %" PRId32 ") rejected this broker's registration: %s%s", n->shared.leader_id,
 	    rk_err_name(err), err == RK_DUPLICATE_BROKER_REGISTRATION
-	    ? ". A broker with this node.id was there a moment ago, or runs elsewhere: stop that one. Trying again until its "
-	    "session is over." : ".");
+	    ? ". Another broker with this node.id is running, or stopped a moment ago. Stop it, or correct node.id. "
+	    "Retrying until its session expires." : ".");
 	node_broker_arm(b, AGAIN_MS);
 }
 

@@ -128,8 +128,8 @@ answered(struct node_ask *a, enum rk_err err, const void *answer, int16_t versio
 		return;
 	}
 	if (d->pause_ms >= LAST_PAUSE_MS)
-		rk_say_limited(&d->refused, rk_now(n->env), RK_WARN, "The controller does not take where replicas lie on "
-		    "this broker (%s); it is told again.", rk_err_name(err));
+		rk_say_limited(&d->refused, rk_now(n->env), RK_WARN, "Failed to report the log directories of this "
+		    "broker's replicas to the controller (AssignReplicasToDirs): %s. Retrying.", rk_err_name(err));
 	rk_timer_set(&n->timers, &d->timer, rk_now(n->env) + d->pause_ms);
 	d->pause_ms = rk_min(d->pause_ms * 2, LAST_PAUSE_MS);
 }
@@ -154,9 +154,9 @@ lost_some(struct node_dirs *d)
 	d->lost = core_dirs_lost(n->core);
 	for (uint32_t i = 0; i < n->dirs; i++)
 		if (st_dir_failed(n->dir[i]) && strcmp(st_dir_path(n->dir[i]), n->conf->metadata_dir) == 0)
-			node_fail(n, "the directory of the metadata has failed");
+			node_fail(n, "the metadata log directory has failed");
 	if (d->lost == n->dirs)
-		node_fail(n, "no directory of log.dirs is left");
+		node_fail(n, "all directories in log.dirs have failed");
 	if (!n->failed)
 		node_broker_changed(n);
 }

@@ -34,14 +34,15 @@ static bool
 missing(struct node_disks *d, const char *path)
 {
 	if (d->cluster_id[0] != '\0' && path == d->metadata) /* the next of log.dirs would be taken for it */
-		return UNFIT(d, "%.400s has no meta.properties. If its disk is not mounted, mount it; if it is lost, the metadata "
-		    "is: make this node anew (doc/recovery.md).", path);
+		return UNFIT(d, "%.400s has no meta.properties. If its disk is not mounted, mount it. If the disk is "
+		    "lost, so is this node's metadata log: replace the node (doc/recovery.md).", path);
 	if (d->cluster_id[0] != '\0')
-		return UNFIT(d, "%.400s has no meta.properties. If its disk is not mounted, mount it; if it is lost, take it out of "
-		    "log.dirs; if it is new: rookery-storage format --ignore-formatted --no-initial-controllers -t %s -c FILE", path,
+		return UNFIT(d, "%.400s has no meta.properties. If its disk is not mounted, mount it. If the disk is "
+		    "lost, remove it from log.dirs. If it is new, run: rookery-storage format --ignore-formatted "
+		    "--no-initial-controllers -t %s -c FILE", path,
 		    d->cluster_id);
-	return UNFIT(d, "%.400s has no meta.properties. If its disk is not mounted, mount it; if this node is new: "
-	    "rookery-storage format -t ID -c FILE, with the id of its cluster (for a new cluster: rookery-storage "
+	return UNFIT(d, "%.400s has no meta.properties. If its disk is not mounted, mount it. If this node is new, "
+	    "run: rookery-storage format -t ID -c FILE, with the cluster ID (for a new cluster: rookery-storage "
 	    "random-uuid)", path);
 }
 
@@ -63,7 +64,8 @@ node_disks_fit(struct rk_env *env, struct node_disks *d)
 		if (err == RK_NOT_FOUND || (err == RK_KAFKA_STORAGE_ERROR && can_spare(d, path)))
 			continue;
 		if (err == RK_KAFKA_STORAGE_ERROR)
-			return UNFIT(d, "%.400s/meta.properties cannot be read: look at its disk, owner and mode.", path);
+			return UNFIT(d, "%.400s/meta.properties cannot be read. Check the disk, and the owner and "
+			    "permissions of the file.", path);
 		if (err != RK_OK)
 			return UNFIT(d, "%s.", why);
 		if (first == NULL) {
@@ -72,11 +74,13 @@ node_disks_fit(struct rk_env *env, struct node_disks *d)
 			snprintf(d->cluster_id, sizeof d->cluster_id, "%s", m.cluster_id);
 		}
 		if (strcmp(d->cluster_id, m.cluster_id) != 0)
-			return UNFIT(d, "%.400s belongs to cluster %s, but %.400s to cluster %s: take the foreign one out of log.dirs.",
+			return UNFIT(d, "Cluster ID mismatch: %.400s belongs to cluster %s, but %.400s to cluster %s. "
+			    "Remove the wrong one from log.dirs.",
 			    path, m.cluster_id, first, d->cluster_id);
 		if (m.node_id != d->node_id)
-			return UNFIT(d, "%.400s belongs to node %" PRId32 ", but node.id is %" PRId32 ": correct log.dirs or node.id; a "
-			    "new node needs empty directories.", path, m.node_id, d->node_id);
+			return UNFIT(d, "Node ID mismatch: %.400s belongs to node %" PRId32 ", but node.id is "
+			    "%" PRId32 ". Correct log.dirs or node.id. A new node needs empty directories.",
+			    path, m.node_id, d->node_id);
 	}
 	rk_assert(absent != NULL || first != NULL);
 	return absent == NULL || missing(d, absent);
@@ -122,8 +126,9 @@ node_disks_kafkas(struct rk_env *env, struct node_disks *d, struct node_found *f
 	if (!fit)
 		return UNFIT(d, "%s", found->why);
 	if (d->tiered)
-		return UNFIT(d, "Records in Kafka's remote storage cannot be read here. Switch remote.storage.enable off for every "
-		    "topic with Kafka first, then take remote.log.storage.system.enable out of the file.");
+		return UNFIT(d, "Tiered storage is not supported: records in Kafka's remote storage cannot be read. "
+		    "With Kafka running, turn off remote.storage.enable for every topic. Then remove "
+		    "remote.log.storage.system.enable from the configuration file.");
 	_Static_assert(sizeof d->why >= ST_KAFKAS_WHY, "room for why");
 	return node_disks_readable(env, d) && node_takeover_whole(env, d->dirs, d->why);
 }
@@ -218,8 +223,9 @@ keep_gaps(struct node *n)
 	enum rk_err err = st_dirs_keep_gaps(n->dir, n->dir_opened, n->dirs, n->kafkas->there);
 
 	if (err != RK_OK)
-		rk_say(RK_FATAL, "A partition's folder that was moved by hand cannot be written (%s). Nothing is lost: check the "
-		    "disks, their free space and the permissions, and start again.", rk_err_text(err));
+		rk_say(RK_FATAL, "Failed to write to a partition directory that was moved between log directories "
+		    "(%s). No data is lost. Check the disks, their free space and the permissions, and start again.",
+		    rk_err_text(err));
 	return err == RK_OK;
 }
 
@@ -260,7 +266,7 @@ last_life(const struct node *n, int64_t *previous_epoch)
 		any = true;
 	}
 	if (!any)
-		rk_say(RK_FATAL, "None of the directories in log.dirs can be read: look at the disks.");
+		rk_say(RK_FATAL, "None of the directories in log.dirs can be read. Check the disks.");
 	return any;
 }
 

@@ -91,8 +91,8 @@ node_pledge_renew(struct node *n, int64_t clean, bool asks)
 		if (!st_dir_failed(n->dir[i]))
 			holds = holds && st_pledge_holds(n->dir[i], last.incarnation, &rebooted);
 	if (holds && clean < 0 && !alone(n)) {
-		rk_say(RK_INFO, "The last stop was not clean, but nothing that was acknowledged is lost%s.",
-		    rebooted ? "" : " (this machine has run on)");
+		rk_say(RK_INFO, "The last shutdown was unclean, but no acknowledged records were lost%s.",
+		    rebooted ? "" : " (the machine did not reboot)");
 		previous = last.epoch;
 	}
 	struct rk_uuid before = holds && asks && previous >= 0 ? asker(n, last.incarnation) : none;
@@ -101,8 +101,9 @@ node_pledge_renew(struct node *n, int64_t clean, bool asks)
 	for (uint32_t i = 0; i < n->dirs; i++)
 		if (!st_dir_failed(n->dir[i])
 		    && st_pledge_give(n->dir[i], holds ? last.incarnation : none, n->broker_incarnation, asks) != RK_OK)
-			rk_say(RK_WARN, "%s: it could not be written down that this broker has it now: should it crash, it is taken "
-			    "for one that lost records.", st_dir_path(n->dir[i]));
+			rk_say(RK_WARN, "%s: failed to store this broker's incarnation ID. After a crash, the broker "
+			    "will be treated as having lost records. Check the disk and its free space.",
+			    st_dir_path(n->dir[i]));
 	return previous;
 }
 
@@ -115,7 +116,7 @@ node_pledge_begin(struct node *n)
 		if (st_dir_failed(d) || (st_pledge_broken(d) ? n->ready : rk_uuid_zero(st_pledge_asker(d))))
 			continue;
 		if (st_pledge_give(d, n->broker_incarnation, n->broker_incarnation, false) != RK_OK)
-			st_pledge_break(d, "it could not be written down that this broker is registered");
+			st_pledge_break(d, "failed to store this broker's registration");
 	}
 }
 

@@ -65,8 +65,8 @@ plan_bootstrap(struct node *n, struct meta_plan *p)
 		err = plan_from(n, p, "__cluster_metadata-0/00000000000000000000-0000000000.checkpoint");
 	if (err != RK_NOT_FOUND)
 		return;
-	rk_say(RK_WARN, "%s does not say with which features the cluster begins: it begins with metadata.version %s alone. "
-	    "rookery-features upgrade --release-version %s adds the others.", n->conf->metadata_dir,
+	rk_say(RK_WARN, "%s has no bootstrap metadata, so the cluster starts with metadata.version %s and no other "
+	    "features. To enable them, run: rookery-features upgrade --release-version %s", n->conf->metadata_dir,
 	    meta_version_name(meta_supported[0].max), meta_version_name(meta_supported[0].max));
 	meta_bootstrap_bare(p);
 }
@@ -239,7 +239,8 @@ become(struct node *n)
 
 	a->epoch = node_quorum_epoch(n);
 	if (a->before >= 0)
-		rk_say(RK_INFO, "This controller is active now (epoch %" PRId32 "); node %" PRId32 " was before.", a->epoch,
+		rk_say(RK_INFO, "This controller is now the active controller (epoch %" PRId32 "); the previous one "
+		    "was node %" PRId32 ".", a->epoch,
 		    a->before);
 	if (!a->beginning) {
 		a->beginning = true;

@@ -168,7 +168,7 @@ node_control_committed(struct node *n, int64_t high, int64_t *applied)
 	if (c->batch.len < 0 || high < c->end_offset)
 		return;
 	if (meta_plan_commit(&c->plan, c->end_offset, kp_batch_epoch(c->batch.at)) != RK_OK) {
-		node_fail(n, "the metadata image cannot be written (look at the disk of metadata.log.dir)");
+		node_fail(n, "the metadata image cannot be written (check the disk of metadata.log.dir)");
 		c->batch = RK_STR_NULL; /* its plan is over */
 		answer(n, RK_KAFKA_STORAGE_ERROR);
 		return;

@@ -99,7 +99,7 @@ node_controller_heard(struct node *n, int16_t type, const void *record)
 	if (b == NULL || type != KP_UNREGISTER_CONTROLLER_RECORD
 	    || ((const struct kp_unregister_controller_record *)record)->controller_id != n->conf->node_id)
 		return;
-	rk_say(RK_INFO, "This controller was taken off the list; it lives, and registers again.");
+	rk_say(RK_INFO, "This controller was unregistered while it is running. Registering again.");
 	b->told = false;
 	b->seen = -1;
 }

@@ -105,7 +105,8 @@ fence(struct session *s, const char *why)
 {
 	if (s->fencing)
 		return;
-	rk_say(RK_WARN, "Broker %" PRId32 " is fenced: %s. What it led goes to others.", s->id, why);
+	rk_say(RK_WARN, "Fencing broker %" PRId32 ": %s. Its partition leaderships move to other replicas.",
+	    s->id, why);
 	s->fencing = true;
 	s->errand = (struct node_errand){ .plan = plan_fence, .done = fenced };
 	node_errand_add(s->node, &s->errand);
@@ -143,7 +144,7 @@ dialled(struct node_ask *a, enum rk_err err, const void *res, int16_t version)
 	if (!refused || !s->node->sessions->leads || s->conn != NULL)
 		return;
 	s->dead = true;
-	fence(s, "its connection broke, and nobody listens at its address any more");
+	fence(s, "its connection was lost, and its listener refuses connections");
 }
 
 /* The endpoint that brokers reach it at, or its first; false: it is not registered, or fenced. */
@@ -208,7 +209,7 @@ look(struct node *n)
 		if (s->id == n->conf->node_id || !unfenced(n, s->id))
 			continue;
 		if (expired(s))
-			fence(s, "it was not heard of within broker.session.timeout.ms");
+			fence(s, "no heartbeat within broker.session.timeout.ms");
 		else if (!s->dialled && now - s->heard_ms >= silent)
 			dial(s);
 		next = rk_min(next, s->heard_ms + (s->dialled ? session : silent));

@@ -140,10 +140,10 @@ jump(struct node *n)
 		return;
 	q->jump.end = 0;
 	if (!node_snap_load(n, to)) {
-		node_fail(n, "it cannot take over the leader's snapshot");
+		node_fail(n, "the metadata snapshot from the quorum leader cannot be loaded");
 		return;
 	}
-	rk_say(RK_INFO, "The metadata starts over from the snapshot at offset %" PRId64 ".", to.end);
+	rk_say(RK_INFO, "Loaded the quorum leader's metadata snapshot at offset %" PRId64 ".", to.end);
 	n->quorum_listener->on_snapshot(n);
 }
 
@@ -184,7 +184,7 @@ flushed(void *arg, enum rk_err err)
 	q->flushed = f->number;
 	rk_mem_put(f);
 	if (err != RK_OK) {
-		node_fail(n, "the metadata log cannot be made durable (look at the disk of metadata.log.dir)");
+		node_fail(n, "fsync of the metadata log failed (check the disk of metadata.log.dir)");
 		return;
 	}
 	node_snap_flushed(n);
@@ -219,7 +219,7 @@ static void
 log_or_fail(struct node *n, enum rk_err err)
 {
 	if (err != RK_OK)
-		node_fail(n, "the metadata log takes no more records");
+		node_fail(n, "the metadata log cannot be written (check the disk of metadata.log.dir)");
 }
 
 static void
@@ -281,8 +281,8 @@ carry(struct node *n)
 	const struct raft_todo *t = &q->todo;
 
 	if (t->fault != NULL) {
-		rk_say(RK_FATAL, "The quorum saw what must never be: %s.", t->fault);
-		node_fail(n, "the metadata quorum is not sound");
+		rk_say(RK_FATAL, "A Raft invariant of the metadata quorum was violated: %s.", t->fault);
+		node_fail(n, "the state of the metadata quorum is inconsistent");
 		return;
 	}
 	if (t->save) {
@@ -315,6 +315,10 @@ say_role(struct node *n)
 
 	if (raft_leads(r))
 		rk_say(RK_INFO, "This node leads the metadata quorum in epoch %" PRId32 ".", r->vote.epoch);
+	else if (leader_now(r) >= 0 && r->vote.leader == n->quorum->stored_leader
+	    && r->vote.epoch == n->quorum->stored_epoch)
+		rk_say(RK_INFO, "The last known leader of the metadata quorum is node %" PRId32 " (epoch %" PRId32 ", from "
+		    "before this restart). Trying to contact it.", r->vote.leader, r->vote.epoch);
 	else if (leader_now(r) >= 0)
 		rk_say(RK_INFO, "Node %" PRId32 " leads the metadata quorum in epoch %" PRId32 ".", r->vote.leader, r->vote.epoch);
 	else
@@ -416,9 +420,10 @@ upgrade(struct meta_quorum *m, int16_t to, bool validate_only, struct rk_str *wh
 	enum rk_err err = raft_may_upgrade(&q->raft, to);
 
 	if (err == RK_REQUEST_TIMED_OUT)
-		*why = rk_lit("Another change of the voters is under way: try again.");
+		*why = rk_lit("Another voter change is in progress. Try again.");
 	else if (err != RK_OK)
-		*why = to == 1 ? rk_lit("Not every voter has told that it supports it.") : rk_lit("It can only be raised to 1.");
+		*why = to == 1 ? rk_lit("Not every voter has reported support for this kraft.version.")
+		    : rk_lit("kraft.version can only be upgraded to 1.");
 	if (err == RK_OK && !validate_only)
 		q->upgrade_to = to;
 	return err;
@@ -531,10 +536,13 @@ begin(struct node *n, struct rk_arena *a)
 	conf_of(q, n->conf, &s.self.ends, &s.conf);
 	if (!node_voters_find(n->env, n->conf, q->log, q->folder, a, &s))
 		return false;
+	q->stored_leader = s.vote.leader;
+	q->stored_epoch = s.vote.epoch;
 	raft_init(&q->raft, &s);
 	if (raft_set_now(&q->raft)->voters.count == 0 && q->bootstraps == 0) {
-		rk_say(RK_FATAL, "No quorum voters are known, and no way to them: format the directory with rookery-storage "
-		    "format --standalone, or set controller.quorum.bootstrap.servers to where controllers are.");
+		rk_say(RK_FATAL, "This node knows no quorum voters and no bootstrap controllers. Set "
+		    "controller.quorum.bootstrap.servers to the controllers' addresses. For the first controller of a "
+		    "new cluster, format the directory with rookery-storage format --standalone.");
 		return false;
 	}
 	q->began = true;

@@ -70,6 +70,7 @@ struct node_quorum {
 	uint32_t bootstraps;
 	/* what the rest of the node was last told */
 	int32_t told_leader, told_epoch;
+	int32_t stored_leader, stored_epoch; /* as read from the log at startup */
 	enum raft_role told_role;
 	/* for the metrics */
 	uint64_t appended;          /* those of records_in that were this leader's own */

@@ -163,9 +163,10 @@ answered(struct node_ask *a, enum rk_err err, const void *res, int16_t version)
 		heard = true;
 	}
 	if (heard && m.err == RK_INCONSISTENT_CLUSTER_ID)
-		rk_say_limited(&q->post.foreign, rk_now(n->env), RK_WARN, "A controller that this node asks is of another "
-		    "cluster than its directories (%s): correct log.dirs or controller.quorum.*; or empty them, and format "
-		    "them with that cluster's id.", n->cluster_id);
+		rk_say_limited(&q->post.foreign, rk_now(n->env), RK_WARN, "Cluster ID mismatch "
+		    "(INCONSISTENT_CLUSTER_ID): controller %s belongs to another cluster; this node's directories were "
+		    "formatted for cluster %s. Check controller.quorum.bootstrap.servers, controller.quorum.voters and "
+		    "log.dirs.", node_link_address(link_of(l)), n->cluster_id);
 	m.call = call;
 	if (heard) {
 		q->slice = mem->records;

@@ -247,8 +247,8 @@ make(struct node *n)
 	q->bytes_since = 0;
 	q->snapshot_ms = rk_now(n->env);
 	if (err != RK_OK) {
-		rk_say(RK_ERROR, "The metadata snapshot %s cannot be written (%s); the log keeps growing until the next "
-		    "one succeeds. Look at the disk.", path, rk_err_name(err));
+		rk_say(RK_ERROR, "The metadata snapshot %s cannot be written (%s). The metadata log keeps growing "
+		    "until a snapshot succeeds. Check the disk and its free space.", path, rk_err_name(err));
 		return;
 	}
 	if (st_mlog_snapshot(q->log, (struct st_mlog_snap){ snap.end, snap.epoch }) != RK_OK)
@@ -315,9 +315,9 @@ give_up(struct node *n, const char *what, enum rk_err err)
 {
 	struct node_quorum *q = n->quorum;
 
-	rk_say(RK_FATAL, "The metadata snapshot %" PRId64 "-%" PRId32 " from the quorum's leader cannot be %s (%s). Look at "
-	    "the disk of %s.", q->down.id.end, q->down.id.epoch, what, rk_err_name(err), q->folder);
-	node_fail(n, "it cannot take over the leader's snapshot");
+	rk_say(RK_FATAL, "The metadata snapshot %" PRId64 "-%" PRId32 " from the quorum leader cannot be %s (%s). "
+	    "Check the disk of %s.", q->down.id.end, q->down.id.epoch, what, rk_err_name(err), q->folder);
+	node_fail(n, "the metadata snapshot from the quorum leader cannot be loaded");
 }
 
 void
@@ -339,8 +339,8 @@ node_snap_keep(struct node *n, const struct raft_todo *t, struct rk_str slice)
 		err = rk_file_open(n->env, path, RK_OPEN_CREATE, &d->file);
 		if (err == RK_OK)
 			err = rk_file_truncate(d->file, 0);
-		rk_say(RK_INFO, "Fetching the metadata snapshot %" PRId64 "-%" PRId32 ": this node is behind the log of the "
-		    "leader.", d->id.end, d->id.epoch);
+		rk_say(RK_INFO, "Fetching the metadata snapshot %" PRId64 "-%" PRId32 ": the quorum leader's log no "
+		    "longer has the records that this node needs.", d->id.end, d->id.epoch);
 	}
 	if (err == RK_OK) {
 		rk_assert(d->file != NULL && d->id.end == t->snap_part.end);
@@ -439,8 +439,8 @@ node_snap_load(struct node *n, struct raft_snap snap)
 		return false;
 	}
 	if (err != RK_OK) {
-		rk_say(RK_FATAL, "The metadata snapshot %s cannot be read (%s), and the log before it is gone. Put the file "
-		    "back from a copy of this directory.", path, rk_err_name(err));
+		rk_say(RK_FATAL, "The metadata snapshot %s cannot be read (%s), and the log before it has been "
+		    "deleted. Restore the file from a backup of this directory.", path, rk_err_name(err));
 		return false;
 	}
 	q->applied = snap.end;

@@ -64,8 +64,8 @@ unfit(const struct look *l, char why[ST_KAFKAS_WHY])
 	const struct meta_supported *s = meta_supported;
 
 	if (l->migrating)
-		return snprintf(why, ST_KAFKAS_WHY, "The cluster is on its way from ZooKeeper: finish that migration with Kafka 3.9 "
-		    "first.");
+		return snprintf(why, ST_KAFKAS_WHY, "The cluster is being migrated from ZooKeeper. Finish that "
+		    "migration with Kafka 3.9 first.");
 	if (l->level[0] == 0 && l->found->topics > 0)
 		return snprintf(why, ST_KAFKAS_WHY, "The metadata log has no metadata.version, as with Kafka 3.2 and earlier: "
 		    "upgrade Kafka first, and raise it to %s or later with kafka-features upgrade.", meta_version_name(s->min));
@@ -74,10 +74,11 @@ unfit(const struct look *l, char why[ST_KAFKAS_WHY])
 		    "kafka-features upgrade.", l->level[0], meta_version_name(s->min));
 	for (uint32_t i = 0; i < meta_supported_count; i++)
 		if (l->level[i] > s[i].max)
-			return snprintf(why, ST_KAFKAS_WHY, "The cluster's %s is %d, and this release of rookery knows it up to %d: get "
-			    "a newer one first.", s[i].name, l->level[i], s[i].max);
-	return l->unknown[0] != '\0' && snprintf(why, ST_KAFKAS_WHY, "The cluster uses the feature %s, which this release of "
-	    "rookery does not know: get a newer one first, or switch it off with kafka-features disable.", l->unknown);
+			return snprintf(why, ST_KAFKAS_WHY, "The cluster's %s is %d, but this release of rookery "
+			    "supports at most %d. Upgrade rookery first.", s[i].name, l->level[i], s[i].max);
+	return l->unknown[0] != '\0' && snprintf(why, ST_KAFKAS_WHY, "The cluster uses the feature %s, which this "
+	    "release of rookery does not support. Upgrade rookery first, or turn the feature off with kafka-features "
+	    "disable.", l->unknown);
 }
 
 bool
@@ -119,12 +120,13 @@ node_takeover(struct st_mlog *log, const char *folder, bool controller, const st
 	if (err == RK_OK && found->there)
 		err = st_kafkas_set_aside(log, folder);
 	if (err != RK_OK)
-		rk_say(RK_FATAL, "%s cannot be made this node's (%s). Nothing is lost: look at the disk and at the permissions, and "
-		    "start again.", folder, rk_err_text(err));
+		rk_say(RK_FATAL, "Failed to prepare the metadata directory %s for rookery (%s). No data is lost. Check "
+		    "the disk and the permissions, and start again.", folder, rk_err_text(err));
 	else if (takes)
-		rk_say(RK_INFO, "Took over the metadata log of Apache Kafka: %" PRId64 " topics, metadata.version %s, up to offset %"
-		    PRId64 " in epoch %" PRId32 ". Its files are kept in %s/" ST_KAFKAS_KEPT "; rookery-storage give-back is the way "
-		    "back.", found->topics, found->version > 0 ? meta_version_name(found->version) : "not set", found->log.end,
+		rk_say(RK_INFO, "Imported the metadata log of Apache Kafka: %" PRId64 " topics, metadata.version %s, "
+		    "up to offset %" PRId64 " in epoch %" PRId32 ". Its files are kept in %s/" ST_KAFKAS_KEPT ". To "
+		    "return to Kafka, run rookery-storage give-back.",
+		    found->topics, found->version > 0 ? meta_version_name(found->version) : "not set", found->log.end,
 		    found->log.vote.epoch, folder);
 	return err == RK_OK;
 }

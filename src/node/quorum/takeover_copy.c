@@ -70,7 +70,7 @@ lacks(struct rk_env *env, struct conf_list dirs, const char **dir, const char *n
 		return rk_dir_list(env, *dir, set_aside, &a) == RK_OK && a.found ? NULL : "is missing";
 	if (base < 0)
 		return "has no segment";
-	return !clean || base >= point || reaches(env, folder, base, point) ? NULL : "is cut short";
+	return !clean || base >= point || reaches(env, folder, base, point) ? NULL : "is truncated";
 }
 
 static bool
@@ -100,9 +100,9 @@ is_whole(struct rk_env *env, struct conf_list dirs, const char *dir, char why[ST
 			wrong = lacks(env, dirs, &in, name, point, clean);
 		}
 	if (wrong != NULL)
-		snprintf(why, ST_KAFKAS_WHY, "%.100s/%.100s %s, though it had records up to offset %" PRId64 ". Copy the "
-		    "directory again, whole; or, to go on without them, remove recovery-point-offset-checkpoint and "
-		    ".kafka_cleanshutdown from %.100s.", in, name, wrong, point, dir);
+		snprintf(why, ST_KAFKAS_WHY, "%.100s/%.100s %s, but it had records up to offset %" PRId64 ". Copy the "
+		    "whole directory again. To start without those records, remove recovery-point-offset-checkpoint "
+		    "and .kafka_cleanshutdown from %.100s.", in, name, wrong, point, dir);
 	rk_arena_free(&a);
 	return wrong == NULL;
 }

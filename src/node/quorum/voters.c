@@ -252,7 +252,8 @@ from_checkpoint(struct rk_env *env, const char *folder, struct st_mlog_snap id, 
 		found_batches(f, bytes, true);
 	if (err == RK_OK && !f->bad)
 		return 1;
-	rk_say(RK_FATAL, "%s cannot be read (%s): put it back from a copy, or format the directory again.", path,
+	rk_say(RK_FATAL, "%s cannot be read (%s). Restore the file from a backup, or replace the node "
+	    "(doc/recovery.md).", path,
 	    rk_err_name(err == RK_OK ? RK_CORRUPT_MESSAGE : err));
 	return -1;
 }

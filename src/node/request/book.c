@@ -27,7 +27,7 @@ add(struct node *n, struct access_book *b, const struct kp_access_control_entry_
 	if (a.kind < ACCESS_TOPIC || a.kind >= ACCESS_KINDS || (a.pattern != ACCESS_LITERAL && a.pattern != ACCESS_PREFIXED))
 		return;
 	if (access_book_add(b, &a) != RK_OK)
-		node_fail(n, "there is no memory for the cluster's ACLs");
+		node_fail(n, "out of memory for the cluster's ACLs");
 }
 
 bool
@@ -54,7 +54,7 @@ node_book_resync(struct node *n)
 		return;
 	struct access_book *b = empty(n);
 	if (b == NULL) {
-		node_fail(n, "there is no memory for the cluster's ACLs");
+		node_fail(n, "out of memory for the cluster's ACLs");
 		return;
 	}
 	meta_view_begin(n->image, &v);
@@ -104,7 +104,7 @@ node_book_turn(struct node *n)
 		return;
 	n->acls_read = true;
 	access_book_ready(n->shared.book);
-	rk_say(RK_INFO, "The cluster's ACLs are read: there are %" PRIu32 ".", access_book_count(n->shared.book));
+	rk_say(RK_INFO, "Loaded the cluster's ACLs: %" PRIu32 " entries.", access_book_count(n->shared.book));
 }
 
 void

@@ -37,7 +37,8 @@ tried(struct node_call *k, const struct conf_pair *p, uint32_t count, bool whole
 	conf_free(with);
 	if (why.len < 0)
 		return why;
-	rk_say(RK_WARN, "Refused new keys that %.*s brought from %s, the old ones stay: %.*s", k->api.who->principal.len,
+	rk_say(RK_WARN, "Rejected the TLS configuration change by %.*s from %s; the current keystore and truststore "
+	    "stay in use: %.*s", k->api.who->principal.len,
 	    k->api.who->principal.at, k->api.who->peer, why.len, why.at);
 	return conf_refused_keys(why, a);
 }

@@ -139,7 +139,7 @@ ticket(void *arg, struct access_login *e, struct rk_str message, struct rk_str *
 		return access_refuse(e, why, RK_STR_NULL);
 	enum access_turn t = node_ticket_turn(l->ticket, message, &s);
 	if (t == ACCESS_WAIT)
-		return e->hurried ? access_refuse(e, "reading its ticket takes too long", RK_STR_NULL) : t;
+		return e->hurried ? access_refuse(e, "verifying the Kerberos ticket timed out", RK_STR_NULL) : t;
 	*answer = s->say;
 	e->silent = s->turn == RK_GSS_LATER;
 	if (t == ACCESS_REFUSED)
@@ -149,9 +149,9 @@ ticket(void *arg, struct access_login *e, struct rk_str message, struct rk_str *
 	if (t == ACCESS_MORE || e->user.len > 0)
 		return t;
 	e->user = rk_arena_str(u->arena, s->peer);
-	return access_refuse(e, "no rule of sasl.kerberos.principal.to.local.rules makes a name of its principal",
-	    rk_arena_print(u->arena, "Authentication failed: no rule of sasl.kerberos.principal.to.local.rules of this node "
-		"makes a user's name of %.*s", s->peer.len, s->peer.at));
+	return access_refuse(e, "no rule in sasl.kerberos.principal.to.local.rules matches the Kerberos principal",
+	    rk_arena_print(u->arena, "Authentication failed: no rule in this node's "
+	    "sasl.kerberos.principal.to.local.rules matches %.*s", s->peer.len, s->peer.at));
 }
 
 static bool
@@ -162,13 +162,13 @@ delegated(void *arg, struct access_login *l, struct rk_str id, struct access_scr
 	struct kp_delegation_token_record r;
 
 	if (!meta_tokens_on(n->conf)) {
-		l->why = "it has a delegation token, and delegation.token.secret.key is not set here";
+		l->why = "delegation tokens are disabled, because delegation.token.secret.key is not set";
 		return false;
 	}
 	if (!meta_token(&u->view, id, u->arena, &r))
 		return false;
 	if (meta_token_ended(&r, rk_wall(n->env))) {
-		l->why = "its delegation token has ended";
+		l->why = "the delegation token has expired";
 		return false;
 	}
 	const char *colon = memchr(r.owner.at, ':', (size_t)r.owner.len);
@@ -207,7 +207,7 @@ still_valid(struct node_login *l, const struct meta_view *v)
 	if (token && until != INT64_MIN)
 		l->exchange.ends_ms = until;
 	if (until == INT64_MIN)
-		l->exchange.why = "its credential was removed during the authentication";
+		l->exchange.why = "the credential was deleted during authentication";
 	return until != INT64_MIN;
 }
 
@@ -218,12 +218,13 @@ say_refused(struct node_conn *c, const char *why)
 {
 	struct node_login *l = c->login;
 	bool begun = l->state == BARE || l->state == TOKENS;
-	struct rk_str user = begun && l->exchange.user.len >= 0 ? l->exchange.user : rk_lit("not named");
+	struct rk_str user = begun && l->exchange.user.len >= 0 ? l->exchange.user : rk_lit("unknown");
 
 	node_login_count(c->node, c->listener, begun ? l->mechanism : ACCESS_MECHANISMS, l->renews, false);
 	rk_say_limited(rk_say_share(&c->node->refused_logins, c->who->host, (int32_t)strlen(c->who->host)),
 	    rk_now(c->node->env), RK_WARN,
-	    "Refused a login from %s on listener %s: %s (user %.*s).", rk_conn_peer(c->conn), listener_of(c)->name, why,
+	    "Failed authentication from %s on listener %s: %s (user %.*s).",
+	    rk_conn_peer(c->conn), listener_of(c)->name, why,
 	    (int)rk_min(user.len, SHOWN), user.at);
 }
 
@@ -239,7 +240,7 @@ refused(struct rk_timer *t, int64_t now_ms)
 	if (c->closing)
 		return;
 	c->closing = true;
-	rk_conn_close(c->conn, false, "its login was refused");
+	rk_conn_close(c->conn, false, "authentication failed");
 }
 
 /* The answer (API_NOW: it is filled in; API_CLOSE: there is none) and the end of the connection, after a while. */
@@ -280,7 +281,7 @@ enter(struct node_conn *c, struct rk_str *says)
 	if (name.len < 0)
 		return false;
 	if (name.len > PRINCIPAL_MAX) {
-		*says = rk_lit("Authentication failed: the user's name is too long");
+		*says = rk_lit("Authentication failed: the user name is too long");
 		return false;
 	}
 	if (l->renews && !rk_str_eq(name, c->who->principal)) {
@@ -345,8 +346,10 @@ hear(struct node_call *k, struct rk_str message)
 		s.says = l->exchange.says;
 	else if (s.turn == ACCESS_PASSED && !enter(k->conn, &s.says))
 		s.turn = ACCESS_REFUSED;
-	s.why = u.none ? "nobody can, for there is no listener.name.LISTENER.plain.sasl.jaas.config with user_NAME=\"...\""
-	    : l->exchange.why != NULL ? l->exchange.why : "it is another user's connection";
+	s.why = u.none ? "no PLAIN users are configured; add user_NAME=\"...\" to "
+	    "listener.name.LISTENER.plain.sasl.jaas.config"
+	    : l->exchange.why != NULL ? l->exchange.why : "the principal changed during reauthentication, or its name "
+	    "is too long";
 	if (s.turn == ACCESS_REFUSED && s.says.len < 0)
 		s.says = rk_arena_print(&k->api.arena,
 		    "Authentication failed during %s due to invalid credentials with SASL mechanism %s",
@@ -507,8 +510,8 @@ handshake(struct node_call *k)
 		return;
 	}
 	a->error_code = rk_err_wire(RK_UNSUPPORTED_SASL_MECHANISM);
-	refuse(k, l->state == IN ? API_CLOSE : API_NOW, "it wants a mechanism that is not enabled here "
-	    "(sasl.enabled.mechanisms)");
+	refuse(k, l->state == IN ? API_CLOSE : API_NOW, "the requested SASL mechanism is not in "
+	    "sasl.enabled.mechanisms");
 }
 
 /* --- credentials that are removed */
@@ -544,7 +547,7 @@ review(struct node_conn *c, const struct meta_view *v)
 	    c->who->principal.at, c->who->peer, listener_of(c)->name,
 	    token ? "delegation token has expired" : "SCRAM credential was deleted");
 	c->closing = true;
-	rk_conn_close(c->conn, false, "its credential was removed"); /* that response may be on its way already */
+	rk_conn_close(c->conn, false, "the credential is no longer valid"); /* a response may be on its way */
 }
 
 /* One pass over the connections, however many records there were. */
@@ -617,11 +620,13 @@ node_login_bars(const struct node_login *l, const struct kp_head *h, int64_t now
 	rk_assert(l->state != BARE);
 	if (l->state == IN)
 		return now_ms < l->ends_ms || (hello && renewable(l, now_ms)) ? NULL
-		    : "its session is over (connections.max.reauth.ms, or the end of its token), and it does not log in again";
+		    : "the SASL session expired (connections.max.reauth.ms or token expiry), and the client did not "
+		    "reauthenticate";
 	if (l->state == TOKENS)
-		return l->strays ? "it logs in again by another mechanism" : NULL;
+		return l->strays ? "the client changed the SASL mechanism during reauthentication" : NULL;
 	return hello || (l->state == NEW && h->key == KP_API_VERSIONS) ? NULL
-	    : "it does not log in, as this listener wants it (security.protocol=SASL_PLAINTEXT or SASL_SSL)";
+	    : "the client sent a request before SASL authentication; set its security.protocol to SASL_PLAINTEXT or "
+	    "SASL_SSL";
 }
 
 bool
@@ -643,7 +648,7 @@ node_login_takes(struct node_call *k)
 		token(k);
 	} else if (l->state == TOKENS) {
 		api_fail(&k->api, RK_ILLEGAL_SASL_STATE, RK_STR_NULL);
-		refuse(k, API_NOW, "it sends another request in the middle of it");
+		refuse(k, API_NOW, "unexpected request during the SASL exchange");
 	} else if (key == KP_API_VERSIONS) {
 		greet(k);
 	} else {

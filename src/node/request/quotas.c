@@ -55,7 +55,7 @@ set(struct node *n, const quota *q, double limit)
 		else if (k == QUOTA_PRODUCE || k == QUOTA_FETCH)
 			err = access_topics_set(n->shared.topics, k, topic, user, client, limit);
 	if (err != RK_OK)
-		node_fail(n, "there is no memory for the cluster's quotas");
+		node_fail(n, "out of memory for the cluster's quotas");
 }
 
 bool

@@ -159,7 +159,7 @@ node_serve_answer(struct node_call *k, enum api_fate fate)
 	}
 	if (fate == API_NOW && !k->passed && !encode(k)) {
 		if (!k->api.arena.refused)
-			rk_say(RK_ERROR, "The answer to %s from %s does not fit in memory set aside for one request; closing the "
+			rk_say(RK_ERROR, "The %s response to %s exceeds the memory limit for one request. Closing the "
 			    "connection.", k->api.api->name, rk_conn_peer(c->conn));
 		fate = API_CLOSE;
 	}
@@ -237,8 +237,9 @@ plan_call(struct node_errand *e, struct meta_plan *p)
 	rk_assert(fate == API_NOW);
 	if (p->bytes == bytes || !node_control_scarce(n, frees(k->api.head.key)))
 		return;
-	rk_say_limited(&n->full_disk, rk_now(n->env), RK_ERROR, "%s of %s is refused: the disk of %s is full; free "
-	    "space there (deleting topics and records, and shorter retention, still work).", k->api.api->name,
+	rk_say_limited(&n->full_disk, rk_now(n->env), RK_ERROR, "Rejected the %s request from %s: the disk of %s is "
+	    "full. Free space there; deleting topics and records, and shortening retention, still work.",
+	    k->api.api->name,
 	    k->api.who->peer, n->conf->metadata_dir);
 	api_refuse(&k->api, RK_KAFKA_STORAGE_ERROR, rk_lit("The disk of the controller's metadata is full."));
 	e->dropped = true;
@@ -390,8 +391,8 @@ odd_frame(struct node_conn *c, const struct kp_head *h, const char *what)
 	struct node *n = c->node;
 
 	rk_say_limited(&n->odd_frames, rk_now(n->env), RK_WARN,
-	    "Closing the connection from %s on listener %s: %s (api key %d, version %d, correlation id %d). "
-	    "Kafka does the same; look at which client runs there.",
+	    "Closing the connection from %s on listener %s: %s (api key %d, version %d, correlation id %d). Check the "
+	    "client at that address.",
 	    rk_conn_peer(c->conn), n->conf->listener[c->listener].name, what, h->key, h->version,
 	    h->correlation_id);
 	c->closing = true;
@@ -420,7 +421,7 @@ decode(struct node_conn *c, struct node_call *k, uint32_t len)
 	enum rk_err err = kp_head_read(k->frame, len, &a->head);
 
 	if (err != RK_OK && err != RK_UNSUPPORTED_VERSION) {
-		odd_frame(c, &a->head, "the request header cannot be read");
+		odd_frame(c, &a->head, "the request header cannot be parsed");
 		return false;
 	}
 	const char *barred = node_login_bars(c->login, &a->head, a->now_ms);
@@ -431,7 +432,7 @@ decode(struct node_conn *c, struct node_call *k, uint32_t len)
 	a->api = kp_api(a->head.key);
 	k->row = api_row(a->head.key);
 	if (k->row == NULL || a->api == NULL || !api_served(k->row, a->controller)) {
-		odd_frame(c, &a->head, "this API is not served here");
+		odd_frame(c, &a->head, "this API is not supported on this listener");
 		return false;
 	}
 	if (err != RK_OK || a->head.version < k->row->min || a->head.version > k->row->max) {
@@ -441,7 +442,7 @@ decode(struct node_conn *c, struct node_call *k, uint32_t len)
 		}
 		if (a->head.version < k->row->min)
 			node_calls_old(k);
-		odd_frame(c, &a->head, "this version of the API is not served here");
+		odd_frame(c, &a->head, "this API version is not supported");
 		return false;
 	}
 	a->req = rk_arena_raw(&a->arena, kp_desc_size(a->api->req));
@@ -453,11 +454,11 @@ decode(struct node_conn *c, struct node_call *k, uint32_t len)
 		else if (err == RK_MESSAGE_TOO_LARGE)
 			too_long(c, k);
 		else
-			odd_frame(c, &a->head, "the request body cannot be read");
+			odd_frame(c, &a->head, "the request body cannot be parsed");
 		return false;
 	}
 	if (api_senseless(a)) {
-		odd_frame(c, &a->head, "an ACL, or a filter of them, says 0 (unknown) of what it is about");
+		odd_frame(c, &a->head, "an ACL or ACL filter contains an UNKNOWN element");
 		return false;
 	}
 	return true;
@@ -544,7 +545,7 @@ node_opened(struct node *n, struct rk_conn *conn, uint32_t listener)
 		.who = node_who(n, conn, listener) };
 	if (c->who == NULL) {
 		c->closing = true;
-		rk_conn_close(conn, true, "its certificate makes no user");
+		rk_conn_close(conn, true, "the client certificate maps to no principal");
 	}
 	rk_list_init(&c->calls);
 	rk_list_init(&c->sending);

@@ -169,17 +169,19 @@ why_not(const struct node_visit *v, enum rk_err err)
 	struct conf_listener between;
 
 	if (err == RK_REQUEST_TIMED_OUT || v->vouched == RK_REQUEST_TIMED_OUT)
-		return "it does not answer in time";
+		return "the request timed out";
 	if (err == RK_UNSUPPORTED_VERSION)
-		return "it is too old for this question";
+		return "the broker does not support this request's version";
 	if (err != RK_OK)
-		return node_link_refused(v->way->wire) ? "it does not run" : "this node's connection to it fails";
+		return node_link_refused(v->way->wire) ? "the connection was refused"
+		    : "the connection from this node failed";
 	if (v->vouched == RK_CLUSTER_AUTHORIZATION_FAILED)
-		return "it does not take this node for one of the cluster: name this node's user in super.users there";
+		return "the broker denies CLUSTER_ACTION to this node; add this node's principal to super.users there";
 	bool equals = v->nobody && n->shared.book == NULL && conf_reaches(n->conf, false, &between)
 	    && between.protocol == CONF_PLAINTEXT;
 	return v->vouched == RK_OK || (v->vouched == RK_ILLEGAL_SASL_STATE && equals) ? NULL
-	    : "it answers no question in a user's name: it is Apache Kafka's, or of an older release";
+	    : "the broker does not support web console requests, because it runs Apache Kafka or an older rookery "
+	    "release";
 }
 
 static void
@@ -211,15 +213,16 @@ node_visit_ask(struct node_visits *all, struct node_visit *v, const struct acces
 	if (n->stopping || n->failed || n->ended)
 		return "this node is stopping";
 	if (!registered(n, broker, a, &r))
-		return "this node knows no such broker";
+		return "the broker is not registered";
 	v->nobody = rk_str_is(who->principal, "User:ANONYMOUS");
 	if (v->nobody && guarded(n, &r))
-		return "it is protected, and rookery.page.listener of this node names a listener that has no login";
+		return "the broker requires authentication, but this node's rookery.page.listener names a listener "
+		    "without authentication";
 	bool named = conf_reaches(n->conf, false, &between);
 	while (named && i < r.end_points.len && strcasecmp(rk_arena_str(a, r.end_points.at[i].name).at, between.name) != 0)
 		i++;
 	if (!named || i == r.end_points.len)
-		return "it has no listener of the name in this node's inter.broker.listener.name";
+		return "the broker has no listener that matches this node's inter.broker.listener.name";
 	const char *host = rk_arena_str(a, r.end_points.at[i].host).at;
 	rk_out_init(&o, a);
 	rk_out_put(&o, VOUCH, sizeof VOUCH - 1);
@@ -228,7 +231,7 @@ node_visit_ask(struct node_visits *all, struct node_visit *v, const struct acces
 	rk_out_put(&o, who->principal.at, (uint32_t)who->principal.len);
 	struct rk_str bytes = rk_out_flat(&o, a);
 	if (a->over)
-		return "the question is too long";
+		return "the request is too large";
 	word->auth_bytes = bytes;
 	v->all = all;
 	v->way = way_to(all, r.broker_id, who, host, r.end_points.at[i].port);
@@ -349,7 +352,7 @@ bool
 node_visit_token(struct node *n, uint32_t listener, struct rk_str token, struct access_login *l)
 {
 	l->hurried = true; /* a person tries again */
-	l->why = "it names no user, and OAUTHBEARER is not enabled here";
+	l->why = "no user name was given, and OAUTHBEARER is not enabled on the listener";
 	return enabled(n, listener, ACCESS_OAUTHBEARER) && node_bearer_hear(n, listener, l, token) == ACCESS_PASSED;
 }
 
@@ -361,8 +364,9 @@ node_visit_login(struct node *n, uint32_t listener, enum access_mechanism m, con
 
 	rk_assert(port != NULL);
 	node_login_count(n, listener, m, false, why == NULL);
-	user = user.len > 0 ? user : rk_lit("not named");
+	user = user.len > 0 ? user : rk_lit("unknown");
 	if (why != NULL)
 		rk_say_limited(rk_say_share(&n->refused_logins, peer, (int32_t)(port - peer)), rk_now(n->env), RK_WARN,
-		    "Refused a login from %s on the page: %s (user %.*s).", peer, why, (int)rk_min(user.len, SHOWN), user.at);
+		    "Failed authentication from %s on the web console: %s (user %.*s).",
+		    peer, why, (int)rk_min(user.len, SHOWN), user.at);
 }

@@ -270,7 +270,7 @@ def emptied():
 def ended(node, name):
     """The only directory has failed: the node ends by itself, with an error that says so."""
     check(f"{name}: the server ends", node.status() == 1, f"status {node.status()}")
-    said = node.said("This node cannot go on", "directory")
+    said = node.said("Stopping after a fatal error", "directory")
     check(f"{name}: it says why", said is not None, said or node.words()[-300:])
 
 

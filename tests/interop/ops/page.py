@@ -190,7 +190,7 @@ def questions(n):
             ("Metadata", {"request": {}}, 404, "read-only"), ("OffsetCommit", {"request": {}}, 404, "read-only"),
             ("DescribeCluster", b"{", 400, "Invalid JSON"), ("DescribeCluster", b"", 400, "Invalid JSON"), ("DescribeCluster", b"[" * 5000, 400, "Invalid JSON"),
             ("DescribeCluster", b"7", 400, "to be an object"), ("DescribeCluster", {"request": {'a"\n': 1}}, 400, 'a"\n is no field'),
-            ("DescribeCluster", {"request": {}, "broker": 99}, 502, "no such broker"), ("DescribeCluster", {"request": {}, "broker": "1"}, 400, "a broker ID"),
+            ("DescribeCluster", {"request": {}, "broker": 99}, 502, "is not registered"), ("DescribeCluster", {"request": {}, "broker": "1"}, 400, "a broker ID"),
             ("DescribeGroups", {"request": {"groups": [None]}}, 400, "groups cannot"), ("Fetch", {"request": {}}, 400, "one partition"),
             ("login", {"user": "a", "password": "b"}, 400, "there is no login")]:
         got = ask(what, body)
@@ -427,7 +427,7 @@ def three():
         b.scheme("dark")
         b.shot("cluster-with-a-dead-broker-dark")
         b.scheme("light")
-        r.check("who asks it hears why not", ask("ListGroups", {"broker": 3, "request": {}}) == (502, {"error": "Cannot query broker 3: it does not run."}))
+        r.check("who asks it hears why not", ask("ListGroups", {"broker": 3, "request": {}}) == (502, {"error": "Cannot query broker 3: the connection was refused."}))
         b.go(page + "#topic?name=orders&tab=messages&partition=2")
         shows("its messages come from the next leader", cells("messages", "Value"), [["at broker 3"]] * 10)
         c[2].pause()
@@ -464,7 +464,7 @@ def kafka():
         c[1].configure(*c[1].extra, AUTHORIZER, "super.users=User:ANONYMOUS")
         assert c[1].start(60) and ready()
         got = ask("ListGroups", {"broker": 3, "request": {}})
-        r.check("where rights differ, what it tells the node is not shown", got[0] == 502 and "Apache Kafka's" in got[1]["error"], str(got))
+        r.check("where rights differ, what it tells the node is not shown", got[0] == 502 and "runs Apache Kafka" in got[1]["error"], str(got))
         ends_well()
     finally:
         c.close()
@@ -521,7 +521,7 @@ super.users=User:ANONYMOUS;User:root
     r.check("and hello tells only how to log in", ask("hello")[1] == {"logins": True, "tokens": True})
     r.check("a wrong password, an unknown user and a false token are refused alike", all(
         ask("login", {"user": u, "password": "his"}) == (401, {"error": "Invalid user name or password."}) for u in ("alice", "bob", "")))
-    r.check("the log says who, and not the password", n.said("Refused a login", "on the page", "wrong password", "alice", seconds=20) and '"his"' not in n.words())
+    r.check("the log says who, and not the password", n.said("Failed authentication", "on the web console", "wrong password", "alice", seconds=20) and '"his"' not in n.words())
     alice = session("alice", "hers")
     r.check("a user sees her topics, a super user all", topic_names(session=alice) == ["orders"]
             and topic_names(session=session("root", "its")) == ["orders", "secret"])
@@ -549,7 +549,7 @@ rookery.page.listener=NODES""")
     sh(ROOKERY, "storage", "format", "-t", "AAAAAAAAAAAAAAAAAAAAAQ", "-c", other.properties)
     assert other.start(120) and ready(port=PAGE + 10), other.words()
     got = ask("Fetch", {**fetch("secret"), "broker": 1}, port=PAGE + 10)
-    r.check("the page of a node without logins shows nothing of one with them", got[0] == 502 and "it is protected" in got[1]["error"])
+    r.check("the page of a node without logins shows nothing of one with them", got[0] == 502 and "the broker requires authentication" in got[1]["error"])
     other.stop()
     root = session("root", "its")
 

@@ -163,8 +163,8 @@ def a_thousand_wrong_passwords(neighbour):
     told, logins, end = [], 0, time.time() + 10
     while logins < 1000 and time.time() < end:
         time.sleep(0.2)
-        told = lines("Refused a login from .*wrong password|more logins were refused", at)
-        logins = sum("Refused a login" in t for t in told) + sum(int(n) for t in told for n in re.findall(r"(\d+) (?:lines like this|more logins)", t))
+        told = lines("Failed authentication from .*wrong password|more authentications failed", at)
+        logins = sum("Failed authentication" in t for t in told) + sum(int(n) for t in told for n in re.findall(r"(\d+) (?:lines like this|more authentications)", t))
     check("the log has some of them a second, and counts the others", logins == 1000 and len(told) <= 2 * took + 4, f"{logins} in {len(told)} lines")
     check("the metrics have them all", metric(r'kafka_server_socket_server_metrics_failed_authentication_total{listener="LOGIN",.*}') == 1000)
     with login() as c:
@@ -185,7 +185,7 @@ def a_certificate_without_a_name(neighbour):
         except OSError:
             got = b""
     check("who shows a certificate without a name is nobody", got == b"")
-    check("the log says why", said("no rule of ssl.principal.mapping.rules makes a user's name of", at))
+    check("the log says why", said("no rule in ssl.principal.mapping.rules matches the certificate subject", at))
 
 
 def hundred_thousand_acls(neighbour):

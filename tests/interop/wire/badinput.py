@@ -124,7 +124,7 @@ def frames():
     refused("a frame cut short", frame(3, 8, b"\0" * 50)[:30], finish=True)
     refused("a length cut short", b"\0\0", finish=True)
     for key in (999, -1, 4):
-        refused(f"API key {key}", frame(key, 0, b""), ["not served"])
+        refused(f"API key {key}", frame(key, 0, b""), ["is not supported"])
     refused("Produce of version 99", frame(0, 99, b"", flexible=True), ["version"])
     refused("Fetch of version 99", frame(1, 99, b"", flexible=True), ["version"] if not opt.log else [])
     refused("Produce of version -1", frame(0, -1, b""))
