@@ -48,7 +48,7 @@ struct core_topic {
 	struct core_partition **partition; /* by index; NULL: not known (yet) */
 	uint32_t partitions;
 	struct core_counts counts;
-	struct core_counts metered; /* what of them src/node/metrics/meter.c has seen */
+	struct core_counts metered; /* what of them src/node/request/meter.c has seen */
 	struct core_flows flows;
 	int64_t hash;  /* when hashed: as topic_hash.h has it */
 	bool hashed;

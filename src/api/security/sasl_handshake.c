@@ -1,4 +1,4 @@
-/* sasl_handshake.c - key 17: a login begins. Those that may are taken out before (src/node/auth/login.c); who comes
+/* sasl_handshake.c - key 17: a login begins. Those that may are taken out before (src/node/request/login.c); who comes
  * here is logged in already, or on a listener without logins. */
 #include "protocol/gen/sasl_handshake.h"
 #include "src/api/handlers.h"

@@ -1,4 +1,4 @@
-/* quotas_read.c - who used how much, out of the text of /metrics (src/node/metrics/meter.c writes it). */
+/* quotas_read.c - who used how much, out of the text of /metrics (src/node/request/meter.c writes it). */
 #include "src/cmd/ops/quotas.h"
 
 enum { NAMES_MAX = 10 * ACCESS_SERIES };
