@@ -9,11 +9,14 @@ node_stopped(void *arg, enum rk_err err)
 	struct host_world *w = arg;
 
 	w->stopped = true;
-	if (err != RK_OK) {
+	if (err == RK_OK)
+		return;
+	if (node_failed(w->node))
+		rk_say(RK_ERROR, "The node has stopped because of the fatal error above.");
+	else
 		rk_say(RK_ERROR, "The node could not shut down cleanly (%s). Its logs are recovered at the next start.",
 		    rk_err_name(err));
-		w->status = 1;
-	}
+	w->status = 1;
 }
 
 /* `timeout`, `sudo` and terminals like to deliver a signal both to us and to our process group: what follows

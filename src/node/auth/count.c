@@ -38,9 +38,9 @@ node_count_turn(struct node *n)
 	api_audit_report(&n->shared);
 	uint32_t denials = rk_say_left(&n->shared.denials, now), logins = rk_say_left(&n->refused_logins, now);
 	if (denials > 0)
-		rk_say(RK_WARN, "%" PRIu32 " more requests were denied than the lines before tell.", denials);
+		rk_say(RK_WARN, "%" PRIu32 " more requests were denied; their log lines were suppressed.", denials);
 	if (logins > 0)
-		rk_say(RK_WARN, "%" PRIu32 " more logins were refused than the lines before tell.", logins);
+		rk_say(RK_WARN, "%" PRIu32 " more authentications failed; their log lines were suppressed.", logins);
 }
 
 static void

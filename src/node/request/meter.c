@@ -84,8 +84,9 @@ load(struct node *n, struct access_bill *b)
 	rk_arena_init(&a, FILE_BYTES_MAX);
 	enum rk_err err = rk_env_slurp(n->env, path, &a, &text);
 	if (err != RK_NOT_FOUND && (err != RK_OK || !access_bill_read(b, text, &line))) {
-		rk_say(RK_WARN, "%s cannot be read (%s, line %" PRIu32 "): what was used this month is summed anew, and the file is "
-		    "kept as %s.", path, err == RK_OK ? "it is damaged" : rk_err_name(err), line, aside);
+		rk_say(RK_WARN, "The usage file %s cannot be read (%s, line %" PRIu32 "). This month's usage restarts "
+		    "from zero, and the file is kept as %s.",
+		    path, err == RK_OK ? "invalid content" : rk_err_name(err), line, aside);
 		(void)!rk_path_rename(n->env, path, aside);
 	}
 	rk_arena_free(&a);
@@ -107,8 +108,8 @@ begin_month(struct node *n, int64_t wall_ms)
 static void
 not_kept(struct node *n, enum rk_err err)
 {
-	rk_say_limited(&n->meter->troubles, rk_now(n->env), RK_WARN, "What principals used this month cannot be written to %s "
-	    "(%s); it is tried again in a minute.", n->conf->metadata_dir, rk_err_name(err));
+	rk_say_limited(&n->meter->troubles, rk_now(n->env), RK_WARN, "Failed to write this month's usage by principal "
+	    "to %s (%s). Retrying in a minute.", n->conf->metadata_dir, rk_err_name(err));
 }
 
 /* Waits for the disk: at the end of a month, and of the node. */

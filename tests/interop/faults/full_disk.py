@@ -186,7 +186,8 @@ def restart(s):
     s.refuses("kept")
     code = s.node.stop()
     s.check("SIGTERM ends the node, which says so if it could not stop cleanly",
-            code == 0 or (code == 1 and s.node.said("could not shut down cleanly")), f"{code} {s.last_words()}")
+            code == 0 or (code == 1 and any(x in s.node.words() for x in ("could not shut down cleanly", "because of the fatal error"))),
+            f"{code} {s.last_words()}")
     s.fill()
     s.start("the node starts after a stop on the full disk")
     s.serves("after the stop on the full disk")

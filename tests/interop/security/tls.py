@@ -105,9 +105,9 @@ GOOD = {"SSL": Way(TLS), "SSL, a key in PEM": Way(MUTUAL, "alice"), "SSL, a key 
 # what, how, what librdkafka says (in small letters), what the node's log says. A certificate of another authority is kept back by
 # librdkafka, for the node names the authorities that it takes; kafka-python shows it.
 BAD = (
-    ("PLAIN, another password", Way(LOGIN, login=("PLAIN", "alice", "x")), "invalid username or password", "Refused a login from"),
+    ("PLAIN, another password", Way(LOGIN, login=("PLAIN", "alice", "x")), "invalid username or password", "Failed authentication from"),
     ("SCRAM, another password", Way(LOGIN, login=("SCRAM-SHA-512", "alice", "x")), "invalid credentials with sasl mechanism scram-sha-512",
-     "Refused a login from"),
+     "Failed authentication from"),
     ("a node of another authority", Way(TLS, ca="other"), "certificate verify failed", "the peer does not trust the certificate authority that issued our certificate"),
     ("no key where one is required", Way(MUTUAL), "", "the peer sent no client certificate, but ssl.client.auth=required"),
     ("a certificate that has ended", Way(MUTUAL, "late"), "", "the certificate of CN=late expired on"),
