@@ -230,7 +230,7 @@ listener.name.sasl_plaintext.scram-sha-256.sasl.jaas.config=org.apache.kafka.com
             was = files(m)
             code, said = ours("storage", "inspect", m.data, m.data + "2")
             check(f"Kafka is {how}: inspect tells what it has, and changes nothing", code == 0 and f"Kafka's format: {12 + SHARES} topics" in said and files(m) == was, said if code else "")
-            if not check(f"{how}: rookery starts in its place, and says so", becomes(m, "rookery") and "Took over" in m.words(), m.words()[-400:] * (not m.runs())):
+            if not check(f"{how}: rookery starts in its place, and says so", becomes(m, "rookery") and "Imported the metadata log" in m.words(), m.words()[-400:] * (not m.runs())):
                 return
             equal(f"{how}, then rookery", before, state(tools, topics, since))
             d.go_on(f"{how}, then rookery", tools)
@@ -356,11 +356,11 @@ def refusals(folder):
                 ("the checkpoint is half copied", "damaged|truncated", lambda: rewrite(newest("*.checkpoint"), lambda b: b[:len(b) // 2])),
                 ("the vote is missing", "quorum-state is missing", lambda: os.remove(meta + "quorum-state")),
                 ("a partition is not copied", "t0-0 is missing", lambda: shutil.rmtree(t0)),
-                ("a partition is half copied", "t0-0 is cut short", lambda: rewrite(max(glob.glob(t0 + "/*.log")), lambda b: b[:-100])),
+                ("a partition is half copied", "t0-0 is truncated", lambda: rewrite(max(glob.glob(t0 + "/*.log")), lambda b: b[:-100])),
                 ("a disk is missing", "data2 has no meta.properties. If its disk is not mounted, mount it", lambda: shutil.rmtree(disks[1])),
                 ("the metadata's disk is not mounted", "data has no meta.properties. If its disk is not mounted, mount it", lambda: (shutil.rmtree(disks[0]), os.mkdir(disks[0]))),
                 ("a disk is another node's", "belongs to node 7", lambda: rewrite(disks[1] + "/meta.properties", lambda b: b.replace(b"node.id=1", b"node.id=7"))),
-                ("the file names remote storage", "Switch remote.storage.enable off", lambda: rewrite(m.properties, lambda b: b + b"remote.log.storage.system.enable=true\n")),
+                ("the file names remote storage", "turn off remote.storage.enable", lambda: rewrite(m.properties, lambda b: b + b"remote.log.storage.system.enable=true\n")),
                 ("a disk is another cluster's", "belongs to cluster", lambda: rewrite(disks[1] + "/meta.properties", lambda b: b.replace(b"AAAAQ", b"AAABQ"))),
                 ("the file is of ZooKeeper's time", "migrate its cluster to KRaft",
                  lambda: rewrite(m.properties, lambda b: f"broker.id=1\nport=9092\nlog.dir={m.data}\nzookeeper.connect=localhost:2181\n".encode())),
@@ -394,7 +394,7 @@ def strangers(folder):
         assert c.start() and c[3].term() == 0
         m = c[3]
         for what, words, change in (("a node of another cluster", "another cluster", lambda: rewrite(m.data + "/meta.properties", lambda b: b.replace(b"AAAAQ", b"AAABQ"))),
-                                    ("the copy of a node that runs elsewhere", "runs elsewhere",
+                                    ("the copy of a node that runs elsewhere", "Another broker with this node.id is running",
                                      lambda: (shutil.rmtree(m.data), shutil.copytree(c[2].data, m.data), m.configure("node.id=2")))):
             change(), m.start()
             said = until(lambda: re.search(rf".*{words}.*", m.words()), 20)
