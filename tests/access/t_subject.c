@@ -153,9 +153,9 @@ START_TEST(what_is_wrong_is_said)
 	ck_assert_msg(memmem(why.at, (size_t)why.len, "CN=(a is not a valid regular expression: missing closing", 56) != NULL,
 	    "%.*s", why.len, why.at);
 	ck_assert_ptr_null(access_subjects_new(rk_lit("RULE:CN=a/x"), &arena, &why));
-	ck_assert_msg(memmem(why.at, (size_t)why.len, "slashes are missing", 19) != NULL, "%.*s", why.len, why.at);
+	ck_assert_msg(memmem(why.at, (size_t)why.len, "a slash is missing", 18) != NULL, "%.*s", why.len, why.at);
 	ck_assert_ptr_null(access_subjects_new(rk_lit("CN=a"), &arena, &why));
-	ck_assert_msg(memmem(why.at, (size_t)why.len, "CN=a is no rule", 15) != NULL, "%.*s", why.len, why.at);
+	ck_assert_msg(memmem(why.at, (size_t)why.len, "CN=a is not a valid rule", 24) != NULL, "%.*s", why.len, why.at);
 	rk_arena_free(&arena);
 }
 END_TEST

@@ -109,7 +109,7 @@ END_TEST
 START_TEST(wrong_rules_stop_the_start)
 {
 	ck_assert_ptr_null(node_with("ssl.principal.mapping.rules=RULE:a", "auto.create.topics.enable=true"));
-	ck_assert_msg(strstr(last, "ssl.principal.mapping.rules of listener A: a rule is RULE:") != NULL, "%s", last);
+	ck_assert_msg(strstr(last, "ssl.principal.mapping.rules of listener A: a slash is missing:") != NULL, "%s", last);
 }
 END_TEST
 

@@ -53,7 +53,7 @@ read_rule(struct reader *r, struct rule *to)
 	struct rk_str pattern;
 
 	if (!part(r, &pattern) || !part(r, &to->name)) {
-		*r->why = rk_lit("a rule is RULE:expression/name/, perhaps with L or U behind it; slashes are missing");
+		*r->why = rk_lit("a slash is missing: expected RULE:expression/name/, optionally followed by L or U");
 		return false;
 	}
 	to->regex = access_regex_new(pattern, r->arena, r->why);
@@ -91,8 +91,8 @@ read_one(struct reader *r, struct access_subjects *s)
 		r->at += r->at < r->end;
 		return true;
 	}
-	*r->why = rk_arena_print(r->arena, "%.*s is no rule: DEFAULT or RULE:expression/name/ is, with a comma before the "
-		"next", (int)(r->end - from), from);
+	*r->why = rk_arena_print(r->arena, "%.*s is not a valid rule: expected DEFAULT or RULE:expression/name/, with commas "
+	    "between rules", (int)(r->end - from), from);
 	return false;
 }
 

@@ -103,7 +103,7 @@ def live(n, node, disk, topic, known):
         disk.umount()
         disk.mount()
     totals.update({end: 1, "records acknowledged": life.acked})
-    return life.wrong + [x for x in node.words().splitlines() if "Sanitizer" in x or "assertion failed" in x or "last stop was not clean." in x]
+    return life.wrong + [x for x in node.words().splitlines() if "Sanitizer" in x or "assertion failed" in x or "last shutdown was unclean." in x]
 
 
 def main(node, disk):

@@ -72,7 +72,7 @@ def half_a_handshake(neighbour):
     neighbour.undisturbed("200 with half a handshake")
     ended = sum(Wait(s).closed(25) for s in all)
     check("each of them is closed when it has been silent for too long", ended == len(all), f"{ended} of {len(all)}")
-    check("the log says who, where and why", said(r"no TLS connection of 127.0.0.1:\d+ to port %d \(listener TLS\): \w+" % TLS, at))
+    check("the log says who, where and why", said(r"TLS handshake failed with 127.0.0.1:\d+ on port %d \(listener TLS\): \w+" % TLS, at))
 
 
 class Wait:
@@ -164,7 +164,7 @@ def a_thousand_wrong_passwords(neighbour):
     while logins < 1000 and time.time() < end:
         time.sleep(0.2)
         told = lines("Failed authentication from .*wrong password|more authentications failed", at)
-        logins = sum("Failed authentication" in t for t in told) + sum(int(n) for t in told for n in re.findall(r"(\d+) (?:lines like this|more authentications)", t))
+        logins = sum("Failed authentication" in t for t in told) + sum(int(n) for t in told for n in re.findall(r"(\d+) (?:similar lines|more authentications)", t))
     check("the log has some of them a second, and counts the others", logins == 1000 and len(told) <= 2 * took + 4, f"{logins} in {len(told)} lines")
     check("the metrics have them all", metric(r'kafka_server_socket_server_metrics_failed_authentication_total{listener="LOGIN",.*}') == 1000)
     with login() as c:
