@@ -48,8 +48,6 @@ static const struct component components[] = {
 	/* Storage. The log directories are checked and locked before anything is written. */
 	{ "log directories", .on_open = node_disks_open, .on_close = node_disks_free },
 	{ "metadata image", .on_open = node_image_open, .on_close = node_image_free },
-	/* The transaction coordinator withdraws its markers while the core closes. */
-	{ "pending markers", .on_close = node_txn_free, .broker_only = true },
 	{ "core", .on_open = node_core_open, .on_close = node_core_close },
 
 	/* Cluster membership. The broker's end_of_turn depends on whether this node is the active controller. */
@@ -59,8 +57,8 @@ static const struct component components[] = {
 	    .end_of_turn = node_active_turn, .on_close = node_active_free },
 	{ "controller registration", .on_open = node_controller_open, .on_record = node_controller_heard,
 	    .on_close = node_controller_free },
-	{ "producer IDs and topic creation", .on_open = node_wishes_open, .on_close = node_wishes_free },
-	{ "internal topic creation", .on_close = node_making_free },
+	{ "producer IDs", .on_open = node_producer_ids_open, .on_close = node_producer_ids_close },
+	{ "automatic topic creation", .on_close = node_auto_create_close },
 	{ "broker lifecycle", .on_open = node_broker_open, .on_record = node_broker_heard,
 	    .end_of_turn = node_broker_turn, .on_close = node_broker_free },
 

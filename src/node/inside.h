@@ -26,8 +26,8 @@ struct node {
 	struct node_desk *desk;
 	struct node_sessions *sessions;
 	struct node_active *active;
-	struct node_wishes *wishes;
-	struct node_making *making; /* NULL: nothing was asked for yet */
+	struct node_producer_ids *producer_ids;
+	struct node_auto_create *auto_create; /* NULL until its first use */
 	struct node_controller *controller;
 	struct rk_uuid incarnation; /* of this process */
 	struct rk_uuid broker_incarnation; /* the same, unless it goes on under another name (pledge.c) */
@@ -35,7 +35,6 @@ struct node {
 	struct node_follow *follow; /* NULL: no partitions are followed here */
 	struct node_isr *isr;
 	struct node_txn *txn;           /* NULL: no broker */
-	struct node_txn_asks *txn_asks;
 	struct node_lag *lag;           /* NULL: no broker */
 	struct coord_share_world share_world;
 	struct node_share *share;       /* NULL: no share group has asked for anything */

@@ -29,11 +29,12 @@ connect_layers(struct node *n)
 	static const struct api_node what = {
 		.fetch_fits = node_throttle_fetch, .changes = node_throttle_changes, .finish = node_serve_finish,
 		.pass = node_serve_pass, .charged = node_budget_slice, .count_errors = node_calls_count_errors,
-		.auto_create = node_wishes_topic, .make_topics = node_making_topics, .topic_refused = node_making_refused,
+		.auto_create = node_auto_create_requested, .make_topics = node_auto_create_as_client,
+		.topic_refused = node_auto_create_error,
 		.quorum = node_post_asked,
 		.unpacked = node_forward_unpacked,
 		.heartbeat = node_sessions_beat,
-		.producer_id = node_wishes_id,
+		.producer_id = node_producer_ids_next,
 	};
 	static const struct node_quorum_listener listener = {
 		.on_record = node_heard, .on_snapshot = node_resync, .on_leader_change = node_desk_moved,

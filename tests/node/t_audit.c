@@ -296,7 +296,7 @@ START_TEST(an_automatically_created_topic_names_the_client)
 	ck_assert_ptr_null(strstr(lines[0], "this node"));
 	ck_assert_str_eq(entry(0), "CreateTopics topics [name fresh, num_partitions -1, replication_factor -1], "
 	    "automatic: done");
-	node_wishes_make(one_node(), rk_lit("dead"), true);
+	node_auto_create_dead_letter(one_node(), rk_lit("dead"));
 	one_pass(ONE_SECOND);
 	ck_assert_ptr_nonnull(strstr(lines[1], "Audit: Node:1 from internal: CreateTopics topics [name dead, "));
 }

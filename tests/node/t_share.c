@@ -113,7 +113,7 @@ START_TEST(the_first_ask_makes_the_topic_as_kafka_does)
 	const struct core_topic *t = named(COORD_SHARE_TOPIC);
 	ck_assert(t->internal && t->partitions == 50 && t->rules.delete_old && !t->rules.compact);
 	ck_assert(t->conf->retention_ms == -1 && t->conf->segment_bytes == 100 << 20 && t->conf->min_insync_replicas == 1);
-	ck_assert(one_node()->share->trips.count == 0 && one_node()->share->look.place == 0);
+	ck_assert(rk_list_empty(&one_node()->share->state.by_age) && one_node()->share->state.check_timer.place == 0);
 }
 END_TEST
 
@@ -140,7 +140,7 @@ START_TEST(summaries_hold_up_no_write)
 		ask(i, COORD_SHARE_SUM, 0, 0);
 	ask(0, COORD_SHARE_WRITE, 0, 7);
 	node_share_turn(one_node());
-	ck_assert(((struct node_trip *)asker[0].ask.carried)->job.waits);
+	ck_assert(((struct node_share_op *)asker[0].ask.carried)->job.waits);
 	later(1000);
 	ck_assert(turns == ASKS + 1 && asker[ASKS - 1].start == 5);
 }
@@ -154,7 +154,7 @@ START_TEST(asks_of_many_keys_are_under_way_together_and_may_be_taken_back_then)
 		ask(i, COORD_SHARE_INIT, i, i);
 	node_share_turn(one_node());
 	for (int i = 0; i < ASKS; i++)
-		ck_assert(((struct node_trip *)asker[i].ask.carried)->job.waits);
+		ck_assert(((struct node_share_op *)asker[i].ask.carried)->job.waits);
 	coord_share_forget(all(), &asker[9].ask);
 	later(1000);
 	ck_assert(turns == ASKS && asker[9].turn == 0);

@@ -328,7 +328,6 @@ over(void)
 		if (!conn[i].gone)
 			broken(&conn[i]);
 	broker_end();
-	node_txn_free(node);
 	node_links_free(node);
 	ck_assert_uint_eq(node->timers.count, 0);
 	rk_timers_free(&node->timers);

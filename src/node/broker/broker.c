@@ -93,7 +93,7 @@ node_broker_set_in(struct node_broker *b)
 	if (!b->served) {
 		b->served = n->ready = true;
 		core_cut_off(n->core, false);
-		node_wishes_prefetch_ids(n); /* the first producer may come during a controller outage */
+		node_producer_ids_prefetch(n); /* the first producer may come during a controller outage */
 		rk_timer_stop(&n->timers, &b->give_up);
 		rk_say(RK_INFO, "ready in %" PRId64 " ms: %" PRIu32 " partitions", rk_now(n->env) - n->started_ms,
 		    core_partitions_count(n->core));

@@ -41,7 +41,7 @@ plan_enter(struct node_errand *e, struct meta_plan *p)
 	hq.current_metadata_offset = INT64_MAX; /* broker and controller read one image */
 	meta_broker_heartbeat(p, 1, &hq, &ha);
 	rk_assert(ha.error_code != 0 || !ha.is_fenced);
-	node_wishes_plan_ids(n, p); /* the first idempotent producer shall not have to ask twice */
+	node_producer_ids_plan(n, p); /* the first idempotent producer shall not have to ask twice */
 }
 
 static void
@@ -50,7 +50,7 @@ entered(struct node_errand *e, enum rk_err err)
 	struct node_broker *b = rk_of(e, struct node_broker, enter);
 	struct node *n = b->node;
 
-	node_wishes_ids_kept(n, err == RK_OK);
+	node_producer_ids_planned(n, err == RK_OK);
 	b->phase = OUT;
 	if (err == RK_OK && !n->failed)
 		node_broker_set_in(b);

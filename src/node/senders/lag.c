@@ -1,143 +1,120 @@
-/* lag.c - asks leaders where their partitions end, for the lag of the groups that this node coordinates.
+/* lag.c - asks partition leaders for their end offsets, to compute the lag of the groups that this node coordinates.
  *
- * A scrape of the metrics is the occasion: what it wanted and did not find here (src/coord/group/ends.h) is asked for
- * then, in one ListOffsets for each leader, and is there for the next scrape. So many partitions at a time, one request
- * to a node at a time; a node that does not answer is asked again at a later scrape. */
+ * A metrics scrape records the offsets that it lacks (src/coord/group/ends.h). They are requested with one ListOffsets
+ * for each leader, in time for the next scrape. Nothing is retried or queued: a later scrape asks again. */
 #include "base/mem.h"
 #include "protocol/gen/keys.h"
 #include "protocol/gen/list_offsets.h"
-#include "protocol/gen/metadata_records.h"
 #include "src/coord/group/ends.h"
-#include "src/node/client/client.h"
+#include "src/node/inside.h"
+#include "src/node/senders/sender.h"
 #include "src/node/senders/senders.h"
-#include "src/node/senders/txn.h"
 
-enum { ASK_MAX = 2000, PAUSE_MS = 1000, TIMEOUT_MS = 5000, LATEST = -1, BY_CONSUMER = -1, ARENA_MAX = 16 << 20 };
+enum { PARTITIONS_MAX = 2000, INTERVAL_MS = 1000, TIMEOUT_MS = 5000, LATEST_TIMESTAMP = -1, CONSUMER_REPLICA_ID = -1 };
 
-struct letter { /* to one leader */
-	struct rk_list link;  /* in node_lag */
-	struct node *node;
-	int32_t id;
-	struct node_link *wire;
-	struct node_ask ask;
-	struct rk_arena arena;
-	struct kp_list_offsets_req req;
-	bool busy;
-};
 struct node_lag {
-	struct rk_list letters;
+	struct node_sender sender;
 	int64_t asked_ms;
 };
 
-static void
-answered(struct node_ask *a, enum rk_err err, const void *answer, int16_t version)
-{
-	struct letter *l = rk_of(a, struct letter, ask);
-	const struct kp_list_offsets_res *res = answer;
-	struct node *n = l->node;
+struct lookup {
+	struct node_item item;
+	int32_t partition;
+	struct rk_str topic; /* stored after the struct */
+};
 
-	(void)version;
-	l->busy = false;
-	if (err != RK_OK || n->stopping || n->failed)
+static void
+build(struct node_batch *b)
+{
+	struct kp_list_offsets_req *q = rk_arena_get(&b->arena, 1, sizeof *q);
+	struct kp_list_offsets_req_topics *t = rk_arena_get(&b->arena, (size_t)b->count, sizeof *t);
+	struct kp_list_offsets_req_topics_partitions *p = rk_arena_get(&b->arena, (size_t)b->count, sizeof *p);
+
+	if (b->arena.over)
 		return;
+	kp_defaults(&kp_list_offsets_req_d, q);
+	q->replica_id = CONSUMER_REPLICA_ID;
+	q->topics.at = t;
+	rk_list_each(&b->items, m) {
+		const struct lookup *l = rk_of(m, struct lookup, item.link);
+		*p = (struct kp_list_offsets_req_topics_partitions){ .partition_index = l->partition,
+			.current_leader_epoch = -1, .timestamp = LATEST_TIMESTAMP };
+		t[q->topics.len++] = (struct kp_list_offsets_req_topics){ .name = l->topic, .partitions = { p++, 1 } };
+	}
+	b->request = (struct node_request){ KP_LIST_OFFSETS, 1, -1, TIMEOUT_MS, q };
+}
+
+static void
+free_lookup(struct node_item *item)
+{
+	node_item_remove(item);
+	rk_mem_put(rk_of(item, struct lookup, item));
+}
+
+static void
+on_response(struct node_batch *b, const void *response)
+{
+	const struct kp_list_offsets_res *res = response;
+	struct node *n = b->sender->node;
+
 	for (int32_t i = 0; i < res->topics.len; i++)
 		for (int32_t k = 0; k < res->topics.at[i].partitions.len; k++) {
-			struct kp_list_offsets_res_topics_partitions *p = &res->topics.at[i].partitions.at[k];
+			const struct kp_list_offsets_res_topics_partitions *p = &res->topics.at[i].partitions.at[k];
 			if (p->error_code == 0)
 				coord_end_told(n->core, res->topics.at[i].name, p->partition_index, p->offset, rk_now(n->env));
 		}
+	for (struct node_item *item; (item = node_batch_take(b)) != NULL;)
+		free_lookup(item);
 }
 
-static struct letter *
-letter_to(struct node *n, int32_t id)
-{
-	rk_list_each(&n->lag->letters, m)
-		if (rk_of(m, struct letter, link)->id == id)
-			return rk_of(m, struct letter, link);
-	struct letter *l = rk_new(struct letter);
-	l->node = n;
-	l->id = id;
-	node_ask_init(&l->ask, answered);
-	rk_arena_init(&l->arena, ARENA_MAX);
-	kp_defaults(&kp_list_offsets_req_d, &l->req);
-	l->req.replica_id = BY_CONSUMER;
-	rk_list_add(&n->lag->letters, &l->link);
-	return l;
-}
-
-/* A row for every partition: an answer has them as the request does. */
 static void
-put(struct letter *l, const struct coord_end *e)
+on_failure(struct node_item *item, enum rk_err err)
 {
-	struct kp_list_offsets_req_topics_partitions *p = rk_arena_get(&l->arena, 1, sizeof *p);
+	(void)err;
+	free_lookup(item);
+}
 
-	if (l->req.topics.at == NULL)
-		l->req.topics.at = rk_arena_get(&l->arena, ASK_MAX, sizeof *l->req.topics.at);
-	if (l->arena.over)
+static const struct node_sender_kind kind = {
+	.purpose = "lag", .batch_max = PARTITIONS_MAX, .in_flight_max = 1,
+	.build = build, .on_response = on_response, .on_failure = on_failure, .on_close = free_lookup,
+};
+
+static void
+add_lookup(struct node *n, const struct coord_end *end)
+{
+	int32_t leader;
+
+	if (!node_partition_leader(n, end->topic, end->partition, &leader) || leader < 0
+	    || node_sender_busy(&n->lag->sender, leader))
 		return;
-	*p = (struct kp_list_offsets_req_topics_partitions){ .partition_index = e->partition, .current_leader_epoch = -1,
-		.timestamp = LATEST };
-	l->req.topics.at[l->req.topics.len++] = (struct kp_list_offsets_req_topics){
-		.name = rk_arena_str(&l->arena, e->topic), .partitions = { p, 1 } };
-}
-
-/* Puts what is wanted into the letters of those who lead it. */
-static void
-gather(struct node *n, int64_t now_ms)
-{
-	uint64_t most = rk_min(coord_ends_count(n->core), ASK_MAX);
-	struct kp_partition_record r;
-	struct meta_view v;
-	struct meta_topic t;
-	struct coord_end *e;
-	struct rk_arena a;
-
-	rk_arena_init(&a, ARENA_MAX);
-	meta_view_begin(n->image, &v);
-	for (uint64_t i = 0; i < most && (e = coord_end_due(n->core, now_ms)) != NULL; i++) {
-		rk_arena_reset(&a);
-		if (!meta_topic_named(&v, e->topic, &t) || !meta_partition(&v, t.id, e->partition, &a, &r) || r.leader < 0)
-			continue;
-		struct letter *l = letter_to(n, r.leader);
-		if (!l->busy)
-			put(l, e);
-	}
-	meta_view_end(&v);
-	rk_arena_free(&a);
+	struct lookup *l = rk_mem_get(sizeof *l + (size_t)end->topic.len);
+	l->partition = end->partition;
+	l->topic = (struct rk_str){ memcpy(l + 1, end->topic.at, (size_t)end->topic.len), end->topic.len };
+	node_item_add(&n->lag->sender, &l->item);
+	node_item_enqueue(&l->item, leader);
 }
 
 void
 node_lag_ask(struct node *n)
 {
 	int64_t now_ms = rk_now(n->env);
+	const struct coord_end *end;
 
-	if (n->lag == NULL || n->stopping || n->failed || !n->logs_loaded || now_ms - n->lag->asked_ms < PAUSE_MS
+	if (n->lag == NULL || n->stopping || n->failed || !n->logs_loaded || now_ms - n->lag->asked_ms < INTERVAL_MS
 	    || coord_ends_count(n->core) == 0)
 		return;
 	n->lag->asked_ms = now_ms;
-	rk_list_each(&n->lag->letters, m) {
-		struct letter *l = rk_of(m, struct letter, link);
-		if (l->busy)
-			continue;
-		rk_arena_reset(&l->arena);
-		kp_defaults(&kp_list_offsets_req_d, &l->req);
-		l->req.replica_id = BY_CONSUMER;
-	}
-	gather(n, now_ms);
-	rk_list_each(&n->lag->letters, m) {
-		struct letter *l = rk_of(m, struct letter, link);
-		if (l->busy || l->req.topics.len == 0 || l->arena.over || !node_txn_link(n, l->id, "lag", &l->wire))
-			continue;
-		l->busy = true;
-		node_link_ask(l->wire, &l->ask, KP_LIST_OFFSETS, 1, -1, &l->req, TIMEOUT_MS);
-	}
+	uint64_t count = rk_min(coord_ends_count(n->core), PARTITIONS_MAX);
+	for (uint64_t i = 0; i < count && (end = coord_end_due(n->core, now_ms)) != NULL; i++)
+		add_lookup(n, end);
+	node_sender_flush(&n->lag->sender);
 }
 
-/* A client waits for a share group's lag. */
+/* A client is waiting for a share group's lag. */
 static void
-hurry(void *arg)
+ask_now(void *node)
 {
-	struct node *n = arg;
+	struct node *n = node;
 
 	n->lag->asked_ms = INT64_MIN / 2;
 	node_lag_ask(n);
@@ -146,10 +123,10 @@ hurry(void *arg)
 bool
 node_lag_open(struct node *n)
 {
-	coord_ends_asker(n->core, hurry, n);
+	coord_ends_asker(n->core, ask_now, n);
 	n->lag = rk_new(struct node_lag);
-	rk_list_init(&n->lag->letters);
 	n->lag->asked_ms = INT64_MIN / 2;
+	node_sender_open(&n->lag->sender, n, &kind, node_local_cluster(n));
 	return true;
 }
 
@@ -159,14 +136,7 @@ node_lag_close(struct node *n)
 	if (n->lag == NULL)
 		return;
 	coord_ends_asker(n->core, NULL, NULL);
-	while (!rk_list_empty(&n->lag->letters)) {
-		struct letter *l = rk_of(n->lag->letters.next, struct letter, link);
-		node_ask_forget(&l->ask);
-		node_link_free(l->wire);
-		rk_arena_free(&l->arena);
-		rk_list_del(&l->link);
-		rk_mem_put(l);
-	}
+	node_sender_close(&n->lag->sender);
 	rk_mem_put(n->lag);
 	n->lag = NULL;
 }

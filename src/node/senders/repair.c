@@ -2,11 +2,11 @@
 #include "src/node/client/client.h"
 #include "src/node/inside.h"
 #include "src/node/senders/repair.h"
+#include "src/node/senders/sender.h"
 #include "src/node/senders/senders.h"
 #include "base/mem.h"
 #include "protocol/gen/fetch.h"
 #include "protocol/gen/keys.h"
-#include "src/core/broker.h"
 #include "src/core/scrub.h"
 
 enum { ARENA_MAX = 1 << 20, FETCH_VERSION = 13, TIMEOUT_MS = 10000 };
@@ -23,16 +23,8 @@ struct node_repair {
 static bool
 send_to(struct node_repair *r, int32_t id)
 {
-	const struct core_broker *broker = core_broker(r->node->core, id);
-	char client_id[64];
-
-	if (broker == NULL || !broker->reachable)
+	if (!node_local_connect(r->node, id, "repair", &r->link))
 		return false;
-	snprintf(client_id, sizeof client_id, "broker-%d-repair", r->node->conf->node_id);
-	if (r->link == NULL)
-		r->link = node_link_new(r->node, RK_TO_BROKER, client_id, broker->host, broker->port);
-	else
-		node_link_to(r->link, broker->host, broker->port);
 	node_link_ask(r->link, &r->ask, KP_FETCH, FETCH_VERSION, FETCH_VERSION, &r->request, TIMEOUT_MS);
 	return true;
 }

@@ -6,22 +6,26 @@
 struct kp_create_topics_req;
 struct node;
 
-/* --- wishes.c: what the broker asks of the controller for its clients: producer ids, new topics */
-enum rk_err node_wishes_id(struct api_shared *, int64_t *id);       /* of api_node */
-void node_wishes_prefetch_ids(struct node *);                       /* asks for a block if few IDs are left */
-void node_wishes_topic(struct api_call *, struct rk_str topic);     /* of api_node */
-/* The same for the node itself: a coordinator's topic, or one for dead letters. */
-void node_wishes_make(struct node *, struct rk_str topic, bool dead);
-bool node_wishes_open(struct node *);
-void node_wishes_free(struct node *);
-/* A first block, in the batch that registers the broker. */
-void node_wishes_plan_ids(struct node *, struct meta_plan *);
-void node_wishes_ids_kept(struct node *, bool); /* that batch is committed, or is not */
+/* --- producer_ids.c */
+bool node_producer_ids_open(struct node *);
+void node_producer_ids_close(struct node *);
+/* Of api_node. RK_COORDINATOR_LOAD_IN_PROGRESS: no ID is left, and a block has been requested. */
+enum rk_err node_producer_ids_next(struct api_shared *, int64_t *id);
+void node_producer_ids_prefetch(struct node *); /* requests a block if few IDs are left */
+/* Plans the first block in the batch that registers this broker; node_producer_ids_planned reports its outcome. */
+void node_producer_ids_plan(struct node *, struct meta_plan *);
+void node_producer_ids_planned(struct node *, bool committed);
 
-/* --- making.c: of api_node */
-void node_making_topics(struct api_call *, struct kp_create_topics_req *, int64_t pause_ms);
-struct rk_str node_making_refused(struct api_call *, struct rk_str topic);
-void node_making_free(struct node *);
+/* --- auto_create.c. Each function starts a creation, unless one is in flight for the topic or a limit is reached. */
+/* Of api_node: a topic that a client's request names. Created as the broker, within the client's mutation quota. */
+void node_auto_create_requested(struct api_call *, struct rk_str topic);
+void node_auto_create_internal(struct node *, struct rk_str topic); /* a coordinator's topic */
+void node_auto_create_dead_letter(struct node *, struct rk_str topic);
+/* Of api_node: created as the client. Removes the topics that it skips from the request. A topic that fails is skipped
+ * for error_ttl_ms, and node_auto_create_error returns the message for that long (otherwise the null string). */
+void node_auto_create_as_client(struct api_call *, struct kp_create_topics_req *, int64_t error_ttl_ms);
+struct rk_str node_auto_create_error(struct api_call *, struct rk_str topic);
+void node_auto_create_close(struct node *);
 
 /* --- follow.c: partitions copied from their leaders; isr.c: what their leaders here ask of the controller */
 bool node_follow_open(struct node *);
@@ -32,18 +36,17 @@ bool node_follow_doubts(struct node *, int64_t now_ms);
 bool node_isr_open(struct node *);
 void node_isr_free(struct node *);
 
-/* --- txn.c, txn_ask.c: markers, and questions about transactions, carried between brokers (src/coord/txn/txn.h) */
+/* --- txn.c: markers and verifications (src/core/txn_world.h) */
 bool node_txn_open(struct node *);  /* before core_load */
-void node_txn_close(struct node *); /* nothing is under way any more: before the core's end */
-void node_txn_free(struct node *);  /* after it */
+void node_txn_close(struct node *); /* before the core closes; drops pending work without callbacks */
 
-/* --- share.c: share groups' coordinator and queues, and what is carried between them (src/coord/share/share.h) */
-bool node_share_open(struct node *);  /* as node_txn_open */
-void node_share_turn(struct node *);  /* after every round of events, before the core's flush */
-void node_share_close(struct node *); /* as node_txn_close; no connection is left */
+/* --- share.c: the share coordinator, the share partitions and the requests between them (src/coord/share/share.h) */
+bool node_share_open(struct node *);  /* before core_load */
+void node_share_turn(struct node *);  /* after every event loop iteration, before the core's flush */
+void node_share_close(struct node *); /* as node_txn_close, after the client connections have closed */
 
 /* --- lag.c */
 bool node_lag_open(struct node *);
 void node_lag_close(struct node *); /* as node_txn_close */
-void node_lag_ask(struct node *);   /* for ends that the metrics wanted and did not find here */
+void node_lag_ask(struct node *);   /* requests the end offsets that the last metrics scrape lacked */
 #endif

@@ -1,21 +1,25 @@
-/* txn.h - what the two files of src/node that serve transactions share: txn.c carries markers to the leaders of
- * partitions, txn_ask.c carries questions to the coordinators of transactional ids (src/coord/txn/txn.h: the world). */
+/* txn.h - the two senders behind struct core_txn_world (src/core/txn_world.h). Private to this folder. */
 #ifndef NODE_TXN_H
 #define NODE_TXN_H
 #include "src/coord/txn/txn.h"
-#include "src/node/client/client.h"
 #include "src/node/inside.h"
+#include "src/node/senders/sender.h"
+#include "src/node/senders/senders.h"
 
-/* Who leads a partition, as the image has it. RK_UNKNOWN_TOPIC_OR_PARTITION: it is not there. *id -1: nobody. */
-rk_must_use enum rk_err node_txn_leader(struct node *, struct rk_str topic, int32_t partition, int32_t *id);
-/* The link to a broker, made or moved to where that listens now; *wire NULL: it was not there. False: it is not to be
- * reached now. */
-bool node_txn_link(struct node *, int32_t id, const char *what, struct node_link **wire);
+/* How often both senders look for requests to brokers that are no longer active. */
+enum { NODE_TXN_CHECK_MS = 500 };
 
-/* --- txn_ask.c */
-void node_txn_asks_open(struct node *);
-void node_txn_asks_close(struct node *); /* nothing is under way any more; before the core's end */
-void node_txn_asks_free(struct node *);
+struct node_txn {
+	struct node_sender markers, verifications;
+};
+
+/* txn_markers.c */
+extern const struct node_sender_kind node_txn_marker_kind;
+void node_txn_mark(void *node, struct core_marker *);
+void node_txn_unmark(void *node, struct core_marker *);
+
+/* txn_verify.c */
+extern const struct node_sender_kind node_txn_verify_kind;
 void node_txn_verify(void *node, struct core_verify *);
 void node_txn_unverify(void *node, struct core_verify *);
 #endif
