@@ -703,7 +703,7 @@ START_TEST(a_node_that_is_refused_says_why)
 	ck_assert(world.guest.closed);
 	node_link_gone(&world.guest.conn);
 	ck_assert(answers == 1 && last == RK_NETWORK_EXCEPTION);
-	ck_assert_str_eq(node_link_why(l), "this node's login was refused");
+	ck_assert_str_eq(node_link_why(l), "SASL authentication failed");
 	node_link_free(l);
 }
 END_TEST

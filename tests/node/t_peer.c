@@ -514,7 +514,7 @@ START_TEST(a_node_that_is_taken_for_none_says_so)
 	res.error_code = 31;
 	answer(c, DESCRIBE_CLUSTER, 2, 2, request(c, 3).correlation_id, &res);
 	ck_assert_int_eq(k->err, RK_OK); /* what it means is for who asked */
-	ck_assert_msg(strstr(said, " takes no DescribeCluster from this node: ") != NULL, "%s", said);
+	ck_assert_msg(strstr(said, " denied this node's DescribeCluster request: ") != NULL, "%s", said);
 	ck_assert(strstr(said, "super.users") != NULL);
 }
 END_TEST

@@ -61,15 +61,15 @@ give_up(struct node_guest *g, const char *address, struct node_guest_says *s, co
 static enum access_turn
 give_up(struct node_guest *g, const char *address, struct node_guest_says *s, const char *fmt, ...)
 {
-	char why[300];
+	char why[400];
 	va_list ap;
 
 	va_start(ap, fmt);
 	vsnprintf(why, sizeof why, fmt, ap);
 	va_end(ap);
 	rk_say_limited(&g->node->own_logins, rk_now(g->node->env), RK_ERROR,
-	    "This node cannot log in to %s (listener %s): %s.", address, g->at.name, why);
-	s->why = "this node's login was refused";
+	    "This node failed to authenticate to %s (listener %s): %s.", address, g->at.name, why);
+	s->why = "SASL authentication failed";
 	return ACCESS_REFUSED;
 }
 
@@ -83,8 +83,8 @@ by_password(struct node_guest *g, const char *address, struct node_guest_says *s
 	if (access_jaas_get(line, "", rk_lit("username"), &g->arena, &g->client.user)
 	    && access_jaas_get(line, "", rk_lit("password"), &g->arena, &g->client.password))
 		return ACCESS_MORE;
-	return give_up(g, address, s, "there is no username=\"...\" password=\"...\" in listener.name.%s.%s.sasl.jaas.config "
-	    "(name and mechanism in small letters)", g->at.name, name);
+	return give_up(g, address, s, "no credentials are configured. Set username=\"...\" password=\"...\" in "
+	    "listener.name.%s.%s.sasl.jaas.config (write the key in lowercase)", g->at.name, name);
 }
 
 static enum access_turn
@@ -123,15 +123,15 @@ by_token(struct node_guest *g, const char *address, struct node_guest_says *s)
 {
 	struct node_tokens *t = g->node->tokens;
 	struct access_client *a = &g->client;
-	const char *why = "it is not there yet";
+	const char *why = "the token has not been retrieved yet";
 	struct rk_str user = RK_STR_NULL, token = t == NULL ? RK_STR_NULL : t->own(t, g->to == RK_TO_CONTROLLER, &user, &why);
 
 	if (token.len < 0)
-		return give_up(g, address, s, "it has no token: %s", why);
+		return give_up(g, address, s, "no OAUTHBEARER token: %s", why);
 	a->user = rk_arena_str(&g->arena, user);
 	a->password = rk_arena_str(&g->arena, token);
 	a->extensions = access_jaas_all(node_jaas(g->node->conf, g->at.name, ACCESS_OAUTHBEARER), "extension_", &g->arena);
-	return g->arena.over ? give_up(g, address, s, "its token is too long") : ACCESS_MORE;
+	return g->arena.over ? give_up(g, address, s, "the OAUTHBEARER token is too long") : ACCESS_MORE;
 }
 
 /* Everything is read anew each time, for it may have been changed. */
@@ -146,7 +146,7 @@ begin(struct node_guest *g, const char *address, struct node_guest_says *s)
 	uint64_t chance[ACCESS_NONCE / 8];
 
 	if (name == NULL || !access_mechanism_of(rk_str_of(name), &m))
-		return give_up(g, address, s, "%s=%s is not known here", key, name == NULL ? "" : name);
+		return give_up(g, address, s, "%s=%s is not a supported SASL mechanism", key, name == NULL ? "" : name);
 	rk_arena_free(&g->arena);
 	g->client = (struct access_client){ .arena = &g->arena, .mechanism = m };
 	if ((m == ACCESS_GSSAPI ? by_ticket : m == ACCESS_OAUTHBEARER ? by_token : by_password)(g, address, s)
@@ -170,8 +170,9 @@ refused(struct node_guest *g, const char *address, struct node_guest_says *s, in
 	const char *text = says.len > 0 ? says.at : rk_err_text(rk_err_of_wire(code));
 	int len = says.len > 0 ? (int)rk_min(says.len, 200) : (int)strlen(text);
 
-	return give_up(g, address, s, "as %.*s, by %s, it hears \"%.*s\"", (int)rk_min(g->client.user.len, 80),
-	    g->client.user.at, access_mechanism_name(g->client.mechanism), len, text);
+	return give_up(g, address, s, "authentication as %.*s with %s was rejected: \"%.*s\"",
+	    (int)rk_min(g->client.user.len, 80), g->client.user.at,
+	    access_mechanism_name(g->client.mechanism), len, text);
 }
 
 static enum access_turn

@@ -209,7 +209,7 @@ due(struct rk_timer *t, int64_t now_ms)
 	(void)now_ms;
 	/* Answers come in order: when this one is late so is every one behind it. */
 	if (a->sent != NULL)
-		give_up(a->sent->wire, "an answer did not come in time");
+		give_up(a->sent->wire, "request timed out");
 	tell(a, a->err);
 }
 
@@ -377,7 +377,7 @@ go_on(struct wire *w, enum access_turn turn, const struct node_guest_says *s)
 	}
 	int16_t version = turn == ACCESS_REFUSED ? -1 : shared_version(l, s->key, s->key == SASL_HANDSHAKE, -1);
 	if (version < 0) {
-		give_up(w, turn == ACCESS_REFUSED ? s->why : "it does not know SaslAuthenticate");
+		give_up(w, turn == ACCESS_REFUSED ? s->why : "the remote node does not support SaslAuthenticate");
 		return;
 	}
 	ask_on(l, &w->enter, s->key, s->req, GREET_MS);
@@ -416,7 +416,7 @@ entered(struct node_ask *a, enum rk_err err, const void *answer, int16_t version
 	if (err == RK_OK)
 		enter(w, answer);
 	else
-		give_up(w, "its answer to a login cannot be read");
+		give_up(w, "no valid SASL response");
 }
 
 /* What is asked meanwhile waits; what is under way is answered before. */
@@ -444,7 +444,7 @@ greeted(struct node_ask *a, enum rk_err err, const void *answer, int16_t version
 		return;
 	rk_assert(l != NULL && !w->ready);
 	if (err != RK_OK) {
-		give_up(w, "its ApiVersions cannot be read");
+		give_up(w, "no valid ApiVersions response");
 		return;
 	}
 	learn(l, res);
@@ -454,7 +454,7 @@ greeted(struct node_ask *a, enum rk_err err, const void *answer, int16_t version
 		return;
 	}
 	if (res->error_code != 0) {
-		give_up(w, "it refuses ApiVersions");
+		give_up(w, "the ApiVersions request was rejected");
 		return;
 	}
 	enter(w, NULL);
@@ -569,9 +569,9 @@ look_for_denial(struct wire *w, int16_t key, const void *res)
 
 	if (w->link == NULL || w->link->for_others || !api_failed(key, res, RK_CLUSTER_AUTHORIZATION_FAILED))
 		return;
-	rk_say_limited(&n->own_logins, rk_now(n->env), RK_ERROR, "%s takes no %s from this node: the user that it comes as "
-	    "is no node there (CLUSTER_AUTHORIZATION_FAILED). Name that user in super.users there; the log of that node "
-	    "says who it is.", w->link->address, kp_api(key)->name);
+	rk_say_limited(&n->own_logins, rk_now(n->env), RK_ERROR, "The node at %s denied this node's %s request: "
+	    "CLUSTER_AUTHORIZATION_FAILED. Add this node's principal to super.users on that node. That node's log shows the "
+	    "principal.", w->link->address, kp_api(key)->name);
 }
 
 /* A connection that no link has any more goes when the last answer that somebody waits for is here. */
@@ -583,7 +583,7 @@ leave_if_idle(struct wire *w)
 	rk_list_each(&w->calls, m)
 		if (rk_of(m, struct node_sent, link)->ask != NULL)
 			return;
-	give_up(w, "the node has moved");
+	give_up(w, "the remote node's address changed");
 }
 
 void
@@ -597,7 +597,7 @@ node_link_frame(struct rk_conn *conn, void *frame, uint32_t len)
 	    || rk_of(w->calls.next, struct node_sent, link)->correlation != (int32_t)rk_get32(frame)) {
 		rk_mem_put(frame);
 		if (w != NULL)
-			give_up(w, "an answer came that belongs to no request");
+			give_up(w, "a response has an unexpected correlation ID");
 		return;
 	}
 	struct node_sent *s = rk_of(w->calls.next, struct node_sent, link);
@@ -610,7 +610,7 @@ node_link_frame(struct rk_conn *conn, void *frame, uint32_t len)
 		detach(a);
 	answered(s);
 	if (err == RK_CORRUPT_MESSAGE)
-		give_up(w, "an answer cannot be read");
+		give_up(w, "malformed response");
 	else
 		rk_conn_resume(conn);
 	if (a != NULL && err == RK_OK)
@@ -670,7 +670,7 @@ link_lost(struct node_link *l, const struct wire *w, struct rk_list *doomed)
 		l->refused = w->conn->refused;
 	}
 	if (!w->ready || missed)
-		l->why = w->why != NULL ? w->why : w->conn->why != NULL ? w->conn->why : "the connection broke";
+		l->why = w->why != NULL ? w->why : w->conn->why != NULL ? w->conn->why : "connection lost";
 }
 
 void
@@ -752,7 +752,7 @@ node_link_free(struct node_link *l)
 		node_ask_forget(&w->enter);
 		l->wire = NULL;
 		w->link = NULL;
-		give_up(w, "not needed any more");
+		give_up(w, "the connection is no longer needed");
 	}
 	rk_mem_put(l->client_id);
 	rk_mem_put(l->host);

@@ -72,7 +72,7 @@ build(struct node_isr *x)
 		fill(x, &o[i], &wish[i]);
 	}
 	if (n > 0 && x->arena.over) {
-		rk_say(RK_ERROR, "A change of in-sync replicas does not fit into memory; it is tried again.");
+		rk_say(RK_ERROR, "Out of memory while building an AlterPartition request (ISR change). Retrying.");
 		core_isr_done(x->node->core, true);
 	}
 	return n > 0 && !x->arena.over;
