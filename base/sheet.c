@@ -1,5 +1,6 @@
 /* sheet.c - rows in an arena; the table's names, one after the other, each over all rows of its kind. */
 #include "base/sheet.h"
+#include "base/formats/utf8.h"
 #include "base/mem.h"
 
 enum { ARENA_MAX = 256 << 20, LABELS_MAX = 5, ROW_MAX = 512, RUN_MAX = 255, NUMBER_MAX = 32, LINE_MAX_BYTES = 16384 };
@@ -153,21 +154,11 @@ rk_sheet_add(struct rk_sheet *s, enum rk_rows of, const struct rk_str *label, ui
 bool
 rk_sheet_fits(struct rk_str s)
 {
-	const uint8_t *p = (const uint8_t *)s.at;
+	uint32_t code;
 
-	for (int32_t left = s.len; left > 0;) {
-		int more = *p < 0x80 ? 0 : *p >= 0xc2 && *p < 0xe0 ? 1 : *p >= 0xe0 && *p < 0xf0 ? 2
-		    : *p >= 0xf0 && *p < 0xf5 ? 3 : -1;
-		if (more < 0 || more >= left || (more == 0 && *p < 0x20))
+	for (int32_t at = 0, n; at < s.len; at += n)
+		if ((n = rk_utf8_decode((struct rk_str){ s.at + at, s.len - at }, &code)) == 0 || code < 0x20)
 			return false;
-		if ((*p == 0xe0 && p[1] < 0xa0) || (*p == 0xed && p[1] > 0x9f) || (*p == 0xf0 && p[1] < 0x90)
-		    || (*p == 0xf4 && p[1] > 0x8f))
-			return false;
-		left -= more + 1;
-		for (p++; more > 0; more--, p++)
-			if ((*p & 0xc0) != 0x80)
-				return false;
-	}
 	return true;
 }
 

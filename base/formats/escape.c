@@ -1,24 +1,6 @@
 /* escape.c - see escape.h. */
 #include "base/formats/escape.h"
-
-int32_t
-rk_utf8_decode(struct rk_str s, uint32_t *code)
-{
-	const uint8_t *p = (const uint8_t *)s.at;
-
-	rk_assert(s.len > 0);
-	int32_t n = p[0] < 0x80 ? 1 : p[0] < 0xc2 ? 0 : p[0] < 0xe0 ? 2 : p[0] < 0xf0 ? 3 : p[0] < 0xf5 ? 4 : 0;
-	*code = n == 1 ? p[0] : p[0] & (0x7fu >> n);
-	if (n > s.len)
-		return 0;
-	for (int32_t i = 1; i < n; i++) {
-		if ((p[i] & 0xc0) != 0x80)
-			return 0;
-		*code = *code << 6 | (p[i] & 0x3f);
-	}
-	bool overlong = (n == 3 && *code < 0x800) || (n == 4 && *code < 0x10000);
-	return overlong || (*code >= 0xd800 && *code < 0xe000) || *code > 0x10ffff ? 0 : n;
-}
+#include "base/formats/utf8.h"
 
 int32_t
 rk_printable(struct rk_str s)

@@ -3,9 +3,6 @@
 #define RK_ESCAPE_H
 #include "base/arena.h"
 
-/* Decodes the UTF-8 character at the start of a non-empty string and returns its length in bytes. Returns 0 if the
- * bytes are invalid or incomplete. */
-int32_t rk_utf8_decode(struct rk_str, uint32_t *code);
 /* The length of the first character of a non-empty string, or 0 if it is unsafe to display: invalid UTF-8, a control
  * character (C0, DEL, C1), a Unicode line separator, or a bidirectional override. */
 int32_t rk_printable(struct rk_str);

@@ -1,6 +1,6 @@
 /* jaas.c - the JAAS tokenizer, and a state machine for the grammars on top of it. */
 #include "base/formats/jaas.h"
-#include "base/formats/text.h"
+#include "base/formats/utf8.h"
 
 /* Token kinds. Any other kind is a single character: a string has its quote, a sign itself. */
 enum { END = -1, WORD = -2, NUMBER = -3 };
@@ -137,7 +137,7 @@ decode(const struct rk_jaas_token *t, int32_t *at, char to[4])
 	}
 	for (int left = c <= '3' ? 3 : 2; left > 0 && *at < s.len && s.at[*at] >= '0' && s.at[*at] <= '7'; left--)
 		code = code * 8 + (uint32_t)(s.at[(*at)++] - '0');
-	return (int32_t)rk_text_put(to, code);
+	return (int32_t)rk_utf8_encode(to, code);
 }
 
 struct rk_str

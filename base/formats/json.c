@@ -1,5 +1,6 @@
 /* json.c - one pass over the text; what it finds hangs in a tree of the arena. */
 #include "base/formats/json.h"
+#include "base/formats/utf8.h"
 
 struct read {
 	const char *at, *end;
@@ -51,21 +52,6 @@ hex(struct read *r)
 	return n;
 }
 
-/* Writes a character in UTF-8. */
-static char *
-put(char *to, int32_t c)
-{
-	if (c < 0x80) {
-		*to++ = (char)c;
-		return to;
-	}
-	int more = c < 0x800 ? 1 : c < 0x10000 ? 2 : 3;
-	*to++ = (char)((0xff00 >> (more + 1) & 0xff) | c >> (6 * more));
-	while (more-- > 0)
-		*to++ = (char)(0x80 | (c >> (6 * more) & 0x3f));
-	return to;
-}
-
 /* What stands behind a backslash. */
 static bool
 escaped(struct read *r, char **to)
@@ -89,25 +75,8 @@ escaped(struct read *r, char **to)
 	}
 	if (n < 0)
 		return wrong(r, "a text has a backslash with nothing that it could mean");
-	*to = put(*to, n);
+	*to += rk_utf8_encode(*to, (uint32_t)n);
 	return true;
-}
-
-/* How many bytes the character at p has; 0: it is not UTF-8. */
-static int
-width(const char *p, const char *end)
-{
-	uint8_t c = (uint8_t)*p;
-	int n = c < 0x80 ? 1 : c >= 0xc2 && c < 0xe0 ? 2 : c >= 0xe0 && c < 0xf0 ? 3 : c >= 0xf0 && c < 0xf5 ? 4 : 0;
-
-	if (n == 0 || end - p < n)
-		return 0;
-	for (int i = 1; i < n; i++)
-		if (((uint8_t)p[i] & 0xc0) != 0x80)
-			return 0;
-	uint8_t second = n > 2 ? (uint8_t)p[1] : 0x90;
-	return (c == 0xe0 && second < 0xa0) || (c == 0xed && second >= 0xa0) || (c == 0xf0 && second < 0x90)
-	    || (c == 0xf4 && second >= 0x90) ? 0 : n;
 }
 
 /* Behind the first quote. */
@@ -122,8 +91,9 @@ read_text(struct read *r, struct rk_str *text)
 	if (start == NULL)
 		return wrong(r, "it is too long");
 	while (r->at < r->end && *r->at != '"') {
-		int n = width(r->at, r->end);
-		if (n == 0 || (uint8_t)*r->at < ' ')
+		uint32_t code;
+		int32_t n = rk_utf8_decode((struct rk_str){ r->at, (int32_t)(r->end - r->at) }, &code);
+		if (n == 0 || code < ' ')
 			return wrong(r, "a text has bytes that are no characters");
 		if (*r->at == '\\') {
 			r->at++;

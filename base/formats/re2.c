@@ -1,5 +1,6 @@
 /* re2.c - the syntax of RE2's regular expressions: a cursor goes over the text once, and what is wrong first sticks. */
 #include "base/formats/re2.h"
+#include "base/formats/utf8.h"
 
 enum { COUNT_MAX = 1000, NAMES_MAX = 64, RUNE_MAX = 0x10ffff, END = -1 };
 
@@ -105,14 +106,13 @@ nibble(int c)
 static int32_t
 rune(struct re *r)
 {
-	int first = peek(r, 0), more = first >= 0xf0 ? 3 : first >= 0xe0 ? 2 : first >= 0xc0 ? 1 : 0;
-	int32_t c = more == 0 ? first : first & (0x3f >> more);
+	uint32_t code;
+	int32_t n = rk_utf8_decode((struct rk_str){ r->p, (int32_t)(r->end - r->p) }, &code);
 
-	rk_assert(first != END);
-	r->p++;
-	for (; more > 0 && r->p < r->end && (peek(r, 0) & 0xc0) == 0x80; more--)
-		c = c << 6 | (*(const uint8_t *)r->p++ & 0x3f);
-	return c;
+	if (n == 0)
+		return (uint8_t)*r->p++;
+	r->p += n;
+	return (int32_t)code;
 }
 
 /* \x has been taken. */

@@ -1,5 +1,6 @@
 /* text.c - finds out how a file was saved, and decodes it character by character. */
 #include "base/formats/text.h"
+#include "base/formats/utf8.h"
 
 enum { BAD = UINT32_MAX };
 enum form { UTF8, LITTLE, BIG }; /* the latter two: UTF-16 */
@@ -8,22 +9,6 @@ struct in {
 	const uint8_t *at, *end;
 	enum form form;
 };
-
-size_t
-rk_text_put(char *to, uint32_t code)
-{
-	size_t n = code < 0x80 ? 1 : code < 0x800 ? 2 : code < 0x10000 ? 3 : 4;
-
-	rk_assert(code <= 0x10ffff);
-	if (n == 1) {
-		to[0] = (char)code;
-		return 1;
-	}
-	for (size_t i = n - 1; i > 0; i--, code >>= 6)
-		to[i] = (char)(0x80 | (code & 63));
-	to[0] = (char)((0xf00 >> n & 0xff) | code); /* as many ones as bytes, then a zero */
-	return n;
-}
 
 /* Without a mark it is UTF-16 when the first two characters have a zero half: every file that is read here begins with
  * ASCII. */
@@ -49,26 +34,11 @@ open_bytes(const uint8_t *p, size_t len)
 static uint32_t
 next8(struct in *in)
 {
-	static const uint32_t least[] = {0, 0, 0x80, 0x800, 0x10000};
-	uint32_t lead = *in->at++;
-	int n = lead < 0x80		    ? 1
-		: (lead & 0xe0) == 0xc0 ? 2
-		: (lead & 0xf0) == 0xe0 ? 3
-		: (lead & 0xf8) == 0xf0 ? 4
-					: 0;
-	uint32_t code = n < 2 ? lead : lead & (0x7fu >> n);
+	uint32_t code;
+	int32_t n = rk_utf8_decode((struct rk_str){(const char *)in->at, (int32_t)rk_min(in->end - in->at, 4)}, &code);
 
-	if (n == 0 || in->end - in->at < n - 1)
-		return BAD;
-	for (int i = 0; i < n - 1; i++) {
-		if ((in->at[i] & 0xc0) != 0x80)
-			return BAD;
-		code = code << 6 | (in->at[i] & 63);
-	}
-	if (code < least[n] || code > 0x10ffff || (code >= 0xd800 && code < 0xe000))
-		return BAD;
-	in->at += n - 1;
-	return code;
+	in->at += rk_max(n, 1);
+	return n == 0 ? BAD : code;
 }
 
 static uint32_t
@@ -114,7 +84,7 @@ rk_text_read(const void *bytes, size_t len, enum rk_text_how how, char *to, size
 		} else if (code == 0) {
 			wrong = "found a zero byte: this is not a text file";
 		} else if (code != '\n' || last != '\r') {
-			n += rk_text_put(to + n, code == '\r' ? '\n' : code);
+			n += rk_utf8_encode(to + n, code == '\r' ? '\n' : code);
 			*line += code == '\r' || code == '\n';
 		}
 		last = code;

@@ -24,9 +24,6 @@ rk_text_room(size_t len)
 rk_must_use const char *rk_text_read(
     const void *bytes, size_t len, enum rk_text_how, char *to, size_t *to_len, uint32_t *line);
 
-/* Puts a character (a code point up to 0x10ffff) as UTF-8 and returns its one to four bytes. */
-size_t rk_text_put(char *to, uint32_t code);
-
 /* How many bytes have to be changed, added or left out to make one name of the other (Levenshtein); UINT32_MAX when
  * either has more than RK_TEXT_NEAR. For "did you mean ...?" */
 enum { RK_TEXT_NEAR = 255 };

@@ -1,6 +1,7 @@
 /* csv.c - see csv.h. */
 #include "src/cmd/csv.h"
 #include "base/formats/escape.h"
+#include "base/formats/utf8.h"
 
 enum { UNQUOTED_MAX = 24 }; /* Kafka's commands quote longer fields */
 

@@ -6,6 +6,7 @@
  * parts key and value. \t \n \r \f and \uXXXX are what they are in Java; any other escaped
  * character is itself. Bytes from 128 up are passed on as they are, so a file in UTF-8 stays UTF-8
  * (Java would read it as Latin-1). */
+#include "base/formats/utf8.h"
 #include "src/config/inside.h"
 
 struct cursor {
@@ -81,27 +82,6 @@ unit(const char *at, const char *end, uint32_t *u)
 	return true;
 }
 
-static char *
-utf8(char *to, uint32_t u)
-{
-	if (u < 0x80) {
-		*to++ = (char)u;
-	} else if (u < 0x800) {
-		*to++ = (char)(0xc0 | u >> 6);
-		*to++ = (char)(0x80 | (u & 63));
-	} else if (u < 0x10000) {
-		*to++ = (char)(0xe0 | u >> 12);
-		*to++ = (char)(0x80 | (u >> 6 & 63));
-		*to++ = (char)(0x80 | (u & 63));
-	} else {
-		*to++ = (char)(0xf0 | u >> 18);
-		*to++ = (char)(0x80 | (u >> 12 & 63));
-		*to++ = (char)(0x80 | (u >> 6 & 63));
-		*to++ = (char)(0x80 | (u & 63));
-	}
-	return to;
-}
-
 /* Undoes the escapes in place: the result is never longer. */
 static bool
 unescape(char *from, const char *end, struct rk_str *out)
@@ -124,7 +104,7 @@ unescape(char *from, const char *end, struct rk_str *out)
 			} else if (u >= 0xd800 && u < 0xe000) {
 				u = '?'; /* half a pair: Java prints it so, too */
 			}
-			to = utf8(to, u);
+			to += rk_utf8_encode(to, u);
 		} else {
 			const char *plain = strchr("tnrf", p[1]);
 			*to++ = plain != NULL && p[1] != '\0' ? "\t\n\r\f"[plain - "tnrf"] : p[1];

@@ -1,6 +1,7 @@
 /* t_text.c - one text, as editors of all kinds save it. */
 #include <check.h>
 #include "base/formats/text.h"
+#include "base/formats/utf8.h"
 
 static char got[200];
 static size_t got_len;
@@ -99,7 +100,7 @@ START_TEST(every_character_comes_back)
 	for (uint32_t code = 1; code <= 0x10ffff; code += code < 0x3000 ? 1 : 97) {
 		if (code == '\r' || (code >= 0xd800 && code < 0xe000))
 			continue;
-		size_t n = rk_text_put(one, code);
+		size_t n = rk_utf8_encode(one, code);
 		one[n] = 0;
 		if (read_as(RK_TEXT_STRICT, one, n) != NULL || got_len != n || memcmp(got, one, n + 1) != 0)
 			ck_abort_msg("U+%04X", code);

@@ -4,7 +4,7 @@
  * code point, every class as its members, and the flags are applied here. PCRE2 has no nested classes and no
  * intersection; those become lookaheads before one arbitrary character. */
 #include "base/mem.h"
-#include "base/formats/text.h"
+#include "base/formats/utf8.h"
 #include "src/access/authn/regex_java.h"
 
 enum { END = -1, IS_SET = -2, QUOTED = 1 << 24, OUTPUT_MAX = 1 << 20 };
@@ -85,15 +85,13 @@ is_one_of(int32_t c, const char *all)
 static int32_t
 code_point(struct parser *p, struct rk_str s, int32_t *at)
 {
-	int32_t from = *at;
-	uint16_t unit[2];
-	char again[4];
+	uint32_t code;
+	int32_t n = rk_utf8_decode((struct rk_str){ s.at + *at, s.len - *at }, &code);
 
-	int32_t c = rk_utf16_next(s, at, unit) == 1 ? unit[0] : 0x10000 + (unit[0] - 0xd800) * 0x400 + unit[1] - 0xdc00;
-	if (c > 0x10ffff || rk_text_put(again, (uint32_t)c) != (size_t)(*at - from)
-	    || memcmp(again, s.at + from, (size_t)(*at - from)) != 0)
+	*at += (int32_t)rk_max(n, 1);
+	if (n == 0)
 		fail(p, "it is not UTF-8");
-	return c;
+	return (int32_t)code;
 }
 
 /* Like Java, resolves \Q...\E before anything else. */

@@ -1,5 +1,5 @@
 /* bill.c - what each principal used in one month, and its form as a text file. */
-#include "base/formats/escape.h"
+#include "base/formats/utf8.h"
 #include "base/list.h"
 #include "base/mem.h"
 #include "src/access/usage/bill.h"

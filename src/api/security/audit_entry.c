@@ -3,6 +3,7 @@
 #include "src/api/security/audit_entry.h"
 #include "base/always.h"
 #include "base/formats/escape.h"
+#include "base/formats/utf8.h"
 #include "protocol/gen/keys.h"
 #include "src/config/config.h"
 
