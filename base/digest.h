@@ -1,4 +1,4 @@
-/* digest.h - SHA-2 and what is built of it, for logins: HMAC, PBKDF2 and the text form of their bytes.
+/* digest.h - SHA-2 and what is built of it, for logins: HMAC and PBKDF2.
  *
  * The arithmetic is OpenSSL's. Nothing here keeps a state, waits or logs. Outputs have rk_digest_len bytes. */
 #ifndef RK_DIGEST_H
@@ -16,11 +16,4 @@ void rk_pbkdf2(enum rk_digest, struct rk_str password, struct rk_str salt, int32
 /* Compares without telling by its time where they differ; different lengths are told at once. */
 bool rk_secret_eq(struct rk_str, struct rk_str);
 void rk_secret_wipe(void *, size_t len); /* zeroes that the compiler leaves in place */
-
-/* Base64 with its padding, in the arena, a zero behind it; null: the arena is over. */
-struct rk_str rk_base64(struct rk_str, struct rk_arena *);
-/* Back; padding may be missing, as Java has it. Null: it is no base64, or the arena is over. */
-struct rk_str rk_unbase64(struct rk_str, struct rk_arena *);
-/* The same of URLs, which have - and _ for + and / (RFC 4648, 5): either is taken, and any padding. */
-struct rk_str rk_unbase64_url(struct rk_str, struct rk_arena *);
 #endif

@@ -1,5 +1,6 @@
 /* str.c - borrowed strings, ids, hashing. */
 #include "base/str.h"
+#include "base/formats/base64.h"
 
 struct rk_str
 rk_str_of(const char *s)
@@ -82,42 +83,21 @@ rk_uuid_zero(struct rk_uuid a)
 	return rk_uuid_eq(a, (struct rk_uuid){ { 0 } });
 }
 
-static const char digits[] = "ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz0123456789-_";
-
 char *
 rk_uuid_text(struct rk_uuid u, char to[RK_UUID_TEXT])
 {
-	uint32_t bits = 0, have = 0, n = 0;
+	int32_t n = rk_base64_encode(u.id, sizeof u.id, RK_BASE64_URL, to);
 
-	for (uint32_t i = 0; i < 16; i++) {
-		bits = bits << 8 | u.id[i];
-		for (have += 8; have >= 6; have -= 6)
-			to[n++] = digits[bits >> (have - 6) & 63];
-	}
-	to[n++] = digits[bits << (6 - have) & 63];
 	rk_assert(n == RK_UUID_TEXT - 1);
-	to[n] = '\0';
 	return to;
 }
 
 bool
 rk_uuid_parse(struct rk_str s, struct rk_uuid *u)
 {
-	uint32_t bits = 0, have = 0, n = 0;
-
 	if (s.len == 24 && s.at[22] == '=' && s.at[23] == '=')
 		s.len = 22;
-	if (s.len != 22)
-		return false;
-	for (int32_t i = 0; i < 22; i++) {
-		const char *d = s.at[i] == '\0' ? NULL : strchr(digits, s.at[i]);
-		if (d == NULL)
-			return false;
-		bits = bits << 6 | (uint32_t)(d - digits);
-		for (have += 6; have >= 8 && n < 16; have -= 8)
-			u->id[n++] = (uint8_t)(bits >> (have - 8));
-	}
-	return n == 16;
+	return s.len == 22 && rk_base64_decode(s, RK_BASE64_URL, u->id) == sizeof u->id;
 }
 
 /* Two multiplies a word (as the wyhash family does), every byte counted once. */

@@ -6,7 +6,7 @@
 #include <openssl/evp.h>
 #include <openssl/param_build.h>
 #include <openssl/rsa.h>
-#include "base/digest.h"
+#include "base/formats/base64.h"
 #include "base/mem.h"
 
 enum { TEXT_MAX = 1 << 20, RSA_BITS = 2048 };

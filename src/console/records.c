@@ -1,6 +1,6 @@
 /* records.c - fetched batches as JSON. Keys, values and headers go as base64, cut to what a person can look at: whether
  * they are text is the script's to find out, and no byte of a record can end a string. */
-#include "base/digest.h"
+#include "base/formats/base64.h"
 #include "protocol/batch.h"
 #include "src/console/json.h"
 

@@ -1,5 +1,5 @@
 /* t_jwt.c - whose a token is and how long, and every claim that makes it nobody's. */
-#include "base/digest.h"
+#include "base/formats/base64.h"
 #include "src/access/authn/jwt.h"
 #include "tests/claim.h"
 
@@ -13,11 +13,7 @@ static struct access_jwt_rules rules;
 static struct rk_str
 part(const char *text)
 {
-	struct rk_str s = rk_base64(rk_str_of(text), &a);
-
-	for (char *c = (char *)(uintptr_t)s.at; *c != 0; c++)
-		*c = *c == '+' ? '-' : *c == '/' ? '_' : *c == '=' ? 0 : *c;
-	return rk_str_of(s.at);
+	return rk_base64_url(rk_str_of(text), &a);
 }
 
 static struct rk_str

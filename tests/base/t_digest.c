@@ -1,8 +1,6 @@
-/* t_digest.c - digests as their standards have them, base64 as Java has it. */
+/* t_digest.c - digests as their standards have them. */
 #include "base/digest.h"
 #include "tests/claim.h"
-
-static struct rk_arena a;
 
 static const char *
 hex(const uint8_t *p, uint32_t len)
@@ -31,45 +29,6 @@ START_TEST(digests_are_the_standards)
 }
 END_TEST
 
-START_TEST(base64_goes_there_and_back)
-{
-	uint8_t bytes[50];
-
-	for (uint32_t i = 0; i < sizeof bytes; i++)
-		bytes[i] = (uint8_t)(i * 37 + 200);
-	for (int32_t len = 0; len <= (int32_t)sizeof bytes; len++) {
-		struct rk_str s = { (char *)bytes, len }, text = rk_base64(s, &a);
-		ck_assert_int_eq(text.len, (len + 2) / 3 * 4);
-		ck_assert(rk_str_eq(rk_unbase64(text, &a), s));
-		while (text.len > 0 && text.at[text.len - 1] == '=')
-			text.len--;
-		ck_assert(rk_str_eq(rk_unbase64(text, &a), s));
-	}
-	ck_assert(rk_str_is(rk_base64(rk_lit("any carnal pleas"), &a), "YW55IGNhcm5hbCBwbGVhcw=="));
-}
-END_TEST
-
-START_TEST(what_is_no_base64_is_told)
-{
-	static const char *const odd[] = { "A", "AAAAA", "AA=A", "A===", "====", "AA-_", "AA A", "AAA==" };
-
-	for (uint32_t i = 0; i < rk_countof(odd); i++)
-		ck_assert_msg(rk_unbase64(rk_str_of(odd[i]), &a).len < 0, "%s", odd[i]);
-	ck_assert(rk_unbase64((struct rk_str){ "AA\0A", 4 }, &a).len < 0);
-}
-END_TEST
-
-START_TEST(base64_of_urls_is_read)
-{
-	ck_assert(rk_str_is(rk_unbase64_url(rk_lit("YWxpY2U"), &a), "alice"));
-	ck_assert(rk_str_is(rk_unbase64_url(rk_lit("YWxpY2U="), &a), "alice"));
-	ck_assert(rk_str_eq(rk_unbase64_url(rk_lit("-_-_"), &a), rk_lit("\xfb\xff\xbf")));
-	ck_assert(rk_str_is(rk_unbase64_url(rk_lit(""), &a), ""));
-	ck_assert(rk_unbase64_url(rk_lit("YWxpY"), &a).len < 0 && rk_unbase64_url(rk_lit("YW pY2U"), &a).len < 0);
-	ck_assert(rk_unbase64_url(rk_lit("YW.p"), &a).len < 0 && rk_unbase64_url(RK_STR_NULL, &a).len < 0);
-}
-END_TEST
-
 START_TEST(secrets_are_equal_or_not)
 {
 	ck_assert(rk_secret_eq(rk_lit("secret"), rk_lit("secret")) && rk_secret_eq(rk_lit(""), rk_lit("")));
@@ -80,9 +39,7 @@ END_TEST
 int
 main(void)
 {
-	const TTest *const all[] = { digests_are_the_standards, base64_goes_there_and_back, what_is_no_base64_is_told,
-		base64_of_urls_is_read, secrets_are_equal_or_not };
+	const TTest *const all[] = { digests_are_the_standards, secrets_are_equal_or_not };
 
-	rk_arena_init(&a, 1 << 20);
 	return claims("digest", all, rk_countof(all), NULL, NULL);
 }

@@ -3,7 +3,7 @@
 #include <openssl/ec.h>
 #include <openssl/evp.h>
 #include <openssl/rsa.h>
-#include "base/digest.h"
+#include "base/formats/base64.h"
 #include "base/formats/jwks.h"
 #include "tests/claim.h"
 
@@ -16,13 +16,7 @@ static const char text[] = "header.claims";
 static struct rk_str
 url(const uint8_t *p, size_t n)
 {
-	struct rk_str s = rk_base64((struct rk_str){ (const char *)p, (int32_t)n }, &a);
-
-	for (char *c = (char *)(uintptr_t)s.at; *c != 0; c++)
-		*c = *c == '+' ? '-' : *c == '/' ? '_' : *c;
-	while (s.len > 0 && s.at[s.len - 1] == '=')
-		s.len--;
-	return rk_arena_str(&a, s);
+	return rk_base64_url((struct rk_str){ (const char *)p, (int32_t)n }, &a);
 }
 
 static const char *

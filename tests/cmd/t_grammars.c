@@ -1,6 +1,7 @@
 /* t_grammars.c - JAAS files and properties, --add-scram and principal mapping rules mean what they mean to Kafka.
  *
  * The cases and Kafka's answers are in grammars.tsv, or in the file that GRAMMAR_CASES names. */
+#include "base/formats/base64.h"
 #include "base/formats/jaas.h"
 #include "src/access/authn/jaas.h"
 #include "src/access/authn/subject.h"

@@ -1,5 +1,5 @@
 /* t_records.c - fetched batches as JSON. */
-#include "base/digest.h"
+#include "base/formats/base64.h"
 #include "protocol/batch.h"
 #include "src/console/json.h"
 #include "tests/claim.h"

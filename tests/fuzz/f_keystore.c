@@ -1,5 +1,6 @@
 /* f_keystore.c - any bytes as a key store and as a trust store: they are read, or a cause is given. */
 #include <openssl/x509.h>
+#include "base/formats/base64.h"
 #include "src/host/tls/keystore.h"
 #include "tests/fuzz/fuzz.h"
 #include "tests/fuzz/store_samples.h"
@@ -53,7 +54,9 @@ fuzz_sample(uint64_t seed, uint8_t *to, size_t size)
 		return from_keytool[i].len;
 	}
 	const char *base64 = store_sample[i - rk_countof(from_keytool)];
-	size_t len = strlen(base64);
-	rk_assert(len <= size);
-	return (size_t)EVP_DecodeBlock(to, (const uint8_t *)base64, (int)len) - (len - strcspn(base64, "="));
+	struct rk_str text = { base64, (int32_t)strcspn(base64, "=") };
+	rk_assert((size_t)text.len <= size);
+	int32_t len = rk_base64_decode(text, RK_BASE64_STANDARD, to);
+	rk_assert(len > 0);
+	return (size_t)len;
 }

@@ -1,7 +1,7 @@
 /* t_bearer.c - a token on a listener: its keys are waited for, its rules are the listener's, and strangers' texts are
  * short in the log. */
 #include <openssl/evp.h>
-#include "base/digest.h"
+#include "base/formats/base64.h"
 #include "base/formats/jwks.h"
 #include "src/node/auth/auth.h"
 #include "src/node/inside.h"
@@ -47,11 +47,7 @@ wall_ms(struct rk_env *e)
 static const char *
 url(const void *p, size_t n)
 {
-	struct rk_str s = rk_base64((struct rk_str){ p, (int32_t)n }, &a);
-
-	for (char *c = (char *)(uintptr_t)s.at; *c != 0; c++)
-		*c = *c == '+' ? '-' : *c == '/' ? '_' : *c == '=' ? 0 : *c;
-	return s.at;
+	return rk_base64_url((struct rk_str){ p, (int32_t)n }, &a).at;
 }
 
 static void

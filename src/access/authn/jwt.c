@@ -1,6 +1,6 @@
 /* jwt.c - a token's parts and its claims. */
 #include "src/access/authn/jwt.h"
-#include "base/digest.h"
+#include "base/formats/base64.h"
 
 static const char no_memory[] = "the token is too long";
 

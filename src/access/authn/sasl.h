@@ -7,6 +7,7 @@
 #ifndef ACCESS_SASL_H
 #define ACCESS_SASL_H
 #include "base/digest.h"
+#include "base/formats/base64.h"
 
 enum access_mechanism {
 	ACCESS_PLAIN,

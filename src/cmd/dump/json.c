@@ -1,4 +1,5 @@
 /* json.c - a message as JSON, by its table of fields, as Kafka's tools print it. */
+#include "base/formats/base64.h"
 #include "protocol/field.h"
 #include "src/cmd/dump/dump.h"
 
@@ -25,18 +26,12 @@ quoted(const char *at, int32_t len)
 static void
 base64(const uint8_t *p, int32_t len)
 {
-	static const char set[] =
-	    "ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz0123456789+/";
+	char text[4 + 1];
 
 	putchar('"');
 	for (int32_t i = 0; i < len; i += 3) {
-		uint32_t left = (uint32_t)(len - i), v = (uint32_t)p[i] << 16;
-		v |= left > 1 ? (uint32_t)p[i + 1] << 8 : 0;
-		v |= left > 2 ? p[i + 2] : 0;
-		putchar(set[v >> 18]);
-		putchar(set[v >> 12 & 63]);
-		putchar(left > 1 ? set[v >> 6 & 63] : '=');
-		putchar(left > 2 ? set[v & 63] : '=');
+		rk_base64_encode(p + i, (int32_t)rk_min(len - i, 3), RK_BASE64_STANDARD, text);
+		fputs(text, stdout);
 	}
 	putchar('"');
 }

@@ -1,6 +1,6 @@
 /* delegation_tokens.c - rookery delegation-tokens: tokens are made, renewed, ended and listed, in the words of
  * kafka-delegation-tokens. */
-#include "base/digest.h"
+#include "base/formats/base64.h"
 #include "protocol/gen/create_delegation_token.h"
 #include "protocol/gen/describe_delegation_token.h"
 #include "protocol/gen/expire_delegation_token.h"

@@ -1,6 +1,7 @@
 /* security_files.c - settings as each kind of client reads them, written where nothing is yet. */
 #include <sys/stat.h>
 #include "base/digest.h"
+#include "base/formats/base64.h"
 #include "src/cmd/posix.h"
 #include "src/cmd/security/security.h"
 
@@ -10,17 +11,14 @@ static const char *const settings[] = {"client.properties", "librdkafka.conf", "
 void
 cmd_security_password(char to[CMD_PASSWORD + 1])
 {
-	static const char letters[] = "ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz0123456789-_";
-	uint64_t chance = 0;
+	uint64_t chance[CMD_PASSWORD / 8];
 
-	for (int i = 0; i < CMD_PASSWORD; i++, chance >>= 6) { /* ten of six bits in each number */
-		if (i % 10 == 0)
-			chance = rk_chance(cmd_env());
-		to[i] = letters[chance & 63];
-	}
+	for (size_t i = 0; i < rk_countof(chance); i++)
+		chance[i] = rk_chance(cmd_env());
+	int32_t len = rk_base64_encode(chance, CMD_PASSWORD / 4 * 3, RK_BASE64_URL, to);
+	rk_assert(len == CMD_PASSWORD);
 	if (to[0] == '-') /* which a command line would take for an option */
 		to[0] = 'a';
-	to[CMD_PASSWORD] = '\0';
 }
 
 enum cmd_written

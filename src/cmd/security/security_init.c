@@ -9,6 +9,7 @@
  * comes later changes nothing on the others. What is there already is never written again; what was taken away is. */
 #include <arpa/inet.h>
 #include <sys/stat.h>
+#include "base/formats/base64.h"
 #include "src/access/authn/sasl.h"
 #include "src/cmd/posix.h"
 #include "src/cmd/security/security.h"

@@ -1,5 +1,6 @@
 /* format_scram.c - --add-scram: MECHANISM=[name=N,password=P,...] becomes a credential (RFC 5802).
  */
+#include "base/formats/base64.h"
 #include "src/cmd/server/format.h"
 #include "src/cmd/posix.h"
 #include "src/access/authn/sasl.h"

@@ -1,5 +1,6 @@
 /* token.c - one token for logins by OAUTHBEARER: from a file, or from an endpoint for the client's credentials
  * (RFC 6749, 4.4), as Kafka's DefaultJwtRetriever does it. */
+#include "base/formats/base64.h"
 #include "src/access/authn/jaas.h"
 #include "src/access/authn/jwt.h"
 #include "base/digest.h"

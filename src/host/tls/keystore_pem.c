@@ -4,6 +4,7 @@
  * skips a block that it cannot match, this reader fails on any damaged block and names its line. */
 #include <ctype.h>
 #include <openssl/pem.h>
+#include "base/formats/base64.h"
 #include "base/mem.h"
 #include "src/host/tls/keystore_in.h"
 
@@ -162,10 +163,9 @@ decode(struct pem *p, const char *at, const char *end, struct block *b)
 		}
 		base64[n++] = c;
 	}
-	b->len = (long)(n * 3 / 4);
-	while (n % 4 != 0) /* Java does not insist on the padding */
-		base64[n++] = 'A';
-	rk_assert(EVP_DecodeBlock(b->der, base64, (int)n) >= b->len);
+	n -= n % 4 == 1; /* a single last character holds no whole byte */
+	b->len = rk_base64_decode((struct rk_str){ (const char *)base64, (int32_t)n }, RK_BASE64_STANDARD, b->der);
+	rk_assert(b->len >= 0);
 	return true;
 }
 
