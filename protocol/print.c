@@ -1,160 +1,178 @@
-/* print.c - a message as one line of JSON-like text, for people: decode, request logs, failing tests. */
-#include "protocol/desc.h"
+/* print.c - see print.h. */
+#include "protocol/print.h"
+#include "protocol/field.h"
 
 static void
-text(struct rk_out *o, const char *s)
+print_hex(const struct rk_json_writer *w, struct rk_str bytes)
 {
-	rk_out_put(o, s, (uint32_t)strlen(s));
-}
+	char text[4];
 
-static void
-number(struct rk_out *o, int64_t v)
-{
-	char b[24];
-
-	snprintf(b, sizeof b, "%" PRId64, v);
-	text(o, b);
-}
-
-void
-kp_print_text(struct rk_str s, struct rk_out *o)
-{
-	int32_t from = 0;
-	char b[8];
-
-	text(o, "\"");
-	for (int32_t i = 0; i < s.len; i++) {
-		uint8_t c = (uint8_t)s.at[i];
-		if (c >= ' ' && c != '"' && c != '\\' && c != 0x7f)
-			continue;
-		if (i > from)
-			rk_out_put(o, s.at + from, (uint32_t)(i - from));
-		snprintf(b, sizeof b, c == '"' || c == '\\' ? "\\%c" : "\\u%04x", c);
-		text(o, b);
-		from = i + 1;
+	rk_json_put(w, "\"");
+	for (int32_t i = 0; i < bytes.len; i++) {
+		snprintf(text, sizeof text, "%02x", (uint8_t)bytes.at[i]);
+		rk_json_put(w, text);
 	}
-	if (s.len > from)
-		rk_out_put(o, s.at + from, (uint32_t)(s.len - from));
-	text(o, "\"");
+	rk_json_put(w, "\"");
 }
 
 static void
-quoted(struct rk_out *o, struct rk_str s)
+print_string_or_bytes(const struct kp_printer *p, const struct kp_field *f, struct rk_str s)
 {
-	kp_print_text(s, o);
+	if (s.len < 0)
+		rk_json_put(&p->json, "null");
+	else if (f->type == KP_T_STRING)
+		rk_json_put_string(&p->json, s);
+	else if (p->print_bytes == NULL || !p->print_bytes(f, s))
+		(p->like_kafka ? rk_json_put_base64 : print_hex)(&p->json, s);
 }
 
+/* Record batches are shown by their size only. */
 static void
-hex(struct rk_out *o, struct rk_str s)
+print_records(const struct kp_printer *p, const struct kp_records *records)
 {
-	char b[4];
+	int64_t len = records->out != NULL ? (int64_t)records->out->bytes : records->len;
 
-	text(o, "\"");
-	for (int32_t i = 0; i < s.len; i++) {
-		snprintf(b, sizeof b, "%02x", (uint8_t)s.at[i]);
-		text(o, b);
-	}
-	text(o, "\"");
-}
-
-static void
-records(struct rk_out *o, const struct kp_records *k)
-{
-	int64_t n = k->out != NULL ? (int64_t)k->out->bytes : k->len;
-
-	if (n < 0) {
-		text(o, "null");
+	if (len < 0 && !p->like_kafka) {
+		rk_json_put(&p->json, "null");
 		return;
 	}
-	text(o, "{\"bytes\":");
-	number(o, n);
-	text(o, "}");
+	rk_json_put(&p->json, "{\"bytes\":");
+	rk_json_put_int(&p->json, len);
+	rk_json_put(&p->json, "}");
 }
 
 static void
-real(struct rk_out *o, double v)
+print_value(const struct kp_printer *p, const struct kp_field *f, int16_t version, const void *v)
 {
-	char b[40];
-
-	snprintf(b, sizeof b, "%.17g", v);
-	text(o, b);
-}
-
-static void print_struct(struct rk_out *, const struct kp_desc *, int16_t version, const char *at);
-
-static void
-value(struct rk_out *o, const struct kp_field *f, int16_t version, const void *v)
-{
-	const struct rk_str *s = v;
-	char id[RK_UUID_TEXT];
+	const struct rk_json_writer *w = &p->json;
+	char text[40];
 
 	switch ((enum kp_type)f->type) {
-	case KP_T_BOOL: text(o, *(const bool *)v ? "true" : "false"); break;
-	case KP_T_INT8: number(o, *(const int8_t *)v); break;
-	case KP_T_INT16: number(o, *(const int16_t *)v); break;
-	case KP_T_INT32: number(o, *(const int32_t *)v); break;
-	case KP_T_INT64: number(o, *(const int64_t *)v); break;
-	case KP_T_UINT16: number(o, *(const uint16_t *)v); break;
-	case KP_T_UINT32: number(o, *(const uint32_t *)v); break;
-	case KP_T_FLOAT64: real(o, *(const double *)v); break;
-	case KP_T_UUID: quoted(o, rk_str_of(rk_uuid_text(*(const struct rk_uuid *)v, id))); break;
-	case KP_T_RECORDS: records(o, v); break;
-	case KP_T_STRUCT: print_struct(o, f->sub, version, v); break;
+	case KP_T_BOOL: rk_json_put(w, *(const bool *)v ? "true" : "false"); break;
+	case KP_T_INT8:
+	case KP_T_INT16:
+	case KP_T_INT32:
+	case KP_T_INT64:
+	case KP_T_UINT16:
+	case KP_T_UINT32: rk_json_put_int(w, kp_field_number(f, v)); break;
+	case KP_T_FLOAT64: rk_json_put(w, p->format_double(*(const double *)v, text)); break;
+	case KP_T_UUID: rk_json_put_string(w, rk_str_of(rk_uuid_text(*(const struct rk_uuid *)v, text))); break;
+	case KP_T_RECORDS: print_records(p, v); break;
+	case KP_T_STRUCT: kp_print_with(p, f->sub, version, v); break;
 	case KP_T_STRING:
-	case KP_T_BYTES:
-		if (s->len < 0)
-			text(o, "null");
-		else
-			(f->type == KP_T_STRING ? quoted : hex)(o, *s);
+	case KP_T_BYTES: print_string_or_bytes(p, f, *(const struct rk_str *)v); break;
 	}
 }
 
 static void
-print_field(struct rk_out *o, const struct kp_field *f, int16_t version, const char *v)
+print_field(const struct kp_printer *p, const struct kp_field *f, int16_t version, const char *v)
 {
 	struct kp_any a = { .len = -1 };
 
 	if (f->shape == KP_ONE) {
-		value(o, f, version, v);
+		print_value(p, f, version, v);
 		return;
 	}
 	memcpy(&a, v, f->shape == KP_ARRAY ? sizeof a : sizeof a.at);
 	if (f->shape == KP_POINTER && a.at != NULL) {
-		print_struct(o, f->sub, version, a.at);
+		kp_print_with(p, f->sub, version, a.at);
 	} else if (a.len < 0) {
-		text(o, "null");
+		rk_json_put(&p->json, "null");
 	} else {
 		uint32_t each = kp_type_size(f);
-		text(o, "[");
+		rk_json_put(&p->json, "[");
 		for (int32_t i = 0; i < a.len; i++) {
-			text(o, i > 0 ? "," : "");
-			value(o, f, version, (const char *)a.at + (size_t)i * each);
+			rk_json_put(&p->json, i > 0 ? "," : "");
+			print_value(p, f, version, (const char *)a.at + (size_t)i * each);
 		}
-		text(o, "]");
+		rk_json_put(&p->json, "]");
 	}
 }
 
 static void
-print_struct(struct rk_out *o, const struct kp_desc *d, int16_t version, const char *at)
+print_name(const struct kp_printer *p, const char *name)
+{
+	char text[128];
+	int32_t len = 0;
+
+	rk_assert(strlen(name) <= sizeof text);
+	for (; *name != 0; name++) {
+		bool starts_word = p->like_kafka && name[0] == '_' && name[1] != 0;
+		name += starts_word;
+		text[len++] = starts_word && *name >= 'a' && *name <= 'z' ? (char)(*name - 'a' + 'A') : *name;
+	}
+	rk_json_put_string(&p->json, (struct rk_str){ text, len });
+	rk_json_put(&p->json, ":");
+}
+
+static bool
+is_default(const struct kp_field *f, const void *v)
+{
+	const struct kp_any *a = v;
+
+	if (f->shape == KP_POINTER)
+		return a->at == NULL;
+	if (f->shape == KP_ARRAY)
+		return a->len == f->def;
+	if (f->type == KP_T_STRING || f->type == KP_T_BYTES)
+		return ((const struct rk_str *)v)->len == f->def;
+	if (f->type == KP_T_UUID)
+		return rk_uuid_zero(*(const struct rk_uuid *)v);
+	return f->type < KP_T_FLOAT64 && kp_field_number(f, v) == f->def;
+}
+
+/* The field after f (NULL: the first one), or NULL. The table is in wire order, with the tagged fields last. The
+ * members of the struct are in the schema's order. */
+static const struct kp_field *
+next_field(const struct kp_printer *p, const struct kp_desc *d, const struct kp_field *f)
+{
+	const struct kp_field *next = NULL;
+
+	if (!p->like_kafka) {
+		uint32_t i = f == NULL ? 0 : (uint32_t)(f - d->field) + 1;
+		return i < d->count ? &d->field[i] : NULL;
+	}
+	for (uint32_t i = 0; i < d->count; i++)
+		if ((f == NULL || d->field[i].at > f->at) && (next == NULL || d->field[i].at < next->at))
+			next = &d->field[i];
+	return next;
+}
+
+void
+kp_print_with(const struct kp_printer *p, const struct kp_desc *d, int16_t version, const void *msg)
 {
 	const char *comma = "";
 
-	text(o, "{");
-	for (uint32_t i = 0; i < d->count; i++) {
-		const struct kp_field *f = &d->field[i];
-		if (version < f->from || version > f->to)
+	rk_json_put(&p->json, "{");
+	for (const struct kp_field *f = next_field(p, d, NULL); f != NULL; f = next_field(p, d, f)) {
+		const char *value = (const char *)msg + f->at;
+		if (version < f->from || version > f->to || (p->like_kafka && f->tag >= 0 && is_default(f, value)))
 			continue;
-		text(o, comma);
-		quoted(o, rk_str_of(f->name));
-		text(o, ":");
-		print_field(o, f, version, at + f->at);
+		rk_json_put(&p->json, comma);
+		print_name(p, f->name);
+		print_field(p, f, version, value);
 		comma = ",";
 	}
-	text(o, "}");
+	rk_json_put(&p->json, "}");
+}
+
+static const char *
+exact_double(double value, char to[40])
+{
+	snprintf(to, 40, "%.17g", value);
+	return to;
 }
 
 void
 kp_print(const struct kp_desc *d, int16_t version, const void *msg, struct rk_out *out)
 {
-	print_struct(out, d, version, msg);
+	const struct kp_printer p = { .json = { .out = out, .style = RK_JSON_LOWER_HEX }, .format_double = exact_double };
+
+	kp_print_with(&p, d, version, msg);
+}
+
+void
+kp_print_text(struct rk_str s, struct rk_out *out)
+{
+	rk_json_put_string(&(struct rk_json_writer){ .out = out, .style = RK_JSON_LOWER_HEX }, s);
 }

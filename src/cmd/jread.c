@@ -1,5 +1,6 @@
 /* jread.c - reads JSON, and says what is wrong in the words of Kafka's commands. */
 #include "src/cmd/jread.h"
+#include "base/formats/json_write.h"
 
 /* What was read instead, as compact JSON. */
 static void *
@@ -115,15 +116,5 @@ cmd_read_version(struct cmd_read *r, json_t *object)
 void
 cmd_write_string(FILE *f, struct rk_str s)
 {
-	fputc('"', f);
-	for (int32_t i = 0; i < s.len; i++) {
-		unsigned char ch = (unsigned char)s.at[i];
-		if (ch == '"' || ch == '\\')
-			fprintf(f, "\\%c", ch);
-		else if (ch < 0x20)
-			fprintf(f, "\\u%04X", ch);
-		else
-			fputc(ch, f);
-	}
-	fputc('"', f);
+	rk_json_put_string(&(struct rk_json_writer){.file = f, .style = RK_JSON_UPPER_HEX}, s);
 }

@@ -1,6 +1,6 @@
 /* records.c - fetched batches as JSON. Keys, values and headers go as base64, cut to what a person can look at: whether
  * they are text is the script's to find out, and no byte of a record can end a string. */
-#include "base/formats/base64.h"
+#include "base/formats/json_write.h"
 #include "protocol/batch.h"
 #include "src/console/json.h"
 
@@ -21,11 +21,9 @@ bytes(struct rk_out *o, struct rk_str s, int32_t most)
 		rk_out_print(o, "null");
 		return;
 	}
-	struct rk_str text = rk_base64((struct rk_str){ s.at, (int32_t)rk_min(s.len, most) }, o->arena);
-	rk_out_print(o, "{\"bytes\":%" PRId32 ",\"base64\":\"", s.len);
-	if (text.len > 0)
-		rk_out_put(o, text.at, (uint32_t)text.len);
-	rk_out_print(o, "\"}");
+	rk_out_print(o, "{\"bytes\":%" PRId32 ",\"base64\":", s.len);
+	rk_json_put_base64(&(struct rk_json_writer){ .out = o }, (struct rk_str){ s.at, (int32_t)rk_min(s.len, most) });
+	rk_out_print(o, "}");
 }
 
 static void

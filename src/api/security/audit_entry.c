@@ -3,14 +3,14 @@
 #include "src/api/security/audit_entry.h"
 #include "base/always.h"
 #include "base/formats/escape.h"
-#include "base/formats/utf8.h"
+#include "base/formats/json_write.h"
 #include "protocol/gen/keys.h"
 #include "src/config/config.h"
 
 enum {
 	REFUSAL_BYTES_PER_MS = 4, REFUSAL_BURST_MS = 8000, /* for each principal: 4 kB/s, and 32 kB at once */
 	LINE_OVERHEAD = 100,                               /* time stamp, address, API and outcome */
-	REPEATED_MAX = 255, ESCAPE_MAX = 8,
+	REPEATED_MAX = 255,
 };
 
 /* --- lines */
@@ -68,25 +68,6 @@ put_word(struct api_entry *e, const char *word)
 
 /* --- strings */
 
-/* Takes the first character from *s and writes it as it appears between quotes. Returns the length written. */
-static int32_t
-escape_next(struct rk_str *s, char to[ESCAPE_MAX])
-{
-	uint32_t code;
-	int32_t taken = rk_utf8_decode(*s, &code), len = taken;
-
-	if (taken == 0)
-		len = snprintf(to, ESCAPE_MAX, "\\udc%02x", (uint8_t)*s->at); /* as Python's surrogateescape */
-	else if (rk_printable(*s) == 0)
-		len = snprintf(to, ESCAPE_MAX, "\\u%04" PRIx16, (uint16_t)code);
-	else if (code == '"' || code == '\\')
-		len = snprintf(to, ESCAPE_MAX, "\\%c", *s->at);
-	else
-		memcpy(to, s->at, (size_t)taken);
-	*s = rk_str_from(*s, (int32_t)rk_max(taken, 1));
-	return len;
-}
-
 static bool
 needs_quotes(struct rk_str s)
 {
@@ -101,13 +82,13 @@ static void
 put_string(struct api_entry *e, struct rk_str s, bool repeated)
 {
 	bool abbreviated = repeated && s.len > REPEATED_MAX;
-	char character[ESCAPE_MAX];
+	char character[RK_JSON_ESCAPE_MAX];
 
 	s.len = abbreviated ? REPEATED_MAX : (int32_t)rk_max(s.len, 0);
 	const char *quote = abbreviated || needs_quotes(s) ? "\"" : "";
 	put_word(e, quote);
 	while (s.len > 0 && !e->cut)
-		put(e, character, escape_next(&s, character));
+		put(e, character, rk_json_escape_next(&s, RK_JSON_PRINTABLE, character));
 	put_word(e, quote);
 	put_word(e, abbreviated ? "..." : "");
 }
@@ -116,7 +97,7 @@ put_string(struct api_entry *e, struct rk_str s, bool repeated)
 static void
 format_principal(struct rk_str s, char to[API_ENTRY_PRINCIPAL])
 {
-	const char *end = to + API_ENTRY_PRINCIPAL - ESCAPE_MAX - sizeof "\"...";
+	const char *end = to + API_ENTRY_PRINCIPAL - RK_JSON_ESCAPE_MAX - sizeof "\"...";
 
 	if (s.len < API_ENTRY_PRINCIPAL && rk_all_printable(s) && memchr(s.at, '"', (size_t)s.len) == NULL
 	    && memmem(s.at, (size_t)s.len, " from", 5) == NULL) {
@@ -124,7 +105,7 @@ format_principal(struct rk_str s, char to[API_ENTRY_PRINCIPAL])
 		return;
 	}
 	for (*to++ = '"'; s.len > 0 && to < end;)
-		to += escape_next(&s, to);
+		to += rk_json_escape_next(&s, RK_JSON_PRINTABLE, to);
 	strcpy(to, s.len > 0 ? "\"..." : "\"");
 }
 

@@ -1,0 +1,108 @@
+/* json_write.c - see json_write.h. */
+#include "base/formats/json_write.h"
+#include "base/formats/base64.h"
+#include "base/formats/escape.h"
+#include "base/formats/utf8.h"
+
+enum { BASE64_GROUPS = 64 }; /* encoded at a time */
+
+static void
+put_bytes(const struct rk_json_writer *w, const char *bytes, int32_t len)
+{
+	if (len <= 0)
+		return;
+	if (w->out != NULL)
+		rk_out_put(w->out, bytes, (uint32_t)len);
+	else
+		fwrite(bytes, 1, (size_t)len, w->file);
+}
+
+void
+rk_json_put(const struct rk_json_writer *w, const char *json)
+{
+	put_bytes(w, json, (int32_t)strlen(json));
+}
+
+void
+rk_json_put_int(const struct rk_json_writer *w, int64_t n)
+{
+	char text[24];
+
+	put_bytes(w, text, snprintf(text, sizeof text, "%" PRId64, n));
+}
+
+/* The length of the first byte or character if it needs no escape, otherwise 0. */
+static int32_t
+literal_len(struct rk_str s, enum rk_json_style style)
+{
+	uint8_t c = (uint8_t)*s.at;
+
+	if (c < ' ' || c == '"' || c == '\\' || (c == 0x7f && style == RK_JSON_LOWER_HEX))
+		return 0;
+	return style == RK_JSON_PRINTABLE ? rk_printable(s) : 1;
+}
+
+/* The letter of a two-character escape, or 0 if the style has none for this character. */
+static char
+short_escape(uint32_t code, enum rk_json_style style)
+{
+	if (code == '"' || code == '\\')
+		return (char)code;
+	if (style == RK_JSON_JACKSON && (code == '\b' || code == '\f'))
+		return code == '\b' ? 'b' : 'f';
+	if (style == RK_JSON_JACKSON || style == RK_JSON_DUMP)
+		return code == '\n' ? 'n' : code == '\r' ? 'r' : code == '\t' ? 't' : 0;
+	return 0;
+}
+
+int32_t
+rk_json_escape_next(struct rk_str *s, enum rk_json_style style, char to[RK_JSON_ESCAPE_MAX])
+{
+	rk_assert(s->len > 0);
+	int32_t len = literal_len(*s, style);
+	uint32_t code;
+
+	if (len > 0) {
+		memcpy(to, s->at, (size_t)len);
+		*s = rk_str_from(*s, len);
+		return len;
+	}
+	if ((len = rk_utf8_decode(*s, &code)) == 0)
+		code = 0xdc00 | (uint8_t)*s->at;
+	*s = rk_str_from(*s, (int32_t)rk_max(len, 1));
+	char letter = short_escape(code, style);
+	if (letter != 0)
+		return snprintf(to, RK_JSON_ESCAPE_MAX, "\\%c", letter);
+	bool lower = style == RK_JSON_LOWER_HEX || style == RK_JSON_PRINTABLE;
+	return snprintf(to, RK_JSON_ESCAPE_MAX, lower ? "\\u%04x" : "\\u%04X", (uint16_t)code);
+}
+
+void
+rk_json_put_string(const struct rk_json_writer *w, struct rk_str s)
+{
+	char escape[RK_JSON_ESCAPE_MAX];
+
+	rk_json_put(w, "\"");
+	while (s.len > 0) {
+		const char *run = s.at;
+		for (int32_t n; s.len > 0 && (n = literal_len(s, w->style)) > 0;)
+			s = rk_str_from(s, n);
+		put_bytes(w, run, (int32_t)(s.at - run));
+		if (s.len > 0)
+			put_bytes(w, escape, rk_json_escape_next(&s, w->style, escape));
+	}
+	rk_json_put(w, "\"");
+}
+
+void
+rk_json_put_base64(const struct rk_json_writer *w, struct rk_str bytes)
+{
+	char text[4 * BASE64_GROUPS + 1];
+
+	rk_json_put(w, "\"");
+	for (int32_t n; bytes.len > 0; bytes = rk_str_from(bytes, n)) {
+		n = (int32_t)rk_min(bytes.len, 3 * BASE64_GROUPS);
+		put_bytes(w, text, rk_base64_encode(bytes.at, n, RK_BASE64_STANDARD, text));
+	}
+	rk_json_put(w, "\"");
+}

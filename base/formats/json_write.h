@@ -1,0 +1,36 @@
+/* json_write.h - writes compact JSON to a buffer or a stream. Every JSON string in the program is escaped here.
+ *
+ * The caller writes the punctuation. Errors are sticky in the destination: rk_out's over, or ferror. */
+#ifndef RK_JSON_WRITE_H
+#define RK_JSON_WRITE_H
+#include "base/out.h"
+
+/* Every style escapes quotes, backslashes and the control characters below U+0020. They differ in spelling, which
+ * programs that compare output depend on. All but RK_JSON_PRINTABLE copy non-ASCII bytes unchecked. */
+enum rk_json_style {
+	RK_JSON_LOWER_HEX, /* \u000a, and DEL as \u007f: the web console */
+	RK_JSON_UPPER_HEX, /* \u000A: the admin commands and the verifiable tools */
+	RK_JSON_DUMP,      /* \n, \r and \t, otherwise upper case: dump-log and decode */
+	RK_JSON_JACKSON,   /* also \b and \f: values quoted in the error messages of commands */
+	/* Lower case for all that rk_printable rejects. An invalid byte XX becomes \udcXX, as with Python's
+	 * surrogateescape: the audit log. */
+	RK_JSON_PRINTABLE
+};
+enum { RK_JSON_ESCAPE_MAX = 8 };
+
+struct rk_json_writer {
+	struct rk_out *out; /* exactly one of out and file is set */
+	FILE *file;
+	enum rk_json_style style;
+};
+
+void rk_json_put(const struct rk_json_writer *, const char *json); /* unchanged */
+void rk_json_put_int(const struct rk_json_writer *, int64_t);
+/* These write the quotes too. A null string is written as an empty one. */
+void rk_json_put_string(const struct rk_json_writer *, struct rk_str);
+void rk_json_put_base64(const struct rk_json_writer *, struct rk_str bytes);
+
+/* For callers that limit or split their output. Removes the first byte (RK_JSON_PRINTABLE: character) from a non-empty
+ * string, and writes it as it appears between quotes. Returns the length written; no zero need follow. */
+int32_t rk_json_escape_next(struct rk_str *, enum rk_json_style, char to[RK_JSON_ESCAPE_MAX]);
+#endif

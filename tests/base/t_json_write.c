@@ -1,0 +1,90 @@
+/* t_json_write.c - the exact bytes of each escaping style, in a buffer and in a stream. */
+#include "base/formats/base64.h"
+#include "base/formats/json.h"
+#include "base/formats/json_write.h"
+#include "tests/claim.h"
+
+static struct rk_arena arena;
+static struct rk_out out;
+
+static struct rk_json_writer
+writer(enum rk_json_style style)
+{
+	rk_out_init(&out, &arena);
+	return (struct rk_json_writer){ .out = &out, .style = style };
+}
+
+static const char *
+quoted(struct rk_str s, enum rk_json_style style)
+{
+	struct rk_json_writer w = writer(style);
+
+	rk_json_put_string(&w, s);
+	return rk_out_flat(&out, &arena).at;
+}
+
+START_TEST(each_style_has_its_spelling)
+{
+	const struct rk_str s = rk_lit("/\"\\\n\f\x1b\x7f\xc3\xa4\xff");
+
+	ck_assert_str_eq(quoted(s, RK_JSON_LOWER_HEX), "\"/\\\"\\\\\\u000a\\u000c\\u001b\\u007f\xc3\xa4\xff\"");
+	ck_assert_str_eq(quoted(s, RK_JSON_UPPER_HEX), "\"/\\\"\\\\\\u000A\\u000C\\u001B\x7f\xc3\xa4\xff\"");
+	ck_assert_str_eq(quoted(s, RK_JSON_DUMP), "\"/\\\"\\\\\\n\\u000C\\u001B\x7f\xc3\xa4\xff\"");
+	ck_assert_str_eq(quoted(s, RK_JSON_JACKSON), "\"/\\\"\\\\\\n\\f\\u001B\x7f\xc3\xa4\xff\"");
+	ck_assert_str_eq(quoted(s, RK_JSON_PRINTABLE), "\"/\\\"\\\\\\u000a\\u000c\\u001b\\u007f\xc3\xa4\\udcff\"");
+	ck_assert_str_eq(quoted(rk_lit("\xc2\x85\xe2\x80\xae."), RK_JSON_PRINTABLE), "\"\\u0085\\u202e.\"");
+	ck_assert_str_eq(quoted(RK_STR_NULL, RK_JSON_DUMP), "\"\"");
+}
+END_TEST
+
+START_TEST(the_reader_gets_back_all_of_ascii_in_every_style)
+{
+	char ascii[128];
+	const struct rk_str s = { ascii, sizeof ascii };
+	const char *why;
+
+	for (int i = 0; i < 128; i++)
+		ascii[i] = (char)i;
+	for (enum rk_json_style style = RK_JSON_LOWER_HEX; style <= RK_JSON_PRINTABLE; style++) {
+		const struct rk_json *j = rk_json_read(rk_str_of(quoted(s, style)), &arena, &why);
+		ck_assert_msg(j != NULL && rk_str_eq(j->text, s), "style %d", style);
+	}
+}
+END_TEST
+
+START_TEST(long_base64_is_padded_only_at_its_end)
+{
+	char bytes[400];
+
+	for (size_t i = 0; i < sizeof bytes; i++)
+		bytes[i] = (char)(i * 37);
+	for (struct rk_str s = { bytes, 0 }; s.len <= (int32_t)sizeof bytes; s.len++) {
+		struct rk_json_writer w = writer(RK_JSON_DUMP);
+		rk_json_put_base64(&w, s);
+		ck_assert(rk_str_eq(rk_out_flat(&out, &arena), rk_arena_print(&arena, "\"%s\"", rk_base64(s, &arena).at)));
+	}
+}
+END_TEST
+
+START_TEST(a_stream_is_written_like_a_buffer)
+{
+	char text[64] = "";
+	const struct rk_json_writer w = { .file = fmemopen(text, sizeof text, "w"), .style = RK_JSON_DUMP };
+
+	rk_json_put_string(&w, rk_lit("a\tb"));
+	rk_json_put(&w, ":");
+	rk_json_put_int(&w, INT64_MIN);
+	fclose(w.file);
+	ck_assert_str_eq(text, "\"a\\tb\":-9223372036854775808");
+}
+END_TEST
+
+int
+main(void)
+{
+	const TTest *const all[] = { each_style_has_its_spelling, the_reader_gets_back_all_of_ascii_in_every_style,
+		long_base64_is_padded_only_at_its_end, a_stream_is_written_like_a_buffer };
+
+	rk_arena_init(&arena, 16 << 20);
+	return claims("json_write", all, rk_countof(all), NULL, NULL);
+}
