@@ -21,7 +21,6 @@ PKG_CHECK_MODULES([XXHASH], [libxxhash])
 PKG_CHECK_MODULES([RDKAFKA], [rdkafka])
 # libcurl is loaded when it is first needed, so its headers are enough.
 PKG_CHECK_MODULES([CURL], [libcurl >= 7.85])
-PKG_CHECK_MODULES([JANSSON], [jansson])
 PKG_CHECK_MODULES([CRYPTO], [openssl >= 3])
 # Kerberos: its library is looked up when a login wants it, so its headers are enough.
 AC_ARG_WITH([gssapi], AS_HELP_STRING([--with-gssapi], [logins by Kerberos; default: where MIT's headers are]), [], [with_gssapi=auto])

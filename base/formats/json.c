@@ -1,19 +1,29 @@
-/* json.c - one pass over the text; what it finds hangs in a tree of the arena. */
+/* json.c - a recursive-descent parser; see json.h. */
 #include "base/formats/json.h"
 #include "base/formats/utf8.h"
 
 struct read {
-	const char *at, *end;
+	const char *at, *end; /* after an error, at is its position */
 	struct rk_arena *arena;
-	const char *why; /* sticky */
+	const char *why;      /* sticky */
 	int depth;
+	bool lenient;
 };
+
+static const char too_long[] = "the text is too long", cut_off[] = "unexpected end of input";
 
 static bool
 wrong(struct read *r, const char *why)
 {
 	r->why = r->why == NULL ? why : r->why;
 	return false;
+}
+
+/* Reports that the expected token is not next. */
+static bool
+expected(struct read *r, const char *why)
+{
+	return wrong(r, r->at == r->end ? cut_off : why);
 }
 
 static void
@@ -74,7 +84,7 @@ escaped(struct read *r, char **to)
 		n = -1;
 	}
 	if (n < 0)
-		return wrong(r, "a text has a backslash with nothing that it could mean");
+		return wrong(r, "invalid escape sequence in a string");
 	*to += rk_utf8_encode(*to, (uint32_t)n);
 	return true;
 }
@@ -89,24 +99,25 @@ read_text(struct read *r, struct rk_str *text)
 		end += *end == '\\' && end + 1 < r->end ? 2 : 1;
 	char *start = rk_arena_raw(r->arena, (size_t)(end - r->at) + 1), *to = start;
 	if (start == NULL)
-		return wrong(r, "it is too long");
+		return wrong(r, too_long);
 	while (r->at < r->end && *r->at != '"') {
 		uint32_t code;
 		int32_t n = rk_utf8_decode((struct rk_str){ r->at, (int32_t)(r->end - r->at) }, &code);
 		if (n == 0 || code < ' ')
-			return wrong(r, "a text has bytes that are no characters");
+			return wrong(r, n == 0 ? "invalid UTF-8 in a string" : "line break or control character in a string");
 		if (*r->at == '\\') {
-			r->at++;
-			if (!escaped(r, &to))
-				return false;
-			continue;
+			const char *backslash = r->at++;
+			if (escaped(r, &to))
+				continue;
+			r->at = backslash;
+			return false;
 		}
 		memcpy(to, r->at, (size_t)n);
 		to += n;
 		r->at += n;
 	}
 	if (r->at == r->end)
-		return wrong(r, "it ends in the middle");
+		return wrong(r, cut_off);
 	r->at++;
 	*to = 0;
 	*text = (struct rk_str){ start, (int32_t)(to - start) };
@@ -143,7 +154,8 @@ read_number(struct read *r, struct rk_json *j)
 		good = digits(r);
 	}
 	*j = (struct rk_json){ .kind = RK_JSON_NUMBER, .name = j->name, .text = { from, (int32_t)(r->at - from) } };
-	return good || wrong(r, "it has a number that is none");
+	r->at = good ? r->at : from;
+	return good || wrong(r, "invalid number");
 }
 
 static bool
@@ -159,7 +171,7 @@ read_word(struct read *r, struct rk_json *j)
 			return true;
 		}
 	}
-	return wrong(r, r->at == r->end ? "it ends in the middle" : "it has a word that is none");
+	return expected(r, "value expected");
 }
 
 /* --- objects and arrays */
@@ -179,14 +191,35 @@ unique(struct read *r, const struct rk_json *object)
 	uint32_t n = 0;
 
 	if (hash == NULL)
-		return wrong(r, "it is too long");
+		return wrong(r, too_long);
 	for (const struct rk_json *m = object->first; m != NULL; m = m->next)
 		hash[n++] = rk_hash(m->name.at, (size_t)m->name.len, 1);
 	qsort(hash, n, sizeof *hash, by_hash);
 	for (uint32_t i = 1; i < n; i++)
 		if (hash[i] == hash[i - 1])
-			return wrong(r, "an object has a name twice");
+			return wrong(r, "duplicate key in an object");
 	return true;
+}
+
+/* Gives the value of m to an earlier member with the same key. False: there is none. */
+static bool
+replace_member(struct rk_json *object, struct rk_json *m)
+{
+	for (struct rk_json *earlier = object->first; earlier != NULL; earlier = earlier->next)
+		if (rk_str_eq(earlier->name, m->name)) {
+			m->next = earlier->next;
+			*earlier = *m;
+			return true;
+		}
+	return false;
+}
+
+static bool
+read_key(struct read *r, struct rk_json *m)
+{
+	if (!take(r, '"'))
+		return expected(r, "key in double quotes expected");
+	return read_text(r, &m->name) && (take(r, ':') || expected(r, "':' expected"));
 }
 
 static bool read_value(struct read *, struct rk_json *);
@@ -196,25 +229,25 @@ read_members(struct read *r, struct rk_json *j, char end)
 {
 	struct rk_json **last = &j->first;
 
-	if (++r->depth > RK_JSON_DEPTH)
-		return wrong(r, "it is nested too deeply");
+	if (++r->depth > (r->lenient ? RK_JSON_LENIENT_DEPTH : RK_JSON_DEPTH))
+		return wrong(r, "objects or arrays are nested too deeply");
 	for (bool more = !take(r, end); more; more = !take(r, end)) {
 		struct rk_json *m = rk_arena_get(r->arena, 1, sizeof *m);
 		if (m == NULL)
-			return wrong(r, "it is too long");
+			return wrong(r, too_long);
 		m->name = RK_STR_NULL;
 		if (j->count > 0 && !take(r, ','))
-			return wrong(r, r->at == r->end ? "it ends in the middle" : "a comma is missing");
-		if (end == '}' && (!take(r, '"') || !read_text(r, &m->name) || !take(r, ':')))
-			return wrong(r, "an object has a member without a name");
-		if (!read_value(r, m))
+			return expected(r, end == '}' ? "',' or '}' expected" : "',' or ']' expected");
+		if ((end == '}' && !read_key(r, m)) || !read_value(r, m))
 			return false;
+		if (end == '}' && r->lenient && replace_member(j, m))
+			continue;
 		*last = m;
 		last = &m->next;
 		j->count++;
 	}
 	r->depth--;
-	return end == ']' || unique(r, j);
+	return end == ']' || r->lenient || unique(r, j);
 }
 
 static bool
@@ -235,25 +268,41 @@ read_value(struct read *r, struct rk_json *j)
 	return r->at < r->end && (*r->at == '-' || (*r->at >= '0' && *r->at <= '9')) ? read_number(r, j) : read_word(r, j);
 }
 
+static const struct rk_json *
+read_document(struct rk_str text, bool lenient, struct rk_arena *a, const char **why, int32_t *pos)
+{
+	struct rk_json *j = rk_arena_get(a, 1, sizeof *j);
+
+	*pos = 0;
+	if (j == NULL || text.len <= 0) {
+		*why = j == NULL ? too_long : "the text is empty";
+		return NULL;
+	}
+	struct read r = { .at = text.at, .end = text.at + text.len, .arena = a, .lenient = lenient };
+	j->name = RK_STR_NULL;
+	bool good = read_value(&r, j);
+	if (good && !lenient) {
+		skip(&r);
+		good = r.at == r.end || wrong(&r, "unexpected text after the value");
+	}
+	*why = r.why;
+	*pos = (int32_t)(r.at - text.at);
+	rk_assert(good == (r.why == NULL));
+	return good ? j : NULL;
+}
+
 const struct rk_json *
 rk_json_read(struct rk_str text, struct rk_arena *a, const char **why)
 {
-	struct read r = { .at = text.at, .end = text.at + rk_max(text.len, 0), .arena = a };
-	struct rk_json *j = rk_arena_get(a, 1, sizeof *j);
+	int32_t pos;
 
-	*why = "it is too long";
-	if (j == NULL || text.len <= 0) {
-		*why = j == NULL ? *why : "it is empty";
-		return NULL;
-	}
-	j->name = RK_STR_NULL;
-	bool good = read_value(&r, j);
-	skip(&r);
-	if (good && r.at < r.end)
-		good = wrong(&r, "something stands behind its end");
-	*why = r.why;
-	rk_assert(good == (r.why == NULL));
-	return good ? j : NULL;
+	return read_document(text, false, a, why, &pos);
+}
+
+const struct rk_json *
+rk_json_read_lenient(struct rk_str text, struct rk_arena *a, const char **why, int32_t *pos)
+{
+	return read_document(text, true, a, why, pos);
 }
 
 /* --- questions */
@@ -274,6 +323,18 @@ rk_json_text(const struct rk_json *j, const char *name)
 	const struct rk_json *m = rk_json_get(j, name);
 
 	return m == NULL || m->kind != RK_JSON_STRING ? RK_STR_NULL : m->text;
+}
+
+const struct rk_json *
+rk_json_items(const struct rk_json *j)
+{
+	return j == NULL || j->kind != RK_JSON_ARRAY ? NULL : j->first;
+}
+
+uint32_t
+rk_json_item_count(const struct rk_json *j)
+{
+	return j == NULL || j->kind != RK_JSON_ARRAY ? 0 : j->count;
 }
 
 bool

@@ -1,12 +1,12 @@
-/* json.h - JSON (RFC 8259) as strangers send it: read strictly, into an arena, to a stated depth.
+/* json.h - the JSON reader (RFC 8259). It builds a tree in an arena, and keeps no state and does no I/O.
  *
- * Taken is what the standard takes, in UTF-8, and nothing else: no comments, no commas at the end, nothing behind the
- * value, no name twice in one object. Nothing here waits, logs or keeps a state. */
+ * rk_json_read is for untrusted input, such as tokens and key sets. It rejects all that the standard does not allow,
+ * and also invalid UTF-8, unpaired surrogates, duplicate keys and deep nesting. json_write.h has the writer. */
 #ifndef RK_JSON_H
 #define RK_JSON_H
 #include "base/arena.h"
 
-enum { RK_JSON_DEPTH = 32 }; /* objects and arrays in each other */
+enum { RK_JSON_DEPTH = 32, RK_JSON_LENIENT_DEPTH = 2048 }; /* levels of nested objects and arrays */
 enum rk_json_kind {
 	RK_JSON_NULL,
 	RK_JSON_FALSE,
@@ -19,18 +19,25 @@ enum rk_json_kind {
 
 struct rk_json {
 	enum rk_json_kind kind;
-	struct rk_str name;          /* of a member of an object; null otherwise */
-	struct rk_str text;          /* STRING: what it says, a zero behind it; NUMBER: as it is written */
-	struct rk_json *first, *next; /* of an array or object; its neighbour there */
-	uint32_t count;
+	struct rk_str name;           /* the key of an object's member; otherwise null */
+	/* STRING: decoded and zero-terminated, but it may contain zeros. NUMBER: as written; points into the input. */
+	struct rk_str text;
+	struct rk_json *first, *next; /* the first child of an array or object; the next sibling */
+	uint32_t count;               /* of children */
 };
 
-/* NULL: it is none, or the arena is over; *why tells, a literal. Takes up to 50 times the text's size in the arena. */
+/* Returns NULL if the text is invalid or the arena is full; *why is then a string literal. The tree takes up to 50
+ * times the size of the text. */
 const struct rk_json *rk_json_read(struct rk_str text, struct rk_arena *, const char **why);
-/* An object's member; NULL: there is none, or it is no object. */
-const struct rk_json *rk_json_get(const struct rk_json *, const char *name);
-/* What a member says that is a string; null: there is none. */
-struct rk_str rk_json_text(const struct rk_json *, const char *name);
-/* A number's whole part, as Java's longValue has it: INT64_MIN or _MAX where it is beyond. False: it is no number. */
+/* Only for files that the user gives to a command. As in Kafka's tools, text after the value is ignored, and the last
+ * of duplicate keys wins. On failure, *pos is the offset of the unexpected token or byte. */
+const struct rk_json *rk_json_read_lenient(struct rk_str text, struct rk_arena *, const char **why, int32_t *pos);
+
+/* These accept NULL and values of any kind. */
+const struct rk_json *rk_json_get(const struct rk_json *object, const char *name); /* NULL: no such member */
+struct rk_str rk_json_text(const struct rk_json *object, const char *name);        /* null: no such string member */
+const struct rk_json *rk_json_items(const struct rk_json *array);                  /* the first one, or NULL */
+uint32_t rk_json_item_count(const struct rk_json *array);                          /* 0 if it is not an array */
+/* Truncates and saturates like Java's longValue. False: it is not a number. */
 rk_must_use bool rk_json_int(const struct rk_json *, int64_t *);
 #endif

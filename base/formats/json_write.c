@@ -106,3 +106,34 @@ rk_json_put_base64(const struct rk_json_writer *w, struct rk_str bytes)
 	}
 	rk_json_put(w, "\"");
 }
+
+static void
+put_children(const struct rk_json_writer *w, const struct rk_json *j)
+{
+	bool object = j->kind == RK_JSON_OBJECT;
+
+	rk_json_put(w, object ? "{" : "[");
+	for (const struct rk_json *child = j->first; child != NULL; child = child->next) {
+		if (object) {
+			rk_json_put_string(w, child->name);
+			rk_json_put(w, ":");
+		}
+		rk_json_put_tree(w, child);
+		rk_json_put(w, child->next != NULL ? "," : "");
+	}
+	rk_json_put(w, object ? "}" : "]");
+}
+
+void
+rk_json_put_tree(const struct rk_json_writer *w, const struct rk_json *j)
+{
+	switch (j->kind) {
+	case RK_JSON_NULL: rk_json_put(w, "null"); break;
+	case RK_JSON_FALSE: rk_json_put(w, "false"); break;
+	case RK_JSON_TRUE: rk_json_put(w, "true"); break;
+	case RK_JSON_NUMBER: put_bytes(w, j->text.at, j->text.len); break;
+	case RK_JSON_STRING: rk_json_put_string(w, j->text); break;
+	case RK_JSON_ARRAY:
+	case RK_JSON_OBJECT: put_children(w, j); break;
+	}
+}

@@ -3,6 +3,7 @@
  * The caller writes the punctuation. Errors are sticky in the destination: rk_out's over, or ferror. */
 #ifndef RK_JSON_WRITE_H
 #define RK_JSON_WRITE_H
+#include "base/formats/json.h"
 #include "base/out.h"
 
 /* Every style escapes quotes, backslashes and the control characters below U+0020. They differ in spelling, which
@@ -29,6 +30,8 @@ void rk_json_put_int(const struct rk_json_writer *, int64_t);
 /* These write the quotes too. A null string is written as an empty one. */
 void rk_json_put_string(const struct rk_json_writer *, struct rk_str);
 void rk_json_put_base64(const struct rk_json_writer *, struct rk_str bytes);
+/* A tree from the reader, with its numbers as they were written. */
+void rk_json_put_tree(const struct rk_json_writer *, const struct rk_json *);
 
 /* For callers that limit or split their output. Removes the first byte (RK_JSON_PRINTABLE: character) from a non-empty
  * string, and writes it as it appears between quotes. Returns the length written; no zero need follow. */

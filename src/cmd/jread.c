@@ -1,63 +1,122 @@
 /* jread.c - reads JSON, and says what is wrong in the words of Kafka's commands. */
+#include <ctype.h>
 #include "src/cmd/jread.h"
+#include "base/formats/escape.h"
 #include "base/formats/json_write.h"
 
-/* What was read instead, as compact JSON. */
+enum { TOKEN_SHOWN_MAX = 20 };
+
+/* Records that a value has the wrong type. Returns NULL. */
 static void *
-odd(struct cmd_read *r, const char *wanted, json_t *got)
+odd(struct cmd_read *r, const char *wanted, const struct rk_json *got)
 {
+	struct rk_out out;
+
 	if (r->bad)
 		return NULL;
-	char *text = got == NULL ? NULL : json_dumps(got, JSON_COMPACT | JSON_ENCODE_ANY);
-	snprintf(r->why, sizeof r->why, "Expected %s, received %s", wanted,
-	    text == NULL ? "null" : text);
-	free(text);
+	rk_out_init(&out, &r->arena);
+	if (got != NULL)
+		rk_json_put_tree(&(struct rk_json_writer){.out = &out, .style = RK_JSON_JACKSON}, got);
+	const char *text = got == NULL ? NULL : rk_out_flat(&out, &r->arena).at;
+	snprintf(r->why, sizeof r->why, "Expected %s, received %s", wanted, text == NULL ? "null" : text);
 	r->bad = true;
 	return NULL;
+}
+
+/* The string, escape, word, number or single printable character at the start of a zero-terminated text. */
+static struct rk_str
+token_at(const char *text)
+{
+	int32_t len = 0;
+
+	if (*text == '"') {
+		for (len = 1; (uint8_t)text[len] >= ' ' && text[len] != '"';)
+			len += text[len] == '\\' && (uint8_t)text[len + 1] >= ' ' ? 2 : 1;
+		return (struct rk_str){text, len + (text[len] == '"')};
+	}
+	if (*text == '\\' && text[1] != 0)
+		return (struct rk_str){text, 1 + rk_printable(rk_str_of(text + 1))};
+	while (isalnum((uint8_t)text[len]) || (text[len] != 0 && strchr("+-.", text[len]) != NULL))
+		len++;
+	return (struct rk_str){text, len > 0 || *text == 0 ? len : rk_printable(rk_str_of(text))};
+}
+
+/* The column is that of the last character of the unexpected token. */
+static void
+describe_syntax_error(struct cmd_read *r, const char *text, int32_t pos, const char *why)
+{
+	struct rk_str token = token_at(text + pos);
+	int line = 1, column = 0;
+
+	for (int32_t i = 0; i < pos + token.len; i++) {
+		line += text[i] == '\n';
+		column = text[i] == '\n' ? 0 : column + ((text[i] & 0xc0) != 0x80);
+	}
+	int len = snprintf(r->why, sizeof r->why, "line %d, column %d: %s", line, (int)rk_max(column, 1), why);
+	if (token.len > 0 && token.len <= TOKEN_SHOWN_MAX && rk_all_printable(token))
+		snprintf(r->why + len, sizeof r->why - (size_t)len, " near '%.*s'", token.len, token.at);
 }
 
 void
 cmd_read_text(struct cmd_read *r, const char *text, size_t len)
 {
-	const size_t how = JSON_DISABLE_EOF_CHECK | JSON_DECODE_ANY | JSON_ALLOW_NUL;
-	json_error_t e;
+	const char *why;
+	int32_t pos;
 
 	memset(r, 0, sizeof *r);
-	r->root = json_loadb(text, len, how, &e);
-	if (r->root != NULL)
+	rk_arena_init(&r->arena, SIZE_MAX / 2);
+	struct rk_str copy = len < INT32_MAX / 2 ? rk_arena_str(&r->arena, (struct rk_str){text, (int32_t)len}) : RK_STR_NULL;
+	if (copy.len < 0) {
+		r->broken = r->bad = true;
+		describe_syntax_error(r, "", 0, "the text is too long");
 		return;
-	char *copy = rk_mem_str(text, len), *mended = cmd_json_mend(copy);
-	r->root = json_loadb(mended, strlen(mended), how, &e);
-	rk_mem_put(mended);
-	rk_mem_put(copy);
+	}
+	if ((r->root = rk_json_read_lenient(copy, &r->arena, &why, &pos)) != NULL)
+		return;
+	char *mended = cmd_json_mend(copy.at);
+	r->root = rk_json_read_lenient(rk_arena_str(&r->arena, rk_str_of(mended)), &r->arena, &why, &pos);
 	r->broken = r->bad = r->root == NULL;
-	if (r->bad)
-		snprintf(r->why, sizeof r->why, "line %d, column %d: %s", e.line, (int)rk_max(e.column, 1), e.text);
+	if (r->broken)
+		describe_syntax_error(r, mended, pos, why);
+	rk_mem_put(mended);
 }
 
 int
 cmd_read_place(const struct cmd_read *r, const struct cmd_args *a, const char *path)
 {
-	return cmd_fail(a, "%s is no JSON: %s", path, r->why);
+	return cmd_fail(a, "%s is not valid JSON: %s", path, r->why);
 }
 
 void
 cmd_read_free(struct cmd_read *r)
 {
-	json_decref(r->root);
+	rk_arena_free(&r->arena);
 	r->root = NULL;
 }
 
-json_t *
-cmd_read_object(struct cmd_read *r, json_t *j)
+static bool
+has_kind(const struct rk_json *j, enum rk_json_kind kind)
 {
-	return r->bad || json_is_object(j) ? j : odd(r, "JSON object", j);
+	return j != NULL && j->kind == kind;
 }
 
-json_t *
-cmd_read_field(struct cmd_read *r, json_t *object, const char *name)
+/* True for a number without fraction or exponent that fits 64 bits. */
+static bool
+get_integer(const struct rk_json *j, int64_t *n)
 {
-	json_t *j = json_object_get(cmd_read_object(r, object), name);
+	return has_kind(j, RK_JSON_NUMBER) && rk_str_int(j->text, n);
+}
+
+const struct rk_json *
+cmd_read_object(struct cmd_read *r, const struct rk_json *j)
+{
+	return r->bad || has_kind(j, RK_JSON_OBJECT) ? j : odd(r, "JSON object", j);
+}
+
+const struct rk_json *
+cmd_read_field(struct cmd_read *r, const struct rk_json *object, const char *name)
+{
+	const struct rk_json *j = rk_json_get(cmd_read_object(r, object), name);
 
 	if (j == NULL && !r->bad) {
 		snprintf(r->why, sizeof r->why, "No such field exists: `%s`", name);
@@ -66,49 +125,52 @@ cmd_read_field(struct cmd_read *r, json_t *object, const char *name)
 	return r->bad ? NULL : j;
 }
 
-json_t *
-cmd_read_list(struct cmd_read *r, json_t *j)
+const struct rk_json *
+cmd_read_list(struct cmd_read *r, const struct rk_json *j)
 {
-	return r->bad || json_is_array(j) ? j : odd(r, "JSON array", j);
+	return r->bad || has_kind(j, RK_JSON_ARRAY) ? j : odd(r, "JSON array", j);
 }
 
-json_t *
-cmd_read_inner_list(struct cmd_read *r, json_t *j)
+const struct rk_json *
+cmd_read_inner_list(struct cmd_read *r, const struct rk_json *j)
 {
-	return r->bad || json_is_array(j) ? j : odd(r, "`JSON array` value", j);
+	return r->bad || has_kind(j, RK_JSON_ARRAY) ? j : odd(r, "`JSON array` value", j);
 }
 
 int32_t
-cmd_read_int(struct cmd_read *r, json_t *j)
+cmd_read_int(struct cmd_read *r, const struct rk_json *j)
 {
-	if (r->bad || !json_is_integer(j) || json_integer_value(j) != (int32_t)json_integer_value(j)) {
-		odd(r, "`Integer` value", j);
-		return 0;
-	}
-	return (int32_t)json_integer_value(j);
+	int64_t n;
+
+	if (!r->bad && get_integer(j, &n) && n == (int32_t)n)
+		return (int32_t)n;
+	odd(r, "`Integer` value", j);
+	return 0;
 }
 
 int64_t
-cmd_read_long(struct cmd_read *r, json_t *j)
+cmd_read_long(struct cmd_read *r, const struct rk_json *j)
 {
-	if (!r->bad && json_is_integer(j))
-		return json_integer_value(j);
+	int64_t n;
+
+	if (!r->bad && get_integer(j, &n))
+		return n;
 	odd(r, "`Long` value", j);
 	return 0;
 }
 
 const char *
-cmd_read_string(struct cmd_read *r, json_t *j)
+cmd_read_string(struct cmd_read *r, const struct rk_json *j)
 {
-	if (r->bad || !json_is_string(j))
+	if (r->bad || !has_kind(j, RK_JSON_STRING))
 		return odd(r, "`String` value", j);
-	return json_string_value(j);
+	return j->text.at;
 }
 
 int32_t
-cmd_read_version(struct cmd_read *r, json_t *object)
+cmd_read_version(struct cmd_read *r, const struct rk_json *object)
 {
-	json_t *j = json_object_get(object, "version");
+	const struct rk_json *j = rk_json_get(object, "version");
 
 	return j == NULL ? 1 : cmd_read_int(r, j);
 }

@@ -4,13 +4,14 @@
  * every answer is empty (NULL, 0, a null string) and nothing crashes on it. */
 #ifndef CMD_JREAD_H
 #define CMD_JREAD_H
-#include <jansson.h>
+#include "base/formats/json.h"
 #include "src/cmd/cmd.h"
 
 struct cmd_read {
-	json_t *root; /* owned */
-	bool bad;     /* sticky */
-	bool broken;  /* bad because the text is no JSON at all; why is then where and what: "line 3, column 5: ..." */
+	struct rk_arena arena; /* holds the tree and a copy of the text */
+	const struct rk_json *root;
+	bool bad;    /* sticky */
+	bool broken; /* bad because the text is no JSON at all; why is then where and what: "line 3, column 5: ..." */
 	char why[300];
 };
 
@@ -20,15 +21,15 @@ void cmd_read_text(struct cmd_read *, const char *text, size_t len);
 int cmd_read_place(const struct cmd_read *, const struct cmd_args *, const char *path);
 void cmd_read_free(struct cmd_read *);
 
-json_t *cmd_read_object(struct cmd_read *, json_t *);                  /* must be one */
-json_t *cmd_read_field(struct cmd_read *, json_t *object, const char *name); /* must be there */
-json_t *cmd_read_list(struct cmd_read *, json_t *);
-json_t *cmd_read_inner_list(struct cmd_read *, json_t *); /* the same with Kafka's other words */
-int32_t cmd_read_int(struct cmd_read *, json_t *);
-int64_t cmd_read_long(struct cmd_read *, json_t *);
-const char *cmd_read_string(struct cmd_read *, json_t *);
+const struct rk_json *cmd_read_object(struct cmd_read *, const struct rk_json *); /* must be one */
+const struct rk_json *cmd_read_field(struct cmd_read *, const struct rk_json *object, const char *name); /* required */
+const struct rk_json *cmd_read_list(struct cmd_read *, const struct rk_json *);
+const struct rk_json *cmd_read_inner_list(struct cmd_read *, const struct rk_json *); /* with Kafka's other message */
+int32_t cmd_read_int(struct cmd_read *, const struct rk_json *);
+int64_t cmd_read_long(struct cmd_read *, const struct rk_json *);
+const char *cmd_read_string(struct cmd_read *, const struct rk_json *);
 /* "version": 1 when it is not there. */
-int32_t cmd_read_version(struct cmd_read *, json_t *object);
+int32_t cmd_read_version(struct cmd_read *, const struct rk_json *object);
 
 /* A text in quotes. */
 void cmd_write_string(FILE *, struct rk_str);

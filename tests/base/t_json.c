@@ -92,11 +92,46 @@ START_TEST(a_text_that_is_cut_off_is_none)
 }
 END_TEST
 
+static const struct rk_json *
+read_leniently(const char *text, int32_t *pos)
+{
+	rk_arena_reset(&a);
+	return rk_json_read_lenient(rk_str_of(text), &a, &why, pos);
+}
+
+START_TEST(the_lenient_reader_ignores_trailing_text_and_keeps_the_last_duplicate)
+{
+	int32_t pos;
+	const struct rk_json *j = read_leniently("{\"a\":1,\"b\":2,\"a\":\"x\",\"b\":\"y\",\"c\":[3,4]} trailing", &pos);
+
+	ck_assert(j != NULL && j->count == 3 && rk_str_is(j->first->name, "a"));
+	ck_assert(rk_str_is(rk_json_text(j, "a"), "x") && rk_str_is(rk_json_text(j, "b"), "y"));
+	ck_assert(rk_json_item_count(rk_json_get(j, "c")) == 2 && rk_str_is(rk_json_items(rk_json_get(j, "c"))->text, "3"));
+	ck_assert(rk_json_items(j) == NULL && rk_json_item_count(j) == 0 && rk_json_items(NULL) == NULL);
+}
+END_TEST
+
+START_TEST(the_lenient_reader_checks_syntax_and_depth_and_gives_the_position)
+{
+	char deep[2 * RK_JSON_LENIENT_DEPTH + 3] = "";
+	int32_t pos;
+
+	ck_assert(read_leniently("[1,  x]", &pos) == NULL && pos == 5);
+	ck_assert(read_leniently("[\"a\xff\"]", &pos) == NULL && pos == 3);
+	memset(deep, '[', RK_JSON_LENIENT_DEPTH + 1);
+	memset(deep + RK_JSON_LENIENT_DEPTH + 1, ']', RK_JSON_LENIENT_DEPTH + 1);
+	ck_assert(read_leniently(deep, &pos) == NULL && strstr(why, "nested") != NULL);
+	ck_assert_msg(read_leniently(deep + 1, &pos) != NULL, "%s", why);
+}
+END_TEST
+
 int
 main(void)
 {
 	const TTest *const all[] = { what_the_standard_takes_is_taken, nothing_else_is, it_says_what_it_says,
-		depth_and_memory_are_bounded, a_text_that_is_cut_off_is_none };
+		depth_and_memory_are_bounded, a_text_that_is_cut_off_is_none,
+		the_lenient_reader_ignores_trailing_text_and_keeps_the_last_duplicate,
+		the_lenient_reader_checks_syntax_and_depth_and_gives_the_position };
 
 	rk_arena_init(&a, 1 << 20);
 	return claims("json", all, rk_countof(all), NULL, NULL);

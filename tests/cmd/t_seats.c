@@ -110,7 +110,7 @@ START_TEST(moves_are_found_and_named_once_however_often_they_are_there)
 }
 END_TEST
 
-static json_t *
+static const struct rk_json *
 root(const char *text)
 {
 	cmd_read_free(&r);
@@ -120,7 +120,7 @@ root(const char *text)
 
 START_TEST(the_first_complaint_stays)
 {
-	json_t *o = root("{\"a\": \"x\", \"b\": [1, 2], \"c\": 4294967296}");
+	const struct rk_json *o = root("{\"a\": \"x\", \"b\": [1, 2], \"c\": 4294967296}");
 
 	ck_assert_str_eq(cmd_read_string(&r, cmd_read_field(&r, o, "a")), "x");
 	ck_assert(!r.bad);
@@ -161,7 +161,8 @@ second(const char *text)
 {
 	cmd_read_free(&r);
 	cmd_read_text(&r, text, strlen(text));
-	return cmd_read_long(&r, json_array_get(cmd_read_list(&r, cmd_read_field(&r, r.root, "a b")), 1));
+	const struct rk_json *first = rk_json_items(cmd_read_list(&r, cmd_read_field(&r, r.root, "a b")));
+	return cmd_read_long(&r, first == NULL ? NULL : first->next);
 }
 
 START_TEST(json_that_was_typed_or_pasted_is_read_as_meant)
@@ -197,6 +198,37 @@ START_TEST(what_is_no_json_has_its_place)
 }
 END_TEST
 
+START_TEST(a_syntax_error_names_the_unexpected_token)
+{
+	static const char *const cases[][2] = {
+	    {"{\"partitions\": [\n{\"topic\" \"heads\"}]}", "line 2, column 16: ':' expected near '\"heads\"'"},
+	    {"{\"\xc3\xa4\": nope}", "line 1, column 10: value expected near 'nope'"},
+	    {"[\"C:\\data\"]", "line 1, column 6: invalid escape sequence in a string near '\\d'"},
+	    {"[007]", "line 1, column 4: invalid number near '007'"},
+	    {"{topic: 1}", "line 1, column 6: key in double quotes expected near 'topic'"},
+	    {"[\"a\n]", "line 1, column 3: line break or control character in a string"},
+	    {"[1,\n 2", "line 2, column 2: unexpected end of input"}};
+
+	for (size_t i = 0; i < rk_countof(cases); i++) {
+		root(cases[i][0]);
+		ck_assert(r.broken);
+		ck_assert_str_eq(r.why, cases[i][1]);
+	}
+}
+END_TEST
+
+START_TEST(an_integer_has_no_fraction_and_fits_its_type)
+{
+	ck_assert_int_eq(cmd_read_long(&r, root("9223372036854775807")), INT64_MAX);
+	cmd_read_long(&r, root("9223372036854775808"));
+	ck_assert_str_eq(r.why, "Expected `Long` value, received 9223372036854775808");
+	cmd_read_int(&r, root("1.0"));
+	ck_assert_str_eq(r.why, "Expected `Integer` value, received 1.0");
+	cmd_read_int(&r, root("[ \"a\\n\", true, false, null, { \"b\": [] } ]"));
+	ck_assert_str_eq(r.why, "Expected `Integer` value, received [\"a\\n\",true,false,null,{\"b\":[]}]");
+}
+END_TEST
+
 START_TEST(what_a_command_printed_around_its_json_is_blanked)
 {
 	char text[] = "Current\n{1}\n\nProposed one\n{2}\n", other[] = "{\"Proposed one\":2}";
@@ -225,6 +257,8 @@ main(void)
 	tcase_add_test(t, text_that_is_no_json_is_told_apart);
 	tcase_add_test(t, json_that_was_typed_or_pasted_is_read_as_meant);
 	tcase_add_test(t, what_is_no_json_has_its_place);
+	tcase_add_test(t, a_syntax_error_names_the_unexpected_token);
+	tcase_add_test(t, an_integer_has_no_fraction_and_fits_its_type);
 	tcase_add_test(t, what_a_command_printed_around_its_json_is_blanked);
 	suite_add_tcase(s, t);
 	run = srunner_create(s);

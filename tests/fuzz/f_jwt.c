@@ -1,6 +1,35 @@
 /* f_jwt.c - any bytes as JSON, as a set of keys, as a token: read or refused, and nobody gets in. */
+#include "base/formats/json_write.h"
 #include "src/access/authn/jwt.h"
 #include "tests/fuzz/fuzz.h"
+
+static struct rk_str
+written(const struct rk_json *j, struct rk_arena *a)
+{
+	struct rk_out out;
+
+	rk_out_init(&out, a);
+	rk_json_put_tree(&(struct rk_json_writer){ .out = &out, .style = RK_JSON_JACKSON }, j);
+	return rk_out_flat(&out, a);
+}
+
+/* The lenient reader agrees with the strict one wherever that accepts the text, and its tree survives being written. */
+static void
+as_lenient_json(struct rk_str text, const struct rk_json *strict, struct rk_arena *a)
+{
+	const char *why;
+	int32_t pos;
+	const struct rk_json *j = rk_json_read_lenient(text, a, &why, &pos);
+
+	rk_assert(pos >= 0 && pos <= text.len);
+	rk_assert(j != NULL || strict == NULL || a->over);
+	if (j == NULL)
+		return;
+	struct rk_str compact = written(j, a);
+	const struct rk_json *again = rk_json_read_lenient(compact, a, &why, &pos);
+	rk_assert((again != NULL && rk_str_eq(written(again, a), compact)) || a->over);
+	rk_assert(strict == NULL || rk_str_eq(written(strict, a), compact) || a->over);
+}
 
 static void
 as_json(struct rk_str text, struct rk_arena *a)
@@ -12,6 +41,7 @@ as_json(struct rk_str text, struct rk_arena *a)
 	rk_assert((j == NULL) == (why != NULL));
 	for (const struct rk_json *m = j == NULL ? NULL : j->first; m != NULL; m = m->next)
 		rk_assert((m->name.len >= 0) == (j->kind == RK_JSON_OBJECT) && (rk_json_int(m, &n) == (m->kind == RK_JSON_NUMBER)));
+	as_lenient_json(text, j, a);
 }
 
 static void

@@ -34,16 +34,15 @@ parse(struct job *j)
 {
 	struct cmd_read *r = &j->json;
 	int32_t version = cmd_read_version(r, cmd_read_object(r, r->root));
-	json_t *list = json_object_get(r->root, "partitions");
+	const struct rk_json *list = rk_json_get(r->root, "partitions");
 
 	if (!r->bad && version != 1)
 		return cmd_say("Not supported version field value %d", version);
 	if (!r->bad && list == NULL)
 		return cmd_say("Missing partitions field");
 	cmd_read_list(r, list);
-	j->cut = rk_arena_get(&j->c.arena, json_array_size(list), sizeof *j->cut);
-	for (size_t i = 0; i < json_array_size(list) && !r->bad; i++) {
-		json_t *e = json_array_get(list, i);
+	j->cut = rk_arena_get(&j->c.arena, rk_json_item_count(list), sizeof *j->cut);
+	for (const struct rk_json *e = rk_json_items(list); e != NULL && !r->bad; e = e->next) {
 		struct cut *c = &j->cut[j->cuts++];
 		*c = (struct cut){.topic = cmd_read_string(r, cmd_read_field(r, e, "topic")),
 		    .partition = cmd_read_int(r, cmd_read_field(r, e, "partition")),

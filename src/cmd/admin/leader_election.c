@@ -35,15 +35,14 @@ type_name(const struct job *j)
 }
 
 static int
-read_list(struct job *j, json_t *list)
+read_list(struct job *j, const struct rk_json *list)
 {
 	struct cmd_read *r = &j->json;
 	const char *twice;
 
 	cmd_read_list(r, list);
-	j->part = rk_arena_get(&j->c.arena, json_array_size(list), sizeof *j->part);
-	for (size_t i = 0; i < json_array_size(list) && !r->bad; i++) {
-		json_t *e = json_array_get(list, i);
+	j->part = rk_arena_get(&j->c.arena, rk_json_item_count(list), sizeof *j->part);
+	for (const struct rk_json *e = rk_json_items(list); e != NULL && !r->bad; e = e->next) {
 		struct cmd_move *m = &j->part[j->parts++];
 		m->topic = rk_str_of(cmd_read_string(r, cmd_read_field(r, e, "topic")));
 		m->partition = cmd_read_int(r, cmd_read_field(r, e, "partition"));
@@ -75,7 +74,7 @@ read_file(struct job *j, const char *path)
 	cmd_read_object(&j->json, j->json.root);
 	if (j->json.bad)
 		return cmd_fail(j->a, "invalid --path-to-json-file: %s", j->json.why);
-	json_t *list = json_object_get(j->json.root, "partitions");
+	const struct rk_json *list = rk_json_get(j->json.root, "partitions");
 	if (list == NULL)
 		return cmd_say("Replica election data is missing \"partitions\" field");
 	return read_list(j, list);

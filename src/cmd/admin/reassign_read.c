@@ -9,7 +9,7 @@ bad(const struct cmd_reassign *r)
 
 /* The list of that name in a text of version 1; NULL: there is none. */
 static int
-load(struct cmd_reassign *r, const char *text, size_t len, const char *name, json_t **list)
+load(struct cmd_reassign *r, const char *text, size_t len, const char *name, const struct rk_json **list)
 {
 	struct cmd_read *j = &r->json;
 	size_t blank = 0;
@@ -24,7 +24,7 @@ load(struct cmd_reassign *r, const char *text, size_t len, const char *name, jso
 	int32_t version = cmd_read_version(j, cmd_read_object(j, j->root));
 	if (!j->bad && version != 1)
 		return cmd_reassign_error("Not supported version field value %d", version);
-	*list = json_object_get(j->root, name);
+	*list = rk_json_get(j->root, name);
 	if (*list != NULL)
 		cmd_read_list(j, *list);
 	return j->bad ? bad(r) : 0;
@@ -32,41 +32,38 @@ load(struct cmd_reassign *r, const char *text, size_t len, const char *name, jso
 
 /* The lists of one entry of "partitions". */
 static int
-read_entry(struct cmd_reassign *r, json_t *entry, struct cmd_move *m, struct cmd_dir_move *dir)
+read_entry(struct cmd_reassign *r, const struct rk_json *entry, struct cmd_move *m, struct cmd_dir_move *dir)
 {
 	struct cmd_read *j = &r->json;
 	struct rk_arena *a = &r->c.arena;
 	const char *topic = cmd_read_string(j, cmd_read_field(j, entry, "topic"));
 	int32_t part = cmd_read_int(j, cmd_read_field(j, entry, "partition"));
-	json_t *list = cmd_read_inner_list(j, cmd_read_field(j, entry, "replicas"));
-	json_t *dirs = json_object_get(entry, "log_dirs");
-	size_t n = json_array_size(list);
-	int32_t *at = rk_arena_get(a, n, sizeof *at);
+	const struct rk_json *list = cmd_read_inner_list(j, cmd_read_field(j, entry, "replicas"));
+	const struct rk_json *dirs = rk_json_get(entry, "log_dirs");
+	size_t n = rk_json_item_count(list);
+	int32_t *at = rk_arena_get(a, n, sizeof *at), *id = at;
 
-	for (size_t i = 0; i < n && !j->bad; i++)
-		at[i] = cmd_read_int(j, json_array_get(list, i));
+	for (const struct rk_json *e = rk_json_items(list); e != NULL && !j->bad; e = e->next)
+		*id++ = cmd_read_int(j, e);
 	if (dirs != NULL && !j->bad)
 		cmd_read_inner_list(j, dirs);
-	for (size_t i = 0; i < json_array_size(dirs) && !j->bad; i++)
-		(void)cmd_read_string(j, json_array_get(dirs, i));
+	for (const struct rk_json *e = rk_json_items(dirs); e != NULL && !j->bad; e = e->next)
+		(void)cmd_read_string(j, e);
 	if (j->bad)
 		return bad(r);
 	*m = (struct cmd_move){.topic = rk_str_of(topic), .partition = part, .to = {at, (int32_t)n}};
-	if (dirs != NULL && json_array_size(dirs) != n) {
+	if (dirs != NULL && rk_json_item_count(dirs) != n) {
 		const char *text = "";
-		for (size_t i = 0; i < json_array_size(dirs); i++)
-			text = rk_arena_print(a, "%s%s%s", text, i == 0 ? "" : ", ",
-			    json_string_value(json_array_get(dirs, i)))
-				   .at;
+		for (const struct rk_json *e = dirs->first; e != NULL; e = e->next)
+			text = rk_arena_print(a, "%s%s%s", text, e == dirs->first ? "" : ", ", e->text.at).at;
 		return cmd_reassign_error("Size of replicas list [%s] is different from size of "
 					  "log dirs list [%s] for partition %s-%d",
 		    cmd_ids_text(a, m->to, ", "), text, topic, part);
 	}
-	for (size_t i = 0; dirs != NULL && i < n; i++) {
-		const char *d = json_string_value(json_array_get(dirs, i));
-		if (strcmp(d, "any") != 0)
-			dir[r->dirs++] = (struct cmd_dir_move){at[i], m->topic, part, d, RK_OK};
-	}
+	id = at;
+	for (const struct rk_json *e = rk_json_items(dirs); e != NULL; e = e->next, id++)
+		if (strcmp(e->text.at, "any") != 0)
+			dir[r->dirs++] = (struct cmd_dir_move){*id, m->topic, part, e->text.at, RK_OK};
 	return 0;
 }
 
@@ -102,18 +99,18 @@ check(struct cmd_reassign *r)
 int
 cmd_reassign_parse(struct cmd_reassign *r, const char *text, size_t len)
 {
-	json_t *list;
+	const struct rk_json *list;
 	int rc;
 
 	if ((rc = load(r, text, len, "partitions", &list)) != 0)
 		return rc;
-	size_t n = json_array_size(list), dirs = 0;
-	for (size_t i = 0; i < n; i++)
-		dirs += json_array_size(json_object_get(json_array_get(list, i), "log_dirs"));
+	size_t n = rk_json_item_count(list), dirs = 0;
+	for (const struct rk_json *e = rk_json_items(list); e != NULL; e = e->next)
+		dirs += rk_json_item_count(rk_json_get(e, "log_dirs"));
 	r->move = rk_arena_get(&r->c.arena, n, sizeof *r->move);
 	r->dir = rk_arena_get(&r->c.arena, dirs, sizeof *r->dir);
-	for (size_t i = 0; i < n; i++)
-		if ((rc = read_entry(r, json_array_get(list, i), &r->move[r->moves++], r->dir)) != 0)
+	for (const struct rk_json *e = rk_json_items(list); e != NULL; e = e->next)
+		if ((rc = read_entry(r, e, &r->move[r->moves++], r->dir)) != 0)
 			return rc;
 	if ((rc = check(r)) != 0)
 		return rc;
@@ -129,15 +126,14 @@ cmd_reassign_parse_topics(struct cmd_reassign *r, const char *text, size_t len)
 {
 	struct cmd_read *j = &r->json;
 	const char *twice = NULL;
-	json_t *list;
+	const struct rk_json *list;
 	int rc;
 
 	if ((rc = load(r, text, len, "topics", &list)) != 0)
 		return rc;
-	r->topic = rk_arena_get(&r->c.arena, json_array_size(list), sizeof *r->topic);
-	for (size_t i = 0; i < json_array_size(list) && !j->bad; i++) {
-		const char *t =
-		    cmd_read_string(j, cmd_read_field(j, json_array_get(list, i), "topic"));
+	r->topic = rk_arena_get(&r->c.arena, rk_json_item_count(list), sizeof *r->topic);
+	for (const struct rk_json *e = rk_json_items(list); e != NULL && !j->bad; e = e->next) {
+		const char *t = cmd_read_string(j, cmd_read_field(j, e, "topic"));
 		uint32_t same = 0;
 		for (uint32_t k = 0; k < r->topics && t != NULL; k++)
 			same += rk_str_is(r->topic[k], t);
