@@ -142,7 +142,7 @@ START_TEST(who_dials_has_to_find_the_name_and_the_issuer)
 	store("orphan", 100, true);
 	ck_assert_int_eq(with_store("orphan"), 0);
 	SAYS("listener MORE: the issuer of the certificate of CN=node is in neither the key store nor the trust store");
-	SILENT("none of its certificate's");
+	SILENT("not among its certificate's");
 	snprintf(more, sizeof more, "ssl.keystore.location=%s/orphan\ncontroller.quorum.bootstrap.servers=\n"
 		"controller.quorum.voters=1@elsewhere:1\n"
 		"listener.security.protocol.map=PLAINTEXT:PLAINTEXT,CONTROLLER:SSL,MORE:PLAINTEXT", dir);
