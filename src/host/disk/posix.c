@@ -173,6 +173,7 @@ dir_list(struct rk_env *e, const char *path, rk_entry *entry, void *arg)
 	(void)e;
 	if (d == NULL)
 		return err_of(errno);
+	/* cppcheck-suppress readdirCalled ; no other thread uses this DIR */
 	while ((de = readdir(d)) != NULL)
 		if (strcmp(de->d_name, ".") != 0 && strcmp(de->d_name, "..") != 0
 		    && fstatat(dirfd(d), de->d_name, &st, 0) == 0)
