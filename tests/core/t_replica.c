@@ -298,6 +298,23 @@ START_TEST(a_request_that_reached_nobody_is_made_again)
 }
 END_TEST
 
+/* The follower restarts, perhaps without its records, while the proposal is queued and again before it is resent. */
+START_TEST(a_proposal_names_the_broker_epoch_that_was_in_sync)
+{
+	partition_is(1, 0, 1, pair, 2, false);
+	fetch_as(3, 1, 0, 0, 0, -1);
+	int64_t in_sync = of(3)->epoch;
+	ck_assert(in_sync >= 0 && of(3)->wanted);
+	for (int restarts = 1; restarts <= 2; restarts++) {
+		ck_assert_int_eq(core_set_fetched(part("t", 0), 3, in_sync + restarts, 0, 0, 0), RK_OK);
+		struct core_isr_wish w = take();
+		ck_assert(w.members == 3 && w.member[2].id == 3);
+		ck_assert_int_eq(w.member[2].epoch, in_sync);
+		core_isr_done(b.core, true);
+	}
+}
+END_TEST
+
 static struct api_shared shared;
 static uint32_t finished;
 
@@ -544,7 +561,7 @@ main(void)
 	    the_metadata_never_takes_back_what_the_controller_answered,
 	    who_catches_up_under_a_request_that_changes_nothing_joins_after_it,
 	    a_request_that_reached_nobody_is_made_again, deleting_records_waits_for_the_replicas,
-	    who_was_away_while_records_were_deleted_joins_without_them,
+	    a_proposal_names_the_broker_epoch_that_was_in_sync, who_was_away_while_records_were_deleted_joins_without_them,
 	    a_new_leader_does_not_tell_an_end_it_does_not_know, cut_off_from_the_controllers_it_answers_no_client,
 	    a_throttled_replica_out_of_sync_waits_its_turn,
 	    a_throttled_replica_is_held_to_the_rate_from_the_first_second, coordinators_hear_what_is_won_loaded_and_lost,

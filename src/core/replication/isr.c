@@ -51,6 +51,7 @@ core_isr_join(struct core_set *s, struct core_follower *f)
 	rk_assert(!f->isr || !rk_list_empty(&s->wish)); /* one that was to leave stays after all */
 	rk_assert(s->partition->leads && f->end >= 0);
 	f->wanted = true;
+	f->join_epoch = f->epoch;
 	wish(s);
 }
 
@@ -186,9 +187,13 @@ fill(struct core_set *s, struct rk_arena *a, struct core_isr_wish *w)
 	if (w->member == NULL)
 		return false;
 	w->member[w->members++] = (struct core_isr_member){c->node_id, -1};
-	for (uint16_t i = 0; i < s->count; i++)
-		if (s->other[i].wanted)
-			w->member[w->members++] = (struct core_isr_member){s->other[i].id, s->other[i].epoch};
+	/* A joining follower may have restarted without its records since it caught up. The controller then rejects the
+	 * proposal because of its old broker epoch (KIP-903). */
+	for (uint16_t i = 0; i < s->count; i++) {
+		const struct core_follower *f = &s->other[i];
+		if (f->wanted)
+			w->member[w->members++] = (struct core_isr_member){f->id, f->isr ? f->epoch : f->join_epoch};
+	}
 	rk_assert(w->members >= 1 && w->members <= s->count + 1);
 	return true;
 }

@@ -21,6 +21,7 @@ struct core_follower {
 	int64_t end;       /* its log's end; -1: it has not fetched since this leader epoch began */
 	int64_t start;     /* its log's start, as it last told; -1: likewise */
 	int64_t epoch;     /* its broker epoch, as it last told; -1: it did not */
+	int64_t join_epoch; /* if wanted && !isr: the broker epoch in which it caught up */
 	int64_t failed;    /* the broker epoch in which the directory of its replica failed; -1: none */
 	struct rk_uuid dir; /* that directory, as the metadata has it */
 	int64_t fetch_ms;  /* when it last fetched, or was last answered */

@@ -279,6 +279,24 @@ cl_is_newest(struct cl *cl, const struct cl_part *p, int32_t partition_epoch)
 	return true;
 }
 
+bool
+cl_has_newer_epoch(struct cl *cl, int32_t broker, int64_t epoch)
+{
+	struct kp_register_broker_record r;
+	struct meta_view v;
+	bool newer = false;
+
+	for (uint32_t i = 0; i < cl->nodes && epoch >= 0; i++) {
+		struct cl_node *n = &cl->node[i];
+		if (n->state == CL_DOWN || n->node == NULL || n->node->image == NULL)
+			continue;
+		meta_view_begin(n->node->image, &v);
+		newer |= meta_broker(&v, broker, &cl->arena, &r) && r.broker_epoch > epoch;
+		meta_view_end(&v);
+	}
+	return newer;
+}
+
 void
 cl_must_hold(struct cl *cl, struct cl_part *p, const int32_t *id, int32_t count, const char *whose)
 {

@@ -51,8 +51,11 @@ wished_for(struct cl *cl, struct rk_uuid topic, const struct kp_alter_partition_
 {
 	int32_t id[CL_NODES], n = 0;
 
-	for (int32_t i = 0; i < q->new_isr_with_epochs.len && n < CL_NODES; i++)
-		id[n++] = q->new_isr_with_epochs.at[i].broker_id;
+	for (int32_t i = 0; i < q->new_isr_with_epochs.len && n < CL_NODES; i++) {
+		id[n] = q->new_isr_with_epochs.at[i].broker_id;
+		/* The controller rejects an old broker epoch. If it did not, the check of the ISR itself would fail. */
+		n += !cl_has_newer_epoch(cl, id[n], q->new_isr_with_epochs.at[i].broker_epoch);
+	}
 	for (uint32_t t = 0; t < cl->plan.topics; t++)
 		if (rk_uuid_eq(cl->topic[t].id, topic) && q->partition_index < CL_PARTS
 		    && cl->topic[t].part[q->partition_index].partition_epoch == q->partition_epoch
