@@ -300,6 +300,8 @@ st_dir_open(struct rk_env *env, const char *path, const struct st_meta *meta, st
 	if (err == RK_OK)
 		st_reserve_open(d);
 	st_futures_take(d);
+	if (err == RK_OK && d->failed)
+		err = RK_KAFKA_STORAGE_ERROR;
 	bool whole = true; /* without it more is compacted than must be; that is all */
 	if (err == RK_OK)
 		err = read_points(d, ST_CLEANER, &whole);

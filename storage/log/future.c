@@ -177,15 +177,20 @@ keep_as_stray(struct st_dir *d, struct st_entry *e, const char *name)
 	int stem = (int)(strlen(name) - (sizeof FUTURE - 1));
 
 	rk_assert(e->found && e->log == NULL);
-	e->recovery = -1;
-	d->stale = true;
-	if (snprintf(from, sizeof from, "%s/%s", d->path, name) >= PATH_MAX
-	    || snprintf(to, sizeof to, "%s/%.*s-stray", d->path, stem, name) >= PATH_MAX)
-		return;
-	bool renamed = st_dir_save(d) == RK_OK && rk_path_rename(d->env, from, to) == RK_OK;
-	rk_say(RK_WARN, "%s has a second folder of %s-%" PRId32 ", from an unfinished move between log directories. It is "
-	    "not used. Check %s with rookery-dump-log before you remove it.", d->path, e->topic, e->partition,
-	    renamed ? to : from);
+	e->recovery = e->high = -1;
+	d->stale = d->highs_stale = true;
+	enum rk_err err = st_with_reserve(d, st_dir_save(d));
+	if (err == RK_OK && (snprintf(from, sizeof from, "%s/%s", d->path, name) >= PATH_MAX
+	    || snprintf(to, sizeof to, "%s/%.*s-stray", d->path, stem, name) >= PATH_MAX))
+		err = RK_KAFKA_STORAGE_ERROR;
+	if (err == RK_OK)
+		err = rk_path_rename(d->env, from, to);
+	if (err == RK_OK)
+		rk_say(RK_WARN, "%s has a second folder of %s-%" PRId32 ", from an unfinished move between log directories. It is "
+		    "not used. Check %s with rookery-dump-log before you remove it.", d->path, e->topic, e->partition, to);
+	else
+		rk_say(RK_WARN, "%s/%s is a second folder of its partition, and could not be renamed as a stray (%s). Keep it, "
+		    "check the disk and its free space, and restart the node.", d->path, name, rk_err_text(err));
 }
 
 void
