@@ -24,7 +24,7 @@ static bool
 reaches(struct rk_env *env, const char *folder, int64_t base, int64_t point)
 {
 	uint8_t head[KP_BATCH_HEAD];
-	uint64_t size, pos = node_takeover_position(env, folder, base, INT64_MAX);
+	uint64_t size, pos = node_takeover_position(env, folder, base, point);
 	struct rk_file *f = node_takeover_open(env, folder, base, ".log", &size);
 	bool good = false;
 
