@@ -1,5 +1,5 @@
 /* txn_world.h - what transactions ask of the world: markers to the leaders of their partitions, questions of leaders to
- * the coordinators of transactional ids. src/node/senders/txn.c carries both; the coordinator (src/coord/txn/txn.h)
+ * the coordinators of transactional ids. src/node/senders carries both; the coordinator (src/coord/txn/txn.h)
  * stands at one end, a partition's leader (mark.h) at the other. */
 #ifndef COORD_TXN_WORLD_H
 #define COORD_TXN_WORLD_H
@@ -24,8 +24,7 @@ struct core_marker {
 	bool commit;
 	struct core_marker_part *part;
 	int32_t count, left;       /* left: not done yet */
-	struct rk_list link;       /* the world's, with node */
-	void *node;
+	void *node;                /* the world's */
 };
 /* A question of a partition's leader, or of a group's coordinator, to a transactional id's coordinator (KIP-890): do
  * these partitions belong to the ongoing transaction? add: they are to (transaction.version 2). The asker's memory. */
@@ -42,8 +41,7 @@ struct core_verify {
 	bool add;
 	struct core_verify_part *part;
 	int32_t count;
-	struct rk_list link;       /* the world's, with node */
-	void *node;
+	void *node;                /* the world's */
 };
 struct core_txn_world {
 	void *arg;

@@ -176,7 +176,6 @@ api_verify(struct api_verify *v, struct api_call *c, const struct kp_produce_req
 	v->ask = (struct core_verify){ .done = answered, .transactional_id = q->transactional_id,
 		.producer_id = kp_batch_producer(batch), .producer_epoch = kp_batch_producer_epoch(batch),
 		.add = api_verify_adds(c->head.version), .part = rk_arena_get(&c->arena, (size_t)parts, sizeof *v->ask.part) };
-	rk_list_init(&v->ask.link);
 	v->at = rk_arena_get(&c->arena, (size_t)parts, sizeof *v->at);
 	v->place = rk_arena_get(&c->arena, (size_t)parts, sizeof *v->place);
 	if (c->arena.over) {

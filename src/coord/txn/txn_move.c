@@ -112,7 +112,6 @@ mark(struct coord_txn_move *m)
 	m->marker = (struct core_marker){ .producer_id = t->now.producer_id, .producer_epoch = t->now.epoch,
 		.transaction_version = t->now.version, .coordinator_epoch = at->leader_epoch,
 		.commit = t->now.state == COORD_TXN_PREPARE_COMMIT, .part = p->at, .count = p->count, .left = p->count };
-	rk_list_init(&m->marker.link);
 	m->marking = true;
 	w->mark(w->arg, &m->marker);
 }
