@@ -119,7 +119,7 @@ check_modules(struct check *k, const struct conf_jaas_section *s)
 	struct rk_str scram = conf_jaas_option(s, CONF_JAAS_SCRAM, "username");
 	if (plain.len >= 0 && scram.len >= 0 && !rk_str_eq(plain, scram))
 		conf_say(k->notes, RK_WARN, "KAFKA_OPTS", "JAAS file %s: section %s has different usernames for PLAIN and SCRAM. "
-		    "rookery authenticates to other nodes with the one of the mechanism; Kafka takes an arbitrary one",
+		    "rookery authenticates to other nodes with the username of the mechanism in use; Kafka picks either one",
 		    k->file.path, s->name.at);
 }
 

@@ -43,7 +43,7 @@ value(struct making *m, const struct kp_field *f, const struct rk_json *j, void 
 	else if (f->type == KP_T_BOOL && (j->kind == RK_JSON_TRUE || j->kind == RK_JSON_FALSE))
 		*(bool *)to = j->kind == RK_JSON_TRUE;
 	else if (!number(f, j, to))
-		return wrong(m, rk_str_of(f->name), "cannot have this value");
+		return wrong(m, rk_str_of(f->name), "has an invalid value");
 	return true;
 }
 
@@ -69,7 +69,7 @@ field(struct making *m, const struct kp_field *f, const struct rk_json *j, char 
 	if (f->shape == KP_ONE)
 		return value(m, f, j, to);
 	if (f->shape == KP_ARRAY && j->kind != RK_JSON_ARRAY)
-		return wrong(m, rk_str_of(f->name), "is a list");
+		return wrong(m, rk_str_of(f->name), "must be an array");
 	size_t each = f->shape == KP_ARRAY ? kp_type_size(f) : f->sub->size;
 	struct kp_any a = { rk_arena_get(m->arena, f->shape == KP_ARRAY ? j->count : 1, each), 0 };
 	if (a.at == NULL)
@@ -95,7 +95,7 @@ object(struct making *m, const struct kp_desc *d, const struct rk_json *j, char 
 		while (f < end && !(rk_str_is(e->name, f->name) && f->from <= m->max && f->to >= m->min))
 			f++;
 		if (f == end)
-			return wrong(m, e->name, "is no field here");
+			return wrong(m, e->name, "is an unknown field");
 		if (!field(m, f, e, to + f->at))
 			return false;
 	}
@@ -109,8 +109,8 @@ page_message(const struct kp_desc *d, int16_t min, int16_t max, const struct rk_
 
 	rk_assert(d->min <= min && min <= max && max <= d->max);
 	if (j == NULL || j->kind != RK_JSON_OBJECT)
-		return rk_lit("request is to be an object");
+		return rk_lit("request must be an object");
 	if (object(&m, d, j, msg))
 		return RK_STR_NULL;
-	return m.why.len < 0 ? rk_lit("it is too long") : m.why;
+	return m.why.len < 0 ? rk_lit("the request is too large") : m.why;
 }

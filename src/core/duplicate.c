@@ -58,7 +58,7 @@ core_duplicate_resolve(struct core_partition *p, uint8_t dir)
 	    p->topic->name.at, p->index, st_dir_path(c->dir[stays]), kept.end, st_dir_path(c->dir[goes]), other.end);
 	/* Only the log that the metadata names is known to have everything that this broker acknowledged. */
 	if (p->told != stays && !other.foreign && (kept.epoch != other.epoch || kept.end != other.end))
-		st_pledge_break(c->dir[stays], "a partition has two different logs");
+		st_pledge_break(c->dir[stays], "the two copies of a partition differ");
 	core_inventory_remove(p, goes);
 	if (st_dir_stray(c->dir[goes], p->topic->name, p->index) != RK_OK)
 		st_dir_fail(c->dir[goes], "a duplicate partition folder could not be renamed");

@@ -308,8 +308,8 @@ declare_cached(struct st_dir *d)
 		return true;
 	if (d->failed || !path_of(d, path))
 		return false;
-	rk_say(RK_WARN, "Failed to update %s (%s), so the file is removed. After a crash, this broker will register as one "
-	    "that may have lost records. Check the disk and its free space.", path, rk_err_text(err));
+	rk_say(RK_WARN, "Failed to update %s (%s), so the file is removed. After a crash, this broker will be treated as "
+	    "having lost records. Check the disk and its free space.", path, rk_err_text(err));
 	err = withdraw(d, path);
 	return (err == RK_NOT_FOUND ? rk_dir_sync(d->env, d->path) : err) == RK_OK; /* an earlier try may not have synced */
 }

@@ -206,7 +206,7 @@ make_indexes(struct st_log *l, struct st_segment *s)
 	if (err != RK_NOT_FOUND)
 		rk_say(RK_ERROR,
 		    "%s/%s-%" PRId32 ": segment %020" PRId64 " has no valid batch at position %" PRIu32 ", so its later records "
-		    "cannot be served. Restore the file from a replica.",
+		    "cannot be served. Check the disk; see doc/recovery.md, \"Damaged records\".",
 		    l->dir->path, l->entry->topic, l->entry->partition, s->base, scan.at);
 	st_scan_end(&scan);
 	err = st_segment_finish(l, s);

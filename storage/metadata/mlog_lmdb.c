@@ -58,8 +58,9 @@ complain(const struct lmdb *l, const char *doing, int rc)
 		return RK_KAFKA_STORAGE_ERROR;
 	}
 	rk_say(RK_ERROR, "Metadata log %s is damaged: error while %s: %s. Do not just delete the file: it holds this node's "
-	    "vote. If the quorum has other voters, remove this node from the quorum, format the directory again "
-	    "(rookery-storage format) and add the node back. If it is the only voter, restore the directory from a backup.",
+	    "vote. If the quorum has other voters, replace the node (doc/recovery.md, \"Lost node\"), but keep the old "
+	    "directory: it may hold the only replica of some partitions. If this node is the only voter, restore the "
+	    "directory from a backup.",
 	    l->path, doing, l->why != NULL ? l->why : mdb_strerror(rc));
 	return RK_KAFKA_STORAGE_ERROR;
 }

@@ -45,17 +45,17 @@ END_TEST
 
 START_TEST(what_does_not_fit_is_named)
 {
-	ck_assert_str_eq(topics("[]"), "request is to be an object");
-	ck_assert_str_eq(topics("{\"topic\":[]}"), "topic is no field here");
-	ck_assert_str_eq(topics("{\"topics\":{}}"), "topics is a list");
-	ck_assert_str_eq(topics("{\"topics\":[7]}"), "topics cannot have this value");
+	ck_assert_str_eq(topics("[]"), "request must be an object");
+	ck_assert_str_eq(topics("{\"topic\":[]}"), "topic is an unknown field");
+	ck_assert_str_eq(topics("{\"topics\":{}}"), "topics must be an array");
+	ck_assert_str_eq(topics("{\"topics\":[7]}"), "topics has an invalid value");
 	ck_assert_str_eq(topics("{\"topics\":[{\"name\":null}]}"), "name cannot be null");
-	ck_assert_str_eq(topics("{\"cursor\":true}"), "cursor cannot have this value");
+	ck_assert_str_eq(topics("{\"cursor\":true}"), "cursor has an invalid value");
 	ck_assert_str_eq(topics("{\"response_partition_limit\":2147483648}"),
-	    "response_partition_limit cannot have this value");
-	ck_assert_str_eq(topics("{\"response_partition_limit\":1.5}"), "response_partition_limit cannot have this value");
+	    "response_partition_limit has an invalid value");
+	ck_assert_str_eq(topics("{\"response_partition_limit\":1.5}"), "response_partition_limit has an invalid value");
 	ck_assert_str_eq(topics(rk_arena_print(&arena, "{\"topics\":[{\"name\":\"%32768d\"}]}", 1).at),
-	    "name cannot have this value");
+	    "name has an invalid value");
 }
 END_TEST
 
@@ -63,7 +63,7 @@ START_TEST(null_is_taken_only_where_every_version_has_it)
 {
 	ck_assert_str_eq(made(KP_OFFSET_FETCH, 1, 2, "{\"topics\":null}"), "topics cannot be null");
 	ck_assert_str_eq(made(KP_OFFSET_FETCH, 2, 2, "{\"topics\":null}"), "{\"group_id\":\"\",\"topics\":null}");
-	ck_assert_str_eq(made(KP_OFFSET_FETCH, 8, 9, "{\"topics\":null}"), "topics is no field here");
+	ck_assert_str_eq(made(KP_OFFSET_FETCH, 8, 9, "{\"topics\":null}"), "topics is an unknown field");
 }
 END_TEST
 

@@ -259,13 +259,13 @@ look(struct host_secured *one, const struct conf *c, int64_t wall_ms, struct rep
 	rules_of(c, one, to, &r);
 	uint64_t stamp = stamp_of(&r);
 	if (stamp != one->stamp && host_tls_renew(one->tls, &r, why, sizeof why)) {
-		rk_say(RK_INFO, "Reloaded the TLS configuration %s%s. New connections use it.", one->dials ? ""
-			: "of listener ", r.name);
+		rk_say(RK_INFO, "Reloaded the TLS configuration %s%s. New connections use it.",
+		    one->dials ? "for connections " : "of listener ", r.name);
 		look_at_name(one, &r, c, to);
 	} else if (stamp != one->stamp) {
 		conf_conceal(c, why, sizeof why);
-		rk_say(RK_ERROR, "Failed to reload the TLS configuration %s%s, so the previous one stays in use: %s", one->dials ? ""
-			: "of listener ", r.name, why);
+		rk_say(RK_ERROR, "Failed to reload the TLS configuration %s%s, so the previous one stays in use: %s",
+		    one->dials ? "for connections " : "of listener ", r.name, why);
 	}
 	one->stamp = stamp;
 	warn(one, wall_ms);

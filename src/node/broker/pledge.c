@@ -56,8 +56,8 @@ directory_missing(struct node *n)
 		st_pledge_set_dirs(n->dir[i], online);
 	}
 	if (before > online)
-		rk_say(RK_WARN, "This broker had %" PRIu32 " log directories and now has %" PRIu32 " online. It registers as one "
-		    "that lost records, and rejoins each ISR after it has caught up.", before, online);
+		rk_say(RK_WARN, "This broker had %" PRIu32 " log directories and now has %" PRIu32 " online. It registers as "
+		    "after an unclean shutdown, and rejoins each ISR after it has caught up.", before, online);
 	return before > online;
 }
 

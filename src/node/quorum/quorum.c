@@ -467,8 +467,9 @@ feed_image(struct node *n)
 	meta_view_end(&v);
 	if (q->applied > info->end) {
 		rk_say(RK_FATAL, "The metadata image is at offset %" PRId64 ", but the log in %s ends at %" PRId64 ": the log was "
-		    "replaced or lost. Remove %s/image to have it rebuilt from the log.", q->applied, q->folder, info->end,
-		    q->folder);
+		    "replaced or lost. The image may be the only copy of the newer metadata, so restore the log if you can. "
+		    "To continue with the older metadata, move %s/image elsewhere: it is rebuilt from the log.",
+		    q->applied, q->folder, info->end, q->folder);
 		return false;
 	}
 	return q->applied >= info->start || snap.end == 0 || node_snap_load(n, snap);

@@ -109,7 +109,7 @@ node_budget_refused(struct node_call *k)
 
 	rk_say_limited(&n->refusals, rk_now(n->env), RK_WARN, "Closing the connection from %s: its %s request needs more "
 	    "memory than the node has left (%" PRId64 " MiB are in use, the budget is %" PRId64 " MiB). The client can retry "
-	    "or ask for less at once; otherwise raise queued.max.request.bytes.", rk_conn_peer(k->conn->conn),
+	    "or send smaller requests; otherwise raise queued.max.request.bytes.", rk_conn_peer(k->conn->conn),
 	    k->api.api->name, rk_budget_used(&n->env->budget) >> 20, n->env->budget.limit >> 20);
 	k->conn->closing = true;
 	rk_conn_close(k->conn->conn, false, "the memory budget is exhausted");

@@ -189,7 +189,7 @@ def questions(n):
             ("CreateTopics", {"request": {}}, 404, "read-only"), ("Produce", {"request": {}}, 404, "read-only"),
             ("Metadata", {"request": {}}, 404, "read-only"), ("OffsetCommit", {"request": {}}, 404, "read-only"),
             ("DescribeCluster", b"{", 400, "Invalid JSON"), ("DescribeCluster", b"", 400, "Invalid JSON"), ("DescribeCluster", b"[" * 5000, 400, "Invalid JSON"),
-            ("DescribeCluster", b"7", 400, "to be an object"), ("DescribeCluster", {"request": {'a"\n': 1}}, 400, 'a"\n is no field'),
+            ("DescribeCluster", b"7", 400, "must be an object"), ("DescribeCluster", {"request": {'a"\n': 1}}, 400, 'a"\n is an unknown field'),
             ("DescribeCluster", {"request": {}, "broker": 99}, 502, "is not registered"), ("DescribeCluster", {"request": {}, "broker": "1"}, 400, "a broker ID"),
             ("DescribeGroups", {"request": {"groups": [None]}}, 400, "groups cannot"), ("Fetch", {"request": {}}, 400, "one partition"),
             ("login", {"user": "a", "password": "b"}, 400, "there is no login")]:
