@@ -392,6 +392,7 @@ cmd_link_open(struct cmd_client *c, struct cmd_link *l, const char *host, const 
 		speaks = is_plain(c, host, port) ? "plaintext, not TLS: set security.protocol=PLAINTEXT, or "
 		    "SASL_PLAINTEXT if the listener requires SASL authentication"
 						 : NULL;
+	c->silent = speaks == NULL;
 	return speaks != NULL ? cmd_client_fail(c, RK_NETWORK_EXCEPTION, "%s uses %s", l->name, speaks)
 			      : cmd_client_fail(c, RK_NETWORK_EXCEPTION, "%s", why);
 }

@@ -139,7 +139,7 @@ verdict(struct cmd_client *c, struct cmd_view *v, int32_t id)
 	printf("Broker %d should not be stopped now.\n", id);
 	if (n.gone + n.refuse > 0)
 		printf("Of its %u replicas (it leads %u), %u would be unavailable and %u would "
-		       "refuse writes with acks=all:\n",
+		       "reject writes with acks=all:\n",
 		    n.replicas, n.leads, n.gone, n.refuse);
 	for (uint32_t i = 0; i < v->topics; i++)
 		for (uint32_t k = 0; k < v->topic[i].parts; k++)

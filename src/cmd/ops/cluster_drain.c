@@ -207,7 +207,7 @@ cordon(struct drain *d, bool on)
 		fprintf(stderr,
 		    "The broker's log directories could not be %s (cordoned.log.dirs: %s): new partitions may %s.\n",
 		    on ? "cordoned" : "uncordoned", d->r.c.why,
-		    on ? "still be placed on it" : "not be placed on it");
+		    on ? "still be placed on it" : "still avoid it");
 }
 
 /* Whether moves are refused only because the controller has not heard yet that the directories are open
@@ -335,7 +335,7 @@ drain(struct drain *d)
 		if (r->moves > 0)
 			printf("They continue in the background; rookery cluster drain %d --wait shows the "
 			    "progress%s.\n", d->id,
-			    rate < 0 ? "" : "and removes the throttle at the end");
+			    rate < 0 ? "" : " and removes the throttle at the end");
 		return d->full > 0;
 	}
 	if ((rc = watch(r, d->id)) != 0 || d->full > 0)

@@ -35,7 +35,7 @@ advise_recovery(struct cmd_doctor *d, const struct cmd_site *b)
 	}
 	cmd_doctor_on(d, rk_arena_print(d->arena, "the host of broker %d", b->id),
 	    "check advertised.listeners in " CMD_PROPERTIES ": clients must be able to reach %s%.*s%s:%d. If the "
-	    "address is correct, check DNS, firewalls and that the broker is still running",
+	    "address is correct, check that the broker is still running, and check DNS, firewalls and TLS",
 	    ipv6 ? "[" : "", b->host.len, b->host.at, ipv6 ? "]" : "", b->port);
 }
 

@@ -108,6 +108,7 @@ find_sizes(struct cmd_survey *s)
 		struct cmd_site *b = &s->site[i];
 		if (b->fenced)
 			forget(&s->c, b->id);
+		s->c.silent = false;
 		if (b->fenced || cmd_view_places(&s->places, &s->c, b->id))
 			continue;
 		if (s->c.err == RK_CLUSTER_AUTHORIZATION_FAILED) {
@@ -116,8 +117,8 @@ find_sizes(struct cmd_survey *s)
 		}
 		b->why = why(s);
 		/* A broker that accepts the connection and then stays silent is hung, but its address is right. */
-		b->unreachable = s->c.err == RK_BROKER_NOT_AVAILABLE || s->c.err == RK_NETWORK_EXCEPTION
-		    || (s->c.err == RK_REQUEST_TIMED_OUT && !s->c.silent);
+		b->unreachable = !s->c.silent && (s->c.err == RK_BROKER_NOT_AVAILABLE
+		    || s->c.err == RK_NETWORK_EXCEPTION || s->c.err == RK_REQUEST_TIMED_OUT);
 		forget(&s->c, b->id);
 	}
 	s->at_ms = cmd_now_ms();

@@ -22,11 +22,11 @@
     {"formatter-config", CMD_TEXT, 0, 0, 0, "config file", NULL, \
 	"Properties file with formatter properties. --formatter-property overrides it."}, \
     {"formatter-property", CMD_TEXT, CMD_REPEAT, 0, 0, "prop", NULL, \
-	"How records are printed, key=value:\nprint.timestamp, print.key, print.offset, " \
-	"print.delivery, print.epoch, print.partition, " \
-	"print.headers (false), print.value (true), key.separator=TAB, line.separator=LF, " \
-	"headers.separator=,\n" \
-	"null.literal=null, key.deserializer, value.deserializer, headers.deserializer."}
+	"How records are printed, as key=value, such as print.key=true. The keys and their defaults:\n" \
+	"print.timestamp, print.key, print.offset, print.delivery, print.epoch, print.partition and " \
+	"print.headers (all false), print.value (true), key.separator (tab), line.separator (newline), " \
+	"headers.separator (comma) and null.literal (null).\n" \
+	"key.deserializer, value.deserializer and headers.deserializer take the same names as --value-deserializer."}
 #define CMD_CONSOLE_KEY_AND_MOST_OPTS \
     {"key-deserializer", CMD_TEXT, 0, 0, 0, "deserializer for keys", NULL, \
 	"How to decode keys; see --value-deserializer."}, \

@@ -18,7 +18,8 @@ static const struct cmd_opt opts[] = {
     {"include", CMD_TEXT, 0, 0, 0, "Java regex (String)", NULL,
 	"Consume all topics that match this regular expression, instead of --topic."},
     {"isolation-level", CMD_TEXT, 0, 0, 0, NULL, "read_uncommitted",
-	"read_committed skips the records of aborted and open transactions; read_uncommitted returns all records."},
+	"read_committed skips the records of aborted transactions and waits for open transactions to end. "
+	"read_uncommitted returns all records."},
     CMD_CONSOLE_KEY_AND_MOST_OPTS,
     {"offset", CMD_TEXT, 0, 0, 0, "consume offset", "latest",
 	"With --partition: the offset to start at: a number, earliest or latest."},

@@ -11,8 +11,8 @@ static const struct cmd_opt opts[] = {
     {"command-property", CMD_TEXT, CMD_REPEAT, 0, 0, "producer_prop", NULL,
 	"A producer config, as key=value. Can be repeated."},
     {"compression-codec", CMD_MAYBE, 0, 0, 0, "compression-codec", "gzip",
-	"The compression codec: none, gzip, snappy, lz4 or zstd. Without this option, records are not compressed; "
-	"without a value, gzip is used."},
+	"The compression codec: none, gzip, snappy, lz4 or zstd. Without this option, records are not compressed. "
+	"The default applies if the option has no value."},
     {"line-reader", CMD_TEXT, 0, 0, 0, "reader_class", "org.apache.kafka.tools.LineMessageReader",
 	"The Java class that parses input lines. Only the default is supported."},
     {"max-block-ms", CMD_LONG, 0, 0, 0, "max block on send", "60000",
@@ -33,10 +33,10 @@ static const struct cmd_opt opts[] = {
 	"Properties file with reader properties. --reader-property overrides it."},
     {"reader-property", CMD_TEXT, CMD_REPEAT, 0, 0, "prop", NULL,
 	"How input lines are parsed, as key=value. The keys and their defaults:\n"
-	"parse.key=false, key.separator=TAB, parse.headers=false, headers.delimiter=TAB,\n"
-	"headers.separator=, headers.key.separator=: ignore.error=false, null.marker=TEXT (a field equal to TEXT "
-	"becomes null).\n"
-	"With headers and keys, a line is h1:v1,h2:v2TABkeyTABvalue."},
+	"parse.key (false), key.separator (tab), parse.headers (false), headers.delimiter (tab), headers.separator "
+	"(comma), headers.key.separator (colon), ignore.error (false) and null.marker (none; a field equal to this "
+	"text becomes null).\n"
+	"With headers and keys, a line is h1:v1,h2:v2<tab>key<tab>value."},
     {"request-required-acks", CMD_TEXT, 0, 0, 0, "request required acks", "-1",
 	"The acknowledgements that the producer requires (acks): 0, 1, -1 or all."},
     {"request-timeout-ms", CMD_INT, 0, 0, 0, "request timeout ms", "1500",

@@ -82,7 +82,7 @@ const struct cmd_spec cmd_security_spec = {
     .about = "init creates a private certificate authority (CA), and for each node a directory with its certificate, "
         "server.properties and format script. Clients authenticate with SCRAM over TLS, and nodes authenticate each "
         "other with certificates. Existing files are never overwritten. Run init again with more hosts to add nodes. "
-        "It also recreates deleted files, so to renew a node's certificate, delete the certificate and run init "
+        "It also recreates deleted files, so to renew a node's certificate, delete its node.pem and run init "
         "again.\n.PP\n"
         "add-user works with any cluster that has SCRAM and ACLs. It tests the client configs that it writes if "
         "--command-config uses SASL.\n.PP\n"

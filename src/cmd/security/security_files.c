@@ -123,7 +123,7 @@ java(FILE *f, const struct cmd_settings *s)
 static void
 librdkafka(FILE *f, const struct cmd_settings *s, const char *folder)
 {
-	fprintf(f, "# For librdkafka and all that stands on it: kcat -F FILE ...\nbootstrap.servers=%s\nsecurity.protocol=%s\n"
+	fprintf(f, "# For librdkafka and clients based on it: kcat -F FILE ...\nbootstrap.servers=%s\nsecurity.protocol=%s\n"
 		   "sasl.mechanism=%s\nsasl.username=%s\nsasl.password=%s\n", s->servers, s->protocol, s->mechanism, s->user,
 	    s->password);
 	if (s->trusted != NULL)

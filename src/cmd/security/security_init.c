@@ -180,7 +180,7 @@ begin_state(struct job *j)
 	cmd_props_set(&j->state, "servers", servers.at);
 	cmd_props_set(&j->state, "admin.password", password);
 	cmd_props_set(&j->state, "admin.scram", credential(j, password));
-	text = rk_lit("# What \"rookery security init\" remembers of this cluster. It has secrets in it.\n");
+	text = rk_lit("# The state of \"rookery security init\" for this cluster. It contains secrets.\n");
 	for (uint32_t i = 0; i < j->state.count; i++)
 		text = rk_arena_print(&j->arena, "%s%s=%s\n", text.at, j->state.at[i].key, j->state.at[i].value);
 	return cmd_security_write(j->folder, state_name, 0600, text.at, j->why, sizeof j->why) == CMD_WRITTEN;
@@ -298,7 +298,7 @@ server_properties(const struct job *j, const struct host *h, const char *at)
 	    remembered(j, "cluster.id"));
 	fprintf(f, "process.roles=%s\nnode.id=%d\nlog.dirs=%sdata\n", both ? "broker,controller" : "broker", h->id, at);
 	fprintf(f, "controller.quorum.bootstrap.servers=%s\n", remembered(j, "controller.servers"));
-	fprintf(f, "\n# Clients log in on CLIENTS; on the others nodes show their certificates to each other.\n");
+	fprintf(f, "\n# Clients use SASL on the listener CLIENTS. Nodes use mutual TLS on the other listeners.\n");
 	print_listeners(f, "listeners", is_here(h->name) ? h->shown : "", h->port, both);
 	print_listeners(f, "advertised.listeners", h->shown, h->port, both);
 	fputs(protection, f);
@@ -323,7 +323,7 @@ format_script(struct job *j, const struct host *h)
 		alone ? "--standalone" : "--initial-controllers ", alone ? "" : all, scram);
 
 	return rk_arena_print(&j->arena, "#!/bin/sh\n"
-		"# Once, before the first start of node %d. ROOKERY says where the program is, if not in the PATH.\n"
+		"# Run once, before the first start of node %d. Set ROOKERY if rookery is not in the PATH.\n"
 		"cd \"$(dirname \"$0\")\" || exit 1\n"
 		"exec \"${ROOKERY:-rookery}\" storage format --config server.properties --cluster-id %s \\\n\t%s\n",
 	    h->id, remembered(j, "cluster.id"), first.at).at;
@@ -407,7 +407,8 @@ warn_log_dirs(const char *at)
 	if (at == NULL || at[0] != '/' || (strncmp(at, writable, len) == 0 && (at[len] == '\0' || at[len] == '/')))
 		return;
 	printf("\nWarning: log.dirs is %s/data, but the systemd unit rookery.service can write only below %s.\n"
-	    "To use that unit, set log.dirs=%s/data in each server.properties before you run format.sh.\n",
+	    "To use that unit, set log.dirs=%s/data in the server.properties of each new node before you run\n"
+	    "format.sh. Do not change log.dirs on a node that already has data.\n",
 	    at, writable, writable);
 }
 

@@ -104,7 +104,7 @@ cmd_server_format(struct cmd_server *s, bool really)
 		    "with --standalone (the first one) or --no-initial-controllers (the others)");
 		return 1;
 	}
-	rk_say(RK_INFO, "the log directories are empty: they %s formatted", really ? "are" : "would be");
+	rk_say(RK_INFO, "the log directories are empty: they %s formatted", really ? "will be" : "would be");
 	if (!really)
 		return 0;
 	rk_assert(argv != NULL);

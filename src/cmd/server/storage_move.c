@@ -381,7 +381,7 @@ cmd_storage_give_back(struct cmd_format *f)
 	if (stat(folder, &st) == 0 && st.st_uid != geteuid() && geteuid() == 0) {
 		const struct passwd *owner = getpwuid(st.st_uid);
 		return cmd_fail(f->args,
-		    "Apache Kafka could not write to files owned by root: run this command as %s, the owner of %s.",
+		    "Apache Kafka cannot write to files that root creates: run this command as %s, the owner of %s.",
 		    owner != NULL ? owner->pw_name : rk_arena_print(&f->arena, "user %u", (unsigned)st.st_uid).at, folder);
 	}
 	for (uint32_t i = 0, dirs = cmd_format_dirs(f, &dir); i < dirs; i++) {
