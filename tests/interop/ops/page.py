@@ -436,7 +436,7 @@ def three():
         asker.start()
         r.check("a broker that hangs holds up no question to another", ask("ListGroups", {"broker": 1, "request": {}})[0] == 200)
         asker.join()
-        r.check("and is given up", slow[0][0] == 502 and "in time" in slow[0][1]["error"], str(slow))
+        r.check("and is given up", slow[0][0] == 502 and "timed out" in slow[0][1]["error"], str(slow))
         c[2].resume()
         c[3].start()
         b.go(page)
@@ -625,7 +625,7 @@ def protected():
             ask("Fetch", {**fetch("secret", partition=p, replica_id=1 + (p + 1) % 3), "broker": p + 1}, alice, **tls)[1]["error_code"],
             ask("DescribeLogDirs", {"request": {"topics": None}, "broker": p + 1}, alice, **tls)[1]["error_code"],
             ask("DescribeQuorum", {"request": {}, "broker": p + 1}, alice, **tls)[1]["error_code"]] == [29, 31, 31])
-    r.check("no node takes that for a refusal of itself", not any(n.said("from this node") for n in nodes))
+    r.check("no node takes that for a refusal of itself", not any(n.said("denied this node's") for n in nodes))
     r.check("a session is of one node", topic_names(session=alice, **{**tls, "port": SECURE + 20}) == 401)
     sh(ROOKERY, "configs", *admin, "--alter", "--user", "alice", "--add-config", "SCRAM-SHA-512=[password=another]")
     shows("a new password ends her sessions", lambda: (b.text("#login h1"), topic_names(session=alice, **tls)), ("Log in", 401))

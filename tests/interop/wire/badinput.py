@@ -118,7 +118,7 @@ def answered(what, data, want):
 
 def frames():
     for n in (-1, -2 ** 31, 100 * MIB + 1, 2 ** 31 - 1):
-        refused(f"a frame of length {n}", struct.pack(">i", n) + b"x" * 20, ["announces"])
+        refused(f"a frame of length {n}", struct.pack(">i", n) + b"x" * 20, ["invalid request size"])
     for n in (0, 1, 4, 7, 8):
         refused(f"a frame of {n} bytes", struct.pack(">i", n) + b"\0" * n, ["header"] if n == 0 else [])
     refused("a frame cut short", frame(3, 8, b"\0" * 50)[:30], finish=True)
@@ -143,7 +143,7 @@ def tongues():
     refused("TLS on the port", bytes.fromhex("1603010200010001fc0303") + b"a" * 500, ["TLS"])
     refused("HTTP on the port", b"GET / HTTP/1.1\r\nHost: x\r\n\r\n", ["HTTP"])
     refused("SSH on the port", b"SSH-2.0-OpenSSH_9\r\n", ["SSH"])
-    refused("text on the port", b"hello there, who are you?\r\n", ["announces"])
+    refused("text on the port", b"hello there, who are you?\r\n", ["invalid request size"])
 
 
 # --- batches
