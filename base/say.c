@@ -75,7 +75,8 @@ rk_say_limited(struct rk_say_limit *s, int64_t now_ms, enum rk_level l, const ch
 	int n = vsnprintf(line, sizeof line, fmt, ap);
 	va_end(ap);
 	if (s->held > 0 && n >= 0 && n < LINE)
-		snprintf(line + n, sizeof line - (size_t)n, " (%" PRIu32 " similar lines suppressed)", s->held);
+		snprintf(line + n, sizeof line - (size_t)n, " (%" PRIu32 " similar line%s suppressed)", s->held,
+		    s->held == 1 ? "" : "s");
 	s->last_ms = now_ms > 0 ? now_ms : 1;
 	s->held = 0;
 	out(l, line);

@@ -18,8 +18,9 @@ suggest_acl(char why[WHY_MAX], struct rk_str principal, enum access_op op, enum 
 
 	rk_arena_init(&a, SIZE_MAX);
 	if (principal.len + name.len < WHY_MAX)
-		len = snprintf(why, WHY_MAX, "no ACL allows it; to allow it, run rookery-acls with: --add --allow-principal %s "
-		    "--operation %s --%s%s%s",
+		len = snprintf(why, WHY_MAX, "no ACL allows it%s; to allow it, run rookery-acls with: --add "
+		    "--allow-principal %s --operation %s --%s%s%s",
+		    kind == ACCESS_GROUP && op == ACCESS_DESCRIBE ? " (a consumer needs Read, which includes Describe)" : "",
 		    rk_shell_word(&a, principal), access_op_name(op), access_kind_name(kind),
 		    kind == ACCESS_CLUSTER ? "" : name.len > 0 && name.at[0] == '-' ? "=" : " ",
 		    kind == ACCESS_CLUSTER ? "" : rk_shell_word(&a, name));
@@ -64,7 +65,7 @@ say_denied(struct api_call *c, enum access_op op, enum access_kind kind, struct 
 	else
 		suggest_acl(why, w->principal, op, kind, name);
 	rk_arena_init(&words, SIZE_MAX);
-	rk_say_limited(often, c->now_ms, RK_WARN, "%.*s from %s is denied %s on the %s %s (%s, client id %s): %s.",
+	rk_say_limited(often, c->now_ms, RK_WARN, "%.*s from %s is denied %s on the %s %s (%s, client id %s): %s",
 	    (int)rk_min(w->principal.len, SHOWN_MAX), w->principal.at, w->peer, access_op_name(op), access_kind_name(kind),
 	    shown(&words, name), c->api == NULL ? "" : c->api->name, shown(&words, c->head.client_id), why);
 	rk_arena_free(&words);

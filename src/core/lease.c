@@ -109,9 +109,9 @@ log_changes(struct core *c, const struct survey *v, int64_t now_ms)
 		return;
 	}
 	rk_say(RK_WARN, "Suspended %" PRIu32 " of the %" PRIu32 " partitions that this broker leads, because they may have a "
-	    "new leader. For example, broker %" PRId32 " does not fetch %s-%" PRId32 ". They serve only committed records "
-	    "until their followers fetch again or a controller is reachable.", v->suspended, c->leaders, v->absent,
-	    v->example->topic->name.at, v->example->index);
+	    "new leader. For example, broker %" PRId32 " does not fetch %s-%" PRId32 ". They reject writes and serve only "
+	    "committed records until their followers fetch again or a controller is reachable.", v->suspended, c->leaders,
+	    v->absent, v->example->topic->name.at, v->example->index);
 }
 
 static void

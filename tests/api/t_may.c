@@ -1052,12 +1052,12 @@ START_TEST(a_suggested_acl_is_safe_to_paste_into_a_shell)
 	static const struct {
 		const char *group, *end;
 	} cases[] = {
-		{ "a b; touch $(x)", "--operation Read --group 'a b; touch $(x)'." },
-		{ "it's", "--operation Read --group 'it'\\''s'." },
-		{ "a\n\033\xc2\x9b", "--operation Read --group $'a\\012\\033\\302\\233'." },
-		{ "--cluster", "--operation Read --group=--cluster." },
-		{ "*", "): no ACL allows it." },
-		{ NULL, "): no ACL allows it." },
+		{ "a b; touch $(x)", "--operation Read --group 'a b; touch $(x)'" },
+		{ "it's", "--operation Read --group 'it'\\''s'" },
+		{ "a\n\033\xc2\x9b", "--operation Read --group $'a\\012\\033\\302\\233'" },
+		{ "--cluster", "--operation Read --group=--cluster" },
+		{ "*", "): no ACL allows it" },
+		{ NULL, "): no ACL allows it" },
 	};
 	char longest[1000] = "";
 

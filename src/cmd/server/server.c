@@ -115,9 +115,15 @@ started(void *arg, struct host_world *w)
 	struct cmd_server *s = arg;
 	const struct conf *c = s->conf;
 
-	for (uint32_t i = 0; i < c->listener_count; i++)
-		rk_say(RK_INFO, "listening: %s://%s:%u (%s%s)", c->listener[i].name, c->listener[i].host, host_port(w, i),
-		    conf_security_name(c->listener[i].protocol), c->listener[i].is_controller ? ", controllers" : "");
+	for (uint32_t i = 0; i < c->listener_count; i++) {
+		const struct conf_listener *l = &c->listener[i];
+		char advertised[300] = "";
+		if (l->advertised_host != NULL && l->advertised_host[0] != '\0'
+		    && (strcmp(l->advertised_host, l->host) != 0 || l->advertised_port != l->port))
+			snprintf(advertised, sizeof advertised, ", advertised as %.255s:%d", l->advertised_host, l->advertised_port);
+		rk_say(RK_INFO, "listening: %s://%s:%d (%s%s)%s", l->name, l->host, host_port(w, i),
+		    conf_security_name(l->protocol), l->is_controller ? ", controllers" : "", advertised);
+	}
 }
 
 static void

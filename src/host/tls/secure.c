@@ -149,7 +149,8 @@ static void
 mention_weak_clients(const struct host_tls_rules *r, struct report *to)
 {
 	if (!r->dials && !r->allow_weak && r->client_auth != NULL && strncmp(r->client_auth, "requ", 4) == 0)
-		report(to, RK_INFO, "Client certificates with RSA keys of less than 2048 bits or SHA-1 signatures are refused. "
+		report(to, RK_INFO, "TLS policy: client certificates with RSA keys of less than 2048 bits or SHA-1 "
+			"signatures will be refused. "
 			"Apache Kafka accepts them; if clients still use them, set " HOST_TLS_ALLOW_WEAK "=true");
 }
 

@@ -234,9 +234,10 @@ node_broker_lease(struct node *n, int64_t now_ms)
 	b->cut_off = true;
 	b->amended = false;
 	b->lost_ms = b->heard_ms;
-	rk_say(RK_WARN, "No controller has responded for %d ms (broker.session.timeout.ms). This broker keeps serving the "
-	    "partitions whose in-sync followers still fetch from it. Leaders, ISRs, topics and configs cannot change. Check "
-	    "the controllers and the network to them.", n->conf->broker_session_timeout_ms);
+	rk_say(RK_WARN, "No controller has responded for %d ms (broker.session.timeout.ms): the metadata quorum has no "
+	    "leader, or this broker cannot reach it. This broker keeps serving the partitions whose in-sync followers still "
+	    "fetch from it. Leaders, ISRs, topics and configs cannot change. Check that a majority of the controllers is "
+	    "running and reachable.", n->conf->broker_session_timeout_ms);
 	core_lease_set_expired(n->core, true);
 }
 

@@ -218,7 +218,7 @@ say_refused(struct node_conn *c, const char *why)
 {
 	struct node_login *l = c->login;
 	bool begun = l->state == BARE || l->state == TOKENS;
-	struct rk_str user = begun && l->exchange.user.len >= 0 ? l->exchange.user : rk_lit("unknown");
+	struct rk_str user = begun && l->exchange.user.len >= 0 ? l->exchange.user : rk_lit("not given");
 
 	node_login_count(c->node, c->listener, begun ? l->mechanism : ACCESS_MECHANISMS, l->renews, false);
 	rk_say_limited(rk_say_share(&c->node->refused_logins, c->who->host, (int32_t)strlen(c->who->host)),

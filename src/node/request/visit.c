@@ -364,7 +364,7 @@ node_visit_login(struct node *n, uint32_t listener, enum access_mechanism m, con
 
 	rk_assert(port != NULL);
 	node_login_count(n, listener, m, false, why == NULL);
-	user = user.len > 0 ? user : rk_lit("unknown");
+	user = user.len > 0 ? user : rk_lit("not given");
 	if (why != NULL)
 		rk_say_limited(rk_say_share(&n->refused_logins, peer, (int32_t)(port - peer)), rk_now(n->env), RK_WARN,
 		    "Failed authentication from %s on the web console: %s (user %.*s).",

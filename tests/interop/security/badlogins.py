@@ -164,7 +164,7 @@ def a_thousand_wrong_passwords(neighbour):
     while logins < 1000 and time.time() < end:
         time.sleep(0.2)
         told = lines("Failed authentication from .*wrong password|more authentications failed", at)
-        logins = sum("Failed authentication" in t for t in told) + sum(int(n) for t in told for n in re.findall(r"(\d+) (?:similar lines|more authentications)", t))
+        logins = sum("Failed authentication" in t for t in told) + sum(int(n) for t in told for n in re.findall(r"(\d+) (?:similar line|more authentications)", t))
     check("the log has some of them a second, and counts the others", logins == 1000 and len(told) <= 2 * took + 4, f"{logins} in {len(told)} lines")
     check("the metrics have them all", metric(r'kafka_server_socket_server_metrics_failed_authentication_total{listener="LOGIN",.*}') == 1000)
     with login() as c:
