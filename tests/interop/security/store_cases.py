@@ -221,7 +221,7 @@ def pkcs12_stores(p):
 
 def anchors(p):
     yield Case("an expired anchor", mutual(p, "PEM", p.old.pem + p.root.pem), "admits of_old alice", ["CN=old has expired. It is still trusted"],
-               clients=(p.of_old, p.alice, p.late, p.bob), logs="the certificate of CN=late ended")
+               clients=(p.of_old, p.alice, p.late, p.bob), logs="the certificate of CN=late expired on")
     yield Case("an anchor that is not valid yet", mutual(p, "PEM", p.early.pem), "admits of_early", ["CN=early is not valid yet"], clients=(p.of_early, p.of_old))
     yield Case("an expired intermediate as the anchor", mutual(p, "PEM", p.lapsed.pem), "admits node", ["CN=issuing has expired"], clients=(p.node, p.alice))
     for name, text in ("", p.late.pem), (" beside its issuer", p.late.pem + p.root.pem):
