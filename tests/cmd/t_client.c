@@ -289,6 +289,7 @@ START_TEST(a_port_with_tls_is_known_as_one)
 	const char *why = OPENS(B(.greetings = {1, 1}, .tls = shows(NULL)), "localhost", "client.id=x");
 
 	HAS(why, " uses TLS: set security.protocol=SSL");
+	HAS(why, " in a file passed with --command-config");
 }
 END_TEST
 

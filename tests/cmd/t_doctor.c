@@ -125,39 +125,147 @@ END_TEST
 #define HAS(text, part) ck_assert_msg(strstr(text, part) != NULL, "%s", text)
 #define LACKS(text, part) ck_assert_msg(strstr(text, part) == NULL, "%s", text)
 
-/* Returns what the check "brokers" prints for two samples of count brokers. One partition is on brokers 1 and 2. */
+/* Returns what a check prints on standard output. */
 static const char *
-brokers_check(struct cmd_site *before, struct cmd_site *now, uint32_t count, int32_t leader)
+printed(void (*check)(struct cmd_doctor *), struct cmd_survey *before, struct cmd_survey *now)
 {
 	static char text[2000];
-	struct cmd_log log = {.part = &(struct cmd_part){.leader = leader, .replicas = {(int32_t[]){1, 2}, 2}}};
-	struct cmd_survey first = {.site = before, .sites = count, .log = &log, .logs = 1}, second = first;
-	struct cmd_doctor d = {.before = &first, .now = &second, .arena = &a, .connect = "-b x", .check = "brokers"};
+	static const struct cmd_opt tolerance = {.name = "tolerance"};
+	struct cmd_args args = {.spec = &(struct cmd_spec){.opt = &tolerance, .count = 1}};
+	struct cmd_doctor d = {.a = &args, .before = before, .now = now, .arena = &a, .connect = "-b x", .check = "c"};
 	FILE *output = tmpfile();
 	int saved = dup(STDOUT_FILENO);
 
-	second.site = now;
 	rk_arena_init(&a, 1 << 20);
+	rk_arena_init(&now->c.arena, 1 << 20);
 	ck_assert(output != NULL && saved >= 0 && fflush(stdout) == 0 && dup2(fileno(output), STDOUT_FILENO) >= 0);
-	cmd_doctor_brokers(&d);
+	check(&d);
 	ck_assert(fflush(stdout) == 0 && dup2(saved, STDOUT_FILENO) >= 0);
 	rewind(output);
 	text[fread(text, 1, sizeof text - 1, output)] = '\0';
 	fclose(output);
 	close(saved);
+	rk_arena_free(&now->c.arena);
 	rk_arena_free(&a);
 	return text;
 }
 
+/* Returns what the check "brokers" prints for two samples of count brokers. One partition is on brokers 1 and 2. */
+static const char *
+brokers_check(struct cmd_site *before, struct cmd_site *now, uint32_t count, int32_t leader)
+{
+	struct cmd_log log = {.part = &(struct cmd_part){.leader = leader, .replicas = {(int32_t[]){1, 2}, 2}}};
+	struct cmd_survey first = {.site = before, .sites = count, .log = &log, .logs = 1}, second = first;
+
+	second.site = now;
+	return printed(cmd_doctor_brokers, &first, &second);
+}
+
+#define UNREACHABLE(n) \
+	{.id = n, .host = rk_lit("wrong"), .port = 9092, .why = "long advice", .cause = "refused", .unreachable = true}
+#define IDS(...) {(int32_t[]){__VA_ARGS__}, sizeof (int32_t[]){__VA_ARGS__} / sizeof(int32_t)}
+
+/* Returns what a check prints for three brokers and a topic t with one or two partitions. */
+static const char *
+topic_check(void (*check)(struct cmd_doctor *), struct cmd_site site[3], struct cmd_part *part, uint32_t parts)
+{
+	const struct kp_describe_configs_res_results *configs = NULL;
+	struct cmd_topic topic = {.name = rk_lit("t"), .part = part, .parts = parts};
+	struct cmd_log log[] = {{.topic = &topic, .part = part}, {.topic = &topic, .part = part + 1}};
+	struct cmd_survey first = {.site = site, .sites = 3, .log = log, .logs = parts, .configs = &configs,
+	    .view = {.topic = &topic, .topics = 1}}, second = first;
+
+	return printed(check, &first, &second);
+}
+
+START_TEST(no_preferred_election_is_suggested_that_could_elect_an_unreachable_broker)
+{
+	struct cmd_site up[] = {{.id = 1}, {.id = 2}, {.id = 3}}, site[] = {{.id = 1}, UNREACHABLE(2), {.id = 3}};
+	struct cmd_part part[] = {{.index = 0, .leader = 1, .replicas = IDS(2, 1), .isr = IDS(1, 2)},
+	    {.index = 1, .leader = 1, .replicas = IDS(3, 1), .isr = IDS(1, 3)}};
+	const char *text = topic_check(cmd_doctor_balance, up, part, 2);
+
+	HAS(text, "in sync: t-0, t-1\n  fix: rookery leader-election --election-type preferred");
+
+	text = topic_check(cmd_doctor_balance, site, part, 1);
+	ck_assert_str_eq(text, "");
+
+	text = topic_check(cmd_doctor_balance, site, part, 2); /* the election for t-1 would include t-0 */
+	HAS(text, "in sync: t-1\n  on the host of broker 2: make the broker reachable before any leader election");
+	LACKS(text, "fix:");
+
+	text = topic_check(cmd_doctor_balance, site, part + 1, 1); /* broker 2 is no preferred leader */
+	HAS(text, "fix: rookery leader-election");
+}
+END_TEST
+
+START_TEST(no_unclean_election_is_suggested_that_could_elect_an_unreachable_broker)
+{
+	struct cmd_site site[] = {{.id = 1, .fenced = true}, UNREACHABLE(2), {.id = 3}};
+	struct cmd_part part[] = {{.index = 0, .leader = -1, .replicas = IDS(1, 3), .isr = IDS(1)},
+	    {.index = 1, .leader = -1, .replicas = IDS(1, 2), .isr = IDS(1)}};
+	const char *text = topic_check(cmd_doctor_replicas, site, part, 1);
+
+	HAS(text, "or: rookery leader-election --election-type unclean");
+
+	text = topic_check(cmd_doctor_replicas, site, part, 2);
+	HAS(text, "on the host of broker 2: make the broker reachable before any leader election");
+	LACKS(text, "leader-election");
+}
+END_TEST
+
+START_TEST(no_reassignment_is_suggested_while_a_broker_is_unreachable)
+{
+	struct cmd_site up[] = {{.id = 1}, {.id = 2}, {.id = 3}}, site[] = {{.id = 1}, UNREACHABLE(2), {.id = 3}};
+	struct cmd_part lone = {.leader = 1, .replicas = IDS(1), .isr = IDS(1)};
+	struct cmd_part pair = {.leader = 2, .replicas = IDS(1, 2), .isr = IDS(2)};
+	const char *text = topic_check(cmd_doctor_configs, up, &lone, 1);
+
+	HAS(text, "fix: rookery cluster balance --topic=t --min-replicas 3");
+
+	text = topic_check(cmd_doctor_configs, site, &lone, 1);
+	HAS(text, "on the host of broker 2: make the broker reachable before any reassignment");
+	LACKS(text, "cluster balance");
+
+	site[0].fenced = true;
+	text = topic_check(cmd_doctor_brokers, site, &pair, 1);
+	HAS(text, "before any reassignment");
+	LACKS(text, "drain");
+}
+END_TEST
+
+START_TEST(both_causes_are_named_if_a_stopped_broker_would_not_be_fenced)
+{
+	struct cmd_site site[] = {UNREACHABLE(2)};
+	struct cmd_survey first = {.site = site, .sites = 1}, second = first;
+	const char *text = printed(cmd_doctor_brokers, &first, &first); /* --sample 0 */
+
+	HAS(text, "(refused): either the broker has stopped, or advertised.listeners is wrong\n");
+
+	second.controller_wait_ms = 10000;
+	text = printed(cmd_doctor_brokers, &first, &second);
+	HAS(text, "(refused): either the broker has stopped, or advertised.listeners is wrong\n");
+}
+END_TEST
+
+START_TEST(after_a_timeout_the_quorum_check_sends_nothing_and_states_the_wait)
+{
+	struct cmd_survey s = {.impatient = true, .controller_wait_ms = 10000}; /* its client has no connection */
+	const char *text = printed(cmd_doctor_quorum, &s, &s);
+
+	HAS(text, "the metadata quorum has no leader");
+	HAS(text, "did not respond within 10.0 s; to wait longer, set request.timeout.ms");
+}
+END_TEST
+
 START_TEST(an_unreachable_unfenced_broker_points_to_advertised_listeners)
 {
 	struct cmd_site up[] = {{.id = 1}, {.id = 2}};
-	struct cmd_site now[] = {{.id = 1},
-	    {.id = 2, .host = rk_lit("wrong"), .port = 9092, .why = "refused", .unreachable = true}};
+	struct cmd_site now[] = {{.id = 1}, UNREACHABLE(2)};
 	const char *text = brokers_check(now, now, 2, 1);
 
 	HAS(text, "on the host of broker 2: check advertised.listeners");
-	HAS(text, "wrong:9092");
+	HAS(text, "broker 2 is not fenced, but its advertised address wrong:9092 is unreachable (refused)\n");
 	LACKS(text, "restart");
 
 	text = brokers_check(up, now, 2, 1); /* it stopped between the samples */
@@ -178,7 +286,7 @@ START_TEST(drain_is_suggested_only_if_it_can_move_a_replica)
 	HAS(text, "or: rookery cluster drain 2 --wait");
 
 	text = brokers_check(site, site, 2, 1);
-	HAS(text, "add a broker: no other broker can take its replicas");
+	HAS(text, "add a broker if broker 2 is permanently lost, because no other broker can take its replicas");
 	LACKS(text, "drain");
 
 	text = brokers_check(site, site, 3, -1); /* there is no leader to copy from */
@@ -209,6 +317,11 @@ main(void)
 	tcase_add_test(t, series_are_found_by_their_whole_name);
 	tcase_add_test(t, an_unreachable_unfenced_broker_points_to_advertised_listeners);
 	tcase_add_test(t, drain_is_suggested_only_if_it_can_move_a_replica);
+	tcase_add_test(t, no_preferred_election_is_suggested_that_could_elect_an_unreachable_broker);
+	tcase_add_test(t, no_unclean_election_is_suggested_that_could_elect_an_unreachable_broker);
+	tcase_add_test(t, no_reassignment_is_suggested_while_a_broker_is_unreachable);
+	tcase_add_test(t, both_causes_are_named_if_a_stopped_broker_would_not_be_fenced);
+	tcase_add_test(t, after_a_timeout_the_quorum_check_sends_nothing_and_states_the_wait);
 	suite_add_tcase(s, t);
 	run = srunner_create(s);
 	srunner_run_all(run, CK_NORMAL);

@@ -121,8 +121,8 @@ START_TEST(standalone_makes_a_voter_and_a_data_directory)
 	exits(run("format -t " T " -c %s/s.p --standalone", dir), 0);
 	says("Formatting dynamic metadata voter directory DIR/a with metadata.version 4.4-IV2.\n"
 	    "Formatting data directory DIR/b with metadata.version 4.4-IV2.\n");
-	says("Cluster " T " begins with metadata.version 4.4-IV2 (33), eligible.leader.replicas.version 1, group.version 1, "
-	    "share.version 2, streams.version 1 and transaction.version 2.\n");
+	says("Cluster " T " has the initial features metadata.version 4.4-IV2 (33), eligible.leader.replicas.version 1, "
+	    "group.version 1, share.version 2, streams.version 1 and transaction.version 2.\n");
 	ck_assert_int_eq(size_of("a/" FIRST, 0400), 494);
 	ck_assert(!there("a/bootstrap.checkpoint") && !there("b/__cluster_metadata-0"));
 	exits(run("format -t " T " -c %s/s.p --standalone", dir), 1);
@@ -184,7 +184,7 @@ static const struct {
 	{ "-s -f eligible.leader.replicas.version=1 -r 3.9", "s", 1,
 		"eligible.leader.replicas.version could not be set to 1 because it depends on metadata.version level 23" },
 	{ "-s -S 'SCRAM-SHA-256=[name=alice,password=alice-secret]'", "s", 0,
-		"transaction.version 2; with SCRAM credentials for alice.\n" },
+		"transaction.version 2. SCRAM users: alice.\n" },
 	{ "-s -S 'SCRAM-SHA-256=[name=a,password=p,iterations=1]'", "s", 1,
 		"The 'iterations' value must be >= 4096 for add-scram using SCRAM_SHA_256\n" },
 	{ "-s -S 'SCRAM-SHA-1=[name=a,password=p]'", "s", 1, "The add-scram mechanism SCRAM-SHA-1 is not supported.\n" },

@@ -349,6 +349,7 @@ describe(struct job *j)
 		return rc;
 	if (!cmd_view_configs(&j->view, &j->c))
 		return wrong(j->c.why);
+	j->c.awaited = "the active controller";
 	/* A broker that does not allow or know the question is as good as one without any. */
 	if (cmd_admin_moves(&j->c, &move, &moves))
 		cmd_moves_mark(move, moves, &j->view);

@@ -12,6 +12,7 @@ cmd_client_fail(struct cmd_client *c, enum rk_err e, const char *fmt, ...)
 	va_list ap;
 
 	c->err = e;
+	c->cause = NULL;
 	va_start(ap, fmt);
 	vsnprintf(why, sizeof why, fmt, ap);
 	va_end(ap);
@@ -229,8 +230,10 @@ link_to(struct cmd_client *c, int32_t node)
 	struct cmd_link *l = add_link(c, node, rk_str_copy(host, sizeof host, b->host), port);
 	if (l != NULL)
 		return l;
+	const char *cause = c->cause != NULL ? c->cause : rk_arena_print(&c->arena, "%s", c->why).at;
 	cmd_client_fail(c, c->err,
 	    "broker %d cannot be reached at its advertised address (advertised.listeners): %s", node, c->why);
+	c->cause = cause;
 	return NULL;
 }
 

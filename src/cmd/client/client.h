@@ -38,6 +38,9 @@ struct cmd_client {
 	int16_t version; /* of the last request sent */
 	int32_t correlation;
 	int64_t give_up_ms; /* default.api.timeout.ms from the first cmd_client_again on */
+	int64_t timeout_ms; /* may be set: the default of request.timeout.ms; 0: 30 s */
+	const char *awaited; /* may be set: a slow request prints "Waiting for AWAITED" on standard error */
+	const char *cause;  /* if the last failure was a failed connection: the reason without advice; else NULL */
 	enum rk_err err;    /* what the last failure was, as near as there is a word */
 	char why[600];
 };

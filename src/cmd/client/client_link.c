@@ -3,7 +3,7 @@
 #include "protocol/gen/api_versions.h"
 #include "src/cmd/client/client_in.h"
 
-enum { ANSWER_MAX = 256 << 20 };
+enum { ANSWER_MAX = 256 << 20, NOTICE_MS = 2000 };
 
 const char *
 cmd_client_prop(const struct cmd_client *c, const char *java, const char *other)
@@ -26,7 +26,7 @@ cmd_client_prop_ms(const struct cmd_client *c, const char *key, int64_t otherwis
 static int64_t
 patience(const struct cmd_client *c, const struct cmd_link *l)
 {
-	int64_t request = cmd_client_prop_ms(c, "request.timeout.ms", 30000);
+	int64_t request = cmd_client_prop_ms(c, "request.timeout.ms", c->timeout_ms > 0 ? c->timeout_ms : 30000);
 
 	return l->greeted ? request : rk_min(cmd_client_prop_ms(c, "socket.connection.setup.timeout.ms", 10000), request);
 }
@@ -55,16 +55,19 @@ static bool
 say_unreachable(struct cmd_client *c, const char *name, int e)
 {
 	if (e == ECONNREFUSED)
-		return cmd_client_fail(c, RK_BROKER_NOT_AVAILABLE,
+		cmd_client_fail(c, RK_BROKER_NOT_AVAILABLE,
 		    "cannot connect to %s (connection refused): check that the node is running and has a listener at "
 		    "this address",
 		    name);
-	if (e == ETIMEDOUT)
-		return cmd_client_fail(c, RK_REQUEST_TIMED_OUT,
+	else if (e == ETIMEDOUT)
+		cmd_client_fail(c, RK_REQUEST_TIMED_OUT,
 		    "cannot connect to %s (connection timed out): check that the host is up and that no firewall "
 		    "blocks the port",
 		    name);
-	return cmd_client_fail(c, RK_BROKER_NOT_AVAILABLE, "cannot connect to %s: %s", name, strerror(e));
+	else
+		cmd_client_fail(c, RK_BROKER_NOT_AVAILABLE, "cannot connect to %s: %s", name, strerror(e));
+	c->cause = e == ECONNREFUSED ? "connection refused" : e == ETIMEDOUT ? "connection timed out" : strerror(e);
+	return false;
 }
 
 /* TLS failed for a reason that is known. */
@@ -115,7 +118,8 @@ static const char *
 use_tls(const struct cmd_client *c)
 {
 	return c->logs_in ? "TLS: set security.protocol=SASL_SSL, or SSL if the listener has no SASL authentication"
-			  : "TLS: set security.protocol=SSL, or SASL_SSL if the listener requires SASL authentication";
+			  : "TLS: set security.protocol=SSL (SASL_SSL if the listener requires SASL authentication) in "
+			    "a file passed with --command-config";
 }
 
 static bool
@@ -155,6 +159,22 @@ dial(struct cmd_client *c, const char *host, const char *port, struct cmd_link *
 	return false;
 }
 
+/* Receives the first byte of a response. If that is slow and c->awaited is set, says what the command waits for. */
+static bool
+recv_first(const struct cmd_client *c, struct cmd_link *l, uint8_t *byte, int64_t until)
+{
+	int64_t notice = cmd_now_ms() + NOTICE_MS;
+
+	if (c->awaited != NULL && notice < until) {
+		if (cmd_wire_recv(&l->wire, byte, 1, notice))
+			return true;
+		if (errno != ETIMEDOUT)
+			return false;
+		fprintf(stderr, "Waiting for %s (up to %g s)...\n", c->awaited, (double)patience(c, l) / 1000);
+	}
+	return cmd_wire_recv(&l->wire, byte, 1, until);
+}
+
 /* One frame into the arena. */
 static bool
 recv_frame(struct cmd_client *c, struct cmd_link *l, struct rk_str *frame)
@@ -163,7 +183,7 @@ recv_frame(struct cmd_client *c, struct cmd_link *l, struct rk_str *frame)
 	uint8_t head[4];
 	int32_t len;
 
-	if (!cmd_wire_recv(&l->wire, head, 4, until))
+	if (!recv_first(c, l, head, until) || !cmd_wire_recv(&l->wire, head + 1, 3, until))
 		return say_closed(c, l, errno);
 	len = (int32_t)rk_get32(head);
 	if (len < 4 || len > ANSWER_MAX)

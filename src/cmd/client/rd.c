@@ -83,6 +83,8 @@ on_error(rd_kafka_t *rk, int err, const char *reason, void *opaque)
 	struct cmd_rd_state *s = opaque;
 
 	(void)rk;
+	if (err != RD_KAFKA_RESP_ERR__ALL_BROKERS_DOWN)
+		snprintf(s->last_error, sizeof s->last_error, "%s", reason);
 	if (err == RD_KAFKA_RESP_ERR__FATAL) {
 		cmd_fail(s->a, "%s", reason);
 		s->failed = true;
@@ -103,20 +105,30 @@ on_log(const rd_kafka_t *rk, int level, const char *what, const char *text)
 		    name == NULL ? "" : ")");
 }
 
+/* "no key", "key: 1 byte" or "key: 7 bytes". */
+static const char *
+size_text(char to[static 40], const char *name, const void *data, size_t len)
+{
+	if (data == NULL)
+		snprintf(to, 40, "no %s", name);
+	else
+		snprintf(to, 40, "%s: %zu byte%s", name, len, len == 1 ? "" : "s");
+	return to;
+}
+
 static void
 on_delivery(rd_kafka_t *rk, const rd_kafka_message_t *m, void *opaque)
 {
 	struct cmd_rd_state *s = opaque;
+	bool has_cause = m->err == RD_KAFKA_RESP_ERR__MSG_TIMED_OUT && s->last_error[0] != '\0';
+	char key[40], value[40];
 
 	(void)rk;
 	if (m->err != 0 && s->lost++ < 20 && !s->quiet)
-		cmd_fail(s->a,
-		    "a record for topic %s (key: %zd bytes, value: %zd bytes) was not delivered: "
-		    "%s",
-		    s->topic == NULL ? "?" : s->topic,
-		    m->key == NULL ? (ssize_t)-1 : (ssize_t)m->key_len,
-		    m->payload == NULL ? (ssize_t)-1 : (ssize_t)m->len,
-		    cmd_rd(s->a)->err2str(m->err));
+		cmd_fail(s->a, "a record for topic %s (%s, %s) was not delivered: %s%s%s",
+		    s->topic == NULL ? "?" : s->topic, size_text(key, "key", m->key, m->key_len),
+		    size_text(value, "value", m->payload, m->len), cmd_rd(s->a)->err2str(m->err),
+		    has_cause ? "; last broker error: " : "", has_cause ? s->last_error : "");
 	s->done += m->err == 0;
 	if (s->delivered != NULL)
 		s->delivered(s->arg, m);

@@ -76,6 +76,7 @@ struct cmd_rd_state {
 	    rd_kafka_t *, rd_kafka_resp_err_t, rd_kafka_topic_partition_list_t *, void *);
 	struct cmd_rd_spread spread; /* cmd_rd_open sets batch */
 	const struct cmd_rd_trust *trust; /* rd_trust.c; NULL: no trust store is set */
+	char last_error[300]; /* the last error of a broker connection; empty: none */
 	char *statistics; /* the last JSON of statistics; the owner's to free */
 };
 

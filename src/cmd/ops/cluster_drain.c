@@ -35,7 +35,7 @@ gather(struct drain *d, int64_t seconds)
 {
 	const struct cmd_site *self;
 
-	if (!cmd_survey_twice(d->two, d->r.a, seconds, NULL, NULL))
+	if (!cmd_survey_twice(d->two, d->r.a, seconds, false, NULL, NULL))
 		return 1;
 	if (d->s->no_moves != NULL)
 		return cmd_fail(d->r.a, "%s", d->s->no_moves);

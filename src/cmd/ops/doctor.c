@@ -105,6 +105,35 @@ cmd_doctor_on(struct cmd_doctor *d, struct rk_str host, const char *fmt, ...)
 	putchar('\n');
 }
 
+/* True if a command of this kind could give the broker a replica, or the leadership of a partition. */
+static bool
+could_gain(const struct cmd_survey *s, int32_t id, enum cmd_placing kind)
+{
+	for (uint32_t i = 0; i < s->logs && kind != CMD_REASSIGNS; i++) {
+		const struct cmd_part *p = s->log[i].part;
+		if (kind == CMD_ELECTS_UNCLEAN ? p->leader < 0 && cmd_ids_has(p->replicas, id)
+					       : p->replicas.len > 0 && p->replicas.at[0] == id)
+			return true;
+	}
+	return kind == CMD_REASSIGNS;
+}
+
+bool
+cmd_doctor_may_place(struct cmd_doctor *d, enum cmd_placing kind)
+{
+	const struct cmd_survey *s = d->now;
+
+	/* The controller passes over fenced brokers, but it does not know that clients cannot reach an unfenced one. */
+	for (const struct cmd_site *b = s->site; b < s->site + s->sites; b++)
+		if (b->why != NULL && could_gain(s, b->id, kind)) {
+			cmd_doctor_on(d, rk_arena_print(d->arena, "the host of broker %d", b->id),
+			    "make the broker reachable before any %s, then run doctor again",
+			    kind == CMD_REASSIGNS ? "reassignment" : "leader election");
+			return false;
+		}
+	return true;
+}
+
 void
 cmd_doctor_unseen(struct cmd_doctor *d, const char *fmt, ...)
 {
@@ -201,7 +230,7 @@ cmd_cluster_doctor(const struct cmd_args *a)
 		return NOT_KNOWN;
 	}
 	only &= ~skip;
-	if (cmd_survey_twice(two, a, SAMPLE_S, gather, &only)) {
+	if (cmd_survey_twice(two, a, SAMPLE_S, true, gather, &only)) {
 		d.before = two[0].at_ms == 0 ? d.now : &two[0];
 		examine(&d, only);
 		rc = d.found > 0;

@@ -62,10 +62,10 @@ one_topic(struct cmd_doctor *d, const struct cmd_topic *t, struct all *all)
 	if (has > 1 && need >= has) {
 		cmd_doctor_found(d, "%s has %" PRId64 " replicas and " MIN_ISR "=%" PRId64 ": acks=all writes fail "
 		    "whenever one broker is down", name, has, need);
-		if (has < SAFE_REPLICAS && need < SAFE_REPLICAS && all->open >= SAFE_REPLICAS)
-			cmd_doctor_mend(d, "cluster balance --topic=%s --min-replicas %d", name, SAFE_REPLICAS);
-		else
+		if (has >= SAFE_REPLICAS || need >= SAFE_REPLICAS || all->open < SAFE_REPLICAS)
 			set_topic(d, t, MIN_ISR, rk_arena_print(d->arena, "%" PRId64, has - 1).at);
+		else if (cmd_doctor_may_place(d, CMD_REASSIGNS))
+			cmd_doctor_mend(d, "cluster balance --topic=%s --min-replicas %d", name, SAFE_REPLICAS);
 	}
 	if (has >= SAFE_REPLICAS && need == 1 && isr.origin != CMD_OF_TOPIC) {
 		cmd_some_add(d->arena, &all->alone, t->name, -1);
@@ -94,8 +94,9 @@ all_topics(struct cmd_doctor *d, const struct all *all)
 		bool named = all->lone.count <= NAMED_MAX;
 		cmd_doctor_found(d,
 		    "replication factor 1, so a disk failure loses data: %s", cmd_some_text(d->arena, &all->lone));
-		cmd_doctor_mend(d, "cluster balance%s%s --min-replicas %" PRId64, named ? " --topic=" : "",
-		    named ? all->lone_list : "", rk_min(all->open, SAFE_REPLICAS));
+		if (cmd_doctor_may_place(d, CMD_REASSIGNS))
+			cmd_doctor_mend(d, "cluster balance%s%s --min-replicas %" PRId64, named ? " --topic=" : "",
+			    named ? all->lone_list : "", rk_min(all->open, SAFE_REPLICAS));
 	}
 	if (all->alone.count > 0) {
 		cmd_doctor_found(d,

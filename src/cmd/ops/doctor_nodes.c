@@ -28,8 +28,8 @@ static void
 blind_tell(struct cmd_doctor *d, const struct blind *b, const char *what)
 {
 	if (b->who.count > 0)
-		cmd_doctor_unseen(d, "%snode%s %s (%s)", what, b->who.count == 1 ? "" : "s", cmd_some_text(d->arena, &b->who),
-		    b->why);
+		cmd_doctor_unseen(d, "%snode%s %s: %s", what, b->who.count == 1 ? "" : "s",
+		    cmd_some_text(d->arena, &b->who), b->why);
 }
 
 /* --- clocks */
@@ -76,8 +76,11 @@ controllers(struct cmd_doctor *d, struct clock *clock, uint32_t *n, struct blind
 	struct kp_describe_quorum_res res;
 	int64_t asked = cmd_perf_wall_ms();
 
-	if (d->now->no_moves != NULL || !cmd_view_quorum(&d->now->c, &res))
+	if (d->now->no_moves != NULL || !cmd_survey_quorum(d->now, &res)) {
+		if (d->now->controller_wait_ms > 0)
+			cmd_doctor_unseen(d, "controllers: the active controller did not respond");
 		return;
+	}
 	const struct kp_describe_quorum_res_topics_partitions *q = &res.topics.at[0].partitions.at[0];
 	bool known = false;
 	for (uint32_t i = 0; i < *n; i++)

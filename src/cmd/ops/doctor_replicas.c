@@ -23,20 +23,26 @@ has_bad_address(const struct cmd_doctor *d, const struct cmd_site *b)
 	return b->unreachable && (then == NULL || !is_up(then));
 }
 
+static const char *
+advertised(struct cmd_doctor *d, const struct cmd_site *b)
+{
+	bool ipv6 = b->host.len > 0 && memchr(b->host.at, ':', (size_t)b->host.len) != NULL;
+
+	return rk_arena_print(d->arena, ipv6 ? "[%.*s]:%d" : "%.*s:%d", b->host.len, b->host.at, b->port).at;
+}
+
 /* Prints how to bring back a broker that is not up. A wrong advertised address does not name the broker's host. */
 static void
 advise_recovery(struct cmd_doctor *d, const struct cmd_site *b)
 {
-	bool ipv6 = b->host.len > 0 && memchr(b->host.at, ':', (size_t)b->host.len) != NULL;
-
 	if (!has_bad_address(d, b)) {
 		cmd_doctor_on(d, b->host, CMD_RESTART);
 		return;
 	}
 	cmd_doctor_on(d, rk_arena_print(d->arena, "the host of broker %d", b->id),
-	    "check advertised.listeners in " CMD_PROPERTIES ": clients must be able to reach %s%.*s%s:%d. If the "
+	    "check advertised.listeners in " CMD_PROPERTIES ": clients must be able to reach %s. If the "
 	    "address is correct, check that the broker is still running, and check DNS, firewalls and TLS",
-	    ipv6 ? "[" : "", b->host.len, b->host.at, ipv6 ? "]" : "", b->port);
+	    advertised(d, b));
 }
 
 /* True if an available broker has no replica of the partition yet. */
@@ -68,11 +74,29 @@ report_down(struct cmd_doctor *d, const struct cmd_site *b)
 	cmd_doctor_on(d, b->host, CMD_RESTART);
 	if (holds == 0)
 		cmd_doctor_or(d, "if the broker is permanently lost", "cluster unregister --id %d", b->id);
+	else if (with_leader == 0 || !cmd_doctor_may_place(d, CMD_REASSIGNS))
+		return;
 	else if (movable)
 		cmd_doctor_or(d, "if the broker is permanently lost", "cluster drain %d --wait", b->id);
-	else if (with_leader > 0)
-		cmd_doctor_on(d, rk_lit("a new host"),
-		    "if broker %d is permanently lost, add a broker: no other broker can take its replicas", b->id);
+	else
+		cmd_doctor_on(d, rk_lit("a new host"), "add a broker if broker %d is permanently lost, because no "
+		    "other broker can take its replicas", b->id);
+}
+
+/* For a broker that is not fenced and did not respond. */
+static void
+report_unreachable(struct cmd_doctor *d, const struct cmd_site *b)
+{
+	/* A stopped broker is fenced only after its session has expired, and only by an active controller. */
+	bool may_have_stopped = d->before == d->now || d->now->controller_wait_ms > 0;
+
+	if (!b->unreachable)
+		cmd_doctor_found(d, "broker %d is not fenced, but does not respond: %s", b->id, b->why);
+	else
+		cmd_doctor_found(d, "broker %d is not fenced, but its advertised address %s is unreachable (%s)%s",
+		    b->id, advertised(d, b), b->cause, !has_bad_address(d, b) ? ": it has probably just stopped"
+		    : may_have_stopped ? ": either the broker has stopped, or advertised.listeners is wrong" : "");
+	advise_recovery(d, b);
 }
 
 void
@@ -81,14 +105,10 @@ cmd_doctor_brokers(struct cmd_doctor *d)
 	const struct cmd_survey *s = d->now;
 
 	for (const struct cmd_site *b = s->site; b < s->site + s->sites; b++) {
-		if (b->fenced) {
+		if (b->fenced)
 			report_down(d, b);
-		} else if (b->why != NULL) {
-			cmd_doctor_found(d, "broker %d is not fenced, but %s: %s", b->id, has_bad_address(d, b)
-			    ? "is unreachable; the likely cause is a wrong advertised.listeners"
-			    : "does not respond", b->why);
-			advise_recovery(d, b);
-		}
+		else if (b->why != NULL)
+			report_unreachable(d, b);
 	}
 }
 
@@ -110,14 +130,18 @@ cmd_doctor_quorum(struct cmd_doctor *d)
 	struct kp_describe_quorum_res res;
 	int64_t now = 0;
 
-	if (!cmd_view_quorum(c, &res)) {
+	if (!cmd_survey_quorum(d->now, &res)) {
 		if (!rk_err_retriable(c->err)) {
 			cmd_doctor_unseen(d, "%s", c->why);
 			return;
 		}
+		bool late = d->now->controller_wait_ms > 0;
 		cmd_doctor_found(d, "the metadata quorum has no leader, or the broker cannot reach it, so topics, "
-		    "configs and partition leaders cannot change (%s)", rk_err_name(c->err));
+		    "configs and partition leaders cannot change (%s%s)", late ? c->why : rk_err_name(c->err),
+		    late ? "; to wait longer, set request.timeout.ms in the --command-config file" : "");
 		cmd_doctor_on(d, rk_lit("each controller that is down"), CMD_RESTART);
+		if (late)
+			cmd_doctor_unseen(d, "the lag of the voters: %s", c->why);
 		return;
 	}
 	const struct kp_describe_quorum_res_topics_partitions *q = &res.topics.at[0].partitions.at[0];
@@ -196,7 +220,7 @@ tell_missed(struct cmd_doctor *d, const struct cmd_site *b, const struct missed 
 		cmd_doctor_found(d, "offline partitions (no leader), waiting for broker %d%s: %s",
 		    b->id, state, cmd_some_text(d->arena, &m->dead));
 		advise_recovery(d, b);
-		if (m->unclean != NULL)
+		if (m->unclean != NULL && cmd_doctor_may_place(d, CMD_ELECTS_UNCLEAN))
 			cmd_doctor_or(d, "loses the records that only the unavailable replicas have",
 			    "leader-election --election-type unclean --all-topic-partitions");
 	}
@@ -234,7 +258,7 @@ cmd_doctor_replicas(struct cmd_doctor *d)
 
 /* --- racks and balance */
 
-/* Whether balance would plan; else it is said why not. */
+/* Whether balance would plan; else it is said why not. It never does while a broker is unreachable. */
 static bool
 can_plan(struct cmd_doctor *d, struct cmd_even *e, int64_t percent)
 {
@@ -249,7 +273,7 @@ can_plan(struct cmd_doctor *d, struct cmd_even *e, int64_t percent)
 	cmd_even_plan(e);
 	for (uint32_t i = 0; i < s->sites; i++)
 		if (s->site[i].why != NULL || (s->site[i].fenced && e->broker[i].before[CMD_REPLICAS] > 0)) {
-			cmd_doctor_unseen(d, "broker %d is unavailable", s->site[i].id);
+			cmd_doctor_unseen(d, "replica placement: broker %d is unavailable", s->site[i].id);
 			return false;
 		}
 	return true;
@@ -356,12 +380,14 @@ cmd_doctor_balance(struct cmd_doctor *d)
 
 	for (uint32_t i = 0; i < s->logs; i++) {
 		const struct cmd_log *l = &s->log[i], *then = cmd_survey_log(d->before, l->topic->name, l->part->index);
-		if (then != NULL && is_misled(l->part) && is_misled(then->part))
+		if (then != NULL && is_misled(l->part) && is_misled(then->part)
+		    && is_up(cmd_survey_site(s, l->part->replicas.at[0])))
 			cmd_some_add(d->arena, &misled, l->topic->name, l->part->index);
 	}
 	if (misled.count > 0) {
 		cmd_doctor_found(d, "not led by the preferred leader, which is in sync: %s", cmd_some_text(d->arena, &misled));
-		cmd_doctor_mend(d, "leader-election --election-type preferred --all-topic-partitions");
+		if (cmd_doctor_may_place(d, CMD_ELECTS_PREFERRED))
+			cmd_doctor_mend(d, "leader-election --election-type preferred --all-topic-partitions");
 	}
 	if (d->before == d->now)
 		cmd_doctor_unseen(d, "rates (--sample 0)");

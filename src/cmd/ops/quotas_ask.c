@@ -77,7 +77,7 @@ cmd_source_of(struct rk_str listeners, struct rk_str host, char *to, size_t size
 	rk_arena_init(&a, 1 << 20);
 	const char *text = rk_arena_print(&a, "%.*s", (int)rk_max(listeners.len, 0), listeners.at).at;
 	uint32_t n = cmd_split(&a, text, ',', &piece);
-	snprintf(to, size, *text == 0 ? "it has no %s" : "its %s accepts only local connections (%s)", key, text);
+	snprintf(to, size, *text == 0 ? "%s is not set" : "its %s accepts only local connections (%s)", key, text);
 	for (uint32_t i = 0; i < n && !found; i++) {
 		const char *colon = strrchr(piece[i], ':');
 		struct rk_str at = {piece[i], colon == NULL ? 0 : (int32_t)(colon - piece[i])};

@@ -7,6 +7,8 @@
 #include "src/cmd/ops/survey.h"
 #include "src/cmd/terminal.h"
 
+enum { CONTROLLER_WAIT_MS = 10000 };
+
 static const char *
 why(struct cmd_survey *s)
 {
@@ -116,6 +118,7 @@ find_sizes(struct cmd_survey *s)
 			continue;
 		}
 		b->why = why(s);
+		b->cause = s->c.cause != NULL ? s->c.cause : b->why;
 		/* A broker that accepts the connection and then stays silent is hung, but its address is right. */
 		b->unreachable = !s->c.silent && (s->c.err == RK_BROKER_NOT_AVAILABLE
 		    || s->c.err == RK_NETWORK_EXCEPTION || s->c.err == RK_REQUEST_TIMED_OUT);
@@ -161,11 +164,38 @@ cmd_survey_recover(struct cmd_survey *s)
 	s->c.silent = !cmd_client_redial(&s->c, cmd_text(s->a, "bootstrap-server"));
 }
 
-bool
-cmd_survey_take(struct cmd_survey *s, const struct cmd_args *a)
+/* Sends a request that needs the active controller: DescribeQuorum, or ListPartitionReassignments if res is NULL. */
+static bool
+ask_controller(struct cmd_survey *s, struct kp_describe_quorum_res *res)
 {
-	*s = (struct cmd_survey){.a = a};
-	if (!cmd_client_from(&s->c, a))
+	struct cmd_client *c = &s->c;
+	int64_t start = cmd_now_ms();
+
+	if (s->controller_wait_ms == 0) {
+		c->timeout_ms = s->impatient ? CONTROLLER_WAIT_MS : 0;
+		c->awaited = s->impatient ? "the active controller" : NULL;
+		bool good = res != NULL ? cmd_view_quorum(c, res) : cmd_admin_moves(c, &s->move, &s->moves);
+		c->timeout_ms = 0;
+		c->awaited = NULL;
+		if (good || !s->impatient || c->err != RK_REQUEST_TIMED_OUT)
+			return good;
+		s->controller_wait_ms = rk_max(cmd_now_ms() - start, 1);
+	}
+	return cmd_client_fail(c, RK_REQUEST_TIMED_OUT, "the active controller did not respond within %.1f s",
+	    (double)s->controller_wait_ms / 1000);
+}
+
+bool
+cmd_survey_quorum(struct cmd_survey *s, struct kp_describe_quorum_res *res)
+{
+	return ask_controller(s, res);
+}
+
+/* Fills a survey of which only the arguments and the rules for controller requests are set. */
+static bool
+take(struct cmd_survey *s)
+{
+	if (!cmd_client_from(&s->c, s->a))
 		return false;
 	/* Who looks for what is broken does not try for a minute where something is. */
 	if (cmd_props_get(&s->c.props, "default.api.timeout.ms") == NULL)
@@ -175,7 +205,7 @@ cmd_survey_take(struct cmd_survey *s, const struct cmd_args *a)
 	find_sizes(s);
 	find_offsets(s);
 	cmd_survey_recover(s);
-	if (!cmd_admin_moves(&s->c, &s->move, &s->moves))
+	if (!ask_controller(s, NULL))
 		s->no_moves = why(s);
 	cmd_survey_recover(s);
 	cmd_moves_mark(s->move, s->moves, &s->view);
@@ -183,15 +213,25 @@ cmd_survey_take(struct cmd_survey *s, const struct cmd_args *a)
 }
 
 bool
-cmd_survey_twice(struct cmd_survey two[2], const struct cmd_args *a, int64_t seconds,
+cmd_survey_take(struct cmd_survey *s, const struct cmd_args *a)
+{
+	*s = (struct cmd_survey){.a = a};
+	return take(s);
+}
+
+bool
+cmd_survey_twice(struct cmd_survey two[2], const struct cmd_args *a, int64_t seconds, bool impatient,
     void (*more)(struct cmd_survey *, void *), void *arg)
 {
 	bool shown = isatty(STDERR_FILENO);
+	int64_t waited = 0;
 
 	seconds = cmd_number(a, "sample", seconds);
 	for (int i = seconds == 0; i < 2; i++) {
-		if (!cmd_survey_take(&two[i], a))
+		two[i] = (struct cmd_survey){.a = a, .impatient = impatient, .controller_wait_ms = waited};
+		if (!take(&two[i]))
 			return cmd_fail(a, "%s", two[i].c.why) == 0;
+		waited = two[i].controller_wait_ms;
 		if (more != NULL)
 			more(&two[i], arg);
 		for (int64_t left = seconds; i == 0 && left > 0; left--) {

@@ -23,6 +23,7 @@ struct cmd_site {
 	bool fenced, cordoned;
 	bool unreachable;      /* with why: no connection could be made to its advertised address */
 	const char *why;       /* it is not fenced, and did not answer; else NULL */
+	const char *cause;     /* with why: the same without advice, such as "connection refused" */
 	struct cmd_disk *disk; /* among the survey's places */
 	uint32_t disks;
 	const struct kp_describe_configs_res_results *configs; /* NULL: not told */
@@ -62,19 +63,26 @@ struct cmd_survey {
 	const struct kp_describe_configs_res_results **configs; /* of each topic of the view; cmd_survey_configs */
 	/* Why the moves, the sizes, some offsets, some configs or some groups are not known; NULL: they are. */
 	const char *no_moves, *no_sizes, *no_offsets, *no_configs, *no_groups;
+	bool impatient;          /* see cmd_survey_twice */
+	int64_t controller_wait_ms; /* impatient only: a controller request timed out after this long; 0: none did */
 };
 
 /* Brokers, topics, moves, sizes and offsets. False: nobody answered, or not that; the client's why tells. Freeing is
  * needed either way. */
 rk_must_use bool cmd_survey_take(struct cmd_survey *, const struct cmd_args *);
 /* Two of them, --sample seconds apart (else so many), and the rates; more, unless NULL, is called for each. With 0
- * seconds the first one stays empty. False: said. */
-rk_must_use bool cmd_survey_twice(struct cmd_survey two[2], const struct cmd_args *, int64_t seconds,
+ * seconds the first one stays empty. False: said.
+ * impatient: a controller request waits 10 s unless request.timeout.ms is set, and a slow one is announced on standard
+ * error. After one has timed out, no other is sent. */
+rk_must_use bool cmd_survey_twice(struct cmd_survey two[2], const struct cmd_args *, int64_t seconds, bool impatient,
     void (*more)(struct cmd_survey *, void *), void *arg);
 void cmd_survey_free(struct cmd_survey *); /* one that is all zeros, too */
 /* All configs of the brokers, and of topics those on replicas, retention and throttles. */
 void cmd_survey_configs(struct cmd_survey *);
 void cmd_survey_metrics(struct cmd_survey *);
+/* DescribeQuorum, under the rules of an impatient survey. False: the client tells. */
+struct kp_describe_quorum_res;
+rk_must_use bool cmd_survey_quorum(struct cmd_survey *, struct kp_describe_quorum_res *);
 /* After a request that had no answer: connects anew, for a late answer would be taken for the next one's. */
 void cmd_survey_recover(struct cmd_survey *);
 /* All groups, and what those of consumers and streams have committed; idle: also those without members. */

@@ -51,9 +51,10 @@ cmd_console_props(const struct cmd_args *a, const char *old_config, struct cmd_p
 }
 
 void
-cmd_console_late(void)
+cmd_console_late(const struct cmd_args *a)
 {
-	fputs("org.apache.kafka.common.errors.TimeoutException: no record came within --timeout-ms\n", stderr);
+	fprintf(stderr, "org.apache.kafka.common.errors.TimeoutException: no record was received within %" PRId64
+	    " ms (--timeout-ms)\n", cmd_number(a, "timeout-ms", -1));
 }
 
 /* --- formatters */

@@ -46,7 +46,7 @@
 int cmd_console_check(const struct cmd_args *, const char *old_config);
 /* The consumer's properties: the file's, the listed ones, the bootstrap servers. False: said. */
 bool cmd_console_props(const struct cmd_args *, const char *old_config, struct cmd_props *);
-void cmd_console_late(void); /* says that --timeout-ms is over */
+void cmd_console_late(const struct cmd_args *); /* says that --timeout-ms is over */
 
 enum cmd_codec { CMD_AS_BYTES, CMD_AS_LONG, CMD_AS_INTEGER, CMD_AS_SHORT, CMD_AS_DOUBLE, CMD_AS_FLOAT };
 struct cmd_formatter {

@@ -107,7 +107,7 @@ take(struct job *j, const rd_kafka_message_t *m, int *rc)
 static int
 late(const struct job *j)
 {
-	cmd_console_late();
+	cmd_console_late(j->a);
 	return j->follow.have->cnt == 0;
 }
 

@@ -95,7 +95,7 @@ consume(struct job *j)
 		if (j->count > before) {
 			heard_ms = cmd_now_ms();
 		} else if (patience >= 0 && cmd_now_ms() >= heard_ms + patience) {
-			cmd_console_late();
+			cmd_console_late(j->s.a);
 			break;
 		}
 	}

@@ -39,7 +39,7 @@ static const struct cmd_opt opts[] = {
 	"Read the password from this one-line file; - reads it from the terminal or standard input. Default: generate "
 	"a password."},
     {"new-password", CMD_FLAG, 0, 0, IN_USER, NULL, NULL, "Replace the password of an existing user."},
-    {"to", CMD_TEXT, 0, 0, IN_USER, "FOLDER", NULL,
+    {"to", CMD_TEXT, 0, 0, IN_USER, "DIRECTORY", NULL,
         "The directory for the user's client configs (default: the user's name)."},
     {"super-user", CMD_FLAG, 0, 0, IN_USER, NULL, NULL,
 	"Confirm that the name is meant to be a super user, such as \"nodes\" in a cluster created by init. This "

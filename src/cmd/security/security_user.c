@@ -82,7 +82,7 @@ static const struct {
 } grants[] = {
     {"produce", ACCESS_TOPIC, {ACCESS_WRITE, ACCESS_DESCRIBE, ACCESS_CREATE}, "write to topic"},
     {"consume", ACCESS_TOPIC, {ACCESS_READ, ACCESS_DESCRIBE}, "read from topic"},
-    {"group", ACCESS_GROUP, {ACCESS_READ}, "read in group"},
+    {"group", ACCESS_GROUP, {ACCESS_READ}, "use consumer group"},
     {"transactional-id", ACCESS_TRANSACTIONAL_ID, {ACCESS_WRITE, ACCESS_DESCRIBE}, "write as transactional id"},
 };
 

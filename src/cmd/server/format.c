@@ -270,17 +270,17 @@ bootstrap_records(struct cmd_format *f, struct kp_feature_level_record *r, struc
 	return n;
 }
 
-/* Kafka's tool prints its records as Java writes them, secrets of SCRAM included. */
+/* Kafka's tool prints its records as Java writes them, secrets of SCRAM included. pack/setup.in filters this line
+ * by its first word. */
 static void
 print_bootstrap(const struct cmd_format *f, const struct kp_feature_level_record *r, uint32_t n)
 {
-	printf("Cluster %s begins with metadata.version %s (%d)", cmd_text(f->args, "cluster-id"),
+	printf("Cluster %s has the initial features metadata.version %s (%d)", cmd_text(f->args, "cluster-id"),
 	    meta_version_name(f->version), f->version);
 	for (uint32_t i = 1; i < n; i++)
 		printf("%s%.*s %d", i + 1 < n ? ", " : " and ", (int)r[i].name.len, r[i].name.at, r[i].feature_level);
 	for (uint32_t i = 0; i < f->scrams; i++)
-		printf("%s%.*s", i == 0
-		    ? "; with SCRAM credentials for " : ", ", (int)f->scram[i].name.len, f->scram[i].name.at);
+		printf("%s%.*s", i == 0 ? ". SCRAM users: " : ", ", (int)f->scram[i].name.len, f->scram[i].name.at);
 	printf(".\n");
 }
 

@@ -464,7 +464,7 @@ def single():
     c.whole()
     got = doctor()
     check("without /metrics it says what it has not seen, and finds nothing", got.returncode == 0 and got.stdout == ""
-          and re.findall(r"^not looked at: (\w+): node 1 \(it has no rookery.http.listeners\)$", got.stderr, re.M) == ["certificates", "clients"], repr(got.stderr))
+          and re.findall(r"^not looked at: (\w+): node 1: rookery.http.listeners is not set$", got.stderr, re.M) == ["certificates", "clients"], repr(got.stderr))
     with open("tls properties", "w") as f:
         f.write(f"security.protocol=SSL\nssl.truststore.type=PEM\nssl.truststore.location={folder}/trusted.pem\n")
     c.moved, c.admin = {BROKER: 9094}, ("--command-config", "tls properties")
@@ -656,7 +656,7 @@ def kafka():
     create(TOPIC, [[1, 2, 3], [2, 3, 1], [3, 1, 2]])
     got = doctor()
     check("a sound cluster: no finding, and what only Kafka's node knows is named", got.returncode == 0 and got.stdout == ""
-          and got.stderr == "not looked at: clients: node 1 (it has no rookery.http.listeners)\n", repr(got.stdout + got.stderr))
+          and got.stderr == "not looked at: clients: node 1: rookery.http.listeners is not set\n", repr(got.stdout + got.stderr))
     create("tight", [[1, 2, 3]], min_insync_replicas=3)
     cure("min.insync.replicas as large as the replicas", "configs", "tight has 3 replicas")
     standing("classic")[0].close()
