@@ -286,7 +286,7 @@ START_TEST(drain_is_suggested_only_if_it_can_move_a_replica)
 	HAS(text, "or: rookery cluster drain 2 --wait");
 
 	text = brokers_check(site, site, 2, 1);
-	HAS(text, "add a broker if broker 2 is permanently lost, because no other broker can take its replicas");
+	HAS(text, "add a broker to replace broker 2, if that one is permanently lost. No existing broker can take");
 	LACKS(text, "drain");
 
 	text = brokers_check(site, site, 3, -1); /* there is no leader to copy from */

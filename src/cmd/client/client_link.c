@@ -99,7 +99,8 @@ say_closed(struct cmd_client *c, struct cmd_link *l, int e)
 		    "%s did not respond to the %s in time (%s)%s", l->name,
 		    shaken ? "request" : "TLS handshake",
 		    l->greeted ? "request.timeout.ms" : "socket.connection.setup.timeout.ms",
-		    l->greeted ? "" : ": the node may be overloaded, or this is not a Kafka listener");
+		    l->greeted ? "" : ": the node may be waiting for the metadata quorum or be overloaded, or this is not a "
+		    "Kafka listener");
 	if (l->wire.asked && !l->served)
 		return cmd_client_fail(c, RK_NETWORK_EXCEPTION,
 		    "%s requested a client certificate and closed the connection: set ssl.keystore.location", l->name);

@@ -79,8 +79,8 @@ report_down(struct cmd_doctor *d, const struct cmd_site *b)
 	else if (movable)
 		cmd_doctor_or(d, "if the broker is permanently lost", "cluster drain %d --wait", b->id);
 	else
-		cmd_doctor_on(d, rk_lit("a new host"), "add a broker if broker %d is permanently lost, because no "
-		    "other broker can take its replicas", b->id);
+		cmd_doctor_on(d, rk_lit("a new host"), "add a broker to replace broker %d, if that one is "
+		    "permanently lost. No existing broker can take its replicas", b->id);
 }
 
 /* For a broker that is not fenced and did not respond. */

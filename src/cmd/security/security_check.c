@@ -225,8 +225,8 @@ cmd_security_check(const struct cmd_args *a, const char *address)
 			line(&j, "TLS", "%s%s%s", old ? "1.2" : "", old && new ? ", 1.3" : new ? "1.3" : "",
 			    j.asked ? "; the listener requests a client certificate (ssl.keystore.location)" : "");
 			if (!speaks(&j, "SSL", "SASL_SSL"))
-				line(&j, "security.protocol",
-				    "SSL or SASL_SSL: cannot tell which without a valid client certificate");
+				line(&j, "security.protocol", "SSL or SASL_SSL: cannot tell which %s",
+				    j.asked ? "without a valid client certificate" : "because the node does not respond to requests");
 		} else { /* nothing listens, or something else does: the client has the words for it */
 			bool now = cmd_client_open_as(&c, address, &j.props, false);
 			line(&j, trouble, "%s", now ?

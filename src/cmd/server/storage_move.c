@@ -379,6 +379,7 @@ cmd_storage_give_back(struct cmd_format *f)
 	if (!node_disks_fit(cmd_env(), &d))
 		return cmd_fail(f->args, "%s", d.why);
 	if (stat(folder, &st) == 0 && st.st_uid != geteuid() && geteuid() == 0) {
+		/* cppcheck-suppress getpwuidCalled ; this command has one thread */
 		const struct passwd *owner = getpwuid(st.st_uid);
 		return cmd_fail(f->args,
 		    "Apache Kafka cannot write to files that root creates: run this command as %s, the owner of %s.",
