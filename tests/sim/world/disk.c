@@ -44,6 +44,7 @@ struct change {
 	char *path, *to; /* to: RENAME */
 	struct sim_inode *inode;
 	uint64_t stamp;
+	bool obsolete; /* its folder has been removed durably */
 };
 
 struct sim_disk {
@@ -525,7 +526,7 @@ record(struct sim_disk *d, enum what what, const char *path, const char *to, str
 	struct change *c = rk_mem_room((void **)&d->journal, d->changes++, &d->change_cap, sizeof *c);
 
 	*c = (struct change){ what, rk_mem_str(path, strlen(path)), to != NULL ? rk_mem_str(to, strlen(to)) : NULL,
-		hold(i), ++d->stamp };
+		hold(i), ++d->stamp, false };
 }
 
 /* Carries a change out on the platter, or forgets it. */
@@ -534,6 +535,7 @@ finish(struct sim_disk *d, struct change *c, bool apply)
 {
 	struct name *n = find(&d->durable, c->path);
 
+	apply &= !c->obsolete;
 	if (apply && c->what == LINK)
 		put_in(&d->durable, c->path, c->inode);
 	else if (apply && c->what == UNLINK && n != NULL)
@@ -656,6 +658,24 @@ sim_disk_list(struct sim_disk *d, const char *path, rk_entry *fn, void *arg)
 	return RK_OK;
 }
 
+static void
+wipe(struct names *t, const char *folder)
+{
+	for (uint32_t i = t->count; i-- > 0;)
+		if (below(t->at[i].path, folder))
+			take_out(t, &t->at[i]);
+}
+
+/* A folder's removal has become durable. The first count changes are older and still pending. Those inside the folder
+ * must not apply to a later folder of the same name. */
+static void
+forget_contents(struct sim_disk *d, const char *folder, uint32_t count)
+{
+	wipe(&d->durable, folder);
+	for (struct change *c = d->journal; c < d->journal + count; c++)
+		c->obsolete |= below(c->path, folder) && (c->to == NULL || below(c->to, folder));
+}
+
 /* The changes in the folder up to begun; what came later is the next sync's. Changes are known by their paths: when a
  * former folder of this name was moved away, that and all before it comes first, or it would take this one's along. */
 static enum rk_err
@@ -672,10 +692,13 @@ sync_folder(struct sim_disk *d, const char *path, uint64_t begun)
 			moved = d->journal[i].stamp;
 	for (uint32_t i = 0; i < d->changes; i++) {
 		struct change c = d->journal[i];
-		if (c.stamp <= moved || (c.stamp <= begun && (is_in(c.path, path) || (c.to != NULL && is_in(c.to, path)))))
+		if (c.stamp <= moved || (c.stamp <= begun && (is_in(c.path, path) || (c.to != NULL && is_in(c.to, path))))) {
+			if (c.what == UNLINK && c.inode->folder && !c.obsolete)
+				forget_contents(d, c.path, kept);
 			finish(d, &c, true);
-		else
+		} else {
 			d->journal[kept++] = c;
+		}
 	}
 	d->changes = kept;
 	return RK_OK;
@@ -855,14 +878,6 @@ sim_inode_peek(const struct sim_inode *i, bool safe, uint64_t pos, void *to, uin
 			memset(out, 0, n);
 	}
 	return true;
-}
-
-static void
-wipe(struct names *t, const char *folder)
-{
-	for (uint32_t i = t->count; i-- > 0;)
-		if (below(t->at[i].path, folder))
-			take_out(t, &t->at[i]);
 }
 
 static void
