@@ -95,9 +95,9 @@ directory_gone(const struct core_partition *p, const struct meta_view *view)
 	return gone;
 }
 
-/* Evidence besides the inventory, which goes with its directory, and which Kafka and earlier releases do not keep. (Of
- * a topic that was deleted and made again the checkpoints may still name the former one: then this broker is believed
- * less than it could be.) */
+/* Evidence besides the inventory, which goes with its directory, and which Kafka and earlier releases do not keep. The
+ * line of a deleted log stays for one more event loop iteration, or longer on a full disk. It can then make this broker
+ * report a loss that did not happen. */
 static void
 check_absent(struct check *k, struct core_partition *p, const struct meta_view *view)
 {

@@ -113,6 +113,7 @@ st_dir_forget(struct st_dir *d, struct st_entry *e)
 {
 	rk_assert(e->log == NULL);
 	d->stale |= e->recovery > 0 || e->start > 0;
+	d->save_due |= e->recovery > 0;
 	d->cleaned_stale |= e->cleaned >= 0;
 	d->highs_stale |= e->high > 0;
 	rk_map_del(&checked(d)->parts, &e->node);
@@ -738,6 +739,11 @@ st_dir_tick(struct st_dir *d, int64_t now_ms)
 	int64_t next_ms = remove_due(d, now_ms);
 
 	st_leftovers_retry(d);
+	/* After a crash, a recovery point without a folder counts as lost records, also for a new topic of that name.
+	 * On a full disk the periodic save tries again. */
+	if (d->save_due && d->stale)
+		(void)!st_dir_save(d);
+	d->save_due = false;
 	return d->leftovers > 0 && !d->failed ? rk_min(next_ms, now_ms + ST_FULL_RETRY_MS) : next_ms;
 }
 

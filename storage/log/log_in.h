@@ -60,6 +60,7 @@ struct st_dir {
 	uint32_t broker_dirs;            /* pledge.h: how many directories the broker has online; 0: unknown */
 	bool highs_stale;                /* the high watermark checkpoint has a line of records that are gone (outdated.c) */
 	bool cleaned_stale;              /* the cleaner's checkpoint has a line of a log that was deleted */
+	bool save_due;                   /* the recovery point of a deleted log is on disk; st_dir_tick removes it */
 	bool stale;                      /* a checkpoint has a line of a log that was deleted, or lacks a closed one's */
 	struct rk_map parts;             /* of st_entry */
 	struct rk_list syncs;            /* of st_sync: rounds under way */
