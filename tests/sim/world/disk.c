@@ -658,22 +658,19 @@ sim_disk_list(struct sim_disk *d, const char *path, rk_entry *fn, void *arg)
 	return RK_OK;
 }
 
-static void
-wipe(struct names *t, const char *folder)
-{
-	for (uint32_t i = t->count; i-- > 0;)
-		if (below(t->at[i].path, folder))
-			take_out(t, &t->at[i]);
-}
-
 /* A folder's removal has become durable. The first count changes are older and still pending. Those inside the folder
  * must not apply to a later folder of the same name. */
 static void
 forget_contents(struct sim_disk *d, const char *folder, uint32_t count)
 {
-	wipe(&d->durable, folder);
-	for (struct change *c = d->journal; c < d->journal + count; c++)
-		c->obsolete |= below(c->path, folder) && (c->to == NULL || below(c->to, folder));
+	for (struct change *c = d->journal; c < d->journal + count; c++) {
+		if (!below(c->path, folder) || (c->to != NULL && !below(c->to, folder)))
+			continue;
+		struct name *n = find(&d->durable, c->path);
+		if (n != NULL && n->inode == c->inode)
+			take_out(&d->durable, n);
+		c->obsolete = true;
+	}
 }
 
 /* The changes in the folder up to begun; what came later is the next sync's. Changes are known by their paths: when a
@@ -878,6 +875,14 @@ sim_inode_peek(const struct sim_inode *i, bool safe, uint64_t pos, void *to, uin
 			memset(out, 0, n);
 	}
 	return true;
+}
+
+static void
+wipe(struct names *t, const char *folder)
+{
+	for (uint32_t i = t->count; i-- > 0;)
+		if (below(t->at[i].path, folder))
+			take_out(t, &t->at[i]);
 }
 
 static void

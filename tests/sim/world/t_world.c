@@ -128,6 +128,20 @@ START_TEST(changes_in_a_removed_folder_do_not_affect_its_successor)
 }
 END_TEST
 
+START_TEST(a_folder_made_again_keeps_its_synced_files)
+{
+	setup((uint64_t)_i);
+	ck_assert_int_eq(rk_path_remove(e, "/d"), RK_OK);
+	ck_assert_int_eq(rk_dir_make(e, "/d"), RK_OK);
+	rk_file_drop(file("/d/a"));
+	ck_assert_int_eq(rk_dir_sync(e, "/d"), RK_OK);
+	ck_assert_int_eq(rk_dir_sync(e, "/"), RK_OK);
+	power_off();
+	ck_assert_int_eq(run_of("/d/a", 0, 'x'), 0);
+	teardown();
+}
+END_TEST
+
 START_TEST(without_its_folder_a_file_may_be_gone_and_is_sometimes)
 {
 	uint32_t gone = 0, there = 0;
@@ -643,7 +657,8 @@ int
 main(void)
 {
 	const TTest *const each_seed[] = { what_is_synced_with_its_folder_survives,
-		a_sync_covers_what_was_written_before_it_was_asked, changes_in_a_removed_folder_do_not_affect_its_successor };
+		a_sync_covers_what_was_written_before_it_was_asked, changes_in_a_removed_folder_do_not_affect_its_successor,
+		a_folder_made_again_keeps_its_synced_files };
 	const TTest *const once[] = { without_its_folder_a_file_may_be_gone_and_is_sometimes,
 		unsynced_bytes_are_sometimes_there_sometimes_gone_sometimes_torn,
 		a_crash_loses_the_callback_of_a_sync, a_replaced_file_is_the_old_one_or_the_new_one,
