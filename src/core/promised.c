@@ -96,7 +96,7 @@ directory_gone(const struct core_partition *p, const struct meta_view *view)
 }
 
 /* Evidence besides the inventory, which goes with its directory, and which Kafka and earlier releases do not keep. The
- * line of a deleted log stays for one more event loop iteration, or longer on a full disk. It can then make this broker
+ * line of a deleted log stays for up to 100 ms, or longer on a full disk. It can then make this broker
  * report a loss that did not happen. */
 static void
 check_absent(struct check *k, struct core_partition *p, const struct meta_view *view)
@@ -134,6 +134,8 @@ core_inventory_check(struct core *c, const struct meta_view *view)
 	for (uint32_t d = 0; d < c->dirs; d++)
 		if ((added >> d & 1) != 0 && rk_dir_sync(c->env, st_dir_path(c->dir[d])) == RK_KAFKA_STORAGE_ERROR)
 			st_dir_fail(c->dir[d], "fsync of the directory failed");
+	for (uint32_t d = 0; d < c->dirs; d++) /* any loss has been recorded durably */
+		st_dir_drop_missing(c->dir[d]);
 	if (k.lost > 0)
 		rk_say(RK_WARN, "The folders of %" PRIu32 " partitions (the first is %s-%d) are missing from all directories of "
 		    "log.dirs. These replicas start empty, and are replicated again if another broker has the data. If the folders "

@@ -10,7 +10,7 @@
 #include "storage/text.h"
 #include "base/mem.h"
 
-enum { POINTS_MAX = 64 << 20, HEAD_ROOM = 32, REMOVE_AT_ONCE = 64 };
+enum { POINTS_MAX = 64 << 20, HEAD_ROOM = 32, REMOVE_AT_ONCE = 64, SAVE_PAUSE_MS = 100 };
 #define MARKER ".kafka_cleanshutdown"
 
 static const char *const point_name[] = {"recovery-point-offset-checkpoint",
@@ -109,13 +109,33 @@ st_dir_entry(struct st_dir *d, struct rk_str topic, int32_t partition, bool make
 }
 
 void
-st_dir_forget(struct st_dir *d, struct st_entry *e)
+st_dir_drop_lines(struct st_dir *d, struct st_entry *e)
 {
 	rk_assert(e->log == NULL);
 	d->stale |= e->recovery > 0 || e->start > 0;
 	d->save_due |= e->recovery > 0;
 	d->cleaned_stale |= e->cleaned >= 0;
 	d->highs_stale |= e->high > 0;
+	e->recovery = e->start = e->high = e->cleaned = -1;
+}
+
+void
+st_dir_drop_missing(struct st_dir *d)
+{
+	for (struct rk_node *x = checked(d)->parts.count > 0 ? rk_map_walk(&d->parts, NULL) : NULL; x != NULL;
+	     x = rk_map_walk(&d->parts, x)) {
+		struct st_entry *e = rk_of(x, struct st_entry, node);
+		if (!e->found && e->recovery >= 0) {
+			e->recovery = -1;
+			d->stale = d->save_due = true;
+		}
+	}
+}
+
+void
+st_dir_forget(struct st_dir *d, struct st_entry *e)
+{
+	st_dir_drop_lines(d, e);
 	rk_map_del(&checked(d)->parts, &e->node);
 	rk_mem_put(e->tail);
 	rk_mem_put(e);
@@ -634,16 +654,8 @@ st_dir_mark_clean(struct st_dir *d, int64_t broker_epoch)
 		    "at the next start.", d->path);
 		return RK_KAFKA_STORAGE_ERROR;
 	}
-	/* The marker makes recovery points the logs' ends: they must be on disk before it. A missing folder may return with
-	 * another end. */
-	for (struct rk_node *x = d->parts.count > 0 ? rk_map_walk(&d->parts, NULL) : NULL; x != NULL;
-	     x = rk_map_walk(&d->parts, x)) {
-		struct st_entry *e = rk_of(x, struct st_entry, node);
-		if (!e->found && e->recovery >= 0) {
-			e->recovery = -1;
-			d->stale = true;
-		}
-	}
+	/* The marker makes recovery points the logs' ends: they must be on disk before it. */
+	st_dir_drop_missing(d);
 	enum rk_err err = st_dir_save(d);
 	if (err != RK_OK)
 		return err;
@@ -733,17 +745,26 @@ remove_due(struct st_dir *d, int64_t now_ms)
 		   : rk_max(now_ms, rk_of(d->waiting.next, struct waiting, in)->due_ms);
 }
 
+/* After a crash, a recovery point without a folder counts as lost records, also for a new topic of that name. The pause
+ * lets a series of deletions share one write. Returns when to be called again. */
+static int64_t
+save_deletions(struct st_dir *d, int64_t now_ms)
+{
+	d->save_due &= d->stale && !d->failed;
+	if (d->save_due && now_ms >= d->save_after_ms) {
+		d->save_due = st_dir_save(d) == RK_NO_SPACE;
+		d->save_after_ms = now_ms + (d->save_due ? ST_FULL_RETRY_MS : SAVE_PAUSE_MS);
+	}
+	return d->save_due ? d->save_after_ms : INT64_MAX;
+}
+
 int64_t
 st_dir_tick(struct st_dir *d, int64_t now_ms)
 {
 	int64_t next_ms = remove_due(d, now_ms);
 
 	st_leftovers_retry(d);
-	/* After a crash, a recovery point without a folder counts as lost records, also for a new topic of that name.
-	 * On a full disk the periodic save tries again. */
-	if (d->save_due && d->stale)
-		(void)!st_dir_save(d);
-	d->save_due = false;
+	next_ms = rk_min(next_ms, save_deletions(d, now_ms));
 	return d->leftovers > 0 && !d->failed ? rk_min(next_ms, now_ms + ST_FULL_RETRY_MS) : next_ms;
 }
 

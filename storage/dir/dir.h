@@ -54,6 +54,9 @@ bool st_dir_full(struct st_dir *);
 rk_must_use enum rk_err st_dir_each(struct st_dir *, void (*fn)(void *arg, const struct st_found *), void *arg);
 /* What the checkpoints say of one partition; false: nothing is known of it. */
 bool st_dir_lookup(const struct st_dir *, struct rk_str topic, int32_t partition, struct st_found *);
+/* Drops the recovery points of folders that are not here: such a folder may return with another end, and a new topic of
+ * its name has lost nothing. The next save or st_dir_tick writes the checkpoint. */
+void st_dir_drop_missing(struct st_dir *);
 /* Kafka's cleaner leaves gaps between segments, and only the checkpoints of the folder's directory tell them from lost
  * records. For folders that were moved into dirs by hand, this records the gaps in the folder itself, durably.
  * of_kafka: Apache Kafka ran on the directories last. Before a log is opened. Waits. */

@@ -113,9 +113,7 @@ enum rk_err
 st_leftover_add(struct st_dir *d, struct st_entry *e, enum st_leftover kind)
 {
 	rk_assert(kind != ST_NO_LEFTOVER && e->leftover == ST_NO_LEFTOVER && e->log == NULL);
-	d->stale |= e->recovery > 0 || e->start > 0;
-	d->cleaned_stale |= e->cleaned >= 0;
-	e->recovery = e->start = e->high = e->cleaned = -1;
+	st_dir_drop_lines(d, e);
 	e->found = false;
 	e->left = true; /* no clean-shutdown marker may vouch for it */
 	e->leftover = kind;

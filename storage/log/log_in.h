@@ -61,6 +61,7 @@ struct st_dir {
 	bool highs_stale;                /* the high watermark checkpoint has a line of records that are gone (outdated.c) */
 	bool cleaned_stale;              /* the cleaner's checkpoint has a line of a log that was deleted */
 	bool save_due;                   /* the recovery point of a deleted log is on disk; st_dir_tick removes it */
+	int64_t save_after_ms;           /* but not before this time */
 	bool stale;                      /* a checkpoint has a line of a log that was deleted, or lacks a closed one's */
 	struct rk_map parts;             /* of st_entry */
 	struct rk_list syncs;            /* of st_sync: rounds under way */
@@ -196,6 +197,7 @@ struct st_log {
 /* --- dir.c */
 struct st_entry *st_dir_entry(struct st_dir *, struct rk_str topic, int32_t partition, bool make);
 void st_dir_forget(struct st_dir *, struct st_entry *); /* frees the entry; its lines go with the next save */
+void st_dir_drop_lines(struct st_dir *, struct st_entry *); /* the same, but the entry stays */
 /* Has path removed (a folder with all in it) after delay_ms. */
 void st_dir_remove_later(struct st_dir *, const char *path, bool is_dir, int64_t delay_ms);
 /* Writes the cleaner's checkpoint anew. Waits. */

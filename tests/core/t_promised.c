@@ -235,6 +235,21 @@ START_TEST(a_recreated_topic_without_records_is_not_missed)
 }
 END_TEST
 
+START_TEST(a_crash_during_a_deletion_leaves_no_recovery_point)
+{
+	topic_is("t", 1, 1);
+	write_ten(part("t", 0));
+	settle();
+	ck_assert_int_eq(st_dir_save(b.dir), RK_OK);
+	topic_gone(1);
+	broker_crash();
+	pass(1);
+	topic_is("t", 3, 1);
+	broker_crash();
+	ck_assert(!st_pledge_broken(b.dir));
+}
+END_TEST
+
 START_TEST(a_clean_stop_does_not_hide_a_known_loss)
 {
 	st_pledge_break(b.dir, "a test");
@@ -334,6 +349,7 @@ main(void)
 	    a_new_flush_ms_applies_to_records_that_are_cached_already, a_full_disk_cannot_hide_unsynced_records,
 	    a_clean_stop_leaves_no_unsynced_records, a_folder_removed_before_its_first_checkpoint_is_missed,
 	    a_folder_that_the_broker_removed_is_not_missed, a_clean_stop_does_not_hide_a_known_loss,
+	    a_crash_during_a_deletion_leaves_no_recovery_point,
 	    a_recreated_topic_without_records_is_not_missed, a_new_topic_does_not_inherit_the_high_watermark_of_its_namesake,
 	    a_high_watermark_does_not_outlive_a_truncation, a_high_watermark_does_not_outlive_records_lost_in_a_crash,
 	    the_cleaner_checkpoint_does_not_outlive_a_truncation};
