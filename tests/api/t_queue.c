@@ -242,6 +242,23 @@ START_TEST(a_lower_limit_and_a_count_from_nowhere_end_deliveries)
 }
 END_TEST
 
+START_TEST(a_late_acknowledgement_waits_until_the_archived_record_is_written)
+{
+	group_config_is("share.delivery.count.limit", "2");
+	produce(0, 1, 1);
+	is(fetch(&m[0], ""), "0-0");
+	is(ack(&m[0], "0:r"), "ok");
+	is(fetch(&m[0], ""), "0-0x2");
+	held = true;
+	later(LOCK_MS);
+	is(ack(&m[0], "0:a"), "waits");
+	held = false;
+	go();
+	is(got(&m[0]), "ok");
+	is(kept_as(0), "1:");
+}
+END_TEST
+
 START_TEST(no_more_are_in_flight_than_the_group_allows)
 {
 	group_config_is("share.partition.max.record.locks", "100");
@@ -742,6 +759,7 @@ main(void)
 		a_lock_runs_out_unless_it_is_renewed,
 		poison_travels_in_less_company_and_is_given_up,
 		a_lower_limit_and_a_count_from_nowhere_end_deliveries,
+		a_late_acknowledgement_waits_until_the_archived_record_is_written,
 		no_more_are_in_flight_than_the_group_allows,
 		a_released_record_waits_for_the_groups_delay,
 		offsets_that_were_altered_while_a_delay_ran_count,

@@ -418,6 +418,9 @@ coord_session_ack(struct coord_session *s, struct core_partition *p, const struc
 	enum rk_err err = coord_runs_ack(&q->runs, ack, count, s->number, &k, &writes, why);
 	if (err != RK_OK)
 		return err;
+	/* Offsets below the start are ignored, but they are finished for good only once the coordinator has that start. */
+	for (int32_t i = 0; i < count && ack[i].first < start && q->kept_start >= 0; i++)
+		writes |= rk_min(ack[i].last, start - 1) >= q->kept_start;
 	uint64_t released = s->home->counts.acks[COORD_RELEASE];
 	count_acks(s->home, ack, count, start);
 	coord_queue_due(q, k.now_ms + k.lock_ms); /* a renewed one may be shorter than it was */
