@@ -56,6 +56,14 @@ file(const char *path)
 }
 
 static void
+touch(const char *path)
+{
+	struct rk_file *f = file(path);
+
+	rk_file_drop(f); /* a macro that evaluates its argument twice */
+}
+
+static void
 put(struct rk_file *f, uint64_t pos, char c, uint32_t n)
 {
 	char *b = rk_mem_get(n);
@@ -112,7 +120,7 @@ START_TEST(changes_in_a_removed_folder_do_not_affect_its_successor)
 {
 	setup((uint64_t)_i);
 	ck_assert_int_eq(rk_dir_make(e, "/old"), RK_OK);
-	rk_file_drop(file("/old/a"));
+	touch("/old/a");
 	ck_assert_int_eq(rk_path_remove(e, "/old/a"), RK_OK);
 	ck_assert_int_eq(rk_path_remove(e, "/old"), RK_OK);
 	struct rk_file *f = file("/d/a");
@@ -133,7 +141,7 @@ START_TEST(a_folder_made_again_keeps_its_synced_files)
 	setup((uint64_t)_i);
 	ck_assert_int_eq(rk_path_remove(e, "/d"), RK_OK);
 	ck_assert_int_eq(rk_dir_make(e, "/d"), RK_OK);
-	rk_file_drop(file("/d/a"));
+	touch("/d/a");
 	ck_assert_int_eq(rk_dir_sync(e, "/d"), RK_OK);
 	ck_assert_int_eq(rk_dir_sync(e, "/"), RK_OK);
 	power_off();
