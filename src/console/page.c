@@ -13,35 +13,14 @@ enum {
 
 /* --- the files */
 
-static const unsigned char html[] = {
-#include "src/console/index.html.inc"
-}, script[] = {
-#include "src/console/page.js.inc"
-}, asking[] = {
-#include "src/console/ask.js.inc"
-}, showing[] = {
-#include "src/console/show.js.inc"
-}, style[] = {
-#include "src/console/page.css.inc"
-}, icon[] = {
-#include "src/console/icon.svg.inc"
-};
+#include "src/console/files.inc"
 
 const struct page_file *
 page_file(const char *path)
 {
-	static const struct page_file all[] = {
-		{ "/", "text/html; charset=utf-8", html, sizeof html },
-		{ "/page.js", "text/javascript; charset=utf-8", script, sizeof script },
-		{ "/ask.js", "text/javascript; charset=utf-8", asking, sizeof asking },
-		{ "/show.js", "text/javascript; charset=utf-8", showing, sizeof showing },
-		{ "/page.css", "text/css; charset=utf-8", style, sizeof style },
-		{ "/icon.svg", "image/svg+xml", icon, sizeof icon },
-	};
-
-	for (uint32_t i = 0; i < rk_countof(all); i++)
-		if (strcmp(path, all[i].path) == 0)
-			return &all[i];
+	for (uint32_t i = 0; i < rk_countof(files); i++)
+		if (strcmp(path, files[i].path) == 0)
+			return &files[i];
 	return NULL;
 }
 

@@ -1,0 +1,127 @@
+// frame.js - the registry of views, the cache of responses, the login and the header.
+//
+// A view is a function that builds its elements from the cache. It is called again whenever a response arrives, and
+// want() requests what is missing or old. So a broker that does not respond delays only its own data.
+import * as ask from './ask.js';
+import { sum } from './ask.js';
+import { address, empty, h, here, link, morph, tag } from './show.js';
+
+export const FRESH_MS = 2000, SELDOM_MS = 10000;
+export const cache = new Map(), topicTabs = new Map();
+const views = new Map(), resets = [];
+let live = true, troubles, refusal, due, stale = 0; // stale: when something in sight is to be asked for again
+
+// Registers the view at #name; draw gets the URL's parameters. With a title, the view is in the navigation bar, sorted
+// by order. Otherwise, under names the entry that is highlighted for it.
+export const view = (name, draw, { title, order, under } = {}) => views.set(name, { draw, title, order, under });
+
+// Registers a tab of the topic view; draw gets the topic and the URL's parameters.
+export const topicTab = (name, draw, order) => topicTabs.set(name, { draw, order });
+
+// Registers a function that drops a view's own state when the user logs in or out.
+export const onReset = reset => resets.push(reset);
+
+// What is known under that key; undefined: nothing yet. load gets what was known before, and a function for results
+// that are not whole yet. The longer it takes, the less often it is done.
+export function want(key, load, ms = FRESH_MS) {
+	const e = cache.get(key) ?? cache.set(key, {}).get(key), now = e.wanted = performance.now();
+	const again = e.busy ? Infinity : e.at === undefined ? 0 : !live ? Infinity
+		: e.at + (e.error?.denied ? SELDOM_MS : e.error ? Math.min(ms, SELDOM_MS) : Math.max(ms, 3 * e.took)); // denials are logged
+	if (now < again) {
+		stale = Math.min(stale, again);
+	} else {
+		e.busy = true;
+		load(e.value, part => e.at === undefined && soon(e.value = part)).then(value => {
+			Object.assign(e, { value, error: undefined });
+		}, error => {
+			Object.assign(e, { value: undefined, error });
+			if (error.status === 401 && key !== 'hello')
+				cache.delete('hello');
+		}).then(() => soon(Object.assign(e, { busy: false, at: performance.now(), took: performance.now() - now })));
+	}
+	for (const text of e.error ? [e.error.message] : e.value?.troubles ?? [])
+		troubles.add(text);
+	return e.value;
+}
+
+export const failed = key => cache.get(key)?.error && empty('Not available.');
+export const slower = things => FRESH_MS + 3 * things;
+export const partsOf = topics => sum(topics, t => t.parts.length);
+export const theCluster = () => want('cluster', ask.cluster);
+export const theGroups = c => c && want('groups', () => ask.groups(c), slower(cache.get('groups')?.value?.list.length ?? 0));
+export const theTopics = () => want('topics', (_, soFar) => ask.topics(undefined, soFar), slower(partsOf(cache.get('topics')?.value ?? [])));
+
+export const brokerLink = id => id < 0 ? tag('none', 'bad') : link('broker', id);
+export const needs = right => empty(`This requires the permission ${right}.`);
+export const tabs = (...all) => h('nav', all.map((tab, i) => h('a' + ((here().tab ?? all[0]) === tab ? '.here' : ''),
+	{ href: address({ view: here().view, name: here().name, tab: i > 0 ? tab : undefined }) }, tab[0].toUpperCase() + tab.slice(1))));
+
+// --- login, header and drawing
+
+function forget() {
+	cache.clear();
+	for (const reset of resets)
+		reset();
+	soon();
+}
+
+function loginView(me) {
+	const enter = async e => {
+		e.preventDefault();
+		try {
+			sessionStorage.session = (await ask.post('login', Object.fromEntries(new FormData(e.target)))).session;
+			refusal = undefined;
+			forget();
+		} catch (error) {
+			soon(refusal = error.message);
+		}
+		e.target.password.value = '';
+	};
+	return h('form.login', { id: 'login', onsubmit: enter }, h('h1', 'Log in'),
+		h('p.dim', 'Use your SASL credentials for this cluster. Its ACLs determine what you can view.', me.tokens && ' To use an OAuth token, leave the user empty.'),
+		h('label', 'User', h('input', { name: 'user', autocomplete: 'username', autofocus: '', required: !me.tokens })),
+		h('label', me.tokens ? 'Password or token' : 'Password',
+			h('input', { name: 'password', type: 'password', autocomplete: 'current-password', required: '' })),
+		h('button', 'Log in'), refusal && h('p.trouble', { role: 'alert' }, refusal));
+}
+
+function logOut() {
+	ask.post('logout').catch(() => {}).then(forget);
+	delete sessionStorage.session;
+}
+
+const navigation = current => [...views].filter(([, v]) => v.title).sort(([, a], [, b]) => a.order - b.order)
+	.map(([name, v]) => h('a' + (name === current ? '.here' : ''), { href: '#' + name }, v.title));
+
+function draw() {
+	due = undefined;
+	stale = Infinity;
+	troubles = new Set();
+	const where = here(), me = want('hello', () => ask.post('hello')), inside = me?.user !== undefined;
+	const view = inside ? (views.get(where.view) ?? views.get('cluster')).draw(where) : me && loginView(me);
+	if (me?.not_ready)
+		troubles.add(`Node ${me.node} is not ready: ${me.not_ready}.`);
+	const part = views.get(where.view)?.under ?? where.view;
+	morph(document.querySelector('header'), h('header',
+		h('a.brand', { href: '#cluster' }, h('img', { src: 'icon.svg', alt: '', width: 26, height: 26 }), 'rookery'),
+		inside && [h('nav', navigation(part)),
+			h('span.dim', { id: 'who', title: 'rookery ' + me.version }, me.user !== 'ANONYMOUS' && `${me.user} at `, `node ${me.node}`),
+			h('button' + (live ? '.on' : ''), { id: 'live', title: live ? 'Pause' : 'Resume', onclick: () => soon(live = !live) }, live ? 'Live' : 'Paused'),
+			me.logins && h('button', { id: 'logout', onclick: logOut }, 'Log out')]));
+	morph(document.querySelector('main'), h('main',
+		h('div', { id: 'troubles', role: 'status' }, [...troubles].slice(0, 5).map(text => h('p.trouble', text))), h('div', view)));
+	document.title = [inside && (where.name ?? part), 'rookery'].filter(x => x).join(' · ');
+	for (const [key, e] of cache)
+		if (performance.now() - e.wanted > 60000 || (me && !inside && key !== 'hello'))
+			cache.delete(key);
+}
+
+export function soon() {
+	due ??= setTimeout(draw, 10);
+}
+
+export function start() {
+	addEventListener('hashchange', draw);
+	setInterval(() => document.hidden || performance.now() < stale || soon(), 250); // a hidden tab sends no requests
+	draw();
+}
