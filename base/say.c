@@ -3,8 +3,9 @@
 #include "base/say.h"
 #include "base/always.h"
 #include "base/formats/escape.h"
+#include "base/logging/logger.h"
 
-enum { RING = 256, LINE = 2048 };
+enum { RING = 256, LINE = RK_LOG_MESSAGE_MAX };
 static struct {
 	const char *what;
 	int64_t a, b;
@@ -12,74 +13,97 @@ static struct {
 static uint32_t rung;
 static rk_sink *sink;
 static void *sink_arg;
-static enum rk_level least = RK_INFO;
+static void (*line_sink)(const struct rk_log_line *);
+static void (*die_sink)(const char *);
 
 void
 rk_say_to(rk_sink *s, void *arg, enum rk_level l)
 {
 	sink = s;
 	sink_arg = arg;
-	least = l;
-}
-
-/* One line, whatever a peer has put into a name. */
-static void
-out(enum rk_level l, char *line)
-{
-	rk_mask_unprintable(line);
-	if (sink != NULL)
-		sink(sink_arg, l, line);
-	else
-		fprintf(stderr, "%s\n", line);
+	line_sink = NULL;
+	rk_logger_set(RK_LOGGER_ROOT, l);
+	for (enum rk_logger i = RK_LOGGER_ROOT + 1; i < RK_LOGGERS; i++)
+		rk_logger_unset(i);
 }
 
 void
-rk_say(enum rk_level l, const char *fmt, ...)
+rk_log_to(void (*to)(const struct rk_log_line *))
 {
-	char line[LINE];
+	line_sink = to;
+}
+
+/* One line, whatever a peer has put into a name. */
+static void rk_format(4, 0)
+out(struct rk_say_limit *s, int64_t now_ms, struct rk_log_line line, const char *fmt, va_list ap)
+{
+	char text[LINE];
+
+	if (s != NULL && s->last_ms != 0 && now_ms - s->last_ms < 1000) {
+		s->held++;
+		return;
+	}
+	int n = vsnprintf(text, sizeof text, fmt, ap);
+	if (s != NULL) {
+		if (s->held > 0 && n >= 0 && n < LINE)
+			snprintf(text + n, sizeof text - (size_t)n, " (%" PRIu32 " similar line%s suppressed)", s->held,
+			    s->held == 1 ? "" : "s");
+		s->last_ms = now_ms > 0 ? now_ms : 1;
+		s->held = 0;
+	}
+	rk_mask_unprintable(text);
+	line.message = text;
+	if (line_sink != NULL)
+		line_sink(&line);
+	else if (sink != NULL)
+		sink(sink_arg, line.level, text);
+	else
+		fprintf(stderr, "%s\n", text);
+}
+
+static bool
+any_logger_enabled(enum rk_level l)
+{
+	for (enum rk_logger i = 0; i < RK_LOGGERS; i++)
+		if (rk_log_enabled(i, l))
+			return true;
+	return false;
+}
+
+void
+rk_say_from(const char *file, struct rk_say_limit *s, int64_t now_ms, enum rk_level l, const char *fmt, ...)
+{
 	va_list ap;
 
-	if (l < least)
+	if (!any_logger_enabled(l))
+		return;
+	enum rk_logger logger = rk_logger_of_file(file);
+	if (!rk_log_enabled(logger, l))
 		return;
 	va_start(ap, fmt);
-	vsnprintf(line, sizeof line, fmt, ap);
+	out(s, now_ms, (struct rk_log_line){ .level = l, .logger = rk_logger_name(logger) }, fmt, ap);
 	va_end(ap);
-	out(l, line);
+}
+
+void
+rk_log_write(struct rk_say_limit *s, int64_t now_ms, enum rk_logger logger, enum rk_level l,
+    const struct rk_field *fields, const char *fmt, ...)
+{
+	va_list ap;
+
+	va_start(ap, fmt);
+	out(s, now_ms, (struct rk_log_line){ .level = l, .logger = rk_logger_name(logger), .fields = fields }, fmt, ap);
+	va_end(ap);
 }
 
 void
 rk_say_always(const char *fmt, ...)
 {
-	char line[LINE];
 	va_list ap;
 
 	va_start(ap, fmt);
-	vsnprintf(line, sizeof line, fmt, ap);
+	out(NULL, 0, (struct rk_log_line){ .level = RK_INFO, .logger = "audit", .keep = true }, fmt, ap);
 	va_end(ap);
-	out(RK_INFO, line);
-}
-
-void
-rk_say_limited(struct rk_say_limit *s, int64_t now_ms, enum rk_level l, const char *fmt, ...)
-{
-	char line[LINE];
-	va_list ap;
-
-	if (l < least)
-		return;
-	if (s->last_ms != 0 && now_ms - s->last_ms < 1000) {
-		s->held++;
-		return;
-	}
-	va_start(ap, fmt);
-	int n = vsnprintf(line, sizeof line, fmt, ap);
-	va_end(ap);
-	if (s->held > 0 && n >= 0 && n < LINE)
-		snprintf(line + n, sizeof line - (size_t)n, " (%" PRIu32 " similar line%s suppressed)", s->held,
-		    s->held == 1 ? "" : "s");
-	s->last_ms = now_ms > 0 ? now_ms : 1;
-	s->held = 0;
-	out(l, line);
 }
 
 struct rk_say_limit *
@@ -112,10 +136,23 @@ rk_event(const char *what, int64_t a, int64_t b)
 }
 
 void
+rk_events_text(char *to, size_t size)
+{
+	size_t len = 0;
+
+	to[0] = '\0';
+	for (uint32_t n = rung < RING ? rung : RING, i = rung - n; n > 0 && len < size; n--, i++)
+		len += (size_t)snprintf(to + len, size - len, "  %s %" PRId64 " %" PRId64 "\n", ring[i % RING].what,
+		    ring[i % RING].a, ring[i % RING].b);
+}
+
+void
 rk_events_print(FILE *to)
 {
-	for (uint32_t n = rung < RING ? rung : RING, i = rung - n; n > 0; n--, i++)
-		fprintf(to, "  %s %" PRId64 " %" PRId64 "\n", ring[i % RING].what, ring[i % RING].a, ring[i % RING].b);
+	char text[RK_EVENTS_TEXT];
+
+	rk_events_text(text, sizeof text);
+	fputs(text, to);
 }
 
 #ifdef __SANITIZE_ADDRESS__
@@ -125,9 +162,21 @@ bool rk_wary;
 #endif
 
 void
+rk_die_to(void (*to)(const char *))
+{
+	die_sink = to;
+}
+
+void
 rk_die(const char *file, int line, const char *what)
 {
-	fprintf(stderr, "rookery: %s:%d: assertion failed: %s\nlast events, oldest first:\n", file, line, what);
-	rk_events_print(stderr);
+	char text[LINE + RK_EVENTS_TEXT];
+
+	snprintf(text, LINE, "rookery: %s:%d: assertion failed: %s\nlast events, oldest first:\n", file, line, what);
+	rk_events_text(text + strlen(text), RK_EVENTS_TEXT);
+	if (die_sink != NULL)
+		die_sink(text);
+	else
+		fputs(text, stderr);
 	abort();
 }

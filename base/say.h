@@ -7,15 +7,17 @@
 enum rk_level { RK_TRACE, RK_DEBUG, RK_INFO, RK_WARN, RK_ERROR, RK_FATAL };
 typedef void rk_sink(void *arg, enum rk_level, const char *line);
 void rk_say_to(rk_sink *, void *arg, enum rk_level least);
-void rk_say(enum rk_level, const char *fmt, ...) rk_format(2, 3);
+/* The source file selects the logger (base/logging/logger.tbl). base/logging/logger.h has lines with fields. */
+#define rk_say(...) rk_say_from(__FILE__, NULL, 0, __VA_ARGS__)
 
 /* At most one line a second and call site; the next one says how many were held back. */
 struct rk_say_limit {
 	int64_t last_ms;
 	uint32_t held;
 };
-void rk_say_limited(struct rk_say_limit *, int64_t now_ms, enum rk_level, const char *fmt, ...)
-    rk_format(4, 5);
+#define rk_say_limited(limit, now_ms, ...) rk_say_from(__FILE__, limit, now_ms, __VA_ARGS__)
+void rk_say_from(const char *file, struct rk_say_limit *, int64_t now_ms, enum rk_level, const char *fmt, ...)
+    rk_format(5, 6);
 
 /* The same for lines of which many are the cause: whoever is loud holds back few others. who: a name, an address. */
 struct rk_say_limits {
@@ -29,4 +31,8 @@ uint32_t rk_say_left(struct rk_say_limits *, int64_t now_ms);
 /* The event ring: the last 256 things that happened, printed by rk_die. what must be a literal. */
 void rk_event(const char *what, int64_t a, int64_t b);
 void rk_events_print(FILE *);
+enum { RK_EVENTS_TEXT = 20 << 10 };
+void rk_events_text(char *to, size_t size); /* the same lines as one string */
+/* rk_die passes its text to this function instead of writing it to stderr, and then aborts. */
+void rk_die_to(void (*)(const char *text));
 #endif
