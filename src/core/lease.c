@@ -1,6 +1,7 @@
 /* lease.c - serving clients after the broker's lease has expired: see lease.h. */
 #include "src/core/lease.h"
 #include "src/core/replication/feed.h"
+#include "src/core/replication/follow.h"
 #include "src/core/inside.h"
 #include "src/core/replication/replica.h"
 
@@ -190,6 +191,17 @@ bool
 core_lease_expired(const struct core *c)
 {
 	return c->lease.expired;
+}
+
+bool
+core_lease_serves(struct core *c)
+{
+	if (c->leaders > 0)
+		return c->lease.suspended < c->leaders;
+	for (struct core_source *s = core_sources_walk(c, NULL); s != NULL; s = core_sources_walk(c, s))
+		if (s->count > 0 && !s->whole)
+			return true;
+	return false;
 }
 
 void

@@ -45,6 +45,9 @@ struct core_lease {
  * once are woken from inside. */
 void core_lease_set_expired(struct core *, bool);
 bool core_lease_expired(const struct core *);
+/* For health checks: this broker leads a partition that is not suspended. If it leads none: it replicates from a leader
+ * whose last response arrived. */
+bool core_lease_serves(struct core *);
 /* Only while the lease is expired. Wakes w from a timer, in order of arrival, when every partition that is led here is
  * either suspended or known to have had no other leader at the time of this call. The read must run inside wake.
  * core_unwait cancels. */

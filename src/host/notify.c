@@ -10,6 +10,7 @@
 #include <sys/socket.h>
 #include <sys/un.h>
 #include "src/host/world.h"
+#include "src/node/health.h"
 
 enum { EVERY_MS = 10000, OTHERS_MS = 10000 };
 #define EXTEND "EXTEND_TIMEOUT_USEC=90000000\n"
@@ -113,7 +114,7 @@ host_notify_turn(struct host_world *w)
 		w->asked_ms = w->now_ms;
 		w->serving = why == NULL && !w->stopping;
 		if (w->managed)
-			report(w, why);
+			report(w, w->told_ready ? node_health_why(w->node) : why);
 	}
 	feed_watchdog(w);
 }

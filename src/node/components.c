@@ -8,6 +8,7 @@
 #include "src/node/client/client.h"
 #include "src/node/components.h"
 #include "src/node/controller/controller.h"
+#include "src/node/health/health.h"
 #include "src/node/inside.h"
 #include "src/node/quorum/quorum.h"
 #include "src/node/request/request.h"
@@ -61,6 +62,8 @@ static const struct component components[] = {
 	{ "automatic topic creation", .on_close = node_auto_create_close },
 	{ "broker lifecycle", .on_open = node_broker_open, .on_record = node_broker_heard,
 	    .end_of_turn = node_broker_turn, .on_close = node_broker_free },
+	{ "health", .on_open = node_health_open, .on_record = node_health_on_record,
+	    .on_snapshot = node_health_on_snapshot, .on_close = node_health_close },
 
 	/* Access control. It sees a record before the partitions do, which can resume waiting requests. */
 	{ "ACL cache", .on_open = node_book_open, .on_record = node_book_heard, .on_snapshot = node_book_resync,

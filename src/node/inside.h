@@ -32,6 +32,7 @@ struct node {
 	struct rk_uuid incarnation; /* of this process */
 	struct rk_uuid broker_incarnation; /* the same, unless it goes on under another name (pledge.c) */
 	struct node_dirs *dirs_told;
+	struct node_health *health;
 	struct node_follow *follow; /* NULL: no partitions are followed here */
 	struct node_isr *isr;
 	struct node_txn *txn;           /* NULL: no broker */

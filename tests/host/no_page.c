@@ -1,7 +1,13 @@
-/* no_page.c - for suites that stand on a little node of their own, which has no page. */
+/* no_page.c - for suites that stand on a little node of their own, which has no page and no health component. */
 #include "src/console/page.h"
+#include "src/node/health.h"
 
 const struct page_file *page_file(const char *path) { (void)path; return NULL; }
 struct page *page_open(struct node *n, struct rk_env *e, const struct conf *c) { (void)n; (void)e; (void)c; abort(); }
 void page_ask(struct page *p, const struct page_question *q) { (void)p; (void)q; abort(); }
 void page_close(struct page *p) { (void)p; abort(); }
+
+void node_health_set_host(struct node *n, struct node_health_host h) { (void)n; (void)h; }
+const char *node_health_why(const struct node *n) { return node_why(n); }
+void node_health_refresh(struct node *n, struct node_health_wait *w) { (void)n; (void)w; abort(); }
+bool node_health_print(struct node *n, struct rk_out *o) { (void)n; (void)o; abort(); }

@@ -5,7 +5,7 @@
  * second fdatasync would say all is well when it is not. */
 #include <stdatomic.h>
 #include "src/config/config.h"
-#include "src/host/world.h"
+#include "src/host/disk/sync.h"
 
 enum { SLOW_MS = 5000, AGAIN_MS = 30000 };
 
@@ -209,4 +209,18 @@ host_syncs_look(struct host_world *w)
 	rk_say(RK_WARN, "Slow disk: an fsync of %s has not completed after %" PRId64 " s, and writes to that disk are "
 	    "waiting. Check the disk, or move its partitions elsewhere.", path, (w->now_ms - s->since_ms) / 1000);
 	w->slow_ms = w->now_ms + AGAIN_MS;
+}
+
+int64_t
+host_syncs_oldest_ms(const struct host_world *w, char *path, size_t size)
+{
+	if (rk_list_empty(&w->syncing))
+		return 0;
+	const struct sync *s = rk_of(w->syncing.next, struct sync, in);
+	if (path != NULL) {
+		char whole[PATH_MAX] = "a deleted file";
+		(void)!host_name_path(s->file->name, whole);
+		rk_str_copy(path, size, rk_str_of(whole));
+	}
+	return w->now_ms - s->since_ms;
 }

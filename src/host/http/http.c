@@ -1,4 +1,4 @@
-/* http.c - /metrics, /health/live and /health/ready for machines that watch us; the page (page.c) for people. */
+/* http.c - /metrics and /health/... for machines that watch us; the page (page.c) for people. */
 #include <event2/buffer.h>
 #include <event2/bufferevent.h>
 #include <event2/http.h>
@@ -6,6 +6,7 @@
 #include <netinet/tcp.h>
 #include <sys/socket.h>
 #include "src/config/config.h"
+#include "src/host/http/health.h"
 #include "src/host/http/http_limit.h"
 #include "src/console/page.h"
 
@@ -27,16 +28,6 @@ plain(struct evhttp_request *q, int status, const char *line)
 	evhttp_add_header(evhttp_request_get_output_headers(q), "Content-Type", "text/plain; charset=utf-8");
 	evbuffer_add(evhttp_request_get_output_buffer(q), line, strlen(line));
 	host_http_reply(q, status);
-}
-
-static void
-ready(struct host_world *w, struct evhttp_request *q)
-{
-	const char *why = w->node == NULL ? "starting" : node_why(w->node);
-	char line[300];
-
-	snprintf(line, sizeof line, "not ready: %s\n", why == NULL ? "" : why);
-	plain(q, why == NULL ? 200 : 503, why == NULL ? "ready\n" : line);
 }
 
 static const char *
@@ -73,13 +64,13 @@ on_request(struct evhttp_request *q, void *arg)
 		host_metrics_answer(w, q);
 	else if (strcmp(path, "/health/live") == 0)
 		plain(q, 200, "alive\n");
-	else if (strcmp(path, "/health/ready") != 0)
-		plain(q, 404, "try /metrics, /health/live or /health/ready; set rookery.page.listener to serve the web console at "
-		    "/\n");
-	else if (w->stopping)
-		plain(q, 503, "not ready: the server is stopping\n");
+	else if (strcmp(path, "/health/ready") == 0)
+		host_health_ready(w, q);
+	else if (strcmp(path, "/health/cluster") == 0)
+		host_health_cluster(w, q);
 	else
-		ready(w, q);
+		plain(q, 404, "try /metrics, /health/live, /health/ready or /health/cluster; set rookery.page.listener to serve "
+		    "the web console at /\n");
 }
 
 static void
@@ -138,6 +129,7 @@ serve(struct host_world *w, struct evhttp **http, const struct host_listen *l, u
 bool
 host_http_open(struct host_world *w)
 {
+	host_health_open(w);
 	if (w->opt.conf != NULL && conf_page_listener(w->opt.conf) != NULL)
 		w->page = page_open(w->node, &w->env, w->opt.conf);
 	return serve(w, &w->http, w->opt.http, w->opt.http_count, false)

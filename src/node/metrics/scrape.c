@@ -10,6 +10,7 @@
 #include "src/coord/txn/txn.h"
 #include "src/node/auth/auth.h"
 #include "src/node/controller/controller.h"
+#include "src/node/health.h"
 #include "src/node/inside.h"
 #include "src/node/metrics/metrics.h"
 #include "src/node/quorum/quorum.h"
@@ -23,7 +24,7 @@ own(struct node *n, const struct meta_view *v, struct rk_sheet *s)
 {
 	bool leads = node_leads(n);
 	struct rk_node_row row = { .active = node_active_is(n), .topics = (double)meta_topics_count(v),
-		.ready = node_why(n) == NULL && !n->leaving && !n->stopping, .connections = (double)n->connections,
+		.ready = node_health_why(n) == NULL && !n->leaving && !n->stopping, .connections = (double)n->connections,
 		.waiting = (double)node_calls_in(n, NODE_WAITS),
 		.answers = (double)(node_calls_in(n, NODE_ANSWERED) + node_calls_in(n, NODE_LEAVES)),
 		.commit_ms = leads ? rk_times_mean(&n->control->commits) : RK_NONE,

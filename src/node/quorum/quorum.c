@@ -182,6 +182,7 @@ flushed(void *arg, enum rk_err err)
 	struct raft_mark mark = f->mark;
 
 	q->flushed = f->number;
+	q->watch.flush_ms = rk_now(n->env);
 	rk_mem_put(f);
 	if (err != RK_OK) {
 		node_fail(n, "fsync of the metadata log failed (check the disk of metadata.log.dir)");
@@ -210,6 +211,8 @@ node_quorum_flush(struct node *n)
 	if (!q->flush_wanted || n->failed || q->closing)
 		return;
 	q->flush_wanted = false;
+	if (q->flushes == q->flushed)
+		q->watch.flush_ms = rk_now(n->env);
 	struct quorum_flush *f = rk_new(struct quorum_flush);
 	*f = (struct quorum_flush){ n, raft_mark(&q->raft), ++q->flushes };
 	st_mlog_flush(q->log, flushed, f);
@@ -361,6 +364,7 @@ node_quorum_step(struct node *n, struct raft_event *e)
 		int32_t epoch = q->raft.vote.epoch;
 		e->now_ms = rk_now(n->env);
 		raft_step(&q->raft, e, &q->todo);
+		node_quorum_note_step(n, e);
 		carry(n);
 		lost |= led && (!raft_leads(&q->raft) || q->raft.vote.epoch != epoch);
 		if (q->todo.wake_ms > e->now_ms)

@@ -56,6 +56,22 @@ void node_quorum_flush(struct node *);                        /* starts what was
 void node_quorum_stop(struct node *, rk_done *done, void *arg); /* done: all staged is durable */
 void node_quorum_free(struct node *);
 
+/* --- quorum_status.c: the quorum as this node sees it */
+enum { NODE_VOTERS_MAX = 15 };
+enum node_reach { NODE_REACH_UNKNOWN, NODE_REACHABLE, NODE_UNREACHABLE };
+struct node_quorum_status {
+	int32_t leader;             /* -1: none has responded within controller.quorum.fetch.timeout.ms */
+	uint32_t voters, reachable; /* reachable includes this node if it is a voter */
+	struct {
+		int32_t id;
+		enum node_reach reach;
+	} voter[NODE_VOTERS_MAX];
+	bool stale;       /* no leader is known, or the image has not caught up since the last such period */
+	int64_t stale_ms; /* for how long */
+	int64_t flush_ms; /* how long the metadata log has been waiting for its disk; 0: it is not */
+};
+struct node_quorum_status node_quorum_status(const struct node *);
+
 /* --- quorum_metrics.c */
 void node_quorum_metrics(struct node *, struct rk_node_row *);                /* sets the quorum's fields */
 void node_quorum_voter_metrics(const struct node *, struct rk_cluster_row *); /* likewise; on the leader only */

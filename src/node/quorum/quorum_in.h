@@ -9,6 +9,7 @@
 #include "raft/raft.h"
 #include "src/node/inside.h"
 #include "src/node/client/client.h"
+#include "src/node/quorum/quorum.h"
 #include "src/node/quorum/quorum_wire.h"
 #include "storage/metadata/mlog.h"
 
@@ -41,6 +42,18 @@ struct quorum_post {
 	struct rk_say_limit foreign;
 };
 
+struct quorum_watch { /* observations for quorum_status.c */
+	struct quorum_contact {
+		int32_t id;
+		enum node_reach reach;
+		int64_t at_ms;
+	} contact[RAFT_VOTERS_MAX]; /* the result of the last request to each voter, by its place in the voter set */
+	int64_t leader_ms;     /* when this node last led, or fetched from the leader; 0: never */
+	int64_t current_ms;    /* the same, with an image that had reached needed_offset */
+	int64_t needed_offset; /* the leader's high watermark when contact was last restored; -1: not known yet */
+	int64_t flush_ms;      /* the last progress of the flushes in progress */
+};
+
 struct node_quorum {
 	struct node *node;
 	struct raft raft;
@@ -49,6 +62,7 @@ struct node_quorum {
 	struct rk_timer timer;
 	struct node_wire wire;
 	struct quorum_post post;
+	struct quorum_watch watch;
 	int64_t applied, high;      /* the image has all below applied, and may have all below high */
 	bool applying;
 	struct rk_str slice;        /* the bytes of the answer that is being heard */
@@ -97,6 +111,10 @@ enum api_fate node_quorum_describe(struct node *, struct api_call *, const void 
 /* quorum_why.c: the words beside the error of an answer to AddRaftVoter or RemoveRaftVoter */
 void node_quorum_why(const struct node_quorum *, const struct raft_msg *, const void *req, void *res,
     struct rk_arena *);
+
+/* quorum_status.c */
+void node_quorum_note_contact(struct node *, int32_t peer, bool responded); /* peer: as raft_msg.to */
+void node_quorum_note_step(struct node *, const struct raft_event *);       /* after raft_step */
 
 /* quorum_post.c */
 void node_post_init(struct node *);

@@ -167,6 +167,7 @@ answered(struct node_ask *a, enum rk_err err, const void *res, int16_t version)
 		    "(INCONSISTENT_CLUSTER_ID): controller %s belongs to another cluster; this node's directories were "
 		    "formatted for cluster %s. Check controller.quorum.bootstrap.servers, controller.quorum.voters and "
 		    "log.dirs.", node_link_address(link_of(l)), n->cluster_id);
+	node_quorum_note_contact(n, l->peer->id, heard && m.err != RK_INCONSISTENT_CLUSTER_ID);
 	m.call = call;
 	if (heard) {
 		q->slice = mem->records;

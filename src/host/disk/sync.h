@@ -1,0 +1,8 @@
+/* sync.h - observes the fsyncs in progress. world.h declares the functions that start them. */
+#ifndef HOST_SYNC_H
+#define HOST_SYNC_H
+#include "src/host/world.h"
+
+/* Returns how long the oldest fsync on a worker has been waiting, or 0. If path is not NULL, writes its file. */
+int64_t host_syncs_oldest_ms(const struct host_world *, char *path, size_t size);
+#endif

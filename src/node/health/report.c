@@ -1,0 +1,131 @@
+/* report.c - the JSON object of /health/cluster. doc/monitoring.md describes its fields. */
+#include "base/formats/json_write.h"
+#include "src/node/health/state.h"
+
+enum status { OK, DEGRADED, UNAVAILABLE };
+
+struct report {
+	struct rk_json_writer to;
+	enum status status;
+	uint32_t problems;
+};
+
+static void rk_format(3, 4)
+problem(struct report *r, enum status status, const char *format, ...)
+{
+	char text[NODE_HEALTH_TEXT + 100];
+	va_list ap;
+
+	va_start(ap, format);
+	vsnprintf(text, sizeof text, format, ap);
+	va_end(ap);
+	rk_json_put(&r->to, r->problems++ > 0 ? "," : "");
+	rk_json_put_string(&r->to, rk_str_of(text));
+	r->status = status > r->status ? status : r->status;
+}
+
+static void
+counted(struct report *r, enum status status, uint64_t count, const char *noun, const char *state)
+{
+	if (count > 0)
+		problem(r, status, "%" PRIu64 " %s%s %s", count, noun, count == 1 ? " is" : "s are", state);
+}
+
+static void
+print_problems(struct report *r, struct node *n, const struct node_quorum_status *q, const char *why)
+{
+	const struct node_health_counts *c = &n->health->counts;
+	const char *listener = node_health_expired_listener(n);
+	uint32_t unreachable = 0;
+	char text[200];
+
+	rk_json_put(&r->to, "\"problems\":[");
+	if (q->leader < 0) {
+		node_health_no_leader(q, text, sizeof text);
+		problem(r, UNAVAILABLE, "%s", text);
+	} else if (q->stale) {
+		problem(r, UNAVAILABLE, "this node has not caught up with the metadata");
+	}
+	if (why != NULL)
+		problem(r, DEGRADED, "this node is not ready: %s", why);
+	else if (listener != NULL)
+		problem(r, DEGRADED, "the certificate of listener %.200s on this node has expired", listener);
+	if (core_dirs_lost(n->core) > 0)
+		problem(r, DEGRADED, "a log directory of this node is offline");
+	for (uint32_t i = 0; i < q->voters && q->leader >= 0; i++)
+		unreachable += q->voter[i].reach == NODE_UNREACHABLE;
+	counted(r, DEGRADED, unreachable, "voter", "not fetching from the quorum leader");
+	counted(r, c->fenced == c->brokers ? UNAVAILABLE : DEGRADED, c->fenced, "broker", "fenced");
+	if (c->brokers == 0 && !q->stale)
+		problem(r, UNAVAILABLE, "no broker is registered");
+	counted(r, UNAVAILABLE, c->offline, "partition", "offline");
+	counted(r, UNAVAILABLE, c->under_min_isr, "partition", "below min.insync.replicas");
+	counted(r, DEGRADED, c->under_replicated, "partition", "under-replicated");
+	rk_json_put(&r->to, "]");
+}
+
+static void
+print_number(const struct rk_json_writer *to, const char *before, bool known, int64_t value)
+{
+	rk_json_put(to, before);
+	if (known)
+		rk_json_put_int(to, value);
+	else
+		rk_json_put(to, "null");
+}
+
+static void
+print_quorum(const struct rk_json_writer *to, struct node *n, const struct node_quorum_status *q)
+{
+	static const char *const reach[] = {
+		[NODE_REACH_UNKNOWN] = "null", [NODE_REACHABLE] = "true", [NODE_UNREACHABLE] = "false",
+	};
+
+	rk_out_print(to->out, ",\"metadata\":{\"stale\":%s", q->stale ? "true" : "false");
+	print_number(to, ",\"stale_since_ms\":", q->stale, rk_wall(n->env) - q->stale_ms);
+	print_number(to, ",\"stale_for_ms\":", q->stale, q->stale_ms);
+	print_number(to, ",\"offset\":", true, node_quorum_applied(n) - 1);
+	print_number(to, "},\"quorum\":{\"leader\":", q->leader >= 0, q->leader);
+	print_number(to, ",\"epoch\":", true, node_quorum_epoch(n));
+	rk_json_put(to, ",\"voters\":[");
+	for (uint32_t i = 0; i < q->voters; i++)
+		rk_out_print(to->out, "%s{\"id\":%" PRId32 ",\"reachable\":%s}", i > 0 ? "," : "", q->voter[i].id,
+		    reach[q->voter[i].reach]);
+	rk_json_put(to, "]}");
+}
+
+static void
+print_counts(const struct rk_json_writer *to, const struct node_health_counts *c)
+{
+	rk_out_print(to->out, ",\"brokers\":{\"registered\":%" PRIu32 ",\"active\":%" PRIu32 ",\"fenced\":%" PRIu32
+	    ",\"fenced_ids\":[", c->brokers, c->brokers - c->fenced, c->fenced);
+	for (uint32_t i = 0; i < c->fenced && i < NODE_HEALTH_IDS_MAX; i++)
+		print_number(to, i > 0 ? "," : "", true, c->fenced_id[i]);
+	rk_out_print(to->out, "]},\"partitions\":{\"total\":%" PRIu64 ",\"offline\":%" PRIu64 ",\"under_replicated\":%" PRIu64
+	    ",\"under_min_isr\":%" PRIu64 "}", c->partitions, c->offline, c->under_replicated, c->under_min_isr);
+}
+
+bool
+node_health_print(struct node *n, struct rk_out *out)
+{
+	static const char *const names[] = { [OK] = "ok", [DEGRADED] = "degraded", [UNAVAILABLE] = "unavailable" };
+	struct report r = { .to = { .out = out, .style = RK_JSON_PRINTABLE } };
+	struct node_quorum_status q = node_quorum_status(n);
+	const char *why = n->leaving ? "the server is stopping" : node_health_why(n);
+
+	rk_json_put(&r.to, "{");
+	print_problems(&r, n, &q, why);
+	rk_out_print(out, ",\"status\":\"%s\",\"cluster_id\":", names[r.status]);
+	rk_json_put_string(&r.to, rk_str_of(n->cluster_id));
+	rk_out_print(out, ",\"node\":{\"id\":%" PRId32 ",\"ready\":%s,\"reason\":", n->conf->node_id,
+	    why == NULL ? "true" : "false");
+	if (why == NULL)
+		rk_json_put(&r.to, "null");
+	else
+		rk_json_put_string(&r.to, rk_str_of(why));
+	rk_json_put(&r.to, "}");
+	print_quorum(&r.to, n, &q);
+	print_counts(&r.to, &n->health->counts);
+	rk_json_put(&r.to, "}");
+	return r.status != UNAVAILABLE;
+}
