@@ -3,6 +3,7 @@
 #include "base/formats/utf8.h"
 
 struct read {
+	const char *begin;
 	const char *at, *end; /* after an error, at is its position */
 	struct rk_arena *arena;
 	const char *why;      /* sticky */
@@ -153,7 +154,8 @@ read_number(struct read *r, struct rk_json *j)
 		r->at += r->at < r->end && (*r->at == '+' || *r->at == '-');
 		good = digits(r);
 	}
-	*j = (struct rk_json){ .kind = RK_JSON_NUMBER, .name = j->name, .text = { from, (int32_t)(r->at - from) } };
+	j->kind = RK_JSON_NUMBER;
+	j->text = (struct rk_str){ from, (int32_t)(r->at - from) };
 	r->at = good ? r->at : from;
 	return good || wrong(r, "invalid number");
 }
@@ -253,6 +255,8 @@ read_members(struct read *r, struct rk_json *j, char end)
 static bool
 read_value(struct read *r, struct rk_json *j)
 {
+	skip(r);
+	j->pos = (int32_t)(r->at - r->begin);
 	if (take(r, '"')) {
 		j->kind = RK_JSON_STRING;
 		return read_text(r, &j->text);
@@ -278,7 +282,7 @@ read_document(struct rk_str text, bool lenient, struct rk_arena *a, const char *
 		*why = j == NULL ? too_long : "the text is empty";
 		return NULL;
 	}
-	struct read r = { .at = text.at, .end = text.at + text.len, .arena = a, .lenient = lenient };
+	struct read r = { .begin = text.at, .at = text.at, .end = text.at + text.len, .arena = a, .lenient = lenient };
 	j->name = RK_STR_NULL;
 	bool good = read_value(&r, j);
 	if (good && !lenient) {

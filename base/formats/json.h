@@ -19,6 +19,7 @@ enum rk_json_kind {
 
 struct rk_json {
 	enum rk_json_kind kind;
+	int32_t pos;                  /* the offset of the value in the input */
 	struct rk_str name;           /* the key of an object's member; otherwise null */
 	/* STRING: decoded and zero-terminated, but it may contain zeros. NUMBER: as written; points into the input. */
 	struct rk_str text;

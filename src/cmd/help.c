@@ -56,16 +56,28 @@ left(const struct cmd_spec *s, const struct cmd_opt *o, char *to, size_t size)
 	if (s->style == CMD_ARGPARSE) {
 		int n =
 		    snprintf(to, size, "--%s%s%s", o->name, o->takes == CMD_FLAG ? "" : " ", arg);
-		if (o->brief != 0)
-			snprintf(to + n, size - (size_t)n, ", -%c%s%s", o->brief,
+		if (cmd_opt_brief(o) != 0)
+			snprintf(to + n, size - (size_t)n, ", -%c%s%s", cmd_opt_brief(o),
 			    *arg == 0 ? "" : " ", arg);
 		return;
 	}
+	const char *brief = cmd_opt_brief(o) == 'b' ? ", -b" : "";
 	if (o->takes == CMD_FLAG)
 		snprintf(to, size, "--%s", o->name);
 	else
-		snprintf(to, size, o->takes == CMD_MAYBE ? "--%s [%s%s%s]" : "--%s <%s%s%s>",
-		    o->name, kind(o), *arg == 0 ? "" : ": ", arg);
+		snprintf(to, size, o->takes == CMD_MAYBE ? "--%s%s [%s%s%s]" : "--%s%s <%s%s%s>",
+		    o->name, brief, kind(o), *arg == 0 ? "" : ": ", arg);
+}
+
+/* A sentence about what the parser does for this option in every command. */
+static const char *
+shared_note(const struct cmd_opt *o)
+{
+	if ((o->flags & CMD_SIZE) != 0)
+		return " Accepts sizes such as 50M.";
+	if (cmd_opt_brief(o) == 'b' && strstr(o->text, "bootstrap.servers") == NULL)
+		return " Without this option, bootstrap.servers in --command-config is used.";
+	return "";
 }
 
 static int
@@ -88,9 +100,9 @@ row(FILE *f, const struct cmd_spec *s, const struct cmd_opt *o, int col)
 	char l[200], text[1200];
 
 	left(s, o, l, sizeof l);
-	snprintf(text, sizeof text, "%s%s%s%s%s%s",
+	snprintf(text, sizeof text, "%s%s%s%s%s%s%s",
 	    (o->flags & CMD_REQUIRED) != 0 ? "REQUIRED: " : "",
-	    (o->flags & CMD_OLD) != 0 ? "(DEPRECATED) " : "", o->text,
+	    (o->flags & CMD_OLD) != 0 ? "(DEPRECATED) " : "", o->text, shared_note(o),
 	    o->def == NULL ? "" : " (default: ", o->def == NULL ? "" : o->def,
 	    o->def == NULL ? "" : ")");
 	fputs(l, f);
@@ -197,6 +209,7 @@ describe_option(const struct cmd_spec *s, const struct cmd_opt *o, escape_fn *es
 	if ((o->flags & CMD_OLD) != 0)
 		fputs("Deprecated in Kafka. ", f);
 	escape(f, o->text);
+	escape(f, shared_note(o));
 	if (o->def != NULL) {
 		fputs(" Default: ", f);
 		escape(f, *o->def == 0 ? "empty" : o->def);
@@ -231,8 +244,8 @@ man_option(const struct cmd_spec *s, const struct cmd_opt *o, FILE *f)
 {
 	fputs(".TP\n.B \\-\\-", f);
 	roff(f, o->name);
-	if (o->brief != 0)
-		fprintf(f, ", \\-%c", o->brief);
+	if (cmd_opt_brief(o) != 0)
+		fprintf(f, ", \\-%c", cmd_opt_brief(o));
 	if (o->takes != CMD_FLAG)
 		fprintf(f, " \\fI%s\\fR", value_name(o));
 	fputs("\n", f);
@@ -311,8 +324,8 @@ static void
 markdown_option(const struct cmd_spec *s, const struct cmd_opt *o, FILE *f)
 {
 	fprintf(f, "| `--%s`", o->name);
-	if (o->brief != 0)
-		fprintf(f, ", `-%c`", o->brief);
+	if (cmd_opt_brief(o) != 0)
+		fprintf(f, ", `-%c`", cmd_opt_brief(o));
 	fputs(" | ", f);
 	if (o->takes != CMD_FLAG)
 		markdown(f, value_name(o));

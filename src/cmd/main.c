@@ -1,6 +1,8 @@
 /* main.c - one program, many commands: "rookery topics", or "rookery-topics" or "kafka-topics.sh" through a link. */
-#include "src/cmd/cmd.h"
+#include "src/cmd/bootstrap.h"
 #include "src/cmd/complete.h"
+#include "src/cmd/json_out.h"
+#include "src/cmd/suggest.h"
 #include "src/cmd/terminal.h"
 #include "storage/metadata/mdb.h"
 
@@ -95,6 +97,10 @@ manual(void)
 	    "has the same options, output and exit status. Each command is also installed as\n"
 	    "\\fBrookery\\-\\fIcommand\\fR. An unreachable broker is reported at once, with the cause,\n"
 	    "whereas Kafka's tools retry for a minute.\n.PP\n"
+	    "Every command that connects takes \\fB\\-b\\fR for the brokers' addresses, or reads bootstrap.servers\n"
+	    "from \\fB\\-\\-command\\-config\\fR. Options that take bytes accept sizes such as 50M: K, M, G and T\n"
+	    "are powers of 1000, and Ki, Mi, Gi and Ti are powers of 1024. With \\fB\\-\\-json\\fR, commands that\n"
+	    "list or describe print one JSON object, and report errors on standard error.\n.PP\n"
 	    "On a terminal, control characters in names and records are shown as octal escapes.\n"
 	    "Output to a file or a pipe is exact.\n"
 	    ".SH COMMANDS");
@@ -141,8 +147,12 @@ run(const struct cmd_spec *s, int argc, char **argv)
 	if (s != &cmd_server_spec) /* its log escapes names itself */
 		cmd_terminal_protect();
 	rc = cmd_parse(&a, s, argc, argv);
-	if (rc < 0 && (rc = check_lmdb(&a)) == 0)
-		rc = s->run(&a);
+	if (rc < 0 && !cmd_bootstrap_from_configs(&a))
+		rc = 1;
+	if (rc < 0 && (rc = check_lmdb(&a)) == 0) {
+		cmd_out_begin(&a);
+		rc = cmd_out_finish(s->run(&a));
+	}
 	cmd_args_free(&a);
 	if (fflush(stdout) != 0 && rc == 0) {
 		fprintf(stderr, "rookery %s: cannot write to standard output: %s\n", s->name,
@@ -157,9 +167,14 @@ help(int argc, char **argv)
 {
 	const struct cmd_spec *s = argc > 2 ? find(argv[2]) : NULL;
 
-	if (s == NULL)
-		return list(stdout);
-	cmd_print_help(s, NULL, stdout);
+	if (s != NULL) {
+		cmd_print_help(s, NULL, stdout);
+		return 0;
+	}
+	list(stdout);
+	fflush(stdout);
+	if (argc > 2 && strcmp(argv[2], "help") != 0)
+		cmd_suggest_command(specs, rk_countof(specs), argv[2]);
 	return 0;
 }
 
@@ -192,5 +207,6 @@ main(int argc, char **argv)
 		return 0;
 	}
 	fprintf(stderr, "rookery: unknown command %s. \"rookery help\" lists the commands.\n", argv[1]);
+	cmd_suggest_command(specs, rk_countof(specs), argv[1]);
 	return 1;
 }

@@ -1,5 +1,6 @@
 /* opt.c - parses options by a command's table. */
-#include "src/cmd/cmd.h"
+#include "src/cmd/size.h"
+#include "src/cmd/suggest.h"
 
 static const struct cmd_opt help_opt = {"help", CMD_FLAG, 0, 'h', 0, NULL, NULL, "Print this help."};
 static const struct cmd_opt version_opt = {"version", CMD_FLAG, 0, 0, 0, NULL, NULL,
@@ -18,6 +19,12 @@ lookup(const struct cmd_spec *s, const char *name, size_t len)
 	return NULL;
 }
 
+char
+cmd_opt_brief(const struct cmd_opt *o)
+{
+	return strcmp(o->name, "bootstrap-server") == 0 ? 'b' : o->brief;
+}
+
 static const struct cmd_opt *
 lookup_brief(const struct cmd_spec *s, const char *a)
 {
@@ -25,7 +32,7 @@ lookup_brief(const struct cmd_spec *s, const char *a)
 	if (a[0] == 0 || a[1] != 0)
 		return s->style == CMD_JOPT ? lookup(s, a, strlen(a)) : NULL;
 	for (uint32_t i = 0; i < s->count; i++)
-		if (s->opt[i].brief == a[0])
+		if (cmd_opt_brief(&s->opt[i]) == a[0])
 			return &s->opt[i];
 	return a[0] == 'h' && s->style == CMD_ARGPARSE ? &help_opt : NULL;
 }
@@ -35,9 +42,17 @@ put(struct cmd_args *a, const struct cmd_opt *o, const char *text)
 {
 	struct cmd_value *v = rk_mem_room((void **)&a->value, a->count, &a->cap, sizeof *v);
 
-	v->opt = o;
-	v->text = text;
+	*v = (struct cmd_value){.opt = o, .text = text};
 	a->count++;
+}
+
+void
+cmd_args_add(struct cmd_args *a, const struct cmd_opt *o, const char *text)
+{
+	char *copy = rk_mem_str(text, strlen(text));
+
+	put(a, o, copy);
+	a->value[a->count - 1].owned = copy;
 }
 
 static void
@@ -71,6 +86,7 @@ cmd_usage(const struct cmd_args *a, const char *message)
 		/* Kafka's commands say it first only, a screen or two above where one looks. */
 		cmd_print_help(a->spec, message, stderr);
 		fprintf(stderr, "\n%s\n", message);
+		cmd_suggest_dashes(a);
 		return 1;
 	}
 	if (a->spec->terse_usage) {
@@ -83,7 +99,7 @@ cmd_usage(const struct cmd_args *a, const char *message)
 }
 
 static int
-unknown(const struct cmd_args *a, const char *arg)
+say_unknown(const struct cmd_args *a, const char *arg)
 {
 	char line[400];
 
@@ -99,6 +115,15 @@ unknown(const struct cmd_args *a, const char *arg)
 		return cmd_usage(a, line);
 	fprintf(stderr, "%s\n", line);
 	return 1;
+}
+
+static int
+unknown(const struct cmd_args *a, const char *arg)
+{
+	int rc = say_unknown(a, arg);
+
+	cmd_suggest_argument(a, arg);
+	return rc;
 }
 
 static int
@@ -131,6 +156,25 @@ check_value(const struct cmd_args *a, const struct cmd_opt *o, const char *v)
 	return complain(a, o, line, other);
 }
 
+static int
+take_size(struct cmd_args *a, const struct cmd_opt *o, const char *text)
+{
+	char digits[24], jopt[400], argparse[400];
+	int64_t n;
+	const char *why = cmd_size_parse(text, &n);
+
+	if (why == NULL && o->takes == CMD_INT && n != (int32_t)n)
+		why = n < 0 ? "the number does not fit into 32 bits" : "the size must be at most 2147483647 bytes";
+	if (why == NULL) {
+		snprintf(digits, sizeof digits, "%" PRId64, n);
+		cmd_args_add(a, o, digits);
+		return -1;
+	}
+	snprintf(jopt, sizeof jopt, "Cannot parse argument '%.100s' of option %s: %s", text, o->name, why);
+	snprintf(argparse, sizeof argparse, "could not convert '%.100s': %s", text, why);
+	return complain(a, o, jopt, argparse);
+}
+
 /* The values that follow option o at argv[i]; moves i behind them. */
 static int
 take_values(
@@ -153,6 +197,8 @@ take_values(
 	}
 	if (stuck == NULL)
 		stuck = argv[++*i];
+	if ((o->flags & CMD_SIZE) != 0)
+		return take_size(a, o, stuck);
 	put(a, o, stuck);
 	while (o->takes == CMD_MANY && *i + 1 < argc && argv[*i + 1][0] != '-')
 		put(a, o, argv[++*i]);
@@ -181,7 +227,9 @@ take_word(struct cmd_args *a, const char *word)
 	if (a->act >= 0)
 		return -1;
 	snprintf(line, sizeof line, "invalid choice: '%s'", word);
-	return cmd_usage(a, line);
+	cmd_usage(a, line);
+	cmd_suggest_argument(a, word);
+	return 1;
 }
 
 static int
@@ -238,6 +286,24 @@ has(const struct cmd_args *a, const struct cmd_opt *o)
 	return false;
 }
 
+/* Rejects CMD_JSON_OPTION_WITH without one of its actions, before the command changes anything. */
+static int
+check_json(const struct cmd_args *a)
+{
+	char line[200];
+
+	for (const struct cmd_value *v = a->value; v != NULL && v < a->value + a->count; v++) {
+		if ((v->opt->flags & CMD_JSON) == 0 || v->opt->arg == NULL)
+			continue;
+		for (const char *p = strstr(v->opt->arg, "--"); p != NULL; p = strstr(p + 2, "--"))
+			if (has(a, lookup(a->spec, p + 2, strcspn(p + 2, ", "))))
+				return -1;
+		snprintf(line, sizeof line, "Option --json needs %s", v->opt->arg);
+		return cmd_usage(a, line);
+	}
+	return -1;
+}
+
 static int
 finish(struct cmd_args *a)
 {
@@ -255,7 +321,7 @@ finish(struct cmd_args *a)
 		return rc;
 	if (a->spec->act != NULL && a->act < 0)
 		return cmd_usage(a, "too few arguments");
-	return -1;
+	return check_json(a);
 }
 
 int
@@ -280,6 +346,8 @@ cmd_parse(struct cmd_args *a, const struct cmd_spec *s, int argc, char **argv)
 void
 cmd_args_free(struct cmd_args *a)
 {
+	for (uint32_t i = 0; i < a->count; i++)
+		rk_mem_put(a->value[i].owned);
 	rk_mem_put(a->value);
 	rk_mem_put(a->rest);
 	memset(a, 0, sizeof *a);

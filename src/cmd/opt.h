@@ -16,8 +16,9 @@ enum cmd_takes {
 	CMD_MAYBE, /* a value that may be left out; def stands for it then */
 	CMD_MANY   /* one value or more, up to the next option */
 };
-/* CMD_OLD: deprecated by Kafka; CMD_LATE: the command looks at the number itself, as Kafka's does. */
-enum { CMD_REQUIRED = 1, CMD_REPEAT = 2, CMD_OLD = 4, CMD_LATE = 8 };
+/* CMD_OLD: deprecated by Kafka; CMD_LATE: the command looks at the number itself, as Kafka's does.
+ * CMD_SIZE: the number may be a size such as 50M; the command sees plain digits. CMD_JSON: see json_out.h. */
+enum { CMD_REQUIRED = 1, CMD_REPEAT = 2, CMD_OLD = 4, CMD_LATE = 8, CMD_SIZE = 16, CMD_JSON = 32 };
 
 struct cmd_opt {
 	const char *name;
@@ -58,6 +59,7 @@ struct cmd_spec {
 struct cmd_value {
 	const struct cmd_opt *opt;
 	const char *text; /* NULL: given without a value */
+	char *owned;      /* the text, if it does not come from argv */
 };
 
 struct cmd_args {
@@ -75,6 +77,10 @@ struct cmd_args {
  * version was printed, or an error with its message. */
 int cmd_parse(struct cmd_args *, const struct cmd_spec *, int argc, char **argv);
 void cmd_args_free(struct cmd_args *);
+/* Adds an option as if it had been given. The text is copied. */
+void cmd_args_add(struct cmd_args *, const struct cmd_opt *, const char *text);
+/* The letter of the option's short form, or 0. --bootstrap-server is -b in every command. */
+char cmd_opt_brief(const struct cmd_opt *);
 
 /* Asked by name; a name that is not in the command's table is our bug. */
 bool cmd_given(const struct cmd_args *, const char *name);

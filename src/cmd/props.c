@@ -1,4 +1,5 @@
 /* props.c - text files of people; Java's properties. */
+#include <sys/stat.h>
 #include "base/formats/text.h"
 #include "src/cmd/cmd.h"
 #include "src/cmd/conf.h"
@@ -110,13 +111,33 @@ add_pair(void *arg, struct rk_str key, struct rk_str value, uint32_t line)
 	rk_mem_put(v);
 }
 
+/* A command can load its client configs several times, but a pipe such as <(...) can be read only once. The text of
+ * the first pipe is therefore kept until the program ends. */
+static char *
+read_properties(const char *path, size_t *len, char *why, size_t why_size)
+{
+	static char *pipe_path, *pipe_text;
+	struct stat st;
+
+	if (pipe_path != NULL && strcmp(pipe_path, path) == 0) {
+		*len = strlen(pipe_text);
+		return rk_mem_str(pipe_text, *len);
+	}
+	char *text = cmd_file_read(path, RK_TEXT_JAVA, len, why, why_size);
+	if (text != NULL && pipe_path == NULL && stat(path, &st) == 0 && !S_ISREG(st.st_mode)) {
+		pipe_text = rk_mem_str(text, *len);
+		pipe_path = rk_mem_str(path, strlen(path));
+	}
+	return text;
+}
+
 bool
 cmd_props_load(struct cmd_props *p, const char *path, char *why, size_t why_size)
 {
 	struct rk_arena a;
 	uint32_t bad;
 	size_t len;
-	char *text = cmd_file_read(path, RK_TEXT_JAVA, &len, why, why_size);
+	char *text = read_properties(path, &len, why, why_size);
 
 	if (text == NULL)
 		return false;

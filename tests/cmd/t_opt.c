@@ -1,6 +1,8 @@
 /* t_opt.c - options are read as Kafka's parsers read them. */
 #include <check.h>
-#include "src/cmd/cmd.h"
+#include "src/cmd/json_out.h"
+#include "src/cmd/size.h"
+#include "src/cmd/suggest.h"
 
 static const struct cmd_act acts[] = {{"one", ""}, {"two", ""}, {NULL, NULL}};
 static const struct cmd_opt opts[] = {
@@ -10,6 +12,9 @@ static const struct cmd_opt opts[] = {
     {"count", CMD_INT, 0, 'c', 0, NULL, "7", "A number."},
     {"codec", CMD_MAYBE, 0, 0, 0, NULL, "gzip", "Its value may be left out."},
     {"props", CMD_MANY, 0, 0, 0, NULL, NULL, "One or more."},
+    {"bootstrap-server", CMD_TEXT, 0, 0, 0, NULL, NULL, "An address."},
+    {"size", CMD_INT, CMD_SIZE, 0, 0, NULL, NULL, "Bytes."},
+    CMD_JSON_OPTION_WITH("--list or --topic"),
     {"second", CMD_FLAG, 0, 0, 1 << 1, NULL, NULL, "Only with the second action."},
 };
 static int
@@ -142,10 +147,118 @@ START_TEST(a_manual_page_names_every_option)
 
 	cmd_print_man(&argparse, f);
 	fclose(f);
+	for (char *from = text, *to = text; (*to = *from) != '\0'; from++) /* roff writes a hyphen as \- */
+		to += *from != '\\';
 	for (uint32_t i = 0; i < argparse.count; i++)
 		ck_assert_msg(strstr(text, opts[i].name) != NULL, "%s", opts[i].name);
 	ck_assert_ptr_nonnull(strstr(text, ".SH OPTIONS"));
 	free(text);
+}
+END_TEST
+
+START_TEST(b_is_short_for_bootstrap_server)
+{
+	ck_assert_int_eq(parse(&jopt, "-b h:1"), -1);
+	ck_assert_str_eq(cmd_text(&a, "bootstrap-server"), "h:1");
+	ck_assert_int_eq(parse(&argparse, "-b h:2 one"), -1);
+	ck_assert_str_eq(cmd_text(&a, "bootstrap-server"), "h:2");
+}
+END_TEST
+
+START_TEST(sizes_become_plain_numbers)
+{
+	static const struct {
+		const char *text;
+		int64_t bytes;
+	} good[] = {{"0", 0}, {"-1", -1}, {"7B", 7}, {"50M", 50000000}, {"50mb", 50000000}, {"50 MB", 50000000},
+	    {"16Ki", 16384}, {"1GiB", 1 << 30}, {"1.5K", 1500}, {"0.000001T", 1000000}, {"2Ti", (int64_t)2 << 40},
+	    {"9223372036854775807", INT64_MAX}, {"8388607.999999Ti", 9223372036853676296}};
+	static const char *const bad[] = {"", "M", "-1M", "1.000", "1.M", ".5M", "1,5M", "5X", "5MM", "5iB", "5M/s", "1e6",
+	    "1.0000001T", "9223372036854775808", "8388608Ti", "9223372.036855T", "99999999999999999999K"};
+	int64_t n;
+
+	for (uint32_t i = 0; i < rk_countof(good); i++)
+		ck_assert_msg(cmd_size_parse(good[i].text, &n) == NULL && n == good[i].bytes, "%s", good[i].text);
+	for (uint32_t i = 0; i < rk_countof(bad); i++)
+		ck_assert_msg(cmd_size_parse(bad[i], &n) != NULL, "%s", bad[i]);
+	ck_assert_int_eq(parse(&jopt, "--size=2M"), -1);
+	ck_assert_str_eq(cmd_text(&a, "size"), "2000000");
+	ck_assert_int_eq(parse(&jopt, "--size 2Gi"), 1);
+	ck_assert_int_eq(parse(&jopt, "--count 2M"), 1);
+}
+END_TEST
+
+static const char *
+suggestion(const char *word)
+{
+	static const char *const names[] = {"bootstrap-controller", "bootstrap-server", "list", "partition", "partitions"};
+	struct cmd_suggestion s = {.word = rk_str_of(word)};
+
+	for (uint32_t i = 0; i < rk_countof(names); i++)
+		cmd_suggest(&s, names[i]);
+	return s.best == NULL ? "" : s.best;
+}
+
+START_TEST(only_similar_names_are_suggested)
+{
+	static const char *const cases[][2] = {{"lsit", "list"}, {"LIST", "list"}, {"partitons", "partitions"},
+	    {"bootstrap", "bootstrap-server"}, {"bootstrap.servers", "bootstrap-server"},
+	    {"controller", "bootstrap-controller"}, {"delete", ""}, {"l", ""}, {"", ""}};
+
+	for (uint32_t i = 0; i < rk_countof(cases); i++)
+		ck_assert_str_eq(suggestion(cases[i][0]), cases[i][1]);
+}
+END_TEST
+
+/* What a command with this exit status prints. The caller frees it. */
+static char *
+document(int *status, void (*then)(void))
+{
+	FILE *real = stdout;
+	char *text;
+	size_t len;
+
+	stdout = open_memstream(&text, &len);
+	cmd_out_begin(&a);
+	cmd_out_array("a");
+	cmd_out_str(NULL, (struct rk_str){"\"\n\0\xff\xc3\xa9", 6});
+	cmd_out_known(NULL, -1);
+	cmd_out_object(NULL);
+	cmd_out_key(rk_lit("k\\"));
+	cmd_out_double(NULL, 0.5);
+	cmd_out_end();
+	cmd_out_end();
+	cmd_out_ints("b", (const int32_t[]){1, 2}, 2);
+	if (then != NULL)
+		then();
+	*status = cmd_out_finish(*status);
+	fclose(stdout);
+	stdout = real;
+	return text;
+}
+
+START_TEST(json_is_printed_whole_or_not_at_all)
+{
+	static const char whole[] = "{\"a\":[\"\\\"\\u000a\\u0000\\ufffd\xc3\xa9\",null,{\"k\\\\\":0.5}],\"b\":[1,2]}\n";
+	static const struct {
+		const char *line;
+		int status;
+		void (*then)(void);
+		int final_status;
+		const char *text;
+	} cases[] = {{"--list --json", 0, NULL, 0, whole}, {"--topic t --json", 2, cmd_out_keep, 2, whole},
+	    {"--list --json", 2, NULL, 2, ""}, {"--list --json", 0, cmd_out_discard, 1, ""},
+	    {"--list", 0, cmd_out_discard, 0, ""}};
+
+	for (uint32_t i = 0; i < rk_countof(cases); i++) {
+		int status = cases[i].status;
+		ck_assert_int_eq(parse(&jopt, cases[i].line), -1);
+		char *text = document(&status, cases[i].then);
+		ck_assert_str_eq(text, cases[i].text);
+		ck_assert_int_eq(status, cases[i].final_status);
+		free(text);
+	}
+	ck_assert_int_eq(parse(&jopt, "--json --count 1"), 1);
 }
 END_TEST
 
@@ -173,6 +286,10 @@ main(void)
 	tcase_add_test(t, an_action_has_options_of_its_own);
 	tcase_add_test(t, combinations_are_refused_by_name);
 	tcase_add_test(t, a_manual_page_names_every_option);
+	tcase_add_test(t, b_is_short_for_bootstrap_server);
+	tcase_add_test(t, sizes_become_plain_numbers);
+	tcase_add_test(t, only_similar_names_are_suggested);
+	tcase_add_test(t, json_is_printed_whole_or_not_at_all);
 	suite_add_tcase(s, t);
 	r = srunner_create(s);
 	srunner_run_all(r, CK_NORMAL);

@@ -29,9 +29,9 @@ static const struct cmd_opt opts[] = {
 	"{\"partitions\": [{\"topic\": \"foo\", \"partition\": 1, \"replicas\": [1,2,3], \"log_dirs\": "
 	"[\"dir1\",\"any\",\"any\"]}], \"version\": 1}\n"
 	"log_dirs is optional. Each entry is \"any\" or an absolute path on that broker."},
-    {"replica-alter-log-dirs-throttle", CMD_LONG, 0, 0, 0, "replicaAlterLogDirsThrottle", "-1",
+    {"replica-alter-log-dirs-throttle", CMD_LONG, CMD_SIZE, 0, 0, "replicaAlterLogDirsThrottle", "-1",
 	"With --execute: the throttle for moves between a broker's log directories, in bytes per second."},
-    {"throttle", CMD_LONG, 0, 0, 0, "throttle", "-1",
+    {"throttle", CMD_LONG, CMD_SIZE, 0, 0, "throttle", "-1",
 	"With --execute: the throttle for moves between brokers, in bytes per second. --verify removes it when the "
 	"reassignments are complete."},
     {"timeout", CMD_LONG, 0, 0, 0, "timeout", "10000",

@@ -41,7 +41,7 @@ static const struct cmd_opt opts[] = {
 	"Move the drained replicas back to the broker. With --wait, also restore its leaders."},
     {"dry-run", CMD_FLAG, 0, 0, IN_DRAIN | IN_BALANCE, NULL, NULL,
 	"Print the plan, also as JSON for reassign-partitions, without executing it."},
-    {"throttle", CMD_LONG, 0, 0, IN_DRAIN | IN_BALANCE, "THROTTLE", NULL,
+    {"throttle", CMD_LONG, CMD_SIZE, 0, IN_DRAIN | IN_BALANCE, "THROTTLE", NULL,
 	"Replication throttle in bytes per second, for each broker and direction (default: none for drain, 50000000 "
 	"for balance). It is removed at the end; drain removes it only with --wait."},
     {"save", CMD_TEXT, 0, 0, IN_DRAIN, "FILE", NULL,

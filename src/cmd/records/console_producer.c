@@ -2,7 +2,7 @@
 #include "src/cmd/client/rd.h"
 
 static const struct cmd_opt opts[] = {
-    {"batch-size", CMD_INT, 0, 0, 0, "size", "16384",
+    {"batch-size", CMD_INT, CMD_SIZE, 0, 0, "size", "16384",
 	"Maximum size of a batch for one partition, in bytes (batch.size)."},
     {"bootstrap-server", CMD_TEXT, CMD_REQUIRED, 0, 0, "server to connect to", NULL,
 	"Brokers to connect to: host:port,..."},
@@ -17,9 +17,9 @@ static const struct cmd_opt opts[] = {
 	"The Java class that parses input lines. Only the default is supported."},
     {"max-block-ms", CMD_LONG, 0, 0, 0, "max block on send", "60000",
 	"How long a send can wait for metadata or buffer space, in milliseconds."},
-    {"max-memory-bytes", CMD_LONG, 0, 0, 0, "total memory in bytes", "33554432",
+    {"max-memory-bytes", CMD_LONG, CMD_SIZE, 0, 0, "total memory in bytes", "33554432",
 	"Maximum size of the records that wait to be sent, in bytes (buffer.memory)."},
-    {"max-partition-memory-bytes", CMD_INT, CMD_OLD, 0, 0, "memory in bytes per partition", "16384",
+    {"max-partition-memory-bytes", CMD_INT, CMD_OLD | CMD_SIZE, 0, 0, "memory in bytes per partition", "16384",
 	"Use --batch-size instead."},
     {"message-send-max-retries", CMD_INT, 0, 0, 0, NULL, "3",
 	"How many times a failed batch is retried (retries)."},
@@ -42,7 +42,7 @@ static const struct cmd_opt opts[] = {
     {"request-timeout-ms", CMD_INT, 0, 0, 0, "request timeout ms", "1500",
 	"How long to wait for an acknowledgement, in milliseconds."},
     {"retry-backoff-ms", CMD_LONG, 0, 0, 0, NULL, "100", "How long to wait before a retry, in milliseconds."},
-    {"socket-buffer-size", CMD_INT, 0, 0, 0, "size", "102400",
+    {"socket-buffer-size", CMD_INT, CMD_SIZE, 0, 0, "size", "102400",
 	"The size of the socket's send buffer, in bytes."},
     {"sync", CMD_FLAG, 0, 0, 0, NULL, NULL,
 	"Wait for each record's acknowledgement before the next line is read."},

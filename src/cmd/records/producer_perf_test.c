@@ -33,7 +33,7 @@ static const struct cmd_opt opts[] = {
 	"How keys are chosen: none (no keys), range (round-robin over the key range) or random."},
     {"random-seed", CMD_LONG, 0, 0, 0, "RANDOM-SEED", "0",
 	"The random seed. The same seed gives the same payloads and keys as in Kafka's tool."},
-    {"record-size", CMD_INT, 0, 0, 0, "RECORD-SIZE", NULL, "The size of each record, in bytes."},
+    {"record-size", CMD_INT, CMD_SIZE, 0, 0, "RECORD-SIZE", NULL, "The size of each record, in bytes."},
     {"payload-file", CMD_TEXT, 0, 0, 0, "PAYLOAD-FILE", NULL,
 	"A file of payloads, of which one is chosen at random each time."},
     {"payload-monotonic", CMD_FLAG, 0, 0, 0, NULL, NULL, "Use an increasing number as the payload."},

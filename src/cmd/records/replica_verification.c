@@ -12,9 +12,11 @@
 #include "src/cmd/client/view.h"
 
 static const struct cmd_opt opts[] = {
-    {"broker-list", CMD_TEXT, CMD_REQUIRED, 0, 0, "hostname:port,...,hostname:port", NULL,
+    {"broker-list", CMD_TEXT, CMD_REQUIRED, 'b', 0, "hostname:port,...,hostname:port", NULL,
 	"Brokers to connect to: host:port,..."},
-    {"fetch-size", CMD_INT, 0, 0, 0, "bytes", "1048576",
+    {"command-config", CMD_TEXT, 0, 0, 0, "config file", NULL,
+	"Properties file with client configs, such as TLS and SASL settings."},
+    {"fetch-size", CMD_INT, CMD_SIZE, 0, 0, "bytes", "1048576",
 	"Maximum bytes to fetch from one partition in one request."},
     {"max-wait-ms", CMD_INT, 0, 0, 0, "ms", "1000", "How long a fetch request can wait for records, in milliseconds."},
     {"report-interval-ms", CMD_LONG, 0, 0, 0, "ms", "30000", "The interval between reports, in milliseconds."},
@@ -212,7 +214,7 @@ ask(struct job *j, struct cmd_client *c, const struct cmd_broker *b)
 		cmd_client_close(c);
 		snprintf(address, sizeof address, "%s:%d", rk_str_copy(host, sizeof host, b->host),
 		    b->port);
-		if (!cmd_client_open(c, address, NULL, false)) {
+		if (!cmd_client_open_as(c, address, &j->c.props, false)) {
 			cmd_fail(j->a, "broker %d: %s", b->id, c->why);
 			return;
 		}
@@ -372,7 +374,7 @@ run(struct cmd_args *a)
 		return cmd_usage(a, "Please provide valid host:port like host1:9091,host2:9092\n");
 	fputs("This tool is deprecated in Kafka and may be removed in a future major release.\n",
 	    stderr);
-	if (cmd_client_open(&j.c, servers, NULL, false))
+	if (cmd_client_open(&j.c, servers, cmd_text(a, "command-config"), false))
 		rc = verify(&j);
 	else
 		rc = cmd_fail(a, "%s", j.c.why);
