@@ -1,8 +1,9 @@
 /* misnamed.c - keys that ask for protection and have no effect because of their names.
  *
  * An unknown key is normally a warning. It is an error if it is recognizably a key that restricts access (misspelled,
- * in upper case, with a foreign prefix, or for the wrong listener) and the restriction is not in force. Only the file,
- * the environment and the command line are examined, so a stored dynamic config never stops a start. */
+ * in upper case, with a foreign prefix, or for the wrong listener) and the restriction is not in force, but would be
+ * with the correct name. Only the file, the environment and the command line are examined, so a stored dynamic config
+ * never stops a start. */
 #include "base/formats/text.h"
 #include "src/config/guard.h"
 #include "src/config/inside.h"
@@ -121,6 +122,34 @@ for_other_nodes(const struct conf *c, const char *name)
 	return rest != name && conf_protocol(c, listener) >= 0;
 }
 
+/* Whether a key for all listeners belongs to TLS or SASL, and this node neither accepts nor makes such connections. */
+static bool
+for_unused_protocol(const struct conf *c, const struct intent *in)
+{
+	struct rk_str key = rk_str_of(in->restriction->key);
+	bool tls = conf_begins(key, "ssl."), sasl = conf_begins(key, "sasl.") || rk_str_is(key, "connections.max.reauth.ms");
+	bool (*uses)(const struct conf_listener *) = tls ? has_tls : conf_logs_in;
+	struct conf_listener remote;
+
+	if (in->scope[0] != '\0' || (!tls && !sasl))
+		return false;
+	for (uint32_t i = 0; i < c->listener_count; i++)
+		if (uses(&c->listener[i]))
+			return false;
+	return !(conf_reaches(c, true, &remote) && uses(&remote)) && !(conf_reaches(c, false, &remote) && uses(&remote));
+}
+
+/* Example files for Kafka often have ssl.enabled.mechanisms next to sasl.enabled.mechanisms. The operator has chosen the
+ * mechanisms then, and every SASL listener authenticates its clients whichever list applies. */
+static bool
+mechanisms_are_chosen(const struct conf *c, const struct intent *in)
+{
+	const char *key = in->restriction->key;
+
+	return in->scope[0] == '\0' && strcmp(key, "sasl.enabled.mechanisms") == 0
+	    && c->slot[conf_index(conf_row_find(CONF_BROKERS, rk_str_of(key)))].file != NULL;
+}
+
 static bool
 in_force(const struct conf *c, const struct conf_extra *e, const struct intent *in)
 {
@@ -184,7 +213,8 @@ conf_misnamed_protection(const struct conf *c, enum rk_level level, struct conf_
 	for (const struct conf_extra *e = c->extra; e != NULL; e = e->next) {
 		const char *value = e->slot.file;
 		if (value == NULL || value[0] == '\0' || !read_intent(c, e->name, &in)
-		    || strcasecmp(value, in.restriction->lax) == 0 || for_other_nodes(c, e->name) || in_force(c, e, &in))
+		    || strcasecmp(value, in.restriction->lax) == 0 || for_other_nodes(c, e->name) || in_force(c, e, &in)
+		    || for_unused_protocol(c, &in) || mechanisms_are_chosen(c, &in))
 			continue;
 		report(e, &in, level, notes);
 		count++;

@@ -115,11 +115,52 @@ START_TEST(a_slip_is_named_with_what_was_meant)
 	};
 
 	for (uint32_t i = 0; i < rk_countof(slip); i++) {
-		ck_assert_msg(!READ(slip[i][0]), "%s is taken", slip[i][0]);
+		bool starts = READ(slip[i][0]);
 		ck_assert_str_eq(said, rk_arena_print(&arena,
-		    "the environment variable %.*s matches no config: use %s, or remove it",
-					   (int)strcspn(slip[i][0], "="), slip[i][0], slip[i][1]).at);
+		    "the environment variable %.*s matches no config%s: use %s, or remove it",
+		    (int)strcspn(slip[i][0], "="), slip[i][0], starts ? " and is ignored" : "", slip[i][1]).at);
 	}
+}
+END_TEST
+
+START_TEST(a_misspelling_stops_the_start_only_where_it_matters)
+{
+	static char roles[] = "KAFKA_PROCESS_ROLES=broker", plain[] = "KAFKA_LISTENERS=PLAINTEXT://:1",
+	    tls[] = "KAFKA_LISTENERS=A://:1,B://:2", sasl[] = "KAFKA_ADVERTISED_LISTENERS=c://c:1",
+	    map[] = "KAFKA_LISTENER_SECURITY_PROTOCOL_MAP=A:PLAINTEXT, B:SSL,C:SASL_PLAINTEXT,SASL_SSL:SASL_SSL";
+	/* The variable; a setting with which it is a warning (NULL: none); a setting with which it is an error. */
+	static char *const cases[][3] = {
+	    {"KAFKA_NUM_PARTITONS=3", sasl, NULL},
+	    {"KAFKA_CFG_NODE_ID=1", tls, NULL},
+	    {"CLUSTERID=x", tls, NULL},
+	    {"KAFKA_AUTHORISER_CLASS_NAME=", tls, NULL},
+	    {"KAFKA_LISTENER_NAME_B_MAX_CONECTIONS=5", tls, NULL},
+	    {"KAFKA_SSL_ENABLED_MECHANISMS=PLAIN", tls, sasl},
+	    {"KAFKA_SSL_ENABLED_MECHANISMS=PLAIN", plain, "KAFKA_LISTENERS=${env:L}"},
+	    {"KAFKA_CONNECTIONS_MAX_REAUTH_MSS=5", tls, "KAFKA_CONTROLLER_LISTENER_NAMES=C"},
+	    {"KAFKA_LISTENER_NAME_C_PLAIN_SASL_JASS_CONFIG=x", plain, sasl},
+	    {"KAFKA_SSL_CLEINT_AUTH=required", sasl, tls},
+	    {"KAKFA_SSL_CLIENT_AUTH=required", plain, "KAFKA_LISTENERS=SSL://:1"},
+	    {"KAFKA_SSL_TRUSTSTORE_FILNAME=a", plain, tls},
+	    {"KAFKA_SUPER_USER=User:a", tls, "KAFKA_AUTHORIZER_CLASS_NAME=a"},
+	    {"KAFKA_ADVERTISED_LISTNERS=SSL://a:1", plain, roles},
+	    {"KAFKA_CONTROLLER_QUORUM_VOTER=1@a:1", roles, plain},
+	    {"KAFKA_PROCESS_ROLE=broker", NULL, plain},
+	    {"KAFKA_LISTNERS=SSL://:1", NULL, roles},
+	    {"KAFKA_AUTHORISER_CLASS_NAME=a", NULL, plain},
+	    {"KAFKA_CFG_LISTENER_NAME_A_SSL_CLIENT_AUTH=required", NULL, plain},
+	};
+
+	for (uint32_t i = 0; i < rk_countof(cases); i++)
+		for (uint32_t k = 1; k <= 2; k++) {
+			if (cases[i][k] == NULL)
+				continue;
+			ck_assert_msg(READ(cases[i][0], cases[i][k], map) == (k == 1), "%s %s", cases[i][0], cases[i][k]);
+			ck_assert_ptr_nonnull(strstr(said, "matches no config"));
+		}
+	cmd_props_set(&file, "listeners", "SASL_SSL://:1");
+	ck_assert(!READ("KAFKA_SSL_ENABLED_MECHANISMS=PLAIN"));
+	ck_assert(READ("KAFKA_SSL_ENABLED_MECHANISMS=PLAIN", plain));
 }
 END_TEST
 
@@ -181,9 +222,11 @@ START_TEST(secrets_come_from_their_folder)
 	ck_assert(READ("KAFKA_SSL_KEYSTORE_FILENAME=a", "KAFKA_SSL_KEY_CREDENTIALS=a"));
 	ck_assert_str_eq(get("ssl.keystore.location"), there);
 	ck_assert_str_eq(get("ssl.key.password"), "se\\same");
-	ck_assert(!READ("KAFKA_SSL_TRUSTSTORE_FILENAME=b"));
+	ck_assert(READ("KAFKA_SSL_TRUSTSTORE_FILENAME=b"));
+	ck_assert_ptr_nonnull(strstr(said, "KAFKA_SSL_TRUSTSTORE_FILENAME is ignored, because no listener uses TLS"));
+	ck_assert(!READ("KAFKA_SSL_TRUSTSTORE_FILENAME=b", "KAFKA_LISTENERS=SSL://:1"));
 	ck_assert_ptr_nonnull(strstr(said, "KAFKA_SSL_TRUSTSTORE_FILENAME: /etc/kafka/secrets/b does not exist"));
-	ck_assert(!READ("KAFKA_SSL_KEY_CREDENTIALS=b"));
+	ck_assert(!READ("KAFKA_SSL_KEY_CREDENTIALS=b", "KAFKA_LISTENERS=SSL://:1"));
 	ck_assert(!READ("KAFKA_SSL_KEY_CREDENTIALS=a", "KAFKA_SSL_KEY_PASSWORD=other"));
 	ck_assert_str_eq(said, "KAFKA_SSL_KEY_CREDENTIALS and KAFKA_SSL_KEY_PASSWORD both set ssl.key.password: remove one");
 }
@@ -219,7 +262,8 @@ main(void)
 {
 	const TTest *const all[] = {underscores_are_dots_underscores_and_dashes,
 	    a_value_is_read_as_in_a_file_and_may_have_lines,
-	    a_slip_is_named_with_what_was_meant, what_is_meant_for_others_is_left_to_them,
+	    a_slip_is_named_with_what_was_meant, a_misspelling_stops_the_start_only_where_it_matters,
+	    what_is_meant_for_others_is_left_to_them,
 	    without_roles_or_a_file_it_is_a_cluster_of_one, listeners_follow_from_those_advertised,
 	    a_volume_in_kafkas_place_is_used, secrets_come_from_their_folder, a_message_is_traced_to_its_variable,
 	    there_is_a_limit};

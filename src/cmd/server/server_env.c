@@ -28,7 +28,8 @@ cmd_server_env(struct cmd_server *s)
 
 	if (s->path == NULL && access(MOUNTED, F_OK) == 0)
 		s->path = MOUNTED;
-	s->vars = (struct cmd_vars){.arena = &s->arena, .world = cmd_world(), .all = environ};
+	s->vars = (struct cmd_vars){.arena = &s->arena, .world = cmd_world(), .all = environ,
+	    .override = s->override, .overrides = s->overrides};
 	good = s->path == NULL || cmd_props_load(&file, s->path, why, sizeof why);
 	if (!good)
 		rk_say(RK_ERROR, "%s. Specify a server.properties that user %u can read, or omit the file.",

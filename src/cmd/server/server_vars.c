@@ -39,6 +39,33 @@ static const char *const alone[][2] = {
     {"share.coordinator.state.topic.min.isr", "1"},
 };
 
+/* When a misspelled variable for a key stops the start. Any other misspelling is a warning. */
+enum when { ALWAYS, WITH_TLS, WITH_SASL, WITH_AUTHORIZER, WITHOUT_LISTENERS, WITHOUT_ROLES };
+static const struct essential {
+	const char *prefix; /* of the key, after a listener's and a mechanism's name */
+	enum when when;
+} essentials[] = {
+    {"listeners", ALWAYS},
+    {"listener.security.protocol.map", ALWAYS},
+    {"inter.broker.listener.name", ALWAYS},
+    {"security.inter.broker.protocol", ALWAYS},
+    {"authorizer.class.name", ALWAYS},
+    {"principal.builder.class", ALWAYS},
+    {"alter.config.policy.class.name", ALWAYS},
+    {"create.topic.policy.class.name", ALWAYS},
+    {"rookery.audit", ALWAYS},
+    {"ssl.", WITH_TLS},
+    {"sasl.", WITH_SASL},
+    {"connections.max.reauth.ms", WITH_SASL},
+    {"delegation.token.", WITH_SASL},
+    {"super.users", WITH_AUTHORIZER},
+    {"allow.everyone.if.no.acl.found", WITH_AUTHORIZER},
+    {"advertised.listeners", WITHOUT_LISTENERS}, /* the default would be a PLAINTEXT listener */
+    {"process.roles", WITHOUT_ROLES},            /* the default would be a cluster of one */
+    {"controller.quorum.voters", WITHOUT_ROLES},
+    {"controller.quorum.bootstrap.servers", WITHOUT_ROLES},
+};
+
 #define WRONG(e, ...) ((e)->errors++, rk_say(RK_ERROR, __VA_ARGS__))
 
 /* --- names */
@@ -126,16 +153,148 @@ setting_in(struct rk_arena *a, const char *key)
 	return near != NULL ? near : is_key(key) || strncmp(key, "listener.name.", 14) == 0 ? key : NULL;
 }
 
-/* Beside the right name a similar one is somebody's own, and no slip: false. */
-static bool
-mistyped(struct cmd_vars *e, const char *name, const char *right)
+/* --- misspelled names */
+
+/* The value in "name=value"; NULL if the pair has another name. */
+static const char *
+value_if_named(const char *pair, const char *name)
 {
-	size_t len = strlen(right);
+	size_t len = strlen(name);
+
+	return strncmp(pair, name, len) == 0 && pair[len] == '=' ? pair + len + 1 : NULL;
+}
+
+/* The value of the variable that sets a key of words and dots, in any spelling that key_of accepts. */
+static const char *
+variable_for(const struct cmd_vars *e, const char *key)
+{
+	for (char *const *v = e->all; *v != NULL; v++) {
+		if (strncmp(*v, PREFIX, sizeof PREFIX - 1) != 0)
+			continue;
+		const char *name = *v + sizeof PREFIX - 1, *k = key;
+		while (*k != 0 && *k == (*name == '_' ? '.' : tolower((unsigned char)*name)))
+			k++, name++;
+		if (*k == 0 && *name == '=')
+			return name + 1;
+	}
+	return NULL;
+}
+
+/* The text that the command line, the environment or the file has for a key; "" if none has one. It does not depend
+ * on which variables have been read so far. */
+static const char *
+configured(const struct cmd_vars *e, const char *key)
+{
+	const char *value = NULL;
+
+	for (uint32_t i = e->overrides; i > 0 && value == NULL; i--)
+		value = value_if_named(e->override[i - 1], key);
+	if (value == NULL)
+		value = variable_for(e, key);
+	if ((value == NULL || *value == 0) && e->file != NULL)
+		value = cmd_props_get(e->file, key);
+	return value == NULL ? "" : value;
+}
+
+/* The next item of a list of "NAME" or "NAME:REST". Returns false at the end of the list. */
+static bool
+next_item(const char **list, struct rk_str *name, struct rk_str *rest)
+{
+	size_t len = strcspn(*list, ","), name_len = strcspn(*list, ",:");
+
+	if (**list == 0)
+		return false;
+	*name = rk_str_trim((struct rk_str){*list, (int32_t)name_len});
+	*rest = (struct rk_str){*list + name_len, (int32_t)(len - name_len)};
+	*list += len + ((*list)[len] == ',');
+	return true;
+}
+
+static bool
+has_word(struct rk_str text, const char *word)
+{
+	size_t len = strlen(word);
+
+	for (int32_t at = 0; at + (int32_t)len <= text.len; at++)
+		if (strncasecmp(text.at + at, word, len) == 0)
+			return true;
+	return false;
+}
+
+/* Whether the security protocol of a listener in the list contains the word. Protocol maps often have unused entries,
+ * so only the entries of these listeners count. A list that cannot be judged here counts as a match. */
+static bool
+list_uses(const char *list, const char *map, const char *word)
+{
+	struct rk_str listener, name, protocol;
+
+	if (strpbrk(list, "$\\") != NULL || strpbrk(map, "$\\") != NULL)
+		return true; /* placeholders and escapes */
+	for (uint32_t count = 0; next_item(&list, &listener, &protocol); count++) {
+		bool mapped = false;
+		for (const char *entries = map; !mapped && next_item(&entries, &name, &protocol);)
+			mapped = name.len == listener.len && strncasecmp(name.at, listener.at, (size_t)name.len) == 0;
+		if (count == CONF_LISTENERS || has_word(mapped ? protocol : listener, word))
+			return true;
+	}
+	return false;
+}
+
+/* Whether this node accepts or makes connections with "SSL" or "SASL". */
+static bool
+node_uses(const struct cmd_vars *e, const char *word)
+{
+	const char *map = configured(e, "listener.security.protocol.map");
+
+	return list_uses(configured(e, "listeners"), map, word) || list_uses(configured(e, "advertised.listeners"), map, word)
+	    || list_uses(configured(e, "controller.listener.names"), map, word);
+}
+
+static bool
+applies(const struct cmd_vars *e, enum when when)
+{
+	switch (when) {
+	case WITH_TLS: return node_uses(e, "SSL");
+	case WITH_SASL: return node_uses(e, "SASL");
+	case WITH_AUTHORIZER: return *configured(e, "authorizer.class.name") != 0;
+	case WITHOUT_LISTENERS: return *configured(e, "listeners") == 0;
+	case WITHOUT_ROLES: return *configured(e, "process.roles") == 0;
+	case ALWAYS: break;
+	}
+	return true;
+}
+
+static bool
+is_essential(const struct cmd_vars *e, const char *key)
+{
+	bool scoped = strncmp(key, "listener.name.", 14) == 0;
+
+	if (scoped && strstr(key, ".ssl.client.auth") != NULL)
+		return true; /* on a listener without TLS, the correct name is an error too */
+	for (const struct essential *row = essentials; row < essentials + rk_countof(essentials); row++) {
+		const char *found = strstr(key, row->prefix);
+		if ((found == key || (scoped && found != NULL)) && applies(e, row->when))
+			return true;
+	}
+	return false;
+}
+
+/* Reports a variable that was meant for the key (NULL: for CLUSTER_ID). Returns false if the correct variable is set
+ * too, because then the similar name has some other purpose. */
+static bool
+mistyped(struct cmd_vars *e, const char *name, const char *text, const char *key)
+{
+	const char *right = key == NULL ? "CLUSTER_ID" : variable_of(e->arena, key);
 
 	for (char *const *v = e->all; *v != NULL; v++)
-		if (strncmp(*v, right, len) == 0 && (*v)[len] == '=')
+		if (value_if_named(*v, right) != NULL)
 			return false;
-	WRONG(e, "the environment variable %s matches no config: use %s, or remove it", name, right);
+	if (key != NULL && *text != 0 && is_essential(e, key)) {
+		WRONG(e, "the environment variable %s matches no config: use %s, or remove it", name, right);
+		return true;
+	}
+	rk_say(RK_WARN, "the environment variable %s matches no config and is ignored: use %s, or remove it", name, right);
+	e->ignored++;
 	return true;
 }
 
@@ -148,15 +307,15 @@ is_nearly(const char *text, const char *word)
 
 /* A variable of somebody else, unless the slip is in its first word. */
 static void
-look_at_other(struct cmd_vars *e, const char *name)
+look_at_other(struct cmd_vars *e, const char *name, const char *text)
 {
 	const char *key = key_of(e->arena, name), *dot = strchrnul(key, '.'), *rest = dot + (*dot != 0);
 	const char *first = rk_arena_str(e->arena, (struct rk_str){key, (int32_t)(dot - key)}).at;
 
 	if (strcmp(key, "clusterid") == 0 || (is_nearly(first, "cluster") && strcmp(rest, "id") == 0))
-		(void)mistyped(e, name, "CLUSTER_ID");
+		(void)mistyped(e, name, text, NULL);
 	else if (is_nearly(first, "kafka") && (is_key(rest) || strncmp(rest, "listener.name.", 14) == 0))
-		(void)mistyped(e, name, variable_of(e->arena, rest));
+		(void)mistyped(e, name, text, rest);
 }
 
 /* --- values */
@@ -229,7 +388,9 @@ take_secret(struct cmd_vars *e, const char *name, const struct secret *s, const 
 		value = e->world->file(e->world->arg, path, e->arena, &why);
 	else if (!e->world->exists(e->world->arg, path))
 		why = rk_arena_print(e->arena, "%s does not exist", path);
-	if (why.len >= 0)
+	if (why.len >= 0 && !node_uses(e, "SSL"))
+		rk_say(RK_WARN, "%s is ignored, because no listener uses TLS: %.*s", name, why.len, why.at);
+	else if (why.len >= 0)
 		WRONG(e, "%s: %.*s. Mount the directory that contains the file on " SECRETS, name, why.len, why.at);
 	else
 		set(e, name, s->key, rk_arena_str(e->arena, rk_str_trim(value)).at);
@@ -243,7 +404,7 @@ take(struct cmd_vars *e, const char *name, const char *text)
 
 	if (strncmp(key, "cfg.", 4) == 0) /* as another maker's image has them */
 		right = setting_in(e->arena, key + 4);
-	if (right != NULL && mistyped(e, name, variable_of(e->arena, right)))
+	if (right != NULL && mistyped(e, name, text, right))
 		return;
 	if (*key == 0 || strcmp(key, "cluster.id") == 0)
 		rk_say(RK_WARN, "%s is ignored, as in Kafka's image; set the cluster ID with CLUSTER_ID", name);
@@ -346,23 +507,25 @@ cmd_vars_read(struct cmd_vars *e, const struct cmd_props *file)
 	char why[100];
 	struct cmd_regex *others = cmd_regex_new(not_settings, why, sizeof why);
 
+	e->file = file;
 	e->at = rk_arena_get(e->arena, CMD_VARS_MAX + OURS, sizeof *e->at);
 	rk_assert(others != NULL && e->at != NULL);
-	for (char *const *v = e->all; *v != NULL && e->count + e->errors <= CMD_VARS_MAX; v++) {
+	for (char *const *v = e->all; *v != NULL && e->count + e->errors + e->ignored <= CMD_VARS_MAX; v++) {
 		const char *is = strchr(*v, '=');
 		if (is == NULL || is - *v > RK_TEXT_NEAR)
 			continue;
 		struct rk_str name = rk_arena_str(e->arena, (struct rk_str){*v, (int32_t)(is - *v)});
 		if (strncmp(name.at, PREFIX, sizeof PREFIX - 1) != 0)
-			look_at_other(e, name.at);
+			look_at_other(e, name.at, is + 1);
 		else if (is_key(key_of(e->arena, name.at + sizeof PREFIX - 1)) || !cmd_regex_is(others, name))
 			take(e, name.at, is + 1);
 	}
 	cmd_regex_free(others);
-	if (e->count > CMD_VARS_MAX)
+	if (e->count + e->ignored > CMD_VARS_MAX)
 		WRONG(e, "more than %d variables begin with " PREFIX ": put the settings into a file", CMD_VARS_MAX);
 	if (e->errors == 0)
 		fill_in(e, file);
+	e->file = NULL;
 	return e->errors == 0;
 }
 
