@@ -626,6 +626,35 @@ access_may_any(const struct access_book *b, const struct access_who *who, enum a
 	return false;
 }
 
+/* True if the operation is allowed on the names that this ACL is the most specific one for. */
+static bool
+allowed_under(struct asked q, const struct access_acl *a)
+{
+	uint64_t hash;
+	bool denied = a->pattern == ACCESS_LITERAL ? read_all(&q, a->kind, a->name) != NULL
+	    : read_prefixes(&q, a->kind, a->name, &hash) != NULL;
+
+	return !denied && q.allows != NULL;
+}
+
+bool
+access_may_all(const struct access_book *b, const struct access_who *who, enum access_op op, enum access_kind kind)
+{
+	if (b == NULL || is_super(b, who->principal))
+		return true;
+	struct asked q = asked(b, who, op);
+	if (!b->ready || read_star(&q, kind) != NULL || (q.allows == NULL && (q.touched || !b->everyone)))
+		return false;
+	/* Names without ACLs of their own are allowed. After an ALLOW on "*", only a DENY can make an exception. */
+	for (uint32_t i = 0; i < b->ids.size; i++)
+		for (struct hook *n = b->ids.at[i]; n != NULL; n = n->next) {
+			const struct access_acl *a = &rk_of(n, struct entry, hook)->acl;
+			if (a->kind == kind && (q.allows == NULL || a->permission == ACCESS_DENY) && !allowed_under(q, a))
+				return false;
+		}
+	return true;
+}
+
 int32_t
 access_ops_of(const struct access_book *b, const struct access_who *who, enum access_kind kind, struct rk_str name)
 {

@@ -79,6 +79,39 @@ START_TEST(an_allow_implies_what_a_deny_does_not)
 }
 END_TEST
 
+#define MAY_ALL(op, kind) access_may_all(book, alice, ACCESS_##op, ACCESS_##kind)
+
+START_TEST(all_resources_need_a_wildcard_and_no_deny)
+{
+	ck_assert(access_may_all(NULL, alice, ACCESS_READ, ACCESS_TOPIC));
+	ACL(ALLOW, "User:alice", "*", READ, TOPIC, PREFIXED, "*");
+	ACL(ALLOW, "User:alice", "10.9.9.9", READ, TOPIC, LITERAL, "*");
+	ck_assert(!MAY_ALL(READ, TOPIC));
+	ACL(ALLOW, "User:alice", "*", READ, TOPIC, LITERAL, "*");
+	ACL(DENY, "User:bob", "*", ALL, TOPIC, LITERAL, "t");
+	ACL(DENY, "User:alice", "10.9.9.9", ALL, TOPIC, LITERAL, "t");
+	ck_assert(MAY_ALL(READ, TOPIC) && MAY_ALL(DESCRIBE, TOPIC) && !MAY_ALL(WRITE, TOPIC) && !MAY_ALL(READ, GROUP));
+	ACL(DENY, "User:*", "*", READ, TOPIC, PREFIXED, "secret-");
+	ck_assert(!MAY_ALL(READ, TOPIC) && MAY_ALL(DESCRIBE, TOPIC));
+	ACL(DENY, "User:alice", "*", DESCRIBE, TOPIC, LITERAL, "hidden");
+	ck_assert(!MAY_ALL(DESCRIBE, TOPIC));
+}
+END_TEST
+
+START_TEST(an_open_cluster_allows_all_resources_until_one_has_other_users)
+{
+	access_book_free(book);
+	book = access_book_new(rk_lit(""), true);
+	ck_assert(!MAY_ALL(READ, TOPIC));
+	access_book_ready(book);
+	ACL(ALLOW, "User:alice", "*", READ, TOPIC, LITERAL, "pay-");
+	ck_assert(MAY_ALL(READ, TOPIC) && !MAY_ALL(WRITE, TOPIC) && MAY_ALL(READ, GROUP));
+	ACL(ALLOW, "User:bob", "*", READ, TOPIC, PREFIXED, "pay-");
+	ACL(ALLOW, "User:bob", "*", READ, GROUP, LITERAL, "*");
+	ck_assert(!MAY_ALL(READ, TOPIC) && !MAY_ALL(READ, GROUP));
+}
+END_TEST
+
 START_TEST(patterns_touch_what_begins_with_them)
 {
 	ACL(ALLOW, "User:alice", "*", READ, TOPIC, PREFIXED, "pay-");
@@ -317,6 +350,8 @@ main(void)
 	const TTest *const all[] = { who_has_no_acl_may_nothing,
 		super_users_may_everything_and_before_the_acls_are_read, an_allow_implies_what_a_deny_does_not,
 		patterns_touch_what_begins_with_them, hosts_are_texts_stars_or_ranges,
+		all_resources_need_a_wildcard_and_no_deny,
+		an_open_cluster_allows_all_resources_until_one_has_other_users,
 		a_removed_acl_leaves_no_trace, any_topic_at_all_needs_one_that_no_deny_covers,
 		operations_are_bits_of_what_is_allowed, an_index_decides_as_reading_everything_does,
 		a_decision_among_ten_thousand_costs_a_microsecond_at_most };
