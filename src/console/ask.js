@@ -27,7 +27,7 @@ const ask = (what, broker, request) => post(what, { broker, request });
 
 let errors;
 // Throws what an error code means.
-async function good(part, what) {
+export async function good(part, what) {
 	if (!part.error_code)
 		return part;
 	errors ??= await post('errors');
@@ -169,24 +169,6 @@ export async function measured(all, c) {
 		t.growth = pace('bytes ' + t.id, t.bytes);
 	}
 	return { list, by: new Map(list.map(t => [t.name, t])), troubles };
-}
-
-// Up to count records from an offset on.
-export async function records(part, offset, count) {
-	const all = { list: [], next: offset, troubles: [] };
-	for (let tries = 0; tries < 10 && all.list.length < count; tries++) {
-		const got = await good(await post('Fetch', { broker: part.leader, records: count - all.list.length,
-			request: { topics: [{ topic: part.topic, partitions: [{ partition: part.index, fetch_offset: all.next }] }] } }),
-		'these messages');
-		all.list.push(...got.records);
-		if (got.trouble)
-			all.troubles.push(`The batch before offset ${got.next} cannot be shown: ${got.trouble}.`);
-		const stuck = got.next === all.next;
-		all.next = got.next;
-		if (stuck || got.next >= got.high_watermark)
-			break;
-	}
-	return all;
 }
 
 // --- groups

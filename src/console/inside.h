@@ -14,6 +14,7 @@ struct page {
 	struct node_visits *visits;
 	struct rk_list calls;
 	uint32_t asks, logins;   /* of the calls */
+	uint32_t searches;       /* likewise */
 	struct rk_list sessions; /* the longest unused first */
 	uint32_t session_count;
 };
@@ -32,8 +33,8 @@ struct page_call {
 	const struct kp_api *api;
 	const void *res;
 	int16_t version;
-	int32_t broker, most;
-	int64_t offset;
+	int32_t broker;
+	struct page_scan scan; /* of a Fetch */
 	char *json; /* out, in one piece */
 	struct page_login *login;
 };
@@ -41,6 +42,11 @@ struct page_call {
 /* --- page.c: both end the call */
 void page_answer(struct page_call *, int status); /* with its out */
 void page_refuse(struct page_call *, int status, const char *fmt, ...) rk_format(3, 4);
+
+/* --- fetch.c */
+/* Turns the request into a consumer's bounded Fetch, and sets the call's scan. Returns NULL, or what is invalid. */
+const char *page_fetch_prepare(struct page_call *, void *request, const struct rk_json *);
+void page_fetch_print(struct page_call *); /* converts res to out; on a worker */
 
 /* --- door.c */
 /* Why this question gets no answer, whoever asks it; NULL: it may. */

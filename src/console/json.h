@@ -3,6 +3,7 @@
 #define PAGE_JSON_H
 #include "base/formats/json.h"
 #include "protocol/codec.h"
+#include "src/console/filter.h"
 
 /* --- json.c */
 /* A message out of an object that has its fields by name; those left out have their defaults. It can be written in
@@ -12,7 +13,14 @@ struct rk_str page_message(const struct kp_desc *, int16_t min, int16_t max, con
 
 /* --- records.c */
 enum { PAGE_RECORDS_MAX = 500, PAGE_SHOWN = 64 << 10, PAGE_HEADERS = 64, PAGE_PLAIN_MAX = 64 << 20 };
-/* Up to most records from that offset on, as members of an object: "records", "next" (the offset to go on at), and
- * "trouble" when the batch before that cannot be read. Any bytes; any thread. */
-void page_records(const uint8_t *batches, size_t len, int64_t offset, int32_t most, struct rk_out *);
+enum { PAGE_STEP_BYTES = 16 << 20 }; /* no further batch is read after so many decompressed bytes */
+struct page_scan {
+	int64_t offset, end;              /* the range of offsets; end is exclusive */
+	int32_t records_max;
+	const struct page_filter *filter; /* NULL: every record matches */
+};
+/* Writes the first matching records as members of an object: "records"; "next", the offset to continue at; "trouble"
+ * if the batch before that offset cannot be read; "scanned_bytes" and "scanned_records"; and, if any record was
+ * scanned, "first_timestamp" and "last_timestamp". Accepts any bytes, on any thread. */
+void page_records(const uint8_t *batches, size_t len, const struct page_scan *, struct rk_out *);
 #endif

@@ -1,14 +1,14 @@
 /* page.c - a question from its JSON to its answer's. */
 #include "base/mem.h"
-#include "protocol/gen/fetch.h"
 #include "protocol/gen/keys.h"
 #include "src/console/inside.h"
 
 enum {
 	ASKS_MAX = 32,
+	SEARCHES_MAX = 8,      /* Fetch requests with a filter, which are counted apart */
 	MEMORY = 64 << 20,     /* of one question and its answer */
-	FETCH_BYTES = 1 << 20, /* or one batch */
 	LANE = 0x70616765,     /* one worker for all answers */
+	SEARCH_LANE,           /* and one for all searches, so that they delay no other view */
 };
 
 /* --- the files */
@@ -77,21 +77,6 @@ page_refuse(struct page_call *c, int status, const char *fmt, ...)
 
 /* --- Kafka's requests */
 
-static void
-print_fetched(struct page_call *c, const struct kp_fetch_res *res)
-{
-	if (res->responses.len != 1 || res->responses.at[0].partitions.len != 1) { /* a quota has it wait */
-		rk_out_print(&c->out, "{\"error_code\":%d}", res->error_code != 0 ? res->error_code
-		    : rk_err_wire(RK_THROTTLING_QUOTA_EXCEEDED));
-		return;
-	}
-	const struct kp_fetch_res_responses_partitions *p = res->responses.at[0].partitions.at;
-	rk_out_print(&c->out, "{\"error_code\":%d,\"high_watermark\":%" PRId64 ",\"log_start_offset\":%" PRId64 ",",
-	    p->error_code, p->high_watermark, p->log_start_offset);
-	page_records(p->records.at, (size_t)rk_max(p->records.len, 0), c->offset, c->most, &c->out);
-	rk_out_print(&c->out, "}");
-}
-
 /* On a worker. */
 static void
 print(void *arg)
@@ -99,7 +84,7 @@ print(void *arg)
 	struct page_call *c = arg;
 
 	if (c->api->key == KP_FETCH)
-		print_fetched(c, c->res);
+		page_fetch_print(c);
 	else
 		kp_print(c->api->res, c->version, c->res, &c->out);
 	flatten(c);
@@ -132,7 +117,7 @@ answered(struct node_visit *v, const char *why, const void *res, int16_t version
 	}
 	c->res = res;
 	c->version = version;
-	rk_work(c->page->env, LANE, print, printed, c);
+	rk_work(c->page->env, c->scan.filter != NULL ? SEARCH_LANE : LANE, print, printed, c);
 }
 
 /* False: it is there, and no whole number from least to most. */
@@ -144,25 +129,11 @@ number_of(const struct rk_json *j, const char *name, int64_t least, int64_t most
 	return m == NULL || (m->kind == RK_JSON_NUMBER && rk_str_int(m->text, n) && *n >= least && *n <= most);
 }
 
-/* Whatever was asked for, it is a consumer's, of one partition, without a session, and does not wait. */
-static struct rk_str
-tame(struct page_call *c, struct kp_fetch_req *q)
-{
-	if (q->topics.len != 1 || q->topics.at[0].partitions.len != 1)
-		return rk_lit("a Fetch must name exactly one partition");
-	struct kp_fetch_req asked = *q;
-	kp_defaults(&kp_fetch_req_d, q);
-	q->topics = asked.topics;
-	q->max_bytes = q->topics.at[0].partitions.at[0].partition_max_bytes = FETCH_BYTES;
-	c->offset = q->topics.at[0].partitions.at[0].fetch_offset;
-	return RK_STR_NULL;
-}
-
 static void
 ask(struct page_call *c, const char *name, const struct access_who *who, const struct rk_json *j)
 {
 	const struct node_visit_api *row = node_visit_apis, *end = row + node_visit_apis_count;
-	int64_t broker = -1, most = 50;
+	int64_t broker = -1;
 
 	while (row < end && strcmp(kp_api(row->key)->name, name) != 0)
 		row++;
@@ -175,20 +146,20 @@ ask(struct page_call *c, const char *name, const struct access_who *who, const s
 	void *req = rk_arena_get(&c->arena, 1, kp_desc_size(c->api->req));
 	struct rk_str bad = page_message(c->api->req, row->min, row->max, rk_json_get(j, "request"), &c->arena, req);
 	if (bad.len < 0 && row->key == KP_FETCH)
-		bad = tame(c, req);
-	if (!number_of(j, "broker", 0, INT32_MAX, &broker) || !number_of(j, "records", 1, PAGE_RECORDS_MAX, &most))
-		bad = rk_lit("broker must be a broker ID, and records must be from 1 to 500");
+		bad = rk_str_of(page_fetch_prepare(c, req, j));
+	if (!number_of(j, "broker", 0, INT32_MAX, &broker))
+		bad = rk_lit("broker must be a broker ID");
 	if (bad.len >= 0) {
 		page_refuse(c, 400, "Invalid %s request: %.*s.", name, bad.len, bad.at);
 		return;
 	}
-	if (c->page->asks == ASKS_MAX) {
+	bool search = c->scan.filter != NULL;
+	if (search ? c->page->searches == SEARCHES_MAX : c->page->asks == ASKS_MAX) {
 		page_refuse(c, 503, "Too many web console requests are in progress on this node. Try again.");
 		return;
 	}
-	++*(c->counted = &c->page->asks);
+	++*(c->counted = search ? &c->page->searches : &c->page->asks);
 	c->broker = (int32_t)broker;
-	c->most = (int32_t)most;
 	c->visit.done = answered;
 	const char *why = node_visit_ask(c->page->visits, &c->visit, who, c->broker, row, req, &c->arena);
 	if (why != NULL)
@@ -296,7 +267,7 @@ page_close(struct page *p)
 {
 	while (!rk_list_empty(&p->calls))
 		page_refuse(rk_of(p->calls.next, struct page_call, link), 503, "This node is shutting down.");
-	rk_assert(p->asks == 0 && p->logins == 0);
+	rk_assert(p->asks == 0 && p->searches == 0 && p->logins == 0);
 	page_door_close(p);
 	node_visits_free(p->visits);
 	rk_mem_put(p);

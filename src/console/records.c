@@ -8,10 +8,13 @@ enum { HEADER_SHOWN = 1024, OUT_BYTES = 2 << 20, MEMORY = 4 * PAGE_PLAIN_MAX };
 
 struct reading {
 	struct rk_out *out;
+	const struct page_scan *scan;
 	int64_t next;
 	int32_t left;
 	bool any;
-	uint64_t opened; /* bytes that came out of codecs */
+	uint64_t scanned;          /* bytes of batches, after decompression */
+	int64_t examined;          /* records in the range, whether they matched or not */
+	int64_t first_ms, last_ms; /* of those */
 };
 
 static void
@@ -62,7 +65,18 @@ behind(int64_t offset)
 static bool
 full(const struct reading *r)
 {
-	return r->left <= 0 || r->out->bytes >= OUT_BYTES;
+	return r->left <= 0 || r->out->bytes >= OUT_BYTES || r->next >= r->scan->end;
+}
+
+static void
+examine(struct reading *r, const void *batch, struct kp_record *k)
+{
+	const struct page_filter *filter = r->scan->filter;
+
+	r->first_ms = r->examined++ == 0 ? k->ms : r->first_ms;
+	r->last_ms = k->ms;
+	if (filter == NULL || page_filter_matches(filter, k, (kp_batch_attr(batch) & KP_ATTR_CONTROL) != 0))
+		record(r, batch, k);
 }
 
 /* NULL: it was read, or as much of it as there is room for. */
@@ -78,17 +92,18 @@ batch(struct reading *r, const uint8_t *b, size_t len, struct rk_arena *a)
 		return "it is corrupt";
 	enum rk_err err = codec == KP_NONE ? RK_OK
 	    : kp_inflate_all(codec, b + KP_BATCH_HEAD, len - KP_BATCH_HEAD, PAGE_PLAIN_MAX, a, &plain);
+	r->scanned += err == RK_MESSAGE_TOO_LARGE ? PAGE_PLAIN_MAX : (uint64_t)rk_max(plain.len, (int64_t)len);
 	if (err != RK_OK)
 		return err == RK_CORRUPT_MESSAGE ? "it cannot be decompressed" : "it is larger than 64 MiB after "
 		    "decompression";
-	r->opened += (uint64_t)rk_max(plain.len, 0);
 	kp_records_start(&it, b, (const uint8_t *)plain.at, (size_t)rk_max(plain.len, 0));
 	while (kp_records_next(&it, &k)) {
 		if (k.offset < r->next)
 			continue;
 		if (full(r))
 			return NULL;
-		record(r, b, &k);
+		if (k.offset < r->scan->end)
+			examine(r, b, &k);
 		r->next = behind(k.offset);
 	}
 	if (!it.bad)
@@ -97,19 +112,23 @@ batch(struct reading *r, const uint8_t *b, size_t len, struct rk_arena *a)
 }
 
 void
-page_records(const uint8_t *p, size_t len, int64_t offset, int32_t most, struct rk_out *o)
+page_records(const uint8_t *p, size_t len, const struct page_scan *scan, struct rk_out *o)
 {
-	struct reading r = { .out = o, .next = offset, .left = most };
+	struct reading r = { .out = o, .scan = scan, .next = scan->offset, .left = scan->records_max };
 	const char *trouble = NULL;
 	struct rk_arena a;
 
 	rk_arena_init(&a, MEMORY);
 	rk_out_print(o, "\"records\":[");
-	while (len > 16 && trouble == NULL && !full(&r) && r.opened < PAGE_PLAIN_MAX) {
+	while (len > 16 && trouble == NULL && !full(&r) && r.scanned < PAGE_STEP_BYTES) {
 		int64_t size = kp_batch_bytes(p), base = kp_batch_base(p);
 		if (size > (int64_t)len)
 			break; /* a fetch may end in the middle of one */
 		bool sound = kp_batch_magic(p) == 2 && size >= KP_BATCH_HEAD && base >= 0 && base < INT64_MAX - INT32_MAX;
+		if (sound && base >= scan->end) { /* compaction has removed the rest of the range */
+			r.next = scan->end;
+			break;
+		}
 		trouble = sound ? batch(&r, p, (size_t)size, &a)
 		    : kp_batch_magic(p) < 2 ? "it uses a message format older than Kafka 0.11" : "it is corrupt";
 		if (trouble != NULL)
@@ -118,7 +137,10 @@ page_records(const uint8_t *p, size_t len, int64_t offset, int32_t most, struct 
 		p += sound ? size : 0;
 		len -= sound ? (size_t)size : 0;
 	}
-	rk_out_print(o, "],\"next\":%" PRId64, r.next);
+	rk_out_print(o, "],\"next\":%" PRId64 ",\"scanned_bytes\":%" PRIu64 ",\"scanned_records\":%" PRId64,
+	    rk_max(rk_min(r.next, scan->end), scan->offset), r.scanned, r.examined);
+	if (r.examined > 0)
+		rk_out_print(o, ",\"first_timestamp\":%" PRId64 ",\"last_timestamp\":%" PRId64, r.first_ms, r.last_ms);
 	if (trouble != NULL)
 		rk_out_print(o, ",\"trouble\":\"%s\"", trouble);
 	rk_arena_free(&a);

@@ -6,6 +6,7 @@
 
 static struct rk_arena arena;
 static struct rk_out fetched;
+static struct page_scan scan; /* shown sets its offset and records_max */
 
 /* Returns its bytes among the fetched ones. */
 static uint8_t *
@@ -32,7 +33,9 @@ shown(int64_t offset, int32_t most, int32_t cut)
 
 	rk_out_init(&o, &arena);
 	rk_out_print(&o, "{");
-	page_records((const uint8_t *)all.at, (size_t)(all.len - cut), offset, most, &o);
+	scan.offset = offset;
+	scan.records_max = most;
+	page_records((const uint8_t *)all.at, (size_t)(all.len - cut), &scan, &o);
 	rk_out_print(&o, "}");
 	const struct rk_json *j = rk_json_read(rk_out_flat(&o, &arena), &arena, &why);
 	ck_assert_ptr_nonnull(j);
@@ -45,6 +48,25 @@ has(const struct rk_json *j, uint32_t records, const char *next, const char *tro
 	ck_assert_uint_eq(rk_json_get(j, "records")->count, records);
 	ck_assert(rk_str_is(rk_json_get(j, "next")->text, next));
 	ck_assert_pstr_eq(rk_json_text(j, "trouble").at, trouble);
+}
+
+static int64_t
+number(const struct rk_json *j, const char *name)
+{
+	int64_t n;
+
+	ck_assert(rk_json_int(rk_json_get(j, name), &n));
+	return n;
+}
+
+static void
+search(const char *json)
+{
+	static struct page_filter filter;
+	const char *why;
+
+	ck_assert_pstr_eq(page_filter_read(&filter, rk_json_read(rk_str_of(json), &arena, &why)), NULL);
+	scan.filter = &filter;
 }
 
 START_TEST(records_of_every_codec_come_from_an_offset_on)
@@ -81,7 +103,9 @@ END_TEST
 START_TEST(a_bomb_is_not_opened)
 {
 	add(0, KP_ZSTD, 1, PAGE_PLAIN_MAX);
-	has(shown(0, 50, 0), 0, "1", "it is larger than 64 MiB after decompression");
+	const struct rk_json *j = shown(0, 50, 0);
+	has(j, 0, "1", "it is larger than 64 MiB after decompression");
+	ck_assert_int_eq(number(j, "scanned_bytes"), PAGE_PLAIN_MAX);
 }
 END_TEST
 
@@ -95,9 +119,50 @@ START_TEST(long_values_are_cut_and_an_answer_has_an_end)
 }
 END_TEST
 
+START_TEST(a_range_ends_inside_a_batch_or_a_gap)
+{
+	add(0, KP_NONE, 10, 3);
+	add(20, KP_GZIP, 10, 3);
+	scan.end = 7;
+	has(shown(2, 50, 0), 5, "7", NULL);
+	has(shown(9, 50, 0), 0, "9", NULL);
+	scan.end = 15;
+	has(shown(2, 50, 0), 8, "15", NULL);
+}
+END_TEST
+
+START_TEST(a_search_returns_matches_and_continues_after_the_last)
+{
+	for (int i = 0; i < 10; i++) /* every other value has two zeros */
+		add(10 * i, i % KP_CODECS, 10, 1 + i % 2);
+	search("{\"text\":\"\\u0000\\u0000\"}");
+	const struct rk_json *j = shown(5, 12, 0);
+	has(j, 12, "32", NULL);
+	ck_assert_int_eq(number(rk_json_get(j, "records")->first, "offset"), 10);
+	ck_assert_int_eq(number(j, "scanned_records"), 27);
+	has(shown(32, 500, 0), 38, "100", NULL);
+	search("{\"key\":\"other\"}");
+	j = shown(0, 12, 0);
+	has(j, 0, "100", NULL);
+	ck_assert_int_eq(number(j, "last_timestamp"), 1000);
+}
+END_TEST
+
+START_TEST(a_search_step_decompresses_a_bounded_amount)
+{
+	for (int i = 0; i < 6; i++)
+		add(i, KP_ZSTD, 1, PAGE_STEP_BYTES / 4);
+	search("{\"text\":\"absent\"}");
+	const struct rk_json *j = shown(0, 50, 0);
+	has(j, 0, "4", NULL);
+	ck_assert_int_ge(number(j, "scanned_bytes"), PAGE_STEP_BYTES);
+}
+END_TEST
+
 static void
 before(void)
 {
+	scan = (struct page_scan){ .end = INT64_MAX };
 	rk_arena_init(&arena, 1 << 30);
 	rk_out_init(&fetched, &arena);
 }
@@ -112,7 +177,9 @@ int
 main(void)
 {
 	const TTest *all[] = { records_of_every_codec_come_from_an_offset_on, half_a_batch_at_the_end_is_no_trouble,
-		a_damaged_batch_is_said_and_passed, a_bomb_is_not_opened, long_values_are_cut_and_an_answer_has_an_end };
+		a_damaged_batch_is_said_and_passed, a_bomb_is_not_opened, long_values_are_cut_and_an_answer_has_an_end,
+		a_range_ends_inside_a_batch_or_a_gap, a_search_returns_matches_and_continues_after_the_last,
+		a_search_step_decompresses_a_bounded_amount };
 
 	return claims("page_records", all, rk_countof(all), before, after);
 }

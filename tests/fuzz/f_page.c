@@ -1,9 +1,12 @@
 /* f_page.c - any bytes as a question of the page's: what is taken can be written, in every version that it may go in.
- * Any bytes as fetched batches: what comes of them is JSON, and goes on behind where it began. */
+ * Any bytes as fetched batches: what comes of them is JSON, and goes on behind where it began.
+ * Any bytes as a search filter, a zero and a value: the filter finds its text exactly where a naive search does. */
 #include "protocol/batch.h"
 #include "src/node/request/visit.h"
 #include "src/console/json.h"
 #include "tests/fuzz/fuzz.h"
+
+enum { SEARCH = 216 }; /* the first byte: below 128 a request, below this batches, otherwise a filter */
 
 static void
 question(uint8_t which, struct rk_str text, struct rk_arena *a)
@@ -22,6 +25,38 @@ question(uint8_t which, struct rk_str text, struct rk_arena *a)
 	}
 }
 
+static bool
+occurs(struct rk_str pattern, struct rk_str text, bool match_case)
+{
+	for (int32_t at = 0, i; at + pattern.len <= text.len; at++) {
+		for (i = 0; i < pattern.len; i++) {
+			int x = pattern.at[i], y = text.at[at + i];
+			if (x != y && (match_case || (x ^ y) != 0x20 || (x | 0x20) < 'a' || (x | 0x20) > 'z'))
+				break;
+		}
+		if (i == pattern.len)
+			return true;
+	}
+	return false;
+}
+
+static void
+search(struct rk_str input, struct rk_arena *a)
+{
+	const char *zero = memchr(input.at, 0, (size_t)input.len), *why;
+	struct rk_str json = { input.at, zero == NULL ? input.len : (int32_t)(zero - input.at) };
+	struct rk_str value = { input.at + json.len, input.len - json.len };
+	const struct rk_json *j = rk_json_read(json, a, &why), *flag = rk_json_get(j, "match_case");
+	struct page_filter filter;
+
+	if (page_filter_read(&filter, j) != NULL)
+		return;
+	bool found = page_filter_matches(&filter, &(struct kp_record){ .key = value, .value = value }, false);
+	struct rk_str text = rk_json_text(j, "text");
+	if (text.len >= 0 && j->count == 1u + (flag != NULL))
+		rk_assert(found == occurs(text, value, flag != NULL && flag->kind == RK_JSON_TRUE));
+}
+
 static void
 batches(const uint8_t *p, size_t n, struct rk_arena *a)
 {
@@ -29,17 +64,21 @@ batches(const uint8_t *p, size_t n, struct rk_arena *a)
 	const char *why;
 	struct rk_out o;
 	int64_t next;
+	struct page_filter filter;
 
+	rk_assert(page_filter_read(&filter, rk_json_read(rk_lit("{\"text\":\"topic\",\"header_name\":\"H\"}"), a, &why))
+	    == NULL);
 	if (n >= KP_BATCH_HEAD) /* else its checksum would hide the rest */
 		kp_batch_seal(copy, n);
-	for (int sealed = 0; sealed < 2; sealed++) {
+	for (int round = 0; round < 3; round++) {
+		const struct page_scan scan = { 1, round < 2 ? INT64_MAX : 7, 5, round < 2 ? NULL : &filter };
 		rk_out_init(&o, a);
 		rk_out_print(&o, "{");
-		page_records(sealed ? copy : p, n, 1, 5, &o);
+		page_records(round > 0 ? copy : p, n, &scan, &o);
 		rk_out_print(&o, "}");
 		const struct rk_json *j = rk_json_read(rk_out_flat(&o, a), a, &why);
 		rk_assert(j != NULL && rk_json_get(j, "records")->count <= 5);
-		rk_assert(rk_json_int(rk_json_get(j, "next"), &next) && next >= 1);
+		rk_assert(rk_json_int(rk_json_get(j, "next"), &next) && next >= 1 && next <= scan.end);
 	}
 }
 
@@ -51,6 +90,8 @@ LLVMFuzzerTestOneInput(const uint8_t *p, size_t n)
 	rk_arena_init(&a, 256 << 20);
 	if (n > 0 && p[0] < 128)
 		question(p[0], (struct rk_str){ (const char *)p + 1, (int32_t)n - 1 }, &a);
+	else if (n > 0 && p[0] >= SEARCH)
+		search((struct rk_str){ (const char *)p + 1, (int32_t)n - 1 }, &a);
 	else if (n > 0)
 		batches(p + 1, n - 1, &a);
 	rk_arena_free(&a);
@@ -72,7 +113,11 @@ fuzz_sample(uint64_t seed, uint8_t *to, size_t size)
 
 	rk_arena_init(&a, 16 << 20);
 	to[0] = (uint8_t)fuzz_draw(&seed);
-	if (to[0] >= 128) {
+	if (to[0] >= SEARCH) {
+		static const char *const filters[] = { "{\"text\":\"TOPIC\"}", "{\"text\":\"[{\",\"match_case\":true}",
+			"{\"key\":\"g\",\"whole_key\":true,\"since\":0,\"until\":9}", "{\"header_text\":\"\"}" };
+		s = rk_arena_print(&a, "%s%c%s", filters[fuzz_draw(&seed) % rk_countof(filters)], 0, s.at);
+	} else if (to[0] >= 128) {
 		kp_build_start(&b, &a, 0, (int16_t)(fuzz_draw(&seed) % KP_CODECS), 1000);
 		for (uint64_t i = fuzz_draw(&seed) % 8; i < 8; i++)
 			kp_build_add_with(&b, 1000, RK_STR_NULL, s, &header, 1);

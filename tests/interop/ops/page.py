@@ -115,7 +115,7 @@ def messages(at, page):
 
     def offsets():
         return [int(x["Offset"]) for x in b.rows("messages") if x["Offset"]]
-    b.go(page + "#topic?name=orders&tab=messages")
+    b.go(page + "#topic?name=orders&tab=messages&partition=0")
     shows("the newest 50 come first", offsets, list(range(119, 69, -1)))
     produce(at, "orders", [{"key": "late", "value": "just now"}])
     shows("a new message appears by itself", lambda: (offsets(), b.rows("messages")[0]["Value"]), (list(range(120, 70, -1)), "just now"))

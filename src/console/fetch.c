@@ -1,0 +1,60 @@
+/* fetch.c - the console's Fetch: one bounded, stateless step of reading or searching a partition.
+ *
+ * The script sends the offset and gets back the next one, so a search has no state here, and ends when the script
+ * stops asking. The broker sees an ordinary consumer's Fetch; the filter applies to its response. */
+#include "protocol/gen/fetch.h"
+#include "src/console/inside.h"
+
+enum { FETCH_BYTES = 1 << 20, SEARCH_BYTES = 3 << 20 }; /* of one response, which has at least one batch */
+
+/* False: the member is present, but is not a whole number in the range. */
+static bool
+read_number(const struct rk_json *j, const char *name, int64_t least, int64_t most, int64_t *n)
+{
+	const struct rk_json *m = rk_json_get(j, name);
+
+	return m == NULL || (m->kind == RK_JSON_NUMBER && rk_str_int(m->text, n) && *n >= least && *n <= most);
+}
+
+const char *
+page_fetch_prepare(struct page_call *c, void *request, const struct rk_json *j)
+{
+	struct kp_fetch_req *q = request, asked = *q;
+	int64_t records = 50, end = INT64_MAX;
+
+	if (q->topics.len != 1 || q->topics.at[0].partitions.len != 1)
+		return "a Fetch must name exactly one partition";
+	if (!read_number(j, "records", 1, PAGE_RECORDS_MAX, &records) || !read_number(j, "end", 0, INT64_MAX, &end))
+		return "records must be from 1 to 500, and end must be an offset";
+	struct kp_fetch_req_topics_partitions *p = q->topics.at[0].partitions.at;
+	int32_t bytes_max = rk_json_get(j, "filter") != NULL ? SEARCH_BYTES : FETCH_BYTES;
+	if (p->partition_max_bytes <= 0 || p->partition_max_bytes > bytes_max)
+		p->partition_max_bytes = bytes_max;
+	kp_defaults(&kp_fetch_req_d, q); /* a consumer's request, without a session, that does not wait */
+	q->topics = asked.topics;
+	q->max_bytes = p->partition_max_bytes;
+	c->scan = (struct page_scan){ .offset = p->fetch_offset, .end = end, .records_max = (int32_t)records };
+	if (rk_json_get(j, "filter") == NULL)
+		return NULL;
+	struct page_filter *filter = rk_arena_raw(&c->arena, sizeof *filter);
+	c->scan.filter = filter;
+	return filter == NULL ? "the request is too large" : page_filter_read(filter, rk_json_get(j, "filter"));
+}
+
+void
+page_fetch_print(struct page_call *c)
+{
+	const struct kp_fetch_res *res = c->res;
+
+	rk_out_print(&c->out, "{\"throttle_time_ms\":%" PRId32 ",", res->throttle_time_ms);
+	if (res->responses.len != 1 || res->responses.at[0].partitions.len != 1) { /* a throttled response is empty */
+		rk_out_print(&c->out, "\"error_code\":%d}", res->error_code != 0 ? res->error_code
+		    : rk_err_wire(RK_THROTTLING_QUOTA_EXCEEDED));
+		return;
+	}
+	const struct kp_fetch_res_responses_partitions *p = res->responses.at[0].partitions.at;
+	rk_out_print(&c->out, "\"error_code\":%d,\"high_watermark\":%" PRId64 ",\"log_start_offset\":%" PRId64 ",",
+	    p->error_code, p->high_watermark, p->log_start_offset);
+	page_records(p->records.at, (size_t)rk_max(p->records.len, 0), &c->scan, &c->out);
+	rk_out_print(&c->out, "}");
+}
