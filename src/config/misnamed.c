@@ -139,8 +139,8 @@ for_unused_protocol(const struct conf *c, const struct intent *in)
 	return !(conf_reaches(c, true, &remote) && uses(&remote)) && !(conf_reaches(c, false, &remote) && uses(&remote));
 }
 
-/* Example files for Kafka often have ssl.enabled.mechanisms next to sasl.enabled.mechanisms. The operator has chosen the
- * mechanisms then, and every SASL listener authenticates its clients whichever list applies. */
+/* Example files for Kafka often have ssl.enabled.mechanisms next to sasl.enabled.mechanisms. The operator has chosen
+ * the mechanisms then, and every SASL listener authenticates its clients whichever list applies. */
 static bool
 mechanisms_are_chosen(const struct conf *c, const struct intent *in)
 {

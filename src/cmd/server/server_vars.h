@@ -25,9 +25,9 @@ struct cmd_vars {
 };
 
 /* Reads the variables. file: what the properties file under them has, NULL when there is none; then,
- * without KAFKA_PROCESS_ROLES, what is missing is filled in for a cluster of one. A misspelled name is a warning, because
- * Kafka's image ignores it. It is an error if ignoring it could leave the node unprotected or outside its cluster.
- * Errors and warnings are said, a line each. False: there were errors. */
+ * without KAFKA_PROCESS_ROLES, what is missing is filled in for a cluster of one. A misspelled name is a
+ * warning, because Kafka's image ignores it. It is an error if ignoring it could leave the node unprotected or outside
+ * its cluster. Errors and warnings are said, a line each. False: there were errors. */
 bool cmd_vars_read(struct cmd_vars *, const struct cmd_props *file);
 /* The variable that a message about the configuration speaks of: that of the first key in it that one has set, else
  * (unset true) the one that would set the first key in it. Without a key, the one whose value it quotes;
