@@ -171,6 +171,7 @@ static void
 free_shard(struct coord_shard *s, enum rk_err err)
 {
 	rk_assert(s->magic == SHARD_MAGIC);
+	coord_events_discard(s);
 	rk_timer_stop(s->coord->all->timers, &s->turn);
 	rk_list_del(&s->link);
 	rk_list_del(&s->decided);
@@ -220,6 +221,7 @@ heard(struct coord *k, struct core_partition *p, enum core_lead what)
 		s->phase = REPLAYING;
 		rk_timer_set(k->all->timers, &s->turn, rk_now(k->all->env));
 	} else if (what == CORE_LOST) { /* its waiters' answers are not for now */
+		coord_events_discard(s);
 		rk_timer_stop(k->all->timers, &s->turn);
 		rk_list_del(&s->link);
 		rk_list_add(&k->dead, &s->link);
@@ -298,6 +300,8 @@ rested(void *arg)
 	struct coord_all *all = arg;
 
 	rk_assert(all->magic == ALL_MAGIC && !all->writing);
+	if (!rk_list_empty(&all->events.queues))
+		coord_events_flush(all);
 	while (!rk_list_empty(&all->decided)) {
 		struct coord_shard *s = rk_of(all->decided.next, struct coord_shard, decided);
 		rk_list_del(&s->decided);
@@ -341,6 +345,7 @@ begin(struct core *c)
 	rk_list_init(&all->coords);
 	rk_list_init(&all->ends_due);
 	rk_list_init(&all->decided);
+	rk_list_init(&all->events.queues);
 	core_stand(c, &all->above);
 	rk_assert(core_above(c) == all);
 	return all;

@@ -3,6 +3,7 @@
 #define COORD_INSIDE_H
 #include "src/config/topic.h"
 #include "src/coord/coord.h"
+#include "src/coord/events.h"
 
 struct coord_queues;
 struct coord_regex_jobs;
@@ -24,6 +25,7 @@ struct coord_all {
 	struct rk_list ends_due;
 	void (*ask_ends)(void *), *ends_asker;
 	struct rk_list decided;    /* shards with decisions of this round */
+	struct coord_events events;
 	const struct coord_share_world *share; /* share.h; NULL: nobody carries asks */
 	struct coord_queues *queues;           /* queue.h; NULL: there are none */
 	uint64_t streams_epochs;   /* how often the epoch of a streams group has risen here */

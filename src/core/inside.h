@@ -1,6 +1,7 @@
 /* inside.h - what the files of src/core share: the core itself. */
 #ifndef CORE_INSIDE_H
 #define CORE_INSIDE_H
+#include "base/logging/burst.h"
 #include "protocol/batch.h"
 #include "src/config/topic.h"
 #include "src/core/core.h"
@@ -111,6 +112,7 @@ struct core {
 	int64_t stop_epoch;
 	uint32_t stop_left; /* logs whose last sync has not come back */
 	enum rk_err stop_err;
+	struct rk_bursts bursts; /* events.h */
 };
 enum { CORE_MAGIC = 0x636f7265 };
 

@@ -1,5 +1,6 @@
 /* upkeep.c - what is done now and then: checkpoints, retention, deleted folders, flush.ms. Each has
  * a timer that runs only while there is something for it to do. */
+#include "src/core/events.h"
 #include "src/core/inside.h"
 #include "src/core/mark.h"
 #include "src/core/replication/feed.h"
@@ -124,7 +125,9 @@ core_clean_now(struct core_partition *p, int64_t wall_ms)
 		return;
 	int64_t start = st_log_start(p->log);
 	rk_assert(p->high <= st_log_end(p->log));
-	int64_t freed = st_log_clean(p->log, p->high, wall_ms);
+	struct st_deleted deleted[ST_RETENTION_RULES] = { { 0 } };
+	int64_t freed = st_log_apply_retention(p->log, p->high, wall_ms, deleted);
+	core_log_deleted_segments(p, deleted);
 	if (freed == 0 && st_log_start(p->log) == start)
 		return;
 	rk_assert(st_log_start(p->log) >= start && st_log_start(p->log) <= p->high);

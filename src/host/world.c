@@ -432,6 +432,7 @@ pass(struct host_world *w)
 	if (w->node != NULL && w->called) {
 		w->called = false;
 		node_flush(w->node);
+		w->wake_ms = rk_min(w->wake_ms, node_events_due_ms(w->node));
 	}
 	w->called = false;
 	host_crew_wake(w);

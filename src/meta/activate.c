@@ -1,7 +1,6 @@
 /* activate.c - what the active controller writes of its own accord. */
 #include "src/meta/image.h"
 #include "src/meta/own_configs.h"
-#include "base/say.h"
 
 void
 meta_activate(struct meta_plan *p)
@@ -9,10 +8,8 @@ meta_activate(struct meta_plan *p)
 	struct kp_abort_transaction_record r = { .reason = rk_lit("Controller failover") };
 
 	rk_assert(p->view.txn != NULL);
-	if (meta_transaction_open(p->view.txn)) {
-		rk_say(RK_WARN, "Aborting a metadata transaction that a previous controller left open.");
+	if (meta_transaction_open(p->view.txn))
 		meta_plan_add(p, KP_ABORT_TRANSACTION_RECORD, &r);
-	}
 	rk_assert(p->arena->over || !meta_transaction_open(p->view.txn));
 	meta_plan_own_configs(p);
 }

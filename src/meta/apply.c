@@ -401,6 +401,7 @@ apply_partition_change(struct meta_apply *ap, const struct kp_partition_change_r
 	}
 	now.partition_epoch++;
 	rk_assert(now.leader_epoch >= old.leader_epoch && now.partition_epoch > old.partition_epoch);
+	meta_previous_partition(&ap->image->previous, ap->offset, &old);
 	return put_partition(ap, &old, &now);
 }
 
@@ -428,6 +429,7 @@ apply_remove_topic(struct meta_apply *ap, const struct kp_remove_topic_record *r
 	name = rk_arena_str(ap->scratch, name);
 	if (name.len < 0 || !meta_topic_id(ap->txn, name, &id, &partitions))
 		return RK_NO_MEMORY;
+	meta_previous_topic(&ap->image->previous, ap->offset, &(struct meta_topic){ name, id, partitions });
 	struct rk_arena one;
 	rk_arena_init(&one, 1u << 20);
 	for (int32_t i = 0; i < partitions; i++) {
@@ -779,6 +781,7 @@ meta_apply(struct meta_image *im, const uint8_t *batches, uint32_t len, meta_hea
 	rk_assert(im->magic == META_IMAGE_MAGIC && !im->planning);
 	if (len == 0)
 		return RK_OK;
+	meta_previous_clear(&im->previous);
 	struct meta_apply ap = { .image = im, .txn = st_write_begin(im->tables, NULL), .scratch = &im->scratch };
 	enum rk_err err = apply_batches(&ap, batches, len);
 	if (err != RK_OK) {

@@ -17,6 +17,7 @@ meta_open(const char *path, struct meta_image **out, bool *fresh)
 	im->magic = META_IMAGE_MAGIC;
 	im->tables = tables;
 	rk_arena_init(&im->scratch, 64u << 20);
+	meta_previous_clear(&im->previous);
 	*out = im;
 	return RK_OK;
 }
@@ -46,6 +47,7 @@ meta_free(struct meta_image *im)
 	rk_assert(im->magic == META_IMAGE_MAGIC);
 	st_tables_free(im->tables);
 	rk_arena_free(&im->scratch);
+	meta_previous_clear(&im->previous);
 	im->magic = 0;
 	rk_mem_put(im);
 }

@@ -28,6 +28,7 @@
 #ifndef META_IMAGE_H
 #define META_IMAGE_H
 #include "src/meta/meta.h"
+#include "src/meta/previous.h"
 
 enum meta_table {
 	META_NODE, META_NAME, META_ALIKE, META_TOPIC, META_PARTITION, META_MEMBER, META_BROKER, META_CONTROLLER,
@@ -46,6 +47,7 @@ struct meta_image {
 	struct rk_arena scratch; /* one record's, while it is applied */
 	bool planning;           /* a plan holds the write transaction */
 	uint64_t written;        /* batches since the whole was checked */
+	struct meta_previous_list previous;
 };
 enum { META_IMAGE_MAGIC = 0x3e7a1ca6 };
 

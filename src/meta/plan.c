@@ -24,6 +24,7 @@ meta_plan_begin(struct meta_plan *p, struct meta_image *im, struct rk_env *env, 
 	rk_assert(im->magic == META_IMAGE_MAGIC && !im->planning && base_offset >= 0);
 	*p = (struct meta_plan){ .env = env, .conf = conf, .image = im, .arena = arena, .base_offset = base_offset };
 	im->planning = true;
+	meta_previous_clear(&im->previous);
 	p->top = st_write_begin(im->tables, NULL);
 	p->view.txn = p->top;
 	p->scratch = rk_new(struct rk_arena);

@@ -8,6 +8,7 @@
 #include "src/node/client/client.h"
 #include "src/node/components.h"
 #include "src/node/controller/controller.h"
+#include "src/node/events/events.h"
 #include "src/node/health/health.h"
 #include "src/node/inside.h"
 #include "src/node/quorum/quorum.h"
@@ -90,6 +91,9 @@ static const struct component components[] = {
 	    .on_close = node_dirs_free },
 	{ "controller events", .on_open = node_control_open, .end_of_turn = node_control_run,
 	    .on_close = node_control_free },
+	/* Only observes, after the rows that act. */
+	{ "event log", .on_open = node_events_open, .on_record = node_events_on_record,
+	    .on_snapshot = node_events_on_snapshot, .end_of_turn = node_events_end_of_turn, .on_close = node_events_close },
 	/* Opening the quorum can publish records, so no row below it may have an on_record or an on_snapshot. */
 	{ "metadata quorum", .on_open = node_quorum_open, .end_of_turn = node_quorum_flush,
 	    .on_close = node_quorum_free },
@@ -124,7 +128,7 @@ void
 node_heard(void *node, int16_t type, int16_t version, const void *record, int64_t offset)
 {
 	(void)version;
-	(void)offset;
+	((struct node *)node)->record_offset = offset;
 #pragma GCC unroll 64
 	for (size_t i = 0; i < rk_countof(components); i++)
 		if (components[i].on_record != NULL && applies(node, &components[i]))

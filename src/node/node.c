@@ -154,6 +154,17 @@ close_down(struct node *n)
 	core_stop(n->core, n->shared.broker_epoch, core_stopped, n);
 }
 
+/* The controller has approved the shutdown, or it needs no approval. */
+static void
+left(struct node *n)
+{
+	int64_t waited_ms = rk_now(n->env) - n->leave_ms;
+
+	if (waited_ms >= LEAVE_LOOK_MS)
+		rk_say(RK_INFO, "Controlled shutdown finished after %" PRId64 " s.", waited_ms / 1000);
+	close_down(n);
+}
+
 /* With the controllers stopped or out of reach there is nobody to give leaderships to: no leader, or one that has
  * been silent for longer than a busy machine explains. */
 static void
@@ -193,7 +204,7 @@ node_stop(struct node *n, rk_done *done, void *arg)
 		n->stop_timer.fire = leave_late;
 		n->leave_ms = rk_now(n->env);
 		rk_timer_set(&n->timers, &n->stop_timer, n->leave_ms + LEAVE_LOOK_MS);
-		node_broker_leave(n, close_down);
+		node_broker_leave(n, left);
 	}
 	node_rearm(n);
 }

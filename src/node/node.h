@@ -41,6 +41,9 @@ void node_tick(struct node *, int64_t now_ms);
 /* The end of one batch of events: what was gathered for it (group commit, wake-ups) starts now. The
  * world calls it after every round of events, before it waits. */
 void node_flush(struct node *);
+/* When node_flush has a log line to write, even if nothing else happens; INT64_MAX: never. This is not a timer, so that
+ * logging does not change the simulator's schedule. */
+int64_t node_events_due_ms(const struct node *);
 
 /* Begins a clean stop: the broker's leaderships go to others first, while clients are still served (some seconds at
  * most); then no new requests, logs synced and closed, the clean-shutdown marker written.

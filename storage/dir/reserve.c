@@ -7,6 +7,7 @@
  *
  * A directory with a journal holds back the journal's size as well, in a second file. After a power cut the journal's
  * records must be written into their segments, and another program may have taken the space that they had. */
+#include "storage/dir/reserve.h"
 #include "storage/log/log_in.h"
 
 enum { RESERVE_BYTES = 512 << 10, FULL_BYTES = 1 << 20, HURRY = 20, REFUSED_MS = 10000, PROBE_FOR_MS = 30000 };
@@ -151,6 +152,16 @@ st_dir_refused(struct st_dir *d)
 {
 	rk_assert(d->magic == ST_DIR_MAGIC);
 	d->refused_ms = rk_now(d->env);
+}
+
+bool
+st_dir_rejects_writes(const struct st_dir *d)
+{
+	int64_t total;
+
+	if (d->failed || d->refused_ms < 0)
+		return false;
+	return d->tight || rk_now(d->env) - d->refused_ms < REFUSED_MS || free_bytes(d, &total) < FULL_BYTES;
 }
 
 bool

@@ -5,6 +5,7 @@
  * go, the newest first, so that the row never has a hole; and nothing is answered before it all is
  * on stable storage. */
 #include "storage/log/log_in.h"
+#include "storage/log/retention.h"
 #include "storage/integrity/aside.h"
 
 /* Snapshots past the end tell of batches that are no more. */
@@ -262,21 +263,24 @@ upper(const struct st_log *l, uint32_t i)
 	return i + 1 < l->hot->count ? l->hot->seg[i + 1].base : l->end;
 }
 
-/* Whether the oldest segment has outlived the rules; over: bytes that the log holds past
+/* Whether the oldest segment has outlived the rules, and which one; over: bytes that the log holds past
  * retention.bytes. */
 static bool
-outlived(struct st_log *l, int64_t over, int64_t now_ms)
+outlived(struct st_log *l, int64_t over, int64_t now_ms, enum st_retention_rule *rule)
 {
 	struct st_segment *s = &l->hot->seg[0];
 	const struct st_rules *r = l->rules;
 
 	rk_assert(l->hot->count > 0);
+	*rule = ST_BELOW_LOG_START;
 	if (upper(l, 0) <= l->start && (l->hot->count > 1 || s->bytes > 0))
 		return true;
 	if (!r->delete_old)
 		return false;
+	*rule = ST_RETENTION_BYTES;
 	if (r->retention_bytes >= 0 && over >= s->bytes && s->bytes > 0)
 		return true;
+	*rule = ST_RETENTION_MS;
 	return r->retention_ms >= 0 && now_ms - st_segment_written_ms(l, s) > r->retention_ms;
 }
 
@@ -339,6 +343,15 @@ st_log_cleans(const struct st_log *l)
 int64_t
 st_log_clean(struct st_log *l, int64_t limit, int64_t now_ms)
 {
+	struct st_deleted deleted[ST_RETENTION_RULES] = { { 0 } };
+
+	return st_log_apply_retention(l, limit, now_ms, deleted);
+}
+
+int64_t
+st_log_apply_retention(struct st_log *l, int64_t limit, int64_t now_ms, struct st_deleted deleted[ST_RETENTION_RULES])
+{
+	enum st_retention_rule rule;
 	char path[PATH_MAX];
 	int64_t freed = 0;
 	bool cold = l->hot == NULL;
@@ -351,8 +364,8 @@ st_log_clean(struct st_log *l, int64_t limit, int64_t now_ms)
 	int64_t over =
 	    l->rules->retention_bytes < 0 ? -1 : st_log_bytes(l) - l->rules->retention_bytes;
 	while (upper(l, 0) <= limit && st_log_active(l)->bytes + (int64_t)l->hot->count > 1
-	       && outlived(l, over, now_ms)) {
-		int64_t bytes = l->hot->seg[0].bytes, next = upper(l, 0);
+	       && outlived(l, over, now_ms, &rule)) {
+		int64_t bytes = l->hot->seg[0].bytes, base = l->hot->seg[0].base, next = upper(l, 0);
 		if (!succeeded(l))
 			break;
 		enum rk_err err = st_log_drop_segment(l, 0);
@@ -366,6 +379,10 @@ st_log_clean(struct st_log *l, int64_t limit, int64_t now_ms)
 		st_epochs_cut_start(&l->hot->epochs, l->start);
 		over -= bytes;
 		freed += bytes;
+		if (deleted[rule].segments++ == 0)
+			deleted[rule].first_offset = base;
+		deleted[rule].end_offset = next;
+		deleted[rule].bytes += bytes;
 	}
 	st_log_check(l);
 	look(l);

@@ -54,6 +54,13 @@ node_why(const struct node *n)
 	return waiting ? "no leader is known" : unregistered || !node_ready(n) ? "it is not registered" : NULL;
 }
 
+int64_t
+node_events_due_ms(const struct node *n)
+{
+	(void)n;
+	return INT64_MAX;
+}
+
 bool
 node_waits(const struct node *n)
 {

@@ -17,9 +17,9 @@ static void slow_over(struct rk_timer *, int64_t);
 
 /* They go without being asked: what they had is the others'. */
 static void
-expire(struct coord_consumer *m, struct rk_timer *t, int64_t now_ms)
+expire(struct coord_consumer *m, struct rk_timer *t, int64_t now_ms, enum coord_cause_kind cause)
 {
-	if (coord_consumer_remove(m->group, (struct coord_consumer *const[]){ m }, 1, NULL) == RK_OK)
+	if (coord_consumer_remove(m->group, (struct coord_consumer *const[]){ m }, 1, cause, RK_STR_NULL, NULL) == RK_OK)
 		return;
 	rk_timer_set(coord_group_timers(m->group), t, now_ms + AGAIN_MS); /* it could not be written: it stays a while */
 }
@@ -27,22 +27,13 @@ expire(struct coord_consumer *m, struct rk_timer *t, int64_t now_ms)
 static void
 session_over(struct rk_timer *t, int64_t now_ms)
 {
-	struct coord_consumer *m = rk_of(t, struct coord_consumer, session);
-
-	rk_say(RK_INFO, "Removed member %.*s from group %.*s: no heartbeat within the session timeout.", m->id.len, m->id.at,
-	    m->group->name.len, m->group->name.at);
-	expire(m, t, now_ms);
+	expire(rk_of(t, struct coord_consumer, session), t, now_ms, COORD_SESSION_TIMEOUT);
 }
 
 static void
 slow_over(struct rk_timer *t, int64_t now_ms)
 {
-	struct coord_consumer *m = rk_of(t, struct coord_consumer, slow);
-
-	rk_say(RK_INFO, "Removed member %.*s from group %.*s: it did not complete the rebalance within its rebalance timeout "
-	    "of %d ms (max.poll.interval.ms).",
-	    m->id.len, m->id.at, m->group->name.len, m->group->name.at, m->says.rebalance_timeout_ms);
-	expire(m, t, now_ms);
+	expire(rk_of(t, struct coord_consumer, slow), t, now_ms, COORD_REBALANCE_TIMEOUT);
 }
 
 void
@@ -102,14 +93,19 @@ coord_consumers_state(const struct coord_group *g)
 
 /* --- going */
 enum rk_err
-coord_consumer_remove(struct coord_group *g, struct coord_consumer *const *who, int32_t count, struct coord_write *w)
+coord_consumer_remove(struct coord_group *g, struct coord_consumer *const *who, int32_t count,
+    enum coord_cause_kind kind, struct rk_str client_reason, struct coord_write *w)
 {
+	const coord_consumer_says *first = &who[0]->says;
+	struct coord_cause cause = { kind, who[0]->id, first->instance_id, first->client_id, first->client_host,
+		client_reason, kind == COORD_REBALANCE_TIMEOUT ? first->rebalance_timeout_ms : 0, count - 1 };
 	struct coord_turn t;
 	struct rk_arena a;
 
 	rk_assert(g->consumers != NULL && count > 0);
 	rk_arena_init(&a, TURN_MAX);
 	coord_turn_begin(&t, g, &a);
+	t.removal = &cause;
 	if (!coord_consumer_downgrade(&t, who, count, false)) {
 		for (int32_t i = 0; i < count; i++)
 			coord_turn_leave(&t, who[i]);
@@ -477,7 +473,7 @@ leave(struct coord_turn *t, struct coord_group_asker *a, const req_t *q, res_t *
 		if (err == RK_OK)
 			coord_consumer_watch(m);
 	} else {
-		err = coord_consumer_remove(t->group, &m, 1, &a->put);
+		err = coord_consumer_remove(t->group, &m, 1, COORD_MEMBER_LEFT, RK_STR_NULL, &a->put);
 	}
 	return err == RK_OK || refused(a, err, RK_STR_NULL);
 }

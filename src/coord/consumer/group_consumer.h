@@ -15,6 +15,7 @@
 #define COORD_GROUP_CONSUMER_H
 #include "src/coord/group/assign.h"
 #include "src/coord/group/group_in.h"
+#include "src/coord/group/rebalance.h"
 #include "src/coord/consumer/regex.h"
 
 typedef struct kp_consumer_group_member_metadata_value coord_consumer_says;
@@ -136,6 +137,7 @@ struct coord_turn {
 	struct coord_assign_topic *topic; /* the table of topics; NULL: not made yet */
 	int32_t topics;
 	bool downgrades;               /* a classic group comes out of it */
+	const struct coord_cause *removal; /* for the log: why members are removed; NULL: none is */
 };
 void coord_turn_begin(struct coord_turn *, struct coord_group *, struct rk_arena *);
 void coord_turn_member(struct coord_turn *, struct coord_consumer *); /* it is about this one */
@@ -174,7 +176,7 @@ void coord_consumer_names_set(coord_consumer_says *, const struct rk_str *name, 
 void coord_consumer_undo(struct coord_group *);
 /* A turn in which members go, with what follows for the group; false: it could not be written. */
 rk_must_use enum rk_err coord_consumer_remove(struct coord_group *, struct coord_consumer *const *, int32_t count,
-    struct coord_write *w);
+    enum coord_cause_kind, struct rk_str client_reason, struct coord_write *w);
 const char *coord_consumers_state(const struct coord_group *);
 void coord_consumers_check(const struct coord_group *, bool dear);
 

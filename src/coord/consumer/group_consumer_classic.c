@@ -521,7 +521,8 @@ coord_consumer_classic_leave(struct coord_group *g, struct coord_group_asker *a,
 		return false;
 	a->code = &res->error_code;
 	a->put.done = settled;
-	enum rk_err err = coord_consumer_remove(g, gone, count, &a->put);
+	enum rk_err err = coord_consumer_remove(g, gone, count, COORD_MEMBER_LEFT,
+	    a->version >= 5 && n == 1 ? q->members.at[0].reason : RK_STR_NULL, &a->put);
 	if (err != RK_OK)
 		res->error_code = rk_err_wire(err);
 	return err == RK_OK;
@@ -655,8 +656,8 @@ coord_consumer_upgrade(struct coord_turn *t, struct rk_str *why)
 	home->own = false;
 	if (err != RK_OK)
 		return err;
-	rk_say(RK_INFO, "Upgraded group %.*s from the classic to the consumer protocol. Its %d classic members remain in the "
-	    "group.", g->name.len, g->name.at, g->count);
+	coord_event_written(home->shard,
+	    coord_group_converted_event(g->name, "consumer", "a member joined with that protocol"), RK_OK);
 	coord_group_end_classic(g);
 	coord_consumers_start(g);
 	bool bump = t->bump;
@@ -781,8 +782,10 @@ coord_consumer_downgraded(struct coord_groups *home, struct rk_str name, bool re
 	struct coord_group *g = coord_group_get(home, name);
 
 	rk_assert(g != NULL && g->kind == COORD_GROUP_CLASSIC && g->consumers == NULL && g->count > 0);
-	rk_say(RK_INFO, "Downgraded group %.*s to the classic protocol: only classic members remain.", name.len, name.at);
+	coord_event_written(home->shard, coord_group_converted_event(name, "classic", "only classic members remain"), RK_OK);
 	coord_group_start_sessions(g);
-	if (!rests)
-		coord_group_prepare(g);
+	if (rests)
+		return;
+	coord_rebalance_note(g, COORD_PROTOCOL_CHANGED, NULL, RK_STR_NULL);
+	coord_group_prepare(g);
 }

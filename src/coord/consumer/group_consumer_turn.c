@@ -669,6 +669,23 @@ coord_turn_seen(struct coord_turn *t)
 		t->k->seen = core_hashes_changed(t->group->home->core);
 }
 
+/* The log line of a turn that removes members or raises the group's epoch; otherwise NULL. */
+static struct coord_event *
+rebalance_event(const struct coord_turn *t)
+{
+	struct coord_cause c = { .kind = COORD_TOPICS_CHANGED };
+	bool joins = t->id.len >= 0 && t->old == NULL;
+
+	if (t->removal != NULL)
+		return coord_rebalance_event(t->group, "Consumer", t->epoch, t->k->count - t->removal->others - 1, t->removal);
+	if (t->epoch == t->k->epoch || t->id.len < 0)
+		return NULL;
+	if (joins || t->changed)
+		c = (struct coord_cause){ !joins ? COORD_MEMBER_CHANGED : t->gone != NULL ? COORD_MEMBER_REPLACED
+			: COORD_MEMBER_JOINED, t->id, t->says.instance_id, t->says.client_id, .host = t->says.client_host };
+	return coord_rebalance_event(t->group, "Consumer", t->epoch, t->k->count + (joins && t->gone == NULL), &c);
+}
+
 enum rk_err
 coord_turn_write(struct coord_turn *t, struct coord_write *w)
 {
@@ -677,7 +694,10 @@ coord_turn_write(struct coord_turn *t, struct coord_write *w)
 
 	if (t->arena->over)
 		return RK_UNKNOWN_SERVER_ERROR;
-	enum rk_err err = coord_shard_write(t->group->home->shard, t->record, t->records, -1, -1, w);
+	struct coord_shard *shard = t->group->home->shard;
+	struct coord_event *event = rebalance_event(t);
+	enum rk_err err = coord_shard_write(shard, t->record, t->records, -1, -1, w);
+	coord_event_written(shard, event, err);
 	if (err != RK_OK || t->downgrades) /* the group as it was is gone */
 		return err;
 	coord_turn_seen(t);

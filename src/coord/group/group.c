@@ -3,6 +3,7 @@
 #include "src/coord/share/group_share.h"
 #include "src/coord/streams/group_streams.h"
 #include "base/mem.h"
+#include "src/coord/group/rebalance.h"
 
 enum { GROUP_METADATA = 2, VALUE_VERSION = 3, RECORD_MAX = 64 << 20, AGAIN_MS = 1000 };
 
@@ -90,6 +91,7 @@ coord_group_drop(struct coord_group *g)
 	coord_offset_free(&g->offsets);
 	coord_offset_free(&g->undecided);
 	coord_known_free(&g->known);
+	coord_rebalance_forget(g);
 	rk_map_free(&g->member_ids);
 	rk_map_free(&g->instance_ids);
 	rk_map_free(&g->pending_ids);

@@ -12,6 +12,7 @@
 #include "src/config/config.h"
 #include "src/coord/consumer/group_consumer.h"
 #include "base/mem.h"
+#include "src/coord/group/rebalance.h"
 
 enum { FIRST_JOIN_MS = 300000 }; /* a new member may take so long to come back with its first join answered */
 enum { ABSENT_MS = 100 };        /* static members that are away are looked for no more often, whatever they said */
@@ -248,11 +249,9 @@ static void
 session_over(struct rk_timer *t, int64_t now_ms)
 {
 	struct coord_group_member *m = rk_of(t, struct coord_group_member, session);
-	struct coord_group *g = m->group;
 
 	(void)now_ms;
-	rk_say(RK_INFO, "Removed member %.*s from group %.*s: no heartbeat within the session timeout of %d ms "
-	    "(session.timeout.ms).", m->id.len, m->id.at, g->name.len, g->name.at, m->session_ms);
+	coord_rebalance_note(m->group, COORD_SESSION_TIMEOUT, m, RK_STR_NULL);
 	coord_group_refuse_join(m, RK_UNKNOWN_MEMBER_ID);
 	coord_group_refuse_sync(m, RK_UNKNOWN_MEMBER_ID);
 	coord_group_lost(m);
@@ -381,8 +380,10 @@ drop_absent(struct coord_group *g)
 {
 	rk_list_each_safe(&g->members, l, n) {
 		struct coord_group_member *m = rk_of(l, struct coord_group_member, link);
-		if (m->join == NULL && m->instance.len < 0)
-			coord_group_remove(m);
+		if (m->join != NULL || m->instance.len >= 0)
+			continue;
+		coord_rebalance_note(g, COORD_REBALANCE_TIMEOUT, m, RK_STR_NULL);
+		coord_group_remove(m);
 	}
 	/* Who leads must be here. */
 	if (g->leader != NULL && g->leader->join == NULL)
@@ -407,6 +408,7 @@ syncs_over(struct rk_timer *t, int64_t now_ms)
 		struct coord_group_member *m = rk_of(l, struct coord_group_member, link);
 		if (m->synced || m->sync != NULL)
 			continue;
+		coord_rebalance_note(g, COORD_SYNC_TIMEOUT, m, RK_STR_NULL);
 		coord_group_remove(m);
 		any = true;
 	}
@@ -425,7 +427,9 @@ now_empty(struct coord_group *g)
 	coord_group_state_set(g, COORD_GROUP_EMPTY);
 	rk_arena_init(&a, 1u << 20);
 	struct kp_pair r = coord_group_record(g, &a);
-	if (coord_group_write(g->home, &r, 1, NULL) != RK_OK)
+	enum rk_err err = coord_group_write(g->home, &r, 1, NULL);
+	coord_rebalance_end(g, err);
+	if (err != RK_OK)
 		rk_say(RK_WARN, "Failed to write the Empty state of group %.*s to __consumer_offsets. The state is written again at "
 		    "the group's next change.", g->name.len, g->name.at);
 	rk_arena_free(&a);
@@ -495,7 +499,8 @@ learn(struct coord_group_member *m, const struct coord_group_asker *a, const str
 
 /* What the request says is learnt: it waits, and the group rebalances. */
 static void
-enter(struct coord_group_member *m, struct coord_group_asker *a, const struct kp_join_group_req *q)
+enter(struct coord_group_member *m, struct coord_group_asker *a, const struct kp_join_group_req *q,
+    enum coord_cause_kind cause)
 {
 	struct coord_group *g = m->group;
 
@@ -506,6 +511,8 @@ enter(struct coord_group_member *m, struct coord_group_asker *a, const struct kp
 	if (g->leader == NULL)
 		g->leader = m;
 	wait_for_join(m, a);
+	if (g->state != COORD_GROUP_PREPARING || cause == COORD_MEMBER_JOINED || cause == COORD_MEMBER_REPLACED)
+		coord_rebalance_note(g, cause, m, q->reason);
 	if (g->state == COORD_GROUP_PREPARING) {
 		g->grown |= m->fresh;
 		coord_group_try(g);
@@ -515,10 +522,11 @@ enter(struct coord_group_member *m, struct coord_group_asker *a, const struct kp
 }
 
 static void
-take_join(struct coord_group_member *m, struct coord_group_asker *a, const struct kp_join_group_req *q)
+take_join(struct coord_group_member *m, struct coord_group_asker *a, const struct kp_join_group_req *q,
+    enum coord_cause_kind cause)
 {
 	learn(m, a, q);
-	enter(m, a, q);
+	enter(m, a, q, cause);
 }
 
 static struct rk_str
@@ -598,7 +606,7 @@ join_static(struct coord_group *g, struct coord_group_member *m, struct coord_gr
 	learn(m, a, q);
 	if (g->state == COORD_GROUP_STABLE && rk_str_eq(coord_known_elect(g), g->protocol))
 		return replace_stable(m, a, leader, id);
-	enter(m, a, q);
+	enter(m, a, q, COORD_MEMBER_REPLACED);
 	return true;
 }
 
@@ -622,7 +630,7 @@ join_new(struct coord_group *g, struct coord_group_asker *a, const struct kp_joi
 	}
 	m = coord_group_add_member(g, id, q->group_instance_id, a->client_id, a->client_host);
 	m->fresh = true;
-	take_join(m, a, q);
+	take_join(m, a, q, COORD_MEMBER_JOINED);
 	return true;
 }
 
@@ -637,7 +645,7 @@ join_pending(struct coord_group *g, struct coord_group_pending *p, struct coord_
 	struct coord_group_member *m = coord_group_add_member(g, p->id, RK_STR_NULL, a->client_id, a->client_host);
 	coord_group_drop_pending(p);
 	m->fresh = true;
-	take_join(m, a, q);
+	take_join(m, a, q, COORD_MEMBER_JOINED);
 	return true;
 }
 
@@ -669,7 +677,7 @@ join_known(struct coord_group *g, struct coord_group_asker *a, const struct kp_j
 	default:
 		break;
 	}
-	take_join(m, a, q);
+	take_join(m, a, q, same ? COORD_MEMBER_REJOINED : COORD_MEMBER_CHANGED);
 	return true;
 }
 
@@ -690,6 +698,7 @@ coord_group_end_classic(struct coord_group *g)
 	g->leader = NULL;
 	g->state = COORD_GROUP_EMPTY;
 	g->generation = 0;
+	coord_rebalance_forget(g);
 	g->first_wait = false;
 }
 

@@ -90,6 +90,7 @@ struct coord_group {
 	int64_t state_ms;             /* wall time of the last change of state, as records have it */
 	int32_t delay_left_ms;        /* what may still be waited at the beginning */
 	struct coord_known known;     /* the protocols that its members know */
+	struct coord_rebalance *rebalance; /* its causes, for the log (rebalance.c); NULL: none is in progress */
 	bool first_wait, grown;       /* it is the first wait of a new group; somebody has come since it was set */
 	struct rk_map offsets;       /* of coord_offset: decided ones */
 	uint64_t commits;            /* of them, as far as this coordinator has seen them */

@@ -13,6 +13,7 @@
 #include "src/coord/consumer/group_consumer.h"
 #include "src/core/mark.h"
 #include "base/mem.h"
+#include "src/coord/group/rebalance.h"
 
 enum { OFFSET_COMMIT = 1, VALUE_MAX = 4, ARENA_MAX = 64 << 20, MINUTE_MS = 60000, GONE_AT_ONCE = 1000,
 	TXN_ABORTABLE = 4, TXN_TELLS_EPOCHS = 6 /* versions of TxnOffsetCommit */ };
@@ -604,7 +605,9 @@ coord_group_erase(struct coord_group *g, struct rk_arena *a, struct coord_write 
 	if (r == NULL)
 		return RK_UNKNOWN_SERVER_ERROR;
 	coord_offset_tombstones(g, a, r, &n);
+	struct coord_event *event = coord_group_deleted_event(g, true, g->offsets.count, "DeleteGroups request");
 	enum rk_err err = coord_group_write(g->home, r, n, w);
+	coord_event_written(g->home->shard, event, err);
 	if (err == RK_OK)
 		coord_group_drop(g);
 	return err;
@@ -674,6 +677,9 @@ expire_group(struct coord_group *g, struct coord_subscribed *s, int64_t wall_ms)
 		n += coord_ways(g)->tombstones(g, &r[n], &a);
 	bool written = r != NULL && coord_group_write(g->home, r, n, NULL) == RK_OK;
 	rk_arena_free(&a);
+	if (written)
+		coord_event_written(g->home->shard,
+		    coord_group_deleted_event(g, whole, gone, "unused for offsets.retention.minutes"), RK_OK);
 	if (written && whole)
 		coord_group_drop(g);
 }

@@ -5,6 +5,7 @@
 #include "protocol/gen/sync_group.h"
 #include "src/coord/consumer/group_consumer.h"
 #include "base/mem.h"
+#include "src/coord/group/rebalance.h"
 
 /* --- SyncGroup */
 static void
@@ -76,6 +77,7 @@ assigned(struct coord_write *w, enum rk_err err)
 		} else {
 			rk_list_each_safe(&g->members, l, n)
 				coord_group_refuse_sync(rk_of(l, struct coord_group_member, link), err);
+			coord_rebalance_note(g, COORD_WRITE_FAILED, NULL, RK_STR_NULL);
 			coord_group_prepare(g);
 		}
 	}
@@ -98,6 +100,7 @@ take_assignments(struct coord_group *g, struct coord_group_asker *a, const struc
 	coord_group_set(&x->group, g->name);
 	rk_list_add(&g->home->assigning, &x->link);
 	enum rk_err err = coord_group_write(g->home, &r, 1, &x->put);
+	coord_rebalance_end(g, err);
 	if (err != RK_OK)
 		coord_write_later(g->home->shard, &x->put, err);
 }
@@ -185,7 +188,7 @@ coord_classic_heartbeat(struct coord_group *g, const struct kp_heartbeat_req *q,
 
 /* --- LeaveGroup */
 static enum rk_err
-leave_one(struct coord_group *g, struct rk_str id, struct rk_str instance)
+leave_one(struct coord_group *g, struct rk_str id, struct rk_str instance, struct rk_str reason)
 {
 	struct coord_group_member *m;
 	struct coord_group_pending *p = instance.len < 0 ? coord_group_pending_of(g, id) : NULL;
@@ -206,6 +209,7 @@ leave_one(struct coord_group *g, struct rk_str id, struct rk_str instance)
 	}
 	coord_group_refuse_join(m, RK_UNKNOWN_MEMBER_ID);
 	coord_group_refuse_sync(m, RK_UNKNOWN_MEMBER_ID);
+	coord_rebalance_note(g, COORD_MEMBER_LEFT, m, reason);
 	coord_group_lost(m);
 	return RK_OK;
 }
@@ -230,7 +234,8 @@ coord_classic_leave(struct coord_group *g, struct coord_group_asker *a, const st
     struct kp_leave_group_res *res)
 {
 	if (a->version < 3) {
-		res->error_code = rk_err_wire(g == NULL ? RK_UNKNOWN_MEMBER_ID : leave_one(g, q->member_id, RK_STR_NULL));
+		res->error_code = rk_err_wire(g == NULL ? RK_UNKNOWN_MEMBER_ID
+		    : leave_one(g, q->member_id, RK_STR_NULL, RK_STR_NULL));
 		return false;
 	}
 	res->members.at = rk_arena_get(a->arena, (size_t)rk_max(q->members.len, 0) + 1, sizeof *res->members.at);
@@ -239,7 +244,7 @@ coord_classic_leave(struct coord_group *g, struct coord_group_asker *a, const st
 		res->members.at[i].member_id = q->members.at[i].member_id;
 		res->members.at[i].group_instance_id = q->members.at[i].group_instance_id;
 		res->members.at[i].error_code = rk_err_wire(g == NULL ? RK_UNKNOWN_MEMBER_ID
-		    : leave_one(g, q->members.at[i].member_id, q->members.at[i].group_instance_id));
+		    : leave_one(g, q->members.at[i].member_id, q->members.at[i].group_instance_id, q->members.at[i].reason));
 	}
 	return false;
 }

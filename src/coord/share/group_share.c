@@ -5,6 +5,7 @@
  * heartbeat of a member that has no news, in a group that has none, finds the member and sets its timer. */
 #include "protocol/gen/share_group_heartbeat.h"
 #include "src/coord/share/group_share.h"
+#include "src/coord/group/rebalance.h"
 #include "src/coord/group/topic_hash.h"
 
 typedef struct kp_share_group_heartbeat_req req_t;
@@ -32,6 +33,7 @@ struct turn {
 	bool changed;               /* its topics are others now */
 	struct coord_parts target, has;
 	int32_t member_epoch;
+	bool leaves, expired;       /* for the log: it is removed; because of its session timeout */
 	/* the group, as it will be */
 	int32_t epoch, target_epoch;
 	bool looked;                /* the next three are made */
@@ -69,6 +71,18 @@ put(struct turn *t, int16_t type, struct rk_str member, const struct kp_desc *d,
 		    t->arena);
 }
 
+static struct coord_event *
+rebalance_event(const struct turn *t)
+{
+	struct coord_cause c = { .kind = COORD_TOPICS_CHANGED };
+
+	if (t->leaves || t->old == NULL || t->changed)
+		c = (struct coord_cause){ t->expired ? COORD_SESSION_TIMEOUT : t->leaves ? COORD_MEMBER_LEFT
+			: t->old == NULL ? COORD_MEMBER_JOINED : COORD_MEMBER_CHANGED, t->id, .client_id = t->says.client_id,
+			.host = t->says.client_host, .timeout_ms = t->expired ? t->conf.session_ms : 0 };
+	return coord_rebalance_event(t->k->group, "Share", t->epoch, t->k->count + (t->old == NULL) - t->leaves, &c);
+}
+
 static enum rk_err
 commit(struct turn *t, struct coord_write *w)
 {
@@ -77,7 +91,9 @@ commit(struct turn *t, struct coord_write *w)
 	if (t->arena->over)
 		return RK_RECORD_LIST_TOO_LARGE;
 	bool rises = t->epoch > t->k->epoch;
+	struct coord_event *event = rises ? rebalance_event(t) : NULL;
 	enum rk_err err = t->records == 0 ? RK_OK : coord_group_write(t->k->group->home, t->record, t->records, w);
+	coord_event_written(t->k->group->home->shard, event, err);
 	t->k->group->home->all->share_epochs += rises && err == RK_OK;
 	return err;
 }
@@ -302,7 +318,7 @@ reconcile(struct turn *t)
 
 /* --- members go */
 static enum rk_err
-remove_member(struct coord_sharer *m, struct rk_arena *a, struct coord_write *w)
+remove_member(struct coord_sharer *m, bool expired, struct rk_arena *a, struct coord_write *w)
 {
 	static const int16_t type[] = { COORD_SHARERS_AT, COORD_SHARERS_TARGET, COORD_SHARERS_MEMBER };
 	struct turn t;
@@ -311,6 +327,8 @@ remove_member(struct coord_sharer *m, struct rk_arena *a, struct coord_write *w)
 	begin(&t, m->group->sharers, m->id, m, a);
 	rk_assert(t.k->count > 0);
 	t.says.subscribed_topic_names.len = 0;
+	t.leaves = true;
+	t.expired = expired;
 	for (size_t i = 0; i < rk_countof(type); i++)
 		put(&t, type[i], m->id, NULL, NULL);
 	look(&t);
@@ -330,11 +348,7 @@ session_over(struct rk_timer *timer, int64_t now_ms)
 	rk_assert(g->sharers != NULL);
 	rk_assert(timer->at_ms == INT64_MAX);
 	rk_arena_init(&a, TURN_MAX);
-	struct rk_str id = rk_arena_str(&a, m->id);
-	if (remove_member(m, &a, NULL) == RK_OK)
-		rk_say(RK_INFO, "Removed member %.*s from share group %.*s: no heartbeat within the session timeout.", TEXT(id),
-		    TEXT(g->name));
-	else
+	if (remove_member(m, true, &a, NULL) != RK_OK)
 		rk_timer_set(coord_group_timers(g), timer, now_ms + AGAIN_MS);
 	rk_arena_free(&a);
 }
@@ -528,7 +542,7 @@ coord_sharers_heartbeat(struct coord_shard *s, struct coord_group_asker *a, cons
 	if (err == RK_OK && q->member_epoch == LEFT) {
 		res->member_id = q->member_id;
 		res->member_epoch = LEFT;
-		if ((err = remove_member(m, a->arena, &a->put)) == RK_OK)
+		if ((err = remove_member(m, false, a->arena, &a->put)) == RK_OK)
 			return true;
 	} else if (err == RK_OK) {
 		begin(&t, k, q->member_id, m, a->arena);

@@ -21,7 +21,7 @@ enum { TURN_MAX = 256 << 20, AGAIN_MS = 1000, TAGS_MAX = 1000 };
 /* --- timers */
 /* It goes without being asked: what it had is the others'. */
 static void
-expire(struct coord_streamer *m, struct rk_timer *timer, int64_t now_ms, const char *what)
+expire(struct coord_streamer *m, struct rk_timer *timer, int64_t now_ms, enum coord_cause_kind cause)
 {
 	struct coord_group *g = m->group;
 	struct rk_arena a;
@@ -30,12 +30,9 @@ expire(struct coord_streamer *m, struct rk_timer *timer, int64_t now_ms, const c
 	rk_assert(g->kind == COORD_GROUP_STREAMS);
 	rk_assert(timer == &m->session || timer == &m->slow);
 	rk_arena_init(&a, TURN_MAX);
-	struct rk_str id = rk_arena_str(&a, m->id);
 	coord_streams_begin(&t, g, &a);
-	coord_streams_leave(&t, m);
-	if (coord_streams_write(&t, NULL) == RK_OK)
-		rk_say(RK_INFO, "Removed member %.*s from streams group %.*s: %s.", TEXT(id), TEXT(g->name), what);
-	else
+	coord_streams_leave(&t, m, cause);
+	if (coord_streams_write(&t, NULL) != RK_OK)
 		rk_timer_set(coord_group_timers(g), timer, now_ms + AGAIN_MS);
 	rk_arena_free(&a);
 }
@@ -43,14 +40,14 @@ expire(struct coord_streamer *m, struct rk_timer *timer, int64_t now_ms, const c
 static void
 session_over(struct rk_timer *t, int64_t now_ms)
 {
-	expire(rk_of(t, struct coord_streamer, session), t, now_ms, "no heartbeat within the session timeout");
+	expire(rk_of(t, struct coord_streamer, session), t, now_ms, COORD_SESSION_TIMEOUT);
 }
 
 static void
 slow_over(struct rk_timer *t, int64_t now_ms)
 {
 	rk_assert(rk_of(t, struct coord_streamer, slow)->at.state == COORD_TASKS_UNREVOKED);
-	expire(rk_of(t, struct coord_streamer, slow), t, now_ms, "it did not revoke its tasks within the rebalance timeout");
+	expire(rk_of(t, struct coord_streamer, slow), t, now_ms, COORD_REBALANCE_TIMEOUT);
 }
 
 static void
@@ -482,7 +479,7 @@ leave(struct beat *b, res_t *res, struct rk_str *why)
 			active->at[i].epoch = 0;
 		coord_streams_put(t, coord_streamer_at_record(t->group, m->id, &at, t->arena));
 	} else {
-		coord_streams_leave(t, m);
+		coord_streams_leave(t, m, COORD_MEMBER_LEFT);
 	}
 	if ((err = coord_streams_write(t, &b->ask->put)) != RK_OK)
 		return err;

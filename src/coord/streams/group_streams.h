@@ -12,6 +12,7 @@
 #ifndef COORD_GROUP_STREAMS_H
 #define COORD_GROUP_STREAMS_H
 #include "src/coord/group/group_in.h"
+#include "src/coord/group/rebalance.h"
 #include "src/coord/streams/tasks.h"
 #include "src/coord/streams/topology.h"
 
@@ -160,6 +161,7 @@ struct coord_streams_turn {
 	coord_streams_epochs epochs;
 	int32_t target_epoch;
 	bool bump;                     /* its epoch is to rise in any case */
+	enum coord_cause_kind cause;   /* for the log: why the epoch rises */
 	enum coord_streams_wait waits; /* why there is no new target */
 	/* the member it is about, as it will be; id null: none */
 	struct rk_str id;
@@ -179,7 +181,8 @@ void coord_streams_put(struct coord_streams_turn *, struct kp_pair);
 void coord_streams_about(struct coord_streams_turn *, struct rk_str id);
 /* It is about one that takes the place of this static one. */
 void coord_streams_replace(struct coord_streams_turn *, struct coord_streamer *, struct rk_str id);
-void coord_streams_leave(struct coord_streams_turn *, struct coord_streamer *); /* with all that follows */
+/* With all that follows. */
+void coord_streams_leave(struct coord_streams_turn *, struct coord_streamer *, enum coord_cause_kind);
 void coord_streams_say(struct coord_streams_turn *, bool is_static); /* the member says says from now on */
 void coord_streams_lay(struct coord_streams_turn *);    /* the topology is laid out for the topics as they are */
 void coord_streams_epoch(struct coord_streams_turn *);  /* the group's epoch rises when there is reason to */

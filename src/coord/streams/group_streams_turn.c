@@ -123,10 +123,11 @@ rise(struct coord_streams_turn *t)
 }
 
 void
-coord_streams_leave(struct coord_streams_turn *t, struct coord_streamer *m)
+coord_streams_leave(struct coord_streams_turn *t, struct coord_streamer *m, enum coord_cause_kind cause)
 {
 	rk_assert(m->group == t->group);
 	rk_assert(t->records == 0 && t->k->count > 0);
+	t->cause = cause;
 	put_tombstones(t, m);
 	rise(t);
 	/* Nobody is left to be assigned anything: that is done, and who comes next need not wait for the interval. */
@@ -223,6 +224,8 @@ coord_streams_epoch(struct coord_streams_turn *t)
 
 	rk_assert(t->k == t->group->streams);
 	rk_assert(y->fit != COORD_UNLAID && y->fit != COORD_INVALID);
+	t->cause = !t->bump ? COORD_TOPOLOGY_CHANGED : t->gone != NULL ? COORD_MEMBER_REPLACED
+	    : t->old == NULL ? COORD_MEMBER_JOINED : COORD_MEMBER_CHANGED;
 	t->bump |= note_configs(t) || y->hash != t->epochs.metadata_hash || validated != t->epochs.validated_topology_epoch;
 	if (!t->bump)
 		return;
@@ -321,6 +324,19 @@ coord_streams_reconcile(struct coord_streams_turn *t, const struct coord_tasks *
 		coord_streams_put(t, coord_streamer_at_record(t->group, t->id, &t->at, t->arena));
 }
 
+static struct coord_event *
+rebalance_event(const struct coord_streams_turn *t)
+{
+	struct coord_cause c = { .kind = t->cause };
+	bool joins = t->id.len >= 0 && t->old == NULL;
+
+	if (t->id.len < 0 && t->gone != NULL)
+		c = (struct coord_cause){ t->cause, t->gone->id, .instance = t->gone->instance };
+	else if (t->cause != COORD_TOPOLOGY_CHANGED)
+		c = (struct coord_cause){ t->cause, t->id, t->says.instance_id, t->says.client_id, .host = t->says.client_host };
+	return coord_rebalance_event(t->group, "Streams", t->epochs.epoch, t->k->count + joins - (t->gone != NULL), &c);
+}
+
 enum rk_err
 coord_streams_write(struct coord_streams_turn *t, struct coord_write *w)
 {
@@ -330,7 +346,9 @@ coord_streams_write(struct coord_streams_turn *t, struct coord_write *w)
 	rk_assert(!home->own);
 	if (t->arena->over)
 		return RK_RECORD_LIST_TOO_LARGE;
+	struct coord_event *event = rises ? rebalance_event(t) : NULL;
 	enum rk_err err = coord_shard_write(home->shard, t->record, t->records, -1, -1, w);
+	coord_event_written(home->shard, event, err);
 	home->all->streams_epochs += err == RK_OK && rises;
 	rk_assert(err != RK_OK || (t->group->streams == t->k && t->k->epoch == t->epochs.epoch));
 	return err;

@@ -366,6 +366,19 @@ coord_txn_stop(struct coord_txn *t, enum rk_err err)
 
 /* --- transactions that take too long */
 static void
+log_timeout(const struct coord_txn *t)
+{
+	static const struct rk_burst_kind kind = { "transaction_timeout", "transaction timeout", RK_LOGGER_TRANSACTIONS,
+		RK_INFO, 10 };
+	struct coord_event_about about = { &kind, "", "transactional_id", t->id, RK_STR_NULL, -1 };
+
+	coord_event_written(t->home->shard, coord_event_new(&about,
+	    "Aborting the transaction of transactional ID %.*s (producer ID %" PRId64 "): it exceeded its timeout of "
+	    "%" PRId32 " ms (transaction.timeout.ms).", (int)rk_min(t->id.len, 250), t->id.at, t->now.producer_id,
+	    t->now.timeout_ms), RK_OK);
+}
+
+static void
 fire_late(struct rk_timer *timer, int64_t now_ms)
 {
 	struct coord_txns *home = rk_of(timer, struct coord_txns, late);
@@ -381,8 +394,7 @@ fire_late(struct rk_timer *timer, int64_t now_ms)
 		if (coord_txn_decide_fence(t, &to) != RK_OK || coord_txn_start(t, &to, NULL, RK_OK) != RK_OK)
 			continue;
 		home->all->txn_timeouts++;
-		rk_say(RK_INFO, "Aborting the transaction of transactional ID %.*s: it exceeded its timeout of "
-		    "%" PRId32 " ms (transaction.timeout.ms).", t->id.len, t->id.at, t->now.timeout_ms);
+		log_timeout(t);
 	}
 	coord_txn_watch(home);
 }

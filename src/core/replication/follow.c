@@ -1,5 +1,6 @@
 /* follow.c - what a follower does with what its leader answers: see follow.h. */
 #include "base/mem.h"
+#include "src/core/events.h"
 #include "protocol/gen/fetch.h"
 #include "protocol/old_message.h"
 #include "src/core/replication/follow_in.h"
@@ -192,8 +193,7 @@ core_follow_pause(struct core_follow *f, enum rk_err why)
 		return;
 	}
 	if (f->tries == TRIES_MAX / 2)
-		rk_say(RK_INFO, "%s-%d: the replica fetcher cannot fetch from broker %d yet: %s. Retrying.",
-		    f->partition->topic->name.at, f->partition->index, f->source->broker, rk_err_name(why));
+		core_log_fetch_error(f->partition, f->source->broker, why);
 	f->tries = (uint8_t)rk_min(f->tries + 1, TRIES_MAX);
 	pause_for(f, rk_min(ms, c->conf->replica_fetch_backoff_ms));
 }
@@ -275,11 +275,11 @@ restart_at(struct core_follow *f, int64_t start)
 
 	rk_assert(start > 0 && !p->leads);
 	if (err == RK_OK) {
-		rk_say(RK_INFO, "%s-%d: the log of the leader (broker %d) starts at offset %" PRId64 ", after this replica's end "
-		    "offset %" PRId64 ". Replication restarts at the leader's log start offset.", p->topic->name.at, p->index,
-		    p->leader, start, st_log_end(log));
+		int64_t end = st_log_end(log);
 		core_cleaner_forget(p);
 		err = core_truncate_all(p, start);
+		if (err == RK_OK)
+			core_log_restarted(p, end);
 	}
 	if (err != RK_OK) {
 		core_follow_pause(f, err);

@@ -96,7 +96,7 @@ shrink(struct core_set *s, int64_t now)
 		if (!f->isr || !f->wanted || f->end == end
 		    || now - f->caught_ms <= c->conf->replica_lag_time_max_ms)
 			continue;
-		rk_say(RK_INFO,
+		rk_say(RK_DEBUG,
 		    "%s-%d: requesting to shrink the ISR: broker %d is at offset %" PRId64 " of %" PRId64 " and was last caught up "
 		    "%" PRId64 " ms ago (replica.lag.time.max.ms).",
 		    s->partition->topic->name.at, s->partition->index, f->id, f->end, end, now - f->caught_ms);

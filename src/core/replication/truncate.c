@@ -1,5 +1,6 @@
 /* truncate.c - how a follower drops records that its leader does not have: see truncate.h. */
 #include "src/core/replication/truncate.h"
+#include "src/core/events.h"
 #include "src/core/inside.h"
 #include "storage/integrity/aside.h"
 
@@ -54,10 +55,9 @@ core_truncate(struct core_partition *p, int64_t offset)
 	if (rk_max(offset, st_log_start(p->log)) < rk_min(committed, end)) {
 		err = truncate_aside(p, offset);
 	} else {
-		if (offset < end)
-			rk_say(RK_INFO, "%s-%d: truncating the log from offset %" PRId64 " to %" PRId64 ", where it diverges from the "
-			    "leader (broker %d).", p->topic->name.at, p->index, end, offset, p->leader);
 		err = st_log_truncate(p->log, offset);
+		if (err == RK_OK && offset < end)
+			core_log_truncated(p, end);
 	}
 	p->opened_end = rk_min(p->opened_end, st_log_end(p->log));
 	return err;

@@ -7,7 +7,7 @@
 #include "src/config/config.h"
 #include "src/host/disk/sync.h"
 
-enum { SLOW_MS = 5000, AGAIN_MS = 30000 };
+enum { SLOW_MS = 5000, LONGEST_PAUSE_MS = 300000 };
 
 static struct host_world *
 world_of(struct host_file *f)
@@ -45,6 +45,7 @@ struct sync {
 	struct host_task task;
 	struct rk_list in; /* in world.syncing */
 	int64_t since_ms;
+	bool reported; /* as slow */
 	struct host_file *file;
 	rk_done *done;
 	void *arg;
@@ -112,6 +113,18 @@ judge(struct host_file *f, int error)
 }
 
 static void
+report_end(const struct sync *s, enum rk_err err)
+{
+	struct host_world *w = world_of(s->file);
+	char path[PATH_MAX] = "a deleted file";
+
+	(void)!host_name_path(s->file->name, path);
+	rk_say(RK_INFO, "Slow disk: the fsync of %s %s after %" PRId64 " s.", path, err == RK_OK ? "completed" : "failed",
+	    (w->now_ms - s->since_ms) / 1000);
+	w->slow_ms = w->now_ms + SLOW_MS;
+}
+
+static void
 synced(void *arg, enum rk_err err)
 {
 	struct sync *s = arg;
@@ -124,6 +137,8 @@ synced(void *arg, enum rk_err err)
 	} else {
 		err = s->task.err;
 	}
+	if (s->reported)
+		report_end(s, err);
 	world_of(f)->called = true;
 	world_of(f)->syncs++;
 	world_of(f)->keeps += s->from != NULL;
@@ -204,11 +219,12 @@ host_syncs_look(struct host_world *w)
 
 	if (w->now_ms < host_syncs_next_ms(w))
 		return;
-	const struct sync *s = rk_of(w->syncing.next, struct sync, in);
+	struct sync *s = rk_of(w->syncing.next, struct sync, in);
+	s->reported = true;
 	(void)!host_name_path(s->file->name, path);
 	rk_say(RK_WARN, "Slow disk: an fsync of %s has not completed after %" PRId64 " s, and writes to that disk are "
 	    "waiting. Check the disk, or move its partitions elsewhere.", path, (w->now_ms - s->since_ms) / 1000);
-	w->slow_ms = w->now_ms + AGAIN_MS;
+	w->slow_ms = w->now_ms + rk_min(2 * (w->now_ms - s->since_ms), LONGEST_PAUSE_MS);
 }
 
 int64_t

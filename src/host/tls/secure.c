@@ -106,7 +106,7 @@ static void
 warn(struct host_secured *one, int64_t wall_ms)
 {
 	double days = days_left(one, wall_ms);
-	int64_t today = wall_ms / 1000 / DAY_S;
+	int64_t today = wall_ms / 1000 / DAY_S * 2 + (days < 0); /* the expiry is logged even after that day's warning */
 
 	if (one->dials || one->tls->ends_s == 0 || days > SOON_DAYS || one->warned_day == today)
 		return;

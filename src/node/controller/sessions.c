@@ -34,6 +34,7 @@ struct session {
 	struct kp_api_versions_req hello;
 	struct node_errand errand;
 	bool fencing;
+	const char *fenced_for;  /* the reason, while the batch in progress fences it; otherwise NULL */
 	struct node_errand back; /* it was heard of for the first time: what nobody leads may be for it */
 	bool coming;
 };
@@ -86,9 +87,13 @@ static void
 plan_fence(struct node_errand *e, struct meta_plan *p)
 {
 	struct session *s = rk_of(e, struct session, errand);
+	uint32_t before = p->count;
 
 	if (s->dead || expired(s)) /* it may have been heard of meanwhile */
 		meta_fence_broker(p, s->id);
+	if (p->count > before)
+		s->fenced_for = s->dead ? "its connection was lost, and its listener refuses connections"
+		    : "no heartbeat within broker.session.timeout.ms";
 }
 
 static void
@@ -96,17 +101,18 @@ fenced(struct node_errand *e, enum rk_err err)
 {
 	struct session *s = rk_of(e, struct session, errand);
 
-	(void)err; /* no longer the controller: the next one looks for itself */
+	/* After an error this node is no longer the controller, and the next one decides for itself. */
+	if (err == RK_OK && s->fenced_for != NULL)
+		rk_say(RK_WARN, "Fenced broker %" PRId32 ": %s.", s->id, s->fenced_for);
+	s->fenced_for = NULL;
 	s->fencing = false;
 }
 
 static void
-fence(struct session *s, const char *why)
+fence(struct session *s)
 {
 	if (s->fencing)
 		return;
-	rk_say(RK_WARN, "Fencing broker %" PRId32 ": %s. Its partition leaderships move to other replicas.",
-	    s->id, why);
 	s->fencing = true;
 	s->errand = (struct node_errand){ .plan = plan_fence, .done = fenced };
 	node_errand_add(s->node, &s->errand);
@@ -144,7 +150,7 @@ dialled(struct node_ask *a, enum rk_err err, const void *res, int16_t version)
 	if (!refused || !s->node->sessions->leads || s->conn != NULL)
 		return;
 	s->dead = true;
-	fence(s, "its connection was lost, and its listener refuses connections");
+	fence(s);
 }
 
 /* The endpoint that brokers reach it at, or its first; false: it is not registered, or fenced. */
@@ -209,7 +215,7 @@ look(struct node *n)
 		if (s->id == n->conf->node_id || !unfenced(n, s->id))
 			continue;
 		if (expired(s))
-			fence(s, "no heartbeat within broker.session.timeout.ms");
+			fence(s);
 		else if (!s->dialled && now - s->heard_ms >= silent)
 			dial(s);
 		next = rk_min(next, s->heard_ms + (s->dialled ? session : silent));

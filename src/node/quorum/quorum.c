@@ -312,23 +312,6 @@ carry(struct node *n)
 }
 
 static void
-say_role(struct node *n)
-{
-	const struct raft *r = &n->quorum->raft;
-
-	if (raft_leads(r))
-		rk_say(RK_INFO, "This node leads the metadata quorum in epoch %" PRId32 ".", r->vote.epoch);
-	else if (leader_now(r) >= 0 && r->vote.leader == n->quorum->stored_leader
-	    && r->vote.epoch == n->quorum->stored_epoch)
-		rk_say(RK_INFO, "The last known leader of the metadata quorum is node %" PRId32 " (epoch %" PRId32 ", from "
-		    "before this restart). Trying to contact it.", r->vote.leader, r->vote.epoch);
-	else if (leader_now(r) >= 0)
-		rk_say(RK_INFO, "Node %" PRId32 " leads the metadata quorum in epoch %" PRId32 ".", r->vote.leader, r->vote.epoch);
-	else
-		rk_say(RK_DEBUG, "The metadata quorum has no leader in epoch %" PRId32 ".", r->vote.epoch);
-}
-
-static void
 flushed_last(void *arg, enum rk_err err)
 {
 	struct node_quorum *q = arg;
@@ -379,10 +362,9 @@ node_quorum_step(struct node *n, struct raft_event *e)
 	q->told_role = q->raft.role;
 	if (!n->failed) /* else nobody would move the time on: it would fire for ever */
 		rk_timer_set(&n->timers, &q->timer, q->todo.wake_ms);
-	if (moved) {
-		say_role(n);
+	node_quorum_observe(n, moved);
+	if (moved)
 		n->quorum_listener->on_leader_change(n);
-	}
 	if (lost)
 		n->quorum_listener->on_resign(n);
 	apply(n);
@@ -580,6 +562,7 @@ open_in(struct node *n, const char *folder)
 	q->timer.fire = tick;
 	q->snapshot_ms = rk_now(n->env);
 	q->told_leader = q->upgrade_to = -1;
+	q->events = (struct quorum_events){ .leader = -1, .voters_offset = INT64_MIN };
 	q->wire = (struct node_wire){ n->cluster_id,
 		n->conf->controller_listener_names.count > 0 ? n->conf->controller_listener_names.at[0] : "" };
 	node_post_init(n);

@@ -72,6 +72,13 @@ struct node_quorum_status {
 };
 struct node_quorum_status node_quorum_status(const struct node *);
 
+/* --- quorum_events.c: for the log */
+int64_t node_quorum_contact_ms(const struct node *);       /* when this node last led or heard the leader; 0: never */
+int64_t node_quorum_unfinished_write(const struct node *); /* since when a write is in progress; -1: none is */
+bool node_quorum_stopping(const struct node *);
+/* Writes "1 of 3 voters is reachable ...", with the address and the failure of each other voter. */
+void node_quorum_describe_reach(const struct node *, char *to, size_t size);
+
 /* --- quorum_metrics.c */
 void node_quorum_metrics(struct node *, struct rk_node_row *);                /* sets the quorum's fields */
 void node_quorum_voter_metrics(const struct node *, struct rk_cluster_row *); /* likewise; on the leader only */

@@ -54,6 +54,13 @@ struct quorum_watch { /* observations for quorum_status.c */
 	int64_t flush_ms;      /* the last progress of the flushes in progress */
 };
 
+struct quorum_events { /* quorum_events.c */
+	int32_t leader;        /* the last one that worked; -1: none since the start */
+	const char *why_lost;  /* NULL: it still leads, or the reason is unknown */
+	int64_t voters_offset; /* of the last committed voter set */
+	uint64_t voters_hash;  /* of its IDs; 0: none was committed yet */
+};
+
 struct node_quorum {
 	struct node *node;
 	struct raft raft;
@@ -86,6 +93,7 @@ struct node_quorum {
 	int32_t told_leader, told_epoch;
 	int32_t stored_leader, stored_epoch; /* as read from the log at startup */
 	enum raft_role told_role;
+	struct quorum_events events;
 	/* for the metrics */
 	uint64_t appended;          /* those of records_in that were this leader's own */
 	struct rk_rate append_rate, fetch_rate;
@@ -116,7 +124,12 @@ void node_quorum_why(const struct node_quorum *, const struct raft_msg *, const 
 void node_quorum_note_contact(struct node *, int32_t peer, bool responded); /* peer: as raft_msg.to */
 void node_quorum_note_step(struct node *, const struct raft_event *);       /* after raft_step */
 
+/* quorum_events.c */
+void node_quorum_observe(struct node *, bool leader_changed); /* after each step */
+
 /* quorum_post.c */
+/* For the log: the last failure of a connection to this peer, or to a bootstrap server with that address. */
+const char *node_post_failure(const struct node *, int32_t id, const char *address);
 void node_post_init(struct node *);
 void node_post_write(struct node *, const struct raft_msg *); /* puts a message of the todo with the held ones */
 bool node_post_send(struct node *);                           /* those that may leave; true: something left */

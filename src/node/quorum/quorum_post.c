@@ -129,6 +129,24 @@ link_of(const struct letter *l)
 	return l->kind == RAFT_FETCH || l->kind == RAFT_SNAPSHOT ? l->peer->fetching : l->peer->talking;
 }
 
+const char *
+node_post_failure(const struct node *n, int32_t id, const char *address)
+{
+	const char *why = "not contacted yet";
+
+	rk_list_each(&n->quorum->post.peers, m) {
+		const struct peer *p = rk_of(m, struct peer, link);
+		if (p->id != id && strcmp(node_link_address(p->fetching), address) != 0)
+			continue;
+		if (node_link_why(p->fetching)[0] != '\0')
+			return node_link_why(p->fetching);
+		if (node_link_why(p->talking)[0] != '\0')
+			return node_link_why(p->talking);
+		why = id >= 0 ? "no response" : "no response that names a leader";
+	}
+	return why;
+}
+
 static void
 letter_free(struct letter *l)
 {

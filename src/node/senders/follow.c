@@ -1,5 +1,6 @@
 /* follow.c - replication, carried: one link to each leader broker and share (num.replica.fetchers), one request at a
  * time on it. What the requests say and what the answers mean is core's (src/core/replication/follow.h). */
+#include "base/logging/logger.h"
 #include "base/mem.h"
 #include "base/say.h"
 #include "protocol/gen/fetch.h"
@@ -14,6 +15,7 @@
 #include "src/node/senders/senders.h"
 
 enum { ARENA_MAX = 64 << 20, AGAIN_MS = 50, DOUBT_MS = 250, LIST_VERSION = 9, FETCH_IDS = 13 };
+enum { STALL_MS = 3000, STALL_INTERVAL_MAX_MS = 300000 };
 
 struct source {
 	struct rk_list link; /* in node_follow */
@@ -30,6 +32,8 @@ struct source {
 	struct node_kept kept;  /* an answer of which the rest is still to be taken in */
 	const struct kp_fetch_res *rest;
 	bool turning;           /* the loop will call for that */
+	int64_t waits_ms;       /* since when it needs a response and has none; -1: it does not */
+	int64_t reported_ms;    /* when that was last logged; 0: not yet */
 };
 
 struct node_follow {
@@ -97,6 +101,19 @@ take_on(void *arg, enum rk_err err)
 }
 
 static void
+end_wait(struct source *s, const char *outcome)
+{
+	int64_t waited_ms = rk_now(s->node->env) - s->waits_ms;
+
+	if (s->reported_ms != 0)
+		rk_log(RK_LOGGER_BROKER, RK_INFO, RK_FIELDS(rk_field_text("event", "wait_over"),
+		    rk_field_text("waiting_for", "partition_leader"), rk_field_int("broker", s->core->broker)),
+		    "Replication from broker %d %s after %" PRId64 " s.", s->core->broker, outcome, waited_ms / 1000);
+	s->waits_ms = -1;
+	s->reported_ms = 0;
+}
+
+static void
 answered(struct node_ask *a, enum rk_err err, const void *res, int16_t version)
 {
 	struct source *s = rk_of(a, struct source, ask);
@@ -108,6 +125,8 @@ answered(struct node_ask *a, enum rk_err err, const void *res, int16_t version)
 		s->lost_ms = -1;
 	else if (err == RK_NETWORK_EXCEPTION && s->lost_ms < 0)
 		s->lost_ms = rk_now(s->node->env);
+	if (err == RK_OK)
+		end_wait(s, "has resumed");
 	if (a->key != KP_FETCH) {
 		core_source_listed(s->core, err, res);
 	} else if (core_source_fetched(s->core, err, res)) {
@@ -142,6 +161,7 @@ connect_to(struct source *s)
 static void
 let_go(struct source *s)
 {
+	end_wait(s, "is no longer needed");
 	node_ask_forget(&s->ask);
 	node_kept_drop(&s->kept);
 	core_source_drop(s->core);
@@ -161,7 +181,11 @@ go(struct source *s)
 		return;
 	}
 	enum core_step step = core_source_next(s->core);
-	if (s->core->busy || step == CORE_REST || !connect_to(s))
+	if (s->core->busy || step == CORE_REST)
+		return;
+	if (s->waits_ms < 0 && n->shared.broker_epoch >= 0)
+		s->waits_ms = rk_now(n->env);
+	if (!connect_to(s))
 		return;
 	if (n->shared.broker_epoch < 0) { /* registered, it has an epoch to show */
 		rk_timer_set(&n->timers, &s->again, rk_now(n->env) + AGAIN_MS);
@@ -194,7 +218,7 @@ due(void *arg, struct core_source *c)
 		s->node = f->node;
 		s->core = c;
 		s->again = (struct rk_timer){ .at_ms = INT64_MAX, .fire = again };
-		s->lost_ms = -1;
+		s->lost_ms = s->waits_ms = -1;
 		node_ask_init(&s->ask, answered);
 		rk_arena_init(&s->arena, ARENA_MAX);
 		rk_list_add(&f->sources, &s->link);
@@ -216,6 +240,39 @@ node_follow_doubts(struct node *n, int64_t now_ms)
 			return true;
 	}
 	return false;
+}
+
+static void
+log_stall(const struct source *s, int64_t waited_ms)
+{
+	const struct core_broker *b = core_broker(s->node->core, s->core->broker);
+	bool listens = b != NULL && b->reachable && s->wire != NULL;
+	const char *why = !listens ? "it has not registered a listener with the inter-broker listener's name"
+	    : node_link_why(s->wire)[0] != '\0' ? node_link_why(s->wire) : "no response";
+
+	rk_log(RK_LOGGER_BROKER, RK_WARN, RK_FIELDS(rk_field_text("event", "waiting"),
+	    rk_field_text("waiting_for", "partition_leader"), rk_field_int("broker", s->core->broker),
+	    rk_field_int("waited_ms", waited_ms), rk_field_text("reason", why)),
+	    "Cannot replicate from broker %d%s%s (%s). Waiting for %" PRId64 " s, with %u partition%s. Check that the broker "
+	    "is running, and that this node can reach the address in its advertised.listeners.", s->core->broker,
+	    listens ? " at " : "", listens ? node_link_address(s->wire) : "", why, waited_ms / 1000, (unsigned)s->core->count,
+	    s->core->count == 1 ? "" : "s");
+}
+
+void
+node_follow_log_stalls(struct node *n, int64_t now_ms)
+{
+	if (n->follow == NULL || n->stopping)
+		return;
+	rk_list_each(&n->follow->sources, m) {
+		struct source *s = rk_of(m, struct source, link);
+		int64_t due_ms = s->reported_ms == 0 ? s->waits_ms + n->conf->replica_fetch_wait_max_ms + STALL_MS
+		    : s->reported_ms + rk_min(2 * (s->reported_ms - s->waits_ms), STALL_INTERVAL_MAX_MS);
+		if (s->waits_ms < 0 || now_ms < due_ms)
+			continue;
+		s->reported_ms = now_ms;
+		log_stall(s, now_ms - s->waits_ms);
+	}
 }
 
 bool

@@ -22,6 +22,7 @@ struct node_isr {
 	struct rk_timer again;
 	struct rk_arena arena;
 	struct kp_alter_partition_req req;
+	int64_t pending_ms; /* see node_isr_pending_ms */
 	bool resting; /* the last one failed; the timer asks anew */
 };
 
@@ -100,8 +101,10 @@ answered(struct node_ask *a, enum rk_err err, const void *answer, int16_t versio
 		return;
 	if (err == RK_OK)
 		err = rk_err_of_wire(res->error_code);
-	if (err == RK_OK)
+	if (err == RK_OK) {
+		x->pending_ms = -1;
 		take(x, res);
+	}
 	core_isr_done(x->node->core, err != RK_OK);
 	if (err == RK_OK)
 		return; /* what is wished meanwhile comes from core_flush */
@@ -118,8 +121,12 @@ go(struct node_isr *x)
 	if (node_ask_busy(&x->ask) || x->resting || n->stopping || n->shared.broker_epoch < 0)
 		return;
 	rk_arena_reset(&x->arena);
-	if (!build(x))
+	if (!build(x)) {
+		x->pending_ms = -1;
 		return;
+	}
+	if (x->pending_ms < 0)
+		x->pending_ms = rk_now(n->env);
 	int16_t max = node_metadata_version(n) >= EPOCHS_LEVEL ? 3 : 2;
 	node_desk_ask(n, &x->ask, KP_ALTER_PARTITION, 2, max, &x->req, TIMEOUT_MS);
 }
@@ -140,12 +147,19 @@ wished(void *arg)
 	go(arg);
 }
 
+int64_t
+node_isr_pending_ms(const struct node *n)
+{
+	return n->isr->pending_ms;
+}
+
 bool
 node_isr_open(struct node *n)
 {
 	struct node_isr *x = rk_new(struct node_isr);
 
 	x->node = n;
+	x->pending_ms = -1;
 	x->again = (struct rk_timer){ .at_ms = INT64_MAX, .fire = again };
 	node_ask_init(&x->ask, answered);
 	rk_arena_init(&x->arena, ARENA_MAX);

@@ -33,7 +33,10 @@ void node_follow_free(struct node *);
 /* A leader closed its connection under a fetch a moment ago, has not been heard since, and the image still has it as
  * alive: what is told of leaders now is likely to be wrong very soon. */
 bool node_follow_doubts(struct node *, int64_t now_ms);
+/* Logs the leaders that have not responded for a few seconds, at doubling intervals. */
+void node_follow_log_stalls(struct node *, int64_t now_ms);
 bool node_isr_open(struct node *);
+int64_t node_isr_pending_ms(const struct node *); /* since when ISR changes wait for the controller; -1: none do */
 void node_isr_free(struct node *);
 
 /* --- txn.c: markers and verifications (src/core/txn_world.h) */

@@ -1,0 +1,18 @@
+/* retention.h - deletes old segments and reports which rule applied. */
+#ifndef ST_RETENTION_H
+#define ST_RETENTION_H
+#include "storage/log/log.h"
+
+enum st_retention_rule { ST_BELOW_LOG_START, ST_RETENTION_BYTES, ST_RETENTION_MS, ST_RETENTION_RULES };
+
+/* The segments that one rule deleted. */
+struct st_deleted {
+	uint32_t segments;
+	int64_t bytes;
+	int64_t first_offset, end_offset; /* of the first segment; after the last one */
+};
+
+/* st_log_clean that also adds to deleted, which the caller has zeroed. */
+int64_t st_log_apply_retention(struct st_log *, int64_t limit, int64_t now_ms,
+    struct st_deleted deleted[ST_RETENTION_RULES]);
+#endif
