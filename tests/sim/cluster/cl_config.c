@@ -83,8 +83,8 @@ static const struct key {
 };
 
 /* The simulator has no TLS and no config providers, and its clients rely on one listener and on their
- * dead-letter topic. */
-static const char *const excluded[] = { "sasl.", "ssl.", "listener", "config.providers",
+ * dead-letter topic. The logging keys change only log lines. */
+static const char *const excluded[] = { "sasl.", "ssl.", "listener", "config.providers", "rookery.logging.",
 	"errors.deadletterqueue.topic.name.prefix", "errors.deadletterqueue.auto.create.topics.enable" };
 
 static const char *
