@@ -1,4 +1,5 @@
 /* t_health.c - readiness and cluster health of one simulated node. tests/interop/ops/incidents covers real outages. */
+#include "protocol/gen/broker_heartbeat.h"
 #include "protocol/gen/create_topics.h"
 #include "protocol/gen/delete_topics.h"
 #include "protocol/gen/keys.h"
@@ -137,11 +138,42 @@ START_TEST(a_hung_disk_or_an_expired_client_certificate_ends_readiness)
 }
 END_TEST
 
+START_TEST(a_fenced_broker_is_not_ready_and_its_partitions_are_offline)
+{
+	struct kp_broker_heartbeat_req q;
+	struct node_health_wait w;
+	struct rk_out out;
+
+	one_start(quiet);
+	create("t", 3);
+	struct node *n = one_node();
+	kp_defaults(&kp_broker_heartbeat_req_d, &q);
+	q.broker_id = n->conf->node_id;
+	q.broker_epoch = n->shared.broker_epoch;
+	q.current_metadata_offset = n->shared.quorum_high - 1;
+	q.want_fence = true;
+	const struct kp_broker_heartbeat_res *res = one_ask(ONE_CONTROLLER, KP_BROKER_HEARTBEAT, 1, &q);
+	ck_assert(res->is_fenced);
+	ck_assert_pstr_ne(node_health_why(n), NULL);
+	ck_assert_ptr_nonnull(strstr(node_health_why(n), "has fenced this broker"));
+	refresh(&w);
+	rk_out_init(&out, one_arena());
+	ck_assert(!node_health_print(n, &out));
+	ck_assert_ptr_nonnull(strstr(rk_out_flat(&out, one_arena()).at,
+	    "\"fenced_ids\":[1]},\"partitions\":{\"total\":3,\"offline\":3,"));
+	one_pass(10 * ONE_SECOND); /* its own next heartbeat unfences it */
+	ck_assert_pstr_eq(node_health_why(n), NULL);
+	ck_assert(reports("\"status\":\"ok\""));
+	one_stop();
+}
+END_TEST
+
 int
 main(void)
 {
 	const TTest *all[] = { a_healthy_node_reports_no_problem, many_partitions_are_counted_in_steps_and_only_after_a_change,
-		a_hung_disk_or_an_expired_client_certificate_ends_readiness };
+		a_hung_disk_or_an_expired_client_certificate_ends_readiness,
+		a_fenced_broker_is_not_ready_and_its_partitions_are_offline };
 
 	return claims("health", all, rk_countof(all), NULL, NULL);
 }

@@ -2,8 +2,8 @@
  *
  * ROOKERY_FAULT=OP:ERROR:PART-OF-PATH[:after=N][:times=N][,...]: the N first matching calls go well (0),
  * then `times` of them fail (all). OP: open read write fsync rename dirsync. ERROR: eio enospc edquot
- * emfile erofs; for fsync also slow: it goes well after ten seconds. Off unless the variable is set when the process
- * starts. */
+ * emfile erofs; for fsync also slow: it goes well after ten seconds, and hang: it waits while the file named by
+ * ROOKERY_FAULT_HANG exists. Off unless the variable is set when the process starts. */
 #include <stdatomic.h>
 #include "src/host/world.h"
 
@@ -16,6 +16,7 @@ static struct {
 	atomic_llong seen;
 } rule[RULES];
 static uint32_t rules;
+static const char *hang_file;
 bool host_faulty;
 
 static const char *const op_name[HOST_FAULTS] = { "open", "read", "write", "fsync", "rename", "dirsync" };
@@ -23,7 +24,7 @@ static const struct {
 	const char *name;
 	int error;
 } error_name[] = { { "eio", EIO }, { "enospc", ENOSPC }, { "edquot", EDQUOT }, { "emfile", EMFILE },
-	{ "erofs", EROFS }, { "slow", ETIME } };
+	{ "erofs", EROFS }, { "slow", ETIME }, { "hang", EINPROGRESS } };
 
 static bool
 parse(char *text)
@@ -62,6 +63,7 @@ host_fault_setup(const char *text)
 	char copy[1024];
 
 	rules = 0;
+	hang_file = getenv("ROOKERY_FAULT_HANG");
 	if (text != NULL) {
 		rk_str_copy(copy, sizeof copy, rk_str_of(text));
 		char *rest = copy;
@@ -77,6 +79,11 @@ host_fault_setup(const char *text)
 int
 host_fault_wait(int error)
 {
+	if (error == EINPROGRESS) {
+		while (hang_file != NULL && access(hang_file, F_OK) == 0)
+			usleep(20000);
+		return 0;
+	}
 	if (error != ETIME)
 		return error;
 	sleep(10);
