@@ -4,9 +4,10 @@
 #include "protocol/gen/unregister_controller.h"
 #include "src/cmd/ops/doctor.h"
 #include "src/cmd/ops/drain.h"
+#include "src/cmd/security/init.h"
 
 enum { ACT_ID, ACT_UNREGISTER, ACT_UNREGISTER_CONTROLLER, ACT_ENDPOINTS, ACT_API_VERSIONS, ACT_DRAIN, ACT_CAN_STOP,
-	ACT_BALANCE, ACT_DOCTOR };
+	ACT_BALANCE, ACT_DOCTOR, ACT_INIT };
 enum { IN_DRAIN = 1 << ACT_DRAIN, IN_BALANCE = 1 << ACT_BALANCE, IN_DOCTOR = 1 << ACT_DOCTOR };
 static const struct cmd_act acts[] = {
     {"cluster-id", "Print the cluster ID."},
@@ -22,6 +23,8 @@ static const struct cmd_act acts[] = {
         "replicas across racks."},
     {"doctor", "Diagnose problems and print a fix for each. Exits with 0 and no output if there are none, 1 if there "
         "are, and 2 if the check failed."},
+    {"init", "init DIR --hosts a,b,c: write the server.properties and format script of each node of a new cluster "
+        "without TLS and authentication, or add brokers to a cluster that init created."},
     {NULL, NULL},
 };
 static const struct cmd_opt opts[] = {
@@ -64,6 +67,11 @@ static const struct cmd_opt opts[] = {
     {"skip", CMD_TEXT, 0, 0, IN_DOCTOR, "CHECK,...", NULL, "Run all checks except these."},
     {"stuck", CMD_INT, 0, 0, IN_DOCTOR, "SECONDS", "300",
 	"Report stalled groups and open transactions after this many seconds."},
+    {"hosts", CMD_TEXT, 0, 0, 1 << ACT_INIT, "HOST[:PORT],...", NULL,
+	"The host names by which clients and other nodes reach the nodes. Each node uses PORT (default: 9092) and the next "
+	"port. The first three nodes are also controllers; with fewer hosts, only the first is."},
+    {"log-dir", CMD_TEXT, 0, 0, 1 << ACT_INIT, "PATH", "data",
+	"The log.dirs of each node. With a relative path, a node must be started in its directory."},
 };
 
 static int
@@ -181,6 +189,8 @@ run(struct cmd_args *a)
 	     controllers = cmd_given(a, "bootstrap-controller");
 	int rc;
 
+	if (a->act == ACT_INIT)
+		return cmd_cluster_init(a);
 	if (brokers == controllers)
 		return cmd_usage(a, brokers ? "argument --bootstrap-controller/-C: not allowed "
 					      "with argument --bootstrap-server/-b"

@@ -429,8 +429,10 @@ format_all(struct cmd_format *f)
 	/* A node that joins, or gets another disk, begins no cluster. */
 	bool founds = f->conf->is_controller && (f->among_voters || f->conf->voter_count > 0);
 	for (uint32_t i = 0; i < todo && founds; i++)
-		if (strcmp(dir[i], f->conf->metadata_dir) == 0)
+		if (strcmp(dir[i], f->conf->metadata_dir) == 0) {
+			cmd_format_warn_standalone(f);
 			print_bootstrap(f, record, features_count);
+		}
 	for (uint32_t i = 0; i < todo; i++)
 		if (format_dir(f, dir[i], seed) != 0)
 			return 1;

@@ -40,6 +40,8 @@ int cmd_features_mapping(const char *name);
 int cmd_format_scram(struct cmd_format *, const char *text);
 /* Reads the file of --config, unless f->conf is set. */
 int cmd_format_run(struct cmd_format *);
+/* Prints a warning if --standalone was given and the configuration suggests a cluster of several nodes. */
+void cmd_format_warn_standalone(const struct cmd_format *);
 int cmd_storage_inspect(struct cmd_format *);
 int cmd_storage_give_back(struct cmd_format *);
 #endif

@@ -18,10 +18,10 @@ static const struct cmd_opt opts[] = {
 	"the node would start."},
     {"dev", CMD_FLAG, 0, 0, 0, NULL, NULL,
 	"Run a single-node development cluster without a properties file. Its data is in a temporary directory that is "
-	"deleted on exit."},
+	"deleted on exit. Metrics and the web console, with actions, are at 127.0.0.1:9644 or the next free port."},
     {"nodes", CMD_LONG, 0, 0, 0, "n", NULL,
 	"With --dev: the number of nodes (1 to 9). Each is a separate process, and node i serves clients on "
-	"127.0.0.1:(9091+i). --override applies to all nodes."},
+	"127.0.0.1:(9091+i) and has its own HTTP port. --override applies to all nodes."},
     {"env", CMD_FLAG, 0, 0, 0, NULL, NULL,
 	"Read configs from environment variables, as Apache Kafka's container image does (KAFKA_NODE_ID sets node.id). "
 	"They override the properties file, which is optional. If all log directories are empty, they are formatted "

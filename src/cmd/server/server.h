@@ -6,6 +6,7 @@
 #include "src/cmd/server/server_vars.h"
 #include "src/config/config.h"
 
+#define CMD_DEV_CLUSTER_ID "rookery-dev-cluster-AA"
 enum { CMD_DEV_OVERRIDES = 16 };
 
 struct cmd_server {
@@ -63,6 +64,10 @@ int cmd_server_nodes(struct cmd_server *, int64_t nodes);
 /* --dev: a temporary directory, formatted, and the overrides that make one node of it. False: said.
  */
 bool cmd_server_dev(struct cmd_server *);
-/* Removes it. */
+bool cmd_server_overridden(const struct cmd_server *, const char *key);
+/* --dev: appends the settings for metrics and the web console to a node's properties file. *port is the HTTP port that
+ * it chose, or 0. False: the file cannot be written, which has been logged. */
+bool cmd_server_dev_http(struct cmd_server *, const char *path, int *port);
+/* Removes the temporary directory. */
 void cmd_server_dev_end(struct cmd_server *);
 #endif

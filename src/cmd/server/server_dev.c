@@ -9,8 +9,8 @@ set(struct cmd_server *s, const char *key, const char *value)
 	s->override[s->overrides++] = rk_arena_print(&s->arena, "%s=%s", key, value).at;
 }
 
-static bool
-given(const struct cmd_server *s, const char *key)
+bool
+cmd_server_overridden(const struct cmd_server *s, const char *key)
 {
 	size_t n = strlen(key);
 
@@ -44,7 +44,7 @@ format(struct cmd_server *s)
 {
 	char *path = rk_mem_get(200);
 	char *argv[] = {"rookery", "storage", "format", "--standalone", "-t",
-	    "rookery-dev-cluster-AA", "-c", path, NULL};
+	    CMD_DEV_CLUSTER_ID, "-c", path, NULL};
 	FILE *f;
 	int rc = 1;
 
@@ -103,15 +103,20 @@ cmd_server_dev(struct cmd_server *s)
 	    {"share.coordinator.state.topic.min.isr", "1"},
 	    {"group.initial.rebalance.delay.ms", "0"},
 	};
+	int port;
 
 	if (!cmd_server_dev_dir(s))
 		return false;
 	for (uint32_t i = 0; i < rk_countof(settings); i++)
-		if (!given(s, settings[i][0]))
+		if (!cmd_server_overridden(s, settings[i][0]))
 			set(s, settings[i][0], settings[i][1]);
-	if (!given(s, "log.dirs"))
+	if (!cmd_server_overridden(s, "log.dirs"))
 		set(s, "log.dirs", rk_arena_print(&s->arena, "%s/data", s->dev_dir).at);
-	return format(s);
+	if (!format(s) || !cmd_server_dev_http(s, s->path, &port))
+		return false;
+	if (port != 0)
+		rk_say(RK_INFO, "Metrics are at http://127.0.0.1:%d/metrics", port);
+	return true;
 }
 
 static int

@@ -17,6 +17,7 @@ enum { NODES_MAX = 9, CLIENTS = 9091, CONTROLLERS = 9191, LINE = 2000, PATIENCE_
 struct child {
 	pid_t pid; /* 0: ended */
 	int said;  /* the end we read of its standard error; -1: closed */
+	int http_port; /* 0: none was chosen */
 	char line[LINE];
 	size_t len;
 };
@@ -100,7 +101,7 @@ format(struct herd *h, int node)
 	for (int i = 1; i <= h->count; i++)
 		voters = rk_arena_print(&h->s->arena, "%.*s%s%d@127.0.0.1:%d:%s", (int)voters.len, voters.at,
 		    i == 1 ? "" : ",", i, CONTROLLERS + i, h->ids[i - 1]);
-	char *argv[] = { "rookery", "storage", "format", "-t", "rookery-dev-cluster-AA", "-c",
+	char *argv[] = { "rookery", "storage", "format", "-t", CMD_DEV_CLUSTER_ID, "-c",
 		(char *)path_of(h, node, "/server.properties"), "--initial-controllers", (char *)voters.at, NULL };
 	pid_t pid = spawn(argv, -1);
 	if (pid > 0 && waitpid(pid, &status, 0) == pid && WIFEXITED(status) && WEXITSTATUS(status) == 0)
@@ -199,6 +200,10 @@ banner(struct herd *h)
 	for (int i = 0; i < h->count; i++)
 		rk_say(RK_INFO, "node %d: process %d, clients on 127.0.0.1:%d, controllers on 127.0.0.1:%d", i + 1,
 		    (int)h->child[i].pid, CLIENTS + i + 1, CONTROLLERS + i + 1);
+	for (int i = 0; i < h->count; i++)
+		if (h->child[i].http_port != 0)
+			rk_say(RK_INFO, "node %d: web console and /metrics at http://127.0.0.1:%d/", i + 1,
+			    h->child[i].http_port);
 	struct rk_str all = rk_lit("");
 	for (int i = 1; i <= h->count; i++)
 		all = rk_arena_print(&h->s->arena, "%.*s%s127.0.0.1:%d", (int)all.len, all.at, i == 1 ? "" : ",", CLIENTS + i);
@@ -241,7 +246,8 @@ cmd_server_nodes(struct cmd_server *s, int64_t nodes)
 		rk_uuid_text(rk_env_uuid(cmd_env()), h->ids[i]);
 	good = good && cmd_server_dev_dir(s);
 	for (int i = 1; good && i <= h->count; i++)
-		good = write_conf(h, i) && format(h, i);
+		good = write_conf(h, i) && format(h, i)
+		    && cmd_server_dev_http(s, path_of(h, i, "/server.properties"), &h->child[i - 1].http_port);
 	for (size_t i = 0; i < rk_countof(ends); i++)
 		sigaction(ends[i], &act, NULL);
 	signal(SIGPIPE, SIG_IGN);
