@@ -4,6 +4,7 @@
 #include "src/cmd/ops/series.h"
 
 static struct rk_arena a;
+static char notes[2000]; /* what the last check printed on standard error */
 
 /* The program's own say it on standard error. */
 int
@@ -133,18 +134,19 @@ printed(void (*check)(struct cmd_doctor *), struct cmd_survey *before, struct cm
 	static const struct cmd_opt tolerance = {.name = "tolerance"};
 	struct cmd_args args = {.spec = &(struct cmd_spec){.opt = &tolerance, .count = 1}};
 	struct cmd_doctor d = {.a = &args, .before = before, .now = now, .arena = &a, .connect = "-b x", .check = "c"};
-	FILE *output = tmpfile();
-	int saved = dup(STDOUT_FILENO);
+	FILE *output = d.out = tmpfile();
 
 	rk_arena_init(&a, 1 << 20);
 	rk_arena_init(&now->c.arena, 1 << 20);
-	ck_assert(output != NULL && saved >= 0 && fflush(stdout) == 0 && dup2(fileno(output), STDOUT_FILENO) >= 0);
+	d.notes = fmemopen(notes, sizeof notes, "w");
+	ck_assert(output != NULL && d.notes != NULL);
 	check(&d);
-	ck_assert(fflush(stdout) == 0 && dup2(saved, STDOUT_FILENO) >= 0);
+	cmd_doctor_end_check(&d);
+	cmd_props_free(&d.reported);
 	rewind(output);
 	text[fread(text, 1, sizeof text - 1, output)] = '\0';
 	fclose(output);
-	close(saved);
+	fclose(d.notes);
 	rk_arena_free(&now->c.arena);
 	rk_arena_free(&a);
 	return text;
@@ -300,6 +302,45 @@ START_TEST(drain_is_suggested_only_if_it_can_move_a_replica)
 }
 END_TEST
 
+START_TEST(a_cordoned_broker_is_a_finding_only_if_a_usual_topic_cannot_be_placed)
+{
+	struct cmd_site site[] = {{.id = 1}, {.id = 2, .cordoned = true}, {.id = 3}};
+	struct cmd_part three = {.leader = 1, .replicas = IDS(1, 2, 3)}, two = {.leader = 1, .replicas = IDS(1, 3)};
+	const char *text = topic_check(cmd_doctor_cordoned, site, &three, 1);
+
+	HAS(text, "c: broker 2 is cordoned (cordoned.log.dirs), which leaves 2 brokers");
+	HAS(text, "replication factor 3 fails\n  fix: rookery configs --alter --broker 2 --delete-config cordoned.log.dirs");
+
+	text = topic_check(cmd_doctor_cordoned, site, &two, 1);
+	ck_assert_str_eq(text, "");
+	ck_assert_str_eq(notes, "note: c: broker 2 is cordoned (cordoned.log.dirs), so it gets no new partitions\n");
+}
+END_TEST
+
+static void
+report_as_json(struct cmd_doctor *d)
+{
+	d->json = true;
+	cmd_doctor_found(d, "topic %s", "\"a\\\n\xff");
+	cmd_doctor_on(d, rk_lit("h"), "wait");
+	cmd_doctor_or(d, "loses", "topics --delete");
+	cmd_doctor_unseen(d, "rates");
+	cmd_doctor_found(d, "last");
+}
+
+START_TEST(json_has_one_object_on_each_line_whatever_a_name_contains)
+{
+	struct cmd_survey s = {0};
+
+	ck_assert_str_eq(printed(report_as_json, &s, &s),
+	    "{\"type\":\"finding\",\"check\":\"c\",\"text\":\"topic \\\"a\\\\?" "?\",\"severity\":\"warning\",\"steps\":["
+	    "{\"kind\":\"on\",\"host\":\"h\",\"text\":\"wait\"},"
+	    "{\"kind\":\"or\",\"text\":\"rookery topics --delete -b x\",\"price\":\"loses\"}]}\n"
+	    "{\"type\":\"not_checked\",\"check\":\"c\",\"text\":\"rates\"}\n"
+	    "{\"type\":\"finding\",\"check\":\"c\",\"text\":\"last\",\"severity\":\"warning\",\"steps\":[]}\n");
+}
+END_TEST
+
 int
 main(void)
 {
@@ -322,6 +363,8 @@ main(void)
 	tcase_add_test(t, no_reassignment_is_suggested_while_a_broker_is_unreachable);
 	tcase_add_test(t, both_causes_are_named_if_a_stopped_broker_would_not_be_fenced);
 	tcase_add_test(t, after_a_timeout_the_quorum_check_sends_nothing_and_states_the_wait);
+	tcase_add_test(t, a_cordoned_broker_is_a_finding_only_if_a_usual_topic_cannot_be_placed);
+	tcase_add_test(t, json_has_one_object_on_each_line_whatever_a_name_contains);
 	suite_add_tcase(s, t);
 	run = srunner_create(s);
 	srunner_run_all(run, CK_NORMAL);

@@ -2,6 +2,7 @@
 #include "protocol/gen/describe_cluster.h"
 #include "protocol/gen/unregister_broker.h"
 #include "protocol/gen/unregister_controller.h"
+#include "src/cmd/json_out.h"
 #include "src/cmd/ops/doctor.h"
 #include "src/cmd/ops/drain.h"
 #include "src/cmd/security/init.h"
@@ -9,6 +10,7 @@
 enum { ACT_ID, ACT_UNREGISTER, ACT_UNREGISTER_CONTROLLER, ACT_ENDPOINTS, ACT_API_VERSIONS, ACT_DRAIN, ACT_CAN_STOP,
 	ACT_BALANCE, ACT_DOCTOR, ACT_INIT };
 enum { IN_DRAIN = 1 << ACT_DRAIN, IN_BALANCE = 1 << ACT_BALANCE, IN_DOCTOR = 1 << ACT_DOCTOR };
+enum { IN_REPORTS = 1 << ACT_ID | 1 << ACT_ENDPOINTS | 1 << ACT_API_VERSIONS | 1 << ACT_CAN_STOP };
 static const struct cmd_act acts[] = {
     {"cluster-id", "Print the cluster ID."},
     {"unregister", "Unregister a broker that is permanently gone."},
@@ -72,6 +74,8 @@ static const struct cmd_opt opts[] = {
 	"port. The first three nodes are also controllers; with fewer hosts, only the first is."},
     {"log-dir", CMD_TEXT, 0, 0, 1 << ACT_INIT, "PATH", "data",
 	"The log.dirs of each node. With a relative path, a node must be started in its directory."},
+    {"json", CMD_FLAG, CMD_JSON, 0, IN_REPORTS | IN_DOCTOR, NULL, NULL,
+	"Print the result as one JSON object. doctor prints one object on each line, as findings arrive."},
 };
 
 static int
@@ -81,7 +85,10 @@ cluster_id(const struct cmd_args *a, struct cmd_client *c)
 
 	if (!cmd_client_describe(c, false, &res))
 		return cmd_fail(a, "%s", c->why);
-	printf("Cluster ID: %.*s\n", res.cluster_id.len, res.cluster_id.at);
+	if (cmd_out_json())
+		cmd_out_str("cluster_id", res.cluster_id);
+	else
+		printf("Cluster ID: %.*s\n", res.cluster_id.len, res.cluster_id.at);
 	return 0;
 }
 
@@ -123,6 +130,25 @@ unregister_controller(const struct cmd_args *a, struct cmd_client *c)
 }
 
 static int
+endpoints_json(const struct cmd_client *c, const struct kp_describe_cluster_res *res)
+{
+	cmd_out_array("endpoints");
+	for (int32_t i = 0; i < res->brokers.len; i++) {
+		const struct kp_describe_cluster_res_brokers *b = &res->brokers.at[i];
+		cmd_out_object(NULL);
+		cmd_out_int("id", b->broker_id);
+		cmd_out_str("host", b->host);
+		cmd_out_int("port", b->port);
+		cmd_out_str("rack", b->rack);
+		cmd_out_bool("fenced", b->is_fenced);
+		cmd_out_text("type", c->controllers ? "controller" : "broker");
+		cmd_out_end();
+	}
+	cmd_out_end();
+	return 0;
+}
+
+static int
 endpoints(const struct cmd_args *a, struct cmd_client *c)
 {
 	struct kp_describe_cluster_res res;
@@ -130,6 +156,8 @@ endpoints(const struct cmd_args *a, struct cmd_client *c)
 
 	if (!cmd_client_describe(c, cmd_given(a, "include-fenced-brokers"), &res))
 		return cmd_fail(a, "%s", c->why);
+	if (cmd_out_json())
+		return endpoints_json(c, &res);
 	for (int32_t i = 0; i < res.brokers.len; i++) {
 		host = (int)rk_max(host, res.brokers.at[i].host.len);
 		rack = (int)rk_max(rack, res.brokers.at[i].rack.len);
@@ -165,18 +193,29 @@ about_one(const struct cmd_args *a)
 				   : cmd_cluster_can_stop(a, (int32_t)id);
 }
 
+static int
+doctor(const struct cmd_args *a)
+{
+	bool json = cmd_out_json();
+
+	/* Findings are streamed, so the single document that --json collects is dropped. */
+	cmd_out_discard();
+	(void)cmd_out_finish(1);
+	return cmd_doctor_run(a, stdout, stderr, json);
+}
+
 /* The actions that Kafka's command does not have. */
 static int
 day_two(const struct cmd_args *a)
 {
-	if (cmd_given(a, "bootstrap-controller"))
+	if (cmd_given(a, "bootstrap-controller") && a->act != ACT_DOCTOR)
 		return cmd_usage(
 		    a, "argument --bootstrap-controller/-C: this action requires --bootstrap-server");
 	if (cmd_number(a, "sample", 0) < 0 || cmd_number(a, "sample", 0) > 3600)
 		return cmd_usage(a, "argument --sample: must be from 0 to 3600");
 	if (cmd_number(a, "tolerance", 1) < 1 || cmd_number(a, "tolerance", 1) > 100)
 		return cmd_usage(a, "argument --tolerance: must be from 1 to 100");
-	return a->act == ACT_BALANCE ? cmd_cluster_balance(a) : a->act == ACT_DOCTOR ? cmd_cluster_doctor(a) : about_one(a);
+	return a->act == ACT_BALANCE ? cmd_cluster_balance(a) : a->act == ACT_DOCTOR ? doctor(a) : about_one(a);
 }
 
 static int
@@ -237,8 +276,10 @@ const struct cmd_spec cmd_cluster_spec = {
         "--wait reverses the drain.\n.PP\n"
         "balance moves a few partitions at a time. If a signal interrupts it, it cancels the reassignments in progress "
         "and removes the throttle. Run the same command again to continue.\n.PP\n"
-        "doctor changes nothing. It prints each finding with a fix, and lists on standard error what it could not "
-        "check. Its checks are:"
+        "doctor changes nothing. It asks all nodes in parallel and prints the root cause of an outage first. It "
+        "prints each finding with a fix, and lists on standard error what it could not check. With "
+        "--bootstrap-controller it checks the quorum, and looks for full or hung disks and expired certificates on the "
+        "controllers. Its checks are:"
 #define CHECK(name, text) "\n.PP\n" #name ": " text
 #include "src/cmd/ops/doctor.tbl"
 #undef CHECK

@@ -410,7 +410,7 @@ balance(struct balance *b)
 	if (b->r.moves > 0 && !dry && (rc = wait_for_moves(b)) != 0)
 		return rc;
 	wave_end(&b->r);
-	if (!cmd_survey_twice(b->two, b->a, SAMPLE_S, false, with_configs, b))
+	if (!cmd_survey_twice(b->two, b->a, SAMPLE_S, with_configs, b))
 		return 1;
 	if ((rc = plan(b)) != 0)
 		return rc;

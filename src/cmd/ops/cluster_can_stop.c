@@ -5,6 +5,7 @@
  * quorum minds when the broker is a voter and the voters left that are caught up are no majority. */
 #include "protocol/gen/describe_cluster.h"
 #include "protocol/gen/describe_quorum.h"
+#include "src/cmd/json_out.h"
 #include "src/cmd/ops/drain.h"
 
 enum { SHOWN = 20 };
@@ -129,6 +130,14 @@ verdict(struct cmd_client *c, struct cmd_view *v, int32_t id)
 		for (uint32_t k = 0; k < v->topic[i].parts; k++)
 			look(&n, &v->topic[i], &v->topic[i].part[k], id, false);
 	q = quorum(c, id);
+	cmd_out_int("broker_id", id);
+	cmd_out_bool("can_stop", n.gone + n.refuse == 0 && q <= 0);
+	cmd_out_int("replicas", n.replicas);
+	cmd_out_int("leaders", n.leads);
+	cmd_out_int("partitions_offline", n.gone);
+	cmd_out_int("partitions_under_min_isr", n.refuse);
+	cmd_out_text("quorum", q < 0 ? "unknown" : q > 0 ? "loses_majority" : "keeps_majority");
+	cmd_out_keep();
 	if (n.gone + n.refuse == 0 && q <= 0) {
 		printf("Broker %d can be stopped: each of its %u replicas (it leads %u) has enough other in-sync "
 		    "replicas%s.\n",

@@ -19,8 +19,10 @@ struct drain {
 	struct cmd_even e;
 	bool fenced; /* the broker itself */
 	bool opened; /* its directories, just now */
+	bool cordoned;
 	struct cmd_move *before; /* what r.move changes, as it was */
 	uint32_t leads, replicas, leaving, stays, full, stuck;
+	uint32_t sole; /* partitions that keep their only replica on the broker, and so their leader too */
 	int64_t bytes;
 };
 
@@ -35,13 +37,14 @@ gather(struct drain *d, int64_t seconds)
 {
 	const struct cmd_site *self;
 
-	if (!cmd_survey_twice(d->two, d->r.a, seconds, false, NULL, NULL))
+	if (!cmd_survey_twice(d->two, d->r.a, seconds, NULL, NULL))
 		return 1;
 	if (d->s->no_moves != NULL)
 		return cmd_fail(d->r.a, "%s", d->s->no_moves);
 	if ((self = cmd_survey_site(d->s, d->id)) == NULL)
 		return cmd_cluster_node(d->r.a, NULL, 0, d->id) == NULL;
 	d->fenced = self->fenced;
+	d->cordoned = self->cordoned;
 	d->r.view = d->s->view; /* both stay the survey's */
 	d->r.now = d->s->move;
 	d->r.nows = d->s->moves;
@@ -81,7 +84,7 @@ plan_one(struct drain *d, uint32_t i)
 
 	d->leaving += !stays; /* some are on their way already, from an earlier drain */
 	d->bytes += stays ? 0 : p->bytes;
-	*(stays && lacks_room(&d->e, p) ? &d->full : &d->stays) += stays;
+	*(lacks_room(&d->e, p) ? &d->full : to.len == 1 ? &d->sole : &d->stays) += stays;
 	if (stays && !cmd_even_changes(p))
 		return;
 	d->before[r->moves] = (struct cmd_move){.topic = l->topic->name,
@@ -151,6 +154,8 @@ tell(struct drain *d)
 		    "partitions. Only their leadership moves. Check min.insync.replicas before you stop the broker "
 		    "(rookery cluster can-stop %d).\n",
 		    d->stays, d->id);
+	if (d->sole > 0)
+		printf("%u replicas stay, and remain leaders, because no other broker is available to take them.\n", d->sole);
 	if (d->stuck > 0)
 		printf("%u partition%s no leader: the only replica in sync is on this broker. %s for "
 		       "it to come back (or for an unclean election).\n",
@@ -202,8 +207,9 @@ cordon(struct drain *d, bool on)
 	d->opened = !on;
 	if (d->fenced || cmd_client_broker(&d->r.c, d->id) == NULL)
 		return;
-	if (!cmd_admin_config(&d->r.c, d->id, CMD_BROKER_CONFIG,
-		rk_arena_print(&d->r.c.arena, "%d", d->id).at, &set, 1))
+	if (cmd_admin_config(&d->r.c, d->id, CMD_BROKER_CONFIG, rk_arena_print(&d->r.c.arena, "%d", d->id).at, &set, 1))
+		d->cordoned = on;
+	else
 		fprintf(stderr,
 		    "The broker's log directories could not be %s (cordoned.log.dirs: %s): new partitions may %s.\n",
 		    on ? "cordoned" : "uncordoned", d->r.c.why,
@@ -281,7 +287,7 @@ go(struct drain *d)
 		return no(d);
 	/* The controller refuses a cordoned broker even where it has a replica already, which stays but leads no more:
 	 * so it is cordoned last, and opened first where an earlier drain has cordoned it. */
-	if (d->stays + d->full > 0)
+	if (d->stays + d->full + d->sole > 0)
 		cordon(d, false);
 	rc = start(d);
 	cordon(d, true);
@@ -308,6 +314,40 @@ watch(struct cmd_reassign *r, int32_t id)
 	       || how != CMD_THERE;
 }
 
+static void
+explain_cordon(const struct drain *d)
+{
+	uint32_t open = 0;
+
+	for (const struct cmd_site *b = d->s->site; b < d->s->site + d->s->sites; b++)
+		open += b->id != d->id && !b->fenced && !b->cordoned;
+	printf("Broker %d stays cordoned, also after a restart: it gets no new partitions, and creating a topic with a "
+	    "replication factor above %u fails.\n"
+	    "To uncordon it and move its replicas back: rookery cluster drain %d --undo --wait\n"
+	    "To uncordon it only: rookery configs --alter --broker %d --delete-config cordoned.log.dirs\n",
+	    d->id, open, d->id, d->id);
+}
+
+/* Returns the exit status. done: the reassignments are over. */
+static int
+conclude(const struct drain *d, bool done)
+{
+	if (d->sole > 0)
+		return cmd_fail(d->r.a, "broker %d cannot be drained: it holds and leads %u partitions that no other broker "
+		    "can take. Add or uncordon a broker, then run this command again", d->id, d->sole);
+	if (!done || d->full > 0)
+		return d->full > 0;
+	if (d->stuck > 0)
+		printf("Broker %d still holds %u replicas, %u of them in partitions without a leader.\n", d->id,
+		    d->stuck + d->stays, d->stuck);
+	else if (d->stays > 0)
+		printf("Broker %d is drained of its leaderships, but still holds %u replicas. Before you stop it, run: "
+		    "rookery cluster can-stop %d\n", d->id, d->stays, d->id);
+	else
+		printf("Broker %d is drained. Before you stop it, run: rookery cluster can-stop %d\n", d->id, d->id);
+	return 0;
+}
+
 static int
 drain(struct drain *d)
 {
@@ -326,7 +366,11 @@ drain(struct drain *d)
 		return 1;
 	if (cmd_given(r->a, "dry-run"))
 		return 0;
-	if (r->moves > 0 && (rc = go(d)) != 0) {
+	rc = r->moves > 0 ? go(d) : 0;
+	if (d->cordoned)
+		explain_cordon(d);
+	fflush(stdout);
+	if (rc != 0) {
 		if (rate >= 0) /* if no move has begun */
 			(void)cmd_moves_unthrottle(r->a, r->topic, r->topics, false);
 		return rc;
@@ -336,12 +380,9 @@ drain(struct drain *d)
 			printf("They continue in the background; rookery cluster drain %d --wait shows the "
 			    "progress%s.\n", d->id,
 			    rate < 0 ? "" : " and removes the throttle at the end");
-		return d->full > 0;
+		return conclude(d, false);
 	}
-	if ((rc = watch(r, d->id)) != 0 || d->full > 0)
-		return 1;
-	printf("Broker %d is drained. Before you stop it, run: rookery cluster can-stop %d\n", d->id, d->id);
-	return 0;
+	return watch(r, d->id) != 0 ? 1 : conclude(d, true);
 }
 
 /* Topics that were deleted meanwhile are left out. */

@@ -1,8 +1,7 @@
-/* doctor.c - rookery cluster doctor: surveys the cluster twice, runs the checks, and prints what they find. */
-#include <unistd.h>
+/* doctor.c - rookery cluster doctor: looks for an outage, surveys the cluster twice, and runs the checks. */
 #include "src/cmd/ops/doctor.h"
 
-enum { SAMPLE_S = 10, SHOWN = 20, SOME = 3, NOT_KNOWN = 2 };
+enum { SAMPLE_S = 10, SOME = 3, NOT_KNOWN = 2 };
 
 enum {
 #define CHECK(name, text) IS_##name,
@@ -36,75 +35,6 @@ cmd_some_text(struct rk_arena *a, const struct cmd_some *s)
 	return s->count <= SOME ? s->text : rk_arena_print(a, "%s and %u more", s->text, s->count - SOME).at;
 }
 
-/* Names come from clients: none of them moves the cursor, or begins a line that reads as a mend. */
-static void rk_format(2, 0)
-put(FILE *f, const char *fmt, va_list ap)
-{
-	char *text;
-
-	if (vasprintf(&text, fmt, ap) < 0)
-		return;
-	rk_mask_unprintable(text);
-	fputs(text, f);
-	free(text);
-}
-#define PUT(f, fmt)                  \
-	do {                         \
-		va_list ap;          \
-		va_start(ap, fmt);   \
-		put(f, fmt, ap);     \
-		va_end(ap);          \
-	} while (0)
-
-static void rk_format(1, 2)
-say(const char *fmt, ...)
-{
-	PUT(stdout, fmt);
-}
-
-void
-cmd_doctor_found(struct cmd_doctor *d, const char *fmt, ...)
-{
-	d->found++;
-	d->hushed = ++d->of_check > SHOWN && isatty(STDOUT_FILENO);
-	if (d->hushed)
-		return;
-	printf("%s: ", d->check);
-	PUT(stdout, fmt);
-	putchar('\n');
-}
-
-void
-cmd_doctor_mend(struct cmd_doctor *d, const char *fmt, ...)
-{
-	if (d->hushed)
-		return;
-	fputs("  fix: rookery ", stdout);
-	PUT(stdout, fmt);
-	printf(" %s\n", d->connect);
-}
-
-void
-cmd_doctor_or(struct cmd_doctor *d, const char *price, const char *fmt, ...)
-{
-	if (d->hushed)
-		return;
-	fputs("  or: rookery ", stdout);
-	PUT(stdout, fmt);
-	printf(" %s  # %s\n", d->connect, price);
-}
-
-void
-cmd_doctor_on(struct cmd_doctor *d, struct rk_str host, const char *fmt, ...)
-{
-	if (d->hushed)
-		return;
-	host = host.len > 0 ? host : rk_lit("its host");
-	say("  on %.*s: ", host.len, host.at);
-	PUT(stdout, fmt);
-	putchar('\n');
-}
-
 /* True if a command of this kind could give the broker a replica, or the leadership of a partition. */
 static bool
 could_gain(const struct cmd_survey *s, int32_t id, enum cmd_placing kind)
@@ -132,15 +62,6 @@ cmd_doctor_may_place(struct cmd_doctor *d, enum cmd_placing kind)
 			return false;
 		}
 	return true;
-}
-
-void
-cmd_doctor_unseen(struct cmd_doctor *d, const char *fmt, ...)
-{
-	fflush(stdout);
-	fprintf(stderr, "not looked at: %s: ", d->check);
-	PUT(stderr, fmt);
-	fputc('\n', stderr);
 }
 
 /* --- the command */
@@ -174,68 +95,126 @@ named(const struct cmd_args *a, const char *option, uint32_t *bits)
 }
 
 static void
-gather(struct cmd_survey *s, void *arg)
+begin_check(struct cmd_doctor *d, uint32_t check)
 {
-	uint32_t wanted = *(uint32_t *)arg;
+	d->check = checks[check].name;
+	d->critical = check == IS_brokers || check == IS_quorum || check == IS_replicas;
+}
 
-	cmd_survey_configs(s);
-	if (wanted & (1u << IS_clocks | 1u << IS_certificates | 1u << IS_clients))
-		cmd_survey_metrics(s);
-	if (wanted & 1u << IS_groups)
-		cmd_survey_groups(s, false);
+static void
+print_cause(const struct cmd_cause *c, void *arg)
+{
+	struct cmd_doctor *d = arg;
+
+	for (uint32_t i = 0; i < CHECKS; i++) {
+		if (strcmp(checks[i].name, c->check) != 0 || (d->wanted & 1u << i) == 0 || !cmd_doctor_once(d, "%s", c->key))
+			continue;
+		begin_check(d, i);
+		d->critical = true;
+		cmd_doctor_found(d, "%s", c->text);
+		for (uint32_t k = 0; k < c->steps; k++)
+			cmd_doctor_on(d, rk_str_of(c->step[k].host), "%s", c->step[k].text);
+		cmd_doctor_end_check(d);
+	}
+}
+
+static bool
+has_controllers(const struct cmd_doctor *d)
+{
+	return cmd_given(d->a, "bootstrap-controller");
 }
 
 static const char *
 connect_options(struct cmd_doctor *d)
 {
 	const char *file = cmd_text(d->a, cmd_given(d->a, "config") ? "config" : "command-config");
+	const char *option = has_controllers(d) ? "bootstrap-controller" : "bootstrap-server";
 
-	return rk_arena_print(d->arena, "--bootstrap-server %s%s%s",
-	    rk_shell_word(d->arena, rk_str_of(cmd_text(d->a, "bootstrap-server"))), file == NULL ? "" : " --command-config ",
-	    file == NULL ? "" : rk_shell_word(d->arena, rk_str_of(file))).at;
+	return rk_arena_print(d->arena, "--%s %s%s%s", option, rk_shell_word(d->arena, rk_str_of(cmd_text(d->a, option))),
+	    file == NULL ? "" : " --command-config ", file == NULL ? "" : rk_shell_word(d->arena, rk_str_of(file))).at;
 }
 
 static void
-examine(struct cmd_doctor *d, uint32_t wanted)
+use_survey(struct cmd_doctor *d, struct cmd_survey *s)
 {
-	d->arena = &d->now->c.arena;
+	d->before = d->now != NULL ? d->now : s;
+	d->now = s;
+	d->arena = &s->c.arena;
 	d->connect = connect_options(d);
+}
+
+/* Takes one sample, and reports what is certain without a second one. False: the reason has been printed. */
+static bool
+sample(struct cmd_doctor *d, struct cmd_triage *t, struct cmd_survey *s, const struct cmd_triage *previous)
+{
+	if (!cmd_triage_run(t, d->a, (struct cmd_triage_options){.previous = previous, .on_cause = print_cause, .arg = d,
+	    .certificates = previous == NULL && (d->wanted & 1u << IS_certificates)}))
+		return cmd_fail(d->a, "%s", t->why) == 0;
+	if (!cmd_survey_take_after(s, d->a, t))
+		return cmd_fail(d->a, "%s", s->c.why) == 0;
+	use_survey(d, s);
+	begin_check(d, IS_quorum);
+	if (t->unverified != NULL && (d->wanted & 1u << IS_quorum) && cmd_doctor_once(d, "unverified"))
+		cmd_doctor_unseen(d, "%s", t->unverified);
+	if (t->controllers)
+		return true;
+	begin_check(d, IS_brokers);
+	if (d->wanted & 1u << IS_brokers)
+		cmd_doctor_fenced(d);
+	cmd_doctor_end_check(d);
+	cmd_survey_configs(s);
+	if (d->wanted & (1u << IS_clocks | 1u << IS_certificates | 1u << IS_clients))
+		cmd_survey_metrics(s);
+	if (d->wanted & 1u << IS_groups)
+		cmd_survey_groups(s, false);
+	return true;
+}
+
+static void
+examine(struct cmd_doctor *d)
+{
 	for (uint32_t i = 0; i < CHECKS; i++) {
-		if ((wanted & 1u << i) == 0)
+		if ((d->wanted & 1u << i) == 0)
 			continue;
-		d->check = checks[i].name;
-		d->of_check = 0;
-		d->hushed = false;
+		begin_check(d, i);
 		cmd_survey_recover(d->now);
-		checks[i].run(d);
-		if (d->hushed)
-			printf("%s: and %u more; redirect the output to a file or pipe to see all\n", d->check,
-			    d->of_check - SHOWN);
-		fflush(stdout);
+		if (has_controllers(d) && i != IS_quorum)
+			cmd_doctor_unseen(d, "%s --bootstrap-server", i == IS_disks || i == IS_certificates
+			    ? "all but an outage: the full check needs" : "this check needs");
+		else
+			checks[i].run(d);
+		cmd_doctor_end_check(d);
 	}
 }
 
 int
-cmd_cluster_doctor(const struct cmd_args *a)
+cmd_doctor_run(const struct cmd_args *a, FILE *out, FILE *notes, bool json)
 {
-	struct cmd_survey two[2] = {0};
-	struct cmd_doctor d = {.a = a, .now = &two[1]};
-	uint32_t only = (1u << CHECKS) - 1, skip = 0;
-	int rc = NOT_KNOWN;
+	struct cmd_survey survey[2] = {0};
+	struct cmd_triage triage[2] = {0};
+	struct cmd_doctor d = {.a = a, .wanted = (1u << CHECKS) - 1, .out = out, .notes = notes, .json = json};
+	int64_t seconds = cmd_number(a, "sample", SAMPLE_S);
+	uint32_t skip = 0;
 
-	if (!named(a, "only", &only) || !named(a, "skip", &skip))
+	if (!named(a, "only", &d.wanted) || !named(a, "skip", &skip))
 		return NOT_KNOWN;
 	if (cmd_number(a, "stuck", 0) < 1) {
 		cmd_usage(a, "argument --stuck: must be at least 1");
 		return NOT_KNOWN;
 	}
-	only &= ~skip;
-	if (cmd_survey_twice(two, a, SAMPLE_S, true, gather, &only)) {
-		d.before = two[0].at_ms == 0 ? d.now : &two[0];
-		examine(&d, only);
-		rc = d.found > 0;
+	d.wanted &= ~skip;
+	bool good = sample(&d, &triage[0], &survey[0], NULL);
+	if (good && seconds > 0 && !triage[0].controllers) {
+		cmd_survey_pause(seconds);
+		good = sample(&d, &triage[1], &survey[1], &triage[0]);
+		cmd_survey_rates(&survey[1], &survey[0]);
 	}
-	cmd_survey_free(&two[0]);
-	cmd_survey_free(&two[1]);
-	return rc;
+	if (good)
+		examine(&d);
+	for (int i = 0; i < 2; i++) {
+		cmd_survey_free(&survey[i]);
+		cmd_triage_free(&triage[i]);
+	}
+	cmd_props_free(&d.reported);
+	return good ? d.found > 0 : NOT_KNOWN;
 }

@@ -2,7 +2,7 @@
  *
  * A check is a row in doctor.tbl and a function. It looks at two surveys that are --sample seconds apart, may ask more
  * through the client of the second one, and changes nothing. What passes by itself is a finding only when both show
- * it. */
+ * it. Before each survey, a triage (triage.h) reports the root cause of an outage and finds the nodes to avoid. */
 #ifndef CMD_DOCTOR_H
 #define CMD_DOCTOR_H
 #include "base/formats/escape.h"
@@ -16,12 +16,22 @@ struct cmd_doctor {
 	const char *check;   /* the one that runs */
 	uint32_t found, of_check;
 	bool hushed;         /* this finding is one too many for a terminal */
+	uint32_t wanted;     /* the checks to run, a bit each */
+	bool critical;       /* the running check looks for an outage, not for a risk */
+	struct cmd_props reported; /* the keys of cmd_doctor_once */
+	FILE *out, *notes;   /* findings; notes and skipped checks. With json, everything goes to out */
+	bool json, finding_open;
+	uint32_t steps;      /* of the open finding */
 };
 
-int cmd_cluster_doctor(const struct cmd_args *); /* the exit status */
+/* Runs the doctor with the arguments of rookery cluster, and returns its exit status. */
+int cmd_doctor_run(const struct cmd_args *, FILE *out, FILE *notes, bool json);
 #define CHECK(name, text) void cmd_doctor_##name(struct cmd_doctor *);
 #include "src/cmd/ops/doctor.tbl"
 #undef CHECK
+/* Parts of the check "brokers". The first needs only one survey. */
+void cmd_doctor_fenced(struct cmd_doctor *);
+void cmd_doctor_cordoned(struct cmd_doctor *);
 
 /* A finding; what follows belongs to it. */
 void cmd_doctor_found(struct cmd_doctor *, const char *fmt, ...) rk_format(2, 3);
@@ -37,7 +47,12 @@ enum cmd_placing { CMD_REASSIGNS, CMD_ELECTS_PREFERRED, CMD_ELECTS_UNCLEAN };
 rk_must_use bool cmd_doctor_may_place(struct cmd_doctor *, enum cmd_placing);
 /* What could not be looked at, and why; on standard error. */
 void cmd_doctor_unseen(struct cmd_doctor *, const char *fmt, ...) rk_format(2, 3);
-
+/* A fact that is worth knowing, but does not change the exit status; on standard error. */
+void cmd_doctor_note(struct cmd_doctor *, const char *fmt, ...) rk_format(2, 3);
+/* True the first time for each key. The keys of problems that a triage finds too are those of struct cmd_cause. */
+bool cmd_doctor_once(struct cmd_doctor *, const char *fmt, ...) rk_format(2, 3);
+void cmd_doctor_flush(struct cmd_doctor *); /* No step may follow before the next finding. */
+void cmd_doctor_end_check(struct cmd_doctor *);
 
 /* Names, of which the first few are told: "a, b, c and 7 more". */
 struct cmd_some {
@@ -46,9 +61,6 @@ struct cmd_some {
 };
 void cmd_some_add(struct rk_arena *, struct cmd_some *, struct rk_str name, int32_t partition); /* -1: none */
 const char *cmd_some_text(struct rk_arena *, const struct cmd_some *);
-
-#define CMD_RESTART "systemctl restart rookery"
-#define CMD_PROPERTIES "/etc/rookery/server.properties"
 
 /* --- arithmetic */
 

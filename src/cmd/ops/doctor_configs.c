@@ -194,6 +194,51 @@ too_many(struct cmd_doctor *d, const struct cmd_site *b)
 	}
 }
 
+/* The largest replication factor that is a default or in use, among those for which there are enough brokers. */
+static int64_t
+usual_factor(const struct cmd_survey *s, int64_t brokers)
+{
+	int64_t most = 1;
+
+	for (uint32_t i = 0; i < s->sites; i++) {
+		int64_t asked = cmd_setting_number(cmd_site_config(&s->site[i], "default.replication.factor"), 1);
+		most = asked <= brokers ? rk_max(most, asked) : most;
+	}
+	for (uint32_t i = 0; i < s->view.topics; i++)
+		if (s->view.topic[i].parts > 0 && factor(&s->view.topic[i]) <= brokers)
+			most = rk_max(most, factor(&s->view.topic[i]));
+	return most;
+}
+
+void
+cmd_doctor_cordoned(struct cmd_doctor *d)
+{
+	const struct cmd_survey *s = d->now;
+	int64_t open = 0, cordoned = 0;
+
+	for (uint32_t i = 0; i < s->sites; i++)
+		*(s->site[i].cordoned ? &cordoned : &open) += !s->site[i].fenced;
+	int64_t need = usual_factor(s, open + cordoned);
+	for (const struct cmd_site *b = s->site; b < s->site + s->sites; b++) {
+		if (!b->cordoned)
+			continue;
+		if (open >= need) {
+			cmd_doctor_note(d, "broker %d is cordoned (cordoned.log.dirs), so it gets no new partitions", b->id);
+			continue;
+		}
+		cmd_doctor_found(d, "broker %d is cordoned (cordoned.log.dirs), which leaves %" PRId64 " broker%s for new "
+		    "partitions: creating a topic with replication factor %" PRId64 " fails", b->id, open,
+		    open == 1 ? "" : "s", need);
+		enum cmd_origin origin = cmd_site_config(b, "cordoned.log.dirs").origin;
+		if (origin == CMD_OF_FILE)
+			cmd_doctor_on(d, b->host, "remove cordoned.log.dirs from " CMD_PROPERTIES "; " CMD_RESTART);
+		else if (origin == CMD_OF_CLUSTER)
+			cmd_doctor_mend(d, "configs --alter --broker-defaults --delete-config cordoned.log.dirs");
+		else
+			cmd_doctor_mend(d, "configs --alter --broker %d --delete-config cordoned.log.dirs", b->id);
+	}
+}
+
 void
 cmd_doctor_configs(struct cmd_doctor *d)
 {

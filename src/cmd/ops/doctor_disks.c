@@ -97,6 +97,8 @@ one_disk(struct cmd_doctor *d, const struct cmd_disk *k, uint32_t *at, struct sh
 		}
 	}
 	if (k->err != RK_OK) {
+		if (!cmd_doctor_once(d, "failed %d %s", b->id, dir))
+			return;
 		cmd_doctor_found(d, "log directory %s of broker %d has failed", dir, b->id);
 		cmd_doctor_on(d, b->host, "repair or replace the disk of %s; " CMD_RESTART, dir);
 		return;

@@ -228,6 +228,11 @@ cmd_doctor_transactions(struct cmd_doctor *d)
 			cmd_doctor_unseen(d, "a transaction coordinator is unavailable");
 			return;
 		}
+	for (uint32_t i = 0; i < d->now->sites; i++)
+		if (d->now->site[i].why != NULL) { /* every broker that is not fenced would be asked */
+			cmd_doctor_unseen(d, "broker %d is unavailable", d->now->site[i].id);
+			return;
+		}
 	/* The survey's client is lent to the job, arena and all. */
 	struct cmd_txn_job j = {d->a, d->now->c, d->now->view};
 	d->arena = &j.c.arena;

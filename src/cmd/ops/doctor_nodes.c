@@ -167,7 +167,7 @@ certificate(struct cmd_doctor *d, const struct cmd_site *b, struct rk_str listen
 	struct rk_str file = cmd_site_config(b, "ssl.keystore.location").value;
 	const char *which = listener.len < 0 ? "the listener that this command uses" : rk_shell_word(d->arena, listener);
 
-	if (days >= CMD_SOON_DAYS)
+	if (days >= CMD_SOON_DAYS || (days < 0 && !cmd_doctor_once(d, "certificate %d %s", b->id, which)))
 		return;
 	cmd_doctor_found(d, days < 0 ? "broker %d: the certificate of %s expired %.1f days ago"
 				     : "broker %d: the certificate of %s expires in %.1f days",

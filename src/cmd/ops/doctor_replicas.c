@@ -23,18 +23,14 @@ has_bad_address(const struct cmd_doctor *d, const struct cmd_site *b)
 	return b->unreachable && (then == NULL || !is_up(then));
 }
 
-static const char *
-advertised(struct cmd_doctor *d, const struct cmd_site *b)
-{
-	bool ipv6 = b->host.len > 0 && memchr(b->host.at, ':', (size_t)b->host.len) != NULL;
-
-	return rk_arena_print(d->arena, ipv6 ? "[%.*s]:%d" : "%.*s:%d", b->host.len, b->host.at, b->port).at;
-}
-
 /* Prints how to bring back a broker that is not up. A wrong advertised address does not name the broker's host. */
 static void
 advise_recovery(struct cmd_doctor *d, const struct cmd_site *b)
 {
+	if (b->diagnosis != NULL) {
+		cmd_doctor_on(d, rk_str_of(b->diagnosis->step[0].host), "%s", b->diagnosis->step[0].text);
+		return;
+	}
 	if (!has_bad_address(d, b)) {
 		cmd_doctor_on(d, b->host, CMD_RESTART);
 		return;
@@ -42,7 +38,7 @@ advise_recovery(struct cmd_doctor *d, const struct cmd_site *b)
 	cmd_doctor_on(d, rk_arena_print(d->arena, "the host of broker %d", b->id),
 	    "check advertised.listeners in " CMD_PROPERTIES ": clients must be able to reach %s. If the "
 	    "address is correct, check that the broker is still running, and check DNS, firewalls and TLS",
-	    advertised(d, b));
+	    cmd_triage_address(d->arena, b->host, b->port));
 }
 
 /* True if an available broker has no replica of the partition yet. */
@@ -94,9 +90,18 @@ report_unreachable(struct cmd_doctor *d, const struct cmd_site *b)
 		cmd_doctor_found(d, "broker %d is not fenced, but does not respond: %s", b->id, b->why);
 	else
 		cmd_doctor_found(d, "broker %d is not fenced, but its advertised address %s is unreachable (%s)%s",
-		    b->id, advertised(d, b), b->cause, !has_bad_address(d, b) ? ": it has probably just stopped"
+		    b->id, cmd_triage_address(d->arena, b->host, b->port), b->cause,
+		    !has_bad_address(d, b) ? ": it has probably just stopped"
 		    : may_have_stopped ? ": either the broker has stopped, or advertised.listeners is wrong" : "");
 	advise_recovery(d, b);
+}
+
+void
+cmd_doctor_fenced(struct cmd_doctor *d)
+{
+	for (uint32_t i = 0; i < d->now->sites; i++)
+		if (d->now->site[i].fenced && cmd_doctor_once(d, "down %d", d->now->site[i].id))
+			report_down(d, &d->now->site[i]);
 }
 
 void
@@ -104,12 +109,11 @@ cmd_doctor_brokers(struct cmd_doctor *d)
 {
 	const struct cmd_survey *s = d->now;
 
-	for (const struct cmd_site *b = s->site; b < s->site + s->sites; b++) {
-		if (b->fenced)
-			report_down(d, b);
-		else if (b->why != NULL)
+	cmd_doctor_fenced(d);
+	for (const struct cmd_site *b = s->site; b < s->site + s->sites; b++)
+		if (b->why != NULL && cmd_doctor_once(d, "broker %d", b->id))
 			report_unreachable(d, b);
-	}
+	cmd_doctor_cordoned(d);
 }
 
 static struct rk_str
@@ -136,10 +140,12 @@ cmd_doctor_quorum(struct cmd_doctor *d)
 			return;
 		}
 		bool late = d->now->controller_wait_ms > 0;
-		cmd_doctor_found(d, "the metadata quorum has no leader, or the broker cannot reach it, so topics, "
-		    "configs and partition leaders cannot change (%s%s)", late ? c->why : rk_err_name(c->err),
-		    late ? "; to wait longer, set request.timeout.ms in the --command-config file" : "");
-		cmd_doctor_on(d, rk_lit("each controller that is down"), CMD_RESTART);
+		if (cmd_doctor_once(d, "quorum")) { /* the leader was lost after the triage */
+			cmd_doctor_found(d, "the metadata quorum has no leader, or the broker cannot reach it, so topics, "
+			    "configs and partition leaders cannot change (%s%s)", late ? c->why : rk_err_name(c->err),
+			    late ? "; to wait longer, set request.timeout.ms in the --command-config file" : "");
+			cmd_doctor_on(d, rk_lit("each controller that is down"), CMD_RESTART);
+		}
 		if (late)
 			cmd_doctor_unseen(d, "the lag of the voters: %s", c->why);
 		return;
@@ -150,7 +156,7 @@ cmd_doctor_quorum(struct cmd_doctor *d)
 	for (int32_t i = 0; i < q->current_voters.len; i++) {
 		int32_t id = q->current_voters.at[i].replica_id;
 		int64_t last = q->current_voters.at[i].last_caught_up_timestamp;
-		if (last >= now - CMD_BEHIND_MS)
+		if (last >= now - CMD_BEHIND_MS || !cmd_doctor_once(d, "voter %d", id))
 			continue;
 		if (last < 0)
 			cmd_doctor_found(d,

@@ -1,5 +1,6 @@
 /* quotas.c - rookery quotas: who uses what right now, and who used how much in a month. */
 #include "src/cmd/conf.h"
+#include "src/cmd/json_out.h"
 #include "src/cmd/posix.h"
 #include "src/cmd/ops/quotas.h"
 
@@ -34,6 +35,7 @@ static const struct cmd_opt opts[] = {
 	"several brokers."},
     {"month", CMD_TEXT, 0, 0, IN_BILL, "MONTH", NULL,
         "The month to report, as YYYY-MM. Default: the current month in UTC."},
+    CMD_JSON_OPTION(0),
 };
 
 /* --- bill */
@@ -41,6 +43,7 @@ static const struct cmd_opt opts[] = {
 struct sum {
 	struct rk_str name;
 	struct access_use use;
+	bool rest; /* all principals without a row of their own */
 };
 
 static int
@@ -62,6 +65,25 @@ print(const struct sum *s, uint32_t count)
 }
 
 static void
+print_json(int32_t month, const struct sum *s, uint32_t count)
+{
+	char text[ACCESS_MONTH_TEXT];
+
+	access_month_text(month, text);
+	cmd_out_text("month", text);
+	cmd_out_array("principals");
+	for (uint32_t i = 0; i < count; i++) {
+		cmd_out_object(NULL);
+		cmd_out_str("name", s[i].rest ? RK_STR_NULL : s[i].name);
+		cmd_out_known("requests", (int64_t)s[i].use.requests);
+		cmd_out_known("bytes_in", (int64_t)s[i].use.in_bytes);
+		cmd_out_known("bytes_out", (int64_t)s[i].use.out_bytes);
+		cmd_out_end();
+	}
+	cmd_out_end();
+}
+
+static void
 print_bill(const struct access_bill *b)
 {
 	struct sum *s = rk_mem_get((ACCESS_BILL_MAX + 1) * sizeof *s);
@@ -71,9 +93,12 @@ print_bill(const struct access_bill *b)
 		n++;
 	struct access_use rest = access_bill_rest(b);
 	if (rest.requests > 0)
-		s[n++] = (struct sum){rk_lit("(all others)"), rest};
+		s[n++] = (struct sum){rk_lit("(all others)"), rest, true};
 	qsort(s, n, sizeof *s, more_bytes);
-	print(s, n);
+	if (cmd_out_json())
+		print_json(access_bill_month(b), s, n);
+	else
+		print(s, n);
 	rk_mem_put(s);
 }
 

@@ -60,6 +60,7 @@ struct cmd_client;
 struct cmd_broker;
 rk_must_use bool cmd_source_find(struct cmd_client *, const struct cmd_broker *, struct cmd_source *);
 char *cmd_source_get(struct cmd_source *, size_t *len);
+char *cmd_source_fetch(struct cmd_source *, const char *path, size_t *len); /* the same for another route */
 /* Asks each of them, and now and then the cluster for new ones; returns how many answered. */
 uint32_t cmd_sources_look(struct cmd_sources *);
 void cmd_sources_free(struct cmd_sources *);

@@ -219,7 +219,7 @@ hear(struct cmd_wire *w, int64_t until_ms, size_t *len)
 }
 
 char *
-cmd_source_get(struct cmd_source *s, size_t *len)
+cmd_source_fetch(struct cmd_source *s, const char *path, size_t *len)
 {
 	int64_t time_ms = s->why[0] == 0 ? TIME_MS : LATE_MS, until = cmd_now_ms() + time_ms;
 	struct cmd_wire w;
@@ -230,13 +230,19 @@ cmd_source_get(struct cmd_source *s, size_t *len)
 		fails(s, "%s: %s", s->name, gai != 0 ? "no such host" : strerror(errno));
 		return NULL;
 	}
-	snprintf(ask, sizeof ask, "GET /metrics?names=jmx HTTP/1.0\r\nHost: %s\r\n\r\n", s->name);
+	snprintf(ask, sizeof ask, "GET %s HTTP/1.0\r\nHost: %s\r\n\r\n", path, s->name);
 	char *text = cmd_wire_send(&w, ask, strlen(ask), until) ? hear(&w, until, len) : NULL;
 	int err = errno;
 	cmd_wire_close(&w);
 	if (text == NULL)
 		fails(s, "%s: %s", s->name, err == 0 ? "the connection was closed" : strerror(err));
 	return text;
+}
+
+char *
+cmd_source_get(struct cmd_source *s, size_t *len)
+{
+	return cmd_source_fetch(s, "/metrics?names=jmx", len);
 }
 
 static void

@@ -1,5 +1,6 @@
 /* quotas_top.c - rookery quotas top: who uses what right now, from what brokers tell (quotas_ask.c), look after
  * look. */
+#include "src/cmd/json_out.h"
 #include "src/cmd/ops/drain.h"
 #include "src/cmd/ops/quotas.h"
 #include "src/cmd/ops/screen.h"
@@ -164,6 +165,31 @@ show(struct top *t)
 	cmd_screen_end(&t->screen);
 }
 
+static void
+show_json(struct top *t)
+{
+	static const char *const keys[] = {"principals", "clients", "topics"};
+
+	tell_troubles(t);
+	for (int by = 0; by < ACCESS_METERS; by++) {
+		if (!is_shown(t, by))
+			continue;
+		gather(t, by);
+		cmd_out_array(keys[by]);
+		for (uint32_t i = 0; i < t->by[by].most; i++) {
+			const struct shown *s = &t->by[by].row[i];
+			cmd_out_object(NULL);
+			cmd_out_str("name", s->rest ? RK_STR_NULL : s->name);
+			cmd_out_double("requests_per_second", s->of[0]);
+			cmd_out_double("bytes_in_per_second", s->of[1]);
+			cmd_out_double("bytes_out_per_second", s->of[2]);
+			cmd_out_end();
+		}
+		cmd_out_end();
+	}
+	cmd_out_keep();
+}
+
 /* Until it is time for the next look; keys count at once. False: to the end. */
 static bool
 pass(struct top *t, int64_t ms)
@@ -194,7 +220,10 @@ watch(struct top *t, int64_t every_ms)
 	cmd_screen_open(&t->screen, once, every_ms);
 	while (pass(t, every_ms)) {
 		t->good = cmd_sources_look(&t->from);
-		show(t);
+		if (cmd_out_json())
+			show_json(t);
+		else
+			show(t);
 		if (once || ferror(stdout))
 			return t->good < t->from.count;
 	}
@@ -216,6 +245,8 @@ cmd_quotas_top(struct cmd_args *a)
 	if (every < 1 || every > 3600 || t.most < 1)
 		return cmd_usage(a, every < 1 || every > 3600 ? "argument --interval: must be from 1 to 3600"
 		    : "argument --rows: must be at least 1");
+	if (cmd_out_json() && !cmd_given(a, "once"))
+		return cmd_usage(a, "argument --json: requires --once");
 	if (cmd_given(a, "metrics") && cmd_given(a, "bootstrap-server"))
 		return cmd_usage(a, "argument --metrics: not allowed with argument --bootstrap-server");
 	if (cmd_given(a, "command-config") && !cmd_given(a, "bootstrap-server"))

@@ -108,10 +108,10 @@ find_sizes(struct cmd_survey *s)
 {
 	for (uint32_t i = 0; i < s->sites; i++) {
 		struct cmd_site *b = &s->site[i];
-		if (b->fenced)
+		if (b->fenced || b->why != NULL)
 			forget(&s->c, b->id);
 		s->c.silent = false;
-		if (b->fenced || cmd_view_places(&s->places, &s->c, b->id))
+		if (b->fenced || b->why != NULL || cmd_view_places(&s->places, &s->c, b->id))
 			continue;
 		if (s->c.err == RK_CLUSTER_AUTHORIZATION_FAILED) {
 			s->no_sizes = why(s);
@@ -161,7 +161,7 @@ cmd_survey_recover(struct cmd_survey *s)
 		return;
 	for (uint32_t i = 0; i < s->sites; i++)
 		cmd_client_hang_up(&s->c, s->site[i].id);
-	s->c.silent = !cmd_client_redial(&s->c, cmd_text(s->a, "bootstrap-server"));
+	s->c.silent = !cmd_client_redial(&s->c, s->addresses);
 }
 
 /* Sends a request that needs the active controller: DescribeQuorum, or ListPartitionReassignments if res is NULL. */
@@ -191,17 +191,32 @@ cmd_survey_quorum(struct cmd_survey *s, struct kp_describe_quorum_res *res)
 	return ask_controller(s, res);
 }
 
-/* Fills a survey of which only the arguments and the rules for controller requests are set. */
-static bool
-take(struct cmd_survey *s)
+static void
+apply_triage(struct cmd_survey *s, const struct cmd_triage *t)
 {
-	if (!cmd_client_from(&s->c, s->a))
-		return false;
+	for (uint32_t i = 0; i < t->causes; i++) {
+		const struct cmd_cause *c = &t->cause[i];
+		struct cmd_site *b = cmd_survey_site(s, c->broker);
+		if (b == NULL || b->fenced)
+			continue;
+		b->why = rk_arena_print(&s->c.arena, "%s", c->why).at;
+		b->cause = rk_arena_print(&s->c.arena, "%s", c->cause).at;
+		b->unreachable = c->unreachable;
+		b->diagnosis = c;
+	}
+}
+
+/* Fills a survey whose client is connected. The triage may be NULL. */
+static bool
+take(struct cmd_survey *s, const struct cmd_triage *t)
+{
 	/* Who looks for what is broken does not try for a minute where something is. */
 	if (cmd_props_get(&s->c.props, "default.api.timeout.ms") == NULL)
-		cmd_props_set(&s->c.props, "default.api.timeout.ms", "3000");
+		cmd_props_set(&s->c.props, "default.api.timeout.ms", t != NULL && t->causes > 0 ? "200" : "3000");
 	if (!cmd_client_brokers(&s->c) || !find_logs(s) || !find_sites(s))
 		return false;
+	if (t != NULL)
+		apply_triage(s, t);
 	find_sizes(s);
 	find_offsets(s);
 	cmd_survey_recover(s);
@@ -215,34 +230,50 @@ take(struct cmd_survey *s)
 bool
 cmd_survey_take(struct cmd_survey *s, const struct cmd_args *a)
 {
-	*s = (struct cmd_survey){.a = a};
-	return take(s);
+	*s = (struct cmd_survey){.a = a, .addresses = cmd_text(a, "bootstrap-server")};
+	return cmd_client_from(&s->c, a) && take(s, NULL);
 }
 
 bool
-cmd_survey_twice(struct cmd_survey two[2], const struct cmd_args *a, int64_t seconds, bool impatient,
-    void (*more)(struct cmd_survey *, void *), void *arg)
+cmd_survey_take_after(struct cmd_survey *s, const struct cmd_args *a, const struct cmd_triage *t)
+{
+	*s = (struct cmd_survey){.a = a, .impatient = true, .addresses = t->addresses,
+	    .controller_wait_ms = t->quorum == CMD_QUORUM_LEADERLESS ? rk_max(t->now_ms, 1) : 0};
+	if (!cmd_client_open_as(&s->c, s->addresses, &t->props, t->controllers))
+		return false;
+	s->addresses = rk_arena_print(&s->c.arena, "%s", s->addresses).at;
+	s->c.controllers = false; /* a controller request goes to the first address, which is the leader if there is one */
+	return t->controllers || take(s, t);
+}
+
+void
+cmd_survey_pause(int64_t seconds)
 {
 	bool shown = isatty(STDERR_FILENO);
-	int64_t waited = 0;
 
+	for (int64_t left = seconds; left > 0; left--) {
+		if (shown) {
+			cmd_terminal_control(stderr, "\r\033[K");
+			fprintf(stderr, "Sampling the cluster for %" PRId64 " s more (--sample)", left);
+		}
+		cmd_perf_sleep_us(1000000);
+	}
+	if (shown)
+		cmd_terminal_control(stderr, "\r\033[K");
+}
+
+bool
+cmd_survey_twice(struct cmd_survey two[2], const struct cmd_args *a, int64_t seconds,
+    void (*more)(struct cmd_survey *, void *), void *arg)
+{
 	seconds = cmd_number(a, "sample", seconds);
 	for (int i = seconds == 0; i < 2; i++) {
-		two[i] = (struct cmd_survey){.a = a, .impatient = impatient, .controller_wait_ms = waited};
-		if (!take(&two[i]))
+		if (!cmd_survey_take(&two[i], a))
 			return cmd_fail(a, "%s", two[i].c.why) == 0;
-		waited = two[i].controller_wait_ms;
 		if (more != NULL)
 			more(&two[i], arg);
-		for (int64_t left = seconds; i == 0 && left > 0; left--) {
-			if (shown) {
-				cmd_terminal_control(stderr, "\r\033[K");
-				fprintf(stderr, "Sampling the cluster for %" PRId64 " s more (--sample)", left);
-			}
-			cmd_perf_sleep_us(1000000);
-		}
-		if (shown && i == 0)
-			cmd_terminal_control(stderr, "\r\033[K");
+		if (i == 0)
+			cmd_survey_pause(seconds);
 	}
 	cmd_survey_rates(&two[1], &two[0]);
 	return true;

@@ -6,6 +6,7 @@
 #define CMD_SURVEY_H
 #include "src/cmd/client/admin.h"
 #include "src/cmd/client/group.h"
+#include "src/cmd/ops/triage.h"
 
 /* A config's value, and where it is set. */
 enum cmd_origin { CMD_OF_TOPIC = 1, CMD_OF_BROKER = 2, CMD_OF_CLUSTER = 3, CMD_OF_FILE = 4, CMD_OF_DEFAULT = 5 };
@@ -24,6 +25,7 @@ struct cmd_site {
 	bool unreachable;      /* with why: no connection could be made to its advertised address */
 	const char *why;       /* it is not fenced, and did not answer; else NULL */
 	const char *cause;     /* with why: the same without advice, such as "connection refused" */
+	const struct cmd_cause *diagnosis; /* with why: what the triage found, while that is not freed; or NULL */
 	struct cmd_disk *disk; /* among the survey's places */
 	uint32_t disks;
 	const struct kp_describe_configs_res_results *configs; /* NULL: not told */
@@ -52,6 +54,7 @@ struct cmd_reader {
 struct cmd_survey {
 	const struct cmd_args *a;
 	struct cmd_client c;
+	const char *addresses; /* the bootstrap addresses of the client */
 	int64_t at_ms;         /* when the sizes were taken */
 	struct cmd_site *site; /* by id */
 	struct cmd_view view;  /* marked with the moves */
@@ -63,19 +66,23 @@ struct cmd_survey {
 	const struct kp_describe_configs_res_results **configs; /* of each topic of the view; cmd_survey_configs */
 	/* Why the moves, the sizes, some offsets, some configs or some groups are not known; NULL: they are. */
 	const char *no_moves, *no_sizes, *no_offsets, *no_configs, *no_groups;
-	bool impatient;          /* see cmd_survey_twice */
+	bool impatient;          /* see cmd_survey_take_after */
 	int64_t controller_wait_ms; /* impatient only: a controller request timed out after this long; 0: none did */
 };
 
 /* Brokers, topics, moves, sizes and offsets. False: nobody answered, or not that; the client's why tells. Freeing is
  * needed either way. */
 rk_must_use bool cmd_survey_take(struct cmd_survey *, const struct cmd_args *);
+/* The same after a successful triage, with its properties. The survey skips the brokers that the triage found unusable,
+ * and it is impatient: a controller request waits 10 s unless request.timeout.ms is set, and a slow one is announced on
+ * standard error. None is sent without a quorum leader, or after one has timed out. After a triage of controllers, the
+ * survey is empty apart from its client. */
+rk_must_use bool cmd_survey_take_after(struct cmd_survey *, const struct cmd_args *, const struct cmd_triage *);
 /* Two of them, --sample seconds apart (else so many), and the rates; more, unless NULL, is called for each. With 0
- * seconds the first one stays empty. False: said.
- * impatient: a controller request waits 10 s unless request.timeout.ms is set, and a slow one is announced on standard
- * error. After one has timed out, no other is sent. */
-rk_must_use bool cmd_survey_twice(struct cmd_survey two[2], const struct cmd_args *, int64_t seconds, bool impatient,
+ * seconds the first one stays empty. False: said. */
+rk_must_use bool cmd_survey_twice(struct cmd_survey two[2], const struct cmd_args *, int64_t seconds,
     void (*more)(struct cmd_survey *, void *), void *arg);
+void cmd_survey_pause(int64_t seconds); /* between two samples; a terminal shows a countdown */
 void cmd_survey_free(struct cmd_survey *); /* one that is all zeros, too */
 /* All configs of the brokers, and of topics those on replicas, retention and throttles. */
 void cmd_survey_configs(struct cmd_survey *);

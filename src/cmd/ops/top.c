@@ -2,6 +2,7 @@
  *
  * Every picture is the difference of two surveys, so memory does not grow with the time that it runs, and a broker that
  * goes away ends nothing. Only what consumers fetch is not in Kafka's requests: that comes from /metrics, or is "-". */
+#include "src/cmd/json_out.h"
 #include "src/cmd/ops/drain.h"
 #include "src/cmd/ops/screen.h"
 #include "src/cmd/ops/series.h"
@@ -24,7 +25,8 @@ static const struct cmd_opt opts[] = {
 	"Maximum number of rows in each table. Default: as many as fit the terminal, or all rows if the output is "
 	"redirected."},
     {"once", CMD_FLAG, 0, 0, 0, NULL, NULL,
-        "Print one report and exit. Exits with 1 if a broker is down or did not respond."},
+        "Print one report and exit. Exits with 1 if a broker is down or did not respond, or in another outage."},
+    CMD_JSON_OPTION_WITH("--once"),
 };
 
 /* Of each kind the first column is its rate and the second its size. */
@@ -37,6 +39,13 @@ static const struct {
     {"TOPIC", {"IN/s", "SIZE", "OUT/s", "RECORDS/s", "PARTS", "BEHIND"}, 3},
     {"GROUP", {"RECORDS/s", "LAG", "PARTS"}, 0},
 };
+static const char *const json_keys[KINDS][COLUMNS] = {
+    {"bytes_in_per_second", "size_bytes", "bytes_out_per_second", "free_bytes", "replicas", "leaders",
+	"out_of_sync_replicas"},
+    {"bytes_in_per_second", "size_bytes", "bytes_out_per_second", "records_per_second", "partitions",
+	"under_replicated_partitions"},
+    {"records_per_second", "lag", "partitions"},
+};
 enum { RATE, SIZE, OUT, B_FREE, B_REPLICAS, B_LEADS, B_BEHIND, T_RECORDS = 3, T_PARTS, T_BEHIND, G_PARTS = 2 };
 
 struct row {
@@ -47,10 +56,12 @@ struct row {
 struct top {
 	const struct cmd_args *a;
 	struct cmd_screen screen;
+	struct cmd_triage triage; /* the latest */
 	struct cmd_survey now, before;
 	struct row *row[KINDS];
 	uint32_t rows[KINDS];
 	uint32_t away, leaderless, behind;
+	uint32_t stranded; /* partitions whose leader does not respond */
 	int only;
 	char why[600]; /* the last look failed */
 };
@@ -69,10 +80,11 @@ count_logs(struct top *t)
 {
 	const struct cmd_survey *s = &t->now;
 
-	t->leaderless = t->behind = 0;
+	t->leaderless = t->behind = t->stranded = 0;
 	for (const struct cmd_log *l = s->log; l < s->log + s->logs; l++) {
 		double *topic = t->row[TOPICS][l->topic - s->view.topic].of;
-		bool behind = false;
+		const struct cmd_site *leader = cmd_survey_site(s, l->part->leader);
+		bool behind = false, stranded = leader != NULL && leader->why != NULL;
 		for (int32_t i = 0; i < l->part->replicas.len; i++) {
 			int32_t id = l->part->replicas.at[i];
 			double *broker = t->row[BROKERS][cmd_survey_site(s, id) - s->site].of;
@@ -83,12 +95,13 @@ count_logs(struct top *t)
 			broker[RATE] += id == l->part->leader ? l->rate : 0;
 			behind = behind || out;
 		}
-		topic[RATE] += l->rate;
+		topic[RATE] = stranded || topic[RATE] < 0 ? -1 : topic[RATE] + l->rate;
 		topic[SIZE] = l->bytes < 0 || topic[SIZE] < 0 ? -1 : topic[SIZE] + (double)l->bytes;
-		topic[T_RECORDS] += l->records;
+		topic[T_RECORDS] = topic[RATE] < 0 ? -1 : topic[T_RECORDS] + l->records;
 		topic[T_PARTS]++;
 		topic[T_BEHIND] += behind;
 		t->behind += behind;
+		t->stranded += stranded;
 		t->leaderless += l->part->leader < 0;
 	}
 	for (uint32_t i = 0; i < s->places.count; i++)
@@ -148,7 +161,9 @@ count_group(struct top *t, const struct cmd_reader *r, struct row *to)
 	to->of[G_PARTS] = r->told ? (double)r->committed.count : -1;
 	for (const struct cmd_spot *at = r->committed.at; at < r->committed.at + r->committed.count; at++) {
 		const struct cmd_spot *was = then == NULL ? NULL : cmd_spots_find(&then->committed, at->topic, at->partition);
-		to->of[SIZE] += (double)rk_max(cmd_survey_lag(&t->now, at), 0);
+		int64_t lag = cmd_survey_lag(&t->now, at);
+		bool unknown = lag < 0 && cmd_survey_log(&t->now, at->topic, at->partition) != NULL;
+		to->of[SIZE] = unknown || to->of[SIZE] < 0 ? -1 : to->of[SIZE] + (double)rk_max(lag, 0);
 		to->of[RATE] += was == NULL || at->offset < was->offset ? 0 : (double)(at->offset - was->offset) / seconds;
 	}
 }
@@ -179,6 +194,7 @@ count(struct top *t)
 		struct row *r = &t->row[BROKERS][i];
 		r->name = rk_arena_print(&s->c.arena, "%d", b->id);
 		r->note = rk_str_of(b->fenced ? "down" : b->why != NULL ? "silent" : b->cordoned ? "cordoned" : "");
+		r->of[RATE] = b->why != NULL ? -1 : r->of[RATE];
 		r->of[SIZE] = b->disks == 0 ? -1 : r->of[SIZE];
 		r->of[B_FREE] = -1; /* that of the fullest directory */
 		for (uint32_t k = 0; k < b->disks; k++)
@@ -233,22 +249,33 @@ trouble(struct top *t, const char *what, const char *why)
 		cmd_fail(t->a, "%s%s", what, why);
 }
 
+/* Without an active controller, leaders and ISRs stay as they were when it was lost. */
+static bool
+is_stale(const struct top *t)
+{
+	return t->now.controller_wait_ms > 0;
+}
+
 static void
 show(struct top *t)
 {
 	const struct cmd_survey *s = &t->now;
 	uint32_t most[KINDS], *shown[KINDS];
 	double in = 0;
-	char rate[24];
+	char rate[24], stranded[48] = "";
 
-	for (uint32_t i = 0; i < t->rows[TOPICS]; i++)
-		in += t->row[TOPICS][i].of[RATE];
+	for (uint32_t i = 0; i < s->logs; i++)
+		in += s->log[i].rate;
 	cmd_screen_begin(&t->screen);
 	cmd_screen_line(&t->screen, "%u of %u brokers up, %u topics, %u groups, %s/s in; by %s%s",
 	    s->sites - t->away, s->sites, s->view.topics, s->readers, cmd_bytes((int64_t)in, rate), orders[order],
 	    t->screen.keys ? " (s: next)" : "");
-	cmd_screen_line(&t->screen, "%u partitions: %u without a leader, %u with a replica behind, %u moving", s->logs,
-	    t->leaderless, t->behind, s->moves);
+	if (t->stranded > 0)
+		snprintf(stranded, sizeof stranded, ", %u led by a silent broker", t->stranded);
+	cmd_screen_line(&t->screen, "%u partitions: %u without a leader, %u with a replica behind, %u moving%s%s", s->logs,
+	    t->leaderless, t->behind, s->moves, stranded, is_stale(t) ? " (stale: no active controller)" : "");
+	for (uint32_t i = 0; i < t->triage.causes && !cmd_given(t->a, "once"); i++)
+		trouble(t, "", t->triage.cause[i].text);
 	trouble(t, "stale data: ", t->why);
 	trouble(t, "sizes: ", s->no_sizes);
 	trouble(t, "offsets: ", s->no_offsets);
@@ -273,16 +300,88 @@ show(struct top *t)
 	cmd_screen_end(&t->screen);
 }
 
+static void
+json_table(struct top *t, int kind)
+{
+	cmd_out_array(kinds[kind]);
+	if (t->rows[kind] > 0)
+		qsort(t->row[kind], t->rows[kind], sizeof *t->row[kind], busier);
+	for (uint32_t i = 0; i < rk_min(t->rows[kind], cmd_number(t->a, "rows", INT32_MAX)); i++) {
+		const struct row *r = &t->row[kind][i];
+		cmd_out_object(NULL);
+		if (kind == BROKERS)
+			cmd_out_int("id", t->now.site[r->place].id);
+		else
+			cmd_out_str("name", r->name);
+		if (kind != TOPICS)
+			cmd_out_str("state", kind == BROKERS && r->note.len == 0 ? rk_lit("up") : r->note);
+		for (uint32_t k = 0; k < COLUMNS && json_keys[kind][k] != NULL; k++)
+			cmd_out_known(json_keys[kind][k], r->of[k] < 0 ? -1 : r->of[k] < 9e18 ? (int64_t)(r->of[k] + 0.5) : -1);
+		cmd_out_end();
+	}
+	cmd_out_end();
+}
+
+static void
+show_json(struct top *t)
+{
+	const struct cmd_survey *s = &t->now;
+
+	cmd_out_array("problems");
+	for (uint32_t i = 0; i < t->triage.causes; i++)
+		cmd_out_text(NULL, t->triage.cause[i].text);
+	cmd_out_end();
+	cmd_out_bool("stale", is_stale(t));
+	cmd_out_object("partitions");
+	cmd_out_int("total", s->logs);
+	cmd_out_int("without_leader", t->leaderless);
+	cmd_out_int("with_silent_leader", t->stranded);
+	cmd_out_int("under_replicated", t->behind);
+	cmd_out_known("moving", s->no_moves != NULL ? -1 : (int64_t)s->moves);
+	cmd_out_end();
+	for (int k = 0; k < KINDS; k++)
+		if (is_shown(t, k))
+			json_table(t, k);
+	trouble(t, "sizes: ", s->no_sizes);
+	trouble(t, "offsets: ", s->no_offsets);
+	trouble(t, "groups: ", s->no_groups);
+	cmd_out_keep();
+}
+
 /* --- the command */
+
+static void
+print_cause(const struct cmd_cause *c, void *arg)
+{
+	const struct top *t = arg;
+
+	cmd_fail(t->a, "%s", c->text);
+}
+
+/* With --once, the first triage serves both samples, and its causes are printed as they arrive. */
+static bool
+triage(struct top *t)
+{
+	bool once = cmd_given(t->a, "once"), first = t->now.at_ms == 0;
+	struct cmd_triage next;
+
+	if (once && !first)
+		return true;
+	bool good = cmd_triage_run(&next, t->a, (struct cmd_triage_options){.previous = first ? NULL : &t->triage,
+	    .quiet = !first, .on_cause = once ? print_cause : NULL, .arg = t});
+	cmd_triage_free(&t->triage);
+	t->triage = next;
+	return good;
+}
 
 /* False: why tells, and the last picture stays. */
 static bool
 look(struct top *t)
 {
-	struct cmd_survey s;
-	bool good = cmd_survey_take(&s, t->a);
+	struct cmd_survey s = {0};
+	bool good = triage(t) && cmd_survey_take_after(&s, t->a, &t->triage);
 
-	snprintf(t->why, sizeof t->why, "%s", good ? "" : s.c.why);
+	snprintf(t->why, sizeof t->why, "%s", good ? "" : t->triage.why != NULL ? t->triage.why : s.c.why);
 	if (!good) {
 		cmd_survey_free(&s);
 		return false;
@@ -316,9 +415,12 @@ watch(struct top *t, int64_t every_ms)
 				return cmd_fail(t->a, "%s", t->why);
 			until = cmd_now_ms() + every_ms;
 		}
-		show(t);
+		if (cmd_out_json())
+			show_json(t);
+		else
+			show(t);
 		if (once || ferror(stdout))
-			return t->away > 0;
+			return t->away > 0 || t->triage.causes > 0;
 	}
 }
 
@@ -333,6 +435,8 @@ run(struct cmd_args *a)
 		snprintf(line, sizeof line, "unrecognized arguments: '%.100s'", a->rest[0]);
 		return cmd_usage(a, line);
 	}
+	if (!cmd_given(a, "bootstrap-server"))
+		return cmd_usage(a, "argument --bootstrap-server/-b is required");
 	if (cmd_given(a, "by") && (t.only = cmd_word_of(cmd_text(a, "by"), kinds, KINDS)) < 0)
 		return cmd_usage(a, "argument --by: must be brokers, topics or groups");
 	if ((order = cmd_word_of(cmd_text(a, "sort"), orders, ORDERS)) < 0)
@@ -344,6 +448,7 @@ run(struct cmd_args *a)
 	int rc = watch(&t, every * 1000);
 	cmd_survey_free(&t.now);
 	cmd_survey_free(&t.before);
+	cmd_triage_free(&t.triage);
 	return rc;
 }
 
