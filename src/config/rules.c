@@ -1,4 +1,5 @@
 /* rules.c - what Kafka requires across the keys of one broker. */
+#include "base/logging/names.h"
 #include "src/config/inside.h"
 
 int64_t
@@ -223,6 +224,18 @@ cordoned(const struct conf *c, struct conf_notes *n)
 		    missing);
 }
 
+static void
+logging_rules(const struct conf *c, struct conf_notes *n)
+{
+	char why[RK_LOGGER_WHY];
+	enum rk_logger logger;
+	enum rk_level level;
+
+	for (uint32_t i = 0; i < c->rookery_logging_levels.count; i++)
+		if (!rk_logger_setting(rk_str_of(c->rookery_logging_levels.at[i]), &logger, &level, why))
+			conf_say(n, RK_ERROR, NULL, "rookery.logging.levels: %s", why);
+}
+
 void
 conf_rules(const struct conf *c, struct conf_notes *n)
 {
@@ -231,6 +244,7 @@ conf_rules(const struct conf *c, struct conf_notes *n)
 	network_rules(c, n);
 	cordoned(c, n);
 	group_bounds(c, n);
+	logging_rules(c, n);
 	if (!conf_list_has(c->group_coordinator_rebalance_protocols, "classic"))
 		conf_say(n, RK_ERROR, NULL, "Disabling the 'classic' protocol is not supported.");
 }

@@ -11,6 +11,7 @@
  * that has run over has no room for this, and everything is dumped.) */
 #include <dirent.h>
 #include <fcntl.h>
+#include <poll.h>
 #include <signal.h>
 #include <sys/auxv.h>
 #include <sys/mman.h>
@@ -18,10 +19,12 @@
 
 enum { LINE = PATH_MAX + 128, HEAP_MIN = 128 << 10 };
 
+/* Gives up if the log's reader has stalled, because the process must still end. */
 static void
 put(const char *text)
 {
-	(void)!write(STDERR_FILENO, text, strlen(text));
+	if (poll(&(struct pollfd){ .fd = STDERR_FILENO, .events = POLLOUT }, 1, 1000) != 0)
+		(void)!write(STDERR_FILENO, text, strlen(text));
 }
 
 static bool

@@ -1,33 +1,92 @@
 /* say.c - the operator's lines on stderr. */
 #include <sys/stat.h>
+#include "base/logging/json_line.h"
+#include "base/logging/names.h"
+#include "src/host/log_writer.h"
+#include "src/host/say.h"
 #include "src/host/world.h"
 
 static bool journal; /* stderr goes to systemd's journal, which adds the time itself */
+static bool json;
+static int32_t json_node_id;
 
-static const char *const level_name[] = { "TRACE", "DEBUG", "INFO ", "WARN ", "ERROR", "FATAL" };
 static const int syslog_level[] = { 7, 7, 6, 4, 3, 2 };
 
-/* One write(2) a line, so that lines of several threads do not mix. */
-static void
-line_out(void *arg, enum rk_level level, const char *line)
+enum { STAMP = 80, PREFIX = STAMP + 16 };
+
+/* Local time: as Kafka prints it, or as RFC 3339 with the zone's offset for JSON. */
+static const char *
+timestamp(char to[STAMP])
 {
-	char text[2300];
 	struct timespec t;
 	struct tm tm;
-	int n;
 
-	(void)arg;
-	if (journal) {
-		n = snprintf(text, sizeof text, "<%d>%s\n", syslog_level[level], line);
-	} else {
-		clock_gettime(CLOCK_REALTIME, &t);
-		localtime_r(&t.tv_sec, &tm);
-		n = snprintf(text, sizeof text, "[%04d-%02d-%02d %02d:%02d:%02d,%03ld] %s %s\n", tm.tm_year + 1900,
-		    tm.tm_mon + 1, tm.tm_mday, tm.tm_hour, tm.tm_min, tm.tm_sec, t.tv_nsec / 1000000,
-		    level_name[level], line);
+	clock_gettime(CLOCK_REALTIME, &t);
+	localtime_r(&t.tv_sec, &tm);
+	size_t n = strftime(to, STAMP, json ? "%Y-%m-%dT%H:%M:%S." : "%Y-%m-%d %H:%M:%S,", &tm);
+	n += (size_t)snprintf(to + n, STAMP - n, "%03ld", t.tv_nsec / 1000000);
+	if (json)
+		snprintf(to + n, STAMP - n, "%c%02ld:%02ld", tm.tm_gmtoff < 0 ? '-' : '+', labs(tm.tm_gmtoff) / 3600,
+		    labs(tm.tm_gmtoff) / 60 % 60);
+	return to;
+}
+
+/* One write a line, so that lines of several threads do not mix. */
+static void
+line_out(const struct rk_log_line *line)
+{
+	char text[PREFIX + RK_JSON_LINE_MAX], stamp[STAMP];
+	size_t n = 0;
+
+	if (journal)
+		n = (size_t)sprintf(text, "<%d>", syslog_level[line->level]);
+	else if (!json)
+		n = (size_t)sprintf(text, "[%s] %-5s ", timestamp(stamp), rk_level_name(line->level));
+	if (json)
+		n += rk_log_json(text + n, line, timestamp(stamp), json_node_id);
+	else
+		n += (size_t)sprintf(text + n, "%.*s\n", RK_LOG_MESSAGE_MAX, line->message);
+	host_log_write(text, n, line->keep);
+}
+
+/* Text of several lines that has no prefix in the text format. */
+static void
+block_out(enum rk_level level, const char *text)
+{
+	char message[RK_LOG_MESSAGE_MAX];
+
+	for (size_t len; *text != '\0'; text += len) {
+		size_t end = strcspn(text, "\n");
+		len = end + (text[end] == '\n');
+		rk_str_copy(message, sizeof message, (struct rk_str){ text, (int32_t)end });
+		if (json)
+			line_out(&(struct rk_log_line){ .level = level, .logger = "root", .message = message });
+		else
+			host_log_write(text, len, false);
 	}
-	if (n > 0)
-		(void)!write(STDERR_FILENO, text, n < (int)sizeof text ? (size_t)n : sizeof text - 1);
+}
+
+static void
+assertion_out(const char *text)
+{
+	block_out(RK_FATAL, text);
+	host_log_flush();
+}
+
+void
+host_say_events(void)
+{
+	char text[RK_EVENTS_TEXT];
+
+	rk_events_text(text, sizeof text);
+	block_out(RK_INFO, text);
+}
+
+void
+host_say_json(int32_t node_id)
+{
+	json = true;
+	json_node_id = node_id;
 }
 
 void
@@ -39,7 +98,9 @@ host_say(enum rk_level least)
 
 	journal = stream != NULL && sscanf(stream, "%llu:%llu", &dev, &ino) == 2 && fstat(STDERR_FILENO, &st) == 0
 	    && st.st_dev == dev && st.st_ino == ino;
-	rk_say_to(line_out, NULL, least);
+	rk_say_to(NULL, NULL, least);
+	rk_log_to(line_out);
+	rk_die_to(assertion_out);
 }
 
 /* Where the lines go, when that is a file: its name now, for it may get another one. */

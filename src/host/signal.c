@@ -6,6 +6,7 @@
  * SIGPIPE and SIGXFSZ become errors of the call that met them. */
 #include <event2/event.h>
 #include <signal.h>
+#include "src/host/say.h"
 #include "src/host/world.h"
 
 static void
@@ -58,8 +59,7 @@ report(struct host_world *w, int sig)
 	rk_say(RK_INFO, "SIGQUIT: %s%s; %" PRIu32 " connections, %" PRIu32 " jobs on workers, %" PRIu32 " open files, %" PRIu64
 	    " requests so far; the last events:", why == NULL ? "serving" : "not ready: ", why == NULL ? "" : why, w->conns,
 	    host_pool_queued(&w->pool), w->files.open, w->frames);
-	rk_events_print(stderr);
-	fflush(stderr);
+	host_say_events();
 }
 
 static void

@@ -2,6 +2,8 @@
  *
  * A turn is what one look at the sockets leads to: finished jobs, a few passes over all connections, chores. It has a
  * histogram on /metrics; one that takes TRACE_MS says so at debug level, with what it had to do. */
+#include "base/logging/logger.h"
+#include "src/config/config.h"
 #include "src/host/world.h"
 
 enum { TRACE_MS = 20 };
@@ -36,6 +38,21 @@ host_turn_over(const struct host_world *w)
 	return now_us() - w->turns.since_us >= HOST_TURN_US;
 }
 
+/* The slow-request log can miss a request that starts and ends in this turn, because the node's clock is cached. */
+static void
+log_long_turn(const struct host_world *w, int64_t took_ms)
+{
+	static struct rk_say_limit limit;
+	int64_t threshold_ms = w->opt.conf == NULL ? 0 : w->opt.conf->rookery_logging_slow_request_ms;
+	uint64_t requests = w->frames - w->turns.frames, bytes = w->bytes_in + w->bytes_out - w->turns.bytes;
+	bool slow = threshold_ms > 0 && took_ms >= threshold_ms;
+
+	rk_log_limited(slow ? &limit : NULL, w->now_ms + took_ms, slow ? RK_LOGGER_SLOW_REQUEST : RK_LOGGER_ROOT,
+	    slow ? RK_INFO : RK_DEBUG, RK_FIELDS(rk_field_int("busy_ms", took_ms)),
+	    "The event loop was busy for %" PRId64 " ms: %" PRIu64 " requests, %" PRIu64 " bytes in and out.", took_ms,
+	    requests, bytes);
+}
+
 void
 host_turn_end(struct host_world *w)
 {
@@ -50,6 +67,5 @@ host_turn_end(struct host_world *w)
 	t->sum_us += (uint64_t)took;
 	t->since_us = 0;
 	if (took >= TRACE_MS * 1000 && w->serving)
-		rk_say(RK_DEBUG, "The event loop was busy for %" PRId64 " ms: %" PRIu64 " requests, %" PRIu64 " bytes in and out.",
-		    took / 1000, w->frames - t->frames, w->bytes_in + w->bytes_out - t->bytes);
+		log_long_turn(w, took / 1000);
 }

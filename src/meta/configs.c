@@ -4,9 +4,11 @@
  * AlterConfigs replaces all configs of a resource: it becomes sets of what it names and deletes of what it does
  * not. From there on both are one. */
 #include "base/join.h"
+#include "base/logging/names.h"
 #include "base/set.h"
 #include "src/config/topic.h"
 #include "src/meta/image.h"
+#include "src/meta/loggers.h"
 #include "src/meta/own_configs.h"
 #include "protocol/gen/alter_configs.h"
 #include "protocol/gen/incremental_alter_configs.h"
@@ -72,26 +74,40 @@ check_node(struct resource *r, bool logger)
 
 	if (!rk_str_int(r->name, &id) || id > INT32_MAX || id < INT32_MIN)
 		return no(r, RK_INVALID_REQUEST, TOLD("Node id must be an integer, but it is: %.*s", S(r->name)));
-	if (id == r->p->conf->node_id || r->p->others)
+	if (id == r->p->conf->node_id || (r->p->others && !(logger && r->p->direct)))
 		return RK_OK;
 	return no(r, RK_INVALID_REQUEST, TOLD(logger ? "Unexpected node id. Expected %d, but received %d" :
 	    "Unexpected broker id, expected %d, but received %d", r->p->conf->node_id, (int32_t)id));
 }
 
-/* Log levels are Kafka's loggers'; there are none of those here. */
+static enum rk_err
+check_level(struct resource *r, const struct change *c)
+{
+	char why[RK_LOGGER_WHY];
+	enum rk_logger logger;
+	enum rk_level level;
+
+	if (c->op == APPEND || c->op == SUBTRACT)
+		return no(r, RK_INVALID_REQUEST, TOLD("%s operation is not allowed for the BROKER_LOGGER resource",
+		    c->op == APPEND ? "APPEND" : "SUBTRACT"));
+	if (c->op != SET && c->op != DELETE)
+		return no(r, RK_INVALID_REQUEST, TOLD("Unknown operation type %d is not allowed for the BROKER_LOGGER "
+		    "resource", c->op));
+	if (!rk_logger_find(c->name, &logger, why) || (c->op == SET && !rk_level_find(c->name, c->value, &level, why)))
+		return no(r, RK_INVALID_CONFIG, TOLD("%s", why));
+	if (c->op == DELETE && logger == RK_LOGGER_ROOT)
+		return no(r, RK_INVALID_REQUEST, rk_lit("Removing the log level of the root logger is not allowed"));
+	return RK_OK;
+}
+
+/* Only validates. The node that received the request changes its levels: src/api/admin/loggers.h. */
 static enum rk_err
 check_logger(struct resource *r)
 {
 	enum rk_err err = check_node(r, true);
 
-	for (uint32_t i = 0; i < r->count && err == RK_OK; i++) {
-		int8_t op = r->change[i].op;
-		if (op == APPEND || op == SUBTRACT)
-			err = no(r, RK_INVALID_REQUEST, TOLD("%s operation is not allowed for the BROKER_LOGGER resource",
-			    op == APPEND ? "APPEND" : "SUBTRACT"));
-		else
-			err = no(r, RK_INVALID_CONFIG, TOLD("Logger %.*s does not exist!", S(r->change[i].name)));
-	}
+	for (uint32_t i = 0; i < r->count && err == RK_OK; i++)
+		err = check_level(r, &r->change[i]);
 	return err;
 }
 
@@ -358,11 +374,13 @@ check_right(struct resource *r)
 		{ META_OF_METRICS, ACCESS_CLUSTER, RK_CLUSTER_AUTHORIZATION_FAILED } };
 
 	bool own = r->type == META_OF_BROKER || r->type == META_OF_LOGGER;
+	/* Kafka's controllers require ClusterAction for their loggers. */
+	uint8_t op = r->type == META_OF_LOGGER && r->p->direct ? ACCESS_CLUSTER_ACTION : ACCESS_ALTER_CONFIGS;
 
 	if (r->type == META_OF_LOGGER && !r->incremental)
 		return RK_OK;
 	for (size_t i = 0; i < rk_countof(of); i++)
-		if (of[i].type == r->type && !meta_may(r->p, ACCESS_ALTER_CONFIGS, of[i].kind,
+		if (of[i].type == r->type && !meta_may(r->p, op, of[i].kind,
 		    of[i].kind == ACCESS_CLUSTER ? rk_lit("kafka-cluster") : r->name))
 			return no(r, of[i].err, own && !r->p->direct ? RK_STR_NULL : rk_str_of(rk_err_text(of[i].err)));
 	return RK_OK; /* a kind that is not is refused for that */
@@ -547,22 +565,23 @@ meta_alter_configs(struct meta_plan *p, int16_t version, const struct kp_alter_c
 	meta_plan_clear_elrs(p, topic, topics);
 }
 
-void
-meta_incremental_alter_configs(struct meta_plan *p, int16_t version, const struct kp_incremental_alter_configs_req *q,
-    struct kp_incremental_alter_configs_res *res)
+static void
+alter_incrementally(struct meta_plan *p, const struct kp_incremental_alter_configs_req *q,
+    struct kp_incremental_alter_configs_res *res, bool only_loggers)
 {
 	struct rk_set all = some_resources(p, q);
 	struct conf_defaults_cache cache = { 0 };
 	struct rk_str *topic = rk_arena_get(p->arena, (size_t)rk_max(q->resources.len, 0), sizeof *topic);
 	uint32_t topics = 0;
 
-	(void)version;
 	res->responses.at = rk_arena_get(p->arena, (size_t)rk_max(q->resources.len, 0), sizeof *res->responses.at);
 	res->responses.len = res->responses.at == NULL ? 0 : q->resources.len;
 	for (int32_t i = 0; i < res->responses.len; i++) {
 		struct resource r = { .p = p, .type = q->resources.at[i].resource_type, .name = q->resources.at[i].resource_name,
 			.incremental = true, .cache = &cache, .why = RK_STR_NULL };
 		enum rk_err err = RK_INVALID_REQUEST;
+		if (only_loggers && r.type != META_OF_LOGGER)
+			continue;
 		if (rk_set_times(&all, r.name, r.type) > 1)
 			r.why = TWICE;
 		else
@@ -574,5 +593,21 @@ meta_incremental_alter_configs(struct meta_plan *p, int16_t version, const struc
 		if (r.clears && topic != NULL)
 			topic[topics++] = r.type == META_OF_TOPIC ? r.name : rk_lit("");
 	}
-	meta_plan_clear_elrs(p, topic, topics);
+	if (!only_loggers)
+		meta_plan_clear_elrs(p, topic, topics);
+}
+
+void
+meta_incremental_alter_configs(struct meta_plan *p, int16_t version, const struct kp_incremental_alter_configs_req *q,
+    struct kp_incremental_alter_configs_res *res)
+{
+	(void)version;
+	alter_incrementally(p, q, res, false);
+}
+
+void
+meta_check_loggers(struct meta_plan *p, const struct kp_incremental_alter_configs_req *q,
+    struct kp_incremental_alter_configs_res *res)
+{
+	alter_incrementally(p, q, res, true);
 }

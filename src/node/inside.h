@@ -56,6 +56,11 @@ struct node {
 	uint8_t deferred_next;    /* the list whose turn it is (budget.c) */
 	struct node_call *large;  /* the latest request that may have a large response, until that has been sent */
 	struct rk_timer deferred_turn;
+	struct node_request_log { /* request/request_log.c */
+		struct rk_say_limit limits[16]; /* of slow requests, by API key */
+		int64_t detailed_until_ms;
+		bool detailed; /* a request was slow recently, so the exact clock times all requests */
+	} request_log;
 	struct rk_say_limit refusals;
 	struct rk_list wires;     /* connections we made (peer.c) */
 	struct node_kept *told;   /* the answer that somebody is being told of; NULL: none */

@@ -1,4 +1,5 @@
 /* describe_configs.c - key 32: what is set, where it comes from, what else it could come from (KIP-226). */
+#include "base/logging/names.h"
 #include "protocol/gen/describe_configs.h"
 #include "src/api/handlers.h"
 #include "src/api/may.h"
@@ -141,24 +142,33 @@ this_broker(struct api_call *c, const asked *q, result *r, const char *or_empty)
 	return false;
 }
 
+static bool
+wants_key(const asked *q, const char *name)
+{
+	for (int32_t i = 0; i < q->configuration_keys.len; i++)
+		if (rk_str_is(q->configuration_keys.at[i], name))
+			return true;
+	return q->configuration_keys.len <= 0;
+}
+
+/* The aliases are listed too, because kafka-configs changes only loggers that are in this list. */
 static void
 describe_loggers(struct api_call *c, const asked *q, result *r)
 {
-	config *one;
-
 	if (q->resource_name.len <= 0) {
 		refuse(c, r, RK_INVALID_REQUEST, "Broker id must not be empty%.*s", RK_STR_NULL);
 		return;
 	}
-	if (!this_broker(c, q, r, "") || (one = rk_arena_get(&c->arena, 1, sizeof *one)) == NULL)
+	if (!this_broker(c, q, r, ""))
 		return;
-	one->name = rk_lit("root");
-	one->value = rk_lit("INFO");
-	one->config_source = 6;
-	one->config_type = CONF_STRING;
-	one->documentation = RK_STR_NULL;
-	r->configs.at = one;
-	r->configs.len = 1;
+	r->configs.at = rk_arena_get(&c->arena, rk_logger_alias_count, sizeof(config));
+	for (uint32_t i = 0; i < rk_logger_alias_count && r->configs.at != NULL; i++) {
+		const struct rk_logger_alias *alias = &rk_logger_aliases[i];
+		if (wants_key(q, alias->name))
+			r->configs.at[r->configs.len++] = (config){ .name = rk_str_of(alias->name),
+				.value = rk_str_of(rk_level_name(rk_logger_level(alias->logger))), .config_source = 6,
+				.config_type = CONF_STRING, .documentation = RK_STR_NULL };
+	}
 }
 
 static void

@@ -373,7 +373,7 @@ alter_resource(struct cmd_configs *g)
 		r.configs.at[i].value = rk_str_of(g->change[i].value);
 		r.configs.at[i].config_operation = g->change[i].value == NULL;
 	}
-	if (!cmd_client_call(&g->c, g->c.controllers ? CMD_DECIDER : node_for(w),
+	if (!cmd_client_call(&g->c, g->c.controllers && w->type != CMD_LOGGERS ? CMD_DECIDER : node_for(w),
 		KP_INCREMENTAL_ALTER_CONFIGS, &req, &res))
 		return cmd_configs_wrong(g, g->c.err, g->c.why);
 	for (int32_t i = 0; i < res.responses.len; i++)

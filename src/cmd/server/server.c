@@ -9,6 +9,8 @@
 #include "src/cmd/server/server.h"
 #include "src/host/auth/gss.h"
 #include "src/host/host.h"
+#include "src/host/log_writer.h"
+#include "src/host/say.h"
 
 static const struct cmd_opt opts[] = {
     {"override", CMD_TEXT, CMD_REPEAT, 0, 0, "key=value", NULL,
@@ -32,26 +34,14 @@ static const struct cmd_opt opts[] = {
     {"daemon", CMD_FLAG, 0, 0, 0, NULL, NULL,
 	"Run in the background and log to $LOG_DIR/rookery-server.out. LOG_DIR defaults to the current directory."},
     {"log-level", CMD_TEXT, 0, 0, 0, "level", "info",
-	"Minimum log level: trace, debug, info, warn, error or fatal."},
+	"Level of the root logger: trace, debug, info, warn, error or fatal. rookery.logging.levels sets the levels of "
+	"other loggers."},
 };
 
-static enum rk_level
-level_of(const char *name)
+static struct host_say_flags
+log_flags(const struct cmd_args *a)
 {
-	static const char *const names[] = {"trace", "debug", "info", "warn", "error", "fatal"};
-
-	for (uint32_t i = 0; i < rk_countof(names); i++)
-		if (strcasecmp(names[i], name) == 0)
-			return (enum rk_level)i;
-	return RK_INFO;
-}
-
-static const char *
-level_name(const struct cmd_args *a)
-{
-	const char *log4j = getenv("KAFKA_LOG4J_ROOT_LOGLEVEL");
-
-	return cmd_given(a, "env") && !cmd_given(a, "log-level") && log4j != NULL ? log4j : cmd_text(a, "log-level");
+	return (struct host_say_flags){cmd_given(a, "log-level") ? cmd_text(a, "log-level") : NULL, cmd_given(a, "env")};
 }
 
 static const char *
@@ -244,6 +234,10 @@ with_conf(struct cmd_server *s)
 		return 1;
 	name_listeners(s->conf);
 	bool test = cmd_given(s->a, "test");
+	bool runs = !test && !cmd_given(s->a, "print-config");
+	if (runs && !cmd_given(s->a, "daemon")) /* a daemon logs to a file */
+		host_log_start();
+	host_say_configure(log_flags(s->a), runs && notes.errors == 0 ? s->conf : NULL);
 	print_notes(s, &notes, test ? RK_INFO : RK_WARN);
 	if (notes.errors > 0) {
 		rk_say(RK_ERROR, "%s: %u error%s; nothing was started", name_of(s), notes.errors,
@@ -272,7 +266,7 @@ run(struct cmd_args *a)
 	int rc;
 
 	rk_arena_init(&s.arena, 64 << 20);
-	host_say(level_of(level_name(a)));
+	host_say_begin(log_flags(a));
 	if (cmd_given(a, "print-config") && a->rest_count == 0 && !dev && !env) {
 		struct rk_str text = conf_sample(&s.arena);
 		fwrite(text.at, 1, (size_t)rk_max(text.len, 0), stdout);

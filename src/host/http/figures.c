@@ -6,6 +6,7 @@
 #include "base/sheet.h"
 #include "src/config/config.h"
 #include "src/host/http/http_limit.h"
+#include "src/host/log_writer.h"
 
 static double
 rate(struct host_world *w, struct rk_rate *r, double count)
@@ -138,6 +139,7 @@ host_figures(struct host_world *w, struct rk_sheet *s)
 		.warmups = (double)w->warmups, .syncs = (double)w->syncs, .keeps = (double)w->keeps, .files = w->files.all,
 		.files_open = w->files.open, .files_max = w->files.max, .jobs = host_pool_queued(&w->pool),
 		.born_s = (double)w->born_ms / 1e3, .wall_s = (double)w->wall_ms / 1e3, .is = 1 };
+	h->log_dropped = (double)host_log_dropped();
 	process(h);
 	budget(&w->budget, h);
 	host_http_figures(w, &h->http_conns, &h->http_evicted);

@@ -12,7 +12,7 @@
 #include "protocol/gen/keys.h"
 #include "src/access/usage/bill.h"
 #include "src/node/inside.h"
-#include "src/node/request/request.h"
+#include "src/node/request/request_log.h"
 
 enum { KEYS = 128, CONSUMER = KEYS, FOLLOWER, KINDS, CODES = 192, STEPS_MAX = 16, SOFTWARES = 100, OLDS = 16 };
 enum { TIMED_ALL = 64, TIMED_ONE = 32, KIND_WORK = 200 };
@@ -164,23 +164,23 @@ node_calls_stage(struct node_call *k, enum node_stage to)
 {
 	struct node_timing *t = &k->timing;
 
-	if (!t->counted || to <= t->stage)
+	if (!t->staged || to <= t->stage)
 		return;
-	k->node->calls->at[t->stage]--;
-	k->node->calls->at[to]++;
-	int64_t now_ns = t->weight > 0 ? rk_now_ns(k->node->env) : 0;
+	if (t->counted) {
+		k->node->calls->at[t->stage]--;
+		k->node->calls->at[to]++;
+	}
+	int64_t now_ns = t->exact ? rk_now_ns(k->node->env) : 0;
 	while (t->stage < to)
 		t->began_ns[++t->stage] = now_ns;
 }
 
-void
-node_calls_come(struct node_call *k)
+static void
+count_arrival(struct node_call *k)
 {
 	struct node *n = k->node;
 	int16_t key = k->len < 2 ? -1 : (int16_t)rk_get16(k->frame);
 
-	if (n->conf->rookery_http_listeners.count == 0)
-		return;
 	if (n->calls == NULL)
 		n->calls = rk_new(struct node_calls);
 	struct kind *x = key < 0 || key >= KEYS ? NULL : n->calls->kind[key];
@@ -189,9 +189,23 @@ node_calls_come(struct node_call *k)
 		x->second_ms = now_ms, x->come = 0;
 	n->calls->dice = n->calls->dice * 6364136223846793005u + 1442695040888963407u;
 	k->timing.weight = x == NULL || x->come++ < TIMED_ALL ? 1 : (n->calls->dice >> 33) % TIMED_ONE == 0 ? TIMED_ONE : 0;
-	k->timing.began_ns[NODE_WAITS] = k->timing.weight > 0 ? rk_now_ns(n->env) : 0;
-	k->timing.counted = true;
+	k->timing.counted = k->timing.staged = true;
 	n->calls->at[NODE_WAITS]++;
+}
+
+void
+node_calls_come(struct node_call *k)
+{
+	struct node *n = k->node;
+	struct node_timing *t = &k->timing;
+
+	if (n->conf->rookery_http_listeners.count > 0)
+		count_arrival(k);
+	if (t->weight == 0 && !n->request_log.detailed && !rk_log_enabled(RK_LOGGER_REQUEST, RK_DEBUG))
+		return;
+	t->detailed = t->staged = true;
+	t->exact = n->env->world->now_ns != NULL;
+	t->began_ns[NODE_WAITS] = rk_now_ns(n->env);
 }
 
 /* Of a Fetch: whose it is. Else NULL. */
@@ -209,6 +223,9 @@ twin_of(const struct node_call *k)
 void
 node_calls_begin(struct node_call *k)
 {
+	k->timing.started = true;
+	if (k->timing.staged)
+		node_calls_stage(k, NODE_RUNS);
 	if (k->node->calls == NULL)
 		return;
 	struct kind *x = kind_of(k->node->calls, k->api.head.key), *twin = twin_of(k);
@@ -216,15 +233,17 @@ node_calls_begin(struct node_call *k)
 	x->bytes += k->len;
 	if (twin != NULL)
 		twin->requests++;
-	node_calls_stage(k, NODE_RUNS);
 }
 
 void
 node_calls_count_errors(struct api_call *a, const struct kp_field *list)
 {
-	struct node_calls *all = rk_of(a, struct node_call, api)->node->calls;
+	struct node_call *k = rk_of(a, struct node_call, api);
+	struct node_calls *all = k->node->calls;
 	struct kind *x = all == NULL ? NULL : kind_of(all, a->head.key);
 
+	if (node_request_log_wants_error(k, rk_now(k->node->env)))
+		node_request_log_error(k);
 	for (uint32_t i = 0; x != NULL && i < x->steps; i = x->step[i].end)
 		if (x->step[i].field == list)
 			codes(x, i, x->step[i].end, a->head.version, a->res);
@@ -237,6 +256,9 @@ node_calls_answer(struct node_call *k, enum api_fate fate)
 	struct node_calls *all = k->node->calls;
 
 	node_calls_stage(k, NODE_ANSWERED);
+	k->timing.answered_ms = rk_now(k->node->env);
+	if (node_request_log_wants_error(k, k->timing.answered_ms) && fate != API_CLOSE)
+		node_request_log_error(k);
 	/* What was sent on comes back as bytes: the controller has counted it. */
 	if (all == NULL || fate == API_CLOSE || k->passed || a->res == NULL || a->arena.over)
 		return;
@@ -268,11 +290,13 @@ node_calls_end(struct node_call *k)
 	struct node *n = k->node;
 	struct node_timing *t = &k->timing;
 
+	if (t->started && (t->detailed || node_request_log_is_late(k, rk_now(n->env))))
+		node_request_log_end(k);
 	if (!t->counted)
 		return;
 	rk_assert(n->calls->at[t->stage] > 0);
 	n->calls->at[t->stage]--;
-	t->counted = false;
+	t->counted = t->staged = false;
 	if (t->stage != NODE_LEAVES)
 		return;
 	struct kind *twin = twin_of(k);

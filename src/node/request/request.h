@@ -43,10 +43,17 @@ struct node_conn {
 enum node_stage { NODE_WAITS, NODE_RUNS, NODE_RESTS, NODE_ANSWERED, NODE_LEAVES, NODE_STAGES };
 struct node_timing { /* calls.c */
 	int64_t began_ns[NODE_STAGES];
+	int64_t arrived_ms, resumed_ms, answered_ms; /* by the cached clock; resumed_ms is 0 unless it was held */
 	int32_t throttle_ms;
+	int16_t error;  /* the first error code of its response, if has_error */
 	uint8_t stage;
-	uint8_t weight; /* for how many its times stand; 0: no clock is looked at */
-	bool counted;
+	uint8_t weight; /* for how many its times stand in the metrics; 0: for none */
+	bool counted;   /* in the metrics */
+	bool staged;    /* stage is kept current: it is counted or exact */
+	bool exact;     /* began_ns is valid */
+	bool detailed;  /* request_log.c examines it, however short it seems by the cached clock */
+	bool started, has_error;
+	bool muted;     /* it had to wait because its connection was throttled */
 };
 
 struct node_call {

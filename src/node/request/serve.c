@@ -10,6 +10,7 @@
 #include "protocol/gen/api_versions.h"
 #include "protocol/gen/keys.h"
 #include "protocol/large.h"
+#include "src/api/admin/loggers.h"
 #include "src/api/security/audit.h"
 #include "src/api/limits.h"
 #include "src/api/may.h"
@@ -506,7 +507,10 @@ start(struct node_conn *c, struct node_call *k)
 		api_refuse_too_long(&k->api);
 		node_serve_answer(k, API_NOW);
 	} else if (!node_keys_refuse(k)) {
-		node_serve_run(k);
+		if (k->api.head.key == INCREMENTAL_ALTER_CONFIGS && api_alter_loggers(&k->api))
+			node_serve_answer(k, API_NOW);
+		else
+			node_serve_run(k);
 	}
 }
 
@@ -523,6 +527,7 @@ node_serve_read_on(struct node_conn *c)
 		struct node *n = c->node;
 		int64_t *before = node_time_on(k);
 		c->held = NULL;
+		k->timing.resumed_ms = rk_now(n->env);
 		start(c, k);
 		node_time_back(n, before);
 		if (c->closing || c->held != NULL)
@@ -575,6 +580,7 @@ admit(struct node_conn *c, struct node_call *k)
 	}
 	if (!open_for(c) || node_throttled(c) || (c->count > 0 && !(goes_ahead(k->api.head.key) && only_writes(c)))) {
 		c->held = k;
+		k->timing.muted = node_throttled(c);
 		node_time_back(n, before);
 		return;
 	}
@@ -589,6 +595,7 @@ node_serve_deferred(struct node_conn *c)
 	struct node_call *k = c->held;
 
 	c->held = NULL;
+	k->timing.resumed_ms = rk_now(c->node->env);
 	if (c->closing)
 		node_call_drop(k);
 	else
@@ -611,9 +618,10 @@ node_frame(struct node *n, struct rk_conn *conn, void *frame, uint32_t len)
 	}
 	rk_assert(c != NULL && c->node == n);
 	rk_assert(c->reading && c->held == NULL);
+	int64_t now_ms = rk_now(n->env);
 	/* This may finish earlier requests of the connection, which must not ask for another frame yet. */
-	if (n->lease_ms <= rk_now(n->env) && !n->conf->listener[c->listener].is_controller)
-		node_broker_lease(n, rk_now(n->env));
+	if (n->lease_ms <= now_ms && !n->conf->listener[c->listener].is_controller)
+		node_broker_lease(n, now_ms);
 	c->reading = false;
 	/* The quorum is served to the end: it hands over its leadership last. */
 	if (c->closing || (n->stopping && !n->conf->listener[c->listener].is_controller) || (k = node_call_take(n)) == NULL) {
@@ -624,6 +632,7 @@ node_frame(struct node *n, struct rk_conn *conn, void *frame, uint32_t len)
 	k->conn = c;
 	k->frame = frame;
 	k->len = len;
+	k->timing.arrived_ms = now_ms;
 	rk_budget_add(&n->env->budget, len);
 	k->api.arena.exempt = conn->exempt;
 	node_calls_come(k);

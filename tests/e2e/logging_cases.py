@@ -1,0 +1,252 @@
+"""logging_cases.py ROOKERY PORT FOLDER [CASE...]: the cases of tests/e2e/logging."""
+import datetime
+import json
+import os
+import re
+import signal
+import struct
+import subprocess
+import sys
+import threading
+
+from node import Node, Report, metric
+from raw import Closed, Conn, batch, string
+from waiting import until
+
+rookery, port, folder = sys.argv[1], int(sys.argv[2]), sys.argv[3]
+check = Report("logging").check
+TOPIC, BROKER, LOGGER = 2, 4, 8
+SET, DELETE, APPEND = 0, 1, 2
+CLUSTER_AUTHORIZATION_FAILED, INVALID_CONFIG, INVALID_REQUEST = 31, 40, 42
+HTTP = f"rookery.http.listeners=127.0.0.1:{port + 2}\n"
+
+
+def formatted(name, extra=""):
+    node = Node(rookery, os.path.join(folder, name), port, extra)
+    assert node.format()[0] == 0
+    return node
+
+
+def started(name, extra="", **how):
+    node = formatted(name, extra)
+    assert node.start(120, **how), node.words()
+    return node
+
+
+def answers(at):
+    try:
+        with Conn(at, timeout=60) as c:
+            return c.api_versions()[0] == 0
+    except (OSError, Closed):
+        return False
+
+
+def run(*args, env=None):
+    got = subprocess.run([rookery, *args], stdout=subprocess.PIPE, stderr=subprocess.STDOUT, text=True, env=env)
+    return got.returncode, got.stdout
+
+
+def alter(resources, at=port, validate_only=False):
+    """IncrementalAlterConfigs of [(type, name, [(key, operation, value)])]: [(error code, message)]"""
+    body = struct.pack(">i", len(resources))
+    for kind, name, changes in resources:
+        body += struct.pack(">b", kind) + string(name) + struct.pack(">i", len(changes))
+        for key, operation, value in changes:
+            body += string(key) + struct.pack(">b", operation) + (b"\xff\xff" if value is None else string(value))
+    with Conn(at, timeout=120) as conn:
+        c = conn.call(44, 0, body + struct.pack(">b", validate_only))
+    return [(c.take("h"), c.string(), c.take("b"), c.string())[:2] for _ in range(c.take("ii")[1])]
+
+
+def set_level(*changes, node="1", **how):
+    return alter([(LOGGER, node, changes)], **how)[0]
+
+
+def levels(at=port, node="1"):
+    with Conn(at, timeout=120) as conn:
+        c = conn.call(32, 1, struct.pack(">ib", 1, LOGGER) + string(node) + struct.pack(">ib", -1, 0))
+    c.take("iih"), c.string(), c.take("b"), c.string()
+    return dict((c.string(), c.string(), c.take("bbbi"))[:2] for _ in range(c.take("i")))
+
+
+def level_api():
+    node = started("levels", "rookery.logging.levels=kafka.controller=ERROR, groups=debug\nrookery.audit=true")
+    now = levels()
+    check("the file sets levels, also by alias", [now[x] for x in ("controller", "kafka.controller", "groups", "root")]
+          == ["ERROR", "ERROR", "DEBUG", "INFO"], str(now) if now["groups"] != "DEBUG" else "")
+    check("the text format keeps its prefix",
+          re.match(r"\[\d{4}-\d\d-\d\d \d\d:\d\d:\d\d,\d{3}\] INFO  rookery ", node.said("of cluster")))
+    check("validate-only changes nothing",
+          set_level(("root", SET, "WARN"), validate_only=True) == (0, None) and levels() == now)
+    for change, code, text in ((("grups", SET, "INFO"), INVALID_CONFIG, "does not exist! Did you mean groups?"),
+                               (("groups", SET, "WARNING"), INVALID_CONFIG, "Did you mean WARN?"),
+                               (("groups", SET, None), INVALID_REQUEST, "Null value"),
+                               (("root", DELETE, None), INVALID_REQUEST, "root logger is not allowed"),
+                               (("groups", APPEND, "INFO"), INVALID_REQUEST, "APPEND operation"),
+                               (("groups", 9, "INFO"), INVALID_REQUEST, "Unknown operation type 9"),
+                               (("x" * 32000, SET, "INFO"), INVALID_CONFIG, "The loggers are root")):
+        got = set_level(("quorum", SET, "TRACE"), change)
+        check(f"refused, and nothing changes: {text}", got[0] == code and text in got[1] and levels() == now)
+    check("another node's loggers are refused on both listeners", levels() == now and all(
+        set_level(("root", SET, "WARN"), node="2", at=at)[0] == INVALID_REQUEST for at in (port, port + 1)))
+    set_level(("root", SET, "WARN"), ("kafka.controller", DELETE, None))
+    check("a deleted level follows root", [levels()[x] for x in ("controller", "groups")] == ["WARN", "DEBUG"])
+    check("the change is logged and audited", node.said("Changed the level of logger root from INFO to WARN")
+          and node.said("Audit:", "IncrementalAlterConfigs", "kafka.controller", ": done"))
+    got = alter([(LOGGER, "1", [("storage", SET, "TRACE")]), (TOPIC, "missing", [("retention.ms", SET, "1")])])
+    check("a request can mix loggers and other resources",
+          [x[0] for x in got] == [0, 3] and levels()["storage"] == "TRACE")
+    for option, at, level in (("--bootstrap-server", port, "ERROR"), ("--bootstrap-controller", port + 1, "FATAL")):
+        configs = ("configs", option, f"127.0.0.1:{at}", "--broker-logger", "1")
+        code, text = run(*configs, "--alter", "--add-config", f"state.change.logger={level}")
+        check(f"rookery configs {option} changes and shows a level",
+              code == 0 and f"  state.change={level} " in run(*configs, "--describe")[1], text if code else "")
+    node.stop()
+
+
+def bad_settings():
+    node = formatted("settings")
+    code, text = run("server", "-t", node.properties, "--override", "rookery.logging.levels=quorom=INFO")
+    check("an unknown logger in the file is an error", code == 1 and "Did you mean quorum?" in text)
+    env = dict(os.environ, KAFKA_LOG4J_LOGGERS="kafka.zk=WARN,,kafka.controller=LOUD", KAFKA_LOG4J_ROOT_LOGLEVEL="OFF")
+    code, text = run("server", "-t", "--env", node.properties, env=env)
+    check("unknown names in log4j's variables are warnings", code == 0 and text.count("Ignoring a log level") == 3)
+
+
+def permissions():
+    node = started("acls", "authorizer.class.name=org.apache.kafka.metadata.authorizer.StandardAuthorizer\n"
+                           "allow.everyone.if.no.acl.found=true")
+    acls = ("acls", "--bootstrap-server", f"127.0.0.1:{port}", "--cluster", "--force")
+
+    def codes():
+        return [set_level(("groups", SET, "WARN"), at=at, validate_only=True)[0] for at in (port, port + 1)]
+    run(*acls, "--add", "--allow-principal", "User:ANONYMOUS", "--operation", "All")
+    for operation, denied in (("AlterConfigs", 0), ("ClusterAction", 1)):
+        deny = ("--deny-principal", "User:ANONYMOUS", "--operation", operation)
+        run(*acls, "--add", *deny)
+        wanted = [CLUSTER_AUTHORIZATION_FAILED * (i == denied) for i in range(2)]
+        check(f"the {('broker', 'controller')[denied]} listener requires {operation}", until(lambda: codes() == wanted))
+        set_level(("groups", SET, "WARN"), at=port + denied)
+        check("a denied request changes no level", levels()["groups"] == "INFO")
+        run(*acls, "--remove", *deny)
+    node.kill()
+
+
+def separate_roles():
+    """A broker forwards to a controller, which then stops."""
+    controller = Node(rookery, os.path.join(folder, "controller"), port)
+    broker = Node(rookery, os.path.join(folder, "broker"), port)
+    for node, own in ((controller, f"controller\nnode.id=1\nlisteners=CONTROLLER://127.0.0.1:{port + 1}"),
+                      (broker, f"broker\nnode.id=2\nlisteners=PLAINTEXT://127.0.0.1:{port}")):
+        with open(node.properties, "w") as f:
+            f.write(f"process.roles={own}\ncontroller.listener.names=CONTROLLER\nlog.dirs={node.data}\n"
+                    f"controller.quorum.voters=1@127.0.0.1:{port + 1}\n")
+        assert run("storage", "format", "-t", "AAAAAAAAAAAAAAAAAAAAAQ", "-c", node.properties)[0] == 0
+    controller.port = port + 1
+    assert controller.start(120) and broker.start(120)
+    got = alter([(LOGGER, "2", [("request", SET, "DEBUG")]), (BROKER, "2", [("log.cleaner.threads", SET, "2")])])
+    check("a forwarded request changes the broker's level and not the controller's", [x[0] for x in got] == [0, 0]
+          and levels(node="2")["request"] == "DEBUG" and levels(port + 1)["request"] == "INFO")
+    with Conn(port, timeout=120) as c:
+        c.create("twice"), c.create("twice")
+    check("the request log has the error of a forwarded request",
+          broker.said("Completed request: CreateTopics v4", "error TOPIC_ALREADY_EXISTS", seconds=60))
+    controller.kill()
+    check("levels change without a controller", set_level(("root", SET, "WARN"), node="2") == (0, None)
+          and levels(node="2")["root"] == "WARN")
+    broker.kill()
+
+
+def json_requests():
+    os.environ["TZ"] = "TEST+03:30"
+    node = started("json", "rookery.logging.format=json\nrookery.logging.levels=kafka.request.logger=DEBUG")
+    del os.environ["TZ"]
+    hostile = b'"\\\n\xff\xe2\x80\xa8\x1b[0m'
+    with Conn(port, timeout=120) as c:
+        c.create("orders"), c.wait_leader("orders")
+        c.produce("orders", batch([b"record-secret"]))
+        c.fetch("orders", 0), c.fetch("orders", 99)
+        head = struct.pack(">hhih", 18, 0, 4711, len(hostile)) + hostile
+        c.raw(struct.pack(">i", len(head)) + head)
+        c.answer()
+    alter([(BROKER, "1", [("listener.name.plaintext.ssl.key.password", SET, "config-secret")])])
+    node.server.send_signal(signal.SIGQUIT)
+    node.said("SIGQUIT", seconds=60)
+    node.stop()
+    with open(node.log, encoding="utf-8") as f:
+        text = f.read()
+    lines = [json.loads(x) for x in text.splitlines()]
+    check("every line has the time, level, node, logger, message and fields", all(
+        list(x) == ["time", "level", "node", "logger", "message", "fields"] and x["node"] == 1 for x in lines))
+    check("the time has the zone's offset",
+          datetime.datetime.fromisoformat(lines[0]["time"]).utcoffset() == -datetime.timedelta(hours=3, minutes=30))
+    check("no record and no config value is logged", "-secret" not in text)
+    requests = [x["fields"] for x in lines if x["logger"] == "request"]
+    produce = next(x for x in requests if x["api"] == "Produce")
+    stages = sum(produce[x + "_us"] for x in ("queue", "local", "remote", "send"))
+    check("a request has its client, sizes and stages", produce["principal"] == "User:ANONYMOUS"
+          and produce["client_id"] == "raw" and produce["address"].startswith("127.0.0.1:") and produce["version"] == 8
+          and produce["request_bytes"] > 100 > produce["response_bytes"] > 0 and produce["local_us"] > 0
+          and 0 <= produce["total_us"] - stages <= 5)
+    check("the error of a partition is reported", [x["error"] for x in requests if x["api"] == "Fetch"]
+          == ["NONE", "OFFSET_OUT_OF_RANGE"])
+    check("a hostile client ID stays a string", [x["client_id"] for x in requests if x["correlation_id"] == 4711]
+          == [hostile.decode(errors="replace")])
+
+
+def slow_requests():
+    node = started("slow", "rookery.logging.slow.request.ms=5000\ngroup.initial.rebalance.delay.ms=6000\n"
+                           "offsets.topic.num.partitions=1", fault="fsync:slow:/stuck-0/:times=1")
+    with Conn(port, timeout=120) as c, Conn(port, timeout=120) as fetcher, Conn(port, timeout=120) as member:
+        for topic in ("idle", "stuck"):
+            c.create(topic), c.wait_leader(topic)
+        until(lambda: member.call(10, 0, string("group")).take("h") == 0)
+        fetcher.send_fetch("idle", 0, wait_ms=6000, min_bytes=1)
+        c.send_produce("stuck", batch([b"x" * 300000]))
+        join = string("group") + struct.pack(">ii", 30000, 30000) + string("") + string("consumer")
+        join += struct.pack(">i", 1) + string("range") + struct.pack(">i", 0)
+        assert until(lambda: member.call(11, 1, join).take("h") == 0)
+        fetcher.answer(), c.produce_answer()
+    line = node.said("Slow request: Produce v8", "error NONE", "client ID raw", seconds=60)
+    check("a produce that waits for a slow disk is reported",
+          line and float(re.search(r"remote (\d+)", line)[1]) > 5000)
+    check("a fetch and a join that waited as asked are not",
+          not node.said("Slow request: Fetch") and not node.said("Slow request: JoinGroup"))
+    node.stop()
+
+
+def with_unread_pipe(node):
+    """Starts the node with a pipe as its standard error, and logs about 3 MB into it."""
+    node.server = subprocess.Popen([rookery, "server", node.properties], stderr=subprocess.PIPE)
+    assert until(lambda: answers(port))
+    with Conn(port, timeout=120) as c:
+        for _ in range(60):
+            for _ in range(100):
+                c.send(18, 0, b"", client="c" * 255)
+            for _ in range(100):
+                c.answer()
+
+
+def stalled_reader():
+    node = formatted("stalled", HTTP + "rookery.logging.levels=request=DEBUG\nrookery.audit=true")
+    with_unread_pipe(node)
+    with Conn(port, timeout=120) as c:
+        check("a node whose log is not read serves clients", c.create("orders") == 0 and c.wait_leader("orders")
+              and c.produce("orders", batch([b"x"]))[0] == 0)
+    check("it counts the dropped lines", metric(port + 2, "rookery_host_log_dropped_lines_total") > 1000)
+    lines = []
+    reader = threading.Thread(target=lambda: lines.extend(map(bytes.decode, node.server.stderr)), daemon=True)
+    reader.start()
+    check("it reports them when the reader is back", until(lambda: any("WARN  Dropped " in x for x in lines)))
+    node.stop()
+    reader.join(120)
+    check("the audit entry and the last line arrive", any("Audit:" in x and "orders" in x for x in lines)
+          and lines[-1].endswith("INFO  stopped\n"))
+    with_unread_pipe(node)
+    node.server.send_signal(signal.SIGQUIT)
+    check("it shuts down cleanly although the reader never returns", node.stop(120) == 0)
+
+
+cases = (level_api, bad_settings, permissions, separate_roles, json_requests, slow_requests, stalled_reader)
+for case in [globals()[name] for name in sys.argv[4:]] or cases:
+    case()
