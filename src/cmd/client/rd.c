@@ -1,10 +1,25 @@
 /* rd.c - loads librdkafka; Kafka's names of client settings in librdkafka's words. */
 #include <dlfcn.h>
+#include <poll.h>
 #include <signal.h>
 #include "protocol/gen/keys.h"
 #include "src/cmd/client/token.h"
 
-static volatile sig_atomic_t stopped;
+enum { STALL_MS = 5000, NOTICE_INTERVAL_MS = 30000, GRACE_S = 15 };
+
+static volatile sig_atomic_t stopped, grace_s = GRACE_S;
+
+static void
+on_alarm(int n)
+{
+	static const char text[] = "rookery: exiting without a clean shutdown, because the brokers do not respond\n";
+
+	(void)n;
+	/* Standard error can be a full pipe. */
+	if (poll(&(struct pollfd){.fd = STDERR_FILENO, .events = POLLOUT}, 1, 0) == 1)
+		(void)!write(STDERR_FILENO, text, sizeof text - 1);
+	_exit(128 + stopped);
+}
 
 static void
 on_signal(int n)
@@ -12,6 +27,14 @@ on_signal(int n)
 	if (stopped)
 		_exit(128 + n);
 	stopped = n;
+	signal(SIGALRM, on_alarm);
+	alarm((unsigned)grace_s);
+}
+
+void
+cmd_rd_extend_grace(int64_t ms)
+{
+	grace_s = (sig_atomic_t)(GRACE_S + rk_min(rk_max(ms, 0) / 1000, INT32_MAX / 2));
 }
 
 void
@@ -77,6 +100,13 @@ see(int err, const char *reason)
 	return err == RD_KAFKA_RESP_ERR__AUTHENTICATION ? "sasl.mechanism, sasl.jaas.config" : NULL;
 }
 
+static bool
+cannot_connect(int err, const char *reason)
+{
+	return err == RD_KAFKA_RESP_ERR__RESOLVE || (err == RD_KAFKA_RESP_ERR__TRANSPORT
+	    && (strstr(reason, "onnect to ") != NULL || strstr(reason, "Connection setup timed out") != NULL));
+}
+
 static void
 on_error(rd_kafka_t *rk, int err, const char *reason, void *opaque)
 {
@@ -91,6 +121,9 @@ on_error(rd_kafka_t *rk, int err, const char *reason, void *opaque)
 	} else if (err == RD_KAFKA_RESP_ERR__ALL_BROKERS_DOWN || see(err, reason) != NULL) {
 		const char *where = see(err, reason);
 		cmd_fail(s->a, "%s (retrying; check %s)", reason, where == NULL ? "--bootstrap-server" : where);
+	} else if (cannot_connect(err, reason) && cmd_now_ms() >= s->next_connect_notice_ms) {
+		s->next_connect_notice_ms = cmd_now_ms() + NOTICE_INTERVAL_MS;
+		cmd_fail(s->a, "%s (retrying; check that the broker is running, and its advertised.listeners)", reason);
 	}
 }
 
@@ -129,7 +162,12 @@ on_delivery(rd_kafka_t *rk, const rd_kafka_message_t *m, void *opaque)
 		    s->topic == NULL ? "?" : s->topic, size_text(key, "key", m->key, m->key_len),
 		    size_text(value, "value", m->payload, m->len), cmd_rd(s->a)->err2str(m->err),
 		    has_cause ? "; last broker error: " : "", has_cause ? s->last_error : "");
-	s->done += m->err == 0;
+	if (m->err == 0) {
+		s->done++;
+		s->stalled_ms = 0;
+		if (stopped)
+			alarm((unsigned)grace_s);
+	}
 	if (s->delivered != NULL)
 		s->delivered(s->arg, m);
 }
@@ -264,7 +302,57 @@ cmd_rd_open(
 		rd->conf_destroy(conf);
 		return NULL;
 	}
+	if (!rk_str_int(rk_str_of(cmd_props_get(props, "linger.ms")), &s->linger_ms))
+		s->linger_ms = 0;
 	cmd_token_start(rd, rk);
 	cmd_rd_listen();
 	return rk;
+}
+
+static void
+abandon(const struct cmd_rd *rd, rd_kafka_t *rk, struct cmd_rd_state *s)
+{
+	uint64_t before = s->lost;
+
+	s->abandoned = s->quiet = true;
+	rd->purge(rk, RD_KAFKA_PURGE_F_QUEUE | RD_KAFKA_PURGE_F_INFLIGHT);
+	rd->flush(rk, 1000);
+	cmd_fail(s->a, "stopped by a signal while the brokers do not respond; unacknowledged records, which may be lost: "
+	    "%" PRIu64, s->lost - before);
+}
+
+bool
+cmd_rd_keep_waiting(const struct cmd_rd *rd, rd_kafka_t *rk, struct cmd_rd_state *s)
+{
+	int64_t now = cmd_now_ms();
+
+	if (s->failed || s->abandoned)
+		return false;
+	if (s->stalled_ms == 0 || rd->outq_len(rk) == 0) {
+		s->stalled_ms = rd->outq_len(rk) == 0 ? 0 : now;
+		return true;
+	}
+	if (stopped && now - s->stalled_ms - STALL_MS >= s->linger_ms) {
+		abandon(rd, rk, s);
+		return false;
+	}
+	if (now - s->stalled_ms - STALL_MS >= s->linger_ms && now >= s->next_stall_notice_ms) {
+		s->next_stall_notice_ms = now + NOTICE_INTERVAL_MS;
+		cmd_fail(s->a, "no record was acknowledged for %" PRId64 " s; retrying until delivery.timeout.ms expires%s%s",
+		    (now - s->stalled_ms) / 1000, s->last_error[0] == '\0' ? "" : "; last broker error: ", s->last_error);
+	}
+	return true;
+}
+
+void
+cmd_rd_flush(const struct cmd_rd *rd, rd_kafka_t *rk, struct cmd_rd_state *s)
+{
+	/* A flush sends at once, so time that the records have lingered is no stall. */
+	if (s->linger_ms > 0 && cmd_now_ms() - s->stalled_ms < s->linger_ms)
+		s->stalled_ms = 0;
+	int64_t linger_ms = s->linger_ms;
+	s->linger_ms = 0;
+	while (cmd_rd_keep_waiting(rd, rk, s) && rd->outq_len(rk) > 0)
+		rd->flush(rk, 100);
+	s->linger_ms = linger_ms;
 }

@@ -21,6 +21,7 @@
 	F(produceva)                                                                               \
 	F(err2str)                                                                                 \
 	F(err2name)                                                                                \
+	F(purge)                                                                                   \
 	F(outq_len)                                                                                \
 	F(error_code)                                                                              \
 	F(error_string)                                                                            \
@@ -76,6 +77,11 @@ struct cmd_rd_state {
 	    rd_kafka_t *, rd_kafka_resp_err_t, rd_kafka_topic_partition_list_t *, void *);
 	struct cmd_rd_spread spread; /* cmd_rd_open sets batch */
 	const struct cmd_rd_trust *trust; /* rd_trust.c; NULL: no trust store is set */
+	int64_t linger_ms;
+	/* The clock of cmd_rd_keep_waiting: since when records have waited without an acknowledgement; 0: none wait. */
+	int64_t stalled_ms;
+	int64_t next_stall_notice_ms, next_connect_notice_ms;
+	bool abandoned; /* After a signal, records were given up. */
 	char last_error[300]; /* the last error of a broker connection; empty: none */
 	char *statistics; /* the last JSON of statistics; the owner's to free */
 };
@@ -103,8 +109,17 @@ rd_kafka_t *cmd_rd_open(
 int32_t cmd_rd_spread(
     struct cmd_rd_spread *, const struct cmd_rd *, rd_kafka_t *, const char *topic, size_t bytes);
 
-/* True once SIGINT or SIGTERM came; cmd_rd_open begins to listen for them, or cmd_rd_listen. */
+/* A producer calls this regularly while it waits for anything. It reports a cluster that acknowledges nothing. False:
+ * stop waiting, because of a fatal error, or because a signal came and the records were abandoned. */
+bool cmd_rd_keep_waiting(const struct cmd_rd *, rd_kafka_t *, struct cmd_rd_state *);
+/* Waits until all records are acknowledged, have failed or are abandoned. */
+void cmd_rd_flush(const struct cmd_rd *, rd_kafka_t *, struct cmd_rd_state *);
+
+/* Handles SIGINT and SIGTERM; cmd_rd_open calls it. After a signal, the process exits once it has gone for the grace
+ * period without ending or delivering a record, because librdkafka's calls can block for minutes. */
 void cmd_rd_listen(void);
+void cmd_rd_extend_grace(int64_t ms);
+/* True once a signal came. */
 bool cmd_rd_stopped(void);
 int cmd_rd_signal(void); /* which; 0: none */
 #endif

@@ -1,4 +1,5 @@
 /* console_producer.c - rookery console-producer: every line of standard input becomes a record. */
+#include <poll.h>
 #include "src/cmd/client/rd.h"
 
 static const struct cmd_opt opts[] = {
@@ -187,7 +188,7 @@ send_record(
 		if (code != RD_KAFKA_RESP_ERR__QUEUE_FULL)
 			cmd_fail(j->a, "%s", j->rd->error_string(e));
 		j->rd->error_destroy(e);
-		if (code != RD_KAFKA_RESP_ERR__QUEUE_FULL)
+		if (code != RD_KAFKA_RESP_ERR__QUEUE_FULL || !cmd_rd_keep_waiting(j->rd, j->rk, &j->state))
 			return false;
 		j->rd->poll(j->rk, 100);
 	}
@@ -216,9 +217,23 @@ one_line(struct job *j, char *line, size_t len)
 	/* A record that is refused is reported and the next line read, as Kafka's command does. */
 	(void)send_record(j, &key, &value, h);
 	j->rd->poll(j->rk, 0);
-	while (cmd_given(j->a, "sync") && j->rd->outq_len(j->rk) > 0 && !j->state.failed)
-		j->rd->flush(j->rk, 100);
+	if (cmd_given(j->a, "sync"))
+		cmd_rd_flush(j->rd, j->rk, &j->state);
 	return true;
+}
+
+/* Reads standard input. While there is none, it reports delivery errors and watches for signals. */
+static ssize_t
+read_input(void *arg, char *to, size_t size)
+{
+	struct job *j = arg;
+
+	while (!cmd_rd_stopped() && cmd_rd_keep_waiting(j->rd, j->rk, &j->state)) {
+		if (poll(&(struct pollfd){.fd = STDIN_FILENO, .events = POLLIN}, 1, 100) > 0)
+			return read(STDIN_FILENO, to, size);
+		j->rd->poll(j->rk, 0);
+	}
+	return -1;
 }
 
 static int
@@ -227,14 +242,16 @@ produce(struct job *j)
 	bool prompt = isatty(0) && isatty(1), ok = true;
 	char *line = NULL;
 	size_t cap = 0;
+	FILE *input = fopencookie(j, "r", (cookie_io_functions_t){.read = read_input});
 
+	rk_assert(input != NULL);
 	while (ok && !cmd_rd_stopped() && !j->state.failed) {
 		if (prompt) {
 			fputc('>', stdout);
 			fflush(stdout);
 		}
-		ssize_t got = getline(&line, &cap, stdin);
-		if (got < 0)
+		ssize_t got = getline(&line, &cap, input);
+		if (got < 0 || ferror(input)) /* An interrupted line is incomplete. */
 			break;
 		while (got > 0 && (line[got - 1] == '\n' || line[got - 1] == '\r')) {
 			bool more = line[got - 1] == '\n' && got > 1 && line[got - 2] == '\r';
@@ -245,9 +262,9 @@ produce(struct job *j)
 		ok = one_line(j, line, (size_t)got);
 	}
 	free(line);
-	while (j->rd->outq_len(j->rk) > 0 && !j->state.failed)
-		j->rd->flush(j->rk, 200);
-	return ok && !j->state.failed ? 0 : 1;
+	fclose(input);
+	cmd_rd_flush(j->rd, j->rk, &j->state);
+	return j->state.abandoned ? 128 + cmd_rd_signal() : ok && !j->state.failed ? 0 : 1;
 }
 
 /* What the options say about the producer; properties given by name win. */
@@ -388,7 +405,8 @@ const struct cmd_spec cmd_console_producer_spec = {
     .count = rk_countof(opts),
     .summary = "Reads lines from standard input and sends each as a record.",
     .about = "Records that cannot be delivered are reported on standard error, but do not affect the exit status. "
-        "Requires librdkafka.",
+        "After SIGINT or SIGTERM, the command sends the records that it has read. If the brokers acknowledge none for "
+        "5 seconds, it gives up and exits with 128 plus the signal's number. Requires librdkafka.",
     .odd_usage = true,
     .help_exit = 1,
     .bare_exit = 1,

@@ -213,7 +213,7 @@ send_one(struct job *j, int64_t i)
 		if (!full)
 			cmd_fail(j->a, "%s", j->rd->error_string(e));
 		j->rd->error_destroy(e);
-		if (!full)
+		if (!full || !cmd_rd_keep_waiting(j->rd, j->rk, &j->state))
 			return false;
 		j->rd->poll(j->rk, 10);
 	}
@@ -260,13 +260,13 @@ produce(struct job *j)
 		if (early > 1000) {
 			cmd_perf_sleep_us(early);
 			j->rd->poll(j->rk, 0);
+			cmd_rd_keep_waiting(j->rd, j->rk, &j->state);
 		}
 	}
 	if (open)
 		ok = transact(j, j->rd->commit_transaction(j->rk, -1), "commit") && ok;
-	while (j->rd->outq_len(j->rk) > 0 && !j->state.failed)
-		j->rd->flush(j->rk, 100);
-	return ok && !j->state.failed;
+	cmd_rd_flush(j->rd, j->rk, &j->state);
+	return ok && !j->state.failed && !j->state.abandoned;
 }
 
 static bool

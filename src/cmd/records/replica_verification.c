@@ -4,11 +4,11 @@
  * Each round asks every broker for its replicas of every partition from the offset up to which they
  * were found equal. What all replicas have below their lowest high watermark is compared: last
  * offsets and checksums. Answers of a round are forgotten with it, so memory stays bounded. */
-#include <signal.h>
 #include "protocol/batch.h"
 #include "protocol/gen/fetch.h"
 #include "protocol/gen/list_offsets.h"
 #include "src/cmd/perf.h"
+#include "src/cmd/client/rd.h"
 #include "src/cmd/client/view.h"
 
 static const struct cmd_opt opts[] = {
@@ -48,15 +48,6 @@ struct job {
 	struct part *part; /* by topic and index */
 	uint32_t parts;
 };
-
-static volatile sig_atomic_t ended;
-
-static void
-end(int sig)
-{
-	(void)sig;
-	ended = 1;
-}
 
 static const char *
 stamp(char to[40])
@@ -333,20 +324,19 @@ verify(struct job *j)
 		return rc;
 	printf("%s: verification process is started\n", stamp(when));
 	fflush(stdout);
-	signal(SIGTERM, end);
-	signal(SIGINT, end);
+	cmd_rd_listen();
 	j->to = rk_arena_get(&j->c.arena, j->c.brokers, sizeof *j->to);
 	next = cmd_now_ms() + every;
-	while (!ended) {
+	while (!cmd_rd_stopped()) {
 		int64_t began = cmd_now_ms();
 		for (uint32_t i = 0; i < j->parts; i++)
 			for (int32_t b = 0; b < j->part[i].part->replicas.len; b++) {
 				j->part[i].got[b].here = false;
 				j->part[i].got[b].at = NULL;
 			}
-		for (uint32_t b = 0; b < j->c.brokers && !ended; b++)
+		for (uint32_t b = 0; b < j->c.brokers && !cmd_rd_stopped(); b++)
 			ask(j, &j->to[b], &j->c.broker[b]);
-		for (uint32_t i = 0; i < j->parts && !ended; i++)
+		for (uint32_t i = 0; i < j->parts && !cmd_rd_stopped(); i++)
 			compare(&j->part[i]);
 		if (cmd_now_ms() >= next) {
 			report(j);

@@ -248,6 +248,7 @@ consume(struct job *j)
 	if (e != 0)
 		return cmd_fail(
 		    j->a, "cannot subscribe to %s: %s", cmd_text(j->a, "topic"), j->rd->err2str(e));
+	cmd_rd_extend_grace(cmd_number(j->a, "close-timeout", 30000));
 	cmd_event_bare("startup_complete");
 	while (
 	    (j->most < 0 || j->got < j->most) && !cmd_rd_stopped() && !j->over && !j->state.failed)

@@ -116,7 +116,8 @@ send_one(struct job *j, int64_t i)
 		rd_kafka_resp_err_t code = e == NULL ? 0 : j->rd->error_code(e);
 		if (e != NULL)
 			j->rd->error_destroy(e);
-		if (code == RD_KAFKA_RESP_ERR__QUEUE_FULL && !cmd_rd_stopped()) {
+		if (code == RD_KAFKA_RESP_ERR__QUEUE_FULL && !cmd_rd_stopped()
+		    && cmd_rd_keep_waiting(j->rd, j->rk, &j->state)) {
 			j->rd->poll(j->rk, 100);
 			continue;
 		}
@@ -132,7 +133,7 @@ hold_back(struct job *j, int64_t begin_us)
 {
 	int64_t rate = cmd_number(j->a, "throughput", -1);
 
-	while (rate >= 0 && !cmd_rd_stopped()) {
+	while (rate >= 0 && !cmd_rd_stopped() && cmd_rd_keep_waiting(j->rd, j->rk, &j->state)) {
 		int64_t early =
 		    rate == 0 ? 100000 : begin_us + j->sent * 1000000 / rate - cmd_perf_us();
 		if (early <= 0)
@@ -166,8 +167,7 @@ produce(struct job *j)
 		j->rd->poll(j->rk, 0);
 		hold_back(j, begin_us);
 	}
-	while (j->rd->outq_len(j->rk) > 0 && !j->state.failed)
-		j->rd->flush(j->rk, 100);
+	cmd_rd_flush(j->rd, j->rk, &j->state);
 }
 
 static void

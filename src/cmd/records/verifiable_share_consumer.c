@@ -155,6 +155,7 @@ consume(struct job *j)
 		cmd_sharer_close(&j->s);
 		return 1;
 	}
+	cmd_rd_extend_grace(30000); /* as long as Kafka's consumer takes to close */
 	cmd_event_bare("startup_complete");
 	j->s.failed = j->reset != NULL && !set_reset(j);
 	while ((most < 0 || j->acknowledged < most) && !j->s.failed && !cmd_rd_stopped())
