@@ -8,6 +8,12 @@
 #include "src/cmd/cmd.h"
 
 struct cmd_read {
+	/* The caller sets these two, and cmd_read_text keeps them. Without a path, cmd_read_error prints nothing. */
+	const struct cmd_args *args;
+	const char *path;
+	const char *text; /* what the tree was parsed from */
+	uint32_t errors;
+	const struct rk_json *culprit; /* with bad: the wrong value, or the object that lacks a field */
 	struct rk_arena arena; /* holds the tree and a copy of the text */
 	const struct rk_json *root;
 	bool bad;    /* sticky */
@@ -19,6 +25,19 @@ struct cmd_read {
 void cmd_read_text(struct cmd_read *, const char *text, size_t len);
 /* Says in one line on standard error where the file is no JSON; returns 1. */
 int cmd_read_place(const struct cmd_read *, const struct cmd_args *, const char *path);
+/* Prints "PATH, line 3, column 9, field partitions[1].topic: ..." for a value of the tree, at most 20 times. Does
+ * nothing if the value is NULL. Returns 1. */
+int cmd_read_error(struct cmd_read *, const struct rk_json *, const char *fmt, ...) rk_format(3, 4);
+int cmd_read_report(struct cmd_read *); /* The same for the error that made it bad. */
+/* The same for the list with this name in the root object, which is missing or empty. */
+int cmd_read_no_list(struct cmd_read *, const char *name);
+/* The first element after "after" (NULL: the start) of the root's list that has this "topic" and, unless it is
+ * CMD_READ_ANY, this "partition". NULL: there is none. */
+#define CMD_READ_ANY INT64_MIN
+const struct rk_json *cmd_read_entry(
+    const struct cmd_read *, const char *list, const struct rk_json *after, struct rk_str topic, int64_t partition);
+/* Reports each element of "partitions" that repeats this partition. */
+void cmd_read_repeated(struct cmd_read *, struct rk_str topic, int32_t partition);
 void cmd_read_free(struct cmd_read *);
 
 const struct rk_json *cmd_read_object(struct cmd_read *, const struct rk_json *); /* must be one */

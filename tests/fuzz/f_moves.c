@@ -49,7 +49,7 @@ int
 LLVMFuzzerTestOneInput(const uint8_t *p, size_t n)
 {
 	for (int which = 0; which < 2; which++) {
-		struct cmd_reassign r = {.a = NULL};
+		struct cmd_reassign r = {.json.path = "fuzzed.json"}; /* With a path, errors are located too. */
 		rk_arena_init(&r.c.arena, 64u << 20);
 		said = 0;
 		int rc = which == 0 ? cmd_reassign_parse(&r, (const char *)p, n)

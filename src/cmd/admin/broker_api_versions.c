@@ -2,12 +2,14 @@
  * broker knows. */
 #include "protocol/gen/api_versions.h"
 #include "src/cmd/client/client.h"
+#include "src/cmd/json_out.h"
 
 static const struct cmd_opt opts[] = {
     {"bootstrap-server", CMD_TEXT, CMD_REQUIRED, 0, 0, "server(s) to use for bootstrapping", NULL,
 	"Brokers to connect to: host:port,..."},
     {"command-config", CMD_TEXT, 0, 0, 0, "command config property file", NULL,
 	"Properties file with client configs, such as TLS and SASL settings."},
+    CMD_JSON_OPTION(0),
 };
 
 /* What only controllers and brokers ask each other is not missed where it is not offered. */
@@ -47,6 +49,20 @@ line(const struct kp_api *api, int16_t key, int16_t min, int16_t max)
 		printf(" [usable: %d]", (int)rk_min(max, api->stable_max));
 }
 
+static void
+json_api(const struct kp_api *api, int16_t key, int16_t min, int16_t max)
+{
+	bool usable = api != NULL && max >= api->min && min <= api->stable_max;
+
+	cmd_out_object(NULL);
+	cmd_out_int("key", key);
+	cmd_out_text("name", api == NULL ? NULL : api->name);
+	cmd_out_known("min_version", min);
+	cmd_out_known("max_version", max);
+	cmd_out_known("usable_version", usable ? rk_min(max, api->stable_max) : -1);
+	cmd_out_end();
+}
+
 /* Merges what we know with what the broker offers, both ascending by key. */
 static void
 table(const struct kp_api_versions_res *r)
@@ -63,11 +79,33 @@ table(const struct kp_api_versions_res *r)
 			}
 		if (max < 0 && (api == NULL || !for_clients(key)))
 			continue;
+		if (cmd_out_json()) {
+			json_api(api, key, min, max);
+			continue;
+		}
 		fputs(first ? "" : ",\n", stdout);
 		line(api, key, min, max);
 		first = false;
 	}
-	fputs("\n)\n", stdout);
+}
+
+/* versions is NULL if the broker did not respond. */
+static void
+json_broker(const struct cmd_broker *b, const struct kp_api_versions_res *versions)
+{
+	cmd_out_object(NULL);
+	cmd_out_int("id", b->id);
+	cmd_out_str("host", b->host);
+	cmd_out_int("port", b->port);
+	cmd_out_str("rack", b->rack);
+	if (versions == NULL) {
+		cmd_out_text("apis", NULL);
+	} else {
+		cmd_out_array("apis");
+		table(versions);
+		cmd_out_end();
+	}
+	cmd_out_end();
 }
 
 static int
@@ -79,6 +117,11 @@ one(const struct cmd_args *a, struct cmd_client *c, const struct cmd_broker *b, 
 	kp_defaults(kp_api(KP_API_VERSIONS)->req, &req);
 	req.client_software_name = rk_lit("rookery");
 	req.client_software_version = rk_str_of(PACKAGE_VERSION);
+	if (cmd_out_json()) {
+		bool ok = cmd_client_call(c, b->id, KP_API_VERSIONS, &req, &res);
+		json_broker(b, ok ? &res : NULL);
+		return ok ? 0 : cmd_fail(a, "%s", c->why);
+	}
 	printf("%.*s:%d (id: %d rack: %.*s isFenced: %s) -> ", b->host.len, b->host.at, b->port,
 	    b->id, b->rack.len < 0 ? 4 : b->rack.len, b->rack.len < 0 ? "null" : b->rack.at,
 	    fenced ? "true" : "false");
@@ -88,6 +131,7 @@ one(const struct cmd_args *a, struct cmd_client *c, const struct cmd_broker *b, 
 	}
 	puts("(");
 	table(&res);
+	fputs("\n)\n", stdout);
 	return 0;
 }
 
@@ -98,8 +142,11 @@ cmd_api_versions(const struct cmd_args *a, struct cmd_client *c)
 
 	if (!cmd_client_brokers(c))
 		return cmd_fail(a, "%s", c->why);
+	cmd_out_array("nodes");
 	for (uint32_t i = 0; i < c->brokers; i++)
 		rc |= one(a, c, &c->broker[i], false);
+	cmd_out_end();
+	cmd_out_keep();
 	return rc;
 }
 

@@ -4,6 +4,7 @@
 #include "protocol/gen/keys.h"
 #include "protocol/gen/list_config_resources.h"
 #include "src/cmd/client/client.h"
+#include "src/cmd/json_out.h"
 #include "src/cmd/posix.h"
 
 enum { CLIENT_METRICS = 16 };
@@ -19,6 +20,7 @@ static const struct cmd_opt opts[] = {
     {"generate-name", CMD_FLAG, 0, 0, 0, NULL, NULL, "Generate a name for the new subscription."},
     {"interval", CMD_TEXT, 0, 0, 0, "push interval", NULL,
         "How often clients push their metrics, in milliseconds. An empty value restores the default."},
+    CMD_JSON_OPTION_WITH("--list or --describe"),
     {"list", CMD_FLAG, 0, 0, 0, NULL, NULL, "List the names of the subscriptions."},
     {"match", CMD_TEXT, CMD_REPEAT, 0, 0, "k1=v1,k2=v2", NULL,
 	"Subscribe only clients that match all of these regular expressions. The keys are client_id, "
@@ -77,17 +79,27 @@ describe(struct cmd_client *c, struct rk_str name)
 	struct kp_describe_configs_req req = {.resources = {.at = &r, .len = 1}};
 	struct kp_describe_configs_res res;
 
-	printf("Client metrics configs for %.*s are:\n", name.len, name.at);
+	cmd_out_object(NULL);
+	cmd_out_str("name", name);
+	cmd_out_object("configs");
+	if (!cmd_out_json())
+		printf("Client metrics configs for %.*s are:\n", name.len, name.at);
 	if (!cmd_client_call(c, CMD_ANY, KP_DESCRIBE_CONFIGS, &req, &res))
 		return false;
 	for (int32_t i = 0; i < res.results.len; i++) {
 		const struct kp_describe_configs_res_results *d = &res.results.at[i];
 		if (!cmd_client_good(c, d->error_code, d->error_message))
 			return false;
-		for (int32_t k = 0; k < d->configs.len; k++)
-			printf("  %.*s=%.*s\n", d->configs.at[k].name.len, d->configs.at[k].name.at,
-			    (int)rk_max(d->configs.at[k].value.len, 0), d->configs.at[k].value.at);
+		for (int32_t k = 0; k < d->configs.len; k++) {
+			cmd_out_key(d->configs.at[k].name);
+			cmd_out_str(NULL, d->configs.at[k].value);
+			if (!cmd_out_json())
+				printf("  %.*s=%.*s\n", d->configs.at[k].name.len, d->configs.at[k].name.at,
+				    (int)rk_max(d->configs.at[k].value.len, 0), d->configs.at[k].value.at);
+		}
 	}
+	cmd_out_end();
+	cmd_out_end();
 	return true;
 }
 
@@ -104,20 +116,26 @@ show(struct cmd_client *c, const struct cmd_args *a)
 	if (!cmd_client_call(c, CMD_ANY, KP_LIST_CONFIG_RESOURCES, &req, &res)
 	    || !cmd_client_good(c, res.error_code, RK_STR_NULL))
 		return false;
+	cmd_out_array("subscriptions");
 	for (int32_t i = 0; i < res.config_resources.len; i++) {
 		struct rk_str name = res.config_resources.at[i].resource_name;
 		if (only != NULL && !rk_str_is(name, only))
 			continue;
 		found = true;
-		if (list)
+		if (list && cmd_out_json())
+			cmd_out_str(NULL, name);
+		else if (list)
 			printf("%.*s\n", name.len, name.at);
 		else if (!describe(c, name))
 			return false;
 	}
-	if (!found && list)
+	cmd_out_end();
+	if (!found && list && !cmd_out_json())
 		puts("");
-	else if (!found && only != NULL)
+	if (!found && only != NULL) {
+		cmd_out_discard();
 		printf("The client metric resource %s doesn't exist and doesn't have dynamic config.\n", only);
+	}
 	return true;
 }
 

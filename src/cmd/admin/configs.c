@@ -7,14 +7,16 @@
 #include "protocol/gen/list_config_resources.h"
 #include "protocol/gen/list_groups.h"
 #include "protocol/gen/metadata.h"
+#include "src/cmd/admin/config_keys.h"
 #include "src/cmd/admin/configs.h"
+#include "src/cmd/json_out.h"
 
 static const struct cmd_opt opts[] = {
     {"add-config", CMD_TEXT, 0, 0, 0, NULL, NULL,
 	"The configs to set: k1=v1,k2=[v1,v2]. Put values that contain commas in brackets. Users and clients take "
 	"quotas (producer_byte_rate, consumer_byte_rate, request_percentage, controller_mutation_rate). Users also "
 	"take SCRAM-SHA-256=[password=P] and SCRAM-SHA-512=[iterations=N,password=P]. ips take "
-	"connection_creation_rate."},
+	"connection_creation_rate. Byte counts and byte rates accept sizes such as 50M."},
     {"add-config-file", CMD_TEXT, 0, 0, 0, NULL, NULL, "A properties file with the configs to set."},
     {"all", CMD_FLAG, 0, 0, 0, NULL, NULL,
 	"With --describe: show all effective configs, not only those set on the entity."},
@@ -43,6 +45,7 @@ static const struct cmd_opt opts[] = {
     {"group", CMD_TEXT, 0, 0, 0, NULL, NULL, "Select a group."},
     {"ip", CMD_TEXT, 0, 0, 0, NULL, NULL, "Select a client IP address."},
     {"ip-defaults", CMD_FLAG, 0, 0, 0, NULL, NULL, "Select the defaults for all IP addresses."},
+    CMD_JSON_OPTION_WITH("--describe"),
     {"topic", CMD_TEXT, 0, 0, 0, NULL, NULL, "Select a topic."},
     {"user", CMD_TEXT, 0, 0, 0, NULL, NULL, "Select a user (principal)."},
     {"user-defaults", CMD_FLAG, 0, 0, 0, NULL, NULL, "Select the defaults for all users."},
@@ -339,6 +342,8 @@ find_changes(struct cmd_configs *g)
 	uint32_t n = del == NULL ? 0 : cmd_split(&g->c.arena, del, ',', &piece);
 	for (uint32_t i = 0; i < n; i++)
 		g->change[g->changes++] = (struct cmd_change){piece[i], NULL};
+	for (uint32_t i = 0; i < g->changes; i++)
+		g->change[i].value = cmd_config_value(&g->c.arena, rk_str_of(g->change[i].key), g->change[i].value);
 	return rc;
 }
 
@@ -490,16 +495,45 @@ print_value(struct rk_str v)
 	fwrite(v.len < 0 ? "null" : v.at, 1, v.len < 0 ? 4 : (size_t)v.len, stdout);
 }
 
+static const char *
+source_name(int8_t source)
+{
+	return sources[source > 0 && source < (int)rk_countof(sources) ? source : 0];
+}
+
+static void
+json_config(const struct kp_describe_configs_res_results_configs *e)
+{
+	cmd_out_object(NULL);
+	cmd_out_str("name", e->name);
+	cmd_out_str("value", e->value);
+	cmd_out_text("source", source_name(e->config_source));
+	cmd_out_bool("sensitive", e->is_sensitive);
+	cmd_out_bool("read_only", e->read_only);
+	cmd_out_array("synonyms");
+	for (int32_t i = 0; i < e->synonyms.len; i++) {
+		cmd_out_object(NULL);
+		cmd_out_str("name", e->synonyms.at[i].name);
+		cmd_out_str("value", e->synonyms.at[i].value);
+		cmd_out_text("source", source_name(e->synonyms.at[i].source));
+		cmd_out_end();
+	}
+	cmd_out_end();
+	cmd_out_end();
+}
+
 static void
 print_config(const struct kp_describe_configs_res_results_configs *e)
 {
+	if (cmd_out_json()) {
+		json_config(e);
+		return;
+	}
 	printf("  %.*s=", e->name.len, e->name.at);
 	print_value(e->value);
 	printf(" sensitive=%s synonyms={", e->is_sensitive ? "true" : "false");
 	for (int32_t i = 0; i < e->synonyms.len; i++) {
-		int8_t from = e->synonyms.at[i].source;
-		printf("%s%s:%.*s=", i == 0 ? "" : ", ",
-		    sources[from > 0 && from < (int)rk_countof(sources) ? from : 0],
+		printf("%s%s:%.*s=", i == 0 ? "" : ", ", source_name(e->synonyms.at[i].source),
 		    e->synonyms.at[i].name.len, e->synonyms.at[i].name.at);
 		print_value(e->synonyms.at[i].value);
 	}
@@ -532,9 +566,13 @@ describe_one(struct cmd_configs *g, const struct cmd_who *w)
 	req.resources.at = &r;
 	req.resources.len = 1;
 	req.include_synonyms = true;
-	if (*w->name == 0)
+	cmd_out_object(NULL);
+	cmd_out_text("entity_type", type);
+	cmd_out_text("entity_name", *w->name == 0 ? NULL : w->name);
+	cmd_out_array("configs");
+	if (!cmd_out_json() && *w->name == 0)
 		printf("Default configs for %s in the cluster are:\n", type);
-	else
+	else if (!cmd_out_json())
 		printf("%s configs for %.*s %s are:\n", all ? "All" : "Dynamic",
 		    (int)strlen(type) - 1, type, w->name);
 	if (!cmd_client_call(&g->c, node_for(w), KP_DESCRIBE_CONFIGS, &req, &res))
@@ -551,6 +589,8 @@ describe_one(struct cmd_configs *g, const struct cmd_who *w)
 			if (all || own(w, d->configs.at[k].config_source))
 				print_config(&d->configs.at[k]);
 	}
+	cmd_out_end();
+	cmd_out_end();
 	return 0;
 }
 
@@ -567,12 +607,14 @@ describe_resource(struct cmd_configs *g)
 	for (uint32_t i = 0; w.name != NULL && i < n.count; i++)
 		found = found || rk_str_is(n.at[i], w.name);
 	if (rc == 0 && w.name != NULL) {
-		if (found)
+		if (found) {
 			rc = describe_one(g, &w);
-		else
+		} else {
+			cmd_out_discard();
 			printf("The %.*s '%s' doesn't exist and doesn't have dynamic config.\n",
 			    (int)strlen(cmd_entity_names[w.type]) - 1, cmd_entity_names[w.type],
 			    w.name);
+		}
 	} else {
 		for (uint32_t i = 0; rc == 0 && i < n.count; i++) {
 			w.name = rk_arena_str(&g->c.arena, n.at[i]).at;
@@ -613,29 +655,67 @@ check(const struct cmd_args *a)
 	return 0;
 }
 
+/* Users, clients and addresses have quotas instead of configs. */
+static bool
+has_only_quotas(const struct cmd_configs *g)
+{
+	return cmd_configs_of(g, CMD_USERS) || cmd_configs_of(g, CMD_CLIENTS) || cmd_configs_of(g, CMD_IPS);
+}
+
+static int
+describe(struct cmd_configs *g)
+{
+	bool quotas = has_only_quotas(g), topic = !quotas && cmd_configs_of(g, CMD_TOPICS);
+	bool all_topics = topic && g->who[0].name != NULL && *g->who[0].name == 0; /* have quotas, and no configs */
+	int rc = 0;
+
+	cmd_out_array("entities");
+	if (!quotas && !all_topics && (rc = describe_resource(g)) != 0)
+		return rc;
+	cmd_out_end();
+	cmd_out_array("quotas");
+	if ((quotas || topic) && (rc = topic ? cmd_configs_describe_topic(g) : cmd_configs_describe_quotas(g)) != 0)
+		return rc;
+	cmd_out_end();
+	cmd_out_array("scram_credentials");
+	/* Credentials belong to one user; there are none for a user and client together, nor a default. */
+	if (g->whos == 1 && g->who[0].type == CMD_USERS && (g->who[0].name == NULL || *g->who[0].name != 0))
+		rc = cmd_configs_describe_scram(g);
+	cmd_out_end();
+	return rc;
+}
+
+static int
+change(struct cmd_configs *g)
+{
+	enum cmd_entity type = g->who[0].type;
+	int rc = find_changes(g);
+
+	if (rc != 0)
+		return rc;
+	if (has_only_quotas(g) || (type == CMD_TOPICS && cmd_configs_all_quotas(g)))
+		return cmd_configs_alter_user(g);
+	rc = alter_resource(g);
+	/* Brokers accept unknown keys of their own, for plugins. */
+	if (type == CMD_LOGGERS || (rc == 0 && type != CMD_BROKERS))
+		return rc;
+	for (uint32_t i = 0; i < g->changes; i++)
+		cmd_config_suggest(g->a, type == CMD_TOPICS ? CONF_TOPICS : type == CMD_GROUPS ? CONF_GROUPS
+		    : type == CMD_BROKERS ? CONF_BROKERS : CONF_CLIENT_METRICS, rk_str_of(g->change[i].key));
+	return rc;
+}
+
 static int
 run(struct cmd_args *a)
 {
 	struct cmd_configs g = {.a = a};
-	bool alter = cmd_given(a, "alter");
 	int rc;
 
 	if ((rc = check(a)) != 0 || (rc = find_who(&g)) != 0 || (rc = check_who(&g)) != 0)
 		return rc;
 	if (!cmd_client_start(&g.c, a))
 		return 1;
-	bool people = cmd_configs_of(&g, CMD_USERS) || cmd_configs_of(&g, CMD_CLIENTS) || cmd_configs_of(&g, CMD_IPS);
-	bool topic = !people && cmd_configs_of(&g, CMD_TOPICS);
-	bool all_topics = topic && g.who[0].name != NULL && *g.who[0].name == 0; /* have quotas, and no configs */
-	if (alter)
-		rc = find_changes(&g);
-	people = people || (topic && alter && cmd_configs_all_quotas(&g));
-	if (rc == 0 && people)
-		rc = alter ? cmd_configs_alter_user(&g) : cmd_configs_describe_user(&g);
-	else if (rc == 0 && (alter || !all_topics))
-		rc = alter ? alter_resource(&g) : describe_resource(&g);
-	if (rc == 0 && topic && !alter)
-		rc = cmd_configs_describe_topic(&g);
+	rc = cmd_given(a, "alter") ? change(&g) : describe(&g);
 	cmd_client_close(&g.c);
 	return rc;
 }

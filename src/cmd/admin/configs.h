@@ -40,7 +40,8 @@ int cmd_configs_wrong(struct cmd_configs *, enum rk_err, const char *why);
 int cmd_configs_done(const struct cmd_configs *);
 
 /* configs_user.c: users, clients and addresses. */
-int cmd_configs_describe_user(struct cmd_configs *);
+int cmd_configs_describe_quotas(struct cmd_configs *);
+int cmd_configs_describe_scram(struct cmd_configs *);
 int cmd_configs_alter_user(struct cmd_configs *);
 /* A topic's quotas are rookery's own: shown behind its configs, and set as those of users are. */
 int cmd_configs_describe_topic(struct cmd_configs *);

@@ -8,7 +8,9 @@
 #include "protocol/gen/describe_client_quotas.h"
 #include "protocol/gen/describe_user_scram_credentials.h"
 #include "src/access/authn/sasl.h"
+#include "src/cmd/admin/config_keys.h"
 #include "src/cmd/admin/configs.h"
+#include "src/cmd/json_out.h"
 
 static const char *const quota_keys[] = {
     "producer_byte_rate", "consumer_byte_rate", "request_percentage", "controller_mutation_rate"};
@@ -59,12 +61,35 @@ by_slot(const void *a, const void *b)
 	return h != i ? (h > i) - (h < i) : by_key(a, b);
 }
 
+static void
+json_entry(const struct kp_describe_client_quotas_res_entries *e)
+{
+	cmd_out_object(NULL);
+	cmd_out_object("entity");
+	for (int32_t i = 0; i < e->entity.len; i++) {
+		cmd_out_key(e->entity.at[i].entity_type);
+		cmd_out_str(NULL, e->entity.at[i].entity_name);
+	}
+	cmd_out_end();
+	cmd_out_object("values");
+	for (int32_t i = 0; i < e->values.len; i++) {
+		cmd_out_key(e->values.at[i].key);
+		cmd_out_double(NULL, e->values.at[i].value);
+	}
+	cmd_out_end();
+	cmd_out_end();
+}
+
 /* "user-principal 'alice', client-id 'c1'", in the order of the command line. */
 static void
 print_entry(struct kp_describe_client_quotas_res_entries *e)
 {
 	char number[40];
 
+	if (cmd_out_json()) {
+		json_entry(e);
+		return;
+	}
 	fputs("Quota configs for ", stdout);
 	for (uint32_t w = 0, n = 0; w < rk_countof(told); w++) {
 		enum cmd_entity type = told[w];
@@ -122,8 +147,8 @@ ask_quotas(struct cmd_configs *g, struct kp_describe_client_quotas_res *res)
 	return 0;
 }
 
-static int
-describe_quotas(struct cmd_configs *g)
+int
+cmd_configs_describe_quotas(struct cmd_configs *g)
 {
 	struct kp_describe_client_quotas_res res;
 	int rc = ask_quotas(g, &res);
@@ -133,8 +158,21 @@ describe_quotas(struct cmd_configs *g)
 	return rc;
 }
 
-static int
-describe_scram(struct cmd_configs *g)
+static void
+json_credentials(const struct kp_describe_user_scram_credentials_res_results *r)
+{
+	for (int32_t i = 0; i < r->credential_infos.len; i++) {
+		int8_t m = r->credential_infos.at[i].mechanism;
+		cmd_out_object(NULL);
+		cmd_out_str("user", r->user);
+		cmd_out_text("mechanism", mechanisms[m == 1 || m == 2 ? m : 0]);
+		cmd_out_int("iterations", r->credential_infos.at[i].iterations);
+		cmd_out_end();
+	}
+}
+
+int
+cmd_configs_describe_scram(struct cmd_configs *g)
 {
 	struct kp_describe_user_scram_credentials_req_users user = {
 	    .name = rk_str_of(g->who[0].name)};
@@ -155,6 +193,10 @@ describe_scram(struct cmd_configs *g)
 		struct kp_describe_user_scram_credentials_res_results *r = &res.results.at[i];
 		if (r->error_code != 0 || r->credential_infos.len <= 0)
 			continue;
+		if (cmd_out_json()) {
+			json_credentials(r);
+			continue;
+		}
 		printf("SCRAM credential configs for user-principal '%.*s' are ", r->user.len,
 		    r->user.at);
 		for (int32_t k = 0; k < r->credential_infos.len; k++) {
@@ -189,19 +231,6 @@ cmd_configs_describe_topic(struct cmd_configs *g)
 			if (res.entries.at[i].entity.len == parts)
 				print_entry(&res.entries.at[i]);
 	return 0;
-}
-
-int
-cmd_configs_describe_user(struct cmd_configs *g)
-{
-	int rc = describe_quotas(g);
-
-	/* Credentials belong to one user; there are none for a user and client together, nor a
-	 * default. */
-	if (rc == 0 && g->whos == 1 && g->who[0].type == CMD_USERS
-	    && (g->who[0].name == NULL || *g->who[0].name != 0))
-		rc = describe_scram(g);
-	return rc;
 }
 
 /* What shall be removed has to be there. */
@@ -373,6 +402,7 @@ cmd_configs_alter_user(struct cmd_configs *g)
 			    : g->who[0].type == CMD_IPS ? "connection quota"
 							: "quota",
 			    cmd_entity_names[g->who[0].type], g->change[i].key);
+			cmd_config_suggest_quota(g->a, rk_str_of(g->change[i].key));
 			return 1;
 		}
 	}

@@ -15,6 +15,7 @@ static const struct cmd_opt opts[] = {
 };
 
 struct cut {
+	const struct rk_json *entry;
 	const char *topic;
 	int32_t partition, leader;
 	int64_t offset, low;
@@ -36,10 +37,14 @@ parse(struct job *j)
 	int32_t version = cmd_read_version(r, cmd_read_object(r, r->root));
 	const struct rk_json *list = rk_json_get(r->root, "partitions");
 
-	if (!r->bad && version != 1)
-		return cmd_say("Not supported version field value %d", version);
-	if (!r->bad && list == NULL)
-		return cmd_say("Missing partitions field");
+	if (!r->bad && version != 1) {
+		cmd_say("Not supported version field value %d", version);
+		return cmd_read_error(r, rk_json_get(r->root, "version"), "the version must be 1");
+	}
+	if (!r->bad && list == NULL) {
+		cmd_say("Missing partitions field");
+		return cmd_read_no_list(r, "partitions");
+	}
 	cmd_read_list(r, list);
 	j->cut = rk_arena_get(&j->c.arena, rk_json_item_count(list), sizeof *j->cut);
 	for (const struct rk_json *e = rk_json_items(list); e != NULL && !r->bad; e = e->next) {
@@ -47,15 +52,21 @@ parse(struct job *j)
 		*c = (struct cut){.topic = cmd_read_string(r, cmd_read_field(r, e, "topic")),
 		    .partition = cmd_read_int(r, cmd_read_field(r, e, "partition")),
 		    .offset = cmd_read_long(r, cmd_read_field(r, e, "offset")),
+		    .entry = e,
 		    .leader = -1,
 		    .low = -1,
 		    .err = RK_UNKNOWN_TOPIC_OR_PARTITION};
 		for (uint32_t k = 0; k + 1 < j->cuts && !r->bad; k++)
-			if (strcmp(j->cut[k].topic, c->topic) == 0 && j->cut[k].partition == c->partition)
-				return cmd_say("Offset json file contains duplicate topic partitions: %s-%d", c->topic,
-				    c->partition);
+			if (strcmp(j->cut[k].topic, c->topic) == 0 && j->cut[k].partition == c->partition) {
+				cmd_say("Offset json file contains duplicate topic partitions: %s-%d", c->topic, c->partition);
+				cmd_read_repeated(r, rk_str_of(c->topic), c->partition);
+				return 1;
+			}
 	}
-	return r->bad ? cmd_say("%s", r->why) : 0;
+	if (!r->bad)
+		return 0;
+	cmd_say("%s", r->why);
+	return cmd_read_report(r);
 }
 
 static bool
@@ -129,6 +140,11 @@ static int delete (struct job *j)
 			printf("partition: %s-%d\terror: %s: %s\n", c->topic, c->partition,
 			    cmd_java_error(c->err, name, sizeof name),
 			    cmd_client_says(&j->c, rk_err_wire(c->err), RK_STR_NULL));
+		if (c->err == RK_UNKNOWN_TOPIC_OR_PARTITION)
+			cmd_read_error(&j->json, c->entry, "partition %s-%d does not exist", c->topic, c->partition);
+		if (c->err == RK_OFFSET_OUT_OF_RANGE)
+			cmd_read_error(&j->json, rk_json_get(c->entry, "offset"), "the offset must be -1, or from 0 to the "
+			    "partition's high watermark");
 	}
 	return 0;
 }
@@ -149,6 +165,7 @@ run(struct cmd_args *a)
 		cmd_say("Unable to read file %s", path);
 		return cmd_fail(a, "%s", why);
 	}
+	j.json = (struct cmd_read){.args = a, .path = path};
 	cmd_read_text(&j.json, text, len);
 	rk_mem_put(text);
 	if (j.json.broken) {

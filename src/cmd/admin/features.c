@@ -3,6 +3,7 @@
 #include "protocol/gen/api_versions.h"
 #include "protocol/gen/update_features.h"
 #include "src/cmd/client/client.h"
+#include "src/cmd/json_out.h"
 #include "src/cmd/server/format.h"
 
 enum { ACT_DESCRIBE, ACT_UPGRADE, ACT_DOWNGRADE, ACT_DISABLE, ACT_MAPPING, ACT_DEPENDENCIES };
@@ -30,6 +31,7 @@ static const struct cmd_opt opts[] = {
 	"Use the levels of this release for all features, such as 3.9-IV0."},
     {"feature", CMD_TEXT, CMD_REPEAT, 0, CHANGES | 1 << ACT_DEPENDENCIES, "FEATURE", NULL,
 	"A feature and its level, such as metadata.version=5; with disable, only the name. Can be repeated."},
+    CMD_JSON_OPTION(1 << ACT_DESCRIBE | 1 << ACT_MAPPING),
     {"unsafe", CMD_FLAG, 0, 0, 1 << ACT_DOWNGRADE | 1 << ACT_DISABLE, NULL, NULL,
 	"Downgrade even if metadata is lost."},
     {"dry-run", CMD_FLAG, 0, 0, CHANGES, NULL, NULL, "Validate the change without applying it."},
@@ -73,6 +75,18 @@ by_name(const void *a, const void *b)
 	    ((const struct kp_api_versions_res_supported_features *)b)->name);
 }
 
+static void
+json_feature(const struct kp_api_versions_res_supported_features *f, int16_t level)
+{
+	cmd_out_object(NULL);
+	cmd_out_str("name", f->name);
+	cmd_out_int("supported_min_version", f->min_version);
+	cmd_out_int("supported_max_version", f->max_version);
+	cmd_out_int("finalized_version", level);
+	cmd_out_text("finalized_version_name", rk_str_is(f->name, "metadata.version") ? meta_version_name(level) : NULL);
+	cmd_out_end();
+}
+
 static int
 describe(struct job *j)
 {
@@ -91,12 +105,18 @@ describe(struct job *j)
 	if (res.supported_features.len > 0)
 		qsort(res.supported_features.at, (size_t)res.supported_features.len,
 		    sizeof *res.supported_features.at, by_name);
+	cmd_out_known("epoch", res.finalized_features_epoch);
+	cmd_out_array("features");
 	for (int32_t i = 0; i < res.supported_features.len; i++) {
 		struct kp_api_versions_res_supported_features *f = &res.supported_features.at[i];
 		int16_t level = 0;
 		for (int32_t k = 0; k < res.finalized_features.len; k++)
 			if (rk_str_eq(res.finalized_features.at[k].name, f->name))
 				level = res.finalized_features.at[k].max_version_level;
+		if (cmd_out_json()) {
+			json_feature(f, level);
+			continue;
+		}
 		printf("Feature: %-40s  SupportedMinVersion: %-15s  SupportedMaxVersion: %-15s  "
 		       "FinalizedVersionLevel: %-15s  Epoch: ",
 		    rk_arena_str(&j->c.arena, f->name).at,
@@ -108,6 +128,7 @@ describe(struct job *j)
 		else
 			printf("%" PRId64 "\n", res.finalized_features_epoch);
 	}
+	cmd_out_end();
 	return 0;
 }
 

@@ -2,6 +2,7 @@
 #include "protocol/gen/list_offsets.h"
 #include "protocol/gen/metadata.h"
 #include "src/cmd/client/client.h"
+#include "src/cmd/json_out.h"
 
 static const struct cmd_opt opts[] = {
     {"bootstrap-server", CMD_TEXT, CMD_REQUIRED, 0, 0, "HOST1:PORT1,...,HOST3:PORT3", NULL,
@@ -10,6 +11,7 @@ static const struct cmd_opt opts[] = {
 	"Properties file with client configs, such as TLS and SASL settings."},
     {"exclude-internal-topics", CMD_FLAG, 0, 0, 0, NULL, NULL,
 	"Exclude internal topics."},
+    CMD_JSON_OPTION(0),
     {"partitions", CMD_TEXT, 0, 0, 0, "partition ids", NULL,
 	"Only these partitions, as a comma-separated list. Cannot be used with --topic-partitions."},
     {"time", CMD_TEXT, 0, 0, 0,
@@ -45,6 +47,7 @@ struct job {
 	struct want *want;
 	uint32_t wants, cap;
 	int64_t *offset; /* of each want; -1: none */
+	bool skipped;    /* A partition could not be queried. */
 };
 
 static int
@@ -196,6 +199,7 @@ choose(struct job *j)
 static void
 say_skipped(struct job *j, const struct want *w, const char *why)
 {
+	j->skipped = true;
 	fprintf(stderr, "Skip getting offsets for topic-partition %.*s:%d due to: %s\n",
 	    j->meta.topics.at[w->topic].name.len, j->meta.topics.at[w->topic].name.at, w->partition,
 	    why);
@@ -267,6 +271,22 @@ take(struct job *j, const struct kp_list_offsets_res *res)
 }
 
 static int
+print_json(const struct job *j)
+{
+	cmd_out_array("offsets");
+	for (uint32_t i = 0; i < j->wants; i++) {
+		cmd_out_object(NULL);
+		cmd_out_str("topic", j->meta.topics.at[j->want[i].topic].name);
+		cmd_out_int("partition", j->want[i].partition);
+		cmd_out_known("offset", j->offset[i]);
+		cmd_out_end();
+	}
+	cmd_out_end();
+	cmd_out_keep();
+	return j->skipped;
+}
+
+static int
 ask(struct job *j)
 {
 	struct kp_list_offsets_req req;
@@ -283,6 +303,8 @@ ask(struct job *j)
 			return wrong(j->c.why);
 		take(j, &res);
 	}
+	if (cmd_out_json())
+		return print_json(j);
 	for (uint32_t i = 0; i < j->wants; i++)
 		if (j->offset[i] >= 0)
 			printf("%.*s:%d:%" PRId64 "\n",

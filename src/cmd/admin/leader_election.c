@@ -48,12 +48,16 @@ read_list(struct job *j, const struct rk_json *list)
 		m->partition = cmd_read_int(r, cmd_read_field(r, e, "partition"));
 	}
 	if (r->bad)
-		return cmd_fail(j->a, "invalid --path-to-json-file: %s", r->why);
+		return cmd_read_report(r);
 	cmd_moves_sort(j->part, (uint32_t)j->parts);
 	twice = cmd_moves_twice(&j->c.arena, j->part, (uint32_t)j->parts);
-	return twice == NULL
-		   ? 0
-		   : cmd_say("Replica election data contains duplicate partitions: [%s]", twice);
+	if (twice == NULL)
+		return 0;
+	cmd_say("Replica election data contains duplicate partitions: [%s]", twice);
+	for (const struct cmd_move *m = j->part + 1; m < j->part + j->parts && r->errors == 0; m++)
+		if (cmd_moves_twice(&j->c.arena, m - 1, 2) != NULL)
+			cmd_read_repeated(r, m->topic, m->partition);
+	return 1;
 }
 
 static int
@@ -65,6 +69,7 @@ read_file(struct job *j, const char *path)
 
 	if (text == NULL)
 		return cmd_fail(j->a, "%s", why);
+	j->json = (struct cmd_read){.args = j->a, .path = path};
 	cmd_read_text(&j->json, text, len);
 	rk_mem_put(text);
 	if (j->json.broken) {
@@ -73,11 +78,12 @@ read_file(struct job *j, const char *path)
 	}
 	cmd_read_object(&j->json, j->json.root);
 	if (j->json.bad)
-		return cmd_fail(j->a, "invalid --path-to-json-file: %s", j->json.why);
+		return cmd_read_report(&j->json);
 	const struct rk_json *list = rk_json_get(j->json.root, "partitions");
-	if (list == NULL)
-		return cmd_say("Replica election data is missing \"partitions\" field");
-	return read_list(j, list);
+	if (list != NULL)
+		return read_list(j, list);
+	cmd_say("Replica election data is missing \"partitions\" field");
+	return cmd_read_no_list(&j->json, "partitions");
 }
 
 static int
@@ -144,7 +150,14 @@ elect(struct job *j)
 		    cmd_java_error(e[i].err, name, sizeof name), e[i].says);
 		bad++;
 	}
-	return bad == 0 ? 0 : cmd_say("%u replica(s) could not be elected", bad);
+	if (bad == 0)
+		return 0;
+	cmd_say("%u replica(s) could not be elected", bad);
+	for (uint32_t i = 0; i < n; i++)
+		if (e[i].err == RK_UNKNOWN_TOPIC_OR_PARTITION)
+			cmd_read_error(&j->json, cmd_read_entry(&j->json, "partitions", NULL, e[i].topic, e[i].partition),
+			    "partition %.*s-%d does not exist", e[i].topic.len, e[i].topic.at, e[i].partition);
+	return 1;
 }
 
 static int

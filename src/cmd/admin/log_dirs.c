@@ -3,6 +3,7 @@
 #include "protocol/gen/metadata.h"
 #include "src/cmd/client/client.h"
 #include "src/cmd/jread.h"
+#include "src/cmd/json_out.h"
 
 static const struct cmd_opt opts[] = {
     {"bootstrap-server", CMD_TEXT, CMD_REQUIRED, 0, 0, "The server(s) to use for bootstrapping",
@@ -12,6 +13,7 @@ static const struct cmd_opt opts[] = {
     {"command-config", CMD_TEXT, 0, 0, 0, "Admin client property file", NULL,
 	"Properties file with client configs, such as TLS and SASL settings."},
     {"describe", CMD_FLAG, CMD_REQUIRED, 0, 0, NULL, NULL, "Describe the log directories."},
+    CMD_JSON_OPTION(0),
     {"topic-list", CMD_TEXT, 0, 0, 0, "Topic list", "",
 	"Only these topics, such as a,b. Empty selects all topics."},
 };
@@ -141,6 +143,52 @@ print_dir(const struct kp_describe_log_dirs_res_results *d)
 	putchar('}');
 }
 
+static void
+json_dir(const struct kp_describe_log_dirs_res_results *d)
+{
+	cmd_out_object(NULL);
+	cmd_out_str("log_dir", d->log_dir);
+	cmd_out_text("error", d->error_code == 0 ? NULL : rk_err_name(rk_err_of_wire(d->error_code)));
+	cmd_out_known("total_bytes", d->total_bytes);
+	cmd_out_known("usable_bytes", d->usable_bytes);
+	cmd_out_array("partitions");
+	for (int32_t i = 0; i < d->topics.len; i++)
+		for (int32_t k = 0; k < d->topics.at[i].partitions.len; k++) {
+			const struct kp_describe_log_dirs_res_results_topics_partitions *p = &d->topics.at[i].partitions.at[k];
+			cmd_out_object(NULL);
+			cmd_out_str("topic", d->topics.at[i].name);
+			cmd_out_int("partition", p->partition_index);
+			cmd_out_int("size_bytes", p->partition_size);
+			cmd_out_known("offset_lag", p->offset_lag);
+			cmd_out_bool("is_future", p->is_future_key);
+			cmd_out_end();
+		}
+	cmd_out_end();
+	cmd_out_end();
+}
+
+static int
+describe_json(struct job *j)
+{
+	struct kp_describe_log_dirs_res res;
+
+	cmd_out_array("brokers");
+	for (uint32_t i = 0; i < j->ids; i++) {
+		if (!cmd_client_call(&j->c, j->id[i], KP_DESCRIBE_LOG_DIRS, &j->req, &res)
+		    || !cmd_client_good(&j->c, res.error_code, RK_STR_NULL))
+			return cmd_fail(j->a, "%s", j->c.why);
+		cmd_out_object(NULL);
+		cmd_out_int("broker", j->id[i]);
+		cmd_out_array("log_dirs");
+		for (int32_t k = 0; k < res.results.len; k++)
+			json_dir(&res.results.at[k]);
+		cmd_out_end();
+		cmd_out_end();
+	}
+	cmd_out_end();
+	return 0;
+}
+
 static int
 describe(struct job *j)
 {
@@ -178,7 +226,7 @@ run(struct cmd_args *a)
 	if (!cmd_client_brokers(&j.c))
 		rc = cmd_fail(a, "%s", j.c.why);
 	else if ((rc = choose(&j)) == 0 && (rc = choose_topics(&j)) == 0)
-		rc = describe(&j);
+		rc = cmd_out_json() ? describe_json(&j) : describe(&j);
 	cmd_client_close(&j.c);
 	return rc;
 }
@@ -190,8 +238,9 @@ const struct cmd_spec cmd_log_dirs_spec = {
     .opt = opts,
     .count = rk_countof(opts),
     .summary = "Shows the replicas in the log directories of brokers, and their sizes.",
-    .about = "Prints one JSON document that lists every replica in every log directory, with its size in bytes, its "
-        "lag (offsetLag), and whether it is a copy that is being moved between directories (isFuture).",
+    .about = "Prints two status lines and a JSON document that lists every replica in every log directory, with its "
+        "size in bytes, its lag (offsetLag), and whether it is a copy that is being moved between directories "
+        "(isFuture). --json omits the status lines, separates topic and partition, and adds each disk's size.",
     .help_exit = 1,
     .bare_exit = 1,
     .run = run,

@@ -5,6 +5,7 @@
 #include "protocol/gen/remove_raft_voter.h"
 #include <unistd.h>
 #include "src/cmd/client/view.h"
+#include "src/cmd/json_out.h"
 
 enum { ACT_DESCRIBE, ACT_ADD, ACT_REMOVE };
 static const struct cmd_act acts[] = {
@@ -26,6 +27,7 @@ static const struct cmd_opt opts[] = {
 	"Show the replication state of each voter and observer."},
     {"human-readable", CMD_FLAG, 0, 0, 1 << ACT_DESCRIBE, NULL, NULL,
 	"With --replication: show times as \"N ms ago\" instead of as timestamps."},
+    CMD_JSON_OPTION(1 << ACT_DESCRIBE),
     {"controller-id", CMD_INT, 0, 'i', 1 << ACT_REMOVE, "CONTROLLER_ID", NULL,
 	"The ID of the controller to remove."},
     {"controller-directory-id", CMD_TEXT, 0, 'd', 1 << ACT_REMOVE, "CONTROLLER_DIRECTORY_ID", NULL,
@@ -102,6 +104,51 @@ print_node(
 	putchar('}');
 }
 
+static void
+json_replica(struct cmd_client *c, const struct kp_describe_quorum_res *res, struct state s, int64_t leader_end)
+{
+	cmd_out_object(NULL);
+	cmd_out_int("id", s.id);
+	cmd_out_uuid("directory_id", s.directory);
+	cmd_out_known("log_end_offset", s.end);
+	cmd_out_known("lag", s.end < 0 ? -1 : leader_end - s.end);
+	cmd_out_known("last_fetch_timestamp", s.fetched_ms);
+	cmd_out_known("last_caught_up_timestamp", s.caught_up_ms);
+	cmd_out_array("endpoints");
+	for (int32_t i = 0; i < res->nodes.len; i++)
+		for (int32_t k = 0; res->nodes.at[i].node_id == s.id && k < res->nodes.at[i].listeners.len; k++) {
+			const struct kp_describe_quorum_res_nodes_listeners *l = &res->nodes.at[i].listeners.at[k];
+			bool ipv6 = memchr(l->host.at, ':', (size_t)l->host.len) != NULL;
+			cmd_out_str(NULL, rk_arena_print(&c->arena, ipv6 ? "%.*s://[%.*s]:%u" : "%.*s://%.*s:%u", l->name.len,
+			    l->name.at, l->host.len, l->host.at, l->port));
+		}
+	cmd_out_end();
+	cmd_out_end();
+}
+
+/* One document serves both --status and --replication. */
+static void
+json_quorum(struct cmd_client *c, const struct kp_describe_quorum_res *res, int64_t lag, int64_t lag_ms)
+{
+	const quorum *q = &res->topics.at[0].partitions.at[0];
+	int64_t leader_end = leader_of(q).end;
+
+	cmd_out_str("cluster_id", c->cluster_id);
+	cmd_out_known("leader_id", q->leader_id);
+	cmd_out_int("leader_epoch", q->leader_epoch);
+	cmd_out_known("high_watermark", q->high_watermark);
+	cmd_out_known("max_follower_lag", lag);
+	cmd_out_known("max_follower_lag_time_ms", lag_ms);
+	cmd_out_array("voters");
+	for (int32_t i = 0; i < q->current_voters.len; i++)
+		json_replica(c, res, STATE(q->current_voters.at[i]), leader_end);
+	cmd_out_end();
+	cmd_out_array("observers");
+	for (int32_t i = 0; i < q->observers.len; i++)
+		json_replica(c, res, STATE(q->observers.at[i]), leader_end);
+	cmd_out_end();
+}
+
 static int
 status(const struct cmd_args *a, struct cmd_client *c)
 {
@@ -119,6 +166,10 @@ status(const struct cmd_args *a, struct cmd_client *c)
 			late = v.caught_up_ms < 0
 				   ? -1
 				   : rk_max(late, leader.caught_up_ms - v.caught_up_ms);
+	}
+	if (cmd_out_json()) {
+		json_quorum(c, &res, lag, late);
+		return 0;
 	}
 	printf(
 	    "ClusterId:              %.*s\nLeaderId:               %d\nLeaderEpoch:            %d\n"
@@ -211,7 +262,7 @@ replication(const struct cmd_args *a, struct cmd_client *c)
 static int
 describe(const struct cmd_args *a, struct cmd_client *c)
 {
-	return cmd_given(a, "status") ? status(a, c) : replication(a, c);
+	return cmd_given(a, "status") || cmd_out_json() ? status(a, c) : replication(a, c);
 }
 
 /* The second half of remove-controller --unregister. */
@@ -401,7 +452,7 @@ check(const struct cmd_args *a)
 	if (a->act == ACT_ADD && !cmd_given(a, "command-config"))
 		why = "You must supply the configuration file of the controller you are adding "
 		      "when using add-controller.";
-	else if (a->act == ACT_DESCRIBE && cmd_given(a, "status") == cmd_given(a, "replication"))
+	else if (a->act == ACT_DESCRIBE && !cmd_out_json() && cmd_given(a, "status") == cmd_given(a, "replication"))
 		why = cmd_given(a, "status") ? "Only one of --status or --replication should be "
 					       "specified with describe sub-command"
 					     : "One of --status or --replication must be specified "

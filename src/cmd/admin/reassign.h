@@ -31,6 +31,9 @@ typedef int cmd_reassign_parser(struct cmd_reassign *, const char *text, size_t 
 cmd_reassign_parser cmd_reassign_parse, cmd_reassign_parse_topics;
 int cmd_reassign_read(struct cmd_reassign *, const char *path, cmd_reassign_parser *);
 
+/* A field of the file's entry for a partition, for cmd_read_error; NULL if there is none. */
+const struct rk_json *cmd_reassign_field(const struct cmd_reassign *, const struct cmd_move *, const char *name);
+
 /* reassign_partitions.c: partitions as Kafka's JSON; dirs: where they lie, else "any". */
 void cmd_reassign_json(struct cmd_reassign *, FILE *, const struct cmd_move *, uint32_t, bool dirs);
 /* Asks what is under way. */

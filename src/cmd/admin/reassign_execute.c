@@ -225,6 +225,9 @@ ask_dirs(struct cmd_reassign *r, struct cmd_dir_move *d, uint32_t n)
 			    d[i].topic.at, d[i].partition, d[i].broker);
 			cmd_fail(r->a, "broker %d, directory %s: %s", d[i].broker, d[i].dir,
 			    cmd_client_says(&r->c, rk_err_wire(d[i].err), RK_STR_NULL));
+			cmd_read_error(&r->json, cmd_reassign_field(r,
+			    &(struct cmd_move){.topic = d[i].topic, .partition = d[i].partition}, "log_dirs"),
+			    "broker %d cannot use the directory %s", d[i].broker, d[i].dir);
 			return UINT32_MAX;
 		}
 	}
@@ -276,6 +279,7 @@ start(struct cmd_reassign *r)
 		said = true;
 		printf("%.*s-%d: %s\n", r->move[i].topic.len, r->move[i].topic.at,
 		    r->move[i].partition, r->move[i].says);
+		cmd_read_error(&r->json, cmd_reassign_field(r, &r->move[i], "replicas"), "%s", r->move[i].says);
 	}
 	if (said)
 		return 1;
@@ -314,8 +318,11 @@ check_brokers(struct cmd_reassign *r)
 		return cmd_reassign_failed(r);
 	for (uint32_t i = 0; i < r->moves; i++)
 		for (int32_t k = 0; k < r->move[i].to.len; k++)
-			if (!lives(&res, r->move[i].to.at[k]))
-				return cmd_reassign_error("Unknown broker id %d", r->move[i].to.at[k]);
+			if (!lives(&res, r->move[i].to.at[k])) {
+				cmd_reassign_error("Unknown broker id %d", r->move[i].to.at[k]);
+				return cmd_read_error(&r->json, cmd_reassign_field(r, &r->move[i], "replicas"),
+				    "broker %d does not exist or is down", r->move[i].to.at[k]);
+			}
 	return 0;
 }
 

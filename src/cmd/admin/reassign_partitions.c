@@ -1,6 +1,7 @@
 /* reassign_partitions.c - rookery reassign-partitions: moves replicas between brokers, and between
  * directories of a broker; generates, executes, verifies, lists and cancels moves. */
 #include "src/cmd/admin/reassign.h"
+#include "src/cmd/json_out.h"
 
 static const struct cmd_opt opts[] = {
     {"additional", CMD_FLAG, 0, 0, 0, NULL, NULL,
@@ -21,6 +22,7 @@ static const struct cmd_opt opts[] = {
 	"Start the reassignments in --reassignment-json-file."},
     {"generate", CMD_FLAG, 0, 0, 0, NULL, NULL,
 	"Print the current assignment of the topics and a proposed one, without moving anything."},
+    CMD_JSON_OPTION_WITH("--list or --verify"),
     {"list", CMD_FLAG, 0, 0, 0, NULL, NULL, "List the reassignments in progress."},
     {"preserve-throttles", CMD_FLAG, 0, 0, 0, NULL, NULL,
 	"With --verify and --cancel: do not remove the throttles."},
@@ -105,6 +107,12 @@ cmd_reassign_describe(struct cmd_reassign *r)
 		struct cmd_topic *t = cmd_view_topic(&r->view, r->topic[i]);
 		enum rk_err e = t == NULL ? RK_UNKNOWN_TOPIC_OR_PARTITION : t->err;
 		char name[100];
+		if (e != RK_OK) {
+			const struct rk_json *entry =
+			    cmd_read_entry(&r->json, r->moves > 0 ? "partitions" : "topics", NULL, r->topic[i], CMD_READ_ANY);
+			cmd_read_error(&r->json, rk_json_get(entry, "topic"), "topic \"%.*s\" %s", r->topic[i].len,
+			    r->topic[i].at, e == RK_UNKNOWN_TOPIC_OR_PARTITION ? "does not exist" : "cannot be described");
+		}
 		if (e == RK_UNKNOWN_TOPIC_OR_PARTITION)
 			return cmd_reassign_error("%s: Topic %.*s not found.",
 			    cmd_java_error(e, name, sizeof name), r->topic[i].len, r->topic[i].at);
@@ -112,11 +120,14 @@ cmd_reassign_describe(struct cmd_reassign *r)
 			return cmd_reassign_failed(r);
 	}
 	for (uint32_t i = 0; i < r->moves; i++)
-		if (cmd_view_part(&r->view, r->move[i].topic, r->move[i].partition) == NULL)
+		if (cmd_view_part(&r->view, r->move[i].topic, r->move[i].partition) == NULL) {
+			cmd_read_error(&r->json, cmd_reassign_field(r, &r->move[i], "partition"),
+			    "partition %.*s-%d does not exist", r->move[i].topic.len, r->move[i].topic.at, r->move[i].partition);
 			text = rk_arena_print(&r->c.arena, "%s%s%.*s-%d", text == NULL ? "" : text,
 			    text == NULL ? "" : ", ", r->move[i].topic.len, r->move[i].topic.at,
 			    r->move[i].partition)
 				   .at;
+		}
 	if (text == NULL)
 		return 0;
 	cmd_client_fail(
@@ -139,6 +150,22 @@ cmd_reassign_places(struct cmd_reassign *r)
 	}
 }
 
+static void
+json_moves(const struct cmd_move *m, uint32_t count)
+{
+	cmd_out_array("reassignments");
+	for (uint32_t i = 0; i < count; i++) {
+		cmd_out_object(NULL);
+		cmd_out_str("topic", m[i].topic);
+		cmd_out_int("partition", m[i].partition);
+		cmd_out_ints("replicas", m[i].to.at, m[i].to.len);
+		cmd_out_ints("adding_replicas", m[i].adding.at, m[i].adding.len);
+		cmd_out_ints("removing_replicas", m[i].removing.at, m[i].removing.len);
+		cmd_out_end();
+	}
+	cmd_out_end();
+}
+
 static int
 list(struct cmd_reassign *r)
 {
@@ -147,6 +174,10 @@ list(struct cmd_reassign *r)
 	if (rc != 0)
 		return rc;
 	const struct cmd_move *m = r->now;
+	if (cmd_out_json()) {
+		json_moves(m, r->nows);
+		return 0;
+	}
 	puts(r->nows == 0 ? "No partition reassignments found." : "Current partition reassignments:");
 	for (uint32_t i = 0; i < r->nows; i++) {
 		printf("%.*s-%d: replicas: %s.", m[i].topic.len, m[i].topic.at, m[i].partition,

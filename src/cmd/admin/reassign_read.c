@@ -2,9 +2,16 @@
 #include "src/cmd/admin/reassign.h"
 
 static int
-bad(const struct cmd_reassign *r)
+bad(struct cmd_reassign *r)
 {
-	return cmd_reassign_error("%s", r->json.why);
+	cmd_reassign_error("%s", r->json.why);
+	return cmd_read_report(&r->json);
+}
+
+const struct rk_json *
+cmd_reassign_field(const struct cmd_reassign *r, const struct cmd_move *m, const char *name)
+{
+	return rk_json_get(cmd_read_entry(&r->json, "partitions", NULL, m->topic, m->partition), name);
 }
 
 /* The list of that name in a text of version 1; NULL: there is none. */
@@ -22,8 +29,10 @@ load(struct cmd_reassign *r, const char *text, size_t len, const char *name, con
 					  : blank == len ? "Expected JSON object, received "
 							 : "The input string is not a valid JSON");
 	int32_t version = cmd_read_version(j, cmd_read_object(j, j->root));
-	if (!j->bad && version != 1)
-		return cmd_reassign_error("Not supported version field value %d", version);
+	if (!j->bad && version != 1) {
+		cmd_reassign_error("Not supported version field value %d", version);
+		return cmd_read_error(j, rk_json_get(j->root, "version"), "the version must be 1");
+	}
 	*list = rk_json_get(j->root, name);
 	if (*list != NULL)
 		cmd_read_list(j, *list);
@@ -56,9 +65,9 @@ read_entry(struct cmd_reassign *r, const struct rk_json *entry, struct cmd_move 
 		const char *text = "";
 		for (const struct rk_json *e = dirs->first; e != NULL; e = e->next)
 			text = rk_arena_print(a, "%s%s%s", text, e == dirs->first ? "" : ", ", e->text.at).at;
-		return cmd_reassign_error("Size of replicas list [%s] is different from size of "
-					  "log dirs list [%s] for partition %s-%d",
-		    cmd_ids_text(a, m->to, ", "), text, topic, part);
+		cmd_reassign_error("Size of replicas list [%s] is different from size of log dirs list [%s] for partition "
+		    "%s-%d", cmd_ids_text(a, m->to, ", "), text, topic, part);
+		return cmd_read_error(j, dirs, "each replica needs one directory, or \"any\"");
 	}
 	id = at;
 	for (const struct rk_json *e = rk_json_items(dirs); e != NULL; e = e->next, id++)
@@ -73,17 +82,30 @@ check(struct cmd_reassign *r)
 	struct rk_arena *a = &r->c.arena;
 	const char *text;
 
-	if (r->moves == 0)
-		return cmd_reassign_error("Partition reassignment list cannot be empty");
-	for (uint32_t i = 0; i < r->moves; i++)
-		if (r->move[i].to.len == 0)
-			return cmd_reassign_error("Partition replica list cannot be empty");
+	if (r->moves == 0) {
+		cmd_reassign_error("Partition reassignment list cannot be empty");
+		return cmd_read_no_list(&r->json, "partitions");
+	}
+	for (const struct rk_json *e = rk_json_items(rk_json_get(r->json.root, "partitions")); e != NULL; e = e->next)
+		if (rk_json_item_count(rk_json_get(e, "replicas")) == 0) {
+			cmd_reassign_error("Partition replica list cannot be empty");
+			return cmd_read_error(&r->json, rk_json_get(e, "replicas"), "the list is empty");
+		}
 	cmd_moves_sort(r->move, r->moves);
-	if ((text = cmd_moves_twice(a, r->move, r->moves)) != NULL)
-		return cmd_reassign_error(
-		    "Partition reassignment contains duplicate topic partitions: %s", text);
+	if ((text = cmd_moves_twice(a, r->move, r->moves)) != NULL) {
+		cmd_reassign_error("Partition reassignment contains duplicate topic partitions: %s", text);
+		for (const struct cmd_move *m = r->move + 1; m < r->move + r->moves; m++)
+			if (cmd_moves_twice(a, m - 1, 2) != NULL) {
+				cmd_read_repeated(&r->json, m->topic, m->partition);
+				break;
+			}
+		return 1;
+	}
 	for (uint32_t i = 0; i < r->moves; i++) {
 		const char *ids = cmd_ids_twice(a, r->move[i].to, ",");
+		if (ids != NULL)
+			cmd_read_error(&r->json, cmd_reassign_field(r, &r->move[i], "replicas"),
+			    "a broker is listed more than once: %s", ids);
 		if (ids != NULL)
 			text = rk_arena_print(a, "%s%s%.*s-%d contains multiple entries for %s",
 			    text == NULL ? "" : text, text == NULL ? "" : ". ",
@@ -131,12 +153,16 @@ cmd_reassign_parse_topics(struct cmd_reassign *r, const char *text, size_t len)
 
 	if ((rc = load(r, text, len, "topics", &list)) != 0)
 		return rc;
+	if (list == NULL) /* Kafka's command goes on without topics. */
+		cmd_read_no_list(j, "topics");
 	r->topic = rk_arena_get(&r->c.arena, rk_json_item_count(list), sizeof *r->topic);
 	for (const struct rk_json *e = rk_json_items(list); e != NULL && !j->bad; e = e->next) {
 		const char *t = cmd_read_string(j, cmd_read_field(j, e, "topic"));
 		uint32_t same = 0;
 		for (uint32_t k = 0; k < r->topics && t != NULL; k++)
 			same += rk_str_is(r->topic[k], t);
+		if (same == 1)
+			cmd_read_error(j, e, "topic %s is listed more than once", t);
 		if (same == 1)
 			twice = twice == NULL
 				    ? rk_arena_print(&r->c.arena, "%s", t).at
@@ -180,6 +206,8 @@ cmd_reassign_read(struct cmd_reassign *r, const char *path, cmd_reassign_parser 
 	}
 	if (parse == cmd_reassign_parse)
 		choose(r, text, path);
+	r->json.args = r->a;
+	r->json.path = path;
 	int rc = parse(r, text, len);
 	rk_mem_put(text);
 	return r->json.broken ? cmd_read_place(&r->json, r->a, path) : rc;

@@ -1,10 +1,24 @@
 /* reassign_verify.c - how far moves are, taking them back, and taking their throttles away. */
 #include "src/cmd/admin/reassign.h"
+#include "src/cmd/json_out.h"
 
 static bool
 under_way(struct cmd_reassign *r, const struct cmd_move *m)
 {
 	return cmd_move_find(r->now, r->nows, m->topic, m->partition) != NULL;
+}
+
+static void
+json_move(const struct cmd_move *m, const struct cmd_part *p, bool in_progress)
+{
+	cmd_out_object(NULL);
+	cmd_out_str("topic", m->topic);
+	cmd_out_int("partition", m->partition);
+	cmd_out_text("status", in_progress ? "in_progress" : p == NULL ? "not_found"
+	    : cmd_ids_same(p->replicas, m->to) ? "completed" : "different");
+	cmd_out_ints("replicas", p == NULL ? NULL : p->replicas.at, p == NULL ? -1 : p->replicas.len);
+	cmd_out_ints("target_replicas", m->to.at, m->to.len);
+	cmd_out_end();
 }
 
 /* Returns 0; done: no partition of the file is under way any more. */
@@ -19,17 +33,21 @@ print_moves(struct cmd_reassign *r, bool *done)
 	    || !cmd_view_topics(&r->view, &r->c, r->topic, r->topics, 2000))
 		return cmd_reassign_failed(r);
 	*done = true;
-	puts("Status of partition reassignment:");
+	cmd_out_array("partitions");
+	if (!cmd_out_json())
+		puts("Status of partition reassignment:");
 	for (uint32_t i = 0; i < r->moves; i++) {
 		struct cmd_move *m = &r->move[i];
 		struct cmd_part *p = cmd_view_part(&r->view, m->topic, m->partition);
 		struct cmd_ids have = {NULL, 0};
 		if (p != NULL)
 			have = p->replicas;
-		if (under_way(r, m)) {
+		*done = *done && !under_way(r, m);
+		if (cmd_out_json()) {
+			json_move(m, p, under_way(r, m));
+		} else if (under_way(r, m)) {
 			printf("Reassignment of partition %.*s-%d is still in progress.\n",
 			    m->topic.len, m->topic.at, m->partition);
-			*done = false;
 		} else if (cmd_ids_same(have, m->to)) {
 			printf("Reassignment of partition %.*s-%d is completed.\n", m->topic.len,
 			    m->topic.at, m->partition);
@@ -41,7 +59,25 @@ print_moves(struct cmd_reassign *r, bool *done)
 			    cmd_ids_text(&r->c.arena, m->to, ","));
 		}
 	}
+	cmd_out_end();
 	return 0;
+}
+
+static void
+json_dir(const struct cmd_dir_move *d, const struct cmd_place *current, const struct cmd_place *future)
+{
+	const struct cmd_place *last = future != NULL ? future : current;
+
+	cmd_out_object(NULL);
+	cmd_out_str("topic", d->topic);
+	cmd_out_int("partition", d->partition);
+	cmd_out_int("broker", d->broker);
+	cmd_out_text("status", last == NULL ? "not_found" : !rk_str_is(last->dir, d->dir) ? "different"
+	    : future != NULL ? "in_progress" : "completed");
+	cmd_out_str("log_dir", current == NULL ? RK_STR_NULL : current->dir);
+	cmd_out_str("future_log_dir", future == NULL ? RK_STR_NULL : future->dir);
+	cmd_out_text("target_log_dir", d->dir);
+	cmd_out_end();
 }
 
 /* One replica's directory: returns whether nothing more is to be waited for. */
@@ -56,6 +92,10 @@ print_dir(struct cmd_reassign *r, const struct cmd_dir_move *d)
 	int n = d->topic.len;
 	const char *t = d->topic.at;
 
+	if (cmd_out_json()) {
+		json_dir(d, is, to);
+		return is != NULL && to == NULL;
+	}
 	if (is == NULL && to == NULL) {
 		printf("Partition %.*s-%d is not found in any live log dir on broker %d. There is "
 		       "likely an offline log directory on the broker.\n",
@@ -159,11 +199,15 @@ cmd_reassign_verify(struct cmd_reassign *r)
 
 	if (rc != 0 || (rc = gather_dirs(r)) != 0)
 		return rc;
+	cmd_out_array("log_dirs");
 	for (uint32_t i = 0; i < r->dirs; i++)
 		all = print_dir(r, &r->dir[i]) && all;
-	if (r->dirs == 0)
+	cmd_out_end();
+	if (r->dirs == 0 && !cmd_out_json())
 		putchar('\n');
-	return done && all && !cmd_given(r->a, "preserve-throttles") ? unthrottle(r) : 0;
+	bool clear = done && all && !cmd_given(r->a, "preserve-throttles");
+	cmd_out_bool("throttles_removed", clear);
+	return clear ? unthrottle(r) : 0;
 }
 
 static int

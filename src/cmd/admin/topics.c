@@ -4,7 +4,10 @@
 #include "protocol/gen/create_partitions.h"
 #include "protocol/gen/create_topics.h"
 #include "protocol/gen/delete_topics.h"
+#include "protocol/gen/describe_configs.h"
+#include "src/cmd/admin/config_keys.h"
 #include "src/cmd/client/admin.h"
+#include "src/cmd/json_out.h"
 
 static const struct cmd_opt opts[] = {
     {"alter", CMD_FLAG, 0, 0, 0, NULL, NULL,
@@ -16,7 +19,7 @@ static const struct cmd_opt opts[] = {
     {"command-config", CMD_TEXT, 0, 0, 0, "command config property file", NULL,
 	"Properties file with client configs, such as TLS and SASL settings."},
     {"config", CMD_TEXT, CMD_REPEAT, 0, 0, "name=value", NULL,
-	"With --create: set a config of the new topic. Can be repeated."},
+	"With --create: set a config of the new topic. Can be repeated. Byte counts accept sizes such as 50M."},
     {"create", CMD_FLAG, 0, 0, 0, NULL, NULL, "Create a topic."},
     {"delete", CMD_FLAG, 0, 0, 0, NULL, NULL, "Delete topics."},
     {"delete-config", CMD_TEXT, CMD_REPEAT | CMD_OLD, 0, 0, "name", NULL,
@@ -29,6 +32,7 @@ static const struct cmd_opt opts[] = {
 	"With --alter, --delete and --describe: do not fail if the topic does not exist."},
     {"if-not-exists", CMD_FLAG, 0, 0, 0, NULL, NULL,
 	"With --create: do not fail if the topic already exists."},
+    CMD_JSON_OPTION_WITH("--list or --describe"),
     {"list", CMD_FLAG, 0, 0, 0, NULL, NULL, "List the names of topics."},
     {"partition-size-limit-per-response", CMD_INT, 0, 0, 0,
 	"maximum number of partitions per response", NULL,
@@ -60,6 +64,7 @@ struct job {
 	struct rk_str *name; /* the topics asked for, sorted */
 	uint32_t names;
 	struct cmd_view view;
+	bool knows_moves; /* The reassignments in progress could be listed. */
 };
 
 /* Kafka's command says its errors on stdout, and so scripts look there. */
@@ -116,6 +121,10 @@ list(struct job *j)
 {
 	int rc = find_names(j);
 
+	if (cmd_out_json()) {
+		cmd_out_strs("topics", j->name, (int32_t)j->names);
+		return rc;
+	}
 	for (uint32_t i = 0; rc == 0 && i < j->names; i++)
 		printf("%.*s\n", j->name[i].len, j->name[i].at);
 	if (rc == 0 && j->names == 0)
@@ -161,8 +170,9 @@ create_configs(struct job *j, struct kp_create_topics_req_topics *t)
 			return wrong("requirement failed: Invalid topic config: all configs to be "
 				     "added must be in the format "
 				     "\"key=val\".");
-		t->configs.at[t->configs.len].name = (struct rk_str){pair, (int32_t)(eq - pair)};
-		t->configs.at[t->configs.len++].value = rk_str_of(eq + 1);
+		struct rk_str key = {pair, (int32_t)(eq - pair)};
+		t->configs.at[t->configs.len].name = key;
+		t->configs.at[t->configs.len++].value = rk_str_of(cmd_config_value(&j->c.arena, key, eq + 1));
 	}
 	return 0;
 }
@@ -224,10 +234,14 @@ create(struct job *j)
 	enum rk_err e = rk_err_of_wire(res.topics.at[0].error_code);
 	if (e == RK_TOPIC_ALREADY_EXISTS && cmd_given(j->a, "if-not-exists"))
 		return 0;
-	if (e != RK_OK)
-		return wrong_wire(j, res.topics.at[0].error_code, res.topics.at[0].error_message);
-	printf("Created topic %s.\n", name);
-	return 0;
+	if (e == RK_OK) {
+		printf("Created topic %s.\n", name);
+		return 0;
+	}
+	rc = wrong_wire(j, res.topics.at[0].error_code, res.topics.at[0].error_message);
+	for (int32_t i = 0; e == RK_INVALID_CONFIG && i < t.configs.len; i++)
+		cmd_config_suggest(j->a, CONF_TOPICS, t.configs.at[i].name);
+	return rc;
 }
 
 static int delete (struct job *j)
@@ -310,14 +324,71 @@ print_part(const struct cmd_topic *t, const struct cmd_part *p)
 }
 
 static void
-print_topic(const struct cmd_args *a, struct cmd_topic *t)
+json_configs(const struct kp_describe_configs_res_results *all)
 {
+	if (all == NULL) {
+		cmd_out_text("configs", NULL);
+		return;
+	}
+	cmd_out_object("configs");
+	for (int32_t i = 0; i < all->configs.len; i++)
+		if (all->configs.at[i].config_source != CONF_FROM_DEFAULT) {
+			cmd_out_key(all->configs.at[i].name);
+			cmd_out_str(NULL, all->configs.at[i].value);
+		}
+	cmd_out_end();
+}
+
+static void
+json_topic(const struct job *j, const struct cmd_topic *t, bool filtered)
+{
+	bool any = !filtered;
+
+	for (uint32_t i = 0; i < t->parts && !any; i++)
+		any = wanted(j->a, t, &t->part[i], filtered);
+	if (!any)
+		return;
+	cmd_out_object(NULL);
+	cmd_out_str("topic", t->name);
+	cmd_out_uuid("topic_id", t->id);
+	cmd_out_int("partition_count", t->parts);
+	cmd_out_int("replication_factor", t->parts > 0 ? cmd_part_factor(&t->part[0]) : 0);
+	json_configs(t->all_configs);
+	cmd_out_array("partitions");
+	for (uint32_t i = 0; i < t->parts; i++) {
+		const struct cmd_part *p = &t->part[i];
+		if (!wanted(j->a, t, p, filtered))
+			continue;
+		cmd_out_object(NULL);
+		cmd_out_int("partition", p->index);
+		cmd_out_known("leader", p->leader);
+		cmd_out_ints("replicas", p->replicas.at, p->replicas.len);
+		cmd_out_ints("isr", p->isr.at, p->isr.len);
+		cmd_out_ints("adding_replicas", p->adding.at, j->knows_moves ? p->adding.len : -1);
+		cmd_out_ints("removing_replicas", p->removing.at, j->knows_moves ? p->removing.len : -1);
+		cmd_out_ints("elr", p->elr.at, p->elr.len);
+		cmd_out_ints("last_known_elr", p->last_elr.at, p->last_elr.len);
+		cmd_out_end();
+	}
+	cmd_out_end();
+	cmd_out_end();
+}
+
+static void
+print_topic(const struct job *j, struct cmd_topic *t)
+{
+	const struct cmd_args *a = j->a;
 	bool filtered =
 	    cmd_given(a, "under-replicated-partitions") || cmd_given(a, "unavailable-partitions")
 	    || cmd_given(a, "under-min-isr-partitions") || cmd_given(a, "at-min-isr-partitions");
 	bool overrides = cmd_given(a, "topics-with-overrides");
 	char id[RK_UUID_TEXT];
 
+	if (cmd_out_json()) {
+		if (!overrides || t->configs.len > 0)
+			json_topic(j, t, filtered);
+		return;
+	}
 	if (!filtered && (!overrides || t->configs.len > 0)) {
 		printf("Topic: %.*s", t->name.len, t->name.at);
 		if (!rk_uuid_zero(t->id))
@@ -335,8 +406,8 @@ describe(struct job *j)
 {
 	const char *id_text = cmd_text(j->a, "topic-id");
 	struct rk_uuid id = {{0}};
-	struct cmd_move *move;
-	uint32_t moves;
+	struct cmd_move *move = NULL;
+	uint32_t moves = 0;
 	int rc;
 
 	if (id_text != NULL && !rk_uuid_parse(rk_str_of(id_text), &id))
@@ -345,16 +416,19 @@ describe(struct job *j)
 		rc = described(j, cmd_view_topic_id(&j->view, &j->c, id));
 	else if ((rc = find_names(j)) == 0 && (rc = must_exist(j)) == 0 && j->names > 0)
 		rc = gather(j);
-	if (rc != 0 || j->view.topics == 0)
+	if (rc != 0)
 		return rc;
 	if (!cmd_view_configs(&j->view, &j->c))
 		return wrong(j->c.why);
 	j->c.awaited = "the active controller";
 	/* A broker that does not allow or know the question is as good as one without any. */
-	if (cmd_admin_moves(&j->c, &move, &moves))
+	j->knows_moves = j->view.topics > 0 && cmd_admin_moves(&j->c, &move, &moves);
+	if (j->knows_moves)
 		cmd_moves_mark(move, moves, &j->view);
+	cmd_out_array("topics");
 	for (uint32_t i = 0; i < j->view.topics; i++)
-		print_topic(j->a, &j->view.topic[i]);
+		print_topic(j, &j->view.topic[i]);
+	cmd_out_end();
 	return 0;
 }
 

@@ -4,6 +4,7 @@
 #include "protocol/gen/unregister_controller.h"
 #include "src/cmd/client/client_in.h"
 #include "src/cmd/client/jaas.h"
+#include "src/cmd/client/settings.h"
 
 bool
 cmd_client_fail(struct cmd_client *c, enum rk_err e, const char *fmt, ...)
@@ -113,6 +114,7 @@ cmd_client_open(struct cmd_client *c, const char *addresses, const char *config,
 	if (config != NULL && !(cmd_props_load(&c->props, config, why, sizeof why)
 				  && cmd_props_provide(&c->props, config, why, sizeof why)))
 		return cmd_client_fail(c, RK_INVALID_REQUEST, "%s", why);
+	cmd_settings_warn(&c->props);
 	return enter(c, addresses);
 }
 

@@ -6,6 +6,7 @@
 #include "src/access/authn/jaas.h"
 #include "src/cmd/client/jaas.h"
 #include "src/cmd/client/rd.h"
+#include "src/cmd/client/settings.h"
 #include "src/host/tls/keystore.h"
 #include "src/host/tls/tls.h"
 
@@ -71,23 +72,6 @@ check(const struct row *r, const char *value)
 	return true;
 }
 
-/* The known name that is nearest to one that has no effect; NULL: none is near. */
-static const char *
-nearest(const char *key)
-{
-	const char *best = NULL;
-	uint32_t least = 4;
-
-	for (uint32_t i = 0; i < rk_countof(table); i++) {
-		uint32_t d = rk_text_apart(key, table[i].name);
-		if (d < least) {
-			least = d;
-			best = table[i].name;
-		}
-	}
-	return best;
-}
-
 /* Sets what is called to there and key here. */
 static bool
 put(const struct job *j, const char *key, const char *to, const char *value)
@@ -98,7 +82,7 @@ put(const struct job *j, const char *key, const char *to, const char *value)
 	rd_kafka_conf_res_t r = j->rd->conf_set(j->conf, to, value, why, sizeof why);
 
 	if (r == RD_KAFKA_CONF_UNKNOWN) {
-		near = nearest(key);
+		near = cmd_setting_similar(key);
 		cmd_fail(j->a, "the setting %s has no effect in this command%s%s%s", key,
 		    near == NULL ? "" : "; did you mean ", near == NULL ? "" : near, near == NULL ? "" : "?");
 		return true;

@@ -4,6 +4,7 @@
 #include "protocol/gen/share_group_heartbeat.h"
 #include "src/cmd/client/client_in.h"
 #include "src/cmd/perf.h"
+#include "src/cmd/client/settings.h"
 #include "src/cmd/client/sharer.h"
 
 enum { AGAIN_MS = 100, WARN_MS = 10000, PARTITIONS_MAX = 1 << 20 };
@@ -265,6 +266,7 @@ cmd_sharer_open(struct cmd_sharer *s, const struct cmd_props *p)
 	s->coordinator = -1;
 	s->haste_ms = AGAIN_MS;
 	s->failed = true;
+	cmd_settings_warn(p);
 	if (!fit_for_sharing(s->a, p))
 		return false;
 	if (!cmd_client_open_as(&s->c, cmd_props_get(p, "bootstrap.servers"), p, false))

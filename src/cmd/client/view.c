@@ -305,6 +305,8 @@ cmd_view_configs(struct cmd_view *v, struct cmd_client *c)
 	for (int32_t i = 0; i < res.results.len; i++) {
 		struct kp_describe_configs_res_results *r = &res.results.at[i];
 		struct cmd_topic *t = cmd_view_topic(v, r->resource_name);
+		if (t != NULL && r->error_code == 0)
+			t->all_configs = r;
 		for (int32_t k = 0; t != NULL && k < r->configs.len; k++) {
 			struct kp_describe_configs_res_results_configs *f = &r->configs.at[k];
 			if (rk_str_is(f->name, "min.insync.replicas"))

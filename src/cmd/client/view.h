@@ -26,6 +26,7 @@ struct cmd_topic {
 	struct cmd_part *part;
 	uint32_t parts, cap;
 	struct rk_str configs; /* "a=1,b=2": what differs from the default */
+	const struct kp_describe_configs_res_results *all_configs; /* NULL: not described */
 	int64_t min_isr;
 };
 struct cmd_view {

@@ -2,6 +2,7 @@
  * their offsets. */
 #include "base/formats/re2.h"
 #include "src/cmd/groups/consumer_groups.h"
+#include "src/cmd/groups/groups_json.h"
 #include "src/cmd/terminal.h"
 #include <ctype.h>
 #include <unistd.h>
@@ -33,6 +34,7 @@ static const struct cmd_opt opts[] = {
 	"one --group, each line starts with the group."},
     {"group", CMD_TEXT, CMD_REPEAT, 0, 0, "consumer group", NULL,
 	"The consumer group. Can be repeated."},
+    CMD_JSON_OPTION_WITH("--list or --describe"),
     {"list", CMD_FLAG, 0, 0, 0, NULL, NULL, "List the names of consumer groups."},
     {"members", CMD_FLAG, 0, 0, 0, NULL, NULL, "With --describe: show the members of the group."},
     {"offsets", CMD_FLAG, 0, 0, 0, NULL, NULL,
@@ -73,6 +75,7 @@ cmd_groups_wrong(const char *fmt, ...)
 {
 	va_list ap;
 
+	cmd_out_discard();
 	fputs("\nError: ", stdout);
 	va_start(ap, fmt);
 	vprintf(fmt, ap);
@@ -86,6 +89,7 @@ cmd_groups_broke(const struct cmd_groups_job *j, const char *fmt, ...)
 {
 	va_list ap;
 
+	cmd_out_discard();
 	printf("\nError: Executing %s group command failed due to ", j->kind->name);
 	va_start(ap, fmt);
 	vprintf(fmt, ap);
@@ -220,6 +224,17 @@ cmd_groups_known(struct cmd_groups_job *j, const char *list, const char *const *
 	return 0;
 }
 
+static int
+list_json(const struct cmd_groups_job *j, const struct cmd_listed *g, uint32_t count)
+{
+	cmd_out_array("groups");
+	for (uint32_t i = 0; i < count; i++)
+		if (j->kind->is(&g[i]))
+			cmd_groups_json_listed(&g[i]);
+	cmd_out_end();
+	return 0;
+}
+
 int
 cmd_groups_list_kind(struct cmd_groups_job *j, const char *const *states)
 {
@@ -233,6 +248,8 @@ cmd_groups_list_kind(struct cmd_groups_job *j, const char *const *states)
 		return rc;
 	if (!cmd_group_list(&j->c, cmd_text(j->a, "state"), j->kind->name, &g, &n))
 		return cmd_groups_failed(j, state ? 1 : 2);
+	if (cmd_out_json())
+		return list_json(j, g, n);
 	for (uint32_t i = 0; i < n; i++) {
 		g[i].id = cmd_terminal_name(&j->c.arena, g[i].id);
 		width = j->kind->is(&g[i]) ? (int)rk_max(width, g[i].id.len) : width;
@@ -264,6 +281,8 @@ list(struct cmd_groups_job *j)
 		return rc;
 	if (!cmd_group_list(&j->c, want_state, want_type, &g, &n))
 		return cmd_groups_failed(j, 1);
+	if (cmd_out_json())
+		return list_json(j, g, n);
 	for (uint32_t i = 0; i < n; i++) {
 		if (!j->kind->is(&g[i]))
 			continue;
@@ -642,7 +661,7 @@ const struct cmd_spec cmd_consumer_groups_spec = {
 	"Resetting the offsets of a group that does not exist creates it, which sets the starting position of a new "
 	"consumer.\n.PP\n"
 	"Like Kafka's tool, this command exits with 0 even if a group does not exist or the operation is rejected. "
-	"Check the message on standard output.",
+	"Check the message on standard output. With --json, errors go to standard error and the exit status is 1.",
     .help_exit = 1,
     .bare_exit = 1,
     .run = run,

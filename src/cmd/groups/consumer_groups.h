@@ -70,6 +70,7 @@ bool cmd_when(const char *text, int64_t *ms, char *why, size_t why_size);
 /* "PnDTnHnMnS" in ms. */
 bool cmd_duration(const char *text, int64_t *ms, const char **why);
 /* The offsets of a file: "topic,partition,offset" where one group is meant, else the group before
- * that. The rows of a group are sorted. Returns 0, or the exit status + 1: said. */
+ * that. The rows of a group are sorted, and their epoch is the line number.
+ * Returns 0, or the exit status + 1: said. */
 int cmd_plan_read(struct cmd_groups_job *, const char *path, struct cmd_plan **, uint32_t *);
 #endif

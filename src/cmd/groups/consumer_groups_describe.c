@@ -1,6 +1,7 @@
 /* consumer_groups_describe.c - rookery consumer-groups --describe: offsets and lag, members, state.
  */
 #include "src/cmd/groups/consumer_groups.h"
+#include "src/cmd/groups/groups_json.h"
 
 /* A row of the table of offsets: a partition, and the member that reads it. */
 struct row {
@@ -133,6 +134,32 @@ find_ends(struct cmd_client *c, struct row *r, uint32_t rows)
 	return ok;
 }
 
+/* All null for a partition that no member reads. */
+static void
+json_member_identity(const struct cmd_member *m)
+{
+	cmd_out_str("member_id", m == NULL ? RK_STR_NULL : m->id);
+	cmd_out_str("group_instance_id", m == NULL ? RK_STR_NULL : m->instance);
+	cmd_out_str("client_id", m == NULL ? RK_STR_NULL : m->client);
+	cmd_out_str("host", m == NULL ? RK_STR_NULL : m->host);
+}
+
+static void
+json_offsets(const struct row *r, uint32_t rows)
+{
+	cmd_out_array("offsets");
+	for (uint32_t i = 0; i < rows; i++) {
+		cmd_groups_json_partition(r[i].spot);
+		cmd_out_known("current_offset", r[i].spot->offset);
+		cmd_out_known("leader_epoch", r[i].spot->epoch);
+		cmd_out_known("log_end_offset", r[i].end);
+		cmd_groups_json_lag(r[i].spot->offset, r[i].end);
+		json_member_identity(r[i].by);
+		cmd_out_end();
+	}
+	cmd_out_end();
+}
+
 static bool
 offsets(struct cmd_groups_job *j, const struct cmd_group *g)
 {
@@ -145,6 +172,10 @@ offsets(struct cmd_groups_job *j, const struct cmd_group *g)
 	r = rows_of(&j->c, g, &done, &rows);
 	if (!find_ends(&j->c, r, rows))
 		return false;
+	if (cmd_out_json()) {
+		json_offsets(r, rows);
+		return true;
+	}
 	say_state(g);
 	if (rows > 0)
 		print_offsets(g, r, rows, cmd_given(j->a, "verbose"));
@@ -267,12 +298,45 @@ state(struct cmd_groups_job *j, const struct cmd_group *g)
 	return true;
 }
 
+static void
+json_members(const struct cmd_group *g)
+{
+	cmd_out_array("members");
+	for (uint32_t i = 0; i < g->members; i++) {
+		const struct cmd_member *m = &g->member[i];
+		cmd_out_object(NULL);
+		json_member_identity(m);
+		cmd_out_text("protocol", g->modern && !m->classic ? "consumer" : "classic");
+		cmd_out_known("member_epoch", m->epoch);
+		cmd_groups_json_partitions("assignment", &m->now);
+		if (g->modern)
+			cmd_groups_json_partitions("target_assignment", &m->target);
+		else
+			cmd_out_text("target_assignment", NULL);
+		cmd_out_end();
+	}
+	cmd_out_end();
+}
+
+static bool
+json_group(struct cmd_groups_job *j, const struct cmd_group *g)
+{
+	cmd_groups_json_open(&j->c, g);
+	if (cmd_given(j->a, "members"))
+		json_members(g);
+	else if (!cmd_given(j->a, "state") && !offsets(j, g))
+		return false;
+	cmd_out_end();
+	return true;
+}
+
 int
 cmd_groups_describe(struct cmd_groups_job *j)
 {
 	struct cmd_group *g = rk_arena_get(&j->c.arena, j->ids, sizeof *g);
 	bool (*one)(struct cmd_groups_job *, const struct cmd_group *) =
-	    cmd_given(j->a, "members") ? members
+	    cmd_out_json()               ? json_group
+	    : cmd_given(j->a, "members") ? members
 	    : cmd_given(j->a, "state") ? state
 				       : offsets;
 
@@ -282,8 +346,10 @@ cmd_groups_describe(struct cmd_groups_job *j)
 		if (!cmd_group_describe(&j->c, &g[i]))
 			return cmd_groups_failed(j, 1);
 	}
+	cmd_out_array("groups");
 	for (uint32_t i = 0; i < j->ids; i++)
 		if (!one(j, &g[i]))
 			return cmd_groups_failed(j, 1);
+	cmd_out_end();
 	return 0;
 }

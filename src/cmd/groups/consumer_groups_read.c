@@ -56,6 +56,8 @@ fields(struct rk_arena *a, const char *text, char sep, char ***piece)
 struct line {
 	struct rk_str group, topic;
 	int64_t partition, offset;
+	const char *problem; /* why the line is invalid, with the field's name */
+	const char *omitted; /* a number that the line lacks; NULL: none */
 };
 
 static bool
@@ -71,10 +73,19 @@ read_line(struct rk_arena *a, const char *text, char sep, bool grouped, struct l
 	    .group = grouped ? cmd_csv_name(piece[0]) : RK_STR_NULL, .topic = rk_lit("")};
 	if (n > first)
 		l->topic = cmd_csv_name(piece[first]);
-	if (!column(piece, n, first + 1, "int", &l->partition, why, why_size)
-	    || !column(piece, n, first + 2, "long", &l->offset, why, why_size))
+	for (uint32_t i = first + 2; i > first; i--)
+		if (i >= n || piece[i][0] == 0)
+			l->omitted = i == first + 2 ? "offset" : "partition";
+	if (!column(piece, n, first + 1, "int", &l->partition, why, why_size)) {
+		l->problem = "the field partition is not a 32-bit integer";
 		return false;
+	}
+	if (!column(piece, n, first + 2, "long", &l->offset, why, why_size)) {
+		l->problem = "the field offset is not a 64-bit integer";
+		return false;
+	}
 	if (n > most) {
+		l->problem = "there is a field after offset";
 		snprintf(why, why_size,
 		    "Invalid CSV file: expected at most %u columns, but found an extra value \"%s\"",
 		    most, piece[most]);
@@ -93,14 +104,12 @@ plan_of(struct rk_arena *a, struct cmd_plan *plan, uint32_t *plans, struct rk_st
 }
 
 static void
-put(struct rk_arena *a, struct cmd_spots *s, const struct line *l)
+put(struct rk_arena *a, struct cmd_spots *s, const struct line *l, uint32_t line)
 {
 	struct cmd_spot *p = cmd_spots_add(a, s, rk_arena_str(a, l->topic), (int32_t)l->partition);
 
 	p->offset = l->offset;
-	p->epoch =
-	    (int32_t)
-		s->count; /* the last line for a partition wins: they are sorted by this, too */
+	p->epoch = (int32_t)line; /* the last line for a partition wins: they are sorted by this, too */
 }
 
 static void
@@ -154,10 +163,11 @@ layout(struct rk_arena *a, char **row, uint32_t rows)
 
 /* Kafka's complaint names neither line nor way out. */
 static void
-say_place(const struct cmd_groups_job *j, const char *path, uint32_t row, const char *text, bool grouped)
+say_place(const struct cmd_groups_job *j, const char *path, uint32_t row, const char *text, bool grouped,
+    const char *problem)
 {
-	cmd_fail(j->a, "%s, line %u is \"%s\", but the format is %stopic,partition,offset%s", path, row + 1, text,
-	    grouped ? "group," : "",
+	cmd_fail(j->a, "%s, line %u is \"%s\", but the format is %stopic,partition,offset: %s%s", path, row + 1, text,
+	    grouped ? "group," : "", problem,
 	    strstr(text, "E+") != NULL ? " (a spreadsheet has rounded the number: format the column as text)" : "");
 }
 
@@ -169,25 +179,27 @@ read_rows(struct cmd_groups_job *j, const char *path, char **row, uint32_t rows,
 	struct rk_arena *a = &j->c.arena;
 	char sep = layout(a, row, rows), why[400], **piece;
 	uint32_t first = 0;
-	struct line l;
+	struct line l = {0};
 
 	while (first + 1 < rows && row[first][0] == 0)
 		first++;
 	bool grouped = j->ids > 1 || !read_line(a, row[first], sep, false, &l, why, sizeof why);
 	if (grouped && j->ids <= 1 && fields(a, row[first], sep, &piece) < 4)
-		say_place(j, path, first, row[first], false); /* it counts as group and topic, as in Kafka */
+		say_place(j, path, first, row[first], false, l.problem); /* it counts as group and topic, as in Kafka */
 	for (uint32_t i = first; i < rows; i++) {
 		if (row[i][0] == 0)
 			continue;
 		if (!read_line(a, row[i], sep, grouped, &l, why, sizeof why)) {
-			say_place(j, path, i, row[i], grouped);
+			say_place(j, path, i, row[i], grouped, l.problem);
 			return cmd_groups_broke(j, "%s", why) + 1;
 		}
 		if (l.offset < 0) {
-			say_place(j, path, i, row[i], grouped);
+			say_place(j, path, i, row[i], grouped, "the field offset is negative");
 			return cmd_usage(j->a, "Invalid negative offset") + 1;
 		}
-		put(a, plan_of(a, plan, plans, grouped ? l.group : j->id[0]), &l);
+		if (l.omitted != NULL)
+			cmd_fail(j->a, "%s, line %u, field %s: the value is missing, and counts as 0", path, i + 1, l.omitted);
+		put(a, plan_of(a, plan, plans, grouped ? l.group : j->id[0]), &l, i + 1);
 	}
 	return 0;
 }

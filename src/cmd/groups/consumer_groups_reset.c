@@ -190,6 +190,27 @@ from_committed(struct reset *r, struct rk_str group, struct cmd_spots *s)
 	return r->way == SHIFT ? clamp(r, s) : 0;
 }
 
+/* Names the first 20 lines of the file whose topic or partition does not exist. */
+static void
+say_unknown_lines(struct reset *r, const struct cmd_spots *plan)
+{
+	const char *path = cmd_text(r->j->a, "from-file");
+
+	for (uint32_t i = 0, said = 0; i < plan->count && said < 20; i++) {
+		const struct cmd_spot *s = &plan->at[i];
+		const struct cmd_topic *t = cmd_view_topic(&r->view, s->topic);
+		if (t == NULL || cmd_view_part(&r->view, s->topic, s->partition) != NULL)
+			continue;
+		said++;
+		if (t->err == RK_OK)
+			cmd_fail(r->j->a, "%s, line %d, field partition: partition %.*s-%d does not exist", path, s->epoch,
+			    s->topic.len, s->topic.at, s->partition);
+		else
+			cmd_fail(r->j->a, "%s, line %d, field topic: topic \"%.*s\" %s", path, s->epoch, s->topic.len,
+			    s->topic.at, t->err == RK_UNKNOWN_TOPIC_OR_PARTITION ? "does not exist" : "cannot be described");
+	}
+}
+
 static int
 planned(struct reset *r, struct rk_str group, struct cmd_spots *s)
 {
@@ -197,6 +218,8 @@ planned(struct reset *r, struct rk_str group, struct cmd_spots *s)
 		if (rk_str_eq(r->plan[i].group, group)) {
 			*s = copy(&r->j->c, &r->plan[i].spots);
 			int rc = look(r, s);
+			if (rc != 0)
+				say_unknown_lines(r, &r->plan[i].spots);
 			return rc != 0 ? rc : clamp(r, s);
 		}
 	cmd_groups_wrong("No reset plan for group %.*s found.", group.len, group.at);

@@ -2,6 +2,7 @@
 #include <ctype.h>
 #include <unistd.h>
 #include "src/cmd/client/group.h"
+#include "src/cmd/groups/groups_json.h"
 #include "src/cmd/terminal.h"
 
 static const struct cmd_opt opts[] = {
@@ -14,6 +15,7 @@ static const struct cmd_opt opts[] = {
 	"protocol."},
     {"group-type", CMD_TEXT, 0, 0, 0, "type", NULL,
 	"Only groups of this type: classic, consumer, share or streams."},
+    CMD_JSON_OPTION_WITH("--list"),
     {"list", CMD_FLAG, 0, 0, 0, NULL, NULL, "List the groups."},
     {"protocol", CMD_TEXT, 0, 0, 0, "protocol", NULL, "Only groups with this protocol type."},
     {"share", CMD_FLAG, 0, 0, 0, NULL, NULL, "Only share groups."},
@@ -49,6 +51,14 @@ print(const struct cmd_args *a, struct rk_arena *arena, const struct cmd_listed 
 {
 	int width = 20;
 
+	if (cmd_out_json()) {
+		cmd_out_array("groups");
+		for (uint32_t i = 0; i < n; i++)
+			if (wanted(a, &g[i]))
+				cmd_groups_json_listed(&g[i]);
+		cmd_out_end();
+		return;
+	}
 	for (uint32_t i = 0; i < n; i++)
 		if (wanted(a, &g[i]))
 			width = (int)rk_max(width, rk_max(cmd_terminal_name(arena, g[i].id).len, g[i].protocol.len));

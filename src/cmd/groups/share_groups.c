@@ -3,6 +3,7 @@
 #include "protocol/gen/alter_share_group_offsets.h"
 #include "protocol/gen/delete_share_group_offsets.h"
 #include "src/cmd/groups/share_groups.h"
+#include "src/cmd/json_out.h"
 
 #define TEXT(s) (s).len, (s).at
 #define HAS(option) cmd_given(a, option)
@@ -28,6 +29,7 @@ static const struct cmd_opt opts[] = {
 	"With --reset-offsets: reset to the offsets in a CSV file with lines topic,partition,offset."},
     {"group", CMD_TEXT, CMD_REPEAT, 0, 0, "group id", NULL,
 	"The share group. Can be repeated with --describe and --delete."},
+    CMD_JSON_OPTION_WITH("--list or --describe"),
     {"list", CMD_FLAG, 0, 0, 0, NULL, NULL, "List the names of share groups."},
     {"members", CMD_FLAG, 0, 0, 0, NULL, NULL,
         "With --describe: show the members of the group and their assigned partitions."},

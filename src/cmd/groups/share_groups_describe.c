@@ -1,5 +1,6 @@
 /* share_groups_describe.c - rookery share-groups --describe: offsets and lag, members, state. */
 #include "protocol/gen/describe_share_group_offsets.h"
+#include "src/cmd/groups/groups_json.h"
 #include "src/cmd/groups/share_groups.h"
 
 typedef struct kp_share_group_describe_res_groups group_t;
@@ -82,6 +83,20 @@ print_number(int64_t n, int width, const char *behind)
 		printf("%-*" PRId64 "%s", width, n, behind);
 }
 
+static void
+json_offsets(const struct cmd_spots *s, const int64_t *lag)
+{
+	cmd_out_array("offsets");
+	for (uint32_t i = 0; i < s->count; i++) {
+		cmd_groups_json_partition(&s->at[i]);
+		cmd_out_known("start_offset", s->at[i].offset);
+		cmd_out_known("leader_epoch", s->at[i].epoch);
+		cmd_out_known("lag", lag[i]);
+		cmd_out_end();
+	}
+	cmd_out_end();
+}
+
 static int
 offsets(struct cmd_groups_job *j, const group_t *g)
 {
@@ -92,6 +107,10 @@ offsets(struct cmd_groups_job *j, const group_t *g)
 
 	if (!cmd_share_starts(&j->c, g->group_id, &s, &lag))
 		return cmd_groups_failed(j, 2) + 1;
+	if (cmd_out_json()) {
+		json_offsets(&s, lag);
+		return 0;
+	}
 	if (s.count == 0) {
 		printf("\nShare group '%.*s' has no offset information.\n", TEXT(g->group_id));
 		return 0;
@@ -127,6 +146,19 @@ print_assignment(const struct cmd_spots *s)
 	putchar('\n');
 }
 
+static struct cmd_spots
+assignment_of(struct rk_arena *a, const member_t *m)
+{
+	const assigned_t *t = m->assignment.topic_partitions.at;
+	struct cmd_spots s = {0};
+
+	for (int32_t i = 0; i < m->assignment.topic_partitions.len; i++)
+		for (int32_t k = 0; k < t[i].partitions.len; k++)
+			cmd_spots_add(a, &s, t[i].topic_name, t[i].partitions.at[k]);
+	cmd_spots_sort(&s);
+	return s;
+}
+
 static void
 members(struct cmd_groups_job *j, const group_t *g)
 {
@@ -140,12 +172,7 @@ members(struct cmd_groups_job *j, const group_t *g)
 	printf("\n%-*s %-*s %-*s %-*s #PARTITIONS  %sASSIGNMENT\n", name, "GROUP", id, "CONSUMER-ID", host, "HOST", client,
 	    "CLIENT-ID", verbose ? "MEMBER-EPOCH  " : "");
 	for (const member_t *m = g->members.at; m < end; m++) {
-		const assigned_t *t = m->assignment.topic_partitions.at;
-		struct cmd_spots s = {0};
-		for (int32_t i = 0; i < m->assignment.topic_partitions.len; i++)
-			for (int32_t k = 0; k < t[i].partitions.len; k++)
-				cmd_spots_add(&j->c.arena, &s, t[i].topic_name, t[i].partitions.at[k]);
-		cmd_spots_sort(&s);
+		struct cmd_spots s = assignment_of(&j->c.arena, m);
 		printf("%-*.*s %-*.*s %-*.*s %-*.*s %-12u ", name, TEXT(g->group_id), id, TEXT(m->member_id), host,
 		    TEXT(m->client_host), client, TEXT(m->client_id), s.count);
 		if (verbose)
@@ -173,6 +200,47 @@ state(struct cmd_groups_job *j, const struct cmd_share_group *group)
 	printf("%d\n", g->members.len);
 }
 
+static void
+json_members(struct rk_arena *a, const group_t *g)
+{
+	cmd_out_array("members");
+	for (int32_t i = 0; i < g->members.len; i++) {
+		const member_t *m = &g->members.at[i];
+		struct cmd_spots s = assignment_of(a, m);
+		cmd_out_object(NULL);
+		cmd_out_str("member_id", m->member_id);
+		cmd_out_str("client_id", m->client_id);
+		cmd_out_str("host", m->client_host);
+		cmd_out_known("member_epoch", m->member_epoch);
+		cmd_groups_json_partitions("assignment", &s);
+		cmd_out_end();
+	}
+	cmd_out_end();
+}
+
+static int
+json_groups(struct cmd_groups_job *j, const struct cmd_share_group *all)
+{
+	int rc = 0;
+
+	cmd_out_array("groups");
+	for (uint32_t i = 0; i < j->ids && rc == 0; i++) {
+		const group_t *g = all[i].told;
+		cmd_groups_json_open(&j->c, &(struct cmd_group){.id = g->group_id, .state = g->group_state,
+		    .assignor = g->assignor_name, .coordinator = all[i].coordinator, .epoch = g->group_epoch,
+		    .target_epoch = g->assignment_epoch, .members = (uint32_t)g->members.len});
+		if (cmd_given(j->a, "members"))
+			json_members(&j->c.arena, g);
+		else if (cmd_given(j->a, "records"))
+			rc = cmd_share_records(j, j->id[i]);
+		else if (!cmd_given(j->a, "state"))
+			rc = offsets(j, g);
+		cmd_out_end();
+	}
+	cmd_out_end();
+	return rc;
+}
+
 /* Nothing is shown unless all groups are there. */
 int
 cmd_share_describe(struct cmd_groups_job *j)
@@ -184,6 +252,8 @@ cmd_share_describe(struct cmd_groups_job *j)
 	for (uint32_t i = 0; i < j->ids; i++)
 		if (!cmd_share_ask(&j->c, j->id[i], &g[i]))
 			return cmd_groups_failed(j, 1) + cmd_given(j->a, "records");
+	if (cmd_out_json())
+		return json_groups(j, g);
 	for (uint32_t i = 0; i < j->ids && rc == 0; i++) {
 		if ((of_members || of_state) && g[i].told->members.len == 0)
 			fprintf(stderr, "\nShare group '%.*s' has no active members.\n", TEXT(j->id[i]));

@@ -1,6 +1,7 @@
 /* share_groups_records.c - rookery share-groups --describe --records: what is in flight, as the partitions' leaders
  * tell it in the tagged fields of DescribeShareGroupOffsets that are ours. */
 #include "protocol/gen/describe_share_group_offsets.h"
+#include "src/cmd/groups/groups_json.h"
 #include "src/cmd/groups/share_groups.h"
 
 typedef struct kp_describe_share_group_offsets_res_groups_topics_partitions row_t;
@@ -87,11 +88,35 @@ offsets_of(struct rk_arena *a, const run_t *r)
 		for (const row_t *p_ = (l)->row[s - (l)->spots.at]; p_ != NULL; p_ = NULL)                                   \
 			for (const run_t *r = p_->records.at; r < p_->records.at + p_->records.len; r++)
 
+static const char *
+state_of(const run_t *r)
+{
+	static const char *const state[] = {"Available", "Acquired", "Acknowledged", "Archiving", "Archived"};
+
+	return (uint8_t)r->state < rk_countof(state) ? state[r->state] : "Unknown";
+}
+
+static void
+json_records(const struct look *l)
+{
+	cmd_out_array("records");
+	EACH_RUN(l, s, r) {
+		cmd_groups_json_partition(s);
+		cmd_out_int("first_offset", r->first_offset);
+		cmd_out_int("last_offset", r->last_offset);
+		cmd_out_text("state", state_of(r));
+		cmd_out_int("deliveries", r->deliveries);
+		cmd_out_known("time_left_ms", r->left_ms);
+		cmd_out_str("owner", r->owner);
+		cmd_out_end();
+	}
+	cmd_out_end();
+}
+
 /* False: there is nothing to print. */
 static bool
 print(const struct look *l)
 {
-	static const char *const state[] = {"Available", "Acquired", "Acknowledged", "Archiving", "Archived"};
 	int name = (int)rk_max(15, l->group.len), topic = 15, offsets = 15;
 	struct rk_arena a;
 	bool any = false;
@@ -109,7 +134,7 @@ print(const struct look *l)
 	EACH_RUN(l, s, r) {
 		struct rk_str owner = r->owner.len < 0 ? rk_lit("-") : r->owner;
 		printf("%-*.*s %-*.*s %-10d %-*s %-13s %-11d %-13s %.*s\n", name, TEXT(l->group), topic, TEXT(s->topic),
-		    s->partition, offsets, offsets_of(&a, r).at, (uint8_t)r->state < rk_countof(state) ? state[r->state] : "Unknown",
+		    s->partition, offsets, offsets_of(&a, r).at, state_of(r),
 		    r->deliveries, r->left_ms < 0 ? "-" : rk_arena_print(&a, "%d", r->left_ms).at, TEXT(owner));
 		rk_arena_reset(&a);
 	}
@@ -129,7 +154,8 @@ cmd_share_records(struct cmd_groups_job *j, struct rk_str id)
 	cmd_view_free(&l.view);
 	if (!good)
 		return cmd_fail(j->a, "%s", j->c.why);
-	bool any = print(&l);
+	json_records(&l);
+	bool any = cmd_out_json() || print(&l);
 	for (const struct cmd_spot *s = l.spots.at; s != NULL && s < l.spots.at + l.spots.count; s++)
 		if (s->err != RK_OK)
 			rc = cmd_fail(j->a, "%.*s-%d: %s", TEXT(s->topic), s->partition, s->err == RK_UNSUPPORTED_VERSION

@@ -2,6 +2,7 @@
  * their offsets and their internal topics. */
 #include "protocol/gen/delete_topics.h"
 #include "src/cmd/groups/streams_groups.h"
+#include "src/cmd/json_out.h"
 
 #define TEXT(s) (s).len, (s).at
 
@@ -38,6 +39,7 @@ static const struct cmd_opt opts[] = {
     {"input-topic", CMD_TEXT, CMD_REPEAT, 0, 0, "topic", NULL,
 	"With --reset-offsets and --delete-offsets: a topic, or some of its partitions (topic:0,1,2). Can "
 	"be repeated."},
+    CMD_JSON_OPTION_WITH("--list or --describe"),
     {"list", CMD_FLAG, 0, 0, 0, NULL, NULL, "List the names of streams groups."},
     {"members", CMD_FLAG, 0, 0, 0, NULL, NULL, "With --describe: show the members of the group and their tasks."},
     {"offsets", CMD_FLAG, 0, 0, 0, NULL, NULL,

@@ -1,4 +1,5 @@
 /* streams_groups_describe.c - rookery streams-groups --describe: lag, members and their tasks, state, topology. */
+#include "src/cmd/groups/groups_json.h"
 #include "src/cmd/groups/streams_groups.h"
 
 typedef struct kp_streams_group_describe_res_groups group_t;
@@ -139,6 +140,22 @@ print_offsets(const group_t *g, const struct cmd_spots *first, const struct cmd_
 	}
 }
 
+static void
+json_offsets(const struct cmd_spots *first, const struct cmd_spots *end, const struct cmd_spots *done)
+{
+	cmd_out_array("offsets");
+	for (uint32_t i = 0; i < end->count; i++) {
+		const struct cmd_spot *e = &end->at[i], *committed = cmd_spots_find(done, e->topic, e->partition);
+		cmd_groups_json_partition(e);
+		cmd_out_known("current_offset", committed == NULL ? -1 : committed->offset);
+		cmd_out_known("leader_epoch", committed == NULL ? -1 : committed->epoch);
+		cmd_out_known("log_end_offset", e->offset);
+		cmd_groups_json_lag(committed == NULL ? first->at[i].offset : committed->offset, e->offset);
+		cmd_out_end();
+	}
+	cmd_out_end();
+}
+
 static int
 offsets(struct cmd_groups_job *j, const struct cmd_streams_group *g)
 {
@@ -153,7 +170,9 @@ offsets(struct cmd_groups_job *j, const struct cmd_streams_group *g)
 	cmd_view_free(&v);
 	if (!ok)
 		return cmd_groups_failed(j, 1);
-	if (g->told->members.len > 0)
+	if (cmd_out_json())
+		json_offsets(&first, &end, &done);
+	else if (g->told->members.len > 0)
 		print_offsets(g->told, &first, &end, &done, cmd_given(j->a, "verbose"));
 	return 0;
 }
@@ -176,6 +195,46 @@ offsets(struct cmd_groups_job *j, const struct cmd_streams_group *g)
 		PRINT_RUNS((tasks).standby_tasks, prefix, "STANDBY");                                                        \
 		PRINT_RUNS((tasks).warmup_tasks, prefix, "WARMUP");                                                          \
 	} while (0)
+
+#define JSON_RUNS(name, list)                                                                                        \
+	do {                                                                                                             \
+		cmd_out_array(name);                                                                                         \
+		for (int32_t i = 0; i < (list).len; i++) {                                                                   \
+			cmd_out_object(NULL);                                                                                    \
+			cmd_out_str("subtopology", (list).at[i].subtopology_id);                                                 \
+			cmd_out_ints("partitions", (list).at[i].partitions.at, (list).at[i].partitions.len);                     \
+			cmd_out_end();                                                                                           \
+		}                                                                                                            \
+		cmd_out_end();                                                                                               \
+	} while (0)
+#define JSON_TASKS(name, tasks)                                                                                      \
+	do {                                                                                                             \
+		cmd_out_object(name);                                                                                        \
+		JSON_RUNS("active", (tasks).active_tasks);                                                                   \
+		JSON_RUNS("standby", (tasks).standby_tasks);                                                                 \
+		JSON_RUNS("warmup", (tasks).warmup_tasks);                                                                   \
+		cmd_out_end();                                                                                               \
+	} while (0)
+
+static void
+json_members(const group_t *g)
+{
+	cmd_out_array("members");
+	for (int32_t n = 0; n < g->members.len; n++) {
+		const member_t *m = &g->members.at[n];
+		cmd_out_object(NULL);
+		cmd_out_str("member_id", m->member_id);
+		cmd_out_str("process_id", m->process_id);
+		cmd_out_str("client_id", m->client_id);
+		cmd_out_str("host", m->client_host);
+		cmd_out_text("protocol", m->is_classic ? "classic" : "streams");
+		cmd_out_known("member_epoch", m->member_epoch);
+		JSON_TASKS("assignment", m->assignment);
+		JSON_TASKS("target_assignment", m->target_assignment);
+		cmd_out_end();
+	}
+	cmd_out_end();
+}
 
 static int
 members(struct cmd_groups_job *j, const struct cmd_streams_group *group)
@@ -293,6 +352,45 @@ print_nodes(struct cmd_client *c, const node_t *all, int32_t count)
 	{(n).name, (n).node_type, {(n).source_topics.at, (n).source_topics.len}, (n).sink_topic,                         \
 	    {(n).stores.at, (n).stores.len}, {(n).successors.at, (n).successors.len}}
 
+static void
+json_nodes(const node_t *all, int32_t count)
+{
+	cmd_out_array("nodes");
+	for (int32_t i = 0; i < count; i++) {
+		const node_t *n = &all[i];
+		cmd_out_object(NULL);
+		cmd_out_str("name", n->name);
+		cmd_out_text("type", n->node_type == SOURCE ? "source" : n->node_type == PROCESSOR ? "processor" : "sink");
+		cmd_out_strs("source_topics", n->source_topics.at, n->source_topics.len);
+		cmd_out_str("sink_topic", n->sink_topic);
+		cmd_out_strs("stores", n->stores.at, n->stores.len);
+		cmd_out_strs("successors", n->successors.at, n->successors.len);
+		cmd_out_end();
+	}
+	cmd_out_end();
+}
+
+static void
+json_topology(const struct kp_streams_group_describe_res_groups_topology_description *d)
+{
+	cmd_out_array("subtopologies");
+	for (int32_t i = 0; i < d->subtopologies.len; i++) {
+		cmd_out_object(NULL);
+		cmd_out_str("subtopology", d->subtopologies.at[i].subtopology_id);
+		json_nodes(d->subtopologies.at[i].nodes.at, d->subtopologies.at[i].nodes.len);
+		cmd_out_end();
+	}
+	cmd_out_end();
+	cmd_out_array("global_stores");
+	for (int32_t i = 0; i < d->global_stores.len; i++) {
+		node_t two[] = {NODE(d->global_stores.at[i].source), NODE(d->global_stores.at[i].processor)};
+		cmd_out_object(NULL);
+		json_nodes(two, 2);
+		cmd_out_end();
+	}
+	cmd_out_end();
+}
+
 static int
 topology(struct cmd_groups_job *j, const struct cmd_streams_group *group)
 {
@@ -304,6 +402,10 @@ topology(struct cmd_groups_job *j, const struct cmd_streams_group *group)
 					    "the broker logs for details.", TEXT(g->group_id));
 	if (g->topology_description_status != AVAILABLE || d == NULL)
 		return 1 + cmd_groups_wrong("No topology description is stored for streams group '%.*s'.", TEXT(g->group_id));
+	if (cmd_out_json()) {
+		json_topology(d);
+		return 0;
+	}
 	puts("Topologies:");
 	for (int32_t i = 0; i < d->subtopologies.len; i++) {
 		printf("   Sub-topology: %.*s\n", TEXT(d->subtopologies.at[i].subtopology_id));
@@ -318,6 +420,26 @@ topology(struct cmd_groups_job *j, const struct cmd_streams_group *group)
 	return 0;
 }
 
+static int
+json_group(struct cmd_groups_job *j, const struct cmd_streams_group *group)
+{
+	const group_t *g = group->told;
+	int rc = 0;
+
+	cmd_groups_json_open(&j->c, &(struct cmd_group){.id = g->group_id, .state = g->group_state,
+	    .assignor = g->assignor_name, .coordinator = group->coordinator, .epoch = g->group_epoch,
+	    .target_epoch = g->assignment_epoch, .members = (uint32_t)g->members.len});
+	cmd_out_known("topology_epoch", g->topology->epoch);
+	if (cmd_given(j->a, "topology"))
+		rc = topology(j, group);
+	else if (cmd_given(j->a, "members"))
+		json_members(g);
+	else if (!cmd_given(j->a, "state"))
+		rc = offsets(j, group);
+	cmd_out_end();
+	return rc;
+}
+
 int
 cmd_streams_describe(struct cmd_groups_job *j)
 {
@@ -327,10 +449,12 @@ cmd_streams_describe(struct cmd_groups_job *j)
 	struct cmd_streams_group g;
 	int rc = 0;
 
+	cmd_out_array("groups");
 	for (uint32_t i = 0; i < j->ids && (rc == 0 || drawing); i++) {
 		if (!ask(&j->c, j->id[i], drawing, &g))
 			return cmd_groups_failed(j, 1);
-		rc |= one(j, &g);
+		rc |= cmd_out_json() ? json_group(j, &g) : one(j, &g);
 	}
+	cmd_out_end();
 	return rc;
 }

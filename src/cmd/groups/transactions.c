@@ -29,6 +29,7 @@ static const struct cmd_opt opts[] = {
         "Properties file with client configs, such as TLS and SASL settings."},
     {"version", CMD_FLAG, 0, 'v', 0, NULL, NULL,
 	"Print the Kafka version that this command is compatible with."},
+    CMD_JSON_OPTION(1 << ACT_LIST | 1 << ACT_DESCRIBE | 1 << ACT_PRODUCERS | 1 << ACT_HANGING),
     {"duration-filter", CMD_LONG, 0, 0, 1 << ACT_LIST, "DURATION_FILTER", NULL,
 	"Only transactions that have been open for more than this many milliseconds. A negative value lists all."},
     {"transactional-id-pattern", CMD_TEXT, 0, 0, 1 << ACT_LIST, "TRANSACTIONAL_ID_PATTERN", NULL,
@@ -136,7 +137,7 @@ list(struct cmd_txn_job *j)
 	cmd_table_begin(&t, &j->c.arena, names);
 	for (uint32_t i = 0; i < n; i++) {
 		cmd_table_put(&t, "%.*s", x[i].id.len, x[i].id.at);
-		cmd_table_put(&t, "%d", x[i].coordinator);
+		cmd_table_number(&t, x[i].coordinator, NULL);
 		cmd_table_number(&t, x[i].producer, NULL);
 		cmd_table_put(&t, "%.*s", x[i].state.len, x[i].state.at);
 	}
@@ -174,6 +175,21 @@ cmd_txn_describe(struct cmd_txn_job *j, struct rk_str id, int32_t *coordinator,
 	    id.len, id.at);
 }
 
+static void
+json_partitions(struct cmd_table *t, const struct kp_describe_transactions_res_transaction_states *d)
+{
+	cmd_table_key(t);
+	cmd_out_array(NULL);
+	for (int32_t i = 0; i < d->topics.len; i++)
+		for (int32_t k = 0; k < d->topics.at[i].partitions.len; k++) {
+			cmd_out_object(NULL);
+			cmd_out_str("topic", d->topics.at[i].topic);
+			cmd_out_int("partition", d->topics.at[i].partitions.at[k]);
+			cmd_out_end();
+		}
+	cmd_out_end();
+}
+
 static int
 describe(struct cmd_txn_job *j)
 {
@@ -197,7 +213,7 @@ describe(struct cmd_txn_job *j)
 			    d.topics.at[i].topic.at, d.topics.at[i].partitions.at[k])
 				    .at;
 	cmd_table_begin(&t, &j->c.arena, names);
-	cmd_table_put(&t, "%d", node);
+	cmd_table_number(&t, node, NULL);
 	cmd_table_put(&t, "%.*s", d.transactional_id.len, d.transactional_id.at);
 	cmd_table_number(&t, d.producer_id, NULL);
 	cmd_table_number(&t, d.producer_epoch, NULL);
@@ -205,10 +221,13 @@ describe(struct cmd_txn_job *j)
 	cmd_table_number(&t, d.transaction_timeout_ms, NULL);
 	cmd_table_number(&t, d.transaction_start_time_ms, "None");
 	if (d.transaction_start_time_ms < 0)
-		cmd_table_put(&t, "None");
+		cmd_table_number(&t, -1, "None");
 	else
 		cmd_table_number(&t, cmd_perf_wall_ms() - d.transaction_start_time_ms, NULL);
-	cmd_table_put(&t, "%s", parts == NULL ? "" : parts);
+	if (cmd_out_json())
+		json_partitions(&t, &d);
+	else
+		cmd_table_put(&t, "%s", parts == NULL ? "" : parts);
 	cmd_table_print(&t);
 	return 0;
 }
@@ -497,7 +516,9 @@ run(struct cmd_args *a)
 		return cmd_say("Failed to load admin client properties: %s. " MORE, config);
 	if (!cmd_client_start(&j.c, a))
 		return 1;
+	cmd_out_array(a->act == ACT_PRODUCERS ? "producers" : "transactions");
 	rc = act[a->act](&j);
+	cmd_out_end();
 	cmd_view_free(&j.view);
 	cmd_client_close(&j.c);
 	return rc;

@@ -1,5 +1,6 @@
 /* acls.c - rookery acls: ACLs are listed, added and removed, in the words of kafka-acls. */
 #include "src/cmd/security/acls.h"
+#include "src/cmd/json_out.h"
 #include "protocol/gen/create_acls.h"
 #include "protocol/gen/delete_acls.h"
 #include "protocol/gen/describe_acls.h"
@@ -41,6 +42,7 @@ static const struct cmd_opt opts[] = {
     {"idempotent", CMD_FLAG, 0, 0, 0, NULL, NULL,
 	"With --producer: also select IdempotentWrite on the cluster. Idempotent producers older than 3.0 need it if "
 	"they have no transactional ID."},
+    CMD_JSON_OPTION_WITH("--list or --explain"),
     {"list", CMD_FLAG, 0, 0, 0, NULL, NULL,
 	"List the ACLs of the selected resources, or all ACLs."},
     {"operation", CMD_TEXT, CMD_REPEAT, 0, 0, NULL, "All",
@@ -115,6 +117,24 @@ cmd_acls_entry(struct cmd_acls_job *j, const struct access_acl *a)
 	    a->principal.at, a->host.len, a->host.at, cmd_acls_op(j, a->op),
 	    a->permission == ACCESS_DENY ? "DENY" : "ALLOW")
 	    .at;
+}
+
+void
+cmd_acls_json(struct cmd_acls_job *j, const char *name, const struct access_acl *a)
+{
+	if (a == NULL) {
+		cmd_out_text(name, NULL);
+		return;
+	}
+	cmd_out_object(name);
+	cmd_out_text("resource_type", cmd_acls_kind(j, (int8_t)a->kind));
+	cmd_out_str("resource_name", a->name);
+	cmd_out_text("pattern_type", cmd_acls_patterns[a->pattern < rk_countof(cmd_acls_patterns) ? a->pattern : 0]);
+	cmd_out_str("principal", a->principal);
+	cmd_out_str("host", a->host);
+	cmd_out_text("operation", cmd_acls_op(j, a->op));
+	cmd_out_text("permission_type", a->permission == ACCESS_DENY ? "DENY" : "ALLOW");
+	cmd_out_end();
 }
 
 /* What Kafka's command says when something goes wrong on the way. */
@@ -335,6 +355,10 @@ print_all(struct cmd_acls_job *j, const struct access_acl *a, uint32_t count, co
 		struct cmd_thing t = {(int8_t)a[i].kind, (int8_t)a[i].pattern, a[i].name};
 		if (who != NULL && !rk_str_is(a[i].principal, who))
 			continue;
+		if (cmd_out_json()) {
+			cmd_acls_json(j, NULL, &a[i]);
+			continue;
+		}
 		if (on.kind == 0 || !cmd_acls_same(&on, &t))
 			printf("%sCurrent ACLs for resource `%s`:\n", on.kind == 0 ? "" : "\n",
 			    cmd_acls_thing(j, &t));
@@ -363,14 +387,16 @@ list(struct cmd_acls_job *j)
 		if (j->failed)
 			return 1;
 	}
+	cmd_out_array("acls");
 	for (uint32_t p = 0; p == 0 || who != NULL; who = cmd_nth(j->a, "principal", ++p)) {
-		if (who != NULL)
+		if (who != NULL && !cmd_out_json())
 			printf("ACLs for principal `%s`\n", who);
 		for (uint32_t i = 0; i < n; i++)
 			print_all(j, found[i], count[i], who);
 		if (who == NULL)
 			break;
 	}
+	cmd_out_end();
 	return 0;
 }
 

@@ -37,6 +37,7 @@ const char *cmd_acls_thing(struct cmd_acls_job *, const struct cmd_thing *);
 const char *cmd_acls_entry(struct cmd_acls_job *, const struct access_acl *);
 const char *cmd_acls_op(struct cmd_acls_job *, int op);
 const char *cmd_acls_kind(struct cmd_acls_job *, int8_t kind);
+void cmd_acls_json(struct cmd_acls_job *, const char *name, const struct access_acl *); /* NULL becomes null. */
 extern const char *const cmd_acls_patterns[5];
 /* All that a resource, as a filter, finds, in the cluster's order; id is not set. */
 struct access_acl *cmd_acls_find(struct cmd_acls_job *, const struct cmd_thing *, uint32_t *count);

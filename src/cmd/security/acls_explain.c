@@ -3,6 +3,7 @@
  * What only the nodes' files say is named, not guessed: super.users and
  * allow.everyone.if.no.acl.found. */
 #include "base/formats/escape.h"
+#include "src/cmd/json_out.h"
 #include "src/cmd/security/acls.h"
 
 struct question {
@@ -113,13 +114,19 @@ cmd_acls_explain(struct cmd_acls_job *j)
 	struct access_verdict v =
 	    access_judge(b, who, q.op, (enum access_kind)q.on->kind, q.on->name);
 	bool may = v.allowed && v.cause == ACCESS_BY_ACL;
-	printf("%s %s %s the %s %.*s%s%s.\n", q.who, may ? "may" : "may not",
-	    access_op_name((int)q.op), access_kind_name(q.on->kind), q.on->name.len, q.on->name.at,
-	    q.from == NULL ? "" : " from ", q.from == NULL ? "" : q.from);
-	print_reason(&q, &v);
-	print_hosts(&q, found, count);
-	if (!may)
-		puts("Principals in super.users are allowed regardless of ACLs.");
+	if (cmd_out_json()) {
+		cmd_out_bool("allowed", may);
+		cmd_acls_json(j, "acl", v.cause == ACCESS_BY_ACL ? v.by : NULL);
+		cmd_out_keep();
+	} else {
+		printf("%s %s %s the %s %.*s%s%s.\n", q.who, may ? "may" : "may not",
+		    access_op_name((int)q.op), access_kind_name(q.on->kind), q.on->name.len, q.on->name.at,
+		    q.from == NULL ? "" : " from ", q.from == NULL ? "" : q.from);
+		print_reason(&q, &v);
+		print_hosts(&q, found, count);
+		if (!may)
+			puts("Principals in super.users are allowed regardless of ACLs.");
+	}
 	access_who_drop(who);
 	access_book_free(b);
 	return may ? 0 : 1;

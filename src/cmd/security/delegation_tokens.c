@@ -6,6 +6,7 @@
 #include "protocol/gen/expire_delegation_token.h"
 #include "protocol/gen/renew_delegation_token.h"
 #include "src/cmd/client/client.h"
+#include "src/cmd/json_out.h"
 
 static const struct cmd_opt opts[] = {
     {"bootstrap-server", CMD_TEXT, CMD_REQUIRED, 0, 0, "server to connect to", NULL,
@@ -20,6 +21,7 @@ static const struct cmd_opt opts[] = {
     {"expiry-time-period", CMD_LONG, 0, 0, 0, NULL, NULL,
         "Milliseconds from now until the token expires; -1 expires it immediately."},
     {"hmac", CMD_TEXT, 0, 0, 0, NULL, NULL, "The token's HMAC (its secret), as printed by --create and --describe."},
+    CMD_JSON_OPTION_WITH("--describe"),
     {"max-life-time-period", CMD_LONG, 0, 0, 0, NULL, NULL,
 	"The token's maximum lifetime in milliseconds; it cannot be renewed beyond that. -1 uses the broker's "
 	"delegation.token.max.lifetime.ms, which is also the upper limit."},
@@ -220,6 +222,27 @@ print_token(struct job *j, const struct kp_describe_delegation_token_res_tokens 
 	    date(t->max_timestamp, last));
 }
 
+static void
+json_token(struct job *j, const struct kp_describe_delegation_token_res_tokens *t)
+{
+	const char *owner = text_of(j, t->principal_type, t->principal_name);
+
+	cmd_out_object(NULL);
+	cmd_out_str("token_id", t->token_id);
+	cmd_out_str("hmac", rk_base64(t->hmac, &j->c.arena));
+	cmd_out_text("owner", owner);
+	cmd_out_text("requester",
+	    j->c.version < 3 ? owner : text_of(j, t->token_requester_principal_type, t->token_requester_principal_name));
+	cmd_out_array("renewers");
+	for (int32_t i = 0; i < t->renewers.len; i++)
+		cmd_out_text(NULL, text_of(j, t->renewers.at[i].principal_type, t->renewers.at[i].principal_name));
+	cmd_out_end();
+	cmd_out_int("issue_timestamp", t->issue_timestamp);
+	cmd_out_int("expiry_timestamp", t->expiry_timestamp);
+	cmd_out_int("max_timestamp", t->max_timestamp);
+	cmd_out_end();
+}
+
 static int
 describe(struct job *j)
 {
@@ -229,9 +252,9 @@ describe(struct job *j)
 
 	if (!people(j, "owner-principal", &owners))
 		return 1;
-	if (owners.len == 0)
+	if (!cmd_out_json() && owners.len == 0)
 		puts("Calling describe token operation for current user.");
-	else
+	else if (!cmd_out_json())
 		printf("Calling describe token operation for owners: %s\n", owners.text);
 	if (owners.len > 0) {
 		q.owners.at = rk_arena_get(&j->c.arena, (size_t)owners.len, sizeof *q.owners.at);
@@ -243,6 +266,13 @@ describe(struct job *j)
 	}
 	if (!cmd_client_call(&j->c, CMD_ANY, KP_DESCRIBE_DELEGATION_TOKEN, &q, &r) || !good(j, r.error_code))
 		return failed(j);
+	if (cmd_out_json()) {
+		cmd_out_array("tokens");
+		for (int32_t i = 0; i < r.tokens.len; i++)
+			json_token(j, &r.tokens.at[i]);
+		cmd_out_end();
+		return 0;
+	}
 	printf("Total number of tokens : %" PRId32, r.tokens.len);
 	head();
 	for (int32_t i = 0; i < r.tokens.len; i++)

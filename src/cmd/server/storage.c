@@ -7,6 +7,7 @@
 #include "src/cmd/conf.h"
 #include "src/cmd/server/format.h"
 #include "src/cmd/posix.h"
+#include "src/cmd/json_out.h"
 #include <sys/stat.h>
 
 enum { ACT_INFO, ACT_FORMAT, ACT_MAPPING, ACT_DEPENDENCIES, ACT_UUID, ACT_INSPECT, ACT_GIVE_BACK };
@@ -50,6 +51,7 @@ static const struct cmd_opt opts[] = {
 	"The metadata version that determines the initial feature levels, from 3.3-IV3 to 4.4-IV2 (the default)."},
     {"feature", CMD_TEXT, CMD_REPEAT, 'f', IN_FORMAT | IN_DEPENDENCIES, "FEATURE", NULL,
 	"A feature and its level, such as kraft.version=1. Can be repeated."},
+    CMD_JSON_OPTION(IN_INFO | IN_MAPPING),
     {"standalone", CMD_FLAG, 0, 's', IN_FORMAT, NULL, NULL,
 	"Make this controller the only voter of a new dynamic quorum. Set controller.quorum.bootstrap.servers, not "
 	"controller.quorum.voters."},
@@ -153,12 +155,15 @@ print_metadata(struct cmd_props *p, struct problems *bad)
 	    cmd_props_get(p, "version") != NULL && strcmp(cmd_props_get(p, "version"), "1") == 0;
 
 	if (!v1) {
-		printf("Found metadata: {version=0}\n\n");
+		if (!cmd_out_json())
+			printf("Found metadata: {version=0}\n\n");
 		problem(bad, "The kafka configuration file appears to be for a cluster in KRaft "
 			     "mode, but the directories are "
 			     "formatted for legacy mode.");
 		return;
 	}
+	if (cmd_out_json())
+		return;
 	qsort(p->at, p->count, sizeof *p->at, by_key);
 	printf("Found metadata: {");
 	for (uint32_t i = 0; i < p->count; i++)
@@ -167,14 +172,28 @@ print_metadata(struct cmd_props *p, struct problems *bad)
 }
 
 static void
-print_list(const char *one, const char *many, const struct problems *p)
+print_list(const char *key, const char *one, const char *many, const struct problems *p)
 {
-	if (p->count == 0)
+	cmd_out_array(key);
+	for (uint32_t i = 0; i < p->count; i++)
+		cmd_out_text(NULL, p->text[i]);
+	cmd_out_end();
+	if (p->count == 0 || cmd_out_json())
 		return;
 	printf("%s\n", p->count == 1 ? one : many);
 	for (uint32_t i = 0; i < p->count; i++)
 		printf("  %s\n", p->text[i]);
 	printf("\n");
+}
+
+static void
+json_identity(const struct cmd_props *meta)
+{
+	int64_t node_id;
+
+	cmd_out_text("cluster_id", cmd_props_get(meta, "cluster.id"));
+	cmd_out_known("node_id", rk_str_int(rk_str_of(cmd_props_get(meta, "node.id")), &node_id) ? node_id : -1);
+	cmd_out_text("directory_id", cmd_props_get(meta, "directory.id"));
 }
 
 static int
@@ -206,10 +225,12 @@ info(struct cmd_format *f)
 		else
 			cmd_props_free(&p);
 	}
-	print_list("Found log directory:", "Found log directories:", found);
+	print_list("log_dirs", "Found log directory:", "Found log directories:", found);
 	if (any)
 		print_metadata(&first, bad);
-	print_list("Found problem:", "Found problems:", bad);
+	print_list("problems", "Found problem:", "Found problems:", bad);
+	json_identity(&first);
+	cmd_out_keep();
 	int rc = bad->count > 0;
 	cmd_props_free(&first);
 	rk_mem_put(found);
@@ -258,6 +279,15 @@ cmd_features_mapping(const char *name)
 
 	if (level == 0)
 		return unknown_version(name, true);
+	if (cmd_out_json()) {
+		cmd_out_text("release_version", unstable ? name : meta_version_name(level));
+		cmd_out_object("features");
+		cmd_out_int("metadata.version", level);
+		for (uint32_t i = 0; i < rk_countof(feature); i++)
+			cmd_out_int(feature[i], meta_default_level(feature[i], level));
+		cmd_out_end();
+		return 0;
+	}
 	printf("metadata.version=%d (%s)\n", level, name == NULL ? meta_version_name(level) : name);
 	for (uint32_t i = 0; i < rk_countof(feature); i++)
 		printf("%s=%d\n", feature[i], meta_default_level(feature[i], level));
