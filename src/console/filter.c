@@ -9,25 +9,37 @@ typedef uint8_t block __attribute__((vector_size(BLOCK)));
 
 /* --- matching */
 
-/* Advances pos over blocks in which no match can start, judging by the pattern's first and last byte. Setting CASE_BIT
- * on both sides admits more candidates than case folding does, and never fewer. */
-static int64_t
-skip_blocks(const struct page_pattern *p, const uint8_t *s, int64_t pos, int64_t len)
+/* Setting CASE_BIT on both sides admits more bytes than case folding does, and never fewer. */
+static inline block
+resembles(const uint8_t *s, uint8_t c)
 {
-	const uint8_t first = p->bytes[0] | CASE_BIT, last = p->bytes[p->len - 1] | CASE_BIT;
-	const block firsts = (block){ 0 } + first, lasts = (block){ 0 } + last;
+	block bytes;
 
-	for (; pos + p->len - 1 + BLOCK <= len; pos += BLOCK) {
-		block heads, tails;
+	memcpy(&bytes, s, BLOCK);
+	return (block)((bytes | CASE_BIT) == (block){ 0 } + (uint8_t)(c | CASE_BIT));
+}
+
+/* The first position from pos to last_start at which the pattern could start, judging by three of its bytes; or -1. */
+static int64_t
+next_candidate(const struct page_pattern *p, const uint8_t *s, int64_t pos, int64_t last_start)
+{
+	const int32_t middle = p->len / 2, last = p->len - 1;
+
+	for (; pos + BLOCK - 1 <= last_start; pos += BLOCK) {
+		block found = resembles(s + pos, p->bytes[0]) & resembles(s + pos + middle, p->bytes[middle])
+		    & resembles(s + pos + last, p->bytes[last]);
 		uint64_t any[2];
-		memcpy(&heads, s + pos, BLOCK);
-		memcpy(&tails, s + pos + p->len - 1, BLOCK);
-		block candidates = (block)(((heads | CASE_BIT) == firsts) & ((tails | CASE_BIT) == lasts));
-		memcpy(any, &candidates, BLOCK);
-		if ((any[0] | any[1]) != 0)
-			break;
+		memcpy(any, &found, BLOCK);
+		if ((any[0] | any[1]) == 0)
+			continue;
+		for (int i = 0;; i++)
+			if (found[i] != 0)
+				return pos + i;
 	}
-	return pos;
+	for (; pos <= last_start; pos++)
+		if ((s[pos] | CASE_BIT) == (p->bytes[0] | CASE_BIT))
+			return pos;
+	return -1;
 }
 
 static bool
@@ -36,19 +48,17 @@ contains(const struct page_filter *f, const struct page_pattern *p, struct rk_st
 	const uint8_t *s = (const uint8_t *)text.at;
 	int32_t matched = 0;
 
-	if (p->len <= 0 || text.len < p->len)
+	if (p->len <= 0)
 		return text.len >= p->len; /* a null text has the length -1, as an absent pattern has */
-	for (int64_t pos = 0; pos < text.len;) {
-		if (matched == 0)
-			pos = skip_blocks(p, s, pos, text.len);
-		for (int64_t end = rk_min(pos + BLOCK, text.len); pos < end; pos++) {
-			uint8_t c = f->fold[s[pos]];
-			while (matched > 0 && p->bytes[matched] != c)
-				matched = p->border[matched - 1];
-			matched += p->bytes[matched] == c;
-			if (matched == p->len)
-				return true;
-		}
+	for (int64_t pos = 0; pos < text.len; pos++) {
+		if (matched == 0 && (pos = next_candidate(p, s, pos, text.len - p->len)) < 0)
+			return false;
+		uint8_t c = f->fold[s[pos]];
+		while (matched > 0 && p->bytes[matched] != c)
+			matched = p->border[matched - 1];
+		matched += p->bytes[matched] == c;
+		if (matched == p->len)
+			return true;
 	}
 	return false;
 }

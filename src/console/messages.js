@@ -185,14 +185,14 @@ async function load(t, q, before) {
 
 const foldCase = text => text.replace(/[A-Z]+/g, letters => letters.toLowerCase()); // as the node does
 
-// The part of a key or value around the first occurrence of the pattern.
-function excerpt(field, pattern, filter) {
+// The part of a key or value around the first occurrence of the pattern. The column has about width characters.
+function excerpt(field, pattern, filter, width) {
 	const text = pattern && field?.bytes ? decoded(field).text : undefined;
 	if (text !== undefined)
 		field.match ??= filter.match_case ? text.indexOf(pattern) : foldCase(text).indexOf(foldCase(pattern));
 	if (!(field?.match >= 0))
 		return brief(field);
-	const at = field.match, start = at > 30 ? at - 20 : 0, end = at + pattern.length;
+	const at = field.match, end = at + pattern.length, start = end > width ? Math.max(at - Math.floor(width / 3), 0) : 0;
 	return h('code', start > 0 && '…', text.slice(start, at), h('mark', text.slice(at, end)), text.slice(end, end + 200));
 }
 
@@ -202,8 +202,8 @@ function messageRows(r, id, { partition, filter }) {
 	const all = partition === 'all';
 	return [h('tr.record', { onclick: toggle }, all && h('td.n', r.partition),
 		h('td.n', h('button', { 'aria-expanded': String(opened.has(id)) }, r.offset)),
-		h('td.dim', time(r.timestamp)), h('td', !marker && excerpt(r.key, filter?.key, filter)),
-		h('td', marker ? tag(marker) : excerpt(r.value, filter?.text, filter)),
+		h('td.dim', time(r.timestamp)), h('td', !marker && excerpt(r.key, filter?.key, filter, 18)),
+		h('td', marker ? tag(marker) : excerpt(r.value, filter?.text, filter, 54)),
 		h('td', r.headers.slice(0, 4).map(([k, v], i) => [i > 0 && ', ', brief(k), '=', brief(v)]))),
 	opened.has(id) && h('tr.opened', h('td', { colspan: all ? 2 : 1 }), h('td', { colspan: 4 }, inFull('Key', r.key),
 		inFull('Value', r.value), r.headers.map(([k, v]) => inFull(['Header ', brief(k)], v)),

@@ -13,8 +13,8 @@ export class Scan {
 	rows = [];
 	dropped = 0; // rows that made room for later ones
 	scannedBytes = 0;
-	scannedRecords = 0;
 	skipped = { count: 0 }; // batches that cannot be read, and the text for the first
+	#records = 0; // scanned, without those of unfinished windows
 	#workers = 0;
 	#bytesMax;
 	#stop;
@@ -30,6 +30,10 @@ export class Scan {
 
 	get failed() {
 		return this.cursors.filter(c => c.error);
+	}
+
+	get scannedRecords() {
+		return this.cursors.flatMap(c => c.window?.steps ?? []).reduce((n, step) => n + step.scanned_records, this.#records);
 	}
 
 	get stopping() {
@@ -155,7 +159,7 @@ export class Scan {
 
 	// Counts a step whose result is kept.
 	#count(c, got) {
-		this.scannedRecords += got.scanned_records;
+		this.#records += got.scanned_records;
 		if (got.trouble && this.skipped.count++ === 0)
 			this.skipped.text = `The batch before offset ${got.next} of partition ${c.partition} was skipped: ${got.trouble}.`;
 	}
