@@ -133,11 +133,11 @@ class Machine:
             f.write(f"{self.name}# {script}{printed}\n")
         return process.returncode, printed
 
-    def run(self, block, before="", status=0):
+    def run(self, block, status=0):
         """Runs a block, checks its exit status and its output, and returns the output."""
         what, printed = f"{block.section}: on {self.name}: {block.text.splitlines()[0][:70]}", ""
         for part in filter(None, re.split(r"^(systemctl .*)\n", block.text, flags=re.M)):
-            code, output = self.systemctl(part) if part.startswith("systemctl ") else self.shell(before + part)
+            code, output = self.systemctl(part) if part.startswith("systemctl ") else self.shell(part)
             printed += output
             if code != status:
                 raise Failed(f"{what}: exit status {code}: {printed[-800:]}")
@@ -276,14 +276,11 @@ def wait_for_brokers(machine, options=""):
 
 def plain_cluster():
     nodes, laptop = prepared_nodes(), Machine("laptop")
-    (config,), (generate,) = take("1. Configure the nodes"), take("2. Generate the IDs")
-    (start,), (quorum, doctor) = take("3. Format and start the nodes"), take("4. Check the cluster")
-    (client,) = take("5. Connect a client")
-    ids = nodes[0].run(generate)
+    (generate,), (start,) = take("1. Generate the configuration"), take("2. Format and start the nodes")
+    (quorum, doctor), (client,) = take("3. Check the cluster"), take("4. Connect a client")
+    laptop.run(generate)
     for node in nodes:
-        text = config.text.replace("node.id=1", "node.id=" + node.name[-1])
-        node.configure(re.sub(r"advertised.listeners=.*", lambda line: line[0].replace("node1", node.name), text))
-        node.run(start, before=ids)
+        node.run(start)
     wait_for_brokers(laptop)
     for block in quorum, doctor, client:
         laptop.run(block)
