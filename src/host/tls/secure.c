@@ -111,7 +111,10 @@ warn(struct host_secured *one, int64_t wall_ms)
 	if (one->dials || one->tls->ends_s == 0 || days > SOON_DAYS || one->warned_day == today)
 		return;
 	one->warned_day = today;
-	if (days < 0)
+	if (days < 0 && days > -1)
+		rk_say(RK_ERROR, "The certificate of listener %s expired less than a day ago, and clients reject it. Put a new "
+		    "certificate in the key store; it is reloaded within a minute.", one->listener);
+	else if (days < 0)
 		rk_say(RK_ERROR, "The certificate of listener %s expired %.0f days ago, and clients reject it. Put a new certificate "
 		    "in the key store; it is reloaded within a minute.", one->listener, -days);
 	else
@@ -334,8 +337,12 @@ host_secure_look(struct host_world *w)
 		return;
 	s->look_ms = w->now_ms + LOOK_MS;
 	s->changes = w->opt.conf->changes;
-	for (uint32_t i = 0; i < s->count; i++)
+	for (uint32_t i = 0; i < s->count; i++) {
 		look(&s->at[i], w->opt.conf, w->wall_ms, &to);
+		int64_t left_ms = (s->at[i].tls->ends_s + 1) * 1000 - w->wall_ms; /* an expiry is logged when it happens */
+		if (left_ms > 0)
+			s->look_ms = rk_min(s->look_ms, w->now_ms + left_ms);
+	}
 }
 
 int64_t
