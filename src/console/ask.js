@@ -2,36 +2,88 @@
 //
 // No request names more than some hundred things, so that no broker is busy with one for long.
 
-const NAMED = 200, PAGE = 1000;
+const NAMED = 200, PAGE = 1000, BODY_MAX = 128 * 1024;
 export const EARLIEST = -2, LATEST = -1;
 export const TOPIC = 2, BROKER = 4, GROUP = 32; // kinds of things that have configs
 export const sum = (all, of) => all.reduce((n, x) => n + of(x), 0);
 
-export async function post(what, body = {}) {
+// An error is marked as unreachable if it says nothing about the data that was requested.
+const unreachable = (text, status) => Object.assign(new Error(text), { unreachable: true, status });
+
+export async function post(what, body = {}, signal = undefined) {
 	const headers = { 'Content-Type': 'application/json' };
 	if (sessionStorage.session)
 		headers.Authorization = 'Bearer ' + sessionStorage.session;
 	let got, answer;
 	try {
-		got = await fetch('ask/' + what, { method: 'POST', headers, body: JSON.stringify(body) });
+		got = await fetch('ask/' + what, { method: 'POST', headers, body: JSON.stringify(body), signal });
 		answer = await got.json();
 	} catch {
-		throw new Error(got ? `The node responded with HTTP ${got.status} ${got.statusText}.` : 'The node is not responding.');
+		throw unreachable(got ? `The node responded with HTTP ${got.status} ${got.statusText}.` : 'The node is not responding.');
 	}
 	if (!got.ok)
-		throw Object.assign(new Error(answer.error), { status: got.status });
+		throw got.status >= 500 ? unreachable(answer.error, got.status) : Object.assign(new Error(answer.error), { status: got.status });
 	return answer;
 }
 
-const ask = (what, broker, request) => post(what, { broker, request });
+// Returns a function that runs tasks in order, at most that many at a time.
+export function limiter(free) {
+	const waiting = [];
+	return async task => {
+		if (free-- <= 0)
+			await new Promise(go => waiting.push(go));
+		try {
+			return await task();
+		} finally {
+			free++;
+			waiting.shift()?.();
+		}
+	};
+}
+
+// Requests to a hung broker must not take all of the browser's connections. So each broker gets two at a time, and
+// none while status.js reports it as down.
+const lanes = new Map();
+let entry, down = new Map();
+
+// Sets the broker for requests that any broker can serve, and the brokers that are down, each with its state.
+export function route(anyBroker, downBrokers) {
+	entry = anyBroker;
+	down = downBrokers;
+	for (const broker of down.keys()) {
+		lanes.get(broker)?.cancel.abort();
+		lanes.delete(broker);
+	}
+}
+
+export const isAboutDownBroker = message => down.has(Number(/^Cannot query broker (\d+):/.exec(message)?.[1]));
+
+export async function ask(what, named, request) {
+	const broker = named ?? entry, isDown = () => unreachable(`Cannot query broker ${broker}: ${down.get(broker) ?? 'not responding'}.`);
+	if (down.has(broker))
+		throw isDown();
+	const { run, cancel: { signal } } = lanes.get(broker) ?? lanes.set(broker, { run: limiter(2), cancel: new AbortController() }).get(broker);
+	const send = () => post(what, { broker, request }, signal).catch(error => Promise.reject(signal.aborted ? isDown() : error));
+	return named === undefined ? send() : run(send);
+}
+
+// Sends an action. It is never cancelled or repeated.
+export async function act(what, broker, request) {
+	const body = { broker: broker ?? entry, request };
+	if (new Blob([JSON.stringify(body)]).size > BODY_MAX)
+		throw new Error(`The request is larger than ${BODY_MAX / 1024} KiB, the limit of the web console. Nothing was changed.`);
+	return post(what, body).catch(error => Promise.reject(error.status ? error
+		: new Error(`${error.message} The change may have been made, so check before you try again.`)));
+}
 
 let errors;
+export const errorName = async code => (errors ??= await post('errors'))[code] ?? code;
+
 // Throws what an error code means.
 export async function good(part, what) {
 	if (!part.error_code)
 		return part;
-	errors ??= await post('errors');
-	const name = errors[part.error_code] ?? part.error_code;
+	const name = await errorName(part.error_code);
 	const denied = /AUTHORIZATION/.test(name);
 	throw Object.assign(new Error(denied ? `You are not authorized to view ${what} (${name}).` : `Cannot show ${what}: ${name}.`), { denied });
 }
@@ -41,7 +93,7 @@ function* slices(all, size) {
 		yield all.slice(i, i + size);
 }
 
-function grouped(all, keys) {
+export function grouped(all, keys) {
 	const by = new Map();
 	for (const x of all)
 		for (const key of [keys(x)].flat())
@@ -61,8 +113,9 @@ function atBrokers(things, brokers, size, troubles, one) {
 	}));
 }
 
-// How fast a number grows, from one look to the next; with the last rates, for a little chart.
+// How fast a number grows, from one look to the next.
 const past = new Map();
+export const forgetRates = () => past.clear();
 function pace(key, n) {
 	const now = performance.now(), was = past.get(key);
 	if (n === undefined || Number.isNaN(n))
@@ -70,18 +123,16 @@ function pace(key, n) {
 	if (was && now - was.at < 900)
 		return was;
 	const rate = was && now - was.at < 120000 ? Math.max(n - was.n, 0) * 1000 / (now - was.at) : undefined;
-	past.set(key, { n, at: now, rate, rates: rate === undefined ? [] : [...was.rates.slice(-29), rate] });
+	past.set(key, { n, at: now, rate });
 	return past.get(key);
 }
 
 // --- the cluster
 
+// From the node's own metadata, so it works while no broker responds.
 export async function cluster() {
-	const c = await good(await ask('DescribeCluster', undefined,
-		{ include_cluster_authorized_operations: true, include_fenced_brokers: true }), 'the cluster');
-	c.brokers.sort((a, b) => a.broker_id - b.broker_id);
-	return { id: c.cluster_id, brokers: c.brokers, alive: c.brokers.filter(b => !b.is_fenced).map(b => b.broker_id),
-		described: (c.cluster_authorized_operations & 1 << 8) !== 0 };
+	const c = await post('cluster');
+	return { ...c, alive: c.brokers.filter(b => !b.is_fenced).map(b => b.broker_id) };
 }
 
 export async function quorum() {

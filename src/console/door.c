@@ -72,6 +72,15 @@ own_name(const struct conf *c, const char *host)
 }
 
 const char *
+page_door_foreign_name(const struct page *p, const struct page_question *q)
+{
+	if (!conf_logs_in(listener_of(p)) && q->host != NULL && !own_name(p->conf, q->host))
+		return "The host name in the URL is not allowed for this node. Use its IP address, or add the name to "
+		    "rookery.page.names.";
+	return NULL;
+}
+
+const char *
 page_door_bars(const struct page *p, const struct page_question *q)
 {
 	const struct conf_listener *l = listener_of(p);
@@ -84,10 +93,7 @@ page_door_bars(const struct page *p, const struct page_question *q)
 	if (l->protocol != CONF_PLAINTEXT && !loopback(q->peer))
 		return "This cluster is secured, so plain HTTP is allowed only from the node's own machine. Open the address "
 		    "in rookery.page.https, or use an SSH tunnel (ssh -L).";
-	if (!conf_logs_in(l) && q->host != NULL && !own_name(p->conf, q->host))
-		return "The host name in the URL is not allowed for this node. Use its IP address, or add the name to "
-		    "rookery.page.names.";
-	return NULL;
+	return page_door_foreign_name(p, q);
 }
 
 /* --- sessions */

@@ -42,6 +42,16 @@ struct page_call {
 /* --- page.c: both end the call */
 void page_answer(struct page_call *, int status); /* with its out */
 void page_refuse(struct page_call *, int status, const char *fmt, ...) rk_format(3, 4);
+/* Reads the call's broker from the query, and counts the call against the limit. False: the call has been refused. */
+bool page_admit(struct page_call *, const struct rk_json *);
+
+/* --- action.c */
+const struct node_visit_api *page_action_named(const char *); /* NULL: it is not an action */
+void page_action(struct page_call *, const struct page_question *, const struct access_who *, const struct rk_json *);
+
+/* --- status.c */
+void page_status_cluster(struct page_call *, const struct access_who *);
+void page_status_probe(struct page_call *, const struct access_who *, const struct rk_json *);
 
 /* --- fetch.c */
 /* Turns the request into a consumer's bounded Fetch, and sets the call's scan. Returns NULL, or what is invalid. */
@@ -51,6 +61,8 @@ void page_fetch_print(struct page_call *); /* converts res to out; on a worker *
 /* --- door.c */
 /* Why this question gets no answer, whoever asks it; NULL: it may. */
 const char *page_door_bars(const struct page *, const struct page_question *);
+/* The same for the host name alone. It matters where no login is needed, because of DNS rebinding. */
+const char *page_door_foreign_name(const struct page *, const struct page_question *);
 /* Held once; NULL: nobody, until a login. */
 struct access_who *page_door_who(struct page *, const struct page_question *, struct rk_arena *);
 void page_door_login(struct page_call *, const struct page_question *, const struct rk_json *); /* ends the call */

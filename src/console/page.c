@@ -129,17 +129,34 @@ number_of(const struct rk_json *j, const char *name, int64_t least, int64_t most
 	return m == NULL || (m->kind == RK_JSON_NUMBER && rk_str_int(m->text, n) && *n >= least && *n <= most);
 }
 
+bool
+page_admit(struct page_call *c, const struct rk_json *j)
+{
+	bool search = c->scan.filter != NULL;
+	int64_t broker = -1;
+
+	if (!number_of(j, "broker", 0, INT32_MAX, &broker)) {
+		page_refuse(c, 400, "Invalid request: broker must be a broker ID.");
+		return false;
+	}
+	if (search ? c->page->searches == SEARCHES_MAX : c->page->asks == ASKS_MAX) {
+		page_refuse(c, 503, "Too many web console requests are in progress on this node. Try again.");
+		return false;
+	}
+	++*(c->counted = search ? &c->page->searches : &c->page->asks);
+	c->broker = (int32_t)broker;
+	return true;
+}
+
 static void
 ask(struct page_call *c, const char *name, const struct access_who *who, const struct rk_json *j)
 {
 	const struct node_visit_api *row = node_visit_apis, *end = row + node_visit_apis_count;
-	int64_t broker = -1;
 
 	while (row < end && strcmp(kp_api(row->key)->name, name) != 0)
 		row++;
 	if (row == end) {
-		page_refuse(c, 404, "%.80s is not available: the web console supports only certain read-only requests.",
-		    name);
+		page_refuse(c, 404, "%.80s is not available: the web console supports only certain requests.", name);
 		return;
 	}
 	c->api = kp_api(row->key);
@@ -147,19 +164,12 @@ ask(struct page_call *c, const char *name, const struct access_who *who, const s
 	struct rk_str bad = page_message(c->api->req, row->min, row->max, rk_json_get(j, "request"), &c->arena, req);
 	if (bad.len < 0 && row->key == KP_FETCH)
 		bad = rk_str_of(page_fetch_prepare(c, req, j));
-	if (!number_of(j, "broker", 0, INT32_MAX, &broker))
-		bad = rk_lit("broker must be a broker ID");
 	if (bad.len >= 0) {
 		page_refuse(c, 400, "Invalid %s request: %.*s.", name, bad.len, bad.at);
 		return;
 	}
-	bool search = c->scan.filter != NULL;
-	if (search ? c->page->searches == SEARCHES_MAX : c->page->asks == ASKS_MAX) {
-		page_refuse(c, 503, "Too many web console requests are in progress on this node. Try again.");
+	if (!page_admit(c, j))
 		return;
-	}
-	++*(c->counted = search ? &c->page->searches : &c->page->asks);
-	c->broker = (int32_t)broker;
 	c->visit.done = answered;
 	const char *why = node_visit_ask(c->page->visits, &c->visit, who, c->broker, row, req, &c->arena);
 	if (why != NULL)
@@ -179,11 +189,10 @@ hello(struct page_call *c, const struct access_who *who)
 	rk_out_print(&c->out, "{\"logins\":%s,\"tokens\":%s", logins ? "true" : "false",
 	    logins && conf_listener_lists(p->conf, l, "sasl.enabled.mechanisms", "OAUTHBEARER") ? "true" : "false");
 	if (who != NULL) {
-		const char *why = node_why(p->node);
 		rk_out_print(&c->out, ",\"node\":%" PRId32 ",\"version\":\"" PACKAGE_VERSION "\",\"user\":", p->conf->node_id);
 		kp_print_text(who->user, &c->out);
-		rk_out_print(&c->out, ",\"not_ready\":");
-		kp_print_text(rk_str_of(why == NULL ? "" : why), &c->out);
+		rk_out_print(&c->out, ",\"actions\":%s,\"health\":", p->conf->rookery_page_actions ? "true" : "false");
+		node_visit_print_health(p->node, who, &c->out);
 	}
 	rk_out_print(&c->out, "}");
 	page_answer(c, 200);
@@ -220,6 +229,12 @@ route(struct page_call *c, const struct page_question *q, const struct access_wh
 		page_refuse(c, 400, "Invalid JSON: %s.", why);
 	} else if (strcmp(q->what, "login") == 0) {
 		page_door_login(c, q, j);
+	} else if (strcmp(q->what, "cluster") == 0) {
+		page_status_cluster(c, who);
+	} else if (strcmp(q->what, "probe") == 0) {
+		page_status_probe(c, who, j);
+	} else if (page_action_named(q->what) != NULL) {
+		page_action(c, q, who, j);
 	} else {
 		ask(c, q->what, who, j);
 	}

@@ -25,6 +25,7 @@ struct page_question { /* nothing of it is kept */
 	struct rk_str body;
 	const char *session; /* NULL: none is shown */
 	const char *host;    /* by which name it came: the header Host; NULL: none */
+	const char *origin, *fetch_site; /* the headers Origin and Sec-Fetch-Site; NULL: none */
 	const char *peer;    /* "127.0.0.1:51234" */
 	const char *subject; /* of its certificate; NULL: none */
 	bool tls;

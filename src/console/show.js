@@ -5,7 +5,7 @@ const ROWS = 50;
 // h('td.n.dim', { title: 'x' }, 'text', element, [more]); undefined, null and false are left out.
 export function h(what, ...inside) {
 	const [tag, ...classes] = what.split('.');
-	const e = /^(svg|polyline)$/.test(tag) ? document.createElementNS('http://www.w3.org/2000/svg', tag)
+	const e = /^(svg|polyline|polygon)$/.test(tag) ? document.createElementNS('http://www.w3.org/2000/svg', tag)
 		: document.createElement(tag);
 	e.classList.add(...classes.filter(c => c));
 	if (inside[0]?.constructor === Object)
@@ -95,15 +95,9 @@ export const tag = (text, mood = 'dim') => h('span.tag.' + mood, text);
 export const empty = text => h('p.empty', text);
 export const card = (id, title, tools, ...inside) => h('section', { id }, h('div.bar', h('h2', title), tools), inside);
 
-function chart(values) {
-	const top = Math.max(...values) || 1;
-	return h('svg', { viewBox: `0 0 ${values.length - 1} 1`, preserveAspectRatio: 'none' },
-		h('polyline', { points: values.map((v, i) => `${i},${1 - v / top}`).join(' ') }));
-}
-
-// Each is [label, value, { mood, rates }].
-export const tiles = (...all) => h('div.tiles', all.filter(x => x).map(([label, value, { mood, rates } = {}]) =>
-	h('div.tile', label, h('b', h('span.' + (mood ?? ''), value)), rates?.length > 1 && chart(rates))));
+// Each is [label, value, { mood }].
+export const tiles = (...all) => h('div.tiles', all.filter(x => x).map(([label, value, { mood } = {}]) =>
+	h('div.tile', label, h('b', h('span.' + (mood ?? ''), value)))));
 
 // A column is [title, cell of a row, classes, what it is sorted by]. all undefined: it has not come yet.
 export function table(columns, all, nothing) {

@@ -1,22 +1,33 @@
 // views.js - the views of the cluster, its brokers, topics and groups.
+import { topicActions, topicsActions } from './actions.js';
+import { addressesCard } from './addresses.js';
 import * as ask from './ask.js';
 import { sum } from './ask.js';
+import { charts, samples } from './charts.js';
 import { SELDOM_MS, brokerLink, cache, failed, needs, partsOf, slower, tabs, theCluster, theGroups, theTopics, topicTab,
 	topicTabs, view, want } from './frame.js';
+import { groupActions } from './reset.js';
 import { address, button, bytes, card, count, empty, h, known, link, matching, paged, pagedTable, rate, search, table,
 	tag, tiles } from './show.js';
+import { endpoint, interBroker, stateOf, stateTag } from './status.js';
 
 const FEW = 2000;
 const allMeasured = (c, all) => c && all && cache.get('topics').at && want('measured', () => ask.measured(all, c), slower(partsOf(all)));
 
 const offline = p => p.leader < 0, behind = p => p.isr.length < p.replicas.length;
-const health = parts => parts.some(offline) ? tag('offline', 'bad') : parts.some(behind) ? tag('under-replicated', 'warn')
-	: tag('in sync', 'good');
+// The metadata does not show a broker's failure until the controller has fenced it.
+const failing = id => stateOf(id).failing, doubtful = id => failing(id) || stateOf(id).pending;
+const health = parts => parts.some(offline) ? tag('offline', 'bad') : parts.some(p => failing(p.leader)) ? tag('leader unavailable', 'bad')
+	: parts.some(behind) ? tag('under-replicated', 'warn.current') : parts.some(p => p.isr.some(failing)) ? tag('replica unavailable', 'warn')
+		: parts.some(p => p.isr.some(doubtful)) ? tag('unknown') : tag('in sync', 'good.current');
+const alarm = (label, n, mood, unsure) => [label, n === 0 && unsure ? 'unknown' : count(n), { mood: (n > 0 ? mood : unsure ? 'dim' : '') + '.current' }];
+const heading = (title, actions) => h('div.heading', title, actions);
+const perSecond = n => bytes(n, '/s');
 
 // --- the cluster
 
 function diskRows(c, ids) {
-	return ids.filter(id => c.alive.includes(id)).flatMap(id => (want('disks ' + id, () => ask.disks(id), SELDOM_MS) ?? [])
+	return ids.filter(id => !stateOf(id).down).flatMap(id => (want('disks ' + id, () => ask.disks(id), SELDOM_MS) ?? [])
 		.map(d => ({ ...d, id })));
 }
 
@@ -35,6 +46,8 @@ function disksCard(c, ids) {
 function quorumCard(c) {
 	if (!c.described)
 		return card('quorum', 'Metadata quorum', null, needs('Describe on the cluster'));
+	if (cache.get('hello').value.health.stale)
+		return card('quorum', 'Metadata quorum', null, empty('This node is not in step with a leader of the quorum.'));
 	const q = want('quorum', ask.quorum), now = q?.current_voters.find(v => v.replica_id === q.leader_id)?.last_fetch_timestamp;
 	const role = v => v.replica_id === q.leader_id ? tag('leader', 'good') : tag(q.observers.includes(v) ? 'observer' : 'voter');
 	const heard = v => v.last_fetch_timestamp < 0 ? tag('never', 'warn')
@@ -66,19 +79,26 @@ function clusterView() {
 		return failed('cluster') || empty('Loading…');
 	const load = loadOf(parts ?? []), m = parts?.length <= FEW ? allMeasured(c, all) : undefined;
 	const busy = m?.list.filter(t => t.pace.rate > 0).sort((a, b) => b.pace.rate - a.pace.rate);
-	const alarm = (label, n, mood) => [label, count(n), { mood: n > 0 ? mood : undefined }];
+	const serving = c.alive.filter(id => !failing(id)).length, groups = theGroups(c);
+	const total = of => m.troubles.length === 0 && m.list.some(t => known(of(t))) ? sum(m.list, t => of(t) ?? 0) : undefined;
 	return [h('h1', 'Cluster', h('small', c.id)),
-		tiles(['Brokers', `${c.alive.length} of ${c.brokers.length}`, { mood: c.alive.length < c.brokers.length ? 'bad' : undefined }],
-			['Topics', count(all?.length)], ['Partitions', count(parts?.length)],
-			alarm('Under-replicated', parts?.filter(behind).length, 'warn'), alarm('Offline', parts?.filter(offline).length, 'bad'),
-			['Groups', count(theGroups(c)?.list.length)], m && ['Messages/s', rate(m.list.some(t => known(t.pace.rate)) ? sum(busy, t => t.pace.rate) : undefined)]),
+		tiles(['Brokers', c.alive.some(id => stateOf(id).pending) ? 'unknown' : `${serving} of ${c.brokers.length}`,
+			{ mood: (serving < c.brokers.length ? 'bad' : '') + '.current' }],
+		['Topics', count(all?.length)], ['Partitions', count(parts?.length)],
+		alarm('Under-replicated', parts?.filter(behind).length, 'warn', parts?.some(p => p.isr.some(doubtful))),
+		alarm('Offline', parts?.filter(offline).length, 'bad', parts?.some(p => p.leader >= 0 && doubtful(p.leader))),
+		['Groups', count(groups?.troubles.length ? undefined : groups?.list.length), { mood: 'current' }],
+		m && ['Messages/s', rate(total(t => t.pace.rate)), { mood: 'current' }]),
 		card('brokers', 'Brokers', null, table([
-			['Broker', b => brokerLink(b.broker_id)], ['State', b => b.is_fenced ? tag('fenced', 'bad') : tag('serving', 'good')],
-			['Inter-broker address', b => `${b.host}:${b.port}`], ['Rack', b => b.rack ?? '–'],
+			['Broker', b => brokerLink(b.broker_id)], ['State', b => stateTag(b.broker_id)],
+			['Inter-broker address', b => endpoint(interBroker(b))], ['Rack', b => b.rack || '–'],
 			['Leaders', b => count(parts && load(b.broker_id).leads), 'n'], ['Replicas', b => count(parts && load(b.broker_id).has), 'n'],
-			['Out of sync', b => h('span' + (load(b.broker_id).lags ? '.warn' : ''), count(parts && load(b.broker_id).lags)), 'n'],
+			['Out of sync', b => h('span.current' + (load(b.broker_id).lags ? '.warn' : ''),
+				failing(b.broker_id) && !load(b.broker_id).lags ? 'unknown' : count(parts && load(b.broker_id).lags)), 'n'],
 		], c.brokers)),
-		disksCard(c, c.alive), quorumCard(c),
+		h('div', m && charts(['throughput', 'Messages per second', samples('messages', m, total(t => t.pace.rate)), rate],
+			c.described && ['growth', 'Growth', samples('growth', m, total(t => t.growth.rate)), perSecond])),
+		addressesCard(c), disksCard(c, c.alive), quorumCard(c),
 		busy?.length > 0 && card('busy', 'Busiest topics', null, table([['Topic', t => link('topic', t.name)],
 			['Messages/s', t => rate(t.pace.rate), 'n'], ['Growth', t => bytes(t.growth.rate, '/s'), 'n'], ['Size', t => bytes(t.bytes), 'n'],
 		], busy.slice(0, 5))),
@@ -102,10 +122,10 @@ function brokerView({ name }) {
 	if (!b)
 		return empty(c ? 'Broker not found.' : 'Loading…');
 	const load = all && loadOf(all.flatMap(t => t.parts))(b.broker_id);
-	return [h('h1', 'Broker ' + name, h('small', `${b.host}:${b.port}`, b.rack && `, rack ${b.rack}`)),
-		tiles(['State', b.is_fenced ? 'fenced' : 'serving', { mood: b.is_fenced ? 'bad' : 'good' }], ['Leaders', count(load?.leads)],
-			['Replicas', count(load?.has)], ['Out of sync', count(load?.lags), { mood: load?.lags ? 'warn' : undefined }]),
-		!b.is_fenced && [disksCard(c, [b.broker_id]), configsCard(ask.BROKER, name, b.broker_id)]];
+	return [h('h1', 'Broker ' + name, h('small', b.rack ? `rack ${b.rack}` : '')),
+		tiles(['State', stateOf(b.broker_id).text, { mood: stateOf(b.broker_id).mood + '.current' }], ['Leaders', count(load?.leads)],
+			['Replicas', count(load?.has)], alarm('Out of sync', load?.lags, 'warn', failing(b.broker_id))),
+		addressesCard(c, b.broker_id), !stateOf(b.broker_id).down && [disksCard(c, [b.broker_id]), configsCard(ask.BROKER, name, b.broker_id)]];
 }
 
 // --- topics
@@ -127,14 +147,14 @@ function topicsView({ sort, internal }) {
 	const names = rows?.map(t => t.name);
 	if (m === undefined && c && names?.length)
 		m = want('some ' + names, async () => ask.measured((await ask.topics(names)).filter(t => !t.error_code), c), slower(partsOf(rows)));
-	return [h('h1', 'Topics', h('small', count(listed?.length), m === null && ', loading statistics…')),
+	return [heading(h('h1', 'Topics', h('small', count(listed?.length), m === null && ', loading statistics…')), topicsActions()),
 		h('section', { id: 'topics' }, h('div.bar', search('Find a topic'), h('span.grow'),
 			button('Internal topics', { internal: internal ? undefined : 1, page: undefined }, internal)),
 		failed('topics') || table(columns, rows, all?.length ? 'No matching topics.' : 'No topics exist, or you are not authorized to view them.'), foot)];
 }
 
 function partitionsCard(t) {
-	const replica = p => id => tag(String(id), p.offline.includes(id) ? 'bad' : p.isr.includes(id) ? 'good' : 'warn');
+	const replica = p => id => tag(String(id), p.offline.includes(id) || failing(id) ? 'bad' : !p.isr.includes(id) ? 'warn' : doubtful(id) ? 'dim' : 'good');
 	return card('partitions', 'Partitions', null, pagedTable([
 		['Partition', p => h('a', { href: address({ view: 'topic', name: t.name, tab: 'messages', partition: p.index }) }, p.index), '', p => p.index],
 		['State', p => health([p])], ['Leader', p => brokerLink(p.leader), '', p => p.leader], ['Replicas', p => p.replicas.map(replica(p))],
@@ -155,10 +175,13 @@ function topicView(where) {
 	const t = c && want(key, async () => ask.measured([await ask.topic(name)], c), slower(partsOf(cache.get(key)?.value?.list ?? [])))?.list[0];
 	if (!t)
 		return [h('h1', name), failed(key) || empty('Loading…')];
-	return [h('h1', name, h('small', t.id), health(t.parts)),
-		tiles(['Partitions', count(t.parts.length)], ['Messages', count(t.messages)], ['Messages/s', rate(t.pace.rate), t.pace],
+	const rates = [['throughput', 'Messages per second', samples('messages ' + t.id, t, t.pace.rate), rate],
+		c.described && ['growth', 'Growth', samples('growth ' + t.id, t, t.growth.rate), perSecond]];
+	return [heading(h('h1', name, h('small', t.id), health(t.parts)), topicActions(t)),
+		tiles(['Partitions', count(t.parts.length)], ['Messages', count(t.messages)], ['Messages/s', rate(t.pace.rate), { mood: 'current' }],
 			['Size', bytes(t.bytes)], ['Size of all replicas', bytes(t.stored)], ['Growth', bytes(t.growth.rate, '/s')]),
 		tabs(...[...topicTabs.keys()].sort((a, b) => topicTabs.get(a).order - topicTabs.get(b).order)),
+		(tab ?? 'partitions') === 'partitions' && charts(...rates),
 		(topicTabs.get(tab) ?? topicTabs.get('partitions')).draw(t, where)];
 }
 
@@ -187,10 +210,11 @@ function groupsView({ sort }) {
 }
 
 function groupView({ name = '', tab }) {
-	const all = theGroups(theCluster())?.list, listed = all?.find(g => g.name === name);
+	const groups = theGroups(theCluster()), all = groups?.list, listed = all?.find(g => g.name === name);
 	const g = listed && want('group ' + name, () => ask.lagging([listed]))?.list[0];
 	if (!g)
-		return [h('h1', name), empty(all && !listed ? 'The group does not exist, or you are not authorized to view it.' : 'Loading…')];
+		return [h('h1', name), empty(!all || listed ? 'Loading…' : groups.troubles.length > 0 ? 'The group was not found, but its coordinator may be unavailable.'
+			: 'The group does not exist, or you are not authorized to view it.')];
 	const offsets = () => card('offsets', 'Offsets', null, pagedTable([
 		['Topic', p => link('topic', p.topic), '', p => p.topic], ['Partition', p => p.index, 'n', p => p.index], ['Client ID', p => p.clients.join(', ') || '–'],
 		[g.type === 'share' ? 'Start offset' : 'Committed offset', p => p.offset < 0 ? '–' : h('a',
@@ -202,11 +226,13 @@ function groupView({ name = '', tab }) {
 		['Member', m => h('code', m.instance_id ?? m.group_instance_id ?? m.member_id)],
 		['Assignment', m => m.has.map(t => h('div', link('topic', t.topic_name), ' ', t.partitions.toSorted((a, b) => a - b).join(', ')))],
 	], g.members ?? [], 'The group has no members.'));
-	return [h('h1', name, h('small', kind(g), g.assignor && `, assignor ${g.assignor}`), state(g)),
-		tiles(['Lag', count(g.lag)], ['Messages/s', rate(g.pace?.rate), g.pace], ['Members', count(g.members?.length)],
+	const trends = [['lag', 'Lag', samples('lag ' + name, g, g.lag), count],
+		['throughput', 'Messages consumed per second', samples('consumed ' + name, g, g.pace?.rate), rate]];
+	return [heading(h('h1', name, h('small', kind(g), g.assignor && `, assignor ${g.assignor}`), state(g)), groupActions(g)),
+		tiles(['Lag', count(g.lag)], ['Messages/s', rate(g.pace?.rate), { mood: 'current' }], ['Members', count(g.members?.length)],
 			['Coordinator', brokerLink(g.broker)]),
 		tabs('offsets', 'members', 'configs'),
-		tab === 'members' ? members() : tab === 'configs' ? configsCard(ask.GROUP, name, g.broker) : offsets()];
+		tab === 'members' ? members() : tab === 'configs' ? configsCard(ask.GROUP, name, g.broker) : [charts(...trends), offsets()]];
 }
 
 view('cluster', clusterView, { title: 'Cluster', order: 10 });

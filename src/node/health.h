@@ -29,4 +29,7 @@ struct node_health_wait {
 void node_health_refresh(struct node *, struct node_health_wait *);
 /* Writes the JSON object of /health/cluster, with the latest counts. False: its status is "unavailable". */
 bool node_health_print(struct node *, struct rk_out *);
+/* Writes this node's own state as a JSON object: "node", "stale_for_ms", and the texts "stale", "not_ready" and
+ * "warning", each null if all is well. The last two can name files, so without details they give no reason. */
+void node_health_print_summary(struct node *, bool details, struct rk_out *);
 #endif

@@ -2,8 +2,10 @@
  * Any bytes as fetched batches: what comes of them is JSON, and goes on behind where it began.
  * Any bytes as a search filter, a zero and a value: the filter finds its text exactly where a naive search does. */
 #include "protocol/batch.h"
+#include "protocol/gen/keys.h"
 #include "src/node/request/visit.h"
 #include "src/console/json.h"
+#include "src/console/produce.h"
 #include "tests/fuzz/fuzz.h"
 
 enum { SEARCH = 216 }; /* the first byte: below 128 a request, below this batches, otherwise a filter */
@@ -11,14 +13,20 @@ enum { SEARCH = 216 }; /* the first byte: below 128 a request, below this batche
 static void
 question(uint8_t which, struct rk_str text, struct rk_arena *a)
 {
-	const struct node_visit_api *row = &node_visit_apis[which % node_visit_apis_count];
+	uint32_t i = which % (node_visit_apis_count + node_visit_actions_count);
+	bool action = i >= node_visit_apis_count;
+	const struct node_visit_api *row = action ? &node_visit_actions[i - node_visit_apis_count] : &node_visit_apis[i];
 	const struct kp_desc *d = kp_api(row->key)->req;
 	void *msg = rk_arena_get(a, 1, kp_desc_size(d));
 	const char *why;
 	struct rk_out o;
 
-	if (page_message(d, row->min, row->max, rk_json_read(text, a, &why), a, msg).len >= 0)
+	const struct rk_json *j = rk_json_read(text, a, &why);
+	if (row->key == KP_PRODUCE ? page_produce_request(j, 1000, a, msg) != NULL
+	    : page_message(d, row->min, row->max, j, a, msg).len >= 0)
 		return;
+	rk_assert(action || node_visit_action_check(row->key, msg) != NULL);
+	rk_assert(row->key != KP_PRODUCE || node_visit_action_check(row->key, msg) == NULL);
 	for (int16_t v = row->min; v <= row->max; v++) {
 		rk_out_init(&o, a);
 		kp_write(d, v, msg, &o);
@@ -105,6 +113,7 @@ fuzz_sample(uint64_t seed, uint8_t *to, size_t size)
 		"{\"topics\":[{\"topic\":\"t\",\"partitions\":[{\"partition\":0,\"fetch_offset\":7}]}],\"cluster_id\":null}",
 		"{\"topics\":[{\"name\":\"t\"}],\"cursor\":{\"topic_name\":\"t\",\"partition_index\":1}}", "{\"cursor\":null}",
 		"{\"groups\":[{\"group_id\":\"g\",\"topics\":null}]}", "{\"include_fenced_brokers\":true,\"endpoint_type\":1}",
+		"{\"topic\":\"t\",\"partition\":0,\"key\":null,\"value\":\"v\",\"headers\":[{\"key\":\"h\"}]}",
 		"{\"resources\":[{\"resource_type\":2,\"resource_name\":\"t\",\"configuration_keys\":[\"k\"]}]}" };
 	const struct kp_pair header = { rk_lit("h"), RK_STR_NULL };
 	struct rk_str s = rk_str_of(asked[fuzz_draw(&seed) % rk_countof(asked)]);

@@ -20,6 +20,7 @@ struct node_conn {
 	uint32_t listener;
 	struct access_who *who; /* the client; its calls hold it too */
 	struct access_who *visitor; /* whose its next request is (visit.h); NULL: the client's */
+	bool visitor_acts;          /* that request must be an action */
 	struct node_login *login; /* NULL: its listener has no logins */
 	struct rk_list calls;   /* under way, in order of arrival */
 	struct rk_list sending; /* answered, not yet gone */

@@ -1,7 +1,9 @@
 /* visit.c - requests in a visitor's name: the side that asks, the side that is asked, and who the visitor is.
  *
  * The word that vouches and the request are given to the link together, so they leave on one connection or not at all.
- * Whatever comes back to a request counts only after a yes to the word before it. */
+ * Whatever comes back to a request counts only after a yes to the word before it.
+ *
+ * An action is sent only after that yes, because a broker that refused it would run the action as this node. */
 #include "src/node/auth/auth.h"
 #include "src/node/client/client.h"
 #include "src/node/inside.h"
@@ -15,6 +17,9 @@
 #include "src/access/authn/jaas.h"
 
 #define VOUCH "\0\0rookery visitor " /* then the address, a blank, the principal; no mechanism's message begins so */
+#define VOUCH_ACTION "\0\0rookery actions " /* the same for an action; older releases refuse it */
+#define VOUCH_PROBE "\0\0rookery monitor "  /* no request follows; the response holds the broker's health */
+_Static_assert(sizeof VOUCH == sizeof VOUCH_ACTION && sizeof VOUCH == sizeof VOUCH_PROBE, "equal lengths");
 enum { ANSWER_MS = 8000, IDLE_MS = 30000, IDLE_MAX = 32, VOUCH_MAX = 4400, SHOWN = 80 };
 
 /* Not Metadata and FindCoordinator: they make topics. */
@@ -23,7 +28,8 @@ const struct node_visit_api node_visit_apis[] = {
 	{ KP_LIST_GROUPS, 4, 5 }, { KP_API_VERSIONS, 3, 3 }, { KP_DESCRIBE_CONFIGS, 4, 4 }, { KP_DESCRIBE_LOG_DIRS, 4, 5 },
 	{ KP_DESCRIBE_QUORUM, 1, 2 }, { KP_DESCRIBE_CLUSTER, 1, 2 }, { KP_CONSUMER_GROUP_DESCRIBE, 0, 1 },
 	{ KP_DESCRIBE_TOPIC_PARTITIONS, 0, 0 }, { KP_SHARE_GROUP_DESCRIBE, 1, 1 }, { KP_STREAMS_GROUP_DESCRIBE, 0, 1 },
-	{ KP_DESCRIBE_SHARE_GROUP_OFFSETS, 0, 1 },
+	{ KP_DESCRIBE_SHARE_GROUP_OFFSETS, 0, 1 }, { KP_DESCRIBE_ACLS, 2, 3 }, { KP_DESCRIBE_CLIENT_QUOTAS, 1, 1 },
+	{ KP_DESCRIBE_USER_SCRAM_CREDENTIALS, 0, 0 },
 };
 const uint32_t node_visit_apis_count = rk_countof(node_visit_apis);
 
@@ -144,10 +150,10 @@ registered(struct node *n, int32_t id, struct rk_arena *a, struct kp_register_br
 }
 
 /* Who has no name here gets nothing of a broker that asks for names. A controller cannot know whether TLS does. */
-static bool
-guarded(const struct node *n, const struct kp_register_broker_record *r)
+bool
+node_visit_needs_login(const struct node *n, const struct access_who *who, const struct kp_register_broker_record *r)
 {
-	for (int32_t i = 0; i < r->end_points.len; i++)
+	for (int32_t i = 0; i < r->end_points.len && rk_str_is(who->principal, "User:ANONYMOUS"); i++)
 		if (r->end_points.at[i].security_protocol >= (n->conf->is_broker ? CONF_SASL_PLAINTEXT : CONF_SSL))
 			return true;
 	return false;
@@ -199,9 +205,10 @@ answered(struct node_ask *a, enum rk_err err, const void *res, int16_t version)
 	v->done(v, why, why == NULL ? res : NULL, version);
 }
 
-const char *
-node_visit_ask(struct node_visits *all, struct node_visit *v, const struct access_who *who, int32_t broker,
-    const struct node_visit_api *api, const void *req, struct rk_arena *a)
+/* Sends the SaslAuthenticate request that begins with prefix; done gets its response. Returns NULL, or why not. */
+static const char *
+vouch(struct node_visits *all, struct node_visit *v, const struct access_who *who, int32_t broker, const char *prefix,
+    node_answered *done, struct rk_arena *a)
 {
 	struct node *n = all->node;
 	struct kp_sasl_authenticate_req *word = rk_arena_get(a, 1, sizeof *word);
@@ -215,7 +222,7 @@ node_visit_ask(struct node_visits *all, struct node_visit *v, const struct acces
 	if (!registered(n, broker, a, &r))
 		return "the broker is not registered";
 	v->nobody = rk_str_is(who->principal, "User:ANONYMOUS");
-	if (v->nobody && guarded(n, &r))
+	if (node_visit_needs_login(n, who, &r))
 		return "the broker requires authentication, but this node's rookery.page.listener names a listener "
 		    "without authentication";
 	bool named = conf_reaches(n->conf, false, &between);
@@ -225,7 +232,7 @@ node_visit_ask(struct node_visits *all, struct node_visit *v, const struct acces
 		return "the broker has no listener that matches this node's inter.broker.listener.name";
 	const char *host = rk_arena_str(a, r.end_points.at[i].host).at;
 	rk_out_init(&o, a);
-	rk_out_put(&o, VOUCH, sizeof VOUCH - 1);
+	rk_out_put(&o, prefix, sizeof VOUCH - 1);
 	rk_out_put(&o, who->peer, (uint32_t)strlen(who->peer));
 	rk_out_put(&o, " ", 1);
 	rk_out_put(&o, who->principal.at, (uint32_t)who->principal.len);
@@ -236,11 +243,74 @@ node_visit_ask(struct node_visits *all, struct node_visit *v, const struct acces
 	v->all = all;
 	v->way = way_to(all, r.broker_id, who, host, r.end_points.at[i].port);
 	v->vouched = RK_NETWORK_EXCEPTION;
-	node_ask_init(&v->vouch, vouched);
+	node_ask_init(&v->vouch, done);
 	node_ask_init(&v->ask, answered);
 	node_link_ask(v->way->wire, &v->vouch, KP_SASL_AUTHENTICATE, 0, -1, word, ANSWER_MS);
-	node_link_ask(v->way->wire, &v->ask, api->key, api->min, api->max, req, ANSWER_MS);
 	return NULL;
+}
+
+const char *
+node_visit_ask(struct node_visits *all, struct node_visit *v, const struct access_who *who, int32_t broker,
+    const struct node_visit_api *api, const void *req, struct rk_arena *a)
+{
+	const char *why = vouch(all, v, who, broker, VOUCH, vouched, a);
+
+	if (why == NULL)
+		node_link_ask(v->way->wire, &v->ask, api->key, api->min, api->max, req, ANSWER_MS);
+	return why;
+}
+
+/* The link still has the connection that brought this response. If that connection breaks, the link fails the action
+ * rather than sending it on the next one. */
+static void
+action_vouched(struct node_ask *a, enum rk_err err, const void *answer, int16_t version)
+{
+	struct node_visit *v = rk_of(a, struct node_visit, vouch);
+
+	vouched(a, err, answer, version);
+	if (v->vouched == RK_OK) {
+		rk_assert(node_link_open(v->way->wire));
+		v->sent = true;
+		node_link_ask(v->way->wire, &v->ask, v->action->key, v->action->min, v->action->max, v->req, ANSWER_MS);
+	} else if (err != RK_OK || v->vouched == RK_CLUSTER_AUTHORIZATION_FAILED) {
+		v->done(v, why_not(v, err), NULL, 0);
+	} else {
+		v->done(v, v->vouched == RK_POLICY_VIOLATION ? "rookery.page.actions=true is not set on that broker"
+		    : "the broker does not support web console actions, because it runs Apache Kafka or an older rookery "
+		    "release", NULL, 0);
+	}
+}
+
+const char *
+node_visit_act(struct node_visits *all, struct node_visit *v, const struct access_who *who, int32_t broker,
+    const struct node_visit_api *api, const void *req, struct rk_arena *a)
+{
+	v->action = api;
+	v->req = req;
+	return vouch(all, v, who, broker, VOUCH_ACTION, action_vouched, a);
+}
+
+static void
+probed(struct node_ask *a, enum rk_err err, const void *answer, int16_t version)
+{
+	struct node_visit *v = rk_of(a, struct node_visit, vouch);
+	const struct kp_sasl_authenticate_res *res = answer;
+
+	if (err != RK_OK) {
+		v->done(v, why_not(v, err), NULL, 0);
+		return;
+	}
+	struct rk_str health = res->error_code == 0 ? res->auth_bytes : rk_lit("");
+	give_back(v->way);
+	v->way = NULL;
+	v->done(v, NULL, &health, version);
+}
+
+const char *
+node_visit_probe(struct node_visits *all, struct node_visit *v, const struct access_who *who, int32_t broker,
+    struct rk_arena *a)
+{
+	return vouch(all, v, who, broker, VOUCH_PROBE, probed, a);
 }
 
 void
@@ -283,10 +353,26 @@ lend(struct node_call *k)
 	access_who_drop(k->api.who);
 	k->api.who = k->conn->visitor;
 	k->conn->visitor = NULL;
+	if (k->conn->visitor_acts)
+		return !k->api.too_long && node_visit_action_check(k->api.head.key, k->api.req) == NULL;
 	for (uint32_t i = 0; i < node_visit_apis_count; i++)
 		if (node_visit_apis[i].key == k->api.head.key)
 			return true;
 	return false;
+}
+
+static void
+report_health(struct node_call *k, struct kp_sasl_authenticate_res *res)
+{
+	struct rk_out o;
+
+	rk_out_init(&o, &k->api.arena);
+	node_visit_print_health(k->node, k->conn->visitor, &o);
+	access_who_drop(k->conn->visitor);
+	k->conn->visitor = NULL;
+	struct rk_str json = rk_out_flat(&o, &k->api.arena);
+	if (json.len >= 0)
+		res->auth_bytes = json;
 }
 
 bool
@@ -297,14 +383,26 @@ node_visit_takes(struct node_call *k)
 	const int32_t skip = sizeof VOUCH - 1;
 
 	if (k->conn->visitor != NULL && !lend(k)) {
+		if (res != NULL) /* the audit log reads it */
+			kp_defaults(k->api.api->res, res);
 		node_serve_answer(k, API_CLOSE);
 		return true;
 	}
 	if (k->api.head.key != KP_SASL_AUTHENTICATE || !k->node->conf->listener[k->conn->listener].is_inter_broker
-	    || q->auth_bytes.len < skip || memcmp(q->auth_bytes.at, VOUCH, (size_t)skip) != 0)
+	    || q->auth_bytes.len < skip)
+		return false;
+	bool acts = memcmp(q->auth_bytes.at, VOUCH_ACTION, (size_t)skip) == 0;
+	bool probes = memcmp(q->auth_bytes.at, VOUCH_PROBE, (size_t)skip) == 0;
+	if (!acts && !probes && memcmp(q->auth_bytes.at, VOUCH, (size_t)skip) != 0)
 		return false;
 	kp_defaults(k->api.api->res, res);
-	res->error_code = rk_err_wire(hear(k, (struct rk_str){ q->auth_bytes.at + skip, q->auth_bytes.len - skip }));
+	/* Without the key, ClusterAction does not let a peer write in another principal's name. */
+	enum rk_err err = acts && !k->node->conf->rookery_page_actions ? RK_POLICY_VIOLATION
+	    : hear(k, (struct rk_str){ q->auth_bytes.at + skip, q->auth_bytes.len - skip });
+	res->error_code = rk_err_wire(err);
+	k->conn->visitor_acts = acts;
+	if (probes && err == RK_OK)
+		report_health(k, res);
 	node_serve_answer(k, API_NOW);
 	return true;
 }

@@ -4,7 +4,10 @@
  * request on this connection is this principal's, from this address". A broker takes that from whom it would take an
  * Envelope (CLUSTER_ACTION), for the APIs below alone, and serves the request like any client's: rights, quotas and
  * lines in the log are the visitor's. Apache Kafka's brokers take no such word; their answers count only where nobody
- * has more rights than anybody. */
+ * has more rights than anybody.
+ *
+ * An action is a request that changes something. It is sent only after the broker has accepted the user's identity for
+ * it, which a broker does only with rookery.page.actions. */
 #ifndef NODE_VISIT_H
 #define NODE_VISIT_H
 #include "src/access/access.h"
@@ -17,6 +20,10 @@ struct node_visit_api {
 };
 extern const struct node_visit_api node_visit_apis[];
 extern const uint32_t node_visit_apis_count;
+/* The actions (visit_action.c). The check returns NULL if the request is one, otherwise a literal that says why not. */
+extern const struct node_visit_api node_visit_actions[];
+extern const uint32_t node_visit_actions_count;
+const char *node_visit_action_check(int16_t key, const void *req);
 
 /* Connections to brokers, each with one request at a time; those that nobody has used for a while are closed. */
 struct node_visits;
@@ -27,7 +34,10 @@ struct rk_timers *node_visits_timers(struct node_visits *);
 struct node_visit {
 	/* The asker's. why NULL: res is the answer, and lives until node_visit_end. From the loop. */
 	void (*done)(struct node_visit *, const char *why, const void *res, int16_t version);
+	bool sent; /* the action may have reached the broker */
 	/* visit.c's */
+	const struct node_visit_api *action;
+	const void *req;
 	struct node_visits *all;
 	struct node_way *way;
 	struct node_ask vouch, ask;
@@ -39,7 +49,23 @@ struct node_visit {
  * done is not called. */
 const char *node_visit_ask(struct node_visits *, struct node_visit *, const struct access_who *, int32_t broker,
     const struct node_visit_api *, const void *req, struct rk_arena *);
+/* The same for an action. */
+const char *node_visit_act(struct node_visits *, struct node_visit *, const struct access_who *, int32_t broker,
+    const struct node_visit_api *, const void *req, struct rk_arena *);
+/* The same for the broker's node_visit_print_health. res is a struct rk_str that lives only until done returns. It is
+ * empty if the broker responds without a report. */
+const char *node_visit_probe(struct node_visits *, struct node_visit *, const struct access_who *, int32_t broker,
+    struct rk_arena *);
 void node_visit_end(struct node_visit *); /* at any time; harmless of one that is all zero */
+
+/* --- visit_cluster.c: this node's own knowledge as JSON. Describe on the cluster is needed for the reasons in the
+ * health, and for the brokers' addresses other than those of the given listener and the inter-broker listener. */
+void node_visit_print_health(struct node *, const struct access_who *, struct rk_out *);
+void node_visit_print_cluster(struct node *, uint32_t listener, const struct access_who *, struct rk_arena *,
+    struct rk_out *);
+/* True if the user is anonymous and the broker has a listener with authentication. */
+struct kp_register_broker_record;
+bool node_visit_needs_login(const struct node *, const struct access_who *, const struct kp_register_broker_record *);
 
 /* --- who a visitor is, by the rules of the listener with that place in the conf */
 /* Without a login; subject: of a certificate, or NULL. Held once. NULL: no user, which was said. */

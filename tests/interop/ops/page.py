@@ -49,12 +49,12 @@ def questions(n):
         r.check(f"{what} is answered", ask(what, {"request": request})[0] == 200)
     r.check("and none of them made a topic", ask("DescribeTopicPartitions", {"request": {}})[1]["topics"] == [])
     for what, body, status, words in [
-            ("CreateTopics", {"request": {}}, 404, "read-only"), ("Produce", {"request": {}}, 404, "read-only"),
-            ("Metadata", {"request": {}}, 404, "read-only"), ("OffsetCommit", {"request": {}}, 404, "read-only"),
+            ("CreateTopics", {"request": {}}, 403, "read-only"), ("Produce", {"request": {}}, 403, "read-only"),
+            ("Metadata", {"request": {}}, 404, "not available"), ("OffsetCommit", {"request": {}}, 403, "read-only"),
             ("DescribeCluster", b"{", 400, "Invalid JSON"), ("DescribeCluster", b"", 400, "Invalid JSON"), ("DescribeCluster", b"[" * 5000, 400, "Invalid JSON"),
             ("DescribeCluster", b"7", 400, "must be an object"), ("DescribeCluster", {"request": {'a"\n': 1}}, 400, 'a"\n is an unknown field'),
             ("DescribeCluster", {"request": {}, "broker": 99}, 502, "is not registered"), ("DescribeCluster", {"request": {}, "broker": "1"}, 400, "a broker ID"),
-            ("DescribeGroups", {"request": {"groups": [None]}}, 400, "groups cannot"), ("Fetch", {"request": {}}, 400, "one partition"),
+            ("DescribeGroups", {"request": {"groups": [None]}}, 400, "groups has an invalid value"), ("Fetch", {"request": {}}, 400, "one partition"),
             ("login", {"user": "a", "password": "b"}, 400, "there is no login")]:
         got = ask(what, body)
         r.check(f"{what} {str(body)[:40]}: {status}, {words!r}", got[0] == status and words in got[1]["error"], "" if got[0] == status else str(got))

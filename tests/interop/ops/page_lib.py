@@ -158,8 +158,8 @@ def ends_well(*nodes):
         r.check("the node stops cleanly", n.stop() == 0 and "Sanitizer" not in n.words())
 
 
-def open_cluster(name, kinds, roles=None):
-    c = Cluster(f"{FOLDER}/{name}", kinds, roles, flat=True)
+def open_cluster(name, kinds, roles=None, lines=()):
+    c = Cluster(f"{FOLDER}/{name}", kinds, roles, lines=lines, flat=True)
     for m in c.members:
         m.extra = [f"rookery.http.listeners={m.addr}:{PAGE}", f"rookery.page.listener={'PLAINTEXT' if m.broker() else 'CONTROLLER'}",
                    f"broker.rack=zone-{'abcd'[m.id - 1]}"]

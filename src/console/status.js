@@ -1,0 +1,76 @@
+// status.js - whether the data is current, and which brokers respond. Every view gets its notices from here.
+//
+// The metadata says that a dead broker is alive until the controller fences it, and for ever without a quorum. So the
+// console asks each broker for its own health, and trusts neither source alone.
+import * as ask from './ask.js';
+import { FRESH_MS, beforeView, markStale, problem, theCluster, want } from './frame.js';
+import { tag } from './show.js';
+
+const PROBE_MS = 3000;
+const probing = ask.limiter(3); // a browser opens only six connections to a node
+const UNKNOWN = { text: 'unknown', mood: 'dim', pending: true };
+let states = new Map();
+
+export const endpoint = l => !l ? '–' : `${l.host.includes(':') ? `[${l.host}]` : l.host}:${l.port}`;
+export const interBroker = b => b.listeners.find(l => l.inter_broker);
+
+// { text, mood, why }. down: requests to the broker fail. failing: it is down or not ready. pending: it is not known.
+export const stateOf = id => states.get(id) ?? UNKNOWN;
+export const stateTag = id => tag(stateOf(id).text, stateOf(id).mood + '.current');
+
+// Brokers of Apache Kafka and of older releases respond without a health report.
+const probe = broker => probing(async () => {
+	const signal = AbortSignal.timeout(PROBE_MS);
+	try {
+		const got = await ask.post('probe', { broker }, signal);
+		return got.health ? JSON.parse(got.health) : got;
+	} catch {
+		// A timeout says nothing about the broker unless the console's own node responds.
+		return signal.aborted ? ask.post('hello', {}, AbortSignal.timeout(PROBE_MS)).then(() => ({ silent: true }), () => {}) : undefined;
+	}
+});
+
+function judge(b, report) {
+	const name = `Broker ${b.broker_id}`, at = interBroker(b) ? ` at ${endpoint(interBroker(b))}` : '';
+	const down = (text, why) => ({ text, why, mood: 'bad', down: true, failing: true });
+	const advice = 'Check that it is running, and that its advertised address is right.';
+	if (b.is_fenced)
+		return down('fenced', `${name} is fenced.`);
+	if (!report)
+		return UNKNOWN;
+	if (report.silent)
+		return down('not responding', `${name} did not respond${at} within ${PROBE_MS / 1000} s.`);
+	if (report.unreachable)
+		return down('unreachable', `${name} is unreachable${at}: ${report.unreachable}. ${/connection/.test(report.unreachable) ? advice : ''}`);
+	if (report.node !== undefined && report.node !== b.broker_id)
+		return down('wrong address', `${name} has a wrong advertised address: node ${report.node} responds${at}.`);
+	if (report.not_ready)
+		return { text: 'not ready', mood: 'bad', failing: true, own: true, why: `${name} is not ready: ${report.not_ready}.` };
+	if (report.warning || report.stale)
+		return { text: 'degraded', mood: 'warn', own: true, why: `${name} is degraded: ${report.warning ?? report.stale}.` };
+	return { text: 'serving', mood: 'good' };
+}
+
+function markMetadata(report) {
+	if (report?.stale)
+		markStale(`The metadata of node ${report.node} is stale: ${report.stale}.`, report.stale_for_ms);
+}
+
+beforeView(({ health, node }) => {
+	const brokers = theCluster()?.brokers ?? [], ms = Math.max(FRESH_MS, 200 * brokers.length);
+	const reports = new Map(brokers.filter(b => !b.is_fenced).map(({ broker_id: id }) => [id, want('probe ' + id, () => probe(id), ms)]));
+	states = new Map(brokers.map(b => [b.broker_id, judge(b, reports.get(b.broker_id))]));
+	markMetadata(health);
+	if (health.not_ready)
+		problem(`Node ${node} is not ready: ${health.not_ready}.`);
+	else if (health.warning)
+		problem(`Node ${node} is degraded: ${health.warning}.`);
+	for (const [id, state] of states)
+		if (state.why && !(id === node && state.own))
+			problem(state.why);
+	const usable = [...states.keys()].filter(id => !stateOf(id).down);
+	const entry = usable.includes(node) ? node : usable[0] ?? (states.has(node) ? node : undefined);
+	if (entry !== node)
+		markMetadata(reports.get(entry));
+	ask.route(entry, new Map([...states].filter(([, s]) => s.down).map(([id, s]) => [id, s.text])));
+});
