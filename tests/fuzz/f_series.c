@@ -1,5 +1,5 @@
 /* f_series.c - any bytes as a node's metrics: never a crash; what is found lies within the text, and a label's text can
- * be given to a shell. */
+ * be given to a shell. The same bytes as an address in a node's config: its port is valid or -1. */
 #include "src/cmd/ops/doctor.h"
 #include "src/cmd/ops/series.h"
 #include "tests/fuzz/fuzz.h"
@@ -39,6 +39,9 @@ LLVMFuzzerTestOneInput(const uint8_t *p, size_t n)
 		(void)cmd_version_before(v, "1.8.2");
 	}
 	rk_assert(text.len == 0);
+	const char *address = rk_arena_str(&a, (struct rk_str){first, (int32_t)n}).at;
+	struct cmd_voter at = cmd_triage_parse(&a, address == NULL ? "" : address);
+	rk_assert(at.id >= -1 && at.port >= -1 && at.port <= UINT16_MAX && strlen(at.host) <= n);
 	rk_arena_free(&a);
 	return 0;
 }
@@ -49,6 +52,7 @@ fuzz_sample(uint64_t seed, uint8_t *to, size_t size)
 	static const char *const text[] = {
 	    "# TYPE m gauge\nm 1.5e3\nm{v=\"1.8.1\"} -2 1700000000\nmm 3\n",
 	    "m{a=\"x\\\"},v=\\\\\",v=\"it's\\n\",} 7\nm{v=\"\"} NaN",
+	    "7@[::1]:9093",
 	};
 	const char *one = text[seed % rk_countof(text)];
 

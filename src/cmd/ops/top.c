@@ -368,7 +368,7 @@ triage(struct top *t)
 	if (once && !first)
 		return true;
 	bool good = cmd_triage_run(&next, t->a, (struct cmd_triage_options){.previous = first ? NULL : &t->triage,
-	    .quiet = !first, .on_cause = once ? print_cause : NULL, .arg = t});
+	    .certificates = once, .quiet = !first, .on_cause = once ? print_cause : NULL, .arg = t});
 	cmd_triage_free(&t->triage);
 	t->triage = next;
 	return good;

@@ -407,7 +407,7 @@ def voters():
         f.write("request.timeout.ms=3000\n")
     cure("a broker without a rack", "racks", "broker 2 has no broker.rack", by="on 10.77.0.2", hand=lambda _: c[2].set("broker.rack=b") or c[2].restart() or True)
     c[3].kill()
-    cure("no controller", "quorum", "the metadata quorum has no leader", "--command-config", "hasty", by="on", hand=lambda _: c[3].start(120))
+    cure("no controller", "quorum", "The metadata quorum has no leader: 0 of 1 voter", "--command-config", "hasty", by="on", hand=lambda _: c[3].start(120))
 
 
 # --- a node alone
