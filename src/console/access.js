@@ -46,7 +46,7 @@ listView({
 		column('Permission', a => a.permission_type, a => a.permission_type === ALLOW ? tag('allow', 'good') : tag('deny', 'bad')),
 		column('Operation', a => a.operation, undefined, 'line'), column('Resource type', a => a.type, undefined, 'line'),
 		column('Resource', a => a.resource, a => h('code', a.resource)), column('Pattern', a => a.pattern, undefined, 'line'),
-		column('Host', a => a.host)],
+		column('Host', a => a.host, undefined, 'line')],
 	note: 'A deny overrides an allow. The principals in super.users need no ACLs.',
 });
 
