@@ -1,0 +1,21 @@
+{{- $name := include "rookery.name" . -}}
+apiVersion: v1
+kind: ConfigMap
+metadata:
+  name: {{ $name }}
+  namespace: {{ .Release.Namespace | quote }}
+  labels: {{- include "rookery.labels" . | nindent 4 }}
+data:
+  # The next upgrade compares its values with these.
+  clusterId: {{ include "rookery.clusterId" . | quote }}
+  mode: {{ .Values.mode }}
+  controllers: {{ .Values.controllers.replicas | quote }}
+  tls: {{ .Values.tls.enabled | quote }}
+  # All pods. The list is not in the pod template, so that adding a broker restarts no other pod.
+  nodes: |
+    {{- range $component := include "rookery.components" . | splitList " " | reverse }}
+    {{- range until (int (index $.Values (print $component "s")).replicas) }}
+    {{ $name }}-{{ $component }}-{{ . }}
+    {{- end }}
+    {{- end }}
+  {{- (.Files.Glob "scripts/*").AsConfig | nindent 2 }}

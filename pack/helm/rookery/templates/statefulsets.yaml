@@ -1,0 +1,239 @@
+{{- $name := include "rookery.name" . -}}
+{{- $v := .Values -}}
+{{- range $component := include "rookery.components" . | splitList " " }}
+{{- $set := index $v (print $component "s") }}
+{{- $broker := eq $component "broker" }}
+{{- $voters := and $broker (eq $v.mode "separate") | ternary 0 (int $v.controllers.replicas) }}
+{{- $rack := and $broker $v.rack.enabled }}
+{{- $external := and $broker $v.external.enabled }}
+{{- $users := and $broker $v.auth.enabled }}
+{{- $selector := printf "%s\napp.kubernetes.io/component: %s" (include "rookery.selector" $) $component | fromYaml }}
+{{- $config := include "rookery.defaultConfig" $ | fromYaml }}
+{{- range list $v.config $set.config (include "rookery.managedConfig" $ | fromYaml) }}
+{{- range $key, $value := . }}{{ $_ := set $config $key $value }}{{ end }}
+{{- end }}
+---
+apiVersion: apps/v1
+kind: StatefulSet
+metadata:
+  name: {{ $name }}-{{ $component }}
+  namespace: {{ $.Release.Namespace | quote }}
+  labels:
+    {{- include "rookery.labels" $ | nindent 4 }}
+    app.kubernetes.io/component: {{ $component }}
+spec:
+  serviceName: {{ $name }}-nodes
+  replicas: {{ $set.replicas }}
+  # No pod becomes Ready without a quorum, so they must start together. Updates still go one pod at a time.
+  podManagementPolicy: Parallel
+  updateStrategy: {type: RollingUpdate}
+  selector:
+    matchLabels: {{ toJson $selector }}
+  template:
+    metadata:
+      labels: {{- merge (dict) $selector $set.podLabels | toYaml | nindent 8 }}
+      {{- $annotations := dict "checksum/scripts" (($.Files.Glob "scripts/*").AsConfig | sha256sum) }}
+      {{- if $v.metrics.annotations }}
+      {{- $_ := merge $annotations (dict
+        "prometheus.io/scrape" "true" "prometheus.io/port" "9644" "prometheus.io/path" "/metrics") }}
+      {{- end }}
+      annotations: {{- merge $annotations $set.podAnnotations | toYaml | nindent 8 }}
+    spec:
+      serviceAccountName: {{ $name }}
+      automountServiceAccountToken: false
+      # A Service named kafka would otherwise add variables that begin with KAFKA_.
+      enableServiceLinks: false
+      terminationGracePeriodSeconds: {{ add $v.restart.waitSeconds $v.restart.shutdownSeconds }}
+      securityContext:
+        runAsNonRoot: true
+        seccompProfile: {type: RuntimeDefault}
+        fsGroupChangePolicy: OnRootMismatch
+        {{- range $key, $id := $v.podSecurityContext }}
+        {{ $key }}: {{ int64 $id }}
+        {{- end }}
+      {{- with $v.image.pullSecrets }}
+      imagePullSecrets:
+        {{- range . }}
+        - name: {{ quote . }}
+        {{- end }}
+      {{- end }}
+      {{- with $set.priorityClassName }}
+      priorityClassName: {{ quote . }}
+      {{- end }}
+      {{- with $set.nodeSelector }}
+      nodeSelector: {{ toJson . }}
+      {{- end }}
+      {{- with $set.tolerations }}
+      tolerations: {{ toJson . }}
+      {{- end }}
+      affinity:
+        podAntiAffinity:
+          {{- $term := dict "topologyKey" "kubernetes.io/hostname" "labelSelector" (dict "matchLabels" $selector) }}
+          {{- if eq $set.antiAffinity "required" }}
+          requiredDuringSchedulingIgnoredDuringExecution:
+            - {{ toJson $term }}
+          {{- else }}
+          preferredDuringSchedulingIgnoredDuringExecution:
+            - weight: 100
+              podAffinityTerm: {{ toJson $term }}
+          {{- end }}
+      {{- if $v.rack.enabled }}
+      topologySpreadConstraints:
+        - topologyKey: {{ quote $v.rack.topologyKey }}
+          maxSkew: 1
+          whenUnsatisfiable: DoNotSchedule
+          labelSelector:
+            matchLabels: {{ toJson $selector }}
+      {{- end }}
+      {{- if $rack }}
+      initContainers:
+        - name: rack
+          image: {{ include "rookery.image" $ }}
+          imagePullPolicy: {{ $v.image.pullPolicy }}
+          command: [bash, /chart/rack]
+          env:
+            - name: NODE_NAME
+              valueFrom: {fieldRef: {fieldPath: spec.nodeName}}
+            - {name: CHART_RACK_LABEL, value: {{ quote $v.rack.topologyKey }}}
+          resources: {{ toJson $set.resources }}
+          securityContext: {{- include "rookery.containerSecurity" $ | nindent 12 }}
+          terminationMessagePolicy: FallbackToLogsOnError
+          volumeMounts:
+            - {name: chart, mountPath: /chart, readOnly: true}
+            - {name: api, mountPath: /chart-api, readOnly: true}
+            - {name: tmp, mountPath: /tmp}
+      {{- end }}
+      containers:
+        - name: rookery
+          image: {{ include "rookery.image" $ }}
+          imagePullPolicy: {{ $v.image.pullPolicy }}
+          command: [bash, /chart/start]
+          env:
+            - name: POD_NAME
+              valueFrom: {fieldRef: {fieldPath: metadata.name}}
+            - {name: CLUSTER_ID, value: {{ include "rookery.clusterId" $ | quote }}}
+            - {name: CHART_DOMAIN, value: {{ include "rookery.domain" $ | quote }}}
+            - {name: CHART_BROKER, value: {{ quote $broker }}}
+            - {name: CHART_FIRST_ID, value: {{ $broker | ternary 0 1000 | quote }}}
+            - {name: CHART_VOTERS, value: {{ quote $v.controllers.replicas }}}
+            - {name: CHART_VOTERS_IN_SET, value: {{ quote $voters }}}
+            - {name: CHART_WAIT_SECONDS, value: {{ quote $v.restart.waitSeconds }}}
+            {{- if $v.auth.enabled }}
+            {{- $superUsers := "" }}
+            {{- range $v.auth.superUsers }}{{ $superUsers = printf "%s;User:%s" $superUsers . }}{{ end }}
+            - {name: CHART_SUPER_USERS, value: {{ $superUsers | replace "$" "$$" | quote }}}
+            {{- end }}
+            {{- if $external }}
+            {{- $nodePort := eq $v.external.type "NodePort" }}
+            - name: CHART_EXTERNAL_HOST
+              {{- if $v.external.host }}
+              value: {{ quote $v.external.host }}
+              {{- else }}
+              valueFrom: {fieldRef: {fieldPath: status.hostIP}}
+              {{- end }}
+            - name: CHART_EXTERNAL_PORT
+              value: {{ $nodePort | ternary $v.external.firstNodePort $v.external.port | quote }}
+            - {name: CHART_EXTERNAL_PORT_STEP, value: {{ $nodePort | ternary 1 0 | quote }}}
+            {{- end }}
+            {{- include "rookery.configEnv" $config | trim | nindent 12 }}
+            {{- with $v.extraEnv }}{{ toYaml . | nindent 12 }}{{ end }}
+          ports:
+            {{- if $broker }}
+            - {name: client, containerPort: 9092}
+            - {name: internal, containerPort: 9094}
+            {{- end }}
+            {{- if $external }}
+            - {name: external, containerPort: 9095}
+            {{- end }}
+            {{- if $voters }}
+            - {name: controller, containerPort: 9093}
+            {{- end }}
+            - {name: http, containerPort: 9644}
+          # The other probes begin when this one has succeeded, so a long log recovery is not taken for a hang.
+          startupProbe:
+            exec: {command: [bash, /chart/joined]}
+            periodSeconds: 3
+            timeoutSeconds: 25
+            failureThreshold: {{ div $v.restart.startupSeconds 3 }}
+          readinessProbe:
+            httpGet: {path: /health/ready, port: http}
+            periodSeconds: 3
+            timeoutSeconds: 3
+            failureThreshold: 3
+          # It does not depend on other nodes, because restarts make the loss of a quorum worse.
+          livenessProbe:
+            httpGet: {path: /health/live, port: http}
+            periodSeconds: 10
+            timeoutSeconds: 10
+            failureThreshold: 12
+          lifecycle:
+            preStop:
+              exec: {command: [bash, /chart/pre-stop]}
+          resources: {{ toJson $set.resources }}
+          securityContext: {{- include "rookery.containerSecurity" $ | nindent 12 }}
+          terminationMessagePolicy: FallbackToLogsOnError
+          volumeMounts:
+            - {name: data, mountPath: /var/lib/kafka/data}
+            - {name: chart, mountPath: /chart, readOnly: true}
+            - {name: tmp, mountPath: /tmp}
+            {{- if $v.tls.enabled }}
+            - {name: tls, mountPath: /chart-tls, readOnly: true}
+            {{- end }}
+            {{- if $users }}
+            - {name: users, mountPath: /chart-users, readOnly: true}
+            {{- end }}
+            {{- with $v.extraVolumeMounts }}{{ toYaml . | nindent 12 }}{{ end }}
+      volumes:
+        - name: chart
+          configMap: {name: {{ $name }}}
+        # In memory, because it holds a copy of the private key.
+        - name: tmp
+          emptyDir: {medium: Memory, sizeLimit: 64Mi}
+        {{- if $v.tls.enabled }}
+        - name: tls
+          secret:
+            secretName: {{ quote $v.tls.secretName }}
+            defaultMode: 288 # 0440
+            items:
+              - {key: tls.crt, path: tls.crt}
+              - {key: tls.key, path: tls.key}
+              - {key: ca.crt, path: ca.crt}
+        {{- end }}
+        {{- if $users }}
+        - name: users
+          secret: {secretName: {{ quote $v.auth.secretName }}, defaultMode: 288}
+        {{- end }}
+        {{- if $rack }}
+        - name: api
+          projected:
+            sources:
+              - serviceAccountToken: {path: token, expirationSeconds: 600}
+              - configMap: {name: kube-root-ca.crt}
+        {{- end }}
+        {{- with $v.extraVolumes }}{{ toYaml . | nindent 8 }}{{ end }}
+  volumeClaimTemplates:
+    - apiVersion: v1
+      kind: PersistentVolumeClaim
+      metadata:
+        name: data
+      spec:
+        accessModes: [ReadWriteOnce]
+        {{- with $set.storage.className }}
+        storageClassName: {{ quote . }}
+        {{- end }}
+        resources:
+          requests: {storage: {{ $set.storage.size }}}
+{{- if $v.disruptionBudget.enabled }}
+---
+apiVersion: policy/v1
+kind: PodDisruptionBudget
+metadata:
+  name: {{ $name }}-{{ $component }}
+  namespace: {{ $.Release.Namespace | quote }}
+  labels: {{- include "rookery.labels" $ | nindent 4 }}
+spec:
+  maxUnavailable: 1
+  selector:
+    matchLabels: {{ toJson $selector }}
+{{- end }}
+{{- end }}

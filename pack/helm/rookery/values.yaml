@@ -1,0 +1,131 @@
+# The manual's page "Kubernetes and Compose" (doc/kubernetes.md) explains these values.
+
+image:
+  # Required: where you pushed the image that you built from pack/Containerfile.
+  repository: ""
+  # Default: the chart's appVersion.
+  tag: ""
+  pullPolicy: IfNotPresent
+  # Names of Secrets with registry credentials.
+  pullSecrets: []
+
+# combined: one StatefulSet of brokers, whose first controllers.replicas pods are also controllers.
+# separate: one StatefulSet of brokers and one of controllers.
+# The mode cannot change after the installation.
+mode: combined
+
+# The output of `rookery storage random-uuid`. Default: derived from the namespace and the release name.
+clusterId: ""
+clusterDomain: cluster.local
+
+# Keys of server.properties for all nodes, such as `log.retention.hours: 72`.
+config: {}
+
+brokers:
+  replicas: 3
+  # Keys of server.properties for these pods. They override `config`.
+  config: {}
+  storage:
+    size: 20Gi
+    # Default: the cluster's default StorageClass.
+    className: ""
+  resources:
+    requests: {cpu: 500m, memory: 1Gi}
+    limits: {memory: 2Gi}
+  # Whether these pods must ("required") or should ("preferred") run on different Kubernetes nodes.
+  antiAffinity: preferred
+  nodeSelector: {}
+  tolerations: []
+  priorityClassName: ""
+  podLabels: {}
+  podAnnotations: {}
+
+controllers:
+  # The number of voters: 1, 3, 5 or 7. It can grow, but not shrink.
+  replicas: 3
+  # The other keys apply only with `mode: separate`.
+  config: {}
+  storage:
+    size: 2Gi
+    className: ""
+  resources:
+    requests: {cpu: 100m, memory: 256Mi}
+    limits: {memory: 1Gi}
+  antiAffinity: preferred
+  nodeSelector: {}
+  tolerations: []
+  priorityClassName: ""
+  podLabels: {}
+  podAnnotations: {}
+
+tls:
+  # TLS on all Kafka listeners. Nodes authenticate each other with their certificate.
+  enabled: false
+  # A Secret with tls.crt, tls.key and ca.crt. The certificate must be valid for servers and clients, and for the names
+  # NAME.NAMESPACE.svc.cluster.local and *.NAME-nodes.NAMESPACE.svc.cluster.local.
+  secretName: ""
+
+auth:
+  # Clients authenticate with SCRAM-SHA-512, and ACLs are enforced. This needs tls.enabled.
+  enabled: false
+  # A Secret in which each key is a user name and each value is that user's password.
+  secretName: ""
+  # Names of the users that need no ACLs.
+  superUsers: []
+
+rack:
+  # Sets broker.rack to a label of the pod's Kubernetes node, and spreads the pods evenly over that label's values.
+  # This creates a ClusterRole that allows reading nodes.
+  enabled: false
+  topologyKey: topology.kubernetes.io/zone
+
+external:
+  # A Service for each broker, for clients outside Kubernetes.
+  enabled: false
+  # LoadBalancer or NodePort.
+  type: LoadBalancer
+  # The host name that each broker advertises. {id} stands for its node ID, as in "kafka-{id}.example.com".
+  # With NodePort, the default is the IP address of the pod's Kubernetes node.
+  host: ""
+  # With LoadBalancer: the port of each load balancer.
+  port: 9095
+  # With NodePort: broker N gets the port firstNodePort + N.
+  firstNodePort: 30920
+  # Annotations of each Service. {id} works in their values too.
+  annotations: {}
+  # With LoadBalancer: the address ranges that may connect. Default: all.
+  sourceRanges: []
+  # Allows external access without auth.enabled.
+  allowUnauthenticated: false
+
+metrics:
+  # Adds the prometheus.io/scrape annotations to the pods.
+  annotations: true
+  podMonitor:
+    # Creates a PodMonitor for the Prometheus Operator.
+    enabled: false
+    interval: 30s
+    labels: {}
+
+restart:
+  # How long a terminating pod waits until stopping it is safe. After that it stops anyway.
+  waitSeconds: 600
+  # The time for the shutdown itself.
+  shutdownSeconds: 60
+  # How long a starting pod may take to recover its logs and catch up. After that, Kubernetes restarts it.
+  startupSeconds: 86400
+
+disruptionBudget:
+  # Allows evicting one pod of each StatefulSet at a time.
+  enabled: true
+
+# The user and group of the processes and their volumes. On OpenShift, set all three to null.
+podSecurityContext:
+  runAsUser: 1000
+  runAsGroup: 1000
+  fsGroup: 1000
+
+# More environment variables, volumes and mounts for all nodes, in the syntax of a pod.
+extraEnv: []
+extraVolumes: []
+extraVolumeMounts: []

@@ -1,0 +1,108 @@
+"""chart_values.py: the chart accepts good values and explains bad ones, and the API server accepts its objects."""
+import json
+
+from control_plane import helm, poll, run
+
+TLS = {"tls": {"enabled": True, "secretName": "tls"}}
+SECURE = {**TLS, "auth": {"enabled": True, "secretName": "users", "superUsers": ["admin"]}}
+PLACEMENT = {"antiAffinity": "required", "nodeSelector": {"disk": "ssd"}, "priorityClassName": "system-node-critical",
+             "tolerations": [{"key": "kafka", "operator": "Exists"}], "podLabels": {"team": "data"},
+             "podAnnotations": {"note": "a: b"}, "storage": {"size": "1Ti", "className": "fast"}}
+GOOD = {
+    "the defaults": {},
+    "one node": {"brokers": {"replicas": 1}, "controllers": {"replicas": 1}, "disruptionBudget": {"enabled": False}},
+    "seven brokers with TLS and load balancers": {
+        **TLS, "brokers": {"replicas": 7}, "controllers": {"replicas": 5}, "clusterId": "ErhDYXx2S8Kp2mw34_I_rA",
+        "external": {"enabled": True, "host": "kafka-{id}.example.com", "allowUnauthenticated": True,
+                     "annotations": {"example.com/hostname": "kafka-{id}.example.com"},
+                     "sourceRanges": ["192.0.2.0/24"]}},
+    "separate roles with every option": {
+        **SECURE, "mode": "separate", "brokers": PLACEMENT,
+        "controllers": {**PLACEMENT, "config": {"rookery.audit": True}},
+        "image": {"repository": "registry.invalid/r", "tag": "1", "pullSecrets": ["registry"]},
+        "rack": {"enabled": True}, "external": {"enabled": True, "type": "NodePort"},
+        "metrics": {"annotations": False, "podMonitor": {"enabled": True, "labels": {"release": "prometheus"}}},
+        "podSecurityContext": {"runAsUser": 1000680000, "runAsGroup": None, "fsGroup": None},
+        "extraEnv": [{"name": "A", "value": "b"}], "extraVolumes": [{"name": "x", "secret": {"secretName": "x"}}],
+        "extraVolumeMounts": [{"name": "x", "mountPath": "/x"}]},
+}
+BAD = [  # values, and a part of the message
+    ({"image": {"repository": ""}}, "image.repository is not set"),
+    ({"replicas": 3}, "replicas"),
+    ({"tls": {"enable": True}}, "enable"),
+    ({"mode": "split"}, "separate"),
+    ({"clusterId": "mine"}, "clusterId"),
+    ({"controllers": {"replicas": 2}}, "replicas"),
+    ({"podSecurityContext": {"runAsUser": 0}}, "runAsUser"),
+    ({"brokers": {"storage": {"size": "20GB"}}}, "size"),
+    ({"brokers": {"replicas": 1}}, "For a single node, set both to 1"),
+    ({"controllers": {"config": {"rookery.audit": True}}}, "no effect with mode=combined"),
+    ({"tls": {"enabled": True}}, "needs tls.secretName"),
+    ({"tls": {"secretName": "tls"}}, "would be unencrypted"),
+    ({"auth": SECURE["auth"]}, "needs tls.enabled"),
+    ({**TLS, "auth": {"enabled": True}}, "needs auth.secretName"),
+    ({**TLS, "auth": {"secretName": "users"}}, "would not be authenticated"),
+    ({**TLS, "auth": {**SECURE["auth"], "superUsers": ["User:admin"]}}, "Write admin instead"),
+    ({"external": {"enabled": True, "type": "NodePort"}}, "gives full access"),
+    ({**SECURE, "external": {"enabled": True, "host": "kafka.example.com"}}, "a different name for each broker"),
+    ({**SECURE, "external": {"enabled": True, "type": "NodePort", "sourceRanges": ["192.0.2.0/24"]}}, "only load bal"),
+    ({"config": {"listeners": "A://:1"}}, "config cannot set listeners"),
+    ({**TLS, "brokers": {"config": {"listener.name.internal.ssl.client.auth": "none"}}}, "brokers.config cannot set"),
+    ({"config": {"KAFKA_NUM_PARTITIONS": 3}}, "in lower case"),
+    ({"config": {"default.replication.factor": 4}}, "brokers.replicas is 3"),
+]
+
+
+def check_templates(report, folder):
+    for name, values in GOOD.items():
+        status, output, error = helm(folder, "lint", None, values, "--strict")
+        report.check(f"helm lint accepts {name}", status == 0, output + error if status else "")
+    for release, values, message in [("kafka", *case) for case in BAD] + [("1.kafka", {}, "another release name")]:
+        status, _, error = helm(folder, "template", release, values)
+        refused = status != 0 and message in error
+        report.check(f"refused with '{message}': {json.dumps(values)[-70:]}", refused, "" if refused else error)
+
+
+def define_pod_monitors(api):
+    """Without the Prometheus Operator's schema, so only the object's metadata is validated."""
+    schema = {"openAPIV3Schema": {"type": "object", "x-kubernetes-preserve-unknown-fields": True}}
+    api.call("POST", "/apis/apiextensions.k8s.io/v1/customresourcedefinitions", {
+        "metadata": {"name": "podmonitors.monitoring.coreos.com"},
+        "spec": {"group": "monitoring.coreos.com", "scope": "Namespaced",
+                 "names": {"plural": "podmonitors", "kind": "PodMonitor"},
+                 "versions": [{"name": "v1", "served": True, "storage": True, "schema": schema}]}})
+    poll(lambda: b"monitoring.coreos.com" in api.open("GET", "/apis").read())
+
+
+def decode_all(text):
+    while text := text.strip():
+        value, end = json.JSONDecoder().raw_decode(text)
+        yield from value.get("items", [value])
+        text = text[end:]
+
+
+def try_pod(api, stateful_set):
+    """The API server only warns about a StatefulSet. It enforces the standard on pods."""
+    template = stateful_set["spec"]["template"]
+    spec = {**template["spec"], "serviceAccountName": "default", "serviceAccount": "default"}
+    spec["volumes"] = spec["volumes"] + [{"name": "data", "persistentVolumeClaim": {"claimName": "data"}}]
+    status, response = api.attempt("POST", "/api/v1/namespaces/dry/pods?dryRun=All",
+                                   {"metadata": {**template["metadata"], "name": "pod"}, "spec": spec})
+    return response["message"] if status >= 300 else ""
+
+
+def check_dry_runs(report, folder, api):
+    api.restricted_namespace("dry")
+    define_pod_monitors(api)
+    for name, values in GOOD.items():
+        manifests = helm(folder, "template", "kafka", values, "-n", "dry")[1]
+        status, output, error = run("kubectl", "create", "--dry-run=server", "--validate=strict",
+                                    "--warnings-as-errors", "-o", "json", "-f", "-", text=manifests)
+        if not report.check(f"the API server accepts {name}, without a warning", status == 0, error):
+            continue
+        sets = [o for o in decode_all(output) if o["kind"] == "StatefulSet"]
+        refusals = "".join(try_pod(api, s) for s in sets)
+        report.check(f"the restricted standard admits the pods of {name}",
+                     len(sets) == 1 + (values.get("mode") == "separate") and not refusals, refusals)
+        sets[0]["spec"]["template"]["spec"]["securityContext"]["runAsNonRoot"] = False
+        report.check("and refuses one that may run as root", "violates PodSecurity" in try_pod(api, sets[0]))
