@@ -62,6 +62,8 @@ say(void *arg, enum rk_level level, const char *line)
 	struct cl *cl = arg;
 	char text[LINE];
 
+	if (level == RK_ERROR)
+		cl_nodes_on_error(cl);
 	snprintf(text, sizeof text, "    node %d says (%d): %.180s", cl->speaks, level, line);
 	if (level >= RK_INFO || cl_say_all)
 		keep(cl, text);

@@ -436,10 +436,18 @@ cl_node_stop(struct cl_node *n)
 static bool
 failed_beyond_reserve(const struct cl_node *n)
 {
-	for (uint32_t i = 0; n->full && n->state != CL_DOWN && i < n->node->dirs; i++)
+	for (uint32_t i = 0; n->full && n->w.node != NULL && i < n->node->dirs; i++)
 		if (sim_disk_faults(n->disk)->enospc > 0 && st_dir_failed(n->node->dir[i]) && n->node->dir[i]->tight)
 			return true;
 	return false;
+}
+
+/* The reserve can be created again later in the same event, so the moment of the failure is what counts. */
+void
+cl_nodes_on_error(struct cl *cl)
+{
+	for (struct cl_node *n = cl->node; n < cl->node + cl->nodes; n++)
+		n->spoilt |= failed_beyond_reserve(n);
 }
 
 void

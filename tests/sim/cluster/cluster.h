@@ -549,6 +549,7 @@ void cl_node_die(struct cl_node *, bool power);
 bool cl_node_may_reboot(struct cl_node *); /* by chance, unless the page cache counts as a copy */
 void cl_node_stop(struct cl_node *);
 void cl_nodes_look(struct cl *);      /* those that failed die */
+void cl_nodes_on_error(struct cl *);  /* a node has logged an error */
 
 /* cl_call.c */
 void cl_client_init(struct cl *, struct cl_client *, uint32_t place);
