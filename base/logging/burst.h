@@ -40,5 +40,5 @@ enum rk_level rk_bursts_add(struct rk_bursts *, int64_t now_ms, const struct rk_
 void rk_bursts_count(struct rk_bursts *, int64_t now_ms, const struct rk_burst_kind *, const char *reason,
     uint64_t count);
 /* Logs the summaries that are due, or all of them. */
-void rk_bursts_flush(struct rk_bursts *, int64_t now_ms, bool all);
+void rk_bursts_flush(struct rk_bursts *, int64_t now_ms, bool everything);
 #endif

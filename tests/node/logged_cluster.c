@@ -5,6 +5,7 @@
 #include "base/mem.h"
 #include "src/node/inside.h"
 #include "src/node/quorum/quorum.h"
+#include "src/node/quorum/quorum_in.h"
 #include "tests/sim/world/mlog_sim.h"
 #include "tests/sim/world/whole.h"
 
@@ -127,6 +128,9 @@ cluster_kill(int32_t id)
 {
 	struct member *m = &g.member[id];
 
+	/* node_free leaves a metadata log to its worker during a write, which the leak checker would report. */
+	while (st_mlog_busy(m->node->quorum->log))
+		step(g.sim.now_us + 1000000);
 	sim_world_crash(&m->world, false);
 	node_free(enter(m));
 	m->node = NULL;

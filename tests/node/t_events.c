@@ -309,17 +309,27 @@ START_TEST(a_wrong_advertised_address_shows_on_the_followers)
 }
 END_TEST
 
+/* The jobs that the node gives its workers from now on end 15 s from now. */
+static void
+hang_disk(int32_t id)
+{
+	struct sim_world *w = cluster_world(id);
+
+	for (uint32_t i = 0; i < w->lanes; i++)
+		w->lane[i].free_us = w->sim->now_us + 15000000;
+}
+
 START_TEST(a_hung_disk_is_not_blamed_on_the_quorum)
 {
 	int32_t slow = other_than(cluster_controller(), 0);
-	struct sim_world *w = cluster_world(slow);
-	int64_t usual_us = w->work_us;
 
-	w->work_us = 1000000000;
+	hang_disk(slow);
 	expect_within(5000, slow, "Waiting for the disk of the metadata log: a write to *data has not completed after 3 s");
-	w->work_us = usual_us;
+	expect(slow, "The write to the metadata log completed after 1? s");
 	cluster_pass(5000);
 	expect_count(0, ANY_NODE, "The metadata quorum has no leader");
+	hang_disk(slow);
+	cluster_pass(2000);
 	cluster_shut_down(slow);
 	expect(slow, "Shutdown has been waiting for 2 s for the * to be synced to disk");
 }
@@ -454,6 +464,22 @@ START_TEST(a_thousand_groups_take_a_few_lines)
 }
 END_TEST
 
+/* A new coordinator starts all sessions at once, so more events wait for their commit than it keeps lines for. */
+START_TEST(events_beyond_the_limit_are_still_counted)
+{
+	int32_t at = coordinator(GROUP_KEY);
+
+	for (int i = 0; i < 4200; i++)
+		ck_assert_int_eq(consumer_heartbeat(at, TEXT("g%d", i), 0, "t"), 0);
+	cluster_kill(at);
+	log_clear();
+	cluster_pass(60000);
+	expect_count(10, ANY_NODE, "was removed: no heartbeat");
+	expect_count(1, ANY_NODE, "4190 more group rebalances (session timeout)");
+	ck_assert_uint_eq(log_count(ANY_NODE, RK_DEBUG, "was removed: no heartbeat"), 4096);
+}
+END_TEST
+
 START_TEST(a_rebalance_that_is_never_committed_is_not_logged)
 {
 	int32_t at = coordinator(GROUP_KEY);
@@ -520,8 +546,8 @@ main(void)
 		a_full_disk_is_logged_until_there_is_space, startup_says_what_it_waits_for,
 		a_healthy_idle_cluster_logs_nothing, a_classic_rebalance_names_its_causes,
 		consumer_share_and_streams_groups_name_the_member, a_thousand_groups_take_a_few_lines,
-		a_rebalance_that_is_never_committed_is_not_logged, a_transaction_timeout_is_logged,
-		a_segment_deletion_names_its_rule };
+		events_beyond_the_limit_are_still_counted, a_rebalance_that_is_never_committed_is_not_logged,
+		a_transaction_timeout_is_logged, a_segment_deletion_names_its_rule };
 
 	return claims("events", all, rk_countof(all), cluster_start, cluster_stop);
 }
