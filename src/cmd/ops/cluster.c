@@ -2,13 +2,14 @@
 #include "protocol/gen/describe_cluster.h"
 #include "protocol/gen/unregister_broker.h"
 #include "protocol/gen/unregister_controller.h"
+#include "src/cmd/bundle/support_bundle.h"
 #include "src/cmd/json_out.h"
 #include "src/cmd/ops/doctor.h"
 #include "src/cmd/ops/drain.h"
 #include "src/cmd/security/init.h"
 
 enum { ACT_ID, ACT_UNREGISTER, ACT_UNREGISTER_CONTROLLER, ACT_ENDPOINTS, ACT_API_VERSIONS, ACT_DRAIN, ACT_CAN_STOP,
-	ACT_BALANCE, ACT_DOCTOR, ACT_INIT };
+	ACT_BALANCE, ACT_DOCTOR, ACT_INIT, ACT_BUNDLE };
 enum { IN_DRAIN = 1 << ACT_DRAIN, IN_BALANCE = 1 << ACT_BALANCE, IN_DOCTOR = 1 << ACT_DOCTOR };
 enum { IN_REPORTS = 1 << ACT_ID | 1 << ACT_ENDPOINTS | 1 << ACT_API_VERSIONS | 1 << ACT_CAN_STOP };
 static const struct cmd_act acts[] = {
@@ -27,6 +28,8 @@ static const struct cmd_act acts[] = {
         "are, and 2 if the check failed."},
     {"init", "init DIR --hosts a,b,c: write the server.properties and format script of each node of a new cluster "
         "without TLS and authentication, or add brokers to a cluster that init created."},
+    {"support-bundle", "Write the cluster's configs, metadata and metrics and the doctor's findings into one archive, "
+        "without secrets or records."},
     {NULL, NULL},
 };
 static const struct cmd_opt opts[] = {
@@ -74,6 +77,12 @@ static const struct cmd_opt opts[] = {
 	"port. The first three nodes are also controllers; with fewer hosts, only the first is."},
     {"log-dir", CMD_TEXT, 0, 0, 1 << ACT_INIT, "PATH", "data",
 	"The log.dirs of each node. With a relative path, a node must be started in its directory."},
+    {"output", CMD_TEXT, 0, 0, 1 << ACT_BUNDLE, "FILE", NULL,
+	"The archive to create. It must not exist (default: rookery-support-TIME.tar.gz)."},
+    {"timeout", CMD_INT, 0, 0, 1 << ACT_BUNDLE, "SECONDS", "30",
+	"Stop collecting after this many seconds, and list what is missing."},
+    {"metrics", CMD_TEXT, 0, 0, 1 << ACT_BUNDLE, "HOST:PORT,...", NULL,
+	"Also collect metrics and health checks from these addresses (rookery.http.listeners)."},
     {"json", CMD_FLAG, CMD_JSON, 0, IN_REPORTS | IN_DOCTOR, NULL, NULL,
 	"Print the result as one JSON object. doctor prints one object on each line, as findings arrive."},
 };
@@ -230,7 +239,7 @@ run(struct cmd_args *a)
 
 	if (a->act == ACT_INIT)
 		return cmd_cluster_init(a);
-	if (brokers == controllers)
+	if (brokers == controllers && !(brokers && a->act == ACT_BUNDLE))
 		return cmd_usage(a, brokers ? "argument --bootstrap-controller/-C: not allowed "
 					      "with argument --bootstrap-server/-b"
 					    : "one of the arguments --bootstrap-server/-b "
@@ -241,6 +250,8 @@ run(struct cmd_args *a)
 	}
 	if (cmd_given(a, "config") && cmd_given(a, "command-config"))
 		return cmd_say("--config and --command-config cannot be specified together.");
+	if (a->act == ACT_BUNDLE)
+		return cmd_cluster_support_bundle(a);
 	if (a->act >= ACT_DRAIN)
 		return day_two(a);
 	if ((a->act == ACT_UNREGISTER || a->act == ACT_UNREGISTER_CONTROLLER) && !cmd_given(a, "id"))
@@ -276,6 +287,8 @@ const struct cmd_spec cmd_cluster_spec = {
         "--wait reverses the drain.\n.PP\n"
         "balance moves a few partitions at a time. If a signal interrupts it, it cancels the reassignments in progress "
         "and removes the throttle. Run the same command again to continue.\n.PP\n"
+        "support-bundle also works during an outage, and lists what it could not collect. It accepts both bootstrap "
+        "options together, to include dedicated controllers.\n.PP\n"
         "doctor changes nothing. It asks all nodes in parallel and prints the root cause of an outage first. It "
         "prints each finding with a fix, and lists on standard error what it could not check. With "
         "--bootstrap-controller it checks the quorum, and looks for full or hung disks and expired certificates on the "
