@@ -14,8 +14,9 @@ let problems, outdated; // of the current drawing
 let live = true, troubles, refusal, due, stale = 0; // stale: when something in sight is to be asked for again
 
 // Registers the view at #name; draw gets the URL's parameters. With a title, the view is in the navigation bar, sorted
-// by order. Otherwise, under names the entry that is highlighted for it.
-export const view = (name, draw, { title, order, under } = {}) => views.set(name, { draw, title, order, under });
+// by order. Otherwise, under names the entry that is highlighted for it. A view that is independent of
+// the node's metadata is not stale when that is.
+export const view = (name, draw, { title, order, under, independent } = {}) => views.set(name, { draw, title, order, under, independent });
 
 // Registers a tab of the topic view; draw gets the topic and the URL's parameters.
 export const topicTab = (name, draw, order) => topicTabs.set(name, { draw, order });
@@ -150,6 +151,8 @@ function draw() {
 	const where = here(), me = want('hello', () => ask.post('hello', {}, AbortSignal.timeout(HELLO_MS))), inside = me?.user !== undefined;
 	for (const prepare of inside ? preparations : [])
 		prepare(me);
+	if (views.get(where.view)?.independent)
+		outdated = [];
 	const view = inside ? (views.get(where.view) ?? views.get('cluster')).draw(where) : me && loginView(me);
 	troubles = new Set([...troubles].filter(text => !ask.isAboutDownBroker(text))); // it is among the problems
 	const content = h('div', { id: 'view' }, view), banner = inside && outdated.length > 0 && staleBanner(content);

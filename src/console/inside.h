@@ -6,6 +6,11 @@
 #include "src/console/json.h"
 #include "src/console/page.h"
 
+struct page_doctor {
+	const struct page_subprocess_ops *ops;
+	struct page_subprocess *run[2]; /* the newest without the transactions check, and with it; NULL: none yet */
+};
+
 struct page {
 	struct node *node;
 	struct rk_env *env;
@@ -17,6 +22,7 @@ struct page {
 	uint32_t searches;       /* likewise */
 	struct rk_list sessions; /* the longest unused first */
 	uint32_t session_count;
+	struct page_doctor doctor;
 };
 
 /* One question, until it is answered. */
@@ -52,6 +58,11 @@ void page_action(struct page_call *, const struct page_question *, const struct 
 /* --- status.c */
 void page_status_cluster(struct page_call *, const struct access_who *);
 void page_status_probe(struct page_call *, const struct access_who *, const struct rk_json *);
+
+/* --- doctor.c */
+void page_doctor_query(struct page_call *, const struct page_question *, const struct access_who *,
+    const struct rk_json *); /* ends the call */
+void page_doctor_close(struct page *);
 
 /* --- fetch.c */
 /* Turns the request into a consumer's bounded Fetch, and sets the call's scan. Returns NULL, or what is invalid. */

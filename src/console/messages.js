@@ -3,6 +3,7 @@ import * as ask from './ask.js';
 import { cache, failed, onReset, soon, topicTab, want } from './frame.js';
 import { PAGE_ROWS, RUN_BYTES, Scan } from './scan.js';
 import { address, brief, button, bytes, changed, count, decoded, empty, h, inFull, known, tag, time } from './show.js';
+import { stateOf } from './status.js';
 
 const PARTITIONS_MAX = 1000, PATTERN_BYTES = 1024, PROGRESS_MS = 200, OFFSET_OUT_OF_RANGE = 1, THROTTLED = 89;
 const NO_SEARCH = Object.fromEntries(['key', 'whole', 'text', 'header', 'case', 'at', 'until', 'late', 'order'].map(x => [x]));
@@ -84,6 +85,8 @@ class Listing {
 		const part = { ...this.t.parts.find(p => p.index === index) };
 		if (part.leader < 0)
 			throw new Error('It has no leader.');
+		if (stateOf(part.leader).down)
+			throw new Error('Its leader is unavailable.');
 		try {
 			const got = await ask.post('Fetch', { broker: part.leader, records, end, filter: this.q.filter, request: {
 				topics: [{ topic: part.topic, partitions: [{ partition: index, fetch_offset: offset, partition_max_bytes }] }] } });

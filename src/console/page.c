@@ -229,6 +229,8 @@ route(struct page_call *c, const struct page_question *q, const struct access_wh
 		page_refuse(c, 400, "Invalid JSON: %s.", why);
 	} else if (strcmp(q->what, "login") == 0) {
 		page_door_login(c, q, j);
+	} else if (strcmp(q->what, "doctor") == 0) {
+		page_doctor_query(c, q, who, j);
 	} else if (strcmp(q->what, "cluster") == 0) {
 		page_status_cluster(c, who);
 	} else if (strcmp(q->what, "probe") == 0) {
@@ -283,6 +285,7 @@ page_close(struct page *p)
 	while (!rk_list_empty(&p->calls))
 		page_refuse(rk_of(p->calls.next, struct page_call, link), 503, "This node is shutting down.");
 	rk_assert(p->asks == 0 && p->searches == 0 && p->logins == 0);
+	page_doctor_close(p);
 	page_door_close(p);
 	node_visits_free(p->visits);
 	rk_mem_put(p);

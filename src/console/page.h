@@ -6,6 +6,7 @@
  * worker. */
 #ifndef PAGE_H
 #define PAGE_H
+#include "src/console/subprocess.h"
 #include "src/node/node.h"
 
 enum { PAGE_BODY_MAX = 128 << 10 };
@@ -29,6 +30,7 @@ struct page_question { /* nothing of it is kept */
 	const char *peer;    /* "127.0.0.1:51234" */
 	const char *subject; /* of its certificate; NULL: none */
 	bool tls;
+	const struct page_subprocess_ops *subprocess; /* lives for ever, and is kept */
 	page_done *done;
 	void *arg;
 };

@@ -1,5 +1,6 @@
 // page.js - the entry point. Each imported file registers its views with frame.js, and is listed in console.am.
 import './access.js';
+import './doctor.js';
 import { start } from './frame.js';
 import './messages.js';
 import './views.js';

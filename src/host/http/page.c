@@ -7,6 +7,7 @@
 #include <openssl/ssl.h>
 #include "src/config/config.h"
 #include "src/host/http/http_limit.h"
+#include "src/host/http/subprocess.h"
 #include "src/host/tls/tls.h"
 #include "src/console/page.h"
 
@@ -82,7 +83,8 @@ ask(struct host_world *w, struct evhttp_request *q, const char *what)
 	page_ask(w->page, &(struct page_question){ .what = what, .body = { len == 0 ? "" : body, (int32_t)len },
 	    .session = bearer != NULL && strncmp(bearer, "Bearer ", 7) == 0 ? bearer + 7 : NULL,
 	    .host = evhttp_find_header(h, "Host"), .peer = peer, .subject = subject, .tls = ssl != NULL, .done = answered,
-	    .arg = a, .origin = evhttp_find_header(h, "Origin"), .fetch_site = evhttp_find_header(h, "Sec-Fetch-Site") });
+	    .arg = a, .origin = evhttp_find_header(h, "Origin"), .fetch_site = evhttp_find_header(h, "Sec-Fetch-Site"),
+	    .subprocess = &host_subprocess_ops });
 	rk_mem_put(subject);
 }
 

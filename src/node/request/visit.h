@@ -67,6 +67,18 @@ void node_visit_print_cluster(struct node *, uint32_t listener, const struct acc
 struct kp_register_broker_record;
 bool node_visit_needs_login(const struct node *, const struct access_who *, const struct kp_register_broker_record *);
 
+/* --- diagnose.c: the doctor that the console runs */
+/* Returns NULL if the user has every permission that the doctor's requests use, or else a literal that says what is
+ * missing. *transactions: the user also has those of the transactions check. */
+const char *node_doctor_authorize(struct node *, const struct access_who *, struct rk_arena *, bool *transactions);
+struct node_doctor_connection {
+	bool controllers;         /* the addresses are controllers', because no broker is known to be serving */
+	const char *addresses;    /* "host:port,..." */
+	struct rk_str properties; /* client configs with this node's credentials; empty for PLAINTEXT */
+};
+/* The result is in the arena. False: no address is known, or the arena is full. */
+rk_must_use bool node_doctor_connection(struct node *, struct rk_arena *, struct node_doctor_connection *);
+
 /* --- who a visitor is, by the rules of the listener with that place in the conf */
 /* Without a login; subject: of a certificate, or NULL. Held once. NULL: no user, which was said. */
 struct access_who *node_visit_who(struct node *, uint32_t listener, const char *subject, const char *peer);

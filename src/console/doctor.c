@@ -1,0 +1,104 @@
+/* doctor.c - the "doctor" query: runs `rookery cluster doctor --json` as a subprocess, and returns its output.
+ *
+ * The query never waits. It starts a run if the last one is too old, and returns the state of the newest run, which the
+ * script polls. All authorized users share a run. Users who may not see transactions share a second one without that
+ * check, and only one of the two runs at a time. */
+#include "base/formats/json_write.h"
+#include "src/console/inside.h"
+
+enum {
+	CACHE_MS = 30000, REFRESH_MS = 5000, /* the age at which a result is replaced: in any case, and on request */
+	TIME_MAX_MS = 60000, MEMORY_MAX = 512 << 20, OUTPUT_MAX = 512 << 10,
+};
+#define SAMPLE_SECONDS "5"
+
+static bool
+is_running(const struct page_doctor *d)
+{
+	for (uint32_t i = 0; i < rk_countof(d->run); i++)
+		if (d->run[i] != NULL && !d->ops->state(d->run[i]).ended)
+			return true;
+	return false;
+}
+
+/* False: the node knows no address to connect to. */
+static bool
+start(struct page_call *c, bool transactions)
+{
+	struct page_doctor *d = &c->page->doctor;
+	struct node_doctor_connection to;
+
+	if (!node_doctor_connection(c->page->node, &c->arena, &to))
+		return false;
+	const char *argv[11] = { "rookery", "cluster", "doctor", "--json", "--sample", SAMPLE_SECONDS,
+		to.controllers ? "--bootstrap-controller" : "--bootstrap-server", to.addresses };
+	int argc = 8;
+
+	if (to.properties.len > 0)
+		argv[argc++] = "--command-config=" PAGE_SUBPROCESS_INPUT;
+	if (!transactions)
+		argv[argc++] = "--skip=transactions";
+	if (d->run[transactions] != NULL)
+		d->ops->release(d->run[transactions]);
+	d->run[transactions] = d->ops->start(&(struct page_command){ .argv = argv, .input = to.properties,
+	    .time_max_ms = TIME_MAX_MS, .memory_max_bytes = MEMORY_MAX, .output_max_bytes = OUTPUT_MAX });
+	return true;
+}
+
+/* The output goes as base64, so that neither invalid UTF-8 nor a run that was killed can break the response. */
+static void
+print_run(struct rk_out *o, struct page_subprocess_state s)
+{
+	const struct rk_json_writer json = { .out = o };
+
+	rk_out_print(o, "\"state\":\"%s\",\"stdout\":", s.ended ? "ended" : "running");
+	rk_json_put_base64(&json, s.out);
+	rk_out_print(o, ",\"stderr\":");
+	rk_json_put_base64(&json, s.err);
+	if (s.ended)
+		rk_out_print(o, ",\"age_ms\":%" PRId64, s.ended_ago_ms);
+	if (s.failure != NULL) {
+		rk_out_print(o, ",\"failure\":");
+		rk_json_put_string(&json, rk_str_of(s.failure));
+	} else if (s.ended) {
+		rk_out_print(o, ",\"exit_status\":%d", s.exit_status);
+	}
+}
+
+void
+page_doctor_query(struct page_call *c, const struct page_question *q, const struct access_who *who,
+    const struct rk_json *j)
+{
+	struct page_doctor *d = &c->page->doctor;
+	const struct rk_json *refresh = rk_json_get(j, "refresh");
+	int64_t age_max_ms = refresh != NULL && refresh->kind == RK_JSON_TRUE ? REFRESH_MS : CACHE_MS;
+	bool transactions = false;
+	const char *denial = node_doctor_authorize(c->page->node, who, &c->arena, &transactions);
+
+	if (denial != NULL) {
+		page_refuse(c, 403, "The doctor's findings are not available: %s.", denial);
+		return;
+	}
+	d->ops = q->subprocess;
+	bool due = d->run[transactions] == NULL || d->ops->state(d->run[transactions]).ended_ago_ms >= age_max_ms;
+	bool queued = due && is_running(d);
+	if (due && !queued && !start(c, transactions)) {
+		page_refuse(c, 503, "Cannot run the doctor: this node knows the address of no broker or controller.");
+		return;
+	}
+	rk_out_print(&c->out, "{\"transactions\":%s,", transactions ? "true" : "false");
+	if (queued)
+		rk_out_print(&c->out, "\"state\":\"queued\"");
+	else
+		print_run(&c->out, d->ops->state(d->run[transactions]));
+	rk_out_print(&c->out, "}");
+	page_answer(c, 200);
+}
+
+void
+page_doctor_close(struct page *p)
+{
+	for (uint32_t i = 0; i < rk_countof(p->doctor.run); i++)
+		if (p->doctor.run[i] != NULL)
+			p->doctor.ops->release(p->doctor.run[i]);
+}
