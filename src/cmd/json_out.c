@@ -34,7 +34,8 @@ put_string(struct rk_str s)
 			rk_json_put(&doc.writer, "\\ufffd");
 			s = rk_str_from(s, 1);
 		} else {
-			fwrite(escape, 1, (size_t)rk_json_escape_next(&s, doc.writer.style, escape), doc.writer.file);
+			int32_t len = rk_json_escape_next(&s, doc.writer.style, escape);
+			fwrite(escape, 1, (size_t)len, doc.writer.file);
 		}
 	fputc('"', doc.writer.file);
 }
