@@ -317,6 +317,26 @@ START_TEST(a_cordoned_broker_is_a_finding_only_if_a_usual_topic_cannot_be_placed
 }
 END_TEST
 
+START_TEST(a_lagging_replica_gets_the_advice_for_the_broker_at_fault)
+{
+	struct cmd_cause full = {.step = {{"h1", "make room"}}, .steps = 1};
+	struct cmd_site site[] = {{.id = 1}, UNREACHABLE(2), {.id = 3}};
+	struct cmd_part part = {.leader = 2, .replicas = IDS(2, 1), .isr = IDS(2)};
+	const char *text = topic_check(cmd_doctor_replicas, site, &part, 1);
+
+	HAS(text, "out of sync on broker 1: t-0\n  on the host of broker 2: fix this broker first");
+	LACKS(text, "restart");
+
+	site[0].diagnosis = &full;
+	text = topic_check(cmd_doctor_replicas, site, &part, 1);
+	HAS(text, "out of sync on broker 1: t-0\n  on h1: make room\n");
+
+	site[0].fenced = true; /* it responds, so it is not down */
+	text = topic_check(cmd_doctor_replicas, site, &part, 1);
+	HAS(text, "out of sync on broker 1, which is fenced: t-0\n  on h1: make room\n");
+}
+END_TEST
+
 static void
 report_as_json(struct cmd_doctor *d)
 {
@@ -365,6 +385,7 @@ main(void)
 	tcase_add_test(t, after_a_timeout_the_quorum_check_sends_nothing_and_states_the_wait);
 	tcase_add_test(t, a_cordoned_broker_is_a_finding_only_if_a_usual_topic_cannot_be_placed);
 	tcase_add_test(t, json_has_one_object_on_each_line_whatever_a_name_contains);
+	tcase_add_test(t, a_lagging_replica_gets_the_advice_for_the_broker_at_fault);
 	suite_add_tcase(s, t);
 	run = srunner_create(s);
 	srunner_run_all(run, CK_NORMAL);

@@ -67,7 +67,7 @@ report_down(struct cmd_doctor *d, const struct cmd_site *b)
 		movable = movable || (p->leader >= 0 && has_target(s, p));
 	}
 	cmd_doctor_found(d, "broker %d is down; replicas on it: %u", b->id, holds);
-	cmd_doctor_on(d, b->host, CMD_RESTART);
+	advise_recovery(d, b);
 	if (holds == 0)
 		cmd_doctor_or(d, "if the broker is permanently lost", "cluster unregister --id %d", b->id);
 	else if (with_leader == 0 || !cmd_doctor_may_place(d, CMD_REASSIGNS))
@@ -165,7 +165,11 @@ cmd_doctor_quorum(struct cmd_doctor *d)
 		else
 			cmd_doctor_found(d, "voter %d, one of %d, is %" PRId64 " s behind", id, q->current_voters.len,
 			    (now - last) / 1000);
-		cmd_doctor_on(d, voter_host(d->now, &res, id), CMD_RESTART);
+		const struct cmd_site *b = cmd_survey_site(d->now, id);
+		if (b != NULL && b->diagnosis != NULL)
+			advise_recovery(d, b);
+		else
+			cmd_doctor_on(d, voter_host(d->now, &res, id), CMD_RESTART);
 	}
 }
 
@@ -176,6 +180,7 @@ struct missed {
 	struct cmd_some dead, behind;
 	uint32_t refuse;
 	bool throttled;
+	const struct cmd_site *bad_leader; /* leads a partition in behind, and is at fault itself */
 	const struct cmd_log *unclean; /* one without a leader that has a replica on a broker that is up */
 };
 
@@ -211,6 +216,9 @@ miss(struct cmd_doctor *d, const struct cmd_log *l, const struct cmd_part *then,
 		    || (!b->fenced && (cmd_ids_has(then->isr, id) || !cmd_ids_has(then->replicas, id))))
 			continue;
 		cmd_some_add(d->arena, &m->behind, l->topic->name, p->index);
+		const struct cmd_site *leader = cmd_survey_site(s, p->leader);
+		if (leader != NULL && (leader->why != NULL || leader->diagnosis != NULL))
+			m->bad_leader = leader;
 		m->refuse += p->isr.len < rk_min(need, p->replicas.len);
 		m->throttled = m->throttled || cmd_topic_throttled(s, l->topic) != CMD_FREE;
 	}
@@ -219,7 +227,7 @@ miss(struct cmd_doctor *d, const struct cmd_log *l, const struct cmd_part *then,
 static void
 tell_missed(struct cmd_doctor *d, const struct cmd_site *b, const struct missed *m)
 {
-	const char *state = b->fenced ? ", which is down" : "";
+	const char *state = !b->fenced ? "" : b->diagnosis != NULL ? ", which is fenced" : ", which is down";
 	bool held = m->throttled && is_up(b) && d->now->moves == 0 && d->now->no_moves == NULL;
 
 	if (m->dead.count > 0) {
@@ -239,7 +247,10 @@ tell_missed(struct cmd_doctor *d, const struct cmd_site *b, const struct missed 
 	    "; %u of them are below min.insync.replicas and reject acks=all writes", m->refuse).at);
 	if (held)
 		cmd_doctor_mend(d, "cluster balance --cancel");
-	else if (is_up(b))
+	else if (is_up(b) && b->diagnosis == NULL && m->bad_leader != NULL)
+		cmd_doctor_on(d, rk_arena_print(d->arena, "the host of broker %d", m->bad_leader->id),
+		    "fix this broker first: broker %d replicates from it", b->id);
+	else if (is_up(b) && b->diagnosis == NULL)
 		cmd_doctor_on(d, b->host, CMD_RESTART "  # unless it has just started, and is catching up");
 	else
 		advise_recovery(d, b);

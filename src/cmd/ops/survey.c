@@ -197,12 +197,13 @@ apply_triage(struct cmd_survey *s, const struct cmd_triage *t)
 	for (uint32_t i = 0; i < t->causes; i++) {
 		const struct cmd_cause *c = &t->cause[i];
 		struct cmd_site *b = cmd_survey_site(s, c->broker);
-		if (b == NULL || b->fenced)
+		if (b != NULL && b->diagnosis == NULL)
+			b->diagnosis = c;
+		if (b == NULL || b->fenced || c->why == NULL)
 			continue;
 		b->why = rk_arena_print(&s->c.arena, "%s", c->why).at;
 		b->cause = rk_arena_print(&s->c.arena, "%s", c->cause).at;
 		b->unreachable = c->unreachable;
-		b->diagnosis = c;
 	}
 }
 

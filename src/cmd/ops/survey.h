@@ -25,7 +25,7 @@ struct cmd_site {
 	bool unreachable;      /* with why: no connection could be made to its advertised address */
 	const char *why;       /* it is not fenced, and did not answer; else NULL */
 	const char *cause;     /* with why: the same without advice, such as "connection refused" */
-	const struct cmd_cause *diagnosis; /* with why: what the triage found, while that is not freed; or NULL */
+	const struct cmd_cause *diagnosis; /* its fault, while the triage that found it is not freed; or NULL */
 	struct cmd_disk *disk; /* among the survey's places */
 	uint32_t disks;
 	const struct kp_describe_configs_res_results *configs; /* NULL: not told */

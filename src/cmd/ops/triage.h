@@ -62,8 +62,8 @@ struct cmd_cause {
 		const char *host, *text;
 	} step[CMD_STEPS_MAX];
 	uint32_t steps;
-	/* A broker that must not be queried any further, or -1. The other fields are those of struct cmd_site. */
-	int32_t broker;
+	int32_t broker; /* the node at fault, or -1 */
+	/* As in struct cmd_site. With why, the broker must not be queried any further. */
 	const char *why, *cause;
 	bool unreachable;
 };

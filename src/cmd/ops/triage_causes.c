@@ -58,6 +58,15 @@ add_step(struct cmd_cause *c, const char *host, const char *text)
 	c->step[c->steps++].text = text;
 }
 
+/* Adds a cause that lies with the probe's node, which still responds. */
+static void
+add_fault(const struct cmd_probe *p, int32_t id, struct cmd_cause *c, const char *step)
+{
+	add_step(c, p->host, step);
+	if (c != NULL)
+		c->broker = id;
+}
+
 /* --- time */
 
 int64_t
@@ -393,9 +402,9 @@ judge_certificate(struct judge *j, const struct cmd_probe *p)
 
 	if (p->expired_listener != NULL) {
 		const char *listener = rk_shell_word(&j->t->arena, rk_str_of(p->expired_listener));
-		add_step(add_cause(j, "certificates", TEXT(j, "certificate %d %s", p->id, listener),
+		add_fault(p, p->id, add_cause(j, "certificates", TEXT(j, "certificate %d %s", p->id, listener),
 		    TEXT(j, "%s %d: the certificate of %s expired %.1f days ago", find_broker(j, p->id) != NULL ? "broker"
-		    : "node", p->id, listener, p->expired_days)), p->host, renew);
+		    : "node", p->id, listener, p->expired_days)), renew);
 	}
 	if (expiry(p) == NULL)
 		return;
@@ -419,21 +428,21 @@ judge_disks(struct judge *j, const struct cmd_probe *p)
 		const struct kp_describe_log_dirs_res_results *d = &p->log_dirs->results.at[i];
 		const char *dir = rk_shell_word(&j->t->arena, d->log_dir);
 		if (d->error_code != 0 && p->id >= 0)
-			add_step(add_cause(j, "disks", TEXT(j, "failed %d %s", p->id, dir),
+			add_fault(p, p->id, add_cause(j, "disks", TEXT(j, "failed %d %s", p->id, dir),
 			    TEXT(j, "log directory %s of %s has failed", dir, name)),
-			    p->host, TEXT(j, "repair or replace the disk of %s; " CMD_RESTART, dir));
+			    TEXT(j, "repair or replace the disk of %s; " CMD_RESTART, dir));
 		else if (d->error_code == 0 && d->total_bytes > 0 && d->usable_bytes >= 0 && d->usable_bytes < FULL_BYTES)
-			add_step(add_cause(j, "disks", TEXT(j, "full %s", name),
-			    TEXT(j, "log directory %s of %s is full, and rejects writes", dir, name)), p->host, make_room);
+			add_fault(p, p->id, add_cause(j, "disks", TEXT(j, "full %s", name),
+			    TEXT(j, "log directory %s of %s is full, and rejects writes", dir, name)), make_room);
 	}
 	if (p->not_ready == NULL)
 		return;
 	/* The other reasons for not being ready are consequences of what the triage finds by itself. */
 	const char *text = TEXT(j, "node %d is not ready: %s", p->id, p->not_ready);
 	if (strstr(p->not_ready, "is full") != NULL)
-		add_step(add_cause(j, "disks", TEXT(j, "full %s", name), text), p->host, make_room);
+		add_fault(p, p->id, add_cause(j, "disks", TEXT(j, "full %s", name), text), make_room);
 	else if (strstr(p->not_ready, "fsync") != NULL)
-		add_step(add_cause(j, "disks", TEXT(j, "hung %s", name), text), p->host,
+		add_fault(p, p->id, add_cause(j, "disks", TEXT(j, "hung %s", name), text),
 		    "check the disk (dmesg, iostat -x 1). If it stays hung, stop this node, so that other replicas take over");
 }
 
@@ -494,9 +503,9 @@ judge_responding(struct judge *j, const listed_broker *b, const struct cmd_probe
 		wait_if(j, j->t->now_ms < j->limit_ms);
 		return;
 	}
-	add_step(add_cause(j, "brokers", TEXT(j, "down %d", id), TEXT(j, "broker %d responds to clients, but cannot reach "
-	    "the active controller (node %d): the network between the nodes is partitioned, its connections are "
-	    "rejected, or its metadata disk hangs", id, state_of(j->report)->leader_id)), p->host,
+	add_fault(p, id, add_cause(j, "brokers", TEXT(j, "down %d", id), TEXT(j, "broker %d responds to clients, but "
+	    "cannot reach the active controller (node %d): the network between the nodes is partitioned, its connections "
+	    "are rejected, or its metadata disk hangs", id, state_of(j->report)->leader_id)),
 	    "check the network, firewalls and TLS between this node and the controllers, and read its log");
 }
 
