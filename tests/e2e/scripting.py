@@ -155,6 +155,9 @@ def configs():
 
 
 def cluster():
+    expect("cluster cluster-id", {"cluster_id": "AAAAAAAAAAAAAAAAAAAAAQ"})
+    expect("cluster list-endpoints", {"endpoints": [{**COORDINATOR, "rack": None, "fenced": False}]})
+    expect("cluster api-versions", {"nodes": [{**COORDINATOR, "apis": list}]})
     expect("metadata-quorum describe", {
         "cluster_id": "AAAAAAAAAAAAAAAAAAAAAQ", "leader_id": 1, "high_watermark": int, "observers": [],
         "voters": [{"id": 1, "directory_id": str, "lag": 0, "endpoints": [f"CONTROLLER://127.0.0.1:{port + 1}"]}]})
