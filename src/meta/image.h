@@ -27,6 +27,7 @@
  * transaction open), "topics" and so on are not kept: LMDB counts. */
 #ifndef META_IMAGE_H
 #define META_IMAGE_H
+#include "base/say.h"
 #include "src/meta/meta.h"
 #include "src/meta/previous.h"
 
@@ -48,6 +49,7 @@ struct meta_image {
 	bool planning;           /* a plan holds the write transaction */
 	uint64_t written;        /* batches since the whole was checked */
 	struct meta_previous_list previous;
+	struct rk_say_limit rejections[16]; /* of log lines about rejected registrations, by broker ID */
 };
 enum { META_IMAGE_MAGIC = 0x3e7a1ca6 };
 

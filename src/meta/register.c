@@ -213,9 +213,12 @@ meta_register_broker(struct meta_plan *p, int16_t version, const struct kp_broke
 	(void)version;
 	res->error_code = rk_err_wire(err);
 	res->broker_epoch = err == RK_OK ? epoch : -1;
-	if (err != RK_OK) /* the answer has no room for words */
-		rk_say(RK_WARN, "Rejected the registration of broker %d: %s (%.*s)", q->broker_id, rk_err_name(err),
-		    (int)rk_max(why.len, 0), why.len > 0 ? why.at : "");
+	if (err == RK_OK)
+		return;
+	/* The response has no field for the reason. A rejected broker retries many times per second. */
+	struct rk_say_limit *limit = &p->image->rejections[(uint32_t)q->broker_id % rk_countof(p->image->rejections)];
+	rk_say_limited(limit, rk_now(p->env), RK_WARN, "Rejected the registration of broker %d: %s (%.*s)", q->broker_id,
+	    rk_err_name(err), (int)rk_max(why.len, 0), why.len > 0 ? why.at : "");
 }
 
 /* --- controllers, producer ids */

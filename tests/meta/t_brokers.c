@@ -1,5 +1,6 @@
 /* t_brokers.c - claims about brokers that come, stay and go: sessions, controlled shutdown, failed directories. */
 #include "tests/meta/meta_help.h"
+#include "base/say.h"
 #include "protocol/gen/broker_heartbeat.h"
 #include "protocol/gen/broker_registration.h"
 #include "protocol/gen/create_topics.h"
@@ -246,6 +247,26 @@ START_TEST(a_second_process_is_refused_while_the_first_lives)
 }
 END_TEST
 
+static void
+count_rejections(void *count, enum rk_level level, const char *line)
+{
+	*(int *)count += level == RK_WARN && strstr(line, "Rejected the registration of broker") != NULL;
+}
+
+START_TEST(repeated_rejections_are_logged_once_for_each_broker)
+{
+	int lines = 0;
+
+	rk_say_to(count_rejections, &lines, RK_INFO);
+	for (int i = 0; i < 20; i++) {
+		lives = 1 + i % 2;
+		ck_assert_int_eq(comes(lives, (struct rk_uuid){ { 7 } }), rk_err_wire(RK_DUPLICATE_BROKER_REGISTRATION));
+	}
+	rk_say_to(NULL, NULL, RK_INFO);
+	ck_assert_int_eq(lines, 2);
+}
+END_TEST
+
 START_TEST(what_lay_in_a_failed_directory_is_led_by_others)
 {
 	struct kp_broker_registration_change_record two_dirs;
@@ -373,6 +394,7 @@ main(void)
 	tcase_add_test(c, an_old_epoch_is_stale);
 	tcase_add_test(c, brokers_are_visited_up_to_the_highest_id);
 	tcase_add_test(c, a_second_process_is_refused_while_the_first_lives);
+	tcase_add_test(c, repeated_rejections_are_logged_once_for_each_broker);
 	tcase_add_test(c, what_lay_in_a_failed_directory_is_led_by_others);
 	tcase_add_test(c, who_lost_nothing_stays_eligible);
 	tcase_add_test(c, when_all_lose_power_the_first_who_is_back_leads);
