@@ -8,7 +8,7 @@
 #include <sys/wait.h>
 #include "base/mem.h"
 #include "base/say.h"
-#include "src/host/world.h"
+#include "src/host/disk/sync.h"
 #include "tests/timing.h"
 
 /* The host calls these only when there is a node. */
@@ -278,6 +278,34 @@ START_TEST(a_failed_sync_is_final)
 }
 END_TEST
 
+START_TEST(the_age_of_a_sync_excludes_its_time_in_the_queue)
+{
+	enum { QUEUED_MS = 3600000 };
+	struct rk_file *f = make("log");
+	char path[PATH_MAX];
+	int got = -1;
+
+	rk_file_drop(make("hang"));
+	setenv("ROOKERY_FAULT_HANG", in("hang"), 1);
+	host_fault_setup("fsync:hang:/log");
+	w->now_ms -= QUEUED_MS;
+	rk_file_sync(f, note, &got);
+	do
+		host_round(w, 10);
+	while (host_syncs_oldest_ms(w, NULL, 0) == 0);
+	int64_t running_ms = host_syncs_oldest_ms(w, path, sizeof path);
+	ck_assert_int_eq(unlink(in("hang")), 0);
+	while (got == -1)
+		host_round(w, 10);
+	ck_assert_int_lt(running_ms, QUEUED_MS);
+	ck_assert_str_eq(path, in("log"));
+	ck_assert_int_eq(host_syncs_oldest_ms(w, NULL, 0), 0);
+	rk_file_drop(f);
+	unsetenv("ROOKERY_FAULT_HANG");
+	host_fault_setup(NULL);
+}
+END_TEST
+
 /* /proc is one of those that have no sync. */
 START_TEST(a_folder_is_synced_where_it_can_be)
 {
@@ -502,6 +530,7 @@ main(void)
 	tcase_add_test(t, a_worker_gives_back_the_space_of_a_large_file);
 	tcase_add_test(t, folders_are_listed_in_order);
 	tcase_add_test(t, a_failed_sync_is_final);
+	tcase_add_test(t, the_age_of_a_sync_excludes_its_time_in_the_queue);
 	tcase_add_test(t, a_folder_is_synced_where_it_can_be);
 	tcase_add_test(t, planned_faults_strike_when_planned);
 	tcase_add_test(t, jobs_of_a_lane_run_one_after_the_other);

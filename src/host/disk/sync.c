@@ -45,6 +45,7 @@ struct sync {
 	struct host_task task;
 	struct rk_list in; /* in world.syncing */
 	int64_t since_ms;
+	_Atomic int64_t running_ms; /* when a worker began it; 0: it is queued or finished */
 	bool reported; /* as slow */
 	struct host_file *file;
 	rk_done *done;
@@ -71,12 +72,16 @@ static void
 run_sync(void *arg)
 {
 	struct sync *s = arg;
+	struct timespec now;
 
+	clock_gettime(CLOCK_MONOTONIC, &now);
+	s->running_ms = (int64_t)now.tv_sec * 1000 + now.tv_nsec / 1000000;
 	s->error = host_fault_wait(s->error);
 	atomic_store(&s->stage, RUNNING);
 	if (s->fd >= 0 && s->error == 0)
 		s->error = s->from != NULL ? host_fd_write(s->fd, s->pos, s->from, s->len)
 		    : sync_fd(s->fd, s->file->how == RK_OPEN_READ);
+	s->running_ms = 0;
 	atomic_store(&s->stage, FINISHED);
 }
 
@@ -230,13 +235,22 @@ host_syncs_look(struct host_world *w)
 int64_t
 host_syncs_oldest_ms(const struct host_world *w, char *path, size_t size)
 {
-	if (rk_list_empty(&w->syncing))
-		return 0;
-	const struct sync *s = rk_of(w->syncing.next, struct sync, in);
+	const struct sync *oldest = NULL;
+	int64_t began_ms = w->now_ms;
+	char whole[PATH_MAX] = "a deleted file";
+
+	rk_list_each(&w->syncing, m) {
+		const struct sync *s = rk_of(m, struct sync, in);
+		int64_t running_ms = s->running_ms;
+		if (running_ms != 0 && running_ms < began_ms) {
+			oldest = s;
+			began_ms = running_ms;
+		}
+	}
 	if (path != NULL) {
-		char whole[PATH_MAX] = "a deleted file";
-		(void)!host_name_path(s->file->name, whole);
+		if (oldest != NULL)
+			(void)!host_name_path(oldest->file->name, whole);
 		rk_str_copy(path, size, rk_str_of(whole));
 	}
-	return w->now_ms - s->since_ms;
+	return w->now_ms - began_ms;
 }

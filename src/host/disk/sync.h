@@ -3,6 +3,7 @@
 #define HOST_SYNC_H
 #include "src/host/world.h"
 
-/* Returns how long the oldest fsync on a worker has been waiting, or 0. If path is not NULL, writes its file. */
+/* Returns how long the oldest fsync on a worker has been running, or 0. If path is not NULL, writes its file. Time in
+ * the queue does not count: a disk that works through a long queue is busy, not hung. */
 int64_t host_syncs_oldest_ms(const struct host_world *, char *path, size_t size);
 #endif
