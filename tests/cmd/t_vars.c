@@ -139,6 +139,8 @@ START_TEST(a_misspelling_stops_the_start_only_where_it_matters)
 	    {"KAFKA_SSL_ENABLED_MECHANISMS=PLAIN", plain, "KAFKA_LISTENERS=${env:L}"},
 	    {"KAFKA_CONNECTIONS_MAX_REAUTH_MSS=5", tls, "KAFKA_CONTROLLER_LISTENER_NAMES=C"},
 	    {"KAFKA_LISTENER_NAME_C_PLAIN_SASL_JASS_CONFIG=x", plain, sasl},
+	    {"KAFKA_CONFIG_PROVIDER=file", tls, sasl},
+	    {"KAFKA_CFG_CONFIG_PROVIDERS=file", plain, sasl},
 	    {"KAFKA_SSL_CLEINT_AUTH=required", sasl, tls},
 	    {"KAKFA_SSL_CLIENT_AUTH=required", plain, "KAFKA_LISTENERS=SSL://:1"},
 	    {"KAFKA_SSL_TRUSTSTORE_FILNAME=a", plain, tls},

@@ -58,6 +58,7 @@ static const struct essential {
     {"sasl.", WITH_SASL},
     {"connections.max.reauth.ms", WITH_SASL},
     {"delegation.token.", WITH_SASL},
+    {"config.providers", WITH_SASL}, /* the text of an unresolved placeholder would be the password */
     {"super.users", WITH_AUTHORIZER},
     {"allow.everyone.if.no.acl.found", WITH_AUTHORIZER},
     {"advertised.listeners", WITHOUT_LISTENERS}, /* the default would be a PLAINTEXT listener */
