@@ -7,7 +7,8 @@ import { FRESH_MS, beforeView, markStale, problem, theCluster, want } from './fr
 import { tag } from './show.js';
 
 const PROBE_MS = 3000;
-const probing = ask.limiter(3); // a browser opens only six connections to a node
+// A browser opens only six connections to a node. Fenced brokers are often gone, and must not delay the others.
+const probing = ask.limiter(3), probingFenced = ask.limiter(1);
 const UNKNOWN = { text: 'unknown', mood: 'dim', pending: true };
 let states = new Map();
 
@@ -19,7 +20,7 @@ export const stateOf = id => states.get(id) ?? UNKNOWN;
 export const stateTag = id => tag(stateOf(id).text, stateOf(id).mood + '.current');
 
 // Brokers of Apache Kafka and of older releases respond without a health report.
-const probe = broker => probing(async () => {
+const probe = ({ broker_id: broker, is_fenced }) => (is_fenced ? probingFenced : probing)(async () => {
 	const signal = AbortSignal.timeout(PROBE_MS);
 	try {
 		const got = await ask.post('probe', { broker }, signal);
@@ -35,7 +36,7 @@ function judge(b, report) {
 	const down = (text, why) => ({ text, why, mood: 'bad', down: true, failing: true });
 	const advice = 'Check that it is running, and that its advertised address is right.';
 	if (b.is_fenced)
-		return down('fenced', `${name} is fenced.`);
+		return down('fenced', `${name} is fenced${report?.node === b.broker_id && report.not_ready ? `, and reports: ${report.not_ready}` : ''}.`);
 	if (!report)
 		return UNKNOWN;
 	if (report.silent)
@@ -58,7 +59,7 @@ function markMetadata(report) {
 
 beforeView(({ health, node }) => {
 	const brokers = theCluster()?.brokers ?? [], ms = Math.max(FRESH_MS, 200 * brokers.length);
-	const reports = new Map(brokers.filter(b => !b.is_fenced).map(({ broker_id: id }) => [id, want('probe ' + id, () => probe(id), ms)]));
+	const reports = new Map(brokers.map(b => [b.broker_id, want('probe ' + b.broker_id, () => probe(b), ms)]));
 	states = new Map(brokers.map(b => [b.broker_id, judge(b, reports.get(b.broker_id))]));
 	markMetadata(health);
 	if (health.not_ready)
