@@ -154,7 +154,8 @@ function draw() {
 	if (views.get(where.view)?.independent)
 		outdated = [];
 	const view = inside ? (views.get(where.view) ?? views.get('cluster')).draw(where) : me && loginView(me);
-	troubles = new Set([...troubles].filter(text => !ask.isAboutDownBroker(text))); // it is among the problems
+	// Leave out what the problems or the banner say already.
+	troubles = new Set([...troubles].filter(text => !ask.isAboutDownBroker(text) && !(inside && text === outdated[0]?.cause)));
 	const content = h('div', { id: 'view' }, view), banner = inside && outdated.length > 0 && staleBanner(content);
 	if (me && !inside)
 		resets.forEach(reset => reset()); // the session may have expired

@@ -14,10 +14,11 @@ static void
 probed(struct node_visit *v, const char *why, const void *res, int16_t version)
 {
 	struct page_call *c = rk_of(v, struct page_call, visit);
+	const struct rk_str *health = res; /* NULL if there is a why */
 
 	(void)version;
 	rk_out_print(&c->out, why == NULL ? "{\"health\":" : "{\"unreachable\":");
-	kp_print_text(why == NULL ? *(const struct rk_str *)res : rk_str_of(why), &c->out);
+	kp_print_text(health != NULL ? *health : rk_str_of(why), &c->out);
 	rk_out_print(&c->out, "}");
 	page_answer(c, 200);
 }

@@ -230,9 +230,9 @@ def one():
     b.click("#live")
     shows("and goes on", tiles("Messages"), ["13"])
     r.check("the node stops cleanly while it is looked at", n.stop() == 0 and "Sanitizer" not in n.words())
-    shows("the page says that it is gone", lambda: b.text("#troubles"), "The node is not responding.")
+    shows("the page says that it is gone", lambda: b.text("#stale"), lambda t: t.endswith("may be wrong. The node is not responding."))
     n.start()
-    shows("and finds it again", lambda: (b.tiles()["Messages"], b.text("#troubles")), ("13", ""))
+    shows("and finds it again", lambda: (b.tiles()["Messages"], b.text("#stale") + b.text("#troubles")), ("13", ""))
     ends_well(n)
 
 

@@ -16,8 +16,8 @@ def green():
 
 def all_is_well(what):
     b.go(URL + "#cluster")
-    shows(what, lambda: (states(), tiles("Brokers", "Offline")(), b.text("#stale"), b.text("#problems")),
-          (["serving"] * 3, ["3 of 3", "0"], "", ""))
+    shows(what, lambda: (states(), tiles("Brokers", "Offline")(), b.text("#stale"), b.text("#problems"),
+                         b.text("#troubles")), (["serving"] * 3, ["3 of 3", "0"], "", "", ""))
 
 
 def restart(member, *lines):
