@@ -129,7 +129,7 @@ unknown(const struct cmd_args *a, const char *arg)
 static int
 complain(const struct cmd_args *a, const struct cmd_opt *o, const char *jopt, const char *argparse)
 {
-	char line[400];
+	char line[500];
 
 	if (a->spec->style == CMD_ARGPARSE) {
 		snprintf(line, sizeof line, "argument --%s: %s", o->name, argparse);

@@ -163,6 +163,11 @@ def lost_quorum(c):
     got = Run("top", "--once", "-i", 1, "-b", ALL)
     check("top names the cause, and marks stale figures", got.status == 1 and NO_LEADER in got.err.splitlines()[0]
           and "1 of 3 brokers up" in got.out and "(stale: no active controller)" in got.out, got)
+    with open("impatient.properties", "w") as config:
+        config.write("default.api.timeout.ms=3000\nrequest.timeout.ms=3000\n")
+    got = expect("can-stop does not trust the ISRs without a quorum", lambda got: got.status == 0 or "ISRs" in got.err,
+                 "cluster", "can-stop", 2, "-b", ALL, "--command-config", "impatient.properties")
+    check("and exits with 2", got.status == 2 and "the metadata quorum did not respond" in got.err, got)
     c[2].term()
     c[2].start()
     root_cause("a node that started without a quorum responds as a controller", "quorum: " + NO_LEADER,

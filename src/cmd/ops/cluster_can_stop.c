@@ -8,7 +8,7 @@
 #include "src/cmd/json_out.h"
 #include "src/cmd/ops/drain.h"
 
-enum { SHOWN = 20 };
+enum { SHOWN = 20, NOT_KNOWN = 2 };
 
 bool
 cmd_cluster_nodes(struct cmd_client *c, struct cmd_node **nodes, uint32_t *count)
@@ -121,7 +121,7 @@ advise(const struct count *n, int32_t id)
 }
 
 static int
-verdict(struct cmd_client *c, struct cmd_view *v, int32_t id)
+verdict(const struct cmd_args *a, struct cmd_client *c, struct cmd_view *v, int32_t id)
 {
 	struct count n = {0};
 	int q;
@@ -130,6 +130,13 @@ verdict(struct cmd_client *c, struct cmd_view *v, int32_t id)
 		for (uint32_t k = 0; k < v->topic[i].parts; k++)
 			look(&n, &v->topic[i], &v->topic[i].part[k], id, false);
 	q = quorum(c, id);
+	/* Without an active controller, the ISRs still list brokers that have stopped. A refusal is no sign of an outage. */
+	if (q < 0 && n.gone + n.refuse == 0 && c->err != RK_CLUSTER_AUTHORIZATION_FAILED
+	    && c->err != RK_UNSUPPORTED_VERSION) {
+		cmd_fail(a, "cannot tell whether broker %d can be stopped: the metadata quorum did not respond (%s), so the "
+		    "ISRs may be out of date. Run rookery cluster doctor.", id, c->why);
+		return NOT_KNOWN;
+	}
 	cmd_out_int("broker_id", id);
 	cmd_out_bool("can_stop", n.gone + n.refuse == 0 && q <= 0);
 	cmd_out_int("replicas", n.replicas);
@@ -161,7 +168,6 @@ verdict(struct cmd_client *c, struct cmd_view *v, int32_t id)
 int
 cmd_cluster_can_stop(const struct cmd_args *a, int32_t id)
 {
-	enum { NOT_KNOWN = 2 };
 	struct cmd_client c;
 	struct cmd_view v = {0};
 	struct cmd_node *node;
@@ -175,7 +181,7 @@ cmd_cluster_can_stop(const struct cmd_args *a, int32_t id)
 	    || !cmd_view_topics(&v, &c, name, names, 2000) || !cmd_view_configs(&v, &c))
 		cmd_fail(a, "%s", c.why);
 	else if (cmd_cluster_node(a, node, nodes, id) != NULL)
-		rc = verdict(&c, &v, id);
+		rc = verdict(a, &c, &v, id);
 	cmd_view_free(&v);
 	cmd_client_close(&c);
 	return rc;
