@@ -8,7 +8,7 @@ static const struct rk_burst_kind
     segments_deleted = { "segments_deleted", "segment deletion", RK_LOGGER_STORAGE, RK_INFO, 5 },
     log_truncated = { "log_truncated", "log truncation", RK_LOGGER_BROKER, RK_INFO, 5 },
     log_restarted = { "log_restarted", "replica restart", RK_LOGGER_BROKER, RK_INFO, 5 },
-    fetch_failed = { "fetch_failed", "replica fetch error", RK_LOGGER_BROKER, RK_INFO, 3 };
+    fetch_failed = { "fetch_failed", "replica fetch failure", RK_LOGGER_BROKER, RK_INFO, 3 };
 
 #define FIELDS(kind, p, ...)                                                                                           \
 	RK_FIELDS(rk_field_text("event", (kind).event), rk_field_str("topic", (p)->topic->name),                       \

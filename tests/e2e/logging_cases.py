@@ -150,7 +150,7 @@ def separate_roles():
     with Conn(port, timeout=120) as c:
         c.create("twice"), c.create("twice")
     check("the request log has the error of a forwarded request",
-          broker.said("Completed request: CreateTopics v4", "error TOPIC_ALREADY_EXISTS", seconds=60))
+          broker.said("Completed request: CreateTopics v4", "result TOPIC_ALREADY_EXISTS", seconds=60))
     controller.kill()
     check("levels change without a controller", set_level(("root", SET, "WARN"), node="2") == (0, None)
           and levels(node="2")["root"] == "WARN")
@@ -207,7 +207,7 @@ def slow_requests():
         join += struct.pack(">i", 1) + string("range") + struct.pack(">i", 0)
         assert until(lambda: member.call(11, 1, join).take("h") == 0)
         fetcher.answer(), c.produce_answer()
-    line = node.said("Slow request: Produce v8", "error NONE", "client ID raw", seconds=60)
+    line = node.said("Slow request: Produce v8", "result OK", "client ID raw", seconds=60)
     check("a produce that waits for a slow disk is reported",
           line and float(re.search(r"remote (\d+)", line)[1]) > 5000)
     check("a fetch and a join that waited as asked are not",

@@ -155,10 +155,11 @@ write_line(const struct node_call *k, const struct times *times, enum rk_logger 
 	    rk_field_int("local_us", us[NODE_RUNS]), rk_field_int("remote_us", us[NODE_RESTS]),
 	    rk_field_int("send_us", send_us), rk_field_int("throttle_ms", k->timing.throttle_ms)),
 	    "%s request: %s v%d took %.3f ms (queue %.3f, local %.3f, remote %.3f, send %.3f), throttle %" PRId32 " ms, "
-	    "error %s, request %" PRIu32 " bytes, response %" PRIu64 " bytes, correlation ID %" PRId32 ", listener %s, "
+	    "result %s, request %" PRIu32 " bytes, response %" PRIu64 " bytes, correlation ID %" PRId32 ", listener %s, "
 	    "address %s, principal %.*s, client ID %.*s", slow ? "Slow" : "Completed", api, a->head.version,
 	    (double)times->total_us / 1e3, (double)us[NODE_WAITS] / 1e3, (double)us[NODE_RUNS] / 1e3,
-	    (double)us[NODE_RESTS] / 1e3, (double)send_us / 1e3, k->timing.throttle_ms, result, k->len, k->sent,
+	    (double)us[NODE_RESTS] / 1e3, (double)send_us / 1e3, k->timing.throttle_ms,
+	    strcmp(result, "NONE") == 0 ? "OK" : result, k->len, k->sent,
 	    a->head.correlation_id, a->listener, a->who->peer, principal.len, principal.at, client.len, client.at);
 }
 
