@@ -254,6 +254,8 @@ def grow(report, api, engine):
         "rookery", "cluster", "doctor", "--sample", "1", "--only", "quorum,brokers,replicas", *ADMIN)
     release.check("the doctor works in a pod, and finds nothing", status == 0, output if status else "")
     for change, message in (({"controllers": {"replicas": 1}}, "cannot shrink from 3 to 1"),
+                            ({"brokers": {"replicas": 1}, "controllers": {"replicas": 1}},
+                             "brokers.replicas cannot shrink from 3 to 1"),
                             ({"clusterId": "A" * 22}, "clusterId cannot change"),
                             ({"mode": "separate"}, "mode cannot change"),
                             (chart_values.TLS, "tls.enabled cannot change")):

@@ -89,6 +89,11 @@
 {{- fail (printf "mode cannot change from %s to %s. Install another release, and mirror the topics to it."
   .mode $v.mode) -}}
 {{- end -}}
+{{- if lt (add1 $v.brokers.replicas) (int .brokers) -}}
+{{- fail (printf (print "brokers.replicas cannot shrink from %s to %v in one upgrade: partitions could lose all "
+  "their replicas. Set brokers.replicas=%s to keep the brokers. To remove brokers, drain the last one and lower "
+  "the value by one, for each in turn.") .brokers $v.brokers.replicas .brokers) -}}
+{{- end -}}
 {{- if lt (int $v.controllers.replicas) (int .controllers) -}}
 {{- fail (printf (print "controllers.replicas cannot shrink from %s to %v: the removed pods would remain "
   "voters, and the quorum could lose its majority.") .controllers $v.controllers.replicas) -}}

@@ -9,6 +9,7 @@ data:
   # The next upgrade compares its values with these.
   clusterId: {{ include "rookery.clusterId" . | quote }}
   mode: {{ .Values.mode }}
+  brokers: {{ .Values.brokers.replicas | quote }}
   controllers: {{ .Values.controllers.replicas | quote }}
   tls: {{ .Values.tls.enabled | quote }}
   # All pods. The list is not in the pod template, so that adding a broker restarts no other pod.
