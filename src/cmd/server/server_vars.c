@@ -54,6 +54,8 @@ static const struct essential {
     {"alter.config.policy.class.name", ALWAYS},
     {"create.topic.policy.class.name", ALWAYS},
     {"rookery.audit", ALWAYS},
+    {"log.dir", ALWAYS}, /* the node would format the default directory, and leave the volume unused */
+    {"metadata.log.dir", ALWAYS},
     {"ssl.", WITH_TLS},
     {"sasl.", WITH_SASL},
     {"connections.max.reauth.ms", WITH_SASL},
@@ -272,6 +274,8 @@ is_essential(const struct cmd_vars *e, const char *key)
 
 	if (scoped && strstr(key, ".ssl.client.auth") != NULL)
 		return true; /* on a listener without TLS, the correct name is an error too */
+	if (strncmp(key, "log.dir.", 8) == 0)
+		return false; /* log.dir.failure.timeout.ms names no directory */
 	for (const struct essential *row = essentials; row < essentials + rk_countof(essentials); row++) {
 		const char *found = strstr(key, row->prefix);
 		if ((found == key || (scoped && found != NULL)) && applies(e, row->when))
