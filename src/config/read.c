@@ -93,9 +93,9 @@ of_a_plugin(const struct conf *c, struct rk_str key)
 	return false;
 }
 
-/* A number with a unit behind it, as bytes; -1: it is none. */
+/* A number with a unit behind it, as bytes; -1: it is none. K is base bytes, and KiB always 1024. */
 static int64_t
-with_unit(struct rk_str s)
+with_unit(struct rk_str s, int64_t base)
 {
 	static const char unit[] = "kmgt";
 	int64_t n;
@@ -109,7 +109,9 @@ with_unit(struct rk_str s)
 		     || (rest.len == 3 && (rest.at[1] | 32) == 'i' && (rest.at[2] | 32) == 'b');
 	if (digits == 0 || digits > 6 || is == NULL || *is == '\0' || !bytes || !rk_str_int((struct rk_str){s.at, digits}, &n))
 		return -1;
-	return n << (10 * (is - unit + 1));
+	for (const char *u = unit; u <= is; u++)
+		n *= rest.len == 3 ? 1024 : base;
+	return n;
 }
 
 /* What people take a properties file for. */
@@ -118,7 +120,7 @@ hint(struct reading *in, const struct conf_row *r, struct rk_str value)
 {
 	struct rk_str s = rk_str_trim(value);
 	bool number = r->type == CONF_INT || r->type == CONF_LONG || r->type == CONF_SHORT;
-	int64_t n = number ? with_unit(s) : -1;
+	int64_t n = number ? with_unit(s, 1024) : -1;
 	const char *says = s.len <= 0				       ? NULL
 			   : s.at[0] == '"' || s.at[0] == '\''	       ? "remove the quotes around the value"
 			   : memchr(s.at, '#', (size_t)s.len) != NULL  ? "put the comment on a separate line"
@@ -126,7 +128,10 @@ hint(struct reading *in, const struct conf_row *r, struct rk_str value)
 			   : number && s.at[0] >= '0' && s.at[0] <= '9' ? "write only digits, without a unit or separators"
 								       : NULL;
 
-	if (n >= 0 && strstr(r->name, "bytes") != NULL)
+	if (n >= 0 && strstr(r->name, "bytes") != NULL && n != with_unit(s, 1000))
+		conf_say(in->notes, RK_WARN, in->where, "size suffixes are not supported; write %s=%" PRId64 " for powers of "
+		    "1000, or %" PRId64 " for powers of 1024", r->name, with_unit(s, 1000), n);
+	else if (n >= 0 && strstr(r->name, "bytes") != NULL)
 		conf_say(in->notes, RK_WARN, in->where, "size suffixes are not supported; write %s=%" PRId64, r->name, n);
 	else if (says != NULL)
 		conf_say(in->notes, RK_WARN, in->where, "%s: %s", r->name, says);

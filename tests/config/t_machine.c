@@ -360,7 +360,8 @@ END_TEST
 START_TEST(a_slip_is_named)
 {
 	static const char *const slip[][2] = {
-	    {"log.segment.bytes=1GB", "size suffixes are not supported; write log.segment.bytes=1073741824"},
+	    {"log.segment.bytes=1GB", "size suffixes are not supported; write log.segment.bytes=1000000000 for powers of "
+		"1000, or 1073741824 for powers of 1024"},
 	    {"log.segment.bytes=512 MiB", "size suffixes are not supported; write log.segment.bytes=536870912"},
 	    {"log.segment.bytes=1_000_000", "log.segment.bytes: write only digits, without a unit or separators"},
 	    {"log.retention.ms=7 m", "log.retention.ms: write only digits, without a unit or separators"},
