@@ -148,6 +148,12 @@ def cordon():
     healthy("the cordon is gone", "-b", ALL, "--only", "brokers")
 
 
+def missing_from_bundle(name, *words):
+    """Writes a support bundle. Returns the reason for each item that it lacks, and the command."""
+    got = Run("cluster", "support-bundle", "--output", name + ".tar.gz", *words, "-b", ALL)
+    return dict(line.strip().split(": ", 1) for line in got.out.splitlines() if line.startswith("  ")), got
+
+
 def lost_quorum(c):
     c[1].kill()
     c[3].kill()
@@ -163,11 +169,15 @@ def lost_quorum(c):
     got = Run("top", "--once", "-i", 1, "-b", ALL)
     check("top names the cause, and marks stale figures", got.status == 1 and NO_LEADER in got.err.splitlines()[0]
           and "1 of 3 brokers up" in got.out and "(stale: no active controller)" in got.out, got)
+    check("top does not count groups that it cannot list", " topics, groups unknown, " in got.out, got)
     with open("impatient.properties", "w") as config:
         config.write("default.api.timeout.ms=3000\nrequest.timeout.ms=3000\n")
     got = expect("can-stop does not trust the ISRs without a quorum", lambda got: got.status == 0 or "ISRs" in got.err,
                  "cluster", "can-stop", 2, "-b", ALL, "--command-config", "impatient.properties")
     check("and exits with 2", got.status == 2 and "the metadata quorum did not respond" in got.err, got)
+    missing, got = missing_from_bundle("outage")
+    check("a support bundle lists the groups as missing, and gives the cause for a dead broker's configs",
+          "consumer-groups" in missing and "refused" in missing.get("broker-1/configs", "").lower(), got)
     c[2].term()
     c[2].start()
     root_cause("a node that started without a quorum responds as a controller", "quorum: " + NO_LEADER,
@@ -186,6 +196,8 @@ def three():
     healthy("a healthy cluster has no finding", "-b", ALL, "--skip", "disks")
     got = healthy("nor from its controllers", "--bootstrap-controller", CONTROLLERS)
     check("which cannot check replicas", "replicas: this check needs --bootstrap-server" in got.err, got)
+    missing, got = missing_from_bundle("healthy", "--timeout", 600)
+    check("a support bundle is complete without an authorizer", got.status == 0 and not missing, got)
     json_output(c)
     slow_broker(c)
     assert c.in_sync(["t"])

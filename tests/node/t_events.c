@@ -247,7 +247,7 @@ lose_the_quorum(bool controller_survives)
 	cluster_kill(b);
 	ck_assert_int_eq(produce(survivor, "led", 1), 0);
 	expect_within(7000, survivor, TEXT("The metadata quorum has no leader: 1 of 3 voters is reachable from this node. "
-	    "Unreachable: node %d at n%d:9093 (*), node %d at n%d:9093 (*). Waiting for 3 s.", a, a, b, b));
+	    "Unreachable: node %d at n%d:9093 (*), node %d at n%d:9093 (*). Waited 3 s so far.", a, a, b, b));
 	cluster_pass(90000);
 	expect_count(5, survivor, "The metadata quorum has no leader"); /* after 3, 8, 18, 38 and 78 s */
 	expect(survivor, "Waiting for the active controller to commit ISR changes");

@@ -212,7 +212,8 @@ run_http(struct cmd_job *job)
 
 /* --- the results */
 
-/* A config that is not marked sensitive can still hold a URL with a password. Overwrites "USER:PASSWORD" in each. */
+/* A config that is not marked sensitive can still hold a URL with a password or a token. Overwrites "USER:PASSWORD",
+ * the query and the fragment of each URL. A password may contain an unescaped "/", so it ends at the last "@". */
 static void
 mask_url_credentials(struct rk_str text)
 {
@@ -220,10 +221,13 @@ mask_url_credentials(struct rk_str text)
 
 	while ((at = memmem(at, (size_t)(end - at), "://", 3)) != NULL) {
 		at += 3;
-		size_t len = strcspn(at, "/ \t\r\n");
+		size_t len = strcspn(at, " \t\r\n"), query = strcspn(at, "?# \t\r\n") + 1;
 		const char *last = memrchr(at, '@', len);
+		if (query < len)
+			memset(at + query, '*', len - query - (at[len - 1] == ',' || at[len - 1] == '}')); /* ends a synonym */
 		if (last != NULL)
 			memset(at, '*', (size_t)(last - at));
+		at += len;
 	}
 }
 
@@ -245,17 +249,37 @@ note_missing(struct bundle *b, const char *file, const char *reason)
 	b->missing_count++;
 }
 
+/* Skips the lines that precede the cause of a failure, unless nothing follows them. */
+static const char *
+cause_in(const char *text)
+{
+	static const char configs[] = "Error while executing config command", waiting[] = "Waiting for ";
+
+	text += strspn(text, "\n");
+	while (strncmp(text, configs, sizeof configs - 1) == 0 || strncmp(text, waiting, sizeof waiting - 1) == 0) {
+		const char *next = strchrnul(text, '\n');
+		next += strspn(next, "\n");
+		if (*next == '\0')
+			break;
+		text = next;
+	}
+	return text;
+}
+
 /* NULL: the item is complete. Commands that imitate Kafka's print some errors on standard output. */
 static const char *
 failure(const struct item *it, const struct cmd_job_result *r)
 {
 	struct bundle *b = it->bundle;
-	const char *said = r->err.len > 0 ? r->err.at : r->out.at;
+	const char *said = cause_in(r->err.len > 0 ? r->err.at : r->out.at);
 	bool findings = strcmp(it->file, "doctor") == 0 && r->status == 1 && r->out.len > 0;
+	/* Like Kafka's tool, consumer-groups exits with 0 after an error. */
+	const char *error = strcmp(it->file, "consumer-groups") == 0 ? strstr(r->out.at, "\nError: ") : NULL;
 
-	said += strspn(said, "\n");
 	switch (r->end) {
 	case CMD_JOB_EXITED:
+		if (error != NULL)
+			return error + 1;
 		return r->status == 0 || findings ? NULL : said[0] != '\0' ? said : PRINT(b, "exit status %d", r->status);
 	case CMD_JOB_CRASHED:
 		return PRINT(b, "ended by signal %d", r->status);
@@ -276,7 +300,15 @@ item_done(struct cmd_job *job, const struct cmd_job_result *r)
 {
 	const struct item *it = rk_of(job, struct item, job);
 	struct bundle *b = it->bundle;
+	struct cmd_job_result no_acls;
 
+	if (strcmp(it->file, "acls") == 0 && r->end == CMD_JOB_EXITED && r->status != 0
+	    && strstr(r->out.at, "SecurityDisabledException") != NULL) {
+		no_acls = *r;
+		no_acls.status = 0;
+		no_acls.out = rk_arena_print(&b->arena, "The cluster has no authorizer, so no ACLs apply.\n");
+		r = &no_acls;
+	}
 	if (r->out.len > 0 || failure(it, r) == NULL)
 		store(b, it->file, ".txt", r->out);
 	if (r->err.len > 0)

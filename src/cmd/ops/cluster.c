@@ -24,8 +24,8 @@ static const struct cmd_act acts[] = {
         "and 2 if the check failed."},
     {"balance", "Reassign replicas and leaders to even out size, write rate and counts across brokers, and to spread "
         "replicas across racks."},
-    {"doctor", "Diagnose problems and print a fix for each. Exits with 0 and no output if there are none, 1 if there "
-        "are, and 2 if the check failed."},
+    {"doctor", "Diagnose problems and print a fix for each. Exits with 0 if there are none, 1 if there are, and 2 if "
+        "the check failed. Skipped checks are listed on standard error."},
     {"init", "init DIR --hosts a,b,c: write the server.properties and format script of each node of a new cluster "
         "without TLS and authentication, or add brokers to a cluster that init created."},
     {"support-bundle", "Write the cluster's configs, metadata and metrics and the doctor's findings into one archive, "

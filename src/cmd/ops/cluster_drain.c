@@ -128,6 +128,7 @@ static void
 tell(struct drain *d)
 {
 	struct cmd_reassign *r = &d->r;
+	const char *separator = "";
 	char size[24];
 
 	printf("Broker %d%s holds %u replicas and leads %u of them.\n", d->id,
@@ -139,11 +140,13 @@ tell(struct drain *d)
 		for (uint32_t k = 0; k < r->moves; k++)
 			n += cmd_ids_has(r->move[k].to, d->s->site[i].id)
 			     && !cmd_ids_has(d->before[k].to, d->s->site[i].id);
-		if (n > 0)
-			printf(" %u to %d;", n, d->s->site[i].id);
+		if (n == 0)
+			continue;
+		printf("%s %u to broker %d", separator, n, d->s->site[i].id);
+		separator = ",";
 	}
 	if (d->leaving > 0)
-		putchar('\n');
+		puts(".");
 	if (d->leaving > 0)
 		cmd_layout_print(&d->e, d->s);
 	if (d->full > 0)

@@ -262,13 +262,20 @@ show(struct top *t)
 	const struct cmd_survey *s = &t->now;
 	uint32_t most[KINDS], *shown[KINDS];
 	double in = 0;
-	char rate[24], stranded[48] = "";
+	char rate[24], stranded[48] = "", groups[40] = "";
+	bool partial = s->no_groups != NULL && s->readers == 0;
 
 	for (uint32_t i = 0; i < s->logs; i++)
 		in += s->log[i].rate;
+	for (uint32_t i = 0; i < s->sites; i++)
+		partial |= s->site[i].why != NULL; /* a silent broker is not asked for its groups */
+	if (is_shown(t, GROUPS) && partial && s->readers == 0)
+		strcpy(groups, "groups unknown, ");
+	else if (is_shown(t, GROUPS)) /* otherwise they were not listed */
+		snprintf(groups, sizeof groups, "%s%u groups, ", partial ? "at least " : "", s->readers);
 	cmd_screen_begin(&t->screen);
-	cmd_screen_line(&t->screen, "%u of %u brokers up, %u topics, %u groups, %s/s in; by %s%s",
-	    s->sites - t->away, s->sites, s->view.topics, s->readers, cmd_bytes((int64_t)in, rate), orders[order],
+	cmd_screen_line(&t->screen, "%u of %u brokers up, %u topics, %s%s/s in; by %s%s",
+	    s->sites - t->away, s->sites, s->view.topics, groups, cmd_bytes((int64_t)in, rate), orders[order],
 	    t->screen.keys ? " (s: next)" : "");
 	if (t->stranded > 0)
 		snprintf(stranded, sizeof stranded, ", %u led by a silent broker", t->stranded);

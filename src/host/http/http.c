@@ -68,6 +68,8 @@ on_request(struct evhttp_request *q, void *arg)
 		host_health_ready(w, q);
 	else if (strcmp(path, "/health/cluster") == 0)
 		host_health_cluster(w, q);
+	else if (w->page != NULL)
+		plain(q, 404, "try /metrics, /health/live, /health/ready or /health/cluster; the web console is at /\n");
 	else
 		plain(q, 404, "try /metrics, /health/live, /health/ready or /health/cluster; set rookery.page.listener to serve "
 		    "the web console at /\n");

@@ -60,8 +60,8 @@ quorum_waits(struct line *l)
 	if (node_quorum_status(l->node).flush_ms > STALL_MS)
 		return;
 	node_quorum_describe_reach(l->node, voters, sizeof voters);
-	PRINT(l, "The metadata quorum has no leader: %s Waiting for %" PRId64 " s. Leaders, ISRs, topics and configs cannot "
-	    "change without a majority of the voters.", voters, l->seconds);
+	PRINT(l, "The metadata quorum has no leader: %s Waited %" PRId64 " s so far. Leaders, ISRs, topics and configs "
+	    "cannot change without a majority of the voters.", voters, l->seconds);
 }
 
 static void

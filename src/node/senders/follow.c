@@ -253,8 +253,8 @@ log_stall(const struct source *s, int64_t waited_ms)
 	rk_log(RK_LOGGER_BROKER, RK_WARN, RK_FIELDS(rk_field_text("event", "waiting"),
 	    rk_field_text("waiting_for", "partition_leader"), rk_field_int("broker", s->core->broker),
 	    rk_field_int("waited_ms", waited_ms), rk_field_text("reason", why)),
-	    "Cannot replicate from broker %d%s%s (%s). Waiting for %" PRId64 " s, with %u partition%s. Check that the broker "
-	    "is running, and that this node can reach the address in its advertised.listeners.", s->core->broker,
+	    "Cannot replicate from broker %d%s%s (%s). Waited %" PRId64 " s so far, with %u partition%s. Check that the "
+	    "broker is running, and that this node can reach the address in its advertised.listeners.", s->core->broker,
 	    listens ? " at " : "", listens ? node_link_address(s->wire) : "", why, waited_ms / 1000, (unsigned)s->core->count,
 	    s->core->count == 1 ? "" : "s");
 }

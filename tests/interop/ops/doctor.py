@@ -638,7 +638,7 @@ def many():
         check(f"10,000 topics: {what}", good(got) and cpu < 30, f"{cpu:.2f} s of CPU, {time.time() - began:.1f} s {got.stderr[:200]}".strip())
     timed("doctor", lambda got: "and 9997 more" in got.stdout and "broker 1 holds 10000 replicas" in got.stdout, "cluster", "doctor", "--sample", 1)
     timed("top", lambda got: "10000 topics" in got.stdout, "top", "--once", "-i", 1, "-n", 5)
-    timed("drain --dry-run", lambda got: "5000 to 2; 5000 to 3" in got.stdout, "cluster", "drain", 1, "--dry-run", "--sample", 0)
+    timed("drain --dry-run", lambda got: "5000 to broker 2, 5000 to broker 3." in got.stdout, "cluster", "drain", 1, "--dry-run", "--sample", 0)
     timed("balance --dry-run", lambda got: got.returncode == 0, "cluster", "balance", "--dry-run", "--sample", 0)
     timed("balance of 600 of them, in two waves", lambda got: "600 of 600 partitions moved" in got.stdout and got.returncode == 0,
           "cluster", "balance", "--sample", 0, "--topic", "t00[0-5].*")
