@@ -281,11 +281,11 @@ END_TEST
 START_TEST(the_age_of_a_sync_excludes_its_time_in_the_queue)
 {
 	enum { QUEUED_MS = 3600000 };
-	struct rk_file *f = make("log");
+	struct rk_file *f = make("log"), *hang = make("hang");
 	char path[PATH_MAX];
 	int got = -1;
 
-	rk_file_drop(make("hang"));
+	rk_file_drop(hang);
 	setenv("ROOKERY_FAULT_HANG", in("hang"), 1);
 	host_fault_setup("fsync:hang:/log");
 	w->now_ms -= QUEUED_MS;
