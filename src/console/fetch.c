@@ -6,6 +6,7 @@
 #include "src/console/inside.h"
 
 enum { FETCH_BYTES = 1 << 20, SEARCH_BYTES = 3 << 20 }; /* of one response, which has at least one batch */
+enum { SEARCH_BYTES_PER_US = 400 };                     /* for all searches of a node together */
 
 /* False: the member is present, but is not a whole number in the range. */
 static bool
@@ -39,6 +40,19 @@ page_fetch_prepare(struct page_call *c, void *request, const struct rk_json *j)
 	struct page_filter *filter = rk_arena_raw(&c->arena, sizeof *filter);
 	c->scan.filter = filter;
 	return filter == NULL ? "the request is too large" : page_filter_read(filter, rk_json_get(j, "filter"));
+}
+
+int64_t
+page_search_due_ms(struct page_call *c)
+{
+	const struct kp_fetch_res *res = c->res;
+	struct page *p = c->page;
+	int64_t start_us = rk_max(p->search_due_us, rk_now(p->env) * 1000);
+
+	p->search_due_us = start_us;
+	if (res->responses.len == 1 && res->responses.at[0].partitions.len == 1)
+		p->search_due_us += rk_max(res->responses.at[0].partitions.at[0].records.len, 0) / SEARCH_BYTES_PER_US;
+	return start_us / 1000;
 }
 
 void

@@ -20,6 +20,7 @@ struct page {
 	struct rk_list calls;
 	uint32_t asks, logins;   /* of the calls */
 	uint32_t searches;       /* likewise */
+	int64_t search_due_us;   /* the earliest time for the next response to a search */
 	struct rk_list sessions; /* the longest unused first */
 	uint32_t session_count;
 	struct page_doctor doctor;
@@ -67,6 +68,8 @@ void page_doctor_close(struct page *);
 /* --- fetch.c */
 /* Turns the request into a consumer's bounded Fetch, and sets the call's scan. Returns NULL, or what is invalid. */
 const char *page_fetch_prepare(struct page_call *, void *request, const struct rk_json *);
+/* When the response to this step of a search may be sent. The pause keeps searches from saturating the CPUs. */
+int64_t page_search_due_ms(struct page_call *);
 void page_fetch_print(struct page_call *); /* converts res to out; on a worker */
 
 /* --- door.c */

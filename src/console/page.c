@@ -91,10 +91,25 @@ print(void *arg)
 }
 
 static void
+paused(struct rk_timer *t, int64_t now_ms)
+{
+	(void)now_ms;
+	page_answer(rk_of(t, struct page_call, pause), 200);
+}
+
+static void
 printed(void *arg, enum rk_err err)
 {
+	struct page_call *c = arg;
+	int64_t due_ms = c->scan.filter != NULL ? page_search_due_ms(c) : 0;
+
 	(void)err;
-	page_answer(arg, 200);
+	if (due_ms <= rk_now(c->page->env)) {
+		page_answer(c, 200);
+		return;
+	}
+	c->pause.fire = paused;
+	rk_timer_set(node_visits_timers(c->page->visits), &c->pause, due_ms);
 }
 
 static void
