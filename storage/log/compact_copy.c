@@ -68,7 +68,8 @@ fill(struct st_compact *c, uint32_t need)
 static enum rk_err
 check_offset(struct st_compact *c, const uint8_t *batch, uint32_t len)
 {
-	struct st_order order = { .next = c->next_offset, .end = c->source[c->at].end, .epoch = kp_batch_epoch(batch) };
+	struct st_order order = { .next = c->next_offset, .end = c->source[c->at].end, .epoch = kp_batch_epoch(batch),
+		.end_epoch = -1 };
 	uint8_t copy[KP_BATCH_HEAD];
 	const uint8_t *after = NULL;
 	uint32_t next = c->pos + len;

@@ -24,7 +24,7 @@ st_segment_order(const struct st_log *l, const struct st_segment *s, int64_t nex
 {
 	rk_assert(s >= l->hot->seg && s <= st_log_active(l));
 	return (struct st_order){ .next = next, .end = s == st_log_active(l) ? l->end : s[1].base, .epoch = -1,
-		.epochs = &l->hot->epochs };
+		.end_epoch = -1, .epochs = &l->hot->epochs };
 }
 
 enum rk_err

@@ -22,18 +22,18 @@ offset_in_order(const struct st_order *o, const uint8_t *head, const uint8_t *af
 static bool
 epoch_in_order(const struct st_order *o, const uint8_t *head, const uint8_t *after)
 {
-	int32_t epoch = kp_batch_epoch(head);
+	int32_t epoch = kp_batch_epoch(head), successor = after != NULL ? kp_batch_epoch(after) : o->end_epoch;
 
-	if (epoch == -1 || epoch == o->epoch || (after != NULL && epoch == kp_batch_epoch(after)))
+	if (epoch == -1 || epoch == o->epoch || epoch == successor)
 		return true;
 	int32_t listed = o->epochs == NULL ? -1 : st_epochs_at(o->epochs, kp_batch_last(head));
 	if (listed >= 0)
 		return epoch == listed;
-	if (epoch < 0)
+	if (epoch < 0 || (o->cautious && epoch < o->epoch))
 		return false;
-	if (after == NULL || kp_batch_epoch(after) < rk_max(o->epoch, 0))
+	if (successor < rk_max(o->epoch, 0))
 		return true;
-	return epoch > o->epoch && epoch < kp_batch_epoch(after);
+	return epoch > o->epoch && epoch < successor;
 }
 
 enum st_fault

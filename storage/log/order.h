@@ -3,7 +3,7 @@
  * The CRC of a batch does not cover its base offset, length and leader epoch, so these are checked against the
  * neighbouring batches. The checks do not depend on cleanup.policy, because any log may have holes: its topic may have
  * been compacted earlier. In a log without holes, a changed base offset always overlaps a neighbour. A change that
- * moves a batch within a hole cannot be detected.
+ * moves a batch within a hole cannot be detected, nor can a raised epoch in the last batch of a log.
  *
  * A batch that continues its predecessor costs three comparisons. The next header is needed only for other batches.
  * These functions do no I/O, so jobs may call them. */
@@ -19,9 +19,10 @@ struct st_order {
 	int64_t next;                   /* the offset after the previous batch */
 	int64_t end;                    /* the offset after the segment; INT64_MAX: unknown */
 	int32_t epoch;                  /* of the previous batch; -1: unknown */
+	int32_t end_epoch;              /* of the first batch after the segment; -1: unknown */
 	const struct st_epochs *epochs; /* the leader epoch checkpoint; NULL: unknown */
 	/* For recovery, where the next header may be torn: an overlap is blamed on the earlier batch only if that
-	 * batch fits exactly between its neighbours. */
+	 * batch fits exactly between its neighbours, and a lowered epoch is found without the next header. */
 	bool cautious;
 };
 

@@ -654,6 +654,26 @@ cut_here(struct check *c, uint32_t at, uint32_t pos, enum rk_err why)
 	return err;
 }
 
+/* Gives the scan of a segment the epochs on both sides of it, so that its first and last batch are checked like the
+ * others. If the next segment cannot be read, its own scan reports that. */
+static void
+set_adjacent_epochs(struct st_log *l, uint32_t at, struct st_scan *scan)
+{
+	uint8_t head[KP_BATCH_HEAD];
+
+	scan->order.cautious = true;
+	scan->order.epoch = st_epochs_last(&l->hot->epochs);
+	for (uint32_t i = at + 1; i < l->hot->count; i++) {
+		struct st_segment *s = &l->hot->seg[i];
+		if (s->bytes < sizeof head)
+			continue;
+		if (st_segment_open(l, s, false) == RK_OK && rk_file_read(s->log, 0, head, sizeof head) == RK_OK
+		    && st_order_is_header(head, s->bytes))
+			scan->order.end_epoch = kp_batch_epoch(head);
+		return;
+	}
+}
+
 static enum rk_err
 check_batches(struct check *c, uint32_t at, uint32_t pos, int64_t next)
 {
@@ -666,6 +686,7 @@ check_batches(struct check *c, uint32_t at, uint32_t pos, int64_t next)
 	rk_assert(at < l->hot->count && next >= s->base);
 	st_scan_begin(&scan, s, pos, next, true);
 	scan.order.end = at + 1 < l->hot->count ? s[1].base : c->recovery_point;
+	set_adjacent_epochs(l, at, &scan);
 	while ((err = st_scan_next(&scan)) == RK_OK) {
 		st_segment_note(l, s, scan.batch, scan.at, scan.len);
 		if (scan.fault == ST_BAD_EPOCH) /* its records are intact, so the log is not cut */
@@ -764,6 +785,7 @@ epochs_of_batches(struct st_log *l)
 		if (err != RK_OK)
 			return err;
 		st_scan_begin(&scan, s, 0, s->base, false);
+		set_adjacent_epochs(l, i, &scan);
 		while ((err = st_scan_next(&scan)) == RK_OK || (err == RK_CORRUPT_MESSAGE && st_scan_skip(&scan)))
 			if (scan.fault == ST_SOUND)
 				st_log_note_epoch(l, kp_batch_epoch(scan.batch), kp_batch_base(scan.batch));

@@ -33,7 +33,7 @@ st_scan_begin(struct st_scan *s, struct st_segment *g, uint32_t pos, int64_t nex
 	    .next = rk_max(next, g->base),
 	    .base = g->base,
 	    .width = check ? WINDOW : HEADERS};
-	s->order = (struct st_order){.next = s->next, .end = INT64_MAX, .epoch = -1, .cautious = check};
+	s->order = (struct st_order){.next = s->next, .end = INT64_MAX, .epoch = -1, .end_epoch = -1, .cautious = check};
 	s->window = rk_mem_grow(NULL, width(s));
 }
 
@@ -43,7 +43,7 @@ st_scan_begin_job(struct st_scan *s, struct rk_file *file, const struct st_segme
 	rk_assert(pos <= g->bytes && bytes >= HEADERS);
 	*s = (struct st_scan){.file = file, .size = g->bytes, .pos = pos, .check = true, .next = g->base,
 	    .base = g->base, .width = bytes, .in_job = true};
-	s->order = (struct st_order){.next = s->next, .end = INT64_MAX, .epoch = -1};
+	s->order = (struct st_order){.next = s->next, .end = INT64_MAX, .epoch = -1, .end_epoch = -1};
 	s->window = rk_mem_grow(NULL, width(s));
 }
 

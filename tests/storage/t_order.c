@@ -1,4 +1,5 @@
 /* t_order.c - damage to the header fields that no CRC covers: base offset, length and leader epoch. */
+#include "storage/integrity/damage.h"
 #include "storage/log/compact.h"
 #include "storage/log/walk.h"
 #include "tests/storage/log_help.h"
@@ -227,12 +228,33 @@ START_TEST(the_recovery_point_bounds_the_last_batch)
 }
 END_TEST
 
+/* Even cases recover after a crash. Odd cases rebuild a missing checkpoint after a clean stop. */
 START_TEST(recovery_does_not_adopt_a_damaged_epoch)
 {
-	spoil(FIRST, 5 * EACH + EPOCH_LOW, 64);
-	scratch_crash();
+	enum { RAISE = 64, LOWER = 2, LAST = PER_SEGMENT - 1 };
+	static const struct {
+		const char *file;
+		int32_t batch;
+		uint8_t bits;
+	} damage[] = { { FIRST, 5, RAISE }, { FIRST, 5, LOWER }, { FIRST, LAST, RAISE }, { FIRST, LAST, LOWER },
+		{ SECOND, 0, RAISE }, { SECOND, 0, LOWER }, { "00000000000000000400.log", LAST, LOWER } };
+	struct st_suspicion suspicion;
+	char path[PATH_MAX];
+
+	spoil(damage[_i / 2].file, damage[_i / 2].batch * EACH + EPOCH_LOW, damage[_i / 2].bits);
+	if (_i % 2 == 0) {
+		scratch_crash();
+		ck_assert(st_dir_take_suspicion(x.dir, &suspicion));
+	} else {
+		ck_assert(st_log_file(x.log, "leader-epoch-checkpoint", path));
+		scratch_stop();
+		ck_assert_int_eq(rk_path_remove(&x.w.env, path), RK_OK);
+		scratch_start();
+	}
 	ck_assert_int_eq(st_log_end(x.log), END);
 	ck_assert_int_eq(st_log_last_epoch(x.log), EPOCH);
+	for (int64_t offset = 0; offset < END; offset += 2)
+		ck_assert_int_eq(st_log_epoch_at(x.log, offset), EPOCH);
 }
 END_TEST
 
@@ -255,7 +277,7 @@ main(void)
 	tcase_add_loop_test(t, the_cleaner_stops_at_a_damaged_base_offset, 0, 2);
 	tcase_add_loop_test(t, recovery_cuts_before_a_raised_base_offset, 0, 2);
 	tcase_add_test(t, the_recovery_point_bounds_the_last_batch);
-	tcase_add_test(t, recovery_does_not_adopt_a_damaged_epoch);
+	tcase_add_loop_test(t, recovery_does_not_adopt_a_damaged_epoch, 0, 14);
 	suite_add_tcase(s, t);
 	SRunner *r = srunner_create(s);
 	srunner_run_all(r, CK_NORMAL);

@@ -361,7 +361,8 @@ fit(const struct core_partition *p, const uint8_t *at, int32_t len, enum rk_err 
 	int32_t n = 0;
 	int64_t next = p->log == NULL ? 0 : st_log_end(p->log);
 	bool empty = p->log == NULL || st_log_start(p->log) == next;
-	struct st_order order = { .next = next, .end = INT64_MAX, .epoch = empty ? -1 : st_log_last_epoch(p->log) };
+	struct st_order order = { .next = next, .end = INT64_MAX, .epoch = empty ? -1 : st_log_last_epoch(p->log),
+		.end_epoch = -1 };
 
 	*why = RK_OK;
 	while (len - n >= KP_BATCH_HEAD) {
