@@ -4,6 +4,7 @@
 #include "base/logging/names.h"
 
 enum { QUOTED_MAX = 100 }; /* bytes of an unknown name that a message repeats */
+enum { CLASS_MAX = 255 };  /* bytes of the name of a Java class, with its package */
 
 const struct rk_logger_alias rk_logger_aliases[] = {
 #define LOGGER(id, name) { name, RK_LOGGER_##id },
@@ -26,7 +27,7 @@ covers(const struct rk_logger_alias *alias, struct rk_str name)
 {
 	int32_t len = (int32_t)strlen(alias->name);
 
-	if (name.len < len || memcmp(name.at, alias->name, (size_t)len) != 0)
+	if (name.len < len || name.len > CLASS_MAX || memcmp(name.at, alias->name, (size_t)len) != 0)
 		return false;
 	if (name.len == len)
 		return true;
@@ -40,10 +41,14 @@ covers(const struct rk_logger_alias *alias, struct rk_str name)
 static const char *
 nearest_logger(const char *typed)
 {
-	uint32_t least = 2 + (uint32_t)strlen(typed) / 4;
+	size_t len = strlen(typed);
+	uint32_t least = 2 + (uint32_t)len / 4;
 	const char *best = NULL;
 
 	for (uint32_t i = 0; i < rk_logger_alias_count; i++) {
+		size_t other = strlen(rk_logger_aliases[i].name);
+		if (len > other + least || other > len + least) /* the distance is at least the difference in length */
+			continue;
 		uint32_t distance = rk_text_apart(typed, rk_logger_aliases[i].name);
 		if (distance <= least && (best == NULL || distance < least)) {
 			least = distance;
@@ -84,8 +89,8 @@ rk_logger_find(struct rk_str name, enum rk_logger *logger, char why[RK_LOGGER_WH
 	return longest > 0;
 }
 
-bool
-rk_level_find(struct rk_str logger, struct rk_str name, enum rk_level *level, char why[RK_LOGGER_WHY])
+static bool
+find_level(struct rk_str logger, struct rk_str name, bool any_case, enum rk_level *level, char why[RK_LOGGER_WHY])
 {
 	char typed[QUOTED_MAX + 1], upper[QUOTED_MAX + 1], owner[QUOTED_MAX + 1], hint[32] = "";
 	size_t len = strlen(rk_str_copy(typed, sizeof typed, name));
@@ -94,7 +99,7 @@ rk_level_find(struct rk_str logger, struct rk_str name, enum rk_level *level, ch
 		upper[i] = (char)toupper((unsigned char)typed[i]);
 	for (enum rk_level l = RK_TRACE; l <= RK_FATAL; l++) {
 		const char *known = rk_level_name(l);
-		if (name.len == (int32_t)len && strcmp(upper, known) == 0) {
+		if (name.len == (int32_t)len && strcmp(any_case ? upper : typed, known) == 0) {
 			*level = l;
 			return true;
 		}
@@ -105,6 +110,18 @@ rk_level_find(struct rk_str logger, struct rk_str name, enum rk_level *level, ch
 	    "Valid log levels are DEBUG, ERROR, FATAL, INFO, TRACE, WARN%s", rk_str_copy(owner, sizeof owner, logger),
 	    typed, hint);
 	return false;
+}
+
+bool
+rk_level_find(struct rk_str logger, struct rk_str name, enum rk_level *level, char why[RK_LOGGER_WHY])
+{
+	return find_level(logger, name, true, level, why);
+}
+
+bool
+rk_level_find_exact(struct rk_str logger, struct rk_str name, enum rk_level *level, char why[RK_LOGGER_WHY])
+{
+	return find_level(logger, name, false, level, why);
 }
 
 bool

@@ -18,6 +18,7 @@
 
 enum op { SET, DELETE, APPEND, SUBTRACT, OPS };
 enum { VALUE_MAX = 32767 };
+enum { LOGGER_ENTRIES_MAX = 1000 }; /* BROKER_LOGGER resources plus their configs, in one request */
 
 struct change {
 	struct rk_str name, value; /* value null: delete */
@@ -67,13 +68,22 @@ check_shape(struct resource *r)
 	return nulls.count == 0 ? RK_OK : no(r, RK_INVALID_REQUEST, TOLD("Null value not supported for : %.*s", S(all)));
 }
 
+bool
+meta_logger_node(struct rk_str name, int64_t *id)
+{
+	if (name.len > 1 && name.at[0] == '+' && name.at[1] != '-')
+		name = (struct rk_str){ name.at + 1, name.len - 1 };
+	return rk_str_int(name, id);
+}
+
 static enum rk_err
 check_node(struct resource *r, bool logger)
 {
 	int64_t id;
 
-	if (!rk_str_int(r->name, &id) || id > INT32_MAX || id < INT32_MIN)
-		return no(r, RK_INVALID_REQUEST, TOLD("Node id must be an integer, but it is: %.*s", S(r->name)));
+	if (!(logger ? meta_logger_node(r->name, &id) : rk_str_int(r->name, &id)) || id > INT32_MAX || id < INT32_MIN)
+		return no(r, RK_INVALID_REQUEST, TOLD("Node id must be an integer, but it is: %.*s",
+		    (int)rk_min(r->name.len, 255), r->name.at));
 	if (id == r->p->conf->node_id || (r->p->others && !(logger && r->p->direct)))
 		return RK_OK;
 	return no(r, RK_INVALID_REQUEST, TOLD(logger ? "Unexpected node id. Expected %d, but received %d" :
@@ -93,7 +103,11 @@ check_level(struct resource *r, const struct change *c)
 	if (c->op != SET && c->op != DELETE)
 		return no(r, RK_INVALID_REQUEST, TOLD("Unknown operation type %d is not allowed for the BROKER_LOGGER "
 		    "resource", c->op));
-	if (!rk_logger_find(c->name, &logger, why) || (c->op == SET && !rk_level_find(c->name, c->value, &level, why)))
+	if (!rk_logger_find(c->name, &logger, why))
+		return no(r, RK_INVALID_CONFIG, TOLD("%s", why));
+	if (c->op == SET && c->value.len < 0) /* only on a controller listener, where Kafka returns this code */
+		return no(r, RK_UNKNOWN_SERVER_ERROR, TOLD("Null value not supported for : %.*s", S(c->name)));
+	if (c->op == SET && !rk_level_find_exact(c->name, c->value, &level, why))
 		return no(r, RK_INVALID_CONFIG, TOLD("%s", why));
 	if (c->op == DELETE && logger == RK_LOGGER_ROOT)
 		return no(r, RK_INVALID_REQUEST, rk_lit("Removing the log level of the root logger is not allowed"));
@@ -109,6 +123,13 @@ check_logger(struct resource *r)
 	for (uint32_t i = 0; i < r->count && err == RK_OK; i++)
 		err = check_level(r, &r->change[i]);
 	return err;
+}
+
+/* Kafka's controllers accept duplicate logger resources and keys, and apply them in order. */
+static bool
+is_controller_logger(const struct resource *r)
+{
+	return r->type == META_OF_LOGGER && r->incremental && r->p->direct;
 }
 
 static enum rk_err
@@ -355,7 +376,8 @@ check_kind(struct resource *r)
 		return r->name.len > 0 ? check_node(r, false) : RK_OK;
 	if (r->type == META_OF_TOPIC || r->type == META_OF_METRICS || r->type == META_OF_GROUP)
 		return RK_OK;
-	return no(r, RK_INVALID_REQUEST, TOLD("Unknown resource type %d", r->type));
+	return no(r, r->p->direct && r->type != META_OF_LOGGER ? RK_UNSUPPORTED_VERSION : RK_INVALID_REQUEST,
+	    TOLD("Unknown resource type %d", r->type));
 }
 
 /* A topic's and a group's are asked for by name, all others are the cluster's. Kafka's brokers answer for their own
@@ -490,7 +512,7 @@ write_changes(struct resource *r)
 static enum rk_err
 alter(struct resource *r, bool validate_only)
 {
-	enum rk_err err = check_shape(r);
+	enum rk_err err = is_controller_logger(r) ? RK_OK : check_shape(r);
 
 	if (err == RK_OK)
 		err = check_right(r);
@@ -565,11 +587,25 @@ meta_alter_configs(struct meta_plan *p, int16_t version, const struct kp_alter_c
 	meta_plan_clear_elrs(p, topic, topics);
 }
 
+/* Null, or the error message. An unknown name costs a search for a similar one, so loggers have a low limit. */
+static struct rk_str
+check_logger_entries(struct meta_plan *p, const struct kp_incremental_alter_configs_req *q)
+{
+	int64_t entries = 0;
+
+	for (int32_t i = 0; i < q->resources.len; i++)
+		if (q->resources.at[i].resource_type == META_OF_LOGGER)
+			entries += 1 + rk_max(q->resources.at[i].configs.len, 0);
+	return entries <= LOGGER_ENTRIES_MAX ? RK_STR_NULL : rk_arena_print(p->arena,
+	    "The request has more than %d logger resources and levels. Split it.", LOGGER_ENTRIES_MAX);
+}
+
 static void
 alter_incrementally(struct meta_plan *p, const struct kp_incremental_alter_configs_req *q,
     struct kp_incremental_alter_configs_res *res, bool only_loggers)
 {
 	struct rk_set all = some_resources(p, q);
+	struct rk_str too_many = check_logger_entries(p, q);
 	struct conf_defaults_cache cache = { 0 };
 	struct rk_str *topic = rk_arena_get(p->arena, (size_t)rk_max(q->resources.len, 0), sizeof *topic);
 	uint32_t topics = 0;
@@ -582,7 +618,9 @@ alter_incrementally(struct meta_plan *p, const struct kp_incremental_alter_confi
 		enum rk_err err = RK_INVALID_REQUEST;
 		if (only_loggers && r.type != META_OF_LOGGER)
 			continue;
-		if (rk_set_times(&all, r.name, r.type) > 1)
+		if (r.type == META_OF_LOGGER && too_many.len > 0)
+			r.why = too_many;
+		else if (rk_set_times(&all, r.name, r.type) > 1 && !is_controller_logger(&r))
 			r.why = TWICE;
 		else
 			err = some_changes(&r, &q->resources.at[i]) ? alter(&r, q->validate_only) : RK_UNKNOWN_SERVER_ERROR;

@@ -18,6 +18,7 @@ check = Report("logging").check
 TOPIC, BROKER, LOGGER = 2, 4, 8
 SET, DELETE, APPEND = 0, 1, 2
 CLUSTER_AUTHORIZATION_FAILED, INVALID_CONFIG, INVALID_REQUEST = 31, 40, 42
+UNKNOWN_SERVER_ERROR, UNSUPPORTED_VERSION = -1, 35
 HTTP = f"rookery.http.listeners=127.0.0.1:{port + 2}\n"
 
 
@@ -80,6 +81,7 @@ def level_api():
           set_level(("root", SET, "WARN"), validate_only=True) == (0, None) and levels() == now)
     for change, code, text in ((("grups", SET, "INFO"), INVALID_CONFIG, "does not exist! Did you mean groups?"),
                                (("groups", SET, "WARNING"), INVALID_CONFIG, "Did you mean WARN?"),
+                               (("groups", SET, "debug"), INVALID_CONFIG, "Did you mean DEBUG?"),
                                (("groups", SET, None), INVALID_REQUEST, "Null value"),
                                (("root", DELETE, None), INVALID_REQUEST, "root logger is not allowed"),
                                (("groups", APPEND, "INFO"), INVALID_REQUEST, "APPEND operation"),
@@ -102,6 +104,58 @@ def level_api():
         check(f"rookery configs {option} changes and shows a level",
               code == 0 and f"  state.change={level} " in run(*configs, "--describe")[1], text if code else "")
     node.stop()
+
+
+def kafka_details():
+    """What tests/interop/diff/loggers recorded from Kafka."""
+    node = started("details")
+    key = "state.change.logger"
+    with Conn(port, timeout=120) as conn:
+        body = struct.pack(">ib", 1, LOGGER) + string("+1") + struct.pack(">i", 1) + string(key) + b"\1\1"
+        c = conn.call(32, 3, body)
+    c.take("iih"), c.string(), c.take("b"), c.string()
+    check("a logger has no synonyms, an unknown type and empty documentation",
+          (c.take("i"), c.string(), c.string(), c.take("bbbib"), c.string()) == (1, key, "INFO", (0, 6, 0, 0, 0), ""))
+    check("the node ID may have a plus sign", set_level((key, SET, "WARN"), node="+1") == (0, None))
+    got = alter([(LOGGER, "1", [(key, SET, "ERROR")]), (BROKER, "2", [("log.cleaner.threads", SET, "1")])])
+    check("another broker's config does not stop a change of levels",
+          [x[0] for x in got] == [0, INVALID_REQUEST] and levels()[key] == "ERROR")
+    twice = [(key, SET, "TRACE"), (key, SET, "FATAL")]
+    for what, resources in (("keys", [(LOGGER, "1", twice)]), ("resources", [(LOGGER, "1", [x]) for x in twice])):
+        set_level((key, SET, "INFO"))
+        check(f"the broker listener refuses duplicate {what}",
+              {x[0] for x in alter(resources)} == {INVALID_REQUEST} and levels()[key] == "INFO")
+        check(f"the controller listener applies duplicate {what} in order",
+              {x[0] for x in alter(resources, at=port + 1)} == {0} and levels()[key] == "FATAL")
+    got = alter([(LOGGER, "1", [(key, SET, None)]), (77, "1", [])], at=port + 1)
+    check("the controller listener has its own codes for a null level and an unknown resource type",
+          [x[0] for x in got] == [UNKNOWN_SERVER_ERROR, UNSUPPORTED_VERSION] and "Null value" in got[0][1])
+    node.kill()
+
+
+def large_requests():
+    node = started("large")
+    classes = [(f"kafka.server.Class{i}", SET, ("WARN", "ERROR")[i % 2]) for i in range(1000)]
+    for what, resources in (("levels", [(LOGGER, "1", classes)]),
+                            ("resources", [(LOGGER, "0" * i + "1", [classes[0]]) for i in range(501)])):
+        check(f"too many {what} are refused on both listeners", all(
+            code == INVALID_REQUEST and "more than 1000 logger" in text
+            for at in (port, port + 1) for code, text in alter(resources, at=at)) and levels()["broker"] == "INFO")
+    for kind in (LOGGER, TOPIC):
+        code, text = alter([(kind, "1", classes * 50)])[0]
+        check(f"ClusterAction does not lift the limit of list entries (resource type {kind})",
+              code == INVALID_REQUEST and "50000 list entries" in text)
+    check("a request at the limit is applied", set_level(*classes[:999]) == (0, None) and levels()["broker"] == "WARN")
+    set_level(("quorum", SET, "WARN"))
+    check("it logs one line for each logger", node.said("logger quorum from INFO to WARN", seconds=60)
+          and node.words().count("Changed the level of logger broker") == 1)
+    check("a class name has at most 255 bytes",
+          [set_level(("kafka.server.".ljust(n, "C"), SET, "INFO"))[0] for n in (255, 256)] == [0, INVALID_CONFIG])
+    with Conn(port, timeout=120) as conn:
+        c = conn.call(32, 1, struct.pack(">ib", 1, LOGGER) + string("x" * 30000) + struct.pack(">ib", -1, 0))
+    check("error messages abbreviate a long resource name", c.take("iih")[2] == INVALID_REQUEST
+          and len(c.string()) < 400 and len(set_level(node="x" * 30000)[1]) < 400)
+    node.kill()
 
 
 def bad_settings():
@@ -147,6 +201,9 @@ def separate_roles():
     got = alter([(LOGGER, "2", [("request", SET, "DEBUG")]), (BROKER, "2", [("log.cleaner.threads", SET, "2")])])
     check("a forwarded request changes the broker's level and not the controller's", [x[0] for x in got] == [0, 0]
           and levels(node="2")["request"] == "DEBUG" and levels(port + 1)["request"] == "INFO")
+    got = alter([(LOGGER, "2", [("groups", SET, "WARN")]), (BROKER, "0" * 30000 + "3", [])])
+    check("a request that is not forwarded still reports the change of a level",
+          [x[0] for x in got] == [0, INVALID_REQUEST] and levels(node="2")["groups"] == "WARN" and len(got[1][1]) < 400)
     with Conn(port, timeout=120) as c:
         c.create("twice"), c.create("twice")
     check("the request log has the error of a forwarded request",
@@ -247,6 +304,7 @@ def stalled_reader():
     check("it shuts down cleanly although the reader never returns", node.stop(120) == 0)
 
 
-cases = (level_api, bad_settings, permissions, separate_roles, json_requests, slow_requests, stalled_reader)
+cases = (level_api, kafka_details, large_requests, bad_settings, permissions, separate_roles, json_requests,
+         slow_requests, stalled_reader)
 for case in [globals()[name] for name in sys.argv[4:]] or cases:
     case()

@@ -5,6 +5,7 @@
 #include "src/api/may.h"
 #include "src/api/slices.h"
 #include "src/config/config.h"
+#include "src/meta/loggers.h"
 
 typedef struct kp_describe_configs_req_resources asked;
 typedef struct kp_describe_configs_res_results result;
@@ -128,17 +129,18 @@ legal_topic(struct api_call *c, const asked *q, result *r)
 static bool
 this_broker(struct api_call *c, const asked *q, result *r, const char *or_empty)
 {
+	struct rk_str name = q->resource_name, shown = { name.at, (int32_t)rk_min(name.len, 255) };
 	int64_t id;
 
-	if (!rk_str_int(q->resource_name, &id)) {
-		refuse(c, r, RK_INVALID_REQUEST, "Broker id must be an integer, but it is: %.*s", q->resource_name);
+	if (!(q->resource_type == BROKER_LOGGER ? meta_logger_node(name, &id) : rk_str_int(name, &id))) {
+		refuse(c, r, RK_INVALID_REQUEST, "Broker id must be an integer, but it is: %.*s", shown);
 		return false;
 	}
 	if (id == c->shared->node_id)
 		return true;
 	r->error_code = rk_err_wire(RK_INVALID_REQUEST);
 	r->error_message = rk_arena_print(&c->arena, "Unexpected broker id, expected %d%s but received %.*s",
-	    c->shared->node_id, or_empty, (int)q->resource_name.len, q->resource_name.at);
+	    c->shared->node_id, or_empty, (int)shown.len, shown.at);
 	return false;
 }
 
@@ -167,7 +169,7 @@ describe_loggers(struct api_call *c, const asked *q, result *r)
 		if (wants_key(q, alias->name))
 			r->configs.at[r->configs.len++] = (config){ .name = rk_str_of(alias->name),
 				.value = rk_str_of(rk_level_name(rk_logger_level(alias->logger))), .config_source = 6,
-				.config_type = CONF_STRING, .documentation = RK_STR_NULL };
+				.documentation = rk_lit("") }; /* the type is UNKNOWN, as in Kafka */
 	}
 }
 

@@ -1,9 +1,10 @@
 /* stray.c - configs of a broker that were brought to another broker: refused there, as the controller that they would
  * be forwarded to takes them for any. A request with one such resource is refused as a whole: clients send each broker
- * its own. */
+ * its own. Loggers keep their own results, because the broker has already changed their levels. */
 #include "protocol/gen/alter_configs.h"
 #include "protocol/gen/incremental_alter_configs.h"
-#include "src/api/api.h"
+#include "src/api/admin/loggers.h"
+#include "src/meta/loggers.h"
 
 enum { OF_BROKER = 4, OF_LOGGER = 8 };
 
@@ -12,7 +13,8 @@ strays(const struct api_call *c, int8_t type, struct rk_str name)
 {
 	int64_t id;
 
-	return (type == OF_BROKER || type == OF_LOGGER) && name.len > 0 && rk_str_int(name, &id) && id != c->shared->node_id;
+	return (type == OF_LOGGER ? meta_logger_node(name, &id) : type == OF_BROKER && rk_str_int(name, &id))
+	    && id != c->shared->node_id;
 }
 
 static void
@@ -20,7 +22,7 @@ refuse(struct api_call *c, int16_t *error, struct rk_str *message, struct rk_str
 {
 	*error = rk_err_wire(RK_INVALID_REQUEST);
 	*message = rk_arena_print(&c->arena, "Unexpected broker id, expected %" PRId32 ", but received %.*s",
-	    c->shared->node_id, name.len, name.at);
+	    c->shared->node_id, (int)rk_min(name.len, 255), name.at);
 }
 
 #define LOOK(q, a)                                                                                         \
@@ -62,6 +64,10 @@ bool
 api_strays(struct api_call *c)
 {
 	rk_assert(c->req != NULL && c->res != NULL);
-	return c->head.key == KP_ALTER_CONFIGS ? old_way(c, c->req, c->res)
-	    : c->head.key == KP_INCREMENTAL_ALTER_CONFIGS && new_way(c, c->req, c->res);
+	if (c->head.key == KP_ALTER_CONFIGS)
+		return old_way(c, c->req, c->res);
+	if (c->head.key != KP_INCREMENTAL_ALTER_CONFIGS || !new_way(c, c->req, c->res))
+		return false;
+	api_restore_logger_results(c);
+	return true;
 }
