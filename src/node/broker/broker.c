@@ -99,12 +99,10 @@ node_broker_set_in(struct node_broker *b)
 		    core_partitions_count(n->core));
 		n->on_ready(n);
 	}
-	if (node_active_is(n)) {
+	if (node_active_is(n))
 		node_broker_stay(b);
-	} else {
-		node_broker_lift(b);
-		node_broker_arm(b, n->conf->broker_heartbeat_interval_ms);
-	}
+	else /* only node_broker_beaten can tell whether an expired lease holds again */
+		node_broker_arm(b, b->cut_off ? SOON_MS : n->conf->broker_heartbeat_interval_ms);
 }
 
 void

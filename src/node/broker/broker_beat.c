@@ -123,6 +123,7 @@ node_broker_beaten(struct node_ask *ask, enum rk_err err, const void *answer, in
 		node_broker_arm(b, rk_min(wait, AGAIN_MS));
 		return;
 	}
+	node_broker_lease(n, rk_now(n->env)); /* the response may be handled before an overdue timer */
 	set_lease(b, b->sent_ms);
 	if (b->amended && b->phase == IN && res->is_caught_up && !res->is_fenced)
 		node_broker_lift(b);
@@ -229,10 +230,15 @@ node_broker_lease(struct node *n, int64_t now_ms)
 {
 	struct node_broker *b = n->broker;
 
-	if (!b->served || b->cut_off || now_ms < n->lease_ms)
+	if (!b->served || now_ms < n->lease_ms)
+		return;
+	/* The broker may be fenced from now on, so no registration sent so far proves that its metadata is current. */
+	b->amended = false;
+	if (b->phase == IN && node_ask_busy(&b->reg))
+		node_desk_forget(n, &b->reg);
+	if (b->cut_off)
 		return;
 	b->cut_off = true;
-	b->amended = false;
 	b->lost_ms = b->heard_ms;
 	rk_say(RK_WARN, "No controller has responded for %d ms (broker.session.timeout.ms): the metadata quorum has no "
 	    "leader, or this broker cannot reach it. This broker keeps serving the partitions whose in-sync followers still "

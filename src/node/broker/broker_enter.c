@@ -131,14 +131,17 @@ node_broker_enter_there(struct node_broker *b)
 
 /* Cut off, and a controller answers again: it may have fenced this broker and given away what it led, and this node's
  * image may be from before that. The registration, told again, is a record behind all of it: when the heartbeat
- * says that the image has it (caught up), and the broker is unfenced, the lease holds again. */
+ * says that the image has it (caught up), and the broker is unfenced, the lease holds again.
+ *
+ * That is true only if the broker is not fenced after the record. A registration does not extend the session, so it is
+ * sent only while heartbeats do, and is repeated if they lapse again (node_broker_lease). */
 void
 node_broker_amend(struct node_broker *b)
 {
 	struct node *n = b->node;
 
 	if (!b->cut_off || b->amended || b->phase != IN || node_leads(n) || n->shared.leader_id < 0
-	    || node_ask_busy(&b->reg) || b->amend_again.at_ms != INT64_MAX)
+	    || node_ask_busy(&b->reg) || b->amend_again.at_ms != INT64_MAX || rk_now(n->env) >= n->lease_ms)
 		return;
 	tell_registration(b);
 }

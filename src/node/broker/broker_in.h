@@ -33,7 +33,7 @@ struct node_broker {
 	bool beat_again;          /* something changed while one was under way */
 	bool cut_off;             /* the lease is over */
 	int64_t lost_ms;          /* the last contact with a controller before that */
-	bool amended;             /* and the registration was told again since */
+	bool amended;             /* and the registration was told again since the session last lapsed */
 	struct node_errand proof;
 	bool proving;
 	int32_t leader;           /* that a heartbeat was sent to */

@@ -14,6 +14,7 @@
 #include "protocol/gen/list_offsets.h"
 #include "src/core/lease.h"
 #include "src/node/inside.h"
+#include "src/node/quorum/quorum.h"
 #include "tests/sim/clients/cl_share.h"
 
 enum { QUORUM_PORT = 9093, CLOSED_PORT = 1, STEP = 250 * MS, BATCHES_PER_STEP = 8, PATIENCE = 40 * SECOND };
@@ -32,6 +33,36 @@ static bool
 lease_expired(const struct cl_node *n)
 {
 	return n->node != NULL && core_lease_expired(n->node->core);
+}
+
+/* --- lease renewals, checked in every seed (sim.am: --wrap) */
+
+static struct cl *watched;
+static int64_t fenced_end[CL_NODES]; /* the offset after the latest record that fenced each broker */
+
+void
+cl_outage_applied(int16_t type, const void *record, int64_t offset)
+{
+	const struct kp_broker_registration_change_record *r = record;
+
+	if (type == KP_BROKER_REGISTRATION_CHANGE_RECORD && r->fenced == 1 && r->broker_id >= 1 && r->broker_id <= CL_NODES)
+		fenced_end[r->broker_id - 1] = rk_max(fenced_end[r->broker_id - 1], offset + 1);
+}
+
+void __real_core_lease_set_expired(struct core *, bool);
+void __wrap_core_lease_set_expired(struct core *, bool);
+
+/* A broker that has not applied its own fencing would resume partitions that have another leader. */
+void
+__wrap_core_lease_set_expired(struct core *c, bool expired)
+{
+	for (uint32_t i = 0; !expired && watched != NULL && i < watched->nodes; i++) {
+		const struct node *n = watched->node[i].node;
+		if (n != NULL && n->core == c && node_quorum_applied(n) < fenced_end[i])
+			cl_fail(watched, "node %d renews its lease with the metadata below offset %" PRId64 ", but was fenced at %"
+			    PRId64, watched->node[i].id, node_quorum_applied(n), fenced_end[i] - 1);
+	}
+	__real_core_lease_set_expired(c, expired);
 }
 
 /* --- the probe */
@@ -316,6 +347,7 @@ cl_outage_play(struct cl *cl)
 {
 	uint32_t ops = cl->plan.ops;
 
+	watched = cl;
 	if (!cl_outage || cl->plan.topics == 0 || cl->nodes == 1)
 		return;
 	cl_client_init(cl, &probe, CL_CLIENT_PLACE + 4);
@@ -333,4 +365,6 @@ cl_outage_free(void)
 {
 	cl_client_free(&probe);
 	memset(&probe, 0, sizeof probe);
+	memset(fenced_end, 0, sizeof fenced_end);
+	watched = NULL;
 }

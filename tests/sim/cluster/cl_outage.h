@@ -4,7 +4,9 @@
 #include "tests/sim/cluster/cluster.h"
 
 extern bool cl_outage;
-/* With --outage: runs the outage and the network splits, after the clients have started and before the other faults. */
+/* With --outage: runs the outage and the network splits, after the clients have started and before the other faults.
+ * With or without it, lease renewals are checked from then on. */
 void cl_outage_play(struct cl *);
+void cl_outage_applied(int16_t type, const void *record, int64_t offset); /* some node has applied a metadata record */
 void cl_outage_free(void); /* with the other clients */
 #endif
