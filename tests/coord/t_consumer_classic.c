@@ -187,6 +187,33 @@ START_TEST(what_no_classic_member_had_is_dealt_out_at_the_upgrade)
 }
 END_TEST
 
+START_TEST(an_upgrade_waits_for_a_cooperative_member_to_revoke)
+{
+	struct rk_str four = { "\0\1\0\0\0\1\0\1t\0\0\0\4\0\0\0\0\0\0\0\1\0\0\0\2\0\0\0\3\xff\xff\xff\xff", 33 };
+	struct rk_str two = { "\0\1\0\0\0\1\0\1t\0\0\0\2\0\0\0\0\0\0\0\1\xff\xff\xff\xff", 25 };
+
+	classic_come(&c[1]);
+	ck_assert_int_eq(classic_sync(&c[1], four), 0);
+	obey(&c[1]);
+	ck_assert_int_eq(classic_join(&c[1]), 0); /* it keeps all four */
+	ck_assert_int_eq(classic_sync(&c[1], two), 0); /* and has not revoked the other two yet */
+	join(&c[0]);
+	ck_assert_int_eq(count(&c[0]), 0);
+	ck_assert_int_eq(member(&c[1])->at.leaves.count, 2);
+	survives();
+	ck_assert_int_eq(classic_beat(&c[1]), refusal(RK_REBALANCE_IN_PROGRESS));
+	ck_assert_int_eq(classic_join(&c[1]), 0); /* still with all four */
+	ck_assert_int_eq(beat(&c[0]), 0);
+	ck_assert_int_eq(count(&c[0]), 0);
+	ck_assert_int_eq(classic_sync(&c[1], RK_STR_NULL), 0);
+	ck_assert_int_eq(count(&c[1]), 2);
+	obey(&c[1]);
+	ck_assert_int_eq(classic_join(&c[1]), 0);
+	ck_assert_int_eq(beat(&c[0]), 0);
+	ck_assert_int_eq(count(&c[0]), 2);
+}
+END_TEST
+
 START_TEST(a_classic_member_takes_the_place_of_the_last_consumer)
 {
 	c[0].instance = c[1].instance = "i";
@@ -286,7 +313,7 @@ main(void)
 		without_the_policy_a_group_stays_what_it_is,
 		without_the_policy_no_classic_member_joins_consumers, a_classic_member_takes_the_place_of_the_last_consumer,
 		who_waits_for_the_last_consumer_joins_the_classic_group_anew,
-		what_no_classic_member_had_is_dealt_out_at_the_upgrade,
+		what_no_classic_member_had_is_dealt_out_at_the_upgrade, an_upgrade_waits_for_a_cooperative_member_to_revoke,
 		a_static_member_that_lives_is_replaced_unless_both_are_consumers, an_empty_group_is_for_whoever_comes };
 
 	return broker_claims("coord_consumer_classic", claim, rk_countof(claim), group_begin, group_over);

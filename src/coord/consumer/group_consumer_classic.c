@@ -547,16 +547,22 @@ may_upgrade(const struct coord_group *g, struct rk_arena *a, struct rk_str *why)
 	return RK_GROUP_ID_NOT_FOUND;
 }
 
+static struct rk_str
+subscription_bytes(const struct coord_group *g, const struct coord_group_member *m)
+{
+	struct rk_str bytes = g->protocol.len >= 0 ? coord_group_metadata(g, m) : RK_STR_NULL;
+
+	return bytes.len <= 0 && m->protocols > 0 ? m->protocol[0].metadata : bytes;
+}
+
 /* What a classic member has told, as a record of this kind; false: it cannot be read. */
 static bool
 translate(const struct coord_group *g, const struct coord_group_member *m, struct rk_arena *a, coord_consumer_says *s)
 {
-	struct rk_str bytes = g->protocol.len >= 0 ? coord_group_metadata(g, m) : RK_STR_NULL;
+	struct rk_str bytes = subscription_bytes(g, m);
 	classic_t *c = rk_arena_get(a, 1, sizeof *c);
 	subscription_t sub;
 
-	if (bytes.len <= 0 && m->protocols > 0)
-		bytes = m->protocol[0].metadata;
 	if (c == NULL || bytes.len <= 0 || !read_subscription(bytes, a, &sub))
 		return false;
 	c->session_timeout_ms = m->session_ms;
@@ -589,6 +595,66 @@ dealt_out(struct coord_turn *t, int64_t partitions)
 	return n == partitions;
 }
 
+struct holding { /* the partitions of a classic member at an upgrade */
+	struct coord_parts assigned, revoking;
+	int32_t generation; /* of its subscription's owned partitions */
+};
+
+static int
+newest_first(const void *a, const void *b)
+{
+	const struct holding *x = *(struct holding *const *)a, *y = *(struct holding *const *)b;
+
+	return x->generation != y->generation ? (x->generation < y->generation ? 1 : -1) : (x > y) - (x < y);
+}
+
+/* Adds the partitions to taken, and returns those that were not in it. */
+static struct coord_parts
+take_free(struct rk_set *taken, struct coord_parts p, int32_t epoch, struct rk_arena *a)
+{
+	struct coord_parts got = coord_parts_make(p.count, a);
+
+	for (int32_t i = 0; i < p.count; i++)
+		if (!rk_set_seen(taken, rk_set_id(&p.at[i].topic), p.at[i].index))
+			coord_parts_add(&got, p.at[i].topic, p.at[i].index, epoch);
+	return got;
+}
+
+/* One entry per member, in the group's order; NULL if the arena is exhausted. A cooperative member keeps reading the
+ * partitions that its last JoinGroup listed as owned, even if its stored assignment no longer has them. Those are
+ * pending revocation until it joins without them. A claim is stale if the partition is assigned to another member, or
+ * claimed in a later generation. */
+static struct holding *
+holdings(struct coord_turn *t)
+{
+	struct coord_group *g = t->group;
+	struct holding *h = rk_arena_get(t->arena, (size_t)g->count, sizeof *h);
+	struct holding **order = rk_arena_get(t->arena, (size_t)g->count, sizeof(struct holding *));
+	int64_t total = 0;
+	int32_t n = 0;
+
+	if (h == NULL || order == NULL)
+		return NULL;
+	rk_list_each(&g->members, l) {
+		const struct coord_group_member *m = rk_of(l, struct coord_group_member, link);
+		subscription_t sub;
+		if (!read_subscription(subscription_bytes(g, m), t->arena, &sub))
+			return NULL;
+		h[n] = (struct holding){ assignment_parts(g->home->core, m->assignment, g->generation, t->arena),
+			owned_of(g->home->core, &sub, t->arena), sub.generation_id };
+		total += (int64_t)h[n].assigned.count + h[n].revoking.count;
+		order[n] = &h[n];
+		n++;
+	}
+	struct rk_set taken = rk_set_make(t->arena, total);
+	qsort(order, (size_t)n, sizeof(struct holding *), newest_first);
+	for (int32_t i = 0; i < n; i++)
+		(void)take_free(&taken, h[i].assigned, g->generation, t->arena);
+	for (int32_t i = 0; i < n; i++)
+		order[i]->revoking = take_free(&taken, order[i]->revoking, g->generation, t->arena);
+	return h;
+}
+
 /* Kafka's order: all of one kind, then all of the next. */
 static bool
 translate_all(struct coord_turn *t)
@@ -618,10 +684,17 @@ translate_all(struct coord_turn *t)
 		hash = 0; /* of no topics: whoever takes the next turn makes a new epoch and target */
 	t->bump = !dealt_out(t, partitions);
 	coord_turn_put(t, coord_consumer_epoch_record(g, g->generation, hash, t->arena));
+	const struct holding *held = holdings(t);
+	if (held == NULL)
+		return t->arena->over; /* then it is not written */
 	for (int step = 0; step < 2; step++) {
+		const struct holding *h = held;
 		rk_list_each(&g->members, l) {
 			const struct coord_group_member *m = rk_of(l, struct coord_group_member, link);
-			at.has = assignment_parts(g->home->core, m->assignment, g->generation, t->arena);
+			at.has = h->assigned;
+			at.leaves = h->revoking;
+			at.state = at.leaves.count > 0 ? COORD_CONSUMER_UNREVOKED : COORD_CONSUMER_STABLE;
+			h++;
 			coord_turn_put(t, step == 0 ? coord_consumer_target_record(g, m->id, &at.has, t->arena)
 						   : coord_consumer_at_record(g, m->id, &at, t->arena));
 		}
