@@ -29,7 +29,7 @@ epoch_in_order(const struct st_order *o, const uint8_t *head, const uint8_t *aft
 	int32_t listed = o->epochs == NULL ? -1 : st_epochs_at(o->epochs, kp_batch_last(head));
 	if (listed >= 0)
 		return epoch == listed;
-	if (epoch < 0 || (o->cautious && epoch < o->epoch))
+	if (epoch < 0 || (o->ascending && epoch < o->epoch))
 		return false;
 	if (successor < rk_max(o->epoch, 0))
 		return true;

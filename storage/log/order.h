@@ -22,8 +22,10 @@ struct st_order {
 	int32_t end_epoch;              /* of the first batch after the segment; -1: unknown */
 	const struct st_epochs *epochs; /* the leader epoch checkpoint; NULL: unknown */
 	/* For recovery, where the next header may be torn: an overlap is blamed on the earlier batch only if that
-	 * batch fits exactly between its neighbours, and a lowered epoch is found without the next header. */
+	 * batch fits exactly between its neighbours. */
 	bool cautious;
+	/* For scans that build the checkpoint: an epoch below the previous one is damage, unless the next batch shares it. */
+	bool ascending;
 };
 
 /* True if the header has a plausible length, magic and offsets. left: the bytes from the header to the file's end. */

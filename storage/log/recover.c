@@ -41,6 +41,7 @@ struct check {
 	struct st_log *log;
 	int64_t recovery_point, total, done, said_ms;
 	int64_t from;   /* offset from which on batches were read */
+	int32_t epoch;  /* of the last sound batch before the segment being checked */
 	bool producers; /* a batch of a producer was among them */
 	bool cut;
 	struct st_tags tags;
@@ -657,12 +658,12 @@ cut_here(struct check *c, uint32_t at, uint32_t pos, enum rk_err why)
 /* Gives the scan of a segment the epochs on both sides of it, so that its first and last batch are checked like the
  * others. If the next segment cannot be read, its own scan reports that. */
 static void
-set_adjacent_epochs(struct st_log *l, uint32_t at, struct st_scan *scan)
+set_adjacent_epochs(struct st_log *l, uint32_t at, int32_t previous, struct st_scan *scan)
 {
 	uint8_t head[KP_BATCH_HEAD];
 
-	scan->order.cautious = true;
-	scan->order.epoch = st_epochs_last(&l->hot->epochs);
+	scan->order.ascending = true;
+	scan->order.epoch = previous;
 	for (uint32_t i = at + 1; i < l->hot->count; i++) {
 		struct st_segment *s = &l->hot->seg[i];
 		if (s->bytes < sizeof head)
@@ -686,7 +687,7 @@ check_batches(struct check *c, uint32_t at, uint32_t pos, int64_t next)
 	rk_assert(at < l->hot->count && next >= s->base);
 	st_scan_begin(&scan, s, pos, next, true);
 	scan.order.end = at + 1 < l->hot->count ? s[1].base : c->recovery_point;
-	set_adjacent_epochs(l, at, &scan);
+	set_adjacent_epochs(l, at, c->epoch, &scan);
 	while ((err = st_scan_next(&scan)) == RK_OK) {
 		st_segment_note(l, s, scan.batch, scan.at, scan.len);
 		if (scan.fault == ST_BAD_EPOCH) /* its records are intact, so the log is not cut */
@@ -700,6 +701,7 @@ check_batches(struct check *c, uint32_t at, uint32_t pos, int64_t next)
 		st_verify_batch(l, &scan);
 	}
 	pos = scan.at;
+	c->epoch = scan.order.epoch;
 	st_scan_end(&scan);
 	if (err != RK_TRUNCATED && err != RK_CORRUPT_MESSAGE)
 		return err == RK_NOT_FOUND ? RK_OK : err;
@@ -740,6 +742,7 @@ check_segment(struct check *c, uint32_t at)
 	if (c->from < 0) {
 		c->from = next;
 		st_epochs_cut_end(&l->hot->epochs, next);
+		c->epoch = st_epochs_last(&l->hot->epochs);
 	}
 	st_verify_segment(l, s, c->recovery_point);
 	err = st_segment_cut_aborted(l, s, rk_max(next, c->recovery_point));
@@ -785,7 +788,7 @@ epochs_of_batches(struct st_log *l)
 		if (err != RK_OK)
 			return err;
 		st_scan_begin(&scan, s, 0, s->base, false);
-		set_adjacent_epochs(l, i, &scan);
+		set_adjacent_epochs(l, i, st_epochs_last(&l->hot->epochs), &scan);
 		while ((err = st_scan_next(&scan)) == RK_OK || (err == RK_CORRUPT_MESSAGE && st_scan_skip(&scan)))
 			if (scan.fault == ST_SOUND)
 				st_log_note_epoch(l, kp_batch_epoch(scan.batch), kp_batch_base(scan.batch));
