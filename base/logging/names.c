@@ -89,8 +89,8 @@ rk_logger_find(struct rk_str name, enum rk_logger *logger, char why[RK_LOGGER_WH
 	return longest > 0;
 }
 
-static bool
-find_level(struct rk_str logger, struct rk_str name, bool any_case, enum rk_level *level, char why[RK_LOGGER_WHY])
+bool
+rk_level_find(struct rk_str logger, struct rk_str name, enum rk_level *level, char why[RK_LOGGER_WHY])
 {
 	char typed[QUOTED_MAX + 1], upper[QUOTED_MAX + 1], owner[QUOTED_MAX + 1], hint[32] = "";
 	size_t len = strlen(rk_str_copy(typed, sizeof typed, name));
@@ -99,7 +99,7 @@ find_level(struct rk_str logger, struct rk_str name, bool any_case, enum rk_leve
 		upper[i] = (char)toupper((unsigned char)typed[i]);
 	for (enum rk_level l = RK_TRACE; l <= RK_FATAL; l++) {
 		const char *known = rk_level_name(l);
-		if (name.len == (int32_t)len && strcmp(any_case ? upper : typed, known) == 0) {
+		if (name.len == (int32_t)len && strcmp(upper, known) == 0) {
 			*level = l;
 			return true;
 		}
@@ -110,18 +110,6 @@ find_level(struct rk_str logger, struct rk_str name, bool any_case, enum rk_leve
 	    "Valid log levels are DEBUG, ERROR, FATAL, INFO, TRACE, WARN%s", rk_str_copy(owner, sizeof owner, logger),
 	    typed, hint);
 	return false;
-}
-
-bool
-rk_level_find(struct rk_str logger, struct rk_str name, enum rk_level *level, char why[RK_LOGGER_WHY])
-{
-	return find_level(logger, name, true, level, why);
-}
-
-bool
-rk_level_find_exact(struct rk_str logger, struct rk_str name, enum rk_level *level, char why[RK_LOGGER_WHY])
-{
-	return find_level(logger, name, false, level, why);
 }
 
 bool

@@ -18,9 +18,6 @@ enum { RK_LOGGER_WHY = 512 };
 rk_must_use bool rk_logger_find(struct rk_str name, enum rk_logger *, char why[RK_LOGGER_WHY]);
 /* Accepts upper and lower case. The logger's name is only for the message. */
 rk_must_use bool rk_level_find(struct rk_str logger, struct rk_str name, enum rk_level *, char why[RK_LOGGER_WHY]);
-/* Accepts only upper case, as Kafka's API does. */
-rk_must_use bool rk_level_find_exact(struct rk_str logger, struct rk_str name, enum rk_level *,
-    char why[RK_LOGGER_WHY]);
 /* Reads logger=LEVEL. */
 rk_must_use bool rk_logger_setting(struct rk_str text, enum rk_logger *, enum rk_level *, char why[RK_LOGGER_WHY]);
 #endif

@@ -107,7 +107,7 @@ check_level(struct resource *r, const struct change *c)
 		return no(r, RK_INVALID_CONFIG, TOLD("%s", why));
 	if (c->op == SET && c->value.len < 0) /* only on a controller listener, where Kafka returns this code */
 		return no(r, RK_UNKNOWN_SERVER_ERROR, TOLD("Null value not supported for : %.*s", S(c->name)));
-	if (c->op == SET && !rk_level_find_exact(c->name, c->value, &level, why))
+	if (c->op == SET && !rk_level_find(c->name, c->value, &level, why))
 		return no(r, RK_INVALID_CONFIG, TOLD("%s", why));
 	if (c->op == DELETE && logger == RK_LOGGER_ROOT)
 		return no(r, RK_INVALID_REQUEST, rk_lit("Removing the log level of the root logger is not allowed"));

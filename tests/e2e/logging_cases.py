@@ -81,7 +81,6 @@ def level_api():
           set_level(("root", SET, "WARN"), validate_only=True) == (0, None) and levels() == now)
     for change, code, text in ((("grups", SET, "INFO"), INVALID_CONFIG, "does not exist! Did you mean groups?"),
                                (("groups", SET, "WARNING"), INVALID_CONFIG, "Did you mean WARN?"),
-                               (("groups", SET, "debug"), INVALID_CONFIG, "Did you mean DEBUG?"),
                                (("groups", SET, None), INVALID_REQUEST, "Null value"),
                                (("root", DELETE, None), INVALID_REQUEST, "root logger is not allowed"),
                                (("groups", APPEND, "INFO"), INVALID_REQUEST, "APPEND operation"),
@@ -116,6 +115,7 @@ def kafka_details():
     c.take("iih"), c.string(), c.take("b"), c.string()
     check("a logger has no synonyms, an unknown type and empty documentation",
           (c.take("i"), c.string(), c.string(), c.take("bbbib"), c.string()) == (1, key, "INFO", (0, 6, 0, 0, 0), ""))
+    check("a level may be in lower case", set_level((key, SET, "debug")) == (0, None) and levels()[key] == "DEBUG")
     check("the node ID may have a plus sign", set_level((key, SET, "WARN"), node="+1") == (0, None))
     got = alter([(LOGGER, "1", [(key, SET, "ERROR")]), (BROKER, "2", [("log.cleaner.threads", SET, "1")])])
     check("another broker's config does not stop a change of levels",

@@ -14,7 +14,7 @@ apply(const struct kp_incremental_alter_configs_req_resources_configs *change)
 	enum rk_level level = RK_INFO;
 	bool deletes = change->config_operation == OP_DELETE;
 	bool valid = rk_logger_find(change->name, &logger, why)
-	    && (deletes || rk_level_find_exact(change->name, change->value, &level, why));
+	    && (deletes || rk_level_find(change->name, change->value, &level, why));
 
 	rk_assert(valid);
 	if (deletes)
