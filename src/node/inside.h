@@ -51,6 +51,11 @@ struct node {
 	uint32_t opened;          /* rows of the component table whose open was called (components.c) */
 	void (*on_ready)(struct node *); /* the broker calls it when it first sets ready */
 	struct rk_list conns;
+	uint64_t conn_serial;     /* of the latest connection */
+	struct node_marker_senders { /* request/late_markers.c */
+		struct node_marker_sender *at;
+		uint32_t count, cap;
+	} marker_senders;
 	struct rk_list wastes;    /* memory that workers give back (waste.c) */
 	struct rk_list deferred[2]; /* connections, of small requests and of others; valid while env->budget.deferred > 0 */
 	uint8_t deferred_next;    /* the list whose turn it is (budget.c) */

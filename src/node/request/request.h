@@ -17,6 +17,7 @@ struct node_conn {
 	struct rk_list link; /* in node->conns */
 	struct node *node;
 	struct rk_conn *conn;
+	uint64_t serial; /* higher for a connection that was accepted later */
 	uint32_t listener;
 	struct access_who *who; /* the client; its calls hold it too */
 	struct access_who *visitor; /* whose its next request is (visit.h); NULL: the client's */
@@ -152,6 +153,9 @@ bool node_visit_takes(struct node_call *);
 
 /* --- keys.c: a request of a client's that brings keys for TLS which this broker cannot use is answered */
 bool node_keys_refuse(struct node_call *);
+
+/* --- late_markers.c */
+bool node_markers_are_late(const struct node_call *); /* of a WriteTxnMarkers request; if true, it must not run */
 
 /* --- lease.c: client requests while the broker's lease is expired (src/core/lease.h) */
 /* Holds a request until the followers have confirmed this broker's leaderships, then calls run and lets the connection

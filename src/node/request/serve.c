@@ -327,6 +327,10 @@ run_here(struct node_call *k)
 {
 	bool needs_view = (k->row->where & API_RUNS) == API_BROKER;
 
+	if (k->api.head.key == KP_WRITE_TXN_MARKERS && node_markers_are_late(k)) {
+		node_serve_answer(k, API_CLOSE);
+		return;
+	}
 	if (needs_view)
 		meta_view_begin(k->node->image, &k->api.view);
 	enum api_fate fate = k->row->run(&k->api, k->api.req, k->api.res);
@@ -547,7 +551,7 @@ node_opened(struct node *n, struct rk_conn *conn, uint32_t listener)
 
 	rk_assert(conn->node == NULL);
 	*c = (struct node_conn){ .node = n, .conn = conn, .listener = listener, .reading = true,
-		.who = node_who(n, conn, listener) };
+		.serial = ++n->conn_serial, .who = node_who(n, conn, listener) };
 	if (c->who == NULL) {
 		c->closing = true;
 		rk_conn_close(conn, true, "the client certificate maps to no principal");
@@ -735,6 +739,7 @@ node_serve_close(struct node *n)
 void
 node_serve_free(struct node *n)
 {
+	rk_mem_put(n->marker_senders.at);
 	while (n->spare != NULL) {
 		struct node_call *k = n->spare;
 		n->spare = k->api.node;

@@ -285,9 +285,10 @@ static void
 send_queued(struct node_destination *d)
 {
 	const struct node_sender *s = d->sender;
+	const char *purpose = d->lane > 0 && s->kind->second_purpose != NULL ? s->kind->second_purpose : s->kind->purpose;
 
 	while (!rk_list_empty(&d->queues) && (d->local || d->in_flight < s->kind->in_flight_max)) {
-		if (!d->local && !s->cluster.connect(s->cluster.arg, d->broker, s->kind->purpose, &d->connection)) {
+		if (!d->local && !s->cluster.connect(s->cluster.arg, d->broker, purpose, &d->connection)) {
 			fail_queued(d);
 			return;
 		}

@@ -91,6 +91,7 @@ struct node_batch { /* the items of one request */
 
 struct node_sender_kind {
 	const char *purpose;
+	const char *second_purpose; /* of lanes other than 0; NULL: the same */
 	int32_t batch_max;     /* items in a request */
 	int32_t in_flight_max; /* requests on a connection */
 	int32_t backoff_min_ms, backoff_max_ms; /* the delay doubles with each retry of an item */

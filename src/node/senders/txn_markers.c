@@ -1,7 +1,7 @@
 /* txn_markers.c - sends transaction markers to partition leaders (Kafka's TransactionMarkerChannelManager).
  *
  * A marker is retried without a deadline, until the leader has committed it, the leader fences this coordinator, or
- * the topic is gone. Each marker is in at most one request. Writing a marker twice is harmless.
+ * the topic is gone. Each marker is in at most one request. A second copy is harmless before the next transaction.
  *
  * A leader responds quickly, with REQUEST_TIMED_OUT for the markers that are not committed yet. Those are retried on a
  * second connection, so that a partition with slow replicas delays no other. The leader does not append them again. */
@@ -238,7 +238,8 @@ cancel_local(struct node_batch *b)
 }
 
 const struct node_sender_kind node_txn_marker_kind = {
-	.purpose = "txn-markers", .batch_max = 2000, .in_flight_max = 1, .backoff_min_ms = 10, .backoff_max_ms = 200,
+	.purpose = "txn-markers", .second_purpose = "slow-txn-markers", /* one connection each: ../request/late_markers.c */
+	.batch_max = 2000, .in_flight_max = 1, .backoff_min_ms = 10, .backoff_max_ms = 200,
 	.check_ms = NODE_TXN_CHECK_MS, .abandon_at = NODE_BROKER_INACTIVE, .abandon_fails_queue = true,
 	.route = route, .build = build, .on_response = on_response, .on_failure = on_failure, .on_close = on_close,
 	.send_local = send_local, .cancel_local = cancel_local,
