@@ -225,6 +225,15 @@ list(struct broker *from, struct core_source *s)
 	rk_arena_free(&call.arena);
 }
 
+void
+send_fetch(struct broker *from)
+{
+	struct core_source *s = core_sources_walk(from->core, NULL);
+
+	ck_assert(s != NULL && core_source_next(s) == CORE_FETCH);
+	fetch(from, s);
+}
+
 bool
 carry(struct broker *from)
 {

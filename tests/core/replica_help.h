@@ -22,6 +22,8 @@ void other_start(void);
 struct core_partition *other(const char *topic, int32_t index);
 /* One step of from's source to the other node: false when it rests, or its fetch waits there. */
 bool carry(struct broker *from);
+/* Sends the next fetch of from's source; the next step delivers the response. */
+void send_fetch(struct broker *from);
 /* All steps until both rest, with their rounds between. */
 void flow(void);
 /* Both clocks; waiting fetches are answered when their time is over, and carried on. */

@@ -473,7 +473,9 @@ START_TEST(deleted_records_go_at_the_follower_too)
 }
 END_TEST
 
-START_TEST(a_start_that_only_the_segments_tell_after_a_crash_is_noted_at_once)
+/* The follower restarts with a log that starts at 5, but without a checkpoint that says so. */
+static void
+crash_before_start_checkpoint(void)
 {
 	char path[PATH_MAX];
 	int64_t low;
@@ -492,9 +494,30 @@ START_TEST(a_start_that_only_the_segments_tell_after_a_crash_is_noted_at_once)
 	other_crash();
 	ck_assert_int_eq(core_start(other("t", 0)), 5);
 	ck_assert_int_eq(st_log_start_kept(other("t", 0)->log), 0);
+}
+
+START_TEST(a_start_that_only_the_segments_tell_after_a_crash_is_noted_at_once)
+{
+	crash_before_start_checkpoint();
 	flow();
 	both_pass(1500);
 	ck_assert_int_eq(st_log_start_kept(other("t", 0)->log), 5);
+}
+END_TEST
+
+START_TEST(a_start_that_is_checkpointed_during_a_fetch_is_reported)
+{
+	crash_before_start_checkpoint();
+	ck_assert_int_eq(st_dir_save(b.dir), RK_OK);
+	other_settle();
+	send_fetch(&o);
+	struct core_set *s = part("t", 0)->set;
+	const struct core_follower *f = core_set_find(s, 2);
+	ck_assert(f->start == 0 && !core_set_in_sync(s, f));
+	ck_assert_int_eq(st_dir_save(o.dir), RK_OK); /* as the truncation of another log does */
+	flow();
+	ck_assert_int_eq(f->start, 5);
+	ck_assert(core_set_in_sync(s, f));
 }
 END_TEST
 
@@ -714,6 +737,7 @@ main(void)
 	    a_follower_that_comes_late_takes_the_batch_that_the_start_lies_in,
 	    a_replica_that_is_moved_away_leaves_no_folder, deleted_records_go_at_the_follower_too,
 	    a_start_that_only_the_segments_tell_after_a_crash_is_noted_at_once,
+	    a_start_that_is_checkpointed_during_a_fetch_is_reported,
 	    a_follower_that_crashes_goes_on_from_what_it_kept,
 	    a_leader_without_its_session_is_named_everything_anew, an_error_sets_aside_its_partition_alone,
 	    a_damaged_batch_is_not_copied, old_messages_from_a_leader_are_named_and_not_copied,

@@ -486,6 +486,8 @@ core_follow_answer(struct core_follow *f, const struct kp_fetch_res_responses_pa
 		pause_for(f, core_throttle_ms(core_of(p)));
 	else if (core_end(p) != end || core_start(p) != start || f->keeps)
 		core_source_name(f->source, f);
+	else /* a checkpoint written for another log may have made the start durable since the request */
+		core_follow_kept(p);
 }
 
 void
