@@ -76,22 +76,28 @@ timed_out(struct rk_timer *t, int64_t now_ms)
 	m->done(m);
 }
 
+/* The producer's state if it has an open transaction in the partition. A log that cannot be opened fails the append. */
+static const struct st_producer *
+in_transaction(struct core_partition *p, int64_t producer_id)
+{
+	struct st_log *log;
+
+	if (core_open(p, &log) != RK_OK || log == NULL)
+		return NULL;
+	const struct st_producers *all = st_log_producers(log);
+	const struct st_producer *known = all == NULL ? NULL : st_producers_get(all, producer_id);
+	return known != NULL && known->txn_first >= 0 ? known : NULL;
+}
+
 /* transaction.version 2: the epoch rises with every transaction, so the marker's is above its data's. One that is sent
  * again finds no transaction open, or the next one, whose data has the marker's own epoch. */
 static enum rk_err
 judge_epoch(struct core_partition *p, const marker_in *in)
 {
-	const struct st_producer *known;
-	struct st_log *log;
-
 	if (in->producer_id < 0 || in->producer_epoch < 0)
 		return RK_UNKNOWN_SERVER_ERROR;
-	if (in->transaction_version < VERSION_2 || core_open(p, &log) != RK_OK || log == NULL)
-		return RK_OK; /* what is wrong with the log the append says */
-	const struct st_producers *all = st_log_producers(log);
-	known = all == NULL ? NULL : st_producers_get(all, in->producer_id);
-	return known != NULL && known->txn_first >= 0 && in->producer_epoch <= known->epoch ? RK_INVALID_PRODUCER_EPOCH
-											     : RK_OK;
+	const struct st_producer *known = in->transaction_version < VERSION_2 ? NULL : in_transaction(p, in->producer_id);
+	return known != NULL && in->producer_epoch <= known->epoch ? RK_INVALID_PRODUCER_EPOCH : RK_OK;
 }
 
 static struct rk_str
@@ -174,9 +180,10 @@ note(struct core_partition *p, const marker_in *in, int64_t need)
 
 /* Appends one marker to one partition. RK_OK and *need past the high watermark: it is not committed yet. */
 static enum rk_err
-append(struct core_partition *p, const marker_in *in, struct rk_arena *arena, int64_t *need)
+append(struct core_partition *p, const marker_in *in, const struct core_marks *m, int64_t *need)
 {
 	struct core *c = core_of(p);
+	struct rk_arena *arena = m->arena;
 	struct core_append a = { .acks = -1, .own = true, .transactional = true, .arena = arena,
 		.raised = in->transaction_version >= VERSION_2, .wall_ms = rk_wall(c->env) };
 	enum rk_err err = core_check_leader(p, -1) == RK_OK ? judge_epoch(p, in) : RK_NOT_LEADER_OR_FOLLOWER;
@@ -185,6 +192,9 @@ append(struct core_partition *p, const marker_in *in, struct rk_arena *arena, in
 		return RK_OK;
 	if (err != RK_OK)
 		return err;
+	/* The open transaction may be the producer's next one. If not, the coordinator sends the marker again, in order. */
+	if (m->repeats && in->transaction_version < VERSION_2 && in_transaction(p, in->producer_id) != NULL)
+		return RK_NOT_LEADER_OR_FOLLOWER;
 	struct rk_str batch = build(in, a.wall_ms, arena);
 	if (batch.len < 0)
 		return RK_UNKNOWN_SERVER_ERROR;
@@ -209,7 +219,7 @@ mark_one(struct core_marks *m, struct rk_str topic, const marker_in *in, row *o)
 	struct core_partition *p = core_partition(core_topic_named(m->core, topic), o->partition_index);
 	int64_t need = -1;
 	enum rk_err err = p == NULL || !p->mine || p->offline ? RK_UNKNOWN_TOPIC_OR_PARTITION
-							      : append(p, in, m->arena, &need);
+							      : append(p, in, m, &need);
 
 	o->error_code = rk_err_wire(err);
 	if (need < 0)

@@ -9,7 +9,7 @@ static const int32_t pair[] = { 1, 2 }, only[] = { 1 };
 static struct core_marks marks;
 static struct kp_write_txn_markers_res res;
 static int answers;
-static bool hurried;
+static bool hurried, repeats;
 
 static void
 done(struct core_marks *m)
@@ -37,7 +37,7 @@ mark_as(const char *topic, int64_t producer, int16_t epoch, bool commit, int32_t
 	one.transaction_version = version;
 	one.topics.at = &t;
 	one.topics.len = 1;
-	marks = (struct core_marks){ .done = done, .arena = &b.arena, .hurried = hurried };
+	marks = (struct core_marks){ .done = done, .arena = &b.arena, .hurried = hurried, .repeats = repeats };
 	res = (struct kp_write_txn_markers_res){ 0 };
 	answers = 0;
 	return core_marks_write(b.core, &marks, &q, &res);
@@ -102,7 +102,7 @@ begin(void)
 {
 	pair_begin();
 	topic_of("t", 1, 1, only, 1);
-	hurried = false;
+	hurried = repeats = false;
 }
 
 START_TEST(a_marker_is_the_bytes_that_Kafka_writes)
@@ -275,6 +275,24 @@ START_TEST(a_marker_that_waits_and_comes_again_is_not_appended_again)
 	ck_assert(mark_as("both", 7, 0, true, 0, 2)); /* that one is over: this is another, for all that is known */
 	ck_assert_int_eq(core_end(part("both", 0)), 3);
 	core_marks_forget(&marks);
+}
+END_TEST
+
+START_TEST(a_repeated_marker_does_not_end_the_next_transaction)
+{
+	struct core_partition *p = part("t", 0);
+
+	ck_assert_int_eq(add(7, 0, 0, false, ask(7, 0, 0, false)), RK_OK);
+	ck_assert_int_eq(mark(7, 0, COMMIT), RK_OK);
+	repeats = true;
+	ck_assert_int_eq(mark(7, 0, COMMIT), RK_OK);
+	ck_assert_int_eq(add(7, 0, 1, false, ask(7, 0, 1, false)), RK_OK);
+	int64_t end = core_end(p);
+	ck_assert_int_eq(mark(7, 0, COMMIT), RK_NOT_LEADER_OR_FOLLOWER);
+	ck_assert_int_eq(core_end(p), end);
+	repeats = false;
+	ck_assert_int_eq(mark(7, 0, ABORT), RK_OK);
+	ck_assert_int_eq(core_end(p), end + 1);
 }
 END_TEST
 
@@ -478,7 +496,7 @@ main(void)
 		with_version_2_a_marker_is_an_epoch_above_its_data, a_marker_of_nobody_is_an_error, a_marker_waits_for_the_replicas,
 		replicas_that_do_not_come_make_it_time_out, a_coordinator_is_told_soon_that_a_marker_waits,
 		a_marker_that_waits_and_comes_again_is_not_appended_again, what_differs_from_a_marker_that_waits_is_another,
-		whoever_forgets_it_is_not_told,
+		a_repeated_marker_does_not_end_the_next_transaction, whoever_forgets_it_is_not_told,
 		a_followers_producers_end_their_transaction_with_the_leaders,
 		the_first_batch_of_a_transaction_wants_a_guard_the_next_ones_none,
 		a_marker_between_question_and_append_takes_the_guard_away,

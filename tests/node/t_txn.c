@@ -445,6 +445,27 @@ START_TEST(a_marker_that_waits_for_replicas_holds_nobody_up)
 }
 END_TEST
 
+START_TEST(a_marker_refused_on_the_second_connection_returns_to_the_first)
+{
+	struct conn *first, *second;
+
+	owe(0, 7, "there", 0);
+	mark(0);
+	turn(0);
+	hello(first = last());
+	confirm(first, RK_REQUEST_TIMED_OUT);
+	turn(20);
+	hello(second = last());
+	ck_assert_ptr_ne(first, second);
+	confirm(second, RK_NOT_LEADER_OR_FOLLOWER);
+	uint32_t sends = first->sends;
+	turn(200);
+	ck_assert_uint_eq(first->sends, sends + 1);
+	ck_assert_int_eq(confirm(first, RK_OK), 1);
+	ck_assert_int_eq(txn[0].said[0], RK_OK);
+}
+END_TEST
+
 START_TEST(this_nodes_own_partitions_do_not_wait_for_each_other)
 {
 	topic_of("both", 4, 1, (const int32_t[]){ 1, 2 }, 2);
@@ -744,6 +765,7 @@ main(void)
 	const TTest *const claim[] = { what_this_node_leads_is_written_without_a_socket,
 		what_one_broker_is_owed_goes_in_one_request, a_leader_that_is_none_sends_it_to_the_next,
 		whatever_may_pass_is_tried_again, a_marker_that_waits_for_replicas_holds_nobody_up,
+		a_marker_refused_on_the_second_connection_returns_to_the_first,
 		this_nodes_own_partitions_do_not_wait_for_each_other,
 		a_coordinator_that_is_fenced_hears_of_it_and_sends_no_more,
 		a_topic_that_was_deleted_is_owed_nothing, without_a_leader_it_waits_for_one, a_connection_that_breaks_is_made_again,

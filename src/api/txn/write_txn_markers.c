@@ -28,9 +28,9 @@ abandoned(struct api_call *c)
 
 /* A coordinator of this cluster asks again for what waits; a tool takes a timeout for a failure. */
 static bool
-is_coordinator(struct rk_str client_id)
+is_coordinator(struct rk_str client_id, struct rk_str tail)
 {
-	struct rk_str head = rk_lit("broker-"), tail = rk_lit("-txn-markers");
+	struct rk_str head = rk_lit("broker-");
 
 	return client_id.len > head.len + tail.len && memcmp(client_id.at, head.at, (size_t)head.len) == 0
 	    && memcmp(client_id.at + client_id.len - tail.len, tail.at, (size_t)tail.len) == 0;
@@ -47,7 +47,8 @@ api_write_txn_markers(struct api_call *c, const struct kp_write_txn_markers_req 
 	w->call = c;
 	w->marks.done = written;
 	w->marks.arena = &c->arena;
-	w->marks.hurried = is_coordinator(c->head.client_id);
+	w->marks.hurried = is_coordinator(c->head.client_id, rk_lit("-txn-markers"));
+	w->marks.repeats = is_coordinator(c->head.client_id, rk_lit("-slow-txn-markers"));
 	if (!core_marks_write(c->shared->core, &w->marks, q, res))
 		return API_NOW;
 	c->wait = &w->marks;

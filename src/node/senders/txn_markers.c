@@ -4,7 +4,8 @@
  * the topic is gone. Each marker is in at most one request. A second copy is harmless before the next transaction.
  *
  * A leader responds quickly, with REQUEST_TIMED_OUT for the markers that are not committed yet. Those are retried on a
- * second connection, so that a partition with slow replicas delays no other. The leader does not append them again. */
+ * second connection, so that a partition with slow replicas delays no other. The leader does not append them again.
+ * Only the first connection can end a transaction, because a request on the second may arrive after later markers. */
 #include "base/mem.h"
 #include "protocol/gen/keys.h"
 #include "protocol/gen/write_txn_markers.h"
@@ -192,8 +193,7 @@ on_response(struct node_batch *b, const void *response)
 {
 	for (struct node_item *item; (item = node_batch_take(b)) != NULL;) {
 		enum rk_err err = result_of(marker_of(item), response);
-		if (err == RK_REQUEST_TIMED_OUT)
-			item->lane = SLOW_LANE;
+		item->lane = err == RK_REQUEST_TIMED_OUT ? SLOW_LANE : 0;
 		if (err == RK_OK)
 			finish(marker_of(item), RK_OK);
 		else
