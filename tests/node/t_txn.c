@@ -401,15 +401,17 @@ START_TEST(whatever_may_pass_is_tried_again)
 	owe(0, 7, "there", 0);
 	mark(0);
 	turn(0);
-	hello(last());
+	struct conn *first = last(), *used = first;
+	hello(first);
 	for (size_t i = 0; i < rk_countof(passing); i++) {
-		confirm(last(), passing[i]);
+		confirm(used, passing[i]);
 		ck_assert_int_eq(txn[0].said[0], UNTOLD);
 		turn(500);
+		used = first;
 		if (passing[i] == RK_REQUEST_TIMED_OUT)
-			hello(last()); /* set aside: on a connection of its own from now on */
+			hello(used = last()); /* it waits on the second connection */
 	}
-	confirm(last(), RK_OK);
+	confirm(used, RK_OK);
 	ck_assert_int_eq(txn[0].said[0], RK_OK);
 }
 END_TEST
