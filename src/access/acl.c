@@ -6,6 +6,7 @@
  * pass over the name gives the hashes of all its beginnings. For each thing touched, the rights of the caller and of
  * "User:*" are looked up; the other principals' ACLs are never read. */
 #include "src/access/acl.h"
+#include "base/list.h"
 #include "base/mem.h"
 
 struct hook {
@@ -31,6 +32,7 @@ struct right {
 };
 struct entry {
 	struct hook hook; /* in ids */
+	struct rk_list link; /* in the denies or allows of its kind */
 	struct entry *next;
 	struct right *right;
 	struct access_acl acl;
@@ -49,6 +51,7 @@ struct lengths { /* of the prefixes of one kind, ascending */
 struct access_book {
 	struct table ids, things, rights;
 	struct lengths prefixes[ACCESS_KINDS];
+	struct rk_list denies[ACCESS_KINDS], allows[ACCESS_KINDS];
 	struct rk_str *supers; /* ascending */
 	uint32_t supers_count;
 	char *supers_text;
@@ -289,6 +292,10 @@ access_book_new(struct rk_str super_users, bool everyone)
 	if (b == NULL)
 		return NULL;
 	*b = (struct access_book){ .everyone = everyone };
+	for (int k = 0; k < ACCESS_KINDS; k++) {
+		rk_list_init(&b->denies[k]);
+		rk_list_init(&b->allows[k]);
+	}
 	for (size_t i = 0; i < len; i++)
 		pieces += super_users.at[i] == ';';
 	b->supers_text = rk_mem_try(len + 1);
@@ -439,6 +446,7 @@ access_book_add(struct access_book *b, const struct access_acl *a)
 	e->right = r;
 	e->next = r->first;
 	r->first = e;
+	rk_list_add(a->permission == ACCESS_DENY ? &b->denies[a->kind] : &b->allows[a->kind], &e->link);
 	enter(&b->ids, &e->hook, rk_hash(&a->id, sizeof a->id, 0));
 	return RK_OK;
 }
@@ -453,6 +461,7 @@ access_book_remove(struct access_book *b, const struct rk_uuid *id)
 	for (p = &e->right->first; *p != e; p = &(*p)->next)
 		rk_assert(*p != NULL);
 	*p = e->next;
+	rk_list_del(&e->link);
 	leave(&b->ids, &e->hook);
 	right_drop(b, e->right);
 	rk_mem_put(e);
@@ -637,6 +646,28 @@ allowed_under(struct asked q, const struct access_acl *a)
 	return !denied && q.allows != NULL;
 }
 
+static bool
+allowed_under_each(const struct asked *q, const struct rk_list *entries)
+{
+	rk_list_each(entries, m)
+		if (!allowed_under(*q, &rk_of(m, struct entry, link)->acl))
+			return false;
+	return true;
+}
+
+/* True if a DENY applies to the caller and the operation, on any resource of that kind. */
+static bool
+denied_somewhere(const struct asked *q, enum access_kind kind)
+{
+	rk_list_each(&q->book->denies[kind], m) {
+		const struct entry *e = rk_of(m, struct entry, link);
+		if (names_op(&e->acl, q->op) && comes_from(e, q->who)
+		    && (rk_str_eq(e->acl.principal, q->who->principal) || rk_str_eq(e->acl.principal, anybody)))
+			return true;
+	}
+	return false;
+}
+
 bool
 access_may_all(const struct access_book *b, const struct access_who *who, enum access_op op, enum access_kind kind)
 {
@@ -646,13 +677,9 @@ access_may_all(const struct access_book *b, const struct access_who *who, enum a
 	if (!b->ready || read_star(&q, kind) != NULL || (q.allows == NULL && (q.touched || !b->everyone)))
 		return false;
 	/* Names without ACLs of their own are allowed. After an ALLOW on "*", only a DENY can make an exception. */
-	for (uint32_t i = 0; i < b->ids.size; i++)
-		for (struct hook *n = b->ids.at[i]; n != NULL; n = n->next) {
-			const struct access_acl *a = &rk_of(n, struct entry, hook)->acl;
-			if (a->kind == kind && (q.allows == NULL || a->permission == ACCESS_DENY) && !allowed_under(q, a))
-				return false;
-		}
-	return true;
+	if (q.allows != NULL)
+		return !denied_somewhere(&q, kind);
+	return allowed_under_each(&q, &b->denies[kind]) && allowed_under_each(&q, &b->allows[kind]);
 }
 
 int32_t

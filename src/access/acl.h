@@ -50,7 +50,8 @@ access_may(const struct access_book *b, const struct access_who *who, enum acces
 }
 /* The operation on any resource of that kind at all (InitProducerId asks so for WRITE on topics). */
 bool access_may_any(const struct access_book *, const struct access_who *, enum access_op, enum access_kind);
-/* True if the operation is allowed on every resource of that kind, whatever its name. Reads all ACLs. */
+/* True if the operation is allowed on every resource of that kind, whatever its name. Reads the DENY ACLs of that
+ * kind. It reads the ALLOW ACLs too only if the caller relies on allow.everyone.if.no.acl.found. */
 bool access_may_all(const struct access_book *, const struct access_who *, enum access_op, enum access_kind);
 /* What who may do to it, a bit for each operation (access_ops without a book). */
 int32_t access_ops_of(const struct access_book *, const struct access_who *, enum access_kind, struct rk_str name);

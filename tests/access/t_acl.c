@@ -98,6 +98,54 @@ START_TEST(all_resources_need_a_wildcard_and_no_deny)
 }
 END_TEST
 
+/* Every name that the ACLs below can tell apart: theirs, longer ones, and one that no ACL covers. */
+static bool
+may_each_name(enum access_op op, enum access_kind kind)
+{
+	static const char *const names[] = { "a", "ab", "b", "a-", "ab-", "b-", "other" };
+
+	for (uint32_t i = 0; i < rk_countof(names); i++)
+		if (!access_may(book, alice, op, kind, rk_str_of(names[i])))
+			return false;
+	return true;
+}
+
+START_TEST(all_resources_agree_with_each_name_while_acls_change)
+{
+	static const char *const names[] = { "*", "a", "ab", "b" }, *const hosts[] = { "*", "10.1.2.3", "10.9.9.9" };
+	static const char *const users[] = { "User:alice", "User:*", "User:bob" };
+	static const uint8_t ops[] = { ACCESS_ALL, ACCESS_READ, ACCESS_DESCRIBE }, kinds[] = { ACCESS_TOPIC, ACCESS_GROUP };
+
+	for (int everyone = 0; everyone < 2; everyone++) {
+		uint32_t verdicts[2] = { 0 };
+
+		access_book_free(book);
+		book = access_book_new(rk_lit(""), everyone);
+		access_book_ready(book);
+		for (uint32_t step = 0; step < 20000; step++) {
+			uint64_t h = rk_hash(&step, sizeof step, 0);
+			uint8_t r[8];
+
+			memcpy(r, &h, sizeof r);
+			struct access_acl a = { .id = { { (uint8_t)(1 + r[0] % 8) } }, .kind = kinds[r[1] % 2], .op = ops[r[2] % 3],
+				.pattern = r[3] % 4 == 0 || r[3] < 128 ? ACCESS_LITERAL : ACCESS_PREFIXED,
+				.permission = r[4] % 3 == 0 ? ACCESS_DENY : ACCESS_ALLOW, .name = rk_str_of(names[r[3] % 4]),
+				.principal = rk_str_of(users[r[5] % 3]), .host = rk_str_of(hosts[r[6] % 3]) };
+			if (r[7] % 4 == 0)
+				access_book_remove(book, &a.id);
+			else
+				put(book, a); /* often replaces an ACL of another kind or permission */
+			for (uint32_t i = 0; i < 4; i++) {
+				bool all = access_may_all(book, alice, ops[1 + i / 2], kinds[i % 2]);
+				ck_assert_msg(all == may_each_name(ops[1 + i / 2], kinds[i % 2]), "step %u", step);
+				verdicts[all]++;
+			}
+		}
+		ck_assert(verdicts[false] > 1000 && verdicts[true] > 1000);
+	}
+}
+END_TEST
+
 START_TEST(an_open_cluster_allows_all_resources_until_one_has_other_users)
 {
 	access_book_free(book);
@@ -350,7 +398,7 @@ main(void)
 	const TTest *const all[] = { who_has_no_acl_may_nothing,
 		super_users_may_everything_and_before_the_acls_are_read, an_allow_implies_what_a_deny_does_not,
 		patterns_touch_what_begins_with_them, hosts_are_texts_stars_or_ranges,
-		all_resources_need_a_wildcard_and_no_deny,
+		all_resources_need_a_wildcard_and_no_deny, all_resources_agree_with_each_name_while_acls_change,
 		an_open_cluster_allows_all_resources_until_one_has_other_users,
 		a_removed_acl_leaves_no_trace, any_topic_at_all_needs_one_that_no_deny_covers,
 		operations_are_bits_of_what_is_allowed, an_index_decides_as_reading_everything_does,
