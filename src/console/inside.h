@@ -19,7 +19,7 @@ struct page {
 	struct node_visits *visits;
 	struct rk_list calls;
 	uint32_t asks, logins;   /* of the calls */
-	uint32_t searches;       /* likewise */
+	uint32_t searches, lists; /* likewise */
 	int64_t search_due_us;   /* the earliest time for the next response to a search */
 	struct rk_list sessions; /* the longest unused first */
 	uint32_t session_count;

@@ -6,6 +6,7 @@
 enum {
 	ASKS_MAX = 32,
 	SEARCHES_MAX = 8,      /* Fetch requests with a filter, which are counted apart */
+	LISTS_MAX = 4,         /* requests for ACLs, users or quotas, likewise: Kafka has no paging for them */
 	MEMORY = 64 << 20,     /* of one question and its answer */
 	LANE = 0x70616765,     /* one worker for all answers */
 	SEARCH_LANE,           /* and one for all searches, so that they delay no other view */
@@ -144,21 +145,29 @@ number_of(const struct rk_json *j, const char *name, int64_t least, int64_t most
 	return m == NULL || (m->kind == RK_JSON_NUMBER && rk_str_int(m->text, n) && *n >= least && *n <= most);
 }
 
+static bool
+is_unpaged_list(const struct kp_api *api)
+{
+	return api != NULL && (api->key == KP_DESCRIBE_ACLS || api->key == KP_DESCRIBE_USER_SCRAM_CREDENTIALS
+	    || api->key == KP_DESCRIBE_CLIENT_QUOTAS);
+}
+
 bool
 page_admit(struct page_call *c, const struct rk_json *j)
 {
-	bool search = c->scan.filter != NULL;
+	bool search = c->scan.filter != NULL, list = is_unpaged_list(c->api);
+	uint32_t *count = search ? &c->page->searches : list ? &c->page->lists : &c->page->asks;
 	int64_t broker = -1;
 
 	if (!number_of(j, "broker", 0, INT32_MAX, &broker)) {
 		page_refuse(c, 400, "Invalid request: broker must be a broker ID.");
 		return false;
 	}
-	if (search ? c->page->searches == SEARCHES_MAX : c->page->asks == ASKS_MAX) {
+	if (*count == (search ? SEARCHES_MAX : list ? LISTS_MAX : ASKS_MAX)) {
 		page_refuse(c, 503, "Too many web console requests are in progress on this node. Try again.");
 		return false;
 	}
-	++*(c->counted = search ? &c->page->searches : &c->page->asks);
+	++*(c->counted = count);
 	c->broker = (int32_t)broker;
 	return true;
 }
@@ -299,7 +308,7 @@ page_close(struct page *p)
 {
 	while (!rk_list_empty(&p->calls))
 		page_refuse(rk_of(p->calls.next, struct page_call, link), 503, "This node is shutting down.");
-	rk_assert(p->asks == 0 && p->searches == 0 && p->logins == 0);
+	rk_assert(p->asks == 0 && p->searches == 0 && p->lists == 0 && p->logins == 0);
 	page_doctor_close(p);
 	page_door_close(p);
 	node_visits_free(p->visits);
