@@ -188,12 +188,14 @@ append(struct core_partition *p, const marker_in *in, const struct core_marks *m
 		.raised = in->transaction_version >= VERSION_2, .wall_ms = rk_wall(c->env) };
 	enum rk_err err = core_check_leader(p, -1) == RK_OK ? judge_epoch(p, in) : RK_NOT_LEADER_OR_FOLLOWER;
 
-	if (err == RK_OK && !c->stopping && !p->broken && (*need = waits_already(p, in)) >= 0)
-		return RK_OK;
 	if (err != RK_OK)
 		return err;
+	/* An equal marker that waits for its commit precedes the open transaction, and so does not end it. */
+	bool ongoing = in_transaction(p, in->producer_id) != NULL;
+	if (!ongoing && !c->stopping && !p->broken && (*need = waits_already(p, in)) >= 0)
+		return RK_OK;
 	/* The open transaction may be the producer's next one. If not, the coordinator sends the marker again, in order. */
-	if (m->repeats && in->transaction_version < VERSION_2 && in_transaction(p, in->producer_id) != NULL)
+	if (m->repeats && in->transaction_version < VERSION_2 && ongoing)
 		return RK_NOT_LEADER_OR_FOLLOWER;
 	struct rk_str batch = build(in, a.wall_ms, arena);
 	if (batch.len < 0)

@@ -64,6 +64,7 @@ mark(int64_t producer, int16_t epoch, bool commit)
 
 /* --- batches of a transaction */
 static uint64_t guard;
+static const char *target; /* their topic */
 
 static struct core_intent
 intent(int64_t producer, int16_t epoch, int32_t seq, bool adds)
@@ -76,7 +77,7 @@ ask(int64_t producer, int16_t epoch, int32_t seq, bool adds)
 {
 	struct core_intent x = intent(producer, epoch, seq, adds);
 
-	ck_assert_int_eq(core_unverified(part("t", 0), &x, &guard), RK_OK);
+	ck_assert_int_eq(core_unverified(part(target, 0), &x, &guard), RK_OK);
 	return guard;
 }
 
@@ -93,7 +94,7 @@ add(int64_t producer, int16_t epoch, int32_t seq, bool adds, uint64_t with)
 	struct rk_str batch = kp_build_end(&w, -1, producer, epoch, seq);
 	a.at = (uint8_t *)(uintptr_t)batch.at;
 	a.len = batch.len;
-	core_append(part("t", 0), &a);
+	core_append(part(target, 0), &a);
 	return a.err;
 }
 
@@ -103,6 +104,7 @@ begin(void)
 	pair_begin();
 	topic_of("t", 1, 1, only, 1);
 	hurried = repeats = false;
+	target = "t";
 }
 
 START_TEST(a_marker_is_the_bytes_that_Kafka_writes)
@@ -293,6 +295,19 @@ START_TEST(a_repeated_marker_does_not_end_the_next_transaction)
 	repeats = false;
 	ck_assert_int_eq(mark(7, 0, ABORT), RK_OK);
 	ck_assert_int_eq(core_end(p), end + 1);
+}
+END_TEST
+
+START_TEST(a_waiting_copy_does_not_stand_for_the_next_transactions_marker)
+{
+	topic_of("both", 4, 1, pair, 2);
+	target = "both";
+	ck_assert(mark_as("both", 7, 0, ABORT, 0, 1));
+	core_marks_forget(&marks);
+	ck_assert_int_eq(add(7, 0, 0, false, ask(7, 0, 0, false)), RK_OK);
+	ck_assert(mark_as("both", 7, 0, ABORT, 0, 1));
+	ck_assert_int_eq(core_end(part("both", 0)), 3);
+	core_marks_forget(&marks);
 }
 END_TEST
 
@@ -496,6 +511,7 @@ main(void)
 		with_version_2_a_marker_is_an_epoch_above_its_data, a_marker_of_nobody_is_an_error, a_marker_waits_for_the_replicas,
 		replicas_that_do_not_come_make_it_time_out, a_coordinator_is_told_soon_that_a_marker_waits,
 		a_marker_that_waits_and_comes_again_is_not_appended_again, what_differs_from_a_marker_that_waits_is_another,
+		a_waiting_copy_does_not_stand_for_the_next_transactions_marker,
 		a_repeated_marker_does_not_end_the_next_transaction, whoever_forgets_it_is_not_told,
 		a_followers_producers_end_their_transaction_with_the_leaders,
 		the_first_batch_of_a_transaction_wants_a_guard_the_next_ones_none,
