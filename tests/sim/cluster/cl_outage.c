@@ -347,7 +347,7 @@ cl_outage_play(struct cl *cl)
 {
 	uint32_t ops = cl->plan.ops;
 
-	watched = cl;
+	watched = cl_babble_only ? NULL : cl; /* forged heartbeats fence brokers whose sessions are alive */
 	if (!cl_outage || cl->plan.topics == 0 || cl->nodes == 1)
 		return;
 	cl_client_init(cl, &probe, CL_CLIENT_PLACE + 4);

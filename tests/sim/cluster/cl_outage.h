@@ -5,7 +5,7 @@
 
 extern bool cl_outage;
 /* With --outage: runs the outage and the network splits, after the clients have started and before the other faults.
- * With or without it, lease renewals are checked from then on. */
+ * With or without it, lease renewals are checked from then on, except with --babble. */
 void cl_outage_play(struct cl *);
 void cl_outage_applied(int16_t type, const void *record, int64_t offset); /* some node has applied a metadata record */
 void cl_outage_free(void); /* with the other clients */
