@@ -1,5 +1,6 @@
 /* t_group.c - claims about classic groups: who is in, who waits, what survives. */
 #include <check.h>
+#include "protocol/gen/consumer_protocol.h"
 #include "protocol/gen/delete_groups.h"
 #include "protocol/gen/describe_groups.h"
 #include "protocol/gen/heartbeat.h"
@@ -29,6 +30,7 @@ struct client {
 	struct kp_offset_fetch_res_groups fetch;
 	struct kp_delete_groups_res_results gone;
 	int version;
+	struct rk_str metadata, assignment; /* empty: a placeholder is sent */
 };
 static struct client c[6];
 
@@ -107,7 +109,7 @@ static int
 join_with(struct client *x, const char *first, const char *second)
 {
 	struct kp_join_group_req q;
-	struct kp_join_group_req_protocols p[2] = { { rk_str_of(first), rk_lit("meta1") },
+	struct kp_join_group_req_protocols p[2] = { { rk_str_of(first), x->metadata.len > 0 ? x->metadata : rk_lit("meta1") },
 		{ rk_str_of(second), rk_lit("meta2") } };
 
 	ask(x);
@@ -175,7 +177,7 @@ sync_group(struct client *x, struct client *const *all, int n)
 	q.group_instance_id = instance_of(x);
 	for (int i = 0; i < n; i++)
 		a[i] = (struct kp_sync_group_req_assignments){ rk_str_of(all[i]->id),
-			rk_arena_print(&x->arena, "part %d", (int)(all[i] - c)) };
+			all[i]->assignment.len > 0 ? all[i]->assignment : rk_arena_print(&x->arena, "part %d", (int)(all[i] - c)) };
 	q.assignments.at = a;
 	q.assignments.len = n;
 	x->waits = true;
@@ -509,6 +511,47 @@ START_TEST(a_static_member_comes_back_without_a_rebalance)
 }
 END_TEST
 
+/* The member owns t-0 and t-1, and is assigned the first `kept` of them. Returns the generation of its successor. */
+static int32_t
+generation_after_restart(int32_t kept)
+{
+	int32_t partitions[] = { 0, 1 };
+	struct kp_consumer_protocol_subscription_owned_partitions owned = { .topic = rk_lit("t"),
+		.partitions = { partitions, 2 } };
+	struct kp_consumer_protocol_assignment_assigned_partitions given = { .topic = rk_lit("t"),
+		.partitions = { partitions, kept } };
+	struct kp_consumer_protocol_subscription s = { .topics = { &owned.topic, 1 }, .owned_partitions = { &owned, 1 } };
+	struct kp_consumer_protocol_assignment v = { .assigned_partitions = { &given, 1 } };
+	struct client *all[] = { &c[0] };
+
+	c[0].metadata = coord_bytes(1, &kp_consumer_protocol_subscription_d, 1, &s, &c[5].arena);
+	c[0].assignment = coord_bytes(1, &kp_consumer_protocol_assignment_d, 1, &v, &c[5].arena);
+	snprintf(c[0].instance, sizeof c[0].instance, "one");
+	snprintf(c[1].instance, sizeof c[1].instance, "one");
+	ck_assert_int_eq(join(&c[0]), -100);
+	pass(3000), pass(3000);
+	take(&c[0]);
+	ck_assert_int_eq(sync_group(&c[0], all, 1), -100);
+	settle();
+	ck_assert_int_eq(join(&c[1]), -100);
+	pass(1);
+	settle();
+	take(&c[1]);
+	return c[1].generation;
+}
+
+START_TEST(a_static_member_that_restarts_before_revoking_causes_a_rebalance)
+{
+	ck_assert_int_eq(generation_after_restart(1), 2);
+}
+END_TEST
+
+START_TEST(a_static_member_that_keeps_its_partitions_causes_none)
+{
+	ck_assert_int_eq(generation_after_restart(2), 1);
+}
+END_TEST
+
 START_TEST(a_static_member_is_not_replaced_without_a_record)
 {
 	struct client *one[1] = { &c[0] };
@@ -663,6 +706,8 @@ main(void)
 		the_last_who_leaves_leaves_an_empty_group, a_group_survives_its_coordinator,
 		commits_are_for_members_of_this_generation, a_consumer_without_a_group_commits_too,
 		offsets_expire_when_their_group_is_empty_for_long, a_deleted_group_stays_deleted,
+		a_static_member_that_restarts_before_revoking_causes_a_rebalance,
+		a_static_member_that_keeps_its_partitions_causes_none,
 		a_static_member_comes_back_without_a_rebalance, a_static_member_without_time_to_join_holds_nobody_up,
 		a_static_member_is_not_replaced_without_a_record,
 		protocols_must_have_one_in_common,

@@ -13,6 +13,7 @@
 #include "src/coord/consumer/group_consumer.h"
 #include "base/mem.h"
 #include "src/coord/group/rebalance.h"
+#include "src/coord/group/subscribed.h"
 
 enum { FIRST_JOIN_MS = 300000 }; /* a new member may take so long to come back with its first join answered */
 enum { ABSENT_MS = 100 };        /* static members that are away are looked for no more often, whatever they said */
@@ -603,8 +604,10 @@ join_static(struct coord_group *g, struct coord_group_member *m, struct coord_gr
 	coord_group_refuse_join(m, RK_FENCED_INSTANCE_ID);
 	coord_group_refuse_sync(m, RK_FENCED_INSTANCE_ID);
 	set_member_id(m, new_id(g, a, q));
+	/* The new process owns nothing, so it would not start the rebalance that its predecessor owed. */
+	bool settled = g->state == COORD_GROUP_STABLE && !coord_subscribed_must_revoke(m);
 	learn(m, a, q);
-	if (g->state == COORD_GROUP_STABLE && rk_str_eq(coord_known_elect(g), g->protocol))
+	if (settled && rk_str_eq(coord_known_elect(g), g->protocol))
 		return replace_stable(m, a, leader, id);
 	enter(m, a, q, COORD_MEMBER_REPLACED);
 	return true;

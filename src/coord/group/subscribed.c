@@ -19,6 +19,16 @@ coord_subscribed_end(struct coord_subscribed *s)
 	rk_arena_free(&s->arena);
 }
 
+/* Decodes a subscription or an assignment, which begins with its version. */
+static bool
+read_versioned(const struct kp_desc *d, struct rk_str b, struct rk_arena *a, void *to)
+{
+	int16_t version = b.len < 2 ? -1 : (int16_t)rk_get16(b.at);
+
+	kp_defaults(d, to);
+	return version >= 0 && kp_read(d, (int16_t)rk_min(version, 3), b.at + 2, (size_t)b.len - 2, a, to, NULL) == RK_OK;
+}
+
 /* Adds what the member sent for the group's protocol; while the group has none, for any protocol. */
 static void
 read_member(struct coord_subscribed *s, const struct rk_list *link)
@@ -29,12 +39,9 @@ read_member(struct coord_subscribed *s, const struct rk_list *link)
 
 	rk_arena_init(&decoded, ARENA_MAX);
 	for (int32_t i = 0; i < m->protocols && !s->unreadable; i++, rk_arena_reset(&decoded)) {
-		struct rk_str b = m->protocol[i].metadata;
-		int16_t version = b.len < 2 ? -1 : (int16_t)rk_get16(b.at);
 		if (s->group->protocol.len >= 0 && !rk_str_eq(m->protocol[i].name, s->group->protocol))
 			continue;
-		s->unreadable = version < 0 || kp_read(&kp_consumer_protocol_subscription_d, (int16_t)rk_min(version, 3), b.at + 2,
-		    (size_t)b.len - 2, &decoded, &v, NULL) != RK_OK;
+		s->unreadable = !read_versioned(&kp_consumer_protocol_subscription_d, m->protocol[i].metadata, &decoded, &v);
 		for (int32_t k = 0; !s->unreadable && k < v.topics.len; k++)
 			rk_set_add(&s->topics, v.topics.at[k], 0); /* the strings are the member's own */
 	}
@@ -91,4 +98,37 @@ bool
 coord_subscribed_streams(struct coord_subscribed *s, struct rk_str topic)
 {
 	return coord_streams_reads(s->group, topic);
+}
+
+static bool
+owns_unassigned(const struct kp_consumer_protocol_subscription *s, const struct kp_consumer_protocol_assignment *given,
+    struct rk_arena *a)
+{
+	struct rk_set assigned = rk_set_make(a, EXPECTED_TOPICS);
+
+	for (int32_t i = 0; i < given->assigned_partitions.len; i++)
+		for (int32_t k = 0; k < given->assigned_partitions.at[i].partitions.len; k++)
+			rk_set_add(&assigned, given->assigned_partitions.at[i].topic, given->assigned_partitions.at[i].partitions.at[k]);
+	for (int32_t i = 0; i < s->owned_partitions.len; i++)
+		for (int32_t k = 0; k < s->owned_partitions.at[i].partitions.len; k++)
+			if (rk_set_find(&assigned, s->owned_partitions.at[i].topic, s->owned_partitions.at[i].partitions.at[k]) == NULL)
+				return true;
+	return false;
+}
+
+bool
+coord_subscribed_must_revoke(const struct coord_group_member *m)
+{
+	struct kp_consumer_protocol_subscription s;
+	struct kp_consumer_protocol_assignment given;
+	struct rk_arena a;
+
+	if (!rk_str_is(m->group->protocol_type, "consumer"))
+		return false;
+	rk_arena_init(&a, ARENA_MAX);
+	bool revokes = read_versioned(&kp_consumer_protocol_subscription_d, coord_group_metadata(m->group, m), &a, &s)
+	    && (read_versioned(&kp_consumer_protocol_assignment_d, m->assignment, &a, &given) || m->assignment.len <= 0)
+	    && owns_unassigned(&s, &given, &a);
+	rk_arena_free(&a);
+	return revokes;
 }

@@ -8,6 +8,7 @@
 #include "base/set.h"
 
 struct coord_group;
+struct coord_group_member;
 
 struct coord_subscribed {
 	const struct coord_group *group;
@@ -23,4 +24,8 @@ void coord_subscribed_end(struct coord_subscribed *);
 bool coord_subscribed_classic(struct coord_subscribed *, struct rk_str topic);
 bool coord_subscribed_consumer(struct coord_subscribed *, struct rk_str topic);
 bool coord_subscribed_streams(struct coord_subscribed *, struct rk_str topic);
+
+/* True if a classic consumer's subscription owns a partition that its assignment lacks. With the cooperative protocol,
+ * that partition has no owner until the next rebalance, which the member starts after revoking it. */
+bool coord_subscribed_must_revoke(const struct coord_group_member *);
 #endif
