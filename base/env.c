@@ -1,8 +1,8 @@
 /* env.c - small things every world can do with what it has. */
-#include "base/env.h"
+#include "base/tail.h"
 
-enum rk_err
-rk_file_read(struct rk_file *f, uint64_t pos, void *to, uint32_t len)
+static enum rk_err
+read_file(struct rk_file *f, uint64_t pos, void *to, uint32_t len)
 {
 	const struct rk_world *w = f->env->world;
 	struct rk_lack *lack = f->env->haste;
@@ -14,6 +14,76 @@ rk_file_read(struct rk_file *f, uint64_t pos, void *to, uint32_t len)
 		rk_file_hold(f);
 	}
 	return RK_NOT_AT_HAND;
+}
+
+enum rk_err
+rk_file_read(struct rk_file *f, uint64_t pos, void *to, uint32_t len)
+{
+	if (f->tail == NULL || pos + len <= rk_tail_start(f->tail))
+		return read_file(f, pos, to, len);
+	if (pos + len > rk_tail_size(f->tail))
+		return RK_NOT_FOUND;
+	uint32_t older = pos < rk_tail_start(f->tail) ? (uint32_t)(rk_tail_start(f->tail) - pos) : 0;
+	rk_tail_read(f->tail, pos + older, (uint8_t *)to + older, len - older);
+	return older == 0 ? RK_OK : read_file(f, pos, to, older);
+}
+
+enum rk_err
+rk_file_size(struct rk_file *f, uint64_t *size)
+{
+	if (f->tail == NULL)
+		return f->env->world->file_size(f, size);
+	*size = rk_tail_size(f->tail);
+	return RK_OK;
+}
+
+enum rk_err
+rk_file_write(struct rk_file *f, uint64_t pos, const void *from, uint32_t len)
+{
+	enum rk_err err = rk_tail_end(f, true);
+
+	return err != RK_OK ? err : f->env->world->file_write(f, pos, from, len);
+}
+
+enum rk_err
+rk_file_truncate(struct rk_file *f, uint64_t len)
+{
+	enum rk_err err = rk_tail_end(f, true);
+
+	return err != RK_OK ? err : f->env->world->file_truncate(f, len);
+}
+
+enum rk_err
+rk_file_reserve(struct rk_file *f, uint64_t len)
+{
+	enum rk_err err = rk_tail_end(f, true);
+
+	return err != RK_OK ? err : f->env->world->file_reserve(f, len);
+}
+
+void
+rk_file_sync(struct rk_file *f, rk_done *done, void *arg)
+{
+	if (f->tail != NULL)
+		rk_tail_sync(f->tail, done, arg);
+	else
+		f->env->world->file_sync(f, done, arg);
+}
+
+enum rk_err
+rk_file_sync_wait(struct rk_file *f)
+{
+	enum rk_err err = rk_tail_end(f, true);
+
+	return err != RK_OK ? err : f->env->world->file_sync_wait(f);
+}
+
+enum rk_err
+rk_file_pin(struct rk_file *f)
+{
+	enum rk_err err = rk_tail_end(f, false);
+
+	return err != RK_OK ? err : f->env->world->file_pin(f);
 }
 
 int64_t *

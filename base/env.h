@@ -12,12 +12,16 @@
 #include "base/out.h"
 
 struct conf;
+struct rk_direct;
 struct rk_env;
+struct rk_tail;
+struct rk_tail_pool;
 
 /* A counted file: keeps a path, and an open descriptor only while it is warm. The world embeds this
  * head in its own struct. */
 struct rk_file {
 	struct rk_env *env;
+	struct rk_tail *tail; /* its write-behind buffers (tail.h), which only the rk_file_ calls see; NULL: none */
 };
 
 /* One connection; the world embeds this head too. */
@@ -95,6 +99,7 @@ struct rk_world {
 	/* pos is a multiple of RK_BLOCK, and so is len unless the file ends there. Durable after a sync. Waits. */
 	enum rk_err (*file_write_device)(struct rk_file *, uint64_t pos, const void *, uint32_t len);
 	bool (*file_take_error)(struct rk_file *); /* rk_file_take_error; the file need not be pinned */
+	const struct rk_direct *direct; /* appends that bypass the page cache (tail.h); NULL: this world has none */
 
 	/* --- the file system around them. All may wait; none syncs unless it says so. */
 	enum rk_err (*dir_make)(struct rk_env *, const char *path); /* one level; exists is OK */
@@ -173,6 +178,7 @@ struct rk_env {
 	bool timed; /* set by a node that wants to know what its connections take of the thread */
 	int64_t *for_ns, since_ns; /* of rk_work_for */
 	struct rk_budget budget;   /* the world sets its bounds; the world and the node charge it */
+	struct rk_tail_pool *tails; /* the broker's write buffers (tail.h); NULL: none */
 };
 
 /* What the core's thread does from now on is done for whoever has their time counted in *took_ns, until the next call;
@@ -189,15 +195,8 @@ int64_t *rk_work_for(struct rk_env *, int64_t *took_ns);
 #define rk_file_open(e, path, how, out) ((e)->world->file_open(e, path, how, out))
 #define rk_file_hold(f) ((f)->env->world->file_hold(f))
 #define rk_file_drop(f) ((f)->env->world->file_drop(f))
-#define rk_file_size(f, out) ((f)->env->world->file_size(f, out))
-#define rk_file_write(f, pos, from, len) ((f)->env->world->file_write(f, pos, from, len))
-#define rk_file_truncate(f, len) ((f)->env->world->file_truncate(f, len))
-#define rk_file_reserve(f, len) ((f)->env->world->file_reserve(f, len))
-#define rk_file_sync(f, done, arg) ((f)->env->world->file_sync(f, done, arg))
-#define rk_file_sync_wait(f) ((f)->env->world->file_sync_wait(f))
 #define rk_file_keep(f, pos, from, len, done, arg) ((f)->env->world->file_keep(f, pos, from, len, done, arg))
 #define rk_file_rename(f, to) ((f)->env->world->file_rename(f, to))
-#define rk_file_pin(f) ((f)->env->world->file_pin(f))
 #define rk_file_unpin(f) ((f)->env->world->file_unpin(f))
 #define rk_job_read(f, pos, to, len) ((f)->env->world->job_read(f, pos, to, len))
 #define rk_job_write(f, pos, from, len) ((f)->env->world->job_write(f, pos, from, len))
@@ -216,6 +215,14 @@ int64_t *rk_work_for(struct rk_env *, int64_t *took_ns);
 #define rk_work(e, lane, fn, done, arg) ((e)->world->work(e, lane, fn, done, arg))
 /* As file_read; in haste also RK_NOT_AT_HAND. */
 rk_must_use enum rk_err rk_file_read(struct rk_file *, uint64_t pos, void *to, uint32_t len);
+/* The world's calls, for files with or without a tail. */
+enum rk_err rk_file_size(struct rk_file *, uint64_t *);
+enum rk_err rk_file_write(struct rk_file *, uint64_t pos, const void *, uint32_t len);
+enum rk_err rk_file_truncate(struct rk_file *, uint64_t len);
+enum rk_err rk_file_reserve(struct rk_file *, uint64_t len);
+void rk_file_sync(struct rk_file *, rk_done *, void *arg);
+enum rk_err rk_file_sync_wait(struct rk_file *);
+enum rk_err rk_file_pin(struct rk_file *); /* also RK_REQUEST_TIMED_OUT: a direct write is slow */
 struct rk_uuid rk_env_uuid(struct rk_env *); /* random, type 4, not one of Kafka's reserved 0..99 */
 /* A whole small file into the arena (zero behind len). RK_NOT_FOUND, RK_KAFKA_STORAGE_ERROR; over: too big. */
 rk_must_use enum rk_err rk_env_slurp(struct rk_env *, const char *path, struct rk_arena *, struct rk_str *);

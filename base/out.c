@@ -1,6 +1,6 @@
 /* out.c - the pieces of an answer. */
 #include "base/out.h"
-#include "base/env.h"
+#include "base/tail.h"
 
 enum { CHUNK = 512, SCRATCH = 64, LINE = 1024 };
 
@@ -99,14 +99,64 @@ rk_out_mem(struct rk_out *o, const void *mem, uint32_t len)
 }
 
 void
+rk_piece_drop(const struct rk_piece *p)
+{
+	if (p->kind == RK_FILE)
+		rk_file_drop(p->u.in.file);
+	else if (p->kind == RK_BUFFER)
+		rk_buffer_drop(p->u.held.buffer);
+}
+
+static void
+move_piece(struct rk_out *to, const struct rk_piece *from)
+{
+	struct rk_piece *p = next(to, from->len);
+
+	if (p != NULL)
+		*p = *from;
+	else
+		rk_piece_drop(from);
+}
+
+static bool
+continues(const struct rk_piece *last, const struct rk_piece *p)
+{
+	if (last->kind != p->kind || last->len > INT32_MAX - p->len)
+		return false;
+	if (p->kind == RK_FILE)
+		return last->u.in.file == p->u.in.file && last->u.in.pos + last->len == p->u.in.pos;
+	return last->u.held.buffer == p->u.held.buffer && last->u.held.at + last->len == p->u.held.at;
+}
+
+/* As move_piece, for a file or buffer piece, which is merged with the last piece if it continues that. */
+static void
+add_range(struct rk_out *o, const struct rk_piece *p)
+{
+	if (o->count == 0 || !continues(&o->piece[o->count - 1], p)) {
+		move_piece(o, p);
+		return;
+	}
+	o->piece[o->count - 1].len += p->len;
+	o->bytes += p->len;
+	rk_piece_drop(p);
+}
+
+void
 rk_out_file(struct rk_out *o, struct rk_file *file, uint64_t pos, uint32_t len)
 {
-	struct rk_piece *p = len == 0 ? NULL : next(o, len);
-	if (p != NULL) {
-		p->kind = RK_FILE;
-		p->u.in.file = file;
-		p->u.in.pos = pos;
+	uint64_t end = pos + len, buffered = end;
+
+	if (file->tail != NULL) {
+		rk_tail_wanted(file->tail);
+		buffered = (uint64_t)rk_max((int64_t)pos, rk_min((int64_t)end, (int64_t)rk_tail_start(file->tail)));
+	}
+	if (buffered > pos) {
 		rk_file_hold(file);
+		add_range(o, &(struct rk_piece){ .kind = RK_FILE, .len = (uint32_t)(buffered - pos), .u.in = { file, pos } });
+	}
+	for (struct rk_piece held; buffered < end; buffered += held.len) {
+		rk_tail_piece(file->tail, buffered, (uint32_t)(end - buffered), &held);
+		add_range(o, &held);
 	}
 }
 
@@ -114,13 +164,8 @@ void
 rk_out_join(struct rk_out *to, struct rk_out *from)
 {
 	rk_assert(to->arena == from->arena);
-	for (uint32_t i = 0; i < from->count; i++) {
-		struct rk_piece *p = next(to, from->piece[i].len);
-		if (p != NULL)
-			*p = from->piece[i];
-		else if (from->piece[i].kind == RK_FILE)
-			rk_file_drop(from->piece[i].u.in.file);
-	}
+	for (uint32_t i = 0; i < from->count; i++)
+		move_piece(to, &from->piece[i]);
 	to->over |= from->over;
 	rk_out_init(from, from->arena);
 }
@@ -145,7 +190,6 @@ void
 rk_out_drop(struct rk_out *o)
 {
 	for (uint32_t i = 0; i < o->count; i++)
-		if (o->piece[i].kind == RK_FILE)
-			rk_file_drop(o->piece[i].u.in.file);
+		rk_piece_drop(&o->piece[i]);
 	rk_out_init(o, o->arena);
 }

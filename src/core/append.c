@@ -104,6 +104,10 @@ take_in(struct core_partition *p, struct core_append *a)
 	a->err = core_log_for_write(p, &log);
 	if (a->err != RK_OK)
 		return;
+	if (a->acks != -1 && (a->err = st_log_unbuffer(log)) != RK_OK) {
+		core_advance(p);
+		return;
+	}
 	enum rk_err err = too_early(p, a, judge_producer(p, log, a, &base, &ms));
 	if (err == RK_DUPLICATE_SEQUENCE_NUMBER && base >= 0) {
 		rk_assert(base < st_log_end(log));

@@ -1,6 +1,7 @@
 /* core.c - the broker follows the metadata: what it holds at start, what each committed record
  * changes, how it stops. */
 #include "base/mem.h"
+#include "src/core/buffers.h"
 #include "src/core/broker.h"
 #include "src/core/replication/feed.h"
 #include "src/core/replication/follow_in.h"
@@ -36,6 +37,7 @@ core_new(struct rk_env *env, struct conf *conf, struct rk_timers *timers, int32_
 	rk_list_init(&c->missed_order);
 	c->stop_timer = (struct rk_timer){.at_ms = INT64_MAX, .fire = stop_now};
 	core_upkeep_init(c);
+	core_buffers_open(c);
 	core_cleaner_init(c);
 	core_scrub_init(c);
 	core_moves_init(c);
@@ -790,6 +792,7 @@ core_free(struct core *c)
 	struct core_topic *t;
 
 	rk_assert(c->magic == CORE_MAGIC);
+	core_buffers_free(c);
 	core_upkeep_stop(c);
 	rk_timer_stop(c->timers, &c->move_timer);
 	core_cleaner_free(c);

@@ -57,6 +57,7 @@ struct core {
 	struct rk_timer points;      /* writes the checkpoints a while after something changed */
 	struct rk_timer flush_timer; /* flush.ms of topics with write.caching */
 	struct rk_timer clean_timer; /* retention; runs only while there are records */
+	struct rk_timer buffers_timer;
 	struct rk_timer dir_timer;   /* deletes files whose delay is over */
 	uint64_t topics_changed;   /* rises when topics and their partitions come and go */
 	uint64_t hashes_changed;   /* rises when a topic's hash (topic_hash.h) may be another */

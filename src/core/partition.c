@@ -5,6 +5,7 @@
  * (write.caching=false), or the log's end (write.caching=true); with other replicas see replica.h. It is kept in the
  * partition and only ever grows; a log that is opened anew begins with what is on the disk, which is stable. */
 #include "src/core/inside.h"
+#include "src/core/buffers.h"
 #include "src/core/replication/feed.h"
 #include "src/core/replication/follow.h"
 #include "src/core/promised.h"
@@ -446,4 +447,5 @@ core_flush(struct core *c)
 		c->above->rested(c->above->arg);
 	for (uint32_t d = 0; d < c->dirs; d++)
 		st_dir_flush(c->dir[d]);
+	core_buffers_flush(c);
 }

@@ -100,6 +100,7 @@ const struct rk_world host_world_calls = {
 	.job_read_device = host_job_read_device,
 	.file_write_device = host_file_write_device,
 	.file_take_error = host_file_take_error,
+	.direct = &host_direct_calls,
 	.dir_make = host_dir_make,
 	.dir_list = host_dir_list,
 	.dir_sync = host_dir_sync,

@@ -109,6 +109,7 @@ void host_name_lose(struct rk_map *, const char *path);
 struct host_file {
 	struct rk_file file;
 	struct host_name *name;
+	struct host_tail *direct; /* while it has a tail (tail.c) */
 	struct rk_list lru; /* in files.warm while fd >= 0 */
 	int64_t used_ms;
 	int fd;        /* -1: closed for now */
@@ -124,6 +125,7 @@ struct host_files {
 	struct rk_map names;
 	struct rk_list warm; /* open descriptors, coldest first */
 	uint32_t open, max, all;
+	uint32_t direct; /* of the open ones: for tails */
 };
 
 /* Makes f->fd valid and f the warmest. */
@@ -147,6 +149,8 @@ host_file_of(struct rk_file *f)
 	return rk_of(f, struct host_file, file);
 }
 extern const struct rk_world host_world_calls;
+extern const struct rk_direct host_direct_calls;
+int host_fd_open_direct(int fd, int flags); /* another descriptor of the file, with O_DIRECT; -1: errno */
 
 enum rk_err host_file_open(struct rk_env *, const char *path, enum rk_open, struct rk_file **);
 void host_file_hold(struct rk_file *);
@@ -184,7 +188,7 @@ enum rk_err host_space(struct rk_env *, const char *, struct rk_space *);
 
 /* --- faults on purpose (fault.c) */
 enum host_fault { HOST_FAULT_OPEN, HOST_FAULT_READ, HOST_FAULT_WRITE, HOST_FAULT_FSYNC,
-	HOST_FAULT_RENAME, HOST_FAULT_DIRSYNC, HOST_FAULTS };
+	HOST_FAULT_RENAME, HOST_FAULT_DIRSYNC, HOST_FAULT_DIRECT, HOST_FAULTS };
 void host_fault_setup(const char *text); /* ROOKERY_FAULT's value; NULL: none */
 /* The errno to fail with, or 0. Any thread. */
 int host_fault(enum host_fault, const char *path);
@@ -395,7 +399,7 @@ struct host_world {
 	struct host_budget budget;
 	struct host_http_limit *http_limit; /* NULL: nothing serves HTTP */
 	struct host_porter *porter; /* whose world this is; NULL: the core's */
-	uint64_t frames, bytes_in, bytes_out, accepted, dialled, warmups, syncs, keeps, trimmed_at;
+	uint64_t frames, bytes_in, bytes_out, accepted, dialled, warmups, syncs, keeps, direct_bytes, trimmed_at;
 	uint8_t *scratch; /* HOST_SCRATCH bytes, for one receive or one gathered write */
 };
 

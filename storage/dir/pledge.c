@@ -320,6 +320,8 @@ st_pledge_cache(struct st_log *l)
 	struct st_dir *d = l->dir;
 
 	rk_assert(l->magic == ST_LOG_MAGIC);
+	if (st_log_unbuffer(l) != RK_OK)
+		return false;
 	if (!d->cached && rk_now(d->env) >= d->cached_retry_ms) {
 		d->cached = declare_cached(d);
 		d->cached_retry_ms = d->cached ? 0 : rk_now(d->env) + RETRY_MS;

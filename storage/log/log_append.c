@@ -1,6 +1,6 @@
 /* log_append.c - records into the active segment.
  *
- * One write per segment touched, straight from the caller's bytes, into the page cache; then the
+ * One write per segment touched, straight from the caller's bytes, into the page cache or the write buffers; then the
  * batches are noted: in the index when the interval is over, among the recent places, for the
  * epochs, for the producers. No clock, no stat, no other call to the world. What is appended is on
  * stable storage when st_log_stable says so, not before. */
@@ -44,7 +44,10 @@ write_out(struct st_log *l, struct st_segment *s, const uint8_t *p, uint32_t len
 
 	rk_assert(len > 0 && p != NULL);
 	rk_assert(!filled || (l->hot->fill.len == len && l->hot->fill.done == len));
-	enum rk_err err = rk_file_write(s->log, s->bytes, p, filled ? KP_BATCH_HEAD : len);
+	enum rk_err err = filled ? RK_NOT_FOUND : st_tail_append(l, p, len);
+	if (err != RK_NOT_FOUND)
+		return err;
+	err = rk_file_write(s->log, s->bytes, p, filled ? KP_BATCH_HEAD : len);
 	memset(&l->hot->fill, 0, sizeof l->hot->fill);
 	if (err == RK_OK)
 		return RK_OK;
@@ -136,6 +139,9 @@ roll_for(struct st_log *l, int64_t first, int64_t last)
 	int64_t base = last - l->end <= INT32_MAX ? l->end : first;
 
 	rk_assert(first >= l->end && base > st_log_active(l)->base);
+	enum rk_err err = st_tail_before_roll(l, false);
+	if (err != RK_OK)
+		return err;
 	st_log_unfill(l);
 	return st_log_active(l)->bytes > 0 ? st_log_roll(l, base) : st_log_grow(l, base);
 }
@@ -304,7 +310,7 @@ st_log_filling(struct st_log *l, uint64_t ticket)
 bool
 st_log_fill(struct st_log *l, const uint8_t *b, uint32_t len, int64_t now_ms, uint64_t *ticket)
 {
-	if (ready(l) != RK_OK || l->rules->preallocate)
+	if (ready(l) != RK_OK || l->rules->preallocate || st_log_unbuffer(l) != RK_OK)
 		return false; /* the append says why, or writes it all */
 	if ((*ticket == 0 || l->hot->fill.ticket != *ticket)
 	    && ((*ticket & 0xff) == TRIES || begin_fill(l, b, len, now_ms, ticket) != RK_OK))

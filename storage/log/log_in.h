@@ -151,6 +151,11 @@ struct st_hot {
 		uint32_t waits;          /* how often others were told to wait for it */
 		bool taken;              /* the append under way is its own */
 	} fill;
+	struct {                         /* log_tail.c */
+		int64_t after_ms;        /* no tail begins before */
+		int64_t period_ms;       /* the start of the period in which appended bytes are counted */
+		uint64_t period_bytes;
+	} tail;
 };
 
 /* The part of a scrub (scrub.h) that its log knows. */
@@ -312,6 +317,12 @@ void st_log_note_epoch(struct st_log *, int32_t epoch, int64_t offset);
 rk_must_use enum rk_err st_log_sync_wait(struct st_log *); /* all of it, before it returns */
 /* Writes indexes and snapshot; the next sync of either kind then leaves nothing to do at close. */
 rk_must_use enum rk_err st_log_settle(struct st_log *);
+
+/* --- log_tail.c. After an error nothing was written: the log is broken, or the disk is slow (RK_REQUEST_TIMED_OUT). */
+/* Appends to the active segment's write buffers. RK_NOT_FOUND: it has none now, and takes a plain write. */
+rk_must_use enum rk_err st_tail_append(struct st_log *, const uint8_t *batches, uint32_t len);
+rk_must_use enum rk_err st_tail_before_roll(struct st_log *, bool patient);
+void st_tail_note_read(struct st_log *, uint32_t seg, uint32_t pos); /* a consumer or follower reads there */
 
 /* --- log_cut.c */
 /* From before records are cut off until that is durable, the folder has an empty file with this suffix. A start that

@@ -130,6 +130,7 @@ st_log_read(struct st_log *l, int64_t offset, int64_t limit, uint32_t max_bytes,
 		return RK_OK;
 	len = (uint32_t)rk_min(len, rk_max(max_bytes, p.len));
 	rk_assert(len > 0 && l->hot->seg[p.seg].log != NULL);
+	st_tail_note_read(l, p.seg, p.pos);
 	rk_out_file(out, l->hot->seg[p.seg].log, p.pos, len);
 	return RK_OK;
 }

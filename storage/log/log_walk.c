@@ -164,15 +164,10 @@ void
 st_walk_take(const struct st_walk *w, struct rk_out *out)
 {
 	struct rk_file *file = w->log->hot->seg[w->seg].log;
-	struct rk_piece *p = out->count == 0 ? NULL : &out->piece[out->count - 1];
 
 	rk_assert(w->head != NULL && file != NULL);
-	if (p == NULL || p->kind != RK_FILE || p->u.in.file != file || p->u.in.pos + p->len != w->pos) {
-		rk_out_file(out, file, w->pos, w->len);
-		return;
-	}
-	p->len += w->len;
-	out->bytes += w->len;
+	st_tail_note_read(w->log, w->seg, w->pos);
+	rk_out_file(out, file, w->pos, w->len);
 }
 
 enum rk_err

@@ -1,6 +1,7 @@
 /* segment.c - a segment's files, and finding a batch in it. */
 #include "storage/log/log_in.h"
 #include "base/mem.h"
+#include "base/tail.h"
 #include "protocol/batch.h"
 
 enum { TXN_EACH = 34, TXN_MAX = 64 << 20 };
@@ -17,8 +18,10 @@ st_segment_init(struct st_segment *s, int64_t base)
 void
 st_segment_close(struct st_segment *s)
 {
-	if (s->log != NULL)
+	if (s->log != NULL) {
+		(void)!rk_tail_end(s->log, true); /* an error breaks the log */
 		rk_file_drop(s->log);
+	}
 	s->log = NULL;
 	st_index_close(&s->offsets);
 	st_index_close(&s->times);

@@ -29,7 +29,7 @@ struct st_segment {
 };
 
 void st_segment_init(struct st_segment *, int64_t base);
-/* Drops its files and buffers, writing nothing. */
+/* Drops its files and buffers. Only records in write buffers are written, to the page cache. */
 void st_segment_close(struct st_segment *);
 /* <folder>/<base><suffix>; false: too long. */
 bool st_segment_path(const struct st_log *, int64_t base, const char *suffix, char to[PATH_MAX]);

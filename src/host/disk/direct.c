@@ -8,8 +8,8 @@
 #include <sys/stat.h>
 #include "src/host/world.h"
 
-static int
-open_direct(int fd, int flags)
+int
+host_fd_open_direct(int fd, int flags)
 {
 	char path[40];
 
@@ -59,7 +59,7 @@ host_job_read_device(struct rk_file *file, uint64_t pos, void *to, uint32_t len)
 {
 	if (len == 0)
 		return RK_OK;
-	int shared = host_file_of(file)->fd, fd = open_direct(shared, O_RDONLY);
+	int shared = host_file_of(file)->fd, fd = host_fd_open_direct(shared, O_RDONLY);
 	int error = fd < 0 ? EINVAL : read_direct(fd, pos, to, len);
 	if (fd >= 0)
 		close(fd);
@@ -97,7 +97,7 @@ host_file_write_device(struct rk_file *file, uint64_t pos, const void *from, uin
 	if (fstat(f->fd, &st) != 0)
 		return host_file_fail(f, errno, "stat");
 	rk_assert(len % RK_BLOCK == 0 || pos + len >= (uint64_t)st.st_size);
-	int fd = open_direct(f->fd, O_WRONLY), error = fd < 0 ? EINVAL : write_direct(fd, pos, from, len);
+	int fd = host_fd_open_direct(f->fd, O_WRONLY), error = fd < 0 ? EINVAL : write_direct(fd, pos, from, len);
 	if (fd >= 0)
 		close(fd);
 	if (error == 0)

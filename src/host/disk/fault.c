@@ -1,8 +1,8 @@
 /* fault.c - disks that fail on order, so that a whole running server can be watched when they do.
  *
  * ROOKERY_FAULT=OP:ERROR:PART-OF-PATH[:after=N][:times=N][,...]: the N first matching calls go well (0),
- * then `times` of them fail (all). OP: open read write fsync rename dirsync. ERROR: eio enospc edquot
- * emfile erofs; for fsync also slow: it goes well after ten seconds, and hang: it waits while the file named by
+ * then `times` of them fail (all). OP: open read write fsync rename dirsync direct. ERROR: eio enospc edquot
+ * emfile erofs; for fsync and direct also slow: it goes well after ten seconds, and hang: it waits while the file named by
  * ROOKERY_FAULT_HANG exists. Off unless the variable is set when the process starts. */
 #include <stdatomic.h>
 #include "src/host/world.h"
@@ -19,7 +19,7 @@ static uint32_t rules;
 static const char *hang_file;
 bool host_faulty;
 
-static const char *const op_name[HOST_FAULTS] = { "open", "read", "write", "fsync", "rename", "dirsync" };
+static const char *const op_name[HOST_FAULTS] = { "open", "read", "write", "fsync", "rename", "dirsync", "direct" };
 static const struct {
 	const char *name;
 	int error;

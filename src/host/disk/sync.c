@@ -52,6 +52,7 @@ struct sync {
 	void *arg;
 	int fd, error;
 	atomic_int stage; /* enum stage; error is final once it is FINISHED */
+	rk_job *job;      /* of host_file_job; else NULL */
 	const void *from; /* of file_keep; else NULL */
 	uint64_t pos;
 	uint32_t len;
@@ -76,6 +77,11 @@ run_sync(void *arg)
 
 	clock_gettime(CLOCK_MONOTONIC, &now);
 	s->running_ms = (int64_t)now.tv_sec * 1000 + now.tv_nsec / 1000000;
+	if (s->job != NULL) {
+		s->job(s->arg);
+		s->running_ms = 0;
+		return;
+	}
 	s->error = host_fault_wait(s->error);
 	atomic_store(&s->stage, RUNNING);
 	if (s->fd >= 0 && s->error == 0)
@@ -190,6 +196,33 @@ host_file_keep(struct rk_file *file, uint64_t pos, const void *from, uint32_t le
 	s->pos = pos;
 	s->len = len;
 	host_pool_give(workers(s->file), &s->task);
+}
+
+static void
+job_over(void *arg, enum rk_err err)
+{
+	struct sync *s = arg;
+
+	rk_list_del(&s->in);
+	if (s->reported)
+		report_end(s, err);
+	world_of(s->file)->called = true;
+	s->done(s->arg, err);
+	host_file_drop(&s->file->file);
+	rk_mem_put(s);
+}
+
+void
+host_file_job(struct host_file *f, rk_job *job, rk_done *done, void *arg)
+{
+	struct sync *s = rk_new(struct sync);
+
+	*s = (struct sync){ .file = f, .job = job, .done = done, .arg = arg, .fd = -1, .since_ms = world_of(f)->now_ms };
+	s->task = (struct host_task){ .fn = run_sync, .done = job_over, .arg = s };
+	rk_list_init(&s->task.link);
+	rk_list_add(&world_of(f)->syncing, &s->in);
+	f->refs++;
+	host_pool_give(workers(f), &s->task);
 }
 
 enum rk_err

@@ -6,4 +6,6 @@
 /* Returns how long the oldest fsync on a worker has been running, or 0. If path is not NULL, writes its file. Time in
  * the queue does not count: a disk that works through a long queue is busy, not hung. */
 int64_t host_syncs_oldest_ms(const struct host_world *, char *path, size_t size);
+/* Runs job on a worker of the file's disk, where it is watched like a sync. done is called even while the node stops. */
+void host_file_job(struct host_file *, rk_job *job, rk_done *done, void *arg);
 #endif

@@ -136,7 +136,8 @@ host_figures(struct host_world *w, struct rk_sheet *s)
 	*h = (struct rk_host_row){ .conns = w->conns, .porters = w->crew.porters, .lent = w->crew.lent,
 		.loans = (double)w->crew.lent_ever, .accepted = (double)w->accepted, .dialled = (double)w->dialled,
 		.frames = (double)w->frames, .bytes_in = (double)w->bytes_in, .bytes_out = (double)w->bytes_out,
-		.warmups = (double)w->warmups, .syncs = (double)w->syncs, .keeps = (double)w->keeps, .files = w->files.all,
+		.warmups = (double)w->warmups, .syncs = (double)w->syncs, .keeps = (double)w->keeps,
+		.direct_bytes = (double)w->direct_bytes, .files = w->files.all,
 		.files_open = w->files.open, .files_max = w->files.max, .jobs = host_pool_queued(&w->pool),
 		.born_s = (double)w->born_ms / 1e3, .wall_s = (double)w->wall_ms / 1e3, .is = 1 };
 	h->log_dropped = (double)host_log_dropped();

@@ -85,8 +85,7 @@ host_conn_drop_sends(struct host_conn *c)
 		struct host_send *s = c->head;
 		c->head = s->next;
 		for (uint32_t i = s->at; i < s->count; i++)
-			if (s->piece[i].kind == RK_FILE)
-				rk_file_drop(s->piece[i].u.in.file);
+			rk_piece_drop(&s->piece[i]);
 		rk_mem_put(s);
 	}
 	if (c->warmup != NULL)
@@ -261,8 +260,8 @@ host_conn_advance(struct host_conn *c, uint64_t n)
 				return;
 			}
 			n -= left;
-			if (p->kind == RK_FILE && world_of(c)->porter == NULL)
-				rk_file_drop(p->u.in.file);
+			if (p->kind != RK_MEM && world_of(c)->porter == NULL)
+				rk_piece_drop(p);
 			s->at++;
 			s->done = 0;
 			c->warm_to = 0;
@@ -342,8 +341,8 @@ gather(struct host_conn *c, struct gather *g)
 			g->more = true;
 			return;
 		}
-		uint32_t left = p->len - k.done, len = p->kind == RK_MEM ? (uint32_t)rk_min(left, HOST_GIVE - g->bytes) : left;
-		if (p->kind == RK_MEM)
+		uint32_t left = p->len - k.done, len = p->kind != RK_FILE ? (uint32_t)rk_min(left, HOST_GIVE - g->bytes) : left;
+		if (p->kind != RK_FILE)
 			g->v[g->count++] = (struct iovec){ (void *)(uintptr_t)(p->u.mem + k.done), len };
 		g->bytes += len;
 		if (len < left) {

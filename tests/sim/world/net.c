@@ -623,8 +623,7 @@ static void
 leaving_free(struct leaving *v)
 {
 	for (uint32_t i = 0; i < v->count; i++)
-		if (v->piece[i].kind == RK_FILE)
-			sim_world_drop(v->piece[i].u.in.file);
+		rk_piece_drop(&v->piece[i]);
 	let_go(v->link);
 	rk_mem_put(v->piece);
 	rk_mem_put(v);
@@ -641,7 +640,7 @@ gather(const struct leaving *v, uint32_t *len)
 		all += v->piece[i].len;
 	uint8_t *to = rk_mem_get(all + 1);
 	for (uint32_t i = 0; i < v->count && good; at += v->piece[i].len, i++)
-		if (v->piece[i].kind == RK_MEM)
+		if (v->piece[i].kind != RK_FILE)
 			memcpy(to + at, v->piece[i].u.mem, v->piece[i].len);
 		else
 			good = sim_world_read(v->piece[i].u.in.file, v->piece[i].u.in.pos, to + at, v->piece[i].len) == RK_OK;

@@ -129,7 +129,7 @@ file_open(struct rk_env *e, const char *path, enum rk_open how, struct rk_file *
 	if (err != RK_OK)
 		return err;
 	struct sim_file *f = rk_new(struct sim_file);
-	*f = (struct sim_file){ { e }, i, how, 1 };
+	*f = (struct sim_file){ .file.env = e, .inode = i, .how = how, .refs = 1 };
 	*out = &f->file;
 	return RK_OK;
 }
@@ -150,12 +150,6 @@ file_drop(struct rk_file *file)
 		return;
 	sim_inode_drop(of(file->env)->disk, f->inode);
 	rk_mem_put(f);
-}
-
-void
-sim_world_drop(struct rk_file *file)
-{
-	file_drop(file);
 }
 
 static enum rk_err

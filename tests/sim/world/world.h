@@ -75,5 +75,4 @@ void sim_world_round(struct sim_world *); /* what the host does at the end of a 
 /* The world is stopped: the event comes again when it goes on, and true says so. */
 bool sim_world_later(struct sim_world *, sim_fn *, void *arg);
 rk_must_use enum rk_err sim_world_read(struct rk_file *, uint64_t pos, void *to, uint32_t len);
-void sim_world_drop(struct rk_file *);
 #endif

@@ -1,0 +1,115 @@
+/* log_tail.c - when a log's appends go through write buffers (base/tail.h) instead of the page cache.
+ *
+ * Only the active segment has a tail, and only while the log is busy, every acknowledgement waits for a sync, and no
+ * reader lags behind the buffers. Whatever speaks against a tail ends it and puts off the next one. */
+#include "storage/log/log_in.h"
+#include "base/tail.h"
+
+/* For how many of the pool's periods the page cache is used. */
+enum { AFTER_END = 1, AFTER_EARLY_ACK = 10, AFTER_LAG = 300 };
+
+static void
+put_off(struct st_log *l, int64_t periods)
+{
+	struct rk_env *e = st_log_env(l);
+	int64_t until_ms = rk_now(e) + periods * rk_tail_pool_limits(e->tails)->period_ms;
+
+	l->hot->tail.after_ms = rk_max(l->hot->tail.after_ms, until_ms);
+}
+
+/* Acknowledged records that the segment lacks now are in the journal, which a broken log does not release. */
+static void
+ended(void *arg, enum rk_err err)
+{
+	struct st_log *l = arg;
+
+	put_off(l, AFTER_END);
+	if (err != RK_OK)
+		st_log_break(l, "buffered records could not be written", err);
+}
+
+static bool
+is_busy(struct st_log *l, uint32_t len)
+{
+	struct rk_env *e = st_log_env(l);
+	const struct rk_tail_limits *limits = rk_tail_pool_limits(e->tails);
+	struct st_hot *h = l->hot;
+
+	if (rk_now(e) - h->tail.period_ms >= limits->period_ms) {
+		h->tail.period_ms = rk_now(e);
+		h->tail.period_bytes = 0;
+	}
+	bool busy = h->tail.period_bytes >= limits->busy;
+	h->tail.period_bytes += len;
+	return busy;
+}
+
+static void
+begin_if_useful(struct st_log *l, struct st_segment *s, uint32_t len)
+{
+	struct rk_env *e = st_log_env(l);
+	struct st_hot *h = l->hot;
+	bool verifying = h->unverified != NULL || (l->sync != NULL && l->sync->verify != NULL);
+
+	if (l->rules->cached || !is_busy(l, len) || rk_now(e) < h->tail.after_ms || verifying || st_log_is_future(l))
+		return;
+	if (!rk_tail_begin(e->tails, s->log, s->bytes, (uint64_t)l->rules->segment_bytes, ended, l))
+		put_off(l, AFTER_END);
+}
+
+enum rk_err
+st_tail_append(struct st_log *l, const uint8_t *batches, uint32_t len)
+{
+	struct st_segment *s = st_log_active(l);
+
+	rk_assert(s->log != NULL && l->hot->fill.ticket == 0);
+	if (st_log_env(l)->tails == NULL)
+		return RK_NOT_FOUND;
+	if (s->log->tail == NULL)
+		begin_if_useful(l, s, len);
+	if (s->log->tail != NULL && !l->rules->cached && rk_tail_append(s->log->tail, s->bytes, batches, len))
+		return RK_OK;
+	enum rk_err err = rk_tail_end(s->log, false);
+	return err == RK_OK ? RK_NOT_FOUND : err;
+}
+
+enum rk_err
+st_tail_before_roll(struct st_log *l, bool patient)
+{
+	struct rk_file *f = st_log_active(l)->log;
+	int64_t after_ms = l->hot->tail.after_ms;
+	enum rk_err err = f == NULL ? RK_OK : rk_tail_end(f, patient);
+
+	l->hot->tail.after_ms = after_ms;
+	return err;
+}
+
+enum rk_err
+st_log_unbuffer(struct st_log *l)
+{
+	if (st_log_env(l)->tails == NULL || l->hot == NULL)
+		return RK_OK;
+	struct rk_file *f = st_log_active(l)->log;
+	put_off(l, AFTER_EARLY_ACK);
+	return f == NULL ? RK_OK : rk_tail_end(f, false);
+}
+
+void
+st_tail_note_read(struct st_log *l, uint32_t seg, uint32_t pos)
+{
+	const struct rk_tail_pool *pool = st_log_env(l)->tails;
+	const struct st_hot *h = l->hot;
+	int64_t behind = -(int64_t)pos;
+
+	if (pool == NULL)
+		return;
+	for (uint32_t i = seg, window = rk_tail_pool_window(pool); i < h->count; i++) {
+		behind += h->seg[i].bytes;
+		if (behind <= window)
+			continue;
+		put_off(l, AFTER_LAG);
+		if (st_log_active(l)->log != NULL && st_log_active(l)->log->tail != NULL)
+			rk_tail_retire(st_log_active(l)->log->tail);
+		return;
+	}
+}
