@@ -4,6 +4,9 @@
  *		until every leader is visible; prints ms
  *	load many    HOST:PORT PREFIX TOPICS
  *		as many topics in one request, likewise
+ *	load delete  HOST:PORT TOPIC
+ *	load versions HOST:PORT - conns=100 seconds=5
+ *		ApiVersions 3, one request at a time on each connection
  *	load produce HOST:PORT TOPIC [key=value]...
  *		conns=1 parts=1 batch=16384 record=1024 acks=-1 seconds=5 bytes=0
  *	load fetch   HOST:PORT TOPIC [key=value]...
@@ -237,6 +240,69 @@ produce(int argc, char **argv)
 	return errors != 0;
 }
 
+/* The cost of a request that has no work in it. */
+static int
+versions(int argc, char **argv)
+{
+	int n = (int)opt(argc, argv, "conns", 100), ep = epoll_create1(0), open = n;
+	struct conn *c = open_conns(n, ep);
+	struct epoll_event ev[256];
+	int64_t done = 0, errors = 0, start = now_us(), until = start + opt(argc, argv, "seconds", 5) * 1000000;
+
+	buf = malloc(256);
+	head(18, 3);
+	memcpy(buf + len, "\0\5load\0021", 9); /* no tags, the software's name and version, no tags */
+	len += 9;
+	end();
+	for (int i = 0; i < n; i++)
+		if (!send_all(c[i].fd, buf, len))
+			fail("send");
+	while (open > 0) {
+		int k = epoll_wait(ep, ev, 256, 10000);
+		if (k == 0)
+			fail("nothing came for 10 s");
+		bool over = now_us() >= until;
+		for (int i = 0; i < k; i++) {
+			struct conn *x = ev[i].data.ptr;
+			uint8_t in[8192];
+			ssize_t got = recv(x->fd, in, sizeof in, 0); /* One call, as a rule: the client must keep up. */
+			if (got <= 0 || (got < 10 && !read_all(x->fd, in + got, (size_t)(10 - got))))
+				fail("the server closed a connection");
+			int64_t left = 4ll + rk_get32(in) - rk_max(got, 10);
+			errors += rk_get16(in + 8) != 0;
+			if (left < 0 || left > (int64_t)sizeof in || !read_all(x->fd, in, (size_t)left))
+				fail("reading a response");
+			done++;
+			if (over)
+				open--;
+			else if (!send_all(x->fd, buf, len))
+				fail("send");
+		}
+	}
+	double s = (double)(now_us() - start) / 1e6;
+	printf("requests=%" PRId64 " seconds=%.3f requests_s=%.0f errors=%" PRId64 "\n", done, s, (double)done / s, errors);
+	return errors != 0;
+}
+
+static int
+delete_topic(void)
+{
+	int fd = dial(true);
+	uint32_t n;
+
+	buf = malloc(65536);
+	head(20, 1);
+	p32(1);
+	ps(topic_of);
+	p32(60000);
+	end();
+	uint8_t *a = ask(fd, &n);
+	if (a == NULL || n < 2)
+		fail("delete");
+	printf("error=%d\n", (int16_t)rk_get16(a + n - 2));
+	return rk_get16(a + n - 2) != 0;
+}
+
 /* The offset behind the last batch of a Fetch 11 answer is not looked for: the end offset is asked
  * instead. */
 static int64_t
@@ -458,7 +524,7 @@ int
 main(int argc, char **argv)
 {
 	if (argc < 4 || !place(argv[2])) {
-		fprintf(stderr, "usage: load create|many|produce|fetch|e2e|idle|first HOST:PORT "
+		fprintf(stderr, "usage: load create|many|delete|versions|produce|fetch|e2e|idle|first HOST:PORT "
 				"TOPIC [key=value]...\n");
 		return 2;
 	}
@@ -470,6 +536,10 @@ main(int argc, char **argv)
 	if (strcmp(argv[1], "many") == 0)
 		return create(
 		    argv[3], 1, argc > 4 ? atoi(argv[4]) : 1000, argv + 5, argc > 5 ? argc - 5 : 0);
+	if (strcmp(argv[1], "delete") == 0)
+		return delete_topic();
+	if (strcmp(argv[1], "versions") == 0)
+		return versions(argc, argv);
 	if (strcmp(argv[1], "produce") == 0)
 		return produce(argc, argv);
 	if (strcmp(argv[1], "fetch") == 0)

@@ -1,12 +1,22 @@
 /* null.c - the limit: a server that moves the bytes a broker moves, and does nothing else.
  *
  *	null --port PORT --dir DIRECTORY [--partitions N] [--sync]
+ *	null --port PORT --dir DIRECTORY [--partitions N] --durable [VARIANT]...
  *
  * A thread per connection blocks in recv. Produce appends each partition's batches to one file (their base
  * offsets put in place, because clients look at them); --sync syncs the file before the answer. Fetch sends
  * ranges of that file with sendfile. Every topic asked for exists, with N partitions.
  * No checks, no quotas, no producer state, no groups, nothing kept over a restart: what a benchmark
  * reaches against this is what the machine, the kernel and the client can do.
+ *
+ * --durable has rookery's design instead: one event loop (null_loop.c), and tail buffers, a journal and direct writes
+ * (null_store.c). It acknowledges and serves only records that are on disk. Its variants:
+ *
+ *	--cached	segments are written through the page cache, not from tail buffers
+ *	--padded	a sync pads the last partial block and writes it directly, not through the page cache
+ *	--extend	files are extended in advance, and several direct writes to one file are in flight
+ *	--huge		the buffers are in huge pages
+ *	--journal worker|aio|loop	who writes the journal: a thread (default), Linux AIO, or the event loop
  *
  * Only versions before the flexible encodings are announced, so that the bytes can be read by hand; the
  * exception is ApiVersions 3, which clients open with. */
@@ -21,9 +31,10 @@
 #include <sys/uio.h>
 #include "base/mem.h"
 #include "base/str.h"
+#include "tests/bench/null.h"
 
 enum { PRODUCE = 0, FETCH = 1, LIST_OFFSETS = 2, METADATA = 3, API_VERSIONS = 18, INIT_PRODUCER = 22 };
-enum { TOPICS = 64, BATCH_HEAD = 61, OUT = 256 * 1024, RANGES = 4096 };
+enum { TOPICS = 64, BATCH_HEAD = 61 };
 
 struct mark { /* where a batch begins */
 	int64_t offset, pos;
@@ -31,6 +42,7 @@ struct mark { /* where a batch begins */
 struct part {
 	pthread_mutex_t lock;
 	int fd;
+	struct log *log; /* with --durable */
 	int64_t end, bytes; /* next offset; the file's length */
 	struct mark *mark;
 	uint32_t marks, cap;
@@ -47,24 +59,13 @@ static pthread_mutex_t news_lock = PTHREAD_MUTEX_INITIALIZER;
 static pthread_cond_t news = PTHREAD_COND_INITIALIZER;
 static const char *folder;
 static uint16_t port;
-static bool sync_each;
+static bool sync_each, durable;
 
 /* --- reading a request, writing an answer */
 
 struct in {
 	const uint8_t *p, *end;
 	bool bad;
-};
-struct range {
-	uint32_t at; /* place in the answer that the file's bytes follow */
-	int fd;
-	int64_t pos;
-	uint32_t len;
-};
-struct out {
-	uint8_t b[OUT];
-	uint32_t len, file_bytes, ranges;
-	struct range range[RANGES];
 };
 
 static const uint8_t *
@@ -167,6 +168,8 @@ open_part(struct part *p, const char *name, uint32_t i)
 		perror(path);
 		exit(1);
 	}
+	if (durable)
+		p->log = store_open(path, p->fd);
 }
 
 /* The topic of that name, made when there is none; NULL: there are too many. */
@@ -300,7 +303,9 @@ append(struct part *p, uint8_t *b, uint32_t len)
 		p->end += (int32_t)rk_get32(b + i + 23) + 1;
 		i += size;
 	}
-	bool ok = pwrite(p->fd, b, len, at) == (ssize_t)len;
+	if (durable)
+		store_append(p->log, b, len);
+	bool ok = durable || pwrite(p->fd, b, len, at) == (ssize_t)len;
 	if (ok)
 		p->bytes += len;
 	pthread_mutex_unlock(&p->lock);
@@ -329,6 +334,10 @@ produce(struct in *r, struct out *o, int16_t version)
 			const uint8_t *b = len > 0 ? take(r, (size_t)len) : NULL;
 			struct part *p = part_of(t, index);
 			int64_t base = b != NULL && p != NULL ? append(p, (uint8_t *)(uintptr_t)b, (uint32_t)len) : -1;
+			if (durable && base >= 0) {
+				rk_assert(o->waits < RANGES);
+				o->wait[o->waits++] = (struct wait){ p->log, p->bytes };
+			}
 			p32(o, index);
 			p16(o, p == NULL ? 3 : base < 0 ? 56 : 0);
 			p64(o, base);
@@ -352,7 +361,7 @@ produce(struct in *r, struct out *o, int16_t version)
 static struct range
 find(struct part *p, int64_t offset, uint32_t most)
 {
-	struct range g = { .fd = p->fd };
+	struct range g = { .fd = p->fd, .log = p->log };
 
 	pthread_mutex_lock(&p->lock);
 	if (offset < p->end) {
@@ -374,6 +383,8 @@ find(struct part *p, int64_t offset, uint32_t most)
 		}
 		g.pos = from;
 		g.len = (uint32_t)((hi < p->marks ? p->mark[hi].pos : p->bytes) - from);
+		if (durable)
+			g.len = (uint32_t)rk_max(0, rk_min(g.len, store_durable(p->log) - from));
 	}
 	pthread_mutex_unlock(&p->lock);
 	return g;
@@ -444,6 +455,11 @@ fetch(struct in *r, struct out *o, int16_t version)
 	int32_t wait_ms = i32(r), least = i32(r);
 	uint32_t most = (uint32_t)i32(r);
 	(void)i8(r);
+	if (durable) { /* The event loop does the waiting. */
+		fetch_once(r, o, version, most);
+		o->patience_ms = o->file_bytes < (uint32_t)least && !r->bad ? wait_ms : 0;
+		return;
+	}
 	clock_gettime(CLOCK_REALTIME, &until);
 	int64_t ns = until.tv_nsec + (int64_t)wait_ms * 1000000;
 	until.tv_sec += ns / 1000000000;
@@ -513,8 +529,8 @@ all_in(int fd, void *to, size_t len)
 	return recv(fd, to, len, MSG_WAITALL) == (ssize_t)len;
 }
 
-static bool
-all_out(int fd, const uint8_t *p, size_t len, bool more)
+bool
+null_send(int fd, const uint8_t *p, size_t len, bool more)
 {
 	while (len > 0) {
 		ssize_t n = send(fd, p, len, MSG_NOSIGNAL | (more ? MSG_MORE : 0));
@@ -526,53 +542,52 @@ all_out(int fd, const uint8_t *p, size_t len, bool more)
 	return true;
 }
 
+bool
+null_send_file(int fd, int file, int64_t from, int64_t len)
+{
+	for (off_t pos = from; pos < from + len;)
+		if (sendfile(fd, file, &pos, (size_t)(from + len - pos)) <= 0)
+			return false;
+	return true;
+}
+
 static bool
 send_answer(int fd, struct out *o)
 {
 	uint32_t at = 0;
 
-	rk_put32(o->b, o->len - 4 + o->file_bytes);
 	for (uint32_t i = 0; i < o->ranges; i++) {
 		struct range *g = &o->range[i];
-		off_t pos = g->pos;
-		if (!all_out(fd, o->b + at, g->at - at, true))
+		if (!null_send(fd, o->b + at, g->at - at, true) || !null_send_file(fd, g->fd, g->pos, g->len))
 			return false;
-		for (uint32_t left = g->len; left > 0;) {
-			ssize_t n = sendfile(fd, g->fd, &pos, left);
-			if (n <= 0)
-				return false;
-			left -= (uint32_t)n;
-		}
 		at = g->at;
 	}
-	return all_out(fd, o->b + at, o->len - at, false);
+	return null_send(fd, o->b + at, o->len - at, false);
 }
 
-/* One request; false ends the connection. */
-static bool
-serve(int fd, uint8_t *frame, uint32_t len, struct out *o)
+enum outcome
+null_handle(uint8_t *frame, uint32_t len, struct out *o)
 {
 	struct in r = { frame, frame + len, false };
 	int16_t key = i16(&r), version = i16(&r);
 
-	o->len = o->file_bytes = o->ranges = 0;
+	o->len = o->file_bytes = o->ranges = o->waits = 0;
+	o->patience_ms = 0;
 	p32(o, 0);
 	p32(o, i32(&r));
-	if (key == API_VERSIONS) {
-		api_versions(o, version);
-		return send_answer(fd, o);
-	}
 	(void)str(&r);
 	bool answer = true;
 	switch (key) {
+	case API_VERSIONS: api_versions(o, version); break;
 	case PRODUCE: answer = produce(&r, o, version); break;
 	case FETCH: fetch(&r, o, version); break;
 	case LIST_OFFSETS: list_offsets(&r, o, version); break;
 	case METADATA: metadata(&r, o, version); break;
 	case INIT_PRODUCER: init_producer(o); break;
-	default: return false;
+	default: return CLOSE;
 	}
-	return !r.bad && (!answer || send_answer(fd, o));
+	rk_put32(o->b, o->len - 4 + o->file_bytes);
+	return r.bad ? CLOSE : answer ? RESPOND : NO_RESPONSE;
 }
 
 static void *
@@ -589,7 +604,8 @@ connection(void *arg)
 			break;
 		if (len > cap)
 			frame = rk_mem_grow(frame, cap = len);
-		if (!all_in(fd, frame, len) || !serve(fd, frame, len, o))
+		enum outcome outcome = all_in(fd, frame, len) ? null_handle(frame, len, o) : CLOSE;
+		if (outcome == CLOSE || (outcome == RESPOND && !send_answer(fd, o)))
 			break;
 	}
 	close(fd);
@@ -612,12 +628,25 @@ listen_on(uint16_t on)
 	return fd;
 }
 
+static int
+usage(void)
+{
+	fprintf(stderr, "usage: null --port PORT --dir DIRECTORY [--partitions N] [--sync]\n"
+			"       null --port PORT --dir DIRECTORY [--partitions N] --durable\n"
+			"            [--cached | [--padded] [--extend]] [--huge] [--journal worker|aio|loop]\n");
+	return 2;
+}
+
 int
 main(int argc, char **argv)
 {
 	static const struct option options[] = { { "port", required_argument, NULL, 'P' },
 		{ "dir", required_argument, NULL, 'd' }, { "partitions", required_argument, NULL, 'n' },
-		{ "sync", no_argument, NULL, 's' }, { NULL, 0, NULL, 0 } };
+		{ "sync", no_argument, NULL, 's' }, { "durable", no_argument, NULL, 'D' },
+		{ "cached", no_argument, NULL, 'c' }, { "padded", no_argument, NULL, 'p' },
+		{ "extend", no_argument, NULL, 'e' }, { "huge", no_argument, NULL, 'h' },
+		{ "journal", required_argument, NULL, 'j' }, { NULL, 0, NULL, 0 } };
+	struct store_options store = { 0 };
 	int c, one = 1;
 
 	while ((c = getopt_long(argc, argv, "", options, NULL)) != -1)
@@ -626,14 +655,32 @@ main(int argc, char **argv)
 		case 'd': folder = optarg; break;
 		case 'n': parts_each = (uint32_t)atoi(optarg); break;
 		case 's': sync_each = true; break;
-		default: return 2;
+		case 'D': durable = true; break;
+		case 'c': store.cached = true; break;
+		case 'p': store.padded = true; break;
+		case 'e': store.extend = true; break;
+		case 'h': store.huge = true; break;
+		case 'j':
+			if (strcmp(optarg, "aio") == 0)
+				store.journal = JOURNAL_AIO;
+			else if (strcmp(optarg, "loop") == 0)
+				store.journal = JOURNAL_LOOP;
+			else if (strcmp(optarg, "worker") != 0)
+				return usage();
+			break;
+		default: return usage();
 		}
-	if (argc != optind || port == 0 || folder == NULL || parts_each == 0) {
-		fprintf(stderr, "usage: null --port PORT --dir DIRECTORY [--partitions N] [--sync]\n");
-		return 2;
-	}
+	bool direct_variant = store.padded || store.extend;
+	bool variant = direct_variant || store.cached || store.huge || store.journal != JOURNAL_WORKER;
+	if (argc != optind || port == 0 || folder == NULL || parts_each == 0 || (durable ? sync_each : variant)
+	    || (store.cached && direct_variant))
+		return usage();
 	signal(SIGPIPE, SIG_IGN);
 	mkdir(folder, 0755);
+	if (durable) {
+		int events = store_start(folder, &store);
+		null_loop(listen_on(port), events);
+	}
 	for (int fd = listen_on(port);;) {
 		pthread_t t;
 		int got = accept4(fd, NULL, NULL, SOCK_CLOEXEC);
