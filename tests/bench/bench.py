@@ -1,134 +1,33 @@
 #!/usr/bin/env python3
 """bench.py [--only REGEX] [--repeat N] [--servers safe,rookery,kafka,null] [--out FILE.md] [--quick] [--connections N]
 
-Every figure beside Apache Kafka: same client, same run, servers in turns, medians of several repetitions, server CPU from
-/proc beside wall time. Kafka is given a work again and again until its cost stops falling, and measured then. "safe" is
+Every figure beside Apache Kafka: same client, same run, servers in turns, medians of several repetitions, server CPU
+beside wall time. Kafka is given a work again and again until its cost stops falling, and measured then. "safe" is
 rookery as it comes (stable storage before the answer), "rookery" has write.caching=true, which is Kafka's promise. The null
 server (tests/bench/null.c) reads the same frames and writes or sends the same bytes, nothing else.
 Needs the build in build/ (ROOKERY_BUILD) with `make bench-programs`, and for Kafka java and maven."""
 import argparse
 import os
 import re
-import shutil
 import signal
-import socket
 import statistics
 import subprocess
 import sys
-import tempfile
 import time
 
-from calm import calm
-
-ROOT = os.path.dirname(os.path.dirname(os.path.dirname(os.path.abspath(__file__))))
-BUILD = os.environ.get("ROOKERY_BUILD", os.path.join(ROOT, "build"))
-LOAD = os.path.join(BUILD, "tests/bench/load")
-TICK = os.sysconf("SC_CLK_TCK")
+from servers import BUILD, GB, LOAD, PARTS, ROOT, Server, kafka_libs, num, pairs, perf_test, rest, run, warm
 
 p = argparse.ArgumentParser(usage=__doc__)
 p.add_argument("--only", default=""), p.add_argument("--repeat", type=int, default=3), p.add_argument("--out")
 p.add_argument("--servers", default="safe,rookery,kafka,null"), p.add_argument("--quick", action="store_true"), p.add_argument("--port", type=int, default=24000)
 p.add_argument("--connections", type=int, default=50000, help="wants ulimit -n of half as many more, and as many ports in ip_local_port_range")
 arg = p.parse_args()
-GB, PARTS = 1e9, 6
 OURS = ["safe", "rookery"]
 REAL = OURS + ["kafka"]
 HEAD = "| figure | unit | default | write.caching | Kafka | null | ÷ Kafka | ÷ null |\n" + "| --- " * 8 + "|"
 SCALE = 0.2 if arg.quick else 1.0
 
 
-def run(*cmd, **kw):
-    r = subprocess.run([str(x) for x in cmd], capture_output=True, text=True, timeout=600, **kw)
-    if r.returncode:
-        raise RuntimeError(f"{cmd[0]} {cmd[1] if len(cmd) > 1 else ''}: {r.stderr.strip()[-300:] or r.stdout[-300:]}")
-    return r.stdout
-
-
-def pairs(text):
-    return {k: float(v) for k, v in re.findall(r"(\w+)=([-\d.]+)", text)}
-
-
-class Server:
-    """One kind of server; start() gives a fresh directory unless keep."""
-    def __init__(self, kind, port):
-        self.kind, self.port, self.proc, self.dir = kind, port, None, None
-        self.extra = []
-
-    def addr(self):
-        return f"127.0.0.1:{self.port}"
-
-    def prepare(self, extra=()):
-        self.stop()
-        if self.dir:
-            shutil.rmtree(self.dir, ignore_errors=True)
-        self.dir = tempfile.mkdtemp(prefix=f"bench-{self.kind}-", dir=os.environ.get("BENCH_DIR"))
-        self.conf = os.path.join(self.dir, "server.properties")
-        lines = ["process.roles=broker,controller", "node.id=1", f"listeners=PLAINTEXT://127.0.0.1:{self.port},CONTROLLER://127.0.0.1:{self.port + 1}",
-                 f"advertised.listeners=PLAINTEXT://127.0.0.1:{self.port}", "controller.listener.names=CONTROLLER",
-                 f"controller.quorum.voters=1@127.0.0.1:{self.port + 1}", f"log.dirs={self.dir}/data", "offsets.topic.replication.factor=1",
-                 "auto.create.topics.enable=false", *extra]
-        if self.kind == "rookery":
-            lines.append("log.write.caching=true")
-        with open(self.conf, "w") as f:
-            f.write("\n".join(lines) + "\n")
-        if self.kind in OURS:
-            run(f"{BUILD}/rookery", "storage", "format", "-t", "AAAAAAAAAAAAAAAAAAAAAQ", "-c", self.conf)
-        elif self.kind == "kafka":
-            run(f"{ROOT}/tests/interop/kafka/kafka", "kafka-storage", "format", "-t", "AAAAAAAAAAAAAAAAAAAAAQ", "-c", self.conf)
-
-    def start(self, wait=True):
-        env = dict(os.environ, KAFKA_HEAP_OPTS="-Xmx1g -Xms1g", ROOKERY_BENCH="1")
-        cmd = {**dict.fromkeys(OURS, [f"{BUILD}/rookery", "server", self.conf]),
-               "kafka": ["java", "-Xmx1g", "-Xms1g", "-cp", f"{LIBS}/*", "-Dlog4j2.configurationFile=" + ROOT + "/tests/interop/kafka/log4j2.properties", "kafka.Kafka", self.conf] if LIBS else None,
-               "null": [f"{BUILD}/tests/bench/null", "--port", str(self.port), "--dir", self.dir, "--partitions", str(PARTS)]}[self.kind]
-        self.proc = subprocess.Popen(cmd, stdout=open(os.path.join(self.dir, "out"), "ab"), stderr=subprocess.STDOUT, env=env)
-        if wait:
-            for _ in range(1200):
-                if self.proc.poll() is not None:
-                    raise RuntimeError(f"{self.kind} ended: " + open(os.path.join(self.dir, "out")).read()[-400:])
-                try:
-                    socket.create_connection(("127.0.0.1", self.port), 1).close()
-                    break
-                except OSError:
-                    time.sleep(0.05)
-            time.sleep(2 if self.kind == "kafka" else 0.2)
-
-    def stop(self, sig=signal.SIGTERM):
-        if self.proc and self.proc.poll() is None:
-            self.proc.send_signal(sig)
-            self.proc.wait(60)
-        self.proc = None
-
-    def tail(self):
-        return open(os.path.join(self.dir, "out")).read()[-400:] if self.dir and os.path.exists(os.path.join(self.dir, "out")) else ""
-
-    def close(self):
-        self.stop(signal.SIGKILL)
-        if self.dir:
-            shutil.rmtree(self.dir, ignore_errors=True)
-            self.dir = None
-
-    def cpu(self, core=False):
-        """Of all its threads, or of the first alone."""
-        f = open(f"/proc/{self.proc.pid}/task/{self.proc.pid}/stat" if core else f"/proc/{self.proc.pid}/stat").read().rsplit(")", 1)[1].split()
-        return (int(f[11]) + int(f[12])) / TICK
-
-    def rss_mb(self):
-        return int(re.search(r"VmRSS:\s+(\d+)", open(f"/proc/{self.proc.pid}/status").read())[1]) / 1024
-
-    def topic(self, name, parts=1, *configs):
-        if self.kind != "null":
-            return pairs(run(LOAD, "create", self.addr(), name, parts, *configs))
-        return {}
-
-    def load(self, what, topic, **kw):
-        before, core = self.cpu(), self.cpu(True)
-        out = pairs(run(LOAD, what, self.addr(), topic, *[f"{k}={v}" for k, v in kw.items()]))
-        out["cpu"], out["core"] = self.cpu() - before, self.cpu(True) - core
-        return out
-
-
-LIBS = ""
 rows = []          # (figure, unit, {kind: [values]})
 
 
@@ -154,10 +53,6 @@ def figure(name, unit, kinds=None):
     return deco
 
 
-def num(x):
-    return f"{x:,.0f}" if abs(x) >= 100 else f"{x:.2f}" if abs(x) >= 1 else f"{x:.3f}"
-
-
 def line(row):
     name, unit, got = row
     med = {k: statistics.median(v) for k, v in got.items()}
@@ -168,10 +63,10 @@ def line(row):
 
 servers = arg.servers.split(",")
 if "kafka" in servers:
-    r = subprocess.run([f"{ROOT}/tests/interop/kafka/fetch"], capture_output=True, text=True)
-    LIBS = r.stdout.strip()
-    if r.returncode:
-        print(f"# no Kafka here: {r.stderr.strip()}", file=sys.stderr)
+    try:
+        kafka_libs()
+    except RuntimeError as e:
+        print(f"# no Kafka here: {e}", file=sys.stderr)
         servers.remove("kafka")
 all_servers = {k: Server(k, arg.port + 10 * i) for i, k in enumerate(servers)}
 print(HEAD)
@@ -238,21 +133,9 @@ def held(s, **kw):
     return out
 
 
-def rest():
-    """Nothing is left to write, and the memory that the page cache takes next was used a moment ago, as on a machine that has
-    run for a while. A virtual machine gives free memory back to its host, and to have it again costs more than all else here."""
-    os.sync()
-    calm(os.environ.get("BENCH_DIR"), 0.3, 20)
-    return len(b"x" * int(2.5e9 * SCALE))
-
-
-def warm(s, do, cost):
-    """Until three turns in a row were not 3 % cheaper than the cheapest before them."""
-    costs = []
-    while len(costs) < 4 or (len(costs) < 15 and min(costs[-3:]) < 0.97 * min(costs[:-3])):
-        rest()
-        costs.append(cost(do(s)))
-    print("# Kafka warms up:", " ".join(map(num, costs)), file=sys.stderr, flush=True)
+def rested(s, do):
+    rest(2.5e9 * SCALE)
+    return do(s)
 
 
 def work(name, do, *figures, kinds=None, extra=(), first=None, anew=False):
@@ -266,10 +149,9 @@ def work(name, do, *figures, kinds=None, extra=(), first=None, anew=False):
             ready(s, ("t", PARTS), extra=extra)
             (first or do)(s)
             if s.kind == "kafka":
-                warm(s, do, figures[0][2])
+                warm(lambda: figures[0][2](rested(s, do)))
         for s in running * arg.repeat:
-            rest()
-            told.setdefault(s.kind, []).append(do(s))
+            told.setdefault(s.kind, []).append(rested(s, do))
             if anew:
                 s.close()
     except (RuntimeError, subprocess.TimeoutExpired) as e:  # a figure that cannot be had is shown as such
@@ -290,10 +172,8 @@ SECONDS = 1 if arg.quick else 5
 
 def perf(program, record, records, *settings):
     def do(s):
-        n, before = int(records * SCALE), s.cpu()
-        said = run(*program, "--topic", "t", "--num-records", n, "--record-size", record, "--throughput", -1, "--producer-props",
-                   f"bootstrap.servers={s.addr()}", *settings)
-        return {"cpu": s.cpu() - before, "bytes": n * record, "mb_s": float(re.findall(r"([\d.]+) records/sec", said)[-1]) * record / 1e6}
+        before = s.cpu()
+        return perf_test(program, s, "t", int(records * SCALE), record, *settings) | {"cpu": s.cpu() - before}
     return do
 
 

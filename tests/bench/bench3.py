@@ -4,21 +4,19 @@
 Three nodes of rookery and three of Apache Kafka on this machine (127.0.0.1 to .3), in turns, the same client, the same
 configs: acks=all, three replicas, min.insync.replicas=2. "rookery" has log.write.caching=true (Kafka's promise: an
 acknowledgement says that the record is in the page cache of every in-sync replica), "safe" is rookery's default (on stable storage).
-CPU is that of all three servers, from /proc. Kafka does the same work once before it is measured.
+CPU is that of all three servers. Kafka does the same work once before it is measured.
 The longest pauses under faults are measured by tests/interop/faults/three.
 Run it alone: `unshare -n -p -f --kill-child --mount-proc tests/bench/bench3.py` has ports of its own."""
 import argparse
 import os
 import re
-import shutil
 import statistics
 import sys
-import tempfile
 import time
 
-ROOT = os.path.dirname(os.path.dirname(os.path.dirname(os.path.abspath(__file__))))
-sys.path.insert(0, os.path.join(ROOT, "tests/interop/lib"))
-from cluster import BROKER, ROOKERY, Cluster, kafka_there, sh  # noqa: E402
+from servers import pairs
+from three import TURNS, Three  # It puts tests/interop/lib on the path.
+from cluster import BROKER, ROOKERY, kafka_there, sh  # noqa: E402
 from raw import Closed  # noqa: E402
 
 LOAD = os.path.join(os.path.dirname(ROOKERY), "tests/bench/load")
@@ -27,44 +25,12 @@ p.add_argument("--only", default=""), p.add_argument("--repeat", type=int, defau
 p.add_argument("--servers", default="rookery,safe,kafka"), p.add_argument("--quick", action="store_true")
 arg = p.parse_args()
 GB, KINDS, SCALE = 1e9, arg.servers.split(","), 0.3 if arg.quick else 1.0
-os.environ.setdefault("KAFKA_BROKER_HEAP", "-Xmx1g -Xms1g")
 if "kafka" in KINDS and not kafka_there():
     print("# no Kafka here", file=sys.stderr)
     KINDS.remove("kafka")
 
 
-class Three:
-    def __init__(self, kind, *lines):
-        self.kind, self.folder = kind, tempfile.mkdtemp(prefix=f"bench3-{kind}-", dir=os.environ.get("BENCH_DIR"))
-        self.c = Cluster(self.folder, ["kafka" if kind == "kafka" else "rookery"] * 3, dynamic=True, flat=True,
-                         lines=[*lines, *(["log.write.caching=true"] if kind == "rookery" else [])])
-        self.c.java = []  # as the project starts it: both compilers, its own collector
-        self.c.format()
-        if not self.c.start(120):
-            raise RuntimeError("it does not start: " + "; ".join(m.words()[-300:] for m in self.c.members))
-
-    def cpu(self):
-        return sum(m.cpu() for m in self.c.members)
-
-    def topic(self, name, assigned):
-        code = self.c.create(name, assigned=assigned, min_insync_replicas=2)
-        if code or not self.c.in_sync([name], seconds=120):
-            raise RuntimeError(f"topic {name}: {code} {str(self.c.state(name))[:200]}")
-
-    def warm(self, f):
-        if self.kind == "kafka":
-            f()
-
-    def close(self):
-        self.c.close()
-        shutil.rmtree(self.folder, ignore_errors=True)
-
-
-def pairs(text):
-    return {k: float(v) for k, v in re.findall(r"(\w+)=([-\d.]+)", text)}
-
-
-rows, TURNS = {}, [[1, 2, 3], [2, 3, 1], [3, 1, 2]]
+rows = {}
 
 
 def put(name, unit, kind, value):

@@ -1,0 +1,255 @@
+#!/usr/bin/env python3
+"""Measures rookery against its speed goals, beside a warm Kafka and the null servers, and prints a Markdown table.
+
+The servers take turns at each workload. A cell is the median, the minimum and the maximum of a server's turns.
+Exit status 1 means that something could not be measured. A missed goal does not change the exit status.
+tests/bench/README.md describes the method."""
+import argparse
+import glob
+import itertools
+import os
+import re
+import resource
+import subprocess
+import sys
+import time
+
+from goals_table import COLUMNS, FAILED, Table
+from goals_work import WORKLOADS
+from servers import BUILD, NULLS, PARTS, Server, machine_cpu, pairs, rest, warm
+from three import Three
+
+# Deleted topics and expired segments leave the disk promptly.
+SETTINGS = ("log.segment.delete.delay.ms=200", "log.retention.check.interval.ms=5000")
+KAFKA_SETTINGS = ("log.initial.task.delay.ms=0",)
+ERRORS = (RuntimeError, OSError, subprocess.TimeoutExpired)
+topic_numbers = itertools.count()
+
+
+def note(text):
+    print(f"# {text}", file=sys.stderr, flush=True)
+
+
+def settings(kind):
+    return SETTINGS + (KAFKA_SETTINGS if kind == "kafka" else ())
+
+
+def raise_priority():
+    try:
+        os.setpriority(os.PRIO_PROCESS, 0, -10)
+    except PermissionError:
+        pass
+
+
+class Turn:
+    """One server's turn at one workload, with topics of its own. The server is None in the disk's turn."""
+
+    def __init__(self, options, server, others=(), warming=False):
+        self.options, self.server, self.others, self.warming = options, server, others, warming
+        self.topic, self.topics, self.clients = None, [], []
+
+    def bytes(self, full):
+        return max(2000000, int(full * self.options.scale))
+
+    def seconds(self, full):
+        return max(1, round(full * self.options.scale))
+
+    def rest(self, writes=True):
+        if not self.warming:
+            rest(self.bytes(1e9) if writes else 0)
+
+    def new_topic(self):
+        self.topics.append(f"t{next(topic_numbers)}")
+        self.server.topic(self.topics[-1], PARTS)
+        return self.topics[-1]
+
+    def delete_topics(self):
+        """Waits for the files to go, so that the next turn does not pay for it."""
+        for topic in self.topics:
+            self.client("load", "delete", topic=topic)
+        deadline = time.monotonic() + 90
+        while any(glob.glob(f"{self.server.dir}/data/{topic}-*") for topic in self.topics):
+            if time.monotonic() > deadline:
+                raise RuntimeError(f"the files of the deleted topics {self.topics} are still there after 90 s")
+            time.sleep(0.02)
+
+    def spawn(self, program, verb, topic=None, urgent=False, **how):
+        argv = [f"{BUILD}/tests/bench/{program}", verb, self.server.addr(), topic or self.topic,
+                *(f"{key}={value}" for key, value in how.items())]
+        self.clients.append(subprocess.Popen(argv, stdout=subprocess.PIPE, stderr=subprocess.PIPE, text=True,
+                                             preexec_fn=raise_priority if urgent else None))
+        return self.clients[-1]
+
+    def finish(self, client):
+        out, errors = client.communicate(timeout=300 + self.options.lag + self.options.fixed_seconds)
+        if client.returncode:
+            raise RuntimeError(f"{' '.join(client.args)}: {errors.strip() or out.strip() or client.returncode}")
+        return pairs(out)
+
+    def client(self, *what, **how):
+        return self.finish(self.spawn(*what, **how))
+
+    def kill_clients(self):
+        for client in self.clients:
+            client.kill()
+            client.wait()
+
+    def foreign_cpu(self):
+        """CPU seconds of the clients that have ended and of the servers that wait for their turn."""
+        clients = resource.getrusage(resource.RUSAGE_CHILDREN)
+        return clients.ru_utime + clients.ru_stime + sum(server.cpu() for server in self.others)
+
+    def measure(self, load, writes=True, settle=True):
+        """The results of load(), with the CPU seconds of the process, of its first thread, and of the machine.
+
+        The machine's include writing back what the load has left in the page cache. writes: the load fills much
+        of the page cache. settle: there is time to wait for an idle disk first."""
+        if settle:
+            self.rest(writes)
+        else:
+            os.sync()
+        one_node = isinstance(self.server, Server)
+        core = self.server.cpu(core=True) if one_node else 0
+        machine, cpu, script = machine_cpu() - self.foreign_cpu(), self.server.cpu(), time.process_time()
+        results = load()
+        results["cpu"], script = self.server.cpu() - cpu, time.process_time() - script
+        if one_node:
+            results["core"] = self.server.cpu(core=True) - core
+        if not self.warming:
+            os.sync()
+        return results | {"machine": machine_cpu() - self.foreign_cpu() - machine - script}
+
+
+class Bench:
+    def __init__(self, options):
+        self.options, self.servers = options, {}
+        for i, kind in enumerate(options.servers):
+            flags = options.durable_flags.split() if kind == "durable" else ()
+            self.servers[kind] = Server(kind, options.port + 10 * i, self.build(kind), flags)
+
+    def build(self, kind):
+        return self.options.baseline if kind == "baseline" else BUILD
+
+    def close(self, keep=()):
+        for kind, server in self.servers.items():
+            if kind not in keep:
+                server.close()
+
+    def one_node_turn(self, work, kind, warming=False):
+        if kind == "disk":
+            return work.turn(Turn(self.options, None))
+        server = self.servers[kind]
+        if not server.runs():
+            server.prepare(settings(kind))
+            server.start(env=work.env)
+        turn = Turn(self.options, server, [s for s in self.servers.values() if s is not server and s.runs()], warming)
+        try:
+            turn.topic = turn.new_topic()
+            results = work.turn(turn)
+            if kind in NULLS:  # They cannot delete a topic.
+                server.close()
+            else:
+                turn.delete_topics()
+            return results
+        finally:
+            turn.kill_clients()
+
+    def cluster_turn(self, work, kind):
+        turn = Turn(self.options, Three(kind, *settings(kind), build=self.build(kind)))
+        try:
+            return work.turn(turn)
+        finally:
+            turn.kill_clients()
+            turn.server.close()
+
+    def run(self, work):
+        """For each kind of server, the results of its turns or FAILED. Only Kafka's one node outlives a workload."""
+        results = {kind: [] for kind in (*self.servers, "disk") if kind in work.kinds}
+        self.close(keep=["kafka"] if work.nodes == 1 else [])
+        for repetition in range(self.options.repeat if work.nodes == 1 else 1):
+            for kind in [kind for kind in results if results[kind] is not FAILED]:
+                try:
+                    if work.nodes > 1:
+                        results[kind].append(self.cluster_turn(work, kind))
+                        note(f"{work.name}: {kind}: {results[kind][-1]}")
+                        continue
+                    if kind == "kafka" and repetition == 0 and work.warm_turns:
+                        warm(lambda: work.figures[0].value(self.one_node_turn(work, kind, warming=True)), steady=2,
+                             most=self.options.warm_turns or work.warm_turns)
+                    results[kind].append(self.one_node_turn(work, kind))
+                except ERRORS as error:
+                    results[kind] = FAILED
+                    note(f"{work.name} could not be measured on {kind}: {error}")
+                    if kind in self.servers:
+                        print(self.servers[kind].tail(), file=sys.stderr)
+                        self.servers[kind].close()
+        return results
+
+
+def positive(number):
+    def positive_number(text):
+        if not 0 < number(text) < float("inf"):
+            raise ValueError(text)
+        return number(text)
+    return positive_number
+
+
+def parse_options():
+    parser = argparse.ArgumentParser(description=__doc__, epilog="Workloads: " + ", ".join(w.name for w in WORKLOADS))
+    add = parser.add_argument
+    add("--only", metavar="REGEX", default="", help="run only the workloads with a matching name")
+    add("--skip", metavar="REGEX", help="leave out the workloads with a matching name")
+    add("--servers", metavar="LIST", default="safe,rookery,kafka,null,durable",
+        help="safe is rookery's default, rookery has write.caching, and durable is the durable null server "
+             "(default: %(default)s)")
+    add("--baseline", metavar="BUILD", help="add a column for the default mode of the rookery in this build directory")
+    add("--repeat", metavar="N", type=positive(int), default=3, help="turns of each one-node server (default: 3)")
+    add("--scale", type=positive(float), default=1, help="multiply the data and the duration of a turn by this")
+    add("--fixed-seconds", metavar="N", type=positive(int), default=600,
+        help="duration of the fixed-rate run on each cluster (default: 600)")
+    add("--lag", metavar="SECONDS", type=positive(float), default=2, help="the following consumer's lag (default: 2)")
+    add("--warm-turns", metavar="N", type=positive(int),
+        help="the most turns that Kafka gets to warm up (default: 1 to 8, by workload)")
+    add("--durable-flags", metavar="FLAGS", default="--huge",
+        help="the variant of the durable null server (default: --durable-flags=--huge)")
+    add("--port", type=positive(int), default=24000, help="the first port of the one-node servers (default: 24000)")
+    add("--out", metavar="FILE", help="also write the table to this file")
+    options = parser.parse_args()
+    options.servers = list(dict.fromkeys(options.servers.split(",") + ["baseline"] * bool(options.baseline)))
+    if not set(options.servers) <= set(COLUMNS):
+        parser.error(f"--servers takes a list of these: {', '.join(COLUMNS)}")
+    if "baseline" in options.servers and not options.baseline:
+        parser.error("the baseline server needs --baseline BUILD")
+    if options.baseline and not os.access(f"{options.baseline}/rookery", os.X_OK):
+        parser.error(f"{options.baseline}/rookery is missing: --baseline takes a build directory")
+    for program in ("load", "paced", "tenants", "null"):
+        if not os.access(f"{BUILD}/tests/bench/{program}", os.X_OK):
+            parser.error(f"{BUILD}/tests/bench/{program} is missing: run make -C {BUILD} bench-programs")
+    try:
+        options.workloads = [w for w in WORKLOADS if re.search(options.only, w.name)
+                             and not (options.skip and re.search(options.skip, w.name))]
+    except re.error as error:
+        parser.error(f"--only and --skip take regular expressions: {error}")
+    if not options.workloads:
+        parser.error(f"no workload is selected. {parser.epilog}")
+    return options
+
+
+def main():
+    options = parse_options()
+    bench, table, failed = Bench(options), Table(options.servers, options.out), []
+    try:
+        for work in options.workloads:
+            began, results = time.monotonic(), bench.run(work)
+            for figure in work.figures:
+                table.add(work.title.format(**vars(options)), figure, results)
+            failed += [f"{work.name} on {kind}" for kind in results if results[kind] is FAILED]
+            note(f"{work.name} took {time.monotonic() - began:.0f} s")
+    finally:
+        bench.close()
+    if failed:
+        sys.exit(f"Not measured: {', '.join(failed)}")
+
+
+if __name__ == "__main__":
+    main()

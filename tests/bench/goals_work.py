@@ -1,0 +1,245 @@
+"""goals_work.py - the workloads of goals.py, each with its figures and goals.
+
+A workload is a function of a Turn. It prepares what it needs, measures with turn.measure, and returns its results."""
+import contextlib
+import mmap
+import os
+import tempfile
+import time
+from concurrent.futures import ThreadPoolExecutor
+from dataclasses import dataclass, field
+from typing import Callable
+
+from goals_table import COLUMNS, Figure, Goal
+from servers import GB, KAFKA, PARTS, perf_test
+from three import TURNS
+
+ALL = tuple(COLUMNS)
+OURS = ("safe", "rookery", "baseline")
+BROKERS = (*OURS, "kafka")
+MIB = 1 << 20
+SHORT = {"batch": 16384, "conns": 24, "parts": PARTS}
+LONG = {"batch": 1000000, "conns": 2}
+NO_WORSE, NO_SLOWER = Goal(1, "baseline"), Goal(1, "baseline", at_least=True)
+WORKLOADS = []
+
+
+@dataclass
+class Workload:
+    name: str
+    turn: Callable
+    title: str
+    figures: tuple  # Kafka is warm when the first of these stops falling.
+    kinds: tuple = ALL
+    env: dict = field(default_factory=dict)
+    warm_turns: int = 8  # at most
+    nodes: int = 1
+
+
+def workload(*details, **more):
+    def register(turn):
+        WORKLOADS.append(Workload(turn.__name__, turn, *details, **more))
+        return turn
+    return register
+
+
+def cpu_per_gb(*goals):
+    return (Figure("process CPU", "s/GB", lambda r: r["cpu"] / r["bytes"] * GB, goals),
+            Figure("machine CPU", "s/GB", lambda r: r["machine"] / r["bytes"] * GB))
+
+
+def cpu_per_request(*goals):
+    return (Figure("process CPU", "µs", lambda r: r["cpu"] / r["requests"] * 1e6, goals),
+            Figure("machine CPU", "µs", lambda r: r["machine"] / r["requests"] * 1e6))
+
+
+def throughput(*goals, kinds=None):
+    return Figure("throughput", "MB/s", lambda r: r["mb_s"], goals, kinds)
+
+
+def latency(name, key, *goals):
+    return Figure(name, "µs", lambda r: r[key + "_us"], goals)
+
+
+REQUEST_RATE = Figure("throughput", "requests/s", lambda r: r["requests_s"])
+CORE_SHARE = Figure("core thread's share of the CPU", "", lambda r: r["core"] / r["cpu"], (Goal(0.25),),
+                    (*OURS, "durable"))
+
+
+def produce(t, shape, size):
+    t.client("load", "produce", **shape, bytes=t.bytes(20e6))  # Files and buffers exist before the measurement.
+    return t.measure(lambda: t.client("load", "produce", **shape, bytes=t.bytes(size)))
+
+
+@workload("Java producer, default settings, 1 KiB records",
+          (*cpu_per_gb(Goal(0.55, "kafka")), throughput(Goal(1, "kafka", at_least=True))))
+def java(t):
+    t.client("load", "produce", **SHORT, bytes=t.bytes(20e6))
+    return t.measure(lambda: perf_test([KAFKA, "kafka-producer-perf-test"], t.server, t.topic,
+                                       t.bytes(250e6) // 1024, 1024))
+
+
+@workload("Raw 16 KiB batches, 24 connections", (*cpu_per_gb(Goal(0.55, "kafka")), throughput(), CORE_SHARE))
+def raw16k(t):
+    return produce(t, SHORT, 500e6)
+
+
+@workload("Raw 16 KiB batches, one network thread", (*cpu_per_gb(), throughput(), CORE_SHARE), OURS,
+          env={"ROOKERY_THREADS": "1"})
+def core(t):
+    return produce(t, SHORT, 500e6)
+
+
+def disk_throughput(size, in_flight):
+    """Direct 1 MiB writes into a preallocated file, each followed by fdatasync."""
+    count, memory = max(in_flight, size // MIB), mmap.mmap(-1, 6 * MIB, flags=mmap.MAP_PRIVATE)
+    with contextlib.suppress(OSError):  # A kernel without huge pages refuses this.
+        memory.madvise(mmap.MADV_HUGEPAGE)  # A virtual disk can be twice as fast from contiguous memory.
+    block = memoryview(memory)[2 * MIB:3 * MIB]  # In huge pages, however the mapping is aligned.
+    block[:] = os.urandom(MIB)
+    with tempfile.TemporaryDirectory(prefix="bench-disk-", dir=os.environ.get("BENCH_DIR")) as folder:
+        fd = os.open(f"{folder}/file", os.O_WRONLY | os.O_CREAT | os.O_DIRECT)
+
+        def writer(first):
+            for i in range(first, count, in_flight):
+                if os.pwrite(fd, block, i * MIB) != MIB:
+                    raise OSError(f"short write to {folder}")
+                os.fdatasync(fd)
+        try:
+            os.posix_fallocate(fd, 0, count * MIB)
+            began = time.monotonic()
+            with ThreadPoolExecutor(in_flight) as pool:
+                list(pool.map(writer, range(in_flight)))
+            return {"mb_s": count * MIB / (time.monotonic() - began) / 1e6}
+        finally:
+            os.close(fd)
+
+
+@workload("Raw 1 MiB batches, 2 connections",
+          (*cpu_per_gb(Goal(0.6, "kafka")), throughput(Goal(0.9, "disk", at_least=True), kinds=(*ALL, "disk"))),
+          (*ALL, "disk"))
+def raw1m(t):
+    if t.server is None:
+        t.rest()
+        return disk_throughput(t.bytes(700e6), LONG["conns"])
+    return produce(t, LONG, 700e6)
+
+
+@workload("Fetch from memory, 4 connections", (*cpu_per_gb(Goal(1.3, "null")), throughput()), warm_turns=5)
+def fetch(t):
+    size = int(0.98 * t.client("load", "produce", **LONG, bytes=t.bytes(250e6))["bytes"])
+
+    def passes():
+        results = [t.client("load", "fetch", conns=4, bytes=size) for _ in range(3)]
+        total = sum(r["bytes"] for r in results)
+        return {"bytes": total, "mb_s": total / sum(r["seconds"] for r in results) / 1e6}
+    t.client("load", "fetch", bytes=size)  # Records that were written directly reach the page cache only now.
+    return t.measure(passes, writes=False)
+
+
+@workload("ApiVersions, 100 connections", (*cpu_per_request(Goal(1.2, "null")), REQUEST_RATE))
+def versions(t):
+    return t.measure(lambda: t.client("load", "versions", conns=100, seconds=1), writes=False)
+
+
+@workload("One 100-byte record a request, 100 connections",
+          (*cpu_per_request(Goal(1.2, "null", subject="rookery")), REQUEST_RATE))
+def small(t):
+    shape = {"batch": 1, "record": 100, "conns": 100, "parts": PARTS}
+    t.client("load", "produce", **shape, bytes=1)
+    return t.measure(lambda: t.client("load", "produce", **shape, seconds=1), writes=False)
+
+
+@workload("A lone record, produce to consume, 1,000 a second",
+          (latency("p50", "p50", Goal(1, "kafka")), latency("p99", "p99"), *cpu_per_request()), warm_turns=6)
+def lone(t):
+    t.client("load", "produce", batch=1, record=100, bytes=1)
+    if t.warming:  # At the measured rate, the JVM would take minutes to compile this path.
+        t.client("load", "e2e", rate=10000, seconds=1)
+    results = t.measure(lambda: t.client("load", "e2e", rate=1000, seconds=t.seconds(2)), writes=False)
+    return results | {"requests": results["seen"]}
+
+
+@workload("A consumer that follows a 50 MB/s producer {lag:g} s behind",
+          (*cpu_per_gb(), throughput(), latency("fetch p50", "p50", NO_WORSE), latency("fetch p99", "p99", NO_WORSE)),
+          warm_turns=1)
+def follower(t):
+    rate, lag = 50000000, t.options.lag
+
+    def both(seconds, offset):
+        producer = t.spawn("paced", "produce", rate=rate, ms=int(seconds * 1000))
+        consumed = t.client("paced", "consume", rate=rate, bytes=int(seconds * rate), **{"from": offset})
+        t.finish(producer)
+        return consumed
+    t.rest()
+    t.client("paced", "produce", rate=10 * rate, ms=int(lag * 100))  # The producer's head start.
+    offset = int(both(lag, 0)["next"])  # From here on, the records were written while the consumer was lagging.
+    return t.measure(lambda: both(t.seconds(2), offset), settle=False)
+
+
+@workload("A consumer on a backlog that nobody has read",
+          (*cpu_per_gb(), throughput(NO_SLOWER), latency("fetch p50", "p50", NO_WORSE), latency("fetch p99", "p99")),
+          warm_turns=3)
+def backlog(t):
+    each = max(t.bytes(400e6) // PARTS, 2 * MIB)
+    t.rest()
+    t.client("paced", "produce", rate=each * PARTS * 2, ms=500)  # Unlike load, it fills all partitions equally.
+    return t.measure(lambda: t.client("paced", "consume", bytes=(each - MIB) * PARTS), writes=False)
+
+
+def quiet_beside(t, acks, program, verb, **how):
+    """The quiet client has a topic of its own and a high priority, so that it waits only for the server."""
+    quiet = t.new_topic()
+    t.client("load", "produce", topic=quiet, batch=1, record=100, bytes=1)
+    t.rest()
+    busy = t.spawn(program, verb, seconds=t.seconds(2), **how)
+    results = t.client("tenants", "quiet", topic=quiet, urgent=True, acks=acks, rate=500, seconds=t.seconds(2))
+    t.finish(busy)
+    return results
+
+
+QUIET = (latency("p50", "p50", NO_WORSE), latency("p99", "p99", NO_WORSE))
+
+
+@workload("A quiet acks=all producer beside 24 busy producers", QUIET, BROKERS, warm_turns=2)
+def quiet_producers(t):
+    return quiet_beside(t, -1, "load", "produce", **SHORT)
+
+
+@workload("A quiet acks=1 producer beside 4 busy consumers", QUIET, BROKERS, warm_turns=2)
+def quiet_consumers(t):
+    t.client("load", "produce", **LONG, bytes=20000000)
+    return quiet_beside(t, 1, "tenants", "fetch", conns=4)
+
+
+@workload("After a clean stop",
+          (Figure("start to the first acknowledgement", "ms", lambda r: r["first_ms"], (NO_WORSE,)),
+           Figure("resident memory when idle", "MB", lambda r: r["rss"], (NO_WORSE,))), BROKERS, warm_turns=0)
+def startup(t):
+    """This is the last workload for one node, because a restarted Kafka is no longer warm."""
+    t.client("load", "produce", batch=1, record=100, bytes=1)
+    t.server.stop()
+    t.rest(writes=False)
+    began = time.monotonic()
+    t.server.start(wait=False)
+    t.client("load", "first")
+    first_ms = 1000 * (time.monotonic() - began)
+    time.sleep(t.seconds(1))
+    return {"first_ms": first_ms, "rss": t.server.rss_mb()}
+
+
+def milliseconds(name, key):
+    return Figure(name, "ms", lambda r: r[key + "_us"] / 1000)
+
+
+@workload("Three replicas, 20 MB/s for {fixed_seconds} s",
+          (milliseconds("p50", "p50"), milliseconds("p99", "p99"), milliseconds("p99.9", "p999"),
+           milliseconds("maximum", "max"),
+           Figure("p99.9 ÷ p50", "", lambda r: r["p999_us"] / r["p50_us"], (Goal(5), Goal(5, subject="rookery"))),
+           *cpu_per_gb()), BROKERS, nodes=3)
+def fixed(t):
+    def send(seconds):
+        return t.client("paced", "produce", topic="t", brokers=3, rate=20000000, ms=1000 * seconds)
+    t.server.topic("t", TURNS * 2, segment_bytes=256 * MIB, retention_bytes=256 * MIB)  # At most 10 GB in all.
+    send(min(t.options.fixed_seconds, 60 if t.server.kind == "kafka" else 2))
+    return t.measure(lambda: send(t.options.fixed_seconds))
