@@ -1,5 +1,6 @@
 /* out.c - the pieces of an answer. */
 #include "base/out.h"
+#include "base/buffer.h"
 #include "base/tail.h"
 
 enum { CHUNK = 512, SCRATCH = 64, LINE = 1024 };

@@ -1,5 +1,6 @@
-/* tail.c - the pool of write buffers, and the tails of files: see tail.h. */
+/* tail.c - the tails of files: see tail.h. */
 #include "base/tail.h"
+#include "base/buffer.h"
 #include "base/list.h"
 #include "base/mem.h"
 
@@ -8,29 +9,19 @@ enum {
 	MIN_BUFFERS = 4, /* of the pool for each tail */
 };
 
-const struct rk_tail_limits rk_tail_defaults = { .buffer = 256 << 10, .batch = 1 << 20, .min_direct = 64 << 10,
+const struct rk_tail_limits rk_tail_defaults = { .buffer = 256 << 10, .slab = RK_HUGE_PAGE, .batch = 1 << 20, .min_direct = 64 << 10,
 	.keep = 8 << 20, .reserve = 32 << 20, .busy = 512 << 10, .period_ms = 1000 };
-
-struct rk_buffer {
-	struct rk_tail_pool *pool;
-	struct rk_buffer *next; /* while it is free */
-	uint8_t *bytes;         /* aligned, in the same allocation */
-	uint32_t refs;          /* its tail and pieces of responses */
-};
 
 struct rk_tail_pool {
 	struct rk_env *env;
 	struct rk_tail_limits limits;
 	struct rk_list tails;
-	struct rk_buffer *free; /* most recently used first */
 	uint32_t tail_count;
-	uint32_t capacity, allocated, used; /* in buffers */
-	uint32_t peak;                      /* of used, in this period */
+	struct rk_buffers *buffers;
 	int64_t due_ms;
-	bool closed; /* it is freed when no response holds a buffer any more */
 };
 
-/* start <= written <= end <= reserved, and start is at the beginning of a block. */
+/* start <= written <= end <= reserved. */
 struct rk_tail {
 	struct rk_list in_pool;
 	struct rk_tail_pool *pool;
@@ -43,6 +34,7 @@ struct rk_tail {
 	uint64_t period_start; /* end at the last tick */
 	bool young;            /* it began after the last tick */
 	bool retiring;
+	enum rk_err err; /* of the first write that failed */
 	int64_t wanted_ms; /* it has readers until then */
 	struct {
 		rk_done *done; /* NULL: no sync waits for its bytes to be written */
@@ -56,67 +48,18 @@ struct rk_tail {
 
 /* --- buffers */
 
-static struct rk_buffer *
-take_buffer(struct rk_tail_pool *p)
+/* Whether more than so many eighths of the buffers are in use. */
+static bool
+is_fuller(const struct rk_tail_pool *p, uint32_t eighths)
 {
-	struct rk_buffer *b = p->free;
-
-	if (b != NULL) {
-		p->free = b->next;
-	} else {
-		if (p->allocated == p->capacity || (b = rk_mem_try(sizeof *b + RK_BLOCK + p->limits.buffer)) == NULL)
-			return NULL;
-		b->pool = p;
-		b->bytes = (uint8_t *)(b + 1) + -(uintptr_t)(b + 1) % RK_BLOCK;
-		p->allocated++;
-		rk_budget_add(&p->env->budget, p->limits.buffer);
-	}
-	b->refs = 1;
-	p->used++;
-	p->peak = (uint32_t)rk_max(p->peak, p->used);
-	return b;
-}
-
-static void
-shrink(struct rk_tail_pool *p, uint32_t buffers)
-{
-	while (p->allocated > buffers && p->free != NULL) {
-		struct rk_buffer *b = p->free;
-		p->free = b->next;
-		rk_mem_put(b);
-		p->allocated--;
-		rk_budget_add(&p->env->budget, -(int64_t)p->limits.buffer);
-	}
-}
-
-static void
-free_if_unused(struct rk_tail_pool *p)
-{
-	if (!p->closed || p->used > 0)
-		return;
-	shrink(p, 0);
-	rk_mem_put(p);
-}
-
-void
-rk_buffer_drop(struct rk_buffer *b)
-{
-	struct rk_tail_pool *p = b->pool;
-
-	rk_assert(b->refs > 0 && p->used > 0);
-	if (--b->refs > 0)
-		return;
-	b->next = p->free;
-	p->free = b;
-	p->used--;
-	free_if_unused(p);
+	return (uint64_t)p->buffers->used * 8 > (uint64_t)p->buffers->capacity * eighths;
 }
 
 /* A tail's even share of the given fraction of the pool. */
 static uint32_t
 share(const struct rk_tail_pool *p, uint32_t divisor, uint32_t most)
 {
-	return (uint32_t)rk_min(most, (int64_t)p->capacity * p->limits.buffer / divisor / rk_max(p->tail_count, 1));
+	return (uint32_t)rk_min(most, (int64_t)p->buffers->capacity * p->limits.buffer / divisor / rk_max(p->tail_count, 1));
 }
 
 static uint32_t
@@ -146,7 +89,7 @@ make_room(struct rk_tail *t, uint64_t end)
 		return false;
 	for (uint64_t pos = t->end - t->end % size; pos < end; pos += size) {
 		struct rk_buffer **slot = &t->slot[slot_of(t, pos)];
-		if (*slot == NULL && (*slot = take_buffer(t->pool)) == NULL)
+		if (*slot == NULL && (*slot = rk_buffer_take(t->pool->buffers)) == NULL)
 			return false;
 	}
 	return true;
@@ -174,17 +117,26 @@ recycle(struct rk_tail *t)
 
 /* --- writing */
 
-static enum rk_err
+static void
+note_error(struct rk_tail *t, enum rk_err err)
+{
+	t->err = t->err != RK_OK ? t->err : err;
+	t->retiring = true;
+}
+
+static bool
 write_cached(struct rk_tail *t, uint64_t end)
 {
 	rk_assert(t->writing == 0 && end <= t->end);
 	for (uint32_t len; t->written < end; t->written += len) {
 		const uint8_t *from = span_at(t, t->written, end, &len);
 		enum rk_err err = t->file->env->world->file_write(t->file, t->written, from, len);
-		if (err != RK_OK)
-			return err;
+		if (err != RK_OK) {
+			note_error(t, err);
+			return false;
+		}
 	}
-	return RK_OK;
+	return true;
 }
 
 static void
@@ -211,13 +163,13 @@ start_sync(struct rk_tail *t)
 
 /* Even after an error the page cache gets the bytes if it can, because durable ones among them are still served. */
 static enum rk_err
-finish(struct rk_tail *t, enum rk_err err)
+finish(struct rk_tail *t)
 {
 	rk_tail_ended *ended = t->ended;
 	void *arg = t->arg;
-	enum rk_err rest = write_cached(t, t->end);
 
-	err = err != RK_OK ? err : rest;
+	(void)write_cached(t, t->end);
+	enum rk_err err = t->err;
 	if (t->sync.done != NULL)
 		start_sync(t);
 	free_tail(t);
@@ -225,16 +177,16 @@ finish(struct rk_tail *t, enum rk_err err)
 	return err == RK_OK ? RK_OK : RK_KAFKA_STORAGE_ERROR;
 }
 
-/* Takes the result of the direct write, and returns it if it is a disk failure. A write that failed may have damaged the
- * earlier bytes of its first block. */
-static enum rk_err
+/* Takes the result of the direct write. Unless the disk has failed, the page cache is tried instead. */
+static void
 write_over(struct rk_tail *t, enum rk_err err)
 {
 	rk_assert(t->writing > t->written);
-	t->written = err == RK_OK ? t->writing : block_start(t, t->written);
+	if (err == RK_OK)
+		t->written = t->writing;
+	else
+		note_error(t, err == RK_KAFKA_STORAGE_ERROR ? err : RK_OK);
 	t->writing = 0;
-	t->retiring |= err != RK_OK;
-	return err == RK_KAFKA_STORAGE_ERROR ? err : RK_OK;
 }
 
 static bool
@@ -254,15 +206,17 @@ reserve(struct rk_tail *t)
 
 static void on_written(void *, enum rk_err);
 
+/* A block that was begun in the page cache is completed there, so that a direct write never has to wait for it. */
 static void
 write_if_due(struct rk_tail *t)
 {
-	uint64_t pos = block_start(t, t->written), end = block_start(t, t->end);
+	uint64_t pos = block_start(t, t->written + t->block - 1), end = block_start(t, t->end);
 	struct rk_str span[RK_DIRECT_SPANS];
 	uint32_t count = 0, len;
 
-	if (t->writing != 0 || pos == end
-	    || (t->sync.done == NULL && end - pos < share(t->pool, MIN_BUFFERS, t->pool->limits.batch)))
+	if (t->writing != 0 || t->retiring || pos >= end
+	    || (t->sync.done == NULL && end - pos < share(t->pool, MIN_BUFFERS, t->pool->limits.batch))
+	    || !write_cached(t, pos))
 		return;
 	for (t->writing = pos; t->writing < end && count < RK_DIRECT_SPANS; t->writing += len) {
 		span[count].at = (const char *)span_at(t, t->writing, end, &len);
@@ -276,33 +230,28 @@ write_if_due(struct rk_tail *t)
 static void
 advance(struct rk_tail *t)
 {
-	enum rk_err err = RK_OK;
+	uint64_t little = (uint64_t)rk_max(t->pool->limits.min_direct, 2 * t->block);
 
 	rk_assert(t->writing == 0);
-	if (t->sync.done != NULL && t->sync.end < t->written + (uint64_t)rk_max(t->pool->limits.min_direct, t->block)
-	    && (err = write_cached(t, t->sync.end)) == RK_OK)
+	if (t->sync.done != NULL && t->sync.end < t->written + little && write_cached(t, t->sync.end))
 		start_sync(t);
 	recycle(t);
-	if (err != RK_OK || t->retiring || !reserve(t))
-		(void)finish(t, err);
-	else
-		write_if_due(t);
+	t->retiring = t->retiring || !reserve(t);
+	write_if_due(t);
+	rk_assert(t->sync.done == NULL || t->writing != 0 || t->retiring);
+	if (t->retiring)
+		(void)finish(t);
 }
 
 /* If the disk does not keep up, this is the moment to leave it to the page cache. Later an append would have to wait. */
 static void
-on_written(void *arg, enum rk_err result)
+on_written(void *arg, enum rk_err err)
 {
 	struct rk_tail *t = arg;
-	const struct rk_tail_pool *p = t->pool;
-	enum rk_err err = write_over(t, result);
 
-	if (err != RK_OK) {
-		(void)finish(t, err);
-		return;
-	}
+	write_over(t, err);
 	recycle(t);
-	t->retiring |= t->end - t->written > p->limits.reserve / 2 || p->used > p->capacity - p->capacity / 8;
+	t->retiring |= t->end - t->written > t->pool->limits.reserve / 2 || is_fuller(t->pool, 7);
 	advance(t);
 }
 
@@ -313,28 +262,19 @@ rk_tail_begin(struct rk_tail_pool *p, struct rk_file *f, uint64_t size, uint64_t
 {
 	const struct rk_world *world = f->env->world;
 	uint64_t actual;
-	uint32_t block, len;
+	uint32_t block;
 
 	rk_assert(f->tail == NULL && f->env == p->env);
-	if ((p->tail_count + 1) * MIN_BUFFERS > p->capacity || p->used > p->capacity - p->capacity / 4
-	    || size + p->limits.batch > max_size || world->file_size(f, &actual) != RK_OK || actual != size
-	    || (block = world->direct->begin(f)) == 0)
+	if ((p->tail_count + 1) * MIN_BUFFERS > p->buffers->capacity || is_fuller(p, 6) || size + p->limits.batch > max_size
+	    || world->file_size(f, &actual) != RK_OK || actual != size || (block = world->direct->begin(f)) == 0)
 		return false;
 	struct rk_tail *t = f->tail = rk_new(struct rk_tail);
-	*t = (struct rk_tail){ .pool = p, .file = f, .block = block, .start = size - size % block, .written = size,
-		.reserved = size, .max_size = max_size, .young = true, .ended = ended, .arg = arg,
-		.wanted_ms = rk_now(p->env) + p->limits.period_ms };
+	*t = (struct rk_tail){ .pool = p, .file = f, .block = block, .start = size, .written = size, .end = size,
+		.reserved = size, .max_size = max_size, .young = true, .ended = ended, .arg = arg };
 	rk_list_add(&p->tails, &t->in_pool);
 	p->tail_count++;
 	p->due_ms = rk_min(p->due_ms, rk_now(p->env) + p->limits.period_ms);
-	t->end = t->start;
-	bool good = block <= p->limits.buffer && make_room(t, size + 1);
-	t->end = size;
-	if (good && t->start < size) {
-		uint8_t *to = span_at(t, t->start, size, &len);
-		good = world->file_read(f, t->start, to, len) == RK_OK;
-	}
-	if (good && reserve(t))
+	if (block <= p->limits.buffer && reserve(t))
 		return true;
 	free_tail(t);
 	return false;
@@ -382,14 +322,15 @@ rk_tail_end(struct rk_file *f, bool patient)
 
 	if (t == NULL)
 		return RK_OK;
-	if (t->writing == 0)
-		return finish(t, RK_OK);
-	enum rk_err result = f->env->world->direct->wait(f, patient);
-	if (result != RK_REQUEST_TIMED_OUT)
-		return finish(t, write_over(t, result));
-	rk_assert(!patient);
 	t->retiring = true;
-	return result;
+	if (t->writing != 0) {
+		enum rk_err err = f->env->world->direct->wait(f, patient);
+		rk_assert(!patient || err != RK_REQUEST_TIMED_OUT);
+		if (err == RK_REQUEST_TIMED_OUT)
+			return err;
+		write_over(t, err);
+	}
+	return finish(t);
 }
 
 uint64_t
@@ -435,14 +376,15 @@ rk_tail_piece(struct rk_tail *t, uint64_t pos, uint32_t len, struct rk_piece *pi
 struct rk_tail_pool *
 rk_tail_pool_new(struct rk_env *e, int64_t bytes, const struct rk_tail_limits *limits)
 {
-	int64_t buffers = (e->budget.limit > 0 ? rk_min(bytes, e->budget.limit / 8) : bytes) / limits->buffer;
+	int64_t slabs = (e->budget.limit > 0 ? rk_min(bytes, e->budget.limit / 8) : bytes) / limits->slab;
+	uint32_t buffers = (uint32_t)rk_min(slabs * (limits->slab / limits->buffer), INT32_MAX);
 
 	rk_assert((limits->buffer & (limits->buffer - 1)) == 0 && limits->period_ms > 0);
 	if (e->world->direct == NULL || buffers < MIN_BUFFERS)
 		return NULL;
 	struct rk_tail_pool *p = rk_new(struct rk_tail_pool);
-	*p = (struct rk_tail_pool){ .env = e, .limits = *limits, .capacity = (uint32_t)rk_min(buffers, INT32_MAX),
-		.due_ms = INT64_MAX };
+	*p = (struct rk_tail_pool){ .env = e, .limits = *limits, .due_ms = INT64_MAX,
+		.buffers = rk_buffers_new(e, buffers, limits->buffer, limits->slab) };
 	rk_list_init(&p->tails);
 	return p;
 }
@@ -454,20 +396,14 @@ rk_tail_pool_free(struct rk_tail_pool *p)
 		return;
 	while (!rk_list_empty(&p->tails))
 		free_tail(rk_of(p->tails.next, struct rk_tail, in_pool));
-	p->closed = true;
-	free_if_unused(p);
+	rk_buffers_free(p->buffers);
+	rk_mem_put(p);
 }
 
 const struct rk_tail_limits *
 rk_tail_pool_limits(const struct rk_tail_pool *p)
 {
 	return &p->limits;
-}
-
-int64_t
-rk_tail_pool_bytes(const struct rk_tail_pool *p)
-{
-	return (int64_t)p->allocated * p->limits.buffer;
 }
 
 uint32_t
@@ -493,9 +429,8 @@ rk_tail_pool_tick(struct rk_tail_pool *p)
 		t->young = false;
 		t->period_start = t->end;
 		if (t->retiring && t->writing == 0)
-			(void)finish(t, RK_OK);
+			(void)finish(t);
 	}
-	shrink(p, p->tail_count == 0 ? 0 : p->peak);
-	p->peak = p->used;
-	p->due_ms = p->allocated == 0 && p->tail_count == 0 ? INT64_MAX : rk_now(p->env) + p->limits.period_ms;
+	rk_buffers_shrink(p->buffers);
+	p->due_ms = p->buffers->allocated == 0 && p->tail_count == 0 ? INT64_MAX : rk_now(p->env) + p->limits.period_ms;
 }

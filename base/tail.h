@@ -2,7 +2,7 @@
  *
  * A file's tail keeps its newest bytes in recycled, aligned buffers from one bounded pool. Whole blocks are written with
  * O_DIRECT, in order and one write at a time, into space that was reserved before the append was accepted. The file is
- * never padded, so it is always a prefix of what was appended. A sync writes the last, partial block through the page
+ * never padded, so it is always a prefix of what was appended. A block in which a sync ends is written through the page
  * cache, and never while a direct write is in progress: the kernel does not keep such a pair coherent.
  *
  * Buffered bytes are lost when the process is killed. The owner acknowledges them only after a sync or a journal write,
@@ -30,11 +30,15 @@ struct rk_direct {
 	enum rk_err (*wait)(struct rk_file *, bool patient);
 	/* Releases the reserved blocks beyond the end of the file. A write in progress is not called back. */
 	void (*end)(struct rk_file *);
+	/* For rk_io_memory: one resident, aligned huge page, or ordinary pages in its place. Both are NULL without them. */
+	void *(*page_new)(void);
+	void (*page_free)(void *);
 };
 
 /* All in bytes, except for the times. */
 struct rk_tail_limits {
 	uint32_t buffer;     /* size of one buffer, a power of two */
+	uint32_t slab;       /* buffers are allocated this much at a time */
 	uint32_t batch;      /* a direct write starts at this many unwritten bytes */
 	uint32_t min_direct; /* a sync of fewer unwritten bytes goes through the page cache */
 	uint32_t keep;       /* how far back written bytes stay in the buffers while the file has readers */
@@ -52,7 +56,6 @@ struct rk_tail_pool *rk_tail_pool_new(struct rk_env *, int64_t bytes, const stru
 /* Discards all tails, as a crash does. Responses may still hold buffers. */
 void rk_tail_pool_free(struct rk_tail_pool *);
 const struct rk_tail_limits *rk_tail_pool_limits(const struct rk_tail_pool *);
-int64_t rk_tail_pool_bytes(const struct rk_tail_pool *); /* allocated now */
 /* How far from the end of a file with a tail a reader is served from the buffers. */
 uint32_t rk_tail_pool_window(const struct rk_tail_pool *);
 /* Ends the tails of files that are no longer busy, and frees unused buffers. Due at rk_tail_pool_due_ms, which is
@@ -83,5 +86,4 @@ void rk_tail_wanted(struct rk_tail *); /* the file has a reader: written bytes s
 void rk_tail_sync(struct rk_tail *, rk_done *, void *arg); /* one at a time */
 /* Fills in a piece of up to len bytes from pos on, which holds its buffer until rk_buffer_drop. */
 void rk_tail_piece(struct rk_tail *, uint64_t pos, uint32_t len, struct rk_piece *);
-void rk_buffer_drop(struct rk_buffer *);
 #endif

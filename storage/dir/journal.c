@@ -3,11 +3,13 @@
  * Halves are numbered for ever; half n lies where n - 2 lay. While one is filled, the logs that need the other have
  * their segments synced, a few at a time. */
 #include "storage/log/log_in.h"
+#include "base/buffer.h"
 #include "base/mem.h"
 
 enum {
 	SHORT = 160 << 10, /* more of one log at a time is sooner synced than written twice */
 	BEHIND = 2 << 20,  /* a segment is synced after so much: the journal's writes wait behind that sync */
+	BUFFERED_BEHIND = 8 << 20, /* the same with write buffers, which leave little for the sync to write */
 	AT_ONCE = 2,       /* syncs that make room */
 	SPARE = 4,         /* a journal is made where so many would fit */
 	RETRY_MS = 10000,
@@ -24,7 +26,7 @@ struct turn { /* one write */
 struct st_journal {
 	struct st_dir *dir; /* NULL: closed while a write was under way */
 	struct rk_file *file;
-	void *memory;       /* of both writes */
+	struct rk_io_memory memory; /* of both writes */
 	uint64_t secret;
 	uint64_t number;    /* of the write that is gathered; 0 was the file's head */
 	uint64_t half;      /* that it goes to */
@@ -67,8 +69,8 @@ free_journal(struct st_journal *j)
 {
 	rk_assert(rk_list_empty(&j->needs[0]) && rk_list_empty(&j->needs[1]));
 	rk_assert(rk_list_empty(&j->turn[0].shares) && rk_list_empty(&j->turn[1].shares));
+	rk_io_memory_free(j->file->env, j->memory);
 	rk_file_drop(j->file);
-	rk_mem_put(j->memory);
 	rk_mem_put(j);
 }
 
@@ -247,10 +249,15 @@ begin(struct st_dir *d)
 	struct rk_file *f = owed(d) ? NULL : open_file(d, size);
 	if (f == NULL)
 		return;
+	struct rk_io_memory memory = rk_io_memory_new(d->env, 2 * each);
+	if (memory.bytes == NULL) {
+		rk_file_drop(f);
+		return;
+	}
 	struct st_journal *j = d->journal = rk_new(struct st_journal);
 	*j = (struct st_journal){.dir = d, .file = f, .secret = rk_chance(d->env) | 1, .half_bytes = d->journal_half,
-	    .first = {1}, .memory = rk_mem_grow(NULL, 2 * each + RK_BLOCK)};
-	uint8_t *p = (uint8_t *)j->memory + -(uintptr_t)j->memory % RK_BLOCK;
+	    .first = {1}, .memory = memory};
+	uint8_t *p = memory.bytes;
 	for (uint32_t i = 0; i < 2; i++) {
 		j->turn[i] = (struct turn){.bytes = p + i * each, .len = i == 0 ? ST_JOURNAL_HEAD : ST_WRITE_HEAD};
 		rk_list_init(&j->turn[i].shares);
@@ -460,7 +467,7 @@ st_journal_covers(const struct st_log *l)
 
 	rk_assert(l->hot != NULL && (c == NULL || c->to <= l->end));
 	return c != NULL && c->to == l->end && rk_max(l->stable, l->sync == NULL ? 0 : l->sync->target) >= c->from
-	    && (l->hot->behind < BEHIND || l->sync != NULL);
+	    && (l->hot->behind < (st_tail_in_use(l) ? BUFFERED_BEHIND : BEHIND) || l->sync != NULL);
 }
 
 /* --- the logs' own rounds */

@@ -322,6 +322,7 @@ rk_must_use enum rk_err st_log_settle(struct st_log *);
 /* Appends to the active segment's write buffers. RK_NOT_FOUND: it has none now, and takes a plain write. */
 rk_must_use enum rk_err st_tail_append(struct st_log *, const uint8_t *batches, uint32_t len);
 rk_must_use enum rk_err st_tail_before_roll(struct st_log *, bool patient);
+bool st_tail_in_use(const struct st_log *);
 void st_tail_note_read(struct st_log *, uint32_t seg, uint32_t pos); /* a consumer or follower reads there */
 
 /* --- log_cut.c */

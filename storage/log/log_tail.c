@@ -94,6 +94,12 @@ st_log_unbuffer(struct st_log *l)
 	return f == NULL ? RK_OK : rk_tail_end(f, false);
 }
 
+bool
+st_tail_in_use(const struct st_log *l)
+{
+	return st_log_active(l)->log != NULL && st_log_active(l)->log->tail != NULL;
+}
+
 void
 st_tail_note_read(struct st_log *l, uint32_t seg, uint32_t pos)
 {
@@ -108,7 +114,7 @@ st_tail_note_read(struct st_log *l, uint32_t seg, uint32_t pos)
 		if (behind <= window)
 			continue;
 		put_off(l, AFTER_LAG);
-		if (st_log_active(l)->log != NULL && st_log_active(l)->log->tail != NULL)
+		if (st_tail_in_use(l))
 			rk_tail_retire(st_log_active(l)->log->tail);
 		return;
 	}

@@ -4,10 +4,13 @@
  * others the coherence of direct writes with the page cache is not known. */
 #include <linux/magic.h>
 #include <stdatomic.h>
+#include <sys/mman.h>
+#include <sys/prctl.h>
 #include <sys/stat.h>
 #include <sys/statvfs.h>
 #include <sys/uio.h>
 #include <sys/vfs.h>
+#include "base/buffer.h"
 #include "base/tail.h"
 #include "src/host/disk/sync.h"
 
@@ -196,10 +199,39 @@ end(struct rk_file *file)
 	world_of(f)->files.open--;
 }
 
+/* The process has transparent huge pages turned off (world.c), except for this one fault. */
+static void *
+page_new(void)
+{
+	uint8_t *map = mmap(NULL, 2 * RK_HUGE_PAGE, PROT_READ | PROT_WRITE, MAP_PRIVATE | MAP_ANONYMOUS, -1, 0);
+
+	if (map == MAP_FAILED)
+		return NULL;
+	size_t before = -(uintptr_t)map % RK_HUGE_PAGE;
+	uint8_t *page = map + before;
+	if (before > 0)
+		munmap(map, before);
+	munmap(page + RK_HUGE_PAGE, RK_HUGE_PAGE - before);
+	(void)madvise(page, RK_HUGE_PAGE, MADV_DONTFORK);
+	(void)prctl(PR_SET_THP_DISABLE, 0, 0, 0, 0);
+	(void)madvise(page, RK_HUGE_PAGE, MADV_HUGEPAGE);
+	*(volatile uint8_t *)page = 0;
+	(void)prctl(PR_SET_THP_DISABLE, 1, 0, 0, 0);
+	return page;
+}
+
+static void
+page_free(void *page)
+{
+	munmap(page, RK_HUGE_PAGE);
+}
+
 const struct rk_direct host_direct_calls = {
 	.begin = begin,
 	.reserve = reserve,
 	.submit = submit,
 	.wait = wait_for_write,
 	.end = end,
+	.page_new = page_new,
+	.page_free = page_free,
 };
