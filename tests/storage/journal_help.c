@@ -22,6 +22,8 @@ flush(void *node)
 	(void)node;
 	if (shelf.dir != NULL)
 		st_dir_flush(shelf.dir);
+	if (shelf.w.env.tails != NULL)
+		rk_tail_pool_tick(shelf.w.env.tails);
 }
 
 static void
@@ -54,6 +56,16 @@ compare(struct shelved *s)
 	rk_arena_free(&a);
 }
 
+void
+shelf_use_buffers(struct sim_buffers buffers)
+{
+	rk_assert(shelf.w.env.tails == NULL);
+	shelf.buffers = buffers;
+	shelf.w.direct_block = buffers.block;
+	if (buffers.block > 0)
+		shelf.w.env.tails = rk_tail_pool_new(&shelf.w.env, buffers.pool_bytes, &buffers.limits);
+}
+
 int64_t
 shelf_start(void)
 {
@@ -62,6 +74,7 @@ shelf_start(void)
 
 	shelf.said[0] = '\0';
 	sim_world_begin(&shelf.w, &shelf);
+	shelf_use_buffers(shelf.buffers);
 	rk_assert(st_dir_open(&shelf.w.env, "/d", &shelf.meta, &shelf.dir, &how) == RK_OK);
 	st_dir_journal(shelf.dir, shelf.journal_bytes);
 	for (int i = 0; i < SHELF_LOGS; i++) {
@@ -103,6 +116,8 @@ void
 shelf_die(bool power)
 {
 	sim_world_crash(&shelf.w, true);
+	rk_tail_pool_free(shelf.w.env.tails);
+	shelf.w.env.tails = NULL;
 	for (int i = 0; i < SHELF_LOGS; i++) {
 		st_log_free(shelf.at[i].log);
 		shelf.at[i].log = NULL;
@@ -110,6 +125,7 @@ shelf_die(bool power)
 	if (shelf.dir != NULL)
 		st_dir_free(shelf.dir);
 	shelf.dir = NULL;
+	sim_world_bury(&shelf.w);
 	if (power)
 		sim_disk_crash(shelf.disk);
 }

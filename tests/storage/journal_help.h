@@ -2,6 +2,7 @@
 #ifndef JOURNAL_HELP_H
 #define JOURNAL_HELP_H
 #include "storage/log/log_in.h"
+#include "tests/sim/world/direct.h"
 #include "tests/sim/world/world.h"
 
 enum { SHELF_LOGS = 4, SHELF_BATCHES = 2048 };
@@ -19,6 +20,7 @@ struct shelf {
 	struct st_meta meta;
 	struct st_rules rules;
 	uint32_t journal_bytes;
+	struct sim_buffers buffers;
 	struct st_dir *dir;
 	struct shelved at[SHELF_LOGS];
 	struct rk_arena arena;
@@ -27,6 +29,7 @@ struct shelf {
 extern struct shelf shelf;
 
 void shelf_begin(uint64_t seed, uint32_t journal_bytes); /* on a disk that loses all that was not synced */
+void shelf_use_buffers(struct sim_buffers); /* from now on, also after restarts */
 void shelf_end(void);
 enum rk_err shelf_append(int log, uint32_t bytes); /* and asks for its sync */
 void shelf_rest(void);                             /* until the disk has done all */

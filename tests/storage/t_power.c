@@ -7,6 +7,7 @@
 #include "storage/log/log_in.h"
 #include "base/mem.h"
 #include "protocol/batch.h"
+#include "tests/sim/world/direct.h"
 #include "tests/sim/world/world.h"
 
 enum { SEEDS = 150, STEPS = 250, BATCHES = 4096 };
@@ -19,6 +20,7 @@ struct kept {
 static struct sim sim;
 static struct sim_disk *disk;
 static struct sim_world w;
+static struct sim_buffers buffers;
 static struct st_dir *dir;
 static struct st_dir_opened how;
 static struct st_log *lg;
@@ -107,7 +109,7 @@ append(void)
 	struct rk_str b = some_batch();
 	enum rk_err err = st_log_append(lg, (uint8_t *)(uintptr_t)b.at, (uint32_t)b.len, epoch,
 	    w.env.world->wall_ms(&w.env), &a);
-	rk_assert(err == RK_OK || faulty);
+	rk_assert(err == RK_OK || err == RK_REQUEST_TIMED_OUT || faulty);
 	if (err != RK_OK && !st_log_broken(lg)) { /* nothing was appended; what broke the log may be there after a start */
 		rk_assert(st_log_end(lg) == model_end());
 		drop_from(model_end());
@@ -288,10 +290,24 @@ set_faults(bool on)
 	f->space_bytes = 0;
 }
 
+/* The process ends, and loses its write buffers. */
+static void
+die(void)
+{
+	sim_world_crash(&w, true);
+	rk_tail_pool_free(w.env.tails);
+	w.env.tails = NULL;
+	st_log_free(lg);
+	st_dir_free(dir);
+	sim_world_bury(&w);
+}
+
 static void
 start(void)
 {
 	set_faults(false);
+	if (w.env.tails == NULL)
+		w.env.tails = rk_tail_pool_new(&w.env, buffers.pool_bytes, &buffers.limits);
 	if (fickle && below(2) == 0)
 		change_rules();
 	if (faulty && below(3) == 0)
@@ -329,9 +345,7 @@ static void
 killed(void)
 {
 	floor_of = rk_max(floor_of, st_log_stable(lg));
-	sim_world_crash(&w, true);
-	st_log_free(lg);
-	st_dir_free(dir);
+	die();
 	sim_disk_evict(disk, (uint32_t)below(3) * 400000);
 	sim_world_begin(&w, &sim);
 	start();
@@ -355,9 +369,7 @@ damaged(void)
 	must(rk_file_truncate(f, bytes));
 	must(rk_file_sync_wait(f));
 	rk_file_drop(f);
-	sim_world_crash(&w, true);
-	st_log_free(lg);
-	st_dir_free(dir);
+	die();
 	sim_world_begin(&w, &sim);
 	start();
 }
@@ -366,9 +378,7 @@ static void
 power_goes(void)
 {
 	floor_of = lg == NULL ? floor_of : rk_max(floor_of, st_log_stable(lg));
-	sim_world_crash(&w, true);
-	st_log_free(lg);
-	st_dir_free(dir);
+	die();
 	sim_disk_crash(disk);
 	sim_world_begin(&w, &sim);
 	start();
@@ -394,6 +404,7 @@ stop(void)
 	lg = NULL;
 	if (below(2) == 0) { /* the power goes after the stop */
 		sim_world_crash(&w, true);
+		sim_world_bury(&w);
 		sim_disk_crash(disk);
 		sim_world_begin(&w, &sim);
 	}
@@ -480,7 +491,7 @@ flush(void *node)
 }
 
 static void
-history(uint64_t seed)
+history(uint64_t seed, bool direct)
 {
 	static const struct sim_hooks none = {.tick = tick, .flush = flush};
 
@@ -502,6 +513,8 @@ history(uint64_t seed)
 	sim_disk_faults(disk)->torn = 300000;
 	sim_world_init(&w, &sim, disk, NULL, &none);
 	w.no_folders = seed % 2 == 1;
+	buffers = sim_buffers_of(seed);
+	w.direct_block = direct ? buffers.block : 0;
 	sim_world_begin(&w, &sim);
 	rules = (struct st_rules){.segment_ms = INT64_MAX / 2,
 	    .segment_index_bytes = 1 << 20,
@@ -521,13 +534,12 @@ history(uint64_t seed)
 		}
 		if (below(2) == 0)
 			st_dir_flush(dir);
+		rk_tail_pool_tick(w.env.tails);
 		if (st_log_broken(lg))
 			below(3) == 0 ? power_goes() : killed();
 	}
 	power_goes();
-	sim_world_crash(&w, true);
-	st_log_free(lg);
-	st_dir_free(dir);
+	die();
 	sim_end(&sim);
 	sim_disk_free(disk);
 	rk_arena_free(&arena);
@@ -545,7 +557,7 @@ main(int argc, char **argv)
 	rk_say_to(say, NULL, RK_TRACE);
 	for (uint64_t seed = from; seed < from + n; seed++) {
 		rk_event("seed", (int64_t)seed, 0);
-		history(seed);
+		history(seed, true);
 	}
 	static const uint64_t kept[] = {
 	    840,  /* a truncation whose sync failed was undone by a later power cut */
@@ -557,6 +569,6 @@ main(int argc, char **argv)
 	    6636, /* the rebuilt time index of a closed segment was not synced */
 	};
 	for (uint32_t i = 0; argc == 1 && i < rk_countof(kept); i++)
-		history(kept[i]);
+		history(kept[i], false);
 	return 0;
 }

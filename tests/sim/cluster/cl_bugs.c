@@ -17,38 +17,42 @@ static enum cl_bug planted;
 static uint64_t calls;
 
 static const struct cl_bug_row bug[CL_BUGS] = {
-	[CL_BUG_VOTE] = { "a vote that is not synced", "--quorum", 1, 1,
+	[CL_BUG_VOTE] = { "a vote that is not synced", "--quorum --page-cache", 1, 1,
 	    "that vote is not on its disk" },
-	[CL_BUG_ACK] = { "an acknowledgement before the sync", "", 1, 1,
+	[CL_BUG_ACK] = { "an acknowledgement before the sync", "--page-cache", 1, 1,
 	    "stable storage" },
-	[CL_BUG_ISR] = { "an ISR expanded too early", "", 20, 1,
+	[CL_BUG_ISR] = { "an ISR expanded too early", "--page-cache", 20, 1,
 	    "in the ISR that its leader wishes for" },
-	[CL_BUG_HIGH] = { "a high watermark that moves back", "", 1, 1,
+	[CL_BUG_HIGH] = { "a high watermark that moves back", "--page-cache", 1, 1,
 	    "goes back from" },
-	[CL_BUG_EPOCH] = { "a partition epoch that is not compared", "", 1, 1,
+	[CL_BUG_EPOCH] = { "a partition epoch that is not compared", "--page-cache", 1, 1,
 	    "grants an ISR that was wished for in" },
-	[CL_BUG_COMPLETE] = { "a transaction complete before its markers are written", "", 3, CL_EACH_TXN,
+	[CL_BUG_COMPLETE] = { "a transaction complete before its markers are written", "--page-cache", 3, CL_EACH_TXN,
 	    "is on the stable storage of 0 nodes in" },
-	[CL_BUG_MARKER] = { "a marker acknowledged before it is committed", "", 204, CL_EACH_TXN,
+	[CL_BUG_MARKER] = { "a marker acknowledged before it is committed", "--page-cache", 204, CL_EACH_TXN,
 	    "is said to be complete" },
-	[CL_BUG_VERIFY] = { "a partition that is not verified", "", 9, CL_EACH_TXN,
+	[CL_BUG_VERIFY] = { "a partition that is not verified", "--page-cache", 9, CL_EACH_TXN,
 	    "is given, of a transaction" },
-	[CL_BUG_OWNER] = { "what a classic member has is free for consumers", "--both", 13, 1,
+	[CL_BUG_OWNER] = { "what a classic member has is free for consumers", "--both --page-cache", 13, 1,
 	    "is given partition" },
-	[CL_BUG_PLEDGE] = { "a broker without its disk that says it has lost nothing", "--lose", 2, 1,
+	[CL_BUG_PLEDGE] = { "a broker without its disk that says it has lost nothing", "--lose --page-cache", 2, 1,
 	    "is not on the disk of node" },
-	[CL_BUG_ACL] = { "an ACL that goes on acting when it is gone", "--rights", 1, 1,
+	[CL_BUG_ACL] = { "an ACL that goes on acting when it is gone", "--rights --page-cache", 1, 1,
 	    "no ACLs that it has had" },
-	[CL_BUG_TASK] = { "a task that is free while its process holds it", "--streams", 27, 1,
+	[CL_BUG_TASK] = { "a task that is free while its process holds it", "--streams --page-cache", 27, 1,
 	    "is given task" },
-	[CL_BUG_EARLY] = { "a record's acknowledgement answered before it is written", "--share", 10, 1,
+	[CL_BUG_EARLY] = { "a record's acknowledgement answered before it is written", "--share --page-cache", 10, 1,
 	    "its acknowledgement was answered" },
-	[CL_BUG_MERGE] = { "an update of share state that takes the place of those before", "--share", 1, 1,
+	[CL_BUG_MERGE] = { "an update of share state that takes the place of those before", "--share --page-cache", 1, 1,
 	    "its acknowledgement was answered" },
-	[CL_BUG_LOCK] = { "a record's lock that ends too early", "--share", 1, 1,
+	[CL_BUG_LOCK] = { "a record's lock that ends too early", "--share --page-cache", 1, 1,
 	    "another session has it locked" },
-	[CL_BUG_LETTER] = { "a dead letter that goes astray", "--share", 1, 1,
+	[CL_BUG_LETTER] = { "a dead letter that goes astray", "--share --page-cache", 1, 1,
 	    "has no dead letter" }, /* cl_share_check.c */
+	[CL_BUG_BUFFERED] = { "acks=1 answered from a write buffer", "", 1, 1,
+	    "would not survive kill -9" },
+	[CL_BUG_UNWRITTEN] = { "a sync that leaves out the write buffers", "", 4, 1,
+	    "stable storage" },
 };
 
 void
@@ -84,6 +88,23 @@ void __real_meta_alter_partition(struct meta_plan *, int16_t version, const stru
     struct kp_alter_partition_res *);
 void __wrap_meta_alter_partition(struct meta_plan *, int16_t version, const struct kp_alter_partition_req *,
     struct kp_alter_partition_res *);
+
+enum rk_err __real_st_log_unbuffer(struct st_log *);
+enum rk_err __wrap_st_log_unbuffer(struct st_log *);
+void __real_rk_file_sync(struct rk_file *, rk_done *, void *arg);
+void __wrap_rk_file_sync(struct rk_file *, rk_done *, void *arg);
+
+enum rk_err
+__wrap_st_log_unbuffer(struct st_log *l)
+{
+	return planted == CL_BUG_BUFFERED ? RK_OK : __real_st_log_unbuffer(l);
+}
+
+void
+__wrap_rk_file_sync(struct rk_file *f, rk_done *done, void *arg)
+{
+	(planted == CL_BUG_UNWRITTEN ? f->env->world->file_sync : __real_rk_file_sync)(f, done, arg);
+}
 
 /* Whoever fetches at all is in sync. */
 bool

@@ -5,7 +5,7 @@
 struct cl;
 enum cl_bug { CL_NO_BUG, CL_BUG_VOTE, CL_BUG_ACK, CL_BUG_ISR, CL_BUG_HIGH, CL_BUG_EPOCH, CL_BUG_COMPLETE,
 	CL_BUG_MARKER, CL_BUG_VERIFY, CL_BUG_OWNER, CL_BUG_PLEDGE, CL_BUG_ACL, CL_BUG_TASK, CL_BUG_EARLY,
-	CL_BUG_MERGE, CL_BUG_LOCK, CL_BUG_LETTER, CL_BUGS };
+	CL_BUG_MERGE, CL_BUG_LOCK, CL_BUG_LETTER, CL_BUG_BUFFERED, CL_BUG_UNWRITTEN, CL_BUGS };
 void cl_bug_plant(struct cl *, enum cl_bug);
 bool cl_bug_is(enum cl_bug); /* planted now */
 

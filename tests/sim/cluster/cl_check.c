@@ -75,6 +75,19 @@ cl_see(struct cl *cl, struct cl_part *p, const struct cl_seen *s, const char *wh
 	p->seen[i] = *s;
 }
 
+/* A record that is acknowledged by the leader alone survives kill -9: it is in the page cache, not only in a buffer. */
+static void
+must_survive_kill(struct cl *cl, struct cl_node *n, const struct core_partition *p, const struct core_append *a)
+{
+	const struct cl_op *op = cl_op_of(cl, cl_batch_hash(a->at));
+
+	if (op == NULL || cl_disk_excused(n) || cl_is_damaged(n, op->part, a->base_offset)
+	    || cl_look_has(n, op->part, a->base_offset, op->hash, false))
+		return;
+	cl_fail(cl, "%s-%d: what node %d acknowledges at %" PRId64 " with acks=1 would not survive kill -9", p->topic->name.at,
+	    p->index, n->id, a->base_offset);
+}
+
 /* What a process wrote last may be lost here and kept elsewhere: the next one writes in other epochs. */
 void __real_core_append(struct core_partition *, struct core_append *);
 void __wrap_core_append(struct core_partition *, struct core_append *);
@@ -90,6 +103,8 @@ __wrap_core_append(struct core_partition *p, struct core_append *a)
 	__real_core_append(p, a);
 	if (a->err != RK_OK)
 		return;
+	if (a->acks == 1)
+		must_survive_kill(cl, &cl->node[c->node_id - 1], p, a);
 	if (!sim_known_find(&cl->writers, reign, &writer))
 		sim_known_add(&cl->writers, reign, (uint32_t)c->started_ms);
 	else if (writer != (uint32_t)c->started_ms && !c->clean[p->dir])

@@ -6,6 +6,7 @@
 #include <signal.h>
 #include <sys/stat.h>
 #include <unistd.h>
+#include "src/core/buffers.h"
 #include "src/core/early.h"
 #include "tests/sim/cluster/cluster.h"
 #include "tests/sim/cluster/cl_bugs.h"
@@ -16,6 +17,7 @@ enum { LAST = 400, LINE = 240, PIN_SEEDS = 3000, EVENTS_MAX = 20000000 };
 
 bool cl_say_all, cl_trace_all, cl_single, cl_quorum, cl_both, cl_streams, cl_shares, cl_lose, cl_rights_always;
 bool cl_babble_only, cl_storage;
+static bool page_cache_only;
 int cl_factor;
 static char last[LAST][LINE];
 static uint64_t lines;
@@ -113,6 +115,9 @@ build(struct cl *cl, uint64_t seed)
 	sim_format_share = cl->plan.share.workers > 0 || cl->plan.babbles;
 	st_journal_after = seed % 7 == 0 ? ST_JOURNAL_AFTER : 1;
 	core_early_bytes = seed % 4 == 0 ? 0 : CORE_EARLY_BYTES; /* 0: every batch is treated as a long one */
+	cl->buffers = sim_buffers_of(seed);
+	cl->buffers.block = page_cache_only ? 0 : cl->buffers.block;
+	core_tail_limits = &cl->buffers.limits;
 	cl->nodes = cl->plan.combined ? cl->plan.controllers : cl->plan.controllers + cl->plan.brokers;
 	for (uint32_t t = 0; t < CL_TOPICS; t++) {
 		snprintf(cl->topic[t].name, sizeof cl->topic[t].name, "t%u", t);
@@ -257,6 +262,8 @@ print_asked(struct cl *cl)
 		cl_tell(cl, "%u times a static member was there twice", cl->twins);
 	if (cl->plan.deletes)
 		cl_tell(cl, "%u deletions of records, below %" PRId64, cl->deleter.deletions, cl->deleter.gone);
+	for (uint32_t i = 0; i < cl->nodes; i++)
+		cl_tell(cl, "node %d: %" PRIu64 " direct writes", cl->node[i].id, cl->node[i].w.direct_writes);
 	cl_rights_tell(cl);
 	for (uint32_t i = 0; i < cl->plan.tills; i++)
 		cl_tell(cl, "till %u%s: %u of %" PRId64 " transactions ended, started %" PRId64 " times", i,
@@ -437,7 +444,7 @@ static const struct mode {
 } modes[] = {
 	{ "--single", &cl_single }, { "--quorum", &cl_quorum }, { "--both", &cl_both }, { "--streams", &cl_streams },
 	{ "--share", &cl_shares }, { "--rights", &cl_rights_always }, { "--lose", &cl_lose }, { "--storage", &cl_storage },
-	{ "--babble", &cl_babble_only }, { "--outage", &cl_outage },
+	{ "--babble", &cl_babble_only }, { "--outage", &cl_outage }, { "--page-cache", &page_cache_only },
 };
 
 /* Turns on the modes that the text names, and turns off the others. */

@@ -228,6 +228,7 @@ storage(struct rk_arena *a, const char **at, uint32_t k, struct cl_node *n)
 	else
 		k = pair(a, at, k, "log.dirs=%s", n->unlisted == n->data ? n->second : n->data);
 	k = pair(a, at, k, "rookery.journal.bytes=%d", changes ? (int)cl_one_of(cl, 0, 40000, 200000) : p->journal_bytes);
+	k = pair(a, at, k, "rookery.write.buffer.bytes=%" PRId64, cl->buffers.pool_bytes);
 	if (p->config_gap_us > 0)
 		k = pair(a, at, k, "log.segment.bytes=1048576");
 	if (changes && sim_chance(&cl->sim, 500000))
@@ -319,6 +320,7 @@ cl_node_make(struct cl *cl, uint32_t index)
 	sim_world_init(&n->w, &cl->sim, n->disk, n->mdisk, &hooks);
 	n->w.place = index + 1;
 	n->w.real = n->root;
+	n->w.direct_block = cl->buffers.block;
 	n->w.clock_ms = 1000 + sim_below(&cl->sim, 100000000);
 	n->w.wall_ms += sim_below(&cl->sim, 4000) - 2000;
 	n->w.drift_ppm = (int32_t)sim_below(&cl->sim, 400) - 200;

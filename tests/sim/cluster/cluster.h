@@ -40,6 +40,7 @@
 #include "src/meta/meta.h"
 #include "tests/sim/world/mlog_sim.h"
 #include "tests/sim/world/whole.h"
+#include "tests/sim/world/direct.h"
 #include "tests/sim/world/world.h"
 
 enum { MS = 1000, SECOND = 1000000 };
@@ -438,6 +439,7 @@ struct cl {
 	struct sim_net net;
 	uint64_t seed;
 	struct cl_plan plan;
+	struct sim_buffers buffers;
 	struct cl_node node[CL_NODES];
 	uint32_t nodes;
 	int32_t speaks;    /* the node whose lines come */

@@ -8,6 +8,7 @@
 
 enum { STEPS = 600 };
 static bool faulty;
+static uint64_t direct_writes;
 static uint64_t cuts, saved; /* of the power; records that the journal alone had then */
 
 static int64_t
@@ -78,6 +79,14 @@ rest(void)
 }
 
 static void
+append(int log, uint32_t bytes)
+{
+	enum rk_err err = shelf_append(log, bytes);
+
+	rk_assert(err == RK_OK || err == RK_REQUEST_TIMED_OUT || faulty);
+}
+
+static void
 seldom(int log)
 {
 	struct shelved *s = &shelf.at[log];
@@ -94,7 +103,7 @@ seldom(int log)
 	} else if (what < 9) {
 		make_again(log);
 	} else if (what < 10) {
-		rk_assert(shelf_append(log, below(8) == 0 ? 170000 : 20000) == RK_OK || faulty);
+		append(log, below(8) == 0 ? 170000 : 20000);
 	} else if (what < 12 && faulty) {
 		sim_disk_faults(shelf.disk)->space_bytes = below(2) * (sim_disk_used(shelf.disk) + below(9000));
 	} else if (what < 11) {
@@ -106,9 +115,11 @@ seldom(int log)
 }
 
 static void
-history(uint64_t seed)
+history(uint64_t seed, bool direct)
 {
 	shelf_begin(seed, (uint32_t)(1 + seed % 17) * 8192);
+	if (direct)
+		shelf_use_buffers(sim_buffers_of(seed));
 	faulty = seed % 3 == 0;
 	sim_disk_faults(shelf.disk)->torn = (uint32_t)below(3) * 300000;
 	shelf.rules.segment_bytes = 8000 + below(100000);
@@ -120,7 +131,7 @@ history(uint64_t seed)
 		int64_t what = below(100);
 		int log = (int)below(SHELF_LOGS);
 		if (what < 40)
-			rk_assert(shelf_append(log, (uint32_t)below(2000)) == RK_OK || faulty);
+			append(log, (uint32_t)below(2000));
 		else if (what < 50)
 			st_dir_flush(shelf.dir);
 		else if (what < 92)
@@ -133,6 +144,7 @@ history(uint64_t seed)
 			die(below(3) == 0);
 	}
 	die(true);
+	direct_writes += shelf.w.direct_writes;
 	shelf_end();
 }
 
@@ -149,12 +161,13 @@ main(int argc, char **argv)
 	}
 	for (uint64_t seed = from; seed <= to; seed++) {
 		rk_event("seed", (int64_t)seed, 0);
-		history(seed);
+		history(seed, true);
 	}
 	if (argc == 1) {
-		history(21691); /* a write torn behind its secret made an old one look new, and the journal damaged */
-		history(59412); /* a segment that a truncation had removed came back, behind a hole in a compacted log */
+		history(21691, false); /* a write torn behind its secret made an old one look new, and the journal damaged */
+		history(59412, false); /* a segment that a truncation had removed came back, behind a hole in a compacted log */
 	}
-	printf("%" PRIu64 " power cuts, %" PRIu64 " records came back from the journal, none was lost\n", cuts, saved);
-	return saved == 0 && to - from > 10;
+	printf("%" PRIu64 " power cuts, %" PRIu64 " direct writes, %" PRIu64 " records came back from the journal, none was lost\n",
+	    cuts, direct_writes, saved);
+	return (saved == 0 || direct_writes == 0) && to - from > 10;
 }

@@ -1,6 +1,6 @@
 /* node_sim.c - a whole node, as it ships, in the simulator's world.
  *
- *	node_sim [--compact] [--seeds A-B] [--say] [--quiet]
+ *	node_sim [--compact] [--page-cache] [--seeds A-B] [--say] [--quiet]
  *
  * A client produces with acks=all while the node lives; the node dies of power cuts, kill -9, clean stops and
  * failing disks, and starts again. The promise that is checked at the start of every life: each record
@@ -23,7 +23,9 @@
 #include "protocol/gen/list_offsets.h"
 #include "protocol/gen/produce.h"
 #include "src/config/config.h"
+#include "src/core/buffers.h"
 #include "src/core/early.h"
+#include "tests/sim/world/direct.h"
 #include "src/node/node.h"
 
 enum { SECOND = 1000000, PARTITIONS = 3, IN_FLIGHT = 5, LIVES = 6, CHECK_SEEDS = 15, COMPACT_SEEDS = 3, KEYS = 300 };
@@ -640,6 +642,7 @@ die(struct rig *g, bool power)
 	else
 		sim_disk_evict(g->disk, (uint32_t)sim_below(&g->sim, 3) * 400000);
 	*sim_disk_faults(g->disk) = (struct sim_faults){ .torn = 500000 };
+	g->w.direct_trouble = 0;
 	g->doomed = false;
 	sim_mdisk_fail(g->mdisk, 0, RK_OK); /* the next life has a good disk */
 }
@@ -668,6 +671,7 @@ live(struct rig *g)
 	int64_t how = sim_below(&g->sim, 10);
 
 	f->sync_lies = g->lies ? 1000000 : 0;
+	g->w.direct_trouble = SIM_DIRECT_TROUBLE;
 	connect_client(g);
 	g->doomed = false;
 	g->producing = true;
@@ -722,19 +726,23 @@ format(struct rig *g)
 			fail(g, "the directory cannot be formatted");
 }
 
+static struct sim_buffers buffers;
+static bool page_cache_only;
+
 static void
 configure(struct rig *g)
 {
-	char dirs[256], journal[64];
+	char dirs[256], journal[64], pool[64];
 	const char *const pairs[] = { "process.roles=broker,controller", "node.id=1",
 		"controller.quorum.voters=1@127.0.0.1:9093", "controller.listener.names=CONTROLLER",
-		"listeners=PLAINTEXT://127.0.0.1:9092,CONTROLLER://127.0.0.1:9093", dirs, journal,
+		"listeners=PLAINTEXT://127.0.0.1:9092,CONTROLLER://127.0.0.1:9093", dirs, journal, pool,
 		"offsets.topic.replication.factor=1", "metadata.log.max.record.bytes.between.snapshots=3000",
 		"log.segment.bytes=1048576", "log.cleaner.backoff.ms=300" };
 	struct conf_notes notes = { .arena = &g->conf_arena };
 
 	snprintf(dirs, sizeof dirs, "log.dirs=%s%s%s", g->dir[0], g->dirs > 1 ? "," : "", g->dirs > 1 ? g->dir[1] : "");
 	snprintf(journal, sizeof journal, "rookery.journal.bytes=%d", (int)sim_below(&g->sim, 5) * 30000);
+	snprintf(pool, sizeof pool, "rookery.write.buffer.bytes=%" PRId64, buffers.pool_bytes);
 	rk_arena_init(&g->conf_arena, SIZE_MAX);
 	g->conf = conf_make(pairs, rk_countof(pairs) - !compact, &notes);
 	if (notes.errors > 0)
@@ -758,6 +766,9 @@ build(struct rig *g, uint64_t seed)
 	g->client = (struct sim_client){ .answer = c_answer, .closed = c_closed };
 	sim_world_init(&g->w, &g->sim, g->disk, g->mdisk, &sim_node_hooks);
 	g->w.real = g->root;
+	buffers = sim_buffers_of(seed);
+	core_tail_limits = &buffers.limits;
+	g->w.direct_block = page_cache_only ? 0 : buffers.block;
 	configure(g);
 	format(g);
 }
@@ -844,8 +855,9 @@ static int
 once_found(uint64_t seed, const char *flags)
 {
 	compact = strstr(flags, "--compact") != NULL;
+	page_cache_only = strstr(flags, "--page-cache") != NULL;
 	int bad = seeds(seed, seed, true);
-	compact = false;
+	compact = page_cache_only = false;
 	return bad;
 }
 
@@ -862,7 +874,7 @@ keeps_every_key(void)
 	return bad == 0 && holes > 0;
 }
 
-enum { LYING_SEED = 6 }; /* if its history changes, --lies --seeds 1-20 shows a new one */
+enum { LYING_SEED = 6 }; /* if its history changes, --lies --page-cache --seeds 1-20 shows a new one */
 
 /* The proof that the checks see: a disk whose syncs do nothing must be found out. */
 static bool
@@ -870,8 +882,10 @@ sees_a_lying_disk(void)
 {
 	char why[256] = "";
 	uint32_t acked, again, deletions;
-	bool found = run(LYING_SEED, true, why, &acked, &again, &deletions) == 0 && strstr(why, "is lost") != NULL;
 
+	page_cache_only = true;
+	bool found = run(LYING_SEED, true, why, &acked, &again, &deletions) == 0 && strstr(why, "is lost") != NULL;
+	page_cache_only = false;
 	printf("a disk that lies %s seed %d: %s\n", found ? "falls to" : "is not found by a lost record at", LYING_SEED, why);
 	return found;
 }
@@ -888,6 +902,8 @@ main(int argc, char **argv)
 		} else if (strcmp(argv[i], "--seeds") == 0 && i + 1 < argc) {
 			sim_seeds(argv[++i], &from, &to);
 			alone = false;
+		} else if (strcmp(argv[i], "--page-cache") == 0) {
+			page_cache_only = true;
 		} else if (strcmp(argv[i], "--quiet") == 0) {
 			quiet = true;
 		} else if (strcmp(argv[i], "--lies") == 0) {
@@ -895,7 +911,7 @@ main(int argc, char **argv)
 		} else if (strcmp(argv[i], "--compact") == 0) {
 			compact = true;
 		} else {
-			fprintf(stderr, "usage: node_sim [--compact] [--lies] [--seeds A-B] [--say] [--quiet]\n");
+			fprintf(stderr, "usage: node_sim [--compact] [--page-cache] [--lies] [--seeds A-B] [--say] [--quiet]\n");
 			return 2;
 		}
 	}

@@ -6,24 +6,12 @@
 #include "tests/sim/world/world.h"
 #include "base/mem.h"
 #include "base/say.h"
-
-struct sim_file {
-	struct rk_file file;
-	struct sim_inode *inode;
-	enum rk_open how;
-	uint32_t refs;
-};
+#include "tests/sim/world/direct.h"
 
 static struct sim_world *
 of(struct rk_env *e)
 {
 	return rk_of(e, struct sim_world, env);
-}
-
-static struct sim_file *
-file_of(struct rk_file *f)
-{
-	return rk_of(f, struct sim_file, file);
 }
 
 void
@@ -137,17 +125,18 @@ file_open(struct rk_env *e, const char *path, enum rk_open how, struct rk_file *
 static void
 file_hold(struct rk_file *file)
 {
-	file_of(file)->refs++;
+	sim_file_of(file)->refs++;
 }
 
 static void
 file_drop(struct rk_file *file)
 {
-	struct sim_file *f = file_of(file);
+	struct sim_file *f = sim_file_of(file);
 
 	rk_assert(f->refs > 0);
 	if (--f->refs > 0)
 		return;
+	rk_assert(file->tail == NULL);
 	sim_inode_drop(of(file->env)->disk, f->inode);
 	rk_mem_put(f);
 }
@@ -155,14 +144,14 @@ file_drop(struct rk_file *file)
 static enum rk_err
 file_size(struct rk_file *file, uint64_t *out)
 {
-	*out = sim_inode_size(file_of(file)->inode);
+	*out = sim_inode_size(sim_file_of(file)->inode);
 	return RK_OK;
 }
 
 static enum rk_err
 file_read(struct rk_file *file, uint64_t pos, void *to, uint32_t len)
 {
-	return sim_inode_read(of(file->env)->disk, file_of(file)->inode, pos, to, len);
+	return sim_inode_read(of(file->env)->disk, sim_file_of(file)->inode, pos, to, len);
 }
 
 enum rk_err
@@ -174,21 +163,21 @@ sim_world_read(struct rk_file *file, uint64_t pos, void *to, uint32_t len)
 static enum rk_err
 read_device(struct rk_file *file, uint64_t pos, void *to, uint32_t len)
 {
-	return sim_inode_read_device(of(file->env)->disk, file_of(file)->inode, pos, to, len);
+	return sim_inode_read_device(of(file->env)->disk, sim_file_of(file)->inode, pos, to, len);
 }
 
 static enum rk_err
 file_write(struct rk_file *file, uint64_t pos, const void *from, uint32_t len)
 {
-	rk_assert(file_of(file)->how != RK_OPEN_READ);
-	return sim_inode_write(of(file->env)->disk, file_of(file)->inode, pos, from, len);
+	rk_assert(sim_file_of(file)->how != RK_OPEN_READ && sim_file_of(file)->writing == NULL);
+	return sim_inode_write(of(file->env)->disk, sim_file_of(file)->inode, pos, from, len);
 }
 
 static enum rk_err
 file_resize(struct rk_file *file, uint64_t len)
 {
-	rk_assert(file_of(file)->how != RK_OPEN_READ);
-	return sim_inode_resize(of(file->env)->disk, file_of(file)->inode, len);
+	rk_assert(sim_file_of(file)->how != RK_OPEN_READ && sim_file_of(file)->writing == NULL);
+	return sim_inode_resize(of(file->env)->disk, sim_file_of(file)->inode, len);
 }
 
 struct sync {
@@ -226,7 +215,7 @@ sync_after(struct rk_file *file, enum rk_err err, rk_done *done, void *arg)
 	struct sync *s = rk_new(struct sync);
 
 	file_hold(file);
-	*s = (struct sync){ w, file_of(file), sim_sync_begin(w->disk, file_of(file)->inode), done, arg, err };
+	*s = (struct sync){ w, sim_file_of(file), sim_sync_begin(w->disk, sim_file_of(file)->inode), done, arg, err };
 	sim_at(w->sim, w->sim->now_us + 10 + sim_below(w->sim, w->disk_us), &w->life, synced, s);
 }
 
@@ -239,7 +228,7 @@ file_sync(struct rk_file *file, rk_done *done, void *arg)
 static void
 file_keep(struct rk_file *file, uint64_t pos, const void *from, uint32_t len, rk_done *done, void *arg)
 {
-	rk_assert(file_of(file)->how == RK_OPEN_BLOCKS && (pos | len | (uintptr_t)from) % RK_BLOCK == 0);
+	rk_assert(sim_file_of(file)->how == RK_OPEN_BLOCKS && (pos | len | (uintptr_t)from) % RK_BLOCK == 0);
 	sync_after(file, file_write(file, pos, from, len), done, arg);
 }
 
@@ -247,7 +236,7 @@ static enum rk_err
 file_sync_wait(struct rk_file *file)
 {
 	struct sim_disk *d = of(file->env)->disk;
-	struct sim_inode *i = file_of(file)->inode;
+	struct sim_inode *i = sim_file_of(file)->inode;
 
 	return sim_sync_end(d, i, sim_sync_begin(d, i));
 }
@@ -256,7 +245,7 @@ static enum rk_err
 file_rename(struct rk_file *file, const char *to)
 {
 	struct sim_disk *d = of(file->env)->disk;
-	const char *from = sim_inode_path(d, file_of(file)->inode);
+	const char *from = sim_inode_path(d, sim_file_of(file)->inode);
 	char path[PATH_MAX];
 
 	if (from == NULL)
@@ -463,7 +452,7 @@ static const struct rk_world functions = {
 	.conn_send = sim_net_send, .conn_resume = sim_net_resume, .conn_close = sim_net_close, .conn_peer = sim_net_peer,
 	.conn_open = sim_net_open, .file_warm = file_warm, .file_pin = file_pin, .file_unpin = file_unpin,
 	.job_read = file_read, .job_write = file_write, .file_keep = file_keep,
-	.job_read_device = read_device, .file_write_device = file_write,
+	.job_read_device = read_device, .file_write_device = file_write, .direct = &sim_direct_calls,
 };
 
 void
@@ -472,6 +461,7 @@ sim_world_init(struct sim_world *w, struct sim *s, struct sim_disk *d, struct si
 {
 	*w = (struct sim_world){ .env.world = &functions, .sim = s, .disk = d, .mdisk = m, .hooks = h,
 		.clock_ms = 100000, .wall_ms = 1790000000000, .disk_us = 3000, .work_us = 3000, .net_us = 1000,
+		.direct_trouble = SIM_DIRECT_TROUBLE,
 		.wake_us = INT64_MAX, .armed_us = INT64_MAX };
 }
 

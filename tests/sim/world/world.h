@@ -41,6 +41,9 @@ struct sim_world {
 	const char *real;               /* a real folder: made folders below it are made for real too (LMDB) */
 	char boot[16];                  /* the boot of this machine, by name */
 	bool no_folders;       /* none can be opened: who wants to sync one waits (rk_dir_sync) */
+	uint32_t direct_block;          /* alignment of direct writes (direct.h); 0: they are not supported */
+	uint32_t direct_trouble;        /* in a million: one is refused; one is too slow to wait for */
+	uint64_t direct_writes;         /* that have succeeded */
 	int64_t wake_us, armed_us;      /* what the node wants; the earliest event there is for it */
 	struct sim_link *links, *graves; /* open connections; those of the last life */
 	uint64_t link_number;
@@ -70,7 +73,19 @@ void sim_world_bury(struct sim_world *);
 /* A clean end: connections are gone, nothing calls the node any more; the disk keeps its cache. */
 void sim_world_end(struct sim_world *);
 
-/* --- for net.c */
+/* --- for net.c and direct.c */
+struct sim_file {
+	struct rk_file file;
+	struct sim_inode *inode;
+	enum rk_open how;
+	uint32_t refs;
+	struct sim_write *writing; /* the direct write in progress; NULL: none */
+};
+static inline struct sim_file *
+sim_file_of(struct rk_file *f)
+{
+	return rk_of(f, struct sim_file, file);
+}
 void sim_world_round(struct sim_world *); /* what the host does at the end of a round of events */
 /* The world is stopped: the event comes again when it goes on, and true says so. */
 bool sim_world_later(struct sim_world *, sim_fn *, void *arg);

@@ -1,0 +1,165 @@
+/* direct.c - see direct.h. It also asserts what the real kernel needs: aligned writes into reserved space, and buffers
+ * that do not change during a write. */
+#include "tests/sim/world/direct.h"
+#include "base/mem.h"
+#include "tests/sim/world/world.h"
+
+struct sim_write {
+	struct sim_world *world;
+	struct sim_file *file; /* NULL: nobody waits for it any more */
+	rk_done *done;
+	void *arg;
+	enum rk_err err;
+	bool slow;
+	uint64_t pos, hash;
+	uint32_t count, len, written;
+	struct rk_str span[RK_DIRECT_SPANS];
+};
+
+static struct sim_world *
+world_of(struct rk_file *f)
+{
+	return rk_of(f->env, struct sim_world, env);
+}
+
+static uint32_t
+begin(struct rk_file *f)
+{
+	return world_of(f)->direct_block;
+}
+
+static bool
+reserve(struct rk_file *f, uint64_t pos, uint64_t len)
+{
+	rk_assert(sim_file_of(f)->writing == NULL);
+	return sim_inode_reserve(world_of(f)->disk, sim_file_of(f)->inode, pos + len);
+}
+
+static uint64_t
+hash_of(const struct sim_write *w)
+{
+	uint64_t hash = 0;
+
+	for (uint32_t i = 0; i < w->count; i++)
+		hash = rk_hash(w->span[i].at, (size_t)w->span[i].len, hash);
+	return hash;
+}
+
+/* Continues the write up to len of its bytes. */
+static void
+write_to(struct sim_write *w, uint32_t len)
+{
+	uint32_t at = 0;
+
+	for (uint32_t i = 0; i < w->count; at += (uint32_t)w->span[i++].len) {
+		uint32_t end = (uint32_t)rk_min(len, at + (uint32_t)w->span[i].len);
+		if (w->err != RK_OK || end <= w->written)
+			continue;
+		w->err = sim_inode_write(w->world->disk, w->file->inode, w->pos + w->written,
+		    w->span[i].at + (w->written - at), end - w->written);
+		w->written = end;
+	}
+}
+
+static enum rk_err
+complete(struct sim_write *w)
+{
+	rk_assert(hash_of(w) == w->hash);
+	write_to(w, w->len);
+	w->world->direct_writes += w->err == RK_OK;
+	w->file->writing = NULL;
+	w->file = NULL;
+	return w->err;
+}
+
+static void
+on_due(void *arg, bool lost)
+{
+	struct sim_write *w = arg;
+
+	if (!lost && w->file != NULL) {
+		if (sim_world_later(w->world, on_due, w))
+			return;
+		enum rk_err err = complete(w);
+		w->done(w->arg, err);
+		sim_world_round(w->world);
+	}
+	if (w->file != NULL)
+		w->file->writing = NULL;
+	rk_mem_put(w);
+}
+
+static void
+submit(struct rk_file *f, uint64_t pos, const struct rk_str *span, uint32_t count, rk_done *done, void *arg)
+{
+	struct sim_world *world = world_of(f);
+	struct sim *sim = world->sim;
+	struct sim_write *w = rk_new(struct sim_write);
+
+	*w = (struct sim_write){ .world = world, .file = sim_file_of(f), .done = done, .arg = arg, .pos = pos, .count = count };
+	rk_assert(w->file->writing == NULL && !world->over && pos % world->direct_block == 0);
+	for (uint32_t i = 0; i < count; i++) {
+		rk_assert(((uintptr_t)span[i].at | (uint32_t)span[i].len) % world->direct_block == 0);
+		w->span[i] = span[i];
+		w->len += (uint32_t)span[i].len;
+	}
+	rk_assert(pos == sim_inode_size(w->file->inode) && pos + w->len <= sim_inode_reserved(w->file->inode));
+	w->hash = hash_of(w);
+	w->slow = sim_chance(sim, world->direct_trouble);
+	w->file->writing = w;
+	write_to(w, (uint32_t)rk_min(w->len, rk_max(0, sim_below(sim, 3 * (int64_t)w->len) - w->len)));
+	if (w->err == RK_OK && sim_chance(sim, world->direct_trouble))
+		w->err = RK_NOT_FOUND;
+	sim_at(sim, sim->now_us + 10 + sim_below(sim, world->disk_us * (w->slow ? 20 : 1)), &world->life, on_due, w);
+}
+
+static enum rk_err
+wait_for_write(struct rk_file *f, bool patient)
+{
+	struct sim_write *w = sim_file_of(f)->writing;
+
+	if (w->slow && !patient)
+		return RK_REQUEST_TIMED_OUT;
+	if (w->written == 0 && w->err == RK_OK && sim_chance(w->world->sim, 500000))
+		w->err = RK_NOT_FOUND;
+	return complete(w);
+}
+
+/* A process that is killed releases nothing. */
+static void
+end(struct rk_file *f)
+{
+	struct sim_file *file = sim_file_of(f);
+
+	if (file->writing != NULL)
+		file->writing->file = NULL;
+	file->writing = NULL;
+	if (!world_of(f)->over)
+		(void)sim_inode_reserve(world_of(f)->disk, file->inode, 0);
+}
+
+const struct rk_direct sim_direct_calls = {
+	.begin = begin,
+	.reserve = reserve,
+	.submit = submit,
+	.wait = wait_for_write,
+	.end = end,
+};
+
+struct sim_buffers
+sim_buffers_of(uint64_t seed)
+{
+	struct sim dice = { .rng = rk_hash(&seed, sizeof seed, 0xb0ff) };
+	uint32_t block = 16U << 2 * sim_below(&dice, 4), size = block << sim_below(&dice, 3);
+	struct sim_buffers b = { .block = sim_below(&dice, 4) == 0 ? 0 : block, .limits.buffer = size };
+
+	b.pool_bytes = (int64_t)size << (2 + 2 * sim_below(&dice, 6));
+	b.limits.slab = size << sim_below(&dice, 3);
+	b.limits.batch = block << sim_below(&dice, 3);
+	b.limits.min_direct = block * (uint32_t)sim_below(&dice, 3);
+	b.limits.keep = (uint32_t)sim_below(&dice, 200 * (int64_t)size);
+	b.limits.reserve = 2048U << sim_below(&dice, 5);
+	b.limits.busy = (uint32_t)sim_below(&dice, 2) * 200;
+	b.limits.period_ms = 5 << 2 * sim_below(&dice, 4);
+	return b;
+}
