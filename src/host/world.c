@@ -11,6 +11,8 @@
 #include <sys/resource.h>
 #include <sys/syscall.h>
 #include "src/host/auth/gss.h"
+#include "src/host/disk/uring.h"
+#include "src/host/disk/writeback.h"
 #include "src/host/net/porter.h"
 
 enum { RESERVED_FDS = 64, HTTP_CONNS = 256, TRIM_EVERY = 64 * 1024 * 1024, PASSES = 4, SLICE_NS = 100000 };
@@ -311,7 +313,9 @@ host_stop_workers(struct host_world *w)
 		return;
 	w->ending = true;
 	event_del(&w->pool_io);
+	host_uring_close(w);
 	host_pool_stop(&w->pool);
+	host_writeback_close(w);
 }
 
 void

@@ -106,11 +106,28 @@ bool host_name_path(const struct host_name *, char to[PATH_MAX]);
 void host_name_move(struct rk_map *, const char *from, const char *to);
 void host_name_lose(struct rk_map *, const char *path);
 
+/* The latest run of appends whose writeback has not been started (writeback.c). */
+struct host_unsynced {
+	uint64_t from, to;
+	int64_t since_ms;
+	struct rk_list link; /* in its disk's queue, or in none */
+};
+
+/* The state of a file of RK_OPEN_BLOCKS (sync.c). */
+struct host_blocks {
+	uint64_t blank_from, blank_to; /* reserved by this handle, and never written */
+	int64_t fast_until_ms;         /* the disk has just completed a write quickly */
+	uint32_t zeroing;              /* writes in progress that append zeros */
+	bool in_place;                 /* O_DIRECT works, and overwrites allocate nothing: ext4 or XFS */
+};
+
 struct host_file {
 	struct rk_file file;
 	struct host_name *name;
 	struct host_tail *direct; /* while it has a tail (tail.c) */
 	struct rk_list lru; /* in files.warm while fd >= 0 */
+	struct host_unsynced unsynced;
+	struct host_blocks *blocks; /* NULL unless RK_OPEN_BLOCKS */
 	int64_t used_ms;
 	int fd;        /* -1: closed for now */
 	uint32_t refs;
@@ -346,6 +363,8 @@ struct host_world {
 	struct host_pool pool;
 	struct event pool_io;
 	struct host_pool *disk[HOST_DISKS]; /* beside it, by host_file.disk; NULL: not needed yet */
+	struct host_writeback *writeback[HOST_DISKS]; /* likewise */
+	struct host_uring *uring;           /* NULL: not needed yet */
 	struct rk_list syncing;             /* oldest first */
 	int64_t slow_ms;                    /* no slow one is said before */
 	struct host_files files;

@@ -6,7 +6,7 @@
 #include <sys/sysmacros.h>
 #include <sys/vfs.h>
 #include "src/config/config.h"
-#include "src/host/world.h"
+#include "src/host/disk/uring.h"
 
 enum rk_err
 host_dir_make(struct rk_env *e, const char *path)
@@ -165,6 +165,7 @@ host_path_lock(struct rk_env *e, const char *path)
 	}
 	*(int *)rk_mem_room((void **)&w->lock, w->locks, &w->lock_cap, sizeof *w->lock) = fd;
 	w->locks++;
+	host_uring_await_previous(w, path);
 	return RK_OK;
 }
 

@@ -7,7 +7,8 @@
 #include <sys/sendfile.h>
 #include <sys/stat.h>
 #include <sys/uio.h>
-#include "src/host/world.h"
+#include "src/host/disk/uring.h"
+#include "src/host/disk/writeback.h"
 
 enum rk_err
 host_fail(int error, const char *op, const char *path)
@@ -58,6 +59,7 @@ static void
 close_fd(struct host_file *f)
 {
 	rk_assert(f->fd >= 0 && f->pins == 0);
+	host_writeback_forget(f);
 	close(f->fd);
 	f->fd = -1;
 	rk_list_del(&f->lru);
@@ -146,7 +148,7 @@ open_fd(struct host_file *f, int flags)
 	if (error != 0)
 		return host_fail(error, "open", path);
 	if (f->how == RK_OPEN_BLOCKS) /* where the file system cannot, they go through the page cache */
-		(void)fcntl(f->fd, F_SETFL, O_DIRECT);
+		f->blocks->in_place = fcntl(f->fd, F_SETFL, O_DIRECT) == 0 && host_uring_accepts(f->fd);
 	w->files.open++;
 	warmest(f);
 	return RK_OK;
@@ -188,10 +190,13 @@ host_file_open(struct rk_env *e, const char *path, enum rk_open how, struct rk_f
 	f->how = (uint8_t)how;
 	f->disk = host_disk_of(w, path);
 	f->name = host_name_of(&w->files.names, path);
+	f->blocks = how == RK_OPEN_BLOCKS ? rk_new(struct host_blocks) : NULL;
 	rk_list_init(&f->lru);
+	rk_list_init(&f->unsynced.link);
 	enum rk_err err = open_fd(f, how == RK_OPEN_READ ? O_RDONLY : how == RK_OPEN_WRITE ? O_RDWR : O_RDWR | O_CREAT);
 	if (err != RK_OK) {
 		host_name_drop(&w->files.names, f->name);
+		rk_mem_put(f->blocks);
 		rk_mem_put(f);
 		*out = NULL;
 		return err;
@@ -223,6 +228,7 @@ host_file_drop(struct rk_file *file)
 		close_fd(f);
 	host_name_drop(&w->files.names, f->name);
 	w->files.all--;
+	rk_mem_put(f->blocks);
 	rk_mem_put(f);
 }
 
@@ -311,7 +317,10 @@ host_file_write(struct rk_file *file, uint64_t pos, const void *from, uint32_t l
 		return err;
 	if (error == 0)
 		error = host_fd_write(f->fd, pos, from, len);
-	return error == 0 ? RK_OK : host_file_fail(f, error, "write");
+	if (error != 0)
+		return host_file_fail(f, error, "write");
+	host_writeback_note(f, pos, len);
+	return RK_OK;
 }
 
 /* --- for jobs: nothing but the descriptor, which the pin keeps, is touched off the loop */
@@ -356,6 +365,8 @@ host_file_truncate(struct rk_file *file, uint64_t len)
 
 	if (err != RK_OK)
 		return err;
+	if (f->blocks != NULL)
+		f->blocks->blank_to = (uint64_t)rk_min(f->blocks->blank_to, len);
 	while (ftruncate(f->fd, (off_t)len) != 0)
 		if (errno != EINTR)
 			return host_file_fail(f, errno, "truncate");
@@ -369,6 +380,10 @@ host_file_reserve(struct rk_file *file, uint64_t len)
 	enum rk_err err = writable(f, "reserve");
 	int error = host_file_fault(f, HOST_FAULT_WRITE);
 
+	if (err == RK_OK && f->blocks != NULL) {
+		err = host_file_size(file, &f->blocks->blank_from);
+		f->blocks->blank_to = err == RK_OK ? len : 0;
+	}
 	if (err != RK_OK)
 		return err;
 	while (error == 0 && len > 0 && fallocate(f->fd, 0, 0, (off_t)len) != 0)

@@ -4,10 +4,20 @@
  * A file whose sync failed is broken for good: the kernel marks the pages clean after the failure, so a
  * second fdatasync would say all is well when it is not. */
 #include <stdatomic.h>
+#include <sys/uio.h>
 #include "src/config/config.h"
 #include "src/host/disk/sync.h"
+#include "src/host/disk/uring.h"
+#include "src/host/disk/writeback.h"
 
 enum { SLOW_MS = 5000, LONGEST_PAUSE_MS = 300000 };
+enum {
+	SUBMIT_MAX = 128 << 10, /* a longer write is not worth the core thread's time for pinning its pages */
+	FAST_MS = 5,            /* a disk that completes a write within this time */
+	TRUST_MS = 100,         /* is assumed to have room in its request queue for this long */
+	ZERO_AHEAD = 256 << 10,
+	ZEROS_LANE = 0x7a65726f,
+};
 
 static struct host_world *
 world_of(struct host_file *f)
@@ -28,8 +38,8 @@ host_disk_of(const struct host_world *w, const char *path)
 	return 0;
 }
 
-static struct host_pool *
-workers(struct host_file *f)
+struct host_pool *
+host_disk_workers(struct host_file *f)
 {
 	struct host_world *w = world_of(f);
 
@@ -40,7 +50,7 @@ workers(struct host_file *f)
 
 enum stage { QUEUED, RUNNING, FINISHED };
 
-/* One sync on its way through a worker. */
+/* One sync or durable write on its way through a worker or io_uring. */
 struct sync {
 	struct host_task task;
 	struct rk_list in; /* in world.syncing */
@@ -56,6 +66,8 @@ struct sync {
 	const void *from; /* of file_keep; else NULL */
 	uint64_t pos;
 	uint32_t len;
+	uint32_t zeros; /* written after it */
+	struct host_uring_write submitted;
 };
 
 /* What is only read may be a folder: fdatasync owes nobody its names, and some file systems cannot sync one. */
@@ -67,6 +79,22 @@ sync_fd(int fd, bool only_read)
 		n = only_read ? fsync(fd) : fdatasync(fd);
 	while (n != 0 && errno == EINTR);
 	return n == 0 || (only_read && errno == EINVAL) ? 0 : errno;
+}
+
+static int
+write_blocks(const struct sync *s)
+{
+	static _Alignas(RK_BLOCK) char zeros[ZERO_AHEAD];
+	struct iovec both[] = { { (void *)(uintptr_t)s->from, s->len }, { zeros, s->zeros } };
+
+	if (s->zeros > 0) {
+		ssize_t n = pwritev(s->fd, both, 2, (off_t)s->pos);
+		if (n >= (ssize_t)s->len)
+			return 0;
+		if (n < 0 && errno != EINTR)
+			return errno;
+	}
+	return host_fd_write(s->fd, s->pos, s->from, s->len);
 }
 
 static void
@@ -85,8 +113,7 @@ run_sync(void *arg)
 	s->error = host_fault_wait(s->error);
 	atomic_store(&s->stage, RUNNING);
 	if (s->fd >= 0 && s->error == 0)
-		s->error = s->from != NULL ? host_fd_write(s->fd, s->pos, s->from, s->len)
-		    : sync_fd(s->fd, s->file->how == RK_OPEN_READ);
+		s->error = s->from != NULL ? write_blocks(s) : sync_fd(s->fd, s->file->how == RK_OPEN_READ);
 	s->running_ms = 0;
 	atomic_store(&s->stage, FINISHED);
 }
@@ -148,6 +175,11 @@ synced(void *arg, enum rk_err err)
 	} else {
 		err = s->task.err;
 	}
+	if (s->from != NULL) {
+		int64_t now_ms = world_of(f)->now_ms;
+		f->blocks->fast_until_ms = err == RK_OK && now_ms - s->since_ms <= FAST_MS ? now_ms + TRUST_MS : 0;
+		f->blocks->zeroing -= s->zeros > 0;
+	}
 	if (s->reported)
 		report_end(s, err);
 	world_of(f)->called = true;
@@ -176,6 +208,7 @@ new_sync(struct rk_file *file, rk_done *done, void *arg)
 	if (err == RK_OK) {
 		host_file_pin(f);
 		f->dirty = false; /* what is written from now on is the next sync's */
+		host_writeback_forget(f);
 	}
 	return s;
 }
@@ -183,7 +216,53 @@ new_sync(struct rk_file *file, rk_done *done, void *arg)
 void
 host_file_sync(struct rk_file *file, rk_done *done, void *arg)
 {
-	host_pool_give(workers(host_file_of(file)), &new_sync(file, done, arg)->task);
+	host_pool_give(host_disk_workers(host_file_of(file)), &new_sync(file, done, arg)->task);
+}
+
+/* The first write to a reserved block also changes the file's metadata, which takes a second trip to the disk. A write
+ * that enters the blank part therefore fills the following blocks with zeros, and the next writes are overwrites. */
+static uint32_t
+zeros_after(struct host_blocks *b, uint64_t end)
+{
+	if (!b->in_place || end <= b->blank_from)
+		return 0;
+	uint64_t to = (uint64_t)rk_min((end + ZERO_AHEAD - 1) / ZERO_AHEAD * ZERO_AHEAD, b->blank_to / RK_BLOCK * RK_BLOCK);
+	b->blank_from = (uint64_t)rk_max(to, end);
+	return (uint32_t)(b->blank_from - end);
+}
+
+static void
+submitted_done(struct host_uring_write *op, int error)
+{
+	struct sync *s = rk_of(op, struct sync, submitted);
+
+	s->running_ms = 0;
+	if (error == EAGAIN) {
+		host_pool_give(host_disk_workers(s->file), &s->task);
+		return;
+	}
+	s->error = error;
+	synced(s, RK_OK);
+}
+
+/* Submission waits if the device's request queue is full, even with RWF_NOWAIT. The core thread therefore submits only
+ * to a disk that has just been fast, and leaves a slow, hung or long unused disk to the workers. That also keeps the
+ * rare wait short in which the device finishes during submission and the kernel flushes its cache at once. */
+static bool
+submit(struct sync *s)
+{
+	struct host_world *w = world_of(s->file);
+	const struct host_blocks *b = s->file->blocks;
+
+	if (s->fd < 0 || s->error != 0 || s->len == 0 || s->len > SUBMIT_MAX || !b->in_place || b->zeroing > 0
+	    || w->now_ms >= b->fast_until_ms)
+		return false;
+	s->submitted = (struct host_uring_write){ .fd = s->fd, .pos = s->pos, .from = s->from, .len = s->len,
+		.done = submitted_done };
+	if (!host_uring_submit(w, &s->submitted))
+		return false;
+	s->running_ms = w->now_ms;
+	return true;
 }
 
 void
@@ -195,7 +274,12 @@ host_file_keep(struct rk_file *file, uint64_t pos, const void *from, uint32_t le
 	s->from = from;
 	s->pos = pos;
 	s->len = len;
-	host_pool_give(workers(s->file), &s->task);
+	s->zeros = zeros_after(s->file->blocks, pos + len);
+	s->file->blocks->zeroing += s->zeros > 0;
+	if (s->file->blocks->zeroing > 0) /* zeros must not overwrite a later write */
+		s->task.lane = ZEROS_LANE;
+	if (!submit(s))
+		host_pool_give(host_disk_workers(s->file), &s->task);
 }
 
 static void
@@ -222,7 +306,7 @@ host_file_job(struct host_file *f, rk_job *job, rk_done *done, void *arg)
 	rk_list_init(&s->task.link);
 	rk_list_add(&world_of(f)->syncing, &s->in);
 	f->refs++;
-	host_pool_give(workers(f), &s->task);
+	host_pool_give(host_disk_workers(f), &s->task);
 }
 
 enum rk_err

@@ -8,4 +8,6 @@
 int64_t host_syncs_oldest_ms(const struct host_world *, char *path, size_t size);
 /* Runs job on a worker of the file's disk, where it is watched like a sync. done is called even while the node stops. */
 void host_file_job(struct host_file *, rk_job *job, rk_done *done, void *arg);
+/* Returns the workers of the disk that the file is on. */
+struct host_pool *host_disk_workers(struct host_file *);
 #endif
