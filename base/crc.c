@@ -1,4 +1,5 @@
 /* crc.c - CRC-32C: three instructions at once where the processor has them (x86-64, ARM64), a table elsewhere.
+ * Long inputs are folded by carry-less multiplication on x86-64 processors with VPCLMULQDQ.
  *
  * All tables are filled before main, so threads only ever read them. */
 #include "base/crc.h"
@@ -6,6 +7,13 @@
 
 static uint32_t table[256];
 static bool in_hardware;
+
+/* Multiplies by x modulo the CRC's polynomial. The highest bit is the coefficient of x^0. */
+static uint32_t
+times_x(uint32_t v)
+{
+	return v >> 1 ^ (v & 1 ? 0x82f63b78u : 0);
+}
 
 uint32_t
 rk_crc32c_by_table(uint32_t crc, const void *bytes, size_t len)
@@ -20,6 +28,8 @@ rk_crc32c_by_table(uint32_t crc, const void *bytes, size_t len)
 
 /* Each processor's instructions, and the type in which they keep a sum without converting it. */
 #if defined(__x86_64__)
+#include <immintrin.h>
+#define FOLDING __attribute__((target("sse4.2,avx2,vpclmulqdq")))
 #define HARDWARE __attribute__((target("sse4.2")))
 #define HAS_HARDWARE() (__builtin_cpu_init(), __builtin_cpu_supports("sse4.2"))
 #define ADD_1 __builtin_ia32_crc32qi
@@ -42,9 +52,10 @@ typedef uint32_t sum;
 
 #if defined(HARDWARE)
 /* The instruction takes up to three cycles but a new one may start each cycle: three stripes run
- * side by side and are joined by shifting the first two over the zeros behind them. The shift by a
- * fixed length is linear, so it is four table look-ups. */
-enum { STRIPE = 4096 };
+ * side by side and are joined by shifting each over the zeros behind it. The shift by a fixed length
+ * is linear, so it is four table look-ups. Every stripe starts from zero, so that the next round need not wait
+ * for the join. */
+enum { STRIPE = 256 };
 static uint32_t over[4][256]; /* a crc moved over STRIPE zero bytes, byte by byte */
 
 HARDWARE static uint32_t
@@ -86,7 +97,8 @@ HARDWARE static uint32_t
 by_three(uint32_t c, const uint8_t *p, size_t n)
 {
 	for (; n >= 3 * STRIPE; n -= 3 * STRIPE, p += 3 * STRIPE) {
-		sum a = c, b = 0, d = 0;
+		sum a = 0, b = 0, d = 0;
+#pragma GCC unroll 4
 		for (uint32_t i = 0; i < STRIPE; i += 8) {
 			uint64_t x, y, z;
 			memcpy(&x, p + i, 8);
@@ -96,9 +108,51 @@ by_three(uint32_t c, const uint8_t *p, size_t n)
 			b = ADD_8(b, y);
 			d = ADD_8(d, z);
 		}
-		c = shift(shift((uint32_t)a) ^ (uint32_t)b) ^ (uint32_t)d;
+		c = shift(shift(shift(c) ^ (uint32_t)a) ^ (uint32_t)b) ^ (uint32_t)d;
 	}
 	return one(c, p, n);
+}
+#endif
+
+#if defined(FOLDING)
+/* A 16-byte lane keeps its effect on the CRC if it is multiplied by a power of x and added to the lane FOLD_BYTES
+ * later. That reduces the input to its last block, and reads memory in order, which suits the hardware prefetcher. */
+enum { FOLD_VECTORS = 4, FOLD_BYTES = FOLD_VECTORS * 32, FOLD_MIN_BYTES = 2048 };
+static bool can_fold;
+static uint32_t fold_low, fold_high; /* the factors for the two halves of a lane */
+
+static uint32_t
+power_of_x(uint32_t exponent)
+{
+	uint32_t v = 1u << 31;
+
+	while (exponent-- > 0)
+		v = times_x(v);
+	return v;
+}
+
+FOLDING static uint32_t
+by_folding(uint32_t c, const uint8_t *p, size_t n)
+{
+	const __m256i factors = _mm256_set_epi64x(fold_high, fold_low, fold_high, fold_low);
+	__m256i block[FOLD_VECTORS];
+	uint8_t last[FOLD_BYTES];
+
+#pragma GCC unroll 4
+	for (int i = 0; i < FOLD_VECTORS; i++)
+		block[i] = _mm256_loadu_si256((const void *)(p + 32 * i));
+	block[0] ^= _mm256_set_epi64x(0, 0, 0, c);
+	for (p += FOLD_BYTES, n -= FOLD_BYTES; n >= FOLD_BYTES; p += FOLD_BYTES, n -= FOLD_BYTES) {
+#pragma GCC unroll 4
+		for (int i = 0; i < FOLD_VECTORS; i++)
+			block[i] = _mm256_clmulepi64_epi128(block[i], factors, 0x00)
+			    ^ _mm256_clmulepi64_epi128(block[i], factors, 0x11)
+			    ^ _mm256_loadu_si256((const void *)(p + 32 * i));
+	}
+#pragma GCC unroll 4
+	for (int i = 0; i < FOLD_VECTORS; i++)
+		_mm256_storeu_si256((void *)(last + 32 * i), block[i]);
+	return one(one(0, last, FOLD_BYTES), p, n);
 }
 #endif
 
@@ -108,13 +162,19 @@ prepare(void)
 	for (uint32_t i = 0; i < 256; i++) {
 		uint32_t v = i;
 		for (int k = 0; k < 8; k++)
-			v = v >> 1 ^ (v & 1 ? 0x82f63b78u : 0);
+			v = times_x(v);
 		table[i] = v;
 	}
 #if defined(HARDWARE)
 	in_hardware = HAS_HARDWARE();
 	if (in_hardware)
 		fill_shifts();
+#endif
+#if defined(FOLDING)
+	can_fold = in_hardware && __builtin_cpu_supports("avx2") && __builtin_cpu_supports("vpclmulqdq");
+	/* The product of a 64-bit half and a 32-bit factor lands 33 bits higher in its lane. */
+	fold_low = power_of_x(8 * FOLD_BYTES + 64 - 33);
+	fold_high = power_of_x(8 * FOLD_BYTES - 33);
 #endif
 }
 
@@ -127,6 +187,10 @@ rk_crc32c_in_hardware(void)
 uint32_t
 rk_crc32c(uint32_t crc, const void *p, size_t len)
 {
+#if defined(FOLDING)
+	if (len >= FOLD_MIN_BYTES && can_fold)
+		return ~by_folding(~crc, p, len);
+#endif
 #if defined(HARDWARE)
 	if (in_hardware)
 		return ~by_three(~crc, p, len);

@@ -4,7 +4,7 @@
 #include "base/str.h"
 #include "tests/claim.h"
 
-enum { ROUND = 3 * 4096 }; /* of three interleaved stripes */
+enum { ROUND = 3 * 4096 }; /* a multiple of three stripes, and of the block that is folded */
 
 START_TEST(the_table_gives_the_check_value)
 {
@@ -42,11 +42,27 @@ START_TEST(both_agree_at_every_alignment_and_around_every_round)
 }
 END_TEST
 
+/* Covers the short stripes, the switch to folding, and every remainder of both. */
+START_TEST(both_agree_at_every_short_length)
+{
+	static uint8_t bytes[4096 + 32];
+	uint32_t crc = 1;
+
+	for (uint32_t i = 0; i < sizeof bytes; i++)
+		bytes[i] = (uint8_t)rk_hash(&i, sizeof i, 2);
+	for (size_t len = 0; len <= 4096; len++) {
+		uint32_t want = rk_crc32c_by_table(crc, bytes + len % 31, len);
+		ck_assert_uint_eq(rk_crc32c(crc, bytes + len % 31, len), want);
+		crc = want;
+	}
+}
+END_TEST
+
 int
 main(void)
 {
 	const TTest *all[] = { the_table_gives_the_check_value, instructions_are_used_where_the_processor_has_them,
-		both_agree_at_every_alignment_and_around_every_round };
+		both_agree_at_every_alignment_and_around_every_round, both_agree_at_every_short_length };
 
 	return claims("crc", all, rk_countof(all), NULL, NULL);
 }
