@@ -25,7 +25,7 @@ flush(struct writer *w)
 	w->used = 0;
 }
 
-static uint8_t *
+static inline uint8_t *
 room(struct writer *w, uint32_t n)
 {
 	if (w->used + n > STAGE)
@@ -34,13 +34,17 @@ room(struct writer *w, uint32_t n)
 	return w->stage + w->used - n;
 }
 
-static void
+static inline void
 uvarint(struct writer *w, uint32_t v)
 {
-	uint8_t b[5];
-	uint32_t n = kp_put_uvarint(b, v);
+	enum { LONGEST = 5 };
 
-	memcpy(room(w, n), b, n);
+	if (v < 0x80) {
+		*room(w, 1) = (uint8_t)v;
+		return;
+	}
+	uint32_t n = kp_put_uvarint(room(w, LONGEST), v);
+	w->used -= LONGEST - n;
 }
 
 static void
@@ -164,6 +168,66 @@ write_pointer(struct writer *w, const struct kp_field *f, const char *at, unsign
 		write_struct(w, f->sub, at, depth + 1);
 }
 
+/* --- arrays of flat entries
+ *
+ * Many long arrays have entries of nothing but integers. Their layout in this version is looked up once for the array,
+ * and not once for each entry. */
+
+enum { FLAT_FIELDS_MAX = 8, FLAT_ENTRIES_MIN = 4 };
+
+struct flat {
+	struct {
+		uint16_t at, bytes;
+	} field[FLAT_FIELDS_MAX];
+	uint32_t count, bytes;
+};
+
+/* False: in this version an entry has a field that is tagged or no integer, or too many fields. */
+static bool
+find_flat(const struct kp_desc *d, int16_t version, struct flat *flat)
+{
+	static const uint8_t width[KP_T_STRUCT + 1] = { [KP_T_INT16] = 2, [KP_T_INT32] = 4, [KP_T_INT64] = 8 };
+
+	flat->count = flat->bytes = 0;
+	for (const struct kp_field *f = d->field; f < d->field + d->count; f++) {
+		if (!in(version, f->from, f->to))
+			continue;
+		if (f->tag >= 0 || f->shape != KP_ONE || width[f->type] == 0 || flat->count == FLAT_FIELDS_MAX)
+			return false;
+		flat->field[flat->count].at = f->at;
+		flat->field[flat->count++].bytes = width[f->type];
+		flat->bytes += width[f->type];
+	}
+	return true;
+}
+
+/* False: the entries are not flat, and nothing was written. */
+static bool
+write_flat(struct writer *w, const struct kp_desc *d, const struct kp_any *a)
+{
+	struct flat flat;
+
+	if (!find_flat(d, w->version, &flat))
+		return false;
+	for (const char *entry = a->at, *end = entry + (size_t)a->len * d->size; entry < end; entry += d->size) {
+		uint8_t *to = room(w, flat.bytes + w->flex);
+		for (uint32_t i = 0; i < flat.count; i++) {
+			const void *v = entry + flat.field[i].at;
+			uint32_t bytes = flat.field[i].bytes;
+			if (bytes == 2)
+				rk_put16(to, *(const uint16_t *)v);
+			else if (bytes == 4)
+				rk_put32(to, *(const uint32_t *)v);
+			else
+				rk_put64(to, *(const uint64_t *)v);
+			to += bytes;
+		}
+		if (w->flex)
+			*to = 0; /* no tagged fields */
+	}
+	return true;
+}
+
 static void
 write_field(struct writer *w, const struct kp_field *f, const char *v, unsigned depth)
 {
@@ -173,6 +237,8 @@ write_field(struct writer *w, const struct kp_field *f, const char *v, unsigned 
 		const struct kp_any *a = (const void *)v;
 		uint32_t each = kp_type_size(f);
 		length(w, f, a->len, 4);
+		if (f->type == KP_T_STRUCT && a->len >= FLAT_ENTRIES_MIN && write_flat(w, f->sub, a))
+			return;
 		for (int32_t i = 0; i < a->len; i++)
 			if (f->type == KP_T_STRUCT)
 				write_struct(w, f->sub, (char *)a->at + (size_t)i * each, depth + 1);
@@ -229,8 +295,11 @@ same_struct(const struct kp_desc *d, const char *at)
 static void
 write_tag(struct writer *w, const struct kp_field *f, const char *v, unsigned depth)
 {
-	struct writer dry = { .version = w->version, .flex = w->flex, .cuts = w->cuts };
+	struct writer dry; /* the stage is not worth clearing */
 
+	memcpy(&dry, w, offsetof(struct writer, stage));
+	dry.out = NULL;
+	dry.bytes = dry.used = 0;
 	write_field(&dry, f, v, depth);
 	flush(&dry);
 	rk_assert(dry.bytes <= INT32_MAX);

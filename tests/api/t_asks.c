@@ -447,6 +447,28 @@ START_TEST(a_client_that_means_another_node_is_told_so)
 }
 END_TEST
 
+START_TEST(api_versions_lists_every_finalized_feature_in_order)
+{
+	struct kp_api_versions_req q = {.client_software_name = rk_lit("a"), .client_software_version = rk_lit("1"),
+	    .cluster_id = RK_STR_NULL, .node_id = -1};
+	struct kp_api_versions_res a;
+	struct rk_str name = RK_STR_NULL;
+	int16_t level;
+	int32_t n = 0;
+
+	ask(4);
+	kp_defaults(&kp_api_versions_res_d, &a);
+	ck_assert_int_eq(api_api_versions(&call, &q, &a), API_NOW);
+	for (; meta_feature_next(&call.view, name, &call.arena, &name, &level); n++) {
+		ck_assert_int_lt(n, a.finalized_features.len);
+		ck_assert(rk_str_eq(a.finalized_features.at[n].name, name));
+		ck_assert_int_eq(a.finalized_features.at[n].max_version_level, level);
+	}
+	ck_assert_int_gt(n, 1);
+	ck_assert_int_eq(a.finalized_features.len, n);
+}
+END_TEST
+
 START_TEST(a_group_that_stays_is_told_without_words)
 {
 	struct rk_str name = RK_STR_NULL;
@@ -476,7 +498,8 @@ main(void)
 	    a_directory_lists_partitions_without_a_folder_too, producer_ids_come_from_the_node,
 	    rows_stand_in_the_order_of_their_keys,
 	    before_version_2_each_offset_carries_its_groups_error,
-	    a_client_that_means_another_node_is_told_so, a_group_that_stays_is_told_without_words};
+	    a_client_that_means_another_node_is_told_so, a_group_that_stays_is_told_without_words,
+	    api_versions_lists_every_finalized_feature_in_order};
 
 	return broker_claims("api_asks", all, rk_countof(all), begin, end);
 }

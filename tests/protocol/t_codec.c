@@ -86,6 +86,24 @@ START_TEST(every_message_of_every_version_survives_the_wire)
 }
 END_TEST
 
+/* Arrays of at least four entries that hold only integers have their own path in the writer. */
+START_TEST(long_arrays_survive_the_wire)
+{
+	const struct kp_desc *d = kp_messages[_i];
+
+	for (int16_t v = d->min; v <= d->max; v++)
+		for (uint64_t seed = 0; seed < 4; seed++) {
+			struct fill f = { .seed = seed * 31 + (uint64_t)v, .arena = &arena, .version = v, .wide = 7 };
+			void *msg = rk_arena_get(&arena, 1, d->size), *back = rk_arena_get(&arena, 1, d->size);
+			fill_message(&f, d, msg);
+			struct rk_str b = bytes_of(d, v, msg);
+			ck_assert_int_eq(kp_read(d, v, b.at, (size_t)b.len, &arena, back, NULL), RK_OK);
+			ck_assert_msg(rk_str_eq(text_of(d, v, msg), text_of(d, v, back)), "%s v%d", d->name, v);
+			rk_arena_reset(&arena);
+		}
+}
+END_TEST
+
 START_TEST(every_truncation_of_every_message_is_refused)
 {
 	const struct kp_desc *d = kp_messages[_i];
@@ -402,6 +420,7 @@ main(void)
 
 	tcase_add_checked_fixture(t, start, stop);
 	tcase_add_loop_test(t, every_message_of_every_version_survives_the_wire, 0, n);
+	tcase_add_loop_test(t, long_arrays_survive_the_wire, 0, n);
 	tcase_add_loop_test(t, every_truncation_of_every_message_is_refused, 0, n);
 	tcase_add_loop_test(t, defaults_read_back_as_defaults, 0, n);
 	tcase_add_loop_test(t, no_struct_is_without_bytes, 0, n);

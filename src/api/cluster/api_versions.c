@@ -3,6 +3,7 @@
 #include "protocol/gen/keys.h"
 #include "src/api/handlers.h"
 #include "src/api/cluster/telemetry.h"
+#include "src/meta/feature_list.h"
 
 /* Names and versions of client software: letters and digits at both ends, . and - between. */
 static bool
@@ -52,26 +53,36 @@ add_supported(struct api_call *c, struct kp_api_versions_res *res)
 	}
 }
 
+struct finalized {
+	struct rk_arena *arena;
+	struct kp_api_versions_res *res;
+};
+
+static bool
+add_feature(void *arg, struct rk_str name, int16_t level)
+{
+	const struct finalized *to = arg;
+	struct kp_api_versions_res *res = to->res;
+
+	if (level == 0)
+		return true;
+	int32_t n = res->finalized_features.len++;
+	res->finalized_features.at[n].name = rk_arena_str(to->arena, name);
+	res->finalized_features.at[n].min_version_level = level;
+	res->finalized_features.at[n].max_version_level = level;
+	return res->finalized_features.len < (int32_t)meta_supported_count + 8;
+}
+
 static void
 add_finalized(struct api_call *c, struct kp_api_versions_res *res)
 {
-	struct rk_str name = RK_STR_NULL;
-	int16_t level;
 	int32_t epoch;
 
 	res->finalized_features_epoch = meta_applied(&c->view, &epoch) - 1;
 	res->finalized_features.at =
 	    rk_arena_get(&c->arena, meta_supported_count + 9, sizeof *res->finalized_features.at);
-	while (res->finalized_features.at != NULL
-	       && res->finalized_features.len < (int32_t)meta_supported_count + 8
-	       && meta_feature_next(&c->view, name, &c->arena, &name, &level)) {
-		if (level == 0)
-			continue;
-		int32_t n = res->finalized_features.len++;
-		res->finalized_features.at[n].name = name;
-		res->finalized_features.at[n].min_version_level = level;
-		res->finalized_features.at[n].max_version_level = level;
-	}
+	if (res->finalized_features.at != NULL)
+		meta_features_each(&c->view, add_feature, &(struct finalized){ &c->arena, res });
 	/* The quorum's own feature is not in the metadata. */
 	if (c->shared->kraft_version > 0 && res->finalized_features.at != NULL) {
 		int32_t n = res->finalized_features.len++;

@@ -37,10 +37,11 @@ static enum host_step
 send_pieces(struct host_conn *c, struct iovec *v, int count, bool more, uint32_t *taken)
 {
 	struct msghdr m = { .msg_iov = v, .msg_iovlen = (size_t)count };
+	int flags = MSG_DONTWAIT | MSG_NOSIGNAL | (more ? MSG_MORE : 0);
 	ssize_t n;
 
-	do
-		n = sendmsg(c->fd, &m, MSG_DONTWAIT | MSG_NOSIGNAL | (more ? MSG_MORE : 0));
+	do /* send spares the kernel from copying in the header and the vector */
+		n = count == 1 ? send(c->fd, v->iov_base, v->iov_len, flags) : sendmsg(c->fd, &m, flags);
 	while (n < 0 && errno == EINTR);
 	if (n < 0)
 		return failed(c, HOST_WAITS_WRITE);
