@@ -27,6 +27,7 @@ host_turn_begin(struct host_world *w)
 	if (t->since_us > 0)
 		return;
 	t->since_us = now_us();
+	t->heavy_bytes = 0;
 	t->frames = w->frames;
 	t->bytes = w->bytes_in + w->bytes_out;
 }
@@ -35,7 +36,7 @@ bool
 host_turn_over(const struct host_world *w)
 {
 	rk_assert(w->turns.since_us > 0);
-	return now_us() - w->turns.since_us >= HOST_TURN_US;
+	return w->turns.heavy_bytes >= HOST_TURN || now_us() - w->turns.since_us >= HOST_TURN_US;
 }
 
 /* The slow-request log can miss a request that starts and ends in this turn, because the node's clock is cached. */

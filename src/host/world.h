@@ -21,7 +21,7 @@ enum {
 	HOST_SMALL = 32 * 1024,    /* file pieces up to this are gathered, longer ones go by sendfile */
 	HOST_CHUNK = 1024 * 1024,  /* at most this much of a file piece is looked for, or read ahead, at a time */
 	HOST_TURN = 256 * 1024,    /* one connection's share of one pass, in: a fraction of a millisecond */
-	HOST_GIVE = 64 * 1024,     /* and out: some 40 us, for which a quiet client's request waits */
+	HOST_GIVE = 64 * 1024,     /* and out, at least: long responses may get more (net/slice.h) */
 	HOST_TURN_US = 200,        /* a turn that has taken so long looks at the sockets again */
 	HOST_ANSWER_MAX = 1 << 30,  /* of a frame on a connection we made: a fetch may be long */
 	HOST_IOV = 64,
@@ -334,11 +334,13 @@ struct host_turns {
 	int64_t since_us;       /* of the turn under way; 0: the loop waits */
 	uint64_t frames, bytes; /* what the world had counted then */
 	uint64_t count[HOST_TURN_BOUNDS + 1], sum_us;
+	uint64_t heavy_bytes;   /* sent to heavy connections in this turn */
+	int64_t shared_us;      /* until then, long responses share this loop with short ones (net/slice.h) */
 	int64_t idle_us;        /* between turns, when the metrics last told it */
 	struct rk_rate busy;
 };
 void host_turn_begin(struct host_world *); /* as often as one likes */
-bool host_turn_over(const struct host_world *); /* it has taken HOST_TURN_US */
+bool host_turn_over(const struct host_world *); /* it has taken HOST_TURN_US, or HOST_TURN heavy bytes */
 void host_turn_end(struct host_world *);
 
 struct host_crew { /* crew.c */

@@ -3,6 +3,7 @@
  * It greets before the node hears of the connection, wants to write before it reads and to read before it writes, and
  * changes every byte. What is above it must not notice. */
 #include <sys/uio.h>
+#include "src/host/net/slice.h"
 #include "tests/host/host_help.h"
 
 enum { ODD = 0x55, JUNK = 3 << 20, BLOCK = (1 << 20) - 7 };
@@ -201,11 +202,14 @@ END_TEST
 /* --- plain sockets, watched: how much goes through at a time */
 
 static uint32_t most_in, most_out;
+static bool shared; /* as if short responses never stopped */
 
 static enum host_step
 watched_receive(struct host_conn *c, void *to, uint32_t room, uint32_t *got, bool *more)
 {
 	most_in = (uint32_t)rk_max(most_in, room);
+	if (shared)
+		host_of(c->conn.env)->turns.shared_us = INT64_MAX;
 	return host_plain.receive(c, to, room, got, more);
 }
 
@@ -237,16 +241,27 @@ a_lot(void)
 	ranges();
 }
 
+static enum host_step
+greet_at_once(struct host_conn *c)
+{
+	(void)c;
+	return HOST_DONE;
+}
+
+/* Alone, beside short responses, and on a line that greets as TLS does. */
 START_TEST(a_long_frame_takes_many_turns)
 {
-	static const struct host_line watched = {
-		.receive = watched_receive, .send = watched_send, .send_file = watched_file };
+	static struct host_line watched = { .receive = watched_receive, .send = watched_send, .send_file = watched_file };
+	static const uint32_t slice[] = { HOST_SLICE_MAX, HOST_TURN, HOST_GIVE };
 
+	most_in = most_out = 0;
+	shared = _i == 1;
+	watched.greet = _i == 2 ? greet_at_once : NULL;
 	line_spoken = &watched;
 	ck_assert_int_eq(serve((struct host_options){ 0 }, a_lot), 0);
 	ck_assert_uint_eq(most_in, HOST_TURN);
-	ck_assert_uint_ge(most_out, HOST_GIVE);
-	ck_assert_uint_le(most_out, HOST_GIVE + HOST_SMALL); /* a small piece of a file is not cut */
+	ck_assert_uint_ge(most_out, slice[_i]);
+	ck_assert_uint_le(most_out, slice[_i] + HOST_SMALL); /* a small piece of a file is not cut */
 }
 END_TEST
 
@@ -361,7 +376,7 @@ main(void)
 	tcase_set_timeout(t, 60);
 	tcase_add_test(t, another_line_carries_the_same);
 	tcase_add_test(t, who_does_not_greet_is_let_go);
-	tcase_add_test(t, a_long_frame_takes_many_turns);
+	tcase_add_loop_test(t, a_long_frame_takes_many_turns, 0, 3);
 	tcase_add_test(t, a_turn_begins_with_the_greetings);
 	tcase_add_test(t, a_short_answer_passes_long_ones);
 	suite_add_tcase(s, t);

@@ -13,6 +13,7 @@
 #include <sys/uio.h>
 #include <sys/vfs.h>
 #include "src/host/net/porter.h"
+#include "src/host/net/slice.h"
 
 #ifndef SYS_cachestat
 #define SYS_cachestat 451
@@ -70,6 +71,7 @@ host_conn_queue(struct host_conn *c, struct rk_piece *piece, uint32_t count)
 	struct host_send *s = rk_new(struct host_send);
 
 	*s = (struct host_send){ .piece = piece, .count = count };
+	host_slice_classify(c, s);
 	if (c->head == NULL)
 		c->head = s;
 	else
@@ -328,7 +330,7 @@ gather_file(struct host_conn *c, struct gather *g, struct rk_piece *p, uint32_t 
 }
 
 static void
-gather(struct host_conn *c, struct gather *g)
+gather(struct host_conn *c, struct gather *g, uint32_t most)
 {
 	struct cursor k = { c->head, c->head->at, c->head->done };
 
@@ -337,11 +339,11 @@ gather(struct host_conn *c, struct gather *g)
 	g->more = g->failed = false;
 	while (step_cursor(&k)) {
 		struct rk_piece *p = &k.send->piece[k.at];
-		if (g->count == HOST_IOV || g->bytes >= HOST_GIVE || (p->kind == RK_FILE && !gather_file(c, g, p, k.done))) {
+		if (g->count == HOST_IOV || g->bytes >= most || (p->kind == RK_FILE && !gather_file(c, g, p, k.done))) {
 			g->more = true;
 			return;
 		}
-		uint32_t left = p->len - k.done, len = p->kind != RK_FILE ? (uint32_t)rk_min(left, HOST_GIVE - g->bytes) : left;
+		uint32_t left = p->len - k.done, len = p->kind != RK_FILE ? (uint32_t)rk_min(left, most - g->bytes) : left;
 		if (p->kind != RK_FILE)
 			g->v[g->count++] = (struct iovec){ (void *)(uintptr_t)(p->u.mem + k.done), len };
 		g->bytes += len;
@@ -446,21 +448,24 @@ shift(struct host_conn *c)
 	return n;
 }
 
+/* Sends about one slice. It ends after HOST_GIVE bytes if the turn is over: many small file pieces take long. */
 static void
-send_turn(struct host_conn *c)
+send_turn(struct host_conn *c, uint32_t slice)
 {
 	struct host_world *w = world_of(c);
-	uint32_t budget = HOST_GIVE, left = shift(c);
+	uint32_t budget = slice, left = shift(c);
 	struct gather g;
 
 	(void)rk_work_for(c->conn.env, &c->conn.took_ns);
 	for (bool going = true; going && c->head != NULL && budget > 0; left += shift(c)) {
-		gather(c, &g);
+		gather(c, &g, (uint32_t)rk_max(budget, HOST_GIVE));
 		if (g.failed)
 			lost_file(c, host_file_of(c->head->piece[c->head->at].u.in.file), "the file was truncated");
 		if (c->dead || c->warmup != NULL)
 			break;
 		going = g.count > 0 ? send_gathered(c, &g, &budget) : send_file(c, &budget);
+		if (budget > 0 && slice - budget >= HOST_GIVE && host_turn_over(w))
+			going = false;
 	}
 	if (c->head == NULL)
 		cork(c, false);
@@ -494,12 +499,16 @@ host_conns_send(struct host_world *w)
 	while (!rk_list_empty(&batch)) {
 		struct host_conn *c = rk_of(batch.next, struct host_conn, dirty);
 		rk_list_del(&c->dirty);
-		send_turn(c);
+		send_turn(c, HOST_GIVE);
 	}
 	for (struct rk_list *last = w->heavy.prev, *m = NULL; m != last && !rk_list_empty(&w->heavy);) {
 		m = w->heavy.next; /* as host_conns_read does */
+		struct host_conn *c = rk_of(m, struct host_conn, dirty);
+		uint32_t slice = host_slice_bytes(c);
+		uint64_t before = w->bytes_out;
 		rk_list_del(m);
-		send_turn(rk_of(m, struct host_conn, dirty));
+		send_turn(c, slice);
+		w->turns.heavy_bytes += w->bytes_out - before;
 		if (host_turn_over(w))
 			break;
 	}
