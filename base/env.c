@@ -1,5 +1,5 @@
 /* env.c - small things every world can do with what it has. */
-#include "base/tail.h"
+#include "base/direct/tail.h"
 
 static enum rk_err
 read_file(struct rk_file *f, uint64_t pos, void *to, uint32_t len)

@@ -21,7 +21,7 @@ struct rk_tail_pool;
  * head in its own struct. */
 struct rk_file {
 	struct rk_env *env;
-	struct rk_tail *tail; /* its write-behind buffers (tail.h), which only the rk_file_ calls see; NULL: none */
+	struct rk_tail *tail; /* its write-behind buffers (direct/tail.h), which only the rk_file_ calls see; NULL: none */
 };
 
 /* One connection; the world embeds this head too. */
@@ -99,7 +99,7 @@ struct rk_world {
 	/* pos is a multiple of RK_BLOCK, and so is len unless the file ends there. Durable after a sync. Waits. */
 	enum rk_err (*file_write_device)(struct rk_file *, uint64_t pos, const void *, uint32_t len);
 	bool (*file_take_error)(struct rk_file *); /* rk_file_take_error; the file need not be pinned */
-	const struct rk_direct *direct; /* appends that bypass the page cache (tail.h); NULL: this world has none */
+	const struct rk_direct *direct; /* appends that bypass the page cache (direct/tail.h); NULL: this world has none */
 
 	/* --- the file system around them. All may wait; none syncs unless it says so. */
 	enum rk_err (*dir_make)(struct rk_env *, const char *path); /* one level; exists is OK */
@@ -178,7 +178,7 @@ struct rk_env {
 	bool timed; /* set by a node that wants to know what its connections take of the thread */
 	int64_t *for_ns, since_ns; /* of rk_work_for */
 	struct rk_budget budget;   /* the world sets its bounds; the world and the node charge it */
-	struct rk_tail_pool *tails; /* the broker's write buffers (tail.h); NULL: none */
+	struct rk_tail_pool *tails; /* the broker's write buffers (direct/tail.h); NULL: none */
 };
 
 /* What the core's thread does from now on is done for whoever has their time counted in *took_ns, until the next call;

@@ -1,7 +1,7 @@
 /* out.c - the pieces of an answer. */
 #include "base/out.h"
-#include "base/buffer.h"
-#include "base/tail.h"
+#include "base/direct/buffer.h"
+#include "base/direct/tail.h"
 
 enum { CHUNK = 512, SCRATCH = 64, LINE = 1024 };
 

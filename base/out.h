@@ -1,7 +1,8 @@
 /* out.h - an answer on its way out, as pieces: bytes we hold, or bytes a file holds.
  *
  * Small writes are gathered in chunks of the arena, so that a header of forty fields is one piece.
- * A file piece holds one count of its file until rk_out_drop, and a buffer piece one count of its buffer (tail.h). */
+ * A file piece holds one count of its file until rk_out_drop, and a buffer piece one count of its buffer
+ * (direct/tail.h). */
 #ifndef RK_OUT_H
 #define RK_OUT_H
 #include "base/arena.h"

@@ -1,7 +1,7 @@
-/* buffers.h - the broker's pool of write buffers (base/tail.h). */
+/* buffers.h - the broker's pool of write buffers (base/direct/tail.h). */
 #ifndef CORE_BUFFERS_H
 #define CORE_BUFFERS_H
-#include "base/tail.h"
+#include "base/direct/tail.h"
 
 struct core;
 

@@ -3,7 +3,7 @@
  * Halves are numbered for ever; half n lies where n - 2 lay. While one is filled, the logs that need the other have
  * their segments synced, a few at a time. */
 #include "storage/log/log_in.h"
-#include "base/buffer.h"
+#include "base/direct/buffer.h"
 #include "base/mem.h"
 
 enum {

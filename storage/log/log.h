@@ -7,10 +7,10 @@
  * end come from the checkpoints of its directory; the files are looked at when it is first used. A cold
  * log costs a few hundred bytes and no descriptor.
  *
- * Durability: st_log_append only writes to the page cache or to write buffers. st_log_sync asks for stable storage of all
- * that was appended so far; the stable end moves when it is done. What is below st_log_stable survives
- * a loss of power; nothing else is promised. After a failed write or sync the log is "broken": reads of
- * what was stable go on, every append answers RK_KAFKA_STORAGE_ERROR, until the process starts anew. */
+ * Durability: st_log_append only writes to the page cache or to write buffers. st_log_sync asks for stable storage of
+ * all that was appended so far; the stable end moves when it is done. What is below st_log_stable survives a loss of
+ * power; nothing else is promised. After a failed write or sync the log is "broken": reads of what was stable go on,
+ * every append answers RK_KAFKA_STORAGE_ERROR, until the process starts anew. */
 #ifndef ST_LOG_H
 #define ST_LOG_H
 #include "base/env.h"
@@ -108,8 +108,9 @@ rk_must_use enum rk_err st_log_append_as_is(struct st_log *, const uint8_t *batc
 /* The log ends at offset, past its end, from here on: nothing is before it, for compaction left nothing. What a copy of
  * another log needs. Durable. RK_NO_SPACE: nothing has changed. Waits. */
 rk_must_use enum rk_err st_log_leap(struct st_log *, int64_t offset);
-/* For records that are acknowledged without a sync: moves buffered records to the page cache, where they survive kill -9,
- * and has the next appends go there too. RK_REQUEST_TIMED_OUT: the disk is slow. RK_KAFKA_STORAGE_ERROR: it broke. */
+/* For records that are acknowledged without a sync: moves buffered records to the page cache, where they survive kill
+ * -9, and has the next appends go there too. RK_REQUEST_TIMED_OUT: the disk is slow. RK_KAFKA_STORAGE_ERROR: it
+ * broke. */
 rk_must_use enum rk_err st_log_unbuffer(struct st_log *);
 /* Asks for stable storage of all appended so far. One sync runs at a time; calls meanwhile make one
  * more follow it: that is the group commit. on_stable (st_log_watch) tells the new stable end. */

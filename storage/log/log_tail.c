@@ -1,9 +1,9 @@
-/* log_tail.c - when a log's appends go through write buffers (base/tail.h) instead of the page cache.
+/* log_tail.c - when a log's appends go through write buffers (base/direct/tail.h) instead of the page cache.
  *
  * Only the active segment has a tail, and only while the log is busy, every acknowledgement waits for a sync, and no
  * reader lags behind the buffers. Whatever speaks against a tail ends it and puts off the next one. */
 #include "storage/log/log_in.h"
-#include "base/tail.h"
+#include "base/direct/tail.h"
 
 /* For how many of the pool's periods the page cache is used. */
 enum { AFTER_END = 1, AFTER_EARLY_ACK = 10, AFTER_LAG = 300 };

@@ -1,7 +1,7 @@
 /* segment.c - a segment's files, and finding a batch in it. */
 #include "storage/log/log_in.h"
 #include "base/mem.h"
-#include "base/tail.h"
+#include "base/direct/tail.h"
 #include "protocol/batch.h"
 
 enum { TXN_EACH = 34, TXN_MAX = 64 << 20 };

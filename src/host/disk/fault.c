@@ -2,8 +2,8 @@
  *
  * ROOKERY_FAULT=OP:ERROR:PART-OF-PATH[:after=N][:times=N][,...]: the N first matching calls go well (0),
  * then `times` of them fail (all). OP: open read write fsync rename dirsync direct. ERROR: eio enospc edquot
- * emfile erofs; for fsync and direct also slow: it goes well after ten seconds, and hang: it waits while the file named by
- * ROOKERY_FAULT_HANG exists. Off unless the variable is set when the process starts. */
+ * emfile erofs; for fsync and direct also slow: it goes well after ten seconds, and hang: it waits while the file named
+ * by ROOKERY_FAULT_HANG exists. Off unless the variable is set when the process starts. */
 #include <stdatomic.h>
 #include "src/host/world.h"
 

@@ -1,4 +1,4 @@
-/* tail.c - the system calls behind base/tail.h: a second descriptor with O_DIRECT, fallocate, and writes on a worker.
+/* tail.c - the system calls behind base/direct/tail.h: O_DIRECT writes on a worker, fallocate and huge pages.
  *
  * Only ext4 and XFS are used this way. On copy-on-write file systems reserved blocks do not prevent ENOSPC, and on
  * others the coherence of direct writes with the page cache is not known. */
@@ -10,8 +10,8 @@
 #include <sys/statvfs.h>
 #include <sys/uio.h>
 #include <sys/vfs.h>
-#include "base/buffer.h"
-#include "base/tail.h"
+#include "base/direct/buffer.h"
+#include "base/direct/tail.h"
 #include "src/host/disk/sync.h"
 
 enum {

@@ -49,7 +49,7 @@ static const struct cl_bug_row bug[CL_BUGS] = {
 	    "another session has it locked" },
 	[CL_BUG_LETTER] = { "a dead letter that goes astray", "--share --page-cache", 1, 1,
 	    "has no dead letter" }, /* cl_share_check.c */
-	[CL_BUG_BUFFERED] = { "acks=1 answered from a write buffer", "", 1, 1,
+	[CL_BUG_BUFFERED] = { "acks=1 answered from a write buffer", "", 14, 1,
 	    "would not survive kill -9" },
 	[CL_BUG_UNWRITTEN] = { "a sync that leaves out the write buffers", "", 4, 1,
 	    "stable storage" },

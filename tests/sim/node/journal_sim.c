@@ -167,7 +167,7 @@ main(int argc, char **argv)
 		history(21691, false); /* a write torn behind its secret made an old one look new, and the journal damaged */
 		history(59412, false); /* a segment that a truncation had removed came back, behind a hole in a compacted log */
 	}
-	printf("%" PRIu64 " power cuts, %" PRIu64 " direct writes, %" PRIu64 " records came back from the journal, none was lost\n",
-	    cuts, direct_writes, saved);
+	printf("%" PRIu64 " power cuts, %" PRIu64 " direct writes, %" PRIu64
+	    " records came back from the journal, none was lost\n", cuts, direct_writes, saved);
 	return (saved == 0 || direct_writes == 0) && to - from > 10;
 }

@@ -96,7 +96,8 @@ submit(struct rk_file *f, uint64_t pos, const struct rk_str *span, uint32_t coun
 	struct sim *sim = world->sim;
 	struct sim_write *w = rk_new(struct sim_write);
 
-	*w = (struct sim_write){ .world = world, .file = sim_file_of(f), .done = done, .arg = arg, .pos = pos, .count = count };
+	*w = (struct sim_write){ .world = world, .file = sim_file_of(f), .done = done, .arg = arg, .pos = pos,
+		.count = count };
 	rk_assert(w->file->writing == NULL && !world->over && pos % world->direct_block == 0);
 	for (uint32_t i = 0; i < count; i++) {
 		rk_assert(((uintptr_t)span[i].at | (uint32_t)span[i].len) % world->direct_block == 0);

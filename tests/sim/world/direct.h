@@ -1,10 +1,10 @@
 /* direct.h - direct writes in the simulator (struct rk_direct), and write buffers scaled down to its short logs.
  *
- * A direct write reaches the file in two steps, so a crash finds none, a part or all of it. Its bytes are no more durable
- * than cached ones until the next sync. It may fail after a part, be refused, or be too slow to wait for. */
+ * A direct write reaches the file in two steps, so a crash finds none, a part or all of it. Its bytes are no more
+ * durable than cached ones until the next sync. It may fail after a part, be refused, or be too slow to wait for. */
 #ifndef SIM_DIRECT_H
 #define SIM_DIRECT_H
-#include "base/tail.h"
+#include "base/direct/tail.h"
 
 enum { SIM_DIRECT_TROUBLE = 20000 }; /* the usual sim_world.direct_trouble */
 

@@ -1,6 +1,6 @@
 /* tail.c - the tails of files: see tail.h. */
-#include "base/tail.h"
-#include "base/buffer.h"
+#include "base/direct/tail.h"
+#include "base/direct/buffer.h"
 #include "base/list.h"
 #include "base/mem.h"
 
@@ -9,8 +9,8 @@ enum {
 	MIN_BUFFERS = 4, /* of the pool for each tail */
 };
 
-const struct rk_tail_limits rk_tail_defaults = { .buffer = 256 << 10, .slab = RK_HUGE_PAGE, .batch = 1 << 20, .min_direct = 64 << 10,
-	.keep = 8 << 20, .reserve = 32 << 20, .busy = 512 << 10, .period_ms = 1000 };
+const struct rk_tail_limits rk_tail_defaults = { .buffer = 256 << 10, .slab = RK_HUGE_PAGE, .batch = 1 << 20,
+	.min_direct = 64 << 10, .keep = 8 << 20, .reserve = 32 << 20, .busy = 512 << 10, .period_ms = 1000 };
 
 struct rk_tail_pool {
 	struct rk_env *env;
@@ -208,14 +208,14 @@ static void on_written(void *, enum rk_err);
 
 /* A block that was begun in the page cache is completed there, so that a direct write never has to wait for it. */
 static void
-write_if_due(struct rk_tail *t)
+write_if_due(struct rk_tail *t, bool urgent)
 {
 	uint64_t pos = block_start(t, t->written + t->block - 1), end = block_start(t, t->end);
 	struct rk_str span[RK_DIRECT_SPANS];
 	uint32_t count = 0, len;
 
 	if (t->writing != 0 || t->retiring || pos >= end
-	    || (t->sync.done == NULL && end - pos < share(t->pool, MIN_BUFFERS, t->pool->limits.batch))
+	    || (!urgent && end - pos < share(t->pool, MIN_BUFFERS, t->pool->limits.batch))
 	    || !write_cached(t, pos))
 		return;
 	for (t->writing = pos; t->writing < end && count < RK_DIRECT_SPANS; t->writing += len) {
@@ -237,13 +237,13 @@ advance(struct rk_tail *t)
 		start_sync(t);
 	recycle(t);
 	t->retiring = t->retiring || !reserve(t);
-	write_if_due(t);
+	write_if_due(t, t->sync.done != NULL);
 	rk_assert(t->sync.done == NULL || t->writing != 0 || t->retiring);
 	if (t->retiring)
 		(void)finish(t);
 }
 
-/* If the disk does not keep up, this is the moment to leave it to the page cache. Later an append would have to wait. */
+/* If the disk does not keep up, the page cache takes over now. Later an append would have to wait for that. */
 static void
 on_written(void *arg, enum rk_err err)
 {
@@ -258,7 +258,8 @@ on_written(void *arg, enum rk_err err)
 /* --- a file's tail */
 
 bool
-rk_tail_begin(struct rk_tail_pool *p, struct rk_file *f, uint64_t size, uint64_t max_size, rk_tail_ended *ended, void *arg)
+rk_tail_begin(struct rk_tail_pool *p, struct rk_file *f, uint64_t size, uint64_t max_size, rk_tail_ended *ended,
+    void *arg)
 {
 	const struct rk_world *world = f->env->world;
 	uint64_t actual;
@@ -294,7 +295,7 @@ rk_tail_append(struct rk_tail *t, uint64_t pos, const void *from, uint32_t len)
 		uint8_t *to = span_at(t, t->end, end, &n);
 		memcpy(to, (const uint8_t *)from + (t->end - pos), n);
 	}
-	write_if_due(t);
+	write_if_due(t, len >= t->pool->limits.buffer); /* a sync will follow a long append */
 	return true;
 }
 

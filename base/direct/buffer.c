@@ -1,7 +1,7 @@
 /* buffer.c - see buffer.h. */
-#include "base/buffer.h"
+#include "base/direct/buffer.h"
 #include "base/mem.h"
-#include "base/tail.h"
+#include "base/direct/tail.h"
 
 enum { IDLE_CALLS = 3 };
 

@@ -1,15 +1,15 @@
 /* tail.h - write-behind buffers that take appends around the page cache.
  *
- * A file's tail keeps its newest bytes in recycled, aligned buffers from one bounded pool. Whole blocks are written with
- * O_DIRECT, in order and one write at a time, into space that was reserved before the append was accepted. The file is
- * never padded, so it is always a prefix of what was appended. A block in which a sync ends is written through the page
- * cache, and never while a direct write is in progress: the kernel does not keep such a pair coherent.
+ * A file's tail keeps its newest bytes in recycled, aligned buffers from one bounded pool. Whole blocks are written
+ * with O_DIRECT, in order and one write at a time, into space that was reserved before the append was accepted. The
+ * file is never padded, so it is always a prefix of what was appended. A block in which a sync ends is written through
+ * the page cache, and never while a direct write is in progress: the kernel does not keep such a pair coherent.
  *
  * Buffered bytes are lost when the process is killed. The owner acknowledges them only after a sync or a journal write,
  * or ends the tail first.
  *
- * The file calls of env.h know about tails. Reads, rk_out_file, rk_file_size and rk_file_sync use the buffers. The other
- * calls end the tail first, which writes the remaining bytes to the page cache. Only for the core thread. */
+ * The file calls of env.h know about tails. Reads, rk_out_file, rk_file_size and rk_file_sync use the buffers. The
+ * other calls end the tail first, which writes the remaining bytes to the page cache. Only for the core thread. */
 #ifndef RK_TAIL_H
 #define RK_TAIL_H
 #include "base/env.h"
@@ -68,7 +68,8 @@ int64_t rk_tail_pool_due_ms(const struct rk_tail_pool *);
 typedef void rk_tail_ended(void *arg, enum rk_err);
 
 /* Gives the file a tail. size is its expected size, and it grows to max_size at most. False: not now. */
-bool rk_tail_begin(struct rk_tail_pool *, struct rk_file *, uint64_t size, uint64_t max_size, rk_tail_ended *, void *arg);
+bool rk_tail_begin(struct rk_tail_pool *, struct rk_file *, uint64_t size, uint64_t max_size, rk_tail_ended *,
+    void *arg);
 /* Appends at pos, the end of the file. False: nothing was appended, for lack of buffers or reserved space. */
 rk_must_use bool rk_tail_append(struct rk_tail *, uint64_t pos, const void *, uint32_t len);
 /* Makes the tail end as soon as that needs no wait. */
