@@ -10,13 +10,14 @@ import itertools
 import os
 import re
 import resource
+import statistics
 import subprocess
 import sys
 import time
 
 from goals_table import COLUMNS, FAILED, Table
-from goals_work import WORKLOADS
-from servers import BUILD, NULLS, PARTS, Server, machine_cpu, pairs, rest, warm
+from goals_work import COLD, WARM, WORKLOADS
+from servers import BUILD, NULLS, PARTS, Server, machine_cpu, pairs, rest
 from three import Three
 
 # Deleted topics and expired segments leave the disk promptly.
@@ -56,7 +57,7 @@ class Turn:
 
     def rest(self, writes=True):
         if not self.warming:
-            rest(self.bytes(1e9) if writes else 0)
+            rest(self.bytes(700e6) if writes else 0)
 
     def new_topic(self):
         self.topics.append(f"t{next(topic_numbers)}")
@@ -109,7 +110,7 @@ class Turn:
         else:
             os.sync()
         one_node = isinstance(self.server, Server)
-        core = self.server.cpu(core=True) if one_node else 0
+        core, compiler = self.server.cpu(core=True) if one_node else 0, self.server.compiler_cpu()
         machine, cpu, script = machine_cpu() - self.foreign_cpu(), self.server.cpu(), time.process_time()
         results = load()
         results["cpu"], script = self.server.cpu() - cpu, time.process_time() - script
@@ -117,7 +118,9 @@ class Turn:
             results["core"] = self.server.cpu(core=True) - core
         if not self.warming:
             os.sync()
-        return results | {"machine": machine_cpu() - self.foreign_cpu() - machine - script}
+        results["machine"] = machine_cpu() - self.foreign_cpu() - machine - script
+        results["compiling"] = max(0, self.server.compiler_cpu() - compiler) / results["cpu"]
+        return results
 
 
 class Bench:
@@ -144,15 +147,30 @@ class Bench:
             server.start(env=work.env)
         turn = Turn(self.options, server, [s for s in self.servers.values() if s is not server and s.runs()], warming)
         try:
+            server.nice_compiler(-15 if warming else 0)  # Kafka's many threads would leave it little CPU.
             turn.topic = turn.new_topic()
             results = work.turn(turn)
             if kind in NULLS:  # They cannot delete a topic.
                 server.close()
             else:
                 turn.delete_topics()
+            if not warming:
+                server.await_idle_compiler()  # It would take CPU from the next server's turn.
             return results
         finally:
             turn.kill_clients()
+
+    def warm_kafka(self, work):
+        """Repeats the workload until the JVM hardly compiles and the cost has stopped falling, or the time is up."""
+        deadline, costs = time.monotonic() + work.warm_seconds * self.options.warm, []
+        while not costs or time.monotonic() < deadline:
+            results = self.one_node_turn(work, "kafka", warming=True)
+            costs.append(work.figures[0].value(results))
+            note(f"{work.name}: Kafka warms up: {costs[-1]:.2f} {work.figures[0].unit}, "
+                 f"{results['compiling']:.0%} of its CPU for compiling")
+            if len(costs) > 1 and results["compiling"] < WARM and costs[-1] > 0.97 * min(costs[:-1]):
+                break
+        self.servers["kafka"].await_idle_compiler()
 
     def cluster_turn(self, work, kind):
         turn = Turn(self.options, Three(kind, *settings(kind), build=self.build(kind)))
@@ -173,9 +191,8 @@ class Bench:
                         results[kind].append(self.cluster_turn(work, kind))
                         note(f"{work.name}: {kind}: {results[kind][-1]}")
                         continue
-                    if kind == "kafka" and repetition == 0 and work.warm_turns:
-                        warm(lambda: work.figures[0].value(self.one_node_turn(work, kind, warming=True)), steady=2,
-                             most=self.options.warm_turns or work.warm_turns)
+                    if kind == "kafka" and repetition == 0 and work.warm_seconds:
+                        self.warm_kafka(work)
                     results[kind].append(self.one_node_turn(work, kind))
                 except ERRORS as error:
                     results[kind] = FAILED
@@ -208,8 +225,8 @@ def parse_options():
     add("--fixed-seconds", metavar="N", type=positive(int), default=600,
         help="duration of the fixed-rate run on each cluster (default: 600)")
     add("--lag", metavar="SECONDS", type=positive(float), default=2, help="the following consumer's lag (default: 2)")
-    add("--warm-turns", metavar="N", type=positive(int),
-        help="the most turns that Kafka gets to warm up (default: 1 to 8, by workload)")
+    add("--warm", metavar="FACTOR", type=positive(float), default=1,
+        help="multiply the time that Kafka may take to warm up (4 to 180 s, by workload) by this")
     add("--durable-flags", metavar="FLAGS", default="--huge",
         help="the variant of the durable null server (default: --durable-flags=--huge)")
     add("--port", type=positive(int), default=24000, help="the first port of the one-node servers (default: 24000)")
@@ -235,6 +252,11 @@ def parse_options():
     return options
 
 
+def compiling(results):
+    """The compiler's share of Kafka's CPU in the measured turns."""
+    return statistics.median(turn.get("compiling", 0) for turn in results.get("kafka") or [{}])
+
+
 def main():
     options = parse_options()
     bench, table, failed = Bench(options), Table(options.servers, options.out), []
@@ -242,8 +264,10 @@ def main():
         for work in options.workloads:
             began, results = time.monotonic(), bench.run(work)
             for figure in work.figures:
-                table.add(work.title.format(**vars(options)), figure, results)
+                table.add(work.title.format(**vars(options)), figure, results, cold=compiling(results) > COLD)
             failed += [f"{work.name} on {kind}" for kind in results if results[kind] is FAILED]
+            if compiling(results) > COLD:
+                note(f"{work.name}: Kafka still spent {compiling(results):.0%} of its CPU compiling. Raise --warm.")
             note(f"{work.name} took {time.monotonic() - began:.0f} s")
     finally:
         bench.close()

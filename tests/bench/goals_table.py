@@ -76,12 +76,12 @@ class Table:
             with open(self.path, "w") as f:
                 f.writelines(self.lines)
 
-    def add(self, title, figure, results):
-        """results: for each kind of server, the results of its turns or FAILED."""
+    def add(self, title, figure, results, cold=False):
+        """results: for each kind of server, the results of its turns or FAILED. cold: Kafka was not warm."""
         values = {kind: FAILED if turns is FAILED else [figure.value(turn) for turn in turns]
                   for kind, turns in results.items() if kind in (figure.kinds or COLUMNS)}
         judged = [goal.judge(values) for goal in figure.goals]
-        self.line([f"{title}: {figure.name}", figure.unit,
-                   *(cell(values[k]) if k in values else "–" for k in self.kinds),
+        cells = [cell(values[k]) + ", not warm" * (cold and k == "kafka") if k in values else "–" for k in self.kinds]
+        self.line([f"{title}: {figure.name}", figure.unit, *cells,
                    "; ".join(ratio for ratio, _ in judged), "; ".join(map(str, figure.goals)),
                    "; ".join(verdict for _, verdict in judged)])

@@ -21,6 +21,7 @@ MIB = 1 << 20
 SHORT = {"batch": 16384, "conns": 24, "parts": PARTS}
 LONG = {"batch": 1000000, "conns": 2}
 NO_WORSE, NO_SLOWER = Goal(1, "baseline"), Goal(1, "baseline", at_least=True)
+WARM, COLD = 0.05, 0.15  # The JIT compiler's share of Kafka's CPU that ends a warm-up, and that flags results.
 WORKLOADS = []
 
 
@@ -29,10 +30,10 @@ class Workload:
     name: str
     turn: Callable
     title: str
-    figures: tuple  # Kafka is warm when the first of these stops falling.
+    figures: tuple  # The first is the cost that falls while Kafka warms up.
     kinds: tuple = ALL
     env: dict = field(default_factory=dict)
-    warm_turns: int = 8  # at most
+    warm_seconds: int = 20  # The longest that Kafka may warm up.
     nodes: int = 1
 
 
@@ -71,23 +72,25 @@ def produce(t, shape, size):
     return t.measure(lambda: t.client("load", "produce", **shape, bytes=t.bytes(size)))
 
 
-@workload("Java producer, default settings, 1 KiB records",
-          (*cpu_per_gb(Goal(0.55, "kafka")), throughput(Goal(1, "kafka", at_least=True))))
-def java(t):
-    t.client("load", "produce", **SHORT, bytes=t.bytes(20e6))
-    return t.measure(lambda: perf_test([KAFKA, "kafka-producer-perf-test"], t.server, t.topic,
-                                       t.bytes(250e6) // 1024, 1024))
-
-
-@workload("Raw 16 KiB batches, 24 connections", (*cpu_per_gb(Goal(0.55, "kafka")), throughput(), CORE_SHARE))
+@workload("Raw 16 KiB batches, 24 connections", (*cpu_per_gb(Goal(0.55, "kafka")), throughput(), CORE_SHARE),
+          warm_seconds=90)
 def raw16k(t):
-    return produce(t, SHORT, 500e6)
+    return produce(t, SHORT, 400e6)
 
 
 @workload("Raw 16 KiB batches, one network thread", (*cpu_per_gb(), throughput(), CORE_SHARE), OURS,
           env={"ROOKERY_THREADS": "1"})
 def core(t):
-    return produce(t, SHORT, 500e6)
+    return produce(t, SHORT, 400e6)
+
+
+# This follows raw16k, which warms Kafka's produce path in much less time than the Java producer does.
+@workload("Java producer, default settings, 1 KiB records",
+          (*cpu_per_gb(Goal(0.55, "kafka")), throughput(Goal(1, "kafka", at_least=True))), warm_seconds=40)
+def java(t):
+    t.client("load", "produce", **SHORT, bytes=t.bytes(20e6))
+    return t.measure(lambda: perf_test([KAFKA, "kafka-producer-perf-test"], t.server, t.topic,
+                                       t.bytes(200e6) // 1024, 1024))
 
 
 def disk_throughput(size, in_flight):
@@ -121,13 +124,13 @@ def disk_throughput(size, in_flight):
 def raw1m(t):
     if t.server is None:
         t.rest()
-        return disk_throughput(t.bytes(700e6), LONG["conns"])
-    return produce(t, LONG, 700e6)
+        return disk_throughput(t.bytes(500e6), LONG["conns"])
+    return produce(t, LONG, 500e6)
 
 
-@workload("Fetch from memory, 4 connections", (*cpu_per_gb(Goal(1.3, "null")), throughput()), warm_turns=5)
+@workload("Fetch from memory, 4 connections", (*cpu_per_gb(Goal(1.3, "null")), throughput()))
 def fetch(t):
-    size = int(0.98 * t.client("load", "produce", **LONG, bytes=t.bytes(250e6))["bytes"])
+    size = int(0.98 * t.client("load", "produce", **LONG, bytes=t.bytes(200e6))["bytes"])
 
     def passes():
         results = [t.client("load", "fetch", conns=4, bytes=size) for _ in range(3)]
@@ -151,18 +154,20 @@ def small(t):
 
 
 @workload("A lone record, produce to consume, 1,000 a second",
-          (latency("p50", "p50", Goal(1, "kafka")), latency("p99", "p99"), *cpu_per_request()), warm_turns=6)
+          (latency("p50", "p50", Goal(1, "kafka")), latency("p99", "p99"), *cpu_per_request()))
 def lone(t):
     t.client("load", "produce", batch=1, record=100, bytes=1)
     if t.warming:  # At the measured rate, the JVM would take minutes to compile this path.
-        t.client("load", "e2e", rate=10000, seconds=1)
+        consumer = t.spawn("load", "fetch", bytes=1000000)
+        t.client("load", "produce", batch=1, record=100, bytes=1000000)
+        t.finish(consumer)
     results = t.measure(lambda: t.client("load", "e2e", rate=1000, seconds=t.seconds(2)), writes=False)
     return results | {"requests": results["seen"]}
 
 
 @workload("A consumer that follows a 50 MB/s producer {lag:g} s behind",
           (*cpu_per_gb(), throughput(), latency("fetch p50", "p50", NO_WORSE), latency("fetch p99", "p99", NO_WORSE)),
-          warm_turns=1)
+          (*BROKERS, "durable"), warm_seconds=5)
 def follower(t):
     rate, lag = 50000000, t.options.lag
 
@@ -179,9 +184,9 @@ def follower(t):
 
 @workload("A consumer on a backlog that nobody has read",
           (*cpu_per_gb(), throughput(NO_SLOWER), latency("fetch p50", "p50", NO_WORSE), latency("fetch p99", "p99")),
-          warm_turns=3)
+          (*BROKERS, "durable"), warm_seconds=8)
 def backlog(t):
-    each = max(t.bytes(400e6) // PARTS, 2 * MIB)
+    each = max(t.bytes(300e6) // PARTS, 2 * MIB)
     t.rest()
     t.client("paced", "produce", rate=each * PARTS * 2, ms=500)  # Unlike load, it fills all partitions equally.
     return t.measure(lambda: t.client("paced", "consume", bytes=(each - MIB) * PARTS), writes=False)
@@ -191,22 +196,24 @@ def quiet_beside(t, acks, program, verb, **how):
     """The quiet client has a topic of its own and a high priority, so that it waits only for the server."""
     quiet = t.new_topic()
     t.client("load", "produce", topic=quiet, batch=1, record=100, bytes=1)
-    t.rest()
-    busy = t.spawn(program, verb, seconds=t.seconds(2), **how)
-    results = t.client("tenants", "quiet", topic=quiet, urgent=True, acks=acks, rate=500, seconds=t.seconds(2))
-    t.finish(busy)
-    return results
+
+    def both():
+        busy = t.spawn(program, verb, seconds=t.seconds(2), **how)
+        results = t.client("tenants", "quiet", topic=quiet, urgent=True, acks=acks, rate=500, seconds=t.seconds(2))
+        t.finish(busy)
+        return results
+    return t.measure(both, writes=verb == "produce")
 
 
 QUIET = (latency("p50", "p50", NO_WORSE), latency("p99", "p99", NO_WORSE))
 
 
-@workload("A quiet acks=all producer beside 24 busy producers", QUIET, BROKERS, warm_turns=2)
+@workload("A quiet acks=all producer beside 24 busy producers", QUIET, BROKERS, warm_seconds=4)
 def quiet_producers(t):
     return quiet_beside(t, -1, "load", "produce", **SHORT)
 
 
-@workload("A quiet acks=1 producer beside 4 busy consumers", QUIET, BROKERS, warm_turns=2)
+@workload("A quiet acks=1 producer beside 4 busy consumers", QUIET, BROKERS, warm_seconds=4)
 def quiet_consumers(t):
     t.client("load", "produce", **LONG, bytes=20000000)
     return quiet_beside(t, 1, "tenants", "fetch", conns=4)
@@ -214,7 +221,7 @@ def quiet_consumers(t):
 
 @workload("After a clean stop",
           (Figure("start to the first acknowledgement", "ms", lambda r: r["first_ms"], (NO_WORSE,)),
-           Figure("resident memory when idle", "MB", lambda r: r["rss"], (NO_WORSE,))), BROKERS, warm_turns=0)
+           Figure("resident memory when idle", "MB", lambda r: r["rss"], (NO_WORSE,))), BROKERS, warm_seconds=0)
 def startup(t):
     """This is the last workload for one node, because a restarted Kafka is no longer warm."""
     t.client("load", "produce", batch=1, record=100, bytes=1)
@@ -241,5 +248,9 @@ def fixed(t):
     def send(seconds):
         return t.client("paced", "produce", topic="t", brokers=3, rate=20000000, ms=1000 * seconds)
     t.server.topic("t", TURNS * 2, segment_bytes=256 * MIB, retention_bytes=256 * MIB)  # At most 10 GB in all.
-    send(min(t.options.fixed_seconds, 60 if t.server.kind == "kafka" else 2))
+    send(t.seconds(2))
+    deadline = time.monotonic() + 180 * t.options.warm
+    while t.server.kind == "kafka" and time.monotonic() < deadline:
+        if t.measure(lambda: send(t.seconds(10)), writes=False)["compiling"] < WARM:
+            break
     return t.measure(lambda: send(t.options.fixed_seconds))

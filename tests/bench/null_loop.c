@@ -216,12 +216,13 @@ resume_waiting(void)
 
 	waiting = NULL;
 	next_deadline_ms = INT64_MAX;
-	for (struct conn *next; c != NULL; c = next) {
-		next = c->next_waiting;
+	while (c != NULL) {
+		struct conn *next = c->next_waiting;
 		c->listed = false;
 		send_held(c);
 		serve_all(c);
 		settle(c);
+		c = next;
 	}
 }
 
@@ -236,6 +237,7 @@ watch(int poller, int fd, uint32_t events, void *owner)
 static void
 admit(int poller, int listener)
 {
+	/* cppcheck-suppress nullPointer ; accept4 allows a null address */
 	int fd = accept4(listener, NULL, NULL, SOCK_CLOEXEC), one = 1;
 
 	if (fd < 0)

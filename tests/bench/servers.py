@@ -2,7 +2,9 @@
 
 The kinds of server are "safe" (rookery's default), "rookery" (with write.caching), "baseline" (the default of another
 build), "kafka", "null" and "durable" (the null server with --durable)."""
+import contextlib
 import functools
+import glob
 import os
 import re
 import shutil
@@ -58,6 +60,17 @@ def machine_cpu():
     with open("/proc/stat") as f:
         user, nice, system, _, _, irq, softirq = map(int, f.readline().split()[1:8])
     return (user + nice + system + irq + softirq) / os.sysconf("SC_CLK_TCK")
+
+
+def compiler_threads(pid):
+    """The just-in-time compiler threads of a JVM: {thread ID: CPU seconds}."""
+    found = {}
+    for task in glob.glob(f"/proc/{pid}/task/*"):
+        with contextlib.suppress(FileNotFoundError, ProcessLookupError):  # The thread has exited.
+            with open(f"{task}/comm") as name, open(f"{task}/schedstat") as times:
+                if "CompilerThre" in name.read():
+                    found[int(os.path.basename(task))] = int(times.read().split()[0]) / 1e9
+    return found
 
 
 class Server:
@@ -144,6 +157,25 @@ class Server:
         with open(f"/proc/{self.proc.pid}/schedstat") as f:
             return int(f.read().split()[0]) / 1e9
 
+    def compiler_threads(self):
+        return compiler_threads(self.proc.pid) if self.kind == "kafka" else {}
+
+    def compiler_cpu(self):
+        return sum(self.compiler_threads().values())
+
+    def nice_compiler(self, nice):
+        for thread in self.compiler_threads():
+            with contextlib.suppress(PermissionError, ProcessLookupError):
+                os.setpriority(os.PRIO_PROCESS, thread, nice)
+
+    def await_idle_compiler(self):
+        """Waits up to 10 s for the JVM to finish the compilations that it has queued."""
+        for _ in range(100 if self.kind == "kafka" else 0):
+            before = self.compiler_cpu()
+            time.sleep(0.1)
+            if self.compiler_cpu() - before < 0.005:
+                break
+
     def rss_mb(self):
         with open(f"/proc/{self.proc.pid}/status") as f:
             return int(re.search(r"VmRSS:\s+(\d+)", f.read())[1]) / 1024
@@ -178,9 +210,9 @@ def rest(memory):
     return len(b"x" * int(memory))
 
 
-def warm(turn, steady=3, most=15):
-    """Repeats turn(), which returns a cost, until the last steady turns were not 3% cheaper than the earlier ones."""
+def warm(turn):
+    """Repeats turn(), which returns a cost, until the last three turns were not 3% cheaper than the earlier ones."""
     costs = []
-    while len(costs) < most and (len(costs) <= steady or min(costs[-steady:]) < 0.97 * min(costs[:-steady])):
+    while len(costs) < 4 or (len(costs) < 15 and min(costs[-3:]) < 0.97 * min(costs[:-3])):
         costs.append(turn())
     print("# Kafka warms up:", " ".join(map(num, costs)), file=sys.stderr, flush=True)

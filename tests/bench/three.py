@@ -4,7 +4,7 @@ import shutil
 import sys
 import tempfile
 
-from servers import BUILD, ROOT, process_cpu
+from servers import BUILD, ROOT, compiler_threads, process_cpu
 
 sys.path.insert(0, os.path.join(ROOT, "tests/interop/lib"))
 from cluster import BROKER, Cluster, Member  # noqa: E402
@@ -50,6 +50,9 @@ class Three:
 
     def cpu(self):
         return sum(process_cpu(m.server.pid) for m in self.c.members)
+
+    def compiler_cpu(self):
+        return sum(sum(compiler_threads(m.server.pid).values()) for m in self.c.members)
 
     def topic(self, name, assigned, **configs):
         code = self.c.create(name, assigned=assigned, min_insync_replicas=2, **configs)
