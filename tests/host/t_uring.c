@@ -175,7 +175,7 @@ START_TEST(the_directory_lock_waits_for_the_previous_writer)
 	pid_t pid = fork();
 	if (pid == 0) {
 		usleep(50000);
-		_exit(pwrite(fd, bytes, RK_BLOCK, 0) != RK_BLOCK);
+		_exit(pwrite(fd, bytes, RK_BLOCK, 0) == RK_BLOCK ? 0 : 1);
 	}
 	close(fd);
 	ck_assert_int_eq(host_path_lock(e, in(".lock")), RK_OK);
@@ -299,6 +299,9 @@ has_io_uring(void)
 		close(ring);
 	if (fd >= 0)
 		close(fd);
+#ifndef HAVE_LIBURING
+	has = false;
+#endif
 	return has;
 }
 
@@ -325,7 +328,7 @@ main(void)
 		tcase_add_test(t, shutdown_waits_for_writes_in_progress);
 		tcase_add_test(t, a_write_into_reserved_space_initializes_what_follows);
 	} else {
-		puts("skip host_uring: writes through io_uring (the kernel does not offer it, or /tmp is not ext4 or XFS)");
+		puts("skip host_uring: writes through io_uring (needs Linux 5.19, liburing, and /tmp on ext4 or XFS)");
 		fflush(stdout);
 	}
 	return !passes(s) ? 1 : complete ? 0 : SKIPPED;

@@ -9,31 +9,22 @@
  * delays failover.
  *
  * A completion interrupts the core thread's system calls like a signal with SA_RESTART. */
-#include <linux/io_uring.h>
 #include <linux/magic.h>
 #include <poll.h>
 #include <sys/file.h>
-#include <sys/mman.h>
-#include <sys/syscall.h>
-#include <sys/uio.h>
 #include <sys/vfs.h>
 #include "src/host/disk/uring.h"
 
-struct host_uring {
-	int fd; /* -1: io_uring is not available */
-	uint32_t in_progress;
-	struct event io;
-	struct io_uring_params params;
-	char *rings; /* both queues, shared with the kernel */
-	size_t rings_bytes;
-	struct io_uring_sqe *entry; /* one is enough, because each is submitted at once */
-};
+#ifdef HAVE_LIBURING
+#include <liburing.h>
 
-static uint32_t *
-field(const struct host_uring *u, uint32_t offset)
-{
-	return (uint32_t *)(void *)(u->rings + offset);
-}
+struct host_uring {
+	struct io_uring ring;
+	struct event io;
+	uint32_t in_progress;
+	bool open;   /* ring and io are set up */
+	bool usable; /* for further writes */
+};
 
 /* Only an error of the disk is final. Whatever else went wrong, pwrite may do better, or will report it. */
 static int
@@ -57,17 +48,15 @@ error_of(const struct host_uring_write *op, int32_t result)
 static void
 reap(struct host_uring *u)
 {
-	const struct io_cqring_offsets *at = &u->params.cq_off;
-	const struct io_uring_cqe *all = (const void *)(u->rings + at->cqes);
-	uint32_t end = __atomic_load_n(field(u, at->tail), __ATOMIC_ACQUIRE);
+	struct io_uring_cqe *entry;
 
-	for (uint32_t head = *field(u, at->head); head != end; head++) {
-		struct io_uring_cqe result = all[head & *field(u, at->ring_mask)];
-		struct host_uring_write *op = (void *)(uintptr_t)result.user_data;
-		__atomic_store_n(field(u, at->head), head + 1, __ATOMIC_RELEASE);
+	while (io_uring_cq_ready(&u->ring) > 0 && io_uring_peek_cqe(&u->ring, &entry) == 0) {
+		struct host_uring_write *op = io_uring_cqe_get_data(entry);
+		int error = error_of(op, entry->res);
+		io_uring_cqe_seen(&u->ring, entry);
 		rk_assert(u->in_progress > 0);
 		u->in_progress--;
-		op->done(op, error_of(op, result.res));
+		op->done(op, error);
 	}
 }
 
@@ -84,61 +73,29 @@ on_completion(evutil_socket_t fd, short what, void *arg)
 }
 
 static void
-release(struct host_uring *u)
+log_unavailable(int error)
 {
-	if (u->rings != MAP_FAILED)
-		munmap(u->rings, u->rings_bytes);
-	if (u->entry != MAP_FAILED)
-		munmap(u->entry, sizeof *u->entry);
-	close(u->fd);
-	u->fd = -1;
+	rk_say(RK_DEBUG, "io_uring is not available (%s), so worker threads write the journal.", strerror(error));
 }
 
-/* Returns 0 or an errno. COOP_TASKRUN needs Linux 5.19, which has both queues in one mapping. */
-static int
-set_up(struct host_world *w, struct host_uring *u)
-{
-	struct io_uring_params *p = &u->params;
-
-	*p = (struct io_uring_params){ .flags = IORING_SETUP_COOP_TASKRUN | IORING_SETUP_CQSIZE,
-		.cq_entries = HOST_URING_DEPTH };
-	u->fd = (int)syscall(SYS_io_uring_setup, 1, p);
-	if (u->fd < 0)
-		return errno;
-	rk_assert(p->sq_entries == 1 && p->cq_entries >= HOST_URING_DEPTH);
-	u->rings_bytes = (size_t)rk_max(p->sq_off.array + sizeof(uint32_t),
-	    p->cq_off.cqes + p->cq_entries * sizeof(struct io_uring_cqe));
-	u->rings = mmap(NULL, u->rings_bytes, PROT_READ | PROT_WRITE, MAP_SHARED, u->fd, IORING_OFF_SQ_RING);
-	u->entry = mmap(NULL, sizeof *u->entry, PROT_READ | PROT_WRITE, MAP_SHARED, u->fd, IORING_OFF_SQES);
-	event_assign(&u->io, w->base, u->fd, EV_READ | EV_PERSIST, on_completion, w);
-	if (u->rings != MAP_FAILED && u->entry != MAP_FAILED && event_add(&u->io, NULL) == 0)
-		return 0;
-	int error = errno;
-	release(u);
-	return error;
-}
-
+/* COOP_TASKRUN needs Linux 5.19. */
 static struct host_uring *
 ring_of(struct host_world *w)
 {
 	if (w->uring != NULL)
 		return w->uring;
-	w->uring = rk_new(struct host_uring);
-	w->uring->fd = -1;
-	int error = getenv("ROOKERY_NO_IO_URING") != NULL ? 0 : set_up(w, w->uring);
-	if (error != 0)
-		rk_say(RK_DEBUG, "io_uring is not available (%s), so worker threads write the journal.", strerror(error));
-	return w->uring;
-}
-
-/* The lock lasts as long as the open file, which a write in progress holds: see host_uring_await_previous. */
-bool
-host_uring_accepts(int fd)
-{
-	struct statfs fs;
-
-	return fstatfs(fd, &fs) == 0 && (fs.f_type == EXT4_SUPER_MAGIC || fs.f_type == XFS_SUPER_MAGIC)
-	    && flock(fd, LOCK_SH | LOCK_NB) == 0;
+	struct host_uring *u = w->uring = rk_new(struct host_uring);
+	if (getenv("ROOKERY_NO_IO_URING") != NULL)
+		return u;
+	int result = io_uring_queue_init(HOST_URING_DEPTH, &u->ring, IORING_SETUP_COOP_TASKRUN);
+	if (result < 0) {
+		log_unavailable(-result);
+		return u;
+	}
+	u->open = true;
+	event_assign(&u->io, w->base, u->ring.ring_fd, EV_READ | EV_PERSIST, on_completion, w);
+	u->usable = event_add(&u->io, NULL) == 0;
+	return u;
 }
 
 bool
@@ -147,15 +104,17 @@ host_uring_submit(struct host_world *w, struct host_uring_write *op)
 	struct host_uring *u = w->ending ? NULL : ring_of(w);
 
 	rk_assert(op->len > 0 && op->len <= INT32_MAX);
-	if (u == NULL || u->fd < 0 || u->in_progress == HOST_URING_DEPTH)
+	if (u == NULL || !u->usable || u->in_progress == HOST_URING_DEPTH)
 		return false;
-	uint32_t *tail = field(u, u->params.sq_off.tail), before = *tail;
-	*u->entry = (struct io_uring_sqe){ .opcode = IORING_OP_WRITE, .fd = op->fd, .off = op->pos,
-		.addr = (uintptr_t)op->from, .len = op->len, .rw_flags = RWF_NOWAIT, .user_data = (uintptr_t)op };
-	__atomic_store_n(tail, before + 1, __ATOMIC_RELEASE);
-	(void)syscall(SYS_io_uring_enter, u->fd, 1, 0, 0, NULL, 0);
-	if (__atomic_load_n(field(u, u->params.sq_off.head), __ATOMIC_ACQUIRE) == before) {
-		*tail = before; /* The kernel has not taken the entry, and looks at the queue only in that call. */
+	struct io_uring_sqe *entry = io_uring_get_sqe(&u->ring);
+	rk_assert(entry != NULL);
+	io_uring_prep_write(entry, op->fd, op->from, op->len, op->pos);
+	entry->rw_flags = RWF_NOWAIT;
+	io_uring_sqe_set_data(entry, op);
+	int result = io_uring_submit(&u->ring);
+	if (result != 1) { /* The entry stays in the queue, so another submission would start this write too. */
+		u->usable = false;
+		log_unavailable(result < 0 ? -result : EAGAIN);
 		return false;
 	}
 	u->in_progress++;
@@ -168,16 +127,41 @@ host_uring_close(struct host_world *w)
 	struct host_uring *u = w->uring;
 
 	rk_assert(w->ending);
-	if (u != NULL && u->fd >= 0) {
+	if (u != NULL && u->open) {
 		while (u->in_progress > 0) {
-			(void)poll(&(struct pollfd){ .fd = u->fd, .events = POLLIN }, 1, -1);
+			(void)poll(&(struct pollfd){ .fd = u->ring.ring_fd, .events = POLLIN }, 1, -1);
 			reap(u);
 		}
 		event_del(&u->io);
-		release(u);
+		io_uring_queue_exit(&u->ring);
 	}
 	rk_mem_put(u);
 	w->uring = NULL;
+}
+#else
+bool
+host_uring_submit(struct host_world *w, struct host_uring_write *op)
+{
+	(void)w;
+	(void)op;
+	return false;
+}
+
+void
+host_uring_close(struct host_world *w)
+{
+	rk_assert(w->uring == NULL);
+}
+#endif
+
+/* The lock lasts as long as the open file, which a write in progress holds: see host_uring_await_previous. */
+bool
+host_uring_accepts(int fd)
+{
+	struct statfs fs;
+
+	return fstatfs(fd, &fs) == 0 && (fs.f_type == EXT4_SUPER_MAGIC || fs.f_type == XFS_SUPER_MAGIC)
+	    && flock(fd, LOCK_SH | LOCK_NB) == 0;
 }
 
 /* Such a write could otherwise arrive after recovery has read the journal, or overwrite a newer one. */
