@@ -41,7 +41,7 @@ struct rk_tail {
 		void *arg;
 		uint64_t end;
 	} sync;
-	rk_tail_ended *ended;
+	rk_tail_ended *ended; /* NULL: abandoned */
 	void *arg;
 	struct rk_buffer *slot[SLOTS]; /* by position / buffer size, modulo SLOTS */
 };
@@ -149,6 +149,7 @@ free_tail(struct rk_tail *t)
 	t->pool->tail_count--;
 	t->file->tail = NULL;
 	t->file->env->world->direct->end(t->file);
+	rk_file_drop(t->file);
 	rk_mem_put(t);
 }
 
@@ -173,7 +174,8 @@ finish(struct rk_tail *t)
 	if (t->sync.done != NULL)
 		start_sync(t);
 	free_tail(t);
-	ended(arg, err);
+	if (ended != NULL)
+		ended(arg, err);
 	return err == RK_OK ? RK_OK : RK_KAFKA_STORAGE_ERROR;
 }
 
@@ -272,6 +274,7 @@ rk_tail_begin(struct rk_tail_pool *p, struct rk_file *f, uint64_t size, uint64_t
 	struct rk_tail *t = f->tail = rk_new(struct rk_tail);
 	*t = (struct rk_tail){ .pool = p, .file = f, .block = block, .start = size, .written = size, .end = size,
 		.reserved = size, .max_size = max_size, .young = true, .ended = ended, .arg = arg };
+	rk_file_hold(f);
 	rk_list_add(&p->tails, &t->in_pool);
 	p->tail_count++;
 	p->due_ms = rk_min(p->due_ms, rk_now(p->env) + p->limits.period_ms);
@@ -314,6 +317,15 @@ void
 rk_tail_retire(struct rk_tail *t)
 {
 	t->retiring = true;
+}
+
+void
+rk_tail_abandon(struct rk_tail *t)
+{
+	t->ended = NULL;
+	t->retiring = true;
+	if (t->writing == 0)
+		(void)finish(t);
 }
 
 enum rk_err

@@ -28,7 +28,7 @@ struct rk_direct {
 	/* Waits for that write and returns its result instead of calling done. RK_NOT_FOUND: it had not started, and is
 	 * cancelled. RK_REQUEST_TIMED_OUT, unless patient: the disk is slow, and nothing has changed. */
 	enum rk_err (*wait)(struct rk_file *, bool patient);
-	/* Releases the reserved blocks beyond the end of the file. A write in progress is not called back. */
+	/* Releases the reserved blocks, at the latest after the next sync. A write in progress is not called back. */
 	void (*end)(struct rk_file *);
 	/* For rk_io_memory: one resident, aligned huge page, or ordinary pages in its place. Both are NULL without them. */
 	void *(*page_new)(void);
@@ -74,6 +74,8 @@ bool rk_tail_begin(struct rk_tail_pool *, struct rk_file *, uint64_t size, uint6
 rk_must_use bool rk_tail_append(struct rk_tail *, uint64_t pos, const void *, uint32_t len);
 /* Makes the tail end as soon as that needs no wait. */
 void rk_tail_retire(struct rk_tail *);
+/* The same, and its owner is not told. For a file that this process will not write again. */
+void rk_tail_abandon(struct rk_tail *);
 /* Writes the remaining bytes to the page cache and frees the tail, if the file has one. Waits for a direct write.
  * RK_REQUEST_TIMED_OUT, unless patient: the disk is slow, and the tail goes on. RK_KAFKA_STORAGE_ERROR: it has
  * ended with an error, which its owner was told. */

@@ -135,6 +135,8 @@ struct host_file {
 	uint8_t how;   /* enum rk_open */
 	uint8_t disk;  /* whose workers sync it; 0: those of everybody */
 	bool dirty;    /* written since the last good sync: closed only when nothing else is left */
+	bool overallocated; /* it may have blocks beyond its end */
+	uint32_t syncs;     /* in progress */
 	bool broken;   /* a sync failed: what the disk has is unknown for good */
 };
 
@@ -167,6 +169,7 @@ host_file_of(struct rk_file *f)
 }
 extern const struct rk_world host_world_calls;
 extern const struct rk_direct host_direct_calls;
+void host_file_release(struct host_file *); /* frees the blocks beyond its end, if that is due and needs no wait */
 int host_fd_open_direct(int fd, int flags); /* another descriptor of the file, with O_DIRECT; -1: errno */
 
 enum rk_err host_file_open(struct rk_env *, const char *path, enum rk_open, struct rk_file **);

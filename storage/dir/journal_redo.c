@@ -156,7 +156,7 @@ load(struct st_dir *d)
 		qsort(r->copy, r->copies, sizeof r->copy[0], by_place);
 	if (wrong == NULL)
 		return RK_OK;
-	rk_say(RK_ERROR, "The journal %s %s, and the last shutdown was unclean. If the machine lost power, this directory's "
+	rk_say(RK_ERROR, "The journal %s %s, and the last shutdown was unclean. This directory's "
 	    "replicas may have lost their newest records, which are replicated again if another broker has them. Check the "
 	    "disk. Copy a log directory only while its node is stopped.", path, wrong);
 	st_pledge_break(d, "the journal is missing or corrupt");

@@ -3,6 +3,7 @@
  * After a damaged batch the job searches for the next sound one: first where the damaged length points, then byte by
  * byte. The bytes in between are one damaged range. */
 #include "storage/integrity/scrub.h"
+#include "base/direct/tail.h"
 #include "base/mem.h"
 #include "storage/log/log_in.h"
 
@@ -148,6 +149,8 @@ st_scrub_begin(struct st_log *l, int64_t offset, bool suspicion)
 	rk_assert(l->scrubbed == NULL);
 	offset = rk_max(offset, l->start);
 	struct st_segment *g = choose_segment(l, offset, suspicion);
+	if (g != NULL && g->log != NULL && rk_tail_end(g->log, false) != RK_OK) /* the scrub reads the file itself */
+		return NULL;
 	if (g == NULL || !st_segment_path(l, g->base, ".log", path)
 	    || rk_file_open(st_log_env(l), path, RK_OPEN_READ, &file) != RK_OK)
 		return NULL;

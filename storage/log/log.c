@@ -313,6 +313,8 @@ st_log_free(struct st_log *l)
 	st_log_bring_over(l);
 	st_compact_void(l);
 	st_damage_forget(l, 0, INT64_MAX);
+	if (st_log_broken(l))
+		st_tail_abandon(l);
 	free_hot(l);
 	l->entry->left = l->entry->recovery != l->end;
 	l->entry->log = NULL;
@@ -537,6 +539,7 @@ st_log_delete(struct st_log *l)
 	rk_assert(e->log == l && l->dir == d);
 	d->stale |= l->start > 0; /* its start may be on its way to the checkpoint, and the entry not know */
 	st_journal_leave(l, true);
+	st_tail_abandon(l);
 	st_log_free(l);
 	if (err == RK_OK) {
 		st_dir_forget(d, e);

@@ -155,6 +155,8 @@ struct st_hot {
 		int64_t after_ms;        /* no tail begins before */
 		int64_t period_ms;       /* the start of the period in which appended bytes are counted */
 		uint64_t period_bytes;
+		int64_t consumed_until_ms; /* a consumer is expected until then */
+		uint64_t unread_bytes;   /* appended since a consumer last read */
 	} tail;
 };
 
@@ -322,6 +324,7 @@ rk_must_use enum rk_err st_log_settle(struct st_log *);
 /* Appends to the active segment's write buffers. RK_NOT_FOUND: it has none now, and takes a plain write. */
 rk_must_use enum rk_err st_tail_append(struct st_log *, const uint8_t *batches, uint32_t len);
 rk_must_use enum rk_err st_tail_before_roll(struct st_log *, bool patient);
+void st_tail_abandon(struct st_log *); /* before a deleted or broken log is freed: does not wait for the disk */
 bool st_tail_in_use(const struct st_log *);
 void st_tail_note_read(struct st_log *, uint32_t seg, uint32_t pos); /* a consumer or follower reads there */
 

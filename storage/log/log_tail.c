@@ -1,12 +1,12 @@
 /* log_tail.c - when a log's appends go through write buffers (base/direct/tail.h) instead of the page cache.
  *
  * Only the active segment has a tail, and only while the log is busy, every acknowledgement waits for a sync, and no
- * reader lags behind the buffers. Whatever speaks against a tail ends it and puts off the next one. */
+ * reader lags behind the buffers or has gone silent. Anything else ends the tail and delays the next one. */
 #include "storage/log/log_in.h"
 #include "base/direct/tail.h"
 
 /* For how many of the pool's periods the page cache is used. */
-enum { AFTER_END = 1, AFTER_EARLY_ACK = 10, AFTER_LAG = 300 };
+enum { AFTER_END = 1, AFTER_EARLY_ACK = 10, AFTER_LAG = 300, AFTER_LAST_CONSUMER = 3600 };
 
 static void
 put_off(struct st_log *l, int64_t periods)
@@ -24,7 +24,7 @@ ended(void *arg, enum rk_err err)
 	struct st_log *l = arg;
 
 	put_off(l, AFTER_END);
-	if (err != RK_OK)
+	if (err != RK_OK && !st_log_broken(l))
 		st_log_break(l, "buffered records could not be written", err);
 }
 
@@ -42,6 +42,15 @@ is_busy(struct st_log *l, uint32_t len)
 	bool busy = h->tail.period_bytes >= limits->busy;
 	h->tail.period_bytes += len;
 	return busy;
+}
+
+/* Consumers that have stopped will probably come back for the records that they have missed. */
+static bool
+is_awaited(const struct st_log *l)
+{
+	struct rk_env *e = st_log_env(l);
+
+	return rk_now(e) < l->hot->tail.consumed_until_ms && l->hot->tail.unread_bytes > rk_tail_pool_window(e->tails);
 }
 
 static void
@@ -65,8 +74,11 @@ st_tail_append(struct st_log *l, const uint8_t *batches, uint32_t len)
 	rk_assert(s->log != NULL && l->hot->fill.ticket == 0);
 	if (st_log_env(l)->tails == NULL)
 		return RK_NOT_FOUND;
-	if (s->log->tail == NULL)
+	if (s->log->tail == NULL && !is_awaited(l))
 		begin_if_useful(l, s, len);
+	else if (s->log->tail != NULL && is_awaited(l))
+		rk_tail_retire(s->log->tail);
+	l->hot->tail.unread_bytes += len;
 	if (s->log->tail != NULL && !l->rules->cached && rk_tail_append(s->log->tail, s->bytes, batches, len))
 		return RK_OK;
 	enum rk_err err = rk_tail_end(s->log, false);
@@ -92,6 +104,28 @@ st_log_unbuffer(struct st_log *l)
 	struct rk_file *f = st_log_active(l)->log;
 	put_off(l, AFTER_EARLY_ACK);
 	return f == NULL ? RK_OK : rk_tail_end(f, false);
+}
+
+void
+st_tail_abandon(struct st_log *l)
+{
+	if (l->hot == NULL || l->hot->count == 0 || !st_tail_in_use(l))
+		return;
+	struct st_segment *s = st_log_active(l);
+	rk_tail_abandon(s->log->tail);
+	rk_file_drop(s->log);
+	s->log = NULL;
+}
+
+void
+st_log_consumed(struct st_log *l)
+{
+	struct rk_env *e = st_log_env(l);
+
+	if (e->tails == NULL || l->hot == NULL)
+		return;
+	l->hot->tail.consumed_until_ms = rk_now(e) + AFTER_LAST_CONSUMER * rk_tail_pool_limits(e->tails)->period_ms;
+	l->hot->tail.unread_bytes = 0;
 }
 
 bool

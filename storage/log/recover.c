@@ -621,6 +621,9 @@ cut_here(struct check *c, uint32_t at, uint32_t pos, enum rk_err why)
 	enum rk_err err = RK_OK;
 	char path[PATH_MAX];
 	bool coming = later == 0 && came_in(c, s, pos);
+	/* Direct writes end with a block, and the rest of that batch was in a write buffer. */
+	bool buffered = later == 0 && why == RK_TRUNCATED && s->bytes % RK_BLOCK == 0 && l->end >= c->recovery_point
+	    && !batches_follow(c, s, pos);
 
 	rk_assert(pos <= s->bytes);
 	for (uint32_t i = at + 1; i < l->hot->count; i++)
@@ -630,7 +633,7 @@ cut_here(struct check *c, uint32_t at, uint32_t pos, enum rk_err why)
 		rk_say(RK_INFO,
 		    "%s/%020" PRId64 ".log: truncating %" PRId64 " bytes of zeros after the last batch (position "
 		    "%" PRIu32 ", offset %" PRId64 ")", path, s->base, lost, pos, l->end);
-	else if (coming)
+	else if (coming || buffered)
 		rk_say(RK_INFO,
 		    "%s/%020" PRId64 ".log: truncating %" PRId64 " bytes of a batch whose append did not finish (position "
 		    "%" PRIu32 ", offset %" PRId64 ")", path, s->base, lost, pos, l->end);

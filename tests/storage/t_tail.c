@@ -1,5 +1,6 @@
 /* t_tail.c - logs with write buffers, case by case. The simulators and t_power have the random histories. */
 #include "storage/dir/pledge.h"
+#include "storage/integrity/scrub.h"
 #include "tests/claim.h"
 #include "tests/storage/journal_help.h"
 
@@ -199,6 +200,46 @@ START_TEST(a_lagging_reader_brings_the_page_cache_back_for_minutes)
 }
 END_TEST
 
+START_TEST(a_consumer_that_stops_finds_its_backlog_in_the_page_cache)
+{
+	st_log_consumed(shelf.at[0].log);
+	produce(0, 20);
+	ck_assert_ptr_nonnull(tail_of(0));
+	produce(0, 20);
+	pass(3500);
+	produce(0, 20);
+	ck_assert_ptr_null(tail_of(0));
+	pass(200);
+	produce(0, 20);
+	ck_assert_ptr_nonnull(tail_of(0));
+}
+END_TEST
+
+START_TEST(a_deletion_does_not_wait_for_a_hung_write)
+{
+	shelf.w.direct_trouble = 1000000;
+	start_write();
+	struct rk_file *f = st_log_active(shelf.at[0].log)->log;
+	rk_file_hold(f);
+	ck_assert_int_eq(st_log_delete(shelf.at[0].log), RK_OK);
+	shelf.at[0].log = NULL;
+	ck_assert_ptr_nonnull(sim_file_of(f)->writing);
+	shelf_rest();
+	ck_assert_ptr_null(f->tail);
+	rk_file_drop(f);
+}
+END_TEST
+
+START_TEST(the_scrub_sees_buffered_records)
+{
+	struct st_scrub *s = st_scrub_begin(shelf.at[0].log, 0, true);
+
+	ck_assert_ptr_nonnull(s);
+	ck_assert_int_eq(unwritten(0), 0);
+	st_scrub_free(s);
+}
+END_TEST
+
 START_TEST(unread_responses_cannot_take_more_than_the_pool)
 {
 	static struct rk_out out[400];
@@ -272,7 +313,8 @@ main(void)
 		a_switch_to_write_caching_empties_the_buffers, a_slow_or_idle_log_holds_no_memory_and_no_disk_space,
 		a_response_keeps_its_bytes_after_a_truncation, a_reader_near_the_end_is_served_from_the_buffers,
 		a_lagging_reader_brings_the_page_cache_back_for_minutes, unread_responses_cannot_take_more_than_the_pool,
-		a_hung_write_refuses_appends_past_the_limit_and_loses_nothing,
+		a_consumer_that_stops_finds_its_backlog_in_the_page_cache, a_deletion_does_not_wait_for_a_hung_write,
+		the_scrub_sees_buffered_records, a_hung_write_refuses_appends_past_the_limit_and_loses_nothing,
 		a_full_disk_refuses_the_append_and_not_the_later_write,
 		after_a_failed_write_the_journal_has_the_acknowledged_records };
 

@@ -172,6 +172,8 @@ synced(void *arg, enum rk_err err)
 	if (s->fd >= 0) {
 		host_file_unpin(f);
 		err = judge(f, s->error);
+		f->syncs--;
+		host_file_release(f);
 	} else {
 		err = s->task.err;
 	}
@@ -207,6 +209,7 @@ new_sync(struct rk_file *file, rk_done *done, void *arg)
 	f->refs++;
 	if (err == RK_OK) {
 		host_file_pin(f);
+		f->syncs++;
 		f->dirty = false; /* what is written from now on is the next sync's */
 		host_writeback_forget(f);
 	}
@@ -322,6 +325,7 @@ host_file_sync_wait(struct rk_file *file)
 	if (error == 0)
 		error = sync_fd(f->fd, f->how == RK_OPEN_READ);
 	err = judge(f, error != 0 ? error : error_of_workers(f));
+	host_file_release(f);
 	if (!world_of(f)->serving)
 		host_notify_alive(world_of(f));
 	return err;

@@ -28,15 +28,15 @@ struct write {
 	int64_t since_ms;
 	atomic_int stage; /* enum stage; error is final once it is FINISHED */
 	int fd, error, count;
+	bool after_cached; /* the bytes before it were written to the page cache */
 	uint64_t pos, bytes;
 	struct iovec span[RK_DIRECT_SPANS];
 };
 
 struct host_tail {
 	int fd;
-	bool xfs;
 	uint32_t block;
-	uint64_t reserved;
+	uint64_t end;        /* of the last direct write */
 	struct write *write; /* in progress; NULL: none */
 };
 
@@ -61,8 +61,7 @@ begin(struct rk_file *file)
 	if (fd < 0)
 		return 0;
 	f->direct = rk_new(struct host_tail);
-	*f->direct = (struct host_tail){ .fd = fd, .xfs = fs.f_type == XFS_SUPER_MAGIC,
-		.block = (uint32_t)rk_max(rk_max(fs.f_bsize, getpagesize()), RK_BLOCK) };
+	*f->direct = (struct host_tail){ .fd = fd, .block = (uint32_t)rk_max(rk_max(fs.f_bsize, getpagesize()), RK_BLOCK) };
 	host_file_pin(f); /* the buffers must be able to go to the page cache at any time */
 	files->direct++;
 	files->open++;
@@ -78,7 +77,7 @@ reserve(struct rk_file *file, uint64_t pos, uint64_t len)
 	rk_assert(t->write == NULL);
 	if (fstatvfs(t->fd, &fs) != 0 || (uint64_t)fs.f_bavail * fs.f_frsize / SPARE_DISK < len)
 		return false;
-	t->reserved = pos + len; /* a call that fails may have allocated a part */
+	host_file_of(file)->overallocated = true; /* a call that fails may have allocated a part */
 	return fallocate(t->fd, FALLOC_FL_KEEP_SIZE, (off_t)pos, (off_t)len) == 0;
 }
 
@@ -94,6 +93,9 @@ run_write(void *arg)
 		return;
 	w->error = host_fault_wait(w->error);
 	if (w->error == 0) {
+		/* Cached bytes go first. Otherwise a power failure would leave a hole that looks like damage. */
+		if (w->after_cached && w->pos > 0)
+			(void)sync_file_range(w->fd, 0, (off64_t)w->pos, SYNC_FILE_RANGE_WRITE);
 		do
 			n = pwritev(w->fd, w->span, w->count, (off_t)w->pos);
 		while (n < 0 && errno == EINTR);
@@ -140,13 +142,15 @@ submit(struct rk_file *file, uint64_t pos, const struct rk_str *span, uint32_t c
 
 	rk_assert(f->direct->write == NULL && count > 0 && count <= RK_DIRECT_SPANS);
 	*w = (struct write){ .file = f, .done = done, .arg = arg, .since_ms = world_of(f)->now_ms, .fd = f->direct->fd,
-		.error = host_file_fault(f, HOST_FAULT_DIRECT), .count = (int)count, .pos = pos };
+		.error = host_file_fault(f, HOST_FAULT_DIRECT), .count = (int)count, .pos = pos,
+		.after_cached = pos != f->direct->end };
 	for (uint32_t i = 0; i < count; i++) {
 		w->span[i] = (struct iovec){ (void *)(uintptr_t)span[i].at, (size_t)span[i].len };
 		w->bytes += (uint64_t)span[i].len;
 	}
 	rk_assert((pos | w->bytes) % f->direct->block == 0);
 	f->direct->write = w;
+	f->direct->end = pos + w->bytes;
 	host_file_job(f, run_write, on_written, w);
 }
 
@@ -165,22 +169,24 @@ wait_for_write(struct rk_file *file, bool patient)
 	return take_result(w);
 }
 
-/* ext4 frees blocks beyond the end only in a truncation. On XFS a truncation would wait for writeback. */
-static void
-release(const struct host_tail *t)
+/* ext4 frees blocks beyond the end only in a truncation. On XFS a truncation would wait for writeback. Either call may
+ * wait for a sync of the file, so this is put off while there is one. */
+void
+host_file_release(struct host_file *f)
 {
+	struct statfs fs;
 	struct stat st;
 
-	if (fstat(t->fd, &st) != 0)
+	if (!f->overallocated || f->direct != NULL || f->syncs > 0 || f->fd < 0 || f->broken)
 		return;
-	uint64_t from = ((uint64_t)st.st_size + t->block - 1) / t->block * t->block;
-	if (from >= t->reserved)
+	f->overallocated = false;
+	if (fstatfs(f->fd, &fs) != 0 || fstat(f->fd, &st) != 0)
 		return;
-	if (t->xfs)
-		(void)!fallocate(t->fd, FALLOC_FL_PUNCH_HOLE | FALLOC_FL_KEEP_SIZE, (off_t)from,
-		    (off_t)(t->reserved - from + t->block));
-	else
-		(void)!ftruncate(t->fd, st.st_size);
+	if (fs.f_type == EXT4_SUPER_MAGIC)
+		(void)!ftruncate(f->fd, st.st_size);
+	else if (fs.f_type == XFS_SUPER_MAGIC)
+		(void)!fallocate(f->fd, FALLOC_FL_PUNCH_HOLE | FALLOC_FL_KEEP_SIZE,
+		    (st.st_size + fs.f_bsize - 1) / fs.f_bsize * fs.f_bsize, UINT32_MAX);
 }
 
 static void
@@ -190,10 +196,10 @@ end(struct rk_file *file)
 
 	if (f->direct->write != NULL)
 		(void)wait_for_write(file, true);
-	release(f->direct);
 	close(f->direct->fd);
 	rk_mem_put(f->direct);
 	f->direct = NULL;
+	host_file_release(f);
 	host_file_unpin(f);
 	world_of(f)->files.direct--;
 	world_of(f)->files.open--;
