@@ -277,6 +277,57 @@ START_TEST(ours_are_neither_counted_nor_closed_for_silence_and_may_get_long_fram
 }
 END_TEST
 
+/* One request, and a response of len bytes. */
+static void
+exchange(struct rk_conn *c, int fd, uint32_t len, uint8_t first)
+{
+	uint8_t *p = calloc(1, len + 4), got[7];
+	int frames = noted.frames + 1, sent = noted.sent + 1;
+
+	send_frame(c, "ask");
+	ck_assert(until(&noted.sent, sent, HANG_MS));
+	ck_assert_int_eq(recv(fd, got, sizeof got, MSG_WAITALL), sizeof got);
+	ck_assert_mem_eq(got, "\0\0\0\3ask", sizeof got);
+	rk_put32(p, len);
+	p[4] = first;
+	for (size_t at = 0; at < len + 4; host_round(w, 0)) {
+		ssize_t n = send(fd, p + at, len + 4 - at, MSG_DONTWAIT);
+		at += n > 0 ? (size_t)n : 0;
+	}
+	ck_assert(until(&noted.frames, frames, HANG_MS));
+	ck_assert_uint_eq(noted.len, len);
+	ck_assert_uint_eq(noted.first, first);
+	free(p);
+}
+
+/* The connection is recalled every 100 ms. In the end the peer closes it, or the node does. */
+START_TEST(a_network_thread_takes_over_after_a_large_response)
+{
+	uint16_t port;
+	int l = listener(&port, 5);
+	struct rk_conn *c = dial("127.0.0.1", port);
+
+	w->crew.forced = true;
+	w->crew.most = 1;
+	ck_assert(until(&noted.reached, 1, HANG_MS));
+	int fd = accept(l, NULL, NULL);
+	for (uint8_t i = 0; i < 3; i++)
+		exchange(c, fd, 100, i);
+	ck_assert_uint_eq(w->crew.lent_ever, 0);
+	for (uint8_t i = 0; w->crew.lent_ever < 3; i++)
+		exchange(c, fd, i % 2 == 0 ? 1000000 : 100, i); /* more than request_max_bytes */
+	if (_i == 0)
+		shutdown(fd, SHUT_WR);
+	else
+		rk_conn_close(c, true, "enough");
+	ck_assert(until(&noted.gone, 1, HANG_MS));
+	ck_assert_str_eq(noted.why, _i == 0 ? "the peer disconnected" : "enough");
+	ck_assert_int_eq(rk_budget_used(&w->env.budget), 0);
+	close(fd);
+	close(l);
+}
+END_TEST
+
 /* It does not read for 10 s; its window is closed all the while. */
 START_TEST(a_busy_peer_keeps_its_connection)
 {
@@ -489,6 +540,7 @@ main(void)
 	tcase_add_test(t, a_name_that_is_none_says_so);
 	tcase_add_test(t, a_silent_host_is_given_up_in_time);
 	tcase_add_test(t, ours_are_neither_counted_nor_closed_for_silence_and_may_get_long_frames);
+	tcase_add_loop_test(t, a_network_thread_takes_over_after_a_large_response, 0, 2);
 	tcase_add_test(t, a_busy_peer_keeps_its_connection);
 	tcase_add_test(t, a_cut_cable_is_noticed_with_bytes_under_way);
 	tcase_add_test(t, a_cut_cable_is_noticed_in_silence);

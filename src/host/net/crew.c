@@ -53,12 +53,20 @@ choose(struct host_world *w)
 	return best;
 }
 
+/* An outgoing connection qualifies once it has received a large frame, as a replica fetcher's does. The others carry
+ * small control requests, which a hand-off would only delay. */
+static bool
+may_lend(const struct host_conn *c)
+{
+	return c->conn.frame_max == 0 && (!c->conn.ours || c->account.proven);
+}
+
 void
 host_crew_offer(struct host_conn *c)
 {
 	struct host_world *w = host_of(c->conn.env);
 
-	if ((w->crew.lends == 0 && !w->crew.forced) || c->loan != NULL || c->conn.ours || c->conn.frame_max > 0 || c->half
+	if ((w->crew.lends == 0 && !w->crew.forced) || c->loan != NULL || !may_lend(c) || c->half
 	    || c->head != NULL || c->ahead != NULL || host_budget_tight(&w->budget))
 		return;
 	struct host_porter *p = choose(w);

@@ -53,9 +53,9 @@ host_loan_begin(struct host_conn *c, struct host_porter *p)
 	struct host_loan *l = rk_new(struct host_loan);
 	struct host_conn *twin = rk_mem_get(sizeof *twin + 1);
 
-	rk_assert(c->loan == NULL && c->head == NULL && c->ahead == NULL && c->warmup == NULL && !c->conn.ours);
+	rk_assert(c->loan == NULL && c->head == NULL && c->ahead == NULL && c->warmup == NULL && c->dial == NULL);
 	*l = (struct host_loan){ .twin = twin, .conn = c, .porter = p, .used = true };
-	twin->conn = (struct rk_conn){ .env = &p->world.env, .node = l };
+	twin->conn = (struct rk_conn){ .env = &p->world.env, .node = l, .ours = c->conn.ours };
 	twin->fd = c->fd;
 	twin->line = c->line;
 	twin->line_keeps = c->line_keeps;
@@ -120,6 +120,8 @@ host_loan_send(struct host_conn *c, struct host_send *s)
 		w->crew.pins++;
 	}
 	s->lent = true;
+	if (c->conn.ours) /* the core keeps watching the network path */
+		host_path_used(c);
 	tell(c->loan, HOST_SEND, s->piece, s->count);
 }
 
@@ -161,6 +163,8 @@ sent(struct host_conn *c)
 	rk_mem_put(s);
 	if (c->dead)
 		return;
+	if (c->conn.ours)
+		host_path_used(c);
 	w->called = true;
 	node_sent(w->node, &c->conn);
 	(void)rk_work_for(&w->env, NULL);

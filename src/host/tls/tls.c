@@ -206,6 +206,8 @@ ticket(SSL *s, SSL_SESSION *session)
 static void
 keep_session(struct host_conn *c, struct tls *t)
 {
+	if (host_of(c->conn.env)->porter != NULL)
+		return; /* only the core may use the kept sessions */
 	if (t->session != NULL)
 		host_tls_keep(tls_of(c), c->peer, t->session);
 	t->session = NULL;
