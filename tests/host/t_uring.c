@@ -312,7 +312,6 @@ main(void)
 	TCase *t = add_case(s, "anywhere");
 	bool complete = has_io_uring();
 
-	tcase_add_loop_test(t, a_worker_writes_when_io_uring_is_refused, 0, rk_countof(refusal));
 	tcase_add_test(t, a_worker_writes_when_io_uring_is_switched_off);
 	tcase_add_test(t, other_file_systems_are_not_accepted);
 	tcase_add_test(t, an_injected_error_fails_the_write);
@@ -322,6 +321,7 @@ main(void)
 	if (complete) {
 		t = add_case(s, "io_uring");
 		tcase_add_test(t, a_write_completes_on_the_loop);
+		tcase_add_loop_test(t, a_worker_writes_when_io_uring_is_refused, 0, rk_countof(refusal));
 		tcase_add_test(t, workers_take_what_exceeds_the_ring);
 		tcase_add_test(t, a_worker_repeats_a_write_that_would_block);
 		tcase_add_loop_test(t, a_short_or_failed_write_is_no_success, 0, 2);
