@@ -93,6 +93,7 @@ struct host_name {
 	struct host_name *up; /* NULL: the root, or a name that is gone */
 	uint32_t refs;
 	bool lost; /* removed or replaced: opening it again must not find a newer file */
+	bool direct; /* one of its files has a tail */
 	uint16_t len;
 	char *text;
 };

@@ -54,8 +54,8 @@ begin(struct rk_file *file)
 	struct statfs fs;
 
 	rk_assert(f->direct == NULL && f->how != RK_OPEN_READ);
-	if (f->broken || files->direct >= files->max / 4 || host_file_warm_fd(f) != RK_OK || fstatfs(f->fd, &fs) != 0
-	    || (fs.f_type != EXT4_SUPER_MAGIC && fs.f_type != XFS_SUPER_MAGIC))
+	if (f->broken || f->name->direct || files->direct >= files->max / 4 || host_file_warm_fd(f) != RK_OK
+	    || fstatfs(f->fd, &fs) != 0 || (fs.f_type != EXT4_SUPER_MAGIC && fs.f_type != XFS_SUPER_MAGIC))
 		return 0;
 	int fd = host_fd_open_direct(f->fd, O_WRONLY);
 	if (fd < 0)
@@ -63,6 +63,7 @@ begin(struct rk_file *file)
 	f->direct = rk_new(struct host_tail);
 	*f->direct = (struct host_tail){ .fd = fd, .block = (uint32_t)rk_max(rk_max(fs.f_bsize, getpagesize()), RK_BLOCK) };
 	host_file_pin(f); /* the buffers must be able to go to the page cache at any time */
+	f->name->direct = true;
 	files->direct++;
 	files->open++;
 	return f->direct->block;
@@ -177,7 +178,7 @@ host_file_release(struct host_file *f)
 	struct statfs fs;
 	struct stat st;
 
-	if (!f->overallocated || f->direct != NULL || f->syncs > 0 || f->fd < 0 || f->broken)
+	if (!f->overallocated || f->name->direct || f->syncs > 0 || f->fd < 0 || f->broken)
 		return;
 	f->overallocated = false;
 	if (fstatfs(f->fd, &fs) != 0 || fstat(f->fd, &st) != 0)
@@ -199,6 +200,7 @@ end(struct rk_file *file)
 	close(f->direct->fd);
 	rk_mem_put(f->direct);
 	f->direct = NULL;
+	f->name->direct = false;
 	host_file_release(f);
 	host_file_unpin(f);
 	world_of(f)->files.direct--;
