@@ -17,6 +17,7 @@ struct rk_tail_pool {
 	struct rk_tail_limits limits;
 	struct rk_list tails;
 	uint32_t tail_count;
+	uint32_t writes; /* in progress */
 	struct rk_buffers *buffers;
 	int64_t due_ms;
 };
@@ -30,6 +31,7 @@ struct rk_tail {
 	uint64_t start, end; /* the bytes in the buffers */
 	uint64_t written;    /* the bytes before it are in the file */
 	uint64_t writing;    /* the end of the direct write in progress; 0: none */
+	int64_t write_ms;    /* when the last one started */
 	uint64_t reserved, max_size;
 	uint64_t period_start; /* end at the last tick */
 	bool young;            /* it began after the last tick */
@@ -189,6 +191,7 @@ write_over(struct rk_tail *t, enum rk_err err)
 	else
 		note_error(t, err == RK_KAFKA_STORAGE_ERROR ? err : RK_OK);
 	t->writing = 0;
+	t->pool->writes--;
 }
 
 static bool
@@ -208,6 +211,19 @@ reserve(struct rk_tail *t)
 
 static void on_written(void *, enum rk_err);
 
+/* Nobody waits for these bytes, but journal writes would wait behind them. So they go in small writes while the rate
+ * allows it, and one file after the other. */
+static bool
+is_ripe(const struct rk_tail *t, uint64_t bytes)
+{
+	const struct rk_tail_pool *p = t->pool;
+	uint32_t batch = share(p, MIN_BUFFERS, p->limits.batch);
+
+	if (p->writes > 0)
+		return bytes >= batch + batch / 2;
+	return bytes >= batch || (bytes >= batch / 8 && rk_now(p->env) - t->write_ms >= p->limits.period_ms / 25);
+}
+
 /* A block that was begun in the page cache is completed there, so that a direct write never has to wait for it. */
 static void
 write_if_due(struct rk_tail *t, bool urgent)
@@ -216,15 +232,15 @@ write_if_due(struct rk_tail *t, bool urgent)
 	struct rk_str span[RK_DIRECT_SPANS];
 	uint32_t count = 0, len;
 
-	if (t->writing != 0 || t->retiring || pos >= end
-	    || (!urgent && end - pos < share(t->pool, MIN_BUFFERS, t->pool->limits.batch))
-	    || !write_cached(t, pos))
+	if (t->writing != 0 || t->retiring || pos >= end || !(urgent || is_ripe(t, end - pos)) || !write_cached(t, pos))
 		return;
 	for (t->writing = pos; t->writing < end && count < RK_DIRECT_SPANS; t->writing += len) {
 		span[count].at = (const char *)span_at(t, t->writing, end, &len);
 		span[count++].len = (int32_t)len;
 	}
 	rk_assert(t->writing <= t->reserved);
+	t->write_ms = rk_now(t->pool->env);
+	t->pool->writes++;
 	t->file->env->world->direct->submit(t->file, pos, span, count, on_written, t);
 }
 
