@@ -12,6 +12,7 @@ sys.path[:0] = [os.path.join(HERE, "../interop/lib"), HERE]
 
 from raw import Closed, Conn
 from node import Node, Report, metric
+import bulk
 import data
 import promises
 from waiting import until
@@ -176,12 +177,23 @@ def write_on(d):
 # --- back to Kafka
 
 
+def write_directly(ledger):
+    """Returns the load, still running, once this build has written a few segments with O_DIRECT."""
+    with Conn(PORT) as c:
+        made = ledger.promised or c.create(ledger.topic, 1, [("segment.bytes", str(4 << 20))]) == 0
+        assert made and c.wait_leader(ledger.topic)
+    load = bulk.Load(ledger, lambda _: Conn(PORT, 60), [0], bulk.MIXED)
+    report.check("this build writes a busy partition directly (it needs ext4 or XFS under TMPDIR)",
+                 until(lambda: bulk.direct_bytes(int(HTTP.split(":")[1])) > 10 << 20, 60))
+    return load
+
+
 def back(folder, then, now):
     import cluster
     if not cluster.kafka_there():
         report.no("Apache Kafka cannot be fetched: see tests/interop/kafka/fetch")
         return
-    n, sent = Node(then, folder, PORT, EXTRA), []
+    n, sent, busy = Node(then, folder, PORT, EXTRA), [], bulk.Ledger("busy")
     assert n.format()[0] == 0
     for n.rookery, end in ((then, n.stop), (now, n.kill), (now, n.stop)):
         assert n.start(), n.words()
@@ -192,7 +204,10 @@ def back(folder, then, now):
                 assert c.produce("t", data.batch([sent[-1].encode()]))[0] == 0
         if n.rookery == now:
             report.check("this build writes on, through its journal", metric(HTTP.split(":")[1], "rookery_host_journal_writes_total") > 100)
+        load = write_directly(busy) if n.rookery == now else None
         end()
+        if load:
+            load.stop()
     metadata, exported = os.path.join(n.data, "__cluster_metadata-0"), os.path.join(folder, "exported")
     cluster.sh(now, "export-metadata", "-c", n.properties, "-o", exported)
     shutil.rmtree(metadata)
@@ -203,6 +218,11 @@ def back(folder, then, now):
                             "--max-messages", len(sent), "--timeout-ms", 100000)
     good = [x for x in said.splitlines() if x.endswith("....")] == sent
     report.check(f"Apache Kafka opens the directory and serves its {len(sent)} records", good, "" if good else said[-200:] + n.words()[-500:])
+    with Conn(PORT) as c:
+        assert c.wait_leader(busy.topic, seconds=100)
+    problems = busy.problems(lambda _: Conn(PORT, 60))
+    report.check(f"Apache Kafka serves the {len(busy.promised)} records of the directly written segments", not problems,
+                 "; ".join(problems[:3]))
     n.kill()
 
 

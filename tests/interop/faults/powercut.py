@@ -9,6 +9,7 @@ import sys
 import threading
 import time
 
+import bulk
 import deletions
 import raw
 from disk_image import Disk
@@ -18,6 +19,7 @@ from waiting import until
 
 PARTITIONS, IN_FLIGHT = 3, 5
 rookery, folder, port, rounds = sys.argv[1], sys.argv[2], int(sys.argv[3]), int(sys.argv[4])
+HTTP = port + 2
 report = Report("powercut")
 check = report.check
 
@@ -90,6 +92,26 @@ def wrong(expected, found):
     return [(k, v[:20], found.get(k, b"nothing")[:20]) for k, v in expected.items() if found.get(k) != v]
 
 
+def start_busy(n):
+    """A new topic under enough load for the direct write path; returns once that is in use."""
+    ledger, before = bulk.Ledger(f"busy-{n}"), bulk.direct_bytes(HTTP)
+    with Conn(port) as c:
+        assert c.create(ledger.topic, 1, [("segment.bytes", "8000000")]) == 0 and c.wait_leader(ledger.topic)
+    load = bulk.Load(ledger, lambda _: Conn(port, 60), [0], bulk.SMALL if n % 2 else bulk.MIXED, consume=True)
+    check(f"round {n}: a busy partition is written directly",
+          until(lambda: bulk.direct_bytes(HTTP) > before + bulk.MIB))
+    return load
+
+
+def check_busy(n, ledger):
+    with Conn(port) as c:
+        assert c.wait_leader(ledger.topic)
+        problems = ledger.problems(lambda _: Conn(port, 60))
+        check(f"round {n}: the busy partition's {len(ledger.promised)} records are there", not problems,
+              "; ".join(problems[:3]))
+        assert c.delete_topic(ledger.topic) == 0
+
+
 def stream_rounds(disk, node):
     known, careless = {}, {}  # what must be there for ever; what page-cache acknowledgements promised
     with Conn(port) as c:
@@ -106,6 +128,7 @@ def stream_rounds(disk, node):
         rng = random.Random(n)
         enough = rng.randrange(2000, 10000)
         until(lambda: len(acked) >= enough and seen and late)
+        busy = start_busy(n)
         fresh = f"fresh-{n}"
         with Conn(port) as c:
             made = c.create(fresh, 2)
@@ -116,6 +139,7 @@ def stream_rounds(disk, node):
         node.kill()
         for t in threads:
             t.join()
+        busy.stop()
         disk.umount()
         disk.mount()
         began = time.time()
@@ -130,6 +154,7 @@ def stream_rounds(disk, node):
         values = list(found.values())
         check(f"round {n}: nothing is there twice", len(values) == len(set(values)), "" if len(values) == len(set(values)) else f"{len(values) - len(set(values))} are")
         check(f"round {n}: a topic made just before is there with its record", made == 0 and one == (0, 0) and there(fresh, 2) == {(0, 0): b"first"})
+        check_busy(n, busy.ledger)
         known = found
         forgotten += len(wrong({(0, k[1]): v for k, v in {**careless, **late}.items()}, careless := there("careless", 1)))
     print(f"note powercut: {forgotten} records acknowledged under write.caching=true were lost: the cut cuts")
@@ -222,8 +247,9 @@ def first_starts():
 
 
 def main():
-    disk = Disk(folder, "disk")
-    node = Node(rookery, os.path.join(folder, "node"), port, data=os.path.join(disk.at, "data"))
+    disk = Disk(folder, "disk", 2000)
+    node = Node(rookery, os.path.join(folder, "node"), port, f"rookery.http.listeners=127.0.0.1:{HTTP}",
+                os.path.join(disk.at, "data"))
     try:
         code, text = node.format()
         if check("the directory is formatted", code == 0, text.strip()[-200:] if code else "") and check("the server starts", node.start()):

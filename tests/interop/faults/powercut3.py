@@ -5,21 +5,23 @@ import sys
 import threading
 import time
 
+import bulk
 import raw
 from cluster import Cluster
 from disk_image import Disk
 from node import Report
 from raw import Closed, batch
+from waiting import until
 
 kind, folder, cuts, configs = sys.argv[1], os.path.join(sys.argv[2], sys.argv[1]), int(sys.argv[3]), sys.argv[4:]
-PARTITIONS, IN_FLIGHT, TOPIC = 4, 5, "cut"
+PARTITIONS, IN_FLIGHT, TOPIC, HTTP = 4, 5, "cut", 9644
 report = Report(f"powercut3 {kind}")
 check = report.check
 cluster = Cluster(folder, ["rookery", "kafka", "rookery"] if kind == "mixed" else [kind] * 3, dynamic=True, lines=configs)
 
 
-def leader_of(partition):
-    parts = {i: leader for i, leader, _, _ in cluster.state(TOPIC).get(TOPIC, [])}
+def leader_of(partition, topic=TOPIC):
+    parts = {i: leader for i, leader, _, _ in cluster.state(topic).get(topic, [])}
     return cluster[parts[partition]] if parts.get(partition, -1) > 0 else None
 
 
@@ -132,9 +134,31 @@ def everything_back(disks, began, n):
     return check(f"cut {n}: every replica is in sync {time.monotonic() - began:.1f} s after the power came back", whole, "" if whole else f"{cluster.state(TOPIC)}")
 
 
+def start_busy(n):
+    """A new topic under enough load for the direct write path; returns once the leader and the followers use that."""
+    ledger = bulk.Ledger(f"busy-{n}")
+    before = {m: bulk.direct_bytes(HTTP, m.addr) for m in cluster.members if m.kind == "rookery"}
+    assert cluster.create(ledger.topic, 1, min_insync_replicas=2, segment_bytes=8000000) == 0
+    assert cluster.in_sync([ledger.topic], seconds=60)
+    load = bulk.Load(ledger, lambda p: leader_of(p, ledger.topic).conn(8), [0], bulk.MIXED, pause=0.01)
+    check(f"cut {n}: every rookery node writes a busy partition directly",
+          until(lambda: all(bulk.direct_bytes(HTTP, m.addr) > was for m, was in before.items()), 60))
+    return load
+
+
+def check_busy(n, ledger):
+    assert cluster.in_sync([ledger.topic], seconds=60)
+    problems = ledger.problems(lambda p: leader_of(p, ledger.topic).conn(20))
+    check(f"cut {n}: the busy partition's {len(ledger.promised)} records are there", not problems,
+          "; ".join(problems[:3]))
+    with cluster.members[0].conn(40) as c:
+        assert c.delete_topic(ledger.topic) == 0
+
+
 def one_cut(disks, n, known, totals, last):
     rng, acked, seen = random.Random(n), {}, {}
     tops = {i: max([o + 1 for p, o in known if p == i], default=0) for i in range(PARTITIONS)}
+    busy = start_busy(n) if kind != "kafka" and not any("write.caching=true" in x for x in configs) else None
     threads = [Stream(i, f"r{n}", acked) for i in range(PARTITIONS)] + [Reader(i, tops[i], seen) for i in range(PARTITIONS)]
     for t in threads:
         t.start()
@@ -148,6 +172,8 @@ def one_cut(disks, n, known, totals, last):
         m.kill()
     for t in threads:
         t.join(30)
+    if busy:
+        busy.stop()
     for d in disks:
         d.umount()
         d.mount()
@@ -163,6 +189,8 @@ def one_cut(disks, n, known, totals, last):
         away.start()
     if not everything_back(disks, began, n):
         return None
+    if busy:
+        check_busy(n, busy.ledger)
     from_top = {} if last else tops
     found = there(from_top)
     expected = {**(known if last else {}), **acked, **seen}
@@ -184,9 +212,10 @@ def one_cut(disks, n, known, totals, last):
 
 
 def main():
-    disks = [Disk(folder, f"disk{m.id}", 300) for m in cluster.members]
+    disks = [Disk(folder, f"disk{m.id}", 2000) for m in cluster.members]
     for m, d in zip(cluster.members, disks):
         m.data = os.path.join(d.at, "data")
+        m.extra.append(f"rookery.http.listeners={m.addr}:{HTTP}")
     cluster.format()
     try:
         if not check("three nodes start", cluster.start(90)):

@@ -9,10 +9,12 @@ import sys
 import threading
 import time
 
+import bulk
 import raw
 from disk_image import Disk
 from node import Node, Report, metric
 from raw import Closed, Conn, batch
+from waiting import until
 
 rookery, folder, seconds, longest = sys.argv[1], sys.argv[2], float(sys.argv[3]), float(sys.argv[4])
 PLAIN, TLS, HTTP, PARTITIONS, LIVES_A_TOPIC = 9092, 9094, 9095, 4, 3
@@ -82,14 +84,33 @@ class Life:
         time.sleep(rng.random() * 0.3)
 
 
-def live(n, node, disk, topic, known):
+def busy_connection(partition):
+    return Conn(TLS, 60, way={"ca": f"{folder}/ca.pem"}) if partition else Conn(PLAIN, 60)
+
+
+def renew_busy_topic(c, ledger):
+    """Two partitions for the direct write path. Reading them back turns it off, so each life has a new topic."""
+    assert ledger is None or c.delete_topic(ledger.topic) == 0
+    ledger = bulk.Ledger("busy-b" if ledger and ledger.topic == "busy-a" else "busy-a")
+    assert c.create(ledger.topic, 2, [("segment.bytes", "12000000")]) == 0 and c.wait_leader(ledger.topic, 2)
+    return ledger
+
+
+def live(n, node, disk, topic, known, ledger):
     rng, life = random.Random(n), Life(n, topic, known)
+    # At most 3 MB/s for each partition. Odd lives have short batches, which also go through the journal.
+    busy = bulk.Load(ledger, busy_connection, (0, 1), bulk.SMALL if n % 2 else bulk.MIXED, consume=True,
+                     pause=0.0025 if n % 2 else 0.025)
+    if not until(lambda: bulk.direct_bytes(HTTP), 60):
+        life.wrong.append("the direct write path is not used")
     time.sleep(rng.random() * longest / 2)
     node.server.send_signal(signal.SIGSTOP)
     time.sleep(rng.random() / 2)
     node.server.send_signal(signal.SIGCONT)
     time.sleep(0.5 + rng.random() * longest / 2)
     totals.update({"journal writes": metric(HTTP, "rookery_host_journal_writes_total"), "loans": metric(HTTP, "rookery_host_loans_total")})
+    totals["MB written directly"] += bulk.direct_bytes(HTTP) / 1e6
+    life.wrong += busy.errors()
     end, life.ending = rng.choice(("power cuts",) * 4 + ("kills", "stops")), True
     time.sleep(0.15)  # now the producers do not rest
     if end == "power cuts":
@@ -99,6 +120,7 @@ def live(n, node, disk, topic, known):
     node.kill()
     for t in life.threads:
         t.join()
+    busy.stop()
     if end != "kills":  # after a stop, too, the page cache is empty
         disk.umount()
         disk.mount()
@@ -108,6 +130,7 @@ def live(n, node, disk, topic, known):
 
 def main(node, disk):
     began, n, topic, known, wrong = time.monotonic(), 0, None, {}, []
+    ledger = None
     while not wrong:
         os.environ["ROOKERY_THREADS"] = str((n + 1) % 5)
         node.configure(SETTINGS + ("rookery.journal.bytes=500000" if n % 2 else ""))
@@ -118,16 +141,20 @@ def main(node, disk):
                 found = {(p, at): v for p in range(PARTITIONS) for at, v in c.read_all(topic, p, crcs=False)}
                 wrong = [f"{at} is lost or another" for at, v in known.items() if found.get(at) != v]
                 known = found
+                assert c.wait_leader(ledger.topic, 2)
+                wrong += ledger.problems(busy_connection)
             if wrong or time.monotonic() - began > seconds:
                 break
             if n % LIVES_A_TOPIC == 0:
                 assert topic is None or c.delete_topic(topic) == 0
                 topic, known = f"t{n // (2 * LIVES_A_TOPIC)}", {}  # every other time the same name
                 assert c.create(topic, PARTITIONS) == 0 and c.wait_leader(topic, PARTITIONS)
-        wrong = live(n, node, disk, topic, known)
+            ledger = renew_busy_topic(c, ledger)
+        wrong = live(n, node, disk, topic, known, ledger)
         n += 1
     report.check(f"{n} lives in {time.monotonic() - began:.0f} s: nothing lost, no finding", not wrong, "; ".join(wrong[:3]))
-    report.check(", ".join(f"{v:.0f} {k}" for k, v in totals.items()), totals["journal writes"] > 0 and totals["loans"] > 0)
+    report.check(", ".join(f"{v:.0f} {k}" for k, v in totals.items()),
+                 all(totals[x] > 0 for x in ("journal writes", "loans", "MB written directly")))
     report.check("it stops", node.stop() == 0)
 
 

@@ -38,13 +38,16 @@ def run(*argv):
     got = subprocess.run(argv, capture_output=True, text=True)
     if got.returncode:
         raise OSError(f"{' '.join(argv)}: {got.stderr.strip() or got.returncode}")
+    return got.stdout
 
 
 class Disk:
-    def __init__(self, folder, name, mib=400, fs="ext4", mkfs_options=(), image=None):
-        """A sparse image of at least `mib` MiB, mounted at folder/name. It is stored in `image`, or beside the mount point."""
+    def __init__(self, folder, name, mib=400, fs="ext4", mkfs_options=(), image=None, sector=None):
+        """A sparse image of at least `mib` MiB, mounted at folder/name. It is stored in `image`, or beside the mount point.
+
+        sector: the device's logical sector size in bytes, if it is not 512."""
         mkfs, least_mib = FILE_SYSTEMS[fs]
-        self.fs = fs
+        self.fs, self.sector = fs, sector
         self.image, self.at = image or os.path.join(folder, name + ".img"), os.path.join(folder, name)
         os.makedirs(self.at, exist_ok=True)
         with open(self.image, "wb") as f:
@@ -53,7 +56,14 @@ class Disk:
         self.mount()
 
     def mount(self):
-        run("mount", "-o", "loop", self.image, self.at)
+        if self.sector is None:
+            run("mount", "-o", "loop", self.image, self.at)
+            return
+        device = run("losetup", "--find", "--show", "--sector-size", str(self.sector), self.image).strip()
+        try:
+            run("mount", device, self.at)
+        finally:
+            run("losetup", "--detach", device)  # takes effect when it is unmounted
 
     def umount(self):
         for _ in range(50):

@@ -33,8 +33,9 @@ def _tables():
 _crc = _tables()
 
 
-def crc32c(data):
-    c, t = 0xffffffff, _crc
+def crc32c(data, before=0):
+    """before: the CRC of the bytes that precede data."""
+    c, t = before ^ 0xffffffff, _crc
     for byte in data:
         c = t[(c ^ byte) & 255] ^ c >> 8
     return c ^ 0xffffffff
