@@ -128,6 +128,22 @@ START_TEST(an_injected_error_fails_the_write)
 }
 END_TEST
 
+START_TEST(late_completions_pause_io_uring)
+{
+	struct rk_file *f = written_journal();
+	const struct host_blocks *b = host_file_of(f)->blocks;
+
+	for (int i = 0; i < 3; i++) {
+		w->now_ms -= 3;
+		(void)start(f, 0, 1, 'x');
+		ck_assert_int_eq(await(&result[0]), RK_OK);
+	}
+	ck_assert_int_eq(b->paused_until_ms > 0, b->in_place);
+	ck_assert(!b->in_place || b->fast_until_ms == 0);
+	rk_file_drop(f);
+}
+END_TEST
+
 START_TEST(a_slow_write_sends_the_next_to_a_worker)
 {
 	struct rk_file *f = written_journal();
@@ -316,6 +332,7 @@ main(void)
 	tcase_add_test(t, other_file_systems_are_not_accepted);
 	tcase_add_test(t, an_injected_error_fails_the_write);
 	tcase_add_test(t, a_slow_write_sends_the_next_to_a_worker);
+	tcase_add_test(t, late_completions_pause_io_uring);
 	tcase_add_test(t, zeros_never_replace_written_blocks);
 	tcase_add_test(t, the_directory_lock_waits_for_the_previous_writer);
 	if (complete) {

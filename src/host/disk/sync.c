@@ -15,6 +15,10 @@ enum {
 	SUBMIT_MAX = 128 << 10, /* a longer write is not worth the core thread's time for pinning its pages */
 	FAST_MS = 5,            /* a disk that completes a write within this time */
 	TRUST_MS = 100,         /* is assumed to have room in its request queue for this long */
+	LATE_MS = 2,            /* a submitted write that takes longer */
+	LATE_COST = 8,          /* outweighs this many that do not */
+	LATENESS_MAX = 2 * LATE_COST,
+	PAUSE_MS = 2000,        /* above that, workers write for this long */
 	ZERO_AHEAD = 256 << 10,
 	ZEROS_LANE = 0x7a65726f,
 };
@@ -162,6 +166,23 @@ report_end(const struct sync *s, enum rk_err err)
 	w->slow_ms = w->now_ms + SLOW_MS;
 }
 
+/* A kernel thread finishes a write that was submitted through io_uring. When every CPU is busy it waits milliseconds for
+ * one, which the workers with their short time slices do not. */
+static void
+note_speed(const struct sync *s, enum rk_err err)
+{
+	struct host_blocks *b = s->file->blocks;
+	int64_t now_ms = world_of(s->file)->now_ms, took_ms = now_ms - s->since_ms;
+
+	if (s->submitted.done != NULL)
+		b->lateness = (uint32_t)rk_max(0, (int64_t)b->lateness + (took_ms > LATE_MS ? LATE_COST : -1));
+	if (b->lateness > LATENESS_MAX) {
+		b->lateness = 0;
+		b->paused_until_ms = now_ms + PAUSE_MS;
+	}
+	b->fast_until_ms = err == RK_OK && took_ms <= FAST_MS && now_ms >= b->paused_until_ms ? now_ms + TRUST_MS : 0;
+}
+
 static void
 synced(void *arg, enum rk_err err)
 {
@@ -178,8 +199,7 @@ synced(void *arg, enum rk_err err)
 		err = s->task.err;
 	}
 	if (s->from != NULL) {
-		int64_t now_ms = world_of(f)->now_ms;
-		f->blocks->fast_until_ms = err == RK_OK && now_ms - s->since_ms <= FAST_MS ? now_ms + TRUST_MS : 0;
+		note_speed(s, err);
 		f->blocks->zeroing -= s->zeros > 0;
 	}
 	if (s->reported)
