@@ -17,6 +17,26 @@ put_off(struct st_log *l, int64_t periods)
 	l->hot->tail.after_ms = rk_max(l->hot->tail.after_ms, until_ms);
 }
 
+static void
+on_loaded(void *arg, enum rk_err err)
+{
+	(void)arg;
+	(void)err;
+}
+
+/* Records that left the buffers before a consumer fetched them are read back before it returns. */
+static void
+load_unread(struct st_log *l)
+{
+	struct rk_env *e = st_log_env(l);
+	const struct st_segment *s = st_log_active(l);
+	int64_t most = rk_min(s->bytes, 2 * (int64_t)rk_tail_pool_window(e->tails));
+	uint32_t len = (uint32_t)rk_min(most, (int64_t)l->hot->tail.unread_bytes);
+
+	if (len > 0 && s->log != NULL && rk_now(e) < l->hot->tail.consumed_until_ms && e->world->file_bring != NULL)
+		e->world->file_bring(s->log, s->bytes - len, len, on_loaded, NULL);
+}
+
 /* Acknowledged records that the segment lacks now are in the journal, which a broken log does not release. */
 static void
 ended(void *arg, enum rk_err err)
@@ -24,7 +44,9 @@ ended(void *arg, enum rk_err err)
 	struct st_log *l = arg;
 
 	put_off(l, AFTER_END);
-	if (err != RK_OK && !st_log_broken(l))
+	if (err == RK_OK)
+		load_unread(l);
+	else if (!st_log_broken(l))
 		st_log_break(l, "buffered records could not be written", err);
 }
 
