@@ -76,17 +76,24 @@ timed_out(struct rk_timer *t, int64_t now_ms)
 	m->done(m);
 }
 
-/* The producer's state if it has an open transaction in the partition. A log that cannot be opened fails the append. */
 static const struct st_producer *
-in_transaction(struct core_partition *p, int64_t producer_id)
+known(struct core_partition *p, int64_t id)
 {
 	struct st_log *log;
 
 	if (core_open(p, &log) != RK_OK || log == NULL)
 		return NULL;
 	const struct st_producers *all = st_log_producers(log);
-	const struct st_producer *known = all == NULL ? NULL : st_producers_get(all, producer_id);
-	return known != NULL && known->txn_first >= 0 ? known : NULL;
+	return all == NULL ? NULL : st_producers_get(all, id);
+}
+
+/* The producer's state if it has an open transaction in the partition. A log that cannot be opened fails the append. */
+static const struct st_producer *
+in_transaction(struct core_partition *p, int64_t producer_id)
+{
+	const struct st_producer *s = known(p, producer_id);
+
+	return s != NULL && s->txn_first >= 0 ? s : NULL;
 }
 
 /* transaction.version 2: the epoch rises with every transaction, so the marker's is above its data's. One that is sent
@@ -96,8 +103,8 @@ judge_epoch(struct core_partition *p, const marker_in *in)
 {
 	if (in->producer_id < 0 || in->producer_epoch < 0)
 		return RK_UNKNOWN_SERVER_ERROR;
-	const struct st_producer *known = in->transaction_version < VERSION_2 ? NULL : in_transaction(p, in->producer_id);
-	return known != NULL && in->producer_epoch <= known->epoch ? RK_INVALID_PRODUCER_EPOCH : RK_OK;
+	const struct st_producer *ongoing = in->transaction_version < VERSION_2 ? NULL : in_transaction(p, in->producer_id);
+	return ongoing != NULL && in->producer_epoch <= ongoing->epoch ? RK_INVALID_PRODUCER_EPOCH : RK_OK;
 }
 
 static struct rk_str
@@ -413,17 +420,6 @@ core_intent(const uint8_t *batch, bool adds)
 {
 	return (struct core_intent){ kp_batch_producer(batch), kp_batch_producer_epoch(batch), kp_batch_sequence(batch),
 		adds };
-}
-
-static const struct st_producer *
-known(struct core_partition *p, int64_t id)
-{
-	struct st_log *log;
-
-	if (core_open(p, &log) != RK_OK || log == NULL)
-		return NULL;
-	const struct st_producers *all = st_log_producers(log);
-	return all == NULL ? NULL : st_producers_get(all, id);
 }
 
 static bool

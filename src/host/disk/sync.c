@@ -166,8 +166,8 @@ report_end(const struct sync *s, enum rk_err err)
 	w->slow_ms = w->now_ms + SLOW_MS;
 }
 
-/* A kernel thread finishes a write that was submitted through io_uring. When every CPU is busy it waits milliseconds for
- * one, which the workers with their short time slices do not. */
+/* A kernel thread finishes a write that was submitted through io_uring. When every CPU is busy it waits milliseconds
+ * for one, which the workers with their short time slices do not. */
 static void
 note_speed(const struct sync *s, enum rk_err err)
 {
