@@ -17,8 +17,8 @@ import time
 
 from goals_table import COLUMNS, FAILED, Table
 from goals_work import COLD, WARM, WORKLOADS
-from servers import BUILD, NULLS, PARTS, Server, machine_cpu, pairs, rest
-from three import Three
+from servers import BUILD, NULLS, PARTS, Server, machine_cpu, num, pairs, rest
+from three import Three, ThreeNulls
 
 # Deleted topics and expired segments leave the disk promptly.
 SETTINGS = ("log.segment.delete.delay.ms=200", "log.retention.check.interval.ms=5000")
@@ -29,6 +29,11 @@ topic_numbers = itertools.count()
 
 def note(text):
     print(f"# {text}", file=sys.stderr, flush=True)
+
+
+def summary(work, results):
+    figures = (f"{figure.name} {num(figure.value(results))} {figure.unit}".strip() for figure in work.figures)
+    return f"{results['seconds']:.0f} s, {', '.join(figures)}"
 
 
 def settings(kind):
@@ -74,8 +79,8 @@ class Turn:
                 raise RuntimeError(f"the files of the deleted topics {self.topics} are still there after 90 s")
             time.sleep(0.02)
 
-    def spawn(self, program, verb, topic=None, urgent=False, **how):
-        argv = [f"{BUILD}/tests/bench/{program}", verb, self.server.addr(), topic or self.topic,
+    def spawn(self, program, verb, topic=None, urgent=False, server=None, **how):
+        argv = [f"{BUILD}/tests/bench/{program}", verb, (server or self.server).addr(), topic or self.topic,
                 *(f"{key}={value}" for key, value in how.items())]
         self.clients.append(subprocess.Popen(argv, stdout=subprocess.PIPE, stderr=subprocess.PIPE, text=True,
                                              preexec_fn=raise_priority if urgent else None))
@@ -127,11 +132,13 @@ class Bench:
     def __init__(self, options):
         self.options, self.servers = options, {}
         for i, kind in enumerate(options.servers):
-            flags = options.durable_flags.split() if kind == "durable" else ()
-            self.servers[kind] = Server(kind, options.port + 10 * i, self.build(kind), flags)
+            self.servers[kind] = Server(kind, options.port + 10 * i, self.build(kind))
 
     def build(self, kind):
         return self.options.baseline if kind == "baseline" else BUILD
+
+    def flags(self, work, kind):
+        return [*work.durable_flags, *self.options.durable_flags.split()] if kind == "durable" else []
 
     def close(self, keep=()):
         for kind, server in self.servers.items():
@@ -143,6 +150,7 @@ class Bench:
             return work.turn(Turn(self.options, None))
         server = self.servers[kind]
         if not server.runs():
+            server.flags = self.flags(work, kind)
             server.prepare(settings(kind))
             server.start(env=work.env)
         turn = Turn(self.options, server, [s for s in self.servers.values() if s is not server and s.runs()], warming)
@@ -173,7 +181,10 @@ class Bench:
         self.servers["kafka"].await_idle_compiler()
 
     def cluster_turn(self, work, kind):
-        turn = Turn(self.options, Three(kind, *settings(kind), build=self.build(kind)))
+        if kind in NULLS:
+            turn = Turn(self.options, ThreeNulls(kind, self.servers[kind].port, self.flags(work, kind)))
+        else:
+            turn = Turn(self.options, Three(kind, *settings(kind), build=self.build(kind)))
         try:
             return work.turn(turn)
         finally:
@@ -189,7 +200,7 @@ class Bench:
                 try:
                     if work.nodes > 1:
                         results[kind].append(self.cluster_turn(work, kind))
-                        note(f"{work.name}: {kind}: {results[kind][-1]}")
+                        note(f"{work.name}: {COLUMNS[kind]}: {summary(work, results[kind][-1])}")
                         continue
                     if kind == "kafka" and repetition == 0 and work.warm_seconds:
                         self.warm_kafka(work)
@@ -227,8 +238,8 @@ def parse_options():
     add("--lag", metavar="SECONDS", type=positive(float), default=2, help="the following consumer's lag (default: 2)")
     add("--warm", metavar="FACTOR", type=positive(float), default=1,
         help="multiply the time that Kafka may take to warm up (4 to 180 s, by workload) by this")
-    add("--durable-flags", metavar="FLAGS", default="--huge",
-        help="the variant of the durable null server (default: --durable-flags=--huge)")
+    add("--durable-flags", metavar="FLAGS", default="",
+        help="a variant of the durable null server, such as --durable-flags=--padded")
     add("--port", type=positive(int), default=24000, help="the first port of the one-node servers (default: 24000)")
     add("--out", metavar="FILE", help="also write the table to this file")
     options = parser.parse_args()

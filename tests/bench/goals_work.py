@@ -11,7 +11,7 @@ from dataclasses import dataclass, field
 from typing import Callable
 
 from goals_table import COLUMNS, Figure, Goal
-from servers import GB, KAFKA, PARTS, perf_test
+from servers import GB, KAFKA, NULLS, PARTS, perf_test
 from three import TURNS
 
 ALL = tuple(COLUMNS)
@@ -22,6 +22,8 @@ SHORT = {"batch": 16384, "conns": 24, "parts": PARTS}
 LONG = {"batch": 1000000, "conns": 2}
 NO_WORSE, NO_SLOWER = Goal(1, "baseline"), Goal(1, "baseline", at_least=True)
 WARM, COLD = 0.05, 0.15  # The JIT compiler's share of Kafka's CPU that ends a warm-up, and that flags results.
+FIXED_RATE = 20000000
+NULL_FIXED_SECONDS = 150  # A null server deletes nothing, and three of them write 9 GB in this time.
 WORKLOADS = []
 
 
@@ -35,6 +37,7 @@ class Workload:
     env: dict = field(default_factory=dict)
     warm_seconds: int = 20  # The longest that Kafka may warm up.
     nodes: int = 1
+    durable_flags: tuple = ()  # The variant of the durable null server.
 
 
 def workload(*details, **more):
@@ -63,6 +66,7 @@ def latency(name, key, *goals):
 
 
 REQUEST_RATE = Figure("throughput", "requests/s", lambda r: r["requests_s"])
+CORE_CPU = Figure("core thread's CPU", "s/GB", lambda r: r["core"] / r["bytes"] * GB)
 CORE_SHARE = Figure("core thread's share of the CPU", "", lambda r: r["core"] / r["cpu"], (Goal(0.25),),
                     (*OURS, "durable"))
 
@@ -78,8 +82,9 @@ def raw16k(t):
     return produce(t, SHORT, 400e6)
 
 
-@workload("Raw 16 KiB batches, one network thread", (*cpu_per_gb(), throughput(), CORE_SHARE), OURS,
-          env={"ROOKERY_THREADS": "1"})
+@workload("Raw 16 KiB batches, one network thread", (*cpu_per_gb(), CORE_CPU, throughput(), CORE_SHARE),
+          (*OURS, "durable"), env={"ROOKERY_THREADS": "1"},
+          durable_flags=("--network", "--checksums", "--lazy", "--streaming"))
 def core(t):
     return produce(t, SHORT, 400e6)
 
@@ -182,14 +187,27 @@ def follower(t):
     return t.measure(lambda: both(t.seconds(2), offset), settle=False)
 
 
-@workload("A consumer on a backlog that nobody has read",
-          (*cpu_per_gb(), throughput(NO_SLOWER), latency("fetch p50", "p50", NO_WORSE), latency("fetch p99", "p99")),
-          (*BROKERS, "durable"), warm_seconds=8)
-def backlog(t):
+def read_backlog(t, offset=0, pause=0):
     each = max(t.bytes(300e6) // PARTS, 2 * MIB)
-    t.rest()
     t.client("paced", "produce", rate=each * PARTS * 2, ms=500)  # Unlike load, it fills all partitions equally.
-    return t.measure(lambda: t.client("paced", "consume", bytes=(each - MIB) * PARTS), writes=False)
+    time.sleep(pause)
+    return t.measure(lambda: t.client("paced", "consume", bytes=(each - MIB) * PARTS, **{"from": offset}), writes=False)
+
+
+BACKLOG = (*cpu_per_gb(), throughput(NO_SLOWER), latency("fetch p50", "p50", NO_WORSE), latency("fetch p99", "p99"))
+
+
+@workload("A consumer on a backlog that nobody has read", BACKLOG, (*BROKERS, "durable"), warm_seconds=8)
+def backlog(t):
+    t.rest()
+    return read_backlog(t)
+
+
+@workload("A consumer that returns to the backlog of its pause", BACKLOG, (*BROKERS, "durable"), warm_seconds=8)
+def paused(t):
+    t.rest()
+    sent = t.client("paced", "produce", rate=1000000, ms=1)  # Two batches for each partition. It counts the second.
+    return read_backlog(t, int(t.client("paced", "consume", bytes=2 * int(sent["bytes"]))["next"]), pause=1.5)
 
 
 def quiet_beside(t, acks, program, verb, **how):
@@ -239,14 +257,27 @@ def milliseconds(name, key):
     return Figure(name, "ms", lambda r: r[key + "_us"] / 1000)
 
 
+def fixed_on_nulls(t):
+    """Each server has its own client. The results are the first client's, so the CPU is that of three copies."""
+    def send(seconds):
+        clients = [t.spawn("paced", "produce", topic="t", server=node, rate=FIXED_RATE, ms=1000 * seconds)
+                   for node in t.server.nodes]
+        return [t.finish(client) for client in clients][0]
+    send(t.seconds(2))
+    return t.measure(lambda: send(min(t.options.fixed_seconds, NULL_FIXED_SECONDS)))
+
+
 @workload("Three replicas, 20 MB/s for {fixed_seconds} s",
           (milliseconds("p50", "p50"), milliseconds("p99", "p99"), milliseconds("p99.9", "p999"),
            milliseconds("maximum", "max"),
            Figure("p99.9 ÷ p50", "", lambda r: r["p999_us"] / r["p50_us"], (Goal(5), Goal(5, subject="rookery"))),
-           *cpu_per_gb()), BROKERS, nodes=3)
+           *cpu_per_gb()), nodes=3)
 def fixed(t):
+    if t.server.kind in NULLS:
+        return fixed_on_nulls(t)
+
     def send(seconds):
-        return t.client("paced", "produce", topic="t", brokers=3, rate=20000000, ms=1000 * seconds)
+        return t.client("paced", "produce", topic="t", brokers=3, rate=FIXED_RATE, ms=1000 * seconds)
     t.server.topic("t", TURNS * 2, segment_bytes=256 * MIB, retention_bytes=256 * MIB)  # At most 10 GB in all.
     send(t.seconds(2))
     deadline = time.monotonic() + 180 * t.options.warm

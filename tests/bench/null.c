@@ -15,7 +15,11 @@
  *	--cached	segments are written through the page cache, not from tail buffers
  *	--padded	a sync pads the last partial block and writes it directly, not through the page cache
  *	--extend	files are extended in advance, and several direct writes to one file are in flight
- *	--huge		the buffers are in huge pages
+ *	--small-pages	the buffers are not in huge pages
+ *	--checksums	the CRC-32C of each batch is checked, and that of each journal write is computed
+ *	--network	a network thread does the socket I/O (null_net.c); records cannot be fetched
+ *	--lazy		with --network, Produce requests do not wake the core thread during a journal write
+ *	--streaming	copies to the tail buffers use non-temporal stores (x86-64; no effect elsewhere)
  *	--journal worker|aio|loop	who writes the journal: a thread (default), Linux AIO, or the event loop
  *
  * Only versions before the flexible encodings are announced, so that the bytes can be read by hand; the
@@ -33,7 +37,6 @@
 #include "base/str.h"
 #include "tests/bench/null.h"
 
-enum { PRODUCE = 0, FETCH = 1, LIST_OFFSETS = 2, METADATA = 3, API_VERSIONS = 18, INIT_PRODUCER = 22 };
 enum { TOPICS = 64, BATCH_HEAD = 61 };
 
 struct mark { /* where a batch begins */
@@ -59,7 +62,7 @@ static pthread_mutex_t news_lock = PTHREAD_MUTEX_INITIALIZER;
 static pthread_cond_t news = PTHREAD_COND_INITIALIZER;
 static const char *folder;
 static uint16_t port;
-static bool sync_each, durable;
+static bool sync_each, durable, checksums;
 
 /* --- reading a request, writing an answer */
 
@@ -288,6 +291,17 @@ remember(struct part *p, int64_t offset, int64_t pos)
 	p->mark[p->marks++] = (struct mark){ offset, pos };
 }
 
+static bool
+is_intact(const uint8_t *b, uint32_t len)
+{
+	for (uint32_t size; len > 0; b += size, len -= size) {
+		size = len >= BATCH_HEAD ? rk_get32(b + 8) + 12 : 0;
+		if (size < BATCH_HEAD || size > len || rk_crc32c(0, b + 21, size - 21) != rk_get32(b + 17))
+			return false;
+	}
+	return true;
+}
+
 /* Appends the batches at b; returns the first one's offset, or -1. */
 static int64_t
 append(struct part *p, uint8_t *b, uint32_t len)
@@ -333,13 +347,14 @@ produce(struct in *r, struct out *o, int16_t version)
 			int32_t index = i32(r), len = i32(r);
 			const uint8_t *b = len > 0 ? take(r, (size_t)len) : NULL;
 			struct part *p = part_of(t, index);
-			int64_t base = b != NULL && p != NULL ? append(p, (uint8_t *)(uintptr_t)b, (uint32_t)len) : -1;
+			bool corrupt = checksums && b != NULL && !is_intact(b, (uint32_t)len);
+			int64_t base = b != NULL && p != NULL && !corrupt ? append(p, (uint8_t *)(uintptr_t)b, (uint32_t)len) : -1;
 			if (durable && base >= 0) {
 				rk_assert(o->waits < RANGES);
 				o->wait[o->waits++] = (struct wait){ p->log, p->bytes };
 			}
 			p32(o, index);
-			p16(o, p == NULL ? 3 : base < 0 ? 56 : 0);
+			p16(o, p == NULL ? 3 : corrupt ? 2 : base < 0 ? 56 : 0);
 			p64(o, base);
 			p64(o, -1);
 			if (version >= 5)
@@ -628,12 +643,24 @@ listen_on(uint16_t on)
 	return fd;
 }
 
+int
+null_accept(int listener)
+{
+	/* cppcheck-suppress nullPointer ; accept4 allows a null address */
+	int fd = accept4(listener, NULL, NULL, SOCK_CLOEXEC), one = 1;
+
+	if (fd >= 0)
+		setsockopt(fd, IPPROTO_TCP, TCP_NODELAY, &one, sizeof one);
+	return fd;
+}
+
 static int
 usage(void)
 {
 	fprintf(stderr, "usage: null --port PORT --dir DIRECTORY [--partitions N] [--sync]\n"
 			"       null --port PORT --dir DIRECTORY [--partitions N] --durable\n"
-			"            [--cached | [--padded] [--extend]] [--huge] [--journal worker|aio|loop]\n");
+			"            [--cached | [--padded] [--extend] [--streaming]] [--small-pages] [--checksums]\n"
+			"            [--network [--lazy]] [--journal worker|aio|loop]\n");
 	return 2;
 }
 
@@ -644,10 +671,13 @@ main(int argc, char **argv)
 		{ "dir", required_argument, NULL, 'd' }, { "partitions", required_argument, NULL, 'n' },
 		{ "sync", no_argument, NULL, 's' }, { "durable", no_argument, NULL, 'D' },
 		{ "cached", no_argument, NULL, 'c' }, { "padded", no_argument, NULL, 'p' },
-		{ "extend", no_argument, NULL, 'e' }, { "huge", no_argument, NULL, 'h' },
+		{ "extend", no_argument, NULL, 'e' }, { "small-pages", no_argument, NULL, 'S' },
+		{ "checksums", no_argument, NULL, 'C' }, { "network", no_argument, NULL, 'N' },
+		{ "lazy", no_argument, NULL, 'L' }, { "streaming", no_argument, NULL, 'T' },
 		{ "journal", required_argument, NULL, 'j' }, { NULL, 0, NULL, 0 } };
 	struct store_options store = { 0 };
-	int c, one = 1;
+	bool network = false, lazy = false;
+	int c;
 
 	while ((c = getopt_long(argc, argv, "", options, NULL)) != -1)
 		switch (c) {
@@ -659,7 +689,11 @@ main(int argc, char **argv)
 		case 'c': store.cached = true; break;
 		case 'p': store.padded = true; break;
 		case 'e': store.extend = true; break;
-		case 'h': store.huge = true; break;
+		case 'S': store.small_pages = true; break;
+		case 'C': store.checksums = checksums = true; break;
+		case 'N': network = true; break;
+		case 'L': lazy = true; break;
+		case 'T': store.streaming = true; break;
 		case 'j':
 			if (strcmp(optarg, "aio") == 0)
 				store.journal = JOURNAL_AIO;
@@ -670,23 +704,25 @@ main(int argc, char **argv)
 			break;
 		default: return usage();
 		}
-	bool direct_variant = store.padded || store.extend;
-	bool variant = direct_variant || store.cached || store.huge || store.journal != JOURNAL_WORKER;
+	bool direct_variant = store.padded || store.extend || store.streaming;
+	bool variant = direct_variant || store.cached || store.small_pages || checksums || network
+	    || store.journal != JOURNAL_WORKER;
 	if (argc != optind || port == 0 || folder == NULL || parts_each == 0 || (durable ? sync_each : variant)
-	    || (store.cached && direct_variant))
+	    || (store.cached && direct_variant) || (lazy && !network))
 		return usage();
 	signal(SIGPIPE, SIG_IGN);
 	mkdir(folder, 0755);
 	if (durable) {
 		int events = store_start(folder, &store);
+		if (network)
+			null_net(listen_on(port), events, lazy);
 		null_loop(listen_on(port), events);
 	}
 	for (int fd = listen_on(port);;) {
 		pthread_t t;
-		int got = accept4(fd, NULL, NULL, SOCK_CLOEXEC);
+		int got = null_accept(fd);
 		if (got < 0)
 			continue;
-		setsockopt(got, IPPROTO_TCP, TCP_NODELAY, &one, sizeof one);
 		if (pthread_create(&t, NULL, connection, (void *)(intptr_t)got) == 0)
 			pthread_detach(t);
 		else

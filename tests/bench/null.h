@@ -1,9 +1,10 @@
-/* null.h - the parts of the null server: requests (null.c), and the event loop (null_loop.c) and the storage
- * (null_store.c) of its durable mode. */
+/* null.h - the parts of the null server: requests (null.c), and the event loops (null_loop.c, null_net.c) and the
+ * storage (null_store.c) of its durable mode. */
 #ifndef TESTS_BENCH_NULL_H
 #define TESTS_BENCH_NULL_H
 #include <sys/uio.h>
 
+enum { PRODUCE = 0, FETCH = 1, LIST_OFFSETS = 2, METADATA = 3, API_VERSIONS = 18, INIT_PRODUCER = 22 };
 enum { OUT = 256 * 1024, RANGES = 4096 };
 
 struct log; /* One partition in the durable store. */
@@ -36,24 +37,35 @@ enum outcome { CLOSE, NO_RESPONSE, RESPOND };
 enum outcome null_handle(uint8_t *frame, uint32_t len, struct out *);
 bool null_send(int socket, const uint8_t *, size_t len, bool more);
 bool null_send_file(int socket, int file, int64_t pos, int64_t len);
+/* The next connection, with TCP_NODELAY; or -1. */
+int null_accept(int listener);
 
 /* --- null_loop.c */
 
+int64_t null_now_ms(void);
+void null_watch(int poller, int fd, uint32_t events, void *owner);
 /* Serves all connections from one thread. store_events is the result of store_start. */
 void null_loop(int listener, int store_events) __attribute__((noreturn));
 
-/* --- null_store.c: only the loop's thread calls these. A disk error ends the process. */
+/* --- null_net.c */
+
+/* Like null_loop, but a second thread does the socket I/O. */
+void null_net(int listener, int store_events, bool lazy) __attribute__((noreturn));
+
+/* --- null_store.c: only the first thread calls these. A disk error ends the process. */
 
 enum journal_writer { JOURNAL_WORKER, JOURNAL_AIO, JOURNAL_LOOP };
 struct store_options {
 	bool cached; /* Segments are written through the page cache. There are no tail buffers. */
 	bool padded; /* A sync pads the last partial block and writes it directly. */
 	bool extend; /* Files grow ahead of the data, so several direct writes to one file can be in flight. */
-	bool huge;   /* The buffers are in huge pages. */
+	bool small_pages; /* The buffers are not in huge pages. */
+	bool checksums;   /* A journal write ends with its CRC-32C. */
+	bool streaming;   /* Copies to the tail buffers bypass the processor's cache. x86-64 only. */
 	enum journal_writer journal;
 };
 
-/* Returns an eventfd that is signalled when store_reap has work. */
+/* Returns a blocking eventfd that is signalled when store_reap has work. */
 int store_start(const char *folder, const struct store_options *);
 /* fd is the file at path, open without O_DIRECT. */
 struct log *store_open(const char *path, int fd);
@@ -62,7 +74,10 @@ void store_append(struct log *, const uint8_t *, uint32_t len);
 void store_end_round(void);
 /* Takes note of the writes that have finished. */
 void store_reap(void);
+/* Whether a journal write is in flight. */
+bool store_is_journaling(void);
 int64_t store_durable(const struct log *);
+bool store_is_durable(const struct wait *, uint32_t count);
 /* Bytes from here on are in the tail buffers, and earlier ones are in the file. */
 int64_t store_buffered_from(struct log *);
 /* The buffered bytes from pos up to end, or up to the end of their buffer. */

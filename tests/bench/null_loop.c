@@ -3,9 +3,8 @@
  *
  * A Produce response is held until its records are durable. A Fetch that finds too few bytes stays in the receive
  * buffer and is tried again after each disk write. Sends block: a benchmark client always reads its responses. */
-#include <netinet/in.h>
-#include <netinet/tcp.h>
 #include <sys/epoll.h>
+#include <sys/socket.h>
 #include "base/mem.h"
 #include "base/str.h"
 #include "tests/bench/null.h"
@@ -33,8 +32,8 @@ static struct out response;
 static struct conn *waiting; /* connections with a held response or a waiting Fetch */
 static int64_t next_deadline_ms = INT64_MAX;
 
-static int64_t
-now_ms(void)
+int64_t
+null_now_ms(void)
 {
 	struct timespec t;
 
@@ -109,10 +108,7 @@ hold(struct conn *c, const struct out *o)
 static bool
 is_durable(const struct held *h)
 {
-	for (uint32_t i = 0; i < h->waits; i++)
-		if (store_durable(h->wait[i].log) < h->wait[i].pos)
-			return false;
-	return true;
+	return store_is_durable(h->wait, h->waits);
 }
 
 static void
@@ -137,7 +133,7 @@ serve(struct conn *c, uint8_t *frame, uint32_t len)
 	enum outcome outcome = null_handle(frame, len, o);
 
 	if (o->patience_ms > 0) {
-		int64_t now = now_ms();
+		int64_t now = null_now_ms();
 		if (c->deadline_ms == 0)
 			c->deadline_ms = now + o->patience_ms;
 		if (now < c->deadline_ms) {
@@ -226,8 +222,8 @@ resume_waiting(void)
 	}
 }
 
-static void
-watch(int poller, int fd, uint32_t events, void *owner)
+void
+null_watch(int poller, int fd, uint32_t events, void *owner)
 {
 	struct epoll_event e = { .events = events, .data.ptr = owner };
 
@@ -237,15 +233,13 @@ watch(int poller, int fd, uint32_t events, void *owner)
 static void
 admit(int poller, int listener)
 {
-	/* cppcheck-suppress nullPointer ; accept4 allows a null address */
-	int fd = accept4(listener, NULL, NULL, SOCK_CLOEXEC), one = 1;
+	int fd = null_accept(listener);
 
 	if (fd < 0)
 		return;
 	struct conn *c = rk_new(struct conn);
 	c->fd = fd;
-	setsockopt(fd, IPPROTO_TCP, TCP_NODELAY, &one, sizeof one);
-	watch(poller, fd, EPOLLIN, c);
+	null_watch(poller, fd, EPOLLIN, c);
 }
 
 void
@@ -254,11 +248,11 @@ null_loop(int listener, int store_events)
 	int poller = epoll_create1(EPOLL_CLOEXEC);
 	struct epoll_event e[EVENTS];
 
-	watch(poller, listener, EPOLLIN, &listener);
-	watch(poller, store_events, EPOLLIN | EPOLLET, &store_events); /* Edge-triggered, so it need not be read. */
+	null_watch(poller, listener, EPOLLIN, &listener);
+	null_watch(poller, store_events, EPOLLIN | EPOLLET, &store_events); /* Edge-triggered, so it need not be read. */
 	for (;;) {
 		bool timed = next_deadline_ms != INT64_MAX, reaped = false;
-		int n = epoll_wait(poller, e, EVENTS, timed ? (int)rk_max(0, next_deadline_ms - now_ms()) : -1);
+		int n = epoll_wait(poller, e, EVENTS, timed ? (int)rk_max(0, next_deadline_ms - null_now_ms()) : -1);
 		for (int i = 0; i < n; i++)
 			if (e[i].data.ptr == &listener)
 				admit(poller, listener);
@@ -269,7 +263,7 @@ null_loop(int listener, int store_events)
 		if (reaped)
 			store_reap();
 		store_end_round();
-		if (reaped || (timed && now_ms() >= next_deadline_ms)) {
+		if (reaped || (timed && null_now_ms() >= next_deadline_ms)) {
 			resume_waiting();
 			store_end_round();
 		}

@@ -1,12 +1,12 @@
-/* null_store.c - the durable null server's storage: rookery's write path without indexes, checksums or recovery.
+/* null_store.c - the durable null server's storage: rookery's write path without indexes or recovery.
  *
  * An append is copied into recycled, aligned tail buffers. It becomes durable in one of two ways:
  *
  *  - A short append is also copied into the next journal write (O_DIRECT and O_DSYNC; one is in flight).
  *  - A long append, or one for which the journal has no room, waits for a sync of its segment.
  *
- * Workers write whole blocks to the segment with O_DIRECT. A sync also writes the last partial block and calls
- * fdatasync. A place in the journal is reused only after the segments of its entries were synced. */
+ * Workers write whole blocks to the segment with O_DIRECT. The block in which a sync ends goes through the page cache,
+ * and is completed there. A place in the journal is reused only after the segments of its entries were synced. */
 #include <linux/aio_abi.h>
 #include <pthread.h>
 #include <sys/eventfd.h>
@@ -15,6 +15,9 @@
 #include "base/mem.h"
 #include "base/str.h"
 #include "tests/bench/null.h"
+#ifdef __SSE2__
+#include <emmintrin.h>
+#endif
 
 enum {
 	MIB = 1 << 20,
@@ -24,12 +27,16 @@ enum {
 	RING = 256,         /* tail buffers that one log can hold */
 	SHORT = 160 * 1024, /* journaled bytes of one log in one round */
 	WRITE_AT = MIB,
-	SYNC_AT = 2 * MIB,
-	KEEP = 2 * MIB, /* written bytes that stay buffered if the log has consumers */
+	WRITE_AFTER_MS = 40, /* for an eighth of WRITE_AT */
+	SYNC_AT = 8 * MIB,
+	CACHED_SYNC_AT = 2 * MIB,
+	KEEP = 8 * MIB, /* written bytes that stay buffered if the log has consumers */
+	KEEP_ALL = 32 * MIB,
 	RESERVE = 32 * MIB,
 	JOURNAL = 32 * MIB,
 	ROUND = 4 * MIB, /* the longest journal write */
 	ENTRY_HEAD = 16,
+	CHECKSUM = 4,
 	IN_FLIGHT = 4, /* writes to one file, if it is extended in advance */
 	WORKERS = 6,
 };
@@ -40,11 +47,12 @@ struct log {
 	uint32_t id;
 	int fd, direct_fd;
 	int64_t end, durable;
-	int64_t issued, written;                  /* whole blocks given to workers; and known to be in the file */
+	int64_t issued, written;                  /* given to workers; whole blocks known to be in the file */
 	int64_t sync_needed, sync_issued, synced; /* sync_needed: the end of the last append that is not journaled */
 	int64_t gathered, journaling, journaled;  /* its last entry: in the next write, in flight, on disk */
 	int64_t journal_from;                     /* no unsynced entry is before this journal position; -1: none */
 	int64_t first, last;                      /* buffer[] holds the bytes between these multiples of BUFFER */
+	int64_t issued_ms;
 	uint32_t round_bytes, jobs;
 	uint64_t tickets;
 	bool consumed;
@@ -57,7 +65,7 @@ struct log {
 	int64_t reserved;
 };
 
-/* Writes the log's bytes from a block boundary up to to. Without a log, it is the journal write. */
+/* Writes the log's bytes between from and to. Without a log, it is the journal write. */
 struct job {
 	struct job *next;
 	struct log *log;
@@ -79,12 +87,13 @@ static struct queue finished = { .lock = PTHREAD_MUTEX_INITIALIZER, .filled = PT
 static struct log *logs;
 static void *free_buffers; /* each starts with the address of the next */
 static int events;
+static uint32_t background_writes; /* jobs in progress that do not sync */
 
 /* Positions only grow; the place in the file is the position modulo JOURNAL. */
 static struct {
 	int fd;
 	uint8_t *gather, *flying;
-	uint32_t gathered;
+	uint32_t gathered, crc;
 	int64_t head, oldest; /* where the next write goes; no unsynced entry is before oldest */
 	bool busy;
 	aio_context_t aio;
@@ -114,7 +123,8 @@ aligned_memory(size_t bytes)
 	uint8_t *p = aligned_alloc(HUGE_PAGE, bytes);
 
 	must(p != NULL, "allocating buffers");
-	must(!options.huge || madvise(p, bytes, MADV_HUGEPAGE) == 0, "requesting huge pages");
+	if (!options.small_pages)
+		(void)madvise(p, bytes, MADV_HUGEPAGE); /* A kernel without huge pages refuses this. */
 	return memset(p, 0, bytes);
 }
 
@@ -212,29 +222,47 @@ write_direct(const struct log *l, int64_t from, int64_t to)
 	must(pwritev(l->direct_fd, v, n, from) == pos - from, "writing a segment");
 }
 
-/* The previous job may be writing a part of this job's first block. If so, that block is written last. */
+/* A part of one block, through the page cache. */
 static void
-write_segment(const struct job *j)
+write_partial(const struct log *l, int64_t from, int64_t to)
+{
+	if (from >= to)
+		return;
+	struct iovec part = store_piece(l, from, to);
+	must(pwritev(l->fd, &part, 1, from) == to - from, "writing a partial block");
+}
+
+static void
+await_turn(const struct job *j)
 {
 	struct log *l = j->log;
-	int64_t to = options.padded ? j->to : block_start(j->to);
-
-	pthread_mutex_lock(&l->lock);
-	for (; l->reserved < j->to + BLOCK; l->reserved += RESERVE)
-		must(fallocate(l->fd, options.extend ? 0 : FALLOC_FL_KEEP_SIZE, l->reserved, RESERVE) == 0, "fallocate");
-	int64_t shared = l->turn == j->ticket ? j->from : rk_min(j->from + BLOCK, to);
-	pthread_mutex_unlock(&l->lock);
-	write_direct(l, shared, to);
 
 	pthread_mutex_lock(&l->lock);
 	while (l->turn != j->ticket)
 		pthread_cond_wait(&l->turn_changed, &l->lock);
 	pthread_mutex_unlock(&l->lock);
-	write_direct(l, j->from, shared);
-	if (to < j->to) {
-		struct iovec rest = store_piece(l, to, j->to);
-		must(pwritev(l->fd, &rest, 1, to) == j->to - to, "writing a partial block");
-	}
+}
+
+/* With padding, the previous job may be writing this job's first block. If so, that block is written last. */
+static void
+write_segment(const struct job *j)
+{
+	struct log *l = j->log;
+	int64_t from = options.padded ? block_start(j->from) : rk_min(block_start(j->from + BLOCK - 1), j->to);
+	int64_t to = options.padded ? j->to : rk_max(from, block_start(j->to));
+
+	if (!options.extend)
+		await_turn(j);
+	pthread_mutex_lock(&l->lock);
+	for (; l->reserved < j->to + BLOCK; l->reserved += RESERVE)
+		must(fallocate(l->fd, options.extend ? 0 : FALLOC_FL_KEEP_SIZE, l->reserved, RESERVE) == 0, "fallocate");
+	int64_t shared = options.padded && l->turn != j->ticket ? rk_min(from + BLOCK, to) : from;
+	pthread_mutex_unlock(&l->lock);
+	write_partial(l, j->from, from);
+	write_direct(l, shared, to);
+	await_turn(j);
+	write_direct(l, from, shared);
+	write_partial(l, to, j->to);
 
 	pthread_mutex_lock(&l->lock);
 	l->turn++;
@@ -271,12 +299,13 @@ static void
 start_journal_write(void)
 {
 	uint8_t *full = journal.gather;
-	int64_t len = block_start(journal.gathered + BLOCK - 1);
+	int64_t len = block_start(journal.gathered + CHECKSUM + BLOCK - 1);
 
 	memset(full + journal.gathered, 0, (size_t)(len - journal.gathered));
+	rk_put32(full + len - CHECKSUM, journal.crc);
 	journal.gather = journal.flying;
 	journal.flying = full;
-	journal.gathered = 0;
+	journal.gathered = journal.crc = 0;
 	journal.busy = true;
 	journal.job = (struct job){ .from = journal.head, .to = journal.head + len };
 	journal.head += len;
@@ -299,21 +328,38 @@ start_journal_write(void)
 	}
 }
 
+/* Nobody waits for these bytes. They go in small writes, one log at a time, because the journal queues behind them. */
+static bool
+is_write_due(const struct log *l)
+{
+	int64_t bytes = block_start(l->end) - l->issued;
+
+	if (options.cached || l->jobs > (l->sync_issued > l->synced ? 1 : 0))
+		return false;
+	if (background_writes > 0)
+		return bytes >= WRITE_AT + WRITE_AT / 2;
+	return bytes >= WRITE_AT || (bytes >= WRITE_AT / 8 && null_now_ms() - l->issued_ms >= WRITE_AFTER_MS);
+}
+
+/* A second job lets the next direct write start during an fdatasync. */
 static void
 start_segment_job(struct log *l)
 {
 	bool holds_journal = l->journal_from >= 0 && journal.head - l->journal_from > JOURNAL / 2;
-	bool sync = l->sync_needed > l->sync_issued || l->end - l->sync_issued >= SYNC_AT
+	bool sync = l->sync_needed > l->sync_issued || l->end - l->sync_issued >= (options.cached ? CACHED_SYNC_AT : SYNC_AT)
 	    || (holds_journal && l->sync_issued == l->synced);
 
-	if (l->jobs >= (options.extend ? IN_FLIGHT : 1) || (!sync && (options.cached || l->end - l->issued < WRITE_AT)))
+	if (l->jobs >= (options.extend ? IN_FLIGHT : options.cached ? 1 : 2) || (!sync && !is_write_due(l)))
 		return;
 	struct job *j = rk_new(struct job);
 	*j = (struct job){ .log = l, .ticket = l->tickets++, .from = l->issued, .to = sync ? l->end : block_start(l->end),
 		.journal_head = journal.head, .sync = sync };
-	l->issued = block_start(l->end);
+	l->issued = j->to;
+	l->issued_ms = null_now_ms();
 	if (sync)
 		l->sync_issued = l->end;
+	else
+		background_writes++;
 	l->jobs++;
 	push(&segment_jobs, j);
 }
@@ -354,9 +400,11 @@ finish_segment_job(struct job *j)
 	struct log *l = j->log;
 
 	l->jobs--;
+	if (!j->sync)
+		background_writes--;
 	if (!options.cached) {
 		l->written = rk_max(l->written, block_start(j->to));
-		release_buffers(l, l->consumed ? KEEP : 0);
+		release_buffers(l, l->consumed ? rk_min(KEEP, KEEP_ALL / (logs->id + 1)) : 0);
 	}
 	if (j->sync && j->to > l->synced) {
 		l->synced = j->to;
@@ -403,19 +451,39 @@ add_to_journal(struct log *l, const uint8_t *p, uint32_t len)
 {
 	uint8_t *entry = journal.gather + journal.gathered;
 
-	if (l->round_bytes + len > SHORT || journal.gathered + ENTRY_HEAD + len > ROUND
+	if (l->round_bytes + len > SHORT || journal.gathered + ENTRY_HEAD + len + CHECKSUM > ROUND
 	    || journal.head + ROUND - journal.oldest > JOURNAL)
 		return false;
 	rk_put32(entry, l->id);
 	rk_put32(entry + 4, len);
 	rk_put64(entry + 8, (uint64_t)(l->end - len));
 	memcpy(entry + ENTRY_HEAD, p, len);
+	if (options.checksums) /* now, while the bytes are in the processor's cache */
+		journal.crc = rk_crc32c(journal.crc, entry, ENTRY_HEAD + len);
 	journal.gathered += ENTRY_HEAD + len;
 	l->round_bytes += len;
 	l->gathered = l->end;
 	if (l->journal_from < 0)
 		l->journal_from = journal.head;
 	return true;
+}
+
+static void
+copy_to_tail(uint8_t *to, const uint8_t *from, size_t len)
+{
+	size_t at = 0;
+
+#ifdef __SSE2__
+	if (options.streaming && len >= BLOCK) {
+		at = -(uintptr_t)to % sizeof(__m128i);
+		memcpy(to, from, at);
+#pragma GCC unroll 4
+		for (; at + sizeof(__m128i) <= len; at += sizeof(__m128i))
+			_mm_stream_si128((void *)(to + at), _mm_loadu_si128((const void *)(from + at)));
+		_mm_sfence();
+	}
+#endif
+	memcpy(to + at, from + at, len - at);
 }
 
 void
@@ -431,17 +499,32 @@ store_append(struct log *l, const uint8_t *p, uint32_t len)
 		if (l->end == l->last)
 			add_buffer(l);
 		struct iovec room = store_piece(l, l->end, end);
-		memcpy(room.iov_base, p + (l->end - start), room.iov_len);
+		copy_to_tail(room.iov_base, p + (l->end - start), room.iov_len);
 		l->end += (int64_t)room.iov_len;
 	}
 	if (!add_to_journal(l, p, len))
 		l->sync_needed = end;
 }
 
+bool
+store_is_journaling(void)
+{
+	return journal.busy;
+}
+
 int64_t
 store_durable(const struct log *l)
 {
 	return l->durable;
+}
+
+bool
+store_is_durable(const struct wait *w, uint32_t count)
+{
+	for (uint32_t i = 0; i < count; i++)
+		if (w[i].log->durable < w[i].pos)
+			return false;
+	return true;
 }
 
 struct log *
@@ -468,7 +551,7 @@ store_start(const char *folder, const struct store_options *chosen)
 	pthread_t thread;
 
 	options = *chosen;
-	events = eventfd(0, EFD_CLOEXEC | EFD_NONBLOCK);
+	events = eventfd(0, EFD_CLOEXEC);
 	must(events >= 0, "eventfd");
 	journal.gather = aligned_memory(ROUND);
 	journal.flying = aligned_memory(ROUND);

@@ -4,7 +4,7 @@ import shutil
 import sys
 import tempfile
 
-from servers import BUILD, ROOT, compiler_threads, process_cpu
+from servers import BUILD, ROOT, Server, compiler_threads, process_cpu
 
 sys.path.insert(0, os.path.join(ROOT, "tests/interop/lib"))
 from cluster import BROKER, Cluster, Member  # noqa: E402
@@ -66,3 +66,27 @@ class Three:
     def close(self):
         self.c.close()
         shutil.rmtree(self.folder, ignore_errors=True)
+
+
+class ThreeNulls:
+    """Three null servers that share the disk and know nothing of each other. They listen on port and the next two."""
+
+    def __init__(self, kind, port, flags=()):
+        self.kind, self.nodes = kind, [Server(kind, port + i, flags=flags) for i in range(3)]
+        try:
+            for node in self.nodes:
+                node.prepare()
+                node.start()
+        except BaseException:
+            self.close()
+            raise
+
+    def cpu(self):
+        return sum(node.cpu() for node in self.nodes)
+
+    def compiler_cpu(self):
+        return 0
+
+    def close(self):
+        for node in self.nodes:
+            node.close()
