@@ -281,6 +281,8 @@ host_open(const struct host_options *o)
 	w->files.max = w->opt.files_max;
 	rk_list_init(&w->files.warm);
 	rk_list_init(&w->syncing);
+	for (uint32_t i = 0; i < HOST_DISKS; i++)
+		rk_list_init(&w->sync_queue[i].waiting);
 	host_look_at_clocks(w);
 	w->born_ms = w->wall_ms;
 	w->up_ms = w->now_ms;

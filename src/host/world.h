@@ -150,6 +150,12 @@ struct host_files {
 	uint32_t direct; /* of the open ones: for tails */
 };
 
+/* The syncs of one disk. Only those that its workers have pin a descriptor. */
+struct host_sync_queue {
+	uint32_t started;
+	struct rk_list waiting; /* oldest first */
+};
+
 /* Makes f->fd valid and f the warmest. */
 rk_must_use enum rk_err host_file_warm_fd(struct host_file *);
 void host_file_pin(struct host_file *);
@@ -373,6 +379,7 @@ struct host_world {
 	struct host_pool *disk[HOST_DISKS]; /* beside it, by host_file.disk; NULL: not needed yet */
 	struct host_writeback *writeback[HOST_DISKS]; /* likewise */
 	struct host_uring *uring;           /* NULL: not needed yet */
+	struct host_sync_queue sync_queue[HOST_DISKS]; /* likewise */
 	struct rk_list syncing;             /* oldest first */
 	int64_t slow_ms;                    /* no slow one is said before */
 	struct host_files files;

@@ -10,7 +10,7 @@
 #include "src/host/disk/uring.h"
 #include "src/host/disk/writeback.h"
 
-enum { SLOW_MS = 5000, LONGEST_PAUSE_MS = 300000 };
+enum { SLOW_MS = 5000, LONGEST_PAUSE_MS = 300000, MIN_STARTED = 4 };
 enum {
 	SUBMIT_MAX = 128 << 10, /* a longer write is not worth the core thread's time for pinning its pages */
 	FAST_MS = 5,            /* a disk that completes a write within this time */
@@ -218,28 +218,86 @@ new_sync(struct rk_file *file, rk_done *done, void *arg)
 {
 	struct host_file *f = host_file_of(file);
 	struct sync *s = rk_new(struct sync);
-	enum rk_err err = host_file_warm_fd(f);
 
-	*s = (struct sync){ .file = f, .done = done, .arg = arg, .fd = err == RK_OK ? f->fd : -1 };
-	s->task = (struct host_task){ .fn = run_sync, .done = synced, .arg = s, .err = err };
+	*s = (struct sync){ .file = f, .done = done, .arg = arg, .fd = -1 };
+	s->task = (struct host_task){ .fn = run_sync, .done = synced, .arg = s };
 	s->error = host_file_fault(f, HOST_FAULT_FSYNC);
 	rk_list_init(&s->task.link);
 	s->since_ms = world_of(f)->now_ms;
 	rk_list_add(&world_of(f)->syncing, &s->in);
 	f->refs++;
-	if (err == RK_OK) {
-		host_file_pin(f);
-		f->syncs++;
-		f->dirty = false; /* what is written from now on is the next sync's */
-		host_writeback_forget(f);
-	}
 	return s;
+}
+
+static void
+pin_descriptor(struct sync *s)
+{
+	struct host_file *f = s->file;
+
+	if ((s->task.err = host_file_warm_fd(f)) != RK_OK)
+		return;
+	s->fd = f->fd;
+	host_file_pin(f);
+	f->syncs++;
+	f->dirty = false; /* what is written from now on is the next sync's */
+	host_writeback_forget(f);
+}
+
+/* Syncs may pin a quarter of the descriptors for files. Each disk has its own share, which a hung disk cannot take. */
+static bool
+may_start(const struct host_world *w, const struct host_sync_queue *q)
+{
+	uint32_t disks = 1 + (w->opt.conf == NULL ? 0 : w->opt.conf->dirs.count);
+
+	return q->started < rk_max(w->files.max / 4 / disks, MIN_STARTED);
+}
+
+static void file_synced(void *, enum rk_err);
+
+static void
+start(struct sync *s, bool waited)
+{
+	struct host_file *f = s->file;
+	char path[PATH_MAX];
+
+	pin_descriptor(s);
+	if (waited && s->task.err == RK_NOT_FOUND && !host_name_path(f->name, path))
+		s->task.err = judge(f, 0); /* it was removed meanwhile, so nothing is left to sync */
+	s->task.done = file_synced;
+	world_of(f)->sync_queue[f->disk].started++;
+	host_pool_give(host_disk_workers(f), &s->task);
+}
+
+static void
+file_synced(void *arg, enum rk_err err)
+{
+	struct sync *s = arg;
+	struct host_world *w = world_of(s->file);
+	struct host_sync_queue *q = &w->sync_queue[s->file->disk];
+
+	q->started--;
+	while (!rk_list_empty(&q->waiting) && (w->ending || may_start(w, q))) {
+		struct sync *next = rk_of(q->waiting.next, struct sync, task.link);
+		rk_list_del(&next->task.link);
+		if (w->ending)
+			synced(next, RK_OK); /* only frees it */
+		else
+			start(next, true);
+	}
+	synced(s, err);
 }
 
 void
 host_file_sync(struct rk_file *file, rk_done *done, void *arg)
 {
-	host_pool_give(host_disk_workers(host_file_of(file)), &new_sync(file, done, arg)->task);
+	struct sync *s = new_sync(file, done, arg);
+	struct host_world *w = world_of(s->file);
+	struct host_sync_queue *q = &w->sync_queue[s->file->disk];
+
+	if (may_start(w, q))
+		start(s, false);
+	else
+		rk_list_add(&q->waiting, &s->task.link);
 }
 
 /* The first write to a reserved block also changes the file's metadata, which takes a second trip to the disk. A write
@@ -294,6 +352,7 @@ host_file_keep(struct rk_file *file, uint64_t pos, const void *from, uint32_t le
 	struct sync *s = new_sync(file, done, arg);
 
 	rk_assert(s->file->how == RK_OPEN_BLOCKS && (pos | len | (uintptr_t)from) % RK_BLOCK == 0);
+	pin_descriptor(s);
 	s->from = from;
 	s->pos = pos;
 	s->len = len;

@@ -1,0 +1,123 @@
+/* t_sync_queue.c - more syncs at once than there are descriptors. */
+#include <stdatomic.h>
+#include "tests/host/disk_help.h"
+
+enum { DESCRIPTORS = 32, FILES = 200 };
+
+static atomic_int calls, failing_size;
+static atomic_bool hung;
+static struct rk_file *file[FILES];
+static int result[FILES];
+
+/* Stands in for the system call. File i has i + 1 bytes. */
+int
+fdatasync(int fd)
+{
+	while (hung)
+		usleep(1000);
+	calls++;
+	if (lseek(fd, 0, SEEK_END) != failing_size)
+		return 0;
+	errno = EIO;
+	return -1;
+}
+
+static const char *
+path_of(int i)
+{
+	char name[16];
+
+	snprintf(name, sizeof name, "%d", i);
+	return in(name);
+}
+
+/* Asks for a sync of every file while the disk hangs. The test holds no count of them afterwards. */
+static void
+sync_all(void)
+{
+	static const char bytes[FILES];
+
+	w->files.max = DESCRIPTORS;
+	calls = failing_size = 0;
+	hung = true;
+	for (int i = 0; i < FILES; i++) {
+		ck_assert_int_eq(rk_file_open(e, path_of(i), RK_OPEN_CREATE, &file[i]), RK_OK);
+		ck_assert_int_eq(rk_file_write(file[i], 0, bytes, (uint32_t)i + 1), RK_OK);
+		result[i] = PENDING;
+		rk_file_sync(file[i], store, &result[i]);
+		rk_file_drop(file[i]);
+		ck_assert_uint_le(w->files.open, DESCRIPTORS);
+	}
+}
+
+START_TEST(every_file_is_synced_within_the_limit)
+{
+	sync_all();
+	failing_size = 101;
+	hung = false;
+	for (int i = 0; i < FILES; i++) {
+		ck_assert_int_eq(await(&result[i]), i == 100 ? RK_KAFKA_STORAGE_ERROR : RK_OK);
+		ck_assert_uint_le(w->files.open, DESCRIPTORS);
+	}
+	ck_assert_int_eq(calls, FILES);
+	ck_assert_uint_eq(w->files.all, 0);
+}
+END_TEST
+
+START_TEST(a_waiting_file_may_be_renamed_or_removed_but_not_lost)
+{
+	char renamed[256];
+
+	sync_all();
+	for (int i = 50; i <= 52; i++)
+		ck_assert_int_eq(host_file_of(file[i])->fd, -1);
+	strcpy(renamed, in("renamed"));
+	ck_assert_int_eq(rk_path_rename(e, path_of(50), renamed), RK_OK);
+	ck_assert_int_eq(rk_path_remove(e, path_of(51)), RK_OK);
+	ck_assert_int_eq(unlink(path_of(52)), 0); /* by another program */
+	hung = false;
+	for (int i = 0; i < FILES; i++)
+		ck_assert_int_eq(await(&result[i]), i == 52 ? RK_NOT_FOUND : RK_OK);
+	ck_assert_int_eq(calls, FILES - 2);
+}
+END_TEST
+
+START_TEST(another_disk_does_not_wait)
+{
+	struct rk_file *folder;
+	int done = PENDING;
+
+	sync_all();
+	ck_assert_int_eq(rk_file_open(e, dir, RK_OPEN_READ, &folder), RK_OK); /* synced with fsync, which does not hang */
+	host_file_of(folder)->disk = 1;
+	rk_file_sync(folder, store, &done);
+	ck_assert_int_eq(await(&done), RK_OK);
+	ck_assert_int_eq(calls, 0);
+	rk_file_drop(folder);
+	hung = false;
+}
+END_TEST
+
+START_TEST(shutdown_frees_the_waiting_syncs)
+{
+	sync_all();
+	hung = false;
+	host_stop_workers(w);
+	ck_assert_int_eq(result[FILES - 1], PENDING);
+	ck_assert(rk_list_empty(&w->syncing));
+	ck_assert_uint_eq(w->files.all, 0);
+}
+END_TEST
+
+int
+main(void)
+{
+	Suite *s = suite_create("host_sync_queue");
+	TCase *t = add_case(s, "host_sync_queue");
+
+	tcase_add_test(t, every_file_is_synced_within_the_limit);
+	tcase_add_test(t, a_waiting_file_may_be_renamed_or_removed_but_not_lost);
+	tcase_add_test(t, another_disk_does_not_wait);
+	tcase_add_test(t, shutdown_frees_the_waiting_syncs);
+	return !passes(s);
+}
