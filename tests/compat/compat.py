@@ -177,14 +177,17 @@ def write_on(d):
 # --- back to Kafka
 
 
-def write_directly(ledger):
+def write_directly(ledger, folder):
     """Returns the load, still running, once this build has written a few segments with O_DIRECT."""
     with Conn(PORT) as c:
         made = ledger.promised or c.create(ledger.topic, 1, [("segment.bytes", str(4 << 20))]) == 0
         assert made and c.wait_leader(ledger.topic)
     load = bulk.Load(ledger, lambda _: Conn(PORT, 60), [0], bulk.MIXED)
-    report.check("this build writes a busy partition directly (it needs ext4 or XFS under TMPDIR)",
-                 until(lambda: bulk.direct_bytes(int(HTTP.split(":")[1])) > 10 << 20, 60))
+    what = "this build writes a busy partition directly"
+    if subprocess.check_output(["stat", "-f", "-c", "%T", folder], text=True).strip() in ("ext2/ext3", "xfs"):
+        report.check(what, until(lambda: bulk.direct_bytes(int(HTTP.split(":")[1])) > 10 << 20, 60))
+    else:
+        report.skip(what, "it needs ext4 or XFS under TMPDIR")
     return load
 
 
@@ -204,7 +207,7 @@ def back(folder, then, now):
                 assert c.produce("t", data.batch([sent[-1].encode()]))[0] == 0
         if n.rookery == now:
             report.check("this build writes on, through its journal", metric(HTTP.split(":")[1], "rookery_host_journal_writes_total") > 100)
-        load = write_directly(busy) if n.rookery == now else None
+        load = write_directly(busy, folder) if n.rookery == now else None
         end()
         if load:
             load.stop()
