@@ -362,6 +362,15 @@ rk_tail_end(struct rk_file *f, bool patient)
 	return finish(t);
 }
 
+void
+rk_tail_trim(struct rk_file *f)
+{
+	const struct rk_direct *direct = f->env->world->direct;
+
+	if (direct != NULL && direct->trim != NULL)
+		direct->trim(f);
+}
+
 uint64_t
 rk_tail_start(const struct rk_tail *t)
 {

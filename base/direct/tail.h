@@ -30,6 +30,7 @@ struct rk_direct {
 	enum rk_err (*wait)(struct rk_file *, bool patient);
 	/* Releases the reserved blocks, at the latest after the next sync. A write in progress is not called back. */
 	void (*end)(struct rk_file *);
+	void (*trim)(struct rk_file *); /* rk_tail_trim; may be NULL */
 	/* For rk_io_memory: one resident, aligned huge page, or ordinary pages in its place. Both are NULL without them. */
 	void *(*page_new)(void);
 	void (*page_free)(void *);
@@ -80,6 +81,8 @@ void rk_tail_abandon(struct rk_tail *);
  * RK_REQUEST_TIMED_OUT, unless patient: the disk is slow, and the tail goes on. RK_KAFKA_STORAGE_ERROR: it has
  * ended with an error, which its owner was told. */
 rk_must_use enum rk_err rk_tail_end(struct rk_file *, bool patient);
+/* Frees the disk space that earlier tails have left beyond the end of the file. */
+void rk_tail_trim(struct rk_file *);
 
 /* --- for env.c and out.c */
 uint64_t rk_tail_start(const struct rk_tail *); /* the bytes before it are only in the file */

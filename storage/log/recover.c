@@ -18,6 +18,7 @@
 #include "storage/integrity/aside.h"
 #include "storage/dir/pledge.h"
 #include "storage/text.h"
+#include "base/direct/tail.h"
 #include "base/mem.h"
 #include "protocol/batch.h"
 
@@ -266,6 +267,8 @@ add_segment(struct st_log *l, int64_t base, uint32_t newer_segments)
 	s.bytes = (uint32_t)size;
 	s.padded = err == RK_OK && newer_segments > 0 && may_be_padded(size, newer_segments) && st_segment_ends_in_zeros(&s);
 	s.made_ms = rk_wall(st_log_env(l));
+	if (err == RK_OK && newer_segments <= 1)
+		rk_tail_trim(s.log);
 	if (s.log != NULL)
 		rk_file_drop(s.log);
 	s.log = NULL;

@@ -245,9 +245,6 @@ host_file_size(struct rk_file *file, uint64_t *out)
 	if (fstat(f->fd, &st) != 0)
 		return host_file_fail(f, errno, "stat");
 	*out = (uint64_t)st.st_size;
-	/* A killed process leaves its reservations behind (tail.c), and XFS then keeps its own too. */
-	f->overallocated |= f->how != RK_OPEN_READ && st.st_blocks * 512 > st.st_size + (1 << 20);
-	host_file_release(f);
 	return RK_OK;
 }
 

@@ -190,6 +190,17 @@ host_file_release(struct host_file *f)
 		    (st.st_size + fs.f_bsize - 1) / fs.f_bsize * fs.f_bsize, UINT32_MAX);
 }
 
+/* A killed process leaves its reservation behind. XFS also keeps its own speculative one in a file that had ours. */
+static void
+trim(struct rk_file *file)
+{
+	struct host_file *f = host_file_of(file);
+	struct stat st;
+
+	f->overallocated |= f->fd >= 0 && fstat(f->fd, &st) == 0 && st.st_blocks * 512 > st.st_size + (1 << 20);
+	host_file_release(f);
+}
+
 static void
 end(struct rk_file *file)
 {
@@ -240,6 +251,7 @@ const struct rk_direct host_direct_calls = {
 	.submit = submit,
 	.wait = wait_for_write,
 	.end = end,
+	.trim = trim,
 	.page_new = page_new,
 	.page_free = page_free,
 };
