@@ -234,14 +234,15 @@ on_tick(evutil_socket_t fd, short what, void *arg)
 	w->tick_ms = INT64_MAX;
 }
 
+/* Without libevent's change list, which would pass a descriptor to epoll_ctl after it was closed or handed over. */
 static struct event_base *
-make_base(int flags)
+make_base(void)
 {
 	struct event_config *cfg = event_config_new();
 	struct event_base *base = NULL;
 
 	if (cfg != NULL) {
-		event_config_set_flag(cfg, EVENT_BASE_FLAG_NOLOCK | flags);
+		event_config_set_flag(cfg, EVENT_BASE_FLAG_NOLOCK);
 		event_config_require_features(cfg, EV_FEATURE_ET | EV_FEATURE_EARLY_CLOSE);
 		base = event_base_new_with_config(cfg);
 		event_config_free(cfg);
@@ -265,8 +266,7 @@ host_loop_open(struct host_world *w)
 	rk_list_init(&w->reaching);
 	rk_list_init(&w->closing);
 	rk_list_init(&w->dead);
-	/* A porter must be done with a descriptor when it gives it back. */
-	w->base = make_base(w->porter == NULL ? EVENT_BASE_FLAG_EPOLL_USE_CHANGELIST : 0);
+	w->base = make_base();
 	return w->base != NULL;
 }
 
