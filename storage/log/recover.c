@@ -921,6 +921,8 @@ make_stable(struct check *c, const struct st_epochs *had)
 	enum rk_err err = RK_OK;
 
 	rk_assert(l->start <= l->end);
+	if (c->tags.count > 0 && st_log_active(l)->log != NULL) /* XFS has allocated ahead of the journal's replay */
+		rk_tail_trim(st_log_active(l)->log);
 	/* Once from below what was checked, for the aborted transactions; and, when that was from a
 	 * snapshot without its companion, from the newest good one. Then their state as of now goes
 	 * to stable storage. */
