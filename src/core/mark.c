@@ -7,7 +7,7 @@
 #include "protocol/gen/write_txn_markers.h"
 #include "src/core/inside.h"
 
-enum { KEY_BYTES = 4, VALUE_BYTES = 6, GUARDS_MAX = 4096, VERSION_2 = 2, MARKED_MAX = 4096 };
+enum { KEY_BYTES = 4, VALUE_BYTES = 6, GUARDS_MAX = 4096, VERSION_2 = 2, MARKED_MAX = 4096, BUCKETS = 64 };
 
 typedef struct kp_write_txn_markers_req_markers marker_in;
 typedef struct kp_write_txn_markers_res_markers marker_out;
@@ -126,11 +126,13 @@ struct marked {
 	int64_t producer_id, need;
 	int32_t coordinator_epoch;
 	int16_t epoch;
+	uint16_t older; /* in its bucket: that entry's index + 1, or 0 */
 	bool commit;
 };
 struct core_marked {
-	struct marked *at;
+	struct marked *at; /* in the order of the log */
 	uint32_t count, cap;
+	uint16_t newest[BUCKETS]; /* by a hash of the producer ID: index + 1, or 0 */
 };
 
 void
@@ -143,29 +145,55 @@ core_marked_free(struct core_partition *p)
 	p->marked = NULL;
 }
 
+static uint16_t *
+bucket(struct core_marked *k, int64_t producer_id)
+{
+	return &k->newest[rk_hash(&producer_id, sizeof producer_id, 0) % BUCKETS];
+}
+
+static void
+add_to_bucket(struct core_marked *k, uint32_t i)
+{
+	uint16_t *newest = bucket(k, k->at[i].producer_id);
+
+	k->at[i].older = *newest;
+	*newest = (uint16_t)(i + 1);
+}
+
+static void
+forget_committed(struct core_partition *p)
+{
+	struct core_marked *k = p->marked;
+	uint32_t gone = 0;
+
+	rk_assert(k->count > 0);
+	while (gone < k->count && k->at[gone].need <= p->high)
+		gone++;
+	if (gone == k->count) {
+		core_marked_free(p);
+	} else if (gone > 0) {
+		k->count -= gone;
+		memmove(k->at, k->at + gone, k->count * sizeof *k->at);
+		memset(k->newest, 0, sizeof k->newest);
+		for (uint32_t i = 0; i < k->count; i++)
+			add_to_bucket(k, i);
+	}
+}
+
 /* The end that the same marker waits for; -1: it is not in the log, or committed. */
 static int64_t
 waits_already(struct core_partition *p, const marker_in *in)
 {
+	if (p->marked != NULL)
+		forget_committed(p);
 	struct core_marked *k = p->marked;
-	int64_t need = -1;
-	uint32_t n = 0;
-
-	rk_assert(k == NULL || k->count > 0);
-	for (uint32_t i = 0; k != NULL && i < k->count; i++) {
-		const struct marked *m = &k->at[i];
-		if (m->need <= p->high)
-			continue;
+	for (uint32_t i = k == NULL ? 0 : *bucket(k, in->producer_id); i > 0; i = k->at[i - 1].older) {
+		const struct marked *m = &k->at[i - 1];
 		if (m->producer_id == in->producer_id && m->epoch == in->producer_epoch
 		    && m->coordinator_epoch == in->coordinator_epoch && m->commit == in->transaction_result)
-			need = m->need;
-		k->at[n++] = *m;
+			return m->need;
 	}
-	if (k != NULL)
-		k->count = n;
-	if (n == 0)
-		core_marked_free(p);
-	return need;
+	return -1;
 }
 
 /* One that is not noted (there are too many) is appended again when it is sent again, which does no harm. */
@@ -181,7 +209,8 @@ note(struct core_partition *p, const marker_in *in, int64_t need)
 	*(struct marked *)rk_mem_room((void **)&k->at, k->count, &k->cap, sizeof *k->at) = (struct marked){
 		.producer_id = in->producer_id, .need = need, .coordinator_epoch = in->coordinator_epoch,
 		.epoch = in->producer_epoch, .commit = in->transaction_result };
-	k->count++;
+	rk_assert(k->count == 0 || k->at[k->count - 1].need < need);
+	add_to_bucket(k, k->count++);
 	rk_assert(k->count <= MARKED_MAX);
 }
 
