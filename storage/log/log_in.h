@@ -152,7 +152,6 @@ struct st_hot {
 		bool taken;              /* the append under way is its own */
 	} fill;
 	struct {                         /* log_tail.c */
-		int64_t after_ms;        /* no tail begins before */
 		int64_t period_ms;       /* the start of the period in which appended bytes are counted */
 		uint64_t period_bytes;
 		int64_t consumed_until_ms; /* a consumer is expected until then */
@@ -182,6 +181,7 @@ struct st_log {
 	int64_t start, end, stable;
 	int64_t synced;                  /* below it the log's own files are stable */
 	int64_t cached_end;              /* below it records may have been acknowledged without a sync (pledge.h) */
+	int64_t tail_after_ms;           /* no tail begins before (log_tail.c); also set while the log is cold */
 	struct st_copies *copies;        /* NULL: it has no tag */
 	int32_t begun;                   /* an epoch that began at the end and has no record yet, -1 */
 	int32_t last_epoch;              /* as in the checkpoint, ST_EPOCH_UNREAD: not looked yet (cold) */

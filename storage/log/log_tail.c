@@ -14,7 +14,7 @@ put_off(struct st_log *l, int64_t periods)
 	struct rk_env *e = st_log_env(l);
 	int64_t until_ms = rk_now(e) + periods * rk_tail_pool_limits(e->tails)->period_ms;
 
-	l->hot->tail.after_ms = rk_max(l->hot->tail.after_ms, until_ms);
+	l->tail_after_ms = rk_max(l->tail_after_ms, until_ms);
 }
 
 static void
@@ -82,7 +82,7 @@ begin_if_useful(struct st_log *l, struct st_segment *s, uint32_t len)
 	struct st_hot *h = l->hot;
 	bool verifying = h->unverified != NULL || (l->sync != NULL && l->sync->verify != NULL);
 
-	if (l->rules->cached || !is_busy(l, len) || rk_now(e) < h->tail.after_ms || verifying || st_log_is_future(l))
+	if (l->rules->cached || !is_busy(l, len) || rk_now(e) < l->tail_after_ms || verifying || st_log_is_future(l))
 		return;
 	if (!rk_tail_begin(e->tails, s->log, s->bytes, (uint64_t)l->rules->segment_bytes, ended, l))
 		put_off(l, AFTER_END);
@@ -111,19 +111,19 @@ enum rk_err
 st_tail_before_roll(struct st_log *l, bool patient)
 {
 	struct rk_file *f = st_log_active(l)->log;
-	int64_t after_ms = l->hot->tail.after_ms;
+	int64_t after_ms = l->tail_after_ms;
 	enum rk_err err = f == NULL ? RK_OK : rk_tail_end(f, patient);
 
-	l->hot->tail.after_ms = after_ms;
+	l->tail_after_ms = after_ms;
 	return err;
 }
 
 enum rk_err
 st_log_unbuffer(struct st_log *l)
 {
-	if (st_log_env(l)->tails == NULL || l->hot == NULL)
+	if (st_log_env(l)->tails == NULL)
 		return RK_OK;
-	struct rk_file *f = st_log_active(l)->log;
+	struct rk_file *f = l->hot == NULL ? NULL : st_log_active(l)->log;
 	put_off(l, AFTER_EARLY_ACK);
 	return f == NULL ? RK_OK : rk_tail_end(f, false);
 }

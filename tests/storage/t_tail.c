@@ -122,6 +122,19 @@ START_TEST(unsynced_records_survive_a_kill_once_they_are_unbuffered)
 }
 END_TEST
 
+START_TEST(unbuffering_also_covers_the_first_append_to_a_closed_log)
+{
+	shelf_stop();
+	shelf.buffers.limits.busy = 0;
+	ck_assert_int_eq(shelf_start(), 0);
+	while (!st_log_cool(shelf.at[0].log))
+		shelf_rest();
+	ck_assert_int_eq(st_log_unbuffer(shelf.at[0].log), RK_OK);
+	ck_assert_int_eq(shelf_append(0, RECORD), RK_OK);
+	ck_assert_int_eq(unwritten(0), 0);
+}
+END_TEST
+
 START_TEST(a_switch_to_write_caching_empties_the_buffers)
 {
 	start_write();
@@ -310,6 +323,7 @@ main(void)
 {
 	const TTest *const all[] = { acknowledged_records_survive_a_kill_and_a_power_failure,
 		a_clean_stop_leaves_complete_segments, unsynced_records_survive_a_kill_once_they_are_unbuffered,
+		unbuffering_also_covers_the_first_append_to_a_closed_log,
 		a_switch_to_write_caching_empties_the_buffers, a_slow_or_idle_log_holds_no_memory_and_no_disk_space,
 		a_response_keeps_its_bytes_after_a_truncation, a_reader_near_the_end_is_served_from_the_buffers,
 		a_lagging_reader_brings_the_page_cache_back_for_minutes, unread_responses_cannot_take_more_than_the_pool,
