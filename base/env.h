@@ -35,6 +35,7 @@ struct rk_conn {
 	bool ours;           /* made by conn_open: frames on it are answers */
 	bool refused;        /* nobody listens there: the process is not running */
 	bool exempt;         /* set by the node: the peer is another node, so the memory budget never delays or closes it */
+	bool frame_verified; /* during node_frame: node_verify_checksums was true for that frame */
 };
 
 typedef void rk_done(void *arg, enum rk_err);

@@ -141,6 +141,7 @@ struct api_call {
 	struct kp_encoded *encoded;  /* not NULL: one list of res was built in slices, and its entries are here */
 	int64_t now_ms, wall_ms;     /* when it arrived */
 	bool too_long;               /* it has too many list entries, and is refused without its handler (limits.h) */
+	bool crc_verified;           /* a network thread has checked the CRC of all its record batches */
 	bool gone;                   /* the connection died while it waited: finish it all the same */
 	bool waited;                 /* its handler returned API_LATER */
 	bool first;                  /* with API_LATER: what comes after it on its connection waits until api_pass */

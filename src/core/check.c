@@ -430,7 +430,7 @@ check(const struct core_fit *fit, struct core_append *a)
 	else if (a->len > f->max_message_bytes && !a->own)
 		a->err = RK_MESSAGE_TOO_LARGE;
 	else if (a->len < KP_BATCH_HEAD
-		 || rk_crc32c(0, a->at + ATTR_AT, (size_t)a->len - ATTR_AT) != kp_batch_crc(a->at))
+		 || (!a->crc_verified && rk_crc32c(0, a->at + ATTR_AT, (size_t)a->len - ATTR_AT) != kp_batch_crc(a->at)))
 		a->err = RK_CORRUPT_MESSAGE;
 	else if (!a->own && (kp_batch_attr(a->at) & KP_ATTR_CODEC) >= KP_CODECS)
 		a->err = RK_UNKNOWN_SERVER_ERROR;

@@ -27,6 +27,9 @@ void node_opened(struct node *, struct rk_conn *, uint32_t listener);
 /* A whole frame without its size. The memory, from rk_mem_try, is the node's from here; it is freed when
  * the answer has left. */
 void node_frame(struct node *, struct rk_conn *, void *frame, uint32_t len);
+/* True if the frame is a Produce request in which each partition has one batch with a correct CRC. False says nothing.
+ * Any thread may call it. The result goes to node_frame in the connection's frame_verified. */
+bool node_verify_checksums(const uint8_t *frame, uint32_t len);
 /* One rk_conn_send's pieces have all left. */
 void node_sent(struct node *, struct rk_conn *);
 /* Bytes of the memory budget that the requests and responses of an accepted connection hold. */

@@ -161,7 +161,8 @@ append(struct api_call *c, const struct kp_produce_req *q, const topic_in *t, co
 	    .len = in->records.len,
 	    .acks = q->acks,
 	    .arena = &c->arena,
-	    .wall_ms = c->wall_ms};
+	    .wall_ms = c->wall_ms,
+	    .crc_verified = c->crc_verified};
 	struct core_partition *p;
 
 	if (early != NULL)

@@ -541,7 +541,9 @@ from_ahead(struct host_conn *c)
 	struct host_frame f = shift_ahead(c);
 	if (f.last)
 		host_loan_read_on(c);
+	c->conn.frame_verified = f.verified;
 	deliver(c, f.bytes, f.len);
+	c->conn.frame_verified = false;
 }
 
 static void

@@ -5,7 +5,7 @@ static void
 tell(struct host_loan *l, enum host_word what, void *with, uint32_t count)
 {
 	rk_assert(!l->recalled);
-	host_ring_put(&l->porter->to, (struct host_message){ what, count, l, with, 0 });
+	host_ring_put(&l->porter->to, (struct host_message){ .what = what, .count = count, .loan = l, .with = with });
 }
 
 /* What belongs to whoever has the socket. The edges that the other saw are lost: both directions are tried. */
@@ -132,7 +132,8 @@ frame(struct host_conn *c, const struct host_message *m)
 {
 	struct host_frame *f = rk_new(struct host_frame), **end = &c->ahead;
 
-	*f = (struct host_frame){ .bytes = m->with, .len = m->count, .last = m->what == HOST_LAST_FRAME };
+	*f = (struct host_frame){ .bytes = m->with, .len = m->count, .last = m->what == HOST_LAST_FRAME,
+		.verified = m->verified };
 	while (*end != NULL)
 		end = &(*end)->next;
 	*end = f;

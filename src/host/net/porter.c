@@ -4,10 +4,11 @@
 enum { AHEAD_FRAMES = 32, AHEAD_BYTES = 1 << 20 };
 
 static void
-tell(struct host_conn *c, enum host_word what, void *with, uint32_t count)
+tell(struct host_conn *c, struct host_message m)
 {
-	host_ring_put(&host_of(c->conn.env)->porter->from,
-	    (struct host_message){ what, count, c->conn.node, with, c->conn.took_ns });
+	m.loan = c->conn.node;
+	m.took_ns = c->conn.took_ns;
+	host_ring_put(&host_of(c->conn.env)->porter->from, m);
 	c->conn.took_ns = 0;
 }
 
@@ -15,19 +16,21 @@ void
 host_porter_frame(struct host_conn *c, uint8_t *frame, uint32_t len)
 {
 	struct host_loan *l = c->conn.node;
+	bool verified = !c->conn.ours && node_verify_checksums(frame, len);
 
 	host_budget_add(host_of(c->conn.env), len);
 	l->bytes += len;
 	c->paused = ++l->frames == AHEAD_FRAMES || l->bytes >= AHEAD_BYTES;
 	(void)rk_work_for(c->conn.env, &c->conn.took_ns);
-	tell(c, c->paused ? HOST_LAST_FRAME : HOST_FRAME, frame, len);
+	tell(c, (struct host_message){ .what = c->paused ? HOST_LAST_FRAME : HOST_FRAME, .count = len, .with = frame,
+		.verified = verified });
 }
 
 void
 host_porter_sent(struct host_conn *c, uint32_t answers)
 {
 	(void)rk_work_for(c->conn.env, &c->conn.took_ns);
-	tell(c, HOST_SENT, NULL, answers);
+	tell(c, (struct host_message){ .what = HOST_SENT, .count = answers });
 }
 
 static void
@@ -89,7 +92,7 @@ run(void *arg)
 		host_ring_wake(&p->from);
 		host_conns_send(w);
 		while (!rk_list_empty(&w->dead)) {
-			tell(rk_of(w->dead.next, struct host_conn, lru), HOST_STOPPED, NULL, 0);
+			tell(rk_of(w->dead.next, struct host_conn, lru), (struct host_message){ .what = HOST_STOPPED });
 			rk_list_del(w->dead.next);
 		}
 		host_ring_wake(&p->from);

@@ -60,7 +60,7 @@ struct host_frame { /* a porter read it, and the node is not ready for it */
 	struct host_frame *next;
 	uint8_t *bytes;
 	uint32_t len;
-	bool last;
+	bool last, verified;
 };
 
 /* --- porter.c */

@@ -13,6 +13,7 @@ struct host_message {
 	struct host_loan *loan;
 	void *with;
 	int64_t took_ns;
+	bool verified; /* of a frame: the result of node_verify_checksums */
 };
 
 struct host_ring {

@@ -636,6 +636,7 @@ node_frame(struct node *n, struct rk_conn *conn, void *frame, uint32_t len)
 	k->conn = c;
 	k->frame = frame;
 	k->len = len;
+	k->api.crc_verified = conn->frame_verified;
 	k->timing.arrived_ms = now_ms;
 	rk_budget_add(&n->env->budget, len);
 	k->api.arena.exempt = conn->exempt;

@@ -161,10 +161,14 @@ def mixed_acks(case):
     case.intact("after kill -9")
 
 
+def use_threads(case, count):
+    os.environ["ROOKERY_THREADS"] = count
+    case.cleanup.callback(os.environ.pop, "ROOKERY_THREADS")
+
+
 def consumers(case, threads):
     if threads:
-        os.environ["ROOKERY_THREADS"] = threads
-        case.cleanup.callback(os.environ.pop, "ROOKERY_THREADS")
+        use_threads(case, threads)
     case.boot(case.mount(), configs=[("segment.bytes", str(16 * MIB))])
     load = case.load(MIXED, consume=True)
     case.goes_direct((40 if SHORT else 200) * MIB)
@@ -173,6 +177,28 @@ def consumers(case, threads):
         case.check("a network thread serves them", metric(HTTP, "rookery_host_loans_total") > 0)
     case.crash("a power cut", load)
     case.intact("as they were consumed, and after a power cut")
+
+
+def damaged_batches(case):
+    """A network thread checks the CRCs, and every 100 ms the connection returns to the core thread for a moment."""
+    use_threads(case, "1")
+    case.boot(case.mount(), 1)
+    outcomes = set()
+
+    def one_intact_and_one_damaged():
+        serial, intact = case.ledger.new(16411)
+        c.send_produce("t", intact)
+        c.send_produce("t", intact[:100] + bytes([intact[100] ^ 1]) + intact[101:])
+        (_, first, offset, _), (_, second, _, _) = c.produce_answer(), c.produce_answer()
+        case.ledger.note(0, offset, serial)
+        outcomes.add((first, raw.name(second)))
+        return metric(HTTP, "rookery_host_loans_total") >= loans + 5
+
+    loans = metric(HTTP, "rookery_host_loans_total")
+    with connect() as c:
+        assert until(one_intact_and_one_damaged, 60), "no network thread serves the connection"
+    case.check("exactly the damaged ones are rejected", outcomes == {(0, "CORRUPT_MESSAGE")}, outcomes)
+    case.intact("after them")
 
 
 # --- the page cache instead
@@ -392,6 +418,7 @@ def cases():
     yield "acks=1 among acks=all", True, mixed_acks
     yield "consumers at the log end", True, consumers, None
     yield "consumers at the log end, one network thread", True, consumers, "1"
+    yield "damaged batches, one network thread", True, damaged_batches
     for fs in ("btrfs", "tmpfs", "overlayfs"):
         yield fs, True, fallback, fs
     yield "a pool smaller than one slab", True, fallback, "ext4", "rookery.write.buffer.bytes=100000"
