@@ -266,6 +266,7 @@ host_loop_open(struct host_world *w)
 	rk_list_init(&w->reaching);
 	rk_list_init(&w->closing);
 	rk_list_init(&w->dead);
+	rk_list_init(&w->coalescing);
 	w->base = make_base();
 	return w->base != NULL;
 }
@@ -411,6 +412,7 @@ wait_for_events(struct host_world *w, int64_t wait_ms)
 	int64_t at = rk_min(rk_min(w->wake_ms, next_chore_ms(w)), rk_min(host_crew_next_ms(w), host_budget_next_ms(w)));
 	int flags = EVLOOP_ONCE;
 
+	at = rk_min(at, host_coalesce_next_ms(w));
 	if (host_busy(w) || at <= w->now_ms || wait_ms == 0 || !host_crew_sleep(w))
 		flags |= EVLOOP_NONBLOCK;
 	else if (wait_ms > 0)
@@ -430,6 +432,7 @@ pass(struct host_world *w)
 {
 	host_crew_hear(w);
 	host_conns_read(w);
+	host_coalesce_expire(w);
 	if (w->node != NULL && w->now_ms >= w->wake_ms) {
 		w->wake_ms = INT64_MAX;
 		w->called = true;

@@ -13,6 +13,7 @@
 #include "base/mem.h"
 #include "base/say.h"
 #include "src/host/net/budget.h"
+#include "src/host/net/coalesce.h"
 #include "src/host/net/gate.h"
 #include "src/host/host.h"
 
@@ -296,6 +297,7 @@ struct host_conn {
 	struct host_loan *loan; /* a porter has its socket */
 	struct host_frame *ahead; /* what one has read */
 	struct host_account account;
+	struct host_coalesce coalesce;
 	char peer[];
 };
 
@@ -434,6 +436,7 @@ struct host_world {
 	struct host_http_limit *http_limit; /* NULL: nothing serves HTTP */
 	struct host_porter *porter; /* whose world this is; NULL: the core's */
 	uint64_t frames, bytes_in, bytes_out, accepted, dialled, warmups, syncs, keeps, direct_bytes, trimmed_at;
+	struct rk_list coalescing; /* net/coalesce.h */
 	uint8_t *scratch; /* HOST_SCRATCH bytes, for one receive or one gathered write */
 };
 

@@ -121,7 +121,7 @@ dial_for(struct node *n, struct rk_conn *c, const uint8_t *p, uint32_t len)
 /* 'D' port u16, host: dials that and echoes there; 'E' echoes with a size in front; 'F' pos u32, len u32: that range
  * of the file, between two memory pieces; 'S' many small ranges; 'T' asks for a tick; 'H' holds on for ever; 'C' closes
  * after an echo; 'X' closes at once; 'L' echoes, and takes no longer frame from then on; 'N' echoes, and is another
- * node from then on. */
+ * node from then on; 'W' echoes, and its further frames are coalesced. */
 void
 node_frame(struct node *n, struct rk_conn *c, void *frame, uint32_t len)
 {
@@ -157,6 +157,9 @@ node_frame(struct node *n, struct rk_conn *c, void *frame, uint32_t len)
 		n->env->world->wake(n->env, rk_now(n->env) + p[1]);
 	if (p[0] == 'L')
 		c->frame_max = len;
+	if (p[0] == 'W')
+		host_conn_of(c)->coalesce.cycle = (struct host_coalesce_cycle){ .start_us = host_of(n->env)->turns.since_us,
+			.sample_us = 600000000, .bytes = HOST_COALESCE_SAMPLE_BYTES, .watermark = 50000 };
 	if (p[0] == 'X') {
 		rk_conn_close(c, true, "told to");
 		return;

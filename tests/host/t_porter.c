@@ -40,6 +40,28 @@ START_TEST(frames_and_ranges_are_the_same)
 }
 END_TEST
 
+static void
+echoes_below_the_watermark(void)
+{
+	int fd = dial(port);
+	uint32_t len;
+
+	give_frame(fd, "W", 1);
+	free(want_frame(fd, &len));
+	for (uint8_t i = 0; i < 40; i++) {
+		echo(fd, i % 4 == 0 ? 70000 : 100, i);
+		usleep(i % 2 * 20000); /* spans several returns to the core thread */
+	}
+	close(fd);
+}
+
+START_TEST(a_coalesced_connection_is_served_by_either_thread)
+{
+	lent(_i == 0 ? "0" : "1", (struct host_options){ 0 }, echoes_below_the_watermark);
+	ck_assert_int_eq(frames, 41);
+}
+END_TEST
+
 enum { MANY = 500 };
 static int last_words;
 
@@ -165,6 +187,7 @@ main(void)
 	tcase_set_timeout(t, 60);
 	tcase_add_loop_test(t, frames_and_ranges_are_the_same, 0, 3);
 	tcase_add_loop_test(t, what_came_before_an_end_or_a_wrong_size_is_answered_in_order, 0, 2);
+	tcase_add_loop_test(t, a_coalesced_connection_is_served_by_either_thread, 0, 2);
 	tcase_add_test(t, an_answer_goes_on_where_the_porter_was);
 	tcase_add_test(t, a_porter_reads_only_so_far_ahead);
 	tcase_add_test(t, one_that_does_not_answer_is_named_and_gets_no_others);

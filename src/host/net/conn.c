@@ -214,6 +214,7 @@ host_conn_stop(struct host_conn *c)
 	struct host_world *w = world_of(c);
 
 	c->dead = true;
+	host_coalesce_stop(c);
 	host_budget_leave(c);
 	rk_list_del(&c->ready);
 	rk_list_del(&c->dirty);
@@ -364,6 +365,7 @@ deliver(struct host_conn *c, uint8_t *frame, uint32_t len)
 		host_porter_frame(c, frame, len);
 		return;
 	}
+	host_coalesce_request(c, len);
 	host_crew_offer(c);
 	if (len > HOST_SMALL_FRAME)
 		c->account.proven = true;

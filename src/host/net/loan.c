@@ -63,6 +63,7 @@ host_loan_begin(struct host_conn *c, struct host_porter *p)
 	rk_list_init(&twin->dirty);
 	rk_list_init(&twin->lru);
 	l->counted = begun(c);
+	host_coalesce_stop(c);
 	hand_over(c, twin);
 	event_del(&c->io);
 	c->loan = l;

@@ -59,6 +59,7 @@ host_conn_send(struct rk_conn *conn, struct rk_out *out)
 		rk_out_drop(out); /* node_gone is on its way */
 		return;
 	}
+	host_coalesce_response(c);
 	host_conn_queue(c, out->piece, out->count);
 	rk_out_init(out, out->arena);
 	if (c->loan != NULL)
