@@ -83,19 +83,19 @@ def raw16k(t):
 
 
 @workload("Raw 16 KiB batches, one network thread", (*cpu_per_gb(), CORE_CPU, throughput(), CORE_SHARE),
-          (*OURS, "durable"), env={"ROOKERY_THREADS": "1"},
-          durable_flags=("--network", "--checksums", "--lazy", "--streaming"))
+          (*OURS, "durable"), env={"ROOKERY_THREADS": "1"}, durable_flags=("--network", "--checksums"))
 def core(t):
     return produce(t, SHORT, 400e6)
 
 
 # This follows raw16k, which warms Kafka's produce path in much less time than the Java producer does.
 @workload("Java producer, default settings, 1 KiB records",
-          (*cpu_per_gb(Goal(0.55, "kafka")), throughput(Goal(1, "kafka", at_least=True))), warm_seconds=40)
+          (*cpu_per_gb(Goal(0.55, "kafka")), throughput(Goal(1, "kafka", at_least=True))), warm_seconds=40,
+          durable_flags=("--coalesce",))
 def java(t):
     t.client("load", "produce", **SHORT, bytes=t.bytes(20e6))
     return t.measure(lambda: perf_test([KAFKA, "kafka-producer-perf-test"], t.server, t.topic,
-                                       t.bytes(200e6) // 1024, 1024))
+                                       t.bytes(500e6) // 1024, 1024))
 
 
 def disk_throughput(size, in_flight):
@@ -159,7 +159,7 @@ def small(t):
 
 
 @workload("A lone record, produce to consume, 1,000 a second",
-          (latency("p50", "p50", Goal(1, "kafka")), latency("p99", "p99"), *cpu_per_request()))
+          (latency("p50", "p50", Goal(1, "kafka")), latency("p99", "p99"), *cpu_per_request()), warm_seconds=60)
 def lone(t):
     t.client("load", "produce", batch=1, record=100, bytes=1)
     if t.warming:  # At the measured rate, the JVM would take minutes to compile this path.

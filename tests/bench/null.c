@@ -18,6 +18,7 @@
  *	--small-pages	the buffers are not in huge pages
  *	--checksums	the CRC-32C of each batch is checked, and that of each journal write is computed
  *	--network	a network thread does the socket I/O (null_net.c); records cannot be fetched
+ *	--coalesce	a producer with five requests in flight is read five 16 KiB batches at a time
  *	--lazy		with --network, Produce requests do not wake the core thread during a journal write
  *	--streaming	copies to the tail buffers use non-temporal stores (x86-64; no effect elsewhere)
  *	--journal worker|aio|loop	who writes the journal: a thread (default), Linux AIO, or the event loop
@@ -347,7 +348,7 @@ produce(struct in *r, struct out *o, int16_t version)
 			int32_t index = i32(r), len = i32(r);
 			const uint8_t *b = len > 0 ? take(r, (size_t)len) : NULL;
 			struct part *p = part_of(t, index);
-			bool corrupt = checksums && b != NULL && !is_intact(b, (uint32_t)len);
+			bool corrupt = checksums && !o->crc_verified && b != NULL && !is_intact(b, (uint32_t)len);
 			int64_t base = b != NULL && p != NULL && !corrupt ? append(p, (uint8_t *)(uintptr_t)b, (uint32_t)len) : -1;
 			if (durable && base >= 0) {
 				rk_assert(o->waits < RANGES);
@@ -660,7 +661,7 @@ usage(void)
 	fprintf(stderr, "usage: null --port PORT --dir DIRECTORY [--partitions N] [--sync]\n"
 			"       null --port PORT --dir DIRECTORY [--partitions N] --durable\n"
 			"            [--cached | [--padded] [--extend] [--streaming]] [--small-pages] [--checksums]\n"
-			"            [--network [--lazy]] [--journal worker|aio|loop]\n");
+			"            [--network [--lazy] | --coalesce] [--journal worker|aio|loop]\n");
 	return 2;
 }
 
@@ -674,9 +675,9 @@ main(int argc, char **argv)
 		{ "extend", no_argument, NULL, 'e' }, { "small-pages", no_argument, NULL, 'S' },
 		{ "checksums", no_argument, NULL, 'C' }, { "network", no_argument, NULL, 'N' },
 		{ "lazy", no_argument, NULL, 'L' }, { "streaming", no_argument, NULL, 'T' },
-		{ "journal", required_argument, NULL, 'j' }, { NULL, 0, NULL, 0 } };
+		{ "journal", required_argument, NULL, 'j' }, { "coalesce", no_argument, NULL, 'W' }, { NULL, 0, NULL, 0 } };
 	struct store_options store = { 0 };
-	bool network = false, lazy = false;
+	bool network = false, lazy = false, coalesce = false;
 	int c;
 
 	while ((c = getopt_long(argc, argv, "", options, NULL)) != -1)
@@ -692,6 +693,7 @@ main(int argc, char **argv)
 		case 'S': store.small_pages = true; break;
 		case 'C': store.checksums = checksums = true; break;
 		case 'N': network = true; break;
+		case 'W': coalesce = true; break;
 		case 'L': lazy = true; break;
 		case 'T': store.streaming = true; break;
 		case 'j':
@@ -705,18 +707,18 @@ main(int argc, char **argv)
 		default: return usage();
 		}
 	bool direct_variant = store.padded || store.extend || store.streaming;
-	bool variant = direct_variant || store.cached || store.small_pages || checksums || network
+	bool variant = direct_variant || store.cached || store.small_pages || checksums || network || coalesce
 	    || store.journal != JOURNAL_WORKER;
 	if (argc != optind || port == 0 || folder == NULL || parts_each == 0 || (durable ? sync_each : variant)
-	    || (store.cached && direct_variant) || (lazy && !network))
+	    || (store.cached && direct_variant) || (network ? coalesce : lazy))
 		return usage();
 	signal(SIGPIPE, SIG_IGN);
 	mkdir(folder, 0755);
 	if (durable) {
 		int events = store_start(folder, &store);
 		if (network)
-			null_net(listen_on(port), events, lazy);
-		null_loop(listen_on(port), events);
+			null_net(listen_on(port), events, lazy, checksums);
+		null_loop(listen_on(port), events, coalesce);
 	}
 	for (int fd = listen_on(port);;) {
 		pthread_t t;

@@ -24,6 +24,7 @@ struct wait {
 };
 /* A response. */
 struct out {
+	bool crc_verified; /* Set by the caller: the CRCs of the request are known to be correct. */
 	uint8_t b[OUT];
 	uint32_t len, file_bytes, ranges, waits;
 	int32_t patience_ms; /* durable mode: a Fetch found too few bytes, and may wait this long for more */
@@ -45,12 +46,12 @@ int null_accept(int listener);
 int64_t null_now_ms(void);
 void null_watch(int poller, int fd, uint32_t events, void *owner);
 /* Serves all connections from one thread. store_events is the result of store_start. */
-void null_loop(int listener, int store_events) __attribute__((noreturn));
+void null_loop(int listener, int store_events, bool coalesce) __attribute__((noreturn));
 
 /* --- null_net.c */
 
-/* Like null_loop, but a second thread does the socket I/O. */
-void null_net(int listener, int store_events, bool lazy) __attribute__((noreturn));
+/* Like null_loop, but a second thread does the socket I/O, and checks the CRCs if asked to. */
+void null_net(int listener, int store_events, bool lazy, bool checksums) __attribute__((noreturn));
 
 /* --- null_store.c: only the first thread calls these. A disk error ends the process. */
 

@@ -10,6 +10,7 @@
 #include "tests/bench/null.h"
 
 enum { EVENTS = 256, FIRST_BUFFER = 64 * 1024, LONGEST_REQUEST = 128 << 20, PIECES = 64 };
+enum { CLIENT_WINDOW = 5, COALESCE_BYTES = 72 << 10, COALESCE_MS = 3 };
 
 /* A response that waits for the disk, or for earlier responses. Its bytes follow wait[]. */
 struct held {
@@ -26,11 +27,14 @@ struct conn {
 	uint32_t have, cap;
 	int64_t deadline_ms; /* of the Fetch at the start of in[]; 0: there is none */
 	struct held *head, *tail;
+	uint32_t held_count;
 };
 
 static struct out response;
 static struct conn *waiting; /* connections with a held response or a waiting Fetch */
 static int64_t next_deadline_ms = INT64_MAX;
+static bool may_coalesce;
+static struct conn *coalesced; /* One at a time, until the loop has been idle for COALESCE_MS. */
 
 int64_t
 null_now_ms(void)
@@ -39,6 +43,15 @@ null_now_ms(void)
 
 	clock_gettime(CLOCK_MONOTONIC, &t);
 	return t.tv_sec * 1000ll + t.tv_nsec / 1000000;
+}
+
+static void
+set_coalesced(struct conn *c, bool on)
+{
+	int bytes = on ? COALESCE_BYTES : 1;
+
+	(void)setsockopt(c->fd, SOL_SOCKET, SO_RCVLOWAT, &bytes, sizeof bytes);
+	coalesced = on ? c : NULL;
 }
 
 /* --- sending */
@@ -103,6 +116,8 @@ hold(struct conn *c, const struct out *o)
 	memcpy(h->wait + h->waits, o->b, o->len);
 	*(c->head == NULL ? &c->head : &c->tail->next) = h;
 	c->tail = h;
+	if (++c->held_count == CLIENT_WINDOW && may_coalesce && coalesced == NULL)
+		set_coalesced(c, true);
 }
 
 static bool
@@ -117,6 +132,7 @@ send_held(struct conn *c)
 	while (c->head != NULL && (c->broken || is_durable(c->head))) {
 		struct held *h = c->head;
 		c->head = h->next;
+		c->held_count--;
 		bool more = c->head != NULL && is_durable(c->head);
 		c->broken = c->broken || !null_send(c->fd, (uint8_t *)(h->wait + h->waits), h->len, more);
 		rk_mem_put(h);
@@ -174,6 +190,8 @@ serve_all(struct conn *c)
 static void
 settle(struct conn *c)
 {
+	if (c->broken && c == coalesced)
+		set_coalesced(c, false);
 	if (c->broken && c->fd >= 0) {
 		close(c->fd);
 		c->fd = -1;
@@ -243,16 +261,20 @@ admit(int poller, int listener)
 }
 
 void
-null_loop(int listener, int store_events)
+null_loop(int listener, int store_events, bool coalesce)
 {
 	int poller = epoll_create1(EPOLL_CLOEXEC);
 	struct epoll_event e[EVENTS];
 
+	may_coalesce = coalesce;
 	null_watch(poller, listener, EPOLLIN, &listener);
 	null_watch(poller, store_events, EPOLLIN | EPOLLET, &store_events); /* Edge-triggered, so it need not be read. */
 	for (;;) {
 		bool timed = next_deadline_ms != INT64_MAX, reaped = false;
-		int n = epoll_wait(poller, e, EVENTS, timed ? (int)rk_max(0, next_deadline_ms - null_now_ms()) : -1);
+		int wait_ms = timed ? (int)rk_max(0, next_deadline_ms - null_now_ms()) : -1;
+		int n = epoll_wait(poller, e, EVENTS, coalesced != NULL ? COALESCE_MS : wait_ms);
+		if (n == 0 && coalesced != NULL)
+			set_coalesced(coalesced, false);
 		for (int i = 0; i < n; i++)
 			if (e[i].data.ptr == &listener)
 				admit(poller, listener);

@@ -14,6 +14,7 @@
 #include <sys/socket.h>
 #include "base/mem.h"
 #include "base/str.h"
+#include "src/node/node.h"
 #include "tests/bench/null.h"
 
 enum { EVENTS = 256, FIRST_BUFFER = 32 * 1024, LONGEST_REQUEST = 128 << 20, SLOTS = 1024, CACHE_LINE = 64 };
@@ -25,6 +26,7 @@ struct frame {
 	uint8_t *bytes;
 	uint32_t len, cap, waits;
 	enum outcome outcome;
+	bool verified;
 };
 
 struct conn {
@@ -106,6 +108,7 @@ reserve(struct frame *f, uint32_t bytes)
 
 static struct frame *spare_frames;
 static uint32_t at_core;
+static bool verifies;
 
 static struct frame *
 get_frame(struct conn *c)
@@ -154,6 +157,7 @@ hand_over(struct conn *c, uint32_t size)
 		memcpy(c->filling->bytes, f->bytes + size, c->filling->len = f->len - size);
 	}
 	f->len = size;
+	f->verified = verifies && node_verify_checksums(f->bytes + 4, size - 4);
 	while (at_core == SLOTS) {
 		announce(&requests);
 		await_signal(&responses);
@@ -232,6 +236,7 @@ handle(struct frame *f)
 {
 	static struct out o;
 
+	o.crc_verified = f->verified;
 	f->outcome = null_handle(f->bytes + 4, f->len - 4, &o);
 	if (o.ranges > 0 || o.patience_ms > 0)
 		f->outcome = CLOSE;
@@ -264,10 +269,11 @@ release_durable(void)
 }
 
 void
-null_net(int listener, int store_events, bool lazy)
+null_net(int listener, int store_events, bool lazy, bool checksums)
 {
 	pthread_t thread;
 
+	verifies = checksums;
 	requests.wake_fd = store_events; /* The core then sleeps in one read, without a poller. */
 	responses.wake_fd = eventfd(0, EFD_CLOEXEC);
 	rk_assert(responses.wake_fd >= 0);
