@@ -132,6 +132,7 @@ struct host_file {
 	struct rk_list lru; /* in files.warm while fd >= 0 */
 	struct host_unsynced unsynced;
 	struct host_blocks *blocks; /* NULL unless RK_OPEN_BLOCKS */
+	void *mapping; /* keeps the inode in memory if the file was closed while dirty; else NULL */
 	int64_t used_ms;
 	int fd;        /* -1: closed for now */
 	uint32_t refs;
@@ -149,6 +150,7 @@ struct host_files {
 	struct rk_list warm; /* open descriptors, coldest first */
 	uint32_t open, max, all;
 	uint32_t direct; /* of the open ones: for tails */
+	uint32_t mappings;
 };
 
 /* The syncs of one disk. Only those that its workers have pin a descriptor. */

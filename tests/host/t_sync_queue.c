@@ -82,6 +82,33 @@ START_TEST(a_waiting_file_may_be_renamed_or_removed_but_not_lost)
 }
 END_TEST
 
+static bool
+is_mapped(const char *path)
+{
+	FILE *maps = fopen("/proc/self/maps", "r");
+	char line[512];
+	bool found = false;
+
+	ck_assert_ptr_nonnull(maps);
+	while (!found && fgets(line, sizeof line, maps) != NULL)
+		found = strstr(line, path) != NULL;
+	fclose(maps);
+	return found;
+}
+
+START_TEST(the_inode_of_a_closed_file_stays_in_memory_until_its_sync)
+{
+	sync_all();
+	bool held = host_file_of(file[100])->fd == -1 && is_mapped(path_of(100));
+	hung = false;
+	ck_assert(held);
+	for (int i = 0; i < FILES; i++)
+		ck_assert_int_eq(await(&result[i]), RK_OK);
+	ck_assert(!is_mapped(dir));
+	ck_assert_uint_eq(w->files.mappings, 0);
+}
+END_TEST
+
 START_TEST(another_disk_does_not_wait)
 {
 	struct rk_file *folder;
@@ -117,6 +144,7 @@ main(void)
 
 	tcase_add_test(t, every_file_is_synced_within_the_limit);
 	tcase_add_test(t, a_waiting_file_may_be_renamed_or_removed_but_not_lost);
+	tcase_add_test(t, the_inode_of_a_closed_file_stays_in_memory_until_its_sync);
 	tcase_add_test(t, another_disk_does_not_wait);
 	tcase_add_test(t, shutdown_frees_the_waiting_syncs);
 	return !passes(s);

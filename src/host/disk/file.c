@@ -3,7 +3,8 @@
  * files.warm holds the open descriptors, coldest first. When the budget is reached, or the kernel has no
  * more, the coldest that nobody has pinned is closed: clean ones first, because the kernel reports a
  * failed write-back to a descriptor that was open at the time (a file that is opened later still hears of
- * it as long as nobody else has, so a dirty one may go when it must). */
+ * it as long as nobody else has and the inode has stayed in memory, so a dirty one may go when it must). */
+#include <sys/mman.h>
 #include <sys/sendfile.h>
 #include <sys/stat.h>
 #include <sys/uio.h>
@@ -55,11 +56,42 @@ host_file_fault(struct host_file *f, enum host_fault what)
 	return host_fault(what, path);
 }
 
+/* Linux keeps a writeback error in the inode, and forgets it when it evicts the inode of a closed file. A later sync
+ * would then succeed. A mapping prevents the eviction without using a descriptor. */
+static void
+hold_inode(struct host_file *f)
+{
+	enum { MAPPINGS_MAX = 30000 }; /* under half of the default vm.max_map_count */
+	struct host_files *files = &world_of(f)->files;
+
+	if (f->mapping != NULL || files->mappings == MAPPINGS_MAX)
+		return;
+	void *mapping = mmap(NULL, 1, PROT_NONE, MAP_PRIVATE, f->fd, 0);
+	if (mapping == MAP_FAILED)
+		return;
+	f->mapping = mapping;
+	files->mappings++;
+}
+
+static void
+release_inode(struct host_file *f)
+{
+	if (f->mapping == NULL)
+		return;
+	munmap(f->mapping, 1);
+	f->mapping = NULL;
+	world_of(f)->files.mappings--;
+}
+
 static void
 close_fd(struct host_file *f)
 {
 	rk_assert(f->fd >= 0 && f->pins == 0);
 	host_writeback_forget(f);
+	if (f->dirty && f->refs > 0)
+		hold_inode(f);
+	else
+		release_inode(f);
 	close(f->fd);
 	f->fd = -1;
 	rk_list_del(&f->lru);
@@ -226,6 +258,7 @@ host_file_drop(struct rk_file *file)
 		return;
 	if (f->fd >= 0)
 		close_fd(f);
+	release_inode(f);
 	host_name_drop(&w->files.names, f->name);
 	w->files.all--;
 	rk_mem_put(f->blocks);
