@@ -183,6 +183,23 @@ START_TEST(zeros_never_replace_written_blocks)
 }
 END_TEST
 
+START_TEST(zeros_spare_what_was_written_without_direct_io)
+{
+	struct rk_file *f = open_journal();
+	struct host_blocks *b = host_file_of(f)->blocks;
+
+	ck_assert_int_eq(rk_file_reserve(f, SIZE), RK_OK);
+	b->in_place = false;
+	(void)start(f, 0, BLOCKS, 'o');
+	ck_assert_int_eq(await(&result[0]), RK_OK);
+	b->in_place = true; /* as after the descriptor was reopened */
+	(void)start(f, 0, 1, 'n');
+	ck_assert_int_eq(await(&result[0]), RK_OK);
+	expect(1, 'o');
+	rk_file_drop(f);
+}
+END_TEST
+
 START_TEST(the_directory_lock_waits_for_the_previous_writer)
 {
 	int fd = open(in(HOST_JOURNAL_FILE), O_RDWR | O_CREAT, 0644);
@@ -334,6 +351,7 @@ main(void)
 	tcase_add_test(t, a_slow_write_sends_the_next_to_a_worker);
 	tcase_add_test(t, late_completions_pause_io_uring);
 	tcase_add_test(t, zeros_never_replace_written_blocks);
+	tcase_add_test(t, zeros_spare_what_was_written_without_direct_io);
 	tcase_add_test(t, the_directory_lock_waits_for_the_previous_writer);
 	if (complete) {
 		t = add_case(s, "io_uring");

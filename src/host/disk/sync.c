@@ -305,10 +305,10 @@ host_file_sync(struct rk_file *file, rk_done *done, void *arg)
 static uint32_t
 zeros_after(struct host_blocks *b, uint64_t end)
 {
-	if (!b->in_place || end <= b->blank_from)
+	if (end <= b->blank_from)
 		return 0;
 	uint64_t to = (uint64_t)rk_min((end + ZERO_AHEAD - 1) / ZERO_AHEAD * ZERO_AHEAD, b->blank_to / RK_BLOCK * RK_BLOCK);
-	b->blank_from = (uint64_t)rk_max(to, end);
+	b->blank_from = b->in_place ? (uint64_t)rk_max(to, end) : end;
 	return (uint32_t)(b->blank_from - end);
 }
 
