@@ -5,8 +5,8 @@
  * reports the socket only when five have arrived, so they share one wake-up, one journal write and one send.
  *
  * The network and the disk then take turns, which can lower the throughput. A connection's traffic is therefore divided
- * into cycles. Each begins with a sample that is read at once. The rest is coalesced only if the sample came from a fast
- * and saturated producer, and only while it keeps the sample's pace.
+ * into cycles. Each begins with a sample that is read at once. The rest is coalesced only if the sample came from a
+ * fast and saturated producer, and only while it keeps the sample's pace.
  *
  * While the socket option is set, the connection has a deadline at which the option is reset and the socket is read.
  * Network threads do not coalesce. */
