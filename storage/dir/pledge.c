@@ -192,6 +192,15 @@ st_pledge_asker(struct st_dir *d)
 	return read_it(d, &p) == RK_OK && p.asks ? p.at[p.count - 1].id : (struct rk_uuid){ { 0 } };
 }
 
+static struct process
+this_process(const struct st_dir *d, struct rk_uuid id)
+{
+	struct process x = {.id = id, .dirs = d->broker_dirs, .cached = d->cached};
+
+	rk_str_copy(x.boot, WORD, rk_str_of(boot(d)));
+	return x;
+}
+
 enum rk_err
 st_pledge_give(struct st_dir *d, struct rk_uuid since, struct rk_uuid process, bool asks)
 {
@@ -206,15 +215,34 @@ st_pledge_give(struct st_dir *d, struct rk_uuid since, struct rk_uuid process, b
 		from = p.count;
 	p.count -= from;
 	memmove(p.at, p.at + from, p.count * sizeof p.at[0]);
-	struct process *x = &p.at[p.count++];
-	*x = (struct process){.id = process, .dirs = d->broker_dirs, .cached = d->cached};
-	rk_str_copy(x->boot, WORD, rk_str_of(boot(d)));
+	p.at[p.count++] = this_process(d, process);
 	p.asks = asks;
 	d->pledge_broken = false;
-	enum rk_err err = store(d, &p);
+	enum rk_err err = st_with_reserve(d, store(d, &p));
+	d->pledge_missing = err != RK_OK;
 	if (err == RK_OK && p.count == 1)
 		adopt_checkpoints(d);
 	return err;
+}
+
+bool
+st_pledge_missing(const struct st_dir *d)
+{
+	rk_assert(d->magic == ST_DIR_MAGIC);
+	return d->pledge_missing;
+}
+
+void
+st_pledge_restore(struct st_dir *d, struct rk_uuid process)
+{
+	if (!d->pledge_missing || d->pledge_broken || d->failed || rk_now(d->env) < d->pledge_retry_ms)
+		return;
+	struct pledge p = {.at = {this_process(d, process)}, .count = 1};
+	d->pledge_retry_ms = rk_now(d->env) + RETRY_MS;
+	if (st_dir_full(d) || store(d, &p) != RK_OK)
+		return;
+	d->pledge_missing = false;
+	rk_say(RK_INFO, "%s: stored this broker's incarnation ID. A crash no longer counts as a loss of records.", d->path);
 }
 
 /* Removes the file durably. A disk that is too full even for that may still let it be emptied. */
@@ -310,6 +338,7 @@ declare_cached(struct st_dir *d)
 		return false;
 	rk_say(RK_WARN, "Failed to update %s (%s), so the file is removed. After a crash, this broker will be treated as "
 	    "having lost records. Check the disk and its free space.", path, rk_err_text(err));
+	d->pledge_missing = true;
 	err = withdraw(d, path);
 	return (err == RK_NOT_FOUND ? rk_dir_sync(d->env, d->path) : err) == RK_OK; /* an earlier try may not have synced */
 }

@@ -54,6 +54,8 @@ struct st_dir {
 	char *path;
 	bool failed;
 	bool pledge_broken;              /* pledge.h */
+	bool pledge_missing;             /* pledge.h */
+	int64_t pledge_retry_ms;         /* when st_pledge_restore tries next */
 	uint32_t losses;                 /* calls of st_pledge_break */
 	bool cached;                     /* pledge.h: acknowledged records may be in the page cache only */
 	int64_t cached_retry_ms;         /* recording that failed, and is not retried before; 0: it did not */

@@ -120,6 +120,13 @@ node_pledge_begin(struct node *n)
 	}
 }
 
+void
+node_pledge_restore(struct node *n)
+{
+	for (uint32_t i = 0; i < n->dirs; i++)
+		st_pledge_restore(n->dir[i], n->broker_incarnation);
+}
+
 bool
 node_pledge_broken(const struct node *n)
 {

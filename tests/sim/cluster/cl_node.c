@@ -2,6 +2,7 @@
 #include <sys/stat.h>
 #include "protocol/gen/control_records.h"
 #include "src/node/inside.h"
+#include "storage/dir/pledge.h"
 #include "storage/log/log_in.h"
 #include "storage/metadata/mdb.h"
 #include "tests/sim/cluster/cl_rights.h"
@@ -383,6 +384,8 @@ off(struct cl_node *n, bool power)
 	n->w.asleep_us = 0;
 	if (n->state != CL_DOWN) {
 		cl_note_applied(n);
+		for (uint32_t i = 0; i < n->node->dirs; i++) /* not even the reserve gave it space */
+			n->doubted |= st_pledge_missing(n->node->dir[i]);
 		sim_world_crash(&n->w, power);
 		cl->speaks = n->id;
 		node_free(n->node);
