@@ -218,7 +218,11 @@ st_pledge_give(struct st_dir *d, struct rk_uuid since, struct rk_uuid process, b
 	p.at[p.count++] = this_process(d, process);
 	p.asks = asks;
 	d->pledge_broken = false;
-	enum rk_err err = st_with_reserve(d, store(d, &p));
+	enum rk_err err = store(d, &p);
+	if (err == RK_NO_SPACE && st_dir_spare(d)) {
+		err = store(d, &p);
+		st_reserve_take_back(d); /* the old file's block is free now, and recovery and deletions need the reserve */
+	}
 	d->pledge_missing = err != RK_OK;
 	if (err == RK_OK && p.count == 1)
 		adopt_checkpoints(d);
@@ -325,15 +329,11 @@ store_cached(struct st_dir *d, bool cached)
 	return store(d, &p);
 }
 
-/* Where the file cannot be rewritten (a full disk), removing it does as well: without it nothing is claimed. */
-static bool
-declare_cached(struct st_dir *d)
+bool
+st_pledge_remove(struct st_dir *d, enum rk_err err)
 {
 	char path[PATH_MAX];
-	enum rk_err err = store_cached(d, true);
 
-	if (err == RK_OK || (err == RK_NOT_FOUND && d->cached_retry_ms == 0))
-		return true;
 	if (d->failed || !path_of(d, path))
 		return false;
 	rk_say(RK_WARN, "Failed to update %s (%s), so the file is removed. After a crash, this broker will be treated as "
@@ -341,6 +341,15 @@ declare_cached(struct st_dir *d)
 	d->pledge_missing = true;
 	err = withdraw(d, path);
 	return (err == RK_NOT_FOUND ? rk_dir_sync(d->env, d->path) : err) == RK_OK; /* an earlier try may not have synced */
+}
+
+/* Where the file cannot be rewritten (a full disk), removing it does as well: without it nothing is claimed. */
+static bool
+declare_cached(struct st_dir *d)
+{
+	enum rk_err err = store_cached(d, true);
+
+	return err == RK_OK || (err == RK_NOT_FOUND && d->cached_retry_ms == 0) || st_pledge_remove(d, err);
 }
 
 bool

@@ -31,6 +31,8 @@ struct rk_uuid st_pledge_asker(struct st_dir *);
 /* From now on process has it, which may be the last one again. since: the oldest one that is still vouched for; zero:
  * none. Durable. Waits. */
 rk_must_use enum rk_err st_pledge_give(struct st_dir *, struct rk_uuid since, struct rk_uuid process, bool asks);
+/* Removes a file whose update failed with that error, without declaring a loss. True: it is durably gone. Waits. */
+rk_must_use bool st_pledge_remove(struct st_dir *, enum rk_err);
 /* The file could not be written, or was removed because it could not be updated. A crash then counts as a loss. */
 bool st_pledge_missing(const struct st_dir *);
 /* Writes a missing file for a registered process, unless the pledge is broken. Tries once a second, and then waits. */

@@ -102,6 +102,12 @@ probe(struct st_dir *d)
 	return hold(d, NAME, 2 * RESERVE_BYTES) == RK_OK;
 }
 
+void
+st_reserve_take_back(struct st_dir *d)
+{
+	d->tight = hold(d, NAME, RESERVE_BYTES) == RK_NO_SPACE;
+}
+
 bool
 st_dir_refill(struct st_dir *d)
 {
@@ -112,7 +118,7 @@ st_dir_refill(struct st_dir *d)
 		return true;
 	if (free_bytes(d, &total) < 2 * RESERVE_BYTES && !probe(d))
 		return false;
-	d->tight = hold(d, NAME, RESERVE_BYTES) == RK_NO_SPACE;
+	st_reserve_take_back(d);
 	return !d->tight;
 }
 

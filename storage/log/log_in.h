@@ -241,6 +241,7 @@ void st_dir_refused(struct st_dir *);
  * log cannot do without. The call must be safe to repeat. */
 #define st_with_reserve(d, call) \
 	({ enum rk_err first_ = (call); first_ == RK_NO_SPACE && st_dir_spare(d) ? (call) : first_; })
+void st_reserve_take_back(struct st_dir *); /* after st_dir_spare, however little else is free */
 rk_must_use enum rk_err st_dir_unlink(struct st_dir *, const char *path); /* rk_path_remove, with the reserve */
 /* Holds back so many bytes for the replay of the journal after a power cut. False: there is no room for them. */
 bool st_replay_reserve_hold(struct st_dir *, uint64_t bytes);

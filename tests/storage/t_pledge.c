@@ -182,13 +182,19 @@ END_TEST
 static enum { ROOMY, FULL_BUT_FOR_THE_RESERVE, FULL } space;
 static enum rk_err (*real_write)(struct rk_file *, uint64_t, const void *, uint32_t);
 
-static enum rk_err
-write_if_space(struct rk_file *f, uint64_t pos, const void *from, uint32_t len)
+static bool
+has_reserve(void)
 {
 	char reserve[PATH_MAX];
 
 	snprintf(reserve, sizeof reserve, "%s/rookery-reserve", x.path);
-	if (space == FULL || (space == FULL_BUT_FOR_THE_RESERVE && access(reserve, F_OK) == 0))
+	return access(reserve, F_OK) == 0;
+}
+
+static enum rk_err
+write_if_space(struct rk_file *f, uint64_t pos, const void *from, uint32_t len)
+{
+	if (space == FULL || (space == FULL_BUT_FOR_THE_RESERVE && has_reserve()))
 		return RK_NO_SPACE;
 	return real_write(f, pos, from, len);
 }
@@ -204,9 +210,10 @@ restart_with(int free_space)
 	return st_pledge_give(x.dir, one, two, false);
 }
 
-START_TEST(a_start_on_a_full_disk_uses_the_reserve)
+START_TEST(a_start_on_a_full_disk_borrows_the_reserve)
 {
 	ck_assert_int_eq(restart_with(FULL_BUT_FOR_THE_RESERVE), RK_OK);
+	ck_assert(has_reserve());
 	open_it();
 	ck_assert(holds(two));
 }
@@ -220,6 +227,8 @@ START_TEST(a_missing_pledge_is_written_later_unless_records_were_lost)
 	ck_assert(st_pledge_missing(x.dir) && !holds(two));
 	if (lost)
 		st_pledge_break(x.dir, "a test");
+	if (_i == 2)
+		ck_assert(st_pledge_remove(x.dir, RK_NO_SPACE) && !st_pledge_broken(x.dir) && !holds(one));
 	space = ROOMY;
 	st_pledge_restore(x.dir, two);
 	open_it();
@@ -261,8 +270,8 @@ main(void)
 	tcase_add_test(c, it_remembers_how_many_directories_the_broker_had);
 	tcase_add_test(c, a_broken_pledge_is_gone_for_the_next_start_too);
 	tcase_add_test(c, a_pledge_is_broken_on_a_disk_too_full_to_remove_it);
-	tcase_add_test(c, a_start_on_a_full_disk_uses_the_reserve);
-	tcase_add_loop_test(c, a_missing_pledge_is_written_later_unless_records_were_lost, 0, 2);
+	tcase_add_test(c, a_start_on_a_full_disk_borrows_the_reserve);
+	tcase_add_loop_test(c, a_missing_pledge_is_written_later_unless_records_were_lost, 0, 3);
 	tcase_add_test(c, anything_else_in_the_file_is_no_pledge);
 	suite_add_tcase(s, c);
 	SRunner *r = srunner_create(s);

@@ -115,7 +115,8 @@ node_pledge_begin(struct node *n)
 		/* A loss found before the broker serves is covered by this registration (node_broker_takes_back). */
 		if (st_dir_failed(d) || (st_pledge_broken(d) ? n->ready : rk_uuid_zero(st_pledge_asker(d))))
 			continue;
-		if (st_pledge_give(d, n->broker_incarnation, n->broker_incarnation, false) != RK_OK)
+		enum rk_err err = st_pledge_give(d, n->broker_incarnation, n->broker_incarnation, false);
+		if (err != RK_OK && (err != RK_NO_SPACE || !st_pledge_remove(d, err)))
 			st_pledge_break(d, "failed to store this broker's registration");
 	}
 }
