@@ -229,8 +229,8 @@ st_log_restart(struct st_log *l, int64_t offset)
 	if (err == RK_OK)
 		err = st_with_reserve(l->dir, st_log_grow(l, offset));
 	if (err != RK_OK && l->hot->count == 0) {
-		/* A row without a segment is no log: what is said of it next is that it is broken.
-		 */
+		/* Readers of a broken log still expect an active segment. This one is empty, and has no file. */
+		st_segment_init(&l->hot->seg[l->hot->count++], offset);
 		st_log_break(l, "a new segment could not be created", err);
 		return err;
 	}

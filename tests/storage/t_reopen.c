@@ -1,5 +1,6 @@
 /* t_reopen.c - a crash that meets a second event: a config change, a failed sync, or damage. On the simulated disk. */
 #include <check.h>
+#include "storage/integrity/aside.h"
 #include "storage/log/compact.h"
 #include "storage/log/log_in.h"
 #include "protocol/batch.h"
@@ -577,6 +578,28 @@ START_TEST(the_time_index_was_written_less_far_than_the_offset_index)
 }
 END_TEST
 
+/* The old segments are gone by then. */
+START_TEST(a_restart_finds_no_space_for_its_segment)
+{
+	struct rk_out out;
+
+	fill(10);
+	sync_all();
+	rules.preallocate = true;
+	sim_disk_faults(disk)->space_bytes = sim_disk_used(disk) + 50000;
+	ck_assert_int_eq(st_log_restart(lg, 500), RK_NO_SPACE);
+	ck_assert(st_log_broken(lg) && !st_log_was_trimmed(lg));
+	ck_assert_int_eq(st_log_bytes(lg), 0);
+	rk_out_init(&out, &arena);
+	(void)!st_log_read(lg, 500, 500, 1 << 20, true, &out);
+	ck_assert_uint_eq(out.bytes, 0);
+	ck_assert_int_eq(st_log_restart(lg, 600), RK_KAFKA_STORAGE_ERROR);
+	rules.preallocate = false;
+	kill_and_start();
+	ok(st_log_restart(lg, 600));
+}
+END_TEST
+
 int
 main(void)
 {
@@ -602,6 +625,7 @@ main(void)
 	tcase_add_loop_test(c, records_at_reused_offsets_are_dirty, 0, 2);
 	tcase_add_loop_test(c, index_entries_go_with_their_records, 0, 2);
 	tcase_add_test(c, the_time_index_was_written_less_far_than_the_offset_index);
+	tcase_add_test(c, a_restart_finds_no_space_for_its_segment);
 	suite_add_tcase(s, c);
 	SRunner *r = srunner_create(s);
 	srunner_run_all(r, CK_NORMAL);
