@@ -32,6 +32,7 @@ struct core_verify_part {
 	struct rk_str topic;
 	int32_t partition;
 	enum rk_err err;           /* out: as the coordinator said it, or why it could not be asked */
+	struct rk_uuid topic_id;   /* zero: any topic of that name */
 };
 struct core_verify {
 	void (*done)(struct core_verify *); /* once, from the loop, never from inside verify */

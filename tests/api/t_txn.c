@@ -269,7 +269,7 @@ END_TEST
 START_TEST(brokers_ask_for_many_at_once)
 {
 	int32_t part[] = { 0, 1 };
-	struct kp_add_partitions_to_txn_req_transactions_topics t = { rk_lit("t"), { part, 2 } };
+	struct kp_add_partitions_to_txn_req_transactions_topics t = { .name = rk_lit("t"), .partitions = { part, 2 } };
 	struct kp_add_partitions_to_txn_req_transactions all[] = {
 		{ rk_lit("x"), 10, 0, false, { &t, 1 } }, { rk_lit("nobody"), 10, 0, false, { &t, 1 } },
 		{ rk_lit("y"), 11, 0, false, { &t, 1 } }, { rk_lit(""), 11, 0, false, { &t, 1 } },
@@ -296,6 +296,33 @@ START_TEST(brokers_ask_for_many_at_once)
 	ask(5, &ar);
 	ends(api_add_partitions_to_txn(&call, &aq, &ar));
 	ck_assert_int_eq(ar.results_by_transaction.len, 0);
+}
+END_TEST
+
+static int
+add_with_topic_id(struct rk_uuid id, bool verify_only)
+{
+	int32_t part = 0;
+	struct kp_add_partitions_to_txn_req_transactions_topics t = { rk_lit("t"), { &part, 1 }, id };
+	struct kp_add_partitions_to_txn_req_transactions one = { rk_lit("x"), 10, 0, verify_only, { &t, 1 } };
+
+	ask(5, &ar);
+	kp_defaults(&kp_add_partitions_to_txn_res_d, &ar);
+	aq = (struct kp_add_partitions_to_txn_req){ .transactions = { &one, 1 } };
+	ends(api_add_partitions_to_txn(&call, &aq, &ar));
+	return ar.results_by_transaction.at[0].topic_results.at[0].results_by_partition.at[0].partition_error_code;
+}
+
+START_TEST(another_topic_of_the_same_name_is_unknown)
+{
+	struct rk_uuid known = core_topic_named(b.core, rk_lit("t"))->id, other = { { 0xee, 0xee } };
+
+	init("x", 4, MINUTE, -1, -1);
+	ck_assert_int_eq(add_with_topic_id(other, false), rk_err_wire(RK_UNKNOWN_TOPIC_OR_PARTITION));
+	ck_assert_int_ne(state("x"), COORD_TXN_ONGOING);
+	ck_assert_int_eq(add_with_topic_id(known, false), 0);
+	ck_assert_int_eq(add_with_topic_id(other, true), rk_err_wire(RK_UNKNOWN_TOPIC_OR_PARTITION));
+	ck_assert_int_eq(add_with_topic_id(known, true), 0);
 }
 END_TEST
 
@@ -421,7 +448,7 @@ main(void)
 {
 	const TTest *all[] = { a_producer_without_a_transactional_id_needs_no_coordinator, odd_initialisations_are_refused,
 		a_fenced_producer_hears_a_word_it_knows, a_producers_answer_has_its_own_shape,
-		a_partition_that_is_not_there_spoils_all, brokers_ask_for_many_at_once,
+		a_partition_that_is_not_there_spoils_all, brokers_ask_for_many_at_once, another_topic_of_the_same_name_is_unknown,
 		a_connection_that_ends_is_not_answered_twice, offsets_are_added_by_their_groups_place,
 		an_end_tells_how_the_next_one_begins, transactional_ids_are_described,
 		transactional_ids_are_listed_by_what_is_wanted };

@@ -164,6 +164,7 @@ START_TEST(the_first_batch_waits_for_the_coordinator_and_holds_back_what_follows
 	ck_assert(rk_str_is(asked->transactional_id, "x"));
 	ck_assert_int_eq(asked->producer_id, 7);
 	ck_assert_int_eq(asked->part[1].partition, 1);
+	ck_assert(rk_uuid_eq(asked->part[1].topic_id, core_topic_named(b.core, rk_lit("t"))->id));
 	ck_assert_int_eq(core_end(part("t", 0)), 0);
 	say(RK_OK, RK_OK);
 	ck_assert_int_eq(passed, 1);

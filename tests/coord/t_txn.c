@@ -145,7 +145,7 @@ START_TEST(adds_that_come_together_are_one_record)
 	ck_assert(asks_add(10, 0, TV2, 2, false));
 	int64_t end_before = core_end(coord_shard_partition(shard()));
 	for (int i = 0; i < 3; i++) {
-		struct kp_add_partitions_to_txn_req_transactions_topics t = { rk_lit("t"), { &part[i], 1 } };
+		struct kp_add_partitions_to_txn_req_transactions_topics t = { .name = rk_lit("t"), .partitions = { &part[i], 1 } };
 		struct kp_add_partitions_to_txn_req_transactions q = { rk_lit("x"), 10, i == 2 ? 7 : 0, false, { &t, 1 } };
 		other[i] = (struct coord_txn_asker){ .done = second_answered, .arena = &arena, .version = TV2 };
 		memset(&res[i], 0, sizeof res[i]);
@@ -286,7 +286,7 @@ END_TEST
 START_TEST(rows_of_the_answer_are_made_when_there_are_none)
 {
 	int32_t part[] = { 3, 1 };
-	struct kp_add_partitions_to_txn_req_transactions_topics t = { rk_lit("t"), { part, 2 } };
+	struct kp_add_partitions_to_txn_req_transactions_topics t = { .name = rk_lit("t"), .partitions = { part, 2 } };
 	struct kp_add_partitions_to_txn_req_transactions q = { rk_lit("x"), 10, 0, false, { &t, 1 } };
 
 	init();

@@ -170,7 +170,7 @@ bool
 asks_add(int64_t id, int epoch, int version, int count, bool verify_only)
 {
 	static int32_t part[8] = { 0, 1, 2, 3, 4, 5, 6, 7 };
-	struct kp_add_partitions_to_txn_req_transactions_topics t = { rk_lit("t"), { part, count } };
+	struct kp_add_partitions_to_txn_req_transactions_topics t = { .name = rk_lit("t"), .partitions = { part, count } };
 	struct kp_add_partitions_to_txn_req_transactions q = { rk_lit("x"), id, (int16_t)epoch, verify_only, { &t, 1 } };
 
 	ask(version);

@@ -622,7 +622,8 @@ static void
 ask(int i, const char *id, bool add)
 {
 	q[i] = (struct question){ .v = { .done = told, .transactional_id = rk_str_of(id), .producer_id = i, .add = add,
-		.part = q[i].part, .count = 2 }, .part = { { .topic = rk_lit("there") }, { .topic = rk_lit("there"), 1, RK_OK } } };
+		.part = q[i].part, .count = 2 }, .part = { { .topic = rk_lit("there"), .topic_id = { { 7 } } },
+		{ .topic = rk_lit("there"), .partition = 1 } } };
 	core_txn_world_of(b.core)->verify(node, &q[i].v);
 }
 
@@ -646,6 +647,7 @@ judged(struct conn *k, enum rk_err err, enum rk_err all)
 		struct kp_add_partitions_to_txn_res_results_by_transaction_topic_results *t = rk_arena_get(&arena, 1, sizeof *t);
 		ck_assert_int_eq(r->transactions.at[i].topics.len, 1);
 		ck_assert_int_eq(r->transactions.at[i].topics.at[0].partitions.len, 2);
+		ck_assert(rk_uuid_eq(r->transactions.at[i].topics.at[0].topic_id, (struct rk_uuid){ { 7 } }));
 		o->transactional_id = r->transactions.at[i].transactional_id;
 		t->name = rk_lit("there");
 		t->results_by_partition.at = rk_arena_get(&arena, 2, sizeof *t->results_by_partition.at);

@@ -107,7 +107,7 @@ collect(struct api_verify *v)
 				continue;
 			v->place[v->ask.count] = n;
 			v->ask.part[v->ask.count++] = (struct core_verify_part){ .topic = rk_arena_str(&c->arena, p->topic->name),
-				.partition = p->index };
+				.partition = p->index, .topic_id = p->topic->id };
 		}
 }
 

@@ -42,7 +42,9 @@ shape(struct api_call *c, const txn_in *q, txn_out *o)
 		topic_out *t = &o->topic_results.at[i];
 		bool barred = producer && (meta_topic_internal(t->name) || !api_may_do(c, ACCESS_WRITE, ACCESS_TOPIC, t->name));
 		struct meta_topic m;
-		if (!meta_topic_named(&c->view, t->name, &m))
+		struct rk_uuid id = q->topics.at[i].topic_id;
+		/* Markers go by name. With metadata from before a re-creation, they would go to the deleted topic. */
+		if (!meta_topic_named(&c->view, t->name, &m) || (!rk_uuid_zero(id) && !rk_uuid_eq(id, m.id)))
 			m.partitions = 0;
 		for (int32_t k = 0; k < t->results_by_partition.len; k++) {
 			int32_t index = t->results_by_partition.at[k].partition_index;

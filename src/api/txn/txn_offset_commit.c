@@ -136,7 +136,8 @@ verify(struct waiter *w, const req *q, struct coord_shard *s, enum rk_err *err)
 		*err = translate(*err, w->call->head.version);
 	if (*err != RK_OK || w->txn.guard == 0 || world == NULL)
 		return false;
-	w->part = (struct core_verify_part){ .topic = rk_lit("__consumer_offsets"), .partition = p->index };
+	w->part = (struct core_verify_part){ .topic = rk_lit("__consumer_offsets"), .partition = p->index,
+		.topic_id = p->topic->id };
 	w->verify = (struct core_verify){ .done = verified, .transactional_id = q->transactional_id,
 		.producer_id = q->producer_id, .producer_epoch = q->producer_epoch, .add = w->txn.adds, .part = &w->part,
 		.count = 1 };

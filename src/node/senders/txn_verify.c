@@ -102,7 +102,8 @@ encode(const struct core_verify *v, struct rk_arena *arena, txn_req *out)
 	for (int32_t i = 0; i < v->count && !arena->over; i++) {
 		if (topic == NULL || !rk_str_eq(topic->name, v->part[i].topic)) {
 			topic = &topics[out->topics.len++];
-			*topic = (topic_req){ .name = rk_arena_str(arena, v->part[i].topic), .partitions.at = &partitions[i] };
+			*topic = (topic_req){ .name = rk_arena_str(arena, v->part[i].topic), .partitions.at = &partitions[i],
+				.topic_id = v->part[i].topic_id };
 		}
 		partitions[i] = v->part[i].partition;
 		topic->partitions.len++;
