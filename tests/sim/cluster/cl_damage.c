@@ -1,7 +1,9 @@
 /* cl_damage.c - a bit flips in a closed segment, and the scrub must repair it from another replica. See cluster.h.
  *
- * The segment lies below the recovery point, where no start reads it. One batch is damaged at a time, and meanwhile no
- * other copy is put at risk. Fetches do not check CRCs, so consumers may be sent that batch. */
+ * The segment lies below the recovery point. Recovery reads it only if it ends exactly there, and then truncates the
+ * log. One batch is damaged at a time, and meanwhile no other copy is put at risk. Fetches do not check CRCs, so
+ * consumers may be sent that batch. */
+#include "src/node/node.h"
 #include "tests/sim/cluster/cluster.h"
 
 enum { CHECKPOINT_MAX = 1 << 16 };
@@ -101,12 +103,15 @@ cl_damage(struct cl_node *n)
 	cl_tell(cl, "node %d: a bit flips at position %" PRIu64 " of %s", n->id, pos, s.path);
 }
 
+/* After such a truncation the later batches are gone too. The broker must leave the ISR and ELR before it serves. */
 bool
 cl_is_damaged(const struct cl_node *n, const struct cl_part *p, int64_t base)
 {
 	const struct cl_damage *d = &n->cl->damage;
 
-	return d->node == n && d->part == p && d->base == base;
+	if (d->node != n || d->part != p)
+		return false;
+	return base == d->base || (base > d->base && (n->node == NULL || !node_ready(n->node)));
 }
 
 bool
