@@ -136,6 +136,42 @@ START_TEST(the_last_request_is_read_at_the_deadline)
 }
 END_TEST
 
+START_TEST(a_producer_that_begins_to_wait_for_each_response_is_soon_read_at_once)
+{
+	uint32_t delayed = 0;
+
+	for ((void)produce(saturated, CYCLE / 2); watermark() > 1; delayed++) {
+		world.now_ms = host_coalesce_next_ms(&world);
+		host_coalesce_expire(&world);
+		(void)produce((struct producer){ BATCH, 1, 1000 * HOST_COALESCE_DEADLINE_MS }, 1);
+	}
+	ck_assert_uint_eq(delayed, 5);
+}
+END_TEST
+
+START_TEST(the_rest_of_a_begun_request_is_read_at_once)
+{
+	static uint8_t scratch[HOST_SCRATCH];
+	struct pollfd readable = { .fd = conn.fd, .events = POLLIN };
+
+	ck_assert_int_eq(send(client, "\0\0\0\10half", 8, 0), 8);
+	ck_assert_int_eq(poll(&readable, 1, -1), 1);
+	ck_assert_uint_eq(produce(saturated, SAMPLE), 1);
+	world.scratch = scratch;
+	world.opt.request_max_bytes = BATCH;
+	rk_list_init(&world.eager);
+	host_budget_open(&world);
+	conn.line = &host_plain;
+	conn.active_ms = world.now_ms;
+	conn.readable = true;
+	host_conn_wants_read(&conn);
+	host_conns_read(&world);
+	ck_assert_uint_eq(conn.got, 4);
+	ck_assert_int_eq(watermark(), 1);
+	rk_mem_put(conn.frame);
+}
+END_TEST
+
 START_TEST(a_network_thread_gets_a_socket_without_a_watermark)
 {
 	ck_assert_uint_eq(produce(saturated, SAMPLE), 1);
@@ -151,7 +187,9 @@ main(void)
 {
 	const TTest *all[] = { a_saturated_producer_is_coalesced_after_each_sample, other_producers_are_read_at_once,
 		one_stall_of_the_disk_is_no_saturation, a_producer_that_gets_slower_loses_at_most_a_sixteenth,
-		the_last_request_is_read_at_the_deadline, a_network_thread_gets_a_socket_without_a_watermark };
+		the_last_request_is_read_at_the_deadline,
+		a_producer_that_begins_to_wait_for_each_response_is_soon_read_at_once,
+		the_rest_of_a_begun_request_is_read_at_once, a_network_thread_gets_a_socket_without_a_watermark };
 
 	return claims("host_coalesce", all, rk_countof(all), start, stop);
 }

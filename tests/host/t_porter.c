@@ -46,10 +46,11 @@ echoes_below_the_watermark(void)
 	int fd = dial(port);
 	uint32_t len;
 
-	give_frame(fd, "W", 1);
-	free(want_frame(fd, &len));
 	for (uint8_t i = 0; i < 40; i++) {
+		give_frame(fd, "W", 1);
+		free(want_frame(fd, &len));
 		echo(fd, i % 4 == 0 ? 70000 : 100, i);
+		echo(fd, 100, i);
 		usleep(i % 2 * 20000); /* spans several returns to the core thread */
 	}
 	close(fd);
@@ -58,7 +59,7 @@ echoes_below_the_watermark(void)
 START_TEST(a_coalesced_connection_is_served_by_either_thread)
 {
 	lent(_i == 0 ? "0" : "1", (struct host_options){ 0 }, echoes_below_the_watermark);
-	ck_assert_int_eq(frames, 41);
+	ck_assert_int_eq(frames, 120);
 }
 END_TEST
 

@@ -7,6 +7,8 @@ enum {
 	BATCH_BYTES = 16 << 10, /* and of batch.size */
 	SATURATED_ONE_IN = 16,
 	INTERVAL_MAX_US = 500, /* between requests, so that a whole window arrives before the deadline */
+	LATE_COST = 16,        /* a deadline that passes outweighs this many requests */
+	LATENESS_MAX = 4 * LATE_COST,
 };
 
 static bool
@@ -48,7 +50,9 @@ count_request(struct host_coalesce_cycle *y, uint32_t len, bool saturated, int64
 	bool sampling = y->bytes < HOST_COALESCE_SAMPLE_BYTES;
 	y->bytes += len;
 	if (!sampling) {
-		if (now_us - y->start_us > y->sample_us + y->sample_us * y->bytes / HOST_COALESCE_SAMPLE_BYTES)
+		int64_t allowed_us = y->sample_us + y->sample_us * y->bytes / HOST_COALESCE_SAMPLE_BYTES;
+		y->lateness -= y->lateness > 0;
+		if (now_us - y->start_us > allowed_us || y->lateness > LATENESS_MAX)
 			y->watermark = 0;
 		return;
 	}
@@ -99,6 +103,7 @@ host_coalesce_expire(struct host_world *w)
 {
 	while (w->now_ms >= host_coalesce_next_ms(w)) {
 		struct host_conn *c = rk_of(w->coalescing.next, struct host_conn, coalesce.link);
+		c->coalesce.cycle.lateness += LATE_COST;
 		host_coalesce_stop(c);
 		host_conn_wants_read(c);
 	}

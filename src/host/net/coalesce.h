@@ -6,7 +6,7 @@
  *
  * The network and the disk then take turns, which can lower the throughput. A connection's traffic is therefore divided
  * into cycles. Each begins with a sample that is read at once. The rest is coalesced only if the sample came from a
- * fast and saturated producer, and only while it keeps the sample's pace.
+ * fast and saturated producer, and only while it keeps the sample's pace and seldom waits for its deadline.
  *
  * While the socket option is set, the connection has a deadline at which the option is reset and the socket is read.
  * Network threads do not coalesce. */
@@ -18,6 +18,7 @@ enum {
 	HOST_COALESCE_SAMPLE_BYTES = 8 << 20,
 	HOST_COALESCE_CYCLE_BYTES = 16 * HOST_COALESCE_SAMPLE_BYTES,
 	HOST_COALESCE_DEADLINE_MS = 3,
+	HOST_COALESCE_STEPS = 8, /* reads and deliveries in one pass: enough for five requests */
 };
 
 struct host_conn;
@@ -27,6 +28,7 @@ struct host_coalesce_cycle {
 	int64_t start_us, sample_us;
 	int64_t bytes;
 	uint32_t requests, saturated; /* in the sample; those of them that reached the client's limit */
+	uint32_t lateness;            /* grows with each deadline that passes, and falls with each request */
 	int watermark;                /* bytes to wait for; 0: none */
 };
 
@@ -41,7 +43,7 @@ struct host_coalesce {
 
 void host_coalesce_request(struct host_conn *, uint32_t len); /* before the node gets it */
 void host_coalesce_response(struct host_conn *);
-/* Before the connection ends or goes to a network thread. */
+/* Resets the socket option until the next request. Required before the connection ends or goes to a network thread. */
 void host_coalesce_stop(struct host_conn *);
 /* Makes the connections whose deadline has passed readable. Due at host_coalesce_next_ms. */
 void host_coalesce_expire(struct host_world *);

@@ -549,7 +549,7 @@ from_ahead(struct host_conn *c)
 }
 
 static void
-read_turn(struct host_conn *c)
+read_step(struct host_conn *c)
 {
 	rk_list_del(&c->ready);
 	if (c->dead || c->closing || c->paused)
@@ -563,8 +563,21 @@ read_turn(struct host_conn *c)
 		if (!c->dead && c->frame == NULL && c->readable && !c->account.waiting)
 			receive_new(c);
 	host_budget_settle(c);
+	if (c->frame != NULL && !c->readable) /* its rest would not reach the watermark */
+		host_coalesce_stop(c);
 	if (c->readable || c->stash_len >= 4)
 		host_conn_wants_read(c);
+}
+
+/* Coalesced requests are delivered in one pass, or the first would get a journal write of its own. */
+static void
+read_turn(struct host_conn *c)
+{
+	uint32_t steps = 0;
+
+	do
+		read_step(c);
+	while (c->coalesce.is_on && !rk_list_empty(&c->ready) && ++steps < HOST_COALESCE_STEPS);
 }
 
 void
