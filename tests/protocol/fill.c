@@ -45,6 +45,9 @@ bytes(struct fill *f, bool printable)
 	for (uint32_t i = 0; printable && i + 2 < n; i += 1 + fill_chance(f, 20))
 		if (fill_chance(f, 4) == 0)
 			memcpy(at + i, "\xe2\x82\xac", 3), i += 2; /* a euro sign: three bytes of UTF-8 */
+	/* cluster_sim checks topics and groups with such names, so its fuzzers must leave them alone. */
+	if (printable && (n == 2 || n == 3) && strchr("txg", at[0]) != NULL && at[1] >= '0' && at[1] <= '9')
+		at[0] = '_';
 	return (struct rk_str){ at, (int32_t)n };
 }
 
