@@ -252,7 +252,7 @@ def create_topics(s, i):
 def restart(parts, bytes_, sig, once):
     def f(s, i):
         ready(s, *([("t", 5000), ("u", 5000)] if parts == 10000 else [("t", parts)]))
-        s.load("produce", "t", parts=min(parts, 1000), conns=min(parts, 100), batch=1000000 if bytes_ > 1e9 else 1000, bytes=int(bytes_))
+        s.load("produce", "t", parts=min(parts, 1000), conns=min(parts, 100), batch=1000000 if bytes_ >= 1e9 else 1000, bytes=int(bytes_))
         if parts > 100:
             time.sleep(6)
         s.stop(sig)
