@@ -10,6 +10,9 @@
 #include "base/list.h"
 
 enum { ST_BATCHES_KEPT = 5 };
+/* A log forgets its producers where its leader epoch rises by this much or more. Stopping a mirror causes such a jump,
+ * because the producer IDs before it are another cluster's. */
+enum { ST_EPOCH_JUMP = 1000000 };
 struct st_producer_batch {
 	int32_t first_seq, last_seq;
 	int64_t last_offset, ms;

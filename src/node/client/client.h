@@ -85,6 +85,25 @@ const char *node_link_address(const struct node_link *); /* "host:port" */
 /* The version a request of this key would go in now; -1: none, or not known before a connection was up. */
 int16_t node_link_version(const struct node_link *, int16_t key, int16_t min, int16_t max);
 
+/* --- remote.c: another cluster, with its own TLS and SASL settings */
+struct conf_mirror;
+struct kp_metadata_res;
+struct node_remote;
+enum { NODE_ANY_BROKER = -1 };
+/* Copies what it needs. NULL: the settings are unusable on this node, and *why, in the arena, says why. */
+struct node_remote *node_remote_new(struct node *, struct rk_str name, const struct conf_mirror *, struct rk_arena *,
+    struct rk_str *why);
+void node_remote_free(struct node_remote *); /* after its links; NULL is allowed */
+/* Takes the brokers' addresses from a response whose cluster ID the caller has accepted. */
+void node_remote_learn(struct node_remote *, const struct kp_metadata_res *);
+/* Creates *link if it is NULL, or points it at the broker's current address. With NODE_ANY_BROKER, an open link stays,
+ * and any other moves on to the next bootstrap server or known broker. False: the broker has no known address. */
+bool node_remote_connect(struct node_remote *, int32_t broker, const char *purpose, struct node_link **link);
+/* True if the link's last failure was in TLS or SASL. node_link_why has the cause. */
+bool node_link_rejected(const struct node_link *);
+/* Rises with every connection that the link opens. */
+uint32_t node_link_connections(const struct node_link *);
+
 /* --- what the world says of connections that are ours; serve.c hands it on */
 void node_link_reached(struct rk_conn *);
 void node_link_frame(struct rk_conn *, void *frame, uint32_t len);

@@ -1,0 +1,64 @@
+/* mirror.h - the numbers in rookery's mirroring APIs. They are on the wire, so they never change. */
+#ifndef KP_MIRROR_H
+#define KP_MIRROR_H
+
+/* AlterMirror.action. Except for START, patterns select the mirror's topics by source name or local name. If topic_ids
+ * is not null, it selects them instead. A request takes effect as a whole or not at all. */
+enum kp_mirror_action {
+	KP_MIRROR_CREATE = 1, /* with configs */
+	KP_MIRROR_ALTER,      /* sets configs; a null value removes the key */
+	KP_MIRROR_DELETE,     /* only if all its topics are stopped */
+	KP_MIRROR_START,      /* adds patterns to topics.started, and exclude to topics.exclude */
+	KP_MIRROR_STOP,
+	KP_MIRROR_PAUSE,
+	KP_MIRROR_RESUME,
+	KP_MIRROR_RECOVER,    /* raises leader epochs, so that failed partitions try again; see accept_loss */
+};
+
+/* UpdateMirrorTopics.topics.operation. source_epoch is the highest leader epoch of the source's partitions. */
+enum kp_mirror_update {
+	KP_UPDATE_CREATE = 1,   /* a new topic, MIRRORING */
+	KP_UPDATE_SYNC,         /* grows a topic that is not stopped to partition_count, and sets or removes configs */
+	KP_UPDATE_RAISE_EPOCHS, /* for the partitions that the sender leads in leader_epoch; skips the others */
+	KP_UPDATE_CLAIM,        /* an ordinary topic becomes PENDING */
+	KP_UPDATE_CONFIRM,      /* PENDING becomes MIRRORING, because all its replicas are empty */
+	KP_UPDATE_RELEASE,      /* PENDING becomes ordinary again */
+	KP_UPDATE_FAIL_BACK,    /* an ordinary or stopped topic becomes MIRRORING, given the source's boundary_epoch */
+};
+
+/* SyncMirror.mode. Except for CHECK, other brokers than the coordinator return NOT_COORDINATOR. */
+enum kp_sync_mode {
+	KP_SYNC_STATUS = 1, /* the results of the latest rounds, without contacting the source */
+	KP_SYNC_CHECK,      /* tries the source with configs on top of the stored ones, if any; changes nothing */
+	KP_SYNC_PLAN,       /* what starting the patterns would do; changes nothing */
+	KP_SYNC_RUN,        /* a full round now; reports the topics that match the patterns */
+	KP_SYNC_FAIL_BACK,  /* as RUN, and converts the matching topics whose verdict is FAIL_BACK */
+	KP_SYNC_CUTOVER,    /* compares the matching topics' ends with the source's, and syncs the offsets once more */
+};
+
+/* SyncMirror.topics.verdict */
+enum kp_sync_verdict {
+	KP_VERDICT_NEW = 1,   /* will be created, or is empty and will be adopted */
+	KP_VERDICT_MIRRORED,
+	KP_VERDICT_STOPPED,
+	KP_VERDICT_SKIPPED,   /* on purpose, for example because it would loop */
+	KP_VERDICT_REFUSED,
+	KP_VERDICT_FAIL_BACK, /* records: how many offsets a fail-back would drop here */
+	KP_VERDICT_CAUGHT_UP, /* CUTOVER: no lag and no open transaction, before and after the offsets were synced */
+	KP_VERDICT_BEHIND,    /* CUTOVER: records is the lag, or -1 if it is unknown */
+};
+
+/* SyncMirror.problems.kind */
+enum kp_sync_problem {
+	KP_PROBLEM_UNREACHABLE = 1, /* a bootstrap address or an advertised address */
+	KP_PROBLEM_AUTHENTICATION,  /* TLS or SASL */
+	KP_PROBLEM_AUTHORIZATION,
+	KP_PROBLEM_CLUSTER_ID,
+	KP_PROBLEM_TOPIC,
+	KP_PROBLEM_CONFIG,
+	KP_PROBLEM_OFFSETS,         /* a group's offsets could not be read or written */
+	KP_PROBLEM_ACTIVE_HERE,     /* a group has members in this cluster, so its offsets are left alone */
+	KP_PROBLEM_ACTIVE_AT_SOURCE, /* CUTOVER: a group that reads the topics still has members at the source */
+	KP_PROBLEM_ACL,
+};
+#endif

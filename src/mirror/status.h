@@ -1,0 +1,44 @@
+/* status.h - the state of a mirror partition on its leader, for DescribeMirrors and the metrics. */
+#ifndef MIRROR_STATUS_H
+#define MIRROR_STATUS_H
+#include "src/core/core.h"
+
+enum mirror_state {
+	MIRROR_PENDING,
+	MIRROR_LOG_ALIGNMENT, /* finding the source's leader, and comparing the logs */
+	MIRROR_EPOCH_FENCING, /* waiting for the controller to raise the leader epoch */
+	MIRROR_MIRRORING,
+	MIRROR_RETRYING,      /* it has a problem that is not final */
+	MIRROR_FAILED,
+	MIRROR_PAUSED,
+	MIRROR_STOPPING,      /* the abort markers are not written yet */
+	MIRROR_STOPPED,
+	MIRROR_STATES
+};
+enum mirror_problem {
+	MIRROR_NO_PROBLEM,
+#define PROBLEM(constant, name, final) MIRROR_##constant,
+#include "src/mirror/problem.tbl"
+#undef PROBLEM
+	MIRROR_PROBLEMS
+};
+
+struct mirror_status {
+	enum mirror_state state;
+	enum mirror_problem problem;
+	const char *message; /* the cause and the next step; NULL without a problem. Valid until the next event */
+	int64_t log_start, high_watermark, log_end;
+	bool replicated;     /* in this leader epoch, every in-sync replica is known to end at log_end */
+	/* The next four are -1 if unknown, as before this leader's first response from the source. */
+	int64_t source_offset;  /* the source's high watermark, as last seen */
+	int64_t lag;            /* offsets from the high watermark to source_offset */
+	int64_t lag_ms;         /* time since the log last had everything that the source had; 0: it does now */
+	int64_t contact_age_ms; /* the age of source_offset */
+	uint64_t bytes;         /* copied by this leader */
+};
+
+/* For a partition that this broker leads, of a topic that belongs to a mirror. */
+void mirror_status(struct core_partition *, struct mirror_status *);
+const char *mirror_state_name(enum mirror_state);     /* "MIRRORING" */
+const char *mirror_problem_name(enum mirror_problem); /* "diverged"; NULL for MIRROR_NO_PROBLEM */
+#endif
