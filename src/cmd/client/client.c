@@ -275,6 +275,27 @@ cmd_client_call(struct cmd_client *c, int32_t node, int16_t key, const void *req
 }
 
 bool
+cmd_client_call_within(struct cmd_client *c, int32_t node, int16_t key, int64_t timeout_ms, const void *req, void *res)
+{
+	c->limit_ms = timeout_ms;
+	bool ok = cmd_client_call(c, node, key, req, res);
+	c->limit_ms = 0;
+	if (!ok && c->err != RK_UNSUPPORTED_VERSION)
+		cmd_client_hang_up(c, node);
+	return ok;
+}
+
+void
+cmd_client_forget(struct cmd_client *c)
+{
+	rk_arena_reset(&c->arena);
+	c->broker = NULL;
+	c->brokers = 0;
+	c->cluster_id = RK_STR_NULL;
+	c->cause = NULL;
+}
+
+bool
 cmd_client_certificate(const struct cmd_client *c, int32_t node, double *days)
 {
 	for (uint32_t i = 0; i < c->links; i++)

@@ -39,6 +39,7 @@ struct cmd_client {
 	int32_t correlation;
 	int64_t give_up_ms; /* default.api.timeout.ms from the first cmd_client_again on */
 	int64_t timeout_ms; /* may be set: the default of request.timeout.ms; 0: 30 s */
+	int64_t limit_ms;   /* during cmd_client_call_within: its timeout; else 0 */
 	const char *awaited; /* may be set: a slow request prints "Waiting for AWAITED" on standard error */
 	const char *cause;  /* if the last failure was a failed connection: the reason without advice; else NULL */
 	enum rk_err err;    /* what the last failure was, as near as there is a word */
@@ -73,6 +74,12 @@ rk_must_use bool cmd_client_call(
     struct cmd_client *, int32_t node, int16_t key, const void *req, void *res);
 rk_must_use bool cmd_client_call_max(struct cmd_client *, int32_t node, int16_t key,
     int16_t max_version, const void *req, void *res);
+/* The same with its own timeout for connecting and for the response. After a failure, a broker's connection is closed,
+ * so that the request can be repeated; CMD_ANY needs cmd_client_redial. */
+rk_must_use bool cmd_client_call_within(struct cmd_client *, int32_t node, int16_t key, int64_t timeout_ms,
+    const void *req, void *res);
+/* Frees all responses, for a command that polls. Connections stay open, and the brokers are looked up again. */
+void cmd_client_forget(struct cmd_client *);
 /* Whether the request can be written: no text in it is longer than the wire takes, nothing is null that
  * may not be. Every call looks. */
 struct kp_desc;

@@ -2,11 +2,12 @@
  * client_login.c who we are on it. */
 #ifndef CMD_CLIENT_IN_H
 #define CMD_CLIENT_IN_H
+#include "protocol/gen/keys.h"
 #include "src/access/authn/sasl.h"
 #include "src/cmd/client/client.h"
 #include "src/cmd/client/wire.h"
 
-enum { CMD_KEYS = 128 };
+enum { CMD_KEYS = KP_SYNC_MIRROR + 1 };
 
 struct cmd_link {
 	struct cmd_wire wire;

@@ -28,6 +28,8 @@ patience(const struct cmd_client *c, const struct cmd_link *l)
 {
 	int64_t request = cmd_client_prop_ms(c, "request.timeout.ms", c->timeout_ms > 0 ? c->timeout_ms : 30000);
 
+	if (c->limit_ms > 0)
+		request = c->limit_ms;
 	return l->greeted ? request : rk_min(cmd_client_prop_ms(c, "socket.connection.setup.timeout.ms", 10000), request);
 }
 
@@ -94,6 +96,9 @@ say_closed(struct cmd_client *c, struct cmd_link *l, int e)
 		return say_tls(c, l);
 	c->silent = true;
 	l->hung_up = e == 0;
+	if (e == ETIMEDOUT && c->limit_ms > 0)
+		return cmd_client_fail(c, RK_REQUEST_TIMED_OUT, "%s did not respond within %.0f s", l->name,
+		    (double)patience(c, l) / 1000);
 	if (e == ETIMEDOUT)
 		return cmd_client_fail(c, RK_REQUEST_TIMED_OUT,
 		    "%s did not respond to the %s in time (%s)%s", l->name,
@@ -145,6 +150,8 @@ dial(struct cmd_client *c, const char *host, const char *port, struct cmd_link *
 	int64_t timeout = cmd_client_prop_ms(c, "socket.connection.setup.timeout.ms", 10000);
 	int gai;
 
+	if (c->limit_ms > 0)
+		timeout = rk_min(timeout, c->limit_ms);
 	snprintf(l->name, sizeof l->name, strchr(host, ':') != NULL ? "[%s]:%s" : "%s:%s", host, port);
 	if (!cmd_wire_dial(&l->wire, host, port, timeout, &gai))
 		return gai == 0 ? say_unreachable(c, l->name, errno)
@@ -404,7 +411,7 @@ cmd_link_open(struct cmd_client *c, struct cmd_link *l, const char *host, const 
 		cmd_wire_close(&l->wire);
 	/* Only a listener that closed or kept silent is worth a second look; what it said otherwise
 	 * is known. */
-	if (!c->silent || l->greeted)
+	if (!c->silent || l->greeted || c->limit_ms > 0)
 		return false;
 	memcpy(why, c->why, sizeof why);
 	if (c->tls == NULL)
