@@ -14,6 +14,8 @@
 struct conf;
 struct rk_direct;
 struct rk_env;
+struct rk_remote;
+struct rk_remote_ops;
 struct rk_tail;
 struct rk_tail_pool;
 
@@ -30,10 +32,12 @@ struct rk_conn {
 	void *node;          /* src/node's state of this connection; NULL until node_opened, or conn_open's caller set it */
 	const char *why;     /* in node_gone of one we made: a literal, "connection refused", "no such host", ... */
 	const char *subject; /* of the certificate that the peer showed, as RFC 2253 writes it; NULL: it showed none */
+	struct rk_remote *remote; /* the other cluster that it goes to (remote.h); NULL: none */
 	uint32_t frame_max;  /* the longest frame that the node takes on it now; 0: as long as the world takes any */
 	int64_t took_ns;     /* of the core's thread, since the node took it to 0: see rk_work_for */
 	bool ours;           /* made by conn_open: frames on it are answers */
 	bool refused;        /* nobody listens there: the process is not running */
+	bool tls_failed;     /* in node_gone of one to another cluster: TLS was the cause */
 	bool exempt;         /* set by the node: the peer is another node, so the memory budget never delays or closes it */
 	bool frame_verified; /* during node_frame: node_verify_checksums was true for that frame */
 };
@@ -145,6 +149,7 @@ struct rk_world {
 	 * until conn_resume. It counts as no client's connection, and the world never closes it for being silent: its
 	 * owner does, or the other side. Never NULL. */
 	struct rk_conn *(*conn_open)(struct rk_env *, enum rk_to, const char *host, uint16_t port);
+	const struct rk_remote_ops *remote; /* connections to other clusters (remote.h); NULL: only conn_open */
 	/* --- logins by Kerberos (gss.h), each step on a worker. NULL: this world has none. */
 	/* NULL: it cannot be done here; *why is a literal. */
 	struct rk_gss *(*gss_begin)(struct rk_env *, const struct rk_gss_rules *, const char **why);

@@ -1,5 +1,6 @@
 # config.awk - server.properties(5), or doc/reference/configuration.md, from the tables of src/config.
 # usage: awk [-v format=markdown] -f table.awk -f config.awk subjects.tbl config.tbl topic.tbl group.tbl metrics.tbl quota.tbl
+#        mirror.tbl
 BEGIN {
 	md = format == "markdown"
 	mode["READ_ONLY"] = "no"
@@ -14,6 +15,9 @@ function row(macro) {
 	else if (macro == "CONF" && col[8] != "INTERNAL") add_broker_key()
 	else if (macro ~ /^(TOPIC|GROUP)$/ && col[7] != "INTERNAL") add_resource_key(macro)
 	else if (macro == "METRICS") add(macro, col[1], col[2], col[3], "", col[4], "", "")
+	else if (macro == "MIRROR") add(macro, col[2], col[3], col[2] == "bootstrap.servers" ? "REQUIRED" : col[4], col[5],
+	    col[6], "", "")
+	else if (macro == "CLIENT") add(macro, col[1], col[2], col[3], col[4], col[5], "", "")
 	else if (macro == "QUOTA") add(macro, col[1], col[2], "NULL", "", col[5], "Applies to",
 	    col[4] == "IP" ? "IP addresses" : "users, client IDs")
 }
@@ -106,7 +110,7 @@ function markdown_head(   i) {
 	print "* " link("Broker and controller keys")
 	for (i = 1; i <= subject_count; i++) print "  * " link(subjects[i])
 	print "* " link("Topic keys") "\n* " link("Group keys") "\n* " link("Client metrics keys") "\n* " link("Quota keys")
-	print "* " link("Keys without effect") "\n* " link("JAAS") "\n* " link("Environment")
+	print "* " link("Mirror keys") "\n* " link("Keys without effect") "\n* " link("JAAS") "\n* " link("Environment")
 }
 
 function man_head() {
@@ -119,7 +123,7 @@ function broker_keys(   i) {
 	section("Broker and controller keys", "Set these keys in `server.properties`, a file in the Java properties format. " \
 	    "Each line has a key, `=` or `:`, and a value. Lines that start with `#` or `!` are comments. A backslash at " \
 	    "the end of a line continues it, and `\\u0041` is a Unicode escape.\n" \
-	    "Names, defaults and units are those of Apache Kafka 4.4. The keys `rookery.*`, `log.write.caching`, " \
+	    "Names, defaults and units are those of Apache Kafka 4.4. The keys `rookery.*`, `mirror.*`, `log.write.caching`, " \
 	    "`write.caching` and `share.delivery.delay.ms` exist only in rookery. To set a key for one listener, write " \
 	    "`listener.name.NAME.KEY` with the name in lower case.\n" \
 	    "An unknown or removed key causes a warning at startup. A misnamed security key, such as `ssl.client.auth` for " \
@@ -143,6 +147,14 @@ function other_keys() {
 	    "`rookery client-metrics --alter`. All are dynamic.", "METRICS")
 	section("Quota keys", "Set these keys with `rookery configs --alter --user NAME --add-config KEY=VALUE`, or with " \
 	    "`--client` or `--ip`. All are dynamic. Without a quota there is no limit.", "QUOTA")
+	section("Mirror keys", "Set these keys in the file for `rookery cluster-mirrors --create --mirror-config`, and " \
+	    "change them with `--alter`. A value has at most 32,767 bytes. An unknown key is refused.", "MIRROR")
+	section("Mirror connection keys", "These mirror keys have the names that Java clients use. A mirror never uses " \
+	    "the broker's own TLS keys or credentials. Key store and trust store files are checked for changes before each " \
+	    "new connection.\n" \
+	    "Passwords, paths and other free text in `ssl.*` and `sasl.*` keys can contain placeholders for the " \
+	    "`config.providers` of each broker. With an authorizer, only a super user can set placeholders, paths, " \
+	    "OAUTHBEARER or GSSAPI.", "CLIENT")
 	section("Keys without effect", "rookery accepts and validates these Kafka keys, but does not use them. The " \
 	    "descriptions give their meaning in Kafka. A node logs a warning at startup if its file sets one. If the key " \
 	    "names a security plugin that rookery cannot provide, the node does not start; see `rookery.unprotected`.")

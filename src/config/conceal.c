@@ -4,6 +4,7 @@
  * therefore for each word of the value. A false match costs a less helpful message and reveals nothing. */
 #include "src/config/guard.h"
 #include "src/config/inside.h"
+#include "src/config/mirror.h"
 
 enum { WORD_PREFIX = 8, MESSAGE_MAX = 2048 };
 
@@ -59,24 +60,29 @@ replace(char *message, size_t size, const char *value, const char *written)
 
 /* True: the whole message was withheld. */
 static bool
+conceal_value(const char *name, const char *written, const char *value, char *message, size_t size)
+{
+	if (value == NULL || value[0] == '\0')
+		return false;
+	rk_assert(written != NULL);
+	bool file = strstr(name, ".location") != NULL;
+	if ((file && replace(message, size, value, written)) || !quotes(message, value))
+		return false;
+	snprintf(message, size, "the reason is not shown because it may quote the value of %s=%s; check that value", name,
+	    written);
+	return true;
+}
+
+static bool
 conceal_key(const char *name, const struct conf_row *row, const struct conf_slot *s, char *message, size_t size)
 {
 	const char *written[] = { [CONF_ALL_BROKERS] = s->broker_default, [CONF_THIS_BROKER] = s->broker };
 
 	if (row != NULL && row->type == CONF_PASSWORD)
 		return false;
-	for (size_t i = 0; i < rk_countof(written); i++) {
-		const char *value = s->found[i];
-		if (value == NULL || value[0] == '\0')
-			continue;
-		rk_assert(written[i] != NULL);
-		bool file = strstr(name, ".location") != NULL;
-		if ((file && replace(message, size, value, written[i])) || !quotes(message, value))
-			continue;
-		snprintf(message, size, "the reason is not shown because it may quote the value of %s=%s; check that value", name,
-		    written[i]);
-		return true;
-	}
+	for (size_t i = 0; i < rk_countof(written); i++)
+		if (conceal_value(name, written[i], s->found[i], message, size))
+			return true;
 	return false;
 }
 
@@ -93,4 +99,17 @@ conf_conceal(const struct conf *c, char *message, size_t size)
 	for (const struct conf_extra *e = c->extra; e != NULL; e = e->next)
 		if (conceal_key(e->name, conf_listener_row(rk_str_of(e->name)), &e->slot, message, size))
 			return;
+}
+
+void
+conf_mirror_conceal(const struct conf_mirror *m, const struct conf_mirror *resolved, char *message, size_t size)
+{
+	rk_assert(m->pair_count == resolved->pair_count);
+	for (uint32_t i = 0; i < m->pair_count; i++) {
+		const struct conf_pair *p = &m->pairs[i];
+		struct rk_str value = resolved->pairs[i].value;
+		if (!rk_str_eq(p->value, value) && !conf_mirror_key_secret(p->name)
+		    && conceal_value(p->name.at, p->value.at, value.at, message, size))
+			return;
+	}
 }

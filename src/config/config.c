@@ -113,8 +113,16 @@ spelt(struct rk_str name, char to[RK_TEXT_NEAR + 1])
 const char *
 conf_nearest(enum conf_scope scope, struct rk_str name)
 {
-	uint32_t n, best = UINT32_MAX;
+	uint32_t n;
 	const struct conf_row *r = conf_rows(scope, &n);
+
+	return conf_nearest_row(r, n, name);
+}
+
+const char *
+conf_nearest_row(const struct conf_row *r, uint32_t n, struct rk_str name)
+{
+	uint32_t best = UINT32_MAX;
 	const char *near = NULL;
 	char text[RK_TEXT_NEAR + 1];
 

@@ -7,6 +7,7 @@
 #include "src/config/guard.h"
 #include "src/config/inside.h"
 #include "src/config/jaas.h"
+#include "src/config/mirror.h"
 #include "base/mem.h"
 
 /* Keys that Kafka lets change only for one listener: listener.name.NAME.KEY. */
@@ -223,6 +224,8 @@ put(struct conf *c, enum conf_target target, struct rk_str name, struct rk_str v
 	const struct conf_row *r = conf_row_find(CONF_BROKERS, name);
 	struct rk_str text = value.len < 0 ? value : rk_str_trim(value);
 
+	if (conf_mirror_reserved(name))
+		return;
 	c->changes++;
 	if (found.len >= 0)
 		found = rk_str_trim(found);
@@ -394,6 +397,8 @@ conf_set_dynamic(struct conf *c, enum conf_target target, struct rk_str name, st
 	struct rk_str found;
 
 	*why = RK_STR_NULL;
+	if (conf_mirror_reserved(name))
+		return RK_OK;
 	if (conf_file_only(name)) {
 		if (value.len >= 0)
 			*why = rk_lit("it is read from server.properties only; set it there and delete the dynamic config");

@@ -32,6 +32,12 @@ struct rk_str conf_nulls(const char *kind, const struct conf_pair *, uint32_t co
 struct rk_str conf_null_or_unknown(enum conf_scope, const char *kind, const struct conf_pair *,
     uint32_t count, struct rk_arena *);
 
+const char *conf_nearest_row(const struct conf_row *, uint32_t count, struct rk_str name);
+/* mirror_client.c: what is wrong with the connection settings, apart from placeholders; null: nothing. */
+struct conf_mirror;
+struct rk_str conf_mirror_client_fault(const struct conf_mirror *, struct rk_arena *);
+bool conf_has_placeholder(struct rk_str);
+
 /* Broker rows. */
 uint32_t conf_index(const struct conf_row *);
 /* The text that is in force and its layer (a conf_source); NULL: no value at all. */

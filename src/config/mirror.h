@@ -3,7 +3,7 @@
 #define CONF_MIRROR_H
 #include "src/config/config.h"
 
-enum { CONF_MIRROR_NAME_MAX = 64 };
+enum { CONF_MIRROR_NAME_MAX = 64, CONF_MIRROR_VALUE_MAX = 32767, CONF_MIRROR_HOST_MAX = 255 };
 
 /* Texts are in the arena and never null. Lists of patterns are split with conf_mirror_next_pattern. */
 struct conf_mirror {
@@ -33,4 +33,20 @@ bool conf_mirror_key_known(struct rk_str key);
 bool conf_mirror_key_secret(struct rk_str key); /* also true for unknown keys */
 /* True if the setting makes brokers read their own files, environment or credentials, so that it needs a super user. */
 bool conf_mirror_privileged(struct rk_str key, struct rk_str value);
+/* True for the dynamic broker configs that store mirrors, rookery.mirror.*. A struct conf ignores them. */
+bool conf_mirror_reserved(struct rk_str broker_key);
+const struct conf_row *conf_mirror_rows(uint32_t *count);
+/* The value of a key, or its default; NULL: it has neither. */
+const char *conf_mirror_value(const struct conf_mirror *, const char *key);
+
+/* --- mirror_client.c: the settings of connections to the source */
+enum conf_security conf_mirror_protocol(const struct conf_mirror *);
+/* Takes the next address off bootstrap.servers. False at the end, or if the address is not valid. */
+bool conf_mirror_next_server(struct rk_str *list, struct rk_str *host, uint16_t *port);
+bool conf_mirror_host_valid(struct rk_str host);
+/* Resolves placeholders with the node's config providers. The result borrows from the original and the arena. */
+rk_must_use bool conf_mirror_resolve(const struct conf *, const struct conf_mirror *, struct rk_arena *,
+    struct conf_mirror *resolved, struct rk_str *why);
+/* As conf_conceal (guard.h), for a message that may quote a resolved value. */
+void conf_mirror_conceal(const struct conf_mirror *, const struct conf_mirror *resolved, char *message, size_t size);
 #endif

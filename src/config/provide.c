@@ -243,6 +243,14 @@ next(struct rk_str text, int32_t *at, struct place *p)
 	return false;
 }
 
+bool
+conf_has_placeholder(struct rk_str text)
+{
+	struct place p;
+
+	return next(text, &(int32_t){ 0 }, &p);
+}
+
 static struct rk_str
 provide(const struct conf_providers *from, struct rk_str text, const char *where, struct conf_notes *notes, bool all)
 {
