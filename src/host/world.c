@@ -10,6 +10,7 @@
 #include <sys/random.h>
 #include <sys/resource.h>
 #include <sys/syscall.h>
+#include "src/host/auth/remote.h"
 #include "src/host/auth/gss.h"
 #include "src/host/disk/uring.h"
 #include "src/host/disk/writeback.h"
@@ -119,6 +120,7 @@ const struct rk_world host_world_calls = {
 	.conn_close = host_conn_close,
 	.conn_peer = host_conn_peer,
 	.conn_open = host_conn_open,
+	.remote = &host_remote_calls,
 	.file_warm = host_file_warm,
 	.cold = host_cold,
 	.file_bring = host_file_bring,

@@ -3,9 +3,10 @@
  * Those of clients take a moment; ours may wait for a KDC that does not answer, so they have a lane of their own. Who
  * loses interest leaves what a worker has to the worker's end. */
 #include "src/host/auth/gss.h"
+#include "src/host/auth/remote.h"
 #include "src/host/world.h"
 
-enum { LANES = 2, FIRST_LANE = 0x47535300, OWN_LANE = FIRST_LANE + LANES };
+enum { LANES = 2, FIRST_LANE = 0x47535300, OWN_LANE = FIRST_LANE + LANES, REMOTE_LANE };
 
 struct rk_gss {
 	struct host_task task;
@@ -30,6 +31,16 @@ host_gss_begin(struct rk_env *e, const struct rk_gss_rules *r, const char **why)
 	g->world = host_of(e);
 	g->steps = host_gss_new(r);
 	g->task.lane = r->begins ? OWN_LANE : FIRST_LANE + last++ % LANES;
+	return g;
+}
+
+struct rk_gss *
+host_gss_begin_remote(struct rk_env *e, const struct rk_gss_rules *r, const char **why)
+{
+	struct rk_gss *g = host_gss_begin(e, r, why);
+
+	if (g != NULL)
+		g->task.lane = REMOTE_LANE;
 	return g;
 }
 

@@ -8,6 +8,7 @@
 #include <stdatomic.h>
 #include "base/formats/jwks.h"
 #include "src/config/guard.h"
+#include "src/host/auth/remote.h"
 #include "src/host/auth/token.h"
 #include "src/node/auth/auth.h"
 
@@ -376,6 +377,7 @@ host_tokens_open(struct host_world *w)
 void
 host_tokens_stop(struct host_world *w)
 {
+	host_remotes_stop(w);
 	if (w->tokens == NULL)
 		return;
 	atomic_store(&w->tokens->stop, true);

@@ -10,16 +10,24 @@
 #include <event2/event.h>
 #include <netdb.h>
 #include <netinet/in.h>
+#include <netinet/tcp.h>
+#include <stdatomic.h>
 #include <sys/socket.h>
+#include "src/host/auth/remote.h"
 #include "src/host/world.h"
 
-enum { HOST_MAX = 256 };
+enum {
+	HOST_MAX = 256,
+	REMOTE_NAMES_LANE = HOST_NAMES_LANE + 1, /* another cluster's name server must not delay our own lookups */
+};
 
 struct host_dial {
 	struct host_task task;
 	struct host_conn *conn; /* NULL: it died while the name was looked up */
 	struct addrinfo *list, *at;
 	int answer;             /* getaddrinfo's */
+	int receive_bytes;      /* SO_RCVBUF, if positive */
+	atomic_bool abandoned;  /* a lookup that has not begun is skipped */
 	bool looking;           /* a worker has this */
 	bool odd;               /* an address failed otherwise than by refusing */
 	char port[8];
@@ -49,6 +57,7 @@ host_dial_drop(struct host_conn *c)
 	if (d == NULL)
 		return;
 	d->conn = NULL;
+	atomic_store(&d->abandoned, true);
 	if (!d->looking)
 		free_dial(d);
 }
@@ -66,7 +75,8 @@ run_lookup(void *arg)
 {
 	struct host_dial *d = arg;
 
-	d->answer = look_up(d, 0);
+	if (!atomic_load(&d->abandoned))
+		d->answer = look_up(d, 0);
 }
 
 static void
@@ -93,6 +103,20 @@ reason(int error)
 	}
 }
 
+/* Between sites, a few lost packets do not mean that the peer is gone. */
+static void
+tune_for_distance(int fd, int receive_bytes)
+{
+	static const struct {
+		int option, value;
+	} set[] = { { TCP_KEEPIDLE, 10 }, { TCP_KEEPINTVL, 2 }, { TCP_KEEPCNT, 5 }, { TCP_SYNCNT, 2 } };
+
+	for (size_t i = 0; i < rk_countof(set); i++)
+		(void)setsockopt(fd, IPPROTO_TCP, set[i].option, &set[i].value, sizeof set[i].value);
+	if (receive_bytes > 0)
+		(void)setsockopt(fd, SOL_SOCKET, SO_RCVBUF, &receive_bytes, sizeof receive_bytes);
+}
+
 /* Begins one address; 0, or errno. */
 static int
 begin(struct host_conn *c, const struct addrinfo *a)
@@ -105,6 +129,8 @@ begin(struct host_conn *c, const struct addrinfo *a)
 	if (c->fd < 0)
 		return errno;
 	host_path_watch(c->fd);
+	if (c->conn.remote != NULL)
+		tune_for_distance(c->fd, c->dial->receive_bytes);
 	if (connect(c->fd, a->ai_addr, a->ai_addrlen) != 0 && errno != EINPROGRESS) {
 		int error = errno;
 		close(c->fd);
@@ -216,6 +242,15 @@ host_dials_expire(struct host_world *w)
 struct rk_conn *
 host_conn_open(struct rk_env *e, enum rk_to to, const char *host, uint16_t port)
 {
+	const struct host_line *line = to == RK_TO_KNOCK ? &host_knock : host_of(e)->opt.line[to];
+
+	return host_conn_open_remote(e, NULL, line != NULL ? line : &host_plain, -1, host, port);
+}
+
+struct rk_conn *
+host_conn_open_remote(struct rk_env *e, struct rk_remote *remote, const struct host_line *line, int receive_bytes,
+    const char *host, uint16_t port)
+{
 	struct host_world *w = host_of(e);
 	size_t room = strlen(host) + sizeof "[]:65535";
 	struct host_conn *c = rk_mem_get(sizeof *c + room);
@@ -225,10 +260,12 @@ host_conn_open(struct rk_env *e, enum rk_to to, const char *host, uint16_t port)
 	c->conn.env = e;
 	c->conn.ours = true;
 	c->fd = -1;
-	c->line = to == RK_TO_KNOCK ? &host_knock : w->opt.line[to] != NULL ? w->opt.line[to] : &host_plain;
+	c->conn.remote = remote;
+	c->line = line;
 	c->blocked = true; /* nothing leaves before it is open */
 	c->dial = d;
 	d->conn = c;
+	d->receive_bytes = receive_bytes;
 	rk_list_init(&c->ready);
 	rk_list_init(&c->dirty);
 	rk_list_init(&c->lru);
@@ -246,7 +283,8 @@ host_conn_open(struct rk_env *e, enum rk_to to, const char *host, uint16_t port)
 		return &c->conn;
 	}
 	d->looking = true;
-	d->task = (struct host_task){ .lane = HOST_NAMES_LANE, .fn = run_lookup, .done = lookup_done, .arg = d };
+	d->task = (struct host_task){ .lane = remote != NULL ? REMOTE_NAMES_LANE : HOST_NAMES_LANE, .fn = run_lookup,
+		.done = lookup_done, .arg = d };
 	rk_list_init(&d->task.link);
 	host_pool_give(&w->pool, &d->task);
 	return &c->conn;

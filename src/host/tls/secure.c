@@ -96,6 +96,14 @@ stamp_of(const struct host_tls_rules *r)
 	return h;
 }
 
+uint64_t
+host_tls_read_rules(struct host_tls_rules *r, const char *(*value)(const void *arg, const char *key), const void *arg)
+{
+	for (size_t i = 0; i < rk_countof(rows); i++)
+		*(const char **)(void *)((char *)r + rows[i].at) = value(arg, rows[i].key);
+	return stamp_of(r);
+}
+
 static double
 days_left(const struct host_secured *one, int64_t wall_ms)
 {

@@ -301,7 +301,7 @@ say(struct host_conn *c, struct tls *t, const char *cause)
 	socklen_t len = sizeof a;
 	const struct host_tls *of = tls_of(c);
 
-	if (t->said)
+	if (t->said || c->conn.remote != NULL) /* a mirror reports its own failures */
 		return;
 	t->said = true;
 	tls_of(c)->failed++;
@@ -320,7 +320,8 @@ static enum host_step
 fail(struct host_conn *c, struct tls *t, const char *cause)
 {
 	say(c, t, cause);
-	c->trouble = "the TLS handshake failed (an earlier log line has the cause)";
+	c->conn.tls_failed = true;
+	c->trouble = c->conn.remote != NULL ? cause : "the TLS handshake failed (an earlier log line has the cause)";
 	return HOST_BROKEN;
 }
 
@@ -335,6 +336,8 @@ hear(struct host_conn *c, struct tls *t)
 	do
 		n = recv(c->fd, w->scratch, HOST_SCRATCH, MSG_DONTWAIT);
 	while (n < 0 && errno == EINTR);
+	if (c->conn.remote != NULL && (n == 0 || (n < 0 && errno == ECONNRESET)))
+		return fail(c, t, "the peer closed the connection; check that its listener uses TLS (security.protocol)");
 	if (n == 0) {
 		if (t->state == NEW)
 			t->said = true; /* somebody looked whether the port is open */
@@ -424,6 +427,7 @@ why_none(struct host_conn *c, struct tls *t, int n)
 		break;
 	default:
 		c->trouble = host_tls_reason();
+		c->conn.tls_failed = true; /* in TLS 1.3, a client certificate is rejected after the handshake */
 	}
 	t->state = FAILED; /* nothing may be said on it any more */
 	return HOST_BROKEN;

@@ -35,6 +35,9 @@ struct host_tls {
 	struct host_tls_kept *kept;     /* tls_resume.c; NULL: nothing yet */
 };
 
+/* Fills in the rules' texts from the ssl.* keys. Returns a hash that changes with them and with the stores' files. */
+uint64_t host_tls_read_rules(struct host_tls_rules *, const char *(*value)(const void *arg, const char *key),
+    const void *arg);
 /* NULL: why tells which key of server.properties is wrong, and how. */
 struct host_tls *host_tls_new(const struct host_tls_rules *, char *why, size_t why_size);
 /* Connections that come from now on get what the rules say. False: everything stays as it was. */

@@ -41,6 +41,10 @@ struct node_ticket;
  * be asked for again; it is the caller's last chance to have it. NULL: it cannot be; *why is a literal. */
 struct node_ticket *node_ticket_new(struct node *, const char *listener, const char *host, void (*woken)(void *arg),
     void *arg, const char **why);
+/* The same for a mirror's source, with the mirror's keytab only. */
+struct conf_mirror;
+struct node_ticket *node_ticket_new_remote(struct node *, const struct conf_mirror *, const char *host,
+    void (*woken)(void *arg), void *arg, const char **why);
 /* WAIT: the message is taken; what is given with the next turn is not looked at. The answer and what the turn points to
  * live until the turn after it. */
 enum access_turn node_ticket_turn(struct node_ticket *, struct rk_str message, const struct rk_gss_said **);

@@ -5,8 +5,10 @@
 #include "src/node/auth/auth.h"
 #include "src/node/inside.h"
 #include "base/mem.h"
+#include "base/remote.h"
 #include "src/access/authn/jaas.h"
 #include "src/access/authn/local.h"
+#include "src/config/mirror.h"
 
 enum { MEMORY = 256 << 10 };
 
@@ -21,14 +23,30 @@ struct node_ticket {
 
 /* --- what the configuration says */
 
+/* In the arena; NULL: it is not set. */
+static const char *
+jaas_option(struct rk_str jaas, const char *name, struct rk_arena *a)
+{
+	struct rk_str value;
+
+	return access_jaas_get(jaas, "", rk_str_of(name), a, &value) && value.len > 0 ? value.at : NULL;
+}
+
+/* Java also accepts a file: URL. */
+static const char *
+keytab_path(const char *text)
+{
+	return text == NULL || strncmp(text, "file:", 5) != 0 ? text : text + (strncmp(text, "file://", 7) == 0 ? 7 : 5);
+}
+
 /* An option of the JAAS line, else a key; NULL: neither. In the arena. */
 static const char *
 option(const struct conf *c, const struct conf_listener *l, const char *name, const char *key, struct rk_arena *a)
 {
-	struct rk_str value;
+	const char *value = jaas_option(node_jaas(c, l->name, ACCESS_GSSAPI), name, a);
 
-	if (access_jaas_get(node_jaas(c, l->name, ACCESS_GSSAPI), "", rk_str_of(name), a, &value) && value.len > 0)
-		return value.at;
+	if (value != NULL)
+		return value;
 	const char *text = conf_listener_value(c, l, access_mechanism_name(ACCESS_GSSAPI), key);
 	return text == NULL || text[0] == '\0' ? NULL : text;
 }
@@ -39,13 +57,11 @@ rules(const struct conf *c, const char *listener, const char *host, struct rk_ar
 	struct conf_listener l = { .name = listener };
 
 	*r = (struct rk_gss_rules){ .begins = host != NULL, .host = host };
-	r->keytab = option(c, &l, "keyTab", "rookery.kerberos.keytab", a);
+	r->keytab = keytab_path(option(c, &l, "keyTab", "rookery.kerberos.keytab", a));
 	r->principal = option(c, &l, "principal", "rookery.kerberos.principal", a);
 	r->service = option(c, &l, "serviceName", "sasl.kerberos.service.name", a);
 	if (r->service == NULL)
 		r->service = "kafka";
-	if (r->keytab != NULL && strncmp(r->keytab, "file:", 5) == 0) /* Java takes an address, too */
-		r->keytab += strncmp(r->keytab, "file://", 7) == 0 ? 7 : 5;
 }
 
 /* --- names */
@@ -125,6 +141,16 @@ node_ticket_user(struct node *n, uint32_t listener, const struct rk_gss_said *s,
 
 /* --- an exchange */
 
+static struct node_ticket *
+ticket_of(struct node *n, struct rk_gss *g, void (*woken)(void *arg), void *arg)
+{
+	if (g == NULL)
+		return NULL;
+	struct node_ticket *t = rk_new(struct node_ticket);
+	*t = (struct node_ticket){ .env = n->env, .gss = g, .woken = woken, .arg = arg };
+	return t;
+}
+
 struct node_ticket *
 node_ticket_new(struct node *n, const char *listener, const char *host, void (*woken)(void *arg), void *arg,
     const char **why)
@@ -139,11 +165,31 @@ node_ticket_new(struct node *n, const char *listener, const char *host, void (*w
 	if (n->env->world->gss_begin != NULL)
 		g = n->env->world->gss_begin(n->env, &r, why);
 	rk_arena_free(&a);
-	if (g == NULL)
-		return NULL;
-	struct node_ticket *t = rk_new(struct node_ticket);
-	*t = (struct node_ticket){ .env = n->env, .gss = g, .woken = woken, .arg = arg };
-	return t;
+	return ticket_of(n, g, woken, arg);
+}
+
+struct node_ticket *
+node_ticket_new_remote(struct node *n, const struct conf_mirror *m, const char *host, void (*woken)(void *arg),
+    void *arg, const char **why)
+{
+	struct rk_str jaas = rk_str_of(conf_mirror_value(m, "sasl.jaas.config"));
+	struct rk_gss_rules r = { .begins = true, .host = host };
+	struct rk_arena a;
+	struct rk_gss *g = NULL;
+
+	rk_arena_init(&a, MEMORY);
+	r.keytab = keytab_path(jaas_option(jaas, "keyTab", &a));
+	r.principal = jaas_option(jaas, "principal", &a);
+	r.service = jaas_option(jaas, "serviceName", &a);
+	if (r.service == NULL)
+		r.service = conf_mirror_value(m, "sasl.kerberos.service.name");
+	*why = "Kerberos is not available";
+	if (r.keytab == NULL)
+		*why = "GSSAPI needs keyTab in the mirror's sasl.jaas.config, because the broker's own tickets are not used";
+	else if (n->env->world->remote != NULL)
+		g = n->env->world->remote->gss_begin(n->env, &r, why);
+	rk_arena_free(&a);
+	return ticket_of(n, g, woken, arg);
 }
 
 static void

@@ -2,6 +2,7 @@
  * whom, and which keys to look at; never a password. */
 #include "src/node/auth/auth.h"
 #include "src/node/client/guest.h"
+#include "src/node/client/remote.h"
 #include "src/node/inside.h"
 #include "base/mem.h"
 #include "protocol/gen/keys.h"
@@ -24,7 +25,23 @@ struct node_guest {
 	struct kp_sasl_authenticate_req token;
 	int64_t life_ms;
 	bool greeted;
+	/* For another cluster. The remote may be freed before the guest, but no turn follows then. */
+	struct node_remote *remote;
+	struct rk_remote_token oauth;
+	bool awaits_oauth;
+	char *error;
 };
+
+static struct node_guest *
+create(struct node *n, void (*woken)(void *arg), void *arg)
+{
+	struct node_guest *g = rk_new(struct node_guest);
+
+	*g = (struct node_guest){ .node = n, .woken = woken, .arg = arg, .oauth = { .woken = woken, .arg = arg } };
+	rk_list_init(&g->oauth.waiting);
+	rk_arena_init(&g->arena, MEMORY);
+	return g;
+}
 
 struct node_guest *
 node_guest_new(struct node *n, enum rk_to to, void (*woken)(void *arg), void *arg)
@@ -33,16 +50,34 @@ node_guest_new(struct node *n, enum rk_to to, void (*woken)(void *arg), void *ar
 
 	if (to == RK_TO_KNOCK || !conf_reaches(n->conf, to == RK_TO_CONTROLLER, &at) || !conf_logs_in(&at))
 		return NULL;
-	struct node_guest *g = rk_new(struct node_guest);
-	*g = (struct node_guest){ .node = n, .at = at, .to = to, .woken = woken, .arg = arg };
-	rk_arena_init(&g->arena, MEMORY);
+	struct node_guest *g = create(n, woken, arg);
+	g->at = at;
+	g->to = to;
 	return g;
+}
+
+struct node_guest *
+node_guest_new_remote(struct node_remote *r, void (*woken)(void *arg), void *arg)
+{
+	if (!r->sasl)
+		return NULL;
+	struct node_guest *g = create(r->node, woken, arg);
+	g->remote = r;
+	return g;
+}
+
+const char *
+node_guest_error(const struct node_guest *g)
+{
+	return g == NULL ? NULL : g->error;
 }
 
 void
 node_guest_free(struct node_guest *g)
 {
 	if (g != NULL) {
+		rk_list_del(&g->oauth.waiting);
+		rk_mem_put(g->error);
 		node_ticket_free(g->ticket);
 		rk_arena_free(&g->arena);
 	}
@@ -61,16 +96,28 @@ give_up(struct node_guest *g, const char *address, struct node_guest_says *s, co
 static enum access_turn
 give_up(struct node_guest *g, const char *address, struct node_guest_says *s, const char *fmt, ...)
 {
-	char why[400];
+	char why[700];
 	va_list ap;
 
 	va_start(ap, fmt);
 	vsnprintf(why, sizeof why, fmt, ap);
 	va_end(ap);
-	rk_say_limited(&g->node->own_logins, rk_now(g->node->env), RK_ERROR,
-	    "This node failed to authenticate to %s (listener %s): %s.", address, g->at.name, why);
+	if (g->remote == NULL) {
+		rk_say_limited(&g->node->own_logins, rk_now(g->node->env), RK_ERROR,
+		    "This node failed to authenticate to %s (listener %s): %s.", address, g->at.name, why);
+	} else if (g->error == NULL) {
+		conf_mirror_conceal(&g->remote->written, g->remote->conf, why, sizeof why);
+		g->error = rk_mem_str(why, strlen(why));
+	}
 	s->why = "SASL authentication failed";
 	return ACCESS_REFUSED;
+}
+
+static struct rk_str
+jaas_of(const struct node_guest *g)
+{
+	return g->remote != NULL ? rk_str_of(conf_mirror_value(g->remote->conf, "sasl.jaas.config"))
+	    : node_jaas(g->node->conf, g->at.name, g->client.mechanism);
 }
 
 /* As whom, by mechanism: MORE when that is known. */
@@ -78,11 +125,15 @@ static enum access_turn
 by_password(struct node_guest *g, const char *address, struct node_guest_says *s)
 {
 	const char *name = access_mechanism_name(g->client.mechanism);
-	struct rk_str line = node_jaas(g->node->conf, g->at.name, g->client.mechanism);
+	struct rk_str line = jaas_of(g), flag;
 
+	g->client.token = g->remote != NULL && access_jaas_get(line, "", rk_lit("tokenauth"), &g->arena, &flag)
+	    && strcasecmp(flag.at, "true") == 0;
 	if (access_jaas_get(line, "", rk_lit("username"), &g->arena, &g->client.user)
 	    && access_jaas_get(line, "", rk_lit("password"), &g->arena, &g->client.password))
 		return ACCESS_MORE;
+	if (g->remote != NULL)
+		return give_up(g, address, s, "%s needs username and password in the mirror's sasl.jaas.config", name);
 	return give_up(g, address, s, "no credentials are configured. Set username=\"...\" password=\"...\" in "
 	    "listener.name.%s.%s.sasl.jaas.config (write the key in lowercase)", g->at.name, name);
 }
@@ -110,7 +161,8 @@ by_ticket(struct node_guest *g, const char *address, struct node_guest_says *s)
 	const char *why;
 
 	node_ticket_free(g->ticket);
-	g->ticket = node_ticket_new(g->node, g->at.name, host.at, g->woken, g->arg, &why);
+	g->ticket = g->remote != NULL ? node_ticket_new_remote(g->node, g->remote->conf, host.at, g->woken, g->arg, &why)
+	    : node_ticket_new(g->node, g->at.name, host.at, g->woken, g->arg, &why);
 	g->client.user = rk_lit("its Kerberos principal");
 	g->client.password = rk_lit("");
 	g->client.ticket = say_ticket;
@@ -124,13 +176,22 @@ by_token(struct node_guest *g, const char *address, struct node_guest_says *s)
 	struct node_tokens *t = g->node->tokens;
 	struct access_client *a = &g->client;
 	const char *why = "the token has not been retrieved yet";
-	struct rk_str user = RK_STR_NULL, token = t == NULL ? RK_STR_NULL : t->own(t, g->to == RK_TO_CONTROLLER, &user, &why);
+	struct rk_str user = rk_lit(""), token = RK_STR_NULL;
 
+	if (g->remote == NULL && t != NULL) {
+		token = t->own(t, g->to == RK_TO_CONTROLLER, &user, &why);
+	} else if (g->remote != NULL && g->remote->host != NULL) {
+		g->awaits_oauth = !g->node->env->world->remote->token(g->remote->host, &g->oauth);
+		if (g->awaits_oauth)
+			return ACCESS_WAIT;
+		token = rk_str_of(g->oauth.text);
+		why = g->oauth.why;
+	}
 	if (token.len < 0)
 		return give_up(g, address, s, "no OAUTHBEARER token: %s", why);
 	a->user = rk_arena_str(&g->arena, user);
 	a->password = rk_arena_str(&g->arena, token);
-	a->extensions = access_jaas_all(node_jaas(g->node->conf, g->at.name, ACCESS_OAUTHBEARER), "extension_", &g->arena);
+	a->extensions = access_jaas_all(jaas_of(g), "extension_", &g->arena);
 	return g->arena.over ? give_up(g, address, s, "the OAUTHBEARER token is too long") : ACCESS_MORE;
 }
 
@@ -141,7 +202,7 @@ begin(struct node_guest *g, const char *address, struct node_guest_says *s)
 	const struct conf *c = g->node->conf;
 	const char *key = g->to == RK_TO_CONTROLLER ? "sasl.mechanism.controller.protocol"
 	    : "sasl.mechanism.inter.broker.protocol";
-	const char *name = conf_text(c, key);
+	const char *name = g->remote != NULL ? conf_mirror_value(&g->remote->written, "sasl.mechanism") : conf_text(c, key);
 	enum access_mechanism m;
 	uint64_t chance[ACCESS_NONCE / 8];
 
@@ -149,9 +210,12 @@ begin(struct node_guest *g, const char *address, struct node_guest_says *s)
 		return give_up(g, address, s, "%s=%s is not a supported SASL mechanism", key, name == NULL ? "" : name);
 	rk_arena_free(&g->arena);
 	g->client = (struct access_client){ .arena = &g->arena, .mechanism = m };
-	if ((m == ACCESS_GSSAPI ? by_ticket : m == ACCESS_OAUTHBEARER ? by_token : by_password)(g, address, s)
-	    == ACCESS_REFUSED)
-		return ACCESS_REFUSED;
+	if (g->remote != NULL)
+		node_remote_reload(g->remote);
+	enum access_turn turn =
+	    (m == ACCESS_GSSAPI ? by_ticket : m == ACCESS_OAUTHBEARER ? by_token : by_password)(g, address, s);
+	if (turn != ACCESS_MORE)
+		return turn;
 	for (uint32_t i = 0; i < rk_countof(chance); i++)
 		chance[i] = rk_chance(g->node->env);
 	memcpy(g->client.chance, chance, sizeof g->client.chance);
@@ -170,9 +234,33 @@ refused(struct node_guest *g, const char *address, struct node_guest_says *s, in
 	const char *text = says.len > 0 ? says.at : rk_err_text(rk_err_of_wire(code));
 	int len = says.len > 0 ? (int)rk_min(says.len, 200) : (int)strlen(text);
 
+	if (g->remote != NULL && g->client.mechanism == ACCESS_OAUTHBEARER)
+		g->node->env->world->remote->token_rejected(g->remote->host);
+	if (g->remote != NULL) /* the username is part of a secret config */
+		return give_up(g, address, s, "the source rejected the mirror's %s credentials: \"%.*s\"",
+		    access_mechanism_name(g->client.mechanism), len, text);
 	return give_up(g, address, s, "authentication as %.*s with %s was rejected: \"%.*s\"",
 	    (int)rk_min(g->client.user.len, 80), g->client.user.at,
 	    access_mechanism_name(g->client.mechanism), len, text);
+}
+
+static enum access_turn
+handshake_refused(struct node_guest *g, const char *address, struct node_guest_says *s,
+    const struct kp_sasl_handshake_res *res)
+{
+	char enabled[200] = "none";
+	size_t n = 0;
+
+	if (g->remote != NULL && res->error_code == rk_err_wire(RK_ILLEGAL_SASL_STATE) && g->life_ms == 0)
+		return give_up(g, address, s, "the source's listener does not use SASL; set security.protocol to %s",
+		    g->remote->tls ? "SSL" : "PLAINTEXT");
+	if (g->remote == NULL || res->error_code != rk_err_wire(RK_UNSUPPORTED_SASL_MECHANISM))
+		return refused(g, address, s, res->error_code, RK_STR_NULL);
+	for (int32_t i = 0; i < res->mechanisms.len && n < sizeof enabled; i++)
+		n += (size_t)snprintf(enabled + n, sizeof enabled - n, "%s%.*s", i > 0 ? ", " : "",
+		    (int)rk_max(res->mechanisms.at[i].len, 0), res->mechanisms.at[i].at);
+	return give_up(g, address, s, "the source does not enable sasl.mechanism=%s; it enables %s",
+	    access_mechanism_name(g->client.mechanism), enabled);
 }
 
 static enum access_turn
@@ -204,7 +292,7 @@ node_guest_turn(struct node_guest *g, const void *res, const char *address, stru
 	if (!g->greeted) {
 		const struct kp_sasl_handshake_res *a = res;
 		if (a->error_code != 0)
-			return refused(g, address, s, a->error_code, RK_STR_NULL);
+			return handshake_refused(g, address, s, a);
 		g->greeted = true;
 	} else {
 		const struct kp_sasl_authenticate_res *a = res;
@@ -219,5 +307,5 @@ node_guest_turn(struct node_guest *g, const void *res, const char *address, stru
 enum access_turn
 node_guest_again(struct node_guest *g, const char *address, struct node_guest_says *s)
 {
-	return say_next(g, RK_STR_NULL, address, s);
+	return g->awaits_oauth ? begin(g, address, s) : say_next(g, RK_STR_NULL, address, s);
 }

@@ -11,6 +11,11 @@
 struct node_guest;
 /* NULL: nobody logs in there. woken is called when what a turn had to WAIT for is there. */
 struct node_guest *node_guest_new(struct node *, enum rk_to, void (*woken)(void *arg), void *arg);
+/* The same with a mirror's mechanism and credentials. Failures are not logged. */
+struct node_remote;
+struct node_guest *node_guest_new_remote(struct node_remote *, void (*woken)(void *arg), void *arg);
+/* Why authentication to another cluster failed. NULL if it has not, or if the guest is NULL. */
+const char *node_guest_error(const struct node_guest *);
 void node_guest_free(struct node_guest *); /* NULL is harmless */
 
 struct node_guest_says {

@@ -14,11 +14,15 @@
 #include "src/node/client/guest.h"
 #include "src/node/inside.h"
 #include "src/node/client/client.h"
+#include "src/node/client/remote.h"
 
 enum {
-	KEYS = 128, /* API keys whose versions are kept */
+	KAFKA_KEYS = 128, OWN_KEYS_FROM = 1279, OWN_KEYS = 4, /* API keys whose versions are kept */
+	KEYS = KAFKA_KEYS + OWN_KEYS,
 	SASL_HANDSHAKE = 17, API_VERSIONS = 18,
 	PAUSE_MIN_MS = 20, PAUSE_MAX_MS = 1000,
+	REJECTED_MIN_MS = 1000, REJECTED_MAX_MS = 8000, /* the backoff after another cluster refused TLS or SASL */
+	RENEW_MIN_MS = 1100, /* Kafka allows one reauthentication a second */
 	GREET_MS = 10000,  /* who takes the connection and does not answer ApiVersions so long is not there */
 	REQUEST_MAX = 64 << 20,
 	ANSWER_EXTRA = 16 << 20, ANSWER_TIMES = 24, /* what a decoded answer may take: so much, and so much a byte of it */
@@ -46,6 +50,8 @@ struct wire {
 	struct node_kept answer; /* that is read */
 	int32_t correlation;    /* the next */
 	bool reached, ready;    /* open; its versions are known */
+	bool remote;            /* to another cluster */
+	enum node_stage stage;
 	const char *why;        /* we closed it; NULL: we did not */
 	struct node_ask greet;
 	struct node_guest *guest; /* NULL: nobody logs in there */
@@ -65,6 +71,8 @@ struct node_link {
 	int64_t pause_ms;
 	const char *why;
 	struct node_traffic *traffic; /* NULL: nobody counts */
+	struct node_remote_link *remote; /* NULL: within this cluster */
+	uint32_t connections;
 	bool refused, tried, for_others;
 	uint16_t port;
 	enum rk_to to;
@@ -210,17 +218,29 @@ due(struct rk_timer *t, int64_t now_ms)
 	/* Answers come in order: when this one is late so is every one behind it. */
 	if (a->sent != NULL)
 		give_up(a->sent->wire, "request timed out");
+	else if (a->link->remote != NULL && a->err == RK_REQUEST_TIMED_OUT && a->link->why[0] == '\0')
+		a->link->why = node_link_open(a->link) ? "the connection's setup timed out" : "connection timed out";
 	tell(a, a->err);
+}
+
+/* The index of a key in a link's versions; -1: it has none. */
+static int
+key_index(int16_t key)
+{
+	if (key >= OWN_KEYS_FROM && key < OWN_KEYS_FROM + OWN_KEYS)
+		return KAFKA_KEYS + key - OWN_KEYS_FROM;
+	return key >= 0 && key < KAFKA_KEYS ? key : -1;
 }
 
 static int16_t
 shared_version(const struct node_link *l, int16_t key, int16_t min, int16_t max)
 {
 	const struct kp_api *api = kp_api(key);
+	int i = key_index(key);
 
-	rk_assert(api != NULL && key >= 0 && key < KEYS);
-	int16_t most = (int16_t)rk_min(max < 0 ? api->stable_max : rk_min(max, api->max), l->max[key]);
-	int16_t least = (int16_t)rk_max(rk_max(min, api->min), l->min[key]);
+	rk_assert(api != NULL && i >= 0);
+	int16_t most = (int16_t)rk_min(max < 0 ? api->stable_max : rk_min(max, api->max), l->max[i]);
+	int16_t least = (int16_t)rk_max(rk_max(min, api->min), l->min[i]);
 	return most < least ? -1 : most;
 }
 
@@ -340,10 +360,11 @@ learn(struct node_link *l, const struct kp_api_versions_res *res)
 	memset(l->min, 0, sizeof l->min);
 	for (int32_t i = 0; i < res->api_keys.len; i++) {
 		const struct kp_api_versions_res_api_keys *k = &res->api_keys.at[i];
-		if (k->api_key < 0 || k->api_key >= KEYS)
+		int at = key_index(k->api_key);
+		if (at < 0)
 			continue;
-		l->min[k->api_key] = k->min_version;
-		l->max[k->api_key] = k->max_version;
+		l->min[at] = k->min_version;
+		l->max[at] = k->max_version;
 	}
 }
 
@@ -358,8 +379,16 @@ admitted(struct wire *w)
 	l->pause_ms = PAUSE_MIN_MS / 2;
 	l->refused = false;
 	l->why = "";
-	if (life > 0)
-		rk_timer_set(&w->node->timers, &w->renew, rk_now(w->node->env) + life * 9 / 10);
+	if (w->stage < NODE_READY)
+		w->stage = NODE_READY;
+	if (w->remote) {
+		l->remote->rejected = false;
+		w->conn->frame_max = (uint32_t)l->remote->cluster->written.fetch_response_max_bytes + NODE_REMOTE_BATCH_BYTES;
+	}
+	if (life > 0) {
+		int64_t renew_ms = rk_min(life, INT64_MAX / 10) * 9 / 10;
+		rk_timer_set(&w->node->timers, &w->renew, rk_now(w->node->env) + rk_max(renew_ms, w->remote ? RENEW_MIN_MS : 0));
+	}
 	pump(l);
 }
 
@@ -380,7 +409,9 @@ go_on(struct wire *w, enum access_turn turn, const struct node_guest_says *s)
 		give_up(w, turn == ACCESS_REFUSED ? s->why : "the remote node does not support SaslAuthenticate");
 		return;
 	}
-	ask_on(l, &w->enter, s->key, s->req, GREET_MS);
+	/* A reauthentication queues behind fetches, which take long on a slow link. */
+	int64_t queue_ms = w->remote && w->stage >= NODE_READY ? l->remote->cluster->written.request_timeout_ms : 0;
+	ask_on(l, &w->enter, s->key, s->req, GREET_MS + queue_ms);
 	send_on(w, &w->enter, version);
 }
 
@@ -448,6 +479,8 @@ greeted(struct node_ask *a, enum rk_err err, const void *answer, int16_t version
 		return;
 	}
 	learn(l, res);
+	if (w->remote && l->max[API_VERSIONS] < 0) /* before 2.4, Kafka lists no versions with an error */
+		l->max[API_VERSIONS] = 0;
 	if (res->error_code == rk_err_wire(RK_UNSUPPORTED_VERSION) && l->max[API_VERSIONS] >= 0
 	    && l->max[API_VERSIONS] < w->tongue) {
 		greet(w, l->max[API_VERSIONS]);
@@ -457,6 +490,7 @@ greeted(struct node_ask *a, enum rk_err err, const void *answer, int16_t version
 		give_up(w, "the ApiVersions request was rejected");
 		return;
 	}
+	w->stage = NODE_AUTHENTICATING;
 	enter(w, NULL);
 }
 
@@ -467,11 +501,11 @@ open_now(struct node_link *l)
 	struct wire *w = rk_new(struct wire);
 
 	rk_assert(l->wire == NULL);
-	*w = (struct wire){ .node = n, .link = l };
+	*w = (struct wire){ .node = n, .link = l, .remote = l->remote != NULL };
 	node_ask_init(&w->greet, greeted);
 	node_ask_init(&w->enter, entered);
 	w->renew = (struct rk_timer){ .at_ms = INT64_MAX, .fire = renew };
-	w->guest = node_guest_new(n, l->to, woken, w);
+	w->guest = w->remote ? node_guest_new_remote(l->remote->cluster, woken, w) : node_guest_new(n, l->to, woken, w);
 	rk_list_init(&w->calls);
 	rk_list_init(&w->leaving);
 	rk_arena_init(&w->answer.arena, 0);
@@ -480,7 +514,9 @@ open_now(struct node_link *l)
 	l->wire = w;
 	l->tried = true;
 	l->tried_ms = rk_now(n->env);
-	w->conn = rk_conn_open(n->env, l->to, l->host, l->port);
+	l->connections++;
+	w->conn = w->remote ? node_remote_open(l->remote->cluster, l->host, l->port)
+	    : rk_conn_open(n->env, l->to, l->host, l->port);
 	w->conn->node = w;
 	greet(w, kp_api(API_VERSIONS)->stable_max); /* leaves when it is open */
 }
@@ -515,6 +551,7 @@ node_link_reached(struct rk_conn *conn)
 	if (w == NULL)
 		return;
 	w->reached = true;
+	w->stage = NODE_NEGOTIATING;
 	if (w->link != NULL)
 		w->link->refused = false;
 }
@@ -554,6 +591,8 @@ decode(struct wire *w, const struct node_sent *s, uint8_t *frame, uint32_t len, 
 	if (s->key == API_VERSIONS && end - p >= 2 && rk_get16(p) == (uint16_t)rk_err_wire(RK_UNSUPPORTED_VERSION))
 		*version = 0;
 	w->answer.arena.limit = ANSWER_EXTRA + (size_t)ANSWER_TIMES * len;
+	if (w->remote && w->answer.arena.limit > NODE_REMOTE_DECODED_BYTES)
+		w->answer.arena.limit = NODE_REMOTE_DECODED_BYTES;
 	*res = rk_arena_raw(&w->answer.arena, kp_desc_size(api->res));
 	if (*res == NULL)
 		return RK_NO_MEMORY;
@@ -609,8 +648,12 @@ node_link_frame(struct rk_conn *conn, void *frame, uint32_t len)
 	if (a != NULL)
 		detach(a);
 	answered(s);
+	if (w->stage == NODE_READY)
+		w->stage = NODE_SERVED;
 	if (err == RK_CORRUPT_MESSAGE)
 		give_up(w, "malformed response");
+	else if (err == RK_NO_MEMORY && w->remote)
+		give_up(w, "a response needs too much memory to decode");
 	else
 		rk_conn_resume(conn);
 	if (a != NULL && err == RK_OK)
@@ -662,6 +705,7 @@ static void
 link_lost(struct node_link *l, const struct wire *w, struct rk_list *doomed)
 {
 	bool missed = !rk_list_empty(doomed);
+	int64_t last_pause_ms = l->pause_ms;
 
 	l->wire = NULL;
 	doom_all(&l->waiting, doomed);
@@ -669,8 +713,17 @@ link_lost(struct node_link *l, const struct wire *w, struct rk_list *doomed)
 		l->pause_ms = rk_min(l->pause_ms * 2, PAUSE_MAX_MS);
 		l->refused = w->conn->refused;
 	}
-	if (!w->ready || missed)
+	if (w->ready && !missed)
+		return;
+	if (!w->remote) {
 		l->why = w->why != NULL ? w->why : w->conn->why != NULL ? w->conn->why : "connection lost";
+		return;
+	}
+	l->why = node_remote_explain(l->remote, w->conn, w->stage, w->why, node_guest_error(w->guest));
+	if (l->remote->rejected) {
+		l->tried_ms = rk_now(l->node->env);
+		l->pause_ms = rk_min(rk_max(last_pause_ms * 2, REJECTED_MIN_MS), REJECTED_MAX_MS);
+	}
 }
 
 void
@@ -721,6 +774,24 @@ node_link_new(struct node *n, enum rk_to to, const char *client_id, const char *
 	return l;
 }
 
+struct node_link *
+node_link_new_remote(struct node_remote *r, const char *client_id, const char *host, uint16_t port)
+{
+	struct node_link *l = node_link_new(r->node, RK_TO_BROKER, client_id, host, port);
+
+	l->for_others = true;
+	l->remote = rk_new(struct node_remote_link);
+	l->remote->cluster = r;
+	return l;
+}
+
+struct node_remote_link *
+node_link_remote(struct node_link *l)
+{
+	rk_assert(l->remote != NULL);
+	return l->remote;
+}
+
 void
 node_link_count(struct node_link *l, struct node_traffic *t)
 {
@@ -754,6 +825,7 @@ node_link_free(struct node_link *l)
 		w->link = NULL;
 		give_up(w, "the connection is no longer needed");
 	}
+	rk_mem_put(l->remote);
 	rk_mem_put(l->client_id);
 	rk_mem_put(l->host);
 	rk_mem_put(l->address);
@@ -773,9 +845,13 @@ node_link_to(struct node_link *l, const char *host, uint16_t port)
 	l->host = rk_mem_str(host, strlen(host));
 	l->address = address_of(host, port);
 	l->port = port;
-	l->tried = l->refused = false;
-	l->pause_ms = PAUSE_MIN_MS / 2;
-	l->why = "";
+	l->refused = false;
+	if (l->remote == NULL) { /* rotating through another cluster's addresses must not escape the backoff */
+		l->tried = false;
+		l->pause_ms = PAUSE_MIN_MS / 2;
+	}
+	if (!node_link_rejected(l))
+		l->why = "";
 	memset(l->max, 0xff, sizeof l->max);
 	if (w != NULL) {
 		node_ask_forget(&w->greet);
@@ -792,6 +868,24 @@ bool
 node_link_open(const struct node_link *l)
 {
 	return l->wire != NULL && l->wire->reached;
+}
+
+bool
+node_link_down(const struct node_link *l)
+{
+	return l->tried && rk_list_empty(&l->waiting) && (l->wire == NULL || l->wire->stage < NODE_READY);
+}
+
+bool
+node_link_rejected(const struct node_link *l)
+{
+	return l->remote != NULL && l->remote->rejected;
+}
+
+uint32_t
+node_link_connections(const struct node_link *l)
+{
+	return l->connections;
 }
 
 bool
