@@ -138,7 +138,8 @@ add_partitions(struct cmd_client *c, const char *mirror, int64_t timeout_ms, str
 }
 
 bool
-cmd_mirrors_collect(struct cmd_client *c, const char *mirror, bool partitions, int64_t timeout_ms, struct cmd_mirrors *all)
+cmd_mirrors_collect(struct cmd_client *c, const char *mirror, bool partitions, int64_t timeout_ms,
+    struct cmd_mirrors *all)
 {
 	return cmd_mirrors_of_broker(c, CMD_ANY, mirror, timeout_ms, all)
 	    && (!partitions || all->count == 0 || add_partitions(c, mirror, timeout_ms, all));

@@ -1,0 +1,74 @@
+/* print.c - output that several actions of rookery cluster-mirrors share. */
+#include "base/formats/escape.h"
+#include "src/cmd/mirror/session.h"
+
+int
+cmd_mirror_failed(struct cmd_mirror_session *s)
+{
+	rk_mask_unprintable(s->client.why);
+	return cmd_fail(s->args, "%s", s->client.why);
+}
+
+const char *
+cmd_mirror_text(struct cmd_mirror_session *s, struct rk_str text)
+{
+	char *copy = text.len <= 0 ? NULL : rk_arena_raw(&s->client.arena, (size_t)text.len + 1);
+
+	if (copy == NULL)
+		return "";
+	rk_mask_unprintable(rk_str_copy(copy, (size_t)text.len + 1, text));
+	return copy;
+}
+
+const char *
+cmd_mirror_count(struct cmd_mirror_session *s, int64_t n, const char *noun)
+{
+	return cmd_mirror_text(s, rk_arena_print(&s->client.arena, "%" PRId64 " %s%s", n, noun, n == 1 ? "" : "s"));
+}
+
+const char *
+cmd_mirror_seconds(struct cmd_mirror_session *s, int64_t ms, const char *unknown)
+{
+	return ms < 0 ? unknown : cmd_mirror_text(s, rk_arena_print(&s->client.arena, "%.1f", (double)ms / 1000));
+}
+
+const char *
+cmd_mirror_problem_kind(int8_t kind)
+{
+	static const char *const names[] = {
+	    [KP_PROBLEM_UNREACHABLE] = "unreachable",
+	    [KP_PROBLEM_AUTHENTICATION] = "authentication",
+	    [KP_PROBLEM_AUTHORIZATION] = "authorization",
+	    [KP_PROBLEM_CLUSTER_ID] = "cluster_id",
+	    [KP_PROBLEM_TOPIC] = "topic",
+	    [KP_PROBLEM_CONFIG] = "config",
+	    [KP_PROBLEM_OFFSETS] = "offsets",
+	    [KP_PROBLEM_ACTIVE_HERE] = "active_here",
+	    [KP_PROBLEM_ACTIVE_AT_SOURCE] = "active_at_source",
+	    [KP_PROBLEM_ACL] = "acl",
+	};
+
+	return kind > 0 && (size_t)kind < rk_countof(names) ? names[kind] : "unknown";
+}
+
+void
+cmd_mirror_print_problems(struct cmd_mirror_session *s, const struct kp_sync_mirror_res *res, FILE *to)
+{
+	fflush(stdout);
+	for (int32_t i = 0; i < res->problems.len; i++) {
+		const struct kp_sync_mirror_res_problems *p = &res->problems.at[i];
+		fprintf(to, "Problem (%s): %s%s%s\n", cmd_mirror_problem_kind(p->kind), cmd_mirror_text(s, p->subject),
+		    p->subject.len > 0 ? ": " : "", cmd_mirror_text(s, p->message));
+	}
+}
+
+void
+cmd_mirror_print_users(struct cmd_mirror_session *s, const struct kp_sync_mirror_res *res)
+{
+	if (res->missing_users.len == 0)
+		return;
+	printf("Users of the source that are missing in this cluster:");
+	for (int32_t i = 0; i < res->missing_users.len; i++)
+		printf("%s %s", i == 0 ? "" : ",", cmd_mirror_text(s, res->missing_users.at[i]));
+	puts("\nPasswords cannot be copied. Create these users before their applications move.");
+}

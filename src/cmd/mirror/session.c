@@ -1,0 +1,215 @@
+/* session.c - see session.h. */
+#include "src/cmd/mirror/session.h"
+
+enum { PROGRESS_MS = 2000, RETRY_MS = 200, POLL_MS = 20, SYNC_MIN_MS = 5000 };
+
+void
+cmd_mirror_next_step(struct cmd_mirror_session *s)
+{
+	s->deadline_ms = cmd_now_ms() + s->timeout_ms;
+	s->progress_ms = cmd_now_ms() + PROGRESS_MS;
+}
+
+bool
+cmd_mirror_connect(struct cmd_mirror_session *s)
+{
+	struct cmd_client *c = &s->client;
+	int16_t min, max;
+
+	if (!cmd_client_from(c, s->args) || !cmd_client_brokers(c))
+		return false;
+	s->addresses = cmd_text(s->args, "bootstrap-server");
+	if (!cmd_client_knows(c, KP_DESCRIBE_MIRRORS, &min, &max))
+		return cmd_client_fail(c, RK_UNSUPPORTED_VERSION, "the broker at %s does not support cluster mirroring: it is "
+		    "Apache Kafka or an older rookery. Set --bootstrap-server to the destination, and upgrade it if needed.",
+		    s->addresses);
+	for (uint32_t i = 0; i < rk_min(c->brokers, 16); i++)
+		s->addresses = rk_arena_print(&s->arena, "%s,[%.*s]:%d", s->addresses, c->broker[i].host.len,
+		    c->broker[i].host.at, c->broker[i].port).at;
+	cmd_mirror_next_step(s);
+	return true;
+}
+
+static bool
+sleep_with_progress(struct cmd_mirror_session *s, int64_t ms, const char *progress)
+{
+	int64_t now = cmd_now_ms();
+
+	if (now >= s->deadline_ms)
+		return false;
+	if (now >= s->progress_ms) {
+		fflush(stdout);
+		cmd_say("%s", cmd_mirror_text(s, rk_str_of(progress)));
+		s->progress_ms = now + PROGRESS_MS;
+	}
+	nanosleep(&(struct timespec){ms / 1000, ms % 1000 * 1000000}, NULL);
+	return true;
+}
+
+bool
+cmd_mirror_wait(struct cmd_mirror_session *s, int64_t ms, const char *progress, ...)
+{
+	char text[300];
+	va_list ap;
+
+	va_start(ap, progress);
+	vsnprintf(text, sizeof text, progress, ap);
+	va_end(ap);
+	if (!sleep_with_progress(s, ms, text))
+		return false;
+	cmd_client_forget(&s->client);
+	return true;
+}
+
+static bool
+is_connection_error(enum rk_err e)
+{
+	return e == RK_NETWORK_EXCEPTION || e == RK_BROKER_NOT_AVAILABLE || e == RK_REQUEST_TIMED_OUT;
+}
+
+/* True if the last failure may pass and there is time left. */
+static bool
+retry(struct cmd_mirror_session *s)
+{
+	struct cmd_client *c = &s->client;
+	char progress[sizeof c->why + 20];
+
+	snprintf(progress, sizeof progress, "Retrying: %s", c->why);
+	if (!(is_connection_error(c->err) || rk_err_retriable(c->err)) || !sleep_with_progress(s, RETRY_MS, progress))
+		return false;
+	c->brokers = 0;
+	return !is_connection_error(c->err) || cmd_client_redial(c, s->addresses);
+}
+
+bool
+cmd_mirror_load(struct cmd_mirror_session *s, bool partitions, struct cmd_mirrors *all)
+{
+	struct cmd_client *c = &s->client;
+
+	while (!cmd_mirrors_collect(c, s->name, partitions, CMD_MIRROR_BROKER_MS, all) && c->err != RK_RESOURCE_NOT_FOUND)
+		if (!retry(s))
+			return false;
+	return s->name == NULL || all->count > 0
+	    || cmd_client_fail(c, RK_RESOURCE_NOT_FOUND, "mirror %s does not exist. --list shows the mirrors.", s->name);
+}
+
+struct kp_alter_mirror_req
+cmd_mirror_request(const struct cmd_mirror_session *s, enum kp_mirror_action action)
+{
+	return (struct kp_alter_mirror_req){.mirror = rk_str_of(s->name), .action = (int8_t)action,
+	    .patterns = {s->topics.at, s->topics.len}, .exclude = {s->exclude.at, s->exclude.len}, .topic_ids = {NULL, -1}};
+}
+
+/* The topics of both responses begin with their name. */
+static int
+by_name(const void *a, const void *b)
+{
+	return rk_str_cmp(*(const struct rk_str *)a, *(const struct rk_str *)b);
+}
+
+static bool
+keep_topics(struct cmd_mirror_session *s, struct kp_alter_mirror_res *res)
+{
+	struct kp_alter_mirror_res_topics *kept = rk_arena_get(&s->arena, (size_t)res->topics.len, sizeof *kept);
+
+	for (int32_t i = 0; i < res->topics.len && kept != NULL; i++) {
+		kept[i] = res->topics.at[i];
+		kept[i].name = rk_arena_str(&s->arena, kept[i].name);
+	}
+	if (kept == NULL || s->arena.over)
+		return cmd_client_fail(&s->client, RK_NO_MEMORY, "the response exceeds this command's memory limit");
+	qsort(kept, (size_t)res->topics.len, sizeof *kept, by_name);
+	res->topics.at = kept;
+	return true;
+}
+
+static int64_t
+time_left(const struct cmd_mirror_session *s)
+{
+	return rk_max(s->deadline_ms - cmd_now_ms(), SYNC_MIN_MS);
+}
+
+bool
+cmd_mirror_send(struct cmd_mirror_session *s, const struct kp_alter_mirror_req *req, struct kp_alter_mirror_res *res)
+{
+	bool repeatable = req->action != KP_MIRROR_CREATE && req->action != KP_MIRROR_DELETE, in_doubt = false;
+	struct cmd_client *c = &s->client;
+
+	do {
+		c->awaited = "the active controller";
+		bool responded = cmd_client_call_within(c, CMD_ANY, KP_ALTER_MIRROR, time_left(s), req, res);
+		c->awaited = NULL;
+		if (responded && cmd_client_good(c, res->error_code, res->error_message))
+			return keep_topics(s, res);
+		in_doubt |= is_connection_error(c->err) && !req->validate_only;
+	} while ((repeatable || !in_doubt) && retry(s));
+	if (in_doubt)
+		cmd_client_fail(c, c->err, "%s (The change may still take effect. Check that the metadata quorum has a leader, "
+		    "then run --describe.)", c->why);
+	return false;
+}
+
+static bool
+sync_once(struct cmd_mirror_session *s, int32_t coordinator, enum kp_sync_mode mode, struct kp_sync_mirror_res *res)
+{
+	struct kp_sync_mirror_req req = {.mirror = rk_str_of(s->name), .mode = (int8_t)mode,
+	    .patterns = {s->topics.at, s->topics.len}, .exclude = {s->exclude.at, s->exclude.len},
+	    .timeout_ms = (int32_t)time_left(s)};
+	struct cmd_client *c = &s->client;
+
+	if (coordinator < 0)
+		return cmd_client_fail(c, RK_COORDINATOR_NOT_AVAILABLE, "no broker is available to coordinate the mirror");
+	c->awaited = "the mirror's coordinator and the source";
+	bool responded = cmd_client_call_within(c, coordinator, KP_SYNC_MIRROR, req.timeout_ms + CMD_MIRROR_BROKER_MS,
+	    &req, res);
+	c->awaited = NULL;
+	if (!responded) {
+		*res = (struct kp_sync_mirror_res){0};
+		return false;
+	}
+	if (res->topics.len > 0)
+		qsort(res->topics.at, (size_t)res->topics.len, sizeof *res->topics.at, by_name);
+	if (rk_err_of_wire(res->error_code) == RK_RESOURCE_NOT_FOUND)
+		return cmd_client_fail(c, RK_NOT_COORDINATOR, "broker %d does not show the mirror yet", coordinator);
+	return cmd_client_good(c, res->error_code, res->error_message) && (res->source_cluster_id.len >= 0
+	    || cmd_client_fail(c, RK_INVALID_REQUEST, "the source is not available"));
+}
+
+bool
+cmd_mirror_sync(struct cmd_mirror_session *s, enum kp_sync_mode mode, struct kp_sync_mirror_res *res)
+{
+	struct cmd_mirrors all;
+
+	do {
+		*res = (struct kp_sync_mirror_res){0};
+		if (!cmd_mirror_load(s, false, &all))
+			return false;
+		if (sync_once(s, all.at->coordinator, mode, res))
+			return true;
+	} while (res->problems.len == 0 && retry(s)); /* a problem with the source is for the user to see at once */
+	return false;
+}
+
+bool
+cmd_mirror_propagate(struct cmd_mirror_session *s, cmd_mirror_shows_fn *shows, const struct kp_alter_mirror_req *req)
+{
+	struct cmd_client *c = &s->client;
+	struct cmd_mirrors all;
+	int32_t behind;
+
+	cmd_mirror_next_step(s);
+	do {
+		behind = -1;
+		while (!cmd_client_brokers(c))
+			if (!retry(s))
+				return false;
+		for (uint32_t i = 0; i < c->brokers && behind < 0; i++) {
+			bool responded = cmd_mirrors_of_broker(c, c->broker[i].id, s->name, CMD_MIRROR_BROKER_MS, &all)
+			    || c->err == RK_RESOURCE_NOT_FOUND;
+			if (responded && !shows(cmd_mirrors_find(&all, req->mirror), req))
+				behind = c->broker[i].id;
+		}
+	} while (behind >= 0 && cmd_mirror_wait(s, POLL_MS, "Waiting for broker %d to apply the change...", behind));
+	return behind < 0 || cmd_client_fail(c, RK_REQUEST_TIMED_OUT, "the change is committed, but broker %d does not show "
+	    "it yet. Check that broker with rookery cluster doctor.", behind);
+}

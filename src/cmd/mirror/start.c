@@ -1,0 +1,175 @@
+/* start.c - rookery cluster-mirrors --start, which is also the fail-back. */
+#include "src/cmd/mirror/session.h"
+#include "src/cmd/table.h"
+#include "src/config/mirror.h"
+
+enum { POLL_MS = 200 };
+typedef struct kp_sync_mirror_res_topics topic;
+
+static int32_t
+count(const struct kp_sync_mirror_res *res, enum kp_sync_verdict verdict)
+{
+	int32_t n = 0;
+
+	for (int32_t i = 0; i < res->topics.len; i++)
+		n += res->topics.at[i].verdict == (int8_t)verdict;
+	return n;
+}
+
+static const char *
+verdict_name(int8_t verdict)
+{
+	static const char *const names[] = {[KP_VERDICT_NEW] = "new", [KP_VERDICT_MIRRORED] = "mirrored",
+	    [KP_VERDICT_STOPPED] = "stopped", [KP_VERDICT_SKIPPED] = "skipped", [KP_VERDICT_REFUSED] = "refused",
+	    [KP_VERDICT_FAIL_BACK] = "fail-back"};
+
+	return verdict > 0 && (size_t)verdict < rk_countof(names) ? names[verdict] : "unknown";
+}
+
+static void
+print_topics(struct cmd_mirror_session *s, const struct kp_sync_mirror_res *res)
+{
+	struct cmd_table table;
+
+	if (res->topics.len > 0) {
+		cmd_table_begin(&table, &s->client.arena, (const char *[]){"TOPIC", "SOURCE-TOPIC", "PARTITIONS", "STATUS", NULL});
+		for (const topic *t = res->topics.at; t < res->topics.at + res->topics.len; t++) {
+			cmd_table_put(&table, "%s", cmd_mirror_text(s, t->name));
+			cmd_table_put(&table, "%s", cmd_mirror_text(s, t->source_name));
+			cmd_table_number(&table, t->partitions, "-");
+			cmd_table_put(&table, "%s", verdict_name(t->verdict));
+		}
+		cmd_table_print(&table);
+	}
+	for (int32_t i = 0; i < res->topics.len; i++) {
+		const topic *t = &res->topics.at[i];
+		if (t->message.len > 0 && t->verdict != KP_VERDICT_FAIL_BACK)
+			printf("%s: %s\n", cmd_mirror_text(s, t->name), cmd_mirror_text(s, t->message));
+	}
+	cmd_mirror_print_problems(s, res, stderr);
+}
+
+static void
+print_drops(struct cmd_mirror_session *s, const struct kp_sync_mirror_res *res)
+{
+	for (int32_t i = 0; i < res->topics.len; i++) {
+		const topic *t = &res->topics.at[i];
+		if (t->verdict == KP_VERDICT_FAIL_BACK)
+			printf("Failing back %s drops %s that only this cluster has.\n", cmd_mirror_text(s, t->name),
+			    t->records < 0 ? "an unknown number of records" : cmd_mirror_count(s, t->records, "record"));
+	}
+	fflush(stdout);
+}
+
+static bool
+has_patterns(struct rk_str list, const struct rk_str *patterns, int32_t n)
+{
+	for (int32_t i = 0; i < n; i++) {
+		struct rk_str rest = list, pattern;
+		do {
+			if (rest.len <= 0 || !conf_mirror_next_pattern(&rest, &pattern))
+				return false;
+		} while (!rk_str_eq(pattern, patterns[i]));
+	}
+	return true;
+}
+
+static bool
+shows_patterns(const struct cmd_mirror *m, const struct kp_alter_mirror_req *req)
+{
+	if (m == NULL)
+		return false;
+	struct rk_str excluded = cmd_mirror_config(m, rk_lit("topics.exclude"));
+	return has_patterns(cmd_mirror_config(m, rk_lit("topics.started")), req->patterns.at, req->patterns.len)
+	    && (excluded.len < 0 || has_patterns(excluded, req->exclude.at, req->exclude.len));
+}
+
+static int
+sync_failed(struct cmd_mirror_session *s, const struct kp_sync_mirror_res *res, const char *consequence)
+{
+	cmd_mirror_print_problems(s, res, stderr);
+	if (res->problems.len == 0)
+		cmd_mirror_failed(s);
+	return cmd_fail(s->args, "%s", consequence);
+}
+
+static bool
+is_read_only(const struct cmd_mirror_topic *t, const struct cmd_mirror_partition *p, const void *arg)
+{
+	(void)t, (void)arg;
+	return !rk_str_is(p->status.state, "PENDING") && !rk_str_is(p->status.state, "STOPPED");
+}
+
+/* Waits until the mirrored topics have leaders, so that they can be read when the command returns. */
+static bool
+await_leaders(struct cmd_mirror_session *s, const struct kp_sync_mirror_res *res)
+{
+	struct kp_alter_mirror_res started = {0};
+	struct cmd_mirrors all;
+
+	started.topics.at = rk_arena_get(&s->arena, (size_t)res->topics.len, sizeof *started.topics.at);
+	for (int32_t i = 0; i < res->topics.len && started.topics.at != NULL; i++)
+		if (res->topics.at[i].verdict == KP_VERDICT_MIRRORED)
+			started.topics.at[started.topics.len++] = (struct kp_alter_mirror_res_topics){
+			    .name = rk_arena_str(&s->arena, res->topics.at[i].name), .partitions = res->topics.at[i].partitions};
+	return cmd_mirror_await(s, &started, "start", is_read_only, NULL, &all);
+}
+
+static int
+start(struct cmd_mirror_session *s, enum kp_sync_mode mode)
+{
+	struct kp_alter_mirror_req req = cmd_mirror_request(s, KP_MIRROR_START);
+	struct kp_alter_mirror_res altered;
+	struct kp_sync_mirror_res res;
+	int32_t waiting;
+
+	if (!cmd_mirror_send(s, &req, &altered) || !cmd_mirror_propagate(s, shows_patterns, &req))
+		return cmd_mirror_failed(s);
+	do {
+		if (!cmd_mirror_sync(s, mode, &res))
+			return sync_failed(s, &res, "the patterns were added, but not all topics have started. Check with --describe.");
+		waiting = count(&res, KP_VERDICT_NEW) + (mode == KP_SYNC_FAIL_BACK ? count(&res, KP_VERDICT_FAIL_BACK) : 0);
+	} while (waiting > 0 && cmd_mirror_wait(s, POLL_MS, "Waiting for %d of %d topics to start...", waiting,
+	    res.topics.len));
+	print_topics(s, &res);
+
+	int32_t mirrored = count(&res, KP_VERDICT_MIRRORED);
+	int32_t refused = count(&res, KP_VERDICT_REFUSED) + count(&res, KP_VERDICT_FAIL_BACK);
+	if (waiting > 0)
+		return cmd_fail(s->args, "%s did not start in time. Check with --describe.", cmd_mirror_count(s, waiting, "topic"));
+	if (res.topics.len == 0)
+		puts("No topic of the source matches yet. Patterns are regular expressions, and the source shows only the topics "
+		    "that the mirror's principal may describe.");
+	if (!await_leaders(s, &res))
+		return 1;
+	printf("Mirroring %s. New topics that match will be added.\n", cmd_mirror_count(s, mirrored, "topic"));
+	return refused == 0 ? 0 : cmd_fail(s->args, "%s cannot be mirrored.", cmd_mirror_count(s, refused, "topic"));
+}
+
+int
+cmd_mirror_start(struct cmd_mirror_session *s)
+{
+	struct kp_sync_mirror_res plan;
+
+	if (!cmd_mirror_sync(s, KP_SYNC_PLAN, &plan))
+		return sync_failed(s, &plan, "nothing was changed.");
+	int32_t fail_back = count(&plan, KP_VERDICT_FAIL_BACK), refused = count(&plan, KP_VERDICT_REFUSED);
+	bool dry_run = cmd_given(s->args, "dry-run"), unconfirmed = fail_back > 0 && !cmd_given(s->args, "fail-back");
+	bool futile = fail_back + count(&plan, KP_VERDICT_NEW) + count(&plan, KP_VERDICT_MIRRORED) == 0
+	    && refused + count(&plan, KP_VERDICT_STOPPED) > 0;
+
+	if (dry_run || unconfirmed || futile)
+		print_topics(s, &plan);
+	print_drops(s, &plan);
+	if (futile)
+		return cmd_fail(s->args, "none of these topics can be mirrored, so nothing was changed.");
+	if (dry_run) {
+		printf("Dry run: found %s. Nothing was changed.\n", cmd_mirror_count(s, plan.topics.len, "matching topic"));
+		return refused > 0;
+	}
+	if (unconfirmed)
+		return cmd_fail(s->args, "nothing was changed. To drop these records and make the topics read-only mirrors, stop "
+		    "their producers in this cluster and add --fail-back.");
+	cmd_mirror_next_step(s);
+	return start(s, fail_back > 0 ? KP_SYNC_FAIL_BACK : KP_SYNC_RUN);
+}
