@@ -2,6 +2,9 @@
 #ifndef KP_MIRROR_H
 #define KP_MIRROR_H
 
+/* The keys of rookery's private APIs. They are the last rows of kp_apis. */
+enum { KP_PRIVATE_KEY_MIN = 1279, KP_PRIVATE_KEYS = 4 };
+
 /* AlterMirror.action. Except for START, patterns select the mirror's topics by source name or local name. If topic_ids
  * is not null, it selects them instead. A request takes effect as a whole or not at all. */
 enum kp_mirror_action {

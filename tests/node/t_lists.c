@@ -9,6 +9,7 @@
  *
  * ROOKERY_LISTS=SIZE prints the cost of every case at that size. ROOKERY_LISTS_API=PATTERN selects APIs. */
 #include "base/mem.h"
+#include "protocol/mirror.h"
 #include "tests/node/lists.h"
 #include "tests/claim.h"
 #include <fnmatch.h>
@@ -150,7 +151,7 @@ START_TEST(the_work_grows_linearly_with_every_list_of_every_request)
 	measure(NULL, 0, SMALL);
 	measure(NULL, 1, LARGE);
 	for (int round = 1; round < ROUNDS; round++) {
-		bool again[INT8_MAX] = { false }, any = false;
+		bool again[KP_PRIVATE_KEY_MIN + KP_PRIVATE_KEYS] = { false }, any = false;
 		for (const struct measured *m = cases; m < cases + count; m++)
 			if (takes_too_long(m) && !compares_too_much(m))
 				any = again[m->of.api->key] = true;

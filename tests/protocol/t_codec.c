@@ -10,6 +10,7 @@
 #include "protocol/gen/group_records.h"
 #include "protocol/gen/metadata_records.h"
 #include "protocol/gen/produce.h"
+#include "protocol/mirror.h"
 
 static struct rk_arena arena;
 
@@ -324,7 +325,9 @@ END_TEST
 
 START_TEST(the_table_of_apis_is_in_order_and_whole)
 {
-	ck_assert_uint_eq(kp_apis_count, 91); /* 0-94 without the four that Kafka 4 dropped */
+	ck_assert_uint_eq(kp_apis_count, 91 + KP_PRIVATE_KEYS); /* 0-94 without the four that Kafka 4 dropped */
+	ck_assert_int_eq(kp_apis[91].key, KP_PRIVATE_KEY_MIN);
+	ck_assert_int_eq(kp_apis[kp_apis_count - 1].key, KP_PRIVATE_KEY_MIN + KP_PRIVATE_KEYS - 1);
 	for (uint32_t i = 0; i < kp_apis_count; i++) {
 		const struct kp_api *a = &kp_apis[i];
 		ck_assert(i == 0 || a[-1].key < a->key);

@@ -1,6 +1,7 @@
 /* api_versions.c - key 18: what this node speaks (KIP-511, KIP-584, KIP-1242). */
 #include "protocol/gen/api_versions.h"
 #include "protocol/gen/keys.h"
+#include "protocol/mirror.h"
 #include "src/api/handlers.h"
 #include "src/api/cluster/telemetry.h"
 #include "src/meta/feature_list.h"
@@ -20,12 +21,14 @@ sane(struct rk_str s)
 }
 
 static void
-add_rows(struct api_call *c, struct kp_api_versions_res *res)
+add_rows(struct api_call *c, bool with_private, struct kp_api_versions_res *res)
 {
 	res->api_keys.at = rk_arena_get(&c->arena, api_rows_count, sizeof *res->api_keys.at);
 	for (uint32_t i = 0; res->api_keys.at != NULL && i < api_rows_count; i++) {
 		rk_assert(
 		    i == 0 || api_rows[i].key > api_rows[i - 1].key); /* the table is in order */
+		if (api_rows[i].key >= KP_PRIVATE_KEY_MIN && !with_private)
+			break;
 		bool telemetry = api_rows[i].key == KP_GET_TELEMETRY_SUBSCRIPTIONS || api_rows[i].key == KP_PUSH_TELEMETRY;
 		if (!api_served(&api_rows[i], c->controller) || (telemetry && !api_telemetry_offered(c->shared->conf)))
 			continue;
@@ -120,7 +123,7 @@ api_api_versions(
 		res->error_code = rk_err_wire(err);
 		return API_NOW;
 	}
-	add_rows(c, res);
+	add_rows(c, rk_str_is(q->client_software_name, "rookery"), res);
 	if (c->head.version < 3)
 		return API_NOW;
 	api_telemetry_software(c, q->client_software_name, q->client_software_version);

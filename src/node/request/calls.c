@@ -10,11 +10,13 @@
 #include "protocol/gen/api_versions.h"
 #include "protocol/gen/fetch.h"
 #include "protocol/gen/keys.h"
+#include "protocol/mirror.h"
 #include "src/access/usage/bill.h"
 #include "src/node/inside.h"
 #include "src/node/request/request_log.h"
 
-enum { KEYS = 128, CONSUMER = KEYS, FOLLOWER, KINDS, CODES = 192, STEPS_MAX = 16, SOFTWARES = 100, OLDS = 16 };
+enum { KAFKA_KEYS = 128, KEYS = KAFKA_KEYS + KP_PRIVATE_KEYS, CONSUMER = KEYS, FOLLOWER, KINDS };
+enum { CODES = 192, STEPS_MAX = 16, SOFTWARES = 100, OLDS = 16 };
 enum { TIMED_ALL = 64, TIMED_ONE = 32, KIND_WORK = 200 };
 enum { TOTAL = NODE_STAGES, THROTTLE, TIMES }; /* beside the stages */
 
@@ -63,6 +65,21 @@ plan(struct kind *k, const struct kp_desc *d)
 	}
 }
 
+/* The index of an API key in node_calls.kind, where the private keys follow Kafka's; negative: it has none. */
+static int
+slot_of(int16_t key)
+{
+	int private = key - KP_PRIVATE_KEY_MIN;
+
+	return key < KAFKA_KEYS ? key : private >= 0 && private < KP_PRIVATE_KEYS ? KAFKA_KEYS + private : -1;
+}
+
+static const struct kp_api *
+api_in(int slot)
+{
+	return kp_api((int16_t)(slot < KAFKA_KEYS ? slot : slot - KAFKA_KEYS + KP_PRIVATE_KEY_MIN));
+}
+
 static struct kind *
 kind_of(struct node_calls *c, int at)
 {
@@ -70,7 +87,7 @@ kind_of(struct node_calls *c, int at)
 	if (c->kind[at] == NULL) {
 		c->kind[at] = rk_new(struct kind);
 		if (at < KEYS)
-			plan(c->kind[at], kp_api((int16_t)at)->res);
+			plan(c->kind[at], api_in(at)->res);
 	}
 	return c->kind[at];
 }
@@ -179,11 +196,11 @@ static void
 count_arrival(struct node_call *k)
 {
 	struct node *n = k->node;
-	int16_t key = k->len < 2 ? -1 : (int16_t)rk_get16(k->frame);
+	int slot = k->len < 2 ? -1 : slot_of((int16_t)rk_get16(k->frame));
 
 	if (n->calls == NULL)
 		n->calls = rk_new(struct node_calls);
-	struct kind *x = key < 0 || key >= KEYS ? NULL : n->calls->kind[key];
+	struct kind *x = slot < 0 ? NULL : n->calls->kind[slot];
 	int64_t now_ms = rk_now(n->env);
 	if (x != NULL && now_ms - x->second_ms >= 1000)
 		x->second_ms = now_ms, x->come = 0;
@@ -228,7 +245,7 @@ node_calls_begin(struct node_call *k)
 		node_calls_stage(k, NODE_RUNS);
 	if (k->node->calls == NULL)
 		return;
-	struct kind *x = kind_of(k->node->calls, k->api.head.key), *twin = twin_of(k);
+	struct kind *x = kind_of(k->node->calls, slot_of(k->api.head.key)), *twin = twin_of(k);
 	x->requests++;
 	x->bytes += k->len;
 	if (twin != NULL)
@@ -240,7 +257,7 @@ node_calls_count_errors(struct api_call *a, const struct kp_field *list)
 {
 	struct node_call *k = rk_of(a, struct node_call, api);
 	struct node_calls *all = k->node->calls;
-	struct kind *x = all == NULL ? NULL : kind_of(all, a->head.key);
+	struct kind *x = all == NULL ? NULL : kind_of(all, slot_of(a->head.key));
 
 	if (node_request_log_wants_error(k, rk_now(k->node->env)))
 		node_request_log_error(k);
@@ -262,7 +279,7 @@ node_calls_answer(struct node_call *k, enum api_fate fate)
 	/* What was sent on comes back as bytes: the controller has counted it. */
 	if (all == NULL || fate == API_CLOSE || k->passed || a->res == NULL || a->arena.over)
 		return;
-	struct kind *x = kind_of(all, a->head.key);
+	struct kind *x = kind_of(all, slot_of(a->head.key));
 	codes(x, 0, x->steps, a->head.version, a->res);
 	if (a->head.key == KP_API_VERSIONS && a->head.version >= 3 && k->conn != NULL
 	    && ((const struct kp_api_versions_res *)a->res)->error_code == 0)
@@ -301,7 +318,7 @@ node_calls_end(struct node_call *k)
 		return;
 	struct kind *twin = twin_of(k);
 	int64_t end_ns = t->weight > 0 ? rk_now_ns(n->env) : 0;
-	took(kind_of(n->calls, k->api.head.key), t, end_ns, rk_now(n->env));
+	took(kind_of(n->calls, slot_of(k->api.head.key)), t, end_ns, rk_now(n->env));
 	if (twin != NULL)
 		took(twin, t, end_ns, rk_now(n->env));
 }
@@ -334,7 +351,7 @@ static void
 tell(const struct kind *x, int at, struct rk_sheet *s)
 {
 	struct rk_str name = rk_str_of(at == CONSUMER ? "FetchConsumer" : at == FOLLOWER ? "FetchFollower"
-	    : kp_api((int16_t)at)->name);
+	    : api_in(at)->name);
 
 	if (x->requests > 0)
 		*rk_sheet_row(s, request, name) = (struct rk_request_row){ .also = (double)x->requests, .over = (double)x->over,

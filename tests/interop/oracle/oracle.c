@@ -9,6 +9,7 @@
  * holds a record batch and, as expected, its records one by one in the plain form of dump() below;
  * "request_head" a request header; "response_head:KEY" a response header. */
 #include "protocol/batch.h"
+#include "protocol/mirror.h"
 #include "tests/protocol/fill.h"
 
 static struct rk_arena arena;
@@ -27,9 +28,10 @@ list(void)
 {
 	for (uint32_t i = 0; i < kp_messages_count; i++) {
 		const struct kp_desc *d = kp_messages[i];
-		printf("message %s %s %d %d %d %d\n", d->name, d->family, d->id, d->min, d->max, d->flex);
+		if (d->id < KP_PRIVATE_KEY_MIN)
+			printf("message %s %s %d %d %d %d\n", d->name, d->family, d->id, d->min, d->max, d->flex);
 	}
-	for (uint32_t i = 0; i < kp_apis_count; i++) {
+	for (uint32_t i = 0; i < kp_apis_count - KP_PRIVATE_KEYS; i++) {
 		const struct kp_api *a = &kp_apis[i];
 		printf("api %d %s %d %d %d %d\n", a->key, a->name, a->min, a->max, a->flex, a->stable_max);
 	}
@@ -143,7 +145,7 @@ static void
 write_heads(uint64_t seed)
 {
 	struct fill f = { .seed = seed, .arena = &arena };
-	const struct kp_api *a = &kp_apis[seed % kp_apis_count];
+	const struct kp_api *a = &kp_apis[seed % (kp_apis_count - KP_PRIVATE_KEYS)];
 	char name[40];
 	struct kp_head h = { .key = a->key, .correlation_id = (int32_t)fill_chance(&f, UINT32_MAX),
 		.client_id = seed % 5 == 0 ? RK_STR_NULL : rk_lit("somebody") };
@@ -164,7 +166,7 @@ static void
 write_all(uint64_t seed, uint64_t count)
 {
 	for (uint32_t i = 0; i < kp_messages_count; i++)
-		for (int16_t v = kp_messages[i]->min; v <= kp_messages[i]->max; v++)
+		for (int16_t v = kp_messages[i]->min; v <= kp_messages[i]->max && kp_messages[i]->id < KP_PRIVATE_KEY_MIN; v++)
 			for (uint64_t k = 0; k < count; k++) {
 				const struct kp_desc *d = kp_messages[i];
 				struct fill f = { .seed = seed + k * 7919 + i * 31 + (uint64_t)v, .arena = &arena,

@@ -1,5 +1,6 @@
 /* babble_conn.c - which request a fuzzer sends next, and the requests in flight on its connection. See babble.h. */
 #include "protocol/gen/keys.h"
+#include "protocol/mirror.h"
 #include "tests/sim/clients/babble.h"
 #include "tests/sim/world/whole.h"
 
@@ -48,7 +49,7 @@ babble_api(struct sim *s, const int16_t *theme)
 	while (theme[count - 1] != KP_API_VERSIONS)
 		count++;
 	int16_t key = theme[sim_below(s, count)];
-	return key != KP_API_VERSIONS ? kp_api(key) : &kp_apis[sim_below(s, kp_apis_count)];
+	return key != KP_API_VERSIONS ? kp_api(key) : &kp_apis[sim_below(s, kp_apis_count - KP_PRIVATE_KEYS)];
 }
 
 bool
