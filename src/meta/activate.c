@@ -1,5 +1,6 @@
 /* activate.c - what the active controller writes of its own accord. */
 #include "src/meta/image.h"
+#include "src/meta/mirror/store.h"
 #include "src/meta/own_configs.h"
 
 void
@@ -12,6 +13,7 @@ meta_activate(struct meta_plan *p)
 		meta_plan_add(p, KP_ABORT_TRANSACTION_RECORD, &r);
 	rk_assert(p->arena->over || !meta_transaction_open(p->view.txn));
 	meta_plan_own_configs(p);
+	meta_mirror_plan_cleanup(p);
 }
 
 void

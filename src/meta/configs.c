@@ -15,6 +15,7 @@
 #include "src/access/access.h"
 #include "src/access/authn/regex.h"
 #include "src/config/guard.h"
+#include "src/config/mirror.h"
 
 enum op { SET, DELETE, APPEND, SUBTRACT, OPS };
 enum { VALUE_MAX = 32767 };
@@ -167,6 +168,8 @@ read_own(struct resource *r)
 	uint32_t cap = 0;
 
 	for (bool more = meta_configs_begin(&w, &r->p->view, r->type, r->name); more; more = meta_configs_next(&w)) {
+		if (r->type == META_OF_BROKER && conf_mirror_reserved(w.name))
+			continue; /* so that AlterConfigs does not delete it */
 		if (r->owns == cap) {
 			cap = cap == 0 ? 16 : cap * 2;
 			struct conf_pair *wider = rk_arena_get(r->p->arena, cap, sizeof *wider);
@@ -425,6 +428,9 @@ check_broker_keys(struct resource *r)
 
 	for (uint32_t i = 0; i < r->count && r->type == META_OF_BROKER; i++) {
 		const struct change *c = &r->change[i];
+		if (conf_mirror_reserved(c->name))
+			return no(r, RK_INVALID_CONFIG, rk_lit("Configs that begin with rookery.mirror. define mirrors. Change them "
+			    "with rookery cluster-mirrors --alter."));
 		if (is_kept(r, c))
 			continue;
 		if (!super_user && conf_needs_super_user(c->name, c->op == DELETE ? RK_STR_NULL : c->value))

@@ -130,6 +130,7 @@ struct meta_candidate {
 	bool full; /* every directory is cordoned: no new replica */
 	const struct rk_uuid *dirs; /* those that are online; none: it has not said */
 	int32_t dir_count;
+	bool can_mirror;
 	bool sure; /* the active controller has just heard of it: no doubt that it runs */
 };
 struct meta_candidates {
@@ -147,6 +148,12 @@ bool meta_place(struct meta_plan *, const struct meta_candidates *, int32_t coun
 /* Is this list of replicas one partition's, as far as the brokers are there? factor 0: any number. false: *why. */
 bool meta_check_assignment(struct meta_plan *, const struct meta_candidates *, const int32_t *id, int32_t count,
     int32_t factor, struct rk_str *why);
+
+/* Adds a new partition. Its active replicas, of which it needs one, are the ISR, and the first of them leads. */
+void meta_plan_partition(struct meta_plan *, const struct meta_candidates *, struct rk_uuid topic, int32_t partition,
+    int32_t *replica, int32_t factor, int32_t leader_epoch);
+/* True if another topic's name differs from this valid name only in '.' and '_'. */
+bool meta_topic_collides(struct meta_plan *, struct rk_str name, struct rk_str *with);
 
 /* --- change.c: a change of one partition */
 struct meta_ids {

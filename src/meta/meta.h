@@ -275,6 +275,7 @@ struct meta_quorum {
 	int16_t kraft_version; /* as it is */
 	/* Begins to change it (validate_only: could it?). RK_INVALID_UPDATE_VERSION with *why when it cannot. */
 	enum rk_err (*upgrade)(struct meta_quorum *, int16_t to, bool validate_only, struct rk_str *why);
+	int32_t (*voter)(struct meta_quorum *, uint32_t index); /* the node ID of a voter; -1: past the last */
 };
 struct meta_plan {
 	struct rk_env *env;
@@ -283,7 +284,9 @@ struct meta_plan {
 	struct meta_view view;   /* reads see what was planned so far */
 	struct rk_arena *arena;  /* the whole batch's */
 	struct rk_str *value;    /* record values, encoded, in order */
+	bool *joined;            /* for each value: it should be in the same record batch as the one before */
 	uint32_t count, cap;
+	uint32_t group;          /* 1 + the index of the open group's first record; 0: no group is open */
 	int64_t base_offset;     /* where the batch will stand in the log: RegisterBroker's epoch */
 	uint32_t mark;           /* count at the child's beginning */
 	uint64_t bytes;          /* of values: a batch must stay below 8 MiB, so begin no request past 4 */
@@ -327,6 +330,10 @@ void meta_plan_enter(struct meta_plan *);             /* one request begins */
 void meta_plan_leave(struct meta_plan *, bool keep);  /* keep it, or forget its records */
 /* Adds a record and applies it to the plan's view at once. type is the metadata record's id. */
 void meta_plan_add(struct meta_plan *, int16_t type, const void *record);
+/* The records added between these calls are in one record batch, and so are committed together, unless they exceed
+ * 3 MiB. Groups do not nest. */
+void meta_plan_group_begin(struct meta_plan *);
+void meta_plan_group_end(struct meta_plan *);
 /* The bytes for the log (record versions those of the finalised metadata.version); null when there is no
  * record, or the arena is over. One record batch, or several end to end when they would pass what Raft takes
  * (a broker that comes back with hundreds of thousands of partitions). After it only commit or abort may follow. */

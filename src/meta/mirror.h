@@ -4,6 +4,9 @@
 #include "src/config/mirror.h"
 #include "src/meta/meta.h"
 
+#define META_MIRROR_FEATURE "rookery.mirror.version" /* registered by nodes that can mirror; never finalized */
+#define META_MIRROR_PRODUCER_ID_GAP ((int64_t)1 << 40) /* creating a mirror skips at least this many producer IDs */
+
 enum meta_mirror_state {
 	META_MIRROR_NONE,      /* an ordinary topic */
 	META_MIRROR_PENDING,   /* read-only while the coordinator verifies that the topic is empty */
@@ -12,6 +15,7 @@ enum meta_mirror_state {
 	META_MIRROR_STOPPED,   /* writable */
 };
 enum {
+	META_MIRRORS_MAX = 100,
 	META_MIRROR_EPOCH_MARGIN = 100,     /* a leader epoch is raised this far above the source's */
 	META_MIRROR_BOUNDARY_MARGIN = 1000, /* the boundary is this far above the topic's leader epochs at a stop */
 	META_MIRROR_EPOCH_MAX = 2000000000, /* no epoch is raised beyond it, except by a stop */
@@ -43,6 +47,10 @@ bool meta_mirror_next(const struct meta_view *, char name[CONF_MIRROR_NAME_MAX +
 /* False: there is no such mirror, or its stored configuration is invalid; *why says which. */
 bool meta_mirror_conf(const struct meta_view *, struct rk_str name, struct rk_arena *, struct conf_mirror *,
     struct rk_str *why);
+/* The configuration that results from these changes (a null value removes the key) to the stored one, if any. Checks
+ * the name, the values, the patterns, and whether the changes need a super user. */
+rk_must_use enum rk_err meta_mirror_conf_with(const struct meta_view *, struct rk_str name, const struct conf_pair *,
+    uint32_t count, bool super_user, struct rk_arena *, struct conf_mirror *, struct rk_str *why);
 /* The broker that syncs the mirror's topics, configs, offsets and ACLs; -1: none. Depends only on the image. */
 int32_t meta_mirror_coordinator(const struct meta_view *, struct rk_str name);
 
@@ -50,4 +58,20 @@ int32_t meta_mirror_coordinator(const struct meta_view *, struct rk_str name);
 bool meta_mirror_changes_topic(int16_t type, const void *record, struct rk_uuid *id);
 /* True if the metadata record changes the configuration of any mirror. */
 bool meta_mirror_changes_conf(int16_t type, const void *record);
+
+bool meta_mirror_exists(const struct meta_view *, struct rk_str name);
+/* The name of a mirror's topic at the source; a part of the local name. */
+struct rk_str meta_mirror_source_name(const struct meta_view *, struct rk_str mirror, struct rk_str topic);
+/* One stored setting of a mirror, trimmed; empty if it is not set. */
+struct rk_str meta_mirror_setting(const struct meta_view *, struct rk_str mirror, const char *key);
+bool meta_mirror_find_read_only(const struct meta_view *, struct meta_mirror_topic *); /* any read-only topic */
+bool meta_mirror_controller_capable(const struct meta_view *, int32_t id); /* it is registered with the feature */
+
+struct kp_alter_mirror_req;
+struct kp_alter_mirror_res;
+struct kp_update_mirror_topics_req;
+struct kp_update_mirror_topics_res;
+void meta_alter_mirror(struct meta_plan *, const struct kp_alter_mirror_req *, struct kp_alter_mirror_res *);
+void meta_update_mirror_topics(struct meta_plan *, const struct kp_update_mirror_topics_req *,
+    struct kp_update_mirror_topics_res *);
 #endif

@@ -6,6 +6,7 @@
  * those about to leave not at all. */
 #include "base/set.h"
 #include "src/meta/image.h"
+#include "src/meta/mirror/store.h"
 
 static bool
 all_cordoned(const struct kp_register_broker_record *b, struct rk_arena *a)
@@ -48,6 +49,7 @@ meta_candidates(const struct meta_plan *p)
 		c->dirs = b.log_dirs.at;
 		c->dir_count = b.log_dirs.len > 0 ? b.log_dirs.len : 0;
 		c->full = all_cordoned(&b, p->arena);
+		c->can_mirror = meta_mirror_broker_capable(&b);
 		c->sure = p->sessions == NULL || p->sessions->sure == NULL || p->sessions->sure(p->sessions, b.broker_id);
 	}
 	return all;

@@ -7,7 +7,7 @@
 #include "src/config/config.h"
 #include "storage/metadata/map.h"
 
-enum { SCRATCH_MAX = 64 << 20, BATCH_BYTES = 4 << 20 };
+enum { SCRATCH_MAX = 64 << 20, BATCH_BYTES = 4 << 20, GROUP_BYTES = 3 << 20 };
 
 static void
 learn_version(struct meta_plan *p)
@@ -72,11 +72,15 @@ meta_plan_add(struct meta_plan *p, int16_t type, const void *record)
 	if (p->count == p->cap && value.len > 0) {
 		uint32_t cap = p->cap == 0 ? 64 : p->cap * 2;
 		struct rk_str *more = rk_arena_get(p->arena, cap, sizeof *more);
-		if (more == NULL)
+		bool *joined = rk_arena_get(p->arena, cap, sizeof *joined);
+		if (more == NULL || joined == NULL)
 			return;
-		if (p->count > 0)
+		if (p->count > 0) {
 			memcpy(more, p->value, p->count * sizeof *more);
+			memcpy(joined, p->joined, p->count * sizeof *joined);
+		}
 		p->value = more;
+		p->joined = joined;
 		p->cap = cap;
 	}
 	if (value.len < 0)
@@ -85,6 +89,7 @@ meta_plan_add(struct meta_plan *p, int16_t type, const void *record)
 		.offset = p->base_offset + p->count };
 	struct meta_record r = { .type = type, .version = version, .desc = meta_record_desc(type),
 		.msg = (void *)(uintptr_t)record };
+	p->joined[p->count] = p->group > 0 && p->count >= p->group;
 	p->value[p->count++] = value;
 	p->bytes += (uint64_t)value.len;
 	enum rk_err err = meta_apply_record(&ap, &r, value);
@@ -96,6 +101,28 @@ meta_plan_add(struct meta_plan *p, int16_t type, const void *record)
 		learn_version(p);
 }
 
+void
+meta_plan_group_begin(struct meta_plan *p)
+{
+	rk_assert(p->group == 0);
+	p->group = p->count + 1;
+}
+
+void
+meta_plan_group_end(struct meta_plan *p)
+{
+	rk_assert(p->group > 0);
+	p->group = 0;
+}
+
+static bool
+fits(const struct meta_plan *p, uint32_t from, uint32_t next, int64_t bytes)
+{
+	if (p->joined[next])
+		return bytes < BATCH_BYTES + GROUP_BYTES;
+	return next - from < META_RECORDS_MAX && bytes < BATCH_BYTES;
+}
+
 /* One record batch from the records [from, *to): as many as fit. */
 static struct rk_str
 one_batch(struct meta_plan *p, uint32_t from, uint32_t *to, int32_t leader_epoch, int64_t now_ms)
@@ -103,7 +130,7 @@ one_batch(struct meta_plan *p, uint32_t from, uint32_t *to, int32_t leader_epoch
 	struct kp_build b;
 
 	kp_build_start(&b, p->arena, p->base_offset + from, 0, now_ms);
-	for (*to = from; *to < p->count && *to - from < META_RECORDS_MAX && (*to == from || b.len < BATCH_BYTES); ++*to)
+	for (*to = from; *to < p->count && fits(p, from, *to, b.len); ++*to)
 		kp_build_add(&b, now_ms, RK_STR_NULL, p->value[*to]);
 	struct rk_str batch = kp_build_end(&b, leader_epoch, -1, -1, -1);
 	rk_assert(batch.len < 0 || kp_batch_last(batch.at) == p->base_offset + *to - 1);

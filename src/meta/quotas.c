@@ -15,6 +15,7 @@
 #include <math.h>
 #include "base/set.h"
 #include "src/meta/image.h"
+#include "src/meta/mirror/store.h"
 #include "src/meta/own_configs.h"
 #include "protocol/desc.h"
 #include "protocol/gen/alter_client_quotas.h"
@@ -86,6 +87,8 @@ meta_limit_read(const struct kp_client_quota_record *r, struct meta_limit *q)
 		int kind = kind_of(r->entity.at[i].entity_type);
 		if (kind == USER && starts(r->entity.at[i].entity_name, META_CARRIER_PREFIX))
 			return false; /* it stores a config, and limits nobody */
+		if (kind == USER && starts(r->entity.at[i].entity_name, META_MIRROR_USER_PREFIX))
+			return false;
 		if (kind == USER)
 			read_user(r->entity.at[i].entity_name, q);
 		else if (kind == CLIENT || kind == IP)
@@ -324,6 +327,8 @@ odd_part(struct setting *s, const named *n, struct rk_str name)
 		    name.at);
 	if (kind == USER && starts(name, META_CARRIER_PREFIX))
 		return rk_lit("User names that begin with " META_CARRIER_PREFIX " are reserved for configs of topics and groups");
+	if (kind == USER && starts(name, META_MIRROR_USER_PREFIX))
+		return rk_lit("User names that begin with " META_MIRROR_USER_PREFIX " are reserved for the state of mirror topics");
 	if (kind == TOPIC && name.len > 0)
 		(void)meta_topic_name_check(name, s->p->arena, &why);
 	return why;

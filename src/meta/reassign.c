@@ -4,6 +4,7 @@
  * A reassignment that is changed while it runs goes on from where it is: what it was adding and still shall add is
  * waited for, what it was adding and shall not is removed. */
 #include "src/meta/image.h"
+#include "src/meta/mirror/store.h"
 #include "protocol/desc.h"
 #include "protocol/gen/alter_partition_reassignments.h"
 #include "protocol/gen/list_partition_reassignments.h"
@@ -55,10 +56,14 @@ change(struct reassigning *g, struct rk_str topic, const struct kp_partition_rec
 	const int32_t *want = w->replicas.at;
 	int32_t n = w->replicas.len;
 	struct meta_ids all, adding, removing;
+	struct meta_mirror_topic mirrored;
 	struct meta_change how = { .brokers = &g->brokers, .election = META_CLEAN, .gone = -1, .back = -1, .replicas = &all,
 		.adding = &adding, .removing = &removing };
 
 	if (!meta_check_assignment(g->p, &g->brokers, want, n, 0, why))
+		return RK_INVALID_REPLICA_ASSIGNMENT;
+	if (meta_mirror_topic(&g->p->view, r->topic_id, &mirrored) && meta_mirror_read_only(mirrored.state)
+	    && !meta_mirror_check_replicas(g->p, &g->brokers, want, n, why))
 		return RK_INVALID_REPLICA_ASSIGNMENT;
 	if (!g->q->allow_replication_factor_change && n != factor_of(r))
 		return *why = TOLD(g, "The replication factor is changed from %d to %d", factor_of(r), n),

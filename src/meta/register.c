@@ -1,6 +1,7 @@
 /* register.c - brokers and controllers make themselves known, or are taken off the list; producer ids are given
  * out in blocks. */
 #include "src/meta/image.h"
+#include "src/meta/mirror/store.h"
 #include "base/say.h"
 #include "protocol/desc.h"
 #include "protocol/gen/allocate_producer_ids.h"
@@ -195,6 +196,8 @@ register_broker(struct meta_plan *p, const struct kp_broker_registration_req *q,
 		return *why = rk_lit("Controller does not support registering ZK brokers."), RK_BROKER_ID_NOT_REGISTERED;
 	if ((err = check_directories(p, q, why)) != RK_OK || (err = check_features(p, q, why)) != RK_OK)
 		return err;
+	if (!meta_mirror_check_broker(p, q, why))
+		return RK_UNSUPPORTED_VERSION;
 	*epoch = same ? old.broker_epoch : p->base_offset + p->mark;
 	if (!same)
 		clean_up(p, q, &old);
@@ -237,6 +240,13 @@ meta_register_controller(struct meta_plan *p, const struct kp_controller_registr
 	if (q->controller_id < 0) {
 		res->error_code = rk_err_wire(RK_INVALID_REQUEST);
 		res->error_message = rk_lit("The controller ID must not be negative.");
+		return;
+	}
+	if (!meta_mirror_check_controller(p, q, &res->error_message)) {
+		struct rk_say_limit *limit = &p->image->rejections[(uint32_t)q->controller_id % rk_countof(p->image->rejections)];
+		res->error_code = rk_err_wire(RK_UNSUPPORTED_VERSION);
+		rk_say_limited(limit, rk_now(p->env), RK_WARN, "Rejected a controller's registration. %.*s",
+		    (int)rk_max(res->error_message.len, 0), res->error_message.at);
 		return;
 	}
 	kp_defaults(&kp_register_controller_record_d, &r);

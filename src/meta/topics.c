@@ -3,6 +3,7 @@
 #include "base/set.h"
 #include "src/config/topic.h"
 #include "src/meta/image.h"
+#include "src/meta/mirror/store.h"
 #include "src/meta/own_configs.h"
 #include "protocol/desc.h"
 #include "protocol/gen/create_partitions.h"
@@ -161,10 +162,9 @@ any_active(const struct meta_candidates *all, const int32_t *id, int32_t count)
 	return false;
 }
 
-/* A new partition: led by the first active of its replicas, all active ones in the ISR. */
-static void
-add_partition(struct meta_plan *p, const struct meta_candidates *all, struct rk_uuid topic, int32_t partition,
-    int32_t *replica, int32_t factor)
+void
+meta_plan_partition(struct meta_plan *p, const struct meta_candidates *all, struct rk_uuid topic, int32_t partition,
+    int32_t *replica, int32_t factor, int32_t leader_epoch)
 {
 	struct kp_partition_record r;
 	int32_t *isr = rk_arena_get(p->arena, (size_t)factor, sizeof *isr);
@@ -191,7 +191,8 @@ add_partition(struct meta_plan *p, const struct meta_candidates *all, struct rk_
 		r.directories.len = factor;
 	}
 	r.leader = isr[0];
-	r.leader_epoch = r.partition_epoch = 0;
+	r.leader_epoch = leader_epoch;
+	r.partition_epoch = 0;
 	meta_plan_add(p, KP_PARTITION_RECORD, &r);
 }
 
@@ -366,11 +367,11 @@ add_topic(struct making *m, const wish *t, const answer *r, const struct conf_pa
 		meta_plan_config(m->p, &c);
 	}
 	for (int32_t i = 0; i < l->count && !m->p->arena->over; i++)
-		add_partition(m->p, &m->brokers, topic.topic_id, i, l->replica + (size_t)i * (size_t)l->factor, l->factor);
+		meta_plan_partition(m->p, &m->brokers, topic.topic_id, i, l->replica + (size_t)i * (size_t)l->factor, l->factor, 0);
 }
 
-static bool
-collides(struct making *m, struct rk_str name, struct rk_str *with)
+bool
+meta_topic_collides(struct meta_plan *p, struct rk_str name, struct rk_str *with)
 {
 	struct meta_key k = meta_alike_key(name, false);
 	struct st_cursor c;
@@ -378,11 +379,11 @@ collides(struct making *m, struct rk_str name, struct rk_str *with)
 
 	if (k.len == 0)
 		return false;
-	for (bool more = st_cursor_begin(&c, m->p->view.txn, META_ALIKE, meta_key_str(&k), meta_key_str(&k)); more && !found;
+	for (bool more = st_cursor_begin(&c, p->view.txn, META_ALIKE, meta_key_str(&k), meta_key_str(&k)); more && !found;
 	    more = st_cursor_next(&c)) {
 		struct rk_str other = { c.key.at + k.len, c.key.len - k.len };
 		found = !rk_str_eq(other, name);
-		*with = rk_arena_str(m->p->arena, other);
+		*with = rk_arena_str(p->arena, other);
 	}
 	st_cursor_end(&c);
 	return found;
@@ -410,7 +411,7 @@ check_topic(struct making *m, struct planned *d)
 	if (meta_topic_id(m->p->view.txn, d->t->name, &id, NULL))
 		return fail(r, RK_TOPIC_ALREADY_EXISTS,
 		    TOLD(m->p, "Topic '%.*s' already exists.", (int)d->t->name.len, d->t->name.at));
-	if (collides(m, d->t->name, &with))
+	if (meta_topic_collides(m->p, d->t->name, &with))
 		return fail(r, RK_INVALID_TOPIC_EXCEPTION, TOLD(m->p, "Topic '%.*s' collides with existing topic: %.*s",
 		    (int)d->t->name.len, d->t->name.at, (int)with.len, with.at));
 	d->pair = rk_arena_get(m->p->arena, (size_t)(d->t->configs.len > 0 ? d->t->configs.len : 0), sizeof *d->pair);
@@ -577,6 +578,7 @@ remove_topic(struct deleting *d, struct rk_str name, struct rk_uuid id)
 	}
 	meta_plan_add(d->p, KP_REMOVE_TOPIC_RECORD, &r);
 	meta_plan_drop_carriers(d->p, id);
+	meta_mirror_plan_forget(d->p, id);
 	told(d, name, id, RK_OK, RK_STR_NULL);
 }
 
@@ -780,6 +782,7 @@ static enum rk_err
 grow(struct growing *g, const more *t, struct rk_str *why)
 {
 	struct kp_partition_record first;
+	struct meta_mirror_topic mirrored;
 	struct layout l = { 0 };
 	struct rk_uuid id;
 	int32_t have;
@@ -787,6 +790,9 @@ grow(struct growing *g, const more *t, struct rk_str *why)
 	*why = RK_STR_NULL;
 	if (!meta_topic_id(g->p->view.txn, t->name, &id, &have))
 		return RK_UNKNOWN_TOPIC_OR_PARTITION;
+	if (meta_mirror_topic(&g->p->view, id, &mirrored) && meta_mirror_read_only(mirrored.state))
+		return *why = TOLD(g->p, "Topic %.*s is a read-only topic of mirror %s. Add the partitions at the source, or stop "
+		    "mirroring the topic first.", t->name.len, t->name.at, mirrored.mirror), RK_POLICY_VIOLATION;
 	if (t->count == have)
 		return *why = TOLD(g->p, "Topic already has %d partition(s).", have), RK_INVALID_PARTITIONS;
 	if (t->count < have)
@@ -806,9 +812,10 @@ grow(struct growing *g, const more *t, struct rk_str *why)
 	enum rk_err err = t->assignments.len >= 0 ? grow_by_hand(g, t, have, &l, why) : grow_by_count(g, &l, why);
 	if (err != RK_OK)
 		return err;
+	int32_t epoch = meta_mirror_first_epoch(&g->p->view, id);
 	g->planned += (uint32_t)l.count;
 	for (int32_t i = 0; i < l.count && !g->q->validate_only && !g->p->arena->over; i++)
-		add_partition(g->p, &g->brokers, id, have + i, l.replica + (size_t)i * (size_t)l.factor, l.factor);
+		meta_plan_partition(g->p, &g->brokers, id, have + i, l.replica + (size_t)i * (size_t)l.factor, l.factor, epoch);
 	return RK_OK;
 }
 

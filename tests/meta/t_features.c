@@ -141,7 +141,7 @@ upgrade(struct meta_quorum *q, int16_t to, bool validate_only, struct rk_str *wh
 
 START_TEST(the_quorum_is_asked_for_its_own_feature)
 {
-	struct meta_quorum q = { 0, upgrade };
+	struct meta_quorum q = { .upgrade = upgrade };
 
 	t_plan.quorum = &q;
 	want("kraft.version", 0, UP);

@@ -96,12 +96,20 @@ end(pcre2_match_data *m, pcre2_match_context *bounds)
 enum access_match
 access_regex_whole(const struct access_regex *r, struct rk_str text)
 {
+	return access_regex_whole_within(r, text, STEPS_MAX);
+}
+
+enum access_match
+access_regex_whole_within(const struct access_regex *r, struct rk_str text, uint32_t steps)
+{
 	pcre2_match_context *bounds;
 	pcre2_match_data *m;
 	int n = PCRE2_ERROR_NOMEMORY;
 
-	if (begin(r, &m, &bounds))
+	if (begin(r, &m, &bounds)) {
+		pcre2_set_match_limit(bounds, steps);
 		n = pcre2_match(r->whole, (PCRE2_SPTR)text.at, (PCRE2_SIZE)text.len, 0, 0, m, bounds);
+	}
 	end(m, bounds);
 	return n > 0 ? ACCESS_MATCHES : n == PCRE2_ERROR_NOMATCH ? ACCESS_DIFFERS : ACCESS_TOO_MUCH;
 }

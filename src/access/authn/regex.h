@@ -18,6 +18,7 @@ void access_regex_free(struct access_regex *); /* NULL is allowed */
 enum access_match { ACCESS_MATCHES, ACCESS_DIFFERS, ACCESS_TOO_MUCH };
 /* The whole text. TOO_MUCH: steps or memory ran short, and nobody knows. */
 enum access_match access_regex_whole(const struct access_regex *, struct rk_str text);
+enum access_match access_regex_whole_within(const struct access_regex *, struct rk_str text, uint32_t steps);
 /* The text with every match in it, or the first one, replaced, in the arena; null: with cannot be used for a match, or
  * steps or memory ran short. */
 struct rk_str access_regex_replace(const struct access_regex *, struct rk_str text, struct rk_str with, bool all,

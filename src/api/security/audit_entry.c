@@ -5,7 +5,9 @@
 #include "base/formats/escape.h"
 #include "base/formats/json_write.h"
 #include "protocol/gen/keys.h"
+#include "protocol/mirror.h"
 #include "src/config/config.h"
+#include "src/config/mirror.h"
 
 enum {
 	REFUSAL_BYTES_PER_MS = 4, REFUSAL_BURST_MS = 8000, /* for each principal: 4 kB/s, and 32 kB at once */
@@ -111,10 +113,18 @@ format_principal(struct rk_str s, char to[API_ENTRY_PRINCIPAL])
 
 /* --- fields */
 
-/* The name of an enumerated value of an ACL, or NULL. */
+/* The name of an enumerated value of an ACL or of a mirror request, or NULL. */
 static const char *
-acl_word(const struct api_entry *e, const char *field, int n)
+enum_word(const struct api_entry *e, const char *field, int n)
 {
+	static const char *const actions[] = { [KP_MIRROR_CREATE] = "Create", "Alter", "Delete", "Start", "Stop", "Pause",
+		"Resume", "Recover" };
+	static const char *const modes[] = { [KP_SYNC_STATUS] = "Status", "Check", "Plan", "Run", "FailBack", "Cutover" };
+
+	if (e->call->head.key == KP_ALTER_MIRROR && strcmp(field, "action") == 0)
+		return (size_t)n < rk_countof(actions) ? actions[n] : NULL;
+	if (e->call->head.key == KP_SYNC_MIRROR && strcmp(field, "mode") == 0)
+		return (size_t)n < rk_countof(modes) ? modes[n] : NULL;
 	if (e->call->head.key != KP_CREATE_ACLS && e->call->head.key != KP_DELETE_ACLS)
 		return NULL;
 	if (strcmp(field, "operation") == 0)
@@ -140,7 +150,7 @@ put_scalar(struct api_entry *e, const struct kp_field *f, const void *value, boo
 		word = rk_uuid_text(*(const struct rk_uuid *)value, text);
 	else if (f->type == KP_T_FLOAT64)
 		snprintf(text, sizeof text, "%.17g", *(const double *)value);
-	else if ((word = acl_word(e, f->name, (int)kp_field_number(f, value))) == NULL)
+	else if ((word = enum_word(e, f->name, (int)kp_field_number(f, value))) == NULL)
 		snprintf(text, sizeof text, "%" PRId64, kp_field_number(f, value));
 	put_word(e, word != NULL ? word : text);
 }
@@ -184,12 +194,15 @@ is_omitted(const struct api_entry *e, const struct kp_field *f, const void *valu
 }
 
 static bool
-is_secret(const struct kp_desc *d, const char *at, const struct kp_field *f)
+is_secret(const struct api_entry *e, const struct kp_desc *d, const char *at, const struct kp_field *f)
 {
 	if (f->type != KP_T_STRING || strcmp(f->name, "value") != 0)
 		return false;
 	const struct kp_field *name = api_field_named(d, "name");
-	return name == NULL || !conf_is_shown(*(const struct rk_str *)(const void *)(at + name->at));
+	if (name == NULL)
+		return true;
+	struct rk_str key = *(const struct rk_str *)(const void *)(at + name->at);
+	return e->call->head.key >= KP_PRIVATE_KEY_MIN ? conf_mirror_key_secret(key) : !conf_is_shown(key);
 }
 
 static bool
@@ -245,7 +258,7 @@ put_fields(struct api_entry *e, const struct kp_desc *d, const char *at, const s
 			put_list(e, f, &(struct kp_any){ (void *)(uintptr_t)value, 1 }, NULL, depth);
 		} else if (strcmp(f->name, "transaction_result") == 0) {
 			put_word(e, *(const bool *)value ? " commit" : " abort");
-		} else if (is_secret(d, at, f)) {
+		} else if (is_secret(e, d, at, f)) {
 			put_word(e, " hidden");
 		} else if (f->type != KP_T_BOOL) {
 			put_word(e, " ");

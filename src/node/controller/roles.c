@@ -2,6 +2,7 @@
 #include "base/mem.h"
 #include "protocol/gen/broker_registration.h"
 #include "protocol/gen/controller_registration.h"
+#include "src/meta/mirror.h"
 #include "src/node/client/client.h"
 #include "src/node/controller/controller.h"
 #include "src/node/inside.h"
@@ -34,14 +35,23 @@ struct node_controller {
 		}                                                                                     \
 	} while (0)
 
+/* The supported features, and after them the one that is only registered. */
+static const struct meta_supported *
+feature(int32_t index)
+{
+	static const struct meta_supported mirroring = { META_MIRROR_FEATURE, 0, 1 };
+
+	return (uint32_t)index < meta_supported_count ? &meta_supported[index] : &mirroring;
+}
+
 #define FEATURES(q, arena)                                                                            \
 	do {                                                                                          \
-		(q)->features.at = rk_arena_get(arena, meta_supported_count, sizeof *(q)->features.at); \
-		(q)->features.len = (q)->features.at == NULL ? 0 : (int32_t)meta_supported_count;     \
+		(q)->features.at = rk_arena_get(arena, meta_supported_count + 1, sizeof *(q)->features.at); \
+		(q)->features.len = (q)->features.at == NULL ? 0 : (int32_t)meta_supported_count + 1; \
 		for (int32_t i_ = 0; i_ < (q)->features.len; i_++) {                                  \
-			(q)->features.at[i_].name = rk_str_of(meta_supported[i_].name);               \
-			(q)->features.at[i_].min_supported_version = meta_supported[i_].min;          \
-			(q)->features.at[i_].max_supported_version = meta_supported[i_].max;          \
+			(q)->features.at[i_].name = rk_str_of(feature(i_)->name);                     \
+			(q)->features.at[i_].min_supported_version = feature(i_)->min;                \
+			(q)->features.at[i_].max_supported_version = feature(i_)->max;                \
 		}                                                                                     \
 	} while (0)
 

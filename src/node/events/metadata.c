@@ -67,6 +67,8 @@ log_new_partition(struct node_event *ev, const struct kp_partition_record *r)
 	struct node_events *e = ev->events;
 	struct meta_topic t;
 
+	if (r->partition_epoch > 0)
+		return; /* it only raises the leader epoch of a mirror topic */
 	if ((rk_uuid_eq(r->topic_id, e->topic) && r->partition_id < e->topic_partitions)
 	    || !meta_topic_of(&ev->view, r->topic_id, &t))
 		return;

@@ -415,12 +415,20 @@ upgrade(struct meta_quorum *m, int16_t to, bool validate_only, struct rk_str *wh
 	return err;
 }
 
+static int32_t
+voter_id(struct meta_quorum *m, uint32_t index)
+{
+	const struct raft_voters *v = &raft_set_now(&rk_of(m, struct node_quorum, meta)->raft)->voters;
+
+	return index < v->count ? v->voter[index].key.id : -1;
+}
+
 struct meta_quorum *
 node_quorum_meta(struct node *n)
 {
 	struct node_quorum *q = n->quorum;
 
-	q->meta = (struct meta_quorum){ raft_set_now(&q->raft)->version, upgrade };
+	q->meta = (struct meta_quorum){ raft_set_now(&q->raft)->version, upgrade, voter_id };
 	return &q->meta;
 }
 

@@ -1,0 +1,192 @@
+/* actions.c - AlterMirror: stops, pauses, resumes and recovers topics. All are checked before any is changed. */
+#include "base/join.h"
+#include "base/mem.h"
+#include "base/set.h"
+#include "protocol/gen/alter_mirror.h"
+#include "protocol/mirror.h"
+#include "src/meta/mirror/patterns.h"
+#include "src/meta/mirror/store.h"
+#include "storage/log/producers.h"
+
+#define FAIL(...) META_MIRROR_FAIL(a->p->arena, why, __VA_ARGS__)
+
+struct change {
+	struct meta_topic topic;
+	enum meta_mirror_state previous;
+	struct meta_mirror_topic to;
+	int32_t epoch; /* the least new leader epoch; 0: the epochs stay */
+};
+
+struct action {
+	struct meta_plan *p;
+	const struct kp_alter_mirror_req *q;
+	struct meta_patterns patterns, exclude;
+	struct rk_set ids;
+	struct change *change;
+	uint32_t count, cap;
+	bool others_read_only; /* the mirror has a read-only topic that is not selected */
+};
+
+static enum rk_err
+read_selection(struct action *a, struct rk_str *why)
+{
+	const struct kp_alter_mirror_req *q = a->q;
+	struct rk_str cause = RK_STR_NULL;
+	bool valid = true;
+
+	for (int32_t i = 0; i < q->patterns.len && valid; i++)
+		valid = meta_patterns_add_list(&a->patterns, q->patterns.at[i], a->p->arena, &cause);
+	for (int32_t i = 0; i < q->exclude.len && valid; i++)
+		valid = meta_patterns_add_list(&a->exclude, q->exclude.at[i], a->p->arena, &cause);
+	if (!valid)
+		return FAIL(RK_INVALID_REQUEST, "Invalid topic pattern: %.*s.", (int)rk_max(cause.len, 0), cause.at);
+	if (q->topic_ids.len < 0 && a->patterns.count == 0)
+		return FAIL(RK_INVALID_REQUEST, "The request needs topic patterns or topic IDs.");
+	a->ids = rk_set_make(a->p->arena, q->topic_ids.len);
+	for (int32_t i = 0; i < q->topic_ids.len; i++)
+		rk_set_add(&a->ids, rk_set_id(&q->topic_ids.at[i]), 0);
+	return RK_OK;
+}
+
+static bool
+matches_either(struct meta_patterns *list, struct rk_str name, struct rk_str source_name)
+{
+	return meta_patterns_match(list, name) || (source_name.len != name.len && meta_patterns_match(list, source_name));
+}
+
+static bool
+is_selected(struct action *a, const struct meta_topic *topic)
+{
+	if (a->q->topic_ids.len >= 0)
+		return rk_set_find(&a->ids, rk_set_id(&topic->id), 0) != NULL;
+	struct rk_str source_name = meta_mirror_source_name(&a->p->view, a->q->mirror, topic->name);
+	return matches_either(&a->patterns, topic->name, source_name)
+	    && !matches_either(&a->exclude, topic->name, source_name);
+}
+
+/* Works out the topic's new state and epoch. False: its leader epochs are used up. */
+static bool
+decide(struct action *a, struct change *c)
+{
+	int8_t action = a->q->action;
+
+	if (c->previous == META_MIRROR_PENDING && action == KP_MIRROR_STOP) {
+		c->to.state = META_MIRROR_NONE;
+		c->epoch = 1;
+	}
+	if (c->previous == META_MIRROR_PENDING || c->previous == META_MIRROR_STOPPED)
+		return true;
+	if (action == KP_MIRROR_PAUSE || action == KP_MIRROR_RESUME) {
+		c->to.state = action == KP_MIRROR_PAUSE ? META_MIRROR_PAUSED : META_MIRROR_MIRRORING;
+		return true;
+	}
+	int32_t highest = meta_mirror_highest_epoch(a->p, &c->topic);
+	if (highest >= (action == KP_MIRROR_STOP ? INT32_MAX - 3 * ST_EPOCH_JUMP : META_MIRROR_EPOCH_MAX))
+		return false;
+	if (action == KP_MIRROR_RECOVER) {
+		c->epoch = highest + 1;
+		c->to.accept_loss_epoch = a->q->accept_loss ? c->epoch : 0;
+		return true;
+	}
+	c->to.state = META_MIRROR_STOPPED;
+	c->to.boundary_epoch = highest + META_MIRROR_BOUNDARY_MARGIN;
+	c->to.fail_back_epoch = c->to.accept_loss_epoch = 0;
+	c->epoch = c->to.boundary_epoch + ST_EPOCH_JUMP;
+	return true;
+}
+
+static enum rk_err
+select_topics(struct action *a, struct rk_str *why)
+{
+	struct meta_mirror_topic t = { .state = META_MIRROR_NONE };
+
+	while (meta_mirror_topic_next(&a->p->view, &t)) {
+		struct change c = { .previous = t.state, .to = t };
+		if (!rk_str_is(a->q->mirror, t.mirror) || !meta_topic_of(&a->p->view, t.id, &c.topic))
+			continue;
+		if (!is_selected(a, &c.topic)) {
+			a->others_read_only |= meta_mirror_read_only(t.state);
+			continue;
+		}
+		if (!decide(a, &c))
+			return FAIL(RK_POLICY_VIOLATION, "The leader epochs of topic %.*s cannot be raised any further. Leave that "
+			    "topic out.", c.topic.name.len, c.topic.name.at);
+		c.topic.name = rk_arena_str(a->p->arena, c.topic.name);
+		*(struct change *)rk_mem_room((void **)&a->change, a->count++, &a->cap, sizeof c) = c;
+	}
+	return a->patterns.too_costly || a->exclude.too_costly ? FAIL(RK_INVALID_REQUEST, META_PATTERNS_TOO_COSTLY) : RK_OK;
+}
+
+/* After a stop, the mirror creates no more topics for the request's patterns, and none at all if it was a failover. */
+static void
+end_patterns(struct action *a)
+{
+	struct meta_plan *p = a->p;
+	struct rk_str started = meta_mirror_setting(&p->view, a->q->mirror, "topics.started"), pattern;
+	struct rk_set ended = rk_set_make(p->arena, a->patterns.count);
+	struct rk_join kept = rk_join_make(p->arena, ",");
+
+	for (int32_t i = 0; i < a->q->patterns.len; i++)
+		for (struct rk_str list = a->q->patterns.at[i]; conf_mirror_next_pattern(&list, &pattern);)
+			rk_set_add(&ended, pattern, 0);
+	while (a->others_read_only && conf_mirror_next_pattern(&started, &pattern))
+		if (rk_set_find(&ended, pattern, 0) == NULL)
+			rk_join_add(&kept, pattern);
+	meta_mirror_plan_setting(p, a->q->mirror, rk_lit("topics.started"),
+	    kept.count > 0 ? rk_join_text(&kept) : RK_STR_NULL);
+}
+
+static void
+write_changes(struct action *a)
+{
+	if (a->q->action == KP_MIRROR_STOP)
+		end_patterns(a);
+	for (uint32_t i = 0; i < a->count && !a->p->arena->over; i++) {
+		const struct change *c = &a->change[i];
+		if (c->epoch > 0)
+			meta_mirror_plan_transition(a->p, &c->topic, &c->to, c->epoch);
+		else
+			meta_mirror_plan_state(a->p, &c->to);
+	}
+}
+
+static int
+by_name(const void *left, const void *right)
+{
+	const struct kp_alter_mirror_res_topics *l = left, *r = right;
+
+	return rk_str_cmp(l->name, r->name);
+}
+
+static void
+report(const struct action *a, struct kp_alter_mirror_res *res)
+{
+	if ((res->topics.at = rk_arena_get(a->p->arena, a->count, sizeof *res->topics.at)) == NULL)
+		return;
+	res->topics.len = (int32_t)a->count;
+	for (uint32_t i = 0; i < a->count; i++) {
+		const struct change *c = &a->change[i];
+		res->topics.at[i] = (struct kp_alter_mirror_res_topics){ .name = c->topic.name, .topic_id = c->topic.id,
+			.partitions = c->topic.partitions, .previous_state = (int8_t)c->previous, .state = (int8_t)c->to.state };
+	}
+	qsort(res->topics.at, a->count, sizeof *res->topics.at, by_name);
+}
+
+enum rk_err
+meta_mirror_act_on_topics(struct meta_plan *p, const struct kp_alter_mirror_req *q, struct kp_alter_mirror_res *res,
+    struct rk_str *why)
+{
+	struct action a = { .p = p, .q = q };
+	enum rk_err err = read_selection(&a, why);
+
+	if (err == RK_OK)
+		err = select_topics(&a, why);
+	if (err == RK_OK && !q->validate_only)
+		write_changes(&a);
+	if (err == RK_OK)
+		report(&a, res);
+	meta_patterns_free(&a.patterns);
+	meta_patterns_free(&a.exclude);
+	rk_mem_put(a.change);
+	return err;
+}
