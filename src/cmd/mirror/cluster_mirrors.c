@@ -1,5 +1,4 @@
 /* cluster_mirrors.c - rookery cluster-mirrors: its options, and which of them each action takes. */
-#include "base/formats/re2.h"
 #include "src/cmd/json_out.h"
 #include "src/cmd/mirror/session.h"
 #include "src/config/mirror.h"
@@ -107,16 +106,28 @@ check_options(const struct cmd_args *a, const struct action *action)
 	return 0;
 }
 
+static bool
+is_regex(struct rk_str pattern, char *error, size_t error_size)
+{
+	char *text = rk_mem_str(pattern.at, (size_t)pattern.len);
+	struct cmd_regex *regex = cmd_regex_new(text, error, error_size);
+	bool valid = regex != NULL;
+
+	cmd_regex_free(regex);
+	rk_mem_put(text);
+	return valid;
+}
+
 static int
 read_patterns(const struct cmd_args *a, const char *option, struct cmd_patterns *to)
 {
 	struct rk_str pattern;
 	uint32_t cap = 0;
+	char error[200];
 
 	for (uint32_t i = 0; cmd_nth(a, option, i) != NULL; i++)
 		for (struct rk_str list = rk_str_of(cmd_nth(a, option, i)); conf_mirror_next_pattern(&list, &pattern);) {
-			const char *error = rk_re2_wrong(pattern);
-			if (error != NULL)
+			if (!is_regex(pattern, error, sizeof error))
 				return cmd_fail(a, "--%s: \"%.*s\" is not a regular expression: %s. Use .* for any text.", option,
 				    pattern.len, pattern.at, error);
 			*(struct rk_str *)rk_mem_room((void **)&to->at, (uint32_t)to->len++, &cap, sizeof pattern) = pattern;
