@@ -70,6 +70,7 @@ int64_t st_log_end(const struct st_log *);     /* log end offset: the next to be
 int64_t st_log_stable(const struct st_log *);  /* below it: on stable storage */
 int64_t st_log_bytes(struct st_log *);         /* of all segments; looks at the files when cold */
 int64_t st_log_bytes_known(struct st_log *);   /* the same without a look; -1: it has not been warm yet */
+int64_t st_log_written_ms(struct st_log *);    /* wall time of the last append, by its file; -1: unknown */
 bool st_log_broken(const struct st_log *);
 /* Of partition.metadata; zero: there is none in it, or no such file, then give it with st_log_set_topic_id (durable;
  * waits). Reads one small file the first time; the log stays cold. An error: it cannot be read, now or ever. */
@@ -195,8 +196,10 @@ void st_seek_forget(struct st_seek *);
 /* Notes that epoch begins at the end of the log. Kept in memory until the first append under it writes
  * the checkpoint: an epoch without a record needs no file. */
 void st_log_begin_epoch(struct st_log *, int32_t epoch);
+void st_log_abandon_epoch(struct st_log *); /* undoes that, if the epoch has no record */
 enum { ST_EPOCH_UNREAD = -2 };
 int32_t st_log_last_epoch(struct st_log *); /* -1: none; ST_EPOCH_UNREAD: its files cannot be read, now or ever */
+int32_t st_log_record_epoch(struct st_log *); /* the same, without an epoch that has no record */
 int32_t st_log_epoch_at(struct st_log *, int64_t offset);      /* -1: unknown */
 /* The largest epoch not above the asked one and where it ends (the next one's start, or the log end);
  * when there is none, -1 and the start of the first epoch or -1. RK_KAFKA_STORAGE_ERROR: its files cannot be read. */

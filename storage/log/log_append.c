@@ -70,7 +70,10 @@ note_all(struct st_log *l, const uint8_t *p, uint32_t len)
 		rk_assert(n <= len - at && kp_batch_base(b) >= l->end);
 		recent(l, s, b, s->bytes, n);
 		st_segment_note(l, s, b, s->bytes, n);
-		if (kp_batch_epoch(b) > st_epochs_last(&l->hot->epochs))
+		int32_t last_epoch = st_epochs_last(&l->hot->epochs);
+		if (st_epoch_jumps(last_epoch, kp_batch_epoch(b)))
+			st_producers_forget_idle(l->hot->producers);
+		if (kp_batch_epoch(b) > last_epoch)
 			st_log_note_epoch(l, kp_batch_epoch(b), kp_batch_base(b));
 		s->bytes += n;
 		l->end = kp_batch_last(b) + 1;
@@ -388,4 +391,21 @@ st_log_leap(struct st_log *l, int64_t offset)
 		st_log_break(l, "the log end offset could not be made durable", err);
 	st_log_check(l);
 	return err;
+}
+
+int64_t
+st_log_written_ms(struct st_log *l)
+{
+	struct rk_env *e = st_log_env(l);
+	char path[PATH_MAX];
+
+	if (st_log_warm(l) != RK_OK)
+		return -1;
+	const struct st_segment *s = st_log_active(l);
+	while (s > l->hot->seg && s->bytes == 0)
+		s--;
+	if (e->world->path_changed_ms == NULL || !st_segment_path(l, s->base, ".log", path))
+		return -1;
+	int64_t ms = e->world->path_changed_ms(e, path);
+	return ms == INT64_MAX ? -1 : ms;
 }

@@ -79,14 +79,24 @@ st_log_begin_epoch(struct st_log *l, int32_t epoch)
 		l->begun = epoch;
 }
 
+void
+st_log_abandon_epoch(struct st_log *l)
+{
+	l->begun = -1;
+}
+
 int32_t
 st_log_last_epoch(struct st_log *l)
+{
+	return l->begun >= 0 ? l->begun : st_log_record_epoch(l);
+}
+
+int32_t
+st_log_record_epoch(struct st_log *l)
 {
 	struct st_epochs e = {0};
 
 	rk_assert(l->magic == ST_LOG_MAGIC);
-	if (l->begun >= 0)
-		return l->begun;
 	if (l->last_epoch != ST_EPOCH_UNREAD)
 		return l->last_epoch;
 	if (l->hot != NULL) {
@@ -305,12 +315,21 @@ read_snapshot(struct st_log *l, int64_t offset)
 	return err;
 }
 
+/* No CRC covers a batch's epoch, so one that is above the checkpoint's last epoch counts as damage, not as a jump. */
+static bool
+jumps_at(const struct st_log *l, int32_t previous, const uint8_t *batch)
+{
+	return st_epoch_jumps(previous, kp_batch_epoch(batch))
+	       && (l->hot->epochs.count == 0 || kp_batch_epoch(batch) <= st_epochs_last(&l->hot->epochs));
+}
+
 /* Replays batches from offset to the end. */
 static enum rk_err
 replay(struct st_log *l, int64_t offset, int64_t txn_from)
 {
 	struct st_scan scan;
 	uint32_t pos, len;
+	int32_t epoch = st_epochs_at(&l->hot->epochs, offset - 1);
 
 	rk_assert(l->hot->producers != NULL && offset >= 0);
 	for (uint32_t i = st_log_floor(l, offset); i < l->hot->count; i++) {
@@ -326,6 +345,9 @@ replay(struct st_log *l, int64_t offset, int64_t txn_from)
 		while (err == RK_OK && (err = st_scan_next(&scan)) == RK_OK) {
 			bool control = (kp_batch_attr(scan.batch) & KP_ATTR_CONTROL) != 0;
 			uint32_t got = control ? scan.got : KP_BATCH_HEAD;
+			if (jumps_at(l, epoch, scan.batch))
+				st_producers_forget_idle(l->hot->producers);
+			epoch = kp_batch_epoch(scan.batch);
 			err = st_log_note_producer(
 			    l, i, scan.batch, got, kp_batch_last(scan.batch) >= txn_from);
 		}

@@ -354,8 +354,8 @@ st_producers_note(struct st_producers *t, const void *batch, size_t len, struct 
 	return false;
 }
 
-void
-st_producers_expire(struct st_producers *t, int64_t now_ms, int64_t expire_ms)
+static void
+forget_idle_until(struct st_producers *t, int64_t last_ms)
 {
 	if (t == NULL)
 		return;
@@ -364,12 +364,24 @@ st_producers_expire(struct st_producers *t, int64_t now_ms, int64_t expire_ms)
 		for (struct rk_node *n = t->map.slot[i], *next; n != NULL; n = next) {
 			struct st_producer *p = rk_of(n, struct st_producer, node);
 			next = n->next;
-			if (p->txn_first < 0 && now_ms - p->last_ms >= expire_ms) {
+			if (p->txn_first < 0 && p->last_ms <= last_ms) {
 				rk_map_del(&t->map, n);
 				rk_mem_put(p);
 			}
 		}
 	rk_assert(t->in_txn <= t->map.count);
+}
+
+void
+st_producers_expire(struct st_producers *t, int64_t now_ms, int64_t expire_ms)
+{
+	forget_idle_until(t, now_ms - expire_ms);
+}
+
+void
+st_producers_forget_idle(struct st_producers *t)
+{
+	forget_idle_until(t, INT64_MAX);
 }
 
 int64_t

@@ -13,6 +13,11 @@ enum { ST_BATCHES_KEPT = 5 };
 /* A log forgets its producers where its leader epoch rises by this much or more. Stopping a mirror causes such a jump,
  * because the producer IDs before it are another cluster's. */
 enum { ST_EPOCH_JUMP = 1000000 };
+static inline bool
+st_epoch_jumps(int32_t from, int32_t to)
+{
+	return (int64_t)to - rk_max(from, 0) >= ST_EPOCH_JUMP;
+}
 struct st_producer_batch {
 	int32_t first_seq, last_seq;
 	int64_t last_offset, ms;
@@ -54,6 +59,7 @@ rk_must_use enum rk_err st_producers_check(const struct st_producers *, const vo
 bool st_producers_note(struct st_producers *, const void *batch, size_t len, struct st_ended *ended);
 /* Removes those idle longer than expire_ms with no open transaction. NULL is allowed. */
 void st_producers_expire(struct st_producers *, int64_t now_ms, int64_t expire_ms);
+void st_producers_forget_idle(struct st_producers *); /* all without an open transaction; NULL is allowed */
 void st_producers_clear(struct st_producers *);
 uint32_t st_producers_count(const struct st_producers *);
 /* Walks: NULL first, NULL at the end; in any order, the same in equal histories. */
