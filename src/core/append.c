@@ -2,6 +2,8 @@
 #include "src/core/early.h"
 #include "src/core/replication/feed.h"
 #include "src/core/inside.h"
+#include "src/core/replication/epoch_jump.h"
+#include "src/core/replication/mirror.h"
 #include "src/core/mark.h"
 #include "src/core/promised.h"
 #include "src/core/replication/replica.h"
@@ -16,6 +18,8 @@ may_append(const struct core_partition *p, const struct core_append *a)
 		return RK_NOT_LEADER_OR_FOLLOWER;
 	if (p->broken || core_of(p)->stopping)
 		return p->broken ? RK_KAFKA_STORAGE_ERROR : RK_NOT_LEADER_OR_FOLLOWER;
+	if (core_read_only(p))
+		return RK_POLICY_VIOLATION;
 	if (a->acks == -1 && p->isr < rk_min(core_conf(p)->min_insync_replicas, p->replicas))
 		return RK_NOT_ENOUGH_REPLICAS;
 	return RK_OK;
@@ -137,15 +141,23 @@ take_in(struct core_partition *p, struct core_append *a)
 	if (kp_batch_attr(a->at) & KP_ATTR_TXN)
 		core_guard_over(p, a->at, a->raised);
 	uint64_t records = (uint64_t)kp_batch_count(a->at);
-	p->topic->counts.messages_in += records;
-	p->topic->counts.bytes_in += (uint64_t)a->len;
-	c->counts.messages_in += records;
 	c->converted += a->converted ? records : 0;
-	c->counts.bytes_in += (uint64_t)a->len;
+	core_appended(p, done.first, records, (uint64_t)a->len);
+}
+
+void
+core_appended(struct core_partition *p, int64_t from, uint64_t records, uint64_t bytes)
+{
+	struct core *c = p->topic->core;
+
+	p->topic->counts.messages_in += records;
+	p->topic->counts.bytes_in += bytes;
+	c->counts.messages_in += records;
+	c->counts.bytes_in += bytes;
 	core_dirty(p);
 	core_want_sync(p);
 	if (p->set != NULL) {
-		core_set_grew(p, done.first);
+		core_set_grew(p, from);
 		core_feeds_moved(p->set, true);
 	}
 	core_advance(p);
@@ -193,8 +205,12 @@ core_append(struct core_partition *p, struct core_append *a)
 
 	rk_assert(core_of(p)->loaded);
 	rk_assert(a->arena != NULL && a->at != NULL);
+	if (err == RK_OK)
+		err = core_jump_prepare(p);
 	if (!a->checked || err != RK_OK)
 		core_unchecked(a);
+	if (err == RK_POLICY_VIOLATION)
+		a->message = core_mirror_refusal(p, a->arena);
 	if (err != RK_OK)
 		a->err = err;
 	else if (!a->checked)
@@ -223,7 +239,7 @@ core_delete_records(struct core_partition *p, int64_t offset, int64_t *low)
 		return RK_NOT_LEADER_OR_FOLLOWER;
 	if (core_open(p, &log) != RK_OK || p->broken)
 		return RK_KAFKA_STORAGE_ERROR;
-	if (p->topic->rules.compact && !p->topic->rules.delete_old)
+	if (core_read_only(p) || (p->topic->rules.compact && !p->topic->rules.delete_old))
 		return RK_POLICY_VIOLATION;
 	int64_t to = offset == -1 ? p->high : offset;
 	rk_assert(log != NULL || p->high == 0);

@@ -6,6 +6,7 @@
 #include "src/core/replication/feed.h"
 #include "src/core/replication/follow_in.h"
 #include "src/core/inside.h"
+#include "src/core/replication/mirror.h"
 #include "src/core/promised.h"
 #include "src/core/replication/replica.h"
 #include "src/core/scrub.h"
@@ -132,6 +133,17 @@ take_partition(struct core_topic *t, const struct kp_partition_record *r)
 	rk_assert(p->mine && p->partition_epoch >= r->partition_epoch);
 }
 
+/* A topic becomes read-only before its partitions get their new leader epochs, and writable after that. */
+static void
+take_mirror_state(struct core_topic *t, const struct meta_view *view, bool read_only)
+{
+	struct meta_mirror_topic m;
+
+	(void)meta_mirror_topic(view, t->id, &m);
+	if (meta_mirror_read_only(m.state) == read_only)
+		core_mirror_set(t, &m);
+}
+
 static void
 take_topic(struct core *c, const struct meta_view *view, const struct meta_topic *m,
     struct rk_arena *arena)
@@ -143,11 +155,13 @@ take_topic(struct core *c, const struct meta_view *view, const struct meta_topic
 	if (t == NULL)
 		t = core_topic_make(c, m->name, m->id);
 	core_topic_configure(t, view);
+	take_mirror_state(t, view, true);
 	for (int32_t i = 0; i < m->partitions; i++) {
 		if (meta_partition(view, m->id, i, arena, &r))
 			take_partition(t, &r);
 		rk_arena_reset(arena);
 	}
+	take_mirror_state(t, view, false);
 }
 
 struct seen { /* st_dir_each's listing, kept: logs may not be opened while it runs */
@@ -412,6 +426,16 @@ heard_elr_cleared(struct core *c, const struct meta_view *view, struct rk_str na
 }
 
 static void
+heard_mirror_state(struct core_topic *t, const struct meta_view *view)
+{
+	if (t == NULL)
+		return;
+	take_mirror_state(t, view, true);
+	take_newer_partitions(t, view);
+	take_mirror_state(t, view, false);
+}
+
+static void
 heard_removed(struct core *c, struct rk_uuid topic)
 {
 	struct core_topic *t = core_topic_of(c, topic);
@@ -610,6 +634,13 @@ core_heard(struct core *c, const struct meta_view *view, int16_t type, const voi
 		const struct kp_topic_record *r = record;
 		if (core_topic_of(c, r->topic_id) == NULL)
 			core_topic_configure(core_topic_make(c, r->name, r->topic_id), view);
+		heard_mirror_state(core_topic_of(c, r->topic_id), view);
+		break;
+	}
+	case KP_CLIENT_QUOTA_RECORD: {
+		struct rk_uuid id;
+		if (meta_mirror_changes_topic(type, record, &id))
+			heard_mirror_state(core_topic_of(c, id), view);
 		break;
 	}
 	case KP_PARTITION_RECORD: {

@@ -47,6 +47,7 @@ struct core_topic {
 	struct st_rules rules;             /* the same for its logs, which point here */
 	struct core_partition **partition; /* by index; NULL: not known (yet) */
 	uint32_t partitions;
+	struct meta_mirror_topic *mirror;  /* NULL: it belongs to no mirror */
 	struct core_counts counts;
 	struct core_counts metered; /* what of them src/node/request/meter.c has seen */
 	struct core_flows flows;
@@ -70,6 +71,8 @@ struct core_partition {
 	struct st_log *log; /* NULL: never written, or not opened yet (core_open) */
 	struct core_set *set;       /* the others, while this node leads (replica.h); NULL: none */
 	struct core_follow *follow; /* while it follows (follow.h) */
+	struct mirror_partition *mirror; /* src/mirror's, while this node leads it and it is read-only */
+	struct rk_list jump;        /* in the core's jumps (epoch_jump.h) */
 	int32_t index;
 	int32_t leader; /* node id; -1: none */
 	int32_t leader_epoch, partition_epoch;

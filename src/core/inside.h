@@ -106,6 +106,10 @@ struct core {
 	uint64_t guards;               /* how many were made (mark.c) */
 	int16_t transaction_version;   /* finalised level of the feature; 0: none */
 	int16_t share_version;         /* the same */
+	void (*mirror_listener)(void *arg, struct core_partition *, bool active); /* mirror.h */
+	void *mirror_listener_arg;
+	struct rk_list jumps;          /* partitions that wait for core_jump_prepare */
+	struct rk_timer jump_timer;
 	/* core_stop's own */
 	struct rk_timer stop_timer;
 	rk_done *stopped;
@@ -175,6 +179,8 @@ void core_lows_fail(struct core_partition *, enum rk_err); /* nobody need wait a
 
 /* --- append.c */
 void core_want_sync(struct core_partition *);   /* as its topic's configs want it */
+/* The leader has appended from that offset on: counts it, and starts its sync and replication. */
+void core_appended(struct core_partition *, int64_t from, uint64_t records, uint64_t bytes);
 
 /* --- lead.c */
 void core_lead_init(struct core *);

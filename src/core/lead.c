@@ -2,6 +2,8 @@
 #include "base/mem.h"
 #include "src/core/replication/follow.h"
 #include "src/core/inside.h"
+#include "src/core/replication/epoch_jump.h"
+#include "src/core/replication/mirror.h"
 #include "src/core/replication/feed.h"
 #include "src/core/mark.h"
 #include "src/core/replication/replica.h"
@@ -19,6 +21,7 @@ core_lead_init(struct core *c)
 {
 	rk_list_init(&c->loadings);
 	core_lease_init(c);
+	core_jump_init(c);
 }
 
 void
@@ -125,9 +128,11 @@ static void
 take_leadership(struct core_partition *p, const struct kp_partition_record *r, bool newly)
 {
 	core_follow_drop(p);
-	if (newly && p->log != NULL)
-		st_log_begin_epoch(p->log, p->leader_epoch);
+	if (newly)
+		core_begin_epoch(p);
 	core_set_take(p, r, newly);
+	if (newly)
+		core_mirror_notify(p, true);
 	if (newly && !rk_list_empty(&p->fetches)) {
 		p->moved = true; /* a fetch that named the old epoch is to learn of the new one */
 		core_touch(p);
@@ -141,6 +146,8 @@ lose_leadership(struct core_partition *p, int32_t epoch)
 	bool unloaded = core_lease_suspended(p);
 
 	rk_assert(!p->leads);
+	core_mirror_notify(p, false);
+	core_jump_cancel(p);
 	core_set_drop(p);
 	core_guards_free(p);
 	core_marked_free(p);
@@ -199,6 +206,8 @@ core_lead_over(struct core_partition *p, enum rk_err err)
 {
 	bool tells = err != RK_OK && p->leads && p->topic->internal && !core_lease_suspended(p);
 
+	core_mirror_notify(p, false);
+	core_jump_cancel(p);
 	if (err != RK_OK)
 		core_wake_all(p, err);
 	core_set_drop(p);
@@ -230,6 +239,7 @@ void
 core_lead_free(struct core *c)
 {
 	core_lease_free(c);
+	core_jump_free(c);
 	while (!rk_list_empty(&c->loadings)) {
 		struct loading *l = rk_of(c->loadings.next, struct loading, link);
 		rk_list_del(&l->wait.link);

@@ -6,6 +6,8 @@
 #include "base/mem.h"
 #include "protocol/gen/write_txn_markers.h"
 #include "src/core/inside.h"
+#include "src/core/replication/epoch_jump.h"
+#include "src/core/replication/mirror.h"
 
 enum { KEY_BYTES = 4, VALUE_BYTES = 6, GUARDS_MAX = 4096, VERSION_2 = 2, MARKED_MAX = 4096, BUCKETS = 64 };
 
@@ -107,18 +109,19 @@ judge_epoch(struct core_partition *p, const marker_in *in)
 	return ongoing != NULL && in->producer_epoch <= ongoing->epoch ? RK_INVALID_PRODUCER_EPOCH : RK_OK;
 }
 
-static struct rk_str
-build(const marker_in *in, int64_t wall_ms, struct rk_arena *a)
+struct rk_str
+core_marker_batch(int64_t producer_id, int16_t producer_epoch, int32_t coordinator_epoch, bool commit, int64_t wall_ms,
+    struct rk_arena *a)
 {
 	uint8_t key[KEY_BYTES] = { 0 }, value[VALUE_BYTES] = { 0 };
 	struct kp_build b;
 
-	rk_assert(in->producer_id >= 0 && in->producer_epoch >= 0);
-	rk_put16(key + 2, in->transaction_result ? 1 : 0);
-	rk_put32(value + 2, (uint32_t)in->coordinator_epoch);
+	rk_assert(producer_id >= 0);
+	rk_put16(key + 2, commit ? 1 : 0);
+	rk_put32(value + 2, (uint32_t)coordinator_epoch);
 	kp_build_start(&b, a, 0, KP_ATTR_TXN | KP_ATTR_CONTROL, wall_ms);
 	kp_build_add(&b, wall_ms, (struct rk_str){ (char *)key, KEY_BYTES }, (struct rk_str){ (char *)value, VALUE_BYTES });
-	return kp_build_end(&b, -1, in->producer_id, in->producer_epoch, -1);
+	return kp_build_end(&b, -1, producer_id, producer_epoch, -1);
 }
 
 /* --- markers that are not committed yet */
@@ -222,8 +225,15 @@ append(struct core_partition *p, const marker_in *in, const struct core_marks *m
 	struct rk_arena *arena = m->arena;
 	struct core_append a = { .acks = -1, .own = true, .transactional = true, .arena = arena,
 		.raised = in->transaction_version >= VERSION_2, .wall_ms = rk_wall(c->env) };
-	enum rk_err err = core_check_leader(p, -1) == RK_OK ? judge_epoch(p, in) : RK_NOT_LEADER_OR_FOLLOWER;
 
+	if (core_check_leader(p, -1) != RK_OK)
+		return RK_NOT_LEADER_OR_FOLLOWER;
+	/* The source decides a mirror topic's transactions. A pending topic may become writable again, and need the marker. */
+	if (core_read_only(p))
+		return p->topic->mirror->state == META_MIRROR_PENDING ? RK_NOT_LEADER_OR_FOLLOWER : RK_OK;
+	enum rk_err err = core_jump_prepare(p);
+	if (err == RK_OK)
+		err = judge_epoch(p, in);
 	if (err != RK_OK)
 		return err;
 	/* An equal marker that waits for its commit precedes the open transaction, and so does not end it. */
@@ -233,7 +243,8 @@ append(struct core_partition *p, const marker_in *in, const struct core_marks *m
 	/* The open transaction may be the producer's next one. If not, the coordinator sends the marker again, in order. */
 	if (m->repeats && in->transaction_version < VERSION_2 && ongoing)
 		return RK_NOT_LEADER_OR_FOLLOWER;
-	struct rk_str batch = build(in, a.wall_ms, arena);
+	struct rk_str batch = core_marker_batch(in->producer_id, in->producer_epoch, in->coordinator_epoch,
+	    in->transaction_result, a.wall_ms, arena);
 	if (batch.len < 0)
 		return RK_UNKNOWN_SERVER_ERROR;
 	a.at = (uint8_t *)(uintptr_t)batch.at;
@@ -470,8 +481,11 @@ core_unverified(struct core_partition *p, const struct core_intent *x, uint64_t 
 		return RK_OK;
 	if (core_check_leader(p, -1) != RK_OK)
 		return RK_NOT_LEADER_OR_FOLLOWER;
-	if (is_open(p, x))
-		return RK_OK;
+	if (core_read_only(p))
+		return RK_OK; /* the append refuses it */
+	enum rk_err err = core_jump_prepare(p);
+	if (err != RK_OK || is_open(p, x))
+		return err;
 	const struct st_producer *s = known(p, x->producer_id);
 	if (s != NULL && s->epoch > x->producer_epoch)
 		return RK_INVALID_PRODUCER_EPOCH; /* no coordinator needs to be asked about a zombie */

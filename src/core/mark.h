@@ -40,6 +40,9 @@ bool core_marks_write(struct core *, struct core_marks *, const struct kp_write_
     struct kp_write_txn_markers_res *);
 void core_marks_forget(struct core_marks *); /* the appends go their way, nobody waits */
 void core_marked_free(struct core_partition *); /* this node leads it no more */
+/* A marker without its offset and leader epoch; null if the arena is over. */
+struct rk_str core_marker_batch(int64_t producer_id, int16_t producer_epoch, int32_t coordinator_epoch, bool commit,
+    int64_t wall_ms, struct rk_arena *);
 
 /* What a producer is about to write into a partition. */
 struct core_intent {

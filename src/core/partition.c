@@ -5,6 +5,7 @@
  * (write.caching=false), or the log's end (write.caching=true); with other replicas see replica.h. It is kept in the
  * partition and only ever grows; a log that is opened anew begins with what is on the disk, which is stable. */
 #include "src/core/inside.h"
+#include "src/core/replication/mirror.h"
 #include "src/core/buffers.h"
 #include "src/core/replication/feed.h"
 #include "src/core/replication/follow.h"
@@ -44,7 +45,7 @@ core_watch(struct core_partition *p)
 {
 	rk_assert(p->log != NULL);
 	st_log_watch(p->log, heard_stable, p);
-	if (p->leads)
+	if (p->leads && !core_read_only(p))
 		st_log_begin_epoch(p->log, p->leader_epoch);
 }
 

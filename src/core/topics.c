@@ -249,6 +249,7 @@ core_topic_free(struct core_topic *t)
 		conf_pool_drop(&c->pool, t->conf);
 	rk_mem_put((char *)(uintptr_t)t->name.at);
 	rk_mem_put(t->partition);
+	rk_mem_put(t->mirror);
 	rk_mem_put(t);
 }
 
@@ -309,6 +310,7 @@ core_partition_make(struct core_topic *t, int32_t index)
 	rk_list_init(&p->lows);
 	rk_list_init(&p->touched);
 	rk_list_init(&p->place);
+	rk_list_init(&p->jump);
 	p->told = CORE_DIR_NONE;
 	c->held[p->dir]++;
 	c->partitions++;

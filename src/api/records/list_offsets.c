@@ -8,6 +8,7 @@
 #include "src/api/handlers.h"
 #include "src/api/may.h"
 #include "src/core/core.h"
+#include "src/core/replication/mirror.h"
 
 typedef struct kp_list_offsets_req_topics_partitions part_in;
 typedef struct kp_list_offsets_res_topics topic_out;
@@ -69,12 +70,22 @@ since(int64_t timestamp)
 	}
 }
 
+/* The epoch that goes with an offset at the end of the readable records. A mirror's own epoch has no records. */
+static int32_t
+epoch_at_end(const struct core_partition *p, struct st_log *log, int64_t offset)
+{
+	if (!core_read_only(p))
+		return p->leader_epoch;
+	return log == NULL ? -1 : offset == st_log_end(log) ? rk_max(st_log_record_epoch(log), -1)
+							    : st_log_epoch_at(log, offset - 1);
+}
+
 static void
 earliest(struct core_partition *p, struct st_log *log, part_out *o)
 {
 	o->offset = log == NULL ? 0 : st_log_start(log);
 	o->leader_epoch = log == NULL || o->offset == st_log_end(log)
-			      ? p->leader_epoch
+			      ? epoch_at_end(p, log, o->offset)
 			      : st_log_epoch_at(log, o->offset);
 }
 
@@ -111,7 +122,7 @@ landmark(const struct kp_list_offsets_req *q, struct core_partition *p, const pa
 	if (q->replica_id == -1 && core_end_unknown(p))
 		return RK_OFFSET_NOT_AVAILABLE;
 	o->offset = limit;
-	o->leader_epoch = p->leader_epoch;
+	o->leader_epoch = epoch_at_end(p, log, limit);
 	return RK_OK;
 }
 

@@ -2,6 +2,7 @@
 #include "src/core/replication/truncate.h"
 #include "src/core/events.h"
 #include "src/core/inside.h"
+#include "src/core/replication/mirror.h"
 #include "storage/integrity/aside.h"
 
 static enum rk_err
@@ -28,6 +29,12 @@ truncate_aside(struct core_partition *p, int64_t offset)
 	if (err != RK_OK)
 		return postponed(p, offset, err);
 	c->set_aside_bytes += (uint64_t)bytes;
+	if (core_read_only(p)) {
+		rk_say(RK_WARN, "%s-%d: truncated this mirror topic's log from offset %" PRId64 " to %" PRId64 " to match the leader "
+		    "(broker %d). The records are saved in %s/*.cut; see doc/recovery.md.", p->topic->name.at, p->index, end, offset,
+		    p->leader, st_log_path(p->log, path));
+		return RK_OK;
+	}
 	if (offset >= p->high) {
 		rk_say(RK_WARN,
 		    "%s-%d: truncated the log because the leader (broker %d) does not have offsets "

@@ -1,0 +1,185 @@
+/* mirror.c - see mirror.h. */
+#include "src/core/replication/mirror.h"
+#include "base/mem.h"
+#include "src/core/inside.h"
+#include "src/core/replication/epoch_jump.h"
+#include "src/core/mark.h"
+#include "src/core/replication/feed.h"
+#include "src/core/replication/replica.h"
+#include "storage/integrity/aside.h"
+
+void
+core_mirror_listen(struct core *c, core_mirror_listener *listener, void *arg)
+{
+	c->mirror_listener = listener;
+	c->mirror_listener_arg = arg;
+}
+
+void
+core_mirror_notify(struct core_partition *p, bool leads)
+{
+	struct core *c = p->topic->core;
+	bool active = leads && core_read_only(p);
+
+	if ((active || p->mirror != NULL) && c->mirror_listener != NULL)
+		c->mirror_listener(c->mirror_listener_arg, p, active);
+	rk_assert(active || p->mirror == NULL);
+}
+
+void
+core_begin_epoch(struct core_partition *p)
+{
+	rk_assert(p->leads);
+	if (core_read_only(p)) {
+		core_jump_cancel(p);
+		if (p->log != NULL)
+			st_log_abandon_epoch(p->log);
+		return;
+	}
+	if (p->log != NULL)
+		st_log_begin_epoch(p->log, p->leader_epoch);
+	core_jump_schedule(p);
+}
+
+void
+core_mirror_set(struct core_topic *t, const struct meta_mirror_topic *m)
+{
+	if (t->mirror == NULL && m->state == META_MIRROR_NONE)
+		return;
+	rk_mem_put(t->mirror);
+	t->mirror = m->state == META_MIRROR_NONE ? NULL : memcpy(rk_new(struct meta_mirror_topic), m, sizeof *m);
+	for (uint32_t i = 0; i < t->partitions; i++) {
+		struct core_partition *p = t->partition[i];
+		if (p == NULL || !p->leads)
+			continue;
+		core_begin_epoch(p);
+		core_mirror_notify(p, true);
+	}
+}
+
+struct rk_str
+core_mirror_refusal(const struct core_partition *p, struct rk_arena *a)
+{
+	const char *topic = p->topic->name.at, *mirror = p->topic->mirror->mirror;
+
+	return rk_arena_print(a, "Topic %s is read-only, because the mirror %s copies it from another cluster. Produce to "
+	    "that cluster, or make the topic writable with rookery-cluster-mirrors --stop --mirror %s --topics %s", topic,
+	    mirror, mirror, topic);
+}
+
+static enum rk_err
+open_for_write(struct core_partition *p, struct st_log **log)
+{
+	rk_assert(core_read_only(p) && core_check_leader(p, -1) == RK_OK);
+	rk_assert(!core_of(p)->stopping);
+	enum rk_err err = p->broken ? RK_KAFKA_STORAGE_ERROR : core_log_for_write(p, log);
+	if (err == RK_OK && p->set != NULL)
+		(void)core_set_epoch_start(p->set); /* fixes it before the log changes */
+	return err;
+}
+
+enum rk_err
+core_mirror_append(struct core_partition *p, const uint8_t *batches, uint32_t len)
+{
+	struct core *c = core_of(p);
+	struct st_log *log;
+	uint64_t records = 0;
+	enum rk_err err = open_for_write(p, &log);
+
+	if (err != RK_OK)
+		return err;
+	for (const uint8_t *b = batches; b < batches + len; b += kp_batch_bytes(b)) {
+		rk_assert(kp_batch_epoch(b) < p->leader_epoch);
+		records += (uint64_t)kp_batch_count(b);
+	}
+	int64_t from = st_log_end(log);
+	err = st_log_append_as_is(log, batches, len, rk_wall(c->env));
+	if (err == RK_NO_SPACE)
+		core_dirs_tick(c);
+	if (err == RK_OK)
+		core_appended(p, from, records, len);
+	else
+		core_advance(p);
+	return err;
+}
+
+/* The log no longer continues what its readers have seen. The followers fetch anew, and find the difference. */
+static void
+after_reset(struct core_partition *p, int64_t set_aside_bytes)
+{
+	int64_t end = st_log_end(p->log);
+
+	core_of(p)->set_aside_bytes += (uint64_t)set_aside_bytes;
+	p->high = rk_max(rk_min(p->high, end), st_log_start(p->log));
+	p->opened_end = rk_min(p->opened_end, end);
+	if (p->set != NULL) {
+		for (uint16_t i = 0; i < p->set->count; i++) {
+			struct core_follower *f = &p->set->other[i];
+			f->end = -1;
+			f->caught_ms = f->isr ? rk_now(core_of(p)->env) : f->caught_ms;
+		}
+		p->set->epoch_start = rk_min(p->set->epoch_start, end);
+		core_feeds_over(p->set);
+	}
+	core_marked_free(p);
+	core_wake_all(p, RK_NOT_LEADER_OR_FOLLOWER);
+	core_dirty(p);
+	core_advance(p);
+}
+
+static enum rk_err
+reset(struct core_partition *p, int64_t offset, enum rk_err (*how)(struct st_log *, int64_t, int64_t *))
+{
+	struct st_log *log;
+	int64_t bytes = 0;
+	enum rk_err err = open_for_write(p, &log);
+
+	if (err != RK_OK)
+		return err;
+	core_cleaner_forget(p);
+	if (offset < st_log_end(log))
+		core_move_cut(p, offset);
+	err = how(log, offset, &bytes);
+	after_reset(p, err == RK_OK ? bytes : 0);
+	return err;
+}
+
+enum rk_err
+core_mirror_truncate(struct core_partition *p, int64_t offset)
+{
+	return reset(p, offset, offset <= core_start(p) ? st_log_restart_aside : st_log_truncate_aside);
+}
+
+enum rk_err
+core_mirror_restart(struct core_partition *p, int64_t offset)
+{
+	return reset(p, offset, st_log_restart_aside);
+}
+
+void
+core_mirror_raise_start(struct core_partition *p, int64_t offset)
+{
+	rk_assert(p->leads && core_read_only(p));
+	offset = rk_min(offset, p->high);
+	if (p->log == NULL || p->broken || offset <= st_log_start(p->log) || st_log_set_start(p->log, offset) != RK_OK)
+		return;
+	core_dirty(p);
+	if (p->set != NULL)
+		core_feeds_moved(p->set, false);
+	core_clean_now(p, 0);
+}
+
+bool
+core_fully_replicated(struct core_partition *p)
+{
+	struct st_log *log;
+
+	if (core_open(p, &log) != RK_OK || p->broken || p->high != core_end(p))
+		return false;
+	for (uint16_t i = 0; p->set != NULL && i < p->set->count; i++) {
+		const struct core_follower *f = &p->set->other[i];
+		if ((f->isr || f->wanted) && f->end != p->high)
+			return false;
+	}
+	return true;
+}
