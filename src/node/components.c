@@ -11,6 +11,7 @@
 #include "src/node/events/events.h"
 #include "src/node/health/health.h"
 #include "src/node/inside.h"
+#include "src/node/mirror/mirror.h"
 #include "src/node/quorum/quorum.h"
 #include "src/node/request/request.h"
 #include "src/node/senders/senders.h"
@@ -77,6 +78,8 @@ static const struct component components[] = {
 
 	/* Users of the core. A new component that reads or appends to partitions belongs here. */
 	{ "replica fetchers", .on_open = node_follow_open, .on_close = node_follow_free },
+	{ "mirror fetchers", .on_open = node_mirror_open, .on_record = node_mirror_on_record,
+	    .on_snapshot = node_mirror_on_snapshot, .on_close = node_mirror_close, .broker_only = true },
 	{ "ISR changes", .on_open = node_isr_open, .on_close = node_isr_free },
 	{ "transactions", .on_open = node_txn_open, .on_close = node_txn_close, .broker_only = true },
 	{ "consumer lag", .on_open = node_lag_open, .on_close = node_lag_close, .broker_only = true },

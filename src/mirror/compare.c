@@ -1,0 +1,183 @@
+/* compare.c - decides whether the source's log continues this one. Records are dropped or skipped only here, only with
+ * the operator's consent, and never without a log line. */
+#include "src/mirror/inside.h"
+
+enum { STALE_TRIES = 16 }; /* until an epoch that went back is no longer taken for stale metadata */
+
+static int32_t
+last_epoch(const struct mirror_partition *p)
+{
+	return p->at->log == NULL ? -1 : (int32_t)rk_max(st_log_record_epoch(p->at->log), -1);
+}
+
+void
+mirror_fail_recreated(struct mirror_partition *p, const char *evidence)
+{
+	mirror_fail(p, MIRROR_TOPIC_RECREATED, "The source topic was deleted and created again: %s. The records here are "
+	    "kept. Stop the topic to keep them, or delete it to copy the new topic.", evidence);
+}
+
+void
+mirror_on_leader(struct mirror_partition *p, struct rk_uuid topic_id, int32_t leader, int32_t epoch)
+{
+	bool identified = !rk_uuid_zero(topic_id) && !rk_uuid_zero(p->source_id);
+	struct mirror_fetcher *f;
+
+	if (identified && !rk_uuid_eq(topic_id, p->source_id)) {
+		if (p->tries < MIRROR_QUIET_TRIES) /* a broker may still report the topic's predecessor */
+			mirror_retry(p);
+		else
+			mirror_fail_recreated(p, "its topic ID has changed");
+	} else if (leader < 0 || epoch < 0) {
+		mirror_fail_source(p, rk_err_wire(RK_LEADER_NOT_AVAILABLE));
+	} else if (epoch > META_MIRROR_EPOCH_MAX - META_MIRROR_EPOCH_MARGIN) {
+		mirror_fail(p, MIRROR_INVALID_EPOCH, "The source's leader epoch %" PRId32 " is too high to mirror. Copy the topic "
+		    "with a consumer and a producer instead.", epoch);
+	} else if (p->fetcher->broker == leader) {
+		p->source_epoch = epoch;
+		p->verify_last = !identified;
+		mirror_enter(p, p->fetcher, PHASE_FIND_START);
+	} else if (p->fetcher->broker != MIRROR_ANY_BROKER) {
+		mirror_fail_source(p, rk_err_wire(RK_NOT_LEADER_OR_FOLLOWER));
+	} else if ((f = mirror_fetcher_for(p, leader)) != NULL) {
+		mirror_enter(p, f, PHASE_LOCATE);
+	} else {
+		mirror_fail(p, MIRROR_INVALID_CONFIG, "This broker already has %d connections to source brokers, which is the "
+		    "limit. Lower mirror.num.replica.fetchers.", MIRROR_FETCHERS_MAX);
+	}
+}
+
+/* The log may still end with records that this cluster wrote before it lost the topic to the source. */
+static bool
+failing_back(const struct mirror_partition *p)
+{
+	int32_t boundary = p->at->topic->mirror->fail_back_epoch;
+
+	return boundary > 0 && last_epoch(p) < boundary;
+}
+
+void
+mirror_on_start(struct mirror_partition *p, int64_t offset)
+{
+	if (offset < 0 || offset > MIRROR_OFFSET_MAX) {
+		mirror_fail_source(p, rk_err_wire(RK_OFFSET_NOT_AVAILABLE));
+	} else if (p->source_epoch >= last_epoch(p)) {
+		p->source_start = offset;
+		mirror_enter(p, p->fetcher, PHASE_COMPARE);
+	} else if (p->verify_last && p->tries >= STALE_TRIES) {
+		mirror_fail_recreated(p, "its leader epoch has gone back");
+	} else {
+		mirror_fail(p, MIRROR_SOURCE_ERROR, "The source's leader epoch is %" PRId32 ", but records of epoch %" PRId32 " were "
+		    "already copied. If this lasts, check whether the source lost its metadata.", p->source_epoch, last_epoch(p));
+	}
+}
+
+int32_t
+mirror_epoch_to_compare(const struct mirror_partition *p)
+{
+	if (last_epoch(p) >= 0)
+		return last_epoch(p);
+	if (failing_back(p))
+		return (int32_t)rk_min(p->at->topic->mirror->fail_back_epoch - 1, p->source_epoch);
+	return p->source_epoch; /* which ends where the source's log does */
+}
+
+/* The highest offset up to which the logs can be equal, given that the source has `epoch` up to `end`. */
+static enum rk_err
+shared_end(struct mirror_partition *p, int32_t epoch, int64_t end, int64_t *shared)
+{
+	int32_t own_epoch;
+	int64_t own_end;
+	bool empty = core_start(p->at) == core_end(p->at);
+
+	*shared = rk_min(empty ? rk_max(end, p->source_start) : end, core_end(p->at));
+	if (empty || last_epoch(p) <= epoch)
+		return RK_OK;
+	enum rk_err err = st_log_epoch_end(p->at->log, epoch, &own_epoch, &own_end);
+	*shared = rk_min(*shared, own_epoch < 0 ? core_start(p->at) : own_end);
+	return err;
+}
+
+static void
+diverged(struct mirror_partition *p, int64_t shared)
+{
+	int64_t end = core_end(p->at);
+	/* Without topic IDs, a divergence may also be a new topic of the same name. */
+	bool follows = p->mirror->conf.mirror_unclean_leader_election_enable && !p->verify_last;
+	const char *consent = failing_back(p) ? "the fail-back" : p->accept_loss ? "--accept-loss"
+	    : follows ? "mirror.unclean.leader.election.enable" : NULL;
+	char path[PATH_MAX];
+
+	if (consent == NULL) {
+		mirror_fail(p, MIRROR_DIVERGED, "The source no longer has offsets %" PRId64 " to %" PRId64 " as they were copied, "
+		    "probably after an unclean leader election%s. The records here are kept. Stop the topic to keep them, or use "
+		    "--recover --accept-loss to set them aside and follow the source.", shared, end - 1,
+		    p->verify_last ? ", or because the topic was created again" : "");
+		return;
+	}
+	p->needs_epoch = true; /* so that consumers validate their positions */
+	enum rk_err err = core_mirror_truncate(p->at, shared);
+	if (err != RK_OK) {
+		mirror_fail_storage(p, err);
+		return;
+	}
+	rk_say(RK_WARN, "Mirror %s: dropped offsets %" PRId64 " to %" PRId64 " of %s-%d, which the source does not have, as "
+	    "%s allows. The records are saved in %s/*.cut; see doc/recovery.md.", p->mirror->name, shared, end - 1,
+	    p->at->topic->name.at, p->at->index, consent, st_log_path(p->at->log, path));
+	p->source_offset = -1;
+	mirror_enter(p, p->fetcher, PHASE_COMPARE);
+}
+
+/* The source's log starts after this one's end. False: the partition has failed, or retries. */
+static bool
+cross_gap(struct mirror_partition *p)
+{
+	int64_t end = core_end(p->at);
+	bool first = end == 0 && p->source_offset < 0;
+
+	if (!first && !p->accept_loss) {
+		mirror_fail(p, MIRROR_RETENTION_PASSED, "The source deleted offsets %" PRId64 " to %" PRId64 " before they were "
+		    "copied. The records here are kept. Stop the topic to keep them, or use --recover --accept-loss to set them "
+		    "aside and continue after the gap.", end, p->source_start - 1);
+		return false;
+	}
+	enum rk_err err = core_mirror_restart(p->at, p->source_start);
+	if (err != RK_OK)
+		mirror_fail_storage(p, err);
+	else if (first)
+		rk_say(RK_INFO, "Mirror %s: %s-%d begins at offset %" PRId64 ", where the source's log starts.", p->mirror->name,
+		    p->at->topic->name.at, p->at->index, p->source_start);
+	else
+		rk_say(RK_WARN, "Mirror %s: skipped offsets %" PRId64 " to %" PRId64 " of %s-%d, which the source has deleted, as "
+		    "--accept-loss allows. The earlier records are saved in .cut files; see doc/recovery.md.", p->mirror->name, end,
+		    p->source_start - 1, p->at->topic->name.at, p->at->index);
+	return err == RK_OK;
+}
+
+void
+mirror_on_epoch_end(struct mirror_partition *p, int32_t epoch, int64_t end)
+{
+	int64_t shared = core_end(p->at);
+	enum rk_err err = RK_OK;
+
+	if (end < 0 || epoch < 0) /* a log in an old message format has no epochs */
+		p->verify_last = true;
+	else
+		err = shared_end(p, epoch, end, &shared);
+	if (err != RK_OK) {
+		mirror_fail_storage(p, err);
+		return;
+	}
+	if (shared < core_end(p->at)) {
+		diverged(p, shared);
+		return;
+	}
+	if (p->source_start > core_end(p->at) && !cross_gap(p))
+		return;
+	p->accept_loss = false;
+	p->verify_last = p->verify_last && rk_max(core_start(p->at), p->source_start) < core_end(p->at);
+	if (p->needs_epoch || p->leader_epoch <= p->source_epoch)
+		mirror_raise_epoch(p);
+	else
+		mirror_enter(p, p->fetcher, PHASE_FETCH);
+}

@@ -1,0 +1,262 @@
+/* copy.c - verifies the batches of a fetch response, and appends them. */
+#include "protocol/gen/fetch.h"
+#include "protocol/old_message.h"
+#include "src/config/topic.h"
+#include "src/mirror/inside.h"
+#include "storage/log/order.h"
+
+/* A partition is held until its records are committed once it is this far ahead. That bounds the unsynced bytes, and
+ * lets the followers catch up often enough to stay in the ISR. */
+enum { AHEAD_BYTES = 64 << 20, AHEAD_MS = 2000 };
+enum { SLICE_BYTES = 1 << 20, APPEND_COST = 8 << 10, VISIT_COST = 256 };
+
+typedef struct kp_fetch_res_responses_partitions part_res;
+
+static bool
+is_compacted(const uint8_t *batch)
+{
+	return kp_batch_count(batch) <= kp_batch_last_delta(batch) || (kp_batch_attr(batch) & KP_ATTR_HORIZON) != 0;
+}
+
+/* The source keeps a tombstone or a transaction marker for delete.retention.ms after it has removed the records before
+ * it. A log that has been behind for longer may have those records, and never get what cancels them. */
+static bool
+may_have_missed_tombstones(const struct mirror_partition *p)
+{
+	const struct core_topic *t = p->at->topic;
+
+	return t->rules.compact && !p->accept_holes && core_start(p->at) < core_end(p->at)
+	       && rk_now(p->mirror->set->env) - p->complete_ms + p->inherited_ms > t->conf->delete_retention_ms;
+}
+
+/* Checks the batch at b, with `left` bytes from there to the end of the partition's records. */
+static enum mirror_problem
+check_batch(const struct mirror_partition *p, const struct st_order *order, const uint8_t *b, int32_t left,
+    int64_t source_offset)
+{
+	if (kp_batch_check(b, (size_t)left) != RK_OK)
+		return kp_old_message(b, (uint32_t)left) ? MIRROR_OLD_FORMAT : MIRROR_CORRUPT_BATCH;
+	int32_t epoch = kp_batch_epoch(b);
+	bool hole = kp_batch_base(b) != order->next;
+	const uint8_t *after = left - kp_batch_bytes(b) >= KP_BATCH_HEAD ? b + kp_batch_bytes(b) : NULL;
+	if (epoch < order->epoch || epoch > p->source_epoch)
+		return MIRROR_INVALID_EPOCH;
+	/* The CRC does not cover the base offset and the epoch. */
+	if (!st_order_continues(order, b) && st_order_check(order, b, after) != ST_SOUND)
+		return MIRROR_CORRUPT_BATCH;
+	if (kp_batch_last(b) >= (hole ? source_offset : MIRROR_OFFSET_MAX))
+		return MIRROR_CORRUPT_BATCH;
+	if ((hole || kp_batch_count(b) <= kp_batch_last_delta(b)) && may_have_missed_tombstones(p))
+		return MIRROR_COMPACTION_PASSED;
+	return MIRROR_NO_PROBLEM;
+}
+
+static void
+reject(struct mirror_partition *p, enum mirror_problem problem, const uint8_t *batch)
+{
+	int64_t end = core_end(p->at);
+
+	if (problem == MIRROR_OLD_FORMAT)
+		mirror_fail(p, problem, "From offset %" PRId64 " on, the source has messages in a format from before Kafka 0.11, "
+		    "which rookery cannot store. Raise the topic's message.format.version there, wait until the old messages are "
+		    "deleted, and use --recover --accept-loss.", end);
+	else if (problem == MIRROR_INVALID_EPOCH)
+		mirror_fail(p, problem, "The source's batch at offset %" PRId64 " has the leader epoch %" PRId32 ", which is below "
+		    "the previous batch's or above the leader's (%" PRId32 "). Check the source's log, and use --recover to try "
+		    "again.", end, kp_batch_epoch(batch), p->source_epoch);
+	else if (problem == MIRROR_COMPACTION_PASSED)
+		mirror_fail(p, problem, "The mirror was behind for longer than delete.retention.ms, and the source has compacted "
+		    "records after offset %" PRId64 ", so tombstones or transaction markers may be lost. The records here are kept. "
+		    "Delete the topic here to copy it again, or continue with --recover --accept-loss.", end);
+	else
+		mirror_fail(p, problem, "The source sent a damaged batch at offset %" PRId64 ". It is fetched again. If this lasts, "
+		    "check the disk of the source's leader.", end);
+}
+
+/* For a source without topic IDs: its batch that covers this log's last offset must be the one that was copied. */
+static bool
+verify_last(struct mirror_partition *p, const uint8_t *b)
+{
+	int64_t end = core_end(p->at);
+	struct rk_str own = RK_STR_NULL;
+	struct rk_arena a;
+
+	rk_arena_init(&a, MIRROR_ARENA_MAX);
+	enum rk_err err = core_start(p->at) == end ? RK_OK : st_log_load(p->at->log, end - 1, end, 1, &a, &own);
+	bool same = kp_batch_last(b) == end - 1;
+	if (err == RK_OK && own.len >= KP_BATCH_HEAD)
+		same = same && kp_batch_base(own.at) == kp_batch_base(b) && kp_batch_producer(own.at) == kp_batch_producer(b)
+		       && (kp_batch_crc(own.at) == kp_batch_crc(b) || is_compacted(b) || is_compacted((const uint8_t *)own.at));
+	rk_arena_free(&a);
+	if (err != RK_OK)
+		mirror_fail_storage(p, err);
+	else if (!same)
+		mirror_fail_recreated(p, "it has another batch at the last offset that was copied");
+	return err == RK_OK && same;
+}
+
+/* Handles a first batch that begins before the log's end. False: the partition has left FETCH. */
+static bool
+handle_overlap(struct mirror_partition *p, const uint8_t *b, int32_t len, int32_t *pos)
+{
+	int64_t end = core_end(p->at);
+	bool verify = p->verify_last;
+
+	p->verify_last = false;
+	if (len < KP_BATCH_HEAD || kp_batch_base(b) >= end || kp_batch_base(b) < 0 || kp_batch_check(b, (size_t)len) != RK_OK)
+		return true;
+	if (verify) {
+		*pos = (int32_t)kp_batch_bytes(b);
+		return verify_last(p, b);
+	}
+	if (core_start(p->at) < end || kp_batch_last(b) < end)
+		return true;
+	/* The source's log starts inside this batch. The start here follows when the batch is committed. */
+	enum rk_err err = core_mirror_restart(p->at, kp_batch_base(b));
+	if (err != RK_OK)
+		mirror_fail_storage(p, err);
+	return err == RK_OK;
+}
+
+/* Appends about a slice from *pos on, and moves *pos. A batch that is incomplete or in doubt counts only if it is the
+ * first; otherwise it is the first of the next fetch. False: the partition has left FETCH. */
+static bool
+append_some(struct mirror_partition *p, const part_res *o, int32_t *pos)
+{
+	struct core_partition *at = p->at;
+	struct st_order order = { .next = core_end(at), .end = INT64_MAX, .end_epoch = -1,
+		.epoch = at->log == NULL ? -1 : st_log_record_epoch(at->log) };
+	const uint8_t *first = o->records.at + *pos;
+	int32_t len = 0, left = o->records.len - *pos;
+	enum mirror_problem problem = MIRROR_NO_PROBLEM;
+
+	while (len < rk_min(left, SLICE_BYTES)
+	    && (problem = check_batch(p, &order, first + len, left - len, o->high_watermark)) == MIRROR_NO_PROBLEM) {
+		st_order_advance(&order, first + len);
+		len += (int32_t)kp_batch_bytes(first + len);
+	}
+	/* Only the first batch of the whole response is sure to be complete. */
+	if (*pos + len == 0 && !(p->fetcher->response_has_records && kp_batch_shape(first, (size_t)left) == RK_TRUNCATED)) {
+		reject(p, problem, first);
+		return false;
+	}
+	*pos = problem == MIRROR_NO_PROBLEM ? *pos + len : o->records.len;
+	enum rk_err err = len == 0 ? RK_OK : core_mirror_append(at, first, (uint32_t)len);
+	if (err != RK_OK)
+		mirror_fail_storage(p, err);
+	else
+		p->bytes += (uint64_t)len;
+	return err == RK_OK;
+}
+
+static void
+follow_log_start(struct mirror_partition *p)
+{
+	if (p->mirror->conf.sync_log_start_enabled)
+		core_mirror_raise_start(p->at, p->source_start);
+}
+
+/* Runs inside the core, so the log is left alone until the timer. */
+void
+mirror_on_committed(struct core_wait *wait, enum rk_err err)
+{
+	struct mirror_partition *p = rk_of(wait, struct mirror_partition, committed);
+
+	rk_assert(p->phase == PHASE_HELD);
+	if (err == RK_OK)
+		rk_timer_set(p->mirror->set->timers, &p->timer, rk_now(p->mirror->set->env));
+	else
+		mirror_retry(p);
+}
+
+void
+mirror_release(struct mirror_partition *p)
+{
+	follow_log_start(p);
+	mirror_enter(p, p->fetcher, PHASE_FETCH);
+}
+
+static bool
+begin_partition(struct mirror_partition *p, const part_res *o, int32_t *pos, int64_t now_ms)
+{
+	if (o->error_code != 0) {
+		mirror_fail_source(p, o->error_code);
+		return false;
+	}
+	if (o->high_watermark < 0 || o->high_watermark > MIRROR_OFFSET_MAX || o->preferred_read_replica >= 0) {
+		mirror_fail(p, MIRROR_SOURCE_ERROR, "The source's leader sent no valid high watermark, or redirects the mirror to a "
+		    "follower. Check replica.selector.class there.");
+		return false;
+	}
+	/* A start after the log's end is a gap, which must not delete what this log has. */
+	if (o->log_start_offset <= core_end(p->at))
+		p->source_start = rk_max(p->source_start, o->log_start_offset);
+	if (o->records.len > 0 ? !handle_overlap(p, o->records.at, o->records.len, pos) : p->verify_last)
+		return false;
+	mirror_lag_refresh(p);
+	mirror_lag_update(p, o->high_watermark, now_ms);
+	if (p->at->high == core_end(p->at)) {
+		p->committed_ms = now_ms;
+		p->committed_bytes = p->bytes;
+	}
+	return true;
+}
+
+static void
+end_partition(struct mirror_partition *p, const part_res *o, int64_t now_ms)
+{
+	int64_t end = core_end(p->at);
+	int64_t ahead_ms = rk_min(AHEAD_MS, core_settings(p->mirror->set->core)->replica_lag_time_max_ms / 4);
+
+	p->answered = true;
+	mirror_lag_update(p, o->high_watermark, now_ms);
+	if (o->records.len > 0 || end >= o->high_watermark)
+		mirror_clear_problem(p);
+	follow_log_start(p);
+	if (p->at->high < end && (p->bytes - p->committed_bytes > AHEAD_BYTES || now_ms - p->committed_ms > ahead_ms
+	    || p->source_start > p->at->high)) {
+		p->fetcher->held_ms = now_ms;
+		mirror_enter(p, p->fetcher, PHASE_HELD);
+		p->committed.need = end;
+		core_wait_acks(p->at, &p->committed);
+	} else if (o->records.len > 0) {
+		mirror_session_update(p);
+	}
+}
+
+/* True: the partition has more records in this response. */
+static bool
+copy_partition(struct mirror_partition *p, const part_res *o, int32_t *pos)
+{
+	int64_t now_ms = rk_now(p->mirror->set->env);
+
+	if (p == NULL || !p->in_session || !mirror_writable(p) || (*pos == 0 && !begin_partition(p, o, pos, now_ms)))
+		return false;
+	if (*pos < o->records.len && !append_some(p, o, pos))
+		return false;
+	if (*pos < o->records.len)
+		return true;
+	end_partition(p, o, now_ms);
+	return false;
+}
+
+bool
+mirror_copy_slice(struct mirror_fetcher *f)
+{
+	int64_t cost = 0;
+
+	for (; f->topic < f->response->responses.len; f->topic++, f->part = 0) {
+		const struct kp_fetch_res_responses *t = &f->response->responses.at[f->topic];
+		for (; f->part < t->partitions.len; f->part++, f->pos = 0) {
+			const part_res *o = &t->partitions.at[f->part];
+			struct mirror_partition *p = f->response_by_id ? mirror_find_by_id(f, PHASE_FETCH, t->topic_id, o->partition_index)
+			    : mirror_find_by_name(f, PHASE_FETCH, t->topic, o->partition_index);
+			int32_t left = o->records.len - f->pos;
+			if (cost >= SLICE_BYTES || copy_partition(p, o, &f->pos))
+				return true;
+			cost += left > 0 ? (int64_t)left + APPEND_COST : VISIT_COST;
+			f->response_has_records |= left > 0;
+		}
+	}
+	return false;
+}

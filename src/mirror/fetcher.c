@@ -1,0 +1,238 @@
+/* fetcher.c - one connection to a source broker: which request comes next, and what a lost connection means. */
+#include "base/mem.h"
+#include "src/mirror/inside.h"
+
+/* A short first timeout finds a dead leader's successor soon. It doubles up to request.timeout.ms. */
+enum { LINGER_MS = 10000, FIRST_TIMEOUT_MS = 10000, TIMEOUTS_MAX = 10 };
+
+static struct mirror_partition *
+any_partition(const struct mirror_fetcher *f)
+{
+	for (int i = 0; i < FETCHER_PHASES; i++)
+		if (!rk_list_empty(&f->phase[i]))
+			return rk_of(f->phase[i].next, struct mirror_partition, in_phase);
+	rk_assert(f->count == 0);
+	return NULL;
+}
+
+static void
+fail_all(struct mirror_fetcher *f, const struct mirror_response *r)
+{
+	for (struct mirror_partition *p; (p = any_partition(f)) != NULL;) {
+		if (r->err == RK_UNSUPPORTED_VERSION)
+			mirror_fail(p, MIRROR_SOURCE_ERROR, "The source broker at %s is too old. A source needs Kafka 2.1 or later.",
+			    r->address);
+		else if (r->rejected)
+			mirror_fail(p, MIRROR_UNAUTHORIZED, "Authentication with the source broker at %s failed (%s). Check the "
+			    "mirror's security settings.", r->address, r->why);
+		else
+			mirror_fail(p, MIRROR_UNREACHABLE, "No valid response from the source broker at %s (%s). Check that it runs, "
+			    "and that this cluster can reach its %s.", r->address, r->why,
+			    f->broker == MIRROR_ANY_BROKER ? "address" : "advertised address");
+	}
+	mirror_session_reset(f);
+	mirror_pace_reset(f);
+}
+
+static void
+send_request(struct mirror_fetcher *f, enum mirror_phase step, int64_t now_ms)
+{
+	const struct mirror_transport *t = &f->mirror->set->transport;
+
+	rk_arena_reset(&f->arena);
+	struct mirror_request r = step == PHASE_FETCH ? mirror_session_request(f, now_ms) : mirror_align_request(f, step);
+	r.timeout_ms += rk_min((int64_t)FIRST_TIMEOUT_MS << f->timeouts, f->mirror->conf.request_timeout_ms);
+	f->step = step;
+	f->sent_ms = f->used_ms = now_ms;
+	f->busy = r.body != NULL && t->request(f->connection, &r);
+	if (!f->busy)
+		fail_all(f, &(struct mirror_response){ .address = "an unknown address",
+		    .why = r.body == NULL ? "no memory for the request" : "the source's metadata does not list it" });
+}
+
+/* The steps take turns, so that neither new partitions nor busy ones starve the others. */
+static void
+advance(struct mirror_fetcher *f, int64_t now_ms)
+{
+	for (int i = 1; !f->busy && i <= PHASE_FETCH + 1; i++) {
+		enum mirror_phase step = (f->step + i) % (PHASE_FETCH + 1);
+		if (rk_list_empty(&f->phase[step]))
+			continue;
+		rk_assert(step != PHASE_ASKED);
+		int64_t due_ms = step == PHASE_FETCH ? mirror_fetch_due_ms(f, now_ms) : now_ms;
+		if (due_ms > now_ms)
+			rk_timer_set(f->mirror->set->timers, &f->timer, due_ms);
+		else
+			send_request(f, step, now_ms);
+	}
+}
+
+static void
+on_timer(struct rk_timer *timer, int64_t now_ms)
+{
+	struct mirror_fetcher *f = rk_of(timer, struct mirror_fetcher, timer);
+
+	if (core_stopping(f->mirror->set->core))
+		return;
+	if (f->count > 0)
+		advance(f, now_ms);
+	else if (f->busy || now_ms >= f->used_ms + LINGER_MS)
+		mirror_fetcher_free(f);
+	else
+		rk_timer_set(f->mirror->set->timers, timer, f->used_ms + LINGER_MS);
+}
+
+void
+mirror_fetcher_wake(struct mirror_fetcher *f)
+{
+	rk_timer_set(f->mirror->set->timers, &f->timer, rk_now(f->mirror->set->env));
+}
+
+/* --- responses */
+
+static void
+finish(struct mirror_fetcher *f)
+{
+	f->used_ms = rk_now(f->mirror->set->env);
+	if (f->response != NULL)
+		f->responded_ms = f->used_ms;
+	f->response = NULL;
+	f->busy = false;
+	advance(f, f->used_ms);
+}
+
+static void yield(struct mirror_set *);
+
+static void
+after_yield(void *set, enum rk_err err)
+{
+	struct mirror_set *s = set;
+
+	(void)err;
+	s->yielding = false;
+	if (core_stopping(s->core))
+		return;
+	rk_list_each(&s->mirrors, m)
+		rk_list_each(&rk_of(m, struct mirror, link)->fetchers, i) {
+			struct mirror_fetcher *f = rk_of(i, struct mirror_fetcher, link);
+			if (f->response == NULL)
+				continue;
+			if (mirror_copy_slice(f)) {
+				yield(s);
+				continue;
+			}
+			s->transport.release(f->connection);
+			finish(f);
+		}
+}
+
+static void
+no_work(void *arg)
+{
+	(void)arg;
+}
+
+/* Lets the event loop serve clients between two slices. */
+static void
+yield(struct mirror_set *s)
+{
+	if (!s->yielding)
+		rk_work(s->env, 0, no_work, after_yield, s);
+	s->yielding = true;
+}
+
+/* Another process may be behind a new connection, so nothing that was learned on the old one counts. */
+static void
+on_new_connection(struct mirror_fetcher *f)
+{
+	for (int i = PHASE_FIND_START; i < FETCHER_PHASES; i++)
+		while (!rk_list_empty(&f->phase[i]) && !(i == PHASE_ASKED && f->step == PHASE_LOCATE))
+			mirror_retry(rk_of(f->phase[i].next, struct mirror_partition, in_phase));
+	mirror_session_reset(f);
+}
+
+bool
+mirror_on_response(struct mirror_fetcher *f, const struct mirror_response *r)
+{
+	struct mirror_set *s = f->mirror->set;
+	int64_t now_ms = rk_now(s->env);
+
+	rk_assert(f->busy && f->response == NULL);
+	if (core_stopping(s->core))
+		return false;
+	if (r->body == NULL) {
+		f->timeouts = (uint8_t)rk_min(f->timeouts + (r->err == RK_REQUEST_TIMED_OUT), TIMEOUTS_MAX);
+		fail_all(f, r);
+		finish(f);
+		return false;
+	}
+	bool same_connection = r->connection == f->connection_number;
+	if (!same_connection)
+		on_new_connection(f);
+	f->connection_number = r->connection;
+	f->round_trip_ms = rk_min(f->round_trip_ms, now_ms - f->sent_ms);
+	if (f->step != PHASE_FETCH) {
+		mirror_align_response(f, r->body);
+	} else if (same_connection) {
+		f->timeouts = now_ms - f->sent_ms < FIRST_TIMEOUT_MS / 2 ? 0 : f->timeouts;
+		mirror_pace_response(f, r->body, now_ms);
+		f->response = mirror_session_response(f, r->body) ? r->body : NULL;
+		f->response_by_id = r->version >= MIRROR_FETCH_BY_ID;
+		f->response_has_records = false;
+		f->topic = f->part = f->pos = 0;
+	}
+	if (f->response != NULL && mirror_copy_slice(f)) {
+		yield(s);
+		return true;
+	}
+	finish(f);
+	return false;
+}
+
+/* --- life cycle */
+
+struct mirror_fetcher *
+mirror_fetcher_for(const struct mirror_partition *p, int32_t broker)
+{
+	struct mirror *m = p->mirror;
+	bool any = broker == MIRROR_ANY_BROKER, by_id = !any && !rk_uuid_zero(p->source_id);
+	uint32_t lane = any ? 0 : (uint32_t)(rk_hash(&p->at->topic->id, sizeof(struct rk_uuid), (uint64_t)p->at->index)
+	    % m->lanes);
+	struct mirror_fetcher *f;
+
+	rk_list_each(&m->fetchers, i) {
+		f = rk_of(i, struct mirror_fetcher, link);
+		if (f->broker == broker && f->lane == lane && f->by_id == by_id)
+			return f;
+	}
+	if (!any && m->set->fetchers >= MIRROR_FETCHERS_MAX)
+		return NULL;
+	f = rk_new(struct mirror_fetcher);
+	*f = (struct mirror_fetcher){ .mirror = m, .broker = broker, .lane = lane, .by_id = by_id,
+		.timer = { .at_ms = INT64_MAX, .fire = on_timer } };
+	for (int i = 0; i < FETCHER_PHASES; i++)
+		rk_list_init(&f->phase[i]);
+	rk_list_init(&f->changed);
+	rk_arena_init(&f->arena, MIRROR_ARENA_MAX);
+	mirror_pace_reset(f);
+	f->connection = m->set->transport.connection_new(m->set->transport.arg, m->source, broker, f);
+	rk_list_add(&m->fetchers, &f->link);
+	m->set->fetchers++;
+	return f;
+}
+
+void
+mirror_fetcher_free(struct mirror_fetcher *f)
+{
+	struct mirror_set *s = f->mirror->set;
+
+	for (struct mirror_partition *p; (p = any_partition(f)) != NULL;)
+		mirror_retry(p);
+	mirror_session_reset(f);
+	s->transport.connection_free(f->connection);
+	rk_timer_stop(s->timers, &f->timer);
+	rk_arena_free(&f->arena);
+	rk_list_del(&f->link);
+	s->fetchers--;
+	rk_mem_put(f);
+}

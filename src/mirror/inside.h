@@ -1,0 +1,200 @@
+/* inside.h - the state that the files of src/mirror share.
+ *
+ *	IDLE -> BACKOFF -> LOCATE -> FIND_START -> COMPARE -> FETCH <-> HELD
+ *	           ^                                  |
+ *	           +------------- FENCE <-------------+
+ *
+ * An error in any phase leads to BACKOFF, or to IDLE if it is final. Fetches name the source's leader epoch and use the
+ * connection on which the logs were compared, so every change at the source causes another comparison. */
+#ifndef MIRROR_INSIDE_H
+#define MIRROR_INSIDE_H
+#include "base/say.h"
+#include "src/core/replication/mirror.h"
+#include "src/mirror/mirror.h"
+#include "src/mirror/status.h"
+
+struct kp_fetch_res;
+
+#define MIRROR_OFFSET_MAX (INT64_C(1) << 62)
+enum { MIRROR_ARENA_MAX = 256 << 20, MIRROR_FETCHERS_MAX = 2048, MIRROR_FETCH_BY_ID = 13 /* the version */ };
+enum { MIRROR_QUIET_TRIES = 6 }; /* retries that a change of leader at the source may take */
+
+enum mirror_phase {
+	/* In a fetcher: */
+	PHASE_LOCATE,     /* Metadata: first from any broker, then from the leader itself */
+	PHASE_FIND_START, /* ListOffsets */
+	PHASE_COMPARE,    /* OffsetForLeaderEpoch */
+	PHASE_ASKED,      /* one of these three requests is in flight */
+	PHASE_FETCH,
+	PHASE_HELD,       /* until the records that were copied are committed */
+	FETCHER_PHASES,
+	/* Elsewhere: */
+	PHASE_FENCE = FETCHER_PHASES,
+	PHASE_BACKOFF,
+	PHASE_IDLE,       /* pending, paused or failed */
+};
+
+struct mirror_partition {
+	struct core_partition *at;
+	struct mirror *mirror;
+	struct mirror_fetcher *fetcher; /* NULL in the phases outside a fetcher */
+	enum mirror_phase phase;
+	struct rk_list in_mirror, in_phase;
+	struct rk_list changed;         /* in the fetcher's list, if the next fetch must name it */
+	struct rk_node by_source_id;
+	struct rk_timer timer;          /* ends BACKOFF, FENCE and HELD */
+	struct core_wait committed;     /* sets the timer in HELD */
+	struct rk_uuid source_id;
+	int32_t leader_epoch;           /* the partition's own, when it was last seen */
+	int32_t source_epoch;           /* the source's leader epoch; -1: unknown */
+	int64_t source_start, source_offset;
+	int64_t contact_ms;             /* when source_offset was seen */
+	int64_t complete_ms;            /* the log has everything that the source had at this time */
+	int64_t mark_offset, mark_ms;   /* the next value of complete_ms, once the log reaches mark_offset */
+	int64_t inherited_ms;           /* how long the log may have been behind before complete_ms */
+	int64_t committed_ms;           /* when the whole log was last seen to be committed */
+	uint64_t bytes, committed_bytes; /* copied so far, and by that time */
+	enum mirror_problem problem;
+	char *message;
+	uint8_t tries;
+	bool logged;        /* the problem */
+	bool in_session;    /* the source's fetch session has it */
+	bool answered;      /* the source has responded to a fetch since the comparison */
+	bool caught_up;     /* with source_offset */
+	bool verify_last;   /* the next fetch repeats the last batch, to compare it */
+	bool accept_loss;   /* until the next comparison has passed */
+	bool accept_holes;  /* until it has caught up */
+	bool needs_epoch;   /* nothing more is copied in this leader epoch */
+};
+
+struct mirror_fetcher {
+	struct rk_list link;
+	struct mirror *mirror;
+	int32_t broker;
+	uint32_t lane;
+	bool by_id; /* its topics have IDs at the source */
+	void *connection;
+	uint32_t connection_number;
+	struct rk_list phase[FETCHER_PHASES], changed;
+	uint32_t count;
+	struct rk_timer timer;
+	struct rk_arena arena;   /* of the request */
+	enum mirror_phase step;  /* whose request is in flight, or was last */
+	bool busy;               /* until its response has been handled */
+	uint8_t timeouts;        /* in a row */
+	int64_t sent_ms, responded_ms, used_ms, held_ms, resume_ms;
+	int64_t round_trip_ms;
+	int32_t size_bytes;      /* of a fetch, before the limits */
+	int32_t session_id, session_epoch;
+	struct mirror_forgotten *forgotten;
+	/* The response that is being appended, and the place in it. */
+	const struct kp_fetch_res *response;
+	bool response_by_id, response_has_records;
+	int32_t topic, part, pos;
+};
+
+struct mirror_bucket { /* a bandwidth limit */
+	double debt_bytes;
+	int64_t at_ms;
+};
+
+struct mirror {
+	struct rk_list link;
+	struct mirror_set *set;
+	char name[CONF_MIRROR_NAME_MAX + 1];
+	struct rk_arena arena;   /* of conf and unusable */
+	struct conf_mirror conf; /* valid if there is a source */
+	void *source;
+	struct rk_str unusable;  /* why there is none */
+	int64_t reload_ms;       /* when to try that again */
+	uint32_t lanes;
+	struct rk_list partitions, fetchers, fencing;
+	struct rk_map by_source_id;
+	struct mirror_bucket bucket;
+	struct rk_say_limit lines[MIRROR_PROBLEMS];
+};
+
+struct mirror_set {
+	struct core *core;
+	struct rk_env *env;
+	struct rk_timers *timers;
+	struct mirror_transport transport;
+	struct rk_list mirrors;
+	uint32_t fetchers;
+	struct rk_timer reload_timer, raise_timer;
+	struct mirror_bucket bucket;
+	bool yielding;
+	struct rk_arena raise_arena;
+	struct kp_update_mirror_topics_req *raising; /* in flight; NULL: none */
+};
+
+/* --- mirror.c */
+struct mirror *mirror_get(struct mirror_set *, const char *name);
+bool mirror_usable(struct mirror *);
+
+/* --- partition.c */
+core_mirror_listener mirror_on_partition;
+void mirror_partition_free(struct mirror_partition *);
+void mirror_enter(struct mirror_partition *, struct mirror_fetcher *, enum mirror_phase);
+/* Starts over from LOCATE, after a delay that grows with each try. */
+void mirror_retry(struct mirror_partition *);
+/* Records and logs the problem, and retries unless it is final. */
+void mirror_fail(struct mirror_partition *, enum mirror_problem, const char *format, ...) rk_format(3, 4);
+void mirror_fail_source(struct mirror_partition *, int16_t error_code);
+void mirror_fail_storage(struct mirror_partition *, enum rk_err);
+void mirror_clear_problem(struct mirror_partition *);
+/* Opens the log. False: it cannot be changed now, and the partition retries. */
+bool mirror_writable(struct mirror_partition *);
+struct rk_str mirror_source_name(const struct mirror_partition *);
+struct core_topic *mirror_local_topic(const struct mirror *, struct rk_str source_name);
+/* The fetcher's partition in that phase, or NULL. */
+struct mirror_partition *mirror_find_by_name(struct mirror_fetcher *, enum mirror_phase, struct rk_str, int32_t index);
+struct mirror_partition *mirror_find_by_id(struct mirror_fetcher *, enum mirror_phase, struct rk_uuid, int32_t index);
+
+/* --- fetcher.c */
+/* NULL: there are too many. That never happens for MIRROR_ANY_BROKER. */
+struct mirror_fetcher *mirror_fetcher_for(const struct mirror_partition *, int32_t broker);
+void mirror_fetcher_wake(struct mirror_fetcher *);
+void mirror_fetcher_free(struct mirror_fetcher *); /* its partitions retry */
+
+/* --- pace.c: the size and the time of fetches */
+int32_t mirror_fetch_bytes(const struct mirror_fetcher *);
+int64_t mirror_fetch_due_ms(struct mirror_fetcher *, int64_t now_ms);
+void mirror_pace_reset(struct mirror_fetcher *);
+void mirror_pace_response(struct mirror_fetcher *, const struct kp_fetch_res *, int64_t now_ms);
+
+/* --- align.c: the requests before FETCH. A request without a body did not fit in memory. */
+struct mirror_request mirror_align_request(struct mirror_fetcher *, enum mirror_phase);
+void mirror_align_response(struct mirror_fetcher *, const void *response);
+
+/* --- compare.c: what their responses mean for one partition */
+void mirror_on_leader(struct mirror_partition *, struct rk_uuid topic_id, int32_t leader, int32_t epoch);
+void mirror_fail_recreated(struct mirror_partition *, const char *evidence);
+void mirror_on_start(struct mirror_partition *, int64_t offset);
+int32_t mirror_epoch_to_compare(const struct mirror_partition *);
+void mirror_on_epoch_end(struct mirror_partition *, int32_t epoch, int64_t end);
+
+/* --- session.c: incremental fetches */
+void mirror_session_reset(struct mirror_fetcher *);
+void mirror_session_update(struct mirror_partition *); /* its fetch offset has changed */
+void mirror_session_remove(struct mirror_partition *);
+struct mirror_request mirror_session_request(struct mirror_fetcher *, int64_t now_ms);
+/* False: the response has nothing for the partitions. */
+bool mirror_session_response(struct mirror_fetcher *, const struct kp_fetch_res *);
+
+/* --- copy.c */
+/* Appends the next slice of the fetcher's response. True: more is left. */
+bool mirror_copy_slice(struct mirror_fetcher *);
+void mirror_on_committed(struct core_wait *, enum rk_err);
+void mirror_release(struct mirror_partition *); /* from HELD */
+
+/* --- status.c */
+bool mirror_problem_final(enum mirror_problem);
+/* Brings contact_ms and complete_ms up to date: an incremental fetch confirms the partitions that it leaves out. */
+void mirror_lag_refresh(struct mirror_partition *);
+void mirror_lag_update(struct mirror_partition *, int64_t source_offset, int64_t now_ms);
+
+/* --- raise.c */
+void mirror_raise_epoch(struct mirror_partition *);
+void mirror_raise_send(struct rk_timer *, int64_t now_ms);
+#endif

@@ -1,0 +1,117 @@
+/* status.c - a partition's state and lag. */
+#include "src/core/replication/epoch_jump.h"
+#include "src/mirror/inside.h"
+
+enum { SILENCE_MS = 2000 }; /* beyond fetch.wait.max.ms, until a partition no longer counts as caught up */
+
+static const struct {
+	const char *name;
+	bool final;
+} problems[MIRROR_PROBLEMS] = {
+#define PROBLEM(constant, name, final) [MIRROR_##constant] = { name, final },
+#include "src/mirror/problem.tbl"
+#undef PROBLEM
+};
+
+const char *
+mirror_problem_name(enum mirror_problem problem)
+{
+	return problems[problem].name;
+}
+
+bool
+mirror_problem_final(enum mirror_problem problem)
+{
+	return problems[problem].final;
+}
+
+const char *
+mirror_state_name(enum mirror_state state)
+{
+	static const char *const names[MIRROR_STATES] = { "PENDING", "LOG_ALIGNMENT", "EPOCH_FENCING", "MIRRORING", "RETRYING",
+		"FAILED", "PAUSED", "STOPPING", "STOPPED" };
+
+	return names[state];
+}
+
+void
+mirror_lag_refresh(struct mirror_partition *p)
+{
+	if (!p->in_session || !p->answered || p->fetcher->responded_ms <= p->contact_ms)
+		return;
+	p->contact_ms = p->fetcher->responded_ms;
+	if (p->caught_up)
+		p->complete_ms = p->mark_ms = p->contact_ms;
+}
+
+/* A new leader does not know when the log was last complete, so it goes by the last append. */
+static int64_t
+inherited_ms(const struct mirror_partition *p)
+{
+	int64_t written_ms = p->at->log == NULL || !p->at->topic->rules.compact ? -1 : st_log_written_ms(p->at->log);
+
+	return written_ms < 0 ? 0 : rk_max(rk_wall(p->mirror->set->env) - written_ms, 0);
+}
+
+void
+mirror_lag_update(struct mirror_partition *p, int64_t source_offset, int64_t now_ms)
+{
+	int64_t end = core_end(p->at);
+
+	p->caught_up = end >= source_offset;
+	if (p->caught_up || p->source_offset < 0 || end >= p->mark_offset) {
+		bool first = p->source_offset < 0 && !p->caught_up;
+		p->inherited_ms = first ? inherited_ms(p) : 0;
+		p->complete_ms = first || p->caught_up ? now_ms : p->mark_ms;
+		p->mark_offset = source_offset;
+		p->mark_ms = now_ms;
+	}
+	if (core_start(p->at) == end) /* an empty log has nothing that a tombstone could cancel */
+		p->inherited_ms = p->complete_ms - now_ms;
+	p->accept_holes = p->accept_holes && !p->caught_up;
+	p->source_offset = rk_max(source_offset, end);
+	p->contact_ms = now_ms;
+}
+
+static enum mirror_state
+state_of(const struct core_partition *at)
+{
+	const struct mirror_partition *p = at->mirror;
+
+	if (!core_read_only(at))
+		return core_jump_scheduled(at) ? MIRROR_STOPPING : MIRROR_STOPPED;
+	if (at->topic->mirror->state != META_MIRROR_MIRRORING)
+		return at->topic->mirror->state == META_MIRROR_PENDING ? MIRROR_PENDING : MIRROR_PAUSED;
+	if (p == NULL)
+		return MIRROR_LOG_ALIGNMENT;
+	if (p->problem != MIRROR_NO_PROBLEM)
+		return mirror_problem_final(p->problem) ? MIRROR_FAILED : MIRROR_RETRYING;
+	return p->phase == PHASE_FENCE ? MIRROR_EPOCH_FENCING : p->answered ? MIRROR_MIRRORING : MIRROR_LOG_ALIGNMENT;
+}
+
+void
+mirror_status(struct core_partition *at, struct mirror_status *s)
+{
+	struct mirror_partition *p = at->mirror;
+	bool replicated = core_fully_replicated(at); /* opens the log */
+
+	*s = (struct mirror_status){ .state = state_of(at), .log_start = core_start(at), .high_watermark = at->high,
+		.log_end = core_end(at), .replicated = replicated, .source_offset = -1, .lag = -1, .lag_ms = -1,
+		.contact_age_ms = -1 };
+	if (p == NULL)
+		return;
+	s->problem = p->problem;
+	s->message = p->message;
+	s->bytes = p->bytes;
+	if (p->source_offset < 0)
+		return;
+	int64_t now_ms = rk_now(p->mirror->set->env);
+	mirror_lag_refresh(p);
+	s->source_offset = p->source_offset;
+	s->lag = rk_max(p->source_offset - at->high, 0);
+	s->contact_age_ms = now_ms - p->contact_ms;
+	bool current = p->answered && s->contact_age_ms <= (int64_t)p->mirror->conf.fetch_wait_max_ms + SILENCE_MS;
+	s->lag_ms = current && p->caught_up ? 0 : now_ms - p->complete_ms;
+	if (at->high < s->log_end && p->bytes > 0)
+		s->lag_ms = rk_max(s->lag_ms, now_ms - p->committed_ms);
+}
