@@ -33,6 +33,7 @@ include src/access/access.am
 include src/meta/meta.am
 include src/core/core.am
 include src/coord/coord.am
+include src/tier/tier.am
 include src/mirror/mirror.am
 include src/api/api.am
 include src/node/node.am

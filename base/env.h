@@ -14,6 +14,7 @@
 struct conf;
 struct rk_direct;
 struct rk_env;
+struct rk_objects;
 struct rk_remote;
 struct rk_remote_ops;
 struct rk_tail;
@@ -185,6 +186,7 @@ struct rk_env {
 	int64_t *for_ns, since_ns; /* of rk_work_for */
 	struct rk_budget budget;   /* the world sets its bounds; the world and the node charge it */
 	struct rk_tail_pool *tails; /* the broker's write buffers (direct/tail.h); NULL: none */
+	struct rk_objects *objects; /* for tiered storage (objects.h), set before the node starts; NULL: none */
 };
 
 /* What the core's thread does from now on is done for whoever has their time counted in *took_ns, until the next call;

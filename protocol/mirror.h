@@ -3,7 +3,7 @@
 #define KP_MIRROR_H
 
 /* The keys of rookery's private APIs. They are the last rows of kp_apis. */
-enum { KP_PRIVATE_KEY_MIN = 1279, KP_PRIVATE_KEYS = 4 };
+enum { KP_PRIVATE_KEY_MIN = 1279, KP_PRIVATE_KEYS = 6 };
 
 /* AlterMirror.action. Except for START, patterns select the mirror's topics by source name or local name. If topic_ids
  * is not null, it selects them instead. A request takes effect as a whole or not at all. */

@@ -94,6 +94,7 @@ struct api_shared {
 	struct core *core;
 	struct coord *groups, *txns, *shares; /* NULL: no broker */
 	struct coord_queues *queues;          /* the same */
+	struct tier *tier;                    /* NULL: no remote storage */
 	struct meta_image *image;
 	struct access_book *book; /* who may do what; NULL: no authorizer */
 	struct quota_book *quotas;  /* how much of this node users and clients may have */

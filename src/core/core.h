@@ -72,6 +72,7 @@ struct core_partition {
 	struct core_set *set;       /* the others, while this node leads (replica.h); NULL: none */
 	struct core_follow *follow; /* while it follows (follow.h) */
 	struct mirror_partition *mirror; /* src/mirror's, while this node leads it and it is read-only */
+	struct tier_replica *tier;  /* src/tier's, while the topic is tiered */
 	struct rk_list jump;        /* in the core's jumps (epoch_jump.h) */
 	int32_t index;
 	int32_t leader; /* node id; -1: none */
@@ -89,6 +90,7 @@ struct core_partition {
 	bool offline : 1;      /* its directory has failed, or was not there at start */
 	bool last_sync : 1;    /* core_stop waits for its last sync */
 	bool uncleanable : 1;  /* compacting it failed in this life */
+	bool restoring : 1;    /* the leader serves nobody until src/tier has looked for a remote history to continue */
 	uint8_t told;          /* the directory that the metadata names: an index, or one of CORE_DIR_* */
 	struct core_guards *guards; /* of producers that are being verified (mark.h); NULL: none */
 	struct core_marked *marked; /* markers that are not committed yet (mark.c); NULL: none */
@@ -223,6 +225,7 @@ void *core_above(const struct core *); /* its arg; NULL: nobody stands there */
 int32_t core_nearest(const struct core_partition *, struct rk_str rack, int64_t offset);
 
 /* --- the directories of this node (place.c, move.c) */
+void core_dirs_tick(struct core *);  /* a folder was renamed to be deleted */
 /* AlterReplicaLogDirs: the partition is to lie in the directory of that path; what moves it comes later. The one it
  * lies in: a move that is under way is given up. RK_LOG_DIR_NOT_FOUND, RK_KAFKA_STORAGE_ERROR (that directory, or
  * the partition, is offline; or, for a new move, any directory), RK_UNKNOWN_TOPIC_OR_PARTITION,

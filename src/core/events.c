@@ -6,6 +6,8 @@ enum { SUBJECT_MAX = 270 };
 
 static const struct rk_burst_kind
     segments_deleted = { "segments_deleted", "segment deletion", RK_LOGGER_STORAGE, RK_INFO, 5 },
+    start_raised = { "log_start_raised", "remote retention", RK_LOGGER_STORAGE, RK_INFO, 5 },
+    log_rebuilt = { "log_rebuilt", "replica start from remote storage", RK_LOGGER_BROKER, RK_INFO, 5 },
     log_truncated = { "log_truncated", "log truncation", RK_LOGGER_BROKER, RK_INFO, 5 },
     log_restarted = { "log_restarted", "replica restart", RK_LOGGER_BROKER, RK_INFO, 5 },
     fetch_failed = { "fetch_failed", "replica fetch failure", RK_LOGGER_BROKER, RK_INFO, 3 };
@@ -48,7 +50,7 @@ core_log_deleted_segments(struct core_partition *p, const struct st_deleted dele
 			snprintf(why, sizeof why, "the log exceeded retention.bytes=%" PRId64, p->topic->rules.retention_bytes);
 		else
 			snprintf(why, sizeof why, "%s raised the log start offset",
-			    p->leads ? "DeleteRecords or a coordinator" : "the leader");
+			    !p->leads ? "the leader" : p->tier != NULL ? "retention or DeleteRecords" : "DeleteRecords or a coordinator");
 		rk_log(segments_deleted.logger, level,
 		    FIELDS(segments_deleted, p, rk_field_int("segments", d->segments), rk_field_int("bytes", d->bytes),
 			rk_field_int("log_start_offset", st_log_start(p->log)), rk_field_text("reason", rule[i])),
@@ -94,4 +96,37 @@ core_log_fetch_error(struct core_partition *p, int32_t leader, enum rk_err err)
 	rk_log(fetch_failed.logger, level,
 	    FIELDS(fetch_failed, p, rk_field_int("leader", leader), rk_field_text("reason", rk_err_name(err))),
 	    "%s: the replica fetcher cannot fetch from broker %d yet: %s. Retrying.", name, leader, rk_err_name(err));
+}
+
+void
+core_log_tiered_start(struct core_partition *p, const char *reason)
+{
+	char name[SUBJECT_MAX];
+	enum rk_level level = admit(p, &start_raised, reason, name);
+
+	rk_log(start_raised.logger, level, FIELDS(start_raised, p, rk_field_int("log_start_offset", st_log_start(p->log))),
+	    "%s: the log now starts at offset %" PRId64 ": %s.", name, st_log_start(p->log), reason);
+}
+
+void
+core_log_local_deletion(struct core_partition *p, uint32_t segments)
+{
+	char name[SUBJECT_MAX];
+	enum rk_level level = admit(p, &segments_deleted, "local retention", name);
+
+	rk_log(segments_deleted.logger, level,
+	    FIELDS(segments_deleted, p, rk_field_int("segments", segments), rk_field_text("reason", "local retention")),
+	    "%s: deleted %u local segment%s. The records below offset %" PRId64 " are read from remote storage.", name,
+	    segments, segments == 1 ? "" : "s", st_log_local_start(p->log));
+}
+
+void
+core_log_rebuilt(struct core_partition *p)
+{
+	char name[SUBJECT_MAX];
+	enum rk_level level = admit(p, &log_rebuilt, p->leads ? "restore" : "behind the leader's local log", name);
+
+	rk_log(log_rebuilt.logger, level, FIELDS(log_rebuilt, p, rk_field_int("log_start_offset", st_log_start(p->log))),
+	    "%s: offsets %" PRId64 " to %" PRId64 " are in remote storage. This replica continues after them.", name,
+	    st_log_start(p->log), st_log_end(p->log) - 1);
 }

@@ -8,6 +8,7 @@
 #include "src/core/lease.h"
 #include "src/core/session.h"
 #include "src/core/replication/throttle.h"
+#include "src/core/replication/tiering.h"
 #include "src/core/txn_world.h"
 #include "storage/log/compact.h"
 
@@ -108,6 +109,7 @@ struct core {
 	int16_t share_version;         /* the same */
 	void (*mirror_listener)(void *arg, struct core_partition *, bool active); /* mirror.h */
 	void *mirror_listener_arg;
+	struct core_tiering *tiering;  /* NULL: this broker has no remote storage */
 	struct rk_list jumps;          /* partitions that wait for core_jump_prepare */
 	struct rk_timer jump_timer;
 	/* core_stop's own */
@@ -237,7 +239,6 @@ rk_must_use enum rk_err core_points_write(struct core *);
 /* What is below its log's start goes, and what retention does not keep; wall_ms 0: but for what is only old. */
 void core_clean_now(struct core_partition *, int64_t wall_ms);
 void core_clean_soon(struct core *); /* there are records that may expire */
-void core_dirs_tick(struct core *);  /* a folder was renamed to be deleted */
 
 void core_flush_in(
     struct core *, int64_t ms); /* flush.ms: sync what is unsynced, no later than that */

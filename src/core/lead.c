@@ -170,6 +170,8 @@ core_lead(struct core_partition *p, const struct kp_partition_record *r)
 		return; /* the controller's answer to this leader was faster than the metadata */
 	rk_assert(r->leader_epoch > p->leader_epoch || r->leader == p->leader);
 	note(p, r);
+	if (p->leader_epoch != before || newly || p->tier == NULL)
+		core_tiering_led(p);
 	if (led && !leads)
 		lose_leadership(p, before);
 	if (leads)
@@ -214,6 +216,7 @@ core_lead_over(struct core_partition *p, enum rk_err err)
 	core_guards_free(p);
 	core_marked_free(p);
 	core_follow_drop(p);
+	core_tiering_removed(p);
 	if (tells)
 		tell(p, CORE_LOST, p->leader_epoch);
 }

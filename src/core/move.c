@@ -167,7 +167,7 @@ open_found(struct core_move *m)
 static bool
 same_size(struct st_log *future, struct st_log *from)
 {
-	int64_t start = rk_max(st_log_start(from), st_log_start(future)), end = st_log_end(future);
+	int64_t start = rk_max(st_log_local_start(from), st_log_local_start(future)), end = st_log_end(future);
 
 	return st_log_bytes_between(future, start, end) == st_log_bytes_between(from, start, end);
 }
@@ -179,7 +179,7 @@ copy_again(struct core_move *m, struct st_log *from)
 
 	rk_say(RK_INFO, "The future log of %s-%d in %s no longer matches the partition. Copying it again.",
 	    p->topic->name.at, p->index, st_dir_path(core_of(p)->dir[m->dir]));
-	return st_log_restart(m->log, st_log_start(from));
+	return st_log_restart_like(m->log, from);
 }
 
 /* Keeps the committed records of a future log from an earlier run if they are still the partition's. Logs that have the
@@ -196,6 +196,7 @@ resume(struct core_move *m, struct st_log *from)
 		return err;
 	int64_t last = st_log_end(m->log) - 1;
 	bool same = st_log_start(m->log) <= st_log_start(from) && same_size(m->log, from)
+		    && st_log_local_start(m->log) <= st_log_local_start(from)
 		    && (last < st_log_start(from) || st_log_epoch_at(m->log, last) == st_log_epoch_at(from, last));
 	err = same ? RK_OK : copy_again(m, from);
 	m->unchecked = err != RK_OK;
@@ -215,8 +216,8 @@ ready(struct core_move *m, struct st_log *from)
 	if (err != RK_OK)
 		return err;
 	st_log_watch(m->log, heard_stable, m);
-	if (st_log_end(m->log) < st_log_start(from))
-		return st_log_restart(m->log, st_log_start(from));
+	if (st_log_end(m->log) < st_log_local_start(from))
+		return st_log_restart_like(m->log, from);
 	return st_log_truncate(m->log, rk_min(st_log_end(m->log), st_log_end(from)));
 }
 
@@ -466,7 +467,7 @@ inherit(struct core_move *m)
 	    "log.dirs and restart the node.", p->topic->name.at, p->index, st_dir_path(c->dir[m->dir]), st_log_end(m->log));
 	core_lies_in(p, m->dir);
 	p->log = m->log;
-	p->high = st_log_start(p->log);
+	p->high = st_log_local_start(p->log);
 	p->opened_end = st_log_end(p->log);
 	m->log = NULL;
 	free_move(m);

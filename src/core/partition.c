@@ -45,6 +45,8 @@ core_watch(struct core_partition *p)
 {
 	rk_assert(p->log != NULL);
 	st_log_watch(p->log, heard_stable, p);
+	if (core_of(p)->tiering != NULL)
+		st_log_set_reader(p->log, &core_of(p)->tiering->reader, p);
 	if (p->leads && !core_read_only(p))
 		st_log_begin_epoch(p->log, p->leader_epoch);
 }
@@ -111,7 +113,7 @@ open_found(struct core_partition *p)
 	p->log = log;
 	p->found = false;
 	p->opened_end = st_log_end(log);
-	p->high = rk_max(rk_min(p->high, st_log_end(log)), st_log_start(log));
+	p->high = rk_max(rk_min(p->high, st_log_end(log)), st_log_local_start(log));
 	rk_assert(st_log_start(log) <= p->high && p->high <= st_log_end(log));
 	rk_assert(st_log_stable(log) <= st_log_end(log));
 	core_watch(p);
@@ -265,7 +267,7 @@ core_check_epoch(const struct core_partition *p, int32_t client_epoch)
 	if (client_epoch != -1 && client_epoch > p->leader_epoch)
 		return RK_UNKNOWN_LEADER_EPOCH;
 	rk_assert(client_epoch == -1 || client_epoch == p->leader_epoch);
-	return p->leads ? RK_OK : RK_NOT_LEADER_OR_FOLLOWER;
+	return p->leads && !p->restoring ? RK_OK : RK_NOT_LEADER_OR_FOLLOWER;
 }
 
 /* Wakes those whose need the high watermark has reached; they stand in ascending order. */

@@ -1,5 +1,6 @@
 /* topics.c - the topics and partitions this node knows: found by name, by id, by index. */
 #include "src/core/inside.h"
+#include "storage/remote/segment.h"
 #include "base/mem.h"
 
 static uint64_t
@@ -359,6 +360,7 @@ core_topic_configure(struct core_topic *t, const struct meta_view *view)
 			    "value, or upgrade this node.",
 			    t->name.at, it.name.len, it.name.at,
 			    it.value.len < 0 ? 0 : it.value.len, it.value.at);
+	f.write_caching &= !rk_str_is(t->name, ST_REMOTE_TOPIC); /* a lost record would lose a segment */
 	t->conf = conf_pool_hold(&c->pool, &f); /* texts are borrowed from the view until here */
 	meta_configs_end(&it);
 	for (uint32_t i = 0; old != t->conf && i < t->partitions; i++)
@@ -366,7 +368,9 @@ core_topic_configure(struct core_topic *t, const struct meta_view *view)
 			t->partition[i]->cleaned_seen = -1;
 	if (old != NULL)
 		conf_pool_drop(&c->pool, old);
+	core_tiering_before_rules(t);
 	rules_of(&t->rules, t->conf);
+	core_tiering_configured(t);
 	rk_assert(t->conf != NULL && t->rules.segment_bytes > 0);
 	rk_assert(t->rules.retention_bytes >= -1 && t->rules.retention_ms >= -1);
 }

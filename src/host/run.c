@@ -1,4 +1,6 @@
 /* run.c - one server process: listeners, node, signals, the end. */
+#include "src/config/remote/tiering.h"
+#include "src/host/objects/directory.h"
 #include "src/host/world.h"
 
 enum { SAME_MS = 500 };
@@ -56,6 +58,8 @@ start(struct host_world *w)
 		return false;
 	w->called = true;
 	host_notify_start(w);
+	if (w->opt.conf->remote_log_storage_system_enable && conf_rsm(w->opt.conf, "storage.root") != NULL)
+		w->env.objects = host_directory_store(&w->env, conf_rsm(w->opt.conf, "storage.root"));
 	if (node_start(&w->env, w->opt.conf, &w->node) != RK_OK)
 		return false;
 	host_tokens_open(w);
@@ -99,10 +103,13 @@ host_run(const struct host_options *o)
 		host_tokens_stop(w);
 		host_stop_workers(w);
 		host_http_close(w);
+		host_directory_store_free(w->env.objects);
+		w->env.objects = NULL;
 		node_free(w->node);
 		w->node = NULL;
 		host_tokens_close(w);
 	}
+	host_directory_store_free(w->env.objects);
 	host_signals_close(w);
 	int status = w->status;
 	rk_say(RK_INFO, status == 0 ? "stopped" : "stopped with an error");

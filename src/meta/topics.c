@@ -5,6 +5,7 @@
 #include "src/meta/image.h"
 #include "src/meta/mirror/store.h"
 #include "src/meta/own_configs.h"
+#include "src/meta/tiering.h"
 #include "protocol/desc.h"
 #include "protocol/gen/create_partitions.h"
 #include "protocol/gen/create_topics.h"
@@ -74,6 +75,7 @@ struct making {
 	struct kp_create_topics_res *res;
 	struct meta_candidates brokers;
 	int16_t version;
+	int32_t leader_epoch;
 	uint32_t planned; /* records of this request */
 	struct conf_defaults_cache cache;
 	struct shown { /* the configs of a topic that sets none; len 0: not listed yet */
@@ -367,7 +369,8 @@ add_topic(struct making *m, const wish *t, const answer *r, const struct conf_pa
 		meta_plan_config(m->p, &c);
 	}
 	for (int32_t i = 0; i < l->count && !m->p->arena->over; i++)
-		meta_plan_partition(m->p, &m->brokers, topic.topic_id, i, l->replica + (size_t)i * (size_t)l->factor, l->factor, 0);
+		meta_plan_partition(m->p, &m->brokers, topic.topic_id, i, l->replica + (size_t)i * (size_t)l->factor, l->factor,
+		    m->leader_epoch);
 }
 
 bool
@@ -543,6 +546,27 @@ meta_create_topics(struct meta_plan *p, int16_t version, const struct kp_create_
 		create(&m, &names, d);
 }
 
+enum rk_err
+meta_create_topic_as(struct meta_plan *p, const struct kp_create_topics_req *q, struct rk_uuid id, int32_t leader_epoch,
+    struct rk_str *why)
+{
+	struct making m = { .p = p, .q = q, .brokers = meta_candidates(p), .leader_epoch = leader_epoch };
+	answer r;
+	struct planned d = { .t = q->topics.at, .r = &r };
+
+	clear(&r);
+	r.name = d.t->name;
+	check_topic(&m, &d);
+	r.topic_id = id;
+	*why = r.error_message;
+	if (d.good && !q->validate_only) {
+		meta_plan_group_begin(p);
+		add_topic(&m, d.t, &r, d.pair, d.pairs, &d.layout);
+		meta_plan_group_end(p);
+	}
+	return d.good || r.error_code != 0 ? rk_err_of_wire(r.error_code) : RK_UNKNOWN_SERVER_ERROR;
+}
+
 /* --- deleting */
 
 typedef struct kp_delete_topics_res_responses gone;
@@ -570,8 +594,13 @@ static void
 remove_topic(struct deleting *d, struct rk_str name, struct rk_uuid id)
 {
 	struct kp_remove_topic_record r = { .topic_id = id };
+	struct rk_str needed = meta_tiering_needs(d->p, name);
 	int32_t partitions;
 
+	if (needed.len > 0) {
+		told(d, name, id, RK_POLICY_VIOLATION, needed);
+		return;
+	}
 	if (meta_topic_id(d->p->view.txn, name, &id, &partitions) && !meta_changes(d->p, partitions)) {
 		told(d, name, id, RK_THROTTLING_QUOTA_EXCEEDED, RK_STR_NULL)->error_message = RK_STR_NULL;
 		return;
@@ -793,6 +822,8 @@ grow(struct growing *g, const more *t, struct rk_str *why)
 	if (meta_mirror_topic(&g->p->view, id, &mirrored) && meta_mirror_read_only(mirrored.state))
 		return *why = TOLD(g->p, "Topic %.*s is a read-only topic of mirror %s. Add the partitions at the source, or stop "
 		    "mirroring the topic first.", t->name.len, t->name.at, mirrored.mirror), RK_POLICY_VIOLATION;
+	if ((*why = meta_tiering_needs(g->p, t->name)).len > 0)
+		return RK_POLICY_VIOLATION;
 	if (t->count == have)
 		return *why = TOLD(g->p, "Topic already has %d partition(s).", have), RK_INVALID_PARTITIONS;
 	if (t->count < have)

@@ -3,6 +3,7 @@
 #include "protocol/old_message.h"
 #include "src/config/topic.h"
 #include "src/mirror/inside.h"
+#include "storage/tiered/tiered.h"
 #include "storage/log/order.h"
 
 /* A partition is held until its records are committed once it is this far ahead. That bounds the unsynced bytes, and
@@ -82,7 +83,8 @@ verify_last(struct mirror_partition *p, const uint8_t *b)
 	struct rk_arena a;
 
 	rk_arena_init(&a, MIRROR_ARENA_MAX);
-	enum rk_err err = core_start(p->at) == end ? RK_OK : st_log_load(p->at->log, end - 1, end, 1, &a, &own);
+	enum rk_err err = core_start(p->at) == end || st_log_is_remote(p->at->log, end - 1) ? RK_OK
+	    : st_log_load(p->at->log, end - 1, end, 1, &a, &own);
 	bool same = kp_batch_last(b) == end - 1;
 	if (err == RK_OK && own.len >= KP_BATCH_HEAD)
 		same = same && kp_batch_base(own.at) == kp_batch_base(b) && kp_batch_producer(own.at) == kp_batch_producer(b)

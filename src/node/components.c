@@ -15,6 +15,7 @@
 #include "src/node/quorum/quorum.h"
 #include "src/node/request/request.h"
 #include "src/node/senders/senders.h"
+#include "src/node/tier/tier.h"
 
 /* Every function is optional. The names "open" and "close" are poisoned here (base/std.h). */
 struct component {
@@ -82,6 +83,8 @@ static const struct component components[] = {
 	    .on_snapshot = node_mirror_on_snapshot, .on_close = node_mirror_close, .broker_only = true },
 	{ "ISR changes", .on_open = node_isr_open, .on_close = node_isr_free },
 	{ "transactions", .on_open = node_txn_open, .on_close = node_txn_close, .broker_only = true },
+	{ "tiered storage", .on_open = node_tier_open, .on_record = node_tier_on_record, .on_snapshot = node_tier_on_snapshot,
+	    .end_of_turn = node_tier_end_of_turn, .on_close = node_tier_close, .broker_only = true },
 	{ "consumer lag", .on_open = node_lag_open, .on_close = node_lag_close, .broker_only = true },
 	{ "share groups", .on_open = node_share_open, .end_of_turn = node_share_turn, .on_close = node_share_close,
 	    .broker_only = true },

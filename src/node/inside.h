@@ -39,6 +39,7 @@ struct node {
 	struct node_events *events;
 	int64_t record_offset;          /* of the metadata record that on_record is given */
 	struct node_txn *txn;           /* NULL: no broker */
+	struct node_tier *tier;         /* NULL: no remote storage */
 	struct node_lag *lag;           /* NULL: no broker */
 	struct coord_share_world share_world;
 	struct node_share *share;       /* NULL: no share group has asked for anything */

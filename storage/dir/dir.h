@@ -94,6 +94,8 @@ bool st_points_busy(const struct st_dir *);
 /* Writes the checkpoints (st_dir_save), then .kafka_cleanshutdown. Every log has been closed: when one is open, or was
  * freed without st_log_close, the answer is RK_KAFKA_STORAGE_ERROR and there is no marker. Waits. */
 rk_must_use enum rk_err st_dir_mark_clean(struct st_dir *, int64_t broker_epoch);
+/* Has path removed (a folder with all in it) after delay_ms. */
+void st_dir_remove_later(struct st_dir *, const char *path, bool is_dir, int64_t delay_ms);
 /* Removes what waited for file.delete.delay.ms, or all that waits when a twentieth of the disk or less is free; returns
  * when to be called again, INT64_MAX: nothing waits. */
 int64_t st_dir_tick(struct st_dir *, int64_t now_ms);

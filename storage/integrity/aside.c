@@ -138,8 +138,8 @@ st_log_truncate_aside(struct st_log *l, int64_t offset, int64_t *bytes)
 	*bytes = 0;
 	if (err != RK_OK)
 		return err;
-	if (offset <= l->hot->seg[0].base)
-		return st_log_restart_aside(l, offset, bytes);
+	if (offset < l->hot->seg[0].base || (offset == l->hot->seg[0].base && offset <= l->start))
+		return st_log_restart_aside(l, rk_min(offset, l->start), bytes);
 	uint32_t at = st_log_floor(l, offset);
 	struct st_segment *s = &l->hot->seg[at];
 	err = st_segment_below(l, s, offset, &pos, &end);

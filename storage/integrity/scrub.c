@@ -147,7 +147,7 @@ st_scrub_begin(struct st_log *l, int64_t offset, bool suspicion)
 	int64_t next;
 
 	rk_assert(l->scrubbed == NULL);
-	offset = rk_max(offset, l->start);
+	offset = rk_max(offset, st_log_local_start(l));
 	struct st_segment *g = choose_segment(l, offset, suspicion);
 	if (g != NULL && g->log != NULL && rk_tail_end(g->log, false) != RK_OK) /* the scrub reads the file itself */
 		return NULL;

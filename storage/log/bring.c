@@ -150,6 +150,8 @@ st_log_at_hand(struct st_log *l, int64_t offset)
 	struct st_place p;
 
 	rk_assert(l->magic == ST_LOG_MAGIC);
+	if (st_log_is_remote(l, offset))
+		return st_log_remote_ready(l, offset, NULL) != RK_NOT_AT_HAND;
 	if (world->cold == NULL || offset < l->start || offset >= l->end || st_log_broken(l))
 		return true;
 	if (l->hot != NULL && (st_log_recent(l, offset, &p) || brought(l->hot, offset) != NULL))

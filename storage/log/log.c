@@ -277,6 +277,7 @@ st_log_cool(struct st_log *l)
 	rk_assert(l->sync == NULL && l->compact == NULL && l->copies == NULL);
 	l->bytes = st_log_bytes(l);
 	l->cooled = true;
+	l->first_base = h->seg[0].base;
 	free_hot(l);
 	return true;
 }
@@ -418,11 +419,11 @@ start_of(struct st_log *l)
 	int64_t least = INT64_MAX;
 
 	l->start = l->entry->start;
-	if (l->start >= 0)
+	if (l->start >= 0 && !l->rules->maybe_tiered)
 		return RK_OK;
 	enum rk_err err = rk_dir_list(l->dir->env, st_log_path(l, path), least_base, &least);
-	l->start = least == INT64_MAX ? l->end : rk_min(least, l->end);
-	rk_assert(l->start <= l->end);
+	l->first_base = rk_min(least, l->end);
+	l->start = rk_max(l->start, l->rules->tiered ? 0 : l->first_base);
 	return err;
 }
 

@@ -30,6 +30,9 @@ struct st_rules {
 	int32_t record_max;                    /* bytes of one that was compressed; 0: no limit */
 	bool preallocate, delete_old, compact; /* cleanup.policy */
 	bool cached; /* write.caching: nobody was promised stable storage, so a start need not wait for it */
+	bool tiered;       /* the log may have a remote range (tiered.h) */
+	bool maybe_tiered; /* or may have had one, so its checkpointed start can lie below its first segment */
+	bool uploads;      /* segments above the log start are deleted only by st_log_delete_first */
 };
 
 /* --- opening. A new log's folder, partition.metadata and first segment are made, but on stable storage only with

@@ -193,7 +193,7 @@ st_log_truncate(struct st_log *l, int64_t offset)
 	if (err != RK_OK)
 		return err;
 	if (offset < l->hot->seg[0].base)
-		return st_log_restart(l, offset);
+		return st_log_restart(l, rk_min(offset, l->start));
 	uint32_t at = st_log_floor(l, offset), pos = 0;
 	err = st_segment_below(l, &l->hot->seg[at], offset, &pos, &offset);
 	if (err == RK_OK)
@@ -203,6 +203,38 @@ st_log_truncate(struct st_log *l, int64_t offset)
 	if (err == RK_OK && l->sets_aside && (err = rename_aside(l, at + 1)) != RK_OK)
 		return err;
 	return cut_at(l, at, pos, offset, err);
+}
+
+/* Gives a log without segments its first one. */
+static enum rk_err
+begin_anew(struct st_log *l, int64_t offset, enum rk_err err)
+{
+	l->end = l->stable = l->synced = offset;
+	l->last_epoch = st_epochs_last(&l->hot->epochs);
+	if (err == RK_OK)
+		err = st_with_reserve(l->dir, st_log_grow(l, offset));
+	if (err != RK_OK && l->hot->count == 0) {
+		/* Readers of a broken log still expect an active segment. This one is empty, and has no file. */
+		st_segment_init(&l->hot->seg[l->hot->count++], offset);
+		st_log_break(l, "a new segment could not be created", err);
+		return err;
+	}
+	rk_assert(err != RK_OK || (l->hot->count == 1 && st_log_active(l)->base == offset));
+	return finish(l, err);
+}
+
+enum rk_err
+st_log_skip_to(struct st_log *l, int64_t offset, const struct st_epochs *epochs)
+{
+	char path[PATH_MAX];
+
+	rk_assert(l->hot->count == 1 && l->start == l->end && l->end < offset);
+	enum rk_err err = st_log_drop_segment(l, 0);
+	if (err == RK_OK)
+		err = rk_dir_sync(st_log_env(l), st_log_path(l, path));
+	for (uint32_t i = 0; i < epochs->count; i++)
+		st_epochs_begin(&l->hot->epochs, epochs->at[i].epoch, epochs->at[i].start);
+	return begin_anew(l, offset, err);
 }
 
 enum rk_err
@@ -223,19 +255,13 @@ st_log_restart(struct st_log *l, int64_t offset)
 		err = st_log_drop_snapshots(l);
 	while (err == RK_OK && l->hot->count > 0)
 		err = drop_last(l);
-	l->start = l->end = l->stable = l->synced = offset;
+	l->start = offset;
 	l->hot->epochs.count = 0;
-	l->last_epoch = -1;
-	if (err == RK_OK)
-		err = st_with_reserve(l->dir, st_log_grow(l, offset));
-	if (err != RK_OK && l->hot->count == 0) {
-		/* Readers of a broken log still expect an active segment. This one is empty, and has no file. */
-		st_segment_init(&l->hot->seg[l->hot->count++], offset);
-		st_log_break(l, "a new segment could not be created", err);
-		return err;
-	}
-	rk_assert(err != RK_OK || (l->hot->count == 1 && st_log_active(l)->base == offset));
-	return finish(l, err);
+	err = begin_anew(l, offset, err);
+	/* The first segment does not tell where a tiered log starts. */
+	if (err == RK_OK && l->rules->tiered && st_log_start_kept(l) < offset)
+		(void)!st_dir_save(l->dir);
+	return err;
 }
 
 enum rk_err
@@ -275,7 +301,7 @@ outlived(struct st_log *l, int64_t over, int64_t now_ms, enum st_retention_rule 
 	*rule = ST_BELOW_LOG_START;
 	if (upper(l, 0) <= l->start && (l->hot->count > 1 || s->bytes > 0))
 		return true;
-	if (!r->delete_old)
+	if (!r->delete_old || r->uploads)
 		return false;
 	*rule = ST_RETENTION_BYTES;
 	if (r->retention_bytes >= 0 && over >= s->bytes && s->bytes > 0)

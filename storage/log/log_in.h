@@ -21,6 +21,7 @@
 #include "storage/log/epochs.h"
 #include "storage/dir/journal.h"
 #include "storage/log/segment.h"
+#include "storage/tiered/tiered.h"
 #include "base/say.h"
 
 enum { ST_LOG_MAGIC = 0x726c6f67, ST_DIR_MAGIC = 0x72646972, ST_RECENT = 32, ST_NAME_MAX = 249,
@@ -200,6 +201,9 @@ struct st_log {
 	struct st_damage *damage;        /* known damaged ranges, ascending */
 	uint32_t damage_count;
 	bool sets_aside;                 /* during a cut: dropped segments become .cut files (aside.h) */
+	int64_t first_base;              /* of the first segment while the log is cold, if that is above start */
+	const struct st_remote_reader *reader; /* NULL: none */
+	void *reader_arg;
 	struct st_hot *hot;              /* NULL: cold */
 };
 
@@ -207,8 +211,6 @@ struct st_log {
 struct st_entry *st_dir_entry(struct st_dir *, struct rk_str topic, int32_t partition, bool make);
 void st_dir_forget(struct st_dir *, struct st_entry *); /* frees the entry; its lines go with the next save */
 void st_dir_drop_lines(struct st_dir *, struct st_entry *); /* the same, but the entry stays */
-/* Has path removed (a folder with all in it) after delay_ms. */
-void st_dir_remove_later(struct st_dir *, const char *path, bool is_dir, int64_t delay_ms);
 /* Writes the cleaner's checkpoint anew. Waits. */
 rk_must_use enum rk_err st_dir_save_cleaned(struct st_dir *);
 /* Lowers a partition's recovery point on disk to offset, durably, when it stands above. */
@@ -315,6 +317,8 @@ rk_must_use enum rk_err st_log_note_producer(struct st_log *, uint32_t seg, cons
     bool note_aborts);
 enum rk_err st_log_remove_snapshot(struct st_log *, int64_t offset); /* RK_OK also when there is none */
 rk_must_use enum rk_err st_log_drop_snapshots(struct st_log *); /* all */
+/* The producer snapshot at a segment's base offset. A missing or damaged one is rebuilt, which blocks on I/O. */
+rk_must_use enum rk_err st_log_snapshot_at(struct st_log *, int64_t offset, struct rk_arena *, struct rk_str *);
 /* An epoch of a batch at offset; a new one makes the checkpoint dirty. */
 void st_log_note_epoch(struct st_log *, int32_t epoch, int64_t offset);
 
@@ -337,6 +341,14 @@ void st_tail_note_read(struct st_log *, uint32_t seg, uint32_t pos); /* a consum
 #define ST_CUTTING_SUFFIX ".truncating"
 void st_log_cut_begins(struct st_log *);
 void st_log_cut_ends(struct st_log *);
+/* An empty log continues at offset with these epochs, and keeps its start. After an error it is broken. */
+rk_must_use enum rk_err st_log_skip_to(struct st_log *, int64_t offset, const struct st_epochs *);
+
+/* --- storage/tiered/read.c, for offsets in the remote range */
+rk_must_use enum rk_err st_log_locate(struct st_log *, int64_t offset, struct st_remote_run *);
+rk_must_use enum rk_err st_log_read_remote(struct st_log *, int64_t offset, int64_t limit, uint32_t max_bytes,
+    bool at_least_one, struct rk_out *);
+int64_t st_log_remote_read_end(struct st_log *, int64_t offset, uint64_t bytes);
 
 /* --- log_verify.c */
 /* Recovery is about to check this segment, and has checked this batch of it. */

@@ -36,7 +36,7 @@ enum rk_err
 st_log_place(struct st_log *l, int64_t offset, struct st_place *to)
 {
 	rk_assert(l->hot != NULL && offset >= 0);
-	if (l->incomplete)
+	if (l->incomplete || st_log_is_remote(l, offset))
 		return RK_KAFKA_STORAGE_ERROR;
 	if (offset >= l->end) {
 		*to = (struct st_place){l->hot->count - 1, st_log_active(l)->bytes, 0};
@@ -120,6 +120,8 @@ st_log_read(struct st_log *l, int64_t offset, int64_t limit, uint32_t max_bytes,
 	uint32_t len;
 	enum rk_err err = judge(l, offset, limit);
 
+	if (err == RK_OK && offset < limit && st_log_is_remote(l, offset))
+		return st_log_read_remote(l, offset, limit, max_bytes, at_least_one, out);
 	if (err == RK_OK && offset < limit && !st_log_at_hand(l, offset))
 		err = RK_NOT_AT_HAND;
 	if (err == RK_OK)
@@ -154,6 +156,8 @@ st_log_bytes_between(struct st_log *l, int64_t offset, int64_t limit)
 
 	limit = rk_min(limit, l->end);
 	offset = rk_max(offset, l->start);
+	if (offset < limit && st_log_is_remote(l, offset))
+		return INT32_MAX; /* as in Kafka, a remote read does not wait for more */
 	if (offset >= limit || st_log_warm(l) != RK_OK || st_log_place(l, offset, &from) != RK_OK
 	    || st_log_place(l, limit, &to) != RK_OK)
 		return 0;
@@ -240,6 +244,8 @@ st_log_read_end(struct st_log *l, int64_t offset, uint64_t bytes)
 	uint8_t entry[ST_OFFSETS];
 
 	rk_assert(l->magic == ST_LOG_MAGIC && bytes > 0);
+	if (st_log_is_remote(l, offset))
+		return st_log_remote_read_end(l, offset, bytes);
 	if (st_log_warm(l) != RK_OK || st_log_place(l, offset, &p) != RK_OK)
 		return l->end;
 	struct st_segment *s = &l->hot->seg[p.seg];
@@ -288,6 +294,8 @@ st_log_aborted(struct st_log *l, int64_t offset, int64_t limit, struct rk_arena 
 
 	*out = NULL;
 	*count = 0;
+	if (err == RK_OK && st_log_is_remote(l, offset))
+		return l->reader == NULL ? RK_KAFKA_STORAGE_ERROR : l->reader->aborted(l->reader_arg, offset, limit, a, out, count);
 	for (uint32_t i = err == RK_OK ? st_log_floor(l, offset) : 0;
 	     err == RK_OK && i < l->hot->count; i++) {
 		struct st_aborted *all;

@@ -8,6 +8,8 @@ struct st_seek {
 	int64_t ms, limit;
 	st_found *found; /* NULL: nobody wants to know any more */
 	void *arg;
+	void *remote; /* the reader's search, which replaces this one; NULL: none */
+	void (*cancel_remote)(void *);
 };
 
 static struct st_seek *
@@ -85,7 +87,7 @@ again(struct st_bring *b)
 }
 
 enum rk_err
-st_log_seek(struct st_log *l, int64_t ms, int64_t limit, struct st_stamp *to, st_found *found, void *arg,
+st_log_seek_local(struct st_log *l, int64_t ms, int64_t limit, struct st_stamp *to, st_found *found, void *arg,
     struct st_seek **seek)
 {
 	*seek = NULL;
@@ -105,9 +107,35 @@ st_log_seek(struct st_log *l, int64_t ms, int64_t limit, struct st_stamp *to, st
 	return err;
 }
 
+static void
+found_remote(void *arg, enum rk_err err, const struct st_stamp *at)
+{
+	struct st_seek *k = arg;
+
+	k->found(k->arg, err, at);
+	rk_mem_put(k);
+}
+
+enum rk_err
+st_log_seek(struct st_log *l, int64_t ms, int64_t limit, struct st_stamp *to, st_found *found, void *arg,
+    struct st_seek **seek)
+{
+	*seek = NULL;
+	if (!l->rules->tiered || l->reader == NULL)
+		return st_log_is_remote(l, l->start) ? RK_KAFKA_STORAGE_ERROR : st_log_seek_local(l, ms, limit, to, found, arg, seek);
+	struct st_seek *k = *seek = rk_new(struct st_seek);
+	*k = (struct st_seek){.found = found, .arg = arg, .cancel_remote = l->reader->cancel_seek};
+	k->remote = l->reader->seek(l->reader_arg, ms, limit, found_remote, k);
+	return RK_NOT_AT_HAND;
+}
+
 void
 st_seek_forget(struct st_seek *k)
 {
 	rk_assert(k->found != NULL);
 	k->found = NULL;
+	if (k->remote != NULL) {
+		k->cancel_remote(k->remote);
+		rk_mem_put(k);
+	}
 }

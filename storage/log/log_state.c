@@ -323,16 +323,16 @@ jumps_at(const struct st_log *l, int32_t previous, const uint8_t *batch)
 	       && (l->hot->epochs.count == 0 || kp_batch_epoch(batch) <= st_epochs_last(&l->hot->epochs));
 }
 
-/* Replays batches from offset to the end. */
+/* Replays batches from offset to the segment that begins at end. */
 static enum rk_err
-replay(struct st_log *l, int64_t offset, int64_t txn_from)
+replay(struct st_log *l, int64_t offset, int64_t end, int64_t txn_from)
 {
 	struct st_scan scan;
 	uint32_t pos, len;
 	int32_t epoch = st_epochs_at(&l->hot->epochs, offset - 1);
 
 	rk_assert(l->hot->producers != NULL && offset >= 0);
-	for (uint32_t i = st_log_floor(l, offset); i < l->hot->count; i++) {
+	for (uint32_t i = st_log_floor(l, offset); i < l->hot->count && l->hot->seg[i].base < end; i++) {
 		struct st_segment *s = &l->hot->seg[i];
 		enum rk_err err = st_segment_find(l, s, offset, &pos, &len);
 		if (err == RK_NOT_FOUND)
@@ -471,12 +471,53 @@ st_log_load_producers(struct st_log *l, int64_t from, int64_t txn_from)
 		err = choose(l, &o, from, &offset);
 	rk_mem_put(o.at);
 	if (err == RK_OK)
-		err = replay(l, offset, txn_from);
+		err = replay(l, offset, INT64_MAX, txn_from);
 	if (err != RK_OK) {
 		rk_say(RK_ERROR, "%s: failed to rebuild the producer state (%s)",
 		    st_log_path(l, path), rk_err_text(err));
 		st_producers_free(l->hot->producers);
 		l->hot->producers = NULL;
 	}
+	return err;
+}
+
+/* Works on a scratch table in l->hot->producers. */
+static enum rk_err
+rebuild_snapshot(struct st_log *l, int64_t offset, const char *path, struct rk_arena *a, struct rk_str *bytes)
+{
+	int64_t from = l->hot->seg[0].base;
+	struct offsets o = {0};
+	struct rk_str more;
+	enum rk_err err = list_snapshots(l, &o);
+
+	if (err == RK_OK)
+		err = choose(l, &o, offset, &from);
+	rk_mem_put(o.at);
+	if (err == RK_OK)
+		err = replay(l, from, offset, INT64_MAX);
+	if (err != RK_OK)
+		return err;
+	st_producers_write(l->hot->producers, a, bytes, &more);
+	return a->over ? RK_NO_MEMORY : rk_env_spill(st_log_env(l), path, bytes->at, (uint32_t)bytes->len);
+}
+
+enum rk_err
+st_log_snapshot_at(struct st_log *l, int64_t offset, struct rk_arena *a, struct rk_str *bytes)
+{
+	struct st_producers *current = l->hot->producers;
+	bool all_known = l->hot->all_known;
+	char path[PATH_MAX];
+
+	if (!is_base(l, offset) || !st_segment_path(l, offset, ".snapshot", path))
+		return RK_KAFKA_STORAGE_ERROR;
+	l->hot->producers = st_producers_new();
+	enum rk_err err = rk_env_slurp(st_log_env(l), path, a, bytes);
+	if (err == RK_OK)
+		err = st_producers_read(l->hot->producers, *bytes, RK_STR_NULL);
+	if (err == RK_NOT_FOUND || err == RK_CORRUPT_MESSAGE)
+		err = rebuild_snapshot(l, offset, path, a, bytes);
+	st_producers_free(l->hot->producers);
+	l->hot->producers = current;
+	l->hot->all_known = all_known;
 	return err;
 }

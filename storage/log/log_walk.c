@@ -15,6 +15,7 @@ st_walk_begin(struct st_walk *w, struct st_log *l, int64_t limit, bool patient)
 	rk_assert(l->magic == ST_LOG_MAGIC && limit >= 0);
 	w->head = NULL;
 	w->log = l;
+	w->cached = NULL;
 	w->limit = rk_min(limit, st_log_broken(l) ? l->stable : l->end);
 	w->patient = patient;
 	w->len = w->seg = w->pos = w->steps = w->from = w->have = 0;
@@ -142,6 +143,32 @@ leap(struct st_walk *w, int64_t offset)
 	return err == RK_OK && kp_batch_last(w->head) < offset ? RK_KAFKA_STORAGE_ERROR : err;
 }
 
+/* Leaves w->head NULL if the next batch is local. The store's failures pass, so the caller tries again. */
+static enum rk_err
+walk_remote(struct st_walk *w, int64_t offset)
+{
+	struct rk_env *env = st_log_env(w->log);
+	struct st_remote_run run;
+	enum rk_err err = st_log_locate(w->log, offset, &run);
+
+	if (err != RK_OK)
+		return err == RK_OFFSET_OUT_OF_RANGE || w->log->reader == NULL ? RK_KAFKA_STORAGE_ERROR : RK_NOT_AT_HAND;
+	if (run.count == 0)
+		return RK_OK;
+	if (!w->patient && env->world->cold != NULL && env->world->cold(env, run.file, run.pos, KP_BATCH_HEAD)) {
+		rk_file_hold(run.file);
+		bring(w->log, (struct rk_lack){ run.file, run.pos, KP_BATCH_HEAD });
+		return RK_NOT_AT_HAND;
+	}
+	if (rk_file_read(run.file, run.pos, w->window, KP_BATCH_HEAD) != RK_OK)
+		return RK_KAFKA_STORAGE_ERROR;
+	w->cached = run.file;
+	w->head = w->window;
+	w->pos = run.pos;
+	w->len = run.batch[0].pos - run.pos;
+	return kp_batch_last(w->head) < w->limit ? RK_OK : RK_NOT_FOUND;
+}
+
 enum rk_err
 st_walk_to(struct st_walk *w, int64_t offset)
 {
@@ -150,6 +177,14 @@ st_walk_to(struct st_walk *w, int64_t offset)
 	rk_assert(offset >= w->log->start);
 	if (offset >= w->limit)
 		return RK_NOT_FOUND;
+	if (w->cached != NULL) {
+		w->cached = NULL;
+		w->head = NULL;
+	}
+	if (w->head == NULL && st_log_is_remote(w->log, offset)
+	    && ((err = walk_remote(w, offset)) != RK_OK || w->head != NULL))
+		return err;
+	offset = rk_max(offset, st_log_local_start(w->log));
 	for (uint32_t n = 0; err == RK_OK && w->head != NULL && kp_batch_last(w->head) < offset && n < NEAR; n++) {
 		w->pos += w->len;
 		err = look(w);
@@ -163,8 +198,12 @@ st_walk_to(struct st_walk *w, int64_t offset)
 void
 st_walk_take(const struct st_walk *w, struct rk_out *out)
 {
+	if (w->cached != NULL) {
+		rk_out_file(out, w->cached, w->pos, w->len);
+		w->log->reader->served(w->log->reader_arg, w->pos, w->len);
+		return;
+	}
 	struct rk_file *file = w->log->hot->seg[w->seg].log;
-
 	rk_assert(w->head != NULL && file != NULL);
 	st_log_consumed(w->log);
 	st_tail_note_read(w->log, w->seg, w->pos);
@@ -175,6 +214,8 @@ enum rk_err
 st_walk_load(struct st_walk *w, void *to)
 {
 	rk_assert(w->head != NULL && w->len >= KP_BATCH_HEAD);
+	if (w->cached != NULL)
+		return rk_file_read(w->cached, w->pos, to, w->len) == RK_OK ? RK_OK : RK_KAFKA_STORAGE_ERROR;
 	if (w->pos + w->len > w->from + w->have)
 		return get(w, to, w->len);
 	memcpy(to, w->head, w->len);
@@ -188,7 +229,7 @@ st_walk_end(struct st_walk *w, int64_t offset)
 	struct st_place p;
 
 	if (w->head == NULL || offset < kp_batch_base(w->head) || offset > kp_batch_last(w->head) + 1 || offset >= l->end
-	    || st_log_recent(l, offset, &p) || st_log_brought_place(l, offset, &p))
+	    || w->cached != NULL || st_log_recent(l, offset, &p) || st_log_brought_place(l, offset, &p))
 		return;
 	if (offset > kp_batch_last(w->head)) {
 		w->pos += w->len;

@@ -983,7 +983,7 @@ st_log_scan(struct st_log *l, bool verify, int64_t recovery_point)
 	if (err == RK_OK)
 		err = st_gaps_lower(l);
 	if (err == RK_OK) {
-		l->start = rk_min(rk_max(l->start, l->hot->seg[0].base), l->end);
+		l->start = rk_min(rk_max(l->start, l->rules->tiered ? 0 : l->hot->seg[0].base), l->end);
 		st_epochs_cut_end(&l->hot->epochs, l->end);
 		st_epochs_cut_start(&l->hot->epochs, l->start);
 		l->last_epoch = st_epochs_last(&l->hot->epochs);

@@ -575,8 +575,7 @@ st_segment_aborted(struct st_log *l, struct st_segment *s, struct rk_arena *a,
 	/* Lines that do not ascend never reached the disk; a start cuts them off. */
 	for (uint32_t i = 0; i < n; i++) {
 		const char *at = text.at + (size_t)i * TXN_EACH;
-		struct st_aborted x = {(int64_t)rk_get64(at + 2), (int64_t)rk_get64(at + 10),
-		    (int64_t)rk_get64(at + 18), (int64_t)rk_get64(at + 26)};
+		struct st_aborted x = st_aborted_read(at);
 		if (rk_get16(at) != 0 || x.first < 0 || x.last <= x.first || x.last < s->base
 		    || (i > 0 && x.last <= to[i - 1].last))
 			break;

@@ -32,6 +32,7 @@ struct want { /* one partition that is fetched */
 	bool comes; /* its records are on the disk, and on their way into memory */
 };
 enum { COMES_MS = 10000 }; /* they are waited for so long, whatever the client said */
+enum { ABORTED_BYTES_MAX = 256 << 20 };
 struct fetch {
 	struct api_call *call;
 	struct rk_timer timer;
@@ -41,6 +42,7 @@ struct fetch {
 	int64_t have; /* sum over the wants */
 	bool committed, incremental;
 	bool late;           /* its own time is over */
+	bool remote;         /* a partition's records are being downloaded */
 	bool barred;         /* it says that it is a replica, and may not be one */
 	struct rk_str asked; /* the topic that the last right was asked for, and what came of it */
 	bool allowed;
@@ -289,6 +291,17 @@ limit_of(const struct fetch *f, struct core_partition *p)
 	return f->committed ? core_stable(p) : p->high;
 }
 
+static enum rk_err
+remote_ready(const struct fetch *f, const struct want *w, struct st_log *log)
+{
+	struct rk_arena scratch;
+
+	rk_arena_init(&scratch, ABORTED_BYTES_MAX);
+	enum rk_err err = st_log_remote_ready(log, w->offset, f->committed ? &scratch : NULL);
+	rk_arena_free(&scratch);
+	return err;
+}
+
 /* Looks at one want: true when the answer must leave now because of it; else w->have is what it
  * could give. */
 static bool
@@ -307,6 +320,12 @@ look(struct fetch *f, struct want *w)
 		return true;
 	if (at.log == NULL || w->offset >= limit)
 		return false;
+	if (st_log_is_remote(at.log, w->offset)) { /* a failure is reported after the wait, which paces the client's retries */
+		enum rk_err err = remote_ready(f, w, at.log);
+		w->comes = err != RK_OK && err != RK_OFFSET_OUT_OF_RANGE;
+		f->remote |= w->comes;
+		return !w->comes;
+	}
 	w->comes = !st_log_at_hand(at.log, w->offset);
 	if (w->comes)
 		return false;
@@ -337,7 +356,7 @@ add_aborted(struct fetch *f, struct want *w, struct st_log *log, int64_t limit, 
 	if (err != RK_OK) {
 		rk_out_drop(o->records.out);
 		o->records.out = NULL;
-		return RK_KAFKA_STORAGE_ERROR;
+		return err == RK_NOT_AT_HAND ? RK_OK : RK_KAFKA_STORAGE_ERROR;
 	}
 	o->aborted_transactions.len = 0;
 	if (count == 0)
@@ -371,7 +390,7 @@ answer_one(struct fetch *f, struct want *w, int64_t *budget, bool *at_least_one,
 	o->preferred_read_replica = err == RK_OK && at.epoch < 0 ? nearer(f, w) : -1;
 	if (err == RK_OK && at.log != NULL && at.epoch < 0 && o->preferred_read_replica < 0)
 		err = api_fetch_read(f->call, at.log, w->offset, limit, rk_min(w->max_bytes, *budget), *at_least_one, o);
-	if (o->records.out != NULL)
+	if (o->records.out != NULL && !st_log_is_remote(at.log, w->offset))
 		st_log_consumed(at.log);
 	if (err == RK_OK && f->committed)
 		err = add_aborted(f, w, at.log, limit, o);
@@ -562,6 +581,10 @@ wait_for(struct fetch *f, int32_t max_wait_ms)
 {
 	struct api_call *c = f->call;
 
+	if (f->remote && comes(f)) {
+		f->late = true;
+		max_wait_ms = c->shared->conf->remote_fetch_max_wait_ms;
+	}
 	f->timer = (struct rk_timer){.at_ms = INT64_MAX, .fire = timed_out};
 	rk_timer_set(c->shared->timers, &f->timer, c->now_ms + max_wait_ms);
 	c->wait = f;

@@ -5,6 +5,7 @@
 #include "protocol/gen/fetch.h"
 #include "src/api/api.h"
 #include "src/core/core.h"
+#include "storage/tiered/tiered.h"
 
 /* Where a fetch begins. */
 struct api_fetch_place {

@@ -48,6 +48,8 @@ judge(struct core_feed *f, struct look *l)
 		l->err = f->leader_epoch >= 0 ? RK_UNKNOWN_LEADER_EPOCH : RK_NOT_LEADER_OR_FOLLOWER;
 	if (l->err == RK_OK)
 		l->err = api_fetch_place(p, f->offset, f->last_epoch, &l->from);
+	if (l->err == RK_OK && l->from.epoch < 0 && l->from.log != NULL && st_log_is_remote(l->from.log, f->offset))
+		l->err = RK_OFFSET_MOVED_TO_TIERED_STORAGE;
 	l->records = l->err == RK_OK && l->from.epoch < 0 && f->offset < l->from.end;
 }
 
@@ -121,6 +123,10 @@ answer_one(struct replica_fetch *r, struct core_feed *f, int64_t *budget, bool *
 		l.err = records_of(r, f, &l, budget, at_least_one, o);
 	o->error_code = rk_err_wire(l.err);
 	*news = l.err != RK_OK || l.from.epoch >= 0 || o->records.out != NULL;
+	if (l.err == RK_OFFSET_MOVED_TO_TIERED_STORAGE) {
+		o->high_watermark = f->at->high;
+		o->log_start_offset = l.from.start;
+	}
 	if (l.err != RK_OK) {
 		api_fetch_leader(r->call, at, o);
 		f->high = f->start = -1;

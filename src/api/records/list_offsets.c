@@ -2,13 +2,17 @@
  *
  * Landmarks are known. A time has to be searched, perhaps on the disk and in compressed batches: the partitions
  * that want one come after the others, one after the other, and the call waits while a worker is busy for it. So a
- * request holds one batch in memory at most, and others are served between its partitions. */
+ * request holds one batch in memory at most, and others are served between its partitions. Searches in tiered
+ * partitions mostly wait for the store, so several of them run at once. */
 #include "protocol/gen/list_offsets.h"
 #include "src/api/fold.h"
 #include "src/api/handlers.h"
 #include "src/api/may.h"
+#include "src/config/config.h"
 #include "src/core/core.h"
 #include "src/core/replication/mirror.h"
+#include "src/tier/status.h"
+#include "storage/tiered/tiered.h"
 
 typedef struct kp_list_offsets_req_topics_partitions part_in;
 typedef struct kp_list_offsets_res_topics topic_out;
@@ -24,21 +28,25 @@ enum {
 };
 
 /* So many are searched in one turn, when nothing has to be waited for. */
-enum { AT_ONCE = 64 };
+enum { AT_ONCE = 64, TIERED_AT_ONCE = 16 };
 
 struct timed { /* a partition of which the offset of a time is wanted */
 	const struct api_named *named;
 	part_out *out;
+	struct search *search;
+	struct st_seek *seek; /* under way */
+	int64_t limit;
+	bool unknown;         /* the end that consumers may see is not known yet */
+	bool tiered;
 };
 struct search {
 	struct api_call *call;
 	const struct kp_list_offsets_req *req;
 	struct timed *at;
 	uint32_t count, next;
-	struct st_seek *seek; /* under way, of at[next] */
-	int64_t limit;        /* of that search */
-	bool unknown;         /* the end that consumers may see is not known yet */
+	uint32_t running[2];   /* local and tiered searches */
 	struct rk_timer timer; /* others come first */
+	struct rk_timer deadline; /* armed by the first tiered search */
 };
 
 static void
@@ -81,9 +89,9 @@ epoch_at_end(const struct core_partition *p, struct st_log *log, int64_t offset)
 }
 
 static void
-earliest(struct core_partition *p, struct st_log *log, part_out *o)
+earliest(struct core_partition *p, struct st_log *log, bool local, part_out *o)
 {
-	o->offset = log == NULL ? 0 : st_log_start(log);
+	o->offset = log == NULL ? 0 : local ? st_log_local_start(log) : st_log_start(log);
 	o->leader_epoch = log == NULL || o->offset == st_log_end(log)
 			      ? epoch_at_end(p, log, o->offset)
 			      : st_log_epoch_at(log, o->offset);
@@ -106,6 +114,20 @@ reach(const struct kp_list_offsets_req *q, struct core_partition *p, const part_
 	return *limit < 0 ? RK_KAFKA_STORAGE_ERROR : RK_OK;
 }
 
+static void
+tiered_landmark(struct core_partition *p, bool pending, int64_t limit, part_out *o)
+{
+	struct tier_status status;
+
+	if (!tier_status(p, &status) || !status.loaded)
+		return;
+	int64_t offset = pending ? rk_max(status.highest_tiered + 1, status.log_start) : status.highest_tiered;
+	if (offset >= 0 && offset < limit) {
+		o->offset = offset;
+		o->leader_epoch = st_log_epoch_at(p->log, offset);
+	}
+}
+
 static enum rk_err
 landmark(const struct kp_list_offsets_req *q, struct core_partition *p, const part_in *in, part_out *o)
 {
@@ -116,9 +138,11 @@ landmark(const struct kp_list_offsets_req *q, struct core_partition *p, const pa
 	if (err != RK_OK)
 		return err;
 	if (in->timestamp == EARLIEST || in->timestamp == EARLIEST_LOCAL)
-		earliest(p, log, o);
+		earliest(p, log, in->timestamp == EARLIEST_LOCAL, o);
+	if (in->timestamp == LATEST_TIERED || in->timestamp == EARLIEST_PENDING)
+		tiered_landmark(p, in->timestamp == EARLIEST_PENDING, limit, o);
 	if (in->timestamp != LATEST)
-		return RK_OK; /* nothing is tiered here */
+		return RK_OK;
 	if (q->replica_id == -1 && core_end_unknown(p))
 		return RK_OFFSET_NOT_AVAILABLE;
 	o->offset = limit;
@@ -136,15 +160,15 @@ refused(const struct api_call *c, part_out *o, enum rk_err err)
 
 /* --- times */
 static void
-settle(struct search *s, enum rk_err err, const struct st_stamp *at)
+settle(struct timed *t, enum rk_err err, const struct st_stamp *at)
 {
-	part_out *o = s->at[s->next++].out;
-	bool found = err == RK_OK && at->offset >= 0 && at->offset < s->limit;
+	part_out *o = t->out;
+	bool found = err == RK_OK && at->offset >= 0 && at->offset < t->limit;
 
-	if (err == RK_OK && !found && s->unknown)
+	if (err == RK_OK && !found && t->unknown)
 		err = RK_OFFSET_NOT_AVAILABLE;
 	if (err != RK_OK)
-		refused(s->call, o, err);
+		refused(t->search->call, o, err);
 	if (!found)
 		return;
 	o->offset = at->offset;
@@ -157,9 +181,9 @@ static void found(void *arg, enum rk_err, const struct st_stamp *);
 /* Searches for the next one; RK_NOT_AT_HAND: found will be called. The partition may have gone while others were
  * looked at. */
 static enum rk_err
-seek(struct search *s, struct st_stamp *to)
+seek(struct search *s, struct timed *t, struct st_stamp *to)
 {
-	const struct api_named *n = s->at[s->next].named;
+	const struct api_named *n = t->named;
 	const part_in *in = n->in;
 	struct core_partition *p;
 	struct st_log *log;
@@ -167,13 +191,14 @@ seek(struct search *s, struct st_stamp *to)
 
 	*to = (struct st_stamp){-1, -1, -1};
 	if (err == RK_OK)
-		err = reach(s->req, p, in, &log, &s->limit);
+		err = reach(s->req, p, in, &log, &t->limit);
 	if (err != RK_OK)
 		return err;
-	s->unknown = s->req->replica_id == -1 && core_end_unknown(p);
+	t->tiered = p->tier != NULL;
+	t->unknown = s->req->replica_id == -1 && core_end_unknown(p);
 	if (log == NULL)
 		return RK_OK;
-	return st_log_seek(log, in->timestamp == MAX_TIMESTAMP ? -1 : in->timestamp, s->limit, to, found, s, &s->seek);
+	return st_log_seek(log, in->timestamp == MAX_TIMESTAMP ? -1 : in->timestamp, t->limit, to, found, t, &t->seek);
 }
 
 /* True when all are answered. */
@@ -182,38 +207,58 @@ search_on(struct search *s)
 {
 	struct st_stamp at;
 
-	rk_assert(s->seek == NULL);
 	for (uint32_t n = 0; s->next < s->count; n++) {
+		if (s->running[0] > 0 || s->running[1] == TIERED_AT_ONCE)
+			return false;
 		if (n == AT_ONCE) {
 			rk_timer_set(s->call->shared->timers, &s->timer, rk_now(s->call->shared->env) + 1);
 			return false;
 		}
-		enum rk_err err = seek(s, &at);
+		struct timed *t = &s->at[s->next++];
+		enum rk_err err = seek(s, t, &at);
 		if (err == RK_NOT_AT_HAND)
-			return false;
-		settle(s, err, &at);
+			s->running[t->tiered]++;
+		else
+			settle(t, err, &at);
+		if (s->running[1] > 0)
+			rk_timer_set(s->call->shared->timers, &s->deadline, rk_after(s->call->now_ms, s->req->timeout_ms > 0
+			    ? s->req->timeout_ms : s->call->shared->conf->remote_list_offsets_request_timeout_ms));
 	}
-	return true;
+	return s->running[0] + s->running[1] == 0;
 }
 
 static void
-go_on(struct search *s)
+finish(struct search *s)
 {
-	if (!search_on(s))
-		return;
+	for (uint32_t i = 0; i < s->count; i++) {
+		if (s->at[i].seek != NULL)
+			st_seek_forget(s->at[i].seek);
+		if (s->at[i].seek != NULL || i >= s->next)
+			fail(s->at[i].out, RK_REQUEST_TIMED_OUT);
+	}
+	rk_timer_stop(s->call->shared->timers, &s->timer);
+	rk_timer_stop(s->call->shared->timers, &s->deadline);
 	s->call->abandon = NULL;
 	api_finish(s->call);
 }
 
 static void
+go_on(struct search *s)
+{
+	if (search_on(s))
+		finish(s);
+}
+
+static void
 found(void *arg, enum rk_err err, const struct st_stamp *at)
 {
-	struct search *s = arg;
+	struct timed *t = arg;
 
-	rk_assert(s->seek != NULL && s->next < s->count);
-	s->seek = NULL;
-	settle(s, err, at);
-	go_on(s);
+	rk_assert(t->seek != NULL);
+	t->seek = NULL;
+	t->search->running[t->tiered]--;
+	settle(t, err, at);
+	go_on(t->search);
 }
 
 static void
@@ -226,13 +271,14 @@ our_turn(struct rk_timer *timer, int64_t now_ms)
 static void
 abandoned(struct api_call *c)
 {
-	struct search *s = c->wait;
+	finish(c->wait);
+}
 
-	if (s->seek != NULL)
-		st_seek_forget(s->seek);
-	rk_timer_stop(c->shared->timers, &s->timer);
-	c->abandon = NULL;
-	api_finish(c);
+static void
+timed_out(struct rk_timer *timer, int64_t now_ms)
+{
+	(void)now_ms;
+	finish(rk_of(timer, struct search, deadline));
 }
 
 /* --- all */
@@ -254,7 +300,7 @@ one(struct search *s, const struct api_named *n, bool may, part_out *o)
 	else if (since(in->timestamp) > c->head.version)
 		err = RK_UNSUPPORTED_VERSION;
 	if (err == RK_OK && (in->timestamp >= 0 || in->timestamp == MAX_TIMESTAMP)) {
-		s->at[s->count++] = (struct timed){n, o};
+		s->at[s->count++] = (struct timed){.named = n, .out = o, .search = s};
 		return;
 	}
 	if (err == RK_OK)
@@ -318,7 +364,8 @@ api_list_offsets(
 		return API_CLOSE;
 	if (q->isolation_level < 0 || q->isolation_level > 1)
 		return refuse(c, q, res);
-	*s = (struct search){.call = c, .req = q, .at = timed, .timer = {.at_ms = INT64_MAX, .fire = our_turn}};
+	*s = (struct search){.call = c, .req = q, .at = timed, .timer = {.at_ms = INT64_MAX, .fire = our_turn},
+	    .deadline = {.at_ms = INT64_MAX, .fire = timed_out}};
 	for (uint32_t i = 0, n; i < count; i += n) {
 		topic_out *t = &res->topics.at[res->topics.len++];
 		n = api_fold_run(at, i, count);

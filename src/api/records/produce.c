@@ -13,6 +13,7 @@
 #include "src/api/records/verify.h"
 #include "src/config/config.h"
 #include "src/core/core.h"
+#include "storage/remote/segment.h"
 
 typedef struct kp_produce_req_topic_data topic_in;
 typedef struct kp_produce_req_topic_data_partition_data part_in;
@@ -217,10 +218,24 @@ append(struct api_call *c, const struct kp_produce_req *q, const topic_in *t, co
 	return a.acks == -1 && !core_acked(p, &a) ? p : NULL; /* the core may have raised acks=1 (lease.h) */
 }
 
+/* Records in __remote_log_metadata can delete any tiered topic's data, so only brokers and the restore command write
+ * them. */
+static bool
+is_metadata_writer(struct api_call *c, bool only_asked)
+{
+	struct rk_str id = c->head.client_id;
+
+	id.len = (int32_t)rk_min(id.len, sizeof ST_REMOTE_CLIENT_ID - 1);
+	return rk_str_is(id, ST_REMOTE_CLIENT_ID)
+	    && (only_asked ? api_sees_cluster : api_may_cluster)(c, ACCESS_CLUSTER_ACTION);
+}
+
 /* May the caller write to it? An id that nobody knows is told before any right is asked for. */
 static bool
 may_write(struct api_call *c, const topic_in *t, bool only_asked)
 {
+	if (c->shared->tier != NULL && rk_str_is(name_of(c, t), ST_REMOTE_TOPIC) && !is_metadata_writer(c, only_asked))
+		return false;
 	if (api_free(c))
 		return true;
 	struct rk_str name = name_of(c, t);

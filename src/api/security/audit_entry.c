@@ -202,7 +202,9 @@ is_secret(const struct api_entry *e, const struct kp_desc *d, const char *at, co
 	if (name == NULL)
 		return true;
 	struct rk_str key = *(const struct rk_str *)(const void *)(at + name->at);
-	return e->call->head.key >= KP_PRIVATE_KEY_MIN ? conf_mirror_key_secret(key) : !conf_is_shown(key);
+	bool of_mirror = e->call->head.key >= KP_PRIVATE_KEY_MIN && e->call->head.key != KP_RESTORE_TOPIC;
+
+	return of_mirror ? conf_mirror_key_secret(key) : !conf_is_shown(key);
 }
 
 static bool

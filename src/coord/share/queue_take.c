@@ -153,7 +153,7 @@ is_aborted(struct picker *p, const uint8_t *head, bool *is)
 	rk_arena_reset(&p->aborts.arena);
 	p->aborts.end = kp_batch_last(head) + ABORTS_AHEAD;
 	if (st_log_aborted(p->walk.log, p->next, p->aborts.end, &p->aborts.arena, &p->aborts.at, &p->aborts.count) != RK_OK)
-		return RK_KAFKA_STORAGE_ERROR;
+		return p->walk.cached != NULL ? RK_NOT_AT_HAND : RK_KAFKA_STORAGE_ERROR;
 	*is = among_aborted(p, head);
 	return RK_OK;
 }

@@ -174,6 +174,13 @@ core_follow_drop(struct core_partition *p)
 	rk_mem_put(f);
 }
 
+void
+core_follow_reset(struct core_partition *p)
+{
+	if (p->follow != NULL && p->follow->source != NULL)
+		pause_for(p->follow, 0);
+}
+
 /* The disk has failed it: it is copied no further. */
 static void
 give_up(struct core_follow *f)
@@ -467,6 +474,8 @@ core_follow_answer(struct core_follow *f, const struct kp_fetch_res_responses_pa
 		ask(f);
 		return;
 	}
+	if (err == RK_OFFSET_MOVED_TO_TIERED_STORAGE && p->tier != NULL)
+		core_of(p)->tiering->offset_moved(p);
 	if (err != RK_OK) {
 		core_follow_pause(f, err);
 		return;

@@ -88,6 +88,7 @@ void core_source_drop(struct core_source *);
 /* This node is a replica and does not lead: it follows that broker (-1: nobody) from now on. */
 void core_follow_take(struct core_partition *, int32_t leader);
 void core_follow_drop(struct core_partition *); /* harmless when it does not follow */
+void core_follow_reset(struct core_partition *); /* its log was replaced: a fetch in flight no longer counts */
 void core_follow_stable(struct core_partition *); /* its log's stable end has moved, or it broke */
 void core_follow_kept(struct core_partition *); /* checkpoints were written: does the leader know its start? */
 void core_follow_flush(struct core *);

@@ -104,8 +104,8 @@ core_mirror_append(struct core_partition *p, const uint8_t *batches, uint32_t le
 }
 
 /* The log no longer continues what its readers have seen. The followers fetch anew, and find the difference. */
-static void
-after_reset(struct core_partition *p, int64_t set_aside_bytes)
+void
+core_log_was_reset(struct core_partition *p, int64_t set_aside_bytes)
 {
 	int64_t end = st_log_end(p->log);
 
@@ -140,7 +140,7 @@ reset(struct core_partition *p, int64_t offset, enum rk_err (*how)(struct st_log
 	if (offset < st_log_end(log))
 		core_move_cut(p, offset);
 	err = how(log, offset, &bytes);
-	after_reset(p, err == RK_OK ? bytes : 0);
+	core_log_was_reset(p, err == RK_OK ? bytes : 0);
 	return err;
 }
 

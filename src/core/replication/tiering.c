@@ -1,0 +1,138 @@
+/* tiering.c - see tiering.h. */
+#include "src/core/replication/tiering.h"
+#include "src/core/inside.h"
+#include "src/core/replication/feed.h"
+#include "src/core/replication/follow.h"
+#include "src/core/replication/mirror.h"
+#include "src/core/replication/replica.h"
+#include "storage/remote/segment.h"
+
+void
+core_tiering_attach(struct core *c, struct core_tiering *tiering)
+{
+	c->tiering = tiering;
+}
+
+void
+core_tiering_removed(struct core_partition *p)
+{
+	if (p->tier != NULL)
+		p->topic->core->tiering->removed(p);
+	p->restoring = false;
+	rk_assert(p->tier == NULL);
+}
+
+void
+core_tiering_led(struct core_partition *p)
+{
+	struct core_tiering *tiering = core_of(p)->tiering;
+
+	if (tiering == NULL || !p->topic->rules.tiered)
+		return;
+	p->restoring = p->leads && p->leader_epoch >= ST_EPOCH_JUMP && p->topic->mirror == NULL;
+	tiering->changed(tiering, p, false);
+}
+
+void
+core_wake_readers(struct core_partition *p)
+{
+	p->moved = true;
+	core_touch(p);
+}
+
+static bool
+set_start(struct core_partition *p, int64_t offset)
+{
+	if (p->log == NULL || offset <= st_log_start(p->log) || st_log_set_start(p->log, offset) != RK_OK)
+		return false;
+	p->high = rk_max(p->high, offset);
+	st_log_keep_start(p->log);
+	core_dirty(p);
+	core_wake_readers(p);
+	if (p->set != NULL)
+		core_feeds_moved(p->set, false);
+	return true;
+}
+
+void
+core_tiering_before_rules(struct core_topic *t)
+{
+	for (uint32_t i = 0; t->rules.tiered && !t->conf->remote_storage_enable && i < t->partitions; i++) {
+		struct core_partition *p = t->partition[i];
+		if (p == NULL)
+			continue;
+		core_tiering_removed(p);
+		if (p->log != NULL)
+			(void)set_start(p, st_log_local_start(p->log));
+		core_move_cut(p, 0); /* the future log may have a remote range too */
+	}
+}
+
+void
+core_tiering_configured(struct core_topic *t)
+{
+	struct core_tiering *tiering = t->core->tiering;
+
+	t->rules.tiered = t->conf->remote_storage_enable && !t->internal && !rk_str_is(t->name, ST_REMOTE_TOPIC);
+	t->rules.maybe_tiered = t->rules.tiered || tiering != NULL || t->conf->remote_log_delete_on_disable;
+	t->rules.uploads = t->rules.tiered && tiering != NULL && !t->conf->remote_log_copy_disable;
+	for (uint32_t i = 0; t->rules.tiered && tiering != NULL && i < t->partitions; i++)
+		if (t->partition[i] != NULL)
+			tiering->changed(tiering, t->partition[i], true);
+}
+
+void
+core_raise_start(struct core_partition *p, int64_t offset)
+{
+	rk_assert(p->leads);
+	if (set_start(p, rk_min(offset, p->high)))
+		core_clean_now(p, 0);
+}
+
+int64_t
+core_committed_start(const struct core_partition *p)
+{
+	int64_t start = p->log == NULL || core_of(p)->lease.expired ? 0 : st_log_start_kept(p->log);
+
+	for (uint16_t i = 0; p->set != NULL && i < p->set->count; i++)
+		if (p->set->other[i].isr || p->set->other[i].wanted)
+			start = rk_min(start, p->set->other[i].start);
+	return start;
+}
+
+bool
+core_delete_local_segment(struct core_partition *p)
+{
+	rk_assert(st_log_segment_at(p->log, 0).end <= p->high);
+	if (p->move != NULL || !st_log_delete_first(p->log))
+		return false;
+	core_dirs_tick(core_of(p));
+	return true;
+}
+
+enum rk_err
+core_rebuild(struct core_partition *p, int64_t start, int64_t end, const struct st_epochs *epochs,
+    struct rk_str producers)
+{
+	struct st_log *log;
+	enum rk_err err = p->broken ? RK_KAFKA_STORAGE_ERROR : core_log_for_write(p, &log);
+
+	rk_assert(!p->leads || p->restoring);
+	if (err != RK_OK)
+		return err;
+	core_cleaner_forget(p);
+	core_move_cut(p, 0);
+	err = start == end ? st_log_restart(log, start) : st_log_rebuild(log, start, end, epochs, producers);
+	p->high = rk_max(rk_min(p->high, st_log_end(log)), st_log_local_start(log));
+	p->opened_end = rk_min(p->opened_end, st_log_end(log));
+	core_dirs_tick(core_of(p));
+	if (p->leads) {
+		core_begin_epoch(p);
+		core_log_was_reset(p, 0);
+	} else {
+		core_follow_reset(p);
+		core_dirty(p);
+		core_advance(p);
+	}
+	return err;
+}

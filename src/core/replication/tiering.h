@@ -1,0 +1,37 @@
+/* tiering.h - what tiered storage (src/tier) needs from the partitions. */
+#ifndef CORE_TIERING_H
+#define CORE_TIERING_H
+#include "src/core/core.h"
+#include "storage/tiered/tiered.h"
+
+/* These are called in the middle of the core's work, and must not touch the log. */
+struct core_tiering {
+	/* A tiered partition is new, or has another leader epoch or (configured) another config. Sets p->tier. */
+	void (*changed)(struct core_tiering *, struct core_partition *, bool configured);
+	void (*removed)(struct core_partition *); /* it is gone, or no longer tiered. Clears p->tier */
+	void (*offset_moved)(struct core_partition *); /* its leader has the next records only in remote storage */
+	struct st_remote_reader reader;                /* its argument is the partition */
+};
+void core_tiering_attach(struct core *, struct core_tiering *); /* before core_load; NULL before core_free */
+
+/* The leader raises the log start, at most to the high watermark. */
+void core_raise_start(struct core_partition *, int64_t offset);
+/* The log start that no crash and no clean election can undo. */
+int64_t core_committed_start(const struct core_partition *);
+bool core_delete_local_segment(struct core_partition *); /* st_log_delete_first */
+/* st_log_rebuild for a follower, or for a leader that is being restored. If start equals end, the log is empty. */
+rk_must_use enum rk_err core_rebuild(struct core_partition *, int64_t start, int64_t end, const struct st_epochs *,
+    struct rk_str producers);
+void core_wake_readers(struct core_partition *);
+
+/* Log lines (events.c). */
+void core_log_tiered_start(struct core_partition *, const char *reason); /* a literal */
+void core_log_local_deletion(struct core_partition *, uint32_t segments);
+void core_log_rebuilt(struct core_partition *);
+
+/* --- for src/core */
+void core_tiering_before_rules(struct core_topic *); /* it has its new config, and still its old rules */
+void core_tiering_configured(struct core_topic *);
+void core_tiering_led(struct core_partition *);
+void core_tiering_removed(struct core_partition *);
+#endif

@@ -1,0 +1,61 @@
+/* tiering.c - see tiering.h. */
+#include "src/meta/tiering.h"
+#include <strings.h>
+#include "protocol/gen/create_topics.h"
+#include "src/meta/image.h"
+#include "storage/log/producers.h"
+#include "storage/remote/segment.h"
+
+#define ENABLE "remote.storage.enable"
+/* Room for the epochs that the former cluster began after its last upload, which clients may remember. */
+enum { EPOCH_MARGIN = 1000 };
+
+struct rk_str
+meta_tiering_needs(struct meta_plan *p, struct rk_str topic)
+{
+	struct meta_topics it;
+	struct rk_str value;
+	bool tiered = false;
+
+	if (!rk_str_is(topic, ST_REMOTE_TOPIC))
+		return RK_STR_NULL;
+	for (bool more = meta_topics_begin(&it, &p->view, rk_lit("")); more && !tiered; more = meta_topics_next(&it))
+		tiered = meta_config(&p->view, META_OF_TOPIC, it.topic.name, rk_lit(ENABLE), &value)
+		    && (value = rk_str_trim(value)).len == 4 && strncasecmp(value.at, "true", 4) == 0;
+	meta_topics_end(&it);
+	return !tiered ? RK_STR_NULL : rk_lit(ST_REMOTE_TOPIC " cannot be deleted or expanded while a topic has " ENABLE
+	    "=true, because its remote records would be lost. Delete those topics or disable their tiering first.");
+}
+
+static enum rk_err
+restore(struct meta_plan *p, const struct kp_restore_topic_req *q, struct rk_str *why)
+{
+	int32_t count = (int32_t)rk_max(q->configs.len, 0);
+	struct kp_create_topics_req_topics_configs *config = rk_arena_get(p->arena, (size_t)count + 1, sizeof *config);
+	struct meta_topic other;
+
+	if (config == NULL)
+		return RK_UNKNOWN_SERVER_ERROR;
+	*why = rk_lit("The topic's name, ID, partition count or leader epoch is reserved or out of range.");
+	if (rk_get64(q->topic_id.id) == 0 || q->source_epoch < 0 || q->source_epoch > INT32_MAX - 4 * ST_EPOCH_JUMP
+	    || q->num_partitions <= 0 || q->num_partitions + (int64_t)count + 2 > META_RECORDS_MAX
+	    || meta_topic_internal(q->name) || rk_str_is(q->name, ST_REMOTE_TOPIC) || rk_str_is(q->name, "__cluster_metadata"))
+		return RK_INVALID_REQUEST;
+	*why = rk_lit("A topic with this ID already exists.");
+	if (meta_topic_of(&p->view, q->topic_id, &other))
+		return RK_TOPIC_ALREADY_EXISTS;
+	for (int32_t i = 0; i < count; i++)
+		config[i] = (struct kp_create_topics_req_topics_configs){ .name = q->configs.at[i].name,
+			.value = q->configs.at[i].value };
+	config[count] = (struct kp_create_topics_req_topics_configs){ .name = rk_lit(ENABLE), .value = rk_lit("true") };
+	struct kp_create_topics_req_topics topic = { .name = q->name, .num_partitions = q->num_partitions,
+		.replication_factor = q->replication_factor, .configs = { config, count + 1 } };
+	struct kp_create_topics_req creation = { .topics = { &topic, 1 }, .validate_only = q->validate_only };
+	return meta_create_topic_as(p, &creation, q->topic_id, q->source_epoch + EPOCH_MARGIN + ST_EPOCH_JUMP, why);
+}
+
+void
+meta_restore_topic(struct meta_plan *p, const struct kp_restore_topic_req *q, struct kp_restore_topic_res *res)
+{
+	res->error_code = rk_err_wire(restore(p, q, &res->error_message));
+}

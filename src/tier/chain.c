@@ -1,0 +1,130 @@
+/* chain.c - which remote segments hold a replica's records. The answer is derived from the catalog and the log's leader
+ * epochs whenever either has changed, and is never carried forward. */
+#include "src/tier/inside.h"
+
+/* A log whose leader-epoch-checkpoint was lost knows only its local epochs. The earlier ones are taken from the
+ * finished segments, backwards: each step takes the highest epoch that has the offset before the known ones. */
+static void
+recover_epochs(const struct tier_chain_key *key, const struct st_history *h, const struct st_epochs *known,
+    struct st_epochs *all)
+{
+	struct st_epoch first = known->count > 0 ? known->at[0] : (struct st_epoch){ INT32_MAX, key->local_start };
+	struct st_epochs found = { 0 }; /* descending */
+
+	while (first.start > key->start) {
+		struct st_epoch best = { -1, first.start };
+		rk_list_each(&h->entries, m) {
+			const struct st_remote_segment *s = &rk_of(m, struct st_catalog_entry, link)->segment;
+			int32_t epoch = s->state == ST_COPY_FINISHED && s->end >= first.start
+			    ? st_epochs_at(&s->epochs, first.start - 1) : -1;
+			best.epoch = epoch > best.epoch && epoch <= first.epoch ? epoch : best.epoch;
+		}
+		if (best.epoch < 0)
+			break;
+		rk_list_each(&h->entries, m) {
+			const struct st_epochs *e = &rk_of(m, struct st_catalog_entry, link)->segment.epochs;
+			for (uint32_t i = 0; i < e->count; i++)
+				if (e->at[i].epoch == best.epoch)
+					best.start = rk_min(best.start, e->at[i].start);
+		}
+		*(struct st_epoch *)rk_mem_room((void **)&found.at, found.count, &found.cap, sizeof best) = first = best;
+		found.count++;
+	}
+	for (uint32_t i = found.count; i-- > 0;)
+		st_epochs_begin(all, found.at[i].epoch, found.at[i].start);
+	for (uint32_t i = 0; i < known->count; i++)
+		st_epochs_begin(all, known->at[i].epoch, known->at[i].start);
+	st_epochs_free(&found);
+}
+
+static void
+add_link(struct tier_chain *c, const struct st_remote_segment *s, int64_t to)
+{
+	int64_t from = rk_max(s->start, c->key.start);
+
+	if (to <= from || (c->count > 0 && to <= c->link[c->count - 1].to))
+		return;
+	while (c->count > 0 && c->link[c->count - 1].from >= from)
+		c->count--;
+	if (c->count > 0)
+		from = rk_max(from, c->link[c->count - 1].to);
+	*(struct tier_link *)rk_mem_room((void **)&c->link, c->count, &c->cap, sizeof *c->link) =
+	    (struct tier_link){ .segment = s, .from = from, .to = to };
+	c->count++;
+}
+
+void
+tier_chain_build(struct tier_chain *c, const struct st_history *h, const struct st_epochs *epochs)
+{
+	struct st_epochs recovered = { 0 };
+
+	*c = (struct tier_chain){ .key = c->key, .link = c->link, .cap = c->cap, .copied_end = c->key.local_start };
+	if (h == NULL)
+		return;
+	if (epochs->count == 0 || epochs->at[0].start > c->key.start) {
+		recover_epochs(&c->key, h, epochs, &recovered);
+		epochs = &recovered;
+	}
+	rk_list_each(&h->entries, m) {
+		const struct st_remote_segment *s = &rk_of(m, struct st_catalog_entry, link)->segment;
+		if (s->state == ST_DELETE_STARTED || s->end <= c->key.start) {
+			c->garbage++;
+			c->garbage_bytes += s->bytes;
+		} else if (s->state == ST_COPY_FINISHED) {
+			int64_t to = st_remote_shared_end(s, epochs, c->key.end);
+			add_link(c, s, to);
+			if (to == s->end && s->start <= c->copied_end)
+				c->copied_end = rk_max(c->copied_end, to);
+		}
+	}
+	for (uint32_t i = c->count, next = c->count; i-- > 0;) {
+		struct tier_link *l = &c->link[i];
+		l->next_aborts = next;
+		c->bytes += l->segment->bytes;
+		if (!l->segment->txn_empty || (i > 0 && l[-1].to < l->from))
+			next = i;
+	}
+	st_epochs_free(&recovered);
+}
+
+const struct tier_chain *
+tier_chain(struct tier_replica *r)
+{
+	struct st_log *log = r->at->log;
+	const struct st_epochs *epochs = log == NULL ? NULL : st_log_epochs(log);
+	const struct st_history *h = tier_history(r);
+
+	if (epochs == NULL)
+		return NULL;
+	int64_t end = rk_min(st_log_end(log), h == NULL ? 0 : h->end);
+	struct tier_chain_key key = { h == NULL ? 0 : (int64_t)h->version, st_log_start(log), st_log_local_start(log), end,
+		st_epochs_at(epochs, end - 1) };
+	if (memcmp(&key, &r->chain.key, sizeof key) != 0) {
+		r->chain.key = key;
+		tier_chain_build(&r->chain, h, epochs);
+	}
+	return &r->chain;
+}
+
+uint32_t
+tier_chain_find(const struct tier_chain *c, int64_t offset)
+{
+	uint32_t low = 0, high = c->count;
+
+	while (low < high) {
+		uint32_t middle = low + (high - low) / 2;
+		if (c->link[middle].to <= offset)
+			low = middle + 1;
+		else
+			high = middle;
+	}
+	return low;
+}
+
+int64_t
+tier_chain_covered(const struct tier_chain *c, int64_t from, int64_t limit)
+{
+	for (uint32_t i = tier_chain_find(c, from); from < limit && i < c->count && c->link[i].from <= from; i++)
+		from = c->link[i].to;
+	return from;
+}

@@ -1,0 +1,215 @@
+/* copy.c - the leader copies closed segments, one at a time: it records the start, uploads, and records the finish. */
+#include "src/tier/inside.h"
+#include "storage/integrity/damage.h"
+
+struct tier_copy {
+	struct tier_replica *replica;
+	struct st_remote_segment *segment;
+	struct tier_write *writing;
+	struct st_remote_op *upload;
+	bool uploaded; /* the finish may be on its way, so the objects must stay */
+};
+
+bool
+tier_is_copying(const struct tier_replica *r, struct rk_uuid segment)
+{
+	return r->copy != NULL && rk_uuid_eq(r->copy->segment->id, segment);
+}
+
+void
+tier_copy_cancel(struct tier_replica *r)
+{
+	struct tier_copy *c = r->copy;
+
+	if (c == NULL)
+		return;
+	struct st_catalog_entry *e = st_catalog_entry(&r->tier->catalog, c->segment->id);
+	if (e != NULL && !c->uploaded)
+		e->abandoned = true;
+	tier_write_cancel(&c->writing);
+	st_remote_cancel(&c->upload);
+	tier_slot_release(r->tier, SLOT_COPY);
+	rk_mem_put(c->segment);
+	rk_mem_put(c);
+	r->copy = NULL;
+}
+
+/* Every attempt leaves records, so the next one waits until the store has responded again. */
+static void
+end_copy(struct tier_replica *r, bool ok)
+{
+	tier_count(r->tier, r, TIER_COPY, ok, r->copy->segment->bytes);
+	tier_copy_cancel(r);
+	if (ok)
+		tier_schedule(r);
+	else
+		r->copy_after = r->tier->probes + 1;
+}
+
+static void
+record(struct tier_copy *c, enum st_remote_state state, tier_written *done)
+{
+	const struct st_remote_segment *s = c->segment;
+
+	tier_write(c->replica->tier, &c->writing, &s, 1, state, false, done, c);
+}
+
+/* A mirror's leader can truncate its log, and the log start can pass the segment. */
+static bool
+still_in_log(const struct tier_copy *c)
+{
+	struct st_log *log = c->replica->at->log;
+	const struct st_epochs *epochs = log == NULL ? NULL : st_log_epochs(log);
+	const struct st_remote_segment *s = c->segment;
+
+	return epochs != NULL && st_log_start(log) < s->end && s->end <= st_log_end(log)
+	    && rk_max(st_epochs_at(epochs, s->end - 1), 0) == st_epochs_last(&s->epochs);
+}
+
+static void
+on_finish_recorded(void *arg, bool ok)
+{
+	struct tier_copy *c = arg;
+	struct tier_replica *r = c->replica;
+	const struct st_remote_segment *s = c->segment;
+
+	if (!ok) {
+		record(c, ST_COPY_FINISHED, on_finish_recorded);
+		return;
+	}
+	rk_say(RK_DEBUG, "%s-%d: copied offsets %" PRId64 " to %" PRId64 " (%u bytes) to remote storage.",
+	    s->partition.topic.at,
+	    s->partition.index, s->start, s->end - 1, s->bytes);
+	end_copy(r, tier_chain(r) != NULL && r->chain.copied_end >= s->end);
+}
+
+static void
+on_uploaded(void *arg, struct st_remote_result *result)
+{
+	struct tier_copy *c = arg;
+	struct tier_replica *r = c->replica;
+
+	c->upload = NULL;
+	if (!tier_running(r->tier) || !still_in_log(c)) {
+		tier_copy_cancel(r);
+		tier_schedule_later(r);
+		return;
+	}
+	if (result->cause != RK_OBJECT_OK) {
+		if (result->damaged_offset >= 0)
+			st_damage_suspect(r->at->log, c->segment->start, result->damaged_pos, result->damaged_offset, ST_BAD_CRC);
+		tier_report(r->tier, r, result->cause, "failed to copy a segment to remote storage (%s). It stays on the local disk, "
+		    "and the copy is retried.", result->why);
+		end_copy(r, false);
+		return;
+	}
+	struct st_remote_segment *started = c->segment;
+	started->custom = result->bytes;
+	c->segment = st_remote_segment_copy(started);
+	rk_mem_put(started);
+	c->uploaded = true;
+	record(c, ST_COPY_FINISHED, on_finish_recorded);
+}
+
+static bool
+export(struct tier_replica *r, int64_t offset, struct rk_arena *a, struct st_export *to)
+{
+	enum rk_err err = st_log_export(r->at->log, offset, a, to);
+
+	if (err != RK_OK && err != RK_REQUEST_TIMED_OUT)
+		tier_report(r->tier, r, RK_OBJECT_LOCAL, "failed to read the segment at offset %" PRId64 " for a copy to remote "
+		    "storage (%s). Retrying. Check the disk.", offset, rk_err_name(err));
+	return err == RK_OK;
+}
+
+static void
+on_start_recorded(void *arg, bool ok)
+{
+	struct tier_copy *c = arg;
+	struct tier_replica *r = c->replica;
+	const struct st_remote_segment *s = c->segment;
+	struct st_export from;
+	struct rk_arena a;
+
+	rk_arena_init(&a, TIER_ARENA_MAX);
+	if (ok && still_in_log(c)) {
+		struct st_local_segment local = st_log_segment_at(r->at->log, s->start);
+		if (!local.active && local.start == s->start && local.end == s->end && local.bytes == s->bytes
+		    && export(r, s->start, &a, &from)) {
+			c->upload = st_remote_upload(r->tier->remote, s, &from, on_uploaded, c);
+			rk_file_drop(from.file);
+		}
+	}
+	rk_arena_free(&a);
+	if (c->upload == NULL)
+		end_copy(r, false);
+}
+
+/* NULL: its files cannot be read now. */
+static struct st_remote_segment *
+describe(struct tier_replica *r, struct st_local_segment local)
+{
+	const struct st_epochs *epochs = st_log_epochs(r->at->log);
+	int64_t max_ms = st_log_segment_ms(r->at->log, local.start), now = rk_wall(r->tier->env);
+	struct st_export from;
+	struct rk_arena a;
+
+	rk_arena_init(&a, TIER_ARENA_MAX);
+	bool readable = export(r, local.start, &a, &from);
+	rk_arena_free(&a);
+	if (!readable)
+		return NULL;
+	rk_file_drop(from.file);
+	struct st_remote_segment s = { .partition = tier_partition(r), .id = rk_env_uuid(r->tier->env), .start = local.start,
+		.end = local.end, .max_ms = max_ms == INT64_MAX ? now : max_ms, .event_ms = now, .custom = RK_STR_NULL,
+		.broker = r->tier->conf->node_id, .bytes = local.bytes, .txn_empty = from.aborted.len == 0 };
+	for (uint32_t i = 0; i < epochs->count && epochs->at[i].start < s.end; i++)
+		st_epochs_begin(&s.epochs, epochs->at[i].epoch, rk_max(epochs->at[i].start, s.start));
+	if (s.epochs.count == 0) /* compaction has removed all of epoch 0 */
+		st_epochs_begin(&s.epochs, 0, s.start);
+	struct st_remote_segment *copy = st_remote_segment_copy(&s);
+	st_epochs_free(&s.epochs);
+	return copy;
+}
+
+/* KIP-1241 */
+static bool
+lag_reached(const struct tier_replica *r, struct st_local_segment s)
+{
+	const struct conf_topic *c = r->at->topic->conf;
+	int64_t ms = c->remote_copy_lag_ms != -1
+	    ? c->remote_copy_lag_ms : tier_local_limit(c->local_retention_ms, c->retention_ms);
+	int64_t bytes = c->remote_copy_lag_bytes != -1 ? c->remote_copy_lag_bytes
+						       : tier_local_limit(c->local_retention_bytes, c->retention_bytes);
+
+	if (ms == 0 || bytes == 0)
+		return true;
+	int64_t age = rk_wall(r->tier->env) - st_log_segment_ms(r->at->log, s.start);
+	return (ms > 0 && (age < 0 || age >= ms)) || (bytes > 0 && st_log_bytes_from(r->at->log, s.end, NULL) >= bytes);
+}
+
+void
+tier_copy(struct tier_replica *r)
+{
+	struct tier *t = r->tier;
+	struct st_local_segment next = st_log_segment_at(r->at->log, r->chain.copied_end);
+
+	if (r->copy != NULL || !r->at->topic->rules.uploads || t->probes < r->copy_after || next.active
+	    || next.end > core_stable(r->at) || !lag_reached(r, next))
+		return;
+	if (tier_quota_exceeded(t, TIER_COPY)) {
+		tier_schedule_later(r);
+		return;
+	}
+	if (!tier_slot_take(r, SLOT_COPY))
+		return;
+	struct st_remote_segment *segment = describe(r, next);
+	if (segment == NULL) {
+		tier_slot_release(t, SLOT_COPY);
+		return;
+	}
+	r->copy = rk_new(struct tier_copy);
+	*r->copy = (struct tier_copy){ .replica = r, .segment = segment };
+	t->copy_quota.bytes += next.bytes;
+	record(r->copy, ST_COPY_STARTED, on_start_recorded);
+}

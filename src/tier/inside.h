@@ -1,0 +1,202 @@
+/* inside.h - what the files of src/tier share. */
+#ifndef TIER_INSIDE_H
+#define TIER_INSIDE_H
+#include "base/mem.h"
+#include "base/say.h"
+#include "src/config/remote/tiering.h"
+#include "src/core/replication/tiering.h"
+#include "src/tier/status.h"
+#include "src/tier/tier.h"
+#include "storage/remote/catalog.h"
+#include "storage/remote/remote.h"
+
+enum { TIER_ARENA_MAX = 1 << 30, TIER_SOON_MS = 1000 };
+#define TIER_TIMER(fn) ((struct rk_timer){ .at_ms = INT64_MAX, .fire = (fn) })
+
+/* Work of which only so much runs at once. */
+enum tier_slot { SLOT_COPY, SLOT_DELETE, SLOT_DESCRIBE, SLOT_REBUILD, SLOTS };
+
+struct tier_problem {
+	char *text;
+	int64_t at_ms;
+};
+
+struct tier_quota {
+	double bytes;
+	int64_t at_ms;
+	bool exceeded;
+};
+
+/* The part of a finished segment that is read for these offsets. */
+struct tier_link {
+	const struct st_remote_segment *segment;
+	int64_t from, to;
+	uint32_t next_aborts; /* the next link that may have abort markers or follows a hole; or the count */
+};
+
+/* The finished segments of a replica's lineage. Valid until the catalog or the log changes. */
+struct tier_chain {
+	struct tier_chain_key {
+		int64_t version, start, local_start, end, epoch;
+	} key;
+	struct tier_link *link; /* ascending, from the log start on; there may be holes */
+	uint32_t count, cap;
+	int64_t copied_end;     /* whole segments of the lineage have every offset from the local start up to it */
+	int64_t bytes;
+	int64_t garbage_bytes;  /* of segments that are being deleted, or lie below the log start */
+	uint32_t garbage;
+};
+
+struct tier_replica {
+	struct tier *tier;
+	struct core_partition *at;
+	struct rk_list link, due, reading, slot[SLOTS]; /* in the tier's lists */
+	int64_t since; /* a metadata offset after its latest config change or election as leader; -1: not taken yet */
+	struct tier_chain chain;
+	struct tier_write *barrier;
+	struct tier_copy *copy;
+	uint64_t copy_after;     /* after a failed copy, the next waits for this many probes */
+	struct tier_rebuild *rebuild;
+	bool offset_moved;       /* it needs a rebuild */
+	bool read_committed;     /* read-ahead includes the transaction indexes */
+	struct st_remote_op *describing;
+	int64_t described_start; /* in its descriptor; -1: that must be written */
+	uint32_t described_partitions;
+	struct tier_counts counts[TIER_ACTIVITIES];
+	struct tier_problem problem;
+};
+
+struct tier {
+	struct core_tiering hooks;
+	struct core *core;
+	struct rk_env *env;
+	const struct conf *conf;
+	struct rk_timers *timers;
+	struct tier_transport *transport;
+	struct st_remote *remote;
+	const char *cluster_id;
+	bool started;
+
+	struct rk_list replicas, due, later, reading;
+	struct {
+		uint32_t used;
+		struct rk_list waiting;
+	} slot[SLOTS];
+	struct rk_timer round_timer, due_timer, later_timer, read_timer;
+
+	struct st_catalog catalog;
+	struct tier_consumer *consumer;
+	struct rk_map writes; /* by token */
+	struct tier_snapshot *snapshot;
+	uint64_t unsaved_records;
+
+	struct st_remote_op *probe;
+	uint64_t probes; /* that have succeeded */
+	bool writable;   /* the latest one did */
+
+	struct rk_list deletions, seeks;
+	bool sweeping;
+	uint64_t sweep_place;
+	struct tier_cache *cache;
+	struct tier_block *located; /* has the latest run */
+	struct tier_quota copy_quota, fetch_quota;
+
+	struct tier_stats stats;
+	struct tier_problem problem;
+	int64_t quiet_until_ms[RK_OBJECT_CAUSES];
+};
+
+static inline bool
+tier_running(const struct tier *t)
+{
+	return t->started && !core_stopping(t->core);
+}
+
+static inline struct st_remote_partition
+tier_partition(const struct tier_replica *r)
+{
+	return (struct st_remote_partition){ r->at->topic->name, r->at->topic->id, r->at->index };
+}
+
+static inline struct st_history *
+tier_history(const struct tier_replica *r)
+{
+	return st_catalog_history(&r->tier->catalog, r->at->topic->id, r->at->index);
+}
+
+/* --- tier.c */
+void tier_arm(struct tier *, struct rk_timer *, int64_t within_ms); /* never postpones it */
+void tier_schedule(struct tier_replica *);                          /* runs its task; NULL is allowed */
+void tier_schedule_later(struct tier_replica *);
+void tier_schedule_all(struct tier *);
+struct tier_replica *tier_replica_of(struct tier *, const struct st_remote_partition *);
+bool tier_slot_available(const struct tier *, enum tier_slot);
+bool tier_slot_take(struct tier_replica *, enum tier_slot); /* false: its task runs when one is available */
+void tier_slot_release(struct tier *, enum tier_slot);
+int64_t tier_metadata_offset(const struct tier *);
+bool tier_path(const struct tier *, const char *name, char to[PATH_MAX]); /* in the first online log directory */
+
+/* --- status.c. The replica may be NULL. */
+void tier_count(struct tier *, struct tier_replica *, enum tier_activity, bool ok, uint64_t bytes);
+/* Counts, remembers and logs a failure. RK_OBJECT_OK: it is not the store's. */
+void tier_report(struct tier *, struct tier_replica *, enum rk_object_cause, const char *fmt, ...) rk_format(4, 5);
+bool tier_quota_exceeded(struct tier *, enum tier_activity);
+
+/* --- consumer.c reads __remote_log_metadata; topic.c creates it */
+struct tier_consumer *tier_consumer_new(struct tier *);
+void tier_consumer_free(struct tier_consumer *);
+bool tier_loaded(const struct tier *, const struct st_remote_partition *); /* NULL: all of it */
+int32_t tier_shard_leader(const struct tier *, uint32_t shard);            /* -1: none */
+struct tier_creation *tier_topic_create(struct tier *, struct tier_creation *); /* the previous result, or NULL */
+void tier_creation_free(struct tier_creation *);
+
+/* --- writer.c. ok: the catalog has applied the records. Otherwise they may still appear at any time. */
+typedef void tier_written(void *arg, bool ok);
+/* Moves segments of one partition to the state. *handle is cleared before done is called. */
+void tier_write(struct tier *, struct tier_write **handle, const struct st_remote_segment *const *, uint32_t count,
+    enum st_remote_state, bool untiered, tier_written *done, void *arg);
+void tier_write_cancel(struct tier_write **);
+void tier_write_seen(struct tier *, uint64_t token);
+/* True if the catalog has every record from before r->since, and no earlier decision to discard the partition's
+ * segments can take effect any more. tier_sync also brings that about. */
+bool tier_synced(const struct tier_replica *);
+bool tier_sync(struct tier_replica *);
+
+/* --- snapshot.c */
+void tier_snapshot_load(struct tier *);
+void tier_snapshot_save(struct tier *); /* if enough has changed */
+void tier_snapshot_free(struct tier *);
+
+/* --- chain.c */
+const struct tier_chain *tier_chain(struct tier_replica *); /* NULL: there is no readable log */
+void tier_chain_build(struct tier_chain *, const struct st_history *, const struct st_epochs *); /* for its key */
+uint32_t tier_chain_find(const struct tier_chain *, int64_t offset); /* the first link that ends above it */
+int64_t tier_chain_covered(const struct tier_chain *, int64_t from, int64_t limit); /* up to where, without a hole */
+
+/* --- The parts of a replica's task: copy.c, retention.c, delete.c, bucket.c, rebuild.c */
+void tier_copy(struct tier_replica *);
+void tier_copy_cancel(struct tier_replica *);
+bool tier_is_copying(const struct tier_replica *, struct rk_uuid segment);
+int64_t tier_local_limit(int64_t local, int64_t total); /* the effective local.retention.*; negative: none */
+int64_t tier_readable_start(const struct tier_replica *); /* the log start, or the end of what was discarded */
+void tier_expire(struct tier_replica *);
+void tier_trim_local(struct tier_replica *);
+void tier_delete_garbage(struct tier_replica *);
+void tier_sweep(struct tier *); /* one step */
+void tier_deletions_free(struct tier *);
+void tier_probe(struct tier *);
+void tier_describe(struct tier_replica *);
+void tier_describe_cancel(struct tier_replica *);
+void tier_rebuild(struct tier_replica *);
+void tier_restore(struct tier_replica *);
+void tier_rebuild_cancel(struct tier_replica *);
+
+/* --- read.c, seek.c */
+void tier_reads_init(struct tier *);
+enum rk_err tier_locate(struct tier_replica *, int64_t offset, bool read_ahead, struct st_remote_run *);
+enum rk_err tier_hole_error(struct tier_replica *, int64_t offset);
+void *tier_seek(void *partition, int64_t ms, int64_t limit, st_found *, void *arg);
+void tier_seek_cancel(void *);
+void tier_seeks_resume(struct tier *);
+void tier_seeks_free(struct tier *);
+#endif

@@ -1,0 +1,287 @@
+/* rebuild.c - starts a log at the end of a remote segment, with that segment's leader epochs and producer state.
+ *
+ * A follower does so when its leader has the next records only in remote storage. It takes the earliest segment that
+ * reaches the leader's local log and whose last epoch the leader confirms. The first leader of a restored partition
+ * takes the newest segment. */
+#include "protocol/gen/keys.h"
+#include "protocol/gen/list_offsets.h"
+#include "protocol/gen/offset_for_leader_epoch.h"
+#include "src/tier/inside.h"
+
+enum { EARLIEST = -2, EARLIEST_LOCAL = -4, EARLIEST_PENDING_UPLOAD = -6 };
+
+struct tier_rebuild {
+	struct tier_replica *replica;
+	int64_t log_start, target;
+	struct st_remote_segment *segment;
+	struct st_manifest *manifest;
+	struct st_epochs epochs;
+	struct st_remote_op *op;
+	struct tier_call call;
+	struct kp_list_offsets_req list;
+	struct kp_list_offsets_req_topics list_topic;
+	struct kp_list_offsets_req_topics_partitions list_partition;
+	struct kp_offset_for_leader_epoch_req check;
+	struct kp_offset_for_leader_epoch_req_topics check_topic;
+	struct kp_offset_for_leader_epoch_req_topics_partitions check_partition;
+};
+
+/* A follower tries again after its next fetch. */
+void
+tier_rebuild_cancel(struct tier_replica *r)
+{
+	struct tier_rebuild *b = r->rebuild;
+
+	r->offset_moved = false;
+	if (b == NULL)
+		return;
+	r->tier->transport->cancel(r->tier->transport, &b->call);
+	st_remote_cancel(&b->op);
+	st_epochs_free(&b->epochs);
+	rk_mem_put(b->manifest);
+	rk_mem_put(b->segment);
+	rk_mem_put(b);
+	r->rebuild = NULL;
+	tier_slot_release(r->tier, SLOT_REBUILD);
+}
+
+static struct tier_rebuild *
+begin(struct tier_replica *r)
+{
+	if (r->rebuild != NULL || !tier_slot_take(r, SLOT_REBUILD))
+		return NULL;
+	r->rebuild = rk_new(struct tier_rebuild);
+	r->rebuild->replica = r;
+	return r->rebuild;
+}
+
+static void
+fail(struct tier_rebuild *b, enum rk_object_cause cause, const char *why)
+{
+	struct tier_replica *r = b->replica;
+
+	tier_count(r->tier, r, TIER_REBUILD, false, 0);
+	tier_report(r->tier, r, cause, "failed to start this replica from remote storage (%s). Retrying.", why);
+	tier_rebuild_cancel(r);
+}
+
+/* --- Installing the segment's state */
+
+static bool
+downloaded(struct tier_rebuild *b, const struct st_remote_result *result)
+{
+	b->op = NULL;
+	if (result->cause != RK_OBJECT_OK)
+		fail(b, result->cause, result->why);
+	return result->cause == RK_OBJECT_OK;
+}
+
+static void
+on_producers(void *arg, struct st_remote_result *result)
+{
+	struct tier_rebuild *b = arg;
+	struct tier_replica *r = b->replica;
+	const struct st_catalog_entry *e = st_catalog_entry(&r->tier->catalog, b->segment->id);
+
+	if (!downloaded(b, result))
+		return;
+	if (tier_running(r->tier) && tier_synced(r) && e != NULL && e->segment.state == ST_COPY_FINISHED
+	    && core_end(r->at) < b->target) {
+		enum rk_err err = core_rebuild(r->at, b->log_start, b->segment->end, &b->epochs, result->bytes);
+		if (err != RK_OK) {
+			fail(b, err == RK_CORRUPT_MESSAGE ? RK_OBJECT_CORRUPT : RK_OBJECT_LOCAL,
+			    err == RK_CORRUPT_MESSAGE ? "a segment's producer snapshot is damaged" : rk_err_name(err));
+			return;
+		}
+		tier_count(r->tier, r, TIER_REBUILD, true, 0);
+		core_log_rebuilt(r->at);
+	}
+	tier_rebuild_cancel(r);
+	tier_schedule(r);
+}
+
+/* Kafka's objects have no checksums, so the epochs are compared with those in the metadata. */
+static void
+on_epochs(void *arg, struct st_remote_result *result)
+{
+	struct tier_rebuild *b = arg;
+	const struct st_remote_segment *s = b->segment;
+
+	if (!downloaded(b, result))
+		return;
+	if (st_epochs_read(&b->epochs, result->bytes) != RK_OK
+	    || rk_max(st_epochs_at(&b->epochs, s->end - 1), 0) != st_epochs_last(&s->epochs))
+		fail(b, RK_OBJECT_CORRUPT, "a segment's leader epochs are damaged");
+	else
+		b->op = st_remote_read_index(b->replica->tier->remote, s, b->manifest, ST_INDEX_PRODUCERS, on_producers, b);
+}
+
+static void
+on_manifest(void *arg, struct st_remote_result *result)
+{
+	struct tier_rebuild *b = arg;
+
+	if (!downloaded(b, result))
+		return;
+	b->manifest = result->manifest;
+	result->manifest = NULL;
+	b->op = st_remote_read_index(b->replica->tier->remote, b->segment, b->manifest, ST_INDEX_EPOCHS, on_epochs, b);
+}
+
+/* --- A follower */
+
+static void
+ask_leader(struct tier_rebuild *b, int16_t key, int16_t version, const void *request,
+    void (*done)(struct tier_call *, enum rk_err, const void *))
+{
+	struct tier_transport *transport = b->replica->tier->transport;
+
+	b->call = (struct tier_call){ b->replica->at->leader, TIER_LANE_OFFSETS, key, version, version, request, done, NULL };
+	if (b->call.broker < 0 || !transport->start(transport, &b->call))
+		tier_rebuild_cancel(b->replica);
+}
+
+static bool
+precedes(const struct st_remote_segment *a, const struct st_remote_segment *b)
+{
+	return a->end != b->end ? a->end < b->end : st_epochs_last(&a->epochs) > st_epochs_last(&b->epochs);
+}
+
+static void check_next_segment(struct tier_rebuild *);
+
+static void
+on_checked(struct tier_call *call, enum rk_err err, const void *response)
+{
+	struct tier_rebuild *b = rk_of(call, struct tier_rebuild, call);
+	const struct kp_offset_for_leader_epoch_res *res = response;
+	const struct kp_offset_for_leader_epoch_res_topics_partitions *o =
+	    err == RK_OK && res->topics.len == 1 && res->topics.at[0].partitions.len == 1
+	    ? res->topics.at[0].partitions.at : NULL;
+
+	if (o == NULL || o->error_code != 0)
+		tier_rebuild_cancel(b->replica);
+	else if (o->leader_epoch != b->check_partition.leader_epoch || o->end_offset < b->segment->end)
+		check_next_segment(b);
+	else
+		b->op = st_remote_read_manifest(b->replica->tier->remote, b->segment, on_manifest, b);
+}
+
+static void
+check_next_segment(struct tier_rebuild *b)
+{
+	const struct core_partition *p = b->replica->at;
+	const struct st_history *h = tier_history(b->replica);
+	const struct st_remote_segment *best = NULL;
+
+	for (const struct rk_list *m = h == NULL ? NULL : h->entries.next; h != NULL && m != &h->entries; m = m->next) {
+		const struct st_remote_segment *s = &rk_of(m, struct st_catalog_entry, link)->segment;
+		if (s->state == ST_COPY_FINISHED && s->start <= b->target && s->end >= b->target && s->end > b->log_start
+		    && (b->segment == NULL || precedes(b->segment, s)) && (best == NULL || precedes(s, best)))
+			best = s;
+	}
+	if (best == NULL) {
+		fail(b, RK_OBJECT_OK, "no remote segment reaches the leader's local log yet");
+		return;
+	}
+	rk_mem_put(b->segment);
+	b->segment = st_remote_segment_copy(best);
+	b->check_partition = (struct kp_offset_for_leader_epoch_req_topics_partitions){ .partition = p->index,
+		.current_leader_epoch = p->leader_epoch, .leader_epoch = st_epochs_last(&best->epochs) };
+	b->check_topic = (struct kp_offset_for_leader_epoch_req_topics){ .topic = p->topic->name,
+		.partitions = { &b->check_partition, 1 } };
+	b->check = (struct kp_offset_for_leader_epoch_req){ .replica_id = b->list.replica_id,
+	    .topics = { &b->check_topic, 1 } };
+	ask_leader(b, KP_OFFSET_FOR_LEADER_EPOCH, 4, &b->check, on_checked);
+}
+
+static void list_offset(struct tier_rebuild *, int64_t timestamp);
+
+static void
+on_listed(struct tier_call *call, enum rk_err err, const void *response)
+{
+	struct tier_rebuild *b = rk_of(call, struct tier_rebuild, call);
+	const struct kp_list_offsets_res *res = response;
+	int64_t offset = -1, asked = b->list_partition.timestamp;
+
+	if (err == RK_OK && res->topics.len == 1 && res->topics.at[0].partitions.len == 1
+	    && res->topics.at[0].partitions.at[0].error_code == 0)
+		offset = res->topics.at[0].partitions.at[0].offset;
+	if (offset < 0 && asked == EARLIEST_PENDING_UPLOAD) {
+		list_offset(b, EARLIEST_LOCAL);
+	} else if (offset >= 0 && asked != EARLIEST) {
+		b->target = offset;
+		list_offset(b, EARLIEST);
+	} else if (offset < 0 || offset >= b->target) {
+		tier_rebuild_cancel(b->replica);
+	} else {
+		b->log_start = offset;
+		check_next_segment(b);
+	}
+}
+
+static void
+list_offset(struct tier_rebuild *b, int64_t timestamp)
+{
+	const struct core_partition *p = b->replica->at;
+
+	b->list_partition = (struct kp_list_offsets_req_topics_partitions){ .partition_index = p->index,
+		.current_leader_epoch = p->leader_epoch, .timestamp = timestamp };
+	b->list_topic = (struct kp_list_offsets_req_topics){ .name = p->topic->name, .partitions = { &b->list_partition, 1 } };
+	b->list = (struct kp_list_offsets_req){ .replica_id = b->replica->tier->conf->node_id,
+	    .topics = { &b->list_topic, 1 } };
+	ask_leader(b, KP_LIST_OFFSETS, timestamp == EARLIEST_PENDING_UPLOAD ? 11 : 8, &b->list, on_listed);
+}
+
+void
+tier_rebuild(struct tier_replica *r)
+{
+	bool skips_tiered = r->tier->conf->follower_fetch_last_tiered_offset_enable && core_start(r->at) == core_end(r->at);
+
+	rk_assert(!r->at->leads);
+	if (tier_sync(r) && begin(r) != NULL)
+		list_offset(r->rebuild, skips_tiered ? EARLIEST_PENDING_UPLOAD : EARLIEST_LOCAL); /* KIP-1023 */
+}
+
+/* --- A restored partition: its leader has an empty log, and is an epoch jump ahead of the remote segments. */
+
+static const struct st_remote_segment *
+newest_before_jump(const struct st_history *h, int32_t leader_epoch)
+{
+	const struct st_remote_segment *best = NULL;
+	int32_t best_epoch = -1;
+
+	rk_list_each(&h->entries, m) {
+		const struct st_remote_segment *s = &rk_of(m, struct st_catalog_entry, link)->segment;
+		int32_t epoch = st_epochs_last(&s->epochs);
+		if (s->state == ST_COPY_FINISHED && st_epoch_jumps(epoch, leader_epoch)
+		    && (best == NULL || epoch > best_epoch || (epoch == best_epoch && s->end > best->end))) {
+			best = s;
+			best_epoch = epoch;
+		}
+	}
+	return best;
+}
+
+void
+tier_restore(struct tier_replica *r)
+{
+	struct core_partition *p = r->at;
+
+	p->restoring = p->topic->mirror == NULL && core_start(p) == core_end(p);
+	if (!p->restoring || r->rebuild != NULL || !tier_sync(r))
+		return;
+	const struct st_history *h = tier_history(r);
+	const struct st_remote_segment *newest = newest_before_jump(h, p->leader_epoch);
+	int64_t start = rk_max(h->restore_start, core_start(p));
+	if (newest == NULL || newest->end <= start) {
+		p->restoring = start > core_end(p) && core_rebuild(p, start, start, NULL, RK_STR_NULL) != RK_OK;
+		return;
+	}
+	struct tier_rebuild *b = begin(r);
+	if (b == NULL)
+		return;
+	b->log_start = start;
+	b->target = newest->end;
+	b->segment = st_remote_segment_copy(newest);
+	b->op = st_remote_read_manifest(r->tier->remote, newest, on_manifest, b);
+}

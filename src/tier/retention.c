@@ -1,0 +1,110 @@
+/* retention.c - total retention raises the leader's log start; local retention deletes copied segments. */
+#include "src/tier/inside.h"
+
+enum { SAME_AS_TOTAL = -2, DELETIONS_PER_TASK = 8 };
+
+int64_t
+tier_local_limit(int64_t local, int64_t total)
+{
+	return local == SAME_AS_TOTAL ? total : local;
+}
+
+/* A hole at the log start, or among deleted segments, is left by a deletion that this replica has missed. Any other
+ * hole is damage, and the segments before it stay. */
+int64_t
+tier_readable_start(const struct tier_replica *r)
+{
+	const struct tier_chain *c = &r->chain;
+	const struct st_history *h = tier_history(r);
+	int64_t start = c->key.start, local = c->key.local_start;
+
+	for (;;) {
+		int64_t hole = tier_chain_covered(c, start, local);
+		if (hole >= local || (hole > start && hole >= h->deleted_end))
+			return start;
+		uint32_t next = tier_chain_find(c, hole);
+		start = next < c->count ? rk_min(c->link[next].from, local) : local;
+	}
+}
+
+/* A segment that overlaps its neighbor counts as empty, so that retention.bytes errs on the side of keeping. */
+static int64_t
+own_bytes(const struct tier_link *l)
+{
+	return l->from == l->segment->start && l->to == l->segment->end ? l->segment->bytes : 0;
+}
+
+void
+tier_expire(struct tier_replica *r)
+{
+	struct core_partition *p = r->at;
+	const struct st_rules *rules = &p->topic->rules;
+	const struct tier_chain *c = &r->chain;
+	int64_t start = tier_readable_start(r), now = rk_wall(r->tier->env);
+	const char *reason = "remote storage no longer has the earlier records";
+
+	if (tier_chain_covered(c, c->key.start, c->key.local_start) < c->key.local_start && !tier_sync(r))
+		return;
+	uint32_t first = tier_chain_find(c, start), end = tier_chain_find(c, rk_min(c->copied_end, p->high));
+	int64_t rest = end == 0 ? 0 : st_log_bytes_from(p->log, c->link[end - 1].to, NULL);
+	for (uint32_t i = first; rules->retention_bytes >= 0 && i < end; i++)
+		rest += own_bytes(&c->link[i]);
+	for (uint32_t i = first; rules->delete_old && i < end; i++) {
+		rest -= own_bytes(&c->link[i]);
+		if (rules->retention_bytes >= 0 && rest >= rules->retention_bytes)
+			reason = "the log exceeded retention.bytes";
+		else if (rules->retention_ms >= 0 && c->link[i].segment->max_ms < now - rules->retention_ms)
+			reason = "the earlier records are older than retention.ms";
+		else
+			break;
+		start = c->link[i].to;
+	}
+	if (start == c->key.start)
+		return;
+	core_raise_start(p, start);
+	core_log_tiered_start(p, reason);
+}
+
+/* A new follower starts from a whole segment of the lineage. An unclean election can leave none at the local start. */
+static bool
+lacks_whole_segment(const struct tier_chain *c)
+{
+	uint32_t last = tier_chain_find(c, c->key.local_start - 1);
+
+	return c->key.start < c->key.local_start && c->copied_end == c->key.local_start && last < c->count
+	    && c->link[last].to < c->link[last].segment->end;
+}
+
+void
+tier_trim_local(struct tier_replica *r)
+{
+	struct core_partition *p = r->at;
+	const struct conf_topic *conf = p->topic->conf;
+	int64_t max_ms = tier_local_limit(conf->local_retention_ms, conf->retention_ms), now = rk_wall(r->tier->env);
+	int64_t max_bytes = tier_local_limit(conf->local_retention_bytes, conf->retention_bytes);
+	int64_t bytes = st_log_bytes(p->log);
+	uint32_t deleted = 0;
+
+	while (p->topic->rules.uploads && r->tier->stats.owner == TIER_OWNER_SELF && p->move == NULL) {
+		struct st_local_segment s = st_log_segment_at(p->log, 0);
+		if (s.end > p->high || (s.active ? s.bytes == 0 : s.end > r->chain.copied_end))
+			break;
+		bool due = (max_bytes >= 0 && bytes - s.bytes >= max_bytes)
+		    || (max_ms >= 0 && now - st_log_segment_ms(p->log, s.start) > max_ms);
+		if (s.active && (due || (p->leads && lacks_whole_segment(&r->chain))))
+			st_log_roll_active(p->log);
+		if (s.active || !due || !tier_sync(r))
+			break;
+		if (!core_delete_local_segment(p)) {
+			tier_schedule_later(r);
+			break;
+		}
+		bytes -= s.bytes;
+		if (++deleted == DELETIONS_PER_TASK) {
+			tier_schedule(r);
+			break;
+		}
+	}
+	if (deleted > 0)
+		core_log_local_deletion(p, deleted);
+}

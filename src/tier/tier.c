@@ -1,0 +1,318 @@
+/* tier.c - the tiered replicas of this broker, and when their tasks run.
+ *
+ * A task compares a replica with the catalog and starts what is missing. It runs every
+ * remote.log.manager.task.interval.ms, and whenever either of the two has changed. */
+#include "src/tier/cache.h"
+
+enum { SLICE_TASKS = 64, SLICE_NS = 1000000, OTHER_SLOTS = 10 };
+
+void
+tier_arm(struct tier *t, struct rk_timer *timer, int64_t within_ms)
+{
+	int64_t at = rk_after(rk_now(t->env), within_ms);
+
+	if (tier_running(t) && at < timer->at_ms)
+		rk_timer_set(t->timers, timer, at);
+}
+
+int64_t
+tier_metadata_offset(const struct tier *t)
+{
+	struct meta_view view;
+	int32_t epoch;
+
+	meta_view_begin(core_image(t->core), &view);
+	int64_t offset = meta_applied(&view, &epoch);
+	meta_view_end(&view);
+	return offset;
+}
+
+bool
+tier_path(const struct tier *t, const char *name, char to[PATH_MAX])
+{
+	for (uint32_t i = 0; i < core_dirs(t->core); i++)
+		if (!st_dir_failed(core_dir(t->core, i)))
+			return snprintf(to, PATH_MAX, "%s/%s", st_dir_path(core_dir(t->core, i)), name) < PATH_MAX;
+	return false;
+}
+
+struct tier_replica *
+tier_replica_of(struct tier *t, const struct st_remote_partition *id)
+{
+	const struct core_partition *p = core_partition(core_topic_of(t->core, id->topic_id), id->index);
+
+	return p == NULL ? NULL : p->tier;
+}
+
+/* --- Scheduling */
+
+void
+tier_schedule(struct tier_replica *r)
+{
+	if (r == NULL)
+		return;
+	rk_list_del(&r->due);
+	rk_list_add(&r->tier->due, &r->due);
+	tier_arm(r->tier, &r->tier->due_timer, 0);
+}
+
+void
+tier_schedule_later(struct tier_replica *r)
+{
+	if (rk_list_empty(&r->due))
+		rk_list_add(&r->tier->later, &r->due);
+	tier_arm(r->tier, &r->tier->later_timer, TIER_SOON_MS / 4);
+}
+
+/* Replicas that are due keep their place, so all get a turn even if a round takes longer than the interval. */
+void
+tier_schedule_all(struct tier *t)
+{
+	rk_list_each(&t->replicas, m)
+		if (rk_list_empty(&rk_of(m, struct tier_replica, link)->due))
+			tier_schedule(rk_of(m, struct tier_replica, link));
+	t->sweeping = true;
+	tier_arm(t, &t->due_timer, 0);
+}
+
+bool
+tier_slot_available(const struct tier *t, enum tier_slot slot)
+{
+	return (int64_t)t->slot[slot].used < (slot == SLOT_COPY ? t->conf->remote_log_manager_copier_thread_pool_size
+	    : slot == SLOT_DELETE ? t->conf->remote_log_manager_expiration_thread_pool_size : OTHER_SLOTS);
+}
+
+bool
+tier_slot_take(struct tier_replica *r, enum tier_slot slot)
+{
+	bool available = tier_slot_available(r->tier, slot);
+
+	r->tier->slot[slot].used += available;
+	if (!available && rk_list_empty(&r->slot[slot]))
+		rk_list_add(&r->tier->slot[slot].waiting, &r->slot[slot]);
+	return available;
+}
+
+void
+tier_slot_release(struct tier *t, enum tier_slot slot)
+{
+	rk_assert(t->slot[slot].used > 0);
+	t->slot[slot].used--;
+	tier_arm(t, &t->due_timer, 0);
+}
+
+static void
+run_task(struct tier_replica *r)
+{
+	struct st_remote_partition id = tier_partition(r);
+	struct core_partition *p = r->at;
+	struct st_log *log;
+
+	if (r->since < 0)
+		r->since = tier_metadata_offset(r->tier);
+	if (core_open(p, &log) != RK_OK || p->broken)
+		return;
+	if (p->restoring)
+		tier_restore(r);
+	if (p->restoring || !tier_loaded(r->tier, &id))
+		return;
+	if (r->offset_moved)
+		tier_rebuild(r);
+	bool leads = core_check_leader(p, -1) == RK_OK;
+	if (leads && tier_chain(r) != NULL)
+		tier_expire(r);
+	if (leads && r->tier->writable && tier_chain(r) != NULL) {
+		tier_describe(r);
+		tier_delete_garbage(r);
+		tier_copy(r);
+	}
+	if (tier_chain(r) != NULL)
+		tier_trim_local(r);
+}
+
+/* Replicas that have waited for a slot come first. */
+static struct tier_replica *
+take_next(struct tier *t)
+{
+	for (enum tier_slot slot = 0; slot < SLOTS; slot++) {
+		struct rk_list *first = t->slot[slot].waiting.next;
+		if (first != &t->slot[slot].waiting && tier_slot_available(t, slot)) {
+			rk_list_del(first);
+			return rk_of(first - slot, struct tier_replica, slot);
+		}
+	}
+	if (rk_list_empty(&t->due))
+		return NULL;
+	struct tier_replica *r = rk_of(t->due.next, struct tier_replica, due);
+	rk_list_del(&r->due);
+	return r;
+}
+
+static void
+run_due(struct rk_timer *timer, int64_t now_ms)
+{
+	struct tier *t = rk_of(timer, struct tier, due_timer);
+	int64_t until_ns = rk_now_ns(t->env) + SLICE_NS;
+
+	if (!tier_running(t))
+		return;
+	for (int n = 0; n < SLICE_TASKS && rk_now_ns(t->env) < until_ns; n++) {
+		bool sweeps = t->sweeping && tier_slot_available(t, SLOT_DELETE);
+		if (sweeps)
+			tier_sweep(t);
+		struct tier_replica *r = take_next(t);
+		if (r != NULL)
+			run_task(r);
+		else if (!sweeps)
+			return;
+	}
+	rk_timer_set(t->timers, timer, now_ms + 1);
+}
+
+static void
+run_later(struct rk_timer *timer, int64_t now_ms)
+{
+	struct tier *t = rk_of(timer, struct tier, later_timer);
+
+	(void)now_ms;
+	while (!rk_list_empty(&t->later))
+		tier_schedule(rk_of(t->later.next, struct tier_replica, due));
+}
+
+static void
+run_round(struct rk_timer *timer, int64_t now_ms)
+{
+	struct tier *t = rk_of(timer, struct tier, round_timer);
+
+	(void)now_ms;
+	if (!tier_running(t))
+		return;
+	tier_arm(t, timer, t->conf->remote_log_manager_task_interval_ms);
+	tier_cache_expire(t->cache);
+	tier_probe(t);
+	tier_schedule_all(t);
+}
+
+/* --- Events of the core */
+
+static struct tier_replica *
+add_replica(struct tier *t, struct core_partition *p)
+{
+	struct tier_replica *r = p->tier = rk_new(struct tier_replica);
+
+	*r = (struct tier_replica){ .tier = t, .at = p, .since = -1, .chain.key.version = -1 };
+	rk_list_add(&t->replicas, &r->link);
+	rk_list_init(&r->due);
+	rk_list_init(&r->reading);
+	for (int i = 0; i < SLOTS; i++)
+		rk_list_init(&r->slot[i]);
+	return r;
+}
+
+static void
+on_changed(struct core_tiering *hooks, struct core_partition *p, bool configured)
+{
+	struct tier_replica *r = p->tier != NULL ? p->tier : add_replica(rk_of(hooks, struct tier, hooks), p);
+
+	if (configured || p->leads)
+		r->since = -1;
+	if (!p->leads || !p->topic->rules.uploads)
+		tier_copy_cancel(r);
+	tier_rebuild_cancel(r);
+	tier_describe_cancel(r);
+	tier_schedule(r);
+}
+
+static void
+on_removed(struct core_partition *p)
+{
+	struct tier_replica *r = p->tier;
+	struct st_history *h = tier_history(r);
+
+	if (h != NULL) {
+		h->led = p->leads;
+		h->swept = false;
+		h->seen_offset = rk_max(h->seen_offset, r->since);
+		tier_arm(r->tier, &r->tier->round_timer, TIER_SOON_MS);
+	}
+	tier_copy_cancel(r);
+	tier_rebuild_cancel(r);
+	tier_describe_cancel(r);
+	tier_write_cancel(&r->barrier);
+	rk_list_del(&r->link);
+	rk_list_del(&r->due);
+	rk_list_del(&r->reading);
+	for (int i = 0; i < SLOTS; i++)
+		rk_list_del(&r->slot[i]);
+	rk_mem_put(r->chain.link);
+	rk_mem_put(r->problem.text);
+	rk_mem_put(r);
+	p->tier = NULL;
+}
+
+static void
+on_offset_moved(struct core_partition *p)
+{
+	p->tier->offset_moved = true;
+	tier_schedule(p->tier);
+}
+
+/* --- Life cycle */
+
+struct tier *
+tier_new(struct core *core, struct st_remote *remote, struct tier_transport *transport, const char *cluster_id)
+{
+	struct tier *t = rk_new(struct tier);
+	struct rk_list *const lists[] = { &t->replicas, &t->due, &t->later, &t->reading, &t->deletions, &t->seeks };
+
+	*t = (struct tier){ .hooks = { .changed = on_changed, .removed = on_removed, .offset_moved = on_offset_moved },
+		.core = core, .env = core_env(core), .conf = core_settings(core), .timers = core_timers(core),
+		.transport = transport, .remote = remote, .cluster_id = cluster_id, .round_timer = TIER_TIMER(run_round),
+		.due_timer = TIER_TIMER(run_due), .later_timer = TIER_TIMER(run_later) };
+	for (size_t i = 0; i < rk_countof(lists); i++)
+		rk_list_init(lists[i]);
+	for (int i = 0; i < SLOTS; i++)
+		rk_list_init(&t->slot[i].waiting);
+	t->cache = tier_cache_new(t);
+	t->consumer = tier_consumer_new(t);
+	tier_reads_init(t);
+	core_tiering_attach(core, &t->hooks);
+	return t;
+}
+
+void
+tier_start(struct tier *t)
+{
+	if (t->started || core_stopping(t->core))
+		return;
+	t->started = true;
+	tier_snapshot_load(t);
+	tier_cache_clear_files(t->cache);
+	tier_leaders_changed(t, NULL);
+	tier_arm(t, &t->round_timer, 0);
+	tier_arm(t, &t->read_timer, 0);
+}
+
+void
+tier_free(struct tier *t)
+{
+	t->started = false;
+	while (!rk_list_empty(&t->replicas))
+		on_removed(rk_of(t->replicas.next, struct tier_replica, link)->at);
+	core_tiering_attach(t->core, NULL);
+	tier_seeks_free(t);
+	tier_deletions_free(t);
+	tier_cache_free(t->cache);
+	tier_consumer_free(t->consumer);
+	tier_snapshot_free(t);
+	st_remote_free(t->remote);
+	st_catalog_reset(&t->catalog, t->catalog.topic_id, 0);
+	rk_timer_stop(t->timers, &t->round_timer);
+	rk_timer_stop(t->timers, &t->due_timer);
+	rk_timer_stop(t->timers, &t->later_timer);
+	rk_timer_stop(t->timers, &t->read_timer);
+	rk_assert(t->writes.count == 0);
+	rk_map_free(&t->writes);
+	rk_mem_put(t->problem.text);
+	rk_mem_put(t);
+}

@@ -1,0 +1,36 @@
+/* tier.h - tiered storage on one broker (doc/internals/tiering.md). src/node supplies the connections. */
+#ifndef TIER_H
+#define TIER_H
+#include "src/core/core.h"
+
+struct st_remote;
+struct tier;
+
+/* Each lane has its own connection to a broker, so that no request waits behind a fetch. */
+enum tier_lane { TIER_LANE_FETCH, TIER_LANE_PRODUCE, TIER_LANE_OFFSETS, TIER_LANES };
+enum { TIER_CONTROLLER = -2 };
+
+struct tier_call {
+	int32_t broker; /* another broker, or TIER_CONTROLLER */
+	enum tier_lane lane;
+	int16_t key, min_version, max_version;
+	const void *request;
+	void (*done)(struct tier_call *, enum rk_err, const void *response); /* from the loop */
+	void *pending;                                                       /* the transport's; NULL: not in flight */
+};
+
+struct tier_transport {
+	bool (*start)(struct tier_transport *, struct tier_call *); /* false: the broker has no known address */
+	void (*cancel)(struct tier_transport *, struct tier_call *); /* done is not called; harmless if not in flight */
+};
+
+/* Before core_load. Takes over the remote storage; the other arguments outlive the result. */
+struct tier *tier_new(struct core *, struct st_remote *, struct tier_transport *, const char *cluster_id);
+void tier_start(struct tier *);           /* the broker has become ready */
+void tier_leaders_changed(struct tier *, const struct rk_uuid *topic); /* NULL: of any topic */
+void tier_free(struct tier *);            /* before core_free; writes nothing */
+
+/* Other values than the defaults are for tests, whose segments are small. */
+extern uint32_t tier_block_bytes;      /* the unit of downloads */
+extern uint32_t tier_snapshot_records; /* the least number of records between two snapshots */
+#endif

@@ -1,0 +1,194 @@
+/* catalog.c - see catalog.h. */
+#include "storage/remote/catalog.h"
+#include "base/mem.h"
+
+enum { BATCH_MAX = 64 << 20 };
+
+static uint64_t
+hash(struct rk_uuid id, int32_t index)
+{
+	return rk_hash(id.id, sizeof id.id, (uint64_t)index);
+}
+
+struct st_history *
+st_catalog_history(const struct st_catalog *c, struct rk_uuid topic_id, int32_t index)
+{
+	for (struct rk_node *n = rk_map_first(&c->histories, hash(topic_id, index)); n != NULL; n = rk_map_next(n)) {
+		struct st_history *h = rk_of(n, struct st_history, node);
+		if (h->partition.index == index && rk_uuid_eq(h->partition.topic_id, topic_id))
+			return h;
+	}
+	return NULL;
+}
+
+struct st_catalog_entry *
+st_catalog_entry(const struct st_catalog *c, struct rk_uuid id)
+{
+	for (struct rk_node *n = rk_map_first(&c->entries, hash(id, 0)); n != NULL; n = rk_map_next(n))
+		if (rk_uuid_eq(rk_of(n, struct st_catalog_entry, node)->segment.id, id))
+			return rk_of(n, struct st_catalog_entry, node);
+	return NULL;
+}
+
+struct st_history *
+st_catalog_add_history(struct st_catalog *c, const struct st_remote_partition *p)
+{
+	struct st_history *h = st_catalog_history(c, p->topic_id, p->index);
+
+	if (h != NULL)
+		return h;
+	h = rk_mem_get(sizeof *h + (size_t)p->topic.len + 1);
+	h->partition = *p;
+	h->partition.topic.at = memcpy(h + 1, p->topic.at, (size_t)p->topic.len);
+	h->version = ++c->version;
+	rk_list_init(&h->entries);
+	rk_map_add(&c->histories, &h->node, hash(p->topic_id, p->index));
+	return h;
+}
+
+static void
+set_custom(struct st_remote_segment *s, struct rk_str custom)
+{
+	rk_mem_put((void *)(uintptr_t)s->custom.at);
+	s->custom = custom.len <= 0 ? RK_STR_NULL : (struct rk_str){ rk_mem_str(custom.at, (size_t)custom.len), custom.len };
+}
+
+void
+st_catalog_add_entry(struct st_catalog *c, struct st_history *h, const struct st_remote_segment *s)
+{
+	size_t epochs = s->epochs.count * sizeof *s->epochs.at;
+	struct rk_list *before = &h->entries;
+
+	if (st_catalog_entry(c, s->id) != NULL)
+		return;
+	struct st_catalog_entry *e = rk_mem_get(sizeof *e + epochs);
+	e->segment = *s;
+	e->segment.partition = h->partition;
+	e->segment.epochs.at = memcpy(e + 1, s->epochs.at, epochs);
+	e->segment.custom = RK_STR_NULL;
+	set_custom(&e->segment, s->custom);
+	while (before->prev != &h->entries && rk_of(before->prev, struct st_catalog_entry, link)->segment.start > s->start)
+		before = before->prev;
+	rk_list_add(before, &e->link);
+	rk_map_add(&c->entries, &e->node, hash(s->id, 0));
+	h->count++;
+	h->end = rk_max(h->end, s->end);
+	h->version = ++c->version;
+	h->swept = false;
+}
+
+static void
+remove_entry(struct st_catalog *c, struct st_history *h, struct st_catalog_entry *e)
+{
+	rk_list_del(&e->link);
+	rk_map_del(&c->entries, &e->node);
+	set_custom(&e->segment, RK_STR_NULL);
+	rk_mem_put(e);
+	h->count--;
+}
+
+void
+st_catalog_forget(struct st_catalog *c, struct st_history *h)
+{
+	rk_list_each_safe(&h->entries, m, next)
+		remove_entry(c, h, rk_of(m, struct st_catalog_entry, link));
+	rk_map_del(&c->histories, &h->node);
+	rk_mem_put(h);
+}
+
+void
+st_catalog_reset(struct st_catalog *c, struct rk_uuid topic_id, uint32_t shards)
+{
+	while (c->histories.count > 0)
+		for (uint32_t i = 0; i < c->histories.cap; i++)
+			if (c->histories.slot[i] != NULL)
+				st_catalog_forget(c, rk_of(c->histories.slot[i], struct st_history, node));
+	rk_map_free(&c->histories);
+	rk_map_free(&c->entries);
+	rk_mem_put(c->position);
+	*c = (struct st_catalog){ .topic_id = topic_id, .shards = shards, .version = c->version,
+		.position = shards == 0 ? NULL : rk_mem_get(shards * sizeof *c->position) };
+	for (uint32_t i = 0; i < shards; i++)
+		c->position[i].epoch = -1;
+}
+
+void
+st_catalog_apply(struct st_catalog *c, const struct st_remote_record *r)
+{
+	const struct st_remote_segment *s = &r->segment;
+	struct st_history *h = st_catalog_add_history(c, &s->partition);
+
+	if (r->stamp.untiered && r->stamp.metadata_offset < h->fence)
+		return;
+	if (!r->stamp.untiered)
+		h->fence = rk_max(h->fence, r->stamp.metadata_offset);
+	h->seen_offset = rk_max(h->seen_offset, h->fence);
+	h->restore_start = rk_max(h->restore_start, r->stamp.restore_start);
+	if (s->state == ST_COPY_STARTED) {
+		st_catalog_add_entry(c, h, s);
+		return;
+	}
+	struct st_catalog_entry *e = st_catalog_entry(c, s->id);
+	if (e == NULL || e->segment.partition.topic.at != h->partition.topic.at || s->state <= e->segment.state
+	    || (s->state == ST_DELETE_FINISHED && e->segment.state != ST_DELETE_STARTED))
+		return;
+	if (e->segment.state == ST_COPY_FINISHED)
+		h->deleted_end = rk_max(h->deleted_end, e->segment.end);
+	h->version = ++c->version;
+	e->segment.state = s->state;
+	if (s->state == ST_DELETE_FINISHED)
+		remove_entry(c, h, e);
+	else if (s->custom.len > 0)
+		set_custom(&e->segment, s->custom);
+}
+
+static enum rk_err
+consume_batch(struct st_catalog *c, int64_t from, const char *batch, struct rk_arena *a, st_catalog_applied *applied,
+    void *arg)
+{
+	enum kp_codec codec = (enum kp_codec)(kp_batch_attr(batch) & KP_ATTR_CODEC);
+	struct rk_str plain = { NULL, 0 };
+	struct kp_records_iter it;
+	struct kp_record record;
+	struct st_remote_record r;
+
+	if ((kp_batch_attr(batch) & KP_ATTR_CONTROL) != 0)
+		return RK_OK;
+	if (codec != KP_NONE && kp_inflate_all(codec, batch + KP_BATCH_HEAD, (size_t)kp_batch_bytes(batch) - KP_BATCH_HEAD,
+	    BATCH_MAX, a, &plain) != RK_OK)
+		return RK_CORRUPT_MESSAGE;
+	kp_records_start(&it, batch, (const uint8_t *)plain.at, (size_t)plain.len);
+	while (kp_records_next(&it, &record)) {
+		enum rk_err err = record.offset < from ? RK_NOT_FOUND : st_remote_record_read(&record, a, &r);
+		c->invalid_records += err == RK_CORRUPT_MESSAGE;
+		if (err != RK_OK)
+			continue;
+		st_catalog_apply(c, &r);
+		if (applied != NULL)
+			applied(arg, &r);
+	}
+	return it.bad || a->over ? RK_CORRUPT_MESSAGE : RK_OK;
+}
+
+enum rk_err
+st_catalog_consume(struct st_catalog *c, uint32_t shard, struct rk_str batches, st_catalog_applied *applied, void *arg)
+{
+	struct st_catalog_position *at = &c->position[shard];
+	enum rk_err err = RK_OK;
+	struct rk_arena a;
+
+	rk_assert(shard < c->shards);
+	rk_arena_init(&a, 4 * (size_t)BATCH_MAX);
+	for (int64_t pos = 0; batches.len - pos >= KP_BATCH_HEAD; pos += kp_batch_bytes(batches.at + pos)) {
+		const char *batch = batches.at + pos;
+		err = kp_batch_base(batch) > INT64_MAX / 2 ? RK_CORRUPT_MESSAGE : kp_batch_check(batch, (size_t)(batches.len - pos));
+		if (err == RK_OK && kp_batch_last(batch) < at->next)
+			continue;
+		if (err != RK_OK || (err = consume_batch(c, at->next, batch, &a, applied, arg)) != RK_OK)
+			break;
+		*at = (struct st_catalog_position){ kp_batch_last(batch) + 1, kp_batch_epoch(batch) };
+		rk_arena_reset(&a);
+	}
+	rk_arena_free(&a);
+	return err == RK_TRUNCATED ? RK_OK : err;
+}

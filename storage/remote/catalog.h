@@ -1,0 +1,66 @@
+/* catalog.h - the remote segments of all partitions: the state that __remote_log_metadata describes. No I/O. */
+#ifndef ST_REMOTE_CATALOG_H
+#define ST_REMOTE_CATALOG_H
+#include "base/list.h"
+#include "storage/remote/segment.h"
+
+struct st_catalog_entry {
+	struct rk_node node;
+	struct rk_list link;
+	bool abandoned; /* for the broker that began the copy: it will never record it as finished */
+	struct st_remote_segment segment;
+};
+
+/* One partition's segments, of every lineage. */
+struct st_history {
+	struct rk_node node;
+	struct st_remote_partition partition; /* the name is zero-terminated */
+	struct rk_list entries;               /* ascending by start offset */
+	uint32_t count;
+	uint64_t version;      /* changes with the entries, and never repeats in a catalog */
+	int64_t end;           /* no segment has ended above it */
+	int64_t deleted_end;   /* the same for finished segments that were deleted */
+	int64_t fence;         /* the highest metadata offset at which a writer saw the topic tiered; 0: none */
+	int64_t seen_offset;   /* a metadata offset at which the topic existed; 0: none is known */
+	int64_t restore_start;
+	/* The broker's, and not in snapshots. */
+	int64_t missing_since_ms; /* when the topic was found deleted; 0: it was not */
+	bool led, swept;          /* this broker was its last leader; has deleted its descriptor */
+};
+
+/* The position in one partition of __remote_log_metadata. */
+struct st_catalog_position {
+	int64_t next;
+	int32_t epoch; /* of the batch before; -1: unknown */
+};
+
+struct st_catalog { /* all zero: empty, and without a topic */
+	struct rk_uuid topic_id;
+	struct st_catalog_position *position;
+	uint32_t shards;
+	struct rk_map histories, entries;
+	uint64_t version;
+	uint64_t invalid_records;
+};
+
+/* Empties the catalog for a topic with this many partitions. With 0, it holds no memory afterwards. */
+void st_catalog_reset(struct st_catalog *, struct rk_uuid topic_id, uint32_t shards);
+struct st_history *st_catalog_history(const struct st_catalog *, struct rk_uuid topic_id, int32_t index);
+struct st_catalog_entry *st_catalog_entry(const struct st_catalog *, struct rk_uuid segment_id);
+void st_catalog_forget(struct st_catalog *, struct st_history *);
+
+/* Ignores a transition that Kafka does not allow, and an "untiered" record from below the partition's fence. */
+void st_catalog_apply(struct st_catalog *, const struct st_remote_record *);
+/* Applies the whole batches of a fetch from the shard's position on, and calls applied (may be NULL) for each record.
+ * Invalid records are counted and skipped. RK_CORRUPT_MESSAGE: the position stays at a damaged batch. */
+typedef void st_catalog_applied(void *arg, const struct st_remote_record *);
+rk_must_use enum rk_err st_catalog_consume(struct st_catalog *, uint32_t shard, struct rk_str batches,
+    st_catalog_applied *applied, void *arg);
+
+/* --- catalog_snapshot.c */
+struct rk_str st_catalog_save(const struct st_catalog *, struct rk_arena *); /* null: the arena is full */
+rk_must_use bool st_catalog_load(struct st_catalog *, struct rk_str);        /* false: damaged; the catalog is empty */
+/* For loading. */
+struct st_history *st_catalog_add_history(struct st_catalog *, const struct st_remote_partition *);
+void st_catalog_add_entry(struct st_catalog *, struct st_history *, const struct st_remote_segment *);
+#endif

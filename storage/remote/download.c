@@ -1,0 +1,194 @@
+/* download.c - reads and verifies a remote segment's manifest, indexes and batches. */
+#include "base/mem.h"
+#include "storage/remote/op.h"
+#include "storage/remote/verify.h"
+
+enum { SLICE_BYTES = 256 << 10 }; /* verified and written while it is in the CPU's cache */
+
+static void
+get(struct st_remote_op *op, void *to, uint32_t pos, uint32_t len, st_op_step *next)
+{
+	st_op_request(op, &(struct rk_object_request){ .verb = RK_OBJECT_GET, .data = to, .pos = pos, .len = len }, next);
+}
+
+static void
+expect_all(struct st_remote_op *op)
+{
+	if (op->request.count != op->request.len)
+		st_op_fail(op, RK_OBJECT_CORRUPT, "the object is shorter than its manifest says");
+}
+
+/* --- The manifest */
+
+static void
+manifest_job(struct st_remote_op *op)
+{
+	struct rk_str text = { op->request.data, (int32_t)op->request.count };
+	const char *why;
+
+	op->result.manifest = st_manifest_read(text, &op->arena, NULL, &why);
+	if (op->result.manifest == NULL)
+		st_op_fail(op, RK_OBJECT_CORRUPT, "the manifest is unreadable: %s", why);
+	else if (op->result.manifest->log_bytes != op->segment->bytes)
+		st_op_fail(op, RK_OBJECT_CORRUPT, "the manifest describes %u bytes, but the segment has %u",
+		    op->result.manifest->log_bytes, op->segment->bytes);
+}
+
+static void
+got_manifest(struct st_remote_op *op)
+{
+	st_op_work(op, manifest_job, NULL);
+}
+
+struct st_remote_op *
+st_remote_read_manifest(struct st_remote *r, const struct st_remote_segment *s, st_remote_done *done, void *arg)
+{
+	struct st_remote_op *op = st_op_new(r, sizeof *op, s, done, arg);
+
+	st_op_select(op, ST_OBJECT_MANIFEST);
+	get(op, rk_arena_raw(&op->arena, ST_MANIFEST_MAX), 0, ST_MANIFEST_MAX, got_manifest);
+	return op;
+}
+
+/* --- An index */
+
+struct index_read {
+	struct st_remote_op op;
+	bool has_crc;
+	uint32_t crc;
+};
+
+static void
+index_job(struct st_remote_op *op)
+{
+	const struct index_read *x = rk_of(op, struct index_read, op);
+
+	if (x->has_crc && rk_crc32c(0, op->result.bytes.at, (size_t)op->result.bytes.len) != x->crc)
+		st_op_fail(op, RK_OBJECT_CORRUPT, "an index has a wrong CRC");
+}
+
+static void
+got_index(struct st_remote_op *op)
+{
+	expect_all(op);
+	st_op_work(op, index_job, NULL);
+}
+
+struct st_remote_op *
+st_remote_read_index(struct st_remote *r, const struct st_remote_segment *s, const struct st_manifest *m,
+    enum st_remote_index which, st_remote_done *done, void *arg)
+{
+	struct index_read *x = st_op_new(r, sizeof *x, s, done, arg);
+	uint32_t len = m->index[which].len;
+	char *bytes = rk_arena_raw(&x->op.arena, (size_t)len + 1);
+
+	x->has_crc = m->has_crcs;
+	x->crc = m->index[which].crc32c;
+	x->op.result.bytes = (struct rk_str){ bytes, (int32_t)len };
+	st_op_select(&x->op, ST_OBJECT_INDEXES);
+	if (len == 0)
+		got_index(&x->op);
+	else
+		get(&x->op, bytes, m->index[which].pos, len, got_index);
+	return &x->op;
+}
+
+/* --- Batches */
+
+struct download {
+	struct st_remote_op op;
+	struct st_remote_range range;
+	struct st_verifier verifier;
+	uint32_t received, batch_cap;
+	bool contiguous;
+};
+
+static void
+note_batch(void *arg, const uint8_t *head, uint32_t pos)
+{
+	struct download *d = arg;
+	struct st_remote_result *r = &d->op.result;
+	struct st_batch_end *b = rk_mem_room((void **)&r->batch, r->batches, &d->batch_cap, sizeof *b);
+
+	*b = (struct st_batch_end){ (uint32_t)(kp_batch_last(head) + 1 - d->op.segment->start),
+		pos + (uint32_t)kp_batch_bytes(head) };
+	r->batches++;
+}
+
+/* An entry of Kafka's index may name a later batch's offset, but never an earlier one's. */
+static bool
+offsets_agree(const struct download *d)
+{
+	const struct st_remote_segment *s = d->op.segment;
+	int64_t last_of_first = s->start + d->op.result.batch[0].offset - 1;
+
+	if (!d->contiguous)
+		return d->range.pos == 0 || last_of_first <= d->range.indexed;
+	return !d->verifier.gaps && (d->range.pos == 0 ? d->verifier.first == s->start : last_of_first == d->range.indexed);
+}
+
+/* Takes the next bytes of the original segment. */
+static void
+accept_bytes(struct download *d, const uint8_t *bytes, uint32_t len)
+{
+	struct st_verifier *v = &d->verifier;
+	enum rk_err err = d->op.file == NULL ? RK_OK : rk_job_write(d->op.file, d->received, bytes, len);
+
+	if (err != RK_OK)
+		st_op_fail(&d->op, RK_OBJECT_LOCAL, "writing to the cache failed (%s)", rk_err_name(err));
+	st_verifier_feed(v, bytes, len);
+	d->received += len;
+	if (d->received == d->range.len)
+		st_verifier_end(v);
+	if (v->fault != NULL)
+		st_op_fail(&d->op, RK_OBJECT_CORRUPT, "the batch at position %u has %s", d->range.pos + v->pos, v->fault);
+	else if (d->received == d->range.len && !offsets_agree(d))
+		st_op_fail(&d->op, RK_OBJECT_CORRUPT, "the offsets from position %u on differ from the index", d->range.pos);
+}
+
+static void
+piece_job(struct st_remote_op *op)
+{
+	for (uint32_t pos = 0; pos < op->request.count && op->result.cause == RK_OBJECT_OK; pos += SLICE_BYTES)
+		accept_bytes(rk_of(op, struct download, op), op->buffer + pos,
+		    (uint32_t)rk_min(SLICE_BYTES, op->request.count - pos));
+}
+
+static void next_piece(struct st_remote_op *);
+
+static void
+got_piece(struct st_remote_op *op)
+{
+	expect_all(op);
+	st_op_work(op, piece_job, next_piece);
+}
+
+static void
+next_piece(struct st_remote_op *op)
+{
+	const struct download *d = rk_of(op, struct download, op);
+	uint32_t left = d->range.len - d->received;
+
+	if (left == 0)
+		st_op_finish(op);
+	else
+		get(op, op->buffer, d->range.pos + d->received, (uint32_t)rk_min(left, ST_OP_BUFFER), got_piece);
+}
+
+struct st_remote_op *
+st_remote_download(struct st_remote *r, const struct st_remote_segment *s, const struct st_manifest *m,
+    struct st_remote_range range, struct rk_file *to, st_remote_done *done, void *arg)
+{
+	struct download *d = st_op_new(r, sizeof *d, s, done, arg);
+
+	rk_assert(range.len > 0 && (uint64_t)range.pos + range.len <= s->bytes);
+	d->range = range;
+	d->contiguous = m->contiguous;
+	d->verifier = (struct st_verifier){ .segment = d->op.segment, .on_batch = note_batch, .arg = d };
+	st_op_select(&d->op, ST_OBJECT_LOG);
+	if (to != NULL)
+		st_op_hold(&d->op, to);
+	st_op_buffer(&d->op);
+	next_piece(&d->op);
+	return &d->op;
+}

@@ -1,0 +1,134 @@
+/* manifest.c - see manifest.h. */
+#include "storage/remote/manifest.h"
+#include "base/formats/json.h"
+#include "base/mem.h"
+
+static const char *const index_name[ST_INDEXES] = { "offset", "timestamp", "producerSnapshot", "leaderEpoch",
+	"transaction" };
+
+static void
+write_description(struct rk_out *out, const struct st_manifest *m, const struct st_remote_segment *s)
+{
+	char topic_id[RK_UUID_TEXT], id[RK_UUID_TEXT];
+
+	rk_out_print(out, "{\"remoteLogSegmentId\":{\"topicIdPartition\":{\"topicId\":\"%s\",\"topicPartition\":{\"topic\":"
+	    "\"%.*s\",\"partition\":%d}},\"id\":\"%s\"},", rk_uuid_text(s->partition.topic_id, topic_id),
+	    s->partition.topic.len, s->partition.topic.at, s->partition.index, rk_uuid_text(s->id, id));
+	rk_out_print(out, "\"startOffset\":%" PRId64 ",\"endOffset\":%" PRId64 ",\"maxTimestampMs\":%" PRId64 ",\"brokerId\":"
+	    "%d,\"eventTimestampMs\":%" PRId64 ",\"segmentLeaderEpochs\":{", s->start, s->end - 1, s->max_ms, s->broker,
+	    s->event_ms);
+	for (uint32_t i = 0; i < s->epochs.count; i++)
+		rk_out_print(out, "%s\"%d\":%" PRId64, i == 0 ? "" : ",", s->epochs.at[i].epoch, s->epochs.at[i].start);
+	rk_out_print(out, "},\"txnIdxEmpty\":%s,\"rookery\":{\"contiguous\":%s,\"crc32c\":{", s->txn_empty ? "true" : "false",
+	    m->contiguous ? "true" : "false");
+	for (int i = 0; i < ST_INDEXES; i++)
+		rk_out_print(out, "%s\"%s\":%u", i == 0 ? "" : ",", index_name[i], m->index[i].crc32c);
+	rk_out_print(out, "}}}");
+}
+
+struct rk_str
+st_manifest_write(const struct st_manifest *m, const struct st_remote_segment *s, struct rk_arena *a)
+{
+	struct rk_out out;
+
+	rk_out_init(&out, a);
+	rk_out_print(&out, "{\"version\":\"1\",\"chunkIndex\":{\"type\":\"fixed\",\"originalChunkSize\":%u,"
+	    "\"originalFileSize\":%u,\"transformedChunkSize\":%u,\"finalTransformedChunkSize\":%u},\"segmentIndexes\":{",
+	    m->chunk_bytes, m->log_bytes, m->chunk_bytes, m->log_bytes == 0 ? 0 : (m->log_bytes - 1) % m->chunk_bytes + 1);
+	for (int i = 0; i < ST_INDEXES; i++) {
+		rk_out_print(&out, "%s\"%s\":", i == 0 ? "" : ",", index_name[i]);
+		if (i == ST_INDEX_TXN && m->index[i].len == 0)
+			rk_out_print(&out, "null");
+		else
+			rk_out_print(&out, "{\"position\":%u,\"size\":%u}", m->index[i].pos, m->index[i].len);
+	}
+	rk_out_print(&out, "},\"compression\":false,\"remoteLogSegmentMetadata\":");
+	write_description(&out, m, s);
+	rk_out_print(&out, "}");
+	return rk_out_flat(&out, a);
+}
+
+/* Clears *ok unless the member is a number in the range. */
+static int64_t
+number(const struct rk_json *object, const char *name, int64_t min, int64_t max, bool *ok)
+{
+	int64_t value = 0;
+
+	*ok = *ok && rk_json_int(rk_json_get(object, name), &value) && value >= min && value <= max;
+	return *ok ? value : min;
+}
+
+static bool
+has(const struct rk_json *object, const char *name, enum rk_json_kind kind)
+{
+	const struct rk_json *member = rk_json_get(object, name);
+
+	return member != NULL && member->kind == kind;
+}
+
+static bool
+read_epochs(const struct rk_json *map, struct rk_arena *a, struct st_remote_segment *s)
+{
+	if (map == NULL || map->kind != RK_JSON_OBJECT
+	    || (s->epochs.at = rk_arena_get(a, map->count, sizeof *s->epochs.at)) == NULL)
+		return false;
+	for (const struct rk_json *e = map->first; e != NULL; e = e->next) {
+		int64_t epoch, start;
+		if (!rk_str_int(e->name, &epoch) || epoch < 0 || epoch > INT32_MAX || !rk_json_int(e, &start))
+			return false;
+		s->epochs.count -= s->epochs.count > 0 && s->epochs.at[s->epochs.count - 1].start == start;
+		if (start < s->end)
+			s->epochs.at[s->epochs.count++] = (struct st_epoch){ (int32_t)epoch, start };
+	}
+	return true;
+}
+
+static bool
+read_description(const struct rk_json *d, const struct st_manifest *m, struct rk_arena *a, struct st_remote_segment *s)
+{
+	const struct rk_json *id = rk_json_get(d, "remoteLogSegmentId"), *owner = rk_json_get(id, "topicIdPartition");
+	const struct rk_json *partition = rk_json_get(owner, "topicPartition");
+	bool ok = true;
+
+	*s = (struct st_remote_segment){ .partition.topic = rk_json_text(partition, "topic"), .custom = RK_STR_NULL,
+		.bytes = m->log_bytes, .txn_empty = m->index[ST_INDEX_TXN].len == 0 };
+	s->partition.index = (int32_t)number(partition, "partition", 0, INT32_MAX, &ok);
+	s->start = number(d, "startOffset", 0, INT64_MAX, &ok);
+	s->end = number(d, "endOffset", 0, INT64_MAX - 1, &ok) + 1;
+	s->max_ms = number(d, "maxTimestampMs", INT64_MIN, INT64_MAX, &ok);
+	s->event_ms = number(d, "eventTimestampMs", INT64_MIN, INT64_MAX, &ok);
+	s->broker = (int32_t)number(d, "brokerId", INT32_MIN, INT32_MAX, &ok);
+	return ok && rk_uuid_parse(rk_json_text(id, "id"), &s->id)
+	    && rk_uuid_parse(rk_json_text(owner, "topicId"), &s->partition.topic_id)
+	    && read_epochs(rk_json_get(d, "segmentLeaderEpochs"), a, s) && st_remote_name_valid(s->partition.topic)
+	    && st_remote_segment_valid(s);
+}
+
+struct st_manifest *
+st_manifest_read(struct rk_str text, struct rk_arena *a, struct st_remote_segment *segment, const char **why)
+{
+	const struct rk_json *root = rk_json_read(text, a, why);
+	const struct rk_json *chunks = rk_json_get(root, "chunkIndex"), *indexes = rk_json_get(root, "segmentIndexes");
+	const struct rk_json *description = rk_json_get(root, "remoteLogSegmentMetadata");
+	const struct rk_json *own = rk_json_get(description, "rookery");
+	struct st_manifest m = { .size = sizeof m, .has_crcs = own != NULL, .contiguous = has(own, "contiguous", RK_JSON_TRUE),
+		.transformed = has(root, "compression", RK_JSON_TRUE) || has(root, "encryption", RK_JSON_OBJECT) };
+	bool ok = rk_str_is(rk_json_text(root, "version"), "1");
+
+	if (root == NULL)
+		return NULL;
+	m.log_bytes = (uint32_t)number(chunks, "originalFileSize", 0, INT32_MAX, &ok);
+	m.chunk_bytes = (uint32_t)number(chunks, "originalChunkSize", 1, INT32_MAX, &ok);
+	for (int i = 0; i < ST_INDEXES; i++) {
+		if (m.has_crcs)
+			m.index[i].crc32c = (uint32_t)number(rk_json_get(own, "crc32c"), index_name[i], 0, UINT32_MAX, &ok);
+		if (i == ST_INDEX_TXN && has(indexes, index_name[i], RK_JSON_NULL))
+			continue;
+		m.index[i].pos = (uint32_t)number(rk_json_get(indexes, index_name[i]), "position", 0, INT32_MAX, &ok);
+		m.index[i].len = (uint32_t)number(rk_json_get(indexes, index_name[i]), "size", 0, ST_REMOTE_INDEX_MAX, &ok);
+	}
+	*why = m.transformed ? "the segment is compressed or encrypted" : "a field is missing or invalid";
+	if (!ok || m.transformed || (segment != NULL && !read_description(description, &m, a, segment)))
+		return NULL;
+	return memcpy(rk_mem_get(m.size), &m, m.size);
+}

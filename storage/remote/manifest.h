@@ -1,0 +1,26 @@
+/* manifest.h - the JSON object that describes how a remote segment is stored. */
+#ifndef ST_REMOTE_MANIFEST_H
+#define ST_REMOTE_MANIFEST_H
+#include "storage/remote/segment.h"
+
+enum st_remote_index { ST_INDEX_OFFSET, ST_INDEX_TIME, ST_INDEX_PRODUCERS, ST_INDEX_EPOCHS, ST_INDEX_TXN, ST_INDEXES };
+enum { ST_MANIFEST_MAX = 1 << 20, ST_REMOTE_INDEX_MAX = 256 << 20 };
+
+struct st_manifest { /* one allocation without pointers */
+	uint32_t size;   /* of the allocation */
+	uint32_t log_bytes, chunk_bytes;
+	bool transformed; /* compressed or encrypted, so only whole chunks can be read */
+	struct {
+		uint32_t pos, len, crc32c;
+	} index[ST_INDEXES];
+	/* rookery's additions, in a place where the plug-in ignores them. */
+	bool has_crcs;
+	bool contiguous; /* no offset is missing, and each entry of the offset index names its batch's last offset */
+};
+
+struct rk_str st_manifest_write(const struct st_manifest *, const struct st_remote_segment *, struct rk_arena *);
+/* The result is for rk_mem_put. NULL: *why is a literal. segment, unless it is NULL, receives the description that the
+ * manifest must then have, in the arena and in the state ST_COPY_STARTED. */
+struct st_manifest *st_manifest_read(struct rk_str text, struct rk_arena *, struct st_remote_segment *segment,
+    const char **why);
+#endif

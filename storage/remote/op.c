@@ -1,0 +1,284 @@
+/* op.c - object keys, the life of an operation, and the operations that handle no segment data. */
+#include "storage/remote/op.h"
+#include "base/mem.h"
+
+enum { FIRST_LANE = 0x74696500, LANES = 2, ARENA_MAX = 1 << 30, OWN_OBJECT_MAX = 1 << 20 };
+enum { TIMEOUT_MS = 20000, SLOWEST_BYTES_PER_MS = 128 };
+
+struct st_remote *
+st_remote_new(struct rk_env *env, struct rk_objects *objects, const struct st_remote_options *options)
+{
+	struct st_remote *r = rk_new(struct st_remote);
+
+	rk_assert(strlen(options->prefix) <= ST_REMOTE_PREFIX_MAX && options->chunk_bytes > 0);
+	*r = (struct st_remote){ .env = env, .objects = objects, .options = *options };
+	r->options.prefix = rk_mem_str(options->prefix, strlen(options->prefix));
+	rk_list_init(&r->ops);
+	return r;
+}
+
+static void
+free_op(struct st_remote_op *op)
+{
+	struct st_remote *r = op->remote;
+
+	if (op->file != NULL) {
+		rk_file_unpin(op->file);
+		rk_file_drop(op->file);
+	}
+	if (op->buffer != NULL && r->spares < ST_OP_SPARE_BUFFERS)
+		r->spare[r->spares++] = op->buffer;
+	else
+		rk_mem_put(op->buffer);
+	rk_list_del(&op->link);
+	rk_arena_free(&op->arena);
+	rk_mem_put(op->result.manifest);
+	rk_mem_put(op->result.batch);
+	rk_mem_put(op->segment);
+	rk_mem_put(op);
+}
+
+void
+st_remote_trim(struct st_remote *r)
+{
+	while (r->spares > 0)
+		rk_mem_put(r->spare[--r->spares]);
+}
+
+void
+st_remote_free(struct st_remote *r)
+{
+	rk_list_each_safe(&r->ops, m, next)
+		free_op(rk_of(m, struct st_remote_op, link));
+	st_remote_trim(r);
+	rk_mem_put((void *)(uintptr_t)r->options.prefix);
+	rk_mem_put(r);
+}
+
+void
+st_remote_key(const struct st_remote *r, const struct st_remote_segment *s, enum st_remote_object object,
+    char to[ST_REMOTE_KEY])
+{
+	static const char *const suffix[ST_OBJECTS] = { "log", "indexes", "rsm-manifest" };
+	char topic_id[RK_UUID_TEXT], id[RK_UUID_TEXT];
+
+	snprintf(to, ST_REMOTE_KEY, "%s%.*s-%s/%d/%020" PRId64 "-%s.%s", r->options.prefix, s->partition.topic.len,
+	    s->partition.topic.at, rk_uuid_text(s->partition.topic_id, topic_id), s->partition.index, s->start,
+	    rk_uuid_text(s->id, id), suffix[object]);
+}
+
+void
+st_remote_descriptor_name(const struct st_remote_partition *p, char to[ST_REMOTE_KEY])
+{
+	char id[RK_UUID_TEXT];
+
+	snprintf(to, ST_REMOTE_KEY, "rookery/%s/%d.json", rk_uuid_text(p->topic_id, id), p->index);
+}
+
+/* --- Steps */
+
+void *
+st_op_new(struct st_remote *r, size_t size, const struct st_remote_segment *s, st_remote_done *done, void *arg)
+{
+	struct st_remote_op *op = rk_mem_get(size);
+
+	op->remote = r;
+	op->segment = s == NULL ? NULL : st_remote_segment_copy(s);
+	op->lane = FIRST_LANE + r->started++ % LANES;
+	op->done = done;
+	op->arg = arg;
+	op->result = (struct st_remote_result){ .why = op->why, .bytes = RK_STR_NULL, .damaged_offset = -1 };
+	rk_arena_init(&op->arena, ARENA_MAX);
+	rk_list_add(&r->ops, &op->link);
+	return op;
+}
+
+void
+st_op_select(struct st_remote_op *op, enum st_remote_object object)
+{
+	st_remote_key(op->remote, op->segment, object, op->key);
+}
+
+void
+st_op_fail(struct st_remote_op *op, enum rk_object_cause cause, const char *fmt, ...)
+{
+	char text[RK_OBJECT_WHY];
+	va_list args;
+
+	if (op->result.cause != RK_OBJECT_OK)
+		return;
+	va_start(args, fmt);
+	vsnprintf(text, sizeof text, fmt, args);
+	va_end(args);
+	op->result.cause = cause;
+	snprintf(op->why, sizeof op->why, "%s: %s", op->key, text);
+}
+
+static bool
+failed(struct st_remote_op *op)
+{
+	if (op->arena.over)
+		st_op_fail(op, RK_OBJECT_LOCAL, "out of memory");
+	return op->result.cause != RK_OBJECT_OK;
+}
+
+void
+st_op_hold(struct st_remote_op *op, struct rk_file *file)
+{
+	enum rk_err err = rk_file_pin(file);
+
+	if (err != RK_OK) {
+		st_op_fail(op, RK_OBJECT_LOCAL, "the local file cannot be opened (%s)", rk_err_name(err));
+		return;
+	}
+	rk_file_hold(file);
+	op->file = file;
+}
+
+void
+st_op_buffer(struct st_remote_op *op)
+{
+	struct st_remote *r = op->remote;
+
+	op->buffer = r->spares > 0 ? r->spare[--r->spares] : rk_mem_try(ST_OP_BUFFER);
+	if (op->buffer == NULL)
+		st_op_fail(op, RK_OBJECT_LOCAL, "out of memory");
+}
+
+void
+st_op_finish(struct st_remote_op *op)
+{
+	if (op->done != NULL)
+		op->done(op->arg, &op->result);
+	free_op(op);
+}
+
+static void
+resume(void *arg, enum rk_err err)
+{
+	struct st_remote_op *op = arg;
+
+	(void)err;
+	if (failed(op) || op->done == NULL || op->next == NULL)
+		st_op_finish(op);
+	else
+		op->next(op);
+}
+
+static void
+run_job(void *arg)
+{
+	struct st_remote_op *op = arg;
+
+	if (!failed(op))
+		op->job(op);
+}
+
+void
+st_op_work(struct st_remote_op *op, st_op_step *job, st_op_step *next)
+{
+	op->job = job;
+	op->next = next;
+	rk_work(op->remote->env, op->lane, run_job, resume, op);
+}
+
+static void
+on_response(struct rk_object_request *q)
+{
+	struct st_remote_op *op = rk_of(q, struct st_remote_op, request);
+
+	op->requesting = false;
+	if (q->cause != RK_OBJECT_OK)
+		st_op_fail(op, q->cause, "%s", q->why);
+	resume(op, RK_OK);
+}
+
+void
+st_op_request(struct st_remote_op *op, const struct rk_object_request *q, st_op_step *next)
+{
+	if (failed(op)) {
+		st_op_work(op, NULL, NULL);
+		return;
+	}
+	op->request = *q;
+	op->request.key = op->key;
+	op->request.timeout_ms = TIMEOUT_MS + q->len / SLOWEST_BYTES_PER_MS;
+	op->request.done = on_response;
+	op->next = next;
+	op->requesting = true;
+	op->remote->objects->start(op->remote->objects, &op->request);
+}
+
+void
+st_remote_cancel(struct st_remote_op **handle)
+{
+	struct st_remote_op *op = *handle;
+
+	if (op == NULL)
+		return;
+	*handle = NULL;
+	op->done = NULL;
+	if (op->requesting)
+		op->remote->objects->cancel(op->remote->objects, &op->request);
+}
+
+/* --- Deletion: the manifest first, because it vouches for the other objects. */
+
+struct deletion {
+	struct st_remote_op op;
+	int left;
+};
+
+static void
+delete_next(struct st_remote_op *op)
+{
+	struct deletion *d = rk_of(op, struct deletion, op);
+
+	st_op_select(op, (enum st_remote_object)--d->left);
+	st_op_request(op, &(struct rk_object_request){ .verb = RK_OBJECT_DELETE }, d->left > 0 ? delete_next : NULL);
+}
+
+struct st_remote_op *
+st_remote_delete(struct st_remote *r, const struct st_remote_segment *s, st_remote_done *done, void *arg)
+{
+	struct deletion *d = st_op_new(r, sizeof *d, s, done, arg);
+
+	d->left = ST_OBJECTS;
+	delete_next(&d->op);
+	return &d->op;
+}
+
+/* --- rookery's own objects */
+
+static void
+got(struct st_remote_op *op)
+{
+	op->result.bytes = (struct rk_str){ op->request.data, (int32_t)op->request.count };
+	st_op_finish(op);
+}
+
+struct st_remote_op *
+st_remote_get(struct st_remote *r, const char *name, st_remote_done *done, void *arg)
+{
+	struct st_remote_op *op = st_op_new(r, sizeof *op, NULL, done, arg);
+
+	snprintf(op->key, sizeof op->key, "%s%s", r->options.prefix, name);
+	st_op_buffer(op);
+	st_op_request(op, &(struct rk_object_request){ .verb = RK_OBJECT_GET, .data = op->buffer, .len = OWN_OBJECT_MAX },
+	    got);
+	return op;
+}
+
+struct st_remote_op *
+st_remote_put(struct st_remote *r, const char *name, struct rk_str bytes, st_remote_done *done, void *arg)
+{
+	struct st_remote_op *op = st_op_new(r, sizeof *op, NULL, done, arg);
+	struct rk_object_request q = { .verb = RK_OBJECT_DELETE };
+
+	snprintf(op->key, sizeof op->key, "%s%s", r->options.prefix, name);
+	if (bytes.len >= 0)
+		q = (struct rk_object_request){ .verb = RK_OBJECT_PUT, .data = (void *)(uintptr_t)rk_arena_str(&op->arena, bytes).at,
+			.len = (uint32_t)bytes.len, .crc32c = rk_crc32c(0, bytes.at, (size_t)bytes.len) };
+	st_op_request(op, &q, NULL);
+	return op;
+}

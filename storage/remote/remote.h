@@ -1,0 +1,70 @@
+/* remote.h - segments in an object store, in the format of Aiven's plug-in for Kafka.
+ *
+ *	PREFIX TOPIC-ID/PARTITION/START-SEGMENT.log, .indexes, .rsm-manifest   a segment; the manifest is written last
+ *	PREFIX rookery/owner                                                   the ID of the cluster that may write
+ *	PREFIX rookery/ID/PARTITION.json                                       what a restore needs besides the segments
+ *
+ * Every operation copies its arguments, handles bytes on workers, and calls done once, from the loop. */
+#ifndef ST_REMOTE_H
+#define ST_REMOTE_H
+#include "base/objects.h"
+#include "storage/tiered/tiered.h"
+#include "storage/remote/manifest.h"
+
+#define ST_REMOTE_OWNER "rookery/owner"
+enum { ST_REMOTE_PREFIX_MAX = 512, ST_REMOTE_KEY = RK_OBJECT_KEY_MAX + 1 };
+
+struct st_remote;
+struct st_remote_op;
+
+struct st_remote_options {
+	const char *prefix;
+	uint32_t chunk_bytes;
+};
+struct st_remote *st_remote_new(struct rk_env *, struct rk_objects *, const struct st_remote_options *);
+void st_remote_free(struct st_remote *); /* after the store and the workers have stopped; calls nobody back */
+void st_remote_trim(struct st_remote *); /* frees the buffers that are kept for reuse */
+
+enum st_remote_object { ST_OBJECT_LOG, ST_OBJECT_INDEXES, ST_OBJECT_MANIFEST, ST_OBJECTS };
+void st_remote_key(const struct st_remote *, const struct st_remote_segment *, enum st_remote_object,
+    char to[ST_REMOTE_KEY]);
+void st_remote_descriptor_name(const struct st_remote_partition *, char to[ST_REMOTE_KEY]); /* without the prefix */
+
+/* Valid during done. To keep manifest or batch, set the field to NULL, and later call rk_mem_put. */
+struct st_remote_result {
+	enum rk_object_cause cause;
+	const char *why;              /* names the object */
+	struct rk_str bytes;          /* get, read_index; upload: the custom metadata */
+	struct st_manifest *manifest; /* read_manifest */
+	struct st_batch_end *batch;   /* download: relative to the segment's start offset and to the file */
+	uint32_t batches;
+	int64_t damaged_offset;       /* upload: the local segment is damaged there; otherwise -1 */
+	uint32_t damaged_pos;
+};
+typedef void st_remote_done(void *arg, struct st_remote_result *);
+
+/* Verifies the segment, builds its offset and time index, and stores the three objects. */
+struct st_remote_op *st_remote_upload(struct st_remote *, const struct st_remote_segment *, const struct st_export *,
+    st_remote_done *, void *arg);
+struct st_remote_op *st_remote_read_manifest(struct st_remote *, const struct st_remote_segment *, st_remote_done *,
+    void *arg);
+struct st_remote_op *st_remote_read_index(struct st_remote *, const struct st_remote_segment *,
+    const struct st_manifest *, enum st_remote_index, st_remote_done *, void *arg);
+/* Whole batches of the original segment. */
+struct st_remote_range {
+	uint32_t pos, len;
+	int64_t indexed; /* the offset that the index has for pos; unused if pos is 0 */
+};
+/* Verifies the batches, and writes them to the start of a pinned file, or nowhere if that is NULL. */
+struct st_remote_op *st_remote_download(struct st_remote *, const struct st_remote_segment *,
+    const struct st_manifest *, struct st_remote_range, struct rk_file *, st_remote_done *, void *arg);
+struct st_remote_op *st_remote_delete(struct st_remote *, const struct st_remote_segment *, st_remote_done *,
+    void *arg);
+
+/* rookery's own objects, of up to 1 MiB. name is without the prefix. Putting the null string deletes the object. */
+struct st_remote_op *st_remote_get(struct st_remote *, const char *name, st_remote_done *, void *arg);
+struct st_remote_op *st_remote_put(struct st_remote *, const char *name, struct rk_str, st_remote_done *, void *arg);
+
+/* done is not called, and *op becomes NULL. It may be NULL already. Not from the operation's own done. */
+void st_remote_cancel(struct st_remote_op **op);
+#endif

@@ -1,0 +1,61 @@
+/* segment.h - the description of a remote segment, and its records in __remote_log_metadata. */
+#ifndef ST_REMOTE_SEGMENT_H
+#define ST_REMOTE_SEGMENT_H
+#include "protocol/batch.h"
+#include "storage/log/epochs.h"
+
+#define ST_REMOTE_TOPIC "__remote_log_metadata"
+/* Only a producer whose client ID begins with this may write to the topic. Kafka's brokers use it too. */
+#define ST_REMOTE_CLIENT_ID "__remote_log_metadata_client"
+
+enum { ST_REMOTE_NAME_MAX = 249 };
+enum st_remote_state { ST_COPY_STARTED, ST_COPY_FINISHED, ST_DELETE_STARTED, ST_DELETE_FINISHED };
+
+struct st_remote_partition {
+	struct rk_str topic;
+	struct rk_uuid topic_id;
+	int32_t index;
+};
+
+struct st_remote_segment {
+	struct st_remote_partition partition;
+	struct rk_uuid id;
+	int64_t start, end; /* end is exclusive, unlike in records and manifests */
+	int64_t max_ms, event_ms;
+	struct st_epochs epochs; /* at least one, and none without offsets; borrowed */
+	struct rk_str custom;    /* the plug-in's custom metadata, or null */
+	int32_t broker;
+	uint32_t bytes;
+	enum st_remote_state state;
+	bool txn_empty; /* it is known to have no abort marker */
+};
+
+/* A deep copy in one allocation, for rk_mem_put. */
+struct st_remote_segment *st_remote_segment_copy(const struct st_remote_segment *);
+bool st_remote_name_valid(struct rk_str topic);
+bool st_remote_segment_valid(const struct st_remote_segment *);
+/* The offset up to which the segment has the records of a log with these epochs and this end; its start if none. */
+int64_t st_remote_shared_end(const struct st_remote_segment *, const struct st_epochs *, int64_t log_end);
+
+/* rookery's record header, which Kafka ignores (doc/internals/tiering.md). All zero: there is none. */
+struct st_remote_stamp {
+	int64_t metadata_offset; /* how much of the cluster metadata the writer had applied */
+	uint64_t token;          /* lets the writer recognize its record */
+	int64_t restore_start;   /* the log start offset of a partition that is being restored */
+	bool untiered;           /* the writer saw the topic deleted, or its tiering disabled */
+};
+
+/* Except in the state ST_COPY_STARTED, only partition, id, event_ms, custom and broker are stored. A barrier changes
+ * no segment: it has the state ST_DELETE_FINISHED and the ID zero. */
+struct st_remote_record {
+	struct st_remote_segment segment;
+	struct st_remote_stamp stamp;
+};
+
+void st_remote_record_add(struct kp_build *, const struct st_remote_record *);
+/* The result borrows from the record and the arena. RK_NOT_FOUND: a type that describes no segment.
+ * RK_CORRUPT_MESSAGE. */
+rk_must_use enum rk_err st_remote_record_read(struct kp_record *, struct rk_arena *, struct st_remote_record *);
+/* The partition of __remote_log_metadata that has this partition's records. */
+uint32_t st_remote_shard(const struct st_remote_partition *, uint32_t shards);
+#endif

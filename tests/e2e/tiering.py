@@ -1,0 +1,244 @@
+"""tiering.py CASE FOLDER: see the script `tiering`. Ten records fill a segment."""
+import atexit
+import os
+import struct
+import subprocess
+import sys
+import time
+from pathlib import Path
+
+from cluster import ROOKERY, Cluster
+from node import Report
+from raw import LIST_OFFSETS, batch, last_offset, string, values_of
+from waiting import until
+
+case, folder = sys.argv[1], Path(sys.argv[2], sys.argv[1])
+report, store = Report(f"tiering {case}"), folder / "store"
+METADATA = "__remote_log_metadata"
+EARLIEST, LARGEST, LOCAL, TIERED, PENDING = -2, -3, -4, -5, -6
+BASE_MS = int(time.time() * 1000) - 100_000
+TRANSACTIONAL = 16
+
+
+def check(what, got, want):
+    report.check(what, got == want, "" if got == want else f"{got!r:.300} instead of {want!r:.300}")
+
+
+def eventually(what, get, want):
+    until(lambda: get() == want, 30)
+    check(what, get(), want)
+
+
+def begin(count, *lines):
+    store.mkdir(parents=True)
+    topics = ("offsets.topic", "transaction.state.log", "share.coordinator.state.topic")
+    cluster = Cluster(str(folder), ["rookery"] * count, flat=True, lines=[
+        "remote.log.storage.system.enable=true", f"rsm.config.storage.root={store}",
+        "rsm.config.storage.backend.class=io.aiven.kafka.tieredstorage.storage.filesystem.FileSystemStorage",
+        "remote.log.manager.task.interval.ms=100", "remote.log.manager.task.retry.backoff.ms=50", "remote.fetch.max.wait.ms=200",
+        "rlmm.config.remote.log.metadata.topic.num.partitions=3", *(f"{t}.replication.factor={count}" for t in topics), *lines])
+    atexit.register(cluster.close)
+    cluster.format()
+    assert cluster.start() and cluster.in_sync([METADATA], count)
+    return cluster
+
+
+def command(member, *words):
+    got = subprocess.run([ROOKERY, *words, "--bootstrap-server", f"{member.addr}:9092"], capture_output=True, text=True, timeout=60)
+    assert got.returncode == 0, got
+    return got.stdout
+
+
+def configure(member, topic, configs):
+    command(member, "configs", "--alter", "--entity-type", "topics", "--entity-name", topic, "--add-config", configs)
+
+
+def create(cluster, topic, replicas=(1,), **configs):
+    configs = {"remote_storage_enable": "true", "internal_segment_bytes": 1750, "local_retention_bytes": 1, **configs}
+    assert cluster.create(topic, assigned=[replicas], **configs) == 0 and cluster.in_sync([topic], len(replicas))
+
+
+def value(offset):
+    return b"%0100d" % offset
+
+
+def records(start, end):
+    return [(i, value(i)) for i in range(start, end)]
+
+
+def fill(c, topic, start, end):
+    for i in range(start, end):
+        assert c.produce(topic, batch([value(i)], now=BASE_MS + (1000 if i == 27 else i)))[:2] == (0, i)
+
+
+def read(c, topic, start=0):
+    """The records up to the high watermark, through retriable errors."""
+    got, deadline = [], time.monotonic() + 30
+    while time.monotonic() < deadline:
+        code, high, data = c.fetch(topic, start, max_bytes=700)
+        if code not in (0, 6, 9, 56) or (code == 0 and start >= high):
+            break
+        if data:
+            got += [x for x in values_of(data) if x[0] >= start]
+            start = last_offset(data) + 1
+    return got
+
+
+def offset(c, topic, timestamp):
+    body = struct.pack(">xibbb", -1, 0, 2, len(topic) + 1) + topic.encode() + struct.pack(">biiqxxix", 2, 0, -1, timestamp, 30000)
+    got = c.call(LIST_OFFSETS, 11, body)
+    got.bytes(8 + len(topic))
+    _, code, _, found = got.take("ihqq")
+    return found if code == 0 else f"error {code}"
+
+
+def objects(topic, suffix="log"):
+    """os.walk ignores folders that vanish."""
+    return sorted(Path(at, name) for at, _, names in os.walk(store) for name in names
+                  if Path(at).parent.name.startswith(topic + "-") and name.endswith(suffix))
+
+
+def starts(topic):
+    return [int(path.name[:20]) for path in objects(topic)]
+
+
+def restart(cluster, member, stop):
+    stop()
+    assert member.start(60) and cluster.in_sync(["t"], len(cluster.members))
+    return member.conn(60)
+
+
+def reading(cluster, node):
+    c = node.conn(60)
+    create(cluster, "t")
+    fill(c, "t", 0, 45)
+    eventually("closed segments are copied, and deleted locally",
+               lambda: [offset(c, "t", x) for x in (EARLIEST, LOCAL, TIERED, PENDING)], [0, 40, 39, 40])
+    check("the store has each segment once", starts("t"), [0, 10, 20, 30])
+    check("a consumer reads remote and local records", read(c, "t"), records(0, 45))
+    check("timestamps are found", [offset(c, "t", BASE_MS + x) for x in (0, 13, 42, 2000)], [0, 13, 27, -1])
+    check("the largest timestamp may be remote", offset(c, "t", LARGEST), 27)
+    check("clients cannot change the metadata topic",
+          (c.produce(METADATA, batch([b"x"]))[0], c.delete_records(METADATA, {0: 0})[0][0], c.delete_topic(METADATA)), (29, 17, 44))
+    check("history survives a restart", read(restart(cluster, node, node.term), "t"), records(0, 45))
+    check("history survives a crash", read(restart(cluster, node, node.kill), "t"), records(0, 45))
+    node.term()
+    epochs = next(folder.glob("1/*/t-0/leader-epoch-checkpoint"))
+    epochs.unlink()
+    c = restart(cluster, node, node.term)
+    check("history survives the loss of the epoch checkpoint", read(c, "t"), records(0, 45))
+    other = folder / "1" / ("data" if epochs.parts[-3] == "more" else "more")
+    c.call(34, 1, struct.pack(">i", 1) + string(str(other)) + struct.pack(">i", 1) + string("t") + struct.pack(">ii", 1, 0))
+    eventually("a tiered partition moves to another log directory", (other / "t-0").exists, True)
+    check("history survives the move", read(restart(cluster, node, node.kill), "t"), records(0, 45))
+
+
+def transactions(cluster, node):
+    c = node.conn(60)
+    create(cluster, "x")
+    c.call(10, 1, string("id") + b"\1")
+    pid, epoch = until(lambda: (got := c.call(22, 1, string("id") + struct.pack(">i", 60000)).take("ihqh"))[1] == 0 and got[2:])
+    owner = string("id") + struct.pack(">qh", pid, epoch)
+    fill(c, "x", 0, 12)
+    c.call(24, 1, owner + struct.pack(">i", 1) + string("x") + struct.pack(">ii", 1, 0))
+    assert c.produce("x", batch([value(12)], pid, epoch, 0, TRANSACTIONAL), transaction="id")[0] == 0
+    fill(c, "x", 13, 35)
+    eventually("an open transaction holds back copying", lambda: (offset(c, "x", LOCAL), starts("x")), (10, [0]))
+    assert c.call(26, 1, owner + b"\0").take("ih")[1] == 0
+    for where, end, local in ("local", 36, 30), ("remote", 55, 50):
+        assert until(lambda: c.end("x") == 36)
+        fill(c, "x", 36, end)
+        assert until(lambda: offset(c, "x", LOCAL) == local)
+        want = [i for i in range(end) if i not in (12, 35)]
+        got = command(node, "console-consumer", "--topic", "x", "--partition", "0", "--offset", "0", "--isolation-level",
+                      "read_committed", "--max-messages", str(len(want)))
+        check(f"read_committed skips a remote record whose abort marker is {where}", list(map(int, got.split())), want)
+    command(node, "configs", "--alter", "--entity-type", "groups", "--entity-name", "g", "--add-config",
+            "share.auto.offset.reset=earliest,share.isolation.level=read_committed")
+    got = command(node, "console-share-consumer", "--topic", "x", "--group", "g", "--max-messages", str(len(want)))
+    check("so does a share group", list(map(int, got.split())), want)
+
+
+def faults(cluster, node):
+    c = restart(cluster, node, node.term)
+    for start, suffix, pos in (0, "log", 100), (10, "log", 7), (20, "rsm-manifest", 1), (30, "log", 15):
+        path = objects("t", suffix)[start // 10]
+        good = path.read_bytes()
+        path.write_bytes(good[:pos] + bytes([good[pos] ^ 1]) + good[pos + 1:])
+        eventually(f"a wrong bit in byte {pos} of a .{suffix} is not served", lambda: c.fetch("t", start)[::2], (56, b""))
+        path.write_bytes(good)
+        c = restart(cluster, node, node.term)
+    store.rename(folder / "away")
+    fill(c, "t", 45, 65)
+    eventually("an outage is a retriable error", lambda: c.fetch("t", 0)[0], 56)
+    check("local records stay and are served meanwhile", (offset(c, "t", LOCAL), read(c, "t", 40)), (40, records(40, 65)))
+    assert c.delete_topic("x") == 0
+    c = restart(cluster, node, node.kill)
+    (folder / "away").rename(store)
+    eventually("a topic's deletion is finished after an outage and a crash", lambda: objects("x", ""), [])
+    eventually("copying resumes", lambda: (offset(c, "t", LOCAL), read(c, "t")), (60, records(0, 65)))
+    (store / "rookery/owner").write_text("another")
+    eventually("another cluster on the prefix is reported", lambda: "belongs to cluster" in node.words(), True)
+    fill(c, "t", 65, 75)
+    time.sleep(0.3)
+    check("nothing is copied to its prefix", starts("t")[-1], 50)
+    (store / "rookery/owner").unlink()
+
+
+def deletion(cluster, node):
+    c = node.conn(60)
+    check("DeleteRecords inside a remote segment", (c.delete_records("t", {0: 15}), c.fetch("t", 14)[0]), ({0: (0, 15)}, 1))
+    eventually("only whole segments below it are deleted", lambda: starts("t"), [10, 20, 30, 40, 50, 60])
+    configure(node, "t", "retention.bytes=5000")
+    eventually("retention.bytes counts both tiers", lambda: (offset(c, "t", EARLIEST), starts("t")), (40, [40, 50, 60]))
+    configure(node, "t", "retention.ms=1000")
+    eventually("retention.ms empties an idle partition", lambda: (offset(c, "t", EARLIEST), objects("t", "")), (75, []))
+    create(cluster, "u", local_retention_bytes=-2)
+    fill(c, "u", 0, 45)
+    assert until(lambda: offset(c, "u", TIERED) == 39)
+    configure(node, "u", "remote.storage.enable=false,remote.log.delete.on.disable=true")
+    eventually("disabling deletes the objects", lambda: objects("u", ""), [])
+    configure(node, "u", "remote.storage.enable=true,local.retention.bytes=1")
+    eventually("enabling copies them again", lambda: (offset(c, "u", LOCAL), read(c, "u")), (40, records(0, 45)))
+    configure(node, "u", "remote.storage.enable=false")
+    eventually("disabling raises the log start to the local start", lambda: offset(c, "u", EARLIEST), 40)
+    assert c.delete_topic("t") == 0
+    eventually("only the owner object remains", lambda: [n for _, _, names in os.walk(store) for n in names], ["owner"])
+
+
+def single():
+    cluster = begin(1, f"log.dirs={folder}/1/data,{folder}/1/more", "group.share.min.heartbeat.interval.ms=100",
+                    "group.share.heartbeat.interval.ms=100")
+    for part in reading, transactions, faults, deletion:
+        part(cluster, cluster[1])
+    check("the node stops cleanly", cluster.term(), [0])
+
+
+def three():
+    cluster = begin(3)
+    create(cluster, "t", (1, 2, 3))
+    c = cluster[1].conn(60)
+    fill(c, "t", 0, 5)
+    cluster[2].term()
+    once = batch([value(5)], *c.producer_id(), 0)
+    assert c.produce("t", once)[:2] == (0, 5)
+    fill(c, "t", 6, 45)
+
+    def segments(member):
+        return [int(path.stem) for path in Path(member.data, "t-0").glob("*.log")]
+    eventually("leader and follower delete copied segments", lambda: segments(cluster[1]) + segments(cluster[3]), [40, 40])
+    c = restart(cluster, cluster[2], cluster[2].term)
+    check("a follower that was away skips the remote records",
+          (segments(cluster[2]), "offsets 0 to 39 are in remote storage" in cluster[2].words()), ([40], True))
+    check("it serves them to consumers", read(c, "t"), records(0, 45))
+    assert cluster.in_sync([METADATA])
+    cluster[1].kill()
+    eventually("as leader, it recognizes a retry of a remote batch", lambda: c.produce("t", once)[:2], (0, 5))
+    fill(c, "t", 45, 65)
+    eventually("it continues to copy", lambda: (offset(c, "t", LOCAL), read(c, "t")), (60, records(0, 65)))
+    check("the former leader rejoins", read(restart(cluster, cluster[1], cluster[1].kill), "t"), records(0, 65))
+    assert c.delete_topic("t") == 0
+    eventually("deleting the topic deletes its objects", lambda: objects("t", ""), [])
+
+
+{"single": single, "three": three}[case]()
