@@ -1,0 +1,244 @@
+/* t_catalog.c - the records of __remote_log_metadata, the catalog that they build, and a replica's chain in it. */
+#include "src/tier/inside.h"
+#include "storage/remote/verify.h"
+#include "tests/claim.h"
+
+#define EPOCHS(...) \
+	((struct st_epochs){ (struct st_epoch[]){ __VA_ARGS__ }, \
+	    sizeof(struct st_epoch[]){ __VA_ARGS__ } / sizeof(struct st_epoch), 0 })
+
+static const struct st_remote_partition partition = { { "t", 1 }, { { 1 } }, 0 };
+static struct st_catalog catalog;
+static struct tier_chain chain;
+static struct rk_arena arena;
+static uint32_t ids;
+
+static void
+before(void)
+{
+	rk_arena_init(&arena, TIER_ARENA_MAX);
+	st_catalog_reset(&catalog, (struct rk_uuid){ { 9 } }, 1);
+}
+
+static void
+after(void)
+{
+	st_catalog_reset(&catalog, catalog.topic_id, 0);
+	rk_mem_put(chain.link);
+	chain = (struct tier_chain){ 0 };
+	rk_arena_free(&arena);
+}
+
+static struct rk_str
+batch_of(const struct st_remote_record *r)
+{
+	struct kp_build b;
+
+	kp_build_start(&b, &arena, catalog.position[0].next, 0, 1);
+	st_remote_record_add(&b, r);
+	return kp_build_end(&b, 0, -1, -1, -1);
+}
+
+static void
+record(struct st_remote_segment s, enum st_remote_state state, int64_t metadata_offset, bool untiered)
+{
+	s.state = state;
+	struct st_remote_record r = { s, { .metadata_offset = metadata_offset, .untiered = untiered } };
+	ck_assert_int_eq(st_catalog_consume(&catalog, 0, batch_of(&r), NULL, NULL), RK_OK);
+}
+
+static struct st_remote_segment
+started(int64_t start, int64_t end, struct st_epochs epochs)
+{
+	struct st_remote_segment s = { .partition = partition, .start = start, .end = end, .epochs = epochs, .bytes = 1000,
+		.txn_empty = true };
+
+	rk_put32(s.id.id, ++ids);
+	record(s, ST_COPY_STARTED, 1, false);
+	return s;
+}
+
+static struct st_remote_segment
+copied(int64_t start, int64_t end, struct st_epochs epochs)
+{
+	struct st_remote_segment s = started(start, end, epochs);
+
+	record(s, ST_COPY_FINISHED, 1, false);
+	return s;
+}
+
+static enum st_remote_state
+state_of(struct st_remote_segment s)
+{
+	const struct st_catalog_entry *e = st_catalog_entry(&catalog, s.id);
+
+	return e == NULL ? ST_DELETE_FINISHED : e->segment.state;
+}
+
+/* Each link as FROM-TO@LAST_EPOCH, and then the copied end. */
+static const char *
+chain_of(int64_t start, int64_t local_start, int64_t end, struct st_epochs epochs)
+{
+	struct rk_out out;
+
+	chain.key = (struct tier_chain_key){ .start = start, .local_start = local_start, .end = end };
+	tier_chain_build(&chain, st_catalog_history(&catalog, partition.topic_id, 0), &epochs);
+	rk_out_init(&out, &arena);
+	for (uint32_t i = 0; i < chain.count; i++)
+		rk_out_print(&out, "%d-%d@%d ", (int)chain.link[i].from, (int)chain.link[i].to,
+		    st_epochs_last(&chain.link[i].segment->epochs));
+	rk_out_print(&out, "%d", (int)chain.copied_end);
+	return rk_out_flat(&out, &arena).at;
+}
+
+START_TEST(a_record_of_kafka_is_read_placed_and_written_alike)
+{
+	static const char hex[] = "0100000274677fefc0e26f4ad493ed6ee900b8ee980000000000970d396a57a7403997bc9cc60daba5a400"
+	    "0000000000000000000000000000000900000001000001a2b21f49f0000001a2b220178e"
+	    "0200000000000000000000000000000f4510000001000101";
+	unsigned char value[sizeof hex / 2];
+	struct kp_record in = { .value = { (char *)value, sizeof value } }, out;
+	struct kp_records_iter it;
+	struct st_remote_record r;
+
+	for (size_t i = 0; i < sizeof value; i++)
+		ck_assert_int_eq(sscanf(hex + 2 * i, "%2hhx", &value[i]), 1);
+	ck_assert_int_eq(st_remote_record_read(&in, &arena, &r), RK_OK);
+	ck_assert(r.segment.start == 0 && r.segment.end == 10 && r.segment.bytes == 1000720 && r.segment.txn_empty);
+	kp_records_start(&it, batch_of(&r).at, NULL, 0);
+	ck_assert(kp_records_next(&it, &out) && rk_str_eq(out.value, in.value) && out.headers == 0 && out.key.len < 0);
+	for (; r.segment.partition.index < 3; r.segment.partition.index++)
+		ck_assert_int_eq(st_remote_shard(&r.segment.partition, 50), ((int[]){ 30, 15, 42 })[r.segment.partition.index]);
+}
+END_TEST
+
+START_TEST(a_segment_never_returns_to_an_earlier_state)
+{
+	struct st_remote_segment s = started(0, 10, EPOCHS({ 0, 0 }));
+
+	record(s, ST_DELETE_FINISHED, 1, false);
+	ck_assert_int_eq(state_of(s), ST_COPY_STARTED);
+	record(s, ST_DELETE_STARTED, 1, false);
+	record(s, ST_COPY_STARTED, 1, false);
+	record(s, ST_COPY_FINISHED, 1, false);
+	ck_assert_int_eq(state_of(s), ST_DELETE_STARTED);
+	record(s, ST_DELETE_FINISHED, 1, false);
+	record(s, ST_COPY_FINISHED, 1, false);
+	ck_assert_int_eq(state_of(s), ST_DELETE_FINISHED);
+}
+END_TEST
+
+START_TEST(a_barrier_voids_an_earlier_decision_to_discard_also_after_a_restart)
+{
+	struct st_remote_segment s = copied(0, 10, EPOCHS({ 0, 0 }));
+
+	record((struct st_remote_segment){ .partition = partition }, ST_DELETE_FINISHED, 20, false);
+	ck_assert(st_catalog_load(&catalog, st_catalog_save(&catalog, &arena)));
+	record(s, ST_DELETE_STARTED, 19, true);
+	ck_assert_int_eq(state_of(s), ST_COPY_FINISHED);
+	record(s, ST_DELETE_STARTED, 21, true);
+	ck_assert_int_eq(state_of(s), ST_DELETE_STARTED);
+}
+END_TEST
+
+START_TEST(invalid_records_are_skipped)
+{
+	(void)started(10, 10, EPOCHS({ 0, 0 }));
+	(void)started(0, 10, EPOCHS({ 0, 5 }, { 1, 2 }));
+	record((struct st_remote_segment){ .partition.topic = rk_lit("../t") }, ST_COPY_FINISHED, 1, false);
+	ck_assert(catalog.invalid_records == 3 && catalog.position[0].next == 3 && catalog.histories.count == 0);
+}
+END_TEST
+
+START_TEST(a_snapshot_is_loaded_whole_or_not_at_all)
+{
+	(void)copied(0, 10, EPOCHS({ 0, 0 }, { 3, 4 }));
+	(void)started(10, 20, EPOCHS({ 3, 10 }));
+	struct rk_str saved = st_catalog_save(&catalog, &arena);
+	for (int32_t len = 0; len < saved.len; len++)
+		ck_assert(!st_catalog_load(&catalog, (struct rk_str){ saved.at, len }) && catalog.entries.count == 0);
+	ck_assert(st_catalog_load(&catalog, saved) && catalog.position[0].next == 3);
+	ck_assert_str_eq(chain_of(0, 0, 25, EPOCHS({ 0, 0 }, { 3, 4 })), "0-10@3 10");
+}
+END_TEST
+
+START_TEST(the_copied_end_falls_when_a_segment_is_deleted)
+{
+	struct st_remote_segment first = copied(0, 10, EPOCHS({ 0, 0 }));
+
+	(void)copied(10, 20, EPOCHS({ 0, 10 }));
+	ck_assert_str_eq(chain_of(0, 0, 25, EPOCHS({ 0, 0 })), "0-10@0 10-20@0 20");
+	record(first, ST_DELETE_STARTED, 2, true);
+	ck_assert_str_eq(chain_of(0, 0, 25, EPOCHS({ 0, 0 })), "10-20@0 0");
+	(void)copied(0, 13, EPOCHS({ 0, 0 }));
+	ck_assert_str_eq(chain_of(5, 5, 25, EPOCHS({ 0, 5 })), "5-13@0 13-20@0 20");
+}
+END_TEST
+
+START_TEST(another_lineage_counts_only_up_to_the_divergence)
+{
+	for (int64_t i = 0; i < 40; i += 10)
+		(void)copied(i, i + 10, EPOCHS({ 0, i }));
+	ck_assert_str_eq(chain_of(0, 0, 15, EPOCHS({ 0, 0 })), "0-10@0 10-15@0 10");
+	ck_assert_str_eq(chain_of(0, 12, 45, EPOCHS({ 0, 0 }, { 1, 15 })), "0-10@0 10-15@0 12");
+	(void)copied(10, 20, EPOCHS({ 0, 10 }, { 1, 15 }));
+	ck_assert_str_eq(chain_of(0, 0, 45, EPOCHS({ 0, 0 }, { 1, 15 })), "0-10@0 10-20@1 20");
+	ck_assert_str_eq(chain_of(0, 0, 45, EPOCHS({ 0, 0 })), "0-10@0 10-20@0 20-30@0 30-40@0 40");
+	ck_assert_str_eq(chain_of(0, 0, 45, EPOCHS({ 2, 0 })), "0");
+}
+END_TEST
+
+START_TEST(lost_epochs_are_recovered_from_the_segments)
+{
+	(void)copied(0, 10, EPOCHS({ 0, 0 }));
+	(void)copied(10, 20, EPOCHS({ 0, 10 }));
+	(void)copied(10, 20, EPOCHS({ 0, 10 }, { 1, 15 }));
+	(void)copied(20, 30, EPOCHS({ 1, 20 }));
+	ck_assert_str_eq(chain_of(0, 30, 35, EPOCHS({ 2, 30 })), "0-10@0 10-20@1 20-30@1 30");
+}
+END_TEST
+
+static void
+count_batch(void *count, const uint8_t *head, uint32_t pos)
+{
+	(void)head;
+	(void)pos;
+	++*(int *)count;
+}
+
+START_TEST(the_verifier_finds_every_flipped_bit_in_pieces_of_any_size)
+{
+	struct st_remote_segment s = { .partition = partition, .end = 1, .epochs = EPOCHS({ 0, 0 }), .bytes = 1000 };
+	struct rk_str batch = batch_of(&(struct st_remote_record){ .segment = s });
+
+	for (int32_t bit = -batch.len; bit < 8 * batch.len; bit++) {
+		uint8_t *bytes = (uint8_t *)(uintptr_t)rk_arena_str(&arena, batch).at;
+		int count = 0, piece = bit < 0 ? -bit : 7;
+		struct st_verifier v = { .segment = &s, .on_batch = count_batch, .arg = &count };
+		if (bit >= 0)
+			bytes[bit / 8] ^= (uint8_t)(1 << bit % 8);
+		for (int32_t pos = 0; pos < batch.len; pos += piece)
+			st_verifier_feed(&v, bytes + pos, (uint32_t)rk_min(piece, batch.len - pos));
+		st_verifier_end(&v);
+		ck_assert_msg((v.fault == NULL) == (bit < 0) && count == (bit < 0), "bit %d", bit);
+	}
+}
+END_TEST
+
+int
+main(void)
+{
+	const TTest *const all[] = {
+		a_record_of_kafka_is_read_placed_and_written_alike,
+		a_segment_never_returns_to_an_earlier_state,
+		a_barrier_voids_an_earlier_decision_to_discard_also_after_a_restart,
+		invalid_records_are_skipped,
+		a_snapshot_is_loaded_whole_or_not_at_all,
+		the_copied_end_falls_when_a_segment_is_deleted,
+		another_lineage_counts_only_up_to_the_divergence,
+		lost_epochs_are_recovered_from_the_segments,
+		the_verifier_finds_every_flipped_bit_in_pieces_of_any_size,
+	};
+
+	return claims("catalog", all, rk_countof(all), before, after);
+}
