@@ -352,6 +352,9 @@ core_topic_configure(struct core_topic *t, const struct meta_view *view)
 	struct meta_configs it;
 	struct conf_topic f = *conf_cached_topic(c->conf, &c->defaults);
 
+	bool remote_metadata = rk_str_is(t->name, ST_REMOTE_TOPIC); /* a lost record would lose a segment */
+	if (remote_metadata)
+		f.retention_bytes = f.retention_ms = -1;
 	bool more = meta_configs_begin(&it, view, 2, t->name);
 	for (; more; more = meta_configs_next(&it))
 		if (conf_topic_apply(&f, it.name, it.value) != RK_OK)
@@ -360,7 +363,7 @@ core_topic_configure(struct core_topic *t, const struct meta_view *view)
 			    "value, or upgrade this node.",
 			    t->name.at, it.name.len, it.name.at,
 			    it.value.len < 0 ? 0 : it.value.len, it.value.at);
-	f.write_caching &= !rk_str_is(t->name, ST_REMOTE_TOPIC); /* a lost record would lose a segment */
+	f.write_caching &= !remote_metadata;
 	t->conf = conf_pool_hold(&c->pool, &f); /* texts are borrowed from the view until here */
 	meta_configs_end(&it);
 	for (uint32_t i = 0; old != t->conf && i < t->partitions; i++)

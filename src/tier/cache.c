@@ -4,7 +4,8 @@
 /* Kafka refuses other folders in a log directory, and deletes the .tmp files in this one. */
 #define FOLDER "remote-log-index-cache"
 enum { MEMORY_MAX = 64 << 20, SEGMENTS_MAX = 4096, DISK_RESERVE_MAX = 1 << 30, CHUNKS_PER_BLOCK = 4 };
-enum { PROTECTED_MS = 2000, INDEX_ENTRY = 8, INDEX_READS_PER_READER = 4 };
+enum { PROTECTED_MS = 2000, ABANDONED_MS = 60000 }; /* until a reader, and read-ahead, may evict an unread block */
+enum { INDEX_ENTRY = 8, INDEX_READS_PER_READER = 4 };
 
 uint32_t tier_block_bytes = 4 << 20;
 
@@ -12,6 +13,7 @@ struct tier_cache {
 	struct tier *tier;
 	struct rk_map by_id;
 	struct rk_list segments, consumed, unread; /* least recently used first */
+	const struct tier_block *current;          /* of the latest reader; its own read-ahead must not evict it */
 	int64_t memory;
 	uint32_t index_reads;
 	uint64_t serial;
@@ -92,16 +94,17 @@ drop_oldest_segment(struct tier_cache *c, int64_t idle_ms)
 
 /* A block that a reader still wants stays for a while, or a small cache would serve nothing. */
 static bool
-drop_oldest_block(struct tier_cache *c)
+drop_oldest_block(struct tier_cache *c, int64_t protected_ms)
 {
 	struct tier_block *unread = rk_list_empty(&c->unread) ? NULL : rk_of(c->unread.next, struct tier_block, lru);
 	struct tier_block *b = rk_list_empty(&c->consumed) ? NULL : rk_of(c->consumed.next, struct tier_block, lru);
 
-	if (unread != NULL && unread->used_ms + PROTECTED_MS <= (b != NULL ? b->used_ms : rk_now(c->tier->env)))
+	if (unread != NULL && rk_now(c->tier->env) - unread->used_ms >= (b != NULL ? ABANDONED_MS : protected_ms))
 		b = unread;
-	if (b != NULL)
-		drop_block(b);
-	return b != NULL;
+	if (b == NULL || b == c->current)
+		return false;
+	drop_block(b);
+	return true;
 }
 
 /* The cache shrinks before it would take the disk's last space from the logs. */
@@ -119,14 +122,14 @@ capacity(const struct tier_cache *c)
 }
 
 static bool
-shrink_to(struct tier_cache *c, int64_t bytes)
+shrink_to(struct tier_cache *c, int64_t bytes, int64_t protected_ms)
 {
 	while (c->tier->stats.cache_bytes > rk_max(bytes, 0))
-		if (!drop_oldest_block(c))
+		if (!drop_oldest_block(c, protected_ms))
 			return false;
-	while (c->memory > MEMORY_MAX && drop_oldest_block(c))
+	while (c->memory > MEMORY_MAX && drop_oldest_block(c, protected_ms))
 		;
-	return true;
+	return c->memory <= MEMORY_MAX || c->tier->stats.cache_bytes == 0;
 }
 
 void
@@ -136,8 +139,9 @@ tier_cache_expire(struct tier_cache *c)
 
 	while (ttl_ms >= 0 && drop_oldest_segment(c, rk_max(ttl_ms, PROTECTED_MS)))
 		;
+	c->current = NULL;
 	if (c->tier->stats.cache_bytes > 0)
-		(void)shrink_to(c, capacity(c));
+		(void)shrink_to(c, capacity(c), PROTECTED_MS);
 	if (rk_now(c->tier->env) - c->download_ms >= PROTECTED_MS)
 		st_remote_trim(c->tier->remote);
 }
@@ -326,17 +330,18 @@ tier_cache_aborted(struct tier_cached *s)
 /* --- Blocks */
 
 static void
-touch(struct tier_block *b, struct rk_list *list)
+touch(struct tier_block *b)
 {
 	b->used_ms = rk_now(b->cached->cache->tier->env);
 	rk_list_del(&b->lru);
-	rk_list_add(list, &b->lru);
+	rk_list_add(b->consumed ? &b->cached->cache->consumed : &b->cached->cache->unread, &b->lru);
 }
 
 void
 tier_cache_consumed(struct tier_block *b)
 {
-	touch(b, &b->cached->cache->consumed);
+	b->consumed = true;
+	touch(b);
 }
 
 static void
@@ -359,7 +364,8 @@ on_block(void *arg, struct st_remote_result *result)
 	result->batch = NULL;
 	c->memory += (int64_t)(b->batches * sizeof *b->batch);
 	c->tier->stats.downloaded_bytes += b->range.len;
-	touch(b, &c->unread);
+	b->consumed = false;
+	touch(b);
 }
 
 static void
@@ -390,8 +396,9 @@ tier_cache_load(struct tier_block *b)
 	struct tier_cached *s = b->cached;
 	struct tier_cache *c = s->cache;
 
+	c->current = b;
 	if (b->batch != NULL) {
-		touch(b, &c->unread);
+		touch(b);
 		return RK_OK;
 	}
 	if (b->op != NULL || !may_start(s))
@@ -402,7 +409,7 @@ tier_cache_load(struct tier_block *b)
 		return tier_cache_blocks(s);
 	}
 	if (c->tier->stats.downloads < (uint32_t)c->tier->conf->remote_log_reader_threads
-	    && shrink_to(c, capacity(c) - b->range.len))
+	    && shrink_to(c, capacity(c) - b->range.len, PROTECTED_MS))
 		download(b, false);
 	return unavailable(s);
 }
@@ -419,7 +426,7 @@ tier_cache_prefetch(struct tier_block *b)
 	    || c->tier->stats.downloads >= (int64_t)c->tier->conf->remote_log_reader_threads * 4 / 5)
 		return false;
 	int64_t room = capacity(c) / 5 * 4 - b->range.len;
-	if (room >= 0 && shrink_to(c, room))
+	if (room >= 0 && shrink_to(c, room, ABANDONED_MS))
 		download(b, true);
 	return b->file != NULL;
 }

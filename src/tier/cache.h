@@ -18,7 +18,7 @@ struct tier_block {
 	struct st_batch_end *batch; /* NULL: not downloaded */
 	uint32_t batches;
 	int64_t used_ms;
-	bool prefetched, corrupt;
+	bool prefetched, consumed, corrupt;
 };
 
 struct tier_cached {

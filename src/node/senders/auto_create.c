@@ -20,6 +20,7 @@
 #include "src/node/inside.h"
 #include "src/node/quorum/quorum.h"
 #include "src/node/senders/senders.h"
+#include "storage/remote/segment.h"
 
 enum mode { AS_BROKER, AS_CLIENT, MODES };
 enum { REQUEST_TOPICS_MAX = 1000, ERRORS_MAX = 10000, ERROR_BYTES_MAX = 500, NAME_BYTES_MAX = 249 };
@@ -378,6 +379,8 @@ create_as_broker(struct node *n, const struct api_call *call, struct rk_str name
 void
 node_auto_create_requested(struct api_call *call, struct rk_str name)
 {
+	if (call->shared->tier != NULL && rk_str_is(name, ST_REMOTE_TOPIC))
+		return; /* src/tier creates it, with its own settings */
 	create_as_broker(rk_of(call->shared, struct node, shared), call, name, false);
 }
 
