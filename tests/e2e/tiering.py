@@ -214,6 +214,40 @@ def single():
     check("the node stops cleanly", cluster.term(), [0])
 
 
+def large():
+    cache_bytes = 12 << 20
+    cluster = begin(1, f"rookery.remote.cache.bytes={cache_bytes}")
+    node, filler = cluster[1], batch([os.urandom(100_000)], now=BASE_MS)
+    c = node.conn(60)
+    create(cluster, "t", internal_segment_bytes=10 << 20)
+    for i in range(330):
+        assert c.produce("t", batch([value(i)], now=BASE_MS + i) if i % 50 == 0 else filler, acks=1)[0] == 0
+    assert until(lambda: offset(c, "t", LOCAL) > 300)
+    check("timestamps are found in any block", [offset(c, "t", BASE_MS + i - 1) for i in range(50, 301, 50)], list(range(50, 301, 50)))
+    got, cached = [], 0
+    while len(got) < 330:
+        got += values_of(until(lambda: c.fetch("t", len(got))[2]), crcs=False)
+        cached = max(cached, sum(path.stat().st_size for path in Path(node.data, "remote-log-index-cache").iterdir()))
+    check("every block is served", got == [(i, value(i) if i % 50 == 0 else filler[-100_001:-1]) for i in range(330)], True)
+    check("the cache keeps its limit", 0 < cached <= cache_bytes, True)
+
+    def quota(kind, rate):
+        command(node, "configs", "--alter", "--entity-type", "brokers", "--entity-default", "--add-config",
+                f"remote.log.manager.{kind}.max.bytes.per.second={rate}")
+    quota("fetch", 1)
+    until(lambda: c.fetch("t", 1)[2], 1)
+    check("above the fetch quota, only local records are served", (c.fetch("t", 1)[::2], len(read(c, "t", 329))), ((0, b""), 1))
+    create(cluster, "q", local_retention_bytes=-2, remote_copy_lag_ms=-1, remote_copy_lag_bytes=2000)
+    quota("copy", 1)
+    fill(c, "q", 0, 45)
+    time.sleep(0.3)
+    check("the copy quota holds back segments", len(starts("q")) <= 1, True)
+    quota("copy", 1 << 40)
+    assert until(lambda: offset(c, "q", TIERED) >= 29)
+    time.sleep(0.3)
+    check("remote.copy.lag.bytes holds back the newest", starts("q"), [0, 10, 20])
+
+
 def three():
     cluster = begin(3)
     create(cluster, "t", (1, 2, 3))
@@ -241,4 +275,4 @@ def three():
     eventually("deleting the topic deletes its objects", lambda: objects("t", ""), [])
 
 
-{"single": single, "three": three}[case]()
+{"single": single, "large": large, "three": three}[case]()
