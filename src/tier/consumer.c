@@ -223,9 +223,9 @@ on_response(struct tier_call *call, enum rk_err err, const void *response)
 	struct fetcher *f = rk_of(call, struct fetcher, call);
 	struct tier_consumer *c = f->consumer;
 
-	if (err == RK_OK && call->key == KP_FETCH)
+	if (response != NULL && call->key == KP_FETCH)
 		take_fetched(f, response);
-	else if (err == RK_OK)
+	else if (response != NULL)
 		take_listed(f, response);
 	for (uint32_t i = 0; i < c->shards; i++)
 		if (claim(f, (int32_t)i))

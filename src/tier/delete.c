@@ -227,7 +227,8 @@ sweep_history(struct tier *t, struct st_history *h)
 
 	if (topic != NULL && h->seen_offset == 0)
 		h->seen_offset = tier_metadata_offset(t);
-	if (topic != NULL && (topic->rules.tiered || !topic->conf->remote_log_delete_on_disable || p == NULL || !p->leads))
+	if (topic != NULL && (topic->rules.tiered || !topic->conf->remote_log_delete_on_disable || p == NULL
+	    || core_check_leader(p, -1) != RK_OK))
 		return;
 	/* A topic that this broker does not know yet is not a deleted topic. */
 	if (!t->writable || !tier_loaded(t, &h->partition) || is_deleting(t, h) || h->seen_offset > tier_metadata_offset(t)

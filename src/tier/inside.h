@@ -15,7 +15,7 @@ enum { TIER_ARENA_MAX = 1 << 30, TIER_SOON_MS = 1000 };
 #define TIER_TIMER(fn) ((struct rk_timer){ .at_ms = INT64_MAX, .fire = (fn) })
 
 /* Work of which only so much runs at once. */
-enum tier_slot { SLOT_COPY, SLOT_DELETE, SLOT_DESCRIBE, SLOT_REBUILD, SLOTS };
+enum tier_slot { SLOT_COPY, SLOT_DELETE, SLOT_DESCRIBE, SLOT_REBUILD, SLOT_CHECK, SLOTS };
 
 struct tier_problem {
 	char *text;
@@ -37,6 +37,8 @@ struct tier_replica {
 	struct tier_write *barrier;
 	struct tier_copy *copy;
 	uint64_t copy_after;     /* after a failed copy, the next waits for this many probes */
+	struct st_remote_op *checking;
+	int64_t checked_end, checking_end; /* the store has shown the objects for the local offsets below it */
 	struct tier_rebuild *rebuild;
 	bool offset_moved;       /* it needs a rebuild */
 	bool read_committed;     /* read-ahead includes the transaction indexes */
@@ -159,6 +161,7 @@ int64_t tier_local_limit(int64_t local, int64_t total); /* the effective local.r
 int64_t tier_readable_start(const struct tier_replica *); /* the log start, or the end of what was discarded */
 void tier_expire(struct tier_replica *);
 void tier_trim_local(struct tier_replica *);
+void tier_check_cancel(struct tier_replica *);
 void tier_delete_garbage(struct tier_replica *);
 void tier_sweep(struct tier *); /* one step */
 void tier_deletions_free(struct tier *);

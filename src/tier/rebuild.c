@@ -274,7 +274,8 @@ tier_restore(struct tier_replica *r)
 	const struct st_remote_segment *newest = newest_before_jump(h, p->leader_epoch);
 	int64_t start = rk_max(h->restore_start, core_start(p));
 	if (newest == NULL || newest->end <= start) {
-		p->restoring = start > core_end(p) && core_rebuild(p, start, start, NULL, RK_STR_NULL) != RK_OK;
+		const struct st_epochs none = { 0 };
+		p->restoring = start > core_end(p) && core_rebuild(p, start, start, &none, RK_STR_NULL) != RK_OK;
 		return;
 	}
 	struct tier_rebuild *b = begin(r);

@@ -76,6 +76,45 @@ lacks_whole_segment(const struct tier_chain *c)
 }
 
 void
+tier_check_cancel(struct tier_replica *r)
+{
+	if (r->checking != NULL)
+		tier_slot_release(r->tier, SLOT_CHECK);
+	st_remote_cancel(&r->checking);
+	r->checked_end = 0;
+}
+
+static void
+on_checked(void *arg, struct st_remote_result *result)
+{
+	struct tier_replica *r = arg;
+
+	r->checking = NULL;
+	tier_slot_release(r->tier, SLOT_CHECK);
+	if (result->cause == RK_OBJECT_OK) {
+		r->checked_end = r->checking_end;
+		tier_schedule(r);
+	} else if (tier_running(r->tier) && core_start(r->at) < r->checking_end) {
+		tier_report(r->tier, r, result->cause, "keeping a local segment, because its remote copy cannot be read (%s). Check "
+		    "that all brokers use the same bucket and prefix, and that nothing else deletes objects.", result->why);
+	}
+}
+
+/* The metadata knows nothing of a lifecycle rule, or of a broker that is configured with another bucket. */
+static bool
+objects_exist(struct tier_replica *r, int64_t end)
+{
+	int64_t from = rk_max(r->checked_end, st_log_local_start(r->at->log));
+
+	if (from < end && r->checking == NULL && tier_slot_take(r, SLOT_CHECK)) {
+		const struct tier_link *l = &r->chain.link[tier_chain_find(&r->chain, from)];
+		r->checking_end = l->to;
+		r->checking = st_remote_exists(r->tier->remote, l->segment, on_checked, r);
+	}
+	return from >= end;
+}
+
+void
 tier_trim_local(struct tier_replica *r)
 {
 	struct core_partition *p = r->at;
@@ -85,7 +124,7 @@ tier_trim_local(struct tier_replica *r)
 	int64_t bytes = st_log_bytes(p->log);
 	uint32_t deleted = 0;
 
-	while (p->topic->rules.uploads && r->tier->stats.owner == TIER_OWNER_SELF && p->move == NULL) {
+	while (p->topic->rules.uploads && r->tier->writable && p->move == NULL) {
 		struct st_local_segment s = st_log_segment_at(p->log, 0);
 		if (s.end > p->high || (s.active ? s.bytes == 0 : s.end > r->chain.copied_end))
 			break;
@@ -93,7 +132,7 @@ tier_trim_local(struct tier_replica *r)
 		    || (max_ms >= 0 && now - st_log_segment_ms(p->log, s.start) > max_ms);
 		if (s.active && (due || (p->leads && lacks_whole_segment(&r->chain))))
 			st_log_roll_active(p->log);
-		if (s.active || !due || !tier_sync(r))
+		if (s.active || !due || !tier_sync(r) || !objects_exist(r, s.end))
 			break;
 		if (!core_delete_local_segment(p)) {
 			tier_schedule_later(r);

@@ -220,6 +220,7 @@ on_changed(struct core_tiering *hooks, struct core_partition *p, bool configured
 		tier_copy_cancel(r);
 	tier_rebuild_cancel(r);
 	tier_describe_cancel(r);
+	tier_check_cancel(r);
 	tier_schedule(r);
 }
 
@@ -238,6 +239,7 @@ on_removed(struct core_partition *p)
 	tier_copy_cancel(r);
 	tier_rebuild_cancel(r);
 	tier_describe_cancel(r);
+	tier_check_cancel(r);
 	tier_write_cancel(&r->barrier);
 	rk_list_del(&r->link);
 	rk_list_del(&r->due);

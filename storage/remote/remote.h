@@ -60,6 +60,8 @@ struct st_remote_op *st_remote_download(struct st_remote *, const struct st_remo
     const struct st_manifest *, struct st_remote_range, struct rk_file *, st_remote_done *, void *arg);
 struct st_remote_op *st_remote_delete(struct st_remote *, const struct st_remote_segment *, st_remote_done *,
     void *arg);
+struct st_remote_op *st_remote_exists(struct st_remote *, const struct st_remote_segment *, st_remote_done *,
+    void *arg);
 
 /* rookery's own objects, of up to 1 MiB. name is without the prefix. Putting the null string deletes the object. */
 struct st_remote_op *st_remote_get(struct st_remote *, const char *name, st_remote_done *, void *arg);

@@ -38,6 +38,7 @@ static const struct {
 	{ "describe_user_scram_credentials.users", "the users do not exist: each is looked up" },
 	{ "alter_user_scram_credentials.deletions", "the users do not exist: each is looked up" },
 	{ "*alter_configs.resources.configs", "a topic has few configs, and a broker's are limited to 1,000 entries" },
+	{ "restore_topic.configs", "the node has no remote storage; the configs are checked as for CreateTopics" },
 	{ "update_features.*", "limited to 1,000 entries" },
 	{ "broker_registration.*", "limited to 1,000 entries" },
 	{ "create_delegation_token.renewers", "limited to 1,000 entries" },
