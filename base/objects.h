@@ -47,6 +47,9 @@ struct rk_object_request {
 	uint32_t crc32c;      /* PUT: of the bytes, for the store to check */
 	int64_t timeout_ms;   /* for all attempts together; a store gives up sooner on a stalled or refused transfer */
 	void (*done)(struct rk_object_request *); /* called once, from the loop; it may free or reuse the request */
+	/* PUT: unless it is NULL, this produces the body in place of file and data. The store calls it on any one thread, and
+	 * may start again at position 0. False: the request fails with RK_OBJECT_LOCAL. */
+	bool (*fill)(struct rk_object_request *, uint32_t pos, void *to, uint32_t len);
 
 	/* The result. */
 	enum rk_object_cause cause;

@@ -8,6 +8,7 @@
 #include "src/config/inside.h"
 #include "src/config/jaas.h"
 #include "src/config/mirror.h"
+#include "src/config/remote/tiering.h"
 #include "base/mem.h"
 
 /* Keys that Kafka lets change only for one listener: listener.name.NAME.KEY. */
@@ -138,20 +139,13 @@ threads(const struct conf *old, const struct conf *new, struct rk_arena *a)
 }
 
 static struct rk_str
-local_retention(const char *what, int64_t local, int64_t all, struct rk_arena *a)
+local_retention(const struct conf *c, struct rk_arena *a)
 {
-	if (all >= 0 && local == -1)
-		return invalid_change(a,
-		    "Invalid value -1 for configuration log.local.%s: Value must not be -1 as "
-		    "log.%s value is set as %" PRId64 ".",
-		    what, what, all);
-	if (all >= 0 && local > all)
-		return invalid_change(a,
-		    "Invalid value %" PRId64
-		    " for configuration log.local.%s: Value must not be more than log.%s "
-		    "property value: %" PRId64,
-		    local, what, what, all);
-	return RK_STR_NULL;
+	struct conf_topic t;
+
+	conf_topic_defaults(c, &t);
+	struct rk_str why = conf_local_retention_fault(&t, "log.", a);
+	return why.len < 0 ? why : invalid_change(a, "%s", why.at);
 }
 
 static const struct conf_listener *
@@ -198,11 +192,7 @@ compare(const struct conf *old, const struct conf *new, struct rk_arena *a)
 	struct rk_str why = threads(old, new, a);
 
 	if (why.len < 0)
-		why = local_retention(
-		    "retention.ms", new->log_local_retention_ms, conf_retention_ms(new), a);
-	if (why.len < 0)
-		why = local_retention(
-		    "retention.bytes", new->log_local_retention_bytes, new->log_retention_bytes, a);
+		why = local_retention(new, a);
 	if (why.len < 0)
 		why = listeners(old, new, a);
 	if (why.len < 0 && new->max_connection_creation_rate <= 0)
@@ -462,12 +452,12 @@ conf_diff(const struct conf *old, const struct conf *fresh, conf_diff_fn *each, 
 	/* Keys of single listeners are certificates and the like: they are read again. */
 	for (const struct conf_extra *e = fresh->extra; e != NULL; e = e->next)
 		if (!same(e->slot.file, extra_text(old, e->name))) {
-			each(arg, e->name, true);
+			each(arg, e->name, !conf_is_plugin_key(old, e->name));
 			count++;
 		}
 	for (const struct conf_extra *e = old->extra; e != NULL; e = e->next)
 		if (e->slot.file != NULL && extra_text(fresh, e->name) == NULL) {
-			each(arg, e->name, true);
+			each(arg, e->name, !conf_is_plugin_key(old, e->name));
 			count++;
 		}
 	return count;

@@ -27,7 +27,8 @@ conf_file_only(struct rk_str name)
 		return false;
 	/* Names are stored as C strings, so a zero byte ends them. */
 	name.len = (int32_t)strnlen(name.at, (size_t)name.len);
-	return conf_begins(name, "config.providers.") || conf_guard_listed(name) == CONF_FILE_ONLY;
+	return conf_begins(name, "config.providers.") || conf_begins(name, "rsm.config.") || conf_begins(name, "rlmm.config.")
+	    || conf_guard_listed(name) == CONF_FILE_ONLY;
 }
 
 static bool

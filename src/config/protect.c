@@ -7,6 +7,7 @@
 #include "src/config/guard.h"
 #include "src/config/inside.h"
 #include "src/config/jaas.h"
+#include "src/config/remote/tiering.h"
 
 enum { MOST = 14 * CONF_LISTENERS + 8 };
 
@@ -267,6 +268,8 @@ conf_protection(const struct conf *c, struct conf_notes *n)
 		conf_say(n, RK_WARN, n->file, "correct or remove these security settings; to start without the protection "
 		    "that they request, set rookery.unprotected=true");
 	conf_jaas_check(c, n);
+	if (c->remote_log_storage_system_enable && c->is_broker)
+		conf_remote_check(c, n);
 }
 
 struct rk_str

@@ -109,7 +109,7 @@ had_remote(const struct conf_pair *p, uint32_t n)
 {
 	for (uint32_t i = 0; i < n; i++)
 		if (rk_str_is(p[i].name, "remote.storage.enable") && p[i].value.len >= 0
-		    && rk_str_is(rk_str_trim(p[i].value), "true"))
+		    && conf_word_place("[true]", rk_str_trim(p[i].value), true) == 0)
 			return true;
 	return false;
 }
@@ -122,38 +122,40 @@ static const char to_disable[] =
     "and delete all remote data, please set "
     "`remote.storage.enable=false,remote.log.delete.on.disable=true`.";
 
-/* Local retention may not outlast the whole. -2 stands for the whole. */
-static struct rk_str
-local_retention(
-    const char *what, int64_t local, int64_t all, bool copy_disabled, struct rk_arena *a)
+struct rk_str
+conf_local_retention_fault(const struct conf_topic *t, const char *prefix, struct rk_arena *a)
 {
-	if (copy_disabled && local != -2 && local != all)
-		return rk_arena_print(a,
-		    "When `remote.log.copy.disable` is set to true, the `local.%s` and `%s` must "
-		    "be set to the "
-		    "identical value because there will be no more logs copied to the remote "
-		    "storage.",
-		    what, what);
-	if (all >= 0 && local == -1)
-		return rk_arena_print(a,
-		    "Invalid value -1 for configuration local.%s: Value must not be -1 as %s "
-		    "value is set as "
-		    "%" PRId64 ".",
-		    what, what, all);
-	if (all >= 0 && local > all)
-		return rk_arena_print(a,
-		    "Invalid value %" PRId64 " for configuration local.%s: Value must not be "
-		    "more than %s "
-		    "property value: %" PRId64,
-		    local, what, what, all);
+	static const char *const unit[] = { "bytes", "ms" };
+	const int64_t all[] = { t->retention_bytes, t->retention_ms };
+	const int64_t local[] = { t->local_retention_bytes, t->local_retention_ms };
+	const int64_t lag[] = { t->remote_copy_lag_bytes, t->remote_copy_lag_ms };
+
+	for (int n = 0; n < 2; n++) {
+		int i = prefix[0] == '\0' ? n : 1 - n; /* for a broker, the time is checked first */
+		if (all[i] >= 0 && local[i] == -1)
+			return rk_arena_print(a, "Invalid value -1 for configuration %slocal.retention.%s: Value must not be -1 as "
+			    "%sretention.%s value is set as %" PRId64 ".", prefix, unit[i], prefix, unit[i], all[i]);
+		if (all[i] >= 0 && local[i] > all[i])
+			return rk_arena_print(a, "Invalid value %" PRId64 " for configuration %slocal.retention.%s: Value must not be "
+			    "more than %sretention.%s property value: %" PRId64, local[i], prefix, unit[i], prefix, unit[i], all[i]);
+	}
+	for (int i = 0; i < 2; i++) {
+		int64_t effective = local[i] == -2 ? all[i] : local[i];
+		if (effective >= 0 && lag[i] > effective)
+			return rk_arena_print(a, "Invalid value %" PRId64 " for configuration %sremote.copy.lag.%s: Value must not exceed "
+			    "%slocal.retention.%s (effective value: %" PRId64 ")", lag[i], prefix, unit[i], prefix, unit[i], effective);
+	}
+	for (int i = 0; i < 2; i++)
+		if (t->remote_log_copy_disable && local[i] != -2 && local[i] != all[i])
+			return rk_arena_print(a, "When `remote.log.copy.disable` is set to true, the `local.retention.%s` and "
+			    "`retention.%s` must be set to the identical value because there will be no more logs copied to the "
+			    "remote storage.", unit[i], unit[i]);
 	return RK_STR_NULL;
 }
 
 static struct rk_str
 across(const struct conf *c, const struct conf_topic *t, bool was_remote, struct rk_arena *a)
 {
-	struct rk_str why;
-
 	if (t->min_compaction_lag_ms > t->max_compaction_lag_ms)
 		return rk_arena_print(a,
 		    "conflict topic config setting min.compaction.lag.ms (%" PRId64
@@ -170,11 +172,7 @@ across(const struct conf *c, const struct conf_topic *t, bool was_remote, struct
 		return rk_lit("Remote log storage only supports topics with "
 			      "cleanup.policy=delete or "
 			      "cleanup.policy being an empty list.");
-	why = local_retention(
-	    "retention.ms", t->local_retention_ms, t->retention_ms, t->remote_log_copy_disable, a);
-	return why.len > 0 ? why
-			   : local_retention("retention.bytes", t->local_retention_bytes,
-			       t->retention_bytes, t->remote_log_copy_disable, a);
+	return conf_local_retention_fault(t, "", a);
 }
 
 struct rk_str

@@ -138,9 +138,15 @@ begin(struct host_pool *p, uint32_t threads, int wake_fd)
 struct host_pool *
 host_pool_beside(struct host_pool *first)
 {
+	return host_pool_sized(first, first->threads_max);
+}
+
+struct host_pool *
+host_pool_sized(struct host_pool *first, uint32_t threads)
+{
 	struct host_pool *p = rk_new(struct host_pool);
 
-	begin(p, first->threads_max, first->wake_fd);
+	begin(p, threads, first->wake_fd);
 	if (p->threads == 0) {
 		rk_mem_put(p->worker);
 		rk_mem_put(p);

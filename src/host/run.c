@@ -1,6 +1,6 @@
 /* run.c - one server process: listeners, node, signals, the end. */
 #include "src/config/remote/tiering.h"
-#include "src/host/objects/directory.h"
+#include "src/host/objects/store.h"
 #include "src/host/world.h"
 
 enum { SAME_MS = 500 };
@@ -58,8 +58,8 @@ start(struct host_world *w)
 		return false;
 	w->called = true;
 	host_notify_start(w);
-	if (w->opt.conf->remote_log_storage_system_enable && conf_rsm(w->opt.conf, "storage.root") != NULL)
-		w->env.objects = host_directory_store(&w->env, conf_rsm(w->opt.conf, "storage.root"));
+	if (w->opt.conf != NULL && conf_tiers(w->opt.conf) && !host_store_open(w, w->opt.conf))
+		return false;
 	if (node_start(&w->env, w->opt.conf, &w->node) != RK_OK)
 		return false;
 	host_tokens_open(w);
@@ -101,15 +101,13 @@ host_run(const struct host_options *o)
 	if (w->node != NULL) {
 		host_conns_close(w);
 		host_tokens_stop(w);
-		host_stop_workers(w);
+		host_store_close(w);
 		host_http_close(w);
-		host_directory_store_free(w->env.objects);
-		w->env.objects = NULL;
 		node_free(w->node);
 		w->node = NULL;
 		host_tokens_close(w);
 	}
-	host_directory_store_free(w->env.objects);
+	host_store_close(w);
 	host_signals_close(w);
 	int status = w->status;
 	rk_say(RK_INFO, status == 0 ? "stopped" : "stopped with an error");

@@ -68,6 +68,7 @@ struct host_pool {
 rk_must_use bool host_thread_start(pthread_t *, void *(*)(void *), void *arg); /* small, and deaf to signals */
 enum rk_err host_pool_start(struct host_pool *, uint32_t threads);
 struct host_pool *host_pool_beside(struct host_pool *); /* another of its size; NULL: no thread can be had */
+struct host_pool *host_pool_sized(struct host_pool *, uint32_t threads); /* the same, of this size */
 uint32_t host_pool_queued(const struct host_pool *);     /* with those beside it */
 /* Takes the task's memory as it is: the caller embeds it and frees it in done. */
 void host_pool_give(struct host_pool *, struct host_task *);

@@ -360,7 +360,7 @@ def refusals(folder):
                 ("a disk is missing", "data2 has no meta.properties. If its disk is not mounted, mount it", lambda: shutil.rmtree(disks[1])),
                 ("the metadata's disk is not mounted", "data has no meta.properties. If its disk is not mounted, mount it", lambda: (shutil.rmtree(disks[0]), os.mkdir(disks[0]))),
                 ("a disk is another node's", "belongs to node 7", lambda: rewrite(disks[1] + "/meta.properties", lambda b: b.replace(b"node.id=1", b"node.id=7"))),
-                ("the file names remote storage", "turn off remote.storage.enable", lambda: rewrite(m.properties, lambda b: b + b"remote.log.storage.system.enable=true\n")),
+                ("the file names remote storage", "no object store is configured", lambda: rewrite(m.properties, lambda b: b + b"remote.log.storage.system.enable=true\n")),
                 ("a disk is another cluster's", "belongs to cluster", lambda: rewrite(disks[1] + "/meta.properties", lambda b: b.replace(b"AAAAQ", b"AAABQ"))),
                 ("the file is of ZooKeeper's time", "migrate its cluster to KRaft",
                  lambda: rewrite(m.properties, lambda b: f"broker.id=1\nport=9092\nlog.dir={m.data}\nzookeeper.connect=localhost:2181\n".encode())),

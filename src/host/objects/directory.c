@@ -1,24 +1,15 @@
-/* directory.c - see directory.h. Each request is one job. A key is a relative path, and a PUT is a synced rename. */
+/* directory.c - an object store in a directory. A key is a relative path, and a PUT is a synced rename. */
 #include <dirent.h>
-#include <sys/sendfile.h>
 #include <sys/stat.h>
-#include "src/host/objects/directory.h"
+#include "src/host/objects/backend.h"
 #include "src/host/world.h"
 
 #define PARTIAL ".rookery-partial"
-enum { FIRST_LANE = 0x6f626a00 };
-
-struct store {
-	struct rk_objects head;
-	struct rk_env *env;
-	struct rk_list jobs;
-	char root[];
-};
+enum { SLICE_BYTES = 256 << 10, PUT_ATTEMPTS = 8 };
 
 struct job {
-	struct rk_list link;
+	struct host_transfer *transfer;
 	struct rk_object_request *request;
-	uint64_t unique;
 	struct rk_object_entry *entry;
 	size_t root_len; /* with its slash */
 	char path[PATH_MAX];
@@ -57,29 +48,40 @@ each_folder(struct job *j, size_t from, int (*fn)(const char *))
 }
 
 static int
-write_body(const struct rk_object_request *q, int fd)
+write_body(struct host_transfer *t, int fd)
 {
-	if (q->file == NULL)
-		return host_fd_write(fd, 0, q->data, q->len);
-	for (off_t pos = (off_t)q->pos, end = pos + q->len; pos < end;) {
-		ssize_t n = sendfile(fd, host_file_of(q->file)->fd, &pos, (size_t)(end - pos));
-		if (n == 0 || (n < 0 && errno != EINTR))
-			return n == 0 ? ENODATA : errno;
+	const struct rk_object_request *q = t->request;
+	void *slice = rk_arena_raw(&t->arena, (size_t)rk_min(q->len, SLICE_BYTES) + 1);
+	int error = slice == NULL ? ENOMEM : 0;
+	uint32_t crc = 0;
+
+	for (uint32_t pos = 0, len; error == 0 && pos < q->len; pos += len) {
+		len = (uint32_t)rk_min(q->len - pos, SLICE_BYTES);
+		if (!host_transfer_pace(t, len) || !host_transfer_read(t, pos, slice, len))
+			return ECANCELED;
+		crc = rk_crc32c(crc, slice, len);
+		error = host_fd_write(fd, pos, slice, len);
 	}
-	return 0;
+	if (error != 0 || crc == q->crc32c)
+		return error;
+	host_transfer_fail(t, RK_OBJECT_CORRUPT, "the bytes do not match their checksum");
+	return ECANCELED;
 }
 
 static int
 put(struct job *j)
 {
 	char partial[PATH_MAX + 64];
-	int error = each_folder(j, j->root_len, make_folder);
+	int error = ENOENT, fd = -1;
 
-	snprintf(partial, sizeof partial, "%s.%016" PRIx64 PARTIAL, j->path, j->unique);
-	int fd = error != 0 ? -1 : open(partial, O_WRONLY | O_CREAT | O_EXCL | O_CLOEXEC, 0666);
-	if (fd < 0)
-		return error != 0 ? error : errno;
-	error = write_body(j->request, fd);
+	snprintf(partial, sizeof partial, "%s.%016" PRIx64 PARTIAL, j->path, j->transfer->random);
+	for (int i = 0; i < PUT_ATTEMPTS && error == ENOENT; i++) /* a deletion may remove the new, empty folder */
+		if ((error = each_folder(j, j->root_len, make_folder)) == 0
+		    && (fd = open(partial, O_WRONLY | O_CREAT | O_EXCL | O_CLOEXEC, 0666)) < 0)
+			error = errno;
+	if (error != 0)
+		return error;
+	error = write_body(j->transfer, fd);
 	if (error == 0 && (fsync(fd) != 0 || rename(partial, j->path) != 0))
 		error = errno;
 	close(fd);
@@ -162,92 +164,55 @@ list(struct job *j, size_t len)
 	return error;
 }
 
-static void
-run(void *arg)
+static int
+list_page(struct job *j)
 {
-	struct job *j = arg;
-	struct rk_object_request *q = j->request;
-	char text[128];
-	int error = j->root_len + RK_OBJECT_KEY_MAX + 2 > PATH_MAX ? ENAMETOOLONG : access(j->path, X_OK) != 0 ? errno : 0;
+	struct rk_arena *a = &j->transfer->arena;
 
-	q->cause = RK_OBJECT_UNREACHABLE;
-	if (error == 0) {
-		snprintf(j->path + j->root_len, RK_OBJECT_KEY_MAX + 1, "%s", q->key);
-		error = strstr(j->path + j->root_len - 1, "/../") != NULL ? EINVAL
-		    : q->verb == RK_OBJECT_PUT ? put(j)
-		    : q->verb == RK_OBJECT_GET ? get(j)
-		    : q->verb == RK_OBJECT_DELETE ? erase(j) : list(j, j->root_len);
-		q->cause = error == 0 ? RK_OBJECT_OK
-		    : error == ENOENT && q->verb == RK_OBJECT_GET ? RK_OBJECT_MISSING
-		    : error == EACCES || error == EPERM ? RK_OBJECT_DENIED : RK_OBJECT_REJECTED;
+	j->request->entry = j->entry = rk_arena_get(a, RK_OBJECT_PAGE + 1, sizeof *j->entry);
+	int error = a->over ? ENOMEM : list(j, j->root_len);
+	for (uint32_t i = 0; i < j->request->count; i++) {
+		char *key = (char *)(uintptr_t)j->entry[i].key;
+		j->entry[i].key = rk_arena_str(a, rk_str_of(key)).at;
+		rk_mem_put(key);
 	}
-	snprintf(q->why, sizeof q->why, "%s%s", q->cause == RK_OBJECT_UNREACHABLE ? "the root directory: " : "",
-	    strerror_r(error, text, sizeof text));
+	return a->over ? ENOMEM : error;
 }
 
 static void
-free_job(struct job *j, uint32_t entries)
+run(struct host_backend *b, struct host_transfer *t)
 {
-	for (uint32_t i = 0; j->entry != NULL && i < entries; i++)
-		rk_mem_put((void *)(uintptr_t)j->entry[i].key);
-	rk_list_del(&j->link);
-	rk_mem_put(j->entry);
-	rk_mem_put(j);
-}
+	static int (*const verb[])(struct job *) = { [RK_OBJECT_PUT] = put, [RK_OBJECT_GET] = get, [RK_OBJECT_DELETE] = erase,
+		[RK_OBJECT_LIST] = list_page };
+	struct rk_object_request *q = t->request;
+	struct job j = { .transfer = t, .request = q };
+	char text[128];
 
-static void
-finish(void *arg, enum rk_err err)
-{
-	struct job *j = arg;
-	uint32_t entries = j->request->count;
-
-	(void)err;
-	j->request->done(j->request);
-	free_job(j, entries);
-}
-
-static void
-start(struct rk_objects *objects, struct rk_object_request *q)
-{
-	struct store *s = rk_of(objects, struct store, head);
-	struct job *j = rk_new(struct job);
-
-	j->request = q;
-	j->unique = rk_chance(s->env);
-	j->root_len = (size_t)snprintf(j->path, sizeof j->path, "%s/", s->root);
-	q->entry = j->entry = q->verb == RK_OBJECT_LIST ? rk_mem_get((RK_OBJECT_PAGE + 1) * sizeof *j->entry) : NULL;
-	q->count = 0;
-	q->more = false;
-	rk_list_add(&s->jobs, &j->link);
-	rk_work(s->env, FIRST_LANE + (q->verb == RK_OBJECT_GET), run, finish, j);
-}
-
-/* A system call cannot be interrupted. */
-static void
-cancel(struct rk_objects *objects, struct rk_object_request *q)
-{
-	(void)objects;
-	(void)q;
-}
-
-struct rk_objects *
-host_directory_store(struct rk_env *env, const char *root)
-{
-	struct store *s = rk_mem_get(sizeof *s + strlen(root) + 1);
-
-	s->head = (struct rk_objects){ start, cancel, strcpy(s->root, root) };
-	s->env = env;
-	rk_list_init(&s->jobs);
-	return &s->head;
-}
-
-void
-host_directory_store_free(struct rk_objects *objects)
-{
-	if (objects == NULL)
+	j.root_len = (size_t)snprintf(j.path, sizeof j.path, "%s/", b->name);
+	int error = j.root_len + RK_OBJECT_KEY_MAX + 2 > PATH_MAX ? ENAMETOOLONG : access(j.path, X_OK) != 0 ? errno : 0;
+	if (error != 0) {
+		host_transfer_fail(t, RK_OBJECT_UNREACHABLE, "the root directory: %s", strerror_r(error, text, sizeof text));
 		return;
-	struct store *s = rk_of(objects, struct store, head);
-	rk_list_each_safe(&s->jobs, m, next)
-		free_job(rk_of(m, struct job, link), rk_of(m, struct job, link)->request->count);
-	rk_mem_put(s);
+	}
+	strcpy(j.path + j.root_len, q->key);
+	error = strstr(j.path + j.root_len - 1, "/../") != NULL ? EINVAL : verb[q->verb](&j);
+	if (error != 0 && q->cause == RK_OBJECT_OK)
+		host_transfer_fail(t, error == ENOENT && q->verb == RK_OBJECT_GET ? RK_OBJECT_MISSING
+		    : error == EACCES || error == EPERM ? RK_OBJECT_DENIED : RK_OBJECT_REJECTED, "%s",
+		    strerror_r(error, text, sizeof text));
+}
+
+static void
+close_directory(struct host_backend *b)
+{
+	rk_mem_put(b);
+}
+
+struct host_backend *
+host_directory_backend(const char *root)
+{
+	struct host_backend *b = rk_new(struct host_backend);
+
+	*b = (struct host_backend){ run, close_directory, root };
+	return b;
 }

@@ -1,6 +1,7 @@
 /* disks.c - see disks.h; and how a node opens them: none is changed before all are known to fit. */
 #include "src/node/broker/broker.h"
 #include "src/node/broker/disks.h"
+#include "src/config/remote/tiering.h"
 #include "src/node/inside.h"
 #include "src/node/quorum/quorum.h"
 #include "base/mem.h"
@@ -12,7 +13,7 @@ struct node_disks
 node_disks_of(const struct conf *c)
 {
 	return (struct node_disks){ .dirs = c->dirs, .metadata = c->metadata_dir, .node_id = c->node_id,
-		.tiered = c->remote_log_storage_system_enable };
+		.lacks_store = c->remote_log_storage_system_enable && c->is_broker && !conf_tiers(c) };
 }
 
 /* The metadata's first, then each of the others. NULL: it is the metadata's again. */
@@ -125,10 +126,10 @@ node_disks_kafkas(struct rk_env *env, struct node_disks *d, struct node_found *f
 		return node_disks_readable(env, d);
 	if (!fit)
 		return UNFIT(d, "%s", found->why);
-	if (d->tiered)
-		return UNFIT(d, "Tiered storage is not supported: records in Kafka's remote storage cannot be read. "
-		    "With Kafka running, turn off remote.storage.enable for every topic. Then remove "
-		    "remote.log.storage.system.enable from the configuration file.");
+	if (d->lacks_store)
+		return UNFIT(d, "Tiered storage is enabled, but no object store is configured, so Kafka's remote records cannot "
+		    "be read. Keep the rsm.config.* settings of Aiven's plug-in (doc/object-stores.md). If Kafka used another "
+		    "plug-in, migrate with a mirror.");
 	_Static_assert(sizeof d->why >= ST_KAFKAS_WHY, "room for why");
 	return node_disks_readable(env, d) && node_takeover_whole(env, d->dirs, d->why);
 }

@@ -9,7 +9,7 @@ struct node_disks {
 	struct conf_list dirs; /* log.dirs */
 	const char *metadata;  /* one of them, or one more */
 	int32_t node_id;       /* < 0: whichever the first one names */
-	bool tiered;           /* Kafka was allowed to keep segments elsewhere */
+	bool lacks_store;      /* a broker with tiered storage enabled, but without an object store */
 	char cluster_id[64];   /* out */
 	char why[1024];        /* out: one line, the cause and the next step */
 };

@@ -1,7 +1,6 @@
 /* tier.c - implements struct tier_transport over the inter-broker listener. */
 #include "src/node/tier/tier.h"
 #include "base/mem.h"
-#include "src/config/remote/tiering.h"
 #include "src/core/broker.h"
 #include "src/node/controller/controller.h"
 #include "src/node/inside.h"
@@ -102,15 +101,12 @@ node_tier_open(struct node *n)
 {
 	if (!n->conf->remote_log_storage_system_enable || n->env->objects == NULL)
 		return true;
-	const struct st_remote_options options = { conf_remote_prefix(n->conf), conf_remote_chunk_bytes(n->conf) };
-	if (strlen(options.prefix) > ST_REMOTE_PREFIX_MAX) {
-		rk_say(RK_ERROR, "rsm.config.key.prefix is longer than %d bytes.", ST_REMOTE_PREFIX_MAX);
+	struct st_remote *remote = node_tier_remote(n->env, n->conf);
+	if (remote == NULL)
 		return false;
-	}
 	n->tier = rk_new(struct node_tier);
 	*n->tier = (struct node_tier){ .transport = { start, cancel }, .node = n };
-	n->shared.tier = tier_new(n->core, st_remote_new(n->env, n->env->objects, &options), &n->tier->transport,
-	    n->cluster_id);
+	n->shared.tier = tier_new(n->core, remote, &n->tier->transport, n->cluster_id);
 	return true;
 }
 
