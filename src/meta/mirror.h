@@ -56,6 +56,8 @@ int32_t meta_mirror_coordinator(const struct meta_view *, struct rk_str name);
 
 /* True if the metadata record changes the mirror state of a topic. */
 bool meta_mirror_changes_topic(int16_t type, const void *record, struct rk_uuid *id);
+/* True for the one such record that holds the state itself. Fills in only id, state and boundary_epoch. */
+bool meta_mirror_sets_state(int16_t type, const void *record, struct meta_mirror_topic *);
 /* True if the metadata record changes the configuration of any mirror. */
 bool meta_mirror_changes_conf(int16_t type, const void *record);
 

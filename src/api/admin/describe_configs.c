@@ -6,6 +6,7 @@
 #include "src/api/slices.h"
 #include "src/config/config.h"
 #include "src/meta/loggers.h"
+#include "src/meta/mirror.h"
 
 typedef struct kp_describe_configs_req_resources asked;
 typedef struct kp_describe_configs_res_results result;
@@ -82,19 +83,19 @@ fill(struct api_call *c, const struct kp_describe_configs_req *q, result *r, str
 /* Most topics have no config of their own: asked for everything, those of a slice share one answer. */
 static void
 fill_topic(struct api_call *c, const struct kp_describe_configs_req *q, const asked *one, struct conf_want want,
-    const result **plain, result *r)
+    result *plain, result *r)
 {
 	struct conf_pair *pairs;
 	uint32_t n = own(c, one, &pairs);
 	bool common = n == 0 && want.names == NULL;
 
-	if (common && *plain != NULL) {
-		r->configs = (*plain)->configs;
+	if (common && plain->configs.at != NULL) {
+		r->configs = plain->configs;
 		return;
 	}
 	fill(c, q, r, conf_describe_topic(c->shared->conf, pairs, n, want, &c->arena));
 	if (common)
-		*plain = r;
+		plain->configs = r->configs;
 }
 
 /* Says it where not: what is the cluster's, a topic's or a group's. */
@@ -153,6 +154,46 @@ wants_key(const asked *q, const char *name)
 	return q->configuration_keys.len <= 0;
 }
 
+/* Appends the read-only entries of a mirror's topic. Their source is "default", so that tools do not copy them. */
+static void
+describe_mirror(struct api_call *c, const struct kp_describe_configs_req *q, const asked *one, struct rk_uuid id,
+    result *r)
+{
+	enum { DEFAULT_CONFIG = 5 };
+	struct meta_mirror_topic t;
+	char source_id[RK_UUID_TEXT];
+
+	if (!meta_mirror_topic(&c->view, id, &t))
+		return;
+	struct rk_str mirror = rk_str_of(t.mirror);
+	const struct {
+		const char *name, *doc;
+		int8_t type;
+		struct rk_str value; /* null: no entry */
+	} rows[] = {
+		{ "mirror.boundary.epoch", "Records in lower leader epochs were mirrored.", CONF_INT,
+		    t.state == META_MIRROR_STOPPED ? rk_arena_print(&c->arena, "%d", t.boundary_epoch) : RK_STR_NULL },
+		{ "mirror.name", "The mirror that this topic belongs to.", CONF_STRING, mirror },
+		{ "mirror.source.cluster.id", "The ID of the source cluster.", CONF_STRING,
+		    meta_mirror_setting(&c->view, mirror, "source.cluster.id") },
+		{ "mirror.source.topic", "The topic's name at the source.", CONF_STRING,
+		    meta_mirror_source_name(&c->view, mirror, one->resource_name) },
+		{ "mirror.source.topic.id", "The topic's ID at the source; the zero ID if it has none.", CONF_STRING,
+		    rk_str_of(rk_uuid_text(t.source_id, source_id)) },
+		{ "mirror.state", "PENDING, MIRRORING, PAUSED or STOPPED. Only a stopped topic is writable.", CONF_STRING,
+		    rk_str_of(meta_mirror_state_name(t.state)) },
+	};
+	config *all = rk_arena_get(&c->arena, (size_t)r->configs.len + rk_countof(rows), sizeof *all);
+	if (all == NULL || r->configs.at == NULL)
+		return;
+	r->configs.at = memcpy(all, r->configs.at, (size_t)r->configs.len * sizeof *all);
+	for (size_t i = 0; i < rk_countof(rows); i++)
+		if (rows[i].value.len >= 0 && wants_key(one, rows[i].name))
+			all[r->configs.len++] = (config){ .name = rk_str_of(rows[i].name),
+				.value = rk_arena_str(&c->arena, rows[i].value), .read_only = true, .config_source = DEFAULT_CONFIG,
+				.config_type = rows[i].type, .documentation = rk_str_of(q->include_documentation ? rows[i].doc : NULL) };
+}
+
 /* The aliases are listed too, because kafka-configs changes only loggers that are in this list. */
 static void
 describe_loggers(struct api_call *c, const asked *q, result *r)
@@ -174,7 +215,7 @@ describe_loggers(struct api_call *c, const asked *q, result *r)
 }
 
 static void
-describe(struct api_call *c, const struct kp_describe_configs_req *q, const asked *one, const result **plain,
+describe(struct api_call *c, const struct kp_describe_configs_req *q, const asked *one, result *plain,
     result *r)
 {
 	struct conf_want want = { one->configuration_keys.len < 0 ? NULL : one->configuration_keys.at,
@@ -193,6 +234,7 @@ describe(struct api_call *c, const struct kp_describe_configs_req *q, const aske
 			return;
 		}
 		fill_topic(c, q, one, want, plain, r);
+		describe_mirror(c, q, one, t.id, r);
 		return;
 	case BROKER:
 		if (one->resource_name.len <= 0)
@@ -230,7 +272,7 @@ fill_slice(struct api_slices *s)
 	struct api_call *c = s->call;
 	const struct kp_describe_configs_req *q = c->req;
 	struct kp_describe_configs_res *a = c->res;
-	const result *plain = NULL;
+	result plain = { .configs.at = NULL };
 
 	for (; api_slices_more(s); s->next++) {
 		const asked *one = &q->resources.at[s->next];

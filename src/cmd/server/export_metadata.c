@@ -6,6 +6,7 @@
  * directories. What no quorum has committed yet is in it too, as it is in the log. */
 #include "protocol/batch.h"
 #include "src/cmd/server/format.h"
+#include "src/cmd/server/storage_mirrors.h"
 #include "src/cmd/posix.h"
 #include "storage/metadata/mlog_kafka.h"
 #include <sys/stat.h>
@@ -144,8 +145,11 @@ export(struct export *x)
 {
 	char temp[] = "/tmp/rookery-export.XXXXXX", rm[64];
 	struct copying c = { .x = x };
+	const char *obstacle = cmd_storage_mirror_obstacle(x->log, x->from, &x->kept);
 	bool fresh, full = false;
 
+	if (obstacle != NULL)
+		return cmd_fail(x->args, "Cannot export the metadata: %s", obstacle);
 	if (rk_dir_make(x->env, x->to) != RK_OK || rk_dir_list(x->env, x->to, not_empty, &full) != RK_OK || full)
 		return cmd_fail(x->args,
 		    "Cannot use %s: the output directory must be empty, or it must be possible to create it.", x->to);

@@ -4,6 +4,7 @@
 #include "src/cmd/posix.h"
 #include "src/cmd/server/server.h"
 #include "src/cmd/server/storage_migrate.h"
+#include "src/cmd/server/storage_mirrors.h"
 #include "src/host/tls/tls.h"
 #include "src/node/broker/broker.h"
 #include "src/node/quorum/quorum.h"
@@ -164,17 +165,31 @@ print_voters(const struct raft_start *s)
 	}
 }
 
+/* NULL also if the log cannot be opened, which the callers report themselves. */
+static const char *
+mirror_obstacle(struct cmd_format *f, const char *folder)
+{
+	struct st_mlog *log;
+
+	if (st_mlog_open(cmd_env(), folder, LANE, &log) != RK_OK)
+		return NULL;
+	const char *obstacle = cmd_storage_mirror_obstacle(log, folder, &f->arena);
+	st_mlog_close(log);
+	return obstacle;
+}
+
 static bool
 inspect_ours(struct cmd_format *f, const char *folder)
 {
 	struct raft_start s = { .changes = 0 };
 	int64_t end = -1;
 	int32_t epoch;
-	const char *why = read_ours(f, folder, &end, &epoch, &s);
+	const char *why = read_ours(f, folder, &end, &epoch, &s), *obstacle = end < 0 ? NULL : mirror_obstacle(f, folder);
 
 	if (end >= 0)
 		printf("The metadata log is in rookery's format, up to offset %" PRId64 " in epoch %" PRId32 ". "
-		    "rookery-storage give-back converts it to Apache Kafka's format.\n", end, epoch);
+		    "rookery-storage give-back %s%s\n", end, epoch, obstacle == NULL ? "" : "would refuse it: ",
+		    obstacle == NULL ? "converts it to Apache Kafka's format." : obstacle);
 	print_voters(&s);
 	return why == NULL || refuse(why);
 }
@@ -392,6 +407,9 @@ cmd_storage_give_back(struct cmd_format *f)
 			return cmd_fail(f->args, "%s was not shut down cleanly, and Apache Kafka cannot read its "
 			    "journal: start rookery-server once, and stop it.", dir[i]);
 	}
+	const char *obstacle = ours ? mirror_obstacle(f, folder) : NULL;
+	if (obstacle != NULL)
+		return cmd_fail(f->args, "Cannot give this node back: %s", obstacle);
 	enum rk_err err = ours ? write_back(f, folder) : RK_OK;
 	if (err == RK_OK)
 		err = drop_directory_ids(f, folder);

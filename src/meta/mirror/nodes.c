@@ -124,6 +124,22 @@ meta_mirror_check_broker(struct meta_plan *p, const struct kp_broker_registratio
 	return true;
 }
 
+/* The registration of an earlier process with this ID must not let the new one become a voter. */
+static void
+withdraw_capability(struct meta_plan *p, int32_t id)
+{
+	struct kp_register_controller_record r;
+	int32_t kept = 0;
+
+	if (!meta_controller_next(&p->view, id, p->arena, &r) || r.controller_id != id || !controller_capable(&r))
+		return;
+	for (int32_t i = 0; i < r.features.len; i++)
+		if (!rk_str_is(r.features.at[i].name, META_MIRROR_FEATURE))
+			r.features.at[kept++] = r.features.at[i];
+	r.features.len = kept;
+	meta_plan_add(p, KP_REGISTER_CONTROLLER_RECORD, &r);
+}
+
 bool
 meta_mirror_check_controller(struct meta_plan *p, const struct kp_controller_registration_req *q, struct rk_str *why)
 {
@@ -131,6 +147,7 @@ meta_mirror_check_controller(struct meta_plan *p, const struct kp_controller_reg
 
 	if (new_controller_capable(q) || !meta_mirror_find_read_only(&p->view, &t))
 		return true;
+	withdraw_capability(p, q->controller_id);
 	return META_MIRROR_FAIL(p->arena, why, false, "Controller %d does not support mirroring, and mirror %s has topics "
 	    "that are not stopped. Shut that controller down, or stop the topics.", q->controller_id, t.mirror);
 }

@@ -100,6 +100,20 @@ read_field(struct rk_str field, double value, struct meta_mirror_topic *t)
 	}
 }
 
+bool
+meta_mirror_sets_state(int16_t type, const void *record, struct meta_mirror_topic *t)
+{
+	const struct kp_client_quota_record *r = record;
+	struct rk_str field;
+	struct rk_uuid id;
+
+	if (type != KP_CLIENT_QUOTA_RECORD || !parse_user(r, &id, &field) || !rk_str_is(field, "state"))
+		return false;
+	*t = (struct meta_mirror_topic){ .id = id };
+	read_field(field, r->remove ? 0 : r->value, t);
+	return true;
+}
+
 static struct meta_key
 rows_of(struct rk_uuid id)
 {

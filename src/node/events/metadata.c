@@ -1,6 +1,7 @@
 /* metadata.c - logs committed changes of topics, configs, brokers, controllers and features.
  *
  * ACLs, credentials, tokens and quotas are left to the audit log. */
+#include "src/meta/mirror.h"
 #include "src/meta/own_configs.h"
 #include "src/node/events/events_in.h"
 
@@ -11,6 +12,7 @@ enum { TOPIC_CONFIG = 2, BROKER_CONFIG = 4, CLIENT_METRICS_CONFIG = 16, GROUP_CO
 static const struct rk_burst_kind topic_created = KIND("topic_created", "topic creation", 20),
     topic_deleted = KIND("topic_deleted", "topic deletion", 20),
     partitions_added = KIND("partitions_added", "partition count increase", 20),
+    mirror_topic_changed = KIND("mirror_topic_changed", "mirror topic state change", 20),
     config_changed = KIND("config_changed", "config change", 20),
     node_registered = KIND("node_registered", "node registration", 100),
     node_unregistered = KIND("node_unregistered", "node removal", 100),
@@ -90,6 +92,25 @@ log_removed_topic(struct node_event *ev, const struct kp_remove_topic_record *r)
 	const char *name = known ? text(ev, old->topic.name, NAME_MAX_BYTES) : id;
 	LOG(ev, topic_deleted, name, (rk_field_text("topic", name), rk_field_text("topic_id", id)),
 	    "Deleted topic %s (ID %s).", name, id);
+}
+
+static void
+log_mirror_state(struct node_event *ev, const struct kp_client_quota_record *r)
+{
+	struct meta_mirror_topic set, stored;
+	struct meta_topic t;
+
+	if (!meta_mirror_sets_state(KP_CLIENT_QUOTA_RECORD, r, &set) || !meta_topic_of(&ev->view, set.id, &t))
+		return;
+	meta_mirror_topic(&ev->view, set.id, &stored);
+	const char *name = text(ev, t.name, NAME_MAX_BYTES), *state = meta_mirror_state_name(set.state);
+	const char *access = meta_mirror_read_only(set.state) ? "read-only"
+	    : PRINT(ev, "writable, boundary epoch %d", set.boundary_epoch);
+	const char *change = set.state == META_MIRROR_NONE ? "no longer belongs to a mirror"
+	    : PRINT(ev, "of mirror %s is %s (%s)", stored.mirror, state, access);
+	LOG(ev, mirror_topic_changed, name,
+	    (rk_field_text("topic", name), rk_field_text("mirror", stored.mirror), rk_field_text("state", state)),
+	    "Topic %s %s.", name, change);
 }
 
 /* --- configs */
@@ -262,6 +283,9 @@ node_events_log_record(struct node_event *ev, int16_t type, const void *record)
 		break;
 	case KP_PARTITION_CHANGE_RECORD:
 		node_events_log_partition(ev, record);
+		break;
+	case KP_CLIENT_QUOTA_RECORD:
+		log_mirror_state(ev, record);
 		break;
 	case KP_CONFIG_RECORD:
 		log_config(ev, record);

@@ -6,6 +6,7 @@
  * Envelope's. NOT_CONTROLLER inside is NOT_CONTROLLER outside, so that the sender looks again. */
 #include "base/mem.h"
 #include "protocol/gen/envelope.h"
+#include "protocol/gen/keys.h"
 #include "src/node/client/client.h"
 #include "src/node/controller/controller.h"
 #include "src/node/inside.h"
@@ -17,7 +18,10 @@ enum { FORWARD_MS = 60000 }; /* Kafka's brokers try so long */
 static void
 over(struct node_call *k, enum rk_err err)
 {
-	api_fail(&k->api, err, RK_STR_NULL);
+	bool no_mirroring = err == RK_UNSUPPORTED_VERSION && k->api.head.key == KP_ALTER_MIRROR;
+
+	api_fail(&k->api, err, !no_mirroring ? RK_STR_NULL : rk_lit("The active controller does not support mirroring: it "
+	    "runs Apache Kafka or an earlier rookery. Run this release of rookery on all controllers first."));
 	api_finish(&k->api);
 }
 

@@ -1,7 +1,11 @@
 /* producer_ids.c - hands out producer IDs from blocks that the active controller allocates (Kafka's
- * RPCProducerIdManager). The next block is requested before the current one is used up. */
+ * RPCProducerIdManager). The next block is requested before the current one is used up.
+ *
+ * Creating a mirror makes the allocator skip a large range. Blocks from before such a gap are dropped, because mirrored
+ * batches can have the same IDs. */
 #include "base/mem.h"
 #include "protocol/gen/allocate_producer_ids.h"
+#include "src/meta/mirror.h"
 #include "src/node/client/client.h"
 #include "src/node/controller/controller.h"
 #include "src/node/inside.h"
@@ -15,6 +19,7 @@ struct block {
 
 struct node_producer_ids {
 	struct block current, spare;
+	int64_t allocator; /* the next ID of the controller, as last seen in the metadata */
 	bool allocating; /* the spare block is requested, or is planned and not committed yet */
 	struct node_ask ask;
 	struct kp_allocate_producer_ids_req request;
@@ -70,6 +75,13 @@ on_response(struct node_ask *ask, enum rk_err err, const void *response, int16_t
 		ids->spare = block_of(response);
 }
 
+static void
+drop_if_stale(const struct node_producer_ids *ids, struct block *b)
+{
+	if (b->end <= ids->allocator - META_MIRROR_PRODUCER_ID_GAP)
+		b->next = b->end;
+}
+
 void
 node_producer_ids_prefetch(struct node *n)
 {
@@ -87,6 +99,7 @@ node_producer_ids_next(struct api_shared *shared, int64_t *id)
 	struct node *n = rk_of(shared, struct node, shared);
 	struct node_producer_ids *ids = n->producer_ids;
 
+	drop_if_stale(ids, &ids->spare); /* its response may have been in flight during the gap */
 	if (ids->current.next == ids->current.end && !ids->allocating) {
 		ids->current = ids->spare;
 		ids->spare = (struct block){ 0 };
@@ -96,6 +109,31 @@ node_producer_ids_next(struct api_shared *shared, int64_t *id)
 		return RK_COORDINATOR_LOAD_IN_PROGRESS;
 	*id = ids->current.next++;
 	return RK_OK;
+}
+
+void
+node_producer_ids_on_snapshot(struct node *n)
+{
+	struct node_producer_ids *ids = n->producer_ids;
+	struct meta_view view;
+
+	meta_view_begin(n->image, &view);
+	ids->allocator = rk_max(meta_next_producer_id(&view), 0);
+	meta_view_end(&view);
+
+	int64_t current = ids->current.next, spare = ids->spare.next;
+	drop_if_stale(ids, &ids->current);
+	drop_if_stale(ids, &ids->spare);
+	if ((ids->current.next != current || ids->spare.next != spare) && n->ready && !n->leaving)
+		node_producer_ids_prefetch(n); /* so that the next producer does not have to retry */
+}
+
+void
+node_producer_ids_on_record(struct node *n, int16_t type, const void *record)
+{
+	(void)record;
+	if (type == KP_PRODUCER_IDS_RECORD)
+		node_producer_ids_on_snapshot(n);
 }
 
 bool

@@ -8,6 +8,8 @@ struct node;
 
 /* --- producer_ids.c */
 bool node_producer_ids_open(struct node *);
+void node_producer_ids_on_record(struct node *, int16_t type, const void *record);
+void node_producer_ids_on_snapshot(struct node *);
 void node_producer_ids_close(struct node *);
 /* Of api_node. RK_COORDINATOR_LOAD_IN_PROGRESS: no ID is left, and a block has been requested. */
 enum rk_err node_producer_ids_next(struct api_shared *, int64_t *id);
