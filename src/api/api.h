@@ -21,6 +21,7 @@ struct quota_topics;
 struct api_call;
 struct api_shared;
 struct conf;
+struct conf_mirror;
 struct core;
 struct coord;
 struct coord_queues;
@@ -84,6 +85,8 @@ struct api_node {
 	 * its time for the request quota. count_errors adds the error codes in one list of the response to the metrics. */
 	void (*charged)(struct api_call *, void (*work)(struct api_call *));
 	void (*count_errors)(struct api_call *, const struct kp_field *list);
+	/* Serves an authorized SyncMirror request; check is the definition that a CHECK tries. May be NULL. */
+	enum api_fate (*sync_mirror)(struct api_call *, const struct conf_mirror *check);
 };
 
 /* What the node tells handlers about itself: one for all calls, kept current by src/node. */

@@ -57,6 +57,7 @@ struct coord_offset {
 	struct rk_list link;          /* in it */
 	struct coord_group *group;
 	struct rk_uuid topic_id;
+	bool mirrored;                /* a mirror copied it from its source */
 };
 
 struct coord_groups {             /* a shard's state */

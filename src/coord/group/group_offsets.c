@@ -13,6 +13,7 @@
 #include "src/coord/consumer/group_consumer.h"
 #include "src/core/mark.h"
 #include "base/mem.h"
+#include "src/coord/group/mirrored.h"
 #include "src/coord/group/rebalance.h"
 
 enum { OFFSET_COMMIT = 1, VALUE_MAX = 4, ARENA_MAX = 64 << 20, MINUTE_MS = 60000, GONE_AT_ONCE = 1000,
@@ -224,6 +225,7 @@ coord_offset_apply(struct coord_groups *home, const struct coord_entry *e)
 			o->commit_ms = v.commit_timestamp;
 			o->expire_ms = v.expire_timestamp;
 			o->topic_id = v.topic_id;
+			o->mirrored = v.mirrored;
 			o->record = e->offset;
 			if (e->producer_id >= 0)
 				hold(g, o, e->producer_id);
@@ -304,6 +306,7 @@ struct commit { /* what is being written; in the asker's arena */
 	struct coord_groups *home;
 	struct kp_pair *record;
 	int32_t records;
+	bool mirrored;
 };
 
 static void
@@ -319,6 +322,7 @@ add_offset(struct commit *x, const struct coord_group *g, struct rk_str topic, s
 	v.commit_timestamp = rk_wall(x->home->all->env);
 	v.expire_timestamp = expire_ms;
 	v.topic_id = id;
+	v.mirrored = x->mirrored;
 	/* An expiry of its own can be told in version 1 alone. */
 	int16_t version = expire_ms >= 0 ? 1 : VALUE_MAX;
 	x->record[x->records++] = (struct kp_pair){ key_of(g, topic, p->partition_index, a),
@@ -369,7 +373,7 @@ coord_group_commit(struct coord_shard *s, struct coord_group_asker *a, const str
 {
 	struct coord_groups *home = coord_shard_state(s);
 	struct coord_group *g = coord_group_get(home, q->group_id);
-	struct commit x = { .home = home };
+	struct commit x = { .home = home, .mirrored = q->mirror_replaces.len > 0 };
 	const struct coord_ways *w = g == NULL ? NULL : coord_ways(g);
 	enum rk_err err = (w == NULL ? coord_classic_may_commit : w->may_commit)(g, q, a->version, txn != NULL);
 	size_t most = 1;
@@ -390,6 +394,8 @@ coord_group_commit(struct coord_shard *s, struct coord_group_asker *a, const str
 		set_all(res, err);
 		return false;
 	}
+	if (x.mirrored)
+		coord_mirrored_check(home->core, g, q, res);
 	bool fresh = g == NULL;
 	if (fresh)
 		g = coord_group_make(home, q->group_id, COORD_GROUP_SIMPLE);

@@ -9,6 +9,7 @@
 #include "protocol/gen/alter_share_group_offsets.h"
 #include "protocol/gen/delete_groups.h"
 #include "protocol/gen/delete_share_group_offsets.h"
+#include "src/coord/group/mirrored.h"
 #include "src/coord/share/group_share.h"
 
 enum { ARENA_MAX = 256 << 20, PAUSE_MS = 1000 };
@@ -334,6 +335,9 @@ coord_sharers_alter(struct coord_shard *s, struct coord_group_asker *a,
 	rk_assert(res->responses.len == q->topics.len);
 	a->res = res;
 	a->put.done = alter_done;
+	EACH_ROW(res, t, p)
+		if (err == RK_OK && q->mirrored && !coord_mirroring(k->group->home->core, t->topic_id))
+			p->error_code = rk_err_wire(RK_POLICY_VIOLATION);
 	EACH_ROW(res, t, p)
 		n++;
 	struct coord_parts parts = coord_parts_make(n, a->arena);

@@ -18,6 +18,10 @@ void node_producer_ids_prefetch(struct node *); /* requests a block if few IDs a
 void node_producer_ids_plan(struct node *, struct meta_plan *);
 void node_producer_ids_planned(struct node *, bool committed);
 
+/* --- local_cluster.c */
+struct node_link;
+bool node_local_connect(void *node, int32_t broker, const char *purpose, struct node_link **); /* see sender.h */
+
 /* --- auto_create.c. Each function starts a creation, unless one is in flight for the topic or a limit is reached. */
 /* Of api_node: a topic that a client's request names. Created as the broker, within the client's mutation quota. */
 void node_auto_create_requested(struct api_call *, struct rk_str topic);

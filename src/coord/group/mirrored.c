@@ -1,0 +1,55 @@
+/* mirrored.c - see mirrored.h. */
+#include "src/coord/group/mirrored.h"
+#include "protocol/gen/offset_commit.h"
+#include "src/coord/group/group_in.h"
+#include "src/meta/mirror.h"
+
+bool
+coord_mirroring(struct core *core, struct rk_uuid topic)
+{
+	const struct core_topic *t = core_topic_of(core, topic);
+
+	return t != NULL && t->mirror != NULL && t->mirror->state == META_MIRROR_MIRRORING;
+}
+
+/* An offset from before a fail-back can point into records that were dropped, so it is not protected. */
+static bool
+is_own_progress(const struct coord_offset *o, const struct meta_mirror_topic *topic)
+{
+	return !o->mirrored && (topic->fail_back_epoch == 0 || o->leader_epoch >= topic->fail_back_epoch);
+}
+
+static enum rk_err
+check(struct core *core, const struct coord_group *g, const struct kp_offset_commit_req_topics *t,
+    const struct kp_offset_commit_req_topics_partitions *p, int64_t replaces)
+{
+	const struct coord_offset *o = g == NULL ? NULL : coord_offset_get(&g->offsets, t->name, p->partition_index);
+
+	if (!coord_mirroring(core, t->topic_id))
+		return RK_POLICY_VIOLATION;
+	if (o != NULL && (coord_offset_gone(o) || o->offset < 0))
+		o = NULL;
+	if ((o == NULL ? -1 : o->offset) != replaces
+	    || (g != NULL && coord_offset_get(&g->undecided, t->name, p->partition_index) != NULL))
+		return RK_UNSTABLE_OFFSET_COMMIT;
+	if (o != NULL && o->offset > p->committed_offset && is_own_progress(o, core_topic_of(core, t->topic_id)->mirror))
+		return RK_OFFSET_OUT_OF_RANGE;
+	return RK_OK;
+}
+
+void
+coord_mirrored_check(struct core *core, const struct coord_group *g, const struct kp_offset_commit_req *q,
+    struct kp_offset_commit_res *res)
+{
+	int32_t position = 0;
+
+	for (int32_t i = 0; i < q->topics.len; i++) {
+		const struct kp_offset_commit_req_topics *t = &q->topics.at[i];
+		for (int32_t k = 0; k < t->partitions.len; k++, position++) {
+			int16_t *error = &res->topics.at[i].partitions.at[k].error_code;
+			if (*error == 0)
+				*error = rk_err_wire(position >= q->mirror_replaces.len ? RK_INVALID_REQUEST
+				    : check(core, g, t, &t->partitions.at[k], q->mirror_replaces.at[position]));
+		}
+	}
+}

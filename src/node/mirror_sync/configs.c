@@ -1,0 +1,152 @@
+/* configs.c - reads the source's topic configs, and works out the changes for the local topics. */
+#include "protocol/gen/describe_configs.h"
+#include "src/node/mirror_sync/round.h"
+
+enum {
+	TOPIC_RESOURCE = 2, TOPIC_OVERRIDE = 1,
+	PER_REQUEST = 200,
+	PER_ROUND = 2000, /* a periodic round reads about this many known topics; the others wait for their turn */
+};
+
+typedef struct kp_describe_configs_res_results result;
+typedef struct kp_describe_configs_res_results_configs entry;
+
+static void
+take_origin(struct sync_round *r, struct sync_topic *t, const entry *e)
+{
+	struct sync_origin *o = &t->origin;
+	int64_t number;
+
+	if (rk_str_is(e->name, "mirror.state")) {
+		o->stopped = rk_str_is(e->value, "STOPPED");
+		o->active = !o->stopped;
+	} else if (rk_str_is(e->name, "mirror.source.cluster.id")) {
+		o->cluster_id = node_sync_copy(r, e->value);
+	} else if (rk_str_is(e->name, "mirror.source.topic")) {
+		o->renamed = !rk_str_eq(e->value, t->source_name);
+	} else if (rk_str_is(e->name, "mirror.source.topic.id")) {
+		if (!rk_uuid_parse(e->value, &o->topic_id))
+			o->topic_id = (struct rk_uuid){ 0 };
+	} else if (rk_str_is(e->name, "mirror.boundary.epoch") && rk_str_int(e->value, &number)) {
+		o->boundary_epoch = number < 0 || number > INT32_MAX ? 0 : (int32_t)number;
+	}
+}
+
+/* Only keys that the source lists are changed, so rookery's own keys can be set on a mirror of a Kafka topic. */
+static void
+take_configs(struct sync_round *r, struct sync_topic *t, const result *from)
+{
+	SYNC_LIST(struct conf_pair) overrides = { 0 };
+	struct rk_str rejected = rk_lit("");
+	struct meta_configs it;
+
+	for (bool more = meta_configs_begin(&it, &r->view, TOPIC_RESOURCE, t->name); more; more = meta_configs_next(&it))
+		*SYNC_ADD(r, overrides) = (struct conf_pair){ node_sync_copy(r, it.name), node_sync_copy(r, it.value) };
+	meta_configs_end(&it);
+	SYNC_EACH(e, from->configs) {
+		struct rk_str local = RK_STR_NULL;
+		SYNC_EACH(o, overrides)
+			if (rk_str_eq(o->name, e->name))
+				local = o->value;
+		enum sync_config_action action = node_sync_config_action(&r->defaults, (struct conf_pair){ e->name, e->value },
+		    e->config_source == TOPIC_OVERRIDE, local);
+		if (action == SYNC_CONFIG_KEEP || node_sync_patterns_match(&r->config_exclude, e->name) || r->arena.over)
+			continue;
+		if (action != SYNC_CONFIG_INVALID)
+			*SYNC_ADD(r, t->update.configs) = (struct kp_update_mirror_topics_req_topics_configs){
+				node_sync_copy(r, e->name), action == SYNC_CONFIG_SET ? node_sync_copy(r, e->value) : RK_STR_NULL };
+		else if (rejected.len < 200)
+			rejected = node_sync_print(r, "%s%s%.*s", rejected.at, rejected.len > 0 ? ", " : "", SYNC_TEXT(e->name));
+	}
+	if (rejected.len > 0)
+		node_sync_problem(r, KP_PROBLEM_CONFIG, t->name, "These configs are not copied, because the key or its value "
+		    "is not valid here: %s. Add them to topic.properties.exclude to accept this.", rejected.at);
+}
+
+static void
+take_result(struct sync_round *r, struct sync_topic *t, const result *from)
+{
+	enum rk_err err = rk_err_of_wire(from->error_code);
+	bool copies = r->conf->sync_topic_configs_enabled;
+
+	if (err == RK_TOPIC_AUTHORIZATION_FAILED) {
+		/* With a prefix, only the configs can show that the topic would loop. */
+		t->configs_denied = copies || r->conf->topic_prefix.len > 0;
+		t->has_configs = !t->configs_denied;
+		if (t->configs_denied && r->mode != KP_SYNC_CHECK && r->mode != KP_SYNC_PLAN)
+			node_sync_denied(r, "DescribeConfigs", "topic", t->source_name);
+		return;
+	}
+	if (err != RK_OK) {
+		node_sync_error(r, KP_PROBLEM_TOPIC, t->name, "read the topic's configs at the source", err);
+		return;
+	}
+	t->has_configs = true;
+	SYNC_EACH(e, from->configs)
+		if (e->value.len > 0 && node_sync_has_prefix(e->name, rk_lit("mirror.")))
+			take_origin(r, t, e);
+	if (copies && r->mode != KP_SYNC_CHECK)
+		take_configs(r, t, from);
+}
+
+static void
+on_configs(struct sync_round *r, void *arg, const void *request, const void *response)
+{
+	const struct kp_describe_configs_res *res = response;
+
+	(void)arg, (void)request;
+	SYNC_EACH(from, res->results) {
+		struct sync_topic *t = node_sync_topic(r, from->resource_name);
+		if (t != NULL && t->wanted && !t->has_configs)
+			take_result(r, t, from);
+	}
+}
+
+/* A topic with a problem is read in every round, so that the problem stays in the report. */
+static bool
+is_due(const struct sync_round *r, const struct sync_topic *t)
+{
+	const struct sync_report *last = r->mirror->report[SYNC_METADATA];
+	uint32_t slices = (uint32_t)(r->topic_index.len + PER_ROUND - 1) / PER_ROUND;
+
+	if (t->reported || node_sync_topic_fingerprint(t) % slices == r->mirror->slice % slices)
+		return true;
+	return last != NULL && (rk_set_find(&last->subjects, t->name, KP_PROBLEM_CONFIG) != NULL
+	    || rk_set_find(&last->subjects, t->source_name, KP_PROBLEM_AUTHORIZATION) != NULL);
+}
+
+static bool
+needs_configs(struct sync_round *r, struct sync_topic *t)
+{
+	if (t->partitions.len == 0 || t->excluded)
+		return false;
+	if (!t->ours && !is_due(r, t) && node_sync_memo_has(&r->mirror->skipped_topics, node_sync_topic_fingerprint(t))) {
+		t->verdict = KP_VERDICT_SKIPPED;
+		return false;
+	}
+	if (!t->ours || t->state.state == META_MIRROR_PENDING)
+		return true;
+	if (t->state.state == META_MIRROR_STOPPED)
+		return t->reported && r->mode != KP_SYNC_CUTOVER; /* it may be able to fail back */
+	return t->state.state == META_MIRROR_MIRRORING && r->conf->sync_topic_configs_enabled && is_due(r, t);
+}
+
+void
+node_sync_read_configs(struct sync_round *r)
+{
+	static const struct sync_api api = { KP_DESCRIBE_CONFIGS, 1, -1, 4, false, on_configs };
+
+	conf_topic_defaults(r->node->conf, &r->defaults);
+	SYNC_TOPICS(t, r) {
+		t->wanted = needs_configs(r, t);
+		if (!t->wanted)
+			continue;
+		struct kp_describe_configs_req *q = node_sync_batch(r, SYNC_SOURCE, r->mirror->server, &api, 1, PER_REQUEST);
+		*SYNC_ADD(r, q->resources) = (struct kp_describe_configs_req_resources){ .resource_type = TOPIC_RESOURCE,
+			.resource_name = t->source_name, .configuration_keys.len = -1 };
+	}
+	if (r->mode == SYNC_PERIODIC_TOPICS) {
+		r->mirror->slice++;
+		r->mirror->generation++;
+	}
+}

@@ -1,0 +1,187 @@
+/* cutover.c - decides whether topics can be stopped without losing a record or a committed offset.
+ *
+ * A topic starts as CAUGHT_UP and must pass every check: equal ends, no open transaction, a complete sync of the group
+ * offsets, and after that the same ends and partitions at the source. */
+#include "protocol/gen/describe_groups.h"
+#include "src/node/mirror_sync/round.h"
+
+enum { GROUPS_PER_REQUEST = 100 };
+
+static void
+behind(struct sync_topic *t, struct rk_str why)
+{
+	if (t->verdict != KP_VERDICT_BEHIND)
+		t->message = why;
+	t->verdict = KP_VERDICT_BEHIND;
+}
+
+static void
+unknown(struct sync_topic *t, struct rk_str why)
+{
+	behind(t, why);
+	t->records = -1;
+}
+
+static void
+partition_behind(struct sync_round *r, struct sync_topic *t, const struct sync_partition *p, const char *why)
+{
+	if (t->verdict != KP_VERDICT_BEHIND)
+		behind(t, node_sync_print(r, "Partition %d %s.", (int)(p - t->partitions.at), why));
+}
+
+static bool
+responded(struct sync_round *r, struct sync_topic *t, const struct sync_partition *p)
+{
+	if (p->err != RK_OK && t->records >= 0)
+		unknown(t, node_sync_print(r, "The source did not return the end of partition %d: %s.",
+		    (int)(p - t->partitions.at), rk_err_name(p->err)));
+	return p->err == RK_OK;
+}
+
+static void
+query_candidates(struct sync_round *r, enum sync_query query)
+{
+	SYNC_TOPICS(t, r) {
+		t->wanted = t->verdict == KP_VERDICT_CAUGHT_UP;
+		SYNC_EACH(p, t->partitions)
+			p->asked = t->wanted;
+	}
+	node_sync_query(r, SYNC_SOURCE, query);
+}
+
+void
+node_sync_cutover_ends(struct sync_round *r)
+{
+	SYNC_TOPICS(t, r) {
+		if (!t->reported || (!t->ours && (!t->started || t->verdict != KP_VERDICT_NEW)))
+			t->verdict = 0;
+		else if (t->state.state == META_MIRROR_STOPPED && t->ours)
+			t->verdict = KP_VERDICT_STOPPED;
+		else if (!r->listed)
+			unknown(t, rk_lit("The source is not available."));
+		else if (t->state.state == META_MIRROR_PAUSED)
+			unknown(t, rk_lit("The topic is paused. Resume it first."));
+		else if (t->state.state != META_MIRROR_MIRRORING || !t->ours)
+			unknown(t, rk_lit("The topic is not mirrored yet."));
+		else if (!node_sync_same_source(t))
+			unknown(t, rk_lit("The source topic is missing or was created again."));
+		else if (t->partitions.len != t->local_partitions)
+			unknown(t, rk_lit("The source topic has a different number of partitions."));
+		else
+			t->verdict = KP_VERDICT_CAUGHT_UP;
+	}
+	query_candidates(r, SYNC_END);
+	node_sync_describe(r);
+}
+
+static void
+compare_local(struct sync_round *r, struct sync_topic *t, const struct sync_partition *p)
+{
+	if (!p->described) {
+		partition_behind(r, t, p, "has no available leader here");
+		t->records = -1;
+		return;
+	}
+	if (p->failed)
+		partition_behind(r, t, p, "has failed; see --describe");
+	else if (p->high_watermark != p->end)
+		partition_behind(r, t, p, "does not end at the source's offset yet");
+	else if (!p->compared || !p->settled)
+		partition_behind(r, t, p, "is not yet compared with the source and replicated");
+	if (t->records >= 0)
+		t->records += rk_min(rk_max(p->end - p->high_watermark, 0), INT64_MAX - t->records);
+}
+
+void
+node_sync_cutover_lag(struct sync_round *r)
+{
+	SYNC_TOPICS(t, r)
+		SYNC_EACH(p, t->partitions)
+			if (p->asked && responded(r, t, p)) {
+				p->end = p->offset;
+				compare_local(r, t, p);
+			}
+	query_candidates(r, SYNC_STABLE_END);
+}
+
+void
+node_sync_cutover_transactions(struct sync_round *r)
+{
+	SYNC_TOPICS(t, r)
+		SYNC_EACH(p, t->partitions)
+			if (p->asked && responded(r, t, p) && p->offset != p->end)
+				partition_behind(r, t, p, p->offset < p->end ? "has an open transaction at the source"
+									     : "is still being written at the source");
+}
+
+static void
+check_state(struct sync_round *r, struct rk_str group, struct rk_str state)
+{
+	if (!rk_str_is(state, "Empty") && !rk_str_is(state, "Dead"))
+		node_sync_problem(r, KP_PROBLEM_ACTIVE_AT_SOURCE, group, "The group still has members at the source. Stop "
+		    "them, or they may read records that the group reads again here.");
+}
+
+static void
+on_groups(struct sync_round *r, void *arg, const void *request, const void *response)
+{
+	const struct kp_describe_groups_res *res = response;
+
+	(void)arg, (void)request;
+	SYNC_EACH(from, res->groups) {
+		struct sync_group *g = node_sync_group(r, from->group_id);
+		if (from->error_code != 0)
+			node_sync_error(r, KP_PROBLEM_OFFSETS, from->group_id, "describe the group at the source",
+			    rk_err_of_wire(from->error_code));
+		else if (g != NULL)
+			g->state = node_sync_copy(r, from->group_state);
+	}
+}
+
+/* Before Kafka 2.6, ListGroups has no states. They are read before the offsets, as members commit on leaving. */
+void
+node_sync_cutover_groups(struct sync_round *r)
+{
+	static const struct sync_api api = { KP_DESCRIBE_GROUPS, 0, 5, 8, false, on_groups };
+
+	SYNC_EACH(g, r->groups) {
+		if (g->state.len > 0)
+			continue;
+		struct kp_describe_groups_req *q = node_sync_batch(r, SYNC_SOURCE, g->broker, &api, 1, GROUPS_PER_REQUEST);
+		*SYNC_ADD(r, q->groups) = g->name;
+	}
+}
+
+void
+node_sync_cutover_recheck(struct sync_round *r)
+{
+	SYNC_EACH(g, r->groups)
+		if (g->offsets.len > 0 && g->state.len > 0)
+			check_state(r, g->name, g->state);
+	query_candidates(r, SYNC_END);
+	node_sync_refresh(r);
+	node_sync_describe(r);
+}
+
+void
+node_sync_cutover_verdicts(struct sync_round *r)
+{
+	bool synced = !r->incomplete[SYNC_OFFSETS] && !(r->coordinators_unstable && r->conf->sync_group_offsets_enabled);
+
+	SYNC_TOPICS(t, r) {
+		if (t->verdict != KP_VERDICT_CAUGHT_UP)
+			continue;
+		SYNC_EACH(p, t->partitions) {
+			if (!responded(r, t, p))
+				continue;
+			if (p->offset != p->end)
+				partition_behind(r, t, p, "is still being written at the source");
+			p->end = p->offset;
+			compare_local(r, t, p);
+		}
+		if (!t->unchanged)
+			unknown(t, rk_lit("The source topic changed during the check."));
+		else if (!synced || t->offsets_skipped)
+			behind(t, rk_lit("Not all group offsets could be synced."));
+	}
+}

@@ -1,0 +1,68 @@
+/* fail_back.c - counts the offsets that a fail-back would drop.
+ *
+ * The source and the local leader are asked in turn where an epoch ends, starting below the boundary. Each returns its
+ * highest epoch that is not above the requested one. When both name the same epoch, the lower end is the divergence. */
+#include "src/node/mirror_sync/round.h"
+
+enum { PASSES_MAX = 200 };
+
+/* Takes the result of the previous query. In the first pass, that is the local log end offset. */
+static enum rk_err
+narrow(const struct sync_topic *t, struct sync_partition *p, uint32_t pass)
+{
+	if (p->err != RK_OK)
+		return p->err;
+	if (pass == 0) {
+		p->end = p->shared_end = p->offset;
+		p->epoch = t->origin.boundary_epoch - 1;
+	} else if (p->epoch < 0 || p->epoch > p->shared_epoch || pass > PASSES_MAX) {
+		return RK_UNKNOWN_LEADER_EPOCH;
+	}
+	p->shared_end = rk_min(p->shared_end, p->offset);
+	p->asked = p->shared_end > 0 && (pass < 2 || p->epoch != p->shared_epoch);
+	p->shared_epoch = p->epoch;
+	return RK_OK;
+}
+
+/* True if the topic needs another query. */
+static bool
+narrow_topic(struct sync_round *r, struct sync_topic *t)
+{
+	bool more = false;
+
+	for (int32_t i = 0; i < t->partitions.len; i++) {
+		struct sync_partition *p = &t->partitions.at[i];
+		p->asked &= t->verdict == KP_VERDICT_FAIL_BACK && t->reported;
+		if (!p->asked)
+			continue;
+		const struct core_partition *local = node_sync_local_partition(r, t, i);
+		enum rk_err err = local == NULL ? RK_UNKNOWN_TOPIC_OR_PARTITION : narrow(t, p, r->pass);
+		if (err != RK_OK) {
+			node_sync_error(r, KP_PROBLEM_TOPIC, t->name, "find where the two logs diverge", err);
+			p->asked = false;
+			t->records = -1;
+		} else if (!p->asked && t->records >= 0) {
+			t->records += p->end - p->shared_end;
+		} else if (r->pass > 0) {
+			p->epoch = (int32_t)rk_min(p->epoch, local->leader_epoch); /* a leader rejects a later epoch */
+		}
+		more |= p->asked;
+	}
+	return more;
+}
+
+void
+node_sync_find_divergence(struct sync_round *r)
+{
+	SYNC_TOPICS(t, r)
+		r->again |= narrow_topic(r, t);
+	if (r->again) {
+		node_sync_query(r, r->pass % 2 == 0 ? SYNC_SOURCE : SYNC_LOCAL, SYNC_EPOCH_END);
+		return;
+	}
+	if (r->mode != KP_SYNC_FAIL_BACK || r->waiter == NULL)
+		return;
+	SYNC_TOPICS(t, r)
+		if (t->verdict == KP_VERDICT_FAIL_BACK && t->reported && t->records >= 0)
+			t->update.operation = KP_UPDATE_FAIL_BACK;
+}

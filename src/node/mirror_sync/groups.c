@@ -1,0 +1,239 @@
+/* groups.c - lists the source's groups, and reads their offsets in either cluster.
+ *
+ * The broker that lists a group is its coordinator, so no FindCoordinator is needed. */
+#include "protocol/gen/describe_share_group_offsets.h"
+#include "protocol/gen/list_groups.h"
+#include "protocol/gen/offset_fetch.h"
+#include "src/node/mirror_sync/round.h"
+
+enum { GROUPS_PER_REQUEST = 100 };
+
+struct sync_group *
+node_sync_group(struct sync_round *r, struct rk_str name)
+{
+	const struct rk_set_entry *e = rk_set_find(&r->group_names, name, 0);
+
+	return e == NULL ? NULL : &r->groups.at[e->value];
+}
+
+static void
+on_list(struct sync_round *r, void *arg, const void *request, const void *response)
+{
+	const struct kp_list_groups_res *res = response;
+
+	(void)arg, (void)request;
+	if (res->error_code != 0)
+		node_sync_error(r, KP_PROBLEM_OFFSETS, node_sync_print(r, "source broker %" PRId32, r->responder),
+		    "list the groups", rk_err_of_wire(res->error_code));
+	r->sees_groups |= res->groups.len > 0;
+	SYNC_EACH(from, res->groups) {
+		if (r->arena.over || from->group_id.len == 0 || node_sync_group(r, from->group_id) != NULL
+		    || !node_sync_patterns_match(&r->group_include, from->group_id)
+		    || node_sync_patterns_match(&r->group_exclude, from->group_id))
+			continue;
+		struct sync_group g = { .name = node_sync_copy(r, from->group_id), .broker = r->responder,
+			.state = node_sync_copy(r, from->group_state), .share = rk_str_is(from->protocol_type, "share") };
+		rk_set_add(&r->group_names, g.name, 0)->value = (uint32_t)r->groups.len;
+		*SYNC_ADD(r, r->groups) = g;
+	}
+}
+
+void
+node_sync_list_groups(struct sync_round *r)
+{
+	static const struct sync_api api = { KP_LIST_GROUPS, 0, -1, 1, false, on_list };
+
+	r->generation = r->mirror->generation;
+	if (r->conf->sync_group_offsets_enabled)
+		SYNC_EACH(broker, r->brokers)
+			node_sync_send(r, SYNC_SOURCE, *broker, &api, SYNC_NEW(r, struct kp_list_groups_req), NULL);
+}
+
+/* --- The three response formats become rows of r->rows, which borrow from the response. */
+
+static void
+add_row(struct sync_round *r, struct rk_str topic, int32_t partition, int16_t error, struct sync_commit commit)
+{
+	if (r->arena.over || topic.len <= 0 || partition < 0 || (error == 0 && commit.offset < 0))
+		return;
+	if (r->row_count == r->rows.len)
+		(void)SYNC_ADD(r, r->rows);
+	if (commit.metadata.len <= 0)
+		commit.metadata = rk_lit("");
+	r->rows.at[r->row_count++] = (struct sync_row){ topic, partition, error, commit };
+}
+
+static void
+fail_group(struct sync_round *r, struct sync_group *g, enum rk_err err)
+{
+	g->failed = true;
+	r->incomplete[r->phase] = true;
+	if (r->queried == SYNC_SOURCE && err == RK_GROUP_AUTHORIZATION_FAILED)
+		node_sync_denied(r, "Describe", "group", g->name);
+	else
+		node_sync_error(r, KP_PROBLEM_OFFSETS, g->name, r->queried == SYNC_SOURCE
+		    ? "read the group's offsets at the source" : "read the group's offsets in this cluster", err);
+}
+
+/* Does not depend on the order of the rows. The lowest bit is left for node_sync_count_groups. */
+static uint64_t
+fingerprint(const struct sync_round *r, const struct sync_group *g)
+{
+	uint64_t sum = r->generation;
+
+	for (int32_t i = 0; i < r->row_count; i++) {
+		const struct sync_row *row = &r->rows.at[i];
+		int64_t numbers[] = { row->partition, row->error, row->commit.offset, row->commit.epoch };
+		uint64_t hash = rk_hash(row->topic.at, (size_t)row->topic.len, rk_hash(numbers, sizeof numbers, 0));
+		sum += rk_hash(row->commit.metadata.at, (size_t)row->commit.metadata.len, hash);
+	}
+	return rk_hash(&sum, sizeof sum, rk_hash(g->name.at, (size_t)g->name.len, 0)) << 1;
+}
+
+static int
+by_partition(const void *a, const void *b)
+{
+	const struct sync_offset *x = a, *y = b;
+
+	return x->topic != y->topic ? rk_str_cmp(x->topic->name, y->topic->name) : rk_by_i32(&x->partition, &y->partition);
+}
+
+static void
+take_source(struct sync_round *r, struct sync_group *g)
+{
+	g->fetched = true;
+	g->fingerprint = fingerprint(r, g);
+	if (r->mode == SYNC_PERIODIC_OFFSETS) {
+		g->relevant = node_sync_memo_has(&r->mirror->synced_groups, g->fingerprint | 1);
+		if (g->relevant || node_sync_memo_has(&r->mirror->synced_groups, g->fingerprint))
+			return;
+	}
+	for (int32_t i = 0; i < r->row_count && !r->arena.over; i++) {
+		const struct sync_row *row = &r->rows.at[i];
+		struct sync_topic *t = node_sync_topic(r, row->topic);
+		if (t == NULL && r->mode == SYNC_PERIODIC_OFFSETS)
+			t = node_sync_topic_add(r, row->topic);
+		if (t == NULL || !t->ours || t->state.state != META_MIRROR_MIRRORING || (r->mode == KP_SYNC_CUTOVER && !t->reported))
+			continue;
+		g->relevant = true;
+		if (row->error != 0) {
+			fail_group(r, g, rk_err_of_wire(row->error));
+			continue;
+		}
+		struct sync_offset o = { t, row->partition, row->commit, { -1, -1, rk_lit("") } };
+		o.source.metadata = node_sync_copy(r, o.source.metadata);
+		*SYNC_ADD(r, g->offsets) = o;
+	}
+	if (g->offsets.len > 0)
+		qsort(g->offsets.at, (size_t)g->offsets.len, sizeof *g->offsets.at, by_partition);
+}
+
+static void
+take_local(struct sync_round *r, struct sync_group *g)
+{
+	g->compared = true;
+	for (int32_t i = 0; i < r->row_count && g->offsets.len > 0; i++) {
+		const struct sync_row *row = &r->rows.at[i];
+		struct sync_offset key = { .topic = node_sync_local_topic(r, row->topic), .partition = row->partition };
+		struct sync_offset *o = key.topic == NULL || row->error != 0 ? NULL
+		    : bsearch(&key, g->offsets.at, (size_t)g->offsets.len, sizeof key, by_partition);
+		if (o != NULL)
+			o->local = (struct sync_commit){ row->commit.offset, row->commit.epoch, node_sync_copy(r, row->commit.metadata) };
+	}
+}
+
+static void
+take_rows(struct sync_round *r, struct rk_str name, int16_t error)
+{
+	struct sync_group *g = node_sync_group(r, name);
+	enum rk_err err = rk_err_of_wire(error);
+
+	if (g != NULL && err != RK_OK && err != RK_GROUP_ID_NOT_FOUND)
+		fail_group(r, g, err);
+	else if (g != NULL && r->queried == SYNC_LOCAL)
+		take_local(r, g);
+	else if (g != NULL && !g->fetched)
+		take_source(r, g);
+	r->row_count = 0;
+}
+
+static void
+on_one_group(struct sync_round *r, void *arg, const void *request, const void *response)
+{
+	const struct kp_offset_fetch_req *q = request;
+	const struct kp_offset_fetch_res *res = response;
+
+	(void)arg;
+	SYNC_EACH(t, res->topics)
+		SYNC_EACH(p, t->partitions)
+			add_row(r, t->name, p->partition_index, p->error_code,
+			    (struct sync_commit){ p->committed_offset, p->committed_leader_epoch, p->metadata });
+	take_rows(r, q->group_id, res->error_code);
+}
+
+static void
+on_groups(struct sync_round *r, void *arg, const void *request, const void *response)
+{
+	const struct kp_offset_fetch_res *res = response;
+
+	(void)arg, (void)request;
+	SYNC_EACH(g, res->groups) {
+		SYNC_EACH(t, g->topics)
+			SYNC_EACH(p, t->partitions)
+				add_row(r, t->name, p->partition_index, p->error_code,
+				    (struct sync_commit){ p->committed_offset, p->committed_leader_epoch, p->metadata });
+		take_rows(r, g->group_id, g->error_code);
+	}
+}
+
+static void
+on_share_groups(struct sync_round *r, void *arg, const void *request, const void *response)
+{
+	const struct kp_describe_share_group_offsets_res *res = response;
+
+	(void)arg, (void)request;
+	SYNC_EACH(g, res->groups) {
+		SYNC_EACH(t, g->topics)
+			SYNC_EACH(p, t->partitions)
+				add_row(r, t->topic_name, p->partition_index, p->error_code,
+				    (struct sync_commit){ p->start_offset, -1, RK_STR_NULL });
+		take_rows(r, g->group_id, g->error_code);
+	}
+}
+
+/* Before Kafka 3.0 a request has one group, so a long link needs a wide window. */
+void
+node_sync_fetch_group(struct sync_round *r, enum sync_side side, int32_t broker, const struct sync_group *g)
+{
+	static const struct sync_api single = { KP_OFFSET_FETCH, 5, 7, 256, false, on_one_group },
+	    batched = { KP_OFFSET_FETCH, 8, 9, 32, false, on_groups },
+	    share = { KP_DESCRIBE_SHARE_GROUP_OFFSETS, 0, 0, 32, false, on_share_groups };
+	struct kp_offset_fetch_req *q;
+
+	r->queried = side;
+	if (g->share) {
+		struct kp_describe_share_group_offsets_req *s = node_sync_batch(r, side, broker, &share, 1, GROUPS_PER_REQUEST);
+		*SYNC_ADD(r, s->groups) = (struct kp_describe_share_group_offsets_req_groups){ .group_id = g->name,
+			.topics.len = -1 };
+		return;
+	}
+	if (side == SYNC_LOCAL || node_sync_supports(r, broker, &batched)) {
+		q = node_sync_batch(r, side, broker, &batched, 1, GROUPS_PER_REQUEST);
+		*SYNC_ADD(r, q->groups) = (struct kp_offset_fetch_req_groups){ .group_id = g->name, .member_id = RK_STR_NULL,
+			.member_epoch = -1, .topics.len = -1 };
+	} else {
+		q = node_sync_batch(r, side, broker, &single, 1, 1);
+		q->group_id = g->name;
+		q->topics.len = -1;
+	}
+	q->require_stable = side == SYNC_SOURCE && r->mode == KP_SYNC_CUTOVER;
+}
+
+void
+node_sync_read_offsets(struct sync_round *r)
+{
+	for (int share = 0; share < 2; share++)
+		SYNC_EACH(g, r->groups)
+			if (g->share == share)
+				node_sync_fetch_group(r, SYNC_SOURCE, g->broker, g);
+}

@@ -1,0 +1,207 @@
+/* offsets.c - commits the source's group offsets in this cluster, where they differ.
+ *
+ * The requests are marked as the mirror's, and the group coordinator has the last word (src/coord/group/mirrored.h). */
+#include "protocol/gen/alter_share_group_offsets.h"
+#include "protocol/gen/offset_commit.h"
+#include "src/coord/coord.h"
+#include "src/coord/group/mirrored.h"
+#include "src/node/mirror_sync/round.h"
+#include "src/node/senders/senders.h"
+
+enum { COMMIT_BYTES_MAX = 256 << 10, RECORD_BYTES = 100 }; /* a commit must fit in one record batch */
+
+static int32_t
+coordinator_of(struct sync_round *r, struct sync_group *g)
+{
+	struct rk_str name = rk_lit("__consumer_offsets");
+	const struct core_topic *t = core_topic_named(r->node->core, name);
+	const struct core_partition *p = t == NULL || t->partitions == 0 ? NULL
+	    : t->partition[coord_slot(g->name, (int32_t)t->partitions)];
+
+	if (p != NULL && p->leader >= 0)
+		return p->leader;
+	if (t == NULL)
+		node_auto_create_internal(r->node, name);
+	g->failed = true;
+	node_sync_error(r, KP_PROBLEM_OFFSETS, name, "find a group coordinator in this cluster", RK_COORDINATOR_NOT_AVAILABLE);
+	return -1;
+}
+
+void
+node_sync_read_local_offsets(struct sync_round *r)
+{
+	SYNC_EACH(g, r->groups)
+		if (g->offsets.len > 0 && (g->local_broker = coordinator_of(r, g)) >= 0)
+			node_sync_fetch_group(r, SYNC_LOCAL, g->local_broker, g);
+}
+
+static bool
+equal(struct sync_commit a, struct sync_commit b)
+{
+	return a.offset == b.offset && a.epoch == b.epoch && rk_str_eq(a.metadata, b.metadata);
+}
+
+/* The topic IDs are read after the offsets, so the offsets of a re-created topic are never taken for the old one's. */
+void
+node_sync_read_positions(struct sync_round *r)
+{
+	if (r->pass > 0) {
+		node_sync_describe(r);
+		return;
+	}
+	SYNC_TOPICS(t, r)
+		t->wanted = false;
+	SYNC_EACH(g, r->groups)
+		SYNC_EACH(o, g->offsets)
+			o->topic->wanted |= g->compared && !equal(o->source, o->local);
+	node_sync_refresh(r);
+	r->again = true;
+}
+
+static void
+take_result(struct sync_round *r, struct sync_group *g, int16_t error)
+{
+	enum rk_err err = rk_err_of_wire(error);
+
+	if (err == RK_OK)
+		return;
+	g->failed = true;
+	if (err == RK_UNKNOWN_MEMBER_ID || err == RK_NON_EMPTY_GROUP)
+		node_sync_problem(r, KP_PROBLEM_ACTIVE_HERE, g->name, "The group has members in this cluster, so its offsets "
+		    "are not synced. Add it to groups.exclude if it has moved here.");
+	else if (err == RK_OFFSET_OUT_OF_RANGE)
+		node_sync_problem(r, KP_PROBLEM_ACTIVE_HERE, g->name, "The group has committed higher offsets in this cluster, "
+		    "which are kept. Delete them to follow the source, or add the group to groups.exclude.");
+	else if (err == RK_GROUP_ID_NOT_FOUND) {
+		r->incomplete[r->phase] = true;
+		node_sync_problem(r, KP_PROBLEM_OFFSETS, g->name, "A group of another type has this name in this cluster. "
+		    "Delete it, or add it to groups.exclude.");
+	} else
+		node_sync_error(r, KP_PROBLEM_OFFSETS, g->name, "commit the group's offsets in this cluster", err);
+}
+
+static void
+on_commit(struct sync_round *r, void *arg, const void *request, const void *response)
+{
+	const struct kp_offset_commit_res *res = response;
+	struct sync_group *g = arg;
+
+	(void)request;
+	g->commits--;
+	SYNC_EACH(t, res->topics)
+		SYNC_EACH(p, t->partitions)
+			take_result(r, g, p->error_code);
+}
+
+static void
+on_share_commit(struct sync_round *r, void *arg, const void *request, const void *response)
+{
+	const struct kp_alter_share_group_offsets_res *res = response;
+	struct sync_group *g = arg;
+
+	(void)request;
+	g->commits--;
+	take_result(r, g, res->error_code);
+	SYNC_EACH(t, res->responses)
+		SYNC_EACH(p, t->partitions)
+			take_result(r, g, p->error_code);
+}
+
+/* Adds the offset to the request, or to a new one if that is NULL. Returns the request. */
+static void *
+add_commit(struct sync_round *r, struct sync_group *g, void *request, const struct sync_offset *o, struct sync_commit c)
+{
+	static const struct sync_api api = { KP_OFFSET_COMMIT, 8, -1, 64, false, on_commit };
+	struct kp_offset_commit_req *q = request;
+
+	if (q == NULL) {
+		q = SYNC_NEW(r, struct kp_offset_commit_req);
+		kp_defaults(&kp_offset_commit_req_d, q);
+		q->group_id = g->name;
+		node_sync_send(r, SYNC_LOCAL, g->local_broker, &api, q, g);
+	}
+	if (q->topics.len == 0 || SYNC_LAST(q->topics).name.at != o->topic->name.at)
+		*SYNC_ADD(r, q->topics) = (struct kp_offset_commit_req_topics){ .name = o->topic->name, .topic_id = o->topic->id };
+	*SYNC_ADD(r, SYNC_LAST(q->topics).partitions)
+	    = (struct kp_offset_commit_req_topics_partitions){ o->partition, c.offset, c.epoch, c.metadata };
+	*SYNC_ADD(r, q->mirror_replaces) = o->local.offset;
+	return q;
+}
+
+static void *
+add_share_commit(struct sync_round *r, struct sync_group *g, void *request, const struct sync_offset *o,
+    struct sync_commit c)
+{
+	static const struct sync_api api = { KP_ALTER_SHARE_GROUP_OFFSETS, 0, -1, 64, false, on_share_commit };
+	struct kp_alter_share_group_offsets_req *q = request;
+
+	if (q == NULL) {
+		q = SYNC_NEW(r, struct kp_alter_share_group_offsets_req);
+		q->group_id = g->name;
+		q->mirrored = true;
+		node_sync_send(r, SYNC_LOCAL, g->local_broker, &api, q, g);
+	}
+	if (q->topics.len == 0 || SYNC_LAST(q->topics).topic_name.at != o->topic->name.at)
+		SYNC_ADD(r, q->topics)->topic_name = o->topic->name;
+	*SYNC_ADD(r, SYNC_LAST(q->topics).partitions)
+	    = (struct kp_alter_share_group_offsets_req_topics_partitions){ o->partition, c.offset };
+	return q;
+}
+
+static void
+commit_group(struct sync_round *r, struct sync_group *g)
+{
+	void *request = NULL;
+	int32_t bytes = 0;
+
+	SYNC_EACH(o, g->offsets) {
+		struct sync_topic *t = o->topic;
+		/* An offset can outlive its partition at the source. */
+		if (equal(o->source, o->local) || (t->unchanged && o->partition >= t->partitions.len))
+			continue;
+		const struct core_partition *local = node_sync_local_partition(r, t, o->partition);
+		if (local == NULL || !t->unchanged || !coord_mirroring(r->node->core, t->id)
+		    || !t->partitions.at[o->partition].compared) {
+			g->failed = t->offsets_skipped = true;
+			continue;
+		}
+		struct sync_commit c = node_sync_clamp(o->source, t->partitions.at[o->partition].high_watermark, local->leader_epoch);
+		g->clamped |= !equal(c, o->source);
+		t->offsets_skipped |= c.offset < rk_min(o->source.offset, t->partitions.at[o->partition].end);
+		if (equal(c, o->local))
+			continue;
+		g->commits += request == NULL;
+		request = (g->share ? add_share_commit : add_commit)(r, g, request, o, c);
+		bytes += RECORD_BYTES + g->name.len + t->name.len + c.metadata.len;
+		if (bytes >= COMMIT_BYTES_MAX) {
+			request = NULL;
+			bytes = 0;
+		}
+	}
+}
+
+void
+node_sync_commit_offsets(struct sync_round *r)
+{
+	SYNC_EACH(g, r->groups)
+		if (g->compared)
+			commit_group(r, g);
+}
+
+/* Remembers the groups that need no work until their offsets change at the source. */
+void
+node_sync_count_groups(struct sync_round *r)
+{
+	struct sync_memo synced = { 0 };
+
+	SYNC_EACH(g, r->groups) {
+		bool complete = g->fetched && (g->compared || g->offsets.len == 0) && g->commits == 0;
+		r->incomplete[r->phase] |= !complete;
+		r->groups_synced += complete && !g->failed && g->relevant;
+		if (complete && !g->failed && !g->clamped && r->mode != KP_SYNC_CUTOVER)
+			*SYNC_ADD(r, synced) = g->fingerprint | g->relevant;
+	}
+	node_sync_memo_keep(&r->mirror->synced_groups, synced);
+	if (r->mode != KP_SYNC_CUTOVER)
+		r->mirror->groups_synced = r->groups_synced;
+}

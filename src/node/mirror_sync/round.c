@@ -1,0 +1,188 @@
+/* round.c - runs the steps of one round, and owns its memory. */
+#include "src/node/mirror_sync/round.h"
+#include "base/mem.h"
+
+enum { MEMORY_MAX = 256 << 20, CONNECT_MS = 10000 };
+enum { NOTHING, SOURCE };
+enum {
+	CHECK = 1 << KP_SYNC_CHECK,
+	PLAN = 1 << KP_SYNC_PLAN,
+	RUN = 1 << KP_SYNC_RUN | 1 << KP_SYNC_FAIL_BACK,
+	CUTOVER = 1 << KP_SYNC_CUTOVER,
+	TOPICS = RUN | CUTOVER | 1 << SYNC_PERIODIC_TOPICS,
+	OFFSETS = RUN | CUTOVER | 1 << SYNC_PERIODIC_OFFSETS,
+	ALL = CHECK | PLAN | TOPICS | OFFSETS,
+};
+
+static const struct step {
+	void (*run)(struct sync_round *);
+	enum sync_phase phase;
+	int needs, modes;
+} steps[] = {
+#define STEP(name, phase, needs, modes) { node_sync_##name, SYNC_##phase, needs, modes },
+#include "src/node/mirror_sync/steps.tbl"
+#undef STEP
+};
+
+void *
+node_sync_alloc(struct sync_round *r, size_t bytes)
+{
+	void *p = rk_arena_get(&r->arena, 1, bytes);
+
+	if (p != NULL)
+		return p;
+	struct rk_list *spill = rk_mem_get(sizeof *spill + bytes);
+	rk_list_add(&r->spills, spill);
+	return spill + 1;
+}
+
+/* The capacity is the next power of two. */
+void *
+node_sync_grow(struct sync_round *r, void *at, int32_t len, size_t each)
+{
+	rk_assert(len >= 0);
+	if ((len & (len - 1)) != 0)
+		return at;
+	void *larger = node_sync_alloc(r, (size_t)rk_max(2 * (int64_t)len, 1) * each);
+	return len == 0 ? larger : memcpy(larger, at, (size_t)len * each);
+}
+
+struct rk_str
+node_sync_copy(struct sync_round *r, struct rk_str s)
+{
+	if (s.len <= 0)
+		return s.len < 0 ? RK_STR_NULL : rk_lit("");
+	return (struct rk_str){ memcpy(node_sync_alloc(r, (size_t)s.len + 1), s.at, (size_t)s.len), s.len };
+}
+
+struct rk_str
+node_sync_print(struct sync_round *r, const char *format, ...)
+{
+	char text[1024];
+	va_list args;
+
+	va_start(args, format);
+	vsnprintf(text, sizeof text, format, args);
+	va_end(args);
+	return node_sync_copy(r, rk_str_of(text));
+}
+
+enum { FILTERS = 8 };
+struct filter {
+	const char *name;
+	struct sync_patterns *patterns;
+	struct rk_str list;
+};
+
+static struct filter
+filter(struct sync_round *r, int i)
+{
+	const struct filter all[FILTERS] = {
+		{ "topics.started", &r->started, r->conf->topics_started },
+		{ "topics.include", &r->include, r->conf->topics_include },
+		{ "topics.exclude", &r->exclude, r->conf->topics_exclude },
+		{ "topic.properties.exclude", &r->config_exclude, r->conf->topic_properties_exclude },
+		{ "groups.include", &r->group_include, r->conf->groups_include },
+		{ "groups.exclude", &r->group_exclude, r->conf->groups_exclude },
+		{ "--topics", &r->asked, rk_lit("") },
+		{ "--exclude", &r->asked_exclude, rk_lit("") },
+	};
+
+	return all[i];
+}
+
+void
+node_sync_round_start(struct sync_mirror *m, int mode, struct sync_waiter *w)
+{
+	struct sync_round *r = rk_new(struct sync_round);
+
+	rk_assert(m->round == NULL);
+	m->round = r;
+	*r = (struct sync_round){ .node = m->node, .mirror = m, .conf = &m->conf, .waiter = w, .mode = mode,
+		.cluster_id = RK_STR_NULL, .connect_ms = rk_min(m->conf.request_timeout_ms, CONNECT_MS) };
+	rk_arena_init(&r->arena, MEMORY_MAX);
+	rk_list_init(&r->spills);
+	rk_list_init(&r->requests);
+	r->topic_names = rk_set_make(&r->arena, 4096);
+	r->group_names = rk_set_make(&r->arena, 1024);
+	r->users = rk_set_make(&r->arena, 0);
+	for (int i = 0; i < FILTERS; i++) {
+		struct filter f = filter(r, i);
+		node_sync_patterns_init(f.patterns, &r->arena, f.list);
+	}
+	if (w == NULL)
+		return;
+	const struct kp_sync_mirror_req *q = w->call->req;
+	r->connect_ms = rk_min(r->connect_ms, rk_max(q->timeout_ms / 3, 1000));
+	SYNC_EACH(pattern, q->patterns)
+		node_sync_patterns_add(&r->asked, node_sync_copy(r, *pattern));
+	SYNC_EACH(pattern, q->exclude)
+		node_sync_patterns_add(&r->asked_exclude, node_sync_copy(r, *pattern));
+}
+
+/* A round must not act on partial data, or on an exclusion that could not be evaluated. */
+static bool
+must_abort(struct sync_round *r)
+{
+	for (int i = 0; i < FILTERS; i++) {
+		struct filter f = filter(r, i);
+		if (f.patterns->error.len > 0)
+			r->aborted = node_sync_print(r, "Nothing is synced until %s is corrected: %.*s", f.name,
+			    SYNC_TEXT(f.patterns->error));
+	}
+	if (r->arena.over)
+		r->aborted = node_sync_print(r, "The source's topics, offsets and ACLs need more than %d MiB. Divide the topics "
+		    "and groups among several mirrors.", MEMORY_MAX >> 20);
+	if (r->aborted.len == 0)
+		return false;
+	node_sync_problem(r, KP_PROBLEM_TOPIC, rk_str_of(r->mirror->name), "%s", r->aborted.at);
+	r->incomplete[SYNC_METADATA] = r->incomplete[SYNC_OFFSETS] = true;
+	return true;
+}
+
+bool
+node_sync_round_advance(struct sync_round *r)
+{
+	while (rk_list_empty(&r->requests)) {
+		if (must_abort(r) || r->step == rk_countof(steps))
+			return true;
+		const struct step *s = &steps[r->step];
+		r->again = false;
+		r->delay_ms = 0;
+		if ((s->modes & 1 << r->mode) != 0 && (s->needs == NOTHING || r->connected)) {
+			r->phase = s->phase;
+			meta_view_begin(r->node->image, &r->view);
+			s->run(r);
+			meta_view_end(&r->view);
+			if (must_abort(r))
+				return true;
+			node_sync_flush(r);
+		}
+		r->pass = r->again ? r->pass + 1 : 0;
+		r->step += !r->again;
+		if (r->delay_ms > 0) {
+			node_sync_wake(r->mirror, r->delay_ms);
+			break;
+		}
+	}
+	return false;
+}
+
+void
+node_sync_round_free(struct sync_mirror *m)
+{
+	struct sync_round *r = m->round;
+
+	if (r == NULL)
+		return;
+	node_sync_cancel(r);
+	for (int i = 0; i < FILTERS; i++)
+		node_sync_patterns_free(filter(r, i).patterns);
+	for (int i = 0; i < SYNC_PHASES; i++)
+		node_sync_report_free(r->report[i]);
+	rk_list_each_safe(&r->spills, spill, next)
+		rk_mem_put(spill);
+	rk_arena_free(&r->arena);
+	rk_mem_put(r);
+	m->round = NULL;
+}

@@ -1,0 +1,294 @@
+/* round.h - the coordinator's private state: mirrors, their rounds, and the steps of a round. */
+#ifndef NODE_SYNC_ROUND_H
+#define NODE_SYNC_ROUND_H
+#include "base/set.h"
+#include "protocol/gen/keys.h"
+#include "protocol/gen/sync_mirror.h"
+#include "protocol/gen/update_mirror_topics.h"
+#include "protocol/mirror.h"
+#include "src/meta/mirror.h"
+#include "src/node/client/client.h"
+#include "src/node/inside.h"
+#include "src/node/mirror_sync/rules.h"
+
+/* Lists have the shape of the protocol's arrays. SYNC_ADD appends a zeroed element, and may move the others. */
+#define SYNC_LIST(type) struct { type *at; int32_t len; }
+#define SYNC_ADD(r, list) \
+	((list).at = node_sync_grow(r, (list).at, (list).len, sizeof *(list).at), &(list).at[(list).len++])
+#define SYNC_EACH(x, list) \
+	for (typeof(*(list).at) *x = (list).at; (list).len > 0 && x < (list).at + (list).len; x++)
+#define SYNC_LAST(list) ((list).at[(list).len - 1])
+#define SYNC_TOPICS(t, r) for (struct sync_topic *t = (r)->topics; t != NULL; t = t->next)
+#define SYNC_NEW(r, type) ((type *)node_sync_alloc(r, sizeof(type)))
+#define SYNC_TEXT(s) (int)rk_min(rk_max((s).len, 0), 300), (s).len > 0 ? (s).at : "" /* for %.*s */
+
+enum { SYNC_PERIODIC_TOPICS = KP_SYNC_CUTOVER + 1, SYNC_PERIODIC_OFFSETS }; /* modes without a request */
+enum { SYNC_PROBLEMS_MAX = 200, SYNC_USERS_MAX = 1000, SYNC_BROKERS_MAX = 1000, SYNC_FALLBACKS_MAX = 3 };
+enum sync_side { SYNC_SOURCE, SYNC_LOCAL, SYNC_CONTROLLER };
+enum sync_phase { SYNC_CONNECTION, SYNC_METADATA, SYNC_OFFSETS, SYNC_PHASES };
+
+/* The findings of one phase. They outlive the round, until the phase runs again. */
+struct sync_report {
+	struct rk_arena arena;
+	struct rk_set subjects; /* by subject and kind */
+	struct kp_sync_mirror_res_problems problems[SYNC_PROBLEMS_MAX];
+	uint32_t listed, count; /* count includes the problems beyond the limit */
+	uint32_t errors;        /* those of count that are more than warnings */
+	SYNC_LIST(struct rk_str) missing_users;
+};
+
+/* A set of fingerprints that one round leaves to the next. Losing it changes nothing that is copied. */
+struct sync_memo {
+	uint64_t *at;
+	int32_t len;
+};
+
+struct sync_schedule {
+	int64_t due_ms, good_ms; /* good_ms -1: no round was complete */
+	uint32_t failures;       /* in a row */
+};
+
+struct sync_waiter {
+	struct rk_list link;
+	struct sync_mirror *mirror;
+	struct api_call *call;
+	struct rk_timer deadline;
+	int64_t due_ms;
+	uint32_t repeats;
+};
+
+struct sync_mirror {
+	struct rk_list link;
+	struct node *node;
+	char name[CONF_MIRROR_NAME_MAX + 1];
+	bool trial; /* it exists only for one CHECK request */
+	struct rk_arena arena;
+	struct conf_mirror conf;
+	struct node_remote *remote;
+	struct rk_map peers;
+	int32_t server;     /* gets the requests that any source broker can serve; NODE_ANY_BROKER: a bootstrap server */
+	uint32_t candidate; /* its position among the bootstrap servers and fallbacks */
+	int32_t fallbacks[SYNC_FALLBACKS_MAX]; /* the first brokers that the source last listed */
+	struct rk_list waiters;
+	struct rk_timer timer;
+	struct sync_round *round; /* at most one runs, so that an older commit never overtakes a newer one */
+	struct sync_schedule topics, offsets;
+	struct sync_report *report[SYNC_PHASES];
+	struct sync_memo synced_groups, skipped_topics, source_acls;
+	uint64_t generation; /* part of each group's fingerprint: raising it has all groups compared again */
+	uint32_t slice;      /* selects the topics whose configs the next periodic round reads */
+	int64_t since_ms;
+	char cluster_id[256];
+	int32_t brokers, groups_synced;
+};
+
+struct node_sync {
+	struct node *node;
+	struct rk_list mirrors;
+	struct rk_timer reconcile;
+	uint32_t waiters;
+	bool any_mirror, topics_changed;
+};
+
+struct sync_partition {
+	int32_t leader; /* at the source */
+	/* node_sync_query: asked and epoch are its input; err, offset and epoch its result. */
+	bool asked;
+	enum rk_err err;
+	int32_t epoch;
+	int64_t offset;
+	/* node_sync_describe: what the local leader reported in its current epoch. */
+	bool described, failed;
+	bool compared; /* its log is known to be a prefix of the source's */
+	bool settled;  /* it is mirroring, and all its records are replicated */
+	bool empty;    /* it is PENDING, and all its replicas are in sync and empty */
+	int32_t local_epoch;
+	int64_t high_watermark;
+	int64_t end, shared_end; /* the source's end for a cut-over; the local end and the divergence for a fail-back */
+	int32_t shared_epoch;
+};
+
+struct sync_topic {
+	struct sync_topic *next;
+	struct rk_str source_name, name;
+	bool started;  /* topics.started selects it, so the round may change it */
+	bool excluded; /* by topics.include or topics.exclude */
+	bool reported; /* it matches the request's patterns */
+	bool wanted;   /* the input of node_sync_describe and node_sync_refresh */
+
+	/* The source's topic. It has no partitions if it was not found. */
+	struct rk_uuid source_id;
+	SYNC_LIST(struct sync_partition) partitions;
+	int32_t source_epoch, source_replicas;
+	bool listed;     /* in the source's metadata, perhaps with an error */
+	bool unchanged;  /* node_sync_refresh found the same topic */
+	bool has_configs, configs_denied, read_denied;
+	struct sync_origin origin;
+
+	/* The local topic. */
+	struct rk_uuid id;
+	int32_t local_partitions; /* 0: there is none */
+	struct meta_mirror_topic state;
+	bool ours;                /* it belongs to this mirror */
+	bool offsets_skipped;     /* a group's offset could not be written in full */
+	bool has_records;
+
+	struct kp_update_mirror_topics_req_topics update; /* operation 0: none */
+	bool updated;                                     /* the controller has committed it */
+	enum kp_sync_verdict verdict;                     /* 0: undecided, or not to be reported */
+	struct rk_str message;
+	int64_t records;
+};
+
+struct sync_offset {
+	struct sync_topic *topic;
+	int32_t partition;
+	struct sync_commit source, local;
+};
+
+/* An offset in a response. */
+struct sync_row {
+	struct rk_str topic;
+	int32_t partition;
+	int16_t error;
+	struct sync_commit commit;
+};
+
+struct sync_group {
+	struct rk_str name, state;
+	int32_t broker, local_broker; /* its coordinators */
+	bool share;
+	bool fetched, compared; /* the source's offsets are known; so are the local ones */
+	bool relevant;          /* it has offsets of a mirrored topic */
+	bool clamped, failed;   /* an offset was lowered; one was not written */
+	int32_t commits;        /* requests without a response */
+	uint64_t fingerprint;
+	SYNC_LIST(struct sync_offset) offsets;
+};
+
+struct sync_round {
+	struct node *node;
+	struct sync_mirror *mirror;
+	const struct conf_mirror *conf;
+	struct sync_waiter *waiter; /* NULL: periodic, or the request has ended */
+	int mode;
+	struct rk_arena arena;
+	struct rk_list spills, requests;
+	struct meta_view view; /* open during each step and each response handler */
+	int64_t connect_ms;    /* the timeout of the first request to a source broker */
+	enum sync_side queried; /* the cluster that the current step reads offsets from */
+	int32_t responder;     /* the broker whose response is being handled */
+
+	uint32_t step, pass; /* pass: how often this step has run before */
+	bool again;          /* a step sets it to run again, after its requests and delay_ms */
+	int64_t delay_ms;
+	enum sync_phase phase;
+	struct sync_report *report[SYNC_PHASES];
+	bool incomplete[SYNC_PHASES];
+	bool connected; /* the source has responded with the right cluster ID */
+	bool unsettled; /* another round in a moment is likely to get further */
+	bool patient;   /* transient errors are not reported yet */
+	struct rk_str aborted; /* why it ended early, without verdicts; empty: it did not */
+
+	struct sync_patterns started, include, exclude, asked, asked_exclude, config_exclude, group_include, group_exclude;
+	struct rk_str cluster_id;
+	SYNC_LIST(int32_t) brokers;
+	bool listed; /* the source's topics are known */
+	bool sees_topics, sees_groups;
+	uint64_t coordinators; /* a fingerprint of the leaders of the source's __consumer_offsets */
+	bool coordinators_unstable;
+	struct sync_topic *topics;
+	SYNC_LIST(struct sync_topic *) topic_index;
+	struct rk_set topic_names, group_names, users;
+	SYNC_LIST(struct sync_group) groups;
+	SYNC_LIST(struct sync_row) rows; /* reused for each group; row_count are valid */
+	int32_t row_count, groups_synced;
+	uint64_t generation;
+	struct conf_topic defaults;
+	struct sync_acls *acls;
+};
+
+/* --- coordinator.c */
+struct node_sync *node_sync_get(struct node *);
+void node_sync_reconcile(struct node_sync *, const struct meta_view *);
+struct sync_mirror *node_sync_find(const struct node_sync *, struct rk_str name);
+struct sync_mirror *node_sync_mirror_new(struct node_sync *, struct rk_str name, const struct conf_mirror *);
+void node_sync_wake(struct sync_mirror *, int64_t delay_ms);
+
+/* --- serve.c */
+void node_sync_respond(struct sync_waiter *, const struct sync_round *);
+void node_sync_dismiss(struct sync_waiter *, enum rk_err, const char *message);
+
+/* --- round.c */
+void node_sync_round_start(struct sync_mirror *, int mode, struct sync_waiter *);
+bool node_sync_round_advance(struct sync_round *); /* true: it is over */
+void node_sync_round_free(struct sync_mirror *);   /* cancels its requests; harmless without a round */
+/* These never fail. Beyond the round's memory limit, arena.over is set and the round ends after the current step. */
+void *node_sync_alloc(struct sync_round *, size_t bytes);
+void *node_sync_grow(struct sync_round *, void *at, int32_t len, size_t each);
+struct rk_str node_sync_copy(struct sync_round *, struct rk_str);
+struct rk_str node_sync_print(struct sync_round *, const char *format, ...) rk_format(2, 3);
+
+/* --- report.c */
+struct sync_report *node_sync_report(struct sync_round *); /* of the current phase */
+void node_sync_report_free(struct sync_report *);
+void node_sync_publish(struct sync_round *, enum sync_phase); /* logs the new problems, and keeps the report */
+/* Reports a problem, once for each kind and subject. */
+void node_sync_problem(struct sync_round *, enum kp_sync_problem, struct rk_str subject, const char *format, ...)
+    rk_format(4, 5);
+/* Marks the phase as incomplete, and reports "Cannot ACTION: ERROR" unless the error is transient and recent. */
+void node_sync_error(struct sync_round *, enum kp_sync_problem, struct rk_str subject, const char *action, enum rk_err);
+void node_sync_denied(struct sync_round *, const char *operation, const char *type, struct rk_str name);
+bool node_sync_memo_has(const struct sync_memo *, uint64_t);
+void node_sync_memo_keep(struct sync_memo *, struct sync_memo from); /* replaces it with a copy */
+
+/* --- requests.c */
+struct sync_api {
+	int16_t key, min, max;
+	int32_t window; /* requests in flight on one connection */
+	bool first;     /* it tests a connection, and has a short timeout */
+	/* Not called if there is no response; the failure is then reported, and the phase is incomplete. */
+	void (*on_response)(struct sync_round *, void *arg, const void *request, const void *response);
+};
+/* Requests leave when the step returns, so the step may still add to them. */
+void node_sync_send(struct sync_round *, enum sync_side, int32_t broker, const struct sync_api *, void *request,
+    void *arg);
+/* The broker's open request of this step, or a new one with defaults if that would exceed limit items. */
+void *node_sync_batch(struct sync_round *, enum sync_side, int32_t broker, const struct sync_api *, int32_t items,
+    int32_t limit);
+void node_sync_flush(struct sync_round *);
+bool node_sync_supports(struct sync_round *, int32_t source_broker, const struct sync_api *);
+void node_sync_drop_server(struct sync_round *); /* closes the connection to mirror->server */
+void node_sync_reject(struct sync_round *, int32_t source_broker); /* nothing more goes there in this round */
+void node_sync_cancel(struct sync_round *);
+void node_sync_disconnect(struct sync_mirror *);
+
+/* --- source.c */
+void node_sync_refresh(struct sync_round *); /* reads the source's metadata of the wanted topics again */
+
+/* --- partitions.c */
+enum sync_query { SYNC_END, SYNC_STABLE_END, SYNC_EPOCH_END };
+void node_sync_query(struct sync_round *, enum sync_side, enum sync_query);
+void node_sync_describe(struct sync_round *);
+struct core_partition *node_sync_local_partition(struct sync_round *, const struct sync_topic *, int32_t index);
+
+/* --- topics.c */
+struct sync_topic *node_sync_topic(struct sync_round *, struct rk_str source_name); /* NULL: not in this round */
+struct sync_topic *node_sync_local_topic(struct sync_round *, struct rk_str name);
+struct sync_topic *node_sync_topic_add(struct sync_round *, struct rk_str source_name);
+void node_sync_topic_load(struct sync_round *, struct sync_topic *); /* its local state */
+bool node_sync_same_source(const struct sync_topic *);               /* it exists, and was not re-created */
+void node_sync_refuse(struct sync_round *, struct sync_topic *, struct rk_str why);
+uint64_t node_sync_topic_fingerprint(const struct sync_topic *);
+
+/* --- groups.c */
+struct sync_group *node_sync_group(struct sync_round *, struct rk_str name);
+void node_sync_fetch_group(struct sync_round *, enum sync_side, int32_t broker, const struct sync_group *);
+
+/* --- rights.c */
+bool node_sync_surveys(const struct sync_round *); /* a CHECK before any topic is chosen looks at all of them */
+
+#define STEP(name, phase, needs, modes) void node_sync_##name(struct sync_round *);
+#include "src/node/mirror_sync/steps.tbl"
+#undef STEP
+#endif

@@ -1,0 +1,151 @@
+/* rules.c - the rules for topic names, loops, configs and offsets; see rules.h. */
+#include "src/node/mirror_sync/rules.h"
+#include "base/formats/escape.h"
+#include "src/config/mirror.h"
+
+static bool
+is_alphanumeric(char c)
+{
+	return (c >= 'a' && c <= 'z') || (c >= 'A' && c <= 'Z') || (c >= '0' && c <= '9');
+}
+
+static bool
+is_separator(char c)
+{
+	return c == '.' || c == '-' || c == '_';
+}
+
+static void
+add_name(struct sync_patterns *p, struct rk_str pattern)
+{
+	struct sync_name *name = rk_arena_get(p->arena, 1, sizeof *name);
+	char *text = rk_arena_raw(p->arena, (size_t)pattern.len);
+	int32_t len = 0;
+
+	if (p->arena->over)
+		return;
+	for (int32_t i = 0; i < pattern.len; i++) {
+		i += pattern.at[i] == '\\' && i + 1 < pattern.len && is_separator(pattern.at[i + 1]);
+		if (!is_alphanumeric(pattern.at[i]) && !is_separator(pattern.at[i]))
+			return;
+		text[len++] = pattern.at[i];
+	}
+	*name = (struct sync_name){ p->names, { text, len } };
+	p->names = name;
+}
+
+void
+node_sync_patterns_add(struct sync_patterns *p, struct rk_str pattern)
+{
+	struct rk_str why = RK_STR_NULL;
+
+	p->count++;
+	if (meta_patterns_add(&p->compiled, pattern, p->arena, &why))
+		add_name(p, pattern);
+	else
+		p->error = why.len > 0 ? why : rk_lit("out of memory");
+}
+
+void
+node_sync_patterns_init(struct sync_patterns *p, struct rk_arena *arena, struct rk_str list)
+{
+	struct rk_str pattern;
+
+	*p = (struct sync_patterns){ .arena = arena };
+	while (conf_mirror_next_pattern(&list, &pattern))
+		node_sync_patterns_add(p, pattern);
+}
+
+bool
+node_sync_patterns_match(struct sync_patterns *p, struct rk_str name)
+{
+	bool match = p->count > 0 && meta_patterns_match(&p->compiled, name);
+
+	if (p->compiled.too_costly)
+		p->error = rk_lit(META_PATTERNS_TOO_COSTLY);
+	return match;
+}
+
+void
+node_sync_patterns_free(struct sync_patterns *p)
+{
+	meta_patterns_free(&p->compiled);
+}
+
+bool
+node_sync_has_prefix(struct rk_str name, struct rk_str prefix)
+{
+	return name.len >= prefix.len && (prefix.len == 0 || memcmp(name.at, prefix.at, (size_t)prefix.len) == 0);
+}
+
+bool
+node_sync_prefix_at(struct rk_str name, int32_t at, struct rk_str prefix)
+{
+	return prefix.len > 0 && node_sync_has_prefix(rk_str_from(name, at), prefix)
+	    && (at == 0 || is_separator(name.at[at - 1]) || !is_separator(prefix.at[prefix.len - 1]));
+}
+
+const char *
+node_sync_loop(const struct sync_origin *o, struct rk_str name, struct rk_str prefix, struct rk_str cluster_id)
+{
+	if (o->active && rk_str_eq(o->cluster_id, cluster_id))
+		return "The source topic is a mirror of this cluster, so it would loop.";
+	if (prefix.len > 0 && o->renamed)
+		return "The source topic is a mirror topic with a prefix. Mirror it from its own source.";
+	if (prefix.len > 0 && node_sync_has_prefix(name, prefix))
+		return "The name already has this mirror's topic.prefix, so it could loop.";
+	return NULL;
+}
+
+/* With another default for one of these keys, this cluster would delete or refuse other records than the source. */
+static bool
+guards_data(struct rk_str key)
+{
+	static const char *const keys[] = { "cleanup.policy", "retention.ms", "retention.bytes", "delete.retention.ms",
+		"min.compaction.lag.ms", "max.message.bytes" };
+
+	for (size_t i = 0; i < rk_countof(keys); i++)
+		if (key.len > 0 && key.at[0] == keys[i][0] && rk_str_is(key, keys[i]))
+			return true;
+	return false;
+}
+
+static bool
+keeps_same_data(const struct conf_topic *a, const struct conf_topic *b)
+{
+	return a->cleanup_policy == b->cleanup_policy && a->retention_ms == b->retention_ms
+	    && a->retention_bytes == b->retention_bytes && a->delete_retention_ms == b->delete_retention_ms
+	    && a->min_compaction_lag_ms == b->min_compaction_lag_ms && a->max_message_bytes == b->max_message_bytes;
+}
+
+enum sync_config_action
+node_sync_config_action(const struct conf_topic *defaults, struct conf_pair source, bool overridden,
+    struct rk_str local)
+{
+	bool copied = overridden || guards_data(source.name);
+
+	if ((!copied && local.len < 0) || source.value.len < 0 || node_sync_has_prefix(source.name, rk_lit("mirror."))
+	    || node_sync_has_prefix(source.name, rk_lit("remote."))
+	    || node_sync_has_prefix(source.name, rk_lit("local.retention.")))
+		return SYNC_CONFIG_KEEP;
+	if (!copied)
+		return SYNC_CONFIG_REMOVE;
+	if (overridden && rk_str_eq(source.value, local))
+		return SYNC_CONFIG_KEEP;
+	struct conf_topic applied = *defaults;
+	if (conf_topic_apply(&applied, source.name, source.value) != RK_OK)
+		return SYNC_CONFIG_INVALID;
+	if (!overridden && keeps_same_data(&applied, defaults))
+		return local.len < 0 ? SYNC_CONFIG_KEEP : SYNC_CONFIG_REMOVE;
+	return rk_str_eq(source.value, local) ? SYNC_CONFIG_KEEP : SYNC_CONFIG_SET;
+}
+
+/* Java's consumer waits until the partition has reached the committed epoch. */
+struct sync_commit
+node_sync_clamp(struct sync_commit c, int64_t high_watermark, int32_t leader_epoch)
+{
+	if (c.offset > high_watermark || c.epoch > leader_epoch || c.epoch < 0)
+		c.epoch = -1;
+	c.offset = rk_min(c.offset, high_watermark);
+	return c;
+}

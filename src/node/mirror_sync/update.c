@@ -1,0 +1,141 @@
+/* update.c - has the controller apply a round's decisions about topics, and waits until this broker sees them. */
+#include "src/node/mirror_sync/round.h"
+
+enum { RECORDS_PER_REQUEST = 5000, RECORDS_PER_TOPIC = 5, POLL_MS = 10, POLLS_MAX = 300 };
+
+typedef struct kp_update_mirror_topics_req request;
+typedef struct kp_update_mirror_topics_req_topics item;
+
+static void
+take_result(struct sync_round *r, const item *sent, enum rk_err err, struct rk_str why)
+{
+	struct sync_topic *t = node_sync_local_topic(r, sent->name);
+	bool decisive = sent->operation == t->update.operation;
+
+	if (err == RK_OK) {
+		t->updated |= decisive;
+		if (sent->operation == KP_UPDATE_FAIL_BACK)
+			rk_say(RK_WARN, "Mirror %s: topic %s fails back, which drops %" PRId64 " offsets that the source lacks.",
+			    r->mirror->name, t->name.at, t->records);
+		return;
+	}
+	/* This broker's metadata may have been stale, or a broker may be about to return. */
+	bool transient = rk_err_retriable(err) || err == RK_TOPIC_ALREADY_EXISTS || err == RK_POLICY_VIOLATION;
+	r->incomplete[r->phase] |= transient || err == RK_INVALID_REPLICATION_FACTOR;
+	r->unsettled |= transient;
+	if (transient && r->patient)
+		return;
+	why = node_sync_print(r, "The controller refused the change with %s. %.*s", rk_err_name(err), SYNC_TEXT(why));
+	if (sent->operation != KP_UPDATE_SYNC)
+		node_sync_refuse(r, t, why);
+	else
+		node_sync_problem(r, err == RK_INVALID_CONFIG ? KP_PROBLEM_CONFIG : KP_PROBLEM_TOPIC, t->name, "%s", why.at);
+}
+
+static void
+on_updated(struct sync_round *r, void *arg, const void *sent, const void *response)
+{
+	const struct kp_update_mirror_topics_res *res = response;
+	const request *q = sent;
+
+	(void)arg;
+	if (res->error_code != 0) {
+		node_sync_error(r, KP_PROBLEM_TOPIC, rk_lit("controller"), node_sync_print(r, "update the mirror (%.*s)",
+		    SYNC_TEXT(res->error_message)).at, rk_err_of_wire(res->error_code));
+		return;
+	}
+	for (int32_t i = 0; i < q->topics.len && i < res->topics.len; i++)
+		take_result(r, &q->topics.at[i], rk_err_of_wire(res->topics.at[i].error_code), res->topics.at[i].error_message);
+}
+
+static request *
+request_for(struct sync_round *r, int32_t records)
+{
+	static const struct sync_api api = { KP_UPDATE_MIRROR_TOPICS, 0, -1, 1, false, on_updated };
+	request *q = node_sync_batch(r, SYNC_CONTROLLER, 0, &api, records, RECORDS_PER_REQUEST);
+
+	q->broker_id = r->node->conf->node_id;
+	q->broker_epoch = r->node->shared.broker_epoch;
+	q->mirror = rk_str_of(r->mirror->name);
+	q->source_cluster_id = r->cluster_id;
+	return q;
+}
+
+static int32_t
+count_capable_brokers(struct sync_round *r)
+{
+	struct kp_register_broker_record b;
+	int32_t count = 0;
+
+	for (int64_t id = 0; meta_broker_next(&r->view, id, &r->arena, &b); id = (int64_t)b.broker_id + 1)
+		SYNC_EACH(f, b.features)
+			count += rk_str_is(f->name, META_MIRROR_FEATURE);
+	return count;
+}
+
+static void
+add_topic(struct sync_round *r, struct sync_topic *t, int32_t brokers)
+{
+	request *q = request_for(r, RECORDS_PER_TOPIC + t->partitions.len + t->update.configs.len);
+	item *u = &t->update;
+
+	u->name = t->name;
+	u->topic_id = t->id;
+	u->source_topic_id = t->source_id;
+	u->partition_count = t->partitions.len;
+	u->source_epoch = t->source_epoch;
+	u->boundary_epoch = t->origin.boundary_epoch;
+	u->replication_factor = (int16_t)(r->conf->replication_factor > 0 ? r->conf->replication_factor
+	    : rk_min(rk_max(t->source_replicas, r->node->conf->default_replication_factor), brokers));
+	for (int32_t i = 0; u->operation == KP_UPDATE_CONFIRM && i < t->local_partitions; i++)
+		*SYNC_ADD(r, u->partitions) = (struct kp_update_mirror_topics_req_topics_partitions){ .partition_index = i,
+			.leader_epoch = t->partitions.at[i].local_epoch };
+	*SYNC_ADD(r, q->topics) = *u;
+	/* An existing topic gets the source's retention together with its new state. */
+	if (u->operation == KP_UPDATE_CONFIRM || u->operation == KP_UPDATE_FAIL_BACK) {
+		*SYNC_ADD(r, q->topics) = *u;
+		SYNC_LAST(q->topics).operation = KP_UPDATE_SYNC;
+	}
+}
+
+void
+node_sync_update_topics(struct sync_round *r)
+{
+	int32_t brokers = count_capable_brokers(r);
+
+	SYNC_TOPICS(t, r)
+		if (t->update.operation != 0 && t->started)
+			add_topic(r, t, brokers);
+	if (r->connected && r->conf->source_cluster_id.len == 0)
+		request_for(r, 0); /* records the cluster ID */
+}
+
+static bool
+is_applied(const struct sync_topic *t)
+{
+	switch (t->update.operation) {
+	case KP_UPDATE_CLAIM:
+		return t->ours;
+	case KP_UPDATE_RELEASE:
+		return t->state.state != META_MIRROR_PENDING;
+	default:
+		return t->ours && t->state.state == META_MIRROR_MIRRORING && t->local_partitions >= t->partitions.len;
+	}
+}
+
+void
+node_sync_await_topics(struct sync_round *r)
+{
+	SYNC_TOPICS(t, r) {
+		if (!t->updated)
+			continue;
+		node_sync_topic_load(r, t);
+		t->updated = !is_applied(t);
+		r->again |= t->updated && r->pass < POLLS_MAX;
+		if (t->ours && t->state.state == META_MIRROR_MIRRORING)
+			t->verdict = KP_VERDICT_MIRRORED;
+		if (t->update.operation == KP_UPDATE_CLAIM) /* the next round confirms or releases it */
+			r->unsettled = r->incomplete[r->phase] = true;
+	}
+	r->delay_ms = r->again ? POLL_MS : 0;
+}
