@@ -327,7 +327,7 @@ def disk():
     assert m.activate()
     assert until(m.errors), m.words()
     c.goes_on()
-    check("a disk fails: its node and the writes go on, and the first look names its partitions", m.runs() and until(lambda: PROBE in c[1].types(page["Disaster recovery"][0])[2]))
+    check("a disk fails: its node and the writes go on, and the first look names its partitions", m.runs() and until(lambda: PROBE in c[1].types(page["Recovery"][0])[2]))
     m.types(stop)
     m.fault = []
     shutil.rmtree(m.data + "2"), os.mkdir(m.data + "2")
@@ -375,7 +375,7 @@ def last_replica():
     c.order(7)
     c[4].lose(), c[5].lose()
     assert c[1].activate()
-    check("the first look names the partition", until(lambda: "orders" in c[1].types(page["Disaster recovery"][0])[1]))
+    check("the first look names the partition", until(lambda: "orders" in c[1].types(page["Recovery"][0])[1]))
     c[1].types(elect), c[1].types(alone)
     c.order(1)
     with c[1].conn() as k:
@@ -434,7 +434,7 @@ def site():
     c.begin()
     c[1].types(before)
     c[3].cut()
-    assert until(lambda: c[1].types(page["Disaster recovery"][0], may_fail="rookery-")[2].count("Isr: ") >= 9)
+    assert until(lambda: c[1].types(page["Recovery"][0], may_fail="rookery-")[2].count("Isr: ") >= 9)
     c.goes_on()
     c[3].heal()
     c[1].types(after)
