@@ -1,0 +1,164 @@
+/* t_stop.c - what becomes of the source's producers and transactions when a mirror topic is stopped. */
+#include "src/core/mark.h"
+#include "tests/mirror/source.h"
+
+static struct rk_str
+transactional(int64_t producer, int16_t epoch)
+{
+	struct kp_build w;
+
+	kp_build_start(&w, &b.arena, 0, KP_ATTR_TXN, b.w.wall_ms);
+	kp_build_add(&w, b.w.wall_ms, rk_lit("k"), rk_lit("v"));
+	return kp_build_end(&w, -1, producer, epoch, 0);
+}
+
+static int64_t
+produce(int64_t producer, int32_t sequence)
+{
+	struct core_append a = put(part("t", 0), batch_from(producer, 0, sequence));
+
+	ck_assert_int_eq(a.err, RK_OK);
+	settle();
+	return a.base_offset;
+}
+
+static uint32_t
+aborted_count(void)
+{
+	struct st_aborted *list;
+	uint32_t count;
+
+	ck_assert_int_eq(st_log_aborted(part("t", 0)->log, 0, status().log_end, &b.arena, &list, &count), RK_OK);
+	return count;
+}
+
+START_TEST(a_producer_with_a_mirrored_id_loses_no_record)
+{
+	for (int32_t i = 0; i < 9; i++)
+		source_add(batch_from(i / 3, 0, i % 3));
+	mirror_start();
+	mirror_restart(true); /* the snapshot has the source's producers */
+	mirror_stop();
+	run_ms(100);
+	mirror_restart(true);
+	ck_assert_int_eq(produce(0, 0), 9);
+	mirror_restart(false); /* the replay crosses the jump */
+	ck_assert_int_eq(produce(0, 1), 10);
+	ck_assert_int_eq(produce(1, 0), 11);
+	mirror_restart(true);
+	ck_assert_int_eq(produce(2, 0), 12);
+	ck_assert_int_eq(produce(0, 1), 10); /* a real duplicate */
+}
+END_TEST
+
+START_TEST(a_replica_forgets_the_producers_when_it_copies_the_jump)
+{
+	source_add(batch_from(1, 0, 0));
+	source.epoch = ST_EPOCH_JUMP - 1;
+	source_add(batch_from(2, 0, 0));
+	mirror_start();
+	ck_assert_uint_eq(st_producers_count(st_log_producers(part("t", 0)->log)), 2);
+	source.epoch += ST_EPOCH_JUMP;
+	source_add(batch_of(1, 0));
+	run_ms(500);
+	ck_assert_uint_eq(st_producers_count(st_log_producers(part("t", 0)->log)), 0);
+}
+END_TEST
+
+START_TEST(open_transactions_are_aborted_once_even_after_a_crash)
+{
+	source_add(transactional(1, 0));
+	source_add(core_marker_batch(1, 0, 9, true, b.w.wall_ms, &b.arena));
+	source_add(transactional(1, 1));
+	source_add(transactional(2, 0));
+	mirror_start();
+	ck_assert_int_eq(core_stable(part("t", 0)), 2);
+	mirror_stop();
+	ck_assert_int_eq(status().state, MIRROR_STOPPING);
+	for (int i = 0; i < 2; i++) {
+		mirror_restart(false);
+		run_ms(100);
+		ck_assert_int_eq(status().state, MIRROR_STOPPED);
+		ck_assert_int_eq(core_stable(part("t", 0)), 6);
+		ck_assert_uint_eq(aborted_count(), 2);
+	}
+}
+END_TEST
+
+START_TEST(a_write_right_after_the_stop_follows_the_markers)
+{
+	source_add(transactional(1, 5));
+	mirror_start();
+	mirror_stop();
+	ck_assert_int_eq(produce(1, 0), 2);
+	ck_assert_int_eq(core_stable(part("t", 0)), 3);
+	ck_assert_uint_eq(aborted_count(), 1);
+}
+END_TEST
+
+START_TEST(a_later_leader_leaves_this_clusters_transactions_open)
+{
+	t_conf->transaction_partition_verification_enable = false;
+	source_add(transactional(1, 5));
+	mirror_start();
+	mirror_stop();
+	struct rk_str own = transactional(1, 0);
+	struct core_append a = { .at = (uint8_t *)(uintptr_t)own.at, .len = own.len, .acks = -1, .transactional = true,
+		.arena = &b.arena, .wall_ms = b.w.wall_ms };
+	core_append(part("t", 0), &a);
+	ck_assert_int_eq(a.err, RK_OK);
+	settle();
+	mirror_restart(false);
+	partition_is(1, 0, 1, (const int32_t[]){ 1 }, 1, true);
+	run_ms(100);
+	ck_assert_int_eq(status().log_end, 3);
+	ck_assert_int_eq(core_stable(part("t", 0)), 2);
+}
+END_TEST
+
+START_TEST(a_full_disk_delays_the_stop)
+{
+	source_add(transactional(1, 0));
+	mirror_start();
+	mirror_stop();
+	b.w.fail_write_after = 0;
+	b.w.fail_with = RK_NO_SPACE;
+	b.w.fail_on = ".log";
+	run_ms(5);
+	ck_assert_int_eq(status().state, MIRROR_STOPPING);
+	run_ms(5000);
+	ck_assert_int_eq(core_stable(part("t", 0)), 2);
+}
+END_TEST
+
+START_TEST(nothing_is_copied_while_paused_or_after_the_stop)
+{
+	mirror_start();
+	source_add(batch_of(1, 0));
+	mirror_is((struct meta_mirror_topic){ .state = META_MIRROR_PAUSED }, -1);
+	run_ms(2000);
+	ck_assert_int_eq(status().log_end, 0);
+	mirror_is((struct meta_mirror_topic){ .state = META_MIRROR_MIRRORING }, -1);
+	run_ms(500);
+	source_add(batch_of(1, 0));
+	mirror_stop();
+	run_ms(2000);
+	ck_assert_int_eq(status().log_end, 1);
+}
+END_TEST
+
+int
+main(void)
+{
+	const TTest *all[] = {
+		a_producer_with_a_mirrored_id_loses_no_record,
+		a_replica_forgets_the_producers_when_it_copies_the_jump,
+		open_transactions_are_aborted_once_even_after_a_crash,
+		a_write_right_after_the_stop_follows_the_markers,
+		a_later_leader_leaves_this_clusters_transactions_open,
+		a_full_disk_delays_the_stop,
+		nothing_is_copied_while_paused_or_after_the_stop,
+	};
+
+	return broker_claims("mirror stop", all, rk_countof(all), source_begin, source_end);
+}
