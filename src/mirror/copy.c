@@ -230,7 +230,7 @@ copy_partition(struct mirror_partition *p, const part_res *o, int32_t *pos)
 {
 	int64_t now_ms = rk_now(p->mirror->set->env);
 
-	if (p == NULL || !p->in_session || !mirror_writable(p) || (*pos == 0 && !begin_partition(p, o, pos, now_ms)))
+	if (!p->in_session || !mirror_writable(p) || (*pos == 0 && !begin_partition(p, o, pos, now_ms)))
 		return false;
 	if (*pos < o->records.len && !append_some(p, o, pos))
 		return false;
@@ -252,7 +252,7 @@ mirror_copy_slice(struct mirror_fetcher *f)
 			struct mirror_partition *p = f->response_by_id ? mirror_find_by_id(f, PHASE_FETCH, t->topic_id, o->partition_index)
 			    : mirror_find_by_name(f, PHASE_FETCH, t->topic, o->partition_index);
 			int32_t left = o->records.len - f->pos;
-			if (cost >= SLICE_BYTES || copy_partition(p, o, &f->pos))
+			if (cost >= SLICE_BYTES || (p != NULL && copy_partition(p, o, &f->pos)))
 				return true;
 			cost += left > 0 ? (int64_t)left + APPEND_COST : VISIT_COST;
 			f->response_has_records |= left > 0;
