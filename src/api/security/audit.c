@@ -11,6 +11,7 @@
 #include "protocol/gen/delete_topics.h"
 #include "protocol/gen/elect_leaders.h"
 #include "protocol/gen/keys.h"
+#include "protocol/mirror.h"
 #include "src/api/security/audit_entry.h"
 #include "src/api/may.h"
 #include "src/config/config.h"
@@ -377,6 +378,8 @@ is_logged(struct api_call *c)
 	if (!c->shared->conf->rookery_audit || c->req == NULL || !api_audited(api_row(c->head.key)))
 		return false;
 	rk_assert(c->who != NULL && c->api != NULL && c->res != NULL);
+	if (c->head.key == KP_SYNC_MIRROR) /* its status is a read */
+		return number_named(c->api->req, c->req, "mode") != KP_SYNC_STATUS;
 	return c->head.key != KP_WRITE_TXN_MARKERS || !from_coordinator(c);
 }
 
