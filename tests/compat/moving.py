@@ -1,4 +1,5 @@
-"""moving.py one|settings|apart|live|refusals|strangers|large FOLDER: see the script `moving`."""
+"""moving.py one|settings|mirror|mirror_nodes|apart|live|refusals|strangers|large FOLDER: see the script `moving`."""
+import contextlib
 import glob
 import hashlib
 import json
@@ -316,6 +317,107 @@ def settings(folder):
         c.close()
 
 
+# --- mirrors
+
+@contextlib.contextmanager
+def mirror_source(c):
+    """Runs a source cluster whose topic `orders` has three records. Yields a function that runs cluster-mirrors on c."""
+    source, config = os.path.join(c.folder, "source.properties"), os.path.join(c.folder, "mirror.properties")
+    with open(source, "w") as f:
+        f.write("process.roles=broker,controller\nnode.id=1\nlisteners=PLAINTEXT://127.0.0.1:9192,CONTROLLER://127.0.0.1:9193\n"
+                f"controller.listener.names=CONTROLLER\ncontroller.quorum.voters=1@127.0.0.1:9193\nlog.dirs={c.folder}/source\n")
+    with open(config, "w") as f:
+        f.write("bootstrap.servers=127.0.0.1:9192\nthrottled.rate=12345678\nssl.key.password=opensesame\n")
+
+    def mirrors(*argv):
+        return ours("cluster-mirrors", "--bootstrap-server", c.bootstrap(), "--mirror", "dr", *argv, *["--mirror-config", config] * ("--create" in argv))
+
+    assert ours("storage", "format", "-t", "c291cmNlLWNsdXN0ZXItMQ", "-c", source)[0] == 0
+    with open(source + ".log", "w") as log, subprocess.Popen([ROOKERY, "server", source], stdout=log, stderr=log) as server:
+        try:
+            assert until(lambda: ours("topics", "--bootstrap-server", "127.0.0.1:9192", "--create", "--topic", "orders")[0] == 0)
+            with Conn(9192) as k:
+                assert until(lambda: k.produce("orders", data.batch([b"a", b"b", b"c"]))[0] == 0)
+            yield mirrors
+        finally:
+            server.kill()
+            c.close()
+
+
+def succeeds(result):
+    assert result[0] == 0, result[1]
+    return result[1]
+
+
+def orders(m):
+    with m.conn(30) as k:
+        return k.fetch("orders", 0)[0] == 0 and b"".join(value for _, value in k.read_all("orders"))
+
+
+def mirror(folder):
+    c, m = alone(folder, "metadata.log.max.record.bytes.between.snapshots=500")
+
+    def stored():
+        topic = succeeds(ours("configs", "--bootstrap-server", c.bootstrap(), "--describe", "--all", "--topic", "orders"))
+        return json.loads(succeeds(mirrors("--describe", "--json")))["mirrors"][0]["configs"], dict(re.findall(r"^ *(mirror\.\S+?)=(\S*)", topic, re.M))
+
+    def snapshots():
+        return sorted(glob.glob(m.data + "/__cluster_metadata-0/*.checkpoint"))
+
+    with mirror_source(c) as mirrors:
+        assert becomes(m, "rookery"), m.words()[-800:]
+        succeeds(mirrors("--create"))
+        succeeds(mirrors("--start", "--topics", "orders"))
+        assert until(lambda: orders(m) == b"abc") and m.term() == 0
+        before, exported = files(m), os.path.join(folder, "exported")
+        for want, *argv in (1, "storage", "give-back"), (1, "export-metadata", "-o", exported), (0, "storage", "inspect"):
+            code, said = ours(*argv, "-c", m.properties)
+            good = code == want and "1 read-only mirror topic, orders" in said
+            check(f"{' '.join(argv[:2])} names the mirror topic and exits with {want}", good, "" if good else said)
+        changed = [path for path, _ in files(m).items() ^ before.items() if not path.endswith("-lock")]
+        check("the refusals change no file", not changed and not os.path.exists(exported), " ".join(changed))
+
+        assert becomes(m, "rookery")
+        succeeds(mirrors("--stop", "--topics", "orders"))
+        configs, state = stored()
+        assert configs["throttled.rate"] == "12345678" and state["mirror.state"] == "STOPPED" and len(state) == 6, (configs, state)
+        assert m.term() == 0
+        succeeds(ours("storage", "give-back", "-c", m.properties))
+        assert becomes(m, "kafka"), m.words()[-800:]
+        check("after a stop, Kafka reads the topic", until(lambda: orders(m) == b"abc", 60))
+        with m.conn(30) as k:
+            check("Kafka appends to it", k.produce("orders", data.batch([b"d"]))[:2] == (0, 3))
+            check("Kafka's producer IDs are past the gap", k.producer_id()[0] >= 1 << 40)
+        before = snapshots()
+        check("Kafka writes a snapshot", until(lambda: snapshots()[-1:] != before[-1:], 120))
+        m.term()
+        assert becomes(m, "rookery"), m.words()[-800:]
+        check("rookery still has the mirror's definition and the topic's state", stored() == (configs, state))
+        check("and all records", until(lambda: orders(m) == b"abcd"))
+        check("neither server logged an error or the password", not m.errors() and "opensesame" not in m.words(all=True), "; ".join(m.errors()))
+
+
+def mirror_nodes(folder):
+    c = Cluster(folder, ["kafka", "rookery"], roles={1: "controller", 2: "broker"}, dynamic=True, flat=True, lines=ALONE)
+    observer, broker = c.add("rookery", "controller"), c[2]
+    with mirror_source(c) as mirrors:
+        c.format()
+        check("Kafka's controller registers a broker with the capability", c.start(240))
+        check("and a controller", until(lambda: "Controller 3 registered" in observer.words(), 60))
+        code, said = mirrors("--create")
+        check("creating a mirror under Kafka's controller is refused", code == 1 and "controller does not support mirroring" in said, said.strip()[-200:])
+        observer.term(), c[1].term()
+        assert becomes(c[1], "rookery") and c.active()
+        succeeds(mirrors("--create"))
+        succeeds(mirrors("--start", "--topics", "orders"))
+        assert until(lambda: orders(broker) == b"abc") and broker.term() == 0
+        shutil.rmtree(broker.data)
+        broker.kind = "kafka"
+        c.format(broker)
+        broker.start()
+        check("Kafka's broker cannot register in place of a replica", until(lambda: "has a replica of topic orders of mirror dr" in c[1].words(), 240))
+
+
 # --- what is refused
 
 def rewrite(path, change):
@@ -555,5 +657,6 @@ def live(folder):
         c.close()
 
 
-{"one": one, "settings": settings, "apart": apart, "strangers": strangers, "live": live, "refusals": refusals, "large": large}[sys.argv[1]](sys.argv[2])
+{"one": one, "settings": settings, "mirror": mirror, "mirror_nodes": mirror_nodes,
+ "apart": apart, "strangers": strangers, "live": live, "refusals": refusals, "large": large}[sys.argv[1]](sys.argv[2])
 sys.exit(report.failures > 0)

@@ -3,6 +3,7 @@
 #include <sys/stat.h>
 #include "tests/node/logged_cluster.h"
 #include "base/mem.h"
+#include "protocol/gen/keys.h"
 #include "src/node/inside.h"
 #include "src/node/quorum/quorum.h"
 #include "src/node/quorum/quorum_in.h"
@@ -217,6 +218,12 @@ cluster_controller(void)
 	return -1;
 }
 
+struct node *
+cluster_node(int32_t id)
+{
+	return g.member[id].node;
+}
+
 struct sim_world *
 cluster_world(int32_t id)
 {
@@ -248,7 +255,7 @@ cluster_ask(int32_t id, int16_t key, int16_t version, const void *request)
 	const struct kp_api *api = kp_api(key);
 	struct sim_client *c = rk_arena_get(&g.arena, 1, sizeof *c);
 	void *response = rk_arena_get(&g.arena, 1, kp_desc_size(api->res));
-	int32_t head = version >= api->flex ? 5 : 4;
+	int32_t head = version >= api->flex && key != KP_API_VERSIONS ? 5 : 4;
 
 	*c = (struct sim_client){ .answer = on_response, .closed = on_closed };
 	g.response = RK_STR_NULL;

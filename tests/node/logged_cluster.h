@@ -18,6 +18,7 @@ void cluster_restart(int32_t id, const char *setting);
 void cluster_shut_down(int32_t id); /* begins a controlled shutdown */
 void cluster_isolate(int32_t id, bool isolated);
 int32_t cluster_controller(void);
+struct node *cluster_node(int32_t id);
 struct sim_world *cluster_world(int32_t id);
 struct rk_arena *cluster_arena(void);
 /* Sends a request to a node's client listener. The response lives until cluster_stop. */

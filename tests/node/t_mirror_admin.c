@@ -1,0 +1,187 @@
+/* t_mirror_admin.c - managing mirrors on three simulated nodes. The mirror's source does not exist. */
+#include "protocol/gen/add_raft_voter.h"
+#include "protocol/gen/alter_mirror.h"
+#include "protocol/gen/api_versions.h"
+#include "protocol/gen/create_topics.h"
+#include "protocol/gen/describe_configs.h"
+#include "protocol/gen/init_producer_id.h"
+#include "protocol/gen/keys.h"
+#include "protocol/gen/sync_mirror.h"
+#include "protocol/gen/update_mirror_topics.h"
+#include "protocol/mirror.h"
+#include "src/meta/mirror.h"
+#include "src/node/client/client.h"
+#include "src/node/controller/controller.h"
+#include "src/node/inside.h"
+#include "tests/claim.h"
+#include "tests/node/logged_cluster.h"
+
+#define SECRET "opensesame"
+
+static int32_t
+follower(void)
+{
+	return cluster_controller() % NODES + 1;
+}
+
+static void
+act(int32_t node, int8_t action)
+{
+	struct kp_alter_mirror_req_configs configs[] = { { rk_lit("bootstrap.servers"), rk_lit("source:9092") },
+		{ rk_lit("topic.prefix"), rk_lit("eu.") }, { rk_lit("ssl.key.password"), rk_lit(SECRET) } };
+	struct rk_str all = rk_lit(".*");
+	struct kp_alter_mirror_res *res = cluster_ask(node, KP_ALTER_MIRROR, 0, &(struct kp_alter_mirror_req){ rk_lit("dr"),
+	    action, { configs, action == KP_MIRROR_CREATE ? 3 : 0 }, { &all, 1 }, .topic_ids = { NULL, -1 } });
+
+	ck_assert_msg(res->error_code == 0, "%.*s", res->error_message.len, res->error_message.at);
+	cluster_pass(1000);
+}
+
+static void
+updated(struct node_ask *ask, enum rk_err err, const void *response, int16_t version)
+{
+	const struct kp_update_mirror_topics_res *res = response;
+
+	(void)ask, (void)version;
+	ck_assert(err == RK_OK && res->error_code == 0 && res->topics.at[0].error_code == 0);
+}
+
+/* Creates the mirror and its topics eu.0, eu.1 and so on, both through a node that is not the active controller. */
+static void
+mirror_topics(int32_t count)
+{
+	struct kp_update_mirror_topics_req_topics *topics = rk_arena_get(cluster_arena(), (size_t)count, sizeof *topics);
+	struct node *n = cluster_node(follower());
+	struct kp_update_mirror_topics_req q = { follower(), n->shared.broker_epoch, rk_lit("dr"), rk_lit("there"),
+		{ topics, count } };
+	struct node_ask ask;
+
+	act(follower(), KP_MIRROR_CREATE);
+	act(follower(), KP_MIRROR_START);
+	for (int32_t i = 0; i < count; i++)
+		topics[i] = (struct kp_update_mirror_topics_req_topics){ KP_UPDATE_CREATE,
+			rk_arena_print(cluster_arena(), "eu.%d", i), .partition_count = 2, .replication_factor = 1 };
+	node_ask_init(&ask, updated);
+	node_desk_ask(n, &ask, KP_UPDATE_MIRROR_TOPICS, 0, 0, &q, 5000);
+	cluster_pass(6000);
+	ck_assert(!node_ask_busy(&ask));
+}
+
+START_TEST(private_apis_are_listed_only_to_rookery)
+{
+	for (int ours = 0; ours < 2; ours++) {
+		struct kp_api_versions_res *res = cluster_ask(1, KP_API_VERSIONS, 4, &(struct kp_api_versions_req){
+		    rk_str_of(ours ? "rookery" : "librdkafka"), rk_lit("1"), RK_STR_NULL, -1 });
+		ck_assert_int_eq(res->api_keys.at[res->api_keys.len - 1].api_key >= KP_PRIVATE_KEY_MIN, ours);
+		for (int32_t i = 0; i < res->supported_features.len; i++)
+			ck_assert(!rk_str_is(res->supported_features.at[i].name, META_MIRROR_FEATURE));
+	}
+}
+END_TEST
+
+static int64_t
+producer_id(int32_t node)
+{
+	struct kp_init_producer_id_res *res = cluster_ask(node, KP_INIT_PRODUCER_ID, 1,
+	    &(struct kp_init_producer_id_req){ .transactional_id = RK_STR_NULL, .producer_id = -1, .producer_epoch = -1 });
+
+	ck_assert_int_eq(res->error_code, 0);
+	return res->producer_id;
+}
+
+START_TEST(brokers_drop_their_producer_ids_when_a_mirror_is_created)
+{
+	for (int32_t node = 1; node <= NODES; node++)
+		ck_assert_int_lt(producer_id(node), 10000);
+	for (int i = 0; i < 950; i++) /* so that node 1 also has a spare block */
+		producer_id(1);
+	act(follower(), KP_MIRROR_CREATE);
+	for (int32_t node = 1; node <= NODES; node++)
+		ck_assert_int_ge(producer_id(node), META_MIRROR_PRODUCER_ID_GAP);
+}
+END_TEST
+
+START_TEST(a_stop_takes_a_few_log_lines_and_no_line_has_a_secret)
+{
+	for (int32_t node = 1; node <= NODES; node++)
+		cluster_node(node)->conf->rookery_audit = true;
+	mirror_topics(200);
+	ck_assert_uint_eq(log_count(ANY_NODE, RK_DEBUG, "action Create*source:9092*ssl.key.password, value hidden"), 1);
+	ck_assert_uint_eq(log_count(ANY_NODE, RK_DEBUG, SECRET), 0);
+	for (int8_t mode = KP_SYNC_STATUS; mode <= KP_SYNC_CHECK; mode++)
+		cluster_ask(1, KP_SYNC_MIRROR, 0, &(struct kp_sync_mirror_req){ rk_lit("dr"), mode, .timeout_ms = 1000 });
+	ck_assert(log_count(ANY_NODE, RK_DEBUG, "mode Status") == 0 && log_count(ANY_NODE, RK_DEBUG, "mode Check") == 1);
+	cluster_pass(60000);
+	log_clear();
+	act(follower(), KP_MIRROR_STOP);
+	ck_assert_uint_eq(log_count(1, RK_DEBUG, "Topic eu.* of mirror dr is STOPPED (writable, boundary epoch 1100)"), 200);
+	ck_assert_uint_eq(log_count(1, RK_DEBUG, "Increased the partition count"), 0);
+	ck_assert_uint_lt(log_count(1, RK_INFO, "*"), 60);
+}
+END_TEST
+
+/* The entries of a mirror or of its topics, as "key=value " for each. */
+static const char *
+mirror_entries(const struct kp_describe_configs_res_results *r)
+{
+	const char *text = "";
+
+	ck_assert_int_eq(r->error_code, 0);
+	for (const struct kp_describe_configs_res_results_configs *c = r->configs.at; c < r->configs.at + r->configs.len; c++)
+		if (memmem(c->name.at, (size_t)c->name.len, "mirror.", 7) != NULL) {
+			ck_assert(c->read_only && c->config_source == 5);
+			text = rk_arena_print(cluster_arena(), "%s%.*s=%.*s ", text, c->name.len, c->name.at, c->value.len,
+			    c->value.at).at;
+		}
+	return text;
+}
+
+START_TEST(only_mirror_topics_describe_their_origin)
+{
+	struct kp_create_topics_req_topics local = { rk_lit("local"), 1, .replication_factor = 1 };
+	struct rk_str key = rk_lit("mirror.boundary.epoch");
+	struct kp_describe_configs_req_resources all[] = { { 2, rk_lit("eu.0"), { NULL, -1 } },
+		{ 2, rk_lit("local"), { NULL, -1 } }, { 4, rk_lit(""), { NULL, -1 } }, { 2, rk_lit("eu.0"), { &key, 1 } } };
+	struct kp_describe_configs_req q = { .resources = { all, 4 } };
+
+	cluster_ask(1, KP_CREATE_TOPICS, 7, &(struct kp_create_topics_req){ .topics = { &local, 1 }, .timeout_ms = 1000 });
+	mirror_topics(1);
+	struct kp_describe_configs_res *res = cluster_ask(1, KP_DESCRIBE_CONFIGS, 4, &q);
+	ck_assert_str_eq(mirror_entries(&res->results.at[0]), "mirror.name=dr mirror.source.cluster.id=there "
+	    "mirror.source.topic=0 mirror.source.topic.id=AAAAAAAAAAAAAAAAAAAAAA mirror.state=MIRRORING ");
+	for (int i = 1; i < 4; i++)
+		ck_assert_str_eq(mirror_entries(&res->results.at[i]), "");
+	act(cluster_controller(), KP_MIRROR_STOP);
+	res = cluster_ask(1, KP_DESCRIBE_CONFIGS, 4, &q);
+	ck_assert_str_eq(mirror_entries(&res->results.at[3]), "mirror.boundary.epoch=1100 ");
+}
+END_TEST
+
+/* This quorum is static, so a request that passes the guard fails for another reason. */
+static bool
+guard_refuses_voter(int32_t id)
+{
+	struct kp_add_raft_voter_res *res = cluster_ask(follower(), KP_ADD_RAFT_VOTER, 1,
+	    &(struct kp_add_raft_voter_req){ .cluster_id = RK_STR_NULL, .timeout_ms = 1000, .voter_id = id });
+
+	return res->error_message.len > 0 && memmem(res->error_message.at, (size_t)res->error_message.len, "mirror dr", 9);
+}
+
+START_TEST(a_new_voter_must_be_capable_while_topics_are_read_only)
+{
+	mirror_topics(1);
+	ck_assert(guard_refuses_voter(4) && !guard_refuses_voter(3));
+	act(follower(), KP_MIRROR_STOP);
+	ck_assert(!guard_refuses_voter(4));
+}
+END_TEST
+
+int
+main(void)
+{
+	const TTest *const all[] = { private_apis_are_listed_only_to_rookery,
+		brokers_drop_their_producer_ids_when_a_mirror_is_created, a_stop_takes_a_few_log_lines_and_no_line_has_a_secret,
+		only_mirror_topics_describe_their_origin, a_new_voter_must_be_capable_while_topics_are_read_only };
+
+	return claims("mirror_admin", all, rk_countof(all), cluster_start, cluster_stop);
+}
