@@ -35,8 +35,8 @@ narrow_topic(struct sync_round *r, struct sync_topic *t)
 		p->asked &= t->verdict == KP_VERDICT_FAIL_BACK && t->reported;
 		if (!p->asked)
 			continue;
-		const struct core_partition *local = node_sync_local_partition(r, t, i);
-		enum rk_err err = local == NULL ? RK_UNKNOWN_TOPIC_OR_PARTITION : narrow(t, p, r->pass);
+		struct sync_leadership local = node_sync_leadership(r, t->id, i);
+		enum rk_err err = !local.exists ? RK_UNKNOWN_TOPIC_OR_PARTITION : narrow(t, p, r->pass);
 		if (err != RK_OK) {
 			node_sync_error(r, KP_PROBLEM_TOPIC, t->name, "find where the two logs diverge", err);
 			p->asked = false;
@@ -44,7 +44,7 @@ narrow_topic(struct sync_round *r, struct sync_topic *t)
 		} else if (!p->asked && t->records >= 0) {
 			t->records += p->end - p->shared_end;
 		} else if (r->pass > 0) {
-			p->epoch = (int32_t)rk_min(p->epoch, local->leader_epoch); /* a leader rejects a later epoch */
+			p->epoch = (int32_t)rk_min(p->epoch, local.epoch); /* a leader rejects a later epoch */
 		}
 		more |= p->asked;
 	}

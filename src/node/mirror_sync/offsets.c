@@ -15,11 +15,11 @@ coordinator_of(struct sync_round *r, struct sync_group *g)
 {
 	struct rk_str name = rk_lit("__consumer_offsets");
 	const struct core_topic *t = core_topic_named(r->node->core, name);
-	const struct core_partition *p = t == NULL || t->partitions == 0 ? NULL
-	    : t->partition[coord_slot(g->name, (int32_t)t->partitions)];
+	int32_t leader = t == NULL || t->partitions == 0 ? -1
+	    : node_sync_leadership(r, t->id, coord_slot(g->name, (int32_t)t->partitions)).leader;
 
-	if (p != NULL && p->leader >= 0)
-		return p->leader;
+	if (leader >= 0)
+		return leader;
 	if (t == NULL)
 		node_auto_create_internal(r->node, name);
 	g->failed = true;
@@ -159,13 +159,13 @@ commit_group(struct sync_round *r, struct sync_group *g)
 		/* An offset can outlive its partition at the source. */
 		if (equal(o->source, o->local) || (t->unchanged && o->partition >= t->partitions.len))
 			continue;
-		const struct core_partition *local = node_sync_local_partition(r, t, o->partition);
-		if (local == NULL || !t->unchanged || !coord_mirroring(r->node->core, t->id)
+		struct sync_leadership local = node_sync_leadership(r, t->id, o->partition);
+		if (!local.exists || !t->unchanged || !coord_mirroring(r->node->core, t->id)
 		    || !t->partitions.at[o->partition].compared) {
 			g->failed = t->offsets_skipped = true;
 			continue;
 		}
-		struct sync_commit c = node_sync_clamp(o->source, t->partitions.at[o->partition].high_watermark, local->leader_epoch);
+		struct sync_commit c = node_sync_clamp(o->source, t->partitions.at[o->partition].high_watermark, local.epoch);
 		g->clamped |= !equal(c, o->source);
 		t->offsets_skipped |= c.offset < rk_min(o->source.offset, t->partitions.at[o->partition].end);
 		if (equal(c, o->local))

@@ -4,14 +4,20 @@
 #include "protocol/gen/offset_for_leader_epoch.h"
 #include "src/node/mirror_sync/round.h"
 
-enum { PER_REQUEST = 2000, LATEST = -1, AS_CONSUMER = -1, AS_DEBUGGER = -2 };
+enum { PER_REQUEST = 2000, RECORD_BYTES_MAX = 1 << 20, LATEST = -1, AS_CONSUMER = -1, AS_DEBUGGER = -2 };
 
-struct core_partition *
-node_sync_local_partition(struct sync_round *r, const struct sync_topic *t, int32_t index)
+struct sync_leadership
+node_sync_leadership(struct sync_round *r, struct rk_uuid topic, int32_t index)
 {
-	const struct core_topic *local = core_topic_of(r->node->core, t->id);
+	struct sync_leadership result = { .leader = -1, .epoch = -1 };
+	struct kp_partition_record p;
+	struct rk_arena arena;
 
-	return local == NULL || (uint32_t)index >= local->partitions ? NULL : local->partition[index];
+	rk_arena_init(&arena, RECORD_BYTES_MAX);
+	if (index >= 0 && meta_partition(&r->view, topic, index, &arena, &p))
+		result = (struct sync_leadership){ true, p.isr.len == p.replicas.len, p.leader, p.leader_epoch };
+	rk_arena_free(&arena);
+	return result;
 }
 
 static void
@@ -76,14 +82,6 @@ ask_epoch_end(struct sync_round *r, int32_t leader, struct rk_str name, int32_t 
 	    = (struct kp_offset_for_leader_epoch_req_topics_partitions){ index, -1, epoch };
 }
 
-static int32_t
-local_leader(struct sync_round *r, const struct sync_topic *t, int32_t index)
-{
-	const struct core_partition *p = node_sync_local_partition(r, t, index);
-
-	return p == NULL ? -1 : p->leader;
-}
-
 void
 node_sync_query(struct sync_round *r, enum sync_side side, enum sync_query query)
 {
@@ -94,7 +92,7 @@ node_sync_query(struct sync_round *r, enum sync_side side, enum sync_query query
 			struct sync_partition *p = &t->partitions.at[i];
 			if (!p->asked)
 				continue;
-			int32_t leader = side == SYNC_LOCAL ? local_leader(r, t, i) : p->leader;
+			int32_t leader = side == SYNC_LOCAL ? node_sync_leadership(r, t->id, i).leader : p->leader;
 			p->err = RK_LEADER_NOT_AVAILABLE;
 			if (leader >= 0 && query == SYNC_EPOCH_END)
 				ask_epoch_end(r, leader, name, i, p->epoch);
@@ -108,9 +106,9 @@ static void
 take_status(struct sync_round *r, struct sync_topic *t,
     const struct kp_describe_mirrors_res_mirrors_topics_partitions *from)
 {
-	const struct core_partition *local = node_sync_local_partition(r, t, from->partition_index);
+	struct sync_leadership local = node_sync_leadership(r, t->id, from->partition_index);
 
-	if (local == NULL || local->leader != r->responder || local->leader_epoch != from->leader_epoch)
+	if (local.leader != r->responder || local.epoch != from->leader_epoch)
 		return;
 	t->has_records |= from->log_end_offset > 0;
 	if (from->partition_index >= t->partitions.len)
@@ -118,7 +116,7 @@ take_status(struct sync_round *r, struct sync_topic *t,
 	struct sync_partition *p = &t->partitions.at[from->partition_index];
 	p->described = from->high_watermark >= 0;
 	p->empty = rk_str_is(from->state, "PENDING") && from->log_end_offset == 0 && from->replicated
-	    && local->isr == local->replicas;
+	    && local.all_in_sync;
 	p->failed = rk_str_is(from->state, "FAILED");
 	p->compared = p->described && from->source_offset >= 0 && !p->failed;
 	p->settled = rk_str_is(from->state, "MIRRORING") && from->replicated && from->high_watermark == from->log_end_offset;
@@ -156,7 +154,7 @@ node_sync_describe(struct sync_round *r)
 		SYNC_EACH(p, t->partitions)
 			p->described = p->compared = p->settled = p->empty = p->failed = false;
 		for (int32_t i = 0; i < t->local_partitions; i++) {
-			int32_t leader = local_leader(r, t, i);
+			int32_t leader = node_sync_leadership(r, t->id, i).leader;
 			if (leader < 0 || rk_set_seen(&asked, t->name, leader))
 				continue;
 			struct kp_describe_mirrors_req *q = node_sync_batch(r, SYNC_LOCAL, leader, &api, 1, PER_REQUEST);

@@ -270,7 +270,12 @@ void node_sync_refresh(struct sync_round *); /* reads the source's metadata of t
 enum sync_query { SYNC_END, SYNC_STABLE_END, SYNC_EPOCH_END };
 void node_sync_query(struct sync_round *, enum sync_side, enum sync_query);
 void node_sync_describe(struct sync_round *);
-struct core_partition *node_sync_local_partition(struct sync_round *, const struct sync_topic *, int32_t index);
+struct sync_leadership {
+	bool exists, all_in_sync;
+	int32_t leader, epoch; /* -1: none */
+};
+/* From the image, because the core has only the partitions of which this broker is a replica. */
+struct sync_leadership node_sync_leadership(struct sync_round *, struct rk_uuid topic, int32_t index);
 
 /* --- topics.c */
 struct sync_topic *node_sync_topic(struct sync_round *, struct rk_str source_name); /* NULL: not in this round */

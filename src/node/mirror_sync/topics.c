@@ -222,8 +222,8 @@ static bool
 is_below_boundary(struct sync_round *r, const struct sync_topic *t)
 {
 	for (int32_t i = 0; i < t->local_partitions; i++) {
-		const struct core_partition *p = node_sync_local_partition(r, t, i);
-		if (p == NULL || p->leader_epoch >= t->origin.boundary_epoch)
+		struct sync_leadership p = node_sync_leadership(r, t->id, i);
+		if (!p.exists || p.epoch >= t->origin.boundary_epoch)
 			return false;
 	}
 	return true;
