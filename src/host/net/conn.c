@@ -267,7 +267,7 @@ host_conn_resume(struct rk_conn *conn)
 
 	c->paused = false;
 	host_budget_resume(c);
-	if (c->conn.frame_max > 0)
+	if (c->conn.frame_max > 0 && c->conn.remote == NULL)
 		host_loan_recall(c);
 	if (c->stash_len > 0 || c->readable || c->ahead != NULL)
 		host_conn_wants_read(c);
@@ -315,6 +315,11 @@ size_ok(struct host_conn *c, const uint8_t *p)
 		return true;
 	if (w->porter != NULL) {
 		host_conn_stop(c);
+		return false;
+	}
+	if (c->conn.remote != NULL) {
+		host_conn_kill(c, RK_DEBUG, p[0] == 0x15 && p[1] == 3 ? "the peer responded with TLS"
+		    : "a response is too large, or is not in the Kafka protocol");
 		return false;
 	}
 	if (c->conn.ours) {

@@ -58,7 +58,7 @@ choose(struct host_world *w)
 static bool
 may_lend(const struct host_conn *c)
 {
-	return c->conn.frame_max == 0 && (!c->conn.ours || c->account.proven);
+	return (c->conn.frame_max == 0 || c->conn.remote != NULL) && (!c->conn.ours || c->account.proven);
 }
 
 void
