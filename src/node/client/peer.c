@@ -208,6 +208,17 @@ give_up(struct wire *w, const char *why)
 	rk_conn_close(w->conn, true, why);
 }
 
+static const char *
+setup_timeout(const struct wire *w)
+{
+	if (w == NULL)
+		return "timed out in the backoff after a failed connection";
+	if (w->stage < NODE_AUTHENTICATING)
+		return w->reached ? "the ApiVersions request timed out" : "connection timed out";
+	return node_ask_busy(&w->enter) ? "SASL authentication timed out"
+	    : "timed out waiting for the OAuth token endpoint or the Kerberos KDC";
+}
+
 /* Out of time, or it was known at once that it cannot be sent. */
 static void
 due(struct rk_timer *t, int64_t now_ms)
@@ -219,7 +230,7 @@ due(struct rk_timer *t, int64_t now_ms)
 	if (a->sent != NULL)
 		give_up(a->sent->wire, "request timed out");
 	else if (a->link->remote != NULL && a->err == RK_REQUEST_TIMED_OUT && a->link->why[0] == '\0')
-		a->link->why = node_link_open(a->link) ? "the connection's setup timed out" : "connection timed out";
+		a->link->why = setup_timeout(a->link->wire);
 	tell(a, a->err);
 }
 
@@ -531,12 +542,22 @@ pause_over(struct rk_timer *t, int64_t now_ms)
 		open_now(l);
 }
 
+static int64_t *
+retry_ms_of(const struct node_link *l)
+{
+	struct node_remote *r = l->remote->cluster;
+
+	return &r->retry_ms[rk_hash(l->address, strlen(l->address), 0) % rk_countof(r->retry_ms)];
+}
+
 /* Somebody waits and there is no connection: a try now, or when the pause is over. */
 static void
 dial(struct node_link *l)
 {
 	int64_t now = rk_now(l->node->env), at = l->tried ? l->tried_ms + l->pause_ms : now;
 
+	if (l->remote != NULL)
+		at = rk_max(at, *retry_ms_of(l));
 	if (at <= now)
 		open_now(l);
 	else
@@ -722,6 +743,7 @@ link_lost(struct node_link *l, const struct wire *w, struct rk_list *doomed)
 	l->why = node_remote_explain(l->remote, w->conn, w->stage, w->why, node_guest_error(w->guest));
 	if (l->remote->rejected) {
 		l->tried_ms = rk_now(l->node->env);
+		*retry_ms_of(l) = l->tried_ms + REJECTED_MIN_MS;
 		l->pause_ms = rk_min(rk_max(last_pause_ms * 2, REJECTED_MIN_MS), REJECTED_MAX_MS);
 	}
 }

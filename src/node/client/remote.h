@@ -24,6 +24,7 @@ struct node_remote {
 	uint64_t reload_error; /* the hash of the message that was logged last */
 	struct node_remote_address *bootstrap, *broker;
 	uint32_t bootstrap_count, broker_count, next_bootstrap;
+	int64_t retry_ms[64]; /* by the hash of an address that refused TLS or SASL; it also holds back new links */
 	bool tls, sasl;
 };
 
