@@ -1,0 +1,304 @@
+"""security.py FOLDER [--short | --kind kafka]: the scenarios of the suite `security`."""
+import http.server
+import itertools
+import json
+import os
+import re
+import shutil
+import socket
+import struct
+import subprocess
+import sys
+import threading
+import time
+
+import oauth
+from cluster import KAFKA, ROOKERY, sh
+from guarded import PLAIN, SCRAM, Keys
+from node import Node, Report
+from raw import Conn, batch, values_of
+from waiting import until
+
+W, SHORT, FROM_KAFKA = sys.argv[1], "--short" in sys.argv, "kafka" in sys.argv
+HERE, SOURCE, ISSUER = 9092, 9192, 8080
+LISTENERS = {"TLS": "SSL", "MTLS": "SSL", "PUBLIC": "SSL", "SASL": "SASL_PLAINTEXT", "BOTH": "SASL_SSL", "BRIEF": "SASL_SSL", "ONE": "SASL_PLAINTEXT"}
+PORTS = {name: 9200 + i for i, name in enumerate(LISTENERS)}
+SESSION_S = 6  # on the listener BRIEF
+OAUTH = "org.apache.kafka.common.security.oauthbearer.OAuthBearer"
+KERBEROS = "com.sun.security.auth.module.Krb5LoginModule required useKeyTab=true storeKey=true "
+check = Report("mirror-security").check
+ours, public = Keys(f"{W}/ours"), Keys(f"{W}/public", "a system authority")
+client = ours.give("mirror")
+numbers, outputs, secrets = itertools.count(), [], ["mirror-secret", "wrong-secret", "store-secret", open(client).read().splitlines()[2]]
+
+
+def write(name, *lines):
+    with open(f"{W}/{name}", "w") as f:
+        f.write("\n".join(lines) + "\n")
+    return f"{W}/{name}"
+
+
+def inline(path):
+    return " \\\n".join(open(path).read().splitlines())
+
+
+def at(listener, host="localhost"):
+    return [f"bootstrap.servers={host}:{PORTS[listener]}", "security.protocol=" + LISTENERS[listener]]
+
+
+def password(mechanism, secret="mirror-secret", user="mirror", more=""):
+    return ["sasl.mechanism=" + mechanism, f'sasl.jaas.config={PLAIN if mechanism == "PLAIN" else SCRAM}username="{user}" password="{secret}"{more};']
+
+
+def bearer(url=f"http://127.0.0.1:{ISSUER}/token", secret="mirror-secret"):
+    return ["sasl.mechanism=OAUTHBEARER", "sasl.oauthbearer.token.endpoint.url=" + url, f"sasl.login.callback.handler.class={OAUTH}LoginCallbackHandler",
+            f'sasl.jaas.config={OAUTH}LoginModule required clientId=mirror clientSecret="{secret}";']
+
+
+def keytab(path=f"{W}/mirror.keytab"):
+    return [f'sasl.jaas.config={KERBEROS}keyTab="{path}" principal="mirror@EXAMPLE.TEST";']
+
+
+TRUST = ["ssl.truststore.type=PEM", "ssl.truststore.location=" + ours.ca]
+
+
+# --- the two clusters
+
+def start_issuer():
+    sh("openssl", "genpkey", "-algorithm", "RSA", "-out", f"{W}/rsa.key")
+    write("jwks.json", json.dumps({"keys": [oauth.public(W, "rsa")]}))
+    oauth.Issuer.folder = W
+    threading.Thread(target=http.server.ThreadingHTTPServer(("127.0.0.1", ISSUER), oauth.Issuer).serve_forever, daemon=True).start()
+
+
+def start_source():
+    listeners = ",".join([f"PLAINTEXT://127.0.0.1:{SOURCE}", *(f"{name}://localhost:{port}" for name, port in PORTS.items())])
+    lines = [f"listeners={listeners},CONTROLLER://127.0.0.1:{SOURCE + 1}", "advertised.listeners=" + listeners, "offsets.topic.num.partitions=1",
+             "listener.security.protocol.map=PLAINTEXT:PLAINTEXT,CONTROLLER:PLAINTEXT," + ",".join(f"{k}:{v}" for k, v in LISTENERS.items()),
+             *TRUST, "ssl.keystore.type=PEM", "ssl.keystore.location=" + ours.give("localhost"), "listener.name.mtls.ssl.client.auth=required",
+             "listener.name.public.ssl.keystore.location=" + public.give("localhost"), "delegation.token.secret.key=k",
+             "sasl.enabled.mechanisms=PLAIN,SCRAM-SHA-256,SCRAM-SHA-512,OAUTHBEARER" + ("" if SHORT else ",GSSAPI"), "sasl.kerberos.service.name=kafka",
+             "listener.name.one.sasl.enabled.mechanisms=SCRAM-SHA-512", f"listener.name.one.scram-sha-512.sasl.jaas.config={SCRAM};",
+             f"listener.name.brief.connections.max.reauth.ms={SESSION_S * 1000}", f"sasl.oauthbearer.jwks.endpoint.url=file://{W}/jwks.json",
+             "sasl.oauthbearer.expected.audience=kafka", "sasl.oauthbearer.expected.issuer=https://issuer"]
+    for name in "sasl", "both", "brief":
+        modules = {"plain": PLAIN + 'user_mirror="mirror-secret"', "scram-sha-256": SCRAM, "scram-sha-512": SCRAM, "oauthbearer": OAUTH + "LoginModule required",
+                   "gssapi": f'{KERBEROS}keyTab="{W}/source.keytab" principal="kafka/localhost@EXAMPLE.TEST"'}
+        lines += [f"listener.name.{name}.{mechanism}.sasl.jaas.config={module};" for mechanism, module in modules.items()]
+        lines.append(f"listener.name.{name}.oauthbearer.sasl.server.callback.handler.class={OAUTH}ValidatorCallbackHandler")
+    node = Node(ROOKERY, f"{W}/source", SOURCE, "\n".join(lines))
+    sh(*([KAFKA, "kafka-storage"] if FROM_KAFKA else [ROOKERY, "storage"]), "format", "--standalone", "-t", "AAAAAAAAAAAAAAAAAAAAAg", "-c", node.properties,
+       *(f"--add-scram=SCRAM-SHA-{bits}=[name=mirror,password=mirror-secret]" for bits in (256, 512)))
+    if FROM_KAFKA:
+        options = f"-Xmx400m -Djava.security.krb5.conf=$KRB5_CONFIG -Dorg.apache.kafka.sasl.oauthbearer.allowed.urls=file://{W}/jwks.json"
+        node.rookery = write("kafka-server", "#!/bin/sh", f'KAFKA_HEAP_OPTS="{options}" exec {KAFKA} kafka-server-start "$2"')
+        os.chmod(node.rookery, 0o755)
+    assert node.start(180), node.words()
+    with Conn(SOURCE) as c:
+        assert until(lambda: c.create("t") == 0) and c.wait_leader("t")
+    return node
+
+
+def start_destination():
+    """Its own key store and trust store would be valid at the source."""
+    os.environ["SSL_CERT_FILE"] = public.ca
+    node = Node(ROOKERY, f"{W}/here", HERE, "\n".join([
+        *TRUST, "ssl.keystore.location=" + client, "config.providers=file", "mirror.metadata.refresh.interval.ms=3600000", "offsets.topic.num.partitions=1",
+        "config.providers.file.class=org.apache.kafka.common.config.provider.FileConfigProvider"]))
+    assert node.format()[0] == 0 and node.start(), node.words()
+    return node
+
+
+def mirrors(name, *argv):
+    got = subprocess.run([ROOKERY, "cluster-mirrors", "--bootstrap-server", f"127.0.0.1:{HERE}", "--mirror", name, *argv], capture_output=True, text=True)
+    outputs.append(got.stdout + got.stderr)
+    return got.returncode == 0
+
+
+def create(lines, *argv):
+    """The new mirror's name, or None."""
+    name = f"m{next(numbers)}"
+    return name if mirrors(name, "--create", "--mirror-config", write(name, f"topic.prefix={name}.", *lines), *argv) else None
+
+
+def copies(name):
+    """Whether a new record of the source arrives at the same offset."""
+    value = b"%d" % next(numbers)
+    with Conn(SOURCE) as source, Conn(HERE) as here:
+        assert until(lambda: source.produce("t", batch([value]))[0] == 0)
+        offset = source.end("t") - 1
+        return until(lambda: (offset, value) in values_of(here.fetch(name + ".t", 0)[2]), 60)
+
+
+def remove(name):
+    assert mirrors(name, "--stop", "--topics", ".*") and mirrors(name, "--delete"), outputs[-1]
+
+
+def works(what, *lines, keep=False):
+    name = create(lines)
+    good = name and mirrors(name, "--start", "--topics", "t") and copies(name) and mirrors(name, "--describe")
+    if check(what, good, "" if good else outputs[-1]) and not keep:
+        remove(name)
+    return name
+
+
+def fails(what, cause, *lines):
+    good = not create(lines) and re.search(cause, outputs[-1])
+    check(f"{what} is named", good, "" if good else outputs[-1])
+
+
+def connections(listener):
+    """The local addresses of the connections to a listener."""
+    return {line.split()[2] for line in sh("ss", "-Htn", "state", "established", f"( dport = :{PORTS[listener]} )").splitlines()}
+
+
+# --- scenarios
+
+def tls():
+    works("TLS with a PEM file", *at("TLS"), *TRUST)
+    works("TLS with the system's CAs", *at("PUBLIC"))
+    works("TLS without host name verification", *at("TLS", "127.0.0.1"), *TRUST, "ssl.endpoint.identification.algorithm=")
+    works("a client certificate and a CA inline", *at("MTLS"), "ssl.truststore.certificates=" + inline(ours.ca),
+          "ssl.keystore.key=" + inline(f"{W}/ours/mirror.key"), "ssl.keystore.certificate.chain=" + inline(f"{W}/ours/mirror.crt"))
+    sh("openssl", "pkcs12", "-export", "-in", client, "-out", f"{W}/client.p12", "-passout", "pass:store-secret")
+    p12 = [*at("MTLS"), *TRUST, f"ssl.keystore.location={W}/client.p12", "ssl.keystore.type=PKCS12"]
+    works("a PKCS12 key store with TLS 1.2", *p12, "ssl.keystore.password=store-secret", "ssl.protocol=TLSv1.2")
+    fails("a wrong store password", "password", *p12, "ssl.keystore.password=wrong-secret")
+    fails("a missing store", "absent.pem", *at("TLS"), f"ssl.truststore.location={W}/absent.pem")
+    fails("a CA that only the broker trusts", "not in the trust store", *at("TLS"))
+    fails("a system CA beside a trust store", "not in the trust store", *at("PUBLIC"), *TRUST)
+    fails("a wrong host name", "is for localhost, not for 127.0.0.1", *at("TLS", "127.0.0.1"), *TRUST)
+    fails("a client certificate that only the broker has", "client certificate|our certificate", *at("MTLS"), *TRUST)
+
+
+def sasl():
+    for mechanism in "PLAIN", "SCRAM-SHA-256", "SCRAM-SHA-512":
+        works(mechanism + " over TLS", *at("BOTH"), *TRUST, *password(mechanism))
+        fails(f"a wrong {mechanism} password", f"rejected the mirror's {mechanism} credentials", *at("SASL"), *password(mechanism, "wrong-secret"))
+    token = sh(ROOKERY, "delegation-tokens", "--bootstrap-server", f"localhost:{PORTS['SASL']}", "--create", "--max-life-time-period", -1,
+               "--command-config", write("owner", *at("SASL"), *password("PLAIN"))).strip().splitlines()[-1].split()
+    secrets.append(token[1])
+    works("a delegation token", *at("SASL"), *password("SCRAM-SHA-256", token[1], token[0], " tokenauth=true"))
+    works("OAUTHBEARER with client credentials", *at("BOTH"), *TRUST, *bearer())
+    secrets.append(oauth.token(W))
+    works("OAUTHBEARER with a token file", *at("SASL"), *bearer("file://" + write("token", secrets[-1])))
+    fails("a wrong client secret", "invalid_client", *at("SASL"), *bearer(secret="wrong-secret"))
+    fails("a token for another audience", "rejected the mirror's OAUTHBEARER", *at("SASL"), *bearer("file://" + write("token", oauth.token(W, aud="x"))))
+    fails("a mechanism that is not enabled", "it enables SCRAM-SHA-512", *at("ONE"), *password("PLAIN"))
+    fails("a placeholder without a value", "has no value", *at("SASL"), *password("PLAIN", "${file:%s/owner:absent}" % W))
+
+
+def wrong_protocols():
+    fails("plaintext to a TLS listener", "security.protocol to SSL", *at("TLS"), "security.protocol=PLAINTEXT")
+    fails("TLS to a plaintext listener", "uses TLS", *at("SASL"), "security.protocol=SSL")
+    fails("no SASL at a SASL listener", "requires SASL", *at("SASL"), "security.protocol=PLAINTEXT")
+    fails("SASL at a listener without it", "does not use SASL", *at("TLS"), *TRUST, "security.protocol=SASL_SSL", *password("PLAIN"))
+
+
+def reloading():
+    shutil.copy(public.give("mirror"), f"{W}/rotated.pem")
+    provided = password("PLAIN", "${file:%s:password}" % write("provided", "password=wrong-secret"))
+    cases = [("key store", "certificate", create([*at("MTLS"), *TRUST, f"ssl.keystore.location={W}/rotated.pem"], "--force")),
+             ("provided password", "credentials", create([*at("SASL"), *provided], "--force"))]
+    for what, cause, name in cases:
+        check(f"--describe names a wrong {what}", until(lambda: mirrors(name, "--describe") and cause in outputs[-1], 60))
+    shutil.copy(client, f"{W}/rotated.pem")
+    write("provided", "password=mirror-secret")
+    for what, _, name in cases:
+        check(f"a replaced {what} is picked up", until(lambda: mirrors(name, "--start", "--topics", "t"), 60) and copies(name))
+        remove(name)
+
+
+def socket_options():
+    name = works("a fixed receive buffer", *at("ONE"), *password("SCRAM-SHA-512"), "socket.receive.buffer.bytes=50000", keep=True)
+    sizes = set(re.findall(r"rb(\d+)", sh("ss", "-Htnm", "state", "established", f"( dport = :{PORTS['ONE']} )")))
+    check("the sockets have that buffer, which Linux doubles", sizes == {"100000"}, f"{sizes}")
+    remove(name)
+
+
+def java_stores():
+    sh("keytool", "-importkeystore", "-srckeystore", f"{W}/client.p12", "-srcstorepass", "store-secret", "-destkeystore", f"{W}/client.jks",
+       "-deststoretype", "JKS", "-deststorepass", "store-secret")
+    sh("keytool", "-importcert", "-noprompt", "-file", ours.ca, "-keystore", f"{W}/trust.jks", "-storetype", "JKS", "-storepass", "store-secret")
+    works("JKS stores", *at("MTLS"), f"ssl.keystore.location={W}/client.jks", "ssl.keystore.password=store-secret",
+          f"ssl.truststore.location={W}/trust.jks", "ssl.truststore.password=store-secret")
+
+
+def kerberos():
+    works("GSSAPI", *at("SASL"), *keytab())
+    fails("a keytab without the principal", "mirror@EXAMPLE.TEST", *at("SASL"), *keytab(f"{W}/source.keytab"))
+    fails("a wrong service name", "other/localhost", *at("SASL"), *keytab(), "sasl.kerberos.service.name=other")
+    fails("a missing keyTab option", "needs keyTab", *at("SASL"), f"sasl.jaas.config={KERBEROS}useTicketCache=true;")
+
+
+def reauthentication():
+    cases = {"PLAIN": password("PLAIN"), "SCRAM": password("SCRAM-SHA-512"), "GSSAPI": keytab(), "OAUTHBEARER": bearer(f"http://127.0.0.1:{ISSUER}/short")}
+    names = [works(f"{what} with short sessions", *at("BRIEF"), *TRUST, *lines, keep=True) for what, lines in cases.items()]
+    before = connections("BRIEF")
+    time.sleep(4 * SESSION_S)  # also longer than a token's 20 s
+    check("the mirrors copy after their sessions and tokens have expired", all(map(copies, names)))
+    after = connections("BRIEF")
+    check("they needed no new connection", after and after <= before, f"{len(after - before)} of {len(after)} are new")
+    for name in names:
+        remove(name)
+
+
+def mock_source(*responses):
+    """Sends the responses in turn on each connection, and keeps it open. Returns its settings and the requests received."""
+    server, requests = socket.create_server(("127.0.0.1", 0)), []
+
+    def serve(s):
+        try:
+            for response in responses:
+                requests.append(s.recv(65536))
+                s.sendall(response)
+            while s.recv(65536):
+                pass
+        except OSError:
+            pass
+
+    def accept():
+        while True:
+            threading.Thread(target=serve, args=(server.accept()[0],), daemon=True).start()
+    threading.Thread(target=accept, daemon=True).start()
+    return f"bootstrap.servers=127.0.0.1:{server.getsockname()[1]}", requests
+
+
+def invalid_responses():
+    def frame(correlation, body):
+        return struct.pack(">ii", 4 + len(body), correlation) + body
+
+    def peak_mb():
+        return int(re.search(r"VmHWM:\s+(\d+)", open(f"/proc/{here.server.pid}/status").read())[1]) >> 10
+
+    versions = frame(0, struct.pack(">hi", 35, 0)), frame(1, struct.pack(">hi9h", 0, 3, 18, 0, 2, 3, 0, 7, 1, 0, 10))
+    before = peak_mb()
+    address, requests = mock_source(b"HTTP/1.1 400 Bad Request\r\n\r\n")
+    fails("an HTTP server", "Kafka protocol", address, "client.id=chosen-id")
+    check("client.id is sent", b"chosen-id" in requests[0])
+    fails("1 MiB before authentication", "too large", mock_source(struct.pack(">i", 1 << 20))[0])
+    fails("a response of 500 MiB", "too large", mock_source(*versions, struct.pack(">i", 500 << 20))[0])
+    fails("a response with 2 billion brokers", "malformed", mock_source(*versions, frame(2, struct.pack(">ii", 0, 2 ** 31 - 1)))[0])
+    fails("a wrong correlation ID", "correlation ID", mock_source(*versions, frame(9, b""))[0])
+    fails("100 MiB that never arrive", "timed out", mock_source(*versions, struct.pack(">ii", 100 << 20, 2))[0], "request.timeout.ms=1500")
+    check("announced sizes take no memory", peak_mb() - before < 50, f"{peak_mb() - before} MB")
+
+
+def shutdown():
+    with socket.create_server(("127.0.0.1", 0)) as hung:
+        hung.settimeout(60)
+        create([*at("SASL"), *bearer(f"http://127.0.0.1:{hung.getsockname()[1]}/token"), "sasl.login.read.timeout.ms=600000", "request.timeout.ms=1500"], "--force")
+        check("a token endpoint that hangs is named", "OAuth token endpoint" in outputs[-1])
+        with hung.accept()[0]:
+            sh(ROOKERY, "cluster", "support-bundle", "--bootstrap-server", f"127.0.0.1:{HERE}", "--output", f"{W}/bundle.tar.gz")
+            check("the node stops cleanly while a token request hangs", here.stop() == 0)
+    bundle = sh("tar", "xzOf", f"{W}/bundle.tar.gz")
+    check("a support bundle has no stored mirror config", "mirror.num.replica.fetchers" in bundle and "rookery.mirror." not in bundle)
+    shown = "".join(outputs) + here.words() + bundle
+    check("no secret is in the commands' output, the log or a support bundle", not [s for s in secrets if s in shown])
+
+
+start_issuer()
+source, here = start_source(), start_destination()
+for scenario in [tls, sasl, wrong_protocols, reloading, socket_options, *([] if SHORT else [java_stores, kerberos, reauthentication]), invalid_responses, shutdown]:
+    scenario()
