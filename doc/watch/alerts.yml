@@ -127,6 +127,43 @@ groups:
           summary: "The clock of {{ $labels.instance }} differs from that of Prometheus by more than 30 s"
           action: "Check time synchronization (NTP) on that machine. Retention and transaction timeouts depend on the clock"
 
+      # --- mirrors
+      - alert: RookeryMirrorFailed
+        expr: sum by (job, mirror) (rookery_mirror_partitions{state="FAILED"}) > 0
+        for: 1m
+        labels: {severity: critical}
+        annotations:
+          summary: "{{ $value }} partitions of mirror {{ $labels.mirror }} have failed and copy nothing"
+          action: "Run rookery-cluster-mirrors --describe --mirror {{ $labels.mirror }} --failed for the cause and the next step"
+      - alert: RookeryMirrorStalled
+        expr: sum by (job, mirror) (rookery_mirror_partitions{state!~"MIRRORING|FAILED|PAUSED|STOPPED"}) > 0
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ $value }} partitions of mirror {{ $labels.mirror }} are retrying or waiting"
+          action: "Run rookery-cluster-mirrors --describe --mirror {{ $labels.mirror }}, and check the source and the network"
+      - alert: RookeryMirrorBehind
+        expr: max by (job, mirror) (rookery_mirror_max_lag_seconds) > 300
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: "The mirror {{ $labels.mirror }} is {{ $value | humanizeDuration }} behind its source"
+          action: "A failover would lose these records. Check the mirror's throttled.rate, the network and the disks"
+      - alert: RookeryMirrorPaused
+        expr: sum by (job, mirror) (rookery_mirror_partitions{state="PAUSED"}) > 0
+        for: 60m
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ $value }} partitions of mirror {{ $labels.mirror }} have been paused for an hour"
+          action: "Run rookery-cluster-mirrors --resume before the source's retention deletes records that are not copied yet"
+      - alert: RookeryMirrorSyncProblem
+        expr: max by (job, mirror) (rookery_mirror_sync_problems) > 0
+        for: 10m
+        labels: {severity: warning}
+        annotations:
+          summary: "The mirror {{ $labels.mirror }} cannot sync some topics, group offsets or ACLs"
+          action: "Run rookery-cluster-mirrors --describe --mirror {{ $labels.mirror }} to list the problems"
+
       # --- applications
       - alert: RookeryGroupBehind
         expr: |

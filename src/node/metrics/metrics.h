@@ -5,6 +5,9 @@
 
 struct rk_out;
 
+/* --- mirror_metrics.c: a step of a scrape. True: it must be called again. */
+bool node_mirror_metrics(struct node *, struct rk_sheet *);
+
 /* --- quota_metrics.c */
 void node_quota_metrics(struct node *, struct rk_out *);
 #endif

@@ -189,3 +189,46 @@ tests:
       - {series: 'kminion_kafka_topic_partition_high_water_mark{job="rookery",instance="b",topic_name="t",partition_id="1"}', values: '10'}
     promql_expr_test:
       - {expr: sum(kminion_kafka_topic_high_water_mark_sum), eval_time: 0m, exp_samples: [{labels: '{}', value: 16}]}
+  - name: a failed mirror partition, not a stopped one
+    interval: 1m
+    input_series:
+      - {series: 'rookery_mirror_partitions{job="rookery-ill",instance="a",mirror="m",state="FAILED"}', values: '0 1x9'}
+      - {series: 'rookery_mirror_partitions{job="rookery-well",instance="a",mirror="m",state="STOPPED"}', values: '0 1x9'}
+      - {series: 'rookery_mirror_partitions{job="rookery-well",instance="a",mirror="m",state="FAILED"}', values: '0x9'}
+    promql_expr_test:
+      - {expr: *firing, eval_time: 1m, exp_samples: []}
+      - {expr: *firing, eval_time: 2m, exp_samples: [{labels: '{alertname="RookeryMirrorFailed",job="rookery-ill"}', value: 1}]}
+  - name: a mirror that keeps retrying, not a restart of its source
+    interval: 1m
+    input_series:
+      - {series: 'rookery_mirror_partitions{job="rookery-ill",instance="a",mirror="m",state="RETRYING"}', values: '0 1 1 0 1x9'}
+      - {series: 'rookery_mirror_partitions{job="rookery-ill",instance="a",mirror="m",state="LOG_ALIGNMENT"}', values: '0 0 0 1 0x9'}
+      - {series: 'rookery_mirror_partitions{job="rookery-well",instance="a",mirror="m",state="RETRYING"}', values: '0 1 1 0x9'}
+      - {series: 'rookery_mirror_partitions{job="rookery-well",instance="a",mirror="m",state="MIRRORING"}', values: '5x12'}
+    promql_expr_test:
+      - {expr: *firing, eval_time: 5m, exp_samples: []}
+      - {expr: *firing, eval_time: 6m, exp_samples: [{labels: '{alertname="RookeryMirrorStalled",job="rookery-ill"}', value: 1}]}
+  - name: a mirror that stays behind, not one that catches up
+    interval: 1m
+    input_series:
+      - {series: 'rookery_mirror_max_lag_seconds{job="rookery-ill",instance="a",mirror="m"}', values: '290+60x9'}
+      - {series: 'rookery_mirror_max_lag_seconds{job="rookery-well",instance="a",mirror="m"}', values: '290 350 410 2x9'}
+    promql_expr_test:
+      - {expr: *firing, eval_time: 5m, exp_samples: []}
+      - {expr: *firing, eval_time: 6m, exp_samples: [{labels: '{alertname="RookeryMirrorBehind",job="rookery-ill"}', value: 1}]}
+  - name: a forgotten pause of a mirror, not a short one
+    interval: 1m
+    input_series:
+      - {series: 'rookery_mirror_partitions{job="rookery-ill",instance="a",mirror="m",state="PAUSED"}', values: '0 1x70'}
+      - {series: 'rookery_mirror_partitions{job="rookery-well",instance="a",mirror="m",state="PAUSED"}', values: '0 1x30 0x40'}
+    promql_expr_test:
+      - {expr: *firing, eval_time: 60m, exp_samples: []}
+      - {expr: *firing, eval_time: 61m, exp_samples: [{labels: '{alertname="RookeryMirrorPaused",job="rookery-ill"}', value: 1}]}
+  - name: a lasting sync problem of a mirror
+    interval: 1m
+    input_series:
+      - {series: 'rookery_mirror_sync_problems{job="rookery-ill",instance="a",mirror="m"}', values: '0 2x20'}
+      - {series: 'rookery_mirror_sync_problems{job="rookery-well",instance="a",mirror="m"}', values: '0 2 0x20'}
+    promql_expr_test:
+      - {expr: *firing, eval_time: 10m, exp_samples: []}
+      - {expr: *firing, eval_time: 11m, exp_samples: [{labels: '{alertname="RookeryMirrorSyncProblem",job="rookery-ill"}', value: 1}]}

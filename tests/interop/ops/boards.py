@@ -18,6 +18,7 @@ import urllib.request
 from confluent_kafka import Consumer, Producer, TopicPartition
 
 from cluster import INTEROP, ROOKERY, ROOT, Cluster, sh
+from mirror_source import Source
 from node import Report
 from raw import Closed, batch
 
@@ -179,8 +180,8 @@ def series():
     served = {x["__name__"] for x, _ in ask('count by (__name__) ({job="rookery"})')}
     report.check("none of the others is served", not served & {name for name, _, has in names if has not in ("node", "sum")})
     board = list(expressions(json.load(open(WATCH + "/board.json"))))
-    all_come("every panel and variable of the board has data", [plain(e) for e in board if "rookery_share_group_lag" not in e])
-    asked = {m[1] for e in [*board, *rules(WATCH + "/alerts.yml").values()] for m in selectors(e)}
+    all_come("every panel and variable of the board has data", [plain(e) for e in board if not re.search("rookery_(share_group_lag|mirror)", e)])
+    asked = {m[1] for e in [*board, *rules(WATCH + "/alerts.yml").values()] for m in selectors(e) if "rookery_mirror" not in e}
     usual = {x for m in cluster.members for x in re.findall(r"^# TYPE (\S+)", get(f"http://{m.addr}:{HTTP}/metrics?names=jmx"), re.M)}
     report.check("board and alerts need no name but those of names=jmx", asked - usual <= {"rookery_host_certificate_days"})
     for m in cluster.members:
@@ -245,6 +246,25 @@ def faults():
     comes("a leader that was not in sync is counted", "sum(kafka_controller_controllerstats_uncleanleaderelections_total)", 1)
     cluster[3].start()
     hold("both are back", "UncleanElection")
+    mirrors(hold)
+
+
+def mirrors(hold):
+    source = Source(cluster.folder + "/source", "--bootstrap-server", cluster.bootstrap())
+    source.create("far", 3), source.create("lost"), source.write("far", 5)
+    source.add_mirror("dr", "far,lost")
+    comes("a mirror's partitions are counted by their leaders", 'sum(rookery_mirror_partitions{state="MIRRORING"})', 4)
+    hold("a mirror copies", "UncleanElection")
+    source.fail("dr", "lost")
+    source.mirror("dr", "--pause", "--topics", "far")
+    hold("one topic fails, and one is paused", "UncleanElection", "MirrorFailed", "MirrorPaused")
+    source.mirror("dr", "--resume", "--topics", "far")
+    all_come("every mirror panel has data", [plain(e) for e in expressions(json.load(open(WATCH + "/board.json"))) if "rookery_mirror" in e])
+    for m in cluster.members:
+        said = subprocess.run(["promtool", "check", "metrics"], input=get(f"http://{m.addr}:{HTTP}/metrics"), text=True, capture_output=True)
+        report.check(f"promtool accepts the metrics of node {m.id} with a mirror", said.returncode == 0, said.stderr[:1000])
+    source.kill()
+    hold("the source is lost", "UncleanElection", "MirrorFailed", "MirrorStalled", "MirrorSyncProblem")
 
 
 if __name__ == "__main__":
