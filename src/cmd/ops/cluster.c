@@ -71,7 +71,7 @@ static const struct cmd_opt opts[] = {
 	"."},
     {"skip", CMD_TEXT, 0, 0, IN_DOCTOR, "CHECK,...", NULL, "Run all checks except these."},
     {"stuck", CMD_INT, 0, 0, IN_DOCTOR, "SECONDS", "300",
-	"Report stalled groups and open transactions after this many seconds."},
+	"Report stalled groups, open transactions and lagging mirrors after this many seconds."},
     {"hosts", CMD_TEXT, 0, 0, 1 << ACT_INIT, "HOST[:PORT],...", NULL,
 	"The host names by which clients and other nodes reach the nodes. Each node uses PORT (default: 9092) and the next "
 	"port. The first three nodes are also controllers; with fewer hosts, only the first is."},

@@ -32,6 +32,9 @@ int cmd_doctor_run(const struct cmd_args *, FILE *out, FILE *notes, bool json);
 /* Parts of the check "brokers". The first needs only one survey. */
 void cmd_doctor_fenced(struct cmd_doctor *);
 void cmd_doctor_cordoned(struct cmd_doctor *);
+/* Adds the mirrors to a survey. A cluster that does not support mirroring has none. */
+void cmd_doctor_sample_mirrors(struct cmd_survey *, bool partitions);
+bool cmd_doctor_is_mirrored(const struct cmd_survey *, struct rk_str topic); /* and not stopped */
 
 /* A finding; what follows belongs to it. */
 void cmd_doctor_found(struct cmd_doctor *, const char *fmt, ...) rk_format(2, 3);

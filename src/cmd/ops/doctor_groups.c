@@ -199,8 +199,9 @@ hanging(struct cmd_doctor *d, struct cmd_txn_job *j)
 	struct cmd_spots led = {0};
 	uint32_t n = 0;
 
+	/* The open transactions of a mirror topic belong to the source's coordinators. */
 	for (const struct cmd_log *l = s->log; l < s->log + s->logs; l++)
-		if (l->end > l->start)
+		if (l->end > l->start && !cmd_doctor_is_mirrored(s, l->topic->name))
 			cmd_spots_add(&j->c.arena, &led, l->topic->name, l->part->index);
 	bool good = led.count == 0
 		    || (cmd_producers(j, &led, CMD_ANY, &p, &n) && cmd_txn_hanging(j, p, &n, cmd_perf_wall_ms() - stuck_ms(d)));

@@ -6,6 +6,7 @@
 #define CMD_SURVEY_H
 #include "src/cmd/client/admin.h"
 #include "src/cmd/client/group.h"
+#include "src/cmd/client/mirrors.h"
 #include "src/cmd/ops/triage.h"
 
 /* A config's value, and where it is set. */
@@ -66,6 +67,8 @@ struct cmd_survey {
 	const struct kp_describe_configs_res_results **configs; /* of each topic of the view; cmd_survey_configs */
 	/* Why the moves, the sizes, some offsets, some configs or some groups are not known; NULL: they are. */
 	const char *no_moves, *no_sizes, *no_offsets, *no_configs, *no_groups;
+	struct cmd_mirrors mirrors; /* cmd_doctor_sample_mirrors */
+	const char *no_mirrors;     /* why they are not known, or NULL */
 	bool impatient;          /* see cmd_survey_take_after */
 	int64_t controller_wait_ms; /* impatient only: a controller request timed out after this long; 0: none did */
 };
