@@ -123,7 +123,7 @@ function logOut() {
 const navigation = current => [...views].filter(([, v]) => v.title).sort(([, a], [, b]) => a.order - b.order)
 	.map(([name, v]) => h('a' + (name === current ? '.here' : ''), { href: '#' + name }, v.title));
 
-const duration = ms => ms < 120000 ? `${Math.round(ms / 1000)} s` : ms < 7200000 ? `${Math.round(ms / 60000)} min` : `${Math.round(ms / 3600000)} h`;
+export const duration = ms => ms < 120000 ? `${Math.round(ms / 1000)} s` : ms < 7200000 ? `${Math.round(ms / 60000)} min` : `${Math.round(ms / 3600000)} h`;
 
 // Stale data claims nothing: no green remains, and elements of the class "current" read "unknown".
 function staleBanner(content) {

@@ -6,7 +6,7 @@
 enum {
 	ASKS_MAX = 32,
 	SEARCHES_MAX = 8,      /* Fetch requests with a filter, which are counted apart */
-	LISTS_MAX = 4,         /* requests for ACLs, users or quotas, likewise: Kafka has no paging for them */
+	LISTS_MAX = 4,         /* requests for all ACLs, users, quotas or mirror topics, likewise: they have no paging */
 	MEMORY = 64 << 20,     /* of one question and its answer */
 	LANE = 0x70616765,     /* one worker for all answers */
 	SEARCH_LANE,           /* and one for all searches, so that they delay no other view */
@@ -146,8 +146,12 @@ number_of(const struct rk_json *j, const char *name, int64_t least, int64_t most
 }
 
 static bool
-is_unpaged_list(const struct kp_api *api)
+is_unpaged_list(const struct kp_api *api, const struct rk_json *j)
 {
+	if (api != NULL && api->key == KP_DESCRIBE_MIRRORS) {
+		const struct rk_json *topics = rk_json_get(rk_json_get(j, "request"), "topics");
+		return topics == NULL || topics->kind != RK_JSON_ARRAY;
+	}
 	return api != NULL && (api->key == KP_DESCRIBE_ACLS || api->key == KP_DESCRIBE_USER_SCRAM_CREDENTIALS
 	    || api->key == KP_DESCRIBE_CLIENT_QUOTAS);
 }
@@ -155,7 +159,7 @@ is_unpaged_list(const struct kp_api *api)
 bool
 page_admit(struct page_call *c, const struct rk_json *j)
 {
-	bool search = c->scan.filter != NULL, list = is_unpaged_list(c->api);
+	bool search = c->scan.filter != NULL, list = is_unpaged_list(c->api, j);
 	uint32_t *count = search ? &c->page->searches : list ? &c->page->lists : &c->page->asks;
 	int64_t broker = -1;
 
@@ -188,6 +192,8 @@ ask(struct page_call *c, const char *name, const struct access_who *who, const s
 	struct rk_str bad = page_message(c->api->req, row->min, row->max, rk_json_get(j, "request"), &c->arena, req);
 	if (bad.len < 0 && row->key == KP_FETCH)
 		bad = rk_str_of(page_fetch_prepare(c, req, j));
+	if (bad.len < 0)
+		bad = rk_str_of(node_visit_query_check(row->key, req));
 	if (bad.len >= 0) {
 		page_refuse(c, 400, "Invalid %s request: %.*s.", name, bad.len, bad.at);
 		return;

@@ -3,6 +3,7 @@ import './access.js';
 import './doctor.js';
 import { start } from './frame.js';
 import './messages.js';
+import './mirrors.js';
 import './views.js';
 
 start();

@@ -6,6 +6,7 @@ import { sum } from './ask.js';
 import { charts, samples } from './charts.js';
 import { SELDOM_MS, brokerLink, cache, failed, needs, partsOf, slower, tabs, theCluster, theGroups, theTopics, topicTab,
 	topicTabs, view, want } from './frame.js';
+import { mirrorMarks } from './mirrors.js';
 import { groupActions } from './reset.js';
 import { address, button, bytes, card, count, empty, h, known, link, matching, paged, pagedTable, rate, search, table,
 	tag, tiles } from './show.js';
@@ -136,7 +137,7 @@ function topicsView({ sort, internal }) {
 	let m = ['Messages', 'Messages/s', 'Growth', 'Size'].includes(sort) ? allMeasured(c, all) ?? null : undefined;
 	const of = t => m?.by.get(t.name), number = (title, value, shown) => [title, t => shown(value(of(t))), 'n', t => value(of(t))];
 	const columns = [
-		['Topic', t => [link('topic', t.name), t.internal && tag('internal')], '', t => t.name],
+		['Topic', t => [link('topic', t.name), t.internal && tag('internal'), mirrorMark(t.name)], '', t => t.name],
 		['State', t => health((of(t) ?? t).parts), '', t => t.parts.some(offline) ? 0 : t.parts.some(behind) ? 1 : 2],
 		['Partitions', t => count(t.parts.length), 'n', t => t.parts.length],
 		['Replicas', t => count(t.parts[0]?.replicas.length), 'n', t => t.parts[0]?.replicas.length],
@@ -144,7 +145,7 @@ function topicsView({ sort, internal }) {
 		number('Growth', t => t?.growth.rate, n => bytes(n, '/s')), number('Size', t => t?.bytes, bytes),
 	];
 	const listed = all && matching(all).filter(t => internal || !t.internal), [rows, foot] = paged(columns, listed);
-	const names = rows?.map(t => t.name);
+	const names = rows?.map(t => t.name), mirrorMark = mirrorMarks(c, names);
 	if (m === undefined && c && names?.length)
 		m = want('some ' + names, async () => ask.measured((await ask.topics(names)).filter(t => !t.error_code), c), slower(partsOf(rows)));
 	return [heading(h('h1', 'Topics', h('small', count(listed?.length), m === null && ', loading statistics…')), topicsActions()),
@@ -177,7 +178,7 @@ function topicView(where) {
 		return [h('h1', name), failed(key) || empty('Loading…')];
 	const rates = [['throughput', 'Messages per second', samples('messages ' + t.id, t, t.pace.rate), rate],
 		c.described && ['growth', 'Growth', samples('growth ' + t.id, t, t.growth.rate), perSecond]];
-	return [heading(h('h1', name, h('small', t.id), health(t.parts)), topicActions(t)),
+	return [heading(h('h1', name, h('small', t.id), health(t.parts), mirrorMarks(c, [name])(name)), topicActions(t)),
 		tiles(['Partitions', count(t.parts.length)], ['Messages', count(t.messages)], ['Messages/s', rate(t.pace.rate), { mood: 'current' }],
 			['Size', bytes(t.bytes)], ['Size of all replicas', bytes(t.stored)], ['Growth', bytes(t.growth.rate, '/s')]),
 		tabs(...[...topicTabs.keys()].sort((a, b) => topicTabs.get(a).order - topicTabs.get(b).order)),

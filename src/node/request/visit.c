@@ -13,6 +13,8 @@
 #include "protocol/gen/keys.h"
 #include "protocol/gen/metadata_records.h"
 #include "protocol/gen/sasl_authenticate.h"
+#include "protocol/gen/sync_mirror.h"
+#include "protocol/mirror.h"
 #include "src/access/acl.h"
 #include "src/access/authn/jaas.h"
 
@@ -29,9 +31,16 @@ const struct node_visit_api node_visit_apis[] = {
 	{ KP_DESCRIBE_QUORUM, 1, 2 }, { KP_DESCRIBE_CLUSTER, 1, 2 }, { KP_CONSUMER_GROUP_DESCRIBE, 0, 1 },
 	{ KP_DESCRIBE_TOPIC_PARTITIONS, 0, 0 }, { KP_SHARE_GROUP_DESCRIBE, 1, 1 }, { KP_STREAMS_GROUP_DESCRIBE, 0, 1 },
 	{ KP_DESCRIBE_SHARE_GROUP_OFFSETS, 0, 1 }, { KP_DESCRIBE_ACLS, 2, 3 }, { KP_DESCRIBE_CLIENT_QUOTAS, 1, 1 },
-	{ KP_DESCRIBE_USER_SCRAM_CREDENTIALS, 0, 0 },
+	{ KP_DESCRIBE_USER_SCRAM_CREDENTIALS, 0, 0 }, { KP_DESCRIBE_MIRRORS, 0, 0 }, { KP_SYNC_MIRROR, 0, 0 },
 };
 const uint32_t node_visit_apis_count = rk_countof(node_visit_apis);
+
+const char *
+node_visit_query_check(int16_t key, const void *req)
+{
+	return key == KP_SYNC_MIRROR && ((const struct kp_sync_mirror_req *)req)->mode != KP_SYNC_STATUS
+	    ? "the web console can only read a mirror's status (mode 1)" : NULL;
+}
 
 /* --- who asks */
 
@@ -357,7 +366,7 @@ lend(struct node_call *k)
 		return !k->api.too_long && node_visit_action_check(k->api.head.key, k->api.req) == NULL;
 	for (uint32_t i = 0; i < node_visit_apis_count; i++)
 		if (node_visit_apis[i].key == k->api.head.key)
-			return true;
+			return node_visit_query_check(k->api.head.key, k->api.req) == NULL;
 	return false;
 }
 

@@ -20,6 +20,8 @@ struct node_visit_api {
 };
 extern const struct node_visit_api node_visit_apis[];
 extern const uint32_t node_visit_apis_count;
+/* For a request of one of these APIs: NULL if it only reads, otherwise a literal that says what is allowed. */
+const char *node_visit_query_check(int16_t key, const void *req);
 /* The actions (visit_action.c). The check returns NULL if the request is one, otherwise a literal that says why not. */
 extern const struct node_visit_api node_visit_actions[];
 extern const uint32_t node_visit_actions_count;

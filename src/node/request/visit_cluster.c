@@ -4,6 +4,7 @@
 #include "protocol/gen/metadata_records.h"
 #include "protocol/print.h"
 #include "src/access/acl.h"
+#include "src/meta/mirror.h"
 #include "src/node/health.h"
 #include "src/node/inside.h"
 #include "src/node/request/visit.h"
@@ -53,7 +54,8 @@ void
 node_visit_print_cluster(struct node *n, uint32_t listener, const struct access_who *who, struct rk_arena *a,
     struct rk_out *o)
 {
-	bool described = may_describe(n, who);
+	bool described = may_describe(n, who), mirrors = false;
+	char mirror[CONF_MIRROR_NAME_MAX + 1] = "";
 	struct kp_register_broker_record r;
 	struct meta_view v;
 
@@ -72,7 +74,8 @@ node_visit_print_cluster(struct node *n, uint32_t listener, const struct access_
 				print_listeners(n, &r, described ? NULL : n->conf->listener[listener].name, o);
 			rk_out_print(o, "]}");
 		}
+		mirrors = described && meta_mirror_next(&v, mirror);
 		meta_view_end(&v);
 	}
-	rk_out_print(o, "]}");
+	rk_out_print(o, "],\"mirrors\":%s}", mirrors ? "true" : "false");
 }
