@@ -136,6 +136,7 @@ cross_gap(struct mirror_partition *p)
 	bool first = end == 0 && p->source_offset < 0;
 
 	if (!first && !p->accept_loss) {
+		mirror_lag_update(p, rk_max(p->source_offset, p->source_start), rk_now(p->mirror->set->env));
 		mirror_fail(p, MIRROR_RETENTION_PASSED, "The source deleted offsets %" PRId64 " to %" PRId64 " before they were "
 		    "copied. The records here are kept. Stop the topic to keep them, or use --recover --accept-loss to set them "
 		    "aside and continue after the gap.", end, p->source_start - 1);

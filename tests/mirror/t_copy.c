@@ -150,6 +150,8 @@ START_TEST(retention_that_passes_the_mirror_fails_it)
 	add(3);
 	source.start = 8;
 	assert_fails(MIRROR_RETENTION_PASSED, "offsets 4 to 7", 4);
+	run_ms(500);
+	ck_assert_int_eq(status().lag, 4);
 	mirror_accept_loss();
 	assert_equal_to_source();
 	ck_assert(is_there("t-0/00000000000000000000.log.cut"));
