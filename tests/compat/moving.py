@@ -355,7 +355,7 @@ def orders(m):
 
 
 def mirror(folder):
-    c, m = alone(folder, "metadata.log.max.record.bytes.between.snapshots=500")
+    c, m = alone(folder, "metadata.log.max.record.bytes.between.snapshots=500", "metadata.max.retention.bytes=1")
 
     def stored():
         topic = succeeds(ours("configs", "--bootstrap-server", c.bootstrap(), "--describe", "--all", "--topic", "orders"))
@@ -373,10 +373,12 @@ def mirror(folder):
         for want, *argv in (1, "storage", "give-back"), (1, "export-metadata", "-o", exported), (0, "storage", "inspect"):
             code, said = ours(*argv, "-c", m.properties)
             good = code == want and "1 read-only mirror topic, orders" in said
-            check(f"{' '.join(argv[:2])} names the mirror topic and exits with {want}", good, "" if good else said)
+            check(f"{argv[argv[0] == 'storage']} names the mirror topic and exits with {want}", good, "" if good else said)
         changed = [path for path, _ in files(m).items() ^ before.items() if not path.endswith("-lock")]
         check("the refusals change no file", not changed and not os.path.exists(exported), " ".join(changed))
 
+        assert becomes(m, "rookery") and until(lambda: len(set(snapshots()) - set(before)) > 1, 60) and m.term() == 0
+        check("give-back is also refused after later snapshots", "mirror topic, orders" in ours("storage", "give-back", "-c", m.properties)[1])
         assert becomes(m, "rookery")
         succeeds(mirrors("--stop", "--topics", "orders"))
         configs, state = stored()

@@ -22,6 +22,10 @@ static const struct variant {
 	{ "delete_topics.topics", "by ID", { { "*.name", "null", NULL }, { "*.topic_id", "t#", NULL } } },
 	{ "metadata.topics", "by ID", { { "*.topic_id", "t#", NULL } } },
 	{ "fetch.*", "follower", { { "*.replica_id", "2", NULL } } },
+	{ "alter_mirror.configs", "alter", { { "*.action", "2", NULL } } },
+	{ "alter_mirror.[pe]*", "start", { { "*.action", "4", NULL }, { "*.validate_only", "1", NULL } } },
+	{ "update_mirror_topics.*.partitions", "raise epochs", { { "*.operation", "3", NULL } } },
+	{ "sync_mirror.configs", "check", { { "*.mode", "2", NULL } } },
 };
 
 static void

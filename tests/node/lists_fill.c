@@ -5,6 +5,12 @@
 
 /* The first match counts. A field that matches nothing keeps its default. */
 static const struct lists_rule general[] = {
+	/* The actions are PAUSE, SYNC and PLAN (protocol/mirror.h). */
+	{ "*.mirror", "m", NULL }, { "alter_mirror.action", "6", NULL }, { "update_mirror_topics.*.operation", "2", NULL },
+	{ "sync_mirror.mode", "3", NULL }, { "sync_mirror.timeout_ms", "100", NULL }, { "*_mirror.configs", "none", NULL },
+	{ "*_mirror.patterns", "t.*", "t#" }, { "*_mirror.exclude", "none", "t#" }, { "alter_mirror.topic_ids", "null", "t#" },
+	{ "describe_mirrors.topics", "t#", NULL }, { "*.mirror_replaces", "none", "-1" },
+
 	{ "create_topics.topics.name", "new@", "t#" }, { "create_topics.*.assignments", "none", NULL },
 	{ "create_partitions.*.assignments", "null", NULL }, { "create_partitions.validate_only", "1", NULL },
 	{ "create_partitions.topics.name", "t1", "t#" }, { "*.count", "2", NULL },

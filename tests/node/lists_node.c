@@ -2,6 +2,7 @@
 #include "base/mem.h"
 #include "base/wary.h"
 #include "protocol/gen/add_partitions_to_txn.h"
+#include "protocol/gen/alter_mirror.h"
 #include "protocol/gen/alter_replica_log_dirs.h"
 #include "protocol/gen/consumer_group_heartbeat.h"
 #include "protocol/gen/consumer_protocol.h"
@@ -21,7 +22,9 @@
 #include "protocol/gen/streams_group_heartbeat.h"
 #include "protocol/gen/sync_group.h"
 #include "protocol/gen/txn_offset_commit.h"
+#include "protocol/gen/update_mirror_topics.h"
 #include "protocol/gen/write_txn_markers.h"
+#include "protocol/mirror.h"
 #include "src/access/acl.h"
 #include "src/core/core.h"
 #include "src/node/inside.h"
@@ -449,6 +452,29 @@ prepare_group(const struct lists_case *c, int16_t heartbeat, const char *suffix)
 	ask_latest(heartbeat, group_id);
 }
 
+/* Makes the topics t# paused topics of the mirror m, once. These APIs have the highest keys, so they come last. */
+static void
+prepare_mirror(void)
+{
+	struct kp_alter_mirror_req_configs configs[] = { { rk_lit("bootstrap.servers"), rk_lit("source:9092") },
+		{ rk_lit("topics.started"), rk_lit("t.*") } };
+	struct kp_alter_mirror_req create = { rk_lit("m"), KP_MIRROR_CREATE, .configs = { configs, 2 } };
+	int16_t error = first_error(&kp_alter_mirror_res_d, ask_latest(KP_ALTER_MIRROR, &create));
+
+	if (error == rk_err_wire(RK_DUPLICATE_RESOURCE))
+		return;
+	struct kp_update_mirror_topics_req *q = generated(KP_UPDATE_MIRROR_TOPICS, "update_mirror_topics.topics", g.size, 0);
+	q->broker_epoch = one_node()->shared.broker_epoch;
+	for (int8_t operation = KP_UPDATE_CLAIM; operation <= KP_UPDATE_CONFIRM; operation++) {
+		for (int32_t i = 0; i < q->topics.len; i++) {
+			q->topics.at[i].operation = operation;
+			q->topics.at[i].partitions.len = 0;
+		}
+		rk_assert(first_error(&kp_update_mirror_topics_res_d, ask_latest(KP_UPDATE_MIRROR_TOPICS, q)) == 0);
+	}
+	ask_latest(KP_ALTER_MIRROR, generated(KP_ALTER_MIRROR, "", 1, 0));
+}
+
 /* Anonymous users get no delegation tokens. */
 static void
 prepare_login(void)
@@ -576,6 +602,11 @@ struct lists_cost
 lists_run(const struct lists_case *c)
 {
 	rk_arena_reset(&g.arena);
+	if (c->api->key >= KP_PRIVATE_KEY_MIN) {
+		dial(&g.client, ONE_CONTROLLER);
+		prepare_mirror();
+		hang_up(&g.client);
+	}
 	dial(&g.client, (api_row(c->api->key)->where & API_INTERNAL) != 0 ? ONE_CONTROLLER : ONE_BROKER);
 	void *request = lists_fill(c, &g.arena);
 	prepare_fields(c, request);

@@ -44,6 +44,8 @@ static const struct {
 	{ "streams_group_heartbeat.client_tags", "limited to 1,000 entries" },
 	{ "streams_group_heartbeat.topology.subtopologies.source_topic_regex", "patterns are not supported" },
 	{ "*.subtopologies.repartition_source_topics", "nothing writes them: the whole topology is checked" },
+	{ "sync_mirror.*", "limited to 256 configs and 1,000 patterns" },
+	{ "offset_commit.mirror_replaces", "the topic is not a mirror topic" },
 	{ "vote.*", "the metadata log is one partition" },
 	{ "*_quorum*.*", "the metadata log is one partition" },
 	{ "fetch_snapshot.*", "the metadata log is one partition" },

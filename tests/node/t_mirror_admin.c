@@ -13,6 +13,8 @@
 #include "src/node/client/client.h"
 #include "src/node/controller/controller.h"
 #include "src/node/inside.h"
+#include "src/node/quorum/quorum.h"
+#include "src/node/senders/senders.h"
 #include "tests/claim.h"
 #include "tests/node/logged_cluster.h"
 
@@ -101,6 +103,45 @@ START_TEST(brokers_drop_their_producer_ids_when_a_mirror_is_created)
 }
 END_TEST
 
+/* Begins a plan on the node's own image, in which the allocator is at this ID. */
+static void
+plan_allocator(struct node *n, struct meta_plan *p, int64_t next)
+{
+	meta_plan_begin(p, n->image, n->env, n->conf, cluster_arena(), node_quorum_applied(n));
+	meta_plan_add(p, KP_PRODUCER_IDS_RECORD, &(struct kp_producer_ids_record){ .next_producer_id = next });
+}
+
+START_TEST(a_block_that_arrives_after_the_gap_is_dropped)
+{
+	struct node *n = cluster_node(follower());
+	struct meta_plan p;
+	int64_t id;
+
+	act(follower(), KP_MIRROR_CREATE);
+	plan_allocator(n, &p, 5000);
+	node_producer_ids_plan(n, &p);
+	meta_plan_abort(&p);
+	node_producer_ids_planned(n, true);
+	ck_assert_int_eq(node_producer_ids_next(&n->shared, &id), RK_COORDINATOR_LOAD_IN_PROGRESS);
+	cluster_pass(1000);
+	ck_assert_int_ge(producer_id(follower()), META_MIRROR_PRODUCER_ID_GAP);
+}
+END_TEST
+
+START_TEST(a_gap_in_a_snapshot_drops_the_blocks)
+{
+	struct node *n = cluster_node(follower());
+	struct meta_plan p;
+	int64_t id;
+
+	ck_assert_int_eq(node_producer_ids_next(&n->shared, &id), RK_OK);
+	plan_allocator(n, &p, 2 * META_MIRROR_PRODUCER_ID_GAP);
+	ck_assert_int_eq(meta_plan_commit(&p, node_quorum_applied(n), node_quorum_epoch(n)), RK_OK);
+	n->quorum_listener->on_snapshot(n);
+	ck_assert_int_eq(node_producer_ids_next(&n->shared, &id), RK_COORDINATOR_LOAD_IN_PROGRESS);
+}
+END_TEST
+
 START_TEST(a_stop_takes_a_few_log_lines_and_no_line_has_a_secret)
 {
 	for (int32_t node = 1; node <= NODES; node++)
@@ -180,7 +221,8 @@ int
 main(void)
 {
 	const TTest *const all[] = { private_apis_are_listed_only_to_rookery,
-		brokers_drop_their_producer_ids_when_a_mirror_is_created, a_stop_takes_a_few_log_lines_and_no_line_has_a_secret,
+		brokers_drop_their_producer_ids_when_a_mirror_is_created, a_block_that_arrives_after_the_gap_is_dropped,
+		a_gap_in_a_snapshot_drops_the_blocks, a_stop_takes_a_few_log_lines_and_no_line_has_a_secret,
 		only_mirror_topics_describe_their_origin, a_new_voter_must_be_capable_while_topics_are_read_only };
 
 	return claims("mirror_admin", all, rk_countof(all), cluster_start, cluster_stop);
