@@ -5,7 +5,7 @@
 #define QUOTA_KEY "controller_mutation_rate"
 #define ROW_PREFIX "user\2" META_MIRROR_USER_PREFIX /* as meta_quota_key builds it */
 #define SOURCE "source:"
-enum { HEX = 32, STATES = 8, ROW_MAX = 1 << 20 };
+enum { HEX = 32, STATES = 8 };
 enum { FIELD_MAX = sizeof SOURCE + RK_UUID_TEXT + CONF_MIRROR_NAME_MAX };
 
 static const char digits[] = "0123456789abcdef";
@@ -126,7 +126,8 @@ rows_of(struct rk_uuid id)
 	return key;
 }
 
-/* The stored fields, even if they are incomplete. */
+/* The stored fields, even if they are incomplete. Rows are decoded on the stack, because a failed allocation would
+ * make a read-only topic look writable. */
 static struct meta_mirror_topic
 read_rows(const struct meta_view *v, struct rk_uuid id)
 {
@@ -134,18 +135,16 @@ read_rows(const struct meta_view *v, struct rk_uuid id)
 	struct meta_key key = rows_of(id);
 	struct kp_client_quota_record r;
 	struct st_cursor c;
-	struct rk_arena a;
+	struct kp_client_quota_record_entity parts[4];
 	struct rk_str field;
 
-	rk_arena_init(&a, ROW_MAX);
 	for (bool more = st_cursor_begin(&c, v->txn, META_QUOTA, meta_key_str(&key), meta_key_str(&key)); more;
 	    more = st_cursor_next(&c)) {
+		struct rk_arena a = { .at = (void *)parts, .end = (void *)(parts + rk_countof(parts)) };
 		if (meta_row_read(&kp_client_quota_record_d, c.value, &a, &r) && parse_user(&r, &id, &field))
 			read_field(field, r.value, &t);
-		rk_arena_reset(&a);
 	}
 	st_cursor_end(&c);
-	rk_arena_free(&a);
 	return t;
 }
 
