@@ -109,7 +109,7 @@ START_TEST(the_source_and_the_prefix_are_fixed_while_there_are_topics)
 }
 END_TEST
 
-START_TEST(start_extends_the_pattern_lists)
+START_TEST(start_and_stop_edit_the_pattern_lists)
 {
 	struct rk_str patterns[] = { rk_lit("a{1,2}"), rk_lit("b"), rk_lit("b") }, exclude = rk_lit("aa");
 	struct kp_alter_mirror_req q = { rk_lit("dr"), KP_MIRROR_START, .patterns = { patterns, 3 },
@@ -124,6 +124,13 @@ START_TEST(start_extends_the_pattern_lists)
 	ck_assert_str_eq(t_setting("topics.exclude"), "__.*,aa");
 	unchanged(INVALID_CONFIG, t_act(KP_MIRROR_START, "*"));
 	unchanged(INVALID_REQUEST, t_act(KP_MIRROR_START, " "));
+
+	/* No topic exists yet. */
+	unchanged(OK, t_act(KP_MIRROR_STOP, "typo"));
+	expect(OK, t_act(KP_MIRROR_STOP, "b"));
+	ck_assert_str_eq(t_setting("topics.started"), "a{1,2},c");
+	expect(OK, t_act(KP_MIRROR_STOP, ".*"));
+	ck_assert_str_eq(t_setting("topics.started"), "");
 }
 END_TEST
 
@@ -303,7 +310,7 @@ main(void)
 	const TTest *const tests[] = { definitions_are_validated,
 		each_of_a_hundred_mirrors_skips_producer_ids_and_has_a_capable_coordinator,
 		only_a_super_user_redirects_stored_credentials, the_source_and_the_prefix_are_fixed_while_there_are_topics,
-		start_extends_the_pattern_lists, patterns_are_bounded_in_number_and_work,
+		start_and_stop_edit_the_pattern_lists, patterns_are_bounded_in_number_and_work,
 		config_and_quota_requests_cannot_reach_a_mirror, incapable_brokers_get_no_read_only_replicas,
 		a_stop_keeps_a_leaderless_reassignment_intact, all_voters_must_be_capable,
 		states_are_removed_with_the_topic_or_the_mirror, topics_can_be_stopped_without_their_definition };

@@ -117,7 +117,8 @@ select_topics(struct action *a, struct rk_str *why)
 	return a->patterns.too_costly || a->exclude.too_costly ? FAIL(RK_INVALID_REQUEST, META_PATTERNS_TOO_COSTLY) : RK_OK;
 }
 
-/* After a stop, the mirror creates no more topics for the request's patterns, and none at all if it was a failover. */
+/* After a stop, the mirror creates no more topics for the request's patterns, and none at all if it was a failover.
+ * A pattern that selects nothing may be a typo, so it ends the others only if it is ".*". */
 static void
 end_patterns(struct action *a)
 {
@@ -129,7 +130,8 @@ end_patterns(struct action *a)
 	for (int32_t i = 0; i < a->q->patterns.len; i++)
 		for (struct rk_str list = a->q->patterns.at[i]; conf_mirror_next_pattern(&list, &pattern);)
 			rk_set_add(&ended, pattern, 0);
-	while (a->others_read_only && conf_mirror_next_pattern(&started, &pattern))
+	bool failover = !a->others_read_only && (a->count > 0 || rk_set_find(&ended, rk_lit(".*"), 0) != NULL);
+	while (!failover && conf_mirror_next_pattern(&started, &pattern))
 		if (rk_set_find(&ended, pattern, 0) == NULL)
 			rk_join_add(&kept, pattern);
 	meta_mirror_plan_setting(p, a->q->mirror, rk_lit("topics.started"),
