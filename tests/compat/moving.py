@@ -377,8 +377,10 @@ def mirror(folder):
         changed = [path for path, _ in files(m).items() ^ before.items() if not path.endswith("-lock")]
         check("the refusals change no file", not changed and not os.path.exists(exported), " ".join(changed))
 
-        assert becomes(m, "rookery") and until(lambda: len(set(snapshots()) - set(before)) > 1, 60) and m.term() == 0
-        check("give-back is also refused after later snapshots", "mirror topic, orders" in ours("storage", "give-back", "-c", m.properties)[1])
+        newest = snapshots()[-1]
+        assert becomes(m, "rookery") and until(lambda: newest not in snapshots(), 60), snapshots()  # the log was trimmed past it
+        assert m.term() == 0
+        check("give-back is also refused when only a snapshot has the state", "mirror topic, orders" in ours("storage", "give-back", "-c", m.properties)[1])
         assert becomes(m, "rookery")
         succeeds(mirrors("--stop", "--topics", "orders"))
         configs, state = stored()

@@ -17,7 +17,7 @@ struct meta_patterns {
 /* Adds a copy of one pattern, or of each in a comma-separated list. False: *why is in the arena. */
 rk_must_use bool meta_patterns_add(struct meta_patterns *, struct rk_str pattern, struct rk_arena *,
     struct rk_str *why);
-rk_must_use bool meta_patterns_add_list(struct meta_patterns *, struct rk_str list, struct rk_arena *,
+rk_must_use bool meta_patterns_add_list(struct meta_patterns *, struct rk_str text, struct rk_arena *,
     struct rk_str *why);
 /* True if any pattern matches the whole name. */
 bool meta_patterns_match(struct meta_patterns *, struct rk_str name);
