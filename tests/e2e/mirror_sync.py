@@ -45,8 +45,9 @@ class Mirror:
 
     def act(self, action, *patterns, **configs):
         pairs = array(text(k.replace("_", ".")) + text(v) + b"\0" for k, v in configs.items())
-        r = wire.flexible(self.site.c, 1279, 0, text(self.name) + bytes([action]) + pairs + array(map(text, patterns)) + b"\1\0\0\0\0")
-        assert r.take("h") == 0, r.text()
+        body = text(self.name) + bytes([action]) + pairs + array(map(text, patterns)) + b"\1\0\0\0\0"
+        # A new cluster refuses mirrors until all its controllers have registered.
+        assert until(lambda: wire.flexible(self.site.c, 1279, 0, body).take("h") == 0, 30), (self.name, action)
 
     def sync(self, mode, *patterns, **more):
         return wire.sync(self.site.c, self.name, mode, *patterns, **more)
@@ -296,6 +297,36 @@ def fail_back():
     equal("only the older side can fail back again", (got.verdicts, got.records, back.sync(PLAN, "f").verdicts), ({"f": "FAIL_BACK"}, {"f": 1}, {"f": "STOPPED"}))
 
 
+def several_brokers():
+    """With two replicas on three brokers, the coordinator has only some of the partitions."""
+    def sync(mode):
+        return until(lambda: next((got for got in ask_all(lambda c: wire.sync(c, "wide", mode)) if got.error == 0), None), 60)
+
+    def ask_all(request):
+        for node in south.up():
+            with node.conn(90) as c:
+                yield request(c)
+
+    def offsets_here():
+        rows = map(str.split, south.run("consumer-groups", "--describe", "--all-groups").out.splitlines())
+        return [row[3] for row in rows if row[1:2] == ["w-new"]]
+    south = Site(sys.argv[1], "south", 4, 3, ["default.replication.factor=2", "offsets.topic.replication.factor=2", "min.insync.replicas=1"])
+    south.c = south[1].conn(90)
+    topic(east, "w-new", 5, 6), topic(east, "w-empty", 1, 6)
+    assert south.create("w-empty", 6, replicas=2) == 0
+    assert not any(commit(east.c, f"w-{i}", "w-new", 2) for i in range(9))
+    Mirror("wide", east, south, "w-.*")
+    Mirror.running.pop()
+    becomes("topics on other brokers are adopted and catch up", lambda: sync(CUTOVER).verdicts, {"w-new": "CAUGHT_UP", "w-empty": "CAUGHT_UP"})
+    equal("groups on other brokers are synced", offsets_here(), ["2"] * 9)
+    equal("the larger replication factor is used", {len(p[2]) for p in south.c.metadata("w-new")[1]["w-new"][1]}, {2})
+    equal("only one broker coordinates", sorted(ask_all(lambda c: wire.sync(c, "wide", STATUS).error)), [0, 16, 16])
+    south[south.describe("wide")["coordinator"]].kill()
+    assert not any(commit(east.c, f"w-{i}", "w-new", 4) for i in range(9))
+    becomes("another broker takes over after a crash", offsets_here, ["4"] * 9)
+    south.close()
+
+
 def faulty_source():
     def damage(_, body):
         if rng.random() < 0.8:
@@ -314,7 +345,7 @@ def faulty_source():
     equal("damaged responses do no harm", (errors - {0, TIMED_OUT}, m.sync(RUN, "zz").verdicts), (set(), {"zz": "MIRRORED"}))
 
 
-for case in topics_and_configs, adoption, offsets, acls, layouts, checks, cutover, fail_back, faulty_source:
+for case in topics_and_configs, adoption, offsets, acls, layouts, checks, cutover, fail_back, several_brokers, faulty_source:
     if case.__name__ in sys.argv[2:] or not sys.argv[2:]:
         while Mirror.running:
             Mirror.running[-1].act(STOP, ".*")
