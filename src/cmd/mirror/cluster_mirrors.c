@@ -106,33 +106,34 @@ check_options(const struct cmd_args *a, const struct action *action)
 	return 0;
 }
 
-static bool
-is_regex(struct rk_str pattern, char *error, size_t error_size)
-{
-	char *text = rk_mem_str(pattern.at, (size_t)pattern.len);
-	struct cmd_regex *regex = cmd_regex_new(text, error, error_size);
-	bool valid = regex != NULL;
-
-	cmd_regex_free(regex);
-	rk_mem_put(text);
-	return valid;
-}
-
 static int
 read_patterns(const struct cmd_args *a, const char *option, struct cmd_patterns *to)
 {
+	uint32_t text_cap = 0, regex_cap = 0;
 	struct rk_str pattern;
-	uint32_t cap = 0;
-	char error[200];
+	char error[300];
 
 	for (uint32_t i = 0; cmd_nth(a, option, i) != NULL; i++)
 		for (struct rk_str list = rk_str_of(cmd_nth(a, option, i)); conf_mirror_next_pattern(&list, &pattern);) {
-			if (!is_regex(pattern, error, sizeof error))
-				return cmd_fail(a, "--%s: \"%.*s\" is not a regular expression: %s. Use .* for any text.", option,
-				    pattern.len, pattern.at, error);
-			*(struct rk_str *)rk_mem_room((void **)&to->at, (uint32_t)to->len++, &cap, sizeof pattern) = pattern;
+			char *text = rk_mem_str(pattern.at, (size_t)pattern.len);
+			struct cmd_regex *regex = cmd_regex_new(text, error, sizeof error);
+			rk_mem_put(text);
+			if (regex == NULL)
+				return cmd_fail(a, "--%s: %s", option, error);
+			uint32_t n = (uint32_t)to->len++;
+			*(struct rk_str *)rk_mem_room((void **)&to->at, n, &text_cap, sizeof pattern) = pattern;
+			*(struct cmd_regex **)rk_mem_room((void **)&to->compiled, n, &regex_cap, sizeof regex) = regex;
 		}
 	return cmd_given(a, option) && to->len == 0 ? cmd_fail(a, "--%s needs at least one pattern", option) : 0;
+}
+
+static void
+free_patterns(struct cmd_patterns *p)
+{
+	for (int32_t i = 0; i < p->len; i++)
+		cmd_regex_free(p->compiled[i]);
+	rk_mem_put(p->compiled);
+	rk_mem_put(p->at);
 }
 
 static int
@@ -156,8 +157,8 @@ run(struct cmd_args *a)
 		cmd_client_close(&s.client);
 		rk_arena_free(&s.arena);
 	}
-	rk_mem_put(s.topics.at);
-	rk_mem_put(s.exclude.at);
+	free_patterns(&s.topics);
+	free_patterns(&s.exclude);
 	return status;
 }
 

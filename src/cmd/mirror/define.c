@@ -149,7 +149,10 @@ check_source(struct cmd_mirror_session *s, struct kp_alter_mirror_req *req)
 	cmd_mirror_print_problems(s, &res, stderr);
 	if (!cmd_client_good(&s->client, res.error_code, res.error_message) && res.problems.len == 0)
 		cmd_mirror_failed(s);
-	if ((res.error_code != 0 || res.problems.len > 0) && !cmd_given(s->args, "force"))
+	bool failed = res.error_code != 0;
+	for (int32_t i = 0; i < res.problems.len; i++)
+		failed |= res.problems.at[i].kind <= KP_PROBLEM_CLUSTER_ID; /* the other kinds do not prevent copying */
+	if (failed && !cmd_given(s->args, "force"))
 		return cmd_client_fail(&s->client, RK_INVALID_CONFIG, "the check of the source failed, so nothing was changed. Fix "
 		    "the cause, or add --force to continue anyway.");
 	for (int32_t i = 0; i < req->configs.len; i++)

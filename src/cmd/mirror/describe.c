@@ -45,26 +45,15 @@ cmd_mirror_list(struct cmd_mirror_session *s)
 /* --- selecting */
 
 /* Removes the topics that match no pattern of --topics, by their name here or at the source. */
-static bool
-select_topics(struct cmd_mirror_session *s, struct cmd_mirror *m)
+static void
+select_topics(const struct cmd_mirror_session *s, struct cmd_mirror *m)
 {
-	bool *selected = rk_arena_get(&s->arena, (size_t)m->topic_count, sizeof *selected);
 	int32_t kept = 0;
-	char why[200];
 
-	for (int32_t i = 0; i < s->topics.len; i++) {
-		struct cmd_regex *r = cmd_regex_new(rk_arena_str(&s->arena, s->topics.at[i]).at, why, sizeof why);
-		if (r == NULL)
-			return cmd_client_fail(&s->client, RK_INVALID_REQUEST, "--topics: %s", why);
-		for (int32_t k = 0; k < m->topic_count; k++)
-			selected[k] = selected[k] || cmd_regex_is(r, m->topics[k].name) || cmd_regex_is(r, m->topics[k].source_name);
-		cmd_regex_free(r);
-	}
-	for (int32_t k = 0; k < m->topic_count; k++)
-		if (selected[k])
-			m->topics[kept++] = m->topics[k];
+	for (int32_t i = 0; i < m->topic_count; i++)
+		if (cmd_mirror_selects(s, m->topics[i].name) || cmd_mirror_selects(s, m->topics[i].source_name))
+			m->topics[kept++] = m->topics[i];
 	m->topic_count = kept;
-	return true;
 }
 
 static void
@@ -285,8 +274,8 @@ cmd_mirror_describe(struct cmd_mirror_session *s)
 		puts("This cluster has no mirrors.");
 	cmd_out_array("mirrors");
 	for (struct cmd_mirror *m = all.at; m < all.at + all.count; m++) {
-		if (s->topics.len > 0 && !select_topics(s, m))
-			return cmd_mirror_failed(s);
+		if (s->topics.len > 0)
+			select_topics(s, m);
 		if (cmd_given(s->args, "failed"))
 			select_failed(m);
 		bool known = sync_status(&s->client, &all, m, &sync);

@@ -6,7 +6,10 @@ int
 cmd_mirror_failed(struct cmd_mirror_session *s)
 {
 	rk_mask_unprintable(s->client.why);
-	return cmd_fail(s->args, "%s", s->client.why);
+	cmd_fail(s->args, "%s", s->client.why);
+	if (s->client.err == RK_CLUSTER_AUTHORIZATION_FAILED && strcmp(s->client.why, rk_err_text(s->client.err)) == 0)
+		cmd_say("Viewing mirrors needs Describe on the cluster, and changing them needs Alter on the cluster.");
+	return 1;
 }
 
 const char *

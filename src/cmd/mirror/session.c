@@ -3,6 +3,15 @@
 
 enum { PROGRESS_MS = 2000, RETRY_MS = 200, POLL_MS = 20, SYNC_MIN_MS = 5000 };
 
+bool
+cmd_mirror_selects(const struct cmd_mirror_session *s, struct rk_str topic)
+{
+	for (int32_t i = 0; i < s->topics.len; i++)
+		if (cmd_regex_is(s->topics.compiled[i], topic))
+			return true;
+	return false;
+}
+
 void
 cmd_mirror_next_step(struct cmd_mirror_session *s)
 {

@@ -16,6 +16,7 @@ enum {
 
 struct cmd_patterns {
 	struct rk_str *at;
+	struct cmd_regex **compiled;
 	int32_t len;
 };
 struct cmd_mirror_session {
@@ -29,6 +30,7 @@ struct cmd_mirror_session {
 };
 
 rk_must_use bool cmd_mirror_connect(struct cmd_mirror_session *);
+bool cmd_mirror_selects(const struct cmd_mirror_session *, struct rk_str topic); /* it matches --topics */
 /* Gives the next step the whole --timeout. */
 void cmd_mirror_next_step(struct cmd_mirror_session *);
 /* Sleeps and frees all responses. Every few seconds, it prints the progress text. False: the deadline has passed, and

@@ -26,6 +26,24 @@ verdict_name(int8_t verdict)
 	return verdict > 0 && (size_t)verdict < rk_countof(names) ? names[verdict] : "unknown";
 }
 
+static bool
+is_also_a_problem(const struct kp_sync_mirror_res *res, const topic *t)
+{
+	for (int32_t i = 0; i < res->problems.len; i++)
+		if (rk_str_eq(res->problems.at[i].subject, t->name) && rk_str_eq(res->problems.at[i].message, t->message))
+			return true;
+	return false;
+}
+
+static bool
+lacks_rights(const struct kp_sync_mirror_res *res)
+{
+	for (int32_t i = 0; i < res->problems.len; i++)
+		if (res->problems.at[i].kind == KP_PROBLEM_AUTHORIZATION)
+			return true;
+	return false;
+}
+
 static void
 print_topics(struct cmd_mirror_session *s, const struct kp_sync_mirror_res *res)
 {
@@ -43,7 +61,9 @@ print_topics(struct cmd_mirror_session *s, const struct kp_sync_mirror_res *res)
 	}
 	for (int32_t i = 0; i < res->topics.len; i++) {
 		const topic *t = &res->topics.at[i];
-		if (t->message.len > 0 && t->verdict != KP_VERDICT_FAIL_BACK)
+		if (t->verdict == KP_VERDICT_STOPPED)
+			printf("%s: A stopped topic cannot start again. Delete it here to copy it anew.\n", cmd_mirror_text(s, t->name));
+		else if (t->message.len > 0 && t->verdict != KP_VERDICT_FAIL_BACK && !is_also_a_problem(res, t))
 			printf("%s: %s\n", cmd_mirror_text(s, t->name), cmd_mirror_text(s, t->message));
 	}
 	cmd_mirror_print_problems(s, res, stderr);
@@ -155,6 +175,7 @@ cmd_mirror_start(struct cmd_mirror_session *s)
 		return sync_failed(s, &plan, "nothing was changed.");
 	int32_t fail_back = count(&plan, KP_VERDICT_FAIL_BACK), refused = count(&plan, KP_VERDICT_REFUSED);
 	bool dry_run = cmd_given(s->args, "dry-run"), unconfirmed = fail_back > 0 && !cmd_given(s->args, "fail-back");
+	bool denied = lacks_rights(&plan);
 	bool futile = fail_back + count(&plan, KP_VERDICT_NEW) + count(&plan, KP_VERDICT_MIRRORED) == 0
 	    && refused + count(&plan, KP_VERDICT_STOPPED) > 0;
 
@@ -165,11 +186,14 @@ cmd_mirror_start(struct cmd_mirror_session *s)
 		return cmd_fail(s->args, "none of these topics can be mirrored, so nothing was changed.");
 	if (dry_run) {
 		printf("Dry run: found %s. Nothing was changed.\n", cmd_mirror_count(s, plan.topics.len, "matching topic"));
-		return refused > 0;
+		return refused > 0 || denied;
 	}
 	if (unconfirmed)
 		return cmd_fail(s->args, "nothing was changed. To drop these records and make the topics read-only mirrors, stop "
 		    "their producers in this cluster and add --fail-back.");
+	if (denied) /* only the plan checks the right to read */
+		cmd_mirror_print_problems(s, &plan, stderr);
 	cmd_mirror_next_step(s);
-	return start(s, fail_back > 0 ? KP_SYNC_FAIL_BACK : KP_SYNC_RUN);
+	int status = start(s, fail_back > 0 ? KP_SYNC_FAIL_BACK : KP_SYNC_RUN);
+	return denied ? cmd_fail(s->args, "the mirror lacks rights at the source. It continues when you grant them.") : status;
 }

@@ -90,11 +90,13 @@ fail_over(struct cmd_mirror_session *s)
 	struct kp_alter_mirror_res res;
 	struct cmd_mirrors before;
 
-	if (!cmd_mirror_load(s, true, &before) || !cmd_mirror_send(s, &req, &res))
+	/* The controller can also stop topics whose mirror has lost its definition. */
+	if ((!cmd_mirror_load(s, true, &before) && s->client.err != RK_RESOURCE_NOT_FOUND) || !cmd_mirror_send(s, &req, &res))
 		return cmd_mirror_failed(s);
 	if (res.topics.len == 0)
 		return no_match(s);
-	print_lag(s, before.at, &res);
+	if (before.count > 0)
+		print_lag(s, before.at, &res);
 	return await_stopped(s, &res);
 }
 
@@ -106,12 +108,14 @@ topic_blocks(const struct kp_sync_mirror_res_topics *t)
 	return t->verdict != KP_VERDICT_CAUGHT_UP && t->verdict != KP_VERDICT_STOPPED && t->verdict != KP_VERDICT_SKIPPED;
 }
 
-/* The other problems lose neither records nor offsets. A group that is active here has moved already. */
+/* A refused topic appears only as a problem, and must not be left behind. Configs and ACLs lose neither records nor
+ * offsets, and a group that is active here has moved already. */
 static bool
-problem_blocks(int8_t kind)
+problem_blocks(const struct cmd_mirror_session *s, const struct kp_sync_mirror_res_problems *p)
 {
-	return kind != KP_PROBLEM_TOPIC && kind != KP_PROBLEM_CONFIG && kind != KP_PROBLEM_ACL
-	    && kind != KP_PROBLEM_ACTIVE_HERE;
+	if (p->kind == KP_PROBLEM_TOPIC)
+		return cmd_mirror_selects(s, p->subject);
+	return p->kind != KP_PROBLEM_CONFIG && p->kind != KP_PROBLEM_ACL && p->kind != KP_PROBLEM_ACTIVE_HERE;
 }
 
 static const char *
@@ -141,7 +145,7 @@ obstacle(struct cmd_mirror_session *s, const struct kp_sync_mirror_res *res)
 		return cmd_mirror_text(s, rk_arena_print(&s->client.arena, "%d of %s, such as %s", behind,
 		    cmd_mirror_count(s, res->topics.len, "topic"), topic_obstacle(s, worst)));
 	for (int32_t i = 0; i < res->problems.len; i++)
-		if (problem_blocks(res->problems.at[i].kind))
+		if (problem_blocks(s, &res->problems.at[i]))
 			return cmd_mirror_text(s, rk_arena_print(&s->client.arena, "%s: %s",
 			    cmd_mirror_text(s, res->problems.at[i].subject), cmd_mirror_text(s, res->problems.at[i].message)));
 	return res->error_code == 0 && res->source_cluster_id.len >= 0 ? NULL : s->client.why;
@@ -167,8 +171,8 @@ await_caught_up(struct cmd_mirror_session *s, struct kp_sync_mirror_res *res)
 	for (int32_t i = 0; i < res->topics.len; i++)
 		if (topic_blocks(&res->topics.at[i]))
 			cmd_say("Not caught up: %s", topic_obstacle(s, &res->topics.at[i]));
-	cmd_fail(s->args, "the cut-over timed out after %" PRId64 " s, and nothing was changed. Stop the producers and "
-	    "consumers at the source, or raise --timeout. If the source is lost, fail over without --planned.",
+	cmd_fail(s->args, "the cut-over timed out after %" PRId64 " s, and nothing was changed. Fix the causes "
+	    "above, or raise --timeout. If the source is lost, fail over without --planned.",
 	    s->timeout_ms / 1000);
 	return false;
 }
