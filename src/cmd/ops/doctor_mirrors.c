@@ -72,7 +72,8 @@ append_pattern(struct rk_arena *a, const char *patterns, struct rk_str topic)
 			pattern[len++] = '\\';
 		pattern[len++] = topic.at[i];
 	}
-	return rk_arena_print(a, "%s%s%.*s", patterns == NULL ? "" : patterns, patterns == NULL ? "" : ",", (int)len, pattern).at;
+	return rk_arena_print(a, "%s%s%.*s", patterns == NULL ? "" : patterns, patterns == NULL ? "" : ",",
+	    (int)len, pattern).at;
 }
 
 static void
@@ -127,7 +128,8 @@ static void
 suggest_for_wait(struct cmd_doctor *d, const status *p)
 {
 	if (rk_str_is(p->problem, "not_authorized"))
-		cmd_doctor_on(d, rk_lit("the source cluster"), "check the mirror's credentials, and allow its user to read the topics");
+		cmd_doctor_on(d, rk_lit("the source cluster"),
+		    "check the mirror's credentials, and allow its user to read the topics");
 	else if (rk_str_is(p->problem, "source_unreachable"))
 		cmd_doctor_on(d, rk_lit("the source cluster"), "start its brokers, and make their advertised addresses reachable "
 		    "from this cluster's brokers");

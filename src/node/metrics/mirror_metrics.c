@@ -1,4 +1,4 @@
-/* mirror_metrics.c - the mirroring rows of a scrape (base/metric.tbl): the partitions that this broker leads, their sums
+/* mirror_metrics.c - the mirroring rows of a scrape: the partitions that this broker leads, their sums
  * for each mirror, and the mirrors that it coordinates. Without mirrors there are no rows, and no topic is visited. */
 #include "base/set.h"
 #include "base/sheet.h"
