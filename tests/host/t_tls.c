@@ -153,6 +153,35 @@ START_TEST(who_says_all_at_once_is_heard)
 }
 END_TEST
 
+/* The second request shares a record with the end of the first, so OpenSSL buffers it. The third arrives while the
+ * first's large response keeps the connection paused, so no socket event follows when reading resumes. */
+static void
+pipelines(void)
+{
+	enum { LARGE = 16 << 20 };
+	uint8_t *first = calloc(1, 4 + LARGE);
+	uint32_t len;
+	int fd = dial(port);
+
+	rk_put32(first, LARGE);
+	give(fd, first, 4 + LARGE - 1);
+	free(first);
+	usleep(100000);
+	give(fd, "." "\0\0\0\2" "E2", 7);
+	ck_assert(within(&frames, 1, 5000));
+	give_frame(fd, "E3", 2);
+	free(want_frame(fd, &len));
+	ck_assert(within(&frames, 3, 5000));
+	close(fd);
+	ck_assert(within(&gone, 1, 2000));
+}
+
+START_TEST(a_request_behind_buffered_records_is_read)
+{
+	run(pipelines);
+}
+END_TEST
+
 /* --- what it costs */
 
 #ifdef __SANITIZE_ADDRESS__
@@ -615,7 +644,7 @@ main(void)
 	TCase *t = tcase_create("host_tls");
 	const TTest *tests[] = { it_carries_the_same_as_plain_tcp, it_carries_the_same_in_tls_1_2, keys_are_renewed_on_the_way,
 		a_client_may_ask_for_new_keys, who_renews_keys_and_says_nothing_is_let_go,
-		who_says_all_at_once_is_heard, an_idle_connection_costs_24_kib_at_most,
+		who_says_all_at_once_is_heard, a_request_behind_buffered_records_is_read, an_idle_connection_costs_24_kib_at_most,
 		a_session_is_resumed, a_client_without_a_certificate_may_be_refused,
 		a_client_without_a_certificate_may_be_nobody, a_certificate_that_has_ended_is_refused,
 		a_certificate_of_a_stranger_is_refused, a_client_that_does_not_trust_us_is_explained,

@@ -441,6 +441,7 @@ receive(struct host_conn *c, void *to, uint32_t room, uint32_t *got, bool *more)
 	uint32_t sum = 0;
 
 	room = (uint32_t)rk_min(room, HOST_CHUNK);
+	t->drained = false; /* bytes may have arrived since the last call, behind records that OpenSSL has buffered */
 	while (step == HOST_DONE && sum < room) {
 		ERR_clear_error();
 		errno = 0;
