@@ -84,7 +84,7 @@ class Librdkafka(Application):
                 producer.begin_transaction()
             for i, value in enumerate(values):
                 producer.produce("payments" if transactional else "orders", value, partition=i % PARTITIONS)
-            assert producer.flush(120) == 0 and not errors, errors
+            assert producer.flush(120) == 0 and not errors, errors[:1]
             if transactional and turn % 3 == 1:
                 producer.abort_transaction()
                 continue

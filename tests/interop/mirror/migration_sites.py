@@ -1,4 +1,5 @@
 """migration_sites.py: the old and the new cluster of a migration."""
+import atexit
 import os
 import subprocess
 
@@ -41,6 +42,7 @@ class Site:
 
     def __init__(self, nodes, cluster_id):
         self.nodes, self.secured = nodes, isinstance(nodes, guarded.GuardedCluster)
+        atexit.register(nodes.close)
         cluster.CLUSTER = cluster_id
         nodes.format()
         for m in nodes.members:
