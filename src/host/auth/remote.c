@@ -5,6 +5,7 @@
 #include "src/host/auth/remote.h"
 #include "src/config/mirror.h"
 #include "src/host/auth/token.h"
+#include "src/host/net/dial.h"
 
 enum { TOKEN_LANE = 0x4f415500, TOKEN_MEMORY = 1 << 20, TOKEN_RETRY_MS = 1000 };
 

@@ -13,7 +13,7 @@
 #include <netinet/tcp.h>
 #include <stdatomic.h>
 #include <sys/socket.h>
-#include "src/host/auth/remote.h"
+#include "src/host/net/dial.h"
 #include "src/host/world.h"
 
 enum {

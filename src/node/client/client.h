@@ -96,8 +96,8 @@ struct node_remote *node_remote_new(struct node *, struct rk_str name, const str
 void node_remote_free(struct node_remote *); /* after its links; NULL is allowed */
 /* Takes the brokers' addresses from a response whose cluster ID the caller has accepted. */
 void node_remote_learn(struct node_remote *, const struct kp_metadata_res *);
-/* Creates *link if it is NULL, or points it at the broker's current address. With NODE_ANY_BROKER, a link stays if it is
- * ready or a request waits on it, and otherwise moves on to the next bootstrap server or known broker.
+/* Creates *link if it is NULL, or points it at the broker's current address. With NODE_ANY_BROKER, a link stays if it
+ * is ready or a request waits on it, and otherwise moves on to the next bootstrap server or known broker.
  * False: the broker has no known address. */
 bool node_remote_connect(struct node_remote *, int32_t broker, const char *purpose, struct node_link **link);
 /* True if the link's last failure was in TLS or SASL. node_link_why has the cause, until the link fails again
