@@ -373,11 +373,12 @@ chores(struct host_world *w)
 		host_listen_go_on(w);
 }
 
-/* Sets the timer unless it comes earlier anyway: a wish that moves away costs nothing. */
+/* Sets the timer unless it comes earlier anyway: a wish that moves away costs nothing. A coalescing deadline is the
+ * exception. It is always near, so the old timer would wake the loop every few milliseconds. */
 static void
 set_tick(struct host_world *w, int64_t at_ms)
 {
-	if (at_ms == w->tick_ms || (w->tick_ms < at_ms && w->tick_ms > w->now_ms))
+	if (at_ms == w->tick_ms || (w->tick_ms < at_ms && w->tick_ms > w->now_ms && rk_list_empty(&w->coalescing)))
 		return;
 	w->tick_ms = at_ms;
 	if (at_ms == INT64_MAX) {

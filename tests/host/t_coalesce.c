@@ -93,7 +93,7 @@ END_TEST
 START_TEST(other_producers_are_read_at_once)
 {
 	static const struct producer others[] = { { BATCH, 4, 200 }, { BATCH, 5, 600 }, { BATCH / 4, 5, 50 },
-		{ 4 * BATCH, 5, 200 }, { BATCH, NO_RESPONSES, 200 } };
+		{ 8 * BATCH, 5, 200 }, { 2 * BATCH, 5, 1200 }, { BATCH, NO_RESPONSES, 200 } };
 
 	for (size_t i = 0; i < rk_countof(others); i++)
 		ck_assert_uint_eq(produce(others[i], 3 * HOST_COALESCE_SAMPLE_BYTES / others[i].len), 0);
@@ -111,11 +111,31 @@ START_TEST(a_producer_that_gets_slower_loses_at_most_a_sixteenth)
 {
 	struct producer slower = { BATCH, 5, 300 };
 
+	while (conn.coalesce.cycle.retries < HOST_COALESCE_RETRIES)
+		(void)produce(watermark() > 1 ? slower : saturated, 1);
+	int64_t start_us = world.turns.since_us;
 	for (uint32_t i = 0; i < 2 * CYCLE; i++)
 		(void)produce(watermark() > 1 ? slower : saturated, 1);
-	int64_t lost_us = world.turns.since_us - 2 * CYCLE * (int64_t)saturated.interval_us;
+	int64_t lost_us = world.turns.since_us - start_us - 2 * CYCLE * (int64_t)saturated.interval_us;
 	ck_assert_int_gt(lost_us, SAMPLE * (int64_t)saturated.interval_us);
 	ck_assert_int_le(lost_us, 2 * SAMPLE * (int64_t)saturated.interval_us);
+}
+END_TEST
+
+START_TEST(requests_with_several_batches_are_coalesced)
+{
+	ck_assert_uint_eq(produce((struct producer){ 4 * BATCH, 5, 800 }, SAMPLE / 4), 1);
+	ck_assert_int_lt(watermark(), 5 * BATCH);
+}
+END_TEST
+
+START_TEST(a_rare_pause_costs_only_one_sample)
+{
+	for (int i = 0; i < 2 * HOST_COALESCE_RETRIES; i++) {
+		ck_assert_uint_eq(produce(saturated, SAMPLE), 1);
+		ck_assert_uint_eq(produce((struct producer){ BATCH, 5, 1000000 }, 1), 0);
+		ck_assert_uint_eq(produce(saturated, CYCLE), CYCLE - SAMPLE + 1);
+	}
 }
 END_TEST
 
@@ -149,13 +169,15 @@ START_TEST(a_producer_that_begins_to_wait_for_each_response_is_soon_read_at_once
 }
 END_TEST
 
-START_TEST(the_rest_of_a_begun_request_is_read_at_once)
+/* Sends the bytes, which are less than a request, and reads them while the connection is coalesced. */
+static void
+read_coalesced(const char *bytes, size_t len)
 {
 	static uint8_t scratch[HOST_SCRATCH];
 	struct pollfd readable = { .fd = conn.fd, .events = POLLIN };
 
-	ck_assert_int_eq(send(client, "\0\0\0\10half", 8, 0), 8);
-	ck_assert_int_eq(poll(&readable, 1, -1), 1);
+	ck_assert_int_eq(send(client, bytes, len, 0), len);
+	ck_assert(len == 0 || poll(&readable, 1, -1) == 1);
 	ck_assert_uint_eq(produce(saturated, SAMPLE), 1);
 	world.scratch = scratch;
 	world.opt.request_max_bytes = BATCH;
@@ -166,6 +188,27 @@ START_TEST(the_rest_of_a_begun_request_is_read_at_once)
 	conn.readable = true;
 	host_conn_wants_read(&conn);
 	host_conns_read(&world);
+}
+
+START_TEST(an_empty_read_keeps_no_buffer)
+{
+	read_coalesced("", 0);
+	ck_assert(conn.stash == NULL && conn.account.charged == 0);
+}
+END_TEST
+
+START_TEST(a_partial_size_stays_in_the_stash)
+{
+	read_coalesced("\0\0\1", 3);
+	ck_assert_uint_eq(conn.stash_len, 3);
+	ck_assert_mem_eq(conn.stash + conn.stash_at, "\0\0\1", 3);
+	rk_mem_put(conn.stash);
+}
+END_TEST
+
+START_TEST(the_rest_of_a_begun_request_is_read_at_once)
+{
+	read_coalesced("\0\0\0\10half", 8);
 	ck_assert_uint_eq(conn.got, 4);
 	ck_assert_int_eq(watermark(), 1);
 	rk_mem_put(conn.frame);
@@ -187,7 +230,8 @@ main(void)
 {
 	const TTest *all[] = { a_saturated_producer_is_coalesced_after_each_sample, other_producers_are_read_at_once,
 		one_stall_of_the_disk_is_no_saturation, a_producer_that_gets_slower_loses_at_most_a_sixteenth,
-		the_last_request_is_read_at_the_deadline,
+		requests_with_several_batches_are_coalesced, a_rare_pause_costs_only_one_sample,
+		the_last_request_is_read_at_the_deadline, an_empty_read_keeps_no_buffer, a_partial_size_stays_in_the_stash,
 		a_producer_that_begins_to_wait_for_each_response_is_soon_read_at_once,
 		the_rest_of_a_begun_request_is_read_at_once, a_network_thread_gets_a_socket_without_a_watermark };
 

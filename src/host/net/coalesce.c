@@ -5,9 +5,9 @@
 enum {
 	CLIENT_WINDOW = 5,      /* the Java producer's default of max.in.flight.requests.per.connection */
 	BATCH_BYTES = 16 << 10, /* and of batch.size */
-	SATURATED_ONE_IN = 16,
-	INTERVAL_MAX_US = 500, /* between requests, so that a whole window arrives before the deadline */
-	LATE_COST = 16,        /* a deadline that passes outweighs this many requests */
+	SATURATED_ONE_IN = 64,
+	INTERVAL_MAX_US = 500, /* between batches, so that a whole window arrives before the deadline */
+	LATE_COST = 8,         /* a deadline that passes outweighs this many requests */
 	LATENESS_MAX = 4 * LATE_COST,
 };
 
@@ -33,12 +33,23 @@ static int
 watermark_for(const struct host_coalesce_cycle *sample)
 {
 	int64_t mean = sample->bytes / sample->requests;
-
-	if (mean < BATCH_BYTES / 2 || mean > 2 * BATCH_BYTES || sample->saturated < sample->requests / SATURATED_ONE_IN
-	    || sample->sample_us > (int64_t)sample->requests * INTERVAL_MAX_US)
-		return 0;
 	int request = (int)rk_min(mean, BATCH_BYTES);
+
+	if (mean < BATCH_BYTES / 2 || mean > 4 * BATCH_BYTES || sample->saturated < sample->requests / SATURATED_ONE_IN
+	    || sample->sample_us > sample->bytes / request * INTERVAL_MAX_US)
+		return 0;
 	return CLIENT_WINDOW * request - request / 2;
+}
+
+/* One pause of the client or the disk looks like a loss of throughput, so a new sample has to confirm it. */
+static void
+give_up(struct host_coalesce_cycle *y)
+{
+	y->watermark = 0;
+	if (y->retries < HOST_COALESCE_RETRIES) {
+		y->retries++;
+		y->bytes = 0;
+	}
 }
 
 /* A cycle may fall behind its sample's pace by the duration of one sample. */
@@ -46,14 +57,14 @@ static void
 count_request(struct host_coalesce_cycle *y, uint32_t len, bool saturated, int64_t now_us)
 {
 	if (y->bytes == 0 || y->bytes >= HOST_COALESCE_CYCLE_BYTES)
-		*y = (struct host_coalesce_cycle){ .start_us = now_us };
+		*y = (struct host_coalesce_cycle){ .start_us = now_us, .retries = y->watermark > 0 ? 0 : y->retries };
 	bool sampling = y->bytes < HOST_COALESCE_SAMPLE_BYTES;
 	y->bytes += len;
 	if (!sampling) {
 		int64_t allowed_us = y->sample_us + y->sample_us * y->bytes / HOST_COALESCE_SAMPLE_BYTES;
 		y->lateness -= y->lateness > 0;
-		if (now_us - y->start_us > allowed_us || y->lateness > LATENESS_MAX)
-			y->watermark = 0;
+		if (y->watermark > 0 && (now_us - y->start_us > allowed_us || y->lateness > LATENESS_MAX))
+			give_up(y);
 		return;
 	}
 	y->requests++;

@@ -6,7 +6,8 @@
  *
  * The network and the disk then take turns, which can lower the throughput. A connection's traffic is therefore divided
  * into cycles. Each begins with a sample that is read at once. The rest is coalesced only if the sample came from a
- * fast and saturated producer, and only while it keeps the sample's pace and seldom waits for its deadline.
+ * fast and saturated producer, and only while it keeps the sample's pace and seldom waits for its deadline. If it
+ * does not, the next cycle begins at once. After a few such retries, the rest of each failed cycle is read at once.
  *
  * While the socket option is set, the connection has a deadline at which the option is reset and the socket is read.
  * Network threads do not coalesce. */
@@ -17,6 +18,7 @@
 enum {
 	HOST_COALESCE_SAMPLE_BYTES = 8 << 20,
 	HOST_COALESCE_CYCLE_BYTES = 16 * HOST_COALESCE_SAMPLE_BYTES,
+	HOST_COALESCE_RETRIES = 3,
 	HOST_COALESCE_DEADLINE_MS = 3,
 	HOST_COALESCE_STEPS = 8, /* reads and deliveries in one pass: enough for five requests */
 };
@@ -29,6 +31,7 @@ struct host_coalesce_cycle {
 	int64_t bytes;
 	uint32_t requests, saturated; /* in the sample; those of them that reached the client's limit */
 	uint32_t lateness;            /* grows with each deadline that passes, and falls with each request */
+	uint32_t retries;             /* cycles begun early since the last that was coalesced to its end */
 	int watermark;                /* bytes to wait for; 0: none */
 };
 

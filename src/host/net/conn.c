@@ -499,6 +499,19 @@ receive_rest(struct host_conn *c)
 	deliver(c, frame, len);
 }
 
+/* Several requests are waiting, so they are read in one call, and straight into the stash. False: out of memory. */
+static bool
+receive_several(struct host_conn *c)
+{
+	rk_assert(c->stash == NULL);
+	if ((c->stash = rk_mem_try(HOST_SCRATCH)) == NULL)
+		return false;
+	c->stash_len = receive(c, c->stash, HOST_SCRATCH);
+	c->stash = rk_mem_grow(c->stash, c->stash_len); /* the budget counts only these bytes */
+	(void)from_stash(c);
+	return true;
+}
+
 /* Reads into the scratch buffer, behind the few bytes of a size that the stash may hold. */
 static void
 receive_new(struct host_conn *c)
@@ -513,6 +526,8 @@ receive_new(struct host_conn *c)
 		host_conn_stop(c);
 		return;
 	}
+	if (c->coalesce.is_on && kept == 0 && !tight && receive_several(c))
+		return;
 	if (kept > 0)
 		memcpy(p, c->stash + c->stash_at, kept);
 	uint32_t n = receive(c, p + kept, (tight ? TIGHT_READ_BYTES : HOST_SCRATCH / 2) - kept);
