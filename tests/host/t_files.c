@@ -1,6 +1,7 @@
 /* t_files.c - files, names, faults, lanes and clocks of the real world, without a node. */
 #include <check.h>
 #include <fcntl.h>
+#include <linux/magic.h>
 #include <stdatomic.h>
 #include <sys/mman.h>
 #include <sys/stat.h>
@@ -210,6 +211,23 @@ START_TEST(a_worker_gives_back_the_space_of_a_large_file)
 	for (int i = 0; i < 500 && (left = descriptors()) != before; i++)
 		host_round(w, 10);
 	ck_assert_int_eq(left, before);
+}
+END_TEST
+
+START_TEST(workers_free_a_few_small_files_on_a_roomy_ext4)
+{
+	struct statfs fs;
+
+	ck_assert_int_eq(statfs(dir, &fs), 0);
+	bool roomy_ext4 = fs.f_type == EXT4_SUPER_MAGIC && (uint64_t)fs.f_bavail * (uint64_t)fs.f_bsize >= 1 << 30;
+	for (int i = 0; i < 20; i++) {
+		struct rk_file *f = make("small");
+		ck_assert_int_eq(rk_file_write(f, 0, "x", 1), RK_OK);
+		rk_file_drop(f);
+		ck_assert_int_eq(rk_path_remove(e, in("small")), RK_OK);
+		ck_assert_int_eq(rk_path_remove(e, in("small")), RK_NOT_FOUND);
+	}
+	ck_assert_uint_eq(w->pool.queued, roomy_ext4 ? options.files_max / 8 : 0);
 }
 END_TEST
 
@@ -528,6 +546,7 @@ main(void)
 	tcase_add_test(t, a_thousand_files_share_32_descriptors);
 	tcase_add_test(t, names_follow_renames);
 	tcase_add_test(t, a_worker_gives_back_the_space_of_a_large_file);
+	tcase_add_test(t, workers_free_a_few_small_files_on_a_roomy_ext4);
 	tcase_add_test(t, folders_are_listed_in_order);
 	tcase_add_test(t, a_failed_sync_is_final);
 	tcase_add_test(t, the_age_of_a_sync_excludes_its_time_in_the_queue);

@@ -1,6 +1,7 @@
 /* dir.c - folders, names and space: the file system around the files. */
 #include <dirent.h>
 #include <fcntl.h>
+#include <linux/magic.h>
 #include <sys/stat.h>
 #include <sys/statvfs.h>
 #include <sys/sysmacros.h>
@@ -126,14 +127,27 @@ close_later(struct host_world *w, int fd)
 	host_pool_give(&w->pool, &l->task);
 }
 
+/* ext4 can discard even a small file's blocks synchronously, which waits behind the discards of whole segments. On a
+ * nearly full disk the caller may need that space at once. */
+static bool
+is_freed_by_worker(const struct host_world *w, const char *path)
+{
+	enum { LARGE = 4 << 20, WAITING = 256, AMPLE_BYTES = 1 << 30 };
+	struct statfs fs;
+	struct stat st;
+
+	if (w->ending || w->pool.queued >= WAITING || lstat(path, &st) != 0 || !S_ISREG(st.st_mode))
+		return false;
+	if (st.st_size >= LARGE)
+		return true;
+	return st.st_size > 0 && w->pool.queued < rk_min(w->files.max / 8, WAITING / 2) && statfs(path, &fs) == 0
+	    && fs.f_type == EXT4_SUPER_MAGIC && (uint64_t)fs.f_bavail * (uint64_t)fs.f_bsize >= AMPLE_BYTES;
+}
+
 enum rk_err
 host_path_remove(struct rk_env *e, const char *path)
 {
-	enum { LARGE = 4 << 20, WAITING = 256 };
-	struct stat st;
-	bool large = !host_of(e)->ending && host_of(e)->pool.queued < WAITING && lstat(path, &st) == 0
-	    && S_ISREG(st.st_mode) && st.st_size >= LARGE;
-	int fd = large ? open(path, O_RDONLY | O_CLOEXEC) : -1;
+	int fd = is_freed_by_worker(host_of(e), path) ? open(path, O_RDONLY | O_CLOEXEC) : -1;
 
 	if (remove(path) != 0) {
 		int error = errno;
