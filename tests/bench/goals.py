@@ -170,13 +170,14 @@ class Bench:
 
     def warm_kafka(self, work):
         """Repeats the workload until the JVM hardly compiles and the cost has stopped falling, or the time is up."""
-        deadline, costs = time.monotonic() + work.warm_seconds * self.options.warm, []
+        deadline, costs, calm = time.monotonic() + work.warm_seconds * self.options.warm, [], 0
         while not costs or time.monotonic() < deadline:
             results = self.one_node_turn(work, "kafka", warming=True)
             costs.append(work.figures[0].value(results))
             note(f"{work.name}: Kafka warms up: {costs[-1]:.2f} {work.figures[0].unit}, "
                  f"{results['compiling']:.0%} of its CPU for compiling")
-            if len(costs) > 1 and results["compiling"] < WARM and costs[-1] > 0.97 * min(costs[:-1]):
+            calm = calm + 1 if results["compiling"] < WARM else 0
+            if len(costs) > 1 and calm >= work.calm_turns and costs[-1] > 0.97 * min(costs[:-1]):
                 break
         self.servers["kafka"].await_idle_compiler()
 

@@ -36,6 +36,7 @@ class Workload:
     kinds: tuple = ALL
     env: dict = field(default_factory=dict)
     warm_seconds: int = 20  # The longest that Kafka may warm up.
+    calm_turns: int = 1  # The warm-up ends after so many turns in a row in which Kafka hardly compiles.
     nodes: int = 1
     durable_flags: tuple = ()  # The variant of the durable null server.
 
@@ -159,14 +160,15 @@ def small(t):
 
 
 @workload("A lone record, produce to consume, 1,000 a second",
-          (latency("p50", "p50", Goal(1, "kafka")), latency("p99", "p99"), *cpu_per_request()), warm_seconds=60)
+          (latency("p50", "p50", Goal(1, "kafka")), latency("p99", "p99"), *cpu_per_request()), warm_seconds=90,
+          calm_turns=3)
 def lone(t):
     t.client("load", "produce", batch=1, record=100, bytes=1)
     if t.warming:  # At the measured rate, the JVM would take minutes to compile this path.
-        consumer = t.spawn("load", "fetch", bytes=1000000)
-        t.client("load", "produce", batch=1, record=100, bytes=1000000)
-        t.finish(consumer)
-    results = t.measure(lambda: t.client("load", "e2e", rate=1000, seconds=t.seconds(2)), writes=False)
+        t.client("load", "e2e", rate=4000, seconds=5)
+    t.client("load", "e2e", rate=1000, seconds=1)
+    t.server.await_idle_compiler()  # A new topic makes it compile again.
+    results = t.measure(lambda: t.client("load", "e2e", rate=1000, seconds=t.seconds(3)), writes=False)
     return results | {"requests": results["seen"]}
 
 
