@@ -1,6 +1,7 @@
 /* scrub.c - schedules and throttles the background scrub: see scrub.h. */
 #include "base/mem.h"
 #include "src/core/scrub_in.h"
+#include "src/meta/image.h"
 
 enum {
 	FIRST_PASS_MS = 60000, /* after the start of a broker that has never been scrubbed */
@@ -79,13 +80,14 @@ usable_log(struct core_partition *p)
 static struct core_topic *
 topic_after(struct core *c, struct rk_uuid id)
 {
-	struct core_topic *best = NULL;
+	struct core_topic *t = NULL;
+	struct meta_view view;
 
-	for (struct core_topic *t = core_topics_walk(c, NULL); t != NULL; t = core_topics_walk(c, t))
-		if (memcmp(t->id.id, id.id, sizeof id.id) > 0
-		    && (best == NULL || memcmp(t->id.id, best->id.id, sizeof id.id) < 0))
-			best = t;
-	return best;
+	meta_view_begin(c->image, &view);
+	while (t == NULL && meta_topic_id_after(&view, &id))
+		t = core_topic_of(c, id);
+	meta_view_end(&view);
+	return t;
 }
 
 /* A log that only the scrub has used releases its memory and files again. */

@@ -210,6 +210,20 @@ meta_topic_of(const struct meta_view *v, struct rk_uuid id, struct meta_topic *t
 	return meta_topic_id(v->txn, t->name, &t->id, &t->partitions);
 }
 
+bool
+meta_topic_id_after(const struct meta_view *v, struct rk_uuid *id)
+{
+	struct st_cursor c;
+	bool found = st_cursor_begin(&c, v->txn, META_TOPIC, rk_lit(""), id_key(id));
+
+	if (found && rk_str_eq(c.key, id_key(id)))
+		found = st_cursor_next(&c);
+	if (found)
+		memcpy(id->id, c.key.at, sizeof id->id);
+	st_cursor_end(&c);
+	return found;
+}
+
 static bool
 settle(struct meta_topics *w, bool found)
 {

@@ -108,6 +108,7 @@ bool meta_row_read(const struct kp_desc *, struct rk_str row, struct rk_arena *,
 bool meta_partition_get(struct st_txn *, struct rk_uuid topic, int32_t partition, struct rk_arena *,
     struct kp_partition_record *);
 bool meta_topic_id(struct st_txn *, struct rk_str name, struct rk_uuid *, int32_t *partitions);
+bool meta_topic_id_after(const struct meta_view *, struct rk_uuid *id); /* advances to the next higher topic ID */
 bool meta_has(const int32_t *at, int32_t len, int32_t id);
 bool meta_has_uuid(const struct rk_uuid *at, int32_t len, struct rk_uuid id);
 bool meta_transaction_open(struct st_txn *);
