@@ -223,6 +223,7 @@ def checks():
         return dict(security_protocol="SASL_PLAINTEXT", sasl_mechanism="PLAIN", sasl_jaas_config=f'{MODULE} username="mirror" password="{password}";')
     topic(east, "c")
     equal("one working bootstrap server is enough", check("9099,127.0.1.1:9092"), {})
+    equal("the requests suit Kafka's versions and quirks", check(9096), {})
     equal("a closed port is named", set(check(9099)), {("UNREACHABLE", "127.0.1.1:9099")})
     equal("a wrong advertised address is named", set(check(9095, site=north)), {("UNREACHABLE", "127.0.3.1:9096")})
     equal("a wrong cluster is named", [*check(9092, site=west), *check(9092, source_cluster_id=north.id)], [("CLUSTER_ID", west.id), ("CLUSTER_ID", east.id)])

@@ -159,7 +159,7 @@ def acls(c, principal):
 
 class OldSource(threading.Thread):
     """Forwards port 9096 to 9095 with the API versions of Kafka 2.1. edit(key, body) changes the coordinator's responses."""
-    VERSIONS = {1: 10, 2: 4, 3: 7, 9: 5, 15: 2, 16: 2, 18: 2, 23: 2, 29: 1, 32: 2}
+    VERSIONS = {1: 10, 2: 4, 3: 7, 9: 5, 15: 2, 16: 2, 18: 2, 23: 2, 29: 1, 32: 2, 50: 0}  # 50 is newer; see respond
 
     def __init__(self, host):
         super().__init__(daemon=True)
@@ -175,6 +175,8 @@ class OldSource(threading.Thread):
         if key == 18:
             apis = b"".join(struct.pack(">hhh", k, 0, v) for k, v in self.VERSIONS.items())
             return struct.pack(">hi", 35 * (version > 2), len(self.VERSIONS)) + apis + bytes(4 * (version in (1, 2)))
+        if key == 50 and request.endswith(b"\0\0\0"):
+            raise OSError("Kafka 4.4 cannot deny DescribeUserScramCredentials with a null list")
         server.sendall(struct.pack(">i", len(request)) + request)
         body, edit = self.frame(server)[4:], self.edit
         return edit(key, body) if edit and Cursor(request[8:]).string().endswith("-sync") else body

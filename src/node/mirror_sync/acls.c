@@ -42,6 +42,7 @@ on_users(struct sync_round *r, void *arg, const void *request, const void *respo
 	const struct kp_describe_user_scram_credentials_res *res = response;
 
 	(void)arg, (void)request;
+	r->mirror->users_denied = rk_err_of_wire(res->error_code) == RK_CLUSTER_AUTHORIZATION_FAILED;
 	SYNC_EACH(u, res->results)
 		if (u->error_code == 0 && !r->arena.over)
 			check_user(r, u->user);
@@ -211,10 +212,11 @@ node_sync_read_acls(struct sync_round *r)
 	static const struct sync_api users = { KP_DESCRIBE_USER_SCRAM_CREDENTIALS, 0, -1, 2, false, on_users },
 	    acls = { KP_DESCRIBE_ACLS, 1, -1, 2, false, on_acls };
 
-	if (node_sync_supports(r, r->mirror->server, &users)) {
-		struct kp_describe_user_scram_credentials_req *q = node_sync_batch(r, SYNC_SOURCE, r->mirror->server, &users, 1, 1);
-		q->users.len = -1;
-	}
+	/* An empty list means all users. So does null, but Kafka 4.4 never responds if it denies that. Kafka also logs each
+	 * denial as an error, so periodic rounds do not ask again. */
+	if (node_sync_supports(r, r->mirror->server, &users) && !(r->mirror->users_denied && r->mode == SYNC_PERIODIC_TOPICS))
+		node_sync_send(r, SYNC_SOURCE, r->mirror->server, &users,
+		    SYNC_NEW(r, struct kp_describe_user_scram_credentials_req), NULL);
 	if (r->conf->sync_acls_enabled) {
 		struct kp_describe_acls_req *q = node_sync_batch(r, SYNC_SOURCE, r->mirror->server, &acls, 1, 1);
 		*q = (struct kp_describe_acls_req){ ANY, RK_STR_NULL, ANY, RK_STR_NULL, RK_STR_NULL, ANY, ANY };

@@ -138,6 +138,7 @@ configure(struct sync_mirror *m, const struct conf_mirror *conf)
 	}
 	m->topics.due_ms = m->offsets.due_ms = rk_now(m->node->env);
 	m->generation++;
+	m->users_denied = false;
 	if (!conf->sync_group_offsets_enabled) {
 		node_sync_report_free(m->report[SYNC_OFFSETS]);
 		m->report[SYNC_OFFSETS] = NULL;

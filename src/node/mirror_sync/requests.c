@@ -75,11 +75,11 @@ report_failure(struct sync_round *r, const struct peer *p, int16_t key, enum rk_
 		return;
 	}
 	struct rk_str address = rk_str_of(node_link_address(p->link));
-	const char *why = err == RK_NETWORK_EXCEPTION ? node_link_why(p->link) : rk_err_name(err);
+	const char *why = node_link_why(p->link)[0] != '\0' ? node_link_why(p->link) : rk_err_name(err);
 	if (err == RK_UNSUPPORTED_VERSION)
 		node_sync_problem(r, KP_PROBLEM_UNREACHABLE, address, "The source broker has no usable version of %s. A "
 		    "source needs Kafka 2.1 or later, and 4.1 for share groups.", api);
-	else if (err == RK_NETWORK_EXCEPTION && node_link_rejected(p->link))
+	else if (node_link_rejected(p->link))
 		node_sync_problem(r, KP_PROBLEM_AUTHENTICATION, address, "Authentication with the source failed (%s). Check "
 		    "the mirror's security.protocol, credentials and certificates.", why);
 	else if (p->broker == NODE_ANY_BROKER)

@@ -77,6 +77,7 @@ struct sync_mirror {
 	struct sync_memo synced_groups, skipped_topics, source_acls;
 	uint64_t generation; /* part of each group's fingerprint: raising it has all groups compared again */
 	uint32_t slice;      /* selects the topics whose configs the next periodic round reads */
+	bool users_denied;   /* the source refused to list its SCRAM users */
 	int64_t since_ms;
 	char cluster_id[256];
 	int32_t brokers, groups_synced;
