@@ -141,11 +141,14 @@ node_mirror_metrics(struct node *n, struct rk_sheet *s)
 		s->walk = begin(n, &view, s);
 		meta_view_end(&view);
 	}
-	for (struct walk *w = s->walk; w != NULL; s->work--) {
+	struct walk *w = s->walk;
+	if (w == NULL)
+		return false;
+	for (;; s->work--) {
 		uint64_t next = w->place;
 		struct core_topic *t = core_topic_from(n->core, &next);
 		if (t == NULL)
-			break;
+			return false;
 		if (w->place != next - 1) /* a new topic, or the unfinished one was deleted */
 			w->index = 0;
 		w->place = next - 1;
@@ -154,5 +157,4 @@ node_mirror_metrics(struct node *n, struct rk_sheet *s)
 		w->place = next;
 		w->index = 0;
 	}
-	return false;
 }
