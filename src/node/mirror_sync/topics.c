@@ -21,9 +21,11 @@ node_sync_local_topic(struct sync_round *r, struct rk_str name)
 static void
 set_local(struct sync_round *r, struct sync_topic *t, const struct core_topic *local)
 {
-	t->id = local == NULL ? (struct rk_uuid){ 0 } : local->id;
+	static const struct meta_mirror_topic none;
+
+	t->id = local == NULL ? none.id : local->id;
 	t->local_partitions = local == NULL ? 0 : (int32_t)local->partitions;
-	t->state = local == NULL || local->mirror == NULL ? (struct meta_mirror_topic){ 0 } : *local->mirror;
+	t->state = local == NULL || local->mirror == NULL ? none : *local->mirror;
 	t->ours = t->state.state != META_MIRROR_NONE && strcmp(t->state.mirror, r->mirror->name) == 0;
 }
 
