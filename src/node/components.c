@@ -12,6 +12,7 @@
 #include "src/node/health/health.h"
 #include "src/node/inside.h"
 #include "src/node/mirror/mirror.h"
+#include "src/node/mirror_sync/mirror_sync.h"
 #include "src/node/quorum/quorum.h"
 #include "src/node/request/request.h"
 #include "src/node/senders/senders.h"
@@ -61,7 +62,8 @@ static const struct component components[] = {
 	    .end_of_turn = node_active_turn, .on_close = node_active_free },
 	{ "controller registration", .on_open = node_controller_open, .on_record = node_controller_heard,
 	    .on_close = node_controller_free },
-	{ "producer IDs", .on_open = node_producer_ids_open, .on_close = node_producer_ids_close },
+	{ "producer IDs", .on_open = node_producer_ids_open, .on_record = node_producer_ids_on_record,
+	    .on_snapshot = node_producer_ids_on_snapshot, .on_close = node_producer_ids_close },
 	{ "automatic topic creation", .on_close = node_auto_create_close },
 	{ "broker lifecycle", .on_open = node_broker_open, .on_record = node_broker_heard,
 	    .end_of_turn = node_broker_turn, .on_close = node_broker_free },
@@ -81,6 +83,8 @@ static const struct component components[] = {
 	{ "replica fetchers", .on_open = node_follow_open, .on_close = node_follow_free },
 	{ "mirror fetchers", .on_open = node_mirror_open, .on_record = node_mirror_on_record,
 	    .on_snapshot = node_mirror_on_snapshot, .on_close = node_mirror_close, .broker_only = true },
+	{ "mirror coordinator", .on_record = node_sync_on_record, .on_snapshot = node_sync_on_snapshot,
+	    .on_close = node_sync_close, .broker_only = true },
 	{ "ISR changes", .on_open = node_isr_open, .on_close = node_isr_free },
 	{ "transactions", .on_open = node_txn_open, .on_close = node_txn_close, .broker_only = true },
 	{ "tiered storage", .on_open = node_tier_open, .on_record = node_tier_on_record, .on_snapshot = node_tier_on_snapshot,

@@ -271,6 +271,7 @@ static const struct rule rules[] = {
 	{ KP_CONSUMER_GROUP_HEARTBEAT, 0, 99, { GROUP_TO(READ), TOPIC_TO(DESCRIBE) } },
 	{ KP_SHARE_GROUP_HEARTBEAT, 0, 99, { GROUP_TO(READ), TOPIC_TO(DESCRIBE) } },
 	{ KP_DESCRIBE_SHARE_GROUP_OFFSETS, 0, 99, { GROUP_TO(DESCRIBE), TOPIC_TO(DESCRIBE) } },
+	{ KP_SYNC_MIRROR, 0, 99, { CLUSTER_TO(DESCRIBE), CLUSTER_TO(ALTER) } }, /* any mode but STATUS */
 	{ KP_DESCRIBE_LOG_DIRS, 0, 2, { { 0, 0 } } }, /* it has no field for the error yet, and no directories */
 	/* What they list is left out: claims of its own. */
 	{ KP_LIST_GROUPS, 0, 99, { { 0, 0 } } },
@@ -855,7 +856,7 @@ START_TEST(where_a_share_group_stands_is_changed_by_who_may_read_the_topic)
 {
 	struct kp_alter_share_group_offsets_req_topics_partitions p = { 0, 0 };
 	struct kp_alter_share_group_offsets_req_topics t = { rk_lit("t"), { &p, 1 } };
-	struct kp_alter_share_group_offsets_req alter = { rk_lit("q"), { &t, 1 } };
+	struct kp_alter_share_group_offsets_req alter = { rk_lit("q"), { &t, 1 }, false };
 	struct kp_delete_share_group_offsets_req_topics name = { rk_lit("t") };
 	struct kp_delete_share_group_offsets_req forget = { rk_lit("q"), { &name, 1 } };
 

@@ -267,7 +267,7 @@ host_conn_resume(struct rk_conn *conn)
 
 	c->paused = false;
 	host_budget_resume(c);
-	if (c->conn.frame_max > 0)
+	if (c->conn.frame_max > 0 && c->conn.remote == NULL)
 		host_loan_recall(c);
 	if (c->stash_len > 0 || c->readable || c->ahead != NULL)
 		host_conn_wants_read(c);
@@ -315,6 +315,11 @@ size_ok(struct host_conn *c, const uint8_t *p)
 		return true;
 	if (w->porter != NULL) {
 		host_conn_stop(c);
+		return false;
+	}
+	if (c->conn.remote != NULL) {
+		host_conn_kill(c, RK_DEBUG, p[0] == 0x15 && p[1] == 3 ? "the peer responded with TLS"
+		    : "a response is too large, or is not in the Kafka protocol");
 		return false;
 	}
 	if (c->conn.ours) {
@@ -494,6 +499,19 @@ receive_rest(struct host_conn *c)
 	deliver(c, frame, len);
 }
 
+/* Several requests are waiting, so they are read in one call, and straight into the stash. False: out of memory. */
+static bool
+receive_several(struct host_conn *c)
+{
+	rk_assert(c->stash == NULL);
+	if ((c->stash = rk_mem_try(HOST_SCRATCH)) == NULL)
+		return false;
+	c->stash_len = receive(c, c->stash, HOST_SCRATCH);
+	c->stash = rk_mem_grow(c->stash, c->stash_len); /* the budget counts only these bytes */
+	(void)from_stash(c);
+	return true;
+}
+
 /* Reads into the scratch buffer, behind the few bytes of a size that the stash may hold. */
 static void
 receive_new(struct host_conn *c)
@@ -508,6 +526,8 @@ receive_new(struct host_conn *c)
 		host_conn_stop(c);
 		return;
 	}
+	if (c->coalesce.is_on && kept == 0 && !tight && receive_several(c))
+		return;
 	if (kept > 0)
 		memcpy(p, c->stash + c->stash_at, kept);
 	uint32_t n = receive(c, p + kept, (tight ? TIGHT_READ_BYTES : HOST_SCRATCH / 2) - kept);

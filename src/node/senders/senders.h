@@ -8,6 +8,8 @@ struct node;
 
 /* --- producer_ids.c */
 bool node_producer_ids_open(struct node *);
+void node_producer_ids_on_record(struct node *, int16_t type, const void *record);
+void node_producer_ids_on_snapshot(struct node *);
 void node_producer_ids_close(struct node *);
 /* Of api_node. RK_COORDINATOR_LOAD_IN_PROGRESS: no ID is left, and a block has been requested. */
 enum rk_err node_producer_ids_next(struct api_shared *, int64_t *id);
@@ -15,6 +17,10 @@ void node_producer_ids_prefetch(struct node *); /* requests a block if few IDs a
 /* Plans the first block in the batch that registers this broker; node_producer_ids_planned reports its outcome. */
 void node_producer_ids_plan(struct node *, struct meta_plan *);
 void node_producer_ids_planned(struct node *, bool committed);
+
+/* --- local_cluster.c */
+struct node_link;
+bool node_local_connect(void *node, int32_t broker, const char *purpose, struct node_link **); /* see sender.h */
 
 /* --- auto_create.c. Each function starts a creation, unless one is in flight for the topic or a limit is reached. */
 /* Of api_node: a topic that a client's request names. Created as the broker, within the client's mutation quota. */
