@@ -1,5 +1,6 @@
 /* download.c - reads and verifies a remote segment's manifest, indexes and batches. */
 #include "base/mem.h"
+#include "storage/remote/chunks.h"
 #include "storage/remote/op.h"
 #include "storage/remote/verify.h"
 
@@ -18,6 +19,26 @@ expect_all(struct st_remote_op *op)
 		st_op_fail(op, RK_OBJECT_CORRUPT, "the object is shorter than its manifest says");
 }
 
+/* In a job. */
+static bool
+unwrap_key(struct st_remote_op *op, struct rk_envelope *e)
+{
+	const struct rk_keyring *keys = op->remote->options.keys;
+
+	if (e->has_key || rk_envelope_unwrap(e, keys))
+		return true;
+	bool known = rk_keyring_has(keys, e->key_id);
+	for (char *c = e->key_id; *c != '\0'; c++)
+		*c = *c < ' ' || *c > '~' ? '?' : *c;
+	if (known)
+		st_op_fail(op, RK_OBJECT_CORRUPT, "the key pair \"%s\" does not decrypt the segment's key: the pair was replaced, "
+		    "or the manifest is damaged", e->key_id);
+	else
+		st_op_fail(op, RK_OBJECT_DENIED, "it is encrypted with the key pair \"%s\"; add that to "
+		    "rsm.config.encryption.key.pairs", e->key_id);
+	return false;
+}
+
 /* --- The manifest */
 
 static void
@@ -32,6 +53,8 @@ manifest_job(struct st_remote_op *op)
 	else if (op->result.manifest->log_bytes != op->segment->bytes)
 		st_op_fail(op, RK_OBJECT_CORRUPT, "the manifest describes %u bytes, but the segment has %u",
 		    op->result.manifest->log_bytes, op->segment->bytes);
+	else if (op->result.manifest->encrypted)
+		(void)unwrap_key(op, &op->result.manifest->envelope);
 }
 
 static void
@@ -54,17 +77,21 @@ st_remote_read_manifest(struct st_remote *r, const struct st_remote_segment *s, 
 
 struct index_read {
 	struct st_remote_op op;
-	bool has_crc;
+	bool has_crc, encrypted;
 	uint32_t crc;
+	struct rk_envelope envelope;
 };
 
 static void
 index_job(struct st_remote_op *op)
 {
-	const struct index_read *x = rk_of(op, struct index_read, op);
+	struct index_read *x = rk_of(op, struct index_read, op);
 
 	if (x->has_crc && rk_crc32c(0, op->result.bytes.at, (size_t)op->result.bytes.len) != x->crc)
 		st_op_fail(op, RK_OBJECT_CORRUPT, "an index has a wrong CRC");
+	else if (x->encrypted && unwrap_key(op, &x->envelope)
+	    && (op->result.bytes = rk_unseal(&x->envelope, op->request.data, op->request.count)).len < 0)
+		st_op_fail(op, RK_OBJECT_CORRUPT, "an encrypted index is damaged");
 }
 
 static void
@@ -82,6 +109,8 @@ st_remote_read_index(struct st_remote *r, const struct st_remote_segment *s, con
 	uint32_t len = m->index[which].len;
 	char *bytes = rk_arena_raw(&x->op.arena, (size_t)len + 1);
 
+	x->encrypted = m->encrypted && len > 0;
+	x->envelope = m->envelope;
 	x->has_crc = m->has_crcs;
 	x->crc = m->index[which].crc32c;
 	x->op.result.bytes = (struct rk_str){ bytes, (int32_t)len };
@@ -101,6 +130,11 @@ struct download {
 	struct st_verifier verifier;
 	uint32_t received, batch_cap;
 	bool contiguous;
+	/* If the segment is transformed: */
+	struct st_manifest *manifest;
+	uint32_t chunk, chunk_end; /* those of the current request */
+	uint32_t room;             /* of stored */
+	uint8_t *stored, *scratch;
 };
 
 static void
@@ -154,23 +188,71 @@ piece_job(struct st_remote_op *op)
 		    (uint32_t)rk_min(SLICE_BYTES, op->request.count - pos));
 }
 
+static void
+chunks_job(struct st_remote_op *op)
+{
+	struct download *d = rk_of(op, struct download, op);
+	struct st_manifest *m = d->manifest;
+
+	if (m->encrypted && !unwrap_key(op, &m->envelope))
+		return;
+	for (uint32_t i = d->chunk; i < d->chunk_end && op->result.cause == RK_OBJECT_OK; i++) {
+		const uint8_t *plain = st_chunk_decode(m, i, d->stored + (st_chunk_start(m, i) - op->request.pos), d->scratch);
+		uint32_t skip = d->range.pos + d->received - i * m->chunk_bytes;
+		if (plain == NULL)
+			st_op_fail(op, RK_OBJECT_CORRUPT, "the chunk at position %u is damaged", st_chunk_start(m, i));
+		else
+			accept_bytes(d, plain + skip, (uint32_t)rk_min(st_chunk_plain(m, i) - skip, d->range.len - d->received));
+	}
+}
+
 static void next_piece(struct st_remote_op *);
 
 static void
 got_piece(struct st_remote_op *op)
 {
 	expect_all(op);
-	st_op_work(op, piece_job, next_piece);
+	st_op_work(op, rk_of(op, struct download, op)->manifest != NULL ? chunks_job : piece_job, next_piece);
+}
+
+/* As many of the remaining chunks as fit. */
+static void
+get_chunks(struct download *d)
+{
+	const struct st_manifest *m = d->manifest;
+	uint32_t last = (d->range.pos + d->range.len - 1) / m->chunk_bytes;
+
+	d->chunk = d->chunk_end = (d->range.pos + d->received) / m->chunk_bytes;
+	uint32_t pos = st_chunk_start(m, d->chunk);
+	while (d->chunk_end <= last && m->chunk_end[d->chunk_end] - pos <= d->room)
+		d->chunk_end++;
+	get(&d->op, d->stored, pos, st_chunk_start(m, d->chunk_end) - pos, got_piece);
+}
+
+static void
+prepare_chunks(struct download *d, const struct st_manifest *m)
+{
+	struct rk_arena *a = &d->op.arena;
+
+	d->room = (uint32_t)rk_max(st_chunk_stored_max(m), ST_OP_BUFFER);
+	d->stored = d->room > ST_OP_BUFFER ? rk_arena_raw(a, d->room) : d->op.buffer;
+	d->scratch = m->compressed ? rk_arena_raw(a, st_chunk_plain(m, 0)) : NULL;
+	if (m->log_bytes != d->op.segment->bytes)
+		st_op_fail(&d->op, RK_OBJECT_CORRUPT, "the manifest describes a segment of another size");
+	else if ((d->manifest = rk_arena_raw(a, m->size)) != NULL)
+		memcpy(d->manifest, m, m->size);
 }
 
 static void
 next_piece(struct st_remote_op *op)
 {
-	const struct download *d = rk_of(op, struct download, op);
+	struct download *d = rk_of(op, struct download, op);
 	uint32_t left = d->range.len - d->received;
 
 	if (left == 0)
 		st_op_finish(op);
+	else if (d->manifest != NULL)
+		get_chunks(d);
 	else
 		get(op, op->buffer, d->range.pos + d->received, (uint32_t)rk_min(left, ST_OP_BUFFER), got_piece);
 }
@@ -189,6 +271,8 @@ st_remote_download(struct st_remote *r, const struct st_remote_segment *s, const
 	if (to != NULL)
 		st_op_hold(&d->op, to);
 	st_op_buffer(&d->op);
+	if (m->transformed)
+		prepare_chunks(d, m);
 	next_piece(&d->op);
 	return &d->op;
 }

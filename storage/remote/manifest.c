@@ -1,7 +1,9 @@
 /* manifest.c - see manifest.h. */
 #include "storage/remote/manifest.h"
+#include "base/formats/base64.h"
 #include "base/formats/json.h"
 #include "base/mem.h"
+#include "storage/remote/chunks.h"
 
 static const char *const index_name[ST_INDEXES] = { "offset", "timestamp", "producerSnapshot", "leaderEpoch",
 	"transaction" };
@@ -26,15 +28,47 @@ write_description(struct rk_out *out, const struct st_manifest *m, const struct 
 	rk_out_print(out, "}}}");
 }
 
+static void
+put_text(struct rk_out *out, const char *before, struct rk_str text)
+{
+	rk_out_print(out, "%s", before);
+	if (text.len > 0)
+		rk_out_put(out, text.at, (uint32_t)text.len);
+	rk_out_print(out, "\"");
+}
+
+static void
+write_chunks(struct rk_out *out, const struct st_manifest *m, struct rk_arena *a)
+{
+	uint32_t extra = m->encrypted ? RK_SEAL_EXTRA : 0;
+
+	rk_out_print(out, "\"type\":\"%s\",\"originalChunkSize\":%u,\"originalFileSize\":%u,",
+	    m->compressed ? "variable" : "fixed", m->chunk_bytes, m->log_bytes);
+	if (m->compressed)
+		put_text(out, "\"transformedChunks\":\"", st_chunk_sizes_write(m, a));
+	else
+		rk_out_print(out, "\"transformedChunkSize\":%u,\"finalTransformedChunkSize\":%u", m->chunk_bytes + extra,
+		    m->log_bytes == 0 ? 0 : (m->log_bytes - 1) % m->chunk_bytes + 1 + extra);
+}
+
+static void
+write_envelope(struct rk_out *out, const struct rk_envelope *e, struct rk_arena *a)
+{
+	rk_out_print(out, "\"encryption\":{\"dataKey\":\"%s", e->key_id);
+	put_text(out, ":", rk_base64((struct rk_str){ (const char *)e->wrapped, (int32_t)e->wrapped_len }, a));
+	put_text(out, ",\"aad\":\"", rk_base64((struct rk_str){ (const char *)e->aad, sizeof e->aad }, a));
+	rk_out_print(out, "},");
+}
+
 struct rk_str
 st_manifest_write(const struct st_manifest *m, const struct st_remote_segment *s, struct rk_arena *a)
 {
 	struct rk_out out;
 
 	rk_out_init(&out, a);
-	rk_out_print(&out, "{\"version\":\"1\",\"chunkIndex\":{\"type\":\"fixed\",\"originalChunkSize\":%u,"
-	    "\"originalFileSize\":%u,\"transformedChunkSize\":%u,\"finalTransformedChunkSize\":%u},\"segmentIndexes\":{",
-	    m->chunk_bytes, m->log_bytes, m->chunk_bytes, m->log_bytes == 0 ? 0 : (m->log_bytes - 1) % m->chunk_bytes + 1);
+	rk_out_print(&out, "{\"version\":\"1\",\"chunkIndex\":{");
+	write_chunks(&out, m, a);
+	rk_out_print(&out, "},\"segmentIndexes\":{");
 	for (int i = 0; i < ST_INDEXES; i++) {
 		rk_out_print(&out, "%s\"%s\":", i == 0 ? "" : ",", index_name[i]);
 		if (i == ST_INDEX_TXN && m->index[i].len == 0)
@@ -42,7 +76,10 @@ st_manifest_write(const struct st_manifest *m, const struct st_remote_segment *s
 		else
 			rk_out_print(&out, "{\"position\":%u,\"size\":%u}", m->index[i].pos, m->index[i].len);
 	}
-	rk_out_print(&out, "},\"compression\":false,\"remoteLogSegmentMetadata\":");
+	rk_out_print(&out, "},\"compression\":%s,", m->compressed ? "true" : "false");
+	if (m->encrypted)
+		write_envelope(&out, &m->envelope, a);
+	rk_out_print(&out, "\"remoteLogSegmentMetadata\":");
 	write_description(&out, m, s);
 	rk_out_print(&out, "}");
 	return rk_out_flat(&out, a);
@@ -104,6 +141,57 @@ read_description(const struct rk_json *d, const struct st_manifest *m, struct rk
 	    && st_remote_segment_valid(s);
 }
 
+static bool
+read_envelope(const struct rk_json *j, struct rk_arena *a, struct rk_envelope *e)
+{
+	struct rk_str key = rk_json_text(j, "dataKey"), aad = rk_json_text(j, "aad");
+	const char *colon = key.len <= 0 ? NULL : strrchr(key.at, ':');
+
+	if (colon == NULL || colon - key.at > RK_KEY_ID_MAX || aad.len <= 0)
+		return false;
+	struct rk_str wrapped = rk_unbase64(rk_str_of(colon + 1), a);
+	aad = rk_unbase64(aad, a);
+	if (wrapped.len <= 0 || wrapped.len > RK_WRAPPED_MAX || aad.len != sizeof e->aad)
+		return false;
+	e->wrapped_len = (uint32_t)wrapped.len;
+	memcpy(e->key_id, key.at, (size_t)(colon - key.at));
+	memcpy(e->wrapped, wrapped.at, e->wrapped_len);
+	memcpy(e->aad, aad.at, sizeof e->aad);
+	return true;
+}
+
+static bool
+read_chunks(const struct rk_json *j, struct rk_arena *a, struct st_manifest *m)
+{
+	if (rk_str_is(rk_json_text(j, "type"), "variable"))
+		return st_chunk_sizes_read(m, rk_json_text(j, "transformedChunks"), a);
+	bool ok = rk_str_is(rk_json_text(j, "type"), "fixed");
+	int64_t each = number(j, "transformedChunkSize", 0, INT32_MAX, &ok);
+	int64_t last = number(j, "finalTransformedChunkSize", 0, INT32_MAX, &ok);
+	for (uint32_t i = 0; ok && i < m->chunks; i++)
+		ok = st_chunk_place(m, i, i + 1 < m->chunks ? each : last);
+	return ok && (m->transformed || each == m->chunk_bytes);
+}
+
+/* Copies the manifest to the heap, and adds its chunks. */
+static struct st_manifest *
+with_chunks(struct st_manifest *head, const struct rk_json *chunks, struct rk_arena *a, const char **why)
+{
+	head->transformed = head->compressed || head->encrypted;
+	head->chunks = head->transformed ? (head->log_bytes + head->chunk_bytes - 1) / head->chunk_bytes : 0;
+	if (head->transformed && (head->chunks > ST_CHUNKS_MAX || st_chunk_plain(head, 0) > ST_CHUNK_MAX)) {
+		*why = "it has more than 2,097,152 chunks, or chunks of more than 128 MiB";
+		return NULL;
+	}
+	head->size = (uint32_t)(sizeof *head + head->chunks * sizeof *head->chunk_end);
+	struct st_manifest *m = memcpy(rk_mem_get(head->size), head, sizeof *head);
+	if (read_chunks(chunks, a, m))
+		return m;
+	rk_mem_put(m);
+	*why = "the chunk index is invalid";
+	return NULL;
+}
+
 struct st_manifest *
 st_manifest_read(struct rk_str text, struct rk_arena *a, struct st_remote_segment *segment, const char **why)
 {
@@ -111,8 +199,8 @@ st_manifest_read(struct rk_str text, struct rk_arena *a, struct st_remote_segmen
 	const struct rk_json *chunks = rk_json_get(root, "chunkIndex"), *indexes = rk_json_get(root, "segmentIndexes");
 	const struct rk_json *description = rk_json_get(root, "remoteLogSegmentMetadata");
 	const struct rk_json *own = rk_json_get(description, "rookery");
-	struct st_manifest m = { .size = sizeof m, .has_crcs = own != NULL, .contiguous = has(own, "contiguous", RK_JSON_TRUE),
-		.transformed = has(root, "compression", RK_JSON_TRUE) || has(root, "encryption", RK_JSON_OBJECT) };
+	struct st_manifest m = { .has_crcs = own != NULL, .contiguous = has(own, "contiguous", RK_JSON_TRUE),
+		.compressed = has(root, "compression", RK_JSON_TRUE), .encrypted = has(root, "encryption", RK_JSON_OBJECT) };
 	bool ok = rk_str_is(rk_json_text(root, "version"), "1");
 
 	if (root == NULL)
@@ -127,8 +215,9 @@ st_manifest_read(struct rk_str text, struct rk_arena *a, struct st_remote_segmen
 		m.index[i].pos = (uint32_t)number(rk_json_get(indexes, index_name[i]), "position", 0, INT32_MAX, &ok);
 		m.index[i].len = (uint32_t)number(rk_json_get(indexes, index_name[i]), "size", 0, ST_REMOTE_INDEX_MAX, &ok);
 	}
-	*why = m.transformed ? "the segment is compressed or encrypted" : "a field is missing or invalid";
-	if (!ok || m.transformed || (segment != NULL && !read_description(description, &m, a, segment)))
+	*why = "a field is missing or invalid";
+	if (!ok || (m.encrypted && !read_envelope(rk_json_get(root, "encryption"), a, &m.envelope))
+	    || (segment != NULL && !read_description(description, &m, a, segment)))
 		return NULL;
-	return memcpy(rk_mem_get(m.size), &m, m.size);
+	return with_chunks(&m, chunks, a, why);
 }

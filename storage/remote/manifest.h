@@ -1,21 +1,28 @@
 /* manifest.h - the JSON object that describes how a remote segment is stored. */
 #ifndef ST_REMOTE_MANIFEST_H
 #define ST_REMOTE_MANIFEST_H
+#include "base/formats/envelope.h"
 #include "storage/remote/segment.h"
 
 enum st_remote_index { ST_INDEX_OFFSET, ST_INDEX_TIME, ST_INDEX_PRODUCERS, ST_INDEX_EPOCHS, ST_INDEX_TXN, ST_INDEXES };
 enum { ST_MANIFEST_MAX = 1 << 20, ST_REMOTE_INDEX_MAX = 256 << 20 };
+enum { ST_CHUNK_MAX = 128 << 20, ST_CHUNKS_MAX = 1 << 21 }; /* of a transformed segment */
 
 struct st_manifest { /* one allocation without pointers */
 	uint32_t size;   /* of the allocation */
 	uint32_t log_bytes, chunk_bytes;
 	bool transformed; /* compressed or encrypted, so only whole chunks can be read */
+	bool compressed, encrypted;
+	struct rk_envelope envelope;
 	struct {
-		uint32_t pos, len, crc32c;
+		uint32_t pos, len, crc32c; /* of the stored bytes */
 	} index[ST_INDEXES];
 	/* rookery's additions, in a place where the plug-in ignores them. */
 	bool has_crcs;
 	bool contiguous; /* no offset is missing, and each entry of the offset index names its batch's last offset */
+
+	uint32_t chunks;      /* if it is transformed (chunks.h) */
+	uint32_t chunk_end[]; /* positions in the object */
 };
 
 struct rk_str st_manifest_write(const struct st_manifest *, const struct st_remote_segment *, struct rk_arena *);

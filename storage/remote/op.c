@@ -1,4 +1,4 @@
-/* op.c - object keys, the life of an operation, and the operations that handle no segment data. */
+/* op.c - the life of an operation, and the operations that handle no segment data. */
 #include "storage/remote/op.h"
 #include "base/mem.h"
 
@@ -52,27 +52,8 @@ st_remote_free(struct st_remote *r)
 		free_op(rk_of(m, struct st_remote_op, link));
 	st_remote_trim(r);
 	rk_mem_put((void *)(uintptr_t)r->options.prefix);
+	rk_keyring_free(r->options.keys);
 	rk_mem_put(r);
-}
-
-void
-st_remote_key(const struct st_remote *r, const struct st_remote_segment *s, enum st_remote_object object,
-    char to[ST_REMOTE_KEY])
-{
-	static const char *const suffix[ST_OBJECTS] = { "log", "indexes", "rsm-manifest" };
-	char topic_id[RK_UUID_TEXT], id[RK_UUID_TEXT];
-
-	snprintf(to, ST_REMOTE_KEY, "%s%.*s-%s/%d/%020" PRId64 "-%s.%s", r->options.prefix, s->partition.topic.len,
-	    s->partition.topic.at, rk_uuid_text(s->partition.topic_id, topic_id), s->partition.index, s->start,
-	    rk_uuid_text(s->id, id), suffix[object]);
-}
-
-void
-st_remote_descriptor_name(const struct st_remote_partition *p, char to[ST_REMOTE_KEY])
-{
-	char id[RK_UUID_TEXT];
-
-	snprintf(to, ST_REMOTE_KEY, "rookery/%s/%d.json", rk_uuid_text(p->topic_id, id), p->index);
 }
 
 /* --- Steps */

@@ -42,6 +42,7 @@ void st_op_select(struct st_remote_op *, enum st_remote_object); /* sets the key
 void st_op_fail(struct st_remote_op *, enum rk_object_cause, const char *fmt, ...) rk_format(3, 4);
 void st_op_hold(struct st_remote_op *, struct rk_file *);
 void st_op_buffer(struct st_remote_op *); /* ST_OP_BUFFER bytes */
+struct rk_str st_op_custom_metadata(struct st_remote_op *, int64_t stored_bytes); /* null: none is configured */
 /* Each step ends with one of these. A next of NULL completes the operation. */
 void st_op_request(struct st_remote_op *, const struct rk_object_request *, st_op_step *next);
 void st_op_work(struct st_remote_op *, st_op_step *job, st_op_step *next);

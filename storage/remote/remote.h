@@ -17,9 +17,15 @@ enum { ST_REMOTE_PREFIX_MAX = 512, ST_REMOTE_KEY = RK_OBJECT_KEY_MAX + 1 };
 struct st_remote;
 struct st_remote_op;
 
+enum st_custom_field { ST_CUSTOM_SIZE, ST_CUSTOM_PREFIX, ST_CUSTOM_KEY, ST_CUSTOM_FIELDS };
 struct st_remote_options {
 	const char *prefix;
 	uint32_t chunk_bytes;
+	bool compress;
+	bool skip_compressed;           /* except segments whose first batch is compressed */
+	bool custom[ST_CUSTOM_FIELDS];  /* the custom metadata of new segments */
+	struct rk_keyring *keys;        /* st_remote_free frees it */
+	char key_id[RK_KEY_ID_MAX + 1]; /* of the pair for new segments; "": they are not encrypted */
 };
 struct st_remote *st_remote_new(struct rk_env *, struct rk_objects *, const struct st_remote_options *);
 void st_remote_free(struct st_remote *); /* after the store and the workers have stopped; calls nobody back */

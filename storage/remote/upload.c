@@ -1,23 +1,31 @@
 /* upload.c - copies a segment to the store.
  *
  * The copy will be the only one, so one pass verifies every batch first. The same pass yields the object's checksum and
- * the offset and time index, which have no checksums on the local disk. */
+ * the offset and time index, which have no checksums on the local disk.
+ *
+ * A transformed segment is encoded twice: in that pass for its size and checksum, and again while it is sent. That
+ * needs neither memory for a whole segment nor space on a disk that only this upload can free. */
+#include "storage/remote/chunks.h"
 #include "storage/remote/op.h"
 #include "storage/remote/verify.h"
 
 enum { READ_BYTES = 256 << 10, JOB_BYTES = 4 << 20 }; /* a read stays in the CPU's cache */
-enum { INDEX_ENTRIES_MAX = 1 << 20 };
+enum { INDEX_ENTRIES_MAX = 1 << 20, CHUNKS_MAX = 1 << 16 };
 
 struct upload {
 	struct st_remote_op op;
 	struct st_verifier verifier;
-	struct st_manifest manifest;
+	struct st_manifest *manifest;
 	struct rk_out index[ST_INDEXES];
 	struct rk_object_request put[ST_OBJECTS];
 	int stored;
 	uint32_t scanned, crc;
 	uint32_t interval_bytes, indexed_pos;
 	int64_t max_ms, max_offset, indexed_ms;
+	/* If the segment is transformed: */
+	uint8_t *encoded;
+	uint32_t encoded_chunk;
+	uint32_t *chunk_crc; /* of the stored bytes, in the first pass */
 };
 
 static void
@@ -58,14 +66,61 @@ put_of(struct rk_str bytes)
 		.crc32c = rk_crc32c(0, bytes.at, len) };
 }
 
+/* On the store's thread. A chunk that has changed on the disk is not released, because its IV would be used twice. */
+static bool
+fill(struct rk_object_request *q, uint32_t pos, void *to, uint32_t len)
+{
+	struct upload *u = rk_of(q, struct upload, op.request);
+	const struct st_manifest *m = u->manifest;
+	uint32_t i = u->encoded_chunk < m->chunks && pos >= st_chunk_start(m, u->encoded_chunk) ? u->encoded_chunk : 0;
+
+	for (uint32_t n; len > 0; pos += n, len -= n) {
+		while (pos >= m->chunk_end[i])
+			i++;
+		if (i != u->encoded_chunk) {
+			u->encoded_chunk = m->chunks;
+			if (rk_job_read(u->op.file, (uint64_t)i * m->chunk_bytes, u->op.buffer, st_chunk_plain(m, i)) != RK_OK
+			    || st_chunk_encode(m, i, u->op.buffer, u->encoded) != st_chunk_stored(m, i)
+			    || rk_crc32c(0, u->encoded, st_chunk_stored(m, i)) != u->chunk_crc[i])
+				return false;
+			u->encoded_chunk = i;
+		}
+		n = (uint32_t)rk_min(len, m->chunk_end[i] - pos);
+		to = mempcpy(to, u->encoded + (pos - st_chunk_start(m, i)), n);
+	}
+	return true;
+}
+
+static void
+encrypt_indexes(struct upload *u)
+{
+	struct rk_arena *a = &u->op.arena;
+	bool ok = rk_envelope_wrap(&u->manifest->envelope, u->op.remote->options.keys);
+
+	for (uint32_t i = 0; ok && i < ST_INDEXES; i++) {
+		struct rk_str plain = rk_out_flat(&u->index[i], a);
+		if (plain.len <= 0)
+			continue;
+		uint8_t *sealed = rk_arena_raw(a, (size_t)plain.len + RK_SEAL_EXTRA);
+		ok = sealed != NULL && rk_seal(&u->manifest->envelope, i, plain.at, (uint32_t)plain.len, sealed);
+		rk_out_init(&u->index[i], a);
+		if (ok)
+			rk_out_put(&u->index[i], sealed, (uint32_t)plain.len + RK_SEAL_EXTRA);
+	}
+	if (!ok)
+		st_op_fail(&u->op, RK_OBJECT_LOCAL, "OpenSSL failed to encrypt the segment");
+}
+
 static void
 build_objects(struct upload *u)
 {
 	const struct st_remote_segment *s = u->op.segment;
-	struct st_manifest *m = &u->manifest;
+	struct st_manifest *m = u->manifest;
 	struct rk_out all;
 
 	index_time(u);
+	if (m->encrypted)
+		encrypt_indexes(u);
 	rk_out_init(&all, &u->op.arena);
 	for (int i = 0; i < ST_INDEXES; i++) {
 		m->index[i].pos = (uint32_t)all.bytes;
@@ -78,8 +133,44 @@ build_objects(struct upload *u)
 	m->contiguous = !u->verifier.gaps && u->verifier.first == s->start && u->verifier.next == s->end;
 	u->put[ST_OBJECT_LOG] = (struct rk_object_request){ .verb = RK_OBJECT_PUT, .file = u->op.file, .len = s->bytes,
 		.crc32c = u->crc };
+	if (m->transformed)
+		u->put[ST_OBJECT_LOG] = (struct rk_object_request){ .verb = RK_OBJECT_PUT, .fill = fill,
+			.len = st_chunk_start(m, m->chunks), .crc32c = u->crc };
 	u->put[ST_OBJECT_INDEXES] = put_of(indexes);
 	u->put[ST_OBJECT_MANIFEST] = put_of(st_manifest_write(m, s, &u->op.arena));
+	u->op.result.bytes = st_op_custom_metadata(&u->op,
+	    (int64_t)u->put[ST_OBJECT_LOG].len + u->put[ST_OBJECT_INDEXES].len + u->put[ST_OBJECT_MANIFEST].len);
+}
+
+static void
+choose_format(struct upload *u)
+{
+	const struct st_remote_options *o = &u->op.remote->options;
+	struct st_manifest *m = u->manifest;
+	uint8_t head[KP_BATCH_HEAD];
+
+	m->compressed = o->compress && m->log_bytes > 0 && !(o->skip_compressed
+	    && rk_job_read(u->op.file, 0, head, sizeof head) == RK_OK && (kp_batch_attr(head) & KP_ATTR_CODEC) != KP_NONE);
+	m->transformed = m->compressed || m->encrypted;
+	if (m->transformed) {
+		u->encoded = rk_arena_raw(&u->op.arena, st_chunk_stored_max(m));
+		u->chunk_crc = rk_arena_get(&u->op.arena, m->chunks, sizeof *u->chunk_crc);
+	}
+}
+
+static bool
+measure_chunk(struct upload *u)
+{
+	uint32_t i = u->encoded_chunk = u->scanned / u->manifest->chunk_bytes;
+	uint32_t len = u->op.arena.over ? 0 : st_chunk_encode(u->manifest, i, u->op.buffer, u->encoded);
+
+	if (!st_chunk_place(u->manifest, i, len)) {
+		st_op_fail(&u->op, RK_OBJECT_LOCAL, "out of memory");
+		return false;
+	}
+	u->chunk_crc[i] = rk_crc32c(0, u->encoded, len);
+	u->crc = rk_crc32c(u->crc, u->encoded, len);
+	return true;
 }
 
 static void
@@ -87,15 +178,21 @@ scan_job(struct st_remote_op *op)
 {
 	struct upload *u = rk_of(op, struct upload, op);
 	struct st_verifier *v = &u->verifier;
+	const struct st_manifest *m = u->manifest;
 
+	if (u->scanned == 0)
+		choose_format(u);
 	for (int64_t end = rk_min(op->segment->bytes, (int64_t)u->scanned + JOB_BYTES); u->scanned < end;) {
-		uint32_t len = (uint32_t)rk_min(READ_BYTES, end - u->scanned);
+		uint32_t len = (uint32_t)rk_min(m->transformed ? m->chunk_bytes : READ_BYTES, m->log_bytes - u->scanned);
 		if (rk_job_read(op->file, u->scanned, op->buffer, len) != RK_OK) {
 			st_op_fail(op, RK_OBJECT_LOCAL, "the local segment cannot be read at position %u", u->scanned);
 			return;
 		}
 		st_verifier_feed(v, op->buffer, len);
-		u->crc = rk_crc32c(u->crc, op->buffer, len);
+		if (!m->transformed)
+			u->crc = rk_crc32c(u->crc, op->buffer, len);
+		else if (!measure_chunk(u))
+			return;
 		u->scanned += len;
 	}
 	if (u->scanned == op->segment->bytes)
@@ -123,6 +220,27 @@ step(struct st_remote_op *op)
 	st_op_request(op, &u->put[object], u->stored < ST_OBJECTS ? step : NULL);
 }
 
+/* Every upload has a data key of its own. NULL: the arena is full. */
+static struct st_manifest *
+new_manifest(struct st_remote_op *op)
+{
+	const struct st_remote_options *o = &op->remote->options;
+	struct st_manifest m = { .log_bytes = op->segment->bytes, .chunk_bytes = o->chunk_bytes };
+
+	m.encrypted = m.envelope.has_key = o->key_id[0] != '\0';
+	strcpy(m.envelope.key_id, o->key_id);
+	for (size_t i = 0; m.encrypted && i < sizeof m.envelope.key; i += 8) {
+		rk_put64(m.envelope.key + i, rk_chance(op->remote->env));
+		rk_put64(m.envelope.aad + i, rk_chance(op->remote->env));
+	}
+	if (m.encrypted || o->compress) { /* a chunk must fit the buffer, and their list the manifest */
+		m.chunk_bytes = (uint32_t)rk_max(rk_min(m.chunk_bytes, JOB_BYTES), m.log_bytes / CHUNKS_MAX + 1);
+		m.chunks = (m.log_bytes + m.chunk_bytes - 1) / m.chunk_bytes;
+	}
+	void *room = rk_arena_raw(&op->arena, sizeof m + m.chunks * sizeof *m.chunk_end);
+	return room == NULL ? NULL : memcpy(room, &m, sizeof m);
+}
+
 struct st_remote_op *
 st_remote_upload(struct st_remote *r, const struct st_remote_segment *s, const struct st_export *from,
     st_remote_done *done, void *arg)
@@ -132,7 +250,7 @@ st_remote_upload(struct st_remote *r, const struct st_remote_segment *s, const s
 	struct upload *u = st_op_new(r, sizeof *u, s, done, arg);
 
 	u->verifier = (struct st_verifier){ .segment = u->op.segment, .on_batch = index_batch, .arg = u };
-	u->manifest = (struct st_manifest){ .log_bytes = s->bytes, .chunk_bytes = r->options.chunk_bytes };
+	u->manifest = new_manifest(&u->op);
 	/* Readers download from one index entry to another, so the entries must not be far apart. */
 	u->interval_bytes = (uint32_t)rk_max(rk_min(from->index_interval_bytes, READ_BYTES), s->bytes / INDEX_ENTRIES_MAX);
 	u->max_ms = u->indexed_ms = -1;

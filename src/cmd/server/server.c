@@ -7,6 +7,7 @@
 #include <sys/resource.h>
 #include "src/cmd/conf.h"
 #include "src/cmd/server/server.h"
+#include "src/cmd/server/server_store.h"
 #include "src/host/auth/gss.h"
 #include "src/host/host.h"
 #include "src/host/log_writer.h"
@@ -16,8 +17,8 @@ static const struct cmd_opt opts[] = {
     {"override", CMD_TEXT, CMD_REPEAT, 0, 0, "key=value", NULL,
 	"Override a config of the properties file. Can be repeated."},
     {"test", CMD_FLAG, 0, 't', 0, NULL, NULL,
-	"Check the configuration, log directories, ports and system limits without starting the node. Exits with 0 if "
-	"the node would start."},
+	"Check the configuration, log directories, ports, system limits and access to the object store without starting "
+	"the node. Exits with 0 if the node would start and could use its object store."},
     {"dev", CMD_FLAG, 0, 0, 0, NULL, NULL,
 	"Run a single-node development cluster without a properties file. Its data is in a temporary directory that is "
 	"deleted on exit. Metrics and the web console, with actions, are at 127.0.0.1:9644 or the next free port."},
@@ -248,7 +249,12 @@ with_conf(struct cmd_server *s)
 	}
 	if (cmd_given(s->a, "print-config"))
 		return print_config(s->conf);
-	rc = check(s, test);
+	bool store_valid = cmd_server_store_valid(s->conf);
+	rc = store_valid ? check(s, test) : 1;
+	if (test && store_valid && !cmd_server_store_works(s->conf, s->cluster_id) && rc == 0) {
+		printf("%s: a node would start, but could not use its object store\n", name_of(s));
+		return 1;
+	}
 	if (test)
 		printf("%s: %s\n", name_of(s), rc == 0 ? "a node would start" : "a node would not start");
 	if (rc != 0 || test)

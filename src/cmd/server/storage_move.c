@@ -3,6 +3,7 @@
 #include "src/cmd/server/format.h"
 #include "src/cmd/posix.h"
 #include "src/cmd/server/server.h"
+#include "src/cmd/server/server_store.h"
 #include "src/cmd/server/storage_migrate.h"
 #include "src/cmd/server/storage_mirrors.h"
 #include "src/host/tls/tls.h"
@@ -289,7 +290,7 @@ cmd_storage_inspect(struct cmd_format *f)
 	}
 	if (dirs == 0)
 		cmd_encoding_warn(cmd_text(f->args, "config"), f->conf);
-	bool good = (dirs > 0 || protects(f)) && inspect_disks(f, &d);
+	bool good = (dirs > 0 || (protects(f) && cmd_server_store_valid(f->conf))) && inspect_disks(f, &d);
 	good = (dirs > 0 || host_secure_inspect(f->conf, print_tls_finding, NULL)) && good;
 	good = (dirs > 0 || cmd_server_check_node(f->conf) == 0) && good;
 	good = (dirs > 0 || cmd_server_check_rules(f->conf, &f->arena) == 0) && good;

@@ -145,7 +145,13 @@ list(struct job *j, size_t len)
 	DIR *dir = opendir(j->path);
 	if (dir == NULL)
 		return errno == ENOENT ? 0 : errno;
-	for (const struct dirent *e; error == 0 && (errno = 0, e = readdir(dir), error = errno, e != NULL);) {
+	while (error == 0) {
+		errno = 0;
+		const struct dirent *e = readdir(dir);
+		if (e == NULL) {
+			error = errno;
+			break;
+		}
 		size_t key_len = len + strlen(e->d_name) - j->root_len;
 		if (strcmp(e->d_name, ".") == 0 || strcmp(e->d_name, "..") == 0 || key_len > RK_OBJECT_KEY_MAX)
 			continue;

@@ -221,11 +221,29 @@ settings_valid(const struct conf *c)
 	return notes.errors == 0 && conf_store(c) != CONF_NO_STORE;
 }
 
+static struct host_backend *
+open_backend(const struct conf *c)
+{
+	if (!settings_valid(c))
+		return NULL;
+	return conf_store(c) == CONF_S3_STORE ? host_s3_backend(c) : host_directory_backend(conf_rsm(c, "storage.root"));
+}
+
+bool
+host_store_valid(const struct conf *c)
+{
+	struct host_backend *backend = open_backend(c);
+
+	if (backend == NULL)
+		return false;
+	backend->close(backend);
+	return true;
+}
+
 bool
 host_store_open(struct host_world *w, const struct conf *c)
 {
-	struct host_backend *backend = !settings_valid(c) ? NULL
-	    : conf_store(c) == CONF_S3_STORE ? NULL : host_directory_backend(conf_rsm(c, "storage.root"));
+	struct host_backend *backend = open_backend(c);
 
 	if (backend == NULL)
 		return false;

@@ -6,6 +6,7 @@
 
 /* Sets host_env(world)->objects and sends nothing. The conf must outlive the store. False: the reason was logged. */
 rk_must_use bool host_store_open(struct host_world *, const struct conf *);
+bool host_store_valid(const struct conf *); /* whether that would succeed */
 /* For commands: runs the loop until the request has ended, and returns its cause. done may be NULL. A timeout of 0 is
  * 30 seconds. */
 enum rk_object_cause host_store_wait(struct host_world *, struct rk_object_request *);
