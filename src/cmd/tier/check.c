@@ -1,0 +1,186 @@
+/* check.c - --check: the store has every recorded segment, and those cover each partition's remote offsets. */
+#include "base/set.h"
+#include "src/cmd/json_out.h"
+#include "src/cmd/tier/inventory.h"
+
+struct checked {
+	struct checked *next;
+	struct rk_uuid id;
+	struct cmd_inspection result;
+};
+
+struct check {
+	struct cmd_inventory inventory;
+	struct cmd_tiering before; /* the leaders' reports from before the metadata was read */
+	struct rk_set started;     /* segment IDs */
+	struct checked *first, **tail;
+	int64_t segments, bytes, problems;
+};
+
+static void
+inspect(struct check *c, const struct st_catalog_entry *e, const int64_t *listed)
+{
+	struct cmd_inventory *v = &c->inventory;
+	struct checked *x;
+
+	if (e->segment.state != ST_COPY_FINISHED || rk_set_seen(&c->started, rk_set_id(&e->segment.id), 0)
+	    || (x = cmd_inventory_alloc(v, sizeof *x)) == NULL)
+		return;
+	x->id = e->segment.id;
+	*c->tail = x;
+	c->tail = &x->next;
+	c->segments++;
+	c->bytes += e->segment.bytes;
+	cmd_inspect_segment(v, &e->segment, listed,
+	    cmd_given(v->session->args, "verify") ? CMD_INSPECT_RECORDS : CMD_INSPECT_SIZES, &x->result);
+}
+
+static void
+inspect_listed(struct check *c, const struct cmd_stored_partition *p)
+{
+	const struct cmd_tier *s = c->inventory.session;
+	char listed[ST_REMOTE_KEY], recorded[ST_REMOTE_KEY];
+
+	for (const struct cmd_stored_segment *g = p->segments; g != NULL; g = g->next) {
+		const struct st_catalog_entry *e = st_catalog_entry(&s->catalog, g->segment.id);
+		if (e == NULL)
+			continue;
+		st_remote_key(s->remote, &g->segment, ST_OBJECT_LOG, listed);
+		st_remote_key(s->remote, &e->segment, ST_OBJECT_LOG, recorded);
+		if (strcmp(listed, recorded) == 0)
+			inspect(c, e, g->bytes);
+	}
+}
+
+static bool
+inspect_all(struct check *c)
+{
+	struct cmd_tier *s = c->inventory.session;
+	const struct rk_map *histories = &s->catalog.histories;
+
+	c->started = rk_set_make(&c->inventory.arena, s->catalog.entries.count);
+	for (const struct cmd_stored_topic *t = c->inventory.topics; t != NULL; t = t->next)
+		for (const struct cmd_stored_partition *p = t->partitions; p != NULL; p = p->next)
+			inspect_listed(c, p);
+	for (struct rk_node *n = rk_map_walk(histories, NULL); n != NULL; n = rk_map_walk(histories, n)) {
+		const struct st_history *h = rk_of(n, struct st_history, node);
+		if (cmd_tier_selected(s, h->partition.topic, h->partition.topic_id))
+			rk_list_each(&h->entries, m)
+				inspect(c, rk_of(m, struct st_catalog_entry, link), NULL);
+	}
+	return cmd_tier_drain(s);
+}
+
+/* from is -1 if the problem concerns no records. */
+static void
+report(struct check *c, const char *kind, const struct st_remote_partition *p, int64_t from, int64_t to,
+    const char *why)
+{
+	c->problems++;
+	cmd_out_object(NULL);
+	cmd_out_text("kind", kind);
+	cmd_out_str("topic", p->topic);
+	cmd_out_int("partition", p->index);
+	cmd_out_known("first_offset", from);
+	cmd_out_known("last_offset", to - 1);
+	cmd_out_text("message", why);
+	cmd_out_end();
+	if (cmd_out_json())
+		return;
+	printf("%-10s %s-%d", kind, p->topic.at, p->index);
+	if (from >= 0)
+		printf(", offsets %" PRId64 " to %" PRId64, from, to - 1);
+	printf(": %s\n", why);
+}
+
+static void
+report_objects(struct check *c)
+{
+	const struct cmd_tier *s = c->inventory.session;
+
+	for (const struct checked *x = c->first; x != NULL; x = x->next) {
+		const struct st_catalog_entry *e = st_catalog_entry(&s->catalog, x->id);
+		if (x->result.cause != RK_OBJECT_OK && e != NULL && e->segment.state == ST_COPY_FINISHED)
+			report(c, x->result.cause == RK_OBJECT_MISSING ? "missing" : "damaged", &e->segment.partition,
+			    e->segment.start, e->segment.end, x->result.why);
+	}
+	for (const struct cmd_stored_topic *t = c->inventory.topics; t != NULL; t = t->next)
+		for (const struct cmd_stored_partition *p = t->partitions; p != NULL; p = p->next) {
+			struct st_remote_partition id = cmd_inventory_id(p);
+			if (p->damage != NULL && cmd_tier_status(&s->tiering, &id) != NULL)
+				report(c, "damaged", &id, -1, -1, p->damage);
+		}
+}
+
+/* Only the offsets that were remote both before and after the metadata was read must be in it. */
+static void
+report_gaps(struct check *c, const struct cmd_tiering_partition *p)
+{
+	const struct cmd_tier *s = c->inventory.session;
+	const char *why = "no segment is recorded in " ST_REMOTE_TOPIC;
+	struct st_remote_partition id = {p->topic, p->topic_id, p->status.partition_index};
+	const struct st_history *h = st_catalog_history(&s->catalog, id.topic_id, id.index);
+	const struct kp_describe_tiering_res_topics_partitions *before = cmd_tier_status(&c->before, &id);
+
+	if (before == NULL || !cmd_tier_selected(s, id.topic, id.topic_id))
+		return;
+	int64_t next = p->status.log_start_offset, end = before->local_start_offset;
+	if (h != NULL)
+		rk_list_each(&h->entries, m) {
+			const struct st_remote_segment *g = &rk_of(m, struct st_catalog_entry, link)->segment;
+			if (g->state != ST_COPY_FINISHED || g->start >= end)
+				continue;
+			if (g->start > next)
+				report(c, "gap", &id, next, g->start, why);
+			next = rk_max(next, g->end);
+		}
+	if (next < end)
+		report(c, "gap", &id, next, end, why);
+}
+
+static bool
+report_all(struct check *c)
+{
+	const struct cmd_tier *s = c->inventory.session;
+
+	for (uint32_t i = 0; i < s->tiering.broker_count; i++)
+		if (s->tiering.brokers[i].err != RK_OK)
+			cmd_say("The partitions that broker %d leads were not checked for gaps: %s", s->tiering.brokers[i].id,
+			    s->tiering.brokers[i].problem);
+	if (s->owner[0] != '\0' && strcmp(s->owner, s->cluster_id) != 0)
+		cmd_say("The key prefix belongs to cluster %s, so this cluster copies and deletes nothing.", s->owner);
+	if (s->catalog.invalid_records > 0)
+		cmd_say("Invalid records that were skipped in " ST_REMOTE_TOPIC ": %" PRIu64, s->catalog.invalid_records);
+	cmd_out_text("store", s->store);
+	cmd_out_text("key_prefix", s->prefix);
+	cmd_out_text("owner", s->owner[0] == '\0' ? NULL : s->owner);
+	cmd_out_int("segments", c->segments);
+	cmd_out_int("bytes", c->bytes);
+	cmd_out_array("problems");
+	report_objects(c);
+	for (uint32_t i = 0; i < s->tiering.count; i++)
+		report_gaps(c, &s->tiering.at[i]);
+	cmd_out_end();
+	if (!cmd_orphans_report(&c->inventory))
+		return false;
+	if (!cmd_out_json())
+		printf("Segments checked: %" PRId64 " (%" PRId64 " bytes). Problems: %" PRId64 ".\n", c->segments, c->bytes,
+		    c->problems);
+	if (!cmd_out_json() && c->problems > 0)
+		puts("Put the objects back from a backup, or move the log start past them with rookery delete-records.");
+	cmd_out_keep();
+	return true;
+}
+
+int
+cmd_tier_check(struct cmd_tier *s)
+{
+	struct check c = {.before = s->tiering, .tail = &c.first};
+
+	s->tiering = (struct cmd_tiering){0};
+	bool ok = cmd_inventory_load(&c.inventory, s) && inspect_all(&c) && cmd_tier_read_metadata(s) && cmd_tier_refresh(s)
+	    && report_all(&c);
+	cmd_tiering_free(&c.before);
+	cmd_inventory_free(&c.inventory);
+	return !ok || c.problems > 0;
+}

@@ -1,0 +1,275 @@
+/* inventory.c - see inventory.h. */
+#include "src/cmd/tier/inventory.h"
+#include "base/formats/escape.h"
+#include "src/host/objects/store.h"
+
+enum { ARENA_GIB = 3, JSON_MAX = 64 << 20 };
+
+static bool
+fits(struct cmd_inventory *v)
+{
+	return !v->arena.over
+	    || cmd_tier_fail(v->session, "the listing needs more than %d GiB of memory; select fewer topics with --topics",
+		ARENA_GIB);
+}
+
+void *
+cmd_inventory_alloc(struct cmd_inventory *v, size_t bytes)
+{
+	void *at = rk_arena_get(&v->arena, 1, bytes);
+
+	return fits(v) ? at : NULL;
+}
+
+const char *
+cmd_inventory_text(struct cmd_inventory *v, const char *fmt, ...)
+{
+	char text[CMD_TIER_WHY];
+	va_list ap;
+
+	va_start(ap, fmt);
+	vsnprintf(text, sizeof text, fmt, ap);
+	va_end(ap);
+	rk_mask_unprintable(text);
+	const char *copy = rk_arena_str(&v->arena, rk_str_of(text)).at;
+	return fits(v) ? copy : "";
+}
+
+struct st_remote_partition
+cmd_inventory_id(const struct cmd_stored_partition *p)
+{
+	return (struct st_remote_partition){p->topic->name, p->topic->id, p->index};
+}
+
+bool
+cmd_inventory_known(const struct cmd_inventory *v, const struct cmd_stored_topic *t)
+{
+	for (const struct cmd_stored_partition *p = t->partitions; p != NULL; p = p->next) {
+		const struct st_history *h = st_catalog_history(&v->session->catalog, t->id, p->index);
+		if (h != NULL && (h->fence > 0 || h->deleted_end > 0))
+			return true;
+	}
+	return false;
+}
+
+/* --- The listing */
+
+static struct cmd_stored_topic *
+topic_of(struct cmd_inventory *v, struct rk_uuid id)
+{
+	uint64_t hash = rk_hash(&id, sizeof id, 0);
+
+	for (struct rk_node *n = rk_map_first(&v->topic_map, hash); n != NULL; n = rk_map_next(n))
+		if (rk_uuid_eq(rk_of(n, struct cmd_stored_topic, node)->id, id))
+			return rk_of(n, struct cmd_stored_topic, node);
+	struct cmd_stored_topic *t = cmd_inventory_alloc(v, sizeof *t);
+	if (t == NULL)
+		return NULL;
+	*t = (struct cmd_stored_topic){.id = id, .name = rk_lit(""), .tail = &t->partitions};
+	rk_map_add(&v->topic_map, &t->node, hash);
+	*v->tail = t;
+	v->tail = &t->next;
+	return t;
+}
+
+static struct cmd_stored_partition *
+partition_of(struct cmd_inventory *v, struct cmd_stored_topic *t, int32_t index)
+{
+	uint64_t hash = rk_hash(&index, sizeof index, t->node.hash);
+	struct cmd_stored_partition *p;
+
+	for (struct rk_node *n = rk_map_first(&v->partition_map, hash); n != NULL; n = rk_map_next(n))
+		if ((p = rk_of(n, struct cmd_stored_partition, node))->topic == t && p->index == index)
+			return p;
+	if ((p = cmd_inventory_alloc(v, sizeof *p)) == NULL)
+		return NULL;
+	*p = (struct cmd_stored_partition){.topic = t, .index = index, .tail = &p->segments, .descriptor_bytes = -1,
+	    .descriptor_ms = -1, .log_start = -1};
+	rk_map_add(&v->partition_map, &p->node, hash);
+	*t->tail = p;
+	t->tail = &p->next;
+	t->partition_count = (int32_t)rk_max(t->partition_count, index + 1);
+	return p;
+}
+
+/* The objects of a segment are neighbors in key order. */
+static void
+add_to_segment(struct cmd_inventory *v, struct cmd_stored_partition *p, const struct cmd_tier_key *k,
+    const struct rk_object_entry *e)
+{
+	struct cmd_stored_segment *g = p->segments == NULL ? NULL : rk_of(p->tail, struct cmd_stored_segment, next);
+
+	if (g == NULL || g->segment.start != k->start || !rk_uuid_eq(g->segment.id, k->id)) {
+		if ((g = cmd_inventory_alloc(v, sizeof *g)) == NULL)
+			return;
+		*g = (struct cmd_stored_segment){.bytes = {-1, -1, -1},
+		    .segment = {.partition = cmd_inventory_id(p), .id = k->id, .start = k->start, .custom = RK_STR_NULL}};
+		*p->tail = g;
+		p->tail = &g->next;
+	}
+	g->bytes[k->object] = rk_min(rk_max(e->bytes, 0), UINT32_MAX);
+	g->modified_ms = rk_max(g->modified_ms, e->modified_ms);
+}
+
+static void
+add_object(struct cmd_inventory *v, const struct cmd_tier_key *k, const struct rk_object_entry *e)
+{
+	struct cmd_stored_topic *t = topic_of(v, k->partition.topic_id);
+	struct rk_str name = k->partition.topic;
+
+	if (t == NULL)
+		return;
+	if (!k->descriptor && t->name.len == 0)
+		t->name = rk_str_of(cmd_inventory_text(v, "%.*s", name.len, name.at));
+	if (!k->descriptor && !rk_str_eq(t->name, name))
+		cmd_tier_fail(v->session, "the topics %s and %.*s have the same ID in the store; select one with --topics",
+		    t->name.at, name.len, name.at);
+	struct cmd_stored_partition *p = partition_of(v, t, k->partition.index);
+	t->modified_ms = rk_max(t->modified_ms, e->modified_ms);
+	if (p != NULL && k->descriptor) {
+		p->descriptor_bytes = rk_min(rk_max(e->bytes, 0), UINT32_MAX);
+		p->descriptor_ms = e->modified_ms;
+	} else if (p != NULL) {
+		add_to_segment(v, p, k, e);
+	}
+}
+
+static void
+add_entry(struct cmd_inventory *v, const struct rk_object_entry *e)
+{
+	const char *prefix = v->session->prefix;
+	const char *name = strncmp(e->key, prefix, strlen(prefix)) == 0 ? e->key + strlen(prefix) : "";
+	const char *owner = strstr(name, ST_REMOTE_OWNER);
+	struct cmd_tier_key k;
+
+	v->objects++;
+	if (cmd_tier_parse_key(name, &k)) {
+		if (k.descriptor || cmd_tier_selected(v->session, k.partition.topic, k.partition.topic_id))
+			add_object(v, &k, e);
+		return;
+	}
+	v->foreign += strcmp(name, ST_REMOTE_OWNER) != 0;
+	if (v->overlapping == NULL && owner != NULL && owner > name && strchr(name, '/') > owner)
+		v->overlapping = cmd_inventory_text(v, "%s", e->key);
+}
+
+struct listing {
+	struct rk_object_request request;
+	struct cmd_inventory *inventory;
+	char after[ST_REMOTE_KEY];
+};
+
+static void
+on_page(struct rk_object_request *q)
+{
+	struct listing *l = rk_of(q, struct listing, request);
+	struct cmd_tier *s = l->inventory->session;
+
+	for (uint32_t i = 0; i < q->count && !s->failed; i++) {
+		if (strcmp(q->entry[i].key, l->after) <= 0)
+			cmd_tier_fail(s, "%s does not list its keys in ascending order", s->store);
+		add_entry(l->inventory, &q->entry[i]);
+		rk_str_copy(l->after, sizeof l->after, rk_str_of(q->entry[i].key));
+	}
+}
+
+static bool
+list(struct cmd_inventory *v)
+{
+	struct cmd_tier *s = v->session;
+	struct listing l = {.request = {.verb = RK_OBJECT_LIST, .key = s->prefix, .done = on_page}, .inventory = v};
+
+	do {
+		if (host_store_wait(s->world, &l.request) != RK_OBJECT_OK)
+			return cmd_tier_fail(s, "cannot list %s: %s", s->store, l.request.why);
+		l.request.after = l.after;
+		cmd_tier_progress(s, "Objects listed", v->objects);
+	} while (l.request.more && !s->failed);
+	return !s->failed;
+}
+
+/* --- Descriptors */
+
+struct descriptor_read {
+	struct cmd_inventory *inventory;
+	struct cmd_stored_partition *partition;
+	char name[ST_REMOTE_KEY];
+};
+
+static const char *
+apply_descriptor(struct cmd_inventory *v, struct cmd_stored_partition *p, struct rk_str text, struct rk_arena *scratch)
+{
+	struct cmd_stored_topic *t = p->topic;
+	struct cmd_tier_descriptor d;
+	const char *why = cmd_tier_parse_descriptor(text, scratch, &d);
+
+	if (why != NULL)
+		return why;
+	if (p->index >= d.partitions || (t->name.len > 0 && !rk_str_eq(t->name, d.topic)))
+		return "it describes another topic";
+	p->log_start = d.log_start;
+	t->partition_count = (int32_t)rk_max(t->partition_count, d.partitions);
+	t->leader_epoch = (int32_t)rk_max(t->leader_epoch, d.leader_epoch);
+	if ((t->newest.configs == NULL || d.written_ms > t->newest.written_ms)
+	    && cmd_tier_parse_descriptor(text, &v->arena, &t->newest) == NULL)
+		t->name = t->newest.topic;
+	return NULL;
+}
+
+static void
+on_descriptor(void *arg, struct st_remote_result *result)
+{
+	struct descriptor_read *r = arg;
+	struct cmd_inventory *v = r->inventory;
+	struct rk_arena scratch;
+	const char *why;
+
+	rk_arena_init(&scratch, JSON_MAX);
+	if (!cmd_tier_end(v->session, result))
+		r->partition->damage = result->cause == RK_OBJECT_MISSING ? NULL : cmd_inventory_text(v, "%s", result->why);
+	else if ((why = apply_descriptor(v, r->partition, result->bytes, &scratch)) != NULL)
+		r->partition->damage = cmd_inventory_text(v, "%s%s is unreadable: %s", v->session->prefix, r->name, why);
+	rk_arena_free(&scratch);
+	rk_mem_put(r);
+}
+
+static bool
+read_descriptors(struct cmd_inventory *v)
+{
+	for (struct cmd_stored_topic *t = v->topics; t != NULL; t = t->next)
+		for (struct cmd_stored_partition *p = t->partitions; p != NULL; p = p->next) {
+			if (p->descriptor_bytes < 0 || (t->name.len > 0 && !cmd_tier_selected(v->session, t->name, t->id))
+			    || !cmd_tier_begin(v->session))
+				continue;
+			struct st_remote_partition id = cmd_inventory_id(p);
+			struct descriptor_read *r = rk_new(struct descriptor_read);
+			*r = (struct descriptor_read){.inventory = v, .partition = p};
+			st_remote_descriptor_name(&id, r->name);
+			st_remote_get(v->session->remote, r->name, on_descriptor, r);
+		}
+	return cmd_tier_drain(v->session) && fits(v);
+}
+
+bool
+cmd_inventory_load(struct cmd_inventory *v, struct cmd_tier *s)
+{
+	*v = (struct cmd_inventory){.session = s, .tail = &v->topics};
+	rk_arena_init(&v->arena, (size_t)ARENA_GIB << 30);
+	if (!list(v) || !read_descriptors(v))
+		return false;
+	for (struct cmd_stored_topic **t = &v->topics; *t != NULL;)
+		if (cmd_tier_selected(s, (*t)->name, (*t)->id))
+			t = &(*t)->next;
+		else
+			*t = (*t)->next;
+	return cmd_tier_read_metadata(s);
+}
+
+void
+cmd_inventory_free(struct cmd_inventory *v)
+{
+	rk_assert(v->session->pending == 0);
+	rk_map_free(&v->topic_map);
+	rk_map_free(&v->partition_map);
+	rk_arena_free(&v->arena);
+}

@@ -1,0 +1,75 @@
+/* inventory.h - the contents of the object store under the key prefix, by topic, partition and segment. */
+#ifndef CMD_TIER_INVENTORY_H
+#define CMD_TIER_INVENTORY_H
+#include "src/cmd/tier/parse.h"
+#include "src/cmd/tier/session.h"
+
+/* A segment of which at least one object is listed. */
+struct cmd_stored_segment {
+	struct cmd_stored_segment *next; /* ascending by start offset */
+	struct st_remote_segment segment; /* partition, id and start; the rest once the manifest has been read */
+	int64_t bytes[ST_OBJECTS];        /* -1: not listed */
+	int64_t modified_ms;              /* of the newest object */
+	bool described;                   /* the manifest has been read */
+	const char *damage;               /* why that failed, or NULL */
+};
+
+struct cmd_stored_partition {
+	struct rk_node node;
+	struct cmd_stored_partition *next; /* in key order */
+	struct cmd_stored_topic *topic;
+	int32_t index;
+	struct cmd_stored_segment *segments, **tail;
+	int64_t descriptor_bytes, descriptor_ms; /* -1: not listed */
+	int64_t log_start;                       /* from the descriptor; -1: unknown */
+	const char *damage;                      /* of the descriptor, or NULL */
+};
+
+struct cmd_stored_topic {
+	struct rk_node node;
+	struct cmd_stored_topic *next;
+	struct rk_uuid id;
+	struct rk_str name; /* zero-terminated; empty if it has neither a segment nor a valid descriptor */
+	struct cmd_stored_partition *partitions, **tail;
+	int32_t partition_count, leader_epoch; /* the highest in keys, descriptors and manifests */
+	int64_t modified_ms;
+	struct cmd_tier_descriptor newest; /* configs is NULL if there is none */
+};
+
+struct cmd_inventory {
+	struct cmd_tier *session;
+	struct rk_arena arena;
+	struct cmd_stored_topic *topics, **tail; /* only the selected ones */
+	struct rk_map topic_map, partition_map;
+	uint64_t objects, foreign; /* foreign: keys that no broker with this prefix writes */
+	const char *overlapping;   /* the owner object of a longer prefix, whose segments look like ours; or NULL */
+};
+
+/* Lists the store, reads the descriptors, and then reads the metadata. Freeing is needed either way. */
+rk_must_use bool cmd_inventory_load(struct cmd_inventory *, struct cmd_tier *);
+void cmd_inventory_free(struct cmd_inventory *);
+struct st_remote_partition cmd_inventory_id(const struct cmd_stored_partition *);
+/* Zeroed memory that lives as long as the inventory. NULL: its limit is reached, and the command has failed. */
+void *cmd_inventory_alloc(struct cmd_inventory *, size_t bytes);
+const char *cmd_inventory_text(struct cmd_inventory *, const char *fmt, ...) rk_format(2, 3); /* printable */
+/* Whether brokers of this cluster have tiered the topic. The records of an unfinished restore do not count. */
+bool cmd_inventory_known(const struct cmd_inventory *, const struct cmd_stored_topic *);
+
+/* --- inspect.c. These start operations; cmd_tier_drain waits for the results. */
+
+/* Sets described or damage. */
+void cmd_inspect_manifest(struct cmd_inventory *, struct cmd_stored_segment *);
+
+enum cmd_inspect_depth { CMD_INSPECT_SIZES, CMD_INSPECT_INDEXES, CMD_INSPECT_RECORDS };
+struct cmd_inspection {
+	enum rk_object_cause cause;
+	const char *why;
+	struct st_epochs epochs; /* CMD_INSPECT_INDEXES: the partition's leader epochs up to this segment */
+};
+/* listed_bytes may be NULL. The arguments must stay until the result is there. */
+void cmd_inspect_segment(struct cmd_inventory *, const struct st_remote_segment *, const int64_t *listed_bytes,
+    enum cmd_inspect_depth, struct cmd_inspection *);
+
+/* --- orphans.c: prints the objects that the metadata lacks. */
+rk_must_use bool cmd_orphans_report(struct cmd_inventory *);
+#endif

@@ -1,0 +1,247 @@
+/* plan.c - see plan.h. */
+#include "src/cmd/tier/plan.h"
+#include "src/host/host.h"
+
+typedef struct kp_restore_topic_req_configs config;
+
+/* --- Segments */
+
+bool
+cmd_plan_usable(const struct cmd_stored_segment *g)
+{
+	return g->described && g->damage == NULL && g->bytes[ST_OBJECT_LOG] >= 0 && g->bytes[ST_OBJECT_INDEXES] >= 0;
+}
+
+bool
+cmd_plan_empty(const struct cmd_plan *plan)
+{
+	for (const struct cmd_stored_partition *p = plan->topic->partitions; p != NULL; p = p->next) {
+		if (p->descriptor_bytes >= 0)
+			return plan->topic->name.len == 0;
+		for (const struct cmd_stored_segment *g = p->segments; g != NULL; g = g->next)
+			if (g->bytes[ST_OBJECT_LOG] >= 0 && g->bytes[ST_OBJECT_MANIFEST] >= 0)
+				return false;
+	}
+	return true;
+}
+
+static int
+by_index(const void *a, const void *b)
+{
+	const struct cmd_plan_partition *p = a, *q = b;
+
+	return rk_by_i32(&p->stored->index, &q->stored->index);
+}
+
+static void
+read_manifests(struct cmd_inventory *v, struct cmd_plan *plan)
+{
+	uint32_t count = 0;
+
+	for (const struct cmd_stored_partition *p = plan->topic->partitions; p != NULL; p = p->next)
+		count++;
+	if ((plan->partitions = cmd_inventory_alloc(v, count * sizeof *plan->partitions)) == NULL)
+		return;
+	for (struct cmd_stored_partition *p = plan->topic->partitions; p != NULL; p = p->next) {
+		plan->partitions[plan->count++].stored = p;
+		for (struct cmd_stored_segment *g = p->segments; g != NULL && !plan->exists; g = g->next)
+			cmd_inspect_manifest(v, g);
+	}
+	qsort(plan->partitions, count, sizeof *plan->partitions, by_index);
+}
+
+/* The first leader makes the same choice (src/tier/rebuild.c). */
+static struct cmd_stored_segment *
+newest_of(const struct cmd_stored_partition *p)
+{
+	struct cmd_stored_segment *best = NULL;
+	int32_t best_epoch = -1;
+
+	for (struct cmd_stored_segment *g = p->segments; g != NULL; g = g->next) {
+		int32_t epoch = st_epochs_last(&g->segment.epochs);
+		p->topic->leader_epoch = (int32_t)rk_max(p->topic->leader_epoch, epoch);
+		if (cmd_plan_usable(g)
+		    && (best == NULL || epoch > best_epoch || (epoch == best_epoch && g->segment.end > best->segment.end))) {
+			best = g;
+			best_epoch = epoch;
+		}
+	}
+	return best;
+}
+
+/* A leader cannot start from a segment with damaged indexes. True: the next candidate is being inspected. */
+static bool
+inspect_newest(struct cmd_inventory *v, struct cmd_plan_partition *p)
+{
+	if (p->newest != NULL && (p->newest->damage = p->inspection.why) == NULL)
+		return false;
+	p->inspection = (struct cmd_inspection){0};
+	if ((p->newest = newest_of(p->stored)) != NULL)
+		cmd_inspect_segment(v, &p->newest->segment, p->newest->bytes, CMD_INSPECT_INDEXES, &p->inspection);
+	return p->newest != NULL;
+}
+
+bool
+cmd_plan_read(struct cmd_inventory *v, struct cmd_plan *list)
+{
+	for (struct cmd_plan *plan = list; plan != NULL; plan = plan->next)
+		read_manifests(v, plan);
+	for (bool more = true; cmd_tier_drain(v->session) && more;) {
+		more = false;
+		for (struct cmd_plan *plan = list; plan != NULL; plan = plan->next)
+			for (uint32_t i = 0; i < plan->count; i++)
+				more |= inspect_newest(v, &plan->partitions[i]);
+	}
+	return !v->session->failed;
+}
+
+/* --- Configs */
+
+static config *
+find_config(const struct kp_restore_topic_req *q, struct rk_str name)
+{
+	for (int32_t i = 0; i < q->configs.len; i++)
+		if (rk_str_eq(q->configs.at[i].name, name))
+			return &q->configs.at[i];
+	return NULL;
+}
+
+/* The null string deletes the config. */
+static void
+set_config(struct kp_restore_topic_req *q, struct rk_str name, struct rk_str value)
+{
+	config *old = find_config(q, name);
+
+	if (old != NULL)
+		*old = q->configs.at[--q->configs.len];
+	if (value.len >= 0)
+		q->configs.at[q->configs.len++] = (config){name, value};
+}
+
+/* The former brokers' default retention is unknown, and a shorter one here would delete the restored records. */
+static bool
+choose_configs(struct cmd_inventory *v, struct cmd_plan *plan)
+{
+	static const char *const unlimited[] = {"retention.ms", "retention.bytes"};
+	static const char *const dropped[] = {"remote.storage.enable", "leader.replication.throttled.replicas",
+	    "follower.replication.throttled.replicas"};
+	const struct cmd_args *a = v->session->args;
+	const struct rk_json *saved = plan->topic->newest.configs;
+	struct kp_restore_topic_req *q = &plan->request;
+	size_t room = (saved == NULL ? 0 : saved->count) + a->count + rk_countof(unlimited);
+	const char *text;
+
+	if ((q->configs.at = cmd_inventory_alloc(v, room * sizeof *q->configs.at)) == NULL)
+		return false;
+	for (const struct rk_json *c = saved == NULL ? NULL : saved->first; c != NULL; c = c->next)
+		q->configs.at[q->configs.len++] = (config){c->name, c->text};
+	for (uint32_t i = 0; i < rk_countof(dropped); i++)
+		set_config(q, rk_str_of(dropped[i]), RK_STR_NULL);
+	for (uint32_t i = 0; (text = cmd_nth(a, "delete-config", i)) != NULL; i++)
+		set_config(q, rk_str_of(text), RK_STR_NULL);
+	for (uint32_t i = 0; (text = cmd_nth(a, "config", i)) != NULL; i++)
+		set_config(q, (struct rk_str){text, (int32_t)strcspn(text, "=")}, rk_str_of(strchr(text, '=') + 1));
+	for (uint32_t i = 0; i < rk_countof(unlimited); i++)
+		if (find_config(q, rk_str_of(unlimited[i])) == NULL)
+			set_config(q, rk_str_of(unlimited[i]), rk_lit("-1"));
+	printf("  configs:");
+	for (const config *c = q->configs.at; c < q->configs.at + q->configs.len; c++)
+		printf(" %s", cmd_inventory_text(v, "%.*s=%.*s", c->name.len, c->name.at, c->value.len, c->value.at));
+	putchar('\n');
+	return !v->session->failed;
+}
+
+/* --- Offsets and losses */
+
+static void rk_format(3, 4)
+loss(struct cmd_plan *plan, const struct cmd_plan_partition *p, const char *fmt, ...)
+{
+	va_list ap;
+
+	plan->loses = true;
+	printf("  partition %d: LOSS: ", p->stored->index);
+	va_start(ap, fmt);
+	vprintf(fmt, ap);
+	va_end(ap);
+	putchar('\n');
+}
+
+/* The offset up to which a segment belongs to the lineage of the newest one. */
+static int64_t
+lineage_end(const struct cmd_plan_partition *p, const struct st_remote_segment *s)
+{
+	const struct st_epochs *epochs = &p->inspection.epochs;
+	int64_t end = p->newest->segment.end;
+
+	if (epochs->count == 0 || s->start < epochs->at[0].start)
+		return rk_min(s->end, end);
+	return st_remote_shared_end(s, epochs, end);
+}
+
+static void
+choose_offsets(struct cmd_plan *plan, struct cmd_plan_partition *p, int64_t expired_before_ms)
+{
+	int64_t bytes = 0, expired_end = 0;
+	uint32_t segments = 0;
+
+	p->start = p->end = rk_max(p->stored->log_start, 0);
+	for (const struct cmd_stored_segment *g = p->stored->segments; g != NULL; g = g->next) {
+		const struct st_remote_segment *s = &g->segment;
+		int64_t end = cmd_plan_usable(g) ? lineage_end(p, s) : 0;
+		if (end <= rk_max(p->end, s->start))
+			continue;
+		if (s->start > p->end && (segments > 0 || p->stored->log_start >= 0))
+			loss(plan, p, "no intact segment has the offsets %" PRId64 " to %" PRId64, p->end, s->start - 1);
+		if (segments++ == 0)
+			expired_end = p->start = p->end = rk_max(p->start, s->start);
+		if (expired_end == p->end && s->max_ms < expired_before_ms)
+			expired_end = end;
+		p->end = end;
+		bytes += s->bytes;
+	}
+	printf("  partition %d: start offset %" PRId64 ", end offset %" PRId64 ", segments %u, bytes %" PRId64 "\n",
+	    p->stored->index, p->start, p->end, segments, bytes);
+	if (expired_end > p->start)
+		loss(plan, p, "retention.ms would delete the offsets below %" PRId64 " from the store at once; "
+		    "--config retention.ms=-1 keeps them", expired_end);
+}
+
+static void
+report_damage(struct cmd_plan *plan, const struct cmd_plan_partition *p)
+{
+	if (p->stored->damage != NULL)
+		loss(plan, p, "%s", p->stored->damage);
+	for (const struct cmd_stored_segment *g = p->stored->segments; g != NULL; g = g->next)
+		if (g->damage != NULL)
+			loss(plan, p, "the segment at offset %" PRId64 " is left out: %s", g->segment.start, g->damage);
+		else if (g->described && !cmd_plan_usable(g) && g->segment.end > p->end)
+			loss(plan, p, "the segment at offset %" PRId64 " lacks its .log or .indexes object", g->segment.start);
+}
+
+bool
+cmd_plan_complete(struct cmd_inventory *v, struct cmd_plan *plan)
+{
+	const struct cmd_stored_topic *t = plan->topic;
+	bool described = t->newest.configs != NULL;
+	int64_t factor = cmd_number(v->session->args, "replication-factor", described ? t->newest.replication_factor : -1);
+	int64_t retention_ms;
+	char id[RK_UUID_TEXT];
+
+	plan->request = (struct kp_restore_topic_req){.name = t->name, .topic_id = t->id, .num_partitions = t->partition_count,
+	    .replication_factor = (int16_t)factor, .source_epoch = t->leader_epoch};
+	printf("Topic %s: ID %s, partitions %d, replication factor %s\n", t->name.at, rk_uuid_text(t->id, id),
+	    t->partition_count, factor < 0 ? "default" : cmd_inventory_text(v, "%" PRId64, factor));
+	if (!described)
+		puts("  The store has no configs or log start offsets for it, and it may have had more partitions.");
+	if (!choose_configs(v, plan))
+		return false;
+	bool expires = rk_str_int(rk_str_trim(find_config(&plan->request, rk_lit("retention.ms"))->value), &retention_ms)
+	    && retention_ms >= 0;
+	for (uint32_t i = 0; i < plan->count; i++) {
+		choose_offsets(plan, &plan->partitions[i], expires ? rk_wall(host_env(v->session->world)) - retention_ms : INT64_MIN);
+		report_damage(plan, &plan->partitions[i]);
+	}
+	if (plan->count < (uint32_t)t->partition_count)
+		printf("  Partitions without objects, which start empty: %u\n", (uint32_t)t->partition_count - plan->count);
+	return true;
+}

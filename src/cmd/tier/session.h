@@ -1,0 +1,69 @@
+/* session.h - one run of rookery tiered-storage: its cluster, its object store and the remote metadata.
+ *
+ * A function that returns false has printed the reason, unless its comment says otherwise. */
+#ifndef CMD_TIER_SESSION_H
+#define CMD_TIER_SESSION_H
+#include "src/cmd/client/tiering.h"
+#include "storage/remote/catalog.h"
+#include "storage/remote/remote.h"
+
+enum { CMD_TIER_ID_MAX = 128, CMD_TIER_WHY = 2048 };
+
+struct cmd_tier {
+	const struct cmd_args *args;
+	struct cmd_regex *topics; /* NULL: all */
+	int64_t timeout_ms;
+	bool failed; /* the command ends */
+
+	struct cmd_client client;
+	char cluster_id[CMD_TIER_ID_MAX];
+	struct cmd_tiering tiering;
+	struct st_catalog catalog;
+	int32_t *shard_leader;
+
+	struct conf *conf;
+	struct host_world *world;
+	struct st_remote *remote;
+	const char *store, *prefix;
+	char owner[CMD_TIER_ID_MAX]; /* printable; empty: none */
+	uint32_t pending;            /* operations on the store */
+	uint64_t started;
+	int64_t progress_ms;
+};
+
+/* Prints the run's first failure, and returns false. */
+bool cmd_tier_fail(struct cmd_tier *, const char *fmt, ...) rk_format(2, 3);
+rk_must_use bool cmd_tier_open(struct cmd_tier *); /* closing is needed either way */
+void cmd_tier_close(struct cmd_tier *);
+bool cmd_tier_selected(const struct cmd_tier *, struct rk_str name, struct rk_uuid id);
+void cmd_tier_progress(struct cmd_tier *, const char *what, uint64_t count); /* every few seconds, on stderr */
+
+/* --- The cluster. These free the client's earlier responses. */
+
+/* Repeats an attempt while the client's error is retriable, until the timeout. */
+typedef bool cmd_tier_attempt(struct cmd_tier *, void *arg);
+rk_must_use bool cmd_tier_retry(struct cmd_tier *, const char *doing, cmd_tier_attempt *, void *arg);
+rk_must_use bool cmd_tier_refresh(struct cmd_tier *); /* updates tiering */
+/* The leader's report, or NULL. */
+const struct kp_describe_tiering_res_topics_partitions *cmd_tier_status(const struct cmd_tiering *,
+    const struct st_remote_partition *);
+rk_must_use bool cmd_tier_topic_exists(struct cmd_tier *, struct rk_uuid, bool *exists);
+/* metadata.c: brings the catalog up to date; appends a batch of one partition's records. */
+rk_must_use bool cmd_tier_read_metadata(struct cmd_tier *);
+rk_must_use bool cmd_tier_write_metadata(struct cmd_tier *, const struct st_remote_partition *, struct rk_str batch);
+
+/* --- The store. Operations run in parallel, each between cmd_tier_begin and cmd_tier_end. */
+
+rk_must_use bool cmd_tier_begin(struct cmd_tier *); /* waits for room */
+/* True on success. A failure other than a missing or damaged object ends the command. */
+bool cmd_tier_end(struct cmd_tier *, const struct st_remote_result *);
+st_remote_done cmd_tier_changed;                   /* ends a put or a deletion; arg is the session */
+rk_must_use bool cmd_tier_drain(struct cmd_tier *); /* waits for all operations, also after a failure */
+rk_must_use bool cmd_tier_read_owner(struct cmd_tier *);
+
+/* --- The actions return the exit status. */
+int cmd_tier_describe(struct cmd_tier *);
+int cmd_tier_check(struct cmd_tier *);
+int cmd_tier_remove_orphans(struct cmd_tier *);
+int cmd_tier_restore(struct cmd_tier *);
+#endif
