@@ -1,6 +1,7 @@
 /* compare.c - decides whether the source's log continues this one. Records are dropped or skipped only here, only with
  * the operator's consent, and never without a log line. */
 #include "src/mirror/inside.h"
+#include "storage/tiered/tiered.h"
 
 enum { STALE_TRIES = 16 }; /* until an epoch that went back is no longer taken for stale metadata */
 
@@ -113,6 +114,12 @@ diverged(struct mirror_partition *p, int64_t shared)
 		    "probably after an unclean leader election%s. The records here are kept. Stop the topic to keep them, or use "
 		    "--recover --accept-loss to set them aside and follow the source.", shared, end - 1,
 		    p->verify_last ? ", or because the topic was created again" : "");
+		return;
+	}
+	if (!p->accept_loss && st_log_is_remote(p->at->log, shared) && rk_min(p->source_start, shared) > core_start(p->at)) {
+		mirror_fail(p, MIRROR_DIVERGED, "The source differs from offset %" PRId64 " on, which is in remote storage here, so "
+		    "the partition must be copied again. That would lose the records before the source's start offset %" PRId64
+		    ". Stop the topic to keep them, or use --recover --accept-loss.", shared, p->source_start);
 		return;
 	}
 	p->needs_epoch = true; /* so that consumers validate their positions */

@@ -83,7 +83,7 @@ check_admission(struct update *u)
 	struct rk_str name = u->topic.name, prefix = u->conf.topic_prefix;
 	struct kp_partition_record r;
 
-	if (meta_topic_internal(name) || rk_str_is(name, "__cluster_metadata"))
+	if (meta_topic_internal(name) || rk_str_is(name, "__cluster_metadata") || rk_str_is(name, "__remote_log_metadata"))
 		return FAIL(RK_INVALID_REQUEST, "The internal topic %.*s cannot be mirrored.", NAME);
 	if (name.len == prefix.len || !meta_has_prefix(name, prefix))
 		return FAIL(RK_INVALID_REQUEST, "Topic %.*s does not begin with the mirror's topic.prefix.", NAME);
