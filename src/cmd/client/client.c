@@ -248,6 +248,7 @@ cmd_client_call_max(
 	struct rk_str body;
 
 	rk_assert(api != NULL);
+	rk_assert(key < CMD_KEYS);
 	if (l == NULL)
 		return false;
 	c->version = (int16_t)rk_min(rk_min(api->stable_max, most), l->max[key]);
