@@ -162,6 +162,10 @@ START_TEST(tiered_topics_are_judged_in_kafkas_words)
 		"Invalid value -1 for configuration local.retention.bytes: Value must not be -1 as "
 		"retention.bytes value is set as 5."},
 	    {"", "remote.storage.enable=true;local.retention.ms=5;retention.ms=-1", NULL},
+	    {"", "remote.storage.enable=true;retention.ms=10;remote.copy.lag.ms=10;remote.copy.lag.bytes=9", NULL},
+	    {"", "remote.storage.enable=true;local.retention.ms=10;remote.copy.lag.ms=11;remote.log.copy.disable=true",
+		"Invalid value 11 for configuration remote.copy.lag.ms: Value must not exceed local.retention.ms "
+		"(effective value: 10)"},
 	    {"",
 		"remote.storage.enable=true;remote.log.copy.disable=true;local.retention.ms=5;"
 		"retention.ms=10",

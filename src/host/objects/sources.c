@@ -42,8 +42,8 @@ call(const struct host_key_lookup *l, struct host_exchange *x)
 		return false;
 	struct rk_str code = host_xml_text(x->body, "Code", l->arena);
 	bool shown = code.len > 0 && code.len <= CODE_MAX && code.at[strspn(code.at, LETTERS)] == '\0';
-	return x->status == 200 || host_transfer_fail(l->transfer, RK_OBJECT_DENIED, "HTTP %ld%s%s", x->status, shown ? " " : "",
-	    shown ? code.at : "");
+	return x->status == 200 || host_transfer_fail(l->transfer, RK_OBJECT_DENIED, "HTTP %ld%s%s", x->status,
+	    shown ? " " : "", shown ? code.at : "");
 }
 
 static bool

@@ -1,0 +1,394 @@
+"""object_store.py CASE FOLDER: see the script `object-store`."""
+import atexit
+import gzip
+import json
+import os
+import ssl
+import subprocess
+import sys
+import time
+from pathlib import Path
+from urllib.parse import parse_qs
+
+from cluster import ROOKERY, Cluster
+from minio import ACCESS_KEY, BUCKET, SECRET_KEY, Minio
+from mock_s3 import Mock, MockS3, error, page
+from node import Report
+from raw import batch, last_offset, values_of
+from waiting import until
+
+case, folder = sys.argv[1], Path(sys.argv[2], sys.argv[1])
+report, clients = Report(f"object-store {case}"), []
+PUT, GET, DELETE, LIST = range(4)
+KEYS = [f"storage.aws.access.key.id={ACCESS_KEY}", f"storage.aws.secret.access.key={SECRET_KEY}"]
+
+
+def check(what, got, want):
+    report.check(what, got == want, "" if got == want else f"{got!r:.400} instead of {want!r:.400}")
+
+
+def mentions(what, text, *words):
+    good = all(w in text for w in words) and SECRET_KEY not in text and ACCESS_KEY not in text
+    report.check(what, good, "" if good else repr(text[-1500:]))
+
+
+def run(*argv):
+    got = subprocess.run(argv, stdout=subprocess.PIPE, stderr=subprocess.STDOUT, text=True, timeout=90)
+    return f"{got.stdout}exit {got.returncode}"
+
+
+def rsm(*lines):
+    return ["rsm.config." + line for line in lines]
+
+
+def bucket(server):
+    return [f"storage.s3.bucket.name={BUCKET}", f"storage.s3.endpoint.url={server.url}"]
+
+
+def write(name, text):
+    (folder / name).parent.mkdir(parents=True, exist_ok=True)
+    (folder / name).write_text(text)
+    return str(folder / name)
+
+
+class Client:
+    def __init__(self, *settings, **env):
+        self.process = subprocess.Popen([Path(ROOKERY).parent / "tests/host/object_client", *rsm(*settings)], encoding="utf-8",
+                                        env={**os.environ, "HOME": str(folder), **env}, stdin=subprocess.PIPE, stdout=subprocess.PIPE)
+        clients.append(self.process)
+
+    def __call__(self, verb, key="k", body=b"0123456789", pos=0, length=1000, timeout=30000, copies=1, after=""):
+        """Returns "ok", the bytes of a GET, the keys of a LIST, or "CAUSE: REASON"."""
+        path, results, self.entries = folder / "body", [], []
+        path.write_bytes(body)
+        print(verb, key, after if verb == LIST else path, pos, length, timeout, copies, sep="\t", file=self.process.stdin, flush=True)
+        while len(results) < copies:
+            fields = self.process.stdout.readline().rstrip("\n").split("\t")
+            (self.entries if fields[0] == "entry" else results).append(fields)
+        for cause, more, why in results:
+            self.more = more == "1"
+            if cause != "ok":
+                return f"{cause}: {why}"
+        return path.read_bytes() if verb == GET else [e[1] for e in self.entries] if verb == LIST else "ok"
+
+
+def contract(settings, put):
+    c, odd, large = Client(*settings), "p/a b+c=&<é>%41?#~'", os.urandom(9 << 20)
+    check("any key is stored and listed", (c(PUT, odd), c(GET, odd), c(LIST, odd[:7])), ("ok", b"0123456789", [odd]))
+    check("with its size and time", (c.entries[0][2], abs(int(c.entries[0][3]) / 1000 - time.time()) < 100), ("10", True))
+    check("ranges end with the object", [c(GET, odd, pos=p, length=3) for p in (2, 8, 10, 99)], [b"234", b"89", b"", b""])
+    check("an empty object", (c(PUT, body=b""), c(GET)), ("ok", b""))
+    check("a large object", (c(PUT, body=large), c(GET, pos=1, length=10 << 20, copies=4) == large[1:]), ("ok", True))
+    check("deleting twice succeeds", (c(DELETE), c(DELETE, copies=160)), ("ok", "ok"))
+    mentions("a wrong checksum is refused", c(PUT, pos=1), "corrupt")
+    mentions("a missing object", c(GET), "missing")
+    keys = sorted(f"q/t{sep}{i}" for i in range(335) for sep in "-/0")
+    for key in keys:
+        put(key)
+    check("a listing has pages", (c(LIST, "q/"), c.more, c(LIST, "q/", after=keys[999]), c.more), (keys[:1000], True, keys[1000:], False))
+    check("an empty listing", c(LIST, "z/"), [])
+    c, start = Client(*settings, "upload.rate.limit.bytes.per.second=4194304"), time.monotonic()
+    check("uploads share the rate limit", (c(PUT, body=large[:1 << 20], copies=2), time.monotonic() - start > 0.4), ("ok", True))
+
+
+def directory():
+    (folder / "store").mkdir()
+    contract([f"storage.root={folder}/store"], lambda key: write(f"store/{key}", "x"))
+    mentions("a key stays inside the root", Client(f"storage.root={folder}/store")(PUT, "../x"), "rejected")
+    mentions("a missing root is not a missing object", Client(f"storage.root={folder}/none")(GET), "unreachable")
+
+
+def faults():
+    s3, other = MockS3(), MockS3()
+    c, right = Client(*bucket(s3), *KEYS), {PUT: "ok", GET: b"0123456789", LIST: ["k"], DELETE: "ok"}
+    check("a connection is reused", (c(PUT), c(PUT), len({peer for *_, peer in s3.seen})), ("ok", "ok", 1))
+    for what, verb, response, cause in (
+            ("503", PUT, error(503, "SlowDown"), "throttled: HTTP 503 SlowDown"),
+            ("a proxy's 502", GET, (502, "<html>"), "rejected: HTTP 502"),
+            ("RequestTimeout", PUT, error(400, "RequestTimeout"), "timeout: HTTP 400"),
+            ("a closed connection", PUT, "close", "unreachable"),
+            ("a truncated body", GET, (206, "01234", {"Content-Length": 10, "Content-Range": "bytes 0-9/10"}), "truncated"),
+            ("a short range", GET, (206, "01234", {"Content-Range": "bytes 0-4/10"}), "corrupt"),
+            ("another range", GET, (206, "56789", {"Content-Range": "bytes 5-9/10"}), "corrupt"),
+            ("too many bytes", GET, (206, "x" * 1001, {"Content-Range": "bytes 0-999/2000"}), "corrupt"),
+            ("a 200 from a web server", PUT, (200, ""), "corrupt"),
+            ("a broken listing", LIST, (200, page("k")[1][:-9]), "corrupt"),
+            ("an endless listing", LIST, page([], "same"), "corrupt"),
+            *((f"an error inside a 200 (verb {v})", v, (*error(200, "InternalError"), {"ETag": "1"}), "InternalError") for v in right)):
+        s3.script = [response] * 50
+        mentions(f"{what} is reported", str(c(verb)), cause)
+        s3.script = [response]
+        check(f"{what} is retried", (c(verb), s3.script), (right[verb], []))
+    for what, response, words in (
+            ("a missing bucket", error(404, "NoSuchBucket"), "rejected: HTTP 404 NoSuchBucket; create it"),
+            ("a web server's 404", (404, "<html>"), "rejected"),
+            ("a redirect", (307, "", {"Location": other.url, "x-amz-bucket-region": "eu-west-1"}), "s3.region=eu-west-1"),
+            ("an echo of the key", error(400, "Bad", f"no {ACCESS_KEY}"), "(withheld)"),
+            ("control characters", error(400, "Bad", "a\n\x1b[0m"), "a??[0m")):
+        s3.script = [response]
+        mentions(what, c(GET), words)
+    check("the redirect was not followed", other.seen, [])
+    s3.script = [page([], "a/="), page("x", "b")]
+    check("an empty page is continued", (c(LIST, ""), c.more, "continuation-token=a%2F%3D" in s3.seen[-1][0]), (["x"], True, True))
+    for s3.skew in 7200, -7200, 0:
+        s3.seen.clear()
+        check(f"a clock difference of {s3.skew} s costs one request", (c(PUT), c(PUT), len(s3.seen)), ("ok", "ok", 3))
+    s3.fault = lambda q: None if q.headers["content-md5"] == "eB5eJF1ptWaXm4bijSPyxw==" else error(501, "NotImplemented")
+    s3.seen.clear()
+    check("an older store gets MD5", (c(PUT), c(PUT), len(s3.seen)), ("ok", "ok", 3))
+    s3.fault, s3.script = lambda _: None, ["hang"]
+    tuned = Client(*bucket(s3), *KEYS, "storage.s3.api.call.attempt.timeout=500", "storage.s3.storage.class=STANDARD_IA")
+    check("a slow attempt is repeated", (tuned(PUT), s3.seen[-1][1]["x-amz-storage-class"]), ("ok", "STANDARD_IA"))
+    s3.fault, start = lambda _: "hang", time.monotonic()
+    mentions("running and queued requests have a deadline", c(DELETE, timeout=200, copies=160), "timeout")
+    mentions("they can be cancelled", c(PUT, timeout=-100, copies=40), "cancelled")
+    check("both sooner than a stall is noticed", time.monotonic() - start < 8, True)
+    other.shutdown()
+    other.server_close()
+    mentions("a store that is down", Client(*bucket(other), *KEYS)(GET), "unreachable", "Connection refused")
+    tls()
+
+
+def tls():
+    for address, trusted in ("127.0.0.1", "ok"), ("127.0.0.2", "for another name"):
+        pem, context = f"{folder}/{address}.pem", ssl.SSLContext(ssl.PROTOCOL_TLS_SERVER)
+        run("openssl", "req", "-x509", "-newkey", "ed25519", "-nodes", "-subj", "/CN=s3", "-addext", f"subjectAltName=IP:{address}",
+            "-keyout", pem + ".key", "-out", pem)
+        context.load_cert_chain(pem, pem + ".key")
+        settings = bucket(MockS3(context)) + KEYS
+        for name in "AWS_CA_BUNDLE", "SSL_CERT_FILE":
+            mentions(f"a certificate for {address} in {name}", Client(*settings, **{name: pem})(PUT, copies=4), trusted)
+        mentions("an unknown certificate", Client(*settings)(PUT), "not trusted")
+    check("the check can be disabled", Client(*settings, "storage.aws.certificate.check.enabled=false")(PUT), "ok")
+
+
+class Roles(Mock):
+    """STS, a container agent and an instance's metadata service."""
+
+    def __init__(self, s3):
+        super().__init__(self.issue)
+        self.s3, self.issued, self.lifetime, self.broken = s3, 0, 3600, None
+
+    def rotate(self):
+        self.token = f"a+b/{self.issued}"
+        return write("token", self.token + "\n")
+
+    def issue(self, q):
+        roles, session = "/latest/meta-data/iam/security-credentials/", q.headers["x-aws-ec2-metadata-token"] == "session"
+        form = {"Action": "AssumeRoleWithWebIdentity", "Version": "2011-06-15", "RoleArn": "arn:r", "RoleSessionName": "rookery",
+                "WebIdentityToken": self.token}
+        if self.broken:
+            return self.broken
+        if (q.command, q.path) == ("PUT", "/latest/api/token") and q.headers["x-aws-ec2-metadata-token-ttl-seconds"]:
+            return 200, "session"
+        if q.path == roles and session:
+            return 200, "my-role\n"
+        if not {roles + "my-role": session, "/container": q.headers["authorization"] == self.token,
+                "/sts": parse_qs(q.body.decode()) == {k: [v] for k, v in form.items()}}.get(q.path):
+            return error(403, "AccessDenied")
+        self.issued += 1
+        secret, token = self.s3.keys[f"id{self.issued}"] = f"secret{self.issued}", f"token/{self.issued}" * 200
+        keys = {"AccessKeyId": f"id{self.issued}", "SecretAccessKey": secret, "SessionToken" if q.body else "Token": token,
+                "Expiration": time.strftime("%Y-%m-%dT%H:%M:%SZ", time.gmtime(time.time() + self.lifetime))}
+        return 200, "".join(f"<{k}>{v}</{k}>" for k, v in keys.items()) if q.body else json.dumps(keys)
+
+
+def credentials():
+    s3 = MockS3()
+    roles, at = Roles(s3), bucket(s3)
+    os.environ.update(AWS_EC2_METADATA_SERVICE_ENDPOINT=roles.url, AWS_ENDPOINT_URL_STS=roles.url + "/sts")
+    s3.keys["a"] = "b", "c"
+    variables = {"AWS_ACCESS_KEY_ID": "a", "AWS_SECRET_ACCESS_KEY": "b", "AWS_SESSION_TOKEN": "c"}
+    check("the environment", Client(*at, **variables)(PUT), "ok")
+    check("the configuration comes first", Client(*at, *KEYS, AWS_ACCESS_KEY_ID="x", AWS_SECRET_ACCESS_KEY="y")(PUT), "ok")
+    profile = "".join(f"{k.lower()} = {v}\r\n" for k, v in variables.items()) + "[other]\naws_access_key_id=x"
+    for name, env in ("default", {}), ("p", {"AWS_PROFILE": "p"}):
+        write(".aws/credentials", f"[{name}]\n{profile}")
+        check(f"the profile {name}", Client(*at, **env)(PUT), "ok")
+    mentions("no source", Client(*at)(PUT), "denied: no credentials", "aws.access.key.id")
+    check("a disabled metadata service is not contacted", roles.seen, [])
+    c = Client(*at, "storage.aws.credentials.file=" + write("keys", "\n".join(rsm(*KEYS))))
+    check("the plug-in's file", c(PUT), "ok")
+    del s3.keys[ACCESS_KEY]
+    write("keys", "aws.access.key.id=a\naws.secret.access.key=b\naws.session.token=c")
+    check("it is read again after a refusal", c(PUT), "ok")
+    mentions("expired static keys", Client(*at, *KEYS)(PUT), "denied: HTTP 400 ExpiredToken", "from the configuration")
+    for source, env in (("web identity", {"AWS_WEB_IDENTITY_TOKEN_FILE": roles.rotate(), "AWS_ROLE_ARN": "arn:r"}),
+                        ("container role", {"AWS_CONTAINER_CREDENTIALS_FULL_URI": roles.url + "/container",
+                                            "AWS_CONTAINER_AUTHORIZATION_TOKEN_FILE": roles.rotate()}),
+                        ("instance role", {"AWS_EC2_METADATA_DISABLED": "false"})):
+        c, before, roles.lifetime = Client(*at, **env), roles.issued, 3600
+        check(f"{source}: concurrent requests share one lookup", (c(PUT, copies=20), c(PUT), roles.issued - before), ("ok", "ok", 1))
+        s3.keys.clear()
+        roles.rotate()
+        roles.lifetime = 2
+        check(f"{source}: refused keys are replaced", c(PUT, copies=20), "ok")
+        before = roles.issued
+        time.sleep(1.1)
+        check(f"{source}: keys are renewed without a refusal", (c(PUT), roles.issued - before), ("ok", 1))
+        roles.broken = 200, json.dumps({"AccessKeyId": "a\r\nx: y", "SecretAccessKey": SECRET_KEY})
+        mentions(f"{source}: an invalid response", Client(*at, **env)(PUT), "denied", source)
+        roles.broken = None
+    provider = "storage.aws.credentials.provider.class=software.amazon.awssdk.auth.credentials.InstanceProfileCredentialsProvider"
+    check("a provider class selects its source", Client(*at, provider, **env, **variables)(PUT), "ok")
+    roles.broken = error(500, "InternalError", SECRET_KEY)
+    mentions("a failing source", Client(*at, **env)(PUT), "denied", "HTTP 500 InternalError")
+    time.sleep(1.1)
+    roles.seen.clear()
+    check("old keys stay in use meanwhile", (c(PUT), c(PUT), len(roles.seen)), ("ok", "ok", 1))
+
+
+def new_node(store, *lines):
+    cluster = Cluster(str(folder), ["rookery"], flat=True, lines=[
+        "remote.log.storage.system.enable=true", "offsets.topic.replication.factor=1", "remote.log.manager.task.interval.ms=100",
+        "remote.log.manager.task.retry.backoff.ms=50", "rlmm.config.remote.log.metadata.topic.num.partitions=1",
+        *rsm(*bucket(store), *KEYS), *lines])
+    atexit.register(cluster.close)
+    cluster.format()
+    return cluster[1]
+
+
+def key_pairs(*names):
+    for name in names:
+        run("openssl", "genrsa", "-out", folder / f"{name}.private", "2048")
+        run("openssl", "rsa", "-in", folder / f"{name}.private", "-pubout", "-out", folder / f"{name}.public")
+    return rsm("encryption.key.pairs=" + ", ".join(names), f"encryption.key.pair.id={names[0]}",
+               *(f"encryption.key.pairs.{n}.{half}.key.file={folder}/{n}.{half}" for n in names for half in ("public", "private")))
+
+
+def settings():
+    s3 = MockS3()
+    node = new_node(s3, *key_pairs("a", "b"))
+
+    def test(*lines):
+        return run(ROOKERY, "server", "-t", node.properties, *(f"--override={line}" for line in lines))
+    mentions("the short form", test(), "written, read, listed and deleted", "exit 0")
+    check("the test leaves no object", s3.objects, {})
+    mentions("a file for the plug-in", test("remote.log.storage.manager.class.name=io.aiven.kafka.tieredstorage.RemoteStorageManager", *rsm(
+        "storage.backend.class=io.aiven.kafka.tieredstorage.storage.s3.S3Storage", "fetch.chunk.cache.size=-1", "key.prefx=a",
+        "custom.metadata.fields.include=REMOTE_SIZE")), "no effect: rsm.config.fetch", "did you mean rsm.config.key.prefix", "exit 0")
+    mentions("no store", test(*rsm("storage.s3.bucket.name=")), "has no object store", "exit 0")
+    mentions("another plug-in", test("remote.log.storage.manager.class.name=x.Y"), "x.Y is not supported", "exit 1")
+    for lines, words in (("chunk.size=0", "at least 1"), ("storage.backend.class=x.Gcs", "not supported"), ("storage.root=x", "both set"),
+                         ("storage.s3.bucket.name=s3://b", "name alone"), ("storage.aws.access.key.id=", "requires it"),
+                         (f"storage.s3.endpoint.url={s3.url.replace('//', f'//a:{SECRET_KEY}@')}", "must have the form"),
+                         ("encryption.enable=true", "did you mean"), ("encryption.enabled=yes", "true or false"),
+                         ("encryption.enabled=true encryption.key.pair.id=c", "must be one of"), ("encryption.key.pairs=c", "PEM file"),
+                         (f"encryption.key.pairs.a.public.key.file={folder}/b.public", "does not belong"),
+                         (f"encryption.key.pairs.a.private.key.file={folder}/none", "No such file"), ("segment.format=iceberg", "kafka"),
+                         ("storage.s3.storage.class=GLACIER", "one of"), ("key.prefix=" + "x" * 513, "longer than")):
+        mentions(f"refused: {lines[:38]}", test(*rsm(*lines.split())), words, "would not start", "exit 1")
+    mentions("a wrong secret", test(*rsm("storage.aws.secret.access.key=wrong")), "SignatureDoesNotMatch", "could not use", "exit 1")
+    s3.objects["rookery/owner"] = b"another"
+    mentions("another cluster's prefix", test(), "belongs to cluster another", "exit 1")
+    s3.fault = lambda q: (q.command == "DELETE" or "?" in q.path) and error(403, "AccessDenied")
+    mentions("missing permissions", test(), "cannot list", "cannot delete", "exit 1")
+    node.configure("remote.log.storage.system.enable=false")
+    assert node.start(60)
+    check("a node without tiering does not load libcurl", "libcurl" in Path(f"/proc/{node.server.pid}/maps").read_text(), False)
+
+
+def restart(node, *lines):
+    assert not node.server or node.term() == 0, node.server
+    node.configure("#", *rsm(*lines))
+    assert node.start(60) and node.cluster.in_sync(["__remote_log_metadata"], 1)
+    return node.conn(60)
+
+
+def read(c, topic):
+    got, start, deadline = [], 0, time.monotonic() + 30
+    while time.monotonic() < deadline:
+        code, high, data = c.fetch(topic, start)
+        if code == 0 and start >= high:
+            break
+        if data:
+            got += [value for _, value in values_of(data)]
+            start = last_offset(data) + 1
+    return got
+
+
+def segments(node, topic):
+    return len(list(Path(node.data, topic + "-0").glob("*.log")))
+
+
+def formats(node, objects, before_copy=lambda: None):
+    """Each topic gets one remote segment of two blocks, written with other settings. Returns a topic's values."""
+    value = b"plain text" * 2000 + os.urandom(100_000)
+    one, compress, encrypt = batch([value]), "compression.enabled=true", "encryption.enabled=true"
+    modes = {"plain": [], "zstd": [compress, "compression.heuristic.enabled=true"], "aes": [encrypt, "chunk.size=100001"],
+             "both": [compress, encrypt, "chunk.size=70000", "encryption.key.pair.id=b", "custom.metadata.fields.include=OBJECT_KEY"]}
+    for topic, lines in modes.items():
+        c = restart(node, *lines)
+        before_copy()
+        assert node.cluster.create(topic, replicas=1, remote_storage_enable="true", segment_bytes=70 * len(one), local_retention_bytes=200_000) == 0
+        assert node.cluster.in_sync([topic], 1) and all(c.produce(topic, one)[0] == 0 for _ in range(72))
+        assert until(lambda topic=topic: segments(node, topic) == 1, 60), node.words()
+        stored = objects(topic)
+        check(f"{topic}: the objects", (len(stored["log"]) < 60 * len(one), value in stored["log"], b"0\n1\n" in stored["indexes"]),
+              (compress in lines, not lines, encrypt not in lines))
+    c = restart(node)
+    for topic in modes:
+        check(f"{topic}: it is readable after the settings have changed", read(c, topic) == [value] * 72, True)
+    return [value] * 72
+
+
+def broker():
+    s3 = MockS3()
+    node = new_node(s3, *key_pairs("a", "b"))
+
+    def fail_first_upload():
+        once = [error(500, "InternalError")]
+        s3.fault = lambda q: q.command == "PUT" and q.path.endswith(".log") and once and once.pop()
+    values = formats(node, lambda t: {k.split(".")[1]: v for k, v in dict(s3.objects).items() if k.startswith(t)}, fail_first_upload)
+
+    def unreadable(what, topic, words, *lines):
+        c = restart(node, *lines)
+        check(f"{what}: a retriable error", until(lambda: c.fetch(topic, 0)[::2] == (56, b""), 30), True)
+        mentions(f"{what}: the log", node.words(), words)
+        return c
+    unreadable("a missing key pair", "both", 'encrypted with the key pair "b"', "encryption.key.pairs=a")
+    for topic in "zstd", "aes":
+        key = next(k for k in list(s3.objects) if k.startswith(topic) and k.endswith(".log"))
+        s3.objects[key] = b"\xff" + s3.objects[key][1:]
+        unreadable(f"{topic}: a damaged chunk", topic, "is damaged")
+    s3.fault = lambda _: error(400, "ExpiredToken", f"{ACCESS_KEY} has expired")
+    c, one = unreadable("expired credentials", "plain", "ExpiredToken"), batch(values[:1])
+    check("producing continues and nothing is deleted", ({c.produce("plain", one)[0] for _ in values}, segments(node, "plain")), ({0}, 2))
+    s3.fault = lambda _: None
+    check("the broker recovers", (until(lambda: segments(node, "plain") == 1, 60), read(c, "plain") == values * 2), (True, True))
+
+    at, other = f"--bootstrap-server={node.addr}:9092", MockS3()
+    configs, redirect = (ROOKERY, "configs", at, "--entity-type=brokers", "--entity-name=1"), rsm(*bucket(other))[1]
+    mentions("DescribeConfigs hides the keys", run(*configs, "--describe", "--all"), "secret.access.key=null")
+    mentions("no dynamic config redirects them", run(*configs, "--alter", "--add-config", redirect), "Cannot update", "exit 1")
+    node.configure(redirect)
+    node.hangup()
+    check("nor does a reload", (until(lambda: "need a restart: rsm.config" in node.words()), other.seen), (True, []))
+    run(ROOKERY, "cluster", "support-bundle", at, "--output", folder / "bundle.tar.gz")
+    mentions("the support bundle hides them", gzip.decompress((folder / "bundle.tar.gz").read_bytes()).decode("latin-1"), "secret.access.key")
+    mentions("so does the log", node.words(True))
+    s3.fault, seen = lambda _: "hang", len(s3.seen)
+    assert until(lambda: len(s3.seen) > seen)
+    check("a hanging store does not delay a shutdown", node.term(7), 0)
+
+
+def minio():
+    m = Minio(folder / "minio").start()
+    at = bucket(m) + KEYS
+    contract(at, lambda key: m.put(key, b"x"))
+    c = Client(*at, f"storage.s3.endpoint.url=http://localhost:{m.port}", "storage.s3.path.style.access.enabled=false",
+               "storage.s3.legacy.md5.plugin.enabled=true")
+    check("virtual hosts and MD5", (c(PUT, "v"), c(LIST, "v"), m.get("v")), ("ok", ["v"], b"0123456789"))
+    for line, words in (("s3.region=eu-west-1", "region=us-east-1"), ("s3.bucket.name=none", "NoSuchBucket"),
+                        ("aws.secret.access.key=wrong-secret", "denied"), ("aws.access.key.id=wrong-id", "denied")):
+        mentions(line, Client(*at, "storage." + line)(PUT, body=bytes(9 << 20)), words)
+    node = new_node(m, *key_pairs("a", "b"))
+    mentions("rookery-server -t", run(ROOKERY, "server", "-t", node.properties), "listed and deleted", "exit 0")
+    formats(node, lambda topic: {k.split(".")[1]: m.get(k) for k in m.keys(topic)})
+
+
+folder.mkdir()
+{f.__name__: f for f in (directory, faults, credentials, settings, broker, minio)}[case]()
+for process in clients:
+    process.communicate()
+    assert process.returncode == 0
