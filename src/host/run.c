@@ -101,7 +101,7 @@ host_run(const struct host_options *o)
 	if (w->node != NULL) {
 		host_conns_close(w);
 		host_tokens_stop(w);
-		host_store_close(w);
+		host_store_stop(w);
 		host_http_close(w);
 		node_free(w->node);
 		w->node = NULL;

@@ -367,9 +367,10 @@ def broker():
     run(ROOKERY, "cluster", "support-bundle", at, "--output", folder / "bundle.tar.gz")
     mentions("the support bundle hides them", gzip.decompress((folder / "bundle.tar.gz").read_bytes()).decode("latin-1"), "secret.access.key")
     mentions("so does the log", node.words(True))
-    s3.fault, seen = lambda _: "hang", len(s3.seen)
-    assert until(lambda: len(s3.seen) > seen)
-    check("a hanging store does not delay a shutdown", node.term(7), 0)
+    c, hanging = restart(node), set()
+    s3.fault = lambda q: q.path.endswith(".log") and (hanging.add(q.command) or "hang")
+    assert all(c.produce("plain", one)[0] == 0 for _ in values) and until(lambda: c.fetch("plain", 0) and hanging == {"GET", "PUT"})
+    check("a shutdown during a hanging upload and download is quick and clean", node.term(7), 0)
 
 
 def minio():

@@ -142,8 +142,8 @@ finish(void *arg, enum rk_err err)
 	event_del(&j->overdue);
 	rk_list_del(&j->link);
 	j->store->world->called = true;
+	q->pending = NULL;
 	if (!j->store->world->ending) {
-		q->pending = NULL;
 		q->count = q->cause == RK_OBJECT_OK ? q->count : 0;
 		q->more = q->more && q->count > 0;
 		if (j->ended != NULL)
@@ -201,7 +201,8 @@ cancel(struct rk_objects *objects, struct rk_object_request *q)
 	struct job *j = q->pending;
 
 	(void)objects;
-	j->transfer.cancelled = true;
+	if (j != NULL) /* otherwise host_store_stop has dropped it */
+		j->transfer.cancelled = true;
 }
 
 static bool
@@ -269,16 +270,22 @@ host_store_wait(struct host_world *w, struct rk_object_request *q)
 }
 
 void
-host_store_close(struct host_world *w)
+host_store_stop(struct host_world *w)
 {
-	struct store *s = w->env.objects == NULL ? NULL : rk_of(w->env.objects, struct store, head);
-
-	if (s != NULL)
-		rk_list_each(&s->jobs, m)
+	if (w->env.objects != NULL)
+		rk_list_each(&rk_of(w->env.objects, struct store, head)->jobs, m)
 			rk_of(m, struct job, link)->transfer.cancelled = true;
 	host_stop_workers(w);
-	if (s != NULL)
-		s->backend->close(s->backend);
+}
+
+void
+host_store_close(struct host_world *w)
+{
+	host_store_stop(w);
+	if (w->env.objects == NULL)
+		return;
+	struct store *s = rk_of(w->env.objects, struct store, head);
+	s->backend->close(s->backend);
 	rk_mem_put(s);
 	w->env.objects = NULL;
 }

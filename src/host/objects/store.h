@@ -10,6 +10,8 @@ bool host_store_valid(const struct conf *); /* whether that would succeed */
 /* For commands: runs the loop until the request has ended, and returns its cause. done may be NULL. A timeout of 0 is
  * 30 seconds. */
 enum rk_object_cause host_store_wait(struct host_world *, struct rk_object_request *);
-/* Drops pending requests, and stops all workers of the world, whether or not it has a store. */
-void host_store_close(struct host_world *);
+/* Drops pending requests, and stops all workers of the world, whether or not it has a store. A dropped request may
+ * still be cancelled, as a node does when it is freed. */
+void host_store_stop(struct host_world *);
+void host_store_close(struct host_world *); /* stops and frees it */
 #endif
