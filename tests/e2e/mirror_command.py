@@ -23,6 +23,7 @@ SECURED = ["listeners=PLAINTEXT://HOST:9092,CONTROLLER://HOST:9093,SASL_PLAINTEX
            "listener.security.protocol.map=PLAINTEXT:PLAINTEXT,CONTROLLER:PLAINTEXT,SASL_PLAINTEXT:SASL_PLAINTEXT,LOST:PLAINTEXT",
            "sasl.enabled.mechanisms=PLAIN", "super.users=User:ANONYMOUS", "rookery.audit=true",
            f'listener.name.sasl_plaintext.plain.sasl.jaas.config={MODULE} user_mirror="{SECRET}" user_ops="{SECRET}";',
+           "config.providers=file", "config.providers.file.class=org.apache.kafka.common.config.provider.FileConfigProvider",
            "authorizer.class.name=org.apache.kafka.metadata.authorizer.StandardAuthorizer"]
 east, west = Site(sys.argv[1], "east", 1, 1, SECURED), Site(sys.argv[1], "west", 2, 1, SECURED)
 
@@ -209,6 +210,9 @@ def altering():
     setup(alter("--delete-config", "throttled.rate,groups.exclude"))
     equal("--delete-config", configs.keys() - west.describe("east")["configs"].keys(), {"throttled.rate", "groups.exclude"})
     expect("--alter checks new credentials", alter("--mirror-config", file(login("mirror", SECRET + "x"))), 1, "(authentication)")
+    Path("east.secrets").write_text(f'jaas={MODULE} username="mirror" password="{SECRET}";\n')
+    placeholder = f"config.providers=file\nsasl.jaas.config=${{file:{os.getcwd()}/east.secrets:jaas}}\n"
+    expect("the brokers resolve a placeholder", alter("--mirror-config", file(placeholder)), 0, east.id, "Ignored keys: config.providers")
     expect("--alter with a file", alter("--mirror-config", file(login("mirror"))), 0, "Updated 3 configs")
 
 

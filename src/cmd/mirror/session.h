@@ -65,7 +65,7 @@ void cmd_mirror_print_users(struct cmd_mirror_session *, const struct kp_sync_mi
 typedef bool cmd_mirror_done_fn(const struct cmd_mirror_topic *, const struct cmd_mirror_partition *, const void *arg);
 /* False: it has printed the partitions that are not done. goal completes "Waiting for 3 partitions to". */
 rk_must_use bool cmd_mirror_await(struct cmd_mirror_session *, const struct kp_alter_mirror_res *, const char *goal,
-    cmd_mirror_done_fn *, const void *arg, struct cmd_mirrors *);
+    cmd_mirror_done_fn *done, const void *arg, struct cmd_mirrors *);
 
 /* --- the actions; each returns the exit status */
 int cmd_mirror_create(struct cmd_mirror_session *);   /* define.c */
