@@ -126,6 +126,9 @@ START_TEST(every_field_of_an_acl_rule_counts)
 	ck_assert_int_eq(selects("TransactionalId;*;*;*;*", "", ACCESS_TRANSACTIONAL_ID), 1);
 	ck_assert_int_eq(selects(".*", ";orders", ACCESS_GROUP), 0);
 	ck_assert_int_eq(selects(".*", "", ACCESS_CLUSTER), 0);
+	ck_assert_int_eq(selects(".*,CLUSTER", "", ACCESS_USER), 0);
+	ck_assert_int_eq(selects(".*", "", ACCESS_DELEGATION_TOKEN), 0);
+	ck_assert_int_eq(selects("USER", "", ACCESS_USER), 1);
 	ck_assert_int_eq(selects(".*,CLUSTER", "", ACCESS_CLUSTER), 1);
 	ck_assert_int_eq(selects("CLUSTER", ";;;;User:CN.*", ACCESS_CLUSTER), 0);
 }

@@ -123,11 +123,14 @@ matches(struct sync_acl_rules *rules, const struct access_acl *a, bool needs_typ
 	return false;
 }
 
-/* The source's administrators and brokers get no rights on this cluster unless a rule says CLUSTER. */
+/* The source's administrators and brokers get no rights on this cluster unless a rule names the type. Rights on
+ * users and delegation tokens count as such, because they give access to a super user's token. */
 bool
 node_sync_acl_selected(struct sync_acl_rules *include, struct sync_acl_rules *exclude, const struct access_acl *a)
 {
-	return matches(include, a, a->kind == ACCESS_CLUSTER) && !matches(exclude, a, false) && exclude->error.len == 0;
+	bool administrative = a->kind != ACCESS_TOPIC && a->kind != ACCESS_GROUP && a->kind != ACCESS_TRANSACTIONAL_ID;
+
+	return matches(include, a, administrative) && !matches(exclude, a, false) && exclude->error.len == 0;
 }
 
 void
