@@ -108,6 +108,11 @@ diverged(struct mirror_partition *p, int64_t shared)
 	    : follows ? "mirror.unclean.leader.election.enable" : NULL;
 	char path[PATH_MAX];
 
+	/* Followers could not tell the source's new records in that epoch from the old ones. */
+	if (p->source_epoch <= last_epoch(p)) {
+		mirror_fail_recreated(p, "its log has shrunk within one leader epoch");
+		return;
+	}
 	if (consent == NULL) {
 		mirror_fail(p, MIRROR_DIVERGED, "The source no longer has offsets %" PRId64 " to %" PRId64 " as they were copied, "
 		    "probably after an unclean leader election%s. The records here are kept. Stop the topic to keep them, or use "

@@ -95,13 +95,17 @@ verify_last(struct mirror_partition *p, const uint8_t *b)
 	return err == RK_OK && same;
 }
 
-/* Handles a first batch that begins before the log's end. False: the partition has left FETCH. */
+/* Handles a first batch that begins before the log's end. False: nothing of this response can be used. */
 static bool
 handle_overlap(struct mirror_partition *p, const uint8_t *b, int32_t len, int32_t *pos)
 {
 	int64_t end = core_end(p->at);
 	bool verify = p->verify_last;
 
+	if (verify && p->fetcher->response_has_records && kp_batch_shape(b, (size_t)len) == RK_TRUNCATED) {
+		mirror_session_update(p);
+		return false;
+	}
 	p->verify_last = false;
 	if (len < KP_BATCH_HEAD || kp_batch_base(b) >= end || kp_batch_base(b) < 0 || kp_batch_check(b, (size_t)len) != RK_OK)
 		return true;
@@ -118,6 +122,21 @@ handle_overlap(struct mirror_partition *p, const uint8_t *b, int32_t len, int32_
 	return err == RK_OK;
 }
 
+/* A hole may be a damaged base offset. If no batch after it proves otherwise, it must be fetched twice. */
+static bool
+hole_confirmed(struct mirror_partition *p, int64_t from, const uint8_t *b, int32_t left)
+{
+	if (left - kp_batch_bytes(b) < KP_BATCH_HEAD && kp_batch_base(b) != p->hole_end) {
+		p->hole_end = kp_batch_base(b);
+		return false;
+	}
+	if (!p->at->topic->rules.compact)
+		rk_say_limited(&p->mirror->hole_lines, rk_now(p->mirror->set->env), RK_WARN, "Mirror %s: the source has no records "
+		    "at offsets %" PRId64 " to %" PRId64 " of %s-%d. Unless the topic was compacted there, check the source's log.",
+		    p->mirror->name, from, kp_batch_base(b) - 1, p->at->topic->name.at, p->at->index);
+	return true;
+}
+
 /* Appends about a slice from *pos on, and moves *pos. A batch that is incomplete or in doubt counts only if it is the
  * first; otherwise it is the first of the next fetch. False: the partition has left FETCH. */
 static bool
@@ -129,18 +148,24 @@ append_some(struct mirror_partition *p, const part_res *o, int32_t *pos)
 	const uint8_t *first = o->records.at + *pos;
 	int32_t len = 0, left = o->records.len - *pos;
 	enum mirror_problem problem = MIRROR_NO_PROBLEM;
+	bool usable = true;
 
-	while (len < rk_min(left, SLICE_BYTES)
-	    && (problem = check_batch(p, &order, first + len, left - len, o->high_watermark)) == MIRROR_NO_PROBLEM) {
+	while (len < rk_min(left, SLICE_BYTES)) {
+		problem = check_batch(p, &order, first + len, left - len, o->high_watermark);
+		usable = problem == MIRROR_NO_PROBLEM
+		    && (kp_batch_base(first + len) == order.next || hole_confirmed(p, order.next, first + len, left - len));
+		if (!usable)
+			break;
 		st_order_advance(&order, first + len);
 		len += (int32_t)kp_batch_bytes(first + len);
 	}
 	/* Only the first batch of the whole response is sure to be complete. */
-	if (*pos + len == 0 && !(p->fetcher->response_has_records && kp_batch_shape(first, (size_t)left) == RK_TRUNCATED)) {
+	if (*pos + len == 0 && problem != MIRROR_NO_PROBLEM
+	    && !(p->fetcher->response_has_records && kp_batch_shape(first, (size_t)left) == RK_TRUNCATED)) {
 		reject(p, problem, first);
 		return false;
 	}
-	*pos = problem == MIRROR_NO_PROBLEM ? *pos + len : o->records.len;
+	*pos = usable ? *pos + len : o->records.len;
 	enum rk_err err = len == 0 ? RK_OK : core_mirror_append(at, first, (uint32_t)len);
 	if (err != RK_OK)
 		mirror_fail_storage(p, err);

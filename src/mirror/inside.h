@@ -48,6 +48,7 @@ struct mirror_partition {
 	int32_t leader_epoch;           /* the partition's own, when it was last seen */
 	int32_t source_epoch;           /* the source's leader epoch; -1: unknown */
 	int64_t source_start, source_offset;
+	int64_t hole_end;               /* of a hole that the source has sent once */
 	int64_t contact_ms;             /* when source_offset was seen */
 	int64_t complete_ms;            /* the log has everything that the source had at this time */
 	int64_t mark_offset, mark_ms;   /* the next value of complete_ms, once the log reaches mark_offset */
@@ -111,7 +112,7 @@ struct mirror {
 	struct rk_list partitions, fetchers, fencing;
 	struct rk_map by_source_id;
 	struct mirror_bucket bucket;
-	struct rk_say_limit lines[MIRROR_PROBLEMS];
+	struct rk_say_limit lines[MIRROR_PROBLEMS], hole_lines;
 };
 
 struct mirror_set {

@@ -376,6 +376,33 @@ START_TEST(a_fail_back_drops_only_what_this_cluster_wrote_after_the_copy)
 }
 END_TEST
 
+START_TEST(a_loss_within_one_epoch_cannot_be_accepted)
+{
+	source.topic_id.id[0] = 0;
+	add(2);
+	mirror_start();
+	source_truncate(0);
+	mirror_accept_loss();
+	assert_fails(MIRROR_TOPIC_RECREATED, "shrunk", 4);
+}
+END_TEST
+
+START_TEST(a_base_offset_that_was_damaged_in_transit_skips_nothing)
+{
+	setting_is("fetch.response.max.bytes", "1024");
+	add(1);
+	mirror_start();
+	add_large(9, 2000);
+	uint8_t *next = (uint8_t *)(uintptr_t)source.batch[1].at;
+	kp_batch_set_base(next, 6);
+	run_ms(5);
+	ck_assert_int_gt(source.sent_bytes, 2000);
+	kp_batch_set_base(next, 2);
+	run_ms(500);
+	assert_equal_to_source();
+}
+END_TEST
+
 int
 main(void)
 {
@@ -398,6 +425,8 @@ main(void)
 		fetches_grow_on_a_long_link,
 		the_leader_waits_for_followers_that_fall_behind,
 		a_fail_back_drops_only_what_this_cluster_wrote_after_the_copy,
+		a_loss_within_one_epoch_cannot_be_accepted,
+		a_base_offset_that_was_damaged_in_transit_skips_nothing,
 	};
 
 	return broker_claims("mirror copy", all, rk_countof(all), source_begin, source_end);
