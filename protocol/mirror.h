@@ -27,6 +27,8 @@ enum kp_mirror_update {
 	KP_UPDATE_CONFIRM,      /* PENDING becomes MIRRORING, because all its replicas are empty */
 	KP_UPDATE_RELEASE,      /* PENDING becomes ordinary again */
 	KP_UPDATE_FAIL_BACK,    /* an ordinary or stopped topic becomes MIRRORING, given the source's boundary_epoch */
+	KP_UPDATE_ALIGNED,      /* sets the topic's flag of that name (src/meta/mirror.h) */
+	KP_UPDATE_LAGGED,       /* the same, if one of the partitions is still in leader_epoch */
 };
 
 /* SyncMirror.mode. Except for CHECK, other brokers than the coordinator return NOT_COORDINATOR. */

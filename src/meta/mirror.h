@@ -35,6 +35,8 @@ struct meta_mirror_topic {
 	int32_t boundary_epoch;    /* if STOPPED: records in lower epochs are the source's, the others are not */
 	int32_t fail_back_epoch;   /* records in lower epochs that the source lacks may be dropped; 0: none */
 	int32_t accept_loss_epoch; /* the leader in exactly this epoch may follow the source over a loss; 0: none */
+	bool aligned; /* every partition has been compared with the source once, so even an empty log has its place */
+	bool lagged;  /* a partition may have missed tombstones, and the operator has not accepted that yet */
 };
 
 const char *meta_mirror_state_name(enum meta_mirror_state);

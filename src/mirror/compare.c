@@ -51,9 +51,9 @@ mirror_on_leader(struct mirror_partition *p, struct rk_uuid topic_id, int32_t le
 static bool
 failing_back(const struct mirror_partition *p)
 {
-	int32_t boundary = p->at->topic->mirror->fail_back_epoch;
+	const struct meta_mirror_topic *t = p->at->topic->mirror;
 
-	return boundary > 0 && last_epoch(p) < boundary;
+	return t->fail_back_epoch > 0 && (last_epoch(p) < 0 ? !t->aligned : last_epoch(p) < t->fail_back_epoch);
 }
 
 void
@@ -138,7 +138,7 @@ static bool
 cross_gap(struct mirror_partition *p)
 {
 	int64_t end = core_end(p->at);
-	bool first = end == 0 && p->source_offset < 0;
+	bool first = end == 0 && p->source_offset < 0 && !p->at->topic->mirror->aligned;
 
 	if (!first && !p->accept_loss) {
 		mirror_lag_update(p, rk_max(p->source_offset, p->source_start), rk_now(p->mirror->set->env));

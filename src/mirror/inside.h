@@ -197,5 +197,6 @@ void mirror_lag_update(struct mirror_partition *, int64_t source_offset, int64_t
 
 /* --- raise.c */
 void mirror_raise_epoch(struct mirror_partition *);
+void mirror_record_failure(struct mirror_partition *); /* enters IDLE */
 void mirror_raise_send(struct rk_timer *, int64_t now_ms);
 #endif

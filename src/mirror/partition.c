@@ -120,6 +120,8 @@ on_timer(struct rk_timer *timer, int64_t now_ms)
 		return;
 	if (p->phase == PHASE_HELD)
 		mirror_release(p);
+	else if (p->phase == PHASE_IDLE)
+		mirror_record_failure(p);
 	else if (p->phase == PHASE_FENCE)
 		mirror_fail(p, MIRROR_CONTROLLER, "The controller has not raised the partition's leader epoch. Check that the "
 		    "metadata quorum has a leader.");
@@ -175,7 +177,7 @@ mirror_fail(struct mirror_partition *p, enum mirror_problem problem, const char 
 		    text);
 	}
 	if (final)
-		mirror_enter(p, NULL, PHASE_IDLE);
+		mirror_record_failure(p);
 	else
 		mirror_retry(p);
 }

@@ -1,4 +1,5 @@
-/* raise.c - has the controller raise leader epochs. A partition goes on when its new epoch arrives in the metadata. */
+/* raise.c - has the controller raise leader epochs, and record the one failure that a new leader could not find again.
+ * A request is repeated until its result arrives in the metadata. */
 #include "protocol/gen/update_mirror_topics.h"
 #include "protocol/mirror.h"
 #include "src/mirror/inside.h"
@@ -7,15 +8,30 @@ enum { PARTITIONS_MAX = 1000, PATIENCE_MS = 5000 };
 
 typedef struct kp_update_mirror_topics_req_topics topic_req;
 
-void
-mirror_raise_epoch(struct mirror_partition *p)
+static void
+enqueue(struct mirror_partition *p, enum mirror_phase phase)
 {
 	struct mirror_set *s = p->mirror->set;
 
-	mirror_enter(p, NULL, PHASE_FENCE);
+	mirror_enter(p, NULL, phase);
 	rk_list_add(&p->mirror->fencing, &p->in_phase);
 	rk_timer_set(s->timers, &p->timer, rk_now(s->env) + PATIENCE_MS);
 	rk_timer_set(s->timers, &s->raise_timer, rk_now(s->env));
+}
+
+void
+mirror_raise_epoch(struct mirror_partition *p)
+{
+	enqueue(p, PHASE_FENCE);
+}
+
+void
+mirror_record_failure(struct mirror_partition *p)
+{
+	if (p->problem == MIRROR_COMPACTION_PASSED && !p->at->topic->mirror->lagged)
+		enqueue(p, PHASE_IDLE);
+	else
+		mirror_enter(p, NULL, PHASE_IDLE);
 }
 
 static struct kp_update_mirror_topics_req *
@@ -35,9 +51,10 @@ build(struct mirror *m, struct rk_arena *a)
 	for (uint32_t i = 0; i < count; i++) {
 		struct mirror_partition *p = rk_of(m->fencing.next, struct mirror_partition, in_phase);
 		int32_t n = q->topics.len;
+		int8_t operation = p->phase == PHASE_FENCE ? KP_UPDATE_RAISE_EPOCHS : KP_UPDATE_LAGGED;
 		rk_list_del(&p->in_phase);
-		if (n == 0 || !rk_uuid_eq(topics[n - 1].topic_id, p->at->topic->id))
-			topics[q->topics.len++] = (topic_req){ .operation = KP_UPDATE_RAISE_EPOCHS, .name = rk_lit(""),
+		if (n == 0 || topics[n - 1].operation != operation || !rk_uuid_eq(topics[n - 1].topic_id, p->at->topic->id))
+			topics[q->topics.len++] = (topic_req){ .operation = operation, .name = rk_lit(""),
 				.topic_id = p->at->topic->id, .partitions.at = &parts[i] };
 		topics[q->topics.len - 1].partitions.len++;
 		parts[i].partition_index = p->at->index;

@@ -44,12 +44,14 @@ mirror_lag_refresh(struct mirror_partition *p)
 		p->complete_ms = p->mark_ms = p->contact_ms;
 }
 
-/* A new leader does not know when the log was last complete, so it goes by the last append. */
+/* A new leader does not know when the log was last complete, so it goes by the last append, unless a
+ * predecessor has reported too much lag. */
 static int64_t
 inherited_ms(const struct mirror_partition *p)
 {
+	if (p->at->topic->mirror->lagged)
+		return INT64_MAX / 2;
 	int64_t written_ms = p->at->log == NULL || !p->at->topic->rules.compact ? -1 : st_log_written_ms(p->at->log);
-
 	return written_ms < 0 ? 0 : rk_max(rk_wall(p->mirror->set->env) - written_ms, 0);
 }
 

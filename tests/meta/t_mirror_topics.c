@@ -87,7 +87,7 @@ START_TEST(invalid_updates_write_nothing)
 	    t_update(CREATE, "t", .partition_count = 1, .replication_factor = -1, .source_epoch = INT32_MAX));
 	unchanged(UNKNOWN_TOPIC_ID, t_update(SYNC, "t"));
 	unchanged(POLICY_VIOLATION, t_update(SYNC, "a.b", .partition_count = 2));
-	unchanged(INVALID_REQUEST, t_update_one("a.b", (mirror_item){ .operation = 8 }));
+	unchanged(INVALID_REQUEST, t_update_one("a.b", (mirror_item){ .operation = KP_UPDATE_LAGGED + 1 }));
 	t_mirror_begin();
 	meta_update_mirror_topics(&t_plan, &(struct kp_update_mirror_topics_req){ 1, -1, .mirror = rk_lit("dr") }, &r);
 	unchanged(STALE_BROKER_EPOCH, t_mirror_commit(r.error_code, r.error_message));
@@ -203,6 +203,17 @@ START_TEST(recover_gives_a_topic_one_new_epoch)
 	ck_assert(epoch_of("orders", 0) == 301 && epoch_of("orders", 1) == 301 && t_state("orders").accept_loss_epoch == 301);
 	expect(OK, t_act(KP_MIRROR_RECOVER, ".*"));
 	ck_assert(epoch_of("orders", 0) == 302 && t_state("orders").accept_loss_epoch == 0);
+
+	struct kp_update_mirror_topics_req_topics_partitions failed = { .leader_epoch = 301 };
+	unchanged(OK, t_update(LAGGED, "orders", .partitions = { &failed, 1 }));
+	failed.leader_epoch++;
+	expect(OK, t_update(LAGGED, "orders", .partitions = { &failed, 1 }));
+	expect(OK, t_update(ALIGNED, "orders"));
+	expect(OK, t_act(KP_MIRROR_RECOVER, "orders"));
+	ck_assert(t_state("orders").lagged && t_state("orders").aligned);
+	expect(OK, t_alter((struct kp_alter_mirror_req){ .mirror = rk_lit("dr"), .action = KP_MIRROR_RECOVER,
+	    .patterns = { &rk_lit("orders"), 1 }, .topic_ids.len = -1, .accept_loss = true }));
+	ck_assert(!t_state("orders").lagged && t_state("orders").aligned);
 }
 END_TEST
 

@@ -6,6 +6,7 @@
 #include "protocol/gen/metadata.h"
 #include "protocol/gen/offset_for_leader_epoch.h"
 #include "protocol/gen/update_mirror_topics.h"
+#include "protocol/mirror.h"
 #include "src/meta/mirror/store.h"
 #include "src/mirror/mirror.h"
 
@@ -324,6 +325,15 @@ mirror_restart(bool cleanly)
 	broker_start();
 }
 
+static void
+update(const struct kp_update_mirror_topics_req_topics *t)
+{
+	struct meta_mirror_topic m = *part("t", 0)->topic->mirror;
+
+	m.lagged |= t->operation == KP_UPDATE_LAGGED;
+	mirror_is(m, t->operation == KP_UPDATE_RAISE_EPOCHS ? t->partitions.at->new_leader_epoch : -1);
+}
+
 void
 run_ms(int64_t ms)
 {
@@ -331,7 +341,7 @@ run_ms(int64_t ms)
 		rk_list_each(&connections, i)
 			serve(rk_of(i, struct connection, link));
 		if (raising != NULL && !source.controller_down)
-			mirror_is(*part("t", 0)->topic->mirror, raising->topics.at->partitions.at->new_leader_epoch);
+			update(raising->topics.at);
 		if (raising != NULL)
 			mirror_on_raised(set, source.controller_down ? RK_REQUEST_TIMED_OUT : RK_OK,
 			    &(struct kp_update_mirror_topics_res){ 0 });

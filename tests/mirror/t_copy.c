@@ -256,7 +256,9 @@ START_TEST(compaction_fails_a_mirror_that_was_behind_for_longer_than_tombstones_
 	compact_during_outage(5000);
 	assert_equal_to_source();
 	written_ms = b.w.wall_ms;
+	mirror_restart(false); /* this leader has only the file's time */
 	compact_during_outage(11000);
+	written_ms = INT64_MAX; /* and the next one not even that */
 	assert_fails(MIRROR_COMPACTION_PASSED, "delete.retention.ms", 10);
 	mirror_accept_loss();
 	assert_equal_to_source();
@@ -403,6 +405,32 @@ START_TEST(a_base_offset_that_was_damaged_in_transit_skips_nothing)
 }
 END_TEST
 
+START_TEST(retention_also_fails_a_partition_that_was_mirrored_while_empty)
+{
+	mirror_start();
+	mirror_is((struct meta_mirror_topic){ .aligned = true }, -1);
+	mirror_restart(true);
+	add(3);
+	source.start = 4;
+	assert_fails(MIRROR_RETENTION_PASSED, "offsets 0 to 3", 0);
+}
+END_TEST
+
+START_TEST(a_fail_back_is_not_repeated_when_the_records_have_expired_here)
+{
+	source.epoch = 1100 + ST_EPOCH_JUMP;
+	add(3);
+	mirror_is((struct meta_mirror_topic){ .fail_back_epoch = 1100 }, 0);
+	run_ms(500);
+	mirror_is((struct meta_mirror_topic){ .fail_back_epoch = 1100, .aligned = true }, -1);
+	ck_assert_int_eq(st_log_restart(part("t", 0)->log, 6), RK_OK); /* empty, and without epochs */
+	mirror_restart(true);
+	run_ms(500);
+	ck_assert_int_eq(status().state, MIRROR_MIRRORING);
+	ck_assert_int_eq(status().log_start, 6);
+}
+END_TEST
+
 int
 main(void)
 {
@@ -427,6 +455,8 @@ main(void)
 		a_fail_back_drops_only_what_this_cluster_wrote_after_the_copy,
 		a_loss_within_one_epoch_cannot_be_accepted,
 		a_base_offset_that_was_damaged_in_transit_skips_nothing,
+		retention_also_fails_a_partition_that_was_mirrored_while_empty,
+		a_fail_back_is_not_repeated_when_the_records_have_expired_here,
 	};
 
 	return broker_claims("mirror copy", all, rk_countof(all), source_begin, source_end);

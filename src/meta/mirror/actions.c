@@ -86,6 +86,7 @@ decide(struct action *a, struct change *c)
 	if (action == KP_MIRROR_RECOVER) {
 		c->epoch = highest + 1;
 		c->to.accept_loss_epoch = a->q->accept_loss ? c->epoch : 0;
+		c->to.lagged = c->to.lagged && !a->q->accept_loss;
 		return true;
 	}
 	c->to.state = META_MIRROR_STOPPED;

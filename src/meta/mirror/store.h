@@ -1,6 +1,6 @@
 /* store.h - how mirrors are stored in records that Apache Kafka keeps; for src/meta only.
  *
- * A mirror's definition is the cluster-wide broker configs rookery.mirror.NAME.KEY. A topic's state is up to four
+ * A mirror's definition is the cluster-wide broker configs rookery.mirror.NAME.KEY. A topic's state is up to six
  * ClientQuotaRecords with the key controller_mutation_rate, whose values must be positive:
  *
  *	user                                         value
@@ -8,6 +8,7 @@
  *	rookery-mirror:ID:state                      enum meta_mirror_state + 8 * boundary_epoch
  *	rookery-mirror:ID:fail-back                  fail_back_epoch
  *	rookery-mirror:ID:accept-loss                accept_loss_epoch
+ *	rookery-mirror:ID:aligned, ...:lagged        1
  *
  * A topic belongs to a mirror only if it has the first two. ID is the topic ID in hexadecimal, so that the rows are
  * sorted by it. It ends at byte 47, and the image's keys keep that much even of a long user name. */

@@ -95,6 +95,10 @@ read_field(struct rk_str field, double value, struct meta_mirror_topic *t)
 		t->fail_back_epoch = (int32_t)n;
 	} else if (rk_str_is(field, "accept-loss") && n <= INT32_MAX) {
 		t->accept_loss_epoch = (int32_t)n;
+	} else if (rk_str_is(field, "aligned")) {
+		t->aligned = true;
+	} else if (rk_str_is(field, "lagged")) {
+		t->lagged = true;
 	} else if (meta_has_prefix(field, rk_lit(SOURCE))) {
 		read_source(rk_str_from(field, sizeof SOURCE - 1), t);
 	}
@@ -242,6 +246,8 @@ meta_mirror_plan_state(struct meta_plan *p, const struct meta_mirror_topic *to)
 	}
 	plan_field(p, t->id, "fail-back", old.fail_back_epoch, t->fail_back_epoch);
 	plan_field(p, t->id, "accept-loss", old.accept_loss_epoch, t->accept_loss_epoch);
+	plan_field(p, t->id, "aligned", old.aligned, t->aligned);
+	plan_field(p, t->id, "lagged", old.lagged, t->lagged);
 	plan_field(p, t->id, "state", state_value(&old), state_value(t));
 }
 

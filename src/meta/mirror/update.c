@@ -341,6 +341,24 @@ fail_back(struct update *u)
 	return RK_OK;
 }
 
+static enum rk_err
+set_flag(struct update *u)
+{
+	struct kp_partition_record r;
+
+	if (!is_ours(u) || u->state.state == META_MIRROR_PENDING)
+		return wrong_state(u);
+	u->state.aligned |= u->item->operation == KP_UPDATE_ALIGNED;
+	for (int32_t i = 0; u->item->operation == KP_UPDATE_LAGGED && i < u->item->partitions.len; i++) {
+		const struct kp_update_mirror_topics_req_topics_partitions *x = &u->item->partitions.at[i];
+		rk_arena_reset(u->p->work);
+		u->state.lagged |= meta_partition(&u->p->view, u->topic.id, x->partition_index, u->p->work, &r)
+		    && r.leader_epoch == x->leader_epoch;
+	}
+	meta_mirror_plan_state(u->p, &u->state);
+	return RK_OK;
+}
+
 /* --- the request */
 
 static enum rk_err
@@ -348,7 +366,8 @@ update_topic(struct update *u)
 {
 	static enum rk_err (*const operations[])(struct update *) = { [KP_UPDATE_CREATE] = create,
 		[KP_UPDATE_SYNC] = sync_topic, [KP_UPDATE_RAISE_EPOCHS] = raise_epochs, [KP_UPDATE_CLAIM] = claim,
-		[KP_UPDATE_CONFIRM] = confirm, [KP_UPDATE_RELEASE] = release, [KP_UPDATE_FAIL_BACK] = fail_back };
+		[KP_UPDATE_CONFIRM] = confirm, [KP_UPDATE_RELEASE] = release, [KP_UPDATE_FAIL_BACK] = fail_back,
+		[KP_UPDATE_ALIGNED] = set_flag, [KP_UPDATE_LAGGED] = set_flag };
 	int8_t operation = u->item->operation;
 
 	if (operation < KP_UPDATE_CREATE || (size_t)operation >= rk_countof(operations))

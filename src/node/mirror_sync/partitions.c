@@ -119,6 +119,8 @@ take_status(struct sync_round *r, struct sync_topic *t,
 	    && local.all_in_sync;
 	p->failed = rk_str_is(from->state, "FAILED");
 	p->compared = p->described && from->source_offset >= 0 && !p->failed;
+	p->aligned = rk_str_is(from->state, "MIRRORING")
+	    && (from->replicated || from->high_watermark > from->log_start_offset);
 	p->settled = rk_str_is(from->state, "MIRRORING") && from->replicated && from->high_watermark == from->log_end_offset;
 	p->local_epoch = from->leader_epoch;
 	p->high_watermark = from->high_watermark;
@@ -152,7 +154,7 @@ node_sync_describe(struct sync_round *r)
 		if (!t->wanted)
 			continue;
 		SYNC_EACH(p, t->partitions)
-			p->described = p->compared = p->settled = p->empty = p->failed = false;
+			p->described = p->compared = p->aligned = p->settled = p->empty = p->failed = false;
 		for (int32_t i = 0; i < t->local_partitions; i++) {
 			int32_t leader = node_sync_leadership(r, t->id, i).leader;
 			if (leader < 0 || rk_set_seen(&asked, t->name, leader))

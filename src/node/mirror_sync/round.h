@@ -101,6 +101,7 @@ struct sync_partition {
 	/* node_sync_describe: what the local leader reported in its current epoch. */
 	bool described, failed;
 	bool compared; /* its log is known to be a prefix of the source's */
+	bool aligned;  /* it is mirroring, and no in-sync replica has an empty log at another offset */
 	bool settled;  /* it is mirroring, and all its records are replicated */
 	bool empty;    /* it is PENDING, and all its replicas are in sync and empty */
 	int32_t local_epoch;

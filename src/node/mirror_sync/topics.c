@@ -136,12 +136,21 @@ node_sync_inspect_topics(struct sync_round *r)
 {
 	SYNC_TOPICS(t, r) {
 		bool candidate = t->has_configs && !meta_mirror_read_only(t->state.state) && loop_of(r, t) == NULL;
-		t->wanted = t->ours && t->state.state == META_MIRROR_PENDING;
+		t->wanted = t->ours && meta_mirror_read_only(t->state.state) && !t->state.aligned;
 		for (int32_t i = 0; i < t->partitions.len; i++)
 			t->partitions.at[i].asked = candidate && i < t->local_partitions;
 	}
 	node_sync_query(r, SYNC_LOCAL, SYNC_END);
 	node_sync_describe(r);
+}
+
+static bool
+all_aligned(const struct sync_topic *t)
+{
+	SYNC_EACH(p, t->partitions)
+		if (!p->aligned)
+			return false;
+	return true;
 }
 
 static void
@@ -158,6 +167,8 @@ decide_mirrored(struct sync_round *r, struct sync_topic *t)
 		    "here to mirror the new one."));
 	else if (t->partitions.len > t->local_partitions || t->update.configs.len > 0)
 		t->update.operation = KP_UPDATE_SYNC;
+	else if (!t->state.aligned && all_aligned(t))
+		t->update.operation = KP_UPDATE_ALIGNED;
 }
 
 static bool

@@ -26,7 +26,7 @@ take_result(struct sync_round *r, const item *sent, enum rk_err err, struct rk_s
 	if (transient && r->patient)
 		return;
 	why = node_sync_print(r, "The controller refused the change with %s. %.*s", rk_err_name(err), SYNC_TEXT(why));
-	if (sent->operation != KP_UPDATE_SYNC)
+	if (sent->operation != KP_UPDATE_SYNC && sent->operation != KP_UPDATE_ALIGNED)
 		node_sync_refuse(r, t, why);
 	else
 		node_sync_problem(r, err == RK_INVALID_CONFIG ? KP_PROBLEM_CONFIG : KP_PROBLEM_TOPIC, t->name, "%s", why.at);
