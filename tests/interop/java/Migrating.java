@@ -1,5 +1,6 @@
 // Migrating.java - the Java applications of ../mirror/migration. Each input line is "start ROLE PROPERTIES-FILE" or "stop ROLE".
 // Each output line is "ROLE VALUE" for a record that was committed or read, "stopped ROLE" or "failed ROLE CAUSE".
+// The share consumer adds "position PARTITION OFFSET" for each record.
 import java.io.*;
 import java.time.Duration;
 import java.util.*;
@@ -63,7 +64,8 @@ public class Migrating {
         try (var consumer = new KafkaShareConsumer<>(p, new StringDeserializer(), new StringDeserializer())) {
             consumer.subscribe(List.of("orders"));
             while (running.contains(role)) {
-                consumer.poll(POLL).forEach(r -> System.out.println(role + " " + r.value()));
+                for (var r : consumer.poll(POLL))
+                    System.out.println(role + " " + r.value() + "\nposition " + r.partition() + " " + r.offset());
                 for (var error : consumer.commitSync().values())
                     if (error.isPresent())
                         throw error.get();

@@ -145,6 +145,20 @@ def cut_over():
     if old.secured:
         there, here = (sorted(site.run("acls", "--list", "--principal", "User:app").splitlines()) for site in (old, new))
         check("the application's ACLs are copied", there == here and sum("operation=" in line for line in here) == 6, "" if there == here else f"{here}")
+        check_share_offsets()
+
+
+def check_share_offsets():
+    """Kafka's stored start offset trails the last acknowledgement, and no API tells which records above it are done. Exactly
+    those are expected again."""
+    def start_offsets(site):
+        rows = map(str.split, site.run("share-groups", "--describe", "--group", "app-share").splitlines())
+        return {row[2]: int(row[3]) for row in rows if row[:2] == ["app-share", "orders"]}
+    there, here, read = start_offsets(old), start_offsets(new), java.values["share"]
+    done = [value for value, (partition, offset) in zip(read, map(str.split, java.values["position"])) if int(offset) < there[partition]]
+    check("the share group has the same start offsets", there == here and len(there) == PARTITIONS and done,
+          f"{here}; {len(read) - len(done)} acknowledged records lie above them")
+    java.values["share"] = done
 
 
 def by_stream(values):
@@ -159,7 +173,8 @@ def check_delivery(when):
         sent = [v for producer, kind in producers if role != "share" or kind == "idempotent" for v in producer.values[kind]]
         until(lambda: set(app.values[role]) >= set(sent) or failures())
         read = list(app.values[role])
-        check(f"{when}, {app.name}'s {role} has read each record once", sorted(read) == sorted(sent) if role == "share" else by_stream(read) == by_stream(sent),
+        claim = "share group has continued exactly at its start offsets" if role == "share" else "consumer has read each record once"
+        check(f"{when}, {app.name}'s {claim}", sorted(read) == sorted(sent) if role == "share" else by_stream(read) == by_stream(sent),
               f"{len(sent)} committed, {len(set(sent) - set(read))} lost, {len(read) - len(set(read))} repeated, {len(set(read) - set(sent))} aborted")
 
 

@@ -178,7 +178,10 @@ def sasl():
     token = sh(ROOKERY, "delegation-tokens", "--bootstrap-server", f"localhost:{PORTS['SASL']}", "--create", "--max-life-time-period", -1,
                "--command-config", write("owner", *at("SASL"), *password("PLAIN"))).strip().splitlines()[-1].split()
     secrets.append(token[1])
-    works("a delegation token", *at("SASL"), *password("SCRAM-SHA-256", token[1], token[0], " tokenauth=true"))
+    settings = [*at("SASL"), *password("SCRAM-SHA-256", token[1], token[0], " tokenauth=true")]
+    probe = [ROOKERY, "topics", "--list", "--bootstrap-server", f"localhost:{PORTS['SASL']}", "--command-config", write("delegate", *settings)]
+    assert until(lambda: subprocess.run(probe, capture_output=True).returncode == 0)  # a broker learns of the token after its creator
+    works("a delegation token", *settings)
     works("OAUTHBEARER with client credentials", *at("BOTH"), *TRUST, *bearer())
     secrets.append(oauth.token(W))
     works("OAUTHBEARER with a token file", *at("SASL"), *bearer("file://" + write("token", secrets[-1])))
