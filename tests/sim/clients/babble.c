@@ -14,10 +14,12 @@ static const char *const echoed[BABBLE_ECHOES] = { [MEMBER] = "member_id", [GENE
 	"subscription_id", "client_instance_id", "state_epoch" };
 
 /* The first row whose word is in a field's name counts. _ is an empty text, ~ null, and @ the babbler's home. Behind =
- * stands one value for each mood. */
+ * stands one value for each mood. A word that starts with + applies only to the mirroring APIs. */
 static const struct usual {
 	const char *word, *values;
 } numbers[] = {
+	{ "+action", "1 2 2 3 4 4 4 5 6 7 8" }, { "+mode", "1 2 3 4 5 6" }, { "+operation", "0 1 2 3 4 5 6 7" },
+	{ "+source_epoch", "0 5 2000000000" }, { "+boundary_epoch", "0 1200" }, { "+new_leader_epoch", "1 200 2000000" },
 	{ "max_wait", "0 100" }, { "_timeout_ms", "6000 10000" }, { "timeout_ms", "1000" }, { "max_bytes", "100 100000" },
 	{ "acks", "-1 -1 1 0" }, { "replica_id", "-1" }, { "replica_epoch", "-1" }, { "leader_epoch", "-1 -1 0" },
 	{ "last_fetched", "-1" }, { "broker_id", "2" }, { "replicas", "1 1 2" }, { "replication_factor", "1 -1 0" },
@@ -30,18 +32,23 @@ static const struct usual {
 	{ "keep_prepared", "0" }, { "shutdown", "0 0 0 0 0 1" }, { "partition", "0 0 0 1 2" }, { "index", "0 0 0 1 2" },
 	{ "epoch", "0 0 0 0 1" }, { "", "0 0 1 1 2" },
 }, texts[] = {
+	{ "+mirror", "f f f f e" }, { "+patterns", "t u v [tuv] [tuv] (" },
 	{ "instance_id", "~ ~ ~ ~ i j" }, { "group", "@ @ @ @ @ @ @ g" }, { "transactional_id", "@" },
 	{ "protocol_type", "consumer" }, { "regex", "~ ~ ~ ~ t.* .* _" }, { "assignor", "~ ~ uniform range" },
 	{ "rack", "~ ~ r" }, { "cluster_id", "~" }, { "entity_type", "user client-id ip" },
 	{ "subtopology", "0 0 0 0 1" }, { "protocol_name", "range" },
 	{ "feature", "group.version share.version streams.version transaction.version" }, { "", "t t t t t u u v" },
 }, lengths[] = {
+	{ "+exclude", "0 0 0 1" }, { "+topic_ids", "~ ~ 1" },
 	{ "source_topic_regex", "0" }, { "changelog", "0 0 1" }, { "topic_configs", "0 0 1" },
 	{ "copartition", "0 0 0 1" }, { "repartition", "0 0 0 1" }, { "_tasks", "=0 ~ 1" },
 	{ "topic_partitions", "=0 ~ 1" }, { "topology", "=1 ~ ~" }, { "forgotten", "=0 1 0" },
 	{ "assignments", "0 0 1 2" }, { "acknowledgement_batches", "=0 0 1" }, { "acknowledge_types", "1" },
 	{ "filter", "0 0 1" }, { "", "1 1 1 1 1 1 2 2 0 ~" },
 };
+static const char mirror_keys[] = "bootstrap.servers source.cluster.id topic.prefix topics.exclude groups.include "
+    "sync.acls.enabled sync.log.start.enabled replication.factor fetch.max.bytes fetch.min.bytes throttled.rate "
+    "request.timeout.ms security.protocol";
 static const char config_values[] = "0 1 2 -1 100 1000 2147483647 9223372036854775807 0.5 true false compact delete "
     "compact,delete earliest latest by_duration:PT1S read_committed LogAppendTime gzip zstd t u _ ~";
 
@@ -65,7 +72,7 @@ one_of(struct babbler *b, const char *values)
 static struct rk_str
 usual(struct babbler *b, const struct usual *row, const struct kp_field *k)
 {
-	while (strstr(k->name, row->word) == NULL)
+	while (strstr(k->name, row->word + (b->mirroring && row->word[0] == '+')) == NULL)
 		row++;
 	return one_of(b, row->values);
 }
@@ -99,6 +106,8 @@ text(struct babbler *b, const struct kp_desc *in, const struct kp_field *k)
 {
 	const char *last = strrchr(in->name, '_');
 
+	if (strstr(in->name, "mirror_req_configs") != NULL && strcmp(k->name, "name") == 0)
+		return one_of(b, mirror_keys);
 	if (strcmp(last, "_configs") == 0)
 		return strcmp(k->name, "value") == 0 ? one_of(b, config_values) : config_name(b);
 	if (strcmp(last, "_protocols") == 0)
@@ -221,10 +230,11 @@ babble_say(struct babbler *b, const struct kp_desc *d, int16_t version, void *re
 		b->mood = fill_chance(&b->fill, MOODS);
 		b->fill.version = version;
 		b->fill.wide = 3;
+		b->mirroring = strstr(d->name, "mirror") != NULL;
 	}
 	kp_defaults(d, request);
 	for (const struct kp_field *k = d->field; k < d->field + d->count; k++)
-		if (version < k->from || version > k->to)
+		if (version < k->from || version > k->to || (!b->with_mirrors && strncmp(k->name, "mirror", 6) == 0))
 			continue;
 		else if (fill_chance(&b->fill, 1000) < b->wild)
 			fill_field(&b->fill, k, (char *)request + k->at);

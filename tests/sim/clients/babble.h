@@ -19,6 +19,7 @@ struct babbler {
 	int64_t wall_ms;    /* for its records */
 	uint32_t nodes;     /* broker IDs are 1 to this; 0: a single node */
 	const int64_t *broker_epoch; /* by node, to pass for a broker; NULL: it does not */
+	bool with_mirrors;  /* it also fills the fields whose names start with "mirror" */
 	/* babble.c's */
 	uint32_t node;      /* the one that it named last */
 	struct babble_echo {
@@ -27,6 +28,7 @@ struct babbler {
 	} echo[BABBLE_ECHOES];
 	int32_t sequence, session_epoch, scope;
 	uint32_t mood;
+	bool mirroring;     /* the request belongs to one of those APIs */
 };
 
 void babble_say(struct babbler *, const struct kp_desc *, int16_t version, void *request);
@@ -41,7 +43,7 @@ struct babble_conn {
 
 /* A theme is a list of APIs that belong together. babble_api draws from it, and now and then from all APIs. */
 const int16_t *babble_theme(struct sim *);
-extern const int16_t babble_controller_theme[];
+extern const int16_t babble_controller_theme[], babble_mirror_theme[];
 const struct kp_api *babble_api(struct sim *, const int16_t *theme);
 /* True if the connection is closed. One that is stuck is closed sooner or later. */
 bool babble_must_dial(struct babble_conn *, struct sim *);

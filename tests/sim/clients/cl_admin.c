@@ -110,14 +110,14 @@ one_more(struct cl *cl)
 	if (cl->extras == CL_EXTRAS)
 		return;
 	snprintf(x->name, sizeof x->name, "x%u", cl->extras++);
-	create(cl, x->name, 1 + (int32_t)sim_below(&cl->sim, 3), extra_made, x);
+	create(cl, x->name, 1 + (int32_t)sim_below(cl->sim, 3), extra_made, x);
 }
 
 static void
 one_less(struct cl *cl)
 {
 	struct kp_delete_topics_req q;
-	struct cl_extra *x = &cl->extra[sim_below(&cl->sim, cl->extras)];
+	struct cl_extra *x = &cl->extra[sim_below(cl->sim, cl->extras)];
 	struct kp_delete_topics_req_topics t = { .name = rk_str_of(x->name) };
 
 	if (cl->extras == 0 || !x->made || x->leaving || x->asked)
@@ -141,9 +141,9 @@ whatever(struct cl_ask *a, const void *res)
 static struct cl_part *
 some_part(struct cl *cl)
 {
-	struct cl_topic *t = &cl->topic[sim_below(&cl->sim, cl->plan.topics)];
+	struct cl_topic *t = &cl->topic[sim_below(cl->sim, cl->plan.topics)];
 
-	return &t->part[sim_below(&cl->sim, t->parts)];
+	return &t->part[sim_below(cl->sim, t->parts)];
 }
 
 static void
@@ -194,12 +194,12 @@ reassign(struct cl *cl)
 		if (cl->node[i].broker)
 			to[n++] = cl->node[i].id;
 	for (int32_t i = n - 1; i > 0; i--) {
-		int32_t k = (int32_t)sim_below(&cl->sim, i + 1), id = to[i];
+		int32_t k = (int32_t)sim_below(cl->sim, i + 1), id = to[i];
 		to[i] = to[k];
 		to[k] = id;
 	}
 	part.replicas.at = to;
-	part.replicas.len = sim_chance(&cl->sim, 200000) ? -1 : rk_min(n, cl->plan.factor);
+	part.replicas.len = sim_chance(cl->sim, 200000) ? -1 : rk_min(n, cl->plan.factor);
 	kp_defaults(&kp_alter_partition_reassignments_req_d, &q);
 	q.timeout_ms = 8000;
 	q.topics.at = &t;
@@ -217,7 +217,7 @@ move(struct cl *cl)
 	struct kp_alter_replica_log_dirs_req q;
 	struct kp_alter_replica_log_dirs_req_dirs_topics t = { .name = rk_str_of(p->topic->name),
 		.partitions = { &p->index, 1 } };
-	struct kp_alter_replica_log_dirs_req_dirs d = { .path = rk_str_of(sim_chance(&cl->sim, 500000) ? n->data : n->second),
+	struct kp_alter_replica_log_dirs_req_dirs d = { .path = rk_str_of(sim_chance(cl->sim, 500000) ? n->data : n->second),
 		.topics = { &t, 1 } };
 
 	kp_defaults(&kp_alter_replica_log_dirs_req_d, &q);
@@ -237,7 +237,7 @@ configure(struct cl *cl)
 	struct kp_incremental_alter_configs_req_resources r = { .resource_type = 2,
 		.resource_name = rk_str_of(p->topic->name), .configs = { &c, 1 } };
 
-	snprintf(value, sizeof value, "%d", 1048576 + (int)sim_below(&cl->sim, 100000));
+	snprintf(value, sizeof value, "%d", 1048576 + (int)sim_below(cl->sim, 100000));
 	c.value = rk_str_of(value);
 	kp_defaults(&kp_incremental_alter_configs_req_d, &q);
 	q.resources.at = &r;
@@ -295,21 +295,21 @@ voted(struct cl_ask *a, const void *res)
 static void
 change_voters(struct cl *cl)
 {
-	struct cl_node *n = &cl->node[sim_below(&cl->sim, cl->plan.controllers)];
+	struct cl_node *n = &cl->node[sim_below(cl->sim, cl->plan.controllers)];
 	struct kp_remove_raft_voter_req r;
 	struct kp_add_raft_voter_req a;
 	struct kp_add_raft_voter_req_listeners l = { .name = rk_lit("CONTROLLER"), .host = rk_str_of(n->host), .port = 9093 };
 
-	if (sim_chance(&cl->sim, 400000)) {
+	if (sim_chance(cl->sim, 400000)) {
 		kp_defaults(&kp_remove_raft_voter_req_d, &r);
-		r.cluster_id = rk_lit(SIM_CLUSTER_ID);
+		r.cluster_id = rk_str_of(cl->cluster_id);
 		r.voter_id = n->id;
 		r.voter_directory_id = cl_dir_id(n->id, 0);
 		cl_ask(&cl->admin, cl_some_broker(cl), REMOVE_RAFT_VOTER, 0, &r, TIMEOUT, voted, NULL);
 		return;
 	}
 	kp_defaults(&kp_add_raft_voter_req_d, &a);
-	a.cluster_id = rk_lit(SIM_CLUSTER_ID);
+	a.cluster_id = rk_str_of(cl->cluster_id);
 	a.timeout_ms = 8000;
 	a.voter_id = n->id;
 	a.voter_directory_id = cl_dir_id(n->id, 0);
@@ -325,9 +325,9 @@ act(void *arg, bool lost)
 
 	if (lost || !cl->chaos)
 		return;
-	if (sim_chance(&cl->sim, cl->plan.admin)) {
-		int64_t what = sim_below(&cl->sim, 100);
-		if (sim_chance(&cl->sim, cl->plan.voters))
+	if (sim_chance(cl->sim, cl->plan.admin)) {
+		int64_t what = sim_below(cl->sim, 100);
+		if (sim_chance(cl->sim, cl->plan.voters))
 			change_voters(cl);
 		else if (what < 25 || cl->plan.topics == 0)
 			one_more(cl);
@@ -342,7 +342,7 @@ act(void *arg, bool lost)
 		else
 			configure(cl);
 	}
-	if (cl->plan.jbod && cl->plan.topics > 0 && sim_chance(&cl->sim, 300000))
+	if (cl->plan.jbod && cl->plan.topics > 0 && sim_chance(cl->sim, 300000))
 		move(cl);
 	cl_after(cl, 100 * MS, act, cl);
 }

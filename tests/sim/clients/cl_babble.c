@@ -11,7 +11,7 @@
 #include "protocol/gen/keys.h"
 #include "src/node/inside.h"
 #include "tests/sim/clients/babble.h"
-#include "tests/sim/cluster/cluster.h"
+#include "tests/sim/mirror/mirror.h"
 
 enum { FUZZERS = 3, BROKER_RESOURCE = 4, UNCLEAN = 1 };
 
@@ -48,7 +48,7 @@ trace(const struct fuzzer *f, const char *verb, const struct kp_head *h, const s
 		return;
 	rk_out_init(&o, arena);
 	kp_print(d, h->version, msg, &o);
-	printf("%10.4f %s %s %s %d %.2000s\n", (double)f->cl->sim.now_us / SECOND, f->b.me, verb, kp_api(h->key)->name,
+	printf("%10.4f %s %s %s %d %.2000s\n", (double)f->cl->sim->now_us / SECOND, f->b.me, verb, kp_api(h->key)->name,
 	    h->version, rk_out_flat(&o, arena).at);
 }
 
@@ -95,20 +95,22 @@ static void
 send_request(struct fuzzer *f, const struct kp_api *api, bool to_controller)
 {
 	struct cl *cl = f->cl;
-	const struct cl_node *n = &cl->node[to_controller ? sim_below(&cl->sim, cl->plan.controllers) : f->node];
+	const struct cl_node *n = &cl->node[to_controller ? sim_below(cl->sim, cl->plan.controllers) : f->node];
 	struct babble_conn *c = &f->to[n->id - 1][to_controller].conn;
 	const struct kp_head *h;
 
-	if (babble_must_dial(c, &cl->sim))
-		sim_dial(&cl->net, &c->c, n->host, to_controller ? 9093 : 9092);
+	if (babble_must_dial(c, cl->sim))
+		sim_dial(cl->net, &c->c, n->host, to_controller ? 9093 : 9092);
 	f->b.wall_ms = rk_wall(&cl->node[n->id - 1].w.env);
+	f->b.broker_epoch = cl_babble_only || api->key == KP_UPDATE_MIRROR_TOPICS ? cl->babble->broker_epoch : NULL;
 	f->b.dir[0] = n->data;
 	f->b.dir[1] = n->second;
-	const void *req = babble_write(&f->b, c, &cl->sim, api, &h);
+	const void *req = babble_write(&f->b, c, cl->sim, api, &h);
 	if (req == NULL || (!cl_babble_only && affects_everybody(api->key, req)))
 		return;
 	trace(f, "asks", h, api->req, req);
 	babble_send(c, req);
+	mi.covered[MI_FUZZED] += cl_mirror && api->key >= KP_ALTER_MIRROR && api->key <= KP_SYNC_MIRROR;
 }
 
 static void
@@ -133,7 +135,7 @@ look_at_metadata(struct cl *cl, const struct cl_node *n)
 			all->broker_epoch[i] = broker.broker_epoch;
 	for (uint32_t i = 0; i < BABBLE_TOPICS; i++) {
 		struct kp_create_topics_req_topics_configs how[] = { { rk_lit("internal.segment.bytes"), rk_lit("1000") },
-			{ rk_lit("cleanup.policy"), sim_chance(&cl->sim, 500000) ? rk_lit("compact") : rk_lit("delete") } };
+			{ rk_lit("cleanup.policy"), sim_chance(cl->sim, 500000) ? rk_lit("compact") : rk_lit("delete") } };
 		struct kp_create_topics_req_topics t = { .name = rk_str_of(topic_names[i]), .num_partitions = 3,
 			.replication_factor = cl->plan.factor, .configs = { how, rk_countof(how) } };
 		struct kp_create_topics_req q = { .topics = { &t, 1 }, .timeout_ms = 1000 };
@@ -154,18 +156,19 @@ act(void *arg, bool lost)
 	if (lost || !cl->chaos)
 		return;
 	struct cl_babble *all = cl->babble;
-	struct fuzzer *f = &all->fuzzer[sim_below(&cl->sim, FUZZERS)];
-	bool to_controller = sim_chance(&cl->sim, 150000);
+	struct fuzzer *f = &all->fuzzer[sim_below(cl->sim, FUZZERS)];
+	bool to_controller = sim_chance(cl->sim, 150000);
 	const struct cl_node *n = &cl->node[f->node];
 
 	rk_arena_reset(&all->arena);
 	if (all->requests++ % 20 == 0 && n->state == CL_UP && !node_failed(n->node) && n->node->image != NULL)
 		look_at_metadata(cl, n);
-	if (sim_chance(&cl->sim, 30000))
+	if (sim_chance(cl->sim, 30000))
 		f->node = (uint32_t)cl_some_broker(cl);
-	send_request(f, babble_api(&cl->sim, to_controller ? babble_controller_theme : all->theme[sim_below(&cl->sim, 2)]),
-	    to_controller);
-	cl_after(cl, 1 + sim_below(&cl->sim, cl_babble_only ? 20 * MS : 60 * MS), act, cl);
+	const struct kp_api *api =
+	    babble_api(cl->sim, to_controller ? babble_controller_theme : all->theme[sim_below(cl->sim, 2)]);
+	send_request(f, api, to_controller || api->key == KP_UPDATE_MIRROR_TOPICS);
+	cl_after(cl, 1 + sim_below(cl->sim, cl_babble_only ? 20 * MS : 60 * MS), act, cl);
 }
 
 void
@@ -175,23 +178,25 @@ cl_babble_start(struct cl *cl)
 
 	if (!cl->plan.babbles)
 		return;
+	cl_after(cl, 1, act, cl);
+	if (cl->babble != NULL) /* the faults resume */
+		return;
 	struct cl_babble *all = cl->babble = rk_new(struct cl_babble);
 	uint32_t wild = (uint32_t)cl_one_of(cl, 3, 20, 100);
 	rk_arena_init(&all->arena, SIZE_MAX);
-	all->theme[0] = babble_theme(&cl->sim);
-	all->theme[1] = babble_theme(&cl->sim);
+	all->theme[0] = babble_theme(cl->sim);
+	all->theme[1] = cl_mirror ? babble_mirror_theme : babble_theme(cl->sim);
 	for (uint32_t i = 0; i < FUZZERS; i++) {
 		struct fuzzer *f = &all->fuzzer[i];
 		f->cl = cl;
 		f->node = (uint32_t)cl_some_broker(cl);
-		f->b = (struct babbler){ .fill = { .seed = sim_random(&cl->sim), .arena = &all->arena }, .wild = wild, .me = me[i],
-			.home = sim_chance(&cl->sim, 500000) ? "g" : "h", .topic = all->topic, .nodes = cl->nodes,
-			.broker_epoch = cl_babble_only ? all->broker_epoch : NULL };
+		f->b = (struct babbler){ .fill = { .seed = sim_random(cl->sim), .arena = &all->arena }, .wild = wild, .me = me[i],
+			.home = sim_chance(cl->sim, 500000) ? "g" : "h", .topic = all->topic, .nodes = cl->nodes,
+			.with_mirrors = cl_mirror };
 		for (uint32_t k = 0; k < CL_NODES * 2; k++)
 			f->to[k / 2][k % 2] = (struct connection){ .fuzzer = f,
 				.conn.c = { .answer = answered, .closed = closed, .place = CL_CLIENT_PLACE + 4 } };
 	}
-	cl_after(cl, 1, act, cl);
 }
 
 void

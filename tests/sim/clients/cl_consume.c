@@ -104,7 +104,7 @@ fetched(struct cl_ask *a, const void *res)
 	if (r == NULL || r->error_code != 0 || r->responses.len != 1 || r->responses.at[0].partitions.len != 1) {
 		v->follower = false;
 		cl_metadata(&t->c->client);
-		again(t, 50 * MS + sim_below(&cl->sim, 300 * MS));
+		again(t, 50 * MS + sim_below(cl->sim, 300 * MS));
 		return;
 	}
 	const struct kp_fetch_res_responses_partitions *p = &r->responses.at[0].partitions.at[0];
@@ -119,7 +119,7 @@ fetched(struct cl_ask *a, const void *res)
 		    t->c->number, t->p->topic->name, t->p->index, v->at, a->node + 1, a->epoch);
 	v->follower = false;
 	cl_metadata(&t->c->client);
-	again(t, 50 * MS + sim_below(&cl->sim, 300 * MS));
+	again(t, 50 * MS + sim_below(cl->sim, 300 * MS));
 }
 
 static void
@@ -166,14 +166,14 @@ ask(struct turn *t, int32_t from, int32_t epoch)
 	struct kp_fetch_req q;
 	struct kp_fetch_req_topics_partitions p = { .partition = t->p->index, .current_leader_epoch = epoch,
 		.fetch_offset = v->at, .last_fetched_epoch = -1, .log_start_offset = -1,
-		.partition_max_bytes = 1 + (int32_t)sim_below(&cl->sim, 20000), .high_watermark = INT64_MAX };
+		.partition_max_bytes = 1 + (int32_t)sim_below(cl->sim, 20000), .high_watermark = INT64_MAX };
 	struct kp_fetch_req_topics topic = { .topic = rk_str_of(t->p->topic->name), .partitions = { &p, 1 } };
 
 	kp_defaults(&kp_fetch_req_d, &q);
 	q.replica_id = -1;
 	q.isolation_level = t->c->committed;
 	q.max_bytes = 50000;
-	q.max_wait_ms = (int32_t)sim_below(&cl->sim, 500);
+	q.max_wait_ms = (int32_t)sim_below(cl->sim, 500);
 	q.min_bytes = 1;
 	q.session_epoch = -1;
 	q.topics.at = &topic;
@@ -197,14 +197,14 @@ go(void *arg, bool lost)
 
 	if (leader < 1 || t->p->index >= t->p->topic->parts) {
 		cl_metadata(&t->c->client);
-		again(t, 200 * MS + sim_below(&cl->sim, 300 * MS));
+		again(t, 200 * MS + sim_below(cl->sim, 300 * MS));
 		return;
 	}
-	v->follower = t->c->follows && n > 0 && sim_chance(&cl->sim, 600000);
-	int32_t from = v->follower ? t->c->client.at[k][t->p->index].replica[sim_below(&cl->sim, n)] : leader;
-	bool says = v->follower || sim_chance(&cl->sim, 900000);
+	v->follower = t->c->follows && n > 0 && sim_chance(cl->sim, 600000);
+	int32_t from = v->follower ? t->c->client.at[k][t->p->index].replica[sim_below(cl->sim, n)] : leader;
+	bool says = v->follower || sim_chance(cl->sim, 900000);
 	v->follower = from != leader || !says; /* who does not say the epoch may be served by a former leader */
-	if (!v->listing && sim_chance(&cl->sim, 50000))
+	if (!v->listing && sim_chance(cl->sim, 50000))
 		list(t, leader, epoch);
 	ask(t, from, says ? epoch : -1);
 }
@@ -216,14 +216,14 @@ cl_consumer_start(struct cl *cl, uint32_t number)
 
 	cl_client_init(cl, &c->client, CL_CLIENT_PLACE + 4 + number % 3);
 	c->number = number;
-	c->committed = cl->plan.tids > 0 && (number == 1 || (number > 1 && sim_chance(&cl->sim, 500000)));
-	c->follows = number > 0 && sim_chance(&cl->sim, 500000);
+	c->committed = cl->plan.tids > 0 && (number == 1 || (number > 1 && sim_chance(cl->sim, 500000)));
+	c->follows = number > 0 && sim_chance(cl->sim, 500000);
 	c->turn = rk_mem_get(CL_TOPICS * CL_PARTS * sizeof(struct turn));
 	for (uint32_t t = 0; t < cl->plan.topics; t++)
 		for (int32_t p = 0; p < CL_PARTS; p++) {
 			struct turn *turn = (struct turn *)c->turn + t * CL_PARTS + p;
 			*turn = (struct turn){ c, &cl->topic[t].part[p] };
-			again(turn, sim_below(&cl->sim, SECOND));
+			again(turn, sim_below(cl->sim, SECOND));
 		}
 }
 

@@ -16,7 +16,7 @@ static void go(void *arg, bool lost);
 static void
 again(struct cl_group *g, int64_t us)
 {
-	cl_after(g->client.cl, 1 + sim_below(&g->client.cl->sim, us), go, g);
+	cl_after(g->client.cl, 1 + sim_below(g->client.cl->sim, us), go, g);
 }
 
 /* --- who coordinates */
@@ -99,7 +99,7 @@ told(struct cl_ask *a, const void *res)
 	}
 	int64_t offset = r->topics.at[0].partitions.at[0].committed_offset;
 	g->tells++;
-	g->told_us = cl->sim.now_us;
+	g->told_us = cl->sim->now_us;
 	if (offset < a->number && !unsure(g, offset))
 		cl_fail(cl, "node %d tells that group %s has committed %" PRId64 ", and %" PRId64 " was acknowledged before",
 		    a->node + 1, g->name, offset, a->number);
@@ -132,10 +132,10 @@ go(void *arg, bool lost)
 		return;
 	if (g->node < 0)
 		find(g);
-	else if (cl->producing && sim_chance(&cl->sim, 500000))
+	else if (cl->producing && sim_chance(cl->sim, 500000))
 		commit(g);
 	else
-		fetch(g, sim_chance(&cl->sim, 700000) ? g->node : cl_some_broker(cl));
+		fetch(g, sim_chance(cl->sim, 700000) ? g->node : cl_some_broker(cl));
 }
 
 struct rk_str

@@ -74,8 +74,8 @@ cl_both_moves(struct cl *cl, bool newer)
 	if (!cl->producing)
 		return false;
 	if (newer != c->newer)
-		return sim_chance(&cl->sim, 60000);
-	if (all_speak(cl, newer) && sim_chance(&cl->sim, 10000)) {
+		return sim_chance(cl->sim, 60000);
+	if (all_speak(cl, newer) && sim_chance(cl->sim, 10000)) {
 		c->newer = !newer;
 		cl_tell(cl, "the group's applications go to the %s protocol now", c->newer ? "consumer" : "classic");
 	}
@@ -85,7 +85,7 @@ cl_both_moves(struct cl *cl, bool newer)
 bool
 cl_both_changes(struct cl *cl, bool newer)
 {
-	return cl->producing && sim_chance(&cl->sim, newer != cl->crowd.newer ? 800000 : 100000);
+	return cl->producing && sim_chance(cl->sim, newer != cl->crowd.newer ? 800000 : 100000);
 }
 
 void
@@ -109,7 +109,7 @@ cl_both_era(struct cl *cl)
 
 	for (uint32_t i = 0; i < c->apps; i++)
 		sure_us = rk_max(sure_us, c->app[i].sure_us);
-	if (sure_us < cl->sim.now_us && !c->nobody) {
+	if (sure_us < cl->sim->now_us && !c->nobody) {
 		c->era++;
 		forget(c);
 		cl_tell(cl, "nobody is known to be in group %s: it may begin anew", c->name);
@@ -124,7 +124,7 @@ cl_both_told(struct cl *cl, uint32_t app, int32_t epoch, int64_t good_us)
 	struct cl_crowd *c = &cl->crowd;
 	uint32_t era = cl_both_era(cl);
 
-	if (good_us <= cl->sim.now_us)
+	if (good_us <= cl->sim->now_us)
 		return;
 	if (c->app[app].era == era && epoch < c->app[app].epoch)
 		cl_fail(cl, "application %u goes back from generation or epoch %d to %d", app, c->app[app].epoch, epoch);
@@ -149,9 +149,9 @@ has(const struct cl *cl, int32_t p, uint32_t but)
 	for (uint32_t i = 0; i < cl->crowd.apps; i++) {
 		const struct cl_member *m = &cl->member[i];
 		const struct cl_reader *r = &cl->reader[i];
-		if (i != but && !m->idle && m->owns[p] && cl->sim.now_us < m->good_us)
+		if (i != but && !m->idle && m->owns[p] && cl->sim->now_us < m->good_us)
 			return (int32_t)i;
-		if (i != but && !r->idle && r->owns[p] && cl->sim.now_us < r->good_us)
+		if (i != but && !r->idle && r->owns[p] && cl->sim->now_us < r->good_us)
 			return (int32_t)i;
 	}
 	return -1;
@@ -164,7 +164,7 @@ cl_both_given(struct cl *cl, uint32_t app, int32_t p, int32_t epoch, int64_t goo
 	int32_t other = has(cl, p, app);
 
 	rk_assert(p >= 0 && p < CL_PARTS);
-	if (good_us <= cl->sim.now_us) { /* it was told long ago: its session may be over */
+	if (good_us <= cl->sim->now_us) { /* it was told long ago: its session may be over */
 		c->owner[p].member = -1;
 		return;
 	}

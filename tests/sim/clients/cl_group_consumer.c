@@ -19,7 +19,7 @@ static void go(void *arg, bool lost);
 static void
 again(struct cl_reader *m, int64_t us)
 {
-	m->at_us = m->client.cl->sim.now_us + us;
+	m->at_us = m->client.cl->sim->now_us + us;
 	cl_after(m->client.cl, us, go, m);
 }
 
@@ -29,7 +29,7 @@ ask(struct cl_reader *m, int32_t node, int16_t key, int16_t version, const void 
 	struct cl_ask *a = cl_ask(&m->client, node, key, version, req, TIMEOUT, done, m);
 
 	m->busy = true;
-	m->asked_us = m->client.cl->sim.now_us;
+	m->asked_us = m->client.cl->sim->now_us;
 	if (m->crowd->both)
 		m->era = cl_both_era(m->client.cl);
 	return a;
@@ -62,7 +62,7 @@ well(struct cl_ask *a, int16_t code)
 	struct cl *cl = m->client.cl;
 
 	m->busy = false;
-	again(m, 1 + sim_below(&cl->sim, code == 0 ? 20 * MS : 300 * MS));
+	again(m, 1 + sim_below(cl->sim, code == 0 ? 20 * MS : 300 * MS));
 	if (code == 0)
 		return true;
 	if (a->key == KP_CONSUMER_GROUP_HEARTBEAT)
@@ -106,7 +106,7 @@ found(struct cl_ask *a, const void *res)
 	if (r != NULL && r->error_code == 0 && r->node_id >= 1 && r->node_id <= (int32_t)cl->nodes
 	    && cl->node[r->node_id - 1].broker)
 		m->node = r->node_id - 1;
-	again(m, 1 + sim_below(&cl->sim, 100 * MS));
+	again(m, 1 + sim_below(cl->sim, 100 * MS));
 }
 
 static void
@@ -131,7 +131,7 @@ given(struct cl_reader *m, int32_t p, bool fresh)
 		return;
 	for (uint32_t i = 0; fresh && !m->crowd->both && i < cl->plan.readers; i++) {
 		const struct cl_reader *o = &cl->reader[i];
-		if (o != m && o->owns[p] && cl->sim.now_us < o->good_us)
+		if (o != m && o->owns[p] && cl->sim->now_us < o->good_us)
 			cl_fail(cl, "reader %u is given partition %d in epoch %d, which reader %u owns in epoch %d", m->number, p,
 			    m->epoch, o->number, o->epoch);
 	}
@@ -195,9 +195,9 @@ beaten(struct cl_ask *a, const void *res)
 		cl_both_accepts(cl, a, m->number, m->epoch, a->epoch, m->era);
 		cl_both_told(cl, m->number, m->epoch, good_us);
 	}
-	m->told_us = cl->sim.now_us;
+	m->told_us = cl->sim->now_us;
 	if (r->assignment != NULL)
-		assigned(m, r->assignment, cl->sim.now_us < good_us);
+		assigned(m, r->assignment, cl->sim->now_us < good_us);
 }
 
 static void
@@ -229,7 +229,7 @@ beat(struct cl_reader *m, int32_t epoch)
 		q.topic_partitions.len = n > 0;
 	}
 	m->changed = m->whole = false;
-	m->beat_us = cl->sim.now_us;
+	m->beat_us = cl->sim->now_us;
 	struct cl_ask *a = ask(m, m->node, KP_CONSUMER_GROUP_HEARTBEAT, 1, &q, beaten);
 	a->number = epoch;
 	a->epoch = m->crowd->floor;
@@ -316,8 +316,8 @@ inside(struct cl_reader *m)
 {
 	struct cl *cl = m->client.cl;
 
-	m->asks = (int32_t)sim_below(&cl->sim, rk_min(cl->topic[0].parts, CL_PARTS));
-	if (m->whole || m->changed || m->beat_us + 700 * MS < cl->sim.now_us)
+	m->asks = (int32_t)sim_below(cl->sim, rk_min(cl->topic[0].parts, CL_PARTS));
+	if (m->whole || m->changed || m->beat_us + 700 * MS < cl->sim->now_us)
 		beat(m, m->epoch);
 	else if (m->owns[m->asks] && m->next[m->asks] < 0)
 		place(m);
@@ -335,7 +335,7 @@ crash(struct cl_reader *m)
 	cl_hang_up(&m->client);
 	m->busy = false;
 	renamed(m);
-	int64_t us = 100 * MS + sim_below(&cl->sim, 3 * SECOND);
+	int64_t us = 100 * MS + sim_below(cl->sim, 3 * SECOND);
 	if (m->crowd->both && (m->moves || cl_both_changes(cl, true))) {
 		m->moves = false;
 		m->idle = true;
@@ -360,9 +360,9 @@ go(void *arg, bool lost)
 	struct cl_reader *m = arg;
 	struct cl *cl = m->client.cl;
 
-	if (lost || cl->ending || cl->failure[0] != 0 || m->idle || m->busy || m->at_us != cl->sim.now_us)
+	if (lost || cl->ending || cl->failure[0] != 0 || m->idle || m->busy || m->at_us != cl->sim->now_us)
 		return;
-	m->at_us = rk_max(m->client.asleep_us, cl->sim.now_us);
+	m->at_us = rk_max(m->client.asleep_us, cl->sim->now_us);
 	if (cl_asleep(&m->client, go, m))
 		return;
 	if (m->crowd->both && cl_both_moves(cl, true)) {
@@ -371,17 +371,17 @@ go(void *arg, bool lost)
 			leave(m, m->instance.len >= 0 ? -2 : -1);
 		else
 			crash(m);
-	} else if (cl->producing && sim_chance(&cl->sim, 3000)) {
+	} else if (cl->producing && sim_chance(cl->sim, 3000)) {
 		crash(m);
-	} else if (cl->producing && sim_chance(&cl->sim, 3000)) {
-		cl_sleep(&m->client, sim_below(&cl->sim, 15 * SECOND));
+	} else if (cl->producing && sim_chance(cl->sim, 3000)) {
+		cl_sleep(&m->client, sim_below(cl->sim, 15 * SECOND));
 		again(m, 1);
 	} else if (m->node < 0) {
 		find(m);
 	} else if (m->epoch == 0) {
 		beat(m, 0);
-	} else if (cl->producing && sim_chance(&cl->sim, 3000)) {
-		leave(m, m->instance.len >= 0 && !sim_chance(&cl->sim, 4) ? -2 : -1); /* -2: it will be back */
+	} else if (cl->producing && sim_chance(cl->sim, 3000)) {
+		leave(m, m->instance.len >= 0 && !sim_chance(cl->sim, 4) ? -2 : -1); /* -2: it will be back */
 	} else {
 		inside(m);
 	}
@@ -402,7 +402,7 @@ cl_reader_start(struct cl *cl, uint32_t number)
 		cl_crowd_start(&cl->readers, "r");
 	m->idle = cl->plan.both && !cl->crowd.newer;
 	if (!m->idle)
-		again(m, 1 + sim_below(&cl->sim, SECOND));
+		again(m, 1 + sim_below(cl->sim, SECOND));
 }
 
 void

@@ -22,7 +22,7 @@ static void go(void *arg, bool lost);
 static void
 again(struct cl_member *m, int64_t us)
 {
-	m->at_us = m->client.cl->sim.now_us + us;
+	m->at_us = m->client.cl->sim->now_us + us;
 	cl_after(m->client.cl, us, go, m);
 }
 
@@ -30,7 +30,7 @@ static struct cl_ask *
 ask(struct cl_member *m, int32_t node, int16_t key, int16_t version, const void *req, cl_done *done)
 {
 	m->busy = true;
-	m->asked_us = m->client.cl->sim.now_us;
+	m->asked_us = m->client.cl->sim->now_us;
 	if (m->crowd->both)
 		m->era = cl_both_era(m->client.cl);
 	return cl_ask(&m->client, node, key, version, req, key == KP_JOIN_GROUP ? JOIN_TIMEOUT : TIMEOUT, done, m);
@@ -74,7 +74,7 @@ well(struct cl_ask *a, int16_t code)
 	struct cl *cl = m->client.cl;
 
 	m->busy = false;
-	again(m, 1 + sim_below(&cl->sim, code == 0 ? 20 * MS : 300 * MS));
+	again(m, 1 + sim_below(cl->sim, code == 0 ? 20 * MS : 300 * MS));
 	if (code == 0)
 		return true;
 	switch (code == -2 ? RK_NETWORK_EXCEPTION : rk_err_of_wire(code)) {
@@ -119,7 +119,7 @@ found(struct cl_ask *a, const void *res)
 	if (r != NULL && r->error_code == 0 && r->node_id >= 1 && r->node_id <= (int32_t)cl->nodes
 	    && cl->node[r->node_id - 1].broker)
 		m->node = r->node_id - 1;
-	again(m, 1 + sim_below(&cl->sim, 100 * MS));
+	again(m, 1 + sim_below(cl->sim, 100 * MS));
 }
 
 static void
@@ -232,7 +232,7 @@ synced_both(struct cl_member *m, struct cl_ask *a, struct rk_str bytes)
 	cl_both_accepts(cl, a, m->number, m->generation, a->epoch, m->era);
 	cl_both_told(cl, m->number, m->generation, session_end(m));
 	m->good_us = session_end(m);
-	if (m->classic && cl->sim.now_us < m->good_us)
+	if (m->classic && cl->sim->now_us < m->good_us)
 		m->crowd->floor = rk_max(m->crowd->floor, m->generation);
 	cl_both_assigned(m, bytes, to);
 	for (int32_t p = 0; p < CL_PARTS; p++) {
@@ -261,7 +261,7 @@ synced(struct cl_ask *a, const void *res)
 		return;
 	m->synced = true;
 	m->syncs++;
-	m->told_us = cl->sim.now_us;
+	m->told_us = cl->sim->now_us;
 	if (m->crowd->both) {
 		synced_both(m, a, r->assignment);
 		return;
@@ -335,7 +335,7 @@ beaten(struct cl_ask *a, const void *res)
 	if (!well(a, r == NULL ? -2 : r->error_code))
 		return;
 	current(a);
-	m->told_us = m->client.cl->sim.now_us;
+	m->told_us = m->client.cl->sim->now_us;
 	if (m->crowd->both) {
 		m->good_us = session_end(m);
 		cl_both_told(m->client.cl, m->number, (int32_t)a->number, m->good_us);
@@ -360,7 +360,7 @@ beat(struct cl_member *m)
 	q.generation_id = m->generation;
 	q.member_id = rk_str_of(m->id);
 	q.group_instance_id = m->instance;
-	m->beat_us = m->client.cl->sim.now_us;
+	m->beat_us = m->client.cl->sim->now_us;
 	stamp(m, ask(m, m->node, KP_HEARTBEAT, 4, &q, beaten));
 }
 
@@ -488,7 +488,7 @@ crash(struct cl_member *m)
 	m->busy = false;
 	m->id[0] = 0;
 	outside(m);
-	int64_t us = 100 * MS + sim_below(&m->client.cl->sim, 3 * SECOND);
+	int64_t us = 100 * MS + sim_below(m->client.cl->sim, 3 * SECOND);
 	if (m->crowd->both && (m->moves || cl_both_changes(m->client.cl, false)))
 		turn(m, us);
 	else
@@ -521,11 +521,11 @@ inside(struct cl_member *m)
 {
 	struct cl *cl = m->client.cl;
 
-	m->asks = (int32_t)sim_below(&cl->sim, m->crowd->both ? cl_both_parts(cl) : (int32_t)cl->plan.parts);
+	m->asks = (int32_t)sim_below(cl->sim, m->crowd->both ? cl_both_parts(cl) : (int32_t)cl->plan.parts);
 	if (deals_anew(m)) {
 		rejoin(m);
 		again(m, 1);
-	} else if (m->beat_us + 700 * MS < cl->sim.now_us)
+	} else if (m->beat_us + 700 * MS < cl->sim->now_us)
 		beat(m);
 	else if (m->owns[m->asks] && m->next[m->asks] < 0)
 		place(m);
@@ -541,24 +541,24 @@ go(void *arg, bool lost)
 	struct cl_member *m = arg;
 	struct cl *cl = m->client.cl;
 
-	if (lost || cl->ending || cl->failure[0] != 0 || m->idle || m->busy || m->at_us != cl->sim.now_us)
+	if (lost || cl->ending || cl->failure[0] != 0 || m->idle || m->busy || m->at_us != cl->sim->now_us)
 		return;
-	m->at_us = rk_max(m->client.asleep_us, cl->sim.now_us);
+	m->at_us = rk_max(m->client.asleep_us, cl->sim->now_us);
 	if (cl_asleep(&m->client, go, m))
 		return;
 	if (m->crowd->both && cl_both_moves(cl, false)) {
 		go_over(m);
-	} else if (m->node >= 0 && m->synced && cl->producing && sim_chance(&cl->sim, 3000)) {
+	} else if (m->node >= 0 && m->synced && cl->producing && sim_chance(cl->sim, 3000)) {
 		leave(m);
-	} else if (cl->producing && sim_chance(&cl->sim, 3000)) {
+	} else if (cl->producing && sim_chance(cl->sim, 3000)) {
 		crash(m);
-	} else if (cl->producing && sim_chance(&cl->sim, 3000)) {
-		cl_sleep(&m->client, sim_below(&cl->sim, 15 * SECOND));
+	} else if (cl->producing && sim_chance(cl->sim, 3000)) {
+		cl_sleep(&m->client, sim_below(cl->sim, 15 * SECOND));
 		again(m, 1);
-	} else if (cl->plan.twins && cl->producing && sim_chance(&cl->sim, 50000) && cl_twin_start(m)) {
+	} else if (cl->plan.twins && cl->producing && sim_chance(cl->sim, 50000) && cl_twin_start(m)) {
 		m->id[0] = 0;
 		outside(m);
-		again(m, 1 + sim_below(&cl->sim, SECOND));
+		again(m, 1 + sim_below(cl->sim, SECOND));
 	} else if (m->node < 0) {
 		find(m);
 	} else if (!m->in) {
@@ -585,7 +585,7 @@ cl_member_start(struct cl *cl, uint32_t number)
 		cl_crowd_start(&cl->crowd, "m");
 	m->idle = cl->plan.both && cl->crowd.newer;
 	if (!m->idle)
-		again(m, 1 + sim_below(&cl->sim, SECOND));
+		again(m, 1 + sim_below(cl->sim, SECOND));
 }
 
 void

@@ -61,7 +61,7 @@ static void
 next(struct cl_keyed *k, enum step step, int64_t within_us)
 {
 	k->step = step;
-	cl_after(k->client.cl, 1 + sim_below(&k->client.cl->sim, within_us), go, k);
+	cl_after(k->client.cl, 1 + sim_below(k->client.cl->sim, within_us), go, k);
 }
 
 static void
@@ -215,8 +215,8 @@ static void
 move(struct cl_keyed *k)
 {
 	struct cl *cl = k->client.cl;
-	int32_t node = k->replica[sim_below(&cl->sim, k->replicas)], index = 0;
-	const char *to = sim_chance(&cl->sim, 500000) ? cl->node[node].data : cl->node[node].second;
+	int32_t node = k->replica[sim_below(cl->sim, k->replicas)], index = 0;
+	const char *to = sim_chance(cl->sim, 500000) ? cl->node[node].data : cl->node[node].second;
 	struct kp_alter_replica_log_dirs_req_dirs_topics t = { .name = rk_lit(CL_KEYED_TOPIC), .partitions = { &index, 1 } };
 	struct kp_alter_replica_log_dirs_req_dirs d = { .path = rk_str_of(to), .topics = { &t, 1 } };
 	struct kp_alter_replica_log_dirs_req q = { .dirs = { &d, 1 } };
@@ -293,7 +293,7 @@ static void
 end(struct cl_keyed *k)
 {
 	struct kp_end_txn_req q = { .transactional_id = rk_lit(CL_KEYED_TOPIC), .producer_id = k->producer,
-		.producer_epoch = k->epoch, .committed = sim_chance(&k->client.cl->sim, 500000) };
+		.producer_epoch = k->epoch, .committed = sim_chance(k->client.cl->sim, 500000) };
 
 	for (int32_t i = k->txn_first; i < k->writes && q.committed; i++)
 		k->write[i].outcome = UNKNOWN;
@@ -331,10 +331,10 @@ write_one(struct cl_keyed *k)
 	int64_t ms = rk_wall(&cl->node[k->leader].w.env);
 	struct kp_build b;
 
-	*w = (struct write){ number / WRITES_PER_KEY + (int32_t)sim_below(&cl->sim, 4), sim_chance(&cl->sim, 400000),
+	*w = (struct write){ number / WRITES_PER_KEY + (int32_t)sim_below(cl->sim, 4), sim_chance(cl->sim, 400000),
 		in_txn ? ABORTED : UNKNOWN, -1 };
-	if (w->tombstone && sim_chance(&cl->sim, 500000)) /* its value lies in a segment that a move may have copied */
-		w->key = (int32_t)sim_below(&cl->sim, w->key + 1);
+	if (w->tombstone && sim_chance(cl->sim, 500000)) /* its value lies in a segment that a move may have copied */
+		w->key = (int32_t)sim_below(cl->sim, w->key + 1);
 	rk_arena_reset(&cl->arena);
 	kp_build_start(&b, &cl->arena, 0, in_txn ? KP_ATTR_TXN : 0, ms);
 	kp_build_add_with(&b, ms, (struct rk_str){ (const char *)&w->key, sizeof w->key },
@@ -490,7 +490,7 @@ choose(struct cl_keyed *k)
 {
 	struct cl *cl = k->client.cl;
 	bool txns = cl->plan.txn_level == 2;
-	int64_t what = sim_below(&cl->sim, 200);
+	int64_t what = sim_below(cl->sim, 200);
 
 	if (is_void(k) || (cl->producing && what < (cl->seed % 2 == 0 ? 4 : 0) && k->lives < LIVES / 2)) {
 		next(k, k->lives < LIVES ? DELETE : CHOOSE, is_void(k) ? 3 * SECOND : MS);
@@ -500,12 +500,12 @@ choose(struct cl_keyed *k)
 		if (k->verified < k->replicas)
 			begin_read(k, k->verified);
 	} else if (what < 10 || k->writes == WRITES) {
-		begin_read(k, (int32_t)sim_below(&cl->sim, k->replicas));
+		begin_read(k, (int32_t)sim_below(cl->sim, k->replicas));
 	} else if (what < 16 && cl->plan.jbod) {
 		move(k);
 	} else {
 		k->txn_first = txns && what % 3 == 0 ? k->writes : -1;
-		k->txn_left = 1 + (int32_t)sim_below(&cl->sim, 4);
+		k->txn_left = 1 + (int32_t)sim_below(cl->sim, 4);
 		write_one(k);
 	}
 }

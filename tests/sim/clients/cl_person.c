@@ -20,7 +20,7 @@ static void go(void *arg, bool lost);
 static void
 again(struct cl_person *p)
 {
-	cl_after(p->client.cl, 1 + sim_below(&p->client.cl->sim, 150 * MS), go, p);
+	cl_after(p->client.cl, 1 + sim_below(p->client.cl->sim, 150 * MS), go, p);
 }
 
 /* --- logins */
@@ -99,12 +99,12 @@ log_in(struct cl_person *p, int32_t node)
 	struct kp_sasl_handshake_req q;
 	bool scram = p == &p->of->person[CL_PERSONS - 1];
 
-	p->wrong = sim_chance(&cl->sim, 100000);
+	p->wrong = sim_chance(cl->sim, 100000);
 	rk_arena_reset(&p->words);
 	p->login = (struct access_client){ .arena = &p->words, .mechanism = scram ? ACCESS_SCRAM_SHA_256 : ACCESS_PLAIN,
 		.user = rk_str_of(p->name), .password = rk_str_of(p->wrong ? "wrong" : CL_PASSWORD) };
 	for (uint32_t i = 0; i < ACCESS_NONCE; i++)
-		p->login.chance[i] = (uint8_t)sim_random(&cl->sim);
+		p->login.chance[i] = (uint8_t)sim_random(cl->sim);
 	kp_defaults(&kp_sasl_handshake_req_d, &q);
 	q.mechanism = rk_str_of(access_mechanism_name(p->login.mechanism));
 	cl_ask(&p->client, node, KP_SASL_HANDSHAKE, 1, &q, TIMEOUT, greeted, p);
@@ -145,7 +145,7 @@ static void
 write_some(struct cl_person *p, int32_t node)
 {
 	struct cl *cl = p->client.cl;
-	const struct sim_batch b = { .seed = sim_random(&cl->sim), .count = 1 + (int32_t)sim_below(&cl->sim, 3),
+	const struct sim_batch b = { .seed = sim_random(cl->sim), .count = 1 + (int32_t)sim_below(cl->sim, 3),
 		.value_max = 100, .seq = -1, .ms = rk_wall(&cl->node[node].w.env), .producer = -1, .epoch = -1 };
 	struct kp_produce_req q;
 	struct kp_produce_req_topic_data_partition_data part = { .index = 0 };
@@ -290,8 +290,8 @@ go(void *arg, bool lost)
 
 	if (lost || cl->ending || cl->failure[0] != 0)
 		return;
-	int32_t node = p->node >= 0 && sim_chance(&cl->sim, 800000) ? p->node : cl_some_broker(cl);
-	int64_t what = sim_below(&cl->sim, 10);
+	int32_t node = p->node >= 0 && sim_chance(cl->sim, 800000) ? p->node : cl_some_broker(cl);
+	int64_t what = sim_below(cl->sim, 10);
 	p->try = 0;
 	if (!p->of->made) {
 		again(p);

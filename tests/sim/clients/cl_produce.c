@@ -79,8 +79,8 @@ success(struct cl_producer *p, struct cl_op *op, int64_t base)
 	op->acked = true;
 	if (p->acks == -1) {
 		if (cl->ack_us > 0)
-			cl->pause_us = rk_max(cl->pause_us, cl->sim.now_us - cl->ack_us);
-		cl->ack_us = cl->sim.now_us;
+			cl->pause_us = rk_max(cl->pause_us, cl->sim->now_us - cl->ack_us);
+		cl->ack_us = cl->sim->now_us;
 	}
 	while (l->first < l->count && resolved(cl, l->op[l->first]))
 		l->first++;
@@ -113,18 +113,18 @@ produced(struct cl_ask *a, const void *res)
 	const struct kp_produce_res_responses_partition_responses *r = only(res);
 
 	l->flying--;
-	sim_note(&cl->sim, a->op, r == NULL ? 1 : (uint64_t)r->base_offset);
+	sim_note(cl->sim, a->op, r == NULL ? 1 : (uint64_t)r->base_offset);
 	if (r != NULL && (r->error_code == 0 || (p->idempotent && r->error_code == DUPLICATE))) {
 		success(p, op, r->error_code == 0 ? r->base_offset : -1);
 	} else {
 		if (r != NULL)
 			refused(p, a, r->error_code);
 		l->again = true;
-		l->wait_us = cl->sim.now_us + 20 * MS + sim_below(&cl->sim, 400 * MS);
+		l->wait_us = cl->sim->now_us + 20 * MS + sim_below(cl->sim, 400 * MS);
 		cl_metadata(&p->client);
 	}
 	if (!cl->ending)
-		cl_after(cl, l->again ? l->wait_us - cl->sim.now_us + 1 : 1, pump_all, p);
+		cl_after(cl, l->again ? l->wait_us - cl->sim->now_us + 1 : 1, pump_all, p);
 }
 
 /* --- sending */
@@ -169,7 +169,7 @@ pump(struct cl_producer *p, uint32_t t, int32_t part)
 	struct cl_lane *l = &p->lane[t][part];
 	int32_t leader = p->client.at[t][part].leader;
 
-	if (l->first == l->count || cl->sim.now_us < l->wait_us)
+	if (l->first == l->count || cl->sim->now_us < l->wait_us)
 		return;
 	if (l->again) {
 		if (l->flying > 0)
@@ -179,7 +179,7 @@ pump(struct cl_producer *p, uint32_t t, int32_t part)
 	}
 	if (leader < 1 || leader > (int32_t)cl->nodes || !cl->node[leader - 1].broker) {
 		l->again = true;
-		l->wait_us = cl->sim.now_us + 100 * MS;
+		l->wait_us = cl->sim->now_us + 100 * MS;
 		cl_metadata(&p->client);
 		cl_after(cl, 100 * MS + 1, pump_all, p);
 		return;
@@ -211,15 +211,15 @@ static void
 fresh(struct cl_producer *p)
 {
 	struct cl *cl = p->client.cl;
-	struct cl_topic *t = &cl->topic[sim_below(&cl->sim, cl->plan.topics)];
-	struct cl_part *part = &t->part[sim_below(&cl->sim, t->parts)];
+	struct cl_topic *t = &cl->topic[sim_below(cl->sim, cl->plan.topics)];
+	struct cl_part *part = &t->part[sim_below(cl->sim, t->parts)];
 	struct cl_lane *l = lane_of(p, part);
 
 	if (!t->made || l->count - l->first > 3 * p->flight)
 		return;
 	struct cl_op *op = rk_mem_room((void **)&cl->op, cl->ops, &cl->op_cap, sizeof *op);
-	*op = (struct cl_op){ .part = part, .count = 1 + (int32_t)sim_below(&cl->sim, 4), .base = -1,
-		.ms = 1790000000000 + cl->sim.now_us / 1000, .seed = sim_random(&cl->sim), .producer = p->number };
+	*op = (struct cl_op){ .part = part, .count = 1 + (int32_t)sim_below(cl->sim, 4), .base = -1,
+		.ms = 1790000000000 + cl->sim->now_us / 1000, .seed = sim_random(cl->sim), .producer = p->number };
 	op->seq = l->seq;
 	l->seq += op->count;
 	uint32_t *at = rk_mem_room((void **)&l->op, l->count++, &l->cap, sizeof *l->op);
@@ -236,9 +236,9 @@ beat(void *arg, bool lost)
 	if (lost || cl_asleep(&p->client, beat, p) || cl->ending)
 		return;
 	if (cl->producing && cl->ops < cl->plan.ops)
-		for (int64_t n = 1 + sim_below(&cl->sim, 3); n > 0; n--)
+		for (int64_t n = 1 + sim_below(cl->sim, 3); n > 0; n--)
 			fresh(p);
-	cl_after(cl, 1 + sim_below(&cl->sim, p->pace_us), beat, p);
+	cl_after(cl, 1 + sim_below(cl->sim, p->pace_us), beat, p);
 }
 
 /* --- its id */
@@ -286,12 +286,12 @@ cl_producer_start(struct cl *cl, uint32_t number)
 	cl_client_init(cl, &p->client, CL_CLIENT_PLACE + number % 4);
 	p->number = number;
 	p->id = -1;
-	p->idempotent = number == 0 || sim_chance(&cl->sim, 700000);
-	p->acks = p->idempotent || sim_chance(&cl->sim, 500000) ? -1 : 1;
-	p->flight = 1 + (uint32_t)sim_below(&cl->sim, 5);
-	p->pace_us = 2 * MS + sim_below(&cl->sim, 100 * MS);
+	p->idempotent = number == 0 || sim_chance(cl->sim, 700000);
+	p->acks = p->idempotent || sim_chance(cl->sim, 500000) ? -1 : 1;
+	p->flight = 1 + (uint32_t)sim_below(cl->sim, 5);
+	p->pace_us = 2 * MS + sim_below(cl->sim, 100 * MS);
 	cl_metadata(&p->client);
-	cl_after(cl, sim_below(&cl->sim, SECOND), p->idempotent ? ask_id : beat, p);
+	cl_after(cl, sim_below(cl->sim, SECOND), p->idempotent ? ask_id : beat, p);
 }
 
 bool

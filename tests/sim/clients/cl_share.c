@@ -43,7 +43,7 @@ static void beat(void *arg, bool lost);
 static void
 again(struct cl_worker *w, int64_t us)
 {
-	cl_after(w->beats.cl, 1 + sim_below(&w->beats.cl->sim, us), beat, w);
+	cl_after(w->beats.cl, 1 + sim_below(w->beats.cl->sim, us), beat, w);
 }
 
 static void
@@ -113,7 +113,7 @@ beaten(struct cl_ask *a, const void *res)
 	if (r->member_epoch < w->epoch)
 		cl_fail(cl, "%s goes back from epoch %d to %d", w->id, w->epoch, r->member_epoch);
 	w->epoch = r->member_epoch;
-	w->told_us = cl->sim.now_us;
+	w->told_us = cl->sim->now_us;
 	if (r->assignment != NULL)
 		assigned(w, r->assignment);
 }
@@ -138,7 +138,7 @@ beat(void *arg, bool lost)
 
 	if (over(cl, lost) || cl_asleep(&w->beats, beat, w))
 		return;
-	if (cl->producing && sim_chance(&cl->sim, 15000)) {
+	if (cl->producing && sim_chance(cl->sim, 15000)) {
 		cl_tell(cl, "%s crashes", w->id);
 		cl_hang_up(&w->beats);
 		cl_hang_up(&w->client);
@@ -146,15 +146,15 @@ beat(void *arg, bool lost)
 			cl_line_forget(&w->line[i]);
 		renamed(w);
 		again(w, 3 * SECOND);
-	} else if (cl->producing && sim_chance(&cl->sim, 15000)) {
-		int64_t us = sim_below(&cl->sim, 10 * SECOND);
+	} else if (cl->producing && sim_chance(cl->sim, 15000)) {
+		int64_t us = sim_below(cl->sim, 10 * SECOND);
 		cl_tell(cl, "%s sleeps for %" PRId64 " ms", w->id, us / MS);
 		cl_sleep(&w->beats, us);
 		cl_sleep(&w->client, us);
 		again(w, 1);
 	} else if (w->node < 0) {
 		cl_share_find(&w->beats, rk_lit(CL_SHARE_GROUP), found, w);
-	} else if (w->epoch > 0 && cl->producing && sim_chance(&cl->sim, 15000)) {
+	} else if (w->epoch > 0 && cl->producing && sim_chance(cl->sim, 15000)) {
 		outside(w);
 		send_beat(w, -1);
 	} else {

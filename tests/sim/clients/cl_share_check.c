@@ -81,7 +81,7 @@ taken(struct cl_share *s, const struct cl_node *n, const struct coord_seat *seat
 	else if (deliveries <= r->released && epoch >= r->released_in)
 		wrong = "a release after as many was answered";
 	else if (r->holder != 0 && epoch == r->epoch && r->core == n->node->core && r->life == n->lives
-	    && cl->sim.now_us < r->until_us && !s->reused[r->holder] && has_session(seat->queue->home, r->holder))
+	    && cl->sim->now_us < r->until_us && !s->reused[r->holder] && has_session(seat->queue->home, r->holder))
 		wrong = "another session has it locked";
 	if (wrong != NULL)
 		cl_fail(cl, "node %d in epoch %d gives offset %" PRId64 " of partition %d to s%u as delivery %d, but %s (s%u)",
@@ -95,7 +95,7 @@ taken(struct cl_share *s, const struct cl_node *n, const struct coord_seat *seat
 	r->holder = name_of(seat->session);
 	r->core = n->node->core;
 	r->life = n->lives;
-	r->until_us = cl->sim.now_us + (int64_t)cl->plan.share.lock_ms * MS - SLACK;
+	r->until_us = cl->sim->now_us + (int64_t)cl->plan.share.lock_ms * MS - SLACK;
 }
 
 void __real_coord_seat_take(struct coord_seat *, const struct coord_pick *);
@@ -208,10 +208,10 @@ letters(struct cl_share *s, const void *batch, enum stage stage)
 		if (!plan->share.copies && l.value.len >= 0)
 			cl_fail(s->cl, "the dead letter of offset %" PRId64 " of partition %d has a value", offset, p);
 		if (r->posted_us == 0)
-			r->posted_us = s->cl->sim.now_us;
+			r->posted_us = s->cl->sim->now_us;
 		s->letters += stage == THERE;
 		r->lettered |= stage == THERE;
-		r->excused |= stage == GIVEN_UP && s->cl->sim.now_us > r->posted_us + 29 * SECOND;
+		r->excused |= stage == GIVEN_UP && s->cl->sim->now_us > r->posted_us + 29 * SECOND;
 	}
 }
 
@@ -368,5 +368,5 @@ cl_share_verify(struct cl *cl)
 	}
 	cl_tell(cl, "the share group: %u deliveries, %u of them not the first, %u acknowledgements answered, %u dead letters, "
 	    "%u sessions; %u rounds of group reset", s->takes, s->again, s->acks, s->letters, s->names, s->reset.rounds);
-	sim_note(&cl->sim, s->takes, s->acks);
+	sim_note(cl->sim, s->takes, s->acks);
 }

@@ -22,7 +22,7 @@ cl_of(const struct cl_line *l)
 static void
 again(struct cl_line *l, int64_t us)
 {
-	cl_after(cl_of(l), 1 + sim_below(&cl_of(l)->sim, us), go, l);
+	cl_after(cl_of(l), 1 + sim_below(cl_of(l)->sim, us), go, l);
 }
 
 void
@@ -53,7 +53,7 @@ hold(struct cl_line *l, int32_t p, struct cl_held h)
 static int8_t
 verdict(struct cl *cl, int32_t p, const struct cl_held *h, bool renews)
 {
-	int64_t die = cl->producing ? sim_below(&cl->sim, 100) : 99;
+	int64_t die = cl->producing ? sim_below(cl->sim, 100) : 99;
 
 	if (!h->data)
 		return COORD_GAP;
@@ -263,7 +263,7 @@ ask(struct cl_line *l, int16_t key, int32_t epoch, const void *q)
 
 	a->leaves = fetches ? fetch_leaves : ack_leaves;
 	a->epoch = epoch;
-	a->number = cl_of(l)->sim.now_us;
+	a->number = cl_of(l)->sim->now_us;
 }
 
 static void
@@ -298,7 +298,7 @@ fetch(struct cl_line *l, const bool wanted[CL_PARTS])
 	}
 	struct kp_share_fetch_req q = { .group_id = rk_lit(CL_SHARE_GROUP), .member_id = rk_arena_print(&a, "s%u", l->name),
 		.share_session_epoch = l->epoch, .max_wait_ms = 500, .min_bytes = 1,
-		.max_bytes = sim_chance(&cl->sim, 200000) ? 1000 : 1 << 20, .max_records = 1 + (int32_t)sim_below(&cl->sim, 30),
+		.max_bytes = sim_chance(cl->sim, 200000) ? 1000 : 1 << 20, .max_records = 1 + (int32_t)sim_below(cl->sim, 30),
 		.batch_size = 10, .share_acquire_mode = (int8_t)(l->worker->number % 2), .topics = { &t, t.partitions.len > 0 },
 		.forgotten_topics_data = { &f, f.partitions.len > 0 } };
 	ask(l, KP_SHARE_FETCH, l->epoch, &q);
@@ -319,20 +319,20 @@ go(void *arg, bool lost)
 		any |= wanted[p] = w->reads[p] && w->client.at[0][p].leader == l->node + 1;
 		unled |= w->reads[p] && w->client.at[0][p].leader < 0;
 	}
-	if (unled || sim_chance(&cl->sim, 20000))
+	if (unled || sim_chance(cl->sim, 20000))
 		cl_metadata(&w->client);
 	if (l->epoch == COORD_SESSION_OPEN && !any) {
 		again(l, 400 * MS);
 	} else if (l->epoch == COORD_SESSION_OPEN) {
-		if (l->name != 0 && sim_chance(&cl->sim, 300000))
+		if (l->name != 0 && sim_chance(cl->sim, 300000))
 			cl->share->reused[l->name] = true;
 		else
 			l->name = cl_share_name(cl->share);
 		fetch(l, wanted);
 	} else {
-		bool closes = !any || (cl->producing && sim_chance(&cl->sim, 10000));
-		bool renews = !closes && sim_chance(&cl->sim, 100000), says = judge(l, renews);
-		if (closes || (says && (renews || sim_chance(&cl->sim, 400000))))
+		bool closes = !any || (cl->producing && sim_chance(cl->sim, 10000));
+		bool renews = !closes && sim_chance(cl->sim, 100000), says = judge(l, renews);
+		if (closes || (says && (renews || sim_chance(cl->sim, 400000))))
 			acknowledge(l, closes ? COORD_SESSION_CLOSE : l->epoch, renews);
 		else
 			fetch(l, wanted);

@@ -25,7 +25,7 @@ static void
 next(struct cl_reset *r, int step)
 {
 	r->step = step;
-	cl_after(r->client.cl, 1 + sim_below(&r->client.cl->sim, 200 * MS), go, r);
+	cl_after(r->client.cl, 1 + sim_below(r->client.cl->sim, 200 * MS), go, r);
 }
 
 /* False: the round begins anew. */
@@ -165,7 +165,7 @@ delete_some(struct cl_reset *r)
 {
 	struct rk_str group = GROUP;
 	struct kp_delete_share_group_offsets_req_topics t = { rk_lit("t0") };
-	int64_t how = sim_below(&r->client.cl->sim, 3);
+	int64_t how = sim_below(r->client.cl->sim, 3);
 
 	if (how == 0)
 		ask(r, r->node, KP_DELETE_GROUPS, 2, &(struct kp_delete_groups_req){ { &group, 1 } }, deleted);
@@ -182,7 +182,7 @@ alter(struct cl_reset *r)
 {
 	struct cl *cl = r->client.cl;
 	const struct cl_part *part = &cl->topic[0].part[0];
-	const struct cl_seen *b = part->count == 0 ? NULL : &part->seen[sim_below(&cl->sim, part->count)];
+	const struct cl_seen *b = part->count == 0 ? NULL : &part->seen[sim_below(cl->sim, part->count)];
 
 	r->leader = r->client.at[0][0].leader - 1;
 	if (r->leader < 0)
@@ -193,8 +193,9 @@ alter(struct cl_reset *r)
 	}
 	struct kp_alter_share_group_offsets_req_topics_partitions p = { 0, r->start = b->base };
 	struct kp_alter_share_group_offsets_req_topics t = { rk_lit("t0"), { &p, 1 } };
-	r->began_us = cl->sim.now_us;
-	ask(r, r->node, KP_ALTER_SHARE_GROUP_OFFSETS, 0, &(struct kp_alter_share_group_offsets_req){ GROUP, { &t, 1 } },
+	r->began_us = cl->sim->now_us;
+	ask(r, r->node, KP_ALTER_SHARE_GROUP_OFFSETS, 0,
+	    &(struct kp_alter_share_group_offsets_req){ .group_id = GROUP, .topics = { &t, 1 } },
 	    altered);
 }
 

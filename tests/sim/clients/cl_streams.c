@@ -25,13 +25,13 @@ process_of(const struct cl_thread *m)
 static void
 again(struct cl_thread *m, int64_t us)
 {
-	cl_after(m->client.cl, 1 + sim_below(&m->client.cl->sim, us), go, m);
+	cl_after(m->client.cl, 1 + sim_below(m->client.cl->sim, us), go, m);
 }
 
 static struct cl_ask *
 ask(struct cl_thread *m, int32_t node, int16_t key, int16_t version, const void *req, cl_done *done)
 {
-	m->asked_us = m->client.cl->sim.now_us;
+	m->asked_us = m->client.cl->sim->now_us;
 	return cl_ask(&m->client, node, key, version, req, TIMEOUT, done, m);
 }
 
@@ -94,7 +94,7 @@ given(struct cl_thread *m, int32_t sub, int32_t p, uint8_t role, bool fresh)
 		return;
 	for (uint32_t i = 0; fresh && i < cl->plan.threads; i++) {
 		const struct cl_thread *o = &cl->thread[i];
-		if (o != m && o->runs[sub][p] != NOT && cl->sim.now_us < o->good_us
+		if (o != m && o->runs[sub][p] != NOT && cl->sim->now_us < o->good_us
 		    && (process_of(o) == process_of(m) || (role == ACTIVE && o->runs[sub][p] == ACTIVE)))
 			cl_fail(cl, "%s is given task %d_%d as %d in epoch %d, which %s has as %d in epoch %d", m->id, sub, p, role,
 			    m->epoch, o->id, o->runs[sub][p], o->epoch);
@@ -152,10 +152,10 @@ beaten(struct cl_ask *a, const void *res)
 		cl_fail(cl, "%s goes back from epoch %d to %d", m->id, m->epoch, r->member_epoch);
 	m->epoch = r->member_epoch;
 	m->good_us = rk_max(m->good_us, good_us);
-	m->told_us = cl->sim.now_us;
+	m->told_us = cl->sim->now_us;
 	m->waits = r->status.len > 0;
 	if (r->active_tasks.len >= 0)
-		assigned(m, r, cl->sim.now_us < good_us);
+		assigned(m, r, cl->sim->now_us < good_us);
 }
 
 #define SAY(list, role)                                                                                              \
@@ -185,7 +185,7 @@ beat(struct cl_thread *m, int32_t epoch)
 		q.warmup_tasks.len = 0;
 	}
 	m->tells = false;
-	m->beat_us = m->client.cl->sim.now_us;
+	m->beat_us = m->client.cl->sim->now_us;
 	ask(m, m->node, KP_STREAMS_GROUP_HEARTBEAT, 1, &q, beaten)->number = epoch;
 	rk_arena_free(&a);
 }
@@ -259,21 +259,21 @@ go(void *arg, bool lost)
 
 	if (lost || cl->ending || cl->failure[0] != 0 || cl_asleep(&m->client, go, m))
 		return;
-	m->asks = (int32_t)sim_below(&cl->sim, CL_PARTS / 2);
-	if (cl->producing && sim_chance(&cl->sim, 3000)) {
+	m->asks = (int32_t)sim_below(cl->sim, CL_PARTS / 2);
+	if (cl->producing && sim_chance(cl->sim, 3000)) {
 		cl_hang_up(&m->client);
 		renamed(m);
 		again(m, 3 * SECOND);
-	} else if (cl->producing && sim_chance(&cl->sim, 3000)) {
-		cl_sleep(&m->client, sim_below(&cl->sim, 15 * SECOND));
+	} else if (cl->producing && sim_chance(cl->sim, 3000)) {
+		cl_sleep(&m->client, sim_below(cl->sim, 15 * SECOND));
 		again(m, 1);
 	} else if (m->node < 0) {
 		struct kp_find_coordinator_req q = { .key = rk_lit(GROUP) };
 		ask(m, cl_some_broker(cl), KP_FIND_COORDINATOR, 3, &q, found);
-	} else if (m->epoch > 0 && cl->producing && sim_chance(&cl->sim, 3000)) {
+	} else if (m->epoch > 0 && cl->producing && sim_chance(cl->sim, 3000)) {
 		outside(m);
-		beat(m, m->instance.len >= 0 && sim_chance(&cl->sim, 750000) ? -2 : -1);
-	} else if (m->epoch == 0 || m->tells || m->beat_us + 700 * MS < cl->sim.now_us) {
+		beat(m, m->instance.len >= 0 && sim_chance(cl->sim, 750000) ? -2 : -1);
+	} else if (m->epoch == 0 || m->tells || m->beat_us + 700 * MS < cl->sim->now_us) {
 		beat(m, m->epoch);
 	} else if (m->runs[0][m->asks] == ACTIVE && m->next[m->asks] < 0) {
 		place(m);

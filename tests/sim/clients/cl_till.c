@@ -34,7 +34,7 @@ static void go(void *arg, bool lost);
 static void
 again(struct cl_till *t, int64_t us)
 {
-	cl_after(t->client.cl, 1 + sim_below(&t->client.cl->sim, us), go, t);
+	cl_after(t->client.cl, 1 + sim_below(t->client.cl->sim, us), go, t);
 }
 
 /* Where the till is in its life; what is asked before carries an older number. */
@@ -142,7 +142,7 @@ settle(struct cl_ask *a, const void *res, int16_t code)
 
 	if (cl->ending || cl->failure[0] != 0 || a->number != t->life)
 		return;
-	sim_note(&cl->sim, (uint64_t)t->step, res == NULL ? 99 : (uint64_t)(uint16_t)code);
+	sim_note(cl->sim, (uint64_t)t->step, res == NULL ? 99 : (uint64_t)(uint16_t)code);
 	if (res != NULL && code == 0) {
 		next_step(t);
 		again(t, t->step == REST ? 50 * MS : 2 * MS);
@@ -340,7 +340,7 @@ write_one(struct cl_till *t)
 
 	rk_arena_init(&a, SIZE_MAX);
 	rk_put64(value, (uint64_t)t->n);
-	kp_build_start(&b, &a, 0, KP_ATTR_TXN, 1790000000000 + t->client.cl->sim.now_us / 1000);
+	kp_build_start(&b, &a, 0, KP_ATTR_TXN, 1790000000000 + t->client.cl->sim->now_us / 1000);
 	kp_build_add(&b, b.base_ms, rk_str_of(t->name), (struct rk_str){ (char *)value, 8 });
 	struct rk_str bytes = kp_build_end(&b, -1, t->id, t->epoch, t->seq[t->part]);
 	p.records.at = (uint8_t *)(uintptr_t)bytes.at;
@@ -535,7 +535,7 @@ told(struct cl_ask *a, const void *res)
 			cl_fail(cl, "group %s has offset %" PRId64 " although transaction %" PRId64 " is the last of %" PRId64
 			    " that was committed", t->group, offset, last_with(t, COMMITTED), t->n);
 		t->offset = offset;
-		t->told_us = t->decided && t->whole[0] && t->whole[1] ? cl->sim.now_us : 0; /* and it was asked after the reading */
+		t->told_us = t->decided && t->whole[0] && t->whole[1] ? cl->sim->now_us : 0; /* and it was asked after the reading */
 	}
 	settle(a, res, code);
 }
@@ -573,7 +573,7 @@ begin(struct cl_till *t)
 		return;
 	}
 	t->n++;
-	t->commit = sim_chance(&cl->sim, 700000);
+	t->commit = sim_chance(cl->sim, 700000);
 	t->asked = false;
 	t->part = 0;
 	at(t, t->v2 ? WRITE : ADD);
@@ -606,7 +606,7 @@ go(void *arg, bool lost)
 
 	if (lost || cl->ending || cl->failure[0] != 0 || cl_asleep(&t->client, go, t))
 		return;
-	if (cl->producing && t->step > LEADERS && sim_chance(&cl->sim, 10000))
+	if (cl->producing && t->step > LEADERS && sim_chance(cl->sim, 10000))
 		anew(t); /* a crash; what is under way goes its way */
 	if (!knows(t))
 		return;
@@ -690,7 +690,7 @@ cl_till_start(struct cl *cl, uint32_t number)
 	t->coord = t->group_coord = t->leader[0] = t->leader[1] = -1;
 	t->offset = -1;
 	at(t, FIND);
-	cl_after(cl, sim_below(&cl->sim, SECOND), make, t);
+	cl_after(cl, sim_below(cl->sim, SECOND), make, t);
 }
 
 /* After everything was decided: what there is of each transaction. */

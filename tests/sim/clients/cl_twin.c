@@ -19,7 +19,7 @@ answered(struct cl_twin *t, const struct cl_ask *a, int16_t code)
 	struct cl *cl = t->client.cl;
 	enum rk_err err = code == -2 ? RK_NETWORK_EXCEPTION : rk_err_of_wire(code);
 
-	cl_after(cl, 1 + sim_below(&cl->sim, 300 * MS), go, t);
+	cl_after(cl, 1 + sim_below(cl->sim, 300 * MS), go, t);
 	if (err == RK_OK && a->epoch != 0)
 		cl_fail(cl, "node %d accepts %s of an old process of member %u, when another had been let in with its instance id",
 		    a->node + 1, kp_api(a->key)->name, m->number);
@@ -93,11 +93,11 @@ go(void *arg, bool lost)
 
 	if (lost || cl->ending || cl->failure[0] != 0 || !t->runs)
 		return;
-	if (!cl->producing || cl->sim.now_us > t->until_us)
+	if (!cl->producing || cl->sim->now_us > t->until_us)
 		t->runs = false;
 	else if (t->of->node < 0)
 		cl_after(cl, 100 * MS, go, t);
-	else if (t->part >= 0 && sim_chance(&cl->sim, 500000))
+	else if (t->part >= 0 && sim_chance(cl->sim, 500000))
 		commit(t);
 	else
 		beat(t);
@@ -119,7 +119,7 @@ cl_twin_start(struct cl_member *m)
 	t->part = -1;
 	for (int32_t p = 0; p < CL_PARTS; p++)
 		t->part = m->owns[p] ? p : t->part;
-	t->until_us = cl->sim.now_us + LIFE;
+	t->until_us = cl->sim->now_us + LIFE;
 	t->runs = true;
 	t->accepted = 0;
 	cl->twins++;

@@ -21,9 +21,9 @@ void
 cl_writer_again(struct cl_writer *w, int64_t us)
 {
 	struct cl *cl = w->client.cl;
-	int64_t at = cl->sim.now_us + us;
+	int64_t at = cl->sim->now_us + us;
 
-	if (w->dead || (w->at_us > cl->sim.now_us && w->at_us <= at))
+	if (w->dead || (w->at_us > cl->sim->now_us && w->at_us <= at))
 		return;
 	w->at_us = at;
 	cl_after(cl, us, go, w);
@@ -32,13 +32,13 @@ cl_writer_again(struct cl_writer *w, int64_t us)
 void
 cl_writer_soon(struct cl_writer *w)
 {
-	cl_writer_again(w, 1 + sim_below(&w->client.cl->sim, 5 * MS));
+	cl_writer_again(w, 1 + sim_below(w->client.cl->sim, 5 * MS));
 }
 
 void
 cl_writer_later(struct cl_writer *w)
 {
-	cl_writer_again(w, 20 * MS + sim_below(&w->client.cl->sim, 200 * MS));
+	cl_writer_again(w, 20 * MS + sim_below(w->client.cl->sim, 200 * MS));
 }
 
 static struct cl_writer *
@@ -71,8 +71,8 @@ fenced(struct cl_writer *w, const struct cl_ask *a, int16_t code)
 	snprintf(why, sizeof why, "%s at node %d: %s", kp_api(a->key)->name, a->node + 1, rk_err_name(rk_err_of_wire(code)));
 	w->of->fenced++;
 	/* An ongoing transaction is aborted by whoever initialises, the late request of a former one too: as Kafka's. */
-	bool meddled = cl->sim.now_us - w->of->stray_us < STRAY;
-	bool old = w->tx > 0 && cl->sim.now_us - cl_writer_tx(w)->began_us
+	bool meddled = cl->sim->now_us - w->of->stray_us < STRAY;
+	bool old = w->tx > 0 && cl->sim->now_us - cl_writer_tx(w)->began_us
 	    > (int64_t)w->of->timeout_ms * MS - 6 * SECOND; /* walls differ */
 	if (w == newest(w->of) && !meddled && !old)
 		cl_fail(cl, "%s, life %u (producer %" PRId64 " epoch %d) is shut out by nobody: %s", w->of->name, w->life, w->id,
@@ -175,7 +175,7 @@ cl_writer_well(const struct cl_ask *a, int16_t code)
 		cl_writer_soon(w);
 		return true;
 	case TRY:
-		if (w->tx > 0 && w->phase != CL_END && sim_chance(&w->client.cl->sim, 30000))
+		if (w->tx > 0 && w->phase != CL_END && sim_chance(w->client.cl->sim, 30000))
 			cl_writer_give_up(w, "it has waited long enough");
 		else
 			cl_writer_later(w);
@@ -230,7 +230,7 @@ inited(struct cl_ask *a, const void *res)
 	/* Written or not? The epoch before is in no record: after a failover who asks again is refused, as by Kafka. */
 	if (r == NULL || r->error_code == rk_err_wire(RK_NOT_COORDINATOR)
 	    || r->error_code == rk_err_wire(RK_COORDINATOR_NOT_AVAILABLE))
-		w->of->stray_us = cl->sim.now_us;
+		w->of->stray_us = cl->sim->now_us;
 	if (!cl_writer_well(a, r == NULL ? -2 : r->error_code))
 		return;
 	told_epoch(w, r->producer_id, r->producer_epoch);
@@ -252,7 +252,7 @@ init(struct cl_writer *w)
 	q.transactional_id = rk_str_of(w->of->name);
 	q.transaction_timeout_ms = w->of->timeout_ms;
 	if (w != newest(w->of))
-		w->of->stray_us = w->client.cl->sim.now_us;
+		w->of->stray_us = w->client.cl->sim->now_us;
 	q.producer_id = w->expects ? w->id : -1;
 	q.producer_epoch = w->expects ? w->epoch : -1;
 	cl_writer_ask(w, w->node, KP_INIT_PRODUCER_ID, w->of->v2 ? 5 : 4, &q, inited);
@@ -264,14 +264,14 @@ plan_op(struct cl_writer *w, uint32_t topic)
 {
 	struct cl *cl = w->client.cl;
 	struct cl_topic *t = &cl->topic[topic];
-	struct cl_part *part = &t->part[sim_below(&cl->sim, t->parts)];
+	struct cl_part *part = &t->part[sim_below(cl->sim, t->parts)];
 	struct cl_wlane *l = &w->lane[topic][part->index];
 
 	if (!t->made || l->count == CL_TX_OPS)
 		return;
 	struct cl_op *op = rk_mem_room((void **)&cl->op, cl->ops, &cl->op_cap, sizeof *op);
-	*op = (struct cl_op){ .part = part, .count = 1 + (int32_t)sim_below(&cl->sim, 4), .base = -1,
-		.ms = 1790000000000 + cl->sim.now_us / 1000, .seed = sim_random(&cl->sim), .producer = UINT32_MAX, .tx = w->tx,
+	*op = (struct cl_op){ .part = part, .count = 1 + (int32_t)sim_below(cl->sim, 4), .base = -1,
+		.ms = 1790000000000 + cl->sim->now_us / 1000, .seed = sim_random(cl->sim), .producer = UINT32_MAX, .tx = w->tx,
 		.seq = l->seq };
 	l->seq += op->count;
 	l->op[l->count++] = cl->ops++;
@@ -284,8 +284,8 @@ cl_writer_plan(struct cl_writer *w)
 	struct cl *cl = w->client.cl;
 
 	w->rounds--;
-	for (int64_t n = w->part >= 0 ? 1 : 1 + sim_below(&cl->sim, 4); n > 0; n--)
-		plan_op(w, w->part >= 0 ? 1 : (uint32_t)sim_below(&cl->sim, cl->plan.topics));
+	for (int64_t n = w->part >= 0 ? 1 : 1 + sim_below(cl->sim, 4); n > 0; n--)
+		plan_op(w, w->part >= 0 ? 1 : (uint32_t)sim_below(cl->sim, cl->plan.topics));
 	w->phase = w->of->v2 ? CL_WRITE : CL_ADD;
 }
 
@@ -296,15 +296,15 @@ cl_writer_begin(struct cl_writer *w)
 	struct cl_tx *t = rk_mem_room((void **)&cl->tx, cl->txs, &cl->tx_cap, sizeof *t);
 
 	*t = (struct cl_tx){ .tid = w->of->number, .life = w->life, .id = w->id, .epoch = w->epoch,
-		.began_us = cl->sim.now_us, .part = w->part, .from = w->part < 0 ? 0 : w->at[w->part], .to = w->to };
+		.began_us = cl->sim->now_us, .part = w->part, .from = w->part < 0 ? 0 : w->at[w->part], .to = w->to };
 	w->tx = ++cl->txs;
 	w->of->begun++;
 	for (uint32_t i = 0; i < CL_TOPICS; i++)
 		for (int32_t p = 0; p < CL_PARTS; p++)
 			w->lane[i][p] = (struct cl_wlane){ .seq = w->lane[i][p].seq };
 	w->aborting = w->bump = w->began = false;
-	w->wish = sim_chance(&cl->sim, 750000);
-	w->rounds = 1 + (uint32_t)sim_below(&cl->sim, 2);
+	w->wish = sim_chance(cl->sim, 750000);
+	w->rounds = 1 + (uint32_t)sim_below(cl->sim, 2);
 	cl_writer_plan(w);
 	cl_writer_soon(w);
 }
@@ -379,7 +379,7 @@ over(struct cl_writer *w, enum cl_fate fate)
 	w->part = -1;
 	w->phase = w->bump && !w->of->v2 ? CL_INIT : CL_IDLE;
 	w->bump = false;
-	w->rests_us = w->client.cl->sim.now_us + sim_below(&w->client.cl->sim, w->of->pace_us);
+	w->rests_us = w->client.cl->sim->now_us + sim_below(w->client.cl->sim, w->of->pace_us);
 }
 
 static void
@@ -408,7 +408,7 @@ ended(struct cl_ask *a, const void *res)
 	over(w, t->commits ? CL_COMMITTED : CL_ABORTED);
 	if (w->of->v2 && r != NULL && r->error_code == 0)
 		told_epoch(w, r->producer_id, r->producer_epoch);
-	sim_note(&cl->sim, (uint64_t)w->id, (uint64_t)w->epoch);
+	sim_note(cl->sim, (uint64_t)w->id, (uint64_t)w->epoch);
 }
 
 static void
@@ -419,7 +419,7 @@ end_leaves(struct cl_ask *a, const void *res)
 
 	const struct cl_plan *plan = &w->client.cl->plan;
 	bool counts = !plan->compacts && plan->config_gap_us == 0 && (w->of->v2 || w->began);
-	if (r->error_code == 0 && counts && sim_chance(&w->client.cl->sim, 200000))
+	if (r->error_code == 0 && counts && sim_chance(w->client.cl->sim, 200000))
 		cl_txn_ended(w->client.cl, w->of, w->of->answered + 1);
 }
 
@@ -445,8 +445,8 @@ idle(struct cl_writer *w)
 	struct cl *cl = w->client.cl;
 	int32_t parts = rk_min(cl->topic[0].parts, CL_PARTS);
 
-	if (cl->producing && (cl->txs >= TXS || w->rests_us > cl->sim.now_us)) {
-		cl_writer_again(w, rk_max(w->rests_us - cl->sim.now_us, 20 * MS));
+	if (cl->producing && (cl->txs >= TXS || w->rests_us > cl->sim->now_us)) {
+		cl_writer_again(w, rk_max(w->rests_us - cl->sim->now_us, 20 * MS));
 		return;
 	}
 	if (!w->of->copies) {
@@ -456,7 +456,7 @@ idle(struct cl_writer *w)
 			cl_writer_again(w, 200 * MS);
 		return;
 	}
-	w->part = (int32_t)sim_below(&cl->sim, parts);
+	w->part = (int32_t)sim_below(cl->sim, parts);
 	w->phase = w->at[w->part] >= 0 && cl->producing ? CL_READ : CL_PLACE;
 	cl_writer_again(w, 10 * MS);
 }
@@ -467,9 +467,9 @@ go(void *arg, bool lost)
 	struct cl_writer *w = arg;
 	struct cl *cl = w->client.cl;
 
-	if (lost || w->dead || cl->ending || cl->failure[0] != 0 || w->busy || w->at_us != cl->sim.now_us)
+	if (lost || w->dead || cl->ending || cl->failure[0] != 0 || w->busy || w->at_us != cl->sim->now_us)
 		return;
-	w->at_us = rk_max(w->client.asleep_us, cl->sim.now_us);
+	w->at_us = rk_max(w->client.asleep_us, cl->sim->now_us);
 	if (cl_asleep(&w->client, go, w))
 		return;
 	w->at_us = 0;
@@ -509,13 +509,13 @@ succeed(struct cl_tid *t)
 	w->node = w->group_node = w->part = -1;
 	w->id = w->epoch = w->told_epoch = -1;
 	w->told_id = -1;
-	w->produce_v = (int16_t)(t->v2 ? 12 + sim_below(&cl->sim, 2) : 9 + sim_below(&cl->sim, 3));
+	w->produce_v = (int16_t)(t->v2 ? 12 + sim_below(cl->sim, 2) : 9 + sim_below(cl->sim, 3));
 	for (int32_t i = 0; i < CL_PARTS; i++)
 		w->at[i] = -1;
-	t->stray_us = t->lives > 0 && t->life[t->lives - 1]->phase == CL_INIT ? cl->sim.now_us : t->stray_us;
+	t->stray_us = t->lives > 0 && t->life[t->lives - 1]->phase == CL_INIT ? cl->sim->now_us : t->stray_us;
 	t->life[t->lives++] = w;
 	cl_metadata(&w->client);
-	cl_writer_again(w, sim_below(&cl->sim, 300 * MS));
+	cl_writer_again(w, sim_below(cl->sim, 300 * MS));
 }
 
 static void
@@ -529,17 +529,17 @@ fate(void *arg, bool lost)
 	struct cl_writer *w = newest(t);
 	if (w == NULL || w->dead) {
 		succeed(t);
-	} else if (cl->producing && t->lives < LIVES_BY_CHANCE && w->phase != CL_INIT && sim_chance(&cl->sim, 50000)) {
-		int64_t how = sim_below(&cl->sim, 4);
+	} else if (cl->producing && t->lives < LIVES_BY_CHANCE && w->phase != CL_INIT && sim_chance(cl->sim, 50000)) {
+		int64_t how = sim_below(cl->sim, 4);
 		if (how == 0)
 			dies(w, "crashes");
 		else if (how <= 2)
-			cl_sleep(&w->client, 100 * MS + sim_below(&cl->sim, 10 * SECOND));
+			cl_sleep(&w->client, 100 * MS + sim_below(cl->sim, 10 * SECOND));
 		cl_tell(cl, how == 2 ? "%s, life %u, sleeps" : "%s has a successor: life %u", t->name, t->lives - (how == 2));
 		if (how != 2)
 			succeed(t);
 	}
-	cl_after(cl, 100 * MS + sim_below(&cl->sim, 200 * MS), fate, t);
+	cl_after(cl, 100 * MS + sim_below(cl->sim, 200 * MS), fate, t);
 }
 
 void
@@ -553,14 +553,14 @@ cl_txn_start(struct cl *cl, uint32_t number)
 	snprintf(t->name, sizeof t->name, "tx%u", number);
 	snprintf(t->group, sizeof t->group, "c%u", number);
 	t->copies = number % 2 == 1;
-	t->v2 = cl->plan.txn_level >= 2 && sim_chance(&cl->sim, 600000);
-	t->timeout_ms = timeout_ms[sim_below(&cl->sim, 3)];
-	t->pace_us = pace_us[sim_below(&cl->sim, 3)];
+	t->v2 = cl->plan.txn_level >= 2 && sim_chance(cl->sim, 600000);
+	t->timeout_ms = timeout_ms[sim_below(cl->sim, 3)];
+	t->pace_us = pace_us[sim_below(cl->sim, 3)];
 	for (int32_t i = 0; i < CL_PARTS; i++)
 		t->acked[i] = t->told[i] = -1;
 	cl_tell(cl, "%s: transaction.version %d%s, timeout %d ms", t->name, t->v2 ? 2 : 1, t->copies ? ", copies" : "",
 	    t->timeout_ms);
-	cl_after(cl, sim_below(&cl->sim, SECOND), fate, t);
+	cl_after(cl, sim_below(cl->sim, SECOND), fate, t);
 }
 
 struct cl_client *

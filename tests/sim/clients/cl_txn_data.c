@@ -27,7 +27,7 @@ placed(struct cl_ask *a, const void *res)
 		cl_fail(cl, "node %d tells that group %s has committed %" PRId64 " of %s-%d, %" PRId64 " was acknowledged%s",
 		    a->node + 1, t->group, offset, cl->topic[0].name, w->part, a->number, known ? "" : "; nobody committed that");
 	t->told[w->part] = offset;
-	t->told_us[w->part] = cl->sim.now_us;
+	t->told_us[w->part] = cl->sim->now_us;
 	w->at[w->part] = rk_max(offset, 0);
 	w->phase = cl->producing ? CL_READ : CL_IDLE;
 }
@@ -60,7 +60,7 @@ read_some(struct cl_ask *a, const void *res)
 
 	w->busy = false;
 	w->phase = CL_IDLE;
-	cl_writer_again(w, 20 * MS + sim_below(&cl->sim, 100 * MS));
+	cl_writer_again(w, 20 * MS + sim_below(cl->sim, 100 * MS));
 	if (r == NULL || r->error_code != 0 || r->responses.len != 1 || r->responses.at[0].partitions.len != 1
 	    || r->responses.at[0].partitions.at[0].error_code != 0 || w->dead) {
 		cl_metadata(&w->client);
@@ -68,7 +68,7 @@ read_some(struct cl_ask *a, const void *res)
 	}
 	const struct kp_fetch_res_responses_partitions *p = &r->responses.at[0].partitions.at[0];
 	const uint8_t *b = p->records.at, *end = b + rk_max(p->records.len, 0);
-	int64_t most = 1 + sim_below(&cl->sim, 8);
+	int64_t most = 1 + sim_below(cl->sim, 8);
 	snprintf(who, sizeof who, "%s, life %u, at node %d", w->of->name, w->life, a->node + 1);
 	cl_shown_begin(&s, p);
 	w->to = w->at[w->part];
@@ -105,7 +105,7 @@ cl_writer_read(struct cl_writer *w)
 	q.replica_id = -1;
 	q.isolation_level = 1;
 	q.max_bytes = 50000;
-	q.max_wait_ms = (int32_t)sim_below(&cl->sim, 100);
+	q.max_wait_ms = (int32_t)sim_below(cl->sim, 100);
 	q.min_bytes = 1;
 	q.session_epoch = -1;
 	q.topics.at = &topic;
@@ -144,7 +144,7 @@ refused(struct cl_writer *w, struct cl_ask *a, struct cl_wlane *l, int16_t code)
 	    code == -2 ? "no answer" : rk_err_name(rk_err_of_wire(code)));
 	cl_metadata(&w->client);
 	l->again = true;
-	l->wait_us = cl->sim.now_us + 20 * MS + sim_below(&cl->sim, 300 * MS);
+	l->wait_us = cl->sim->now_us + 20 * MS + sim_below(cl->sim, 300 * MS);
 	switch (code == -2 ? RK_NETWORK_EXCEPTION : rk_err_of_wire(code)) {
 	case RK_TRANSACTION_ABORTABLE:
 	case RK_INVALID_TXN_STATE:
@@ -158,7 +158,7 @@ refused(struct cl_writer *w, struct cl_ask *a, struct cl_wlane *l, int16_t code)
 			cl_writer_give_up(w, "a batch does not fit");
 		return;
 	default:
-		if (!w->aborting && sim_chance(&cl->sim, 60000))
+		if (!w->aborting && sim_chance(cl->sim, 60000))
 			cl_writer_give_up(w, "a batch takes too long");
 	}
 }
@@ -173,7 +173,7 @@ produced(struct cl_ask *a, const void *res)
 	struct cl_wlane *l = &w->lane[op->part->topic - cl->topic][op->part->index];
 	bool good = r != NULL && (r->error_code == 0 || rk_err_of_wire(r->error_code) == RK_DUPLICATE_SEQUENCE_NUMBER);
 
-	sim_note(&cl->sim, a->op, r == NULL ? 1 : (uint64_t)r->base_offset);
+	sim_note(cl->sim, a->op, r == NULL ? 1 : (uint64_t)r->base_offset);
 	if (good && r->error_code == 0 && r->base_offset >= 0)
 		cl_acked(cl, op, r->base_offset, false);
 	if (w->dead || cl->ending || cl->failure[0] != 0 || op->tx != w->tx)
@@ -238,8 +238,8 @@ pump(struct cl_writer *w, uint32_t t, int32_t p)
 
 	if (l->first == l->count)
 		return l->flying > 0;
-	if (cl->sim.now_us < l->wait_us) {
-		cl_writer_again(w, l->wait_us - cl->sim.now_us);
+	if (cl->sim->now_us < l->wait_us) {
+		cl_writer_again(w, l->wait_us - cl->sim->now_us);
 		return true;
 	}
 	if (l->again && l->flying > 0)
@@ -249,7 +249,7 @@ pump(struct cl_writer *w, uint32_t t, int32_t p)
 	l->again = false;
 	if (leader < 1 || leader > (int32_t)cl->nodes || !cl->node[leader - 1].broker) {
 		cl_metadata(&w->client);
-		l->wait_us = cl->sim.now_us + 100 * MS;
+		l->wait_us = cl->sim->now_us + 100 * MS;
 		cl_writer_again(w, 100 * MS);
 		return true;
 	}
@@ -307,11 +307,11 @@ leave_ghosts(struct cl_writer *w)
 	for (uint32_t t = 0; t < cl->plan.topics; t++)
 		for (int32_t p = 0; p < CL_PARTS; p++) {
 			struct cl_wlane *l = &w->lane[t][p];
-			if (l->first == l->count || !sim_chance(&cl->sim, 500000) || cl->op[l->op[l->first]].hash == 0)
+			if (l->first == l->count || !sim_chance(cl->sim, 500000) || cl->op[l->op[l->first]].hash == 0)
 				continue; /* it never left: its partition may not even be in the transaction */
 			struct ghost *g = rk_new(struct ghost);
 			*g = (struct ghost){ w, l->op[l->first], w->id, w->epoch };
-			cl_after(cl, sim_below(&cl->sim, sim_chance(&cl->sim, 500000) ? 100 * MS : 3 * SECOND), haunt, g);
+			cl_after(cl, sim_below(cl->sim, sim_chance(cl->sim, 500000) ? 100 * MS : 3 * SECOND), haunt, g);
 		}
 }
 
@@ -321,7 +321,7 @@ cl_writer_write(struct cl_writer *w)
 	struct cl *cl = w->client.cl;
 	bool left = false;
 
-	if (!w->aborting && !w->wish && sim_chance(&cl->sim, 100000))
+	if (!w->aborting && !w->wish && sim_chance(cl->sim, 100000))
 		cl_writer_give_up(w, "it has changed its mind");
 	for (uint32_t t = 0; t < cl->plan.topics && !w->aborting; t++)
 		for (int32_t p = 0; p < CL_PARTS; p++)
@@ -336,8 +336,8 @@ cl_writer_write(struct cl_writer *w)
 	} else {
 		w->phase = w->part < 0 ? CL_END : w->of->v2 ? CL_OFFSETS : CL_ADD_OFFSETS;
 	}
-	if (sim_chance(&cl->sim, 20000))
-		cl_writer_again(w, sim_below(&cl->sim, 4 * SECOND)); /* it thinks */
+	if (sim_chance(cl->sim, 20000))
+		cl_writer_again(w, sim_below(cl->sim, 4 * SECOND)); /* it thinks */
 	else
 		cl_writer_soon(w);
 }

@@ -20,7 +20,7 @@ static void go(void *arg, bool lost);
 static void
 again(struct cl_again *g, int64_t us)
 {
-	cl_after(g->client.cl, 1 + sim_below(&g->client.cl->sim, us), go, g);
+	cl_after(g->client.cl, 1 + sim_below(g->client.cl->sim, us), go, g);
 }
 
 /* --- the topic */
@@ -172,7 +172,7 @@ told(struct cl_ask *a, const void *res)
 		return;
 	int64_t offset = r->groups.at[0].topics.at[0].partitions.at[0].committed_offset;
 	g->tells++;
-	g->told_us = cl->sim.now_us;
+	g->told_us = cl->sim->now_us;
 	if (offset >= 0 && offset < g->first)
 		cl_fail(cl, "node %d tells that group again has committed %" PRId64 " of a topic that was made after that, from %"
 		    PRId64 " on", a->node + 1, offset, g->first);
@@ -206,14 +206,14 @@ go(void *arg, bool lost)
 
 	if (lost || cl->ending || cl->failure[0] != 0)
 		return;
-	if (g->leaves || (g->made && cl->producing && sim_chance(&cl->sim, 50000))) {
+	if (g->leaves || (g->made && cl->producing && sim_chance(cl->sim, 50000))) {
 		g->leaves = true;
 		delete(g);
 	} else if (!g->made) {
 		make(g);
 	} else if (g->node < 0) {
 		find(g);
-	} else if (cl->producing && sim_chance(&cl->sim, 500000)) {
+	} else if (cl->producing && sim_chance(cl->sim, 500000)) {
 		commit(g);
 	} else {
 		fetch(g);

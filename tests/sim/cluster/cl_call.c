@@ -119,7 +119,7 @@ cl_client_free(struct cl_client *w)
 void
 cl_after(struct cl *cl, int64_t us, sim_fn *fn, void *arg)
 {
-	sim_at(&cl->sim, cl->sim.now_us + us, NULL, fn, arg);
+	sim_at(cl->sim, cl->sim->now_us + us, NULL, fn, arg);
 }
 
 /* Every connection is closed, what was sent is still carried; nobody is answered any more. */
@@ -135,7 +135,7 @@ cl_hang_up(struct cl_client *w)
 void
 cl_sleep(struct cl_client *w, int64_t us)
 {
-	w->asleep_us = w->cl->sim.now_us + us;
+	w->asleep_us = w->cl->sim->now_us + us;
 	for (uint32_t i = 0; i < CL_NODES; i++)
 		w->conn[i].c.asleep_us = w->asleep_us;
 }
@@ -143,9 +143,9 @@ cl_sleep(struct cl_client *w, int64_t us)
 bool
 cl_asleep(struct cl_client *w, sim_fn *fn, void *arg)
 {
-	if (w->asleep_us <= w->cl->sim.now_us)
+	if (w->asleep_us <= w->cl->sim->now_us)
 		return false;
-	sim_at(&w->cl->sim, w->asleep_us, NULL, fn, arg);
+	sim_at(w->cl->sim, w->asleep_us, NULL, fn, arg);
 	return true;
 }
 
@@ -186,7 +186,7 @@ cl_ask(struct cl_client *w, int32_t node, int16_t key, int16_t version, const vo
 	rk_assert(node >= 0 && node < (int32_t)cl->nodes && cl->node[node].broker);
 	if (c->c.link == NULL) {
 		c->opens++;
-		sim_dial(&cl->net, &c->c, cl->node[node].host, w->port == 0 ? 9092 : w->port);
+		sim_dial(cl->net, &c->c, cl->node[node].host, w->port == 0 ? 9092 : w->port);
 	}
 	c->c.asleep_us = w->asleep_us;
 	*a = (struct cl_ask){ .conn = c, .correlation = ++c->correlation, .key = key, .version = version, .done = done,
@@ -202,7 +202,7 @@ cl_ask(struct cl_client *w, int32_t node, int16_t key, int16_t version, const vo
 int32_t
 cl_some_broker(struct cl *cl)
 {
-	int32_t at = (int32_t)sim_below(&cl->sim, cl->nodes);
+	int32_t at = (int32_t)sim_below(cl->sim, cl->nodes);
 
 	while (!cl->node[at].broker)
 		at = (at + 1) % (int32_t)cl->nodes;

@@ -29,7 +29,7 @@ static const struct {
 int64_t
 cl_one_of(struct cl *cl, int64_t a, int64_t b, int64_t c)
 {
-	int64_t which = sim_below(&cl->sim, 3);
+	int64_t which = sim_below(cl->sim, 3);
 
 	return which == 0 ? a : which == 1 ? b : c;
 }
@@ -37,18 +37,18 @@ cl_one_of(struct cl *cl, int64_t a, int64_t b, int64_t c)
 static uint32_t
 weight(struct cl *cl, uint32_t in_a_hundred)
 {
-	return sim_below(&cl->sim, 100) < in_a_hundred ? 1 + (uint32_t)sim_below(&cl->sim, 9) : 0;
+	return sim_below(cl->sim, 100) < in_a_hundred ? 1 + (uint32_t)sim_below(cl->sim, 9) : 0;
 }
 
 static void
 shape(struct cl *cl)
 {
 	struct cl_plan *p = &cl->plan;
-	int64_t how = sim_below(&cl->sim, 10);
+	int64_t how = sim_below(cl->sim, 10);
 
 	p->controllers = how == 0 ? 1 : 3;
 	p->combined = how < 7;
-	p->brokers = p->combined ? p->controllers : 2 + (uint32_t)sim_below(&cl->sim, 2);
+	p->brokers = p->combined ? p->controllers : 2 + (uint32_t)sim_below(cl->sim, 2);
 	if (how == 0) { /* one controller beside its brokers: what it decides is what is tested */
 		p->combined = false;
 		p->brokers = 3;
@@ -59,15 +59,15 @@ shape(struct cl *cl)
 	}
 	if (cl_quorum) {
 		p->combined = true;
-		p->controllers = p->brokers = sim_chance(&cl->sim, 300000) ? 5 : 3;
+		p->controllers = p->brokers = sim_chance(cl->sim, 300000) ? 5 : 3;
 	}
-	p->dynamic = sim_chance(&cl->sim, 400000);
+	p->dynamic = sim_chance(cl->sim, 400000);
 	p->factor = (int16_t)rk_min(cl_factor > 0 ? (uint32_t)cl_factor : 3, p->brokers);
-	p->min_isr = (int16_t)(sim_chance(&cl->sim, 800000) ? rk_min(2, p->factor) : 1);
-	p->topics = 1 + (uint32_t)sim_below(&cl->sim, 2);
-	p->parts = 1 + (uint32_t)sim_below(&cl->sim, 3);
-	p->producers = 1 + (uint32_t)sim_below(&cl->sim, 4);
-	p->consumers = 1 + (uint32_t)sim_below(&cl->sim, 2);
+	p->min_isr = (int16_t)(sim_chance(cl->sim, 800000) ? rk_min(2, p->factor) : 1);
+	p->topics = 1 + (uint32_t)sim_below(cl->sim, 2);
+	p->parts = 1 + (uint32_t)sim_below(cl->sim, 3);
+	p->producers = 1 + (uint32_t)sim_below(cl->sim, 4);
+	p->consumers = 1 + (uint32_t)sim_below(cl->sim, 2);
 	if (cl_quorum) {
 		p->topics = p->producers = p->consumers = 0;
 		p->factor = p->min_isr = 1;
@@ -123,12 +123,18 @@ storage(struct cl *cl)
 		p->fault[CL_LOSE] = p->fault[CL_DAMAGE] = 0;
 }
 
-static void
-only_babble(struct cl_plan *p)
+void
+cl_plan_no_clients(struct cl_plan *p)
 {
 	p->topics = p->producers = p->consumers = p->groups = p->tills = p->members = p->readers = p->threads = p->tids = 0;
 	p->share.workers = 0;
 	p->both = p->twins = p->again = p->deletes = p->rights = p->keyed = false;
+}
+
+static void
+only_babble(struct cl_plan *p)
+{
+	cl_plan_no_clients(p);
 	p->config_gap_us = 0;
 	p->fault[CL_DAMAGE] = 0;
 	p->babbles = true;
@@ -148,9 +154,9 @@ cl_plan(struct cl *cl)
 	p->segment_bytes = (int32_t)cl_one_of(cl, 4096, 20000, 1 << 20);
 	p->journal_bytes = (int32_t)cl_one_of(cl, 0, 40000, 200000);
 	p->snapshot_bytes = (int32_t)cl_one_of(cl, 2000, 10000, 20 << 20);
-	p->chaos_us = (5 + sim_below(&cl->sim, 35)) * SECOND;
+	p->chaos_us = (5 + sim_below(cl->sim, 35)) * SECOND;
 	p->gap_us = cl_one_of(cl, SECOND, 3 * SECOND, 8 * SECOND);
-	p->ops = 100 + (uint32_t)sim_below(&cl->sim, 900);
+	p->ops = 100 + (uint32_t)sim_below(cl->sim, 900);
 	for (enum cl_fault k = 0; k <= CL_LOSE; k++)
 		p->fault[k] = k != CL_LOSE || p->min_isr > 1 ? weight(cl, kinds[k].in_a_hundred) : 0;
 	p->jbod = cl->seed % 4 == 3 && !cl_quorum;
@@ -158,18 +164,18 @@ cl_plan(struct cl *cl)
 	p->compacts = cl->seed / 3 % 2 == 1 && !cl_quorum;
 	p->groups = cl->seed % 3 == 1 && !cl_quorum ? CL_GROUPS : 0;
 	p->tills = cl->seed % 3 == 2 && !cl_quorum ? CL_TILLS : 0;
-	p->members = cl->seed % 3 == 2 && !cl_quorum ? 2 + (uint32_t)sim_below(&cl->sim, CL_MEMBERS - 1) : 0;
-	p->readers = cl->seed % 3 == 1 && !cl_quorum ? 2 + (uint32_t)sim_below(&cl->sim, CL_READERS - 1) : 0;
+	p->members = cl->seed % 3 == 2 && !cl_quorum ? 2 + (uint32_t)sim_below(cl->sim, CL_MEMBERS - 1) : 0;
+	p->readers = cl->seed % 3 == 1 && !cl_quorum ? 2 + (uint32_t)sim_below(cl->sim, CL_READERS - 1) : 0;
 	p->txn_level = 2;
 	if (cl->seed % CL_EACH_TXN == 0 && !cl_quorum) {
-		p->tids = 1 + (uint32_t)sim_below(&cl->sim, CL_TIDS);
+		p->tids = 1 + (uint32_t)sim_below(cl->sim, CL_TIDS);
 		p->topics = 2;
 		p->consumers = rk_max(p->consumers, 2);
-		p->txn_level = sim_chance(&cl->sim, 250000) ? (int16_t)sim_below(&cl->sim, 2) : 2;
+		p->txn_level = sim_chance(cl->sim, 250000) ? (int16_t)sim_below(cl->sim, 2) : 2;
 	}
-	if (p->dynamic && p->controllers > 1 && sim_chance(&cl->sim, 300000))
+	if (p->dynamic && p->controllers > 1 && sim_chance(cl->sim, 300000))
 		p->voters = (uint32_t)cl_one_of(cl, 100000, 300000, 600000);
-	p->caching = sim_chance(&cl->sim, 100000);
+	p->caching = sim_chance(cl->sim, 100000);
 	for (enum cl_fault k = 0; k < CL_FAULTS; k++)
 		if (p->caching && kinds[k].forgets)
 			p->fault[k] = 0;
@@ -242,7 +248,7 @@ cl_plan_tell(struct cl *cl)
 static struct cl_node *
 some_node(struct cl *cl)
 {
-	uint32_t at = (uint32_t)sim_below(&cl->sim, cl->nodes);
+	uint32_t at = (uint32_t)sim_below(cl->sim, cl->nodes);
 
 	for (uint32_t i = 0; i < cl->nodes; i++) {
 		struct cl_node *n = &cl->node[(at + i) % cl->nodes];
@@ -266,7 +272,7 @@ restart(void *arg, bool lost)
 void
 cl_restart_within(struct cl_node *n, int64_t at_most_us)
 {
-	cl_after(n->cl, 50 * MS + sim_below(&n->cl->sim, at_most_us), restart, n);
+	cl_after(n->cl, 50 * MS + sim_below(n->cl->sim, at_most_us), restart, n);
 }
 
 static void
@@ -284,8 +290,8 @@ die(struct cl *cl, bool power)
 static void
 all_die(struct cl *cl)
 {
-	uint32_t late = (uint32_t)sim_below(&cl->sim, 2 * (int64_t)cl->nodes), lost = (uint32_t)sim_below(&cl->sim, cl->nodes);
-	bool loses = cl_may_lose(cl) && sim_chance(&cl->sim, 500000) && cl->node[lost].broker;
+	uint32_t late = (uint32_t)sim_below(cl->sim, 2 * (int64_t)cl->nodes), lost = (uint32_t)sim_below(cl->sim, cl->nodes);
+	bool loses = cl_may_lose(cl) && sim_chance(cl->sim, 500000) && cl->node[lost].broker;
 
 	for (uint32_t i = 0; i < cl->nodes; i++)
 		if (cl->node[i].state != CL_DOWN) {
@@ -311,14 +317,14 @@ static void
 fall_asleep(struct cl *cl)
 {
 	struct cl_node *n = some_node(cl);
-	int64_t us = 100 * MS + sim_below(&cl->sim, cl_one_of(cl, SECOND, 8 * SECOND, 20 * SECOND));
+	int64_t us = 100 * MS + sim_below(cl->sim, cl_one_of(cl, SECOND, 8 * SECOND, 20 * SECOND));
 
-	if (n == NULL || n->w.asleep_us > cl->sim.now_us)
+	if (n == NULL || n->w.asleep_us > cl->sim->now_us)
 		return;
-	if (cl->plan.producers > 0 && sim_chance(&cl->sim, 300000)) { /* a client: it wakes up with all it had under way */
-		struct cl_producer *p = &cl->producer[sim_below(&cl->sim, cl->plan.producers)];
-		if (cl->plan.tids > 0 && sim_chance(&cl->sim, 500000)) {
-			struct cl_client *w = cl_txn_client(cl, (uint32_t)sim_below(&cl->sim, cl->plan.tids));
+	if (cl->plan.producers > 0 && sim_chance(cl->sim, 300000)) { /* a client: it wakes up with all it had under way */
+		struct cl_producer *p = &cl->producer[sim_below(cl->sim, cl->plan.producers)];
+		if (cl->plan.tids > 0 && sim_chance(cl->sim, 500000)) {
+			struct cl_client *w = cl_txn_client(cl, (uint32_t)sim_below(cl->sim, cl->plan.tids));
 			if (w != NULL)
 				cl_sleep(w, us);
 			cl_tell(cl, "a transactional producer sleeps for %" PRId64 " ms", us / 1000);
@@ -328,7 +334,7 @@ fall_asleep(struct cl *cl)
 		cl_tell(cl, "producer %u sleeps for %" PRId64 " ms", p->number, us / 1000);
 		return;
 	}
-	n->w.asleep_us = cl->sim.now_us + us;
+	n->w.asleep_us = cl->sim->now_us + us;
 	cl_tell(cl, "node %d sleeps for %" PRId64 " ms", n->id, us / 1000);
 }
 
@@ -345,7 +351,7 @@ static void
 mended(void *arg, bool lost)
 {
 	struct mend *m = arg;
-	struct sim_net *net = &m->cl->net;
+	struct sim_net *net = m->cl->net;
 
 	for (uint32_t a = 0; a < SIM_PLACES && !lost; a++)
 		for (uint32_t b = 0; b < SIM_PLACES; b++)
@@ -353,7 +359,7 @@ mended(void *arg, bool lost)
 	if (!lost && m->reset)
 		net->reset = 0;
 	if (!lost && m->slow > 0) {
-		net->slow_us[m->slow] = 0;
+		net->slow_us[m->cl->place + m->slow] = 0;
 		m->cl->node[m->slow - 1].w.disk_us = 3000;
 	}
 	if (!lost)
@@ -366,35 +372,43 @@ for_a_while(struct cl *cl, struct mend *m)
 {
 	for (uint32_t a = 0; a < SIM_PLACES; a++)
 		for (uint32_t b = 0; b < SIM_PLACES; b++)
-			cl->net.cut[a][b] |= m->cut[a][b];
+			cl->net->cut[a][b] |= m->cut[a][b];
 	m->cl = cl;
-	cl_after(cl, 200 * MS + sim_below(&cl->sim, cl_one_of(cl, 2 * SECOND, 8 * SECOND, 20 * SECOND)), mended, m);
+	cl_after(cl, 200 * MS + sim_below(cl->sim, cl_one_of(cl, 2 * SECOND, 8 * SECOND, 20 * SECOND)), mended, m);
+}
+
+void
+cl_cut_places(struct cl *cl, uint32_t from, uint32_t to, bool both)
+{
+	struct mend *m = rk_new(struct mend);
+
+	for (uint32_t a = 0; a < SIM_PLACES; a++)
+		for (uint32_t b = 0; b < SIM_PLACES; b++)
+			if (a != b && (from >> a & 1) != 0 && (to >> b & 1) != 0) {
+				m->cut[a][b] = true;
+				m->cut[b][a] |= both;
+			}
+	for_a_while(cl, m);
 }
 
 static void
 cut(struct cl *cl, bool both)
 {
-	uint32_t a = 1 + (uint32_t)sim_below(&cl->sim, cl->nodes), b = 1 + (uint32_t)sim_below(&cl->sim, cl->nodes);
-	struct mend *m = rk_new(struct mend);
+	uint32_t a = 1 + (uint32_t)sim_below(cl->sim, cl->nodes), b = 1 + (uint32_t)sim_below(cl->sim, cl->nodes);
 
-	m->cut[a][b] = a != b;
-	m->cut[b][a] = a != b && both;
 	cl_tell(cl, "node %u %s node %u", a, both ? "is cut off from" : "cannot be heard by", b);
-	for_a_while(cl, m);
+	cl_cut_places(cl, 1u << (cl->place + a), 1u << (cl->place + b), both);
 }
 
 /* From the other nodes, and sometimes from the clients too. */
 static void
 isolate(struct cl *cl)
 {
-	uint32_t a = 1 + (uint32_t)sim_below(&cl->sim, cl->nodes);
-	struct mend *m = rk_new(struct mend);
-	uint32_t to = sim_chance(&cl->sim, 400000) ? SIM_PLACES : cl->nodes + 1;
+	uint32_t a = 1 + (uint32_t)sim_below(cl->sim, cl->nodes);
+	bool from_all = sim_chance(cl->sim, 400000);
 
-	for (uint32_t b = 1; b < to; b++)
-		m->cut[a][b] = m->cut[b][a] = a != b;
-	cl_tell(cl, "node %u is isolated%s", a, to == SIM_PLACES ? ", from clients too" : "");
-	for_a_while(cl, m);
+	cl_tell(cl, "node %u is isolated%s", a, from_all ? ", from clients too" : "");
+	cl_cut_places(cl, 1u << (cl->place + a), from_all ? ~1u : ((1u << cl->nodes) - 1) << (cl->place + 1), true);
 }
 
 static void
@@ -403,8 +417,8 @@ reset(struct cl *cl)
 	struct mend *m = rk_new(struct mend);
 
 	m->reset = true;
-	cl->net.reset = (uint32_t)cl_one_of(cl, 500, 5000, 50000);
-	cl_tell(cl, "connections break: %u in a million", cl->net.reset);
+	cl->net->reset = (uint32_t)cl_one_of(cl, 500, 5000, 50000);
+	cl_tell(cl, "connections break: %u in a million", cl->net->reset);
 	for_a_while(cl, m);
 }
 
@@ -413,8 +427,8 @@ slow(struct cl *cl)
 {
 	struct mend *m = rk_new(struct mend);
 
-	m->slow = 1 + (uint32_t)sim_below(&cl->sim, cl->nodes);
-	cl->net.slow_us[m->slow] = cl_one_of(cl, 5 * MS, 50 * MS, 500 * MS);
+	m->slow = 1 + (uint32_t)sim_below(cl->sim, cl->nodes);
+	cl->net->slow_us[cl->place + m->slow] = cl_one_of(cl, 5 * MS, 50 * MS, 500 * MS);
 	cl->node[m->slow - 1].w.disk_us = cl_one_of(cl, 10 * MS, 100 * MS, SECOND);
 	cl_tell(cl, "node %u is slow", m->slow);
 	for_a_while(cl, m);
@@ -439,7 +453,7 @@ end_spoilt(struct cl *cl)
 {
 	for (struct cl_node *n = cl->node; n < cl->node + cl->nodes; n++) {
 		sim_disk_evict(n->disk, 100000);
-		if (n->spoilt && n->state == CL_UP && sim_chance(&cl->sim, 300000)) {
+		if (n->spoilt && n->state == CL_UP && sim_chance(cl->sim, 300000)) {
 			cl_node_die(n, cl_node_may_reboot(n));
 			cl_restart_within(n, 5 * SECOND);
 		}
@@ -450,11 +464,11 @@ static void
 lose(struct cl *cl)
 {
 	struct cl_node *n = cl_may_lose(cl) ? some_node(cl) : NULL;
-	int64_t how = sim_below(&cl->sim, 3);
+	int64_t how = sim_below(cl->sim, 3);
 
 	if (n == NULL || !n->broker)
 		return;
-	bool cache = cl->plan.switches && sim_chance(&cl->sim, 700000);
+	bool cache = cl->plan.switches && sim_chance(cl->sim, 700000);
 	if (cache || how > 0)
 		cl_node_die(n, cache || how == 1);
 	else
@@ -475,7 +489,7 @@ fault(struct cl *cl)
 		all += w[i];
 	if (all == 0)
 		return;
-	for (at = sim_below(&cl->sim, all); at >= w[k]; k++)
+	for (at = sim_below(cl->sim, all); at >= w[k]; k++)
 		at -= w[k];
 	switch (k) {
 	case CL_KILL: die(cl, false); break;
@@ -502,14 +516,14 @@ strike(void *arg, bool lost)
 		return;
 	fault(cl);
 	end_spoilt(cl);
-	cl_after(cl, 1 + sim_below(&cl->sim, cl->plan.gap_us), strike, cl);
+	cl_after(cl, 1 + sim_below(cl->sim, cl->plan.gap_us), strike, cl);
 }
 
 void
 cl_chaos_start(struct cl *cl)
 {
 	cl->chaos = true;
-	cl_after(cl, sim_below(&cl->sim, cl->plan.gap_us), strike, cl);
+	cl_after(cl, sim_below(cl->sim, cl->plan.gap_us), strike, cl);
 }
 
 void
@@ -517,7 +531,7 @@ cl_heal(struct cl *cl)
 {
 	cl_tell(cl, "everything is mended");
 	cl->chaos = false;
-	sim_net_heal(&cl->net);
+	sim_net_heal(cl->net);
 	for (uint32_t i = 0; i < cl->nodes; i++) {
 		struct cl_node *n = &cl->node[i];
 		n->w.disk_us = 3000;

@@ -96,7 +96,7 @@ void
 __wrap_core_append(struct core_partition *p, struct core_append *a)
 {
 	const struct core *c = core_of(p);
-	struct cl *cl = rk_of(rk_of(c->env, struct sim_world, env)->sim, struct cl, sim);
+	struct cl *cl = rk_of(c->env, struct cl_node, w.env)->cl;
 	uint64_t reign = rk_hash(&p->topic->id, sizeof p->topic->id, (uint64_t)p->index << 32 | (uint32_t)p->leader_epoch);
 	uint32_t writer;
 
@@ -141,8 +141,8 @@ cl_led(struct cl *cl, struct cl_part *p, int32_t epoch, int32_t leader, const ch
 
 /* --- what the metadata says, as the node knows it that has applied most of it */
 
-static struct cl_node *
-best(struct cl *cl)
+struct cl_node *
+cl_best_informed(struct cl *cl)
 {
 	struct cl_node *b = NULL;
 
@@ -181,6 +181,14 @@ record_of(struct cl *cl, struct cl_node *n, const struct cl_part *p, struct kp_p
 	return there;
 }
 
+bool
+cl_partition_record(struct cl *cl, const struct cl_part *p, struct kp_partition_record *r)
+{
+	struct cl_node *n = cl_best_informed(cl);
+
+	return n != NULL && record_of(cl, n, p, r);
+}
+
 /* --- an acknowledgement by all */
 
 static bool
@@ -207,7 +215,7 @@ durable(struct cl *cl, struct cl_op *op, int64_t base)
 {
 	struct cl_part *p = op->part;
 	struct kp_partition_record r;
-	struct cl_node *n = best(cl);
+	struct cl_node *n = cl_best_informed(cl);
 	int32_t safe = 0;
 
 	for (uint32_t i = 0; i < cl->nodes; i++)
@@ -320,7 +328,7 @@ cl_must_hold(struct cl *cl, struct cl_part *p, const int32_t *id, int32_t count,
 	while (at > 0 && p->seen[at - 1].base >= p->acked_end)
 		at--;
 	for (int k = 0; k < 2 && at > 0 && count > 0; k++) {
-		const struct cl_seen *s = &p->seen[k == 0 ? at - 1 : (uint32_t)sim_below(&cl->sim, at)];
+		const struct cl_seen *s = &p->seen[k == 0 ? at - 1 : (uint32_t)sim_below(cl->sim, at)];
 		for (int32_t i = 0; i < count; i++)
 			must_hold(cl, p, s->base, s->hash, id[i], whose);
 	}
@@ -438,7 +446,7 @@ back_again(struct cl *cl, struct cl_node *n, struct cl_node *lost)
 void
 cl_watch(struct cl *cl)
 {
-	struct cl_node *n = best(cl);
+	struct cl_node *n = cl_best_informed(cl);
 
 	for (uint32_t i = 0; i < cl->nodes && cl->failure[0] == 0; i++)
 		if (cl->node[i].state != CL_DOWN && !node_failed(cl->node[i].node)) {
@@ -532,11 +540,11 @@ bool
 cl_whole(struct cl *cl, char why[256])
 {
 	struct kp_partition_record r;
-	struct cl_node *n = best(cl);
+	struct cl_node *n = cl_best_informed(cl);
 
 	for (uint32_t i = 0; i < cl->nodes; i++)
 		if (n == NULL || cl->node[i].state != CL_UP || (cl->node[i].broker && !node_ready(cl->node[i].node))
-		    || cl->node[i].w.asleep_us > cl->sim.now_us || cl->node[i].spoilt || cl->node[i].full) {
+		    || cl->node[i].w.asleep_us > cl->sim->now_us || cl->node[i].spoilt || cl->node[i].full) {
 			snprintf(why, 256, "node %d is not ready", cl->node[i].id);
 			return false;
 		}
@@ -551,7 +559,7 @@ cl_whole(struct cl *cl, char why[256])
 bool
 cl_settled(struct cl *cl, char why[256])
 {
-	struct cl_node *n = best(cl);
+	struct cl_node *n = cl_best_informed(cl);
 	bool led = false;
 
 	for (uint32_t i = 0; i < cl->nodes; i++)
@@ -638,7 +646,7 @@ verify_part(struct cl *cl, struct cl_part *p)
 	struct reading first = { .cl = cl };
 
 	rk_arena_reset(&cl->arena);
-	if (!record_of(cl, best(cl), p, &r))
+	if (!record_of(cl, cl_best_informed(cl), p, &r))
 		return;
 	for (int32_t i = 0; i < r.replicas.len && cl->failure[0] == 0; i++) {
 		struct reading x = { .cl = cl, .part = p, .node = &cl->node[r.replicas.at[i] - 1], .epoch = -1, .first = i == 0 };
@@ -654,7 +662,7 @@ verify_part(struct cl *cl, struct cl_part *p)
 	if (cl->failure[0] == 0 && first.seen != p->count) /* read_one has matched every batch of the log with one of these */
 		cl_fail(cl, "%s-%d: of %u batches that were acknowledged or read, %u are left", p->topic->name, p->index, p->count,
 		    first.seen);
-	sim_note(&cl->sim, first.digest, (uint64_t)first.at);
+	sim_note(cl->sim, first.digest, (uint64_t)first.at);
 }
 
 void

@@ -80,7 +80,11 @@ static const struct key {
 	{ "transaction.partition.verification.enable", BROKER, "true" },
 	{ "rookery.scrub.bytes.per.second", BROKER, "0 20000 10000000" },
 	{ "rookery.scrub.interval.ms", BROKER, "1000 5000 86400000" },
+	{ "mirror.metadata.refresh.interval.ms", BROKER, "500 5000" },
+	{ "mirror.num.replica.fetchers", BROKER, "1 2 3" },
+	{ "mirror.replication.throttled.rate", BROKER, "10000 " FOREVER },
 };
+enum { MIRROR_KEYS = 3, GENERAL_KEYS = rk_countof(keys) - MIRROR_KEYS }; /* the last rows change only with --mirror */
 
 /* The simulator has no TLS and no config providers, and its clients rely on one listener and on their
  * dead-letter topic. The logging keys change only log lines. */
@@ -125,12 +129,12 @@ some_value(struct cl *cl, const struct key *k, char text[static 16])
 	int64_t seen = 0;
 
 	if (k == &keys[MIN_ISR]) {
-		snprintf(text, 16, "%d", cl->plan.min_isr + (int)sim_below(&cl->sim, cl->plan.factor - cl->plan.min_isr + 1));
+		snprintf(text, 16, "%d", cl->plan.min_isr + (int)sim_below(cl->sim, cl->plan.factor - cl->plan.min_isr + 1));
 		return rk_str_of(text);
 	}
 	for (const char *at = k->values; *at != '\0'; at += *at == ' ') {
 		struct rk_str word = { at, (int32_t)strcspn(at, " ") };
-		if (sim_below(&cl->sim, ++seen) == 0)
+		if (sim_below(cl->sim, ++seen) == 0)
 			got = word;
 		at += word.len;
 	}
@@ -154,8 +158,10 @@ is_allowed(const struct cl *cl, const struct key *k)
 static const struct key *
 some_key(struct cl *cl)
 {
-	uint64_t choice = (uint64_t)sim_below(&cl->sim, 8);
+	uint64_t choice = (uint64_t)sim_below(cl->sim, 8);
 
+	if (cl_mirror && sim_chance(cl->sim, 200000))
+		return &keys[GENERAL_KEYS + sim_below(cl->sim, MIRROR_KEYS)];
 	if (choice < 3 && cl->plan.switches)
 		return &keys[CACHING];
 	if (choice == 0)
@@ -163,8 +169,8 @@ some_key(struct cl *cl)
 	if (choice == 3 && cl->plan.jbod)
 		return &keys[MOVE_RATE];
 	if (choice < 6)
-		return &keys[rk_hash(&cl->seed, sizeof cl->seed, choice % 2) % rk_countof(keys)];
-	return &keys[sim_below(&cl->sim, rk_countof(keys))];
+		return &keys[rk_hash(&cl->seed, sizeof cl->seed, choice % 2) % GENERAL_KEYS];
+	return &keys[sim_below(cl->sim, GENERAL_KEYS)];
 }
 
 static void
@@ -184,18 +190,18 @@ change(struct cl *cl, const struct key *k)
 	struct kp_incremental_alter_configs_req q;
 	char value[16], id[16] = "";
 	struct kp_incremental_alter_configs_req_resources_configs c = { .name = rk_str_of(k->name),
-		.config_operation = k->scope != KEYED && sim_chance(&cl->sim, 150000) ? DELETE : SET,
+		.config_operation = k->scope != KEYED && sim_chance(cl->sim, 150000) ? DELETE : SET,
 		.value = some_value(cl, k, value) };
 	struct kp_incremental_alter_configs_req_resources r = { .resource_type = TOPIC_RESOURCE, .configs = { &c, 1 },
-		.resource_name = rk_str_of(cl->topic[sim_below(&cl->sim, cl->plan.topics)].name) };
+		.resource_name = rk_str_of(cl->topic[sim_below(cl->sim, cl->plan.topics)].name) };
 
-	if (k->scope == BROKER || (k->scope == ANY_TOPIC && broker_name(k) != NULL && sim_chance(&cl->sim, 300000))) {
-		if (sim_chance(&cl->sim, 500000))
+	if (k->scope == BROKER || (k->scope == ANY_TOPIC && broker_name(k) != NULL && sim_chance(cl->sim, 300000))) {
+		if (sim_chance(cl->sim, 500000))
 			snprintf(id, sizeof id, "%d", cl->node[cl_some_broker(cl)].id);
 		r.resource_type = BROKER_RESOURCE;
 		r.resource_name = rk_str_of(id);
 		c.name = rk_str_of(broker_name(k));
-	} else if (k->scope == KEYED || (cl->plan.keyed && k != &keys[MIN_ISR] && sim_chance(&cl->sim, 300000))) {
+	} else if (k->scope == KEYED || (cl->plan.keyed && k != &keys[MIN_ISR] && sim_chance(cl->sim, 300000))) {
 		r.resource_name = rk_lit(CL_KEYED_TOPIC);
 	}
 	cl_tell(cl, "config of %s '%.*s': %.*s=%.*s", r.resource_type == TOPIC_RESOURCE ? "topic" : "broker",
@@ -218,7 +224,7 @@ act(void *arg, bool lost)
 	const struct key *k = some_key(cl);
 	if (is_allowed(cl, k))
 		change(cl, k);
-	cl_after(cl, 1 + sim_below(&cl->sim, cl->plan.config_gap_us), act, cl);
+	cl_after(cl, 1 + sim_below(cl->sim, cl->plan.config_gap_us), act, cl);
 }
 
 void
@@ -228,6 +234,7 @@ cl_config_start(struct cl *cl)
 		return;
 	check_coverage(cl, CONF_TOPICS);
 	check_coverage(cl, CONF_BROKERS);
-	cl_client_init(cl, &cl->configurer, CL_CLIENT_PLACE + 7);
+	if (cl->configurer.cl == NULL)
+		cl_client_init(cl, &cl->configurer, CL_CLIENT_PLACE + 7);
 	cl_after(cl, 1, act, cl);
 }

@@ -82,9 +82,9 @@ void
 cl_damage(struct cl_node *n)
 {
 	struct cl *cl = n->cl;
-	struct cl_topic *t = &cl->topic[sim_below(&cl->sim, cl->plan.topics)];
-	struct search s = { .part = &t->part[sim_below(&cl->sim, t->parts)], .sim = &cl->sim };
-	const char *dir = n->second[0] != 0 && sim_chance(&cl->sim, 500000) ? n->second : n->data;
+	struct cl_topic *t = &cl->topic[sim_below(cl->sim, cl->plan.topics)];
+	struct search s = { .part = &t->part[sim_below(cl->sim, t->parts)], .sim = cl->sim };
+	const char *dir = n->second[0] != 0 && sim_chance(cl->sim, 500000) ? n->second : n->data;
 	char folder[160];
 
 	if (!cl_all_copies_sound(cl))
@@ -96,7 +96,7 @@ cl_damage(struct cl_node *n)
 	struct cl_damage d = { .node = n, .part = s.part, .base = s.base };
 	if (s.inode == NULL || !cl_look(n, s.part, s.base, true, note_batch, &d) || d.bytes == 0)
 		return;
-	uint64_t pos = KP_BATCH_HEAD + (uint64_t)sim_below(&cl->sim, d.bytes - KP_BATCH_HEAD);
+	uint64_t pos = KP_BATCH_HEAD + (uint64_t)sim_below(cl->sim, d.bytes - KP_BATCH_HEAD);
 	if (!sim_disk_flip(n->disk, s.path, pos * 8))
 		return;
 	cl->damage = d;

@@ -19,7 +19,7 @@ static void go(void *arg, bool lost);
 static void
 again(struct cl_deleter *d)
 {
-	cl_after(d->client.cl, 1 + sim_below(&d->client.cl->sim, 100 * MS), go, d);
+	cl_after(d->client.cl, 1 + sim_below(d->client.cl->sim, 100 * MS), go, d);
 }
 
 /* Whoever answers well leads; else another is tried. */
@@ -76,7 +76,7 @@ static void
 produce(struct cl_deleter *d, int32_t node)
 {
 	struct cl *cl = d->client.cl;
-	const struct sim_batch b = { .seed = sim_random(&cl->sim), .count = 1 + (int32_t)sim_below(&cl->sim, 5),
+	const struct sim_batch b = { .seed = sim_random(cl->sim), .count = 1 + (int32_t)sim_below(cl->sim, 5),
 		.value_max = 300, .seq = -1, .ms = rk_wall(&cl->node[node].w.env), .producer = -1, .epoch = -1 };
 	struct kp_produce_req q;
 	struct kp_produce_req_topic_data_partition_data part = { .index = 0 };
@@ -154,7 +154,7 @@ told(struct cl_ask *a, const void *res)
 
 	if (!good(d, a, r == NULL ? -1 : r->topics.at[0].partitions.at[0].error_code))
 		return;
-	d->told_us = cl->sim.now_us;
+	d->told_us = cl->sim->now_us;
 	int64_t begins = r->topics.at[0].partitions.at[0].offset;
 	if (begins < a->number && (d->promised >> cl->node[a->node].id & 1) == 0)
 		d->gone = rk_min(d->gone, begins);
@@ -187,7 +187,7 @@ go(void *arg, bool lost)
 	if (lost || cl->ending || cl->failure[0] != 0)
 		return;
 	int32_t node = d->node >= 0 ? d->node : cl_some_broker(cl);
-	int64_t what = cl->producing ? sim_below(&cl->sim, 10) : 9;
+	int64_t what = cl->producing ? sim_below(cl->sim, 10) : 9;
 	if (!d->made)
 		make(d);
 	else if (what < 4)

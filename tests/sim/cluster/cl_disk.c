@@ -21,7 +21,7 @@ some_directory(struct cl_node *n)
 {
 	if (n->second[0] == 0)
 		return 0;
-	return n->unlisted != NULL ? n->unlisted == n->data : (uint32_t)sim_below(&n->cl->sim, 2);
+	return n->unlisted != NULL ? n->unlisted == n->data : (uint32_t)sim_below(n->cl->sim, 2);
 }
 
 static bool
@@ -57,10 +57,10 @@ static const char *
 fill(struct cl_node *n, struct sim_faults *f)
 {
 	struct cl *cl = n->cl;
-	int64_t how = sim_below(&cl->sim, 8);
+	int64_t how = sim_below(cl->sim, 8);
 
 	if (how == 0 && n->controller) {
-		sim_mdisk_fail(n->mdisk, (uint32_t)sim_below(&cl->sim, 3), RK_NO_SPACE);
+		sim_mdisk_fail(n->mdisk, (uint32_t)sim_below(cl->sim, 3), RK_NO_SPACE);
 		n->spoilt = true;
 		return "the metadata log has no space";
 	}
@@ -76,7 +76,7 @@ fill(struct cl_node *n, struct sim_faults *f)
 	}
 	f->only = NULL;
 	f->names_need_space = true;
-	f->space_bytes = sim_disk_used(n->disk) + sim_below(&cl->sim, 20000);
+	f->space_bytes = sim_disk_used(n->disk) + sim_below(cl->sim, 20000);
 	return "no space";
 }
 
@@ -89,7 +89,7 @@ cl_disk_fail(struct cl_node *n, enum cl_fault kind)
 
 	if (any_empty_handed(cl, NULL) || n->failing || n->full)
 		return;
-	f->only = n->broker && sim_chance(&cl->sim, HALF) ? directory(n, some_directory(n)) : NULL;
+	f->only = n->broker && sim_chance(cl->sim, HALF) ? directory(n, some_directory(n)) : NULL;
 	if (kind == CL_SYNC_EIO)
 		f->sync_eio = (uint32_t)cl_one_of(cl, 20000, 200000, ALWAYS);
 	else if (kind == CL_WRITE_EIO)
@@ -99,7 +99,7 @@ cl_disk_fail(struct cl_node *n, enum cl_fault kind)
 	if (kind != CL_FULL)
 		n->spoilt = n->failing = true;
 	cl_tell(cl, "node %d: its disk fails (%s) in %s", n->id, what, f->only != NULL ? f->only : "every directory");
-	cl_after(cl, 100 * MS + sim_below(&cl->sim, cl_one_of(cl, SECOND, 5 * SECOND, 20 * SECOND)), repair_later, n);
+	cl_after(cl, 100 * MS + sim_below(cl->sim, cl_one_of(cl, SECOND, 5 * SECOND, 20 * SECOND)), repair_later, n);
 }
 
 /* --- losses */
@@ -135,7 +135,7 @@ cl_disk_lose(struct cl_node *n, enum cl_loss loss)
 enum cl_loss
 cl_some_loss(struct cl_node *n)
 {
-	enum cl_loss loss = CL_LOSS_WIPED + (enum cl_loss)sim_below(&n->cl->sim, CL_LOSSES - CL_LOSS_WIPED);
+	enum cl_loss loss = CL_LOSS_WIPED + (enum cl_loss)sim_below(n->cl->sim, CL_LOSSES - CL_LOSS_WIPED);
 
 	if (loss == CL_LOSS_UNLISTED && (n->second[0] == 0 || n->unlisted != NULL))
 		return CL_LOSS_WIPED;
@@ -181,11 +181,11 @@ static void
 lose_folder(struct cl_node *n)
 {
 	struct cl *cl = n->cl;
-	struct cl_topic *t = cl->plan.topics == 0 || sim_chance(&cl->sim, 200000) ? &cl->inner[sim_below(&cl->sim, CL_INNER)]
-	    : &cl->topic[sim_below(&cl->sim, cl->plan.topics)];
+	struct cl_topic *t = cl->plan.topics == 0 || sim_chance(cl->sim, 200000) ? &cl->inner[sim_below(cl->sim, CL_INNER)]
+	    : &cl->topic[sim_below(cl->sim, cl->plan.topics)];
 	char name[sizeof n->lost_folder], path[160];
 
-	snprintf(name, sizeof name, "%s-%d", t->name, (int)sim_below(&cl->sim, t->parts));
+	snprintf(name, sizeof name, "%s-%d", t->name, (int)sim_below(cl->sim, t->parts));
 	for (uint32_t i = 0; i < (n->second[0] == 0 ? 1 : 2); i++) {
 		snprintf(path, sizeof path, "%s/%s", directory(n, i), name);
 		n->lost_folder[0] = 0;
@@ -254,18 +254,18 @@ cl_disk_before_start(struct cl_node *n)
 		bring_back(n, "unmounted", n->unmounted);
 	n->unmounted = NULL;
 	/* As in Kafka, a broker with an added directory registers as unclean, so its copies stop counting for a while. */
-	if (n->unlisted != NULL && !any_empty_handed(cl, n) && sim_chance(&cl->sim, HALF)) {
+	if (n->unlisted != NULL && !any_empty_handed(cl, n) && sim_chance(cl->sim, HALF)) {
 		bring_back(n, "unlisted", n->unlisted);
 		n->doubted = true;
 		n->unlisted = NULL;
 	}
-	if (n->lost_folder[0] != 0 && sim_chance(&cl->sim, HALF))
+	if (n->lost_folder[0] != 0 && sim_chance(cl->sim, HALF))
 		return_folder(n);
 	if (!cl->chaos && (n->loss == CL_LOSS_UNREADABLE || n->loss == CL_LOSS_UNMOUNTED))
 		n->loss = CL_LOSS_NONE; /* the time of faults is over, and nobody would restart the node */
 	if (n->loss != CL_LOSS_NONE)
 		lose(n);
-	if (sim_chance(&cl->sim, 300000))
+	if (sim_chance(cl->sim, 300000))
 		sim_disk_evict(n->disk, HALF);
 	n->spoilt = n->failing || f->unreadable != NULL || n->unmounted != NULL;
 }

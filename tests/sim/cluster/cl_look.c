@@ -351,8 +351,7 @@ cl_look_free(struct cl_node *n)
 static bool
 walk(struct cl_node *n, const struct folder *f, int64_t from, cl_look_fn *fn, void *arg)
 {
-	const struct cl_topic *topic = f->part->topic;
-	bool compacted = topic == &f->part->cl->inner[0] || topic == &f->part->cl->inner[1];
+	bool compacted = f->part->topic->compacted || from < f->part->deleted;
 	int64_t next = 0;
 	int how = 1;
 	uint32_t i = 0;
@@ -394,6 +393,12 @@ cl_look(struct cl_node *n, const struct cl_part *p, int64_t from, bool safe, cl_
 	if (other != NULL && other->count > 0 && (f->count == 0 || end_of(n, other) > end_of(n, f)))
 		f = other;
 	return walk(n, f, from, fn, arg);
+}
+
+bool
+cl_look_in(struct cl_node *n, uint32_t dir, const struct cl_part *p, int64_t from, bool safe, cl_look_fn *fn, void *arg)
+{
+	return walk(n, folder_in(n, dir, p, safe), from, fn, arg);
 }
 
 struct wanted {

@@ -12,11 +12,13 @@
 #include "tests/sim/cluster/cl_bugs.h"
 #include "tests/sim/cluster/cl_outage.h"
 #include "tests/sim/cluster/cl_rights.h"
+#include "tests/sim/mirror/mirror.h"
 
 enum { LAST = 400, LINE = 240, PIN_SEEDS = 3000, EVENTS_MAX = 20000000 };
 
 bool cl_say_all, cl_trace_all, cl_single, cl_quorum, cl_both, cl_streams, cl_shares, cl_lose, cl_rights_always;
-bool cl_babble_only, cl_storage;
+bool cl_babble_only, cl_storage, cl_mirror;
+const struct cl_node *cl_running;
 static bool page_cache_only;
 int cl_factor;
 static char last[LAST][LINE];
@@ -28,7 +30,7 @@ keep(struct cl *cl, const char *text)
 {
 	char *to = last[lines++ % LAST];
 
-	snprintf(to, LINE, "%10.4f %s", (double)cl->sim.now_us / 1e6, text);
+	snprintf(to, LINE, "%10.4f %s%s", (double)cl->sim->now_us / 1e6, cl->label, text);
 	if (cl_trace_all)
 		printf("%s\n", to);
 }
@@ -55,22 +57,24 @@ cl_fail(struct cl *cl, const char *fmt, ...)
 	va_start(ap, fmt);
 	vsnprintf(cl->failure, sizeof cl->failure, fmt, ap);
 	va_end(ap);
+	if (cl->peer != NULL)
+		memcpy(cl->peer->failure, cl->failure, sizeof cl->failure);
 	cl_tell(cl, "FAILS: %.200s", cl->failure);
 }
 
 static void
 say(void *arg, enum rk_level level, const char *line)
 {
-	struct cl *cl = arg;
+	struct cl *cl = cl_running != NULL ? cl_running->cl : arg;
 	char text[LINE];
 
 	if (level == RK_ERROR)
 		cl_nodes_on_error(cl);
-	snprintf(text, sizeof text, "    node %d says (%d): %.180s", cl->speaks, level, line);
+	snprintf(text, sizeof text, "    node %d says (%d): %.180s", cl_running != NULL ? cl_running->id : 0, level, line);
 	if (level >= RK_INFO || cl_say_all)
 		keep(cl, text);
 	if (cl_say_all && !cl_trace_all)
-		printf("%10.4f %s\n", (double)cl->sim.now_us / 1e6, text);
+		printf("%10.4f %s\n", (double)cl->sim->now_us / 1e6, text);
 }
 
 static void
@@ -98,17 +102,26 @@ dies(int sig)
 /* --- one run */
 
 static void
-build(struct cl *cl, uint64_t seed)
+prepare(struct cl *cl, uint64_t seed)
 {
+	cl->label = "";
+	cl->cluster_id = SIM_CLUSTER_ID;
 	cl->seed = seed;
-	sim_start(&cl->sim, seed);
-	cl->sim.rng = rk_hash(&seed, sizeof seed, 0x5eed); /* the kept seeds have their shapes and faults from this */
-	sim_net_init(&cl->net, &cl->sim);
-	cl->net.tap = cl_wire;
+	sim_start(cl->sim, seed);
+	cl->sim->rng = rk_hash(&seed, sizeof seed, 0x5eed); /* the kept seeds have their shapes and faults from this */
+	sim_net_init(cl->net, cl->sim);
+	cl->net->tap = cl_wire;
+	cl->net->tap_arg = cl;
 	rk_say_to(say, cl, cl_say_all ? RK_DEBUG : RK_INFO);
-	rk_arena_init(&cl->arena, SIZE_MAX);
 	snprintf(cl->root, sizeof cl->root, "%s", sim_scratch());
-	cl_plan(cl);
+}
+
+void
+cl_build(struct cl *cl)
+{
+	uint64_t seed = seed_now;
+
+	rk_arena_init(&cl->arena, SIZE_MAX);
 	cl->rights = cl->plan.rights ? rk_new(struct cl_rights) : NULL;
 	sim_format_txn_level = cl->plan.txn_level;
 	sim_format_streams = cl->plan.threads > 0 || cl->plan.babbles;
@@ -128,6 +141,7 @@ build(struct cl *cl, uint64_t seed)
 	for (uint32_t k = 0; k < CL_INNER; k++) {
 		snprintf(cl->inner[k].name, sizeof cl->inner[k].name, "%s", k == 0 ? "__transaction_state" : "__consumer_offsets");
 		cl->inner[k].parts = 2; /* cl_node.c */
+		cl->inner[k].compacted = true;
 		for (int32_t p = 0; p < CL_PARTS; p++)
 			cl->inner[k].part[p] = (struct cl_part){ .cl = cl, .topic = &cl->inner[k], .index = p,
 				.number = cl->parts++ };
@@ -136,8 +150,8 @@ build(struct cl *cl, uint64_t seed)
 		cl_node_make(cl, i);
 }
 
-static void
-raze(struct cl *cl)
+void
+cl_shut_down(struct cl *cl)
 {
 	cl->ending = true;
 	for (uint32_t i = 0; i < cl->plan.producers; i++)
@@ -169,7 +183,11 @@ raze(struct cl *cl)
 	cl_share_hang_up(cl);
 	for (uint32_t i = 0; i < cl->nodes; i++)
 		cl_node_free(&cl->node[i]);
-	sim_end(&cl->sim); /* what waits hears that it is lost: its owners are still there */
+}
+
+void
+cl_release(struct cl *cl)
+{
 	for (uint32_t i = 0; i < cl->plan.tids; i++)
 		cl_txn_bury(&cl->tid[i]);
 	for (uint32_t i = 0; i < cl->nodes; i++) {
@@ -192,25 +210,23 @@ raze(struct cl *cl)
 	rk_mem_put(cl->meta);
 	rk_mem_put(cl->led.at);
 	rk_arena_free(&cl->arena);
-	sim_scratch_clear();
-	rk_say_to(NULL, NULL, RK_INFO);
 }
 
 /* Runs until the condition holds, at most so long; false: it does not. */
 #define until(cl, us, condition)                                                                   \
 	({                                                                                         \
-		int64_t stop_us_ = (cl)->sim.now_us + (us);                                        \
-		while ((cl)->failure[0] == 0 && !(condition) && sim_run(&(cl)->sim, stop_us_))     \
-			after_event(cl);                                                           \
+		int64_t stop_us_ = (cl)->sim->now_us + (us);                                       \
+		while ((cl)->failure[0] == 0 && !(condition) && sim_run((cl)->sim, stop_us_))      \
+			cl_after_event(cl);                                                        \
 		(condition);                                                                       \
 	})
 
-static void
-after_event(struct cl *cl)
+void
+cl_after_event(struct cl *cl)
 {
 	cl_nodes_look(cl);
-	if (cl->sim.events > EVENTS_MAX)
-		cl_fail(cl, "it does not come to rest: %" PRIu64 " events", cl->sim.events);
+	if (cl->sim->events > EVENTS_MAX)
+		cl_fail(cl, "it does not come to rest: %" PRIu64 " events", cl->sim->events);
 }
 
 static void
@@ -224,7 +240,7 @@ watch(void *arg, bool lost)
 	cl_watch(cl);
 	cl_share_watch(cl);
 	(void)cl_damage_repaired(cl, why);
-	cl_after(cl, 50 * MS + sim_below(&cl->sim, 50 * MS), watch, cl);
+	cl_after(cl, 50 * MS + sim_below(cl->sim, cl_mirror ? 400 * MS : 50 * MS), watch, cl);
 }
 
 static void
@@ -232,6 +248,15 @@ begin_one(void *arg, bool lost)
 {
 	if (!lost)
 		(void)cl_node_start(arg);
+}
+
+void
+cl_boot(struct cl *cl)
+{
+	cl_plan_tell(cl);
+	for (uint32_t i = 0; i < cl->nodes; i++)
+		cl_after(cl, sim_below(cl->sim, 500 * MS), begin_one, &cl->node[i]);
+	cl_after(cl, SECOND, watch, cl);
 }
 
 static bool
@@ -279,7 +304,7 @@ print_asked(struct cl *cl)
 	for (uint32_t i = 0; i < cl->plan.threads; i++)
 		cl_thread_tell(&cl->thread[i]);
 	cl_tell(cl, "answers to clients: %" PRIu64 ", pieces of bytes on the wire: %" PRIu64 ", events: %" PRIu64, cl->answers,
-	    cl->net.pieces, cl->sim.events);
+	    cl->net->pieces, cl->sim->events);
 }
 
 static bool
@@ -296,9 +321,9 @@ all_done(struct cl *cl, int64_t peace_us, char why[256])
 static bool
 at_rest(struct cl *cl, int64_t peace_us, char why[256])
 {
-	if (cl->at_rest || cl->sim.now_us < cl->look_us)
+	if (cl->at_rest || cl->sim->now_us < cl->look_us)
 		return cl->at_rest;
-	cl->look_us = cl->sim.now_us + 73 * MS;
+	cl->look_us = cl->sim->now_us + 73 * MS;
 	return cl->at_rest = all_done(cl, peace_us, why);
 }
 
@@ -334,10 +359,9 @@ play(struct cl *cl)
 {
 	char why[256] = "";
 
-	cl_plan_tell(cl);
-	for (uint32_t i = 0; i < cl->nodes; i++)
-		cl_after(cl, sim_below(&cl->sim, 500 * MS), begin_one, &cl->node[i]);
-	cl_after(cl, SECOND, watch, cl);
+	cl_plan(cl);
+	cl_build(cl);
+	cl_boot(cl);
 	(void)!until(cl, SECOND, false);
 	cl_admin_topics(cl);
 	if (!until(cl, 60 * SECOND, all_made(cl))) {
@@ -359,10 +383,10 @@ play(struct cl *cl)
 	cl_babble_start(cl);
 	(void)!until(cl, cl->plan.chaos_us, false);
 	cl_heal(cl);
-	cl->healed_us = cl->sim.now_us;
+	cl->healed_us = cl->sim->now_us;
 	(void)!until(cl, 2 * SECOND, false);
 	cl->producing = false;
-	int64_t peace_us = cl->sim.now_us;
+	int64_t peace_us = cl->sim->now_us;
 	if (!until(cl, 60 * SECOND, at_rest(cl, peace_us, why)) && cl->failure[0] == 0) {
 		(void)all_done(cl, peace_us, why);
 		cl_fail(cl, "it does not converge: %s", why);
@@ -388,20 +412,33 @@ static void
 run(uint64_t seed, enum cl_bug bug, struct result *r)
 {
 	struct cl *cl = rk_new(struct cl);
+	struct sim sim;
+	struct sim_net net;
 
+	cl->sim = &sim;
+	cl->net = &net;
 	seed_now = seed;
 	lines = 0;
 	cl_bug_plant(cl, bug);
-	build(cl, seed);
-	if (cl->failure[0] == 0)
+	prepare(cl, seed);
+	if (cl_mirror)
+		mi_play(cl);
+	else
 		play(cl);
-	*r = (struct result){ .digest = cl->failure[0] == 0 ? cl->sim.digest | 1 : 0, .events = cl->sim.events,
-		.ops = cl->ops, .acked = cl->acked, .lives = cl->lives, .reads = cl->reads, .us = cl->sim.now_us,
+	*r = (struct result){ .digest = cl->failure[0] == 0 ? cl->sim->digest | 1 : 0, .events = cl->sim->events,
+		.ops = cl->ops, .acked = cl->acked, .lives = cl->lives, .reads = cl->reads, .us = cl->sim->now_us,
 		.healed_us = cl->healed_us, .pause_us = cl->pause_us };
 	snprintf(r->failure, sizeof r->failure, "%s", cl->failure);
 	for (uint32_t i = 0; i < cl->extras; i++)
 		r->extras += cl->extra[i].made;
-	raze(cl);
+	cl_shut_down(cl);
+	mi_shut_down();
+	sim_end(&sim); /* what waits hears that it is lost: its owners are still there */
+	cl_running = NULL;
+	mi_release();
+	cl_release(cl);
+	sim_scratch_clear();
+	rk_say_to(NULL, NULL, RK_INFO);
 	cl_bug_plant(NULL, CL_NO_BUG);
 	rk_mem_put(cl);
 }
@@ -445,6 +482,7 @@ static const struct mode {
 	{ "--single", &cl_single }, { "--quorum", &cl_quorum }, { "--both", &cl_both }, { "--streams", &cl_streams },
 	{ "--share", &cl_shares }, { "--rights", &cl_rights_always }, { "--lose", &cl_lose }, { "--storage", &cl_storage },
 	{ "--babble", &cl_babble_only }, { "--outage", &cl_outage }, { "--page-cache", &page_cache_only },
+	{ "--mirror", &cl_mirror },
 };
 
 /* Turns on the modes that the text names, and turns off the others. */
@@ -526,7 +564,8 @@ alone(void)
 	static const struct {
 		const char *flags;
 		uint64_t count;
-	} twice[] = { { "--quorum", 20 }, { "", 10 }, { "--share", 4 }, { "--storage", 4 }, { "--babble", 4 } };
+	} twice[] = { { "--quorum", 20 }, { "", 10 }, { "--share", 4 }, { "--storage", 4 }, { "--babble", 4 },
+		{ "--mirror", 6 } };
 	int bad = sim_kept("cluster", once_found);
 
 	for (uint32_t i = 0; i < rk_countof(twice); i++) {
@@ -582,5 +621,8 @@ main(int argc, char **argv)
 	}
 	if (to == 0)
 		return alone();
-	return seeds(from, to, quiet, once, bug);
+	int bad = seeds(from, to, quiet, once, bug);
+	if (cl_mirror)
+		mi_print_coverage();
+	return bad;
 }

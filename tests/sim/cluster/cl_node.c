@@ -16,7 +16,7 @@ inner(void *of)
 {
 	struct cl_node *n = of;
 
-	n->cl->speaks = n->id;
+	cl_running = n;
 	return n->node;
 }
 
@@ -51,9 +51,13 @@ h_tick(void *n, int64_t now_ms)
 }
 
 static void
-h_flush(void *n)
+h_flush(void *arg)
 {
+	struct cl_node *n = arg;
+
 	node_flush(inner(n));
+	if (n->cl->on_round != NULL)
+		n->cl->on_round(n);
 }
 
 static void
@@ -220,7 +224,7 @@ storage(struct rk_arena *a, const char **at, uint32_t k, struct cl_node *n)
 {
 	struct cl *cl = n->cl;
 	const struct cl_plan *p = &cl->plan;
-	bool changes = p->config_gap_us > 0 && sim_chance(&cl->sim, 300000);
+	bool changes = p->config_gap_us > 0 && sim_chance(cl->sim, 300000);
 
 	if (!n->broker)
 		k = pair(a, at, k, "log.dirs=%s", n->meta);
@@ -232,7 +236,7 @@ storage(struct rk_arena *a, const char **at, uint32_t k, struct cl_node *n)
 	k = pair(a, at, k, "rookery.write.buffer.bytes=%" PRId64, cl->buffers.pool_bytes);
 	if (p->config_gap_us > 0)
 		k = pair(a, at, k, "log.segment.bytes=1048576");
-	if (changes && sim_chance(&cl->sim, 500000))
+	if (changes && sim_chance(cl->sim, 500000))
 		k = pair(a, at, k, "log.preallocate=true");
 	if (p->fault[CL_DAMAGE] > 0)
 		k = pair(a, at, k, "rookery.scrub.interval.ms=3000");
@@ -293,6 +297,8 @@ configure(struct cl_node *n)
 	k = pair(a, at, k, "controller.quorum.election.timeout.ms=%d", p->election_ms);
 	k = pair(a, at, k, "controller.quorum.fetch.timeout.ms=%d", p->fetch_ms);
 	k = protect(a, at, k, p);
+	for (const char *const *line = n->cl->settings; line != NULL && *line != NULL; line++)
+		at[k++] = *line;
 	rk_assert(k <= rk_countof(at));
 	n->conf = conf_make(at, k, &notes);
 	if (notes.errors > 0)
@@ -304,34 +310,35 @@ cl_node_make(struct cl *cl, uint32_t index)
 {
 	struct cl_node *n = &cl->node[index];
 	struct cl_plan *p = &cl->plan;
+	char letter = cl->place == 0 ? 'n' : 'm';
 
 	n->cl = cl;
 	rk_arena_init(&n->conf_arena, SIZE_MAX);
 	n->id = (int32_t)index + 1;
 	n->controller = index < p->controllers;
 	n->broker = p->combined || index >= p->controllers;
-	snprintf(n->host, sizeof n->host, "n%d", n->id);
-	snprintf(n->root, sizeof n->root, "%.40s/n%d", cl->root, n->id);
-	snprintf(n->data, sizeof n->data, "%.40s/n%d/data", cl->root, n->id);
+	snprintf(n->host, sizeof n->host, "%c%d", letter, n->id);
+	snprintf(n->root, sizeof n->root, "%.40s/%c%d", cl->root, letter, n->id);
+	snprintf(n->data, sizeof n->data, "%.40s/%c%d/data", cl->root, letter, n->id);
 	if (p->jbod && n->broker)
-		snprintf(n->second, sizeof n->second, "%.40s/n%d/more", cl->root, n->id);
-	snprintf(n->meta, sizeof n->meta, "%.40s/n%d/meta", cl->root, n->id);
-	n->disk = sim_disk_new(&cl->sim);
+		snprintf(n->second, sizeof n->second, "%.40s/%c%d/more", cl->root, letter, n->id);
+	snprintf(n->meta, sizeof n->meta, "%.40s/%c%d/meta", cl->root, letter, n->id);
+	n->disk = sim_disk_new(cl->sim);
 	n->mdisk = sim_mdisk_new();
-	sim_world_init(&n->w, &cl->sim, n->disk, n->mdisk, &hooks);
-	n->w.place = index + 1;
+	sim_world_init(&n->w, cl->sim, n->disk, n->mdisk, &hooks);
+	n->w.place = cl->place + index + 1;
 	n->w.real = n->root;
 	n->w.direct_block = cl->buffers.block;
-	n->w.clock_ms = 1000 + sim_below(&cl->sim, 100000000);
-	n->w.wall_ms += sim_below(&cl->sim, 4000) - 2000;
-	n->w.drift_ppm = (int32_t)sim_below(&cl->sim, 400) - 200;
+	n->w.clock_ms = 1000 + sim_below(cl->sim, 100000000);
+	n->w.wall_ms += sim_below(cl->sim, 4000) - 2000;
+	n->w.drift_ppm = (int32_t)sim_below(cl->sim, 400) - 200;
 	(void)mkdir(n->root, 0755);
 	if (n->broker)
-		sim_net_home(&cl->net, n->host, CLIENTS_PORT, &n->w, 0);
+		sim_net_home(cl->net, n->host, CLIENTS_PORT, &n->w, 0);
 	if (n->broker && p->rights)
-		sim_net_home(&cl->net, n->host, CL_USERS_PORT, &n->w, n->controller ? 2 : 1);
+		sim_net_home(cl->net, n->host, CL_USERS_PORT, &n->w, n->controller ? 2 : 1);
 	if (n->controller)
-		sim_net_home(&cl->net, n->host, QUORUM_PORT, &n->w, n->broker ? 1 : 0);
+		sim_net_home(cl->net, n->host, QUORUM_PORT, &n->w, n->broker ? 1 : 0);
 }
 
 /* When all nodes have their names. */
@@ -348,15 +355,16 @@ cl_node_start(struct cl_node *n)
 {
 	struct cl *cl = n->cl;
 
-	if (n->state != CL_DOWN || cl->failure[0] != 0)
+	if (n->state != CL_DOWN || cl->failure[0] != 0 || cl->sim->now_us < n->down_until_us)
 		return false;
+	sim_format_cluster_id = cl->cluster_id;
 	if (n->lives == 0 && n->conf == NULL)
 		first_time(n);
 	cl_disk_before_start(n);
 	configure(n);
-	cl->net.dark[n->w.place] = false;
+	cl->net->dark[n->w.place] = false;
 	sim_disk_faults(n->disk)->sync_lies = cl->lies_sync ? 1000000 : 0;
-	cl->speaks = n->id;
+	cl_running = n;
 	n->stopped = false;
 	enum rk_err err = node_start(&n->w.env, n->conf, &n->node);
 	cl_tell(cl, "node %d starts: %s", n->id, rk_err_name(err));
@@ -387,7 +395,7 @@ off(struct cl_node *n, bool power)
 		for (uint32_t i = 0; i < n->node->dirs; i++) /* not even the reserve gave it space */
 			n->doubted |= st_pledge_missing(n->node->dir[i]);
 		sim_world_crash(&n->w, power);
-		cl->speaks = n->id;
+		cl_running = n;
 		node_free(n->node);
 		n->node = NULL;
 		sim_world_bury(&n->w);
@@ -395,7 +403,7 @@ off(struct cl_node *n, bool power)
 	if (power) {
 		sim_disk_crash(n->disk);
 		sim_mdisk_crash(n->mdisk);
-		cl->net.dark[n->w.place] = true;
+		cl->net->dark[n->w.place] = true;
 	}
 	n->state = CL_DOWN;
 	n->doubted |= n->spoilt;
@@ -413,7 +421,7 @@ cl_node_die(struct cl_node *n, bool power)
 bool
 cl_node_may_reboot(struct cl_node *n)
 {
-	return !n->cl->plan.caching && sim_chance(&n->cl->sim, 400000);
+	return !n->cl->plan.caching && sim_chance(n->cl->sim, 400000);
 }
 
 static void
@@ -432,7 +440,7 @@ cl_node_stop(struct cl_node *n)
 		return;
 	cl_tell(n->cl, "node %d is stopped", n->id);
 	n->state = CL_STOPPING;
-	n->cl->speaks = n->id;
+	cl_running = n;
 	node_stop(n->node, h_stopped, n);
 	sim_world_round(&n->w);
 }
@@ -462,7 +470,7 @@ cl_nodes_look(struct cl *cl)
 		struct cl_node *n = &cl->node[i];
 		n->spoilt |= failed_beyond_reserve(n);
 		if (n->state == CL_STOPPING && n->stopped) {
-			cl->speaks = n->id;
+			cl_running = n;
 			sim_world_crash(&n->w, false); /* the process exits: nobody is told any more */
 			node_free(n->node);
 			n->node = NULL;

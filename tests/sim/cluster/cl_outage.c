@@ -93,12 +93,12 @@ ask_end(void *arg, bool lost)
 
 	if (lost || cl->ending || cl->failure[0] != 0 || !cl->producing)
 		return;
-	cl_after(cl, 1 + sim_below(&cl->sim, 100 * MS), ask_end, cl);
+	cl_after(cl, 1 + sim_below(cl->sim, 100 * MS), ask_end, cl);
 	int32_t node = cl_some_broker(cl);
 	if (!lease_expired(&cl->node[node]))
 		return;
-	struct cl_topic *t = &cl->topic[sim_below(&cl->sim, cl->plan.topics)];
-	struct cl_part *part = &t->part[sim_below(&cl->sim, t->parts)];
+	struct cl_topic *t = &cl->topic[sim_below(cl->sim, cl->plan.topics)];
+	struct cl_part *part = &t->part[sim_below(cl->sim, t->parts)];
 	struct kp_list_offsets_req_topics_partitions p = { part->index, -1, -1 };
 	struct kp_list_offsets_req_topics topic = { .name = rk_str_of(t->name), .partitions = { &p, 1 } };
 	struct kp_list_offsets_req q;
@@ -118,9 +118,9 @@ ask_end(void *arg, bool lost)
 static void
 run_events(struct cl *cl, int64_t us)
 {
-	int64_t until_us = cl->sim.now_us + us;
+	int64_t until_us = cl->sim->now_us + us;
 
-	while (cl->failure[0] == 0 && sim_run(&cl->sim, until_us))
+	while (cl->failure[0] == 0 && sim_run(cl->sim, until_us))
 		cl_nodes_look(cl);
 }
 
@@ -135,7 +135,7 @@ step(struct cl *cl)
 static void
 run_for(struct cl *cl, int64_t us)
 {
-	for (int64_t end_us = cl->sim.now_us + us; cl->failure[0] == 0 && cl->sim.now_us < end_us;)
+	for (int64_t end_us = cl->sim->now_us + us; cl->failure[0] == 0 && cl->sim->now_us < end_us;)
 		step(cl);
 }
 
@@ -172,13 +172,13 @@ progress(const struct cl *cl, enum kind k)
 static void
 expect_progress(struct cl *cl, const char *when)
 {
-	int64_t before[KINDS], end_us = cl->sim.now_us + PATIENCE;
+	int64_t before[KINDS], end_us = cl->sim->now_us + PATIENCE;
 
 	for (enum kind k = 0; k < KINDS; k++)
 		before[k] = progress(cl, k);
 	for (enum kind k = 0; k < KINDS; k++)
 		while (cl->failure[0] == 0 && before[k] >= 0 && progress(cl, k) == before[k]) {
-			if (cl->sim.now_us > end_us)
+			if (cl->sim->now_us > end_us)
 				cl_fail(cl, "no progress of %s %s", kind_name[k], when);
 			step(cl);
 		}
@@ -191,15 +191,15 @@ cut_from_controllers(struct cl *cl, const struct cl_node *n)
 {
 	for (uint32_t i = 0; i < cl->plan.controllers; i++)
 		if (&cl->node[i] != n)
-			cl->net.cut[n->w.place][cl->node[i].w.place] = cl->net.cut[cl->node[i].w.place][n->w.place] = true;
+			cl->net->cut[n->w.place][cl->node[i].w.place] = cl->net->cut[cl->node[i].w.place][n->w.place] = true;
 }
 
 static void
 move_listeners(struct cl *cl, uint16_t from, uint16_t to)
 {
-	for (uint32_t i = 0; i < cl->net.homes; i++)
-		if (cl->net.home[i].port == from)
-			cl->net.home[i].port = to;
+	for (uint32_t i = 0; i < cl->net->homes; i++)
+		if (cl->net->home[i].port == from)
+			cl->net->home[i].port = to;
 }
 
 static void
@@ -209,9 +209,9 @@ quorum_fails(struct cl *cl, enum failure how)
 	if (cl->plan.combined) {
 		move_listeners(cl, QUORUM_PORT, CLOSED_PORT);
 		/* Every connection that is used breaks, until the voters have tried an election over their idle ones. */
-		cl->net.reset = 1000000;
+		cl->net->reset = 1000000;
 		run_for(cl, (int64_t)(2 * cl->plan.fetch_ms + 2 * cl->plan.election_ms) * MS);
-		cl->net.reset = 0;
+		cl->net->reset = 0;
 		return;
 	}
 	for (uint32_t i = 0; i < cl->nodes; i++) {
@@ -219,7 +219,7 @@ quorum_fails(struct cl *cl, enum failure how)
 		if (how == CUT)
 			cut_from_controllers(cl, n);
 		else if (n->controller && how == PAUSE)
-			n->w.asleep_us = cl->sim.now_us + (int64_t)cl->plan.session_ms * MS * 6;
+			n->w.asleep_us = cl->sim->now_us + (int64_t)cl->plan.session_ms * MS * 6;
 		else if (n->controller)
 			cl_node_die(n, how == POWER);
 	}
@@ -234,7 +234,7 @@ quorum_returns(void *arg, bool lost)
 		return;
 	cl_tell(cl, "the controller quorum returns");
 	move_listeners(cl, CLOSED_PORT, QUORUM_PORT);
-	memset(cl->net.cut, 0, sizeof cl->net.cut);
+	memset(cl->net->cut, 0, sizeof cl->net->cut);
 	for (uint32_t i = 0; i < cl->plan.controllers && !cl->plan.combined; i++)
 		if (cl->node[i].state == CL_DOWN)
 			(void)cl_node_start(&cl->node[i]);
@@ -269,11 +269,11 @@ expect_no_suspension(struct cl *cl)
 static void
 expect_renewal(struct cl *cl, enum failure how)
 {
-	int64_t end_us = cl->sim.now_us + 2 * PATIENCE;
+	int64_t end_us = cl->sim->now_us + 2 * PATIENCE;
 	bool fences = how == PAUSE || (how == CUT && cl->plan.controllers == 1);
 
 	while (cl->failure[0] == 0 && leases_expired(cl) > 0) {
-		if (cl->sim.now_us > end_us)
+		if (cl->sim->now_us > end_us)
 			cl_fail(cl, "a broker's lease is not renewed, although the quorum is back");
 		if (!fences || cl->plan.combined)
 			expect_no_suspension(cl);
@@ -290,20 +290,20 @@ split(struct cl *cl)
 	struct cl_node *victim = &cl->node[cl_some_broker(cl)];
 
 	for (struct cl_node *n = cl->node; n < cl->node + cl->nodes; n++)
-		if (n == victim || (n->broker && sim_chance(&cl->sim, 250000))) {
+		if (n == victim || (n->broker && sim_chance(cl->sim, 250000))) {
 			cl_tell(cl, "node %d is cut off from the controllers", n->id);
 			cut_from_controllers(cl, n);
 		}
 	for (int64_t us = 0; us < session_us && !lease_expired(victim); us += MS)
 		run_events(cl, MS);
-	int64_t then = sim_below(&cl->sim, 4);
+	int64_t then = sim_below(cl->sim, 4);
 	if (then == 0) {
 		cl_tell(cl, "node %d is paused", victim->id);
-		victim->w.asleep_us = cl->sim.now_us + sim_below(&cl->sim, session_us);
+		victim->w.asleep_us = cl->sim->now_us + sim_below(cl->sim, session_us);
 	} else if (then < 3) {
 		cl_tell(cl, "node %d is cut off from all nodes", victim->id);
 		for (struct cl_node *n = cl->node; n < cl->node + cl->nodes; n++)
-			cl->net.cut[victim->w.place][n->w.place] = cl->net.cut[n->w.place][victim->w.place] = n != victim;
+			cl->net->cut[victim->w.place][n->w.place] = cl->net->cut[n->w.place][victim->w.place] = n != victim;
 	}
 	for (int64_t us = 0; us < session_us + 2 * SECOND; us += STEP) {
 		for (uint32_t i = 0; i < cl->plan.producers; i++)
@@ -311,15 +311,15 @@ split(struct cl *cl)
 		step(cl);
 	}
 	cl_tell(cl, "the network is mended");
-	memset(cl->net.cut, 0, sizeof cl->net.cut);
-	run_for(cl, sim_below(&cl->sim, session_us));
+	memset(cl->net->cut, 0, sizeof cl->net->cut);
+	run_for(cl, sim_below(cl->sim, session_us));
 }
 
 static void
 outage(struct cl *cl)
 {
 	int64_t session_us = (int64_t)cl->plan.session_ms * MS;
-	enum failure how = (enum failure)sim_below(&cl->sim, FAILURES);
+	enum failure how = (enum failure)sim_below(cl->sim, FAILURES);
 
 	expect_progress(cl, "before the controller outage");
 	quorum_fails(cl, how);
@@ -331,14 +331,14 @@ outage(struct cl *cl)
 			cl_fail(cl, "a broker still has its lease during the controller outage");
 		expect_progress(cl, "during the controller outage");
 	}
-	if (sim_chance(&cl->sim, 500000)) {
-		cl_after(cl, sim_below(&cl->sim, cl->plan.chaos_us), quorum_returns, cl);
+	if (sim_chance(cl->sim, 500000)) {
+		cl_after(cl, sim_below(cl->sim, cl->plan.chaos_us), quorum_returns, cl);
 		return;
 	}
 	quorum_returns(cl, false);
 	expect_renewal(cl, how);
 	expect_progress(cl, "after the controller outage");
-	for (int64_t n = 1 + sim_below(&cl->sim, 3); n > 0; n--)
+	for (int64_t n = 1 + sim_below(cl->sim, 3); n > 0; n--)
 		split(cl);
 }
 

@@ -134,7 +134,7 @@ cl_rights_answered(struct cl_person *p, int32_t node, int16_t code)
 	p->judge = CL_NOBODY;
 	*(denied ? &p->denied : &p->allowed) += 1;
 	if (!denied) {
-		p->allowed_us = cl->sim.now_us;
+		p->allowed_us = cl->sim->now_us;
 		return;
 	}
 	if (maybe_done)
@@ -227,7 +227,7 @@ static void go(void *arg, bool lost);
 static void
 again(struct cl *cl)
 {
-	cl_after(cl, 1 + sim_below(&cl->sim, cl->producing ? 400 * MS : 50 * MS), go, cl);
+	cl_after(cl, 1 + sim_below(cl->sim, cl->producing ? 400 * MS : 50 * MS), go, cl);
 }
 
 static void
@@ -295,7 +295,7 @@ step(struct cl *cl, int32_t from, bool good)
 	r->changes += good;
 	if (good && !cl->producing && r->end == from) {
 		r->end++;
-		r->open_us = cl->sim.now_us;
+		r->open_us = cl->sim->now_us;
 	}
 	again(cl);
 }
@@ -325,15 +325,15 @@ some_acl(struct cl *cl, char host[24])
 	static const char *const names[] = { CL_GUARDED, CL_GUARDED, "*", "gua", "other" };
 	static const int8_t ops[] = { ACCESS_ALL, ACCESS_READ, ACCESS_WRITE, ACCESS_DESCRIBE, ACCESS_ALTER_CONFIGS,
 		ACCESS_DELETE };
-	int64_t name = sim_below(&cl->sim, rk_countof(names));
+	int64_t name = sim_below(cl->sim, rk_countof(names));
 
-	snprintf(host, 24, "10.0.0.%d", CL_PERSON_PLACE + (int)sim_below(&cl->sim, CL_PERSONS));
+	snprintf(host, 24, "10.0.0.%d", CL_PERSON_PLACE + (int)sim_below(cl->sim, CL_PERSONS));
 	return (struct kp_create_acls_req_creations){
-		.resource_type = sim_chance(&cl->sim, 250000) ? ACCESS_GROUP : ACCESS_TOPIC,
+		.resource_type = sim_chance(cl->sim, 250000) ? ACCESS_GROUP : ACCESS_TOPIC,
 		.resource_name = rk_str_of(names[name]), .resource_pattern_type = name == 3 ? ACCESS_PREFIXED : ACCESS_LITERAL,
-		.principal = rk_str_of(people[sim_below(&cl->sim, rk_countof(people))]),
-		.host = rk_str_of(sim_chance(&cl->sim, 250000) ? host : "*"), .operation = ops[sim_below(&cl->sim, rk_countof(ops))],
-		.permission_type = sim_chance(&cl->sim, 300000) ? ACCESS_DENY : ACCESS_ALLOW };
+		.principal = rk_str_of(people[sim_below(cl->sim, rk_countof(people))]),
+		.host = rk_str_of(sim_chance(cl->sim, 250000) ? host : "*"), .operation = ops[sim_below(cl->sim, rk_countof(ops))],
+		.permission_type = sim_chance(cl->sim, 300000) ? ACCESS_DENY : ACCESS_ALLOW };
 }
 
 static void
@@ -345,7 +345,7 @@ create(struct cl *cl, bool open)
 
 	kp_defaults(&kp_create_acls_req_d, &q);
 	q.creations.at = c;
-	q.creations.len = open ? LAST_ACLS : 1 + (int32_t)sim_below(&cl->sim, 3);
+	q.creations.len = open ? LAST_ACLS : 1 + (int32_t)sim_below(cl->sim, 3);
 	for (int32_t i = 0; i < q.creations.len; i++)
 		c[i] = !open ? some_acl(cl, host[i])
 		    : (struct kp_create_acls_req_creations){ .resource_type = i == 0 ? ACCESS_TOPIC : ACCESS_GROUP,
@@ -363,8 +363,8 @@ delete(struct cl *cl, bool all)
 		.pattern_type_filter = ANY, .principal_filter = RK_STR_NULL, .host_filter = RK_STR_NULL, .operation = ANY,
 		.permission_type = ANY };
 
-	if (!all && sim_chance(&cl->sim, 800000))
-		f.principal_filter = rk_str_of(people[sim_below(&cl->sim, rk_countof(people))]);
+	if (!all && sim_chance(cl->sim, 800000))
+		f.principal_filter = rk_str_of(people[sim_below(cl->sim, rk_countof(people))]);
 	kp_defaults(&kp_delete_acls_req_d, &q);
 	q.filters.at = &f;
 	q.filters.len = 1;
@@ -384,7 +384,7 @@ got(struct cl_ask *a, const void *res)
 	if (r->node >= 0) {
 		r->at = cl_rights_read(cl, &p->records, r->at);
 		if (r->at >= p->high_watermark)
-			r->read_us = cl->sim.now_us;
+			r->read_us = cl->sim->now_us;
 	}
 	again(cl);
 }
@@ -428,7 +428,7 @@ go(void *arg, bool lost)
 		make(cl);
 	else if (!r->user)
 		enrol(cl);
-	else if (cl->producing && sim_chance(&cl->sim, 600000))
+	else if (cl->producing && sim_chance(cl->sim, 600000))
 		create(cl, false);
 	else if (cl->producing || r->end == 0)
 		delete(cl, !cl->producing);

@@ -11,9 +11,11 @@
 #include "tests/sim/cluster/cluster.h"
 
 static struct cl *
-cl_of(struct sim_net *n)
+cl_of(struct sim_net *n, uint32_t place)
 {
-	return rk_of(n, struct cl, net);
+	struct cl *first = n->tap_arg;
+
+	return place > CL_PEER_PLACE ? first->peer : first;
 }
 
 static void
@@ -157,6 +159,8 @@ kept_to(struct cl *cl, uint32_t place, int32_t to, struct rk_uuid topic, const s
 		if (!cl->topic[t].made || !rk_uuid_eq(topic, cl->topic[t].id) || p->partition >= CL_PARTS)
 			continue;
 		struct cl_part *part = &cl->topic[t].part[p->partition];
+		if (part->topic->compacted || p->fetch_offset <= part->deleted)
+			continue;
 		if (part->led.count > 0 && part->led.at[part->led.count - 1].epoch > p->current_leader_epoch)
 			continue;
 		(void)cl_look(n, part, p->fetch_offset - 1, !cl->plan.caching, any_batch, &end);
@@ -182,9 +186,13 @@ fetch_asked(struct cl *cl, uint32_t place, uint32_t to, const struct kp_head *h,
 void
 cl_wire(struct sim_net *net, uint64_t pair, uint32_t place, uint32_t to, bool asks, const uint8_t *frame, uint32_t len)
 {
-	struct cl *cl = cl_of(net);
+	struct cl *cl = cl_of(net, place);
 	struct kp_head h;
 
+	if (cl != cl_of(net, to))
+		return;
+	place -= cl->place;
+	to -= cl->place;
 	if (len < 8 || place == 0 || place > cl->nodes)
 		return;
 	rk_arena_reset(&cl->arena);

@@ -48,7 +48,7 @@ enum { CL_NODES = 6, CL_TOPICS = 4, CL_PARTS = 12, CL_PRODUCERS = 6, CL_CONSUMER
 enum { CL_TILLS = 3, CL_TILL_TXNS = 4096, CL_TILL_PARTS = 2 };
 enum { CL_TIDS = 4, CL_MEMBERS = 4, CL_READERS = 4, CL_READER_SESSION_MS = 6000, CL_INNER = 2, CL_REMEMBERED = 5 };
 enum { CL_EACH_TXN = 3 }; /* a seed that it divides has transactional producers */
-enum { CL_CLIENT_PLACE = 10, CL_SHARE_STATE_PARTS = 3 };
+enum { CL_CLIENT_PLACE = 10, CL_PEER_PLACE = 24, CL_SHARE_STATE_PARTS = 3 };
 
 enum cl_fault { /* cl_chaos.c says what each is */
 	CL_KILL, CL_POWER, CL_ALL_POWER, CL_STOP, CL_SLEEP, CL_CUT, CL_ONE_WAY, CL_ISOLATE, CL_RESET, CL_SLOW, CL_SYNC_EIO,
@@ -114,6 +114,7 @@ struct cl_node {
 	const char *unlisted, *unmounted; /* the directory that is not in log.dirs; the one that is missing; or NULL */
 	char lost_folder[40]; /* the name of a partition folder that may return */
 	bool doubted;      /* it died with a disk that failed, and is not back either: it does not vouch for what it has */
+	int64_t down_until_us; /* it is not started before */
 	uint32_t lives;
 	struct sim_world w;
 	struct sim_disk *disk;
@@ -146,6 +147,7 @@ struct cl_part {
 	struct cl_seen *seen;
 	uint32_t count, cap;
 	int64_t acked_end; /* behind the last record acknowledged by all */
+	int64_t deleted;   /* records below may be gone */
 	struct cl_reign led;
 	int32_t partition_epoch; /* as it was last told of */
 };
@@ -154,6 +156,7 @@ struct cl_topic {
 	struct rk_uuid id;
 	int32_t parts;
 	bool made;
+	bool compacted;
 	struct cl_part part[CL_PARTS];
 };
 struct cl_extra { /* a topic of the admin's: made, perhaps deleted */
@@ -435,14 +438,19 @@ struct cl_wish { /* an ISR that a leader has asked for */
 };
 
 struct cl {
-	struct sim sim;
-	struct sim_net net;
+	struct sim *sim;
+	struct sim_net *net;
+	struct cl *peer;             /* the other cluster on this network (--mirror); NULL: there is none */
+	const char *label;           /* starts its lines in the trace */
+	const char *cluster_id;
+	uint32_t place;              /* a node's place on the network is this plus its ID */
+	const char *const *settings; /* more lines for every node's configuration, up to a NULL; or NULL */
+	void (*on_round)(struct cl_node *); /* after each round of a node's events, before responses leave; or NULL */
 	uint64_t seed;
 	struct cl_plan plan;
 	struct sim_buffers buffers;
 	struct cl_node node[CL_NODES];
 	uint32_t nodes;
-	int32_t speaks;    /* the node whose lines come */
 	struct cl_topic topic[CL_TOPICS];
 	struct cl_extra extra[CL_EXTRAS];
 	uint32_t extras, parts;
@@ -504,13 +512,23 @@ extern bool cl_rights_always; /* there is an authorizer, and people whom it judg
 extern bool cl_lose; /* all nodes lose their power, again and again, and one of them its disk */
 extern bool cl_babble_only; /* the request fuzzers are the only clients */
 extern bool cl_storage; /* every seed has config changes, the keyed topic, two directories and disk faults */
+extern bool cl_mirror; /* two clusters and a mirror: tests/sim/mirror */
+extern const struct cl_node *cl_running; /* the node whose code runs, for its log lines */
 extern int cl_factor; /* replicas of each partition; 0: as the seed says */
 
 void cl_fail(struct cl *, const char *fmt, ...) rk_format(2, 3);
 /* One line of what happened; the last ones are printed when the seed fails. */
 void cl_tell(struct cl *, const char *fmt, ...) rk_format(2, 3);
 
+void cl_build(struct cl *);      /* its topics and nodes, after the plan */
+void cl_shut_down(struct cl *);  /* its clients and nodes, before sim_end */
+void cl_release(struct cl *);    /* its memory, after sim_end */
+void cl_boot(struct cl *);       /* starts the nodes and the periodic checks */
+void cl_after_event(struct cl *);
+
 /* cl_chaos.c */
+void cl_plan_no_clients(struct cl_plan *);
+void cl_cut_places(struct cl *, uint32_t from, uint32_t to, bool both); /* for a while; one bit for each place */
 void cl_plan(struct cl *);
 void cl_plan_tell(struct cl *);
 void cl_chaos_start(struct cl *);
@@ -698,6 +716,7 @@ typedef bool cl_look_fn(void *arg, const struct cl_batch *); /* false: enough */
 /* The partition's batches on the node's disk, from the one that holds from on; safe: what would survive. False: they
  * do not hang together. */
 bool cl_look(struct cl_node *, const struct cl_part *, int64_t from, bool safe, cl_look_fn *, void *arg);
+bool cl_look_in(struct cl_node *, uint32_t dir, const struct cl_part *, int64_t from, bool safe, cl_look_fn *, void *);
 bool cl_look_has(struct cl_node *, const struct cl_part *, int64_t base, uint64_t hash, bool safe);
 void cl_look_free(struct cl_node *);
 
@@ -705,6 +724,8 @@ void cl_look_free(struct cl_node *);
 sim_tap cl_wire;
 
 /* cl_check.c */
+struct cl_node *cl_best_informed(struct cl *); /* a running node with the latest metadata; NULL: there is none */
+bool cl_partition_record(struct cl *, const struct cl_part *, struct kp_partition_record *); /* in cl->arena */
 void cl_see(struct cl *, struct cl_part *, const struct cl_seen *, const char *who);
 void cl_led(struct cl *, struct cl_part *, int32_t epoch, int32_t leader, const char *who);
 void cl_must_hold(struct cl *, struct cl_part *, const int32_t *id, int32_t count, const char *whose);

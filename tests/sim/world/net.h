@@ -15,7 +15,7 @@
 #include "base/env.h"
 #include "tests/sim/world/sim.h"
 
-enum { SIM_PLACES = 24, SIM_HOMES = 32 };
+enum { SIM_PLACES = 32, SIM_HOMES = 32 };
 
 struct sim_world;
 struct sim_link;
@@ -42,6 +42,7 @@ struct sim_net {
 	uint32_t reset;                   /* in a million, of pieces of bytes */
 	int64_t patience_us;
 	sim_tap *tap;                     /* or NULL */
+	void *tap_arg;
 	uint64_t pieces, opened; /* what happened */
 };
 

@@ -24,6 +24,7 @@ make_path(struct rk_env *e, const char *path)
 }
 
 int16_t sim_format_txn_level = 2;
+const char *sim_format_cluster_id = SIM_CLUSTER_ID;
 bool sim_format_streams, sim_format_share;
 
 bool
@@ -38,9 +39,10 @@ sim_format(struct rk_env *e, const char *dir, int32_t node_id, struct rk_uuid id
 		{ .name = rk_lit("streams.version"), .feature_level = sim_format_streams },
 		{ .name = rk_lit("share.version"), .feature_level = sim_format_share ? 2 : 0 } };
 	struct meta_seed seed[rk_countof(level) + 1] = { { 0, NULL } };
-	struct st_meta m = { .version = 1, .node_id = node_id, .cluster_id = SIM_CLUSTER_ID, .directory_id = id };
+	struct st_meta m = { .version = 1, .node_id = node_id, .directory_id = id };
 	char path[160];
 
+	snprintf(m.cluster_id, sizeof m.cluster_id, "%s", sim_format_cluster_id);
 	if (sim_format_share)
 		level[0].feature_level = 31;
 	for (uint32_t i = 0, k = 0; i < rk_countof(level); i++)

@@ -14,6 +14,7 @@ extern int16_t sim_format_txn_level; /* transaction.version of what is formatted
 extern bool sim_format_streams;      /* it has streams.version 1; false */
 extern bool sim_format_share;   /* share.version 2, and the metadata.version that it needs */
 #define SIM_CLUSTER_ID "AAAAAAAAAAAAAAAAAAAAAQ"
+extern const char *sim_format_cluster_id; /* SIM_CLUSTER_ID, unless it is set */
 
 /* A request of the API; msg as protocol/gen has it. */
 void sim_client_ask(struct sim_client *, int16_t key, int16_t version, int32_t correlation, const void *msg);

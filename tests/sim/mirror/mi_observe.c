@@ -1,0 +1,127 @@
+/* mi_observe.c - feeds the model from the leaders' high watermarks and disks. See mirror.h.
+ *
+ * It runs after each round of a node's events, so the model has every committed batch before a client or the other
+ * cluster can receive it. It never opens a log or reads through the node. */
+#include "src/node/inside.h"
+#include "tests/sim/mirror/mirror.h"
+
+struct scan {
+	struct mi_log *log;
+	const struct core_partition *partition;
+	int64_t shared_end;
+};
+
+static void
+scan(struct cl_node *n, struct scan *s, int64_t from, cl_look_fn *fn)
+{
+	char path[PATH_MAX];
+	bool second = strncmp(st_log_path(s->partition->log, path), n->data, strlen(n->data)) != 0;
+
+	(void)cl_look_in(n, second, s->log->part, from, !n->cl->plan.caching, fn, s);
+}
+
+static bool
+commit_batch(void *arg, const struct cl_batch *b)
+{
+	struct scan *s = arg;
+
+	if (kp_batch_last(b->at) >= s->partition->high)
+		return false;
+	mi_commit(s->log, b->at, s->partition->leader_epoch);
+	return !mi_failed();
+}
+
+static bool
+find_divergence(void *arg, const struct cl_batch *found)
+{
+	struct scan *s = arg;
+	const struct mi_batch *b = mi_identify(s->log, found->at);
+
+	if (b != NULL && mi_has(s->log, b))
+		return true;
+	if (found->base >= mi_end(s->log))
+		return false;
+	while (b != NULL && b->parent != NULL && !mi_has(s->log, b->parent))
+		b = b->parent;
+	s->shared_end = rk_min(s->shared_end, b != NULL ? b->base : found->base);
+	return false;
+}
+
+/* The latest leader has all committed records, unless mi_truncate finds a reason why not. */
+static void
+check_leader(struct mi_log *l, struct cl_node *n, const struct core_partition *p)
+{
+	struct scan s = { l, p, p->log != NULL ? st_log_end(p->log) : 0 };
+
+	if (p->leader_epoch == l->epoch && s.shared_end >= l->high)
+		return;
+	if (p->found || p->offline || core_stopping(n->node->core) || cl_disk_excused(n)
+	    || core_check_leader(p, -1) != RK_OK)
+		return;
+	if (p->leader_epoch > l->epoch) {
+		if (p->log != NULL && (l->unclean || l->may_truncate))
+			scan(n, &s, st_log_start(p->log), find_divergence);
+		if (l->site->stopping && p->leader_epoch > ST_EPOCH_JUMP && mi_percent(50))
+			mi_crash_soon(n, 8 * MS);
+		mi.covered[MI_LEADER_CHANGE] += l->site->mirrors && l->filled && l->leader != n->id;
+	}
+	l->epoch = p->leader_epoch;
+	l->leader = n->id;
+	if (s.shared_end >= l->high)
+		return;
+	if (l->may_truncate && p->log != NULL && st_log_start(p->log) >= s.shared_end) { /* it starts over, empty */
+		l->filled = false;
+		mi_allow_deletion(l, l->peer->part->deleted);
+		for (uint32_t i = l->count; i > 0 && !mi_has(l->peer, l->path[i - 1]); i--)
+			s.shared_end = rk_min(s.shared_end, l->path[i - 1]->base);
+	}
+	mi_truncate(l, s.shared_end);
+}
+
+static void
+observe_partition(struct mi_log *l, struct cl_node *n, const struct core_partition *p)
+{
+	bool led = l->led_by[n->id - 1]; /* it may have committed records and resigned in one round */
+
+	l->led_by[n->id - 1] = p->leads;
+	if (p->leads && p->leader_epoch >= l->epoch)
+		check_leader(l, n, p);
+	if (p->log == NULL || p->high <= l->high || p->leader_epoch < l->cut_epoch)
+		return;
+	if (p->leads || (led && l->leader == n->id)) {
+		scan(n, &(struct scan){ l, p, 0 }, mi_end(l), commit_batch);
+		mi_advance(l, p->high);
+	}
+}
+
+void
+mi_observe(struct cl_node *n)
+{
+	struct mi_site *s = &mi.site[n->cl != mi.site[0].cl];
+
+	for (uint32_t t = 0; t < mi.plan.topics && n->broker && !mi_failed(); t++) {
+		struct cl_topic *topic = &n->cl->topic[t];
+		struct core_topic *known = core_topic_named(n->node->core, rk_str_of(topic->name));
+		for (int32_t i = 0; known != NULL && i < (int32_t)known->partitions && i < MI_PARTS; i++) {
+			const struct core_partition *p = known->partition[i];
+			if (p == NULL)
+				continue;
+			topic->parts = rk_max(topic->parts, i + 1);
+			observe_partition(&s->log[t][i], n, p);
+		}
+	}
+}
+
+bool
+mi_read_only_at(const struct mi_log *l, const struct cl_node *n)
+{
+	struct meta_view v;
+	struct meta_mirror_topic topic;
+
+	if (n->state == CL_DOWN || n->node->image == NULL || node_failed(n->node))
+		return false;
+	meta_view_begin(n->node->image, &v);
+	(void)meta_mirror_topic(&v, l->part->topic->id, &topic);
+	meta_view_end(&v);
+	return meta_mirror_read_only(topic.state);
+}
