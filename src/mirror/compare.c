@@ -120,8 +120,17 @@ diverged(struct mirror_partition *p, int64_t shared)
 		    p->verify_last ? ", or because the topic was created again" : "");
 		return;
 	}
+	/* The source reports no divergence below its log start, so the earlier records may differ too. */
+	bool incomparable = core_start(p->at) < shared && shared <= p->source_start;
+	if (incomparable && !p->accept_loss) {
+		mirror_fail(p, MIRROR_RETENTION_PASSED, "The logs differ, and the source deleted the offsets below %" PRId64 ", so "
+		    "it is unknown where the difference begins. The records here are kept. Stop the topic to keep them, or use "
+		    "--recover --accept-loss to set them all aside and follow the source.", p->source_start);
+		return;
+	}
+	shared = incomparable ? core_start(p->at) : shared;
 	p->needs_epoch = true; /* so that consumers validate their positions */
-	enum rk_err err = core_mirror_truncate(p->at, shared);
+	enum rk_err err = incomparable ? core_mirror_restart(p->at, p->source_start) : core_mirror_truncate(p->at, shared);
 	if (err != RK_OK) {
 		mirror_fail_storage(p, err);
 		return;

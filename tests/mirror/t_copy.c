@@ -378,6 +378,22 @@ START_TEST(a_fail_back_drops_only_what_this_cluster_wrote_after_the_copy)
 }
 END_TEST
 
+START_TEST(a_fail_back_keeps_no_records_that_the_source_cannot_confirm)
+{
+	for (int i = 0; i < 3; i++)
+		ck_assert_int_eq(put(part("t", 0), batch_of(2, i)).err, RK_OK);
+	settle();
+	add(2);
+	source.epoch = 1100 + ST_EPOCH_JUMP;
+	add(3);
+	source.start = 4;
+	mirror_is((struct meta_mirror_topic){ .fail_back_epoch = 1100 }, source.epoch + META_MIRROR_EPOCH_MARGIN);
+	assert_fails(MIRROR_RETENTION_PASSED, "where the difference begins", 6);
+	mirror_accept_loss();
+	assert_equal_to_source();
+}
+END_TEST
+
 START_TEST(a_loss_within_one_epoch_cannot_be_accepted)
 {
 	source.topic_id.id[0] = 0;
@@ -453,6 +469,7 @@ main(void)
 		fetches_grow_on_a_long_link,
 		the_leader_waits_for_followers_that_fall_behind,
 		a_fail_back_drops_only_what_this_cluster_wrote_after_the_copy,
+		a_fail_back_keeps_no_records_that_the_source_cannot_confirm,
 		a_loss_within_one_epoch_cannot_be_accepted,
 		a_base_offset_that_was_damaged_in_transit_skips_nothing,
 		retention_also_fails_a_partition_that_was_mirrored_while_empty,
