@@ -52,9 +52,9 @@ mirror_on_leader(struct mirror_partition *p, struct rk_uuid topic_id, int32_t le
 static bool
 failing_back(const struct mirror_partition *p)
 {
-	int32_t boundary = p->at->topic->mirror->fail_back_epoch;
+	const struct meta_mirror_topic *t = p->at->topic->mirror;
 
-	return boundary > 0 && last_epoch(p) < boundary;
+	return t->fail_back_epoch > 0 && (last_epoch(p) < 0 ? !t->aligned : last_epoch(p) < t->fail_back_epoch);
 }
 
 void
@@ -109,6 +109,11 @@ diverged(struct mirror_partition *p, int64_t shared)
 	    : follows ? "mirror.unclean.leader.election.enable" : NULL;
 	char path[PATH_MAX];
 
+	/* Followers could not tell the source's new records in that epoch from the old ones. */
+	if (p->source_epoch <= last_epoch(p)) {
+		mirror_fail_recreated(p, "its log has shrunk within one leader epoch");
+		return;
+	}
 	if (consent == NULL) {
 		mirror_fail(p, MIRROR_DIVERGED, "The source no longer has offsets %" PRId64 " to %" PRId64 " as they were copied, "
 		    "probably after an unclean leader election%s. The records here are kept. Stop the topic to keep them, or use "
@@ -122,8 +127,17 @@ diverged(struct mirror_partition *p, int64_t shared)
 		    ". Stop the topic to keep them, or use --recover --accept-loss.", shared, p->source_start);
 		return;
 	}
+	/* The source reports no divergence below its log start, so the earlier records may differ too. */
+	bool incomparable = core_start(p->at) < shared && shared <= p->source_start;
+	if (incomparable && !p->accept_loss) {
+		mirror_fail(p, MIRROR_RETENTION_PASSED, "The logs differ, and the source deleted the offsets below %" PRId64 ", so "
+		    "it is unknown where the difference begins. The records here are kept. Stop the topic to keep them, or use "
+		    "--recover --accept-loss to set them all aside and follow the source.", p->source_start);
+		return;
+	}
+	shared = incomparable ? core_start(p->at) : shared;
 	p->needs_epoch = true; /* so that consumers validate their positions */
-	enum rk_err err = core_mirror_truncate(p->at, shared);
+	enum rk_err err = incomparable ? core_mirror_restart(p->at, p->source_start) : core_mirror_truncate(p->at, shared);
 	if (err != RK_OK) {
 		mirror_fail_storage(p, err);
 		return;
@@ -140,7 +154,7 @@ static bool
 cross_gap(struct mirror_partition *p)
 {
 	int64_t end = core_end(p->at);
-	bool first = end == 0 && p->source_offset < 0;
+	bool first = end == 0 && p->source_offset < 0 && !p->at->topic->mirror->aligned;
 
 	if (!first && !p->accept_loss) {
 		mirror_lag_update(p, rk_max(p->source_offset, p->source_start), rk_now(p->mirror->set->env));
