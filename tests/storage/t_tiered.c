@@ -215,6 +215,18 @@ START_TEST(an_interrupted_rebuild_leaves_a_consistent_log)
 }
 END_TEST
 
+START_TEST(retention_without_copying_leaves_no_hole_after_a_crash)
+{
+	tier_first_segment();
+	rules.uploads = false;
+	rules.retention_bytes = 1;
+	ck_assert_int_gt(st_log_clean(lg, 25, 1000), 0);
+	die();
+	start();
+	ck_assert_int_eq(st_log_start(lg), 20);
+}
+END_TEST
+
 int
 main(void)
 {
@@ -226,6 +238,7 @@ main(void)
 		disabling_while_the_node_is_down_raises_the_log_start,
 		an_export_rebuilds_a_missing_producer_snapshot,
 		an_interrupted_rebuild_leaves_a_consistent_log,
+		retention_without_copying_leaves_no_hole_after_a_crash,
 	};
 
 	return claims("tiered", all, rk_countof(all), before, after);
