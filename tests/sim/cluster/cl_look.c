@@ -424,5 +424,5 @@ cl_look_has(struct cl_node *n, const struct cl_part *p, int64_t base, uint64_t h
 	for (uint32_t dir = 0; dir < (n->second[0] == 0 ? 1 : 2); dir++)
 		if (walk(n, folder_in(n, dir, p, safe), base, is_it, &w) && w.there)
 			return true;
-	return false;
+	return n->cl->off_disk != NULL && n->cl->off_disk(n, p, base);
 }

@@ -13,12 +13,14 @@
 #include "tests/sim/cluster/cl_outage.h"
 #include "tests/sim/cluster/cl_rights.h"
 #include "tests/sim/mirror/mirror.h"
+#include "tests/sim/tier/tier.h"
 
 enum { LAST = 400, LINE = 240, PIN_SEEDS = 3000, EVENTS_MAX = 20000000 };
 
 bool cl_say_all, cl_trace_all, cl_single, cl_quorum, cl_both, cl_streams, cl_shares, cl_lose, cl_rights_always;
 bool cl_babble_only, cl_storage, cl_mirror;
 const struct cl_node *cl_running;
+bool cl_tier;
 static bool page_cache_only;
 int cl_factor;
 static char last[LAST][LINE];
@@ -423,6 +425,8 @@ run(uint64_t seed, enum cl_bug bug, struct result *r)
 	prepare(cl, seed);
 	if (cl_mirror)
 		mi_play(cl);
+	else if (cl_tier)
+		ti_play(cl);
 	else
 		play(cl);
 	*r = (struct result){ .digest = cl->failure[0] == 0 ? cl->sim->digest | 1 : 0, .events = cl->sim->events,
@@ -433,9 +437,11 @@ run(uint64_t seed, enum cl_bug bug, struct result *r)
 		r->extras += cl->extra[i].made;
 	cl_shut_down(cl);
 	mi_shut_down();
+	ti_shut_down();
 	sim_end(&sim); /* what waits hears that it is lost: its owners are still there */
 	cl_running = NULL;
 	mi_release();
+	ti_release();
 	cl_release(cl);
 	sim_scratch_clear();
 	rk_say_to(NULL, NULL, RK_INFO);
@@ -482,7 +488,7 @@ static const struct mode {
 	{ "--single", &cl_single }, { "--quorum", &cl_quorum }, { "--both", &cl_both }, { "--streams", &cl_streams },
 	{ "--share", &cl_shares }, { "--rights", &cl_rights_always }, { "--lose", &cl_lose }, { "--storage", &cl_storage },
 	{ "--babble", &cl_babble_only }, { "--outage", &cl_outage }, { "--page-cache", &page_cache_only },
-	{ "--mirror", &cl_mirror },
+	{ "--mirror", &cl_mirror }, { "--tier", &cl_tier },
 };
 
 /* Turns on the modes that the text names, and turns off the others. */
@@ -565,7 +571,7 @@ alone(void)
 		const char *flags;
 		uint64_t count;
 	} twice[] = { { "--quorum", 20 }, { "", 10 }, { "--share", 4 }, { "--storage", 4 }, { "--babble", 4 },
-		{ "--mirror", 6 } };
+		{ "--mirror", 6 }, { "--tier", 6 } };
 	int bad = sim_kept("cluster", once_found);
 
 	for (uint32_t i = 0; i < rk_countof(twice); i++) {
@@ -624,5 +630,7 @@ main(int argc, char **argv)
 	int bad = seeds(from, to, quiet, once, bug);
 	if (cl_mirror)
 		mi_print_coverage();
+	if (cl_tier)
+		ti_print_coverage();
 	return bad;
 }

@@ -446,6 +446,8 @@ struct cl {
 	uint32_t place;              /* a node's place on the network is this plus its ID */
 	const char *const *settings; /* more lines for every node's configuration, up to a NULL; or NULL */
 	void (*on_round)(struct cl_node *); /* after each round of a node's events, before responses leave; or NULL */
+	/* True if the node need not have that record on its own disk (--tier); or NULL. */
+	bool (*off_disk)(const struct cl_node *, const struct cl_part *, int64_t offset);
 	uint64_t seed;
 	struct cl_plan plan;
 	struct sim_buffers buffers;
@@ -514,6 +516,7 @@ extern bool cl_babble_only; /* the request fuzzers are the only clients */
 extern bool cl_storage; /* every seed has config changes, the keyed topic, two directories and disk faults */
 extern bool cl_mirror; /* two clusters and a mirror: tests/sim/mirror */
 extern const struct cl_node *cl_running; /* the node whose code runs, for its log lines */
+extern bool cl_tier; /* tiered storage: tests/sim/tier */
 extern int cl_factor; /* replicas of each partition; 0: as the seed says */
 
 void cl_fail(struct cl *, const char *fmt, ...) rk_format(2, 3);

@@ -1,0 +1,213 @@
+/* ti_model.c - each partition's committed log, and which of its records may be gone. See tier.h. */
+#include "tests/sim/tier/tier.h"
+
+enum { CLOCK_SKEW_MS = 2100 }; /* cl_node.c */
+
+static uint64_t
+batch_key(const struct ti_log *l, int32_t epoch, int64_t offset)
+{
+	int64_t key[] = { l->part->number, epoch, offset };
+
+	return rk_hash(key, sizeof key, 0);
+}
+
+void
+ti_append(struct ti_log *l, struct ti_batch *parent, const uint8_t *bytes)
+{
+	struct ti_batch *b = rk_arena_get(&ti.arena, 1, sizeof *b);
+	size_t len = (size_t)kp_batch_bytes(bytes);
+
+	*b = (struct ti_batch){ .parent = parent, .depth = parent != NULL ? parent->depth + 1 : 0, .log = l,
+		.base = kp_batch_base(bytes), .end = kp_batch_last(bytes) + 1, .evicted_offset = INT64_MAX,
+		.total_bytes = (parent != NULL ? parent->total_bytes : 0) + (int64_t)len,
+		.bytes = memcpy(rk_arena_raw(&ti.arena, len), bytes, len) };
+	if (parent == NULL && b->base > 0)
+		ti_fail(l, "offset %" PRId64 " follows a batch that no leader has appended", b->base);
+	for (int64_t offset = b->base; offset < b->end; offset++)
+		ti_table_add(&ti.batches, batch_key(l, kp_batch_epoch(bytes), offset), b);
+	for (; ti.plan.retention_bytes >= 0 && parent != NULL && !parent->oversize; parent = parent->parent)
+		parent->oversize = b->total_bytes - parent->total_bytes >= ti.plan.retention_bytes;
+}
+
+static int
+plausibility(const struct ti_batch *b, int64_t offset)
+{
+	return b == NULL ? -1 : 8 * b->committed + 4 * ti_expendable(b) + 2 * (b->end == offset + 1) + ti_on_path(b);
+}
+
+struct ti_batch *
+ti_find(const struct ti_log *l, int32_t epoch, int64_t offset)
+{
+	struct ti_batch *best = ti_table_find(&ti.batches, batch_key(l, epoch, offset));
+
+	for (int32_t e = 0; epoch < 0 && e <= l->epoch; e++) {
+		struct ti_batch *b = ti_table_find(&ti.batches, batch_key(l, e, offset));
+		best = plausibility(b, offset) > plausibility(best, offset) ? b : best;
+	}
+	return best;
+}
+
+bool
+ti_on_path(const struct ti_batch *b)
+{
+	return b->depth < b->log->count && b->log->path[b->depth] == b;
+}
+
+int64_t
+ti_end(const struct ti_log *l)
+{
+	return l->count == 0 ? 0 : l->path[l->count - 1]->end;
+}
+
+static bool
+is_marker(const struct ti_batch *b)
+{
+	return (kp_batch_attr(b->bytes) & KP_ATTR_CONTROL) != 0;
+}
+
+enum ti_outcome
+ti_outcome(const struct ti_batch *b)
+{
+	struct kp_records_iter it;
+	struct kp_record r;
+
+	if (is_marker(b) || (kp_batch_attr(b->bytes) & KP_ATTR_TXN) == 0)
+		return TI_COMMITTED;
+	for (uint32_t i = b->depth + 1; i < b->log->count; i++) {
+		const struct ti_batch *m = b->log->path[i];
+		if (!is_marker(m) || kp_batch_producer(m->bytes) != kp_batch_producer(b->bytes))
+			continue;
+		kp_records_start(&it, m->bytes, NULL, 0);
+		rk_assert(kp_records_next(&it, &r) && r.key.len == 4);
+		return rk_get16(r.key.at + 2) == 1 ? TI_COMMITTED : TI_ABORTED;
+	}
+	return TI_OPEN;
+}
+
+/* --- records that may be gone */
+
+bool
+ti_expendable(const struct ti_batch *b)
+{
+	const struct ti_log *l = b->log;
+
+	return ti.dropping || b->oversize || b->base < l->deleted || b->evicted_offset < ti.topic[l->topic].untiered_offset
+	    || (b->orphaned && b->base < l->highest_start)
+	    || (ti.plan.retention_ms >= 0 && kp_batch_max_ms(b->bytes) < ti_wall_ms() + CLOCK_SKEW_MS - ti.plan.retention_ms);
+}
+
+int64_t
+ti_required_start(struct ti_log *l)
+{
+	while (l->expendable < l->count && ti_expendable(l->path[l->expendable]))
+		l->expendable++;
+	return l->expendable < l->count ? l->path[l->expendable]->base : ti_end(l);
+}
+
+/* --- records that are only in the store */
+
+bool
+ti_in_store(const struct ti_batch *b)
+{
+	for (const struct ti_segment *s = b->log->segments; s != NULL; s = s->next) {
+		const struct ti_batch *held = s->last;
+		bool whole = s->start <= b->base && b->end <= held->end;
+		for (int i = 0; whole && i < ST_OBJECTS; i++)
+			whole = s->object[i]->exists;
+		while (whole && held->depth > b->depth)
+			held = held->parent;
+		if (whole && held == b)
+			return true;
+	}
+	return false;
+}
+
+static bool
+is_lost(const struct ti_batch *b)
+{
+	return b->evicted_by != 0 && ti_on_path(b) && !ti_expendable(b) && !ti_in_store(b);
+}
+
+void
+ti_evict(struct ti_batch *b, int32_t node, int64_t metadata_offset)
+{
+	for (; b != NULL && (b->evicted_by >> node & 1) == 0; b = b->parent) {
+		b->evicted_by |= 1u << node;
+		b->evicted_offset = rk_min(b->evicted_offset, metadata_offset);
+		if (is_lost(b))
+			ti_fail(b->log, "node %d gives up its copy of offset %" PRId64 ", which is not in the store", node, b->base);
+	}
+}
+
+void
+ti_segment_deleted(const struct ti_segment *s)
+{
+	for (const struct ti_batch *b = s->last; b != NULL && b->base >= s->start; b = b->parent)
+		if (is_lost(b))
+			ti_fail(b->log, "offset %" PRId64 " is deleted from the store, but a replica relies on it", b->base);
+}
+
+/* --- the committed log changes */
+
+/* A producer's state goes with its deleted records. */
+static void
+check_once(const struct ti_batch *b, uint64_t hash)
+{
+	const struct ti_batch *first = ti_table_find(&ti.batches, hash);
+
+	if (first != NULL && first != b && ti_on_path(first) && !ti_expendable(first))
+		ti_fail(b->log, "a batch is stored twice, at offsets %" PRId64 " and %" PRId64, first->base, b->base);
+}
+
+/* cl_check.c then expects the batch on every ISR and ELR member. */
+static void
+extend_path(struct ti_log *l, struct ti_batch *b)
+{
+	if (b == NULL || ti_on_path(b))
+		return;
+	extend_path(l, b->parent);
+	if (b->depth != l->count) {
+		ti_fail(l, "offset %" PRId64 " is committed with a second value", b->base);
+		return;
+	}
+	*(struct ti_batch **)rk_mem_room((void **)&l->path, l->count++, &l->cap, sizeof b) = b;
+	b->committed = true;
+	const struct cl_seen seen = { b->base, (int32_t)(b->end - b->base), kp_batch_epoch(b->bytes), cl_batch_hash(b->bytes),
+		is_marker(b) };
+	if (!seen.control) {
+		check_once(b, seen.hash);
+		ti_table_add(&ti.batches, seen.hash, b);
+	}
+	if (!l->unclean)
+		cl_see(ti.cl, l->part, &seen, "a leader");
+	l->part->acked_end = b->end;
+}
+
+/* A leader that an unclean election has deposed may still commit records on its own. */
+void
+ti_commit(struct ti_batch *b, int32_t leader_epoch)
+{
+	if (!b->log->unclean || leader_epoch >= b->log->epoch)
+		extend_path(b->log, b);
+	for (; b != NULL && !b->committed; b = b->parent)
+		b->committed = b->orphaned = true;
+}
+
+void
+ti_elect(struct ti_log *l, struct ti_batch *last)
+{
+	while (last != NULL && !ti_on_path(last))
+		last = last->parent;
+	uint32_t kept = last == NULL ? 0 : last->depth + 1;
+
+	if (kept == l->count)
+		return;
+	if (!l->unclean)
+		ti_fail(l, "leader %d has lost the committed batch at offset %" PRId64, l->leader, l->path[kept]->base);
+	cl_tell(ti.cl, "%s: the election loses offsets %" PRId64 " to %" PRId64, l->name, l->path[kept]->base, ti_end(l) - 1);
+	ti.covered[TI_UNCLEAN]++;
+	ti.covered[TI_UNCLEAN_REMOTE] += ti_in_store(l->path[kept]);
+	while (l->count > kept)
+		l->path[--l->count]->orphaned = true;
+	l->expendable = rk_min(l->expendable, kept);
+}

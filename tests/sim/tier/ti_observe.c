@@ -1,0 +1,245 @@
+/* ti_observe.c - feeds the model from the brokers: after each round of their events, and through functions that the
+ * linker wraps. It never consults the catalog or a replica's chain. See tier.h. */
+#include "src/core/inside.h"
+#include "src/core/replication/tiering.h"
+#include "src/node/inside.h"
+#include "src/node/quorum/quorum.h"
+#include "storage/log/log_in.h"
+#include "tests/sim/tier/tier.h"
+
+struct core_partition *
+ti_replica(const struct ti_log *l, int32_t node_id)
+{
+	const struct cl_node *n = node_id < 1 ? NULL : &ti.cl->node[node_id - 1];
+
+	if (n == NULL || n->state == CL_DOWN || !n->broker)
+		return NULL;
+	return core_partition(core_topic_of(n->node->core, l->part->topic->id), l->part->index);
+}
+
+static struct ti_log *
+log_named(struct rk_str topic, int32_t index)
+{
+	for (uint32_t t = 0; ti.cl != NULL && t < TI_TOPICS && index < TI_PARTS; t++)
+		if (ti.log[t][index].part != NULL && rk_str_is(topic, ti.cl->topic[t].name))
+			return &ti.log[t][index];
+	return NULL;
+}
+
+struct ti_log *
+ti_log_of(const struct core_partition *p)
+{
+	return log_named(p->topic->name, p->index);
+}
+
+static struct ti_batch *
+batch_before(const struct ti_log *l, const struct st_epochs *epochs, int64_t offset)
+{
+	struct ti_batch *b = ti_find(l, st_epochs_at(epochs, offset - 1), offset - 1);
+
+	if (b == NULL && offset > 0)
+		ti_fail(l, "a replica has offset %" PRId64 " in epoch %d, where no leader has appended it", offset - 1,
+		    st_epochs_at(epochs, offset - 1));
+	return b;
+}
+
+/* A log knows no epochs below its start. */
+static struct ti_batch *
+local_batch_before(const struct ti_log *l, struct st_log *log, int64_t offset)
+{
+	return batch_before(l, offset > st_log_start(log) ? st_log_epochs(log) : &(struct st_epochs){ 0 }, offset);
+}
+
+bool
+ti_off_disk(const struct cl_node *n, const struct cl_part *p, int64_t offset)
+{
+	const struct ti_log *l = log_named(rk_str_of(p->topic->name), p->index);
+	const struct ti_batch *b = l == NULL ? NULL : ti_find(l, -1, offset);
+
+	return b != NULL && (l->unclean || ti_expendable(b) || ((b->evicted_by >> n->id & 1) && ti_in_store(b)));
+}
+
+/* --- after each round */
+
+static void
+observe_leader(struct ti_log *l, struct cl_node *n, struct core_partition *p)
+{
+	int64_t *high = &l->high[n->id - 1];
+	bool elected = p->leads && p->leader_epoch > l->epoch && !p->found && !p->offline && !core_stopping(n->node->core)
+	    && (l->unclean || !cl_disk_excused(n)) && core_check_leader(p, -1) == RK_OK;
+
+	if ((!elected && p->high == *high) || (p->log != NULL && st_log_epochs(p->log) == NULL))
+		return;
+	if (elected) {
+		l->epoch = p->leader_epoch;
+		l->leader = n->id;
+		ti_elect(l, p->log == NULL ? NULL : local_batch_before(l, p->log, st_log_end(p->log)));
+	}
+	if (p->log == NULL || (l->unclean && p->leader_epoch > l->epoch && l->leader != n->id && p->leads))
+		return;
+	*high = p->high;
+	struct ti_batch *b = local_batch_before(l, p->log, p->high);
+	if (b != NULL && (elected || p->high > st_log_start(p->log) || !l->unclean))
+		ti_commit(b, l->leader == n->id ? l->epoch : -1);
+}
+
+/* After an unclean election, a follower may still be on another branch. */
+static void
+check_start(struct ti_log *l, const struct cl_node *n, const struct core_partition *p)
+{
+	int64_t start = st_log_start(p->log);
+
+	if ((!l->unclean || (p->leads && p->leader_epoch == l->epoch)) && start > ti_required_start(l))
+		ti_fail(l, "node %d starts its log at %" PRId64 ", but offset %" PRId64 " must be kept", n->id, start,
+		    ti_required_start(l));
+	if (p->leads && start > l->highest_start) {
+		l->highest_start = start;
+		ti.covered[TI_START_RAISED]++;
+	}
+}
+
+static void
+observe_topic(struct ti_topic *t, const struct cl_node *n, bool tiered)
+{
+	int64_t offset = node_quorum_applied(n->node);
+
+	if (!tiered || (t->disabling >> n->id & 1))
+		t->untiered_offset = rk_max(t->untiered_offset, offset);
+	t->disabling &= ~(1u << n->id);
+	if (offset <= t->seen_offset)
+		return;
+	t->seen_offset = offset;
+	if (tiered == t->tiered)
+		return;
+	cl_tell(ti.cl, "t%d: tiering is %s at metadata offset %" PRId64, (int)(t - ti.topic), tiered ? "on" : "off", offset);
+	t->tiered = tiered;
+	t->was_disabled |= !tiered;
+	ti.covered[tiered ? TI_REENABLED : TI_DISABLED] += t->was_disabled;
+}
+
+void
+ti_observe(struct cl_node *n)
+{
+	const struct cl_damage *d = &ti.cl->damage;
+
+	if (!n->broker || ti.dropping)
+		return;
+	if (d->node == n)
+		ti_find(&ti.log[d->part->topic - ti.cl->topic][d->part->index], -1, d->base)->damaged = true;
+	for (uint32_t t = 0; t < ti.cl->plan.topics; t++) {
+		struct core_topic *topic = core_topic_of(n->node->core, ti.cl->topic[t].id);
+		if (topic == NULL)
+			continue;
+		if (!core_stopping(n->node->core) && !node_failed(n->node))
+			observe_topic(&ti.topic[t], n, topic->rules.tiered);
+		for (uint32_t i = 0; i < topic->partitions && i < TI_PARTS; i++) {
+			struct core_partition *p = topic->partition[i];
+			struct ti_log *l = &ti.log[t][i];
+			/* A leader may commit records and resign in one round. */
+			if (p != NULL && (p->leads || (l->high[n->id - 1] >= 0 && p->high > l->high[n->id - 1])))
+				observe_leader(l, n, p);
+			if (p == NULL || !p->leads)
+				l->high[n->id - 1] = -1;
+			if (p != NULL && p->log != NULL)
+				check_start(l, n, p);
+		}
+	}
+}
+
+/* --- what the linker calls instead (sim.am) */
+
+__typeof__(st_log_append) __real_st_log_append, __wrap_st_log_append;
+__typeof__(st_log_restart_like) __real_st_log_restart_like, __wrap_st_log_restart_like;
+__typeof__(st_remote_upload) __real_st_remote_upload, __wrap_st_remote_upload;
+__typeof__(core_delete_local_segment) __real_core_delete_local_segment, __wrap_core_delete_local_segment;
+__typeof__(core_rebuild) __real_core_rebuild, __wrap_core_rebuild;
+__typeof__(core_tiering_before_rules) __real_core_tiering_before_rules, __wrap_core_tiering_before_rules;
+
+enum rk_err
+__wrap_st_log_append(struct st_log *log, uint8_t *batches, uint32_t len, int32_t epoch, int64_t now_ms,
+    struct st_appended *result)
+{
+	enum rk_err err = __real_st_log_append(log, batches, len, epoch, now_ms, result);
+	const struct core_topic *topic = rk_of((struct st_rules *)(uintptr_t)log->rules, struct core_topic, rules);
+
+	for (uint32_t i = 0; ti.cl != NULL && err == RK_OK && i < topic->partitions; i++) {
+		const struct core_partition *p = topic->partition[i];
+		struct ti_log *l = p != NULL && p->log == log ? ti_log_of(p) : NULL;
+		for (const uint8_t *b = batches; l != NULL && b < batches + len; b += kp_batch_bytes(b))
+			ti_append(l, local_batch_before(l, log, kp_batch_base(b)), b);
+	}
+	return err;
+}
+
+enum rk_err
+__wrap_st_log_restart_like(struct st_log *log, struct st_log *other)
+{
+	ti.covered[TI_MOVED] += st_log_is_remote(other, st_log_start(other));
+	return __real_st_log_restart_like(log, other);
+}
+
+struct st_remote_op *
+__wrap_st_remote_upload(struct st_remote *remote, const struct st_remote_segment *s, const struct st_export *from,
+    st_remote_done *done, void *arg)
+{
+	struct ti_log *l = log_named(s->partition.topic, s->partition.index);
+	struct ti_batch *last = l == NULL ? NULL : batch_before(l, &s->epochs, s->end);
+	char key[ST_REMOTE_KEY];
+
+	if (last != NULL) {
+		struct ti_segment *upload = rk_arena_get(&ti.arena, 1, sizeof *upload);
+		*upload = (struct ti_segment){ .next = l->segments, .start = s->start, .last = last };
+		l->segments = upload;
+		for (enum st_remote_object i = 0; i < ST_OBJECTS; i++) {
+			st_remote_key(remote, s, i, key);
+			upload->object[i] = ti_object(key);
+			upload->object[i]->segment = upload;
+		}
+	}
+	return __real_st_remote_upload(remote, s, from, done, arg);
+}
+
+static void
+evict(const struct core_partition *p, struct ti_batch *last)
+{
+	int32_t id = core_of(p)->node_id;
+
+	ti_evict(last, id, node_quorum_applied(ti.cl->node[id - 1].node));
+}
+
+/* A deletion that fails may have removed the file. */
+bool
+__wrap_core_delete_local_segment(struct core_partition *p)
+{
+	const struct ti_log *l = ti_log_of(p);
+	int64_t end = st_log_segment_at(p->log, 0).end;
+	struct ti_batch *last = l == NULL || end <= st_log_start(p->log) ? NULL : local_batch_before(l, p->log, end);
+	bool deleted = __real_core_delete_local_segment(p);
+
+	if (last != NULL && (deleted || st_log_broken(p->log) || st_log_local_start(p->log) >= end))
+		evict(p, last);
+	ti.covered[TI_EVICTED] += deleted;
+	return deleted;
+}
+
+enum rk_err
+__wrap_core_rebuild(struct core_partition *p, int64_t start, int64_t end, const struct st_epochs *epochs,
+    struct rk_str producers)
+{
+	if (ti_log_of(p) != NULL && start < end)
+		evict(p, batch_before(ti_log_of(p), epochs, end));
+	enum rk_err err = __real_core_rebuild(p, start, end, epochs, producers);
+	ti.covered[TI_REBUILT] += err == RK_OK;
+	return err;
+}
+
+/* Tiering may be switched off and on again within one round. */
+void
+__wrap_core_tiering_before_rules(struct core_topic *t)
+{
+	const struct ti_log *l = log_named(t->name, 0);
+
+	if (l != NULL && t->rules.tiered && !t->conf->remote_storage_enable)
+		ti.topic[l->topic].disabling |= 1u << t->core->node_id;
+	__real_core_tiering_before_rules(t);
+}

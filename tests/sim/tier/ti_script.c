@@ -1,0 +1,201 @@
+/* ti_script.c - the course of one run: enable tiering, inject faults, converge, read everything, delete the topics. */
+#include "src/node/inside.h"
+#include "src/tier/status.h"
+#include "tests/sim/tier/tier.h"
+
+enum { PATIENCE = 90 * SECOND, POLL = 173 * MS };
+
+/* False: the seed has failed. */
+static bool
+run_for(int64_t us)
+{
+	for (int64_t until_us = ti.cl->sim->now_us + us; ti.cl->failure[0] == 0 && sim_run(ti.cl->sim, until_us);)
+		cl_after_event(ti.cl);
+	return ti.cl->failure[0] == 0;
+}
+
+static bool
+await(bool (*condition)(void))
+{
+	for (int64_t waited_us = 0; run_for(POLL) && !condition(); waited_us += POLL)
+		if (waited_us > PATIENCE)
+			cl_fail(ti.cl, "no progress without faults: %s", ti.why);
+	return ti.cl->failure[0] == 0;
+}
+
+/* --- conditions. Some repeat the request that brings them about. */
+
+static bool
+topics_tiered(void)
+{
+	for (uint32_t t = 0; t < ti.cl->plan.topics; t++)
+		if (!ti.topic[t].tiered) {
+			if (ti.cl->topic[t].made)
+				ti_enable(t, ti.cl->plan.share.workers > 0);
+			return ti_waiting("t%u does not become tiered", t);
+		}
+	return cl_share_prepared(ti.cl) || ti_waiting("the share group cannot be configured");
+}
+
+static bool
+has_final_config(const struct conf_topic *c)
+{
+	return c->remote_storage_enable && c->local_retention_bytes == 1
+	    && (c->retention_ms < 0 || c->retention_ms > ti.plan.retention_ms);
+}
+
+/* An unclean election can lose a marker, and the open transaction then stops the copying. */
+static bool
+is_offloaded(struct ti_log *l)
+{
+	struct core_partition *p = ti_replica(l, l->leader);
+	struct tier_status s;
+
+	if (p != NULL && !has_final_config(p->topic->conf))
+		ti_enable(l->topic, true);
+	if (p == NULL || !p->leads || !has_final_config(p->topic->conf) || !tier_status(p, &s))
+		return ti_waiting("%s has no leader with the final config", l->name);
+	if (core_stable(p) < p->high)
+		return l->unclean || ti_waiting("%s: the transaction at %" PRId64 " stays open", l->name, core_stable(p));
+	if (s.copy_lag_segments > 0 || s.delete_lag_segments > 0)
+		return ti_waiting("%s: leader %d has %u segments to copy and %u to delete", l->name, l->leader, s.copy_lag_segments,
+		    s.delete_lag_segments);
+	return p->log == NULL || st_log_bytes_from(p->log, st_log_segment_at(p->log, s.local_start).end, NULL) == 0
+	    || ti_waiting("%s: leader %d keeps the copied segment at %" PRId64, l->name, l->leader, s.local_start);
+}
+
+static bool
+converged(void)
+{
+	struct cl *cl = ti.cl;
+
+	if (!ti_producers_idle() || !cl_damage_repaired(cl, ti.why) || !cl_settled(cl, ti.why))
+		return false;
+	ti_each_log(l)
+		if (!is_offloaded(l))
+			return false;
+	return cl_share_done(cl, cl->healed_us, ti.why);
+}
+
+static bool
+topics_gone(void)
+{
+	const struct cl_node *n = &ti.cl->node[cl_some_broker(ti.cl)];
+
+	for (uint32_t t = 0; t < ti.cl->plan.topics && n->state == CL_UP; t++)
+		if (core_topic_of(n->node->core, ti.cl->topic[t].id) != NULL)
+			ti_delete_topic(t);
+	return ti_store_is_empty();
+}
+
+/* --- an unclean election */
+
+static void
+hold_down(struct cl_node *n, int64_t us)
+{
+	n->down_until_us = ti.cl->sim->now_us + us;
+	if (n->state != CL_UP)
+		return;
+	if (ti_percent(50))
+		cl_node_stop(n);
+	else
+		cl_node_die(n, cl_node_may_reboot(n));
+	cl_restart_within(n, SECOND);
+}
+
+/* The leader commits and uploads without its followers, and then fails; the operator elects one of them. A leader
+ * that is only paused or cut off from the controller goes on to act on its old state. */
+static void
+diverge(struct ti_log *l)
+{
+	struct cl *cl = ti.cl;
+	struct kp_partition_record r;
+	int64_t alone_us = cl->plan.session_ms * MS + ti_below(3 * SECOND), away_us = 4 * SECOND + ti_below(2 * SECOND);
+
+	if (!cl_partition_record(cl, l->part, &r) || r.leader < 0)
+		return;
+	struct cl_node *leader = &cl->node[r.leader - 1];
+	for (int32_t id = 1; id <= (int32_t)cl->nodes; id++)
+		if (id != leader->id && ti_replica(l, id) != NULL)
+			hold_down(&cl->node[id - 1], alone_us);
+	if (!run_for(alone_us))
+		return;
+	int64_t how = leader->state == CL_UP ? ti_below(4) : 3;
+	cl_tell(cl, "%s: leader %d %s", l->name, leader->id, how == 0 ? "pauses" : how == 1 ? "loses the controller" : "goes");
+	if (how == 0)
+		leader->w.asleep_us = rk_max(leader->w.asleep_us, cl->sim->now_us + away_us);
+	else if (how == 1)
+		cl_cut_places(cl, 1u << leader->id, 1u << cl->node[0].id, true);
+	else
+		hold_down(leader, away_us);
+	run_for(away_us);
+}
+
+/* --- phases */
+
+/* The share group starts late, so that it reads from the store. */
+static void
+inject_faults(struct cl *cl)
+{
+	const struct core_partition *p = ti_replica(ti.log[0], ti.log[0]->leader);
+
+	ti.covered[TI_SHARE] = cl->share != NULL && p != NULL && p->log != NULL && st_log_is_remote(p->log, 0);
+	cl_share_start(cl);
+	cl_chaos_start(cl);
+	cl_admin_start(cl);
+	cl_config_start(cl);
+	ti_operator_start();
+	for (int64_t n = ti.plan.unclean ? 1 + ti_percent(30) : 0; n > 0 && run_for(ti_below(3 * SECOND)); n--)
+		diverge(ti.log[0]);
+	if (!run_for(cl->plan.chaos_us))
+		return;
+	cl_heal(cl);
+	cl->healed_us = cl->sim->now_us;
+	run_for(SECOND);
+	cl->producing = false;
+}
+
+static void
+verify_share_group(struct cl *cl)
+{
+	ti_each_log(l)
+		for (uint32_t i = 0; cl->share != NULL && i < l->count; i++)
+			if (ti_outcome(l->path[i]) == TI_ABORTED)
+				cl_op_of(cl, cl_batch_hash(l->path[i]->bytes))->fate = CL_ABORTED;
+	cl_share_verify(cl);
+}
+
+static void
+drop_topics(struct cl *cl)
+{
+	cl_tell(cl, "the topics are deleted");
+	ti.dropping = true;
+	cl_chaos_start(cl);
+	for (int64_t n = ti_below(8); n > 0 && run_for(400 * MS); n--)
+		(void)topics_gone();
+	cl_heal(cl);
+	ti.covered[TI_EMPTIED] = await(topics_gone);
+}
+
+void
+ti_play(struct cl *cl)
+{
+	ti_set_up(cl);
+	run_for(SECOND);
+	cl_admin_topics(cl);
+	cl_share_prepare(cl);
+	if (!await(topics_tiered))
+		return;
+	cl->producing = true;
+	ti_producers_start();
+	ti_readers_start();
+	if (run_for(cl->share != NULL ? 5 * SECOND : ti_below(3 * SECOND)))
+		inject_faults(cl);
+	if (!await(converged))
+		return;
+	verify_share_group(cl);
+	cl_tell(cl, "the final pass begins");
+	ti.verifying = true;
+	if (await(ti_replicas_verified) && ti.plan.drops_topics)
+		drop_topics(cl);
+}

@@ -1,0 +1,206 @@
+/* tier.h - cluster_sim --tier: tiered topics on a faulty object store. See README.md. */
+#ifndef SIM_TIER_H
+#define SIM_TIER_H
+#include "protocol/gen/keys.h"
+#include "src/core/core.h"
+#include "storage/remote/remote.h"
+#include "tests/sim/cluster/cluster.h"
+
+enum { TI_TOPICS = 2, TI_PARTS = 4, TI_PRODUCERS = 3, TI_READERS = 2, TI_SETTINGS = 16, TI_TIMEOUT = 6 * SECOND };
+
+enum ti_cover {
+#define COVER(name, text) TI_##name,
+#include "tests/sim/tier/coverage.tbl"
+#undef COVER
+	TI_COVERS
+};
+
+struct ti_plan {
+	bool transactions, unclean, switches, deletes, drops_topics;
+	int64_t retention_ms, retention_bytes; /* -1: unlimited */
+};
+
+/* --- the store */
+enum ti_fault { TI_HEALTHY, TI_DOWN, TI_SLOW, TI_THROTTLING, TI_TRUNCATING, TI_GARBLING, TI_LOSING_REPLIES, TI_LATE,
+	TI_FAULTS };
+struct ti_object {
+	const char *key;
+	struct rk_str bytes;
+	bool exists;
+	bool deleted;               /* a DELETE has arrived, so the object exists only if a PUT came after it */
+	struct ti_segment *segment; /* or NULL */
+};
+struct ti_endpoint { /* one node's access to the store */
+	struct rk_objects objects;
+	struct cl_node *node;
+	enum ti_fault fault;
+	uint32_t percent; /* of the requests */
+	int64_t until_us;
+};
+struct ti_table {
+	struct sim_known index;
+	void **at;
+	uint32_t count, cap;
+};
+
+/* --- the model. The batches that leaders have appended to a partition form a tree. */
+struct ti_batch {
+	struct ti_batch *parent;
+	uint32_t depth;         /* the number of its ancestors */
+	int64_t base, end;
+	int64_t total_bytes;    /* with its ancestors */
+	const uint8_t *bytes;
+	struct ti_log *log;
+	bool committed;         /* by any leader */
+	bool orphaned;          /* it has been committed without being in the committed log */
+	bool oversize;          /* retention.bytes have followed it */
+	bool damaged;           /* on some disk */
+	uint32_t evicted_by;    /* one bit for each node ID that has left it to the store */
+	int64_t evicted_offset; /* the lowest metadata offset at which a node did so */
+};
+struct ti_segment { /* an upload */
+	struct ti_segment *next;
+	int64_t start;
+	struct ti_batch *last;
+	struct ti_object *object[ST_OBJECTS];
+};
+struct ti_log { /* a partition's committed log: a path from the root of its tree */
+	struct cl_part *part;
+	uint32_t topic;
+	char name[32];
+	struct ti_batch **path;
+	uint32_t count, cap;
+	uint32_t expendable;    /* so many batches at its start are known to be */
+	struct ti_segment *segments;
+	int32_t epoch, leader;  /* the latest that were seen */
+	int64_t high[CL_NODES]; /* each leader's last high watermark that was seen; -1: the node does not lead */
+	int64_t deleted;        /* the highest offset of a DeleteRecords request */
+	int64_t highest_start;  /* of any leader */
+	bool unclean;           /* an unclean election was requested */
+	uint32_t verified;      /* replicas that the final pass has read */
+};
+struct ti_topic {
+	bool tiered, was_disabled;
+	int64_t seen_offset;     /* the metadata offset that tiered is from */
+	int64_t untiered_offset; /* the highest one at which a node saw tiering switched off */
+	uint32_t disabling;      /* one bit for each node ID that has switched it off in this round */
+};
+
+struct ti_producer {
+	struct cl_client client;
+	char name[8];
+	bool transactional, in_transaction, ending, commits;
+	int64_t id, pace_us;
+	int16_t epoch;
+	int32_t coordinator; /* a node's index; -1: unknown */
+	int32_t sequence[TI_TOPICS][TI_PARTS];
+	struct ti_log *log;  /* of the batch that is not acknowledged yet; NULL: there is none */
+	struct rk_str batch;
+};
+struct ti_reader { /* it has one request in flight */
+	struct cl_client client;
+	struct ti_log *log;
+	int32_t node, epoch; /* an ID; the leader epoch in the request */
+	int64_t position, timestamp;
+	int64_t end;         /* of the committed log when the request was sent */
+	bool committed, final;
+	enum rk_err err;
+};
+
+struct ti {
+	struct cl *cl; /* NULL: this mode is not running */
+	struct ti_plan plan;
+	struct rk_arena arena; /* lasts for the run */
+	const char *settings[TI_SETTINGS + 1];
+	struct ti_table objects, batches;
+	struct ti_endpoint endpoint[CL_NODES];
+	uint32_t store_faults; /* one bit for each kind that this seed has */
+	struct ti_topic topic[TI_TOPICS];
+	struct ti_log log[TI_TOPICS][TI_PARTS];
+	struct ti_producer producer[TI_PRODUCERS];
+	struct ti_reader reader[TI_READERS];
+	struct cl_client operator;
+	bool verifying, dropping; /* the final pass has begun; the topics are being deleted */
+	char why[256];            /* what the script is waiting for */
+	uint64_t covered[TI_COVERS];
+};
+extern struct ti ti;
+
+#define ti_each_log(l) for (struct ti_log *l = ti_next_log(NULL); l != NULL; l = ti_next_log(l))
+#define ti_fail(l, fmt, ...) cl_fail(ti.cl, "%s: " fmt, (l)->name, ##__VA_ARGS__)
+#define ti_waiting(...) (snprintf(ti.why, sizeof ti.why, __VA_ARGS__), false)
+
+static inline int64_t
+ti_below(int64_t limit)
+{
+	return sim_below(ti.cl->sim, limit);
+}
+
+static inline bool
+ti_percent(uint32_t percent)
+{
+	return ti_below(100) < percent;
+}
+
+static inline int64_t
+ti_wall_ms(void)
+{
+	return 1790000000000 + ti.cl->sim->now_us / MS;
+}
+
+/* ti_setup.c */
+void ti_set_up(struct cl *);
+void ti_shut_down(void); /* these two do nothing in other modes */
+void ti_release(void);
+void ti_print_coverage(void);
+void ti_table_add(struct ti_table *, uint64_t key, void *); /* replaces an entry with that key */
+void *ti_table_find(const struct ti_table *, uint64_t key);
+struct ti_log *ti_next_log(struct ti_log *);
+struct ti_log *ti_some_log(void);
+int32_t ti_leader(struct cl_client *, const struct ti_log *); /* an index; -1: unknown, and metadata is requested */
+
+/* ti_script.c */
+void ti_play(struct cl *);
+
+/* ti_store.c */
+void ti_store_start(void); /* before the nodes start. It has faults whenever the cluster has */
+struct ti_object *ti_object(const char *key);
+bool ti_store_is_empty(void); /* except for the owner and for PUTs that arrived after their DELETE */
+
+/* ti_model.c */
+enum ti_outcome { TI_OPEN, TI_COMMITTED, TI_ABORTED };
+void ti_append(struct ti_log *, struct ti_batch *parent, const uint8_t *bytes);
+/* The batch with that offset. With a negative epoch, the best guess for a batch below a log start. */
+struct ti_batch *ti_find(const struct ti_log *, int32_t epoch, int64_t offset);
+bool ti_on_path(const struct ti_batch *);
+int64_t ti_end(const struct ti_log *);
+void ti_commit(struct ti_batch *last, int32_t leader_epoch);
+void ti_elect(struct ti_log *, struct ti_batch *last); /* the new leader's last batch, or NULL */
+bool ti_expendable(const struct ti_batch *);           /* the cluster may have deleted it */
+int64_t ti_required_start(struct ti_log *);            /* every committed record from here on must be readable */
+bool ti_in_store(const struct ti_batch *);
+void ti_evict(struct ti_batch *last, int32_t node, int64_t metadata_offset);
+void ti_segment_deleted(const struct ti_segment *);
+enum ti_outcome ti_outcome(const struct ti_batch *);
+
+/* ti_observe.c */
+struct core_partition *ti_replica(const struct ti_log *, int32_t node_id); /* NULL: that node has none now */
+struct ti_log *ti_log_of(const struct core_partition *);                   /* NULL: it is not modeled */
+void ti_observe(struct cl_node *);
+bool ti_off_disk(const struct cl_node *, const struct cl_part *, int64_t offset);
+
+/* ti_operator.c: none of these waits for the response */
+void ti_enable(uint32_t topic, bool final);
+void ti_elect_unclean(struct ti_log *);
+void ti_delete_topic(uint32_t topic);
+void ti_operator_start(void);
+
+/* ti_produce.c, ti_consume.c */
+void ti_producers_start(void);
+bool ti_producers_idle(void);
+void ti_readers_start(void);
+bool ti_replicas_verified(void);
+
+/* ti_bugs.c */
+void ti_bugs_reset(void);
+#endif
