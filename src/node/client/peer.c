@@ -17,7 +17,7 @@
 #include "src/node/client/remote.h"
 
 enum {
-	KAFKA_KEYS = 128, OWN_KEYS_FROM = 1279, OWN_KEYS = 4, /* API keys whose versions are kept */
+	KAFKA_KEYS = 128, OWN_KEYS_FROM = 1279, OWN_KEYS = 8, /* API keys whose versions are kept */
 	KEYS = KAFKA_KEYS + OWN_KEYS,
 	SASL_HANDSHAKE = 17, API_VERSIONS = 18,
 	PAUSE_MIN_MS = 20, PAUSE_MAX_MS = 1000,
@@ -27,6 +27,9 @@ enum {
 	REQUEST_MAX = 64 << 20,
 	ANSWER_EXTRA = 16 << 20, ANSWER_TIMES = 24, /* what a decoded answer may take: so much, and so much a byte of it */
 };
+#define API(name, key, ...) _Static_assert(key < OWN_KEYS_FROM + OWN_KEYS, "a link has no room for this API");
+#include "src/api/api.tbl"
+#undef API
 
 /* A request on the wire. */
 struct node_sent {
