@@ -164,6 +164,29 @@ groups:
           summary: "The mirror {{ $labels.mirror }} cannot sync some topics, group offsets or ACLs"
           action: "Run rookery-cluster-mirrors --describe --mirror {{ $labels.mirror }} to list the problems"
 
+      # --- tiered storage
+      - alert: RookeryRemoteDataUnreadable
+        expr: sum by (job, instance, cause) (increase(rookery_remote_failures_total{cause=~"missing|corrupt"}[5m])) > 0
+        for: 10m
+        labels: {severity: critical}
+        annotations:
+          summary: "{{ $labels.instance }} keeps finding {{ $labels.cause }} objects in remote storage"
+          action: "Run rookery-tiered-storage --check --verify, and look for lifecycle rules on the bucket"
+      - alert: RookeryRemoteStorageFailing
+        expr: rookery_remote_problem == 1 or rookery_remote_metadata_loaded == 0
+        for: 10m
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ $labels.instance }} cannot use remote storage or its metadata"
+          action: "Run rookery cluster doctor for the cause. Local disks fill until copying works again"
+      - alert: RookeryRemoteCopyBehind
+        expr: rookery_remote_copy_backlog_segments >= 3
+        for: 30m
+        labels: {severity: warning}
+        annotations:
+          summary: "A partition on {{ $labels.instance }} has {{ $value }} segments that are not copied"
+          action: "Run rookery-tiered-storage --describe. Check the store, the copy quota and long-running transactions"
+
       # --- applications
       - alert: RookeryGroupBehind
         expr: |

@@ -8,6 +8,9 @@ struct rk_out;
 /* --- mirror_metrics.c: a step of a scrape. True: it must be called again. */
 bool node_mirror_metrics(struct node *, struct rk_sheet *);
 
+/* --- tier_metrics.c: likewise. */
+bool node_tier_metrics(struct node *, struct rk_sheet *);
+
 /* --- quota_metrics.c */
 void node_quota_metrics(struct node *, struct rk_out *);
 #endif

@@ -232,3 +232,35 @@ tests:
     promql_expr_test:
       - {expr: *firing, eval_time: 10m, exp_samples: []}
       - {expr: *firing, eval_time: 11m, exp_samples: [{labels: '{alertname="RookeryMirrorSyncProblem",job="rookery-ill"}', value: 1}]}
+  - name: an object that stays missing, not one bad response
+    interval: 1m
+    input_series:
+      - {series: 'rookery_remote_failures_total{job="rookery-ill",instance="a",cause="missing"}', values: '0+1x20'}
+      - {series: 'rookery_remote_failures_total{job="rookery-well",instance="a",cause="missing"}', values: '0 1x20'}
+    promql_expr_test:
+      - {expr: *firing, eval_time: 10m, exp_samples: []}
+      - {expr: *firing, eval_time: 11m, exp_samples: [{labels: '{alertname="RookeryRemoteDataUnreadable",job="rookery-ill"}', value: 1}]}
+  - name: a lasting failure of remote storage
+    interval: 1m
+    input_series:
+      - {series: 'rookery_remote_problem{job="rookery-ill",instance="a"}', values: '0 1x20'}
+      - {series: 'rookery_remote_problem{job="rookery-well",instance="a"}', values: '0 1 1 0x20'}
+    promql_expr_test:
+      - {expr: *firing, eval_time: 10m, exp_samples: []}
+      - {expr: *firing, eval_time: 11m, exp_samples: [{labels: '{alertname="RookeryRemoteStorageFailing",job="rookery-ill"}', value: 1}]}
+  - name: remote metadata that does not load
+    interval: 1m
+    input_series:
+      - {series: 'rookery_remote_metadata_loaded{job="rookery-ill",instance="a"}', values: '1 0x20'}
+      - {series: 'rookery_remote_metadata_loaded{job="rookery-well",instance="a"}', values: '0 0 1x20'}
+    promql_expr_test:
+      - {expr: *firing, eval_time: 10m, exp_samples: []}
+      - {expr: *firing, eval_time: 11m, exp_samples: [{labels: '{alertname="RookeryRemoteStorageFailing",job="rookery-ill"}', value: 1}]}
+  - name: a lasting copy lag, not the latest segment
+    interval: 1m
+    input_series:
+      - {series: 'rookery_remote_copy_backlog_segments{job="rookery-ill",instance="a"}', values: '0 3x40'}
+      - {series: 'rookery_remote_copy_backlog_segments{job="rookery-well",instance="a"}', values: '9 5 1x40'}
+    promql_expr_test:
+      - {expr: *firing, eval_time: 30m, exp_samples: []}
+      - {expr: *firing, eval_time: 31m, exp_samples: [{labels: '{alertname="RookeryRemoteCopyBehind",job="rookery-ill"}', value: 1}]}

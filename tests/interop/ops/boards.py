@@ -22,6 +22,7 @@ from mirror_source import Source
 from node import Report
 from raw import Closed, batch
 
+OPTIONAL = "rookery_mirror|rookery_remote|topicmetrics_remote"  # see mirrors() and tests/e2e/tiering-tools
 WATCH, HTTP, PROMETHEUS = os.path.join(ROOT, "doc/watch"), 9644, "127.0.0.1:9090"
 # Labels that a scrape configuration gives, as the public boards want them.
 SCRAPED = "job|env|instance|namespace|container|pod|kafka_cluster|kubernetes_pod_name|strimzi_io_\\w+"
@@ -180,8 +181,8 @@ def series():
     served = {x["__name__"] for x, _ in ask('count by (__name__) ({job="rookery"})')}
     report.check("none of the others is served", not served & {name for name, _, has in names if has not in ("node", "sum")})
     board = list(expressions(json.load(open(WATCH + "/board.json"))))
-    all_come("every panel and variable of the board has data", [plain(e) for e in board if not re.search("rookery_(share_group_lag|mirror)", e)])
-    asked = {m[1] for e in [*board, *rules(WATCH + "/alerts.yml").values()] for m in selectors(e) if "rookery_mirror" not in e}
+    all_come("every panel and variable of the board has data", [plain(e) for e in board if not re.search(OPTIONAL + "|share_group_lag", e)])
+    asked = {m[1] for e in [*board, *rules(WATCH + "/alerts.yml").values()] for m in selectors(e) if not re.search(OPTIONAL, e)}
     usual = {x for m in cluster.members for x in re.findall(r"^# TYPE (\S+)", get(f"http://{m.addr}:{HTTP}/metrics?names=jmx"), re.M)}
     report.check("board and alerts need no name but those of names=jmx", asked - usual <= {"rookery_host_certificate_days"})
     for m in cluster.members:
