@@ -2,6 +2,7 @@
 #include <ctype.h>
 #include "protocol/gen/consumer_protocol.h"
 #include "protocol/gen/control_records.h"
+#include "src/cmd/client/remote_record.h"
 #include "src/cmd/dump/dump.h"
 
 static struct rk_arena *arena; /* for what is nested; commands have one thread */
@@ -90,12 +91,13 @@ static void
 framed(const char *family, const struct kp_record *r)
 {
 	const uint8_t *p = (const uint8_t *)r->value.at, *end = p + rk_max(r->value.len, 0);
-	bool frame = strcmp(family, "metadata_records") == 0;
-	uint32_t one = 1, type, version;
+	uint32_t one, type, version;
 	const struct kp_desc *d;
 
 	fputs(" payload: ", stdout);
-	if ((frame && (!kp_uvarint(&p, end, &one) || one != 1)) || !kp_uvarint(&p, end, &type)
+	if (strcmp(family, "storage_records") == 0 && cmd_remote_record_print(r->value))
+		return;
+	if (!kp_uvarint(&p, end, &one) || one != 1 || !kp_uvarint(&p, end, &type)
 	    || type > INT16_MAX || !kp_uvarint(&p, end, &version)
 	    || (d = find(family, (int16_t)type, "")) == NULL) {
 		printf("Error at %" PRId64 ", skipping. Not a record of %s.", r->offset, family);

@@ -35,6 +35,9 @@ void cmd_doctor_cordoned(struct cmd_doctor *);
 /* Adds the mirrors to a survey. A cluster that does not support mirroring has none. */
 void cmd_doctor_sample_mirrors(struct cmd_survey *, bool partitions);
 bool cmd_doctor_is_mirrored(const struct cmd_survey *, struct rk_str topic); /* and not stopped */
+/* After cmd_survey_configs. A cluster without tiered storage gets no request. */
+void cmd_doctor_sample_tiering(struct cmd_survey *);
+bool cmd_doctor_is_tiered(const struct cmd_survey *, const struct cmd_topic *);
 
 /* A finding; what follows belongs to it. */
 void cmd_doctor_found(struct cmd_doctor *, const char *fmt, ...) rk_format(2, 3);

@@ -1,8 +1,9 @@
 /* doctor_disks.c - the doctor's check of directories: failed, nearly full, full within a day. */
 #include "src/cmd/ops/doctor.h"
 #include "src/cmd/ops/drain.h"
+#include "storage/remote/segment.h"
 
-enum { AHEAD_S = 86400, SEGMENT_MIN = 1 << 20 };
+enum { AHEAD_S = 86400, SEGMENT_MIN = 1 << 20, SAME_AS_TOTAL = -2 };
 
 double
 cmd_doctor_growth(
@@ -32,6 +33,20 @@ deletes(const struct cmd_survey *s, const struct cmd_topic *t)
 	return policy.len > 0 && memmem(policy.at, (size_t)policy.len, "delete", 6) != NULL;
 }
 
+static bool
+offloads(const struct cmd_survey *s, const struct cmd_topic *t)
+{
+	return cmd_doctor_is_tiered(s, t) && !rk_str_is(cmd_topic_config(s, t, "remote.log.copy.disable").value, "true");
+}
+
+static int64_t
+disk_retention(const struct cmd_survey *s, const struct cmd_topic *t, const char *local, const char *total)
+{
+	int64_t limit = offloads(s, t) ? cmd_setting_number(cmd_topic_config(s, t, local), SAME_AS_TOTAL) : SAME_AS_TOTAL;
+
+	return limit == SAME_AS_TOTAL ? cmd_setting_number(cmd_topic_config(s, t, total), -1) : limit;
+}
+
 static void
 add(struct share *to, const struct cmd_survey *s, const struct cmd_place *p, const struct cmd_log *l)
 {
@@ -39,8 +54,8 @@ add(struct share *to, const struct cmd_survey *s, const struct cmd_place *p, con
 
 	if (l->rate > 0 && deletes(s, l->topic))
 		growth = cmd_doctor_growth(p->size, l->rate, AHEAD_S,
-		    cmd_setting_number(cmd_topic_config(s, l->topic, "retention.ms"), -1),
-		    cmd_setting_number(cmd_topic_config(s, l->topic, "retention.bytes"), -1),
+		    disk_retention(s, l->topic, "local.retention.ms", "retention.ms"),
+		    disk_retention(s, l->topic, "local.retention.bytes", "retention.bytes"),
 		    cmd_setting_number(cmd_topic_config(s, l->topic, "segment.bytes"), 0));
 	*to = (struct share){to->size + (double)p->size, to->growth + growth, to->rate + (growth > 0 ? l->rate : 0),
 	    to->replicas + 1};
@@ -55,6 +70,7 @@ shorten(struct cmd_doctor *d, const struct cmd_disk *k, const struct share *of, 
 
 	for (uint32_t i = 0; i < s->view.topics; i++)
 		if (of[i].replicas > 0 && deletes(s, &s->view.topic[i]) && !cmd_topic_internal(s->view.topic[i].name)
+		    && !rk_str_is(s->view.topic[i].name, ST_REMOTE_TOPIC)
 		    && (most == NULL || of[i].size + of[i].growth > most->size + most->growth))
 			most = &of[i];
 	if (most == NULL)
@@ -65,9 +81,9 @@ shorten(struct cmd_doctor *d, const struct cmd_disk *k, const struct share *of, 
 	if (each < 4 * SEGMENT_MIN || each > 1e18)
 		return;
 	int64_t segment = rk_min((int64_t)each / 4, cmd_setting_number(cmd_topic_config(s, t, "segment.bytes"), INT32_MAX));
-	cmd_doctor_or(d, "deletes the topic's oldest records",
-	    "configs --alter --topic=%s --add-config retention.bytes=%" PRId64 ",segment.bytes=%" PRId64,
-	    rk_shell_word(d->arena, t->name), (int64_t)each - segment, segment);
+	cmd_doctor_or(d, offloads(s, t) ? "older records are read from remote storage" : "deletes the topic's oldest records",
+	    "configs --alter --topic=%s --add-config %sretention.bytes=%" PRId64 ",segment.bytes=%" PRId64,
+	    rk_shell_word(d->arena, t->name), offloads(s, t) ? "local." : "", (int64_t)each - segment, segment);
 }
 
 static const char *

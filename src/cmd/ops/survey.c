@@ -285,6 +285,7 @@ cmd_survey_free(struct cmd_survey *s)
 {
 	cmd_view_free(&s->view);
 	cmd_places_free(&s->places);
+	cmd_tiering_free(&s->tiering);
 	rk_mem_put(s->site);
 	rk_mem_put(s->log);
 	cmd_client_close(&s->c);
@@ -356,6 +357,8 @@ cmd_survey_configs(struct cmd_survey *s)
 	enum { PAGE = 2000 };
 	struct rk_str key[] = {rk_lit("min.insync.replicas"), rk_lit("unclean.leader.election.enable"),
 	    rk_lit("cleanup.policy"), rk_lit("retention.ms"), rk_lit("retention.bytes"), rk_lit("segment.bytes"),
+	    rk_lit("remote.storage.enable"), rk_lit("local.retention.ms"), rk_lit("local.retention.bytes"),
+	    rk_lit("remote.log.copy.disable"), rk_lit("remote.copy.lag.ms"), rk_lit("remote.copy.lag.bytes"),
 	    rk_lit("leader.replication.throttled.replicas"), rk_lit("follower.replication.throttled.replicas")};
 	struct kp_describe_configs_req_resources *r = rk_arena_get(&s->c.arena, s->view.topics, sizeof *r);
 	struct kp_describe_configs_res res;

@@ -7,6 +7,7 @@
 #include "src/cmd/client/admin.h"
 #include "src/cmd/client/group.h"
 #include "src/cmd/client/mirrors.h"
+#include "src/cmd/client/tiering.h"
 #include "src/cmd/ops/triage.h"
 
 /* A config's value, and where it is set. */
@@ -69,6 +70,8 @@ struct cmd_survey {
 	const char *no_moves, *no_sizes, *no_offsets, *no_configs, *no_groups;
 	struct cmd_mirrors mirrors; /* cmd_doctor_sample_mirrors */
 	const char *no_mirrors;     /* why they are not known, or NULL */
+	struct cmd_tiering tiering; /* cmd_doctor_sample_tiering */
+	const char *no_tiering;
 	bool impatient;          /* see cmd_survey_take_after */
 	int64_t controller_wait_ms; /* impatient only: a controller request timed out after this long; 0: none did */
 };

@@ -1,5 +1,6 @@
 /* console.c - properties and formatters of the two console consumers. */
 #include "src/cmd/records/console.h"
+#include "src/cmd/client/remote_record.h"
 
 static bool
 add_list(const struct cmd_args *a, const char *file, const char *list, const char *old,
@@ -123,7 +124,8 @@ cmd_formatter_set(struct cmd_formatter *f, const struct cmd_args *a)
 	f->null_text = or_else(&f->props, "null.literal", "null");
 	f->silent = strstr(class, "NoOpMessageFormatter") != NULL;
 	f->log = strstr(class, "LoggingMessageFormatter") != NULL;
-	if (!f->silent && !f->log && strstr(class, "DefaultMessageFormatter") == NULL)
+	f->remote_metadata = strstr(class, "RemoteLogMetadataFormatter") != NULL;
+	if (!f->silent && !f->log && !f->remote_metadata && strstr(class, "DefaultMessageFormatter") == NULL)
 		return cmd_usage(a, class);
 	if ((rc = codec_of(
 		 a, key != NULL ? key : cmd_props_get(&f->props, "key.deserializer"), &f->key_is))
@@ -206,6 +208,11 @@ cmd_formatter_print(const struct cmd_formatter *f, const struct cmd_shown *r)
 
 	if (f->silent)
 		return true;
+	if (f->remote_metadata) {
+		printf("partition: %d, offset: %" PRId64 ", value: ", r->partition, r->offset);
+		puts(cmd_remote_record_print(r->value) ? "" : "not the record of a segment");
+		return true;
+	}
 #define NEXT (fputs(sep, stdout), sep = f->key_sep)
 	if (f->timestamp)
 		NEXT, r->clock == NULL ? printf("NO_TIMESTAMP") : printf("%s:%" PRId64, r->clock, r->ms);

@@ -18,7 +18,7 @@
     {"formatter", CMD_TEXT, 0, 0, 0, "class", \
 	"org.apache.kafka.tools.consumer.DefaultMessageFormatter", \
 	"How records are printed: DefaultMessageFormatter, LoggingMessageFormatter (also logs each record " \
-	"to standard error) or NoOpMessageFormatter."}, \
+	"to standard error), NoOpMessageFormatter, or RemoteLogMetadataFormatter for __remote_log_metadata."}, \
     {"formatter-config", CMD_TEXT, 0, 0, 0, "config file", NULL, \
 	"Properties file with formatter properties. --formatter-property overrides it."}, \
     {"formatter-property", CMD_TEXT, CMD_REPEAT, 0, 0, "prop", NULL, \
@@ -54,7 +54,7 @@ struct cmd_formatter {
 	bool timestamp, key, offset, delivery, epoch, partition, headers, value;
 	const char *key_sep, *line_sep, *header_sep, *null_text;
 	enum cmd_codec key_is, value_is, header_is;
-	bool silent, log;
+	bool silent, log, remote_metadata;
 };
 struct cmd_shown {
 	const char *clock; /* "CreateTime" or "LogAppendTime"; NULL: it has no time */

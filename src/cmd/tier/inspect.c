@@ -1,5 +1,6 @@
 /* inspect.c - reads the objects of a segment, to learn its description or to verify it. */
 #include "src/cmd/tier/inventory.h"
+#include "storage/remote/chunks.h"
 
 enum { JSON_MAX = 128 << 20 };
 
@@ -16,7 +17,7 @@ static const char *
 wrong_size(struct cmd_inventory *v, const struct st_remote_segment *s, const struct st_manifest *m,
     const int64_t *listed)
 {
-	int64_t expected[] = {[ST_OBJECT_LOG] = m->transformed ? listed[ST_OBJECT_LOG] : m->log_bytes,
+	int64_t expected[] = {[ST_OBJECT_LOG] = m->transformed ? st_chunk_start(m, m->chunks) : m->log_bytes,
 	    [ST_OBJECT_INDEXES] = 0};
 	char key[ST_REMOTE_KEY];
 

@@ -1,0 +1,55 @@
+/* f_bucket.c - any text as an object's key and as a descriptor. An accepted key has exactly one spelling, because the
+ * command deletes objects by the keys that it derives again. */
+#include "src/cmd/tier/parse.h"
+#include "base/mem.h"
+#include "tests/fuzz/fuzz.h"
+
+static void
+check_key(const char *key)
+{
+	static struct st_remote *remote;
+	char again[ST_REMOTE_KEY];
+	struct cmd_tier_key k;
+
+	if (remote == NULL)
+		remote = st_remote_new(NULL, NULL, &(struct st_remote_options){ .prefix = "", .chunk_bytes = 1 });
+	if (!cmd_tier_parse_key(key, &k))
+		return;
+	const struct st_remote_segment segment = { .partition = k.partition, .id = k.id, .start = k.start };
+	if (k.descriptor)
+		st_remote_descriptor_name(&k.partition, again);
+	else
+		st_remote_key(remote, &segment, k.object, again);
+	rk_assert(strcmp(key, again) == 0);
+}
+
+int
+LLVMFuzzerTestOneInput(const uint8_t *p, size_t n)
+{
+	char *text = rk_mem_str((const char *)p, n);
+	struct cmd_tier_descriptor d;
+	struct rk_arena a;
+
+	check_key(text);
+	rk_arena_init(&a, 1 << 20);
+	if (cmd_tier_parse_descriptor((struct rk_str){ text, (int32_t)n }, &a, &d) == NULL)
+		rk_assert(d.partitions > 0 && d.log_start >= 0 && strlen(d.topic.at) == (size_t)d.topic.len);
+	rk_arena_free(&a);
+	rk_mem_put(text);
+	return 0;
+}
+
+size_t
+fuzz_sample(uint64_t seed, uint8_t *to, size_t size)
+{
+	static const char *const samples[] = { "rookery/BBBBBBBBBBBBBBBBBBBBBA/12.json",
+		"a-b-BBBBBBBBBBBBBBBBBBBBBA/10/09223372036854775807-BBBBBBBBB-_BBBBBBBBBBA.rsm-manifest",
+		"t-BBBBBBBBBBBBBBBBBBBBBA/0/00000000000000000010-BBBBBBBBBBBBBBBBBBBBBQ.log",
+		("{\"version\":1,\"topic\":\"t\",\"partitions\":3,\"replicationFactor\":1,\"leaderEpoch\":0,"
+		"\"logStartOffset\":15,\"writtenMs\":1,\"configs\":{\"retention.ms\":\"-1\"}}") };
+	const char *sample = samples[fuzz_draw(&seed) % rk_countof(samples)];
+	size_t n = strlen(sample) < size ? strlen(sample) : size;
+
+	memcpy(to, sample, n);
+	return n;
+}
