@@ -6,7 +6,7 @@
 enum {
 	ASKS_MAX = 32,
 	SEARCHES_MAX = 8,      /* Fetch requests with a filter, which are counted apart */
-	LISTS_MAX = 4,         /* requests for all ACLs, users, quotas or mirror topics, likewise: they have no paging */
+	LISTS_MAX = 4,         /* requests for all ACLs, users, quotas, mirror or tiered topics, likewise: no paging */
 	MEMORY = 64 << 20,     /* of one question and its answer */
 	LANE = 0x70616765,     /* one worker for all answers */
 	SEARCH_LANE,           /* and one for all searches, so that they delay no other view */
@@ -148,7 +148,7 @@ number_of(const struct rk_json *j, const char *name, int64_t least, int64_t most
 static bool
 is_unpaged_list(const struct kp_api *api, const struct rk_json *j)
 {
-	if (api != NULL && api->key == KP_DESCRIBE_MIRRORS) {
+	if (api != NULL && (api->key == KP_DESCRIBE_MIRRORS || api->key == KP_DESCRIBE_TIERING)) {
 		const struct rk_json *topics = rk_json_get(rk_json_get(j, "request"), "topics");
 		return topics == NULL || topics->kind != RK_JSON_ARRAY;
 	}

@@ -10,6 +10,7 @@ import { mirrorMarks } from './mirrors.js';
 import { groupActions } from './reset.js';
 import { address, button, bytes, card, count, empty, h, known, link, matching, paged, pagedTable, rate, search, table,
 	tag, tiles } from './show.js';
+import { tieringTiles } from './tiering.js';
 import { endpoint, interBroker, stateOf, stateTag } from './status.js';
 
 const FEW = 2000;
@@ -180,7 +181,7 @@ function topicView(where) {
 		c.described && ['growth', 'Growth', samples('growth ' + t.id, t, t.growth.rate), perSecond]];
 	return [heading(h('h1', name, h('small', t.id), health(t.parts), mirrorMarks(c, [name])(name)), topicActions(t)),
 		tiles(['Partitions', count(t.parts.length)], ['Messages', count(t.messages)], ['Messages/s', rate(t.pace.rate), { mood: 'current' }],
-			['Size', bytes(t.bytes)], ['Size of all replicas', bytes(t.stored)], ['Growth', bytes(t.growth.rate, '/s')]),
+			['Size', bytes(t.bytes)], ['Size of all replicas', bytes(t.stored)], ['Growth', bytes(t.growth.rate, '/s')], ...tieringTiles(c, t)),
 		tabs(...[...topicTabs.keys()].sort((a, b) => topicTabs.get(a).order - topicTabs.get(b).order)),
 		(tab ?? 'partitions') === 'partitions' && charts(...rates),
 		(topicTabs.get(tab) ?? topicTabs.get('partitions')).draw(t, where)];

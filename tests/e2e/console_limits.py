@@ -12,7 +12,7 @@ import sys
 from node import Node, Report
 
 PORT, SILENT, HTTP, LISTS_MAX = 9092, 9099, 9644, 4
-LISTS = ["DescribeAcls", "DescribeUserScramCredentials", "DescribeClientQuotas", "DescribeMirrors"]
+LISTS = ["DescribeAcls", "DescribeUserScramCredentials", "DescribeClientQuotas", "DescribeMirrors", "DescribeTiering"]
 report = Report("console-limits")
 silent = socket.create_server(("127.0.0.1", SILENT))
 

@@ -8,6 +8,7 @@
 #include "src/node/health.h"
 #include "src/node/inside.h"
 #include "src/node/request/visit.h"
+#include "storage/remote/segment.h"
 
 static bool
 may_describe(const struct node *n, const struct access_who *who)
@@ -54,9 +55,10 @@ void
 node_visit_print_cluster(struct node *n, uint32_t listener, const struct access_who *who, struct rk_arena *a,
     struct rk_out *o)
 {
-	bool described = may_describe(n, who), mirrors = false;
+	bool described = may_describe(n, who), mirrors = false, tiering = false;
 	char mirror[CONF_MIRROR_NAME_MAX + 1] = "";
 	struct kp_register_broker_record r;
+	struct meta_topic topic;
 	struct meta_view v;
 
 	rk_out_print(o, "{\"id\":");
@@ -75,7 +77,8 @@ node_visit_print_cluster(struct node *n, uint32_t listener, const struct access_
 			rk_out_print(o, "]}");
 		}
 		mirrors = described && meta_mirror_next(&v, mirror);
+		tiering = described && (n->shared.tier != NULL || meta_topic_named(&v, rk_lit(ST_REMOTE_TOPIC), &topic));
 		meta_view_end(&v);
 	}
-	rk_out_print(o, "],\"mirrors\":%s}", mirrors ? "true" : "false");
+	rk_out_print(o, "],\"mirrors\":%s,\"tiering\":%s}", mirrors ? "true" : "false", tiering ? "true" : "false");
 }

@@ -1,0 +1,63 @@
+"""A cluster on loopback that tiers into a directory. Ten records fill a segment."""
+import atexit
+import subprocess
+from pathlib import Path
+
+from cluster import CLUSTER, ROOKERY, Cluster, sh
+from raw import batch, last_offset, values_of
+from waiting import until
+
+METADATA = "__remote_log_metadata"
+TIERED = {"remote.storage.enable": "true", "internal.segment.bytes": 1750, "local.retention.bytes": 1}
+
+
+def settings(store):
+    Path(store).mkdir(parents=True, exist_ok=True)
+    return ["remote.log.storage.system.enable=true", f"rsm.config.storage.root={store}", "rsm.config.key.prefix=p/",
+            "remote.log.manager.task.interval.ms=100", "remote.log.manager.task.retry.backoff.ms=50",
+            "rlmm.config.remote.log.metadata.topic.num.partitions=3"]
+
+
+def records(start, end):
+    return [(i, b"%0100d" % i) for i in range(start, end)]
+
+
+class Site(Cluster):
+    def __init__(self, folder, store, count=1, cluster_id=CLUSTER, lines=()):
+        factors = [f"{t}.replication.factor={count}" for t in ("default", "offsets.topic", "transaction.state.log")]
+        super().__init__(str(folder), ["rookery"] * count, flat=True, lines=[*settings(store), *factors, *lines])
+        atexit.register(self.close)
+        for m in self.members:
+            m.configure(f"rookery.http.listeners={m.addr}:9644")
+            sh(ROOKERY, "storage", "format", "-t", cluster_id, "-c", m.properties)
+        assert self.start() and self.in_sync([METADATA], count)
+
+    def run(self, *words):
+        return subprocess.run([ROOKERY, *words, "--bootstrap-server", self.bootstrap()], capture_output=True, text=True, timeout=120)
+
+    def leader(self, topic, partition=0):
+        return self[sorted(self.state(topic)[topic])[partition][1]].conn(60)
+
+    def add_topic(self, topic, partitions=1, **configs):
+        count = len(self.members)
+        assert self.create(topic, partitions, count, **TIERED, **configs) == 0 and self.in_sync([topic], count)
+
+    def fill(self, topic, start, end, partition=0):
+        with self.leader(topic, partition) as c:
+            for offset, value in records(start, end):
+                assert c.produce(topic, batch([value]), partition)[:2] == (0, offset)
+
+    def read(self, topic, partition=0):
+        """All records, through retriable errors."""
+        with self.leader(topic, partition) as c:
+            got, start = [], c.end(topic, partition, -2)
+
+            def complete():
+                nonlocal start
+                code, high, data = c.fetch(topic, start, partition)
+                if data:
+                    got.extend(x for x in values_of(data) if x[0] >= start)
+                    start = last_offset(data) + 1
+                return code == 0 and start >= high
+            until(complete, 20)
+            return got
