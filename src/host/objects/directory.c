@@ -147,6 +147,7 @@ list(struct job *j, size_t len)
 		return errno == ENOENT ? 0 : errno;
 	while (error == 0) {
 		errno = 0;
+		/* cppcheck-suppress readdirCalled ; the stream belongs to this thread */
 		const struct dirent *e = readdir(dir);
 		if (e == NULL) {
 			error = errno;
