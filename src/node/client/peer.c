@@ -150,6 +150,8 @@ node_answer_keep(struct node *n, struct node_kept *k)
 {
 	rk_assert(n->told != NULL && n->told->frame != NULL && k->frame == NULL);
 	*k = *n->told;
+	if (k->remote != NULL)
+		k->remote->charge(k->bytes);
 	n->told->frame = NULL;
 	rk_arena_init(&n->told->arena, 0);
 }
@@ -159,6 +161,8 @@ node_kept_drop(struct node_kept *k)
 {
 	if (k->frame == NULL)
 		return;
+	if (k->remote != NULL)
+		k->remote->charge(-k->bytes);
 	rk_arena_free(&k->arena);
 	rk_mem_put(k->frame);
 	k->frame = NULL;
@@ -680,6 +684,8 @@ node_link_frame(struct rk_conn *conn, void *frame, uint32_t len)
 	if (a != NULL && err == RK_OK)
 		look_for_denial(w, key, res);
 	w->answer.frame = frame;
+	w->answer.remote = w->remote ? w->node->env->world->remote : NULL;
+	w->answer.bytes = len + (int64_t)w->answer.arena.used;
 	w->node->told = &w->answer;
 	if (a != NULL)
 		a->done(a, err, err == RK_OK ? res : NULL, version);

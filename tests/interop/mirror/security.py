@@ -16,7 +16,7 @@ import oauth
 from cluster import KAFKA, ROOKERY, sh
 from guarded import PLAIN, SCRAM, Keys
 from node import Node, Report
-from raw import Conn, batch, values_of
+from raw import Conn, batch, string, values_of
 from waiting import until
 
 W, SHORT, FROM_KAFKA = sys.argv[1], "--short" in sys.argv, "kafka" in sys.argv
@@ -219,6 +219,16 @@ def socket_options():
     remove(name)
 
 
+def large_responses():
+    records, name = batch([bytes(500000)]), create([*at("TLS"), *TRUST])
+    with Conn(SOURCE) as there, Conn(HERE) as c:
+        assert there.create("large") == 0
+        for _ in range(30):
+            assert until(lambda: there.produce("large", records)[0] == 0)
+        check("15 MB are copied over TLS", mirrors(name, "--start", "--topics", "large") and until(lambda: c.end(name + ".large") == 30))
+    remove(name)
+
+
 def java_stores():
     sh("keytool", "-importkeystore", "-srckeystore", f"{W}/client.p12", "-srcstorepass", "store-secret", "-destkeystore", f"{W}/client.jks",
        "-deststoretype", "JKS", "-deststorepass", "store-secret")
@@ -284,6 +294,12 @@ def invalid_responses():
     fails("a response with 2 billion brokers", "malformed", mock_source(*versions, frame(2, struct.pack(">ii", 0, 2 ** 31 - 1)))[0])
     fails("a wrong correlation ID", "correlation ID", mock_source(*versions, frame(9, b""))[0])
     fails("100 MiB that never arrive", "timed out", mock_source(*versions, struct.pack(">ii", 100 << 20, 2))[0], "request.timeout.ms=1500")
+    ports = [int(mock_source(*versions, struct.pack(">ii", 64 << 20, 2))[0].split(":")[1]) for _ in range(17)]
+    brokers = b"".join(struct.pack(">i", i) + string("127.0.0.1") + struct.pack(">ih", port, -1) for i, port in enumerate(ports))
+    metadata = struct.pack(">ii", 0, len(ports)) + brokers + string("mock") + struct.pack(">ii", 0, 0)
+    create([mock_source(*versions, frame(2, metadata), frame(3, metadata))[0], "request.timeout.ms=3000"])
+    good = outputs[-1].count("limit of 1 GiB") == 1  # a second refusal means that an earlier response is still charged
+    check("of 17 responses of 64 MiB, exactly one exceeds the shared limit", good, "" if good else outputs[-1])
     check("announced sizes take no memory", peak_mb() - before < 50, f"{peak_mb() - before} MB")
 
 
@@ -303,5 +319,6 @@ def shutdown():
 
 start_issuer()
 source, here = start_source(), start_destination()
-for scenario in [tls, sasl, wrong_protocols, reloading, socket_options, *([] if SHORT else [java_stores, kerberos, reauthentication]), invalid_responses, shutdown]:
+for scenario in [tls, sasl, wrong_protocols, reloading, socket_options, large_responses,
+                 *([] if SHORT else [java_stores, kerberos, reauthentication]), invalid_responses, shutdown]:
     scenario()
