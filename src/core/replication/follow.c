@@ -8,6 +8,7 @@
 #include "src/core/replication/throttle.h"
 #include "src/core/replication/truncate.h"
 #include "storage/log/order.h"
+#include "storage/integrity/aside.h"
 
 enum { FIRST_PAUSE_MS = 20, TRIES_MAX = 16, CUTS_MS = 50 };
 
@@ -231,9 +232,37 @@ cut_enough(struct core *c)
 	return now - c->cuts_ms > CUTS_MS;
 }
 
+/* The logs differ at or below the leader's log start. After a fail-back, the records below it may differ too, and their
+ * open transactions would never end. */
+static void
+start_over(struct core_follow *f, int64_t start)
+{
+	struct core_partition *p = f->partition;
+	char path[PATH_MAX];
+	int64_t bytes;
+
+	core_cleaner_forget(p);
+	core_move_cut(p, 0);
+	enum rk_err err = st_log_restart_aside(p->log, start, &bytes);
+	p->high = err == RK_OK ? start : rk_min(p->high, st_log_end(p->log));
+	p->opened_end = rk_min(p->opened_end, st_log_end(p->log));
+	core_dirty(p);
+	core_advance(p);
+	if (err != RK_OK) {
+		core_follow_pause(f, err);
+		return;
+	}
+	core_of(p)->set_aside_bytes += (uint64_t)bytes;
+	rk_say(RK_WARN, "%s-%d: this replica shares no record with the leader (broker %d), and restarts at offset %" PRId64
+	    ". Its records are saved in %s/*.cut; see doc/recovery.md.", p->topic->name.at, p->index, p->leader, start,
+	    st_log_path(p->log, path));
+	want_kept(f);
+	core_source_name(f->source, f);
+}
+
 /* The leader's log has epoch (or the largest one below what we asked for) up to end, and then goes another way. */
 static void
-diverged(struct core_follow *f, int32_t epoch, int64_t end)
+diverged(struct core_follow *f, int32_t epoch, int64_t end, int64_t leader_start)
 {
 	struct core_partition *p = f->partition;
 	int32_t own_epoch;
@@ -244,6 +273,10 @@ diverged(struct core_follow *f, int32_t epoch, int64_t end)
 		return;
 	if (cut_enough(core_of(p))) {
 		pause_for(f, FIRST_PAUSE_MS);
+		return;
+	}
+	if (p->topic->mirror != NULL && leader_start > 0 && end <= leader_start && end < st_log_end(p->log)) {
+		start_over(f, leader_start);
 		return;
 	}
 	enum rk_err err = st_log_epoch_end(p->log, epoch, &own_epoch, &own);
@@ -472,7 +505,7 @@ core_follow_answer(struct core_follow *f, const struct kp_fetch_res_responses_pa
 		return;
 	}
 	if (o->diverging_epoch.end_offset >= 0) {
-		diverged(f, o->diverging_epoch.epoch, o->diverging_epoch.end_offset);
+		diverged(f, o->diverging_epoch.epoch, o->diverging_epoch.end_offset, o->log_start_offset);
 		return;
 	}
 	int64_t end = core_end(p), start = core_start(p);
