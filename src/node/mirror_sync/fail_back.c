@@ -51,6 +51,17 @@ narrow_topic(struct sync_round *r, struct sync_topic *t)
 	return more;
 }
 
+static void
+refuse_if_compacted(struct sync_round *r, struct sync_topic *t)
+{
+	const struct core_topic *local = core_topic_of(r->node->core, t->id);
+
+	if (local != NULL && local->rules.compact)
+		node_sync_refuse(r, t, node_sync_print(r, "A fail-back would drop %" PRId64 " records of this compacted topic, and "
+		    "compaction may have removed the earlier values of their keys. Read the records if you need them, delete the "
+		    "topic here, and repeat the command to copy it in full.", t->records));
+}
+
 void
 node_sync_find_divergence(struct sync_round *r)
 {
@@ -60,6 +71,9 @@ node_sync_find_divergence(struct sync_round *r)
 		node_sync_query(r, r->pass % 2 == 0 ? SYNC_SOURCE : SYNC_LOCAL, SYNC_EPOCH_END);
 		return;
 	}
+	SYNC_TOPICS(t, r)
+		if (t->verdict == KP_VERDICT_FAIL_BACK && t->reported && t->records > 0)
+			refuse_if_compacted(r, t);
 	if (r->mode != KP_SYNC_FAIL_BACK || r->waiter == NULL)
 		return;
 	SYNC_TOPICS(t, r)
