@@ -110,7 +110,7 @@ check_offset(struct mi_log *l, const struct kp_offset_fetch_res_topics_partition
 	if (cl_partition_record(l->site->cl, l->part, &record) && p->committed_leader_epoch > record.leader_epoch)
 		mi_fail(l, "the group's offset has leader epoch %d, above the partition's %d", p->committed_leader_epoch,
 		    record.leader_epoch);
-	if (synced && !mi_is_mirrored(l->topic))
+	if (synced && !mi_was_mirrored(l->topic))
 		mi_fail(l, "an offset was synced to a topic that is not mirrored");
 	mi.covered[MI_OFFSET] += synced;
 	l->offset.read = offset;
@@ -200,7 +200,7 @@ mi_offsets_settled(struct mi_site *s)
 			continue;
 		if (has == UNREAD)
 			return mi_waiting("%s: the group's offset cannot be read", l->name);
-		if (s->mirrors && mi_is_mirrored(l->topic) && wanted >= 0 && has != wanted
+		if (s->mirrors && mi_is_mirrored(l->topic) && wanted >= 0 && has != wanted && has != l->peer->offset.read
 		    && (has < wanted || has > l->part->deleted))
 			return mi_waiting("%s: the group has offset %" PRId64 ", but %" PRId64 " at the source", l->name, has, wanted);
 	}

@@ -45,7 +45,7 @@ mi_identify(const struct mi_log *l, const uint8_t *bytes)
 
 	if (w != NULL)
 		return w->log == l ? own : copied;
-	return own != NULL || !mi_is_mirrored(l->topic) || l->site->era == 0 ? own : copied;
+	return own != NULL || !mi_was_mirrored(l->topic) || l->site->era == 0 ? own : copied;
 }
 
 bool
@@ -95,6 +95,8 @@ mi_first_open(const struct mi_log *l)
 {
 	for (uint32_t i = 0; i < l->count; i++) {
 		const struct mi_batch *b = l->path[i];
+		if (l->cut_epoch >= 0 && mi_compactable(b)) /* the cleaner may have removed it before its marker was dropped */
+			continue;
 		if (b->held[l->site->index] && !b->emptied[l->site->index] && b->end > l->part->deleted
 		    && mi_outcome(l, b) == MI_OPEN)
 			return b;
@@ -361,7 +363,8 @@ mi_commit(struct mi_log *l, const uint8_t *bytes, int32_t leader_epoch)
 	mi.covered[MI_COPIED] += b->origin != l;
 	mi.covered[MI_NEW_PARTITION] += b->origin != l && !l->filled && l->part->index >= (int32_t)l->site->cl->plan.parts;
 	push(l, b);
+	if (!b->held[l->site->index]) /* otherwise a leader that missed a truncation has brought it back */
+		expect_durable(l, b);
 	b->held[l->site->index] = l->filled = true;
 	b->emptied[l->site->index] = kp_batch_producer(bytes) < 0;
-	expect_durable(l, b);
 }

@@ -264,12 +264,17 @@ mi_sync(struct mi_site *s, int8_t mode, int8_t verdict)
 		    TEXT(t->message));
 		if (topic < 0 || !mi_is_mirrored((uint32_t)topic))
 			continue;
-		if (t->verdict == verdict)
+		bool drops_keys = mode == KP_SYNC_FAIL_BACK && s->cl->topic[topic].compacted && t->records > 0;
+		if (drops_keys && t->verdict == KP_VERDICT_MIRRORED)
+			mi_fail(&s->log[topic][0], "a fail-back drops records of a compacted topic");
+		if (drops_keys && t->verdict == KP_VERDICT_REFUSED)
+			mi.covered[MI_NOT_FAILED_BACK] = mi.not_failed_back = true;
+		else if (t->verdict == verdict)
 			count++;
 		else
 			mi_waiting("SyncMirror %d: %.*s has verdict %d: %.*s", mode, TEXT(t->name), t->verdict, TEXT(t->message));
 	}
-	return count == mi.plan.topics - mi.not_adopted;
+	return count == mi.plan.topics - mi.not_adopted - mi.not_failed_back;
 }
 
 /* --- DescribeMirrors */
@@ -326,7 +331,7 @@ mi_monitor(struct mi_site *s)
 		int32_t topic = topic_named(s, t->name);
 		if (topic < 0 || rk_str_is(t->state, "PENDING"))
 			continue;
-		if (!mi_is_mirrored((uint32_t)topic))
+		if (!mi_was_mirrored((uint32_t)topic))
 			mi_fail(&s->log[topic][0], "a topic with records of its own was adopted");
 		s->confirmed[topic] = true;
 		paused |= rk_str_is(t->state, "PAUSED");

@@ -133,6 +133,7 @@ struct mi {
 	uint32_t stop_crashes;    /* left for this stop */
 	bool faults, resume, verifying;
 	bool not_adopted;         /* the racing producer won, so the first topic is not mirrored */
+	bool not_failed_back;     /* the last topic was refused, because it is compacted */
 	char why[256];            /* what the script is waiting for */
 	uint64_t covered[MI_COVERS];
 };
@@ -155,9 +156,15 @@ mi_failed(void)
 }
 
 static inline bool
-mi_is_mirrored(uint32_t topic)
+mi_was_mirrored(uint32_t topic)
 {
 	return topic > 0 || !mi.not_adopted;
+}
+
+static inline bool
+mi_is_mirrored(uint32_t topic)
+{
+	return mi_was_mirrored(topic) && !(mi.not_failed_back && topic == mi.plan.topics - 1);
 }
 
 /* mi_setup.c */
