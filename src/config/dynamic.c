@@ -191,7 +191,7 @@ compare(const struct conf *old, const struct conf *new, struct rk_arena *a)
 {
 	struct rk_str why = threads(old, new, a);
 
-	if (why.len < 0)
+	if (why.len < 0 && local_retention(old, a).len < 0) /* an older fault must not block every change */
 		why = local_retention(new, a);
 	if (why.len < 0)
 		why = listeners(old, new, a);

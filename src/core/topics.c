@@ -352,9 +352,6 @@ core_topic_configure(struct core_topic *t, const struct meta_view *view)
 	struct meta_configs it;
 	struct conf_topic f = *conf_cached_topic(c->conf, &c->defaults);
 
-	bool remote_metadata = rk_str_is(t->name, ST_REMOTE_TOPIC); /* a lost record would lose a segment */
-	if (remote_metadata)
-		f.retention_bytes = f.retention_ms = -1;
 	bool more = meta_configs_begin(&it, view, 2, t->name);
 	for (; more; more = meta_configs_next(&it))
 		if (conf_topic_apply(&f, it.name, it.value) != RK_OK)
@@ -363,7 +360,11 @@ core_topic_configure(struct core_topic *t, const struct meta_view *view)
 			    "value, or upgrade this node.",
 			    t->name.at, it.name.len, it.name.at,
 			    it.value.len < 0 ? 0 : it.value.len, it.value.at);
-	f.write_caching &= !remote_metadata;
+	if (rk_str_is(t->name, ST_REMOTE_TOPIC)) { /* a lost record would lose a segment */
+		f.retention_bytes = f.retention_ms = -1;
+		f.cleanup_policy = CONF_DELETE;
+		f.write_caching = false;
+	}
 	t->conf = conf_pool_hold(&c->pool, &f); /* texts are borrowed from the view until here */
 	meta_configs_end(&it);
 	for (uint32_t i = 0; old != t->conf && i < t->partitions; i++)
@@ -373,7 +374,7 @@ core_topic_configure(struct core_topic *t, const struct meta_view *view)
 		conf_pool_drop(&c->pool, old);
 	core_tiering_before_rules(t);
 	rules_of(&t->rules, t->conf);
-	core_tiering_configured(t);
+	core_tiering_configured(t, view);
 	rk_assert(t->conf != NULL && t->rules.segment_bytes > 0);
 	rk_assert(t->rules.retention_bytes >= -1 && t->rules.retention_ms >= -1);
 }

@@ -115,7 +115,10 @@ reposition(struct tier_consumer *c, uint32_t index, int64_t log_start)
 
 	c->shard[index].out_of_range = false;
 	tier_arm(c->tier, &c->timer, 1);
+	c->tier->metadata_lost = true;
 	if (log_start > at->next) {
+		rk_say(RK_WARN, ST_REMOTE_TOPIC "-%u starts at offset %" PRId64 ", so older remote segments are unknown. Keep the "
+		    "topic's retention unlimited on Kafka brokers.", index, log_start);
 		*at = (struct st_catalog_position){ log_start, -1 };
 		return;
 	}

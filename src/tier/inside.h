@@ -72,6 +72,7 @@ struct tier {
 	struct rk_map writes; /* by token */
 	struct tier_snapshot *snapshot;
 	uint64_t unsaved_records;
+	bool metadata_lost; /* this process has found records of the topic missing */
 
 	struct st_remote_op *probe;
 	uint64_t probes; /* that have succeeded */

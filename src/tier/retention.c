@@ -10,7 +10,7 @@ tier_local_limit(int64_t local, int64_t total)
 }
 
 /* A hole at the log start, or among deleted segments, is left by a deletion that this replica has missed. Any other
- * hole is damage, and the segments before it stay. */
+ * hole is damage, and the segments before it stay. Once metadata was lost, only recorded deletions count. */
 int64_t
 tier_readable_start(const struct tier_replica *r)
 {
@@ -20,7 +20,7 @@ tier_readable_start(const struct tier_replica *r)
 
 	for (;;) {
 		int64_t hole = tier_chain_covered(c, start, local);
-		if (hole >= local || (hole > start && hole >= h->deleted_end))
+		if (hole >= local || (hole >= (h == NULL ? 0 : h->deleted_end) && (hole > start || r->tier->metadata_lost)))
 			return start;
 		uint32_t next = tier_chain_find(c, hole);
 		start = next < c->count ? rk_min(c->link[next].from, local) : local;
@@ -128,7 +128,13 @@ tier_trim_local(struct tier_replica *r)
 		struct st_local_segment s = st_log_segment_at(p->log, 0);
 		if (s.end > p->high || (s.active ? s.bytes == 0 : s.end > r->chain.copied_end))
 			break;
-		bool due = (max_bytes >= 0 && bytes - s.bytes >= max_bytes)
+		/* Offsets below the log start may have no copy, so a crash must not bring them back. */
+		if (rk_max(st_log_start_kept(p->log), s.start) < st_log_start(p->log)) {
+			st_log_keep_start(p->log);
+			tier_schedule_later(r);
+			break;
+		}
+		bool due = s.end <= st_log_start(p->log) || (max_bytes >= 0 && bytes - s.bytes >= max_bytes)
 		    || (max_ms >= 0 && now - st_log_segment_ms(p->log, s.start) > max_ms);
 		if (s.active && (due || (p->leads && lacks_whole_segment(&r->chain))))
 			st_log_roll_active(p->log);

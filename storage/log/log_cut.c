@@ -374,7 +374,7 @@ st_log_clean(struct st_log *l, int64_t limit, int64_t now_ms)
 	return st_log_apply_retention(l, limit, now_ms, deleted);
 }
 
-/* Retention is about to delete a segment of a tiered log that is no longer copied. If a crash brought back the old log
+/* Retention is about to delete a segment of a tiered log that may have no copy. If a crash brought back the old log
  * start, the segment would be a hole in the remote range. A full disk must not prevent the deletion. */
 static void
 checkpoint_start(struct st_log *l, int64_t offset)
@@ -403,7 +403,7 @@ st_log_apply_retention(struct st_log *l, int64_t limit, int64_t now_ms, struct s
 		int64_t bytes = l->hot->seg[0].bytes, base = l->hot->seg[0].base, next = upper(l, 0);
 		if (!succeeded(l))
 			break;
-		if (l->rules->tiered && rule != ST_BELOW_LOG_START)
+		if (l->rules->tiered && st_log_start_kept(l) < next)
 			checkpoint_start(l, next);
 		enum rk_err err = st_log_drop_segment(l, 0);
 		if (err != RK_OK) {

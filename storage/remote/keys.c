@@ -28,23 +28,25 @@ read_text(struct rk_str custom, enum st_custom_field field, uint32_t max, struct
 		const uint8_t *value = at;
 		at += size;
 		if (tag == field && kp_uvarint(&value, at, &len) && len-- == at - value + 1 && len <= max
-		    && memchr(value, 0, len) == NULL)
+		    && memchr(value, 0, len) == NULL && memmem(value, len, "../", 3) == NULL)
 			*text = (struct rk_str){ (const char *)value, (int32_t)len };
 	}
 }
 
-/* As in the plug-in, the manifest's key is never overridden. */
+/* As in the plug-in, the manifest's key is never overridden. No record may name another segment's objects. */
 void
 st_remote_key(const struct st_remote *r, const struct st_remote_segment *s, enum st_remote_object object,
     char to[ST_REMOTE_KEY])
 {
 	static const char *const suffix[ST_OBJECTS] = { "log", "indexes", "rsm-manifest" };
-	char text[STEM_MAX];
+	char text[STEM_MAX], id[RK_UUID_TEXT];
 	struct rk_str prefix = rk_str_of(r->options.prefix), stem = stem_of(s, text);
 
 	if (s->custom.len > 0 && object != ST_OBJECT_MANIFEST) {
 		read_text(s->custom, ST_CUSTOM_PREFIX, ST_REMOTE_PREFIX_MAX, &prefix);
 		read_text(s->custom, ST_CUSTOM_KEY, STEM_MAX, &stem);
+		if (memmem(stem.at, (size_t)stem.len, rk_uuid_text(s->id, id), RK_UUID_TEXT - 1) == NULL)
+			stem = rk_str_of(text);
 	}
 	snprintf(to, ST_REMOTE_KEY, "%.*s%.*s.%s", prefix.len, prefix.at, stem.len, stem.at, suffix[object]);
 }

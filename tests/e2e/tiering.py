@@ -120,7 +120,9 @@ def reading(cluster, node):
     check("the largest timestamp may be remote", offset(c, "t", LARGEST), 27)
     check("clients cannot change the metadata topic",
           (c.produce(METADATA, batch([b"x"]))[0], c.delete_records(METADATA, {0: 0})[0][0], c.delete_topic(METADATA)), (29, 17, 44))
-    check("history survives a restart", read(restart(cluster, node, node.term), "t"), records(0, 45))
+    configure(node, METADATA, "retention.bytes=0,retention.ms=1")
+    time.sleep(0.3)
+    check("history survives a restart, whatever the metadata topic's retention", read(restart(cluster, node, node.term), "t"), records(0, 45))
     check("history survives a crash", read(restart(cluster, node, node.kill), "t"), records(0, 45))
     node.term()
     epochs = next(folder.glob("1/*/t-0/leader-epoch-checkpoint"))
@@ -212,7 +214,7 @@ def deletion(cluster, node):
 
 def single():
     cluster = begin(1, f"log.dirs={folder}/1/data,{folder}/1/more", "group.share.min.heartbeat.interval.ms=100",
-                    "group.share.heartbeat.interval.ms=100")
+                    "group.share.heartbeat.interval.ms=100", "log.retention.check.interval.ms=100", "log.initial.task.delay.ms=0")
     for part in reading, transactions, faults, deletion:
         part(cluster, cluster[1])
     check("the node stops cleanly", cluster.term(), [0])

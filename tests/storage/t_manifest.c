@@ -110,7 +110,10 @@ START_TEST(custom_metadata_overrides_the_keys_of_data)
 	ck_assert_mem_eq(key, "new/t-", 6);
 	s.custom = rk_lit("\1\2\2\2x");
 	st_remote_key(&r, &s, ST_OBJECT_INDEXES, key);
-	ck_assert_str_eq(key, "new/x.indexes");
+	ck_assert_mem_eq(key, "new/t-", 6);
+	s.custom = rk_lit("\2\1\4\4../\2\30\30xCAAAAAAAAAAAAAAAAAAAAA");
+	st_remote_key(&r, &s, ST_OBJECT_INDEXES, key);
+	ck_assert_str_eq(key, "new/xCAAAAAAAAAAAAAAAAAAAAA.indexes");
 	rk_arena_free(&op.arena);
 }
 END_TEST

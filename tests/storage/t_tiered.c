@@ -136,6 +136,7 @@ START_TEST(ordinary_retention_deletes_only_below_the_log_start)
 	ok(st_log_set_start(lg, 12));
 	ck_assert_int_eq(st_log_clean(lg, 25, 9999), 690);
 	expect(12, 12, 25);
+	ck_assert_int_eq(st_log_start_kept(lg), 12);
 }
 END_TEST
 

@@ -38,8 +38,7 @@ one(struct deletion *d, bool may, struct rk_str topic, int32_t index, int64_t of
 	o->low_watermark = -1;
 	if (!may)
 		err = RK_TOPIC_AUTHORIZATION_FAILED;
-	if (err == RK_OK && (meta_topic_internal(topic)
-	    || (d->call->shared->tier != NULL && rk_str_is(topic, ST_REMOTE_TOPIC))))
+	if (err == RK_OK && (meta_topic_internal(topic) || rk_str_is(topic, ST_REMOTE_TOPIC)))
 		err = RK_INVALID_TOPIC_EXCEPTION;
 	int64_t need = err == RK_OK && offset == -1 ? p->high : offset;
 	if (err == RK_OK)

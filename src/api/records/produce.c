@@ -234,7 +234,7 @@ is_metadata_writer(struct api_call *c, bool only_asked)
 static bool
 may_write(struct api_call *c, const topic_in *t, bool only_asked)
 {
-	if (c->shared->tier != NULL && rk_str_is(name_of(c, t), ST_REMOTE_TOPIC) && !is_metadata_writer(c, only_asked))
+	if (rk_str_is(name_of(c, t), ST_REMOTE_TOPIC) && !is_metadata_writer(c, only_asked))
 		return false;
 	if (api_free(c))
 		return true;

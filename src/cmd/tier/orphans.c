@@ -61,7 +61,8 @@ sweep_partition(struct sweep *w, const struct cmd_stored_partition *p)
 	struct st_remote_partition id = cmd_inventory_id(p);
 	const struct kp_describe_tiering_res_topics_partitions *status = cmd_tier_status(&s->tiering, &id);
 	const struct st_history *h = st_catalog_history(&s->catalog, id.topic_id, id.index);
-	int64_t log_start = status == NULL ? 0 : status->log_start_offset;
+	/* Lost metadata also raises the log start, so it counts only as far as deletions were recorded. */
+	int64_t log_start = status == NULL || h == NULL ? 0 : rk_min(status->log_start_offset, h->deleted_end);
 	/* Under an overlapping prefix, a mirror's objects have our topic ID and seem to have another name. */
 	bool known = w->known && (h == NULL || id.topic.len == 0 || rk_str_eq(h->partition.topic, id.topic));
 	char key[ST_REMOTE_KEY];

@@ -27,7 +27,8 @@ check_class(const struct conf *c, const char *key, const char *supported, struct
 	const char *class = conf_text(c, key);
 
 	if (class != NULL && strcmp(class, supported) != 0)
-		conf_say(n, RK_ERROR, n->file, "%s=%s is not supported: rookery loads no Java plug-ins, and reads only the "
+		conf_say(n, conf_store(c) == CONF_NO_STORE ? RK_WARN : RK_ERROR, n->file,
+		    "%s=%s is not supported: rookery loads no Java plug-ins, and reads only the "
 		    "format of %s. Remove the key if that plug-in has stored nothing; otherwise migrate with a mirror", key, class,
 		    supported);
 }

@@ -347,7 +347,8 @@ raise_start(struct core_follow *f, int64_t start)
 	if (start > st_log_start(p->log) && st_log_set_start(p->log, start) == RK_OK) {
 		core_dirty(p);
 		want_kept(f);
-		core_clean_now(p, 0);
+		if (!p->topic->rules.uploads) /* else src/tier deletes the segments, once the start is durable */
+			core_clean_now(p, 0);
 	}
 }
 

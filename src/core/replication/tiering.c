@@ -69,11 +69,14 @@ core_tiering_before_rules(struct core_topic *t)
 }
 
 void
-core_tiering_configured(struct core_topic *t)
+core_tiering_configured(struct core_topic *t, const struct meta_view *view)
 {
 	struct core_tiering *tiering = t->core->tiering;
+	struct meta_topic metadata;
 
-	t->rules.tiered = t->conf->remote_storage_enable && !t->internal && !rk_str_is(t->name, ST_REMOTE_TOPIC);
+	/* In a cluster that never had a store the config has no effect. A broker that lacks its store keeps the log start. */
+	t->rules.tiered = t->conf->remote_storage_enable && !t->internal && !rk_str_is(t->name, ST_REMOTE_TOPIC)
+	    && (tiering != NULL || meta_topic_named(view, rk_lit(ST_REMOTE_TOPIC), &metadata));
 	t->rules.maybe_tiered = t->rules.tiered || tiering != NULL || t->conf->remote_log_delete_on_disable;
 	t->rules.uploads = t->rules.tiered && tiering != NULL && !t->conf->remote_log_copy_disable;
 	for (uint32_t i = 0; t->rules.tiered && tiering != NULL && i < t->partitions; i++)
@@ -85,8 +88,7 @@ void
 core_raise_start(struct core_partition *p, int64_t offset)
 {
 	rk_assert(p->leads);
-	if (set_start(p, rk_min(offset, p->high)))
-		core_clean_now(p, 0);
+	(void)set_start(p, rk_min(offset, p->high));
 }
 
 int64_t

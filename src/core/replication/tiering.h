@@ -31,7 +31,7 @@ void core_log_rebuilt(struct core_partition *);
 
 /* --- for src/core */
 void core_tiering_before_rules(struct core_topic *); /* it has its new config, and still its old rules */
-void core_tiering_configured(struct core_topic *);
+void core_tiering_configured(struct core_topic *, const struct meta_view *);
 void core_tiering_led(struct core_partition *);
 void core_tiering_removed(struct core_partition *);
 #endif
