@@ -15,7 +15,9 @@ struct seek {
 	int64_t ms, limit; /* ms -1: the largest, before the local search */
 	int64_t offset;    /* the remote records below it are too early */
 	bool largest;
-	struct st_stamp local_max;
+	struct st_stamp best;   /* the largest so far */
+	int64_t above, at_most; /* the bounds of a remote timestamp that would replace it */
+	uint32_t targets;       /* timestamps tried */
 	bool finished;
 	enum rk_err err;
 	struct st_stamp result;
@@ -101,10 +103,16 @@ on_scanned(void *arg, enum rk_err err)
 	(void)err;
 	k->offset = k->run.base + k->run.batch[k->run.count - 1].offset;
 	release_run(k);
-	if (k->found == NULL)
+	if (k->found == NULL) {
 		tier_seek_cancel(k);
-	else
+	} else if (k->largest && k->err == RK_OK) {
+		k->best = k->result;
+		k->above = k->result.ms;
+		k->offset = INT64_MAX;
+		resume(k, false, RK_OK);
+	} else {
 		resume(k, k->err != RK_NOT_FOUND, k->err);
+	}
 }
 
 static enum rk_err
@@ -179,20 +187,28 @@ search_remote(struct seek *k, struct tier_replica *r, const struct tier_chain *c
 	return RK_NOT_FOUND;
 }
 
-/* Chooses the largest remote timestamp below the previous choice, whose record may have been before the log start.
- * False: the local log has a larger one. */
+/* Chooses the next timestamp to look for. The segments' largest one nearly always ends the search, but its record may
+ * lie before the log start or in another lineage. Then the lower bound is tried, and the range is bisected. False:
+ * k->best is the result. */
 static bool
-lower_target(struct seek *k, const struct tier_chain *c)
+next_target(struct seek *k, const struct tier_chain *c)
 {
-	int64_t best = -1;
-
-	for (uint32_t i = 0; i < c->count && c->link[i].from < c->key.local_start; i++)
-		if (c->link[i].segment->max_ms < k->ms)
-			best = rk_max(best, c->link[i].segment->max_ms);
-	k->ms = best;
+	if (k->targets == 0) {
+		k->above = rk_max(k->best.ms, 0) - 1;
+		k->at_most = -1;
+		for (uint32_t i = 0; i < c->count && c->link[i].from < c->key.local_start; i++)
+			k->at_most = rk_max(k->at_most, c->link[i].segment->max_ms);
+	} else if (k->above < k->ms) {
+		k->at_most = k->ms - 1;
+	}
+	if (k->above >= k->at_most)
+		return false;
+	int64_t low = k->above + 1;
+	k->ms = k->targets == 0 ? k->at_most : k->targets == 1 ? low : low + (k->at_most - low) / 2;
+	k->targets++;
 	k->offset = 0;
 	k->indexed = (struct rk_uuid){ { 0 } };
-	return best >= 0 && best >= k->local_max.ms;
+	return true;
 }
 
 /* --- The whole log */
@@ -206,7 +222,7 @@ on_local(void *arg, enum rk_err err, const struct st_stamp *at)
 	bool moved = r != NULL && r->at->log != NULL && st_log_local_start(r->at->log) != k->local_start;
 
 	k->local = NULL;
-	k->result = k->local_max = *at;
+	k->result = k->best = *at;
 	if (k->largest)
 		k->ms = INT64_MAX;
 	resume(k, err != RK_OK || (!k->largest && !moved), err);
@@ -223,8 +239,8 @@ step(struct seek *k)
 		return r == NULL ? RK_NOT_LEADER_OR_FOLLOWER : RK_KAFKA_STORAGE_ERROR;
 	enum rk_err err = k->ms < 0 ? RK_NOT_FOUND : search_remote(k, r, c);
 	while (err == RK_NOT_FOUND && k->largest && k->ms >= 0) {
-		k->result = k->local_max;
-		err = lower_target(k, c) ? search_remote(k, r, c) : RK_OK;
+		k->result = k->best;
+		err = next_target(k, c) ? search_remote(k, r, c) : RK_OK;
 	}
 	if (err != RK_NOT_FOUND)
 		return err;
