@@ -228,6 +228,17 @@ START_TEST(retention_without_copying_leaves_no_hole_after_a_crash)
 }
 END_TEST
 
+START_TEST(a_raised_log_start_is_durable_before_its_segments_go)
+{
+	tier_first_segment();
+	ok(st_log_set_start(lg, 22));
+	ck_assert_int_gt(st_log_clean(lg, 25, 1000), 0);
+	die();
+	start();
+	ck_assert_int_eq(st_log_start(lg), 22);
+}
+END_TEST
+
 int
 main(void)
 {
@@ -240,6 +251,7 @@ main(void)
 		an_export_rebuilds_a_missing_producer_snapshot,
 		an_interrupted_rebuild_leaves_a_consistent_log,
 		retention_without_copying_leaves_no_hole_after_a_crash,
+		a_raised_log_start_is_durable_before_its_segments_go,
 	};
 
 	return claims("tiered", all, rk_countof(all), before, after);

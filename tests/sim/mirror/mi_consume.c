@@ -95,6 +95,8 @@ check_records(struct mi_log *l, const struct cl_ask *a, const response *r)
 	if (!(a->op & FINAL_PASS) || r->high_watermark != l->high || (l->position < l->high && r->records.len > 0)
 	    || ((a->op & READ_COMMITTED) && r->last_stable_offset != l->high))
 		return;
+	if (cl_tier && !l->part->topic->compacted && l->position < l->high) /* a download has outlasted the fetch */
+		return;
 	check_gap(l, a, l->count > 0 ? l->path[l->count - 1] : NULL);
 	l->verified++;
 	l->position = 0;

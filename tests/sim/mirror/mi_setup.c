@@ -1,5 +1,6 @@
 /* mi_setup.c - each seed's two clusters and its scenario, and the coverage counts. See mirror.h. */
 #include "tests/sim/mirror/mirror.h"
+#include "tests/sim/tier/tier.h"
 
 struct mi mi;
 static struct {
@@ -77,7 +78,7 @@ plan_cluster(struct cl *cl, const struct cl_plan *source)
 	if (p->min_isr == 1 || p->factor < (int16_t)p->brokers || mi.plan.deletes || mi.plan.compacts || mi.plan.unclean
 	    || mi.plan.fails_back)
 		p->fault[CL_DAMAGE] = 0;
-	if (mi.plan.compacts || p->fault[CL_DAMAGE] > 0)
+	if (mi.plan.compacts || p->fault[CL_DAMAGE] > 0 || cl_tier)
 		p->segment_bytes = 1024;
 }
 
@@ -109,6 +110,8 @@ build_site(struct mi_site *s)
 	cl_client_init(cl, &cl->admin, CL_CLIENT_PLACE + 7);
 	cl_client_init(cl, &s->operator, CL_CLIENT_PLACE + 7);
 	cl_client_init(cl, &s->deleter, CL_CLIENT_PLACE + 7);
+	if (cl_tier && s->index == 1)
+		ti_mirror_start(cl);
 	cl_boot(cl);
 }
 

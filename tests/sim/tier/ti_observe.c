@@ -218,6 +218,8 @@ __wrap_core_delete_local_segment(struct core_partition *p)
 
 	if (last != NULL && (deleted || st_log_broken(p->log) || st_log_local_start(p->log) >= end))
 		evict(p, last);
+	if (cl_mirror && (deleted || st_log_broken(p->log)))
+		ti_mirror_evict(p, core_of(p)->node_id, end);
 	ti.covered[TI_EVICTED] += deleted;
 	return deleted;
 }
@@ -228,6 +230,8 @@ __wrap_core_rebuild(struct core_partition *p, int64_t start, int64_t end, const 
 {
 	if (ti_log_of(p) != NULL && start < end)
 		evict(p, batch_before(ti_log_of(p), epochs, end));
+	if (cl_mirror)
+		ti_mirror_evict(p, core_of(p)->node_id, end);
 	enum rk_err err = __real_core_rebuild(p, start, end, epochs, producers);
 	ti.covered[TI_REBUILT] += err == RK_OK;
 	return err;

@@ -26,8 +26,8 @@ on_altered(struct cl_ask *a, const void *res)
 }
 
 /* pairs: "key=value key=value". An empty topic name stands for all brokers. */
-static void
-alter(const char *topic, const char *pairs)
+void
+ti_alter(const char *topic, const char *pairs)
 {
 	struct kp_incremental_alter_configs_req_resources_configs configs[CONFIGS_MAX] = { 0 };
 	struct kp_incremental_alter_configs_req_resources r = { .resource_name = rk_str_of(topic), .configs.at = configs,
@@ -64,7 +64,7 @@ ti_enable(uint32_t topic, bool final)
 	    "remote.log.copy.disable=%s remote.copy.lag.bytes=%d remote.copy.lag.ms=%d retention.bytes=%" PRId64
 	    " retention.ms=%" PRId64, choices[i].local_bytes, choices[i].local_ms, choices[i].read_only ? "true" : "false",
 	    choices[i].lag, choices[i].lag, ti.plan.retention_bytes, final ? -1 : ti.plan.retention_ms);
-	alter(ti.cl->topic[topic].name, text);
+	ti_alter(ti.cl->topic[topic].name, text);
 }
 
 static void
@@ -77,7 +77,7 @@ enable_later(void *topic, bool lost)
 static void
 switch_off_and_on(uint32_t topic)
 {
-	alter(ti.cl->topic[topic].name, "remote.storage.enable=false remote.log.delete.on.disable=true");
+	ti_alter(ti.cl->topic[topic].name, "remote.storage.enable=false remote.log.delete.on.disable=true");
 	cl_after(ti.cl, ti_below(cl_one_of(ti.cl, 50 * MS, 1500 * MS, 3 * SECOND)), enable_later, &ti.topic[topic]);
 }
 
@@ -89,7 +89,7 @@ tune_brokers(void)
 		"remote.log.manager.copy.max.bytes.per.second=4000", "remote.log.manager.fetch.max.bytes.per.second=20000",
 		"remote.list.offsets.request.timeout.ms=500", "remote.log.index.file.cache.total.size.bytes=1000" };
 
-	alter("", choices[ti_below(rk_countof(choices))]);
+	ti_alter("", choices[ti_below(rk_countof(choices))]);
 }
 
 /* The offset may lie inside a batch. */

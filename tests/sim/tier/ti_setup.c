@@ -76,9 +76,11 @@ set_number(const char *key, int64_t value)
 	set(key, text);
 }
 
-static void
-configure_brokers(struct cl *cl)
+void
+ti_configure_brokers(struct cl *cl)
 {
+	for (uint32_t i = 0; cl->settings != NULL && cl->settings[i] != NULL; i++)
+		ti.settings[i] = cl->settings[i];
 	set("remote.log.storage.system.enable", "true");
 	set("rsm.config.storage.root", "/simulated");
 	set("follower.fetch.last.tiered.offset.enable", ti_percent(30) ? "true" : "false");
@@ -108,7 +110,7 @@ ti_set_up(struct cl *cl)
 	rk_arena_init(&ti.arena, SIZE_MAX);
 	ti_bugs_reset();
 	plan_cluster(cl);
-	configure_brokers(cl);
+	ti_configure_brokers(cl);
 	cl->on_round = ti_observe;
 	cl->off_disk = ti_off_disk;
 	cl_build(cl);
@@ -167,7 +169,8 @@ ti_print_coverage(void)
 
 	printf("%10s %8s  coverage\n", "count", "in runs");
 	for (enum ti_cover c = 0; c < TI_COVERS; c++)
-		printf("%10" PRIu64 " %8" PRIu64 "  %s\n", total[c].events, total[c].runs, texts[c]);
+		if (!cl_mirror || total[c].events > 0) /* most counts come from the model */
+			printf("%10" PRIu64 " %8" PRIu64 "  %s\n", total[c].events, total[c].runs, texts[c]);
 }
 
 /* --- lookups */

@@ -6,7 +6,7 @@
 #include "storage/remote/remote.h"
 #include "tests/sim/cluster/cluster.h"
 
-enum { TI_TOPICS = 2, TI_PARTS = 4, TI_PRODUCERS = 3, TI_READERS = 2, TI_SETTINGS = 16, TI_TIMEOUT = 6 * SECOND };
+enum { TI_TOPICS = 2, TI_PARTS = 4, TI_PRODUCERS = 3, TI_READERS = 2, TI_SETTINGS = 24, TI_TIMEOUT = 6 * SECOND };
 
 enum ti_cover {
 #define COVER(name, text) TI_##name,
@@ -122,6 +122,7 @@ struct ti {
 	struct cl_client operator;
 	bool verifying, dropping; /* the final pass has begun; the topics are being deleted */
 	char why[256];            /* what the script is waiting for */
+	int64_t evicted_end[CL_NODES][CL_TOPICS][CL_PARTS]; /* --mirror: the highest local start so far */
 	uint64_t covered[TI_COVERS];
 };
 extern struct ti ti;
@@ -150,6 +151,7 @@ ti_wall_ms(void)
 
 /* ti_setup.c */
 void ti_set_up(struct cl *);
+void ti_configure_brokers(struct cl *); /* adds to the settings that it has */
 void ti_shut_down(void); /* these two do nothing in other modes */
 void ti_release(void);
 void ti_print_coverage(void);
@@ -190,6 +192,7 @@ void ti_observe(struct cl_node *);
 bool ti_off_disk(const struct cl_node *, const struct cl_part *, int64_t offset);
 
 /* ti_operator.c: none of these waits for the response */
+void ti_alter(const char *topic, const char *pairs);
 void ti_enable(uint32_t topic, bool final);
 void ti_elect_unclean(struct ti_log *);
 void ti_delete_topic(uint32_t topic);
@@ -200,6 +203,10 @@ void ti_producers_start(void);
 bool ti_producers_idle(void);
 void ti_readers_start(void);
 bool ti_replicas_verified(void);
+
+/* ti_mirror.c */
+void ti_mirror_start(struct cl *); /* between cl_build and cl_boot */
+void ti_mirror_evict(const struct core_partition *, int32_t node_id, int64_t end);
 
 /* ti_bugs.c */
 void ti_bugs_reset(void);
