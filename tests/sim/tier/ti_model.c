@@ -21,6 +21,7 @@ ti_append(struct ti_log *l, struct ti_batch *parent, const uint8_t *bytes)
 		.base = kp_batch_base(bytes), .end = kp_batch_last(bytes) + 1, .evicted_offset = INT64_MAX,
 		.total_bytes = (parent != NULL ? parent->total_bytes : 0) + (int64_t)len,
 		.bytes = memcpy(rk_arena_raw(&ti.arena, len), bytes, len) };
+	l->written_epoch = (int32_t)rk_max(l->written_epoch, kp_batch_epoch(bytes));
 	if (parent == NULL && b->base > 0)
 		ti_fail(l, "offset %" PRId64 " follows a batch that no leader has appended", b->base);
 	for (int64_t offset = b->base; offset < b->end; offset++)
@@ -40,7 +41,7 @@ ti_find(const struct ti_log *l, int32_t epoch, int64_t offset)
 {
 	struct ti_batch *best = ti_table_find(&ti.batches, batch_key(l, epoch, offset));
 
-	for (int32_t e = 0; epoch < 0 && e <= l->epoch; e++) {
+	for (int32_t e = 0; epoch < 0 && e <= l->written_epoch; e++) {
 		struct ti_batch *b = ti_table_find(&ti.batches, batch_key(l, e, offset));
 		best = plausibility(b, offset) > plausibility(best, offset) ? b : best;
 	}

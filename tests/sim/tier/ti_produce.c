@@ -103,7 +103,7 @@ check_acknowledgement(const struct ti_producer *p, int64_t base)
 {
 	uint64_t hash = sim_batch_hash((const uint8_t *)p->batch.at);
 
-	for (int32_t epoch = 0; epoch <= p->log->epoch; epoch++) {
+	for (int32_t epoch = 0; epoch <= p->log->written_epoch; epoch++) {
 		const struct ti_batch *b = ti_find(p->log, epoch, base);
 		if (b != NULL && b->committed && b->base == base && sim_batch_hash(b->bytes) == hash)
 			return;

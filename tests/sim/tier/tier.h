@@ -73,6 +73,7 @@ struct ti_log { /* a partition's committed log: a path from the root of its tree
 	uint32_t expendable;    /* so many batches at its start are known to be */
 	struct ti_segment *segments;
 	int32_t epoch, leader;  /* the latest that were seen */
+	int32_t written_epoch;  /* the highest of any batch; a leader that has just lost a disk is not seen at once */
 	int64_t high[CL_NODES]; /* each leader's last high watermark that was seen; -1: the node does not lead */
 	int64_t deleted;        /* the highest offset of a DeleteRecords request */
 	int64_t highest_start;  /* of any leader */
