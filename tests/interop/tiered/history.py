@@ -1,0 +1,110 @@
+"""history.py: nodes with Aiven's file system settings, and topics with known records. Ten records fill a segment."""
+import atexit
+import os
+import random
+import struct
+import time
+from pathlib import Path
+
+from cluster import CLUSTER, ROOKERY, Cluster, sh
+from raw import batch, last_offset, string, values_of
+from sites import ONE_REPLICA
+from tiers import AIVEN, LOCAL, METADATA, array, fetch, list_offset, plugin_settings
+from waiting import until
+
+BASE_MS = int(time.time() * 1000) - 100_000
+TRANSACTIONAL = 16
+
+
+def begin(folder, kinds, *lines):
+    """Formats all nodes, and starts the first, which is the only controller."""
+    store = Path(folder, "store")
+    store.mkdir(parents=True)
+    cluster = Cluster(str(folder), kinds, roles={2: "broker"}, flat=True, lines=[
+        *ONE_REPLICA, *plugin_settings(os.environ.get("TIERED_LIBS", "/nonexistent")), "rsm.config.chunk.size=4096",
+        f"rsm.config.storage.backend.class={AIVEN}.storage.filesystem.FileSystemStorage", f"rsm.config.storage.root={store}",
+        "remote.fetch.max.wait.ms=2000", "replica.fetch.backoff.ms=100", "replica.fetch.wait.max.ms=100",
+        "auto.leader.rebalance.enable=false", "log.cleaner.dedupe.buffer.size=2000000", "broker.heartbeat.interval.ms=500", *lines])
+    cluster.store = store
+    atexit.register(cluster.close)
+    for member in cluster.members:
+        member.configure()
+        sh(ROOKERY, "storage", "format", "-t", CLUSTER, "-c", member.properties)
+    start(cluster[1])
+    return cluster
+
+
+def start(member):
+    assert member.start(240), member.words()[-2000:]
+    member.client = member.conn(60)
+    assert member.client.wait_leader(METADATA, seconds=120), member.words()[-2000:]
+
+
+def value(offset):
+    return random.Random(offset).randbytes(500).hex().encode()
+
+
+class History:
+    """A tiered topic with one partition. The record at offset N has the timestamp BASE_MS + N, unless it is given one."""
+
+    def __init__(self, leader, name, **configs):
+        self.leader, self.name, self.records, self.end = leader, name, [], 0
+        configs = {"remote_storage_enable": "true", "internal_segment_bytes": 10900, "local_retention_bytes": 1, **configs}
+        assert leader.cluster.create(name, assigned=[[leader.id]], **configs) == 0
+        self.await_offset(LOCAL, 0)
+
+    def append(self, *producer, transaction=None, ms=None):
+        data = batch([value(self.end)], *producer, now=BASE_MS + (ms or self.end))
+        got = self.leader.client.produce(self.name, data, transaction=transaction)
+        assert got[:2] == (0, self.end), (self.name, self.end, got)
+        self.records.append((self.end, value(self.end)))
+        self.end += 1
+        return data
+
+    def fill(self, end):
+        while self.end < end:
+            self.append()
+        return self
+
+    def begin_transaction(self):
+        """Writes one record in it."""
+        c, name = self.leader.cluster[1].client, string(self.name)
+        c.call(10, 1, name + b"\1")
+        producer = until(lambda: (got := c.call(22, 1, name + struct.pack(">i", 600000)).take("4xhqh"))[0] == 0 and got[1:])
+        self.owner = name + struct.pack(">qh", *producer)
+        assert until(lambda: c.call(24, 1, self.owner + array([name + array([bytes(4)])])).data[-2:] == bytes(2))
+        self.append(*producer, 0, TRANSACTIONAL, transaction=self.name)
+
+    def abort(self):
+        """The marker is small, so its segment has eleven offsets."""
+        assert self.leader.cluster[1].client.call(26, 1, self.owner + b"\0").take("4xh") == 0
+        self.end += 1
+        assert until(lambda: self.leader.client.end(self.name) == self.end)
+
+    def offset(self, timestamp, **options):
+        return list_offset(self.leader.client, self.name, timestamp, **options)
+
+    def await_offset(self, timestamp, want):
+        assert until(lambda: self.offset(timestamp).offset == want, 60), (self.name, timestamp, want, self.offset(timestamp))
+
+    def await_tiering(self):
+        """Until only the active segment is local."""
+        assert until(lambda: self.offset(LOCAL).offset >= self.end - 10, 60), (self.name, self.end, self.offset(LOCAL))
+
+    def fetch(self, offset, **options):
+        return fetch(self.leader.client, {self.name: offset}, **options)[0]
+
+    def read(self):
+        """All records, through errors that pass, and the first offsets of the aborted transactions that come with them."""
+        at, records, aborted = self.records[0][0], [], set()
+        while at < self.end:
+            got = until(lambda: (one := self.fetch(at, committed=True, partition_bytes=3500)).records and one, 60)
+            assert got, (self.name, at, self.fetch(at))
+            records += values_of(got.records)
+            aborted |= {first for first in got.aborted if first >= at}
+            at = last_offset(got.records) + 1
+        return records, aborted
+
+    def objects(self, suffix=""):
+        return sorted(Path(at, name) for at, _, names in os.walk(self.leader.cluster.store) for name in names
+                      if Path(at).parent.name[:-23] == self.name and name.endswith(suffix))
