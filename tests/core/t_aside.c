@@ -1,6 +1,7 @@
 /* t_aside.c - a follower sets aside committed records that its leader does not have, and copies no damaged ones. */
 #include <glob.h>
 #include <unistd.h>
+#include "src/core/replication/mirror.h"
 #include "tests/core/replica_help.h"
 
 enum { BATCHES = 40, RECORDS = 5, ALL = BATCHES * RECORDS };
@@ -103,6 +104,20 @@ START_TEST(an_offset_out_of_range_sets_committed_records_aside)
 	ck_assert_int_eq(core_end(other("t", 0)), 0);
 	ck_assert_int_eq(records_set_aside(), ALL);
 	ck_assert_int_eq(errors, 1);
+}
+END_TEST
+
+START_TEST(a_mirror_that_diverges_at_the_leaders_start_keeps_nothing)
+{
+	struct core_partition *p = other("t", 0);
+	struct kp_fetch_res_responses_partitions response = { .log_start_offset = 15, .diverging_epoch.end_offset = 15 };
+
+	core_mirror_set(p->topic, &(struct meta_mirror_topic){ .state = META_MIRROR_MIRRORING });
+	core_follow_answer(p->follow, &response);
+	ck_assert_int_eq(core_start(p), 15);
+	ck_assert_int_eq(core_end(p), 15);
+	ck_assert_int_eq(records_set_aside(), ALL);
+	ck_assert_int_eq(warnings, 1);
 }
 END_TEST
 
@@ -275,7 +290,7 @@ main(void)
 		a_full_disk_postpones_the_truncation, a_crash_between_two_renames_loses_nothing,
 		a_restart_at_the_leaders_start_sets_records_aside, records_that_retention_deletes_are_not_set_aside,
 		the_files_outlive_the_replica, a_follower_copies_no_damaged_offset_or_epoch,
-		a_failed_rename_leaves_the_log_usable };
+		a_failed_rename_leaves_the_log_usable, a_mirror_that_diverges_at_the_leaders_start_keeps_nothing };
 
 	return broker_claims("core_aside", all, rk_countof(all), begin, pair_end);
 }
