@@ -71,7 +71,7 @@ static const struct cl_bug_row bug[CL_BUGS] = {
 	[CL_BUG_MIRROR_END] = { "a mirror that overstates its end", "--mirror", 4, 1,
 	    "is beyond the end" },
 	/* tier/ti_bugs.c; the last one is in tier/ti_store.c */
-	[CL_BUG_TIER_STALE] = { "a copied offset that outlives its remote segments", "--tier", 10, 1,
+	[CL_BUG_TIER_STALE] = { "a copied offset that outlives its remote segments", "--tier", 26, 1,
 	    "which is not in the store" },
 	[CL_BUG_TIER_LINEAGE] = { "remote segments of another lineage that count", "--tier", 1, 1,
 	    "which is not in the store" },
