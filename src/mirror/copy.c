@@ -113,8 +113,19 @@ handle_overlap(struct mirror_partition *p, const uint8_t *b, int32_t len, int32_
 		*pos = (int32_t)kp_batch_bytes(b);
 		return verify_last(p, b);
 	}
-	if (core_start(p->at) < end || kp_batch_last(b) < end)
+	bool has_records = core_start(p->at) < end;
+	if (kp_batch_last(b) < end || (has_records && p->source_start < end))
 		return true;
+	if (has_records && !p->accept_holes) {
+		mirror_fail(p, MIRROR_RETENTION_PASSED, "The logs differ at offset %" PRId64 ", and the source deleted the offsets "
+		    "below it. The records here are kept. Stop the topic to keep them, or use --recover --accept-loss to set them "
+		    "all aside and follow the source.", end);
+		return false;
+	}
+	if (has_records)
+		rk_say(RK_WARN, "Mirror %s: dropping the offsets below %" PRId64 " of %s-%d, which differ from the source's, as "
+		    "--accept-loss allows. The records are saved in .cut files; see doc/recovery.md.", p->mirror->name, end,
+		    p->at->topic->name.at, p->at->index);
 	/* The source's log starts inside this batch. The start here follows when the batch is committed. */
 	enum rk_err err = core_mirror_restart(p->at, kp_batch_base(b));
 	if (err != RK_OK)

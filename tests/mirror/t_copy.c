@@ -394,6 +394,21 @@ START_TEST(a_fail_back_keeps_no_records_that_the_source_cannot_confirm)
 }
 END_TEST
 
+START_TEST(a_source_that_starts_inside_a_batch_at_the_mirrors_end_has_diverged)
+{
+	ck_assert_int_eq(put(part("t", 0), batch_of(3, 0)).err, RK_OK);
+	settle();
+	add(2);
+	source.epoch = 1100 + ST_EPOCH_JUMP;
+	add(1);
+	source.start = 3;
+	mirror_is((struct meta_mirror_topic){ .fail_back_epoch = 1100 }, source.epoch + META_MIRROR_EPOCH_MARGIN);
+	assert_fails(MIRROR_RETENTION_PASSED, "differ at offset 3", 3);
+	mirror_accept_loss();
+	assert_equal_to_source();
+}
+END_TEST
+
 START_TEST(a_loss_within_one_epoch_cannot_be_accepted)
 {
 	source.topic_id.id[0] = 0;
@@ -470,6 +485,7 @@ main(void)
 		the_leader_waits_for_followers_that_fall_behind,
 		a_fail_back_drops_only_what_this_cluster_wrote_after_the_copy,
 		a_fail_back_keeps_no_records_that_the_source_cannot_confirm,
+		a_source_that_starts_inside_a_batch_at_the_mirrors_end_has_diverged,
 		a_loss_within_one_epoch_cannot_be_accepted,
 		a_base_offset_that_was_damaged_in_transit_skips_nothing,
 		retention_also_fails_a_partition_that_was_mirrored_while_empty,
