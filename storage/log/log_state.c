@@ -170,6 +170,22 @@ st_log_first_unstable(struct st_log *l, int64_t high)
 	return p == NULL ? -1 : st_producers_first_unstable(p, high);
 }
 
+/* The cluster that made an epoch jump has aborted every transaction that it knew. After a fail-back, this log may
+ * know others, whose records were deleted before they could be mirrored. No marker will end those. */
+static void
+forget_deleted_transactions(struct st_log *l, const uint8_t *batch)
+{
+	struct st_producers *t = l->hot->producers;
+	int32_t previous = st_epochs_at(&l->hot->epochs, kp_batch_base(batch) - 1);
+
+	if (t == NULL || previous < 0 || !st_epoch_jumps(previous, kp_batch_epoch(batch)) || st_producers_first_open(t) < 0)
+		return;
+	for (const struct st_producer *p = NULL; (p = st_producers_walk(t, p)) != NULL;)
+		if (p->txn_first >= 0 && (p->count == 0 || p->batch[p->count - 1].last_offset >= st_log_start(l)))
+			return;
+	st_producers_clear(t);
+}
+
 enum rk_err
 st_log_note_producer(
     struct st_log *l, uint32_t seg, const uint8_t *batch, uint32_t got, bool note_aborts)
@@ -177,6 +193,8 @@ st_log_note_producer(
 	struct st_producers *t = l->hot->producers;
 	struct st_ended e;
 
+	if (kp_batch_epoch(batch) >= ST_EPOCH_JUMP)
+		forget_deleted_transactions(l, batch);
 	if (kp_batch_producer(batch) < 0)
 		return RK_OK;
 	rk_assert(t != NULL && seg < l->hot->count);

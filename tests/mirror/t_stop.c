@@ -1,5 +1,6 @@
 /* t_stop.c - what becomes of the source's producers and transactions when a mirror topic is stopped. */
 #include "src/core/mark.h"
+#include "src/core/replication/mirror.h"
 #include "tests/mirror/source.h"
 
 static struct rk_str
@@ -116,6 +117,24 @@ START_TEST(a_later_leader_leaves_this_clusters_transactions_open)
 }
 END_TEST
 
+START_TEST(a_copied_jump_ends_a_transaction_whose_records_are_deleted)
+{
+	source_add(transactional(1, 0));
+	source_add(batch_from(2, 0, 0));
+	mirror_start();
+	source.start = 1;
+	core_mirror_raise_start(part("t", 0), 1);
+	ck_assert_int_eq(st_log_first_open(part("t", 0)->log), 0);
+	source.epoch = 1100 + ST_EPOCH_JUMP;
+	source_add(batch_from(3, 0, 0));
+	for (int i = 0; i < 2; i++) {
+		run_ms(2000);
+		ck_assert_int_eq(core_stable(part("t", 0)), 3);
+		mirror_restart(true);
+	}
+}
+END_TEST
+
 START_TEST(a_full_disk_delays_the_stop)
 {
 	source_add(transactional(1, 0));
@@ -156,6 +175,7 @@ main(void)
 		open_transactions_are_aborted_once_even_after_a_crash,
 		a_write_right_after_the_stop_follows_the_markers,
 		a_later_leader_leaves_this_clusters_transactions_open,
+		a_copied_jump_ends_a_transaction_whose_records_are_deleted,
 		a_full_disk_delays_the_stop,
 		nothing_is_copied_while_paused_or_after_the_stop,
 	};
