@@ -60,7 +60,7 @@ check_leader(struct mi_log *l, struct cl_node *n, const struct core_partition *p
 		return;
 	if (p->leader_epoch > l->epoch) {
 		if (p->log != NULL && (l->unclean || l->may_truncate))
-			scan(n, &s, st_log_start(p->log), find_divergence);
+			scan(n, &s, rk_max(st_log_start(p->log), l->unchecked), find_divergence);
 		if (l->site->stopping && p->leader_epoch > ST_EPOCH_JUMP && mi_percent(50))
 			mi_crash_soon(n, 8 * MS);
 		mi.covered[MI_LEADER_CHANGE] += l->site->mirrors && l->filled && l->leader != n->id;
