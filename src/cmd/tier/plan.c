@@ -82,7 +82,7 @@ inspect_newest(struct cmd_inventory *v, struct cmd_plan_partition *p)
 }
 
 bool
-cmd_plan_read(struct cmd_inventory *v, struct cmd_plan *list)
+cmd_plan_build(struct cmd_inventory *v, struct cmd_plan *list)
 {
 	for (struct cmd_plan *plan = list; plan != NULL; plan = plan->next)
 		read_manifests(v, plan);

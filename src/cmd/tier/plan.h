@@ -22,7 +22,7 @@ struct cmd_plan {
 };
 
 /* Reads the manifests of all plans in the list, and finds each partition's newest intact segment. */
-rk_must_use bool cmd_plan_read(struct cmd_inventory *, struct cmd_plan *list);
+rk_must_use bool cmd_plan_build(struct cmd_inventory *, struct cmd_plan *list);
 bool cmd_plan_usable(const struct cmd_stored_segment *);
 bool cmd_plan_empty(const struct cmd_plan *); /* it has only remains of uploads or deletions */
 /* Sets the offsets, the request and loses, and prints them. */

@@ -230,7 +230,7 @@ cmd_tier_restore(struct cmd_tier *s)
 
 	if (!cluster_ready(s))
 		return 1;
-	bool ok = cmd_inventory_load(&r.inventory, s) && select_topics(&r) && cmd_plan_read(&r.inventory, r.plans)
+	bool ok = cmd_inventory_load(&r.inventory, s) && select_topics(&r) && cmd_plan_build(&r.inventory, r.plans)
 	    && validate(&r) && (dry_run || execute(&r));
 	if (ok)
 		printf("Topics %srestored: %u. Already present: %u. Refused: %u.\n", dry_run ? "that would be " : "", r.accepted,
