@@ -106,7 +106,9 @@ mirror_align_request(struct mirror_fetcher *f, enum mirror_phase step)
 	qsort(a.at, count, sizeof *a.at, by_topic);
 	struct mirror_request r = step == PHASE_LOCATE ? metadata_request(&a)
 	    : step == PHASE_FIND_START ? start_request(&a) : epoch_request(&a);
-	return f->arena.over ? (struct mirror_request){ 0 } : r;
+	if (f->arena.over)
+		r.body = NULL;
+	return r;
 }
 
 /* --- responses */

@@ -9,7 +9,9 @@ keep_epochs(struct cmd_inventory *v, const struct st_epochs *e)
 {
 	struct st_epoch *at = e->count == 0 ? NULL : cmd_inventory_alloc(v, e->count * sizeof *at);
 
-	return at == NULL ? (struct st_epochs){0} : (struct st_epochs){memcpy(at, e->at, e->count * sizeof *at), e->count, 0};
+	if (at == NULL)
+		return (struct st_epochs){0};
+	return (struct st_epochs){memcpy(at, e->at, e->count * sizeof *at), e->count, 0};
 }
 
 /* Returns NULL, or the object whose listed size contradicts the manifest. */

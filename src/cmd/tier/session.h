@@ -42,7 +42,7 @@ void cmd_tier_progress(struct cmd_tier *, const char *what, uint64_t count); /* 
 
 /* Repeats an attempt while the client's error is retriable, until the timeout. */
 typedef bool cmd_tier_attempt(struct cmd_tier *, void *arg);
-rk_must_use bool cmd_tier_retry(struct cmd_tier *, const char *doing, cmd_tier_attempt *, void *arg);
+rk_must_use bool cmd_tier_retry(struct cmd_tier *, const char *doing, cmd_tier_attempt *attempt, void *arg);
 rk_must_use bool cmd_tier_refresh(struct cmd_tier *); /* updates tiering */
 /* The leader's report, or NULL. */
 const struct kp_describe_tiering_res_topics_partitions *cmd_tier_status(const struct cmd_tiering *,

@@ -279,7 +279,7 @@ bool
 mi_producers_idle(struct mi_site *s)
 {
 	for (const struct mi_producer *p = s->producer; p < s->producer + MI_PRODUCERS; p++)
-		if (s->mirrors ? p->write != NULL && !mi_is_mirrored(p->write->log->topic) : p->write != NULL || p->txn != NULL)
+		if (p->write != NULL ? !s->mirrors || !mi_is_mirrored(p->write->log->topic) : !s->mirrors && p->txn != NULL)
 			return mi_waiting("%sproducer %s cannot finish", s->cl->label, p->name);
 	return true;
 }

@@ -112,7 +112,7 @@ diverge(struct ti_log *l)
 	struct kp_partition_record r;
 	int64_t alone_us = cl->plan.session_ms * MS + ti_below(3 * SECOND), away_us = 4 * SECOND + ti_below(2 * SECOND);
 
-	if (!cl_partition_record(cl, l->part, &r) || r.leader < 0)
+	if (!cl_partition_record(cl, l->part, &r) || r.leader <= 0)
 		return;
 	struct cl_node *leader = &cl->node[r.leader - 1];
 	for (int32_t id = 1; id <= (int32_t)cl->nodes; id++)
