@@ -874,7 +874,7 @@ keeps_every_key(void)
 	return bad == 0 && holes > 0;
 }
 
-enum { LYING_SEED = 6 }; /* if its history changes, --lies --page-cache --seeds 1-20 shows a new one */
+enum { LYING_SEED = 7 }; /* if its history changes, --lies --page-cache --seeds 1-20 shows a new one */
 
 /* The proof that the checks see: a disk whose syncs do nothing must be found out. */
 static bool
