@@ -155,6 +155,7 @@ def missing_from_bundle(name, *words):
 
 
 def lost_quorum(c):
+    c[3].pause()  # or nodes 2 and 3 could fence broker 1 between the two kills
     c[1].kill()
     c[3].kill()
     got = root_cause("two voters are killed", "quorum: " + NO_LEADER, "-b", ALL)
