@@ -191,6 +191,9 @@ def deletion(cluster, node):
     c = node.conn(60)
     check("DeleteRecords inside a remote segment", (c.delete_records("t", {0: 15}), c.fetch("t", 14)[0]), ({0: (0, 15)}, 1))
     eventually("only whole segments below it are deleted", lambda: starts("t"), [10, 20, 30, 40, 50, 60])
+    interrupted = Path(f"{objects('t')[0]}.rookery-partial")  # as a crash during an upload leaves it
+    interrupted.mkdir()
+    (interrupted / "0123456789abcdef").touch()
     configure(node, "t", "retention.bytes=5000")
     eventually("retention.bytes counts both tiers", lambda: (offset(c, "t", EARLIEST), starts("t")), (40, [40, 50, 60]))
     configure(node, "t", "retention.ms=1000")

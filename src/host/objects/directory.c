@@ -4,7 +4,7 @@
 #include "src/host/objects/backend.h"
 #include "src/host/world.h"
 
-#define PARTIAL ".rookery-partial"
+#define PARTIAL ".rookery-partial" /* ends the name of the folder that has an object's unfinished uploads */
 enum { SLICE_BYTES = 256 << 10, PUT_ATTEMPTS = 8 };
 
 struct job {
@@ -71,13 +71,15 @@ write_body(struct host_transfer *t, int fd)
 static int
 put(struct job *j)
 {
-	char partial[PATH_MAX + 64];
+	char folder[PATH_MAX + 32], partial[PATH_MAX + 64];
 	int error = ENOENT, fd = -1;
 
-	snprintf(partial, sizeof partial, "%s.%016" PRIx64 PARTIAL, j->path, j->transfer->random);
+	snprintf(folder, sizeof folder, "%s" PARTIAL, j->path);
+	snprintf(partial, sizeof partial, "%s/%016" PRIx64, folder, j->transfer->random);
 	for (int i = 0; i < PUT_ATTEMPTS && error == ENOENT; i++) /* a deletion may remove the new, empty folder */
 		if ((error = each_folder(j, j->root_len, make_folder)) == 0
-		    && (fd = open(partial, O_WRONLY | O_CREAT | O_EXCL | O_CLOEXEC, 0666)) < 0)
+		    && ((mkdir(folder, 0777) != 0 && errno != EEXIST)
+			|| (fd = open(partial, O_WRONLY | O_CREAT | O_EXCL | O_CLOEXEC, 0666)) < 0))
 			error = errno;
 	if (error != 0)
 		return error;
@@ -87,6 +89,7 @@ put(struct job *j)
 	close(fd);
 	if (error != 0)
 		unlink(partial);
+	rmdir(folder);
 	return error != 0 ? error : each_folder(j, j->root_len - 1, sync_folder);
 }
 
@@ -104,9 +107,28 @@ get(struct job *j)
 	return error;
 }
 
+/* A crash during an upload leaves its file behind. */
+static void
+erase_partials(const struct job *j)
+{
+	char folder[PATH_MAX + 32];
+
+	snprintf(folder, sizeof folder, "%s" PARTIAL, j->path);
+	int fd = open(folder, O_RDONLY | O_DIRECTORY | O_NOFOLLOW | O_CLOEXEC);
+	if (fd < 0)
+		return;
+	struct dirent **entry = NULL;
+	for (int n = scandirat(fd, ".", &entry, NULL, NULL); n-- > 0; free(entry[n]))
+		unlinkat(fd, entry[n]->d_name, 0);
+	free(entry);
+	close(fd);
+	rmdir(folder);
+}
+
 static int
 erase(struct job *j)
 {
+	erase_partials(j);
 	if (unlink(j->path) != 0 && errno != ENOENT)
 		return errno;
 	do
