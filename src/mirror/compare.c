@@ -143,8 +143,9 @@ diverged(struct mirror_partition *p, int64_t shared)
 		return;
 	}
 	rk_say(RK_WARN, "Mirror %s: dropped offsets %" PRId64 " to %" PRId64 " of %s-%d, which the source does not have, as "
-	    "%s allows. The records are saved in %s/*.cut; see doc/recovery.md.", p->mirror->name, shared, end - 1,
-	    p->at->topic->name.at, p->at->index, consent, st_log_path(p->at->log, path));
+	    "%s allows. The records are saved in %s/*.cut; see doc/recovery.md.", p->mirror->name,
+	    rk_min(shared, core_end(p->at)), end - 1, p->at->topic->name.at, p->at->index, consent,
+	    st_log_path(p->at->log, path));
 	p->source_offset = -1;
 	mirror_enter(p, p->fetcher, PHASE_COMPARE);
 }
