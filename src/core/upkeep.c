@@ -146,7 +146,8 @@ clean_one(struct core *c, struct core_partition *p)
 	if (core_open(p, &log) != RK_OK || log == NULL || p->broken)
 		return;
 	core_clean_now(p, rk_wall(c->env));
-	if (st_log_end(log) == p->end_seen && st_log_cool(log))
+	/* A closed log forgets the transactions whose markers are above the high watermark. */
+	if (st_log_end(log) == p->end_seen && p->high == p->end_seen && st_log_cool(log))
 		return; /* nothing since the last round: its memory and files are let go */
 	p->end_seen = st_log_end(log);
 	if (c->expiring)
