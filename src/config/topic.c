@@ -74,7 +74,7 @@ conf_topic_defaults(const struct conf *c, struct conf_topic *t)
 	t->retention_ms = conf_retention_ms(c);
 	t->segment_ms = conf_roll_ms(c);
 	t->segment_jitter_ms = conf_roll_jitter_ms(c);
-	t->flush_ms = conf_flush_ms(c);
+	t->flush_ms = rk_max(conf_flush_ms(c), 0);
 }
 
 const struct conf_topic *

@@ -466,6 +466,17 @@ END_TEST
 
 /* ---- topics --------------------------------------------------------------------------------- */
 
+START_TEST(a_negative_flush_interval_counts_as_zero)
+{
+	struct conf *c = with("log.flush.interval.ms=-5");
+	struct conf_topic t;
+
+	conf_topic_defaults(c, &t);
+	ck_assert_int_eq(t.flush_ms, 0);
+	conf_free(c);
+}
+END_TEST
+
 START_TEST(a_topic_takes_its_defaults_from_the_broker)
 {
 	struct conf *c =
@@ -918,6 +929,7 @@ main(void)
 	tcase_add_test(c, an_override_wins_over_the_file);
 	tcase_add_test(c, listeners_roles_and_voters_are_taken_apart);
 	tcase_add_test(c, a_listener_has_keys_of_its_own);
+	tcase_add_test(c, a_negative_flush_interval_counts_as_zero);
 	tcase_add_test(c, a_topic_takes_its_defaults_from_the_broker);
 	tcase_add_test(c, equal_topics_share_one_copy);
 	tcase_add_test(c, a_brokers_description_has_kafkas_sources_and_synonyms);
