@@ -81,7 +81,7 @@ share(struct cl *cl)
 	struct cl_plan *p = &cl->plan;
 	struct sim own;
 
-	sim_start(&own, rk_hash(&cl->seed, sizeof cl->seed, 0x5a4e));
+	sim_seed(&own, rk_hash(&cl->seed, sizeof cl->seed, 0x5a4e));
 	p->share.workers = 2 + (uint32_t)sim_below(&own, 3);
 	p->share.deliveries = 2 + (int32_t)sim_below(&own, 4);
 	p->share.lock_ms = sim_chance(&own, 500000) ? 1500 : 4000;

@@ -10,6 +10,12 @@ void
 sim_start(struct sim *s, uint64_t seed)
 {
 	runs = seed;
+	sim_seed(s, seed);
+}
+
+void
+sim_seed(struct sim *s, uint64_t seed)
+{
 	rk_wary = true;
 	*s = (struct sim){ .rng = seed, .digest = seed };
 	/* The generator's state is a counter. Mixing the seed gives neighbouring seeds unrelated streams. */

@@ -24,6 +24,7 @@ struct sim {
 };
 
 void sim_start(struct sim *, uint64_t seed);
+void sim_seed(struct sim *, uint64_t seed); /* for a generator within a run: a crash still reports the run's seed */
 void sim_end(struct sim *); /* every event left is lost */
 /* Runs fn at this time. When life is not NULL and *life has another value by then, the event is lost. */
 void sim_at(struct sim *, int64_t at_us, const uint32_t *life, sim_fn *, void *arg);

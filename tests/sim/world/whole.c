@@ -79,7 +79,7 @@ sim_batch_make(const struct sim_batch *s, struct rk_arena *a)
 	struct kp_build b;
 	char value[600], key[16];
 
-	sim_start(&own, s->seed);
+	sim_seed(&own, s->seed);
 	kp_build_start(&b, a, 0, s->attr, s->ms);
 	for (int32_t i = 0; i < s->count; i++) {
 		int n = snprintf(value, sizeof value, "%" PRIx64 "/%d ", s->seed, i);
