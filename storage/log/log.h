@@ -133,6 +133,9 @@ void st_log_watch(struct st_log *, void (*on_stable)(void *arg, struct st_log *)
  * where it lay inside a batch or where compaction had left nothing. Epochs and producers follow. Durable before it
  * returns. When it fails the log is broken, or, for want of descriptors, as it was. Waits. */
 rk_must_use enum rk_err st_log_truncate(struct st_log *, int64_t offset);
+/* Lowers *offset to the end of the last batch below it, also across segments. Segments that end at or before the log
+ * start are not searched. Changes nothing. Waits. */
+rk_must_use enum rk_err st_log_end_below(struct st_log *, int64_t *offset);
 /* Forgets everything and starts anew at offset (a follower whose leader's log starts later). Waits. */
 rk_must_use enum rk_err st_log_restart(struct st_log *, int64_t offset);
 /* Moves the log start (DeleteRecords, retention on the leader). Whole segments below go away later.

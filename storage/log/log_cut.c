@@ -205,6 +205,18 @@ st_log_truncate(struct st_log *l, int64_t offset)
 	return cut_at(l, at, pos, offset, err);
 }
 
+enum rk_err
+st_log_end_below(struct st_log *l, int64_t *offset)
+{
+	enum rk_err err = st_log_warm(l);
+	uint32_t pos = 0;
+
+	rk_assert(*offset <= l->end);
+	while (err == RK_OK && pos == 0 && *offset > rk_max(l->start, l->hot->seg[0].base))
+		err = st_segment_below(l, &l->hot->seg[st_log_floor(l, *offset - 1)], *offset, &pos, offset);
+	return err;
+}
+
 /* Gives a log without segments its first one. */
 static enum rk_err
 begin_anew(struct st_log *l, int64_t offset, enum rk_err err)

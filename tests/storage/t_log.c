@@ -333,6 +333,25 @@ cool(void)
 	ck_assert_int_eq(st_log_warm(x.log), RK_OK);
 }
 
+START_TEST(the_end_below_a_gap_is_found_in_an_earlier_segment)
+{
+	struct rk_str b = log_batch_of(10, 100, 9000);
+	uint8_t *p = (uint8_t *)(uintptr_t)b.at;
+
+	fill(4, 1);
+	ck_assert_int_eq(st_log_roll(x.log, 43), RK_OK);
+	kp_batch_set_base(p, 43);
+	kp_batch_set_epoch(p, 1);
+	ck_assert_int_eq(st_log_append_as_is(x.log, p, (uint32_t)b.len, 0), RK_OK);
+	ck_assert_int_eq(st_log_active(x.log)->base, 43);
+	for (int64_t offset = 0; offset <= 53; offset++) {
+		int64_t end = offset;
+		ck_assert_int_eq(st_log_end_below(x.log, &end), RK_OK);
+		ck_assert_int_eq(end, offset == 53 ? 53 : rk_min(offset / 10 * 10, 40));
+	}
+}
+END_TEST
+
 START_TEST(a_log_that_is_cut_inside_a_hole_ends_where_its_records_do)
 {
 	for (int64_t cut = 120; cut <= 149; cut += 29) { /* in the middle of it, and at its end */
@@ -970,6 +989,7 @@ main(void)
 	tcase_add_test(c, a_truncation_takes_segments_epochs_and_producers_back);
 	tcase_add_test(c, a_truncation_lowers_the_recovery_point_on_disk_first);
 	tcase_add_test(c, a_log_that_is_cut_inside_a_hole_ends_where_its_records_do);
+	tcase_add_test(c, the_end_below_a_gap_is_found_in_an_earlier_segment);
 	tcase_add_test(c, a_cut_where_a_segment_begins_leaves_it_empty);
 	tcase_add_test(c, a_log_that_leaps_keeps_what_is_behind_it_after_a_crash);
 	tcase_add_test(c, a_leap_for_which_there_is_no_room_leaves_nothing_behind);

@@ -147,6 +147,16 @@ reset(struct core_partition *p, int64_t offset, enum rk_err (*how)(struct st_log
 enum rk_err
 core_mirror_truncate(struct core_partition *p, int64_t offset)
 {
+	struct st_log *log;
+	enum rk_err err = open_for_write(p, &log);
+
+	int64_t lowest = rk_min(offset, core_start(p));
+	/* If the log ended in a gap of compaction, no follower could reach its end. */
+	if (err == RK_OK)
+		err = st_log_end_below(log, &offset);
+	if (err != RK_OK)
+		return err;
+	offset = rk_max(offset, lowest);
 	return reset(p, offset, offset <= core_start(p) ? st_log_restart_aside : st_log_truncate_aside);
 }
 
