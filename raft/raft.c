@@ -79,7 +79,8 @@ void
 raft_init(struct raft *r, const struct raft_start *s)
 {
 	rk_assert(s->changes == 0 || s->change != NULL);
-	memset(r, 0, sizeof *r);
+	if (r->magic != 0) /* most pages of a new one are never touched */
+		memset(r, 0, sizeof *r);
 	r->magic = RAFT_MAGIC;
 	r->self = s->self;
 	r->can_vote = s->can_vote;

@@ -328,7 +328,7 @@ struct raft_start {
 	uint32_t changes;
 };
 
-/* Sets the state up; the first step should follow at once (RAFT_TICK). */
+/* Sets up a state that is zeroed or was used before; the first step should follow at once (RAFT_TICK). */
 void raft_init(struct raft *, const struct raft_start *);
 void raft_step(struct raft *, const struct raft_event *, struct raft_todo *);
 

@@ -89,7 +89,10 @@ host_run(const struct host_options *o)
 
 	if (w == NULL)
 		return 1;
-	if (start(w))
+	host_tune_heap(true);
+	bool started = start(w);
+	host_tune_heap(false);
+	if (started)
 		while (!w->stopped) {
 			host_round(w, -1);
 			give_up(w);

@@ -185,15 +185,22 @@ take_short_slices(void)
 }
 
 /* Blocks up to the threshold are reused from the heap, so that a stream of produce requests causes no
- * page faults; larger ones go back to the kernel when they are freed. Without huge pages a reserved
- * buffer costs only the pages that bytes have reached. */
+ * page faults; larger ones go back to the kernel when they are freed. The large tables of a starting node
+ * are mostly never used. They get their own mappings, because calloc would touch pages of the heap. */
+void
+host_tune_heap(bool starting)
+{
+	(void)mallopt(M_MMAP_THRESHOLD, starting ? 128 * 1024 : 4 * 1024 * 1024);
+	(void)mallopt(M_TOP_PAD, starting ? 64 * 1024 : 256 * 1024);
+}
+
+/* Without huge pages a reserved buffer costs only the pages that bytes have reached. */
 void
 host_process_setup(struct host_options *o)
 {
 	(void)mallopt(M_ARENA_MAX, 2);
-	(void)mallopt(M_MMAP_THRESHOLD, 4 * 1024 * 1024);
 	(void)mallopt(M_TRIM_THRESHOLD, 8 * 1024 * 1024);
-	(void)mallopt(M_TOP_PAD, 256 * 1024);
+	host_tune_heap(false);
 	(void)prctl(PR_SET_THP_DISABLE, 1, 0, 0, 0);
 	take_short_slices();
 	host_fault_setup(getenv("ROOKERY_FAULT"));

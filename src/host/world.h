@@ -553,6 +553,7 @@ struct bufferevent *host_page_tls(struct event_base *, void *world); /* for a ne
 /* No worker runs any more and none will. */
 void host_stop_workers(struct host_world *);
 /* Raises RLIMIT_NOFILE and divides it; sets up the heap. Once per process. */
+void host_tune_heap(bool starting);
 void host_process_setup(struct host_options *);
 /* From now on a bus error names the file it came from, and the way out, and ends the process with 1. */
 void host_crash_setup(void);
