@@ -166,7 +166,7 @@ bool st_log_cleans(const struct st_log *);
 rk_must_use enum rk_err st_log_read(struct st_log *, int64_t offset, int64_t limit, uint32_t max_bytes,
     bool at_least_one, struct rk_out *out);
 /* A consumer, not a follower, has read records. If it stops, the next records are kept in the page cache for it. */
-void st_log_consumed(struct st_log *);
+void st_log_consumed(struct st_log *, uint64_t bytes);
 /* Whether a read from offset on would get on at once; else it is under way, as above. */
 bool st_log_at_hand(struct st_log *, int64_t offset);
 /* For the watcher (st_log_watch): something that a read was told to wait for has come since it last asked. */

@@ -159,6 +159,9 @@ struct st_hot {
 		uint64_t period_bytes;
 		int64_t consumed_until_ms; /* a consumer is expected until then */
 		uint64_t unread_bytes;   /* appended since a consumer last read */
+		uint64_t sample_in, sample_out; /* bytes appended and consumed in the current sample */
+		uint64_t fan_out;        /* how often the last sample's bytes were consumed */
+		uint64_t missed_bytes;   /* the most that a stopped one of several consumers has not read */
 	} tail;
 };
 

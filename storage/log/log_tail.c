@@ -30,9 +30,10 @@ load_unread(struct st_log *l)
 {
 	struct rk_env *e = st_log_env(l);
 	const struct st_segment *s = st_log_active(l);
-	int64_t most = rk_min(s->bytes, 2 * (int64_t)rk_tail_pool_window(e->tails));
-	uint32_t len = (uint32_t)rk_min(most, (int64_t)l->hot->tail.unread_bytes);
+	uint64_t unread = rk_min(l->hot->tail.unread_bytes, 2 * (uint64_t)rk_tail_pool_window(e->tails));
+	uint32_t len = (uint32_t)rk_min((uint64_t)s->bytes, rk_max(unread, l->hot->tail.missed_bytes));
 
+	l->hot->tail.missed_bytes = 0;
 	if (len > 0 && s->log != NULL && rk_now(e) < l->hot->tail.consumed_until_ms && e->world->file_bring != NULL)
 		e->world->file_bring(s->log, s->bytes - len, len, on_loaded, NULL);
 }
@@ -76,6 +77,33 @@ is_awaited(const struct st_log *l)
 }
 
 static void
+expect_lag(struct st_log *l)
+{
+	put_off(l, AFTER_LAG);
+	if (st_tail_in_use(l))
+		rk_tail_retire(st_log_active(l)->log->tail);
+}
+
+/* If one of several consumers stops, each appended byte is consumed one time fewer. A sample is twice as long as a
+ * consumer may lag, so that a change in its lag does not look the same. */
+static void
+sample_fan_out(struct st_log *l, uint32_t len)
+{
+	struct st_hot *h = l->hot;
+
+	if (h->tail.sample_in > 2 * (uint64_t)rk_tail_pool_window(st_log_env(l)->tails)) {
+		uint64_t fan_out = (h->tail.sample_out + h->tail.sample_in / 2) / h->tail.sample_in;
+		if (fan_out < h->tail.fan_out) {
+			h->tail.missed_bytes = st_tail_in_use(l) ? 2 * h->tail.sample_in : 0;
+			expect_lag(l);
+		}
+		h->tail.fan_out = fan_out;
+		h->tail.sample_in = h->tail.sample_out = 0;
+	}
+	h->tail.sample_in += len;
+}
+
+static void
 begin_if_useful(struct st_log *l, struct st_segment *s, uint32_t len)
 {
 	struct rk_env *e = st_log_env(l);
@@ -96,6 +124,7 @@ st_tail_append(struct st_log *l, const uint8_t *batches, uint32_t len)
 	rk_assert(s->log != NULL && l->hot->fill.ticket == 0);
 	if (st_log_env(l)->tails == NULL)
 		return RK_NOT_FOUND;
+	sample_fan_out(l, len);
 	if (s->log->tail == NULL && !is_awaited(l))
 		begin_if_useful(l, s, len);
 	else if (s->log->tail != NULL && is_awaited(l))
@@ -140,7 +169,7 @@ st_tail_abandon(struct st_log *l)
 }
 
 void
-st_log_consumed(struct st_log *l)
+st_log_consumed(struct st_log *l, uint64_t bytes)
 {
 	struct rk_env *e = st_log_env(l);
 
@@ -148,6 +177,7 @@ st_log_consumed(struct st_log *l)
 		return;
 	l->hot->tail.consumed_until_ms = rk_now(e) + AFTER_LAST_CONSUMER * rk_tail_pool_limits(e->tails)->period_ms;
 	l->hot->tail.unread_bytes = 0;
+	l->hot->tail.sample_out += bytes;
 }
 
 bool
@@ -169,9 +199,7 @@ st_tail_note_read(struct st_log *l, uint32_t seg, uint32_t pos)
 		behind += h->seg[i].bytes;
 		if (behind <= window)
 			continue;
-		put_off(l, AFTER_LAG);
-		if (st_tail_in_use(l))
-			rk_tail_retire(st_log_active(l)->log->tail);
+		expect_lag(l);
 		return;
 	}
 }

@@ -205,7 +205,7 @@ st_walk_take(const struct st_walk *w, struct rk_out *out)
 	}
 	struct rk_file *file = w->log->hot->seg[w->seg].log;
 	rk_assert(w->head != NULL && file != NULL);
-	st_log_consumed(w->log);
+	st_log_consumed(w->log, w->len);
 	st_tail_note_read(w->log, w->seg, w->pos);
 	rk_out_file(out, file, w->pos, w->len);
 }

@@ -212,6 +212,18 @@ def paused(t):
     return read_backlog(t, int(t.client("paced", "consume", bytes=2 * int(sent["bytes"]))["next"]), pause=1.5)
 
 
+@workload("The same while another consumer keeps up", BACKLOG, BROKERS, warm_seconds=8)
+def one_paused(t):
+    before, during = 24 * MIB * PARTS, max(t.bytes(300e6), 24 * MIB * PARTS)
+    t.rest()
+    pausing, steady = t.spawn("paced", "consume", bytes=before), t.spawn("paced", "consume", bytes=before + during)
+    t.client("paced", "produce", rate=(before + during + MIB * PARTS) // 4, ms=4000)
+    offset = int(t.finish(pausing)["next"])
+    t.finish(steady)
+    time.sleep(1.5)
+    return t.measure(lambda: t.client("paced", "consume", bytes=during - MIB * PARTS, **{"from": offset}), writes=False)
+
+
 def quiet_beside(t, acks, program, verb, **how):
     """The quiet client has a topic of its own and a high priority, so that it waits only for the server."""
     quiet = t.new_topic()

@@ -8,7 +8,7 @@
  *	paced consume HOST:PORT TOPIC parts=6 from=0 bytes=N rate=0
  *		Fetches up to 1 MiB from each partition in turn, from offset from, until it has N bytes. rate is in
  *		bytes a second; 0 is as fast as possible. A latency runs from a Fetch request to the end of its
- *		response. The records must exist already. next= is the lowest offset that was not read.
+ *		response. It waits up to 10 s for records. next= is the lowest offset that was not read.
  *
  * Prints one line of key=value pairs, with latencies in microseconds. An error from the server ends the run. */
 #include <poll.h>

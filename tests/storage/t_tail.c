@@ -215,7 +215,7 @@ END_TEST
 
 START_TEST(a_consumer_that_stops_finds_its_backlog_in_the_page_cache)
 {
-	st_log_consumed(shelf.at[0].log);
+	st_log_consumed(shelf.at[0].log, RECORD);
 	produce(0, 20);
 	ck_assert_ptr_nonnull(tail_of(0));
 	produce(0, 20);
@@ -224,6 +224,30 @@ START_TEST(a_consumer_that_stops_finds_its_backlog_in_the_page_cache)
 	ck_assert_ptr_null(tail_of(0));
 	pass(200);
 	produce(0, 20);
+	ck_assert_ptr_nonnull(tail_of(0));
+}
+END_TEST
+
+static void
+produce_for(uint64_t consumers, int records)
+{
+	while (records-- > 0) {
+		produce(0, 1);
+		st_log_consumed(shelf.at[0].log, consumers * (uint64_t)shelf.at[0].batch[0].len);
+	}
+}
+
+START_TEST(one_of_three_consumers_stops_and_the_page_cache_is_used_for_minutes)
+{
+	produce_for(3, 170);
+	ck_assert_ptr_nonnull(tail_of(0));
+	produce_for(2, 100);
+	ck_assert_ptr_null(tail_of(0));
+	pass(290);
+	produce_for(2, 20);
+	ck_assert_ptr_null(tail_of(0));
+	pass(20);
+	produce_for(2, 20);
 	ck_assert_ptr_nonnull(tail_of(0));
 }
 END_TEST
@@ -327,6 +351,7 @@ main(void)
 		a_switch_to_write_caching_empties_the_buffers, a_slow_or_idle_log_holds_no_memory_and_no_disk_space,
 		a_response_keeps_its_bytes_after_a_truncation, a_reader_near_the_end_is_served_from_the_buffers,
 		a_lagging_reader_brings_the_page_cache_back_for_minutes, unread_responses_cannot_take_more_than_the_pool,
+		one_of_three_consumers_stops_and_the_page_cache_is_used_for_minutes,
 		a_consumer_that_stops_finds_its_backlog_in_the_page_cache, a_deletion_does_not_wait_for_a_hung_write,
 		the_scrub_sees_buffered_records, a_hung_write_refuses_appends_past_the_limit_and_loses_nothing,
 		a_full_disk_refuses_the_append_and_not_the_later_write,

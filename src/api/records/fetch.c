@@ -391,7 +391,7 @@ answer_one(struct fetch *f, struct want *w, int64_t *budget, bool *at_least_one,
 	if (err == RK_OK && at.log != NULL && at.epoch < 0 && o->preferred_read_replica < 0)
 		err = api_fetch_read(f->call, at.log, w->offset, limit, rk_min(w->max_bytes, *budget), *at_least_one, o);
 	if (o->records.out != NULL && !st_log_is_remote(at.log, w->offset))
-		st_log_consumed(at.log);
+		st_log_consumed(at.log, o->records.out->bytes);
 	if (err == RK_OK && f->committed)
 		err = add_aborted(f, w, at.log, limit, o);
 	o->error_code = rk_err_wire(err);
