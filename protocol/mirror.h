@@ -65,5 +65,6 @@ enum kp_sync_problem {
 	KP_PROBLEM_ACTIVE_HERE,     /* a group has members in this cluster, so its offsets are left alone */
 	KP_PROBLEM_ACTIVE_AT_SOURCE, /* CUTOVER: a group that reads the topics still has members at the source */
 	KP_PROBLEM_ACL,
+	KP_PROBLEM_REDELIVERY,      /* CUTOVER: a share group will get acknowledged records again */
 };
 #endif

@@ -76,6 +76,10 @@ def topic(site, name, records=0, partitions=1, configs=()):
     produce(site, name, records)
 
 
+def login(password="secret"):
+    return dict(security_protocol="SASL_PLAINTEXT", sasl_mechanism="PLAIN", sasl_jaas_config=f'{MODULE} username="mirror" password="{password}";')
+
+
 def partitions(site, name):
     return len(site.c.metadata(name)[1][name][1])
 
@@ -218,9 +222,6 @@ def checks():
         got = wire.sync(west.c, "new", CHECK, *patterns, configs={"bootstrap.servers": f"{site[1].addr}:{port}", **configs})
         assert got.error == 0, got
         return got.problems
-
-    def login(password="secret"):
-        return dict(security_protocol="SASL_PLAINTEXT", sasl_mechanism="PLAIN", sasl_jaas_config=f'{MODULE} username="mirror" password="{password}";')
     topic(east, "c")
     equal("one working bootstrap server is enough", check("9099,127.0.1.1:9092"), {})
     equal("the requests suit Kafka's versions and quirks", check(9096), {})
@@ -277,6 +278,37 @@ def cutover():
     m.act(RESUME, "u")
     m.act(ALTER, bootstrap_servers="127.0.1.1:9099")
     equal("so is one without a source", outcome(), ("BEHIND", "The source is not available."))
+
+
+def share_groups():
+    def starts(site):
+        return [wire.share_start(site.c, group) for group in groups]
+
+    def cut_over():
+        got = until(lambda: (got := m.sync(CUTOVER, "s")).verdicts == {"s": "CAUGHT_UP"} and got, 30)
+        return starts(west), {group: (kind, message.split()[6], "ClusterAction" in message) for (kind, group), message in got.problems.items()}
+
+    def state_writes():
+        return sum(east.c.end("__share_group_state", i) for i in range(partitions(east, "__share_group_state")))
+    groups = {"s-all": [1] * 6, "s-some": [1, 3, 1], "s-hole": [1, 2, 1, 1], "s-none": [2, 2]}
+    topic(east, "s", 6)
+    for group, types in groups.items():
+        wire.acknowledge(east.c, group, "s", types)
+    equal("the source's start offsets trail the acknowledgements", starts(east), [0] * 4)
+    run(east, "acls --add --allow-principal User:mirror --operation Read --operation DescribeConfigs --topic s --group *")
+    m = Mirror("shares", east, west, "s", 9094, groups_include="s-.*", **login())
+    equal("a cut-over advances a share group without lag, and reports the others", cut_over(),
+          ([6, 0, 0, 0], {"s-some": ("REDELIVERY", "3", True), "s-hole": ("REDELIVERY", "3", True)}))
+    run(east, "acls --add --allow-principal User:mirror --operation ClusterAction --cluster")
+    before = state_writes()
+    equal("with ClusterAction, it advances to the first unacknowledged record", cut_over(), ([6, 3, 1, 0], {"s-hole": ("REDELIVERY", "2", False)}))
+    equal("and writes nothing at the source", state_writes(), before)
+    equal("a round before the stop keeps those offsets", (m.sync(RUN).groups, starts(west)), (4, [6, 3, 1, 0]))
+    assert wire.set_share_start(east.c, "s-some", "s", 0) == 0
+    becomes("but follows a reset at the source", lambda: starts(west), [6, 0, 1, 0])
+    produce(east, "s", 1)
+    got = west.mirrors("--stop", "--planned", "--mirror", "shares", "--topics", "s")
+    equal("the command names a redelivery, and skips no new record", (got.has(0, "(redelivery): s-hole", "up to 2 "), starts(west)), (True, [6, 0, 1, 0]))
 
 
 def fail_back():
@@ -346,7 +378,7 @@ def faulty_source():
     equal("damaged responses do no harm", (errors - {0, TIMED_OUT}, m.sync(RUN, "zz").verdicts), (set(), {"zz": "MIRRORED"}))
 
 
-for case in topics_and_configs, adoption, offsets, acls, layouts, checks, cutover, fail_back, several_brokers, faulty_source:
+for case in topics_and_configs, adoption, offsets, acls, layouts, checks, cutover, share_groups, fail_back, several_brokers, faulty_source:
     if case.__name__ in sys.argv[2:] or not sys.argv[2:]:
         while Mirror.running:
             Mirror.running[-1].act(STOP, ".*")

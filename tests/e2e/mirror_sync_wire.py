@@ -9,7 +9,7 @@ from waiting import until
 
 STATUS, CHECK, PLAN, RUN, FAIL_BACK, CUTOVER = range(1, 7)
 VERDICTS = "- NEW MIRRORED STOPPED SKIPPED REFUSED FAIL_BACK CAUGHT_UP BEHIND".split()
-PROBLEMS = "- UNREACHABLE AUTHENTICATION AUTHORIZATION CLUSTER_ID TOPIC CONFIG OFFSETS ACTIVE_HERE ACTIVE_AT_SOURCE ACL".split()
+PROBLEMS = "- UNREACHABLE AUTHENTICATION AUTHORIZATION CLUSTER_ID TOPIC CONFIG OFFSETS ACTIVE_HERE ACTIVE_AT_SOURCE ACL REDELIVERY".split()
 RETRIED = (14, 15, 16, 51)  # the coordinator is loading, missing, elsewhere or busy
 
 
@@ -109,6 +109,22 @@ def share_start(c, group):
         return None
     r.text(), r.bytes(16), r.count()
     return r.take("iq")[1]
+
+
+def acknowledge(c, group, topic, types):
+    """Acquires the first records of partition 0 for a new share group, and accepts (1), releases (2) or rejects (3) each."""
+    assert set_share_start(c, group, topic, 0) == 0
+    r = flexible(c, 90, 0, array([text(group) + b"\0\0"]) + b"\0")
+    r.count(), r.text(), r.count(), r.text()
+    member, topic_id = text(group) + text("A" * 21 + "Q"), r.bytes(16)
+
+    def topics(*batches):
+        return array([topic_id + array([bytes(4) + array(batches) + b"\0"]) + b"\0"])
+    limits = struct.pack(">6i", 0, 30000, 1, 1 << 20, len(types), len(types))
+    assert flexible(c, 78, 1, member + limits + topics() + b"\1\0").take("h") == 0
+    acks = struct.pack(">qq", 0, len(types) - 1) + array(bytes([t]) for t in types) + b"\0"
+    r = flexible(c, 79, 1, member + struct.pack(">i", -1) + topics(acks) + b"\0")
+    assert (r.take("h"), r.text(), r.count(), r.bytes(16), r.count(), r.take("ih")) == (0, None, 1, topic_id, 1, (0, 0))
 
 
 def heartbeat(c, group, topic, epoch):

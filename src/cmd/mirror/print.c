@@ -49,6 +49,7 @@ cmd_mirror_problem_kind(int8_t kind)
 	    [KP_PROBLEM_ACTIVE_HERE] = "active_here",
 	    [KP_PROBLEM_ACTIVE_AT_SOURCE] = "active_at_source",
 	    [KP_PROBLEM_ACL] = "acl",
+	    [KP_PROBLEM_REDELIVERY] = "redelivery",
 	};
 
 	return kind > 0 && (size_t)kind < rk_countof(names) ? names[kind] : "unknown";

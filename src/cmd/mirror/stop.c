@@ -109,13 +109,14 @@ topic_blocks(const struct kp_sync_mirror_res_topics *t)
 }
 
 /* A refused topic appears only as a problem, and must not be left behind. Configs and ACLs lose neither records nor
- * offsets, and a group that is active here has moved already. */
+ * offsets, and a group that is active here has moved already. Waiting does not prevent a redelivery. */
 static bool
 problem_blocks(const struct cmd_mirror_session *s, const struct kp_sync_mirror_res_problems *p)
 {
 	if (p->kind == KP_PROBLEM_TOPIC)
 		return cmd_mirror_selects(s, p->subject);
-	return p->kind != KP_PROBLEM_CONFIG && p->kind != KP_PROBLEM_ACL && p->kind != KP_PROBLEM_ACTIVE_HERE;
+	return p->kind != KP_PROBLEM_CONFIG && p->kind != KP_PROBLEM_ACL && p->kind != KP_PROBLEM_ACTIVE_HERE
+	    && p->kind != KP_PROBLEM_REDELIVERY;
 }
 
 static const char *

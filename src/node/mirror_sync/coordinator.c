@@ -29,6 +29,7 @@ free_mirror(struct sync_mirror *m)
 	rk_mem_put(m->synced_groups.at);
 	rk_mem_put(m->skipped_topics.at);
 	rk_mem_put(m->source_acls.at);
+	rk_mem_put(m->advanced_shares.at);
 	rk_timer_stop(&m->node->timers, &m->timer);
 	rk_list_del(&m->link);
 	rk_arena_free(&m->arena);

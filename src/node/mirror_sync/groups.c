@@ -52,15 +52,15 @@ node_sync_list_groups(struct sync_round *r)
 /* --- The three response formats become rows of r->rows, which borrow from the response. */
 
 static void
-add_row(struct sync_round *r, struct rk_str topic, int32_t partition, int16_t error, struct sync_commit commit)
+add_row(struct sync_round *r, struct sync_row row)
 {
-	if (r->arena.over || topic.len <= 0 || partition < 0 || (error == 0 && commit.offset < 0))
+	if (r->arena.over || row.topic.len <= 0 || row.partition < 0 || (row.error == 0 && row.commit.offset < 0))
 		return;
 	if (r->row_count == r->rows.len)
 		(void)SYNC_ADD(r, r->rows);
-	if (commit.metadata.len <= 0)
-		commit.metadata = rk_lit("");
-	r->rows.at[r->row_count++] = (struct sync_row){ topic, partition, error, commit };
+	if (row.commit.metadata.len <= 0)
+		row.commit.metadata = rk_lit("");
+	r->rows.at[r->row_count++] = row;
 }
 
 static void
@@ -120,7 +120,7 @@ take_source(struct sync_round *r, struct sync_group *g)
 			fail_group(r, g, rk_err_of_wire(row->error));
 			continue;
 		}
-		struct sync_offset o = { t, row->partition, row->commit, { -1, -1, rk_lit("") } };
+		struct sync_offset o = { t, row->partition, row->commit, { -1, -1, rk_lit("") }, row->summary, NULL };
 		o.source.metadata = node_sync_copy(r, o.source.metadata);
 		*SYNC_ADD(r, g->offsets) = o;
 	}
@@ -128,17 +128,38 @@ take_source(struct sync_round *r, struct sync_group *g)
 		qsort(g->offsets.at, (size_t)g->offsets.len, sizeof *g->offsets.at, by_partition);
 }
 
+static struct sync_offset *
+offset_of(const struct sync_group *g, struct sync_topic *t, const struct sync_row *row)
+{
+	struct sync_offset key = { .topic = t, .partition = row->partition };
+
+	return t == NULL || row->error != 0 || g->offsets.len == 0 ? NULL
+	    : bsearch(&key, g->offsets.at, (size_t)g->offsets.len, sizeof key, by_partition);
+}
+
+static void
+confirm_source(struct sync_round *r, const struct sync_group *g)
+{
+	for (int32_t i = 0; i < r->row_count; i++) {
+		const struct sync_row *row = &r->rows.at[i];
+		struct sync_offset *o = offset_of(g, node_sync_topic(r, row->topic), row);
+		if (o != NULL && o->share != NULL)
+			o->share->confirmed = row->commit.offset == o->source.offset && row->summary.lag == o->summary.lag;
+	}
+}
+
 static void
 take_local(struct sync_round *r, struct sync_group *g)
 {
 	g->compared = true;
-	for (int32_t i = 0; i < r->row_count && g->offsets.len > 0; i++) {
+	for (int32_t i = 0; i < r->row_count; i++) {
 		const struct sync_row *row = &r->rows.at[i];
-		struct sync_offset key = { .topic = node_sync_local_topic(r, row->topic), .partition = row->partition };
-		struct sync_offset *o = key.topic == NULL || row->error != 0 ? NULL
-		    : bsearch(&key, g->offsets.at, (size_t)g->offsets.len, sizeof key, by_partition);
-		if (o != NULL)
-			o->local = (struct sync_commit){ row->commit.offset, row->commit.epoch, node_sync_copy(r, row->commit.metadata) };
+		struct sync_offset *o = offset_of(g, node_sync_local_topic(r, row->topic), row);
+		if (o == NULL)
+			continue;
+		o->local = (struct sync_commit){ row->commit.offset, row->commit.epoch, node_sync_copy(r, row->commit.metadata) };
+		if (node_sync_share_advanced(r, g, o))
+			o->source = o->local;
 	}
 }
 
@@ -154,6 +175,8 @@ take_rows(struct sync_round *r, struct rk_str name, int16_t error)
 		take_local(r, g);
 	else if (g != NULL && !g->fetched)
 		take_source(r, g);
+	else if (g != NULL)
+		confirm_source(r, g);
 	r->row_count = 0;
 }
 
@@ -166,8 +189,8 @@ on_one_group(struct sync_round *r, void *arg, const void *request, const void *r
 	(void)arg;
 	SYNC_EACH(t, res->topics)
 		SYNC_EACH(p, t->partitions)
-			add_row(r, t->name, p->partition_index, p->error_code,
-			    (struct sync_commit){ p->committed_offset, p->committed_leader_epoch, p->metadata });
+			add_row(r, (struct sync_row){ t->name, p->partition_index, p->error_code,
+			    .commit = { p->committed_offset, p->committed_leader_epoch, p->metadata } });
 	take_rows(r, q->group_id, res->error_code);
 }
 
@@ -180,8 +203,8 @@ on_groups(struct sync_round *r, void *arg, const void *request, const void *resp
 	SYNC_EACH(g, res->groups) {
 		SYNC_EACH(t, g->topics)
 			SYNC_EACH(p, t->partitions)
-				add_row(r, t->name, p->partition_index, p->error_code,
-				    (struct sync_commit){ p->committed_offset, p->committed_leader_epoch, p->metadata });
+				add_row(r, (struct sync_row){ t->name, p->partition_index, p->error_code,
+				    .commit = { p->committed_offset, p->committed_leader_epoch, p->metadata } });
 		take_rows(r, g->group_id, g->error_code);
 	}
 }
@@ -195,8 +218,8 @@ on_share_groups(struct sync_round *r, void *arg, const void *request, const void
 	SYNC_EACH(g, res->groups) {
 		SYNC_EACH(t, g->topics)
 			SYNC_EACH(p, t->partitions)
-				add_row(r, t->topic_name, p->partition_index, p->error_code,
-				    (struct sync_commit){ p->start_offset, -1, RK_STR_NULL });
+				add_row(r, (struct sync_row){ t->topic_name, p->partition_index, p->error_code,
+				    { p->start_offset, -1, RK_STR_NULL }, { p->lag, p->leader_epoch } });
 		take_rows(r, g->group_id, g->error_code);
 	}
 }
@@ -207,7 +230,7 @@ node_sync_fetch_group(struct sync_round *r, enum sync_side side, int32_t broker,
 {
 	static const struct sync_api single = { KP_OFFSET_FETCH, 5, 7, 256, false, on_one_group },
 	    batched = { KP_OFFSET_FETCH, 8, 9, 32, false, on_groups },
-	    share = { KP_DESCRIBE_SHARE_GROUP_OFFSETS, 0, 0, 32, false, on_share_groups };
+	    share = { KP_DESCRIBE_SHARE_GROUP_OFFSETS, 0, 1, 32, false, on_share_groups };
 	struct kp_offset_fetch_req *q;
 
 	r->queried = side;

@@ -39,9 +39,10 @@ node_sync_problem(struct sync_round *r, enum kp_sync_problem kind, struct rk_str
 	subject = rk_arena_str(&p->arena, rk_str_of(name));
 	rk_set_add(&p->subjects, subject, kind);
 	p->count++;
-	p->errors += kind != KP_PROBLEM_CONFIG && kind != KP_PROBLEM_ACTIVE_HERE && kind != KP_PROBLEM_ACTIVE_AT_SOURCE;
-	/* A full report keeps room for the problems that matter more than a config that is not copied. */
-	if (p->listed >= (kind == KP_PROBLEM_CONFIG ? SYNC_PROBLEMS_MAX / 2 : SYNC_PROBLEMS_MAX))
+	bool minor = kind == KP_PROBLEM_CONFIG || kind == KP_PROBLEM_REDELIVERY;
+	p->errors += !minor && kind != KP_PROBLEM_ACTIVE_HERE && kind != KP_PROBLEM_ACTIVE_AT_SOURCE;
+	/* A full report keeps room for the problems that matter more. */
+	if (p->listed >= (minor ? SYNC_PROBLEMS_MAX / 2 : SYNC_PROBLEMS_MAX))
 		return;
 	va_start(args, format);
 	vsnprintf(text, sizeof text, format, args);

@@ -37,7 +37,7 @@ struct sync_report {
 	SYNC_LIST(struct rk_str) missing_users;
 };
 
-/* A set of fingerprints that one round leaves to the next. Losing it changes nothing that is copied. */
+/* A set of fingerprints that one round leaves to the next. Losing it only causes repeated work or deliveries. */
 struct sync_memo {
 	uint64_t *at;
 	int32_t len;
@@ -74,7 +74,7 @@ struct sync_mirror {
 	struct sync_round *round; /* at most one runs, so that an older commit never overtakes a newer one */
 	struct sync_schedule topics, offsets;
 	struct sync_report *report[SYNC_PHASES];
-	struct sync_memo synced_groups, skipped_topics, source_acls;
+	struct sync_memo synced_groups, skipped_topics, source_acls, advanced_shares;
 	uint64_t generation; /* part of each group's fingerprint: raising it has all groups compared again */
 	uint32_t slice;      /* selects the topics whose configs the next periodic round reads */
 	bool users_denied;   /* the source refused to list its SCRAM users */
@@ -142,10 +142,27 @@ struct sync_topic {
 	int64_t records;
 };
 
+/* What the source reports with a share group's start offset. Negative: unknown. */
+struct sync_share_summary {
+	int64_t lag;
+	int32_t leader_epoch;
+};
+
+/* In a cut-over, a share partition that may have complete records above its stored start offset. */
+struct sync_share {
+	struct rk_str group;
+	int64_t start, repeats; /* all records below start are complete, and at most repeats above it */
+	int32_t coordinator;
+	bool denied;            /* the mirror may not read the coordinator's state */
+	bool confirmed;         /* a second response had the same start offset and lag */
+};
+
 struct sync_offset {
 	struct sync_topic *topic;
 	int32_t partition;
 	struct sync_commit source, local;
+	struct sync_share_summary summary;
+	struct sync_share *share;
 };
 
 /* An offset in a response. */
@@ -154,6 +171,7 @@ struct sync_row {
 	int32_t partition;
 	int16_t error;
 	struct sync_commit commit;
+	struct sync_share_summary summary;
 };
 
 struct sync_group {
@@ -291,6 +309,10 @@ uint64_t node_sync_topic_fingerprint(const struct sync_topic *);
 /* --- groups.c */
 struct sync_group *node_sync_group(struct sync_round *, struct rk_str name);
 void node_sync_fetch_group(struct sync_round *, enum sync_side, int32_t broker, const struct sync_group *);
+
+/* --- shares.c */
+/* True if a cut-over derived the local offset from this source state. A round before the stop must not lower it. */
+bool node_sync_share_advanced(const struct sync_round *, const struct sync_group *, const struct sync_offset *);
 
 /* --- rights.c */
 bool node_sync_surveys(const struct sync_round *); /* a CHECK before any topic is chosen looks at all of them */

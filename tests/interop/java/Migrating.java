@@ -1,6 +1,5 @@
 // Migrating.java - the Java applications of ../mirror/migration. Each input line is "start ROLE PROPERTIES-FILE" or "stop ROLE".
 // Each output line is "ROLE VALUE" for a record that was committed or read, "stopped ROLE" or "failed ROLE CAUSE".
-// The share consumer adds "position PARTITION OFFSET" for each record.
 import java.io.*;
 import java.time.Duration;
 import java.util.*;
@@ -28,7 +27,7 @@ public class Migrating {
                 var sent = new LinkedHashMap<String, Future<RecordMetadata>>();
                 if (transactional)
                     producer.beginTransaction();
-                for (int i = 0; i < 4 * PARTITIONS; i++) {
+                for (int i = 0; i < 60 * PARTITIONS; i++) {
                     String value = "java/" + role + "/" + i % PARTITIONS + ":" + numbers.incrementAndGet();
                     sent.put(value, producer.send(new ProducerRecord<>(transactional ? "payments" : "orders", i % PARTITIONS, null, value)));
                 }
@@ -60,12 +59,12 @@ public class Migrating {
     }
 
     static void share(String role, Properties p) throws Exception {
-        p.put("group.id", "app-share");
+        p.put("group.id", "app-" + role);
         try (var consumer = new KafkaShareConsumer<>(p, new StringDeserializer(), new StringDeserializer())) {
             consumer.subscribe(List.of("orders"));
             while (running.contains(role)) {
                 for (var r : consumer.poll(POLL))
-                    System.out.println(role + " " + r.value() + "\nposition " + r.partition() + " " + r.offset());
+                    System.out.println(role + " " + r.value());
                 for (var error : consumer.commitSync().values())
                     if (error.isPresent())
                         throw error.get();
@@ -79,7 +78,7 @@ public class Migrating {
             p.load(in);
             switch (role) {
                 case "consumer" -> consume(role, p);
-                case "share" -> share(role, p);
+                case "share", "share-drained" -> share(role, p);
                 default -> produce(role, p);
             }
         } catch (Exception e) {

@@ -6,6 +6,7 @@ import re
 import shlex
 import subprocess
 import sys
+import time
 
 from confluent_kafka import ConsumerGroupTopicPartitions, Producer
 from confluent_kafka.admin import NewTopic
@@ -20,6 +21,7 @@ from waiting import until
 W, SOURCE = sys.argv[1:]
 MANUAL = open(f"{ROOT}/doc/mirror-migration.md").read()
 TOPICS = "orders", "payments"
+SHARES = "share", "share-drained"
 check = Report(f"mirror-migration {SOURCE}").check
 
 
@@ -51,7 +53,7 @@ def failures():
     return [f"{app.name} {text}" for app in (java, librdkafka) for text in app.values["failed"]]
 
 
-def progress(roles, records=200):
+def progress(roles, records=3000):
     goals = [(app, role, len(app.values[role]) + records) for app, role in roles]
 
     def behind():
@@ -79,7 +81,8 @@ def prepare_source():
     old.allow("app", "Write", "--transactional-id", "app-", "--resource-pattern-type", "prefixed")
     old.allow("mirror", "Read DescribeConfigs", "--topic", "*")
     old.allow("mirror", "Describe", "--group", "*", "--cluster")
-    old.run("configs", "--alter", "--group", "app-share", "--add-config", "share.auto.offset.reset=earliest")
+    for role in SHARES:
+        old.run("configs", "--alter", "--group", "app-" + role, "--add-config", "share.auto.offset.reset=earliest")
 
 
 def create_mirror():
@@ -132,11 +135,18 @@ def cut_over():
     check("the cut-over refuses while the applications run", manual("--stop", "--timeout", "3")[0] == 1 and all(p["state"] != "STOPPED" for p in partitions(*TOPICS)))
     # Unlike in the manual, the consumers stop first. Their offsets are then at neither end of the log.
     for app, role in consumers:
-        app.stop(role)
+        if role != "share-drained":
+            app.stop(role)
     progress(producers)
     for app, role in producers:
         app.stop(role)
-    step("--stop")
+    print(f"# the producers committed {sum(len(app.values[role]) for app, role in producers) / (time.monotonic() - began):.0f} records a second", flush=True)
+    if old.secured:
+        old.allow("mirror", "ClusterAction", "--cluster")
+        assert until(lambda: len(java.values["share-drained"]) >= len(java.values["idempotent"]) + len(librdkafka.values["idempotent"]), 240)
+        java.stop("share-drained")
+    output = step("--stop")
+    check("the cut-over announces no redelivery", "redelivery" not in output, output if "redelivery" in output else "")
     for group in "app-java", "app-librdkafka":
         there, here = committed(old, group), committed(new, group)
         check(f"{group} has the same offsets and leader epochs", there == here and len(there) == 2 * PARTITIONS, "" if there == here else f"{there} {here}")
@@ -149,16 +159,13 @@ def cut_over():
 
 
 def check_share_offsets():
-    """Kafka's stored start offset trails the last acknowledgement, and no API tells which records above it are done. Exactly
-    those are expected again."""
-    def start_offsets(site):
-        rows = map(str.split, site.run("share-groups", "--describe", "--group", "app-share").splitlines())
-        return {row[2]: int(row[3]) for row in rows if row[:2] == ["app-share", "orders"]}
-    there, here, read = start_offsets(old), start_offsets(new), java.values["share"]
-    done = [value for value, (partition, offset) in zip(read, map(str.split, java.values["position"])) if int(offset) < there[partition]]
-    check("the share group has the same start offsets", there == here and len(there) == PARTITIONS and done,
-          f"{here}; {len(read) - len(done)} acknowledged records lie above them")
-    java.values["share"] = done
+    """One group has a backlog, so the mirror reads its state. The other has no lag."""
+    def total(site, group):
+        rows = map(str.split, site.run("share-groups", "--describe", "--group", group).splitlines())
+        return sum(int(row[3]) for row in rows if row[:2] == [group, "orders"])
+    for role in SHARES:
+        there, here, read = total(old, "app-" + role), total(new, "app-" + role), len(java.values[role])
+        check(f"app-{role} starts after its acknowledged records", here == read, f"{read} acknowledged; the start offsets add up to {there} there, {here} here")
 
 
 def by_stream(values):
@@ -170,11 +177,10 @@ def by_stream(values):
 
 def check_delivery(when):
     for app, role in consumers:
-        sent = [v for producer, kind in producers if role != "share" or kind == "idempotent" for v in producer.values[kind]]
+        sent = [v for producer, kind in producers if role not in SHARES or kind == "idempotent" for v in producer.values[kind]]
         until(lambda: set(app.values[role]) >= set(sent) or failures())
         read = list(app.values[role])
-        claim = "share group has continued exactly at its start offsets" if role == "share" else "consumer has read each record once"
-        check(f"{when}, {app.name}'s {claim}", sorted(read) == sorted(sent) if role == "share" else by_stream(read) == by_stream(sent),
+        check(f"{when}, {app.name}'s {role} group has read each record once", sorted(read) == sorted(sent) if role in SHARES else by_stream(read) == by_stream(sent),
               f"{len(sent)} committed, {len(set(sent) - set(read))} lost, {len(read) - len(set(read))} repeated, {len(set(read) - set(sent))} aborted")
 
 
@@ -196,14 +202,16 @@ prepare_source()
 java, librdkafka = Java(W), Librdkafka()
 producers = [(app, role) for app in (java, librdkafka) for role in ("idempotent", "transactional")]
 consumers = [(java, "consumer"), (librdkafka, "consumer")]
+began = time.monotonic()
 for app, role in producers + consumers:
     app.start(role, old)
 progress(producers + consumers)
 create_mirror()
 restart_source_leader()
 if old.secured:
-    consumers.append((java, "share"))  # not earlier: a change of leader may redeliver a share group's records
-    java.start("share", old)
+    for role in SHARES:  # not earlier: a change of leader may redeliver a share group's records
+        consumers.append((java, role))
+        java.start(role, old)
 else:
     old_formats()
 progress(producers + consumers)

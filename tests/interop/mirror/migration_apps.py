@@ -79,7 +79,7 @@ class Librdkafka(Application):
             producer.init_transactions()
         for turn in itertools.takewhile(lambda _: role in self.running, itertools.count()):
             time.sleep(0.1)
-            values = [f"librdkafka/{role}/{i % PARTITIONS}:{next(self.numbers)}" for i in range(4 * PARTITIONS)]
+            values = [f"librdkafka/{role}/{i % PARTITIONS}:{next(self.numbers)}" for i in range(60 * PARTITIONS)]
             if transactional:
                 producer.begin_transaction()
             for i, value in enumerate(values):
