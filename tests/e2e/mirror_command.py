@@ -180,6 +180,17 @@ def files():
     setup(west.mirrors("--delete", "--mirror", "east"))
 
 
+def refused_with_prefix():
+    assert west.create("p.taken", replicas=1) == produce(west, "p.taken", 1) == 0
+    setup(create(SOURCE + "topic.prefix=p.\n"))
+    expect("a prefixed topic with other data", act("--start", "logs,taken"), 1, "p.taken taken 1 refused", "Mirroring 1 topic")
+    for name in "taken", "p.taken":
+        expect(f"it blocks a cut-over as {name}", act("--stop", f"logs,{name}", "--planned", "--timeout", 1), 1,
+               "Not caught up: p.taken (lag: unknown): A topic of this name already has records", "nothing was changed")
+    expect("but not that of other topics", act("--stop", "logs", "--planned"), 0, "1 topic caught up")
+    setup(west.mirrors("--delete", "--mirror", "east"))
+
+
 def starting():
     expect("--create lists missing users", create(SOURCE), 0, east.id, "missing in this cluster: alice", "Created")
     expect("--create twice", create(SOURCE), 1, "already exists")
@@ -298,7 +309,7 @@ bad_arguments()
 server_without_mirroring()
 bad_sources()
 allow(east, "mirror", "--operation", "Read", "--operation", "DescribeConfigs", "--topic", "*")
-for step in files, starting, altering, rights, recovering, cutting_over, failing_over_and_back:
+for step in files, refused_with_prefix, starting, altering, rights, recovering, cutting_over, failing_over_and_back:
     step()
 equal("both nodes stop cleanly", east.term() + west.term(), [0, 0])
 everything = "".join([got.text for got in Result.all] + [site[1].words(all=True) for site in (east, west)])

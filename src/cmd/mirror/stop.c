@@ -108,7 +108,7 @@ topic_blocks(const struct kp_sync_mirror_res_topics *t)
 	return t->verdict != KP_VERDICT_CAUGHT_UP && t->verdict != KP_VERDICT_STOPPED && t->verdict != KP_VERDICT_SKIPPED;
 }
 
-/* A refused topic appears only as a problem, and must not be left behind. Configs and ACLs lose neither records nor
+/* A topic's problem matters only if that topic is to be stopped. Configs and ACLs lose neither records nor
  * offsets, and a group that is active here has moved already. Waiting does not prevent a redelivery. */
 static bool
 problem_blocks(const struct cmd_mirror_session *s, const struct kp_sync_mirror_res_problems *p)

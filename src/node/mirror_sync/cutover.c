@@ -53,12 +53,14 @@ void
 node_sync_cutover_ends(struct sync_round *r)
 {
 	SYNC_TOPICS(t, r) {
-		if (!t->reported || (!t->ours && (!t->started || t->verdict != KP_VERDICT_NEW)))
+		if (!t->reported || (!t->ours && (!t->started || t->verdict == KP_VERDICT_SKIPPED)))
 			t->verdict = 0;
 		else if (t->state.state == META_MIRROR_STOPPED && t->ours)
 			t->verdict = KP_VERDICT_STOPPED;
 		else if (!r->listed)
 			unknown(t, rk_lit("The source is not available."));
+		else if (t->verdict == KP_VERDICT_REFUSED)
+			unknown(t, t->message);
 		else if (t->state.state == META_MIRROR_PAUSED)
 			unknown(t, rk_lit("The topic is paused. Resume it first."));
 		else if (t->state.state != META_MIRROR_MIRRORING || !t->ours)

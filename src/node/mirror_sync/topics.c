@@ -49,19 +49,20 @@ new_topic(struct sync_round *r, struct rk_str name)
 	return t;
 }
 
-/* The mirror's own topics can also be selected by their local names. */
+/* The mirror's own topics can also be selected by their local names, and so can those that block a cut-over. */
 static bool
-matches(struct sync_patterns *p, const struct sync_topic *t)
+matches(const struct sync_round *r, struct sync_patterns *p, const struct sync_topic *t)
 {
-	return node_sync_patterns_match(p, t->source_name)
-	    || (t->ours && t->name.len != t->source_name.len && node_sync_patterns_match(p, t->name));
+	bool either = (t->ours || r->mode == KP_SYNC_CUTOVER) && t->name.len != t->source_name.len;
+
+	return node_sync_patterns_match(p, t->source_name) || (either && node_sync_patterns_match(p, t->name));
 }
 
 static void
 set_reported(struct sync_round *r, struct sync_topic *t)
 {
-	t->reported = r->mode < SYNC_PERIODIC_TOPICS && (r->asked.count == 0 || matches(&r->asked, t))
-	    && !matches(&r->asked_exclude, t);
+	t->reported = r->mode < SYNC_PERIODIC_TOPICS && (r->asked.count == 0 || matches(r, &r->asked, t))
+	    && !matches(r, &r->asked_exclude, t);
 }
 
 struct sync_topic *
