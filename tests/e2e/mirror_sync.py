@@ -4,6 +4,7 @@ import random
 import socket
 import struct
 import sys
+import urllib.request
 
 import mirror_sync_wire as wire
 from mirror_sync_wire import CHECK, CUTOVER, FAIL_BACK, PLAN, RUN, STATUS, array, commit, committed, text
@@ -24,7 +25,7 @@ SETTINGS = ["listeners=PLAINTEXT://HOST:9092,CONTROLLER://HOST:9093,SASL_PLAINTE
             f'listener.name.sasl_plaintext.plain.sasl.jaas.config={MODULE} user_mirror="secret";',
             "authorizer.class.name=org.apache.kafka.metadata.authorizer.StandardAuthorizer",
             "share.coordinator.state.topic.replication.factor=1", "share.coordinator.state.topic.min.isr=1",
-            "mirror.metadata.refresh.interval.ms=1000", "group.initial.rebalance.delay.ms=0"]
+            "mirror.metadata.refresh.interval.ms=1000", "group.initial.rebalance.delay.ms=0", "rookery.metrics.listener=HOST:9404"]
 east = Site(sys.argv[1], "east", 1, 1, SETTINGS + ["log.retention.ms=-1"])
 west, north = Site(sys.argv[1], "west", 2, 1, SETTINGS), Site(sys.argv[1], "north", 3, 1, SETTINGS)
 for each in east, west, north:
@@ -175,6 +176,24 @@ def offsets():
           (POLICY_VIOLATION, POLICY_VIOLATION))
     assert commit(east.c, "o-epoch", "o", 8) == 0
     equal("a stopped topic's offsets stay", (m.sync(RUN).groups, here("o-epoch")[0], wire.share_start(west.c, "o-share")), (0, 7, 6))
+
+
+def mixed_groups():
+    def requests():
+        with urllib.request.urlopen(f"http://{west[1].addr}:9404/metrics", timeout=60) as got:
+            lines = [line for line in got.read().decode().splitlines() if "requests_total{" in line]
+        return [sum(float(line.split()[-1]) for line in lines if f'"{api}"' in line) for api in ("OffsetFetch", "DescribeShareGroupOffsets")]
+    topic(east, "m", 1)
+    assert not any((commit, wire.set_share_start)[i % 2](east.c, f"m-{i}", "m", 1) for i in range(60))
+    m = Mirror("mixed", east, west, "m", groups_include="m-.*")
+    m.act(ALTER, sync_group_offsets_interval_ms="3600000")
+    copied(west, "m", 1)
+    becomes("groups of both types are synced", lambda: m.sync(RUN).groups, 60)
+
+    def requests_of_round():
+        before, _ = requests(), m.sync(RUN)
+        return [now - then for now, then in zip(requests(), before)]
+    becomes("a round reads each type with one request", requests_of_round, [1, 1])
 
 
 def acls():
@@ -378,7 +397,7 @@ def faulty_source():
     equal("damaged responses do no harm", (errors - {0, TIMED_OUT}, m.sync(RUN, "zz").verdicts), (set(), {"zz": "MIRRORED"}))
 
 
-for case in topics_and_configs, adoption, offsets, acls, layouts, checks, cutover, share_groups, fail_back, several_brokers, faulty_source:
+for case in topics_and_configs, adoption, offsets, mixed_groups, acls, layouts, checks, cutover, share_groups, fail_back, several_brokers, faulty_source:
     if case.__name__ in sys.argv[2:] or not sys.argv[2:]:
         while Mirror.running:
             Mirror.running[-1].act(STOP, ".*")

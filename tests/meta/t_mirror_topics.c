@@ -268,6 +268,23 @@ START_TEST(fail_back_needs_epochs_below_the_boundary)
 }
 END_TEST
 
+START_TEST(repeated_admissions_do_not_read_the_partitions_again)
+{
+	static mirror_item items[100000];
+
+	expect(OK, t_mirrored("wide", 5000));
+	expect(OK, t_act(KP_MIRROR_STOP, ".*"));
+	expect(OK, t_act(KP_MIRROR_START, ".*"));
+	struct rk_uuid id = t_topic("wide").id;
+	for (size_t i = 0; i < rk_countof(items); i++)
+		items[i] = (mirror_item){ i % 2 == 0 ? KP_UPDATE_FAIL_BACK : KP_UPDATE_CLAIM, .topic_id = id, .boundary_epoch = 1 };
+	unchanged(POLICY_VIOLATION, t_update_all(items, 1));
+	unchanged(INVALID_REQUEST, t_update_all(items, 3));
+	unchanged(INVALID_REQUEST, t_update_all(items, rk_countof(items)));
+	mentions("twice");
+}
+END_TEST
+
 START_TEST(one_request_stops_100000_partitions_and_no_batch_splits_a_topic)
 {
 	enum { TOPICS = 10000 };
@@ -303,6 +320,7 @@ main(void)
 		topics_are_selected_by_source_name_local_name_or_id, only_the_current_leader_raises_its_epoch,
 		a_stop_jumps_the_epochs_once_and_outlasts_late_requests, recover_gives_a_topic_one_new_epoch,
 		a_claimed_topic_is_confirmed_or_released_without_an_epoch_jump, fail_back_needs_epochs_below_the_boundary,
+		repeated_admissions_do_not_read_the_partitions_again,
 		one_request_stops_100000_partitions_and_no_batch_splits_a_topic };
 
 	return claims("mirror_topics", tests, rk_countof(tests), start, t_mirror_stop);

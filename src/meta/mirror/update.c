@@ -24,6 +24,7 @@ struct update {
 	struct meta_candidates brokers, capable;
 	struct conf_defaults_cache cache;
 	uint32_t first_record;
+	struct rk_set admissions; /* the topics of CLAIM and FAIL_BACK entries, which read all partitions even if refused */
 
 	/* The current topic. */
 	const struct kp_update_mirror_topics_req_topics *item;
@@ -374,6 +375,9 @@ update_topic(struct update *u)
 		return FAIL(RK_INVALID_REQUEST, "Unknown operation %d.", operation);
 	if (operation != KP_UPDATE_RAISE_EPOCHS && u->p->count - u->first_record >= RECORDS_MAX)
 		return u->why = rk_lit("The request changes too much at once. Send this topic again."), RK_THROTTLING_QUOTA_EXCEEDED;
+	if ((operation == KP_UPDATE_CLAIM || operation == KP_UPDATE_FAIL_BACK)
+	    && rk_set_seen(&u->admissions, rk_set_id(&u->item->topic_id), 0))
+		return u->why = rk_lit("The request claims or fails back this topic twice. Name it once."), RK_INVALID_REQUEST;
 	if (operation != KP_UPDATE_CREATE) {
 		if (!meta_topic_of(&u->p->view, u->item->topic_id, &u->topic))
 			return u->why = rk_lit("The topic does not exist in this cluster."), RK_UNKNOWN_TOPIC_ID;
@@ -424,7 +428,8 @@ void
 meta_update_mirror_topics(struct meta_plan *p, const struct kp_update_mirror_topics_req *q,
     struct kp_update_mirror_topics_res *res)
 {
-	struct update u = { .p = p, .q = q, .brokers = meta_candidates(p), .first_record = p->count, .why = RK_STR_NULL };
+	struct update u = { .p = p, .q = q, .brokers = meta_candidates(p), .first_record = p->count, .why = RK_STR_NULL,
+		.admissions = rk_set_make(p->arena, 0) };
 	enum rk_err err = begin(&u);
 
 	rk_assert(p->may == NULL); /* ClusterAction covers the topics and their configs */

@@ -27,12 +27,14 @@ coordinator_of(struct sync_round *r, struct sync_group *g)
 	return -1;
 }
 
+/* One group type at a time, because a change of API ends a broker's batch. */
 void
 node_sync_read_local_offsets(struct sync_round *r)
 {
-	SYNC_EACH(g, r->groups)
-		if (g->offsets.len > 0 && (g->local_broker = coordinator_of(r, g)) >= 0)
-			node_sync_fetch_group(r, SYNC_LOCAL, g->local_broker, g);
+	for (int share = 0; share < 2; share++)
+		SYNC_EACH(g, r->groups)
+			if (g->share == share && g->offsets.len > 0 && (g->local_broker = coordinator_of(r, g)) >= 0)
+				node_sync_fetch_group(r, SYNC_LOCAL, g->local_broker, g);
 }
 
 static bool
