@@ -1,5 +1,6 @@
 /* mirror.c - parses and validates the configuration of a mirror. */
 #include "src/config/mirror.h"
+#include "base/formats/escape.h"
 #include "src/config/inside.h"
 
 enum { NO_FIELD = UINT16_MAX, PAIRS_MAX = 256, PREFIX_MAX = 128, ID_MAX = 255, QUOTE_MAX = 100 };
@@ -49,7 +50,17 @@ conf_mirror_key_secret(struct rk_str key)
 bool
 conf_mirror_reserved(struct rk_str broker_key)
 {
-	return conf_begins(broker_key, "rookery.mirror.");
+	return conf_begins(broker_key, CONF_MIRROR_PREFIX);
+}
+
+bool
+conf_mirror_stores_secret(struct rk_str broker_key)
+{
+	if (!conf_mirror_reserved(broker_key))
+		return false;
+	struct rk_str rest = rk_str_from(broker_key, sizeof CONF_MIRROR_PREFIX - 1);
+	const char *dot = memchr(rest.at, '.', (size_t)rest.len);
+	return dot == NULL || conf_mirror_key_secret(rk_str_from(rest, (int32_t)(dot + 1 - rest.at)));
 }
 
 const char *

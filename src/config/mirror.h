@@ -3,6 +3,7 @@
 #define CONF_MIRROR_H
 #include "src/config/config.h"
 
+#define CONF_MIRROR_PREFIX "rookery.mirror." /* of the broker configs that store mirrors; NAME.KEY follows */
 enum { CONF_MIRROR_NAME_MAX = 64, CONF_MIRROR_VALUE_MAX = 32767, CONF_MIRROR_HOST_MAX = 255 };
 
 /* Texts are in the arena and never null. Lists of patterns are split with conf_mirror_next_pattern. */
@@ -35,6 +36,7 @@ bool conf_mirror_key_secret(struct rk_str key); /* also true for unknown keys */
 bool conf_mirror_privileged(struct rk_str key, struct rk_str value);
 /* True for the dynamic broker configs that store mirrors, rookery.mirror.*. A struct conf ignores them. */
 bool conf_mirror_reserved(struct rk_str broker_key);
+bool conf_mirror_stores_secret(struct rk_str broker_key);
 const struct conf_row *conf_mirror_rows(uint32_t *count);
 /* The value of a key, or its default; NULL: it has neither. */
 const char *conf_mirror_value(const struct conf_mirror *, const char *key);

@@ -300,6 +300,15 @@ def failing_over_and_back():
     equal("--delete keeps the topics", (names(), produce(west, "logs", 1)), ([], 0))
 
 
+def dumping():
+    setup(Result(ROOKERY, "export-metadata", "-c", west[1].properties, "-o", "exported"))
+    stored = [str(path) for path in Path("exported").rglob("*.log") if SECRET.encode() in path.read_bytes()]
+    for option, hidden in ("--cluster-metadata-decoder", b'","value":"[hidden]"'), ("--print-data-log", b"\t[hidden]"):
+        out = subprocess.check_output([ROOKERY, "dump-log", option, "--files", ",".join(stored)])
+        equal(f"dump-log {option} hides only the secret",
+              [text in out for text in (SECRET.encode(), b"east.sasl.jaas.config" + hidden, b"127.0.1.1:9094")], [False, True, True])
+
+
 for name in "orders", "logs", "empty", "taken", "B.orders":
     assert east.create(name, replicas=1) == 0 and produce(east, name, 5) == 0
 assert west.create("empty", replicas=1) == west.create("taken", replicas=1) == produce(west, "taken", 1) == 0
@@ -312,5 +321,6 @@ allow(east, "mirror", "--operation", "Read", "--operation", "DescribeConfigs", "
 for step in files, refused_with_prefix, starting, altering, rights, recovering, cutting_over, failing_over_and_back:
     step()
 equal("both nodes stop cleanly", east.term() + west.term(), [0, 0])
+dumping()
 everything = "".join([got.text for got in Result.all] + [site[1].words(all=True) for site in (east, west)])
 equal("no output or log has the secret", [line for line in everything.splitlines() if SECRET in line], [])

@@ -31,6 +31,8 @@ enum cmd_decoder {
 	CMD_AS_SHARES,
 	CMD_AS_REMOTE
 };
+/* A record's value, or a copy with "[hidden]" if it is a ConfigRecord with a mirror's secret. */
+struct rk_str cmd_dump_hide_secret(struct rk_str value, struct rk_arena *);
 /* " key: ... payload: ..." of one record, or its fields as the decoder knows them. */
 void cmd_dump_record(enum cmd_decoder, const struct kp_record *, struct rk_arena *);
 /* What a record of a control batch says: " endTxnMarker: COMMIT coordinatorEpoch: 0". */

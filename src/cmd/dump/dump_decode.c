@@ -2,8 +2,10 @@
 #include <ctype.h>
 #include "protocol/gen/consumer_protocol.h"
 #include "protocol/gen/control_records.h"
+#include "protocol/gen/metadata_records.h"
 #include "src/cmd/client/remote_record.h"
 #include "src/cmd/dump/dump.h"
+#include "src/config/mirror.h"
 
 static struct rk_arena *arena; /* for what is nested; commands have one thread */
 
@@ -110,6 +112,25 @@ framed(const char *family, const struct kp_record *r)
 	    || !cmd_json_bytes(d, (int16_t)version, p, (size_t)(end - p), arena, NULL))
 		printf("\"cannot be read at this version\"");
 	putchar('}');
+}
+
+struct rk_str
+cmd_dump_hide_secret(struct rk_str value, struct rk_arena *a)
+{
+	static const char frame[] = {1, KP_CONFIG_RECORD, 0};
+	static const char hidden[] = "\x09[hidden]"; /* a compact string; its zero is the count of tagged fields */
+	struct kp_config_record c;
+
+	if (value.len < (int32_t)sizeof frame || memcmp(value.at, frame, sizeof frame) != 0
+	    || kp_read(&kp_config_record_d, 0, value.at + sizeof frame, (size_t)value.len - sizeof frame, a, &c, NULL) != RK_OK
+	    || c.value.len < 0 || !conf_mirror_stores_secret(c.name))
+		return value;
+	size_t kept = (size_t)(c.name.at + c.name.len - value.at);
+	char *copy = rk_arena_raw(a, kept + sizeof hidden);
+	if (copy == NULL)
+		return rk_lit("");
+	memcpy(mempcpy(copy, value.at, kept), hidden, sizeof hidden);
+	return (struct rk_str){copy, (int32_t)(kept + sizeof hidden)};
 }
 
 void

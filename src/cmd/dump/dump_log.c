@@ -105,6 +105,7 @@ print_number(const char *label, int bytes, struct rk_str s)
 static void
 print_data(struct job *j, struct kp_record *r)
 {
+	r->value = cmd_dump_hide_secret(r->value, &j->arena);
 	struct kp_record key = *r, value = *r;
 
 	if (j->key_bytes == 0 && j->value_bytes == 0) {

@@ -4,7 +4,7 @@
 #include "src/meta/mirror/patterns.h"
 #include "src/meta/mirror/store.h"
 
-#define PREFIX "rookery.mirror."
+#define PREFIX CONF_MIRROR_PREFIX
 enum { SETTINGS_MAX = 256, KEY_MAX = 250 };
 
 enum rk_err
