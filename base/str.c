@@ -20,6 +20,12 @@ rk_str_is(struct rk_str a, const char *b)
 	return rk_str_eq(a, rk_str_of(b));
 }
 
+bool
+rk_str_has_prefix(struct rk_str s, struct rk_str prefix)
+{
+	return s.len >= prefix.len && (prefix.len <= 0 || memcmp(s.at, prefix.at, (size_t)prefix.len) == 0);
+}
+
 int
 rk_str_cmp(struct rk_str a, struct rk_str b)
 {

@@ -21,6 +21,7 @@ enum { RK_UUID_TEXT = 23 }; /* 22 characters and the zero */
 struct rk_str rk_str_of(const char *zero_terminated); /* NULL gives the null string */
 bool rk_str_eq(struct rk_str, struct rk_str);         /* null equals only null */
 bool rk_str_is(struct rk_str, const char *);
+bool rk_str_has_prefix(struct rk_str, struct rk_str prefix);
 int rk_str_cmp(struct rk_str, struct rk_str);         /* by bytes, then by length; null first */
 /* Copies at most size - 1 bytes and the zero; returns to. */
 char *rk_str_copy(char *to, size_t size, struct rk_str);

@@ -5,6 +5,25 @@
 /* The keys of rookery's private APIs. They are the last rows of kp_apis. */
 enum { KP_PRIVATE_KEY_MIN = 1279, KP_PRIVATE_KEYS = 6 };
 
+/* In an array by API key, the private keys follow Kafka's. */
+enum { KP_KAFKA_SLOTS = 128, KP_KEY_SLOTS = KP_KAFKA_SLOTS + KP_PRIVATE_KEYS };
+
+/* -1: the key has no slot. */
+static inline int
+kp_key_slot(int16_t key)
+{
+	if (key < KP_KAFKA_SLOTS)
+		return key < 0 ? -1 : key;
+	int index = key - KP_PRIVATE_KEY_MIN;
+	return index >= 0 && index < KP_PRIVATE_KEYS ? KP_KAFKA_SLOTS + index : -1;
+}
+
+static inline int16_t
+kp_slot_key(int slot)
+{
+	return (int16_t)(slot < KP_KAFKA_SLOTS ? slot : slot - KP_KAFKA_SLOTS + KP_PRIVATE_KEY_MIN);
+}
+
 /* AlterMirror.action. Except for START, patterns select the mirror's topics by source name or local name. If topic_ids
  * is not null, it selects them instead. A request takes effect as a whole or not at all. */
 enum kp_mirror_action {

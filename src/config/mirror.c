@@ -48,6 +48,13 @@ conf_mirror_key_secret(struct rk_str key)
 }
 
 bool
+conf_mirror_key_connects(struct rk_str key)
+{
+	return rk_str_is(key, "bootstrap.servers") || rk_str_is(key, "security.protocol") || conf_begins(key, "ssl.")
+	    || conf_begins(key, "sasl.");
+}
+
+bool
 conf_mirror_reserved(struct rk_str broker_key)
 {
 	return conf_begins(broker_key, CONF_MIRROR_PREFIX);

@@ -32,6 +32,8 @@ rk_must_use bool conf_mirror_parse(const struct conf_pair *, uint32_t count, boo
 bool conf_mirror_next_pattern(struct rk_str *list, struct rk_str *pattern);
 bool conf_mirror_key_known(struct rk_str key);
 bool conf_mirror_key_secret(struct rk_str key); /* also true for unknown keys */
+/* True if the key decides where credentials are sent, or how they are protected. */
+bool conf_mirror_key_connects(struct rk_str key);
 /* True if the setting makes brokers read their own files, environment or credentials, so that it needs a super user. */
 bool conf_mirror_privileged(struct rk_str key, struct rk_str value);
 /* True for the dynamic broker configs that store mirrors, rookery.mirror.*. A struct conf ignores them. */

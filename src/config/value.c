@@ -9,9 +9,7 @@ enum { WORDS_MAX = 1024 }; /* of a list whose words must differ: telling them ap
 bool
 conf_begins(struct rk_str s, const char *prefix)
 {
-	size_t n = strlen(prefix);
-
-	return s.len >= 0 && (size_t)s.len >= n && memcmp(s.at, prefix, n) == 0;
+	return rk_str_has_prefix(s, rk_str_of(prefix));
 }
 
 bool

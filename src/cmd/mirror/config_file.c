@@ -15,13 +15,6 @@ cmd_mirror_file_fail(struct cmd_mirror_file *f, const char *fmt, ...)
 	return false;
 }
 
-bool
-cmd_mirror_key_connects(const char *key)
-{
-	return strcmp(key, "bootstrap.servers") == 0 || strcmp(key, "security.protocol") == 0 || strncmp(key, "ssl.", 4) == 0
-	    || strncmp(key, "sasl.", 5) == 0;
-}
-
 /* If a long value lacks a backslash, its next line is read as a key, and that line can be part of a secret. */
 static bool
 is_safe_to_show(const char *key)

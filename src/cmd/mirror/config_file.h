@@ -30,6 +30,4 @@ void cmd_mirror_file_free(struct cmd_mirror_file *);
 /* Between config_file.c and mm2.c. */
 bool cmd_mirror_file_fail(struct cmd_mirror_file *, const char *fmt, ...) rk_format(2, 3); /* returns false */
 rk_must_use bool cmd_mm2_translate(struct cmd_mirror_file *, const char *flow);
-/* True for the keys that say how to connect to the source. */
-bool cmd_mirror_key_connects(const char *key);
 #endif

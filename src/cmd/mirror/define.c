@@ -111,7 +111,7 @@ static bool
 changes_source(const struct kp_alter_mirror_req *req)
 {
 	for (int32_t i = 0; i < req->configs.len; i++)
-		if (cmd_mirror_key_connects(req->configs.at[i].name.at) || rk_str_is(req->configs.at[i].name, "source.cluster.id"))
+		if (conf_mirror_key_connects(req->configs.at[i].name) || rk_str_is(req->configs.at[i].name, "source.cluster.id"))
 			return true;
 	return false;
 }

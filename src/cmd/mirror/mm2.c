@@ -116,7 +116,7 @@ take_connection(struct cmd_mirror_file *f, const char *scope, const char *client
 	for (uint32_t i = f->count; i > 0; i--) {
 		struct cmd_mirror_entry *e = &f->entries[i - 1];
 		const char *key = after(after(e->key, scope), client);
-		if (key != NULL && cmd_mirror_key_connects(key) && conf_mirror_key_known(rk_str_of(key))
+		if (key != NULL && conf_mirror_key_connects(rk_str_of(key)) && conf_mirror_key_known(rk_str_of(key))
 		    && cmd_props_get(&f->configs, key) == NULL) {
 			cmd_props_set(&f->configs, key, e->value);
 			e->used_as = key;

@@ -101,7 +101,7 @@ meta_mirror_source_name(const struct meta_view *v, struct rk_str mirror, struct 
 {
 	struct rk_str prefix = meta_mirror_setting(v, mirror, "topic.prefix");
 
-	return meta_has_prefix(topic, prefix) ? rk_str_from(topic, prefix.len) : topic;
+	return rk_str_has_prefix(topic, prefix) ? rk_str_from(topic, prefix.len) : topic;
 }
 
 /* The texts are the view's. */
@@ -157,14 +157,6 @@ check_patterns(const struct conf_mirror *conf, struct rk_arena *a, struct rk_str
 	return RK_OK;
 }
 
-/* True if the key decides where credentials are sent, or how they are protected. */
-static bool
-directs_credentials(struct rk_str key)
-{
-	return rk_str_is(key, "bootstrap.servers") || rk_str_is(key, "security.protocol")
-	    || meta_has_prefix(key, rk_lit("ssl.")) || meta_has_prefix(key, rk_lit("sasl."));
-}
-
 /* A secret always counts as changed, because the result would otherwise confirm a guess. */
 static bool
 is_change(struct conf_pair change, const struct conf_pair *stored, uint32_t count)
@@ -189,7 +181,7 @@ check_unprivileged(const struct conf_pair *change, uint32_t changes, const struc
 			return META_MIRROR_FAIL(a, why, RK_CLUSTER_AUTHORIZATION_FAILED, "Only a super user (super.users) may set "
 			    "%.*s to this value, because it makes brokers use their own files, environment or credentials.",
 			    c->name.len, c->name.at);
-		if (directs_credentials(c->name) && is_change(*c, stored, count))
+		if (conf_mirror_key_connects(c->name) && is_change(*c, stored, count))
 			directs = c->name;
 	}
 	for (const struct conf_pair *s = stored; s < stored + count && directs.len > 0; s++)

@@ -21,12 +21,6 @@
 /* Sets *why and evaluates to the error. */
 #define META_MIRROR_FAIL(arena, why, err, ...) (*(why) = rk_arena_print(arena, __VA_ARGS__), (err))
 
-static inline bool
-meta_has_prefix(struct rk_str s, struct rk_str prefix)
-{
-	return s.len >= prefix.len && (prefix.len <= 0 || memcmp(s.at, prefix.at, (size_t)prefix.len) == 0);
-}
-
 /* --- topic_state.c */
 /* Adds the records that differ from the stored state. META_MIRROR_NONE removes them all. */
 void meta_mirror_plan_state(struct meta_plan *, const struct meta_mirror_topic *);

@@ -47,7 +47,7 @@ parse_user(const struct kp_client_quota_record *r, struct rk_uuid *id, struct rk
 	const struct rk_str prefix = rk_lit(META_MIRROR_USER_PREFIX);
 
 	if (r->entity.len != 1 || !rk_str_is(r->entity.at[0].entity_type, "user") || !rk_str_is(r->key, QUOTA_KEY)
-	    || !meta_has_prefix(r->entity.at[0].entity_name, prefix))
+	    || !rk_str_has_prefix(r->entity.at[0].entity_name, prefix))
 		return false;
 	struct rk_str rest = rk_str_from(r->entity.at[0].entity_name, prefix.len);
 	if (rest.len <= HEX || rest.at[HEX] != ':')
@@ -99,7 +99,7 @@ read_field(struct rk_str field, double value, struct meta_mirror_topic *t)
 		t->aligned = true;
 	} else if (rk_str_is(field, "lagged")) {
 		t->lagged = true;
-	} else if (meta_has_prefix(field, rk_lit(SOURCE))) {
+	} else if (rk_str_has_prefix(field, rk_lit(SOURCE))) {
 		read_source(rk_str_from(field, sizeof SOURCE - 1), t);
 	}
 }

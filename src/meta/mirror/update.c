@@ -86,7 +86,7 @@ check_admission(struct update *u)
 
 	if (meta_topic_internal(name) || rk_str_is(name, "__cluster_metadata") || rk_str_is(name, "__remote_log_metadata"))
 		return FAIL(RK_INVALID_REQUEST, "The internal topic %.*s cannot be mirrored.", NAME);
-	if (name.len == prefix.len || !meta_has_prefix(name, prefix))
+	if (name.len == prefix.len || !rk_str_has_prefix(name, prefix))
 		return FAIL(RK_INVALID_REQUEST, "Topic %.*s does not begin with the mirror's topic.prefix.", NAME);
 	if (u->started.count == 0 && !meta_patterns_add_list(&u->started, u->conf.topics_started, u->p->arena, &u->why))
 		return RK_INVALID_CONFIG;

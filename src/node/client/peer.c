@@ -11,14 +11,13 @@
 #include "base/say.h"
 #include "protocol/codec.h"
 #include "protocol/gen/api_versions.h"
+#include "protocol/mirror.h"
 #include "src/node/client/guest.h"
 #include "src/node/inside.h"
 #include "src/node/client/client.h"
 #include "src/node/client/remote.h"
 
 enum {
-	KAFKA_KEYS = 128, OWN_KEYS_FROM = 1279, OWN_KEYS = 8, /* API keys whose versions are kept */
-	KEYS = KAFKA_KEYS + OWN_KEYS,
 	SASL_HANDSHAKE = 17, API_VERSIONS = 18,
 	PAUSE_MIN_MS = 20, PAUSE_MAX_MS = 1000,
 	REJECTED_MIN_MS = 1000, REJECTED_MAX_MS = 8000, /* the backoff after another cluster refused TLS or SASL */
@@ -27,7 +26,7 @@ enum {
 	REQUEST_MAX = 64 << 20,
 	ANSWER_EXTRA = 16 << 20, ANSWER_TIMES = 24, /* what a decoded answer may take: so much, and so much a byte of it */
 };
-#define API(name, key, ...) _Static_assert(key < OWN_KEYS_FROM + OWN_KEYS, "a link has no room for this API");
+#define API(name, key, ...) _Static_assert(key < KP_PRIVATE_KEY_MIN + KP_PRIVATE_KEYS, "a link has no room for this API");
 #include "src/api/api.tbl"
 #undef API
 
@@ -80,7 +79,7 @@ struct node_link {
 	uint16_t port;
 	enum rk_to to;
 	char *client_id, *host, *address;
-	int16_t min[KEYS], max[KEYS]; /* of the last connection; max -1: not known there */
+	int16_t min[KP_KEY_SLOTS], max[KP_KEY_SLOTS]; /* of the last connection; max -1: not known there */
 };
 
 static void dial(struct node_link *);
@@ -241,20 +240,11 @@ due(struct rk_timer *t, int64_t now_ms)
 	tell(a, a->err);
 }
 
-/* The index of a key in a link's versions; -1: it has none. */
-static int
-key_index(int16_t key)
-{
-	if (key >= OWN_KEYS_FROM && key < OWN_KEYS_FROM + OWN_KEYS)
-		return KAFKA_KEYS + key - OWN_KEYS_FROM;
-	return key >= 0 && key < KAFKA_KEYS ? key : -1;
-}
-
 static int16_t
 shared_version(const struct node_link *l, int16_t key, int16_t min, int16_t max)
 {
 	const struct kp_api *api = kp_api(key);
-	int i = key_index(key);
+	int i = kp_key_slot(key);
 
 	rk_assert(api != NULL && i >= 0);
 	int16_t most = (int16_t)rk_min(max < 0 ? api->stable_max : rk_min(max, api->max), l->max[i]);
@@ -378,7 +368,7 @@ learn(struct node_link *l, const struct kp_api_versions_res *res)
 	memset(l->min, 0, sizeof l->min);
 	for (int32_t i = 0; i < res->api_keys.len; i++) {
 		const struct kp_api_versions_res_api_keys *k = &res->api_keys.at[i];
-		int at = key_index(k->api_key);
+		int at = kp_key_slot(k->api_key);
 		if (at < 0)
 			continue;
 		l->min[at] = k->min_version;

@@ -121,7 +121,7 @@ take_acl(struct sync_round *r, struct access_acl a)
 {
 	struct rk_str prefix = r->conf->topic_prefix;
 
-	if (node_sync_has_prefix(a.principal, rk_lit("User:")))
+	if (rk_str_has_prefix(a.principal, rk_lit("User:")))
 		check_user(r, rk_str_from(a.principal, 5));
 	if (a.kind == ACCESS_TOPIC && prefix.len > 0) {
 		if (prefix.len + a.name.len > TOPIC_LEN_MAX || is_echo(r, &a))

@@ -83,7 +83,7 @@ take_result(struct sync_round *r, struct sync_topic *t, const result *from)
 	}
 	t->has_configs = true;
 	SYNC_EACH(e, from->configs)
-		if (e->value.len > 0 && node_sync_has_prefix(e->name, rk_lit("mirror.")))
+		if (e->value.len > 0 && rk_str_has_prefix(e->name, rk_lit("mirror.")))
 			take_origin(r, t, e);
 	if (copies && r->mode != KP_SYNC_CHECK)
 		take_configs(r, t, from);

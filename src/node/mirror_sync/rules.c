@@ -73,15 +73,9 @@ node_sync_patterns_free(struct sync_patterns *p)
 }
 
 bool
-node_sync_has_prefix(struct rk_str name, struct rk_str prefix)
-{
-	return name.len >= prefix.len && (prefix.len == 0 || memcmp(name.at, prefix.at, (size_t)prefix.len) == 0);
-}
-
-bool
 node_sync_prefix_at(struct rk_str name, int32_t at, struct rk_str prefix)
 {
-	return prefix.len > 0 && node_sync_has_prefix(rk_str_from(name, at), prefix)
+	return prefix.len > 0 && rk_str_has_prefix(rk_str_from(name, at), prefix)
 	    && (at == 0 || is_separator(name.at[at - 1]) || !is_separator(prefix.at[prefix.len - 1]));
 }
 
@@ -92,7 +86,7 @@ node_sync_loop(const struct sync_origin *o, struct rk_str name, struct rk_str pr
 		return "The source topic is a mirror of this cluster, so it would loop.";
 	if (prefix.len > 0 && o->renamed)
 		return "The source topic is a mirror topic with a prefix. Mirror it from its own source.";
-	if (prefix.len > 0 && node_sync_has_prefix(name, prefix))
+	if (prefix.len > 0 && rk_str_has_prefix(name, prefix))
 		return "The name already has this mirror's topic.prefix, so it could loop.";
 	return NULL;
 }
@@ -124,9 +118,9 @@ node_sync_config_action(const struct conf_topic *defaults, struct conf_pair sour
 {
 	bool copied = overridden || guards_data(source.name);
 
-	if ((!copied && local.len < 0) || source.value.len < 0 || node_sync_has_prefix(source.name, rk_lit("mirror."))
-	    || node_sync_has_prefix(source.name, rk_lit("remote."))
-	    || node_sync_has_prefix(source.name, rk_lit("local.retention.")))
+	if ((!copied && local.len < 0) || source.value.len < 0 || rk_str_has_prefix(source.name, rk_lit("mirror."))
+	    || rk_str_has_prefix(source.name, rk_lit("remote."))
+	    || rk_str_has_prefix(source.name, rk_lit("local.retention.")))
 		return SYNC_CONFIG_KEEP;
 	if (!copied)
 		return SYNC_CONFIG_REMOVE;

@@ -22,7 +22,6 @@ void node_sync_patterns_add(struct sync_patterns *, struct rk_str pattern);
 bool node_sync_patterns_match(struct sync_patterns *, struct rk_str name);
 void node_sync_patterns_free(struct sync_patterns *);
 
-bool node_sync_has_prefix(struct rk_str name, struct rk_str prefix);
 /* True if the prefix occurs at this position as a whole component, as "a." does in "b.a.t" but not in "data.t". */
 bool node_sync_prefix_at(struct rk_str name, int32_t at, struct rk_str prefix);
 

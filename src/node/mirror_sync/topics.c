@@ -15,7 +15,7 @@ node_sync_local_topic(struct sync_round *r, struct rk_str name)
 {
 	struct rk_str prefix = r->conf->topic_prefix;
 
-	return node_sync_has_prefix(name, prefix) ? node_sync_topic(r, rk_str_from(name, prefix.len)) : NULL;
+	return rk_str_has_prefix(name, prefix) ? node_sync_topic(r, rk_str_from(name, prefix.len)) : NULL;
 }
 
 static void
@@ -87,7 +87,7 @@ node_sync_load_topics(struct sync_round *r)
 
 	while ((local = core_topic_from(r->node->core, &place)) != NULL) {
 		if (local->mirror == NULL || strcmp(local->mirror->mirror, r->mirror->name) != 0
-		    || !node_sync_has_prefix(local->name, r->conf->topic_prefix))
+		    || !rk_str_has_prefix(local->name, r->conf->topic_prefix))
 			continue;
 		struct sync_topic *t = new_topic(r, node_sync_copy(r, local->name));
 		t->started = true;

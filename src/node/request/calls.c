@@ -15,7 +15,7 @@
 #include "src/node/inside.h"
 #include "src/node/request/request_log.h"
 
-enum { KAFKA_KEYS = 128, KEYS = KAFKA_KEYS + KP_PRIVATE_KEYS, CONSUMER = KEYS, FOLLOWER, KINDS };
+enum { KEYS = KP_KEY_SLOTS, CONSUMER = KEYS, FOLLOWER, KINDS };
 enum { CODES = 192, STEPS_MAX = 16, SOFTWARES = 100, OLDS = 16 };
 enum { TIMED_ALL = 64, TIMED_ONE = 32, KIND_WORK = 200 };
 enum { TOTAL = NODE_STAGES, THROTTLE, TIMES }; /* beside the stages */
@@ -65,19 +65,10 @@ plan(struct kind *k, const struct kp_desc *d)
 	}
 }
 
-/* The index of an API key in node_calls.kind, where the private keys follow Kafka's; negative: it has none. */
-static int
-slot_of(int16_t key)
-{
-	int private = key - KP_PRIVATE_KEY_MIN;
-
-	return key < KAFKA_KEYS ? key : private >= 0 && private < KP_PRIVATE_KEYS ? KAFKA_KEYS + private : -1;
-}
-
 static const struct kp_api *
 api_in(int slot)
 {
-	return kp_api((int16_t)(slot < KAFKA_KEYS ? slot : slot - KAFKA_KEYS + KP_PRIVATE_KEY_MIN));
+	return kp_api(kp_slot_key(slot));
 }
 
 static struct kind *
@@ -196,7 +187,7 @@ static void
 count_arrival(struct node_call *k)
 {
 	struct node *n = k->node;
-	int slot = k->len < 2 ? -1 : slot_of((int16_t)rk_get16(k->frame));
+	int slot = k->len < 2 ? -1 : kp_key_slot((int16_t)rk_get16(k->frame));
 
 	if (n->calls == NULL)
 		n->calls = rk_new(struct node_calls);
@@ -245,7 +236,7 @@ node_calls_begin(struct node_call *k)
 		node_calls_stage(k, NODE_RUNS);
 	if (k->node->calls == NULL)
 		return;
-	struct kind *x = kind_of(k->node->calls, slot_of(k->api.head.key)), *twin = twin_of(k);
+	struct kind *x = kind_of(k->node->calls, kp_key_slot(k->api.head.key)), *twin = twin_of(k);
 	x->requests++;
 	x->bytes += k->len;
 	if (twin != NULL)
@@ -257,7 +248,7 @@ node_calls_count_errors(struct api_call *a, const struct kp_field *list)
 {
 	struct node_call *k = rk_of(a, struct node_call, api);
 	struct node_calls *all = k->node->calls;
-	struct kind *x = all == NULL ? NULL : kind_of(all, slot_of(a->head.key));
+	struct kind *x = all == NULL ? NULL : kind_of(all, kp_key_slot(a->head.key));
 
 	if (node_request_log_wants_error(k, rk_now(k->node->env)))
 		node_request_log_error(k);
@@ -279,7 +270,7 @@ node_calls_answer(struct node_call *k, enum api_fate fate)
 	/* What was sent on comes back as bytes: the controller has counted it. */
 	if (all == NULL || fate == API_CLOSE || k->passed || a->res == NULL || a->arena.over)
 		return;
-	struct kind *x = kind_of(all, slot_of(a->head.key));
+	struct kind *x = kind_of(all, kp_key_slot(a->head.key));
 	codes(x, 0, x->steps, a->head.version, a->res);
 	if (a->head.key == KP_API_VERSIONS && a->head.version >= 3 && k->conn != NULL
 	    && ((const struct kp_api_versions_res *)a->res)->error_code == 0)
@@ -318,7 +309,7 @@ node_calls_end(struct node_call *k)
 		return;
 	struct kind *twin = twin_of(k);
 	int64_t end_ns = t->weight > 0 ? rk_now_ns(n->env) : 0;
-	took(kind_of(n->calls, slot_of(k->api.head.key)), t, end_ns, rk_now(n->env));
+	took(kind_of(n->calls, kp_key_slot(k->api.head.key)), t, end_ns, rk_now(n->env));
 	if (twin != NULL)
 		took(twin, t, end_ns, rk_now(n->env));
 }

@@ -3,6 +3,7 @@
 #include "src/core/broker.h"
 #include "src/node/inside.h"
 #include "src/node/senders/sender.h"
+#include "src/node/senders/senders.h"
 
 enum { PARTITION_BYTES_MAX = 1 << 20 };
 

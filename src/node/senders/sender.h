@@ -43,7 +43,6 @@ struct node_cluster {
 
 /* local_cluster.c: the node's own cluster, by its metadata and its inter-broker listener. */
 struct node_cluster node_local_cluster(struct node *);
-bool node_local_connect(void *node, int32_t broker, const char *purpose, struct node_link **link);
 /* The partition's leader in the metadata image; *leader is -1 if it has none. False: there is no such partition. */
 bool node_partition_leader(struct node *, struct rk_str topic, int32_t partition, int32_t *leader);
 
