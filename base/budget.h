@@ -13,6 +13,8 @@ struct rk_budget {
 	int64_t ceiling;   /* above the limit: room for the requests that have already started */
 	int64_t core;      /* written only by the core's thread */
 	int64_t shared;    /* written by any thread */
+	int64_t remote;    /* the part of shared that large responses of other clusters hold; any thread */
+	uint32_t remote_waiting; /* such responses that are not read yet; written only by the core's thread */
 	uint64_t refused;  /* allocations refused at the ceiling; any thread */
 	uint32_t deferred; /* requests that the node has not started for lack of memory; the core's thread */
 };
@@ -47,4 +49,15 @@ rk_budget_add_shared(struct rk_budget *b, int64_t bytes)
  * ceiling. Arenas of up to 64 KiB are never refused, and the last quarter of a limit below the ceiling is reserved for
  * arenas of up to 1 MiB. Any thread. */
 rk_must_use bool rk_budget_take(struct rk_budget *, size_t bytes, size_t total);
+
+/* The smaller of bytes and the room between the limit and the ceiling: the bound of an arena that is never refused. */
+int64_t rk_budget_headroom(const struct rk_budget *, int64_t bytes);
+
+/* Responses of other clusters share a part of the budget, because a source chooses their sizes and their number. Those
+ * of up to RK_REMOTE_SMALL_BYTES are charged, but not to that part. Any thread. */
+enum { RK_REMOTE_SMALL_BYTES = 64 << 10 };
+int64_t rk_budget_remote_limit(const struct rk_budget *);
+/* A response of any size fits when it is the only one. False: nothing is charged. */
+rk_must_use bool rk_budget_take_remote(struct rk_budget *, int64_t bytes);
+void rk_budget_add_remote(struct rk_budget *, int64_t bytes); /* regardless of the limit; negative: releases one */
 #endif

@@ -24,8 +24,6 @@ struct rk_remote_ops {
 	void (*destroy)(struct rk_remote *); /* its connections may outlive it */
 	/* As conn_open, but the connection's why is valid only during node_gone. */
 	struct rk_conn *(*connect)(struct rk_remote *, const char *host, uint16_t port);
-	/* Counts a response that the node keeps against the memory limit of all remotes. A negative number releases it. */
-	void (*charge)(int64_t bytes);
 	/* False: a token is being retrieved; call again when woken. */
 	bool (*token)(struct rk_remote *, struct rk_remote_token *);
 	void (*token_rejected)(struct rk_remote *); /* the next request retrieves a new one */

@@ -7,7 +7,6 @@
 
 enum {
 	SIZE_MIN = 256 << 10, SIZE_USUAL = 4 << 20, SIZE_MOST = 64 << 20,
-	ALL_FETCHERS_BYTES = 512 << 20,
 	ROUND_TRIPS = 16, SLOW_MS = 3000,
 	BURSTS_PER_SECOND = 4,
 	HELD_WAIT_MS = 10,  /* for held partitions, before the others are fetched without them */
@@ -65,7 +64,8 @@ mirror_fetch_bytes(const struct mirror_fetcher *f)
 	int64_t bytes = rk_min(f->size_bytes, m->conf.fetch_response_max_bytes);
 	int64_t rate = rk_min(m->conf.throttled_rate, broker_rate(f));
 
-	bytes = rk_min(bytes, ALL_FETCHERS_BYTES / m->set->fetchers);
+	/* The other half is for batches that exceed a fetch, and for metadata. */
+	bytes = rk_min(bytes, rk_budget_remote_limit(&m->set->env->budget) / 2 / m->set->fetchers);
 	bytes = rk_min(bytes, rate / BURSTS_PER_SECOND);
 	return (int32_t)rk_max(bytes, 1);
 }

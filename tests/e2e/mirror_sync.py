@@ -5,6 +5,7 @@ import socket
 import struct
 import sys
 import urllib.request
+from unittest import mock
 
 import mirror_sync_wire as wire
 from mirror_sync_wire import CHECK, CUTOVER, FAIL_BACK, PLAN, RUN, STATUS, array, commit, committed, text
@@ -25,7 +26,7 @@ SETTINGS = ["listeners=PLAINTEXT://HOST:9092,CONTROLLER://HOST:9093,SASL_PLAINTE
             f'listener.name.sasl_plaintext.plain.sasl.jaas.config={MODULE} user_mirror="secret";',
             "authorizer.class.name=org.apache.kafka.metadata.authorizer.StandardAuthorizer",
             "share.coordinator.state.topic.replication.factor=1", "share.coordinator.state.topic.min.isr=1",
-            "mirror.metadata.refresh.interval.ms=1000", "group.initial.rebalance.delay.ms=0", "rookery.metrics.listener=HOST:9404"]
+            "mirror.metadata.refresh.interval.ms=1000", "group.initial.rebalance.delay.ms=0", "rookery.http.listeners=HOST:9404"]
 east = Site(sys.argv[1], "east", 1, 1, SETTINGS + ["log.retention.ms=-1"])
 west, north = Site(sys.argv[1], "west", 2, 1, SETTINGS), Site(sys.argv[1], "north", 3, 1, SETTINGS)
 for each in east, west, north:
@@ -379,6 +380,21 @@ def several_brokers():
     south.close()
 
 
+def small_budget():
+    """Each batch exceeds the mirrors' quarter of the budget, so the connections must take turns."""
+    topic(east, "big", 0, 8)
+    records = batch([bytes(900000)])
+    assert not any(east.c.produce("big", records, partition=i % 8)[0] for i in range(48))
+    for number, name, threads in (5, "small", ""), (6, "threaded", "2"):
+        with mock.patch.dict(os.environ, ROOKERY_THREADS=threads):
+            site = Site(sys.argv[1], name, number, 1, ["queued.max.request.bytes=3000000", "socket.request.max.bytes=1000000", "mirror.num.replica.fetchers=8"])
+        site.c = site[1].conn(90)
+        Mirror("big", east, site, "big").sync(RUN)
+        Mirror.running.pop()
+        becomes(f"{name}: 43 MB are copied with a budget of 3 MB", lambda: [p["high_watermark"] for p in site.partitions("big").values()], [6] * 8)
+        equal("without a lost connection", (site.term(), "No valid response" in site[1].words()), ([0], False))
+
+
 def faulty_source():
     def damage(_, body):
         if rng.random() < 0.8:
@@ -397,7 +413,7 @@ def faulty_source():
     equal("damaged responses do no harm", (errors - {0, TIMED_OUT}, m.sync(RUN, "zz").verdicts), (set(), {"zz": "MIRRORED"}))
 
 
-for case in topics_and_configs, adoption, offsets, mixed_groups, acls, layouts, checks, cutover, share_groups, fail_back, several_brokers, faulty_source:
+for case in topics_and_configs, adoption, offsets, mixed_groups, acls, layouts, checks, cutover, share_groups, fail_back, several_brokers, small_budget, faulty_source:
     if case.__name__ in sys.argv[2:] or not sys.argv[2:]:
         while Mirror.running:
             Mirror.running[-1].act(STOP, ".*")

@@ -333,6 +333,18 @@ START_TEST(the_bandwidth_limit_holds_and_changes_at_run_time)
 }
 END_TEST
 
+START_TEST(fetches_stay_within_an_eighth_of_the_memory_budget)
+{
+	b.w.env.budget.limit = 4 << 20;
+	source.delay_ms = 80;
+	add_large(8, 1000000);
+	mirror_start();
+	run_ms(2000);
+	ck_assert_int_eq(status().high_watermark, source.end);
+	ck_assert_int_eq(source.largest_fetch, (512 << 10) / 2); /* the bootstrap connection is a fetcher too */
+}
+END_TEST
+
 START_TEST(fetches_grow_on_a_long_link)
 {
 	source.delay_ms = 80;
@@ -481,6 +493,7 @@ main(void)
 		passing_problems_are_named_and_retried,
 		damaged_responses_never_put_a_wrong_batch_in_the_log,
 		the_bandwidth_limit_holds_and_changes_at_run_time,
+		fetches_stay_within_an_eighth_of_the_memory_budget,
 		fetches_grow_on_a_long_link,
 		the_leader_waits_for_followers_that_fall_behind,
 		a_fail_back_drops_only_what_this_cluster_wrote_after_the_copy,

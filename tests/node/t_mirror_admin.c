@@ -13,6 +13,7 @@
 #include "src/node/client/client.h"
 #include "src/node/controller/controller.h"
 #include "src/node/inside.h"
+#include "src/node/mirror_sync/round.h"
 #include "src/node/quorum/quorum.h"
 #include "src/node/senders/senders.h"
 #include "tests/claim.h"
@@ -217,13 +218,95 @@ START_TEST(a_new_voter_must_be_capable_while_topics_are_read_only)
 }
 END_TEST
 
+static struct sync_mirror *
+coordinated(const char *name)
+{
+	struct sync_mirror *m = NULL;
+
+	for (int32_t node = 1; node <= NODES && m == NULL; node++)
+		m = node_sync_find(cluster_node(node)->sync, rk_str_of(name));
+	ck_assert_ptr_nonnull(m);
+	return m;
+}
+
+static void
+exhaust(struct rk_budget *b)
+{
+	b->limit = 16 << 20;
+	b->ceiling = 2 * b->limit;
+	rk_budget_add(b, b->ceiling);
+}
+
+static void
+await_topic_round(const struct sync_mirror *m, bool running)
+{
+	for (int ms = 0; (m->round != NULL && m->round->mode == SYNC_PERIODIC_TOPICS) != running; ms++) {
+		ck_assert_int_lt(ms, 120000);
+		cluster_pass(1);
+	}
+}
+
+START_TEST(a_round_that_the_budget_refuses_completes_next_time)
+{
+	mirror_topics(300);
+	struct sync_mirror *m = coordinated("dr");
+	struct rk_budget *b = &m->node->env->budget;
+
+	await_topic_round(m, false);
+	await_topic_round(m, true);
+	exhaust(b);
+	await_topic_round(m, false);
+	ck_assert(m->memory_refused && b->refused == 1);
+	await_topic_round(m, true);
+	ck_assert_uint_eq(m->round->arena.limit, 16 << 20);
+	await_topic_round(m, false);
+	ck_assert(!m->memory_refused && b->refused == 1);
+	rk_budget_add(b, -b->ceiling);
+}
+END_TEST
+
+START_TEST(rounds_take_turns_while_the_budget_is_full)
+{
+	const char *names[] = { "a", "b", "c", "d" }; /* more than there are nodes */
+	struct kp_alter_mirror_req_configs address = { rk_lit("bootstrap.servers"), rk_lit("source:9092") };
+	bool waited = false;
+
+	for (int32_t node = 1; node <= NODES; node++)
+		exhaust(&cluster_node(node)->env->budget);
+	for (size_t i = 0; i < rk_countof(names); i++)
+		cluster_ask(1, KP_ALTER_MIRROR, 0,
+		    &(struct kp_alter_mirror_req){ rk_str_of(names[i]), KP_MIRROR_CREATE, { &address, 1 }, .topic_ids.len = -1 });
+	cluster_pass(500);
+	for (size_t i = 0; i < rk_countof(names); i++) { /* all are due at once */
+		coordinated(names[i])->topics = (struct sync_schedule){ .good_ms = -1 };
+		node_sync_wake(coordinated(names[i]), 0);
+	}
+	for (int ms = 0; ms < 30000; ms++) {
+		int running[NODES + 1] = { 0 };
+		cluster_pass(1);
+		for (size_t i = 0; i < rk_countof(names); i++) {
+			const struct sync_mirror *m = coordinated(names[i]);
+			running[m->node->conf->node_id] += m->round != NULL;
+			ck_assert_int_le(running[m->node->conf->node_id], 1);
+			waited |= m->round == NULL && m->ticket != 0;
+		}
+	}
+	ck_assert(waited);
+	for (size_t i = 0; i < rk_countof(names); i++)
+		ck_assert_uint_gt(coordinated(names[i])->topics.failures, 1); /* each has looked for its source repeatedly */
+	for (int32_t node = 1; node <= NODES; node++)
+		rk_budget_add(&cluster_node(node)->env->budget, -cluster_node(node)->env->budget.ceiling);
+}
+END_TEST
+
 int
 main(void)
 {
 	const TTest *const all[] = { private_apis_are_listed_only_to_rookery,
 		brokers_drop_their_producer_ids_when_a_mirror_is_created, a_block_that_arrives_after_the_gap_is_dropped,
 		a_gap_in_a_snapshot_drops_the_blocks, a_stop_takes_a_few_log_lines_and_no_line_has_a_secret,
-		only_mirror_topics_describe_their_origin, a_new_voter_must_be_capable_while_topics_are_read_only };
+		only_mirror_topics_describe_their_origin, a_new_voter_must_be_capable_while_topics_are_read_only,
+		a_round_that_the_budget_refuses_completes_next_time, rounds_take_turns_while_the_budget_is_full };
 
 	return claims("mirror_admin", all, rk_countof(all), cluster_start, cluster_stop);
 }

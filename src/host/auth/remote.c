@@ -239,5 +239,4 @@ host_remotes_stop(struct host_world *w)
 }
 
 const struct rk_remote_ops host_remote_calls = { .create = create, .configure = configure, .destroy = destroy,
-	.connect = open_connection, .token = token, .token_rejected = token_rejected, .gss_begin = host_gss_begin_remote,
-	.charge = host_remote_charge };
+	.connect = open_connection, .token = token, .token_rejected = token_rejected, .gss_begin = host_gss_begin_remote };

@@ -18,6 +18,7 @@ host_budget_open(struct host_world *w)
 	*b = (struct host_budget){ .total = &w->env.budget, .check_ms = INT64_MAX, .trim_ms = INT64_MAX };
 	for (int q = 0; q < HOST_QUEUES; q++)
 		rk_list_init(&b->queue[q].waiting);
+	rk_list_init(&b->remote);
 }
 
 void
@@ -87,6 +88,35 @@ grant(struct host_budget *b, struct host_account *a, uint32_t bytes)
 	return true;
 }
 
+static void
+enqueue(struct rk_list *queue, struct host_account *a, uint32_t bytes)
+{
+	a->waiting = a->waited = true;
+	a->wanted = bytes;
+	rk_list_init(&a->link);
+	rk_list_add(queue, &a->link);
+}
+
+/* Responses of other clusters have their own queue, so that a slow source never holds a share that clients wait for.
+ * They are charged on admission, until they are complete. The timeouts of their requests end any stall. */
+static bool
+admits_remote(struct host_conn *c, uint32_t bytes)
+{
+	struct host_world *w = host_of(c->conn.env);
+	struct rk_budget *t = w->budget.total;
+	bool first = bytes <= RK_REMOTE_SMALL_BYTES || __atomic_load_n(&t->remote_waiting, __ATOMIC_RELAXED) == 0;
+
+	if (first && rk_budget_take_remote(t, bytes))
+		return true;
+	if (w->porter != NULL) {
+		host_conn_stop(c);
+		return false;
+	}
+	enqueue(&w->budget.remote, &c->account, bytes);
+	__atomic_fetch_add(&t->remote_waiting, 1, __ATOMIC_RELAXED);
+	return false;
+}
+
 bool
 host_budget_admits(struct host_conn *c, uint32_t bytes)
 {
@@ -95,6 +125,8 @@ host_budget_admits(struct host_conn *c, uint32_t bytes)
 	struct host_account *a = &c->account;
 
 	rk_assert(!a->waiting && (a->wanted == 0 || a->wanted == bytes));
+	if (a->wanted == 0 && c->conn.remote != NULL)
+		return admits_remote(c, bytes);
 	if (a->wanted > 0 || c->conn.ours || c->conn.exempt) {
 		a->wanted = 0;
 		return true;
@@ -107,21 +139,20 @@ host_budget_admits(struct host_conn *c, uint32_t bytes)
 	a->queue = queue_for(a, bytes);
 	if (rk_list_empty(&b->queue[a->queue].waiting) && grant(b, a, bytes))
 		return true;
-	a->waiting = a->waited = true;
-	a->wanted = bytes;
-	rk_list_init(&a->link);
-	rk_list_add(&b->queue[a->queue].waiting, &a->link);
+	enqueue(&b->queue[a->queue].waiting, a, bytes);
 	b->waiting++;
 	return false;
 }
 
 static void
-dequeue(struct host_budget *b, struct host_account *a)
+dequeue(struct host_budget *b, struct host_conn *c)
 {
-	rk_assert(a->waiting && b->waiting > 0);
-	rk_list_del(&a->link);
-	a->waiting = false;
-	b->waiting--;
+	uint32_t before = c->conn.remote != NULL ? __atomic_fetch_sub(&b->total->remote_waiting, 1, __ATOMIC_RELAXED)
+						 : b->waiting--;
+
+	rk_assert(c->account.waiting && before > 0);
+	rk_list_del(&c->account.link);
+	c->account.waiting = false;
 }
 
 void
@@ -139,8 +170,12 @@ host_budget_resume(struct host_conn *c)
 void
 host_budget_leave(struct host_conn *c)
 {
+	struct host_budget *b = &host_of(c->conn.env)->budget;
+
 	if (c->account.waiting)
-		dequeue(&host_of(c->conn.env)->budget, &c->account);
+		dequeue(b, c);
+	else if (c->conn.remote != NULL)
+		rk_budget_add_remote(b->total, -(int64_t)c->account.wanted);
 	c->account.wanted = 0;
 	host_budget_resume(c);
 }
@@ -170,11 +205,23 @@ admit_waiting(struct host_budget *b)
 			struct host_conn *c = rk_of(b->queue[q].waiting.next, struct host_conn, account.link);
 			if (!grant(b, &c->account, c->account.wanted))
 				break;
-			dequeue(b, &c->account);
+			dequeue(b, c);
 			c->account.stalls = 0;
 			host_budget_settle(c);
 			host_conn_wants_read(c);
 		}
+	}
+}
+
+static void
+admit_remote(struct host_budget *b)
+{
+	while (b->total->remote_waiting > 0) {
+		struct host_conn *c = rk_of(b->remote.next, struct host_conn, account.link);
+		if (!rk_budget_take_remote(b->total, c->account.wanted))
+			return;
+		dequeue(b, c);
+		host_conn_wants_read(c);
 	}
 }
 
@@ -203,6 +250,7 @@ host_budget_turn(struct host_world *w)
 
 	if (b->waiting > 0)
 		admit_waiting(b);
+	admit_remote(b);
 	int64_t used = rk_budget_used(b->total);
 	return_memory(w, used);
 	if (b->waiting == 0 && b->total->deferred == 0 && used < b->total->limit) {

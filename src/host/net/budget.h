@@ -44,6 +44,7 @@ struct host_budget {
 		struct rk_list waiting;
 		int64_t shared; /* bytes of the guaranteed share that are in use */
 	} queue[HOST_QUEUES];
+	struct rk_list remote; /* connections to other clusters whose responses wait; they are not counted in waiting */
 	bool proven_next; /* of the two queues of large frames */
 	uint32_t waiting;
 	uint64_t closed;

@@ -8,7 +8,6 @@
  * waits for the memory budget (budget.h). */
 #include <event2/event.h>
 #include <sys/socket.h>
-#include "src/host/net/dial.h"
 #include "src/host/net/porter.h"
 
 enum { TIGHT_READ_BYTES = 4096 }; /* of a new frame, once half of the memory budget is used */
@@ -395,13 +394,9 @@ take(struct host_conn *c, const uint8_t *p, uint32_t n, uint8_t **whole, uint32_
 		return 0;
 	uint8_t *frame = rk_mem_try(want);
 	if (frame == NULL) {
+		if (have < want && c->conn.remote != NULL)
+			rk_budget_add_remote(world_of(c)->budget.total, -(int64_t)want);
 		host_conn_kill(c, RK_ERROR, "out of memory for a request");
-		return 0;
-	}
-	if (have < want && c->conn.remote != NULL && !host_remote_reserve(want)) {
-		rk_mem_put(frame);
-		host_conn_kill(c, RK_DEBUG, "the responses of all sources exceed this broker's limit of 1 GiB; lower "
-		    "fetch.response.max.bytes or mirror.num.replica.fetchers");
 		return 0;
 	}
 	memcpy(frame, p + 4, have);
@@ -500,7 +495,7 @@ receive_rest(struct host_conn *c)
 	uint8_t *frame = c->frame;
 	uint32_t len = c->want;
 	if (c->conn.remote != NULL)
-		host_remote_charge(-(int64_t)len);
+		rk_budget_add_remote(world_of(c)->budget.total, -(int64_t)len);
 	c->frame = NULL;
 	c->want = c->got = 0;
 	c->account.waited = false;
@@ -644,7 +639,7 @@ bury(struct host_conn *c)
 		node_gone(w->node, &c->conn);
 	host_dial_drop(c);
 	if (c->conn.remote != NULL && c->frame != NULL)
-		host_remote_charge(-(int64_t)c->want);
+		rk_budget_add_remote(w->budget.total, -(int64_t)c->want);
 	if (c->line->leave != NULL)
 		c->line->leave(c);
 	if (c->fd >= 0) {

@@ -18,7 +18,6 @@
 
 enum {
 	HOST_MAX = 256,
-	REMOTE_BYTES = 1 << 30, REMOTE_SMALL_BYTES = 64 << 10, /* small responses always fit */
 	REMOTE_NAMES_LANE = HOST_NAMES_LANE + 1, /* another cluster's name server must not delay our own lookups */
 };
 
@@ -34,25 +33,6 @@ struct host_dial {
 	char port[8];
 	char host[HOST_MAX];
 };
-
-static _Atomic int64_t remote_bytes;
-
-void
-host_remote_charge(int64_t bytes)
-{
-	int64_t before = atomic_fetch_add(&remote_bytes, bytes);
-
-	rk_assert(before + bytes >= 0);
-}
-
-bool
-host_remote_reserve(uint32_t bytes)
-{
-	if (atomic_fetch_add(&remote_bytes, bytes) + bytes <= REMOTE_BYTES || bytes <= REMOTE_SMALL_BYTES)
-		return true;
-	host_remote_charge(-(int64_t)bytes);
-	return false;
-}
 
 static struct host_world *
 world_of(struct host_conn *c)

@@ -6,9 +6,4 @@
 /* As host_conn_open. receive_bytes -1 leaves the socket's buffer to the kernel. */
 struct rk_conn *host_conn_open_remote(struct rk_env *, struct rk_remote *, const struct host_line *, int receive_bytes,
     const char *host, uint16_t port);
-
-/* Responses from other clusters share one memory limit in the process, because a source chooses their sizes and the
- * number of connections. Any thread may call these. */
-bool host_remote_reserve(uint32_t frame_bytes); /* false: it does not fit, and nothing is charged */
-void host_remote_charge(int64_t bytes);         /* regardless of the limit; a negative number releases */
 #endif

@@ -47,7 +47,7 @@ struct node_ask {
 struct node_kept {
 	void *frame; /* NULL: nothing is kept */
 	struct rk_arena arena;
-	const struct rk_remote_ops *remote; /* where its bytes are charged; NULL: nowhere */
+	struct rk_budget *budget; /* where its bytes are charged; NULL: nowhere */
 	int64_t bytes;
 };
 void node_answer_keep(struct node *, struct node_kept *);

@@ -26,7 +26,7 @@ enum {
 	REQUEST_MAX = 64 << 20,
 	ANSWER_EXTRA = 16 << 20, ANSWER_TIMES = 24, /* what a decoded answer may take: so much, and so much a byte of it */
 };
-#define API(name, key, ...) _Static_assert(key < KP_PRIVATE_KEY_MIN + KP_PRIVATE_KEYS, "a link has no room for this API");
+#define API(name, key, ...) _Static_assert(key < KP_PRIVATE_KEY_MIN + KP_PRIVATE_KEYS, "raise KP_PRIVATE_KEYS");
 #include "src/api/api.tbl"
 #undef API
 
@@ -152,8 +152,8 @@ node_answer_keep(struct node *n, struct node_kept *k)
 {
 	rk_assert(n->told != NULL && n->told->frame != NULL && k->frame == NULL);
 	*k = *n->told;
-	if (k->remote != NULL)
-		k->remote->charge(k->bytes);
+	if (k->budget != NULL)
+		rk_budget_add_remote(k->budget, k->bytes);
 	n->told->frame = NULL;
 	rk_arena_init(&n->told->arena, 0);
 }
@@ -163,8 +163,8 @@ node_kept_drop(struct node_kept *k)
 {
 	if (k->frame == NULL)
 		return;
-	if (k->remote != NULL)
-		k->remote->charge(-k->bytes);
+	if (k->budget != NULL)
+		rk_budget_add_remote(k->budget, -k->bytes);
 	rk_arena_free(&k->arena);
 	rk_mem_put(k->frame);
 	k->frame = NULL;
@@ -609,8 +609,9 @@ decode(struct wire *w, const struct node_sent *s, uint8_t *frame, uint32_t len, 
 	if (s->key == API_VERSIONS && end - p >= 2 && rk_get16(p) == (uint16_t)rk_err_wire(RK_UNSUPPORTED_VERSION))
 		*version = 0;
 	w->answer.arena.limit = ANSWER_EXTRA + (size_t)ANSWER_TIMES * len;
-	if (w->remote && w->answer.arena.limit > NODE_REMOTE_DECODED_BYTES)
-		w->answer.arena.limit = NODE_REMOTE_DECODED_BYTES;
+	if (w->remote)
+		w->answer.arena.limit = (size_t)rk_budget_headroom(&w->node->env->budget,
+		    rk_min((int64_t)w->answer.arena.limit, NODE_REMOTE_DECODED_BYTES));
 	*res = rk_arena_raw(&w->answer.arena, kp_desc_size(api->res));
 	if (*res == NULL)
 		return RK_NO_MEMORY;
@@ -677,7 +678,7 @@ node_link_frame(struct rk_conn *conn, void *frame, uint32_t len)
 	if (a != NULL && err == RK_OK)
 		look_for_denial(w, key, res);
 	w->answer.frame = frame;
-	w->answer.remote = w->remote ? w->node->env->world->remote : NULL;
+	w->answer.budget = w->remote ? &w->node->env->budget : NULL;
 	w->answer.bytes = len + (int64_t)w->answer.arena.used;
 	w->node->told = &w->answer;
 	if (a != NULL)

@@ -78,6 +78,24 @@ finish_round(struct sync_mirror *m)
 	node_sync_round_free(m);
 }
 
+/* While memory is short, rounds run one at a time, in order of arrival. The budget cannot refuse such a round. */
+static bool
+waits_for_memory(struct sync_mirror *m)
+{
+	struct node_sync *s = m->node->sync;
+
+	if (!m->memory_refused && !rk_budget_full(&m->node->env->budget))
+		m->ticket = 0;
+	else if (m->ticket == 0)
+		m->ticket = ++s->tickets;
+	rk_list_each(&s->mirrors, l) {
+		const struct sync_mirror *other = rk_of(l, struct sync_mirror, link);
+		if (other->ticket != 0 && other->ticket < m->ticket)
+			return true;
+	}
+	return false;
+}
+
 /* Starts what has been due longest, so that neither requests nor periodic rounds starve. */
 static void
 start_next(struct sync_mirror *m, int64_t now)
@@ -95,7 +113,10 @@ start_next(struct sync_mirror *m, int64_t now)
 		}
 	}
 	if (due_ms > now) {
+		m->ticket = 0;
 		node_sync_wake(m, due_ms - now);
+	} else if (waits_for_memory(m)) {
+		node_sync_wake(m, RETRY_MIN_MS);
 	} else if (first != NULL) {
 		node_sync_round_start(m, ((const struct kp_sync_mirror_req *)first->call->req)->mode, first);
 		m->round->patient = first->repeats < PATIENCE;

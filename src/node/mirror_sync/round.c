@@ -100,7 +100,9 @@ node_sync_round_start(struct sync_mirror *m, int mode, struct sync_waiter *w)
 	m->round = r;
 	*r = (struct sync_round){ .node = m->node, .mirror = m, .conf = &m->conf, .waiter = w, .mode = mode,
 		.cluster_id = RK_STR_NULL, .connect_ms = rk_min(m->conf.request_timeout_ms, CONNECT_MS) };
-	rk_arena_init(&r->arena, MEMORY_MAX);
+	rk_arena_init(&r->arena, (size_t)rk_budget_headroom(&m->node->env->budget, MEMORY_MAX));
+	r->arena.budget = &m->node->env->budget;
+	r->arena.exempt = m->ticket != 0;
 	rk_list_init(&r->spills);
 	rk_list_init(&r->requests);
 	r->topic_names = rk_set_make(&r->arena, 4096);
@@ -130,9 +132,13 @@ must_abort(struct sync_round *r)
 			r->aborted = node_sync_print(r, "Nothing is synced until %s is corrected: %.*s", f.name,
 			    SYNC_TEXT(f.patterns->error));
 	}
-	if (r->arena.over)
+	r->unsettled |= r->arena.refused;
+	if (r->arena.refused)
+		r->aborted = rk_lit("The broker's memory budget is exhausted. The mirror keeps trying. If this repeats, raise "
+		    "queued.max.request.bytes.");
+	else if (r->arena.over)
 		r->aborted = node_sync_print(r, "The source's topics, offsets and ACLs need more than %d MiB. Divide the topics "
-		    "and groups among several mirrors.", MEMORY_MAX >> 20);
+		    "and groups among several mirrors.", (int)(r->arena.limit >> 20));
 	if (r->aborted.len == 0)
 		return false;
 	node_sync_problem(r, KP_PROBLEM_TOPIC, rk_str_of(r->mirror->name), "%s", r->aborted.at);
@@ -175,6 +181,8 @@ node_sync_round_free(struct sync_mirror *m)
 
 	if (r == NULL)
 		return;
+	m->memory_refused = r->arena.refused;
+	m->ticket = 0;
 	node_sync_cancel(r);
 	for (int i = 0; i < FILTERS; i++)
 		node_sync_patterns_free(filter(r, i).patterns);

@@ -78,6 +78,8 @@ struct sync_mirror {
 	uint64_t generation; /* part of each group's fingerprint: raising it has all groups compared again */
 	uint32_t slice;      /* selects the topics whose configs the next periodic round reads */
 	bool users_denied;   /* the source refused to list its SCRAM users */
+	bool memory_refused; /* the node's memory budget ended the last round */
+	uint64_t ticket;     /* its place among the rounds that take turns for lack of memory; 0: none */
 	int64_t since_ms;
 	char cluster_id[256];
 	int32_t brokers, groups_synced;
@@ -88,6 +90,7 @@ struct node_sync {
 	struct rk_list mirrors;
 	struct rk_timer reconcile;
 	uint32_t waiters;
+	uint64_t tickets;
 	bool any_mirror, topics_changed;
 };
 
@@ -243,7 +246,7 @@ void node_sync_dismiss(struct sync_waiter *, enum rk_err, const char *message);
 void node_sync_round_start(struct sync_mirror *, int mode, struct sync_waiter *);
 bool node_sync_round_advance(struct sync_round *); /* true: it is over */
 void node_sync_round_free(struct sync_mirror *);   /* cancels its requests; harmless without a round */
-/* These never fail. Beyond the round's memory limit, arena.over is set and the round ends after the current step. */
+/* These never fail. Beyond a memory limit, arena.over is set and the round ends after the current step. */
 void *node_sync_alloc(struct sync_round *, size_t bytes);
 void *node_sync_grow(struct sync_round *, void *at, int32_t len, size_t each);
 struct rk_str node_sync_copy(struct sync_round *, struct rk_str);

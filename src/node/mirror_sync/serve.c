@@ -105,7 +105,8 @@ node_sync_respond(struct sync_waiter *w, const struct sync_round *r)
 {
 	add_status(w->call, w->mirror, r);
 	if (r->aborted.len > 0)
-		refuse(w->call, RK_INVALID_CONFIG, rk_arena_str(&w->call->arena, r->aborted));
+		refuse(w->call, r->arena.refused ? RK_REQUEST_TIMED_OUT : RK_INVALID_CONFIG,
+		    rk_arena_str(&w->call->arena, r->aborted));
 	else if (r->mode != KP_SYNC_CHECK)
 		add_topics(w->call, r);
 	finish(w);

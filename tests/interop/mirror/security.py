@@ -15,12 +15,13 @@ import time
 import oauth
 from cluster import KAFKA, ROOKERY, sh
 from guarded import PLAIN, SCRAM, Keys
-from node import Node, Report
+from node import Node, Report, metric
 from raw import Conn, batch, string, values_of
 from waiting import until
 
 W, SHORT, FROM_KAFKA = sys.argv[1], "--short" in sys.argv, "kafka" in sys.argv
-HERE, SOURCE, ISSUER = 9092, 9192, 8080
+HERE, SOURCE, ISSUER, METRICS = 9092, 9192, 8080, 9404
+BUDGET_MB = 1024
 LISTENERS = {"TLS": "SSL", "MTLS": "SSL", "PUBLIC": "SSL", "SASL": "SASL_PLAINTEXT", "BOTH": "SASL_SSL", "BRIEF": "SASL_SSL", "ONE": "SASL_PLAINTEXT"}
 PORTS = {name: 9200 + i for i, name in enumerate(LISTENERS)}
 SESSION_S = 6  # on the listener BRIEF
@@ -104,6 +105,7 @@ def start_destination():
     os.environ["SSL_CERT_FILE"] = public.ca
     node = Node(ROOKERY, f"{W}/here", HERE, "\n".join([
         *TRUST, "ssl.keystore.location=" + client, "config.providers=file", "mirror.metadata.refresh.interval.ms=3600000", "offsets.topic.num.partitions=1",
+        f"queued.max.request.bytes={BUDGET_MB << 20}", f"rookery.http.listeners=127.0.0.1:{METRICS}",
         "config.providers.file.class=org.apache.kafka.common.config.provider.FileConfigProvider"]))
     assert node.format()[0] == 0 and node.start(), node.words()
     return node
@@ -281,6 +283,9 @@ def invalid_responses():
     def frame(correlation, body):
         return struct.pack(">ii", 4 + len(body), correlation) + body
 
+    def budget_used_mb():
+        return int(metric(METRICS, "rookery_memory_used_bytes")) >> 20
+
     def peak_mb():
         return int(re.search(r"VmHWM:\s+(\d+)", open(f"/proc/{here.server.pid}/status").read())[1]) >> 10
 
@@ -297,9 +302,14 @@ def invalid_responses():
     ports = [int(mock_source(*versions, struct.pack(">ii", 64 << 20, 2))[0].split(":")[1]) for _ in range(17)]
     brokers = b"".join(struct.pack(">i", i) + string("127.0.0.1") + struct.pack(">ih", port, -1) for i, port in enumerate(ports))
     metadata = struct.pack(">ii", 0, len(ports)) + brokers + string("mock") + struct.pack(">ii", 0, 0)
-    create([mock_source(*versions, frame(2, metadata), frame(3, metadata))[0], "request.timeout.ms=3000"])
-    good = outputs[-1].count("limit of 1 GiB") == 1  # a second refusal means that an earlier response is still charged
-    check("of 17 responses of 64 MiB, exactly one exceeds the shared limit", good, "" if good else outputs[-1])
+    command = threading.Thread(target=create, args=([mock_source(*versions, frame(2, metadata), frame(3, metadata))[0], "request.timeout.ms=3000"],))
+    command.start()
+    used = []
+    while command.is_alive():
+        used.append(budget_used_mb())
+        command.join(0.05)
+    check("17 responses of 64 MiB take a quarter of the memory budget", max(used) // 64 == BUDGET_MB // 4 // 64, f"{max(used)} MiB")
+    check("and return it", until(lambda: budget_used_mb() < 64))
     check("announced sizes take no memory", peak_mb() - before < 50, f"{peak_mb() - before} MB")
 
 
