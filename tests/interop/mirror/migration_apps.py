@@ -74,6 +74,8 @@ class Librdkafka(Application):
     def produce(self, role, settings):
         transactional, errors = role == "transactional", []
         own = {"transactional.id": "app-librdkafka", "compression.type": "snappy"} if transactional else {"compression.type": "gzip"}
+        # With ZooKeeper, a restarted broker reports every topic as unknown until the controller has updated it.
+        own["topic.metadata.propagation.max.ms"] = 900000
         producer = Producer({**settings, **own, "enable.idempotence": True, "on_delivery": lambda error, _: error and errors.append(error)})
         if transactional:
             producer.init_transactions()
