@@ -95,10 +95,13 @@ class Librdkafka(Application):
             self.values[role] += values
 
     def consume(self, role, settings):
-        consumer = Consumer({**settings, "group.id": "app-librdkafka", "auto.offset.reset": "earliest", "auto.commit.interval.ms": 500})
+        """It stores its own offsets. Otherwise close() commits past the unread records before a prefetched transaction marker."""
+        consumer = Consumer({**settings, "group.id": "app-librdkafka", "auto.offset.reset": "earliest", "auto.commit.interval.ms": 500,
+                             "enable.auto.offset.store": False})
         consumer.subscribe(["orders", "payments"])
         while role in self.running:
             for message in consumer.consume(1000, 0.2):
                 assert not message.error(), message.error()
                 self.values[role].append(message.value().decode())
+                consumer.store_offsets(message)
         consumer.close()
