@@ -35,7 +35,7 @@ rk_budget_take_remote(struct rk_budget *b, int64_t bytes)
 	int64_t held = __atomic_load_n(&b->remote, __ATOMIC_RELAXED);
 
 	while (bytes > RK_REMOTE_SMALL_BYTES) {
-		if (held > 0 && held + bytes > rk_budget_remote_limit(b))
+		if (held > 0 && held >= rk_budget_remote_limit(b))
 			return false;
 		if (__atomic_compare_exchange_n(&b->remote, &held, held + bytes, true, __ATOMIC_RELAXED, __ATOMIC_RELAXED))
 			break;

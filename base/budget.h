@@ -57,7 +57,8 @@ int64_t rk_budget_headroom(const struct rk_budget *, int64_t bytes);
  * of up to RK_REMOTE_SMALL_BYTES are charged, but not to that part. Any thread. */
 enum { RK_REMOTE_SMALL_BYTES = 64 << 10 };
 int64_t rk_budget_remote_limit(const struct rk_budget *);
-/* A response of any size fits when it is the only one. False: nothing is charged. */
+/* A response of any size fits while that part is not full, so that it does not wait for a slow source. False: nothing
+ * is charged. */
 rk_must_use bool rk_budget_take_remote(struct rk_budget *, int64_t bytes);
 void rk_budget_add_remote(struct rk_budget *, int64_t bytes); /* regardless of the limit; negative: releases one */
 #endif

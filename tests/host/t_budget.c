@@ -255,6 +255,18 @@ START_TEST(connections_that_break_while_they_wait_leave_nothing_behind)
 }
 END_TEST
 
+START_TEST(a_large_response_does_not_wait_for_a_slow_source)
+{
+	struct rk_budget budget = { .limit = 64 << 20, .ceiling = 128 << 20 };
+
+	ck_assert(rk_budget_take_remote(&budget, 1 << 20));
+	ck_assert(rk_budget_take_remote(&budget, 20 << 20));
+	ck_assert(!rk_budget_take_remote(&budget, 1 << 20));
+	rk_budget_add_remote(&budget, -(20 << 20));
+	ck_assert(rk_budget_take_remote(&budget, 1 << 20));
+}
+END_TEST
+
 int
 main(void)
 {
@@ -262,7 +274,7 @@ main(void)
 		a_frame_larger_than_the_budget_is_served, small_frames_established_producers_and_nodes_pass_stalled_frames,
 		clients_that_only_announce_large_frames_are_closed_together,
 		an_established_client_with_a_large_frame_passes_new_ones, a_client_that_never_reads_is_closed_for_one_that_waits,
-		connections_that_break_while_they_wait_leave_nothing_behind };
+		connections_that_break_while_they_wait_leave_nothing_behind, a_large_response_does_not_wait_for_a_slow_source };
 
 	return claims("host_budget", all, rk_countof(all), NULL, NULL);
 }
