@@ -312,6 +312,20 @@ conf_extra_get(struct conf *c, struct rk_str name, bool make)
 	return *at;
 }
 
+void
+conf_each_file_extra(const struct conf *c, conf_pair_fn *visit, void *arg)
+{
+	for (const struct conf_extra *e = c->extra; e != NULL; e = e->next)
+		if (e->slot.file != NULL)
+			visit(arg, rk_str_of(e->name), rk_str_of(e->slot.file), e->line);
+}
+
+bool
+conf_is_policy_key(struct rk_str name)
+{
+	return conf_begins(name, CONF_POLICY_PREFIX);
+}
+
 const char *
 conf_text(const struct conf *c, const char *name)
 {

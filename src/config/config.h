@@ -81,6 +81,8 @@ struct conf_list {
 	uint32_t count;
 };
 bool conf_list_has(struct conf_list, const char *word);
+/* Takes the text up to the first c off *rest; false at the end. Both sides are trimmed. */
+bool conf_cut(struct rk_str *rest, char c, struct rk_str *piece);
 /* Whether cordoned.log.dirs says that this directory takes no new replicas. */
 struct conf;
 bool conf_cordoned(const struct conf *, const char *dir);
@@ -191,6 +193,9 @@ struct conf_notes {
 	uint32_t count, cap;
 	uint32_t errors; /* a node must not start while this is not 0 */
 };
+/* One more note; where may be NULL. */
+void conf_say(struct conf_notes *, enum rk_level, const char *where, const char *fmt, ...)
+    rk_format(4, 5);
 
 /* Reads a server.properties: bytes are the file's, however it was saved (Java's .properties syntax, UTF-8, UTF-16 or
  * Latin-1), file is its name for messages; overrides are "key=value" from the command line and win over the file.
@@ -219,6 +224,13 @@ struct rk_str conf_provide(
 typedef void conf_pair_fn(void *arg, struct rk_str key, struct rk_str value, uint32_t line);
 bool conf_properties(struct rk_str bytes, struct rk_arena *, conf_pair_fn *pair, void *arg,
     uint32_t *bad_line);
+
+/* Visits the keys of the file that are not in config.tbl. */
+void conf_each_file_extra(const struct conf *, conf_pair_fn *, void *arg);
+
+/* The keys of topic policies (src/policy). A conf holds only those of the file; dynamic ones stay in the image. */
+#define CONF_POLICY_PREFIX "rookery.policy."
+bool conf_is_policy_key(struct rk_str name);
 
 /* A name and a value; value null where a function says what that means. */
 struct conf_pair {
@@ -317,6 +329,8 @@ struct conf_topic {
 
 /* Fills in what a topic without configs of its own has on this broker. */
 void conf_topic_defaults(const struct conf *, struct conf_topic *);
+/* The same from the file and these cluster-wide configs, in place of the conf's own dynamic configs. */
+void conf_topic_defaults_with(const struct conf *, const struct conf_pair *, uint32_t count, struct conf_topic *);
 /* Sets one config; value is borrowed. RK_INVALID_CONFIG: unknown or not valid, t is as before. */
 rk_must_use enum rk_err conf_topic_apply(struct conf_topic *, struct rk_str name, struct rk_str value);
 /* Would Kafka take these as all configs of a topic (what it has, with the changes made)? before is
@@ -429,6 +443,9 @@ struct conf_entries conf_describe_group(const struct conf *, const struct conf_p
     uint32_t count, struct conf_want, struct rk_arena *);
 struct conf_entries conf_describe_client_metrics(const struct conf_pair *own, uint32_t count,
     struct conf_want, struct rk_arena *);
+/* Adds dynamic policy keys to a broker's entries. They take precedence over entries of the same name. */
+struct conf_entries conf_describe_policies(struct conf_entries, const struct conf_pair *, uint32_t count,
+    enum conf_source, struct conf_want, struct rk_arena *);
 
 /* A server.properties with every key commented out, its default and its sentence. */
 struct rk_str conf_sample(struct rk_arena *);

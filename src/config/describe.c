@@ -42,7 +42,7 @@ conf_is_shown(struct rk_str name)
 
 	for (int s = CONF_BROKERS; s <= CONF_CLIENT_METRICS && r == NULL; s++)
 		r = conf_row_find((enum conf_scope)s, name);
-	return !is_secret(r != NULL ? r : conf_listener_row(name));
+	return conf_is_policy_key(name) || !is_secret(r != NULL ? r : conf_listener_row(name));
 }
 
 static const char *
@@ -204,14 +204,15 @@ extra_row(const struct conf *c, const struct conf_extra *x, bool all_brokers, st
 			   : s->broker_default != NULL ? s->broker_default
 						       : s->file;
 
+	bool policy = conf_is_policy_key(rk_str_of(x->name));
 	e->name = x->name;
-	e->type = r != NULL ? (int8_t)r->type : CONF_UNKNOWN;
-	e->sensitive = is_secret(r);
-	e->read_only = true;
+	e->type = r != NULL ? (int8_t)r->type : policy ? CONF_STRING : CONF_UNKNOWN;
+	e->sensitive = !policy && is_secret(r);
+	e->read_only = !policy;
 	listener_synonyms(c, x, r, e, a);
 	if (all_brokers)
 		only_default_layer(e);
-	e->value = canonical(r, text, a);
+	e->value = policy ? rk_str_of(text) : canonical(r, text, a);
 	e->source = e->value_source = first_source(e);
 }
 
@@ -253,6 +254,33 @@ struct conf_entries
 conf_describe_all_brokers(const struct conf *c, struct conf_want want, struct rk_arena *a)
 {
 	return brokers(c, want, true, a);
+}
+
+struct conf_entries
+conf_describe_policies(struct conf_entries base, const struct conf_pair *pairs, uint32_t count, enum conf_source source,
+    struct conf_want want, struct rk_arena *a)
+{
+	if (count == 0)
+		return base;
+	struct conf_entries out = { rk_arena_get(a, base.count + count, sizeof *out.at), 0 };
+	struct rk_set names = names_of(want, a), places = rk_set_make(a, base.count + count);
+	for (uint32_t i = 0; i < base.count && !a->over; i++)
+		out.at[rk_set_add(&places, rk_str_of(base.at[i].name), 0)->index] = base.at[i];
+	for (uint32_t i = 0; i < count && !a->over; i++) {
+		if (want.names != NULL && rk_set_find(&names, pairs[i].name, 0) == NULL)
+			continue;
+		struct conf_entry *e = &out.at[rk_set_add(&places, pairs[i].name, 0)->index];
+		struct conf_synonym *all = rk_arena_get(a, e->synonym_count + 1, sizeof *all);
+		if (all == NULL)
+			break;
+		all[0] = (struct conf_synonym){ rk_arena_str(a, pairs[i].name).at, rk_arena_str(a, pairs[i].value), (int8_t)source };
+		for (uint32_t k = 0; k < e->synonym_count; k++)
+			all[k + 1] = e->synonyms[k];
+		*e = (struct conf_entry){ .name = all->name, .value = all->value, .type = CONF_STRING, .source = all->source,
+			.value_source = all->source, .synonyms = all, .synonym_count = e->synonym_count + 1 };
+	}
+	out.count = a->over ? 0 : places.count;
+	return out;
 }
 
 /* ---- topics, groups, client metrics

@@ -214,7 +214,7 @@ put(struct conf *c, enum conf_target target, struct rk_str name, struct rk_str v
 	const struct conf_row *r = conf_row_find(CONF_BROKERS, name);
 	struct rk_str text = value.len < 0 ? value : rk_str_trim(value);
 
-	if (conf_mirror_reserved(name))
+	if (conf_mirror_reserved(name) || conf_is_policy_key(name))
 		return;
 	c->changes++;
 	if (found.len >= 0)
@@ -387,7 +387,7 @@ conf_set_dynamic(struct conf *c, enum conf_target target, struct rk_str name, st
 	struct rk_str found;
 
 	*why = RK_STR_NULL;
-	if (conf_mirror_reserved(name))
+	if (conf_mirror_reserved(name) || conf_is_policy_key(name))
 		return RK_OK;
 	if (conf_file_only(name)) {
 		if (value.len >= 0)

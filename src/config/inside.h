@@ -23,8 +23,6 @@ struct rk_str conf_double_text(double d, struct rk_arena *);
 bool conf_begins(struct rk_str, const char *prefix);
 /* The place of word in a rule like "[a, b, c]"; -1: it is not there. */
 int conf_word_place(const char *rule, struct rk_str word, bool any_case);
-/* Takes the text up to the first c off *rest; false at the end. Both sides are trimmed. */
-bool conf_cut(struct rk_str *rest, char c, struct rk_str *piece);
 
 /* Kafka's complaint about null values and unknown names, in this order; null: none. */
 struct rk_str conf_nulls(const char *kind, const struct conf_pair *, uint32_t count,
@@ -100,9 +98,6 @@ struct rk_str conf_local_retention_fault(const struct conf_topic *, const char *
 rk_must_use bool conf_group_in_bounds(const struct conf *, struct conf_group *, struct rk_arena *,
     struct rk_str *why);
 void conf_group_clamp(const struct conf *, struct conf_group *);
-/* One more note; where may be NULL. */
-void conf_say(struct conf_notes *, enum rk_level, const char *where, const char *fmt, ...)
-    rk_format(4, 5);
 
 /* Unlimited is INT64_MAX or -1 as in Kafka; the three units' order of precedence is applied. */
 int64_t conf_retention_ms(const struct conf *);

@@ -227,6 +227,8 @@ of_listener(const struct conf_listener *l, struct demands *d)
 	}
 }
 
+#define USE_POLICIES "; write its rules as rookery.policy.NAME.KEY (doc/topic-policies.md)"
+
 static void
 gather(const struct conf *c, struct demands *d)
 {
@@ -234,8 +236,9 @@ gather(const struct conf *c, struct demands *d)
 		const char *key, *says;
 	} plugin[] = {
 	    {"authorizer.class.name", "the only supported authorizer is " CONF_AUTHORIZER},
-	    {"create.topic.policy.class.name", "rookery cannot load a Java policy that validates new topics"},
-	    {"alter.config.policy.class.name", "rookery cannot load a Java policy that validates config changes"},
+	    {"create.topic.policy.class.name", "rookery cannot load a Java policy that validates new topics" USE_POLICIES},
+	    {"alter.config.policy.class.name",
+		"rookery cannot load a Java policy that validates config changes" USE_POLICIES},
 	};
 
 	d->c = c;

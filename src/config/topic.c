@@ -77,6 +77,26 @@ conf_topic_defaults(const struct conf *c, struct conf_topic *t)
 	t->flush_ms = rk_max(conf_flush_ms(c), 0);
 }
 
+void
+conf_topic_defaults_with(const struct conf *c, const struct conf_pair *dynamic, uint32_t count, struct conf_topic *t)
+{
+	struct conf *with = rk_new(struct conf);
+	uint32_t rows;
+
+	for (uint32_t i = 0; i < count; i++) {
+		const struct conf_row *r = conf_is_policy_key(dynamic[i].name) ? NULL : conf_row_find(CONF_BROKERS, dynamic[i].name);
+		if (r != NULL && r->mode != CONF_READ_ONLY)
+			conf_slot_set(&with->slot[conf_index(r)].broker_default, dynamic[i].value);
+	}
+	(void)conf_rows(CONF_BROKERS, &rows);
+	for (uint32_t i = 0; i < rows; i++) {
+		conf_slot_set(&with->slot[i].file, rk_str_of(c->slot[i].file));
+		conf_refresh(with, i);
+	}
+	conf_topic_defaults(with, t); /* its texts have no broker default, so none points into with */
+	conf_free(with);
+}
+
 const struct conf_topic *
 conf_cached_topic(const struct conf *c, struct conf_defaults_cache *cache)
 {

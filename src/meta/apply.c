@@ -7,6 +7,7 @@
 #include "base/say.h"
 #include "protocol/batch.h"
 #include "protocol/desc.h"
+#include "src/meta/policy/cache.h"
 
 /* A user, a client id, an ip; more than Kafka has words for, and no more than a key has room for. */
 enum { REPLICAS_MAX = 32767 };
@@ -782,6 +783,7 @@ meta_apply(struct meta_image *im, const uint8_t *batches, uint32_t len, meta_hea
 	if (len == 0)
 		return RK_OK;
 	meta_previous_clear(&im->previous);
+	meta_policy_forget(im);
 	struct meta_apply ap = { .image = im, .txn = st_write_begin(im->tables, NULL), .scratch = &im->scratch };
 	enum rk_err err = apply_batches(&ap, batches, len);
 	if (err != RK_OK) {

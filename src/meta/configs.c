@@ -10,6 +10,7 @@
 #include "src/meta/image.h"
 #include "src/meta/loggers.h"
 #include "src/meta/own_configs.h"
+#include "src/meta/policy/enforce.h"
 #include "protocol/gen/alter_configs.h"
 #include "protocol/gen/incremental_alter_configs.h"
 #include "src/access/access.h"
@@ -435,9 +436,10 @@ check_broker_keys(struct resource *r)
 			continue;
 		if (!super_user && conf_needs_super_user(c->name, c->op == DELETE ? RK_STR_NULL : c->value))
 			return no(r, RK_CLUSTER_AUTHORIZATION_FAILED, TOLD("Only a super user (super.users) may %s %.*s%s. "
-			    "AlterConfigs on the cluster does not cover security configs, unknown configs or placeholders.",
+			    "AlterConfigs on the cluster does not cover %s.",
 			    c->op == DELETE ? "delete" : "change", (int)rk_min(c->name.len, 255), c->name.at,
-			    c->op == DELETE && !r->incremental ? ", which this request omits; use IncrementalAlterConfigs" : ""));
+			    c->op == DELETE && !r->incremental ? ", which this request omits; use IncrementalAlterConfigs" : "",
+			    conf_is_policy_key(c->name) ? "topic policies" : "security configs, unknown configs or placeholders"));
 		if (c->op != DELETE && conf_file_only(c->name))
 			return no(r, RK_INVALID_REQUEST, TOLD("Cannot update these configs dynamically: [%.*s]. Set them in "
 			    "server.properties.", (int)rk_min(c->name.len, 255), c->name.at));
@@ -481,6 +483,22 @@ check_name(struct resource *r)
 	    rk_lit("Default group resources are not allowed."));
 }
 
+static enum rk_err
+check_policies(struct resource *r, bool validate_only)
+{
+	enum rk_err err = RK_OK;
+
+	if (r->type == META_OF_TOPIC)
+		return meta_policy_check(r->p, &(struct meta_topic_change){ META_CONFIGURE, r->name, .configs = r->after,
+		    .config_count = r->afters, .validate_only = validate_only }, &r->why);
+	if (r->type == META_OF_BROKER && r->name.len <= 0)
+		return meta_policy_check_cluster(r->p, r->after, r->afters, validate_only, &r->why);
+	for (uint32_t i = 0; i < r->count && r->type == META_OF_BROKER && err == RK_OK; i++)
+		if (r->change[i].op != DELETE && !is_kept(r, &r->change[i]))
+			err = meta_policy_check_broker(r->p, r->change[i].name, validate_only, &r->why);
+	return err;
+}
+
 /* AlterConfigs: what is not named goes. */
 static bool
 add_deletes(struct resource *r)
@@ -502,6 +520,7 @@ add_deletes(struct resource *r)
 static void
 write_changes(struct resource *r)
 {
+	meta_plan_group_begin(r->p); /* a failover must not leave a part of a policy */
 	for (uint32_t i = 0; i < r->count; i++) {
 		const struct change *c = &r->change[i];
 		struct conf_pair *had = find_own(r, c->name);
@@ -513,6 +532,7 @@ write_changes(struct resource *r)
 		meta_plan_config(r->p, &rec);
 		r->clears |= rk_str_is(c->name, "min.insync.replicas") && (r->type == META_OF_TOPIC || r->type == META_OF_BROKER);
 	}
+	meta_plan_group_end(r->p);
 }
 
 static enum rk_err
@@ -532,7 +552,8 @@ alter(struct resource *r, bool validate_only)
 		return RK_UNKNOWN_SERVER_ERROR;
 	if ((err = check_broker_keys(r)) != RK_OK || (err = work_out(r)) != RK_OK || (err = check_dead_letters(r)) != RK_OK ||
 	    (err = check_min_isr(r)) != RK_OK || (err = check_name(r)) != RK_OK ||
-	    (err = check_values(r)) != RK_OK || (err = check_exists(r)) != RK_OK)
+	    (err = check_values(r)) != RK_OK || (err = check_exists(r)) != RK_OK ||
+	    (err = check_policies(r, validate_only)) != RK_OK)
 		return err;
 	if (!validate_only)
 		write_changes(r);

@@ -3,6 +3,7 @@
 #include "base/mem.h"
 #include "base/say.h"
 #include "protocol/desc.h"
+#include "src/meta/policy/cache.h"
 
 enum rk_err
 meta_open(const char *path, struct meta_image **out, bool *fresh)
@@ -46,6 +47,7 @@ meta_free(struct meta_image *im)
 		return;
 	rk_assert(im->magic == META_IMAGE_MAGIC);
 	st_tables_free(im->tables);
+	meta_policy_forget(im);
 	rk_arena_free(&im->scratch);
 	meta_previous_clear(&im->previous);
 	im->magic = 0;

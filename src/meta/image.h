@@ -50,6 +50,9 @@ struct meta_image {
 	uint64_t written;        /* batches since the whole was checked */
 	struct meta_previous_list previous;
 	struct rk_say_limit rejections[16]; /* of log lines about rejected registrations, by broker ID */
+	struct meta_policies *policies;     /* policy/cache.h; NULL: none, or not loaded */
+	uint64_t policy_stamp;              /* conf->changes + 1 when they were loaded; 0: they must be loaded again */
+	uint64_t policy_refusals, policy_warnings;
 };
 enum { META_IMAGE_MAGIC = 0x3e7a1ca6 };
 

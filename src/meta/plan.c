@@ -5,6 +5,7 @@
 #include "protocol/batch.h"
 #include "protocol/desc.h"
 #include "src/config/config.h"
+#include "src/meta/policy/cache.h"
 #include "storage/metadata/map.h"
 
 enum { SCRATCH_MAX = 64 << 20, BATCH_BYTES = 4 << 20, GROUP_BYTES = 3 << 20 };
@@ -39,6 +40,7 @@ meta_plan_enter(struct meta_plan *p)
 {
 	rk_assert(p->view.txn == p->top && p->top != NULL);
 	p->mark = p->count;
+	meta_policy_on_request(p->image);
 	p->view.txn = st_write_begin(p->image->tables, p->top);
 }
 
@@ -47,6 +49,8 @@ meta_plan_leave(struct meta_plan *p, bool keep)
 {
 	rk_assert(p->count >= p->mark);
 	rk_assert(p->view.txn != p->top);
+	if (st_failed(p->view.txn) || (p->count > p->mark && (!keep || p->arena->over)))
+		meta_policy_forget(p->image);
 	/* A child that cannot be written breaks its parent: the commit of the whole answers it. */
 	if (keep && !p->arena->over) {
 		enum rk_err err = st_write_commit(p->view.txn);
@@ -92,6 +96,7 @@ meta_plan_add(struct meta_plan *p, int16_t type, const void *record)
 	p->joined[p->count] = p->group > 0 && p->count >= p->group;
 	p->value[p->count++] = value;
 	p->bytes += (uint64_t)value.len;
+	meta_policy_on_record(p, type, record);
 	enum rk_err err = meta_apply_record(&ap, &r, value);
 	/* A record that we planned speaks of what exists, unless the disk let us down. */
 	rk_assert(err == RK_OK || err == RK_NO_MEMORY || st_failed(p->view.txn));
@@ -187,6 +192,8 @@ meta_plan_commit(struct meta_plan *p, int64_t applied, int32_t epoch)
 	meta_set_applied(p->top, applied, epoch);
 	meta_check_image(p->image, p->top, true);
 	enum rk_err err = st_write_commit(p->top);
+	if (err != RK_OK)
+		meta_policy_forget(p->image);
 	end(p);
 	return err;
 }
@@ -195,6 +202,8 @@ void
 meta_plan_abort(struct meta_plan *p)
 {
 	rk_assert(p->top != NULL);
+	if (p->count > 0)
+		meta_policy_forget(p->image);
 	if (p->view.txn != p->top)
 		st_write_abort(p->view.txn);
 	st_write_abort(p->top);

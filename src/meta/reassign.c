@@ -5,6 +5,7 @@
  * waited for, what it was adding and shall not is removed. */
 #include "src/meta/image.h"
 #include "src/meta/mirror/store.h"
+#include "src/meta/policy/enforce.h"
 #include "protocol/desc.h"
 #include "protocol/gen/alter_partition_reassignments.h"
 #include "protocol/gen/list_partition_reassignments.h"
@@ -68,6 +69,9 @@ change(struct reassigning *g, struct rk_str topic, const struct kp_partition_rec
 	if (!g->q->allow_replication_factor_change && n != factor_of(r))
 		return *why = TOLD(g, "The replication factor is changed from %d to %d", factor_of(r), n),
 		    RK_INVALID_REPLICATION_FACTOR;
+	struct meta_topic_change resize = { META_REASSIGN, topic, .factor = n, .old_factor = factor_of(r) };
+	if (n != resize.old_factor && meta_policy_check(g->p, &resize, why) != RK_OK)
+		return RK_POLICY_VIOLATION;
 	if (!room(g, &all, n + r->replicas.len) || !room(g, &adding, n) || !room(g, &removing, r->replicas.len))
 		return RK_UNKNOWN_SERVER_ERROR;
 	for (int32_t i = 0; i < n; i++)

@@ -5,6 +5,7 @@
 #include "src/meta/image.h"
 #include "src/meta/mirror/store.h"
 #include "src/meta/own_configs.h"
+#include "src/meta/policy/enforce.h"
 #include "src/meta/tiering.h"
 #include "protocol/desc.h"
 #include "protocol/gen/create_partitions.h"
@@ -362,6 +363,7 @@ add_topic(struct making *m, const wish *t, const answer *r, const struct conf_pa
 {
 	struct kp_topic_record topic = { .name = t->name, .topic_id = r->topic_id };
 
+	meta_plan_group_begin(m->p);
 	meta_plan_add(m->p, KP_TOPIC_RECORD, &topic);
 	for (uint32_t i = 0; i < count; i++) {
 		struct kp_config_record c = { .resource_type = META_OF_TOPIC, .resource_name = t->name, .name = pair[i].name,
@@ -371,6 +373,7 @@ add_topic(struct making *m, const wish *t, const answer *r, const struct conf_pa
 	for (int32_t i = 0; i < l->count && !m->p->arena->over; i++)
 		meta_plan_partition(m->p, &m->brokers, topic.topic_id, i, l->replica + (size_t)i * (size_t)l->factor, l->factor,
 		    m->leader_epoch);
+	meta_plan_group_end(m->p);
 }
 
 bool
@@ -424,6 +427,10 @@ check_topic(struct making *m, struct planned *d)
 		return fail(r, RK_INVALID_CONFIG, why);
 	if (!(d->t->assignments.len > 0 ? by_hand(m, d->t, r, &d->layout) : by_count(m, d->t, r, &d->layout)))
 		return;
+	struct meta_topic_change change = { META_CREATE, d->t->name, .partitions = d->layout.count,
+		.factor = d->layout.factor, .configs = d->pair, .config_count = d->pairs, .validate_only = m->q->validate_only };
+	if (meta_policy_check(m->p, &change, &why) != RK_OK)
+		return fail(r, RK_POLICY_VIOLATION, why);
 	d->good = meta_changes(m->p, d->layout.count);
 	if (!d->good) {
 		fail(r, RK_THROTTLING_QUOTA_EXCEEDED, RK_STR_NULL);
@@ -559,11 +566,8 @@ meta_create_topic_as(struct meta_plan *p, const struct kp_create_topics_req *q, 
 	check_topic(&m, &d);
 	r.topic_id = id;
 	*why = r.error_message;
-	if (d.good && !q->validate_only) {
-		meta_plan_group_begin(p);
+	if (d.good && !q->validate_only)
 		add_topic(&m, d.t, &r, d.pair, d.pairs, &d.layout);
-		meta_plan_group_end(p);
-	}
 	return d.good || r.error_code != 0 ? rk_err_of_wire(r.error_code) : RK_UNKNOWN_SERVER_ERROR;
 }
 
@@ -597,7 +601,8 @@ remove_topic(struct deleting *d, struct rk_str name, struct rk_uuid id)
 	struct rk_str needed = meta_tiering_needs(d->p, name);
 	int32_t partitions;
 
-	if (needed.len > 0) {
+	if (needed.len > 0
+	    || meta_policy_check(d->p, &(struct meta_topic_change){ .action = META_DELETE, .name = name }, &needed) != RK_OK) {
 		told(d, name, id, RK_POLICY_VIOLATION, needed);
 		return;
 	}
@@ -842,6 +847,11 @@ grow(struct growing *g, const more *t, struct rk_str *why)
 	l.factor = first.replicas.len;
 	enum rk_err err = t->assignments.len >= 0 ? grow_by_hand(g, t, have, &l, why) : grow_by_count(g, &l, why);
 	if (err != RK_OK)
+		return err;
+	/* During a reassignment, the new partitions get as many replicas as the old and new assignment have together. */
+	struct meta_topic_change change = { META_ADD_PARTITIONS, t->name, .partitions = t->count, .factor = l.factor,
+		.old_factor = l.factor - (int32_t)rk_max(first.removing_replicas.len, 0), .validate_only = g->q->validate_only };
+	if ((err = meta_policy_check(g->p, &change, why)) != RK_OK)
 		return err;
 	int32_t epoch = meta_mirror_first_epoch(&g->p->view, id);
 	g->planned += (uint32_t)l.count;

@@ -1,5 +1,6 @@
 /* describe_configs.c - key 32: what is set, where it comes from, what else it could come from (KIP-226). */
 #include "base/logging/names.h"
+#include "base/mem.h"
 #include "protocol/gen/describe_configs.h"
 #include "src/api/handlers.h"
 #include "src/api/may.h"
@@ -7,6 +8,7 @@
 #include "src/config/config.h"
 #include "src/meta/loggers.h"
 #include "src/meta/mirror.h"
+#include "src/meta/policy/enforce.h"
 
 typedef struct kp_describe_configs_req_resources asked;
 typedef struct kp_describe_configs_res_results result;
@@ -214,6 +216,28 @@ describe_loggers(struct api_call *c, const asked *q, result *r)
 	}
 }
 
+static struct conf_entries
+with_policies(struct api_call *c, struct conf_entries entries, struct rk_str broker, struct conf_want want)
+{
+	struct conf_pair *pairs;
+	uint32_t count = meta_policy_configs(&c->view, broker, &pairs);
+
+	entries = conf_describe_policies(entries, pairs, count, broker.len > 0 ? CONF_FROM_BROKER : CONF_FROM_BROKER_DEFAULT,
+	    want, &c->arena);
+	rk_mem_put(pairs);
+	return entries;
+}
+
+/* Policy keys that another controller has stored for one broker have no effect, but tools delete only listed keys. */
+static struct conf_entries
+describe_broker(struct api_call *c, struct rk_str broker, struct conf_want want)
+{
+	if (broker.len <= 0)
+		return with_policies(c, conf_describe_all_brokers(c->shared->conf, want, &c->arena), rk_lit(""), want);
+	struct conf_entries entries = conf_describe_broker(c->shared->conf, want, &c->arena);
+	return with_policies(c, with_policies(c, entries, rk_lit(""), want), broker, want);
+}
+
 static void
 describe(struct api_call *c, const struct kp_describe_configs_req *q, const asked *one, result *plain,
     result *r)
@@ -237,10 +261,8 @@ describe(struct api_call *c, const struct kp_describe_configs_req *q, const aske
 		describe_mirror(c, q, one, t.id, r);
 		return;
 	case BROKER:
-		if (one->resource_name.len <= 0)
-			fill(c, q, r, conf_describe_all_brokers(c->shared->conf, want, &c->arena));
-		else if (this_broker(c, one, r, " or empty string,"))
-			fill(c, q, r, conf_describe_broker(c->shared->conf, want, &c->arena));
+		if (one->resource_name.len <= 0 || this_broker(c, one, r, " or empty string,"))
+			fill(c, q, r, describe_broker(c, one->resource_name, want));
 		return;
 	case BROKER_LOGGER:
 		describe_loggers(c, one, r);

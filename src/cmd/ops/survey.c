@@ -351,31 +351,41 @@ ask_configs(struct cmd_survey *s, int32_t node, struct kp_describe_configs_req_r
 	return true;
 }
 
-void
-cmd_survey_configs(struct cmd_survey *s)
+const struct kp_describe_configs_res_results **
+cmd_survey_topic_configs(struct cmd_survey *s, struct rk_str *key, int32_t keys)
 {
 	enum { PAGE = 2000 };
-	struct rk_str key[] = {rk_lit("min.insync.replicas"), rk_lit("unclean.leader.election.enable"),
-	    rk_lit("cleanup.policy"), rk_lit("retention.ms"), rk_lit("retention.bytes"), rk_lit("segment.bytes"),
-	    rk_lit("remote.storage.enable"), rk_lit("local.retention.ms"), rk_lit("local.retention.bytes"),
-	    rk_lit("remote.log.copy.disable"), rk_lit("remote.copy.lag.ms"), rk_lit("remote.copy.lag.bytes"),
-	    rk_lit("leader.replication.throttled.replicas"), rk_lit("follower.replication.throttled.replicas")};
 	struct kp_describe_configs_req_resources *r = rk_arena_get(&s->c.arena, s->view.topics, sizeof *r);
+	const struct kp_describe_configs_res_results **configs;
 	struct kp_describe_configs_res res;
 
-	s->configs = rk_arena_get(&s->c.arena, s->view.topics, sizeof *s->configs);
+	configs = rk_arena_get(&s->c.arena, s->view.topics, sizeof *configs);
 	for (uint32_t i = 0; i < s->view.topics; i++)
 		r[i] = (struct kp_describe_configs_req_resources){.resource_type = CMD_TOPIC_CONFIG,
-		    .resource_name = s->view.topic[i].name, .configuration_keys = {key, rk_countof(key)}};
+		    .resource_name = s->view.topic[i].name, .configuration_keys = {key, keys}};
 	for (uint32_t i = 0; i < s->view.topics; i += PAGE) {
 		if (!ask_configs(s, CMD_ANY, r + i, (uint32_t)rk_min(s->view.topics - i, PAGE), &res))
 			break;
 		for (int32_t k = 0; k < res.results.len; k++) {
 			const struct cmd_topic *t = cmd_view_topic(&s->view, res.results.at[k].resource_name);
 			if (t != NULL && res.results.at[k].error_code == 0)
-				s->configs[t - s->view.topic] = &res.results.at[k];
+				configs[t - s->view.topic] = &res.results.at[k];
 		}
 	}
+	return configs;
+}
+
+void
+cmd_survey_configs(struct cmd_survey *s)
+{
+	struct rk_str key[] = {rk_lit("min.insync.replicas"), rk_lit("unclean.leader.election.enable"),
+	    rk_lit("cleanup.policy"), rk_lit("retention.ms"), rk_lit("retention.bytes"), rk_lit("segment.bytes"),
+	    rk_lit("remote.storage.enable"), rk_lit("local.retention.ms"), rk_lit("local.retention.bytes"),
+	    rk_lit("remote.log.copy.disable"), rk_lit("remote.copy.lag.ms"), rk_lit("remote.copy.lag.bytes"),
+	    rk_lit("leader.replication.throttled.replicas"), rk_lit("follower.replication.throttled.replicas")};
+	struct kp_describe_configs_res res;
+
+	s->configs = cmd_survey_topic_configs(s, key, rk_countof(key));
 	for (uint32_t i = 0; i < s->sites; i++) {
 		struct cmd_site *b = &s->site[i];
 		struct kp_describe_configs_req_resources one = {.resource_type = CMD_BROKER_CONFIG,

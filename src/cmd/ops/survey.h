@@ -92,6 +92,9 @@ void cmd_survey_pause(int64_t seconds); /* between two samples; a terminal shows
 void cmd_survey_free(struct cmd_survey *); /* one that is all zeros, too */
 /* All configs of the brokers, and of topics those on replicas, retention and throttles. */
 void cmd_survey_configs(struct cmd_survey *);
+/* These configs (keys -1: all) of each topic of the view; NULL for a topic that could not be described. */
+const struct kp_describe_configs_res_results **cmd_survey_topic_configs(struct cmd_survey *, struct rk_str *key,
+    int32_t keys);
 void cmd_survey_metrics(struct cmd_survey *);
 /* DescribeQuorum, under the rules of an impatient survey. False: the client tells. */
 struct kp_describe_quorum_res;

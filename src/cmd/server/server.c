@@ -7,6 +7,7 @@
 #include <sys/resource.h>
 #include "src/cmd/conf.h"
 #include "src/cmd/server/server.h"
+#include "src/cmd/server/policies.h"
 #include "src/cmd/server/server_store.h"
 #include "src/host/auth/gss.h"
 #include "src/host/host.h"
@@ -78,6 +79,7 @@ cmd_server_conf(struct cmd_server *s, struct conf_notes *notes)
 	if (c != NULL && notes->errors == 0) {
 		conf_folder_hints(c, notes);
 		conf_protection(c, notes);
+		cmd_policies_validate(c, notes);
 	}
 	return c;
 }

@@ -2,6 +2,7 @@
 #include "src/cmd/server/encoding.h"
 #include "src/cmd/server/format.h"
 #include "src/cmd/posix.h"
+#include "src/cmd/server/policies.h"
 #include "src/cmd/server/server.h"
 #include "src/cmd/server/server_store.h"
 #include "src/cmd/server/storage_migrate.h"
@@ -179,6 +180,18 @@ mirror_obstacle(struct cmd_format *f, const char *folder)
 	return obstacle;
 }
 
+static void
+warn_of_policies(struct cmd_format *f, const char *folder, bool read_log)
+{
+	struct st_mlog *log;
+
+	if (!read_log || st_mlog_open(cmd_env(), folder, LANE, &log) != RK_OK)
+		log = NULL;
+	cmd_policies_warn_of_kafka(f->conf, log, folder);
+	if (log != NULL)
+		st_mlog_close(log);
+}
+
 static bool
 inspect_ours(struct cmd_format *f, const char *folder)
 {
@@ -192,6 +205,7 @@ inspect_ours(struct cmd_format *f, const char *folder)
 		    "rookery-storage give-back %s%s\n", end, epoch, obstacle == NULL ? "" : "would refuse it: ",
 		    obstacle == NULL ? "converts it to Apache Kafka's format." : obstacle);
 	print_voters(&s);
+	warn_of_policies(f, folder, end >= 0);
 	return why == NULL || refuse(why);
 }
 
@@ -255,6 +269,7 @@ protects(struct cmd_format *f)
 	struct conf_notes notes = { .arena = &f->arena };
 
 	conf_protection(f->conf, &notes);
+	cmd_policies_validate(f->conf, &notes);
 	for (uint32_t i = 0; i < notes.count; i++)
 		if (notes.at[i].level >= RK_ERROR)
 			refuse(rk_arena_str(&f->arena, notes.at[i].text).at);
@@ -411,6 +426,7 @@ cmd_storage_give_back(struct cmd_format *f)
 	const char *obstacle = ours ? mirror_obstacle(f, folder) : NULL;
 	if (obstacle != NULL)
 		return cmd_fail(f->args, "Cannot give this node back: %s", obstacle);
+	warn_of_policies(f, folder, ours);
 	enum rk_err err = ours ? write_back(f, folder) : RK_OK;
 	if (err == RK_OK)
 		err = drop_directory_ids(f, folder);

@@ -8,6 +8,7 @@
 #include "src/coord/group/group.h"
 #include "src/coord/share/queue.h"
 #include "src/coord/txn/txn.h"
+#include "src/meta/policy/enforce.h"
 #include "src/node/auth/auth.h"
 #include "src/node/controller/controller.h"
 #include "src/node/health.h"
@@ -35,7 +36,9 @@ own(struct node *n, const struct meta_view *v, struct rk_sheet *s)
 	rk_sheet_row(s, role, rk_str_of(node_quorum_role(n)))->is = 1;
 	if (n->conf->is_controller)
 		*rk_sheet_one(s, controller) = (struct rk_controller_row){ .errors = n->failed,
-			.unclean = (double)n->control->unclean, .lag_ms = node_quorum_lag_ms(n) };
+			.unclean = (double)n->control->unclean, .lag_ms = node_quorum_lag_ms(n),
+			.policy_refusals = (double)meta_policy_refusals(n->image),
+			.policy_warnings = (double)meta_policy_warnings(n->image) };
 }
 
 static void
