@@ -79,6 +79,11 @@ static const struct cl_bug_row bug[CL_BUGS] = {
 	    "which is aborted" },
 	[CL_BUG_TIER_SHORT] = { "a store that drops a segment's last byte", "--tier", 1, 1,
 	    "does not serve offset" },
+	/* policy/po_admin.c */
+	[CL_BUG_POLICY_REASSIGN] = { "reassignments that bypass topic policies", "--policy", 1, 1,
+	    "breaks a committed policy: the range of replicas" },
+	[CL_BUG_POLICY_TOTALS] = { "totals that omit the other topics of a request", "--policy", 3, 1,
+	    "breaks a committed policy: total." },
 };
 
 void

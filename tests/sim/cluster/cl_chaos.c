@@ -3,6 +3,7 @@
  * A seed has some kinds of faults and lacks others: a run with nothing but one-way cuts finds what a run with
  * everything drowns in noise. All that is broken is mended in the end. */
 #include "tests/sim/cluster/cluster.h"
+#include "tests/sim/policy/policy.h"
 
 static const struct {
 	const char *name;
@@ -140,6 +141,16 @@ only_babble(struct cl_plan *p)
 	p->babbles = true;
 }
 
+/* The administrators of --policy shorten the default retention, which the checks of records do not allow for. */
+static void
+only_policies(struct cl_plan *p)
+{
+	only_babble(p);
+	p->babbles = false;
+	p->fault[CL_KILL] += 3;
+	p->fault[CL_ISOLATE] += 3;
+}
+
 void
 cl_plan(struct cl *cl)
 {
@@ -203,6 +214,8 @@ cl_plan(struct cl *cl)
 		storage(cl);
 	if (cl_babble_only)
 		only_babble(p);
+	if (cl_policy)
+		only_policies(p);
 }
 
 void

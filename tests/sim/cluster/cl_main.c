@@ -13,6 +13,7 @@
 #include "tests/sim/cluster/cl_outage.h"
 #include "tests/sim/cluster/cl_rights.h"
 #include "tests/sim/mirror/mirror.h"
+#include "tests/sim/policy/policy.h"
 #include "tests/sim/tier/tier.h"
 
 enum { LAST = 400, LINE = 240, PIN_SEEDS = 3000, EVENTS_MAX = 20000000 };
@@ -166,6 +167,7 @@ cl_shut_down(struct cl *cl)
 	cl_client_free(&cl->deleter.client);
 	cl_rights_free(cl);
 	cl_outage_free();
+	po_shut_down();
 	for (uint32_t i = 0; i < cl->plan.tills; i++)
 		cl_client_free(&cl->till[i].client);
 	for (uint32_t i = 0; i < cl->plan.members; i++) {
@@ -312,7 +314,7 @@ print_asked(struct cl *cl)
 static bool
 all_done(struct cl *cl, int64_t peace_us, char why[256])
 {
-	return cl_damage_repaired(cl, why) && cl_settled(cl, why)
+	return cl_damage_repaired(cl, why) && cl_settled(cl, why) && po_done(cl, why)
 	    && cl_groups_told(cl, peace_us, why) && cl_again_told(cl, peace_us, why)
 	    && cl_delete_told(cl, peace_us, why) && cl_rights_done(cl, why) && cl_keyed_done(cl, why)
 	    && cl_tills_told(cl, peace_us, why) && cl_members_done(cl, peace_us, why) && cl_readers_done(cl, peace_us, why)
@@ -383,6 +385,7 @@ play(struct cl *cl)
 	cl_chaos_start(cl);
 	cl_config_start(cl);
 	cl_babble_start(cl);
+	po_start(cl);
 	(void)!until(cl, cl->plan.chaos_us, false);
 	cl_heal(cl);
 	cl->healed_us = cl->sim->now_us;
@@ -488,7 +491,7 @@ static const struct mode {
 	{ "--single", &cl_single }, { "--quorum", &cl_quorum }, { "--both", &cl_both }, { "--streams", &cl_streams },
 	{ "--share", &cl_shares }, { "--rights", &cl_rights_always }, { "--lose", &cl_lose }, { "--storage", &cl_storage },
 	{ "--babble", &cl_babble_only }, { "--outage", &cl_outage }, { "--page-cache", &page_cache_only },
-	{ "--mirror", &cl_mirror }, { "--tier", &cl_tier },
+	{ "--mirror", &cl_mirror }, { "--tier", &cl_tier }, { "--policy", &cl_policy },
 };
 
 /* Turns on the modes that the text names, and turns off the others. */
@@ -571,7 +574,7 @@ alone(void)
 		const char *flags;
 		uint64_t count;
 	} twice[] = { { "--quorum", 20 }, { "", 10 }, { "--share", 4 }, { "--storage", 4 }, { "--babble", 4 },
-		{ "--mirror", 6 }, { "--tier", 6 } };
+		{ "--mirror", 6 }, { "--tier", 6 }, { "--policy", 4 } };
 	int bad = sim_kept("cluster", once_found);
 
 	for (uint32_t i = 0; i < rk_countof(twice); i++) {
