@@ -124,6 +124,7 @@ function broker_keys(   i) {
 	    "Each line has a key, `=` or `:`, and a value. Lines that start with `#` or `!` are comments. A backslash at " \
 	    "the end of a line continues it, and `\\u0041` is a Unicode escape.\n" \
 	    "Names, defaults and units are those of Apache Kafka 4.4. The keys `rookery.*`, `mirror.*`, `log.write.caching`, " \
+	    "`min.insync.racks`, " \
 	    "`write.caching` and `share.delivery.delay.ms` exist only in rookery. To set a key for one listener, write " \
 	    "`listener.name.NAME.KEY` with the name in lower case.\n" \
 	    "An unknown or removed key causes a warning at startup. A misnamed security key, such as `ssl.client.auth` for " \

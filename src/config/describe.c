@@ -134,6 +134,18 @@ only_default_layer(struct conf_entry *e)
 	e->synonym_count = kept;
 }
 
+/* A cluster that does not use min.insync.racks does not list it, as in Kafka. */
+static bool
+is_unused(const struct conf *c, const struct conf_row *r)
+{
+	if (r->shown != CONF_OURS || strcmp(r->name, "min.insync.racks") != 0)
+		return false;
+	if (c == NULL)
+		return true;
+	const struct conf_slot *s = &c->slot[conf_index(conf_row_find(CONF_BROKERS, rk_str_of(r->name)))];
+	return s->file == NULL && s->broker == NULL && s->broker_default == NULL;
+}
+
 static bool
 is_shown(const struct conf *c, const struct conf_row *r, bool all_brokers)
 {
@@ -141,7 +153,7 @@ is_shown(const struct conf *c, const struct conf_row *r, bool all_brokers)
 
 	if (all_brokers)
 		return s->broker_default != NULL;
-	return r->shown == CONF_PUBLIC || r->shown == CONF_OURS || s->file != NULL
+	return r->shown == CONF_PUBLIC || (r->shown == CONF_OURS && !is_unused(c, r)) || s->file != NULL
 	       || (r->shown == CONF_PLUGIN && (s->broker != NULL || s->broker_default != NULL));
 }
 
@@ -388,7 +400,8 @@ resource(const struct conf *c, enum conf_scope scope, int8_t source, const struc
 	struct rk_set names = names_of(want, a);
 
 	for (uint32_t i = 0; i < n && !a->over; i++) {
-		bool hidden = r[i].shown == CONF_INTERNAL || (r[i].shown == CONF_OURS && scope == CONF_GROUPS);
+		bool hidden = r[i].shown == CONF_INTERNAL || (r[i].shown == CONF_OURS && scope == CONF_GROUPS)
+		    || is_unused(c, &r[i]);
 		if ((!hidden || own_value(own, own_count, r[i].name) != NULL) && wanted(want, &names, r[i].name))
 			resource_row(c, &r[i], own_value(own, own_count, r[i].name), source,
 			    &out.at[out.count++], a);

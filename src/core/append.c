@@ -2,6 +2,7 @@
 #include "src/core/early.h"
 #include "src/core/replication/feed.h"
 #include "src/core/inside.h"
+#include "src/core/replication/racks.h"
 #include "src/core/replication/epoch_jump.h"
 #include "src/core/replication/mirror.h"
 #include "src/core/mark.h"
@@ -20,7 +21,7 @@ may_append(const struct core_partition *p, const struct core_append *a)
 		return p->broken ? RK_KAFKA_STORAGE_ERROR : RK_NOT_LEADER_OR_FOLLOWER;
 	if (core_read_only(p))
 		return RK_POLICY_VIOLATION;
-	if (a->acks == -1 && p->isr < rk_min(core_conf(p)->min_insync_replicas, p->replicas))
+	if (a->acks == -1 && core_isr_insufficient(p))
 		return RK_NOT_ENOUGH_REPLICAS;
 	return RK_OK;
 }
@@ -211,6 +212,8 @@ core_append(struct core_partition *p, struct core_append *a)
 		core_unchecked(a);
 	if (err == RK_POLICY_VIOLATION)
 		a->message = core_mirror_refusal(p, a->arena);
+	if (err == RK_NOT_ENOUGH_REPLICAS && p->under_min_racks)
+		a->message = core_racks_refusal(p, a->arena);
 	if (err != RK_OK)
 		a->err = err;
 	else if (!a->checked)

@@ -6,6 +6,7 @@
 #include "src/core/replication/feed.h"
 #include "src/core/replication/follow_in.h"
 #include "src/core/inside.h"
+#include "src/core/replication/racks.h"
 #include "src/core/replication/mirror.h"
 #include "src/core/promised.h"
 #include "src/core/replication/replica.h"
@@ -108,7 +109,7 @@ drop_partition(struct core_partition *p)
 
 /* A partition as the metadata has it now. */
 static void
-take_partition(struct core_topic *t, const struct kp_partition_record *r)
+take_partition(struct core_topic *t, const struct meta_view *view, const struct kp_partition_record *r)
 {
 	struct core *c = t->core;
 	bool mine = core_among(r->replicas.at, r->replicas.len, c->node_id);
@@ -129,6 +130,7 @@ take_partition(struct core_topic *t, const struct kp_partition_record *r)
 			core_lies_in(p, dir);
 	}
 	core_told(p, r);
+	core_racks_on_partition(p, view, r);
 	core_lead(p, r);
 	rk_assert(p->mine && p->partition_epoch >= r->partition_epoch);
 }
@@ -158,7 +160,7 @@ take_topic(struct core *c, const struct meta_view *view, const struct meta_topic
 	take_mirror_state(t, view, true);
 	for (int32_t i = 0; i < m->partitions; i++) {
 		if (meta_partition(view, m->id, i, arena, &r))
-			take_partition(t, &r);
+			take_partition(t, view, &r);
 		rk_arena_reset(arena);
 	}
 	take_mirror_state(t, view, false);
@@ -371,6 +373,7 @@ core_reconfigure(struct core *c, const struct meta_view *view)
 	for (struct core_topic *t = core_topics_walk(c, NULL); t != NULL;
 	     t = core_topics_walk(c, t)) {
 		core_topic_configure(t, view);
+		core_racks_refresh(t, view);
 		for (uint32_t i = 0; i < t->partitions; i++)
 			if (t->partition[i] != NULL)
 				core_advance(t->partition[i]); /* write.caching may be on now */
@@ -394,7 +397,7 @@ heard_partition(struct core *c, const struct meta_view *view, struct rk_uuid top
 		core_replicas_changed(t);
 	rk_arena_init(&arena, ARENA_MAX);
 	if (meta_partition(view, topic, index, &arena, &r))
-		take_partition(t, &r);
+		take_partition(t, view, &r);
 	rk_arena_free(&arena);
 }
 
@@ -408,7 +411,7 @@ take_newer_partitions(struct core_topic *t, const struct meta_view *view)
 	for (uint32_t i = 0; t != NULL && i < t->partitions; i++, rk_arena_reset(&arena))
 		if (t->partition[i] != NULL && meta_partition(view, t->id, (int32_t)i, &arena, &r)
 		    && r.partition_epoch > t->partition[i]->partition_epoch)
-			take_partition(t, &r);
+			take_partition(t, view, &r);
 	rk_arena_free(&arena);
 }
 
@@ -554,6 +557,7 @@ heard_config(struct core *c, const struct meta_view *view, const struct kp_confi
 	if (t == NULL)
 		return;
 	core_topic_configure(t, view);
+	core_racks_refresh(t, view);
 	for (uint32_t i = 0; i < t->partitions; i++)
 		if (t->partition[i] != NULL)
 			core_advance(t->partition[i]);
@@ -565,7 +569,12 @@ static void
 heard_broker(struct core *c, const struct meta_view *view, int32_t id)
 {
 	rk_assert(c->loaded && !c->stopping);
-	if (!core_broker_read(c, view, id))
+	uint64_t hashes = c->hashes_changed;
+	bool changed = core_broker_read(c, view, id);
+	if (c->hashes_changed != hashes) /* its rack has changed */
+		for (struct core_topic *t = core_topics_walk(c, NULL); t != NULL; t = core_topics_walk(c, t))
+			core_racks_refresh(t, view);
+	if (!changed)
 		return;
 	core_set_look_again(c, id);
 	for (struct core_source *s = core_sources_walk(c, NULL); s != NULL; s = core_sources_walk(c, s))

@@ -6,6 +6,7 @@
 #include "base/mem.h"
 #include "protocol/gen/write_txn_markers.h"
 #include "src/core/inside.h"
+#include "src/core/replication/racks.h"
 #include "src/core/replication/epoch_jump.h"
 #include "src/core/replication/mirror.h"
 
@@ -55,7 +56,7 @@ committed(struct core_wait *wait, enum rk_err err)
 	struct core_marks *m = w->marks;
 
 	rk_assert(m->left > 0);
-	if (err == RK_OK && w->at->isr < rk_min(core_conf(w->at)->min_insync_replicas, w->at->replicas))
+	if (err == RK_OK && core_isr_insufficient(w->at))
 		err = RK_NOT_ENOUGH_REPLICAS_AFTER_APPEND;
 	*w->code = rk_err_wire(err);
 	if (--m->left > 0)

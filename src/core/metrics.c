@@ -116,6 +116,7 @@ partition(struct core *c, struct rk_sheet *s, struct walk *w, struct core_partit
 		return;
 	all->under_replicated += p->isr < p->replicas;
 	all->under_min_isr += p->isr < least;
+	all->under_min_racks += p->under_min_racks;
 	all->at_min_isr += p->isr == least;
 	all->reassigning += p->reassigned;
 	if (!w->led || core_check_leader(p, -1) != RK_OK) /* another may lead it by now */

@@ -237,7 +237,9 @@ bool
 core_end_unknown(struct core_partition *p)
 {
 	rk_assert(p->set == NULL || p->leads);
-	return p->set != NULL && core_set_epoch_start(p->set) > p->high;
+	if (p->set == NULL) /* after a crash, the checkpoint can be behind what was committed */
+		return p->under_min_racks && core_end(p) > p->high && p->opened_end > p->high;
+	return core_set_epoch_start(p->set) > p->high;
 }
 
 enum rk_err
@@ -300,7 +302,7 @@ advance_high(struct core_partition *p)
 {
 	struct st_log *log = p->log;
 	int64_t own = !p->broken && core_may_cache(p) ? st_log_end(log) : st_log_stable(log);
-	int64_t to = p->set != NULL ? core_set_high(p, own) : p->isr <= 1 ? own : p->high;
+	int64_t to = p->set != NULL ? core_set_high(p, own) : p->isr <= 1 && !p->under_min_racks ? own : p->high;
 
 	rk_assert(p->leads && log != NULL);
 	if (to <= p->high)

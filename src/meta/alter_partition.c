@@ -1,6 +1,7 @@
 /* alter_partition.c - AlterPartition: a leader says who is in sync with it, and the controller takes its word when
  * leader, epochs and members are what they were (KIP-497, 841, 903). */
 #include "src/meta/image.h"
+#include "src/meta/racks/racks.h"
 #include "protocol/desc.h"
 #include "protocol/gen/alter_partition.h"
 
@@ -98,11 +99,16 @@ alter(struct altering *g, const struct meta_topic *t, const wish *w, answer *a)
 	enum rk_err err = check(g, w, &m, &r);
 	if (err != RK_OK)
 		return err;
-	meta_plan_change(g->p, rk_arena_str(g->p->work, t->name), &r, &how);
+	struct rk_str topic = rk_arena_str(g->p->work, t->name);
+	meta_plan_change(g->p, topic, &r, &how);
 	if (!meta_partition(&g->p->view, t->id, w->partition_index, g->p->arena, &now))
 		return RK_UNKNOWN_SERVER_ERROR;
 	/* It ended a reassignment that took the leadership away: both an error and a change. */
 	if (now.leader != g->q->broker_id)
+		return RK_NEW_LEADER_ELECTED;
+	/* The leader may not have min.insync.racks yet, and would commit with the new ISR. This error makes it wait for
+	 * the record, which follows the config in the log. */
+	if (now.partition_epoch != r.partition_epoch && meta_has_rack_elr(&g->p->view, topic, &now))
 		return RK_NEW_LEADER_ELECTED;
 	a->leader_id = now.leader;
 	a->leader_epoch = now.leader_epoch;

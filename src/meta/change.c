@@ -19,10 +19,13 @@
  * A replica that is taken away is not eligible any more: should it ever come back, it comes back empty. (Kafka 4.3
  * leaves it in the ELR.) */
 #include "src/meta/image.h"
+#include "src/meta/racks/racks.h"
 #include "protocol/desc.h"
 #include "src/config/config.h"
 
 struct work {
+	const struct meta_view *view;
+	struct rk_str topic;
 	const struct meta_change *how;
 	const struct kp_partition_record *old;
 	struct kp_partition_change_record r;
@@ -74,8 +77,8 @@ config_number(const struct meta_plan *p, int8_t type, struct rk_str resource, co
 	return meta_config(&p->view, type, resource, rk_str_of(name), &text) && rk_str_int(text, n);
 }
 
-static int32_t
-min_isr(const struct meta_plan *p, struct rk_str topic)
+int32_t
+meta_min_isr(const struct meta_plan *p, struct rk_str topic)
 {
 	static const char key[] = "min.insync.replicas";
 	int64_t n = 0;
@@ -181,7 +184,8 @@ take_targets(struct meta_plan *p, struct work *w)
 	return true;
 }
 
-/* A reassignment is over when every added replica is in the ISR or, when none is added, every one that stays. */
+/* A reassignment is over when every added replica is in the ISR or, when none is added, every one that stays.
+ * It waits while only the removed replicas supply a rack that min.insync.racks needs. */
 static bool
 complete(struct meta_plan *p, struct work *w)
 {
@@ -197,17 +201,33 @@ complete(struct meta_plan *p, struct work *w)
 	    holds_all(isr.at, isr.len, n->adding_replicas.at, n->adding_replicas.len) :
 	    holds_all(isr.at, isr.len, replicas.at, replicas.len)))
 		return true;
+	if (meta_loses_racks(p, w->topic, n->isr.at, n->isr.len, isr.at, isr.len) ||
+	    meta_loses_racks(p, w->topic, n->replicas.at, n->replicas.len, replicas.at, replicas.len))
+		return true;
 	SET(isr, isr);
 	SET(replicas, replicas);
 	n->adding_replicas.len = n->removing_replicas.len = 0;
 	return true;
 }
 
+/* True if every possible leader in the ISR is certain to wait for more racks. Configuration files do not count, because
+ * they can differ between nodes. Kafka's brokers ignore the config; they are the ones that cannot mirror. */
+static bool
+waits_for_racks(const struct work *w)
+{
+	for (int32_t i = 0; i < w->now.isr.len; i++) {
+		const struct meta_candidate *c = meta_candidate(w->how->brokers, w->now.isr.at[i]);
+		if (c == NULL || !c->can_mirror)
+			return false;
+	}
+	return meta_under_min_racks(w->view, &w->now, meta_min_racks(w->view, w->topic, 1));
+}
+
 /* The ISR may acknowledge by itself, so nobody else has for certain all that is acknowledged. */
 static bool
 enough(const struct work *w)
 {
-	return w->now.isr.len >= rk_min(w->least, w->now.replicas.len);
+	return w->now.isr.len >= rk_min(w->least, w->now.replicas.len) && !waits_for_racks(w);
 }
 
 /* Members that leave the ISR while it is too small go to the ELR, unless they may have lost what they had. */
@@ -457,7 +477,7 @@ bool
 meta_plan_change(struct meta_plan *p, struct rk_str topic, const struct kp_partition_record *old,
     const struct meta_change *how)
 {
-	struct work w = { .how = how, .old = old, .now = *old };
+	struct work w = { .view = &p->view, .topic = topic, .how = how, .old = old, .now = *old };
 	bool bump = true;
 
 	rk_assert(old->replicas.len > 0);
@@ -465,11 +485,13 @@ meta_plan_change(struct meta_plan *p, struct rk_str topic, const struct kp_parti
 	w.r.topic_id = old->topic_id;
 	w.r.partition_id = old->partition_id;
 	w.elr_on = p->version >= META_MV_ELR && meta_plan_feature(p, "eligible.leader.replicas.version") > 0;
-	w.least = min_isr(p, topic);
+	w.least = meta_min_isr(p, topic);
 	w.unclean = how->election == META_UNCLEAN ||
 	    (how->election == META_AS_CONFIGURED && meta_unclean_allowed(p, topic));
-	/* Who has lost nothing stays in the ISR where the leader, too, may be about to come back, or never will. */
-	if (how->registers && !how->gone_unclean && old->leader >= 0 && old->leader != how->gone && !sure(&w, old->leader))
+	/* Who has lost nothing stays in the ISR where the leader, too, may be about to come back, or never will.
+	 * But it may return in another rack, and the ISR could then commit records that the ELR lacks. */
+	if (how->registers && !how->gone_unclean && old->leader >= 0 && old->leader != how->gone && !sure(&w, old->leader)
+	    && !meta_has_rack_elr(&p->view, topic, old))
 		return false;
 	/* The only replica comes back itself, and nobody else could have led meanwhile: it goes on leading. */
 	bool alone = old->replicas.len == 1 && how->gone == old->replicas.at[0] && how->registers &&
@@ -481,7 +503,7 @@ meta_plan_change(struct meta_plan *p, struct rk_str topic, const struct kp_parti
 		if (!fits)
 			return false;
 		meta_check_partition(&w.now);
-		rk_assert(!w.elr_on || !enough(&w) || w.now.eligible_leader_replicas.len == 0);
+		rk_assert(!w.elr_on || w.now.eligible_leader_replicas.len == 0 || !enough(&w));
 		bump = bumps(p, &w);
 	}
 	if (!differ(p, &w, bump))

@@ -210,6 +210,8 @@ void meta_plan_change_all(struct meta_plan *, int32_t broker, const struct meta_
 /* --- brokers.c: a change of the broker's registration that changes nothing yet */
 struct kp_broker_registration_change_record meta_registration_change(const struct kp_register_broker_record *);
 
+/* min.insync.replicas of the topic, else of the cluster, else of the configuration file. */
+int32_t meta_min_isr(const struct meta_plan *, struct rk_str topic);
 /* min.insync.replicas of the configuration file, as text in the arena. */
 struct rk_str meta_static_min_isr(const struct meta_plan *);
 

@@ -2,6 +2,7 @@
 #include "src/meta/own_configs.h"
 #include "src/config/config.h"
 #include "src/meta/image.h"
+#include "src/meta/racks/racks.h"
 
 #define QUOTA_KEY "controller_mutation_rate" /* the quota that costs Kafka's produce and fetch paths nothing */
 enum { USER_MAX = 32767, ROW_MAX = 1 << 20 };
@@ -258,9 +259,15 @@ plan_witness(struct meta_plan *p)
 void
 meta_plan_config(struct meta_plan *p, const struct kp_config_record *c)
 {
+	bool racks = rk_str_is(c->name, META_MIN_RACKS);
+
+	if (racks)
+		meta_plan_rack_elrs(p, c);
 	meta_plan_add(p, KP_CONFIG_RECORD, c);
 	if (plan_carrier_of(p, c))
 		plan_witness(p);
+	if (racks)
+		meta_plan_rack_reassignments(p, c);
 }
 
 void

@@ -24,7 +24,8 @@
 
 struct meta_apply;
 
-/* Adds the ConfigRecord of a topic that exists, or of any other resource, and its carrier if it needs one. */
+/* Adds the ConfigRecord of a topic that exists, or of any other resource, and its carrier if it needs one.
+ * A change of min.insync.racks also changes partitions (racks.h). */
 void meta_plan_config(struct meta_plan *, const struct kp_config_record *);
 /* Removes the carriers of a topic that is being deleted. */
 void meta_plan_drop_carriers(struct meta_plan *, struct rk_uuid topic);

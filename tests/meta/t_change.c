@@ -12,6 +12,9 @@
 #include "protocol/gen/controller_registration.h"
 #include "protocol/gen/unregister_broker.h"
 #include "protocol/gen/unregister_controller.h"
+#include "src/meta/mirror.h"
+#include "src/meta/own_configs.h"
+#include "src/meta/racks/racks.h"
 #include "tests/timing.h"
 #include <time.h>
 
@@ -591,6 +594,114 @@ START_TEST(another_min_insync_replicas_leaves_an_offline_partition_its_candidate
 }
 END_TEST
 
+/* --- min.insync.racks */
+
+/* Rewrites a registration. Only rookery's brokers have the mirroring feature. */
+static void
+rack_is(int32_t id, const char *rack, bool rookery)
+{
+	struct kp_register_broker_record_features feature = { rk_lit(META_MIRROR_FEATURE), 0, 1 };
+	struct kp_register_broker_record b;
+
+	ck_assert(meta_broker(&t_plan.view, id, &t_arena, &b));
+	b.rack = rk_str_of(rack);
+	b.features.at = &feature;
+	b.features.len = rookery;
+	meta_plan_add(&t_plan, KP_REGISTER_BROKER_RECORD, &b);
+}
+
+static void
+default_racks(const char *value)
+{
+	meta_plan_config(&t_plan, &(struct kp_config_record){ .resource_type = META_OF_BROKER, .resource_name = rk_lit(""),
+	    .name = rk_lit(META_MIN_RACKS), .value = rk_str_of(value) });
+}
+
+/* Brokers 1, 2 and 5 are in rack a; 3 and 4 are in rack b. */
+static void
+have_stretched(void)
+{
+	for (int32_t id = 1; id <= 5; id++)
+		rack_is(id, id == 3 || id == 4 ? "b" : "a", true);
+	have("t", IDS(1, 2, 3), 1, META_MIN_RACKS, "2");
+}
+
+START_TEST(the_last_replica_of_a_needed_rack_is_elected_cleanly)
+{
+	have_stretched();
+	ck_assert_int_eq(say("t", 0, (struct said){ TRUE, .isr = IDS(1, 2) }), RK_NEW_LEADER_ELECTED);
+	LIST(now("t", 0), eligible_leader_replicas, 3);
+	meta_fence_broker(&t_plan, 1);
+	meta_fence_broker(&t_plan, 2);
+	ck_assert_int_eq(now("t", 0).leader, 3);
+	ck_assert_int_eq(now("t", 0).leader_recovery_state, RECOVERED);
+	LIST(now("t", 0), eligible_leader_replicas, 1, 2);
+}
+END_TEST
+
+START_TEST(racks_make_nobody_eligible_if_a_leader_may_ignore_them)
+{
+	have_stretched();
+	have("file", IDS(1, 3), 1, NULL, NULL);
+	t_conf->min_insync_racks = 2;
+	rack_is(2, "a", false);
+	meta_fence_broker(&t_plan, 3);
+	EMPTY(now("t", 0), eligible_leader_replicas);
+	EMPTY(now("file", 0), eligible_leader_replicas);
+}
+END_TEST
+
+START_TEST(fewer_required_racks_clear_only_the_elrs_that_can_fall_behind)
+{
+	have_stretched();
+	have("inherits", IDS(1, 3), 1, NULL, NULL);
+	have("small", IDS(1, 3), 1, "min.insync.replicas", "2");
+	default_racks("3");
+	meta_fence_broker(&t_plan, 3);
+	default_racks(" +2");
+	LIST(now("inherits", 0), eligible_leader_replicas, 3);
+	default_racks("1");
+	EMPTY(now("inherits", 0), eligible_leader_replicas);
+	LIST(now("small", 0), eligible_leader_replicas, 3);
+	LIST(now("t", 0), eligible_leader_replicas, 3);
+	config(META_OF_TOPIC, "t", META_MIN_RACKS, "1");
+	EMPTY(now("t", 0), eligible_leader_replicas);
+}
+END_TEST
+
+START_TEST(a_restarted_broker_cannot_bring_a_new_rack_into_the_isr)
+{
+	have_stretched();
+	meta_fence_broker(&t_plan, 3);
+	struct meta_candidates all = meta_candidates(&t_plan);
+	all.at[0].sure = false;
+	meta_plan_change_all(&t_plan, 2, &(struct meta_change){ .brokers = &all, .gone = 2, .registers = true, .back = -1 });
+	ck_assert(!meta_has(now("t", 0).isr.at, now("t", 0).isr.len, 2));
+	LIST(now("t", 0), eligible_leader_replicas, 2, 3);
+}
+END_TEST
+
+START_TEST(a_reassignment_waits_for_a_needed_rack)
+{
+	have_stretched();
+	ck_assert_int_eq(reassign("t", 0, IDS(1, 2, 5)), RK_INVALID_REPLICA_ASSIGNMENT);
+	LIST(now("t", 0), replicas, 1, 2, 3);
+	have("u", IDS(1, 3, 4), 2, NULL, NULL);
+	default_racks("2");
+	t_conf->min_insync_racks = 2; /* the node has applied it */
+	for (int32_t i = 0; i < 2; i++) {
+		isr_is("u", i, IDS(1, 3));
+		ck_assert_int_eq(reassign("u", i, IDS(1, 2, 4)), RK_OK);
+		isr_is("u", i, IDS(1, 2, 3));
+		LIST(now("u", i), removing_replicas, 3);
+	}
+	isr_is("u", 0, IDS(1, 2, 3, 4));
+	LIST(now("u", 0), replicas, 1, 2, 4);
+	default_racks(NULL);
+	LIST(now("u", 1), replicas, 1, 2, 4);
+}
+END_TEST
+
 /* --- many */
 
 static double
@@ -656,6 +767,11 @@ main(void)
 	tcase_add_test(c, a_controller_is_forgotten);
 	tcase_add_test(c, another_min_insync_replicas_forgets_who_was_eligible);
 	tcase_add_test(c, another_min_insync_replicas_leaves_an_offline_partition_its_candidates);
+	tcase_add_test(c, the_last_replica_of_a_needed_rack_is_elected_cleanly);
+	tcase_add_test(c, racks_make_nobody_eligible_if_a_leader_may_ignore_them);
+	tcase_add_test(c, fewer_required_racks_clear_only_the_elrs_that_can_fall_behind);
+	tcase_add_test(c, a_restarted_broker_cannot_bring_a_new_rack_into_the_isr);
+	tcase_add_test(c, a_reassignment_waits_for_a_needed_rack);
 	tcase_add_test(c, ten_thousand_partitions_move_and_come_back);
 	suite_add_tcase(s, c);
 	SRunner *r = srunner_create(s);

@@ -83,7 +83,7 @@ through_snapshot(bool kafkas)
 		more = st_cursor_begin(&c, t_plan.view.txn, META_CONFIG, rk_lit(""), rk_lit(""));
 		for (; more; more = st_cursor_next(&c)) {
 			ck_assert(meta_row_read(&kp_config_record_d, c.value, &t_arena, &r));
-			if (rk_str_is(r.name, CACHING) || rk_str_is(r.name, DELAY))
+			if (rk_str_is(r.name, CACHING) || rk_str_is(r.name, DELAY) || rk_str_is(r.name, "min.insync.racks"))
 				break;
 		}
 		struct rk_str key = more ? rk_arena_str(&t_arena, c.key) : RK_STR_NULL;
@@ -167,6 +167,16 @@ START_TEST(every_own_config_has_a_carrier)
 				ck_assert_msg(carriers() == ++own, "%s has no carrier", row->name);
 			}
 	ck_assert_uint_ge(own, 2);
+}
+END_TEST
+
+START_TEST(min_insync_racks_survives_a_snapshot_of_kafkas)
+{
+	create("t", NULL);
+	ck_assert_int_eq(alter(META_OF_TOPIC, "t", "min.insync.racks", "0"), rk_err_wire(RK_INVALID_CONFIG));
+	ck_assert_int_eq(alter(META_OF_TOPIC, "t", "min.insync.racks", "3"), 0);
+	through_snapshot(true);
+	ck_assert_str_eq(value_of(META_OF_TOPIC, "t", "min.insync.racks"), "3");
 }
 END_TEST
 
@@ -292,7 +302,7 @@ main(void)
 	const TTest *const tests[] = { configs_survive_a_snapshot_of_kafkas, every_own_config_has_a_carrier,
 		a_new_controller_migrates_the_old_form, changes_by_an_earlier_controller_count, deleting_removes_both_forms,
 		a_topic_that_kafka_recreates_inherits_nothing, carriers_are_no_quotas_for_clients,
-		a_carrier_with_no_valid_value_is_dropped };
+		a_carrier_with_no_valid_value_is_dropped, min_insync_racks_survives_a_snapshot_of_kafkas };
 
 	return claims("own_configs", tests, rk_countof(tests), start, t_stop);
 }

@@ -68,7 +68,7 @@ START_TEST(a_healthy_node_reports_no_problem)
 	ck_assert(reports("{\"problems\":[],\"status\":\"ok\","));
 	ck_assert(reports("\"stale\":false,\"stale_since_ms\":null"));
 	ck_assert(reports("\"registered\":1,\"active\":1,\"fenced\":0,\"fenced_ids\":[]"));
-	ck_assert(reports("\"total\":3,\"offline\":0,\"under_replicated\":0,\"under_min_isr\":0}}"));
+	ck_assert(reports("\"total\":3,\"offline\":0,\"under_replicated\":0,\"under_min_isr\":0,\"under_min_racks\":0}}"));
 	one_stop();
 }
 END_TEST

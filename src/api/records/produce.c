@@ -13,6 +13,7 @@
 #include "src/api/records/verify.h"
 #include "src/config/config.h"
 #include "src/core/core.h"
+#include "src/core/replication/racks.h"
 #include "storage/remote/segment.h"
 
 typedef struct kp_produce_req_topic_data topic_in;
@@ -67,8 +68,7 @@ acked(struct core_wait *wait, enum rk_err err)
 	struct produce *w = p->produce;
 
 	rk_assert(w->left > 0);
-	if (err == RK_OK
-	    && p->at->isr < rk_min(p->at->topic->conf->min_insync_replicas, p->at->replicas))
+	if (err == RK_OK && core_isr_insufficient(p->at))
 		err = RK_NOT_ENOUGH_REPLICAS_AFTER_APPEND;
 	if (err != RK_OK)
 		p->out->error_code = rk_err_wire(err);
@@ -127,7 +127,7 @@ say_refused(struct api_call *c, const topic_in *t, int32_t partition, enum rk_er
 {
 	if (err == RK_NOT_LEADER_OR_FOLLOWER || err == RK_UNKNOWN_TOPIC_OR_PARTITION
 	    || err == RK_UNKNOWN_TOPIC_ID || err == RK_KAFKA_STORAGE_ERROR
-	    || err == RK_NOT_ENOUGH_REPLICAS)
+	    || (err == RK_NOT_ENOUGH_REPLICAS && why.len <= 0))
 		return;
 	struct rk_str topic = name_of(c, t).len > 0 ? name_of(c, t) : rk_lit("?");
 	rk_say_limited(&c->shared->odd_records, c->now_ms, RK_WARN,

@@ -262,6 +262,8 @@ core_isr_answer(struct core *c, struct rk_uuid topic, int32_t partition, enum rk
 	rk_assert(c->isr_busy);
 	if (s == NULL || !s->asked)
 		return; /* the metadata was faster */
+	if (err == RK_OK && partition_epoch > p->partition_epoch && core_conf(p)->min_insync_racks > 1)
+		return; /* racks are counted from the metadata (racks.h); until the record arrives, both ISRs count */
 	if (err == RK_OK && leader_epoch == p->leader_epoch && partition_epoch > p->partition_epoch) {
 		s->asked = false;
 		adopt(s, partition_epoch, isr, count);

@@ -4,6 +4,7 @@
 #include "src/core/broker.h"
 #include "src/core/replication/feed.h"
 #include "src/core/inside.h"
+#include "src/core/replication/racks.h"
 
 enum { LONG_AGO = INT32_MIN, PATIENCE_MS = 2000 };
 
@@ -157,7 +158,7 @@ core_set_high(struct core_partition *p, int64_t own)
 	int64_t to = own, now = 0;
 
 	rk_assert(s != NULL && p->log != NULL);
-	if (p->isr < rk_min(core_conf(p)->min_insync_replicas, p->replicas))
+	if (core_isr_insufficient(p))
 		return p->high;
 	for (uint16_t i = 0; i < s->count; i++) {
 		const struct core_follower *f = &s->other[i];

@@ -3,7 +3,8 @@
  *
  * The high watermark is the least of this node's own end (what is on stable storage, or with write.caching the end of
  * the log) and the ends of all others that are in the ISR, or may be in it soon: those that are asked for, and
- * those that have caught up and are about to be. It stands still while the ISR is smaller than min.insync.replicas.
+ * those that have caught up and are about to be. It stands still while the ISR is smaller than min.insync.replicas,
+ * or spans fewer racks than min.insync.racks (racks.h).
  * A follower's end is the offset it fetches: whatever lies below it, it has kept.
  *
  * Only a partition that this node leads and that has other replicas has a core_set. */

@@ -3,6 +3,7 @@
  * A pass runs only when a request needs it and a relevant record has arrived since the last pass. It reads a bounded
  * number of partitions in each event loop iteration. Changes during a pass are counted by the next one. */
 #include "base/mem.h"
+#include "src/meta/racks/racks.h"
 #include "src/node/health/state.h"
 
 enum { STEP_WORK = 1000, TOPIC_WORK = 2, ARENA_MAX = 16 << 20, TOPIC_CONFIG = 2, BROKER_CONFIG = 4 };
@@ -18,7 +19,7 @@ min_isr(const struct meta_view *v, int8_t type, struct rk_str resource, int64_t 
 }
 
 static void
-count_partition(struct node_health_counts *c, const struct kp_partition_record *p, int64_t least)
+count_partition(struct node_health_counts *c, const struct kp_partition_record *p, int64_t least, bool under_min_racks)
 {
 	c->partitions++;
 	if (p->leader < 0) {
@@ -27,6 +28,7 @@ count_partition(struct node_health_counts *c, const struct kp_partition_record *
 	}
 	c->under_replicated += p->isr.len < p->replicas.len;
 	c->under_min_isr += p->isr.len < rk_min(least, p->replicas.len);
+	c->under_min_racks += under_min_racks;
 }
 
 /* True: there are more partitions. */
@@ -43,9 +45,10 @@ count_partitions(struct node_health *h, const struct meta_view *v, struct rk_are
 		h->partition = 0;
 	for (; more; more = meta_topics_next(&walk), h->partition = 0, work -= TOPIC_WORK) {
 		int64_t least = min_isr(v, TOPIC_CONFIG, walk.topic.name, usual);
+		int32_t racks = meta_min_racks(v, walk.topic.name, h->node->conf->min_insync_racks);
 		for (; h->partition < walk.topic.partitions && work > 0; h->partition++, work--, rk_arena_reset(a))
 			if (meta_partition(v, walk.topic.id, h->partition, a, &p))
-				count_partition(&h->partial, &p, least);
+				count_partition(&h->partial, &p, least, meta_under_min_racks(v, &p, racks));
 		if (h->partition < walk.topic.partitions) {
 			rk_str_copy(h->topic, sizeof h->topic, walk.topic.name);
 			break;

@@ -60,6 +60,7 @@ print_problems(struct report *r, struct node *n, const struct node_quorum_status
 		problem(r, UNAVAILABLE, "no broker is registered");
 	counted(r, UNAVAILABLE, c->offline, "partition", "offline");
 	counted(r, UNAVAILABLE, c->under_min_isr, "partition", "below min.insync.replicas");
+	counted(r, UNAVAILABLE, c->under_min_racks, "partition", "below min.insync.racks");
 	counted(r, DEGRADED, c->under_replicated, "partition", "under-replicated");
 	rk_json_put(&r->to, "]");
 }
@@ -102,7 +103,8 @@ print_counts(const struct rk_json_writer *to, const struct node_health_counts *c
 	for (uint32_t i = 0; i < c->fenced && i < NODE_HEALTH_IDS_MAX; i++)
 		print_number(to, i > 0 ? "," : "", true, c->fenced_id[i]);
 	rk_out_print(to->out, "]},\"partitions\":{\"total\":%" PRIu64 ",\"offline\":%" PRIu64 ",\"under_replicated\":%" PRIu64
-	    ",\"under_min_isr\":%" PRIu64 "}", c->partitions, c->offline, c->under_replicated, c->under_min_isr);
+	    ",\"under_min_isr\":%" PRIu64 ",\"under_min_racks\":%" PRIu64 "}", c->partitions, c->offline,
+	    c->under_replicated, c->under_min_isr, c->under_min_racks);
 }
 
 bool

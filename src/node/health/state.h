@@ -10,7 +10,7 @@ enum { NODE_HEALTH_IDS_MAX = 100, NODE_HEALTH_TEXT = 700 };
 struct node_health_counts {
 	uint32_t brokers, fenced;
 	int32_t fenced_id[NODE_HEALTH_IDS_MAX]; /* the lowest */
-	uint64_t partitions, offline, under_replicated, under_min_isr;
+	uint64_t partitions, offline, under_replicated, under_min_isr, under_min_racks;
 };
 
 struct node_health {

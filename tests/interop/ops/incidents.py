@@ -108,7 +108,7 @@ def partition(site):
     site.ready(first, second)
     site.cluster(victim, 503, status="unavailable", quorum__leader=None, metadata__stale=True)
     site.cluster(first, 200, status="degraded", metadata__stale=False, brokers__fenced_ids=[3],
-                 partitions={"total": 3, "offline": 0, "under_replicated": 3, "under_min_isr": 0})
+                 partitions={"total": 3, "offline": 0, "under_replicated": 3, "under_min_isr": 0, "under_min_racks": 0})
     site.doctor(r"brokers: broker 3 responds to clients, but cannot reach the active controller")
     site.top(r"broker 3\b.*(cannot reach|fenced)")
     site.console_is_stale()
@@ -194,7 +194,7 @@ def address(site):
     assert site.nodes.create("payments", assigned=[[3, 1, 2]]) == 0
     site.logs(first, f"Cannot replicate from broker 3 at 127.0.0.99:{BROKER}.*advertised.listeners")
     site.cluster(first, 503, status="unavailable", metadata__stale=False, brokers__fenced=0,
-                 partitions={"total": 4, "offline": 0, "under_replicated": 1, "under_min_isr": 1})
+                 partitions={"total": 4, "offline": 0, "under_replicated": 1, "under_min_isr": 1, "under_min_racks": 0})
     site.doctor(rf"brokers: broker 3 .*advertised address 127.0.0.99:{BROKER} is unreachable.*advertised.listeners")
     site.top(f"127.0.0.99:{BROKER}")
     site.console_blames(victim, f"127.0.0.99:{BROKER}.*advertised address")
