@@ -92,12 +92,16 @@ static struct rk_str
 config_name(struct babbler *b)
 {
 	uint32_t count;
-	const struct conf_row *rows = conf_rows(b->scope == 4 ? CONF_BROKERS : b->scope == 32 ? CONF_GROUPS
-	    : b->scope == 16 ? CONF_CLIENT_METRICS : CONF_TOPICS, &count), *r;
+	enum conf_scope scope = b->scope == 4 ? CONF_BROKERS : b->scope == 32 ? CONF_GROUPS
+	    : b->scope == 16 ? CONF_CLIENT_METRICS : CONF_TOPICS;
+	const struct conf_row *rows = conf_rows(scope, &count), *r;
 
-	do
-		r = &rows[fill_chance(&b->fill, count)];
-	while (r->mode == CONF_READ_ONLY);
+	/* Most values of min.insync.racks would stop all writes; cluster_sim --racks changes it. */
+	const struct conf_row *skipped = conf_row_find(scope, rk_lit("min.insync.racks"));
+	do {
+		r = &rows[fill_chance(&b->fill, count - (skipped != NULL))];
+		r += skipped != NULL && r >= skipped;
+	} while (r->mode == CONF_READ_ONLY);
 	return rk_str_of(r->name);
 }
 

@@ -84,6 +84,11 @@ static const struct cl_bug_row bug[CL_BUGS] = {
 	    "breaks a committed policy: the range of replicas" },
 	[CL_BUG_POLICY_TOTALS] = { "totals that omit the other topics of a request", "--policy", 3, 1,
 	    "breaks a committed policy: total." },
+	/* cl_racks.c */
+	[CL_BUG_RACKS_COUNT] = { "racks of replicas that count outside the ISR", "--racks", 1, 1,
+	    "in too few racks" },
+	[CL_BUG_RACKS_ELR] = { "an ELR that outlives a lower min.insync.racks", "--racks", 6, 1,
+	    "which is in the ELR" },
 };
 
 void

@@ -11,6 +11,7 @@
 #include "tests/sim/cluster/cluster.h"
 #include "tests/sim/cluster/cl_bugs.h"
 #include "tests/sim/cluster/cl_outage.h"
+#include "tests/sim/cluster/cl_racks.h"
 #include "tests/sim/cluster/cl_rights.h"
 #include "tests/sim/mirror/mirror.h"
 #include "tests/sim/policy/policy.h"
@@ -168,6 +169,7 @@ cl_shut_down(struct cl *cl)
 	cl_rights_free(cl);
 	cl_outage_free();
 	po_shut_down();
+	cl_racks_free();
 	for (uint32_t i = 0; i < cl->plan.tills; i++)
 		cl_client_free(&cl->till[i].client);
 	for (uint32_t i = 0; i < cl->plan.members; i++) {
@@ -364,6 +366,7 @@ play(struct cl *cl)
 	char why[256] = "";
 
 	cl_plan(cl);
+	cl_racks_plan(cl);
 	cl_build(cl);
 	cl_boot(cl);
 	(void)!until(cl, SECOND, false);
@@ -381,6 +384,7 @@ play(struct cl *cl)
 	cl->producing = true;
 	(void)!until(cl, SECOND, false);
 	cl_outage_play(cl);
+	cl_racks_play(cl);
 	cl_admin_start(cl);
 	cl_chaos_start(cl);
 	cl_config_start(cl);
@@ -491,7 +495,7 @@ static const struct mode {
 	{ "--single", &cl_single }, { "--quorum", &cl_quorum }, { "--both", &cl_both }, { "--streams", &cl_streams },
 	{ "--share", &cl_shares }, { "--rights", &cl_rights_always }, { "--lose", &cl_lose }, { "--storage", &cl_storage },
 	{ "--babble", &cl_babble_only }, { "--outage", &cl_outage }, { "--page-cache", &page_cache_only },
-	{ "--mirror", &cl_mirror }, { "--tier", &cl_tier }, { "--policy", &cl_policy },
+	{ "--mirror", &cl_mirror }, { "--tier", &cl_tier }, { "--policy", &cl_policy }, { "--racks", &cl_racks },
 };
 
 /* Turns on the modes that the text names, and turns off the others. */
@@ -574,7 +578,7 @@ alone(void)
 		const char *flags;
 		uint64_t count;
 	} twice[] = { { "--quorum", 20 }, { "", 10 }, { "--share", 4 }, { "--storage", 4 }, { "--babble", 4 },
-		{ "--mirror", 6 }, { "--tier", 6 }, { "--policy", 4 } };
+		{ "--mirror", 6 }, { "--tier", 6 }, { "--policy", 4 }, { "--racks", 3 } };
 	int bad = sim_kept("cluster", once_found);
 
 	for (uint32_t i = 0; i < rk_countof(twice); i++) {

@@ -6,6 +6,7 @@
 #include "storage/log/log_in.h"
 #include "storage/metadata/mdb.h"
 #include "tests/sim/cluster/cl_rights.h"
+#include "tests/sim/cluster/cl_racks.h"
 
 enum { CLIENTS_PORT = 9092, QUORUM_PORT = 9093 };
 
@@ -280,8 +281,9 @@ configure(struct cl_node *n)
 	else
 		k = pair(a, at, k, "listeners=%s://%s:%d%s", n->broker ? "PLAINTEXT" : "CONTROLLER", n->host,
 		    n->broker ? 9092 : 9093, users);
-	if (n->broker)
-		k = pair(a, at, k, "broker.rack=r%d", n->id % 3);
+	int32_t rack = n->broker ? cl_racks_assign(n) : -1;
+	if (rack >= 0)
+		k = pair(a, at, k, "broker.rack=r%d", rack);
 	k = storage(a, at, k, n);
 	k = pair(a, at, k, "metadata.log.dir=%s", n->meta);
 	k = shares(a, at, groups(a, at, k, p), p);

@@ -15,6 +15,7 @@
 #include "tests/sim/cluster/cl_bugs.h"
 #include "tests/sim/cluster/cl_outage.h"
 #include "tests/sim/policy/policy.h"
+#include "tests/sim/cluster/cl_racks.h"
 #include "tests/sim/cluster/cl_rights.h"
 
 enum { TIMEOUT = 6 * SECOND, EXISTS = 36, ANY = 1, LAST_ACLS = 2, ITERATIONS = 4096 };
@@ -206,6 +207,7 @@ __wrap_node_heard(void *node, int16_t type, int16_t version, const void *record,
 
 	cl_outage_applied(type, record, offset);
 	po_applied(type, record, offset);
+	cl_racks_applied(type, record, offset);
 	if (type != KP_REMOVE_ACCESS_CONTROL_ENTRY_RECORD || !cl_bug_is(CL_BUG_ACL))
 		__real_node_heard(node, type, version, record, offset);
 	if (type == KP_ACCESS_CONTROL_ENTRY_RECORD || type == KP_REMOVE_ACCESS_CONTROL_ENTRY_RECORD)
