@@ -110,7 +110,7 @@ topic_of(struct cmd_view *v, struct rk_str name, struct rk_uuid id)
 	if (v->topics > 0 && rk_str_eq(v->topic[v->topics - 1].name, name))
 		return &v->topic[v->topics - 1]; /* goes on from the page before */
 	struct cmd_topic *t = rk_mem_room((void **)&v->topic, v->topics, &v->cap, sizeof *t);
-	*t = (struct cmd_topic){.name = name, .id = id, .configs = rk_lit(""), .min_isr = 1};
+	*t = (struct cmd_topic){.name = name, .id = id, .configs = rk_lit(""), .min_isr = 1, .min_racks = 1};
 	v->topics++;
 	return t;
 }
@@ -311,6 +311,8 @@ cmd_view_configs(struct cmd_view *v, struct cmd_client *c)
 			struct kp_describe_configs_res_results_configs *f = &r->configs.at[k];
 			if (rk_str_is(f->name, "min.insync.replicas"))
 				(void)!rk_str_int(f->value, &t->min_isr);
+			if (rk_str_is(f->name, "min.insync.racks"))
+				(void)!rk_str_int(f->value, &t->min_racks);
 			if (f->config_source != FROM_DEFAULT)
 				t->configs =
 				    rk_arena_print(&c->arena, "%.*s%s%.*s=%.*s", t->configs.len,

@@ -27,7 +27,7 @@ struct cmd_topic {
 	uint32_t parts, cap;
 	struct rk_str configs; /* "a=1,b=2": what differs from the default */
 	const struct kp_describe_configs_res_results *all_configs; /* NULL: not described */
-	int64_t min_isr;
+	int64_t min_isr, min_racks;
 };
 struct cmd_view {
 	struct cmd_topic *topic; /* by name, partitions by index */
@@ -40,7 +40,7 @@ rk_must_use bool cmd_view_names(struct cmd_client *, struct rk_str **name, uint3
 rk_must_use bool cmd_view_topics(struct cmd_view *, struct cmd_client *, const struct rk_str *name,
     uint32_t names, int32_t page);
 rk_must_use bool cmd_view_topic_id(struct cmd_view *, struct cmd_client *, struct rk_uuid);
-/* What is configured for the topics of the view: configs and min_isr. */
+/* What is configured for the topics of the view: configs, min_isr and min_racks. */
 rk_must_use bool cmd_view_configs(struct cmd_view *, struct cmd_client *);
 struct cmd_topic *cmd_view_topic(struct cmd_view *, struct rk_str name); /* NULL: not there */
 struct cmd_part *cmd_view_part(struct cmd_view *, struct rk_str topic, int32_t index);

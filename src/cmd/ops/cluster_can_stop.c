@@ -1,8 +1,10 @@
 /* cluster_can_stop.c - rookery cluster can-stop: what would be lost if a broker went now.
  *
  * A partition minds when the broker is in its ISR and the rest of it is smaller than
- * min.insync.replicas (acks=all is refused then) or empty (nothing can be read or written). The
+ * min.insync.replicas or spans fewer racks than min.insync.racks (acks=all is refused then), or is
+ * empty (nothing can be read or written). The
  * quorum minds when the broker is a voter and the voters left that are caught up are no majority. */
+#include "base/set.h"
 #include "protocol/gen/describe_cluster.h"
 #include "protocol/gen/describe_quorum.h"
 #include "src/cmd/json_out.h"
@@ -38,8 +40,30 @@ cmd_cluster_node(
 	return NULL;
 }
 
+struct cmd_racks
+cmd_racks_of(const struct cmd_node *node, uint32_t nodes, struct cmd_ids replicas, int32_t without)
+{
+	struct cmd_racks racks = {0};
+	struct rk_arena a;
+
+	rk_arena_init(&a, SIZE_MAX);
+	struct rk_set names = rk_set_make(&a, (int32_t)nodes);
+	for (const struct cmd_node *n = node; n < node + nodes; n++) {
+		if (n->id == without || n->rack.len <= 0 || !cmd_ids_has(replicas, n->id))
+			continue;
+		rk_set_add(&names, n->rack, 0);
+		racks.largest = (int32_t)rk_max(racks.largest, rk_set_times(&names, n->rack, 0));
+	}
+	racks.count = (int32_t)names.count;
+	rk_arena_free(&a);
+	return racks;
+}
+
 struct count {
 	uint32_t replicas, leads, refuse, gone, shown;
+	uint32_t under_min_racks; /* the part of refuse that has enough replicas */
+	const struct cmd_node *node;
+	uint32_t nodes;
 };
 
 static void
@@ -76,6 +100,11 @@ look(struct count *n, const struct cmd_topic *t, const struct cmd_part *p, int32
 		n->refuse += !tell;
 		if (tell)
 			show(n, t, p, "writes with acks=all would be rejected");
+	} else if (t->min_racks > 1 && cmd_racks_of(n->node, n->nodes, p->isr, id).count < t->min_racks) {
+		n->refuse += !tell;
+		n->under_min_racks += !tell;
+		if (tell)
+			show(n, t, p, "too few racks for min.insync.racks; writes with acks=all would be rejected");
 	}
 }
 
@@ -121,9 +150,10 @@ advise(const struct count *n, int32_t id)
 }
 
 static int
-verdict(const struct cmd_args *a, struct cmd_client *c, struct cmd_view *v, int32_t id)
+verdict(const struct cmd_args *a, struct cmd_client *c, struct cmd_view *v, const struct cmd_node *node,
+    uint32_t nodes, int32_t id)
 {
-	struct count n = {0};
+	struct count n = {.node = node, .nodes = nodes};
 	int q;
 
 	for (uint32_t i = 0; i < v->topics; i++)
@@ -142,7 +172,8 @@ verdict(const struct cmd_args *a, struct cmd_client *c, struct cmd_view *v, int3
 	cmd_out_int("replicas", n.replicas);
 	cmd_out_int("leaders", n.leads);
 	cmd_out_int("partitions_offline", n.gone);
-	cmd_out_int("partitions_under_min_isr", n.refuse);
+	cmd_out_int("partitions_under_min_isr", n.refuse - n.under_min_racks);
+	cmd_out_int("partitions_under_min_racks", n.under_min_racks);
 	cmd_out_text("quorum", q < 0 ? "unknown" : q > 0 ? "loses_majority" : "keeps_majority");
 	cmd_out_keep();
 	if (n.gone + n.refuse == 0 && q <= 0) {
@@ -181,7 +212,7 @@ cmd_cluster_can_stop(const struct cmd_args *a, int32_t id)
 	    || !cmd_view_topics(&v, &c, name, names, 2000) || !cmd_view_configs(&v, &c))
 		cmd_fail(a, "%s", c.why);
 	else if (cmd_cluster_node(a, node, nodes, id) != NULL)
-		rc = verdict(a, &c, &v, id);
+		rc = verdict(a, &c, &v, node, nodes, id);
 	cmd_view_free(&v);
 	cmd_client_close(&c);
 	return rc;

@@ -273,6 +273,136 @@ cmd_doctor_replicas(struct cmd_doctor *d)
 		tell_missed(d, &s->site[i], &of[i]);
 }
 
+/* --- min.insync.racks, and topics that would not survive a rack's loss.
+ *
+ * A partition that rejects writes now is a finding. A risk is a note, because it can be a deliberate choice: with two
+ * racks, no setting keeps both the records and the writes. */
+
+enum risk { OFFLINE, LOSES_RECORDS, REJECTS_WRITES, RISKS };
+
+static const struct {
+	const char *effect, *advice;
+} risks[RISKS] = {
+	[OFFLINE] = {"would take these topics offline", "Assign replicas in more racks"},
+	[LOSES_RECORDS] = {"could lose acknowledged records of these topics", "Set min.insync.racks=2 on them"},
+	[REJECTS_WRITES] = {"would stop acks=all writes to these topics",
+	    "The replicas in the other racks cannot meet min.insync.replicas or min.insync.racks"},
+};
+
+struct rack_report {
+	struct cmd_doctor *d;
+	struct cmd_node *node;
+	struct cmd_some users, unmeetable, under_min, at_risk[RISKS];
+};
+
+static struct cmd_racks
+racks_of(const struct rack_report *r, struct cmd_ids ids)
+{
+	return cmd_racks_of(r->node, r->d->now->sites, ids, -1);
+}
+
+static void
+check_minimum(struct rack_report *r, const struct cmd_topic *t, const struct cmd_part *p, int64_t min_racks)
+{
+	const struct cmd_log *then = cmd_survey_log(r->d->before, t->name, p->index);
+
+	if (racks_of(r, p->replicas).count < min_racks)
+		cmd_some_add(r->d->arena, &r->unmeetable, t->name, p->index);
+	else if (p->leader >= 0 && racks_of(r, p->isr).count < min_racks && then != NULL
+	    && racks_of(r, then->part->isr).count < min_racks)
+		cmd_some_add(r->d->arena, &r->under_min, t->name, p->index);
+}
+
+/* The worst effect of losing one rack; RISKS: none. */
+static enum risk
+risk_of(const struct rack_report *r, const struct cmd_part *p, int64_t min_isr, int64_t min_racks)
+{
+	struct cmd_racks racks = racks_of(r, p->replicas);
+	int64_t left = p->replicas.len - racks.largest, needed = rk_min(min_isr, p->replicas.len);
+
+	if (left == 0)
+		return OFFLINE;
+	if (min_racks == 1 && racks.largest >= needed)
+		return LOSES_RECORDS;
+	return left < needed || (min_racks > 1 && racks.count <= min_racks) ? REJECTS_WRITES : RISKS;
+}
+
+static void
+check_topic(struct rack_report *r, const struct cmd_topic *t)
+{
+	int64_t min_isr = cmd_setting_number(cmd_topic_config(r->d->now, t, "min.insync.replicas"), 0);
+	int64_t min_racks = cmd_setting_number(cmd_topic_config(r->d->now, t, "min.insync.racks"), 1);
+	enum risk worst = RISKS;
+
+	if (min_isr == 0) /* its configs are unknown */
+		return;
+	if (min_racks > 1)
+		cmd_some_add(r->d->arena, &r->users, t->name, -1);
+	for (uint32_t i = 0; i < t->parts; i++) {
+		if (min_racks > 1)
+			check_minimum(r, t, &t->part[i], min_racks);
+		worst = (enum risk)rk_min(worst, risk_of(r, &t->part[i], min_isr, min_racks));
+	}
+	if (worst != RISKS)
+		cmd_some_add(r->d->arena, &r->at_risk[worst], t->name, -1);
+}
+
+static void
+print_findings(const struct rack_report *r)
+{
+	struct cmd_doctor *d = r->d;
+
+	if (r->unmeetable.count > 0) {
+		cmd_doctor_found(d, "the replicas span fewer racks than min.insync.racks, so acks=all writes always fail: %s",
+		    cmd_some_text(d->arena, &r->unmeetable));
+		cmd_doctor_on(d, rk_lit("any host"), "assign replicas in more racks (rookery reassign-partitions), or lower "
+		    "min.insync.racks (rookery configs). A broker without broker.rack is in no rack");
+	}
+	if (r->under_min.count > 0) {
+		cmd_doctor_found(d, "the in-sync replicas span fewer racks than min.insync.racks, so acks=all writes fail: %s",
+		    cmd_some_text(d->arena, &r->under_min));
+		cmd_doctor_on(d, rk_lit("each broker that is out of sync"), CMD_RESTART);
+	}
+}
+
+static void
+warn_of_kafka(struct cmd_doctor *d, const struct cmd_some *topics)
+{
+	cmd_doctor_note(d, "Apache Kafka nodes ignore min.insync.racks, which these topics use: %s",
+	    cmd_some_text(d->arena, topics));
+	for (const struct cmd_site *b = d->now->site; b < d->now->site + d->now->sites; b++)
+		if (b->configs != NULL && cmd_site_config(b, "log.write.caching").value.len < 0) {
+			cmd_doctor_found(d, "broker %d runs Apache Kafka, which ignores min.insync.racks when it leads", b->id);
+			cmd_doctor_on(d, b->host, "migrate this broker to rookery");
+		}
+}
+
+static void
+check_rack_loss(struct cmd_doctor *d)
+{
+	const struct cmd_survey *s = d->now;
+	struct rack_report r = {.d = d, .node = rk_arena_get(d->arena, s->sites, sizeof *r.node)};
+	int32_t *all = rk_arena_get(d->arena, s->sites, sizeof *all);
+
+	for (uint32_t i = 0; i < s->sites; i++) {
+		r.node[i] = (struct cmd_node){s->site[i].id, s->site[i].rack, s->site[i].fenced};
+		all[i] = s->site[i].id;
+	}
+	for (uint32_t i = 0; i < s->view.topics; i++)
+		check_topic(&r, &s->view.topic[i]);
+	print_findings(&r);
+	if (r.users.count > 0)
+		warn_of_kafka(d, &r.users);
+	if (racks_of(&r, (struct cmd_ids){all, (int32_t)s->sites}).count < 2)
+		return;
+	if (s->no_configs != NULL)
+		cmd_doctor_unseen(d, "whether topics would survive the loss of a rack: %s", s->no_configs);
+	for (enum risk k = 0; k < RISKS; k++)
+		if (r.at_risk[k].count > 0)
+			cmd_doctor_note(d, "the loss of one rack %s: %s. %s", risks[k].effect,
+			    cmd_some_text(d->arena, &r.at_risk[k]), risks[k].advice);
+}
+
 /* --- racks and balance */
 
 /* Whether balance would plan; else it is said why not. It never does while a broker is unreachable. */
@@ -311,6 +441,7 @@ cmd_doctor_racks(struct cmd_doctor *d)
 			cmd_doctor_found(d, "broker %d has no broker.rack, but other brokers do", b->id);
 			cmd_doctor_on(d, b->host, "set broker.rack in " CMD_PROPERTIES "; " CMD_RESTART);
 		}
+	check_rack_loss(d);
 	if (!any || !can_plan(d, &e, PERCENT))
 		return;
 	for (uint32_t i = 0; i < e.parts; i++)

@@ -24,6 +24,14 @@ rk_must_use bool cmd_cluster_nodes(struct cmd_client *, struct cmd_node **, uint
 const struct cmd_node *cmd_cluster_node(
     const struct cmd_args *, const struct cmd_node *, uint32_t count, int32_t id);
 
+/* The racks of some replicas, counted as brokers do for min.insync.racks. */
+struct cmd_racks {
+	int32_t count;   /* a broker without broker.rack is in none */
+	int32_t largest; /* the most replicas in one rack */
+};
+/* without: a broker that is left out, or -1. */
+struct cmd_racks cmd_racks_of(const struct cmd_node *, uint32_t nodes, struct cmd_ids replicas, int32_t without);
+
 /* --- drain_watch.c */
 
 /* One progress line, for one wait or for several in a row. */
