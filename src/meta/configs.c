@@ -11,6 +11,7 @@
 #include "src/meta/loggers.h"
 #include "src/meta/own_configs.h"
 #include "src/meta/policy/enforce.h"
+#include "src/meta/racks/racks.h"
 #include "protocol/gen/alter_configs.h"
 #include "protocol/gen/incremental_alter_configs.h"
 #include "src/access/access.h"
@@ -339,6 +340,17 @@ check_min_isr(struct resource *r)
 	return RK_OK;
 }
 
+/* A partition's guarantee must not depend on which broker leads it. */
+static enum rk_err
+check_min_racks(struct resource *r)
+{
+	for (uint32_t i = 0; r->type == META_OF_BROKER && r->name.len > 0 && i < r->count; i++)
+		if (rk_str_is(r->change[i].name, META_MIN_RACKS) && r->change[i].value.len >= 0)
+			return no(r, RK_INVALID_CONFIG, rk_lit("min.insync.racks cannot be set for a single broker. Set it on a "
+			    "topic, or as the cluster-wide default."));
+	return RK_OK;
+}
+
 static bool
 is_regex(struct rk_str s, struct rk_arena *a)
 {
@@ -551,7 +563,7 @@ alter(struct resource *r, bool validate_only)
 	if (!read_own(r) || (!r->incremental && !add_deletes(r)))
 		return RK_UNKNOWN_SERVER_ERROR;
 	if ((err = check_broker_keys(r)) != RK_OK || (err = work_out(r)) != RK_OK || (err = check_dead_letters(r)) != RK_OK ||
-	    (err = check_min_isr(r)) != RK_OK || (err = check_name(r)) != RK_OK ||
+	    (err = check_min_isr(r)) != RK_OK || (err = check_min_racks(r)) != RK_OK || (err = check_name(r)) != RK_OK ||
 	    (err = check_values(r)) != RK_OK || (err = check_exists(r)) != RK_OK ||
 	    (err = check_policies(r, validate_only)) != RK_OK)
 		return err;

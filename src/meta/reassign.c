@@ -6,6 +6,7 @@
 #include "src/meta/image.h"
 #include "src/meta/mirror/store.h"
 #include "src/meta/policy/enforce.h"
+#include "src/meta/racks/racks.h"
 #include "protocol/desc.h"
 #include "protocol/gen/alter_partition_reassignments.h"
 #include "protocol/gen/list_partition_reassignments.h"
@@ -66,6 +67,9 @@ change(struct reassigning *g, struct rk_str topic, const struct kp_partition_rec
 	if (meta_mirror_topic(&g->p->view, r->topic_id, &mirrored) && meta_mirror_read_only(mirrored.state)
 	    && !meta_mirror_check_replicas(g->p, &g->brokers, want, n, why))
 		return RK_INVALID_REPLICA_ASSIGNMENT;
+	if (meta_loses_racks(g->p, topic, r->replicas.at, r->replicas.len, want, n))
+		return *why = rk_lit("The new replicas span fewer racks than min.insync.racks, so acks=all writes would fail. "
+		    "Choose brokers in more racks, or lower the config first."), RK_INVALID_REPLICA_ASSIGNMENT;
 	if (!g->q->allow_replication_factor_change && n != factor_of(r))
 		return *why = TOLD(g, "The replication factor is changed from %d to %d", factor_of(r), n),
 		    RK_INVALID_REPLICATION_FACTOR;

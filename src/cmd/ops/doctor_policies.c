@@ -119,7 +119,7 @@ static void
 check_topic(struct audit *a, const struct cmd_topic *t, const struct kp_describe_configs_res_results *configs)
 {
 	struct policy_topic fewest = { .name = t->name, .partitions = (int32_t)t->parts, .replication_factor = INT32_MAX,
-		.config.internal_segment_bytes = CONF_NULL_INT };
+		.config.internal_segment_bytes = CONF_NULL_INT, .config.min_insync_racks = 1 };
 
 	for (int32_t i = 0; i < configs->configs.len; i++) {
 		const config *c = &configs->configs.at[i];

@@ -379,6 +379,7 @@ void
 cmd_survey_configs(struct cmd_survey *s)
 {
 	struct rk_str key[] = {rk_lit("min.insync.replicas"), rk_lit("unclean.leader.election.enable"),
+	    rk_lit("min.insync.racks"),
 	    rk_lit("cleanup.policy"), rk_lit("retention.ms"), rk_lit("retention.bytes"), rk_lit("segment.bytes"),
 	    rk_lit("remote.storage.enable"), rk_lit("local.retention.ms"), rk_lit("local.retention.bytes"),
 	    rk_lit("remote.log.copy.disable"), rk_lit("remote.copy.lag.ms"), rk_lit("remote.copy.lag.bytes"),
