@@ -57,22 +57,52 @@ access_kind_name(int kind)
 struct access_who *
 access_who_new(struct rk_str principal, struct rk_str peer)
 {
+	return access_who_with_groups(principal, peer, RK_STR_NULL);
+}
+
+struct access_who *
+access_who_with_groups(struct rk_str principal, struct rk_str peer, struct rk_str packed)
+{
+	int32_t count = access_groups_unpack(packed, NULL);
+
 	rk_assert(principal.len > 0);
 	rk_assert(peer.len >= 0);
-	struct access_who *w = rk_mem_try(sizeof *w + (size_t)principal.len + (size_t)peer.len + 2);
+	if (count < 0)
+		return NULL;
+	size_t group_bytes = count == 0 ? 0 : (size_t)count * sizeof(struct access_group) + (size_t)packed.len;
+	struct access_who *w = rk_mem_try(sizeof *w + group_bytes + (size_t)principal.len + (size_t)peer.len + 2);
 	if (w == NULL)
 		return NULL;
-	char *text = (char *)(w + 1), *at = text + principal.len + 1;
+	char *text = (char *)(w + 1) + group_bytes, *at = text + principal.len + 1;
 	memcpy(text, principal.at, (size_t)principal.len);
 	text[principal.len] = 0;
 	memcpy(at, peer.at, (size_t)peer.len);
 	at[peer.len] = 0;
 	*w = (struct access_who){ .holds = 1, .principal = { text, principal.len }, .peer = at };
+	if (count > 0) {
+		packed.at = memcpy(text - packed.len, packed.at, (size_t)packed.len);
+		w->claimed_count = (uint32_t)access_groups_unpack(packed, (void *)(w + 1));
+	}
 	const char *colon = memchr(text, ':', (size_t)principal.len), *name = colon == NULL ? text : colon + 1;
 	w->user = (struct rk_str){ name, principal.len - (int32_t)(name - text) };
 	(void)access_host_read(peer, &w->from);
 	access_host_print(&w->from, w->host);
 	return w;
+}
+
+struct access_groups
+access_who_claimed(const struct access_who *w)
+{
+	return (struct access_groups){ (const void *)(w + 1), w->claimed_count };
+}
+
+struct rk_str
+access_who_packed(const struct access_who *w)
+{
+	if (w->claimed_count == 0)
+		return rk_lit("");
+	const char *first = access_who_claimed(w).at[0].principal.at;
+	return (struct rk_str){ first, (int32_t)(w->principal.at - first) };
 }
 
 struct access_who *

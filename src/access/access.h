@@ -6,6 +6,7 @@
 #ifndef ACCESS_H
 #define ACCESS_H
 #include "base/str.h"
+#include "src/access/groups.h"
 #include "src/access/host.h"
 #include "src/access/quota/quota.h"
 
@@ -49,6 +50,7 @@ struct access_app {
 
 struct access_who {
 	uint32_t holds;
+	uint32_t claimed_count;  /* of the groups from its OAuth token, which are stored after the struct */
 	struct rk_str principal; /* "User:ANONYMOUS" */
 	struct rk_str user;      /* the same without its type */
 	struct quota_seen seen;  /* its budgets */
@@ -60,6 +62,10 @@ struct access_who {
 };
 /* Held once by the caller of this function; the texts are copied, host comes out of peer. NULL: no memory. */
 struct access_who *access_who_new(struct rk_str principal, struct rk_str peer);
+/* The same with claimed groups in packed form. Also NULL if that form is invalid. */
+struct access_who *access_who_with_groups(struct rk_str principal, struct rk_str peer, struct rk_str packed);
+struct access_groups access_who_claimed(const struct access_who *);
+struct rk_str access_who_packed(const struct access_who *); /* empty without claimed groups */
 struct access_who *access_who_hold(struct access_who *);
 void access_who_drop(struct access_who *); /* NULL is harmless */
 #endif

@@ -4,7 +4,8 @@
  * a name. `rights` has the ACLs of one principal on one such thing, in a list. A resource is touched by the literal
  * thing of its name, by the literal "*", and by a prefixed thing for each length that prefixes of its kind have: one
  * pass over the name gives the hashes of all its beginnings. For each thing touched, the rights of the caller and of
- * "User:*" are looked up; the other principals' ACLs are never read. */
+ * "User:*" are looked up; the other principals' ACLs are never read. The caller's groups are looked up too, but only
+ * if the thing has a Group: ACL for the operation that could still change the result. */
 #include "src/access/acl.h"
 #include "base/list.h"
 #include "base/mem.h"
@@ -21,9 +22,11 @@ struct table {
 struct thing {
 	struct hook hook;
 	uint32_t rights; /* how many principals have some */
-	uint8_t kind, pattern;
+	uint32_t kind : 3, pattern : 3;
+	uint32_t group_effects : 26; /* effect_bit of its Group: ACLs; a superset, as removing an ACL clears no bit */
 	struct rk_str name;
 };
+_Static_assert(ACCESS_KINDS <= 8 && ACCESS_OPS - ACCESS_READ <= 13, "the bit fields of a thing are wide enough");
 struct right {
 	struct hook hook;
 	struct thing *thing;
@@ -48,13 +51,21 @@ struct lengths { /* of the prefixes of one kind, ascending */
 	uint32_t count, cap;
 };
 
+/* A Bloom filter of the effects that each group's right has. It spares most lookups for a caller with many groups. */
+struct filter {
+	uint32_t *at; /* NULL until there is a Group: ACL */
+	size_t size, added;
+};
+
 struct access_book {
+	struct filter filter;
 	struct table ids, things, rights;
 	struct lengths prefixes[ACCESS_KINDS];
 	struct rk_list denies[ACCESS_KINDS], allows[ACCESS_KINDS];
 	struct rk_str *supers; /* ascending */
 	uint32_t supers_count;
 	char *supers_text;
+	struct access_directory *directory;
 	bool everyone, ready;
 };
 
@@ -159,12 +170,6 @@ static uint64_t
 right_hash(const struct thing *g, uint64_t principal)
 {
 	return mix(g->hook.hash ^ principal);
-}
-
-static uint64_t
-text_hash(struct rk_str s)
-{
-	return rk_hash(s.at, (size_t)s.len, 1);
 }
 
 static struct thing *
@@ -325,6 +330,8 @@ access_book_free(struct access_book *b)
 	rk_mem_put(b->ids.at);
 	rk_mem_put(b->things.at);
 	rk_mem_put(b->rights.at);
+	access_directory_free(b->directory);
+	rk_mem_put(b->filter.at);
 	rk_mem_put(b->supers);
 	rk_mem_put(b->supers_text);
 	rk_mem_put(b);
@@ -340,6 +347,19 @@ uint32_t
 access_book_count(const struct access_book *b)
 {
 	return b->ids.count;
+}
+
+void
+access_book_set_directory(struct access_book *b, struct access_directory *d)
+{
+	access_directory_free(b->directory);
+	b->directory = d;
+}
+
+struct access_directory *
+access_book_directory(const struct access_book *b)
+{
+	return b == NULL ? NULL : b->directory;
 }
 
 /* Each of these is one piece of memory, its text behind it. */
@@ -392,7 +412,7 @@ static struct right *
 right_of(struct access_book *b, const struct access_acl *a)
 {
 	struct thing *g = thing_of(b, a);
-	struct right *r = g == NULL ? NULL : find_right(b, g, a->principal, text_hash(a->principal));
+	struct right *r = g == NULL ? NULL : find_right(b, g, a->principal, access_principal_hash(a->principal));
 	struct rk_str principal;
 
 	if (g == NULL || r != NULL)
@@ -405,7 +425,7 @@ right_of(struct access_book *b, const struct access_acl *a)
 	r->principal = principal;
 	r->thing = g;
 	g->rights++;
-	enter(&b->rights, &r->hook, right_hash(g, text_hash(principal)));
+	enter(&b->rights, &r->hook, right_hash(g, access_principal_hash(principal)));
 	return r;
 }
 
@@ -422,6 +442,53 @@ right_drop(struct access_book *b, struct right *r)
 	thing_drop(b, g);
 }
 
+static bool names_op(const struct access_acl *, enum access_op);
+
+static uint32_t
+effect_bit(enum access_op op, bool denies)
+{
+	return 1u << (2 * (op - ACCESS_READ) + denies);
+}
+
+/* The two slots of a right are close together, to save a cache miss. */
+static uint32_t *
+filter_slot(const struct filter *f, uint64_t right, bool second)
+{
+	return &f->at[(second ? right ^ (right >> 60 | 1) : right) & (f->size - 1)];
+}
+
+static void
+mark_effects(struct filter *f, const struct entry *e)
+{
+	uint32_t effects = 0;
+
+	for (enum access_op op = ACCESS_READ; op < ACCESS_OPS; op++)
+		effects |= names_op(&e->acl, op) ? effect_bit(op, e->acl.permission == ACCESS_DENY) : 0;
+	e->right->thing->group_effects |= effects;
+	*filter_slot(f, e->right->hook.hash, false) |= effects;
+	*filter_slot(f, e->right->hook.hash, true) |= effects;
+}
+
+/* Call this before adding a Group: ACL. Rebuilding also drops the bits of removed ACLs. False: no memory. */
+static bool
+filter_reserve(struct access_book *b)
+{
+	size_t size = (size_t)b->ids.size * 4;
+
+	if (b->filter.size == size && b->filter.added++ < b->ids.size / 2)
+		return true;
+	uint32_t *at = rk_mem_try(size * sizeof *at);
+	if (at == NULL)
+		return false;
+	rk_mem_put(b->filter.at);
+	b->filter = (struct filter){ memset(at, 0, size * sizeof *at), size, 0 };
+	for (uint32_t i = 0; i < b->ids.size; i++)
+		for (struct hook *n = b->ids.at[i]; n != NULL; n = n->next)
+			if (access_is_group(rk_of(n, struct entry, hook)->acl.principal))
+				mark_effects(&b->filter, rk_of(n, struct entry, hook));
+	return true;
+}
+
 enum rk_err
 access_book_add(struct access_book *b, const struct access_acl *a)
 {
@@ -431,6 +498,8 @@ access_book_add(struct access_book *b, const struct access_acl *a)
 	rk_assert(a->pattern == ACCESS_LITERAL || a->pattern == ACCESS_PREFIXED);
 	rk_assert(a->name.len >= 0 && a->principal.len >= 0 && a->host.len >= 0);
 	access_book_remove(b, &a->id);
+	if (access_is_group(a->principal) && !filter_reserve(b))
+		return RK_NO_MEMORY;
 	struct entry *e = with_text(sizeof *e, a->host, &host);
 	struct right *r = e == NULL ? NULL : right_of(b, a);
 	if (r == NULL) {
@@ -446,6 +515,8 @@ access_book_add(struct access_book *b, const struct access_acl *a)
 	e->right = r;
 	e->next = r->first;
 	r->first = e;
+	if (access_is_group(a->principal))
+		mark_effects(&b->filter, e);
 	rk_list_add(a->permission == ACCESS_DENY ? &b->denies[a->kind] : &b->allows[a->kind], &e->link);
 	enter(&b->ids, &e->hook, rk_hash(&a->id, sizeof a->id, 0));
 	return RK_OK;
@@ -500,7 +571,8 @@ struct asked {
 static struct asked
 asked(const struct access_book *b, const struct access_who *who, enum access_op op)
 {
-	return (struct asked){ b, who, text_hash(who->principal), text_hash(anybody), op, false, NULL };
+	return (struct asked){ b, who, access_principal_hash(who->principal), access_principal_hash(anybody), op, false,
+		NULL };
 }
 
 /* The ACL that denies, if there is one; one that allows is noted. */
@@ -518,6 +590,31 @@ read_right(struct asked *q, const struct right *r)
 	return NULL;
 }
 
+/* The effects of the thing's Group: ACLs that could still change the result. */
+static uint32_t
+open_effects(const struct asked *q, const struct thing *g)
+{
+	return g->group_effects & (effect_bit(q->op, true) | (q->allows == NULL ? effect_bit(q->op, false) : 0));
+}
+
+static const struct access_acl *
+read_groups(struct asked *q, const struct thing *g, struct access_groups groups)
+{
+	const struct filter *f = &q->book->filter;
+	uint32_t effects = open_effects(q, g);
+
+	for (uint32_t i = 0; i < groups.count && effects != 0; i++) {
+		uint64_t right = right_hash(g, groups.at[i].hash);
+		if ((*filter_slot(f, right, false) & *filter_slot(f, right, true) & effects) == 0)
+			continue;
+		const struct access_acl *no = read_right(q, find_right(q->book, g, groups.at[i].principal, groups.at[i].hash));
+		if (no != NULL)
+			return no;
+		effects = open_effects(q, g);
+	}
+	return NULL;
+}
+
 static const struct access_acl *
 read_thing(struct asked *q, const struct thing *g)
 {
@@ -525,7 +622,26 @@ read_thing(struct asked *q, const struct thing *g)
 		return NULL;
 	q->touched = true;
 	const struct access_acl *no = read_right(q, find_right(q->book, g, q->who->principal, q->who_hash));
-	return no != NULL ? no : read_right(q, find_right(q->book, g, anybody, q->anybody_hash));
+	if (no == NULL)
+		no = read_right(q, find_right(q->book, g, anybody, q->anybody_hash));
+	if (no != NULL || q->book->directory == NULL || open_effects(q, g) == 0)
+		return no;
+	no = read_groups(q, g, access_who_claimed(q->who));
+	return no != NULL ? no : read_groups(q, g, access_directory_groups(q->book->directory, q->who->principal));
+}
+
+static bool
+is_listed_in(const struct access_book *b, const struct access_who *who, struct rk_str group)
+{
+	return access_groups_contain(access_directory_groups(b->directory, who->principal), group);
+}
+
+bool
+access_applies_to(const struct access_book *b, const struct access_who *who, struct rk_str principal)
+{
+	return rk_str_eq(principal, who->principal) || rk_str_eq(principal, anybody)
+	    || (b->directory != NULL && access_is_group(principal)
+		&& (access_groups_contain(access_who_claimed(who), principal) || is_listed_in(b, who, principal)));
 }
 
 /* The prefixed ACLs on beginnings of a name, until one denies; *hash becomes the whole name's. */
@@ -628,7 +744,7 @@ access_may_any(const struct access_book *b, const struct access_who *who, enum a
 			const struct entry *e = rk_of(n, struct entry, hook);
 			const struct access_acl *a = &e->acl;
 			if (a->kind == kind && a->permission == ACCESS_ALLOW && (a->op == op || a->op == ACCESS_ALL)
-			    && (rk_str_eq(a->principal, who->principal) || rk_str_eq(a->principal, anybody))
+			    && access_applies_to(b, who, a->principal)
 			    && comes_from(e, who) && !denied_whole(&q, a))
 				return true;
 		}
@@ -662,7 +778,7 @@ denied_somewhere(const struct asked *q, enum access_kind kind)
 	rk_list_each(&q->book->denies[kind], m) {
 		const struct entry *e = rk_of(m, struct entry, link);
 		if (names_op(&e->acl, q->op) && comes_from(e, q->who)
-		    && (rk_str_eq(e->acl.principal, q->who->principal) || rk_str_eq(e->acl.principal, anybody)))
+		    && access_applies_to(q->book, q->who, e->acl.principal))
 			return true;
 	}
 	return false;
@@ -680,6 +796,20 @@ access_may_all(const struct access_book *b, const struct access_who *who, enum a
 	if (q.allows != NULL)
 		return !denied_somewhere(&q, kind);
 	return allowed_under_each(&q, &b->denies[kind]) && allowed_under_each(&q, &b->allows[kind]);
+}
+
+const struct access_acl *
+access_claimed_deny(const struct access_book *b, const struct access_who *who)
+{
+	if (access_book_directory(b) == NULL || who->claimed_count == 0 || is_super(b, who->principal))
+		return NULL;
+	for (int kind = 0; kind < ACCESS_KINDS; kind++)
+		rk_list_each(&b->denies[kind], m) {
+			const struct access_acl *a = &rk_of(m, struct entry, link)->acl;
+			if (access_groups_contain(access_who_claimed(who), a->principal) && !is_listed_in(b, who, a->principal))
+				return a;
+		}
+	return NULL;
 }
 
 int32_t

@@ -31,6 +31,14 @@ rk_must_use enum rk_err access_book_add(struct access_book *, const struct acces
 void access_book_remove(struct access_book *, const struct rk_uuid *id);
 uint32_t access_book_count(const struct access_book *);
 
+/* Group: ACLs apply only while the book has a directory, which it owns. The previous one is freed; NULL is allowed. */
+void access_book_set_directory(struct access_book *, struct access_directory *);
+struct access_directory *access_book_directory(const struct access_book *); /* NULL: no book, or groups are disabled */
+/* True if an ACL for that principal applies to the caller: it is the caller's own, User:* or one of its groups. */
+bool access_applies_to(const struct access_book *, const struct access_who *, struct rk_str principal);
+/* A DENY that applies to the caller only through a claimed group, or NULL. Reads all DENY ACLs. */
+const struct access_acl *access_claimed_deny(const struct access_book *, const struct access_who *);
+
 /* Why it is so: for --explain, the log and the tests. */
 enum access_cause {
 	ACCESS_NO_BOOK, ACCESS_SUPER_USER, ACCESS_NOT_READY, ACCESS_BY_ACL, ACCESS_EVERYONE, ACCESS_NO_ACL,

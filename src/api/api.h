@@ -56,6 +56,7 @@ struct api_packed {
 	uint32_t len;
 	struct kp_head head;
 	struct rk_str principal, peer; /* in the outer call's arena */
+	struct rk_str groups;          /* the client's claimed groups, packed */
 	bool token;                    /* its client logged in with a delegation token */
 };
 
@@ -168,7 +169,7 @@ void api_fail(struct api_call *, enum rk_err err, struct rk_str why);
 /* Does the answer carry this error, for all of the request? */
 bool api_failed(int16_t key, const void *res, enum rk_err err);
 /* A principal ("User:name") as an Envelope carries it; token: it logged in with one. Null: the arena is over. */
-struct rk_str api_principal_bytes(struct rk_str text, bool token, struct rk_arena *);
+struct rk_str api_principal_bytes(struct rk_str text, bool token, struct rk_str packed_groups, struct rk_arena *);
 
 /* The row of an API that is served; NULL: not advertised. */
 struct api_row {

@@ -1,5 +1,6 @@
 /* config.c - the rows of the broker's table, the texts a conf holds, and the fields they give. */
 #include "src/config/inside.h"
+#include "src/config/identity/user_groups.h"
 #include "base/mem.h"
 #include "base/formats/text.h"
 
@@ -326,6 +327,12 @@ conf_is_policy_key(struct rk_str name)
 	return conf_begins(name, CONF_POLICY_PREFIX);
 }
 
+bool
+conf_is_family_key(struct rk_str name)
+{
+	return conf_is_policy_key(name) || conf_is_user_group_key(name);
+}
+
 const char *
 conf_text(const struct conf *c, const char *name)
 {
@@ -466,6 +473,8 @@ conf_clone(const struct conf *c)
 	struct conf *d = rk_new(struct conf);
 
 	d->world = c->world;
+	if (c->jaas_file != NULL)
+		d->jaas_file = conf_keep(d, rk_str_of(c->jaas_file));
 	for (uint32_t i = 0; i < rk_countof(brokers); i++) {
 		slot_copy(&d->slot[i], &c->slot[i]);
 		conf_refresh(d, i);

@@ -231,6 +231,8 @@ void conf_each_file_extra(const struct conf *, conf_pair_fn *, void *arg);
 /* The keys of topic policies (src/policy). A conf holds only those of the file; dynamic ones stay in the image. */
 #define CONF_POLICY_PREFIX "rookery.policy."
 bool conf_is_policy_key(struct rk_str name);
+/* True for these and for the lists of user groups (identity/user_groups.h), which are treated alike. */
+bool conf_is_family_key(struct rk_str name);
 
 /* A name and a value; value null where a function says what that means. */
 struct conf_pair {
@@ -443,8 +445,8 @@ struct conf_entries conf_describe_group(const struct conf *, const struct conf_p
     uint32_t count, struct conf_want, struct rk_arena *);
 struct conf_entries conf_describe_client_metrics(const struct conf_pair *own, uint32_t count,
     struct conf_want, struct rk_arena *);
-/* Adds dynamic policy keys to a broker's entries. They take precedence over entries of the same name. */
-struct conf_entries conf_describe_policies(struct conf_entries, const struct conf_pair *, uint32_t count,
+/* Adds dynamic family keys to a broker's entries. They take precedence over entries of the same name. */
+struct conf_entries conf_describe_families(struct conf_entries, const struct conf_pair *, uint32_t count,
     enum conf_source, struct conf_want, struct rk_arena *);
 
 /* A server.properties with every key commented out, its default and its sentence. */

@@ -42,7 +42,7 @@ conf_is_shown(struct rk_str name)
 
 	for (int s = CONF_BROKERS; s <= CONF_CLIENT_METRICS && r == NULL; s++)
 		r = conf_row_find((enum conf_scope)s, name);
-	return conf_is_policy_key(name) || !is_secret(r != NULL ? r : conf_listener_row(name));
+	return conf_is_family_key(name) || !is_secret(r != NULL ? r : conf_listener_row(name));
 }
 
 static const char *
@@ -216,15 +216,15 @@ extra_row(const struct conf *c, const struct conf_extra *x, bool all_brokers, st
 			   : s->broker_default != NULL ? s->broker_default
 						       : s->file;
 
-	bool policy = conf_is_policy_key(rk_str_of(x->name));
+	bool family = conf_is_family_key(rk_str_of(x->name));
 	e->name = x->name;
-	e->type = r != NULL ? (int8_t)r->type : policy ? CONF_STRING : CONF_UNKNOWN;
-	e->sensitive = !policy && is_secret(r);
-	e->read_only = !policy;
+	e->type = r != NULL ? (int8_t)r->type : family ? CONF_STRING : CONF_UNKNOWN;
+	e->sensitive = !family && is_secret(r);
+	e->read_only = !family;
 	listener_synonyms(c, x, r, e, a);
 	if (all_brokers)
 		only_default_layer(e);
-	e->value = policy ? rk_str_of(text) : canonical(r, text, a);
+	e->value = family ? rk_str_of(text) : canonical(r, text, a);
 	e->source = e->value_source = first_source(e);
 }
 
@@ -269,7 +269,7 @@ conf_describe_all_brokers(const struct conf *c, struct conf_want want, struct rk
 }
 
 struct conf_entries
-conf_describe_policies(struct conf_entries base, const struct conf_pair *pairs, uint32_t count, enum conf_source source,
+conf_describe_families(struct conf_entries base, const struct conf_pair *pairs, uint32_t count, enum conf_source source,
     struct conf_want want, struct rk_arena *a)
 {
 	if (count == 0)

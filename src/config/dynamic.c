@@ -9,6 +9,7 @@
 #include "src/config/jaas.h"
 #include "src/config/mirror.h"
 #include "src/config/remote/tiering.h"
+#include "src/config/identity/user_groups.h"
 #include "base/mem.h"
 
 /* Keys that Kafka lets change only for one listener: listener.name.NAME.KEY. */
@@ -214,7 +215,7 @@ put(struct conf *c, enum conf_target target, struct rk_str name, struct rk_str v
 	const struct conf_row *r = conf_row_find(CONF_BROKERS, name);
 	struct rk_str text = value.len < 0 ? value : rk_str_trim(value);
 
-	if (conf_mirror_reserved(name) || conf_is_policy_key(name))
+	if (conf_mirror_reserved(name) || conf_is_family_key(name))
 		return;
 	c->changes++;
 	if (found.len >= 0)
@@ -268,6 +269,8 @@ conf_dynamic_check(const struct conf *c, enum conf_target target, const struct c
 		    && !conf_value_parse(r, p[i].value, a, &v, why))
 			return RK_INVALID_REQUEST;
 		*why = conf_jaas_refusal(c, p[i], a);
+		if (why->len < 0)
+			*why = conf_user_groups_refusal(target, p[i], a);
 	}
 	if (why->len < 0)
 		*why = faulty(NEEDS_BROKER, target, p, n, a);
@@ -387,7 +390,7 @@ conf_set_dynamic(struct conf *c, enum conf_target target, struct rk_str name, st
 	struct rk_str found;
 
 	*why = RK_STR_NULL;
-	if (conf_mirror_reserved(name) || conf_is_policy_key(name))
+	if (conf_mirror_reserved(name) || conf_is_family_key(name))
 		return RK_OK;
 	if (conf_file_only(name)) {
 		if (value.len >= 0)

@@ -180,6 +180,18 @@ conf_jaas_server_section(const char *index, const char *listener, char *to, size
 	return rk_str_copy(to, size, rk_str_of(index != NULL && strstr(index, start) != NULL ? own : "KafkaServer"));
 }
 
+struct rk_str
+conf_jaas_module(const struct conf *c, const char *listener, const char *mechanism)
+{
+	const char *line = conf_listener_own(c, listener, mechanism, "sasl.jaas.config");
+	char section[300];
+
+	if (line != NULL)
+		return rk_str_of(line);
+	conf_jaas_server_section(c->jaas_file, listener, section, sizeof section);
+	return conf_jaas_entry(c->jaas_file, section, mechanism);
+}
+
 /* --- a node's file */
 
 static bool

@@ -53,6 +53,8 @@ struct rk_str conf_jaas_entry(const char *index, const char *section, const char
 /* The name of the section that applies to a listener: LISTENER.KafkaServer (the listener in lower case) if the file
  * has it, otherwise KafkaServer. Returns to. */
 const char *conf_jaas_server_section(const char *index, const char *listener, char *to, size_t size);
+/* A listener's module for a mechanism: its sasl.jaas.config, otherwise the JAAS file's. Null: none. */
+struct rk_str conf_jaas_module(const struct conf *, const char *listener, const char *mechanism);
 
 /* Notes about each JAAS configuration that this node would use and that Kafka would reject or read differently. */
 void conf_jaas_check(const struct conf *, struct conf_notes *);

@@ -21,6 +21,8 @@ static const struct restriction {
 	{ "create.topic.policy.class.name", "" },
 	{ "listener.security.protocol.map", "" },
 	{ "rookery.audit", "false" },
+	{ "rookery.oauthbearer.groups.claim", "" },
+	{ "rookery.user.groups.enable", "false" },
 	{ "sasl.enabled.mechanisms", "" },
 	{ "security.inter.broker.protocol", "PLAINTEXT" },
 	{ "ssl.cipher.suites", "" },

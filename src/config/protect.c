@@ -7,7 +7,9 @@
 #include "src/config/guard.h"
 #include "src/config/inside.h"
 #include "src/config/jaas.h"
+#include "src/config/identity/oauth.h"
 #include "src/config/remote/tiering.h"
+#include "src/config/identity/user_groups.h"
 
 enum { MOST = 14 * CONF_LISTENERS + 8 };
 
@@ -61,7 +63,7 @@ add(struct demands *d, const char *listener, const char *mechanism, const char *
 static const char server_handler[] = "sasl.server.callback.handler.class",
 		  login_handler[] = "sasl.login.callback.handler.class";
 
-/* Kafka's own classes, whose work is done here. */
+/* Kafka's and Strimzi's classes, whose work is done here. */
 static bool
 does_the_same(const char *class, const char *mechanism, const char *key)
 {
@@ -85,7 +87,7 @@ does_the_same(const char *class, const char *mechanism, const char *key)
 	bool found = false;
 
 	if (name == NULL || strncmp(class, "org.apache.kafka.", 17) != 0)
-		return false;
+		return conf_oauth_is_strimzi_class(class, mechanism, key);
 	for (size_t i = 0; i < rk_countof(own) && !found; i++)
 		found = strcmp(key, own[i].key) == 0 && strcmp(name, own[i].name) == 0
 		    && (own[i].mechanism == NULL || strcmp(mechanism, own[i].mechanism) == 0);
@@ -149,6 +151,17 @@ of_mechanisms(const struct conf_listener *l, struct demands *d)
 		    l->name, (int)rk_min(strange.len, 200), strange.at, key, unless_set(text, key), known);
 }
 
+/* False: the settings have a fault, which is now a demand. */
+static bool
+read_oauth(struct conf_oauth *o, const struct conf_listener *l, enum conf_oauth_role role, struct demands *d)
+{
+	conf_oauth_read(o, d->c, l, role, d->a);
+	if (o->fault != NULL)
+		add(d, l->name, "OAUTHBEARER", o->strimzi ? "sasl.jaas.config" : CONF_GROUPS_CLAIM, "listener %s: %s", l->name,
+		    o->fault);
+	return o->fault == NULL;
+}
+
 /* As whom this node comes to others. */
 static void
 of_own_login(bool controllers, struct demands *d)
@@ -170,6 +183,7 @@ of_own_login(bool controllers, struct demands *d)
 		    controllers ? "controllers" : "brokers", by == NULL ? "(empty)" : by, key,
 		    unless_set(by, key), known);
 	else if (strcmp(by, "OAUTHBEARER") == 0 && conf_listener_own(d->c, to.name, by, login_handler) != NULL) {
+		(void)read_oauth(&(struct conf_oauth){ 0 }, &to, CONF_OAUTH_LOGIN, d);
 		of_class(&to, by, login_handler, "get this node's OAuth tokens for", d);
 		of_class(&to, NULL, "sasl.oauthbearer.jwt.retriever.class", "get this node's OAuth tokens for", d);
 	}
@@ -186,18 +200,19 @@ of_tokens(const struct conf_listener *l, struct demands *d)
 	    {"sasl.oauthbearer.expected.audience", "sasl.oauthbearer.allow.unverified.audience", "audience"},
 	    {"sasl.oauthbearer.expected.issuer", "sasl.oauthbearer.allow.unverified.issuer", "issuer"},
 	};
-	const char *url = conf_listener_value(d->c, l, by, url_key);
+	struct conf_oauth o;
 
-	if (!conf_listener_lists(d->c, l, "sasl.enabled.mechanisms", by))
+	if (!conf_listener_lists(d->c, l, "sasl.enabled.mechanisms", by) || !read_oauth(&o, l, CONF_OAUTH_VALIDATOR, d))
 		return;
+	const char *url = conf_oauth_value(&o, url_key);
 	if (url == NULL || (strncasecmp(url, "file:/", 6) != 0 && strncasecmp(url, "http://", 7) != 0
 		&& strncasecmp(url, "https://", 8) != 0))
 		add(d, l->name, by, url_key, "listener %s enables OAUTHBEARER, but %s is %s: set it to the file:///, http:// "
 		    "or https:// URL of the issuer's signing keys, which are needed to verify tokens", l->name, url_key,
 		    url == NULL ? "not set" : "not a supported URL");
 	for (size_t i = 0; i < rk_countof(claim); i++) {
-		const char *text = conf_listener_value(d->c, l, by, claim[i].key);
-		const char *any = conf_listener_value(d->c, l, by, claim[i].unless);
+		const char *text = conf_oauth_value(&o, claim[i].key);
+		const char *any = conf_oauth_value(&o, claim[i].unless);
 		if ((text == NULL || text[0] == '\0') && (any == NULL || strcasecmp(any, "true") != 0))
 			add(d, l->name, by, claim[i].key, "listener %s enables OAUTHBEARER, but %s is not set: set it, or "
 			    "accept tokens with any %s by setting %s=true",
@@ -271,6 +286,7 @@ conf_protection(const struct conf *c, struct conf_notes *n)
 		conf_say(n, RK_WARN, n->file, "correct or remove these security settings; to start without the protection "
 		    "that they request, set rookery.unprotected=true");
 	conf_jaas_check(c, n);
+	conf_user_groups_check(c, n);
 	if (c->remote_log_storage_system_enable && c->is_broker)
 		conf_remote_check(c, n);
 }

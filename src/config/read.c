@@ -171,7 +171,7 @@ set_extra(struct reading *in, struct rk_str key, struct rk_str value, struct rk_
 	e->line = in->line;
 	/* A client's key, which also applies when a node requests its own tokens. */
 	bool of_client = memmem(key.at, (size_t)key.len, "sasl.oauthbearer.header.urlencode", 33) != NULL;
-	if (r == NULL && !of_client && !conf_is_policy_key(key) && !of_a_plugin(in->c, key))
+	if (r == NULL && !of_client && !conf_is_family_key(key) && !of_a_plugin(in->c, key))
 		gone_or_misspelt(in, key);
 }
 

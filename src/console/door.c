@@ -17,12 +17,12 @@ struct session {
 	char id[ID_LEN + 1];
 	int64_t used_ms, ends_ms;
 	uint64_t stamp; /* of the user's secrets; 0: it came by a token */
-	int32_t len;
-	char user[];
+	int32_t len, groups_len;
+	char user[]; /* followed by the packed groups of its token */
 };
 
 struct page_login {
-	struct rk_str user, password;
+	struct rk_str user, password, groups;
 	const char *peer, *why; /* why NULL: it is good */
 	struct node_secrets secrets;
 	enum access_mechanism mechanism;
@@ -131,7 +131,7 @@ find(struct page *p, const char *id)
 static struct session *
 begin(struct page *p, const struct page_login *l)
 {
-	struct session *s = rk_mem_get(sizeof *s + (size_t)l->user.len);
+	struct session *s = rk_mem_get(sizeof *s + (size_t)l->user.len + (size_t)l->groups.len);
 	const char *text = conf_listener_value(p->conf, listener_of(p), access_mechanism_name(l->mechanism),
 	    "connections.max.reauth.ms");
 	int64_t life = 0;
@@ -147,6 +147,9 @@ begin(struct page *p, const struct page_login *l)
 	s->stamp = l->mechanism == ACCESS_OAUTHBEARER ? 0 : stamp_of(&l->secrets);
 	s->len = l->user.len;
 	memcpy(s->user, l->user.at, (size_t)s->len);
+	s->groups_len = l->groups.len;
+	if (s->groups_len > 0)
+		memcpy(s->user + s->len, l->groups.at, (size_t)s->groups_len);
 	rk_list_add(&p->sessions, &s->link);
 	p->session_count++;
 	return s;
@@ -181,7 +184,8 @@ page_door_who(struct page *p, const struct page_question *q, struct rk_arena *a)
 	rk_list_del(&s->link);
 	rk_list_add(&p->sessions, &s->link);
 	struct rk_str name = rk_arena_print(a, "User:%.*s", s->len, s->user);
-	return name.len < 0 ? NULL : access_who_new(name, rk_str_of(q->peer));
+	struct rk_str groups = { s->user + s->len, s->groups_len };
+	return name.len < 0 ? NULL : access_who_with_groups(name, rk_str_of(q->peer), groups);
 }
 
 void
@@ -274,6 +278,7 @@ by_token(struct page_call *c)
 	l->why = !node_visit_token(c->page->node, c->page->listener, l->password, &token) ? token.why
 	    : token.user.len > NAME_MAX_BYTES ? "the user name is too long" : NULL;
 	l->user = token.user;
+	l->groups = token.groups;
 	if (l->why == NULL && token.ends_ms != 0)
 		l->life_ms = rk_min(LIFE_MS, token.ends_ms - rk_wall(c->page->env));
 	checked(c, RK_OK);

@@ -29,7 +29,7 @@ node_core_on_record(struct node *n, int16_t type, const void *record)
 		meta_view_end(&v);
 	} else if (!n->conf->is_broker && type == KP_CONFIG_RECORD
 	    && ((const struct kp_config_record *)record)->resource_type == BROKER_CONFIGS
-	    && !conf_is_policy_key(((const struct kp_config_record *)record)->name)) {
+	    && !conf_is_family_key(((const struct kp_config_record *)record)->name)) {
 		node_core_on_snapshot(n);
 	}
 }

@@ -219,10 +219,10 @@ START_TEST(a_principal_goes_as_kafka_writes_it)
 	static const uint8_t seen[] = { 0, 0, 5, 'U', 's', 'e', 'r', 10, 'A', 'N', 'O', 'N', 'Y', 'M', 'O', 'U', 'S', 0, 0 };
 
 	asked(KP_ENVELOPE, 0);
-	struct rk_str got = api_principal_bytes(rk_lit("User:ANONYMOUS"), false, &call.arena);
+	struct rk_str got = api_principal_bytes(rk_lit("User:ANONYMOUS"), false, RK_STR_NULL, &call.arena);
 	ck_assert_int_eq(got.len, sizeof seen);
 	ck_assert_int_eq(memcmp(got.at, seen, sizeof seen), 0);
-	got = api_principal_bytes(rk_lit("User:ANONYMOUS"), true, &call.arena);
+	got = api_principal_bytes(rk_lit("User:ANONYMOUS"), true, RK_STR_NULL, &call.arena);
 	ck_assert_int_eq(got.at[sizeof seen - 2], 1);
 }
 END_TEST

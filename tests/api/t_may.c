@@ -969,7 +969,7 @@ alice_makes(const char *topic, int16_t *inside)
 	kp_head_write(&h, &o);
 	kp_write(&kp_create_topics_req_d, 7, &in, &o);
 	q.request_data = rk_out_flat(&o, one_arena());
-	q.request_principal = api_principal_bytes(rk_lit("User:alice"), false, one_arena());
+	q.request_principal = api_principal_bytes(rk_lit("User:alice"), false, RK_STR_NULL, one_arena());
 	q.client_host_address = (struct rk_str){ address, 4 };
 	const struct kp_envelope_res *r = one_ask(CONTROLLER, KP_ENVELOPE, 0, &q);
 	ck_assert(r != NULL);

@@ -480,7 +480,8 @@ START_TEST(a_token_is_asked_for_in_the_clients_name)
 	static const char token[] = "e30.eyJzdWIiOiJib2IiLCJpYXQiOjEsImV4cCI6MjAwMH0.c2ln"; /* sub bob, iat 1, exp 2000 */
 	const char *pairs[] = { "sasl.oauthbearer.token.endpoint.url", url,
 	    "sasl.oauthbearer.client.credentials.client.id", "bob", NULL };
-	struct host_token_words words = { pairs, key, rk_lit("Module required clientSecret=\"a:b\" scope=\"x y&z\";") };
+	struct host_token_words words = { pairs, key, rk_lit("Module required clientSecret=\"a:b\" scope=\"x y&z\";"),
+		NULL };
 	struct host_token t = { 0 };
 	struct rk_arena a;
 	char why[500], says[300];
@@ -513,7 +514,8 @@ START_TEST(the_clients_oauth_keys_are_honoured_and_the_issuers_error_is_shown)
 {
 	const char *pairs[] = { "sasl.oauthbearer.token.endpoint.url", url, "sasl.oauthbearer.header.urlencode", "TRUE",
 		"sasl.oauthbearer.sub.claim.name", "azp", NULL };
-	struct host_token_words words = { pairs, key, rk_lit("Module required clientId=\"a:b\" clientSecret=\"c +\";") };
+	struct host_token_words words = { pairs, key, rk_lit("Module required clientId=\"a:b\" clientSecret=\"c +\";"),
+		NULL };
 	struct host_token t = { 0 };
 	struct rk_arena a;
 	char why[600];

@@ -155,6 +155,50 @@ START_TEST(another_image_brings_its_own_acls)
 }
 END_TEST
 
+static void
+plan_config(const char *broker, const char *key, const char *value)
+{
+	struct kp_config_record r = { .resource_type = 4, .resource_name = rk_str_of(broker), .name = rk_str_of(key),
+		.value = rk_str_of(value) };
+
+	meta_plan_add(&t_plan, KP_CONFIG_RECORD, &r);
+}
+
+static uint32_t
+groups_of_alice(void)
+{
+	return access_directory_groups(access_book_directory(node->shared.book), alice->principal).count;
+}
+
+START_TEST(user_groups_follow_records_transactions_and_snapshots)
+{
+	t_begin();
+	plan_config("", "rookery.user.group.a.members", "User:alice");
+	plan_config("1", "rookery.user.group.b.members", "User:alice");
+	plan_config("1", "rookery.user.groups.enable", "true");
+	commit();
+	ck_assert_ptr_null(access_book_directory(node->shared.book));
+	t_begin();
+	plan_config("", "rookery.user.groups.enable", "true");
+	commit();
+	ck_assert_uint_eq(groups_of_alice(), 1);
+	t_begin();
+	meta_plan_add(&t_plan, KP_BEGIN_TRANSACTION_RECORD, &(struct kp_begin_transaction_record){ .name = rk_lit("x") });
+	plan_config("", "rookery.user.group.c.members", "User:alice");
+	commit();
+	ck_assert_uint_eq(groups_of_alice(), 1);
+	t_begin();
+	meta_plan_add(&t_plan, KP_END_TRANSACTION_RECORD, &(struct kp_end_transaction_record){ 0 });
+	commit();
+	ck_assert_uint_eq(groups_of_alice(), 2);
+	t_begin();
+	plan_config("", "rookery.user.group.a.members", NULL);
+	t_commit();
+	node_book_resync(node);
+	ck_assert_uint_eq(groups_of_alice(), 1);
+}
+END_TEST
+
 START_TEST(only_kafkas_own_authorizer_makes_a_book)
 {
 	ck_assert_ptr_nonnull(node->shared.book);
@@ -181,6 +225,7 @@ main(void)
 	tcase_add_test(c, the_end_of_a_transaction_without_acls_leaves_the_book_alone);
 	tcase_add_test(c, another_image_brings_its_own_acls);
 	tcase_add_test(c, only_kafkas_own_authorizer_makes_a_book);
+	tcase_add_test(c, user_groups_follow_records_transactions_and_snapshots);
 	suite_add_tcase(s, c);
 	SRunner *r = srunner_create(s);
 	srunner_run_all(r, CK_NORMAL);

@@ -103,19 +103,19 @@ moment(const struct rk_json *claims, const char *name, int64_t *s, struct rk_are
 }
 
 static bool
-lasts(const struct rk_json *claims, int64_t skew_s, int64_t now_s, int64_t *ends_s, struct rk_arena *a,
-    const char **why)
+lasts(const struct rk_json *claims, const struct access_jwt_rules *r, int64_t now_s, int64_t *ends_s,
+    struct rk_arena *a, const char **why)
 {
 	int64_t made, from;
 
 	if (!moment(claims, "exp", ends_s, a, why) || !moment(claims, "iat", &made, a, why)
 	    || !moment(claims, "nbf", &from, a, why))
 		return false;
-	if (*ends_s == INT64_MIN || made == INT64_MIN)
+	if (*ends_s == INT64_MIN || (made == INT64_MIN && r->strimzi == NULL))
 		return wrong(why, rk_arena_print(a, "the token has no %s claim", *ends_s == INT64_MIN ? "exp" : "iat"));
-	if (now_s - skew_s >= *ends_s)
+	if (now_s - r->skew_s >= *ends_s)
 		return wrong(why, rk_arena_print(a, "the token expired %" PRId64 " s ago", now_s - rk_max(*ends_s, 0)));
-	if (from != INT64_MIN && now_s + skew_s < from)
+	if (from != INT64_MIN && now_s + r->skew_s < from)
 		return wrong(why, rk_arena_print(a, "the token is not valid for another %" PRId64 " s (nbf claim)", from - now_s));
 	return (*ends_s >= made && *ends_s >= from && *ends_s >= 0) || wrong(why,
 	    rk_lit("the token's exp claim is earlier than its iat or nbf claim"));
@@ -149,15 +149,26 @@ owned(const struct rk_json *claims, const char *name, struct rk_arena *a, struct
 	return user->len > 0 || wrong(why, RK_STR_NULL);
 }
 
+static bool
+identify(const struct rk_json *claims, const struct access_jwt_rules *r, struct rk_arena *a, struct rk_str *user,
+    const char **why)
+{
+	if (r->strimzi != NULL) {
+		*user = access_claims_strimzi_user(claims, r->strimzi, a, why);
+		return user->len > 0;
+	}
+	return scoped(claims, r->scope_name == NULL ? "scope" : r->scope_name, a, why)
+	    && owned(claims, r->sub_name == NULL ? "sub" : r->sub_name, a, user, why);
+}
+
 bool
 access_jwt_holds(const struct access_jwt *j, const struct access_jwt_rules *r, int64_t wall_ms, struct rk_arena *a,
     struct rk_str *user, int64_t *ends_ms, const char **why)
 {
 	int64_t ends_s;
 
-	if (!lasts(j->claims, r->skew_s, wall_ms / 1000, &ends_s, a, why) || !for_us(j->claims, r, a, why)
-	    || !issued(j->claims, r, a, why) || !scoped(j->claims, r->scope_name == NULL ? "scope" : r->scope_name, a, why)
-	    || !owned(j->claims, r->sub_name == NULL ? "sub" : r->sub_name, a, user, why))
+	if (!lasts(j->claims, r, wall_ms / 1000, &ends_s, a, why) || !for_us(j->claims, r, a, why)
+	    || !issued(j->claims, r, a, why) || !identify(j->claims, r, a, user, why))
 		return false;
 	*ends_ms = ends_s < INT64_MAX / 1000 ? ends_s * 1000 : INT64_MAX;
 	return true;

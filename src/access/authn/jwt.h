@@ -5,6 +5,7 @@
 #ifndef ACCESS_JWT_H
 #define ACCESS_JWT_H
 #include "base/formats/jwks.h"
+#include "src/access/authn/claims.h"
 
 struct access_jwt {
 	struct rk_str alg, kid, text, signature; /* text is what was signed; kid null: it names no key */
@@ -19,6 +20,7 @@ struct access_jwt_rules {
 	bool any_audience;               /* with no audience: a token that names some is good all the same */
 	const char *scope_name, *sub_name; /* the claims; NULL: "scope", "sub" */
 	int64_t skew_s;                  /* so far may the issuer's clock be from ours */
+	const struct access_strimzi_rules *strimzi; /* unless NULL, these name the user; iat and scope are optional */
 };
 /* True: its claims hold at that moment (wall clock); whose it is (in the arena) and when it ends. Says nothing of its
  * signature. */

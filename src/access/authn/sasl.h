@@ -61,6 +61,7 @@ struct access_login {
 	uint8_t chance[ACCESS_NONCE];
 	struct rk_str user;      /* who it claims to be; null: not known yet */
 	struct rk_str owner;     /* user is a delegation token's id, and the token is this one's; null: it is no token */
+	struct rk_str groups;    /* PASSED: the OAuth token's groups, packed (src/access/groups.h) */
 	const char *why;         /* REFUSED: for our log; never a secret */
 	struct rk_str says;      /* REFUSED: for the client; null: in general words */
 	bool silent;             /* REFUSED: the connection ends without a word, after which clients try again */

@@ -217,25 +217,25 @@ describe_loggers(struct api_call *c, const asked *q, result *r)
 }
 
 static struct conf_entries
-with_policies(struct api_call *c, struct conf_entries entries, struct rk_str broker, struct conf_want want)
+with_families(struct api_call *c, struct conf_entries entries, struct rk_str broker, struct conf_want want)
 {
 	struct conf_pair *pairs;
-	uint32_t count = meta_policy_configs(&c->view, broker, &pairs);
+	uint32_t count = meta_policy_configs(&c->view, broker, conf_is_family_key, &pairs);
 
-	entries = conf_describe_policies(entries, pairs, count, broker.len > 0 ? CONF_FROM_BROKER : CONF_FROM_BROKER_DEFAULT,
+	entries = conf_describe_families(entries, pairs, count, broker.len > 0 ? CONF_FROM_BROKER : CONF_FROM_BROKER_DEFAULT,
 	    want, &c->arena);
 	rk_mem_put(pairs);
 	return entries;
 }
 
-/* Policy keys that another controller has stored for one broker have no effect, but tools delete only listed keys. */
+/* Family keys that another controller has stored for one broker have no effect, but tools delete only listed keys. */
 static struct conf_entries
 describe_broker(struct api_call *c, struct rk_str broker, struct conf_want want)
 {
 	if (broker.len <= 0)
-		return with_policies(c, conf_describe_all_brokers(c->shared->conf, want, &c->arena), rk_lit(""), want);
+		return with_families(c, conf_describe_all_brokers(c->shared->conf, want, &c->arena), rk_lit(""), want);
 	struct conf_entries entries = conf_describe_broker(c->shared->conf, want, &c->arena);
-	return with_policies(c, with_policies(c, entries, rk_lit(""), want), broker, want);
+	return with_families(c, with_families(c, entries, rk_lit(""), want), broker, want);
 }
 
 static void

@@ -4,17 +4,19 @@
 #include "protocol/gen/envelope.h"
 #include "src/api/handlers.h"
 
-/* A principal in bytes: its version, 0, then the message; "User:ANONYMOUS" in the arena, or null. *token: it logged in
- * with a delegation token. */
+/* A principal in bytes: its version, 0, then the message; "User:ANONYMOUS" in the arena, or null. Also sets the token
+ * flag and the groups of p. */
 static struct rk_str
-principal(struct api_call *c, struct rk_str bytes, bool *token)
+principal(struct api_call *c, struct rk_str bytes, struct api_packed *p)
 {
 	struct kp_default_principal_data d;
 
 	if (bytes.len < 2 || rk_get16(bytes.at) != 0
-	    || kp_read(&kp_default_principal_data_d, 0, bytes.at + 2, (size_t)bytes.len - 2, &c->arena, &d, NULL) != RK_OK)
+	    || kp_read(&kp_default_principal_data_d, 0, bytes.at + 2, (size_t)bytes.len - 2, &c->arena, &d, NULL) != RK_OK
+	    || access_groups_unpack(d.groups, NULL) < 0)
 		return RK_STR_NULL;
-	*token = d.token_authenticated;
+	p->token = d.token_authenticated;
+	p->groups = d.groups;
 	return rk_arena_print(&c->arena, "%.*s:%.*s", (int)d.type.len, d.type.at, (int)d.name.len, d.name.at);
 }
 
@@ -39,7 +41,7 @@ api_envelope(struct api_call *c, const struct kp_envelope_req *q, struct kp_enve
 	const struct api_row *row;
 
 	rk_assert(c->controller && c->shared->node->unpacked != NULL);
-	p.principal = principal(c, q->request_principal, &p.token);
+	p.principal = principal(c, q->request_principal, &p);
 	p.peer = address(c, q->client_host_address);
 	if (p.principal.len < 0)
 		return a->error_code = rk_err_wire(RK_PRINCIPAL_DESERIALIZATION_FAILURE), API_NOW;
@@ -58,7 +60,7 @@ api_envelope(struct api_call *c, const struct kp_envelope_req *q, struct kp_enve
 }
 
 struct rk_str
-api_principal_bytes(struct rk_str text, bool token, struct rk_arena *arena)
+api_principal_bytes(struct rk_str text, bool token, struct rk_str packed_groups, struct rk_arena *arena)
 {
 	struct kp_default_principal_data d;
 	const char *colon = text.len > 0 ? memchr(text.at, ':', (size_t)text.len) : NULL;
@@ -69,6 +71,8 @@ api_principal_bytes(struct rk_str text, bool token, struct rk_arena *arena)
 	d.type = (struct rk_str){ text.at, (int32_t)(colon - text.at) };
 	d.name = (struct rk_str){ colon + 1, text.len - d.type.len - 1 };
 	d.token_authenticated = token;
+	if (packed_groups.len > 0)
+		d.groups = packed_groups;
 	rk_out_init(&o, arena);
 	rk_put16(rk_out_room(&o, 2), 0);
 	kp_write(&kp_default_principal_data_d, 0, &d, &o);

@@ -76,12 +76,27 @@ owner_of(struct api_call *c, const struct kp_create_delegation_token_req *q)
 	    : rk_arena_print(&c->arena, "%.*s:%.*s", type.len, type.at, name.len, name.at);
 }
 
+/* A delegation token has no claimed groups, so it would let its owner escape a DENY for one of them. */
+static bool
+escapes_deny(struct api_call *c)
+{
+	const struct access_acl *deny = access_claimed_deny(c->shared->book, c->who);
+	struct rk_str user = c->who->principal;
+
+	if (deny != NULL)
+		rk_say_limited(rk_say_share(&c->shared->denials, user.at, user.len), c->now_ms, RK_WARN,
+		    "%.*s cannot create a delegation token: a DENY ACL names %.*s, which the token would not carry. To allow "
+		    "it, add the user to the group's list of members.", user.len, user.at, deny->principal.len,
+		    deny->principal.at);
+	return deny != NULL;
+}
+
 static enum rk_err
 look(struct api_call *c, const struct kp_create_delegation_token_req *q, struct rk_str owner)
 {
 	if (barred(c))
 		return RK_DELEGATION_TOKEN_REQUEST_NOT_ALLOWED;
-	if (!rk_str_eq(owner, c->who->principal) && !api_may_do(c, ACCESS_CREATE_TOKENS, ACCESS_USER, owner))
+	if (rk_str_eq(owner, c->who->principal) ? escapes_deny(c) : !api_may_do(c, ACCESS_CREATE_TOKENS, ACCESS_USER, owner))
 		return RK_DELEGATION_TOKEN_AUTHORIZATION_FAILED;
 	for (int32_t i = 0; i < q->renewers.len; i++)
 		if (!rk_str_is(q->renewers.at[i].principal_type, "User"))

@@ -700,7 +700,7 @@ change(struct cmd_configs *g)
 	if (type == CMD_LOGGERS || (rc == 0 && type != CMD_BROKERS))
 		return rc;
 	for (uint32_t i = 0; i < g->changes; i++)
-		if (!conf_is_policy_key(rk_str_of(g->change[i].key)))
+		if (!conf_is_family_key(rk_str_of(g->change[i].key)))
 			cmd_config_suggest(g->a, type == CMD_TOPICS ? CONF_TOPICS : type == CMD_GROUPS ? CONF_GROUPS
 			    : type == CMD_BROKERS ? CONF_BROKERS : CONF_CLIENT_METRICS, rk_str_of(g->change[i].key));
 	return rc;

@@ -47,7 +47,7 @@ wall_ms(void)
 const struct host_token *
 cmd_token(const struct cmd_props *p, char *why, size_t why_size)
 {
-	struct host_token_words words = {p, value, cmd_jaas(p)};
+	struct host_token_words words = {p, value, cmd_jaas(p), NULL};
 	struct host_fetch f;
 	struct rk_arena a;
 

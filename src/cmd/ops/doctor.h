@@ -38,6 +38,8 @@ bool cmd_doctor_is_mirrored(const struct cmd_survey *, struct rk_str topic); /* 
 /* After cmd_survey_configs. A cluster without tiered storage gets no request. */
 void cmd_doctor_sample_tiering(struct cmd_survey *);
 bool cmd_doctor_is_tiered(const struct cmd_survey *, const struct cmd_topic *);
+/* Independent of the order of the keys; 0 if the broker has no wanted key of that origin. */
+uint64_t cmd_doctor_hash_configs(const struct cmd_site *, bool (*wanted)(struct rk_str key), enum cmd_origin);
 
 /* A finding; what follows belongs to it. */
 void cmd_doctor_found(struct cmd_doctor *, const char *fmt, ...) rk_format(2, 3);

@@ -1,5 +1,6 @@
 /* doctor_configs.c - the doctor's check of what topics and brokers are set to. */
 #include "src/cmd/ops/doctor.h"
+#include "src/config/identity/user_groups.h"
 
 enum { NAMED_MAX = 10, SAFE_REPLICAS = 3 };
 #define MIN_ISR "min.insync.replicas"
@@ -256,4 +257,53 @@ cmd_doctor_configs(struct cmd_doctor *d)
 		if (s->view.topic[i].parts > 0)
 			one_topic(d, &s->view.topic[i], &all);
 	all_topics(d, &all);
+}
+
+/* --- user groups: brokers that ignore them or disagree about their members */
+
+static struct rk_str
+groups_setting(const struct cmd_site *b)
+{
+	return cmd_site_config(b, CONF_USER_GROUPS_ENABLE).value;
+}
+
+static void
+check_user_groups(struct cmd_doctor *d, const struct cmd_site *b, const struct cmd_site *reference)
+{
+	if (groups_setting(b).len < 0) {
+		cmd_doctor_found(d, "broker %d runs Apache Kafka or an earlier release: it ignores Group: ACLs, including DENY "
+		    "ACLs", b->id);
+	} else if (!rk_str_is(groups_setting(b), "true")) {
+		cmd_doctor_found(d, "broker %d ignores Group: ACLs, including DENY ACLs, because " CONF_USER_GROUPS_ENABLE
+		    " is not true", b->id);
+		cmd_doctor_or(d, "every existing Group: ACL takes effect", "configs %s --alter --entity-type brokers "
+		    "--entity-default --add-config " CONF_USER_GROUPS_ENABLE "=true", d->connect);
+	} else if (cmd_doctor_hash_configs(b, conf_is_user_group_key, CMD_OF_FILE)
+	    != cmd_doctor_hash_configs(reference, conf_is_user_group_key, CMD_OF_FILE)) {
+		cmd_doctor_found(d, "brokers %d and %d have different user groups in their files", reference->id, b->id);
+		cmd_doctor_on(d, b->host, "give all nodes the same rookery.user.group.* keys in " CMD_PROPERTIES);
+	}
+}
+
+void
+cmd_doctor_acls(struct cmd_doctor *d)
+{
+	const struct cmd_site *reference = NULL, *end = d->now->site + d->now->sites;
+	bool has_lists = false;
+
+	for (const struct cmd_site *b = d->now->site; b < end; b++) {
+		has_lists |= cmd_doctor_hash_configs(b, conf_is_user_group_key, CMD_OF_FILE) != 0
+		    || cmd_doctor_hash_configs(b, conf_is_user_group_key, CMD_OF_CLUSTER) != 0;
+		if (reference == NULL && rk_str_is(groups_setting(b), "true"))
+			reference = b;
+	}
+	if (d->now->no_configs != NULL)
+		cmd_doctor_unseen(d, "some or all: %s", d->now->no_configs);
+	if (reference == NULL && !has_lists)
+		return;
+	cmd_doctor_note(d, "the cluster has user groups. Apache Kafka nodes ignore Group: ACLs, including DENY ACLs, so "
+	    "every broker and controller must run rookery");
+	for (const struct cmd_site *b = d->now->site; b < end; b++)
+		if (b->configs != NULL)
+			check_user_groups(d, b, reference);
 }

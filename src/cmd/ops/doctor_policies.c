@@ -27,18 +27,23 @@ is_controller(const struct cmd_site *b)
 	return roles.len > 0 && memmem(roles.at, (size_t)roles.len, "controller", strlen("controller")) != NULL;
 }
 
-/* Independent of the order of the keys; 0 if the broker has no policy key of that origin. */
-static uint64_t
-hash_of_keys(const struct cmd_site *b, enum cmd_origin origin)
+uint64_t
+cmd_doctor_hash_configs(const struct cmd_site *b, bool (*wanted)(struct rk_str key), enum cmd_origin origin)
 {
 	uint64_t sum = 0;
 
 	for (int32_t i = 0; b->configs != NULL && i < b->configs->configs.len; i++) {
 		const config *c = &b->configs->configs.at[i];
-		if (conf_is_policy_key(c->name) && c->config_source == (int8_t)origin)
+		if (wanted(c->name) && c->config_source == (int8_t)origin)
 			sum += rk_hash(c->value.at, (size_t)rk_max(c->value.len, 0), rk_hash(c->name.at, (size_t)c->name.len, 0));
 	}
 	return sum;
+}
+
+static uint64_t
+hash_of_keys(const struct cmd_site *b, enum cmd_origin origin)
+{
+	return cmd_doctor_hash_configs(b, conf_is_policy_key, origin);
 }
 
 /* Kafka and earlier releases do not know the keys, and so hide their values. */

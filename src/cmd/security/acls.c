@@ -16,7 +16,7 @@ static const struct cmd_opt opts[] = {
 	"The client address to which --allow-principal applies: an IP address or, from metadata.version 4.4-IV1 on, a "
 	"range such as 10.0.0.0/8. Default: all hosts."},
     {"allow-principal", CMD_TEXT, CMD_REPEAT, 0, 0, "allow-principal", NULL,
-	"The principal to allow, as User:NAME. User:* matches all users."},
+	"The principal to allow, as User:NAME or Group:NAME. User:* matches all users."},
     {"bootstrap-controller", CMD_TEXT, 0, 0, 0, "controller to connect to", NULL,
 	"Controllers to connect to: host:port,..."},
     {"bootstrap-server", CMD_TEXT, 0, 0, 0, "server to connect to", NULL,
@@ -31,7 +31,7 @@ static const struct cmd_opt opts[] = {
     {"deny-host", CMD_TEXT, CMD_REPEAT, 0, 0, "deny-host", NULL,
 	"The client address to which --deny-principal applies. Default: all hosts."},
     {"deny-principal", CMD_TEXT, CMD_REPEAT, 0, 0, "deny-principal", NULL,
-	"The principal to deny, as User:NAME. A DENY ACL overrides any ALLOW ACL."},
+	"The principal to deny, as User:NAME or Group:NAME. A DENY ACL overrides any ALLOW ACL."},
     {"explain", CMD_FLAG, 0, 0, 0, NULL, NULL,
 	"Show whether --principal is authorized for --operation on one resource, and which ACL decides it or is "
 	"missing. Exits with 0 if authorized, otherwise with 1."},
@@ -64,6 +64,7 @@ static const struct cmd_opt opts[] = {
 	"Select a transactional ID; * matches all IDs."},
     {"user-principal", CMD_TEXT, CMD_REPEAT, 0, 0, "user-principal", NULL,
 	"Select a user resource, which controls who can create and describe that user's delegation tokens."},
+    {"with-group", CMD_TEXT, CMD_REPEAT, 0, 0, "name", NULL, "With --explain: a group in the principal's OAuth token."},
 };
 
 /* --- words */
@@ -432,6 +433,8 @@ check(const struct cmd_args *a)
 		return rc;
 	if (cmd_given(a, "principal") && !cmd_given(a, "list") && !cmd_given(a, "explain"))
 		return cmd_usage(a, "The --principal option is only available if --list is set");
+	if (cmd_given(a, "with-group") && !cmd_given(a, "explain"))
+		return cmd_usage(a, "The --with-group option is only available if --explain is set");
 	if (producer && !topic)
 		return cmd_usage(a, "With --producer you must specify a --topic");
 	if (cmd_given(a, "idempotent") && !producer)

@@ -54,4 +54,10 @@ bool cmd_acls_among(const struct access_acl *, uint32_t count, const struct acce
 
 /* --explain: the exit status is 0 when it is allowed. */
 int cmd_acls_explain(struct cmd_acls_job *);
+
+/* acls_groups.c */
+struct rk_str cmd_acls_claimed_groups(struct cmd_acls_job *); /* packed; null: the options are invalid */
+/* Gives the book a node's listed groups, if that node enables them. False: the client has the reason. */
+rk_must_use bool cmd_acls_load_groups(struct cmd_acls_job *, struct access_book *);
+void cmd_acls_print_groups(const struct access_book *, const struct access_who *);
 #endif

@@ -11,6 +11,7 @@ struct question {
 	const struct cmd_thing *on;
 	const char *who, *from; /* from: NULL: anywhere */
 	enum access_op op;
+	struct rk_str claimed; /* packed groups */
 };
 
 static int
@@ -21,7 +22,7 @@ ask_for(struct cmd_acls_job *j, struct question *q)
 	struct access_host h;
 
 	*q = (struct question){
-	    j, j->thing, cmd_nth(j->a, "principal", 0), from, (enum access_op)named};
+	    j, j->thing, cmd_nth(j->a, "principal", 0), from, (enum access_op)named, cmd_acls_claimed_groups(j)};
 	if (q->who == NULL || !cmd_given(j->a, "operation") || j->things != 1)
 		return cmd_usage(j->a, "With --explain you must specify a --principal, an "
 				       "--operation and one resource.");
@@ -33,6 +34,8 @@ ask_for(struct cmd_acls_job *j, struct question *q)
 		    access_kind_name(j->thing->kind));
 	if (from != NULL && !access_host_read(rk_str_of(from), &h))
 		return cmd_fail(j->a, "invalid --host %s: ACLs match IP addresses, not host names", from);
+	if (q->claimed.len < 0)
+		return cmd_fail(j->a, "invalid --with-group: give at most %d names, none of them empty", ACCESS_CLAIMED_MAX);
 	return 0;
 }
 
@@ -81,17 +84,27 @@ print_reason(const struct question *q, const struct access_verdict *v)
 
 /* Without a host only those ACLs count that are for all; others may change the answer for some. */
 static void
-print_hosts(const struct question *q, const struct access_acl *a, uint32_t count)
+print_hosts(const struct question *q, const struct access_book *b, const struct access_who *who,
+    const struct access_acl *a, uint32_t count)
 {
 	uint32_t some = 0;
 
 	for (uint32_t i = 0; i < count && q->from == NULL; i++)
 		some +=
 		    !rk_str_is(a[i].host, "*")
-		    && (rk_str_is(a[i].principal, q->who) || rk_str_is(a[i].principal, "User:*"));
+		    && access_applies_to(b, who, a[i].principal);
 	if (some > 0)
 		printf("ACLs that apply only to specific hosts: %u. Use --host ADDRESS to check a host.\n",
 		    some);
+}
+
+static bool
+names_a_group(const struct access_acl *a, uint32_t count)
+{
+	for (uint32_t i = 0; i < count; i++)
+		if (access_is_group(a[i].principal))
+			return true;
+	return false;
 }
 
 int
@@ -108,9 +121,16 @@ cmd_acls_explain(struct cmd_acls_job *j)
 		return 1;
 	struct access_book *b = book_of(found, count);
 	struct access_who *who =
-	    access_who_new(rk_str_of(q.who), rk_str_of(q.from == NULL ? "" : q.from));
+	    access_who_with_groups(rk_str_of(q.who), rk_str_of(q.from == NULL ? "" : q.from), q.claimed);
 	if (b == NULL || who == NULL)
 		rk_die(__FILE__, __LINE__, "there is memory for the ACLs of one resource");
+	bool groups = names_a_group(found, count);
+	if (groups && !cmd_acls_load_groups(j, b)) {
+		access_who_drop(who);
+		access_book_free(b);
+		return cmd_fail(j->a, "the resource has Group: ACLs, and reading the groups needs DescribeConfigs on the "
+		    "cluster: %s", j->c.why);
+	}
 	struct access_verdict v =
 	    access_judge(b, who, q.op, (enum access_kind)q.on->kind, q.on->name);
 	bool may = v.allowed && v.cause == ACCESS_BY_ACL;
@@ -123,10 +143,12 @@ cmd_acls_explain(struct cmd_acls_job *j)
 		    access_op_name((int)q.op), access_kind_name(q.on->kind), q.on->name.len, q.on->name.at,
 		    q.from == NULL ? "" : " from ", q.from == NULL ? "" : q.from);
 		print_reason(&q, &v);
-		print_hosts(&q, found, count);
+		print_hosts(&q, b, who, found, count);
 		if (!may)
 			puts("Principals in super.users are allowed regardless of ACLs.");
 	}
+	if (groups)
+		cmd_acls_print_groups(b, who);
 	access_who_drop(who);
 	access_book_free(b);
 	return may ? 0 : 1;

@@ -8,6 +8,7 @@
 #include "src/cmd/server/storage_migrate.h"
 #include "src/cmd/server/storage_mirrors.h"
 #include "src/cmd/server/storage_racks.h"
+#include "src/cmd/server/storage_user_groups.h"
 #include "src/host/tls/tls.h"
 #include "src/node/broker/broker.h"
 #include "src/node/quorum/quorum.h"
@@ -182,7 +183,7 @@ mirror_obstacle(struct cmd_format *f, const char *folder)
 }
 
 static void
-warn_of_policies(struct cmd_format *f, const char *folder, bool read_log)
+warn_of_ignored_rules(struct cmd_format *f, const char *folder, bool read_log)
 {
 	struct st_mlog *log;
 
@@ -190,6 +191,7 @@ warn_of_policies(struct cmd_format *f, const char *folder, bool read_log)
 		log = NULL;
 	cmd_policies_warn_of_kafka(f->conf, log, folder);
 	cmd_storage_warn_of_racks(f->conf, log, folder);
+	cmd_storage_warn_of_user_groups(f->conf, log, folder);
 	if (log != NULL)
 		st_mlog_close(log);
 }
@@ -207,7 +209,7 @@ inspect_ours(struct cmd_format *f, const char *folder)
 		    "rookery-storage give-back %s%s\n", end, epoch, obstacle == NULL ? "" : "would refuse it: ",
 		    obstacle == NULL ? "converts it to Apache Kafka's format." : obstacle);
 	print_voters(&s);
-	warn_of_policies(f, folder, end >= 0);
+	warn_of_ignored_rules(f, folder, end >= 0);
 	return why == NULL || refuse(why);
 }
 
@@ -428,7 +430,7 @@ cmd_storage_give_back(struct cmd_format *f)
 	const char *obstacle = ours ? mirror_obstacle(f, folder) : NULL;
 	if (obstacle != NULL)
 		return cmd_fail(f->args, "Cannot give this node back: %s", obstacle);
-	warn_of_policies(f, folder, ours);
+	warn_of_ignored_rules(f, folder, ours);
 	enum rk_err err = ours ? write_back(f, folder) : RK_OK;
 	if (err == RK_OK)
 		err = drop_directory_ids(f, folder);

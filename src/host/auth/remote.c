@@ -191,7 +191,7 @@ retrieved(void *arg, enum rk_err err)
 static void
 request_token(struct rk_remote *r)
 {
-	struct host_token_words words = { r->conf, value, rk_str_of(value(r->conf, "sasl.jaas.config")) };
+	struct host_token_words words = { r->conf, value, rk_str_of(value(r->conf, "sasl.jaas.config")), NULL };
 	struct token_request *q = r->request = rk_new(struct token_request);
 
 	r->refs++;

@@ -34,6 +34,11 @@ host_token_trust(const struct host_token_words *w, struct rk_arena *a, struct ho
 		.key_password = word(w, a, NULL, "ssl.key.password"),
 		.identification = "https",
 	};
+	if (w->oauth != NULL && (w->oauth->certificates != NULL || w->oauth->truststore != NULL)) {
+		r->trusted = w->oauth->certificates;
+		r->truststore = r->trusted != NULL ? NULL : w->oauth->truststore;
+		r->truststore_password = r->trusted != NULL ? NULL : w->oauth->truststore_password;
+	}
 }
 
 static int64_t
@@ -112,6 +117,8 @@ host_token_plan(const struct host_token_words *w, struct rk_arena *a, struct hos
 	f->authorization = rk_arena_print(a, "Basic %s", rk_base64(both, a).at).at;
 	f->form = rk_arena_print(a, "grant_type=client_credentials%s%s", scope == NULL ? "" : "&scope=",
 	    scope == NULL ? "" : encoded(scope, a).at).at;
+	if (w->oauth != NULL && w->oauth->audience != NULL && !a->over)
+		f->form = rk_arena_print(a, "%s&audience=%s", f->form, encoded(w->oauth->audience, a).at).at;
 	host_token_trust(w, a, &f->trust);
 	return !a->over;
 }

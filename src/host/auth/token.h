@@ -1,6 +1,7 @@
 /* token.h - what a node or a command asks for a token of its own, by its configuration. */
 #ifndef HOST_TOKEN_H
 #define HOST_TOKEN_H
+#include "src/config/identity/oauth.h"
 #include "src/host/http/fetch.h"
 
 /* Where the words are: a key of Kafka's, and an option of the JAAS line. Both answers live until the call is over;
@@ -9,6 +10,7 @@ struct host_token_words {
 	const void *arg;
 	const char *(*key)(const void *arg, const char *name);
 	struct rk_str jaas; /* null: there is none */
+	const struct conf_oauth *oauth; /* a node's, for Strimzi's options; may be NULL */
 };
 struct host_token {
 	char *text, *user;

@@ -32,6 +32,7 @@ struct thing {
 	int64_t next_ms, begun_ms, pause_ms;
 	/* what a worker has: nobody else touches it while busy */
 	struct rk_arena arena;
+	struct conf_oauth *oauth; /* in the arena; set by plan */
 	struct host_fetch fetch;
 	struct rk_jwks *fresh;
 	struct host_token token;
@@ -39,6 +40,7 @@ struct thing {
 	char cause[700];
 	/* what counts */
 	struct rk_jwks *keys;
+	int64_t keys_expire_ms; /* INT64_MAX, except with Strimzi's handler */
 	struct host_token mine;
 	char why[800];
 	bool failed;
@@ -58,7 +60,7 @@ value(const void *arg, const char *key)
 {
 	const struct thing *t = arg;
 
-	return conf_listener_value(t->all->world->opt.conf, &t->at, bearer, key);
+	return conf_oauth_value(t->oauth, key);
 }
 
 static int64_t
@@ -150,6 +152,8 @@ take(struct thing *t)
 			    "until the issuer publishes one.", t->at.name);
 		rk_jwks_free(t->keys);
 		t->keys = t->fresh;
+		t->keys_expire_ms = t->oauth->jwks_expiry == NULL ? INT64_MAX
+		    : t->all->world->now_ms + strtoll(t->oauth->jwks_expiry, NULL, 10);
 		t->fresh = NULL;
 		return;
 	}
@@ -208,6 +212,9 @@ plan(struct thing *t)
 	struct host_tokens *all = t->all;
 
 	rk_arena_free(&t->arena);
+	words.oauth = t->oauth = rk_arena_get(&t->arena, 1, sizeof *t->oauth);
+	rk_assert(t->oauth != NULL); /* the arena is empty */
+	conf_oauth_read(t->oauth, all->world->opt.conf, &t->at, t->own ? CONF_OAUTH_LOGIN : CONF_OAUTH_VALIDATOR, &t->arena);
 	words.jaas = node_jaas(all->world->opt.conf, t->at.name, ACCESS_OAUTHBEARER);
 	if (t->own) {
 		if (!host_token_plan(&words, &t->arena, &t->fetch, t->cause, sizeof t->cause))
@@ -280,6 +287,11 @@ keys(struct node_tokens *n, uint32_t listener, bool *comes, const char **why)
 {
 	struct thing *t = keys_of(n, listener);
 
+	if (t != NULL && t->keys != NULL && t->all->world->now_ms >= t->keys_expire_ms) {
+		*comes = t->busy && !t->failed;
+		*why = "the JWKS could not be refreshed within oauth.jwks.expiry.seconds";
+		return NULL;
+	}
 	if (t != NULL && t->keys == NULL && !t->failed && !t->busy)
 		t->next_ms = 0;
 	*comes = t != NULL && t->keys == NULL;
@@ -342,6 +354,19 @@ finished(evutil_socket_t fd, short what, void *arg)
 	host_pool_reap(&all->pool);
 }
 
+static bool
+has_jwks(const struct conf *c, const struct conf_listener *l)
+{
+	struct conf_oauth o;
+	struct rk_arena a;
+
+	rk_arena_init(&a, MEMORY);
+	conf_oauth_read(&o, c, l, CONF_OAUTH_VALIDATOR, &a);
+	bool has = conf_oauth_value(&o, "sasl.oauthbearer.jwks.endpoint.url") != NULL;
+	rk_arena_free(&a);
+	return has;
+}
+
 void
 host_tokens_open(struct host_world *w)
 {
@@ -351,8 +376,7 @@ host_tokens_open(struct host_world *w)
 
 	*all = (struct host_tokens){ .node = { keys, missed, own }, .world = w };
 	for (uint32_t i = 0; c != NULL && i < c->listener_count; i++)
-		if (conf_logs_in(&c->listener[i])
-		    && conf_listener_value(c, &c->listener[i], bearer, "sasl.oauthbearer.jwks.endpoint.url") != NULL)
+		if (conf_logs_in(&c->listener[i]) && has_jwks(c, &c->listener[i]))
 			add(all, &c->listener[i])->listener = i;
 	for (int controllers = 0; c != NULL && controllers < 2; controllers++) {
 		const char *by = conf_text(c, controllers ? "sasl.mechanism.controller.protocol"

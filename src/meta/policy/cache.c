@@ -8,14 +8,15 @@
 enum { FAULTS_LOGGED = 10 };
 
 uint32_t
-meta_policy_configs(const struct meta_view *v, struct rk_str broker, struct conf_pair **pairs)
+meta_policy_configs(const struct meta_view *v, struct rk_str broker, bool (*wanted)(struct rk_str key),
+    struct conf_pair **pairs)
 {
 	struct meta_configs it;
 	uint32_t count = 0, cap = 0;
 
 	*pairs = NULL;
 	for (bool more = meta_configs_begin(&it, v, META_OF_BROKER, broker); more; more = meta_configs_next(&it))
-		if (conf_is_policy_key(it.name))
+		if (wanted(it.name))
 			*(struct conf_pair *)rk_mem_room((void **)pairs, count++, &cap, sizeof **pairs) =
 			    (struct conf_pair){ it.name, it.value };
 	meta_configs_end(&it);
@@ -66,7 +67,7 @@ reload(struct meta_plan *p)
 {
 	struct meta_policies *c = p->image->policies;
 	struct conf_pair *pairs;
-	uint32_t count = meta_policy_configs(&p->view, rk_lit(""), &pairs);
+	uint32_t count = meta_policy_configs(&p->view, rk_lit(""), conf_is_policy_key, &pairs);
 	struct policy_set *set = policy_set_new(p->conf, pairs, count, c == NULL ? NULL : c->set);
 
 	rk_mem_put(pairs);

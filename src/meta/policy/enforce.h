@@ -28,8 +28,9 @@ rk_must_use enum rk_err meta_policy_check_broker(struct meta_plan *, struct rk_s
     struct rk_str *why);
 
 bool meta_policy_exempt(struct rk_str topic); /* an internal topic */
-/* The policy keys of a broker resource. The strings belong to the view; free the array with rk_mem_put. */
-uint32_t meta_policy_configs(const struct meta_view *, struct rk_str broker, struct conf_pair **);
+/* The wanted keys of a broker resource. The strings belong to the view; free the array with rk_mem_put. */
+uint32_t meta_policy_configs(const struct meta_view *, struct rk_str broker, bool (*wanted)(struct rk_str key),
+    struct conf_pair **);
 uint64_t meta_policy_refusals(const struct meta_image *);
 uint64_t meta_policy_warnings(const struct meta_image *);
 #endif

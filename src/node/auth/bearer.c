@@ -3,32 +3,57 @@
  * Only signed tokens count. Keys that are on their way are waited for, by those whose token is short: a stranger's
  * message is read again each time. */
 #include "src/access/authn/jwt.h"
+#include "src/config/identity/oauth.h"
 #include "src/node/auth/auth.h"
 #include "src/node/inside.h"
 
 enum { MEMORY = 24 << 20, SHORT = 16384, SHOWN = 300 };
 
-static const char *
-value(const struct node *n, uint32_t listener, const char *key)
-{
-	return conf_listener_value(n->conf, &n->conf->listener[listener], "OAUTHBEARER", key);
-}
-
 static void
-rules_of(const struct node *n, uint32_t listener, struct access_jwt_rules *r)
+rules_of(const struct conf_oauth *o, struct access_jwt_rules *r)
 {
-	const char *any = value(n, listener, "sasl.oauthbearer.allow.unverified.audience");
-	const char *skew = value(n, listener, "sasl.oauthbearer.clock.skew.seconds");
+	const char *any = conf_oauth_value(o, "sasl.oauthbearer.allow.unverified.audience");
+	const char *skew = conf_oauth_value(o, "sasl.oauthbearer.clock.skew.seconds");
 
 	*r = (struct access_jwt_rules){
-		.issuer = value(n, listener, "sasl.oauthbearer.expected.issuer"),
-		.audience = value(n, listener, "sasl.oauthbearer.expected.audience"),
+		.issuer = conf_oauth_value(o, "sasl.oauthbearer.expected.issuer"),
+		.audience = conf_oauth_value(o, "sasl.oauthbearer.expected.audience"),
 		.any_audience = any != NULL && strcasecmp(any, "true") == 0,
-		.scope_name = value(n, listener, "sasl.oauthbearer.scope.claim.name"),
-		.sub_name = value(n, listener, "sasl.oauthbearer.sub.claim.name"),
+		.scope_name = conf_oauth_value(o, "sasl.oauthbearer.scope.claim.name"),
+		.sub_name = conf_oauth_value(o, "sasl.oauthbearer.sub.claim.name"),
 	};
 	if (skew == NULL || !rk_str_int(rk_str_of(skew), &r->skew_s))
 		r->skew_s = 30;
+}
+
+/* Checks the claims of a token whose signature is valid. The login's user and groups are then in the arena. */
+static bool
+accept_claims(struct node *n, uint32_t listener, const struct access_jwt *j, struct access_login *l, struct rk_arena *a,
+    const char **why)
+{
+	struct access_jwt_rules rules;
+	struct conf_oauth o;
+
+	conf_oauth_read(&o, n->conf, &n->conf->listener[listener], CONF_OAUTH_VALIDATOR, a);
+	if (o.fault != NULL && !n->conf->rookery_unprotected) { /* stored dynamic configs bypass the check at startup */
+		*why = o.fault;
+		return false;
+	}
+	rules_of(&o, &rules);
+	const struct access_strimzi_rules strimzi = {
+		.name = { { o.username_claim != NULL ? o.username_claim : "sub", o.username_prefix },
+		    { o.fallback_claim, o.fallback_prefix } },
+		.force_path = conf_oauth_flag(o.force_path, false),
+		.check_type = conf_oauth_flag(o.check_type, !conf_oauth_flag(o.skip_type_check, false)),
+	};
+	rules.strimzi = o.strimzi ? &strimzi : NULL;
+	if (!access_jwt_holds(j, &rules, rk_wall(n->env), a, &l->user, &l->ends_ms, why))
+		return false;
+	const char *delimiter = conf_oauth_value(&o, CONF_GROUPS_CLAIM ".delimiter");
+	if (rk_str_is(rk_str_of(delimiter), "space")) /* config values are trimmed */
+		delimiter = " ";
+	l->groups = access_claims_groups(j->claims, conf_oauth_value(&o, CONF_GROUPS_CLAIM), delimiter, a, why);
+	return l->groups.len >= 0;
 }
 
 /* A reason with a stranger's text in it, for our log. */
@@ -59,7 +84,6 @@ enum access_turn
 node_bearer_hear(struct node *n, uint32_t listener, struct access_login *l, struct rk_str token)
 {
 	struct node_tokens *t = n->tokens;
-	struct access_jwt_rules rules;
 	struct access_jwt j;
 	struct rk_arena a;
 	const char *why = "this node has no JWKS keys to verify tokens";
@@ -69,19 +93,22 @@ node_bearer_hear(struct node *n, uint32_t listener, struct access_login *l, stru
 	if (keys == NULL)
 		return comes && patient ? ACCESS_WAIT : refuse(l, why);
 	rk_arena_init(&a, MEMORY);
-	rules_of(n, listener, &rules);
 	bool waits = false, good = access_jwt_read(token, &a, &j, &why);
 	if (good) {
 		enum rk_signed s = rk_jwks_check(keys, j.alg, j.kid, j.text, j.signature);
 		waits = s == RK_NO_KEY && patient && t->missed(t, listener);
 		if (s != RK_SIGNED)
 			why = unsigned_why(s, &j, &a);
-		good = s == RK_SIGNED
-		    && access_jwt_holds(&j, &rules, rk_wall(n->env), &a, &l->user, &l->ends_ms, &why);
+		good = s == RK_SIGNED && accept_claims(n, listener, &j, l, &a, &why);
 	}
 	l->user = good ? rk_arena_str(l->arena, l->user) : RK_STR_NULL;
+	l->groups = good ? rk_arena_str(l->arena, l->groups) : RK_STR_NULL;
+	if (good && (l->user.len < 0 || l->groups.len < 0)) {
+		good = false;
+		why = NULL;
+	}
 	if (!good && !waits)
 		(void)refuse(l, why == NULL ? "the token is too long" : why);
 	rk_arena_free(&a);
-	return waits ? ACCESS_WAIT : good && l->user.len > 0 ? ACCESS_PASSED : ACCESS_REFUSED;
+	return waits ? ACCESS_WAIT : good ? ACCESS_PASSED : ACCESS_REFUSED;
 }

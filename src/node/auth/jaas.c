@@ -6,12 +6,5 @@
 struct rk_str
 node_jaas(const struct conf *c, const char *listener, enum access_mechanism m)
 {
-	const char *mechanism = access_mechanism_name(m);
-	const char *line = conf_listener_own(c, listener, mechanism, "sasl.jaas.config");
-	char section[300];
-
-	if (line != NULL)
-		return rk_str_of(line);
-	conf_jaas_server_section(c->jaas_file, listener, section, sizeof section);
-	return conf_jaas_entry(c->jaas_file, section, mechanism);
+	return conf_jaas_module(c, listener, access_mechanism_name(m));
 }

@@ -15,7 +15,7 @@ node_forward_pack(struct kp_envelope_req *q, struct rk_str frame, const struct a
 {
 	kp_defaults(&kp_envelope_req_d, q);
 	q->request_data = frame;
-	q->request_principal = api_principal_bytes(who->principal, who->token, a);
+	q->request_principal = api_principal_bytes(who->principal, who->token, access_who_packed(who), a);
 	q->client_host_address = raw_address(who);
 }
 

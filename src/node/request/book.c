@@ -66,6 +66,7 @@ node_book_resync(struct node *n)
 		access_book_ready(b);
 	access_book_free(n->shared.book);
 	n->shared.book = b;
+	node_user_groups_load(n);
 }
 
 static void
@@ -87,13 +88,14 @@ node_book_heard(struct node *n, int16_t type, const void *record)
 {
 	if (n->shared.book == NULL)
 		return;
+	bool of_groups = type == KP_CONFIG_RECORD && node_user_groups_on_config(n, record);
 	if (type == KP_ACCESS_CONTROL_ENTRY_RECORD)
 		look(n, ((const struct kp_access_control_entry_record *)record)->id);
 	else if (type == KP_REMOVE_ACCESS_CONTROL_ENTRY_RECORD)
 		look(n, ((const struct kp_remove_access_control_entry_record *)record)->id);
 	else if (type == KP_END_TRANSACTION_RECORD && n->acls_held)
 		node_book_resync(n);
-	n->acls_held = type == KP_ACCESS_CONTROL_ENTRY_RECORD || type == KP_REMOVE_ACCESS_CONTROL_ENTRY_RECORD
+	n->acls_held = of_groups || type == KP_ACCESS_CONTROL_ENTRY_RECORD || type == KP_REMOVE_ACCESS_CONTROL_ENTRY_RECORD
 	    || (n->acls_held && type != KP_BEGIN_TRANSACTION_RECORD && type != KP_END_TRANSACTION_RECORD);
 }
 

@@ -142,7 +142,7 @@ node_forward_unpacked(struct api_call *outer, const struct api_packed *p)
 	k->api.listener = outer->listener;
 	k->api.now_ms = outer->now_ms;
 	k->api.wall_ms = outer->wall_ms;
-	k->api.who = access_who_new(p->principal, p->peer);
+	k->api.who = access_who_with_groups(p->principal, p->peer, p->groups);
 	k->api.req = rk_arena_raw(&k->api.arena, kp_desc_size(k->api.api->req));
 	k->api.res = rk_arena_raw(&k->api.arena, kp_desc_size(k->api.api->res));
 	if (k->api.who == NULL || k->api.res == NULL || kp_read(k->api.api->req, p->head.version, p->at + p->head.body,

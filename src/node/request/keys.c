@@ -9,10 +9,23 @@
 #include "protocol/gen/keys.h"
 #include "src/api/may.h"
 #include "src/config/guard.h"
+#include "src/config/identity/oauth.h"
 #include "src/node/inside.h"
 #include "src/node/request/request.h"
 
-enum { OF_BROKER = 4, DELETE = 1 };
+enum { OF_BROKER = 4, DELETE = 1, OAUTH_PAIRS_MAX = 1000 };
+
+/* A separate controller cannot check OAuth settings, because it does not have this broker's listeners. */
+static struct rk_str
+oauth_refusal(const struct conf *c, const struct conf_pair *p, uint32_t count, bool whole, struct rk_arena *a)
+{
+	if (count > OAUTH_PAIRS_MAX) /* conf_changed takes quadratic time */
+		return RK_STR_NULL;
+	struct conf *with = conf_changed(c, p, count, whole, a);
+	const char *fault = conf_oauth_new_fault(c, with, a);
+	conf_free(with);
+	return rk_str_of(fault);
+}
 
 /* Null: they are good, or the handler is to say what is wrong. */
 static struct rk_str
@@ -24,7 +37,7 @@ tried(struct node_call *k, const struct conf_pair *p, uint32_t count, bool whole
 	char text[1024];
 
 	if (conf_dynamic_check(n->conf, CONF_THIS_BROKER, p, count, a, &why) != RK_OK)
-		return RK_STR_NULL;
+		return oauth_refusal(n->conf, p, count, whole, a);
 	if ((why = conf_unresolved(n->conf, p, count, a)).len >= 0)
 		return why;
 	struct conf *with = conf_changed(n->conf, p, count, whole, a);

@@ -289,8 +289,8 @@ enter(struct node_conn *c, struct rk_str *says)
 		    c->who->principal.at + 5, name.at + 5);
 		return false;
 	}
-	if (!l->renews || token != c->who->token) {
-		struct access_who *who = access_who_new(name, rk_str_of(rk_conn_peer(c->conn)));
+	if (!l->renews || token != c->who->token || l->exchange.groups.len > 0 || c->who->claimed_count > 0) {
+		struct access_who *who = access_who_with_groups(name, rk_str_of(rk_conn_peer(c->conn)), l->exchange.groups);
 		if (who == NULL)
 			return false;
 		who->token = token;

@@ -176,6 +176,10 @@ void node_book_resync(struct node *);      /* the image is another one */
 void node_book_turn(struct node *);        /* after every round of events, until the ACLs count */
 void node_book_free(struct node *);
 
+/* --- user_groups.c: the listed user groups in the ACL cache */
+void node_user_groups_load(struct node *);
+bool node_user_groups_on_config(struct node *, const struct kp_config_record *); /* false: the record is unrelated */
+
 /* --- quotas.c: who may have how much, as the image has it (shared.quotas, shared.changes, shared.topics, addresses) */
 bool node_quotas_open(struct node *);
 void node_quotas_heard(struct node *, int16_t type, const void *record);

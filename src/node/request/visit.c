@@ -18,6 +18,7 @@
 #include "src/access/acl.h"
 #include "src/access/authn/jaas.h"
 
+/* Claimed groups, packed, precede the address. Older releases refuse that, so they cannot overlook a group. */
 #define VOUCH "\0\0rookery visitor " /* then the address, a blank, the principal; no mechanism's message begins so */
 #define VOUCH_ACTION "\0\0rookery actions " /* the same for an action; older releases refuse it */
 #define VOUCH_PROBE "\0\0rookery monitor "  /* no request follows; the response holds the broker's health */
@@ -243,6 +244,8 @@ vouch(struct node_visits *all, struct node_visit *v, const struct access_who *wh
 	const char *host = rk_arena_str(a, r.end_points.at[i].host).at;
 	rk_out_init(&o, a);
 	rk_out_put(&o, prefix, sizeof VOUCH - 1);
+	struct rk_str groups = access_who_packed(who);
+	rk_out_put(&o, groups.at, (uint32_t)groups.len);
 	rk_out_put(&o, who->peer, (uint32_t)strlen(who->peer));
 	rk_out_put(&o, " ", 1);
 	rk_out_put(&o, who->principal.at, (uint32_t)who->principal.len);
@@ -341,18 +344,19 @@ static enum rk_err
 hear(struct node_call *k, struct rk_str word)
 {
 	const struct access_book *book = k->node->shared.book;
+	struct rk_str groups = access_groups_cut(&word);
 	const char *blank = memchr(word.at, ' ', (size_t)word.len);
 
 	if (book != NULL && !access_judge(book, k->api.who, ACCESS_CLUSTER_ACTION, ACCESS_CLUSTER,
 	    rk_lit("kafka-cluster")).allowed)
 		return RK_CLUSTER_AUTHORIZATION_FAILED;
-	if (blank == NULL || word.len > VOUCH_MAX)
+	if (blank == NULL || word.len > VOUCH_MAX || access_groups_unpack(groups, NULL) < 0)
 		return RK_INVALID_REQUEST;
 	struct rk_str peer = { word.at, (int32_t)(blank - word.at) }, name = { blank + 1, word.len - peer.len - 1 };
 	struct access_host from;
 	if (name.len <= 5 || memcmp(name.at, "User:", 5) != 0 || !access_host_read(peer, &from))
 		return RK_INVALID_REQUEST;
-	k->conn->visitor = access_who_new(name, peer);
+	k->conn->visitor = access_who_with_groups(name, peer, groups);
 	return k->conn->visitor == NULL ? RK_UNKNOWN_SERVER_ERROR : RK_OK;
 }
 

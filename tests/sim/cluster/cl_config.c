@@ -88,10 +88,11 @@ enum { MIRROR_KEYS = 3, GENERAL_KEYS = rk_countof(keys) - MIRROR_KEYS }; /* the 
 
 /* The simulator has no TLS and no config providers, and its clients rely on one listener and on their
  * dead-letter topic. The logging keys change only log lines, and tier/ti_operator.c changes those of tiered storage.
- * cl_racks.c changes min.insync.racks. */
+ * cl_racks.c changes min.insync.racks, and cl_user_groups.c the user groups. */
 static const char *const excluded[] = { "sasl.", "ssl.", "listener", "config.providers", "rookery.logging.",
 	"errors.deadletterqueue.topic.name.prefix", "errors.deadletterqueue.auto.create.topics.enable", "remote.",
-	"log.remote.", "local.retention.", "log.local.retention.", "follower.fetch.last.tiered.", "min.insync.racks" };
+	"log.remote.", "local.retention.", "log.local.retention.", "follower.fetch.last.tiered.", "min.insync.racks",
+	"rookery.user.groups." };
 
 static const char *
 broker_name(const struct key *k)
