@@ -161,6 +161,10 @@ protect(struct rk_arena *a, const char **at, uint32_t k, const struct cl_plan *p
 		k = pair(a, at, k, "listener.name.controller.plain.sasl.jaas.config="
 		    "m required username=node password=secret user_node=secret;");
 	}
+	if (p->rights && cl_rights_always) {
+		k = pair(a, at, k, "rookery.user.groups.enable=true");
+		k = pair(a, at, k, "rookery.user.group.g0.members=" CL_G0_IN_FILE);
+	}
 	if (p->rights) {
 		k = pair(a, at, k, "authorizer.class.name=%s", CONF_AUTHORIZER);
 		k = pair(a, at, k, "super.users=User:ANONYMOUS;User:node");

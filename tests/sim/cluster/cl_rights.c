@@ -9,6 +9,7 @@
 #include "protocol/gen/create_topics.h"
 #include "protocol/gen/delete_acls.h"
 #include "protocol/gen/fetch.h"
+#include "protocol/gen/incremental_alter_configs.h"
 #include "protocol/gen/keys.h"
 #include "src/access/acl.h"
 #include "src/node/inside.h"
@@ -50,12 +51,12 @@ about(const struct access_acl *a, const struct cl_person *p)
 }
 
 static bool
-for_whom(const struct access_acl *a, const struct cl_person *p)
+for_whom(const struct meta_view *v, const struct access_acl *a, const struct cl_person *p)
 {
 	char text[24];
 
 	snprintf(text, sizeof text, "User:%s", p->name);
-	if (!rk_str_is(a->principal, text) && !rk_str_is(a->principal, "User:*"))
+	if (!rk_str_is(a->principal, text) && !rk_str_is(a->principal, "User:*") && !cl_user_group_has(v, a->principal, p))
 		return false;
 	snprintf(text, sizeof text, "10.0.0.%u", p->client.place);
 	return rk_str_is(a->host, "*") || rk_str_is(a->host, text);
@@ -84,7 +85,7 @@ says(const struct cl_node *n, const struct cl_person *p)
 		if (!about(&a, p))
 			continue;
 		touched = true;
-		if (for_whom(&a, p) && for_what(&a, want[p->wants].op))
+		if (for_whom(&v, &a, p) && for_what(&a, want[p->wants].op))
 			*(a.permission == ACCESS_DENY ? &denies : &allows) = true;
 	}
 	meta_acls_end(&w);
@@ -210,7 +211,8 @@ __wrap_node_heard(void *node, int16_t type, int16_t version, const void *record,
 	cl_racks_applied(type, record, offset);
 	if (type != KP_REMOVE_ACCESS_CONTROL_ENTRY_RECORD || !cl_bug_is(CL_BUG_ACL))
 		__real_node_heard(node, type, version, record, offset);
-	if (type == KP_ACCESS_CONTROL_ENTRY_RECORD || type == KP_REMOVE_ACCESS_CONTROL_ENTRY_RECORD)
+	if (type == KP_ACCESS_CONTROL_ENTRY_RECORD || type == KP_REMOVE_ACCESS_CONTROL_ENTRY_RECORD
+	    || (type == KP_CONFIG_RECORD && c->resource_name.len == 0))
 		changed(node);
 	if (world != NULL && type == KP_CONFIG_RECORD && rk_str_is(c->resource_name, CL_GUARDED)
 	    && rk_str_is(c->name, "max.message.bytes") && c->value.len > 0)
@@ -321,7 +323,24 @@ deleted(struct cl_ask *a, const void *res)
 	    r != NULL && r->filter_results.len == 1 && r->filter_results.at[0].error_code == 0);
 }
 
-static const char *const people[] = { "User:p0", "User:p1", "User:p2", "User:*" };
+static void
+regrouped(struct cl_ask *a, const void *res)
+{
+	const struct kp_incremental_alter_configs_res *r = res;
+	int16_t code = r == NULL || r->responses.len != 1 ? -1 : r->responses.at[0].error_code;
+
+	if (code == rk_err_wire(RK_INVALID_REQUEST) || code == rk_err_wire(RK_INVALID_CONFIG))
+		cl_fail(a->arg, "a valid change of user groups is refused (%d)", code);
+	step(a->arg, -1, code == 0);
+}
+
+static struct rk_str
+some_principal(struct cl *cl)
+{
+	static const char *const all[] = { "User:p0", "User:p1", "User:p2", "User:*", "Group:g0", "Group:g1" };
+
+	return rk_str_of(all[sim_below(cl->sim, cl_rights_always ? rk_countof(all) : CL_PERSONS + 1)]);
+}
 
 static struct kp_create_acls_req_creations
 some_acl(struct cl *cl, char host[24])
@@ -335,7 +354,7 @@ some_acl(struct cl *cl, char host[24])
 	return (struct kp_create_acls_req_creations){
 		.resource_type = sim_chance(cl->sim, 250000) ? ACCESS_GROUP : ACCESS_TOPIC,
 		.resource_name = rk_str_of(names[name]), .resource_pattern_type = name == 3 ? ACCESS_PREFIXED : ACCESS_LITERAL,
-		.principal = rk_str_of(people[sim_below(cl->sim, rk_countof(people))]),
+		.principal = some_principal(cl),
 		.host = rk_str_of(sim_chance(cl->sim, 250000) ? host : "*"), .operation = ops[sim_below(cl->sim, rk_countof(ops))],
 		.permission_type = sim_chance(cl->sim, 300000) ? ACCESS_DENY : ACCESS_ALLOW };
 }
@@ -368,7 +387,7 @@ delete(struct cl *cl, bool all)
 		.permission_type = ANY };
 
 	if (!all && sim_chance(cl->sim, 800000))
-		f.principal_filter = rk_str_of(people[sim_below(cl->sim, rk_countof(people))]);
+		f.principal_filter = some_principal(cl);
 	kp_defaults(&kp_delete_acls_req_d, &q);
 	q.filters.at = &f;
 	q.filters.len = 1;
@@ -432,6 +451,8 @@ go(void *arg, bool lost)
 		make(cl);
 	else if (!r->user)
 		enrol(cl);
+	else if (cl->producing && cl_rights_always && sim_chance(cl->sim, 300000))
+		cl_user_groups_change(cl, regrouped);
 	else if (cl->producing && sim_chance(cl->sim, 600000))
 		create(cl, false);
 	else if (cl->producing || r->end == 0)

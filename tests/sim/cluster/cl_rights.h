@@ -4,6 +4,7 @@
 #define SIM_CL_RIGHTS_H
 #include "src/access/access.h"
 #include "src/access/authn/sasl.h"
+#include "src/meta/meta.h"
 #include "tests/sim/cluster/cluster.h"
 
 enum { CL_PERSONS = 3, CL_TRIES = 8192, CL_PERSON_PLACE = CL_CLIENT_PLACE + 8, CL_USERS_PORT = 9094 };
@@ -43,6 +44,11 @@ struct cl_rights {
 	int32_t node, end;       /* end: the steps of the end that are done */
 	int64_t at, open_us, read_us;
 };
+
+/* cl_user_groups.c: the groups g0 and g1 */
+#define CL_G0_IN_FILE "User:p0;User:p2"
+bool cl_user_group_has(const struct meta_view *, struct rk_str principal, const struct cl_person *);
+void cl_user_groups_change(struct cl *, void (*done)(struct cl_ask *, const void *));
 
 /* cl_rights.c */
 uint32_t cl_rights_try(struct cl_rights *);
