@@ -43,7 +43,7 @@ struct babble_conn {
 
 /* A theme is a list of APIs that belong together. babble_api draws from it, and now and then from all APIs. */
 const int16_t *babble_theme(struct sim *);
-extern const int16_t babble_controller_theme[], babble_mirror_theme[];
+extern const int16_t babble_controller_theme[], babble_mirror_theme[], babble_tier_theme[];
 const struct kp_api *babble_api(struct sim *, const int16_t *theme);
 /* True if the connection is closed. One that is stuck is closed sooner or later. */
 bool babble_must_dial(struct babble_conn *, struct sim *);

@@ -139,6 +139,12 @@ look_at_metadata(struct cl *cl, const struct cl_node *n)
 		struct kp_create_topics_req_topics t = { .name = rk_str_of(topic_names[i]), .num_partitions = 3,
 			.replication_factor = cl->plan.factor, .configs = { how, rk_countof(how) } };
 		struct kp_create_topics_req q = { .topics = { &t, 1 }, .timeout_ms = 1000 };
+		struct kp_create_topics_req_topics_configs tiered[] = { how[0], { rk_lit("local.retention.ms"), rk_lit("500") },
+			{ rk_lit("remote.storage.enable"), rk_lit("true") }, { rk_lit("remote.log.delete.on.disable"), rk_lit("true") } };
+		if (i == 0 && n->w.env.objects != NULL) {
+			t.configs.at = tiered;
+			t.configs.len = rk_countof(tiered);
+		}
 		if (meta_topic_named(&v, t.name, &known))
 			all->topic[i] = known.id;
 		else if (i < BABBLE_TOPICS - 1)
@@ -185,7 +191,7 @@ cl_babble_start(struct cl *cl)
 	uint32_t wild = (uint32_t)cl_one_of(cl, 3, 20, 100);
 	rk_arena_init(&all->arena, SIZE_MAX);
 	all->theme[0] = babble_theme(cl->sim);
-	all->theme[1] = cl_mirror ? babble_mirror_theme : babble_theme(cl->sim);
+	all->theme[1] = cl_mirror ? babble_mirror_theme : cl_tier ? babble_tier_theme : babble_theme(cl->sim);
 	for (uint32_t i = 0; i < FUZZERS; i++) {
 		struct fuzzer *f = &all->fuzzer[i];
 		f->cl = cl;

@@ -666,16 +666,11 @@ verify_part(struct cl *cl, struct cl_part *p)
 }
 
 void
-cl_verify(struct cl *cl)
+cl_verify_topics(struct cl *cl)
 {
 	struct meta_view v;
 	struct meta_topic t;
 
-	for (uint32_t k = 0; k < cl->plan.topics; k++)
-		for (int32_t i = 0; i < cl->topic[k].parts && cl->failure[0] == 0; i++)
-			verify_part(cl, &cl->topic[k].part[i]);
-	if (cl->failure[0] == 0)
-		cl_txn_verify(cl);
 	for (uint32_t i = 0; i < cl->nodes && cl->failure[0] == 0; i++) {
 		meta_view_begin(cl->node[i].node->image, &v);
 		for (uint32_t k = 0; k < cl->extras; k++) {
@@ -688,6 +683,17 @@ cl_verify(struct cl *cl)
 		}
 		meta_view_end(&v);
 	}
+}
+
+void
+cl_verify(struct cl *cl)
+{
+	for (uint32_t k = 0; k < cl->plan.topics; k++)
+		for (int32_t i = 0; i < cl->topic[k].parts && cl->failure[0] == 0; i++)
+			verify_part(cl, &cl->topic[k].part[i]);
+	if (cl->failure[0] == 0)
+		cl_txn_verify(cl);
+	cl_verify_topics(cl);
 	for (uint32_t i = 0; i < cl->ops && cl->failure[0] == 0; i++)
 		if (cl->op[i].acked && cl->op[i].base < 0
 		    && (cl->op[i].tx > 0 || cl->producer[cl->op[i].producer].acks == -1))

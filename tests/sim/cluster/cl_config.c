@@ -4,10 +4,11 @@
  * checkers rely on: no retention that deletes records, no unclean election, no limit that locks the clients out. The
  * request fuzzers (cl_babble.c) set any value on their own topics and groups.
  *
- * Every dynamic key of a topic or broker that has an effect must be in the table or be excluded by name. */
+ * Every dynamic key of a topic or broker that has an effect must be in the table, be changed by tier/ti_operator.c,
+ * or be excluded by name. */
 #include "protocol/gen/incremental_alter_configs.h"
 #include "protocol/gen/keys.h"
-#include "tests/sim/cluster/cluster.h"
+#include "tests/sim/tier/tier.h"
 
 #define FOREVER "9223372036854775807"
 
@@ -87,11 +88,10 @@ static const struct key {
 enum { MIRROR_KEYS = 3, GENERAL_KEYS = rk_countof(keys) - MIRROR_KEYS }; /* the last rows change only with --mirror */
 
 /* The simulator has no TLS and no config providers, and its clients rely on one listener and on their
- * dead-letter topic. The logging keys change only log lines, and tier/ti_operator.c changes those of tiered storage.
- * cl_racks.c changes min.insync.racks, and cl_user_groups.c the user groups. */
+ * dead-letter topic. The logging keys change only log lines. cl_racks.c changes min.insync.racks, and
+ * cl_user_groups.c the user groups. */
 static const char *const excluded[] = { "sasl.", "ssl.", "listener", "config.providers", "rookery.logging.",
-	"errors.deadletterqueue.topic.name.prefix", "errors.deadletterqueue.auto.create.topics.enable", "remote.",
-	"log.remote.", "local.retention.", "log.local.retention.", "follower.fetch.last.tiered.", "min.insync.racks",
+	"errors.deadletterqueue.topic.name.prefix", "errors.deadletterqueue.auto.create.topics.enable", "min.insync.racks",
 	"rookery.user.groups." };
 
 static const char *
@@ -111,7 +111,7 @@ is_covered(enum conf_scope scope, const char *name)
 		if (its != NULL && strcmp(its, name) == 0)
 			return true;
 	}
-	return false;
+	return ti_operator_changes(name);
 }
 
 static void

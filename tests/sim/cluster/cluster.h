@@ -741,5 +741,6 @@ bool cl_once(const struct cl *, const struct cl_op *); /* it may be in its log b
 void cl_watch(struct cl *);           /* every so often */
 bool cl_whole(struct cl *, char why[256]);   /* every node is up, and every replica in sync */
 bool cl_settled(struct cl *, char why[256]); /* and all that was asked for is done */
+void cl_verify_topics(struct cl *);   /* once settled: acknowledged creations and deletions hold on every node */
 void cl_verify(struct cl *);          /* at the end */
 #endif

@@ -284,6 +284,10 @@ verify(struct mi_site *a, struct mi_site *b)
 	mi_await(!mi.faults && (!a->active || mi_producers_wrote(a)) && (!b->active || mi_producers_wrote(b)));
 	a->active = b->active = false;
 	mi_await((!a->mirrors || mi_match_partitions(b)) && settled(a) && settled(b));
+	if (a->cl->failure[0] == 0 && b->cl->failure[0] == 0) {
+		cl_verify_topics(a->cl);
+		cl_verify_topics(b->cl);
+	}
 	mi.verifying = true;
 	mi_await(mi_replicas_verified(a) && mi_replicas_verified(b) && mi_offsets_settled(a) && mi_offsets_settled(b));
 	for (struct mi_site *s = mi.site; s < mi.site + MI_SITES; s++)

@@ -23,7 +23,7 @@ __wrap_tier_chain(struct tier_replica *r)
 	const struct tier_chain *chain = __real_tier_chain(r);
 	const struct ti_log *l = cl_bug_is(CL_BUG_TIER_STALE) && chain != NULL ? ti_log_of(r->at) : NULL;
 
-	if (l != NULL && !l->unclean) {
+	if (l != NULL && l->unclean_epoch == 0) {
 		int64_t *highest = &highest_copied[l->topic][l->part->index][r->tier->conf->node_id - 1];
 		r->checked_end = r->chain.copied_end = *highest = rk_max(*highest, chain->copied_end);
 	}

@@ -22,7 +22,7 @@ asked_leader(const struct ti_reader *r)
 static bool
 is_exact(const struct ti_reader *r)
 {
-	return r->final || !r->log->unclean || asked_leader(r);
+	return r->final || rk_max(r->last_epoch, 0) >= r->log->unclean_epoch || asked_leader(r);
 }
 
 static bool
@@ -187,7 +187,7 @@ continue_final_pass(struct ti_reader *r)
 			r->log = l;
 			r->node = record.replicas.at[l->verified];
 			r->position = rk_max(r->position, p == NULL ? 0 : rk_min(core_start(p), ti_required_start(l)));
-			r->committed = !l->unclean || (p != NULL && r->position < core_stable(p));
+			r->committed = l->unclean_epoch == 0 || (p != NULL && r->position < core_stable(p));
 			if (r->position < ti_end(l))
 				return true;
 			r->position = 0;
@@ -207,6 +207,7 @@ act(void *arg, bool lost)
 		choose_randomly(r);
 	r->epoch = r->log->epoch;
 	r->end = ti_end(r->log);
+	r->last_epoch = ti_last_epoch(r->log, r->node);
 	if (r->node < 1 || r->end == 0)
 		cl_after(ti.cl, 200 * MS, act, r);
 	else if (!r->final && asked_leader(r) && ti_percent(25))

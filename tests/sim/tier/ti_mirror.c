@@ -18,8 +18,9 @@ off_disk(const struct cl_node *n, const struct cl_part *p, int64_t offset)
 	return p->number < CL_TOPICS * CL_PARTS && offset < ti.evicted_end[n->id - 1][p->topic - ti.cl->topic][p->index];
 }
 
+/* Tiering is never switched off, because the mirror's model does not know that loss. */
 static void
-enable_new_topics(void *arg, bool lost)
+change_configs(void *arg, bool lost)
 {
 	if (lost)
 		return;
@@ -27,10 +28,12 @@ enable_new_topics(void *arg, bool lost)
 
 	for (uint32_t t = 0; t < ti.cl->plan.topics && n->state == CL_UP; t++) {
 		const struct core_topic *topic = core_topic_named(n->node->core, rk_str_of(ti.cl->topic[t].name));
-		if (topic != NULL && !topic->rules.tiered && !ti.cl->topic[t].compacted)
-			ti_alter(topic->name.at, "remote.storage.enable=true local.retention.bytes=1");
+		if (topic != NULL && !ti.cl->topic[t].compacted && (!topic->rules.tiered || (ti.cl->chaos && ti_percent(12))))
+			ti_enable(t, !topic->rules.tiered);
 	}
-	cl_after(ti.cl, 500 * MS, enable_new_topics, arg);
+	if (ti.cl->chaos && ti_percent(15))
+		ti_tune_brokers();
+	cl_after(ti.cl, 500 * MS, change_configs, arg);
 }
 
 void
@@ -44,5 +47,5 @@ ti_mirror_start(struct cl *cl)
 	ti_store_start();
 	cl->off_disk = off_disk;
 	cl->plan.fault[CL_DAMAGE] = 0;
-	cl_after(cl, SECOND, enable_new_topics, NULL);
+	cl_after(cl, SECOND, change_configs, NULL);
 }

@@ -48,6 +48,15 @@ ti_find(const struct ti_log *l, int32_t epoch, int64_t offset)
 	return best;
 }
 
+const struct ti_batch *
+ti_committed_at(const struct ti_log *l, int64_t offset)
+{
+	for (uint32_t i = 0; i < l->count; i++)
+		if (offset < l->path[i]->end)
+			return l->path[i];
+	return NULL;
+}
+
 bool
 ti_on_path(const struct ti_batch *b)
 {
@@ -179,8 +188,8 @@ extend_path(struct ti_log *l, struct ti_batch *b)
 		check_once(b, seen.hash);
 		ti_table_add(&ti.batches, seen.hash, b);
 	}
-	if (!l->unclean)
-		cl_see(ti.cl, l->part, &seen, "a leader");
+	cl_see(ti.cl, l->part, &seen, "a leader");
+	ti.covered[TI_AFTER_UNCLEAN] += l->branch_epoch > 0;
 	l->part->acked_end = b->end;
 }
 
@@ -188,7 +197,7 @@ extend_path(struct ti_log *l, struct ti_batch *b)
 void
 ti_commit(struct ti_batch *b, int32_t leader_epoch)
 {
-	if (!b->log->unclean || leader_epoch >= b->log->epoch)
+	if (leader_epoch >= b->log->branch_epoch)
 		extend_path(b->log, b);
 	for (; b != NULL && !b->committed; b = b->parent)
 		b->committed = b->orphaned = true;
@@ -200,10 +209,15 @@ ti_elect(struct ti_log *l, struct ti_batch *last)
 	while (last != NULL && !ti_on_path(last))
 		last = last->parent;
 	uint32_t kept = last == NULL ? 0 : last->depth + 1;
+	bool unclean = (l->unclean_leaders >> l->leader & 1) != 0;
 
+	if (unclean)
+		l->branch_epoch = l->epoch;
+	if (l->epoch >= l->unclean_epoch)
+		l->unclean_leaders = 0;
 	if (kept == l->count)
 		return;
-	if (!l->unclean)
+	if (!unclean)
 		ti_fail(l, "leader %d has lost the committed batch at offset %" PRId64, l->leader, l->path[kept]->base);
 	cl_tell(ti.cl, "%s: the election loses offsets %" PRId64 " to %" PRId64, l->name, l->path[kept]->base, ti_end(l) - 1);
 	ti.covered[TI_UNCLEAN]++;
@@ -211,4 +225,6 @@ ti_elect(struct ti_log *l, struct ti_batch *last)
 	while (l->count > kept)
 		l->path[--l->count]->orphaned = true;
 	l->expendable = rk_min(l->expendable, kept);
+	l->part->count = rk_min(l->part->count, kept);
+	l->part->acked_end = ti_end(l);
 }

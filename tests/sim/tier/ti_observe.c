@@ -50,24 +50,77 @@ local_batch_before(const struct ti_log *l, struct st_log *log, int64_t offset)
 	return batch_before(l, offset > st_log_start(log) ? st_log_epochs(log) : &(struct st_epochs){ 0 }, offset);
 }
 
+int32_t
+ti_last_epoch(const struct ti_log *l, int32_t node_id)
+{
+	const struct core_partition *p = ti_replica(l, node_id);
+
+	return p == NULL || p->log == NULL || p->log->hot == NULL ? -1
+	    : st_epochs_at(&p->log->hot->epochs, st_log_end(p->log) - 1);
+}
+
+/* Where a replica's log continues with records that an unclean election has dropped; INT64_MAX: nowhere. */
+static int64_t
+divergence(const struct ti_log *l, const struct core_partition *p)
+{
+	int64_t offset = INT64_MAX;
+
+	if (l->branch_epoch == 0 || p == NULL || p->log == NULL || st_log_epochs(p->log) == NULL)
+		return offset;
+	int64_t last = st_log_end(p->log) - 1;
+	int32_t epoch = last < st_log_start(p->log) ? -1 : st_epochs_at(st_log_epochs(p->log), last);
+	for (const struct ti_batch *b = ti_find(l, epoch, last); b != NULL && !ti_on_path(b); b = b->parent)
+		offset = b->orphaned ? b->base : offset;
+	return offset;
+}
+
+/* An unclean election drops exactly the records that its winner lacks. The model learns which when that node leads. */
 bool
 ti_off_disk(const struct cl_node *n, const struct cl_part *p, int64_t offset)
 {
 	const struct ti_log *l = log_named(rk_str_of(p->topic->name), p->index);
-	const struct ti_batch *b = l == NULL ? NULL : ti_find(l, -1, offset);
 
-	return b != NULL && (l->unclean || ti_expendable(b) || ((b->evicted_by >> n->id & 1) && ti_in_store(b)));
+	if (l == NULL)
+		return false;
+	const struct core_partition *replica = ti_replica(l, n->id);
+	const struct ti_batch *b = ti_committed_at(l, offset);
+	return (l->unclean_leaders >> n->id & 1)
+	    || (b != NULL && (ti_expendable(b) || ((b->evicted_by >> n->id & 1) && ti_in_store(b))))
+	    || (offset >= divergence(l, replica) && offset < st_log_local_start(replica->log));
 }
 
 /* --- after each round */
 
 static void
+observe_elections(const struct cl_node *controller)
+{
+	struct kp_partition_record r;
+
+	if (node_failed(controller->node) || node_quorum_applied(controller->node) <= ti.controller_offset)
+		return;
+	ti.controller_offset = node_quorum_applied(controller->node);
+	ti_each_log(l) {
+		if (!cl_partition_record(ti.cl, l->part, &r) || r.leader < 0 || r.leader == l->appointed)
+			continue;
+		l->appointed = r.leader;
+		if (!l->unclean_requested || r.leader_recovery_state == 0)
+			continue;
+		cl_tell(ti.cl, "%s: node %d is elected uncleanly in epoch %d", l->name, r.leader, r.leader_epoch);
+		l->unclean_epoch = r.leader_epoch;
+		l->unclean_leaders |= 1u << r.leader;
+	}
+}
+
+static void
 observe_leader(struct ti_log *l, struct cl_node *n, struct core_partition *p)
 {
 	int64_t *high = &l->high[n->id - 1];
+	bool unclean = (l->unclean_leaders >> n->id & 1) != 0;
 	bool elected = p->leads && p->leader_epoch > l->epoch && !p->found && !p->offline && !core_stopping(n->node->core)
-	    && (l->unclean || !cl_disk_excused(n)) && core_check_leader(p, -1) == RK_OK;
+	    && (unclean || !cl_disk_excused(n)) && core_check_leader(p, -1) == RK_OK;
 
+	if (p->leads)
+		l->led_epoch[n->id - 1] = p->leader_epoch;
 	if ((!elected && p->high == *high) || (p->log != NULL && st_log_epochs(p->log) == NULL))
 		return;
 	if (elected) {
@@ -75,21 +128,20 @@ observe_leader(struct ti_log *l, struct cl_node *n, struct core_partition *p)
 		l->leader = n->id;
 		ti_elect(l, p->log == NULL ? NULL : local_batch_before(l, p->log, st_log_end(p->log)));
 	}
-	if (p->log == NULL || (l->unclean && p->leader_epoch > l->epoch && l->leader != n->id && p->leads))
+	if (p->log == NULL || (unclean && l->led_epoch[n->id - 1] > l->epoch))
 		return;
 	*high = p->high;
 	struct ti_batch *b = local_batch_before(l, p->log, p->high);
-	if (b != NULL && (elected || p->high > st_log_start(p->log) || !l->unclean))
-		ti_commit(b, l->leader == n->id ? l->epoch : -1);
+	if (b != NULL && (elected || p->high > st_log_start(p->log) || l->unclean_epoch == 0))
+		ti_commit(b, l->led_epoch[n->id - 1]);
 }
 
-/* After an unclean election, a follower may still be on another branch. */
 static void
 check_start(struct ti_log *l, const struct cl_node *n, const struct core_partition *p)
 {
 	int64_t start = st_log_start(p->log);
 
-	if ((!l->unclean || (p->leads && p->leader_epoch == l->epoch)) && start > ti_required_start(l))
+	if (start > ti_required_start(l) && divergence(l, p) > ti_required_start(l))
 		ti_fail(l, "node %d starts its log at %" PRId64 ", but offset %" PRId64 " must be kept", n->id, start,
 		    ti_required_start(l));
 	if (p->leads && start > l->highest_start) {
@@ -122,6 +174,8 @@ ti_observe(struct cl_node *n)
 {
 	const struct cl_damage *d = &ti.cl->damage;
 
+	if (n->controller && ti.plan.unclean && !ti.dropping)
+		observe_elections(n);
 	if (!n->broker || ti.dropping)
 		return;
 	if (d->node == n)
@@ -186,6 +240,7 @@ __wrap_st_remote_upload(struct st_remote *remote, const struct st_remote_segment
 	struct ti_batch *last = l == NULL ? NULL : batch_before(l, &s->epochs, s->end);
 	char key[ST_REMOTE_KEY];
 
+	ti.covered[TI_OTHER_UPLOAD] += l == NULL;
 	if (last != NULL) {
 		struct ti_segment *upload = rk_arena_get(&ti.arena, 1, sizeof *upload);
 		*upload = (struct ti_segment){ .next = l->segments, .start = s->start, .last = last };

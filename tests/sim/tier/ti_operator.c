@@ -7,6 +7,41 @@
 
 enum { TOPIC_RESOURCE = 2, BROKER_RESOURCE = 4, UNCLEAN_ELECTION = 1, CONFIGS_MAX = 10, REQUEST_TIMEOUT_MS = 1000 };
 
+#define ENABLE "remote.storage.enable=true remote.log.copy.disable=%s local.retention.bytes=%s local.retention.ms=%s " \
+	"remote.copy.lag.bytes=%s remote.copy.lag.ms=%s"
+#define DISABLE "remote.storage.enable=false remote.log.delete.on.disable=true"
+
+const char *const ti_pool_keys[TI_POOLS] = { "remote.log.manager.copier.thread.pool.size",
+	"remote.log.manager.expiration.thread.pool.size", "remote.log.reader.threads" };
+static const char *const broker_changes[] = { "remote.fetch.max.wait.ms=20", "remote.fetch.max.wait.ms=1000",
+	"follower.fetch.last.tiered.offset.enable=true", "follower.fetch.last.tiered.offset.enable=false",
+	"remote.log.manager.copy.max.bytes.per.second=4000", "remote.log.manager.fetch.max.bytes.per.second=20000",
+	"remote.list.offsets.request.timeout.ms=500", "remote.log.index.file.cache.total.size.bytes=1000",
+	"log.local.retention.bytes=1 log.remote.copy.lag.bytes=-1", "log.local.retention.bytes= log.remote.copy.lag.bytes=",
+	"log.local.retention.bytes=2500 log.remote.copy.lag.bytes=1000", "log.local.retention.ms= log.remote.copy.lag.ms=",
+	"log.local.retention.ms=2000 log.remote.copy.lag.ms=1000", "log.local.retention.ms=1000 log.remote.copy.lag.ms=-1" };
+
+static bool
+has_key(const char *pairs, const char *key)
+{
+	for (const char *at = pairs; (at = strstr(at, key)) != NULL; at++)
+		if ((at == pairs || at[-1] == ' ') && strcspn(at, "=") == strlen(key))
+			return true;
+	return false;
+}
+
+bool
+ti_operator_changes(const char *key)
+{
+	bool found = has_key(ENABLE " " DISABLE, key);
+
+	for (size_t i = 0; i < rk_countof(broker_changes); i++)
+		found |= has_key(broker_changes[i], key);
+	for (int i = 0; i < TI_POOLS; i++)
+		found |= has_key(ti_pool_keys[i], key);
+	return found;
+}
+
 static void
 ignore(struct cl_ask *a, const void *res)
 {
@@ -25,7 +60,7 @@ on_altered(struct cl_ask *a, const void *res)
 		    r->responses.at[0].error_message.at);
 }
 
-/* pairs: "key=value key=value". An empty topic name stands for all brokers. */
+/* pairs: "key=value key=value", where an empty value deletes the key. An empty topic name stands for all brokers. */
 void
 ti_alter(const char *topic, const char *pairs)
 {
@@ -38,6 +73,7 @@ ti_alter(const char *topic, const char *pairs)
 	for (const char *at = pairs; *at != '\0'; at += *at == ' ') {
 		int32_t name = (int32_t)strcspn(at, "="), len = (int32_t)strcspn(at, " ");
 		rk_assert(r.configs.len < CONFIGS_MAX);
+		configs[r.configs.len].config_operation = len == name + 1;
 		configs[r.configs.len].name = (struct rk_str){ at, name };
 		configs[r.configs.len++].value = (struct rk_str){ at + name + 1, len - name - 1 };
 		at += len;
@@ -45,25 +81,27 @@ ti_alter(const char *topic, const char *pairs)
 	cl_ask(&ti.operator, cl_some_broker(ti.cl), KP_INCREMENTAL_ALTER_CONFIGS, 1, &q, TI_TIMEOUT, on_altered, NULL);
 }
 
-/* The final config has every closed segment copied and deleted locally. */
+/* The final config has every closed segment copied and deleted locally. A mirror's source sets the total retention. */
 void
 ti_enable(uint32_t topic, bool final)
 {
-	enum { KEEPS_LOCAL = 6 };
+	enum { KEEPS_LOCAL = 7 };
 	static const struct {
-		int local_bytes, local_ms, lag;
+		const char *local_bytes, *local_ms, *lag;
 		bool read_only;
-	} choices[] = { { 1, -2, 0, false }, { 1, -2, 0, false }, { 0, -2, 0, false }, { 3000, -2, 0, false },
-		{ -2, 1500, 0, false }, { 2000, 2500, -1, false }, [KEEPS_LOCAL] = { -2, -2, 0, false }, { -2, -2, 0, true } };
+	} choices[] = { { "1", "-2", "0", false }, { "1", "-2", "0", false }, { "0", "-2", "0", false },
+		{ "3000", "-2", "0", false }, { "-2", "1500", "0", false }, { "2000", "2500", "-1", false }, { "", "", "", false },
+		[KEEPS_LOCAL] = { "-2", "-2", "0", false }, { "-2", "-2", "0", true } };
 	int64_t i = final ? 0 : ti_below(rk_countof(choices) - !ti.cl->chaos);
 	char text[320];
 
 	if (!final && ti.plan.switches && !ti.topic[topic].was_disabled && ti.cl->seed % 2 == 0)
 		i = KEEPS_LOCAL; /* so that the first switch-off may lose nothing */
-	snprintf(text, sizeof text, "remote.storage.enable=true local.retention.bytes=%d local.retention.ms=%d "
-	    "remote.log.copy.disable=%s remote.copy.lag.bytes=%d remote.copy.lag.ms=%d retention.bytes=%" PRId64
-	    " retention.ms=%" PRId64, choices[i].local_bytes, choices[i].local_ms, choices[i].read_only ? "true" : "false",
-	    choices[i].lag, choices[i].lag, ti.plan.retention_bytes, final ? -1 : ti.plan.retention_ms);
+	int len = snprintf(text, sizeof text, ENABLE, choices[i].read_only ? "true" : "false", choices[i].local_bytes,
+	    choices[i].local_ms, choices[i].lag, choices[i].lag);
+	if (!cl_mirror)
+		snprintf(text + len, sizeof text - (size_t)len, " retention.bytes=%" PRId64 " retention.ms=%" PRId64,
+		    ti.plan.retention_bytes, final ? -1 : ti.plan.retention_ms);
 	ti_alter(ti.cl->topic[topic].name, text);
 }
 
@@ -77,19 +115,21 @@ enable_later(void *topic, bool lost)
 static void
 switch_off_and_on(uint32_t topic)
 {
-	ti_alter(ti.cl->topic[topic].name, "remote.storage.enable=false remote.log.delete.on.disable=true");
+	ti_alter(ti.cl->topic[topic].name, DISABLE);
 	cl_after(ti.cl, ti_below(cl_one_of(ti.cl, 50 * MS, 1500 * MS, 3 * SECOND)), enable_later, &ti.topic[topic]);
 }
 
-static void
-tune_brokers(void)
+/* A thread count may at most be doubled or halved. */
+void
+ti_tune_brokers(void)
 {
-	static const char *const choices[] = { "remote.fetch.max.wait.ms=20", "remote.fetch.max.wait.ms=1000",
-		"follower.fetch.last.tiered.offset.enable=true", "follower.fetch.last.tiered.offset.enable=false",
-		"remote.log.manager.copy.max.bytes.per.second=4000", "remote.log.manager.fetch.max.bytes.per.second=20000",
-		"remote.list.offsets.request.timeout.ms=500", "remote.log.index.file.cache.total.size.bytes=1000" };
+	int64_t i = ti_below(TI_POOLS + rk_countof(broker_changes));
+	char text[80];
 
-	ti_alter("", choices[ti_below(rk_countof(choices))]);
+	if (i < TI_POOLS)
+		snprintf(text, sizeof text, "%s=%" PRId64, ti_pool_keys[i], ti.threads[i] << ti_below(2));
+	ti_alter("", i < TI_POOLS ? text : broker_changes[i - TI_POOLS]);
+	ti.covered[TI_TUNED]++;
 }
 
 /* The offset may lie inside a batch. */
@@ -116,10 +156,9 @@ ti_elect_unclean(struct ti_log *l)
 	struct kp_elect_leaders_req q = { .election_type = UNCLEAN_ELECTION, .topic_partitions = { &t, 1 },
 		.timeout_ms = REQUEST_TIMEOUT_MS };
 
-	if (!l->unclean)
+	if (!l->unclean_requested)
 		cl_tell(ti.cl, "%s: an unclean election is requested", l->name);
-	l->unclean = true;
-	l->part->count = 0;
+	l->unclean_requested = true;
 	cl_ask(&ti.operator, cl_some_broker(ti.cl), KP_ELECT_LEADERS, 2, &q, TI_TIMEOUT, ignore, NULL);
 }
 
@@ -149,8 +188,8 @@ act(void *arg, bool lost)
 		delete_records(l);
 	else if (ti_percent(6))
 		ti_enable(l->topic, false);
-	else if (ti_percent(2))
-		tune_brokers();
+	else if (ti_percent(10))
+		ti_tune_brokers();
 	cl_after(ti.cl, 1 + ti_below(500 * MS), act, arg);
 }
 

@@ -130,7 +130,7 @@ on_produced(struct cl_ask *a, const void *res)
 	}
 	cl_metadata(&p->client);
 	/* A transactional producer can be fenced by its timeout. */
-	if (is_fatal(err) && !p->transactional && !p->log->unclean)
+	if (is_fatal(err) && !p->transactional && p->log->unclean_epoch == 0)
 		ti_fail(p->log, "node %d refuses the next batch of producer %" PRId64 ": %s", a->node + 1, p->id, rk_err_name(err));
 	if (is_fatal(err))
 		begin_epoch(p, -1, -1);

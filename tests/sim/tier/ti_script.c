@@ -56,7 +56,8 @@ is_offloaded(struct ti_log *l)
 	if (p == NULL || !p->leads || !has_final_config(p->topic->conf) || !tier_status(p, &s))
 		return ti_waiting("%s has no leader with the final config", l->name);
 	if (core_stable(p) < p->high)
-		return l->unclean || ti_waiting("%s: the transaction at %" PRId64 " stays open", l->name, core_stable(p));
+		return l->unclean_epoch > 0
+		    || ti_waiting("%s: the transaction at %" PRId64 " stays open", l->name, core_stable(p));
 	if (s.copy_lag_segments > 0 || s.delete_lag_segments > 0)
 		return ti_waiting("%s: leader %d has %u segments to copy and %u to delete", l->name, l->leader, s.copy_lag_segments,
 		    s.delete_lag_segments);
@@ -144,6 +145,7 @@ inject_faults(struct cl *cl)
 	cl_chaos_start(cl);
 	cl_admin_start(cl);
 	cl_config_start(cl);
+	cl_babble_start(cl);
 	ti_operator_start();
 	for (int64_t n = ti.plan.unclean ? 1 + ti_percent(30) : 0; n > 0 && run_for(ti_below(3 * SECOND)); n--)
 		diverge(ti.log[0]);
@@ -193,6 +195,7 @@ ti_play(struct cl *cl)
 		inject_faults(cl);
 	if (!await(converged))
 		return;
+	cl_verify_topics(cl);
 	verify_share_group(cl);
 	cl_tell(cl, "the final pass begins");
 	ti.verifying = true;

@@ -37,7 +37,7 @@ plan_cluster(struct cl *cl)
 	p->topics = 1 + ti_percent(15);
 	p->parts = 1 + ti_percent(30);
 	p->txn_level = 2;
-	p->compacts = p->babbles = false;
+	p->compacts = false;
 	p->admin /= 2;
 	p->segment_bytes = (int32_t)cl_one_of(cl, 1024, 2000, 4096);
 	p->chaos_us = ti.plan.unclean ? ti_below(5 * SECOND) : 5 * SECOND + ti_below(15 * SECOND);
@@ -87,8 +87,8 @@ ti_configure_brokers(struct cl *cl)
 	set("rsm.config.compression.enabled", ti_percent(15) ? "true" : "false");
 	set_number("rsm.config.chunk.size", cl_one_of(cl, 300, 1000, 1 << 16));
 	set_number("remote.log.manager.task.interval.ms", cl_one_of(cl, 300, 700, 1500));
-	set_number("remote.log.manager.copier.thread.pool.size", cl_one_of(cl, 1, 10, 10));
-	set_number("remote.log.manager.expiration.thread.pool.size", cl_one_of(cl, 1, 10, 10));
+	for (int i = 0; i < TI_POOLS; i++)
+		set_number(ti_pool_keys[i], ti.threads[i] = cl_one_of(cl, 1, 10, 10));
 	set_number("rookery.remote.cache.bytes", cl_one_of(cl, 3000, 20000, 1 << 20));
 	set_number("rlmm.config.remote.log.metadata.topic.num.partitions", cl_one_of(cl, 1, 1, 2));
 	set_number("rlmm.config.remote.log.metadata.topic.replication.factor", cl->plan.brokers);

@@ -31,12 +31,23 @@ ti_object(const char *key)
 	return o;
 }
 
+static bool
+is_modeled(const struct ti_object *o)
+{
+	char id[RK_UUID_TEXT];
+
+	for (uint32_t t = 0; t < ti.cl->plan.topics; t++)
+		if (strstr(o->key, rk_uuid_text(ti.cl->topic[t].id, id)) != NULL)
+			return true;
+	return false;
+}
+
 bool
 ti_store_is_empty(void)
 {
 	for (uint32_t i = 0; i < ti.objects.count; i++) {
 		const struct ti_object *o = ti.objects.at[i];
-		if (o->exists && !o->deleted && strcmp(o->key, ST_REMOTE_OWNER) != 0)
+		if (o->exists && !o->deleted && is_modeled(o))
 			return ti_waiting("the object %.200s outlives its topic", o->key);
 	}
 	return true;

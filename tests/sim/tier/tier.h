@@ -8,6 +8,8 @@
 
 enum { TI_TOPICS = 2, TI_PARTS = 4, TI_PRODUCERS = 3, TI_READERS = 2, TI_SETTINGS = 24, TI_TIMEOUT = 6 * SECOND };
 
+enum { TI_POOLS = 3 };
+
 enum ti_cover {
 #define COVER(name, text) TI_##name,
 #include "tests/sim/tier/coverage.tbl"
@@ -77,7 +79,12 @@ struct ti_log { /* a partition's committed log: a path from the root of its tree
 	int64_t high[CL_NODES]; /* each leader's last high watermark that was seen; -1: the node does not lead */
 	int64_t deleted;        /* the highest offset of a DeleteRecords request */
 	int64_t highest_start;  /* of any leader */
-	bool unclean;           /* an unclean election was requested */
+	int32_t led_epoch[CL_NODES]; /* the latest in which each node was seen to lead */
+	bool unclean_requested;
+	int32_t appointed;      /* the controller's latest choice of a leader */
+	int32_t unclean_epoch;  /* of its latest unclean election; 0: there was none */
+	uint32_t unclean_leaders; /* one bit for each node ID that it has elected uncleanly after the epoch that was seen */
+	int32_t branch_epoch;   /* the first that was seen after an unclean election; earlier leaders no longer count */
 	uint32_t verified;      /* replicas that the final pass has read */
 };
 struct ti_topic {
@@ -104,6 +111,7 @@ struct ti_reader { /* it has one request in flight */
 	int32_t node, epoch; /* an ID; the leader epoch in the request */
 	int64_t position, timestamp;
 	int64_t end;         /* of the committed log when the request was sent */
+	int32_t last_epoch;  /* of the replica's log at that time */
 	bool committed, final;
 	enum rk_err err;
 };
@@ -121,6 +129,8 @@ struct ti {
 	struct ti_producer producer[TI_PRODUCERS];
 	struct ti_reader reader[TI_READERS];
 	struct cl_client operator;
+	int64_t controller_offset; /* up to which its elections were seen */
+	int64_t threads[TI_POOLS]; /* in the brokers' files */
 	bool verifying, dropping; /* the final pass has begun; the topics are being deleted */
 	char why[256];            /* what the script is waiting for */
 	int64_t evicted_end[CL_NODES][CL_TOPICS][CL_PARTS]; /* --mirror: the highest local start so far */
@@ -168,13 +178,14 @@ void ti_play(struct cl *);
 /* ti_store.c */
 void ti_store_start(void); /* before the nodes start. It has faults whenever the cluster has */
 struct ti_object *ti_object(const char *key);
-bool ti_store_is_empty(void); /* except for the owner and for PUTs that arrived after their DELETE */
+bool ti_store_is_empty(void); /* of the modeled topics, except for PUTs that arrived after their DELETE */
 
 /* ti_model.c */
 enum ti_outcome { TI_OPEN, TI_COMMITTED, TI_ABORTED };
 void ti_append(struct ti_log *, struct ti_batch *parent, const uint8_t *bytes);
 /* The batch with that offset. With a negative epoch, the best guess for a batch below a log start. */
 struct ti_batch *ti_find(const struct ti_log *, int32_t epoch, int64_t offset);
+const struct ti_batch *ti_committed_at(const struct ti_log *, int64_t offset); /* NULL: beyond the committed log */
 bool ti_on_path(const struct ti_batch *);
 int64_t ti_end(const struct ti_log *);
 void ti_commit(struct ti_batch *last, int32_t leader_epoch);
@@ -189,10 +200,14 @@ enum ti_outcome ti_outcome(const struct ti_batch *);
 /* ti_observe.c */
 struct core_partition *ti_replica(const struct ti_log *, int32_t node_id); /* NULL: that node has none now */
 struct ti_log *ti_log_of(const struct core_partition *);                   /* NULL: it is not modeled */
+int32_t ti_last_epoch(const struct ti_log *, int32_t node_id);             /* of that replica; -1: unknown */
 void ti_observe(struct cl_node *);
 bool ti_off_disk(const struct cl_node *, const struct cl_part *, int64_t offset);
 
 /* ti_operator.c: none of these waits for the response */
+extern const char *const ti_pool_keys[TI_POOLS];
+bool ti_operator_changes(const char *key);
+void ti_tune_brokers(void);
 void ti_alter(const char *topic, const char *pairs);
 void ti_enable(uint32_t topic, bool final);
 void ti_elect_unclean(struct ti_log *);
