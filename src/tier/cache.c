@@ -3,7 +3,7 @@
 
 /* Kafka refuses other folders in a log directory, and deletes the .tmp files in this one. */
 #define FOLDER "remote-log-index-cache"
-enum { MEMORY_MAX = 64 << 20, SEGMENTS_MAX = 4096, DISK_RESERVE_MAX = 1 << 30, CHUNKS_PER_BLOCK = 4 };
+enum { SEGMENTS_MAX = 4096, DISK_RESERVE_MAX = 1 << 30, CHUNKS_PER_BLOCK = 4 };
 enum { PROTECTED_MS = 2000, ABANDONED_MS = 60000 }; /* until a reader, and read-ahead, may evict an unread block */
 enum { INDEX_ENTRY = 8, INDEX_READS_PER_READER = 4 };
 
@@ -19,6 +19,26 @@ struct tier_cache {
 	uint64_t serial;
 	int64_t download_ms; /* of the latest start */
 };
+
+static void
+charge(struct tier_cache *c, int64_t bytes)
+{
+	c->memory += bytes;
+	rk_assert(c->memory >= 0);
+	rk_budget_add(&c->tier->env->budget, bytes);
+}
+
+static bool
+memory_full(const struct tier_cache *c)
+{
+	return c->memory > tier_index_bytes_max(c->tier);
+}
+
+bool
+tier_cache_full(const struct tier_cache *c)
+{
+	return c->by_id.count > SEGMENTS_MAX || memory_full(c);
+}
 
 static bool
 block_path(const struct tier_block *b, char to[PATH_MAX])
@@ -41,7 +61,7 @@ drop_block(struct tier_block *b)
 		return;
 	c->tier->stats.downloads -= b->op != NULL;
 	c->tier->stats.cache_bytes -= b->range.len;
-	c->memory -= (int64_t)(b->batches * sizeof *b->batch);
+	charge(c, -(int64_t)(b->batches * sizeof *b->batch));
 	st_remote_cancel(&b->op);
 	rk_file_drop(b->file);
 	if (c->tier->started && block_path(b, path))
@@ -59,7 +79,9 @@ clear_segment(struct tier_cached *s)
 	for (uint32_t i = 0; i < s->blocks; i++)
 		drop_block(&s->block[i]);
 	s->cache->index_reads -= s->op != NULL;
-	s->cache->memory -= (int64_t)(s->blocks * sizeof *s->block) + (int64_t)s->aborted_count * ST_ABORTED_BYTES;
+	charge(s->cache, -(int64_t)(s->blocks * sizeof *s->block) - (int64_t)s->aborted_count * ST_ABORTED_BYTES);
+	if (s->manifest != NULL)
+		charge(s->cache, -(int64_t)s->manifest->size);
 	st_remote_cancel(&s->op);
 	rk_mem_put(s->block);
 	rk_mem_put(s->manifest);
@@ -90,6 +112,14 @@ drop_oldest_segment(struct tier_cache *c, int64_t idle_ms)
 		return false;
 	drop_segment(s);
 	return true;
+}
+
+/* The segments that readers are using stay, even above the limit. */
+static void
+trim_segments(struct tier_cache *c)
+{
+	while (tier_cache_full(c) && drop_oldest_segment(c, PROTECTED_MS))
+		;
 }
 
 /* A block that a reader still wants stays for a while, or a small cache would serve nothing. */
@@ -127,9 +157,9 @@ shrink_to(struct tier_cache *c, int64_t bytes, int64_t protected_ms)
 	while (c->tier->stats.cache_bytes > rk_max(bytes, 0))
 		if (!drop_oldest_block(c, protected_ms))
 			return false;
-	while (c->memory > MEMORY_MAX && drop_oldest_block(c, protected_ms))
+	while (memory_full(c) && drop_oldest_block(c, protected_ms))
 		;
-	return c->memory <= MEMORY_MAX || c->tier->stats.cache_bytes == 0;
+	return !memory_full(c) || c->tier->stats.cache_bytes == 0;
 }
 
 void
@@ -139,6 +169,7 @@ tier_cache_expire(struct tier_cache *c)
 
 	while (ttl_ms >= 0 && drop_oldest_segment(c, rk_max(ttl_ms, PROTECTED_MS)))
 		;
+	trim_segments(c);
 	c->current = NULL;
 	if (c->tier->stats.cache_bytes > 0)
 		(void)shrink_to(c, capacity(c), PROTECTED_MS);
@@ -172,8 +203,6 @@ tier_cache_segment(struct tier_cache *c, const struct st_remote_segment *segment
 	struct tier_cached *s = find(c, segment->id);
 
 	if (s == NULL) {
-		while ((c->by_id.count >= SEGMENTS_MAX || c->memory > MEMORY_MAX) && drop_oldest_segment(c, PROTECTED_MS))
-			;
 		s = rk_new(struct tier_cached);
 		*s = (struct tier_cached){ .cache = c, .segment = st_remote_segment_copy(segment) };
 		rk_map_add(&c->by_id, &s->node, rk_hash(segment->id.id, sizeof segment->id, 0));
@@ -182,6 +211,7 @@ tier_cache_segment(struct tier_cache *c, const struct st_remote_segment *segment
 	s->used_ms = rk_now(c->tier->env);
 	rk_list_del(&s->lru);
 	rk_list_add(&c->segments, &s->lru);
+	trim_segments(c);
 	return s;
 }
 
@@ -266,7 +296,7 @@ divide(struct tier_cached *s, struct rk_str index)
 		indexed = found ? s->segment->start + rk_get32(index.at + at) : 0;
 		pos = end;
 	}
-	s->cache->memory += (int64_t)(s->blocks * sizeof *s->block);
+	charge(s->cache, (int64_t)(s->blocks * sizeof *s->block));
 }
 
 static void
@@ -285,7 +315,7 @@ on_txn_index(void *arg, struct st_remote_result *result)
 		return;
 	s->aborted = rk_mem_str(result->bytes.at, (size_t)result->bytes.len);
 	s->aborted_count = (uint32_t)result->bytes.len / ST_ABORTED_BYTES;
-	s->cache->memory += (int64_t)s->aborted_count * ST_ABORTED_BYTES;
+	charge(s->cache, (int64_t)s->aborted_count * ST_ABORTED_BYTES);
 }
 
 static void
@@ -297,6 +327,7 @@ on_manifest(void *arg, struct st_remote_result *result)
 		return;
 	s->manifest = result->manifest;
 	result->manifest = NULL;
+	charge(s->cache, s->manifest->size);
 	if (s->segment->bytes <= block_bytes(s->manifest))
 		divide(s, rk_lit(""));
 }
@@ -305,9 +336,9 @@ static enum rk_err
 read_index(struct tier_cached *s, enum st_remote_index which, st_remote_done *done)
 {
 	struct tier *t = s->cache->tier;
+	int64_t max = memory_full(s->cache) ? 1 : (int64_t)t->conf->remote_log_reader_threads * INDEX_READS_PER_READER;
 
-	if (s->op == NULL && may_start(s)
-	    && s->cache->index_reads / INDEX_READS_PER_READER < (uint32_t)t->conf->remote_log_reader_threads) {
+	if (s->op == NULL && may_start(s) && tier_may_start(t, s->cache->index_reads, max)) {
 		s->cache->index_reads++;
 		s->op = s->manifest == NULL ? st_remote_read_manifest(t->remote, s->segment, on_manifest, s)
 					    : st_remote_read_index(t->remote, s->segment, s->manifest, which, done, s);
@@ -362,7 +393,7 @@ on_block(void *arg, struct st_remote_result *result)
 	b->batches = result->batches;
 	b->end = b->cached->segment->start + b->batch[b->batches - 1].offset;
 	result->batch = NULL;
-	c->memory += (int64_t)(b->batches * sizeof *b->batch);
+	charge(c, (int64_t)(b->batches * sizeof *b->batch));
 	c->tier->stats.downloaded_bytes += b->range.len;
 	b->consumed = false;
 	touch(b);
@@ -408,7 +439,7 @@ tier_cache_load(struct tier_block *b)
 		s->failing = true;
 		return tier_cache_blocks(s);
 	}
-	if (c->tier->stats.downloads < (uint32_t)c->tier->conf->remote_log_reader_threads
+	if (tier_may_start(c->tier, c->tier->stats.downloads, tier_downloads_max(c->tier))
 	    && shrink_to(c, capacity(c) - b->range.len, PROTECTED_MS))
 		download(b, false);
 	return unavailable(s);
@@ -419,11 +450,11 @@ bool
 tier_cache_prefetch(struct tier_block *b)
 {
 	struct tier_cache *c = b->cached->cache;
+	int64_t max = tier_downloads_max(c->tier) * 4 / 5;
 
 	if (b->file != NULL)
 		return true;
-	if (b->corrupt || !may_start(b->cached)
-	    || c->tier->stats.downloads >= (int64_t)c->tier->conf->remote_log_reader_threads * 4 / 5)
+	if (b->corrupt || !may_start(b->cached) || max == 0 || !tier_may_start(c->tier, c->tier->stats.downloads, max))
 		return false;
 	int64_t room = capacity(c) / 5 * 4 - b->range.len;
 	if (room >= 0 && shrink_to(c, room, ABANDONED_MS))
@@ -479,6 +510,7 @@ tier_cache_free(struct tier_cache *c)
 {
 	while (drop_oldest_segment(c, INT64_MIN))
 		;
+	rk_assert(c->memory == 0);
 	rk_map_free(&c->by_id);
 	rk_mem_put(c);
 }

@@ -40,6 +40,7 @@ struct tier_cache *tier_cache_new(struct tier *);
 void tier_cache_clear_files(struct tier_cache *); /* of an earlier process */
 void tier_cache_expire(struct tier_cache *);
 void tier_cache_forget(struct tier_cache *, struct rk_uuid segment);
+bool tier_cache_full(const struct tier_cache *); /* read-ahead must not open further segments */
 void tier_cache_free(struct tier_cache *);
 
 struct tier_cached *tier_cache_segment(struct tier_cache *, const struct st_remote_segment *);

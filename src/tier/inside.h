@@ -79,6 +79,7 @@ struct tier {
 	bool writable;   /* the latest one did */
 
 	struct rk_list deletions, seeks;
+	uint32_t seek_steps; /* downloads of time indexes, and scans of blocks */
 	bool sweeping;
 	uint64_t sweep_place;
 	struct tier_cache *cache;
@@ -114,11 +115,16 @@ void tier_schedule(struct tier_replica *);                          /* runs its 
 void tier_schedule_later(struct tier_replica *);
 void tier_schedule_all(struct tier *);
 struct tier_replica *tier_replica_of(struct tier *, const struct st_remote_partition *);
-bool tier_slot_available(const struct tier *, enum tier_slot);
 bool tier_slot_take(struct tier_replica *, enum tier_slot); /* false: its task runs when one is available */
 void tier_slot_release(struct tier *, enum tier_slot);
 int64_t tier_metadata_offset(const struct tier *);
 bool tier_path(const struct tier *, const char *name, char to[PATH_MAX]); /* in the first online log directory */
+
+/* --- limits.c */
+bool tier_may_start(const struct tier *, uint32_t running, int64_t max); /* another operation of one kind */
+bool tier_slot_available(const struct tier *, enum tier_slot);
+int64_t tier_downloads_max(const struct tier *);
+int64_t tier_index_bytes_max(const struct tier *); /* the cache's memory */
 
 /* --- status.c. The replica may be NULL. */
 void tier_count(struct tier *, struct tier_replica *, enum tier_activity, bool ok, uint64_t bytes);

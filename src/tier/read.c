@@ -54,6 +54,8 @@ prefetch(struct tier_replica *r, uint32_t link, const struct tier_block *current
 	bool room = true;
 
 	for (uint32_t i = link; i < c->count && i < link + AHEAD_SEGMENTS && c->link[i].from < c->key.local_start; i++) {
+		if (i > link && tier_cache_full(r->tier->cache))
+			return;
 		struct tier_cached *s = tier_cache_segment(r->tier->cache, c->link[i].segment);
 		enum rk_err err = tier_cache_blocks(s);
 		if (r->read_committed)

@@ -36,6 +36,8 @@ release_run(struct seek *k)
 {
 	if (k->run.file == NULL)
 		return;
+	k->tier->seek_steps--;
+	rk_budget_add(&k->tier->env->budget, -(int64_t)(k->run.count * sizeof *k->run.batch));
 	rk_file_unpin(k->run.file);
 	rk_file_drop(k->run.file);
 	rk_mem_put((void *)(uintptr_t)k->run.batch);
@@ -48,6 +50,8 @@ detach(struct seek *k)
 	if (k->local != NULL)
 		st_seek_forget(k->local);
 	k->local = NULL;
+	if (k->op != NULL)
+		k->tier->seek_steps--;
 	st_remote_cancel(&k->op);
 	release_run(k);
 	rk_list_del(&k->link);
@@ -125,6 +129,8 @@ scan(struct seek *k, const struct st_remote_run *run)
 	rk_file_hold(run->file);
 	k->run = *run;
 	k->run.batch = memcpy(rk_mem_get(size), run->batch, size);
+	k->tier->seek_steps++;
+	rk_budget_add(&k->tier->env->budget, (int64_t)size);
 	rk_work(k->tier->env, LANE, scan_job, on_scanned, k);
 	return RK_NOT_AT_HAND;
 }
@@ -136,6 +142,7 @@ on_time_index(void *arg, struct st_remote_result *result)
 	size_t low = 0, high = result->cause == RK_OBJECT_OK ? (size_t)result->bytes.len / TIME_ENTRY : 0;
 
 	k->op = NULL;
+	k->tier->seek_steps--;
 	while (low < high) {
 		size_t middle = low + (high - low) / 2;
 		if ((int64_t)rk_get64(result->bytes.at + middle * TIME_ENTRY) < k->ms)
@@ -172,10 +179,13 @@ search_remote(struct seek *k, struct tier_replica *r, const struct tier_chain *c
 		struct tier_cached *s = tier_cache_segment(k->tier->cache, c->link[i].segment);
 		if ((err = tier_cache_blocks(s)) != RK_OK)
 			return err;
+		if (!tier_may_start(k->tier, k->tier->seek_steps, k->tier->conf->remote_log_reader_threads))
+			return RK_NOT_AT_HAND; /* the oldest search is resumed first */
 		if (s->blocks > 1 && !rk_uuid_eq(k->indexed, s->segment->id)) {
 			k->indexed = s->segment->id;
 			k->indexed_start = s->segment->start;
 			k->indexed_end = c->link[i].to;
+			k->tier->seek_steps++;
 			k->op = st_remote_read_index(k->tier->remote, s->segment, s->manifest, ST_INDEX_TIME, on_time_index, k);
 			return RK_NOT_AT_HAND;
 		}

@@ -4,7 +4,7 @@
  * remote.log.manager.task.interval.ms, and whenever either of the two has changed. */
 #include "src/tier/cache.h"
 
-enum { SLICE_TASKS = 64, SLICE_NS = 1000000, OTHER_SLOTS = 10 };
+enum { SLICE_TASKS = 64, SLICE_NS = 1000000 };
 
 void
 tier_arm(struct tier *t, struct rk_timer *timer, int64_t within_ms)
@@ -73,13 +73,6 @@ tier_schedule_all(struct tier *t)
 			tier_schedule(rk_of(m, struct tier_replica, link));
 	t->sweeping = true;
 	tier_arm(t, &t->due_timer, 0);
-}
-
-bool
-tier_slot_available(const struct tier *t, enum tier_slot slot)
-{
-	return (int64_t)t->slot[slot].used < (slot == SLOT_COPY ? t->conf->remote_log_manager_copier_thread_pool_size
-	    : slot == SLOT_DELETE ? t->conf->remote_log_manager_expiration_thread_pool_size : OTHER_SLOTS);
 }
 
 bool
@@ -313,7 +306,7 @@ tier_free(struct tier *t)
 	rk_timer_stop(t->timers, &t->due_timer);
 	rk_timer_stop(t->timers, &t->later_timer);
 	rk_timer_stop(t->timers, &t->read_timer);
-	rk_assert(t->writes.count == 0);
+	rk_assert(t->writes.count == 0 && t->seek_steps == 0);
 	rk_map_free(&t->writes);
 	rk_mem_put(t->problem.text);
 	rk_mem_put(t);

@@ -17,6 +17,30 @@ st_remote_new(struct rk_env *env, struct rk_objects *objects, const struct st_re
 	return r;
 }
 
+int64_t
+st_remote_held_bytes(const struct st_remote *r)
+{
+	return r->held_bytes;
+}
+
+/* Between two steps, when no other thread uses the arena. */
+static void
+account(struct st_remote_op *op)
+{
+	int64_t change = (op->buffer != NULL ? ST_OP_BUFFER : 0) + (int64_t)op->arena.used - op->held_bytes;
+
+	op->held_bytes += change;
+	op->remote->held_bytes += change;
+	rk_budget_add(&op->remote->env->budget, change);
+}
+
+static void *
+take_spare(struct st_remote *r)
+{
+	rk_budget_add(&r->env->budget, -ST_OP_BUFFER);
+	return r->spare[--r->spares];
+}
+
 static void
 free_op(struct st_remote_op *op)
 {
@@ -26,10 +50,14 @@ free_op(struct st_remote_op *op)
 		rk_file_unpin(op->file);
 		rk_file_drop(op->file);
 	}
-	if (op->buffer != NULL && r->spares < ST_OP_SPARE_BUFFERS)
+	if (op->buffer != NULL && r->spares < ST_OP_SPARE_BUFFERS && !rk_budget_full(&r->env->budget)) {
 		r->spare[r->spares++] = op->buffer;
-	else
+		rk_budget_add(&r->env->budget, ST_OP_BUFFER);
+	} else {
 		rk_mem_put(op->buffer);
+	}
+	r->held_bytes -= op->held_bytes;
+	rk_budget_add(&r->env->budget, -op->held_bytes);
 	rk_list_del(&op->link);
 	rk_arena_free(&op->arena);
 	rk_mem_put(op->result.manifest);
@@ -42,7 +70,7 @@ void
 st_remote_trim(struct st_remote *r)
 {
 	while (r->spares > 0)
-		rk_mem_put(r->spare[--r->spares]);
+		rk_mem_put(take_spare(r));
 }
 
 void
@@ -50,6 +78,7 @@ st_remote_free(struct st_remote *r)
 {
 	rk_list_each_safe(&r->ops, m, next)
 		free_op(rk_of(m, struct st_remote_op, link));
+	rk_assert(r->held_bytes == 0);
 	st_remote_trim(r);
 	rk_mem_put((void *)(uintptr_t)r->options.prefix);
 	rk_keyring_free(r->options.keys);
@@ -121,7 +150,7 @@ st_op_buffer(struct st_remote_op *op)
 {
 	struct st_remote *r = op->remote;
 
-	op->buffer = r->spares > 0 ? r->spare[--r->spares] : rk_mem_try(ST_OP_BUFFER);
+	op->buffer = r->spares > 0 ? take_spare(r) : rk_mem_try(ST_OP_BUFFER);
 	if (op->buffer == NULL)
 		st_op_fail(op, RK_OBJECT_LOCAL, "out of memory");
 }
@@ -160,6 +189,7 @@ st_op_work(struct st_remote_op *op, st_op_step *job, st_op_step *next)
 {
 	op->job = job;
 	op->next = next;
+	account(op);
 	rk_work(op->remote->env, op->lane, run_job, resume, op);
 }
 
@@ -187,6 +217,7 @@ st_op_request(struct st_remote_op *op, const struct rk_object_request *q, st_op_
 	op->request.done = on_response;
 	op->next = next;
 	op->requesting = true;
+	account(op);
 	op->remote->objects->start(op->remote->objects, &op->request);
 }
 
@@ -244,9 +275,8 @@ st_remote_get(struct st_remote *r, const char *name, st_remote_done *done, void 
 	struct st_remote_op *op = st_op_new(r, sizeof *op, NULL, done, arg);
 
 	snprintf(op->key, sizeof op->key, "%s%s", r->options.prefix, name);
-	st_op_buffer(op);
-	st_op_request(op, &(struct rk_object_request){ .verb = RK_OBJECT_GET, .data = op->buffer, .len = OWN_OBJECT_MAX },
-	    got);
+	st_op_request(op, &(struct rk_object_request){ .verb = RK_OBJECT_GET, .len = OWN_OBJECT_MAX,
+		.data = rk_arena_raw(&op->arena, OWN_OBJECT_MAX) }, got);
 	return op;
 }
 

@@ -5,7 +5,7 @@
 #include "base/list.h"
 #include "storage/remote/remote.h"
 
-enum { ST_OP_BUFFER = 6 << 20, ST_OP_SPARE_BUFFERS = 16 };
+enum { ST_OP_SPARE_BUFFERS = 16 };
 
 struct st_remote {
 	struct rk_env *env;
@@ -13,6 +13,7 @@ struct st_remote {
 	struct st_remote_options options;
 	struct rk_list ops;
 	uint32_t started;
+	int64_t held_bytes;               /* by the operations */
 	void *spare[ST_OP_SPARE_BUFFERS]; /* new memory would cost a page fault for every 4 KiB */
 	uint32_t spares;
 };
@@ -27,6 +28,7 @@ struct st_remote_op { /* the first member of each operation's struct */
 	uint8_t *buffer;                   /* of st_op_buffer, or NULL */
 	struct rk_arena arena;
 	struct rk_object_request request;
+	int64_t held_bytes;
 	bool requesting;
 	uint32_t lane;
 	st_op_step *job, *next;

@@ -13,6 +13,7 @@
 
 #define ST_REMOTE_OWNER "rookery/owner"
 enum { ST_REMOTE_PREFIX_MAX = 512, ST_REMOTE_KEY = RK_OBJECT_KEY_MAX + 1 };
+enum { ST_OP_BUFFER = 6 << 20 }; /* what an upload or a download holds, besides indexes and decoded chunks */
 
 struct st_remote;
 struct st_remote_op;
@@ -30,6 +31,8 @@ struct st_remote_options {
 struct st_remote *st_remote_new(struct rk_env *, struct rk_objects *, const struct st_remote_options *);
 void st_remote_free(struct st_remote *); /* after the store and the workers have stopped; calls nobody back */
 void st_remote_trim(struct st_remote *); /* frees the buffers that are kept for reuse */
+/* The memory of the running operations. It is charged to the budget, and so are the kept buffers. */
+int64_t st_remote_held_bytes(const struct st_remote *);
 
 enum st_remote_object { ST_OBJECT_LOG, ST_OBJECT_INDEXES, ST_OBJECT_MANIFEST, ST_OBJECTS };
 void st_remote_key(const struct st_remote *, const struct st_remote_segment *, enum st_remote_object,

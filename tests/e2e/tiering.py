@@ -5,6 +5,8 @@ import struct
 import subprocess
 import sys
 import time
+import urllib.request
+from concurrent.futures import ThreadPoolExecutor
 from pathlib import Path
 
 from cluster import ROOKERY, Cluster
@@ -18,6 +20,7 @@ METADATA = "__remote_log_metadata"
 EARLIEST, LARGEST, LOCAL, TIERED, PENDING = -2, -3, -4, -5, -6
 BASE_MS = int(time.time() * 1000) - 100_000
 TRANSACTIONAL = 16
+HTTP = "rookery.http.listeners=:9644"
 
 
 def check(what, got, want):
@@ -257,6 +260,32 @@ def large():
     check("remote.copy.lag.bytes holds back the newest", starts("q"), [0, 10, 20])
 
 
+def metric(node, name):
+    text = urllib.request.urlopen(f"http://{node.addr}:9644/metrics", timeout=30).read().decode()
+    return sum(float(line.split()[-1]) for line in text.splitlines() if line.startswith((name + " ", name + "{")))
+
+
+def memory():
+    budget, topics = 32 << 20, [f"m{i}" for i in range(40)]
+    cluster = begin(1, f"queued.max.request.bytes={budget}", f"socket.request.max.bytes={budget}", HTTP,
+                    "remote.log.reader.threads=100000", "remote.log.manager.copier.thread.pool.size=100000")
+    node = cluster[1]
+    c = node.conn(60)
+    for topic in topics:
+        create(cluster, topic)
+        fill(c, topic, 0, 35)
+    assert until(lambda: all(offset(c, topic, LOCAL) == 30 for topic in topics), 60)
+    assert until(lambda: metric(node, "rookery_memory_used_bytes") < 6 << 20, 30)
+    peak, conns = 0, [node.conn(60) for _ in topics]
+    with ThreadPoolExecutor(len(topics)) as pool:
+        jobs = [pool.submit(lambda c, t: (offset(c, t, BASE_MS + 13), read(c, t)), *pair) for pair in zip(conns, topics)]
+        while peak == 0 or not all(job.done() for job in jobs):
+            peak = max(peak, metric(node, "rookery_memory_used_bytes"))
+    check("concurrent readers finish with a small budget", [job.result() for job in jobs], [(13, records(0, 35))] * len(topics))
+    report.check("their downloads are counted, and stay within it", 6 << 20 <= peak < budget, f"{peak:.0f} bytes")
+    eventually("the memory is returned", lambda: metric(node, "rookery_memory_used_bytes") < 6 << 20, True)
+
+
 def three():
     cluster = begin(3)
     create(cluster, "t", (1, 2, 3))
@@ -284,4 +313,4 @@ def three():
     eventually("deleting the topic deletes its objects", lambda: objects("t", ""), [])
 
 
-{"single": single, "large": large, "three": three}[case]()
+{"single": single, "large": large, "memory": memory, "three": three}[case]()

@@ -114,6 +114,9 @@ ti_set_up(struct cl *cl)
 	cl->on_round = ti_observe;
 	cl->off_disk = ti_off_disk;
 	cl_build(cl);
+	int64_t budget = ti_percent(25) ? cl_one_of(cl, 16 << 10, 16 << 20, 64 << 20) : 0;
+	for (uint32_t i = 0; i < cl->nodes && budget > 0; i++)
+		cl->node[i].w.env.budget = (struct rk_budget){ .limit = budget, .ceiling = INT32_MAX };
 	for (uint32_t t = 0; t < TI_TOPICS; t++)
 		for (int32_t i = 0; i < TI_PARTS; i++) {
 			struct ti_log *l = &ti.log[t][i];
