@@ -58,4 +58,6 @@ void
 meta_restore_topic(struct meta_plan *p, const struct kp_restore_topic_req *q, struct kp_restore_topic_res *res)
 {
 	res->error_code = rk_err_wire(restore(p, q, &res->error_message));
+	if (rk_err_of_wire(res->error_code) == RK_THROTTLING_QUOTA_EXCEEDED)
+		res->error_message = rk_lit("The controller_mutation_rate quota is exceeded. Retry later, or raise the quota.");
 }

@@ -19,7 +19,7 @@ report, store = Report(f"tiering {case}"), folder / "store"
 METADATA = "__remote_log_metadata"
 EARLIEST, LARGEST, LOCAL, TIERED, PENDING = -2, -3, -4, -5, -6
 BASE_MS = int(time.time() * 1000) - 100_000
-TRANSACTIONAL = 16
+TRANSACTIONAL, RESTORE_TOPIC = 16, 1284
 HTTP = "rookery.http.listeners=:9644"
 
 
@@ -218,10 +218,18 @@ def deletion(cluster, node):
     eventually("only the owner object remains", lambda: [n for _, _, names in os.walk(store) for n in names], ["owner"])
 
 
+def mutation_quota(cluster, node):
+    def restore(name):
+        body = b"\0\2" + name + name * 16 + struct.pack(">ihibbx", 20, 1, 0, 1, 0)
+        return node.conn(60).call(RESTORE_TOPIC, 0, body).take("bih")[2]
+    command(node, "configs", "--alter", "--entity-type", "clients", "--entity-default", "--add-config", "controller_mutation_rate=0.1")
+    check("RestoreTopic obeys the controller mutation quota", [restore(b"a"), restore(b"b")], [0, 89])
+
+
 def single():
     cluster = begin(1, f"log.dirs={folder}/1/data,{folder}/1/more", "group.share.min.heartbeat.interval.ms=100",
                     "group.share.heartbeat.interval.ms=100", "log.retention.check.interval.ms=100", "log.initial.task.delay.ms=0")
-    for part in reading, transactions, faults, deletion:
+    for part in reading, transactions, faults, deletion, mutation_quota:
         part(cluster, cluster[1])
     check("the node stops cleanly", cluster.term(), [0])
 

@@ -14,7 +14,8 @@
 /* Versions from which a change of too many partitions is refused; older ones are done, and their client waits. */
 static const struct {
 	int16_t key, strict;
-} changes[] = { { KP_CREATE_TOPICS, 6 }, { KP_DELETE_TOPICS, 5 }, { KP_CREATE_PARTITIONS, 3 } };
+} changes[] = { { KP_CREATE_TOPICS, 6 }, { KP_DELETE_TOPICS, 5 }, { KP_CREATE_PARTITIONS, 3 },
+	{ KP_RESTORE_TOPIC, 0 } };
 
 enum { PERCENT_NS = 10000000 }; /* of a second */
 
