@@ -107,6 +107,13 @@ consume(struct tier_consumer *c, uint32_t index, struct rk_str batches, int64_t 
 	return err;
 }
 
+static void
+search_again(struct tier *t)
+{
+	rk_list_each(&t->replicas, m)
+		tier_recover_cancel(rk_of(m, struct tier_replica, link));
+}
+
 /* The position is not in the leader's log. */
 static void
 reposition(struct tier_consumer *c, uint32_t index, int64_t log_start)
@@ -115,15 +122,15 @@ reposition(struct tier_consumer *c, uint32_t index, int64_t log_start)
 
 	c->shard[index].out_of_range = false;
 	tier_arm(c->tier, &c->timer, 1);
-	c->tier->metadata_lost = true;
+	search_again(c->tier);
 	if (log_start > at->next) {
-		rk_say(RK_WARN, ST_REMOTE_TOPIC "-%u starts at offset %" PRId64 ", so older remote segments are unknown. Keep the "
-		    "topic's retention unlimited on Kafka brokers.", index, log_start);
+		rk_say(RK_WARN, ST_REMOTE_TOPIC "-%u starts at offset %" PRId64 ", so leaders recover older segments from the "
+		    "store. Keep the topic's retention unlimited on Kafka brokers.", index, log_start);
 		*at = (struct st_catalog_position){ log_start, -1 };
 		return;
 	}
-	rk_say(RK_ERROR, ST_REMOTE_TOPIC "-%u has lost records below offset %" PRId64 ", so remote segments may be unknown. "
-	    "Reading the topic again. Compare the bucket with the metadata before you remove any orphans.", index, at->next);
+	rk_say(RK_ERROR, ST_REMOTE_TOPIC "-%u has lost records below offset %" PRId64 ". Reading the topic again. "
+	    "Leaders recover missing segments from the store; confirm that with rookery tiered-storage --check.", index, at->next);
 	c->diverged = true;
 }
 
@@ -358,8 +365,10 @@ follow_topic(struct tier_consumer *c)
 		return;
 	}
 	bool other = c->diverged || !rk_uuid_eq(topic->id, t->catalog.topic_id) || topic->partitions != t->catalog.shards;
-	if (other)
+	if (other) {
 		st_catalog_reset(&t->catalog, topic->id, topic->partitions);
+		search_again(t);
+	}
 	if (other || c->shards == 0)
 		reset_shards(c, topic->partitions);
 	c->diverged = false;

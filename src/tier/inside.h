@@ -15,7 +15,7 @@ enum { TIER_ARENA_MAX = 1 << 30, TIER_SOON_MS = 1000 };
 #define TIER_TIMER(fn) ((struct rk_timer){ .at_ms = INT64_MAX, .fire = (fn) })
 
 /* Work of which only so much runs at once. */
-enum tier_slot { SLOT_COPY, SLOT_DELETE, SLOT_DESCRIBE, SLOT_REBUILD, SLOT_CHECK, SLOTS };
+enum tier_slot { SLOT_COPY, SLOT_DELETE, SLOT_DESCRIBE, SLOT_REBUILD, SLOT_CHECK, SLOT_RECOVER, SLOTS };
 
 struct tier_problem {
 	char *text;
@@ -39,6 +39,9 @@ struct tier_replica {
 	uint64_t copy_after;     /* after a failed copy, the next waits for this many probes */
 	struct st_remote_op *checking;
 	int64_t checked_end, checking_end; /* the store has shown the objects for the local offsets below it */
+	struct tier_recovery *recovery;
+	uint64_t recover_after;  /* as copy_after */
+	int64_t searched_end;    /* the store has no segments for the chain's holes below it */
 	struct tier_rebuild *rebuild;
 	bool offset_moved;       /* it needs a rebuild */
 	bool read_committed;     /* read-ahead includes the transaction indexes */
@@ -72,7 +75,6 @@ struct tier {
 	struct rk_map writes; /* by token */
 	struct tier_snapshot *snapshot;
 	uint64_t unsaved_records;
-	bool metadata_lost; /* this process has found records of the topic missing */
 
 	struct st_remote_op *probe;
 	uint64_t probes; /* that have succeeded */
@@ -160,7 +162,7 @@ void tier_snapshot_free(struct tier *);
 /* --- chain.c */
 const struct tier_chain *tier_chain(struct tier_replica *); /* NULL: there is no readable log */
 
-/* --- The parts of a replica's task: copy.c, retention.c, delete.c, bucket.c, rebuild.c */
+/* --- The parts of a replica's task: copy.c, retention.c, delete.c, bucket.c, rebuild.c, recover.c */
 void tier_copy(struct tier_replica *);
 void tier_copy_cancel(struct tier_replica *);
 bool tier_is_copying(const struct tier_replica *, struct rk_uuid segment);
@@ -178,6 +180,9 @@ void tier_describe_cancel(struct tier_replica *);
 void tier_rebuild(struct tier_replica *);
 void tier_restore(struct tier_replica *);
 void tier_rebuild_cancel(struct tier_replica *);
+bool tier_needs_recovery(const struct tier_replica *); /* the store may have the records of a hole in its chain */
+void tier_recover(struct tier_replica *);
+void tier_recover_cancel(struct tier_replica *);
 
 /* --- read.c, seek.c */
 void tier_reads_init(struct tier *);

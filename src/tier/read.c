@@ -36,7 +36,7 @@ enum rk_err
 tier_hole_error(struct tier_replica *r, int64_t offset)
 {
 	tier_schedule_later(r);
-	if (!r->at->leads || !tier_synced(r) || offset < tier_readable_start(r))
+	if (!r->at->leads || !tier_synced(r) || tier_needs_recovery(r) || offset < tier_readable_start(r))
 		return RK_REPLICA_NOT_AVAILABLE;
 	tier_report(r->tier, r, RK_OBJECT_MISSING,
 	    "no remote segment in " ST_REMOTE_TOPIC " has offset %" PRId64 ". Consumers "

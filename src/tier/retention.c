@@ -10,7 +10,7 @@ tier_local_limit(int64_t local, int64_t total)
 }
 
 /* A hole at the log start, or among deleted segments, is left by a deletion that this replica has missed. Any other
- * hole is damage, and the segments before it stay. Once metadata was lost, only recorded deletions count. */
+ * hole is damage, and the segments before it stay. */
 int64_t
 tier_readable_start(const struct tier_replica *r)
 {
@@ -20,7 +20,7 @@ tier_readable_start(const struct tier_replica *r)
 
 	for (;;) {
 		int64_t hole = tier_chain_covered(c, start, local);
-		if (hole >= local || (hole >= (h == NULL ? 0 : h->deleted_end) && (hole > start || r->tier->metadata_lost)))
+		if (hole >= local || (hole >= (h == NULL ? 0 : h->deleted_end) && hole > start))
 			return start;
 		uint32_t next = tier_chain_find(c, hole);
 		start = next < c->count ? rk_min(c->link[next].from, local) : local;
@@ -43,7 +43,8 @@ tier_expire(struct tier_replica *r)
 	int64_t start = tier_readable_start(r), now = rk_wall(r->tier->env);
 	const char *reason = "remote storage no longer has the earlier records";
 
-	if (tier_chain_covered(c, c->key.start, c->key.local_start) < c->key.local_start && !tier_sync(r))
+	if (tier_chain_covered(c, c->key.start, c->key.local_start) < c->key.local_start
+	    && (!tier_sync(r) || tier_needs_recovery(r)))
 		return;
 	uint32_t first = tier_chain_find(c, start), end = tier_chain_find(c, rk_min(c->copied_end, p->high));
 	int64_t rest = end == 0 ? 0 : st_log_bytes_from(p->log, c->link[end - 1].to, NULL);

@@ -115,6 +115,7 @@ run_task(struct tier_replica *r)
 	if (leads && tier_chain(r) != NULL)
 		tier_expire(r);
 	if (leads && r->tier->writable && tier_chain(r) != NULL) {
+		tier_recover(r);
 		tier_describe(r);
 		tier_delete_garbage(r);
 		tier_copy(r);
@@ -214,6 +215,7 @@ on_changed(struct core_tiering *hooks, struct core_partition *p, bool configured
 	tier_rebuild_cancel(r);
 	tier_describe_cancel(r);
 	tier_check_cancel(r);
+	tier_recover_cancel(r);
 	tier_schedule(r);
 }
 
@@ -233,6 +235,7 @@ on_removed(struct core_partition *p)
 	tier_rebuild_cancel(r);
 	tier_describe_cancel(r);
 	tier_check_cancel(r);
+	tier_recover_cancel(r);
 	tier_write_cancel(&r->barrier);
 	rk_list_del(&r->link);
 	rk_list_del(&r->due);

@@ -39,6 +39,12 @@ void st_remote_key(const struct st_remote *, const struct st_remote_segment *, e
     char to[ST_REMOTE_KEY]);
 void st_remote_descriptor_name(const struct st_remote_partition *, char to[ST_REMOTE_KEY]); /* without the prefix */
 
+struct st_listed_segment { /* all its objects are in the store */
+	int64_t start;
+	struct rk_uuid id;
+	int64_t bytes[ST_OBJECTS];
+};
+
 /* Valid during done. To keep manifest or batch, set the field to NULL, and later call rk_mem_put. */
 struct st_remote_result {
 	enum rk_object_cause cause;
@@ -49,6 +55,10 @@ struct st_remote_result {
 	uint32_t batches;
 	int64_t damaged_offset;       /* upload: the local segment is damaged there; otherwise -1 */
 	uint32_t damaged_pos;
+	const struct st_listed_segment *listed; /* list: ascending by start offset */
+	uint32_t listed_count;
+	const char *after;                       /* list: for the next page; NULL: this is the last */
+	const struct st_remote_segment *segment; /* describe; NULL: the objects are damaged */
 };
 typedef void st_remote_done(void *arg, struct st_remote_result *);
 
@@ -71,6 +81,12 @@ struct st_remote_op *st_remote_delete(struct st_remote *, const struct st_remote
     void *arg);
 struct st_remote_op *st_remote_exists(struct st_remote *, const struct st_remote_segment *, st_remote_done *,
     void *arg);
+/* One page of a partition's segments. after is "" for the first. */
+struct st_remote_op *st_remote_list(struct st_remote *, const struct st_remote_partition *, const char *after,
+    st_remote_done *, void *arg);
+/* Reads a segment's description from its manifest. */
+struct st_remote_op *st_remote_describe(struct st_remote *, const struct st_remote_partition *,
+    const struct st_listed_segment *, st_remote_done *, void *arg);
 
 /* rookery's own objects, of up to 1 MiB. name is without the prefix. Putting the null string deletes the object. */
 struct st_remote_op *st_remote_get(struct st_remote *, const char *name, st_remote_done *, void *arg);

@@ -1,6 +1,7 @@
 """tiering.py CASE FOLDER: see the script `tiering`. Ten records fill a segment."""
 import atexit
 import os
+import shutil
 import struct
 import subprocess
 import sys
@@ -268,6 +269,30 @@ def large():
     check("remote.copy.lag.bytes holds back the newest", starts("q"), [0, 10, 20])
 
 
+def lost():
+    cluster = begin(1, "log.retention.check.interval.ms=100", "log.initial.task.delay.ms=0")
+    node, end = cluster[1], 400  # more objects than one page of a listing
+    c = node.conn(60)
+    create(cluster, "t", internal_segment_bytes=200)
+    fill(c, "t", 0, end)
+    assert until(lambda: offset(c, "t", LOCAL) == end - 1, 120)
+    assert c.delete_records("t", {0: 5}) == {0: (0, 5)} and until(lambda: starts("t")[0] == 5)
+    configure(node, METADATA, "retention.bytes=0,retention.ms=1")
+    time.sleep(0.5)
+    check("retention configs delete no metadata", [c.fetch(METADATA, 0, partition=i)[0] for i in range(3)], [0] * 3)
+    node.term()
+    for path in Path(node.data).glob(METADATA + "-*"):
+        shutil.rmtree(path)
+    Path(node.data, "rookery-remote-metadata").unlink(missing_ok=True)
+    store.rename(folder / "away")
+    c = restart(cluster, node, node.term)
+    time.sleep(1)
+    check("lost metadata does not raise the log start", (offset(c, "t", EARLIEST), c.fetch("t", 5)[0] in (0, 9)), (5, True))
+    (folder / "away").rename(store)
+    eventually("the segments are recovered from the store", lambda: f"recovered {end - 6} remote segments" in node.words(), True)
+    check("their records are served, also after a crash", read(restart(cluster, node, node.kill), "t", 5), records(5, end))
+
+
 def metric(node, name):
     text = urllib.request.urlopen(f"http://{node.addr}:9644/metrics", timeout=30).read().decode()
     return sum(float(line.split()[-1]) for line in text.splitlines() if line.startswith((name + " ", name + "{")))
@@ -321,4 +346,4 @@ def three():
     eventually("deleting the topic deletes its objects", lambda: objects("t", ""), [])
 
 
-{"single": single, "large": large, "memory": memory, "three": three}[case]()
+{"single": single, "large": large, "lost": lost, "memory": memory, "three": three}[case]()

@@ -77,6 +77,7 @@ static const struct cl_bug_row bug[CL_BUGS] = {
 	    "which is not in the store" },
 	[CL_BUG_TIER_ABORTED] = { "an upload without the transaction index", "--tier", 1, 1,
 	    "which is aborted" },
+	[CL_BUG_TIER_HOLE] = { "lost remote metadata that passes for a deletion", "--tier", 1, 1, "must be kept" },
 	[CL_BUG_TIER_SHORT] = { "a store that drops a segment's last byte", "--tier", 1, 1,
 	    "does not serve offset" },
 	/* policy/po_admin.c */

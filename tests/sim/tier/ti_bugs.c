@@ -6,6 +6,7 @@
 __typeof__(tier_chain) __real_tier_chain, __wrap_tier_chain;
 __typeof__(st_remote_shared_end) __real_st_remote_shared_end, __wrap_st_remote_shared_end;
 __typeof__(st_log_export) __real_st_log_export, __wrap_st_log_export;
+__typeof__(tier_needs_recovery) __real_tier_needs_recovery, __wrap_tier_needs_recovery;
 
 static int64_t highest_copied[TI_TOPICS][TI_PARTS][CL_NODES];
 
@@ -35,6 +36,12 @@ int64_t
 __wrap_st_remote_shared_end(const struct st_remote_segment *s, const struct st_epochs *epochs, int64_t log_end)
 {
 	return cl_bug_is(CL_BUG_TIER_LINEAGE) && s->end <= log_end ? s->end : __real_st_remote_shared_end(s, epochs, log_end);
+}
+
+bool
+__wrap_tier_needs_recovery(const struct tier_replica *r)
+{
+	return !cl_bug_is(CL_BUG_TIER_HOLE) && __real_tier_needs_recovery(r);
 }
 
 enum rk_err

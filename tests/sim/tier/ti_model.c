@@ -1,8 +1,6 @@
 /* ti_model.c - each partition's committed log, and which of its records may be gone. See tier.h. */
 #include "tests/sim/tier/tier.h"
 
-enum { CLOCK_SKEW_MS = 2100 }; /* cl_node.c */
-
 static uint64_t
 batch_key(const struct ti_log *l, int32_t epoch, int64_t offset)
 {
@@ -103,7 +101,8 @@ ti_expendable(const struct ti_batch *b)
 
 	return ti.dropping || b->oversize || b->base < l->deleted || b->evicted_offset < ti.topic[l->topic].untiered_offset
 	    || (b->orphaned && b->base < l->highest_start)
-	    || (ti.plan.retention_ms >= 0 && kp_batch_max_ms(b->bytes) < ti_wall_ms() + CLOCK_SKEW_MS - ti.plan.retention_ms);
+	    || (ti.plan.retention_ms >= 0
+		&& kp_batch_max_ms(b->bytes) < ti_wall_ms() + TI_CLOCK_SKEW_MS - ti.plan.retention_ms);
 }
 
 int64_t

@@ -167,6 +167,34 @@ verify_share_group(struct cl *cl)
 	cl_share_verify(cl);
 }
 
+static bool
+brokers_down(void)
+{
+	for (const struct cl_node *n = ti.cl->node; n < ti.cl->node + ti.cl->nodes; n++)
+		if (n->broker && n->state != CL_DOWN)
+			return ti_waiting("node %d does not stop", n->id);
+	return true;
+}
+
+/* The pauses separate the lost records from later ones on every clock. The recovery runs under faults. */
+static bool
+lose_metadata(struct cl *cl)
+{
+	for (struct cl_node *n = cl->node; n < cl->node + cl->nodes; n++)
+		if (n->broker)
+			hold_down(n, 2 * PATIENCE);
+	if (!await(brokers_down) || !run_for(TI_CLOCK_SKEW_MS * MS))
+		return false;
+	ti_lose_metadata();
+	run_for(TI_CLOCK_SKEW_MS * MS);
+	for (struct cl_node *n = cl->node; n < cl->node + cl->nodes; n++)
+		n->down_until_us = 0;
+	cl_chaos_start(cl);
+	run_for(ti_below(8 * SECOND));
+	cl_heal(cl);
+	return await(converged);
+}
+
 static void
 drop_topics(struct cl *cl)
 {
@@ -193,7 +221,7 @@ ti_play(struct cl *cl)
 	ti_readers_start();
 	if (run_for(cl->share != NULL ? 5 * SECOND : ti_below(3 * SECOND)))
 		inject_faults(cl);
-	if (!await(converged))
+	if (!await(converged) || (ti.plan.loses_metadata && !lose_metadata(cl)))
 		return;
 	cl_verify_topics(cl);
 	verify_share_group(cl);

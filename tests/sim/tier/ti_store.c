@@ -104,6 +104,30 @@ get(const struct call *c, struct rk_object_request *r)
 	return c->fault == TI_TRUNCATING && ti_percent(50) ? RK_OBJECT_CORRUPT : RK_OBJECT_OK;
 }
 
+/* Pages are short, so that segments lie across their borders. */
+static void
+list(struct rk_object_request *r)
+{
+	uint32_t max = ST_OBJECTS + (uint32_t)ti_below(40);
+	struct rk_object_entry *entry = rk_arena_get(&ti.arena, max, sizeof *entry);
+
+	ti.covered[TI_LISTED]++;
+	r->entry = entry;
+	for (const char *after = r->after != NULL ? r->after : "";; after = entry[r->count++].key) {
+		const struct ti_object *next = NULL;
+		for (uint32_t i = 0; i < ti.objects.count; i++) {
+			const struct ti_object *o = ti.objects.at[i];
+			if (o->exists && strncmp(o->key, r->key, strlen(r->key)) == 0 && strcmp(o->key, after) > 0
+			    && (next == NULL || strcmp(o->key, next->key) < 0))
+				next = o;
+		}
+		r->more = next != NULL;
+		if (next == NULL || r->count == max)
+			return;
+		entry[r->count] = (struct rk_object_entry){ .key = next->key, .bytes = next->bytes.len };
+	}
+}
+
 static void
 respond(void *arg, bool lost)
 {
@@ -115,6 +139,8 @@ respond(void *arg, bool lost)
 	c->request = r->pending = NULL;
 	r->count = 0;
 	r->cause = c->cause == RK_OBJECT_OK && r->verb == RK_OBJECT_GET ? get(c, r) : c->cause;
+	if (r->cause == RK_OBJECT_OK && r->verb == RK_OBJECT_LIST)
+		list(r);
 	snprintf(r->why, sizeof r->why, "%s", rk_object_cause_name(r->cause));
 	sim_note(ti.cl->sim, r->cause, r->count);
 	cl_running = c->node;
@@ -150,7 +176,6 @@ start(struct rk_objects *objects, struct rk_object_request *r)
 	struct call *c = r->pending = rk_arena_get(&ti.arena, 1, sizeof *c);
 	bool faulty = ti.cl->chaos && ti.cl->sim->now_us < e->until_us && ti_percent(e->percent);
 
-	rk_assert(r->verb != RK_OBJECT_LIST); /* brokers never list */
 	*c = (struct call){ .node = e->node, .request = r, .fault = faulty ? e->fault : TI_HEALTHY,
 		.object = ti_object(r->key), .bytes = RK_STR_NULL, .life = e->node->w.life };
 	int64_t response_us = 1 + ti_below(c->fault == TI_SLOW ? cl_one_of(ti.cl, 300 * MS, SECOND, 8 * SECOND) : LATENCY);
@@ -164,7 +189,7 @@ start(struct rk_objects *objects, struct rk_object_request *r)
 		c->cause = RK_OBJECT_THROTTLED;
 	else if (r->verb == RK_OBJECT_PUT)
 		c->cause = read_body(c, r);
-	bool writes = c->cause == RK_OBJECT_OK && r->verb != RK_OBJECT_GET;
+	bool writes = c->cause == RK_OBJECT_OK && (r->verb == RK_OBJECT_PUT || r->verb == RK_OBJECT_DELETE);
 	if (writes)
 		cl_after(ti.cl, effect_us, apply_write, c);
 	if (response_us > r->timeout_ms * MS || (writes && (c->fault == TI_LOSING_REPLIES || c->fault == TI_LATE))) {

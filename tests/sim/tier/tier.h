@@ -8,7 +8,7 @@
 
 enum { TI_TOPICS = 2, TI_PARTS = 4, TI_PRODUCERS = 3, TI_READERS = 2, TI_SETTINGS = 24, TI_TIMEOUT = 6 * SECOND };
 
-enum { TI_POOLS = 3 };
+enum { TI_POOLS = 3, TI_CLOCK_SKEW_MS = 2100 /* cl_node.c */ };
 
 enum ti_cover {
 #define COVER(name, text) TI_##name,
@@ -18,7 +18,7 @@ enum ti_cover {
 };
 
 struct ti_plan {
-	bool transactions, unclean, switches, deletes, drops_topics;
+	bool transactions, unclean, switches, deletes, drops_topics, loses_metadata;
 	int64_t retention_ms, retention_bytes; /* -1: unlimited */
 };
 
@@ -131,6 +131,7 @@ struct ti {
 	struct cl_client operator;
 	int64_t controller_offset; /* up to which its elections were seen */
 	int64_t threads[TI_POOLS]; /* in the brokers' files */
+	int64_t lost_from_ms, lost_until_ms; /* the timestamps of the lost records of __remote_log_metadata */
 	bool verifying, dropping; /* the final pass has begun; the topics are being deleted */
 	char why[256];            /* what the script is waiting for */
 	int64_t evicted_end[CL_NODES][CL_TOPICS][CL_PARTS]; /* --mirror: the highest local start so far */
@@ -219,6 +220,9 @@ void ti_producers_start(void);
 bool ti_producers_idle(void);
 void ti_readers_start(void);
 bool ti_replicas_verified(void);
+
+/* ti_metadata.c */
+void ti_lose_metadata(void); /* the oldest, the newest or all; while the brokers are down */
 
 /* ti_mirror.c */
 void ti_mirror_start(struct cl *); /* between cl_build and cl_boot */

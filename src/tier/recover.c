@@ -1,0 +1,180 @@
+/* recover.c - records segments again that __remote_log_metadata has lost.
+ *
+ * No broker can tell in general that the topic has lost records. So before a leader accepts a hole in its remote range
+ * that no recorded deletion explains, it lists the partition's objects. A deletion removes the manifest first, so a
+ * segment that has all its objects has not been deleted. */
+#include "src/tier/inside.h"
+
+struct tier_recovery {
+	struct tier_replica *replica;
+	int64_t end; /* of the remote range, when the search began */
+	struct st_remote_op *op;
+	struct st_listed_segment *page;
+	uint32_t next, count, recovered;
+	char after[ST_REMOTE_KEY]; /* "": there is no further page */
+	struct st_remote_segment *segment;
+	bool start_lost; /* too, and not only the record of the segment's finish */
+	struct tier_write *writing;
+};
+
+static void
+end_recovery(struct tier_recovery *v)
+{
+	struct tier_replica *r = v->replica;
+
+	st_remote_cancel(&v->op);
+	tier_write_cancel(&v->writing);
+	rk_mem_put(v->segment);
+	rk_mem_put(v->page);
+	rk_mem_put(v);
+	r->recovery = NULL;
+	tier_slot_release(r->tier, SLOT_RECOVER);
+}
+
+void
+tier_recover_cancel(struct tier_replica *r)
+{
+	if (r->recovery != NULL)
+		end_recovery(r->recovery);
+	r->searched_end = 0;
+}
+
+/* After a failure, the search begins again when the store has responded to a probe. */
+static bool
+continues(struct tier_recovery *v, const struct st_remote_result *result)
+{
+	struct tier_replica *r = v->replica;
+
+	v->op = NULL;
+	if (result->cause == RK_OBJECT_OK && tier_running(r->tier) && tier_chain(r) != NULL)
+		return true;
+	if (result->cause != RK_OBJECT_OK)
+		tier_report(r->tier, r, result->cause, "failed to search remote storage for offsets that " ST_REMOTE_TOPIC " lacks "
+		    "(%s). Retrying; retention waits. Check that brokers may list the bucket.", result->why);
+	r->recover_after = r->tier->probes + 1;
+	end_recovery(v);
+	return false;
+}
+
+static void examine_next(struct tier_recovery *);
+
+static void
+record(struct tier_recovery *v, enum st_remote_state state, tier_written *done)
+{
+	const struct st_remote_segment *s = v->segment;
+
+	tier_write(v->replica->tier, &v->writing, &s, 1, state, false, done, v);
+}
+
+static void
+on_finish_recorded(void *arg, bool ok)
+{
+	struct tier_recovery *v = arg;
+
+	v->recovered += ok;
+	if (ok)
+		examine_next(v);
+	else
+		end_recovery(v);
+}
+
+static void
+on_start_recorded(void *arg, bool ok)
+{
+	if (ok)
+		record(arg, ST_COPY_FINISHED, on_finish_recorded);
+	else
+		end_recovery(arg);
+}
+
+static void
+on_described(void *arg, struct st_remote_result *result)
+{
+	struct tier_recovery *v = arg;
+	struct tier_replica *r = v->replica;
+	const struct st_remote_segment *s = result->segment;
+
+	if (!continues(v, result))
+		return;
+	if (s == NULL)
+		tier_report(r->tier, r, RK_OBJECT_CORRUPT, "the unrecorded remote segment at offset %" PRId64 " is damaged, and is "
+		    "left out. Run rookery tiered-storage --check.", v->page[v->next - 1].start);
+	int64_t end = s == NULL ? 0 : rk_min(s->end, v->end);
+	if (s == NULL || tier_chain_covered(&r->chain, rk_max(s->start, r->chain.key.start), end) >= end) {
+		examine_next(v);
+		return;
+	}
+	rk_mem_put(v->segment);
+	v->segment = st_remote_segment_copy(s);
+	if (v->start_lost)
+		record(v, ST_COPY_STARTED, on_start_recorded);
+	else
+		on_start_recorded(v, true);
+}
+
+static void
+on_page(void *arg, struct st_remote_result *result)
+{
+	struct tier_recovery *v = arg;
+	size_t size = result->listed_count * sizeof *v->page;
+
+	if (!continues(v, result))
+		return;
+	rk_mem_put(v->page);
+	v->page = memcpy(rk_mem_get(size + 1), result->listed, size);
+	v->count = result->listed_count;
+	v->next = 0;
+	snprintf(v->after, sizeof v->after, "%s", result->after != NULL ? result->after : "");
+	examine_next(v);
+}
+
+static void
+examine_next(struct tier_recovery *v)
+{
+	struct tier_replica *r = v->replica;
+	const struct st_remote_partition id = tier_partition(r);
+
+	while (v->next < v->count && v->page[v->next].start < v->end) {
+		const struct st_listed_segment *listed = &v->page[v->next++];
+		const struct st_catalog_entry *e = st_catalog_entry(&r->tier->catalog, listed->id);
+		if (e != NULL && (e->segment.state != ST_COPY_STARTED || e->abandoned))
+			continue;
+		v->start_lost = e == NULL;
+		v->op = st_remote_describe(r->tier->remote, &id, listed, on_described, v);
+		return;
+	}
+	if (v->next == v->count && v->after[0] != '\0') {
+		v->op = st_remote_list(r->tier->remote, &id, v->after, on_page, v);
+		return;
+	}
+	if (v->recovered > 0)
+		rk_say(RK_WARN, "%s-%d: recovered %u remote segments that " ST_REMOTE_TOPIC " lacked. Keep that topic's retention "
+		    "unlimited on Kafka brokers, and never elect its leaders uncleanly.", id.topic.at, id.index, v->recovered);
+	r->searched_end = v->end;
+	end_recovery(v);
+	tier_schedule(r);
+}
+
+bool
+tier_needs_recovery(const struct tier_replica *r)
+{
+	const struct st_history *h = tier_history(r);
+	const struct tier_chain *c = &r->chain;
+	int64_t from = rk_max(rk_max(c->key.start, r->searched_end), h == NULL ? 0 : h->deleted_end);
+
+	return tier_chain_covered(c, from, c->key.local_start) < c->key.local_start;
+}
+
+void
+tier_recover(struct tier_replica *r)
+{
+	const struct st_remote_partition id = tier_partition(r);
+
+	if (r->recovery != NULL || r->tier->probes < r->recover_after || !tier_needs_recovery(r) || !tier_sync(r)
+	    || !tier_slot_take(r, SLOT_RECOVER))
+		return;
+	struct tier_recovery *v = r->recovery = rk_new(struct tier_recovery);
+	v->replica = r;
+	v->end = r->chain.key.local_start;
+	v->op = st_remote_list(r->tier->remote, &id, "", on_page, v);
+}

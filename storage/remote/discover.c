@@ -1,0 +1,138 @@
+/* discover.c - finds a partition's segments in the store, without __remote_log_metadata. */
+#include "storage/remote/chunks.h"
+#include "storage/remote/op.h"
+
+enum { OFFSET_DIGITS = 20, ID_LEN = RK_UUID_TEXT - 1 };
+
+struct discovery {
+	struct st_remote_op op;
+	struct st_listed_segment listed;
+	struct st_remote_segment described;
+	struct rk_str first_read;
+	char after[ST_REMOTE_KEY];
+};
+
+static struct discovery *
+begin(struct st_remote *r, const struct st_remote_partition *p, struct st_listed_segment listed, st_remote_done *done,
+    void *arg)
+{
+	struct st_epoch none = { 0 };
+	const struct st_remote_segment s = { .partition = *p, .id = listed.id, .start = listed.start, .epochs.at = &none };
+	struct discovery *d = st_op_new(r, sizeof *d, &s, done, arg);
+
+	d->listed = listed;
+	st_op_select(&d->op, ST_OBJECT_MANIFEST);
+	return d;
+}
+
+/* --- Listing */
+
+/* A segment's keys sort in this order, with the manifest last. */
+static const enum st_remote_object key_order[ST_OBJECTS] = { ST_OBJECT_INDEXES, ST_OBJECT_LOG, ST_OBJECT_MANIFEST };
+
+/* Compares three entries with the keys of the segment that the first one names. */
+static bool
+is_segment(const struct st_remote_op *op, const struct rk_object_entry *e, struct st_listed_segment *to)
+{
+	struct st_remote_segment s = *op->segment;
+	size_t folder = strlen(op->key);
+	char key[ST_REMOTE_KEY];
+
+	if (strlen(e->key) <= folder + OFFSET_DIGITS + ID_LEN
+	    || !rk_uuid_parse((struct rk_str){ e->key + folder + OFFSET_DIGITS + 1, ID_LEN }, &s.id))
+		return false;
+	s.start = strtoll(e->key + folder, NULL, 10);
+	*to = (struct st_listed_segment){ .start = s.start, .id = s.id };
+	for (int i = 0; i < ST_OBJECTS; i++) {
+		st_remote_key(op->remote, &s, key_order[i], key);
+		if (strcmp(key, e[i].key) != 0)
+			return false;
+		to->bytes[key_order[i]] = e[i].bytes;
+	}
+	return s.start >= 0;
+}
+
+/* Pages overlap by two keys, so that a segment at their border is seen whole. */
+static void
+got_page(struct st_remote_op *op)
+{
+	const struct rk_object_request *q = &op->request;
+	struct st_listed_segment listed[RK_OBJECT_PAGE / ST_OBJECTS + 1];
+
+	rk_assert(q->count <= RK_OBJECT_PAGE);
+	for (uint32_t i = 0; i + ST_OBJECTS <= q->count; i++)
+		if (is_segment(op, &q->entry[i], &listed[op->result.listed_count]))
+			op->result.listed_count++;
+	op->result.listed = listed;
+	if (q->more && q->count >= ST_OBJECTS)
+		op->result.after = q->entry[q->count - ST_OBJECTS].key;
+	if (q->more && (op->result.after == NULL || strcmp(op->result.after, rk_of(op, struct discovery, op)->after) <= 0))
+		st_op_fail(op, RK_OBJECT_CORRUPT, "the listing does not advance");
+	st_op_finish(op);
+}
+
+struct st_remote_op *
+st_remote_list(struct st_remote *r, const struct st_remote_partition *p, const char *after, st_remote_done *done,
+    void *arg)
+{
+	struct discovery *d = begin(r, p, (struct st_listed_segment){ 0 }, done, arg);
+
+	strrchr(d->op.key, '/')[1] = '\0';
+	snprintf(d->after, sizeof d->after, "%s", after);
+	st_op_request(&d->op,
+	    &(struct rk_object_request){ .verb = RK_OBJECT_LIST, .after = after[0] == '\0' ? NULL : d->after }, got_page);
+	return &d->op;
+}
+
+/* --- A description. The manifest has no checksum, and the result is kept for good, so two reads must agree. */
+
+static void
+describe_job(struct st_remote_op *op)
+{
+	struct discovery *d = rk_of(op, struct discovery, op);
+	const struct st_manifest *m;
+	char key[ST_REMOTE_KEY];
+	const char *why;
+
+	if ((m = op->result.manifest = st_manifest_read(d->first_read, &op->arena, &d->described, &why)) == NULL)
+		return;
+	st_remote_key(op->remote, &d->described, ST_OBJECT_MANIFEST, key);
+	if (strcmp(key, op->key) == 0
+	    && d->listed.bytes[ST_OBJECT_LOG] == (m->transformed ? st_chunk_start(m, m->chunks) : m->log_bytes))
+		op->result.segment = &d->described;
+}
+
+static void
+get_manifest(struct st_remote_op *op, st_op_step *next)
+{
+	st_op_request(op, &(struct rk_object_request){ .verb = RK_OBJECT_GET, .len = ST_MANIFEST_MAX,
+		.data = rk_arena_raw(&op->arena, ST_MANIFEST_MAX) }, next);
+}
+
+static void
+got_second(struct st_remote_op *op)
+{
+	const struct discovery *d = rk_of(op, struct discovery, op);
+
+	if (!rk_str_eq(d->first_read, (struct rk_str){ op->request.data, (int32_t)op->request.count })
+	    || d->first_read.len < rk_min(d->listed.bytes[ST_OBJECT_MANIFEST], ST_MANIFEST_MAX))
+		st_op_fail(op, RK_OBJECT_CORRUPT, "the manifest was damaged in transit");
+	st_op_work(op, describe_job, NULL);
+}
+
+static void
+got_first(struct st_remote_op *op)
+{
+	rk_of(op, struct discovery, op)->first_read = (struct rk_str){ op->request.data, (int32_t)op->request.count };
+	get_manifest(op, got_second);
+}
+
+struct st_remote_op *
+st_remote_describe(struct st_remote *r, const struct st_remote_partition *p, const struct st_listed_segment *listed,
+    st_remote_done *done, void *arg)
+{
+	struct discovery *d = begin(r, p, *listed, done, arg);
+
+	get_manifest(&d->op, got_first);
+	return &d->op;
+}
