@@ -205,7 +205,7 @@ take_fetched(struct fetcher *f, const struct kp_fetch_res *res)
 		const struct kp_fetch_res_responses_partitions *o = &res->responses.at[0].partitions.at[i];
 		enum rk_err err = rk_err_of_wire(o->error_code);
 		uint32_t index = (uint32_t)o->partition_index;
-		if (!claim(f, o->partition_index))
+		if (!claim(f, o->partition_index) || tier_catalog_frozen(c->tier)) /* it is fetched again */
 			continue;
 		if (err == RK_OFFSET_OUT_OF_RANGE)
 			c->shard[index].out_of_range = true;
@@ -384,8 +384,10 @@ poll_shards(struct rk_timer *timer, int64_t now_ms)
 	int64_t budget = READ_BYTES;
 	enum rk_err err;
 
-	if (!tier_running(t))
+	if (!tier_running(t) || tier_catalog_frozen(t)) {
+		tier_arm(t, timer, 1);
 		return;
+	}
 	follow_topic(c);
 	c->first++;
 	for (uint32_t n = 0; n < c->shards; n++) {

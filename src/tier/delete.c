@@ -242,7 +242,7 @@ sweep_history(struct tier *t, struct st_history *h)
 	if (count > 0 || (h->seen_offset > 0 && !h->swept)) {
 		t->slot[SLOT_DELETE].used++;
 		start(t, h, chosen, count, true);
-	} else if (topic == NULL && h->swept) {
+	} else if (topic == NULL && h->swept && !tier_catalog_frozen(t)) {
 		st_catalog_forget(&t->catalog, h);
 	}
 }

@@ -157,6 +157,7 @@ bool tier_sync(struct tier_replica *);
 /* --- snapshot.c */
 void tier_snapshot_load(struct tier *);
 void tier_snapshot_save(struct tier *); /* if enough has changed */
+bool tier_catalog_frozen(const struct tier *); /* it is being encoded, and must not change */
 void tier_snapshot_free(struct tier *);
 
 /* --- chain.c */

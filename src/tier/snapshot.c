@@ -1,5 +1,7 @@
 /* snapshot.c - a local copy of the catalog, so that a start reads only the end of __remote_log_metadata. It is never
- * synced: a damaged file fails its CRC, and an old one is still a valid prefix. */
+ * synced: a damaged file fails its CRC, and an old one is still a valid prefix.
+ *
+ * The catalog is encoded in slices, between which the consumer pauses. A worker does the rest. */
 #include "src/tier/inside.h"
 
 #define NAME "rookery-remote-metadata"
@@ -11,7 +13,9 @@ struct tier_snapshot {
 	struct tier *tier;
 	struct rk_file *file;
 	struct rk_arena arena;
-	struct rk_str bytes;
+	struct st_catalog_writer writer;
+	struct rk_timer timer;
+	uint64_t version; /* of the catalog */
 	enum rk_err err;
 	char path[PATH_MAX], temporary[PATH_MAX];
 };
@@ -42,6 +46,7 @@ tier_snapshot_free(struct tier *t)
 		rk_file_unpin(s->file);
 		rk_file_drop(s->file);
 	}
+	rk_timer_stop(t->timers, &s->timer);
 	rk_arena_free(&s->arena);
 	rk_mem_put(s);
 	t->snapshot = NULL;
@@ -51,8 +56,10 @@ static void
 write_job(void *arg)
 {
 	struct tier_snapshot *s = arg;
+	struct rk_str bytes = st_catalog_save_end(&s->writer);
 
-	s->err = s->bytes.len < 0 ? RK_NO_MEMORY : rk_job_write(s->file, 0, s->bytes.at, (uint32_t)s->bytes.len);
+	s->err = bytes.len < 0 ? RK_NO_MEMORY : rk_job_write(s->file, 0, bytes.at, (uint32_t)bytes.len);
+	rk_arena_free(&s->arena);
 }
 
 /* ext4 would flush the data inside a rename that replaces a file, so the old one is removed first. */
@@ -68,6 +75,25 @@ on_written(void *arg, enum rk_err err)
 	tier_snapshot_free(s->tier);
 }
 
+bool
+tier_catalog_frozen(const struct tier *t)
+{
+	return t->snapshot != NULL && t->snapshot->writer.history != NULL;
+}
+
+static void
+encode_slice(struct rk_timer *timer, int64_t now_ms)
+{
+	struct tier_snapshot *s = rk_of(timer, struct tier_snapshot, timer);
+
+	(void)now_ms;
+	rk_assert(s->version == s->tier->catalog.version);
+	if (tier_running(s->tier) && st_catalog_save_step(&s->writer, tier_snapshot_records))
+		rk_work(s->tier->env, 0, write_job, on_written, s);
+	else
+		tier_arm(s->tier, timer, 1);
+}
+
 void
 tier_snapshot_save(struct tier *t)
 {
@@ -78,8 +104,11 @@ tier_snapshot_save(struct tier *t)
 		return;
 	struct tier_snapshot *s = t->snapshot = rk_new(struct tier_snapshot);
 	s->tier = t;
+	s->timer = TIER_TIMER(encode_slice);
+	s->version = t->catalog.version;
 	t->unsaved_records = 0;
 	rk_arena_init(&s->arena, TIER_ARENA_MAX);
+	s->arena.budget = &t->env->budget;
 	if (tier_path(t, NAME, s->path) && tier_path(t, NAME ".tmp", s->temporary)
 	    && rk_file_open(t->env, s->temporary, RK_OPEN_CREATE, &file) == RK_OK) {
 		if (rk_file_truncate(file, 0) == RK_OK && rk_file_pin(file) == RK_OK)
@@ -91,6 +120,6 @@ tier_snapshot_save(struct tier *t)
 		tier_snapshot_free(t);
 		return;
 	}
-	s->bytes = st_catalog_save(&t->catalog, &s->arena);
-	rk_work(t->env, 0, write_job, on_written, s);
+	st_catalog_save_begin(&s->writer, &t->catalog, &s->arena);
+	encode_slice(&s->timer, rk_now(t->env));
 }

@@ -32,5 +32,5 @@ void tier_free(struct tier *);            /* before core_free; writes nothing */
 
 /* Other values than the defaults are for tests, whose segments are small. */
 extern uint32_t tier_block_bytes;      /* the unit of downloads */
-extern uint32_t tier_snapshot_records; /* the least number of records between two snapshots */
+extern uint32_t tier_snapshot_records; /* the least number of records between two snapshots; segments in a slice */
 #endif

@@ -59,6 +59,16 @@ rk_must_use enum rk_err st_catalog_consume(struct st_catalog *, uint32_t shard, 
 
 /* --- catalog_snapshot.c */
 struct rk_str st_catalog_save(const struct st_catalog *, struct rk_arena *); /* null: the arena is full */
+/* The same in steps. No record may be applied and no history forgotten until the last step. */
+struct st_catalog_writer {
+	const struct st_catalog *catalog;
+	struct rk_out out;
+	struct rk_node *history;     /* NULL: all are written */
+	const struct rk_list *entry; /* its next one; NULL: it is not begun */
+};
+void st_catalog_save_begin(struct st_catalog_writer *, const struct st_catalog *, struct rk_arena *);
+bool st_catalog_save_step(struct st_catalog_writer *, uint32_t count); /* true: this was the last */
+struct rk_str st_catalog_save_end(struct st_catalog_writer *);         /* on any thread */
 rk_must_use bool st_catalog_load(struct st_catalog *, struct rk_str);        /* false: damaged; the catalog is empty */
 /* For loading. */
 struct st_history *st_catalog_add_history(struct st_catalog *, const struct st_remote_partition *);

@@ -52,31 +52,63 @@ put_history(struct rk_out *out, const struct st_history *h)
 	put_bytes(out, h->partition.topic_id.id, sizeof h->partition.topic_id);
 	for (size_t i = 0; i < rk_countof(field); i++)
 		put(out, field[i]);
-	rk_list_each(&h->entries, m)
-		put_segment(out, &rk_of(m, struct st_catalog_entry, link)->segment);
+}
+
+void
+st_catalog_save_begin(struct st_catalog_writer *w, const struct st_catalog *c, struct rk_arena *a)
+{
+	struct rk_out *out = &w->out;
+
+	*w = (struct st_catalog_writer){ .catalog = c, .history = rk_map_walk(&c->histories, NULL) };
+	rk_out_init(out, a);
+	rk_put32(rk_out_room(out, CRC_BYTES), 0);
+	put(out, FORMAT);
+	put_bytes(out, c->topic_id.id, sizeof c->topic_id);
+	put(out, c->shards);
+	for (uint32_t i = 0; i < c->shards; i++) {
+		put(out, c->position[i].next);
+		put(out, c->position[i].epoch);
+	}
+	put(out, c->histories.count);
+}
+
+bool
+st_catalog_save_step(struct st_catalog_writer *w, uint32_t count)
+{
+	for (; count > 0 && w->history != NULL; count--) {
+		const struct st_history *h = rk_of(w->history, struct st_history, node);
+		if (w->entry == NULL)
+			put_history(&w->out, h);
+		else
+			put_segment(&w->out, &rk_of(w->entry, struct st_catalog_entry, link)->segment);
+		w->entry = w->entry == NULL ? h->entries.next : w->entry->next;
+		if (w->entry == &h->entries) {
+			w->history = rk_map_walk(&w->catalog->histories, w->history);
+			w->entry = NULL;
+		}
+	}
+	return w->history == NULL;
+}
+
+struct rk_str
+st_catalog_save_end(struct st_catalog_writer *w)
+{
+	struct rk_str all = rk_out_flat(&w->out, w->out.arena);
+
+	rk_assert(w->history == NULL);
+	if (all.len > 0)
+		rk_put32((void *)(uintptr_t)all.at, rk_crc32c(0, all.at + CRC_BYTES, (size_t)all.len - CRC_BYTES));
+	return all;
 }
 
 struct rk_str
 st_catalog_save(const struct st_catalog *c, struct rk_arena *a)
 {
-	struct rk_out out;
+	struct st_catalog_writer w;
 
-	rk_out_init(&out, a);
-	rk_put32(rk_out_room(&out, CRC_BYTES), 0);
-	put(&out, FORMAT);
-	put_bytes(&out, c->topic_id.id, sizeof c->topic_id);
-	put(&out, c->shards);
-	for (uint32_t i = 0; i < c->shards; i++) {
-		put(&out, c->position[i].next);
-		put(&out, c->position[i].epoch);
-	}
-	put(&out, c->histories.count);
-	for (struct rk_node *n = rk_map_walk(&c->histories, NULL); n != NULL; n = rk_map_walk(&c->histories, n))
-		put_history(&out, rk_of(n, struct st_history, node));
-	struct rk_str all = rk_out_flat(&out, a);
-	if (all.len > 0)
-		rk_put32((void *)(uintptr_t)all.at, rk_crc32c(0, all.at + CRC_BYTES, (size_t)all.len - CRC_BYTES));
-	return all;
+	st_catalog_save_begin(&w, c, a);
+	(void)st_catalog_save_step(&w, UINT32_MAX);
+	return st_catalog_save_end(&w);
 }
 
 struct cursor {

@@ -162,6 +162,27 @@ START_TEST(a_snapshot_is_loaded_whole_or_not_at_all)
 }
 END_TEST
 
+START_TEST(a_large_snapshot_is_encoded_in_bounded_steps)
+{
+	enum { SEGMENTS = 100000, STEP = 1000 };
+	struct st_remote_segment s = { .partition = partition, .end = 1, .epochs = EPOCHS({ 0, 0 }), .bytes = 1000 };
+	struct st_catalog_writer w;
+	uint32_t steps = 1;
+
+	for (uint32_t i = 0; i < SEGMENTS; i++) {
+		rk_put32(s.id.id, i + 1);
+		s.partition.index = (int32_t)(i % 7);
+		st_catalog_apply(&catalog, &(struct st_remote_record){ .segment = s });
+	}
+	st_catalog_save_begin(&w, &catalog, &arena);
+	while (!st_catalog_save_step(&w, STEP))
+		steps++;
+	ck_assert_uint_eq(steps, SEGMENTS / STEP + 1);
+	ck_assert(st_catalog_load(&catalog, st_catalog_save_end(&w)));
+	ck_assert(catalog.entries.count == SEGMENTS && catalog.histories.count == 7);
+}
+END_TEST
+
 START_TEST(the_copied_end_falls_when_a_segment_is_deleted)
 {
 	struct st_remote_segment first = copied(0, 10, EPOCHS({ 0, 0 }));
@@ -234,6 +255,7 @@ main(void)
 		a_barrier_voids_an_earlier_decision_to_discard_also_after_a_restart,
 		invalid_records_are_skipped,
 		a_snapshot_is_loaded_whole_or_not_at_all,
+		a_large_snapshot_is_encoded_in_bounded_steps,
 		the_copied_end_falls_when_a_segment_is_deleted,
 		another_lineage_counts_only_up_to_the_divergence,
 		lost_epochs_are_recovered_from_the_segments,
