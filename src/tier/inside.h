@@ -28,12 +28,21 @@ struct tier_quota {
 	bool exceeded;
 };
 
+struct tier_idle {
+	struct tier_idle_key {
+		int64_t version, start, local_start, end, high, partitions, dir;
+	} key;
+	int64_t until_ms; /* on the wall clock; 0: the replica is not idle */
+	struct tier_status status;
+};
+
 struct tier_replica {
 	struct tier *tier;
 	struct core_partition *at;
 	struct rk_list link, due, reading, slot[SLOTS]; /* in the tier's lists */
 	int64_t since; /* a metadata offset after its latest config change or election as leader; -1: not taken yet */
 	struct tier_chain chain;
+	struct tier_idle idle;
 	struct tier_write *barrier;
 	struct tier_copy *copy;
 	uint64_t copy_after;     /* after a failed copy, the next waits for this many probes */
@@ -122,6 +131,10 @@ void tier_slot_release(struct tier *, enum tier_slot);
 int64_t tier_metadata_offset(const struct tier *);
 bool tier_path(const struct tier *, const char *name, char to[PATH_MAX]); /* in the first online log directory */
 
+/* --- idle.c */
+void tier_note_idle(struct tier_replica *);     /* at the end of a complete task */
+bool tier_is_idle(const struct tier_replica *); /* its log is closed, and a task would do nothing */
+
 /* --- limits.c */
 bool tier_may_start(const struct tier *, uint32_t running, int64_t max); /* another operation of one kind */
 bool tier_slot_available(const struct tier *, enum tier_slot);
@@ -171,6 +184,7 @@ int64_t tier_local_limit(int64_t local, int64_t total); /* the effective local.r
 int64_t tier_readable_start(const struct tier_replica *); /* the log start, or the end of what was discarded */
 void tier_expire(struct tier_replica *);
 void tier_trim_local(struct tier_replica *);
+int64_t tier_retention_due_ms(const struct tier_replica *); /* when either of these next has work in an idle log */
 void tier_check_cancel(struct tier_replica *);
 void tier_delete_garbage(struct tier_replica *);
 void tier_sweep(struct tier *); /* one step */

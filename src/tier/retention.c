@@ -47,7 +47,7 @@ tier_expire(struct tier_replica *r)
 	    && (!tier_sync(r) || tier_needs_recovery(r)))
 		return;
 	uint32_t first = tier_chain_find(c, start), end = tier_chain_find(c, rk_min(c->copied_end, p->high));
-	int64_t rest = end == 0 ? 0 : st_log_bytes_from(p->log, c->link[end - 1].to, NULL);
+	int64_t rest = end == 0 || rules->retention_bytes < 0 ? 0 : st_log_bytes_from(p->log, c->link[end - 1].to, NULL);
 	for (uint32_t i = first; rules->retention_bytes >= 0 && i < end; i++)
 		rest += own_bytes(&c->link[i]);
 	for (uint32_t i = first; rules->delete_old && i < end; i++) {
@@ -115,14 +115,46 @@ objects_exist(struct tier_replica *r, int64_t end)
 	return from >= end;
 }
 
+static int64_t
+expiry_ms(int64_t written_ms, int64_t retention_ms)
+{
+	return retention_ms < 0 || written_ms >= INT64_MAX - retention_ms ? INT64_MAX : written_ms + retention_ms + 1;
+}
+
+/* When local retention passes the first segment; 0: it has already. */
+static int64_t
+local_expiry_ms(const struct core_partition *p, struct st_local_segment s)
+{
+	const struct conf_topic *conf = p->topic->conf;
+	int64_t max_ms = tier_local_limit(conf->local_retention_ms, conf->retention_ms);
+	int64_t max_bytes = tier_local_limit(conf->local_retention_bytes, conf->retention_bytes);
+
+	if (s.end <= st_log_start(p->log) || (max_bytes >= 0 && st_log_bytes(p->log) - s.bytes >= max_bytes))
+		return 0;
+	return max_ms < 0 ? INT64_MAX : expiry_ms(st_log_segment_ms(p->log, s.start), max_ms);
+}
+
+int64_t
+tier_retention_due_ms(const struct tier_replica *r)
+{
+	const struct core_partition *p = r->at;
+	const struct st_rules *rules = &p->topic->rules;
+	struct st_local_segment s = st_log_segment_at(p->log, 0);
+	int64_t due_ms = INT64_MAX;
+
+	if (rules->uploads && (!s.active || s.bytes > 0)) {
+		bool unreadable = st_log_segment_ms(p->log, s.start) == INT64_MAX;
+		due_ms = unreadable || (p->leads && lacks_whole_segment(&r->chain)) ? 0 : local_expiry_ms(p, s);
+	}
+	if (p->leads && rules->delete_old && r->chain.count > 0)
+		due_ms = rk_min(due_ms, expiry_ms(r->chain.link[0].segment->max_ms, rules->retention_ms));
+	return due_ms;
+}
+
 void
 tier_trim_local(struct tier_replica *r)
 {
 	struct core_partition *p = r->at;
-	const struct conf_topic *conf = p->topic->conf;
-	int64_t max_ms = tier_local_limit(conf->local_retention_ms, conf->retention_ms), now = rk_wall(r->tier->env);
-	int64_t max_bytes = tier_local_limit(conf->local_retention_bytes, conf->retention_bytes);
-	int64_t bytes = st_log_bytes(p->log);
 	uint32_t deleted = 0;
 
 	while (p->topic->rules.uploads && r->tier->writable && p->move == NULL) {
@@ -135,8 +167,7 @@ tier_trim_local(struct tier_replica *r)
 			tier_schedule_later(r);
 			break;
 		}
-		bool due = s.end <= st_log_start(p->log) || (max_bytes >= 0 && bytes - s.bytes >= max_bytes)
-		    || (max_ms >= 0 && now - st_log_segment_ms(p->log, s.start) > max_ms);
+		bool due = local_expiry_ms(p, s) <= rk_wall(r->tier->env);
 		if (s.active && (due || (p->leads && lacks_whole_segment(&r->chain))))
 			st_log_roll_active(p->log);
 		if (s.active || !due || !tier_sync(r) || !objects_exist(r, s.end))
@@ -145,7 +176,6 @@ tier_trim_local(struct tier_replica *r)
 			tier_schedule_later(r);
 			break;
 		}
-		bytes -= s.bytes;
 		if (++deleted == DELETIONS_PER_TASK) {
 			tier_schedule(r);
 			break;

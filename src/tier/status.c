@@ -86,8 +86,13 @@ tier_status(struct core_partition *p, struct tier_status *s)
 	if (r == NULL || core_stopping(r->tier->core) || core_open(p, &log) != RK_OK)
 		return false;
 	struct st_remote_partition id = tier_partition(r);
-	*s = (struct tier_status){ .loaded = tier_loaded(r->tier, &id), .restoring = p->restoring, .highest_tiered = -1,
-		.problem = recent(r->tier, &r->problem), .counts = r->counts };
+	bool idle = tier_is_idle(r);
+	*s = idle ? r->idle.status : (struct tier_status){ .highest_tiered = -1, .counts = r->counts };
+	s->loaded = tier_loaded(r->tier, &id);
+	s->restoring = p->restoring;
+	s->problem = recent(r->tier, &r->problem);
+	if (idle)
+		return true;
 	const struct tier_chain *chain = tier_chain(r);
 	if (chain == NULL)
 		return log == NULL;
@@ -95,6 +100,7 @@ tier_status(struct core_partition *p, struct tier_status *s)
 	s->log_start = st_log_start(log);
 	s->local_start = st_log_local_start(log);
 	s->local_bytes = st_log_bytes(log);
+	s->active_bytes = st_log_segment_at(log, INT64_MAX).bytes;
 	if (chain->copied_end > s->log_start)
 		s->highest_tiered = chain->copied_end - 1;
 	else if (h != NULL && h->end <= s->log_start)
@@ -104,7 +110,7 @@ tier_status(struct core_partition *p, struct tier_status *s)
 	s->delete_lag_bytes = chain->garbage_bytes;
 	s->delete_lag_segments = chain->garbage;
 	s->copy_lag_bytes = st_log_bytes_from(log, st_log_segment_at(log, chain->copied_end).start, &s->copy_lag_segments)
-	    - st_log_segment_at(log, INT64_MAX).bytes;
+	    - s->active_bytes;
 	s->copy_lag_segments--;
 	return true;
 }

@@ -17,13 +17,13 @@ struct tier_status {
 	bool restoring;
 	int64_t log_start, local_start;
 	int64_t highest_tiered; /* inclusive; -1: none */
-	int64_t local_bytes;
+	int64_t local_bytes, active_bytes;
 	int64_t remote_bytes, copy_lag_bytes, delete_lag_bytes;
 	uint32_t remote_segments, copy_lag_segments, delete_lag_segments;
 	const char *problem;              /* its latest failure, if that is recent; otherwise NULL */
 	const struct tier_counts *counts; /* by activity, since this broker got the replica */
 };
-/* False: the partition is not tiered on this broker, or its log cannot be read. Opens an idle log. */
+/* False: the partition is not tiered on this broker, or its log cannot be read. May open an idle log. */
 bool tier_status(struct core_partition *, struct tier_status *);
 
 enum tier_owner { TIER_OWNER_UNKNOWN, TIER_OWNER_SELF, TIER_OWNER_OTHER }; /* of the key prefix */

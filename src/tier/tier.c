@@ -51,6 +51,7 @@ tier_schedule(struct tier_replica *r)
 {
 	if (r == NULL)
 		return;
+	r->idle.until_ms = 0;
 	rk_list_del(&r->due);
 	rk_list_add(&r->tier->due, &r->due);
 	tier_arm(r->tier, &r->tier->due_timer, 0);
@@ -68,9 +69,11 @@ tier_schedule_later(struct tier_replica *r)
 void
 tier_schedule_all(struct tier *t)
 {
-	rk_list_each(&t->replicas, m)
-		if (rk_list_empty(&rk_of(m, struct tier_replica, link)->due))
-			tier_schedule(rk_of(m, struct tier_replica, link));
+	rk_list_each(&t->replicas, m) {
+		struct tier_replica *r = rk_of(m, struct tier_replica, link);
+		if (rk_list_empty(&r->due) && !tier_is_idle(r))
+			tier_schedule(r);
+	}
 	t->sweeping = true;
 	tier_arm(t, &t->due_timer, 0);
 }
@@ -101,6 +104,7 @@ run_task(struct tier_replica *r)
 	struct core_partition *p = r->at;
 	struct st_log *log;
 
+	r->idle.until_ms = 0;
 	if (r->since < 0)
 		r->since = tier_metadata_offset(r->tier);
 	if (core_open(p, &log) != RK_OK || p->broken)
@@ -122,6 +126,8 @@ run_task(struct tier_replica *r)
 	}
 	if (tier_chain(r) != NULL)
 		tier_trim_local(r);
+	if (leads == p->leads && !r->offset_moved && tier_chain(r) != NULL)
+		tier_note_idle(r);
 }
 
 /* Replicas that have waited for a slot come first. */

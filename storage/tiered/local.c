@@ -12,6 +12,12 @@ st_log_local_start(const struct st_log *l)
 	return l->rules->tiered ? rk_max(l->start, rk_min(base, l->end)) : l->start;
 }
 
+bool
+st_log_is_closed(const struct st_log *l)
+{
+	return l->hot == NULL;
+}
+
 const struct st_epochs *
 st_log_epochs(struct st_log *l)
 {

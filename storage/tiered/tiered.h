@@ -9,6 +9,7 @@
 #include "storage/log/log.h"
 
 int64_t st_log_local_start(const struct st_log *);
+bool st_log_is_closed(const struct st_log *);           /* because it is idle */
 const struct st_epochs *st_log_epochs(struct st_log *); /* opens an idle log; NULL: its files cannot be read */
 /* These need st_log_epochs to have succeeded during the same event. */
 struct st_local_segment {

@@ -1,6 +1,8 @@
 """tiering.py CASE FOLDER: see the script `tiering`. Ten records fill a segment."""
 import atexit
+import ctypes
 import os
+import select
 import shutil
 import struct
 import subprocess
@@ -319,6 +321,32 @@ def memory():
     eventually("the memory is returned", lambda: metric(node, "rookery_memory_used_bytes") < 6 << 20, True)
 
 
+def stays_closed(node, topic):
+    """Whether nothing opens the partition's folder or files during ten task intervals and a scrape."""
+    libc, in_open = ctypes.CDLL(None), 0x20
+    with os.fdopen(libc.inotify_init(), "rb") as events:
+        assert libc.inotify_add_watch(events.fileno(), bytes(Path(node.data, topic + "-0")), in_open) >= 0
+        metric(node, "rookery_memory_used_bytes")
+        return not select.select([events], [], [], 1)[0]
+
+
+def idle():
+    cluster = begin(1, "log.retention.check.interval.ms=100", "log.initial.task.delay.ms=0", HTTP)
+    node = cluster[1]
+    c = node.conn(60)
+    create(cluster, "t")
+    fill(c, "t", 0, 25)
+    assert until(lambda: offset(c, "t", LOCAL) == 20)
+    report.check("an idle log stays closed", until(lambda: stays_closed(node, "t"), 30), "")
+    fill(c, "t", 25, 35)
+    eventually("it is copied again after an append", lambda: starts("t"), [0, 10, 20])
+    age_ms = int(time.time() * 1000) - BASE_MS
+    configure(node, "t", f"local.retention.ms={age_ms + 1500}")
+    eventually("local retention wakes it", lambda: starts("t"), [0, 10, 20, 30])
+    configure(node, "t", f"retention.ms={age_ms + 3000}")
+    eventually("so does total retention", lambda: starts("t"), [])
+
+
 def three():
     cluster = begin(3)
     create(cluster, "t", (1, 2, 3))
@@ -346,4 +374,4 @@ def three():
     eventually("deleting the topic deletes its objects", lambda: objects("t", ""), [])
 
 
-{"single": single, "large": large, "lost": lost, "memory": memory, "three": three}[case]()
+{"single": single, "large": large, "lost": lost, "memory": memory, "idle": idle, "three": three}[case]()

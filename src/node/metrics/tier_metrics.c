@@ -65,7 +65,6 @@ add_leader(struct rk_sheet *s, struct walk *w, struct core_partition *p, const s
 {
 	const struct conf_topic *c = p->topic->conf;
 	int64_t local_limit = c->local_retention_bytes == SAME_AS_TOTAL ? c->retention_bytes : c->local_retention_bytes;
-	int64_t active = p->log == NULL ? 0 : st_log_segment_at(p->log, INT64_MAX).bytes;
 	bool copies_at_once = !c->remote_log_copy_disable && (c->remote_copy_lag_ms == 0 || c->remote_copy_lag_bytes == 0);
 	double unknown = t->loaded ? 0 : RK_NONE; /* a partial sum would mislead */
 
@@ -79,7 +78,7 @@ add_leader(struct rk_sheet *s, struct walk *w, struct core_partition *p, const s
 		w->broker->backlog = t->copy_lag_segments;
 	if (local_limit > 0 || c->retention_bytes > 0)
 		*rk_sheet_row(s, tier_partition, w->label, rk_sheet_number(s, p->index)) = (struct rk_tier_partition_row){
-			.total = unknown + percent(t->remote_bytes + t->copy_lag_bytes + active, c->retention_bytes),
+			.total = unknown + percent(t->remote_bytes + t->copy_lag_bytes + t->active_bytes, c->retention_bytes),
 			.local = percent(t->local_bytes, local_limit) };
 }
 
