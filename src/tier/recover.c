@@ -1,8 +1,8 @@
 /* recover.c - records segments again that __remote_log_metadata has lost.
  *
- * No broker can tell in general that the topic has lost records. So before a leader accepts a hole in its remote range
- * that no recorded deletion explains, it lists the partition's objects. A deletion removes the manifest first, so a
- * segment that has all its objects has not been deleted. */
+ * No broker can tell in general that the topic has lost records. So before a leader accepts a hole in its remote range,
+ * it lists the partition's objects. A deletion removes the manifest first, so a segment that has all its objects has
+ * not been deleted. */
 #include "src/tier/inside.h"
 
 struct tier_recovery {
@@ -87,6 +87,20 @@ on_start_recorded(void *arg, bool ok)
 		end_recovery(arg);
 }
 
+/* The uploader of an unfinished copy may be about to delete it. If local records would come to rely on that copy, a
+ * hole among recorded deletions is no reason to finish it. */
+static bool
+fills_hole(const struct tier_recovery *v, const struct st_remote_segment *s)
+{
+	const struct tier_chain *c = &v->replica->chain;
+	const struct st_history *h = tier_history(v->replica);
+	int64_t from = rk_max(s->start, c->key.start), to = rk_min(s->end, v->end);
+
+	if (!v->start_lost && s->end > v->end && h != NULL)
+		from = rk_max(from, h->deleted_end);
+	return tier_chain_covered(c, from, to) < to;
+}
+
 static void
 on_described(void *arg, struct st_remote_result *result)
 {
@@ -99,8 +113,7 @@ on_described(void *arg, struct st_remote_result *result)
 	if (s == NULL)
 		tier_report(r->tier, r, RK_OBJECT_CORRUPT, "the unrecorded remote segment at offset %" PRId64 " is damaged, and is "
 		    "left out. Run rookery tiered-storage --check.", v->page[v->next - 1].start);
-	int64_t end = s == NULL ? 0 : rk_min(s->end, v->end);
-	if (s == NULL || tier_chain_covered(&r->chain, rk_max(s->start, r->chain.key.start), end) >= end) {
+	if (s == NULL || !fills_hole(v, s)) {
 		examine_next(v);
 		return;
 	}
@@ -158,9 +171,8 @@ examine_next(struct tier_recovery *v)
 bool
 tier_needs_recovery(const struct tier_replica *r)
 {
-	const struct st_history *h = tier_history(r);
 	const struct tier_chain *c = &r->chain;
-	int64_t from = rk_max(rk_max(c->key.start, r->searched_end), h == NULL ? 0 : h->deleted_end);
+	int64_t from = rk_max(c->key.start, r->searched_end);
 
 	return tier_chain_covered(c, from, c->key.local_start) < c->key.local_start;
 }

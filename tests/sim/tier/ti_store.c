@@ -73,6 +73,8 @@ apply_write(void *arg, bool lost)
 	ti.covered[put ? TI_UPLOADED : TI_REMOVED] += o == o->segment->object[ST_OBJECT_MANIFEST];
 	ti.covered[TI_DISCARDED] += !put && o == o->segment->object[ST_OBJECT_MANIFEST] && !ti_expendable(o->segment->last)
 	    && !ti.topic[o->segment->last->log->topic].tiered;
+	if (!put && ti.topic[o->segment->last->log->topic].was_disabled)
+		ti.discarded_ms = ti_wall_ms();
 	if (!put)
 		ti_segment_deleted(o->segment);
 	else if (cl_bug_is(CL_BUG_TIER_SHORT) && o == o->segment->object[ST_OBJECT_LOG] && o->segment->start > 0)
