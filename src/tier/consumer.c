@@ -124,13 +124,13 @@ reposition(struct tier_consumer *c, uint32_t index, int64_t log_start)
 	tier_arm(c->tier, &c->timer, 1);
 	search_again(c->tier);
 	if (log_start > at->next) {
-		rk_say(RK_WARN, ST_REMOTE_TOPIC "-%u starts at offset %" PRId64 ", so leaders recover older segments from the "
+		rk_say(RK_WARN, ST_REMOTE_TOPIC "-%u starts at offset %" PRId64 ", so older segments are recovered from the "
 		    "store. Keep the topic's retention unlimited on Kafka brokers.", index, log_start);
 		*at = (struct st_catalog_position){ log_start, -1 };
 		return;
 	}
 	rk_say(RK_ERROR, ST_REMOTE_TOPIC "-%u has lost records below offset %" PRId64 ". Reading the topic again. "
-	    "Leaders recover missing segments from the store; confirm that with rookery tiered-storage --check.", index, at->next);
+	    "Missing segments are recovered from the store; confirm that with rookery tiered-storage --check.", index, at->next);
 	c->diverged = true;
 }
 

@@ -7,7 +7,7 @@ struct tier_copy {
 	struct st_remote_segment *segment;
 	struct tier_write *writing;
 	struct st_remote_op *upload;
-	bool uploaded; /* the finish may be on its way, so the objects must stay */
+	bool uploaded; /* its manifest may exist, and any replica may record the finish, so the objects must stay */
 };
 
 bool
@@ -24,7 +24,7 @@ tier_copy_cancel(struct tier_replica *r)
 	if (c == NULL)
 		return;
 	struct st_catalog_entry *e = st_catalog_entry(&r->tier->catalog, c->segment->id);
-	if (e != NULL && !c->uploaded)
+	if (e != NULL && !c->uploaded && (c->upload == NULL || !st_remote_may_be_stored(c->upload)))
 		e->abandoned = true;
 	tier_write_cancel(&c->writing);
 	st_remote_cancel(&c->upload);
@@ -89,6 +89,7 @@ on_uploaded(void *arg, struct st_remote_result *result)
 	struct tier_copy *c = arg;
 	struct tier_replica *r = c->replica;
 
+	c->uploaded = st_remote_may_be_stored(c->upload);
 	c->upload = NULL;
 	if (!tier_running(r->tier) || !still_in_log(c)) {
 		tier_copy_cancel(r);
@@ -107,7 +108,6 @@ on_uploaded(void *arg, struct st_remote_result *result)
 	started->custom = result->bytes;
 	c->segment = st_remote_segment_copy(started);
 	rk_mem_put(started);
-	c->uploaded = true;
 	record(c, ST_COPY_FINISHED, on_finish_recorded);
 }
 

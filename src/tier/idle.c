@@ -27,7 +27,7 @@ leader_has_work(const struct tier_replica *r)
 void
 tier_note_idle(struct tier_replica *r)
 {
-	if ((r->at->leads && leader_has_work(r)) || !tier_status(r->at, &r->idle.status))
+	if ((r->at->leads && leader_has_work(r)) || tier_needs_recovery(r) || !tier_status(r->at, &r->idle.status))
 		return;
 	r->idle.key = key_of(r);
 	r->idle.until_ms = tier_retention_due_ms(r);

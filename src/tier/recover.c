@@ -1,6 +1,6 @@
 /* recover.c - records segments again that __remote_log_metadata has lost.
  *
- * No broker can tell in general that the topic has lost records. So before a leader accepts a hole in its remote range,
+ * No broker can tell in general that the topic has lost records. So before a replica accepts a hole in its remote range,
  * it lists the partition's objects. A deletion removes the manifest first, so a segment that has all its objects has
  * not been deleted. */
 #include "src/tier/inside.h"
@@ -87,17 +87,12 @@ on_start_recorded(void *arg, bool ok)
 		end_recovery(arg);
 }
 
-/* The uploader of an unfinished copy may be about to delete it. If local records would come to rely on that copy, a
- * hole among recorded deletions is no reason to finish it. */
 static bool
 fills_hole(const struct tier_recovery *v, const struct st_remote_segment *s)
 {
 	const struct tier_chain *c = &v->replica->chain;
-	const struct st_history *h = tier_history(v->replica);
 	int64_t from = rk_max(s->start, c->key.start), to = rk_min(s->end, v->end);
 
-	if (!v->start_lost && s->end > v->end && h != NULL)
-		from = rk_max(from, h->deleted_end);
 	return tier_chain_covered(c, from, to) < to;
 }
 
@@ -150,7 +145,7 @@ examine_next(struct tier_recovery *v)
 	while (v->next < v->count && v->page[v->next].start < v->end) {
 		const struct st_listed_segment *listed = &v->page[v->next++];
 		const struct st_catalog_entry *e = st_catalog_entry(&r->tier->catalog, listed->id);
-		if (e != NULL && (e->segment.state != ST_COPY_STARTED || e->abandoned))
+		if (e != NULL && e->segment.state != ST_COPY_STARTED)
 			continue;
 		v->start_lost = e == NULL;
 		v->op = st_remote_describe(r->tier->remote, &id, listed, on_described, v);

@@ -115,11 +115,12 @@ run_task(struct tier_replica *r)
 		return;
 	if (r->offset_moved)
 		tier_rebuild(r);
+	if (r->tier->writable && tier_chain(r) != NULL)
+		tier_recover(r);
 	bool leads = core_check_leader(p, -1) == RK_OK;
 	if (leads && tier_chain(r) != NULL)
 		tier_expire(r);
 	if (leads && r->tier->writable && tier_chain(r) != NULL) {
-		tier_recover(r);
 		tier_describe(r);
 		tier_delete_garbage(r);
 		tier_copy(r);

@@ -7,7 +7,7 @@
 struct st_catalog_entry {
 	struct rk_node node;
 	struct rk_list link;
-	bool abandoned; /* for the broker that began the copy: it will never record it as finished */
+	bool abandoned; /* for the broker that began the copy: it will never have a manifest */
 	struct st_remote_segment segment;
 };
 

@@ -65,6 +65,7 @@ typedef void st_remote_done(void *arg, struct st_remote_result *);
 /* Verifies the segment, builds its offset and time index, and stores the three objects. */
 struct st_remote_op *st_remote_upload(struct st_remote *, const struct st_remote_segment *, const struct st_export *,
     st_remote_done *, void *arg);
+bool st_remote_may_be_stored(const struct st_remote_op *upload); /* the PUT of its manifest has begun */
 struct st_remote_op *st_remote_read_manifest(struct st_remote *, const struct st_remote_segment *, st_remote_done *,
     void *arg);
 struct st_remote_op *st_remote_read_index(struct st_remote *, const struct st_remote_segment *,

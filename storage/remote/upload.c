@@ -220,6 +220,12 @@ step(struct st_remote_op *op)
 	st_op_request(op, &u->put[object], u->stored < ST_OBJECTS ? step : NULL);
 }
 
+bool
+st_remote_may_be_stored(const struct st_remote_op *upload)
+{
+	return ((const struct upload *)upload)->stored == ST_OBJECTS;
+}
+
 /* Every upload has a data key of its own. NULL: the arena is full. */
 static struct st_manifest *
 new_manifest(struct st_remote_op *op)
