@@ -5,6 +5,7 @@
 #define FOLDER "remote-log-index-cache"
 enum { SEGMENTS_MAX = 4096, DISK_RESERVE_MAX = 1 << 30, CHUNKS_PER_BLOCK = 4 };
 enum { PROTECTED_MS = 2000, ABANDONED_MS = 60000 }; /* until a reader, and read-ahead, may evict an unread block */
+enum { PAUSED_MS = 250 };                           /* until a reader may evict a partly read one */
 enum { INDEX_ENTRY = 8, INDEX_READS_PER_READER = 4 };
 
 uint32_t tier_block_bytes = 4 << 20;
@@ -129,6 +130,8 @@ drop_oldest_block(struct tier_cache *c, int64_t protected_ms)
 	struct tier_block *unread = rk_list_empty(&c->unread) ? NULL : rk_of(c->unread.next, struct tier_block, lru);
 	struct tier_block *b = rk_list_empty(&c->consumed) ? NULL : rk_of(c->consumed.next, struct tier_block, lru);
 
+	if (unread != NULL && unread->hit && protected_ms == PROTECTED_MS)
+		protected_ms = PAUSED_MS;
 	if (unread != NULL && rk_now(c->tier->env) - unread->used_ms >= (b != NULL ? ABANDONED_MS : protected_ms))
 		b = unread;
 	if (b == NULL || b == c->current)
@@ -395,7 +398,7 @@ on_block(void *arg, struct st_remote_result *result)
 	result->batch = NULL;
 	charge(c, (int64_t)(b->batches * sizeof *b->batch));
 	c->tier->stats.downloaded_bytes += b->range.len;
-	b->consumed = false;
+	b->consumed = b->hit = false;
 	touch(b);
 }
 
@@ -429,6 +432,7 @@ tier_cache_load(struct tier_block *b)
 
 	c->current = b;
 	if (b->batch != NULL) {
+		b->hit = true;
 		touch(b);
 		return RK_OK;
 	}

@@ -19,6 +19,7 @@ struct tier_block {
 	uint32_t batches;
 	int64_t used_ms;
 	bool prefetched, consumed, corrupt;
+	bool hit; /* a reader has found it since its download */
 };
 
 struct tier_cached {
