@@ -96,8 +96,9 @@ on_checked(void *arg, struct st_remote_result *result)
 		r->checked_end = r->checking_end;
 		tier_schedule(r);
 	} else if (tier_running(r->tier) && core_start(r->at) < r->checking_end) {
-		tier_report(r->tier, r, result->cause, "keeping a local segment, because its remote copy cannot be read (%s). Check "
-		    "that all brokers use the same bucket and prefix, and that nothing else deletes objects.", result->why);
+		tier_report(r->tier, r, result->cause, "keeping a local segment, because its remote copy cannot be read (%s). %s",
+		    result->why, result->cause != RK_OBJECT_MISSING ? "Retrying when remote storage is available."
+		    : "Check that all brokers use the same bucket and prefix, and that nothing else deletes objects.");
 	}
 }
 
