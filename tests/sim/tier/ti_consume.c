@@ -40,6 +40,10 @@ check_visibility(const struct ti_reader *r, const struct ti_batch *b, bool visib
 {
 	enum ti_outcome outcome = ti_outcome(b);
 
+	/* A producer snapshot does not say which markers are uncommitted, so a restarted node follows all that it has. The
+	 * coordinator's decision is final by then. */
+	if (outcome == TI_OPEN && b->marker != NULL && b->marker->appended_us < ti.process[r->node - 1].started_us)
+		outcome = ti_marker_outcome(b->marker);
 	if (outcome != (visible ? TI_COMMITTED : TI_ABORTED))
 		ti_fail(r->log, "read_committed at node %d %s offset %" PRId64 ", which is %s", r->node, visible ? "shows" : "hides",
 		    b->base, outcome == TI_OPEN ? "undecided" : visible ? "aborted" : "committed");

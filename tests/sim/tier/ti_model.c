@@ -9,6 +9,12 @@ batch_key(const struct ti_log *l, int32_t epoch, int64_t offset)
 	return rk_hash(key, sizeof key, 0);
 }
 
+static bool
+is_marker(const struct ti_batch *b)
+{
+	return (kp_batch_attr(b->bytes) & KP_ATTR_CONTROL) != 0;
+}
+
 void
 ti_append(struct ti_log *l, struct ti_batch *parent, const uint8_t *bytes)
 {
@@ -19,6 +25,10 @@ ti_append(struct ti_log *l, struct ti_batch *parent, const uint8_t *bytes)
 		.base = kp_batch_base(bytes), .end = kp_batch_last(bytes) + 1, .evicted_offset = INT64_MAX,
 		.total_bytes = (parent != NULL ? parent->total_bytes : 0) + (int64_t)len,
 		.bytes = memcpy(rk_arena_raw(&ti.arena, len), bytes, len) };
+	b->appended_us = ti.cl->sim->now_us;
+	for (struct ti_batch *a = parent; a != NULL && is_marker(b); a = a->parent)
+		if (a->marker == NULL && kp_batch_producer(a->bytes) == kp_batch_producer(bytes))
+			a->marker = b;
 	l->written_epoch = (int32_t)rk_max(l->written_epoch, kp_batch_epoch(bytes));
 	if (parent == NULL && b->base > 0)
 		ti_fail(l, "offset %" PRId64 " follows a batch that no leader has appended", b->base);
@@ -67,27 +77,26 @@ ti_end(const struct ti_log *l)
 	return l->count == 0 ? 0 : l->path[l->count - 1]->end;
 }
 
-static bool
-is_marker(const struct ti_batch *b)
+enum ti_outcome
+ti_marker_outcome(const struct ti_batch *marker)
 {
-	return (kp_batch_attr(b->bytes) & KP_ATTR_CONTROL) != 0;
+	struct kp_records_iter it;
+	struct kp_record r;
+
+	kp_records_start(&it, marker->bytes, NULL, 0);
+	rk_assert(kp_records_next(&it, &r) && r.key.len == 4);
+	return rk_get16(r.key.at + 2) == 1 ? TI_COMMITTED : TI_ABORTED;
 }
 
 enum ti_outcome
 ti_outcome(const struct ti_batch *b)
 {
-	struct kp_records_iter it;
-	struct kp_record r;
-
 	if (is_marker(b) || (kp_batch_attr(b->bytes) & KP_ATTR_TXN) == 0)
 		return TI_COMMITTED;
 	for (uint32_t i = b->depth + 1; i < b->log->count; i++) {
 		const struct ti_batch *m = b->log->path[i];
-		if (!is_marker(m) || kp_batch_producer(m->bytes) != kp_batch_producer(b->bytes))
-			continue;
-		kp_records_start(&it, m->bytes, NULL, 0);
-		rk_assert(kp_records_next(&it, &r) && r.key.len == 4);
-		return rk_get16(r.key.at + 2) == 1 ? TI_COMMITTED : TI_ABORTED;
+		if (is_marker(m) && kp_batch_producer(m->bytes) == kp_batch_producer(b->bytes))
+			return ti_marker_outcome(m);
 	}
 	return TI_OPEN;
 }

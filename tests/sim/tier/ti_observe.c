@@ -174,6 +174,8 @@ ti_observe(struct cl_node *n)
 {
 	const struct cl_damage *d = &ti.cl->damage;
 
+	if (ti.process[n->id - 1].life != n->lives)
+		ti.process[n->id - 1] = (struct ti_process){ n->lives, ti.cl->sim->now_us };
 	if (n->controller && ti.plan.unclean && !ti.dropping)
 		observe_elections(n);
 	if (!n->broker || ti.dropping)

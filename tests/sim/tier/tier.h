@@ -53,6 +53,8 @@ struct ti_batch {
 	int64_t total_bytes;    /* with its ancestors */
 	const uint8_t *bytes;
 	struct ti_log *log;
+	int64_t appended_us;
+	const struct ti_batch *marker; /* the first that any leader has appended for its transaction */
 	bool committed;         /* by any leader */
 	bool orphaned;          /* it has been committed without being in the committed log */
 	bool oversize;          /* retention.bytes have followed it */
@@ -129,6 +131,10 @@ struct ti {
 	struct ti_producer producer[TI_PRODUCERS];
 	struct ti_reader reader[TI_READERS];
 	struct cl_client operator;
+	struct ti_process {
+		uint32_t life;
+		int64_t started_us;
+	} process[CL_NODES];
 	int64_t controller_offset; /* up to which its elections were seen */
 	int64_t threads[TI_POOLS]; /* in the brokers' files */
 	int64_t discarded_ms;      /* the latest DELETE in a topic whose tiering has been switched off */
@@ -198,6 +204,7 @@ bool ti_in_store(const struct ti_batch *);
 void ti_evict(struct ti_batch *last, int32_t node, int64_t metadata_offset);
 void ti_segment_deleted(const struct ti_segment *);
 enum ti_outcome ti_outcome(const struct ti_batch *);
+enum ti_outcome ti_marker_outcome(const struct ti_batch *marker);
 
 /* ti_observe.c */
 struct core_partition *ti_replica(const struct ti_log *, int32_t node_id); /* NULL: that node has none now */
