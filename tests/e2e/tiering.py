@@ -295,9 +295,42 @@ def lost():
     check("their records are served, also after a crash", read(restart(cluster, node, node.kill), "t", 5), records(5, end))
 
 
+def guards():
+    cluster = begin(1, "log.retention.check.interval.ms=100", "log.initial.task.delay.ms=0")
+    node = cluster[1]
+    c = node.conn(60)
+    create(cluster, "t")
+    configure(node, METADATA, "cleanup.policy=compact")
+    fill(c, "t", 0, 45)
+    eventually("the metadata topic ignores cleanup.policy", lambda: offset(c, "t", LOCAL), 40)
+    create(cluster, "s")
+    for i in range(15):
+        assert c.produce("s", batch([value(i)], now=BASE_MS + {2: 900, 7: 800}.get(i, i)))[0] == 0
+    assert until(lambda: offset(c, "s", LOCAL) == 10) and c.delete_records("s", {0: 4}) == {0: (0, 4)}
+    check("the largest timestamp is found in a partly deleted segment", offset(c, "s", LARGEST), 7)
+    node.configure("rsm.config.storage.root=", "rsm.config.storage.backend.class=")
+    c = restart(cluster, node, node.term)
+    time.sleep(0.5)
+    check("a broker without its store keeps the log start", (offset(c, "t", EARLIEST), c.fetch("t", 0)[0]), (0, 56))
+    check("it still guards the metadata topic",
+          (c.produce(METADATA, batch([b"x"]))[0], c.delete_records(METADATA, {0: 0})[0][0], c.delete_topic(METADATA)), (29, 17, 44))
+    node.configure(f"rsm.config.storage.root={store}")
+    check("with the store, the history is back", read(restart(cluster, node, node.term), "t"), records(0, 45))
+
+
 def metric(node, name):
     text = urllib.request.urlopen(f"http://{node.addr}:9644/metrics", timeout=30).read().decode()
     return sum(float(line.split()[-1]) for line in text.splitlines() if line.startswith((name + " ", name + "{")))
+
+
+def at_once(node, work, topics):
+    """Runs work on one connection for each topic. Returns the results, and the highest use of the memory budget."""
+    peaks, conns = [], [node.conn(60) for _ in topics]
+    with ThreadPoolExecutor(len(topics)) as pool:
+        jobs = [pool.submit(work, *pair) for pair in zip(conns, topics)]
+        while not peaks or not all(job.done() for job in jobs):
+            peaks.append(metric(node, "rookery_memory_used_bytes"))
+    return [job.result() for job in jobs], max(peaks)
 
 
 def memory():
@@ -311,13 +344,15 @@ def memory():
         fill(c, topic, 0, 35)
     assert until(lambda: all(offset(c, topic, LOCAL) == 30 for topic in topics), 60)
     assert until(lambda: metric(node, "rookery_memory_used_bytes") < 6 << 20, 30)
-    peak, conns = 0, [node.conn(60) for _ in topics]
-    with ThreadPoolExecutor(len(topics)) as pool:
-        jobs = [pool.submit(lambda c, t: (offset(c, t, BASE_MS + 13), read(c, t)), *pair) for pair in zip(conns, topics)]
-        while peak == 0 or not all(job.done() for job in jobs):
-            peak = max(peak, metric(node, "rookery_memory_used_bytes"))
-    check("concurrent readers finish with a small budget", [job.result() for job in jobs], [(13, records(0, 35))] * len(topics))
+    got, peak = at_once(node, lambda c, t: (offset(c, t, BASE_MS + 13), read(c, t)), topics)
+    check("concurrent readers finish with a small budget", got, [(13, records(0, 35))] * len(topics))
     report.check("their downloads are counted, and stay within it", 6 << 20 <= peak < budget, f"{peak:.0f} bytes")
+    create(cluster, "t", internal_segment_bytes=5 << 20, index_interval_bytes=0)  # a time index of 360 KiB
+    for i in range(31_000):
+        assert c.produce("t", batch([value(i)], now=BASE_MS + i), acks=1)[0] == 0
+    assert until(lambda: offset(c, "t", LOCAL) > 0, 60)
+    got, peak = at_once(node, lambda c, t: {offset(c, t, BASE_MS + 100) for _ in range(10)}, ["t"] * 200)
+    report.check("so do 200 lookups by timestamp", got == [{100}] * 200 and peak < budget, f"{peak:.0f} bytes")
     eventually("the memory is returned", lambda: metric(node, "rookery_memory_used_bytes") < 6 << 20, True)
 
 
@@ -374,4 +409,4 @@ def three():
     eventually("deleting the topic deletes its objects", lambda: objects("t", ""), [])
 
 
-{"single": single, "large": large, "lost": lost, "memory": memory, "idle": idle, "three": three}[case]()
+{"single": single, "large": large, "guards": guards, "lost": lost, "memory": memory, "idle": idle, "three": three}[case]()
