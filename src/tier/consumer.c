@@ -130,7 +130,8 @@ reposition(struct tier_consumer *c, uint32_t index, int64_t log_start)
 		return;
 	}
 	rk_say(RK_ERROR, ST_REMOTE_TOPIC "-%u has lost records below offset %" PRId64 ". Reading the topic again. "
-	    "Missing segments are recovered from the store; confirm that with rookery tiered-storage --check.", index, at->next);
+	    "Missing segments are recovered from the store; confirm that with rookery tiered-storage --check.", index,
+	    at->next);
 	c->diverged = true;
 }
 

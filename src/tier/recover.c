@@ -1,6 +1,6 @@
 /* recover.c - records segments again that __remote_log_metadata has lost.
  *
- * No broker can tell in general that the topic has lost records. So before a replica accepts a hole in its remote range,
+ * A broker cannot always tell that the topic has lost records. So before a replica accepts a hole in its remote range,
  * it lists the partition's objects. A deletion removes the manifest first, so a segment that has all its objects has
  * not been deleted. */
 #include "src/tier/inside.h"
