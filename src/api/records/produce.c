@@ -489,7 +489,7 @@ api_produce(struct api_call *c, const struct kp_produce_req *q, struct kp_produc
 		return API_CLOSE;
 	if (err != RK_OK)
 		return refuse(c, q, res, err, message);
-	if (!api_free(c) || c->shared->tier != NULL)
+	if (!api_free(c) || core_settings(c->shared->core)->remote_log_storage_system_enable)
 		bar(c, q, res);
 	struct produce *w = rk_arena_get(&c->arena, 1, sizeof *w);
 	if (w == NULL || (w->part = rk_arena_get(&c->arena, rk_max(parts, 1u), sizeof *w->part)) == NULL)
