@@ -201,10 +201,13 @@ st_manifest_read(struct rk_str text, struct rk_arena *a, struct st_remote_segmen
 	const struct rk_json *own = rk_json_get(description, "rookery");
 	struct st_manifest m = { .has_crcs = own != NULL, .contiguous = has(own, "contiguous", RK_JSON_TRUE),
 		.compressed = has(root, "compression", RK_JSON_TRUE), .encrypted = has(root, "encryption", RK_JSON_OBJECT) };
+	const struct rk_str crc_member = rk_lit("\"crc32c\":{");
 	bool ok = rk_str_is(rk_json_text(root, "version"), "1");
 
 	if (root == NULL)
 		return NULL;
+	/* A damaged member name must not switch the checksums off. */
+	ok &= own != NULL || memmem(text.at, (size_t)text.len, crc_member.at, (size_t)crc_member.len) == NULL;
 	m.log_bytes = (uint32_t)number(chunks, "originalFileSize", 0, INT32_MAX, &ok);
 	m.chunk_bytes = (uint32_t)number(chunks, "originalChunkSize", 1, INT32_MAX, &ok);
 	for (int i = 0; i < ST_INDEXES; i++) {

@@ -51,6 +51,21 @@ START_TEST(the_plugins_chunk_sizes_are_read_and_checked)
 }
 END_TEST
 
+START_TEST(no_flipped_bit_switches_the_checksums_off)
+{
+	struct rk_str text = st_manifest_write(&(struct st_manifest){ .log_bytes = 9, .chunk_bytes = 9 }, &segment, &arena);
+
+	for (int32_t bit = -1; bit < 8 * text.len; bit++) {
+		struct rk_str copy = rk_arena_str(&arena, text);
+		if (bit >= 0)
+			((uint8_t *)(uintptr_t)copy.at)[bit / 8] ^= (uint8_t)(1 << bit % 8);
+		struct st_manifest *m = st_manifest_read(copy, &arena, NULL, &why);
+		ck_assert_msg(m == NULL ? bit >= 0 : m->has_crcs, "bit %d", bit);
+		rk_mem_put(m);
+	}
+}
+END_TEST
+
 static void
 round_trip(bool compress, bool encrypt, uint32_t bytes)
 {
@@ -122,7 +137,7 @@ int
 main(void)
 {
 	const TTest *const all[] = { the_plugins_chunk_sizes_are_read_and_checked, chunks_survive_at_every_boundary,
-		custom_metadata_overrides_the_keys_of_data };
+		custom_metadata_overrides_the_keys_of_data, no_flipped_bit_switches_the_checksums_off };
 
 	return claims("manifest", all, rk_countof(all), before, after);
 }
