@@ -71,13 +71,13 @@ static const struct cl_bug_row bug[CL_BUGS] = {
 	[CL_BUG_MIRROR_END] = { "a mirror that overstates its end", "--mirror", 4, 1,
 	    "is beyond the end" },
 	/* tier/ti_bugs.c; the last one is in tier/ti_store.c */
-	[CL_BUG_TIER_STALE] = { "a copied offset that outlives its remote segments", "--tier", 26, 1,
+	[CL_BUG_TIER_STALE] = { "a copied offset that outlives its remote segments", "--tier", 2, 1,
 	    "which is not in the store" },
-	[CL_BUG_TIER_LINEAGE] = { "remote segments of another lineage that count", "--tier", 1, 1,
+	[CL_BUG_TIER_LINEAGE] = { "remote segments of another lineage that count", "--tier", 7, 1,
 	    "which is not in the store" },
 	[CL_BUG_TIER_ABORTED] = { "an upload without the transaction index", "--tier", 1, 1,
 	    "which is aborted" },
-	[CL_BUG_TIER_HOLE] = { "lost remote metadata that passes for a deletion", "--tier", 1, 1, "must be kept" },
+	[CL_BUG_TIER_HOLE] = { "lost remote metadata that passes for a deletion", "--tier", 3, 1, "must be kept" },
 	[CL_BUG_TIER_SHORT] = { "a store that drops a segment's last byte", "--tier", 1, 1,
 	    "does not serve offset" },
 	/* policy/po_admin.c */
