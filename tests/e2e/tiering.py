@@ -308,6 +308,10 @@ def guards():
         assert c.produce("s", batch([value(i)], now=BASE_MS + {2: 900, 7: 800}.get(i, i)))[0] == 0
     assert until(lambda: offset(c, "s", LOCAL) == 10) and c.delete_records("s", {0: 4}) == {0: (0, 4)}
     check("the largest timestamp is found in a partly deleted segment", offset(c, "s", LARGEST), 7)
+    assert cluster.create("d", assigned=[(1,), (1,)], remote_storage_enable="true", internal_segment_bytes=200) == 0
+    assert cluster.in_sync(["d"], 1) and all(c.produce("d", batch([value(0)]), partition=1)[0] == 0 for _ in range(3))
+    assert c.produce("d", batch([b"a", b"b"]))[0] == 0
+    check("DeleteRecords for several partitions", c.delete_records("d", {0: 1, 1: 2}), {0: (0, 1), 1: (0, 2)})
     node.configure("rsm.config.storage.root=", "rsm.config.storage.backend.class=")
     c = restart(cluster, node, node.term)
     time.sleep(0.5)

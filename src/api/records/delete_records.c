@@ -96,17 +96,20 @@ wait_for(struct deletion *d, int32_t timeout_ms)
 {
 	struct api_call *c = d->call;
 
+	for (uint32_t i = 0; i < d->parts; i++) {
+		rk_list_init(&d->part[i].wait.link);
+		d->part[i].wait.wake = gone_so_far;
+		if (core_wait_low(d->part[i].at, &d->part[i].wait))
+			d->left++;
+		else /* a later, tiered partition has written the checkpoint of the whole log directory */
+			d->part[i].out->low_watermark = core_low(d->part[i].at);
+	}
+	if (d->left == 0)
+		return API_NOW;
 	d->timer = (struct rk_timer){.at_ms = INT64_MAX, .fire = timed_out};
 	rk_timer_set(c->shared->timers, &d->timer, c->now_ms + rk_max(timeout_ms, DISK_MS));
 	c->wait = d;
 	c->abandon = abandoned;
-	d->left = d->parts;
-	for (uint32_t i = 0; i < d->parts; i++) {
-		rk_list_init(&d->part[i].wait.link);
-		d->part[i].wait.wake = gone_so_far;
-		bool waits = core_wait_low(d->part[i].at, &d->part[i].wait);
-		rk_assert(waits); /* nothing has moved since it was looked at */
-	}
 	return API_LATER;
 }
 
