@@ -122,6 +122,7 @@ reposition(struct tier_consumer *c, uint32_t index, int64_t log_start)
 
 	c->shard[index].out_of_range = false;
 	tier_arm(c->tier, &c->timer, 1);
+	c->tier->metadata_lost = true;
 	search_again(c->tier);
 	if (log_start > at->next) {
 		rk_say(RK_WARN, ST_REMOTE_TOPIC "-%u starts at offset %" PRId64 ", so older segments are recovered from the "

@@ -51,6 +51,7 @@ struct tier_replica {
 	struct tier_recovery *recovery;
 	uint64_t recover_after;  /* as copy_after */
 	int64_t searched_end;    /* the store has no segments for the chain's holes below it */
+	bool found_damage;       /* except unusable ones */
 	struct tier_rebuild *rebuild;
 	bool offset_moved;       /* it needs a rebuild */
 	bool read_committed;     /* read-ahead includes the transaction indexes */
@@ -84,6 +85,7 @@ struct tier {
 	struct rk_map writes; /* by token */
 	struct tier_snapshot *snapshot;
 	uint64_t unsaved_records;
+	bool metadata_lost; /* this process has found records of the topic missing */
 
 	struct st_remote_op *probe;
 	uint64_t probes; /* that have succeeded */

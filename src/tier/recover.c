@@ -11,7 +11,8 @@ struct tier_recovery {
 	struct st_remote_op *op;
 	struct st_listed_segment *page;
 	uint32_t next, count, recovered;
-	char after[ST_REMOTE_KEY]; /* "": there is no further page */
+	struct st_list_cursor cursor;
+	bool more; /* pages */
 	struct st_remote_segment *segment;
 	bool start_lost; /* too, and not only the record of the segment's finish */
 	struct tier_write *writing;
@@ -105,6 +106,8 @@ on_described(void *arg, struct st_remote_result *result)
 
 	if (!continues(v, result))
 		return;
+	const struct st_history *h = tier_history(r);
+	r->found_damage |= s == NULL && (h == NULL || v->page[v->next - 1].start >= h->deleted_end);
 	if (s == NULL)
 		tier_report(r->tier, r, RK_OBJECT_CORRUPT, "the unrecorded remote segment at offset %" PRId64 " is damaged, and is "
 		    "left out. Run rookery tiered-storage --check.", v->page[v->next - 1].start);
@@ -132,7 +135,9 @@ on_page(void *arg, struct st_remote_result *result)
 	v->page = memcpy(rk_mem_get(size + 1), result->listed, size);
 	v->count = result->listed_count;
 	v->next = 0;
-	snprintf(v->after, sizeof v->after, "%s", result->after != NULL ? result->after : "");
+	v->more = result->next != NULL;
+	if (v->more)
+		v->cursor = *result->next;
 	examine_next(v);
 }
 
@@ -151,8 +156,8 @@ examine_next(struct tier_recovery *v)
 		v->op = st_remote_describe(r->tier->remote, &id, listed, on_described, v);
 		return;
 	}
-	if (v->next == v->count && v->after[0] != '\0') {
-		v->op = st_remote_list(r->tier->remote, &id, v->after, on_page, v);
+	if (v->next == v->count && v->more) {
+		v->op = st_remote_list(r->tier->remote, &id, &v->cursor, on_page, v);
 		return;
 	}
 	if (v->recovered > 0)
@@ -182,6 +187,7 @@ tier_recover(struct tier_replica *r)
 		return;
 	struct tier_recovery *v = r->recovery = rk_new(struct tier_recovery);
 	v->replica = r;
+	r->found_damage = false;
 	v->end = r->chain.key.local_start;
-	v->op = st_remote_list(r->tier->remote, &id, "", on_page, v);
+	v->op = st_remote_list(r->tier->remote, &id, &v->cursor, on_page, v);
 }

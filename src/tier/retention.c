@@ -10,20 +10,23 @@ tier_local_limit(int64_t local, int64_t total)
 }
 
 /* A hole at the log start, or among deleted segments, is left by a deletion that this replica has missed. Any other
- * hole is damage, and the segments before it stay. */
+ * hole is damage, and the segments before it stay. After any sign of a loss, only recorded deletions count. */
 int64_t
 tier_readable_start(const struct tier_replica *r)
 {
 	const struct tier_chain *c = &r->chain;
 	const struct st_history *h = tier_history(r);
-	int64_t start = c->key.start, local = c->key.local_start;
+	int64_t start = c->key.start, local = c->key.local_start, deleted_end = h == NULL ? 0 : h->deleted_end;
+	bool suspect = r->tier->metadata_lost || r->found_damage;
 
 	for (;;) {
 		int64_t hole = tier_chain_covered(c, start, local);
-		if (hole >= local || (hole >= (h == NULL ? 0 : h->deleted_end) && hole > start))
+		if (hole >= local || (hole >= deleted_end && (hole > start || suspect)))
 			return start;
 		uint32_t next = tier_chain_find(c, hole);
 		start = next < c->count ? rk_min(c->link[next].from, local) : local;
+		if (suspect)
+			start = rk_min(start, deleted_end);
 	}
 }
 

@@ -9,7 +9,7 @@ struct discovery {
 	struct st_listed_segment listed;
 	struct st_remote_segment described;
 	struct rk_str first_read;
-	char after[ST_REMOTE_KEY];
+	struct st_list_cursor cursor;
 };
 
 static struct discovery *
@@ -27,60 +27,60 @@ begin(struct st_remote *r, const struct st_remote_partition *p, struct st_listed
 
 /* --- Listing */
 
-/* A segment's keys sort in this order, with the manifest last. */
-static const enum st_remote_object key_order[ST_OBJECTS] = { ST_OBJECT_INDEXES, ST_OBJECT_LOG, ST_OBJECT_MANIFEST };
-
-/* Compares three entries with the keys of the segment that the first one names. */
-static bool
-is_segment(const struct st_remote_op *op, const struct rk_object_entry *e, struct st_listed_segment *to)
+/* Adds an object to the segment that is being collected, or begins the next. ST_OBJECTS: the key is not a segment's. */
+static enum st_remote_object
+collect(const struct st_remote_op *op, const struct rk_object_entry *e, struct st_listed_segment *current)
 {
 	struct st_remote_segment s = *op->segment;
 	size_t folder = strlen(op->key);
 	char key[ST_REMOTE_KEY];
 
-	if (strlen(e->key) <= folder + OFFSET_DIGITS + ID_LEN
-	    || !rk_uuid_parse((struct rk_str){ e->key + folder + OFFSET_DIGITS + 1, ID_LEN }, &s.id))
-		return false;
-	s.start = strtoll(e->key + folder, NULL, 10);
-	*to = (struct st_listed_segment){ .start = s.start, .id = s.id };
-	for (int i = 0; i < ST_OBJECTS; i++) {
-		st_remote_key(op->remote, &s, key_order[i], key);
-		if (strcmp(key, e[i].key) != 0)
-			return false;
-		to->bytes[key_order[i]] = e[i].bytes;
+	if (strlen(e->key) <= folder + OFFSET_DIGITS + ID_LEN || (s.start = strtoll(e->key + folder, NULL, 10)) < 0
+	    || !rk_uuid_parse((struct rk_str){ e->key + folder + OFFSET_DIGITS + 1, ID_LEN }, &s.id) || rk_uuid_zero(s.id))
+		return ST_OBJECTS;
+	for (enum st_remote_object object = 0; object < ST_OBJECTS; object++) {
+		st_remote_key(op->remote, &s, object, key);
+		if (strcmp(key, e->key) != 0)
+			continue;
+		if (current->start != s.start || !rk_uuid_eq(current->id, s.id))
+			*current = (struct st_listed_segment){ s.start, s.id, { -1, -1, -1 } };
+		current->bytes[object] = e->bytes;
+		return object;
 	}
-	return s.start >= 0;
+	return ST_OBJECTS;
 }
 
-/* Pages overlap by two keys, so that a segment at their border is seen whole. */
+/* The manifest is the last of a segment's keys. */
 static void
 got_page(struct st_remote_op *op)
 {
+	struct st_list_cursor *cursor = &rk_of(op, struct discovery, op)->cursor;
 	const struct rk_object_request *q = &op->request;
-	struct st_listed_segment listed[RK_OBJECT_PAGE / ST_OBJECTS + 1];
+	struct st_listed_segment listed[RK_OBJECT_PAGE];
 
 	rk_assert(q->count <= RK_OBJECT_PAGE);
-	for (uint32_t i = 0; i + ST_OBJECTS <= q->count; i++)
-		if (is_segment(op, &q->entry[i], &listed[op->result.listed_count]))
-			op->result.listed_count++;
+	for (uint32_t i = 0; i < q->count; i++) {
+		if (strcmp(q->entry[i].key, cursor->after) <= 0)
+			st_op_fail(op, RK_OBJECT_CORRUPT, "the listing is not in ascending order");
+		snprintf(cursor->after, sizeof cursor->after, "%s", q->entry[i].key);
+		if (collect(op, &q->entry[i], &cursor->current) == ST_OBJECT_MANIFEST)
+			listed[op->result.listed_count++] = cursor->current;
+	}
 	op->result.listed = listed;
-	if (q->more && q->count >= ST_OBJECTS)
-		op->result.after = q->entry[q->count - ST_OBJECTS].key;
-	if (q->more && (op->result.after == NULL || strcmp(op->result.after, rk_of(op, struct discovery, op)->after) <= 0))
-		st_op_fail(op, RK_OBJECT_CORRUPT, "the listing does not advance");
+	op->result.next = q->more ? cursor : NULL;
 	st_op_finish(op);
 }
 
 struct st_remote_op *
-st_remote_list(struct st_remote *r, const struct st_remote_partition *p, const char *after, st_remote_done *done,
-    void *arg)
+st_remote_list(struct st_remote *r, const struct st_remote_partition *p, const struct st_list_cursor *from,
+    st_remote_done *done, void *arg)
 {
 	struct discovery *d = begin(r, p, (struct st_listed_segment){ 0 }, done, arg);
 
 	strrchr(d->op.key, '/')[1] = '\0';
-	snprintf(d->after, sizeof d->after, "%s", after);
-	st_op_request(&d->op,
-	    &(struct rk_object_request){ .verb = RK_OBJECT_LIST, .after = after[0] == '\0' ? NULL : d->after }, got_page);
+	d->cursor = *from;
+	st_op_request(&d->op, &(struct rk_object_request){ .verb = RK_OBJECT_LIST,
+		.after = from->after[0] == '\0' ? NULL : d->cursor.after }, got_page);
 	return &d->op;
 }
 
@@ -97,7 +97,7 @@ describe_job(struct st_remote_op *op)
 	if ((m = op->result.manifest = st_manifest_read(d->first_read, &op->arena, &d->described, &why)) == NULL)
 		return;
 	st_remote_key(op->remote, &d->described, ST_OBJECT_MANIFEST, key);
-	if (strcmp(key, op->key) == 0
+	if (strcmp(key, op->key) == 0 && d->listed.bytes[ST_OBJECT_INDEXES] >= 0
 	    && d->listed.bytes[ST_OBJECT_LOG] == (m->transformed ? st_chunk_start(m, m->chunks) : m->log_bytes))
 		op->result.segment = &d->described;
 }

@@ -39,10 +39,14 @@ void st_remote_key(const struct st_remote *, const struct st_remote_segment *, e
     char to[ST_REMOTE_KEY]);
 void st_remote_descriptor_name(const struct st_remote_partition *, char to[ST_REMOTE_KEY]); /* without the prefix */
 
-struct st_listed_segment { /* all its objects are in the store */
+struct st_listed_segment { /* its manifest is in the store */
 	int64_t start;
 	struct rk_uuid id;
-	int64_t bytes[ST_OBJECTS];
+	int64_t bytes[ST_OBJECTS]; /* -1: missing */
+};
+struct st_list_cursor { /* all zero: the beginning */
+	char after[ST_REMOTE_KEY];
+	struct st_listed_segment current; /* its keys may continue on the next page */
 };
 
 /* Valid during done. To keep manifest or batch, set the field to NULL, and later call rk_mem_put. */
@@ -57,8 +61,8 @@ struct st_remote_result {
 	uint32_t damaged_pos;
 	const struct st_listed_segment *listed; /* list: ascending by start offset */
 	uint32_t listed_count;
-	const char *after;                       /* list: for the next page; NULL: this is the last */
-	const struct st_remote_segment *segment; /* describe; NULL: the objects are damaged */
+	const struct st_list_cursor *next;       /* list; NULL: this page is the last */
+	const struct st_remote_segment *segment; /* describe; NULL: the objects are damaged or incomplete */
 };
 typedef void st_remote_done(void *arg, struct st_remote_result *);
 
@@ -82,9 +86,9 @@ struct st_remote_op *st_remote_delete(struct st_remote *, const struct st_remote
     void *arg);
 struct st_remote_op *st_remote_exists(struct st_remote *, const struct st_remote_segment *, st_remote_done *,
     void *arg);
-/* One page of a partition's segments. after is "" for the first. */
-struct st_remote_op *st_remote_list(struct st_remote *, const struct st_remote_partition *, const char *after,
-    st_remote_done *, void *arg);
+/* One page of a partition's segments. */
+struct st_remote_op *st_remote_list(struct st_remote *, const struct st_remote_partition *,
+    const struct st_list_cursor *, st_remote_done *, void *arg);
 /* Reads a segment's description from its manifest. */
 struct st_remote_op *st_remote_describe(struct st_remote *, const struct st_remote_partition *,
     const struct st_listed_segment *, st_remote_done *, void *arg);

@@ -271,6 +271,13 @@ def large():
     check("remote.copy.lag.bytes holds back the newest", starts("q"), [0, 10, 20])
 
 
+def lose_metadata(node):
+    node.term()
+    for path in Path(node.data).glob(METADATA + "-*"):
+        shutil.rmtree(path)
+    Path(node.data, "rookery-remote-metadata").unlink(missing_ok=True)
+
+
 def lost():
     cluster = begin(1, "log.retention.check.interval.ms=100", "log.initial.task.delay.ms=0")
     node, end = cluster[1], 400  # more objects than one page of a listing
@@ -282,10 +289,7 @@ def lost():
     configure(node, METADATA, "retention.bytes=0,retention.ms=1")
     time.sleep(0.5)
     check("retention configs delete no metadata", [c.fetch(METADATA, 0, partition=i)[0] for i in range(3)], [0] * 3)
-    node.term()
-    for path in Path(node.data).glob(METADATA + "-*"):
-        shutil.rmtree(path)
-    Path(node.data, "rookery-remote-metadata").unlink(missing_ok=True)
+    lose_metadata(node)
     store.rename(folder / "away")
     c = restart(cluster, node, node.term)
     time.sleep(1)
@@ -293,6 +297,15 @@ def lost():
     (folder / "away").rename(store)
     eventually("the segments are recovered from the store", lambda: f"recovered {end - 6} remote segments" in node.words(), True)
     check("their records are served, also after a crash", read(restart(cluster, node, node.kill), "t", 5), records(5, end))
+    lose_metadata(node)
+    indexes = objects("t", "indexes")[0]
+    indexes.rename(folder / "indexes")
+    c = restart(cluster, node, node.term)
+    assert until(lambda: f"recovered {end - 7} remote segments" in node.words(), 60)
+    time.sleep(0.3)
+    check("an incomplete segment does not pass for a deleted one", offset(c, "t", EARLIEST), 5)
+    (folder / "indexes").rename(indexes)
+    check("once repaired, it is recovered at the next start", read(restart(cluster, node, node.term), "t", 5), records(5, end))
 
 
 def guards():

@@ -110,7 +110,7 @@ get(const struct call *c, struct rk_object_request *r)
 static void
 list(struct rk_object_request *r)
 {
-	uint32_t max = ST_OBJECTS + (uint32_t)ti_below(40);
+	uint32_t max = 1 + (uint32_t)ti_below(ti.cl->seed % 4 == 0 ? 2 : 40);
 	struct rk_object_entry *entry = rk_arena_get(&ti.arena, max, sizeof *entry);
 
 	ti.covered[TI_LISTED]++;
