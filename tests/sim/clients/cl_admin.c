@@ -97,8 +97,10 @@ extra_gone(struct cl_ask *a, const void *res)
 	struct cl_extra *x = a->arg;
 	const struct kp_delete_topics_res *r = res;
 
-	if (r != NULL && r->responses.len == 1 && r->responses.at[0].error_code == 0)
+	if (r != NULL && r->responses.len == 1 && r->responses.at[0].error_code == 0) {
 		x->gone = true;
+		x->gone_id = r->responses.at[0].topic_id;
+	}
 	x->leaving = true;
 }
 

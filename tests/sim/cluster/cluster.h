@@ -162,6 +162,7 @@ struct cl_topic {
 struct cl_extra { /* a topic of the admin's: made, perhaps deleted */
 	char name[16];
 	bool asked, made, leaving, gone;
+	struct rk_uuid gone_id; /* a mirror may create another topic with the name */
 };
 
 /* --- clients */

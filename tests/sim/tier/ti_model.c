@@ -196,6 +196,9 @@ extend_path(struct ti_log *l, struct ti_batch *b)
 		check_once(b, seen.hash);
 		ti_table_add(&ti.batches, seen.hash, b);
 	}
+	/* An unclean election can choose an empty log that DeleteRecords has made start inside a batch. */
+	if (b->parent != NULL && b->base < b->parent->end && b->base <= l->deleted && l->branch_epoch > 0)
+		l->part->seen[b->depth - 1].count = (int32_t)(b->base - b->parent->base);
 	cl_see(ti.cl, l->part, &seen, "a leader");
 	ti.covered[TI_AFTER_UNCLEAN] += l->branch_epoch > 0;
 	l->part->acked_end = b->end;

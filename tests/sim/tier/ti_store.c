@@ -73,7 +73,8 @@ apply_write(void *arg, bool lost)
 	ti.covered[put ? TI_UPLOADED : TI_REMOVED] += o == o->segment->object[ST_OBJECT_MANIFEST];
 	ti.covered[TI_DISCARDED] += !put && o == o->segment->object[ST_OBJECT_MANIFEST] && !ti_expendable(o->segment->last)
 	    && !ti.topic[o->segment->last->log->topic].tiered;
-	if (!put && ti.topic[o->segment->last->log->topic].was_disabled)
+	const struct ti_log *l = o->segment->last->log;
+	if (!put && (ti.topic[l->topic].was_disabled || ti.plan.unclean))
 		ti.discarded_ms = ti_wall_ms();
 	if (!put)
 		ti_segment_deleted(o->segment);

@@ -137,7 +137,7 @@ struct ti {
 	} process[CL_NODES];
 	int64_t controller_offset; /* up to which its elections were seen */
 	int64_t threads[TI_POOLS]; /* in the brokers' files */
-	int64_t discarded_ms;      /* the latest DELETE in a topic whose tiering has been switched off */
+	int64_t discarded_ms;      /* the latest DELETE of offsets that may be copied again */
 	int64_t lost_from_ms, lost_until_ms; /* the timestamps of the lost records of __remote_log_metadata */
 	bool verifying, dropping; /* the final pass has begun; the topics are being deleted */
 	char why[256];            /* what the script is waiting for */
