@@ -321,6 +321,16 @@ conf_each_file_extra(const struct conf *c, conf_pair_fn *visit, void *arg)
 			visit(arg, rk_str_of(e->name), rk_str_of(e->slot.file), e->line);
 }
 
+void
+conf_each_dynamic_extra(const struct conf *c, bool cluster_wide, conf_pair_fn *visit, void *arg)
+{
+	for (const struct conf_extra *e = c->extra; e != NULL; e = e->next) {
+		const char *value = cluster_wide ? e->slot.broker_default : e->slot.broker;
+		if (value != NULL)
+			visit(arg, rk_str_of(e->name), rk_str_of(value), 0);
+	}
+}
+
 bool
 conf_is_policy_key(struct rk_str name)
 {

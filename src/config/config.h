@@ -227,6 +227,8 @@ bool conf_properties(struct rk_str bytes, struct rk_arena *, conf_pair_fn *pair,
 
 /* Visits the keys of the file that are not in config.tbl. */
 void conf_each_file_extra(const struct conf *, conf_pair_fn *, void *arg);
+/* The same for this broker's dynamic configs, or the cluster-wide ones. The visitor may delete the key. */
+void conf_each_dynamic_extra(const struct conf *, bool cluster_wide, conf_pair_fn *, void *arg);
 
 /* The keys of topic policies (src/policy). A conf holds only those of the file; dynamic ones stay in the image. */
 #define CONF_POLICY_PREFIX "rookery.policy."

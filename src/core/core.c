@@ -582,10 +582,31 @@ heard_broker(struct core *c, const struct meta_view *view, int32_t id)
 			core_source_due(s);
 }
 
+struct config_scope {
+	struct core *core;
+	const struct meta_view *view;
+	struct rk_str resource;
+};
+
+static void
+drop_if_deleted(void *arg, struct rk_str name, struct rk_str value, uint32_t line)
+{
+	const struct config_scope *s = arg;
+
+	(void)line;
+	if (!meta_config(s->view, BROKER_CONFIGS, s->resource, name, &value))
+		take_broker_config(s->core, s->resource, name, RK_STR_NULL);
+}
+
 void
 core_follow_configs(struct core *c, const struct meta_view *view)
 {
+	char own[12];
+
 	rk_assert(c->magic == CORE_MAGIC);
+	snprintf(own, sizeof own, "%d", c->node_id);
+	conf_each_dynamic_extra(c->conf, true, drop_if_deleted, &(struct config_scope){ c, view, rk_lit("") });
+	conf_each_dynamic_extra(c->conf, false, drop_if_deleted, &(struct config_scope){ c, view, rk_str_of(own) });
 	drop_broker_configs(c, view);
 	take_broker_configs(c, view);
 }

@@ -432,6 +432,23 @@ START_TEST(ten_thousand_partitions_are_made_without_a_file)
 }
 END_TEST
 
+START_TEST(a_snapshot_deletes_the_dynamic_configs_of_listeners)
+{
+	const char *key = "listener.name.plaintext.max.connections";
+	const enum conf_target targets[] = { CONF_THIS_BROKER, CONF_ALL_BROKERS };
+	struct meta_view v;
+	struct rk_str why;
+
+	for (size_t i = 0; i < rk_countof(targets); i++)
+		ck_assert_int_eq(conf_set_dynamic(b.core->conf, targets[i], rk_str_of(key), rk_lit("7"), &b.arena, &why), RK_OK);
+	ck_assert_str_eq(conf_text(b.core->conf, key), "7");
+	meta_view_begin(t_image, &v);
+	core_resync(b.core, &v);
+	meta_view_end(&v);
+	ck_assert_ptr_null(conf_text(b.core->conf, key));
+}
+END_TEST
+
 int
 main(void)
 {
@@ -451,6 +468,7 @@ main(void)
 	    a_repeated_batch_is_answered_with_its_old_offset,
 	    records_below_the_new_start_are_gone_for_good,
 	    an_idle_broker_has_no_timer_but_retention, old_segments_go_when_their_time_is_over,
+	    a_snapshot_deletes_the_dynamic_configs_of_listeners,
 	    a_negative_limit_is_none, an_epoch_ends_where_the_next_began, ten_thousand_partitions_are_made_without_a_file};
 
 	return broker_claims("core", all, rk_countof(all), begin, broker_end);
