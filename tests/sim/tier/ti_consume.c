@@ -131,7 +131,8 @@ check_lookup(const struct ti_reader *r, const struct kp_list_offsets_res_topics_
 		const struct ti_batch *b = l->path[i];
 		int64_t ms = kp_batch_max_ms(b->bytes);
 		bool better = p->offset < 0 || b->base < p->offset ? ms >= wanted : r->timestamp == MAX_TIMESTAMP && ms > wanted;
-		bool wrong = b->base <= p->offset && p->offset < b->end && (ms != p->timestamp || ms < wanted);
+		int64_t end = i + 1 < l->count ? l->path[i + 1]->base : b->end; /* an election may have dropped its tail */
+		bool wrong = b->base <= p->offset && p->offset < end && (ms != p->timestamp || ms < wanted);
 		if (!b->damaged && (wrong || (better && b->base >= start)))
 			ti_fail(l, "leader %d finds timestamp %" PRId64 " at offset %" PRId64 " (%" PRId64 "), but offset %" PRId64
 			    " has %" PRId64, r->node, r->timestamp, p->offset, p->timestamp, b->base, ms);
