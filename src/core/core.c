@@ -366,6 +366,25 @@ core_load(struct core *c, struct meta_image *image)
 	return good > 0 ? RK_OK : RK_KAFKA_STORAGE_ERROR;
 }
 
+/* write.caching may be on now, or min.insync.replicas lower. The view can be ahead of the partitions: a leader that it
+ * has deposed must not commit under the new minimum. */
+static void
+advance_after_config(struct core_topic *t, const struct meta_view *view)
+{
+	struct kp_partition_record r;
+	struct rk_arena arena;
+
+	rk_arena_init(&arena, ARENA_MAX);
+	for (uint32_t i = 0; i < t->partitions; i++) {
+		struct core_partition *p = t->partition[i];
+		if (p != NULL && (!p->leads || p->isr == p->replicas
+		    || (meta_partition(view, t->id, p->index, &arena, &r) && r.leader_epoch == p->leader_epoch)))
+			core_advance(p);
+		rk_arena_reset(&arena);
+	}
+	rk_arena_free(&arena);
+}
+
 void
 core_reconfigure(struct core *c, const struct meta_view *view)
 {
@@ -374,9 +393,7 @@ core_reconfigure(struct core *c, const struct meta_view *view)
 	     t = core_topics_walk(c, t)) {
 		core_topic_configure(t, view);
 		core_racks_refresh(t, view);
-		for (uint32_t i = 0; i < t->partitions; i++)
-			if (t->partition[i] != NULL)
-				core_advance(t->partition[i]); /* write.caching may be on now */
+		advance_after_config(t, view);
 	}
 	core_configured(c, view);
 	core_upkeep_changed(c);
@@ -558,9 +575,7 @@ heard_config(struct core *c, const struct meta_view *view, const struct kp_confi
 		return;
 	core_topic_configure(t, view);
 	core_racks_refresh(t, view);
-	for (uint32_t i = 0; i < t->partitions; i++)
-		if (t->partition[i] != NULL)
-			core_advance(t->partition[i]);
+	advance_after_config(t, view);
 	core_upkeep_changed(c);
 }
 
