@@ -319,6 +319,8 @@ outlived(struct st_log *l, int64_t over, int64_t now_ms, enum st_retention_rule 
 	if (r->retention_bytes >= 0 && over >= s->bytes && s->bytes > 0)
 		return true;
 	*rule = ST_RETENTION_MS;
+	if (r->tiered && l->start < s->base) /* the remote range would go too, and may have later timestamps */
+		return false;
 	return r->retention_ms >= 0 && now_ms - st_segment_written_ms(l, s) > r->retention_ms;
 }
 

@@ -228,6 +228,18 @@ START_TEST(retention_without_copying_leaves_no_hole_after_a_crash)
 }
 END_TEST
 
+START_TEST(an_old_local_segment_does_not_expire_the_remote_range)
+{
+	tier_first_segment();
+	rules.uploads = false;
+	rules.retention_ms = 1;
+	ck_assert_int_eq(st_log_clean(lg, 25, 9999), 0);
+	expect(0, 10, 25);
+	ok(st_log_set_start(lg, 10));
+	ck_assert_int_gt(st_log_clean(lg, 25, 9999), 0);
+}
+END_TEST
+
 START_TEST(a_raised_log_start_is_durable_before_its_segments_go)
 {
 	tier_first_segment();
@@ -251,6 +263,7 @@ main(void)
 		an_export_rebuilds_a_missing_producer_snapshot,
 		an_interrupted_rebuild_leaves_a_consistent_log,
 		retention_without_copying_leaves_no_hole_after_a_crash,
+		an_old_local_segment_does_not_expire_the_remote_range,
 		a_raised_log_start_is_durable_before_its_segments_go,
 	};
 
