@@ -84,6 +84,22 @@ START_TEST(with_write_caching_nobody_waits_for_a_disk)
 }
 END_TEST
 
+START_TEST(the_log_start_of_a_dropped_branch_hides_no_records)
+{
+	put(part("t", 0), batch_of(5, b.w.wall_ms));
+	flow();
+	partition_is(1, 0, 1, only_1, 1, false);
+	put(part("t", 0), batch_of(5, b.w.wall_ms));
+	settle();
+	ck_assert_int_eq(st_log_set_start(part("t", 0)->log, 8), RK_OK);
+	partition_is(1, 0, 2, only_2, 1, true);
+	both_pass(2000);
+	ck_assert_int_eq(core_end(part("t", 0)), 5);
+	ck_assert_int_eq(core_start(part("t", 0)), 0);
+	same(0);
+}
+END_TEST
+
 START_TEST(an_idle_source_names_nothing)
 {
 	both_pass(2000);
@@ -741,7 +757,7 @@ main(void)
 	    a_follower_that_crashes_goes_on_from_what_it_kept,
 	    a_leader_without_its_session_is_named_everything_anew, an_error_sets_aside_its_partition_alone,
 	    a_damaged_batch_is_not_copied, old_messages_from_a_leader_are_named_and_not_copied,
-	    producers_are_known_to_the_next_leader,
+	    producers_are_known_to_the_next_leader, the_log_start_of_a_dropped_branch_hides_no_records,
 	    a_leader_alone_takes_over_and_the_other_comes_back, a_folder_that_cannot_be_listed_stops_no_source,
 	    who_cannot_read_its_epochs_now_does_not_pass_for_one_without,
 	    a_leader_that_cannot_read_its_epochs_now_has_nobody_cut_its_log,

@@ -296,6 +296,9 @@ diverged(struct core_follow *f, int32_t epoch, int64_t end, int64_t leader_start
 		to = rk_min(st_log_start(p->log), end);
 	else
 		to = own_epoch == epoch ? rk_min(own, end) : own;
+	/* Nothing stays. The log start may belong to the dropped branch, and would then hide records of the leader. */
+	if (to <= st_log_start(p->log) && leader_start >= 0)
+		to = rk_min(to, leader_start);
 	to = rk_max(0, rk_min(to, st_log_end(p->log)));
 	bool same = to == st_log_end(p->log) && st_log_last_epoch(p->log) == own_epoch;
 	if (!cut_to(f, to))
