@@ -3,6 +3,7 @@
  * The log keeps whose a token is and how long it is good. Its secret, the HMAC, is in no record: every node makes it
  * of the token's id and delegation.token.secret.key. Who renews or ends a token shows the HMAC, so that the token is
  * looked for by trying all of them: about a microsecond each. */
+#include "base/formats/escape.h"
 #include "base/digest.h"
 #include "protocol/gen/create_delegation_token.h"
 #include "protocol/gen/expire_delegation_token.h"
@@ -247,6 +248,18 @@ meta_expire_token(struct meta_plan *p, struct rk_str who, const struct kp_expire
 	return RK_OK;
 }
 
+/* A token authenticates as User:NAME whatever its owner's type is. */
+static bool
+is_owned_by(const token *t, struct rk_str principal)
+{
+	const char *colon = memchr(t->owner.at, ':', (size_t)t->owner.len);
+	const struct rk_str user = rk_lit("User:");
+
+	if (colon == NULL || !rk_str_has_prefix(principal, user))
+		return rk_str_eq(t->owner, principal);
+	return rk_str_eq(rk_str_from(t->owner, (int32_t)(colon + 1 - t->owner.at)), rk_str_from(principal, user.len));
+}
+
 /* Removes at most limit tokens: those of the principal or, if that is null, those that have ended. */
 static uint32_t
 forget_some(struct meta_plan *p, struct rk_str principal, uint32_t limit)
@@ -262,7 +275,7 @@ forget_some(struct meta_plan *p, struct rk_str principal, uint32_t limit)
 	rk_arena_reset(p->work); /* however many there are, one at a time is in memory */
 	for (bool more = meta_tokens_begin(&w, &p->view, p->work); more && n < limit; more = meta_tokens_next(&w)) {
 		if (principal.len < 0 ? meta_token_ended(&w.token, now)
-		    : rk_str_eq(w.token.owner, principal) || rk_str_eq(w.token.requester, principal))
+		    : is_owned_by(&w.token, principal) || rk_str_eq(w.token.requester, principal))
 			id[n++] = rk_arena_str(p->arena, w.token.token_id);
 		rk_arena_reset(p->work);
 	}

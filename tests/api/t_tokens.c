@@ -4,6 +4,7 @@
 #include "protocol/gen/describe_delegation_token.h"
 #include "protocol/gen/expire_delegation_token.h"
 #include "protocol/gen/keys.h"
+#include "protocol/gen/renew_delegation_token.h"
 #include "src/access/acl.h"
 #include "src/api/handlers.h"
 #include "src/meta/revoke.h"
@@ -45,14 +46,16 @@ as(const char *principal)
 }
 
 static void
-allow(enum access_op op, enum access_kind kind, struct rk_str name, const char *principal)
+add_acl(uint8_t permission, int op, enum access_kind kind, struct rk_str name, const char *principal)
 {
 	static uint8_t id;
 	struct access_acl a = { .id = { { ++id } }, .kind = (uint8_t)kind, .pattern = ACCESS_LITERAL, .op = (uint8_t)op,
-		.permission = ACCESS_ALLOW, .name = name, .principal = rk_str_of(principal), .host = rk_lit("*") };
+		.permission = permission, .name = name, .principal = rk_str_of(principal), .host = rk_lit("*") };
 
 	ck_assert_int_eq(access_book_add(shared.book, &a), RK_OK);
 }
+#define allow(...) add_acl(ACCESS_ALLOW, __VA_ARGS__)
+#define deny(...) add_acl(ACCESS_DENY, __VA_ARGS__)
 
 /* Null texts are allowed. */
 static int
@@ -259,6 +262,49 @@ START_TEST(an_administrator_revokes_the_tokens_that_a_user_owns_or_requested)
 }
 END_TEST
 
+START_TEST(an_owner_of_another_type_counts_as_the_user_of_that_name)
+{
+	allow(ACCESS_ALL, ACCESS_USER, rk_lit("*"), "User:*");
+	deny(ACCESS_ALL, ACCESS_USER, rk_lit("User:alice"), "User:bob");
+	as("User:ops");
+	ck_assert_int_eq(make(rk_lit("X"), rk_lit("alice"), "User"), 0);
+	ck_assert(rk_str_is(made.principal_type, "X"));
+	as("User:bob");
+	ck_assert_int_eq(make(rk_lit("X"), rk_lit("alice"), "User"), 65);
+	ck_assert_int_eq(seen(-1), 0);
+	as("User:carol");
+	ck_assert_int_eq(seen(-1), 1);
+	allow(ACCESS_ALTER, ACCESS_CLUSTER, rk_lit("kafka-cluster"), "User:carol");
+	ck_assert_int_eq(revoke_alice(), 1);
+}
+END_TEST
+
+START_TEST(a_deny_for_a_claimed_group_leaves_only_the_right_to_end_tokens)
+{
+	struct kp_renew_delegation_token_res renewed = { 0 };
+	struct kp_expire_delegation_token_res expired = { 0 };
+
+	access_book_set_directory(shared.book, access_directory_new());
+	allow(ACCESS_ALL, ACCESS_USER, rk_lit("*"), "User:alice");
+	call.who = access_who_with_groups(rk_lit("User:alice"), rk_lit("127.0.0.1:1"), rk_lit("Group:g\0"));
+	ck_assert_int_eq(make(RK_STR_NULL, RK_STR_NULL, "User"), 0);
+	ck_assert_int_eq(seen(-1), 1);
+	struct rk_str hmac = told.tokens.at[0].hmac;
+	deny(ACCESS_READ, ACCESS_TOPIC, rk_lit("t"), "Group:g");
+	ck_assert_int_eq(make(rk_lit("X"), rk_lit("alice"), "User"), 65);
+	ck_assert_int_eq(make(rk_lit("User"), rk_lit("zed"), "User"), 65);
+	ck_assert_int_eq(seen(-1), 0);
+	t_begin();
+	api_renew_delegation_token(&call, &(struct kp_renew_delegation_token_req){ hmac, -1 }, &renewed);
+	ck_assert_int_eq(renewed.error_code, 65);
+	api_expire_delegation_token(&call, &(struct kp_expire_delegation_token_req){ hmac, INT32_MAX }, &expired);
+	ck_assert_int_eq(expired.error_code, 65);
+	api_expire_delegation_token(&call, &(struct kp_expire_delegation_token_req){ hmac, -1 }, &expired);
+	ck_assert_int_eq(expired.error_code, 0);
+	t_commit();
+}
+END_TEST
+
 int
 main(void)
 {
@@ -267,6 +313,8 @@ main(void)
 		who_has_not_logged_in_or_did_by_a_token_gets_none,
 		tokens_are_seen_by_those_whom_they_concern_and_those_who_may,
 		who_sees_one_token_among_many_needs_memory_for_one,
+		an_owner_of_another_type_counts_as_the_user_of_that_name,
+		a_deny_for_a_claimed_group_leaves_only_the_right_to_end_tokens,
 		an_administrator_revokes_the_tokens_that_a_user_owns_or_requested };
 
 	return claims("api_tokens", all, rk_countof(all), start, stop);

@@ -53,6 +53,16 @@ split(struct rk_str principal, struct rk_str *type, struct rk_str *name)
 	*name = (struct rk_str){ colon + 1, principal.len - type->len - 1 };
 }
 
+/* A token authenticates as User:NAME whatever its owner's type is, so the ACLs on that user apply too. */
+static struct rk_str
+user_of(struct rk_str owner, struct rk_arena *a)
+{
+	struct rk_str type, name;
+
+	split(owner, &type, &name);
+	return rk_str_is(type, "User") ? owner : rk_arena_print(a, "User:%.*s", name.len, name.at);
+}
+
 /* --- create */
 
 /* What a record holds: no text is longer than the wire takes, and no list longer than every node will read. */
@@ -78,17 +88,24 @@ owner_of(struct api_call *c, const struct kp_create_delegation_token_req *q)
 
 /* A delegation token has no claimed groups, so it would let its owner escape a DENY for one of them. */
 static bool
-escapes_deny(struct api_call *c)
+escapes_deny(struct api_call *c, const char *action)
 {
 	const struct access_acl *deny = access_claimed_deny(c->shared->book, c->who);
 	struct rk_str user = c->who->principal;
 
 	if (deny != NULL)
 		rk_say_limited(rk_say_share(&c->shared->denials, user.at, user.len), c->now_ms, RK_WARN,
-		    "%.*s cannot create a delegation token: a DENY ACL names %.*s, which the token would not carry. To allow "
-		    "it, add the user to the group's list of members.", user.len, user.at, deny->principal.len,
+		    "%.*s cannot %s a delegation token: a DENY ACL names %.*s, which the token would not carry. To allow "
+		    "it, add the user to the group's list of members.", user.len, user.at, action, deny->principal.len,
 		    deny->principal.at);
 	return deny != NULL;
+}
+
+static bool
+may_create_for(struct api_call *c, struct rk_str owner)
+{
+	return rk_str_eq(owner, c->who->principal)
+	    || (owner.len >= 0 && api_may_do(c, ACCESS_CREATE_TOKENS, ACCESS_USER, owner));
 }
 
 static enum rk_err
@@ -96,7 +113,8 @@ look(struct api_call *c, const struct kp_create_delegation_token_req *q, struct 
 {
 	if (barred(c))
 		return RK_DELEGATION_TOKEN_REQUEST_NOT_ALLOWED;
-	if (rk_str_eq(owner, c->who->principal) ? escapes_deny(c) : !api_may_do(c, ACCESS_CREATE_TOKENS, ACCESS_USER, owner))
+	struct rk_str user = user_of(owner, &c->arena);
+	if (!may_create_for(c, owner) || (!rk_str_eq(user, owner) && !may_create_for(c, user)) || escapes_deny(c, "create"))
 		return RK_DELEGATION_TOKEN_AUTHORIZATION_FAILED;
 	for (int32_t i = 0; i < q->renewers.len; i++)
 		if (!rk_str_is(q->renewers.at[i].principal_type, "User"))
@@ -130,8 +148,12 @@ api_create_delegation_token(struct api_call *c, const struct kp_create_delegatio
 /* --- renew and expire */
 
 static bool
-refused(const struct api_call *c, int16_t *error, int64_t *end_ms)
+refused(struct api_call *c, bool can_extend, int16_t *error, int64_t *end_ms)
 {
+	if (!barred(c) && can_extend && escapes_deny(c, "renew")) {
+		*error = rk_err_wire(RK_DELEGATION_TOKEN_AUTHORIZATION_FAILED);
+		return true;
+	}
 	if (!barred(c))
 		return false;
 	*error = rk_err_wire(RK_DELEGATION_TOKEN_REQUEST_NOT_ALLOWED);
@@ -143,7 +165,7 @@ enum api_fate
 api_renew_delegation_token(struct api_call *c, const struct kp_renew_delegation_token_req *q,
     struct kp_renew_delegation_token_res *a)
 {
-	if (!refused(c, &a->error_code, &a->expiry_timestamp_ms))
+	if (!refused(c, true, &a->error_code, &a->expiry_timestamp_ms))
 		a->error_code = rk_err_wire(meta_renew_token(c->plan, c->who->principal, q, &a->expiry_timestamp_ms));
 	return API_NOW;
 }
@@ -158,7 +180,7 @@ api_expire_delegation_token(struct api_call *c, const struct kp_expire_delegatio
 		a->expiry_timestamp_ms = meta_revoke_tokens(c->plan, principal);
 	else if (principal.len >= 0)
 		a->error_code = rk_err_wire(RK_CLUSTER_AUTHORIZATION_FAILED);
-	else if (!refused(c, &a->error_code, &a->expiry_timestamp_ms))
+	else if (!refused(c, q->expiry_time_period_ms > 0, &a->error_code, &a->expiry_timestamp_ms))
 		a->error_code = rk_err_wire(meta_expire_token(c->plan, c->who->principal, q, &a->expiry_timestamp_ms));
 	return API_NOW;
 }
@@ -196,10 +218,13 @@ asked(const struct rk_set *owner, const struct kp_delegation_token_record *t)
 }
 
 static bool
-shown(struct api_call *c, const struct kp_delegation_token_record *t)
+shown(struct api_call *c, const struct kp_delegation_token_record *t, struct rk_arena *scratch)
 {
+	struct rk_str user = user_of(t->owner, scratch);
+
 	return concerns(t, c->who->principal) || api_sees(c, ACCESS_DESCRIBE, ACCESS_DELEGATION_TOKEN, t->token_id)
-	    || api_sees(c, ACCESS_DESCRIBE_TOKENS, ACCESS_USER, t->owner);
+	    || (api_sees(c, ACCESS_DESCRIBE_TOKENS, ACCESS_USER, t->owner) && user.len >= 0
+		&& (rk_str_eq(user, t->owner) || api_sees(c, ACCESS_DESCRIBE_TOKENS, ACCESS_USER, user)));
 }
 
 /* The ids of the tokens that an answer is to have. */
@@ -233,7 +258,7 @@ search(struct api_call *c, const struct kp_describe_delegation_token_req *q)
 
 	rk_arena_init(&one, c->arena.limit);
 	for (bool more = meta_tokens_begin(&w, &c->view, &one); more && !c->arena.over; more = meta_tokens_next(&w)) {
-		if ((q->owners.len < 0 || asked(&owner, &w.token)) && shown(c, &w.token))
+		if ((q->owners.len < 0 || asked(&owner, &w.token)) && shown(c, &w.token, &one))
 			find(&c->arena, &f, w.token.token_id);
 		rk_arena_reset(&one);
 	}
@@ -268,7 +293,7 @@ api_describe_delegation_token(struct api_call *c, const struct kp_describe_deleg
 	struct kp_delegation_token_record t;
 
 	a->error_code = rk_err_wire(err);
-	if (err != RK_OK)
+	if (err != RK_OK || escapes_deny(c, "describe")) /* the response has the tokens' secrets */
 		return API_NOW;
 	struct found f = search(c, q);
 	a->tokens.at = rk_arena_get(&c->arena, (size_t)f.count, sizeof *a->tokens.at);
