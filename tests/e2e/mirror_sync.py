@@ -221,6 +221,24 @@ def acls():
     equal("it stays, and a rule can name the cluster", wire.acls(west.c, "User:app"), wanted | {(4, "kafka-cluster", 3, 7, 3)})
 
 
+def policies():
+    def blocked():
+        got = m.sync(CUTOVER, "p-.*")
+        return {name for name, rule in rules.items() if got.verdicts[name] == "BEHIND" and rule in got.messages[name]}
+    rules = {"p-new": "p.partitions.max", "p-grown": "p.partitions.max", "p-config": "p.config.segment.ms.min"}
+    run(west, "configs --alter --broker-defaults --add-config",
+        "rookery.policy.p.topics.prefix=p-,rookery.policy.p.partitions.max=1,rookery.policy.p.config.segment.ms.min=9000000")
+    topic(east, "p-new", 1, 2), topic(east, "p-grown", 1), topic(east, "p-config", 1)
+    m = Mirror("policies", east, west, "p-.*")
+    equal("a policy refuses a mirror topic", m.sync(RUN).verdicts, {"p-new": "REFUSED", "p-grown": "MIRRORED", "p-config": "MIRRORED"})
+    run(east, "topics --alter --topic p-grown --partitions 2")
+    run(east, "configs --alter --topic p-config --add-config segment.ms=7000000")
+    becomes("--describe has each violation", lambda: west.mirrors("--describe", "--mirror", "policies").out.count("but rookery.policy.p."), 3)
+    equal("each rule blocks a cut-over", blocked(), set(rules))
+    run(west, "configs --alter --broker-defaults --add-config rookery.policy.p.mode=warn")
+    becomes("until the policy allows the change", lambda: m.sync(CUTOVER, "p-.*").verdicts, dict.fromkeys(rules, "CAUGHT_UP"))
+
+
 def layouts():
     topic(east, "l", 1), topic(west, "l", 2), topic(east, "chain", 3)
     pairs = (east, west), (west, east), (east, north), (west, north)
@@ -413,7 +431,7 @@ def faulty_source():
     equal("damaged responses do no harm", (errors - {0, TIMED_OUT}, m.sync(RUN, "zz").verdicts), (set(), {"zz": "MIRRORED"}))
 
 
-for case in topics_and_configs, adoption, offsets, mixed_groups, acls, layouts, checks, cutover, share_groups, fail_back, several_brokers, small_budget, faulty_source:
+for case in topics_and_configs, adoption, offsets, mixed_groups, acls, policies, layouts, checks, cutover, share_groups, fail_back, several_brokers, small_budget, faulty_source:
     if case.__name__ in sys.argv[2:] or not sys.argv[2:]:
         while Mirror.running:
             Mirror.running[-1].act(STOP, ".*")

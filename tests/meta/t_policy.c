@@ -458,6 +458,33 @@ START_TEST(a_restored_topic_is_checked)
 }
 END_TEST
 
+START_TEST(a_mirror_is_bound_by_policies)
+{
+	struct kp_update_mirror_topics_req_topics_configs config = { rk_lit("retention.ms"), rk_lit("-1") };
+	struct rk_str value;
+
+	ok(t_act(KP_MIRROR_START, ".*"));
+	ok(rules("a.partitions.max=3 a.total.partitions.max=4 a.replication.factor.min=2 "
+	    "a.config.retention.ms.max=700000000"));
+	violates(t_mirrored("t", 4), "a.partitions.max");
+	ck_assert(meta_policy_is_violation(rk_str_of(t_mirror.message)));
+	violates(t_update(CREATE, "t", .partition_count = 1, .replication_factor = 1), "replication.factor.min");
+	violates(t_update(CREATE, "t", .partition_count = 1, .replication_factor = 2, .configs = { &config, 1 }), "unlimited");
+	ok(t_mirrored("t", 2));
+	violates(t_mirrored("u", 3), "the total of partitions is 5");
+	violates(t_mirrored("t", 4), "a.partitions.max");
+	violates(t_update(SYNC, "t", .configs = { &config, 1 }), "unlimited");
+	config.value = rk_lit("700000000");
+	expect(POLICY_VIOLATION, t_update(SYNC, "t", .partition_count = 4, .configs = { &config, 1 }));
+	mentions("a.partitions.max");
+	ck_assert(meta_config(t_view(), META_OF_TOPIC, rk_lit("t"), config.name, &value));
+	ok(t_update(SYNC, "t", .partition_count = 3));
+	ck_assert_int_eq(t_topic("t").partitions, 3);
+	violates(t_update(RELEASE, "t", .partition_count = 3), "in mirror dr");
+	ck_assert(!meta_policy_is_violation(rk_str_of(t_mirror.message)));
+}
+END_TEST
+
 /* --- Scale */
 
 static void
@@ -558,6 +585,7 @@ main(void)
 		dynamic_keys_override_those_of_the_file,
 		only_a_super_user_changes_policies_and_is_bound_by_them,
 		a_restored_topic_is_checked,
+		a_mirror_is_bound_by_policies,
 		the_number_of_policies_is_limited,
 		a_thousand_policies_slow_creation_by_less_than_a_tenth,
 	};

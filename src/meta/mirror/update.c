@@ -11,6 +11,7 @@
 #include "src/meta/mirror/patterns.h"
 #include "src/meta/mirror/store.h"
 #include "src/meta/own_configs.h"
+#include "src/meta/policy/enforce.h"
 
 #define FAIL(...) META_MIRROR_FAIL(u->p->arena, &u->why, __VA_ARGS__)
 #define NAME u->topic.name.len, u->topic.name.at
@@ -156,6 +157,9 @@ grow(struct update *u)
 	struct layout l;
 	enum rk_err err = place(u, &l);
 
+	if (err == RK_OK && l.count > 0)
+		err = meta_policy_check(u->p, &(struct meta_topic_change){ META_ADD_PARTITIONS, u->topic.name,
+		    .partitions = u->item->partition_count, .factor = l.factor, .old_factor = l.factor }, &u->why);
 	if (err == RK_OK)
 		add_partitions(u, &l);
 	return err;
@@ -178,6 +182,10 @@ add_topic(struct update *u, const struct layout *l)
 	if (p->arena->over
 	    || conf_topic_check_cached(p->conf, &u->cache, pair, keys.count, NULL, 0, p->arena, &u->why) != RK_OK)
 		return RK_INVALID_CONFIG;
+	struct meta_topic_change change = { META_CREATE, u->topic.name, .partitions = l->count, .factor = l->factor,
+		.configs = pair, .config_count = keys.count };
+	if (meta_policy_check(p, &change, &u->why) != RK_OK)
+		return RK_POLICY_VIOLATION;
 	u->topic.id = rk_env_uuid(p->env);
 	u->state = new_state(u, META_MIRROR_MIRRORING);
 	meta_plan_group_begin(p);
@@ -239,12 +247,18 @@ alter_configs(struct update *u)
 	return rk_err_of_wire(res.responses.at[0].error_code);
 }
 
-/* An invalid config does not hold back new partitions. */
+/* An invalid config does not hold back new partitions, and refused partitions do not hold back a longer retention. */
 static enum rk_err
 sync_topic(struct update *u)
 {
-	enum rk_err err = is_ours(u) ? grow(u) : wrong_state(u);
-
+	if (!is_ours(u))
+		return wrong_state(u);
+	enum rk_err err = grow(u);
+	if (err == RK_POLICY_VIOLATION) {
+		struct rk_str why = u->why;
+		(void)alter_configs(u);
+		u->why = why;
+	}
 	return err == RK_OK ? alter_configs(u) : err;
 }
 

@@ -3,6 +3,7 @@
 #include "src/meta/policy/cache.h"
 #include "storage/remote/segment.h"
 
+#define VIOLATES " would violate policy " /* other nodes look for it in responses */
 enum { REQUEST_STEPS = 50000000 }; /* of pattern matching */
 
 /* Keeps the first violation of an enforced policy, and the first of a policy that only warns. */
@@ -12,6 +13,12 @@ struct verdict {
 	struct rk_str topic, refusal, warning;
 	bool refused, warned;
 };
+
+bool
+meta_policy_is_violation(struct rk_str message)
+{
+	return message.len > 0 && memmem(message.at, (size_t)message.len, VIOLATES, sizeof VIOLATES - 1) != NULL;
+}
 
 bool
 meta_policy_exempt(struct rk_str topic)
@@ -39,7 +46,7 @@ on_violation(struct policy_report *report, const struct policy *policy, const ch
 
 	if (!*seen)
 		*(policy->warn_only ? &v->warning : &v->refusal) = rk_arena_print(v->plan->arena,
-		    "Topic '%.*s' would violate policy %s: %s.", v->topic.len, v->topic.at, policy->name.at, text);
+		    "Topic '%.*s'" VIOLATES "%s: %s.", v->topic.len, v->topic.at, policy->name.at, text);
 	*seen = true;
 }
 

@@ -27,6 +27,8 @@ rk_must_use enum rk_err meta_policy_check_cluster(struct meta_plan *, const stru
 rk_must_use enum rk_err meta_policy_check_broker(struct meta_plan *, struct rk_str key, bool validate_only,
     struct rk_str *why);
 
+/* True if the message of a POLICY_VIOLATION names a policy's rule. The controller has other uses for that error. */
+bool meta_policy_is_violation(struct rk_str message);
 bool meta_policy_exempt(struct rk_str topic); /* an internal topic */
 /* The wanted keys of a broker resource. The strings belong to the view; free the array with rk_mem_put. */
 uint32_t meta_policy_configs(const struct meta_view *, struct rk_str broker, bool (*wanted)(struct rk_str key),

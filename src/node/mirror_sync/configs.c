@@ -112,6 +112,7 @@ is_due(const struct sync_round *r, const struct sync_topic *t)
 	if (t->reported || node_sync_topic_fingerprint(t) % slices == r->mirror->slice % slices)
 		return true;
 	return last != NULL && (rk_set_find(&last->subjects, t->name, KP_PROBLEM_CONFIG) != NULL
+	    || rk_set_find(&last->subjects, t->name, KP_PROBLEM_TOPIC) != NULL
 	    || rk_set_find(&last->subjects, t->source_name, KP_PROBLEM_AUTHORIZATION) != NULL);
 }
 

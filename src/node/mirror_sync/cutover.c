@@ -61,6 +61,8 @@ node_sync_cutover_ends(struct sync_round *r)
 			unknown(t, rk_lit("The source is not available."));
 		else if (t->verdict == KP_VERDICT_REFUSED)
 			unknown(t, t->message);
+		else if (t->violation.len > 0)
+			unknown(t, t->violation);
 		else if (t->state.state == META_MIRROR_PAUSED)
 			unknown(t, rk_lit("The topic is paused. Resume it first."));
 		else if (t->state.state != META_MIRROR_MIRRORING || !t->ours)

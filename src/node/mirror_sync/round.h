@@ -140,6 +140,7 @@ struct sync_topic {
 
 	struct kp_update_mirror_topics_req_topics update; /* operation 0: none */
 	bool updated;                                     /* the controller has committed it */
+	struct rk_str violation;                          /* not empty: a topic policy refused it */
 	enum kp_sync_verdict verdict;                     /* 0: undecided, or not to be reported */
 	struct rk_str message;
 	int64_t records;

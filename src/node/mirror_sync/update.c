@@ -1,10 +1,22 @@
 /* update.c - has the controller apply a round's decisions about topics, and waits until this broker sees them. */
+#include "src/meta/policy/enforce.h"
 #include "src/node/mirror_sync/round.h"
 
 enum { RECORDS_PER_REQUEST = 5000, RECORDS_PER_TOPIC = 5, POLL_MS = 10, POLLS_MAX = 300 };
 
 typedef struct kp_update_mirror_topics_req request;
 typedef struct kp_update_mirror_topics_req_topics item;
+
+/* Only an operator can resolve it, so it is reported at once, and tried again at the usual interval. */
+static void
+take_violation(struct sync_round *r, struct sync_topic *t, const item *sent, struct rk_str why)
+{
+	t->violation = node_sync_print(r, "%.*s Change the policy, or exempt the topic from it.", why.len, why.at);
+	if (sent->operation == KP_UPDATE_SYNC)
+		node_sync_problem(r, KP_PROBLEM_TOPIC, t->name, "%s", t->violation.at);
+	else
+		node_sync_refuse(r, t, t->violation);
+}
 
 static void
 take_result(struct sync_round *r, const item *sent, enum rk_err err, struct rk_str why)
@@ -17,6 +29,10 @@ take_result(struct sync_round *r, const item *sent, enum rk_err err, struct rk_s
 		if (sent->operation == KP_UPDATE_FAIL_BACK)
 			rk_say(RK_WARN, "Mirror %s: topic %s fails back, which drops %" PRId64 " offsets that the source lacks.",
 			    r->mirror->name, t->name.at, t->records);
+		return;
+	}
+	if (err == RK_POLICY_VIOLATION && meta_policy_is_violation(why)) {
+		take_violation(r, t, sent, why);
 		return;
 	}
 	/* This broker's metadata may have been stale, or a broker may be about to return. */
