@@ -221,6 +221,25 @@ def acls():
     equal("it stays, and a rule can name the cluster", wire.acls(west.c, "User:app"), wanted | {(4, "kafka-cluster", 3, 7, 3)})
 
 
+def user_groups():
+    def outcome():
+        return set(m.sync(RUN).problems), {acl[1] for acl in wire.acls(west.c, "User:member")}
+    run(east, "acls --add --allow-principal User:member --deny-principal Group:temps --operation Read --topic ug-1")
+    m = Mirror("user-groups", east, west, None, sync_acls_enabled="true", acls_include="TOPIC;ug-.*", groups_include="ug-.*")
+    equal("a DENY for a disabled user group holds back the ALLOWs", [outcome(), outcome()], [({("ACL", "rookery.user.groups.enable")}, set())] * 2)
+    equal("and is copied itself", len(wire.acls(west.c, "Group:temps")), 1)
+    m.act(ALTER, bootstrap_servers=f"{east[1].addr}:9096")
+    becomes("Kafka's Group: DENY holds back nothing", outcome, (set(), {"ug-1"}))
+    m.act(ALTER, bootstrap_servers=f"{east[1].addr}:9092")
+    run(east, "acls --add --allow-principal User:member --operation Read --topic ug-2")
+    run(west, "configs --alter --broker-defaults --add-config rookery.user.groups.enable=true")
+    becomes("a user group without members is reported", outcome, ({("ACL", "Group:temps")}, {"ug-1", "ug-2"}))
+    for key, value in ("rookery.user.group.temps.members", "User:member"), ("listener.name.sasl_plaintext.oauthbearer.rookery.oauthbearer.groups.claim", "roles"):
+        run(west, f"configs --alter --broker-defaults --add-config {key}={value}")
+        becomes(f"unless {key} is set", lambda: outcome()[0], set())
+        run(west, f"configs --alter --broker-defaults --delete-config {key}")
+
+
 def policies():
     def blocked():
         got = m.sync(CUTOVER, "p-.*")
@@ -431,7 +450,7 @@ def faulty_source():
     equal("damaged responses do no harm", (errors - {0, TIMED_OUT}, m.sync(RUN, "zz").verdicts), (set(), {"zz": "MIRRORED"}))
 
 
-for case in topics_and_configs, adoption, offsets, mixed_groups, acls, policies, layouts, checks, cutover, share_groups, fail_back, several_brokers, small_budget, faulty_source:
+for case in topics_and_configs, adoption, offsets, mixed_groups, acls, user_groups, policies, layouts, checks, cutover, share_groups, fail_back, several_brokers, small_budget, faulty_source:
     if case.__name__ in sys.argv[2:] or not sys.argv[2:]:
         while Mirror.running:
             Mirror.running[-1].act(STOP, ".*")

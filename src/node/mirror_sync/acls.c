@@ -5,15 +5,20 @@
 #include "protocol/gen/create_acls.h"
 #include "protocol/gen/describe_acls.h"
 #include "protocol/gen/describe_user_scram_credentials.h"
+#include "src/config/identity/oauth.h"
+#include "src/config/identity/user_groups.h"
 #include "src/node/mirror_sync/round.h"
 
 enum { ANY = 1, SCRAM_SHA_256 = 1, SCRAM_SHA_512, PER_REQUEST = 1000, USER_LEN_MAX = 1024, TOPIC_LEN_MAX = 249 };
+enum { BROKER_RESOURCE = 4 };
 
 struct sync_acls {
 	struct rk_set local, source; /* by key_of */
 	SYNC_LIST(struct access_acl) missing;
 	struct sync_memo seen;
 	int32_t pending; /* sent, and not known to be created */
+	bool source_is_rookery, has_groups_claim;
+	bool deny_ignored; /* a selected DENY has no effect here */
 };
 
 static void
@@ -116,6 +121,44 @@ is_echo(struct sync_round *r, const struct access_acl *a)
 	return false;
 }
 
+static bool
+has_groups_claim(struct sync_round *r)
+{
+	const struct conf *c = r->node->conf;
+	struct conf_oauth o;
+
+	for (uint32_t i = 0; i < c->listener_count; i++) {
+		conf_oauth_read(&o, c, &c->listener[i], CONF_OAUTH_VALIDATOR, &r->arena);
+		if (rk_str_of(conf_oauth_value(&o, CONF_GROUPS_CLAIM)).len > 0)
+			return true;
+	}
+	return false;
+}
+
+/* Reports a Group: ACL that cannot take effect here. */
+static void
+check_group(struct sync_round *r, const struct access_acl *a)
+{
+	struct rk_str name = rk_str_from(a->principal, sizeof ACCESS_GROUP_TYPE - 1), members;
+	char key[400];
+
+	if (access_book_directory(r->node->shared.book) == NULL) {
+		if (a->permission != ACCESS_DENY)
+			return;
+		r->acls->deny_ignored = true;
+		node_sync_problem(r, KP_PROBLEM_ACL, rk_lit(CONF_USER_GROUPS_ENABLE), "User groups are disabled here, so a DENY "
+		    "for %.*s has no effect, and no ALLOW is copied. List the group's members and set " CONF_USER_GROUPS_ENABLE
+		    "=true, or add the DENY to acls.exclude.", SYNC_TEXT(a->principal));
+		return;
+	}
+	snprintf(key, sizeof key, "rookery.user.group.%.*s.members", SYNC_TEXT(name));
+	if (r->acls->has_groups_claim || conf_text(r->node->conf, key) != NULL
+	    || meta_config(&r->view, BROKER_RESOURCE, rk_lit(""), rk_str_of(key), &members))
+		return;
+	node_sync_problem(r, KP_PROBLEM_ACL, a->principal, "The group has no members here, so its ALLOW and DENY ACLs have no "
+	    "effect. Lists of members are not mirrored. Set %s or " CONF_GROUPS_CLAIM ", or use acls.exclude.", key);
+}
+
 static void
 take_acl(struct sync_round *r, struct access_acl a)
 {
@@ -133,6 +176,8 @@ take_acl(struct sync_round *r, struct access_acl a)
 	struct rk_str key = key_of(r, &a);
 	if (rk_set_seen(&r->acls->source, key, 0))
 		return;
+	if (r->acls->source_is_rookery && access_is_group(a.principal)) /* Kafka ignores these ACLs too */
+		check_group(r, &a);
 	*SYNC_ADD(r, r->acls->seen) = rk_hash(key.at, (size_t)key.len, 0);
 	if (rk_set_find(&r->acls->local, key, 0) != NULL)
 		return;
@@ -153,6 +198,7 @@ is_known(const struct access_acl *a)
 static void
 take_acls(struct sync_round *r, const struct kp_describe_acls_res *res)
 {
+	static const struct sync_api private_api = { .key = KP_DESCRIBE_MIRRORS, .max = -1 };
 	struct sync_acl_rules include, exclude;
 
 	node_sync_acl_rules_init(&include, &r->arena, r->conf->acls_include);
@@ -160,6 +206,8 @@ take_acls(struct sync_round *r, const struct kp_describe_acls_res *res)
 	r->acls = SYNC_NEW(r, struct sync_acls);
 	r->acls->local = rk_set_make(&r->arena, res->resources.len);
 	r->acls->source = rk_set_make(&r->arena, res->resources.len);
+	r->acls->source_is_rookery = node_sync_supports(r, r->mirror->server, &private_api);
+	r->acls->has_groups_claim = has_groups_claim(r);
 	each_local(r, index_local);
 	SYNC_EACH(resource, res->resources)
 		SYNC_EACH(e, resource->acls) {
@@ -262,5 +310,5 @@ node_sync_create_acls(struct sync_round *r)
 			(int8_t)a->pattern, a->principal, a->host, (int8_t)a->op, (int8_t)a->permission };
 		r->acls->pending++;
 	}
-	r->again = r->pass == 0;
+	r->again = r->pass == 0 && !r->acls->deny_ignored;
 }
