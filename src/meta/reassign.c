@@ -51,6 +51,21 @@ factor_of(const struct kp_partition_record *r)
 	return n;
 }
 
+/* A cancellation is always allowed, and keeps the replicas that an earlier target added and the new one drops. */
+static bool
+may_cancel_to(struct reassigning *g, struct rk_str topic, const struct kp_partition_record *r, int32_t factor,
+    struct rk_str *why)
+{
+	struct meta_topic_change resize = { META_REASSIGN, topic, .factor = factor,
+		.old_factor = r->replicas.len - (int32_t)rk_max(r->adding_replicas.len, 0) };
+
+	if (factor == resize.old_factor || meta_policy_check(g->p, &resize, why) == RK_OK)
+		return true;
+	*why = TOLD(g, "Canceling the new reassignment would leave %d replicas. %.*s Cancel the running reassignment first.",
+	    factor, S(*why));
+	return false;
+}
+
 static enum rk_err
 change(struct reassigning *g, struct rk_str topic, const struct kp_partition_record *r, const wish *w,
     struct rk_str *why)
@@ -89,6 +104,8 @@ change(struct reassigning *g, struct rk_str topic, const struct kp_partition_rec
 	all.len = n;
 	add_missing(&all, removing.at, removing.len, want, n);
 	rk_assert(all.len == n + removing.len);
+	if (!may_cancel_to(g, topic, r, all.len - adding.len, why))
+		return RK_POLICY_VIOLATION;
 	meta_plan_change(g->p, topic, r, &how);
 	return RK_OK;
 }

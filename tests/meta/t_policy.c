@@ -130,11 +130,11 @@ drop(const char *name)
 	return end(r.responses.at[0].error_code, r.responses.at[0].error_message);
 }
 
-/* Moves partition 0 to the brokers from 1 to factor; -1 cancels. */
+/* Moves partition 0 to the first factor brokers of 1, 2 and third; -1 cancels. */
 static enum rk_err
-reassign(const char *name, int32_t factor)
+reassign_with(const char *name, int32_t factor, int32_t third)
 {
-	int32_t brokers[] = { 1, 2, 3 };
+	int32_t brokers[] = { 1, 2, third };
 	struct kp_alter_partition_reassignments_req_topics_partitions p = { .replicas = { brokers, factor } };
 	struct kp_alter_partition_reassignments_req_topics t = { .name = rk_str_of(name), .partitions = { &p, 1 } };
 	struct kp_alter_partition_reassignments_res r = { 0 };
@@ -144,6 +144,7 @@ reassign(const char *name, int32_t factor)
 	    .allow_replication_factor_change = true }, &r);
 	return end(r.responses.at[0].partitions.at[0].error_code, r.responses.at[0].partitions.at[0].error_message);
 }
+#define reassign(name, factor) reassign_with(name, factor, 3)
 
 static void
 begin_batch(void)
@@ -485,6 +486,21 @@ START_TEST(a_mirror_is_bound_by_policies)
 }
 END_TEST
 
+START_TEST(a_cancellation_cannot_leave_too_many_replicas)
+{
+	ok(create("t", 1, 3, ""));
+	t_broker(4, NULL);
+	t_broker(5, NULL);
+	ok(rules("a.replication.factor.max=3"));
+	ok(reassign_with("t", 3, 4));
+	ok(reassign_with("t", 3, 4));
+	violates(reassign_with("t", 3, 5), "would leave 4 replicas");
+	ok(reassign("t", -1));
+	ck_assert_int_eq(t_partition("t", 0).replicas.len, 3);
+	ok(reassign_with("t", 3, 5));
+}
+END_TEST
+
 /* --- Scale */
 
 static void
@@ -586,6 +602,7 @@ main(void)
 		only_a_super_user_changes_policies_and_is_bound_by_them,
 		a_restored_topic_is_checked,
 		a_mirror_is_bound_by_policies,
+		a_cancellation_cannot_leave_too_many_replicas,
 		the_number_of_policies_is_limited,
 		a_thousand_policies_slow_creation_by_less_than_a_tenth,
 	};
