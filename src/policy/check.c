@@ -16,15 +16,20 @@ violate(struct policy_report *report, const struct policy *p, const char *fmt, .
 	report->violation(report, p, text);
 }
 
+/* A name that exceeds the step limit of a selector would slow every later scan of the topics. */
 static void
 check_name(struct policy_set *s, const struct policy *p, struct rk_str topic, struct policy_report *report)
 {
-	enum access_match match = policy_match(&p->name_pattern, topic, &s->steps);
+	static const char *const keys[] = { "topics", "topics.exclude", "name.pattern" };
+	const struct policy_pattern *patterns[] = { &p->topics, &p->exclude, &p->name_pattern };
 
-	if (match != ACCESS_MATCHES)
-		violate(report, p, "the name %s " CONF_POLICY_PREFIX "%s.name.pattern, which is '%.*s'",
-		    match == ACCESS_DIFFERS ? "does not match" : "takes too many steps to match against", p->name.at,
-		    SHOWN(p->name_pattern.text));
+	for (size_t i = 0; i < rk_countof(patterns); i++) {
+		enum access_match match = patterns[i]->regex == NULL ? ACCESS_MATCHES : policy_match(patterns[i], topic, &s->steps);
+		if (match == ACCESS_TOO_MUCH || (match == ACCESS_DIFFERS && patterns[i] == &p->name_pattern))
+			violate(report, p, "the name %s " CONF_POLICY_PREFIX "%s.%s, which is '%.*s'",
+			    match == ACCESS_DIFFERS ? "does not match" : "takes too many steps to match against", p->name.at,
+			    keys[i], SHOWN(patterns[i]->text));
+	}
 }
 
 static void
@@ -77,7 +82,7 @@ policy_check(struct policy_set *s, const struct policy *p, const struct policy_t
 			violate(report, p, "it cannot be deleted while " CONF_POLICY_PREFIX "%s.delete.enable is false", p->name.at);
 		return;
 	}
-	if (before == NULL && p->name_pattern.regex != NULL)
+	if (before == NULL)
 		check_name(s, p, after->name, report);
 	for (uint32_t i = 0; i < p->rule_count; i++)
 		check_rule(p, &p->rules[i], before, after, report);

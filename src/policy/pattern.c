@@ -66,8 +66,8 @@ policy_pattern_prefix(struct rk_str pattern, char to[POLICY_TOPIC_NAME_MAX], boo
 	return prefix;
 }
 
-/* Tries a run of each character, followed by a mismatch. The pattern's own characters come last, because PCRE2 gives
- * up at once if a required one is missing. */
+/* Tries a run of each character up to the longest name, followed by a mismatch. The pattern's own characters come last,
+ * because PCRE2 gives up at once if a required one is missing. */
 bool
 policy_pattern_backtracks(const struct policy_pattern *p)
 {
@@ -76,13 +76,14 @@ policy_pattern_backtracks(const struct policy_pattern *p)
 
 	if (p->regex == NULL)
 		return false;
-	int32_t run = leading_literals(p->text, probe, &rest).len, len = run + PROBE_RUN;
+	int32_t run = leading_literals(p->text, probe, &rest).len, end = rk_max(run + PROBE_RUN, POLICY_TOPIC_NAME_MAX);
+	int32_t len = end;
 	probe[len++] = '!';
 	for (const char *c = POLICY_TOPIC_CHARS; *c != '\0'; c++)
 		if (memchr(rest.at, *c, (size_t)rest.len) != NULL)
 			probe[len++] = *c;
 	for (const char *c = POLICY_TOPIC_CHARS; *c != '\0'; c++) {
-		memset(probe + run, *c, PROBE_RUN);
+		memset(probe + run, *c, (size_t)(end - run));
 		if (access_regex_whole_within(p->regex, (struct rk_str){ probe, len }, POLICY_MATCH_STEPS) == ACCESS_TOO_MUCH)
 			return true;
 	}

@@ -180,9 +180,12 @@ policy_candidates(struct policy_set *s, struct rk_str topic)
 bool
 policy_selects(struct policy_set *s, const struct policy *p, struct rk_str topic)
 {
-	return p->fault == NULL && policy_starts_with(topic, p->prefix)
-	    && (p->topics.regex == NULL || policy_match(&p->topics, topic, &s->steps) != ACCESS_DIFFERS)
-	    && (p->exclude.regex == NULL || policy_match(&p->exclude, topic, &s->steps) != ACCESS_MATCHES);
+	if (p->fault != NULL || !policy_starts_with(topic, p->prefix))
+		return false;
+	enum access_match match = p->topics.regex == NULL ? ACCESS_MATCHES : policy_match(&p->topics, topic, &s->steps);
+	if (match != ACCESS_MATCHES)
+		return match == ACCESS_TOO_MUCH;
+	return p->exclude.regex == NULL || policy_match(&p->exclude, topic, &s->steps) != ACCESS_MATCHES;
 }
 
 struct policy *const *

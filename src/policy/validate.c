@@ -164,7 +164,8 @@ check_changed(const struct policy *p, const struct policy *old, struct rk_arena 
 	for (size_t i = 0; i < rk_countof(patterns); i++)
 		if (policy_pattern_backtracks(patterns[i]))
 			return rk_arena_print(arena, "the pattern '%.*s' of policy %s backtracks for more than %d steps; remove "
-			    "nested or overlapping repetitions", SHOWN(patterns[i]->text), p->name.at, POLICY_MATCH_STEPS);
+			    "nested or overlapping repetitions, for example with [^-]*-.*-x instead of .*-.*-x",
+			    SHOWN(patterns[i]->text), p->name.at, POLICY_MATCH_STEPS);
 	return RK_STR_NULL;
 }
 

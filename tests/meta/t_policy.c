@@ -367,6 +367,7 @@ START_TEST(invalid_policies_change_nothing)
 		{ "a.topics.prefix=x a.name.pattern=y.*", "matches no name" },
 		{ "a.topics.prefix=x a.partitions.min=3 b.partitions.max=2", "rookery.policy.b.topics.exclude" },
 		{ "a.topics.prefix=x. b.topics.prefix=x_y", "collide" },
+		{ "a.topics.exclude=.*-.*-x", "backtracks" },
 		{ "a.topics=(a+)+b", "backtracks" }, { "a.name.pattern=team-([a-z0-9]+[.-]?)+", "backtracks" },
 	};
 
@@ -375,7 +376,7 @@ START_TEST(invalid_policies_change_nothing)
 	invalid(alter(META_OF_BROKER, "1", "", "rookery.policy.a.mode=warn"), "--entity-default");
 	ok(create("t", 1, 1, ""));
 	ck_assert_ptr_null(t_image->policies);
-	ok(rules("a.name.pattern=[a-z0-9]+([.-][a-z0-9]+)* a.topics=.*\\..*\\.v[0-9]+"));
+	ok(rules("a.name.pattern=[a-z0-9]+([.-][a-z0-9]+)* a.topics=[^.]*\\..*\\.v[0-9]+"));
 }
 END_TEST
 
@@ -501,6 +502,31 @@ START_TEST(a_cancellation_cannot_leave_too_many_replicas)
 }
 END_TEST
 
+START_TEST(a_name_that_is_too_costly_to_select_is_refused)
+{
+	store(CONF_POLICY_PREFIX, "a.topics=(a+)+z a.topics.exclude=.*-z b.topics.exclude=(b+)+z");
+	violates(create("aaaaaaaaaaaaaaaaaaaaaaaaaaaaaa-z", 1, 1, ""), "steps to match against rookery.policy.a.topics,");
+	violates(create("bbbbbbbbbbbbbbbbbbbbbbbbbbbbbb-z", 1, 1, ""), "rookery.policy.b.topics.exclude,");
+	ok(create("aaz", 1, 1, ""));
+}
+END_TEST
+
+START_TEST(the_check_of_a_default_has_a_step_limit)
+{
+	begin();
+	for (int i = 0; i < 3000; i++)
+		meta_plan_add(&t_plan, KP_TOPIC_RECORD, &(struct kp_topic_record){
+		    rk_arena_print(&t_arena, "aaaaaaaaaaaaaaaaaaaaaaaaaaaaaa-z%d", i), rk_env_uuid(t_plan.env) });
+	ok(end(0, RK_STR_NULL));
+	store(CONF_POLICY_PREFIX, "a.topics=(a+)+z a.config.retention.ms.min=5");
+	violates(cluster("log.retention.ms=9"), "the new default cannot be checked");
+	store(CONF_POLICY_PREFIX, "a.mode=warn");
+	ok(cluster("log.retention.ms=9"));
+	ok(rules("a.topics=a+-z.* a.mode=enforce"));
+	ok(cluster("log.retention.ms=8"));
+}
+END_TEST
+
 /* --- Scale */
 
 static void
@@ -603,6 +629,8 @@ main(void)
 		a_restored_topic_is_checked,
 		a_mirror_is_bound_by_policies,
 		a_cancellation_cannot_leave_too_many_replicas,
+		a_name_that_is_too_costly_to_select_is_refused,
+		the_check_of_a_default_has_a_step_limit,
 		the_number_of_policies_is_limited,
 		a_thousand_policies_slow_creation_by_less_than_a_tenth,
 	};

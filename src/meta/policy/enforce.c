@@ -5,6 +5,7 @@
 
 #define VIOLATES " would violate policy " /* other nodes look for it in responses */
 enum { REQUEST_STEPS = 50000000 }; /* of pattern matching */
+enum { TOPIC_STEPS = 2000 };       /* added for each topic of a scan, so that simple patterns work at any size */
 
 /* Keeps the first violation of an enforced policy, and the first of a policy that only warns. */
 struct verdict {
@@ -159,9 +160,18 @@ static void
 check_defaults(struct meta_policies *c, const struct conf_topic *defaults, struct verdict *v)
 {
 	const struct meta_view *view = &v->plan->view;
+	uint64_t steps_max = REQUEST_STEPS;
 	struct meta_topics it;
 
 	for (bool more = meta_topics_begin(&it, view, rk_lit("")); more && !v->refused; more = meta_topics_next(&it)) {
+		steps_max += TOPIC_STEPS;
+		if (c->set->steps > steps_max) {
+			v->warned = true;
+			v->refused = policy_configs_differ(c->set->enforced_configs, &c->defaults, defaults);
+			v->refusal = v->warning = rk_lit("Matching all topics against the topic policies takes too long, so the "
+			    "new default cannot be checked. Simplify the policies' patterns, or add topics.prefix.");
+			break;
+		}
 		v->topic = it.topic.name;
 		if (meta_policy_exempt(v->topic) || policy_select(c->set, v->topic)[0] == NULL)
 			continue;
