@@ -160,11 +160,52 @@ START_TEST(a_strangers_text_does_not_fill_the_log)
 }
 END_TEST
 
+/* Why a token for the audience "ours" is refused with Strimzi's handler and rookery.unprotected=true, or "accepted". */
+static const char *
+unprotected(const char *options, const char *expected_audience)
+{
+	const char *lines[] = { "process.roles=broker,controller", "node.id=1", "rookery.unprotected=true",
+		"listeners=CONTROLLER://127.0.0.1:2,CLIENTS://127.0.0.1:1", "controller.listener.names=CONTROLLER",
+		"controller.quorum.voters=1@127.0.0.1:2", "inter.broker.listener.name=CLIENTS",
+		"listener.security.protocol.map=CONTROLLER:PLAINTEXT,CLIENTS:SASL_PLAINTEXT",
+		"listener.name.clients.oauthbearer.sasl.server.callback.handler.class="
+		"io.strimzi.kafka.oauth.server.JaasServerOauthValidatorCallbackHandler",
+		rk_arena_print(&a, "listener.name.clients.oauthbearer.sasl.jaas.config=m required oauth.jwks.endpoint.uri=unused "
+		    "oauth.valid.issuer.uri=i oauth.check.access.token.type=false %s;", options).at,
+		rk_arena_print(&a, "sasl.oauthbearer.expected.audience=%s", expected_audience).at };
+
+	conf_free(node.conf);
+	node.conf = conf_make(lines, rk_countof(lines), &(struct conf_notes){ .arena = &a });
+	return hear(token("ours", 1), false) == ACCESS_PASSED ? "accepted" : login.why;
+}
+
+START_TEST(unprotected_excuses_only_unsupported_options)
+{
+	static const char *const cases[][3] = {
+		{ "oauth.custom.claim.check=x oauth.unknown=x oauth.jwks.ignore.key.use=true", "", "accepted" },
+		{ "oauth.check.audience=true", "", "needs an oauth.client.id" },
+		{ "oauth.unknown=x oauth.check.audience=true", "", "needs an oauth.client.id" },
+		{ "oauth.check.audience=true", "ours", "accepted" },
+		{ "oauth.check.audience=true", "other", "audience ours" },
+		{ "oauth.check.audience=true oauth.client.id=other", "ours", "audience ours" },
+		{ "oauth.check.audience=maybe oauth.custom.claim.check=x", "", "true or false" },
+		{ "oauth.unknown=x = = oauth.check.audience=true", "", "syntax error" },
+	};
+
+	publish("new");
+	for (size_t i = 0; i < rk_countof(cases); i++) {
+		const char *got = unprotected(cases[i][0], cases[i][1]);
+		ck_assert_msg(strstr(got, cases[i][2]) != NULL, "%s: %s", cases[i][0], got);
+	}
+}
+END_TEST
+
 int
 main(void)
 {
 	const TTest *const all[] = { its_rules_are_the_listeners, keys_on_their_way_are_waited_for,
-		an_unknown_key_is_looked_for_once_more, a_strangers_text_does_not_fill_the_log };
+		an_unknown_key_is_looked_for_once_more, a_strangers_text_does_not_fill_the_log,
+		unprotected_excuses_only_unsupported_options };
 
 	return claims("bearer", all, rk_countof(all), setup, NULL);
 }

@@ -24,6 +24,7 @@ static const struct {
 	    "io.strimzi.kafka.oauth.client.JaasClientOauthLoginCallbackHandler" },
 };
 static const char bearer[] = "OAUTHBEARER";
+static const char audience_key[] = "sasl.oauthbearer.expected.audience";
 static const char unsupported[] = "is not supported: rookery cannot enforce it; remove it if you can do without it";
 
 bool
@@ -62,8 +63,18 @@ set(struct conf_oauth *o, const struct option *p, const char *value)
 static void
 fail(struct conf_oauth *o, const char *name, const char *why, struct rk_arena *a)
 {
-	if (o->fault == NULL && name != NULL)
+	if (!o->fatal && name != NULL)
 		o->fault = rk_arena_print(a, "%.100s %s", name, why).at;
+	o->fatal = true;
+}
+
+static void
+fail_unsupported(struct conf_oauth *o, const char *name, const char *why, struct rk_arena *a)
+{
+	if (o->fault != NULL)
+		return;
+	fail(o, name, why, a);
+	o->fatal = !o->conf->rookery_unprotected;
 }
 
 /* --- sources */
@@ -91,7 +102,7 @@ read_jaas(struct conf_oauth *o, struct rk_arena *a)
 		if (i < rk_countof(options))
 			set(o, &options[i], rk_jaas_text(&j.value, a).at);
 		else
-			fail(o, name.at, "is not supported: check its spelling, or remove it", a);
+			fail_unsupported(o, name.at, "is not supported: check its spelling, or remove it", a);
 	}
 }
 
@@ -160,8 +171,9 @@ check_validator(struct conf_oauth *o, struct rk_arena *a)
 		fail(o, "oauth.jwks.endpoint.uri", "is not set: set it to the URL of the issuer's signing keys", a);
 	if (is_empty(conf_oauth_value(o, "sasl.oauthbearer.expected.issuer")) && conf_oauth_flag(o->check_issuer, true))
 		fail(o, "oauth.valid.issuer.uri", "is not set: set it, or set oauth.check.issuer=false", a);
-	if (conf_oauth_flag(o->check_audience, false) && (is_empty(o->client_id) || strchr(o->client_id, ',') != NULL))
-		fail(o, "oauth.check.audience", "needs an oauth.client.id without commas", a);
+	if (conf_oauth_flag(o->check_audience, false) && (is_empty(conf_oauth_value(o, audience_key))
+	    || (o->client_id != NULL && strchr(o->client_id, ',') != NULL)))
+		fail(o, "oauth.check.audience", "needs an oauth.client.id without commas, or sasl.oauthbearer.expected.audience", a);
 	if (o->username_claim == NULL && (o->username_prefix != NULL || o->fallback_claim != NULL))
 		fail(o, "oauth.username.claim", "must be set if a prefix or a fallback claim is set", a);
 	if (o->fallback_claim == NULL && o->fallback_prefix != NULL)
@@ -185,7 +197,9 @@ read_strimzi(struct conf_oauth *o, struct rk_arena *a)
 	}
 	for (const struct option *p = options; p < options + rk_countof(options); p++) {
 		const char *value = get(o, p), *why = value == NULL ? NULL : value_fault(o, p->kind, value);
-		if (why != NULL)
+		if (why != NULL && (p->kind == UNSUPPORTED || p->kind == ONLY_TRUE || p->kind == ONLY_FALSE || p->kind == ONLY_HTTPS))
+			fail_unsupported(o, p->name, why, a);
+		else if (why != NULL)
 			fail(o, p->name, why, a);
 		if (value != NULL && p->kind == SECONDS)
 			set(o, p, why != NULL ? NULL : rk_arena_print(a, "%s000", value).at);
@@ -201,7 +215,7 @@ conf_oauth_read(struct conf_oauth *o, const struct conf *c, const struct conf_li
 	*o = (struct conf_oauth){ .conf = c, .listener = l, .strimzi = rk_str_is(rk_str_of(class), handlers[role].class) };
 	if (o->strimzi)
 		read_strimzi(o, a);
-	if (role == CONF_OAUTH_VALIDATOR && o->fault == NULL && !a->over) {
+	if (role == CONF_OAUTH_VALIDATOR && !o->fatal && !a->over) {
 		const char *claim = conf_oauth_value(o, CONF_GROUPS_CLAIM), *why = is_empty(claim) ? NULL : path_fault(claim);
 		if (why != NULL)
 			fail(o, CONF_GROUPS_CLAIM, why, a);
@@ -210,6 +224,7 @@ conf_oauth_read(struct conf_oauth *o, const struct conf *c, const struct conf_li
 	}
 	if (a->over)
 		o->fault = "the OAuth options are too long";
+	o->fatal |= a->over;
 }
 
 const char *
@@ -217,10 +232,10 @@ conf_oauth_new_fault(const struct conf *c, const struct conf *changed, struct rk
 {
 	struct conf_oauth before, after;
 
-	for (uint32_t i = 0; i < c->listener_count && !c->rookery_unprotected; i++) {
+	for (uint32_t i = 0; i < c->listener_count; i++) {
 		conf_oauth_read(&before, c, &c->listener[i], CONF_OAUTH_VALIDATOR, a);
 		conf_oauth_read(&after, changed, &c->listener[i], CONF_OAUTH_VALIDATOR, a);
-		if (before.fault == NULL && after.fault != NULL)
+		if (!before.fatal && after.fatal)
 			return after.fault;
 	}
 	return NULL;
@@ -233,7 +248,7 @@ conf_oauth_value(const struct conf_oauth *o, const char *key)
 		for (const struct option *p = options; p < options + rk_countof(options); p++)
 			if (p->key != NULL && get(o, p) != NULL && strcmp(p->key, key) == 0)
 				return get(o, p);
-		if (strcmp(key, "sasl.oauthbearer.expected.audience") == 0 && conf_oauth_flag(o->check_audience, false))
+		if (strcmp(key, audience_key) == 0 && conf_oauth_flag(o->check_audience, false) && !is_empty(o->client_id))
 			return o->client_id;
 		/* check_validator has Strimzi's own rules for a missing audience or issuer. */
 		if (strcmp(key, "sasl.oauthbearer.allow.unverified.audience") == 0

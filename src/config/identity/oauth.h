@@ -15,6 +15,7 @@ struct conf_oauth {
 	const struct conf_listener *listener;
 	bool strimzi;
 	const char *fault; /* why the settings cannot be enforced, without any value; NULL: they can */
+	bool fatal;        /* the fault prevents logins: rookery.unprotected excuses only unsupported options */
 	/* Strimzi's options, with seconds converted to milliseconds. NULL: not set. */
 #define STRIMZI(field, name, kind, key) const char *field;
 #include "src/config/identity/strimzi.tbl"
@@ -26,7 +27,7 @@ void conf_oauth_read(struct conf_oauth *, const struct conf *, const struct conf
     struct rk_arena *);
 /* Like conf_listener_value, but Strimzi's equivalent of the key comes first. */
 const char *conf_oauth_value(const struct conf_oauth *, const char *key);
-/* The fault that a change would give one of this node's listeners; NULL: none. */
+/* The fatal fault that a change would give one of this node's listeners; NULL: none. */
 const char *conf_oauth_new_fault(const struct conf *, const struct conf *changed, struct rk_arena *);
 bool conf_oauth_flag(const char *option, bool otherwise);
 /* True if the class is Strimzi's for that key and its work is built in. The mechanism may be NULL. */

@@ -35,7 +35,7 @@ accept_claims(struct node *n, uint32_t listener, const struct access_jwt *j, str
 	struct conf_oauth o;
 
 	conf_oauth_read(&o, n->conf, &n->conf->listener[listener], CONF_OAUTH_VALIDATOR, a);
-	if (o.fault != NULL && !n->conf->rookery_unprotected) { /* stored dynamic configs bypass the check at startup */
+	if (o.fatal) { /* stored dynamic configs bypass the check at startup */
 		*why = o.fault;
 		return false;
 	}
