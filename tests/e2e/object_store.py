@@ -332,6 +332,22 @@ def formats(node, objects, before_copy=lambda: None):
     return [value] * 72
 
 
+def orphans_during_deletion(node, s3):
+    home = next(k for k in list(s3.objects) if k.startswith("plain")).rpartition("/")[0]
+    keys = [f"{home}/{start:020}-{'B' * 21}A.log" for start in (1, 2, 1000)]
+    s3.objects.update(dict.fromkeys(keys, b"x"))
+
+    def delete_after_listing(q):
+        if "list-type" not in q.path:
+            return None
+        listing, s3.fault = s3.store(q), lambda _: None
+        del s3.objects[keys[0]], s3.objects[keys[2]]
+        return listing
+    s3.fault = delete_after_listing
+    said = run(ROOKERY, "tiered-storage", f"--bootstrap-server={node.addr}:9092", "--server-config", node.properties, "--check")
+    check("objects that are deleted during --check are no orphans", [key for key in keys if key in said], keys[1:2])
+
+
 def broker():
     s3 = MockS3()
     node = new_node(s3, *key_pairs("a", "b"))
@@ -356,6 +372,7 @@ def broker():
     check("producing continues and nothing is deleted", ({c.produce("plain", one)[0] for _ in values}, segments(node, "plain")), ({0}, 2))
     s3.fault = lambda _: None
     check("the broker recovers", (until(lambda: segments(node, "plain") == 1, 60), read(c, "plain") == values * 2), (True, True))
+    orphans_during_deletion(node, s3)
 
     at, other = f"--bootstrap-server={node.addr}:9092", MockS3()
     configs, redirect = (ROOKERY, "configs", at, "--entity-type=brokers", "--entity-name=1"), rsm(*bucket(other))[1]

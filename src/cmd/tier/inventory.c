@@ -157,7 +157,23 @@ struct listing {
 	struct rk_object_request request;
 	struct cmd_inventory *inventory;
 	char after[ST_REMOTE_KEY];
+	bool again;
+	struct cmd_stored_segment *next; /* again: the first that the listing has not passed */
 };
+
+static void
+confirm_entry(struct listing *l, const char *listed)
+{
+	char key[ST_REMOTE_KEY];
+
+	for (; l->next != NULL; l->next = l->next->next) {
+		st_remote_key(l->inventory->session->remote, &l->next->segment, ST_OBJECT_LOG, key);
+		int order = strncmp(key, listed, (size_t)(strrchr(key, '.') - key) + 1);
+		if (order > 0)
+			return;
+		l->next->confirmed = order == 0;
+	}
+}
 
 static void
 on_page(struct rk_object_request *q)
@@ -168,16 +184,20 @@ on_page(struct rk_object_request *q)
 	for (uint32_t i = 0; i < q->count && !s->failed; i++) {
 		if (strcmp(q->entry[i].key, l->after) <= 0)
 			cmd_tier_fail(s, "%s does not list its keys in ascending order", s->store);
-		add_entry(l->inventory, &q->entry[i]);
+		if (l->again)
+			confirm_entry(l, q->entry[i].key);
+		else
+			add_entry(l->inventory, &q->entry[i]);
 		rk_str_copy(l->after, sizeof l->after, rk_str_of(q->entry[i].key));
 	}
 }
 
 static bool
-list(struct cmd_inventory *v)
+list(struct cmd_inventory *v, const char *prefix, struct cmd_stored_segment *to_confirm)
 {
 	struct cmd_tier *s = v->session;
-	struct listing l = {.request = {.verb = RK_OBJECT_LIST, .key = s->prefix, .done = on_page}, .inventory = v};
+	struct listing l = {.request = {.verb = RK_OBJECT_LIST, .key = prefix, .done = on_page}, .inventory = v,
+	    .again = to_confirm != NULL, .next = to_confirm};
 
 	do {
 		if (host_store_wait(s->world, &l.request) != RK_OBJECT_OK)
@@ -186,6 +206,16 @@ list(struct cmd_inventory *v)
 		cmd_tier_progress(s, "Objects listed", v->objects);
 	} while (l.request.more && !s->failed);
 	return !s->failed;
+}
+
+bool
+cmd_inventory_confirm(struct cmd_inventory *v, struct cmd_stored_segment *first)
+{
+	char folder[ST_REMOTE_KEY];
+
+	st_remote_key(v->session->remote, &first->segment, ST_OBJECT_LOG, folder);
+	strrchr(folder, '/')[1] = '\0';
+	return list(v, folder, first);
 }
 
 /* --- Descriptors */
@@ -255,7 +285,7 @@ cmd_inventory_load(struct cmd_inventory *v, struct cmd_tier *s)
 {
 	*v = (struct cmd_inventory){.session = s, .tail = &v->topics};
 	rk_arena_init(&v->arena, (size_t)ARENA_GIB << 30);
-	if (!list(v) || !read_descriptors(v))
+	if (!list(v, s->prefix, NULL) || !read_descriptors(v))
 		return false;
 	for (struct cmd_stored_topic **t = &v->topics; *t != NULL;)
 		if (cmd_tier_selected(s, (*t)->name, (*t)->id))

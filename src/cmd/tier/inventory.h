@@ -10,6 +10,7 @@ struct cmd_stored_segment {
 	struct st_remote_segment segment; /* partition, id and start; the rest once the manifest has been read */
 	int64_t bytes[ST_OBJECTS];        /* -1: not listed */
 	int64_t modified_ms;              /* of the newest object */
+	bool confirmed;                   /* by cmd_inventory_confirm */
 	bool described;                   /* the manifest has been read */
 	const char *damage;               /* why that failed, or NULL */
 };
@@ -48,6 +49,8 @@ struct cmd_inventory {
 /* Lists the store, reads the descriptors, and then reads the metadata. Freeing is needed either way. */
 rk_must_use bool cmd_inventory_load(struct cmd_inventory *, struct cmd_tier *);
 void cmd_inventory_free(struct cmd_inventory *);
+/* Lists a partition again, and sets confirmed in the segments from this one on that still have an object. */
+rk_must_use bool cmd_inventory_confirm(struct cmd_inventory *, struct cmd_stored_segment *);
 struct st_remote_partition cmd_inventory_id(const struct cmd_stored_partition *);
 /* Zeroed memory that lives as long as the inventory. NULL: its limit is reached, and the command has failed. */
 void *cmd_inventory_alloc(struct cmd_inventory *, size_t bytes);

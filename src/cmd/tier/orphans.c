@@ -54,6 +54,16 @@ is_recorded(const struct cmd_tier *s, const struct cmd_stored_segment *g)
 	return st_catalog_entry(&s->catalog, g->segment.id) != NULL;
 }
 
+/* A segment is also missing from the metadata if a broker has deleted it since the listing. */
+static bool
+confirm_unrecorded(struct cmd_inventory *v, const struct cmd_stored_partition *p)
+{
+	for (struct cmd_stored_segment *g = p->segments; g != NULL; g = g->next)
+		if (!is_recorded(v->session, g))
+			return cmd_inventory_confirm(v, g);
+	return true;
+}
+
 static void
 sweep_partition(struct sweep *w, const struct cmd_stored_partition *p)
 {
@@ -70,11 +80,11 @@ sweep_partition(struct sweep *w, const struct cmd_stored_partition *p)
 	for (struct cmd_stored_segment *g = p->segments; g != NULL && g->segment.start < log_start; g = g->next)
 		if (!is_recorded(s, g))
 			cmd_inspect_manifest(w->inventory, g);
-	if (!cmd_tier_drain(s))
+	if (!cmd_tier_drain(s) || !confirm_unrecorded(w->inventory, p))
 		return;
 	for (const struct cmd_stored_segment *g = p->segments; g != NULL; g = g->next) {
 		bool obsolete = !w->exists || g->bytes[ST_OBJECT_MANIFEST] < 0 || (g->described && g->segment.end <= log_start);
-		for (enum st_remote_object o = 0; o < ST_OBJECTS && !is_recorded(s, g); o++) {
+		for (enum st_remote_object o = 0; o < ST_OBJECTS && g->confirmed && !is_recorded(s, g); o++) {
 			st_remote_key(s->remote, &g->segment, o, key);
 			if (g->bytes[o] >= 0)
 				handle(w, !known ? UNKNOWN : obsolete ? ORPHAN : UNRECORDED, key + strlen(s->prefix), g->bytes[o],
