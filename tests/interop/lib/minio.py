@@ -8,7 +8,9 @@ import hashlib
 import hmac
 import http.client
 import os
+import shutil
 import subprocess
+import sys
 import time
 from pathlib import Path
 from urllib.parse import quote
@@ -26,8 +28,12 @@ def install():
     with open(cache / "minio.lock", "w") as lock:
         fcntl.flock(lock, fcntl.LOCK_EX)
         if not (cache / "minio/bin/minio").exists():
-            subprocess.run(["micromamba", "create", "-q", "-y", "-p", cache / "minio", "-c", "conda-forge", "minio-server"],
-                           check=True, stdout=2)
+            if found := shutil.which("minio"):
+                return Path(found)
+            if not shutil.which("micromamba") or subprocess.call(
+                    ["micromamba", "create", "-q", "-y", "-p", cache / "minio", "--override-channels", "-c", "conda-forge", "minio-server"], stdout=2):
+                sys.exit("MinIO cannot be installed, and Debian has no package of it. Put the program minio on PATH, or install "
+                         "micromamba with access to conda-forge.")
     return cache / "minio/bin/minio"
 
 
