@@ -1,4 +1,4 @@
-"""history.py: nodes with Aiven's file system settings, and topics with known records. Ten records fill a segment."""
+"""history.py: nodes with the settings of Aiven's plug-in, and topics with known records. Ten records fill a segment."""
 import atexit
 import os
 import random
@@ -16,16 +16,18 @@ BASE_MS = int(time.time() * 1000) - 100_000
 TRANSACTIONAL = 16
 
 
-def begin(folder, kinds, *lines):
-    """Formats all nodes, and starts the first, which is the only controller."""
+def begin(folder, kinds, *lines, s3=None):
+    """Formats all nodes, and starts the first, which is the only controller. s3: a Minio in place of a directory."""
     store = Path(folder, "store")
     store.mkdir(parents=True)
+    backend, *settings = (["s3.S3Storage", *s3.settings(), "rsm.config.storage.s3.path.style.access.enabled=true"] if s3
+                          else ["filesystem.FileSystemStorage", f"rsm.config.storage.root={store}"])
     cluster = Cluster(str(folder), kinds, roles={2: "broker"}, flat=True, lines=[
         *ONE_REPLICA, *plugin_settings(os.environ.get("TIERED_LIBS", "/nonexistent")), "rsm.config.chunk.size=4096",
-        f"rsm.config.storage.backend.class={AIVEN}.storage.filesystem.FileSystemStorage", f"rsm.config.storage.root={store}",
+        f"rsm.config.storage.backend.class={AIVEN}.storage.{backend}", *settings,
         "remote.fetch.max.wait.ms=2000", "replica.fetch.backoff.ms=100", "replica.fetch.wait.max.ms=100",
         "auto.leader.rebalance.enable=false", "log.cleaner.dedupe.buffer.size=2000000", "broker.heartbeat.interval.ms=500", *lines])
-    cluster.store = store
+    cluster.store, cluster.s3 = store, s3
     atexit.register(cluster.close)
     for member in cluster.members:
         member.configure()
@@ -106,5 +108,6 @@ class History:
         return records, aborted
 
     def objects(self, suffix=""):
-        return sorted(Path(at, name) for at, _, names in os.walk(self.leader.cluster.store) for name in names
-                      if Path(at).parent.name[:-23] == self.name and name.endswith(suffix))
+        cluster = self.leader.cluster
+        paths = map(Path, cluster.s3.keys()) if cluster.s3 else (Path(at, name) for at, _, names in os.walk(cluster.store) for name in names)
+        return sorted(path for path in paths if path.parent.parent.name[:-23] == self.name and path.name.endswith(suffix))

@@ -1,4 +1,4 @@
-"""mixed.py FOLDER [FORMAT...]: see the script `mixed`."""
+"""mixed.py FOLDER [s3] [FORMAT...]: see the script `mixed`."""
 import json
 import struct
 import sys
@@ -6,12 +6,14 @@ from pathlib import Path
 
 from cluster import ROOKERY, sh
 from history import BASE_MS, History, begin, start
+from minio import Minio
 from node import Report
 from raw import string
 from tiers import EARLIEST, LATEST, LOCAL, METADATA, array, compact, list_offset
 from waiting import until
 
 folder, report = Path(sys.argv[1]), Report("tiered mixed")
+s3 = Minio(folder / "minio").start() if sys.argv[2:3] == ["s3"] else None
 COMPRESS = ["compression.enabled=true"]
 ENCRYPT = ["encryption.enabled=true", "encryption.key.pair.id=k", "encryption.key.pairs=k",
            *(f"encryption.key.pairs.k.{half}.key.file={folder}/{half}.pem" for half in ("public", "private"))]
@@ -42,10 +44,14 @@ def append_idempotent(topic):
     topic.retry = topic.append(*topic.leader.client.producer_id(), 0)
 
 
+def download(path):
+    return s3.get(str(path)) if s3 else path.read_bytes()
+
+
 def producer_snapshot(manifest):
     """Its entries, which both brokers write in no particular order."""
-    index = json.loads(manifest.read_bytes())["segmentIndexes"]["producerSnapshot"]
-    data = manifest.with_suffix(".indexes").read_bytes()[index["position"]:][:index["size"]]
+    index = json.loads(download(manifest))["segmentIndexes"]["producerSnapshot"]
+    data = download(manifest.with_suffix(".indexes"))[index["position"]:][:index["size"]]
     return sorted(struct.iter_unpack(">qhiqiqiq", data[10:]))
 
 
@@ -97,7 +103,7 @@ def exchange(name, writer, reader):
     report.check(f"{topic.name}: {reader.kind} deletes {writer.kind}'s expired objects",
                  until(lambda: int(topic.objects()[0].name[:20]) == 10, 60))
     rebuild(topic, writer)
-    manifests = [json.loads(path.read_bytes()) for path in topic.objects("rsm-manifest")]
+    manifests = [json.loads(download(path)) for path in topic.objects("rsm-manifest")]
     check(f"{topic.name}: both brokers wrote this format",
           {(m["remoteLogSegmentMetadata"]["brokerId"], m["compression"], "encryption" in m) for m in manifests},
           {(broker, COMPRESS[0] in FORMATS[name], ENCRYPT[0] in FORMATS[name]) for broker in (1, 2)})
@@ -125,10 +131,10 @@ def settings(name):
     return [f"rsm.config.{line}" for line in ("key.prefix=site/", *FORMATS[name])]
 
 
-names = sorted(sys.argv[2:] or FORMATS, key=list(FORMATS).index)
+names = sorted(sys.argv[3 if s3 else 2:] or FORMATS, key=list(FORMATS).index)
 sh("openssl", "genpkey", "-algorithm", "RSA", "-out", folder / "private.pem")
 sh("openssl", "pkey", "-in", folder / "private.pem", "-pubout", "-out", folder / "public.pem")
-cluster, topics = begin(folder, ["kafka", "rookery"], *settings(names[0])), []
+cluster, topics = begin(folder, ["kafka", "rookery"], *settings(names[0]), s3=s3), []
 del cluster.lines[-len(settings(names[0])):]
 cluster[1].client.call(10, 1, string("any") + b"\1")  # This puts all transaction coordinators on node 1.
 assert cluster[1].client.wait_leader("__transaction_state", 4, 60)
