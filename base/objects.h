@@ -8,6 +8,8 @@
 #include "base/env.h"
 
 enum { RK_OBJECT_KEY_MAX = 1024, RK_OBJECT_PAGE = 1000, RK_OBJECT_WHY = 512 };
+/* The lanes of rk_work that verify and convert objects. Their jobs are long, so they have background threads. */
+enum { RK_OBJECT_LANE = 0x74696500, RK_OBJECT_LANES = 2 };
 
 enum rk_object_verb {
 	RK_OBJECT_PUT,    /* atomic, and durable on success. After a failure the object may exist, or appear later */

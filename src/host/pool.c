@@ -6,6 +6,9 @@
 #include <pthread.h>
 #include <signal.h>
 #include <sys/eventfd.h>
+#include <sys/resource.h>
+#include <sys/syscall.h>
+#include "base/objects.h"
 #include "src/host/world.h"
 
 enum { STACK = 256 * 1024 };
@@ -284,6 +287,25 @@ host_pool_stop(struct host_pool *p)
 	close(p->wake_fd);
 }
 
+/* A thread inherits the core's short time slices. With SCHED_BATCH and normal slices, it never preempts the core. */
+void
+host_run_in_background(void)
+{
+	static _Thread_local bool done;
+
+	if (done)
+		return;
+	const struct {
+		uint32_t size, policy;
+		uint64_t flags;
+		int32_t nice;
+		uint32_t priority;
+		uint64_t runtime, deadline, period;
+	} attr = { .size = sizeof attr, .policy = SCHED_BATCH, .nice = getpriority(PRIO_PROCESS, 0) };
+	(void)syscall(SYS_sched_setattr, 0, &attr, 0);
+	done = true;
+}
+
 /* A job of the node's. */
 struct job {
 	struct host_task task;
@@ -298,6 +320,13 @@ run_job(void *arg)
 {
 	struct job *j = arg;
 	j->fn(j->arg);
+}
+
+static void
+run_background_job(void *arg)
+{
+	host_run_in_background();
+	run_job(arg);
 }
 
 static void
@@ -318,9 +347,13 @@ void
 host_work(struct rk_env *e, uint32_t lane, rk_job *fn, rk_done *done, void *arg)
 {
 	struct job *j = rk_new(struct job);
+	struct host_pool *p = &host_of(e)->pool;
+	bool background = lane - RK_OBJECT_LANE < RK_OBJECT_LANES
+	    && (p->background != NULL || (p->background = host_pool_sized(p, RK_OBJECT_LANES)) != NULL);
 
 	*j = (struct job){ .world = host_of(e), .fn = fn, .done = done, .arg = arg };
-	j->task = (struct host_task){ .lane = lane, .fn = run_job, .done = job_done, .arg = j };
+	j->task = (struct host_task){ .lane = lane, .fn = background ? run_background_job : run_job, .done = job_done,
+		.arg = j };
 	rk_list_init(&j->task.link);
-	host_pool_give(&host_of(e)->pool, &j->task);
+	host_pool_give(background ? p->background : p, &j->task);
 }

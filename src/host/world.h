@@ -63,9 +63,11 @@ struct host_pool {
 	int wake_fd;           /* eventfd, never read: an edge says that finished is not empty */
 	uint32_t cold;         /* the loop's: reads so far */
 	struct host_pool *next; /* the loop's: others that ring the same bell, and are reaped and stopped with this one */
+	struct host_pool *background; /* the one of those for RK_OBJECT_LANE; NULL: not needed yet */
 };
 
 rk_must_use bool host_thread_start(pthread_t *, void *(*)(void *), void *arg); /* small, and deaf to signals */
+void host_run_in_background(void); /* the calling thread, from now on */
 enum rk_err host_pool_start(struct host_pool *, uint32_t threads);
 struct host_pool *host_pool_beside(struct host_pool *); /* another of its size; NULL: no thread can be had */
 struct host_pool *host_pool_sized(struct host_pool *, uint32_t threads); /* the same, of this size */

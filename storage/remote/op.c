@@ -2,7 +2,7 @@
 #include "storage/remote/op.h"
 #include "base/mem.h"
 
-enum { FIRST_LANE = 0x74696500, LANES = 2, ARENA_MAX = 1 << 30, OWN_OBJECT_MAX = 1 << 20 };
+enum { ARENA_MAX = 1 << 30, OWN_OBJECT_MAX = 1 << 20 };
 enum { TIMEOUT_MS = 20000, SLOWEST_BYTES_PER_MS = 128 };
 
 struct st_remote *
@@ -94,7 +94,7 @@ st_op_new(struct st_remote *r, size_t size, const struct st_remote_segment *s, s
 
 	op->remote = r;
 	op->segment = s == NULL ? NULL : st_remote_segment_copy(s);
-	op->lane = FIRST_LANE + r->started++ % LANES;
+	op->lane = RK_OBJECT_LANE + r->started++ % RK_OBJECT_LANES;
 	op->done = done;
 	op->arg = arg;
 	op->result = (struct st_remote_result){ .why = op->why, .bytes = RK_STR_NULL, .damaged_offset = -1 };

@@ -2,12 +2,14 @@
 #include <check.h>
 #include <fcntl.h>
 #include <linux/magic.h>
+#include <sched.h>
 #include <stdatomic.h>
 #include <sys/mman.h>
 #include <sys/stat.h>
 #include <sys/vfs.h>
 #include <sys/wait.h>
 #include "base/mem.h"
+#include "base/objects.h"
 #include "base/say.h"
 #include "src/host/disk/sync.h"
 #include "tests/timing.h"
@@ -409,6 +411,24 @@ START_TEST(jobs_of_a_lane_run_one_after_the_other)
 }
 END_TEST
 
+static void
+read_policy(void *arg)
+{
+	((struct job *)arg)->number = sched_getscheduler(0);
+}
+
+START_TEST(only_jobs_for_objects_run_in_the_background)
+{
+	for (int i = 0; i <= RK_OBJECT_LANES; i++) {
+		job[i] = (struct job){ 0 };
+		rk_work(e, RK_OBJECT_LANE + (uint32_t)i, read_policy, ran, &job[i]);
+		while (!job[i].done)
+			host_round(w, 10);
+		ck_assert_int_eq(job[i].number, i < RK_OBJECT_LANES ? SCHED_BATCH : sched_getscheduler(0));
+	}
+}
+END_TEST
+
 START_TEST(the_loop_ends_with_jobs_under_way)
 {
 	struct rk_file *f = make("x");
@@ -553,6 +573,7 @@ main(void)
 	tcase_add_test(t, a_folder_is_synced_where_it_can_be);
 	tcase_add_test(t, planned_faults_strike_when_planned);
 	tcase_add_test(t, jobs_of_a_lane_run_one_after_the_other);
+	tcase_add_test(t, only_jobs_for_objects_run_in_the_background);
 	tcase_add_test(t, the_loop_ends_with_jobs_under_way);
 	tcase_add_test(t, chance_and_clocks_go_forward);
 	tcase_add_test(t, small_files_are_replaced_whole);

@@ -1,7 +1,5 @@
 /* store.c - runs a back end's requests on threads of their own. Uploads, reads and deletions have a pool each, so they
  * delay neither each other nor the node's disk I/O. Threads start when they are first needed. */
-#include <sys/resource.h>
-#include <sys/syscall.h>
 #include "src/host/objects/backend.h"
 #include "src/host/objects/store.h"
 #include "src/host/world.h"
@@ -100,25 +98,6 @@ host_transfer_read(struct host_transfer *t, uint32_t pos, void *to, uint32_t len
 	return true;
 }
 
-/* A thread inherits the core's short time slices. With SCHED_BATCH and normal slices, it never preempts the core. */
-static void
-run_in_background(void)
-{
-	static _Thread_local bool done;
-
-	if (done)
-		return;
-	const struct {
-		uint32_t size, policy;
-		uint64_t flags;
-		int32_t nice;
-		uint32_t priority;
-		uint64_t runtime, deadline, period;
-	} attr = { .size = sizeof attr, .policy = SCHED_BATCH, .nice = getpriority(PRIO_PROCESS, 0) };
-	(void)syscall(SYS_sched_setattr, 0, &attr, 0);
-	done = true;
-}
-
 static void
 run(void *arg)
 {
@@ -126,7 +105,7 @@ run(void *arg)
 
 	if (j->transfer.request->cause != RK_OBJECT_OK || !host_transfer_alive(&j->transfer))
 		return;
-	run_in_background();
+	host_run_in_background();
 	j->store->backend->run(j->store->backend, &j->transfer);
 }
 
