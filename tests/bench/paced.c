@@ -4,7 +4,7 @@
  *		Sends rate bytes a second, with one connection for each partition and no limit on the requests in
  *		flight. Partition i is led by the broker at address HOST + i % brokers. A latency runs from the
  *		time at which the batch should have been sent to its acknowledgement, so a stall counts for every
- *		batch that it delays.
+ *		batch that it delays. SIGUSR1 ends the schedule early.
  *	paced consume HOST:PORT TOPIC parts=6 from=0 bytes=N rate=0
  *		Fetches up to 1 MiB from each partition in turn, from offset from, until it has N bytes. rate is in
  *		bytes a second; 0 is as fast as possible. A latency runs from a Fetch request to the end of its
@@ -12,6 +12,7 @@
  *
  * Prints one line of key=value pairs, with latencies in microseconds. An error from the server ends the run. */
 #include <poll.h>
+#include <signal.h>
 #include <sys/prctl.h>
 #include "tests/bench/records.h"
 
@@ -29,6 +30,7 @@ static const char *topic;
 static int parts;
 static int64_t start_us;
 static double interval_us;
+static volatile sig_atomic_t ending;
 
 static void
 give_up(const char *why, int64_t value)
@@ -141,6 +143,12 @@ read_acknowledgements(struct stream *s, int index)
 	memmove(s->in, s->in + at, s->have);
 }
 
+static void
+end_early(int number)
+{
+	ending = number;
+}
+
 /* Sends each requests on every stream. */
 static void
 follow_schedule(struct stream *streams, int64_t each)
@@ -150,6 +158,8 @@ follow_schedule(struct stream *streams, int64_t each)
 	start_us = now_us();
 	for (int64_t deadline = due_us(0, each) + PATIENCE_US; samples < each * parts;) {
 		int64_t now = now_us(), wake = deadline;
+		if (ending)
+			each = rk_min(each, (int64_t)((double)(now - start_us) / interval_us / parts) + 2);
 		if (now >= deadline)
 			give_up("batches that were never acknowledged:", each * parts - samples);
 		for (int i = 0; i < parts; i++) {
@@ -183,6 +193,7 @@ produce(int argc, char **argv)
 		fprintf(stderr, "paced: rate and brokers must be positive, batch 1 to 1048576, and record 0 to 524288\n");
 		return 2;
 	}
+	signal(SIGUSR1, end_early);
 	size_t size = make_batch(batch, (size_t)bytes, (size_t)record);
 	for (int i = 0; i < parts; i++) {
 		struct stream *s = &streams[i];
@@ -194,7 +205,7 @@ produce(int argc, char **argv)
 	interval_us = 1e6 * (double)size / (double)rate;
 	int64_t each = rk_max(1, (int64_t)(1000 * (double)opt(argc, argv, "ms", 5000) / interval_us / parts));
 	follow_schedule(streams, each);
-	report(each * parts * (int64_t)size);
+	report(samples * (int64_t)size);
 	return 0;
 }
 
