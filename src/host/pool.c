@@ -11,7 +11,9 @@
 #include "base/objects.h"
 #include "src/host/world.h"
 
-enum { STACK = 256 * 1024 };
+enum { STACK = 256 * 1024, BACKGROUND_SLICE_NS = 200000 };
+
+static _Thread_local bool in_background;
 
 struct lane {
 	struct rk_node node;
@@ -287,13 +289,11 @@ host_pool_stop(struct host_pool *p)
 	close(p->wake_fd);
 }
 
-/* A thread inherits the core's short time slices. With SCHED_BATCH and normal slices, it never preempts the core. */
+/* With SCHED_BATCH, a thread never preempts the core. Its slices are short because a yield forfeits the rest of one. */
 void
 host_run_in_background(void)
 {
-	static _Thread_local bool done;
-
-	if (done)
+	if (in_background)
 		return;
 	const struct {
 		uint32_t size, policy;
@@ -301,9 +301,18 @@ host_run_in_background(void)
 		int32_t nice;
 		uint32_t priority;
 		uint64_t runtime, deadline, period;
-	} attr = { .size = sizeof attr, .policy = SCHED_BATCH, .nice = getpriority(PRIO_PROCESS, 0) };
+	} attr = { .size = sizeof attr, .policy = SCHED_BATCH, .nice = getpriority(PRIO_PROCESS, 0),
+		.runtime = BACKGROUND_SLICE_NS };
 	(void)syscall(SYS_sched_setattr, 0, &attr, 0);
-	done = true;
+	in_background = true;
+}
+
+/* A thread that failed to preempt this one when it woke up would otherwise wait for the next clock tick. */
+void
+host_background_yield(void)
+{
+	if (in_background)
+		sched_yield();
 }
 
 /* A job of the node's. */

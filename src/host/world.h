@@ -68,6 +68,7 @@ struct host_pool {
 
 rk_must_use bool host_thread_start(pthread_t *, void *(*)(void *), void *arg); /* small, and deaf to signals */
 void host_run_in_background(void); /* the calling thread, from now on */
+void host_background_yield(void);  /* between pieces of work; does nothing on other threads */
 enum rk_err host_pool_start(struct host_pool *, uint32_t threads);
 struct host_pool *host_pool_beside(struct host_pool *); /* another of its size; NULL: no thread can be had */
 struct host_pool *host_pool_sized(struct host_pool *, uint32_t threads); /* the same, of this size */

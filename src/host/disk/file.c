@@ -379,6 +379,7 @@ host_job_read(struct rk_file *file, uint64_t pos, void *to, uint32_t len)
 {
 	int error = read_all(host_file_of(file)->fd, pos, to, len);
 
+	host_background_yield();
 	return error == 0 ? RK_OK : error < 0 ? RK_NOT_FOUND : RK_KAFKA_STORAGE_ERROR;
 }
 
@@ -387,6 +388,7 @@ host_job_write(struct rk_file *file, uint64_t pos, const void *from, uint32_t le
 {
 	int error = host_fd_write(host_file_of(file)->fd, pos, from, len);
 
+	host_background_yield();
 	return error == 0 ? RK_OK : error == ENOSPC || error == EDQUOT ? RK_NO_SPACE : RK_KAFKA_STORAGE_ERROR;
 }
 

@@ -8,6 +8,7 @@
 #include "src/host/http/curl.h"
 #include "src/host/http/proxy.h"
 #include "src/host/objects/client.h"
+#include "src/host/world.h"
 
 enum { POLL_MS = 50, CONNECT_MS = 5000, BUFFER_BYTES = 256 << 10, HEADERS_MAX = 64 << 10, BODY_MAX = 8 << 20 };
 enum { EXPECT_BYTES = 4 << 20 }; /* a larger upload waits until the server has accepted its headers */
@@ -113,6 +114,8 @@ on_body(char *bytes, size_t one, size_t len, void *arg)
 	char *to = downloads(c->x) ? q->data : (c->text = rk_mem_grow(c->text, (c->received + len) | 0xffff));
 	memcpy(to + c->received, bytes, len);
 	c->received += len;
+	if (c->received % BUFFER_BYTES < len)
+		host_background_yield();
 	c->progress_ms = host_transfer_now();
 	return len;
 }
