@@ -75,13 +75,6 @@ class Store(Minio):
         os.close(out)
         os.close(into)
 
-    def schedule(self, policy: int) -> None:
-        """Sets the policy of MinIO's and the proxy's threads."""
-        threads = [t.native_id for t in threading.enumerate() if t.daemon and t.native_id]
-        for thread in *threads, *map(int, os.listdir(f"/proc/{self.process.pid}/task")):
-            with contextlib.suppress(ProcessLookupError):
-                os.sched_setscheduler(thread, policy, os.sched_param(0))
-
     def segments(self, topic: str) -> int:
         """Looks into MinIO's directory, which costs no server any CPU."""
         try:
@@ -133,9 +126,8 @@ class Backlog:
         wait_for("local retention", lambda: list_offset(self.broker.conn, self.topic, LOCAL).offset >= self.end, 0.05)
         self.settle(self.bytes // 2)
 
-    def read(self, *wrapper: str, rate: float = 0) -> None:
-        got = pairs(run(*wrapper, PACED, "consume", self.broker.addr(), self.topic, "parts=1", f"bytes={self.bytes}",
-                        f"rate={rate:.0f}"))
+    def read(self) -> None:
+        got = pairs(run(PACED, "consume", self.broker.addr(), self.topic, "parts=1", f"bytes={self.bytes}"))
         if got["next"] < self.end:
             raise RuntimeError(f"the consumer stopped at offset {got['next']} of {self.end}")
 

@@ -3,9 +3,9 @@ import os
 import signal
 import subprocess
 import time
-from contextlib import ExitStack
+from contextlib import ExitStack, suppress
 from statistics import median
-from typing import Callable, NamedTuple
+from typing import Callable, Iterable, NamedTuple
 
 from mirror_lib import RECORD, at_least, at_most, note, row
 from servers import GB, num, pairs, warm
@@ -43,11 +43,19 @@ def copy_and_read(broker: Broker, scale: float, delay_s: float = 0) -> tuple[Cos
     return copied, read
 
 
+def pin(processes: list[int], cores: Iterable[int]) -> None:
+    for pid in processes:
+        for thread in os.listdir(f"/proc/{pid}/task"):
+            with suppress(ProcessLookupError):
+                os.sched_setaffinity(int(thread), cores)
+
+
 def p99_during(broker: Broker, action: Callable[[], None], rate: int = RECORDS_PER_SECOND) -> float:
     """A producer's p99 in milliseconds, for exactly as long as the action takes."""
     with subprocess.Popen([PACED, "produce", broker.addr(), "local", "parts=1", f"batch={RECORD}", "ms=3600000",
                            f"rate={rate * RECORD}"], stdout=subprocess.PIPE, text=True) as producer:
         try:
+            pin([producer.pid], os.sched_getaffinity(broker.proc.pid))
             action()
         finally:
             producer.send_signal(signal.SIGUSR1)
@@ -92,12 +100,16 @@ class Transfers:
             at_least(f"{title}: speed, rookery ÷ Kafka", ratio.mb_s, 2)
 
     def latency(self) -> None:
-        """The store and the consumer would run on other machines, so they get only the CPU that is left."""
+        """The store and the consumer would run on other machines, so they get the first core to themselves."""
+        first, *others = sorted(os.sched_getaffinity(0))
+        if not others:
+            raise RuntimeError("the latency part needs two cores")
         for kafka in self.brokers[1:]:
             warm(lambda: p99_during(kafka, lambda: time.sleep(1), 4 * RECORDS_PER_SECOND))
-        self.store.schedule(os.SCHED_IDLE)
+        pin([os.getpid(), self.store.process.pid], [first])
+        pin([broker.proc.pid for broker in self.brokers], others)
         alone, *disturbed = self.take_turns(self.latency_turn)
-        self.store.schedule(os.SCHED_OTHER)
+        pin([os.getpid()], [first, *others])
         for title, p99s in zip(("alone", "during a copy", "during a history read"), (alone, *disturbed)):
             for name, values in p99s.items():
                 row(f"Producer's p99 {title}: {name}", f"{spread(values)} ms")
@@ -108,6 +120,6 @@ class Transfers:
         backlog = Backlog(broker, self.scale)
         alone, copying = p99_during(broker, lambda: time.sleep(2)), p99_during(broker, backlog.copy)
         backlog.evict()
-        reading = p99_during(broker, lambda: backlog.read("chrt", "--idle", "0"))
+        reading = p99_during(broker, backlog.read)
         backlog.delete()
         return alone, copying, reading
