@@ -141,6 +141,24 @@ def dead_letters():
                retry=lambda _: must("reject workers"), more_rules=[("overrides.allowed", "", "errors.deadletterqueue.group.enable")])
 
 
+def mirrors():
+    def shows(text):
+        return text in site.mirrors("--describe").text
+    source = Site(FOLDER, "source", 2, 1)
+    with open("source.properties", "w") as f:
+        f.write(f"bootstrap.servers={source.bootstrap()}\n")
+    assert site.mirrors("--create", "--mirror", "m", "--mirror-config", f.name).status == 0
+    assert source.create("mirror", 2, 1) == 0 and site.mirrors("--start", "--mirror", "m", "--topics", "mirror.*").status == 0
+    indirectly("mirror", "{}", start=lambda name: source.create(name, 2, 1, retention_bytes=1000000), shows=shows)
+    policy("copy", "topics=mirror", "partitions.max=2", "config.retention.ms.min=60000")
+    source.run("configs", "--alter", "--topic", "mirror", "--add-config", "retention.ms=5")
+    check("mirror: a config of the source", until(lambda: shows("copy.config.retention.ms.min"), 60), Result.all[-1])
+    source.run("topics", "--alter", "--topic", "mirror", "--partitions", "3")
+    check("mirror: more partitions", until(lambda: shows("copy.partitions.max"), 60), Result.all[-1])
+    assert site.mirrors("--stop", "--mirror", "m", "--topics", "mirror.*").status == 0
+    source.close()
+
+
 def replace_configs(topic, pair):
     """AlterConfigs, which the Java client no longer has."""
     with site[1].conn(60) as c:
@@ -254,7 +272,7 @@ client = subprocess.Popen(["java", "-Xmx400m", "-XX:-UsePerfData", "-XX:TieredSt
                            f"-Dlog4j2.configurationFile={INTEROP}/kafka/log4j2.properties", f"{INTEROP}/java/Policies.java",
                            site.bootstrap(), FOLDER + "/state"],
                           stdin=subprocess.PIPE, stdout=subprocess.PIPE, stderr=open("java.log", "w"), text=True)
-SCENARIOS = {f.__name__: f for f in (manual, creation, automatic, streams, dead_letters, changes, plugins, files, kafka_and_back)}
+SCENARIOS = {f.__name__: f for f in (manual, creation, automatic, streams, dead_letters, mirrors, changes, plugins, files, kafka_and_back)}
 try:
     for scenario in sys.argv[3:] or SCENARIOS:
         SCENARIOS[scenario]()
