@@ -3,7 +3,8 @@
 
 The parts are cpu (copying and reading back), delay (history from a slow store), latency (of a local producer) and start
 (100,000 remote segments). doc/tiered-performance.md describes them. Run it as root on an idle machine, after
-`make bench-programs`, with 5 GB free in both BENCH_DIR and /dev/shm.
+`make bench-programs`, with 5 GB free in both BENCH_DIR and /dev/shm. TIERED_LIBS may name a folder with the complete
+plug-in; otherwise Kafka uses a stand-in for its S3 back end.
 Exit status 1 means that something could not be measured. A missed goal does not change the exit status."""
 import argparse
 import os
