@@ -292,6 +292,8 @@ note(struct core_feed_session *s, struct rk_uuid id, struct rk_str name, const p
 {
 	struct core_feed *f = core_feed_put(s, id, name, in->partition);
 
+	if (f->leader_epoch != in->current_leader_epoch) /* it ignored the response that crossed the change */
+		f->high = f->start = -1;
 	f->offset = in->fetch_offset;
 	f->log_start = in->log_start_offset;
 	f->max_bytes = in->partition_max_bytes;
