@@ -100,6 +100,36 @@ START_TEST(the_log_start_of_a_dropped_branch_hides_no_records)
 }
 END_TEST
 
+/* Broker 1 has offsets 5 to end - 1 alone. Broker 2 then writes other records, and deletes those below 8. */
+static void
+diverge_below_the_leaders_start(int32_t end)
+{
+	put(part("t", 0), batch_of(5, b.w.wall_ms));
+	flow();
+	for (int32_t offset = 5; offset < end; offset++)
+		put(part("t", 0), batch_of(1, b.w.wall_ms));
+	settle();
+	partition_is(1, 0, 2, only_2, 1, true);
+	put(other("t", 0), batch_of(7, b.w.wall_ms));
+	other_settle();
+	ck_assert_int_eq(st_log_set_start(other("t", 0)->log, 8), RK_OK);
+	both_pass(5000);
+	ck_assert_int_eq(core_end(part("t", 0)), 12);
+	ck_assert_int_eq(core_start(part("t", 0)), 8);
+}
+
+START_TEST(a_follower_that_diverged_below_the_leaders_start_catches_up)
+{
+	diverge_below_the_leaders_start(10);
+}
+END_TEST
+
+START_TEST(so_does_one_that_ends_at_that_start)
+{
+	diverge_below_the_leaders_start(8);
+}
+END_TEST
+
 START_TEST(an_idle_source_names_nothing)
 {
 	both_pass(2000);
@@ -757,6 +787,7 @@ main(void)
 	    a_follower_that_crashes_goes_on_from_what_it_kept,
 	    a_leader_without_its_session_is_named_everything_anew, an_error_sets_aside_its_partition_alone,
 	    a_damaged_batch_is_not_copied, old_messages_from_a_leader_are_named_and_not_copied,
+	    a_follower_that_diverged_below_the_leaders_start_catches_up, so_does_one_that_ends_at_that_start,
 	    producers_are_known_to_the_next_leader, the_log_start_of_a_dropped_branch_hides_no_records,
 	    a_leader_alone_takes_over_and_the_other_comes_back, a_folder_that_cannot_be_listed_stops_no_source,
 	    who_cannot_read_its_epochs_now_does_not_pass_for_one_without,

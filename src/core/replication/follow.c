@@ -239,8 +239,8 @@ cut_enough(struct core *c)
 	return now - c->cuts_ms > CUTS_MS;
 }
 
-/* The logs differ at or below the leader's log start. After a fail-back, the records below it may differ too, and their
- * open transactions would never end. */
+/* The logs differ at or below the leader's log start. The records below it may differ too, and their open transactions
+ * would never end. */
 static void
 start_over(struct core_follow *f, int64_t start)
 {
@@ -282,7 +282,8 @@ diverged(struct core_follow *f, int32_t epoch, int64_t end, int64_t leader_start
 		pause_for(f, FIRST_PAUSE_MS);
 		return;
 	}
-	if (p->topic->mirror != NULL && leader_start > 0 && end <= leader_start && end < st_log_end(p->log)) {
+	bool unverifiable = p->topic->mirror != NULL || st_log_start(p->log) < leader_start;
+	if (unverifiable && leader_start > 0 && end <= leader_start && end < st_log_end(p->log)) {
 		start_over(f, leader_start);
 		return;
 	}
@@ -522,6 +523,11 @@ core_follow_answer(struct core_follow *f, const struct kp_fetch_res_responses_pa
 		return;
 	}
 	int64_t end = core_end(p), start = core_start(p);
+	if (start < end && end == o->log_start_offset && o->records.len >= KP_BATCH_HEAD
+	    && kp_batch_base(o->records.at) < end) {
+		start_over(f, end); /* this log ends inside the leader's first batch */
+		return;
+	}
 	if (o->records.len > 0 && !copy(f, o->records.at, o->records.len))
 		return;
 	f->tries = 0;
