@@ -53,8 +53,9 @@ check_batch(struct mi_log *l, const struct cl_ask *a, const uint8_t *bytes, bool
 	/* Before the final pass, a replica may not have truncated yet. */
 	bool exact = (l->cut_epoch < 0 || (a->op & FINAL_PASS)) && kp_batch_base(bytes) >= l->unchecked;
 
-	/* A replica that led earlier may have copied a batch before the source compacted it. */
-	if (b == NULL || !(b->held[l->site->index] || mi_compactable(b)) || (exact && !mi_has(l, b))) {
+	/* A replica that led earlier may have copied a batch before the source compacted it, or deleted it unchecked. */
+	bool copied_earlier = b != NULL && (mi_compactable(b) || (b->end <= l->unchecked && mi_has(l->peer, b)));
+	if (b == NULL || !(b->held[l->site->index] || copied_earlier) || (exact && !mi_has(l, b))) {
 		mi_fail(l, "node %d serves a batch at offset %" PRId64 " that is not in the committed log", a->node + 1,
 		    kp_batch_base(bytes));
 		return;

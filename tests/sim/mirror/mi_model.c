@@ -234,6 +234,9 @@ mi_advance(struct mi_log *l, int64_t offset)
 	/* After a truncation, a hole that compaction left may lie on either branch. The next copy shows which. */
 	bool ambiguous = l->part->topic->compacted && rk_max(l->cut_epoch, l->peer->cut_epoch) >= 0
 	    && offset > l->part->deleted;
+	/* A leader that has missed the truncation is back on its own branch, with its log start inside the next batch. */
+	ambiguous |= l->cut_epoch >= 0 && offset <= l->part->deleted && l->count > 0
+	    && l->path[l->count - 1]->origin == l && !mi_has(l->peer, l->path[l->count - 1]);
 
 	if (!ambiguous && offset > rk_max(mi_end(l), l->high)) {
 		while (i > 0 && l->peer->path[i - 1]->end > offset)
