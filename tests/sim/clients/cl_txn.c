@@ -584,7 +584,7 @@ cl_txns_done(struct cl *cl, int64_t since_us, char why[256])
 			return false;
 		}
 		for (int32_t p = 0; p < cl->topic[0].parts && t->copies; p++)
-			if (t->told_us[p] < since_us) {
+			if (t->told_us[p] < since_us || t->told[p] < t->acked[p]) { /* read before a commit */
 				snprintf(why, 256, "nobody tells what group %s has committed", t->group);
 				return false;
 			}
