@@ -216,6 +216,7 @@ def paused(t):
 def one_paused(t):
     before, during = 24 * MIB * PARTS, max(t.bytes(300e6), 24 * MIB * PARTS)
     t.rest()
+    t.client("paced", "produce", rate=1000000, ms=1)  # Unlike the consumers, it waits for the leaders.
     pausing, steady = t.spawn("paced", "consume", bytes=before), t.spawn("paced", "consume", bytes=before + during)
     t.client("paced", "produce", rate=(before + during + MIB * PARTS) // 4, ms=4000)
     offset = int(t.finish(pausing)["next"])
