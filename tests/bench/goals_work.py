@@ -220,7 +220,7 @@ def one_paused(t):
     pausing, steady = t.spawn("paced", "consume", bytes=before), t.spawn("paced", "consume", bytes=before + during)
     t.client("paced", "produce", rate=(before + during + MIB * PARTS) // 4, ms=4000)
     offset = int(t.finish(pausing)["next"])
-    t.finish(steady)
+    steady.kill()  # It may be waiting at the end of one partition.
     time.sleep(1.5)
     return t.measure(lambda: t.client("paced", "consume", bytes=during - MIB * PARTS, **{"from": offset}), writes=False)
 
