@@ -99,6 +99,26 @@ shared_end(struct mirror_partition *p, int32_t epoch, int64_t end, int64_t *shar
 	return err;
 }
 
+/* Truncating a marker reopens its transaction, but only on the replicas that have not compacted its records away. A
+ * leader that has done so would never abort it. False: the partition has failed, or retries. */
+static bool
+keeps_transactions_closed(struct mirror_partition *p, int64_t shared)
+{
+	bool marker = false;
+
+	if (!p->at->topic->rules.compact || shared <= rk_max(core_start(p->at), p->source_start)) /* no record would stay */
+		return true;
+	enum rk_err err = st_log_may_have_marker(p->at->log, shared, &marker);
+	if (err != RK_OK)
+		mirror_fail_storage(p, err);
+	else if (marker)
+		mirror_fail(p, MIRROR_DIVERGED, "The source no longer has offsets %" PRId64 " to %" PRId64 " as they were copied. "
+		    "They cannot be truncated, even with --accept-loss, because they may end a transaction whose records compaction "
+		    "has removed. The records here are kept. Stop the topic to keep them, or delete it here to copy it again.",
+		    shared, core_end(p->at) - 1);
+	return err == RK_OK && !marker;
+}
+
 static void
 diverged(struct mirror_partition *p, int64_t shared)
 {
@@ -114,6 +134,8 @@ diverged(struct mirror_partition *p, int64_t shared)
 		mirror_fail_recreated(p, "its log has shrunk within one leader epoch");
 		return;
 	}
+	if (!keeps_transactions_closed(p, shared))
+		return;
 	if (consent == NULL) {
 		mirror_fail(p, MIRROR_DIVERGED, "The source no longer has offsets %" PRId64 " to %" PRId64 " as they were copied, "
 		    "probably after an unclean leader election%s. The records here are kept. Stop the topic to keep them, or use "

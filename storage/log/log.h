@@ -136,6 +136,9 @@ rk_must_use enum rk_err st_log_truncate(struct st_log *, int64_t offset);
 /* Lowers *offset to the end of the last batch below it, also across segments. Segments that end at or before the log
  * start are not searched. Changes nothing. Waits. */
 rk_must_use enum rk_err st_log_end_below(struct st_log *, int64_t *offset);
+/* Sets *found if the log has a transaction marker from offset on, or an offset where compaction may have removed one.
+ * Blocks on I/O. */
+rk_must_use enum rk_err st_log_may_have_marker(struct st_log *, int64_t offset, bool *found);
 /* Forgets everything and starts anew at offset (a follower whose leader's log starts later). Waits. */
 rk_must_use enum rk_err st_log_restart(struct st_log *, int64_t offset);
 /* Moves the log start (DeleteRecords, retention on the leader). Whole segments below go away later.

@@ -217,6 +217,45 @@ st_log_end_below(struct st_log *l, int64_t *offset)
 	return err;
 }
 
+/* Advances *offset over the segment's consecutive data batches. RK_NOT_FOUND: it has nothing else. */
+static enum rk_err
+skip_data(struct st_log *l, struct st_segment *s, int64_t *offset)
+{
+	struct st_scan scan;
+	uint32_t pos, len;
+	enum rk_err err = st_segment_find(l, s, *offset, &pos, &len);
+
+	if (err == RK_OK)
+		err = st_segment_open(l, s, false);
+	if (err != RK_OK)
+		return err;
+	st_scan_begin(&scan, s, pos, 0, false);
+	while ((err = st_scan_next(&scan)) == RK_OK) {
+		const uint8_t *b = scan.batch;
+		/* The header that compaction keeps at the start of a leader epoch has lost its control flag. */
+		bool unknown = kp_batch_count(b) == 0 && kp_batch_last_delta(b) == 0 && kp_batch_producer(b) < 0;
+		if (kp_batch_base(b) > *offset || unknown || (kp_batch_attr(b) & KP_ATTR_CONTROL) != 0)
+			break;
+		*offset = kp_batch_last(b) + 1;
+	}
+	st_scan_end(&scan);
+	return err;
+}
+
+enum rk_err
+st_log_may_have_marker(struct st_log *l, int64_t offset, bool *found)
+{
+	enum rk_err err = st_log_warm(l);
+
+	if (err != RK_OK)
+		return err;
+	for (uint32_t i = st_log_floor(l, offset); i < l->hot->count; i++)
+		if ((err = skip_data(l, &l->hot->seg[i], &offset)) != RK_NOT_FOUND)
+			break;
+	*found = offset < l->end;
+	return err == RK_NOT_FOUND ? RK_OK : err;
+}
+
 /* Gives a log without segments its first one. */
 static enum rk_err
 begin_anew(struct st_log *l, int64_t offset, enum rk_err err)

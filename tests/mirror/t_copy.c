@@ -1,4 +1,5 @@
 /* t_copy.c - what a mirror's leader copies, and what it does when the source does not continue its log. */
+#include "src/core/mark.h"
 #include "src/core/replication/replica.h"
 #include "tests/mirror/source.h"
 
@@ -432,6 +433,72 @@ START_TEST(a_loss_within_one_epoch_cannot_be_accepted)
 }
 END_TEST
 
+/* Mirrors offsets 0 to 6, in several segments. Offset 4 is a transaction marker. */
+static void
+mirror_a_marker(const char *policy, bool commit, bool removed)
+{
+	config_is("t", "cleanup.policy", policy);
+	config_is("t", "min.compaction.lag.ms", "3600000");
+	config_is("t", "segment.ms", "100");
+	add(2);
+	mirror_start();
+	source_add(core_marker_batch(1, 0, 0, commit, b.w.wall_ms, &b.arena));
+	add(1);
+	if (removed)
+		source_remove(2);
+	run_ms(2000);
+	assert_equal_to_source();
+}
+
+START_TEST(a_compacted_topic_cannot_accept_the_loss_of_a_marker)
+{
+	mirror_a_marker("compact", false, false);
+	elect_uncleanly(2);
+	assert_fails(MIRROR_DIVERGED, "delete it here", 7);
+	mirror_accept_loss();
+	assert_fails(MIRROR_DIVERGED, "delete it here", 7);
+}
+END_TEST
+
+START_TEST(a_compacted_topic_does_not_follow_an_election_that_lost_a_marker)
+{
+	setting_is("mirror.unclean.leader.election.enable", "true");
+	mirror_a_marker("compact", true, false);
+	elect_uncleanly(1);
+	assert_fails(MIRROR_DIVERGED, "delete it here", 7);
+}
+END_TEST
+
+START_TEST(a_gap_of_compaction_counts_as_a_marker)
+{
+	mirror_a_marker("compact", false, true);
+	elect_uncleanly(1);
+	mirror_accept_loss();
+	assert_fails(MIRROR_DIVERGED, "delete it here", 7);
+}
+END_TEST
+
+START_TEST(a_compacted_topic_is_truncated_after_its_last_marker_or_completely)
+{
+	mirror_a_marker("compact", false, false);
+	elect_uncleanly(3);
+	mirror_accept_loss();
+	assert_equal_to_source();
+	elect_uncleanly(0);
+	mirror_accept_loss();
+	assert_equal_to_source();
+}
+END_TEST
+
+START_TEST(without_compaction_a_marker_is_truncated)
+{
+	mirror_a_marker("delete", false, false);
+	elect_uncleanly(1);
+	mirror_accept_loss();
+	assert_equal_to_source();
+}
+END_TEST
+
 START_TEST(a_base_offset_that_was_damaged_in_transit_skips_nothing)
 {
 	setting_is("fetch.response.max.bytes", "1024");
@@ -500,6 +567,11 @@ main(void)
 		a_fail_back_keeps_no_records_that_the_source_cannot_confirm,
 		a_source_that_starts_inside_a_batch_at_the_mirrors_end_has_diverged,
 		a_loss_within_one_epoch_cannot_be_accepted,
+		a_compacted_topic_cannot_accept_the_loss_of_a_marker,
+		a_compacted_topic_does_not_follow_an_election_that_lost_a_marker,
+		a_gap_of_compaction_counts_as_a_marker,
+		a_compacted_topic_is_truncated_after_its_last_marker_or_completely,
+		without_compaction_a_marker_is_truncated,
 		a_base_offset_that_was_damaged_in_transit_skips_nothing,
 		retention_also_fails_a_partition_that_was_mirrored_while_empty,
 		a_fail_back_is_not_repeated_when_the_records_have_expired_here,

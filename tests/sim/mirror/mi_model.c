@@ -95,13 +95,20 @@ mi_first_open(const struct mi_log *l)
 {
 	for (uint32_t i = 0; i < l->count; i++) {
 		const struct mi_batch *b = l->path[i];
-		if (l->cut_epoch >= 0 && mi_compactable(b)) /* the cleaner may have removed it before its marker was dropped */
-			continue;
 		if (b->held[l->site->index] && !b->emptied[l->site->index] && b->end > l->part->deleted
 		    && mi_outcome(l, b) == MI_OPEN)
 			return b;
 	}
 	return NULL;
+}
+
+bool
+mi_stays_diverged(const struct mi_log *l)
+{
+	for (uint32_t i = l->count; l->refused && i > 0 && !mi_has(l->peer, l->path[i - 1]); i--)
+		if (l->path[i - 1]->write == NULL || mi_compactable(l->path[i - 1]))
+			return true;
+	return false;
 }
 
 bool

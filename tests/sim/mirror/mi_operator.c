@@ -307,6 +307,12 @@ check_partition(struct mi_log *l, const struct kp_describe_mirrors_res_mirrors_t
 	mi.covered[MI_CORRUPT] += rk_str_is(p->problem, "corrupt_batch");
 	if (!rk_str_is(p->state, "FAILED"))
 		return false;
+	if (rk_str_is(p->problem, "diverged") && l->part->topic->compacted && (l->peer->cut_epoch >= 0 || l->mirror_epoch > 0)
+	    && strstr(rk_arena_str(&mi.response, p->message).at, "cannot be truncated") != NULL) {
+		mi.covered[MI_NOT_TRUNCATED] += !l->refused;
+		l->refused = true;
+		return mi.faults; /* the operator tries anyway, for a while */
+	}
 	if (rk_str_is(p->problem, "diverged") && l->peer->unclean && l->peer->cut_epoch >= 0)
 		mi.covered[MI_DIVERGED]++;
 	else if (rk_str_is(p->problem, "retention_passed") && source_deleted_too_much(l, p->log_end_offset))

@@ -86,7 +86,7 @@ static bool
 reached_goals(struct mi_site *s)
 {
 	mi_each_log(l, s)
-		if (!has_copied(l, l->goal))
+		if (!mi_stays_diverged(l) && !has_copied(l, l->goal))
 			return false;
 	return true;
 }
@@ -113,7 +113,7 @@ settled(struct mi_site *s)
 {
 	mi_each_log(l, s) {
 		const struct mi_batch *open = mi_first_open(l);
-		if (s->mirrors && !has_copied(l, INT64_MAX))
+		if (s->mirrors && !mi_stays_diverged(l) && !has_copied(l, INT64_MAX))
 			return false;
 		if (open != NULL && !mi_may_hang(l))
 			return mi_waiting("%s: the transaction at offset %" PRId64 " stays open", l->name, open->base);
@@ -197,9 +197,21 @@ copy(struct mi_site *s)
 	}
 }
 
-static void
+static bool
+any_stays_diverged(struct mi_site *s)
+{
+	mi_each_log(l, s)
+		if (mi_stays_diverged(l))
+			return true;
+	return false;
+}
+
+/* False: only an emergency stop is possible. */
+static bool
 cut_over(struct mi_site *s)
 {
+	bool caught_up = false;
+
 	s->peer->active = false;
 	mi.resume = true;
 	mi_await(mi_producers_idle(s->peer) && !s->peer->committing);
@@ -209,13 +221,17 @@ cut_over(struct mi_site *s)
 			i--;
 		l->goal = i > 0 ? l->peer->path[i - 1]->end : 0;
 	}
-	mi_await(mi_match_partitions(s->peer) && mi_sync(s, KP_SYNC_CUTOVER, KP_VERDICT_CAUGHT_UP));
+	mi_await(mi_match_partitions(s->peer)
+	    && ((caught_up = mi_sync(s, KP_SYNC_CUTOVER, KP_VERDICT_CAUGHT_UP)) || any_stays_diverged(s)));
+	if (!caught_up)
+		return false;
 	mi_each_log(l, s)
 		if (!has_copied(l, l->goal))
 			mi_fail(l, "reported as caught up, but %s", mi.why);
 		else if (mi_is_mirrored(l->topic) && !mi_may_hang(l) && mi_first_open(l) != NULL
 		    && mi_first_open(l)->base < l->goal)
 			mi_fail(l, "reported as caught up with an open transaction");
+	return true;
 }
 
 static bool
@@ -236,8 +252,7 @@ stop(struct mi_site *s)
 	bool planned = mi_percent(45) && !(mi.plan.unclean && mi.plan.transactions && s->index == 1);
 	bool source_lost = !planned && mi_percent(50);
 
-	if (planned)
-		cut_over(s);
+	planned = planned && cut_over(s);
 	for (uint32_t i = 0; i < source->nodes && source_lost; i++)
 		mi_take_down(&source->node[i], INT64_MAX);
 	mi_faults_for(sim_below(mi.sim, 3 * SECOND));

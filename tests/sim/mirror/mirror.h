@@ -77,6 +77,7 @@ struct mi_log { /* the committed log of one partition at one site: a path from t
 	bool unclean;           /* an unclean election was requested */
 	bool may_truncate;      /* it may drop batches that the source lacks */
 	bool may_skip;          /* it may skip batches that the source has deleted */
+	bool refused;           /* its leader has reported that it cannot be truncated */
 	bool reported_stopped;
 	int64_t position, goal; /* of the consumer; the end that the operator waits for */
 	uint32_t verified;      /* replicas that the final pass has read */
@@ -213,6 +214,7 @@ int64_t mi_end(const struct mi_log *);
 enum mi_outcome mi_marker_type(const uint8_t *batch);
 enum mi_outcome mi_outcome(const struct mi_log *, const struct mi_batch *);
 const struct mi_batch *mi_first_open(const struct mi_log *);
+bool mi_stays_diverged(const struct mi_log *); /* a truncation was refused, and the model confirms the reason */
 bool mi_may_hang(const struct mi_log *); /* a divergence may have lost a marker, and no stop has followed */
 bool mi_incomparable(const struct mi_log *, int64_t next_offset);
 void mi_commit(struct mi_log *, const uint8_t *batch, int32_t leader_epoch);
