@@ -64,7 +64,7 @@ static const struct cl_bug_row bug[CL_BUGS] = {
 	    "differs from its original" },
 	[CL_BUG_MIRROR_DIVERGE] = { "a divergence that goes unnoticed", "--mirror", 24, 1,
 	    "where the source has diverged" },
-	[CL_BUG_MIRROR_TRUNCATE] = { "a mirror that truncates without consent", "--mirror", 8, 1,
+	[CL_BUG_MIRROR_TRUNCATE] = { "a mirror that truncates without consent", "--mirror", 62, 1,
 	    "has lost the committed batch" },
 	[CL_BUG_MIRROR_WRITABLE] = { "a paused mirror topic that is writable", "--mirror", 3, 1,
 	    "written before the stop" },
