@@ -40,6 +40,8 @@ st_compact_look(struct st_log *l, const struct st_compact_rules *r, int64_t limi
 	*d = (struct st_dirty){ .oldest_ms = -1 };
 	if (err != RK_OK || st_log_broken(l))
 		return RK_KAFKA_STORAGE_ERROR;
+	if (l->hot->producers != NULL && rk_max(limit, r->high) < st_producers_tracked_from(l->hot->producers))
+		return RK_OFFSET_NOT_AVAILABLE;
 	int64_t cleaned = l->entry->cleaned;
 	d->first = rk_max(cleaned > l->end ? 0 : cleaned, rk_max(l->start, l->hot->seg[0].base));
 	d->end = rk_min(rk_min(limit, l->copies != NULL ? l->copies->segment : st_log_active(l)->base),

@@ -44,7 +44,7 @@ struct st_dirty {
 	                              * first batch, above 0; the active one is not among them; -1: none */
 };
 /* limit: the last stable offset. now_ms is wall time. Reads a few bytes of a segment the first time.
- * RK_KAFKA_STORAGE_ERROR. */
+ * RK_KAFKA_STORAGE_ERROR. RK_OFFSET_NOT_AVAILABLE: limit may rest on an uncommitted marker; try later. */
 rk_must_use enum rk_err st_compact_look(struct st_log *, const struct st_compact_rules *, int64_t limit,
     int64_t now_ms, struct st_dirty *);
 

@@ -488,6 +488,7 @@ st_log_load_producers(struct st_log *l, int64_t from, int64_t txn_from)
 	if (err == RK_OK)
 		err = choose(l, &o, from, &offset);
 	rk_mem_put(o.at);
+	st_producers_track_from(l->hot->producers, offset);
 	if (err == RK_OK)
 		err = replay(l, offset, INT64_MAX, txn_from);
 	if (err != RK_OK) {

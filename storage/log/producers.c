@@ -40,6 +40,7 @@ struct st_producers {
 	uint32_t in_txn; /* producers with an open transaction: mostly 0, then nothing is walked */
 	struct ended *ended; /* transactions whose marker may not be replicated yet, by marker */
 	uint32_t ended_count, ended_cap;
+	int64_t tracked_from; /* ended may lack the transactions whose markers are below this offset */
 };
 
 /* What a marker says. */
@@ -420,8 +421,23 @@ st_producers_first_unstable(struct st_producers *t, int64_t high)
 void
 st_producers_stable_up_to(struct st_producers *t, int64_t offset)
 {
-	for (uint32_t i = 0; i < t->ended_count; i++)
+	for (uint32_t i = 0; i < t->ended_count; i++) {
+		if (t->ended[i].first < offset)
+			st_producers_track_from(t, t->ended[i].last + 1);
 		t->ended[i].first = rk_max(t->ended[i].first, rk_min(offset, t->ended[i].last));
+	}
+}
+
+void
+st_producers_track_from(struct st_producers *t, int64_t offset)
+{
+	t->tracked_from = rk_max(t->tracked_from, offset);
+}
+
+int64_t
+st_producers_tracked_from(const struct st_producers *t)
+{
+	return t->tracked_from;
 }
 
 static void

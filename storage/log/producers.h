@@ -71,6 +71,10 @@ int64_t st_producers_first_open(const struct st_producers *); /* -1: no open tra
 int64_t st_producers_first_unstable(struct st_producers *, int64_t high);
 /* Transactions that have ended no longer keep the first unstable offset below this one. */
 void st_producers_stable_up_to(struct st_producers *, int64_t offset);
+/* A snapshot lists only open transactions, so first_unstable takes the markers before it for replicated. It is exact
+ * once the high watermark has reached this offset. */
+int64_t st_producers_tracked_from(const struct st_producers *);
+void st_producers_track_from(struct st_producers *, int64_t offset); /* never lowers it */
 
 /* The snapshot's bytes as Kafka writes them, and the companion's; read answers RK_CORRUPT_MESSAGE for a
  * wrong version, length or CRC, and the table is then empty. more may be the null string. */

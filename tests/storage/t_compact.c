@@ -430,6 +430,28 @@ START_TEST(aborted_records_go_and_do_not_hide_others)
 }
 END_TEST
 
+START_TEST(a_marker_above_the_high_watermark_delays_compaction_after_a_restart_or_a_move)
+{
+	struct st_dirty d;
+
+	txn_put(1, 0, "a", "undecided");
+	roll();
+	how.high = append(marker_of(1, 0, true), 1);
+	sync_all();
+	if (_i == 0) {
+		ck_assert_int_eq(st_log_snapshot(x.log), RK_OK);
+		ck_assert_int_eq(st_log_load_producers(x.log, st_log_end(x.log), INT64_MAX), RK_OK);
+	} else {
+		st_producers_stable_up_to(st_log_producers(x.log), how.high);
+	}
+	ck_assert_int_ne(st_log_first_unstable(x.log, how.high), 0);
+	ck_assert_int_eq(st_compact_look(x.log, &how, how.high, x.w.wall_ms, &d), RK_OFFSET_NOT_AVAILABLE);
+	how.high++;
+	compact();
+	ck_assert_uint_eq(count_of("undecided"), 0);
+}
+END_TEST
+
 START_TEST(an_open_transaction_bounds_the_round)
 {
 	struct st_dirty d;
@@ -828,6 +850,7 @@ main(void)
 	tcase_add_test(c, a_thinned_batch_is_dated_by_its_first_record);
 	tcase_add_test(c, the_times_of_records_are_kept_beside_a_horizon);
 	tcase_add_test(c, aborted_records_go_and_do_not_hide_others);
+	tcase_add_loop_test(c, a_marker_above_the_high_watermark_delays_compaction_after_a_restart_or_a_move, 0, 2);
 	tcase_add_test(c, an_open_transaction_bounds_the_round);
 	tcase_add_test(c, a_producers_last_batch_leaves_its_header);
 	tcase_add_test(c, the_batch_that_ends_at_the_high_watermark_leaves_its_header);
