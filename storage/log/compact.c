@@ -141,6 +141,14 @@ rewind_to(struct st_compact *c, uint32_t source)
 	c->next_offset = c->source[source].base;
 }
 
+/* A log claims to have any epoch below its first, up to where that one begins. So epoch 0 must leave a trace if another
+ * log can have an epoch between it and the next one here. */
+static int32_t
+first_kept_epoch(const struct st_epochs *e)
+{
+	return e->count > 1 && e->at[1].epoch > 1 ? 0 : 1;
+}
+
 struct st_compact *
 st_compact_begin(struct st_log *l, const struct st_compact_rules *r, const struct st_dirty *d, int64_t now_ms)
 {
@@ -150,7 +158,7 @@ st_compact_begin(struct st_log *l, const struct st_compact_rules *r, const struc
 	rk_assert(l->compact == NULL && l->hot != NULL && d->first <= d->end && d->end <= st_log_active(l)->base);
 	*c = (struct st_compact){ .log = l, .env = st_log_env(l), .rules = *r, .now_ms = now_ms, .first = d->first,
 		.limit = d->end, .noted_end = d->first, .told.end = d->first, .index_interval = l->rules->index_interval_bytes,
-		.record_max = l->rules->record_max };
+		.record_max = l->rules->record_max, .last_epoch = -1, .first_kept_epoch = first_kept_epoch(&l->hot->epochs) };
 	rk_arena_init(&c->arena, BATCH_ROOM);
 	c->source = rk_mem_get(l->hot->count * sizeof *c->source);
 	for (uint32_t i = 0; i + 1 < l->hot->count && l->hot->seg[i].base < d->end; i++)

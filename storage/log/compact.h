@@ -14,7 +14,8 @@
  *   - of a producer's last batch at least the header stays, so that its sequence is known after a restart; of the batch
  *     that ends at the high watermark too, so that the log does not end before it;
  *   - a batch is compressed as it was.
- * Unlike in Kafka, the header of the first batch of each leader epoch after epoch 0 stays too.
+ * Unlike in Kafka, the header of the first batch of each leader epoch stays too; that of epoch 0 only if the log
+ * skips epoch 1.
  *
  * The copying is done by jobs on a worker, some MiB at a time; between two of them the owner may look, throttle, or
  * end the round. A crash at any moment leaves the old segments or the new ones: files are written as .cleaned, synced,

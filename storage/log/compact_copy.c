@@ -306,7 +306,7 @@ drop(struct st_compact *c, const uint8_t *batch)
 {
 	if (header_stays(c, batch))
 		return put_empty(c, batch);
-	if (kp_batch_epoch(batch) > 0 && kp_batch_epoch(batch) != c->last_epoch)
+	if (kp_batch_epoch(batch) >= c->first_kept_epoch && kp_batch_epoch(batch) != c->last_epoch)
 		return put_epoch_start(c, batch);
 	c->changed = true;
 	return RK_OK;

@@ -85,6 +85,7 @@ struct st_compact {
 	uint32_t from_size, pos;     /* of source[at] */
 	int64_t next_offset;         /* after the batch before pos */
 	int32_t last_epoch;          /* the leader epoch of the batch that was copied or dropped last */
+	int32_t first_kept_epoch;    /* from this leader epoch on, the header of the first batch stays */
 	struct st_buffer window;     /* bytes of it from window_pos on */
 	uint32_t window_pos;
 	struct rk_arena arena;       /* of one batch */

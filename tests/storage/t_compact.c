@@ -546,6 +546,26 @@ START_TEST(the_first_batch_of_a_leader_epoch_leaves_its_header)
 }
 END_TEST
 
+START_TEST(epoch_0_leaves_a_header_only_if_epoch_1_is_skipped)
+{
+	struct rk_str first;
+	struct kp_build b;
+
+	for (int i = 0; i < 2; i++) {
+		kp_build_start(&b, &x.arena, 0, 0, x.w.wall_ms);
+		kp_build_add(&b, x.w.wall_ms, rk_lit("k"), rk_lit("v"));
+		append(kp_build_end(&b, -1, -1, -1, -1), i * _i);
+	}
+	sync_all();
+	ck_assert_int_eq(st_log_roll(x.log, 2), RK_OK);
+	append(marker_of(1, 0, false), _i);
+	compact();
+	ck_assert_str_eq(contents(), "k=v@1 marker@2 ");
+	ck_assert_int_eq(st_log_load(x.log, 0, 2, 1, &x.arena, &first), RK_OK);
+	ck_assert_int_eq(kp_batch_epoch(first.at), _i == 1 ? 1 : 0);
+}
+END_TEST
+
 START_TEST(an_epoch_that_was_compacted_away_ends_where_the_next_begins)
 {
 	int32_t epoch;
@@ -855,6 +875,7 @@ main(void)
 	tcase_add_test(c, a_producers_last_batch_leaves_its_header);
 	tcase_add_test(c, the_batch_that_ends_at_the_high_watermark_leaves_its_header);
 	tcase_add_test(c, the_first_batch_of_a_leader_epoch_leaves_its_header);
+	tcase_add_loop_test(c, epoch_0_leaves_a_header_only_if_epoch_1_is_skipped, 1, 3);
 	tcase_add_test(c, an_epoch_that_was_compacted_away_ends_where_the_next_begins);
 	tcase_add_test(c, the_header_of_a_leader_epoch_does_not_hide_the_largest_timestamp);
 	tcase_add_test(c, a_record_without_a_key_goes);
