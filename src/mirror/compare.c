@@ -104,11 +104,14 @@ shared_end(struct mirror_partition *p, int32_t epoch, int64_t end, int64_t *shar
 static bool
 keeps_transactions_closed(struct mirror_partition *p, int64_t shared)
 {
+	int64_t cut = shared, start = rk_max(core_start(p->at), p->source_start); /* no record stays below start */
 	bool marker = false;
 
-	if (!p->at->topic->rules.compact || shared <= rk_max(core_start(p->at), p->source_start)) /* no record would stay */
+	if (!p->at->topic->rules.compact || shared <= start)
 		return true;
-	enum rk_err err = st_log_may_have_marker(p->at->log, shared, &marker);
+	enum rk_err err = st_log_end_below(p->at->log, &cut); /* as core_mirror_truncate does */
+	if (err == RK_OK && cut > start)
+		err = st_log_may_have_marker(p->at->log, cut, &marker);
 	if (err != RK_OK)
 		mirror_fail_storage(p, err);
 	else if (marker)

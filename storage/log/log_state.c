@@ -184,6 +184,7 @@ forget_deleted_transactions(struct st_log *l, const uint8_t *batch)
 		if (p->txn_first >= 0 && (p->count == 0 || p->batch[p->count - 1].last_offset >= st_log_start(l)))
 			return;
 	st_producers_clear(t);
+	st_producers_track_from(t, kp_batch_base(batch));
 }
 
 enum rk_err

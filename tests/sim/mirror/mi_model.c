@@ -102,11 +102,18 @@ mi_first_open(const struct mi_log *l)
 	return NULL;
 }
 
+static bool
+may_end_transaction(const struct mi_batch *b)
+{
+	return b->write == NULL || mi_compactable(b);
+}
+
+/* A truncation also drops a gap just below the first diverged batch. */
 bool
 mi_stays_diverged(const struct mi_log *l)
 {
 	for (uint32_t i = l->count; l->refused && i > 0 && !mi_has(l->peer, l->path[i - 1]); i--)
-		if (l->path[i - 1]->write == NULL || mi_compactable(l->path[i - 1]))
+		if (may_end_transaction(l->path[i - 1]) || (i > 1 && may_end_transaction(l->path[i - 2])))
 			return true;
 	return false;
 }
