@@ -10,7 +10,7 @@
 #include "storage/log/order.h"
 #include "storage/integrity/aside.h"
 
-enum { FIRST_PAUSE_MS = 20, TRIES_MAX = 16, CUTS_MS = 50 };
+enum { FIRST_PAUSE_MS = 20, TRIES_MAX = 16, CUTS_MS = 50, ARENA_MAX = 16 << 20 };
 
 /* --- states */
 static void
@@ -267,6 +267,24 @@ start_over(struct core_follow *f, int64_t start)
 	core_source_name(f->source, f);
 }
 
+/* True if this replica is in the ISR or the ELR, which an unclean election would have removed it from. */
+static bool
+is_electable(const struct core_partition *p)
+{
+	const struct core *c = core_of(p);
+	struct kp_partition_record r;
+	struct meta_view view;
+	struct rk_arena arena;
+
+	rk_arena_init(&arena, ARENA_MAX);
+	meta_view_begin(c->image, &view);
+	bool listed = meta_partition(&view, p->topic->id, p->index, &arena, &r) && (core_among(r.isr.at, r.isr.len, c->node_id)
+	    || core_among(r.eligible_leader_replicas.at, r.eligible_leader_replicas.len, c->node_id));
+	meta_view_end(&view);
+	rk_arena_free(&arena);
+	return listed;
+}
+
 /* The leader's log has epoch (or the largest one below what we asked for) up to end, and then goes another way. */
 static void
 diverged(struct core_follow *f, int32_t epoch, int64_t end, int64_t leader_start)
@@ -297,8 +315,9 @@ diverged(struct core_follow *f, int32_t epoch, int64_t end, int64_t leader_start
 		to = rk_min(st_log_start(p->log), end);
 	else
 		to = own_epoch == epoch ? rk_min(own, end) : own;
-	/* Nothing stays. The log start may belong to the dropped branch, and would then hide records of the leader. */
-	if (to <= st_log_start(p->log) && leader_start >= 0)
+	/* Nothing stays. The log start may belong to the dropped branch, and would then hide records of the leader.
+	 * A replica that can be elected must not go back below offsets that the leader still has as committed. */
+	if (leader_start >= 0 && (to < st_log_start(p->log) || (to == st_log_start(p->log) && !is_electable(p))))
 		to = rk_min(to, leader_start);
 	to = rk_max(0, rk_min(to, st_log_end(p->log)));
 	bool same = to == st_log_end(p->log) && st_log_last_epoch(p->log) == own_epoch;
