@@ -108,6 +108,15 @@ drop_partition(struct core_partition *p)
 }
 
 /* A partition as the metadata has it now. */
+/* The view can be ahead of the topic's configs. Its ELR then relies on a minimum that this broker does not have yet. */
+static void
+check_minimum(struct core_partition *p, const struct meta_view *view, const struct kp_partition_record *r)
+{
+	if (r->leader_epoch != p->leader_epoch || r->partition_epoch >= p->partition_epoch)
+		p->awaits_metadata = r->eligible_leader_replicas.len > 0
+		    && meta_view_min_isr(view, p->topic->name, 1) > core_conf(p)->min_insync_replicas;
+}
+
 static void
 take_partition(struct core_topic *t, const struct meta_view *view, const struct kp_partition_record *r)
 {
@@ -130,8 +139,12 @@ take_partition(struct core_topic *t, const struct meta_view *view, const struct 
 			core_lies_in(p, dir);
 	}
 	core_told(p, r);
+	bool waited = p->awaits_metadata;
+	check_minimum(p, view, r);
 	core_racks_on_partition(p, view, r);
 	core_lead(p, r);
+	if (waited && p->leads)
+		core_advance(p);
 	rk_assert(p->mine && p->partition_epoch >= r->partition_epoch);
 }
 
@@ -314,6 +327,7 @@ take_features(struct core *c, const struct meta_view *view)
 {
 	c->transaction_version = meta_feature(view, rk_lit("transaction.version"));
 	c->share_version = meta_feature(view, rk_lit("share.version"));
+	c->has_elr = meta_feature(view, rk_lit("eligible.leader.replicas.version")) > 0;
 }
 
 int16_t
@@ -377,9 +391,15 @@ advance_after_config(struct core_topic *t, const struct meta_view *view)
 	rk_arena_init(&arena, ARENA_MAX);
 	for (uint32_t i = 0; i < t->partitions; i++) {
 		struct core_partition *p = t->partition[i];
-		if (p != NULL && (!p->leads || p->isr == p->replicas
-		    || (meta_partition(view, t->id, p->index, &arena, &r) && r.leader_epoch == p->leader_epoch)))
-			core_advance(p);
+		if (p == NULL)
+			continue;
+		if (p->leads && p->isr < p->replicas) {
+			if (meta_partition(view, t->id, p->index, &arena, &r) && r.leader_epoch == p->leader_epoch)
+				check_minimum(p, view, &r);
+			else
+				p->awaits_metadata = true;
+		}
+		core_advance(p);
 		rk_arena_reset(&arena);
 	}
 	rk_arena_free(&arena);

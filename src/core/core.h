@@ -92,6 +92,7 @@ struct core_partition {
 	bool uncleanable : 1;  /* compacting it failed in this life */
 	bool restoring : 1;    /* the leader serves nobody until src/tier has looked for a remote history to continue */
 	bool under_min_racks : 1; /* this node leads, and the ISR spans too few racks (racks.h) */
+	bool awaits_metadata : 1; /* its ISR and min.insync.replicas may be of different moments, so nothing is committed */
 	uint8_t told;          /* the directory that the metadata names: an index, or one of CORE_DIR_* */
 	struct core_guards *guards; /* of producers that are being verified (mark.h); NULL: none */
 	struct core_marked *marked; /* markers that are not committed yet (mark.c); NULL: none */

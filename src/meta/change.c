@@ -70,22 +70,28 @@ live(const struct work *w, int32_t id)
 /* --- configs */
 
 static bool
-config_number(const struct meta_plan *p, int8_t type, struct rk_str resource, const char *name, int64_t *n)
+config_number(const struct meta_view *v, int8_t type, struct rk_str resource, const char *name, int64_t *n)
 {
 	struct rk_str text;
 
-	return meta_config(&p->view, type, resource, rk_str_of(name), &text) && rk_str_int(text, n);
+	return meta_config(v, type, resource, rk_str_of(name), &text) && rk_str_int(text, n);
+}
+
+int32_t
+meta_view_min_isr(const struct meta_view *v, struct rk_str topic, int32_t fallback)
+{
+	static const char key[] = "min.insync.replicas";
+	int64_t n = 0;
+
+	if (!config_number(v, META_OF_TOPIC, topic, key, &n) && !config_number(v, META_OF_BROKER, rk_lit(""), key, &n))
+		n = fallback;
+	return (int32_t)n;
 }
 
 int32_t
 meta_min_isr(const struct meta_plan *p, struct rk_str topic)
 {
-	static const char key[] = "min.insync.replicas";
-	int64_t n = 0;
-
-	if (!config_number(p, META_OF_TOPIC, topic, key, &n) && !config_number(p, META_OF_BROKER, rk_lit(""), key, &n))
-		n = p->conf->min_insync_replicas;
-	return (int32_t)n;
+	return meta_view_min_isr(&p->view, topic, p->conf->min_insync_replicas);
 }
 
 struct rk_str

@@ -212,6 +212,7 @@ struct kp_broker_registration_change_record meta_registration_change(const struc
 
 /* min.insync.replicas of the topic, else of the cluster, else of the configuration file. */
 int32_t meta_min_isr(const struct meta_plan *, struct rk_str topic);
+int32_t meta_view_min_isr(const struct meta_view *, struct rk_str topic, int32_t fallback);
 /* min.insync.replicas of the configuration file, as text in the arena. */
 struct rk_str meta_static_min_isr(const struct meta_plan *);
 

@@ -141,6 +141,7 @@ START_TEST(who_lags_leaves_and_who_has_caught_up_joins)
 	ck_assert_int_eq(p->high, 0); /* until the controller agrees it counts */
 	answer(RK_OK, p->partition_epoch + 1, pair, 2);
 	ck_assert_int_eq(p->isr, 2);
+	partition_is(1, 0, 1, pair, 2, false);
 	ck_assert_int_eq(p->high, 3);
 	ck_assert_uint_eq(b.core->isr_shrinks, 1);
 	fetch_as(3, 1, 0, 2, 0, 0); /* not there yet */

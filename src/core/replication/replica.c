@@ -158,7 +158,7 @@ core_set_high(struct core_partition *p, int64_t own)
 	int64_t to = own, now = 0;
 
 	rk_assert(s != NULL && p->log != NULL);
-	if (core_isr_insufficient(p))
+	if (core_isr_insufficient(p) || p->awaits_metadata)
 		return p->high;
 	for (uint16_t i = 0; i < s->count; i++) {
 		const struct core_follower *f = &s->other[i];
