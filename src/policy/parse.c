@@ -194,7 +194,7 @@ parse_entry(struct parser *in)
 		return FAIL("the name of a policy has 1 to %d ASCII letters, digits, '_' or '-'", POLICY_NAME_MAX);
 	if (in->value.len > POLICY_VALUE_MAX || strlen(in->value.at) != (size_t)in->value.len)
 		return FAIL("a value has at most %d bytes, and no zero byte", POLICY_VALUE_MAX);
-	if (policy_starts_with(in->key, rk_lit("config.")))
+	if (rk_str_has_prefix(in->key, rk_lit("config.")))
 		return parse_config_rule(in);
 	for (const struct key *k = keys; k < keys + rk_countof(keys); k++)
 		if (rk_str_is(in->key, k->name))
@@ -211,7 +211,7 @@ check_prefix(struct parser *in, const char *key, struct rk_str needed)
 {
 	const struct policy *p = in->policy;
 
-	return policy_starts_with(needed, p->prefix) || policy_starts_with(p->prefix, needed)
+	return rk_str_has_prefix(needed, p->prefix) || rk_str_has_prefix(p->prefix, needed)
 	    || FAIL(CONF_POLICY_PREFIX "%s.%s matches no name that starts with the policy's prefix '%.*s'", p->name.at, key,
 	    SHOWN(p->prefix));
 }

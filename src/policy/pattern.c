@@ -18,12 +18,6 @@ policy_has_only(struct rk_str s, const char *chars)
 	return true;
 }
 
-bool
-policy_starts_with(struct rk_str s, struct rk_str prefix)
-{
-	return prefix.len <= 0 || (s.len >= prefix.len && memcmp(s.at, prefix.at, (size_t)prefix.len) == 0);
-}
-
 /* PCRE2 does not report its steps, so each attempt is charged its limit. */
 enum access_match
 policy_match(const struct policy_pattern *p, struct rk_str topic, uint64_t *steps)

@@ -30,7 +30,6 @@ struct policy_topic {
 void policy_topic_set(struct policy_topic *, struct conf_pair);
 uint64_t policy_config_bit(const struct conf_row *); /* a topic config's bit in the masks of this header */
 bool policy_configs_differ(uint64_t configs, const struct conf_topic *, const struct conf_topic *);
-bool policy_starts_with(struct rk_str, struct rk_str prefix);
 
 enum policy_total { POLICY_TOPICS, POLICY_PARTITIONS, POLICY_RETENTION_BYTES, POLICY_TOTALS };
 struct policy_usage {

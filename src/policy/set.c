@@ -180,7 +180,7 @@ policy_candidates(struct policy_set *s, struct rk_str topic)
 bool
 policy_selects(struct policy_set *s, const struct policy *p, struct rk_str topic)
 {
-	if (p->fault != NULL || !policy_starts_with(topic, p->prefix))
+	if (p->fault != NULL || !rk_str_has_prefix(topic, p->prefix))
 		return false;
 	enum access_match match = p->topics.regex == NULL ? ACCESS_MATCHES : policy_match(&p->topics, topic, &s->steps);
 	if (match != ACCESS_MATCHES)

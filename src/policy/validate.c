@@ -116,10 +116,10 @@ check_pair(const struct policy *outer, const struct policy *inner, struct rk_are
 {
 	struct rk_str a = outer->declared_prefix, b = inner->declared_prefix;
 
-	if (!policy_starts_with(a, b) && !policy_starts_with(b, a))
+	if (!rk_str_has_prefix(a, b) && !rk_str_has_prefix(b, a))
 		return rk_arena_print(arena, "the prefixes '%s' of policy %s and '%s' of policy %s collide, because topic names "
 		    "must differ in more than '.' and '_'; choose another prefix", a.at, outer->name.at, b.at, inner->name.at);
-	bool covers = policy_starts_with(inner->prefix, outer->prefix) && is_implied(&outer->topics, &inner->topics)
+	bool covers = rk_str_has_prefix(inner->prefix, outer->prefix) && is_implied(&outer->topics, &inner->topics)
 	    && is_implied(&outer->exclude, &inner->exclude);
 	struct rk_str why = covers && !outer->warn_only && !inner->warn_only ? policy_contradiction(outer, inner, arena)
 	    : RK_STR_NULL;

@@ -27,7 +27,7 @@ check_prefix(struct input *in, const struct policy *p, struct rk_str name, bool 
 
 	access_regex_free(r);
 	if (match != ACCESS_TOO_MUCH && p->exclude.regex == NULL)
-		rk_assert(selected == (match == ACCESS_MATCHES && policy_starts_with(name, p->declared_prefix)));
+		rk_assert(selected == (match == ACCESS_MATCHES && rk_str_has_prefix(name, p->declared_prefix)));
 }
 
 static void

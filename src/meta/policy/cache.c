@@ -120,7 +120,7 @@ count_usage(const struct meta_view *v, struct meta_policies *c, const struct pol
 	struct policy_topic size;
 	struct meta_topics it;
 
-	for (bool more = meta_topics_begin(&it, v, policy->prefix); more && policy_starts_with(it.topic.name, policy->prefix);
+	for (bool more = meta_topics_begin(&it, v, policy->prefix); more && rk_str_has_prefix(it.topic.name, policy->prefix);
 	    more = meta_topics_next(&it))
 		if (!meta_policy_exempt(it.topic.name) && policy_selects(c->set, policy, it.topic.name)) {
 			read_size(v, c, &it.topic, &size);
