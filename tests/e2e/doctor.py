@@ -55,7 +55,7 @@ def doctor(*words):
 
 def root_cause(what, text, *words):
     got = expect(what, lambda got: got.status == 1 and got.first.startswith(text), *doctor(*words))
-    if "ROOKERY_TIMING" in os.environ:
+    if os.environ.get("ROOKERY_TIMING"):
         report.check(f"{what}: within 5 s", got.first_s < 5, f"{got.first_s:.1f} s")
     return got
 
