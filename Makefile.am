@@ -31,6 +31,7 @@ include storage/storage.am
 include src/config/config.am
 include src/access/access.am
 include src/policy/policy.am
+include src/tenant/tenant.am
 include src/meta/meta.am
 include src/core/core.am
 include src/coord/coord.am

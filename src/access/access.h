@@ -54,6 +54,8 @@ struct access_who {
 	struct rk_str principal; /* "User:ANONYMOUS" */
 	struct rk_str user;      /* the same without its type */
 	struct quota_seen seen;  /* its budgets */
+	struct tenant *tenant;   /* the cache of tenant_of_caller */
+	uint64_t tenant_version;
 	struct access_app *client; /* its own; NULL: nothing is known */
 	const char *peer;        /* "127.0.0.1:51234" */
 	struct access_host from; /* the same as an address; len 0: it is none */

@@ -822,3 +822,9 @@ access_ops_of(const struct access_book *b, const struct access_who *who, enum ac
 			may |= 1 << op;
 	return b == NULL ? all : may;
 }
+
+bool
+access_is_super_user(const struct access_book *b, const struct access_who *who)
+{
+	return b != NULL && is_super(b, who->principal);
+}

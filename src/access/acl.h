@@ -30,6 +30,7 @@ void access_book_ready(struct access_book *);
 rk_must_use enum rk_err access_book_add(struct access_book *, const struct access_acl *);
 void access_book_remove(struct access_book *, const struct rk_uuid *id);
 uint32_t access_book_count(const struct access_book *);
+bool access_is_super_user(const struct access_book *, const struct access_who *); /* false without a book */
 
 /* Group: ACLs apply only while the book has a directory, which it owns. The previous one is freed; NULL is allowed. */
 void access_book_set_directory(struct access_book *, struct access_directory *);

@@ -105,6 +105,8 @@ struct api_shared {
 	struct quota_topics *topics; /* how much of each topic; NULL: there are no limits of topics */
 	struct quota_book *changes; /* how many partitions they may change here, on the active controller */
 	struct access_series *series; /* clients' own metrics; NULL: none has pushed any */
+	struct tenant_set *tenants;   /* NULL: there are none */
+	const struct access_bill *tenant_bill; /* their usage in this month; NULL: no broker */
 	struct rk_timers *timers;
 	const char *cluster_id;
 	int32_t node_id;

@@ -38,8 +38,7 @@ api_may(struct api_call *c, struct rk_str name)
 static inline bool
 api_is_super_user(const struct api_call *c)
 {
-	return api_free(c) || access_judge(c->shared->book, c->who, ACCESS_ALTER_CONFIGS, ACCESS_CLUSTER,
-	    rk_lit("kafka-cluster")).cause == ACCESS_SUPER_USER;
+	return api_free(c) || access_is_super_user(c->shared->book, c->who);
 }
 bool api_may_cluster(struct api_call *, enum access_op);
 bool api_sees_cluster(struct api_call *, enum access_op);

@@ -3,15 +3,17 @@
 #include "protocol/desc.h"
 #include "protocol/gen/produce.h"
 #include "src/access/quota/quota_topics.h"
+#include "src/api/tenant.h"
 #include "src/core/core.h"
 
 struct quota_who
 api_quota_who(const struct api_call *c)
 {
 	struct rk_str client = c->head.client_id;
+	const struct tenant *t = api_caller_tenant(c);
 
 	return (struct quota_who){ .user = c->who->user, .client = client.len < 0 ? rk_lit("") : client,
-		.seen = &c->who->seen };
+		.seen = &c->who->seen, .tenant = t == NULL ? NULL : &t->quota };
 }
 
 int32_t

@@ -439,3 +439,16 @@ cmd_exclude(const struct cmd_args *a, const char *option, ...)
 	va_end(ap);
 	return rc;
 }
+
+int
+cmd_allow_only(const struct cmd_args *a, const char *action, const char *list)
+{
+	char word[60];
+
+	for (const struct cmd_opt *o = a->spec->opt; o < a->spec->opt + a->spec->count; o++) {
+		snprintf(word, sizeof word, " %s ", o->name);
+		if (has(a, o) && strcmp(o->name, action) != 0 && strstr(list, word) == NULL)
+			return cmd_fail(a, "--%s cannot be used with --%s", o->name, action);
+	}
+	return 0;
+}

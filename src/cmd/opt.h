@@ -96,6 +96,8 @@ int cmd_usage(const struct cmd_args *, const char *message);
 int cmd_require(const struct cmd_args *, const char *first, ...) __attribute__((sentinel));
 /* The option, when given, must not stand beside any of the others. */
 int cmd_exclude(const struct cmd_args *, const char *option, ...) __attribute__((sentinel));
+/* Refuses, in one line, options other than the action and those in the list, where each stands between spaces. */
+int cmd_allow_only(const struct cmd_args *, const char *action, const char *list);
 
 /* Help and man page (roff), from the table. first: what stands above the options instead of the
  * summary. */

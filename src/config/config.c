@@ -338,9 +338,15 @@ conf_is_policy_key(struct rk_str name)
 }
 
 bool
+conf_is_tenant_key(struct rk_str name)
+{
+	return conf_begins(name, CONF_TENANT_PREFIX);
+}
+
+bool
 conf_is_family_key(struct rk_str name)
 {
-	return conf_is_policy_key(name) || conf_is_user_group_key(name);
+	return conf_is_policy_key(name) || conf_is_tenant_key(name) || conf_is_user_group_key(name);
 }
 
 const char *

@@ -233,6 +233,9 @@ void conf_each_dynamic_extra(const struct conf *, bool cluster_wide, conf_pair_f
 /* The keys of topic policies (src/policy). A conf holds only those of the file; dynamic ones stay in the image. */
 #define CONF_POLICY_PREFIX "rookery.policy."
 bool conf_is_policy_key(struct rk_str name);
+/* The keys of tenants (src/tenant), which count only as cluster-wide dynamic configs. */
+#define CONF_TENANT_PREFIX "rookery.tenant."
+bool conf_is_tenant_key(struct rk_str name);
 /* True for these and for the lists of user groups (identity/user_groups.h), which are treated alike. */
 bool conf_is_family_key(struct rk_str name);
 

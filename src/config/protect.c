@@ -287,6 +287,9 @@ conf_protection(const struct conf *c, struct conf_notes *n)
 		    "that they request, set rookery.unprotected=true");
 	conf_jaas_check(c, n);
 	conf_user_groups_check(c, n);
+	for (const struct conf_extra *e = c->extra; e != NULL; e = e->next)
+		if (conf_is_tenant_key(rk_str_of(e->name)))
+			conf_say(n, RK_WARN, n->file, "%.250s has no effect in a file; define tenants with rookery tenants", e->name);
 	if (c->remote_log_storage_system_enable && c->is_broker)
 		conf_remote_check(c, n);
 }

@@ -84,7 +84,7 @@ conf_topic_defaults_with(const struct conf *c, const struct conf_pair *dynamic, 
 	uint32_t rows;
 
 	for (uint32_t i = 0; i < count; i++) {
-		const struct conf_row *r = conf_is_policy_key(dynamic[i].name) ? NULL : conf_row_find(CONF_BROKERS, dynamic[i].name);
+		const struct conf_row *r = conf_is_family_key(dynamic[i].name) ? NULL : conf_row_find(CONF_BROKERS, dynamic[i].name);
 		if (r != NULL && r->mode != CONF_READ_ONLY)
 			conf_slot_set(&with->slot[conf_index(r)].broker_default, dynamic[i].value);
 	}

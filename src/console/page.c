@@ -153,7 +153,7 @@ is_unpaged_list(const struct kp_api *api, const struct rk_json *j)
 		return topics == NULL || topics->kind != RK_JSON_ARRAY;
 	}
 	return api != NULL && (api->key == KP_DESCRIBE_ACLS || api->key == KP_DESCRIBE_USER_SCRAM_CREDENTIALS
-	    || api->key == KP_DESCRIBE_CLIENT_QUOTAS);
+	    || api->key == KP_DESCRIBE_CLIENT_QUOTAS || api->key == KP_DESCRIBE_TENANTS);
 }
 
 bool

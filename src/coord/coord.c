@@ -37,6 +37,8 @@ struct coord {
 	struct rk_list dead;    /* lost in the middle of things: freed with the next event */
 	struct rk_timer bury;
 	struct rk_times loads;
+	coord_observer *observer; /* may be NULL */
+	void *observer_arg;
 };
 
 /* --- applying */
@@ -379,6 +381,39 @@ coord_new(struct core *c, const struct coord_kind *kind)
 	rk_list_init(&k->dead);
 	rk_list_add(&all->coords, &k->link);
 	return k;
+}
+
+/* --- counting names */
+static void
+count_names(const struct coord *k, const struct rk_list *shards)
+{
+	rk_list_each(shards, m) {
+		const struct coord_shard *s = rk_of(m, struct coord_shard, link);
+		if (s->state != NULL)
+			k->kind->count_names(s->state);
+	}
+}
+
+void
+coord_observe(struct coord *k, coord_observer *observer, void *arg)
+{
+	k->observer = observer;
+	k->observer_arg = arg;
+	count_names(k, &k->shards);
+	count_names(k, &k->dead);
+}
+
+void
+coord_shard_count(const struct coord_shard *s, struct rk_str name, int change)
+{
+	if (s->coord->observer != NULL)
+		s->coord->observer(s->coord->observer_arg, name, change);
+}
+
+bool
+coord_shard_has(const struct coord_shard *s, struct rk_str name)
+{
+	return s->coord->kind->has_name(s->state, name);
 }
 
 /* --- finding */

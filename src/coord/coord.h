@@ -49,6 +49,9 @@ struct coord_kind {
 	void (*check)(const void *state, bool dear);
 	/* A topic was deleted, while the shard is active: look and note. May be NULL. */
 	void (*topic_gone)(void *state);
+	/* Only for a kind that is observed. count_names calls coord_shard_count for each name in the state. */
+	bool (*has_name)(void *state, struct rk_str name);
+	void (*count_names)(void *state);
 };
 
 /* The core owns it until core_free. */
@@ -74,6 +77,12 @@ struct core_partition *coord_shard_partition(const struct coord_shard *); /* NUL
 bool coord_shard_alone(const struct coord_shard *);
 
 void coord_shard_unread(struct coord_shard *);
+
+/* Reports each name in memory (a group or a transactional ID) with +1, and later each that comes or goes (-1). */
+typedef void coord_observer(void *arg, struct rk_str name, int change);
+void coord_observe(struct coord *, coord_observer *, void *arg);
+void coord_shard_count(const struct coord_shard *, struct rk_str name, int change);
+bool coord_shard_has(const struct coord_shard *, struct rk_str name);
 
 /* Somebody who waits for what was written to be committed; in the waiter's own memory. Like core_wait, woken once:
  * RK_OK, or RK_NOT_COORDINATOR (leadership went, it may or may not be there), RK_COORDINATOR_NOT_AVAILABLE (disk). */

@@ -121,6 +121,8 @@ take_in(struct core_partition *p, struct core_append *a)
 		a->need = base + kp_batch_last_delta(a->at) + 1;
 		return;
 	}
+	if (err == RK_OK && a->over_limit)
+		err = RK_POLICY_VIOLATION;
 	if (err == RK_OK)
 		st_log_filled(log, a->fill);
 	if (err == RK_OK)

@@ -181,6 +181,9 @@ rk_must_use enum rk_err core_open(struct core_partition *, struct st_log **log);
 /* What is known without a log too: an empty one starts and ends at 0. */
 int64_t core_start(struct core_partition *);
 int64_t core_end(struct core_partition *);
+/* The size of the local segments; -1: unknown. Only the second opens a log and looks at its files. */
+int64_t core_bytes_known(const struct core_partition *);
+int64_t core_bytes(struct core_partition *);
 /* Last stable offset: what read_committed may see; -1: it cannot be told, for the log's producers cannot be read. */
 int64_t core_stable(struct core_partition *);
 bool core_stopping(const struct core *);
@@ -265,6 +268,7 @@ struct core_append {
 	bool raised; /* a marker, whose epoch is above its data's (transaction.version 2) */
 	bool own;    /* the broker's own records: control batches and internal topics allowed */
 	bool admin;  /* Kafka's admin client: it may write to internal topics */
+	bool over_limit; /* RK_POLICY_VIOLATION, unless it is a retry of a batch that the log has */
 	bool transactional; /* the request named a transactional id */
 	bool adds;          /* and is of a version whose batches add their partition to it (mark.h) */
 	uint64_t guard;     /* of core_unverified; 0: none */

@@ -72,23 +72,14 @@ topic(struct core *c, struct rk_sheet *s, const struct walk *w, struct core_topi
 static int64_t
 size_of(struct core *c, struct rk_sheet *s, struct walk *w, struct core_partition *p)
 {
-	int64_t bytes = p->log != NULL ? st_log_bytes_known(p->log) : p->found || p->broken ? -1 : 0;
-	struct st_log *log;
+	int64_t bytes = core_bytes_known(p);
 
 	if (bytes >= 0 || p->broken || p->offline)
 		return bytes;
 	if (w->looks < LOOKS_MAX && !c->stopping) {
 		w->looks++;
 		s->work -= LOOK_WORK;
-		if (core_open(p, &log) != RK_OK)
-			return -1;
-		if (log == NULL)
-			return 0;
-		bool cold = st_log_bytes_known(log) < 0;
-		(void)st_log_bytes(log);
-		if (cold)
-			(void)st_log_cool(log);
-		return st_log_bytes_known(log);
+		return core_bytes(p);
 	}
 	w->all->unsized++;
 	w->all->bytes = RK_NONE;

@@ -135,6 +135,27 @@ core_open(struct core_partition *p, struct st_log **log)
 	return err;
 }
 
+int64_t
+core_bytes_known(const struct core_partition *p)
+{
+	return p->log != NULL ? st_log_bytes_known(p->log) : p->found || p->broken ? -1 : 0;
+}
+
+int64_t
+core_bytes(struct core_partition *p)
+{
+	int64_t bytes = core_bytes_known(p);
+	struct st_log *log;
+
+	if (bytes >= 0 || p->broken || p->offline || core_open(p, &log) != RK_OK)
+		return bytes;
+	if (log != NULL && st_log_bytes_known(log) < 0) {
+		(void)st_log_bytes(log);
+		(void)st_log_cool(log);
+	}
+	return log == NULL ? 0 : st_log_bytes_known(log);
+}
+
 enum rk_err
 core_log_for_write(struct core_partition *p, struct st_log **log)
 {

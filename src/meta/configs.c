@@ -12,6 +12,7 @@
 #include "src/meta/own_configs.h"
 #include "src/meta/policy/enforce.h"
 #include "src/meta/racks/racks.h"
+#include "src/tenant/tenant.h"
 #include "protocol/gen/alter_configs.h"
 #include "protocol/gen/incremental_alter_configs.h"
 #include "src/access/access.h"
@@ -451,7 +452,8 @@ check_broker_keys(struct resource *r)
 			    "AlterConfigs on the cluster does not cover %s.",
 			    c->op == DELETE ? "delete" : "change", (int)rk_min(c->name.len, 255), c->name.at,
 			    c->op == DELETE && !r->incremental ? ", which this request omits; use IncrementalAlterConfigs" : "",
-			    conf_is_policy_key(c->name) ? "topic policies" : "security configs, unknown configs or placeholders"));
+			    conf_is_policy_key(c->name) ? "topic policies" : conf_is_tenant_key(c->name) ? "tenants"
+			    : "security configs, unknown configs or placeholders"));
 		if (c->op != DELETE && conf_file_only(c->name))
 			return no(r, RK_INVALID_REQUEST, TOLD("Cannot update these configs dynamically: [%.*s]. Set them in "
 			    "server.properties.", (int)rk_min(c->name.len, 255), c->name.at));
@@ -496,10 +498,32 @@ check_name(struct resource *r)
 }
 
 static enum rk_err
+check_tenants(struct resource *r)
+{
+	bool changed = false;
+
+	for (uint32_t i = 0; i < r->count && r->type == META_OF_BROKER; i++) {
+		const struct change *c = &r->change[i];
+		changed |= conf_is_tenant_key(c->name) && !is_kept(r, c) && (r->name.len <= 0 || c->op != DELETE);
+	}
+	if (!changed)
+		return RK_OK;
+	if (r->name.len > 0)
+		return no(r, RK_INVALID_CONFIG, rk_lit("A tenant cannot be defined for one broker. Use rookery tenants."));
+	struct tenant_set *before = tenant_set_new(r->own, r->owns), *after = tenant_set_new(r->after, r->afters);
+	struct rk_str why = tenant_validate(after, before, r->p->arena);
+	tenant_set_free(before);
+	tenant_set_free(after);
+	return why.len < 0 && !r->p->arena->over ? RK_OK : no(r, RK_INVALID_CONFIG, why);
+}
+
+static enum rk_err
 check_policies(struct resource *r, bool validate_only)
 {
-	enum rk_err err = RK_OK;
+	enum rk_err err = check_tenants(r);
 
+	if (err != RK_OK)
+		return err;
 	if (r->type == META_OF_TOPIC)
 		return meta_policy_check(r->p, &(struct meta_topic_change){ META_CONFIGURE, r->name, .configs = r->after,
 		    .config_count = r->afters, .validate_only = validate_only }, &r->why);

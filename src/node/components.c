@@ -75,6 +75,9 @@ static const struct component components[] = {
 	    .end_of_turn = node_book_turn, .on_close = node_book_free },
 	{ "SASL sessions", .on_record = node_login_heard, .on_snapshot = node_login_resync,
 	    .end_of_turn = node_login_turn },
+	/* Before the quotas, whose end_of_turn resumes the connections that a changed limit frees. */
+	{ "tenants", .on_record = node_tenants_on_record, .on_snapshot = node_tenants_load,
+	    .end_of_turn = node_tenants_end_of_turn, .on_close = node_tenants_close },
 	{ "quotas", .on_open = node_quotas_open, .on_record = node_quotas_heard, .on_snapshot = node_quotas_resync,
 	    .end_of_turn = node_quotas_turn, .on_close = node_quotas_free },
 	{ "security counters", .end_of_turn = node_count_turn, .on_close = node_count_free },

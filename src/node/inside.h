@@ -42,6 +42,9 @@ struct node {
 	struct node_txn *txn;           /* NULL: no broker */
 	struct node_tier *tier;         /* NULL: no remote storage */
 	struct node_lag *lag;           /* NULL: no broker */
+	struct node_tenant_storage *tenant_storage; /* NULL: no broker, or no tenants */
+	uint64_t tenants_version;       /* of the latest shared.tenants */
+	bool tenants_stale;             /* the image has changed since then */
 	struct coord_share_world share_world;
 	struct node_share *share;       /* NULL: no share group has asked for anything */
 	struct node_delegated *delegated; /* NULL: nobody has logged in by a delegation token */

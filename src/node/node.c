@@ -103,8 +103,10 @@ finish_stop(struct node *n, enum rk_err err)
 	n->stopped = NULL;
 	n->ended = true;
 	rk_timer_stop(&n->timers, &n->stop_timer);
-	if (err == RK_OK) /* else the disk may not answer */
+	if (err == RK_OK) { /* else the disk may not answer */
+		node_tenants_settle(n);
 		node_meter_save(n);
+	}
 	if (err == RK_OK && !n->failed && meta_close(n->image) == RK_OK) {
 		n->image = NULL;
 		n->shared.image = NULL;
@@ -240,6 +242,7 @@ node_reload(struct node *n, const struct conf *fresh)
 		rk_say(notes.at[i].level, "%.*s", (int)notes.at[i].text.len, notes.at[i].text.at);
 	rk_say(RK_INFO, "Reloaded the configuration: %" PRIu32 " keys changed.", changed);
 	node_user_groups_load(n);
+	node_tenants_load(n);
 	if (n->logs_loaded) {
 		meta_view_begin(n->image, &v);
 		core_reconfigure(n->core, &v);

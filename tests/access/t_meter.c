@@ -10,7 +10,7 @@ static void
 setup(void)
 {
 	m = access_meter_new();
-	bill = access_bill_new(2026 * 12 + 11);
+	bill = access_bill_new(ACCESS_BILL_PRINCIPALS, 2026 * 12 + 11);
 	now = 1000;
 }
 
@@ -185,7 +185,7 @@ END_TEST
 
 START_TEST(a_bill_is_read_as_it_was_written)
 {
-	struct access_bill *again = access_bill_new(access_bill_month(bill));
+	struct access_bill *again = access_bill_new(ACCESS_BILL_PRINCIPALS, access_bill_month(bill));
 	struct rk_arena a;
 	struct access_use u;
 	struct rk_str name;

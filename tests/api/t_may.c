@@ -272,6 +272,7 @@ static const struct rule rules[] = {
 	{ KP_SHARE_GROUP_HEARTBEAT, 0, 99, { GROUP_TO(READ), TOPIC_TO(DESCRIBE) } },
 	{ KP_DESCRIBE_SHARE_GROUP_OFFSETS, 0, 99, { GROUP_TO(DESCRIBE), TOPIC_TO(DESCRIBE) } },
 	{ KP_SYNC_MIRROR, 0, 99, { CLUSTER_TO(DESCRIBE), CLUSTER_TO(ALTER) } }, /* any mode but STATUS */
+	{ KP_DESCRIBE_TENANTS, 0, 99, { CLUSTER_TO(DESCRIBE_CONFIGS) } },
 	{ KP_DESCRIBE_LOG_DIRS, 0, 2, { { 0, 0 } } }, /* it has no field for the error yet, and no directories */
 	/* What they list is left out: claims of its own. */
 	{ KP_LIST_GROUPS, 0, 99, { { 0, 0 } } },

@@ -1,7 +1,7 @@
 /* t_doctor.c - the arithmetic and the words of the doctor and of surveys; lines of /metrics. */
 #include <check.h>
 #include "src/cmd/ops/doctor.h"
-#include "src/cmd/ops/series.h"
+#include "src/cmd/series.h"
 
 static struct rk_arena a;
 static char notes[2000]; /* what the last check printed on standard error */

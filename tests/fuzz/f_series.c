@@ -1,7 +1,7 @@
 /* f_series.c - any bytes as a node's metrics: never a crash; what is found lies within the text, and a label's text can
  * be given to a shell. The same bytes as an address in a node's config: its port is valid or -1. */
 #include "src/cmd/ops/doctor.h"
-#include "src/cmd/ops/series.h"
+#include "src/cmd/series.h"
 #include "tests/fuzz/fuzz.h"
 
 /* The program's own say it on standard error. */

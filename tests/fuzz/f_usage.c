@@ -4,9 +4,9 @@
 #include "tests/fuzz/fuzz.h"
 
 static void
-as_bill(struct rk_str s)
+as_bill(enum access_bill_of of, struct rk_str s)
 {
-	struct access_bill *b = access_bill_new(2026 * 12 + 11), *again = access_bill_new(2026 * 12 + 11);
+	struct access_bill *b = access_bill_new(of, 2026 * 12 + 11), *again = access_bill_new(of, 2026 * 12 + 11);
 	struct rk_arena a;
 	uint32_t line = 0;
 
@@ -37,7 +37,8 @@ LLVMFuzzerTestOneInput(const uint8_t *p, size_t n)
 	struct cmd_usage u = { 0 };
 	struct rk_str s = { (const char *)p, (int32_t)n };
 
-	as_bill(s);
+	as_bill(ACCESS_BILL_PRINCIPALS, s);
+	as_bill(ACCESS_BILL_TENANTS, s);
 	for (int twice = 0; twice < 2; twice++)
 		(void)!cmd_usage_read(&u, s);
 	for (int k = 0; k < ACCESS_METERS; k++)
@@ -54,6 +55,7 @@ fuzz_sample(uint64_t seed, uint8_t *to, size_t size)
 {
 	static const char *const text[] = {
 		"rookery-usage 1 2026-12\n7 8 9 \n1 2 3 User:CN=a b\n4 5 6 User:x\nend 3\n",
+		"rookery-tenant-usage 1 2026-12\n0 0 0 5 \n1 2 3 9223372036854775807 a\n4 5 6 7 a\nend 3\n",
 		"# TYPE x counter\nrookery_principal_requests_total{principal=\"User:\\\"a\\\\b\"} 5\n"
 		"rookery_principal_requests_total{principal=\"\",rest=\"yes\"} 1\nrookery_topic_sent_bytes_total{topic=\"t\"} 9\n",
 	};

@@ -81,7 +81,7 @@ told(const char *series)
 static int64_t
 billed_in(int32_t when, const char *principal)
 {
-	struct access_bill *b = access_bill_new(when);
+	struct access_bill *b = access_bill_new(ACCESS_BILL_PRINCIPALS, when);
 	char path[300], month[ACCESS_MONTH_TEXT];
 	struct access_use u;
 	struct rk_str text, name;

@@ -62,6 +62,7 @@ struct quota_book {
 	struct rk_list shown[QUOTA_KINDS];
 	size_t bytes;                        /* of them */
 	int64_t swept_ms;                    /* when some were forgotten last */
+	struct quota_book *tenants;          /* NULL until it is needed */
 };
 
 static uint64_t
@@ -87,6 +88,20 @@ access_quota_new(uint32_t windows, int64_t window_ms)
 	for (int k = 0; k < QUOTA_KINDS; k++)
 		rk_list_init(&b->used[k]), rk_list_init(&b->shown[k]);
 	return b;
+}
+
+struct quota_book *
+access_quota_tenants(struct quota_book *b)
+{
+	if (b->tenants == NULL)
+		b->tenants = access_quota_new(b->span.count, b->span.window_ms);
+	return b->tenants;
+}
+
+static bool
+has_tenant(const struct quota_book *b, enum quota_kind kind, struct quota_who who)
+{
+	return who.tenant != NULL && b->tenants != NULL && b->tenants->any[kind] > 0;
 }
 
 /* --- limits */
@@ -175,13 +190,14 @@ access_quota_set(struct quota_book *b, enum quota_kind kind, struct quota_part u
 bool
 access_quota_any(const struct quota_book *b, enum quota_kind kind)
 {
-	return b->any[kind] > 0;
+	return b->any[kind] > 0 || (b->tenants != NULL && b->tenants->any[kind] > 0);
 }
 
 void
 access_quota_clear(struct quota_book *b)
 {
-	for (struct rk_node *n; (n = rk_map_walk(&b->limits, NULL)) != NULL;) {
+	for (struct rk_node *n = rk_map_walk(&b->limits, NULL), *next; n != NULL; n = next) {
+		next = rk_map_walk(&b->limits, n);
 		rk_map_del(&b->limits, n);
 		rk_mem_put(rk_of(n, struct limit, node));
 	}
@@ -207,7 +223,7 @@ find(const struct quota_book *b, enum quota_kind kind, struct quota_who who, str
 	rk_assert(kind < QUOTA_KINDS);
 	if (b->any[kind] == 0)
 		return false;
-	f->who = (struct quota_who){ name_of(QUOTA_NAMED, who.user), name_of(QUOTA_NAMED, who.client), NULL };
+	f->who = (struct quota_who){ .user = name_of(QUOTA_NAMED, who.user), .client = name_of(QUOTA_NAMED, who.client) };
 	f->within = rk_lit("");
 	f->user = hash(f->who.user, 0);
 	f->client = hash(f->who.client, 0);
@@ -416,6 +432,8 @@ access_quota_count(struct quota_book *b, enum quota_kind kind, struct quota_who 
 	struct quota_budget *u = budget(b, b, kind, who, rk_lit(""), now_ms);
 
 	rk_assert(kind != QUOTA_CHANGES && amount >= 0);
+	if (has_tenant(b, kind, who))
+		access_quota_count(b->tenants, kind, *who.tenant, amount, now_ms);
 	if (u != NULL)
 		(void)spent(b, u, amount, now_ms);
 }
@@ -426,6 +444,8 @@ access_quota_most(struct quota_book *b, enum quota_kind kind, struct quota_who w
 	struct quota_budget *u = budget(b, b, kind, who, rk_lit(""), now_ms);
 
 	rk_assert(kind != QUOTA_CHANGES);
+	if (has_tenant(b, kind, who))
+		wanted = access_quota_most(b->tenants, kind, *who.tenant, wanted, now_ms);
 	if (u == NULL)
 		return wanted;
 	double one = u->limit * (double)b->span.window_ms / 1000, full = one * (b->span.count - 1);
@@ -438,7 +458,11 @@ access_quota_most(struct quota_book *b, enum quota_kind kind, struct quota_who w
 int64_t
 access_quota_use(struct quota_book *b, enum quota_kind kind, struct quota_who who, double amount, int64_t now_ms)
 {
-	return access_quota_use_within(b, b, kind, who, rk_lit(""), amount, now_ms);
+	int64_t own_ms = b->any[kind] == 0 ? 0 : access_quota_use_within(b, b, kind, who, rk_lit(""), amount, now_ms);
+
+	if (!has_tenant(b, kind, who))
+		return own_ms;
+	return rk_max(own_ms, access_quota_use_within(b->tenants, b->tenants, kind, *who.tenant, rk_lit(""), amount, now_ms));
 }
 
 int64_t
@@ -465,15 +489,16 @@ access_quota_give_back(struct quota_book *b, enum quota_kind kind, struct quota_
 	struct quota_budget *u = budget(b, b, kind, who, rk_lit(""), now_ms);
 
 	rk_assert(kind != QUOTA_CHANGES && amount >= 0);
+	if (has_tenant(b, kind, who))
+		access_quota_give_back(b->tenants, kind, *who.tenant, amount, now_ms);
 	if (u == NULL)
 		return;
 	access_quota_spent_add(u->window, &u->held, b->span, -amount, now_ms);
 	u->credit.amount = u->credit.before;
 }
 
-bool
-access_quota_change(struct quota_book *b, struct quota_who who, double partitions, bool strict, int64_t now_ms,
-    int64_t *silent_ms)
+static bool
+change(struct quota_book *b, struct quota_who who, double partitions, bool strict, int64_t now_ms, int64_t *silent_ms)
 {
 	struct quota_budget *u = budget(b, b, QUOTA_CHANGES, who, rk_lit(""), now_ms);
 
@@ -487,6 +512,23 @@ access_quota_change(struct quota_book *b, struct quota_who who, double partition
 		return false;
 	u->bucket.tokens -= partitions;
 	*silent_ms = strict ? 0 : access_quota_bucket_silence(&u->bucket, u->limit);
+	return true;
+}
+
+bool
+access_quota_change(struct quota_book *b, struct quota_who who, double partitions, bool strict, int64_t now_ms,
+    int64_t *silent_ms)
+{
+	bool shared = has_tenant(b, QUOTA_CHANGES, who);
+	int64_t shared_ms = 0;
+
+	/* A refused change costs nothing in either bucket. */
+	if ((shared && !change(b->tenants, *who.tenant, 0, strict, now_ms, silent_ms))
+	    || !change(b, who, partitions, strict, now_ms, silent_ms))
+		return false;
+	if (shared)
+		(void)change(b->tenants, *who.tenant, partitions, strict, now_ms, &shared_ms);
+	*silent_ms = rk_max(*silent_ms, shared_ms);
 	return true;
 }
 
@@ -570,6 +612,7 @@ access_quota_free(struct quota_book *b)
 		while (!rk_list_empty(&b->used[k]))
 			budget_drop(b, oldest(b, k));
 	access_quota_clear(b);
+	access_quota_free(b->tenants);
 	rk_map_free(&b->budgets);
 	rk_map_free(&b->limits);
 	rk_mem_put(b);

@@ -32,11 +32,15 @@ struct quota_seen {
 struct quota_who {
 	struct rk_str user, client; /* the principal's name without its type; the client id, null is empty */
 	struct quota_seen *seen;    /* of that user; NULL: nothing is remembered */
+	const struct quota_who *tenant; /* the same caller in the book of tenants; NULL: it has no tenant */
 };
 
 struct quota_book;
 struct quota_book *access_quota_new(uint32_t windows, int64_t window_ms); /* NULL: no memory */
 void access_quota_free(struct quota_book *);                             /* NULL is harmless */
+/* A book within this one, whose users are tenants; NULL: no memory. A caller with a tenant is counted in both, and the
+ * stricter result applies. Setting, clearing, reading and showing limits concern only the book that is passed. */
+struct quota_book *access_quota_tenants(struct quota_book *);
 /* Sets a limit; below 0: there is none any more. What was used of it stays. */
 rk_must_use enum rk_err access_quota_set(struct quota_book *, enum quota_kind, struct quota_part user,
     struct quota_part client, double limit);

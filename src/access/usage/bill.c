@@ -7,20 +7,23 @@
 enum { DAY_MS = 86400000, CHARACTER_MAX = 4 };
 /* More than a month of 200 Gbit/s: a number beyond that was never written here. */
 #define NUMBER_MAX ((int64_t)1 << 56)
-static const char first_line[] = "rookery-usage 1 ";
+static const char *const first_lines[] = { "rookery-usage 1 ", "rookery-tenant-usage 1 " }; /* by access_bill_of */
 
 struct row {
 	struct rk_node node; /* in the map, by name */
 	struct access_use use;
+	uint64_t byte_hours;
 	int32_t len;
 	char name[];
 };
 struct access_bill {
+	enum access_bill_of of;
 	int32_t month;
 	struct rk_map map;
 	struct row **row;
 	uint32_t count, cap;
 	struct access_use rest;
+	uint64_t rest_byte_hours;
 };
 
 /* --- names */
@@ -142,11 +145,18 @@ access_month_parse(struct rk_str s, int32_t *month)
 
 /* --- the bill */
 
+const char *
+access_bill_file(enum access_bill_of of)
+{
+	return of == ACCESS_BILL_TENANTS ? ".rookery-tenant-usage-" : ".rookery-usage-";
+}
+
 struct access_bill *
-access_bill_new(int32_t month)
+access_bill_new(enum access_bill_of of, int32_t month)
 {
 	struct access_bill *b = rk_new(struct access_bill);
 
+	b->of = of;
 	b->month = month;
 	return b;
 }
@@ -177,23 +187,30 @@ access_bill_month(const struct access_bill *b)
 }
 
 static struct row *
-row_of(struct access_bill *b, struct rk_str name)
+find(const struct access_bill *b, struct rk_str name)
 {
-	uint64_t hash = rk_hash(name.at, (size_t)name.len, 0);
-	struct row *r;
-
-	for (struct rk_node *m = rk_map_first(&b->map, hash); m != NULL; m = rk_map_next(m)) {
-		r = rk_of(m, struct row, node);
+	for (struct rk_node *m = rk_map_first(&b->map, rk_hash(name.at, (size_t)name.len, 0)); m != NULL; m = rk_map_next(m)) {
+		struct row *r = rk_of(m, struct row, node);
 		if (rk_str_eq((struct rk_str){ r->name, r->len }, name))
 			return r;
 	}
+	return NULL;
+}
+
+static struct row *
+row_of(struct access_bill *b, struct rk_str name)
+{
+	struct row *r = find(b, name);
+
+	if (r != NULL)
+		return r;
 	if (b->count == ACCESS_BILL_MAX || (r = rk_mem_try(sizeof *r + (size_t)name.len)) == NULL)
 		return NULL;
 	*r = (struct row){ .len = name.len };
 	memcpy(r->name, name.at, (size_t)name.len);
 	*(struct row **)rk_mem_room((void **)&b->row, b->count, &b->cap, sizeof *b->row) = r;
 	b->count++;
-	rk_map_add(&b->map, &r->node, hash);
+	rk_map_add(&b->map, &r->node, rk_hash(name.at, (size_t)name.len, 0));
 	return r;
 }
 
@@ -222,14 +239,43 @@ access_bill_rest(const struct access_bill *b)
 	return b->rest;
 }
 
+struct access_use
+access_bill_find(const struct access_bill *b, struct rk_str name)
+{
+	const struct row *r = find(b, name);
+
+	return r != NULL ? r->use : name.len == 0 ? b->rest : (struct access_use){ 0 };
+}
+
+uint64_t
+access_bill_byte_hours(const struct access_bill *b, struct rk_str tenant)
+{
+	const struct row *r = find(b, tenant);
+
+	return r != NULL ? r->byte_hours : tenant.len == 0 ? b->rest_byte_hours : 0;
+}
+
+void
+access_bill_add_byte_hours(struct access_bill *b, struct rk_str tenant, uint64_t amount)
+{
+	rk_assert(tenant.len <= ACCESS_NAME_MAX && amount <= INT64_MAX);
+	struct row *r = tenant.len <= 0 ? NULL : row_of(b, tenant);
+	uint64_t *sum = r == NULL ? &b->rest_byte_hours : &r->byte_hours;
+
+	*sum = *sum + amount > INT64_MAX ? INT64_MAX : *sum + amount;
+}
+
 /* --- the file */
 
 static size_t
-line(char *to, size_t room, struct access_use u, struct rk_str name)
+line(char *to, size_t room, const struct access_bill *b, struct access_use u, struct rk_str name)
 {
-	int n = snprintf(to, room, "%" PRIu64 " %" PRIu64 " %" PRIu64 " %.*s\n", u.requests, u.in_bytes, u.out_bytes,
-	    name.len, name.at);
+	char stored[24] = "";
 
+	if (b->of == ACCESS_BILL_TENANTS)
+		snprintf(stored, sizeof stored, "%" PRIu64 " ", access_bill_byte_hours(b, name));
+	int n = snprintf(to, room, "%" PRIu64 " %" PRIu64 " %" PRIu64 " %s%.*s\n", u.requests, u.in_bytes, u.out_bytes, stored,
+	    name.len, name.at);
 	rk_assert(n > 0 && (size_t)n < room);
 	return (size_t)n;
 }
@@ -241,14 +287,14 @@ access_bill_write(const struct access_bill *b, struct rk_arena *a)
 	char month[ACCESS_MONTH_TEXT];
 
 	for (uint32_t i = 0; i < b->count; i++)
-		room += 70 + (size_t)b->row[i]->len;
+		room += 90 + (size_t)b->row[i]->len;
 	char *to = rk_arena_raw(a, room);
 	if (to == NULL)
 		return RK_STR_NULL;
-	at = (size_t)snprintf(to, room, "%s%s\n", first_line, access_month_text(b->month, month));
-	at += line(to + at, room - at, b->rest, rk_lit(""));
+	at = (size_t)snprintf(to, room, "%s%s\n", first_lines[b->of], access_month_text(b->month, month));
+	at += line(to + at, room - at, b, b->rest, rk_lit(""));
 	for (uint32_t i = 0; i < b->count; i++)
-		at += line(to + at, room - at, b->row[i]->use, (struct rk_str){ b->row[i]->name, b->row[i]->len });
+		at += line(to + at, room - at, b, b->row[i]->use, (struct rk_str){ b->row[i]->name, b->row[i]->len });
 	at += (size_t)snprintf(to + at, room - at, "end %" PRIu32 "\n", b->count + 1);
 	rk_assert(at < room);
 	return (struct rk_str){ to, (int32_t)at };
@@ -269,12 +315,12 @@ until(struct rk_str *text, char end)
 }
 
 static bool
-number(struct rk_str *text, uint64_t *to)
+number(struct rk_str *text, int64_t max, uint64_t *to)
 {
 	struct rk_str s = until(text, ' ');
 	int64_t v;
 
-	if (s.len <= 0 || !rk_str_int(s, &v) || v < 0 || v > NUMBER_MAX)
+	if (s.len <= 0 || !rk_str_int(s, &v) || v < 0 || v > max)
 		return false;
 	*to = (uint64_t)v;
 	return true;
@@ -285,11 +331,14 @@ read_row(struct access_bill *b, struct rk_str l)
 {
 	char clean[ACCESS_NAME_MAX];
 	struct access_use u;
+	uint64_t byte_hours = 0;
 
-	if (!number(&l, &u.requests) || !number(&l, &u.in_bytes) || !number(&l, &u.out_bytes)
+	if (!number(&l, NUMBER_MAX, &u.requests) || !number(&l, NUMBER_MAX, &u.in_bytes)
+	    || !number(&l, NUMBER_MAX, &u.out_bytes) || (b->of == ACCESS_BILL_TENANTS && !number(&l, INT64_MAX, &byte_hours))
 	    || !rk_str_eq(access_name_clean(l, clean), l))
 		return false;
 	access_bill_add(b, l, u);
+	access_bill_add_byte_hours(b, l, byte_hours);
 	return true;
 }
 
@@ -297,11 +346,11 @@ static bool
 read_all(struct access_bill *b, struct rk_str text, uint32_t *at)
 {
 	struct rk_str l = until(&text, '\n');
-	int32_t head = (int32_t)sizeof first_line - 1, month;
+	int32_t head = (int32_t)strlen(first_lines[b->of]), month;
 	int64_t rows = 0, said;
 
 	*at = 1;
-	if (l.len < head || memcmp(l.at, first_line, (size_t)head) != 0
+	if (l.len < head || memcmp(l.at, first_lines[b->of], (size_t)head) != 0
 	    || !access_month_parse((struct rk_str){ l.at + head, l.len - head }, &month) || month != b->month)
 		return false;
 	for (;; rows++) {
@@ -318,13 +367,14 @@ read_all(struct access_bill *b, struct rk_str text, uint32_t *at)
 bool
 access_bill_read(struct access_bill *b, struct rk_str text, uint32_t *at)
 {
-	struct access_bill *new = access_bill_new(b->month);
+	struct access_bill *new = access_bill_new(b->of, b->month);
 	bool good = read_all(new, text, at);
 
-	for (uint32_t i = 0; good && i < new->count; i++)
-		access_bill_add(b, (struct rk_str){ new->row[i]->name, new->row[i]->len }, new->row[i]->use);
-	if (good)
-		access_use_add(&b->rest, new->rest);
+	for (uint32_t i = 0; good && i <= new->count; i++) {
+		struct rk_str name = i < new->count ? (struct rk_str){ new->row[i]->name, new->row[i]->len } : rk_lit("");
+		access_bill_add(b, name, access_bill_find(new, name));
+		access_bill_add_byte_hours(b, name, access_bill_byte_hours(new, name));
+	}
 	access_bill_free(new);
 	return good;
 }

@@ -5,6 +5,8 @@
  *	...
  *	end ROWS
  *
+ * A bill of tenants starts with rookery-tenant-usage, and has STORED-BYTE-HOURS before each name.
+ *
  * Months are UTC's, by number: year * 12 + month, January 0. Up to ACCESS_BILL_MAX principals have a row; all others
  * share the one without a name. No clock, no I/O. */
 #ifndef ACCESS_BILL_H
@@ -38,7 +40,9 @@ char *access_month_text(int32_t month, char to[ACCESS_MONTH_TEXT]); /* "2026-12"
 rk_must_use bool access_month_parse(struct rk_str, int32_t *month); /* of the years 1970 to 9999 */
 
 struct access_bill;
-struct access_bill *access_bill_new(int32_t month);
+enum access_bill_of { ACCESS_BILL_PRINCIPALS, ACCESS_BILL_TENANTS };
+const char *access_bill_file(enum access_bill_of); /* the file's name, up to the month */
+struct access_bill *access_bill_new(enum access_bill_of, int32_t month);
 void access_bill_free(struct access_bill *); /* NULL is harmless */
 int32_t access_bill_month(const struct access_bill *);
 /* A clean name; empty: the rest. */
@@ -46,6 +50,10 @@ void access_bill_add(struct access_bill *, struct rk_str principal, struct acces
 /* The i-th row, in the order in which they came; false: past the last. name lives as long as the bill. */
 bool access_bill_row(const struct access_bill *, uint32_t i, struct rk_str *name, struct access_use *);
 struct access_use access_bill_rest(const struct access_bill *);
+/* These return zero for a name without a row, and the rest for the empty name. */
+struct access_use access_bill_find(const struct access_bill *, struct rk_str name);
+uint64_t access_bill_byte_hours(const struct access_bill *, struct rk_str tenant);
+void access_bill_add_byte_hours(struct access_bill *, struct rk_str tenant, uint64_t);
 
 /* The file; null: the arena is over. */
 struct rk_str access_bill_write(const struct access_bill *, struct rk_arena *);

@@ -1,6 +1,8 @@
 /* group.c - calls that wait for a group. */
 #include "src/api/group/group.h"
+#include "protocol/gen/keys.h"
 #include "src/api/may.h"
+#include "src/api/tenant.h"
 #include "src/config/config.h"
 
 struct waiter {
@@ -68,13 +70,22 @@ api_group_fate(struct api_call *c, struct coord_group_asker *a, bool waits)
 	return API_LATER;
 }
 
+static bool
+creates_groups(int16_t key)
+{
+	return key == KP_JOIN_GROUP || key == KP_CONSUMER_GROUP_HEARTBEAT || key == KP_SHARE_GROUP_HEARTBEAT
+	    || key == KP_STREAMS_GROUP_HEARTBEAT || key == KP_OFFSET_COMMIT || key == KP_TXN_OFFSET_COMMIT
+	    || key == KP_ALTER_SHARE_GROUP_OFFSETS;
+}
+
 enum rk_err
 api_group_shard(struct api_call *c, struct rk_str group, struct coord_shard **s)
 {
 	*s = NULL;
 	if (c->shared->groups == NULL)
 		return RK_COORDINATOR_NOT_AVAILABLE;
-	return coord_find(c->shared->groups, group.len < 0 ? rk_lit("") : group, s);
+	enum rk_err err = coord_find(c->shared->groups, group.len < 0 ? rk_lit("") : group, s);
+	return err == RK_OK && creates_groups(c->head.key) ? api_tenant_admit(c, TENANT_GROUPS, group, s) : err;
 }
 
 enum rk_err

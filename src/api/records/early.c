@@ -1,6 +1,7 @@
 /* early.c - see early.h. One job does all of a request's batches. LANES workers at most do such work: of the eight that
  * there are by default, cold reads take four and searches one, and the metadata log is to find a free one. */
 #include "src/api/records/early.h"
+#include "src/api/tenant.h"
 #include "protocol/gen/produce.h"
 
 enum { LANE = 0x636b00, LANES = 2 };
@@ -40,7 +41,7 @@ fill(struct api_early *e)
 	for (; e->next < e->count; e->next++) {
 		struct core_early *one = e->at[e->next];
 		struct core_partition *p = one == NULL ? NULL : partition(e, e->next);
-		if (p != NULL && core_fill(p, one))
+		if (p != NULL && !api_tenant_is_full(e->call, p) && core_fill(p, one))
 			return true;
 	}
 	return false;

@@ -11,6 +11,7 @@
 #include "src/api/records/early.h"
 #include "src/api/may.h"
 #include "src/api/records/verify.h"
+#include "src/api/tenant.h"
 #include "src/config/config.h"
 #include "src/core/core.h"
 #include "src/core/replication/racks.h"
@@ -197,7 +198,7 @@ append(struct api_call *c, const struct kp_produce_req *q, const topic_in *t, co
 	p->topic->counts.produce_requests++;
 	core_counts(c->shared->core)->produce_requests++;
 	a.admin = admin(c);
-	core_append(p, &a);
+	api_tenant_append(c, p, &a);
 	o->error_code = rk_err_wire(a.err);
 	o->base_offset = a.base_offset;
 	o->log_append_time_ms = a.append_ms;

@@ -7,6 +7,7 @@
 #include "protocol/gen/share_fetch.h"
 #include "src/api/handlers.h"
 #include "src/api/quota.h"
+#include "src/api/tenant.h"
 #include "src/api/share/share.h"
 #include "src/config/config.h"
 
@@ -335,6 +336,8 @@ enter(struct fetch *f, int64_t acks, struct coord_session **s)
 		return RK_INVALID_REQUEST;
 	if (q->share_acquire_mode != BATCH_OPTIMIZED && q->share_acquire_mode != RECORD_LIMIT)
 		return RK_UNKNOWN_SERVER_ERROR; /* as Kafka */
+	if (q->share_session_epoch == COORD_SESSION_OPEN && !api_tenant_admit_session(c, q->group_id, q->member_id))
+		return RK_SHARE_SESSION_LIMIT_REACHED;
 	err = q->share_session_epoch == COORD_SESSION_OPEN
 	    ? coord_session_open(c->shared->queues, q->group_id, q->member_id, c->node, s)
 	    : coord_session_next(c->shared->queues, q->group_id, q->member_id, q->share_session_epoch, s);

@@ -3,6 +3,7 @@
  * served. */
 #include "protocol/gen/init_producer_id.h"
 #include "src/api/may.h"
+#include "src/api/tenant.h"
 #include "src/api/txn/txn.h"
 #include "src/config/config.h"
 
@@ -56,6 +57,8 @@ api_init_producer_id(struct api_call *c, const struct kp_init_producer_id_req *q
 		err = RK_INVALID_TRANSACTION_TIMEOUT;
 	else
 		err = api_txn_shard(c, q->transactional_id, &s);
+	if (s != NULL)
+		err = api_tenant_admit(c, TENANT_TRANSACTIONAL_IDS, q->transactional_id, &s);
 	if (s != NULL) {
 		struct coord_txn_asker *a = api_txn_next(all);
 		if (coord_txn_init(s, a, q, res))

@@ -7,7 +7,7 @@
 #include "src/cmd/ops/doctor.h"
 #include "src/cmd/perf.h"
 #include "src/cmd/security/security.h"
-#include "src/cmd/ops/series.h"
+#include "src/cmd/series.h"
 
 enum { OFF_MS = 2000 };
 

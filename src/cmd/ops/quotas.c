@@ -9,7 +9,7 @@ enum { IN_TOP = 1 << ACT_TOP, IN_BILL = 1 << ACT_BILL };
 
 static const struct cmd_act acts[] = {
     {"top", "Show live usage by principal, client ID and topic."},
-    {"bill", "Print each principal's usage for a month."},
+    {"bill", "Print each principal's or tenant's usage for a month."},
     {NULL, NULL},
 };
 static const struct cmd_opt opts[] = {
@@ -31,10 +31,11 @@ static const struct cmd_opt opts[] = {
 	"Read the usage from the metadata directory named in this server.properties. A running broker updates it every "
 	"minute. Repeat to sum several brokers."},
     {"dir", CMD_TEXT, CMD_REPEAT, 'd', IN_BILL, "DIR", NULL,
-	"Read the usage from this metadata directory, or from a copy of its .rookery-usage files. Repeat to sum "
+	"Read the usage from this metadata directory, or from a copy of its .rookery-*usage-* files. Repeat to sum "
 	"several brokers."},
     {"month", CMD_TEXT, 0, 0, IN_BILL, "MONTH", NULL,
         "The month to report, as YYYY-MM. Default: the current month in UTC."},
+    {"tenants", CMD_FLAG, 0, 0, IN_BILL, NULL, NULL, "Report tenants instead of principals, with their storage."},
     CMD_JSON_OPTION(0),
 };
 
@@ -43,6 +44,7 @@ static const struct cmd_opt opts[] = {
 struct sum {
 	struct rk_str name;
 	struct access_use use;
+	uint64_t byte_hours;
 	bool rest; /* all principals without a row of their own */
 };
 
@@ -56,50 +58,62 @@ more_bytes(const void *a, const void *b)
 }
 
 static void
-print(const struct sum *s, uint32_t count)
+print(const struct sum *s, uint32_t count, bool tenants)
 {
-	printf("%15s %20s %20s %s\n", "REQUESTS", "RECEIVED-BYTES", "SENT-BYTES", "PRINCIPAL");
-	for (uint32_t i = 0; i < count; i++)
-		printf("%15" PRIu64 " %20" PRIu64 " %20" PRIu64 " %.*s\n", s[i].use.requests, s[i].use.in_bytes,
-		    s[i].use.out_bytes, s[i].name.len, s[i].name.at);
+	printf("%15s %20s %20s %s\n", "REQUESTS", "RECEIVED-BYTES", "SENT-BYTES",
+	    tenants ? "   STORED-BYTE-HOURS TENANT" : "PRINCIPAL");
+	for (uint32_t i = 0; i < count; i++) {
+		printf("%15" PRIu64 " %20" PRIu64 " %20" PRIu64, s[i].use.requests, s[i].use.in_bytes, s[i].use.out_bytes);
+		if (tenants)
+			printf(" %20" PRIu64, s[i].byte_hours);
+		printf(" %.*s\n", s[i].name.len, s[i].name.at);
+	}
 }
 
 static void
-print_json(int32_t month, const struct sum *s, uint32_t count)
+print_json(int32_t month, const struct sum *s, uint32_t count, bool tenants)
 {
 	char text[ACCESS_MONTH_TEXT];
 
 	access_month_text(month, text);
 	cmd_out_text("month", text);
-	cmd_out_array("principals");
+	cmd_out_array(tenants ? "tenants" : "principals");
 	for (uint32_t i = 0; i < count; i++) {
 		cmd_out_object(NULL);
 		cmd_out_str("name", s[i].rest ? RK_STR_NULL : s[i].name);
 		cmd_out_known("requests", (int64_t)s[i].use.requests);
 		cmd_out_known("bytes_in", (int64_t)s[i].use.in_bytes);
 		cmd_out_known("bytes_out", (int64_t)s[i].use.out_bytes);
+		if (tenants)
+			cmd_out_known("stored_byte_hours", (int64_t)s[i].byte_hours);
 		cmd_out_end();
 	}
 	cmd_out_end();
 }
 
 static void
-print_bill(const struct access_bill *b)
+print_bill(const struct access_bill *b, bool tenants)
 {
 	struct sum *s = rk_mem_get((ACCESS_BILL_MAX + 1) * sizeof *s);
 	uint32_t n = 0;
 
-	while (access_bill_row(b, n, &s[n].name, &s[n].use))
-		n++;
-	struct access_use rest = access_bill_rest(b);
-	if (rest.requests > 0)
-		s[n++] = (struct sum){rk_lit("(all others)"), rest, true};
+	for (; access_bill_row(b, n, &s[n].name, &s[n].use); n++)
+		s[n].byte_hours = access_bill_byte_hours(b, s[n].name);
+	struct sum rest = {rk_lit("(all others)"), access_bill_rest(b), access_bill_byte_hours(b, rk_lit("")), true};
+	if (rest.use.requests + rest.byte_hours > 0)
+		s[n++] = rest;
 	qsort(s, n, sizeof *s, more_bytes);
 	if (cmd_out_json())
-		print_json(access_bill_month(b), s, n);
+		print_json(access_bill_month(b), s, n, tenants);
 	else
-		print(s, n);
+		print(s, n, tenants);
 	rk_mem_put(s);
+}
+
+static enum access_bill_of
+wanted_bill(const struct cmd_args *a)
+{
+	return cmd_given(a, "tenants") ? ACCESS_BILL_TENANTS : ACCESS_BILL_PRINCIPALS;
 }
 
 /* Adds one node's file, if it has one: who served nobody has none, which is said. Returns 1 when there is no sum. */
@@ -113,7 +127,7 @@ read_file(const struct cmd_args *a, struct access_bill *b, const char *dir, uint
 	int rc = 0;
 
 	access_month_text(access_bill_month(b), month);
-	if ((size_t)snprintf(path, sizeof path, "%s/.rookery-usage-%s", dir, month) >= sizeof path)
+	if ((size_t)snprintf(path, sizeof path, "%s/%s%s", dir, access_bill_file(wanted_bill(a)), month) >= sizeof path)
 		return cmd_fail(a, "%s: the path is too long", dir);
 	rk_arena_init(&arena, FILE_MAX);
 	enum rk_err err = rk_env_slurp(cmd_env(), path, &arena, &text);
@@ -163,13 +177,13 @@ bill(const struct cmd_args *a)
 		return cmd_usage(a, "argument --month: expected YYYY-MM, such as 2026-12");
 	if (!cmd_given(a, "config") && !cmd_given(a, "dir"))
 		return cmd_usage(a, "one of the arguments --config/-c --dir/-d is required");
-	struct access_bill *b = access_bill_new(month);
+	struct access_bill *b = access_bill_new(wanted_bill(a), month);
 	for (uint32_t i = 0; rc == 0 && (from = cmd_nth(a, "config", i)) != NULL; i++)
 		rc = read_config(a, b, from, &found);
 	for (uint32_t i = 0; rc == 0 && (from = cmd_nth(a, "dir", i)) != NULL; i++)
 		rc = read_file(a, b, from, &found);
 	if (rc == 0 && found > 0)
-		print_bill(b);
+		print_bill(b, cmd_given(a, "tenants"));
 	access_bill_free(b);
 	return rc != 0 || found == 0;
 }

@@ -5,7 +5,7 @@
 #include "src/cmd/json_out.h"
 #include "src/cmd/ops/drain.h"
 #include "src/cmd/ops/screen.h"
-#include "src/cmd/ops/series.h"
+#include "src/cmd/series.h"
 #include "src/cmd/ops/survey.h"
 
 enum { BROKERS, TOPICS, GROUPS, KINDS };

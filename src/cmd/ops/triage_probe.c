@@ -9,7 +9,7 @@
 #include "src/cmd/client/view.h"
 #include "src/cmd/client/wire.h"
 #include "src/cmd/ops/quotas.h"
-#include "src/cmd/ops/series.h"
+#include "src/cmd/series.h"
 #include "src/cmd/ops/triage.h"
 #include "src/cmd/perf.h"
 

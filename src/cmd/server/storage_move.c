@@ -7,8 +7,7 @@
 #include "src/cmd/server/server_store.h"
 #include "src/cmd/server/storage_migrate.h"
 #include "src/cmd/server/storage_mirrors.h"
-#include "src/cmd/server/storage_racks.h"
-#include "src/cmd/server/storage_user_groups.h"
+#include "src/cmd/server/storage_extensions.h"
 #include "src/host/tls/tls.h"
 #include "src/node/broker/broker.h"
 #include "src/node/quorum/quorum.h"
@@ -189,9 +188,7 @@ warn_of_ignored_rules(struct cmd_format *f, const char *folder, bool read_log)
 
 	if (!read_log || st_mlog_open(cmd_env(), folder, LANE, &log) != RK_OK)
 		log = NULL;
-	cmd_policies_warn_of_kafka(f->conf, log, folder);
-	cmd_storage_warn_of_racks(f->conf, log, folder);
-	cmd_storage_warn_of_user_groups(f->conf, log, folder);
+	cmd_storage_warn_of_extensions(f->conf, log, folder);
 	if (log != NULL)
 		st_mlog_close(log);
 }

@@ -55,14 +55,11 @@ static const struct action {
 static int
 check_options(const struct cmd_args *a, const struct action *action)
 {
-	char word[40];
+	char allowed[200];
 
-	for (uint32_t i = 0; i < rk_countof(opts); i++) {
-		snprintf(word, sizeof word, " %s ", opts[i].name);
-		if (cmd_given(a, opts[i].name) && strcmp(opts[i].name, action->name) != 0 && strstr(common, word) == NULL
-		    && strstr(action->options, word) == NULL)
-			return cmd_fail(a, "--%s cannot be used with --%s", opts[i].name, action->name);
-	}
+	snprintf(allowed, sizeof allowed, "%s%s", common, action->options);
+	if (cmd_allow_only(a, action->name, allowed) != 0)
+		return 1;
 	if (!cmd_given(a, "bootstrap-server"))
 		return cmd_fail(a, "--%s requires --bootstrap-server", action->name);
 	if (!cmd_given(a, "describe") && !cmd_given(a, "server-config"))

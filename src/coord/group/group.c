@@ -53,6 +53,7 @@ coord_group_make(struct coord_groups *home, struct rk_str name, enum coord_group
 	rk_list_init(&g->members);
 	rk_list_init(&g->pending);
 	rk_map_add(&home->by_name, &g->node, coord_group_hash(name));
+	coord_shard_count(home->shard, name, 1);
 	return g;
 }
 
@@ -96,6 +97,7 @@ coord_group_drop(struct coord_group *g)
 	rk_map_free(&g->instance_ids);
 	rk_map_free(&g->pending_ids);
 	rk_map_del(&home->by_name, &g->node);
+	coord_shard_count(home->shard, g->name, -1);
 	rk_mem_put((char *)(uintptr_t)g->name.at);
 	rk_mem_put((char *)(uintptr_t)g->protocol_type.at);
 	rk_mem_put((char *)(uintptr_t)g->protocol.at);
@@ -438,11 +440,27 @@ check(const void *state, bool dear)
 	rk_assert(!dear || offsets == home->offsets);
 }
 
+static bool
+has_name(void *state, struct rk_str name)
+{
+	return coord_group_get(state, name) != NULL;
+}
+
+static void
+count_names(void *state)
+{
+	const struct coord_groups *home = state;
+
+	for (struct rk_node *n = rk_map_walk(&home->by_name, NULL); n != NULL; n = rk_map_walk(&home->by_name, n))
+		coord_shard_count(home->shard, rk_of(n, struct coord_group, node)->name, 1);
+}
+
 const struct coord_kind *
 coord_group_kind(void)
 {
 	static const struct coord_kind kind = { .topic = "__consumer_offsets", .make = make, .apply = apply,
-		.marker = marker, .loaded = loaded, .topic_gone = topic_gone, .check = check, .end = end };
+		.marker = marker, .loaded = loaded, .topic_gone = topic_gone, .check = check, .end = end,
+		.has_name = has_name, .count_names = count_names };
 
 	return &kind;
 }

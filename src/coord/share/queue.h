@@ -62,6 +62,8 @@ struct coord_taker {
  * RK_SHARE_SESSION_LIMIT_REACHED. */
 rk_must_use enum rk_err coord_session_open(struct coord_queues *, struct rk_str group, struct rk_str member,
     const void *conn, struct coord_session **);
+bool coord_session_exists(const struct coord_queues *, struct rk_str group, struct rk_str member);
+void coord_sessions_observe(struct coord_queues *, coord_observer *, void *arg); /* as coord_observe, by their group */
 /* The member's session, which takes its next epoch. RK_SHARE_SESSION_NOT_FOUND, RK_INVALID_SHARE_SESSION_EPOCH. */
 rk_must_use enum rk_err coord_session_next(struct coord_queues *, struct rk_str group, struct rk_str member,
     int32_t epoch, struct coord_session **);

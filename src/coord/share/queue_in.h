@@ -19,6 +19,8 @@ struct coord_queues {
 	struct rk_list letters;              /* that a worker has, and whose queue is gone (queue_dead.c) */
 	struct rk_timer soon;
 	bool turning;
+	coord_observer *observer;            /* of sessions; may be NULL */
+	void *observer_arg;
 	struct rk_say_limit odd_state, odd_log, odd_letters;
 	struct {
 		uint64_t acks[COORD_ACK_TYPES], delivered, timeouts; /* records */

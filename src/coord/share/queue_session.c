@@ -264,6 +264,28 @@ session_of(const struct coord_queues *h, struct rk_str group, struct rk_str memb
 	return NULL;
 }
 
+bool
+coord_session_exists(const struct coord_queues *h, struct rk_str group, struct rk_str member)
+{
+	return session_of(h, group, member) != NULL;
+}
+
+static void
+count_session(const struct coord_session *s, int change)
+{
+	if (s != NULL && s->home->observer != NULL)
+		s->home->observer(s->home->observer_arg, s->name->text, change);
+}
+
+void
+coord_sessions_observe(struct coord_queues *h, coord_observer *observer, void *arg)
+{
+	h->observer = observer;
+	h->observer_arg = arg;
+	for (uint32_t i = 0; i < h->numbers; i++)
+		count_session(h->numbered[i], 1);
+}
+
 static struct coord_session *
 make(struct coord_queues *h, struct rk_str group, struct rk_str member)
 {
@@ -281,6 +303,7 @@ make(struct coord_queues *h, struct rk_str group, struct rk_str member)
 	rk_list_init(&s->seats);
 	rk_list_init(&s->kept);
 	rk_map_add(&h->sessions, &s->node, member_hash(s->name, member));
+	count_session(s, 1);
 	return s;
 }
 
@@ -355,6 +378,7 @@ coord_session_close(struct coord_session *s)
 	h->number_from = (uint32_t)rk_min(h->number_from, s->number - 1);
 	rk_map_del(&h->sessions, &s->node);
 	rk_map_del(&h->conns, &s->by_conn);
+	count_session(s, -1);
 	coord_name_drop(h, s->name);
 	s->magic = 0;
 	rk_mem_put(s);

@@ -42,6 +42,7 @@ coord_txn_make(struct coord_txns *home, struct rk_str id)
 		.last_epoch = -1, .update_ms = rk_wall(home->all->env) };
 	rk_list_init(&t->link);
 	rk_map_add(&home->by_id, &t->node, hash(id));
+	coord_shard_count(home->shard, id, 1);
 	return t;
 }
 
@@ -53,6 +54,7 @@ coord_txn_drop(struct coord_txn *t)
 		t->home->last = NULL;
 	rk_list_del(&t->link);
 	rk_map_del(&t->home->by_id, &t->node);
+	coord_shard_count(t->home->shard, t->id, -1);
 	rk_mem_put(t->now.parts);
 	rk_mem_put(t);
 }
@@ -181,11 +183,26 @@ check(const void *state, bool dear)
 		check_one(t);
 }
 
+static bool
+has_name(void *state, struct rk_str name)
+{
+	return coord_txn_get(state, name) != NULL;
+}
+
+static void
+count_names(void *state)
+{
+	const struct coord_txns *home = state;
+
+	for (struct rk_node *n = rk_map_walk(&home->by_id, NULL); n != NULL; n = rk_map_walk(&home->by_id, n))
+		coord_shard_count(home->shard, rk_of(n, struct coord_txn, node)->id, 1);
+}
+
 const struct coord_kind *
 coord_txn_kind(void)
 {
 	static const struct coord_kind kind = { .topic = "__transaction_state", .make = make, .apply = apply, .loaded = loaded,
-		.check = check, .end = end };
+		.check = check, .end = end, .has_name = has_name, .count_names = count_names };
 
 	return &kind;
 }

@@ -11,6 +11,9 @@ bool node_mirror_metrics(struct node *, struct rk_sheet *);
 /* --- tier_metrics.c: likewise. */
 bool node_tier_metrics(struct node *, struct rk_sheet *);
 
+/* --- tenant_metrics.c: likewise. */
+bool node_tenant_metrics(struct node *, struct rk_sheet *);
+
 /* --- quota_metrics.c */
 void node_quota_metrics(struct node *, struct rk_out *);
 #endif

@@ -305,6 +305,7 @@ enter(struct node_conn *c, struct rk_str *says)
 	c->conn->frame_max = 0;
 	node_login_count(c->node, c->listener, l->mechanism, l->renews, true);
 	rk_event("login", l->mechanism, l->renews);
+	node_tenant_connect(c);
 	return true;
 }
 

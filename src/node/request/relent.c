@@ -6,9 +6,11 @@
 #include "base/mem.h"
 #include "src/node/inside.h"
 #include "src/node/request/request.h"
+#include "src/tenant/tenant.h"
 
 struct node_verdict {
 	double limit[QUOTA_KINDS]; /* below 0: there was none */
+	double shared[QUOTA_KINDS]; /* the same of the connection's tenant */
 	bool topic;                /* it was a topic's quota: which one is not known */
 	struct quota_who who;
 	char text[];
@@ -18,6 +20,12 @@ static double
 limit_now(const struct node *n, int kind, struct quota_who who)
 {
 	return access_quota_limit(kind == QUOTA_CHANGES ? n->shared.changes : n->shared.quotas, kind, who);
+}
+
+static double
+shared_limit(const struct node_conn *c, int kind)
+{
+	return c->tenant == NULL ? -1 : (double)c->tenant->max[kind];
 }
 
 void
@@ -33,8 +41,10 @@ node_relent_note(struct node_conn *c, struct quota_who who, bool topic)
 		.client = { v->text + who.user.len, who.client.len } } };
 	memcpy(v->text, who.user.at, (size_t)who.user.len);
 	memcpy(v->text + who.user.len, who.client.at, (size_t)who.client.len);
-	for (int k = 0; k < QUOTA_KINDS; k++)
+	for (int k = 0; k < QUOTA_KINDS; k++) {
 		v->limit[k] = limit_now(c->node, k, who);
+		v->shared[k] = shared_limit(c, k);
+	}
 	c->verdict = v;
 }
 
@@ -46,14 +56,18 @@ node_relent_forget(struct node_conn *c)
 }
 
 static bool
-eased(const struct node *n, const struct node_verdict *v)
+is_raised(double before, double now)
 {
-	for (int k = 0; k < QUOTA_KINDS; k++) {
-		double now = v->limit[k] < 0 ? 0 : limit_now(n, k, v->who);
-		if (now < 0 || (v->limit[k] >= 0 && now > v->limit[k]))
+	return before >= 0 && (now < 0 || now > before);
+}
+
+static bool
+eased(const struct node_conn *c, const struct node_verdict *v)
+{
+	for (int k = 0; k < QUOTA_KINDS; k++)
+		if (is_raised(v->limit[k], limit_now(c->node, k, v->who)) || is_raised(v->shared[k], shared_limit(c, k)))
 			return true;
-	}
-	return v->topic && n->topics_changed;
+	return v->topic && c->node->topics_changed;
 }
 
 void
@@ -65,7 +79,7 @@ node_relent_turn(struct node *n)
 		return;
 	rk_list_each(&n->conns, m) {
 		struct node_conn *c = rk_of(m, struct node_conn, link);
-		if (c->verdict != NULL && node_throttled(c) && c->silent.at_ms > now_ms && eased(n, c->verdict))
+		if (c->verdict != NULL && node_throttled(c) && c->silent.at_ms > now_ms && eased(c, c->verdict))
 			rk_timer_set(&n->timers, &c->silent, now_ms);
 	}
 	n->limits_changed = n->topics_changed = false;

@@ -20,6 +20,7 @@ struct node_conn {
 	uint64_t serial; /* higher for a connection that was accepted later */
 	uint32_t listener;
 	struct access_who *who; /* the client; its calls hold it too */
+	struct tenant *tenant;  /* the one that this connection counts for; may be NULL */
 	struct access_who *visitor; /* whose its next request is (visit.h); NULL: the client's */
 	bool visitor_acts;          /* that request must be an action */
 	struct node_login *login; /* NULL: its listener has no logins */
@@ -200,9 +201,23 @@ uint64_t node_calls_in(const struct node *, enum node_stage);
 bool node_calls_metrics(struct node *, struct rk_sheet *); /* a step of a scrape, as node_meter_metrics */
 void node_calls_free(struct node *);
 
+/* --- tenants.c */
+void node_tenants_on_record(struct node *, int16_t type, const void *record);
+void node_tenants_load(struct node *); /* from the image; also after the user groups have changed */
+void node_tenants_end_of_turn(struct node *);
+void node_tenants_settle(struct node *); /* adds their recent usage to the monthly sums */
+void node_tenants_close(struct node *);
+
+/* --- tenant_connections.c */
+void node_tenant_connect(struct node_conn *); /* whenever its principal is set; may close it */
+void node_tenant_disconnect(struct node_conn *);
+void node_tenant_count_connections(struct node *); /* for a new set of tenants */
+
 /* --- meter.c: who uses how much */
 bool node_meter_open(struct node *);                 /* reads what this month's bill says so far */
 void node_meter_call(struct node_call *);            /* it ends, answered or not */
+struct access_use;
+void node_meter_tenant(struct node *, struct rk_str name, struct access_use, uint64_t byte_hours);
 bool node_meter_metrics(struct node *, struct rk_sheet *); /* true: it is to be called again */
 void node_meter_save(struct node *);                 /* at a clean end; waits */
 void node_meter_free(struct node *);

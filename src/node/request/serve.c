@@ -564,6 +564,7 @@ node_opened(struct node *n, struct rk_conn *conn, uint32_t listener)
 	node_login_open(c);
 	rk_list_add(&n->conns, &c->link);
 	n->connections++;
+	node_tenant_connect(c);
 }
 
 /* Decodes the request, and starts it unless it has to wait its turn. */
@@ -712,6 +713,7 @@ node_gone(struct node *n, struct rk_conn *conn)
 	rk_timer_stop(&n->timers, &c->silent);
 	node_relent_forget(c);
 	node_calls_gone(c);
+	node_tenant_disconnect(c);
 	rk_assert(n->connections > 0);
 	n->connections--;
 	rk_list_del(&c->link);

@@ -54,6 +54,10 @@ bool node_share_open(struct node *);  /* before core_load */
 void node_share_turn(struct node *);  /* after every event loop iteration, before the core's flush */
 void node_share_close(struct node *); /* as node_txn_close, after the client connections have closed */
 
+/* --- tenant_storage.c: both do nothing if repeated */
+void node_tenant_storage_start(struct node *, void (*after_scan)(struct node *));
+void node_tenant_storage_stop(struct node *);
+
 /* --- lag.c */
 bool node_lag_open(struct node *);
 void node_lag_close(struct node *); /* as node_txn_close */

@@ -174,10 +174,17 @@ got(const void *res)
 	return &((const struct kp_fetch_res *)res)->responses.at[0].partitions.at[0];
 }
 
+static bool
+is_throttled(const struct kp_fetch_res *r)
+{
+	return r != NULL && r->throttle_time_ms > 0 && r->responses.len <= 0;
+}
+
 static void
 read_left(struct cl_ask *a, const void *res)
 {
-	cl_rights_answered(a->arg, a->node, got(res)->error_code);
+	if (!is_throttled(res))
+		cl_rights_answered(a->arg, a->node, got(res)->error_code);
 }
 
 static void
@@ -185,6 +192,8 @@ read_came(struct cl_ask *a, const void *res)
 {
 	struct cl_person *p = a->arg;
 
+	if (is_throttled(res))
+		res = NULL;
 	if (res != NULL)
 		p->at = cl_rights_read(p->client.cl, &got(res)->records, p->at);
 	came(p, a, res != NULL && got(res)->error_code == 0);

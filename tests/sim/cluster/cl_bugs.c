@@ -90,6 +90,9 @@ static const struct cl_bug_row bug[CL_BUGS] = {
 	    "in too few racks" },
 	[CL_BUG_RACKS_ELR] = { "an ELR that outlives a lower min.insync.racks", "--racks", 6, 1,
 	    "which is in the ELR" },
+	/* cl_tenants.c */
+	[CL_BUG_TENANT_REPORT] = { "a broker's report that replaces another's", "--rights --tenants", 1, 1,
+	    "wrong sums for a tenant" },
 };
 
 void

@@ -496,6 +496,7 @@ static const struct mode {
 	{ "--share", &cl_shares }, { "--rights", &cl_rights_always }, { "--lose", &cl_lose }, { "--storage", &cl_storage },
 	{ "--babble", &cl_babble_only }, { "--outage", &cl_outage }, { "--page-cache", &page_cache_only },
 	{ "--mirror", &cl_mirror }, { "--tier", &cl_tier }, { "--policy", &cl_policy }, { "--racks", &cl_racks },
+	{ "--tenants", &cl_tenants },
 };
 
 /* Turns on the modes that the text names, and turns off the others. */
@@ -578,7 +579,7 @@ alone(void)
 		const char *flags;
 		uint64_t count;
 	} twice[] = { { "--quorum", 20 }, { "", 10 }, { "--share", 4 }, { "--storage", 4 }, { "--babble", 4 },
-		{ "--mirror", 6 }, { "--tier", 6 }, { "--policy", 4 }, { "--racks", 3 } };
+		{ "--mirror", 6 }, { "--tier", 6 }, { "--policy", 4 }, { "--racks", 3 }, { "--rights --tenants", 3 } };
 	int bad = sim_kept("cluster", once_found);
 
 	for (uint32_t i = 0; i < rk_countof(twice); i++) {

@@ -136,11 +136,12 @@ cl_rights_answered(struct cl_person *p, int32_t node, int16_t code)
 	bool maybe_done = p->judge == CL_WHOEVER_LEADS && (p->could & CL_ALLOWED) != 0;
 	p->judge = CL_NOBODY;
 	*(denied ? &p->denied : &p->allowed) += 1;
-	if (!denied) {
+	bool full = p->wants == CL_WRITES && code == rk_err_wire(RK_POLICY_VIOLATION);
+	if (full)
+		p->of->refused_us = cl->sim->now_us;
+	if (!denied)
 		p->allowed_us = cl->sim->now_us;
-		return;
-	}
-	if (maybe_done)
+	if (maybe_done || (!denied && !full))
 		return;
 	if (p->try != 0 && p->of->trace[p->try].there)
 		cl_fail(cl, "User:%s is denied to %s, and it is done", p->name, want[p->wants].does);
@@ -476,6 +477,8 @@ cl_rights_start(struct cl *cl)
 	again(cl);
 	for (uint32_t i = 0; i < CL_PERSONS; i++)
 		cl_person_start(cl, i);
+	if (cl_tenants)
+		cl_after(cl, 1, cl_tenants_act, cl);
 }
 
 void
@@ -523,5 +526,5 @@ cl_rights_done(const struct cl *cl, char why[256])
 			snprintf(why, 256, "node %u has other ACLs than those that were made last", i + 1);
 			return false;
 		}
-	return true;
+	return !cl_tenants || cl_tenants_done(cl, why);
 }

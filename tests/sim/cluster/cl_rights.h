@@ -43,12 +43,18 @@ struct cl_rights {
 	bool made, user;         /* there are the topic, and the credential of the last person */
 	int32_t node, end;       /* end: the steps of the end that are done */
 	int64_t at, open_us, read_us;
+	bool deletes_b;          /* the next change of tenants does, so that its prefix can change */
+	int64_t refused_us, full_us, full_bytes; /* the last write above a storage limit; the last growth of the topic */
 };
 
 /* cl_user_groups.c: the groups g0 and g1 */
 #define CL_G0_IN_FILE "User:p0;User:p2"
 bool cl_user_group_has(const struct meta_view *, struct rk_str principal, const struct cl_person *);
 void cl_user_groups_change(struct cl *, void (*done)(struct cl_ask *, const void *));
+
+/* cl_tenants.c */
+void cl_tenants_act(void *cl, bool lost); /* checks all nodes, makes a change, and schedules itself */
+bool cl_tenants_done(const struct cl *, char why[256]); /* a full tenant is refused, and all brokers know its size */
 
 /* cl_rights.c */
 uint32_t cl_rights_try(struct cl_rights *);

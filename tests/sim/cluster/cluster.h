@@ -512,6 +512,7 @@ extern bool cl_both; /* every group that has members changes its protocol */
 extern bool cl_streams; /* there is a Streams application */
 extern bool cl_shares; /* there is a share group */
 extern bool cl_rights_always; /* there is an authorizer, and people whom it judges */
+extern bool cl_tenants; /* tenants change wherever there is an authorizer */
 extern bool cl_lose; /* all nodes lose their power, again and again, and one of them its disk */
 extern bool cl_babble_only; /* the request fuzzers are the only clients */
 extern bool cl_storage; /* every seed has config changes, the keyed topic, two directories and disk faults */

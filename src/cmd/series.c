@@ -1,5 +1,5 @@
 /* series.c - Prometheus' text format, as far as commands need it. */
-#include "src/cmd/ops/series.h"
+#include "src/cmd/series.h"
 
 /* Behind the quote that closes a text which begins at p; NULL: none does. */
 static const char *

@@ -1,0 +1,25 @@
+/* tenant.h - the limits of tenants that request handlers enforce. For their quotas, see quota.h. */
+#ifndef API_TENANT_H
+#define API_TENANT_H
+#include "src/api/api.h"
+#include "src/tenant/tenant.h"
+
+struct coord_shard;
+struct core_append;
+struct core_partition;
+
+static inline struct tenant *
+api_caller_tenant(const struct api_call *c)
+{
+	return tenant_of_caller(c->shared->tenants, c->shared->book, c->who);
+}
+
+bool api_tenant_is_full(const struct api_call *, const struct core_partition *);
+/* core_append, within the storage limit of the topic's tenant. */
+void api_tenant_append(struct api_call *, struct core_partition *, struct core_append *);
+/* Call before a request may create this group or transactional ID in the shard.
+ * RK_POLICY_VIOLATION: it is new, and its tenant is at the limit. *shard is then NULL. */
+rk_must_use enum rk_err api_tenant_admit(struct api_call *, enum tenant_limit, struct rk_str name,
+    struct coord_shard **shard);
+rk_must_use bool api_tenant_admit_session(struct api_call *, struct rk_str group, struct rk_str member);
+#endif

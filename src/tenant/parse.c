@@ -1,0 +1,120 @@
+/* parse.c - the keys of a tenant. */
+#include "base/formats/escape.h"
+#include "src/tenant/tenant.h"
+
+#define SHOWN(s) (int)rk_min((s).len, 250), (s).at /* for %.*s */
+enum { NAME_LEN_MAX = 50, PREFIX_LEN_MAX = 200 };
+
+const char *const tenant_limit_keys[TENANT_LIMITS] = {
+#define LIMIT(name, key, ...) key,
+#include "src/tenant/limit.tbl"
+};
+static const int least[TENANT_LIMITS] = {
+#define LIMIT(name, key, min, ...) min,
+#include "src/tenant/limit.tbl"
+};
+static const char all_keys[] = "prefix, principals"
+#define LIMIT(name, key, ...) ", " key
+#include "src/tenant/limit.tbl"
+    ;
+
+/* The first character is a letter or a digit, which keeps internal topics out of every prefix. */
+static bool
+is_word(struct rk_str s, int32_t len_max, const char *punctuation)
+{
+	for (int32_t i = 0; i < s.len; i++) {
+		char c = s.at[i];
+		bool plain = (c >= 'a' && c <= 'z') || (c >= 'A' && c <= 'Z') || (c >= '0' && c <= '9');
+		if (!plain && (i == 0 || c == '\0' || strchr(punctuation, c) == NULL))
+			return false;
+	}
+	return s.len > 0 && s.len <= len_max;
+}
+
+bool
+tenant_is_name(struct rk_str name)
+{
+	return is_word(name, NAME_LEN_MAX, "_-");
+}
+
+bool
+tenant_is_prefix(struct rk_str prefix)
+{
+	return is_word(prefix, PREFIX_LEN_MAX, "._-");
+}
+
+static bool
+contains(struct rk_str s, const char *part)
+{
+	return memmem(s.at, (size_t)s.len, part, strlen(part)) != NULL;
+}
+
+const char *
+tenant_principal_fault(struct rk_str principal)
+{
+	struct rk_str type = access_is_group(principal) ? rk_lit(ACCESS_GROUP_TYPE) : rk_lit("User:");
+
+	if (!rk_str_has_prefix(principal, type) || principal.len == type.len)
+		return "write User:NAME or Group:NAME";
+	struct rk_str name = rk_str_from(principal, type.len);
+	if (rk_str_is(name, "*") || rk_str_is(principal, "User:ANONYMOUS"))
+		return "it stands for clients of any tenant; name an authenticated user or a group";
+	if (contains(name, "User:") || contains(name, ACCESS_GROUP_TYPE))
+		return "write the type once, and separate principals with semicolons";
+	if (!rk_all_printable(name) || contains(name, ";") || contains(name, "${") || rk_str_trim(name).len != name.len)
+		return "a name has no control characters, semicolons, placeholders or surrounding spaces";
+	return NULL;
+}
+
+static void
+parse_principals(struct tenant_set *s, struct tenant *t, struct rk_str value)
+{
+	t->principals = rk_arena_str(&s->arena, value);
+	for (struct rk_str rest = t->principals, one; conf_cut(&rest, ';', &one);) {
+		if (one.len == 0)
+			continue;
+		const char *why = tenant_principal_fault(one);
+		if (why != NULL) {
+			tenant_add_fault(s, t, "'%.*s' cannot be a member: %s", SHOWN(one), why);
+			continue;
+		}
+		struct rk_set_entry *member = rk_set_add(&s->members, one, 0);
+		if (member->times == 1)
+			member->value = (uint32_t)(t - s->at);
+		else if (&s->at[member->value] != t)
+			tenant_add_fault(s, t, "%.*s cannot belong to both %s and %s; remove it from one, and grant it ACLs there "
+			    "instead", SHOWN(one), s->at[member->value].name.at, t->name.at);
+	}
+}
+
+static void
+parse_limit(struct tenant_set *s, struct tenant *t, struct rk_str key, struct rk_str value)
+{
+	int limit = 0;
+	int64_t max;
+
+	while (limit < TENANT_LIMITS && !rk_str_is(key, tenant_limit_keys[limit]))
+		limit++;
+	if (limit == TENANT_LIMITS)
+		tenant_add_fault(s, t, "the key '%.*s' is unknown; use one of %s", SHOWN(key), all_keys);
+	else if (!rk_str_int(value, &max) || max < least[limit])
+		tenant_add_fault(s, t, "%s is '%.*s'; write an integer of at least %d, or remove the limit",
+		    tenant_limit_keys[limit], SHOWN(value), least[limit]);
+	else
+		t->max[limit] = max;
+}
+
+void
+tenant_parse(struct tenant_set *s, struct tenant *t, struct rk_str key, struct rk_str value)
+{
+	if (!tenant_is_name(t->name))
+		tenant_add_fault(s, t, TENANT_NAME_RULE);
+	else if (rk_str_is(key, "principals"))
+		parse_principals(s, t, value);
+	else if (!rk_str_is(key, "prefix"))
+		parse_limit(s, t, key, value);
+	else if (tenant_is_prefix(value))
+		t->prefix = rk_arena_str(&s->arena, value);
+	else
+		tenant_add_fault(s, t, "the prefix '%.*s' is invalid: " TENANT_PREFIX_RULE, SHOWN(value));
+}

@@ -1,0 +1,118 @@
+/* tenant.h - tenants, which the cluster-wide configs rookery.tenant.NAME.KEY define, and their usage on one node.
+ *
+ * A tenant owns the topics, groups and transactional IDs with its prefix, and the requests of its members. A set is
+ * replaced as a whole when a definition changes, so keep no pointer to a tenant beyond one event. NULL is the empty
+ * set. */
+#ifndef TENANT_H
+#define TENANT_H
+#include "base/say.h"
+#include "base/set.h"
+#include "src/access/acl.h"
+#include "src/access/usage/bill.h"
+#include "src/config/config.h"
+
+enum { TENANT_COUNT_MAX = 10000, TENANT_TEXT_MAX = 4 << 20 };
+enum tenant_limit {
+#define LIMIT(name, ...) TENANT_##name,
+#include "src/tenant/limit.tbl"
+	TENANT_LIMITS
+};
+extern const char *const tenant_limit_keys[TENANT_LIMITS];
+
+/* What a tenant keeps when its set is replaced. */
+struct tenant_usage {
+	struct access_use traffic, billed; /* of its members; the part that the monthly sums already have */
+	int64_t local_bytes, remote_bytes; /* stored on this broker; the sum of the reports */
+	int64_t counted_bytes;             /* by the scan in progress */
+	double unbilled_byte_hours;
+	struct tenant_report {
+		int32_t broker;
+		int64_t bytes, at_ms;
+	} *reports;
+	uint32_t report_count, report_cap;
+	uint64_t refusals;
+	struct rk_say_limit log_limit;
+};
+
+struct tenant {
+	struct rk_str name;       /* zero-terminated, like the next three */
+	struct rk_str prefix;     /* null: missing, invalid, or taken by another tenant */
+	struct rk_str principals; /* separated by semicolons */
+	struct rk_str fault;      /* the first mistake in its definition, whose other parts apply; null: none */
+	uint32_t fault_count;
+	int64_t max[TENANT_LIMITS];   /* -1: no limit */
+	int64_t count[TENANT_LIMITS]; /* on this node, for the limits after TENANT_STORAGE; 0 in a new set */
+	struct quota_who quota;
+	struct quota_seen budgets;
+	struct tenant_usage usage;
+};
+
+struct tenant_set {
+	struct tenant *at; /* by name */
+	uint32_t count;
+	bool limits_storage;
+	uint64_t version; /* the user's: a node gives each of its sets another one above 0 */
+	/* Private. */
+	struct rk_arena arena;
+	struct tenant **by_prefix;
+	uint32_t prefix_count;
+	struct rk_set members; /* value: the index of a tenant */
+	uint64_t text_bytes;
+};
+
+/* --- parse.c */
+#define TENANT_NAME_RULE "a name has 1 to 50 ASCII letters, digits, '_' or '-', and starts with a letter or a digit"
+#define TENANT_PREFIX_RULE "it has 1 to 200 ASCII letters, digits, '.', '_' or '-', and starts with a letter or a digit"
+bool tenant_is_name(struct rk_str);
+bool tenant_is_prefix(struct rk_str);
+const char *tenant_principal_fault(struct rk_str); /* NULL: it can be a member */
+/* Applies one key, without rookery.tenant.NAME., to a tenant of the set. */
+void tenant_parse(struct tenant_set *, struct tenant *, struct rk_str key, struct rk_str value);
+
+/* --- set.c */
+/* Ignores other keys and null values, and copies what it needs. Returns NULL if there is no tenant. */
+struct tenant_set *tenant_set_new(const struct conf_pair *, uint32_t count);
+void tenant_set_free(struct tenant_set *);
+void tenant_add_fault(struct tenant_set *, struct tenant *, const char *fmt, ...) rk_format(3, 4);
+/* Why the set must not replace previous; null if it may. Faults that previous already has do not count. */
+struct rk_str tenant_validate(const struct tenant_set *, const struct tenant_set *previous, struct rk_arena *);
+uint32_t tenant_count(const struct tenant_set *);
+/* These return NULL if there is no such tenant. */
+struct tenant *tenant_named(const struct tenant_set *, struct rk_str name);
+struct tenant *tenant_of_resource(const struct tenant_set *, struct rk_str name);
+/* By the principal itself, then by its listed groups, then by its claimed ones. A super user has no tenant. */
+struct tenant *tenant_find_member(const struct tenant_set *, const struct access_book *, const struct access_who *);
+
+/* The same, cached in the caller until the set's version changes. */
+static inline struct tenant *
+tenant_of_caller(const struct tenant_set *s, const struct access_book *acls, struct access_who *who)
+{
+	if (s == NULL)
+		return NULL;
+	if (who->tenant_version != s->version) {
+		who->tenant = tenant_find_member(s, acls, who);
+		who->tenant_version = s->version;
+	}
+	return who->tenant;
+}
+
+/* --- usage.c */
+void tenant_move_usage(struct tenant_set *to, struct tenant_set *from); /* of tenants with the same name */
+void tenant_report_bytes(struct tenant *, int32_t broker, int64_t bytes, int64_t now_ms);
+void tenant_expire_reports(struct tenant *, int64_t before_ms);
+/* Counts and logs a refusal because of this limit. */
+void tenant_note_refusal(struct tenant *, enum tenant_limit, int64_t now_ms);
+
+static inline int64_t
+tenant_used(const struct tenant *t, enum tenant_limit limit)
+{
+	return limit == TENANT_STORAGE ? t->usage.local_bytes + t->usage.remote_bytes : t->count[limit];
+}
+
+/* False for NULL. Not for the quotas. */
+static inline bool
+tenant_at_limit(const struct tenant *t, enum tenant_limit limit)
+{
+	return t != NULL && t->max[limit] >= 0 && tenant_used(t, limit) >= t->max[limit];
+}
+#endif
