@@ -3,7 +3,8 @@
  *	tenants produce HOST:PORT TOPIC [key=value]...
  *	tenants fetch   HOST:PORT TOPIC [key=value]...
  *	tenants ask     HOST:PORT TOPIC [key=value]...
- *		conns=100 depth=1 skip=0 seconds=5 batch=1 record=100 acks=-1
+ *		conns=100 depth=1 skip=0 seconds=5 (or ms=) batch=1 record=100 acks=-1 login=0
+ *		With login=1, they authenticate with PLAIN as u0, with the password "secret".
  *		Each connection sends depth requests in one piece, and again when all are answered:
  *		a produced batch, a fetch of the topic's first batch, or the topic's metadata.
  *		Counted are the seconds after those skipped.
@@ -116,6 +117,19 @@ request(const char *verb, int argc, char **argv, size_t *size)
 	return b;
 }
 
+/* Uses SaslHandshake 0, after which the token has no header. A refusal closes the connection. */
+static void
+log_in(int fd)
+{
+	static const char handshake[] = "\0\0\0\21\0\21\0\0\0\0\0\0\0\0\0\5PLAIN", token[] = "\0\0\0\12\0u0\0secret";
+	uint8_t in[256];
+
+	if (!send_all(fd, (const uint8_t *)handshake, sizeof handshake - 1) || !read_all(fd, in, 4) || rk_get32(in) > sizeof in
+	    || !read_all(fd, in, rk_get32(in)) || !send_all(fd, (const uint8_t *)token, sizeof token - 1)
+	    || !read_all(fd, in, 4))
+		fail("authentication");
+}
+
 static struct tenant *
 move_in(const char *verb, int argc, char **argv, int i, uint32_t depth)
 {
@@ -132,6 +146,8 @@ move_in(const char *verb, int argc, char **argv, int i, uint32_t depth)
 		memcpy(t->request + k * one, r, one);
 	free(r);
 	t->fd = dial(true);
+	if (opt(argc, argv, "login", 0))
+		log_in(t->fd);
 	return t;
 }
 
@@ -158,7 +174,7 @@ busy(const char *verb, int argc, char **argv)
 		epoll_ctl(ep, EPOLL_CTL_ADD, t[i]->fd, &e);
 	}
 	int64_t from = now_us() + opt(argc, argv, "skip", 0) * 1000000;
-	int64_t until = from + opt(argc, argv, "seconds", 5) * 1000000, now = 0;
+	int64_t until = from + opt(argc, argv, "ms", opt(argc, argv, "seconds", 5) * 1000) * 1000, now = 0;
 	bool counting = false;
 	for (int i = 0; i < n; i++)
 		speak(t[i], depth);
