@@ -104,13 +104,14 @@ scan_slice(struct node *n, struct node_tenant_storage *s)
 		if (s->place != next - 1) /* the unfinished topic was deleted, or there is none */
 			s->index = 0;
 		s->place = next - 1;
-		for (struct tenant *t = tenant_of_resource(n->shared.tenants, topic->name);
-		    t != NULL && s->index < topic->partitions; s->index++) {
+		struct tenant *t = tenant_of_resource(n->shared.tenants, topic->name);
+		while (t != NULL && s->index < topic->partitions) {
 			struct core_partition *p = topic->partition[s->index];
 			if (work <= 0)
 				return false;
 			work -= p != NULL && core_bytes_known(p) < 0 ? OPEN_WORK : 1;
 			t->usage.counted_bytes += p == NULL ? 0 : rk_max(core_bytes(p), 0);
+			s->index++;
 		}
 		s->place = next;
 		s->index = 0;
