@@ -83,6 +83,9 @@ struct conf_list {
 bool conf_list_has(struct conf_list, const char *word);
 /* Takes the text up to the first c off *rest; false at the end. Both sides are trimmed. */
 bool conf_cut(struct rk_str *rest, char c, struct rk_str *piece);
+/* The metadata keeps values as they were typed. These read an INT and a BOOLEAN as conf_value_parse does. */
+rk_must_use bool conf_parse_int(struct rk_str text, int64_t *);
+bool conf_is_true(struct rk_str text);
 /* Whether cordoned.log.dirs says that this directory takes no new replicas. */
 struct conf;
 bool conf_cordoned(const struct conf *, const char *dir);

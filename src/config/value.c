@@ -78,6 +78,18 @@ whole(struct rk_str s, int64_t least, int64_t most, int64_t *n)
 	return rk_str_int(s, n) && *n >= least && *n <= most;
 }
 
+bool
+conf_parse_int(struct rk_str text, int64_t *n)
+{
+	return whole(rk_str_trim(text), INT32_MIN, INT32_MAX, n);
+}
+
+bool
+conf_is_true(struct rk_str text)
+{
+	return same_word(rk_str_trim(text), rk_lit("true"), true);
+}
+
 /* Double.parseDouble: C's grammar without "inf", with an optional d or f behind. */
 static bool
 real(struct rk_str s, double *d)

@@ -74,7 +74,7 @@ config_number(const struct meta_view *v, int8_t type, struct rk_str resource, co
 {
 	struct rk_str text;
 
-	return meta_config(v, type, resource, rk_str_of(name), &text) && rk_str_int(text, n);
+	return meta_config(v, type, resource, rk_str_of(name), &text) && conf_parse_int(text, n);
 }
 
 int32_t
@@ -110,7 +110,7 @@ meta_unclean_allowed(const struct meta_plan *p, struct rk_str topic)
 	if (meta_config(&p->view, META_OF_TOPIC, topic, key, &text) ||
 	    meta_config(&p->view, META_OF_BROKER, rk_str_of(id), key, &text) ||
 	    meta_config(&p->view, META_OF_BROKER, rk_lit(""), key, &text))
-		return rk_str_is(text, "true");
+		return conf_is_true(text);
 	return p->conf->unclean_leader_election_enable;
 }
 

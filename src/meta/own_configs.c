@@ -75,9 +75,7 @@ rate_of(const struct conf_row *row, struct rk_str value)
 		return 0;
 	if (row->type == CONF_BOOLEAN)
 		return text.at[0] == 't' || text.at[0] == 'T' ? 2 : 1;
-	if (text.at[0] == '+')
-		text = (struct rk_str){ text.at + 1, text.len - 1 };
-	return rk_str_int(text, &n) && n >= 0 && n <= INT32_MAX ? (double)(n + 1) : 0;
+	return conf_parse_int(text, &n) && n >= 0 ? (double)(n + 1) : 0;
 }
 
 /* Null: the rate is no value of this config. Kafka's tools can set a carrier to anything. */

@@ -1,6 +1,6 @@
 /* tiering.c - see tiering.h. */
+#include "src/config/config.h"
 #include "src/meta/tiering.h"
-#include <strings.h>
 #include "protocol/gen/create_topics.h"
 #include "src/meta/image.h"
 #include "storage/log/producers.h"
@@ -20,8 +20,7 @@ meta_tiering_needs(struct meta_plan *p, struct rk_str topic)
 	if (!rk_str_is(topic, ST_REMOTE_TOPIC))
 		return RK_STR_NULL;
 	for (bool more = meta_topics_begin(&it, &p->view, rk_lit("")); more && !tiered; more = meta_topics_next(&it))
-		tiered = meta_config(&p->view, META_OF_TOPIC, it.topic.name, rk_lit(ENABLE), &value)
-		    && (value = rk_str_trim(value)).len == 4 && strncasecmp(value.at, "true", 4) == 0;
+		tiered = meta_config(&p->view, META_OF_TOPIC, it.topic.name, rk_lit(ENABLE), &value) && conf_is_true(value);
 	meta_topics_end(&it);
 	return !tiered ? RK_STR_NULL : rk_lit(ST_REMOTE_TOPIC " cannot be deleted or expanded while a topic has " ENABLE
 	    "=true, because its remote records would be lost. Delete those topics or disable their tiering first.");

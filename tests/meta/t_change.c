@@ -271,6 +271,18 @@ START_TEST(leaders_come_from_the_isr_then_the_elr_then_memory)
 }
 END_TEST
 
+START_TEST(the_controller_reads_values_as_brokers_do)
+{
+	have("t", IDS(1, 2, 3), 1, "min.insync.replicas", " +3 ");
+	have("u", IDS(1, 2), 1, "unclean.leader.election.enable", " True");
+	isr_is("t", 0, IDS(1, 2));
+	LIST(now("t", 0), eligible_leader_replicas, 3);
+	isr_is("u", 0, IDS(1));
+	meta_fence_broker(&t_plan, 1);
+	ck_assert_int_eq(now("u", 0).leader, 2);
+}
+END_TEST
+
 START_TEST(an_unclean_election_needs_permission)
 {
 	have("t", IDS(1, 2), 1, NULL, NULL);
@@ -751,6 +763,7 @@ main(void)
 	tcase_add_test(c, older_epochs_are_told_apart);
 	tcase_add_test(c, a_smaller_isr_is_no_new_leader_epoch);
 	tcase_add_test(c, leaders_come_from_the_isr_then_the_elr_then_memory);
+	tcase_add_test(c, the_controller_reads_values_as_brokers_do);
 	tcase_add_test(c, an_unclean_election_needs_permission);
 	tcase_add_test(c, leaders_are_elected_on_request);
 	tcase_add_test(c, leaderships_are_given_back_some_at_a_time);

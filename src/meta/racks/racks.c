@@ -10,12 +10,9 @@ enum { ARENA_MAX = 16 << 20 };
 static int32_t
 parse(struct rk_str value)
 {
-	struct rk_str text = rk_str_trim(value);
 	int64_t n;
 
-	if (text.len > 0 && text.at[0] == '+')
-		text = (struct rk_str){ text.at + 1, text.len - 1 };
-	return rk_str_int(text, &n) && n >= 1 && n <= INT32_MAX ? (int32_t)n : 1;
+	return conf_parse_int(value, &n) && n >= 1 ? (int32_t)n : 1;
 }
 
 static int32_t

@@ -14,7 +14,7 @@ min_isr(const struct meta_view *v, int8_t type, struct rk_str resource, int64_t 
 	struct rk_str text;
 	int64_t value;
 
-	return meta_config(v, type, resource, rk_lit("min.insync.replicas"), &text) && rk_str_int(text, &value) ? value
+	return meta_config(v, type, resource, rk_lit("min.insync.replicas"), &text) && conf_parse_int(text, &value) ? value
 	    : otherwise;
 }
 
