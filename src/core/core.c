@@ -107,16 +107,17 @@ drop_partition(struct core_partition *p)
 	rk_mem_put(p);
 }
 
-/* A partition as the metadata has it now. */
 /* The view can be ahead of the topic's configs. Its ELR then relies on a minimum that this broker does not have yet. */
 static void
 check_minimum(struct core_partition *p, const struct meta_view *view, const struct kp_partition_record *r)
 {
 	if (r->leader_epoch != p->leader_epoch || r->partition_epoch >= p->partition_epoch)
 		p->awaits_metadata = r->eligible_leader_replicas.len > 0
+		    && meta_feature(view, rk_lit("eligible.leader.replicas.version")) > 0
 		    && meta_view_min_isr(view, p->topic->name, 1) > core_conf(p)->min_insync_replicas;
 }
 
+/* A partition as the metadata has it now. */
 static void
 take_partition(struct core_topic *t, const struct meta_view *view, const struct kp_partition_record *r)
 {
@@ -327,7 +328,6 @@ take_features(struct core *c, const struct meta_view *view)
 {
 	c->transaction_version = meta_feature(view, rk_lit("transaction.version"));
 	c->share_version = meta_feature(view, rk_lit("share.version"));
-	c->has_elr = meta_feature(view, rk_lit("eligible.leader.replicas.version")) > 0;
 }
 
 int16_t

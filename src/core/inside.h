@@ -107,7 +107,6 @@ struct core {
 	uint64_t guards;               /* how many were made (mark.c) */
 	int16_t transaction_version;   /* finalised level of the feature; 0: none */
 	int16_t share_version;         /* the same */
-	bool has_elr;                  /* the cluster keeps eligible leader replicas */
 	void (*mirror_listener)(void *arg, struct core_partition *, bool active); /* mirror.h */
 	void *mirror_listener_arg;
 	struct core_tiering *tiering;  /* NULL: this broker has no remote storage */

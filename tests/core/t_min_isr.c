@@ -5,12 +5,19 @@
 static int32_t both[] = { 1, 2 }, only_1[] = { 1 }, only_2[] = { 2 };
 static struct core_partition *p;
 
+static void
+elr_level_is(int16_t level)
+{
+	committed(KP_FEATURE_LEVEL_RECORD,
+	    &(struct kp_feature_level_record){ rk_lit("eligible.leader.replicas.version"), level });
+}
+
 /* One record waits for broker 2. */
 static void
 begin(void)
 {
 	pair_begin();
-	committed(KP_FEATURE_LEVEL_RECORD, &(struct kp_feature_level_record){ rk_lit("eligible.leader.replicas.version"), 1 });
+	elr_level_is(1);
 	topic_of("t", 1, 1, both, 2);
 	p = part("t", 0);
 	ck_assert_int_eq(put(p, batch_of(1, b.w.wall_ms)).err, RK_OK);
@@ -73,10 +80,24 @@ START_TEST(a_smaller_isr_waits_for_the_higher_minimum_before_it)
 }
 END_TEST
 
+START_TEST(without_the_feature_a_leftover_elr_holds_nothing_back)
+{
+	struct kp_partition_change_record shrink = change(only_1, only_2);
+
+	committed(KP_CONFIG_RECORD, &(struct kp_config_record){ META_OF_BROKER, rk_lit(""), rk_lit(MIN_ISR), rk_lit("2") });
+	committed(KP_PARTITION_CHANGE_RECORD, &shrink);
+	elr_level_is(0);
+	ck_assert_int_eq(p->high, 0);
+	committed(KP_CONFIG_RECORD, &(struct kp_config_record){ META_OF_BROKER, rk_lit("1"), rk_lit(MIN_ISR), rk_lit("1") });
+	ck_assert_int_eq(p->high, 1);
+}
+END_TEST
+
 START_TEST(a_granted_shrink_commits_with_its_record)
 {
 	struct core_isr_wish *w;
 
+	elr_level_is(0); /* the controller may have enabled it since */
 	pass(2 * b.core->conf->replica_lag_time_max_ms);
 	ck_assert_uint_eq(core_isr_take(b.core, &b.arena, 10, &w), 1);
 	core_isr_answer(b.core, p->topic->id, 0, RK_OK, p->leader_epoch, p->partition_epoch + 1, only_1, 1);
@@ -92,7 +113,8 @@ int
 main(void)
 {
 	const TTest *const all[] = { a_deposed_leader_ignores_a_lower_minimum,
-		a_smaller_isr_waits_for_the_higher_minimum_before_it, a_granted_shrink_commits_with_its_record };
+		a_smaller_isr_waits_for_the_higher_minimum_before_it, without_the_feature_a_leftover_elr_holds_nothing_back,
+		a_granted_shrink_commits_with_its_record };
 
 	return broker_claims("core_min_isr", all, rk_countof(all), begin, pair_end);
 }

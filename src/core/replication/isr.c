@@ -237,8 +237,9 @@ adopt(struct core_set *s, int32_t partition_epoch, const int32_t *isr, int32_t c
 	s->recovering = false;
 	for (uint16_t i = 0; i < s->count; i++) {
 		struct core_follower *f = &s->other[i];
-		/* A higher minimum may precede this change in the metadata log, and have put the follower into the ELR. */
-		p->awaits_metadata |= c->has_elr && f->isr && !core_among(isr, count, f->id);
+		/* Records that this broker has not seen may have raised the minimum or enabled the ELR, so that the
+		 * follower is now in the ELR. */
+		p->awaits_metadata |= f->isr && !core_among(isr, count, f->id);
 		f->isr = f->wanted = core_among(isr, count, f->id);
 	}
 	if (p->log != NULL)
