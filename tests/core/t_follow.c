@@ -130,6 +130,36 @@ START_TEST(so_does_one_that_ends_at_that_start)
 }
 END_TEST
 
+/* Broker 1 is empty at offset 10. Broker 2 has five records, wins an unclean election, and appends more. */
+static void
+follow_with_an_empty_log(int32_t more)
+{
+	put(part("t", 0), batch_of(5, b.w.wall_ms));
+	flow();
+	partition_is(1, 0, 1, only_1, 1, false);
+	put(part("t", 0), batch_of(5, b.w.wall_ms));
+	settle();
+	ck_assert_int_eq(st_log_set_start(part("t", 0)->log, 10), RK_OK);
+	partition_is(1, 0, 2, only_2, 1, true);
+	ck_assert_int_eq(put(other("t", 0), batch_of(more, b.w.wall_ms)).err, RK_OK);
+	both_pass(2000);
+	ck_assert_int_eq(core_start(part("t", 0)), 0);
+	ck_assert_int_eq(core_end(part("t", 0)), 5 + more);
+	same(0);
+}
+
+START_TEST(an_empty_log_beyond_the_leaders_end_hides_no_records)
+{
+	follow_with_an_empty_log(2);
+}
+END_TEST
+
+START_TEST(an_empty_log_at_the_leaders_end_hides_no_records)
+{
+	follow_with_an_empty_log(5);
+}
+END_TEST
+
 START_TEST(an_in_sync_follower_keeps_its_committed_offsets)
 {
 	put(part("t", 0), batch_of(5, b.w.wall_ms));
@@ -803,6 +833,7 @@ main(void)
 	    a_damaged_batch_is_not_copied, old_messages_from_a_leader_are_named_and_not_copied,
 	    a_follower_that_diverged_below_the_leaders_start_catches_up, so_does_one_that_ends_at_that_start,
 	    producers_are_known_to_the_next_leader, the_log_start_of_a_dropped_branch_hides_no_records,
+	    an_empty_log_beyond_the_leaders_end_hides_no_records, an_empty_log_at_the_leaders_end_hides_no_records,
 	    an_in_sync_follower_keeps_its_committed_offsets,
 	    a_leader_alone_takes_over_and_the_other_comes_back, a_folder_that_cannot_be_listed_stops_no_source,
 	    who_cannot_read_its_epochs_now_does_not_pass_for_one_without,

@@ -144,7 +144,7 @@ core_follow_take(struct core_partition *p, int32_t leader)
 		f = p->follow = rk_new(struct core_follow);
 		f->partition = p;
 		f->sync_to = -1;
-		f->told_epoch = -1;
+		f->told_epoch = f->start_epoch = -1;
 		rk_list_init(&f->all);
 		rk_list_init(&f->due);
 	}
@@ -375,6 +375,25 @@ raise_start(struct core_follow *f, int64_t start)
 	}
 }
 
+/* An empty log has no epoch to compare, and its start may belong to a branch that an unclean election dropped. It would
+ * then hide records of the leader. A fetch is too late to find out, because it can put this replica into the ISR. */
+static bool
+start_is_doubtful(const struct core_follow *f)
+{
+	struct core_partition *p = f->partition;
+
+	return f->start_epoch != p->leader_epoch && core_start(p) > 0 && core_start(p) == core_end(p) && !is_electable(p);
+}
+
+bool
+core_follow_checks_start(struct core_follow *f)
+{
+	if (!start_is_doubtful(f))
+		return false;
+	ask(f);
+	return true;
+}
+
 void
 core_follow_listed(struct core_follow *f, bool start, enum rk_err err, int64_t offset)
 {
@@ -396,8 +415,12 @@ core_follow_listed(struct core_follow *f, bool start, enum rk_err err, int64_t o
 		return;
 	if (start && offset > end && !restart_at(f, offset))
 		return;
-	if (start)
+	if (start && offset < end && start_is_doubtful(f) && !cut_to(f, offset))
+		return;
+	if (start) {
+		f->start_epoch = p->leader_epoch;
 		raise_start(f, offset);
+	}
 	f->tries = 0;
 	core_follow_start(f);
 }
@@ -541,6 +564,7 @@ core_follow_answer(struct core_follow *f, const struct kp_fetch_res_responses_pa
 		diverged(f, o->diverging_epoch.epoch, o->diverging_epoch.end_offset, o->log_start_offset);
 		return;
 	}
+	f->start_epoch = p->leader_epoch; /* the leader may now propose this replica for the ISR */
 	int64_t end = core_end(p), start = core_start(p);
 	if (start < end && end == o->log_start_offset && o->records.len >= KP_BATCH_HEAD
 	    && kp_batch_base(o->records.at) < end) {

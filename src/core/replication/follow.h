@@ -34,6 +34,7 @@ struct core_follow {
 	int64_t leader_end;         /* as ListOffsets said */
 	int64_t lag;                /* behind the leader's high watermark, as last seen */
 	int32_t told_epoch;         /* the leader epoch the leader was told */
+	int32_t start_epoch;        /* the leader epoch in which the log start needs no comparison with the leader's */
 	enum { CORE_FOLLOWS, CORE_PAUSED, CORE_ASKS } state;
 	uint8_t tries;
 	bool in_session;

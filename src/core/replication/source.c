@@ -169,7 +169,7 @@ name_one(struct core_follow *f, part_in *o)
 	}
 	if (err != RK_OK)
 		core_follow_pause(f, err);
-	if (err != RK_OK || f->source == NULL)
+	if (err != RK_OK || f->source == NULL || core_follow_checks_start(f))
 		return false;
 	*o = (part_in){.partition = p->index,
 	    .current_leader_epoch = p->leader_epoch,
