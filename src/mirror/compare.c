@@ -104,10 +104,10 @@ shared_end(struct mirror_partition *p, int32_t epoch, int64_t end, int64_t *shar
 static bool
 keeps_transactions_closed(struct mirror_partition *p, int64_t shared)
 {
-	int64_t cut = shared, start = rk_max(core_start(p->at), p->source_start); /* no record stays below start */
+	int64_t cut = shared, start = core_start(p->at);
 	bool marker = false;
 
-	if (!p->at->topic->rules.compact || shared <= start)
+	if (!p->at->topic->rules.compact || shared <= rk_max(start, p->source_start)) /* then no record stays */
 		return true;
 	enum rk_err err = st_log_end_below(p->at->log, &cut); /* as core_mirror_truncate does */
 	if (err == RK_OK && cut > start)

@@ -487,6 +487,17 @@ START_TEST(so_does_a_gap_just_below_the_divergence)
 }
 END_TEST
 
+START_TEST(and_a_gap_that_reaches_down_to_the_sources_start)
+{
+	setting_is("sync.log.start.enabled", "false");
+	mirror_a_marker("compact", false, true);
+	source.start = 4;
+	elect_uncleanly(2);
+	mirror_accept_loss();
+	assert_fails(MIRROR_DIVERGED, "delete it here", 7);
+}
+END_TEST
+
 START_TEST(a_compacted_topic_is_truncated_after_its_last_marker_or_completely)
 {
 	mirror_a_marker("compact", false, false);
@@ -580,6 +591,7 @@ main(void)
 		a_compacted_topic_does_not_follow_an_election_that_lost_a_marker,
 		a_gap_of_compaction_counts_as_a_marker,
 		so_does_a_gap_just_below_the_divergence,
+		and_a_gap_that_reaches_down_to_the_sources_start,
 		a_compacted_topic_is_truncated_after_its_last_marker_or_completely,
 		without_compaction_a_marker_is_truncated,
 		a_base_offset_that_was_damaged_in_transit_skips_nothing,
