@@ -142,6 +142,7 @@ struct api_call {
 	bool controller;             /* it came in on a controller listener */
 	bool sent_on;                /* there, in an Envelope: a broker has it from a client */
 	bool exempt;                 /* from quotas: a node asks for what the cluster needs */
+	bool denied;                 /* an authorization failed, so the caller may only pose as a node */
 	int32_t throttle_ms;         /* what quotas have said to it so far: its answer tells, and its client is silent */
 	struct rk_arena arena;       /* lives until the answer has left; decoded request and answer too */
 	void *req, *res;             /* res has its defaults when the handler gets it */

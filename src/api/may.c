@@ -81,8 +81,10 @@ api_judged(struct api_call *c, enum access_op op, enum access_kind kind, struct 
 		name = rk_lit("");
 	struct access_verdict v = access_judge(c->shared->book, c->who, op, kind, name);
 	c->shared->judged[v.allowed] += !only_asked;
-	if (!v.allowed && !only_asked)
+	if (!v.allowed && !only_asked) {
+		c->denied = true;
 		say_denied(c, op, kind, name, &v);
+	}
 	return v.allowed;
 }
 

@@ -81,6 +81,8 @@ between_nodes(const struct node_call *k)
 
 	if (k->row == NULL || k->api.controller)
 		return k->api.controller;
+	if (k->api.denied)
+		return false;
 	if (k->api.head.key == KP_FETCH && q != NULL)
 		return (k->api.head.version >= 15 ? q->replica_state.replica_id : q->replica_id) >= 0;
 	return k->row->right.op == ACCESS_CLUSTER_ACTION || (k->api.head.key == KP_DESCRIBE_TENANTS && k->api.exempt);

@@ -57,9 +57,10 @@ exempt(const struct node_call *k)
 {
 	int16_t key = k->api.head.key;
 
-	return k->api.exempt || k->api.own || k->row == NULL || (k->row->where & API_INTERNAL) || key == KP_WRITE_TXN_MARKERS
-	    || key == KP_SASL_HANDSHAKE || key == KP_SASL_AUTHENTICATE
-	    || (key >= KP_INITIALIZE_SHARE_GROUP_STATE && key <= KP_READ_SHARE_GROUP_STATE_SUMMARY);
+	if (k->api.exempt || k->api.own || k->row == NULL || key == KP_SASL_HANDSHAKE || key == KP_SASL_AUTHENTICATE)
+		return true;
+	return !k->api.denied && ((k->row->where & API_INTERNAL) || key == KP_WRITE_TXN_MARKERS
+	    || (key >= KP_INITIALIZE_SHARE_GROUP_STATE && key <= KP_READ_SHARE_GROUP_STATE_SUMMARY));
 }
 
 /* Who is far from being throttled has a little time counted with the next request of the connection: a look into the
