@@ -128,6 +128,18 @@ find(struct page *p, const char *id)
 	return NULL;
 }
 
+/* The user's own least recently used session, so that one user's logins do not end everyone's; else that of all. */
+static struct session *
+session_to_evict(struct page *p, struct rk_str user)
+{
+	rk_list_each(&p->sessions, m) {
+		struct session *s = rk_of(m, struct session, link);
+		if (rk_str_eq((struct rk_str){ s->user, s->len }, user))
+			return s;
+	}
+	return rk_of(p->sessions.next, struct session, link);
+}
+
 static struct session *
 begin(struct page *p, const struct page_login *l)
 {
@@ -139,7 +151,7 @@ begin(struct page *p, const struct page_login *l)
 	if (text == NULL || !rk_str_int(rk_str_of(text), &life) || life <= 0)
 		life = LIFE_MS;
 	if (p->session_count == SESSIONS_MAX)
-		end(p, rk_of(p->sessions.next, struct session, link));
+		end(p, session_to_evict(p, l->user));
 	for (int i = 0; i < ID_LEN; i += 16)
 		snprintf(s->id + i, 17, "%016" PRIx64, rk_chance(p->env));
 	s->used_ms = rk_now(p->env);

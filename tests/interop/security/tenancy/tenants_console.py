@@ -6,6 +6,7 @@ import urllib.request
 
 from tenants_lib import CLUSTER_DENIED, GROUP_DENIED, HTTP, TOPIC_DENIED, check, equal, settings
 
+SESSIONS_MAX = 1024
 CLUSTER_REQUESTS = {
     "DescribeAcls": {"resource_type_filter": 1, "pattern_type_filter": 1, "operation": 1, "permission_type": 1},
     "DescribeUserScramCredentials": {"users": None}, "DescribeClientQuotas": {}, "DescribeLogDirs": {"topics": None},
@@ -47,8 +48,18 @@ def post(route, body, **headers):
         return e.code, e.read().decode()
 
 
+def log_in(user):
+    return "Bearer " + json.loads(post("login", {"user": user, "password": settings(user)["sasl.password"]})[1])["session"]
+
+
+def check_sessions(user, other):
+    sessions = [log_in(other)] + [log_in(user) for _ in range(SESSIONS_MAX)]
+    equal(f"console: {user}'s logins end only that user's oldest sessions",
+          [post("ListGroups", {"broker": 1, "request": {}}, Authorization=sessions[i])[0] for i in (0, 1, -1)], [200, 401, 200])
+
+
 def check_console(user, own, other):
-    session = "Bearer " + json.loads(post("login", {"user": user, "password": settings(user)["sasl.password"]})[1])["session"]
+    session = log_in(user)
 
     def ask(route, request):
         return [post(route, {"broker": broker, "request": request}, Authorization=session) for broker in (1, 2, 3)]

@@ -6,7 +6,7 @@ FindCoordinator request; the console's requests reach the leaders and coordinato
 from confluent_kafka import Consumer, ConsumerGroupTopicPartitions, Producer, TopicCollection
 from confluent_kafka.admin import AdminClient, ConfigResource, NewPartitions, NewTopic
 
-from tenants_console import check_console
+from tenants_console import check_console, check_sessions
 from tenants_lib import (CLUSTER_DENIED, GROUP_DENIED, TOPIC_DENIED, TRANSACTION_DENIED, check, create, equal, error_of, must, run,
                          run_cases, send, settings, start_java, two_tenants)
 from waiting import until
@@ -55,6 +55,7 @@ def java_clients():
 def console():
     for side in SIDES:
         check_console(*side)
+    check_sessions("alice", "carol")
 
 
 def consume(user, protocol, group, topic):
