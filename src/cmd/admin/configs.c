@@ -270,7 +270,24 @@ trim(char *p, char *end)
 	return p;
 }
 
-/* One key=value with brackets around values that have commas; the brackets go. */
+/* Removes one pair of brackets around the whole value. */
+static char *
+unwrap(char *value)
+{
+	char *q = value;
+
+	if (*q != '[')
+		return value;
+	for (int depth = 1; depth > 0 && *++q != 0;)
+		depth += *q == '[' ? 1 : *q == ']' ? -1 : 0;
+	if (*q == 0 || q[1] != 0)
+		return value;
+	*q = 0;
+	return value + 1;
+}
+
+/* One key=value with brackets around values that have commas. As in Kafka, all brackets go, but a policy's regular
+ * expressions keep their character classes. */
 static bool
 add_pair(struct cmd_configs *g, char *p, char *end)
 {
@@ -288,10 +305,14 @@ add_pair(struct cmd_configs *g, char *p, char *end)
 	if (eq == NULL)
 		return false;
 	char *key = trim(p, eq), *value = to = trim(eq + 1, end);
-	for (char *q = value; *q != 0; q++)
-		if (*q != '[' && *q != ']')
-			*to++ = *q;
-	*to = 0;
+	if (conf_is_policy_key(rk_str_of(key))) {
+		value = unwrap(value);
+	} else {
+		for (char *q = value; *q != 0; q++)
+			if (*q != '[' && *q != ']')
+				*to++ = *q;
+		*to = 0;
+	}
 	g->change[g->changes++] = (struct cmd_change){key, value};
 	return true;
 }
