@@ -132,6 +132,7 @@ def bad_sources():
             ("a misspelled key", SOURCE + f"ssl.key.pasword={SECRET}\n", "ssl.key.pasword"),
             ("a broken continuation", ADDRESS + f"ssl.keystore.key=BEGIN\n{SECRET}\n", "line 3", "backslash"),
             ("a bad number", SOURCE + "throttled.rate=fast\n", "throttled.rate"),
+            ("a bad unit", SOURCE + "throttled.rate=50Mbit\n", "a size such as 50M"),
             ("a huge value", SOURCE + "topics.include=" + "a" * 40000, "topics.include is longer"),
             ("too many keys", "a.b=c\n" * 1001, "more than 1000 keys"),
             ("a wrong password", ADDRESS + login("mirror", SECRET + "x"), "(authentication)", "--force"),

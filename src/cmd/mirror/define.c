@@ -1,4 +1,5 @@
 /* define.c - rookery cluster-mirrors --create, --alter and --delete. */
+#include <ctype.h>
 #include "src/cmd/mirror/config_file.h"
 #include "src/cmd/mirror/session.h"
 #include "src/cmd/size.h"
@@ -23,8 +24,12 @@ set_config(struct cmd_mirror_session *s, struct kp_alter_mirror_req *req, struct
 		return cmd_client_fail(&s->client, RK_INVALID_CONFIG, "the value of %.*s is longer than %d bytes", key.len, key.at,
 		    INT16_MAX);
 	value = rk_arena_str(&s->arena, value);
-	if (rk_str_is(key, "throttled.rate") && value.len > 0 && cmd_size_parse(value.at, &bytes) == NULL)
+	if (rk_str_is(key, "throttled.rate") && value.len > 0 && isdigit((unsigned char)value.at[0])) {
+		const char *why = cmd_size_parse(value.at, &bytes);
+		if (why != NULL)
+			return cmd_client_fail(&s->client, RK_INVALID_CONFIG, "throttled.rate=%.100s: %s", value.at, why);
 		value = rk_arena_print(&s->arena, "%" PRId64, bytes);
+	}
 	req->configs.at[i] = (struct kp_alter_mirror_req_configs){rk_arena_str(&s->arena, key), value};
 	req->configs.len += i == req->configs.len;
 	return true;

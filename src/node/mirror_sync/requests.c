@@ -78,7 +78,7 @@ report_failure(struct sync_round *r, const struct peer *p, int16_t key, enum rk_
 	const char *why = node_link_why(p->link)[0] != '\0' ? node_link_why(p->link) : rk_err_name(err);
 	if (err == RK_UNSUPPORTED_VERSION)
 		node_sync_problem(r, KP_PROBLEM_UNREACHABLE, address, "The source broker has no usable version of %s. A "
-		    "source needs Kafka 2.1 or later, and 4.1 for share groups.", api);
+		    "source needs Kafka 2.1 or later, and 4.1 for share groups. The address must not be a controller's.", api);
 	else if (node_link_rejected(p->link))
 		node_sync_problem(r, KP_PROBLEM_AUTHENTICATION, address, "Authentication with the source failed (%s). Check "
 		    "the mirror's security.protocol, credentials and certificates.", why);

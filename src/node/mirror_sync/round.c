@@ -129,7 +129,7 @@ must_abort(struct sync_round *r)
 	for (int i = 0; i < FILTERS; i++) {
 		struct filter f = filter(r, i);
 		if (f.patterns->error.len > 0)
-			r->aborted = node_sync_print(r, "Nothing is synced until %s is corrected: %.*s", f.name,
+			r->aborted = node_sync_print(r, "The sync fails until %s is corrected, but records are still copied: %.*s", f.name,
 			    SYNC_TEXT(f.patterns->error));
 	}
 	r->unsettled |= r->arena.refused;
