@@ -235,6 +235,9 @@ count_entries(const struct kp_desc *d, const char *at)
 		if (f->shape == KP_ARRAY)
 			list = *(const struct kp_any *)(const void *)(at + f->at);
 		n += f->shape == KP_ARRAY ? rk_max(list.len, 0) : 0;
+		/* A tagged field counts as an entry if it is sent. */
+		n += f >= d->field + d->plain && f->shape != KP_ARRAY && f->type == KP_T_UUID
+		    && !rk_uuid_zero(*(const struct rk_uuid *)list.at);
 		for (int32_t i = 0; f->type == KP_T_STRUCT && list.at != NULL && i < list.len; i++)
 			n += count_entries(f->sub, (const char *)list.at + (size_t)i * f->sub->size);
 	}
