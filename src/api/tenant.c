@@ -19,6 +19,47 @@ api_tenant_is_full(const struct api_call *c, const struct core_partition *p)
 	return tenant_at_limit(owner_of(c, p->topic->name), TENANT_STORAGE);
 }
 
+static struct rk_str
+storage_refusal(struct api_call *c, struct tenant *t)
+{
+	tenant_note_refusal(t, TENANT_STORAGE, rk_now(c->shared->env));
+	return rk_arena_print(&c->arena, "Tenant %s stores %" PRId64 " bytes, and its storage limit is %" PRId64 ". "
+	    "Delete records or topics, shorten their retention, or ask for a higher limit.", t->name.at,
+	    tenant_used(t, TENANT_STORAGE), t->max[TENANT_STORAGE]);
+}
+
+static struct rk_str
+producers_refusal(struct api_call *c, struct tenant *t)
+{
+	tenant_note_refusal(t, TENANT_PRODUCERS, rk_now(c->shared->env));
+	return rk_arena_print(&c->arena, "The partition already remembers %" PRId64 " producers, which is the limit of tenant "
+	    "%s. Reuse producers, wait until idle ones expire (producer.id.expiration.ms), or ask for a higher limit.",
+	    t->max[TENANT_PRODUCERS], t->name.at);
+}
+
+struct rk_str
+api_tenant_refusal(struct api_call *c, struct core_partition *p, int64_t producer_id)
+{
+	struct tenant *t = owner_of(c, p->topic->name);
+
+	if (tenant_at_limit(t, TENANT_STORAGE))
+		return storage_refusal(c, t);
+	return t != NULL && core_exceeds_producers(p, producer_id, t->max[TENANT_PRODUCERS]) ? producers_refusal(c, t)
+	    : RK_STR_NULL;
+}
+
+/* Not at the limit itself: librdkafka cannot abort a transaction whose first partition was refused, and stops. */
+bool
+api_tenant_admit_markers(struct api_call *c, struct rk_str topic)
+{
+	struct tenant *t = owner_of(c, topic);
+
+	if (!tenant_at_limit(t, TENANT_STORAGE) || tenant_used(t, TENANT_STORAGE) / 2 < t->max[TENANT_STORAGE])
+		return true;
+	tenant_note_refusal(t, TENANT_STORAGE, rk_now(c->shared->env));
+	return false;
+}
+
 /* Brokers produce dead letters, which a refusal would lose. */
 static bool
 is_broker(struct api_call *c)
@@ -33,16 +74,13 @@ api_tenant_append(struct api_call *c, struct core_partition *p, struct core_appe
 	uint64_t before = p->topic->counts.bytes_in;
 
 	a->over_limit = tenant_at_limit(t, TENANT_STORAGE) && !is_broker(c);
+	a->producers_max = t == NULL ? 0 : t->max[TENANT_PRODUCERS];
 	core_append(p, a);
 	if (t == NULL)
 		return;
 	t->usage.local_bytes += (int64_t)(p->topic->counts.bytes_in - before);
-	if (!a->over_limit || a->err != RK_POLICY_VIOLATION || a->message.len > 0)
-		return;
-	tenant_note_refusal(t, TENANT_STORAGE, rk_now(c->shared->env));
-	a->message = rk_arena_print(&c->arena, "Tenant %s stores %" PRId64 " bytes, and its storage limit is %" PRId64 ". "
-	    "Delete records or topics, shorten their retention, or ask for a higher limit.", t->name.at,
-	    tenant_used(t, TENANT_STORAGE), t->max[TENANT_STORAGE]);
+	if (a->err == RK_POLICY_VIOLATION && a->message.len <= 0 && (a->over_limit || a->producers_max > 0))
+		a->message = a->over_limit ? storage_refusal(c, t) : producers_refusal(c, t);
 }
 
 enum rk_err

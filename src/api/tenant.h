@@ -15,7 +15,12 @@ api_caller_tenant(const struct api_call *c)
 }
 
 bool api_tenant_is_full(const struct api_call *, const struct core_partition *);
-/* core_append, within the storage limit of the topic's tenant. */
+/* A partition that is added to a transaction gets a marker, which no limit refuses. These two decide before that.
+ * On the leader: why a new batch of this producer would be refused; null if it would not. */
+struct rk_str api_tenant_refusal(struct api_call *, struct core_partition *, int64_t producer_id);
+/* On the coordinator: false if the topic's tenant stores twice its limit. */
+rk_must_use bool api_tenant_admit_markers(struct api_call *, struct rk_str topic);
+/* core_append, within the limits of the topic's tenant. */
 void api_tenant_append(struct api_call *, struct core_partition *, struct core_append *);
 /* Call before a request may create this group or transactional ID in the shard.
  * RK_POLICY_VIOLATION: it is new, and its tenant is at the limit. *shard is then NULL. */

@@ -97,6 +97,20 @@ too_early(const struct core_partition *p, const struct core_append *a, enum rk_e
 	return taken_over || (midway && core_behind_missed(c, a)) ? RK_NOT_LEADER_OR_FOLLOWER : err;
 }
 
+bool
+core_exceeds_producers(struct core_partition *p, int64_t producer_id, int64_t max)
+{
+	const struct core *c = core_of(p);
+	struct st_producers *known = max <= 0 || producer_id < 0 || p->log == NULL ? NULL : st_log_producers(p->log);
+
+	if (known == NULL || st_producers_count(known) < max || st_producers_get(known, producer_id) != NULL)
+		return false;
+	/* The periodic expiration skips idle logs, and one that refuses all producers is idle. */
+	if (rk_wall(c->env) - st_producers_expired_ms(known) >= c->conf->producer_id_expiration_check_interval_ms)
+		st_producers_expire(known, rk_wall(c->env), c->conf->producer_id_expiration_ms);
+	return st_producers_count(known) >= max;
+}
+
 /* The batch is fit: in it goes, unless its producer has sent it before. */
 static void
 take_in(struct core_partition *p, struct core_append *a)
@@ -121,7 +135,7 @@ take_in(struct core_partition *p, struct core_append *a)
 		a->need = base + kp_batch_last_delta(a->at) + 1;
 		return;
 	}
-	if (err == RK_OK && a->over_limit)
+	if (err == RK_OK && (a->over_limit || core_exceeds_producers(p, kp_batch_producer(a->at), a->producers_max)))
 		err = RK_POLICY_VIOLATION;
 	if (err == RK_OK)
 		st_log_filled(log, a->fill);

@@ -272,6 +272,7 @@ struct core_append {
 	bool transactional; /* the request named a transactional id */
 	bool adds;          /* and is of a version whose batches add their partition to it (mark.h) */
 	uint64_t guard;     /* of core_unverified; 0: none */
+	int64_t producers_max; /* RK_POLICY_VIOLATION if core_exceeds_producers */
 	uint64_t place;     /* a hash of topic and partition as the request names them */
 	struct rk_arena *arena;
 	int64_t wall_ms;
@@ -300,6 +301,8 @@ rk_must_use enum rk_err core_only_batch(struct core_append *, int16_t version);
 /* at and len are one whole batch (core_only_batch). Checks as Kafka's leader does, then appends.
  * After RK_OK the caller that has acks=all waits, when core_acked is false, with core_wait_acks. */
 void core_append(struct core_partition *, struct core_append *);
+/* True if the producer is new to the log, which already remembers max others. Below 1 there is no limit. */
+bool core_exceeds_producers(struct core_partition *, int64_t producer_id, int64_t max);
 /* A client's batch was refused with an error after which it comes again: those behind it are not to take its place. */
 void core_missed(struct core *, const struct core_append *);
 bool core_acked(const struct core_partition *, const struct core_append *);

@@ -41,7 +41,7 @@ struct tenant {
 	struct rk_str fault;      /* the first mistake in its definition, whose other parts apply; null: none */
 	uint32_t fault_count;
 	int64_t max[TENANT_LIMITS];   /* -1: no limit */
-	int64_t count[TENANT_LIMITS]; /* on this node, for the limits after TENANT_STORAGE; 0 in a new set */
+	int64_t count[TENANT_LIMITS]; /* on this node, for connections, names and sessions; 0 in a new set */
 	struct quota_who quota;
 	struct quota_seen budgets;
 	struct tenant_usage usage;
@@ -109,7 +109,7 @@ tenant_used(const struct tenant *t, enum tenant_limit limit)
 	return limit == TENANT_STORAGE ? t->usage.local_bytes + t->usage.remote_bytes : t->count[limit];
 }
 
-/* False for NULL. Not for the quotas. */
+/* False for NULL. Not for the quotas, or for producers, which each partition counts. */
 static inline bool
 tenant_at_limit(const struct tenant *t, enum tenant_limit limit)
 {

@@ -48,7 +48,7 @@ void
 tenant_note_refusal(struct tenant *t, enum tenant_limit limit, int64_t now_ms)
 {
 	t->usage.refusals++;
-	rk_say_limited(&t->usage.log_limit, now_ms, RK_WARN, "Refused a client because tenant %s uses %" PRId64 " and its %s "
-	    "is %" PRId64 ". Reduce its usage, or raise the limit with rookery tenants --alter.", t->name.at,
-	    tenant_used(t, limit), tenant_limit_keys[limit], t->max[limit]);
+	rk_say_limited(&t->usage.log_limit, now_ms, RK_WARN, "Refused a client because tenant %s has reached its %s "
+	    "of %" PRId64 ". Reduce its usage, or raise the limit with rookery tenants --alter.", t->name.at,
+	    tenant_limit_keys[limit], t->max[limit]);
 }

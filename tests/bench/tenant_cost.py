@@ -21,7 +21,8 @@ from raw import Conn, string  # noqa: E402
 
 TENANTS, TURNS = (int(x) for x in [*sys.argv[1:], *["1000", "151"][len(sys.argv) - 1:]])
 LOAD = os.path.join(os.path.dirname(ROOKERY), "tests/bench/tenants")
-LIMITS = "producer-byte-rate consumer-byte-rate request-percentage mutation-rate max-storage max-connections max-groups max-transactional-ids max-share-sessions"
+LIMITS = """producer-byte-rate consumer-byte-rate request-percentage mutation-rate max-storage max-connections max-groups
+    max-transactional-ids max-share-sessions max-partition-producers"""
 SASL_HANDSHAKE, SASL_AUTHENTICATE, TOPICS_PER_TURN = 17, 36, 20
 
 

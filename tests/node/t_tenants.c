@@ -1,8 +1,11 @@
 /* t_tenants.c - a node enforces a tenant's limits and keeps its monthly sums, also across crashes and disk faults. */
+#include "protocol/batch.h"
+#include "protocol/gen/add_partitions_to_txn.h"
 #include "protocol/gen/create_topics.h"
 #include "protocol/gen/delete_groups.h"
 #include "protocol/gen/delete_records.h"
 #include "protocol/gen/describe_tenants.h"
+#include "protocol/gen/end_txn.h"
 #include "protocol/gen/find_coordinator.h"
 #include "protocol/gen/incremental_alter_configs.h"
 #include "protocol/gen/init_producer_id.h"
@@ -73,15 +76,30 @@ batch(int32_t number)
 }
 
 static const struct kp_produce_res_responses_partition_responses *
-produce(const char *topic, int32_t partition, int32_t number)
+send_batch(const char *topic, int32_t partition, struct rk_str bytes, const char *transactional_id)
 {
-	struct rk_str bytes = batch(number);
 	struct kp_produce_req_topic_data_partition_data p = { partition, { (uint8_t *)(uintptr_t)bytes.at, bytes.len, NULL } };
 	struct kp_produce_req_topic_data t = { .name = rk_str_of(topic), .partition_data = { &p, 1 } };
 	const struct kp_produce_res *r = one_ask(ONE_BROKER, KP_PRODUCE, 12, &(struct kp_produce_req){
-	    .transactional_id = RK_STR_NULL, .acks = -1, .timeout_ms = 1000, .topic_data = { &t, 1 } });
+	    .transactional_id = rk_str_of(transactional_id), .acks = -1, .timeout_ms = 1000, .topic_data = { &t, 1 } });
 
 	return r->responses.at[0].partition_responses.at;
+}
+
+static const struct kp_produce_res_responses_partition_responses *
+produce(const char *topic, int32_t partition, int32_t number)
+{
+	return send_batch(topic, partition, batch(number), NULL);
+}
+
+/* The error code for the producer's first batch. */
+static int16_t
+produce_as(int64_t producer, const char *topic, int32_t partition, const char *transactional_id)
+{
+	struct sim_batch b = { .seed = 1, .count = 1, .value_max = 10, .ms = one_wall_ms(), .producer = producer,
+		.attr = transactional_id == NULL ? 0 : KP_ATTR_TXN };
+
+	return send_batch(topic, partition, sim_batch_make(&b, one_arena()), transactional_id)->error_code;
 }
 
 START_TEST(the_controller_refuses_invalid_tenants)
@@ -115,6 +133,74 @@ START_TEST(a_full_tenant_gets_its_retries_acknowledged_and_resumes_after_a_delet
 	one_ask(ONE_BROKER, KP_DELETE_RECORDS, 2, &(struct kp_delete_records_req){ { &topic, 1 }, 1000 });
 	one_pass(5 * ONE_SECOND);
 	ck_assert_int_eq(produce("shop.orders", 0, 1)->base_offset, 10);
+}
+END_TEST
+
+START_TEST(a_partition_takes_no_more_producers_than_its_tenant_allows)
+{
+	set("shop.partition.producers.max", "2");
+	ck_assert_int_eq(produce("shop.orders", 0, 0)->error_code, 0);
+	ck_assert_int_eq(produce_as(1, "shop.orders", 0, NULL), 0);
+	ck_assert_int_eq(produce_as(2, "shop.orders", 0, NULL), POLICY_VIOLATION);
+	ck_assert(one_said("already remembers 2 producers"));
+	ck_assert_int_eq(produce("shop.orders", 0, 1)->error_code, 0);
+	ck_assert_int_eq(produce_as(-1, "shop.orders", 0, NULL), 0);
+	ck_assert_int_eq(produce_as(2, "shop.orders", 1, NULL), 0);
+	for (int producer = 0; producer < 3; producer++)
+		ck_assert_int_eq(produce_as(producer, "shop_other", 0, NULL), 0);
+	ck_assert(one_again(true));
+	one_pass(ONE_SECOND);
+	ck_assert_int_eq(produce_as(2, "shop.orders", 0, NULL), POLICY_VIOLATION);
+	rk_of(one_node()->env, struct sim_world, env)->wall_ms += one_node()->conf->producer_id_expiration_ms;
+	one_pass(11 * MINUTE);
+	ck_assert_int_eq(produce_as(2, "shop.orders", 0, NULL), 0);
+}
+END_TEST
+
+/* Returns the producer ID of shop.tx. */
+static int64_t
+init_transactions(void)
+{
+	one_ask(ONE_BROKER, KP_FIND_COORDINATOR, 3, &(struct kp_find_coordinator_req){ .key = rk_lit("x"), .key_type = 1 });
+	one_ask(ONE_BROKER, KP_INIT_PRODUCER_ID, 2, &(struct kp_init_producer_id_req){ .transactional_id = RK_STR_NULL });
+	one_pass(ONE_SECOND);
+	const struct kp_init_producer_id_res *r = one_ask(ONE_BROKER, KP_INIT_PRODUCER_ID, 2,
+	    &(struct kp_init_producer_id_req){ .transactional_id = rk_lit("shop.tx"), .transaction_timeout_ms = 60000 });
+	return r->producer_id;
+}
+
+static int16_t
+add_partition(int64_t producer, int32_t partition)
+{
+	struct kp_add_partitions_to_txn_req_v3_and_below_topics t = { rk_lit("shop.orders"), { &partition, 1 } };
+	const struct kp_add_partitions_to_txn_res *r = one_ask(ONE_BROKER, KP_ADD_PARTITIONS_TO_TXN, 3,
+	    &(struct kp_add_partitions_to_txn_req){ .v3_and_below_transactional_id = rk_lit("shop.tx"),
+	    .v3_and_below_producer_id = producer, .v3_and_below_topics = { &t, 1 } });
+
+	return r->results_by_topic_v3_and_below.at[0].results_by_partition.at[0].partition_error_code;
+}
+
+START_TEST(a_refused_partition_gets_no_transaction_marker)
+{
+	static const int64_t ends[] = { 2, 10, 0, 1, 0 };
+	int64_t id = init_transactions();
+
+	set("shop.partition.producers.max", "1");
+	ck_assert_int_eq(produce_as(id, "shop.orders", 0, "shop.tx"), 0);
+	ck_assert_int_eq(produce("shop.orders", 1, 0)->error_code, 0);
+	ck_assert_int_eq(produce_as(id, "shop.orders", 1, "shop.tx"), POLICY_VIOLATION);
+	set("shop.storage.bytes.max", rk_arena_print(one_arena(), "%d", batch(0).len).at);
+	ck_assert_int_eq(produce_as(id, "shop.orders", 0, "shop.tx"), 0); /* a retry */
+	ck_assert_int_eq(produce_as(id, "shop.orders", 2, "shop.tx"), POLICY_VIOLATION);
+	ck_assert_int_eq(add_partition(id, 3), 0);
+	set("shop.storage.bytes.max", rk_arena_print(one_arena(), "%d", batch(0).len / 2).at);
+	ck_assert_int_eq(add_partition(id, 4), POLICY_VIOLATION);
+	const struct kp_end_txn_res *r = one_ask(ONE_BROKER, KP_END_TXN, 5,
+	    &(struct kp_end_txn_req){ rk_lit("shop.tx"), id, 0, true });
+	ck_assert_int_eq(r->error_code, 0);
+	one_pass(ONE_SECOND);
+	for (int32_t i = 0; i < (int32_t)rk_countof(ends); i++)
+		ck_assert_int_eq(core_end(core_partition(core_topic_named(one_node()->core, rk_lit("shop.orders")), i)), ends[i]);
 }
 END_TEST
 
@@ -202,6 +288,8 @@ main(void)
 {
 	const TTest *const all[] = { the_controller_refuses_invalid_tenants,
 		a_full_tenant_gets_its_retries_acknowledged_and_resumes_after_a_deletion,
+		a_partition_takes_no_more_producers_than_its_tenant_allows,
+		a_refused_partition_gets_no_transaction_marker,
 		only_new_groups_and_transactional_ids_are_refused,
 		byte_hours_survive_crashes_and_disk_faults_and_end_with_the_month };
 

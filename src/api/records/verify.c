@@ -4,6 +4,7 @@
 #include "src/api/records/verify.h"
 #include "protocol/batch.h"
 #include "protocol/gen/produce.h"
+#include "src/api/tenant.h"
 #include "src/config/config.h"
 
 enum { ADDS_FROM = 12, ABORTABLE_FROM = 11 };
@@ -105,6 +106,10 @@ collect(struct api_verify *v)
 				o->err = RK_OK; /* the append says it, with the leader there is */
 			if (o->guard == 0)
 				continue;
+			if (v->ask.add && (o->message = api_tenant_refusal(c, p, x.producer_id)).len >= 0) {
+				o->err = RK_POLICY_VIOLATION;
+				continue;
+			}
 			v->place[v->ask.count] = n;
 			v->ask.part[v->ask.count++] = (struct core_verify_part){ .topic = rk_arena_str(&c->arena, p->topic->name),
 				.partition = p->index, .topic_id = p->topic->id };

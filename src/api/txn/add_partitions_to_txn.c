@@ -4,6 +4,7 @@
  * (verify_only) to hear whether a partition is in. A partition that does not exist spoils its whole transaction. */
 #include "protocol/gen/add_partitions_to_txn.h"
 #include "src/api/may.h"
+#include "src/api/tenant.h"
 #include "src/api/txn/txn.h"
 
 typedef struct kp_add_partitions_to_txn_req_transactions txn_in;
@@ -46,12 +47,12 @@ shape(struct api_call *c, const txn_in *q, txn_out *o)
 		/* Markers go by name. With metadata from before a re-creation, they would go to the deleted topic. */
 		if (!meta_topic_named(&c->view, t->name, &m) || (!rk_uuid_zero(id) && !rk_uuid_eq(id, m.id)))
 			m.partitions = 0;
+		bool full = producer && !barred && !api_tenant_admit_markers(c, t->name);
 		for (int32_t k = 0; k < t->results_by_partition.len; k++) {
 			int32_t index = t->results_by_partition.at[k].partition_index;
 			bool there = index >= 0 && index < m.partitions;
-			if (barred || !there)
-				t->results_by_partition.at[k].partition_error_code = rk_err_wire(barred
-				    ? RK_TOPIC_AUTHORIZATION_FAILED : RK_UNKNOWN_TOPIC_OR_PARTITION);
+			t->results_by_partition.at[k].partition_error_code = rk_err_wire(barred ? RK_TOPIC_AUTHORIZATION_FAILED
+			    : !there ? RK_UNKNOWN_TOPIC_OR_PARTITION : full ? RK_POLICY_VIOLATION : RK_OK);
 		}
 	}
 	return true;

@@ -18,26 +18,40 @@ index_members(struct cmd_doctor *d, const struct kp_describe_tenants_res *all)
 	return members;
 }
 
-/* Sharing a named resource is deliberate. Rights on everything, or on the cluster, defeat the prefixes. */
 static bool
-is_broad(const resource *r, int8_t operation)
+is_above_a_prefix(struct rk_str name, const struct kp_describe_tenants_res *all)
 {
-	return r->resource_type == ACCESS_CLUSTER ? operation != ACCESS_IDEMPOTENT_WRITE
-	    : r->pattern_type == ACCESS_LITERAL && rk_str_is(r->resource_name, "*");
+	for (int32_t i = 0; i < all->tenants.len; i++)
+		if (all->tenants.at[i].prefix.len > name.len && rk_str_has_prefix(all->tenants.at[i].prefix, name))
+			return true;
+	return false;
+}
+
+/* Sharing a named resource is deliberate. Rights on everything, on the cluster or on a shorter prefix are not. */
+static bool
+is_broad(const resource *r, int8_t operation, const struct kp_describe_tenants_res *all)
+{
+	if (r->resource_type == ACCESS_CLUSTER)
+		return operation != ACCESS_IDEMPOTENT_WRITE;
+	return r->pattern_type == ACCESS_LITERAL ? rk_str_is(r->resource_name, "*")
+	    : is_above_a_prefix(r->resource_name, all);
 }
 
 /* Adds a member to the set a second time if it has an ACL for its tenant's topics. */
 static void
-check_resource(struct cmd_doctor *d, const resource *r, const tenant *tenants, struct rk_set *members)
+check_resource(struct cmd_doctor *d, const resource *r, const struct kp_describe_tenants_res *all,
+    struct rk_set *members)
 {
 	for (int32_t i = 0; i < r->acls.len; i++) {
 		struct rk_str principal = r->acls.at[i].principal;
 		const struct rk_set_entry *member = rk_set_find(members, principal, 0);
-		if ((member != NULL || rk_str_is(principal, "User:*")) && is_broad(r, r->acls.at[i].operation))
+		bool own = member != NULL && r->pattern_type == ACCESS_PREFIXED
+		    && rk_str_eq(r->resource_name, all->tenants.at[member->value].prefix);
+		if (!own && (member != NULL || rk_str_is(principal, "User:*")) && is_broad(r, r->acls.at[i].operation, all))
 			cmd_doctor_found(d, "an ACL allows %.*s %s on the %s %.*s, so tenants are not isolated", principal.len,
 			    principal.at, access_op_name(r->acls.at[i].operation), access_kind_name(r->resource_type),
 			    r->resource_name.len, r->resource_name.at);
-		if (member != NULL && r->resource_type == ACCESS_TOPIC && rk_str_eq(r->resource_name, tenants[member->value].prefix))
+		if (own && r->resource_type == ACCESS_TOPIC)
 			(void)rk_set_add(members, principal, 0);
 	}
 }
@@ -56,7 +70,7 @@ check_acls(struct cmd_doctor *d, const struct cmd_tenants *found)
 		return;
 	}
 	for (int32_t i = 0; i < res.resources.len; i++)
-		check_resource(d, &res.resources.at[i], found->all.tenants.at, &members);
+		check_resource(d, &res.resources.at[i], &found->all, &members);
 	for (int32_t i = 0; i < found->all.tenants.len; i++) {
 		const tenant *t = &found->all.tenants.at[i];
 		for (int32_t k = 0; k < t->principals.len && t->prefix.len > 0; k++)

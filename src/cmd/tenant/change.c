@@ -84,6 +84,9 @@ read_members(struct cmd_tenant *s)
 static bool
 read_limits(struct cmd_tenant *s)
 {
+	static const bool in_bytes[TENANT_LIMITS] = { [TENANT_PRODUCE] = true, [TENANT_FETCH] = true,
+		[TENANT_STORAGE] = true };
+
 	for (int i = 0; i < TENANT_LIMITS; i++) {
 		const char *text = cmd_text(s->args, cmd_tenant_limit_options[i]);
 		char digits[24] = "";
@@ -92,6 +95,8 @@ read_limits(struct cmd_tenant *s)
 			continue;
 		if (strcmp(text, "none") != 0) {
 			const char *why = cmd_size_parse(text, &max);
+			if (why != NULL && !in_bytes[i])
+				why = "expected a whole number without a unit, such as 25";
 			if (why != NULL || max < 0)
 				return FAIL("--%s '%.100s': %s. Write none for no limit", cmd_tenant_limit_options[i], text,
 				    why != NULL ? why : "it is negative");

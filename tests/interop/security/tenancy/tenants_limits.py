@@ -10,7 +10,7 @@ from tenants_lib import (POLICY_VIOLATION, TOPIC_DENIED, check, connect, create,
                          send, settings, start_java, two_tenants)
 from waiting import until
 
-METADATA, SHARE_FETCH, SHARE_SESSION_LIMIT_REACHED = 3, 78, 133
+METADATA, WRITE_TXN_MARKERS, SHARE_FETCH, SHARE_SESSION_LIMIT_REACHED = 3, 27, 78, 133
 LARGE = batch([b"x" * 100000])
 
 
@@ -51,6 +51,37 @@ def request_time():
     with limit("request-percentage", 1), connect(cluster[1], "alice") as alice, connect(cluster[1], "carol") as carol:
         check("--request-percentage throttles alice", until(lambda: alice.call(METADATA, 4, request).take("i") > 0))
         equal("but not carol", carol.call(METADATA, 4, request).take("i"), 0)
+
+
+def denied_requests():
+    """Only brokers may send WriteTxnMarkers, and theirs are exempt from quotas and metering."""
+    markers = b"\0\2" + struct.pack(">qhb", 1, 0, 0) + b"\2\2t\x7f" + bytes(4 * 126) + b"\0" + struct.pack(">i", 0) + b"\0\0"
+    before = metric(cluster, "received_bytes_total", "bank")
+    with connect(cluster[1], "carol") as carol:
+        for _ in range(1000):
+            carol.call(WRITE_TXN_MARKERS, 1, markers)
+    check("denied requests between brokers count for the tenant", metric(cluster, "received_bytes_total", "bank") - before >= 1000 * len(markers))
+    must("tenants --alter --tenant bank --request-percentage 1")
+    with connect(cluster[2], "carol") as flood, connect(cluster[2], "carol") as probe:
+        flood.s.settimeout(0.5)
+        with contextlib.suppress(TimeoutError):  # the broker stops reading
+            for _ in range(200000):
+                flood.call(WRITE_TXN_MARKERS, 1, markers)
+        check("and use up its --request-percentage", probe.call(METADATA, 4, struct.pack(">ib", 0, 0)).take("i") > 0)
+    must("tenants --alter --tenant bank --request-percentage none")
+
+
+def producers():
+    def send_as_new(user, topic):
+        return send(Producer(settings(user, enable_idempotence=True)), topic, b"x")
+    create(cluster, "shop.producers")
+    with limit("max-partition-producers", 2):
+        first = Producer(settings("alice", enable_idempotence=True))
+        equal("--max-partition-producers refuses shop's third", [send(first, "shop.producers", b"x")] + [
+            send_as_new("bob", "shop.producers") for _ in range(2)], [0, 0, POLICY_VIOLATION])
+        refused("bob produce shop.producers hello")
+        equal("a known producer continues", send(first, "shop.producers", b"x"), 0)
+        equal("bank has no limit", [send_as_new("carol", "bank.t") for _ in range(3)], [0, 0, 0])
 
 
 def partitions():
@@ -174,6 +205,11 @@ def storage():
         fill()
         equal("idempotent producers get the error", [send_both(2), send_both(3)], [("PolicyViolationException:", POLICY_VIOLATION)] * 2)
         equal("an open transaction commits", error_of(lambda: transaction.commit_transaction(60)), 0)
+        transaction.begin_transaction()
+        transaction.produce("shop.log", b"x")
+        equal("a new one is refused, and can be aborted", [error_of(lambda: end(60)) for end in (
+            transaction.commit_transaction, transaction.abort_transaction)], [POLICY_VIOLATION, 0])
+        refused("alice transact shop.log shop.full")
         works("bob classic shop.log shop.reader")
         equal("bank still produces", produce("carol", "bank.t", LARGE), (0, 0))
         with connect(cluster[2], "alice") as c:
@@ -225,5 +261,5 @@ def usage():
 cluster = two_tenants("offsets.topic.num.partitions=1", "transaction.state.log.num.partitions=1", "quota.window.size.seconds=10",
                       "errors.deadletterqueue.topic.name.prefix=")
 java = start_java()
-run_cases(connections, byte_rates, request_time, partitions, names, share_sessions, dead_letters, storage, removal, usage)
+run_cases(connections, byte_rates, request_time, denied_requests, producers, partitions, names, share_sessions, dead_letters, storage, removal, usage)
 equal("all nodes stop cleanly", cluster.term(), [0, 0, 0])

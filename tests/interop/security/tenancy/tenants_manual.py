@@ -19,6 +19,7 @@ REFUSED = [("--create --tenant b --prefix a.x.", "overlap"), ("--create --tenant
            ("--alter --tenant a --remove-user ann --policy config.segment.ms.max=5", "segment.ms"),
            ("--create --tenant old --user bea", "--adopt"), ("--create --tenant b --group staff", "rookery.user.groups.enable"),
            ("--create --tenant b --user *", "--user"), ("--alter --tenant a --max-storage much", "--max-storage"),
+           ("--alter --tenant a --request-percentage 25%", "whole number"),
            ("--alter --tenant a --remove-user bea", "not a member"), ("--alter --tenant a --prefix c.", "prefix"),
            ("--delete --tenant a --delete-topics", "delete.enable")]
 
@@ -82,7 +83,7 @@ def bad_input():
 def warnings():
     must("tenants --create --tenant w --user will --client-configs clients --max-storage 100000")
     check("the doctor notes that Kafka ignores tenants", (got := doctor()).has(0, "Apache Kafka nodes ignore"), got)
-    for resource in "--topic *", "--cluster":
+    for resource in "--topic *", "--cluster", "--topic w --resource-pattern-type prefixed":
         acl = f"--allow-principal User:will --operation Describe {resource}"
         must("acls --add " + acl)
         check(f"the doctor finds an ACL on {resource}", (got := doctor()).has(1, "User:will", "not isolated"), got)
