@@ -99,7 +99,12 @@ alone() {
 	[ -z "${ROOKERY_ALONE:-}" ] || return 0
 	unshare -n -m -p -f --kill-child --mount-proc sh -c 'ip link set lo up && ip link add br9 type bridge' 2> /dev/null || return 1
 	rm -rf "$W"
-	ROOKERY_ALONE=yes exec unshare -n -m -p -f --kill-child --mount-proc sh -c 'ip link set lo up; exec "$@"' sh "$@"
+	# A JVM names a file there after its process ID, and warns on standard output if another suite's JVM has the same.
+	local jvm_files
+	jvm_files=/tmp/hsperfdata_$(id -un)
+	mkdir -p "$jvm_files"
+	ROOKERY_ALONE=yes exec unshare -n -m -p -f --kill-child --mount-proc \
+		sh -c 'ip link set lo up; mount -t tmpfs -o mode=755 none "$0"; exec "$@"' "$jvm_files" "$@"
 }
 # with_client: python with confluent-kafka, made once; its name in $python. The version is fixed, so that a new release
 # cannot change what the gate does.
