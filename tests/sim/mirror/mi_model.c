@@ -270,6 +270,17 @@ before_the_stop(const struct mi_log *l, const struct mi_batch *b)
 	return b->origin != l || b->era < l->site->era;
 }
 
+/* A leader that does not know of its successor yet can be the first to carry out an allowed truncation. */
+bool
+mi_may_drop(const struct cl *cl, const struct cl_part *p, int64_t base)
+{
+	mi_each_log(l, &mi.site[mi.site[0].cl != cl])
+		for (uint32_t i = 0; l->part == p && l->may_truncate && i < l->count; i++)
+			if (l->path[i]->base == base)
+				return before_the_stop(l, l->path[i]) && !mi_has(l->peer, l->path[i]);
+	return false;
+}
+
 /* For records and commit markers. */
 static void
 check_after_stop(const struct mi_log *l, const struct mi_batch *b)

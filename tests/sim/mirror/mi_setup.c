@@ -94,6 +94,7 @@ build_site(struct mi_site *s)
 		*line++ = "log.cleaner.backoff.ms=500";
 	cl->settings = s->settings;
 	cl->on_round = mi_observe;
+	cl->may_drop = mi_may_drop;
 	cl_build(cl);
 	cl->topic[mi.plan.topics - 1].compacted = mi.plan.compacts;
 	for (uint32_t t = 0; t < MI_TOPICS; t++) {
