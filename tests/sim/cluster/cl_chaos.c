@@ -147,6 +147,7 @@ only_policies(struct cl_plan *p)
 {
 	only_babble(p);
 	p->babbles = false;
+	p->rights = cl_rights_always;
 	p->fault[CL_KILL] += 3;
 	p->fault[CL_ISOLATE] += 3;
 }
