@@ -481,7 +481,8 @@ def balance(w):
     w.step("1 is back")
     w.t.timer(30000)
     w.step("nothing to give back yet")
-    w.step("1 is in", "AlterPartition", **w.alter(2, t, 0, [2, 3, 1], leader_epoch=1, partition_epoch=1))
+    # One step, because Kafka's timer can fire right after the response.
+    w.say(w.ask("AlterPartition", **w.alter(2, t, 0, [2, 3, 1], leader_epoch=1, partition_epoch=1)))
     w.t.timer(30000)
     w.step("given back")
 
