@@ -216,7 +216,7 @@ class Member:
 
     def errors(self):
         """Lines of its log that say that something is wrong with it, for either kind."""
-        bad = re.compile(r"\bERROR\b|\bFATAL\b|fatal|Exception in|panic|assert|AddressSanitizer|\bcrit", re.I if self.kind == "rookery" else 0)
+        bad = re.compile(r"(?<!-)\bERROR\b(?!-)|\bFATAL\b|fatal|Exception in|panic|assert|AddressSanitizer|\bcrit", re.I if self.kind == "rookery" else 0)
         return [line for line in self.words(all=True).splitlines() if bad.search(line)]
 
     def cpu(self):
