@@ -308,7 +308,7 @@ def batches(folder, topic):
 
 def epoch_starts(folder, topic):
     """The base offsets of the empty batches without a producer that begin a leader epoch. Kafka's cleaner removes them."""
-    found, previous = set(), 0
+    found, previous = set(), -1
     for _, b in batches(folder, topic):
         base, _, epoch = struct.unpack_from(">qii", b)
         producer, _, _, count = struct.unpack_from(">qhii", b, 43)
