@@ -133,6 +133,7 @@ def cut_over():
     output = step("--describe")
     check("every partition is MIRRORING, and no problem is listed", healthy, "" if healthy else output)
     check("the cut-over refuses while the applications run", manual("--stop", "--timeout", "3")[0] == 1 and all(p["state"] != "STOPPED" for p in partitions(*TOPICS)))
+    assert until(lambda: all((epoch or 0) > 0 for _, epoch in committed(old, "app-java").values()), 240), "Java lags behind the restart"
     # Unlike in the manual, the consumers stop first. Their offsets are then at neither end of the log.
     for app, role in consumers:
         if role != "share-drained":
