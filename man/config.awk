@@ -76,7 +76,8 @@ function add(to, name, type, def, rule, doc, label, value) {
 # --- Output
 
 function roff(s) { gsub(/\\/, "\\e", s); gsub(/-/, "\\-", s); return (s ~ /^[.']/ ? "\\&" : "") s }
-function literal(s) { return md ? code(s) : roff(s) }
+# In roff, a long list may break after a comma.
+function literal(s) { if (md) return code(s); s = roff(s); if (length(s) > 60) gsub(/,/, "&\\:", s); return s }
 
 # In text, `...` is code, and a line break starts a paragraph.
 function paragraphs(text,   part, n, i, out) {
@@ -115,7 +116,7 @@ function markdown_head(   i) {
 
 function man_head() {
 	print ".\\\" Generated from src/config/*.tbl by man/config.awk."
-	print ".TH SERVER.PROPERTIES 5 \"\" rookery"
+	print ".TH SERVER.PROPERTIES 5 \"\" rookery\n.ad l"
 	print ".SH NAME\nserver.properties \\- configuration of a rookery node"
 }
 
