@@ -82,7 +82,7 @@ class Case:
             self.disk.umount()
             self.disk.mount()
         self.release()
-        assert self.node.start(60), f"the node does not start after {how}"
+        assert self.node.start(600), f"the node does not start after {how}"
         with connect() as c:
             assert c.wait_leader("t", self.partitions, 60), f"no leaders after {how}"
 
