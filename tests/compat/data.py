@@ -54,7 +54,12 @@ class Data:
         """The next batch of an idempotent or transactional producer."""
         pid, epoch, seqs = self.producers[who]
         seq = seqs.get((topic, partition), 0)
-        code, base, why = c.produce(topic, batch(values, pid, epoch, seq, 0 if name is None else TRANSACTIONAL), partition, transaction=name)
+        records = batch(values, pid, epoch, seq, 0 if name is None else TRANSACTIONAL)
+        for _ in range(600):
+            code, base, why = c.produce(topic, records, partition, transaction=name)
+            if "COORDINATOR_LOAD_IN_PROGRESS" not in str(why):  # the verification of the transaction is retriable
+                break
+            time.sleep(0.1)
         assert code == 0, f"{who} to {topic}-{partition}: {code} {why}"
         seqs[topic, partition] = seq + len(values)
         return base
