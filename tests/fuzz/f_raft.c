@@ -123,7 +123,7 @@ static void
 batches(struct raft_batches *b)
 {
 	memset(b, 0, sizeof *b);
-	b->base = byte() % 4 == 0 ? rk_max(0, near(r.log_end) % 1000000) : r.log_end;
+	b->base = byte() % 4 == 0 ? rk_max(0, near(r.log_end) % 1000000) : rk_min(r.log_end, INT64_MAX - 32);
 	b->end = b->base;
 	b->runs = byte() % 4;
 	for (uint32_t i = 0; i < b->runs; i++) {
