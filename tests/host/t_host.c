@@ -171,8 +171,8 @@ claims(void)
 	echo(one, 10, 0);
 	ck_assert(within(&opened, 41, 2000));
 	usleep(20000);
-	/* qemu-user shares the process, and keeps up to 16 bytes for each reserved page. */
-	long emulator_kb = getenv("EMULATOR") != NULL ? 40L * (95 << 20) / getpagesize() * 16 / 1024 : 0;
+	/* qemu-user shares the process, and keeps up to 24 bytes for each reserved page. */
+	long emulator_kb = getenv("EMULATOR") != NULL ? 40L * (95 << 20) / getpagesize() * 24 / 1024 : 0;
 	ck_assert_int_lt(rss_kb() - before, 2048 + emulator_kb);
 	for (int i = 0; i < 40; i++)
 		close(fd[i]);
