@@ -223,9 +223,9 @@ def credentials():
         roles.rotate()
         roles.lifetime = 2
         check(f"{source}: refused keys are replaced", c(PUT, copies=20), "ok")
-        before = roles.issued
-        time.sleep(1.1)
-        check(f"{source}: keys are renewed without a refusal", (c(PUT), roles.issued - before), ("ok", 1))
+        before, results = roles.issued, set()
+        until(lambda: results.add(c(PUT)) or roles.issued > before, 30)
+        check(f"{source}: keys are renewed without a refusal", (results, roles.issued - before), ({"ok"}, 1))
         roles.broken = 200, json.dumps({"AccessKeyId": "a\r\nx: y", "SecretAccessKey": SECRET_KEY})
         mentions(f"{source}: an invalid response", Client(*at, **env)(PUT), "denied", source)
         roles.broken = None
