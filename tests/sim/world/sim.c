@@ -1,6 +1,7 @@
 /* sim.c - see sim.h. */
 #include <signal.h>
 #include "base/wary.h"
+#include "tests/sim/world/rare.h"
 #include "tests/sim/world/sim.h"
 #include "base/mem.h"
 
@@ -166,6 +167,7 @@ sim_seeds(const char *text, uint64_t *from, uint64_t *to)
 			signal(deadly[i], was); /* a program that tells more itself */
 	}
 
+	sim_rare_report_at_exit();
 	*from = *to = strtoull(text, &end, 10);
 	if (*end == '-')
 		*to = strtoull(end + 1, NULL, 10);

@@ -42,6 +42,7 @@ void sim_note(struct sim *, uint64_t a, uint64_t b);
 /* Runs the seeds of tests/sim/seeds/OF: a seed at the start of a line, the flags that it needs ("--share"), then what
  * it once found. 0: each gave 0. */
 int sim_kept(const char *of, int (*seed)(uint64_t, const char *flags));
-/* "A-B" or "A": the first seed and the last one. From then on a seed that dies of a signal says its number. */
+/* "A-B" or "A": the first seed and the last one. From then on a seed that dies of a signal says its number,
+ * and the process reports its rare branches when it exits (rare.h). */
 void sim_seeds(const char *text, uint64_t *from, uint64_t *to);
 #endif
