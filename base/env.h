@@ -113,6 +113,8 @@ struct rk_world {
 	enum rk_err (*dir_sync)(struct rk_env *, const char *path);
 	enum rk_err (*path_rename)(struct rk_env *, const char *from, const char *to);
 	enum rk_err (*path_remove)(struct rk_env *, const char *path); /* a file or an empty folder */
+	/* Whether this process may change the file or the folder's entries. Changes nothing. NULL: it always may. */
+	enum rk_err (*path_writable)(struct rk_env *, const char *path);
 	enum rk_err (*space)(struct rk_env *, const char *path, struct rk_space *);
 	/* Locks the file (made when absent) against every other process until this world ends, as Kafka's
 	 * .lock is. RK_EXISTS: another process holds it. NULL in a world of one process. */
@@ -213,6 +215,7 @@ int64_t *rk_work_for(struct rk_env *, int64_t *took_ns);
 #define rk_dir_sync(e, path) ((e)->world->dir_sync(e, path))
 #define rk_path_rename(e, from, to) ((e)->world->path_rename(e, from, to))
 #define rk_path_remove(e, path) ((e)->world->path_remove(e, path))
+#define rk_path_writable(e, path) ((e)->world->path_writable == NULL ? RK_OK : (e)->world->path_writable(e, path))
 #define rk_space_of(e, path, out) ((e)->world->space(e, path, out))
 #define rk_conn_send(c, out) ((c)->env->world->conn_send(c, out))
 #define rk_conn_resume(c) ((c)->env->world->conn_resume(c))

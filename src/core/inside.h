@@ -13,7 +13,7 @@
 #include "storage/log/compact.h"
 
 /* What the metadata says of a replica's directory besides those that are here. */
-enum { CORE_DIR_NONE = 253, CORE_DIR_OTHER = 254, CORE_DIR_UNTOLD = 255 };
+enum { CORE_DIR_LOST = 252, CORE_DIR_NONE = 253, CORE_DIR_OTHER = 254, CORE_DIR_UNTOLD = 255 };
 enum { CORE_DIRS_MAX = 64, CORE_POINTS_MS = 5000 };
 
 /* The log cleaner (cleaner.c). */

@@ -109,6 +109,7 @@ const struct rk_world host_world_calls = {
 	.dir_sync = host_dir_sync,
 	.path_rename = host_path_rename,
 	.path_remove = host_path_remove,
+	.path_writable = host_path_writable,
 	.space = host_space,
 	.path_lock = host_path_lock,
 	.path_changed_ms = host_path_changed_ms,

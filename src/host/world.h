@@ -220,6 +220,7 @@ enum rk_err host_path_remove(struct rk_env *, const char *);
 enum rk_err host_path_lock(struct rk_env *, const char *path);
 int64_t host_path_changed_ms(struct rk_env *, const char *path);
 const char *host_boot(struct rk_env *);
+enum rk_err host_path_writable(struct rk_env *, const char *);
 enum rk_err host_space(struct rk_env *, const char *, struct rk_space *);
 
 /* --- faults on purpose (fault.c) */

@@ -161,6 +161,14 @@ host_path_remove(struct rk_env *e, const char *path)
 	return RK_OK;
 }
 
+/* The kernel also answers for ACLs, immutable files and read-only mounts. */
+enum rk_err
+host_path_writable(struct rk_env *e, const char *path)
+{
+	(void)e;
+	return faccessat(AT_FDCWD, path, R_OK | W_OK, AT_EACCESS) == 0 ? RK_OK : host_fail(errno, "write access to", path);
+}
+
 /* The lock is the kind Java's FileChannel takes, so that Apache Kafka and rookery keep each other out. Closing
  * any descriptor of the file would give it up: this one stays open, outside the budget, to the end. */
 enum rk_err

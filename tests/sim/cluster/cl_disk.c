@@ -42,7 +42,8 @@ cl_disk_repair(struct cl_node *n)
 
 	if (n->failing || n->full)
 		cl_tell(n->cl, "node %d: its disk works again", n->id);
-	*f = (struct sim_faults){ .torn = HALF, .sync_lies = f->sync_lies, .unreadable = f->unreadable };
+	*f = (struct sim_faults){ .torn = HALF, .sync_lies = f->sync_lies, .unreadable = f->unreadable,
+		.read_only = f->read_only };
 	n->failing = n->full = false;
 }
 

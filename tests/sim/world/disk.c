@@ -83,6 +83,19 @@ unreadable(const struct sim_disk *d, const char *path)
 }
 
 static bool
+read_only(const struct sim_disk *d, const char *path)
+{
+	return d->faults.read_only != NULL && in_scope(d->faults.read_only, path);
+}
+
+/* The name of a read-only folder belongs to its parent, and can be changed. */
+static bool
+name_is_fixed(const struct sim_disk *d, const char *path)
+{
+	return d->faults.read_only != NULL && below(path, d->faults.read_only);
+}
+
+static bool
 no_room_for_name(struct sim_disk *d, const char *path)
 {
 	const struct sim_faults *f = &d->faults;
@@ -609,7 +622,7 @@ sim_disk_open(struct sim_disk *d, const char *path, enum rk_open how, struct sim
 	struct name *n = find(&d->now, path);
 
 	*out = NULL;
-	if (unreadable(d, path))
+	if (unreadable(d, path) || (how != RK_OPEN_READ && read_only(d, path)))
 		return RK_KAFKA_STORAGE_ERROR;
 	if (n != NULL && n->inode->folder && how != RK_OPEN_READ) /* to be synced a folder may be opened */
 		return RK_KAFKA_STORAGE_ERROR;
@@ -725,6 +738,12 @@ sync_folder(struct sim_disk *d, const char *path, uint64_t begun)
 }
 
 enum rk_err
+sim_disk_writable(struct sim_disk *d, const char *path)
+{
+	return find(&d->now, path) == NULL ? RK_NOT_FOUND : read_only(d, path) ? RK_KAFKA_STORAGE_ERROR : RK_OK;
+}
+
+enum rk_err
 sim_disk_syncdir(struct sim_disk *d, const char *path)
 {
 	return find(&d->now, path) == NULL ? RK_NOT_FOUND : sync_folder(d, path, d->stamp);
@@ -739,7 +758,7 @@ sim_disk_rename(struct sim_disk *d, const char *from, const char *to)
 		return RK_NOT_FOUND;
 	if (strcmp(from, to) == 0)
 		return RK_OK;
-	if (old != NULL && old->inode->folder)
+	if ((old != NULL && old->inode->folder) || name_is_fixed(d, from) || name_is_fixed(d, to))
 		return RK_KAFKA_STORAGE_ERROR;
 	if (old == NULL ? no_room_for_name(d, to) : strikes(d, d->faults.enospc_cow, to, NULL))
 		return RK_NO_SPACE;
@@ -748,6 +767,8 @@ sim_disk_rename(struct sim_disk *d, const char *from, const char *to)
 		move_path(&d->journal[i].path, from, to);
 		move_path(&d->journal[i].to, from, to);
 	}
+	if (read_only(d, from)) /* whatever gets the old name next is writable */
+		d->faults.read_only = NULL;
 	record(d, RENAME, from, to, n->inode);
 	move_names(&d->now, from, to);
 	return RK_OK;
@@ -760,6 +781,8 @@ sim_disk_remove(struct sim_disk *d, const char *path)
 
 	if (n == NULL)
 		return RK_NOT_FOUND;
+	if (name_is_fixed(d, path))
+		return RK_KAFKA_STORAGE_ERROR;
 	for (uint32_t i = 0; n->inode->folder && i < d->now.count; i++)
 		if (below(d->now.at[i].path, path))
 			return RK_KAFKA_STORAGE_ERROR; /* not empty */
@@ -966,4 +989,38 @@ sim_disk_flip(struct sim_disk *d, const char *path, uint64_t bit)
 	if (p->safe != NULL)
 		p->safe[pos % SIM_PAGE] ^= 1u << bit % 8;
 	return p->cached != NULL;
+}
+
+bool
+sim_disk_zero(struct sim_disk *d, const char *path, uint64_t pos, uint64_t len)
+{
+	struct name *n = find(&d->now, path);
+
+	if (n == NULL)
+		return false;
+	n->inode->version = ++d->stamp;
+	for (uint64_t step; len > 0 && pos / SIM_PAGE < n->inode->pages; pos += step, len -= step) {
+		struct page *p = &n->inode->page[pos / SIM_PAGE];
+		step = (uint64_t)rk_min(SIM_PAGE - pos % SIM_PAGE, len);
+		if (p->cached != NULL)
+			memset(p->cached + pos % SIM_PAGE, 0, step);
+		if (p->safe != NULL)
+			memset(p->safe + pos % SIM_PAGE, 0, step);
+	}
+	return true;
+}
+
+bool
+sim_disk_shorten(struct sim_disk *d, const char *path, uint64_t len)
+{
+	struct name *n = find(&d->now, path);
+
+	if (n == NULL)
+		return false;
+	struct sim_inode *i = n->inode;
+	rk_assert(len < i->size);
+	(void)sim_disk_zero(d, path, len, i->size - len);
+	i->size = i->written = len;
+	i->safe_size = (uint64_t)rk_min(i->safe_size, len);
+	return true;
 }

@@ -27,6 +27,7 @@ struct sim_faults {          /* in a million */
 	uint32_t enospc_cow;     /* ENOSPC from every other change and from syncs, as on a copy-on-write file system */
 	const char *only;        /* the errors by chance strike only in this folder; NULL: anywhere */
 	const char *unreadable;  /* open, mkdir and list fail with EIO in this folder; NULL: nowhere */
+	const char *read_only;   /* nothing in this folder, or this file, can be opened for writing or renamed; or NULL */
 };
 
 struct sim_disk;
@@ -44,6 +45,10 @@ uint64_t sim_disk_hash(const struct sim_disk *);
 int64_t sim_disk_used(const struct sim_disk *);
 /* A bit flips on the platter and in the cache. False: no such file or byte. */
 bool sim_disk_flip(struct sim_disk *, const char *path, uint64_t bit);
+/* These bytes read as zeros from now on, on the platter and in the cache. False: no such file. */
+bool sim_disk_zero(struct sim_disk *, const char *path, uint64_t pos, uint64_t len);
+/* The file durably ends at len, which is below its size. False: no such file. */
+bool sim_disk_shorten(struct sim_disk *, const char *path, uint64_t len);
 
 /* --- for checkers: every file, by its name now, or (safe) by the names and lengths a crash would leave at least */
 typedef void sim_look(void *arg, const char *path, struct sim_inode *, uint64_t size);
@@ -86,6 +91,7 @@ const char *sim_inode_path(struct sim_disk *, const struct sim_inode *); /* NULL
 
 rk_must_use enum rk_err sim_disk_mkdir(struct sim_disk *, const char *path);
 rk_must_use enum rk_err sim_disk_list(struct sim_disk *, const char *path, rk_entry *, void *arg);
+rk_must_use enum rk_err sim_disk_writable(struct sim_disk *, const char *path);
 rk_must_use enum rk_err sim_disk_syncdir(struct sim_disk *, const char *path);
 rk_must_use enum rk_err sim_disk_rename(struct sim_disk *, const char *from, const char *to);
 rk_must_use enum rk_err sim_disk_remove(struct sim_disk *, const char *path);

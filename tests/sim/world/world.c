@@ -344,6 +344,12 @@ path_remove(struct rk_env *e, const char *path)
 }
 
 static enum rk_err
+path_writable(struct rk_env *e, const char *path)
+{
+	return sim_disk_writable(of(e)->disk, path);
+}
+
+static enum rk_err
 space(struct rk_env *e, const char *path, struct rk_space *out)
 {
 	struct sim_world *w = of(e);
@@ -448,6 +454,7 @@ static const struct rk_world functions = {
 	.file_read = file_read, .file_write = file_write, .file_truncate = file_resize,
 	.file_reserve = file_resize, .file_sync = file_sync, .file_sync_wait = file_sync_wait,
 	.file_rename = file_rename, .dir_make = dir_make, .dir_list = dir_list, .dir_sync = dir_sync,
+	.path_writable = path_writable,
 	.path_rename = path_rename, .path_remove = path_remove, .space = space, .cold = cold, .boot = boot, .work = work,
 	.conn_send = sim_net_send, .conn_resume = sim_net_resume, .conn_close = sim_net_close, .conn_peer = sim_net_peer,
 	.conn_open = sim_net_open, .file_warm = file_warm, .file_pin = file_pin, .file_unpin = file_unpin,
