@@ -1,5 +1,6 @@
 /* append.c - the leader's append: may it be, is it fit, was it there before, and then one write. */
 #include "src/core/early.h"
+#include "src/core/partition/offsets.h"
 #include "src/core/replication/feed.h"
 #include "src/core/inside.h"
 #include "src/core/replication/racks.h"
@@ -264,16 +265,7 @@ core_delete_records(struct core_partition *p, int64_t offset, int64_t *low)
 	rk_assert(log != NULL || p->high == 0);
 	if (to < 0 || to > p->high)
 		return RK_OFFSET_OUT_OF_RANGE;
-	if (log != NULL && to > st_log_start(log)) {
-		rk_assert(to <= st_log_end(log));
-		enum rk_err err = st_log_set_start(log, to);
-		if (err != RK_OK)
-			return err;
-		core_dirty(p);
-		if (p->set != NULL)
-			core_feeds_moved(p->set, false);
-		core_clean_now(p, 0);
-	}
+	(void)core_raise_start(p, to, CORE_DELETE_SEGMENTS);
 	*low = core_low(p);
 	rk_assert(log == NULL || (st_log_start(log) >= to && *low <= st_log_start(log)));
 	return RK_OK;

@@ -3,6 +3,7 @@
 #include "base/mem.h"
 #include "src/core/buffers.h"
 #include "src/core/broker.h"
+#include "src/core/partition/offsets.h"
 #include "src/core/replication/feed.h"
 #include "src/core/replication/follow_in.h"
 #include "src/core/inside.h"
@@ -220,7 +221,7 @@ see(void *arg, const struct st_found *f)
 	rk_assert(p->log == NULL);
 	core_lies_in(p, s->dir);
 	p->found = true;
-	p->high = f->high < 0 ? 0 : f->high;
+	core_offsets_load(p, f->high);
 	s->found++;
 }
 

@@ -100,7 +100,7 @@ struct core_partition {
 	struct core_move *move; /* to another directory of this node; NULL: none */
 	struct rk_list place;  /* in core->misplaced or core->placing (place.c) */
 	int64_t high;          /* high watermark */
-	int64_t opened_end;    /* records below it are from an earlier process, and may be committed (truncate.h) */
+	int64_t opened_end;    /* records below it are from an earlier process, and may be committed (offsets.h) */
 	struct rk_list acks;   /* of core_wait, ascending by need */
 	struct rk_list lows;   /* of core_wait: DeleteRecords that is not on stable storage everywhere yet (low.c) */
 	struct rk_list
@@ -309,6 +309,7 @@ void core_missed(struct core *, const struct core_append *);
 bool core_acked(const struct core_partition *, const struct core_append *);
 void core_wait_acks(struct core_partition *, struct core_wait *);  /* need is set */
 void core_wait_fetch(struct core_partition *, struct core_wait *); /* woken once, from core_flush */
+void core_wake_readers(struct core_partition *);                   /* at the next core_flush */
 void core_unwait(struct core_wait *);                              /* harmless when not waiting */
 
 /* DeleteRecords: RK_OFFSET_OUT_OF_RANGE, RK_POLICY_VIOLATION, ... ; *low is core_low. What lies below offset (-1: the

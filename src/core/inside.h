@@ -98,7 +98,7 @@ struct core {
 	void *source_due_arg;
 	int64_t cuts_ms;                /* when this round's first cut of a log began; -1: there was none */
 	struct rk_say_limit odd_copies; /* of lines about damaged batches that a leader sent */
-	struct rk_say_limit aside_lines; /* truncate.c */
+	struct rk_say_limit aside_lines; /* offsets.c */
 	uint64_t committed_truncations, set_aside_bytes;
 	struct core_scrub *scrub;        /* scrub.h */
 	const struct core_above *above; /* lead.c; NULL: nobody */
@@ -236,8 +236,6 @@ void core_upkeep_stop(struct core *);
 void core_upkeep_changed(struct core *); /* configs changed: retention may be due sooner */
 /* Writes every checkpoint of every directory. */
 rk_must_use enum rk_err core_points_write(struct core *);
-/* What is below its log's start goes, and what retention does not keep; wall_ms 0: but for what is only old. */
-void core_clean_now(struct core_partition *, int64_t wall_ms);
 void core_clean_soon(struct core *); /* there are records that may expire */
 
 void core_flush_in(

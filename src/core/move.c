@@ -12,6 +12,7 @@
  * Copying goes in small steps between the other events, with the next step's pages asked for ahead. */
 #include "src/core/inside.h"
 #include "base/mem.h"
+#include "src/core/partition/offsets.h"
 #include "src/core/promised.h"
 #include "storage/dir/pledge.h"
 
@@ -466,9 +467,7 @@ inherit(struct core_move *m)
 	    "%" PRId64 " and may be incomplete, is now the replica. If the source directory still exists, add it back to "
 	    "log.dirs and restart the node.", p->topic->name.at, p->index, st_dir_path(c->dir[m->dir]), st_log_end(m->log));
 	core_lies_in(p, m->dir);
-	p->log = m->log;
-	p->high = st_log_local_start(p->log);
-	p->opened_end = st_log_end(p->log);
+	core_offsets_open(p, m->log);
 	m->log = NULL;
 	free_move(m);
 	core_watch(p);

@@ -5,6 +5,7 @@
  * (write.caching=false), or the log's end (write.caching=true); with other replicas see replica.h. It is kept in the
  * partition and only ever grows; a log that is opened anew begins with what is on the disk, which is stable. */
 #include "src/core/inside.h"
+#include "src/core/partition/offsets.h"
 #include "src/core/replication/mirror.h"
 #include "src/core/buffers.h"
 #include "src/core/replication/feed.h"
@@ -22,6 +23,13 @@ core_touch(struct core_partition *p)
 		rk_list_add(&core_of(p)->touched, &p->touched);
 }
 
+void
+core_wake_readers(struct core_partition *p)
+{
+	p->moved = true;
+	core_touch(p);
+}
+
 static void
 heard_stable(void *arg, struct st_log *log)
 {
@@ -31,7 +39,7 @@ heard_stable(void *arg, struct st_log *log)
 	rk_assert(core_of(p)->magic == CORE_MAGIC);
 	core_advance(p);
 	if (p->log != NULL && st_log_cleans(p->log))
-		core_clean_now(p, rk_wall(core_of(p)->env));
+		core_apply_retention(p, rk_wall(core_of(p)->env));
 	if (p->log == NULL || !st_log_news(p->log))
 		return;
 	p->moved = true; /* readers that were told to wait for the disk */
@@ -64,7 +72,7 @@ set_aside(struct core_partition *p, struct st_log *log)
 	core_inventory_remove(p, p->dir);
 	enum rk_err stray = st_dir_stray(d, p->topic->name, p->index);
 	p->found = false;
-	p->high = 0;
+	core_offsets_load(p, -1);
 	core_dirs_tick(core_of(p));
 	return err != RK_OK && err != RK_NO_SPACE ? err : stray;
 }
@@ -110,11 +118,7 @@ open_found(struct core_partition *p)
 		return set_aside(p, log);
 	if (rk_uuid_zero(id))
 		(void)!st_log_set_topic_id(log, p->topic->id); /* a later start tries again */
-	p->log = log;
-	p->found = false;
-	p->opened_end = st_log_end(log);
-	p->high = rk_max(rk_min(p->high, st_log_end(log)), st_log_local_start(log));
-	rk_assert(st_log_start(log) <= p->high && p->high <= st_log_end(log));
+	core_offsets_open(p, log);
 	rk_assert(st_log_stable(log) <= st_log_end(log));
 	core_watch(p);
 	core_advance(p);
@@ -293,20 +297,6 @@ core_check_epoch(const struct core_partition *p, int32_t client_epoch)
 	return p->leads && !p->restoring ? RK_OK : RK_NOT_LEADER_OR_FOLLOWER;
 }
 
-/* Wakes those whose need the high watermark has reached; they stand in ascending order. */
-static void
-wake_acks(struct core_partition *p)
-{
-	while (!rk_list_empty(&p->acks)) {
-		struct core_wait *w = rk_of(p->acks.next, struct core_wait, link);
-		rk_assert(w->need >= 0 && w->wake != NULL);
-		if (w->need > p->high)
-			break;
-		rk_list_del(&w->link);
-		w->wake(w, RK_OK);
-	}
-}
-
 static void
 fail_acks(struct core_partition *p, enum rk_err err)
 {
@@ -326,16 +316,7 @@ advance_high(struct core_partition *p)
 	int64_t to = p->set != NULL ? core_set_high(p, own) : p->isr <= 1 && !p->under_min_racks ? own : p->high;
 
 	rk_assert(p->leads && log != NULL);
-	if (to <= p->high)
-		return;
-	rk_assert(to <= st_log_end(log));
-	p->high = to;
-	p->moved = true;
-	core_touch(p);
-	core_dirty(p);
-	if (p->set != NULL)
-		core_feeds_moved(p->set, false);
-	wake_acks(p);
+	core_raise_high(p, to);
 }
 
 void

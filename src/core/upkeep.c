@@ -1,9 +1,8 @@
 /* upkeep.c - what is done now and then: checkpoints, retention, deleted folders, flush.ms. Each has
  * a timer that runs only while there is something for it to do. */
-#include "src/core/events.h"
 #include "src/core/inside.h"
 #include "src/core/mark.h"
-#include "src/core/replication/feed.h"
+#include "src/core/partition/offsets.h"
 #include "src/core/replication/follow.h"
 #include "src/core/promised.h"
 
@@ -116,27 +115,6 @@ core_dirty(struct core_partition *p)
 }
 
 /* --- retention */
-void
-core_clean_now(struct core_partition *p, int64_t wall_ms)
-{
-	struct core *c = core_of(p);
-
-	if (p->log == NULL || p->broken || c->stopping)
-		return;
-	int64_t start = st_log_start(p->log);
-	rk_assert(p->high <= st_log_end(p->log));
-	struct st_deleted deleted[ST_RETENTION_RULES] = { { 0 } };
-	int64_t freed = st_log_apply_retention(p->log, p->high, wall_ms, deleted);
-	core_log_deleted_segments(p, deleted);
-	if (freed == 0 && st_log_start(p->log) == start)
-		return;
-	rk_assert(st_log_start(p->log) >= start && st_log_start(p->log) <= p->high);
-	core_dirty(p);
-	core_dirs_tick(c);
-	if (p->set != NULL)
-		core_feeds_moved(p->set, false);
-}
-
 static void
 clean_one(struct core *c, struct core_partition *p)
 {
@@ -145,7 +123,7 @@ clean_one(struct core *c, struct core_partition *p)
 	rk_assert(!c->stopping);
 	if (core_open(p, &log) != RK_OK || log == NULL || p->broken)
 		return;
-	core_clean_now(p, rk_wall(c->env));
+	core_apply_retention(p, rk_wall(c->env));
 	/* A closed log forgets the transactions whose markers are above the high watermark. */
 	if (st_log_end(log) == p->end_seen && p->high == p->end_seen && st_log_cool(log))
 		return; /* nothing since the last round: its memory and files are let go */

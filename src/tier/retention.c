@@ -1,4 +1,5 @@
 /* retention.c - total retention raises the leader's log start; local retention deletes copied segments. */
+#include "src/core/partition/offsets.h"
 #include "src/tier/inside.h"
 
 enum { SAME_AS_TOTAL = -2, DELETIONS_PER_TASK = 8 };
@@ -65,7 +66,7 @@ tier_expire(struct tier_replica *r)
 	}
 	if (start == c->key.start)
 		return;
-	core_raise_start(p, start);
+	(void)core_raise_start(p, start, CORE_KEEP_SEGMENTS);
 	core_log_tiered_start(p, reason);
 }
 

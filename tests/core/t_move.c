@@ -5,7 +5,7 @@
 #include <dirent.h>
 #include <sys/stat.h>
 #include "base/mem.h"
-#include "src/core/replication/truncate.h"
+#include "src/core/partition/offsets.h"
 #include "storage/dir/pledge.h"
 #include "tests/core/core_help.h"
 
@@ -705,7 +705,7 @@ START_TEST(an_inherited_future_log_is_set_aside_when_an_empty_leader_truncates_i
 	struct core_partition *p = part("t", 0);
 	ck_assert_int_eq(core_end(p), 50);
 	ck_assert_int_eq(p->high, 0);
-	ck_assert_int_eq(core_truncate(p, 0), RK_OK);
+	ck_assert_int_eq(core_rewind(p, (struct core_rewind){ .kind = CORE_TRUNCATE, .offset = 0 }), RK_OK);
 	ck_assert_uint_gt(b.core->set_aside_bytes, 0);
 }
 END_TEST

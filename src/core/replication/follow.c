@@ -3,12 +3,11 @@
 #include "src/core/events.h"
 #include "protocol/gen/fetch.h"
 #include "protocol/old_message.h"
+#include "src/core/partition/offsets.h"
 #include "src/core/replication/follow_in.h"
 #include "src/core/promised.h"
 #include "src/core/replication/throttle.h"
-#include "src/core/replication/truncate.h"
 #include "storage/log/order.h"
-#include "storage/integrity/aside.h"
 
 enum { FIRST_PAUSE_MS = 20, TRIES_MAX = 16, CUTS_MS = 50, ARENA_MAX = 16 << 20 };
 
@@ -149,7 +148,7 @@ core_follow_take(struct core_partition *p, int32_t leader)
 		rk_list_init(&f->due);
 	}
 	if (p->log != NULL) /* an epoch that this node began and never used is no epoch of its records */
-		(void)!st_log_truncate(p->log, st_log_end(p->log));
+		(void)!core_rewind(p, (struct core_rewind){ .kind = CORE_TRUNCATE, .offset = st_log_end(p->log) });
 	if (f->source != NULL && f->source->broker == leader && !p->broken) {
 		if (f->told_epoch != p->leader_epoch && f->state != CORE_ASKS) {
 			f->tries = 0;
@@ -207,25 +206,18 @@ core_follow_pause(struct core_follow *f, enum rk_err why)
 }
 
 /* --- cutting back */
+/* False: it failed, and the partition is paused. */
 static bool
-cut_to(struct core_follow *f, int64_t to)
+rewind_log(struct core_follow *f, enum core_rewind_kind kind, int64_t offset)
 {
-	struct core_partition *p = f->partition;
-	int64_t end = st_log_end(p->log);
+	rk_assert(!f->partition->leads);
+	enum rk_err err = core_rewind(f->partition, (struct core_rewind){ .kind = kind, .offset = offset });
 
-	rk_assert(to >= 0 && !p->leads);
-	if (to < end) {
-		core_cleaner_forget(p);
-		core_move_cut(p, to);
-	}
-	enum rk_err err = core_truncate(p, to);
-	p->high = rk_min(p->high, st_log_end(p->log)); /* as far as it was cut, if it was */
-	core_dirty(p);
-	core_advance(p);
-	if (err == RK_OK)
-		return true;
-	core_follow_pause(f, err);
-	return false;
+	if (err != RK_OK)
+		core_follow_pause(f, err);
+	else if (kind != CORE_TRUNCATE)
+		want_kept(f);
+	return err == RK_OK;
 }
 
 /* Every cut waits for the disk; when they have taken long enough in this round of events, the rest has time. */
@@ -244,27 +236,8 @@ cut_enough(struct core *c)
 static void
 start_over(struct core_follow *f, int64_t start)
 {
-	struct core_partition *p = f->partition;
-	char path[PATH_MAX];
-	int64_t bytes;
-
-	core_cleaner_forget(p);
-	core_move_cut(p, 0);
-	enum rk_err err = st_log_restart_aside(p->log, start, &bytes);
-	p->high = err == RK_OK ? start : rk_min(p->high, st_log_end(p->log));
-	p->opened_end = rk_min(p->opened_end, st_log_end(p->log));
-	core_dirty(p);
-	core_advance(p);
-	if (err != RK_OK) {
-		core_follow_pause(f, err);
-		return;
-	}
-	core_of(p)->set_aside_bytes += (uint64_t)bytes;
-	rk_say(RK_WARN, "%s-%d: this replica shares no record with the leader (broker %d), and restarts at offset %" PRId64
-	    ". Its records are saved in %s/*.cut; see doc/recovery.md.", p->topic->name.at, p->index, p->leader, start,
-	    st_log_path(p->log, path));
-	want_kept(f);
-	core_source_name(f->source, f);
+	if (rewind_log(f, CORE_RESTART, start))
+		core_source_name(f->source, f);
 }
 
 /* True if this replica is in the ISR or the ELR, which an unclean election would have removed it from. */
@@ -321,37 +294,12 @@ diverged(struct core_follow *f, int32_t epoch, int64_t end, int64_t leader_start
 		to = rk_min(to, leader_start);
 	to = rk_max(0, rk_min(to, st_log_end(p->log)));
 	bool same = to == st_log_end(p->log) && st_log_last_epoch(p->log) == own_epoch;
-	if (!cut_to(f, to))
+	if (!rewind_log(f, CORE_TRUNCATE, to))
 		return;
 	if (same) /* nothing was gained by it: whoever asks at once again goes round in a circle */
 		core_follow_pause(f, RK_UNKNOWN_SERVER_ERROR);
 	else
 		core_source_name(f->source, f);
-}
-
-static bool
-restart_at(struct core_follow *f, int64_t start)
-{
-	struct core_partition *p = f->partition;
-	struct st_log *log;
-	enum rk_err err = core_log_for_write(p, &log);
-
-	rk_assert(start > 0 && !p->leads);
-	if (err == RK_OK) {
-		int64_t end = st_log_end(log);
-		core_cleaner_forget(p);
-		err = core_truncate_all(p, start);
-		if (err == RK_OK)
-			core_log_restarted(p, end);
-	}
-	if (err != RK_OK) {
-		core_follow_pause(f, err);
-		return false;
-	}
-	p->high = start;
-	want_kept(f);
-	core_dirty(p);
-	return true;
 }
 
 static void
@@ -362,17 +310,10 @@ raise_start(struct core_follow *f, int64_t start)
 	rk_assert(!p->leads);
 	if (p->log == NULL || start <= st_log_start_kept(p->log))
 		return;
-	if (start <= st_log_start(p->log)) { /* after a crash the segments may be gone, and the start not noted */
+	/* After a crash the segments may be gone, and the start not noted. */
+	if (start <= st_log_start(p->log)
+	    || core_raise_start(p, start, p->topic->rules.uploads ? CORE_KEEP_SEGMENTS : CORE_DELETE_SEGMENTS))
 		want_kept(f);
-		return;
-	}
-	start = rk_min(start, p->high);
-	if (start > st_log_start(p->log) && st_log_set_start(p->log, start) == RK_OK) {
-		core_dirty(p);
-		want_kept(f);
-		if (!p->topic->rules.uploads) /* else src/tier deletes the segments, once the start is durable */
-			core_clean_now(p, 0);
-	}
 }
 
 /* An empty log has no epoch to compare, and its start may belong to a branch that an unclean election dropped. It would
@@ -411,11 +352,11 @@ core_follow_listed(struct core_follow *f, bool start, enum rk_err err, int64_t o
 	}
 	if (start && f->leader_end < 0)
 		return; /* it came to ask only after the ends were */
-	if (!start && !cut_to(f, offset))
+	if (!start && !rewind_log(f, CORE_TRUNCATE, offset))
 		return;
-	if (start && offset > end && !restart_at(f, offset))
+	if (start && offset > end && !rewind_log(f, CORE_SKIP_AHEAD, offset))
 		return;
-	if (start && offset < end && start_is_doubtful(f) && !cut_to(f, offset))
+	if (start && offset < end && start_is_doubtful(f) && !rewind_log(f, CORE_TRUNCATE, offset))
 		return;
 	if (start) {
 		f->start_epoch = p->leader_epoch;
@@ -502,11 +443,8 @@ copy(struct core_follow *f, const uint8_t *at, int32_t len)
 	}
 	enum rk_err err = core_log_for_write(p, &log);
 	int64_t before = err == RK_OK ? st_log_end(log) : 0;
-	if (kp_batch_base(at) < before) { /* its start is raised again by what else the leader says */
-		core_cleaner_forget(p);
-		err = st_log_truncate(log, kp_batch_base(at));
-		p->high = rk_min(p->high, st_log_end(log));
-	}
+	if (kp_batch_base(at) < before) /* its start is raised again by what else the leader says */
+		err = core_rewind(p, (struct core_rewind){ .kind = CORE_TRUNCATE, .offset = kp_batch_base(at), .quiet = true });
 	if (err == RK_OK)
 		err = st_log_append_as_is(log, at, (uint32_t)n, rk_wall(core_of(p)->env));
 	if (err != RK_OK) {
@@ -520,21 +458,6 @@ copy(struct core_follow *f, const uint8_t *at, int32_t len)
 	core_dirty(p);
 	want_stable(f);
 	return true;
-}
-
-static void
-raise_high(struct core_partition *p, int64_t leaders)
-{
-	int64_t end = p->log == NULL ? 0 : st_log_end(p->log), to = rk_min(leaders, end);
-
-	rk_assert(!p->leads);
-	if (to <= p->high)
-		return;
-	rk_assert(p->log != NULL);
-	p->high = to;
-	p->moved = true;
-	core_touch(p);
-	core_dirty(p);
 }
 
 void
@@ -574,7 +497,7 @@ core_follow_answer(struct core_follow *f, const struct kp_fetch_res_responses_pa
 	if (o->records.len > 0 && !copy(f, o->records.at, o->records.len))
 		return;
 	f->tries = 0;
-	raise_high(p, o->high_watermark);
+	core_raise_high(p, rk_min(o->high_watermark, core_end(p)));
 	raise_start(f, o->log_start_offset);
 	f->lag = rk_max(0, o->high_watermark - core_end(p));
 	if (core_throttled_follower(p, f->lag == 0))

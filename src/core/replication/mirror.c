@@ -2,11 +2,9 @@
 #include "src/core/replication/mirror.h"
 #include "base/mem.h"
 #include "src/core/inside.h"
+#include "src/core/partition/offsets.h"
 #include "src/core/replication/epoch_jump.h"
-#include "src/core/mark.h"
-#include "src/core/replication/feed.h"
 #include "src/core/replication/replica.h"
-#include "storage/integrity/aside.h"
 
 void
 core_mirror_listen(struct core *c, core_mirror_listener *listener, void *arg)
@@ -103,47 +101,6 @@ core_mirror_append(struct core_partition *p, const uint8_t *batches, uint32_t le
 	return err;
 }
 
-/* The log no longer continues what its readers have seen. The followers fetch anew, and find the difference. */
-void
-core_log_was_reset(struct core_partition *p, int64_t set_aside_bytes)
-{
-	int64_t end = st_log_end(p->log);
-
-	core_of(p)->set_aside_bytes += (uint64_t)set_aside_bytes;
-	p->high = rk_max(rk_min(p->high, end), st_log_start(p->log));
-	p->opened_end = rk_min(p->opened_end, end);
-	if (p->set != NULL) {
-		for (uint16_t i = 0; i < p->set->count; i++) {
-			struct core_follower *f = &p->set->other[i];
-			f->end = -1;
-			f->caught_ms = f->isr ? rk_now(core_of(p)->env) : f->caught_ms;
-		}
-		p->set->epoch_start = rk_min(p->set->epoch_start, end);
-		core_feeds_over(p->set);
-	}
-	core_marked_free(p);
-	core_wake_all(p, RK_NOT_LEADER_OR_FOLLOWER);
-	core_dirty(p);
-	core_advance(p);
-}
-
-static enum rk_err
-reset(struct core_partition *p, int64_t offset, enum rk_err (*how)(struct st_log *, int64_t, int64_t *))
-{
-	struct st_log *log;
-	int64_t bytes = 0;
-	enum rk_err err = open_for_write(p, &log);
-
-	if (err != RK_OK)
-		return err;
-	core_cleaner_forget(p);
-	if (offset < st_log_end(log))
-		core_move_cut(p, offset);
-	err = how(log, offset, &bytes);
-	core_log_was_reset(p, err == RK_OK ? bytes : 0);
-	return err;
-}
-
 enum rk_err
 core_mirror_truncate(struct core_partition *p, int64_t offset)
 {
@@ -157,26 +114,25 @@ core_mirror_truncate(struct core_partition *p, int64_t offset)
 	if (err != RK_OK)
 		return err;
 	offset = rk_max(offset, lowest);
-	return reset(p, offset, offset <= core_start(p) ? st_log_restart_aside : st_log_truncate_aside);
+	enum core_rewind_kind kind = offset <= core_start(p) ? CORE_RESTART : CORE_TRUNCATE;
+	return core_rewind(p, (struct core_rewind){ .kind = kind, .offset = offset });
 }
 
 enum rk_err
 core_mirror_restart(struct core_partition *p, int64_t offset)
 {
-	return reset(p, offset, st_log_restart_aside);
+	struct st_log *log;
+	enum rk_err err = open_for_write(p, &log);
+
+	return err != RK_OK ? err : core_rewind(p, (struct core_rewind){ .kind = CORE_RESTART, .offset = offset });
 }
 
 void
 core_mirror_raise_start(struct core_partition *p, int64_t offset)
 {
 	rk_assert(p->leads && core_read_only(p));
-	offset = rk_min(offset, p->high);
-	if (p->log == NULL || p->broken || offset <= st_log_start(p->log) || st_log_set_start(p->log, offset) != RK_OK)
-		return;
-	core_dirty(p);
-	if (p->set != NULL)
-		core_feeds_moved(p->set, false);
-	core_clean_now(p, 0);
+	if (!p->broken)
+		(void)core_raise_start(p, offset, CORE_DELETE_SEGMENTS);
 }
 
 bool

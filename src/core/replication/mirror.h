@@ -34,7 +34,6 @@ bool core_fully_replicated(struct core_partition *);
 
 /* --- for src/core */
 void core_mirror_set(struct core_topic *, const struct meta_mirror_topic *);
-void core_log_was_reset(struct core_partition *, int64_t set_aside_bytes); /* on its leader */
 void core_mirror_notify(struct core_partition *, bool leads);
 /* The partition has a new leader epoch, or has become writable or read-only, and this broker leads it. */
 void core_begin_epoch(struct core_partition *);

@@ -1,7 +1,7 @@
 /* tiering.c - see tiering.h. */
 #include "src/core/replication/tiering.h"
 #include "src/core/inside.h"
-#include "src/core/replication/feed.h"
+#include "src/core/partition/offsets.h"
 #include "src/core/replication/follow.h"
 #include "src/core/replication/mirror.h"
 #include "src/core/replication/replica.h"
@@ -34,27 +34,6 @@ core_tiering_led(struct core_partition *p)
 }
 
 void
-core_wake_readers(struct core_partition *p)
-{
-	p->moved = true;
-	core_touch(p);
-}
-
-static bool
-set_start(struct core_partition *p, int64_t offset)
-{
-	if (p->log == NULL || offset <= st_log_start(p->log) || st_log_set_start(p->log, offset) != RK_OK)
-		return false;
-	p->high = rk_max(p->high, offset);
-	st_log_keep_start(p->log);
-	core_dirty(p);
-	core_wake_readers(p);
-	if (p->set != NULL)
-		core_feeds_moved(p->set, false);
-	return true;
-}
-
-void
 core_tiering_before_rules(struct core_topic *t)
 {
 	for (uint32_t i = 0; t->rules.tiered && !t->conf->remote_storage_enable && i < t->partitions; i++) {
@@ -63,7 +42,7 @@ core_tiering_before_rules(struct core_topic *t)
 			continue;
 		core_tiering_removed(p);
 		if (p->log != NULL)
-			(void)set_start(p, st_log_local_start(p->log));
+			(void)core_raise_start(p, st_log_local_start(p->log), CORE_KEEP_SEGMENTS);
 		core_move_cut(p, 0); /* the future log may have a remote range too */
 	}
 }
@@ -82,13 +61,6 @@ core_tiering_configured(struct core_topic *t, const struct meta_view *view)
 	for (uint32_t i = 0; t->rules.tiered && tiering != NULL && i < t->partitions; i++)
 		if (t->partition[i] != NULL)
 			tiering->changed(tiering, t->partition[i], true);
-}
-
-void
-core_raise_start(struct core_partition *p, int64_t offset)
-{
-	rk_assert(p->leads);
-	(void)set_start(p, rk_min(offset, p->high));
 }
 
 int64_t
@@ -116,25 +88,14 @@ enum rk_err
 core_rebuild(struct core_partition *p, int64_t start, int64_t end, const struct st_epochs *epochs,
     struct rk_str producers)
 {
-	struct st_log *log;
-	enum rk_err err = p->broken ? RK_KAFKA_STORAGE_ERROR : core_log_for_write(p, &log);
+	enum rk_err err = core_rewind(p, (struct core_rewind){ .kind = CORE_REBUILD, .offset = end, .remote_start = start,
+	    .epochs = epochs, .producers = producers });
 
-	rk_assert(!p->leads || p->restoring);
-	if (err != RK_OK)
+	if (p->log == NULL || p->broken)
 		return err;
-	core_cleaner_forget(p);
-	core_move_cut(p, 0);
-	err = start == end ? st_log_restart(log, start) : st_log_rebuild(log, start, end, epochs, producers);
-	p->high = rk_max(rk_min(p->high, st_log_end(log)), st_log_local_start(log));
-	p->opened_end = rk_min(p->opened_end, st_log_end(log));
-	core_dirs_tick(core_of(p));
-	if (p->leads) {
+	if (p->leads)
 		core_begin_epoch(p);
-		core_log_was_reset(p, 0);
-	} else {
+	else
 		core_follow_reset(p);
-		core_dirty(p);
-		core_advance(p);
-	}
 	return err;
 }

@@ -14,15 +14,12 @@ struct core_tiering {
 };
 void core_tiering_attach(struct core *, struct core_tiering *); /* before core_load; NULL before core_free */
 
-/* The leader raises the log start, at most to the high watermark. */
-void core_raise_start(struct core_partition *, int64_t offset);
 /* The log start that no crash and no clean election can undo. */
 int64_t core_committed_start(const struct core_partition *);
 bool core_delete_local_segment(struct core_partition *); /* st_log_delete_first */
 /* st_log_rebuild for a follower, or for a leader that is being restored. If start equals end, the log is empty. */
 rk_must_use enum rk_err core_rebuild(struct core_partition *, int64_t start, int64_t end, const struct st_epochs *,
     struct rk_str producers);
-void core_wake_readers(struct core_partition *);
 
 /* Log lines (events.c). */
 void core_log_tiered_start(struct core_partition *, const char *reason); /* a literal */

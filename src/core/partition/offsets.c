@@ -1,0 +1,313 @@
+/* offsets.c - see offsets.h. */
+#include "src/core/partition/offsets.h"
+#include "base/rare.h"
+#include "src/core/events.h"
+#include "src/core/inside.h"
+#include "src/core/mark.h"
+#include "src/core/replication/feed.h"
+#include "src/core/replication/mirror.h"
+#include "src/core/replication/replica.h"
+#include "storage/integrity/aside.h"
+
+static void
+check_offsets(const struct core_partition *p)
+{
+	if (st_log_broken(p->log))
+		return; /* it may have stopped in the middle of a change */
+	rk_assert(st_log_start(p->log) <= p->high);
+	rk_assert(p->high <= st_log_end(p->log));
+	rk_assert(p->opened_end <= st_log_end(p->log));
+}
+
+/* Records below the local log start were committed, or they would not have been deleted. */
+static void
+clamp_to_log(struct core_partition *p)
+{
+	p->high = rk_min(p->high, st_log_end(p->log));
+	if (!st_log_broken(p->log))
+		p->high = rk_max(p->high, st_log_local_start(p->log));
+	p->opened_end = rk_min(p->opened_end, st_log_end(p->log));
+	check_offsets(p);
+}
+
+/* --- opening */
+void
+core_offsets_load(struct core_partition *p, int64_t checkpointed_high)
+{
+	rk_assert(p->log == NULL);
+	p->high = rk_max(checkpointed_high, 0);
+}
+
+void
+core_offsets_open(struct core_partition *p, struct st_log *log)
+{
+	rk_assert(p->log == NULL && log != NULL);
+	p->log = log;
+	p->found = false;
+	p->opened_end = st_log_end(log);
+	p->high = rk_max(p->high, st_log_local_start(log));
+	clamp_to_log(p);
+}
+
+/* --- rewinding */
+static enum rk_err
+postponed(struct core_partition *p, int64_t offset, enum rk_err err)
+{
+	struct core *c = core_of(p);
+	char path[PATH_MAX];
+
+	rk_say_limited(&c->aside_lines, rk_now(c->env), RK_ERROR,
+	    "%s: the leader (broker %d) does not have the records from offset %" PRId64 " on, and saving them to .cut files "
+	    "before truncation failed (%s). Nothing is deleted, and replication is paused. Free disk space, or check the "
+	    "disk.", st_log_path(p->log, path), p->leader, offset, rk_err_name(err));
+	return err;
+}
+
+static void
+report_truncated_aside(struct core_partition *p, int64_t offset, int64_t end)
+{
+	char path[PATH_MAX];
+
+	if (core_read_only(p)) {
+		rk_say(RK_WARN, "%s-%d: truncated this mirror topic's log from offset %" PRId64 " to %" PRId64 " to match the leader "
+		    "(broker %d). The records are saved in %s/*.cut; see doc/recovery.md.", p->topic->name.at, p->index, end, offset,
+		    p->leader, st_log_path(p->log, path));
+		return;
+	}
+	if (offset >= p->high) {
+		RK_RARE("rewind: records of an earlier process are set aside");
+		rk_say(RK_WARN,
+		    "%s-%d: truncated the log because the leader (broker %d) does not have offsets "
+		    "%" PRId64 " to %" PRId64 ". They were written before this node restarted, so it is unknown whether they were "
+		    "committed. The records are saved in %s/*.cut; see doc/recovery.md.",
+		    p->topic->name.at, p->index, p->leader, offset, end - 1, st_log_path(p->log, path));
+		return;
+	}
+	RK_RARE("rewind: a follower truncates below its high watermark");
+	core_of(p)->committed_truncations++;
+	rk_say(RK_ERROR,
+	    "%s-%d: broker %d became leader without records that were committed here (an unclean leader election, or it lost "
+	    "its disk). Truncated the log from offset %" PRId64 " to %" PRId64 ", below the high watermark "
+	    "%" PRId64 ". The records are saved in %s/*.cut; doc/recovery.md describes how to restore them.",
+	    p->topic->name.at, p->index, p->leader, end, offset, p->high, st_log_path(p->log, path));
+}
+
+/* The functions of the four kinds change only the log. A leader's caller writes its own log line. */
+static enum rk_err
+truncate_log(struct core_partition *p, const struct core_rewind *r, int64_t *aside_bytes)
+{
+	int64_t end = st_log_end(p->log), committed = rk_max(p->high, p->opened_end);
+	enum rk_err err;
+
+	if (p->leads)
+		return st_log_truncate_aside(p->log, r->offset, aside_bytes);
+	if (rk_max(r->offset, st_log_start(p->log)) >= rk_min(committed, end)) {
+		err = st_log_truncate(p->log, r->offset);
+		if (err == RK_OK && r->offset < end && !r->quiet)
+			core_log_truncated(p, end);
+		return err;
+	}
+	err = st_log_truncate_aside(p->log, r->offset, aside_bytes);
+	if (err != RK_OK)
+		return postponed(p, r->offset, err);
+	report_truncated_aside(p, r->offset, end);
+	return RK_OK;
+}
+
+static enum rk_err
+restart_log(struct core_partition *p, const struct core_rewind *r, int64_t *aside_bytes)
+{
+	int64_t first = st_log_start(p->log);
+	char path[PATH_MAX];
+	enum rk_err err = st_log_restart_aside(p->log, r->offset, aside_bytes);
+
+	if (p->leads)
+		return err;
+	if (err != RK_OK)
+		return postponed(p, first, err);
+	RK_RARE("rewind: a follower shares no record with its leader");
+	rk_say(RK_WARN, "%s-%d: this replica shares no record with the leader (broker %d), and restarts at offset %" PRId64
+	    ". Its records are saved in %s/*.cut; see doc/recovery.md.", p->topic->name.at, p->index, p->leader, r->offset,
+	    st_log_path(p->log, path));
+	return RK_OK;
+}
+
+/* Whether the leader has probably deleted this replica's records on purpose. To keep those would fill the disk with
+ * every long outage. */
+static bool
+deleted_on_purpose(struct core_partition *p)
+{
+	const struct st_rules *rules = &p->topic->rules;
+
+	if ((rules->delete_old && rules->retention_bytes >= 0) || st_log_was_trimmed(p->log))
+		return true;
+	if (rules->delete_old && st_log_expired(p->log, rk_wall(core_of(p)->env)))
+		return true;
+	return st_log_start(p->log) == st_log_end(p->log);
+}
+
+static enum rk_err
+skip_ahead(struct core_partition *p, const struct core_rewind *r, int64_t *aside_bytes)
+{
+	int64_t first = st_log_start(p->log), end = st_log_end(p->log);
+	char path[PATH_MAX];
+	enum rk_err err;
+
+	rk_assert(r->offset > end && !p->leads);
+	if (deleted_on_purpose(p)) {
+		err = st_log_restart(p->log, r->offset);
+	} else {
+		err = st_log_restart_aside(p->log, r->offset, aside_bytes);
+		if (err != RK_OK)
+			return postponed(p, first, err);
+		rk_say(RK_WARN, "%s-%d: broker %d no longer has offsets %" PRId64 " to %" PRId64 ", although retention has not "
+		    "expired them. The records are saved in %s/*.cut. If DeleteRecords removed them, delete those files; otherwise "
+		    "see doc/recovery.md.", p->topic->name.at, p->index, p->leader, first, end - 1, st_log_path(p->log, path));
+	}
+	if (err != RK_OK)
+		return err;
+	RK_RARE("rewind: a follower skips to its leader's log start");
+	core_log_restarted(p, end);
+	return RK_OK;
+}
+
+static enum rk_err
+rebuild_log(struct core_partition *p, const struct core_rewind *r, int64_t *aside_bytes)
+{
+	(void)aside_bytes;
+	rk_assert(r->remote_start <= r->offset);
+	if (r->remote_start == r->offset)
+		return st_log_restart(p->log, r->offset);
+	return st_log_rebuild(p->log, r->remote_start, r->offset, r->epochs, r->producers);
+}
+
+/* The log no longer continues what its readers have seen. The followers fetch anew, and find the difference. */
+static void
+reset_leader(struct core_partition *p)
+{
+	if (p->set != NULL) {
+		for (uint16_t i = 0; i < p->set->count; i++) {
+			struct core_follower *f = &p->set->other[i];
+			f->end = -1;
+			f->caught_ms = f->isr ? rk_now(core_of(p)->env) : f->caught_ms;
+		}
+		p->set->epoch_start = rk_min(p->set->epoch_start, st_log_end(p->log));
+		core_feeds_over(p->set);
+	}
+	core_marked_free(p);
+	core_wake_all(p, RK_NOT_LEADER_OR_FOLLOWER);
+}
+
+enum rk_err
+core_rewind(struct core_partition *p, struct core_rewind r)
+{
+	static enum rk_err (*const change[])(struct core_partition *, const struct core_rewind *, int64_t *) = {
+		[CORE_TRUNCATE] = truncate_log, [CORE_RESTART] = restart_log, [CORE_SKIP_AHEAD] = skip_ahead,
+		[CORE_REBUILD] = rebuild_log };
+	struct core *c = core_of(p);
+	struct st_log *log;
+	int64_t aside_bytes = 0;
+
+	rk_assert(r.offset >= 0 && r.kind < rk_countof(change));
+	rk_assert(!p->leads || p->restoring || core_read_only(p));
+	enum rk_err err = p->broken ? RK_KAFKA_STORAGE_ERROR : core_log_for_write(p, &log);
+	if (err != RK_OK)
+		return err;
+	int64_t end = st_log_end(log);
+	bool removes = r.kind != CORE_TRUNCATE || r.offset < end;
+	if (removes) {
+		core_cleaner_forget(p);
+		/* An emptied log forgets its producers too. A future log that kept a prefix would bring them back. */
+		core_move_cut(p, r.kind == CORE_TRUNCATE ? r.offset : 0);
+	}
+	err = change[r.kind](p, &r, &aside_bytes);
+	if (err == RK_OK && !removes && st_log_end(log) == end)
+		return RK_OK;
+	rk_assert(err != RK_OK || st_log_end(log) <= r.offset);
+	rk_assert(err != RK_OK || r.kind == CORE_TRUNCATE || st_log_local_start(log) == r.offset);
+	clamp_to_log(p);
+	core_move_cut(p, st_log_end(log)); /* a truncation can end below its offset */
+	if (err == RK_OK)
+		c->set_aside_bytes += (uint64_t)aside_bytes;
+	if (p->leads)
+		reset_leader(p);
+	core_dirty(p);
+	core_dirs_tick(c);
+	core_advance(p);
+	return err;
+}
+
+/* --- the log start */
+static void
+start_raised(struct core_partition *p)
+{
+	check_offsets(p);
+	core_dirty(p);
+	if (p->set != NULL)
+		core_feeds_moved(p->set, false);
+}
+
+bool
+core_raise_start(struct core_partition *p, int64_t offset, enum core_segments segments)
+{
+	offset = rk_min(offset, p->high);
+	if (p->log == NULL || offset <= st_log_start(p->log) || st_log_set_start(p->log, offset) != RK_OK)
+		return false;
+	rk_assert(st_log_start(p->log) == offset);
+	start_raised(p);
+	if (segments == CORE_DELETE_SEGMENTS) {
+		core_apply_retention(p, 0);
+	} else {
+		st_log_keep_start(p->log);
+		core_wake_readers(p); /* they may wait for remote records that are gone now */
+	}
+	return true;
+}
+
+void
+core_apply_retention(struct core_partition *p, int64_t wall_ms)
+{
+	struct core *c = core_of(p);
+	struct st_deleted deleted[ST_RETENTION_RULES] = { { 0 } };
+
+	if (p->log == NULL || p->broken || c->stopping)
+		return;
+	check_offsets(p);
+	int64_t start = st_log_start(p->log);
+	int64_t freed = st_log_apply_retention(p->log, p->high, wall_ms, deleted);
+	core_log_deleted_segments(p, deleted);
+	if (freed == 0 && st_log_start(p->log) == start)
+		return;
+	rk_assert(st_log_start(p->log) >= start);
+	start_raised(p);
+	core_dirs_tick(c);
+}
+
+/* --- the high watermark */
+/* Wakes those whose need the high watermark has reached; they stand in ascending order. */
+static void
+wake_acks(struct core_partition *p)
+{
+	while (!rk_list_empty(&p->acks)) {
+		struct core_wait *w = rk_of(p->acks.next, struct core_wait, link);
+		rk_assert(w->need >= 0 && w->wake != NULL);
+		if (w->need > p->high)
+			break;
+		rk_list_del(&w->link);
+		w->wake(w, RK_OK);
+	}
+}
+
+void
+core_raise_high(struct core_partition *p, int64_t offset)
+{
+	if (offset <= p->high)
+		return;
+	rk_assert(p->log != NULL && offset <= st_log_end(p->log));
+	p->high = offset;
+	core_wake_readers(p);
+	core_dirty(p);
+	if (p->set != NULL)
+		core_feeds_moved(p->set, false);
+	wake_acks(p);
+}

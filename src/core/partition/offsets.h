@@ -1,0 +1,58 @@
+/* offsets.h - the only code that changes a partition's high watermark or log start, or shortens or replaces its log.
+ *
+ * Callers decide what to do; these functions do it, and update everything that depends on the offsets. Unless the log
+ * is broken, each of them leaves log start <= high watermark <= log end. Only core_rewind lowers any of the three.
+ * tools/tidy forbids these changes in other files. */
+#ifndef CORE_OFFSETS_H
+#define CORE_OFFSETS_H
+#include "src/core/core.h"
+
+struct st_epochs;
+
+/* "Set aside" means saved in .cut files (storage/integrity/aside.h). A follower cannot tell an unclean election that
+ * happened while it was down from a leader that lost records, so it sets records aside in both cases. */
+enum core_rewind_kind {
+	/* Removes the records from offset on, and a leader epoch that has no record. Records that may have been committed are
+	 * set aside; a leader sets all aside. The log can end below offset: see st_log_truncate. */
+	CORE_TRUNCATE,
+	/* Sets all records aside, because they may differ from the source's. The empty log continues at offset. */
+	CORE_RESTART,
+	/* The same for a follower whose leader's log starts at offset, after this log's end. Records that the leader has
+	 * probably deleted on purpose are not set aside. */
+	CORE_SKIP_AHEAD,
+	/* Deletes all local records. The offsets from remote_start to offset, if any, are in remote storage. */
+	CORE_REBUILD,
+};
+struct core_rewind {
+	enum core_rewind_kind kind;
+	int64_t offset;
+	bool quiet; /* CORE_TRUNCATE: no log line, unless records are set aside */
+	/* CORE_REBUILD: as for st_log_rebuild */
+	int64_t remote_start;
+	const struct st_epochs *epochs;
+	struct rk_str producers;
+};
+/* For a follower, or for a leader that is read-only or being restored. Such a leader's waiters fail, and its followers
+ * must fetch anew. Creates the log if it was never written. After an error the log is a prefix of what it was, or
+ * empty, or the partition is broken; a follower may then have lost its fetcher. Blocks on I/O. */
+rk_must_use enum rk_err core_rewind(struct core_partition *, struct core_rewind);
+
+enum core_segments {
+	CORE_DELETE_SEGMENTS, /* those below the new log start, now */
+	CORE_KEEP_SEGMENTS,   /* for src/tier, which deletes them when the new log start is durable; that begins now */
+};
+/* Raises the log start, at most to the high watermark. False: it is unchanged. */
+bool core_raise_start(struct core_partition *, int64_t offset, enum core_segments);
+/* Deletes the segments below the log start and those that retention does not keep, which can raise the log start. With
+ * wall_ms 0, retention.ms is ignored. */
+void core_apply_retention(struct core_partition *, int64_t wall_ms);
+
+/* Raises the high watermark to offset, which is at most the log end; a lower offset is ignored. Acknowledges the
+ * produce requests that waited for it. */
+void core_raise_high(struct core_partition *, int64_t offset);
+
+/* --- before a partition has an open log */
+void core_offsets_load(struct core_partition *, int64_t checkpointed_high); /* negative: there is none */
+/* The log was found on disk, and is the partition's from now on. */
+void core_offsets_open(struct core_partition *, struct st_log *);
+#endif
