@@ -1,5 +1,6 @@
 /* lease.c - serving clients after the broker's lease has expired: see lease.h. */
 #include "src/core/lease.h"
+#include "base/rare.h"
 #include "src/core/replication/feed.h"
 #include "src/core/replication/follow.h"
 #include "src/core/inside.h"
@@ -78,10 +79,13 @@ survey(struct core *c, int64_t now_ms)
 		struct core_set *s = rk_of(m, struct core_set, link);
 		int32_t absent = -1;
 		int64_t round = set_round(s, now_ms, &absent);
-		if (!s->suspended && round == NOT_FETCHING)
+		if (!s->suspended && round == NOT_FETCHING) {
+			RK_RARE("lease: a partition is suspended because a candidate does not fetch");
 			suspend(s);
-		else if (s->suspended && round > s->suspended_round)
+		} else if (s->suspended && round > s->suspended_round) {
+			RK_RARE("lease: a partition resumes because its candidates fetch again");
 			core_lead_resume(s->partition);
+		}
 		v.sets++;
 		v.suspended += s->suspended;
 		if (!s->suspended) {
@@ -144,6 +148,8 @@ tick(struct rk_timer *t, int64_t now_ms)
 	if (c->stopping) /* reads that still wait end with their connections */
 		return;
 	if (!l->expired) {
+		if (!rk_list_empty(&l->reads))
+			RK_RARE("lease: a renewal releases held requests");
 		release_reads(l, INT64_MAX);
 		return;
 	}
@@ -183,8 +189,10 @@ core_lease_set_expired(struct core *c, bool expired)
 		return;
 	}
 	rk_list_each(&c->sets, m)
-		if (rk_of(m, struct core_set, link)->suspended)
+		if (rk_of(m, struct core_set, link)->suspended) {
+			RK_RARE("lease: a renewal resumes a suspended partition");
 			core_lead_resume(rk_of(m, struct core_set, link)->partition);
+		}
 }
 
 bool
@@ -244,6 +252,7 @@ core_lease_may_fetch(struct core_partition *p, int32_t client_epoch, bool from_f
 		return false;
 	if ((client_epoch != -1 && client_epoch != p->leader_epoch) || core_open(p, &log) != RK_OK)
 		return false;
+	RK_RARE("lease: a fetch is checked against the committed range");
 	return offset >= core_start(p) && offset < (read_committed ? core_stable(p) : p->high);
 }
 
@@ -282,8 +291,10 @@ core_lease_on_record(struct core_partition *p, const struct kp_partition_record 
 	for (uint16_t i = 0; i < s->count; i++)
 		s->other[i].electable = core_among(r->isr.at, r->isr.len, s->other[i].id)
 		    || core_among(r->eligible_leader_replicas.at, r->eligible_leader_replicas.len, s->other[i].id);
-	if (new_epoch && !s->suspended && core_lease_needs_commit(p))
+	if (new_epoch && !s->suspended && core_lease_needs_commit(p)) {
+		RK_RARE("lease: a new leader starts suspended");
 		suspend(s);
+	}
 }
 
 void

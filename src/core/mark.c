@@ -4,6 +4,7 @@
  * 0 abort, 1 commit), value (i16 version 0, i32 coordinator epoch). */
 #include "src/core/mark.h"
 #include "base/mem.h"
+#include "base/rare.h"
 #include "protocol/gen/write_txn_markers.h"
 #include "src/core/inside.h"
 #include "src/core/replication/racks.h"
@@ -73,8 +74,10 @@ timed_out(struct rk_timer *t, int64_t now_ms)
 	(void)now_ms;
 	rk_assert(m->left > 0);
 	for (uint32_t i = 0; i < m->count; i++)
-		if (!rk_list_empty(&m->wait[i].wait.link))
+		if (!rk_list_empty(&m->wait[i].wait.link)) {
+			RK_RARE("txn: a marker is not committed in time");
 			*m->wait[i].code = rk_err_wire(RK_REQUEST_TIMED_OUT);
+		}
 	stop_waiting(m);
 	m->done(m);
 }
@@ -239,8 +242,10 @@ append(struct core_partition *p, const marker_in *in, const struct core_marks *m
 		return err;
 	/* An equal marker that waits for its commit precedes the open transaction, and so does not end it. */
 	bool ongoing = in_transaction(p, in->producer_id) != NULL;
-	if (!ongoing && !c->stopping && !p->broken && (*need = waits_already(p, in)) >= 0)
+	if (!ongoing && !c->stopping && !p->broken && (*need = waits_already(p, in)) >= 0) {
+		RK_RARE("txn: a repeated marker waits for the first copy");
 		return RK_OK;
+	}
 	/* The open transaction may be the producer's next one. If not, the coordinator sends the marker again, in order. */
 	if (m->repeats && in->transaction_version < VERSION_2 && ongoing)
 		return RK_NOT_LEADER_OR_FOLLOWER;
@@ -488,8 +493,10 @@ core_unverified(struct core_partition *p, const struct core_intent *x, uint64_t 
 	if (err != RK_OK || is_open(p, x))
 		return err;
 	const struct st_producer *s = known(p, x->producer_id);
-	if (s != NULL && s->epoch > x->producer_epoch)
+	if (s != NULL && s->epoch > x->producer_epoch) {
+		RK_RARE("txn: a partition knows that a producer is fenced");
 		return RK_INVALID_PRODUCER_EPOCH; /* no coordinator needs to be asked about a zombie */
+	}
 	*guard = take(p, x)->number;
 	return RK_OK;
 }
@@ -504,7 +511,9 @@ core_verified(struct core_partition *p, const struct core_intent *x, uint64_t gu
 		return RK_INVALID_TXN_STATE;
 	if (g == NULL || x->sequence < 0)
 		return RK_OK;
-	if (x->sequence > g->lowest || (g->adds && x->sequence != 0 && known(p, x->producer_id) == NULL))
+	if (x->sequence > g->lowest || (g->adds && x->sequence != 0 && known(p, x->producer_id) == NULL)) {
+		RK_RARE("txn: a verified batch overtakes an earlier one");
 		return RK_OUT_OF_ORDER_SEQUENCE_NUMBER;
+	}
 	return RK_OK;
 }

@@ -12,6 +12,7 @@
  * Copying goes in small steps between the other events, with the next step's pages asked for ahead. */
 #include "src/core/inside.h"
 #include "base/mem.h"
+#include "base/rare.h"
 #include "src/core/partition/offsets.h"
 #include "src/core/promised.h"
 #include "storage/dir/pledge.h"
@@ -104,6 +105,7 @@ core_move_drop(struct core_partition *p)
 	} else if (m->found) {
 		(void)!st_dir_discard(c->dir[m->dir], p->topic->name, p->index);
 	}
+	RK_RARE("move: a move is cancelled");
 	free_move(m);
 	core_place(p);
 	core_dirs_tick(c);
@@ -157,6 +159,7 @@ open_found(struct core_move *m)
 	m->found = false;
 	if (rk_uuid_eq(id, p->topic->id))
 		return RK_OK;
+	RK_RARE("move: a future log belongs to an earlier topic");
 	err = st_log_delete(m->log);
 	if (err != RK_OK)
 		st_log_free(m->log);
@@ -199,6 +202,8 @@ resume(struct core_move *m, struct st_log *from)
 	bool same = st_log_start(m->log) <= st_log_start(from) && same_size(m->log, from)
 		    && st_log_local_start(m->log) <= st_log_local_start(from)
 		    && (last < st_log_start(from) || st_log_epoch_at(m->log, last) == st_log_epoch_at(from, last));
+	if (same)
+		RK_RARE("move: a future log is continued after a restart");
 	err = same ? RK_OK : copy_again(m, from);
 	m->unchecked = err != RK_OK;
 	return err;
@@ -217,8 +222,10 @@ ready(struct core_move *m, struct st_log *from)
 	if (err != RK_OK)
 		return err;
 	st_log_watch(m->log, heard_stable, m);
-	if (st_log_end(m->log) < st_log_local_start(from))
+	if (st_log_end(m->log) < st_log_local_start(from)) {
+		RK_RARE("move: the source's local log starts above the future log");
 		return st_log_restart_like(m->log, from);
+	}
 	return st_log_truncate(m->log, rk_min(st_log_end(m->log), st_log_end(from)));
 }
 
@@ -232,8 +239,10 @@ take_in(struct core_move *m, struct st_log *from, struct rk_str batches)
 	for (int32_t i = 0; i < batches.len; i += (int32_t)kp_batch_bytes(at + i))
 		if (kp_batch_check(at + i, (size_t)(batches.len - i)) != RK_OK)
 			return RK_CORRUPT_MESSAGE;
-	if (kp_batch_base(at) < st_log_end(m->log))
+	if (kp_batch_base(at) < st_log_end(m->log)) {
+		RK_RARE("move: the first batch begins below the log start");
 		err = st_log_truncate(m->log, kp_batch_base(at));
+	}
 	if (err == RK_OK)
 		err = st_log_append_as_is(m->log, at, (uint32_t)batches.len, rk_wall(core_of(m->p)->env));
 	if (err == RK_OK)
@@ -276,6 +285,7 @@ give_up(struct core_move *m, enum rk_err err)
 
 	if (st_dir_failed(c->dir[m->dir]) || st_dir_failed(c->dir[p->dir]))
 		return; /* core_dirs_look is on its way */
+	RK_RARE("move: a move fails");
 	rk_say(RK_ERROR, "Failed to move %s-%d from %s to %s (%s). The replica stays in its log directory. Check both disks, "
 	    "then request the move again.", p->topic->name.at, p->index, st_dir_path(c->dir[p->dir]),
 	    st_dir_path(c->dir[m->dir]), rk_err_name(err));

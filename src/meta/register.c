@@ -2,6 +2,7 @@
  * out in blocks. */
 #include "src/meta/image.h"
 #include "src/meta/mirror/store.h"
+#include "base/rare.h"
 #include "base/say.h"
 #include "protocol/desc.h"
 #include "protocol/gen/allocate_producer_ids.h"
@@ -95,6 +96,8 @@ clean_up(struct meta_plan *p, const struct kp_broker_registration_req *q, const 
 	struct meta_change how = { .brokers = &all, .gone = q->broker_id, .gone_unclean = !clean, .registers = true,
 		.back = -1 };
 
+	if (!clean && old->broker_epoch >= 0)
+		RK_RARE("controller: a broker registers after it may have lost records");
 	if (clean && all.count == 1)
 		return;
 	meta_plan_change_all(p, q->broker_id, &how);
@@ -189,15 +192,19 @@ register_broker(struct meta_plan *p, const struct kp_broker_registration_req *q,
 		return err;
 	bool known = meta_broker(&p->view, q->broker_id, p->arena, &old);
 	bool same = known && rk_uuid_eq(old.incarnation_id, q->incarnation_id);
-	if (known && !same && taken(p, &old, q))
+	if (known && !same && taken(p, &old, q)) {
+		RK_RARE("controller: a registration waits for the previous process's session");
 		return *why = rk_lit("another process is registered with this broker ID; check that node.id is unique. After a "
 		    "restart, this ends when the previous process's session expires"), RK_DUPLICATE_BROKER_REGISTRATION;
+	}
 	if (q->is_migrating_zk_broker)
 		return *why = rk_lit("Controller does not support registering ZK brokers."), RK_BROKER_ID_NOT_REGISTERED;
 	if ((err = check_directories(p, q, why)) != RK_OK || (err = check_features(p, q, why)) != RK_OK)
 		return err;
 	if (!meta_mirror_check_broker(p, q, why))
 		return RK_UNSUPPORTED_VERSION;
+	if (same)
+		RK_RARE("controller: a process registers again");
 	*epoch = same ? old.broker_epoch : p->base_offset + p->mark;
 	if (!same)
 		clean_up(p, q, &old);
@@ -282,6 +289,7 @@ meta_allocate_producer_ids(struct meta_plan *p, const struct kp_allocate_produce
 	int64_t next = meta_next_producer_id(&p->view);
 
 	if (!meta_broker(&p->view, q->broker_id, p->arena, &b) || b.broker_epoch != q->broker_epoch) {
+		RK_RARE("controller: producer IDs are requested with a stale broker epoch");
 		res->error_code = rk_err_wire(RK_STALE_BROKER_EPOCH);
 		return;
 	}

@@ -1,4 +1,5 @@
 /* align.c - the three requests that precede fetching. They work in the same way with every source from Kafka 2.1 on. */
+#include "base/rare.h"
 #include "protocol/gen/list_offsets.h"
 #include "protocol/gen/metadata.h"
 #include "protocol/gen/offset_for_leader_epoch.h"
@@ -164,10 +165,12 @@ may_handle(struct mirror_partition *p, int16_t error_code, int64_t began_ms)
 {
 	if (p == NULL)
 		return false;
-	if (error_code != 0)
+	if (error_code != 0) {
+		RK_RARE("mirror: the source refuses an offset lookup");
 		mirror_fail_source(p, error_code);
-	else if (rk_now(p->mirror->set->env) - began_ms > SLICE_MS)
+	} else if (rk_now(p->mirror->set->env) - began_ms > SLICE_MS) {
 		mirror_enter(p, p->fetcher, p->fetcher->step);
+	}
 	return p->phase == PHASE_ASKED && mirror_writable(p);
 }
 
@@ -206,6 +209,8 @@ mirror_align_response(struct mirror_fetcher *f, const void *response)
 		on_starts(f, response, now_ms);
 	else
 		on_epoch_ends(f, response, now_ms);
-	for (struct mirror_partition *p; (p = next_asked(f)) != NULL;)
+	for (struct mirror_partition *p; (p = next_asked(f)) != NULL;) {
+		RK_RARE("mirror: the source's response lacks a partition");
 		mirror_fail_source(p, rk_err_wire(RK_UNKNOWN_TOPIC_OR_PARTITION));
+	}
 }

@@ -1,5 +1,6 @@
 /* compare.c - decides whether the source's log continues this one. Records are dropped or skipped only here, only with
  * the operator's consent, and never without a log line. */
+#include "base/rare.h"
 #include "src/mirror/inside.h"
 #include "storage/tiered/tiered.h"
 
@@ -30,6 +31,7 @@ mirror_on_leader(struct mirror_partition *p, struct rk_uuid topic_id, int32_t le
 		else
 			mirror_fail_recreated(p, "its topic ID has changed");
 	} else if (leader < 0 || epoch < 0) {
+		RK_RARE("mirror: the source partition has no leader");
 		mirror_fail_source(p, rk_err_wire(RK_LEADER_NOT_AVAILABLE));
 	} else if (epoch > META_MIRROR_EPOCH_MAX - META_MIRROR_EPOCH_MARGIN) {
 		mirror_fail(p, MIRROR_INVALID_EPOCH, "The source's leader epoch %" PRId32 " is too high to mirror. Copy the topic "
@@ -78,8 +80,10 @@ mirror_epoch_to_compare(const struct mirror_partition *p)
 {
 	if (last_epoch(p) >= 0)
 		return last_epoch(p);
-	if (failing_back(p))
+	if (failing_back(p)) {
+		RK_RARE("mirror: an empty log fails back");
 		return (int32_t)rk_min(p->at->topic->mirror->fail_back_epoch - 1, p->source_epoch);
+	}
 	return p->source_epoch; /* which ends where the source's log does */
 }
 
@@ -94,6 +98,7 @@ shared_end(struct mirror_partition *p, int32_t epoch, int64_t end, int64_t *shar
 	*shared = rk_min(empty ? rk_max(end, p->source_start) : end, core_end(p->at));
 	if (empty || last_epoch(p) <= epoch)
 		return RK_OK;
+	RK_RARE("mirror: the source lacks the last copied epoch");
 	enum rk_err err = st_log_epoch_end(p->at->log, epoch, &own_epoch, &own_end);
 	*shared = rk_min(*shared, own_epoch < 0 ? core_start(p->at) : own_end);
 	return err;
@@ -161,6 +166,7 @@ diverged(struct mirror_partition *p, int64_t shared)
 		return;
 	}
 	shared = incomparable ? core_start(p->at) : shared;
+	RK_RARE("mirror: diverged records are dropped");
 	p->needs_epoch = true; /* so that consumers validate their positions */
 	enum rk_err err = incomparable ? core_mirror_restart(p->at, p->source_start) : core_mirror_truncate(p->at, shared);
 	if (err != RK_OK) {
@@ -183,6 +189,7 @@ cross_gap(struct mirror_partition *p)
 	bool first = end == 0 && p->source_offset < 0 && !p->at->topic->mirror->aligned;
 
 	if (!first && !p->accept_loss) {
+		RK_RARE("mirror: the source deleted records before the copy");
 		mirror_lag_update(p, rk_max(p->source_offset, p->source_start), rk_now(p->mirror->set->env));
 		mirror_fail(p, MIRROR_RETENTION_PASSED, "The source deleted offsets %" PRId64 " to %" PRId64 " before they were "
 		    "copied. The records here are kept. Stop the topic to keep them, or use --recover --accept-loss to set them "
@@ -190,15 +197,17 @@ cross_gap(struct mirror_partition *p)
 		return false;
 	}
 	enum rk_err err = core_mirror_restart(p->at, p->source_start);
-	if (err != RK_OK)
+	if (err != RK_OK) {
 		mirror_fail_storage(p, err);
-	else if (first)
+	} else if (first) {
 		rk_say(RK_INFO, "Mirror %s: %s-%d begins at offset %" PRId64 ", where the source's log starts.", p->mirror->name,
 		    p->at->topic->name.at, p->at->index, p->source_start);
-	else
+	} else {
+		RK_RARE("mirror: a gap is skipped with consent");
 		rk_say(RK_WARN, "Mirror %s: skipped offsets %" PRId64 " to %" PRId64 " of %s-%d, which the source has deleted, as "
 		    "--accept-loss allows. The earlier records are saved in .cut files; see doc/recovery.md.", p->mirror->name, end,
 		    p->source_start - 1, p->at->topic->name.at, p->at->index);
+	}
 	return err == RK_OK;
 }
 

@@ -1,4 +1,5 @@
 /* copy.c - verifies the batches of a fetch response, and appends them. */
+#include "base/rare.h"
 #include "protocol/gen/fetch.h"
 #include "protocol/old_message.h"
 #include "src/config/topic.h"
@@ -140,6 +141,7 @@ static bool
 hole_confirmed(struct mirror_partition *p, int64_t from, const uint8_t *b, int32_t left)
 {
 	if (left - kp_batch_bytes(b) < KP_BATCH_HEAD && kp_batch_base(b) != p->hole_end) {
+		RK_RARE("mirror: a hole is fetched again for confirmation");
 		p->hole_end = kp_batch_base(b);
 		return false;
 	}
@@ -218,6 +220,7 @@ static bool
 begin_partition(struct mirror_partition *p, const part_res *o, int32_t *pos, int64_t now_ms)
 {
 	if (o->error_code != 0) {
+		RK_RARE("mirror: the source refuses a fetch");
 		mirror_fail_source(p, o->error_code);
 		return false;
 	}
@@ -253,6 +256,7 @@ end_partition(struct mirror_partition *p, const part_res *o, int64_t now_ms)
 	follow_log_start(p);
 	if (p->at->high < end && (p->bytes - p->committed_bytes > AHEAD_BYTES || now_ms - p->committed_ms > ahead_ms
 	    || p->source_start > p->at->high)) {
+		RK_RARE("mirror: copying waits for the followers");
 		p->fetcher->held_ms = now_ms;
 		mirror_enter(p, p->fetcher, PHASE_HELD);
 		p->committed.need = end;

@@ -1,5 +1,6 @@
 /* fetcher.c - one connection to a source broker: which request comes next, and what a lost connection means. */
 #include "base/mem.h"
+#include "base/rare.h"
 #include "src/mirror/inside.h"
 
 /* A short first timeout finds a dead leader's successor soon. It doubles up to request.timeout.ms. */
@@ -161,6 +162,7 @@ mirror_on_response(struct mirror_fetcher *f, const struct mirror_response *r)
 	if (core_stopping(s->core))
 		return false;
 	if (r->body == NULL) {
+		RK_RARE("mirror: a request to the source fails");
 		f->timeouts = (uint8_t)rk_min(f->timeouts + (r->err == RK_REQUEST_TIMED_OUT), TIMEOUTS_MAX);
 		fail_all(f, r);
 		finish(f);

@@ -1,6 +1,7 @@
 /* partition.c - the life of a mirror partition on its leader: its phases, retries and problems. */
 #include <stdarg.h>
 #include "base/mem.h"
+#include "base/rare.h"
 #include "src/mirror/inside.h"
 
 enum { FIRST_DELAY_MS = 10, DEFAULT_DELAY_MS = 1000, TRIES_MAX = 20, NAME_MAX_BYTES = 249 };
@@ -98,6 +99,7 @@ mirror_writable(struct mirror_partition *p)
 	struct st_log *log;
 
 	if (core_check_leader(p->at, -1) != RK_OK || core_stopping(p->mirror->set->core)) {
+		RK_RARE("mirror: the local leader is suspended or stopping");
 		mirror_retry(p);
 		return false;
 	}

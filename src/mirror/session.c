@@ -1,5 +1,6 @@
 /* session.c - a fetcher's incremental fetch session (KIP-227): a request names only the partitions that changed. */
 #include "base/mem.h"
+#include "base/rare.h"
 #include "protocol/gen/fetch.h"
 #include "src/mirror/inside.h"
 
@@ -118,8 +119,10 @@ must_restart(struct mirror_fetcher *f)
 {
 	for (const struct mirror_forgotten *gone = f->forgotten; gone != NULL; gone = gone->next) {
 		const struct mirror_partition *p = mirror_find_by_name(f, PHASE_FETCH, rk_str_of(gone->name), gone->index);
-		if (p != NULL && !p->answered)
+		if (p != NULL && !p->answered) {
+			RK_RARE("mirror: a returning partition restarts the fetch session");
 			return true;
+		}
 	}
 	return f->session_epoch == FULL;
 }

@@ -1,5 +1,6 @@
 /* cache.c - see cache.h. */
 #include "src/tier/cache.h"
+#include "base/rare.h"
 
 /* Kafka refuses other folders in a log directory, and deletes the .tmp files in this one. */
 #define FOLDER "remote-log-index-cache"
@@ -136,6 +137,7 @@ drop_oldest_block(struct tier_cache *c, int64_t protected_ms)
 		b = unread;
 	if (b == NULL || b == c->current)
 		return false;
+	RK_RARE("tier: a cached block is evicted");
 	drop_block(b);
 	return true;
 }
@@ -240,6 +242,7 @@ succeeded(struct tier_cached *s, const struct st_remote_result *result)
 	tier_arm(t, &t->read_timer, 0);
 	if (result->cause == RK_OBJECT_OK)
 		return true;
+	RK_RARE("tier: a download for a reader fails");
 	s->failing = true;
 	s->retry_ms = rk_after(rk_now(t->env), t->conf->remote_log_manager_task_retry_backoff_ms);
 	tier_count(t, r, TIER_FETCH, false, 0);
@@ -255,8 +258,10 @@ index_read_ended(struct tier_cached *s, const struct st_remote_result *result)
 {
 	s->op = NULL;
 	s->cache->index_reads--;
-	if (result->cause == RK_OBJECT_CORRUPT)
+	if (result->cause == RK_OBJECT_CORRUPT) {
+		RK_RARE("tier: an index or manifest is damaged");
 		clear_segment(s);
+	}
 	return succeeded(s, result);
 }
 
@@ -439,6 +444,7 @@ tier_cache_load(struct tier_block *b)
 	if (b->op != NULL || !may_start(s))
 		return unavailable(s);
 	if (b->corrupt) { /* the damage may have been in the manifest or the index */
+		RK_RARE("tier: a damaged block is downloaded again");
 		clear_segment(s);
 		s->failing = true;
 		return tier_cache_blocks(s);

@@ -1,5 +1,6 @@
 /* chain.c - which remote segments hold a replica's records. The answer is derived from the catalog and the log's leader
  * epochs whenever either has changed, and is never carried forward. */
+#include "base/rare.h"
 #include "src/tier/inside.h"
 
 /* A log whose leader-epoch-checkpoint was lost knows only its local epochs. The earlier ones are taken from the
@@ -44,8 +45,10 @@ add_link(struct tier_chain *c, const struct st_remote_segment *s, int64_t to)
 
 	if (to <= from || (c->count > 0 && to <= c->link[c->count - 1].to))
 		return;
-	while (c->count > 0 && c->link[c->count - 1].from >= from)
+	while (c->count > 0 && c->link[c->count - 1].from >= from) {
+		RK_RARE("tier: a segment replaces one that it covers");
 		c->count--;
+	}
 	if (c->count > 0)
 		from = rk_max(from, c->link[c->count - 1].to);
 	*(struct tier_link *)rk_mem_room((void **)&c->link, c->count, &c->cap, sizeof *c->link) =
@@ -62,6 +65,7 @@ tier_chain_build(struct tier_chain *c, const struct st_history *h, const struct 
 	if (h == NULL)
 		return;
 	if (epochs->count == 0 || epochs->at[0].start > c->key.start) {
+		RK_RARE("tier: leader epochs are recovered from remote segments");
 		recover_epochs(&c->key, h, epochs, &recovered);
 		epochs = &recovered;
 	}

@@ -1,5 +1,6 @@
 /* consumer.c - keeps the catalog up to date. Every partition (shard) of __remote_log_metadata is read at its leader:
  * from the local log, or with a consumer's Fetch request. */
+#include "base/rare.h"
 #include "protocol/gen/fetch.h"
 #include "protocol/gen/keys.h"
 #include "protocol/gen/list_offsets.h"
@@ -80,6 +81,7 @@ on_applied(void *arg, const struct st_remote_record *record)
 static void
 back_off(struct tier_consumer *c, uint32_t index, enum rk_err err)
 {
+	RK_RARE("tier: a read of the metadata topic fails");
 	c->shard[index].retry_ms = rk_now(c->tier->env) + RETRY_MS;
 	tier_arm(c->tier, &c->timer, RETRY_MS);
 	if (!rk_err_retriable(err) || err == RK_CORRUPT_MESSAGE)

@@ -1,4 +1,5 @@
 /* copy.c - the leader copies closed segments, one at a time: it records the start, uploads, and records the finish. */
+#include "base/rare.h"
 #include "src/tier/inside.h"
 #include "storage/integrity/damage.h"
 
@@ -24,8 +25,10 @@ tier_copy_cancel(struct tier_replica *r)
 	if (c == NULL)
 		return;
 	struct st_catalog_entry *e = st_catalog_entry(&r->tier->catalog, c->segment->id);
-	if (e != NULL && !c->uploaded && (c->upload == NULL || !st_remote_may_be_stored(c->upload)))
+	if (e != NULL && !c->uploaded && (c->upload == NULL || !st_remote_may_be_stored(c->upload))) {
+		RK_RARE("tier: an unfinished copy is abandoned");
 		e->abandoned = true;
+	}
 	tier_write_cancel(&c->writing);
 	st_remote_cancel(&c->upload);
 	tier_slot_release(r->tier, SLOT_COPY);
@@ -74,6 +77,7 @@ on_finish_recorded(void *arg, bool ok)
 	const struct st_remote_segment *s = c->segment;
 
 	if (!ok) {
+		RK_RARE("tier: the finish of a copy is recorded again");
 		record(c, ST_COPY_FINISHED, on_finish_recorded);
 		return;
 	}
@@ -99,6 +103,7 @@ on_uploaded(void *arg, struct st_remote_result *result)
 	if (result->cause != RK_OBJECT_OK) {
 		if (result->damaged_offset >= 0)
 			st_damage_suspect(r->at->log, c->segment->start, result->damaged_pos, result->damaged_offset, ST_BAD_CRC);
+		RK_RARE("tier: an upload fails");
 		tier_report(r->tier, r, result->cause, "failed to copy a segment to remote storage (%s). It stays on the local disk, "
 		    "and the copy is retried.", result->why);
 		end_copy(r, false);
@@ -141,8 +146,10 @@ on_start_recorded(void *arg, bool ok)
 		}
 	}
 	rk_arena_free(&a);
-	if (c->upload == NULL)
+	if (c->upload == NULL) {
+		RK_RARE("tier: a copy ends before its upload");
 		end_copy(r, false);
+	}
 }
 
 /* NULL: its files cannot be read now. */

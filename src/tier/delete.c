@@ -2,6 +2,7 @@
  *
  * Objects are deleted only while the catalog says DELETE_SEGMENT_STARTED. Everything is derived from the catalog, so
  * any broker can finish a deletion that another has begun. */
+#include "base/rare.h"
 #include "src/tier/inside.h"
 
 enum { BATCH = 16, GRACE_INTERVALS = 10 };
@@ -83,8 +84,10 @@ record_finish(struct deletion *d)
 static bool
 succeeded(struct deletion *d, const struct st_remote_result *result)
 {
-	if (result->cause != RK_OBJECT_OK)
+	if (result->cause != RK_OBJECT_OK) {
+		RK_RARE("tier: a deletion from the store fails");
 		tier_report(d->tier, NULL, result->cause, "Failed to delete from remote storage (%s). Retrying.", result->why);
+	}
 	return result->cause == RK_OBJECT_OK;
 }
 
@@ -113,8 +116,10 @@ delete_objects(void *arg, bool recorded)
 		d->target[i].op = st_remote_delete(d->tier->remote, &e->segment, on_deleted, &d->target[i]);
 		d->pending++;
 	}
-	if (d->pending == 0)
+	if (d->pending == 0) {
+		RK_RARE("tier: the start of a deletion is not recorded");
 		finish(d, false);
+	}
 }
 
 static void
@@ -144,12 +149,14 @@ start(struct tier *t, const struct st_history *h, const struct st_remote_segment
 			segment[unrecorded++] = segment[i];
 	}
 	st_remote_descriptor_name(&h->partition, name);
-	if (count == 0)
+	if (count == 0) {
 		d->descriptor = st_remote_put(t->remote, name, RK_STR_NULL, on_descriptor_deleted, d);
-	else if (unrecorded > 0)
+	} else if (unrecorded > 0) {
 		tier_write(t, &d->writing, segment, unrecorded, ST_DELETE_STARTED, untiered, delete_objects, d);
-	else
+	} else {
+		RK_RARE("tier: an interrupted deletion is resumed");
 		delete_objects(d, true);
+	}
 }
 
 static bool
@@ -188,8 +195,10 @@ tier_delete_garbage(struct tier_replica *r)
 
 	if (h == NULL || h->count == r->chain.count || is_deleting(r->tier, h))
 		return;
-	if (r->chain.garbage > 0 && committed_start < r->chain.key.start)
+	if (r->chain.garbage > 0 && committed_start < r->chain.key.start) {
+		RK_RARE("tier: a deletion waits for the followers' log start");
 		tier_schedule_later(r);
+	}
 	for (const struct rk_list *m = h->entries.next; m != &h->entries && count < BATCH; m = m->next) {
 		const struct st_catalog_entry *e = rk_of(m, struct st_catalog_entry, link);
 		const struct st_remote_segment *s = &e->segment;
@@ -240,6 +249,7 @@ sweep_history(struct tier *t, struct st_history *h)
 			chosen[count++] = s;
 	}
 	if (count > 0 || (h->seen_offset > 0 && !h->swept)) {
+		RK_RARE("tier: a deleted or untiered partition is swept");
 		t->slot[SLOT_DELETE].used++;
 		start(t, h, chosen, count, true);
 	} else if (topic == NULL && h->swept && !tier_catalog_frozen(t)) {

@@ -1,4 +1,5 @@
 /* read.c - serves a log's remote range from the cache (struct st_remote_reader). */
+#include "base/rare.h"
 #include "src/tier/cache.h"
 
 enum { POLL_MS = 100, AHEAD_BLOCKS = 12, AHEAD_SEGMENTS = 24 };
@@ -35,6 +36,7 @@ wake_readers(struct rk_timer *timer, int64_t now_ms)
 enum rk_err
 tier_hole_error(struct tier_replica *r, int64_t offset)
 {
+	RK_RARE("tier: a read finds a hole in the remote range");
 	tier_schedule_later(r);
 	if (!r->at->leads || !tier_synced(r) || tier_needs_recovery(r) || offset < tier_readable_start(r))
 		return RK_REPLICA_NOT_AVAILABLE;
@@ -180,6 +182,7 @@ collect_all(struct tier_replica *r, int64_t offset, int64_t limit, struct rk_out
 		return RK_KAFKA_STORAGE_ERROR;
 	for (uint32_t i = tier_chain_find(c, offset); offset < c->key.local_start; offset = c->link[i - 1].to) {
 		if (i == c->count || c->link[i].from > offset) { /* the hole may have had markers */
+			RK_RARE("tier: a hole may hide transaction markers");
 			enum rk_err err = tier_hole_error(r, offset);
 			return err == RK_OFFSET_OUT_OF_RANGE ? RK_KAFKA_STORAGE_ERROR : err;
 		}

@@ -3,6 +3,7 @@
  * A follower does so when its leader has the next records only in remote storage. It takes the earliest segment that
  * reaches the leader's local log and whose last epoch the leader confirms. The first leader of a restored partition
  * takes the newest segment. */
+#include "base/rare.h"
 #include "protocol/gen/keys.h"
 #include "protocol/gen/list_offsets.h"
 #include "protocol/gen/offset_for_leader_epoch.h"
@@ -71,8 +72,10 @@ static bool
 downloaded(struct tier_rebuild *b, const struct st_remote_result *result)
 {
 	b->op = NULL;
-	if (result->cause != RK_OBJECT_OK)
+	if (result->cause != RK_OBJECT_OK) {
+		RK_RARE("tier: a download for a rebuild fails");
 		fail(b, result->cause, result->why);
+	}
 	return result->cause == RK_OBJECT_OK;
 }
 
@@ -93,6 +96,7 @@ on_producers(void *arg, struct st_remote_result *result)
 			    err == RK_CORRUPT_MESSAGE ? "a segment's producer snapshot is damaged" : rk_err_name(err));
 			return;
 		}
+		RK_RARE("tier: a replica is rebuilt from the store");
 		tier_count(r->tier, r, TIER_REBUILD, true, 0);
 		core_log_rebuilt(r->at);
 	}

@@ -3,6 +3,7 @@
  * A broker cannot always tell that the topic has lost records. So before a replica accepts a hole in its remote range,
  * it lists the partition's objects. A deletion removes the manifest first, so a segment that has all its objects has
  * not been deleted. */
+#include "base/rare.h"
 #include "src/tier/inside.h"
 
 struct tier_recovery {
@@ -73,10 +74,12 @@ on_finish_recorded(void *arg, bool ok)
 	struct tier_recovery *v = arg;
 
 	v->recovered += ok;
-	if (ok)
+	if (ok) {
+		RK_RARE("tier: a lost segment is recorded again");
 		examine_next(v);
-	else
+	} else {
 		end_recovery(v);
+	}
 }
 
 static void
@@ -157,6 +160,7 @@ examine_next(struct tier_recovery *v)
 		return;
 	}
 	if (v->next == v->count && v->more) {
+		RK_RARE("tier: a search lists another page");
 		v->op = st_remote_list(r->tier->remote, &id, &v->cursor, on_page, v);
 		return;
 	}

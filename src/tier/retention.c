@@ -1,4 +1,5 @@
 /* retention.c - total retention raises the leader's log start; local retention deletes copied segments. */
+#include "base/rare.h"
 #include "src/core/partition/offsets.h"
 #include "src/tier/inside.h"
 
@@ -24,6 +25,7 @@ tier_readable_start(const struct tier_replica *r)
 		int64_t hole = tier_chain_covered(c, start, local);
 		if (hole >= local || (hole >= deleted_end && (hole > start || suspect)))
 			return start;
+		RK_RARE("tier: the log start passes a hole that a deletion left");
 		uint32_t next = tier_chain_find(c, hole);
 		start = next < c->count ? rk_min(c->link[next].from, local) : local;
 		if (suspect)
@@ -48,8 +50,10 @@ tier_expire(struct tier_replica *r)
 	const char *reason = "remote storage no longer has the earlier records";
 
 	if (tier_chain_covered(c, c->key.start, c->key.local_start) < c->key.local_start
-	    && (!tier_sync(r) || tier_needs_recovery(r)))
+	    && (!tier_sync(r) || tier_needs_recovery(r))) {
+		RK_RARE("tier: retention waits for the search of a hole");
 		return;
+	}
 	uint32_t first = tier_chain_find(c, start), end = tier_chain_find(c, rk_min(c->copied_end, p->high));
 	int64_t rest = end == 0 || rules->retention_bytes < 0 ? 0 : st_log_bytes_from(p->log, c->link[end - 1].to, NULL);
 	for (uint32_t i = first; rules->retention_bytes >= 0 && i < end; i++)
@@ -100,6 +104,7 @@ on_checked(void *arg, struct st_remote_result *result)
 		r->checked_end = r->checking_end;
 		tier_schedule(r);
 	} else if (tier_running(r->tier) && core_start(r->at) < r->checking_end) {
+		RK_RARE("tier: a local segment stays because its copy cannot be read");
 		tier_report(r->tier, r, result->cause, "keeping a local segment, because its remote copy cannot be read (%s). %s",
 		    result->why, result->cause != RK_OBJECT_MISSING ? "Retrying when remote storage is available."
 		    : "Check that all brokers use the same bucket and prefix, and that nothing else deletes objects.");
@@ -168,6 +173,7 @@ tier_trim_local(struct tier_replica *r)
 			break;
 		/* Offsets below the log start may have no copy, so a crash must not bring them back. */
 		if (rk_max(st_log_start_kept(p->log), s.start) < st_log_start(p->log)) {
+			RK_RARE("tier: a local deletion waits for a durable log start");
 			st_log_keep_start(p->log);
 			tier_schedule_later(r);
 			break;
@@ -178,6 +184,7 @@ tier_trim_local(struct tier_replica *r)
 		if (s.active || !due || !tier_sync(r) || !objects_exist(r, s.end))
 			break;
 		if (!core_delete_local_segment(p)) {
+			RK_RARE("tier: a local segment cannot be deleted");
 			tier_schedule_later(r);
 			break;
 		}

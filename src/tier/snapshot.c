@@ -2,6 +2,7 @@
  * synced: a damaged file fails its CRC, and an old one is still a valid prefix.
  *
  * The catalog is encoded in slices, between which the consumer pauses. A worker does the rest. */
+#include "base/rare.h"
 #include "src/tier/inside.h"
 
 #define NAME "rookery-remote-metadata"
@@ -30,8 +31,10 @@ tier_snapshot_load(struct tier *t)
 
 	rk_arena_init(&a, TIER_ARENA_MAX);
 	if (topic != NULL && tier_path(t, NAME, path) && rk_env_slurp(t->env, path, &a, &bytes) == RK_OK
-	    && !st_catalog_load(&t->catalog, bytes))
+	    && !st_catalog_load(&t->catalog, bytes)) {
+		RK_RARE("tier: the catalog's snapshot is incomplete");
 		rk_say(RK_INFO, "%s is incomplete. Reading all of " ST_REMOTE_TOPIC " instead.", path);
+	}
 	rk_arena_free(&a);
 }
 

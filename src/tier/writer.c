@@ -1,5 +1,6 @@
 /* writer.c - writes to __remote_log_metadata. A write has succeeded when the consumer has read it back: it is then
  * committed, and the catalog has everything before it. Nothing is retried here, because the caller must decide anew. */
+#include "base/rare.h"
 #include "protocol/gen/keys.h"
 #include "protocol/gen/produce.h"
 #include "src/tier/inside.h"
@@ -50,6 +51,8 @@ complete(struct rk_timer *timer, int64_t now_ms)
 	if (!ok && w->err != RK_NOT_LEADER_OR_FOLLOWER)
 		tier_report(w->tier, NULL, RK_OBJECT_OK, "Failed to write to " ST_REMOTE_TOPIC "-%d (%s). Retrying. If this lasts, "
 		    "check that partition's replicas, and that brokers may write to it.", w->partition.index, rk_err_name(w->err));
+	if (!ok)
+		RK_RARE("tier: a metadata record is not confirmed");
 	tier_write_cancel(w->handle);
 	done(arg, ok);
 }

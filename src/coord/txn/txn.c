@@ -1,6 +1,7 @@
 /* txn.c - a shard's transactional ids: found by name, made, forgotten, loaded; what is asked of them. */
 #include "src/coord/txn/txn_in.h"
 #include "base/mem.h"
+#include "base/rare.h"
 #include "base/sheet.h"
 #include "protocol/gen/add_offsets_to_txn.h"
 #include "protocol/gen/add_partitions_to_txn.h"
@@ -137,8 +138,10 @@ loaded(void *state)
 
 	rk_assert(!home->own);
 	for (struct coord_txn *t = coord_txn_next(home, NULL); t != NULL; t = coord_txn_next(home, t))
-		if (t->now.state == COORD_TXN_PREPARE_COMMIT || t->now.state == COORD_TXN_PREPARE_ABORT)
+		if (t->now.state == COORD_TXN_PREPARE_COMMIT || t->now.state == COORD_TXN_PREPARE_ABORT) {
+			RK_RARE("txn: a new coordinator resumes a prepared transaction");
 			coord_txn_resume(t);
+		}
 	coord_txn_watch(home);
 }
 
@@ -315,8 +318,10 @@ verify(const struct coord_txn *t, const struct kp_add_partitions_to_txn_req_tran
 {
 	if (t->now.producer_id != q->producer_id)
 		return RK_INVALID_PRODUCER_ID_MAPPING;
-	if (t->now.epoch != q->producer_epoch)
+	if (t->now.epoch != q->producer_epoch) {
+		RK_RARE("txn: verification finds a fenced producer");
 		return RK_PRODUCER_FENCED;
+	}
 	if (t->now.state == COORD_TXN_PREPARE_COMMIT || t->now.state == COORD_TXN_PREPARE_ABORT)
 		return RK_CONCURRENT_TRANSACTIONS;
 	for (int32_t i = 0; i < res->topic_results.len; i++)
@@ -425,6 +430,7 @@ comes_early(struct coord_txn *t, const struct kp_end_txn_req *q, int16_t version
 	    || q->producer_epoch != t->now.epoch)
 		return false;
 	rk_assert(t->move == NULL && t->now.state != COORD_TXN_ONGOING);
+	RK_RARE("txn: a commit arrives before the transaction's first batch");
 	t->early = true;
 	return first;
 }

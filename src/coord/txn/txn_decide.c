@@ -6,6 +6,7 @@
  * A retry is recognised by what the last answer gave out. InitProducerId: the epoch before (last_epoch), which an
  * initialisation without an expectation forgets. EndTxn of transaction.version 2: the epoch is one behind, or the
  * producer id before (previous_id) had all its epochs used up. */
+#include "base/rare.h"
 #include "src/coord/txn/txn_in.h"
 
 /* The values as they are, for a transition that begins now. */
@@ -70,8 +71,10 @@ prepare(const struct coord_txn *t, bool commit, int16_t version, bool nothing_in
 		to->last_epoch = to->epoch;
 		to->epoch++;
 	}
-	if (nothing_in_it)
+	if (nothing_in_it) {
+		RK_RARE("txn: an empty transaction is aborted");
 		to->start_ms = to->update_ms;
+	}
 	return RK_OK;
 }
 
@@ -117,8 +120,11 @@ raise_epoch(const struct coord_txn *t, bool expects, int16_t epoch, struct coord
 	if (used_up(t)) /* Kafka's has no rule for it: the one who expects anything else is behind */
 		return RK_UNKNOWN_SERVER_ERROR;
 	if (expects && t->now.epoch >= 0 && epoch != t->now.epoch) {
-		if (epoch != t->now.last_epoch)
+		if (epoch != t->now.last_epoch) {
+			RK_RARE("txn: InitProducerId names a stale epoch");
 			return RK_PRODUCER_FENCED;
+		}
+		RK_RARE("txn: InitProducerId is repeated");
 		*to = from(t);
 		return RK_OK;
 	}
@@ -137,15 +143,19 @@ coord_txn_decide_init(const struct coord_txn *t, int64_t producer_id, int16_t ep
 	int64_t id;
 
 	rk_assert(timeout_ms > 0);
-	if (t->move != NULL || t->dying)
+	if (t->move != NULL || t->dying) {
+		RK_RARE("txn: InitProducerId arrives during a transition");
 		return RK_CONCURRENT_TRANSACTIONS;
+	}
 	if (expects && t->now.epoch >= 0 && producer_id != t->now.producer_id
 	    && !(producer_id == t->now.previous_id && epoch >= COORD_TXN_EPOCH_MAX))
 		return RK_PRODUCER_FENCED;
 	if (prepared(t))
 		return RK_CONCURRENT_TRANSACTIONS;
-	if (t->now.state == COORD_TXN_ONGOING)
+	if (t->now.state == COORD_TXN_ONGOING) {
+		RK_RARE("txn: InitProducerId aborts an open transaction");
 		return coord_txn_decide_fence(t, to);
+	}
 	if (used_up(t) && (!expects || epoch == t->now.epoch)) {
 		err = next_id(t, &id);
 		if (err != RK_OK)
@@ -176,8 +186,10 @@ coord_txn_decide_add(const struct coord_txn *t, int64_t producer_id, int16_t epo
 		return RK_CONCURRENT_TRANSACTIONS;
 	if (t->now.producer_id != producer_id)
 		return RK_INVALID_PRODUCER_ID_MAPPING;
-	if (t->now.epoch != epoch)
+	if (t->now.epoch != epoch) {
+		RK_RARE("txn: a fenced producer adds a partition");
 		return RK_PRODUCER_FENCED;
+	}
 	if (prepared(t))
 		return RK_CONCURRENT_TRANSACTIONS;
 	*there = t->now.state == COORD_TXN_ONGOING;
@@ -204,8 +216,10 @@ end_v1(const struct coord_txn *t, int64_t producer_id, int16_t epoch, bool commi
 {
 	if (t->now.producer_id != producer_id)
 		return RK_INVALID_PRODUCER_ID_MAPPING;
-	if (t->now.epoch != epoch)
+	if (t->now.epoch != epoch) {
+		RK_RARE("txn: a fenced producer sends EndTxn (version 1)");
 		return RK_PRODUCER_FENCED;
+	}
 	if (t->move != NULL || t->dying)
 		return RK_CONCURRENT_TRANSACTIONS;
 	if (t->now.state == COORD_TXN_ONGOING)
@@ -213,6 +227,8 @@ end_v1(const struct coord_txn *t, int64_t producer_id, int16_t epoch, bool commi
 	if (prepared(t) && (t->now.state == COORD_TXN_PREPARE_COMMIT) == commit)
 		return RK_CONCURRENT_TRANSACTIONS;
 	*again = complete(t) && (t->now.state == COORD_TXN_COMPLETE_COMMIT) == commit;
+	if (*again)
+		RK_RARE("txn: EndTxn is repeated after completion (version 1)");
 	return *again ? RK_OK : RK_INVALID_TXN_STATE;
 }
 
@@ -223,23 +239,31 @@ end_v2(const struct coord_txn *t, int64_t producer_id, int16_t epoch, bool commi
 	bool over = t->now.previous_id == producer_id && epoch == COORD_TXN_EPOCH_MAX && t->now.epoch == 0;
 	bool retry = over || t->now.epoch == epoch + 1;
 
-	if (t->move != NULL || t->dying)
+	if (t->move != NULL || t->dying) {
+		RK_RARE("txn: EndTxn arrives during a transition");
 		return RK_CONCURRENT_TRANSACTIONS;
+	}
 	if (t->now.producer_id != producer_id && !over)
 		return RK_INVALID_PRODUCER_ID_MAPPING;
-	if (t->now.epoch != epoch && !(retry && complete(t)))
+	if (t->now.epoch != epoch && !(retry && complete(t))) {
+		RK_RARE("txn: a fenced producer sends EndTxn (version 2)");
 		return RK_PRODUCER_FENCED;
+	}
 	if (t->now.state == COORD_TXN_ONGOING)
 		return prepare(t, commit, COORD_TXN_V2, false, to);
 	if (prepared(t))
 		return RK_CONCURRENT_TRANSACTIONS;
 	*again = retry && complete(t) && (t->now.state == COORD_TXN_COMPLETE_COMMIT) == commit;
-	if (*again)
+	if (*again) {
+		RK_RARE("txn: EndTxn is repeated after completion (version 2)");
 		return RK_OK;
+	}
 	/* Aborted by its timeout or another producer, which raised the epoch: INVALID_TXN_STATE would say that the client
 	 * has erred. A client that has asked for the abort itself has. */
-	if (commit && retry && !t->now.asked)
+	if (commit && retry && !t->now.asked) {
+		RK_RARE("txn: a commit arrives after the coordinator's abort");
 		return RK_PRODUCER_FENCED;
+	}
 	/* An abort may come with nothing in it: the client cannot know whether a batch of its transaction arrived. */
 	return commit || retry ? RK_INVALID_TXN_STATE : prepare(t, false, COORD_TXN_V2, true, to);
 }

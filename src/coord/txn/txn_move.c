@@ -12,6 +12,7 @@
  * milliseconds later. It waits here instead, for a short time, and all who wait are added by one record. */
 #include "src/coord/txn/txn_in.h"
 #include "base/mem.h"
+#include "base/rare.h"
 #include "protocol/batch.h"
 #include "src/config/config.h"
 
@@ -162,6 +163,8 @@ written(struct coord_write *w, enum rk_err err)
 	struct rk_list told;
 
 	rk_assert(t->move == m && !m->marking);
+	if (err != RK_OK)
+		RK_RARE("txn: an appended transition is not committed");
 	rk_list_init(&told);
 	take(&m->askers, &told, err == RK_OK ? m->then : err);
 	if (err == RK_OK) {
@@ -203,6 +206,8 @@ impatient(struct rk_timer *timer, int64_t now_ms)
 	struct rk_list told;
 
 	(void)now_ms;
+	if (!rk_list_empty(&m->parked))
+		RK_RARE("txn: AddPartitionsToTxn waits too long for a transition");
 	rk_list_init(&told);
 	take(&m->parked, &told, RK_CONCURRENT_TRANSACTIONS);
 	tell(m->txn->home, &told);
@@ -234,6 +239,7 @@ start(struct coord_txn *t, const struct coord_txn_values *to, struct rk_list *as
 	enum rk_err err = write_record(t, to, &m->put);
 
 	if (err != RK_OK) {
+		RK_RARE("txn: a transition cannot be appended");
 		free_move(m);
 		return err;
 	}
@@ -277,6 +283,7 @@ add_all(struct coord_txn *t, struct rk_list *askers, struct rk_list *told)
 			continue;
 		}
 		if (!rk_list_empty(&go)) {
+			RK_RARE("txn: one record adds partitions for several requests");
 			struct coord_txn_parts *both = coord_txn_join(more.parts, to.parts->at, to.parts->count);
 			rk_mem_put(to.parts);
 			rk_mem_put(more.parts);
@@ -353,6 +360,7 @@ coord_txn_stop(struct coord_txn *t, enum rk_err err)
 
 	if (m == NULL)
 		return;
+	RK_RARE("txn: the coordinator resigns during a transition");
 	rk_list_init(&told);
 	take(&m->askers, &told, err);
 	take(&m->parked, &told, err);
@@ -393,6 +401,7 @@ fire_late(struct rk_timer *timer, int64_t now_ms)
 			continue;
 		if (coord_txn_decide_fence(t, &to) != RK_OK || coord_txn_start(t, &to, NULL, RK_OK) != RK_OK)
 			continue;
+		RK_RARE("txn: a transaction times out");
 		home->all->txn_timeouts++;
 		log_timeout(t);
 	}

@@ -1,5 +1,6 @@
 /* epoch_jump.c - see epoch_jump.h. */
 #include "src/core/replication/epoch_jump.h"
+#include "base/rare.h"
 #include "src/core/inside.h"
 #include "src/core/mark.h"
 #include "src/core/replication/mirror.h"
@@ -45,6 +46,7 @@ abort_some(struct core_partition *p, int32_t epoch)
 		core_advance(p);
 		return RK_KAFKA_STORAGE_ERROR;
 	}
+	RK_RARE("mirror: a stop aborts open transactions");
 	rk_say(RK_INFO, "%s-%d: aborted %" PRIu32 " transaction%s that the source cluster had left open, at offset %" PRId64
 	    ".", p->topic->name.at, p->index, done.batches, done.batches == 1 ? "" : "s", done.first);
 	core_appended(p, done.first, done.batches, len);
@@ -94,8 +96,10 @@ prepare_some(struct rk_timer *timer, int64_t now_ms)
 		struct core_partition *p = rk_of(c->jumps.next, struct core_partition, jump);
 		bool done = p->broken || (core_check_leader(p, -1) == RK_OK && core_jump_prepare(p) == RK_OK);
 		rk_list_del(&p->jump);
-		if (!done)
+		if (!done) {
+			RK_RARE("mirror: the first epoch after a stop is prepared again");
 			rk_list_add(&c->jumps, &p->jump);
+		}
 		progress |= done;
 		if (&p->jump == last || rk_now(c->env) - now_ms >= SLICE_MS)
 			break;

@@ -1,6 +1,7 @@
 /* actions.c - AlterMirror: stops, pauses, resumes and recovers topics. All are checked before any is changed. */
 #include "base/join.h"
 #include "base/mem.h"
+#include "base/rare.h"
 #include "base/set.h"
 #include "protocol/gen/alter_mirror.h"
 #include "protocol/mirror.h"
@@ -84,6 +85,7 @@ decide(struct action *a, struct change *c)
 	if (highest >= (action == KP_MIRROR_STOP ? INT32_MAX - 3 * ST_EPOCH_JUMP : META_MIRROR_EPOCH_MAX))
 		return false;
 	if (action == KP_MIRROR_RECOVER) {
+		RK_RARE("mirror: a topic is recovered");
 		c->epoch = highest + 1;
 		c->to.accept_loss_epoch = a->q->accept_loss ? c->epoch : 0;
 		c->to.lagged = c->to.lagged && !a->q->accept_loss;

@@ -3,6 +3,7 @@
  * A request can arrive late or twice. So each operation checks the topic's current state, and succeeds without records
  * if its result already holds. */
 #include "base/formats/escape.h"
+#include "base/rare.h"
 #include "base/set.h"
 #include "protocol/gen/incremental_alter_configs.h"
 #include "protocol/gen/update_mirror_topics.h"
@@ -296,8 +297,10 @@ claim(struct update *u)
 	enum rk_err err = check_admission(u);
 	if (err == RK_OK)
 		err = check_epoch(u, (int64_t)meta_mirror_highest_epoch(u->p, &u->topic) + 1);
-	if (err == RK_OK)
+	if (err == RK_OK) {
+		RK_RARE("mirror: an existing topic is claimed");
 		meta_mirror_plan_transition(u->p, &u->topic, &to, 0);
+	}
 	return err;
 }
 
@@ -351,6 +354,7 @@ fail_back(struct update *u)
 	if (highest >= boundary)
 		return FAIL(RK_POLICY_VIOLATION, "Topic %.*s has leader epoch %d, which is not below the source's boundary epoch "
 		    "%d, so the logs cannot be compared. Delete the topic here and mirror it again.", NAME, highest, boundary);
+	RK_RARE("mirror: a topic fails back");
 	to.fail_back_epoch = boundary;
 	meta_mirror_plan_transition(u->p, &u->topic, &to, (int32_t)epoch);
 	return RK_OK;
@@ -427,8 +431,10 @@ begin(struct update *u)
 	struct meta_plan *p = u->p;
 	const struct meta_candidate *sender = meta_candidate(&u->brokers, u->q->broker_id);
 
-	if (sender == NULL || sender->epoch != u->q->broker_epoch)
+	if (sender == NULL || sender->epoch != u->q->broker_epoch) {
+		RK_RARE("mirror: an update has a stale broker epoch");
 		return FAIL(RK_STALE_BROKER_EPOCH, "Broker %d is not registered with this broker epoch.", u->q->broker_id);
+	}
 	if (!meta_mirror_conf(&p->view, u->q->mirror, p->arena, &u->conf, &u->why))
 		return meta_mirror_exists(&p->view, u->q->mirror) ? RK_INVALID_CONFIG : RK_RESOURCE_NOT_FOUND;
 	u->capable.at = rk_arena_get(p->arena, u->brokers.count, sizeof *u->capable.at);

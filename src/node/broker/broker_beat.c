@@ -3,6 +3,7 @@
  * The lease: the controllers fence a broker that they have not heard of for its session's time. So a broker that for
  * so long, counted from when its last answered heartbeat was sent, has not heard from them may have been
  * replaced. Until it hears from them, it serves only what src/core/lease.h allows. */
+#include "base/rare.h"
 #include "base/say.h"
 #include "src/core/lease.h"
 #include "src/node/broker/broker.h"
@@ -85,6 +86,7 @@ node_broker_lift(struct node_broker *b)
 
 	if (!b->cut_off || rk_now(n->env) >= n->lease_ms)
 		return;
+	RK_RARE("lease: an expired lease is renewed");
 	b->cut_off = false;
 	rk_say(RK_INFO, "Reconnected to the active controller (node %" PRId32 ") after %" PRId64 " s.", n->shared.leader_id,
 	    (rk_now(n->env) - b->lost_ms) / 1000);
@@ -201,6 +203,7 @@ node_broker_stay(struct node_broker *b)
 	node_broker_arm(b, interval);
 	if (now - b->heard_ms < interval || b->proving)
 		return;
+	RK_RARE("lease: the active controller proves its own broker's lease");
 	b->proving = true;
 	b->proof = (struct node_errand){ .plan = plan_proof, .done = proven };
 	node_errand_add(n, &b->proof);
@@ -238,6 +241,7 @@ node_broker_lease(struct node *n, int64_t now_ms)
 		node_desk_forget(n, &b->reg);
 	if (b->cut_off)
 		return;
+	RK_RARE("lease: the lease expires");
 	b->cut_off = true;
 	b->lost_ms = b->heard_ms;
 	rk_say(RK_WARN, "No controller has responded for %d ms (broker.session.timeout.ms): the metadata quorum has no "

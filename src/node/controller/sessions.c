@@ -8,6 +8,7 @@
  * longer than it should be, and the node that led before when this one becomes active: a combined node that
  * died took its controller's connection with it. */
 #include "base/mem.h"
+#include "base/rare.h"
 #include "base/say.h"
 #include "protocol/gen/api_versions.h"
 #include "protocol/gen/broker_heartbeat.h"
@@ -102,8 +103,10 @@ fenced(struct node_errand *e, enum rk_err err)
 	struct session *s = rk_of(e, struct session, errand);
 
 	/* After an error this node is no longer the controller, and the next one decides for itself. */
-	if (err == RK_OK && s->fenced_for != NULL)
+	if (err == RK_OK && s->fenced_for != NULL) {
+		RK_RARE("controller: a broker is fenced");
 		rk_say(RK_WARN, "Fenced broker %" PRId32 ": %s.", s->id, s->fenced_for);
+	}
 	s->fenced_for = NULL;
 	s->fencing = false;
 }
@@ -142,6 +145,7 @@ dialled(struct node_ask *a, enum rk_err err, const void *res, int16_t version)
 	(void)res;
 	(void)version;
 	if (err == RK_NETWORK_EXCEPTION && !refused && s->conn == NULL && s->dials < DIALS_MAX && !s->node->ended) {
+		RK_RARE("controller: a broker's listener accepts and disconnects");
 		ask(s);
 		return;
 	}
@@ -149,6 +153,7 @@ dialled(struct node_ask *a, enum rk_err err, const void *res, int16_t version)
 	node_link_free(link);
 	if (!refused || !s->node->sessions->leads || s->conn != NULL)
 		return;
+	RK_RARE("controller: a broker's listener refuses connections");
 	s->dead = true;
 	fence(s);
 }
@@ -214,10 +219,12 @@ look(struct node *n)
 		struct session *s = rk_of(m, struct session, at);
 		if (s->id == n->conf->node_id || !unfenced(n, s->id))
 			continue;
-		if (expired(s))
+		if (expired(s)) {
+			RK_RARE("controller: a broker's session expires");
 			fence(s);
-		else if (!s->dialled && now - s->heard_ms >= silent)
+		} else if (!s->dialled && now - s->heard_ms >= silent) {
 			dial(s);
+		}
 		next = rk_min(next, s->heard_ms + (s->dialled ? session : silent));
 	}
 	if (all->leads && next < INT64_MAX)
@@ -276,8 +283,10 @@ node_sessions_beat(struct api_call *c, const struct kp_broker_heartbeat_req *q)
 	s->dead = s->dialled = false;
 	if (first)
 		heard_first(s);
-	if (c->gone && n->sessions->leads)
+	if (c->gone && n->sessions->leads) {
+		RK_RARE("controller: a heartbeat outlives its connection");
 		dial(s);
+	}
 	if (n->sessions->timer.at_ms == INT64_MAX)
 		look(n);
 }

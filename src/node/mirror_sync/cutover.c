@@ -2,6 +2,7 @@
  *
  * A topic starts as CAUGHT_UP and must pass every check: equal ends, no open transaction, a complete sync of the group
  * offsets, and after that the same ends and partitions at the source. */
+#include "base/rare.h"
 #include "protocol/gen/describe_groups.h"
 #include "src/node/mirror_sync/round.h"
 
@@ -86,12 +87,14 @@ compare_local(struct sync_round *r, struct sync_topic *t, const struct sync_part
 		t->records = -1;
 		return;
 	}
-	if (p->failed)
+	if (p->failed) {
 		partition_behind(r, t, p, "has failed; see --describe");
-	else if (p->high_watermark != p->end)
+	} else if (p->high_watermark != p->end) {
+		RK_RARE("mirror: a cut-over finds records missing");
 		partition_behind(r, t, p, "does not end at the source's offset yet");
-	else if (!p->compared || !p->settled)
+	} else if (!p->compared || !p->settled) {
 		partition_behind(r, t, p, "is not yet compared with the source and replicated");
+	}
 	if (t->records >= 0)
 		t->records += rk_min(rk_max(p->end - p->high_watermark, 0), INT64_MAX - t->records);
 }

@@ -2,6 +2,7 @@
  *
  * The source and the local leader are asked in turn where an epoch ends, starting below the boundary. Each returns its
  * highest epoch that is not above the requested one. When both name the same epoch, the lower end is the divergence. */
+#include "base/rare.h"
 #include "src/node/mirror_sync/round.h"
 
 enum { PASSES_MAX = 200 };
@@ -38,6 +39,7 @@ narrow_topic(struct sync_round *r, struct sync_topic *t)
 		struct sync_leadership local = node_sync_leadership(r, t->id, i);
 		enum rk_err err = !local.exists ? RK_UNKNOWN_TOPIC_OR_PARTITION : narrow(t, p, r->pass);
 		if (err != RK_OK) {
+			RK_RARE("mirror: a fail-back cannot find the divergence");
 			node_sync_error(r, KP_PROBLEM_TOPIC, t->name, "find where the two logs diverge", err);
 			p->asked = false;
 			t->records = -1;

@@ -1,6 +1,7 @@
 /* offsets.c - commits the source's group offsets in this cluster, where they differ.
  *
  * The requests are marked as the mirror's, and the group coordinator has the last word (src/coord/group/mirrored.h). */
+#include "base/rare.h"
 #include "protocol/gen/alter_share_group_offsets.h"
 #include "protocol/gen/offset_commit.h"
 #include "src/coord/coord.h"
@@ -22,6 +23,7 @@ coordinator_of(struct sync_round *r, struct sync_group *g)
 		return leader;
 	if (t == NULL)
 		node_auto_create_internal(r->node, name);
+	RK_RARE("mirror: an offset sync finds no group coordinator");
 	g->failed = true;
 	node_sync_error(r, KP_PROBLEM_OFFSETS, name, "find a group coordinator in this cluster", RK_COORDINATOR_NOT_AVAILABLE);
 	return -1;
@@ -67,6 +69,7 @@ take_result(struct sync_round *r, struct sync_group *g, int16_t error)
 
 	if (err == RK_OK)
 		return;
+	RK_RARE("mirror: the group coordinator refuses synced offsets");
 	g->failed = true;
 	if (err == RK_UNKNOWN_MEMBER_ID || err == RK_NON_EMPTY_GROUP)
 		node_sync_problem(r, KP_PROBLEM_ACTIVE_HERE, g->name, "The group has members in this cluster, so its offsets "
@@ -164,10 +167,13 @@ commit_group(struct sync_round *r, struct sync_group *g)
 		struct sync_leadership local = node_sync_leadership(r, t->id, o->partition);
 		if (!local.exists || !t->unchanged || !coord_mirroring(r->node->core, t->id)
 		    || !t->partitions.at[o->partition].compared) {
+			RK_RARE("mirror: an offset is not synced before the logs are compared");
 			g->failed = t->offsets_skipped = true;
 			continue;
 		}
 		struct sync_commit c = node_sync_clamp(o->source, t->partitions.at[o->partition].high_watermark, local.epoch);
+		if (c.offset < o->source.offset)
+			RK_RARE("mirror: a synced offset is lowered to the mirror's end");
 		g->clamped |= !equal(c, o->source);
 		t->offsets_skipped |= c.offset < rk_min(o->source.offset, t->partitions.at[o->partition].end);
 		if (equal(c, o->local))

@@ -1,5 +1,6 @@
 /* topics.c - pairs source topics with local ones, and decides what to do with each pair. */
 #include "base/formats/escape.h"
+#include "base/rare.h"
 #include "src/node/mirror_sync/round.h"
 
 struct sync_topic *
@@ -175,12 +176,14 @@ decide_mirrored(struct sync_round *r, struct sync_topic *t)
 static bool
 refuse_unfit(struct sync_round *r, struct sync_topic *t)
 {
-	if (t->has_records)
+	if (t->has_records) {
+		RK_RARE("mirror: a topic with records is not adopted");
 		node_sync_refuse(r, t, rk_lit("A topic of this name already has records here. Delete it, exclude it, or use "
 		    "a mirror with a topic.prefix."));
-	else if (t->partitions.len > 0 && t->local_partitions > t->partitions.len)
+	} else if (t->partitions.len > 0 && t->local_partitions > t->partitions.len) {
 		node_sync_refuse(r, t, node_sync_print(r, "The topic has %" PRId32 " partitions here, but only %" PRId32
 		    " at the source. Delete it here, or add partitions there.", t->local_partitions, t->partitions.len));
+	}
 	return t->verdict == KP_VERDICT_REFUSED;
 }
 
@@ -201,6 +204,7 @@ decide_pending(struct sync_round *r, struct sync_topic *t)
 	if (empty) {
 		t->update.operation = KP_UPDATE_CONFIRM;
 	} else if (t->has_configs) {
+		RK_RARE("mirror: an adoption waits for the replicas");
 		t->message = rk_lit("The topic is adopted when all its replicas are in sync and known to be empty.");
 		node_sync_error(r, KP_PROBLEM_TOPIC, t->name, "verify that all replicas are in sync and empty",
 		    RK_REPLICA_NOT_AVAILABLE);
@@ -219,10 +223,12 @@ decide_adoption(struct sync_round *r, struct sync_topic *t)
 	}
 	if (refuse_unfit(r, t))
 		return;
-	if (err == RK_OK)
+	if (err == RK_OK) {
 		t->update.operation = KP_UPDATE_CLAIM;
-	else
+	} else {
+		RK_RARE("mirror: an existing topic cannot be inspected");
 		node_sync_error(r, KP_PROBLEM_TOPIC, t->name, "check whether the existing topic is empty", err);
+	}
 }
 
 static bool

@@ -1,4 +1,5 @@
 /* lease.c - client requests while the broker's lease is expired (src/core/lease.h). */
+#include "base/rare.h"
 #include "src/node/inside.h"
 #include "src/node/request/request.h"
 #include "protocol/gen/fetch.h"
@@ -65,6 +66,7 @@ abandoned(struct api_call *a)
 {
 	struct held *h = a->wait;
 
+	RK_RARE("lease: a held request's connection closes");
 	core_unwait(&h->wait);
 	a->abandon = NULL;
 	a->fate = API_CLOSE;
@@ -83,6 +85,7 @@ node_lease_holds(struct node_call *k, void (*run)(struct node_call *))
 		node_serve_answer(k, API_CLOSE);
 		return true;
 	}
+	RK_RARE("lease: a request waits for the followers' confirmation");
 	*h = (struct held){ .wait.wake = confirmed, .call = k, .run = run };
 	k->api.wait = h;
 	k->api.abandon = abandoned;

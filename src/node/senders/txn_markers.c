@@ -7,6 +7,7 @@
  * second connection, so that a partition with slow replicas delays no other. The leader does not append them again.
  * Only the first connection can end a transaction, because a request on the second may arrive after later markers. */
 #include "base/mem.h"
+#include "base/rare.h"
 #include "protocol/gen/keys.h"
 #include "protocol/gen/write_txn_markers.h"
 #include "src/core/mark.h"
@@ -105,12 +106,14 @@ route(struct node_item *item)
 	int32_t leader;
 	bool exists = node_partition_leader(item->sender->node, part->topic, part->partition, &leader);
 
-	if (!exists && item->retries >= MISSING_TOPIC_RETRIES)
+	if (!exists && item->retries >= MISSING_TOPIC_RETRIES) {
 		finish(p, RK_OK);
-	else if (leader < 0)
+	} else if (leader < 0) {
+		RK_RARE("txn: a marker's partition has no leader");
 		node_item_retry(item);
-	else
+	} else {
 		node_item_enqueue(item, leader);
+	}
 }
 
 /* Consecutive items of one transaction share a marker entry, and those of one topic a topic entry. */
@@ -194,6 +197,8 @@ on_response(struct node_batch *b, const void *response)
 	for (struct node_item *item; (item = node_batch_take(b)) != NULL;) {
 		enum rk_err err = result_of(marker_of(item), response);
 		item->lane = err == RK_REQUEST_TIMED_OUT ? SLOW_LANE : 0;
+		if (item->lane == SLOW_LANE)
+			RK_RARE("txn: a marker is retried on the slow connection");
 		if (err == RK_OK)
 			finish(marker_of(item), RK_OK);
 		else

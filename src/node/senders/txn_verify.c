@@ -4,6 +4,7 @@
  * Nothing is retried here: the producer gets the error and retries. A transactional ID appears once in a request,
  * because the response is keyed by it. A local coordinator is called directly. */
 #include "base/mem.h"
+#include "base/rare.h"
 #include "base/set.h"
 #include "protocol/gen/add_partitions_to_txn.h"
 #include "protocol/gen/keys.h"
@@ -128,6 +129,7 @@ verify_locally(struct node *n, struct verification *x)
 	enum rk_err err = coord_find(n->shared.txns, x->verify->transactional_id, &shard);
 
 	if (err != RK_OK) {
+		RK_RARE("txn: the local coordinator is not ready to verify");
 		finish(&x->item, NULL, err);
 		return;
 	}
@@ -167,12 +169,14 @@ route(struct node_item *item)
 	struct node *n = item->sender->node;
 	int32_t coordinator = find_coordinator(n, transactional_id(item));
 
-	if (coordinator < 0)
+	if (coordinator < 0) {
+		RK_RARE("txn: verification finds no coordinator");
 		finish(item, NULL, RK_COORDINATOR_NOT_AVAILABLE);
-	else if (coordinator == n->conf->node_id)
+	} else if (coordinator == n->conf->node_id) {
 		verify_locally(n, rk_of(item, struct verification, item));
-	else
+	} else {
 		node_item_enqueue(item, coordinator);
+	}
 }
 
 static void
@@ -213,6 +217,7 @@ static void
 on_failure(struct node_item *item, enum rk_err err)
 {
 	(void)err;
+	RK_RARE("txn: a verification request fails");
 	finish(item, NULL, RK_NETWORK_EXCEPTION);
 }
 
