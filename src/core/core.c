@@ -9,9 +9,9 @@
 #include "src/core/inside.h"
 #include "src/core/replication/racks.h"
 #include "src/core/replication/mirror.h"
-#include "src/core/promised.h"
+#include "src/core/dirs/promised.h"
 #include "src/core/replication/replica.h"
-#include "src/core/scrub.h"
+#include "src/core/upkeep/scrub.h"
 #include "src/meta/image.h"
 #include "storage/dir/pledge.h"
 

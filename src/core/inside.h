@@ -9,7 +9,7 @@
 #include "src/core/session.h"
 #include "src/core/replication/throttle.h"
 #include "src/core/replication/tiering.h"
-#include "src/core/txn_world.h"
+#include "src/core/partition/txn_world.h"
 #include "storage/log/compact.h"
 
 /* What the metadata says of a replica's directory besides those that are here. */

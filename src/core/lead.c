@@ -5,7 +5,7 @@
 #include "src/core/replication/epoch_jump.h"
 #include "src/core/replication/mirror.h"
 #include "src/core/replication/feed.h"
-#include "src/core/mark.h"
+#include "src/core/partition/mark.h"
 #include "src/core/replication/replica.h"
 
 /* --- who wants to hear of it */

@@ -6,7 +6,7 @@
 #include "base/sheet.h"
 #include "src/core/replication/follow.h"
 #include "src/core/inside.h"
-#include "src/core/scrub.h"
+#include "src/core/upkeep/scrub.h"
 
 enum { LOOKS_MAX = 200, LOOK_WORK = 500, QUARTER_MS = 15 * RK_MINUTE_MS };
 

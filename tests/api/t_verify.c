@@ -4,7 +4,7 @@
 #include "protocol/gen/write_txn_markers.h"
 #include "src/api/handlers.h"
 #include "src/api/records/verify.h"
-#include "src/core/mark.h"
+#include "src/core/partition/mark.h"
 #include "tests/core/core_help.h"
 
 static struct api_shared shared;

@@ -77,7 +77,7 @@ START_TEST(the_source_file_selects_the_logger)
 	ck_assert_int_eq(rk_logger_of_file("src/host/run.c"), RK_LOGGER_ROOT);
 	rk_logger_set(RK_LOGGER_STORAGE, RK_DEBUG);
 	rk_say_from("src/core/core.c", NULL, 0, RK_DEBUG, "hidden");
-	rk_say_from("src/core/cleaner.c", NULL, 0, RK_DEBUG, "shown");
+	rk_say_from("src/core/upkeep/cleaner.c", NULL, 0, RK_DEBUG, "shown");
 	ck_assert_int_eq(lines, 1);
 	ck_assert(rk_str_is(rk_json_text(last_line(), "logger"), "storage"));
 }

@@ -5,7 +5,7 @@
 #include "protocol/gen/offset_fetch.h"
 #include "protocol/gen/write_txn_markers.h"
 #include "src/coord/group/group_in.h"
-#include "src/core/mark.h"
+#include "src/core/partition/mark.h"
 #include "tests/core/core_help.h"
 
 enum { UNSTABLE = -88 };

@@ -1,6 +1,6 @@
 /* t_check.c - claims about what is fit to be appended; codes are those Apache Kafka 4.3.0 was
  * seen to answer. */
-#include "src/core/early.h"
+#include "src/core/partition/early.h"
 #include "tests/core/core_help.h"
 
 static struct core_partition *p;

@@ -1,5 +1,5 @@
 /* t_follow.c - claims about a follower and its leader: two brokers, and what passes between them. */
-#include "src/core/early.h"
+#include "src/core/partition/early.h"
 #include "tests/core/replica_help.h"
 #include "tests/old_message.h"
 

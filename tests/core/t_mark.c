@@ -1,6 +1,6 @@
 /* t_mark.c - claims about markers, and about batches that must be verified before they are appended. */
 #include "protocol/gen/write_txn_markers.h"
-#include "src/core/mark.h"
+#include "src/core/partition/mark.h"
 #include "tests/core/replica_help.h"
 
 enum { COMMIT = 1, ABORT = 0 };

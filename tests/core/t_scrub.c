@@ -2,7 +2,7 @@
 #include <fcntl.h>
 #include <glob.h>
 #include <unistd.h>
-#include "src/core/scrub.h"
+#include "src/core/upkeep/scrub.h"
 #include "storage/integrity/damage.h"
 #include "tests/core/replica_help.h"
 

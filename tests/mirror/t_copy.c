@@ -1,5 +1,5 @@
 /* t_copy.c - what a mirror's leader copies, and what it does when the source does not continue its log. */
-#include "src/core/mark.h"
+#include "src/core/partition/mark.h"
 #include "src/core/replication/replica.h"
 #include "tests/mirror/source.h"
 

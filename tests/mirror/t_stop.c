@@ -1,5 +1,5 @@
 /* t_stop.c - what becomes of the source's producers and transactions when a mirror topic is stopped. */
-#include "src/core/mark.h"
+#include "src/core/partition/mark.h"
 #include "src/core/replication/mirror.h"
 #include "tests/mirror/source.h"
 

@@ -5,7 +5,7 @@
 #include "protocol/gen/api_versions.h"
 #include "protocol/gen/keys.h"
 #include "protocol/gen/write_txn_markers.h"
-#include "src/core/mark.h"
+#include "src/core/partition/mark.h"
 #include "src/coord/txn/txn.h"
 #include "src/node/client/client.h"
 #include "src/node/inside.h"

@@ -1,9 +1,9 @@
-/* early.h - the batches of a Produce request that take long (src/core/early.h): a worker checks them, long ones are
- * written part by part, and the request waits. */
+/* early.h - the batches of a Produce request that take long (src/core/partition/early.h): a worker checks them, long
+ * ones are written part by part, and the request waits. */
 #ifndef API_EARLY_H
 #define API_EARLY_H
 #include "src/api/handlers.h"
-#include "src/core/early.h"
+#include "src/core/partition/early.h"
 
 struct kp_produce_req;
 

@@ -4,7 +4,7 @@
 #ifndef API_VERIFY_H
 #define API_VERIFY_H
 #include "src/api/handlers.h"
-#include "src/core/mark.h"
+#include "src/core/partition/mark.h"
 
 struct kp_produce_req;
 

@@ -8,7 +8,7 @@
 #include "protocol/gen/txn_offset_commit.h"
 #include "src/api/group/group.h"
 #include "src/api/may.h"
-#include "src/core/mark.h"
+#include "src/core/partition/mark.h"
 
 enum { ADDS_FROM = 5, ABORTABLE_FROM = 4, IDS_FROM = 6 };
 

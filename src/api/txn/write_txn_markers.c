@@ -2,7 +2,7 @@
  * that this node leads. */
 #include "protocol/gen/write_txn_markers.h"
 #include "src/api/handlers.h"
-#include "src/core/mark.h"
+#include "src/core/partition/mark.h"
 
 struct waiter {
 	struct core_marks marks;

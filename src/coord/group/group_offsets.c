@@ -11,7 +11,7 @@
 #include "protocol/gen/offset_fetch.h"
 #include "src/config/config.h"
 #include "src/coord/consumer/group_consumer.h"
-#include "src/core/mark.h"
+#include "src/core/partition/mark.h"
 #include "base/mem.h"
 #include "src/coord/group/mirrored.h"
 #include "src/coord/group/rebalance.h"

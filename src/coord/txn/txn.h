@@ -18,7 +18,7 @@
 #ifndef COORD_TXN_H
 #define COORD_TXN_H
 #include "src/coord/coord.h"
-#include "src/core/txn_world.h"
+#include "src/core/partition/txn_world.h"
 
 struct kp_init_producer_id_req;
 struct kp_init_producer_id_res;

@@ -3,7 +3,7 @@
 #include "base/rare.h"
 #include "src/core/events.h"
 #include "src/core/inside.h"
-#include "src/core/mark.h"
+#include "src/core/partition/mark.h"
 #include "src/core/replication/feed.h"
 #include "src/core/replication/mirror.h"
 #include "src/core/replication/replica.h"

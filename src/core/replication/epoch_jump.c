@@ -2,7 +2,7 @@
 #include "src/core/replication/epoch_jump.h"
 #include "base/rare.h"
 #include "src/core/inside.h"
-#include "src/core/mark.h"
+#include "src/core/partition/mark.h"
 #include "src/core/replication/mirror.h"
 #include "src/core/replication/replica.h"
 

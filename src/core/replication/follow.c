@@ -5,7 +5,7 @@
 #include "protocol/old_message.h"
 #include "src/core/partition/offsets.h"
 #include "src/core/replication/follow_in.h"
-#include "src/core/promised.h"
+#include "src/core/dirs/promised.h"
 #include "src/core/replication/throttle.h"
 #include "storage/log/order.h"
 

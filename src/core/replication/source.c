@@ -2,7 +2,7 @@
 #include "base/mem.h"
 #include "protocol/gen/fetch.h"
 #include "protocol/gen/list_offsets.h"
-#include "src/core/early.h"
+#include "src/core/partition/early.h"
 #include "src/core/replication/follow_in.h"
 
 struct core_forgotten { /* still in the leader's session, and to leave it with the next fetch */

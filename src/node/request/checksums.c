@@ -6,7 +6,7 @@
 #include "protocol/gen/keys.h"
 #include "protocol/gen/produce.h"
 #include "protocol/large.h"
-#include "src/core/early.h"
+#include "src/core/partition/early.h"
 #include "src/node/node.h"
 
 enum {
@@ -31,7 +31,7 @@ has_valid_batches(const struct kp_produce_req *q)
 	return true;
 }
 
-/* Longer frames would delay the thread's other connections. Workers check long batches (src/core/early.h). */
+/* Longer frames would delay the thread's other connections. Workers check long batches (src/core/partition/early.h). */
 bool
 node_verify_checksums(const uint8_t *frame, uint32_t len)
 {

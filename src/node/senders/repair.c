@@ -7,7 +7,7 @@
 #include "base/mem.h"
 #include "protocol/gen/fetch.h"
 #include "protocol/gen/keys.h"
-#include "src/core/scrub.h"
+#include "src/core/upkeep/scrub.h"
 
 enum { ARENA_MAX = 1 << 20, FETCH_VERSION = 13, TIMEOUT_MS = 10000 };
 

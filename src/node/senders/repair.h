@@ -1,4 +1,4 @@
-/* repair.h - sends the Fetch requests that repair damaged segments (src/core/scrub.h). */
+/* repair.h - sends the Fetch requests that repair damaged segments (src/core/upkeep/scrub.h). */
 #ifndef NODE_REPAIR_H
 #define NODE_REPAIR_H
 

@@ -45,7 +45,7 @@ bool node_isr_open(struct node *);
 int64_t node_isr_pending_ms(const struct node *); /* since when ISR changes wait for the controller; -1: none do */
 void node_isr_free(struct node *);
 
-/* --- txn.c: markers and verifications (src/core/txn_world.h) */
+/* --- txn.c: markers and verifications (src/core/partition/txn_world.h) */
 bool node_txn_open(struct node *);  /* before core_load */
 void node_txn_close(struct node *); /* before the core closes; drops pending work without callbacks */
 

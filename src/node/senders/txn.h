@@ -1,4 +1,4 @@
-/* txn.h - the two senders behind struct core_txn_world (src/core/txn_world.h). Private to this folder. */
+/* txn.h - the two senders behind struct core_txn_world (src/core/partition/txn_world.h). Private to this folder. */
 #ifndef NODE_TXN_H
 #define NODE_TXN_H
 #include "src/coord/txn/txn.h"

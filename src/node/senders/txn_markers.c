@@ -10,7 +10,7 @@
 #include "base/rare.h"
 #include "protocol/gen/keys.h"
 #include "protocol/gen/write_txn_markers.h"
-#include "src/core/mark.h"
+#include "src/core/partition/mark.h"
 #include "src/node/senders/txn.h"
 
 enum { SLOW_LANE = 1 };

@@ -7,7 +7,7 @@
 #include "src/coord/share/queue.h"
 #include "src/coord/share/share_state.h"
 #include "src/core/inside.h"
-#include "src/core/mark.h"
+#include "src/core/partition/mark.h"
 #include "src/core/replication/replica.h"
 #include "src/node/inside.h"
 #include "src/node/quorum/quorum.h"

@@ -7,7 +7,7 @@
 #include <sys/stat.h>
 #include <unistd.h>
 #include "src/core/buffers.h"
-#include "src/core/early.h"
+#include "src/core/partition/early.h"
 #include "tests/sim/cluster/cluster.h"
 #include "tests/sim/cluster/cl_bugs.h"
 #include "tests/sim/cluster/cl_outage.h"

@@ -24,7 +24,7 @@
 #include "protocol/gen/produce.h"
 #include "src/config/config.h"
 #include "src/core/buffers.h"
-#include "src/core/early.h"
+#include "src/core/partition/early.h"
 #include "tests/sim/world/direct.h"
 #include "src/node/node.h"
 

@@ -1,13 +1,13 @@
 /* append.c - the leader's append: may it be, is it fit, was it there before, and then one write. */
-#include "src/core/early.h"
+#include "src/core/partition/early.h"
 #include "src/core/partition/offsets.h"
 #include "src/core/replication/feed.h"
 #include "src/core/inside.h"
 #include "src/core/replication/racks.h"
 #include "src/core/replication/epoch_jump.h"
 #include "src/core/replication/mirror.h"
-#include "src/core/mark.h"
-#include "src/core/promised.h"
+#include "src/core/partition/mark.h"
+#include "src/core/dirs/promised.h"
 #include "src/core/replication/replica.h"
 
 static enum rk_err

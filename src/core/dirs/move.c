@@ -14,7 +14,7 @@
 #include "base/mem.h"
 #include "base/rare.h"
 #include "src/core/partition/offsets.h"
-#include "src/core/promised.h"
+#include "src/core/dirs/promised.h"
 #include "storage/dir/pledge.h"
 
 enum { STEP = 512 << 10, SYNC_EVERY = 32 << 20, AHEAD = 64 << 20, LAST = 1 << 20, AGAIN_MS = 1000 };

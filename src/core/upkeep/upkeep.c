@@ -1,10 +1,10 @@
 /* upkeep.c - what is done now and then: checkpoints, retention, deleted folders, flush.ms. Each has
  * a timer that runs only while there is something for it to do. */
 #include "src/core/inside.h"
-#include "src/core/mark.h"
+#include "src/core/partition/mark.h"
 #include "src/core/partition/offsets.h"
 #include "src/core/replication/follow.h"
-#include "src/core/promised.h"
+#include "src/core/dirs/promised.h"
 
 enum { CLEAN_STEP = 256, CLEAN_STEP_MS = 50, ALL_MS = 60000 };
 

@@ -1,6 +1,6 @@
 /* promised.c - whether this node still has what others were told it has (storage/dir/pledge.h): what the logs
  * themselves cannot see when they are checked. */
-#include "src/core/promised.h"
+#include "src/core/dirs/promised.h"
 #include "storage/dir/inventory.h"
 #include "storage/dir/pledge.h"
 

@@ -12,7 +12,7 @@
 #ifndef CORE_MARK_H
 #define CORE_MARK_H
 #include "src/core/core.h"
-#include "src/core/txn_world.h"
+#include "src/core/partition/txn_world.h"
 
 struct kp_write_txn_markers_req;
 struct kp_write_txn_markers_res;

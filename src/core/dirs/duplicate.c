@@ -3,7 +3,7 @@
  * Either a crash interrupted the end of a move, or a directory has returned after the partition was created again
  * elsewhere. The log with the later last record stays; between equals the metadata decides. The other log may hold the
  * only copy of acknowledged records, so it is set aside and never deleted. */
-#include "src/core/promised.h"
+#include "src/core/dirs/promised.h"
 #include "storage/dir/pledge.h"
 
 struct tip {

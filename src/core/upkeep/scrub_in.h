@@ -2,7 +2,7 @@
 #ifndef CORE_SCRUB_IN_H
 #define CORE_SCRUB_IN_H
 #include "src/core/inside.h"
-#include "src/core/scrub.h"
+#include "src/core/upkeep/scrub.h"
 #include "storage/integrity/scrub.h"
 
 /* Partitions are named by ID and looked up at each step, because they may be deleted between two steps. */

@@ -2,7 +2,7 @@
  *
  * A marker is a batch of one record, as Kafka writes it: attributes 0x30, no sequence, key (i16 version 0, i16 type:
  * 0 abort, 1 commit), value (i16 version 0, i32 coordinator epoch). */
-#include "src/core/mark.h"
+#include "src/core/partition/mark.h"
 #include "base/mem.h"
 #include "base/rare.h"
 #include "protocol/gen/write_txn_markers.h"

@@ -8,7 +8,7 @@
  * message.timestamp.after.max.ms. Else its frames must be
  * such that Kafka's clients read them (protocol/frames.c); what is in them is between the producer
  * and its consumers (Apache Kafka always inflates: doc/compatibility). */
-#include "src/core/early.h"
+#include "src/core/partition/early.h"
 #include "src/core/inside.h"
 
 enum {

@@ -10,9 +10,9 @@
 #include "src/core/buffers.h"
 #include "src/core/replication/feed.h"
 #include "src/core/replication/follow.h"
-#include "src/core/promised.h"
+#include "src/core/dirs/promised.h"
 #include "src/core/replication/replica.h"
-#include "src/core/scrub.h"
+#include "src/core/upkeep/scrub.h"
 #include "storage/dir/pledge.h"
 
 void

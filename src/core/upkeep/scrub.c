@@ -1,6 +1,6 @@
 /* scrub.c - schedules and throttles the background scrub: see scrub.h. */
 #include "base/mem.h"
-#include "src/core/scrub_in.h"
+#include "src/core/upkeep/scrub_in.h"
 #include "src/meta/image.h"
 
 enum {

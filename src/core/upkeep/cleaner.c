@@ -8,7 +8,7 @@
  * A log that moves to another directory is not compacted: the copy would keep records whose tombstones and abort
  * markers the cleaner removes before they are copied. */
 #include "src/core/inside.h"
-#include "src/core/promised.h"
+#include "src/core/dirs/promised.h"
 #include "base/mem.h"
 
 enum { SLICE_BYTES = 4 << 20, KEY_BYTES = 24, LOOKS = 64, LOOKS_MS = 1 };

@@ -6,7 +6,7 @@
 #include "base/mem.h"
 #include "protocol/gen/fetch.h"
 #include "src/core/broker.h"
-#include "src/core/scrub_in.h"
+#include "src/core/upkeep/scrub_in.h"
 #include "storage/integrity/repair.h"
 
 enum { PATCH_BYTES = 8 << 20, FETCH_BYTES = 1 << 20, WAIT_MS = 500, PAUSE_FIRST_MS = 500, PAUSE_LAST_MS = 60000 };

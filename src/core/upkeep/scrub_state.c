@@ -7,7 +7,7 @@
  *
  * The file is a hint. It is not synced, and lines that cannot be parsed are ignored. */
 #include "base/mem.h"
-#include "src/core/scrub_in.h"
+#include "src/core/upkeep/scrub_in.h"
 #include "storage/text.h"
 
 enum { TEXT_MAX = 64 << 10, LINE_BYTES = 80 };

@@ -3,7 +3,7 @@
  * The directory's pledge says "cached" from before the first such acknowledgement until all of them are synced. The
  * config only decides how the next record is acknowledged: it may change at any moment, also while the broker is
  * down. */
-#include "src/core/promised.h"
+#include "src/core/dirs/promised.h"
 #include "storage/dir/pledge.h"
 
 enum { DRAIN_MS = 100 };
