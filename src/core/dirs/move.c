@@ -302,7 +302,7 @@ swap(struct core_move *m, struct st_log *old)
 	uint8_t from = p->dir;
 
 	rk_assert(st_log_end(fresh) == st_log_end(old) && st_log_stable(fresh) == st_log_end(fresh));
-	enum rk_err err = st_log_set_start(fresh, st_log_start(old));
+	enum rk_err err = st_log_set_start(m->log, st_log_start(old));
 	if (err == RK_OK)
 		err = core_inventory_add(p, m->dir);
 	if (err == RK_OK)
