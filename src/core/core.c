@@ -108,16 +108,6 @@ drop_partition(struct core_partition *p)
 	rk_mem_put(p);
 }
 
-/* The view can be ahead of the topic's configs. Its ELR then relies on a minimum that this broker does not have yet. */
-static void
-check_minimum(struct core_partition *p, const struct meta_view *view, const struct kp_partition_record *r)
-{
-	if (r->leader_epoch != p->leader_epoch || r->partition_epoch >= p->partition_epoch)
-		p->awaits_metadata = r->eligible_leader_replicas.len > 0
-		    && meta_feature(view, rk_lit("eligible.leader.replicas.version")) > 0
-		    && meta_view_min_isr(view, p->topic->name, 1) > core_conf(p)->min_insync_replicas;
-}
-
 /* A partition as the metadata has it now. */
 static void
 take_partition(struct core_topic *t, const struct meta_view *view, const struct kp_partition_record *r)
@@ -141,13 +131,9 @@ take_partition(struct core_topic *t, const struct meta_view *view, const struct 
 			core_lies_in(p, dir);
 	}
 	core_told(p, r);
-	bool waited = p->awaits_metadata;
-	check_minimum(p, view, r);
 	core_racks_on_partition(p, view, r);
 	core_lead(p, r);
-	if (waited && p->leads)
-		core_advance(p);
-	rk_assert(p->mine && p->partition_epoch >= r->partition_epoch);
+	rk_assert(p->mine && p->partition_epoch == r->partition_epoch);
 }
 
 /* A topic becomes read-only before its partitions get their new leader epochs, and writable after that. */
@@ -381,29 +367,17 @@ core_load(struct core *c, struct meta_image *image)
 	return good > 0 ? RK_OK : RK_KAFKA_STORAGE_ERROR;
 }
 
-/* write.caching may be on now, or min.insync.replicas lower. The view can be ahead of the partitions: a leader that it
- * has deposed must not commit under the new minimum. */
+/* write.caching may be on now, or min.insync.replicas lower. */
 static void
 advance_after_config(struct core_topic *t, const struct meta_view *view)
 {
-	struct kp_partition_record r;
-	struct rk_arena arena;
-
-	rk_arena_init(&arena, ARENA_MAX);
-	for (uint32_t i = 0; i < t->partitions; i++) {
-		struct core_partition *p = t->partition[i];
-		if (p == NULL)
-			continue;
-		if (p->leads && p->isr < p->replicas) {
-			if (meta_partition(view, t->id, p->index, &arena, &r) && r.leader_epoch == p->leader_epoch)
-				check_minimum(p, view, &r);
-			else
-				p->awaits_metadata = true;
-		}
-		core_advance(p);
-		rk_arena_reset(&arena);
-	}
-	rk_arena_free(&arena);
+	for (uint32_t i = 0; i < t->partitions; i++)
+		if (t->partition[i] != NULL)
+			core_set_configured(t->partition[i], view);
+	core_racks_refresh(t, view);
+	for (uint32_t i = 0; i < t->partitions; i++)
+		if (t->partition[i] != NULL)
+			core_advance(t->partition[i]);
 }
 
 void
@@ -413,7 +387,6 @@ core_reconfigure(struct core *c, const struct meta_view *view)
 	for (struct core_topic *t = core_topics_walk(c, NULL); t != NULL;
 	     t = core_topics_walk(c, t)) {
 		core_topic_configure(t, view);
-		core_racks_refresh(t, view);
 		advance_after_config(t, view);
 	}
 	core_configured(c, view);
@@ -595,7 +568,6 @@ heard_config(struct core *c, const struct meta_view *view, const struct kp_confi
 	if (t == NULL)
 		return;
 	core_topic_configure(t, view);
-	core_racks_refresh(t, view);
 	advance_after_config(t, view);
 	core_upkeep_changed(c);
 }
@@ -851,7 +823,7 @@ static void
 send_away(struct core_partition *p)
 {
 	core_lows_fail(p, RK_NOT_LEADER_OR_FOLLOWER);
-	if (p->set != NULL && p->set->count > 0) {
+	if (p->set != NULL && p->set->isr.count > 0) {
 		core_wake_all(p, RK_NOT_LEADER_OR_FOLLOWER);
 	} else if (!rk_list_empty(&p->fetches)) {
 		p->moved = true;

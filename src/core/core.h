@@ -19,6 +19,7 @@
 #include "base/env.h"
 #include "base/lately.h"
 #include "base/list.h"
+#include "src/core/replication/reconcile.h"
 #include "src/meta/meta.h"
 #include "storage/dir/dir.h"
 #include "storage/log/log.h"
@@ -93,7 +94,7 @@ struct core_partition {
 	bool uncleanable : 1;  /* compacting it failed in this life */
 	bool restoring : 1;    /* the leader serves nobody until src/tier has looked for a remote history to continue */
 	bool under_min_racks : 1; /* this node leads, and the ISR spans too few racks (racks.h) */
-	bool awaits_metadata : 1; /* its ISR and min.insync.replicas may be of different moments, so nothing is committed */
+	bool unassign : 1;     /* the controller is to forget this replica's directory (core_place_anew) */
 	uint8_t told;          /* the directory that the metadata names: an index, or one of CORE_DIR_* */
 	struct core_guards *guards; /* of producers that are being verified (mark.h); NULL: none */
 	struct core_marked *marked; /* markers that are not committed yet (mark.c); NULL: none */
@@ -182,6 +183,7 @@ rk_must_use enum rk_err core_open(struct core_partition *, struct st_log **log);
 /* What is known without a log too: an empty one starts and ends at 0. */
 int64_t core_start(struct core_partition *);
 int64_t core_end(struct core_partition *);
+struct core_log_view core_log_view(const struct core_partition *); /* after core_open has succeeded */
 /* The size of the local segments; -1: unknown. Only the second opens a log and looks at its files. */
 int64_t core_bytes_known(const struct core_partition *);
 int64_t core_bytes(struct core_partition *);

@@ -82,7 +82,7 @@ struct core {
 	struct core_lease lease;
 	/* leading with others: replica.c, isr.c, feed.c */
 	struct rk_list brokers;        /* of core_broker */
-	struct rk_list sets, wishes;   /* of core_set */
+	struct rk_list sets, wishes, isr_sent; /* of core_set */
 	struct rk_timer isr_timer;     /* looks for followers that lag */
 	struct rk_timer isr_again;     /* a refused wish may be granted now */
 	bool isr_busy;
@@ -194,14 +194,9 @@ void core_lead_found(struct core *); /* every directory was listed: who listens 
 void core_lead_free(struct core *);
 void core_configured(struct core *, const struct meta_view *); /* tells who stands above */
 
-/* --- replica.c, isr.c */
+/* --- replica.c, progress.c, proposals.c */
 int64_t core_set_epoch_start(struct core_set *); /* where this leader epoch begins */
-bool core_set_in_sync(struct core_set *, const struct core_follower *);
-bool core_isr_eligible(const struct core *, const struct core_follower *);
-void core_isr_join(struct core_set *, struct core_follower *); /* it has fetched: is it in sync now? */
-void core_isr_look(struct core_set *);
 void core_isr_init(struct core *);
-void core_isr_watch(struct core *); /* there are sets: rounds are to run */
 void core_isr_stop(struct core *);
 void core_isr_flush(struct core *);
 
@@ -210,6 +205,8 @@ void core_isr_flush(struct core *);
 bool core_assigned_dir(const struct core *, const struct kp_partition_record *, uint8_t *dir);
 void core_told(struct core_partition *, const struct kp_partition_record *); /* what the metadata says now */
 void core_place(struct core_partition *); /* where it lies has changed: is it as the metadata says? */
+/* Makes the controller write a partition record that changes nothing but this replica's directory, for a moment. */
+void core_place_anew(struct core_partition *);
 uint8_t core_wanted_dir(const struct core_partition *);
 void core_lies_in(struct core_partition *, uint8_t dir); /* from now on; files are the caller's */
 void core_dirs_look(struct core *);       /* has a directory failed? */

@@ -166,8 +166,7 @@ core_lead(struct core_partition *p, const struct kp_partition_record *r)
 	int32_t before = p->leader_epoch;
 
 	rk_assert(r->leader_epoch >= p->leader_epoch);
-	if (r->leader_epoch == p->leader_epoch && r->partition_epoch < p->partition_epoch)
-		return; /* the controller's answer to this leader was faster than the metadata */
+	rk_assert(r->partition_epoch >= p->partition_epoch);
 	rk_assert(r->leader_epoch > p->leader_epoch || r->leader == p->leader);
 	note(p, r);
 	if (p->leader_epoch != before || newly || p->tier == NULL)
@@ -177,11 +176,11 @@ core_lead(struct core_partition *p, const struct kp_partition_record *r)
 	if (leads)
 		take_leadership(p, r, newly);
 	else
-		core_follow_take(p, r->leader);
+		core_follow_take(p, r);
 	core_advance(p);
 	if (leads && (newly || was_suspended) && !core_lease_suspended(p) && p->topic->internal && c->loaded)
 		won(p);
-	core_lease_on_record(p, r, newly);
+	core_lease_on_record(p, newly);
 }
 
 void

@@ -15,14 +15,10 @@ struct survey {          /* of all replicated partitions that are led here */
 	int32_t absent;      /* a candidate of the example that does not fetch */
 };
 
-/* An AlterPartition response does not name the ELR: until its record arrives, any replica may be in it. */
 static bool
 is_candidate(const struct core_set *s, const struct core_follower *f)
 {
-	const struct core_partition *p = s->partition;
-
-	return f->electable || f->wanted || s->record_epoch != p->partition_epoch
-	    || core_conf(p)->unclean_leader_election_enable;
+	return core_isr_electable(f) || core_conf(s->partition)->unclean_leader_election_enable;
 }
 
 /* The latest round in which the follower still followed this leader epoch, or NOT_FETCHING. */
@@ -49,12 +45,12 @@ set_round(const struct core_set *s, int64_t now_ms, int32_t *absent)
 {
 	int64_t round = INT64_MAX;
 
-	for (uint16_t i = 0; i < s->count; i++) {
-		if (!is_candidate(s, &s->other[i]))
+	for (uint16_t i = 0; i < s->isr.count; i++) {
+		if (!is_candidate(s, &s->isr.follower[i]))
 			continue;
-		round = rk_min(round, follower_round(s, s->other[i].id, now_ms));
+		round = rk_min(round, follower_round(s, s->isr.follower[i].id, now_ms));
 		if (round == NOT_FETCHING) {
-			*absent = s->other[i].id;
+			*absent = s->isr.follower[i].id;
 			break;
 		}
 	}
@@ -235,8 +231,8 @@ core_lease_needs_commit(const struct core_partition *p)
 {
 	if (!core_of(p)->lease.expired || p->set == NULL)
 		return false;
-	for (uint16_t i = 0; i < p->set->count; i++)
-		if (is_candidate(p->set, &p->set->other[i]))
+	for (uint16_t i = 0; i < p->set->isr.count; i++)
+		if (is_candidate(p->set, &p->set->isr.follower[i]))
 			return true;
 	return false;
 }
@@ -281,19 +277,11 @@ core_lease_urgent(const struct core_feed_session *s)
 }
 
 void
-core_lease_on_record(struct core_partition *p, const struct kp_partition_record *r, bool new_epoch)
+core_lease_on_record(struct core_partition *p, bool new_epoch)
 {
-	struct core_set *s = p->set;
-
-	if (s == NULL)
-		return;
-	s->record_epoch = r->partition_epoch;
-	for (uint16_t i = 0; i < s->count; i++)
-		s->other[i].electable = core_among(r->isr.at, r->isr.len, s->other[i].id)
-		    || core_among(r->eligible_leader_replicas.at, r->eligible_leader_replicas.len, s->other[i].id);
-	if (new_epoch && !s->suspended && core_lease_needs_commit(p)) {
+	if (p->set != NULL && new_epoch && !p->set->suspended && core_lease_needs_commit(p)) {
 		RK_RARE("lease: a new leader starts suspended");
-		suspend(s);
+		suspend(p->set);
 	}
 }
 

@@ -69,7 +69,7 @@ bool core_lease_urgent(const struct core_feed_session *); /* a round waits for t
 void core_lease_init(struct core *);
 void core_lease_free(struct core *);
 /* After core_set_take, for a partition that is led here. new_epoch: no follower has fetched in this leader epoch. */
-void core_lease_on_record(struct core_partition *, const struct kp_partition_record *, bool new_epoch);
+void core_lease_on_record(struct core_partition *, bool new_epoch);
 /* In lead.c: the partition, which has a set, is suspended or resumed, with all that follows for its waiters. */
 void core_lead_suspend(struct core_partition *);
 void core_lead_resume(struct core_partition *);

@@ -335,3 +335,13 @@ fetch_as(int32_t id, uint8_t topic, int32_t partition, int64_t offset, int32_t l
 	rk_arena_free(&call.arena);
 	return got;
 }
+
+bool
+proposes(struct core_partition *p, int32_t follower)
+{
+	struct core_isr_wish *w;
+
+	if (core_isr_take(p->topic->core, &b.arena, 10, &w) > 0)
+		core_isr_done(p->topic->core);
+	return core_set_find(p->set, follower)->proposed;
+}

@@ -34,6 +34,9 @@ extern int64_t registered_anew; /* fetches carry broker epochs that are so much 
 /* Reads a log whole, as bytes. */
 struct rk_str all_of(struct core_partition *);
 
+/* Sends the queued proposals of the partition's broker, to no controller. True if they add that follower to its ISR. */
+bool proposes(struct core_partition *, int32_t follower);
+
 /* --- a leader alone: a fetch as follower id would send it, without a session */
 struct kp_fetch_res_responses_partitions fetch_as(int32_t id, uint8_t topic, int32_t partition, int64_t offset,
     int32_t leader_epoch, int32_t last_epoch);

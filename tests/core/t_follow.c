@@ -493,7 +493,7 @@ START_TEST(a_follower_that_comes_late_starts_where_the_leaders_log_does)
 	ck_assert_int_eq(core_start(other("t", 0)), 5);
 	ck_assert_int_eq(core_end(other("t", 0)), 10);
 	same(0);
-	ck_assert(core_set_find(part("t", 0)->set, 2)->wanted);
+	ck_assert(proposes(part("t", 0), 2));
 }
 END_TEST
 
@@ -603,11 +603,11 @@ START_TEST(a_start_that_is_checkpointed_during_a_fetch_is_reported)
 	send_fetch(&o);
 	struct core_set *s = part("t", 0)->set;
 	const struct core_follower *f = core_set_find(s, 2);
-	ck_assert(f->start == 0 && !core_set_in_sync(s, f));
+	ck_assert(f->start == 0 && f->start < core_set_facts(s).kept_start);
 	ck_assert_int_eq(st_dir_save(o.dir), RK_OK); /* as the truncation of another log does */
 	flow();
 	ck_assert_int_eq(f->start, 5);
-	ck_assert(core_set_in_sync(s, f));
+	ck_assert(f->end == core_end(s->partition) && f->start == core_set_facts(s).kept_start);
 }
 END_TEST
 
@@ -647,7 +647,7 @@ START_TEST(an_error_sets_aside_its_partition_alone)
 	struct core_partition *p = other("t", 0);
 
 	p->leader_epoch++; /* as if it had heard it first */
-	core_follow_take(p, 1);
+	core_follow_take(p, &(struct kp_partition_record){ .leader = 1 });
 	flow();
 	both_pass(1000);
 	ck_assert_uint_ge(p->follow->tries, 2);
@@ -730,7 +730,7 @@ START_TEST(a_leader_alone_takes_over_and_the_other_comes_back)
 	flow();
 	both_pass(200);
 	same(0);
-	ck_assert(core_set_find(other("t", 0)->set, 1)->wanted);
+	ck_assert(proposes(other("t", 0), 1));
 }
 END_TEST
 

@@ -343,7 +343,7 @@ START_TEST(a_replica_proposed_for_the_isr_must_fetch)
 {
 	expire_with_one_out_of_sync();
 	ck_assert_int_eq(fetch_as(3, 2, 0, 0, 0, -1).error_code, 0);
-	ck_assert(core_set_find(part("u", 0)->set, 3)->wanted);
+	ck_assert(proposes(part("u", 0), 3));
 	both_pass(CORE_LEASE_ROUND_MS);
 	ck_assert_int_eq(serves("u"), RK_NOT_LEADER_OR_FOLLOWER);
 }

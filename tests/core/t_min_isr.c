@@ -68,6 +68,22 @@ START_TEST(a_deposed_leader_ignores_a_lower_minimum)
 }
 END_TEST
 
+START_TEST(a_leader_deposed_uncleanly_ignores_a_lower_minimum)
+{
+	struct kp_partition_change_record shrink = change(only_1, only_2), election = change(only_2, only_1);
+
+	shrink.eligible_leader_replicas.len = election.eligible_leader_replicas.len = 0;
+	config_is("t", MIN_ISR, "2");
+	committed(KP_PARTITION_CHANGE_RECORD, &shrink);
+	election.leader = 2;
+	ahead(KP_PARTITION_CHANGE_RECORD, &election);
+	minimum_ahead("1");
+	config_is("t", "retention.ms", "100000");
+	broker_is(2, true);
+	ck_assert_int_eq(p->high, 0);
+}
+END_TEST
+
 START_TEST(a_smaller_isr_waits_for_the_higher_minimum_before_it)
 {
 	struct kp_partition_change_record shrink = change(only_1, only_2);
@@ -76,11 +92,12 @@ START_TEST(a_smaller_isr_waits_for_the_higher_minimum_before_it)
 	committed(KP_PARTITION_CHANGE_RECORD, &shrink);
 	ck_assert_int_eq(p->high, 0);
 	config_is("t", MIN_ISR, "1");
+	committed(KP_CLEAR_ELR_RECORD, &(struct kp_clear_elr_record){ rk_lit("t") });
 	ck_assert_int_eq(p->high, 1);
 }
 END_TEST
 
-START_TEST(without_the_feature_a_leftover_elr_holds_nothing_back)
+START_TEST(a_leftover_elr_is_cleared_by_a_proposal)
 {
 	struct kp_partition_change_record shrink = change(only_1, only_2);
 
@@ -89,6 +106,12 @@ START_TEST(without_the_feature_a_leftover_elr_holds_nothing_back)
 	elr_level_is(0);
 	ck_assert_int_eq(p->high, 0);
 	committed(KP_CONFIG_RECORD, &(struct kp_config_record){ META_OF_BROKER, rk_lit("1"), rk_lit(MIN_ISR), rk_lit("1") });
+	ck_assert_int_eq(p->high, 0);
+	struct core_isr_wish *w;
+	ck_assert_uint_eq(core_isr_take(b.core, &b.arena, 10, &w), 1);
+	ck_assert_int_eq(w->members, 1);
+	shrink.eligible_leader_replicas.len = 0; /* as the controller does for any proposal */
+	committed(KP_PARTITION_CHANGE_RECORD, &shrink);
 	ck_assert_int_eq(p->high, 1);
 }
 END_TEST
@@ -100,8 +123,8 @@ START_TEST(a_granted_shrink_commits_with_its_record)
 	elr_level_is(0); /* the controller may have enabled it since */
 	pass(2 * b.core->conf->replica_lag_time_max_ms);
 	ck_assert_uint_eq(core_isr_take(b.core, &b.arena, 10, &w), 1);
-	core_isr_answer(b.core, p->topic->id, 0, RK_OK, p->leader_epoch, p->partition_epoch + 1, only_1, 1);
-	core_isr_done(b.core, false);
+	core_isr_answer(b.core, p->topic->id, 0, RK_OK, p->partition_epoch + 1);
+	core_isr_done(b.core);
 	config_is("t", "retention.ms", "100000");
 	ck_assert_int_eq(p->high, 0);
 	partition_is(1, 0, 1, only_1, 1, false);
@@ -113,7 +136,8 @@ int
 main(void)
 {
 	const TTest *const all[] = { a_deposed_leader_ignores_a_lower_minimum,
-		a_smaller_isr_waits_for_the_higher_minimum_before_it, without_the_feature_a_leftover_elr_holds_nothing_back,
+		a_leader_deposed_uncleanly_ignores_a_lower_minimum,
+		a_smaller_isr_waits_for_the_higher_minimum_before_it, a_leftover_elr_is_cleared_by_a_proposal,
 		a_granted_shrink_commits_with_its_record };
 
 	return broker_claims("core_min_isr", all, rk_countof(all), begin, pair_end);

@@ -46,7 +46,7 @@ START_TEST(only_to_one_that_is_in_sync_and_has_what_is_asked_for)
 	core_broker(b.core, 2)->active = false;
 	ck_assert_int_eq(from("west", 3), -1);
 	core_broker(b.core, 2)->active = true;
-	part("t", 0)->set->other[0].isr = false;
+	part("t", 0)->set->isr.follower[0].isr = false;
 	ck_assert_int_eq(from("west", 3), -1);
 }
 END_TEST

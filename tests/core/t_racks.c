@@ -37,14 +37,14 @@ lose_rack_b(void)
 }
 
 static void
-grant_proposal(const int32_t *isr, int32_t count)
+grant_proposal(int32_t count)
 {
 	struct core_isr_wish *w;
 
 	ck_assert_uint_eq(core_isr_take(b.core, &b.arena, 10, &w), 1);
 	ck_assert_int_eq(w->members, count);
-	core_isr_answer(b.core, p->topic->id, 0, RK_OK, p->leader_epoch, p->partition_epoch + 1, isr, count);
-	core_isr_done(b.core, false);
+	core_isr_answer(b.core, p->topic->id, 0, RK_OK, p->partition_epoch + 1);
+	core_isr_done(b.core);
 }
 
 START_TEST(one_rack_neither_accepts_nor_commits)
@@ -81,7 +81,7 @@ START_TEST(a_granted_shrink_commits_nothing)
 	ck_assert_int_eq(produce(), RK_OK);
 	fetch_as(2, 1, 0, 1, 0, 0);
 	pass(2 * b.core->conf->replica_lag_time_max_ms);
-	grant_proposal(one_rack, 2);
+	grant_proposal(2);
 	ck_assert_int_eq(p->high, 0);
 	partition_is(1, 0, 1, one_rack, 2, false);
 	ck_assert_int_eq(p->high, 0);
@@ -95,21 +95,24 @@ START_TEST(a_proposed_replica_adds_no_rack)
 	fetch_as(3, 1, 0, 1, 0, 0);
 	ck_assert_int_eq(produce(), RK_NOT_ENOUGH_REPLICAS);
 	ck_assert_int_eq(p->high, 0);
-	grant_proposal(three, 3);
+	grant_proposal(3);
 	partition_is(1, 0, 1, three, 3, false);
 	ck_assert_int_eq(p->high, 1);
 }
 END_TEST
 
-START_TEST(a_new_minimum_applies_to_an_isr_that_is_ahead_of_the_metadata)
+START_TEST(a_new_minimum_applies_to_a_shrink_that_was_granted_before)
 {
 	config_is("t", META_MIN_RACKS, NULL);
 	ck_assert_int_eq(produce(), RK_OK);
 	fetch_as(2, 1, 0, 1, 0, 0);
 	pass(2 * b.core->conf->replica_lag_time_max_ms);
-	grant_proposal(one_rack, 2);
+	grant_proposal(2);
 	config_is("t", META_MIN_RACKS, "2");
+	ck_assert_int_eq(p->high, 0);
+	partition_is(1, 0, 1, one_rack, 2, false);
 	ck_assert_int_eq(produce(), RK_NOT_ENOUGH_REPLICAS);
+	ck_assert_int_eq(p->high, 0);
 }
 END_TEST
 
@@ -161,7 +164,7 @@ main(void)
 {
 	const TTest *const all[] = {one_rack_neither_accepts_nor_commits, a_duplicate_is_not_acknowledged_by_one_rack,
 	    a_granted_shrink_commits_nothing, a_proposed_replica_adds_no_rack,
-	    a_new_minimum_applies_to_an_isr_that_is_ahead_of_the_metadata, a_lower_minimum_commits_what_waits,
+	    a_new_minimum_applies_to_a_shrink_that_was_granted_before, a_lower_minimum_commits_what_waits,
 	    only_distinct_named_racks_count, the_minimum_is_not_capped_by_the_replicas};
 
 	return broker_claims("core_racks", all, rk_countof(all), begin, pair_end);

@@ -39,13 +39,13 @@ take(void)
 }
 
 static void
-answer(enum rk_err err, int32_t partition_epoch, const int32_t *isr, int32_t count)
+answer(enum rk_err err, int32_t partition_epoch)
 {
 	struct rk_uuid id;
 
 	memset(id.id, 1, 16);
-	core_isr_answer(b.core, id, 0, err, part("t", 0)->leader_epoch, partition_epoch, isr, count);
-	core_isr_done(b.core, false);
+	core_isr_answer(b.core, id, 0, err, partition_epoch);
+	core_isr_done(b.core);
 }
 
 START_TEST(the_high_watermark_is_the_least_of_the_isr)
@@ -139,8 +139,8 @@ START_TEST(who_lags_leaves_and_who_has_caught_up_joins)
 	ck_assert_int_eq(w.members, 2); /* 1 and 2: 3 never fetched */
 	ck_assert_int_eq(w.member[1].id, 2);
 	ck_assert_int_eq(p->high, 0); /* until the controller agrees it counts */
-	answer(RK_OK, p->partition_epoch + 1, pair, 2);
-	ck_assert_int_eq(p->isr, 2);
+	answer(RK_OK, p->partition_epoch + 1);
+	ck_assert_int_eq(p->high, 0);
 	partition_is(1, 0, 1, pair, 2, false);
 	ck_assert_int_eq(p->high, 3);
 	ck_assert_uint_eq(b.core->isr_shrinks, 1);
@@ -152,8 +152,9 @@ START_TEST(who_lags_leaves_and_who_has_caught_up_joins)
 	w = take();
 	ck_assert_int_eq(w.members, 3);
 	ck_assert_int_eq(w.member[2].epoch, 103);
-	answer(RK_OK, p->partition_epoch + 1, three, 3);
-	ck_assert_int_eq(p->isr, 3);
+	answer(RK_OK, p->partition_epoch + 1);
+	partition_is(1, 0, 1, three, 3, false);
+	ck_assert_uint_eq(b.core->isr_expands, 1);
 }
 END_TEST
 
@@ -186,14 +187,14 @@ START_TEST(whose_directory_has_failed_is_not_waited_for_until_it_starts_again)
 	ck_assert_int_eq(p->high, 3);
 	partition_is(1, 0, 1, pair, 2, false); /* in the controller's order */
 	dirs_of_3(103, 1);
-	ck_assert(!of(3)->wanted);
+	ck_assert(!proposes(p, 3));
 	put(p, batch_of(2, b.w.wall_ms));
 	settle();
 	fetch_as(2, 1, 0, 5, p->leader_epoch, p->leader_epoch);
 	ck_assert_int_eq(p->high, 5);
 	dirs_of_3(200, 1);
-	of(3)->epoch = 200;
-	ck_assert(core_isr_eligible(b.core, of(3)));
+	ck_assert_int_eq(core_set_fetched(p, 3, 200, 5, 0, 0), RK_OK);
+	ck_assert(proposes(p, 3));
 }
 END_TEST
 
@@ -209,7 +210,7 @@ START_TEST(until_the_controller_has_answered_both_isrs_count)
 	settle();
 	fetch_as(2, 1, 0, 3, 0, 0);
 	ck_assert_int_eq(p->high, 0);
-	answer(RK_INVALID_UPDATE_VERSION, 0, NULL, 0); /* who knows: an earlier request may have been heard */
+	answer(RK_INVALID_UPDATE_VERSION, 0); /* who knows: an earlier request may have been heard */
 	pass(b.core->conf->replica_lag_time_max_ms * 2);
 	fetch_as(2, 1, 0, 3, 0, 0);
 	ck_assert_int_eq(p->high, 0);
@@ -228,8 +229,11 @@ START_TEST(a_fenced_broker_or_another_incarnation_does_not_join)
 	ck_assert_uint_eq(core_isr_take(b.core, &b.arena, 10, &none), 0);
 	broker_is(3, false); /* its fetch is not long ago */
 	ck_assert_int_eq(take().members, 3);
-	answer(RK_INELIGIBLE_REPLICA, 0, NULL, 0);
-	ck_assert(!of(3)->wanted);
+	answer(RK_INELIGIBLE_REPLICA, 0);
+	ck_assert_int_eq(take().members, 2);
+	answer(RK_OK, part("t", 0)->partition_epoch + 1);
+	partition_is(1, 0, 1, pair, 2, false);
+	ck_assert(!proposes(part("t", 0), 3));
 	pass(600); /* and later once more */
 	ck_assert_int_eq(take().members, 3);
 }
@@ -257,35 +261,121 @@ START_TEST(a_broker_that_died_is_told_of_until_its_session_would_end)
 }
 END_TEST
 
-START_TEST(the_metadata_never_takes_back_what_the_controller_answered)
+/* Appends a record that broker 2 copies, and broker 3 does not. True if it is committed. */
+static bool
+commits_without_3(void)
+{
+	struct core_partition *p = part("t", 0);
+
+	ck_assert_int_eq(put(p, batch_of(1, b.w.wall_ms)).err, RK_OK);
+	settle();
+	fetch_as(2, 1, 0, core_end(p), p->leader_epoch, p->leader_epoch);
+	return p->high == core_end(p);
+}
+
+START_TEST(a_proposal_outlives_a_known_record)
+{
+	struct meta_view v;
+
+	partition_is(1, 0, 1, pair, 2, false);
+	fetch_as(3, 1, 0, 0, 0, -1);
+	ck_assert_int_eq(take().members, 3);
+	broker_is(3, true);
+	meta_view_begin(t_image, &v);
+	core_resync(b.core, &v);
+	meta_view_end(&v);
+	ck_assert(!commits_without_3());
+}
+END_TEST
+
+START_TEST(no_proposal_builds_on_a_response)
+{
+	struct core_partition *p = part("t", 0);
+
+	partition_is(1, 0, 1, only, 1, false);
+	fetch_as(2, 1, 0, 0, 0, -1);
+	ck_assert_int_eq(take().members, 2);
+	answer(RK_OK, p->partition_epoch + 1);
+	fetch_as(3, 1, 0, 0, 0, -1);
+	ck_assert(!proposes(p, 3));
+	partition_is(1, 0, 1, pair, 2, false);
+	ck_assert(proposes(p, 3));
+}
+END_TEST
+
+START_TEST(a_refused_proposal_counts_until_the_partition_epoch_rises)
 {
 	struct core_partition *p = part("t", 0);
 
 	partition_is(1, 0, 1, pair, 2, false);
 	fetch_as(3, 1, 0, 0, 0, -1);
-	take();
-	answer(RK_OK, p->partition_epoch + 1, three, 3);
-	int32_t epoch = p->partition_epoch;
-	partition_is(1, 0, 1, three, 3, false); /* the record of that very change */
-	ck_assert_int_eq(p->partition_epoch, epoch);
-	ck_assert_int_eq(p->isr, 3);
+	ck_assert_int_eq(take().members, 3);
+	broker_is(3, true);
+	answer(RK_INELIGIBLE_REPLICA, 0);
+	ck_assert(!commits_without_3());
+	struct core_isr_wish w = take();
+	ck_assert(w.members == 2 && w.member[0].id == 2 && w.member[1].id == 1);
+	answer(RK_OK, p->partition_epoch + 1);
+	ck_assert(!commits_without_3());
+	partition_is(1, 0, 1, (const int32_t[]){ 2, 1 }, 2, false);
+	ck_assert_int_eq(p->high, core_end(p));
 }
 END_TEST
 
-START_TEST(who_catches_up_under_a_request_that_changes_nothing_joins_after_it)
+START_TEST(a_leader_alone_raises_the_partition_epoch_through_its_directory)
+{
+	struct core_partition *p = part("t", 0);
+	struct rk_uuid dir;
+
+	replicas_are(1, 0, three, 3);
+	partition_is(1, 0, 1, only, 1, false);
+	p->told = p->dir;
+	core_place(p);
+	fetch_as(3, 1, 0, 0, p->leader_epoch, -1);
+	ck_assert_int_eq(take().members, 2);
+	answer(RK_INELIGIBLE_REPLICA, 0);
+	ck_assert_int_eq(take().members, 1);
+	ck_assert(!core_misplaced(b.core));
+	answer(RK_OK, p->partition_epoch);
+	ck_assert_ptr_eq(core_misplaced_take(b.core, &dir), p);
+	ck_assert(rk_uuid_zero(dir));
+	partition_is(1, 0, 1, only, 1, false);
+	ck_assert(!p->unassign && !of(3)->proposed);
+}
+END_TEST
+
+START_TEST(a_slow_follower_stays_out_until_it_keeps_up)
 {
 	struct core_partition *p = part("t", 0);
 
+	fetch_as(3, 1, 0, 0, 0, -1);
+	for (int i = 0; i < 5; i++)
+		ck_assert(!commits_without_3());
+	pass(2 * b.core->conf->replica_lag_time_max_ms);
+	ck_assert_int_eq(take().members, 2);
+	answer(RK_OK, p->partition_epoch + 1);
+	ck_assert_int_eq(core_set_fetched(p, 3, 103, 1, 0, 0), RK_OK);
+	ck_assert_int_eq(p->high, 1);
+	partition_is(1, 0, 1, pair, 2, false);
+	ck_assert(!proposes(p, 3));
+	ck_assert_int_eq(p->high, 5);
+	fetch_as(3, 1, 0, 5, 0, 0);
+	ck_assert(proposes(p, 3));
+}
+END_TEST
+
+START_TEST(a_follower_that_catches_up_before_the_request_is_not_removed)
+{
+	struct core_isr_wish *none;
+
 	partition_is(1, 0, 1, pair, 2, false);
 	fetch_as(2, 1, 0, 0, 0, -1);
-	put(p, batch_of(3, b.w.wall_ms));
+	put(part("t", 0), batch_of(3, b.w.wall_ms));
 	settle();
-	pass(b.core->conf->replica_lag_time_max_ms * 2); /* 2 is to leave ... */
-	fetch_as(2, 1, 0, 3, 0, 0);                      /* ... and is back before anybody was asked */
-	ck_assert_int_eq(take().members, 2);
-	fetch_as(3, 1, 0, 3, 0, 0); /* and will have nothing more to fetch */
-	answer(RK_OK, p->partition_epoch, pair, 2);
-	ck_assert_int_eq(take().members, 3);
+	pass(b.core->conf->replica_lag_time_max_ms * 2);
+	ck_assert_uint_ge(wishes, 1);
+	fetch_as(2, 1, 0, 3, 0, 0);
+	ck_assert_uint_eq(core_isr_take(b.core, &b.arena, 10, &none), 0);
 }
 END_TEST
 
@@ -294,25 +384,22 @@ START_TEST(a_request_that_reached_nobody_is_made_again)
 	partition_is(1, 0, 1, pair, 2, false);
 	fetch_as(3, 1, 0, 0, 0, -1);
 	take();
-	core_isr_done(b.core, true);
+	core_isr_done(b.core);
 	ck_assert_int_eq(take().members, 3);
 }
 END_TEST
 
-/* The follower restarts, perhaps without its records, while the proposal is queued and again before it is resent. */
+/* The follower restarts without its records before the proposal is resent. */
 START_TEST(a_proposal_names_the_broker_epoch_that_was_in_sync)
 {
 	partition_is(1, 0, 1, pair, 2, false);
-	fetch_as(3, 1, 0, 0, 0, -1);
-	int64_t in_sync = of(3)->epoch;
-	ck_assert(in_sync >= 0 && of(3)->wanted);
-	for (int restarts = 1; restarts <= 2; restarts++) {
-		ck_assert_int_eq(core_set_fetched(part("t", 0), 3, in_sync + restarts, 0, 0, 0), RK_OK);
-		struct core_isr_wish w = take();
-		ck_assert(w.members == 3 && w.member[2].id == 3);
-		ck_assert_int_eq(w.member[2].epoch, in_sync);
-		core_isr_done(b.core, true);
-	}
+	ck_assert(commits_without_3());
+	fetch_as(3, 1, 0, 1, 0, 0);
+	ck_assert_int_eq(take().member[2].epoch, 103);
+	core_isr_done(b.core);
+	dirs_of_3(104, 2);
+	ck_assert_int_eq(core_set_fetched(part("t", 0), 3, 104, 0, 0, 0), RK_OK);
+	ck_assert_int_eq(take().members, 2);
 }
 END_TEST
 
@@ -559,8 +646,10 @@ main(void)
 	    until_the_controller_has_answered_both_isrs_count, a_fenced_broker_or_another_incarnation_does_not_join,
 	    whose_directory_has_failed_is_not_waited_for_until_it_starts_again,
 	    a_broker_that_died_is_told_of_until_its_session_would_end,
-	    the_metadata_never_takes_back_what_the_controller_answered,
-	    who_catches_up_under_a_request_that_changes_nothing_joins_after_it,
+	    a_proposal_outlives_a_known_record, no_proposal_builds_on_a_response,
+	    a_refused_proposal_counts_until_the_partition_epoch_rises, a_slow_follower_stays_out_until_it_keeps_up,
+	    a_leader_alone_raises_the_partition_epoch_through_its_directory,
+	    a_follower_that_catches_up_before_the_request_is_not_removed,
 	    a_request_that_reached_nobody_is_made_again, deleting_records_waits_for_the_replicas,
 	    a_proposal_names_the_broker_epoch_that_was_in_sync, who_was_away_while_records_were_deleted_joins_without_them,
 	    a_new_leader_does_not_tell_an_end_it_does_not_know, cut_off_from_the_controllers_it_answers_no_client,

@@ -10,23 +10,11 @@ api_fetch_place(struct core_partition *p, int64_t offset, int32_t last_epoch, st
 	*at = (struct api_fetch_place){.epoch = -1, .epoch_end = -1};
 	if (core_open(p, &at->log) != RK_OK)
 		return RK_KAFKA_STORAGE_ERROR;
-	at->start = at->log == NULL ? 0 : st_log_start(at->log);
-	at->end = at->log == NULL ? 0 : st_log_end(at->log);
-	if (last_epoch >= 0) {
-		int32_t epoch;
-		int64_t end;
-		if (core_epoch_end(p, last_epoch, &epoch, &end) != RK_OK)
-			return RK_KAFKA_STORAGE_ERROR;
-		if (end < 0 || offset < at->start)
-			return RK_OFFSET_OUT_OF_RANGE;
-		if (epoch < last_epoch || end < offset) {
-			rk_assert(epoch >= 0);
-			at->epoch = epoch;
-			at->epoch_end = end;
-			return RK_OK;
-		}
-	}
-	return offset < at->start || offset > at->end ? RK_OFFSET_OUT_OF_RANGE : RK_OK;
+	struct core_log_view view = core_log_view(p);
+	at->start = view.start;
+	at->end = view.end;
+	enum rk_err err = core_reconcile_fetch(&view, p->leader_epoch, offset, last_epoch, &at->epoch, &at->epoch_end);
+	return err == RK_OK || err == RK_OFFSET_OUT_OF_RANGE ? err : RK_KAFKA_STORAGE_ERROR;
 }
 
 void

@@ -56,6 +56,17 @@ core_wanted_dir(const struct core_partition *p)
 	return moving < CORE_DIRS_MAX ? moving : p->dir;
 }
 
+/* The controller takes a replica offline only if it knows that the replica is in the failed directory. */
+static bool
+must_tell(const struct core_partition *p, uint8_t want)
+{
+	const struct st_dir *d = core_of(p)->dir[want];
+
+	if (st_dir_failed(d))
+		return p->told == CORE_DIR_NONE && want == p->dir && !rk_uuid_zero(st_dir_id(d));
+	return p->told != CORE_DIR_UNTOLD && (p->told != want || p->unassign) && !p->offline;
+}
+
 void
 core_place(struct core_partition *p)
 {
@@ -63,10 +74,17 @@ core_place(struct core_partition *p)
 	uint8_t want = core_wanted_dir(p);
 
 	rk_assert(want < c->dirs);
-	if (p->told == CORE_DIR_UNTOLD || p->told == want || p->offline || st_dir_failed(c->dir[want]) || c->stopping)
+	if (!must_tell(p, want) || c->stopping)
 		rk_list_del(&p->place);
 	else if (rk_list_empty(&p->place))
 		rk_list_add(&c->misplaced, &p->place);
+}
+
+void
+core_place_anew(struct core_partition *p)
+{
+	p->unassign = true;
+	core_place(p);
 }
 
 void
@@ -77,6 +95,7 @@ core_told(struct core_partition *p, const struct kp_partition_record *r)
 	if (told != p->told)
 		rk_list_del(&p->place);
 	p->told = told;
+	p->unassign &= r->partition_epoch == p->partition_epoch;
 	core_place(p);
 	core_move_soon(p); /* it may have waited for this */
 }
@@ -90,7 +109,8 @@ core_misplaced_take(struct core *c, struct rk_uuid *dir)
 	struct core_partition *p = rk_of(c->misplaced.next, struct core_partition, place);
 	rk_list_del(&p->place);
 	rk_list_add(&c->placing, &p->place);
-	*dir = st_dir_id(c->dir[core_wanted_dir(p)]);
+	uint8_t want = core_wanted_dir(p);
+	*dir = p->unassign && p->told == want ? (struct rk_uuid){ 0 } : st_dir_id(c->dir[want]);
 	return p;
 }
 
@@ -123,7 +143,7 @@ take_offline(struct core_partition *p)
 {
 	p->broken = p->offline = true;
 	p->unsynced = false;
-	rk_list_del(&p->place);
+	core_place(p);
 	core_wake_all(p, RK_KAFKA_STORAGE_ERROR);
 }
 

@@ -3,24 +3,16 @@
  * A start that only memory knows comes back older after a crash, and with it records of which somebody was told that
  * they are deleted. So the answer waits for the checkpoint here (one for all partitions of a round of events, begun by
  * core_flush), and for every live replica to say in its next fetch that it has the start on its own disk. */
-#include "src/core/broker.h"
 #include "src/core/inside.h"
 #include "src/core/replication/replica.h"
 
 int64_t
 core_low(const struct core_partition *p)
 {
-	const struct core *c = core_of(p);
 	int64_t low = p->log == NULL ? 0 : st_log_start_kept(p->log);
 
 	rk_assert(low >= 0 && (p->log == NULL || low <= st_log_start(p->log)));
-	for (uint16_t i = 0; p->set != NULL && i < p->set->count; i++) {
-		const struct core_follower *f = &p->set->other[i];
-		const struct core_broker *b = core_broker(c, f->id);
-		if (b != NULL && b->active)
-			low = rk_min(low, f->start);
-	}
-	return low;
+	return p->set == NULL ? low : core_isr_low(&p->set->isr, low);
 }
 
 bool

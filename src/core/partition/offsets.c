@@ -185,15 +185,8 @@ rebuild_log(struct core_partition *p, const struct core_rewind *r, int64_t *asid
 static void
 reset_leader(struct core_partition *p)
 {
-	if (p->set != NULL) {
-		for (uint16_t i = 0; i < p->set->count; i++) {
-			struct core_follower *f = &p->set->other[i];
-			f->end = -1;
-			f->caught_ms = f->isr ? rk_now(core_of(p)->env) : f->caught_ms;
-		}
-		p->set->epoch_start = rk_min(p->set->epoch_start, st_log_end(p->log));
-		core_feeds_over(p->set);
-	}
+	if (p->set != NULL)
+		core_set_rewound(p);
 	core_marked_free(p);
 	core_wake_all(p, RK_NOT_LEADER_OR_FOLLOWER);
 }

@@ -229,10 +229,23 @@ core_stopping(const struct core *c)
 	return c->stopping;
 }
 
+static enum rk_err
+epoch_end(void *log, int32_t asked, int32_t *epoch, int64_t *end)
+{
+	return st_log_epoch_end(log, asked, epoch, end);
+}
+
+struct core_log_view
+core_log_view(const struct core_partition *p)
+{
+	if (p->log == NULL)
+		return (struct core_log_view){ 0 };
+	return (struct core_log_view){ st_log_start(p->log), st_log_end(p->log), epoch_end, p->log };
+}
+
 enum rk_err
 core_epoch_end(struct core_partition *p, int32_t asked, int32_t *epoch, int64_t *end)
 {
-	enum rk_err err = RK_OK;
 	struct st_log *log;
 
 	*epoch = -1;
@@ -241,21 +254,8 @@ core_epoch_end(struct core_partition *p, int32_t asked, int32_t *epoch, int64_t 
 		return RK_OK;
 	if (core_open(p, &log) != RK_OK)
 		return RK_KAFKA_STORAGE_ERROR;
-	if (log == NULL || asked == p->leader_epoch) {
-		*epoch = asked;
-		*end = log == NULL ? 0 : st_log_end(log);
-		return RK_OK;
-	}
-	if (asked >= 0)
-		err = st_log_epoch_end(log, asked, epoch, end);
-	if (err != RK_OK)
-		return err;
-	rk_assert(*end <= st_log_end(log) && (*epoch < 0 || *epoch <= asked));
-	if (*epoch < 0) {
-		*epoch = asked;
-		*end = rk_max(*end, st_log_start(log)); /* compaction may have removed all of epoch 0 */
-	}
-	return RK_OK;
+	struct core_log_view view = core_log_view(p);
+	return core_reconcile_epoch_end(&view, p->leader_epoch, asked, epoch, end);
 }
 
 bool

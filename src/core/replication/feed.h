@@ -16,7 +16,7 @@ struct core_set;
 struct core_follower;
 struct core_feed_session;
 
-enum { CORE_FETCH_LATE_MS = 1000, CORE_NEWS_MS = 5, CORE_HURRY_MS = 1000, CORE_HURRY_WAIT_MS = 20 };
+enum { CORE_NEWS_MS = 5, CORE_HURRY_MS = 1000, CORE_HURRY_WAIT_MS = 20 };
 
 struct core_feed {
 	struct rk_node node;   /* in the session's map */

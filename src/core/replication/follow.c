@@ -9,7 +9,7 @@
 #include "src/core/replication/throttle.h"
 #include "storage/log/order.h"
 
-enum { FIRST_PAUSE_MS = 20, TRIES_MAX = 16, CUTS_MS = 50, ARENA_MAX = 16 << 20 };
+enum { FIRST_PAUSE_MS = 20, TRIES_MAX = 16, CUTS_MS = 50 };
 
 /* --- states */
 static void
@@ -134,9 +134,10 @@ attach(struct core_follow *f, int32_t leader)
 }
 
 void
-core_follow_take(struct core_partition *p, int32_t leader)
+core_follow_take(struct core_partition *p, const struct kp_partition_record *r)
 {
 	struct core_follow *f = p->follow;
+	int32_t self = core_of(p)->node_id, leader = r->leader;
 
 	rk_assert(!p->leads && p->set == NULL);
 	if (f == NULL) {
@@ -147,6 +148,8 @@ core_follow_take(struct core_partition *p, int32_t leader)
 		rk_list_init(&f->all);
 		rk_list_init(&f->due);
 	}
+	f->electable = core_among(r->isr.at, r->isr.len, self)
+	    || core_among(r->eligible_leader_replicas.at, r->eligible_leader_replicas.len, self);
 	if (p->log != NULL) /* an epoch that this node began and never used is no epoch of its records */
 		(void)!core_rewind(p, (struct core_rewind){ .kind = CORE_TRUNCATE, .offset = st_log_end(p->log) });
 	if (f->source != NULL && f->source->broker == leader && !p->broken) {
@@ -231,73 +234,69 @@ cut_enough(struct core *c)
 	return now - c->cuts_ms > CUTS_MS;
 }
 
-/* The logs differ at or below the leader's log start. The records below it may differ too, and their open transactions
- * would never end. */
-static void
-start_over(struct core_follow *f, int64_t start)
-{
-	if (rewind_log(f, CORE_RESTART, start))
-		core_source_name(f->source, f);
-}
-
-/* True if this replica is in the ISR or the ELR, which an unclean election would have removed it from. */
-static bool
-is_electable(const struct core_partition *p)
-{
-	const struct core *c = core_of(p);
-	struct kp_partition_record r;
-	struct meta_view view;
-	struct rk_arena arena;
-
-	rk_arena_init(&arena, ARENA_MAX);
-	meta_view_begin(c->image, &view);
-	bool listed = meta_partition(&view, p->topic->id, p->index, &arena, &r) && (core_among(r.isr.at, r.isr.len, c->node_id)
-	    || core_among(r.eligible_leader_replicas.at, r.eligible_leader_replicas.len, c->node_id));
-	meta_view_end(&view);
-	rk_arena_free(&arena);
-	return listed;
-}
-
-/* The leader's log has epoch (or the largest one below what we asked for) up to end, and then goes another way. */
-static void
-diverged(struct core_follow *f, int32_t epoch, int64_t end, int64_t leader_start)
+static struct core_reconcile_decision
+decide(const struct core_follow *f, struct core_reconcile_event e)
 {
 	struct core_partition *p = f->partition;
-	int32_t own_epoch;
-	int64_t own, to;
+	struct core_replica_view r = { .log = core_log_view(p), .electable = f->electable, .mirror = p->topic->mirror != NULL,
+		.start_verified = f->start_epoch == p->leader_epoch };
 
-	rk_assert(!p->leads);
+	return core_reconcile(&r, &e);
+}
+
+/* False: the partition is paused, or asks for the leader's offsets. */
+static bool
+carry_out(struct core_follow *f, struct core_reconcile_decision d)
+{
+	bool done = true;
+
+	switch (d.action) {
+	case CORE_LOG_KEEP:
+		break;
+	case CORE_LOG_TRUNCATE:
+		done = rewind_log(f, CORE_TRUNCATE, d.offset);
+		break;
+	case CORE_LOG_SKIP:
+		done = rewind_log(f, CORE_SKIP_AHEAD, d.offset);
+		break;
+	case CORE_LOG_START_OVER:
+		done = rewind_log(f, CORE_RESTART, d.offset);
+		break;
+	case CORE_LOG_ASK_END:
+		ask(f);
+		return false;
+	case CORE_LOG_ASK_START:
+		f->leader_end = d.offset;
+		return false;
+	case CORE_LOG_UNREADABLE:
+		core_advance(f->partition);
+		core_follow_pause(f, d.err);
+		return false;
+	}
+	if (done && d.verifies_start)
+		f->start_epoch = f->partition->leader_epoch;
+	return done;
+}
+
+static void
+diverged(struct core_follow *f, const struct kp_fetch_res_responses_partitions *o)
+{
+	struct core_partition *p = f->partition;
+
 	if (p->log == NULL)
 		return;
 	if (cut_enough(core_of(p))) {
 		pause_for(f, FIRST_PAUSE_MS);
 		return;
 	}
-	bool unverifiable = p->topic->mirror != NULL || st_log_start(p->log) < leader_start;
-	if (unverifiable && leader_start > 0 && end <= leader_start && end < st_log_end(p->log)) {
-		start_over(f, leader_start);
+	int64_t end = st_log_end(p->log);
+	int32_t last_epoch = st_log_last_epoch(p->log);
+	struct core_reconcile_decision d = decide(f, (struct core_reconcile_event){ .kind = CORE_FETCH_DIVERGED,
+	    .epoch = o->diverging_epoch.epoch, .offset = o->diverging_epoch.end_offset, .leader_start = o->log_start_offset });
+	if (!carry_out(f, d))
 		return;
-	}
-	enum rk_err err = st_log_epoch_end(p->log, epoch, &own_epoch, &own);
-	if (err != RK_OK) {
-		core_advance(p);
-		core_follow_pause(f, err);
-		return;
-	}
-	if (own_epoch < 0) /* all that is here is of later epochs, which the leader does not have */
-		to = rk_min(st_log_start(p->log), end);
-	else
-		to = own_epoch == epoch ? rk_min(own, end) : own;
-	/* Nothing stays. The log start may belong to the dropped branch, and would then hide records of the leader.
-	 * A replica that can be elected must not go back below offsets that the leader still has as committed. */
-	if (leader_start >= 0 && (to < st_log_start(p->log) || (to == st_log_start(p->log) && !is_electable(p))))
-		to = rk_min(to, leader_start);
-	to = rk_max(0, rk_min(to, st_log_end(p->log)));
-	bool same = to == st_log_end(p->log) && st_log_last_epoch(p->log) == own_epoch;
-	if (!rewind_log(f, CORE_TRUNCATE, to))
-		return;
-	if (same) /* nothing was gained by it: whoever asks at once again goes round in a circle */
-		core_follow_pause(f, RK_UNKNOWN_SERVER_ERROR);
+	if (d.action == CORE_LOG_TRUNCATE && st_log_end(p->log) == end && st_log_last_epoch(p->log) == last_epoch)
+		core_follow_pause(f, RK_UNKNOWN_SERVER_ERROR); /* the next fetch would get the same response */
 	else
 		core_source_name(f->source, f);
 }
@@ -316,52 +315,32 @@ raise_start(struct core_follow *f, int64_t start)
 		want_kept(f);
 }
 
-/* An empty log has no epoch to compare, and its start may belong to a branch that an unclean election dropped. It would
- * then hide records of the leader. A fetch is too late to find out, because it can put this replica into the ISR. */
-static bool
-start_is_doubtful(const struct core_follow *f)
-{
-	struct core_partition *p = f->partition;
-
-	return f->start_epoch != p->leader_epoch && core_start(p) > 0 && core_start(p) == core_end(p) && !is_electable(p);
-}
-
 bool
 core_follow_checks_start(struct core_follow *f)
 {
-	if (!start_is_doubtful(f))
-		return false;
-	ask(f);
-	return true;
+	return !carry_out(f, decide(f, (struct core_reconcile_event){ .kind = CORE_FETCH_DUE }));
 }
 
 void
 core_follow_listed(struct core_follow *f, bool start, enum rk_err err, int64_t offset)
 {
 	struct core_partition *p = f->partition;
-	int64_t end = core_end(p);
+	struct st_log *log;
 
 	rk_assert(f->state == CORE_ASKS);
+	if (err == RK_OK)
+		err = core_open(p, &log);
 	if (err != RK_OK || f->told_epoch != p->leader_epoch || offset < 0) {
 		core_follow_pause(f, err == RK_OK ? RK_FENCED_LEADER_EPOCH : err);
 		return;
 	}
-	if (!start && offset >= end) {
-		f->leader_end = offset;
-		return; /* its start is asked for next */
-	}
 	if (start && f->leader_end < 0)
 		return; /* it came to ask only after the ends were */
-	if (!start && !rewind_log(f, CORE_TRUNCATE, offset))
+	if (!carry_out(f, decide(f, (struct core_reconcile_event){ .kind = start ? CORE_LISTED_START : CORE_LISTED_END,
+	    .offset = offset })))
 		return;
-	if (start && offset > end && !rewind_log(f, CORE_SKIP_AHEAD, offset))
-		return;
-	if (start && offset < end && start_is_doubtful(f) && !rewind_log(f, CORE_TRUNCATE, offset))
-		return;
-	if (start) {
-		f->start_epoch = p->leader_epoch;
+	if (start)
 		raise_start(f, offset);
-	}
 	f->tries = 0;
 	core_follow_start(f);
 }
@@ -474,7 +453,7 @@ core_follow_answer(struct core_follow *f, const struct kp_fetch_res_responses_pa
 	if (err == RK_OK)
 		err = core_open(p, &log);
 	if (err == RK_OFFSET_OUT_OF_RANGE) {
-		ask(f);
+		(void)carry_out(f, decide(f, (struct core_reconcile_event){ .kind = CORE_FETCH_OUT_OF_RANGE }));
 		return;
 	}
 	if (err == RK_OFFSET_MOVED_TO_TIERED_STORAGE && p->tier != NULL)
@@ -484,14 +463,17 @@ core_follow_answer(struct core_follow *f, const struct kp_fetch_res_responses_pa
 		return;
 	}
 	if (o->diverging_epoch.end_offset >= 0) {
-		diverged(f, o->diverging_epoch.epoch, o->diverging_epoch.end_offset, o->log_start_offset);
+		diverged(f, o);
 		return;
 	}
-	f->start_epoch = p->leader_epoch; /* the leader may now propose this replica for the ISR */
 	int64_t end = core_end(p), start = core_start(p);
-	if (start < end && end == o->log_start_offset && o->records.len >= KP_BATCH_HEAD
-	    && kp_batch_base(o->records.at) < end) {
-		start_over(f, end); /* this log ends inside the leader's first batch */
+	struct core_reconcile_decision d = decide(f, (struct core_reconcile_event){ .kind = CORE_FETCH_SERVED,
+	    .offset = o->records.len >= KP_BATCH_HEAD ? kp_batch_base(o->records.at) : -1,
+	    .leader_start = o->log_start_offset });
+	if (!carry_out(f, d))
+		return;
+	if (d.action != CORE_LOG_KEEP) {
+		core_source_name(f->source, f);
 		return;
 	}
 	if (o->records.len > 0 && !copy(f, o->records.at, o->records.len))

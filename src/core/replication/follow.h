@@ -38,6 +38,7 @@ struct core_follow {
 	enum { CORE_FOLLOWS, CORE_PAUSED, CORE_ASKS } state;
 	uint8_t tries;
 	bool in_session;
+	bool electable;             /* in the ISR or the ELR of the latest partition record */
 	struct core_forgotten *forgotten; /* it is to leave the session; NULL: it is not */
 };
 
@@ -86,8 +87,8 @@ void core_source_listed(struct core_source *, enum rk_err err, const struct kp_l
 void core_source_drop(struct core_source *);
 
 /* --- the core's own */
-/* This node is a replica and does not lead: it follows that broker (-1: nobody) from now on. */
-void core_follow_take(struct core_partition *, int32_t leader);
+/* This node is a replica and does not lead: it follows the record's leader, if any, from now on. */
+void core_follow_take(struct core_partition *, const struct kp_partition_record *);
 void core_follow_drop(struct core_partition *); /* harmless when it does not follow */
 void core_follow_reset(struct core_partition *); /* its log was replaced: a fetch in flight no longer counts */
 void core_follow_stable(struct core_partition *); /* its log's stable end has moved, or it broke */

@@ -1,309 +1,359 @@
-/* isr.c - who is in sync, by the leader's count, and what the controller is asked because of it.
- *
- * A follower joins when its log reaches the high watermark and the beginning of this leader epoch, begins no earlier
- * than the leader's, and the controller would take it: it is active, and the incarnation that fetches is the one
- * that is registered. It leaves when it has not had all there was for replica.lag.time.max.ms; rounds of half that
- * time look for it. One whose directory has failed leaves at once. A change is a wish until src/node takes it into a
- * request; until the controller has answered, or the metadata has overtaken it, the high watermark counts with both
- * ISRs. */
-#include "base/mem.h"
-#include "src/core/broker.h"
-#include "src/core/replication/feed.h"
-#include "src/core/inside.h"
-#include "src/core/replication/replica.h"
+/* isr.c - a leader's decisions about its ISR and its high watermark: see isr.h. */
+#include "src/core/replication/isr.h"
+#include "base/rare.h"
 
-enum { AGAIN_MS = 500 };
+enum { LONG_AGO = INT32_MIN, SILENT_MS = 2000 };
 
-bool
-core_isr_eligible(const struct core *c, const struct core_follower *f)
+#define EACH(s, f) for (struct core_follower *f = (s)->follower; f < (s)->follower + (s)->count; f++)
+
+struct core_follower
+core_isr_follower(int32_t id)
 {
-	const struct core_broker *b = core_broker(c, f->id);
-
-	rk_assert(f->id != c->node_id && f->epoch >= -1);
-	return b != NULL && b->active && f->failed != b->epoch && (f->epoch == -1 || f->epoch == b->epoch);
+	return (struct core_follower){ .id = id, .registered = -1, .failed = -1, .end = -1, .start = -1, .epoch = -1,
+		.fetch_ms = LONG_AGO, .seen_ms = LONG_AGO, .caught_ms = LONG_AGO };
 }
 
-/* It had all there was a moment ago, and the controller would take it back; but it will never fetch again. */
+/* --- who belongs in the ISR */
+
 static bool
-has_failed(const struct core *c, const struct core_follower *f)
+has_failed(const struct core_follower *f)
 {
-	const struct core_broker *b = f->failed < 0 ? NULL : core_broker(c, f->id);
-
-	return b != NULL && b->epoch == f->failed;
+	return f->failed >= 0 && f->failed == f->registered;
 }
 
-static void
-wish(struct core_set *s)
+/* The controller would accept the follower, and the process that fetches is the registered one. */
+static bool
+is_eligible(const struct core_follower *f)
 {
-	struct core *c = core_of(s->partition);
-
-	rk_assert(!s->asked);
-	if (rk_list_empty(&s->wish) && !c->stopping)
-		rk_list_add(&c->wishes, &s->wish);
-	rk_assert(c->stopping || !rk_list_empty(&s->wish));
-}
-
-void
-core_isr_join(struct core_set *s, struct core_follower *f)
-{
-	if (s->asked || f->wanted || !core_set_in_sync(s, f) || !core_isr_eligible(core_of(s->partition), f))
-		return;
-	rk_assert(!f->isr || !rk_list_empty(&s->wish)); /* one that was to leave stays after all */
-	rk_assert(s->partition->leads && f->end >= 0);
-	f->wanted = true;
-	f->join_epoch = f->epoch;
-	wish(s);
-}
-
-/* All that may have changed without a fetch: who may join now, and that an unclean election is over. */
-void
-core_isr_look(struct core_set *s)
-{
-	struct core *c = core_of(s->partition);
-	int64_t now = rk_now(c->env);
-
-	rk_assert(s->partition->leads && s->partition->set == s);
-	for (uint16_t i = 0; i < s->count && !s->asked; i++) {
-		struct core_follower *f = &s->other[i];
-		if (f->wanted && has_failed(c, f)) {
-			f->wanted = false;
-			wish(s);
-		}
-		if (f->wanted || f->end < 0)
-			continue;
-		if (now - core_feed_last(s, f) <= rk_min(c->conf->replica_lag_time_max_ms, 2 * CORE_FETCH_LATE_MS))
-			core_isr_join(s, f);
-		else if (core_isr_eligible(c, f) && c->isr_again.at_ms == INT64_MAX)
-			/* It may fetch again soon, in a session that has nothing to say of this partition. */
-			rk_timer_set(c->timers, &c->isr_again, now + AGAIN_MS);
-	}
-	if (s->recovering && !s->asked)
-		wish(s);
-}
-
-static void
-shrink(struct core_set *s, int64_t now)
-{
-	struct core *c = core_of(s->partition);
-	int64_t end = core_end(s->partition);
-
-	if (s->partition->log == NULL && s->partition->found) /* it cannot be opened now, so its end is unknown */
-		return;
-	rk_assert(s->partition->leads && s->partition->high <= end);
-
-	for (uint16_t i = 0; i < s->count && !s->asked; i++) {
-		struct core_follower *f = &s->other[i];
-		if (!f->isr || !f->wanted || f->end == end
-		    || now - f->caught_ms <= c->conf->replica_lag_time_max_ms)
-			continue;
-		rk_say(RK_DEBUG,
-		    "%s-%d: requesting to shrink the ISR: broker %d is at offset %" PRId64 " of %" PRId64 " and was last caught up "
-		    "%" PRId64 " ms ago (replica.lag.time.max.ms).",
-		    s->partition->topic->name.at, s->partition->index, f->id, f->end, end, now - f->caught_ms);
-		f->wanted = false;
-		wish(s);
-	}
-	core_set_check(s);
-}
-
-static void
-fire_round(struct rk_timer *timer, int64_t now_ms)
-{
-	struct core *c = rk_of(timer, struct core, isr_timer);
-
-	rk_assert(c->magic == CORE_MAGIC);
-	rk_list_each(&c->sets, m)
-	    shrink(rk_of(m, struct core_set, link), now_ms);
-	core_isr_watch(c);
-}
-
-static void
-fire_again(struct rk_timer *timer, int64_t now_ms)
-{
-	struct core *c = rk_of(timer, struct core, isr_again);
-
-	(void)now_ms;
-	rk_assert(c->magic == CORE_MAGIC);
-	rk_list_each(&c->sets, m)
-	    core_isr_look(rk_of(m, struct core_set, link));
-}
-
-void
-core_isr_watch(struct core *c)
-{
-	rk_assert(c->magic == CORE_MAGIC);
-	if (c->isr_timer.at_ms == INT64_MAX && !rk_list_empty(&c->sets) && !c->stopping)
-		rk_timer_set(c->timers, &c->isr_timer,
-		    rk_now(c->env) + rk_max(c->conf->replica_lag_time_max_ms / 2, 1));
-}
-
-void
-core_isr_init(struct core *c)
-{
-	rk_list_init(&c->sets);
-	rk_list_init(&c->wishes);
-	rk_list_init(&c->brokers);
-	c->isr_timer = (struct rk_timer){.at_ms = INT64_MAX, .fire = fire_round};
-	c->isr_again = (struct rk_timer){.at_ms = INT64_MAX, .fire = fire_again};
-}
-
-void
-core_isr_stop(struct core *c)
-{
-	rk_timer_stop(c->timers, &c->isr_timer);
-	rk_timer_stop(c->timers, &c->isr_again);
-	rk_list_each_safe(&c->wishes, m, n)
-	    rk_list_del(m);
-}
-
-/* --- asking */
-void
-core_isr_listen(struct core *c, void (*wished)(void *arg), void *arg)
-{
-	rk_assert(c->magic == CORE_MAGIC && wished != NULL);
-	c->wished = wished;
-	c->wished_arg = arg;
-}
-
-void
-core_isr_flush(struct core *c)
-{
-	rk_assert(c->magic == CORE_MAGIC);
-	if (!rk_list_empty(&c->wishes) && !c->isr_busy && c->wished != NULL && !c->stopping)
-		c->wished(c->wished_arg);
+	return f->active && !has_failed(f) && (f->epoch == -1 || f->epoch == f->registered);
 }
 
 static bool
-fill(struct core_set *s, struct rk_arena *a, struct core_isr_wish *w)
+keeps_up(const struct core_isr_facts *x, const struct core_follower *f)
 {
-	struct core_partition *p = s->partition;
-	struct core *c = core_of(p);
+	return f->end >= x->end || x->now_ms - f->caught_ms <= x->lag_max_ms;
+}
 
-	*w = (struct core_isr_wish){.topic = p->topic->id,
-	    .partition = p->index,
-	    .leader_epoch = p->leader_epoch,
-	    .partition_epoch = p->partition_epoch};
-	w->member = rk_arena_get(a, (size_t)s->count + 1, sizeof *w->member);
-	if (w->member == NULL)
+/* A follower must have the leader's log start, or it would bring deleted records back as the leader. One that cannot
+ * keep up would only hold back the high watermark until its next removal, so it joins only if nothing is committed
+ * without it. */
+static bool
+is_in_sync(const struct core_isr_facts *x, const struct core_follower *f)
+{
+	return f->end >= 0 && x->end >= 0 && f->end >= x->high && f->end >= x->epoch_start && f->start >= x->kept_start
+	       && (keeps_up(x, f) || !x->sufficient);
+}
+
+static bool
+is_fetching(const struct core_isr_facts *x, const struct core_follower *f)
+{
+	return x->now_ms - f->seen_ms <= rk_min(x->lag_max_ms, SILENT_MS);
+}
+
+static bool
+stays(const struct core_follower *f)
+{
+	return f->isr && !f->lagging && !has_failed(f);
+}
+
+/* The controller refuses the whole proposal if one member is not eligible. */
+static bool
+may_expand(const struct core_isr *s)
+{
+	EACH(s, f)
+		if (stays(f) && !is_eligible(f))
+			return false;
+	return !s->refused;
+}
+
+static bool
+belongs(const struct core_isr *s, const struct core_isr_facts *x, const struct core_follower *f)
+{
+	return f->isr ? stays(f) : is_in_sync(x, f) && is_eligible(f) && is_fetching(x, f) && may_expand(s);
+}
+
+static bool
+any_proposed(const struct core_isr *s)
+{
+	EACH(s, f)
+		if (f->proposed)
+			return true;
+	return false;
+}
+
+/* Besides another ISR, two things need a request. A proposal that was not granted holds back the high watermark until
+ * the partition epoch rises. So does an ELR that is left over beside a sufficient ISR, which any request clears. */
+static uint32_t
+decide(struct core_isr *s, const struct core_isr_facts *x)
+{
+	bool due = s->recovering;
+	uint32_t actions = 0;
+
+	if (s->phase != CORE_ISR_IDLE && s->phase != CORE_ISR_QUEUED)
+		return 0;
+	EACH(s, f) {
+		due |= belongs(s, x, f) != f->isr || f->proposed || (f->elr && x->sufficient && !s->elr_checked);
+		/* Its session may return without naming this partition. */
+		if (!f->isr && is_in_sync(x, f) && is_eligible(f) && !is_fetching(x, f))
+			actions |= CORE_ISR_SET_TIMER;
+	}
+	s->phase = due ? CORE_ISR_QUEUED : CORE_ISR_IDLE;
+	return actions;
+}
+
+/* --- events */
+
+static bool
+among(const int32_t *at, int32_t len, int32_t id)
+{
+	for (int32_t i = 0; i < len; i++)
+		if (at[i] == id)
+			return true;
+	return false;
+}
+
+static void
+on_record(struct core_isr *s, const struct core_isr_facts *x, const struct core_isr_record *r)
+{
+	rk_assert(r->partition_epoch >= s->partition_epoch);
+	if (r->partition_epoch == s->partition_epoch) { /* again, from a snapshot or a batch: proposals stay possible */
+		if (any_proposed(s))
+			RK_RARE("isr: a known partition record arrived during a proposal");
+		return;
+	}
+	if (s->phase == CORE_ISR_SENT)
+		RK_RARE("isr: a partition record overtook the response");
+	EACH(s, f) {
+		f->isr = among(r->isr, r->isr_len, f->id);
+		f->elr = among(r->elr, r->elr_len, f->id);
+		f->proposed = false;
+		f->lagging &= f->isr;
+		if (s->partition_epoch < 0 && f->isr)
+			f->caught_ms = x->now_ms;
+	}
+	s->partition_epoch = r->partition_epoch;
+	s->phase = CORE_ISR_IDLE;
+	s->leader_first = r->isr_len > 0 && r->isr[0] == r->leader;
+	s->recovering = r->recovering;
+	s->expands = s->elr_checked = false;
+}
+
+static void
+on_fetch(const struct core_isr_facts *x, struct core_follower *f, const struct core_isr_event *e)
+{
+	rk_assert(e->offset >= 0 && e->offset <= x->end);
+	rk_assert(e->epoch < 0 || e->epoch >= f->epoch);
+	if (e->offset >= x->end)
+		f->caught_ms = x->now_ms;
+	else if (f->end >= 0 && e->offset >= f->fetch_end)
+		f->caught_ms = rk_max(f->caught_ms, rk_max(e->at_ms, f->fetch_ms));
+	if (f->proposed && e->epoch != f->epoch)
+		RK_RARE("isr: a proposed follower restarted");
+	f->fetch_ms = f->seen_ms = x->now_ms;
+	f->fetch_end = x->end;
+	f->end = e->offset;
+	f->start = e->start;
+	f->epoch = e->epoch;
+	if (f->lagging && keeps_up(x, f)) {
+		RK_RARE("isr: a lagging follower caught up before its removal");
+		f->lagging = false;
+	}
+	if (!f->isr && f->end >= x->high && !keeps_up(x, f) && x->sufficient)
+		RK_RARE("isr: a slow follower at the high watermark stayed out");
+}
+
+static void
+on_served(const struct core_isr_facts *x, struct core_follower *f)
+{
+	rk_assert(f->end <= x->end);
+	f->fetch_ms = x->now_ms;
+	f->fetch_end = x->end;
+	if (f->end < 0)
+		return;
+	f->seen_ms = x->now_ms;
+	if (f->end >= x->end)
+		f->caught_ms = x->now_ms;
+}
+
+static void
+on_append(struct core_isr *s, int64_t from)
+{
+	EACH(s, f)
+		if (f->end >= from)
+			f->caught_ms = rk_max(f->caught_ms, f->seen_ms);
+}
+
+static void
+on_rewind(struct core_isr *s, const struct core_isr_facts *x)
+{
+	EACH(s, f) {
+		f->end = -1;
+		f->lagging = false;
+		if (f->isr)
+			f->caught_ms = x->now_ms;
+	}
+}
+
+static void
+on_lag_check(struct core_isr *s, const struct core_isr_facts *x)
+{
+	EACH(s, f)
+		f->lagging = f->isr && x->end >= 0 && !keeps_up(x, f);
+}
+
+static bool
+is_outdated(const struct core_isr *s, const struct core_isr_event *e)
+{
+	switch (e->err) {
+	case RK_OK:
+		return e->record.partition_epoch > s->partition_epoch;
+	case RK_INVALID_UPDATE_VERSION:
+	case RK_FENCED_LEADER_EPOCH:
+	case RK_NEW_LEADER_ELECTED:
+	case RK_UNKNOWN_TOPIC_ID:
+		RK_RARE("isr: the controller was ahead of a proposal");
+		return true;
+	default:
 		return false;
-	w->member[w->members++] = (struct core_isr_member){c->node_id, -1};
-	/* A joining follower may have restarted without its records since it caught up. The controller then rejects the
-	 * proposal because of its old broker epoch (KIP-903). */
-	for (uint16_t i = 0; i < s->count; i++) {
-		const struct core_follower *f = &s->other[i];
-		if (f->wanted)
-			w->member[w->members++] = (struct core_isr_member){f->id, f->isr ? f->epoch : f->join_epoch};
 	}
-	rk_assert(w->members >= 1 && w->members <= s->count + 1);
-	return true;
+}
+
+static uint32_t
+on_response(struct core_isr *s, const struct core_isr_event *e)
+{
+	if (is_outdated(s, e)) {
+		s->phase = CORE_ISR_OUTDATED;
+		return 0;
+	}
+	if (s->expands) {
+		RK_RARE("isr: a proposal to add a follower was refused");
+		s->phase = CORE_ISR_IDLE; /* the next request raises the partition epoch */
+		s->refused = true;
+		return CORE_ISR_SET_TIMER;
+	}
+	if (e->err == RK_OK) {
+		s->recovering = false;
+		s->elr_checked = true;
+	}
+	s->phase = CORE_ISR_BACKOFF;
+	if (!any_proposed(s))
+		return CORE_ISR_SET_TIMER;
+	RK_RARE("isr: AlterPartition could not raise the partition epoch");
+	return CORE_ISR_SET_TIMER | CORE_ISR_RAISE_EPOCH;
+}
+
+static uint32_t
+apply(struct core_isr *s, const struct core_isr_facts *x, const struct core_isr_event *e)
+{
+	struct core_follower *f = e->follower;
+
+	switch (e->kind) {
+	case CORE_ISR_RECORD:
+		on_record(s, x, &e->record);
+		break;
+	case CORE_ISR_BROKER:
+		f->registered = e->epoch;
+		f->active = e->active;
+		break;
+	case CORE_ISR_DIR_FAILED:
+		f->failed = e->epoch;
+		break;
+	case CORE_ISR_FETCH:
+		on_fetch(x, f, e);
+		break;
+	case CORE_ISR_SEEN:
+		f->seen_ms = rk_max(f->seen_ms, e->at_ms);
+		break;
+	case CORE_ISR_SERVED:
+		on_served(x, f);
+		break;
+	case CORE_ISR_APPEND:
+		on_append(s, e->offset);
+		break;
+	case CORE_ISR_REWIND:
+		on_rewind(s, x);
+		break;
+	case CORE_ISR_LAG_CHECK:
+		on_lag_check(s, x);
+		break;
+	case CORE_ISR_RETRY:
+		s->phase = s->phase == CORE_ISR_BACKOFF ? CORE_ISR_IDLE : s->phase;
+		s->refused = false;
+		break;
+	case CORE_ISR_FACTS:
+		break;
+	case CORE_ISR_RESPONSE:
+		return s->phase == CORE_ISR_SENT ? on_response(s, e) : 0;
+	case CORE_ISR_TIMEOUT:
+		s->phase = s->phase == CORE_ISR_SENT ? CORE_ISR_IDLE : s->phase;
+		break;
+	}
+	return 0;
 }
 
 uint32_t
-core_isr_take(struct core *c, struct rk_arena *a, uint32_t max, struct core_isr_wish **out)
+core_isr_step(struct core_isr *s, const struct core_isr_facts *x, const struct core_isr_event *e)
 {
-	uint32_t n = 0;
+	uint32_t actions = apply(s, x, e);
 
-	rk_assert(!c->isr_busy && c->magic == CORE_MAGIC);
-	*out = rk_arena_get(a, max, sizeof **out);
-	while (*out != NULL && n < max && !rk_list_empty(&c->wishes)) {
-		struct core_set *s = rk_of(c->wishes.next, struct core_set, wish);
-		rk_assert(s->partition->leads && !s->asked);
-		if (!fill(s, a, &(*out)[n]))
-			break;
-		n++;
-		rk_list_del(&s->wish);
-		s->asked = true;
+	return actions | decide(s, x);
+}
+
+/* --- outputs */
+
+/* A joining follower is named with the broker epoch of the fetch that showed it in sync. The controller therefore
+ * refuses it if it has restarted since, perhaps without its records (KIP-903).
+ *
+ * Both rookery's and Kafka's controller write a record if only the order of the ISR differs. */
+int32_t
+core_isr_propose(struct core_isr *s, const struct core_isr_facts *x, int32_t leader, struct core_isr_member *member)
+{
+	bool must_reorder = any_proposed(s) && s->leader_first;
+	int32_t n = 1;
+
+	rk_assert(s->phase == CORE_ISR_QUEUED);
+	s->phase = CORE_ISR_SENT;
+	s->expands = false;
+	member[0] = (struct core_isr_member){ leader, -1 };
+	EACH(s, f) {
+		bool in = belongs(s, x, f);
+		must_reorder &= in == f->isr;
+		s->expands |= in && !f->isr;
+		f->proposed |= in && !f->isr;
+		if (in)
+			member[n++] = (struct core_isr_member){ f->id, f->epoch };
 	}
-	rk_assert(n <= max);
-	c->isr_busy = n > 0;
+	if (must_reorder && n > 1) {
+		RK_RARE("isr: the ISR was reordered to raise the partition epoch");
+		member[0] = member[n - 1];
+		member[n - 1] = (struct core_isr_member){ leader, -1 };
+	}
 	return n;
 }
 
-/* The controller's word: the ISR as it is now. */
-static void
-adopt(struct core_set *s, int32_t partition_epoch, const int32_t *isr, int32_t count)
+int64_t
+core_isr_high(const struct core_isr *s, const struct core_isr_facts *x, int64_t own)
 {
-	struct core_partition *p = s->partition;
-	struct core *c = core_of(p);
+	int64_t to = own;
 
-	rk_assert(partition_epoch > p->partition_epoch);
-	rk_assert(count > 0 && core_among(isr, count, c->node_id)); /* who leads is in it */
-	if (count > p->isr)
-		c->isr_expands++;
-	else if (count < p->isr)
-		c->isr_shrinks++;
-	p->partition_epoch = partition_epoch;
-	p->isr = (int16_t)count;
-	s->recovering = false;
-	for (uint16_t i = 0; i < s->count; i++) {
-		struct core_follower *f = &s->other[i];
-		/* Records that this broker has not seen may have raised the minimum or enabled the ELR, so that the
-		 * follower is now in the ELR. */
-		p->awaits_metadata |= f->isr && !core_among(isr, count, f->id);
-		f->isr = f->wanted = core_among(isr, count, f->id);
-	}
-	if (p->log != NULL)
-		core_advance(p);
+	rk_assert(own <= x->end && x->high <= x->end);
+	if (!x->sufficient)
+		return x->high;
+	/* It also waits for a follower that is about to join, which otherwise would never reach it under load. */
+	EACH(s, f)
+		if (f->end < to && (core_isr_electable(f) || (f->end >= 0 && keeps_up(x, f) && is_eligible(f))))
+			to = f->end;
+	return rk_max(to, x->high);
 }
 
-/* Nothing else is wanted than what is so. */
-static void
-take_back(struct core_set *s)
+/* As in Kafka, it does not wait for a fenced replica in the ELR. */
+int64_t
+core_isr_low(const struct core_isr *s, int64_t kept_start)
 {
-	rk_assert(!s->asked);
-	for (uint16_t i = 0; i < s->count; i++)
-		s->other[i].wanted = s->other[i].isr;
-}
+	int64_t low = kept_start;
 
-void
-core_isr_answer(struct core *c, struct rk_uuid topic, int32_t partition, enum rk_err err, int32_t leader_epoch,
-    int32_t partition_epoch, const int32_t *isr, int32_t count)
-{
-	struct core_partition *p = core_partition(core_topic_of(c, topic), partition);
-	struct core_set *s = p == NULL ? NULL : p->set;
-
-	rk_assert(c->isr_busy);
-	if (s == NULL || !s->asked)
-		return; /* the metadata was faster */
-	if (err == RK_OK && partition_epoch > p->partition_epoch && core_conf(p)->min_insync_racks > 1)
-		return; /* racks are counted from the metadata (racks.h); until the record arrives, both ISRs count */
-	if (err == RK_OK && leader_epoch == p->leader_epoch && partition_epoch > p->partition_epoch) {
-		s->asked = false;
-		adopt(s, partition_epoch, isr, count);
-		core_isr_look(s);
-	} else if (err == RK_OK && leader_epoch == p->leader_epoch && partition_epoch == p->partition_epoch) {
-		s->asked = s->recovering = false; /* nothing has changed by it */
-		take_back(s);
-		core_isr_look(s); /* who came meanwhile, and may have nothing more to fetch */
-	} else if (err == RK_INELIGIBLE_REPLICA || err == RK_OPERATION_NOT_ATTEMPTED) {
-		s->asked = false; /* refused for certain: as before, and later once more */
-		take_back(s);
-		rk_timer_set(c->timers, &c->isr_again, rk_now(c->env) + AGAIN_MS);
-		if (p->log != NULL)
-			core_advance(p);
-	} else {
-		/* FENCED_LEADER_EPOCH, INVALID_UPDATE_VERSION, NEW_LEADER_ELECTED, ...: the controller is ahead of us,
-		 * perhaps because an earlier request was heard whose answer was not. The metadata will tell; until
-		 * then both ISRs count. */
-		rk_event("isr refused", err, p->partition_epoch);
-	}
-	core_set_check(s);
-}
-
-void
-core_isr_done(struct core *c, bool again)
-{
-	rk_assert(c->isr_busy);
-	c->isr_busy = false;
-	if (!again)
-		return;
-	rk_list_each(&c->sets, m)
-	{
-		struct core_set *s = rk_of(m, struct core_set, link);
-		if (!s->asked)
-			continue;
-		s->asked = false;
-		wish(s);
-		core_set_check(s);
-	}
+	EACH(s, f)
+		if (f->active || f->isr || f->proposed)
+			low = rk_min(low, f->start);
+	return low;
 }

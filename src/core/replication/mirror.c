@@ -142,9 +142,9 @@ core_fully_replicated(struct core_partition *p)
 
 	if (core_open(p, &log) != RK_OK || p->broken || p->high != core_end(p))
 		return false;
-	for (uint16_t i = 0; p->set != NULL && i < p->set->count; i++) {
-		const struct core_follower *f = &p->set->other[i];
-		if ((f->isr || f->wanted) && f->end != p->high)
+	for (uint16_t i = 0; p->set != NULL && i < p->set->isr.count; i++) {
+		const struct core_follower *f = &p->set->isr.follower[i];
+		if ((f->isr || f->proposed) && f->end != p->high)
 			return false;
 	}
 	return true;

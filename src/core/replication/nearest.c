@@ -32,8 +32,8 @@ core_nearest(const struct core_partition *p, struct rk_str rack, int64_t offset)
 	    || strcmp(chooser, "org.apache.kafka.common.replica.RackAwareReplicaSelector") != 0
 	    || in_rack(c, c->node_id, rack) || c->lease.expired) /* followers without a lease let no consumer wait */
 		return -1;
-	for (uint32_t i = 0; i < p->set->count; i++) {
-		const struct core_follower *f = &p->set->other[i];
+	for (uint32_t i = 0; i < p->set->isr.count; i++) {
+		const struct core_follower *f = &p->set->isr.follower[i];
 		if (f->isr && f->end >= offset && f->start <= offset && in_rack(c, f->id, rack)
 		    && (best == NULL || better(f, best)))
 			best = f;

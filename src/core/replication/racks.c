@@ -20,13 +20,6 @@ minimum(const struct core_partition *p, const struct meta_view *view, const stru
 void
 core_racks_on_partition(struct core_partition *p, const struct meta_view *view, const struct kp_partition_record *r)
 {
-	if (r->leader_epoch == p->leader_epoch && r->partition_epoch < p->partition_epoch)
-		return; /* core_lead ignores this record too */
-	if (p->set != NULL && p->set->asked && r->leader == p->leader && core_conf(p)->min_insync_racks > 1) {
-		/* core_isr_answer leaves the change to this record, and does not count it. */
-		core_of(p)->isr_expands += r->isr.len > p->isr;
-		core_of(p)->isr_shrinks += r->isr.len < p->isr;
-	}
 	p->under_min_racks = r->leader == core_of(p)->node_id && meta_under_min_racks(view, r, minimum(p, view, r));
 }
 
@@ -42,6 +35,8 @@ refresh(struct core_partition *p, const struct meta_view *view)
 	else
 		p->under_min_racks = true; /* the view has another ISR: wait for the partition's next record */
 	rk_arena_free(&arena);
+	if (p->set != NULL)
+		core_set_poll(p->set, CORE_ISR_FACTS);
 	core_advance(p);
 }
 

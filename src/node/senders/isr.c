@@ -74,7 +74,7 @@ build(struct node_isr *x)
 	}
 	if (n > 0 && x->arena.over) {
 		rk_say(RK_ERROR, "Out of memory while building an AlterPartition request (ISR change). Retrying.");
-		core_isr_done(x->node->core, true);
+		core_isr_done(x->node->core);
 	}
 	return n > 0 && !x->arena.over;
 }
@@ -86,7 +86,7 @@ take(struct node_isr *x, const struct kp_alter_partition_res *res)
 		for (int32_t k = 0; k < res->topics.at[i].partitions.len; k++) {
 			const struct kp_alter_partition_res_topics_partitions *p = &res->topics.at[i].partitions.at[k];
 			core_isr_answer(x->node->core, res->topics.at[i].topic_id, p->partition_index,
-			    rk_err_of_wire(p->error_code), p->leader_epoch, p->partition_epoch, p->isr.at, p->isr.len);
+			    rk_err_of_wire(p->error_code), p->partition_epoch);
 		}
 }
 
@@ -105,7 +105,7 @@ answered(struct node_ask *a, enum rk_err err, const void *answer, int16_t versio
 		x->pending_ms = -1;
 		take(x, res);
 	}
-	core_isr_done(x->node->core, err != RK_OK);
+	core_isr_done(x->node->core);
 	if (err == RK_OK)
 		return; /* what is wished meanwhile comes from core_flush */
 	rk_event("alter partition", err, x->node->shared.broker_epoch);

@@ -120,8 +120,10 @@ cl_bug_row(enum cl_bug b)
 
 /* --- what the linker calls instead (sim.am: --wrap) */
 
-bool __real_core_set_in_sync(struct core_set *, const struct core_follower *);
-bool __wrap_core_set_in_sync(struct core_set *, const struct core_follower *);
+uint32_t __real_core_isr_step(struct core_isr *, const struct core_isr_facts *, const struct core_isr_event *);
+uint32_t __wrap_core_isr_step(struct core_isr *, const struct core_isr_facts *, const struct core_isr_event *);
+int32_t __real_core_isr_propose(struct core_isr *, const struct core_isr_facts *, int32_t, struct core_isr_member *);
+int32_t __wrap_core_isr_propose(struct core_isr *, const struct core_isr_facts *, int32_t, struct core_isr_member *);
 int64_t __real_core_set_high(struct core_partition *, int64_t own);
 int64_t __wrap_core_set_high(struct core_partition *, int64_t own);
 void __real_meta_alter_partition(struct meta_plan *, int16_t version, const struct kp_alter_partition_req *,
@@ -146,11 +148,34 @@ __wrap_rk_file_sync(struct rk_file *f, rk_done *done, void *arg)
 	(planted == CL_BUG_UNWRITTEN ? f->env->world->file_sync : __real_rk_file_sync)(f, done, arg);
 }
 
-/* Whoever fetches at all is in sync. */
-bool
-__wrap_core_set_in_sync(struct core_set *s, const struct core_follower *f)
+/* With the bug, every follower that fetches is in sync. */
+static struct core_isr_facts
+lenient(const struct core_isr_facts *x)
 {
-	return planted == CL_BUG_ISR ? f->end >= 0 : __real_core_set_in_sync(s, f);
+	struct core_isr_facts y = *x;
+
+	if (planted == CL_BUG_ISR) {
+		y.high = y.epoch_start = 0;
+		y.sufficient = false;
+	}
+	return y;
+}
+
+uint32_t
+__wrap_core_isr_step(struct core_isr *s, const struct core_isr_facts *x, const struct core_isr_event *e)
+{
+	struct core_isr_facts y = lenient(x);
+
+	return __real_core_isr_step(s, &y, e);
+}
+
+int32_t
+__wrap_core_isr_propose(struct core_isr *s, const struct core_isr_facts *x, int32_t leader,
+    struct core_isr_member *member)
+{
+	struct core_isr_facts y = lenient(x);
+
+	return __real_core_isr_propose(s, &y, leader, member);
 }
 
 int64_t
