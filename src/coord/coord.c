@@ -8,6 +8,7 @@
 #include "src/coord/inside.h"
 #include "base/mem.h"
 #include "base/wary.h"
+#include "src/core/observers.h"
 
 enum { TURN_BYTES = 1 << 20, INFLATED_MAX = 64 << 20, ARENA_MAX = 256 << 20, SHARD_MAGIC = 0x73686172,
 	ALL_MAGIC = 0x636f6f72 };
@@ -234,7 +235,7 @@ heard(struct coord *k, struct core_partition *p, enum core_lead what)
 
 /* --- what the core tells */
 static void
-led(void *arg, struct core_partition *p, enum core_lead what, int32_t epoch)
+on_serving(void *arg, struct core_partition *p, enum core_lead what, int32_t epoch)
 {
 	struct coord_all *all = arg;
 
@@ -328,6 +329,7 @@ over(void *arg)
 		rk_list_del(&k->link);
 		rk_mem_put(k);
 	}
+	core_observe(all->core, CORE_OBSERVER_COORDINATORS, NULL, NULL);
 	coord_group_confs_free(all);
 	coord_ends_free(all);
 	coord_regex_jobs_free(all);
@@ -338,10 +340,11 @@ over(void *arg)
 static struct coord_all *
 begin(struct core *c)
 {
+	static const struct core_observer observer = { .on_serving = on_serving };
 	struct coord_all *all = rk_new(struct coord_all);
 
 	*all = (struct coord_all){ .magic = ALL_MAGIC, .core = c, .env = core_env(c), .conf = core_settings(c),
-		.timers = core_timers(c), .above = { .arg = all, .led = led, .marked = marked, .configured = configured,
+		.timers = core_timers(c), .above = { .arg = all, .marked = marked, .configured = configured,
 		.group_configured = group_configured, .topic_gone = topic_gone, .rested = rested, .over = over } };
 	all->began_ms = rk_now(all->env);
 	rk_list_init(&all->coords);
@@ -349,6 +352,7 @@ begin(struct core *c)
 	rk_list_init(&all->decided);
 	rk_list_init(&all->events.queues);
 	core_stand(c, &all->above);
+	core_observe(c, CORE_OBSERVER_COORDINATORS, &observer, all);
 	rk_assert(core_above(c) == all);
 	return all;
 }

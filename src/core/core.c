@@ -44,6 +44,7 @@ core_new(struct rk_env *env, struct conf *conf, struct rk_timers *timers, int32_
 	core_cleaner_init(c);
 	core_scrub_init(c);
 	core_moves_init(c);
+	core_markers_init(c);
 	core_sessions_init(&c->sessions);
 	core_isr_init(c);
 	core_lead_init(c);

@@ -21,6 +21,7 @@
 #include "base/list.h"
 #include "src/core/replication/reconcile.h"
 #include "src/meta/meta.h"
+#include "src/meta/mirror.h"
 #include "storage/dir/dir.h"
 #include "storage/log/log.h"
 
@@ -112,6 +113,13 @@ struct core_partition {
 	uint32_t visit, visit_at; /* a request handler's: see core_visit */
 	struct rk_list touched; /* in one of the core's lists for core_flush */
 };
+
+/* True if a mirror copies the topic from another cluster (replication/mirror.h). */
+static inline bool
+core_read_only(const struct core_partition *p)
+{
+	return p->topic->mirror != NULL && meta_mirror_read_only(p->topic->mirror->state);
+}
 
 /* --- the life of it. dirs stay the caller's until core_free; opened[i] says how dirs[i] was found.
  * timers are the node's: the core's own timers run with them. */
@@ -205,18 +213,12 @@ rk_must_use enum rk_err core_check_epoch(const struct core_partition *, int32_t 
  * that may lie before what they have seen. */
 bool core_end_unknown(struct core_partition *);
 
-/* --- leadership of internal topics' partitions, for the coordinators that live in them */
-enum core_lead {
-	CORE_WON,    /* this node leads it, in a new epoch */
-	CORE_LOADED, /* all that was in the log at that time is committed: st_log_load up to the high watermark has it */
-	CORE_LOST,   /* another leads it, or nobody, or it is gone; never without CORE_WON before */
-};
-/* Who stands above: the coordinators (src/coord), which know the core; the core knows them by this table alone. Any of
+/* --- the coordinators; observers.h tells them of leadership */
+/* Who stands above: the coordinators (src/coord), which know the core; the core calls them through this table. Any of
  * it may be NULL. All but over are called in the middle of things: look and note, but append nothing before the next
  * event. */
 struct core_above {
 	void *arg;
-	void (*led)(void *arg, struct core_partition *, enum core_lead, int32_t leader_epoch);
 	/* The marker of a transaction was appended to an internal topic's partition from elsewhere (WriteTxnMarkers). */
 	void (*marked)(void *arg, struct core_partition *, const uint8_t *batch);
 	/* The image was loaded, or the node's configuration is another: all groups' configs are to be read. */

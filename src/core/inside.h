@@ -6,6 +6,7 @@
 #include "src/config/topic.h"
 #include "src/core/core.h"
 #include "src/core/lease.h"
+#include "src/core/observers.h"
 #include "src/core/session.h"
 #include "src/core/replication/throttle.h"
 #include "src/core/replication/tiering.h"
@@ -28,6 +29,11 @@ struct core_cleaner {
 	double best_ratio;
 	uint32_t swept;             /* so many partitions of compacted topics have been passed */
 	bool any;                   /* one of them was worth a look */
+};
+
+struct core_observing { /* a row of the table in observers.h */
+	const struct core_observer *observer; /* NULL: none */
+	void *arg;
 };
 
 struct core_set;
@@ -107,8 +113,7 @@ struct core {
 	uint64_t guards;               /* how many were made (mark.c) */
 	int16_t transaction_version;   /* finalised level of the feature; 0: none */
 	int16_t share_version;         /* the same */
-	void (*mirror_listener)(void *arg, struct core_partition *, bool active); /* mirror.h */
-	void *mirror_listener_arg;
+	struct core_observing observers[CORE_OBSERVERS];
 	struct core_tiering *tiering;  /* NULL: this broker has no remote storage */
 	struct rk_list jumps;          /* partitions that wait for core_jump_prepare */
 	struct rk_timer jump_timer;
@@ -188,6 +193,8 @@ void core_appended(struct core_partition *, int64_t from, uint64_t records, uint
 void core_lead_init(struct core *);
 /* Who leads, in which epoch, with whom: as the record has it, and what follows for everybody who waits. */
 void core_lead(struct core_partition *, const struct kp_partition_record *);
+/* The partition has a new leader epoch, or has become writable or read-only, and this broker leads it. */
+void core_begin_epoch(struct core_partition *);
 /* The partition goes away, with the leading or following of it. The waiters hear err (RK_OK: they are gone already). */
 void core_lead_over(struct core_partition *, enum rk_err);
 void core_lead_found(struct core *); /* every directory was listed: who listens hears what is led */
@@ -223,6 +230,9 @@ void core_moves_load(struct core *);                   /* every directory was li
 void core_move_close(struct core_partition *);         /* a clean stop */
 void core_move_free(struct core_partition *);          /* without a write */
 
+/* --- mark.c */
+void core_markers_init(struct core *);
+
 /* --- missed.c */
 bool core_behind_missed(struct core *, const struct core_append *); /* a batch before it was refused, and will come */
 void core_missed_free(struct core *);
@@ -241,7 +251,7 @@ void core_flush_in(
 /* --- cleaner.c */
 void core_cleaner_init(struct core *);
 void core_cleaner_soon(struct core *);                  /* a compacted log has grown, or may have to be cleaned */
-void core_cleaner_forget(struct core_partition *);      /* the partition is about to be freed */
+void core_cleaner_forget(struct core_partition *);      /* its log is about to be replaced or freed */
 bool core_cleaner_stop(struct core *);                  /* true: a job runs; core_stop_counted comes after it */
 void core_cleaner_free(struct core *);
 void core_stop_counted(struct core *);                  /* one of what core_stop waits for is done */

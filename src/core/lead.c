@@ -3,7 +3,6 @@
 #include "src/core/replication/follow.h"
 #include "src/core/inside.h"
 #include "src/core/replication/epoch_jump.h"
-#include "src/core/replication/mirror.h"
 #include "src/core/replication/feed.h"
 #include "src/core/partition/mark.h"
 #include "src/core/replication/replica.h"
@@ -48,16 +47,6 @@ core_configured(struct core *c, const struct meta_view *view)
 }
 
 static void
-tell(struct core_partition *p, enum core_lead what, int32_t epoch)
-{
-	struct core *c = core_of(p);
-
-	rk_assert(p->topic->internal);
-	if (c->above != NULL && c->above->led != NULL)
-		c->above->led(c->above->arg, p, what, epoch);
-}
-
-static void
 loaded(struct core_wait *w, enum rk_err err)
 {
 	struct loading *l = rk_of(w, struct loading, wait);
@@ -68,7 +57,7 @@ loaded(struct core_wait *w, enum rk_err err)
 	rk_list_del(&l->link);
 	rk_mem_put(l);
 	if (err == RK_OK && p->leads && p->leader_epoch == epoch)
-		tell(p, CORE_LOADED, epoch);
+		core_notify_serving(p, CORE_LOADED, epoch);
 }
 
 static void
@@ -78,9 +67,9 @@ won(struct core_partition *p)
 	int64_t end = core_end(p);
 
 	rk_assert(p->leads && p->topic->internal && c->loaded);
-	tell(p, CORE_WON, p->leader_epoch);
+	core_notify_serving(p, CORE_WON, p->leader_epoch);
 	if (p->high >= end) {
-		tell(p, CORE_LOADED, p->leader_epoch);
+		core_notify_serving(p, CORE_LOADED, p->leader_epoch);
 		return;
 	}
 	struct loading *l = rk_new(struct loading);
@@ -124,6 +113,21 @@ note(struct core_partition *p, const struct kp_partition_record *r)
 	p->reassigned = r->adding_replicas.len > 0 || r->removing_replicas.len > 0;
 }
 
+void
+core_begin_epoch(struct core_partition *p)
+{
+	rk_assert(p->leads);
+	if (core_read_only(p)) {
+		core_jump_cancel(p);
+		if (p->log != NULL)
+			st_log_abandon_epoch(p->log);
+		return;
+	}
+	if (p->log != NULL)
+		st_log_begin_epoch(p->log, p->leader_epoch);
+	core_jump_schedule(p);
+}
+
 static void
 take_leadership(struct core_partition *p, const struct kp_partition_record *r, bool newly)
 {
@@ -132,7 +136,7 @@ take_leadership(struct core_partition *p, const struct kp_partition_record *r, b
 		core_begin_epoch(p);
 	core_set_take(p, r, newly);
 	if (newly)
-		core_mirror_notify(p, true);
+		core_notify_role(p);
 	if (newly && !rk_list_empty(&p->fetches)) {
 		p->moved = true; /* a fetch that named the old epoch is to learn of the new one */
 		core_touch(p);
@@ -146,14 +150,13 @@ lose_leadership(struct core_partition *p, int32_t epoch)
 	bool unloaded = core_lease_suspended(p);
 
 	rk_assert(!p->leads);
-	core_mirror_notify(p, false);
 	core_jump_cancel(p);
 	core_set_drop(p);
 	core_guards_free(p);
 	core_marked_free(p);
 	core_wake_all(p, RK_NOT_LEADER_OR_FOLLOWER);
 	if (p->topic->internal && !unloaded)
-		tell(p, CORE_LOST, epoch);
+		core_notify_serving(p, CORE_LOST, epoch);
 }
 
 void
@@ -169,8 +172,8 @@ core_lead(struct core_partition *p, const struct kp_partition_record *r)
 	rk_assert(r->partition_epoch >= p->partition_epoch);
 	rk_assert(r->leader_epoch > p->leader_epoch || r->leader == p->leader);
 	note(p, r);
-	if (p->leader_epoch != before || newly || p->tier == NULL)
-		core_tiering_led(p);
+	if (!leads && p->leader_epoch != before)
+		core_notify_role(p);
 	if (led && !leads)
 		lose_leadership(p, before);
 	if (leads)
@@ -190,7 +193,7 @@ core_lead_suspend(struct core_partition *p)
 	p->set->suspended = true;
 	core_wake_all(p, RK_NOT_LEADER_OR_FOLLOWER);
 	if (p->topic->internal)
-		tell(p, CORE_LOST, p->leader_epoch);
+		core_notify_serving(p, CORE_LOST, p->leader_epoch);
 }
 
 void
@@ -207,7 +210,6 @@ core_lead_over(struct core_partition *p, enum rk_err err)
 {
 	bool tells = err != RK_OK && p->leads && p->topic->internal && !core_lease_suspended(p);
 
-	core_mirror_notify(p, false);
 	core_jump_cancel(p);
 	if (err != RK_OK)
 		core_wake_all(p, err);
@@ -215,9 +217,9 @@ core_lead_over(struct core_partition *p, enum rk_err err)
 	core_guards_free(p);
 	core_marked_free(p);
 	core_follow_drop(p);
-	core_tiering_removed(p);
+	core_notify_remove(p);
 	if (tells)
-		tell(p, CORE_LOST, p->leader_epoch);
+		core_notify_serving(p, CORE_LOST, p->leader_epoch);
 }
 
 void

@@ -375,6 +375,9 @@ core_topic_configure(struct core_topic *t, const struct meta_view *view)
 	core_tiering_before_rules(t);
 	rules_of(&t->rules, t->conf);
 	core_tiering_configured(t, view);
+	for (uint32_t i = 0; i < t->partitions; i++)
+		if (t->partition[i] != NULL)
+			core_notify_config(t->partition[i], CORE_TOPIC_CONFIG);
 	rk_assert(t->conf != NULL && t->rules.segment_bytes > 0);
 	rk_assert(t->rules.retention_bytes >= -1 && t->rules.retention_ms >= -1);
 }

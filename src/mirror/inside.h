@@ -9,6 +9,7 @@
 #ifndef MIRROR_INSIDE_H
 #define MIRROR_INSIDE_H
 #include "base/say.h"
+#include "src/core/observers.h"
 #include "src/core/replication/mirror.h"
 #include "src/mirror/mirror.h"
 #include "src/mirror/status.h"
@@ -134,7 +135,7 @@ struct mirror *mirror_get(struct mirror_set *, const char *name);
 bool mirror_usable(struct mirror *);
 
 /* --- partition.c */
-core_mirror_listener mirror_on_partition;
+extern const struct core_observer mirror_observer; /* its argument is the mirror_set */
 void mirror_partition_free(struct mirror_partition *);
 void mirror_enter(struct mirror_partition *, struct mirror_fetcher *, enum mirror_phase);
 /* Starts over from LOCATE, after a delay that grows with each try. */

@@ -114,14 +114,14 @@ mirror_set_new(struct core *c, const struct mirror_transport *transport)
 	s->raise_timer = (struct rk_timer){ .at_ms = INT64_MAX, .fire = mirror_raise_send };
 	rk_list_init(&s->mirrors);
 	rk_arena_init(&s->raise_arena, MIRROR_ARENA_MAX);
-	core_mirror_listen(c, mirror_on_partition, s);
+	core_observe(c, CORE_OBSERVER_MIRROR, &mirror_observer, s);
 	return s;
 }
 
 void
 mirror_set_free(struct mirror_set *s)
 {
-	core_mirror_listen(s->core, NULL, NULL);
+	core_observe(s->core, CORE_OBSERVER_MIRROR, NULL, NULL);
 	while (!rk_list_empty(&s->mirrors))
 		free_mirror(rk_of(s->mirrors.next, struct mirror, link));
 	rk_assert(s->fetchers == 0);

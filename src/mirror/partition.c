@@ -245,11 +245,13 @@ mirror_partition_free(struct mirror_partition *p)
 		mirror_set_reconfigure(m->set);
 }
 
-void
-mirror_on_partition(void *set, struct core_partition *at, bool active)
+/* A partition is mirrored while this broker leads it and it is read-only. */
+static void
+update(void *set, struct core_partition *at)
 {
 	const struct meta_mirror_topic *t = at->topic->mirror;
 	struct mirror_partition *p = at->mirror;
+	bool active = at->leads && core_read_only(at);
 
 	if (p != NULL && (!active || strcmp(p->mirror->name, t->mirror) != 0 || !rk_uuid_eq(p->source_id, t->source_id)))
 		mirror_partition_free(p);
@@ -270,3 +272,21 @@ mirror_on_partition(void *set, struct core_partition *at, bool active)
 	else if (restart || (p->phase == PHASE_IDLE && !mirror_problem_final(p->problem)))
 		mirror_retry(p);
 }
+
+static void
+on_config(void *set, struct core_partition *at, enum core_config_change change)
+{
+	if (change == CORE_MIRROR_STATE)
+		update(set, at);
+}
+
+static void
+on_remove(void *set, struct core_partition *at)
+{
+	(void)set;
+	if (at->mirror != NULL)
+		mirror_partition_free(at->mirror);
+}
+
+const struct core_observer mirror_observer = { .on_leader = update, .on_follower = update, .on_config = on_config,
+	.on_remove = on_remove };

@@ -4,6 +4,7 @@
 #include "base/mem.h"
 #include "base/say.h"
 #include "src/config/remote/tiering.h"
+#include "src/core/observers.h"
 #include "src/core/replication/tiering.h"
 #include "src/tier/chain.h"
 #include "src/tier/status.h"

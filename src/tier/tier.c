@@ -211,9 +211,9 @@ add_replica(struct tier *t, struct core_partition *p)
 }
 
 static void
-on_changed(struct core_tiering *hooks, struct core_partition *p, bool configured)
+reset_replica(struct tier *t, struct core_partition *p, bool configured)
 {
-	struct tier_replica *r = p->tier != NULL ? p->tier : add_replica(rk_of(hooks, struct tier, hooks), p);
+	struct tier_replica *r = p->tier != NULL ? p->tier : add_replica(t, p);
 
 	if (configured || p->leads)
 		r->since = -1;
@@ -227,7 +227,7 @@ on_changed(struct core_tiering *hooks, struct core_partition *p, bool configured
 }
 
 static void
-on_removed(struct core_partition *p)
+remove_replica(struct core_partition *p)
 {
 	struct tier_replica *r = p->tier;
 	struct st_history *h = tier_history(r);
@@ -255,6 +255,39 @@ on_removed(struct core_partition *p)
 	p->tier = NULL;
 }
 
+/* A leader whose epoch has jumped serves nobody until tier_restore has looked for a remote history to continue. */
+static void
+on_role(void *tier, struct core_partition *p)
+{
+	if (!p->topic->rules.tiered)
+		return;
+	p->restoring = p->leads && p->leader_epoch >= ST_EPOCH_JUMP && p->topic->mirror == NULL;
+	reset_replica(tier, p, false);
+}
+
+static void
+on_remove(void *tier, struct core_partition *p)
+{
+	(void)tier;
+	if (p->tier != NULL)
+		remove_replica(p);
+	p->restoring = false;
+}
+
+static void
+on_config(void *tier, struct core_partition *p, enum core_config_change change)
+{
+	if (change != CORE_TOPIC_CONFIG)
+		return;
+	if (p->topic->rules.tiered)
+		reset_replica(tier, p, true);
+	else
+		on_remove(tier, p);
+}
+
+static const struct core_observer observer = { .on_leader = on_role, .on_follower = on_role, .on_config = on_config,
+	.on_remove = on_remove };
+
 static void
 on_offset_moved(struct core_partition *p)
 {
@@ -270,7 +303,7 @@ tier_new(struct core *core, struct st_remote *remote, struct tier_transport *tra
 	struct tier *t = rk_new(struct tier);
 	struct rk_list *const lists[] = { &t->replicas, &t->due, &t->later, &t->reading, &t->deletions, &t->seeks };
 
-	*t = (struct tier){ .hooks = { .changed = on_changed, .removed = on_removed, .offset_moved = on_offset_moved },
+	*t = (struct tier){ .hooks = { .offset_moved = on_offset_moved },
 		.core = core, .env = core_env(core), .conf = core_settings(core), .timers = core_timers(core),
 		.transport = transport, .remote = remote, .cluster_id = cluster_id, .round_timer = TIER_TIMER(run_round),
 		.due_timer = TIER_TIMER(run_due), .later_timer = TIER_TIMER(run_later) };
@@ -282,6 +315,7 @@ tier_new(struct core *core, struct st_remote *remote, struct tier_transport *tra
 	t->consumer = tier_consumer_new(t);
 	tier_reads_init(t);
 	core_tiering_attach(core, &t->hooks);
+	core_observe(core, CORE_OBSERVER_TIER, &observer, t);
 	return t;
 }
 
@@ -303,7 +337,8 @@ tier_free(struct tier *t)
 {
 	t->started = false;
 	while (!rk_list_empty(&t->replicas))
-		on_removed(rk_of(t->replicas.next, struct tier_replica, link)->at);
+		remove_replica(rk_of(t->replicas.next, struct tier_replica, link)->at);
+	core_observe(t->core, CORE_OBSERVER_TIER, NULL, NULL);
 	core_tiering_attach(t->core, NULL);
 	tier_seeks_free(t);
 	tier_deletions_free(t);

@@ -376,10 +376,10 @@ on_leadership(void *arg, struct core_partition *p, enum core_lead what, int32_t 
 
 START_TEST(a_coordinator_is_unloaded_while_its_partition_is_suspended)
 {
-	static const struct core_above above = { .led = on_leadership };
+	static const struct core_observer observer = { .on_serving = on_leadership };
 
 	memset(events, 0, sizeof events);
-	core_stand(b.core, &above);
+	core_observe(b.core, CORE_OBSERVER_COORDINATORS, &observer, NULL);
 	topic_of("__consumer_offsets", 5, 1, pair, 2);
 	both_pass(100);
 	core_lease_set_expired(b.core, true);

@@ -565,10 +565,10 @@ heard_lead(void *arg, struct core_partition *p, enum core_lead what, int32_t epo
 
 START_TEST(coordinators_hear_what_is_won_loaded_and_lost)
 {
-	static const struct core_above above = {.led = heard_lead};
+	static const struct core_observer observer = { .on_serving = heard_lead };
 
 	tellings = 0;
-	core_stand(b.core, &above);
+	core_observe(b.core, CORE_OBSERVER_COORDINATORS, &observer, NULL);
 	topic_of("__consumer_offsets", 5, 1, pair, 2);
 	ck_assert_uint_eq(tellings, 2); /* an empty log is loaded at once */
 	ck_assert_int_eq(told[0].what, CORE_WON);

@@ -437,6 +437,22 @@ core_move_cut(struct core_partition *p, int64_t offset)
 		give_up(m, err);
 }
 
+/* A log that is replaced forgets its producers. A future log that kept a prefix would bring them back. */
+static void
+before_rewind(void *arg, struct core_partition *p, int64_t offset)
+{
+	(void)arg;
+	core_move_cut(p, offset);
+}
+
+/* A truncation can end below its offset. */
+static void
+on_rewind(void *arg, struct core_partition *p)
+{
+	(void)arg;
+	core_move_cut(p, st_log_end(p->log));
+}
+
 /* --- start and stop */
 void
 core_move_found(struct core_partition *p, uint8_t dir)
@@ -555,6 +571,9 @@ core_move_free(struct core_partition *p)
 void
 core_moves_init(struct core *c)
 {
+	static const struct core_observer observer = { .before_rewind = before_rewind, .on_rewind = on_rewind };
+
+	core_observe(c, CORE_OBSERVER_MOVES, &observer, NULL);
 	rk_list_init(&c->moves);
 	rk_list_init(&c->misplaced);
 	rk_list_init(&c->placing);

@@ -152,6 +152,21 @@ core_marked_free(struct core_partition *p)
 	p->marked = NULL;
 }
 
+static void
+on_rewind(void *arg, struct core_partition *p)
+{
+	(void)arg;
+	core_marked_free(p);
+}
+
+void
+core_markers_init(struct core *c)
+{
+	static const struct core_observer observer = { .on_rewind = on_rewind };
+
+	core_observe(c, CORE_OBSERVER_MARKERS, &observer, NULL);
+}
+
 static uint16_t *
 bucket(struct core_marked *k, int64_t producer_id)
 {

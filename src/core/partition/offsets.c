@@ -3,9 +3,7 @@
 #include "base/rare.h"
 #include "src/core/events.h"
 #include "src/core/inside.h"
-#include "src/core/partition/mark.h"
 #include "src/core/replication/feed.h"
-#include "src/core/replication/mirror.h"
 #include "src/core/replication/replica.h"
 #include "storage/integrity/aside.h"
 
@@ -187,7 +185,6 @@ reset_leader(struct core_partition *p)
 {
 	if (p->set != NULL)
 		core_set_rewound(p);
-	core_marked_free(p);
 	core_wake_all(p, RK_NOT_LEADER_OR_FOLLOWER);
 }
 
@@ -208,18 +205,15 @@ core_rewind(struct core_partition *p, struct core_rewind r)
 		return err;
 	int64_t end = st_log_end(log);
 	bool removes = r.kind != CORE_TRUNCATE || r.offset < end;
-	if (removes) {
-		core_cleaner_forget(p);
-		/* An emptied log forgets its producers too. A future log that kept a prefix would bring them back. */
-		core_move_cut(p, r.kind == CORE_TRUNCATE ? r.offset : 0);
-	}
+	if (removes)
+		core_notify_before_rewind(p, r.kind == CORE_TRUNCATE ? r.offset : 0);
 	err = change[r.kind](p, &r, &aside_bytes);
 	if (err == RK_OK && !removes && st_log_end(log) == end)
 		return RK_OK;
 	rk_assert(err != RK_OK || st_log_end(log) <= r.offset);
 	rk_assert(err != RK_OK || r.kind == CORE_TRUNCATE || st_log_local_start(log) == r.offset);
 	clamp_to_log(p);
-	core_move_cut(p, st_log_end(log)); /* a truncation can end below its offset */
+	core_notify_rewind(p);
 	if (err == RK_OK)
 		c->set_aside_bytes += (uint64_t)aside_bytes;
 	if (p->leads)

@@ -6,7 +6,6 @@
  * partition and only ever grows; a log that is opened anew begins with what is on the disk, which is stable. */
 #include "src/core/inside.h"
 #include "src/core/partition/offsets.h"
-#include "src/core/replication/mirror.h"
 #include "src/core/buffers.h"
 #include "src/core/replication/feed.h"
 #include "src/core/replication/follow.h"

@@ -3,41 +3,7 @@
 #include "base/mem.h"
 #include "src/core/inside.h"
 #include "src/core/partition/offsets.h"
-#include "src/core/replication/epoch_jump.h"
 #include "src/core/replication/replica.h"
-
-void
-core_mirror_listen(struct core *c, core_mirror_listener *listener, void *arg)
-{
-	c->mirror_listener = listener;
-	c->mirror_listener_arg = arg;
-}
-
-void
-core_mirror_notify(struct core_partition *p, bool leads)
-{
-	struct core *c = p->topic->core;
-	bool active = leads && core_read_only(p);
-
-	if ((active || p->mirror != NULL) && c->mirror_listener != NULL)
-		c->mirror_listener(c->mirror_listener_arg, p, active);
-	rk_assert(active || p->mirror == NULL);
-}
-
-void
-core_begin_epoch(struct core_partition *p)
-{
-	rk_assert(p->leads);
-	if (core_read_only(p)) {
-		core_jump_cancel(p);
-		if (p->log != NULL)
-			st_log_abandon_epoch(p->log);
-		return;
-	}
-	if (p->log != NULL)
-		st_log_begin_epoch(p->log, p->leader_epoch);
-	core_jump_schedule(p);
-}
 
 void
 core_mirror_set(struct core_topic *t, const struct meta_mirror_topic *m)
@@ -48,10 +14,11 @@ core_mirror_set(struct core_topic *t, const struct meta_mirror_topic *m)
 	t->mirror = m->state == META_MIRROR_NONE ? NULL : memcpy(rk_new(struct meta_mirror_topic), m, sizeof *m);
 	for (uint32_t i = 0; i < t->partitions; i++) {
 		struct core_partition *p = t->partition[i];
-		if (p == NULL || !p->leads)
+		if (p == NULL)
 			continue;
-		core_begin_epoch(p);
-		core_mirror_notify(p, true);
+		if (p->leads)
+			core_begin_epoch(p);
+		core_notify_config(p, CORE_MIRROR_STATE);
 	}
 }
 

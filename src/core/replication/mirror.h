@@ -6,18 +6,6 @@
 #ifndef CORE_MIRROR_H
 #define CORE_MIRROR_H
 #include "src/core/core.h"
-#include "src/meta/mirror.h"
-
-static inline bool
-core_read_only(const struct core_partition *p)
-{
-	return p->topic->mirror != NULL && meta_mirror_read_only(p->topic->mirror->state);
-}
-
-/* Called when a partition's leader epoch or its topic's mirror state changes. active: this broker leads it, and it is
- * read-only. Otherwise the listener must clear p->mirror. It must not touch the log. */
-typedef void core_mirror_listener(void *arg, struct core_partition *, bool active);
-void core_mirror_listen(struct core *, core_mirror_listener *, void *arg);
 
 /* These need core_check_leader to pass. After an error the log is usable, unless the partition is broken. */
 /* Appends whole, verified batches whose epochs are below the partition's. */
@@ -34,8 +22,5 @@ bool core_fully_replicated(struct core_partition *);
 
 /* --- for src/core */
 void core_mirror_set(struct core_topic *, const struct meta_mirror_topic *);
-void core_mirror_notify(struct core_partition *, bool leads);
-/* The partition has a new leader epoch, or has become writable or read-only, and this broker leads it. */
-void core_begin_epoch(struct core_partition *);
 struct rk_str core_mirror_refusal(const struct core_partition *, struct rk_arena *);
 #endif

@@ -3,7 +3,6 @@
 #include "src/core/inside.h"
 #include "src/core/partition/offsets.h"
 #include "src/core/replication/follow.h"
-#include "src/core/replication/mirror.h"
 #include "src/core/replication/replica.h"
 #include "storage/remote/segment.h"
 
@@ -14,33 +13,12 @@ core_tiering_attach(struct core *c, struct core_tiering *tiering)
 }
 
 void
-core_tiering_removed(struct core_partition *p)
-{
-	if (p->tier != NULL)
-		p->topic->core->tiering->removed(p);
-	p->restoring = false;
-	rk_assert(p->tier == NULL);
-}
-
-void
-core_tiering_led(struct core_partition *p)
-{
-	struct core_tiering *tiering = core_of(p)->tiering;
-
-	if (tiering == NULL || !p->topic->rules.tiered)
-		return;
-	p->restoring = p->leads && p->leader_epoch >= ST_EPOCH_JUMP && p->topic->mirror == NULL;
-	tiering->changed(tiering, p, false);
-}
-
-void
 core_tiering_before_rules(struct core_topic *t)
 {
 	for (uint32_t i = 0; t->rules.tiered && !t->conf->remote_storage_enable && i < t->partitions; i++) {
 		struct core_partition *p = t->partition[i];
 		if (p == NULL)
 			continue;
-		core_tiering_removed(p);
 		if (p->log != NULL)
 			(void)core_raise_start(p, st_log_local_start(p->log), CORE_KEEP_SEGMENTS);
 		core_move_cut(p, 0); /* the future log may have a remote range too */
@@ -58,9 +36,6 @@ core_tiering_configured(struct core_topic *t, const struct meta_view *view)
 	    && (tiering != NULL || meta_topic_named(view, rk_lit(ST_REMOTE_TOPIC), &metadata));
 	t->rules.maybe_tiered = t->rules.tiered || tiering != NULL || t->conf->remote_log_delete_on_disable;
 	t->rules.uploads = t->rules.tiered && tiering != NULL && !t->conf->remote_log_copy_disable;
-	for (uint32_t i = 0; t->rules.tiered && tiering != NULL && i < t->partitions; i++)
-		if (t->partition[i] != NULL)
-			tiering->changed(tiering, t->partition[i], true);
 }
 
 int64_t

@@ -4,11 +4,8 @@
 #include "src/core/core.h"
 #include "storage/tiered/tiered.h"
 
-/* These are called in the middle of the core's work, and must not touch the log. */
+/* How the core reaches remote records; observers.h has the partitions' changes. These must not touch the log. */
 struct core_tiering {
-	/* A tiered partition is new, or has another leader epoch or (configured) another config. Sets p->tier. */
-	void (*changed)(struct core_tiering *, struct core_partition *, bool configured);
-	void (*removed)(struct core_partition *); /* it is gone, or no longer tiered. Clears p->tier */
 	void (*offset_moved)(struct core_partition *); /* its leader has the next records only in remote storage */
 	struct st_remote_reader reader;                /* its argument is the partition */
 };
@@ -29,6 +26,4 @@ void core_log_rebuilt(struct core_partition *);
 /* --- for src/core */
 void core_tiering_before_rules(struct core_topic *); /* it has its new config, and still its old rules */
 void core_tiering_configured(struct core_topic *, const struct meta_view *);
-void core_tiering_led(struct core_partition *);
-void core_tiering_removed(struct core_partition *);
 #endif

@@ -291,9 +291,20 @@ core_cleaner_soon(struct core *c)
 		rk_timer_set(c->timers, &c->cleaner.timer, rk_after(rk_now(c->env), c->conf->log_cleaner_backoff_ms));
 }
 
+static void
+before_rewind(void *arg, struct core_partition *p, int64_t offset)
+{
+	(void)arg;
+	(void)offset;
+	core_cleaner_forget(p);
+}
+
 void
 core_cleaner_init(struct core *c)
 {
+	static const struct core_observer observer = { .before_rewind = before_rewind };
+
+	core_observe(c, CORE_OBSERVER_CLEANER, &observer, NULL);
 	c->cleaner = (struct core_cleaner){.timer = {.at_ms = INT64_MAX, .fire = fire}};
 }
 
