@@ -6,6 +6,7 @@ controller elects it whenever it may.
 import argparse
 import functools
 import os
+import signal
 import sys
 import threading
 import time
@@ -19,7 +20,7 @@ from node import Report
 from raw import FETCH, name
 from waiting import until
 
-INVALID_UPDATE_VERSION, INELIGIBLE_REPLICA = 95, 107
+REQUEST_TIMED_OUT, INVALID_UPDATE_VERSION, INELIGIBLE_REPLICA = 7, 95, 107
 REPLICAS = [LEADER, JOINER, FOLLOWER]
 output = threading.Lock()
 
@@ -52,7 +53,8 @@ def take_proposal(proposals):
 
 def produce_without_joiner(c):
     """Offers 50 records that the stalled joiner cannot get. A leader that waits for the joiner lets them time out."""
-    c.produce(50, seconds=LAG_S + 2)
+    if error := c.produce(50, seconds=LAG_S + 2):
+        expect("the error of a write with acks=all", error, REQUEST_TIMED_OUT)
 
 
 def fail_over(c, check, successor):
@@ -209,6 +211,7 @@ def run(scenario):
     c = IsrCluster(os.path.join(arg.folder, scenario), list(SCENARIOS).index(scenario) + 1, arg.controller)
     try:
         SCENARIOS[scenario](c, check)
+        expect("the list of nodes that crashed", [m.id for m in c.members if m.server.poll() not in (None, -signal.SIGKILL)], [])
     except Stuck as e:
         check("the scenario runs to its end", False, str(e))
     except Exception:
