@@ -65,6 +65,15 @@ start_is_doubtful(const struct core_replica_view *r)
 	return !r->start_verified && r->log.start > 0 && r->log.start == r->log.end && !r->electable;
 }
 
+/* Once the leader may have seen the position of an empty log, that log must not go back, even if the response is lost. */
+static decision
+on_fetch_due(const struct core_replica_view *r)
+{
+	if (start_is_doubtful(r))
+		return (decision){ .action = CORE_LOG_ASK_END };
+	return (decision){ .action = CORE_LOG_KEEP, .verifies_start = r->log.start == r->log.end };
+}
+
 /* The leader's log has the epoch, or the largest one below the follower's last, up to the offset. */
 static decision
 on_diverged(const struct core_replica_view *r, const struct core_reconcile_event *e)
@@ -130,7 +139,7 @@ core_reconcile(const struct core_replica_view *r, const struct core_reconcile_ev
 	rk_assert(r->log.start >= 0 && r->log.start <= r->log.end);
 	switch (e->kind) {
 	case CORE_FETCH_DUE:
-		return (decision){ .action = start_is_doubtful(r) ? CORE_LOG_ASK_END : CORE_LOG_KEEP };
+		return on_fetch_due(r);
 	case CORE_FETCH_OUT_OF_RANGE:
 		return (decision){ .action = CORE_LOG_ASK_END };
 	case CORE_FETCH_DIVERGED:

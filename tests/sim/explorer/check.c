@@ -1,0 +1,154 @@
+/* check.c - the invariants, and the check for progress. */
+#include "tests/sim/explorer/model.h"
+
+void
+ex_promises_reset(struct ex_state *s)
+{
+	s->promised = (struct ex_promises){ .since_epoch = s->history[0].leader_epoch };
+}
+
+static bool
+has_committed(const struct ex_state *s, const struct ex_log *log, uint8_t below)
+{
+	for (uint8_t offset = 0; offset < below; offset++) {
+		uint8_t record = s->promised.record[offset];
+		if (record == 0 || s->deleted >> record & 1)
+			continue;
+		if (offset < log->start || offset >= log->end || log->record[offset] != record)
+			return false;
+	}
+	return true;
+}
+
+/* Notes what this leader may tell producers, consumers and DeleteRecords. */
+static void
+note_promises(struct ex_state *s, uint8_t b)
+{
+	struct ex_promises *p = &s->promised;
+	const struct ex_broker *k = &s->broker[b];
+
+	if (!has_committed(s, &k->log, (uint8_t)rk_min(k->log.high, p->committed)))
+		ex_fail("a leader commits another record at a committed offset");
+	for (; p->committed < k->log.high; p->committed++)
+		p->record[p->committed] = p->committed < k->log.start ? 0 : k->log.record[p->committed];
+	if (k->leader_epoch >= p->low_epoch)
+		p->low = (uint8_t)rk_max(p->low, ex_leader_low(s, b));
+	/* As core_end_unknown. A consumer that knows a later leader epoch rejects this leader. */
+	if (k->log.high < k->as_leader.epoch_start || k->leader_epoch < p->read_epoch)
+		return;
+	if (k->log.high < p->read_end)
+		ex_fail("the high watermark goes back for a consumer");
+	if (k->log.high > p->read_end) {
+		p->read_end = k->log.high;
+		p->read_epoch = k->leader_epoch;
+	}
+}
+
+void
+ex_check(struct ex_state *s)
+{
+	const struct ex_promises *p = &s->promised;
+	const struct ex_metadata *d = &s->history[0];
+	uint8_t isr = ex_isr_bits(d->isr);
+
+	for (uint8_t b = 0; b < EX_BROKERS; b++)
+		if (ex_leads(s, b) && s->broker[b].leader_epoch >= p->since_epoch)
+			note_promises(s, b);
+	for (uint8_t b = 0; b < EX_BROKERS; b++) {
+		const struct ex_log *log = &s->broker[b].log;
+		rk_assert(log->start <= log->high && log->high <= log->end);
+		if ((isr | d->elr) >> b & 1 && (log->synced < p->committed || !has_committed(s, log, p->committed)))
+			ex_fail("an electable replica lacks a committed record");
+		if (isr >> b & 1 && log->kept_start < p->low)
+			ex_fail("an in-sync replica could bring deleted records back");
+		if (p->since_epoch == 0 && (log->high > p->committed || !has_committed(s, log, log->high)))
+			ex_fail("a replica serves a record that is not committed");
+	}
+}
+
+/* The leader has accepted the follower's position. Records below the log start count too, because the producer state
+ * still has their transactions. As in Kafka, a difference goes unnoticed if the follower's log ends exactly at the
+ * leader's log start. */
+void
+ex_check_prefix(struct ex_state *s, uint8_t leader, uint8_t follower)
+{
+	const struct ex_log *theirs = &s->broker[leader].log;
+	struct ex_log *own = &s->broker[follower].log;
+
+	for (uint8_t offset = 0; offset < own->end; offset++) {
+		if (own->record[offset] == 0 || theirs->record[offset] == 0 || own->record[offset] == theirs->record[offset]
+		    || (own->unchecked | theirs->unchecked) >> offset & 1)
+			continue;
+		if (own->end > theirs->start)
+			ex_fail("a follower is not a prefix of its leader");
+		own->unchecked |= (uint8_t)(1 << offset);
+	}
+}
+
+/* --- progress */
+
+static bool
+is_active(const struct ex_state *s, uint8_t b)
+{
+	return s->history[0].active >> b & 1;
+}
+
+/* Fenced brokers stay down. */
+static bool
+has_recovered(const struct ex_state *s)
+{
+	const struct ex_metadata *d = &s->history[0];
+
+	if (d->leader == EX_NOBODY)
+		return true;
+	const struct ex_broker *k = &s->broker[d->leader];
+	uint8_t isr = ex_isr_bits(d->isr);
+	int live = __builtin_popcount(d->active);
+	if (k->unseen > 0)
+		return false;
+	for (uint8_t b = 0; b < EX_BROKERS; b++) {
+		const struct ex_log *log = &s->broker[b].log;
+		if (is_active(s, b) && (log->end != k->log.end || (!(isr >> b & 1) && (isr & ~d->active) == 0)))
+			return false;
+	}
+	bool waits_for_elr = d->elr_enabled && live < d->min_isr;
+	bool waits_for_isr = live < k->as_leader.min_isr;
+	return k->log.high == k->log.end || waits_for_isr || waits_for_elr;
+}
+
+/* Tries an action, which may spoil the state if it is not possible. */
+static void
+attempt(struct ex_state *s, ex_step *action, uint8_t b, uint8_t variant)
+{
+	struct ex_state next = *s;
+
+	if (action(&next, b, variant))
+		*s = next;
+}
+
+bool
+ex_settle(struct ex_state *s)
+{
+	uint8_t leader = s->history[0].leader;
+
+	if (has_recovered(s))
+		return false;
+	for (uint8_t b = 0; b < EX_BROKERS; b++)
+		if (is_active(s, b)) {
+			(void)ex_apply_metadata(s, b, 0);
+			(void)ex_sync(s, b, 0);
+		}
+	(void)ex_lag(s, leader, 0);
+	for (int i = 0; i < 2 * EX_BROKERS; i++)
+		if (is_active(s, (uint8_t)(i / 2)))
+			attempt(s, ex_follow, (uint8_t)(i / 2), EX_ALL_RECORDS);
+	(void)ex_send_proposal(s, leader, 0);
+	(void)ex_deliver_request(s, leader, 0);
+	(void)ex_read_response(s, leader, 0);
+	(void)ex_deliver_assignment(s, leader, 0);
+	if (s->broker[leader].as_leader.phase != CORE_ISR_QUEUED)
+		(void)ex_retry(s, leader, 0);
+	memset(s->copy, 0, sizeof s->copy);
+	ex_normalize(s);
+	return true;
+}

@@ -1,0 +1,310 @@
+/* controller.c - the controller's actions. election.h decides; this file does what its callers in src/meta do. */
+#include "src/meta/election/election.h"
+#include "tests/sim/explorer/model.h"
+
+/* The metadata in the controller's own types. */
+struct image {
+	struct kp_partition_record record;
+	int32_t replicas[EX_BROKERS], isr[EX_BROKERS], elr[EX_BROKERS], last_leader;
+	struct meta_candidate candidate[EX_BROKERS];
+	struct meta_candidates brokers;
+};
+
+/* sure: the broker that the controller has just heard from, or EX_NOBODY. */
+static void
+load(struct image *m, const struct ex_metadata *d, uint8_t sure)
+{
+	struct kp_partition_record *r = &m->record;
+
+	*r = (struct kp_partition_record){ .leader = d->leader == EX_NOBODY ? META_NO_LEADER : d->leader,
+		.leader_epoch = d->leader_epoch, .partition_epoch = d->partition_epoch,
+		.leader_recovery_state = (int8_t)d->recovering, .replicas = { m->replicas, EX_BROKERS }, .isr = { m->isr, 0 },
+		.eligible_leader_replicas = { m->elr, 0 }, .last_known_elr = { &m->last_leader, d->last_leader != EX_NOBODY } };
+	m->last_leader = d->last_leader;
+	m->brokers = (struct meta_candidates){ m->candidate, EX_BROKERS };
+	for (uint8_t b = 0; b < EX_BROKERS; b++) {
+		m->replicas[b] = b;
+		if (d->isr[b] != EX_NOBODY)
+			m->isr[r->isr.len++] = d->isr[b];
+		if (d->elr >> b & 1)
+			m->elr[r->eligible_leader_replicas.len++] = b;
+		m->candidate[b] = (struct meta_candidate){ .id = b, .state = d->active >> b & 1 ? META_ACTIVE : META_FENCED,
+			.epoch = d->broker_epoch[b], .sure = b == sure };
+	}
+}
+
+static void
+store(struct ex_metadata *d, const struct kp_partition_record *r)
+{
+	d->leader = r->leader < 0 ? EX_NOBODY : (uint8_t)r->leader;
+	d->recovering = (uint8_t)r->leader_recovery_state;
+	d->last_leader = r->last_known_elr.len > 0 ? (uint8_t)r->last_known_elr.at[0] : EX_NOBODY;
+	d->elr = 0;
+	for (int32_t i = 0; i < EX_BROKERS; i++) {
+		d->isr[i] = i < r->isr.len ? (uint8_t)r->isr.at[i] : EX_NOBODY;
+		if (i < r->eligible_leader_replicas.len)
+			d->elr |= (uint8_t)(1 << r->eligible_leader_replicas.at[i]);
+	}
+}
+
+static bool
+no_racks(const struct meta_election_rules *rules, const struct kp_partition_record *r)
+{
+	(void)rules;
+	(void)r;
+	return false;
+}
+
+static void
+decide(struct ex_metadata *d, struct meta_change how, uint8_t sure)
+{
+	static struct rk_arena arena = { .limit = 1 << 20 };
+	struct meta_election_rules rules = { .min_isr = d->min_isr, .elr = d->elr_enabled, .under_min_racks = no_racks,
+		.has_rack_elr = no_racks };
+	struct ex_metadata before = *d;
+	struct kp_partition_record now;
+	struct image m;
+
+	load(&m, d, sure);
+	how.brokers = &m.brokers;
+	enum meta_outcome outcome = meta_decide_change(&rules, &m.record, &how, &arena, &now);
+	rk_assert(outcome != META_NO_ROOM);
+	store(d, &now);
+	rk_arena_reset(&arena);
+	d->leader_epoch += outcome == META_NEW_EPOCH;
+	d->partition_epoch += how.always || memcmp(d, &before, sizeof before) != 0;
+}
+
+/* Appends to the metadata log. False: the scope has no further leader epoch. */
+static bool
+commit(struct ex_state *s, const struct ex_metadata *d)
+{
+	const struct ex_metadata old = s->history[0];
+
+	if (memcmp(d, &old, sizeof old) == 0)
+		return true;
+	memmove(&s->history[1], &s->history[0], sizeof s->history - sizeof s->history[0]);
+	s->history[0] = *d;
+	for (uint8_t b = 0; b < EX_BROKERS; b++)
+		s->broker[b].unseen = (uint8_t)rk_min(s->broker[b].unseen + 1, ex_scope->history);
+	if (d->leader == EX_NOBODY || d->leader_epoch == old.leader_epoch)
+		return true;
+	bool from_isr = ex_isr_bits(old.isr) >> d->leader & 1;
+	if (!from_isr && !(old.elr >> d->leader & 1)) {
+		ex_trace("    (an unclean election)\n");
+		ex_promises_reset(s);
+	} else if (!from_isr) { /* DeleteRecords does not wait for a fenced replica in the ELR */
+		s->promised.low = 0;
+		s->promised.low_epoch = d->leader_epoch;
+	}
+	return ++s->leaders <= ex_scope->leaders;
+}
+
+static bool
+in_isr(const struct ex_metadata *d, uint8_t b)
+{
+	return ex_isr_bits(d->isr) >> b & 1;
+}
+
+bool
+ex_fence(struct ex_state *s, uint8_t b, uint8_t sure)
+{
+	struct ex_metadata d = s->history[0];
+
+	if (!(d.active >> b & 1) || sure == b)
+		return false;
+	ex_trace("the controller fences broker %d\n", b);
+	if (in_isr(&d, b))
+		decide(&d, (struct meta_change){ .gone = b, .back = -1 }, sure);
+	d.active &= (uint8_t)~(1 << b);
+	return commit(s, &d);
+}
+
+bool
+ex_unfence(struct ex_state *s, uint8_t b, uint8_t variant)
+{
+	struct ex_metadata d = s->history[0];
+
+	(void)variant;
+	if (d.active >> b & 1)
+		return false;
+	ex_trace("the controller unfences broker %d\n", b);
+	if (d.leader == EX_NOBODY)
+		decide(&d, (struct meta_change){ .gone = -1, .back = b }, EX_NOBODY);
+	d.active |= (uint8_t)(1 << b);
+	return commit(s, &d);
+}
+
+/* A new process neither fetches nor serves before it has registered, so its start and its registration are one step. */
+static bool
+restart(struct ex_state *s, uint8_t b, struct ex_log log, bool lost, uint8_t sure)
+{
+	struct ex_broker *k = &s->broker[b];
+	struct ex_metadata d = s->history[0];
+
+	ex_abandon_request(s, b);
+	if (in_isr(&d, b) || (lost && d.elr >> b & 1))
+		decide(&d, (struct meta_change){ .gone = b, .gone_unclean = lost, .registers = true, .back = -1 }, sure);
+	d.active &= (uint8_t)~(1 << b);
+	d.broker_epoch[b]++;
+	if (!commit(s, &d))
+		return false;
+	if (lost && !d.elr_enabled && ex_isr_bits(d.isr) == 1 << b) {
+		ex_trace("    (without the ELR, the last member of the ISR stays in it)\n");
+		ex_promises_reset(s);
+	}
+	*k = (struct ex_broker){ .log = log, .broker_epoch = d.broker_epoch[b], .own_min_isr = k->own_min_isr,
+		.leader = EX_NOBODY };
+	s->assigning &= (uint8_t)~(1 << b);
+	ex_take_metadata(s, b, &d);
+	return true;
+}
+
+/* The high watermark checkpoint is as old as it can be. */
+bool
+ex_crash(struct ex_state *s, uint8_t b, uint8_t variant)
+{
+	struct ex_log log = s->broker[b].log;
+	bool power = variant > EX_NOBODY;
+
+	if (power && log.synced == log.end)
+		return false;
+	ex_trace("broker %d restarts after %s, and registers\n", b, power ? "a power failure" : "kill -9");
+	for (; power && log.end > log.synced; log.end--)
+		log.record[log.end - 1] = 0;
+	log.synced = log.end;
+	log.high = log.start = log.kept_start;
+	return restart(s, b, log, false, variant % (EX_NOBODY + 1));
+}
+
+bool
+ex_lose_disk(struct ex_state *s, uint8_t b, uint8_t sure)
+{
+	ex_trace("broker %d restarts with an empty disk, and registers\n", b);
+	return sure != b && restart(s, b, (struct ex_log){ 0 }, true, sure);
+}
+
+static bool
+elect(struct ex_state *s, enum meta_election how)
+{
+	struct ex_metadata d = s->history[0];
+
+	decide(&d, (struct meta_change){ .election = how, .gone = -1, .back = -1 }, EX_NOBODY);
+	return d.leader != s->history[0].leader && commit(s, &d);
+}
+
+bool
+ex_elect_preferred(struct ex_state *s, uint8_t b, uint8_t variant)
+{
+	(void)b;
+	(void)variant;
+	ex_trace("an operator elects the preferred leader\n");
+	return s->history[0].leader != 0 && elect(s, META_PREFERRED);
+}
+
+bool
+ex_elect_unclean(struct ex_state *s, uint8_t b, uint8_t variant)
+{
+	(void)b;
+	(void)variant;
+	ex_trace("an operator forces an election\n");
+	return s->history[0].leader == EX_NOBODY && elect(s, META_UNCLEAN);
+}
+
+/* As src/meta/elr.c, it empties the ELR of a partition that has a leader. */
+bool
+ex_set_min_isr(struct ex_state *s, uint8_t b, uint8_t variant)
+{
+	struct ex_metadata d = s->history[0];
+
+	(void)b;
+	if (d.min_isr == variant + 1)
+		return false;
+	ex_trace("min.insync.replicas becomes %d\n", variant + 1);
+	d.min_isr = variant + 1;
+	if (d.elr_enabled && d.elr != 0 && d.leader != EX_NOBODY) {
+		d.elr = 0;
+		d.partition_epoch++;
+	}
+	return commit(s, &d);
+}
+
+bool
+ex_switch_elr(struct ex_state *s, uint8_t b, uint8_t variant)
+{
+	struct ex_metadata d = s->history[0];
+
+	(void)b;
+	(void)variant;
+	d.elr_enabled = !d.elr_enabled;
+	ex_trace("the ELR is %s\n", d.elr_enabled ? "enabled" : "disabled");
+	return commit(s, &d);
+}
+
+/* False: the scope has no further leader epoch. */
+static bool
+alter_partition(struct ex_state *s, const struct ex_proposal *q, enum rk_err *err)
+{
+	struct ex_metadata d = s->history[0];
+	int32_t id[EX_BROKERS];
+	int64_t epoch[EX_BROKERS];
+	struct meta_proposal proposal = { .leader = q->leader, .leader_epoch = q->leader_epoch,
+		.partition_epoch = q->partition_epoch, .isr = { id, 0 }, .epoch = epoch };
+	struct image m;
+
+	for (int i = 0; i < EX_BROKERS && q->isr[i] != EX_NOBODY; i++, proposal.isr.len++) {
+		id[i] = q->isr[i];
+		epoch[i] = q->epoch[i];
+	}
+	load(&m, &d, EX_NOBODY);
+	*err = meta_check_proposal(&m.brokers, &m.record, &proposal);
+	ex_trace("%s\n", *err == RK_OK ? "granted" : rk_err_name(*err));
+	if (*err == RK_OK)
+		decide(&d, (struct meta_change){ .gone = -1, .back = -1, .isr = &proposal.isr, .recovered = true }, EX_NOBODY);
+	return commit(s, &d);
+}
+
+bool
+ex_deliver_request(struct ex_state *s, uint8_t b, uint8_t variant)
+{
+	struct ex_leader *l = &s->broker[b].as_leader;
+	enum rk_err err;
+
+	(void)variant;
+	if (!l->request.used || l->responded)
+		return false;
+	ex_trace("    the proposal of broker %d reaches the controller: ", b);
+	if (!alter_partition(s, &l->request, &err))
+		return false;
+	l->responded = true;
+	l->error = (uint8_t)err;
+	l->response_epoch = err == RK_OK ? s->history[0].partition_epoch : 0;
+	l->response_isr = err == RK_OK ? ex_isr_bits(s->history[0].isr) : 0;
+	return true;
+}
+
+bool
+ex_deliver_copy(struct ex_state *s, uint8_t b, uint8_t variant)
+{
+	struct ex_proposal q = s->copy[variant];
+	enum rk_err err;
+
+	if (!q.used || q.leader != b)
+		return false;
+	ex_trace("a late copy of the proposal with the ISR bits %#x reaches the controller: ", ex_isr_bits(q.isr));
+	return alter_partition(s, &q, &err);
+}
+
+bool
+ex_deliver_assignment(struct ex_state *s, uint8_t b, uint8_t variant)
+{
+	struct ex_metadata d = s->history[0];
+
+	(void)variant;
+	if (!(s->assigning >> b & 1))
+		return false;
+	ex_trace("AssignReplicasToDirs of broker %d reaches the controller\n", b);
+	s->assigning &= (uint8_t)~(1 << b);
+	decide(&d, (struct meta_change){ .election = META_CLEAN, .gone = -1, .back = -1, .always = true }, EX_NOBODY);
+	return commit(s, &d);
+}
