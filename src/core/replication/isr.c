@@ -92,7 +92,7 @@ decide(struct core_isr *s, const struct core_isr_facts *x)
 	if (s->phase != CORE_ISR_IDLE && s->phase != CORE_ISR_QUEUED)
 		return 0;
 	EACH(s, f) {
-		due |= belongs(s, x, f) != f->isr || f->proposed || (f->elr && x->sufficient && !s->elr_checked);
+		due |= belongs(s, x, f) != f->isr || f->proposed || (f->elr && x->sufficient);
 		/* Its session may return without naming this partition. */
 		if (!f->isr && is_in_sync(x, f) && is_eligible(f) && !is_fetching(x, f))
 			actions |= CORE_ISR_SET_TIMER;
@@ -135,7 +135,7 @@ on_record(struct core_isr *s, const struct core_isr_facts *x, const struct core_
 	s->phase = CORE_ISR_IDLE;
 	s->leader_first = r->isr_len > 0 && r->isr[0] == r->leader;
 	s->recovering = r->recovering;
-	s->expands = s->elr_checked = false;
+	s->expands = false;
 }
 
 static void
@@ -231,10 +231,8 @@ on_response(struct core_isr *s, const struct core_isr_event *e)
 		s->refused = true;
 		return CORE_ISR_SET_TIMER;
 	}
-	if (e->err == RK_OK) {
+	if (e->err == RK_OK)
 		s->recovering = false;
-		s->elr_checked = true;
-	}
 	s->phase = CORE_ISR_BACKOFF;
 	if (!any_proposed(s))
 		return CORE_ISR_SET_TIMER;

@@ -56,7 +56,6 @@ struct core_isr {
 	bool recovering;   /* the controller has not been told that an unclean election is over */
 	bool expands;      /* the last request added a follower */
 	bool refused;      /* a proposal was refused, so nobody joins before CORE_ISR_RETRY */
-	bool elr_checked;  /* the controller has kept this record's ELR, although the ISR looks sufficient here */
 };
 
 /* The leader at the time of an event. */

@@ -68,7 +68,7 @@ ex_check(struct ex_state *s)
 
 /* The leader has accepted the follower's position. Records below the log start count too, because the producer state
  * still has their transactions. As in Kafka, a difference goes unnoticed if the follower's log ends exactly at the
- * leader's log start. */
+ * leader's log start, unless the leader has just reported one. */
 void
 ex_check_prefix(struct ex_state *s, uint8_t leader, uint8_t follower)
 {
@@ -79,10 +79,11 @@ ex_check_prefix(struct ex_state *s, uint8_t leader, uint8_t follower)
 		if (own->record[offset] == 0 || theirs->record[offset] == 0 || own->record[offset] == theirs->record[offset]
 		    || (own->unchecked | theirs->unchecked) >> offset & 1)
 			continue;
-		if (own->end > theirs->start)
+		if (own->end > theirs->start || s->broker[follower].diverged)
 			ex_fail("a follower is not a prefix of its leader");
 		own->unchecked |= (uint8_t)(1 << offset);
 	}
+	s->broker[follower].diverged = false;
 }
 
 /* --- progress */

@@ -82,6 +82,7 @@ take_response(struct ex_state *s, uint8_t b, const struct ex_response *r)
 	enum core_reconcile_action action = decide(s, b, (struct core_reconcile_event){ .kind = r->kind, .epoch = r->epoch,
 	    .offset = served && r->count == 0 ? -1 : r->offset, .leader_start = r->start });
 
+	s->broker[b].diverged |= r->kind == CORE_FETCH_DIVERGED && r->start > 0 && r->offset <= r->start;
 	if (served && action == CORE_LOG_KEEP) {
 		rk_assert(r->offset == log->end);
 		memcpy(log->record + log->end, r->record, r->count);

@@ -3,7 +3,7 @@
 
 enum { NOW_MS = 1000000, OLD_MS = 0, LAG_MAX_MS = 30000, FOLLOWERS = EX_BROKERS - 1 };
 enum { ISR = 1, ELR = 2, PROPOSED = 4, LAGGING = 8, ACTIVE = 16, FETCHED = 32, SEEN = 64, CAUGHT_UP = 128 };
-enum { LEADER_FIRST = 1, RECOVERING = 2, EXPANDS = 4, REFUSED = 8, ELR_CHECKED = 16 };
+enum { LEADER_FIRST = 1, RECOVERING = 2, EXPANDS = 4, REFUSED = 8 };
 
 /* The leader in the server's own types. */
 struct real {
@@ -31,7 +31,7 @@ load(struct real *r, const struct ex_leader *l, uint8_t b)
 {
 	r->isr = (struct core_isr){ .follower = r->follower, .count = FOLLOWERS, .partition_epoch = l->partition_epoch,
 		.phase = l->phase, .leader_first = l->flags & LEADER_FIRST, .recovering = l->flags & RECOVERING,
-		.expands = l->flags & EXPANDS, .refused = l->flags & REFUSED, .elr_checked = l->flags & ELR_CHECKED };
+		.expands = l->flags & EXPANDS, .refused = l->flags & REFUSED };
 	for (uint8_t i = 0; i < FOLLOWERS; i++) {
 		const struct ex_follower *f = &l->follower[i];
 		r->follower[i] = (struct core_follower){ .id = i + (i >= b), .isr = f->flags & ISR, .elr = f->flags & ELR,
@@ -50,7 +50,7 @@ store(struct ex_leader *l, const struct real *r)
 	l->partition_epoch = (uint8_t)s->partition_epoch;
 	l->phase = (uint8_t)s->phase;
 	l->flags = (uint8_t)(s->leader_first * LEADER_FIRST | s->recovering * RECOVERING | s->expands * EXPANDS
-	    | s->refused * REFUSED | s->elr_checked * ELR_CHECKED);
+	    | s->refused * REFUSED);
 	for (uint8_t i = 0; i < FOLLOWERS; i++) {
 		const struct core_follower *f = &r->follower[i];
 		l->follower[i] = (struct ex_follower){ .flags = (uint8_t)(f->isr * ISR | f->elr * ELR | f->proposed * PROPOSED
