@@ -192,6 +192,9 @@ reassign(struct cl *cl)
 	struct kp_alter_partition_reassignments_req_topics t = { .name = rk_str_of(p->topic->name),
 		.partitions = { &part, 1 } };
 
+	/* A damaged batch must be repaired, so its replica must stay. */
+	if (cl->plan.fault[CL_DAMAGE] > 0 && cl->plan.factor < (int16_t)cl->plan.brokers)
+		return;
 	for (uint32_t i = 0; i < cl->nodes; i++)
 		if (cl->node[i].broker)
 			to[n++] = cl->node[i].id;
@@ -201,7 +204,7 @@ reassign(struct cl *cl)
 		to[k] = id;
 	}
 	part.replicas.at = to;
-	part.replicas.len = sim_chance(cl->sim, 200000) ? -1 : rk_min(n, cl->plan.factor);
+	part.replicas.len = sim_chance(cl->sim, 200000) ? -1 : rk_min(n, cl->plan.factor + sim_chance(cl->sim, 150000));
 	kp_defaults(&kp_alter_partition_reassignments_req_d, &q);
 	q.timeout_ms = 8000;
 	q.topics.at = &t;

@@ -3,14 +3,17 @@
  * An idempotent producer numbers its batches; several are in flight; when one fails nothing new is sent to that
  * partition until all in flight are answered or lost, and then what is not resolved goes again, in order. It never
  * gives up. A producer may fall asleep with all that it has under way (a zombie), and goes on later as if
- * nothing had happened. A plain producer sends again too, and may so write twice; with acks=1 it may lose. */
+ * nothing had happened. A plain producer sends again too, and may so write twice; with acks=1 it may lose.
+ *
+ * Producers write for as long as there are faults. Half of the plan's batches come at a steady pace, and the others in
+ * bursts around the faults. */
 #include "protocol/gen/init_producer_id.h"
 #include "protocol/gen/produce.h"
-#include "tests/sim/cluster/cluster.h"
+#include "tests/sim/cluster/cl_load.h"
 
 enum { PRODUCE = 0, INIT_PRODUCER_ID = 22, PRODUCE_V = 12, PRODUCE_IDS_V = 13, INIT_V = 4 };
 enum { OUT_OF_ORDER = 45, DUPLICATE = 46, INVALID_EPOCH = 47, UNKNOWN_PRODUCER = 59 };
-enum { TIMEOUT = 20 * SECOND };
+enum { TIMEOUT = 20 * SECOND, FLOOD_BACKLOG = 30 };
 
 static void pump_all(void *arg, bool lost);
 
@@ -156,6 +159,7 @@ send_op(struct cl_producer *p, uint32_t i, int32_t leader)
 	q.topic_data.len = 1;
 	struct cl_ask *ask = cl_ask(&p->client, leader - 1, PRODUCE, p->number % 2 == 0 ? PRODUCE_V : PRODUCE_IDS_V, &q,
 	    TIMEOUT, produced, p);
+	cl_load_on_produce(cl);
 	ask->op = i;
 	ask->leaves = leaves;
 	lane_of(p, op->part)->flying++;
@@ -207,12 +211,19 @@ pump_all(void *arg, bool lost)
 
 /* --- a new batch now and then */
 
+static struct cl_part *
+some_part(struct cl *cl)
+{
+	struct cl_topic *t = &cl->topic[sim_below(cl->sim, cl->plan.topics)];
+
+	return &t->part[sim_below(cl->sim, t->parts)];
+}
+
 static void
-fresh(struct cl_producer *p)
+fresh(struct cl_producer *p, struct cl_part *part)
 {
 	struct cl *cl = p->client.cl;
-	struct cl_topic *t = &cl->topic[sim_below(cl->sim, cl->plan.topics)];
-	struct cl_part *part = &t->part[sim_below(cl->sim, t->parts)];
+	struct cl_topic *t = part->topic;
 	struct cl_lane *l = lane_of(p, part);
 
 	if (!t->made || l->count - l->first > 3 * p->flight)
@@ -235,10 +246,65 @@ beat(void *arg, bool lost)
 
 	if (lost || cl_asleep(&p->client, beat, p) || cl->ending)
 		return;
-	if (cl->producing && cl->ops < cl->plan.ops)
-		for (int64_t n = 1 + sim_below(cl->sim, 3); n > 0; n--)
-			fresh(p);
-	cl_after(cl, 1 + sim_below(cl->sim, p->pace_us), beat, p);
+	if (cl->producing)
+		fresh(p, some_part(cl));
+	int64_t mean_us = rk_min(2 * cl->plan.chaos_us / cl->plan.ops, 250 * MS) * cl->plan.producers;
+	cl_after(cl, 1 + sim_below(cl->sim, 2 * mean_us), beat, p);
+}
+
+static void
+burst(void *arg, bool lost)
+{
+	struct cl_producer *p = arg;
+	struct cl *cl = p->client.cl;
+
+	if (lost || cl_asleep(&p->client, burst, p) || cl->ending || !cl->producing || (p->idempotent && p->id < 0))
+		return;
+	for (int64_t n = 1 + sim_below(cl->sim, 5); n > 0 && p->burst > 0; n--, p->burst--)
+		fresh(p, some_part(cl));
+	if (p->burst > 0)
+		cl_after(cl, 1 + sim_below(cl->sim, p->pace_us), burst, p);
+}
+
+void
+cl_producer_burst(struct cl *cl, int64_t in_us)
+{
+	if (cl->plan.producers == 0)
+		return;
+	struct cl_producer *p = &cl->producer[sim_below(cl->sim, cl->plan.producers)];
+	p->burst = 1 + (uint32_t)sim_below(cl->sim, cl->plan.ops * cl->plan.gap_us / cl->plan.chaos_us / 2);
+	cl_after(cl, rk_max(in_us - sim_below(cl->sim, p->pace_us * p->burst / 6), 0), burst, p);
+}
+
+static void
+flood(void *arg, bool lost)
+{
+	struct cl_producer *p = arg;
+	struct cl *cl = p->client.cl;
+
+	if (lost || cl_asleep(&p->client, flood, p) || cl->ending || !cl->producing || cl->sim->now_us >= p->flood.until_us)
+		return;
+	fresh(p, p->flood.part);
+	cl_after(cl, ++p->flood.sent < FLOOD_BACKLOG ? 3 * MS : 120 * MS, flood, p);
+}
+
+/* With acks=all, the slow follower would slow the producer down. */
+static bool
+floods(const struct cl *cl, uint32_t number)
+{
+	return cl->plan.fault[CL_SLOW_FOLLOWER] > 0 && number > 0 && number == cl->plan.producers - 1;
+}
+
+void
+cl_producer_flood(struct cl *cl, struct cl_part *part, int64_t until_us)
+{
+	if (cl->plan.producers == 0 || !floods(cl, cl->plan.producers - 1))
+		return;
+	struct cl_producer *p = &cl->producer[cl->plan.producers - 1];
+	p->flood.part = part;
+	p->flood.until_us = until_us;
+	p->flood.sent = 0;
+	cl_after(cl, 1, flood, p);
 }
 
 /* --- its id */
@@ -286,8 +352,8 @@ cl_producer_start(struct cl *cl, uint32_t number)
 	cl_client_init(cl, &p->client, CL_CLIENT_PLACE + number % 4);
 	p->number = number;
 	p->id = -1;
-	p->idempotent = number == 0 || sim_chance(cl->sim, 700000);
-	p->acks = p->idempotent || sim_chance(cl->sim, 500000) ? -1 : 1;
+	p->idempotent = number == 0 || (!floods(cl, number) && sim_chance(cl->sim, 700000));
+	p->acks = p->idempotent || (!floods(cl, number) && sim_chance(cl->sim, 500000)) ? -1 : 1;
 	p->flight = 1 + (uint32_t)sim_below(cl->sim, 5);
 	p->pace_us = 2 * MS + sim_below(cl->sim, 100 * MS);
 	cl_metadata(&p->client);

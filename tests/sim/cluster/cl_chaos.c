@@ -2,8 +2,12 @@
  *
  * A seed has some kinds of faults and lacks others: a run with nothing but one-way cuts finds what a run with
  * everything drowns in noise. All that is broken is mended in the end. */
-#include "tests/sim/cluster/cluster.h"
+#include "tests/sim/cluster/cl_load.h"
+#include "tests/sim/cluster/cl_progress.h"
+#include "tests/sim/cluster/cl_stall.h"
 #include "tests/sim/policy/policy.h"
+
+enum { SHORT_LAG_MS = 1500 };
 
 static const struct {
 	const char *name;
@@ -25,6 +29,8 @@ static const struct {
 	[CL_FULL] = { "full", 10, true },
 	[CL_LOSE] = { "lose", 10, true },
 	[CL_DAMAGE] = { "damage", 0, true },
+	[CL_STALL] = { "stall", 55, false },
+	[CL_SLOW_FOLLOWER] = { "slow-follower", 20, false },
 };
 
 int64_t
@@ -44,16 +50,18 @@ weight(struct cl *cl, uint32_t in_a_hundred)
 static void
 shape(struct cl *cl)
 {
+	static const struct layout {
+		uint32_t controllers, brokers;
+		bool combined;
+	} layouts[] = { { 3, 3, true }, { 3, 3, true }, { 3, 3, true }, { 3, 3, true }, { 3, 3, true }, { 3, 3, true },
+		{ 3, 4, true }, { 3, 4, true }, { 3, 5, true }, { 3, 2, false }, { 3, 3, false }, { 3, 3, false },
+		{ 1, 3, false }, { 1, 4, false }, { 1, 4, false }, { 1, 5, false } };
+	const struct layout *layout = &layouts[sim_below(cl->sim, rk_countof(layouts))];
 	struct cl_plan *p = &cl->plan;
-	int64_t how = sim_below(cl->sim, 10);
 
-	p->controllers = how == 0 ? 1 : 3;
-	p->combined = how < 7;
-	p->brokers = p->combined ? p->controllers : 2 + (uint32_t)sim_below(cl->sim, 2);
-	if (how == 0) { /* one controller beside its brokers: what it decides is what is tested */
-		p->combined = false;
-		p->brokers = 3;
-	}
+	p->controllers = layout->controllers;
+	p->brokers = layout->brokers;
+	p->combined = layout->combined;
 	if (cl_single) {
 		p->combined = true;
 		p->controllers = p->brokers = 1;
@@ -63,8 +71,8 @@ shape(struct cl *cl)
 		p->controllers = p->brokers = sim_chance(cl->sim, 300000) ? 5 : 3;
 	}
 	p->dynamic = sim_chance(cl->sim, 400000);
-	p->factor = (int16_t)rk_min(cl_factor > 0 ? (uint32_t)cl_factor : 3, p->brokers);
-	p->min_isr = (int16_t)(sim_chance(cl->sim, 800000) ? rk_min(2, p->factor) : 1);
+	p->factor = (int16_t)rk_min(cl_factor > 0 ? (uint32_t)cl_factor : sim_chance(cl->sim, 200000) ? 2 : 3, p->brokers);
+	p->min_isr = (int16_t)(sim_chance(cl->sim, p->factor == 2 ? 500000 : 800000) ? rk_min(2, p->factor) : 1);
 	p->topics = 1 + (uint32_t)sim_below(cl->sim, 2);
 	p->parts = 1 + (uint32_t)sim_below(cl->sim, 3);
 	p->producers = 1 + (uint32_t)sim_below(cl->sim, 4);
@@ -124,12 +132,33 @@ storage(struct cl *cl)
 		p->fault[CL_LOSE] = p->fault[CL_DAMAGE] = 0;
 }
 
+/* Stalls, slow followers, and timeouts short enough for a request to be abandoned within a run. */
+static void
+connections(struct cl *cl)
+{
+	struct cl_plan *p = &cl->plan;
+	bool replicates = p->factor > 1 && !cl_lose;
+
+	p->controller_timeout_ms = (int32_t)cl_one_of(cl, 1000, 2500, 30000);
+	p->replica_timeout_ms = (int32_t)cl_one_of(cl, 2000, 5000, 30000);
+	p->fault[CL_STALL] = cl_lose ? 0 : 2 * weight(cl, kinds[CL_STALL].in_a_hundred);
+	p->isr_stalls = p->fault[CL_STALL] > 0 ? (uint32_t)cl_one_of(cl, 100000, 400000, 900000) : 0;
+	p->fault[CL_SLOW_FOLLOWER] = replicates ? weight(cl, kinds[CL_SLOW_FOLLOWER].in_a_hundred) : 0;
+	p->replica_fetch_bytes = p->fault[CL_SLOW_FOLLOWER] > 0 ? 1000 : 1 << 20;
+	if (p->fault[CL_SLOW_FOLLOWER] > 0)
+		p->producers++; /* see cl_producer_flood */
+	p->slow_phase = p->fault[CL_SLOW_FOLLOWER] > 0 && p->lag_ms == SHORT_LAG_MS;
+	p->down_phase = replicates && sim_chance(cl->sim, p->fault[CL_STALL] > 0 ? 400000 : 100000);
+	if (p->factor < (int16_t)p->brokers) /* there are spare brokers to reassign replicas to */
+		p->admin = rk_max(p->admin, 100000);
+}
+
 void
 cl_plan_no_clients(struct cl_plan *p)
 {
 	p->topics = p->producers = p->consumers = p->groups = p->tills = p->members = p->readers = p->threads = p->tids = 0;
 	p->share.workers = 0;
-	p->both = p->twins = p->again = p->deletes = p->rights = p->keyed = false;
+	p->both = p->twins = p->again = p->deletes = p->rights = p->keyed = p->slow_phase = p->down_phase = false;
 }
 
 static void
@@ -158,9 +187,9 @@ cl_plan(struct cl *cl)
 	struct cl_plan *p = &cl->plan;
 
 	shape(cl);
-	p->session_ms = (int32_t)cl_one_of(cl, 2000, 4000, 9000);
+	p->session_ms = sim_chance(cl->sim, 250000) ? 2000 : (int32_t)cl_one_of(cl, 2000, 4000, 9000);
 	p->beat_ms = p->session_ms / 4;
-	p->lag_ms = (int32_t)cl_one_of(cl, 1500, 5000, 30000);
+	p->lag_ms = sim_chance(cl->sim, 400000) ? SHORT_LAG_MS : (int32_t)cl_one_of(cl, SHORT_LAG_MS, 5000, 30000);
 	p->election_ms = (int32_t)cl_one_of(cl, 500, 1000, 1000);
 	p->fetch_ms = 2 * p->election_ms;
 	p->segment_bytes = (int32_t)cl_one_of(cl, 4096, 20000, 1 << 20);
@@ -168,7 +197,7 @@ cl_plan(struct cl *cl)
 	p->snapshot_bytes = (int32_t)cl_one_of(cl, 2000, 10000, 20 << 20);
 	p->chaos_us = (5 + sim_below(cl->sim, 35)) * SECOND;
 	p->gap_us = cl_one_of(cl, SECOND, 3 * SECOND, 8 * SECOND);
-	p->ops = 100 + (uint32_t)sim_below(cl->sim, 900);
+	p->ops = 100 + (uint32_t)sim_below(cl->sim, 600);
 	for (enum cl_fault k = 0; k <= CL_LOSE; k++)
 		p->fault[k] = k != CL_LOSE || p->min_isr > 1 ? weight(cl, kinds[k].in_a_hundred) : 0;
 	p->jbod = cl->seed % 4 == 3 && !cl_quorum;
@@ -211,6 +240,7 @@ cl_plan(struct cl *cl)
 	p->again = cl->seed % 12 == 10 && !cl_quorum;
 	p->twins = p->members > 0 && !p->both && !cl_lose;
 	p->admin = (uint32_t)cl_one_of(cl, cl_quorum ? 900000 : 0, 100000, 400000);
+	connections(cl);
 	if (!cl_quorum)
 		storage(cl);
 	if (cl_babble_only)
@@ -230,6 +260,8 @@ cl_plan_tell(struct cl *cl)
 	    "%u producers, %u consumers%s", cl->seed, p->controllers, p->brokers, p->combined ? " (combined)" : "",
 	    p->dynamic ? "dynamic" : "static", p->topics, p->parts, p->factor, p->min_isr, p->caching ? ", page cache" : "",
 	    p->producers, p->consumers, p->jbod ? ", two directories each" : "");
+	cl_tell(cl, "session %d ms, lag limit %d ms, timeouts of %d ms to the controller and %d ms to leaders", p->session_ms,
+	    p->lag_ms, p->controller_timeout_ms, p->replica_timeout_ms);
 	if (p->compacts)
 		cl_tell(cl, "internal topics are compacted");
 	if (p->tids > 0)
@@ -374,7 +406,7 @@ mended(void *arg, bool lost)
 		net->reset = 0;
 	if (!lost && m->slow > 0) {
 		net->slow_us[m->cl->place + m->slow] = 0;
-		m->cl->node[m->slow - 1].w.disk_us = 3000;
+		m->cl->node[m->slow - 1].w.disk_us = SIM_DISK_US;
 	}
 	if (!lost)
 		cl_tell(m->cl, "the network is mended");
@@ -505,6 +537,9 @@ fault(struct cl *cl)
 		return;
 	for (at = sim_below(cl->sim, all); at >= w[k]; k++)
 		at -= w[k];
+	cl_load_on_fault(cl);
+	if (k != CL_SLOW_FOLLOWER)
+		cl_progress_on_fault(cl);
 	switch (k) {
 	case CL_KILL: die(cl, false); break;
 	case CL_POWER: die(cl, true); break;
@@ -517,6 +552,8 @@ fault(struct cl *cl)
 	case CL_RESET: reset(cl); break;
 	case CL_SLOW: slow(cl); break;
 	case CL_LOSE: lose(cl); break;
+	case CL_STALL: cl_stall(cl); break;
+	case CL_SLOW_FOLLOWER: cl_slow_follower(cl, 2 * SECOND + sim_below(cl->sim, 8 * SECOND)); break;
 	default: spoil(cl, k); break;
 	}
 }
@@ -530,7 +567,9 @@ strike(void *arg, bool lost)
 		return;
 	fault(cl);
 	end_spoilt(cl);
-	cl_after(cl, 1 + sim_below(cl->sim, cl->plan.gap_us), strike, cl);
+	int64_t next_us = 1 + sim_below(cl->sim, cl->plan.gap_us);
+	cl_producer_burst(cl, next_us);
+	cl_after(cl, next_us, strike, cl);
 }
 
 void
@@ -546,9 +585,12 @@ cl_heal(struct cl *cl)
 	cl_tell(cl, "everything is mended");
 	cl->chaos = false;
 	sim_net_heal(cl->net);
+	cl_stalls_heal(cl);
+	for (uint32_t i = 0; i < cl->plan.producers; i++)
+		cl->producer[i].flood.until_us = 0;
 	for (uint32_t i = 0; i < cl->nodes; i++) {
 		struct cl_node *n = &cl->node[i];
-		n->w.disk_us = 3000;
+		n->w.disk_us = SIM_DISK_US;
 		cl_disk_repair(n);
 		if (n->spoilt && n->state != CL_DOWN)
 			cl_node_die(n, cl_node_may_reboot(n));

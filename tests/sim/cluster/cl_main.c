@@ -10,9 +10,12 @@
 #include "src/core/partition/early.h"
 #include "tests/sim/cluster/cluster.h"
 #include "tests/sim/cluster/cl_bugs.h"
+#include "tests/sim/cluster/cl_load.h"
 #include "tests/sim/cluster/cl_outage.h"
+#include "tests/sim/cluster/cl_progress.h"
 #include "tests/sim/cluster/cl_racks.h"
 #include "tests/sim/cluster/cl_rights.h"
+#include "tests/sim/cluster/cl_stall.h"
 #include "tests/sim/mirror/mirror.h"
 #include "tests/sim/policy/policy.h"
 #include "tests/sim/tier/tier.h"
@@ -127,6 +130,8 @@ cl_build(struct cl *cl)
 
 	rk_arena_init(&cl->arena, SIZE_MAX);
 	cl->rights = cl->plan.rights ? rk_new(struct cl_rights) : NULL;
+	cl->stalls = rk_new(struct cl_stalls);
+	cl->progress = cl_progress_new();
 	sim_format_txn_level = cl->plan.txn_level;
 	sim_format_streams = cl->plan.threads > 0 || cl->plan.babbles;
 	sim_format_share = cl->plan.share.workers > 0 || cl->plan.babbles;
@@ -135,7 +140,7 @@ cl_build(struct cl *cl)
 	cl->buffers = sim_buffers_of(seed);
 	cl->buffers.block = page_cache_only ? 0 : cl->buffers.block;
 	core_tail_limits = &cl->buffers.limits;
-	cl->nodes = cl->plan.combined ? cl->plan.controllers : cl->plan.controllers + cl->plan.brokers;
+	cl->nodes = cl->plan.combined ? cl->plan.brokers : cl->plan.controllers + cl->plan.brokers;
 	for (uint32_t t = 0; t < CL_TOPICS; t++) {
 		snprintf(cl->topic[t].name, sizeof cl->topic[t].name, "t%u", t);
 		for (int32_t p = 0; p < CL_PARTS; p++) {
@@ -207,6 +212,8 @@ cl_release(struct cl *cl)
 		}
 	cl_share_free(cl);
 	rk_mem_put(cl->rights);
+	rk_mem_put(cl->stalls);
+	rk_mem_put(cl->progress);
 	rk_mem_put(cl->op);
 	rk_mem_put(cl->tx);
 	rk_mem_put(cl->decided);
@@ -244,6 +251,7 @@ watch(void *arg, bool lost)
 	if (lost || cl->ending || cl->failure[0] != 0)
 		return;
 	cl_watch(cl);
+	cl_progress_watch(cl);
 	cl_share_watch(cl);
 	(void)cl_damage_repaired(cl, why);
 	cl_after(cl, 50 * MS + sim_below(cl->sim, cl_mirror ? 400 * MS : 50 * MS), watch, cl);
@@ -383,6 +391,7 @@ play(struct cl *cl)
 	start_clients(cl);
 	cl->producing = true;
 	(void)!until(cl, SECOND, false);
+	cl_progress_slow_phase(cl);
 	cl_outage_play(cl);
 	cl_racks_play(cl);
 	cl_admin_start(cl);
@@ -391,7 +400,7 @@ play(struct cl *cl)
 	cl_babble_start(cl);
 	po_start(cl);
 	(void)!until(cl, cl->plan.chaos_us, false);
-	cl_heal(cl);
+	cl_progress_heal(cl);
 	cl->healed_us = cl->sim->now_us;
 	(void)!until(cl, 2 * SECOND, false);
 	cl->producing = false;
@@ -640,5 +649,6 @@ main(int argc, char **argv)
 		mi_print_coverage();
 	if (cl_tier)
 		ti_print_coverage();
+	bad |= !cl_load_report();
 	return bad;
 }

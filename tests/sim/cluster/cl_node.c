@@ -261,7 +261,7 @@ configure(struct cl_node *n)
 	struct cl_plan *p = &n->cl->plan;
 	struct rk_arena *a = &n->conf_arena;
 	struct conf_notes notes = { .arena = a };
-	const char *at[90];
+	const char *at[100];
 	char voters[160] = "", servers[160] = "", users[40] = "";
 	uint32_t k = 0;
 
@@ -300,6 +300,9 @@ configure(struct cl_node *n)
 	k = pair(a, at, k, "broker.session.timeout.ms=%d", p->session_ms);
 	k = pair(a, at, k, "broker.heartbeat.interval.ms=%d", p->beat_ms);
 	k = pair(a, at, k, "replica.lag.time.max.ms=%d", p->lag_ms);
+	k = pair(a, at, k, "replica.socket.timeout.ms=%d", p->replica_timeout_ms);
+	k = pair(a, at, k, "replica.fetch.max.bytes=%d", p->replica_fetch_bytes);
+	k = pair(a, at, k, "controller.socket.timeout.ms=%d", p->controller_timeout_ms);
 	k = pair(a, at, k, "controller.quorum.election.timeout.ms=%d", p->election_ms);
 	k = pair(a, at, k, "controller.quorum.fetch.timeout.ms=%d", p->fetch_ms);
 	k = protect(a, at, k, p);

@@ -10,6 +10,7 @@
  * All the time a probe asks any broker for the end of a partition, without a leader epoch. A broker whose lease has
  * expired must never respond with less than was acknowledged before the request was sent. */
 #include "tests/sim/cluster/cl_outage.h"
+#include "tests/sim/cluster/cl_progress.h"
 #include "protocol/gen/keys.h"
 #include "protocol/gen/list_offsets.h"
 #include "src/core/lease.h"
@@ -17,7 +18,7 @@
 #include "src/node/quorum/quorum.h"
 #include "tests/sim/clients/cl_share.h"
 
-enum { QUORUM_PORT = 9093, CLOSED_PORT = 1, STEP = 250 * MS, BATCHES_PER_STEP = 8, PATIENCE = 40 * SECOND };
+enum { QUORUM_PORT = 9093, CLOSED_PORT = 1, STEP = 250 * MS, PATIENCE = 40 * SECOND };
 enum { TRANSACTION_PACE = 3 * SECOND };
 enum failure { CUT, PAUSE, POWER, KILL, FAILURES }; /* of separate controllers */
 enum kind { PRODUCERS, CONSUMERS, COMMITTERS, TILLS, TRANSACTIONS, CLASSIC, KIP_848, STREAMS, SHARE, KINDS };
@@ -124,11 +125,10 @@ run_events(struct cl *cl, int64_t us)
 		cl_nodes_look(cl);
 }
 
-/* Producers get only a few batches for each step, so that their budget lasts for the faults that follow. */
 static void
 step(struct cl *cl)
 {
-	cl->plan.ops = cl->ops + BATCHES_PER_STEP;
+	cl_progress_on_fault(cl); /* closed listeners are not visible there */
 	run_events(cl, STEP);
 }
 
@@ -345,8 +345,6 @@ outage(struct cl *cl)
 void
 cl_outage_play(struct cl *cl)
 {
-	uint32_t ops = cl->plan.ops;
-
 	watched = cl_babble_only ? NULL : cl; /* forged heartbeats fence brokers whose sessions are alive */
 	if (!cl_outage || cl->plan.topics == 0 || cl->nodes == 1)
 		return;
@@ -357,7 +355,6 @@ cl_outage_play(struct cl *cl)
 	outage(cl);
 	for (uint32_t i = 0; i < cl->plan.tids; i++)
 		cl->tid[i].pace_us -= TRANSACTION_PACE;
-	cl->plan.ops = cl->ops + ops;
 }
 
 void

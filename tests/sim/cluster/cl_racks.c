@@ -14,7 +14,7 @@
 #include "tests/sim/cluster/cl_bugs.h"
 
 #define KEY "min.insync.racks"
-enum { TOPIC = 2, BROKER = 4, RACKS = 3, PATIENCE = 60 * SECOND, STEP = 250 * MS, BATCHES_PER_STEP = 4 };
+enum { TOPIC = 2, BROKER = 4, RACKS = 3, PATIENCE = 60 * SECOND, STEP = 250 * MS };
 
 struct progress { /* of a node, after its previous round of events */
 	uint32_t life;
@@ -274,13 +274,12 @@ is_served_by(struct cl *cl, int32_t rack)
 	return true;
 }
 
-/* Producers get only a few batches for each step, so that their budget lasts. False: the seed has failed. */
+/* False: the seed has failed. */
 static bool
 step(struct cl *cl, int64_t began_us, const char *failure)
 {
 	int64_t until_us = cl->sim->now_us + STEP;
 
-	cl->plan.ops = cl->ops + BATCHES_PER_STEP;
 	while (cl->failure[0] == 0 && sim_run(cl->sim, until_us))
 		cl_after_event(cl);
 	if (cl->sim->now_us > began_us + PATIENCE)
@@ -350,14 +349,11 @@ act(void *arg, bool lost)
 void
 cl_racks_play(struct cl *cl)
 {
-	uint32_t ops = cl->plan.ops;
-
 	if (!cl_racks || cl->plan.topics == 0)
 		return;
 	cl_client_init(cl, &state.admin, CL_CLIENT_PLACE + 7);
 	if (!cl->plan.combined)
 		fail_both_racks(cl);
-	cl->plan.ops = cl->ops + ops;
 	cl_after(cl, 1, act, cl);
 }
 

@@ -6,9 +6,12 @@
 #include "protocol/gen/alter_partition.h"
 #include "protocol/gen/fetch.h"
 #include "protocol/gen/vote.h"
+#include "src/core/inside.h"
 #include "src/node/inside.h"
 #include "src/node/quorum/quorum.h"
-#include "tests/sim/cluster/cluster.h"
+#include "tests/sim/cluster/cl_stall.h"
+
+static const struct rk_uuid metadata = { { [15] = 1 } };
 
 static struct cl *
 cl_of(struct sim_net *n, uint32_t place)
@@ -65,22 +68,43 @@ wished_for(struct cl *cl, struct rk_uuid topic, const struct kp_alter_partition_
 			cl_must_hold(cl, &cl->topic[t].part[q->partition_index], id, n, "ISR that its leader wishes for");
 }
 
+/* A proposed member that the ISR lacks, as far as any node knows; -1: there is none. */
+static int32_t
+joiner_of(struct cl *cl, struct rk_uuid topic, const struct kp_alter_partition_req_topics_partitions *q)
+{
+	struct kp_partition_record r;
+
+	for (uint32_t t = 0; t < cl->plan.topics; t++) {
+		if (!rk_uuid_eq(cl->topic[t].id, topic) || q->partition_index >= CL_PARTS
+		    || !cl_partition_record(cl, &cl->topic[t].part[q->partition_index], &r))
+			continue;
+		for (int32_t i = 0; i < q->new_isr_with_epochs.len; i++)
+			if (!core_among(r.isr.at, r.isr.len, q->new_isr_with_epochs.at[i].broker_id))
+				return q->new_isr_with_epochs.at[i].broker_id;
+	}
+	return -1;
+}
+
 /* Where the partition's epochs stood when the leader wished. */
 static void
 isr_asked(struct cl *cl, uint64_t pair, const struct kp_head *h, const uint8_t *frame, uint32_t len)
 {
 	struct kp_alter_partition_req q;
+	int32_t joiner = -1;
 
 	if (kp_read(&kp_alter_partition_req_d, h->version, frame + h->body, len - h->body, &cl->arena, &q, NULL) != RK_OK)
 		return;
 	for (int32_t i = 0; i < q.topics.len; i++)
 		for (int32_t k = 0; k < q.topics.at[i].partitions.len; k++) {
 			wished_for(cl, q.topics.at[i].topic_id, &q.topics.at[i].partitions.at[k]);
+			if (joiner < 0 && cl->plan.isr_stalls > 0)
+				joiner = joiner_of(cl, q.topics.at[i].topic_id, &q.topics.at[i].partitions.at[k]);
 			struct cl_wish *w = &cl->wish[cl->wishes++ % rk_countof(cl->wish)];
 			*w = (struct cl_wish){ pair, h->correlation_id, q.topics.at[i].topic_id,
 				q.topics.at[i].partitions.at[k].partition_index, q.topics.at[i].partitions.at[k].partition_epoch,
 				h->version };
 		}
+	cl_stall_on_proposal(cl, pair, q.broker_id, joiner);
 }
 
 /* What was granted was wished of the partition as it is: its epoch moves by one, or not at all. */
@@ -132,7 +156,6 @@ any_meta(void *arg, const uint8_t *batch, uint32_t len)
 static void
 kept_to(struct cl *cl, uint32_t place, int32_t to, struct rk_uuid topic, const struct kp_fetch_req_topics_partitions *p)
 {
-	static const struct rk_uuid metadata = { { [15] = 1 } };
 	struct cl_node *n = &cl->node[place - 1];
 	bool there = false;
 	int32_t leader;
@@ -172,16 +195,54 @@ kept_to(struct cl *cl, uint32_t place, int32_t to, struct rk_uuid topic, const s
 	}
 }
 
-static void
+static enum cl_channel
 fetch_asked(struct cl *cl, uint32_t place, uint32_t to, const struct kp_head *h, const uint8_t *frame, uint32_t len)
 {
 	struct kp_fetch_req q;
 
 	if (kp_read(&kp_fetch_req_d, h->version, frame + h->body, len - h->body, &cl->arena, &q, NULL) != RK_OK)
-		return;
+		return CL_OTHER_REQUESTS;
 	for (int32_t i = 0; i < q.topics.len; i++)
 		for (int32_t k = 0; k < q.topics.at[i].partitions.len; k++)
 			kept_to(cl, place, (int32_t)to, q.topics.at[i].topic_id, &q.topics.at[i].partitions.at[k]);
+	if (q.topics.len > 0 && rk_uuid_eq(q.topics.at[0].topic_id, metadata))
+		return CL_METADATA_FETCH;
+	return q.replica_id >= 0 || q.replica_state.replica_id >= 0 ? CL_REPLICA_FETCH : CL_OTHER_REQUESTS;
+}
+
+static void
+request_leaves(struct cl *cl, uint64_t pair, uint32_t place, uint32_t to, const uint8_t *frame, uint32_t len)
+{
+	enum cl_channel channel = CL_OTHER_REQUESTS;
+	struct kp_head h;
+
+	if (kp_head_read(frame, len, &h) != RK_OK)
+		return;
+	if (h.key < (int16_t)rk_countof(cl->asked))
+		cl->asked[h.key]++;
+	switch (h.key) {
+	case KP_API_VERSIONS:
+	case KP_SASL_HANDSHAKE:
+	case KP_SASL_AUTHENTICATE:
+		return; /* on any connection */
+	case KP_VOTE:
+		vote_asked(cl, pair, &h, frame, len);
+		break;
+	case KP_FETCH:
+		channel = fetch_asked(cl, place, to, &h, frame, len);
+		break;
+	case KP_ALTER_PARTITION:
+		isr_asked(cl, pair, &h, frame, len);
+		channel = CL_ALTER_PARTITION;
+		break;
+	case KP_BROKER_HEARTBEAT:
+	case KP_BROKER_REGISTRATION:
+		channel = CL_HEARTBEAT;
+		break;
+	default:
+		break;
+	}
+	cl_stall_on_request(cl, pair, (int32_t)place, (int32_t)to, channel);
 }
 
 /* A whole frame leaves a node. asks: on a connection it made, so it is a request. */
@@ -189,26 +250,23 @@ void
 cl_wire(struct sim_net *net, uint64_t pair, uint32_t place, uint32_t to, bool asks, const uint8_t *frame, uint32_t len)
 {
 	struct cl *cl = cl_of(net, place);
-	struct kp_head h;
+	bool internal = cl == cl_of(net, to);
 
-	if (cl != cl_of(net, to))
-		return;
 	place -= cl->place;
-	to -= cl->place;
 	if (len < 8 || place == 0 || place > cl->nodes)
 		return;
+	if (!internal) {
+		if (asks)
+			cl_stall_on_request(cl, pair, (int32_t)place, 0, CL_OTHER_REQUESTS);
+		return;
+	}
 	rk_arena_reset(&cl->arena);
-	if (asks && rk_get16(frame) < (uint16_t)rk_countof(cl->asked))
-		cl->asked[rk_get16(frame)]++;
-	if (asks && rk_get16(frame) == KP_VOTE && kp_head_read(frame, len, &h) == RK_OK)
-		vote_asked(cl, pair, &h, frame, len);
-	if (asks && rk_get16(frame) == KP_FETCH && kp_head_read(frame, len, &h) == RK_OK)
-		fetch_asked(cl, place, to, &h, frame, len);
-	if (asks && rk_get16(frame) == KP_ALTER_PARTITION && kp_head_read(frame, len, &h) == RK_OK)
-		isr_asked(cl, pair, &h, frame, len);
-	if (!asks)
-		isr_answered(cl, pair, place, frame, len);
-	for (uint32_t i = 0; !asks && i < rk_countof(cl->heard); i++)
+	if (asks) {
+		request_leaves(cl, pair, place, to - cl->place, frame, len);
+		return;
+	}
+	isr_answered(cl, pair, place, frame, len);
+	for (uint32_t i = 0; i < rk_countof(cl->heard); i++)
 		if (cl->heard[i].pair == pair && cl->heard[i].correlation == (int32_t)rk_get32(frame))
 			vote_answered(cl, &cl->heard[i], place, frame, len);
 }

@@ -52,7 +52,7 @@ enum { CL_CLIENT_PLACE = 10, CL_PEER_PLACE = 24, CL_SHARE_STATE_PARTS = 3 };
 
 enum cl_fault { /* cl_chaos.c says what each is */
 	CL_KILL, CL_POWER, CL_ALL_POWER, CL_STOP, CL_SLEEP, CL_CUT, CL_ONE_WAY, CL_ISOLATE, CL_RESET, CL_SLOW, CL_SYNC_EIO,
-	CL_WRITE_EIO, CL_FULL, CL_LOSE, CL_DAMAGE, CL_FAULTS
+	CL_WRITE_EIO, CL_FULL, CL_LOSE, CL_DAMAGE, CL_STALL, CL_SLOW_FOLLOWER, CL_FAULTS
 };
 
 enum cl_loss { /* cl_disk.c */
@@ -92,7 +92,10 @@ struct cl_plan {
 	int16_t min_isr, factor;
 	int32_t session_ms, beat_ms, lag_ms, election_ms, fetch_ms, segment_bytes, snapshot_bytes, journal_bytes;
 	int64_t chaos_us, gap_us;      /* how long; the time between two faults, at most */
-	uint32_t ops;                  /* batches of all producers together, at most */
+	uint32_t ops;                  /* batches of all producers together in that time, roughly */
+	int32_t controller_timeout_ms, replica_timeout_ms, replica_fetch_bytes;
+	uint32_t isr_stalls;           /* chance that stalls disturb an ISR change, in a million */
+	bool slow_phase, down_phase;   /* cl_progress.h */
 	uint32_t fault[CL_FAULTS];     /* weights; 0: never */
 	uint32_t voters;               /* chance that the admin changes the quorum's voters, in a million of his actions */
 	uint32_t admin;                /* chance of an admin's action every 100 ms, in a million */
@@ -241,7 +244,9 @@ struct cl_producer {
 	int64_t id;
 	int16_t epoch;
 	uint32_t flight;  /* batches in flight, at most */
-	int64_t pace_us;
+	int64_t pace_us;  /* between two writes of a burst, at most */
+	uint32_t burst;   /* batches that are left of it */
+	struct { struct cl_part *part; int64_t until_us; uint32_t sent; } flood;
 	struct cl_lane lane[CL_TOPICS][CL_PARTS];
 };
 struct cl_view { /* a consumer's of one partition */
@@ -464,6 +469,9 @@ struct cl {
 	struct cl_group group[CL_GROUPS];
 	struct cl_again again;
 	struct cl_deleter deleter;
+	struct cl_stalls *stalls;
+	struct cl_progress *progress;
+	int64_t loaded_until_us;  /* cl_load.c */
 	struct cl_rights *rights; /* NULL: the plan has none */
 	struct cl_share *share;   /* the same */
 	struct cl_till till[CL_TILLS];
@@ -592,6 +600,9 @@ int32_t cl_some_broker(struct cl *);
 
 /* cl_produce.c */
 void cl_producer_start(struct cl *, uint32_t number);
+void cl_producer_burst(struct cl *, int64_t in_us); /* some producer writes at full speed for a moment */
+/* Until then, a producer with acks=1 writes more to the partition than a slow follower can fetch. */
+void cl_producer_flood(struct cl *, struct cl_part *, int64_t until_us);
 bool cl_producer_done(const struct cl_producer *); /* nothing is unresolved */
 void cl_producer_free(struct cl_producer *);
 struct cl_op *cl_op_of(struct cl *, uint64_t hash);

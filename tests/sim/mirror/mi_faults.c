@@ -1,5 +1,6 @@
 /* mi_faults.c - faults that concern the mirror, in addition to each cluster's own (cl_chaos.c). See mirror.h. */
 #include "protocol/gen/delete_records.h"
+#include "tests/sim/cluster/cl_load.h"
 #include "tests/sim/mirror/mirror.h"
 
 enum { TICK = 250 * MS };
@@ -26,6 +27,7 @@ crash_in_stop(void *arg, bool lost)
 
 	if (lost || n->state == CL_DOWN)
 		return;
+	cl_load_on_fault(n->cl);
 	mi.covered[MI_STOP_CRASH] += mi.site[0].stopping || mi.site[1].stopping;
 	crash(n);
 }
@@ -55,6 +57,7 @@ cut_link(struct cl *cl)
 	cl_tell(cl, "nodes %#x are cut off from nodes %#x of the other cluster%s", from >> (cl->place + 1),
 	    to >> (cl->peer->place + 1), both ? "" : ", in one direction");
 	cl_cut_places(cl, from, to, both);
+	cl_load_on_fault(cl);
 	mi.covered[MI_LINK_CUT]++;
 }
 
@@ -68,6 +71,7 @@ controller_outage(struct cl *cl)
 	cl_tell(cl, "the controller quorum fails");
 	for (uint32_t i = 0; i <= cl->plan.controllers / 2; i++)
 		mi_take_down(&cl->node[(first + i) % cl->plan.controllers], until_us);
+	cl_load_on_fault(cl);
 	mi.covered[MI_OUTAGE]++;
 }
 

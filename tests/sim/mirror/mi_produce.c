@@ -5,6 +5,7 @@
 #include "protocol/gen/end_txn.h"
 #include "protocol/gen/init_producer_id.h"
 #include "protocol/gen/produce.h"
+#include "tests/sim/cluster/cl_load.h"
 #include "tests/sim/mirror/mirror.h"
 
 enum { TRANSACTION_KEY = 1, TRANSACTION_TIMEOUT_MS = 8000, BACKOFF = 500 * MS };
@@ -170,6 +171,8 @@ send_write(struct mi_producer *p)
 		return;
 	}
 	w->too_early = w->too_early && mi_read_only_at(w->log, &p->site->cl->node[node]);
+	if (!p->transactional)
+		cl_load_on_produce(p->site->cl);
 	cl_ask(&p->client, node, KP_PRODUCE, 12, &q, MI_TIMEOUT, produced, p);
 }
 

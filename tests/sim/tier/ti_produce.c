@@ -6,6 +6,7 @@
 #include "protocol/gen/find_coordinator.h"
 #include "protocol/gen/init_producer_id.h"
 #include "protocol/gen/produce.h"
+#include "tests/sim/cluster/cl_load.h"
 #include "tests/sim/tier/tier.h"
 
 enum { TRANSACTION_KEY = 1, TRANSACTION_TIMEOUT_MS = 5000, BACKOFF = 500 * MS };
@@ -148,6 +149,8 @@ send_batch(struct ti_producer *p)
 	struct kp_produce_req q = { .transactional_id = p->transactional ? rk_str_of(p->name) : RK_STR_NULL, .acks = -1,
 		.timeout_ms = 2000, .topic_data = { &topic, 1 } };
 
+	if (node >= 0 && !p->transactional)
+		cl_load_on_produce(ti.cl);
 	if (node < 0)
 		again(p, BACKOFF);
 	else

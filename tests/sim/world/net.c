@@ -8,7 +8,7 @@
 #include "base/say.h"
 #include "tests/sim/world/world.h"
 
-enum { TRY_AGAIN_US = 200000, CONNECT_US = 10000000 };
+enum { TRY_AGAIN_US = 200000, CONNECT_US = 10000000, LINGER_US = 50000 };
 
 struct parcel { /* bytes on their way, or the end of the stream */
 	struct parcel *next;
@@ -27,6 +27,7 @@ struct sim_link { /* one end */
 	const struct sim_home *home;   /* where we are going; until the other end is there */
 	uint32_t refs, place, listener;
 	bool known;                    /* the node was told of it (ours: knows it from the beginning) */
+	bool accepted;                 /* the other end made the connection */
 	bool open, reading, closing, dead, pumping;
 	int64_t stuck_us, tried_us;    /* waits since; when connecting began */
 	struct parcel *out, **out_end; /* on their way to the other end */
@@ -62,6 +63,39 @@ sim_net_heal(struct sim_net *n)
 	memset(n->cut, 0, sizeof n->cut);
 	memset(n->slow_us, 0, sizeof n->slow_us);
 	n->reset = 0;
+	for (uint32_t i = 0; i < n->stalls; i++)
+		n->stall[i].until_us = rk_min(n->stall[i].until_us, n->sim->now_us);
+}
+
+void
+sim_net_stall(struct sim_net *n, const struct sim_stall *s)
+{
+	for (const struct sim_stall *x = n->stall; x < n->stall + n->stalls; x++)
+		if (x->pair == s->pair && x->until_us == s->until_us && x->delay_us == s->delay_us && x->requests == s->requests)
+			return;
+	if (n->stalls < SIM_STALLS)
+		n->stall[n->stalls++] = *s;
+}
+
+/* When the stalls of its connection let the first parcel pass. On every other connection, the end of the stream
+ * lingers, so that the receiver has time to act on a request that its sender has abandoned. */
+static int64_t
+stalled_until_us(const struct sim_link *l)
+{
+	struct sim_net *n = l->net;
+	const struct parcel *p = l->out;
+	int64_t at_us = 0;
+
+	for (uint32_t i = n != NULL ? n->stalls : 0; i-- > 0;) {
+		struct sim_stall *s = &n->stall[i];
+		if (s->until_us + 2 * TRY_AGAIN_US < n->sim->now_us) {
+			*s = n->stall[--n->stalls];
+		} else if (s->pair == l->pair && (l->accepted ? s->responses : s->requests)) {
+			int64_t us = s->delay_us + (s->bytes_per_s > 0 ? (int64_t)p->len * 1000000 / s->bytes_per_s : 0);
+			at_us = rk_max(at_us, rk_min(p->due_us + us, s->until_us) + (p->last && l->pair % 2 == 0 ? LINGER_US : 0));
+		}
+	}
+	return at_us;
 }
 
 static bool
@@ -200,6 +234,7 @@ static void
 join(struct sim_link *a, struct sim_link *b)
 {
 	a->pair = b->pair = a->net != NULL ? ++a->net->opened : 0;
+	b->accepted = true;
 	a->other = b;
 	b->other = a;
 	a->refs++;
@@ -393,6 +428,9 @@ carry(struct sim_link *l)
 		return 0;
 	if (l->out->due_us > s->now_us)
 		return l->out->due_us;
+	int64_t stalled_us = stalled_until_us(l);
+	if (stalled_us > s->now_us)
+		return rk_min(stalled_us, s->now_us + TRY_AGAIN_US); /* the network may be healed before */
 	bool hears = l->dead || asleep_us(l) <= s->now_us; /* an end whose process is stopped learns nothing now */
 	if (!passes(l->net, l->place, o->place))
 		return hears ? held_back(l) : asleep_us(l);
@@ -609,6 +647,12 @@ sim_client_close(struct sim_client *c)
 {
 	if (c->link != NULL)
 		hang_up(c->link, false, "closed");
+}
+
+uint64_t
+sim_client_pair(const struct sim_client *c)
+{
+	return c->link != NULL ? c->link->pair : 0;
 }
 
 /* --- what a node gives */

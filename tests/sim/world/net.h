@@ -7,6 +7,7 @@
  *   dark    no power: as cut in both directions, and nobody answers, not even with a refusal
  *   reset   a connection breaks on both ends, and what was under way is lost
  *   slow    so much longer takes every piece from or to that place
+ *   stall   one connection's bytes wait, are late or trickle. They still arrive if the sender closes it meanwhile
  * A process that ends has its connections closed by its kernel: the other end hears of it if the network lets it.
  * After a power cut nobody says anything; who sends to what is no more is told so when the machine is up again.
  * A process that is stopped (sim_world.asleep_us) still has a kernel: connections are taken, bytes wait. */
@@ -15,7 +16,7 @@
 #include "base/env.h"
 #include "tests/sim/world/sim.h"
 
-enum { SIM_PLACES = 32, SIM_HOMES = 32 };
+enum { SIM_PLACES = 32, SIM_HOMES = 32, SIM_STALLS = 64 };
 
 struct sim_world;
 struct sim_link;
@@ -32,6 +33,14 @@ struct sim_home { /* an address where a node may listen */
 	uint32_t listener;
 };
 
+struct sim_stall {
+	uint64_t pair;            /* the connection */
+	bool requests, responses; /* the directions: from the end that connected, and to it */
+	int64_t delay_us;         /* each piece is so much later, */
+	uint32_t bytes_per_s;     /* and later still by its size, unless this is 0, */
+	int64_t until_us;         /* but passes at this time at the latest */
+};
+
 struct sim_net {
 	struct sim *sim;
 	struct sim_home home[SIM_HOMES];
@@ -41,6 +50,8 @@ struct sim_net {
 	int64_t slow_us[SIM_PLACES];
 	uint32_t reset;                   /* in a million, of pieces of bytes */
 	int64_t patience_us;
+	struct sim_stall stall[SIM_STALLS];
+	uint32_t stalls;
 	sim_tap *tap;                     /* or NULL */
 	void *tap_arg;
 	uint64_t pieces, opened; /* what happened */
@@ -50,6 +61,8 @@ void sim_net_init(struct sim_net *, struct sim *);
 /* The world's listener is reached at this address, which is the world's place from now on. */
 void sim_net_home(struct sim_net *, const char *host, uint16_t port, struct sim_world *, uint32_t listener);
 void sim_net_heal(struct sim_net *);
+/* Of several stalls of one connection, the longest delay applies. No effect while SIM_STALLS others are in force. */
+void sim_net_stall(struct sim_net *, const struct sim_stall *);
 
 /* --- clients: no node, a little code of the simulation. Callbacks come from the simulation's loop. */
 struct sim_client {
@@ -67,6 +80,7 @@ void sim_connect(struct sim_world *, struct sim_client *, uint32_t listener);
 void sim_dial(struct sim_net *, struct sim_client *, const char *host, uint16_t port);
 void sim_client_send(struct sim_client *, const void *frame, uint32_t len); /* without its size; copied */
 void sim_client_close(struct sim_client *);
+uint64_t sim_client_pair(const struct sim_client *); /* 0: it is not connected */
 
 /* --- for world.c: a node's ends */
 struct rk_conn *sim_net_open(struct rk_env *, enum rk_to, const char *host, uint16_t port);

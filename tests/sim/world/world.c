@@ -467,7 +467,7 @@ sim_world_init(struct sim_world *w, struct sim *s, struct sim_disk *d, struct si
     const struct sim_hooks *h)
 {
 	*w = (struct sim_world){ .env.world = &functions, .sim = s, .disk = d, .mdisk = m, .hooks = h,
-		.clock_ms = 100000, .wall_ms = 1790000000000, .disk_us = 3000, .work_us = 3000, .net_us = 1000,
+		.clock_ms = 100000, .wall_ms = 1790000000000, .disk_us = SIM_DISK_US, .work_us = 3000, .net_us = 1000,
 		.direct_trouble = SIM_DIRECT_TROUBLE,
 		.wake_us = INT64_MAX, .armed_us = INT64_MAX };
 }

@@ -20,6 +20,8 @@ struct sim_hooks { /* src/node/node.h, by name */
 	void (*reached)(void *node, struct rk_conn *);
 };
 
+enum { SIM_DISK_US = 3000 }; /* disk_us of a healthy disk */
+
 struct sim_mdisk;
 struct sim_job;
 

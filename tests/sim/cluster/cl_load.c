@@ -1,0 +1,53 @@
+/* cl_load.c - see cl_load.h. */
+#include "tests/sim/cluster/cl_load.h"
+#include "tests/sim/mirror/mirror.h"
+#include "tests/sim/tier/tier.h"
+
+enum { RECENT = 2 * SECOND, PERCENT_MIN = 90, ENOUGH_FAULTS = 300 };
+
+static uint64_t faults, faults_under_load;
+
+void
+cl_load_on_produce(struct cl *cl)
+{
+	cl->loaded_until_us = cl->sim->now_us + RECENT;
+	if (cl->peer != NULL) /* the mirror carries the load to the other cluster */
+		cl->peer->loaded_until_us = cl->loaded_until_us;
+}
+
+static bool
+has_pending_batch(const struct cl *cl)
+{
+	bool pending = false;
+
+	for (uint32_t i = 0; i < cl->plan.producers; i++)
+		pending |= !cl_producer_done(&cl->producer[i]);
+	for (const struct mi_site *s = mi.site; cl_mirror && s < mi.site + MI_SITES; s++)
+		for (const struct mi_producer *p = s->producer; p < s->producer + MI_PRODUCERS; p++)
+			pending |= !p->transactional && p->write != NULL;
+	for (const struct ti_producer *p = ti.producer; cl_tier && p < ti.producer + TI_PRODUCERS; p++)
+		pending |= !p->transactional && p->log != NULL;
+	return pending;
+}
+
+void
+cl_load_on_fault(struct cl *cl)
+{
+	if (cl->plan.topics == 0)
+		return;
+	faults++;
+	faults_under_load += cl->sim->now_us < cl->loaded_until_us || has_pending_batch(cl);
+}
+
+bool
+cl_load_report(void)
+{
+	if (faults == 0)
+		return true;
+	printf("%.1f%% of %" PRIu64 " faults struck while producers were active\n",
+	    100.0 * (double)faults_under_load / (double)faults, faults);
+	if (faults < ENOUGH_FAULTS || faults_under_load * 100 >= faults * PERCENT_MIN)
+		return true;
+	printf("the range of seeds fails: that share must be at least %d%%\n", PERCENT_MIN);
+	return false;
+}

@@ -1,0 +1,220 @@
+/* cl_stall.c - see cl_stall.h. */
+#include "tests/sim/cluster/cl_stall.h"
+#include "tests/sim/cluster/cl_load.h"
+
+enum { HALF = 500000, FOREVER = 1000 * SECOND };
+
+static const char *const channel_name[CL_CHANNELS] = { "AlterPartition requests", "metadata fetches", "heartbeats",
+	"replica fetches", "other requests" };
+
+static void
+stall_pair(struct cl *cl, uint64_t pair, struct sim_stall how)
+{
+	how.pair = pair;
+	if (pair != 0)
+		sim_net_stall(cl->net, &how);
+}
+
+static void
+announce(struct cl *cl, int32_t node, const char *what, const char *scope, const struct sim_stall *how)
+{
+	cl->stalls->until_us = rk_max(cl->stalls->until_us, how->until_us);
+	cl_tell(cl, "node %d: %s %s on %s for %" PRId64 " ms (%s)", node, what, how->delay_us == FOREVER ? "stall" : "are late",
+	    scope, (how->until_us - cl->sim->now_us) / MS, !how->responses ? "outbound" : how->requests ? "both ways" : "inbound");
+}
+
+/* The rule replaces the one that ends first. */
+static void
+add_rule(struct cl *cl, int32_t node, enum cl_channel channel, struct sim_stall how)
+{
+	struct cl_stalls *s = cl->stalls;
+	struct cl_stall_rule *oldest = s->rule;
+
+	for (struct cl_stall_rule *r = s->rule; r < s->rule + CL_STALL_RULES; r++)
+		if (r->how.until_us < oldest->how.until_us)
+			oldest = r;
+	*oldest = (struct cl_stall_rule){ node, channel, how };
+	for (uint32_t to = 0; to <= cl->nodes; to++)
+		stall_pair(cl, s->pair[node - 1][channel][to], how);
+}
+
+/* A new connection does not help. */
+static void
+stall_channel(struct cl *cl, int32_t node, enum cl_channel channel, struct sim_stall how)
+{
+	announce(cl, node, channel_name[channel], "every connection", &how);
+	add_rule(cl, node, channel, how);
+}
+
+void
+cl_stall_on_request(struct cl *cl, uint64_t pair, int32_t from, int32_t to, enum cl_channel channel)
+{
+	struct cl_stalls *s = cl->stalls;
+
+	if (s->pair[from - 1][channel][to] == pair)
+		return;
+	s->pair[from - 1][channel][to] = pair;
+	for (const struct cl_stall_rule *r = s->rule; r < s->rule + CL_STALL_RULES; r++)
+		if (r->node == from && r->channel == channel && r->how.until_us > cl->sim->now_us)
+			stall_pair(cl, pair, r->how);
+}
+
+/* --- at any moment */
+
+static struct sim_stall
+outbound(struct cl *cl, int64_t us)
+{
+	return (struct sim_stall){ .requests = true, .until_us = cl->sim->now_us + us, .delay_us = FOREVER };
+}
+
+static struct sim_stall
+some_stall(struct cl *cl)
+{
+	struct sim_stall how = outbound(cl, 100 * MS + sim_below(cl->sim, cl_one_of(cl, SECOND, 4 * SECOND, 10 * SECOND)));
+	int64_t direction = sim_below(cl->sim, 3);
+
+	how.requests = direction != 0;
+	how.responses = direction != 1;
+	if (sim_chance(cl->sim, 300000))
+		how.delay_us = cl_one_of(cl, 50 * MS, 300 * MS, 900 * MS);
+	return how;
+}
+
+static void
+stall_producer(struct cl *cl)
+{
+	struct cl_producer *p = &cl->producer[sim_below(cl->sim, cl->plan.producers)];
+	int32_t node = cl_some_broker(cl);
+	struct sim_stall how = some_stall(cl);
+
+	if (sim_chance(cl->sim, 300000)) /* beyond the producer's timeout */
+		how.until_us += 20 * SECOND;
+	cl_tell(cl, "producer %u: its connection to node %d stalls for %" PRId64 " ms", p->number, node + 1,
+	    (how.until_us - cl->sim->now_us) / MS);
+	stall_pair(cl, sim_client_pair(&p->client.conn[node].c), how);
+}
+
+void
+cl_stall(struct cl *cl)
+{
+	static const enum cl_channel mix[] = { CL_ALTER_PARTITION, CL_METADATA_FETCH, CL_METADATA_FETCH, CL_HEARTBEAT,
+		CL_REPLICA_FETCH, CL_REPLICA_FETCH, CL_REPLICA_FETCH, CL_OTHER_REQUESTS };
+	enum cl_channel channel = mix[sim_below(cl->sim, rk_countof(mix))];
+	bool any_node = channel == CL_METADATA_FETCH || channel == CL_OTHER_REQUESTS;
+	int32_t node = 1 + (any_node ? (int32_t)sim_below(cl->sim, cl->nodes) : cl_some_broker(cl));
+	struct sim_stall how = some_stall(cl);
+	uint64_t chosen = 0;
+	int64_t seen = 0;
+
+	if (cl->plan.producers > 0 && sim_chance(cl->sim, 100000)) {
+		stall_producer(cl);
+		return;
+	}
+	for (uint32_t to = 0; to <= cl->nodes; to++)
+		if (cl->stalls->pair[node - 1][channel][to] != 0 && sim_below(cl->sim, ++seen) == 0)
+			chosen = cl->stalls->pair[node - 1][channel][to];
+	if (chosen == 0 || sim_chance(cl->sim, HALF)) {
+		stall_channel(cl, node, channel, how);
+		return;
+	}
+	announce(cl, node, channel_name[channel], "one connection", &how);
+	stall_pair(cl, chosen, how);
+}
+
+/* --- during an ISR change, which lasts only milliseconds and which a fault at a random moment would rarely hit */
+
+static int64_t
+percent_of_session(struct cl *cl, int64_t from, int64_t to)
+{
+	return (int64_t)cl->plan.session_ms * MS / 100 * (from + sim_below(cl->sim, to - from));
+}
+
+/* The controller fences and unfences the joiner. The leader's retries arrive in between, and its first request last. */
+static void
+outlast_session(struct cl *cl, uint64_t pair, int32_t leader, int32_t joiner)
+{
+	struct sim_stall first = outbound(cl, percent_of_session(cl, 180, 300));
+
+	stall_channel(cl, leader, CL_ALTER_PARTITION, outbound(cl, percent_of_session(cl, 90, 130)));
+	announce(cl, leader, channel_name[CL_ALTER_PARTITION], "one connection", &first);
+	stall_pair(cl, pair, first);
+	stall_channel(cl, joiner, CL_HEARTBEAT, outbound(cl, percent_of_session(cl, 120, 180)));
+	if (sim_chance(cl->sim, 800000))
+		stall_channel(cl, joiner, CL_REPLICA_FETCH, outbound(cl, percent_of_session(cl, 200, 350)));
+}
+
+void
+cl_stall_on_proposal(struct cl *cl, uint64_t pair, int32_t leader, int32_t joiner)
+{
+	struct cl_stalls *s = cl->stalls;
+
+	if (!cl->chaos || cl->sim->now_us < s->next_aimed_us || !sim_chance(cl->sim, cl->plan.isr_stalls))
+		return;
+	cl_load_on_fault(cl);
+	s->next_aimed_us = cl->sim->now_us + sim_below(cl->sim, 2 * SECOND);
+	if (joiner > 0 && cl->plan.controller_timeout_ms < 2 * cl->plan.session_ms && sim_chance(cl->sim, 400000)) {
+		s->joiner = &cl->node[joiner - 1];
+		outlast_session(cl, pair, leader, joiner);
+		s->next_aimed_us = s->until_us;
+		return;
+	}
+	if (sim_chance(cl->sim, HALF)) {
+		struct sim_stall how = some_stall(cl);
+		announce(cl, leader, channel_name[CL_ALTER_PARTITION], "one connection", &how);
+		stall_pair(cl, pair, how);
+	}
+	if (sim_chance(cl->sim, 600000))
+		stall_channel(cl, leader, CL_METADATA_FETCH, some_stall(cl));
+	if (joiner > 0 && sim_chance(cl->sim, HALF))
+		stall_channel(cl, joiner, CL_REPLICA_FETCH, some_stall(cl));
+}
+
+/* --- slow followers */
+
+static void
+recover(void *arg, bool lost)
+{
+	struct cl *cl = arg;
+	struct cl_stalls *s = cl->stalls;
+
+	if (lost || s->slow == NULL || cl->sim->now_us < s->slow_until_us)
+		return;
+	cl_tell(cl, "node %d is no longer a slow follower", s->slow->id);
+	s->slow->w.disk_us = SIM_DISK_US;
+	s->slow = NULL;
+}
+
+void
+cl_slow_follower(struct cl *cl, int64_t for_us)
+{
+	struct cl_stalls *s = cl->stalls;
+	struct cl_topic *t = &cl->topic[sim_below(cl->sim, cl->plan.topics)];
+	struct cl_part *part = &t->part[sim_below(cl->sim, t->parts)];
+	struct kp_partition_record r;
+
+	if (s->slow != NULL || !t->made || !cl_partition_record(cl, part, &r) || r.replicas.len < 2)
+		return;
+	int64_t at = sim_below(cl->sim, r.replicas.len);
+	s->slow = &cl->node[r.replicas.at[r.replicas.at[at] != r.leader ? at : (at + 1) % r.replicas.len] - 1];
+	s->slow_until_us = cl->sim->now_us + for_us;
+	bool disk = !s->slow->controller && sim_chance(cl->sim, 400000);
+	if (disk)
+		s->slow->w.disk_us = 1200 * MS;
+	else
+		add_rule(cl, s->slow->id, CL_REPLICA_FETCH, (struct sim_stall){ .responses = true, .until_us = s->slow_until_us,
+		    .bytes_per_s = 1200 + (uint32_t)sim_below(cl->sim, 1200) });
+	cl_tell(cl, "node %d is a slow follower for %" PRId64 " ms (%s), and %s-%d is busy", s->slow->id, for_us / MS,
+	    disk ? "disk" : "bandwidth", t->name, part->index);
+	cl_producer_flood(cl, part, s->slow_until_us);
+	cl_after(cl, for_us, recover, cl);
+}
+
+void
+cl_stalls_heal(struct cl *cl)
+{
+	struct cl_stalls *s = cl->stalls;
+
+	memset(s->rule, 0, sizeof s->rule);
+	s->until_us = s->slow_until_us = s->next_aimed_us = 0;
+	recover(cl, false);
+}
