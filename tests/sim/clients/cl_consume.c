@@ -196,8 +196,9 @@ go(void *arg, bool lost)
 	int32_t n = t->c->client.at[k][t->p->index].replicas;
 
 	if (leader < 1 || t->p->index >= t->p->topic->parts) {
-		cl_metadata(&t->c->client);
-		again(t, 200 * MS + sim_below(cl->sim, 300 * MS));
+		if (t->p->index <= t->p->topic->parts) /* one of the missing partitions asks for all */
+			cl_metadata(&t->c->client);
+		again(t, 200 * MS + sim_below(cl->sim, t->p->index < t->p->topic->parts ? 300 * MS : 2 * SECOND));
 		return;
 	}
 	v->follower = t->c->follows && n > 0 && sim_chance(cl->sim, 600000);

@@ -7,6 +7,7 @@
 #include "protocol/gen/find_coordinator.h"
 #include "protocol/gen/offset_commit.h"
 #include "protocol/gen/offset_fetch.h"
+#include "tests/sim/cluster/cl_load.h"
 #include "tests/sim/cluster/cluster.h"
 
 enum { OFFSET_COMMIT = 8, OFFSET_FETCH = 9, FIND_COORDINATOR = 10, TIMEOUT = 6 * SECOND };
@@ -16,7 +17,7 @@ static void go(void *arg, bool lost);
 static void
 again(struct cl_group *g, int64_t us)
 {
-	cl_after(g->client.cl, 1 + sim_below(g->client.cl->sim, us), go, g);
+	cl_after(g->client.cl, 1 + sim_below(g->client.cl->sim, rk_min(cl_load_pause(g->client.cl, us), SECOND)), go, g);
 }
 
 /* --- who coordinates */

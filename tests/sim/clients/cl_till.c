@@ -20,6 +20,7 @@
 #include "protocol/gen/offset_fetch.h"
 #include "protocol/gen/produce.h"
 #include "protocol/gen/txn_offset_commit.h"
+#include "tests/sim/cluster/cl_load.h"
 #include "tests/sim/cluster/cluster.h"
 
 enum { TIMEOUT = 10 * SECOND, TXN_TIMEOUT_MS = 20000 };
@@ -145,7 +146,7 @@ settle(struct cl_ask *a, const void *res, int16_t code)
 	sim_note(cl->sim, (uint64_t)t->step, res == NULL ? 99 : (uint64_t)(uint16_t)code);
 	if (res != NULL && code == 0) {
 		next_step(t);
-		again(t, t->step == REST ? 50 * MS : 2 * MS);
+		again(t, t->step == REST ? cl_load_pause(t->client.cl, 50 * MS) : 2 * MS);
 		return;
 	}
 	cl_tell(cl, "till %u: transaction %" PRId64 " step %d at node %d: %s", t->number, t->n, t->step, a->node + 1,

@@ -11,6 +11,7 @@
 #include "protocol/gen/find_coordinator.h"
 #include "protocol/gen/init_producer_id.h"
 #include "protocol/gen/keys.h"
+#include "tests/sim/cluster/cl_load.h"
 #include "tests/sim/clients/cl_txn.h"
 
 enum { STRAY = 40 * SECOND, TXS = 400, TIMEOUT = 8 * SECOND, LIVES_BY_CHANCE = 12 };
@@ -379,7 +380,8 @@ over(struct cl_writer *w, enum cl_fate fate)
 	w->part = -1;
 	w->phase = w->bump && !w->of->v2 ? CL_INIT : CL_IDLE;
 	w->bump = false;
-	w->rests_us = w->client.cl->sim->now_us + sim_below(w->client.cl->sim, w->of->pace_us);
+	w->rests_us = w->client.cl->sim->now_us + sim_below(w->client.cl->sim, w->of->pace_us)
+	    + cl_load_pause(w->client.cl, 10 * MS) - 10 * MS;
 }
 
 static void

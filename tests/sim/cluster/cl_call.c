@@ -149,29 +149,36 @@ cl_asleep(struct cl_client *w, sim_fn *fn, void *arg)
 	return true;
 }
 
-struct alarm {
-	struct cl_conn *conn;
-	uint32_t opens;
-	int32_t correlation;
-};
+static void late(void *arg, bool lost);
+
+/* One event watches all requests of a connection. An event for each would fill the queue. */
+static void
+set_alarm(struct cl_conn *c, int64_t at_us)
+{
+	if (c->alarm_us != 0 && c->alarm_us <= at_us)
+		return;
+	c->alarm_us = at_us;
+	sim_at(c->who->cl->sim, at_us, NULL, late, c);
+}
 
 /* Too late: the connection is given up, as Kafka's clients do. */
 static void
 late(void *arg, bool lost)
 {
-	struct alarm *t = arg;
-	struct cl_conn *c = t->conn;
-	bool waits = false;
+	struct cl_conn *c = arg;
+	int64_t deadline_us = INT64_MAX;
 
-	if (!lost && cl_asleep(c->who, late, t))
+	if (lost || c->alarm_us > c->who->cl->sim->now_us || cl_asleep(c->who, late, c))
 		return;
-	for (struct cl_ask *a = lost ? NULL : c->first; a != NULL; a = a->next)
-		waits |= a->correlation == t->correlation;
-	if (waits && c->opens == t->opens && c->c.link != NULL) {
+	c->alarm_us = 0;
+	for (const struct cl_ask *a = c->first; a != NULL; a = a->next)
+		deadline_us = rk_min(deadline_us, a->deadline_us);
+	if (deadline_us <= c->who->cl->sim->now_us) {
 		sim_client_close(&c->c);
 		c_closed(&c->c);
+	} else if (c->first != NULL) {
+		set_alarm(c, deadline_us);
 	}
-	rk_mem_put(t);
 }
 
 struct cl_ask *
@@ -181,7 +188,6 @@ cl_ask(struct cl_client *w, int32_t node, int16_t key, int16_t version, const vo
 	struct cl_conn *c = &w->conn[node];
 	struct cl *cl = w->cl;
 	struct cl_ask *a = rk_new(struct cl_ask);
-	struct alarm *t = rk_new(struct alarm);
 
 	rk_assert(node >= 0 && node < (int32_t)cl->nodes && cl->node[node].broker);
 	if (c->c.link == NULL) {
@@ -190,12 +196,11 @@ cl_ask(struct cl_client *w, int32_t node, int16_t key, int16_t version, const vo
 	}
 	c->c.asleep_us = w->asleep_us;
 	*a = (struct cl_ask){ .conn = c, .correlation = ++c->correlation, .key = key, .version = version, .done = done,
-		.arg = arg, .node = node };
+		.arg = arg, .node = node, .deadline_us = cl->sim->now_us + timeout_us };
 	*c->last = a;
 	c->last = &a->next;
 	sim_client_ask(&c->c, key, version, a->correlation, req);
-	*t = (struct alarm){ c, c->opens, a->correlation };
-	cl_after(cl, timeout_us, late, t);
+	set_alarm(c, a->deadline_us);
 	return a;
 }
 

@@ -149,6 +149,7 @@ connections(struct cl *cl)
 		p->producers++; /* see cl_producer_flood */
 	p->slow_phase = p->fault[CL_SLOW_FOLLOWER] > 0 && p->lag_ms == SHORT_LAG_MS;
 	p->down_phase = replicates && sim_chance(cl->sim, p->fault[CL_STALL] > 0 ? 400000 : 100000);
+	p->chaos_us = rk_max(p->chaos_us - (p->slow_phase ? 6 * SECOND : 0) - (p->down_phase ? 3 * SECOND : 0), 5 * SECOND);
 	if (p->factor < (int16_t)p->brokers) /* there are spare brokers to reassign replicas to */
 		p->admin = rk_max(p->admin, 100000);
 }
@@ -568,6 +569,7 @@ strike(void *arg, bool lost)
 	fault(cl);
 	end_spoilt(cl);
 	int64_t next_us = 1 + sim_below(cl->sim, cl->plan.gap_us);
+	cl->next_fault_us = cl->sim->now_us + next_us;
 	cl_producer_burst(cl, next_us);
 	cl_after(cl, next_us, strike, cl);
 }

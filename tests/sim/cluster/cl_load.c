@@ -5,7 +5,19 @@
 
 enum { RECENT = 2 * SECOND, PERCENT_MIN = 90, ENOUGH_FAULTS = 300 };
 
+enum { BEFORE_FAULT = 100 * MS, AFTER_FAULT = 100 * MS, SLOWDOWN = 16 };
+
 static uint64_t faults, faults_under_load;
+
+int64_t
+cl_load_pause(struct cl *cl, int64_t us)
+{
+	int64_t now_us = cl->sim->now_us, calm_us = cl->next_fault_us - BEFORE_FAULT - now_us;
+
+	if (!cl->producing || now_us < cl->last_fault_us + AFTER_FAULT)
+		return us;
+	return cl->next_fault_us < now_us ? us * SLOWDOWN : rk_min(us * SLOWDOWN, rk_max(calm_us, 0) + us);
+}
 
 void
 cl_load_on_produce(struct cl *cl)
@@ -33,6 +45,7 @@ has_pending_batch(const struct cl *cl)
 void
 cl_load_on_fault(struct cl *cl)
 {
+	cl->last_fault_us = cl->sim->now_us;
 	if (cl->plan.topics == 0)
 		return;
 	faults++;

@@ -45,7 +45,7 @@ struct journal {
 	uint64_t hash, names; /* of the directory's path; the version of its list */
 	const struct sim_inode *inode; /* NULL: there is none */
 	uint8_t secret[8];
-	uint64_t changes;
+	uint64_t changes, version, syncs; /* the latter two: of the inode, when it was read */
 	struct block {
 		uint8_t head[ST_WRITE_HEAD];
 		bool torn; /* it has the secret but not its checksum, so it is read again */
@@ -126,6 +126,10 @@ read_journal(struct journal *j, const struct sim_inode *inode)
 {
 	uint8_t head[ST_JOURNAL_HEAD] = { 0 };
 
+	if (j->version == sim_inode_version(inode) && j->syncs == sim_inode_syncs(inode))
+		return;
+	j->version = sim_inode_version(inode);
+	j->syncs = sim_inode_syncs(inode);
 	(void)sim_inode_peek(inode, true, 0, head, sizeof head);
 	rk_assert(rk_get64(head + 32) <= JOURNAL_BLOCKS * RK_BLOCK);
 	bool fresh = memcmp(j->secret, head + 24, 8) != 0;

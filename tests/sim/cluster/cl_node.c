@@ -1,5 +1,6 @@
 /* cl_node.c - nodes of cluster_sim: formatted, started, killed, stopped. See cluster.h. */
 #include <sys/stat.h>
+#include "base/digest.h"
 #include "protocol/gen/control_records.h"
 #include "src/node/inside.h"
 #include "storage/dir/pledge.h"
@@ -77,6 +78,26 @@ __wrap_st_mdb_spare(int fd, int64_t used, int64_t *have)
 {
 	(void)fd;
 	*have = used + ST_MDB_SPARE;
+}
+
+/* A run derives the same few keys at every login, for 3% of its time. */
+void __real_rk_pbkdf2(enum rk_digest, struct rk_str password, struct rk_str salt, int32_t iterations, uint8_t *out);
+void __wrap_rk_pbkdf2(enum rk_digest, struct rk_str password, struct rk_str salt, int32_t iterations, uint8_t *out);
+
+void
+__wrap_rk_pbkdf2(enum rk_digest d, struct rk_str password, struct rk_str salt, int32_t iterations, uint8_t *out)
+{
+	static struct derived {
+		uint64_t hash;
+		uint8_t key[RK_DIGEST_MAX];
+	} cache[64];
+	uint64_t hash = rk_hash(password.at, (size_t)password.len, rk_hash(salt.at, (size_t)salt.len, (uint64_t)iterations << 8 | d));
+	struct derived *x = &cache[hash % rk_countof(cache)];
+
+	if (x->hash != hash)
+		__real_rk_pbkdf2(d, password, salt, iterations, x->key);
+	x->hash = hash;
+	memcpy(out, x->key, (size_t)rk_digest_len(d));
 }
 
 /* --- formatted */

@@ -126,7 +126,7 @@ isr_answered(struct cl *cl, uint64_t pair, uint32_t place, const uint8_t *frame,
 {
 	struct kp_alter_partition_res r;
 
-	for (uint32_t i = 0; i < rk_countof(cl->wish); i++) {
+	for (uint32_t i = 0; i < rk_min(cl->wishes, rk_countof(cl->wish)); i++) {
 		struct cl_wish *w = &cl->wish[i];
 		if (w->pair != pair || w->correlation != (int32_t)rk_get32(frame))
 			continue;
@@ -266,7 +266,7 @@ cl_wire(struct sim_net *net, uint64_t pair, uint32_t place, uint32_t to, bool as
 		return;
 	}
 	isr_answered(cl, pair, place, frame, len);
-	for (uint32_t i = 0; i < rk_countof(cl->heard); i++)
+	for (uint32_t i = 0; i < rk_min(cl->heards, rk_countof(cl->heard)); i++)
 		if (cl->heard[i].pair == pair && cl->heard[i].correlation == (int32_t)rk_get32(frame))
 			vote_answered(cl, &cl->heard[i], place, frame, len);
 }

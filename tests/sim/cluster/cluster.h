@@ -176,6 +176,7 @@ struct cl_ask {
 	struct cl_conn *conn;
 	int32_t correlation;
 	int16_t key, version;
+	int64_t deadline_us;
 	cl_done *done;
 	cl_done *leaves;  /* the moment the node lets the answer go; or NULL */
 	void *arg;
@@ -189,6 +190,7 @@ struct cl_conn {
 	struct cl_client *who;
 	int32_t node;     /* index */
 	uint32_t opens;
+	int64_t alarm_us; /* when the deadlines are looked at next; 0: never */
 	int32_t correlation;
 	struct cl_ask *first, **last;
 };
@@ -471,7 +473,7 @@ struct cl {
 	struct cl_deleter deleter;
 	struct cl_stalls *stalls;
 	struct cl_progress *progress;
-	int64_t loaded_until_us;  /* cl_load.c */
+	int64_t loaded_until_us, last_fault_us, next_fault_us; /* cl_load.c */
 	struct cl_rights *rights; /* NULL: the plan has none */
 	struct cl_share *share;   /* the same */
 	struct cl_till till[CL_TILLS];

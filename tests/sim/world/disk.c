@@ -22,6 +22,8 @@ struct sim_inode {
 	uint32_t refs;           /* names in both tables, journal entries, open files */
 	uint64_t written;        /* the end of all writes: a write behind it is an append */
 	uint64_t version;        /* see sim_inode_version */
+	uint64_t syncs;
+	uint32_t dirty_from, dirty_to; /* no page outside is dirty */
 	uint64_t rewritten;      /* stamp of the last change that was no append; 0: it is durable */
 	bool folder;
 };
@@ -59,6 +61,17 @@ struct sim_disk {
 };
 
 static bool below(const char *path, const char *folder);
+
+static void
+make_dirty(struct sim_inode *i, struct page *p, uint64_t stamp)
+{
+	uint32_t k = (uint32_t)(p - i->page);
+	bool clean = i->dirty_from >= i->dirty_to;
+
+	p->first = stamp;
+	i->dirty_from = clean ? k : rk_min(i->dirty_from, k);
+	i->dirty_to = clean ? k + 1 : rk_max(i->dirty_to, k + 1);
+}
 
 /* --- faults */
 
@@ -246,7 +259,7 @@ put(struct sim_disk *d, struct sim_inode *i, uint64_t pos, const uint8_t *from, 
 		memcpy(p->cached + at, from, n);
 		p->last = stamp;
 		if (p->first == 0)
-			p->first = stamp;
+			make_dirty(i, p, stamp);
 	}
 	if (pos > i->size) {
 		i->size = pos;
@@ -285,7 +298,7 @@ sim_inode_resize(struct sim_disk *d, struct sim_inode *i, uint64_t len)
 		memset(p->cached + from, 0, SIM_PAGE - from);
 		p->last = stamp;
 		if (p->first == 0)
-			p->first = stamp;
+			make_dirty(i, p, stamp);
 	}
 	if (len != i->size)
 		i->resized = stamp;
@@ -338,7 +351,8 @@ sim_sync_end(struct sim_disk *d, struct sim_inode *i, uint64_t begun)
 		i->version = ++d->stamp;
 	if (i->rewritten <= begun)
 		i->rewritten = 0;
-	for (uint32_t k = 0; k < i->pages; k++) {
+	i->syncs++;
+	for (uint32_t k = i->dirty_from; k < rk_min(i->dirty_to, i->pages); k++) {
 		struct page *p = &i->page[k];
 		if (p->first == 0 || p->first > begun)
 			continue;
@@ -350,6 +364,8 @@ sim_sync_end(struct sim_disk *d, struct sim_inode *i, uint64_t begun)
 			settle(p);
 		p->first = p->last > begun ? p->last : 0;
 	}
+	while (i->dirty_from < rk_min(i->dirty_to, i->pages) && i->page[i->dirty_from].first == 0)
+		i->dirty_from++;
 	if (i->resized != 0 && !bad) {
 		/* A truncation frees the blocks behind the end, whatever an earlier sync failed to write there. */
 		for (uint64_t k = (i->size + SIM_PAGE - 1) / SIM_PAGE; k < i->pages; k++)
@@ -902,6 +918,12 @@ uint64_t
 sim_inode_version(const struct sim_inode *i)
 {
 	return i->version;
+}
+
+uint64_t
+sim_inode_syncs(const struct sim_inode *i)
+{
+	return i->syncs;
 }
 
 bool

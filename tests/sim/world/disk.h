@@ -61,6 +61,7 @@ uint64_t sim_disk_version(const struct sim_disk *, bool safe, uint64_t folder_ha
 /* Changes whenever bytes that were written to the file may read differently, cached or durable; appends do not change
  * it. No two files of a disk have the same version. */
 uint64_t sim_inode_version(const struct sim_inode *);
+uint64_t sim_inode_syncs(const struct sim_inode *); /* while this and the version stay, so do the durable bytes */
 /* Everything below the folder is gone, names and bytes; nobody has it open. */
 void sim_disk_wipe(struct sim_disk *, const char *folder);
 /* An operator's durable rename of a file or folder. False: the source is missing or the target exists. */
