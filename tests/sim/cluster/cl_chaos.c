@@ -139,10 +139,10 @@ connections(struct cl *cl)
 	struct cl_plan *p = &cl->plan;
 	bool replicates = p->factor > 1 && !cl_lose;
 
-	p->controller_timeout_ms = (int32_t)cl_one_of(cl, 1000, 2500, 30000);
+	p->controller_timeout_ms = sim_chance(cl->sim, 200000) ? 30000 : (int32_t)cl_one_of(cl, 1000, 1000, 2500);
 	p->replica_timeout_ms = (int32_t)cl_one_of(cl, 2000, 5000, 30000);
 	p->fault[CL_STALL] = cl_lose ? 0 : 2 * weight(cl, kinds[CL_STALL].in_a_hundred);
-	p->isr_stalls = p->fault[CL_STALL] > 0 ? (uint32_t)cl_one_of(cl, 100000, 400000, 900000) : 0;
+	p->isr_stalls = p->fault[CL_STALL] > 0 ? (uint32_t)cl_one_of(cl, 300000, 700000, 1000000) : 0;
 	p->fault[CL_SLOW_FOLLOWER] = replicates ? weight(cl, kinds[CL_SLOW_FOLLOWER].in_a_hundred) : 0;
 	p->replica_fetch_bytes = p->fault[CL_SLOW_FOLLOWER] > 0 ? 1000 : 1 << 20;
 	if (p->fault[CL_SLOW_FOLLOWER] > 0)
@@ -566,7 +566,8 @@ strike(void *arg, bool lost)
 
 	if (lost || !cl->chaos || cl->failure[0] != 0)
 		return;
-	fault(cl);
+	if (cl->sim->now_us >= cl->stalls->quiet_until_us)
+		fault(cl);
 	end_spoilt(cl);
 	int64_t next_us = 1 + sim_below(cl->sim, cl->plan.gap_us);
 	cl->next_fault_us = cl->sim->now_us + next_us;

@@ -399,7 +399,8 @@ play(struct cl *cl)
 	cl_config_start(cl);
 	cl_babble_start(cl);
 	po_start(cl);
-	(void)!until(cl, cl->plan.chaos_us, false);
+	cl->stalls->faults_end_us = cl->sim->now_us + cl->plan.chaos_us;
+	(void)!until(cl, cl->plan.chaos_us + 20 * SECOND, cl->sim->now_us >= cl->stalls->faults_end_us);
 	cl_progress_heal(cl);
 	cl->healed_us = cl->sim->now_us;
 	(void)!until(cl, 2 * SECOND, false);

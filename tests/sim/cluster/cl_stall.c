@@ -1,6 +1,7 @@
 /* cl_stall.c - see cl_stall.h. */
 #include "tests/sim/cluster/cl_stall.h"
 #include "tests/sim/cluster/cl_load.h"
+#include "tests/sim/cluster/cl_progress.h"
 
 enum { HALF = 500000, FOREVER = 1000 * SECOND };
 
@@ -44,6 +45,8 @@ stall_channel(struct cl *cl, int32_t node, enum cl_channel channel, struct sim_s
 {
 	announce(cl, node, channel_name[channel], "every connection", &how);
 	add_rule(cl, node, channel, how);
+	if (channel == CL_METADATA_FETCH)
+		cl->stalls->stale_until_us[node - 1] = how.until_us;
 }
 
 void
@@ -65,6 +68,12 @@ static struct sim_stall
 outbound(struct cl *cl, int64_t us)
 {
 	return (struct sim_stall){ .requests = true, .until_us = cl->sim->now_us + us, .delay_us = FOREVER };
+}
+
+static struct sim_stall
+inbound(struct cl *cl, int64_t us)
+{
+	return (struct sim_stall){ .responses = true, .until_us = cl->sim->now_us + us, .delay_us = FOREVER };
 }
 
 static struct sim_stall
@@ -106,6 +115,8 @@ cl_stall(struct cl *cl)
 	uint64_t chosen = 0;
 	int64_t seen = 0;
 
+	if (channel == CL_REPLICA_FETCH && cl->plan.lag_ms <= 5000 && sim_chance(cl->sim, 600000)) /* it leaves the ISR */
+		how = outbound(cl, cl->plan.lag_ms * MS * 3 / 2 + sim_below(cl->sim, 2 * SECOND));
 	if (cl->plan.producers > 0 && sim_chance(cl->sim, 100000)) {
 		stall_producer(cl);
 		return;
@@ -129,44 +140,84 @@ percent_of_session(struct cl *cl, int64_t from, int64_t to)
 	return (int64_t)cl->plan.session_ms * MS / 100 * (from + sim_below(cl->sim, to - from));
 }
 
+/* Usually the race gets the time to play out. Otherwise other faults go on, or end in the middle of it. */
+static void
+await_race(struct cl *cl, int32_t joiner, int64_t until_us)
+{
+	struct cl_stalls *s = cl->stalls;
+	int64_t now_us = cl->sim->now_us;
+
+	s->joiner = &cl->node[joiner - 1];
+	s->next_aimed_us = until_us + SECOND;
+	if (sim_chance(cl->sim, 250000))
+		return;
+	s->quiet_until_us = until_us;
+	if (cl->plan.down_phase && s->faults_end_us - now_us < cl->plan.chaos_us / 2 && sim_chance(cl->sim, HALF))
+		s->faults_end_us = now_us + sim_below(cl->sim, until_us - now_us); /* the joiner then stays down */
+	else
+		s->faults_end_us = rk_max(s->faults_end_us, until_us + 200 * MS);
+}
+
 /* The controller fences and unfences the joiner. The leader's retries arrive in between, and its first request last. */
 static void
-outlast_session(struct cl *cl, uint64_t pair, int32_t leader, int32_t joiner)
+race_with_fencing(struct cl *cl, uint64_t pair, int32_t leader, int32_t joiner)
 {
-	struct sim_stall first = outbound(cl, percent_of_session(cl, 180, 300));
+	struct sim_stall first = outbound(cl, percent_of_session(cl, 190, 260));
 
-	stall_channel(cl, leader, CL_ALTER_PARTITION, outbound(cl, percent_of_session(cl, 90, 130)));
+	stall_channel(cl, leader, CL_ALTER_PARTITION, outbound(cl, percent_of_session(cl, 95, 125)));
 	announce(cl, leader, channel_name[CL_ALTER_PARTITION], "one connection", &first);
 	stall_pair(cl, pair, first);
-	stall_channel(cl, joiner, CL_HEARTBEAT, outbound(cl, percent_of_session(cl, 120, 180)));
-	if (sim_chance(cl->sim, 800000))
-		stall_channel(cl, joiner, CL_REPLICA_FETCH, outbound(cl, percent_of_session(cl, 200, 350)));
+	stall_channel(cl, joiner, CL_HEARTBEAT, outbound(cl, percent_of_session(cl, 130, 180)));
+	if (sim_chance(cl->sim, 850000))
+		stall_channel(cl, joiner, CL_REPLICA_FETCH, outbound(cl, percent_of_session(cl, 230, 320)));
+	await_race(cl, joiner, first.until_us);
+}
+
+/* The joiner falls behind again. Then the leader gets the metadata that it has missed, and then its request arrives. */
+static void
+race_with_metadata(struct cl *cl, int32_t leader, int32_t joiner)
+{
+	int64_t metadata_us = rk_min(cl->plan.lag_ms, 5000) * MS + sim_below(cl->sim, SECOND);
+	int64_t request_us = metadata_us + sim_below(cl->sim, 2 * SECOND);
+
+	stall_channel(cl, leader, CL_METADATA_FETCH, inbound(cl, metadata_us));
+	stall_channel(cl, leader, CL_ALTER_PARTITION, outbound(cl, request_us));
+	stall_channel(cl, joiner, CL_REPLICA_FETCH, outbound(cl, request_us + sim_below(cl->sim, SECOND)));
+	await_race(cl, joiner, cl->sim->now_us + request_us);
+}
+
+static void
+disturb(struct cl *cl, uint64_t pair, int32_t leader, int32_t joiner)
+{
+	if (sim_chance(cl->sim, 300000)) {
+		struct sim_stall how = some_stall(cl);
+		announce(cl, leader, channel_name[CL_ALTER_PARTITION], "one connection", &how);
+		stall_pair(cl, pair, how);
+	}
+	if (sim_chance(cl->sim, 750000))
+		stall_channel(cl, leader, CL_METADATA_FETCH, inbound(cl, sim_below(cl->sim, 5 * SECOND)));
+	if (joiner > 0 && sim_chance(cl->sim, HALF))
+		stall_channel(cl, joiner, CL_REPLICA_FETCH, some_stall(cl));
 }
 
 void
 cl_stall_on_proposal(struct cl *cl, uint64_t pair, int32_t leader, int32_t joiner)
 {
 	struct cl_stalls *s = cl->stalls;
+	const struct cl_plan *p = &cl->plan;
+	int64_t now_us = cl->sim->now_us;
+	bool stale = now_us < s->stale_until_us[leader - 1];
 
-	if (!cl->chaos || cl->sim->now_us < s->next_aimed_us || !sim_chance(cl->sim, cl->plan.isr_stalls))
+	if (!cl->chaos || now_us < s->next_aimed_us || (stale && joiner < 0) || !sim_chance(cl->sim, p->isr_stalls))
 		return;
 	cl_load_on_fault(cl);
-	s->next_aimed_us = cl->sim->now_us + sim_below(cl->sim, 2 * SECOND);
-	if (joiner > 0 && cl->plan.controller_timeout_ms < 2 * cl->plan.session_ms && sim_chance(cl->sim, 400000)) {
-		s->joiner = &cl->node[joiner - 1];
-		outlast_session(cl, pair, leader, joiner);
-		s->next_aimed_us = s->until_us;
-		return;
-	}
-	if (sim_chance(cl->sim, HALF)) {
-		struct sim_stall how = some_stall(cl);
-		announce(cl, leader, channel_name[CL_ALTER_PARTITION], "one connection", &how);
-		stall_pair(cl, pair, how);
-	}
-	if (sim_chance(cl->sim, 600000))
-		stall_channel(cl, leader, CL_METADATA_FETCH, some_stall(cl));
-	if (joiner > 0 && sim_chance(cl->sim, HALF))
-		stall_channel(cl, joiner, CL_REPLICA_FETCH, some_stall(cl));
+	cl_progress_on_fault(cl);
+	if (stale)
+		race_with_metadata(cl, leader, joiner);
+	else if (joiner > 0 && p->controller_timeout_ms <= p->session_ms && p->session_ms <= 4000 && sim_chance(cl->sim, 600000))
+		race_with_fencing(cl, pair, leader, joiner);
+	else
+		disturb(cl, pair, leader, joiner);
 }
 
 /* --- slow followers */
@@ -215,6 +266,7 @@ cl_stalls_heal(struct cl *cl)
 	struct cl_stalls *s = cl->stalls;
 
 	memset(s->rule, 0, sizeof s->rule);
-	s->until_us = s->slow_until_us = s->next_aimed_us = 0;
+	s->until_us = s->slow_until_us = s->next_aimed_us = s->quiet_until_us = 0;
+	memset(s->stale_until_us, 0, sizeof s->stale_until_us);
 	recover(cl, false);
 }

@@ -18,6 +18,9 @@ struct cl_stalls {
 	uint64_t pair[CL_NODES][CL_CHANNELS][CL_NODES + 1]; /* the latest connections, by sender and destination ID */
 	int64_t until_us;       /* the end of the last stall, except those of the slow follower */
 	int64_t next_aimed_us;  /* no ISR change is disturbed before */
+	int64_t quiet_until_us; /* no other fault strikes before, because it would end the race that is under way */
+	int64_t faults_end_us;  /* the end of the fault phase, which such a race may move */
+	int64_t stale_until_us[CL_NODES]; /* the end of the last stall of each node's metadata fetches */
 	struct cl_node *joiner; /* the follower whose proposal was disturbed last; or NULL */
 	struct cl_node *slow;   /* the slow follower; or NULL */
 	int64_t slow_until_us;
