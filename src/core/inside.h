@@ -91,6 +91,7 @@ struct core {
 	struct rk_list sets, wishes, isr_sent; /* of core_set */
 	struct rk_timer isr_timer;     /* looks for followers that lag */
 	struct rk_timer isr_again;     /* a refused wish may be granted now */
+	struct rk_say_limit isr_lines;
 	bool isr_busy;
 	uint64_t isr_shrinks, isr_expands;
 	void (*wished)(void *arg);

@@ -39,9 +39,8 @@ alter(struct altering *g, const struct meta_topic *t, const wish *w, answer *a)
 	struct kp_partition_record r, now;
 	struct meta_proposal m = { .leader = g->q->broker_id, .leader_epoch = w->leader_epoch,
 		.partition_epoch = w->partition_epoch, .recovery_state = w->leader_recovery_state };
-	/* A leader that is alone in its ISR raises the partition epoch with AssignReplicasToDirs, which needs directories. */
 	struct meta_change how = { .brokers = &g->brokers, .gone = -1, .back = -1, .isr = &m.isr,
-		.recovered = w->leader_recovery_state == META_RECOVERED, .always = g->p->version < META_MV_DIRECTORIES };
+		.recovered = w->leader_recovery_state == META_RECOVERED };
 
 	rk_arena_reset(g->p->work);
 	if (!meta_partition(&g->p->view, t->id, w->partition_index, g->p->work, &r))
@@ -52,6 +51,8 @@ alter(struct altering *g, const struct meta_topic *t, const wish *w, answer *a)
 	if (err != RK_OK)
 		return err;
 	struct rk_str topic = rk_arena_str(g->p->work, t->name);
+	/* A leader that is alone in its ISR raises the partition epoch with AssignReplicasToDirs, which needs directories. */
+	how.always = g->p->version < META_MV_DIRECTORIES;
 	meta_plan_change(g->p, topic, &r, &how);
 	if (!meta_partition(&g->p->view, t->id, w->partition_index, g->p->arena, &now))
 		return RK_UNKNOWN_SERVER_ERROR;

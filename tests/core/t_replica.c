@@ -344,6 +344,21 @@ START_TEST(a_leader_alone_raises_the_partition_epoch_through_its_directory)
 }
 END_TEST
 
+/* A partition that was created under an old metadata.version has none. */
+START_TEST(without_directories_in_its_record_a_leader_names_its_own)
+{
+	struct core_partition *p = part("t", 0);
+	struct rk_uuid dir;
+
+	p->told = CORE_DIR_UNTOLD;
+	core_place(p);
+	ck_assert(!core_misplaced(b.core));
+	core_place_anew(p);
+	ck_assert_ptr_eq(core_misplaced_take(b.core, &dir), p);
+	ck_assert(rk_uuid_eq(dir, st_dir_id(b.dir)));
+}
+END_TEST
+
 START_TEST(a_slow_follower_stays_out_until_it_keeps_up)
 {
 	struct core_partition *p = part("t", 0);
@@ -649,6 +664,7 @@ main(void)
 	    a_proposal_outlives_a_known_record, no_proposal_builds_on_a_response,
 	    a_refused_proposal_counts_until_the_partition_epoch_rises, a_slow_follower_stays_out_until_it_keeps_up,
 	    a_leader_alone_raises_the_partition_epoch_through_its_directory,
+	    without_directories_in_its_record_a_leader_names_its_own,
 	    a_follower_that_catches_up_before_the_request_is_not_removed,
 	    a_request_that_reached_nobody_is_made_again, deleting_records_waits_for_the_replicas,
 	    a_proposal_names_the_broker_epoch_that_was_in_sync, who_was_away_while_records_were_deleted_joins_without_them,

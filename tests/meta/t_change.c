@@ -235,6 +235,19 @@ START_TEST(a_smaller_isr_is_no_new_leader_epoch)
 }
 END_TEST
 
+/* A leader ends a proposal this way (src/core/replication/isr.h). Kafka does the same only for another order. */
+START_TEST(an_unchanged_isr_can_raise_the_partition_epoch)
+{
+	have("t", IDS(1, 2, 3), 1, NULL, NULL);
+	isr_is("t", 0, IDS(3, 2, 1));
+	ck_assert_int_eq(now("t", 0).partition_epoch, 1);
+	t_plan.version = META_MV_DIRECTORIES - 1;
+	isr_is("t", 0, IDS(3, 2, 1));
+	ck_assert_int_eq(now("t", 0).partition_epoch, 2);
+	ck_assert_int_eq(now("t", 0).leader_epoch, 0);
+}
+END_TEST
+
 /* --- who leads */
 
 START_TEST(leaders_come_from_the_isr_then_the_elr_then_memory)
@@ -762,6 +775,7 @@ main(void)
 	tcase_add_loop_test(c, a_leader_is_believed_when_everything_it_says_is_so, 0, rk_countof(lies));
 	tcase_add_test(c, older_epochs_are_told_apart);
 	tcase_add_test(c, a_smaller_isr_is_no_new_leader_epoch);
+	tcase_add_test(c, an_unchanged_isr_can_raise_the_partition_epoch);
 	tcase_add_test(c, leaders_come_from_the_isr_then_the_elr_then_memory);
 	tcase_add_test(c, the_controller_reads_values_as_brokers_do);
 	tcase_add_test(c, an_unclean_election_needs_permission);

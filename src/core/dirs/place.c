@@ -64,7 +64,7 @@ must_tell(const struct core_partition *p, uint8_t want)
 
 	if (st_dir_failed(d))
 		return p->told == CORE_DIR_NONE && want == p->dir && !rk_uuid_zero(st_dir_id(d));
-	return p->told != CORE_DIR_UNTOLD && (p->told != want || p->unassign) && !p->offline;
+	return (p->unassign || (p->told != CORE_DIR_UNTOLD && p->told != want)) && !p->offline;
 }
 
 void

@@ -65,7 +65,8 @@ start_is_doubtful(const struct core_replica_view *r)
 	return !r->start_verified && r->log.start > 0 && r->log.start == r->log.end && !r->electable;
 }
 
-/* Once the leader may have seen the position of an empty log, that log must not go back, even if the response is lost. */
+/* Once the leader may have seen the position of an empty log, that log must not go back, even if the response is
+ * lost. */
 static decision
 on_fetch_due(const struct core_replica_view *r)
 {

@@ -51,6 +51,22 @@ core_set_facts(struct core_set *s)
 	return x;
 }
 
+static void
+raise_partition_epoch(struct core_set *s, const struct core_isr_facts *x)
+{
+	struct core_partition *p = s->partition;
+
+	for (uint16_t i = 0; p->unassign && i < s->isr.count; i++) { /* the last attempt has had no effect */
+		const struct core_follower *f = &s->isr.follower[i];
+		if (f->proposed && f->end < x->end)
+			rk_say_limited(&p->topic->core->isr_lines, x->now_ms, RK_WARN, "%s-%d commits no records, because it waits "
+			    "for broker %d: the controller refused to add that broker to the ISR, but a copy of the request could "
+			    "still be granted. Start that broker, or reassign the partition. With metadata.version 3.7-IV2 or later, "
+			    "the leader ends this wait itself.", p->topic->name.at, p->index, f->id);
+	}
+	core_place_anew(p);
+}
+
 void
 core_set_step(struct core_set *s, const struct core_isr_event *e)
 {
@@ -67,7 +83,7 @@ core_set_step(struct core_set *s, const struct core_isr_event *e)
 	if ((actions & CORE_ISR_SET_TIMER) != 0 && c->isr_again.at_ms == INT64_MAX && !c->stopping)
 		rk_timer_set(c->timers, &c->isr_again, x.now_ms + RETRY_MS);
 	if ((actions & CORE_ISR_RAISE_EPOCH) != 0)
-		core_place_anew(p);
+		raise_partition_epoch(s, &x);
 }
 
 static void

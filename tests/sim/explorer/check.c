@@ -147,7 +147,7 @@ ex_settle(struct ex_state *s)
 	(void)ex_deliver_request(s, leader, 0);
 	(void)ex_read_response(s, leader, 0);
 	(void)ex_deliver_assignment(s, leader, 0);
-	if (s->broker[leader].as_leader.phase != CORE_ISR_QUEUED)
+	if (s->broker[leader].as_leader.timer && s->broker[leader].as_leader.phase != CORE_ISR_QUEUED)
 		(void)ex_retry(s, leader, 0);
 	memset(s->copy, 0, sizeof s->copy);
 	ex_normalize(s);

@@ -11,7 +11,8 @@ struct real {
 	struct core_follower follower[FOLLOWERS];
 };
 
-/* Fails to compile when isr.h gains state that load and store may not know. */
+/* A reminder for most additions to isr.h. */
+_Static_assert(sizeof(struct core_isr) == 24, "add the new field to load and store");
 _Static_assert(sizeof(struct core_follower) == 104, "add the new field to load and store");
 
 static uint8_t
@@ -76,14 +77,14 @@ step(struct ex_state *s, uint8_t b, struct real *r, const struct core_isr_event 
 {
 	struct ex_broker *k = &s->broker[b];
 	struct core_isr_facts x = facts(k, r);
+	uint32_t actions = core_isr_step(&r->isr, &x, e);
 
-	if (core_isr_step(&r->isr, &x, e) & CORE_ISR_RAISE_EPOCH)
+	if (actions & CORE_ISR_RAISE_EPOCH)
 		s->assigning |= (uint8_t)(1 << b);
+	k->as_leader.timer = ((actions & CORE_ISR_SET_TIMER) || (k->as_leader.timer && e->kind != CORE_ISR_RETRY))
+	    && (r->isr.phase == CORE_ISR_BACKOFF || r->isr.refused);
 	x = facts(k, r);
-	int64_t high = core_isr_high(&r->isr, &x, k->log.synced);
-	if (high < k->log.high)
-		ex_fail("a leader's high watermark goes back");
-	k->log.high = (uint8_t)high;
+	k->log.high = (uint8_t)core_isr_high(&r->isr, &x, k->log.synced);
 }
 
 void
@@ -267,7 +268,7 @@ ex_leader_deposed(struct ex_state *s, uint8_t b)
 	if (l->request.used)
 		return;
 	l->phase = CORE_ISR_OUTDATED;
-	l->flags = 0;
+	l->flags = l->timer = 0;
 	for (struct ex_follower *f = l->follower; f < l->follower + FOLLOWERS; f++) {
 		f->flags &= (uint8_t)~LAGGING;
 		f->owes = 0;

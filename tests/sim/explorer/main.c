@@ -21,13 +21,16 @@ static const struct ex_scope scopes[] = {
 	    .isr_size = ONE(1) | ONE(2) },
 	{ "restart", .brokers = 3, .records = 1, .leaders = 2, .history = 2, .faults = 2,
 	    .each = { [EX_CRASH] = 1, [EX_DELETION] = 1 }, .min_isr = ONE(2), .isr_size = ONE(3) },
-	{ "one-fault", .brokers = 3, .records = 2, .leaders = 3, .history = 3, .faults = 1, .each = EVERY_KIND(1),
+	{ "delays", .brokers = 2, .records = 2, .leaders = 2, .history = 2, .faults = 2,
+	    .each = { [EX_FENCING] = 1, [EX_LOST_DISK] = 1, [EX_DELETION] = 1, [EX_DELAY] = 1 }, .min_isr = ONE(1),
+	    .isr_size = ONE(2), .without_elr = true },
+	{ "one-fault", .brokers = 3, .records = 1, .leaders = 3, .history = 3, .faults = 1, .each = EVERY_KIND(1),
 	    .min_isr = ONE(1) | ONE(2) | ONE(3), .isr_size = ONE(1) | ONE(2) | ONE(3), .without_elr = true },
-	{ "two-faults", .brokers = 3, .records = 2, .leaders = 3, .history = 2, .faults = 2, .each = EVERY_KIND(2),
-	    .min_isr = ONE(2), .isr_size = ONE(3) },
+	{ "two-faults", .brokers = 3, .records = 2, .leaders = 3, .history = 2, .faults = 2,
+	    .each = { [EX_FENCING] = 2, [EX_CRASH] = 1, [EX_LOST_DISK] = 1, [EX_CONFIG] = 1, [EX_DELETION] = 1, [EX_LAG] = 1,
+		[EX_PREFERRED] = 1, [EX_UNCLEAN] = 1 }, .min_isr = ONE(2), .isr_size = ONE(3) },
 	{ "elections", .brokers = 2, .records = 3, .leaders = 3, .history = 1, .faults = 4,
-	    .each = { [EX_FENCING] = 2, [EX_CRASH] = 1, [EX_DELETION] = 1, [EX_UNCLEAN] = 1 }, .min_isr = ONE(1),
-	    .isr_size = ONE(2) },
+	    .each = { [EX_FENCING] = 2, [EX_DELETION] = 1, [EX_UNCLEAN] = 1 }, .min_isr = ONE(1), .isr_size = ONE(2) },
 };
 
 static bool

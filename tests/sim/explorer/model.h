@@ -75,6 +75,7 @@ struct ex_follower {
 struct ex_leader {
 	struct ex_follower follower[EX_BROKERS - 1];
 	uint8_t partition_epoch, phase, flags, epoch_start, min_isr;
+	uint8_t timer; /* CORE_ISR_SET_TIMER is pending; the timer may also fire for other partitions */
 	struct ex_proposal request;
 	uint8_t responded, error, response_epoch, response_isr; /* the response is on its way; the ISR as bits */
 };

@@ -5,7 +5,8 @@
 #include <xxhash.h>
 #include "tests/sim/explorer/model.h"
 
-enum { INITIAL_MAX = 18, DEPTH_MAX = 1000, SETTLE_ROUNDS_MAX = 16, NO_PARENT = UINT32_MAX };
+enum { INITIAL_MAX = 18, DEPTH_MAX = 1000, SETTLE_ROUNDS_MAX = 16, REPORTED_LEVEL = 500000 };
+#define NO_PARENT UINT32_MAX
 
 struct hashes {
 	uint64_t *at, size, count;
@@ -200,6 +201,8 @@ ex_search(const struct ex_scope *scope)
 		rk_assert(r.depth + 1 < DEPTH_MAX);
 		for (uint32_t i = 0; i < now.count && ex_violation == NULL; i++)
 			r.transitions += expand(&x, &now.at[i], first + i, &next);
+		if (next.count >= REPORTED_LEVEL)
+			fprintf(stderr, "%s: level %" PRIu32 " has %" PRIu64 " states\n", scope->name, r.depth + 1, next.count);
 		struct level spare = now;
 		now = next;
 		next = spare;
