@@ -68,6 +68,8 @@ forget_log(struct core_partition *p)
 		(void)!st_dir_discard(core_of(p)->dir[p->dir], p->topic->name, p->index);
 		core_dirs_tick(core_of(p));
 	}
+	if (p->unwritable) /* its files cannot be removed, but a new topic may need its name */
+		(void)!st_dir_stray(core_of(p)->dir[p->dir], p->topic->name, p->index);
 	if (err != RK_OK || log == NULL)
 		return;
 	st_log_watch(log, NULL, NULL);
@@ -261,6 +263,9 @@ recover(struct core *c)
 	     t = core_topics_walk(c, t))
 		for (uint32_t i = 0; i < t->partitions; i++) {
 			struct core_partition *p = t->partition[i];
+			/* A replica that was reported as lost returns only on evidence that it can be written. */
+			if (p != NULL && p->found && p->told == CORE_DIR_LOST && closed_cleanly(p))
+				(void)!core_open(p, &log);
 			if (p == NULL || !p->found || closed_cleanly(p))
 				continue;
 			(void)!core_open(p, &log);

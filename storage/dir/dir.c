@@ -7,6 +7,7 @@
  * its recovery point first. */
 #include "storage/log/log_in.h"
 #include "storage/integrity/aside.h"
+#include "storage/dir/pledge.h"
 #include "storage/text.h"
 #include "base/mem.h"
 
@@ -262,6 +263,8 @@ read_points(struct st_dir *d, enum st_point kind, bool *clean)
 		    "The checkpoint file %s is corrupt and is ignored. Logs are checked from their beginning.",
 		    path);
 		*clean = false;
+		if (kind == ST_RECOVERY_POINT || kind == ST_HIGH_WATERMARK) /* it may have shown that a log is too short */
+			st_pledge_break(d, "a checkpoint file is corrupt");
 	}
 	rk_arena_free(&a);
 	return err;
@@ -313,7 +316,10 @@ st_dir_open(struct rk_env *env, const char *path, const struct st_meta *meta, st
 	rk_list_init(&d->futures);
 	rk_list_init(&d->keeps);
 	rk_list_init(&d->brings);
-	enum rk_err err = take_marker(d, o);
+	enum rk_err err = rk_path_writable(env, path);
+	if (err == RK_OK)
+		err = take_marker(d, o);
+	d->torn = err != RK_OK || st_pledge_may_be_torn(d);
 	for (enum st_point k = ST_RECOVERY_POINT; err == RK_OK && k <= ST_LOG_START; k++)
 		err = read_points(d, k, &o->clean);
 	if (err == RK_OK)
@@ -440,8 +446,11 @@ void
 st_points_add(struct st_points *p, struct rk_str topic, int32_t partition, int64_t offset)
 {
 	rk_assert(offset >= 0);
-	add_line(p, topic.at, topic.len, partition, offset);
 	struct st_entry *e = st_dir_entry(p->dir, topic, partition, false);
+	/* A follower outside the ISR learns of high watermarks above its own durable offset. */
+	if (e != NULL && e->log != NULL && p->kind == ST_HIGH_WATERMARK)
+		offset = rk_min(offset, rk_max(e->log->stable, e->log->cached_end));
+	add_line(p, topic.at, topic.len, partition, offset);
 	if (e != NULL && p->kind == ST_HIGH_WATERMARK)
 		e->high = offset;
 	if (e != NULL && p->kind == ST_RECOVERY_POINT)
@@ -764,6 +773,8 @@ st_dir_tick(struct st_dir *d, int64_t now_ms)
 	int64_t next_ms = remove_due(d, now_ms);
 
 	st_leftovers_retry(d);
+	if (d->losses > 0 && !d->failed) /* otherwise the next start would report the same loss again */
+		(void)!st_outdated_save_highs(d);
 	next_ms = rk_min(next_ms, save_deletions(d, now_ms));
 	return d->leftovers > 0 && !d->failed ? rk_min(next_ms, now_ms + ST_FULL_RETRY_MS) : next_ms;
 }

@@ -51,6 +51,18 @@ st_inventory_remove(struct st_dir *d, struct rk_uuid topic_id, int32_t partition
 }
 
 bool
+st_inventory_has(struct st_dir *d, struct rk_uuid topic_id, int32_t partition)
+{
+	char path[PATH_MAX];
+	struct rk_file *f;
+
+	if (!path_of(d, topic_id, partition, path) || rk_file_open(d->env, path, RK_OPEN_READ, &f) != RK_OK)
+		return false;
+	rk_file_drop(f);
+	return true;
+}
+
+bool
 st_inventory_moved(struct st_dir *from, struct st_dir *to, struct rk_str topic, struct rk_uuid topic_id,
     int32_t partition)
 {

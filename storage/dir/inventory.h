@@ -6,7 +6,8 @@
  *	.rookery-log.<topic id>.<partition>
  *
  * The file needs no sync of its own: the sync of the directory that makes the folder durable, before the first record
- * is acknowledged, covers it. Apache Kafka and earlier releases ignore it. */
+ * is acknowledged, covers it. It also identifies a folder that has lost its topic ID. Apache Kafka and earlier
+ * releases ignore it. */
 #ifndef ST_INVENTORY_H
 #define ST_INVENTORY_H
 #include "storage/dir/dir.h"
@@ -14,6 +15,7 @@
 /* Neither call syncs. Adding an entry that exists, or removing one that does not, is harmless. */
 rk_must_use enum rk_err st_inventory_add(struct st_dir *, struct rk_uuid topic_id, int32_t partition);
 void st_inventory_remove(struct st_dir *, struct rk_uuid topic_id, int32_t partition);
+bool st_inventory_has(struct st_dir *, struct rk_uuid topic_id, int32_t partition);
 
 /* After a crash, from has the entry and to has the folder. If to lacks the entry, the folder was moved by hand: returns
  * true, and its recovery reads the journal of from. The broker's own moves add the entry first. */

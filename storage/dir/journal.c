@@ -383,7 +383,7 @@ room(struct st_journal *j, uint32_t more)
 {
 	uint32_t len = gathered(j)->len + more;
 
-	rk_assert(j->at <= j->half_bytes && more <= SHORT + ST_COPY_HEAD);
+	rk_assert(j->at <= j->half_bytes && more <= SHORT + 2 * ST_COPY_HEAD);
 	if (len > rk_min(j->half_bytes - RK_BLOCK, ST_WRITE_MAX))
 		return false;
 	if (j->at + len <= j->half_bytes - RK_BLOCK)
@@ -400,6 +400,15 @@ room(struct st_journal *j, uint32_t more)
 }
 
 static void
+add_head(struct turn *w, uint64_t tag, uint32_t pos, uint32_t len)
+{
+	rk_put64(w->bytes + w->len, tag);
+	rk_put32(w->bytes + w->len + 8, pos);
+	rk_put32(w->bytes + w->len + 12, len);
+	w->len += ST_COPY_HEAD;
+}
+
+static void
 copy(struct st_journal *j, struct st_log *l, const uint8_t *batches, uint32_t len, int64_t first)
 {
 	struct st_copies *c = l->copies;
@@ -412,13 +421,14 @@ copy(struct st_journal *j, struct st_log *l, const uint8_t *batches, uint32_t le
 		l->hot->short_rounds = 0;
 		return;
 	}
-	if (!room(j, ST_COPY_HEAD + len))
+	bool marks = s->bytes == 0 && l->stable > c->segment; /* once in each write */
+	if (!room(j, (marks ? 2 : 1) * ST_COPY_HEAD + len))
 		return;
-	rk_put64(w->bytes + w->len, c->tag);
-	rk_put32(w->bytes + w->len + 8, st_log_active(l)->bytes - len);
-	rk_put32(w->bytes + w->len + 12, len);
-	memcpy(w->bytes + w->len + ST_COPY_HEAD, batches, len);
-	w->len += ST_COPY_HEAD + len;
+	if (marks)
+		add_head(w, c->tag, (uint32_t)(l->stable - c->segment), 0);
+	add_head(w, c->tag, st_log_active(l)->bytes - len, len);
+	memcpy(w->bytes + w->len, batches, len);
+	w->len += len;
 	if (c->to != first)
 		c->from = first;
 	c->to = s->to = l->end;

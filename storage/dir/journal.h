@@ -18,6 +18,9 @@
  *	            u64 secret, u32 CRC-32C of all else, u32 length, u64 number, u64 number of the oldest that counts,
  *	            and copies: u64 tag, u32 position in the segment, u32 length, whole batches
  *
+ * A copy of length 0 is a *mark*: in place of a position it has the log's durable offset, relative to the segment. A
+ * log that ends below a mark has lost records. Earlier releases skip marks.
+ *
  * Each process draws its own secret: neither an earlier one's writes nor a client's bytes pass for a write. */
 #ifndef ST_JOURNAL_H
 #define ST_JOURNAL_H
@@ -90,5 +93,7 @@ rk_must_use enum rk_err st_tags_remove(struct st_log *, const struct st_tags *);
 /* Writes the tag's copies into the segment, as far as they continue its batches from pos on. A journal that is missing,
  * another directory's or damaged is said, once, and breaks the pledge; errors are the disk's. Waits. */
 rk_must_use enum rk_err st_redo_segment(struct st_log *, struct st_segment *, uint64_t tag, uint32_t pos);
+/* After st_redo_segment for all tags: the highest offset that their marks declare durable; 0: there is no mark. */
+int64_t st_redo_durable(const struct st_log *, const struct st_tags *);
 void st_redo_forget(struct st_dir *); /* what was read of the journal; it is read again when it is needed */
 #endif

@@ -6,6 +6,7 @@
 #include "storage/log/log_in.h"
 #include "storage/dir/pledge.h"
 #include "base/mem.h"
+#include "base/rare.h"
 #include "protocol/batch.h"
 
 struct copy {
@@ -79,8 +80,10 @@ read_writes(struct st_redo *r)
 			continue;
 		if ((err = rk_file_read(r->file, at, r->bytes, len)) != RK_OK)
 			return err;
-		if (rk_get32(r->bytes + 8) != st_journal_crc(r->bytes, len))
+		if (rk_get32(r->bytes + 8) != st_journal_crc(r->bytes, len)) {
+			RK_RARE("journal: a write is torn or partly overwritten");
 			continue;
+		}
 		take_write(r, at, len);
 		at += (len - 1) / RK_BLOCK * RK_BLOCK;
 	}
@@ -159,6 +162,7 @@ load(struct st_dir *d)
 	rk_say(RK_ERROR, "The journal %s %s, and the last shutdown was unclean. This directory's "
 	    "replicas may have lost their newest records, which are replicated again if another broker has them. Check the "
 	    "disk. Copy a log directory only while its node is stopped.", path, wrong);
+	RK_RARE("journal: missing or corrupt");
 	st_pledge_break(d, "the journal is missing or corrupt");
 	return RK_OK;
 }
@@ -230,17 +234,17 @@ redo(struct st_redo *r, const struct copy *c, struct st_segment *s, uint32_t *po
 	return err;
 }
 
-enum rk_err
-st_redo_segment(struct st_log *l, struct st_segment *s, uint64_t tag, uint32_t pos)
+static struct st_dir *
+journal_dir(const struct st_log *l)
 {
-	struct st_dir *d = l->entry->origin != NULL ? l->entry->origin : l->dir;
-	enum rk_err err = d->redo == NULL ? load(d) : RK_OK;
-	struct st_redo *r = d->redo;
+	return l->entry->origin != NULL ? l->entry->origin : l->dir;
+}
+
+static uint32_t
+first_copy(const struct st_redo *r, uint64_t tag)
+{
 	uint32_t i = 0;
 
-	rk_assert(s->log != NULL && pos <= s->bytes);
-	if (err != RK_OK)
-		return err;
 	for (uint32_t end = r->copies; i < end;) {
 		uint32_t mid = i + (end - i) / 2;
 		if (r->copy[mid].tag < tag)
@@ -248,11 +252,42 @@ st_redo_segment(struct st_log *l, struct st_segment *s, uint64_t tag, uint32_t p
 		else
 			end = mid;
 	}
-	for (; err == RK_OK && i < r->copies && r->copy[i].tag == tag; i++)
-		if (r->copy[i].pos + r->copy[i].len > pos)
+	return i;
+}
+
+enum rk_err
+st_redo_segment(struct st_log *l, struct st_segment *s, uint64_t tag, uint32_t pos)
+{
+	struct st_dir *d = journal_dir(l);
+	enum rk_err err = d->redo == NULL ? load(d) : RK_OK;
+	struct st_redo *r = d->redo;
+	uint32_t bytes = s->bytes;
+
+	rk_assert(s->log != NULL && pos <= s->bytes);
+	if (err != RK_OK)
+		return err;
+	for (uint32_t i = first_copy(r, tag); err == RK_OK && i < r->copies && r->copy[i].tag == tag; i++)
+		if (r->copy[i].len > 0 && r->copy[i].pos + r->copy[i].len > pos)
 			err = redo(r, &r->copy[i], s, &pos);
 	rk_assert(pos <= s->bytes);
+	if (s->bytes > bytes)
+		RK_RARE("journal: the replay extends a segment");
+	if (err == RK_NOT_FOUND)
+		RK_RARE("journal: an entry does not continue its segment");
 	return err == RK_NOT_FOUND ? RK_OK : err;
+}
+
+int64_t
+st_redo_durable(const struct st_log *l, const struct st_tags *t)
+{
+	const struct st_redo *r = journal_dir(l)->redo;
+	int64_t durable = 0;
+
+	for (const struct st_tag *tag = t->at; r != NULL && tag != NULL && tag < t->at + t->count; tag++)
+		for (uint32_t i = first_copy(r, tag->number); i < r->copies && r->copy[i].tag == tag->number; i++)
+			if (r->copy[i].len == 0 && tag->segment <= INT64_MAX - r->copy[i].pos)
+				durable = rk_max(durable, tag->segment + r->copy[i].pos);
+	return durable;
 }
 
 /* --- the tags that a start finds */

@@ -2,6 +2,7 @@
 #include "storage/dir/pledge.h"
 #include "storage/log/log_in.h"
 #include "storage/text.h"
+#include "base/rare.h"
 
 enum { PROCESSES = 16, TEXT_MAX = 4096, WORD = 64, COPIED_MS = 60000, RETRY_MS = 1000, POINTS_MAX = 64 << 20 };
 #define FILE_NAME ".rookery-pledge"
@@ -10,7 +11,7 @@ struct process {
 	struct rk_uuid id;
 	char boot[WORD];
 	int64_t written_ms, dirs;
-	bool cached;
+	bool cached, torn;
 };
 struct pledge {
 	struct process at[PROCESSES];
@@ -54,6 +55,7 @@ parse(struct rk_str rest, struct pledge *p)
 		x->cached = !st_text_word(&line, &word) || !rk_str_is(word, "synced");
 		if (!st_text_int(&line, 0, &x->dirs) || x->dirs > UINT16_MAX)
 			x->dirs = 0;
+		x->torn = st_text_word(&line, &word) && rk_str_is(word, "torn");
 	}
 	rk_assert(p->count <= PROCESSES);
 	return p->count > 0;
@@ -149,9 +151,9 @@ store(struct st_dir *d, struct pledge *p)
 	p->at[p->count - 1].written_ms = rk_wall(d->env);
 	for (uint32_t i = 0; i < p->count; i++) {
 		const struct process *x = &p->at[i];
-		n += snprintf(text + n, sizeof text - (size_t)n, "%s %s %" PRId64 " %s %s %" PRId64 "\n", rk_uuid_text(x->id, id),
-		    x->boot, x->written_ms, p->asks && i + 1 == p->count ? "asks" : "has", x->cached ? "cached" : "synced",
-		    x->dirs);
+		n += snprintf(text + n, sizeof text - (size_t)n, "%s %s %" PRId64 " %s %s %" PRId64 "%s\n",
+		    rk_uuid_text(x->id, id), x->boot, x->written_ms, p->asks && i + 1 == p->count ? "asks" : "has",
+		    x->cached ? "cached" : "synced", x->dirs, x->torn ? " torn" : "");
 		rk_assert((size_t)n < sizeof text);
 	}
 	return rk_env_spill(d->env, path, text, (uint32_t)n);
@@ -168,6 +170,25 @@ find(const struct pledge *p, struct rk_uuid id)
 	return i;
 }
 
+static bool
+other_boot(const struct st_dir *d, const struct process *x)
+{
+	return strcmp(x->boot, boot(d)) != 0 || strcmp(x->boot, "-") == 0;
+}
+
+bool
+st_pledge_may_be_torn(struct st_dir *d)
+{
+	struct pledge p;
+
+	if (load(d, &p) != RK_OK)
+		return true;
+	const struct process *last = &p.at[p.count - 1];
+	if (last->torn && !other_boot(d, last))
+		RK_RARE("pledge: killed before the recovery from a power failure");
+	return last->torn || other_boot(d, last);
+}
+
 bool
 st_pledge_holds(struct st_dir *d, struct rk_uuid process, bool *rebooted)
 {
@@ -178,9 +199,13 @@ st_pledge_holds(struct st_dir *d, struct rk_uuid process, bool *rebooted)
 		return false;
 	uint32_t from = find(&p, process);
 	for (uint32_t i = from; i < p.count; i++)
-		*rebooted |= strcmp(p.at[i].boot, boot(d)) != 0 || strcmp(p.at[i].boot, "-") == 0;
+		*rebooted |= other_boot(d, &p.at[i]);
 	const struct process *last = &p.at[p.count - 1];
-	return from < p.count && !(last->cached && (strcmp(last->boot, boot(d)) != 0 || strcmp(last->boot, "-") == 0));
+	if (last->cached && other_boot(d, last)) {
+		RK_RARE("pledge: a reboot has lost cached records");
+		return false;
+	}
+	return from < p.count;
 }
 
 struct rk_uuid
@@ -197,6 +222,9 @@ this_process(const struct st_dir *d, struct rk_uuid id)
 {
 	struct process x = {.id = id, .dirs = d->broker_dirs, .cached = d->cached};
 
+	for (struct rk_node *n = d->torn && d->parts.count > 0 ? rk_map_walk(&d->parts, NULL) : NULL; n != NULL && !x.torn;
+	     n = rk_map_walk(&d->parts, n))
+		x.torn = rk_of(n, struct st_entry, node)->left && rk_of(n, struct st_entry, node)->found;
 	rk_str_copy(x.boot, WORD, rk_str_of(boot(d)));
 	return x;
 }
@@ -220,6 +248,7 @@ st_pledge_give(struct st_dir *d, struct rk_uuid since, struct rk_uuid process, b
 	d->pledge_broken = false;
 	enum rk_err err = store(d, &p);
 	if (err == RK_NO_SPACE && st_dir_spare(d)) {
+		RK_RARE("pledge: written with the reserve");
 		err = store(d, &p);
 		st_reserve_take_back(d); /* the old file's block is free now, and recovery and deletions need the reserve */
 	}
@@ -245,6 +274,7 @@ st_pledge_restore(struct st_dir *d, struct rk_uuid process)
 	d->pledge_retry_ms = rk_now(d->env) + RETRY_MS;
 	if (st_dir_full(d) || store(d, &p) != RK_OK)
 		return;
+	RK_RARE("pledge: written when the disk has space again");
 	d->pledge_missing = false;
 	rk_say(RK_INFO, "%s: stored this broker's incarnation ID. A crash no longer counts as a loss of records.", d->path);
 }
@@ -390,6 +420,7 @@ st_pledge_uncache(struct st_dir *d)
 		if (e->log != NULL && e->log->stable < rk_min(e->log->cached_end, e->log->end))
 			return st_log_broken(e->log);
 	}
+	RK_RARE("pledge: the cached mark is withdrawn");
 	d->cached = false; /* also if the write fails: the file may then say either */
 	(void)!store_cached(d, false);
 	return true;

@@ -6,8 +6,8 @@
  *
  * The file .rookery-pledge, beside Kafka's own, which neither minds:
  *
- *	1                                                                        its version
- *	<incarnation> <boot> <written, ms> asks|has cached|synced <directories>  a line for each process, oldest first
+ *	1                                                                                  its version
+ *	<incarnation> <boot> <written, ms> asks|has cached|synced <directories> [torn]     for each process, oldest first
  *
  * The incarnations (as registered with the controllers) of the processes that have had this directory since it was
  * last known to be whole, and the boot of the machine in which each ran. A directory that was put back from a copy
@@ -19,11 +19,16 @@
  *
  * <directories>: how many directories the broker had online. A start with fewer has lost one.
  *
+ * "torn": the process inherited logs that have not been recovered since the machine was restarted.
+ *
  * "asks": the last one may have asked to be registered, and has done nothing else under that name. */
 #ifndef ST_PLEDGE_H
 #define ST_PLEDGE_H
 #include "storage/dir/dir.h"
 
+/* False only if the file shows that the machine has kept running since every log was last known to be whole. For
+ * st_dir_open, before the file is replaced. Waits. */
+bool st_pledge_may_be_torn(struct st_dir *);
 /* It vouches for all that process had promised. *rebooted is set if the machine was restarted since. Waits. */
 bool st_pledge_holds(struct st_dir *, struct rk_uuid process, bool *rebooted);
 /* The last one, if it only asks; else zero. Waits. */

@@ -3,6 +3,7 @@
 #include "storage/dir/pledge.h"
 #include "storage/text.h"
 #include "base/mem.h"
+#include "base/rare.h"
 #include "base/wary.h"
 
 enum { ID_TEXT = 128 };
@@ -159,29 +160,12 @@ write_id(struct st_log *l, struct rk_uuid id, bool sync)
 enum rk_err
 st_log_topic_id(struct st_log *l, struct rk_uuid *id)
 {
-	char path[PATH_MAX];
-	struct rk_arena a;
-	struct rk_str text;
-
 	rk_assert(l->magic == ST_LOG_MAGIC);
 	*id = l->topic_id;
 	if (l->has_id)
 		return RK_OK;
-	if (!st_log_file(l, "partition.metadata", path))
-		return RK_KAFKA_STORAGE_ERROR;
-	rk_arena_init(&a, 65536);
-	enum rk_err err = rk_env_slurp(st_log_env(l), path, &a, &text);
-	if (err == RK_OK) {
-		const char *at = strstr(text.at, "topic_id: ");
-		struct rk_str word = {
-		    at == NULL ? "" : at + 10, at == NULL ? 0 : (int32_t)strcspn(at + 10, " \r\n")};
-		if (!rk_uuid_parse(word, &l->topic_id))
-			rk_say(RK_WARN,
-			    "%s has no valid topic ID. The ID from the cluster metadata will be written to it.",
-			    path);
-	}
-	rk_arena_free(&a);
-	err = err == RK_NOT_FOUND ? RK_OK : err;
+	enum rk_err err =
+	    st_dir_topic_id(l->dir, (struct rk_str){l->entry->topic, l->entry->topic_len}, l->entry->partition, &l->topic_id);
 	l->has_id = err == RK_OK;
 	*id = l->topic_id;
 	return err;
@@ -331,6 +315,8 @@ unmake(struct st_log *l)
 
 	if (l->has_id && st_log_file(l, "partition.metadata", path))
 		(void)!rk_path_remove(st_log_env(l), path);
+	if (l->hot->preallocated && st_segment_path(l, 0, ST_PREALLOCATED_SUFFIX, path))
+		(void)!rk_path_remove(st_log_env(l), path);
 	(void)!rk_path_remove(st_log_env(l), st_log_path(l, path));
 }
 
@@ -372,6 +358,8 @@ st_log_make(struct st_dir *d, struct rk_str topic, int32_t partition, struct rk_
 		return err;
 	}
 	err = d->stale || d->cleaned_stale ? st_dir_save(d) : RK_OK;
+	if (err == RK_OK)
+		err = st_outdated_save_highs(d);
 	e = st_dir_entry(d, topic, partition, true);
 	e->tail = tail;
 	struct st_log *l = new_log(d, e, rules);
@@ -482,6 +470,8 @@ st_log_open(struct st_dir *d, struct rk_str topic, int32_t partition, bool clean
 		err = open_entry(d, e, clean, rules, out);
 	if (err == RK_NO_SPACE && d->failed) /* it was a sync */
 		return RK_KAFKA_STORAGE_ERROR;
+	if (err == RK_NO_SPACE)
+		RK_RARE("recovery: postponed by a full disk");
 	if (err == RK_NO_SPACE && e->retry_ms == 0)
 		rk_say(RK_ERROR, "%s/%s-%" PRId32 " cannot be recovered yet: the disk is full. Nothing is lost. Delete topics or "
 		    "free other space, and leave this folder in place: the partition comes back online automatically.", d->path,
@@ -571,6 +561,23 @@ st_log_floor(const struct st_log *l, int64_t offset)
 	return lo;
 }
 
+/* Errors are ignored: without the file, a crash is reported as a loss at worst. */
+static void
+mark_preallocated(struct st_log *l, bool preallocated)
+{
+	char path[PATH_MAX];
+	struct rk_file *f;
+
+	if (l->hot->preallocated == preallocated || !st_segment_path(l, 0, ST_PREALLOCATED_SUFFIX, path))
+		return;
+	if (!preallocated) {
+		l->hot->preallocated = rk_path_remove(st_log_env(l), path) != RK_OK;
+	} else if (rk_file_open(st_log_env(l), path, RK_OPEN_CREATE, &f) == RK_OK) {
+		rk_file_drop(f);
+		l->hot->preallocated = true;
+	}
+}
+
 static enum rk_err
 add_segment(struct st_log *l, int64_t base)
 {
@@ -593,6 +600,8 @@ add_segment(struct st_log *l, int64_t base)
 		err = st_segment_cut_aborted(l, &s, base);
 	if (err == RK_OK)
 		err = st_segment_remove_indexes(l, &s);
+	if (err == RK_OK)
+		mark_preallocated(l, l->rules->preallocate);
 	if (err == RK_OK && l->rules->preallocate)
 		err = rk_file_reserve(s.log, (uint64_t)l->rules->segment_bytes);
 	if (err != RK_OK) {

@@ -24,8 +24,10 @@ reload_producers(struct st_log *l)
 static enum rk_err
 prepare(struct st_log *l, int64_t offset)
 {
-	if (l->entry->recovery <= offset)
-		return RK_OK;
+	enum rk_err err = st_outdated_before_cut(l, offset);
+
+	if (err != RK_OK || l->entry->recovery <= offset)
+		return err;
 	l->hot->epochs_safe = rk_min(l->hot->epochs_safe, offset);
 	l->hot->epochs_dirty = true;
 	l->hot->settled = l->hot->settling = false;
@@ -69,6 +71,7 @@ lower(struct st_log *l, int64_t offset)
 	l->stable = rk_min(l->stable, offset);
 	l->synced = rk_min(l->synced, offset);
 	l->end = rk_min(l->end, offset);
+	l->cached_end = rk_min(l->cached_end, offset);
 	l->start = rk_min(l->start, offset);
 	st_outdated_lower(l);
 	if (l->sync != NULL)

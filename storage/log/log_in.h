@@ -55,6 +55,7 @@ struct st_dir {
 	char *path;
 	bool failed;
 	bool pledge_broken;              /* pledge.h */
+	bool torn;                       /* pledge.h: a power failure may have torn the logs that are not recovered yet */
 	bool pledge_missing;             /* pledge.h */
 	int64_t pledge_retry_ms;         /* when st_pledge_restore tries next */
 	uint32_t losses;                 /* calls of st_pledge_break */
@@ -131,6 +132,7 @@ struct st_hot {
 	uint32_t recent_count;           /* ever noted; the ring holds the last ST_RECENT */
 	bool folder_dirty, root_dirty;   /* a name in it is not on stable storage */
 	bool excess;                     /* a full disk kept bytes behind the last batch from being cut off */
+	bool preallocated;               /* the folder has the file with ST_PREALLOCATED_SUFFIX */
 	bool cutting;                    /* the folder has the file of st_log_cut_begins */
 	bool epochs_dirty;               /* the checkpoint's text is behind */
 	bool epochs_named;               /* a new text has its name, but the folder was not synced since */
@@ -233,6 +235,9 @@ void st_points_overtake(struct st_dir *, enum st_point); /* a newer one is writt
 void st_points_forget(struct st_dir *, bool crash);
 
 /* --- outdated.c */
+/* Before a truncation below the high watermark on disk, which a start would take for a loss. Waits. */
+rk_must_use enum rk_err st_outdated_before_cut(struct st_log *, int64_t offset);
+rk_must_use enum rk_err st_outdated_save_highs(struct st_dir *); /* if they are stale. Waits */
 void st_outdated_lower(struct st_log *); /* the log is new or may have become shorter; writes nothing */
 rk_must_use enum rk_err st_outdated_save(struct st_log *); /* waits */
 
@@ -289,6 +294,9 @@ rk_must_use enum rk_err st_log_warm(struct st_log *);
 void st_log_check(const struct st_log *); /* what must hold between any two calls */
 /* No more writes: says why, once, and tells the watcher from the next round on. */
 void st_log_break(struct st_log *, const char *why, enum rk_err);
+/* While the active segment is preallocated, the folder has an empty file with this suffix. It tells recovery that zeros
+ * at the segment's end are no damage, whatever the config is by then. */
+#define ST_PREALLOCATED_SUFFIX ".preallocated"
 /* Adds a segment behind the last one; its file is made. */
 rk_must_use enum rk_err st_log_grow(struct st_log *, int64_t base);
 /* Closes the active segment and starts another at base. */

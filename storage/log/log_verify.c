@@ -13,6 +13,7 @@
 #include "storage/log/log_in.h"
 #include "base/device.h"
 #include "base/mem.h"
+#include "base/rare.h"
 
 enum { LANE = 0x766572, LONG_BYTES = 4 << 20 }; /* long jobs share one worker, and short ones do not wait for them */
 enum { WINDOW_MIN = 64 << 10, WINDOW_MAX = 4 << 20 };
@@ -262,6 +263,8 @@ st_verify_now(struct st_log *l)
 		err = repair_part(p, p->segment >= 0 && ends_in_zero_block(p->file, p->pos + p->len), &differed);
 	}
 	st_verify_free(v);
+	if (differed)
+		RK_RARE("recovery: pages that the device lacks are rewritten");
 	if (err == RK_CORRUPT_MESSAGE)
 		rk_say(RK_ERROR, "%s: after a failed write, some records were only in the page cache, and were evicted before they "
 		    "could be rewritten. Restart the node: it continues with the records that are on disk.", st_log_path(l, path));

@@ -11,19 +11,22 @@
  * device before it counts as stable (log_verify.c). What stays is decided by the files, never by the topic's
  * config, which may have changed since they were written.
  *
+ * A cut is a loss, and breaks the directory's pledge, if the bytes cannot be an unfinished append (tear.h), or if the
+ * log then ends below an offset that is known to have been durable (report_loss).
+ *
  * Leftovers, as Kafka treats them: .deleted and .cleaned files go away; .swap files are a finished
  * compaction that was not put in place yet: that is done first (unless a .cleaned file shows that
  * it was not finished, and the original segment is still there). */
-#include "storage/log/log_in.h"
+#include "storage/log/tear.h"
 #include "storage/integrity/aside.h"
 #include "storage/dir/pledge.h"
 #include "storage/text.h"
 #include "base/direct/tail.h"
 #include "base/mem.h"
+#include "base/rare.h"
 #include "protocol/batch.h"
 
-enum { PROGRESS_MS = 3000, ASK_EVERY = 256, BLOCK = 65536, LOOK_BEHIND = 16 << 20 };
-enum { PAGE = 4096, BLANK = 4, NEWEST = 16 };
+enum { PROGRESS_MS = 3000, ASK_EVERY = 256, BLOCK = 65536, NEWEST = 16 };
 
 struct listing {
 	struct st_log *log;
@@ -34,6 +37,7 @@ struct listing {
 	int64_t cleaned; /* least base of a .cleaned file, INT64_MAX: none */
 	int64_t *index_swap; /* of the other .swap files; a base may repeat */
 	uint32_t index_swaps, index_swap_cap;
+	int64_t companion; /* highest base of an index or a tag; -1: none */
 	struct st_tags *tags;
 };
 
@@ -45,6 +49,8 @@ struct check {
 	int32_t epoch;  /* of the last sound batch before the segment being checked */
 	bool producers; /* a batch of a producer was among them */
 	bool cut;
+	bool interrupted; /* the last process ended during a truncation */
+	int64_t orphan;   /* base of a last segment that is known to be missing; -1: none */
 	struct st_tags tags;
 };
 
@@ -86,7 +92,11 @@ listed(void *arg, const char *name, bool is_dir)
 		push(&x->base, &x->count, &x->cap, base);
 	} else if (strcmp(kind, ST_CUTTING_SUFFIX) == 0) {
 		x->log->hot->cutting = true;
+	} else if (strcmp(kind, ST_PREALLOCATED_SUFFIX) == 0) {
+		x->log->hot->preallocated = true;
 	} else {
+		if (ends(name, "index") || ends(name, ST_TAG_SUFFIX))
+			x->companion = rk_max(x->companion, base);
 		st_tags_listed(x->tags, base, kind);
 		st_gaps_listed(x->log, base, kind);
 	}
@@ -98,7 +108,7 @@ forget(struct listing *x)
 	rk_mem_put(x->base);
 	rk_mem_put(x->swap);
 	rk_mem_put(x->index_swap);
-	*x = (struct listing){.log = x->log, .cleaned = INT64_MAX, .tags = x->tags};
+	*x = (struct listing){.log = x->log, .cleaned = INT64_MAX, .companion = -1, .tags = x->tags};
 }
 
 static enum rk_err
@@ -234,6 +244,7 @@ put_swaps_in_place(struct st_log *l, struct listing *x)
 		err = settle_index_swaps(l, x, x->index_swap[i]);
 	rk_say(RK_INFO, "%s: an interrupted compaction was %s", st_log_path(l, path),
 	    err == RK_OK ? "completed" : "left unfinished, because a file cannot be read");
+	RK_RARE("recovery: a compaction was interrupted");
 	l->hot->folder_dirty = true;
 	return err == RK_OK ? list(x) : err;
 }
@@ -280,15 +291,19 @@ add_segment(struct st_log *l, int64_t base, uint32_t newer_segments)
 }
 
 static enum rk_err
-build_row(struct st_log *l, struct st_tags *tags)
+build_row(struct check *c)
 {
-	struct listing x = {.log = l, .cleaned = INT64_MAX, .tags = tags};
+	struct st_log *l = c->log;
+	struct listing x = {.log = l, .tags = &c->tags};
 	enum rk_err err = list(&x);
 
 	if (err == RK_OK && (x.swaps > 0 || x.index_swaps > 0))
 		err = put_swaps_in_place(l, &x);
 	for (uint32_t i = 0; err == RK_OK && i < x.count; i++)
 		err = add_segment(l, x.base[i], x.count - i - 1);
+	c->orphan = x.count == 0 || x.companion > x.base[x.count - 1] ? x.companion : -1;
+	if (x.count == 0 && !l->dir->torn)
+		c->orphan = rk_max(c->orphan, l->start);
 	forget(&x);
 	if (err == RK_OK && l->hot->count == 0)
 		err = st_log_grow(l, l->start);
@@ -517,73 +532,6 @@ progress(struct check *c, uint32_t *asked)
 	    st_log_path(l, path), c->done * 100 / rk_max(1, c->total), c->total >> 20, l->end);
 }
 
-/* The first position from pos on where a batch can begin, as far as the window shows. */
-static uint32_t
-next_magic(const struct st_scan *s, uint32_t pos)
-{
-	enum { MAGIC_AT = 16 };
-
-	if (pos < s->from || pos - s->from + MAGIC_AT >= s->have)
-		return pos;
-	const uint8_t *from = s->window + (pos - s->from) + MAGIC_AT, *end = s->window + s->have;
-	const uint8_t *magic = memchr(from, 2, (size_t)(end - from));
-	return pos + (uint32_t)((magic != NULL ? magic : end) - from);
-}
-
-/* A torn tail is the last thing in a log. Where whole batches follow, what is at pos was damaged.
- */
-static bool
-batches_follow(struct check *c, struct st_segment *s, uint32_t pos)
-{
-	struct st_scan scan;
-	uint32_t end = (uint32_t)rk_min(s->bytes, (int64_t)pos + LOOK_BEHIND);
-	bool found = false;
-
-	st_scan_begin(&scan, s, pos, c->log->end, true);
-	for (uint32_t p = pos + 1; !found && p + KP_BATCH_HEAD <= end; p = next_magic(&scan, p + 1)) {
-		scan.pos = p;
-		found = st_scan_next(&scan) == RK_OK;
-	}
-	st_scan_end(&scan);
-	return found;
-}
-
-/* A long batch on its way in has no head before it is appended (st_log_fill), and nothing is behind it. */
-static bool
-came_in(struct check *c, struct st_segment *s, uint32_t pos)
-{
-	static const uint8_t blank[KP_BATCH_HEAD];
-	uint8_t h[KP_BATCH_HEAD];
-
-	return s->bytes - pos > KP_BATCH_HEAD && rk_file_read(s->log, pos, h, sizeof h) == RK_OK
-	       && memcmp(h, blank, sizeof h) == 0 && !batches_follow(c, s, pos);
-}
-
-/* Whether what is wrong with the batch at pos is that a page of it, or its rest, never reached the disk: such a page
- * ends in zeros. Nothing that was synced looks so; other damage may lie below what was promised. */
-static bool
-unwritten(struct st_segment *s, uint32_t pos)
-{
-	static const uint8_t blank[BLANK];
-	uint8_t h[KP_BATCH_HEAD] = {0}, end[BLANK];
-	int64_t to = (int64_t)pos + KP_BATCH_HEAD;
-
-	if (s->bytes - pos < KP_BATCH_HEAD || rk_file_read(s->log, pos, h, sizeof h) != RK_OK)
-		return true; /* the file ends there */
-	if (kp_batch_magic(h) == 2 && kp_batch_bytes(h) > KP_BATCH_HEAD)
-		to = rk_min(pos + kp_batch_bytes(h), (int64_t)s->bytes);
-	for (int64_t page = pos / PAGE * PAGE; page < to; page += PAGE) {
-		int64_t last = rk_min(page + PAGE, (int64_t)s->bytes);
-		if (last - BLANK < pos)
-			continue;
-		if (rk_file_read(s->log, (uint64_t)last - BLANK, end, BLANK) != RK_OK)
-			return false;
-		if (memcmp(end, blank, BLANK) == 0)
-			return true;
-	}
-	return false;
-}
-
 /* Sets aside what was not torn but damaged: the segment's tail, and the segments behind it. */
 static enum rk_err
 keep(struct check *c, uint32_t at, uint32_t pos)
@@ -593,6 +541,7 @@ keep(struct check *c, uint32_t at, uint32_t pos)
 	char from[PATH_MAX];
 	enum rk_err err = pos < damaged->bytes ? st_aside_copy(l, damaged, pos, damaged->bytes, from) : RK_OK;
 
+	RK_RARE("recovery: intact batches behind the cut are set aside");
 	rk_assert(at < l->hot->count && pos <= l->hot->seg[at].bytes);
 	for (uint32_t i = at + 1; err == RK_OK && i < l->hot->count; i++) {
 		struct st_segment *s = &l->hot->seg[i];
@@ -623,20 +572,23 @@ cut_here(struct check *c, uint32_t at, uint32_t pos, enum rk_err why)
 	int64_t lost = (int64_t)s->bytes - pos;
 	enum rk_err err = RK_OK;
 	char path[PATH_MAX];
-	bool coming = later == 0 && came_in(c, s, pos);
+	struct st_tear tear = st_tear_examine(l, at, pos, why);
+	const char *damage = l->end < c->recovery_point ? "a log is corrupt in a range that had been fsynced"
+							: st_tear_damage(&tear);
 	/* Direct writes end with a block, and the rest of that batch was in a write buffer. */
-	bool buffered = later == 0 && why == RK_TRUNCATED && s->bytes % RK_BLOCK == 0 && l->end >= c->recovery_point
-	    && !batches_follow(c, s, pos);
+	bool buffered = later == 0 && why == RK_TRUNCATED && s->bytes % RK_BLOCK == 0;
 
 	rk_assert(pos <= s->bytes);
+	if (pos == s->bytes)
+		RK_RARE("recovery: a gap between two segments");
 	for (uint32_t i = at + 1; i < l->hot->count; i++)
 		lost += l->hot->seg[i].bytes;
 	st_log_path(l, path);
-	if (later == 0 && st_segment_only_zeros(s, pos))
+	if (damage == NULL && later == 0 && st_segment_only_zeros(s, pos))
 		rk_say(RK_INFO,
 		    "%s/%020" PRId64 ".log: truncating %" PRId64 " bytes of zeros after the last batch (position "
 		    "%" PRIu32 ", offset %" PRId64 ")", path, s->base, lost, pos, l->end);
-	else if (coming || buffered)
+	else if (damage == NULL && (tear.headless || buffered))
 		rk_say(RK_INFO,
 		    "%s/%020" PRId64 ".log: truncating %" PRId64 " bytes of a batch whose append did not finish (position "
 		    "%" PRIu32 ", offset %" PRId64 ")", path, s->base, lost, pos, l->end);
@@ -645,10 +597,10 @@ cut_here(struct check *c, uint32_t at, uint32_t pos, enum rk_err why)
 		    "%s/%020" PRId64 ".log: at position %" PRIu32 " (offset %" PRId64 ") %s. Truncating the log there: "
 		    "%" PRId64 " bytes (including %" PRIu32 " later segments) are lost on this replica.",
 		    path, s->base, pos, l->end, what(why), lost, later);
-	if (l->end < c->recovery_point || (why == RK_CORRUPT_MESSAGE && !coming && !unwritten(s, pos)))
-		st_pledge_break(l->dir, "a log is corrupt in a range that had been fsynced");
+	if (damage != NULL)
+		st_pledge_break(l->dir, damage);
 	st_log_cut_begins(l);
-	if (later > 0 || (!coming && batches_follow(c, s, pos)))
+	if (later > 0 || tear.intact_pos > 0)
 		err = keep(c, at, pos);
 	if (err != RK_OK)
 		return err;
@@ -714,6 +666,7 @@ check_batches(struct check *c, uint32_t at, uint32_t pos, int64_t next)
 	if (at + 1 == l->hot->count || s[1].base != l->end || !st_segment_only_zeros(s, pos))
 		return cut_here(c, at, pos, err);
 	/* No record is missing: the segment was preallocated, and not trimmed when it was rolled. */
+	RK_RARE("recovery: a rolled segment still has its preallocated zeros");
 	c->cut = true;
 	s->bytes = pos;
 	return st_segment_trim(l, s);
@@ -736,6 +689,8 @@ check_segment(struct check *c, uint32_t at)
 	err = believed(l, s, c->recovery_point, &pos, &next);
 	bool anew = err == RK_NOT_FOUND || err == RK_CORRUPT_MESSAGE || err == RK_TRUNCATED;
 	bool harmless = anew && has_closing_entry_only(s, c->recovery_point);
+	if (anew && err != RK_NOT_FOUND)
+		RK_RARE("recovery: an index below the recovery point is invalid");
 	if (anew) {
 		from_scratch(s);
 		pos = 0;
@@ -787,6 +742,7 @@ epochs_of_batches(struct st_log *l)
 	rk_say(RK_INFO,
 	    "%s/leader-epoch-checkpoint is missing or corrupt. Rebuilding it from the records.",
 	    st_log_path(l, path));
+	RK_RARE("recovery: leader epochs are rebuilt from the batches");
 	l->hot->epochs.count = 0;
 	for (uint32_t i = 0; i < l->hot->count; i++) {
 		struct st_segment *s = &l->hot->seg[i];
@@ -843,6 +799,38 @@ follows(const struct check *c, uint32_t at)
 	       || base - l->hot->seg[at - 1].base > INT32_MAX;
 }
 
+/* Compares the recovered log with everything else on disk that tells how far it reached. A truncation lowers both
+ * checkpoints before it begins, but removes tags and indexes only as it goes. */
+static void
+report_loss(struct check *c)
+{
+	struct st_log *l = c->log;
+	int64_t durable = rk_max(c->recovery_point, c->interrupted ? 0 : st_redo_durable(l, &c->tags));
+	char path[PATH_MAX];
+
+	if (l->end < durable) {
+		if (l->end < c->recovery_point)
+			RK_RARE("recovery: a log ends before its recovery point");
+		else
+			RK_RARE("recovery: a log ends before its mark in the journal");
+		st_pledge_break(l->dir, l->end < c->recovery_point ? "a log ends before its recovery point"
+								   : "a log ends before an offset that the journal has as durable");
+		rk_say(RK_ERROR,
+		    "%s ends at offset %" PRId64 ", but had been fsynced up to offset %" PRId64 ". The disk lost data, or files were "
+		    "removed. This replica no longer has the records in between.", st_log_path(l, path), l->end, durable);
+	} else if (l->end < l->entry->high) {
+		RK_RARE("recovery: a log ends before its high watermark");
+		st_pledge_break(l->dir, "a log ends before its high watermark");
+		rk_say(RK_WARN, "%s ends at offset %" PRId64 ", but its records were committed up to offset %" PRId64 ". This "
+		    "replica no longer has the records in between.", st_log_path(l, path), l->end, l->entry->high);
+	} else if (c->orphan >= 0 && !c->interrupted) {
+		RK_RARE("recovery: the last segment is missing");
+		st_pledge_break(l->dir, "the last segment of a log is missing");
+		rk_say(RK_ERROR, "%s/%020" PRId64 ".log is missing. The disk lost data, or the file was removed. This replica now "
+		    "ends at offset %" PRId64 ".", st_log_path(l, path), c->orphan, l->end);
+	}
+}
+
 static enum rk_err
 check_all(struct check *c)
 {
@@ -867,12 +855,13 @@ check_all(struct check *c)
 	for (uint32_t i = l->hot->count; err == RK_OK && i-- > 1;)
 		if (l->hot->seg[i].bytes == 0 && l->hot->seg[i].base < l->end)
 			err = st_log_drop_segment(l, i);
-	if (err == RK_OK && l->end < c->recovery_point)
-		st_pledge_break(l->dir, "a log ends before its recovery point");
-	if (err == RK_OK && l->end < c->recovery_point)
-		rk_say(RK_ERROR,
-		    "%s ends at offset %" PRId64 ", but had been fsynced up to offset %" PRId64 ". The disk lost data, or files were "
-		    "removed. This replica no longer has the records in between.", st_log_path(l, path), l->end, c->recovery_point);
+	if (err == RK_OK)
+		report_loss(c);
+	if (err == RK_OK && c->orphan > st_log_active(l)->base) { /* so that only one start reports it */
+		struct st_segment gone;
+		st_segment_init(&gone, c->orphan);
+		err = st_segment_remove_indexes(l, &gone);
+	}
 	if (err == RK_UNSUPPORTED_FOR_MESSAGE_FORMAT)
 		return refuse_old_format(l);
 	if (err != RK_OK && err != RK_NO_SPACE) /* st_log_open reports a full disk, and retries */
@@ -951,6 +940,7 @@ make_stable(struct check *c, const struct st_epochs *had)
 	/* Nor are names: a process that was killed may have made them without coming to their sync. */
 	l->hot->folder_dirty = l->hot->root_dirty = true;
 	if (err == RK_OK && lags && async) {
+		RK_RARE("recovery: the start does not wait for cached records");
 		l->stable = l->synced = rk_min(c->recovery_point, l->end);
 		st_log_sync_files(l); /* the stable end follows when the disk has it */
 		return RK_OK;
@@ -967,9 +957,9 @@ st_log_scan(struct st_log *l, bool verify, int64_t recovery_point)
 {
 	struct check c = {.log = l, .recovery_point = recovery_point, .from = -1};
 	struct st_epochs had = {0};
-	enum rk_err err = build_row(l, &c.tags);
+	enum rk_err err = build_row(&c);
 
-	c.cut = l->hot->cutting;
+	c.cut = c.interrupted = l->hot->cutting;
 	if (err == RK_OK)
 		err = load_epochs(l);
 	if (err == RK_OK && verify && st_log_load_epochs(l, &had) != RK_OK)

@@ -4,11 +4,13 @@
  * elsewhere. The log with the later last record stays; between equals the metadata decides. The other log may hold the
  * only copy of acknowledged records, so it is set aside and never deleted. */
 #include "src/core/dirs/promised.h"
+#include "base/rare.h"
+#include "storage/dir/inventory.h"
 #include "storage/dir/pledge.h"
 
 struct tip {
 	bool readable;
-	bool foreign; /* it belongs to an earlier topic of that name */
+	bool foreign; /* it belongs to an earlier topic of that name, or nothing shows that it does not */
 	int32_t epoch;
 	int64_t end;
 };
@@ -26,7 +28,8 @@ tip_of(struct core_partition *p, uint8_t dir)
 	tip.epoch = st_log_last_epoch(log);
 	tip.end = st_log_end(log);
 	tip.readable = st_log_topic_id(log, &id) == RK_OK && tip.epoch != ST_EPOCH_UNREAD;
-	tip.foreign = tip.readable && !rk_uuid_zero(id) && !rk_uuid_eq(id, p->topic->id);
+	tip.foreign = tip.readable && !rk_uuid_eq(id, p->topic->id)
+	    && !(rk_uuid_zero(id) && st_inventory_has(c->dir[dir], p->topic->id, p->index));
 	(void)!st_log_close(log);
 	return tip;
 }
@@ -53,6 +56,7 @@ core_duplicate_resolve(struct core_partition *p, uint8_t dir)
 	uint8_t stays = second_stays ? dir : p->dir, goes = second_stays ? p->dir : dir;
 	struct tip kept = second_stays ? second : first, other = second_stays ? first : second;
 
+	RK_RARE("inventory: a partition has two folders");
 	rk_say(RK_WARN, "%s-%d exists in two log directories. Using the copy in %s (end offset %" PRId64 "). The copy in %s "
 	    "(end offset %" PRId64 ") is renamed to end in -stray; check it with rookery-dump-log before you remove it.",
 	    p->topic->name.at, p->index, st_dir_path(c->dir[stays]), kept.end, st_dir_path(c->dir[goes]), other.end);

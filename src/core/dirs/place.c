@@ -3,8 +3,14 @@
  * The controller knows of every replica the directory it lies in (KIP-858), because it moves leaders away from
  * a directory that fails. A partition whose directory it does not know, or knows otherwise, stands in
  * core->misplaced until the node has told it (src/node/broker/dirs.c); while that request is under way, and until the
- * record comes, it stands in core->placing. */
-#include "src/core/inside.h"
+ * record comes, it stands in core->placing.
+ *
+ * A single replica that cannot be written is reported in the "lost" directory. The controller then treats it like a
+ * replica in a failed directory, until a later process reports its real directory. */
+#include "src/core/dirs/promised.h"
+#include "base/rare.h"
+
+static const struct rk_uuid lost_dir = {.id[15] = 2}; /* DirectoryId.LOST */
 
 static int32_t
 place_of(const struct core *c, const struct kp_partition_record *r)
@@ -26,6 +32,8 @@ told_by(const struct core *c, const struct kp_partition_record *r)
 	for (uint32_t d = 0; d < c->dirs; d++)
 		if (rk_uuid_eq(r->directories.at[at], st_dir_id(c->dir[d])))
 			return (uint8_t)d;
+	if (rk_uuid_eq(r->directories.at[at], lost_dir))
+		return CORE_DIR_LOST;
 	return rk_uuid_zero(r->directories.at[at]) ? CORE_DIR_NONE : CORE_DIR_OTHER;
 }
 
@@ -64,6 +72,8 @@ must_tell(const struct core_partition *p, uint8_t want)
 
 	if (st_dir_failed(d))
 		return p->told == CORE_DIR_NONE && want == p->dir && !rk_uuid_zero(st_dir_id(d));
+	if (p->unwritable) /* no other replica can take over from a single one */
+		return p->told != CORE_DIR_UNTOLD && p->told != CORE_DIR_LOST && p->replicas > 1;
 	return (p->unassign || (p->told != CORE_DIR_UNTOLD && p->told != want)) && !p->offline;
 }
 
@@ -111,6 +121,8 @@ core_misplaced_take(struct core *c, struct rk_uuid *dir)
 	rk_list_add(&c->placing, &p->place);
 	uint8_t want = core_wanted_dir(p);
 	*dir = p->unassign && p->told == want ? (struct rk_uuid){ 0 } : st_dir_id(c->dir[want]);
+	if (p->unwritable)
+		*dir = lost_dir;
 	return p;
 }
 
@@ -145,6 +157,27 @@ take_offline(struct core_partition *p)
 	p->unsynced = false;
 	core_place(p);
 	core_wake_all(p, RK_KAFKA_STORAGE_ERROR);
+}
+
+enum rk_err
+core_check_writable(struct core_partition *p)
+{
+	struct st_dir *d = core_of(p)->dir[p->dir];
+	enum rk_err err = st_dir_check_writable(d, p->topic->name, p->index);
+
+	rk_assert(p->found && p->log == NULL);
+	if (err != RK_KAFKA_STORAGE_ERROR)
+		return RK_OK; /* opening the log meets the other errors again */
+	RK_RARE("recovery: a replica's folder cannot be written");
+	rk_say(RK_ERROR, "The replica %s-%d is offline on this broker, because its files in %s cannot be read and "
+	    "written. Give the folder to the user that runs this node (chown -R, chmod -R u+rwX), check that its disk is "
+	    "mounted read-write, and restart the node.", p->topic->name.at, p->index, st_dir_path(d));
+	p->broken = p->offline = p->unwritable = true;
+	rk_list_del(&p->place);
+	core_place(p);
+	if (p->told == CORE_DIR_UNTOLD && p->replicas > 1) /* this metadata.version cannot mark a single replica */
+		st_dir_fail(d, "a partition's folder cannot be written");
+	return RK_KAFKA_STORAGE_ERROR;
 }
 
 static void
@@ -194,7 +227,7 @@ core_missing_look(struct core *c)
 	for (struct core_topic *t = missing ? core_topics_walk(c, NULL) : NULL; t != NULL; t = core_topics_walk(c, t))
 		for (uint32_t i = 0; i < t->partitions; i++) {
 			struct core_partition *p = t->partition[i];
-			if (p == NULL || p->found || p->log != NULL || p->told != CORE_DIR_OTHER)
+			if (p == NULL || p->found || p->log != NULL || (p->told != CORE_DIR_OTHER && p->told != CORE_DIR_LOST))
 				continue;
 			take_offline(p);
 			count++;

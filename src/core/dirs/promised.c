@@ -1,6 +1,8 @@
 /* promised.c - whether this node still has what others were told it has (storage/dir/pledge.h): what the logs
  * themselves cannot see when they are checked. */
 #include "src/core/dirs/promised.h"
+#include "base/rare.h"
+#include "src/core/partition/offsets.h"
 #include "storage/dir/inventory.h"
 #include "storage/dir/pledge.h"
 
@@ -35,6 +37,7 @@ has_folder(const struct core_partition *p)
 static void
 note_loss(struct check *k, struct core_partition *p, uint8_t dir)
 {
+	RK_RARE("inventory: the folder of a partition is missing");
 	st_pledge_break(k->core->dir[dir], "the folder of a partition is missing");
 	if (k->lost++ == 0)
 		k->first_lost = p;
@@ -47,6 +50,7 @@ recover_moved(struct core_partition *p, struct st_dir *from)
 {
 	struct st_log *log;
 
+	RK_RARE("inventory: a folder was moved by hand after a crash");
 	st_pledge_break(from, "a partition's folder was moved to another directory after a crash");
 	if (core_open(p, &log) == RK_OK)
 		return;
@@ -55,12 +59,48 @@ recover_moved(struct core_partition *p, struct st_dir *from)
 	p->broken = p->offline = true;
 }
 
+/* For a folder that the inventory does not list for this topic. Without the topic's ID it may be left from an earlier
+ * topic of the same name, whose first sync a power failure interrupted. Kafka sets such a folder aside too. */
+static void
+check_identity(struct check *k, struct core_partition *p)
+{
+	struct st_dir *d = k->core->dir[p->dir];
+	struct st_found f;
+	struct rk_uuid id;
+	enum rk_err err = st_dir_topic_id(d, p->topic->name, p->index, &id);
+
+	if (err == RK_OK && rk_uuid_eq(id, p->topic->id))
+		return;
+	if (err != RK_OK) {
+		if (core_check_writable(p) == RK_OK)
+			st_dir_fail(d, "the topic ID of a partition cannot be read");
+		p->broken = p->offline = true;
+		return;
+	}
+	if (rk_uuid_zero(id))
+		RK_RARE("inventory: a folder without a topic ID is set aside");
+	else
+		RK_RARE("inventory: the folder of an earlier topic is set aside");
+	if (rk_uuid_zero(id) && st_dir_lookup(d, p->topic->name, p->index, &f) && (f.recovery_point > 0 || f.high > 0))
+		st_pledge_break(d, "a folder with synced records has no topic ID");
+	rk_say(RK_WARN, "The folder of %s-%d in %s %s. Renaming it to end in -stray.", p->topic->name.at, p->index,
+	    st_dir_path(d), rk_uuid_zero(id) ? "has no topic ID, so it may belong to an earlier topic with the same name"
+					     : "has the topic ID of another topic with the same name");
+	if (st_dir_stray(d, p->topic->name, p->index) != RK_OK)
+		st_dir_fail(d, "a stray partition folder could not be renamed");
+	p->found = false;
+	core_offsets_load(p, -1);
+}
+
 static void
 check_entry(void *arg, struct rk_uuid topic_id, int32_t index)
 {
 	struct check *k = arg;
 	struct core_partition *p = core_partition(core_topic_of(k->core, topic_id), index);
 
+	if (p != NULL && p->found && !p->offline && p->dir != k->dir
+	    && !st_inventory_has(k->core->dir[p->dir], topic_id, index))
+		check_identity(k, p); /* before recover_moved opens it */
 	if (p != NULL && p->offline)
 		return;
 	if (p != NULL && has_folder(p) && p->dir == k->dir) {
@@ -125,6 +165,10 @@ core_inventory_check(struct core *c, const struct meta_view *view)
 		for (uint32_t i = 0; i < t->partitions; i++) {
 			struct core_partition *p = t->partition[i];
 			if (p == NULL || p->offline || p->visit == k.done)
+				continue;
+			if (p->found)
+				check_identity(&k, p);
+			if (p->offline)
 				continue;
 			if (!has_folder(p))
 				check_absent(&k, p, view);

@@ -12,6 +12,10 @@ void core_inventory_remove(const struct core_partition *, uint8_t dir); /* befor
  * the inventory up to date. Waits. */
 void core_inventory_check(struct core *, const struct meta_view *);
 
+/* --- place.c */
+/* Before the folder's log is opened. If it cannot be written, takes the replica offline and has the controller told. */
+rk_must_use enum rk_err core_check_writable(struct core_partition *);
+
 /* --- duplicate.c */
 /* At start: the partition was found in p->dir, and now in dir too. One of the two folders is set aside as a stray.
  * True: dir has the one that stays. Waits. */

@@ -94,15 +94,22 @@ open_found(struct core_partition *p)
 	uint32_t losses = st_pledge_losses(c->dir[p->dir]);
 
 	rk_assert(p->log == NULL && p->found);
-	enum rk_err err = st_log_open(
-	    c->dir[p->dir], p->topic->name, p->index, c->clean[p->dir], &p->topic->rules, &log);
+	enum rk_err err = core_check_writable(p);
+	if (err != RK_OK)
+		return err;
+	err = st_log_open(c->dir[p->dir], p->topic->name, p->index, c->clean[p->dir], &p->topic->rules, &log);
+	if (err == RK_OK && (err = st_log_topic_id(log, &id)) != RK_OK) {
+		st_log_free(log); /* whose is it? */
+		log = NULL;
+	}
+	/* core_inventory_check has left only folders that the inventory lists for this topic. */
+	if (err == RK_OK && !rk_uuid_zero(id) && !rk_uuid_eq(id, p->topic->id))
+		st_pledge_break(c->dir[p->dir], "a partition's folder was replaced by that of another topic");
 	/* The controller may count on this replica by now. Only a failed directory tells it otherwise. */
 	if (c->loaded && p->replicas > 1 && st_pledge_losses(c->dir[p->dir]) != losses) {
 		st_log_free(log);
 		err = RK_CORRUPT_MESSAGE;
 	}
-	if (err == RK_OK && (err = st_log_topic_id(log, &id)) != RK_OK)
-		st_log_free(log); /* whose is it? */
 	if (err == RK_NO_DESCRIPTOR || err == RK_NO_SPACE)
 		return err; /* said already; the next who asks tries again */
 	if (err != RK_OK) {

@@ -7,6 +7,7 @@
  *	STANDING    the logs are there: the next heartbeat asks to be unfenced
  *	IN          unfenced: clients are served */
 #include "base/mem.h"
+#include "base/rare.h"
 #include "base/say.h"
 #include "src/node/broker/broker.h"
 #include "src/node/broker/broker_in.h"
@@ -37,6 +38,7 @@ node_broker_takes_back(struct node_broker *b)
 
 	if (b->previous_epoch < 0 || b->served || !node_pledge_broken(n))
 		return false;
+	RK_RARE("pledge: the broker registers again after it found a loss");
 	rk_say(RK_WARN, "Log recovery found that acknowledged records are missing on this broker. It registers again "
 	    "as after an unclean shutdown, and rejoins each ISR after it has caught up.");
 	n->broker_incarnation = rk_env_uuid(n->env);

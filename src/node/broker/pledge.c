@@ -20,6 +20,7 @@
  * The only broker of a cluster does not say so: nobody could take over from it, and its partitions are to get a new
  * leader epoch, which after a clean stop they do not. */
 #include "src/node/broker/broker.h"
+#include "base/rare.h"
 #include "src/node/inside.h"
 #include "src/node/quorum/quorum.h"
 #include "storage/dir/pledge.h"
@@ -55,6 +56,8 @@ directory_missing(struct node *n)
 		before = (uint32_t)rk_max(before, st_pledge_dirs(n->dir[i]));
 		st_pledge_set_dirs(n->dir[i], online);
 	}
+	if (before > online)
+		RK_RARE("pledge: a log directory is missing");
 	if (before > online)
 		rk_say(RK_WARN, "This broker had %" PRIu32 " log directories and now has %" PRIu32 " online. It registers as "
 		    "after an unclean shutdown, and rejoins each ISR after it has caught up.", before, online);
@@ -96,8 +99,10 @@ node_pledge_renew(struct node *n, int64_t clean, bool asks)
 		previous = last.epoch;
 	}
 	struct rk_uuid before = holds && asks && previous >= 0 ? asker(n, last.incarnation) : none;
-	if (!rk_uuid_zero(before))
+	if (!rk_uuid_zero(before)) {
+		RK_RARE("pledge: the incarnation ID of the last process is reused");
 		n->broker_incarnation = before;
+	}
 	for (uint32_t i = 0; i < n->dirs; i++)
 		if (!st_dir_failed(n->dir[i])
 		    && st_pledge_give(n->dir[i], holds ? last.incarnation : none, n->broker_incarnation, asks) != RK_OK)

@@ -13,7 +13,7 @@ from node import Report
 from raw import Closed, batch
 
 BOOT_ID = "/proc/sys/kernel/random/boot_id"
-PARTITIONS, PATIENCE = 2, 90
+PARTITIONS, PATIENCE, BLOCK = 2, 90, 4096
 
 
 def wait(what, condition):
@@ -252,7 +252,47 @@ def down(p, topic="down", restart=False):
     p.one_returns_first(leads=False)
 
 
-CASES = {"crash": crash, "stop": stop, "folder": folder, "chmod": chmod, "restore": restore, "switch": switch, "down": down,
+def zeroed(p):
+    p.create("zeroed")
+    for _ in range(4):  # too few rounds for the journal, which would restore the block
+        p.produce(300)
+    p.one.kill()
+    with open(os.path.join(p.folders(p.dirs[0])[0], f"{0:020}.log"), "r+b") as f:
+        f.seek(2 * BLOCK)
+        f.write(bytes(BLOCK))
+    p.one_returns_first(leads=False)
+
+
+def unwritable(p, topic="unwritable", path=""):
+    """Broker 1 runs without root's privileges, and another user owns the folder or the segment of one partition."""
+    def state(member, index):
+        return [(leader, sorted(isr)) for i, leader, _, isr in p.partitions(member) if i == index][0]
+
+    p.create(topic)
+    p.produce()
+    assert p.one.term() == 0
+    folder = p.folders(p.dirs[0])[0]
+    bad, owned = int(folder[-1]), os.path.join(folder, path)
+    os.chown(owned, 1000, 1000)
+    p.one.argv = lambda: ["setpriv", "--bounding-set=-all", "--inh-caps=-all", ROOKERY, "server", p.one.properties]
+    p.start(p.one)
+    wait("the writable replica is in sync", lambda: state(p.two, 1 - bad)[1] == [1, 2])
+    p.check("the other replica does not join the ISR", state(p.two, bad) == (2, [2]), state(p.two, bad))
+    p.check("broker 1 logs the file and the remedy", owned.rstrip("/") in p.one.words() and "chown -R" in p.one.words(), p.one.words())
+    assert p.two.term() == 0
+    wait("broker 1 leads the writable replica", lambda: state(p.one, 1 - bad)[0] == 1)
+    p.check("it is not elected from the ELR for the other", state(p.one, bad)[0] == -1, state(p.one, bad))
+    p.check("it keeps running", p.one.runs() and p.one.term() == 0, p.one.words())
+    os.chown(owned, 0, 0)
+    del p.one.argv
+    p.start(p.one)
+    wait("the repaired replica is elected", lambda: state(p.one, bad)[0] == 1)
+    p.start(p.two)
+    p.check_records("after the repair")
+
+
+CASES = {"zeroed": zeroed, "unwritable": unwritable, "segment": lambda p: unwritable(p, "segment", f"{0:020}.log"),
+         "crash": crash, "stop": stop, "folder": folder, "chmod": chmod, "restore": restore, "switch": switch, "down": down,
          "twice": lambda p: down(p, "twice", restart=True), "remount": remount, "killed": killed,
          "chmod-late": lambda p: chmod(p, "chmod-late", 61)}
 

@@ -1,0 +1,91 @@
+/* folder.c - what can be found out about a partition's folder without opening its log. See dir.h. */
+#include "storage/log/log_in.h"
+#include "storage/text.h"
+
+struct probe {
+	struct st_dir *dir;
+	char folder[PATH_MAX];
+	int64_t last_segment;
+	enum rk_err err;
+};
+
+static bool
+folder_path(struct st_dir *d, struct rk_str topic, int32_t partition, const char *name, char to[PATH_MAX])
+{
+	const struct st_entry *e = st_dir_entry(d, topic, partition, false);
+	int n = snprintf(to, PATH_MAX, "%s/%.*s-%" PRId32 "%s%s", d->path, topic.len, topic.at, partition,
+	    e == NULL || e->tail == NULL ? "" : e->tail, name);
+
+	return n > 0 && n < PATH_MAX;
+}
+
+static void
+note_segment(void *arg, const char *name, bool is_dir)
+{
+	struct probe *p = arg;
+	int64_t base;
+	const char *kind = st_text_offset_name(name, &base);
+
+	if (!is_dir && kind != NULL && strcmp(kind, ".log") == 0)
+		p->last_segment = rk_max(p->last_segment, base);
+}
+
+/* Files that are only renamed or removed, such as checkpoints and markers, need just the folder's permission. */
+static void
+check_file(void *arg, const char *name, bool is_dir)
+{
+	static const char *const written[] = {".index", ".timeindex", ".txnindex", ".snapshot", ".batches"};
+	struct probe *p = arg;
+	char path[PATH_MAX];
+	int64_t base;
+	const char *kind = st_text_offset_name(name, &base);
+
+	if (is_dir || kind == NULL || p->err != RK_OK)
+		return;
+	bool needed = strcmp(kind, ".log") == 0;
+	for (uint32_t i = 0; base >= p->last_segment && i < rk_countof(written); i++)
+		needed |= strcmp(kind, written[i]) == 0;
+	if (needed)
+		p->err = snprintf(path, sizeof path, "%s/%s", p->folder, name) < PATH_MAX ? rk_path_writable(p->dir->env, path)
+											 : RK_KAFKA_STORAGE_ERROR;
+}
+
+enum rk_err
+st_dir_check_writable(struct st_dir *d, struct rk_str topic, int32_t partition)
+{
+	struct probe p = {.dir = d, .last_segment = -1};
+
+	if (d->env->world->path_writable == NULL)
+		return RK_OK;
+	enum rk_err err = folder_path(d, topic, partition, "", p.folder) ? rk_path_writable(d->env, p.folder)
+									 : RK_KAFKA_STORAGE_ERROR;
+	if (err == RK_OK)
+		err = rk_dir_list(d->env, p.folder, note_segment, &p);
+	if (err == RK_OK)
+		err = rk_dir_list(d->env, p.folder, check_file, &p);
+	return err == RK_OK ? p.err : err;
+}
+
+enum rk_err
+st_dir_topic_id(struct st_dir *d, struct rk_str topic, int32_t partition, struct rk_uuid *id)
+{
+	static const char key[] = "topic_id: ";
+	char path[PATH_MAX];
+	struct rk_arena a;
+	struct rk_str text;
+
+	*id = (struct rk_uuid){{0}};
+	if (!folder_path(d, topic, partition, "/partition.metadata", path))
+		return RK_KAFKA_STORAGE_ERROR;
+	rk_arena_init(&a, 65536);
+	enum rk_err err = rk_env_slurp(d->env, path, &a, &text);
+	const char *at = err == RK_OK ? strstr(text.at, key) : NULL;
+	if (at != NULL)
+		at += sizeof key - 1;
+	if (err == RK_OK && (at == NULL || !rk_uuid_parse((struct rk_str){at, (int32_t)strcspn(at, " \r\n")}, id))) {
+		*id = (struct rk_uuid){{0}};
+		rk_say(RK_WARN, "%s has no valid topic ID.", path);
+	}
+	rk_arena_free(&a);
+	return err == RK_NOT_FOUND ? RK_OK : err;
+}
