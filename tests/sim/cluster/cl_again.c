@@ -9,7 +9,7 @@
 #include "protocol/gen/keys.h"
 #include "protocol/gen/offset_commit.h"
 #include "protocol/gen/offset_fetch.h"
-#include "tests/sim/cluster/cluster.h"
+#include "tests/sim/cluster/cl_corrupt.h"
 
 enum { TIMEOUT = 6 * SECOND, LOST = 50 };
 #define GROUP rk_lit("again")
@@ -206,6 +206,9 @@ go(void *arg, bool lost)
 
 	if (lost || cl->ending || cl->failure[0] != 0)
 		return;
+	cl_first_sync_check(cl, TOPIC);
+	if (g->made && !g->leaves && cl->producing)
+		cl_first_sync_write(g, TOPIC);
 	if (g->leaves || (g->made && cl->producing && sim_chance(cl->sim, 50000))) {
 		g->leaves = true;
 		delete(g);

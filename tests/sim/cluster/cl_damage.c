@@ -1,8 +1,9 @@
-/* cl_damage.c - a bit flips in a closed segment, and the scrub must repair it from another replica. See cluster.h.
+/* cl_damage.c - a batch of a closed segment is damaged, and the scrub must repair it. See cluster.h.
  *
- * The segment lies below the recovery point. Recovery reads it only if it ends exactly there, and then truncates the
- * log. One batch is damaged at a time, and meanwhile no other copy is put at risk. Fetches do not check CRCs, so
- * consumers may be sent that batch. */
+ * A bit flips, or some of the batch's records read as zeros. In half of the cases the node is down meanwhile. The
+ * segment lies below the recovery point. Recovery reads it only if it ends exactly there, and then truncates the log.
+ * One batch is damaged at a time, and meanwhile no other copy is put at risk. Fetches do not check CRCs, so consumers
+ * may be sent that batch. cl_corrupt.c damages the rest of a log. */
 #include "src/node/node.h"
 #include "tests/sim/cluster/cluster.h"
 
@@ -68,14 +69,44 @@ choose_segment(void *arg, const char *path, struct sim_inode *inode, uint64_t si
 	snprintf(s->path, sizeof s->path, "%s", path);
 }
 
-static bool
-note_batch(void *arg, const struct cl_batch *b)
-{
-	struct cl_damage *d = arg;
+struct choice {
+	struct cl_damage damage;
+	const struct search *search;
+	uint64_t pos, next_pos; /* of the chosen batch, and of the one that is visited next */
+	uint32_t candidates;
+};
 
-	d->hash = b->hash;
-	d->bytes = (uint32_t)kp_batch_bytes(b->at);
-	return false;
+static bool
+choose_batch(void *arg, const struct cl_batch *b)
+{
+	struct choice *c = arg;
+	uint8_t head[KP_BATCH_HEAD];
+
+	if (!sim_inode_peek(c->search->inode, true, c->next_pos, head, sizeof head) || memcmp(head, b->at, sizeof head) != 0)
+		return false; /* it is in the next segment */
+	if (sim_below(c->search->sim, ++c->candidates) == 0) {
+		c->damage.base = b->base;
+		c->damage.hash = b->hash;
+		c->damage.bytes = (uint32_t)kp_batch_bytes(b->at);
+		c->pos = c->next_pos;
+	}
+	c->next_pos += (uint64_t)kp_batch_bytes(b->at);
+	return true;
+}
+
+/* No node reads a closed segment as it ends, so the damage might as well have come afterwards. */
+static void
+take_down(struct cl_node *n)
+{
+	int64_t how = sim_below(n->cl->sim, 6);
+
+	if (how >= 3)
+		return;
+	if (how == 0)
+		cl_node_stop(n);
+	else
+		cl_node_die(n, how == 1);
+	cl_restart_within(n, 3 * SECOND);
 }
 
 void
@@ -93,14 +124,18 @@ cl_damage(struct cl_node *n)
 	sim_disk_each(n->disk, true, dir, read_checkpoint, &s);
 	sim_disk_each(n->disk, false, folder, find_newest, &s);
 	sim_disk_each(n->disk, false, folder, choose_segment, &s);
-	struct cl_damage d = { .node = n, .part = s.part, .base = s.base };
-	if (s.inode == NULL || !cl_look(n, s.part, s.base, true, note_batch, &d) || d.bytes == 0)
+	struct choice c = { .damage = { .node = n, .part = s.part }, .search = &s };
+	if (s.inode == NULL || !cl_look(n, s.part, s.base, true, choose_batch, &c) || c.damage.bytes <= KP_BATCH_HEAD)
 		return;
-	uint64_t pos = KP_BATCH_HEAD + (uint64_t)sim_below(cl->sim, d.bytes - KP_BATCH_HEAD);
-	if (!sim_disk_flip(n->disk, s.path, pos * 8))
+	/* The first record's length is never zero. */
+	uint64_t pos = c.pos + KP_BATCH_HEAD, len = 1 + (uint64_t)sim_below(cl->sim, c.damage.bytes - KP_BATCH_HEAD);
+	bool zeros = sim_chance(cl->sim, 300000);
+	if (zeros ? !sim_disk_zero(n->disk, s.path, pos, len) : !sim_disk_flip(n->disk, s.path, (pos + len - 1) * 8))
 		return;
-	cl->damage = d;
-	cl_tell(cl, "node %d: a bit flips at position %" PRIu64 " of %s", n->id, pos, s.path);
+	cl->damage = c.damage;
+	cl_tell(cl, "node %d: %s in the batch at position %" PRIu64 " (offset %" PRId64 ") of %s", n->id,
+	    zeros ? "records read as zeros" : "a bit flips", c.pos, c.damage.base, s.path);
+	take_down(n);
 }
 
 /* After such a truncation the later batches are gone too. The broker must leave the ISR and ELR before it serves. */

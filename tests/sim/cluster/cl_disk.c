@@ -5,7 +5,10 @@
  *
  * A loss destroys one copy of acknowledged records. The node is "empty-handed" until it is back in every ISR, and
  * meanwhile no other copy is put at risk: no cluster survives the loss of all copies. */
-#include "tests/sim/cluster/cluster.h"
+#include "src/node/inside.h"
+#include "storage/dir/journal.h"
+#include "tests/sim/cluster/cl_corrupt.h"
+#include "tests/sim/cluster/cl_progress.h"
 
 enum { ALWAYS = 1000000, HALF = 500000 };
 
@@ -130,7 +133,7 @@ cl_disk_lose(struct cl_node *n, enum cl_loss loss)
 	n->loss = loss;
 	n->empty_handed = true;
 	n->rejoined = false;
-	n->cl->losses += loss != CL_LOSS_UNREADABLE && loss != CL_LOSS_UNMOUNTED;
+	n->cl->losses += loss != CL_LOSS_UNREADABLE && loss != CL_LOSS_UNMOUNTED && loss != CL_LOSS_READ_ONLY;
 }
 
 enum cl_loss
@@ -138,6 +141,10 @@ cl_some_loss(struct cl_node *n)
 {
 	enum cl_loss loss = CL_LOSS_WIPED + (enum cl_loss)sim_below(n->cl->sim, CL_LOSSES - CL_LOSS_WIPED);
 
+	if (sim_chance(n->cl->sim, 150000))
+		return CL_LOSS_READ_ONLY;
+	if (sim_chance(n->cl->sim, 300000) || (loss == CL_LOSS_MOVED && (n->second[0] == 0 || n->unlisted != NULL)))
+		return CL_LOSS_CORRUPT;
 	if (loss == CL_LOSS_UNLISTED && (n->second[0] == 0 || n->unlisted != NULL))
 		return CL_LOSS_WIPED;
 	return loss;
@@ -178,24 +185,83 @@ bring_back(struct cl_node *n, const char *name, const char *path)
 	cl_tell(n->cl, "node %d: %s is back", n->id, path);
 }
 
-static void
-lose_folder(struct cl_node *n)
+/* The folder of a random partition. False: the node has none. */
+static bool
+some_folder(struct cl_node *n, char path[static 160])
 {
 	struct cl *cl = n->cl;
 	struct cl_topic *t = cl->plan.topics == 0 || sim_chance(cl->sim, 200000) ? &cl->inner[sim_below(cl->sim, CL_INNER)]
 	    : &cl->topic[sim_below(cl->sim, cl->plan.topics)];
-	char name[sizeof n->lost_folder], path[160];
+	int index = (int)sim_below(cl->sim, t->parts);
 
-	snprintf(name, sizeof name, "%s-%d", t->name, (int)sim_below(cl->sim, t->parts));
 	for (uint32_t i = 0; i < (n->second[0] == 0 ? 1 : 2); i++) {
-		snprintf(path, sizeof path, "%s/%s", directory(n, i), name);
-		n->lost_folder[0] = 0;
-		if (!put_away(n, path, "folder"))
-			continue;
-		cl_tell(cl, "node %d loses %s", n->id, path);
-		memcpy(n->lost_folder, name, sizeof name);
+		snprintf(path, 160, "%s/%s-%d", directory(n, i), t->name, index);
+		if (sim_disk_writable(n->disk, path) != RK_NOT_FOUND)
+			return true;
+	}
+	return false;
+}
+
+static void
+lose_folder(struct cl_node *n)
+{
+	char path[160];
+
+	n->lost_folder[0] = 0;
+	if (!some_folder(n, path) || !put_away(n, path, "folder"))
+		return;
+	cl_tell(n->cl, "node %d loses %s", n->id, path);
+	snprintf(n->lost_folder, sizeof n->lost_folder, "%s", strrchr(path, '/') + 1);
+}
+
+/* An operator moves it to the other directory, without its journal entries and checkpoint lines. */
+static void
+move_folder(struct cl_node *n)
+{
+	char from[160], to[300];
+
+	if (!some_folder(n, from))
+		return;
+	const char *other = strncmp(from, n->data, strlen(n->data)) == 0 ? n->second : n->data;
+	snprintf(to, sizeof to, "%s%s", other, strrchr(from, '/'));
+	if (sim_disk_move(n->disk, from, to))
+		cl_tell(n->cl, "node %d: %s is moved to %s", n->id, from, to);
+}
+
+static void
+lose_journal(struct cl_node *n, const char *dir)
+{
+	char path[160];
+
+	snprintf(path, sizeof path, "%s/" ST_JOURNAL_FILE, dir);
+	if (put_away(n, path, "journal"))
+		cl_tell(n->cl, "node %d loses %s", n->id, path);
+}
+
+/* The operator repairs the permissions and restarts the node. */
+static void
+end_read_only(void *arg, bool lost)
+{
+	struct cl_node *n = arg;
+
+	if (lost || n->read_only[0] == 0 || n->state != CL_UP)
+		return;
+	cl_progress_on_fault(n->cl);
+	cl_node_stop(n);
+	cl_restart_within(n, SECOND);
+}
+
+/* The node is not spoilt: it must keep running, and serve its other partitions. */
+static void
+make_read_only(struct cl_node *n)
+{
+	if (!some_folder(n, n->read_only)) {
+		n->read_only[0] = 0;
 		return;
 	}
+	sim_disk_faults(n->disk)->read_only = n->read_only;
+	cl_tell(n->cl, "node %d: %s is read-only until the next start", n->id, n->read_only);
+	cl_after(n->cl, SECOND + sim_below(n->cl->sim, 12 * SECOND), end_read_only, n);
 }
 
 /* It never replaces the folder that the node has made meanwhile: that would be a second loss. */
@@ -238,6 +304,18 @@ lose(struct cl_node *n)
 	case CL_LOSS_UNMOUNTED:
 		n->unmounted = put_away(n, dir, "unmounted") ? dir : NULL;
 		break;
+	case CL_LOSS_READ_ONLY:
+		make_read_only(n);
+		break;
+	case CL_LOSS_MOVED:
+		move_folder(n);
+		break;
+	case CL_LOSS_JOURNAL:
+		lose_journal(n, dir);
+		break;
+	case CL_LOSS_CORRUPT:
+		cl_corrupt(n);
+		break;
 	default:
 		break;
 	}
@@ -250,7 +328,9 @@ cl_disk_before_start(struct cl_node *n)
 	struct sim_faults *f = sim_disk_faults(n->disk);
 	struct cl *cl = n->cl;
 
-	f->unreadable = NULL;
+	f->unreadable = f->read_only = NULL;
+	n->read_only[0] = 0;
+	cl_corrupt_before_start(n);
 	if (n->unmounted != NULL)
 		bring_back(n, "unmounted", n->unmounted);
 	n->unmounted = NULL;
@@ -262,17 +342,36 @@ cl_disk_before_start(struct cl_node *n)
 	}
 	if (n->lost_folder[0] != 0 && sim_chance(cl->sim, HALF))
 		return_folder(n);
-	if (!cl->chaos && (n->loss == CL_LOSS_UNREADABLE || n->loss == CL_LOSS_UNMOUNTED))
+	if (!cl->chaos && n->loss >= CL_LOSS_UNREADABLE && n->loss <= CL_LOSS_READ_ONLY)
 		n->loss = CL_LOSS_NONE; /* the time of faults is over, and nobody would restart the node */
 	if (n->loss != CL_LOSS_NONE)
 		lose(n);
 	if (sim_chance(cl->sim, 300000))
 		sim_disk_evict(n->disk, HALF);
 	n->spoilt = n->failing || f->unreadable != NULL || n->unmounted != NULL;
+	if (n->corrupt.part != NULL && n->corrupt.hidden) {
+		n->spoilt = true;
+		n->rejoined = false;
+	}
+}
+
+void
+cl_disk_check(struct cl_node *n)
+{
+	char path[PATH_MAX];
+
+	cl_corrupt_check(n);
+	if (n->read_only[0] == 0 || n->state == CL_DOWN || sim_disk_faults(n->disk)->read_only == NULL)
+		return;
+	const char *name = strrchr(n->read_only, '/') + 1, *dash = strrchr(name, '-');
+	const struct core_partition *p =
+	    core_partition(core_topic_named(n->node->core, (struct rk_str){ name, (int32_t)(dash - name) }), atoi(dash + 1));
+	if (p != NULL && p->log != NULL && strcmp(st_log_path(p->log, path), n->read_only) == 0)
+		cl_fail(n->cl, "node %d uses the read-only folder %s as a replica", n->id, name);
 }
 
 bool
 cl_disk_excused(const struct cl_node *n)
 {
-	return n->empty_handed && (!n->rejoined || n->unmounted != NULL);
+	return n->empty_handed && (!n->rejoined || n->unmounted != NULL || (n->corrupt.part != NULL && n->corrupt.hidden));
 }

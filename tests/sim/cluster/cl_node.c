@@ -6,6 +6,7 @@
 #include "storage/dir/pledge.h"
 #include "storage/log/log_in.h"
 #include "storage/metadata/mdb.h"
+#include "tests/sim/cluster/cl_corrupt.h"
 #include "tests/sim/cluster/cl_rights.h"
 #include "tests/sim/cluster/cl_racks.h"
 
@@ -499,6 +500,7 @@ cl_nodes_look(struct cl *cl)
 	for (uint32_t i = 0; i < cl->nodes; i++) {
 		struct cl_node *n = &cl->node[i];
 		n->spoilt |= failed_beyond_reserve(n);
+		cl_disk_check(n);
 		if (n->state == CL_STOPPING && n->stopped) {
 			cl_running = n;
 			sim_world_crash(&n->w, false); /* the process exits: nobody is told any more */

@@ -57,7 +57,14 @@ enum cl_fault { /* cl_chaos.c says what each is */
 
 enum cl_loss { /* cl_disk.c */
 	CL_LOSS_NONE, CL_LOSS_CACHE, CL_LOSS_WIPED, CL_LOSS_FOLDER, CL_LOSS_UNLISTED, CL_LOSS_UNREADABLE, CL_LOSS_UNMOUNTED,
-	CL_LOSSES
+	CL_LOSS_READ_ONLY, CL_LOSS_MOVED, CL_LOSS_JOURNAL, CL_LOSS_CORRUPT, CL_LOSSES
+};
+
+struct cl_corruption { /* cl_corrupt.c: damage that no recovery has seen yet */
+	const struct cl_part *part; /* NULL: there is none */
+	int64_t offset;             /* of the first damaged batch */
+	uint32_t boot;              /* sim_disk_crashes at that time */
+	bool hidden;                /* by a clean shutdown */
 };
 
 #define CL_KEYED_TOPIC "keyed" /* also a transactional ID */
@@ -116,6 +123,8 @@ struct cl_node {
 	enum cl_loss loss; /* takes effect before its next start */
 	const char *unlisted, *unmounted; /* the directory that is not in log.dirs; the one that is missing; or NULL */
 	char lost_folder[40]; /* the name of a partition folder that may return */
+	char read_only[160];  /* the path of a partition folder that cannot be written until the next start */
+	struct cl_corruption corrupt;
 	bool doubted;      /* it died with a disk that failed, and is not back either: it does not vouch for what it has */
 	int64_t down_until_us; /* it is not started before */
 	uint32_t lives;
@@ -286,6 +295,7 @@ struct cl_again { /* cl_again.c */
 	int64_t unsure[64];   /* of this life: sent, and never acknowledged */
 	uint32_t unsures, commits, tells;
 	int64_t told_us;      /* the last answer */
+	uint32_t written, polls; /* cl_first_sync.c: the last life that got a record; how often it still looks for a sync */
 };
 
 struct cl_deleter { /* cl_delete.c */
@@ -423,7 +433,7 @@ struct cl_crowd { /* a group, as its members know it */
 	struct { int64_t sure_us; int32_t epoch; uint32_t era; } app[CL_MEMBERS];
 };
 
-struct cl_damage { /* the first batch of a segment */
+struct cl_damage { /* one batch of a closed segment */
 	struct cl_node *node; /* NULL: nothing is damaged */
 	const struct cl_part *part;
 	int64_t base;

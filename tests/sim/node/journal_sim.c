@@ -3,7 +3,9 @@
  *	journal_sim [--seeds A-B]
  *
  * What must hold: every record that a watcher heard to be stable is there after a start, and nothing that was cut off
- * or deleted; no start takes the journal for damaged; when the disk rests, every watcher has heard of everything. */
+ * or deleted; no start takes the journal for damaged, or reports a loss after a kill on a sound disk; a start that
+ * lacks such a record after damage reports a loss; when the disk rests, every watcher has heard of everything. */
+#include "storage/dir/pledge.h"
 #include "tests/storage/journal_help.h"
 
 enum { STEPS = 600 };
@@ -27,12 +29,21 @@ faults(bool on)
 	f->space_bytes = 0;
 }
 
+/* The boot in the pledge makes the recovery after a kill stricter. */
+static void
+give_pledge(void)
+{
+	(void)!st_pledge_give(shelf.dir, (struct rk_uuid){{0}}, (struct rk_uuid){{1}}, false);
+}
+
 static void
 start(void)
 {
 	faults(false);
 	rk_assert(shelf_start() == 0);
 	rk_assert(shelf.said[0] == '\0');
+	rk_assert(faulty || shelf.dir->torn || !st_pledge_broken(shelf.dir));
+	give_pledge();
 	faults(true);
 }
 
@@ -47,6 +58,30 @@ die(bool power)
 	if (below(4) == 0)
 		shelf.journal_bytes = (uint32_t)below(18) * 8192;
 	start();
+}
+
+/* The process is killed, and then the last records of a log are damaged, or the journal is lost. */
+static void
+die_with_damage(struct shelved *s)
+{
+	const struct st_segment *last = st_log_active(s->log);
+	int64_t kind = below(4), first = s->end - 2;
+	bool tagged = s->log->copies != NULL && s->log->copies->segment == last->base;
+	char path[PATH_MAX];
+
+	if (first < rk_max(last->base, s->log->entry->recovery) || st_tail_in_use(s->log) || (kind == 2 && !tagged))
+		return;
+	uint64_t pos = last->bytes - (uint32_t)(s->batch[first].len + s->batch[first + 1].len);
+	rk_assert(st_segment_path(s->log, last->base, ".log", path));
+	shelf_die(false);
+	if (kind == 0)
+		rk_assert(sim_disk_zero(shelf.disk, path, pos, (uint64_t)s->batch[first].len));
+	else if (kind == 1)
+		rk_assert(sim_disk_flip(shelf.disk, path, (pos + 8) * 8 + (uint64_t)below(32)));
+	else
+		(void)!sim_disk_remove(shelf.disk, kind == 2 ? path : SHELF_JOURNAL);
+	rk_assert(shelf_start() == 0 || st_pledge_broken(shelf.dir));
+	give_pledge();
 }
 
 static void
@@ -109,6 +144,8 @@ seldom(int log)
 	} else if (what < 11) {
 		shelf_stop();
 		start();
+	} else if (what < 12 && s->log->hot != NULL && !st_pledge_may_be_torn(shelf.dir)) {
+		die_with_damage(s);
 	} else {
 		die(what > 12);
 	}
@@ -123,6 +160,7 @@ history(uint64_t seed, bool direct)
 	faulty = seed % 3 == 0;
 	sim_disk_faults(shelf.disk)->torn = (uint32_t)below(3) * 300000;
 	shelf.rules.segment_bytes = 8000 + below(100000);
+	shelf.rules.preallocate = below(6) == 0;
 	shelf.rules.compact = below(5) == 0;
 	shelf.rules.delete_old = true;
 	shelf.rules.retention_bytes = below(30000);

@@ -1,0 +1,274 @@
+/* cl_corrupt.c - a log is damaged while its node is down, in the range that recovery reads. See cl_corrupt.h.
+ *
+ * Bits flip, a block or the whole tail reads as zeros, a segment is shortened or removed. The damage is placed only
+ * where doc/internals/durability.md promises its detection:
+ *
+ *	below the checkpointed high watermark   every kind
+ *	after kill -9                           flipped bits and zeros, unless the zeros can be preallocated space
+ *	after a power failure                   a flipped bit in a page that has an intact batch behind it
+ *	after a clean stop                      a missing or shortened last segment, when the log is first used
+ *
+ * cl_damage.c damages the segments below the recovery point, for the scrub. */
+#include "tests/sim/cluster/cl_corrupt.h"
+#include "src/core/inside.h"
+#include "src/node/inside.h"
+#include "storage/dir/pledge.h"
+#include "storage/log/log_in.h"
+
+enum { TEXT_MAX = 1 << 16, SECTOR = 512, LENGTH_AT = 8, MAGIC_AT = 16, TRIES = 20 };
+enum kind { FLIP, FLIP_LENGTH, ZERO_BLOCK, ZERO_TAIL, SHORTEN, REMOVE, KINDS };
+
+struct target { /* a batch */
+	char path[200];
+	const struct sim_inode *inode;
+	int64_t segment, offset;
+	uint64_t pos, len, size; /* size: of the file */
+	uint64_t intact_end;     /* the position behind the file's last valid batch */
+	uint64_t last_pos;       /* of that batch */
+};
+
+struct replica {
+	struct cl_node *node;
+	const struct cl_part *part;
+	const char *dir;
+	char folder[160];
+	bool clean, killed, journaled, preallocated;
+	int64_t recovery_point, high, last_segment;
+	int64_t from, below; /* the target's base offset must be in this range */
+	uint32_t candidates;
+	struct target target;
+};
+
+/* The text of a file in the log directory; NULL: there is none. */
+static const char *
+read_text(const struct replica *r, const char *name)
+{
+	static char text[TEXT_MAX];
+	struct sim_inode *inode;
+	char path[200];
+
+	snprintf(path, sizeof path, "%s/%s", r->dir, name);
+	if (sim_disk_open(r->node->disk, path, RK_OPEN_READ, &inode) != RK_OK)
+		return NULL;
+	uint32_t size = (uint32_t)rk_min(sim_inode_size(inode), sizeof text - 1);
+	text[sim_inode_peek(inode, false, 0, text, size) ? size : 0] = '\0';
+	sim_inode_drop(r->node->disk, inode);
+	return text;
+}
+
+static int64_t
+checkpoint(const struct replica *r, const char *name)
+{
+	const char *text = read_text(r, name);
+	char line[64];
+
+	snprintf(line, sizeof line, "\n%s %d ", r->part->topic->name, r->part->index);
+	const char *at = text == NULL ? NULL : strstr(text, line);
+	return at == NULL ? -1 : strtoll(at + strlen(line), NULL, 10);
+}
+
+/* The last process had recovered its logs, and the machine has been running since. */
+static bool
+same_boot(const struct replica *r)
+{
+	const char *text = read_text(r, ".rookery-pledge");
+	char boot[24];
+
+	snprintf(boot, sizeof boot, " boot%u ", sim_disk_crashes(r->node->disk));
+	return text != NULL && strstr(text, boot) != NULL && strstr(text, " torn") == NULL;
+}
+
+/* The size of the valid batch at pos; 0: there is none. */
+static uint64_t
+batch_at(const struct sim_inode *inode, uint64_t pos, int64_t *offset)
+{
+	uint8_t head[KP_BATCH_HEAD];
+
+	if (!sim_inode_peek(inode, false, pos, head, sizeof head) || kp_batch_magic(head) != 2
+	    || kp_batch_bytes(head) <= KP_BATCH_HEAD || kp_batch_bytes(head) > 1 << 20)
+		return 0;
+	uint32_t len = (uint32_t)kp_batch_bytes(head);
+	uint8_t *batch = rk_mem_get(len);
+	bool valid = sim_inode_peek(inode, false, pos, batch, len) && kp_batch_check(batch, len) == RK_OK;
+	rk_mem_put(batch);
+	*offset = kp_batch_base(head);
+	return valid ? len : 0;
+}
+
+/* Chooses one batch of the range, each with the same chance. */
+static void
+visit_file(void *arg, const char *path, struct sim_inode *inode, uint64_t size)
+{
+	struct replica *r = arg;
+	struct target *t = &r->target;
+	char *suffix;
+	int64_t segment = strtoll(strrchr(path, '/') + 1, &suffix, 10), offset;
+	uint64_t pos = 0, last_pos = 0;
+
+	r->journaled |= strstr(suffix, ST_TAG_SUFFIX) != NULL;
+	r->preallocated |= strcmp(suffix, ST_PREALLOCATED_SUFFIX) == 0;
+	if (strcmp(suffix, ".log") != 0)
+		return;
+	r->last_segment = rk_max(r->last_segment, segment);
+	for (uint64_t len; (len = batch_at(inode, pos, &offset)) > 0; last_pos = pos, pos += len) {
+		if (offset < r->from || offset >= r->below || sim_below(r->node->cl->sim, ++r->candidates) > 0)
+			continue;
+		*t = (struct target){ .inode = inode, .segment = segment, .offset = offset, .pos = pos, .len = len, .size = size };
+		snprintf(t->path, sizeof t->path, "%s", path);
+	}
+	if (t->inode == inode) {
+		t->intact_end = pos;
+		t->last_pos = last_pos;
+	}
+}
+
+static bool
+has_folder(struct cl_node *n, const char *dir, const struct cl_part *p, char folder[160])
+{
+	snprintf(folder, 160, "%s/%s-%d", dir, p->topic->name, p->index);
+	return dir[0] != '\0' && sim_disk_writable(n->disk, folder) != RK_NOT_FOUND;
+}
+
+/* False: the node has no single folder of the partition, or no batch in the range. */
+static bool
+find_target(struct replica *r)
+{
+	struct cl_node *n = r->node;
+	struct sim *sim = n->cl->sim;
+	bool first = has_folder(n, n->data, r->part, r->folder);
+
+	if (first == has_folder(n, n->second, r->part, r->folder))
+		return false;
+	r->dir = first ? n->data : n->second;
+	(void)has_folder(n, r->dir, r->part, r->folder);
+	r->recovery_point = checkpoint(r, "recovery-point-offset-checkpoint");
+	r->high = checkpoint(r, "replication-offset-checkpoint");
+	r->clean = read_text(r, ".kafka_cleanshutdown") != NULL && r->recovery_point >= 0;
+	r->killed = same_boot(r);
+	r->from = r->clean ? 0 : r->recovery_point;
+	r->below = sim_chance(sim, 400000) ? r->high : INT64_MAX;
+	if (r->clean || sim_chance(sim, 300000)) { /* the very last batches */
+		r->from = rk_max(r->from, r->part->acked_end - 5);
+		r->below = INT64_MAX;
+	}
+	sim_disk_each(n->disk, false, r->folder, visit_file, r);
+	return r->candidates > 0;
+}
+
+/* Recovery takes a segment of exactly that size for a preallocated one. */
+static bool
+may_be_segment_bytes(const struct replica *r, uint64_t size)
+{
+	const struct cl_plan *plan = &r->node->cl->plan;
+
+	return size == (uint64_t)plan->segment_bytes || (plan->config_gap_us > 0 && (size % 1000 == 0 || size % 1024 == 0));
+}
+
+/* zeros_end: the position behind a zeroed block. */
+static bool
+is_detectable(const struct replica *r, enum kind kind, uint64_t zeros_end)
+{
+	const struct target *t = &r->target;
+	bool followed = t->pos + t->len < t->intact_end, single = kind == FLIP || kind == FLIP_LENGTH;
+
+	if (r->clean)
+		return (kind == SHORTEN || kind == REMOVE) && t->segment == r->last_segment;
+	/* The journal may restore the records up to the high watermark, and nothing shows that others followed. */
+	if (t->offset < r->high && (single || !r->journaled))
+		return kind != REMOVE || t->segment >= r->recovery_point;
+	if (!r->killed)
+		return kind == FLIP && followed && t->pos / SIM_PAGE == (t->pos + t->len + LENGTH_AT) / SIM_PAGE;
+	if (kind == ZERO_BLOCK || kind == ZERO_TAIL)
+		return (kind == ZERO_BLOCK && zeros_end <= t->last_pos)
+		    || (!r->preallocated && t->size == t->intact_end && !may_be_segment_bytes(r, t->size));
+	return single && (followed || t->size == t->intact_end);
+}
+
+static bool
+damage(struct replica *r, enum kind kind)
+{
+	static const char *const told[KINDS] = { "a bit flips", "a bit of the length flips", "a block reads as zeros",
+		"the rest reads as zeros", "the file ends", "the file is removed" };
+	struct cl_node *n = r->node;
+	struct sim *sim = n->cl->sim;
+	struct target *t = &r->target;
+	uint64_t block = sim_chance(sim, 500000) ? SECTOR : SIM_PAGE;
+	/* Zeros begin in the header, which is never all zeros, or at the block boundary that follows it. */
+	uint64_t pos = t->pos + (uint64_t)sim_below(sim, 2) * (block - t->pos % block), end = (pos / block + 1) * block;
+	char attic[200];
+
+	if (pos + KP_BATCH_HEAD > t->pos + t->len || end - pos <= MAGIC_AT)
+		pos = t->pos, end = ((pos + MAGIC_AT) / block + 1) * block;
+	if (!is_detectable(r, kind, end))
+		return false;
+	if (kind == FLIP || kind == FLIP_LENGTH) {
+		pos = t->pos + (uint64_t)(kind == FLIP ? MAGIC_AT + sim_below(sim, (int64_t)t->len - MAGIC_AT)
+						       : LENGTH_AT + sim_below(sim, 4));
+		(void)sim_disk_flip(n->disk, t->path, pos * 8 + (uint64_t)sim_below(sim, 8));
+	} else if (kind == SHORTEN) {
+		(void)sim_disk_shorten(n->disk, t->path, pos);
+	} else if (kind == REMOVE) {
+		snprintf(attic, sizeof attic, "%s/segment-%u", n->root, n->lives);
+		(void)sim_disk_move(n->disk, t->path, attic);
+	} else {
+		(void)sim_disk_zero(n->disk, t->path, pos, (kind == ZERO_TAIL ? t->size : (uint64_t)rk_min(end, t->size)) - pos);
+	}
+	cl_tell(n->cl, "node %d: %s at position %" PRIu64 " (offset %" PRId64 ") of %s; recovery point %" PRId64 ", high "
+	    "watermark %" PRId64, n->id, told[kind], pos, t->offset, t->path, r->recovery_point, r->high);
+	return true;
+}
+
+void
+cl_corrupt(struct cl_node *n)
+{
+	struct cl *cl = n->cl;
+
+	rk_assert(n->state == CL_DOWN);
+	for (uint32_t i = 0; i < TRIES && cl->plan.topics > 0; i++) {
+		struct cl_topic *t = &cl->topic[sim_below(cl->sim, cl->plan.topics)];
+		struct replica r = { .node = n, .part = &t->part[sim_below(cl->sim, t->parts)], .last_segment = -1 };
+		if (!find_target(&r) || !damage(&r, (enum kind)sim_below(cl->sim, KINDS)))
+			continue;
+		n->corrupt = (struct cl_corruption){ .part = r.part, .offset = r.target.offset,
+			.boot = sim_disk_crashes(n->disk), .hidden = r.clean };
+		return;
+	}
+}
+
+/* A power failure before the recovery takes the evidence away: the boot, and a checkpoint whose name was not durable.
+ * That is a documented limit, so the damage is turned into a loss that is always detected. */
+void
+cl_corrupt_before_start(struct cl_node *n)
+{
+	struct cl_corruption *c = &n->corrupt;
+	char folder[160], attic[200];
+
+	if (c->part == NULL || c->hidden || c->boot == sim_disk_crashes(n->disk))
+		return;
+	if (has_folder(n, n->data, c->part, folder) || has_folder(n, n->second, c->part, folder)) {
+		cl_tell(n->cl, "node %d loses the damaged %s", n->id, folder);
+		snprintf(attic, sizeof attic, "%s/damaged-%u", n->root, n->lives);
+		(void)sim_disk_move(n->disk, folder, attic);
+	}
+	c->part = NULL;
+}
+
+void
+cl_corrupt_check(struct cl_node *n)
+{
+	const struct cl_corruption *c = &n->corrupt;
+	uint32_t losses = 0;
+
+	if (c->part == NULL || n->state == CL_DOWN || !n->node->logs_loaded)
+		return;
+	struct core *core = n->node->core;
+	struct core_partition *p = core_partition(core_topic_named(core, rk_str_of(c->part->topic->name)), c->part->index);
+	if (c->hidden && p != NULL && core->clean[p->dir])
+		return;
+	for (uint32_t d = 0; d < n->node->dirs; d++)
+		losses += st_pledge_losses(n->node->dir[d]);
+	if (losses == 0 && p != NULL && p->log != NULL && st_log_end(p->log) <= c->offset)
+		cl_fail(n->cl, "node %d has lost %s-%d from offset %" PRId64 " on to damage, and claims an intact directory", n->id,
+		    c->part->topic->name, c->part->index, st_log_end(p->log));
+	n->corrupt.part = NULL;
+}
