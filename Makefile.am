@@ -15,7 +15,7 @@ CLEANFILES =
 EXTRA_DIST =
 dist_man_MANS =
 nodist_man_MANS =
-TESTS = $(check_PROGRAMS) tools/tidy tools/pure tests/tools/checks
+TESTS = $(check_PROGRAMS) tools/tidy tools/pure tools/cycles tests/tools/checks
 AM_TESTS_ENVIRONMENT = srcdir=$(srcdir) AWK=$(AWK) NM=$(NM); export srcdir AWK NM;
 # The tarball has all that the repository has (tests/e2e/dist holds it to that): folders go whole.
 EXTRA_DIST += dev .ci LICENSE README .clang-format doc tools tests/e2e tests/compat tests/interop tests/bench tests/sim/seeds

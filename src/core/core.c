@@ -97,18 +97,7 @@ drop_partition(struct core_partition *p)
 		core_inventory_remove(p, p->dir);
 	forget_log(p);
 	core_cached_soon(c);
-	rk_list_del(&p->touched);
-	rk_list_del(&p->place);
-	rk_assert(c->partitions > 0 && c->held[p->dir] > 0);
-	c->partitions--;
-	c->held[p->dir]--;
-	c->leaders -= p->leads;
-	rk_assert(p->topic->partition[p->index] == p);
-	rk_assert(rk_list_empty(&p->acks) && rk_list_empty(&p->fetches));
-	rk_assert(p->set == NULL && p->follow == NULL && p->move == NULL);
-	p->topic->partition[p->index] = NULL;
-	rk_mem_put(p->noted);
-	rk_mem_put(p);
+	core_partition_free(p);
 }
 
 /* A partition as the metadata has it now. */
@@ -804,26 +793,6 @@ stop_now(struct rk_timer *timer, int64_t now_ms)
 	c->stopped(c->stopped_arg, c->stop_err);
 }
 
-void
-core_stop_step(struct core_partition *p)
-{
-	struct core *c = core_of(p);
-
-	rk_assert(c->stopping);
-	if (!p->last_sync)
-		return;
-	p->last_sync = false;
-	core_stop_counted(c);
-}
-
-void
-core_stop_counted(struct core *c)
-{
-	rk_assert(c->stopping && c->stop_left > 0);
-	if (--c->stop_left == 0)
-		rk_timer_set(c->timers, &c->stop_timer, rk_now(c->env));
-}
-
 /* Who waits here for other replicas waits in vain: another leads soon, or does already, not yet heard of here. */
 static void
 send_away(struct core_partition *p)
@@ -861,6 +830,21 @@ core_stop(struct core *c, int64_t broker_epoch, rk_done *done, void *arg)
 		rk_timer_set(c->timers, &c->stop_timer, rk_now(c->env));
 }
 
+/* Writes nothing, and answers nobody: the waiters go with their requests. */
+static void
+free_partition(struct core_partition *p)
+{
+	rk_list_del(&p->acks);
+	rk_list_del(&p->fetches);
+	rk_list_del(&p->lows);
+	core_lead_over(p, RK_OK);
+	core_move_free(p);
+	if (p->log != NULL)
+		st_log_free(p->log);
+	p->log = NULL;
+	core_partition_free(p);
+}
+
 void
 core_free(struct core *c)
 {
@@ -879,16 +863,9 @@ core_free(struct core *c)
 	core_feed_sessions_free(c);
 	core_lead_free(c);
 	rk_timer_stop(c->timers, &c->stop_timer);
-	while ((t = core_topics_walk(c, NULL)) != NULL) {
-		for (uint32_t i = 0; i < t->partitions; i++)
-			if (t->partition[i] != NULL) {
-				rk_list_del(
-				    &t->partition[i]->acks); /* waiters go with their calls */
-				rk_list_del(&t->partition[i]->fetches);
-				rk_list_del(&t->partition[i]->lows);
-			}
+	each_partition(c, free_partition);
+	while ((t = core_topics_walk(c, NULL)) != NULL)
 		core_topic_free(t);
-	}
 	core_follow_free(c);
 	core_brokers_free(c);
 	core_missed_free(c);

@@ -159,34 +159,49 @@ core_conf(const struct core_partition *p)
 
 /* --- topics.c */
 struct core_topic *core_topic_make(struct core *, struct rk_str name, struct rk_uuid id);
-void core_topic_free(struct core_topic *); /* with its partitions, whose waiters must be gone */
+void core_topic_free(struct core_topic *); /* after its partitions */
 void core_topic_room(
     struct core_topic *, int32_t index); /* the topic has a partition of that index */
 struct core_partition *core_partition_make(struct core_topic *, int32_t index);
+void core_partition_free(struct core_partition *); /* it has no log, role, move or waiter left */
 void core_racks_changed(struct core *); /* a broker is in another rack: every topic's hash may be another */
 void core_replicas_changed(struct core_topic *); /* one topic's */
+
+/* --- topic_config.c */
 /* Effective configs of the topic from the view, into conf and rules. */
 void core_topic_configure(struct core_topic *, const struct meta_view *);
+
+/* --- schedule.c */
+void core_dirty(struct core_partition *);      /* the checkpoints are to be written again */
+void core_clean_soon(struct core *);           /* there are records that may expire */
+void core_cleaner_soon(struct core *);         /* a compacted log has grown, or may have to be cleaned */
+void core_move_soon(struct core_partition *);  /* there may be more to copy; harmless when it does not move */
+void core_flush_in(struct core *, int64_t ms); /* flush.ms: sync what is unsynced, no later than that */
+void core_stop_step(struct core_partition *);  /* a log that core_stop waits for is stable, or never will be */
+void core_stop_counted(struct core *);         /* one of what core_stop waits for is done */
+
+/* --- waiters.c */
+void core_touch(struct core_partition *);     /* core_flush is to look at it */
+void core_wake_acks(struct core_partition *); /* those that the high watermark has reached */
+void core_fail_acks(struct core_partition *, enum rk_err);
+void core_wake_fetches(struct core_partition *, enum rk_err);
+void core_wake_all(struct core_partition *, enum rk_err); /* fails every waiter */
+
+/* --- cached.c */
+void core_want_sync(struct core_partition *); /* as its topic's configs want it */
 
 /* --- partition.c */
 /* The log, made (durably) when it was never written. */
 rk_must_use enum rk_err core_log_for_write(struct core_partition *, struct st_log **);
 /* Says where the log is what it says: on_stable of st_log_watch, and after every append. */
 void core_advance(struct core_partition *);
-void core_touch(struct core_partition *); /* core_flush is to look at it */
-void core_check_partition(const struct core_partition *); /* asserts what holds between two rounds of events */
-void core_dirty(struct core_partition *); /* the checkpoints are to be written again */
-void core_wake_all(struct core_partition *, enum rk_err); /* everybody who waits: it is over */
 void core_watch(struct core_partition *);                 /* begins to hear from its log */
-/* core_stop: one of the logs it waits for is stable, or never will be. */
-void core_stop_step(struct core_partition *);
 
 /* --- low.c */
 void core_lows_look(struct core_partition *);              /* a log start was kept: who has waited for it? */
 void core_lows_fail(struct core_partition *, enum rk_err); /* nobody need wait any more */
 
 /* --- append.c */
-void core_want_sync(struct core_partition *);   /* as its topic's configs want it */
 /* The leader has appended from that offset on: counts it, and starts its sync and replication. */
 void core_appended(struct core_partition *, int64_t from, uint64_t records, uint64_t bytes);
 
@@ -223,7 +238,6 @@ void core_missing_look(struct core *);    /* at start: what lies in a directory 
 /* --- move.c */
 void core_moves_init(struct core *);
 uint8_t core_move_near(const struct core_partition *); /* it has caught up in that directory; CORE_DIRS_MAX: no */
-void core_move_soon(struct core_partition *);          /* there may be more to copy; harmless when it does not move */
 void core_move_drop(struct core_partition *);          /* given up, with what was copied; harmless likewise */
 void core_move_lost(struct core_partition *, uint8_t dir);
 void core_move_found(struct core_partition *, uint8_t dir); /* a -future folder, at start */
@@ -244,18 +258,12 @@ void core_upkeep_stop(struct core *);
 void core_upkeep_changed(struct core *); /* configs changed: retention may be due sooner */
 /* Writes every checkpoint of every directory. */
 rk_must_use enum rk_err core_points_write(struct core *);
-void core_clean_soon(struct core *); /* there are records that may expire */
-
-void core_flush_in(
-    struct core *, int64_t ms); /* flush.ms: sync what is unsynced, no later than that */
 
 /* --- cleaner.c */
 void core_cleaner_init(struct core *);
-void core_cleaner_soon(struct core *);                  /* a compacted log has grown, or may have to be cleaned */
 void core_cleaner_forget(struct core_partition *);      /* its log is about to be replaced or freed */
 bool core_cleaner_stop(struct core *);                  /* true: a job runs; core_stop_counted comes after it */
 void core_cleaner_free(struct core *);
-void core_stop_counted(struct core *);                  /* one of what core_stop waits for is done */
 
 /* --- check.c */
 /* Kafka's validation of one produced batch, in its order; a->err RK_OK: fit to be appended. May

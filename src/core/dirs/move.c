@@ -70,15 +70,6 @@ core_moving(const struct core_partition *p, uint32_t *dir, struct st_log **log)
 	return true;
 }
 
-void
-core_move_soon(struct core_partition *p)
-{
-	struct core *c = core_of(p);
-
-	if (p->move != NULL && c->loaded && !c->stopping && c->move_timer.at_ms == INT64_MAX)
-		rk_timer_set(c->timers, &c->move_timer, rk_now(c->env));
-}
-
 /* The folder's name is gone for good: one that a loss of power brings back could be believed when the partition is
  * on its way there again. */
 static void

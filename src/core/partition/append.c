@@ -46,22 +46,6 @@ says_log_start(enum rk_err err)
 	}
 }
 
-/* With write.caching the log is synced when flush.ms asks for it (flush.messages: the log itself).
- */
-void
-core_want_sync(struct core_partition *p)
-{
-	const struct conf_topic *f = core_conf(p);
-
-	rk_assert(p->log != NULL);
-	if (!core_may_cache(p)) {
-		p->unsynced = true;
-		core_touch(p);
-	} else if (f->flush_ms != INT64_MAX) {
-		core_flush_in(core_of(p), f->flush_ms);
-	}
-}
-
 /* What the producer's past says of the batch. RK_DUPLICATE_SEQUENCE_NUMBER: it is there already, at *base. */
 static enum rk_err
 judge_producer(struct core_partition *p, struct st_log *log, const struct core_append *a, int64_t *base, int64_t *ms)
@@ -182,12 +166,6 @@ core_appended(struct core_partition *p, int64_t from, uint64_t records, uint64_t
 }
 
 bool
-core_filling(const struct core_partition *p, const struct core_append *a)
-{
-	return p->log != NULL && st_log_filling(p->log, a->fill);
-}
-
-bool
 core_fill(struct core_partition *p, struct core_early *e)
 {
 	struct core_append *a = &e->append;
@@ -201,17 +179,6 @@ core_fill(struct core_partition *p, struct core_early *e)
 	if (a->len <= core_early_bytes || a->len <= KP_BATCH_HEAD || core_log_for_write(p, &log) != RK_OK)
 		return false;
 	return st_log_fill(log, a->at, (uint32_t)a->len, a->wall_ms, &a->fill);
-}
-
-void
-core_unchecked(struct core_append *a)
-{
-	a->checked = a->converted = false;
-	a->err = RK_OK;
-	a->base_offset = a->append_ms = a->log_start = a->need = -1;
-	a->message = RK_STR_NULL;
-	a->error = NULL;
-	a->errors = 0;
 }
 
 void

@@ -17,6 +17,22 @@ core_may_cache(struct core_partition *p)
 	return st_log_stable(p->log) == st_log_end(p->log) || st_pledge_cache(p->log);
 }
 
+/* With write.caching the log is synced when flush.ms asks for it (flush.messages: the log itself).
+ */
+void
+core_want_sync(struct core_partition *p)
+{
+	const struct conf_topic *f = core_conf(p);
+
+	rk_assert(p->log != NULL);
+	if (!core_may_cache(p)) {
+		p->unsynced = true;
+		core_touch(p);
+	} else if (f->flush_ms != INT64_MAX) {
+		core_flush_in(core_of(p), f->flush_ms);
+	}
+}
+
 void
 core_cached_load(struct core *c)
 {

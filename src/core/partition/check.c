@@ -463,8 +463,25 @@ core_check(struct core_partition *p, struct core_append *a)
 	check(&fit, a);
 }
 
+void
+core_unchecked(struct core_append *a)
+{
+	a->checked = a->converted = false;
+	a->err = RK_OK;
+	a->base_offset = a->append_ms = a->log_start = a->need = -1;
+	a->message = RK_STR_NULL;
+	a->error = NULL;
+	a->errors = 0;
+}
+
 /* --- before the append */
 int32_t core_early_bytes = CORE_EARLY_BYTES;
+
+bool
+core_filling(const struct core_partition *p, const struct core_append *a)
+{
+	return p->log != NULL && st_log_filling(p->log, a->fill);
+}
 
 bool
 core_early(const struct core_partition *p, const struct core_append *a, struct core_early *e)

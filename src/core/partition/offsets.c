@@ -271,20 +271,6 @@ core_apply_retention(struct core_partition *p, int64_t wall_ms)
 }
 
 /* --- the high watermark */
-/* Wakes those whose need the high watermark has reached; they stand in ascending order. */
-static void
-wake_acks(struct core_partition *p)
-{
-	while (!rk_list_empty(&p->acks)) {
-		struct core_wait *w = rk_of(p->acks.next, struct core_wait, link);
-		rk_assert(w->need >= 0 && w->wake != NULL);
-		if (w->need > p->high)
-			break;
-		rk_list_del(&w->link);
-		w->wake(w, RK_OK);
-	}
-}
-
 void
 core_raise_high(struct core_partition *p, int64_t offset)
 {
@@ -296,5 +282,5 @@ core_raise_high(struct core_partition *p, int64_t offset)
 	core_dirty(p);
 	if (p->set != NULL)
 		core_feeds_moved(p->set, false);
-	wake_acks(p);
+	core_wake_acks(p);
 }

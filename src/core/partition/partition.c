@@ -1,33 +1,15 @@
-/* partition.c - one partition: its log when it is needed, its high watermark, those who wait for
- * it.
+/* partition.c - one partition: opens its log on first use, and reacts to the log's progress.
  *
  * The high watermark of a partition that this node leads alone is the stable end of its log
- * (write.caching=false), or the log's end (write.caching=true); with other replicas see replica.h. It is kept in the
- * partition and only ever grows; a log that is opened anew begins with what is on the disk, which is stable. */
+ * (write.caching=false), or the log's end (write.caching=true); with other replicas see replica.h. offsets.c assigns
+ * it. A log that is opened anew begins with what is on the disk, which is stable. */
 #include "src/core/inside.h"
 #include "src/core/partition/offsets.h"
-#include "src/core/buffers.h"
 #include "src/core/replication/feed.h"
 #include "src/core/replication/follow.h"
 #include "src/core/dirs/promised.h"
 #include "src/core/replication/replica.h"
-#include "src/core/upkeep/scrub.h"
 #include "storage/dir/pledge.h"
-
-void
-core_touch(struct core_partition *p)
-{
-	rk_assert(p->log != NULL || p->moved);
-	if (rk_list_empty(&p->touched))
-		rk_list_add(&core_of(p)->touched, &p->touched);
-}
-
-void
-core_wake_readers(struct core_partition *p)
-{
-	p->moved = true;
-	core_touch(p);
-}
 
 static void
 heard_stable(void *arg, struct st_log *log)
@@ -304,17 +286,6 @@ core_check_epoch(const struct core_partition *p, int32_t client_epoch)
 }
 
 static void
-fail_acks(struct core_partition *p, enum rk_err err)
-{
-	rk_assert(err != RK_OK);
-	while (!rk_list_empty(&p->acks)) {
-		struct core_wait *w = rk_of(p->acks.next, struct core_wait, link);
-		rk_list_del(&w->link);
-		w->wake(w, err);
-	}
-}
-
-static void
 advance_high(struct core_partition *p)
 {
 	struct st_log *log = p->log;
@@ -348,117 +319,7 @@ core_advance(struct core_partition *p)
 		core_move_soon(p);
 	core_lows_look(p);
 	if (p->broken)
-		fail_acks(p, RK_KAFKA_STORAGE_ERROR);
+		core_fail_acks(p, RK_KAFKA_STORAGE_ERROR);
 	if (c->stopping && c->stop_left > 0 && (p->broken || st_log_stable(log) == st_log_end(log)))
 		core_stop_step(p);
-}
-
-bool
-core_acked(const struct core_partition *p, const struct core_append *a)
-{
-	rk_assert(a->err == RK_OK);
-	rk_assert(a->need > a->base_offset);
-	return p->high >= a->need;
-}
-
-void
-core_wait_acks(struct core_partition *p, struct core_wait *w)
-{
-	struct rk_list *at = p->acks.prev;
-
-	rk_assert(w->wake != NULL && w->need > p->high);
-	/* Nearly always last; only the answer to a duplicate may stand before others. */
-	while (at != &p->acks && rk_of(at, struct core_wait, link)->need > w->need)
-		at = at->prev;
-	rk_list_add(at->next, &w->link);
-}
-
-void
-core_wait_fetch(struct core_partition *p, struct core_wait *w)
-{
-	rk_assert(w->wake != NULL);
-	rk_list_add(&p->fetches, &w->link);
-	rk_assert(!rk_list_empty(&p->fetches));
-}
-
-void
-core_unwait(struct core_wait *w)
-{
-	rk_list_del(&w->link);
-}
-
-static void
-wake_fetches(struct core_partition *p, enum rk_err err)
-{
-	struct rk_list woken;
-
-	rk_list_init(&woken);
-	while (!rk_list_empty(&p->fetches)) {
-		struct rk_list *m = p->fetches.next;
-		rk_list_del(m);
-		rk_list_add(&woken, m);
-	}
-	while (!rk_list_empty(
-	    &woken)) { /* one that still wants more goes back into the partition's ring */
-		struct core_wait *w = rk_of(woken.next, struct core_wait, link);
-		rk_list_del(&w->link);
-		w->wake(w, err);
-	}
-}
-
-void
-core_wake_all(struct core_partition *p, enum rk_err err)
-{
-	rk_assert(err != RK_OK);
-	fail_acks(p, err);
-	core_lows_fail(p, err);
-	wake_fetches(p, err);
-}
-
-/* What must hold of a partition when a round of events is over. A log that broke may stand in the middle of a
- * change. */
-void
-core_check_partition(const struct core_partition *p)
-{
-	rk_assert(core_of(p)->magic == CORE_MAGIC);
-	rk_assert(!p->leads || p->follow == NULL);
-	rk_assert(p->leads || (p->set == NULL && p->guards == NULL && p->marked == NULL));
-	if (p->log == NULL || p->broken || st_log_broken(p->log))
-		return;
-	rk_assert(st_log_start(p->log) <= p->high && p->high <= st_log_end(p->log));
-}
-
-void
-core_flush(struct core *c)
-{
-	rk_assert(c->magic == CORE_MAGIC);
-	core_dirs_look(c);
-	while (
-	    !rk_list_empty(&c->touched)) { /* every partition leaves the list with its wishes met */
-		struct core_partition *p = rk_of(c->touched.next, struct core_partition, touched);
-		rk_list_del(&p->touched);
-		core_check_partition(p);
-		if (p->unsynced) {
-			p->unsynced = false;
-			if (p->log != NULL && !p->broken)
-				st_log_sync(p->log);
-			if (p->log != NULL && st_log_broken(p->log))
-				core_advance(p); /* its directory failed: nobody will call back */
-		}
-		if (p->moved) {
-			p->moved = false;
-			wake_fetches(p, RK_OK);
-		}
-	}
-	for (uint32_t d = 0; d < c->dirs; d++)
-		st_dir_keep_starts(c->dir[d]);
-	core_feed_sessions_flush(c);
-	core_follow_flush(c);
-	core_isr_flush(c);
-	core_scrub_flush(c);
-	if (c->above != NULL && c->above->rested != NULL)
-		c->above->rested(c->above->arg);
-	for (uint32_t d = 0; d < c->dirs; d++)
-		st_dir_flush(c->dir[d]);
-	core_buffers_flush(c);
 }

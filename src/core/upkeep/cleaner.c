@@ -283,14 +283,6 @@ fire(struct rk_timer *timer, int64_t now_ms)
 		rk_timer_set(c->timers, timer, rk_after(now_ms, rk_max(c->conf->log_cleaner_backoff_ms, 1)));
 }
 
-void
-core_cleaner_soon(struct core *c)
-{
-	if (c->cleaner.timer.at_ms == INT64_MAX && c->cleaner.round == NULL && c->loaded && !c->stopping
-	    && c->conf->log_cleaner_enable && c->conf->log_cleaner_threads > 0)
-		rk_timer_set(c->timers, &c->cleaner.timer, rk_after(rk_now(c->env), c->conf->log_cleaner_backoff_ms));
-}
-
 static void
 before_rewind(void *arg, struct core_partition *p, int64_t offset)
 {

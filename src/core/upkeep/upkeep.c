@@ -100,20 +100,6 @@ fire_points(struct rk_timer *timer, int64_t now_ms)
 		rk_timer_set(c->timers, timer, c->all_points_ms + ALL_MS);
 }
 
-void
-core_dirty(struct core_partition *p)
-{
-	struct core *c = core_of(p);
-	int64_t at = c->stopping ? INT64_MAX : rk_now(c->env) + CORE_POINTS_MS;
-
-	if (p->topic->rules.compact)
-		core_cleaner_soon(c);
-	if (at < c->points.at_ms && !c->points_soon) {
-		c->points_soon = true;
-		rk_timer_set(c->timers, &c->points, at);
-	}
-}
-
 /* --- retention */
 static void
 clean_one(struct core *c, struct core_partition *p)
@@ -181,18 +167,6 @@ fire_clean(struct rk_timer *timer, int64_t now_ms)
 }
 
 void
-core_clean_soon(struct core *c)
-{
-	int64_t now = rk_now(c->env);
-
-	rk_assert(c->magic == CORE_MAGIC);
-	int64_t first = rk_after(c->started_ms, c->conf->log_initial_task_delay_ms);
-	if (c->clean_timer.at_ms == INT64_MAX && c->loaded && !c->stopping)
-		rk_timer_set(c->timers, &c->clean_timer,
-		    now < first ? first : rk_after(now, c->conf->log_retention_check_interval_ms));
-}
-
-void
 core_upkeep_changed(struct core *c)
 {
 	core_clean_soon(c);
@@ -214,14 +188,6 @@ fire_dirs(struct rk_timer *timer, int64_t now_ms)
 		rk_timer_set(c->timers, timer, rk_max(next, now_ms + 1));
 }
 
-void
-core_dirs_tick(struct core *c)
-{
-	rk_assert(c->magic == CORE_MAGIC);
-	if (!c->stopping)
-		rk_timer_set(c->timers, &c->dir_timer, rk_now(c->env));
-}
-
 /* --- flush.ms */
 static void
 fire_flush(struct rk_timer *timer, int64_t now_ms)
@@ -241,16 +207,6 @@ fire_flush(struct rk_timer *timer, int64_t now_ms)
 			}
 		}
 	core_cached_drain(c);
-}
-
-void
-core_flush_in(struct core *c, int64_t ms)
-{
-	rk_assert(ms >= 0);
-	int64_t at = rk_after(rk_now(c->env), ms);
-
-	if (at < c->flush_timer.at_ms && !c->stopping)
-		rk_timer_set(c->timers, &c->flush_timer, at);
 }
 
 void

@@ -1,0 +1,65 @@
+/* topic_config.c - a topic's effective configs, and the rules for its logs that follow from them. */
+#include "src/core/inside.h"
+#include "storage/remote/segment.h"
+
+static void
+rules_of(struct st_rules *r, const struct conf_topic *f)
+{
+	*r = (struct st_rules){
+	    .segment_bytes = f->internal_segment_bytes == CONF_NULL_INT ? f->segment_bytes
+									: rk_max(f->internal_segment_bytes, 1),
+	    .segment_ms = rk_min(f->segment_ms,
+		(f->cleanup_policy & CONF_COMPACT) != 0 ? f->max_compaction_lag_ms : INT64_MAX),
+	    .segment_jitter_ms = f->segment_jitter_ms,
+	    .segment_index_bytes = f->segment_index_bytes,
+	    .index_interval_bytes = f->index_interval_bytes,
+	    .retention_bytes = rk_max(f->retention_bytes, -1),
+	    .retention_ms = f->retention_ms,
+	    .flush_messages = f->flush_messages,
+	    .flush_ms = f->flush_ms,
+	    .file_delete_delay_ms = f->file_delete_delay_ms,
+	    .record_max = f->max_decompressed_message_bytes,
+	    .preallocate = f->preallocate,
+	    .delete_old = (f->cleanup_policy & CONF_DELETE) != 0,
+	    .compact = (f->cleanup_policy & CONF_COMPACT) != 0,
+	    .cached = f->write_caching,
+	};
+}
+
+void
+core_topic_configure(struct core_topic *t, const struct meta_view *view)
+{
+	struct core *c = t->core;
+	const struct conf_topic *old = t->conf;
+	struct meta_configs it;
+	struct conf_topic f = *conf_cached_topic(c->conf, &c->defaults);
+
+	bool more = meta_configs_begin(&it, view, 2, t->name);
+	for (; more; more = meta_configs_next(&it))
+		if (conf_topic_apply(&f, it.name, it.value) != RK_OK)
+			rk_say(RK_WARN,
+			    "Topic %s has the config %.*s=%.*s, which is unknown or invalid on this node. Using the default. Set a valid "
+			    "value, or upgrade this node.",
+			    t->name.at, it.name.len, it.name.at,
+			    it.value.len < 0 ? 0 : it.value.len, it.value.at);
+	if (rk_str_is(t->name, ST_REMOTE_TOPIC)) { /* a lost record would lose a segment */
+		f.retention_bytes = f.retention_ms = -1;
+		f.cleanup_policy = CONF_DELETE;
+		f.write_caching = false;
+	}
+	t->conf = conf_pool_hold(&c->pool, &f); /* texts are borrowed from the view until here */
+	meta_configs_end(&it);
+	for (uint32_t i = 0; old != t->conf && i < t->partitions; i++)
+		if (t->partition[i] != NULL)
+			t->partition[i]->cleaned_seen = -1;
+	if (old != NULL)
+		conf_pool_drop(&c->pool, old);
+	core_tiering_before_rules(t);
+	rules_of(&t->rules, t->conf);
+	core_tiering_configured(t, view);
+	for (uint32_t i = 0; i < t->partitions; i++)
+		if (t->partition[i] != NULL)
+			core_notify_config(t->partition[i], CORE_TOPIC_CONFIG);
+	rk_assert(t->conf != NULL && t->rules.segment_bytes > 0);
+	rk_assert(t->rules.retention_bytes >= -1 && t->rules.retention_ms >= -1);
+}
