@@ -1,6 +1,7 @@
 /* t_aside.c - a follower sets aside committed records that its leader does not have, and copies no damaged ones. */
 #include <glob.h>
 #include <unistd.h>
+#include "src/core/partition/offsets.h"
 #include "src/core/replication/mirror.h"
 #include "tests/core/replica_help.h"
 
@@ -118,6 +119,35 @@ START_TEST(a_mirror_that_diverges_at_the_leaders_start_keeps_nothing)
 	ck_assert_int_eq(core_end(p), 15);
 	ck_assert_int_eq(records_set_aside(), ALL);
 	ck_assert_int_eq(warnings, 1);
+}
+END_TEST
+
+static size_t
+deleted_files(void)
+{
+	char pattern[PATH_MAX];
+	glob_t found;
+
+	snprintf(pattern, sizeof pattern, "%s/*/*.deleted", o.path);
+	if (glob(pattern, 0, NULL, &found) != 0)
+		return 0;
+	size_t count = found.gl_pathc;
+	globfree(&found);
+	return count;
+}
+
+START_TEST(a_truncation_frees_the_files_of_uncommitted_segments)
+{
+	struct core_partition *p = other("t", 0);
+
+	p->high = 15;
+	p->topic->rules.file_delete_delay_ms = 100;
+	ck_assert_int_eq(core_rewind(p, (struct core_rewind){ .kind = CORE_TRUNCATE, .offset = 15 }), RK_OK);
+	ck_assert_uint_gt(deleted_files(), 0);
+	both_pass(600);
+	both_pass(600);
+	ck_assert_uint_eq(deleted_files(), 0);
+	ck_assert_int_eq(records_set_aside(), 0);
 }
 END_TEST
 
@@ -286,6 +316,7 @@ main(void)
 {
 	const TTest *const all[] = { a_divergence_sets_committed_records_aside,
 		an_offset_out_of_range_sets_committed_records_aside, a_second_truncation_overwrites_nothing,
+		a_truncation_frees_the_files_of_uncommitted_segments,
 		records_are_set_aside_when_the_checkpoint_lags, uncommitted_records_are_not_set_aside,
 		a_full_disk_postpones_the_truncation, a_crash_between_two_renames_loses_nothing,
 		a_restart_at_the_leaders_start_sets_records_aside, records_that_retention_deletes_are_not_set_aside,

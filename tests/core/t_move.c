@@ -6,6 +6,7 @@
 #include <sys/stat.h>
 #include "base/mem.h"
 #include "src/core/partition/offsets.h"
+#include "src/core/replication/mirror.h"
 #include "storage/dir/pledge.h"
 #include "tests/core/core_help.h"
 
@@ -337,6 +338,27 @@ START_TEST(what_is_cut_here_is_cut_there)
 	write_to(p, 1);
 	turns(3);
 	ck_assert_int_eq(st_log_end(log), 70);
+}
+END_TEST
+
+/* Records that stayed in the copy would bring their producers and open transactions back with the swap. */
+START_TEST(a_mirror_that_restarts_its_log_empties_the_copy_too)
+{
+	struct core_partition *p = part("t", 0);
+	uint32_t dir;
+	struct st_log *log;
+
+	write_to(p, 10);
+	ck_assert_int_eq(move(second), RK_OK);
+	turns(3);
+	ck_assert(core_moving(p, &dir, &log));
+	ck_assert_int_eq(st_log_end(log), 100);
+	core_mirror_set(p->topic, &(struct meta_mirror_topic){ .state = META_MIRROR_MIRRORING });
+	ck_assert_int_eq(core_mirror_restart(p, 60), RK_OK);
+	ck_assert_int_eq(p->high, 60);
+	turns(3);
+	ck_assert_int_eq(st_log_end(log), 60);
+	ck_assert_int_eq(st_log_bytes(log), 0);
 }
 END_TEST
 
@@ -857,6 +879,7 @@ main(void)
 	    a_move_can_be_taken_back_and_turned, what_cannot_be_moved_is_refused,
 	    one_never_written_only_changes_its_place, deleted_records_stay_deleted_on_the_way,
 	    what_is_cut_here_is_cut_there, a_log_whose_end_was_compacted_away_moves_with_all_that_is_left,
+	    a_mirror_that_restarts_its_log_empties_the_copy_too,
 	    a_directory_that_fails_takes_its_partitions_and_no_others,
 	    what_lies_in_a_directory_that_cannot_be_read_is_not_made_anew,
 	    a_move_to_a_directory_that_fails_is_given_up, a_throttle_is_kept,
