@@ -93,6 +93,9 @@ static const struct cl_bug_row bug[CL_BUGS] = {
 	/* cl_tenants.c */
 	[CL_BUG_TENANT_REPORT] = { "a broker's report that replaces another's", "--rights --tenants", 1, 1,
 	    "wrong sums for a tenant" },
+	/* for cl_progress.c */
+	[CL_BUG_LAGGING] = { "a lagging follower that stays in the ISR", "", 1, 1, "although it has lagged" },
+	[CL_BUG_PROPOSAL] = { "a refused proposal that is never ended", "", 1, 1, "is sufficient and healthy" },
 };
 
 void
@@ -165,8 +168,13 @@ uint32_t
 __wrap_core_isr_step(struct core_isr *s, const struct core_isr_facts *x, const struct core_isr_event *e)
 {
 	struct core_isr_facts y = lenient(x);
+	struct core_isr_event event = *e;
 
-	return __real_core_isr_step(s, &y, e);
+	if (planted == CL_BUG_LAGGING && e->kind == CORE_ISR_LAG_CHECK)
+		event.kind = CORE_ISR_FACTS;
+	if (planted == CL_BUG_PROPOSAL && e->kind == CORE_ISR_RESPONSE && e->err == RK_INELIGIBLE_REPLICA)
+		event.err = RK_INVALID_UPDATE_VERSION;
+	return __real_core_isr_step(s, &y, &event);
 }
 
 int32_t

@@ -92,7 +92,8 @@ __wrap_rk_pbkdf2(enum rk_digest d, struct rk_str password, struct rk_str salt, i
 		uint64_t hash;
 		uint8_t key[RK_DIGEST_MAX];
 	} cache[64];
-	uint64_t hash = rk_hash(password.at, (size_t)password.len, rk_hash(salt.at, (size_t)salt.len, (uint64_t)iterations << 8 | d));
+	uint64_t salted = rk_hash(salt.at, (size_t)salt.len, (uint64_t)iterations << 8 | d);
+	uint64_t hash = rk_hash(password.at, (size_t)password.len, salted);
 	struct derived *x = &cache[hash % rk_countof(cache)];
 
 	if (x->hash != hash)

@@ -127,7 +127,8 @@ age_us(const struct history *h, int64_t offset, int64_t now_us)
 /* As in Kafka, the high watermark stands still while the ISR is below min.insync.replicas, and a follower that has
  * reached it may rejoin. So the check applies only if the other members are enough, and keep up. */
 static void
-check_followers(struct cl *cl, struct cl_part *part, struct history *h, const struct kp_partition_record *r, int32_t min_isr)
+check_followers(struct cl *cl, struct cl_part *part, struct history *h, const struct kp_partition_record *r,
+    int32_t min_isr)
 {
 	int64_t now_us = cl->sim->now_us, lag_us[CL_NODES] = { 0 };
 	bool member[CL_NODES] = { false }, healthy[CL_NODES] = { false };

@@ -20,8 +20,9 @@ static void
 announce(struct cl *cl, int32_t node, const char *what, const char *scope, const struct sim_stall *how)
 {
 	cl->stalls->until_us = rk_max(cl->stalls->until_us, how->until_us);
-	cl_tell(cl, "node %d: %s %s on %s for %" PRId64 " ms (%s)", node, what, how->delay_us == FOREVER ? "stall" : "are late",
-	    scope, (how->until_us - cl->sim->now_us) / MS, !how->responses ? "outbound" : how->requests ? "both ways" : "inbound");
+	cl_tell(cl, "node %d: %s %s on %s for %" PRId64 " ms (%s)", node, what,
+	    how->delay_us == FOREVER ? "stall" : "are late", scope, (how->until_us - cl->sim->now_us) / MS,
+	    !how->responses ? "outbound" : how->requests ? "both ways" : "inbound");
 }
 
 /* The rule replaces the one that ends first. */
@@ -212,9 +213,10 @@ cl_stall_on_proposal(struct cl *cl, uint64_t pair, int32_t leader, int32_t joine
 		return;
 	cl_load_on_fault(cl);
 	cl_progress_on_fault(cl);
+	bool can_fence = joiner > 0 && p->controller_timeout_ms <= p->session_ms && p->session_ms <= 4000;
 	if (stale)
 		race_with_metadata(cl, leader, joiner);
-	else if (joiner > 0 && p->controller_timeout_ms <= p->session_ms && p->session_ms <= 4000 && sim_chance(cl->sim, 600000))
+	else if (can_fence && sim_chance(cl->sim, 600000))
 		race_with_fencing(cl, pair, leader, joiner);
 	else
 		disturb(cl, pair, leader, joiner);

@@ -6,7 +6,9 @@
 #define SIM_CL_STALL_H
 #include "tests/sim/cluster/cluster.h"
 
-enum cl_channel { CL_ALTER_PARTITION, CL_METADATA_FETCH, CL_HEARTBEAT, CL_REPLICA_FETCH, CL_OTHER_REQUESTS, CL_CHANNELS };
+enum cl_channel {
+	CL_ALTER_PARTITION, CL_METADATA_FETCH, CL_HEARTBEAT, CL_REPLICA_FETCH, CL_OTHER_REQUESTS, CL_CHANNELS
+};
 enum { CL_STALL_RULES = 16 };
 
 struct cl_stalls {

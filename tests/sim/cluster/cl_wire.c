@@ -76,7 +76,8 @@ joiner_of(struct cl *cl, struct rk_uuid topic, const struct kp_alter_partition_r
 
 	for (uint32_t t = 0; t < cl->plan.topics; t++) {
 		if (!rk_uuid_eq(cl->topic[t].id, topic) || q->partition_index >= CL_PARTS
-		    || !cl_partition_record(cl, &cl->topic[t].part[q->partition_index], &r) || r.partition_epoch != q->partition_epoch)
+		    || !cl_partition_record(cl, &cl->topic[t].part[q->partition_index], &r)
+		    || r.partition_epoch != q->partition_epoch)
 			continue;
 		for (int32_t i = 0; i < q->new_isr_with_epochs.len; i++)
 			if (!core_among(r.isr.at, r.isr.len, q->new_isr_with_epochs.at[i].broker_id))

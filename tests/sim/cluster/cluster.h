@@ -30,6 +30,9 @@
  * cl_look.c    what lies on the simulated disks
  * cl_check.c   what must hold: asked at every acknowledgement, every so often, and at the end
  * cl_chaos.c   each seed's own shape and mix of faults
+ * cl_stall.c   single connections stall; followers are slow
+ * cl_progress.c  replication makes progress despite one slow or absent replica
+ * cl_load.c    aims the clients' work at the faults
  * cl_main.c    seeds */
 #ifndef SIM_CLUSTER_H
 #define SIM_CLUSTER_H

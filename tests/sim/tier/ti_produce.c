@@ -213,6 +213,14 @@ ti_producers_start(void)
 	}
 }
 
+void
+ti_producers_resume(void)
+{
+	ti.cl->producing = true;
+	for (struct ti_producer *p = ti.producer; p < ti.producer + TI_PRODUCERS; p++)
+		again(p, p->pace_us);
+}
+
 bool
 ti_producers_idle(void)
 {

@@ -189,9 +189,11 @@ lose_metadata(struct cl *cl)
 	run_for(TI_CLOCK_SKEW_MS * MS);
 	for (struct cl_node *n = cl->node; n < cl->node + cl->nodes; n++)
 		n->down_until_us = 0;
+	ti_producers_resume();
 	cl_chaos_start(cl);
 	run_for(ti_below(8 * SECOND));
 	cl_heal(cl);
+	cl->producing = false;
 	return await(converged);
 }
 

@@ -225,6 +225,7 @@ void ti_operator_start(void);
 
 /* ti_produce.c, ti_consume.c */
 void ti_producers_start(void);
+void ti_producers_resume(void); /* after they have been idle for a while */
 bool ti_producers_idle(void);
 void ti_readers_start(void);
 bool ti_replicas_verified(void);

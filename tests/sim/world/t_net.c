@@ -279,6 +279,49 @@ START_TEST(a_reset_breaks_both_ends)
 }
 END_TEST
 
+START_TEST(a_stall_holds_one_direction_of_one_connection)
+{
+	struct rk_conn *stalled = joined(), *other = joined();
+	sim_net_stall(&net, &(struct sim_stall){ .pair = 1, .responses = true, .delay_us = 9000000, .until_us = 9000000 });
+	give(&a, stalled, "one");
+	pass(100);
+	give(&a, other, "two");
+	pass(1000);
+	ck_assert_str_eq(b.heard, "opened opened one two ");
+	ck_assert_str_eq(a.heard, "reached reached echo ");
+	sim_net_heal(&net);
+	pass(300);
+	ck_assert_str_eq(a.heard, "reached reached echo echo ");
+}
+END_TEST
+
+START_TEST(an_abandoned_request_arrives_after_its_retry)
+{
+	struct rk_conn *c = joined();
+	sim_net_stall(&net, &(struct sim_stall){ .pair = 1, .requests = true, .delay_us = 30000000, .until_us = 30000000 });
+	give(&a, c, "first");
+	pass(1000);
+	sim_net_close(c, true, "timed out");
+	give(&a, joined(), "retry");
+	pass(25000);
+	ck_assert_str_eq(b.heard, "opened opened retry ");
+	pass(5000);
+	ck_assert_str_eq(b.heard, "opened opened retry first gone ");
+}
+END_TEST
+
+START_TEST(a_narrow_connection_delays_bytes_by_their_number)
+{
+	struct rk_conn *c = joined();
+	sim_net_stall(&net, &(struct sim_stall){ .pair = 1, .requests = true, .bytes_per_s = 10, .until_us = 9000000 });
+	give(&a, c, "twelve bytes"); /* and four for its size */
+	pass(1500);
+	ck_assert_str_eq(b.heard, "opened ");
+	pass(200);
+	ck_assert_str_eq(b.heard, "opened twelve bytes ");
+}
+END_TEST
+
 START_TEST(clocks_differ_and_timers_keep_to_their_own)
 {
 	a.w.drift_ppm = 200;
@@ -303,7 +346,8 @@ main(void)
 		a_killed_process_is_heard_of, a_power_cut_is_not_heard_of, a_machine_without_power_does_not_even_refuse,
 		a_short_cut_delays_and_a_long_one_breaks_the_senders_end, one_direction_may_be_cut,
 		a_stopped_process_hears_later_in_order, a_reset_breaks_both_ends,
-		clocks_differ_and_timers_keep_to_their_own };
+		a_stall_holds_one_direction_of_one_connection, an_abandoned_request_arrives_after_its_retry,
+		a_narrow_connection_delays_bytes_by_their_number, clocks_differ_and_timers_keep_to_their_own };
 	Suite *s = suite_create("sim net");
 	TCase *t = tcase_create("net");
 
