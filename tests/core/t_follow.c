@@ -199,6 +199,19 @@ START_TEST(who_registers_anew_has_what_it_does_not_name)
 }
 END_TEST
 
+START_TEST(the_current_session_corrects_a_late_fetch_of_an_abandoned_one)
+{
+	put(part("t", 0), batch_of(5, b.w.wall_ms));
+	both_pass(2000);
+	struct core_partition *p = part("t", 0);
+	(void)fetch_as(2, p->topic->id.id[0], 0, 0, p->leader_epoch, -1);
+	ck_assert_int_eq(core_set_find(p->set, 2)->end, 0);
+	both_pass(2000);
+	ck_assert_uint_eq(named, 0);
+	ck_assert_int_eq(core_set_find(p->set, 2)->end, 5);
+}
+END_TEST
+
 START_TEST(a_thousand_batches_arrive_in_order)
 {
 	for (int i = 0; i < 1000; i++) {
@@ -813,6 +826,7 @@ main(void)
 	    an_acknowledgement_waits_for_the_followers_disk, with_write_caching_nobody_waits_for_a_disk,
 	    a_leader_that_becomes_a_follower_tells_only_of_what_its_disk_has,
 	    an_idle_source_names_nothing, who_registers_anew_has_what_it_does_not_name, a_thousand_batches_arrive_in_order,
+	    the_current_session_corrects_a_late_fetch_of_an_abandoned_one,
 	    a_long_answer_is_taken_in_part_by_part, who_leads_meanwhile_takes_in_no_more_of_an_answer,
 	    a_new_leader_goes_on_where_the_old_one_was, a_gap_right_after_a_takeover_is_no_broken_sequence,
 	    records_that_nobody_else_had_are_cut_off,

@@ -278,7 +278,7 @@ heard(struct core_feed_session *s, struct core_feed *f, int64_t before_ms)
 	}
 }
 
-/* The follower has registered anew, in the middle of its session: so it has all that it does not name, too. */
+/* After a new registration, or a late fetch of another session, the partitions that are not named count again. */
 static void
 renewed(struct core_feed_session *s, int64_t before_ms)
 {
@@ -376,7 +376,8 @@ api_fetch_replica(struct api_call *c, const struct kp_fetch_req *q, struct kp_fe
 	}
 	int64_t before_ms = s->fetch_ms;
 	s->fetch_ms = c->now_ms;
-	bool anew = s->replica_epoch >= 0 && broker_epoch > s->replica_epoch;
+	bool anew = s->overridden || (s->replica_epoch >= 0 && broker_epoch > s->replica_epoch);
+	s->overridden = false;
 	s->replica_epoch = rk_max(broker_epoch, s->replica_epoch);
 	r->call = c;
 	r->session = s;

@@ -237,6 +237,16 @@ core_feeds_over(struct core_set *set)
 	rk_assert(rk_list_empty(&set->feeds));
 }
 
+void
+core_feeds_override(struct core_set *set, int32_t replica)
+{
+	rk_list_each(&set->feeds, m)
+	{
+		struct core_feed_session *s = rk_of(m, struct core_feed, in_set)->session;
+		s->overridden |= s->replica == replica;
+	}
+}
+
 int64_t
 core_feed_last(const struct core_set *set, const struct core_follower *of)
 {

@@ -45,6 +45,7 @@ struct core_feed_session {
 	int64_t responded_round, confirmed_round; /* the lease's round of the last response; of the last one received */
 	uint32_t count;
 	bool established;      /* an incremental fetch has come, and its connection is not known to be closed */
+	bool overridden;       /* another session of its follower has reported older offsets: its own count again */
 	bool ids;              /* topics are named by id */
 	struct rk_timer late;  /* news that can wait a little */
 	/* The fetch that waits; NULL: none. late: whatever there is has to be said now. */
@@ -65,6 +66,9 @@ void core_feed_forget(struct core_feed *);
 /* --- the core's own */
 void core_feeds_moved(struct core_set *, bool at_once);
 void core_feeds_over(struct core_set *);  /* it is led here no more: the feeds say so from now on */
+/* A follower's offsets have gone back. If that was a late fetch of an abandoned connection, the current session must
+ * correct them, although it does not name a partition without news. */
+void core_feeds_override(struct core_set *, int32_t replica);
 /* When that follower last fetched, naming the partition or not. */
 int64_t core_feed_last(const struct core_set *, const struct core_follower *);
 void core_feed_sessions_hurry(struct core *, int32_t replica); /* partitions it follows are led here from now on */

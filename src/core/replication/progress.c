@@ -1,6 +1,8 @@
 /* progress.c - a leader's events after which the high watermark may advance: fetches, registrations and timers. */
+#include "base/rare.h"
 #include "src/core/broker.h"
 #include "src/core/inside.h"
+#include "src/core/replication/feed.h"
 #include "src/core/replication/replica.h"
 
 enum rk_err
@@ -15,6 +17,10 @@ core_set_fetched(struct core_partition *p, int32_t replica, int64_t broker_epoch
 		return RK_NOT_LEADER_OR_FOLLOWER;
 	if (core_open(p, &log) != RK_OK)
 		return RK_KAFKA_STORAGE_ERROR;
+	if (offset < f->end || log_start < f->start) {
+		RK_RARE("isr: a fetch set a follower's offsets back");
+		core_feeds_override(p->set, replica);
+	}
 	bool further = f->end != offset;
 	core_set_step(p->set, &(struct core_isr_event){ .kind = CORE_ISR_FETCH, .follower = f, .epoch = broker_epoch,
 	    .offset = offset, .start = log_start, .at_ms = before_ms });
