@@ -153,8 +153,8 @@ await_race(struct cl *cl, int32_t joiner, int64_t until_us)
 	if (sim_chance(cl->sim, 250000))
 		return;
 	s->quiet_until_us = until_us;
-	if (cl->plan.down_phase && s->faults_end_us - now_us < cl->plan.chaos_us / 2 && sim_chance(cl->sim, HALF))
-		s->faults_end_us = now_us + sim_below(cl->sim, until_us - now_us); /* the joiner then stays down */
+	if (cl->plan.down_phase && s->faults_end_us - now_us < cl->plan.chaos_us * 3 / 4 && sim_chance(cl->sim, 700000))
+		s->faults_end_us = now_us + (until_us - now_us) * (45 + sim_below(cl->sim, 25)) / 100; /* see cl_progress_heal */
 	else
 		s->faults_end_us = rk_max(s->faults_end_us, until_us + 200 * MS);
 }
