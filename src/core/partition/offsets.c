@@ -221,7 +221,7 @@ core_rewind(struct core_partition *p, struct core_rewind r)
 	core_dirty(p);
 	core_dirs_tick(c);
 	core_advance(p);
-	return err;
+	return err == RK_OK && p->broken ? RK_KAFKA_STORAGE_ERROR : err; /* a checkpoint may have failed the directory */
 }
 
 /* --- the log start */
