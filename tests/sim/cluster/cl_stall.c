@@ -188,6 +188,28 @@ race_with_metadata(struct cl *cl, int32_t leader, int32_t joiner)
 }
 
 static void
+kill_joiner(void *arg, bool lost)
+{
+	struct cl_node *n = arg;
+
+	if (lost || n->state != CL_UP || !n->cl->chaos)
+		return;
+	cl_node_die(n, cl_node_may_reboot(n));
+	cl_restart_within(n, 500 * MS);
+}
+
+/* The joiner returns with a new broker epoch before the request arrives. */
+static void
+race_with_restart(struct cl *cl, int32_t leader, int32_t joiner)
+{
+	struct sim_stall how = outbound(cl, 2 * SECOND + sim_below(cl->sim, 3 * SECOND));
+
+	stall_channel(cl, leader, CL_ALTER_PARTITION, how);
+	cl_after(cl, sim_below(cl->sim, 300 * MS), kill_joiner, &cl->node[joiner - 1]);
+	await_race(cl, joiner, how.until_us);
+}
+
+static void
 disturb(struct cl *cl, uint64_t pair, int32_t leader, int32_t joiner)
 {
 	if (sim_chance(cl->sim, 300000)) {
@@ -218,6 +240,8 @@ cl_stall_on_proposal(struct cl *cl, uint64_t pair, int32_t leader, int32_t joine
 		race_with_metadata(cl, leader, joiner);
 	else if (can_fence && sim_chance(cl->sim, 600000))
 		race_with_fencing(cl, pair, leader, joiner);
+	else if (joiner > 0 && sim_chance(cl->sim, 200000))
+		race_with_restart(cl, leader, joiner);
 	else
 		disturb(cl, pair, leader, joiner);
 }
