@@ -41,6 +41,7 @@ mirror_on_leader(struct mirror_partition *p, struct rk_uuid topic_id, int32_t le
 		p->verify_last = !identified;
 		mirror_enter(p, p->fetcher, PHASE_FIND_START);
 	} else if (p->fetcher->broker != MIRROR_ANY_BROKER) {
+		RK_RARE("mirror: the source's leader has moved");
 		mirror_fail_source(p, rk_err_wire(RK_NOT_LEADER_OR_FOLLOWER));
 	} else if ((f = mirror_fetcher_for(p, leader)) != NULL) {
 		mirror_enter(p, f, PHASE_LOCATE);
@@ -145,6 +146,7 @@ diverged(struct mirror_partition *p, int64_t shared)
 	if (!keeps_transactions_closed(p, shared))
 		return;
 	if (consent == NULL) {
+		RK_RARE("mirror: a divergence waits for consent");
 		mirror_fail(p, MIRROR_DIVERGED, "The source no longer has offsets %" PRId64 " to %" PRId64 " as they were copied, "
 		    "probably after an unclean leader election%s. The records here are kept. Stop the topic to keep them, or use "
 		    "--recover --accept-loss to set them aside and follow the source.", shared, end - 1,
@@ -200,6 +202,7 @@ cross_gap(struct mirror_partition *p)
 	if (err != RK_OK) {
 		mirror_fail_storage(p, err);
 	} else if (first) {
+		RK_RARE("mirror: the first copy starts above offset 0");
 		rk_say(RK_INFO, "Mirror %s: %s-%d begins at offset %" PRId64 ", where the source's log starts.", p->mirror->name,
 		    p->at->topic->name.at, p->at->index, p->source_start);
 	} else {

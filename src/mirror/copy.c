@@ -58,21 +58,23 @@ reject(struct mirror_partition *p, enum mirror_problem problem, const uint8_t *b
 {
 	int64_t end = core_end(p->at);
 
-	if (problem == MIRROR_OLD_FORMAT)
+	if (problem == MIRROR_OLD_FORMAT) {
 		mirror_fail(p, problem, "From offset %" PRId64 " on, the source has messages in a format from before Kafka 0.11, "
 		    "which rookery cannot store. Raise the topic's message.format.version there, wait until the old messages are "
 		    "deleted, and use --recover --accept-loss.", end);
-	else if (problem == MIRROR_INVALID_EPOCH)
+	} else if (problem == MIRROR_INVALID_EPOCH) {
 		mirror_fail(p, problem, "The source's batch at offset %" PRId64 " has the leader epoch %" PRId32 ", which is below "
 		    "the previous batch's or above the leader's (%" PRId32 "). Check the source's log, and use --recover to try "
 		    "again.", end, kp_batch_epoch(batch), p->source_epoch);
-	else if (problem == MIRROR_COMPACTION_PASSED)
+	} else if (problem == MIRROR_COMPACTION_PASSED) {
 		mirror_fail(p, problem, "The mirror was behind for longer than delete.retention.ms, and the source has compacted "
 		    "records after offset %" PRId64 ", so tombstones or transaction markers may be lost. The records here are kept. "
 		    "Delete the topic here to copy it again, or continue with --recover --accept-loss.", end);
-	else
+	} else {
+		RK_RARE("mirror: the source sends a damaged batch");
 		mirror_fail(p, problem, "The source sent a damaged batch at offset %" PRId64 ". It is fetched again. If this lasts, "
 		    "check the disk of the source's leader.", end);
+	}
 }
 
 /* For a source without topic IDs: its batch that covers this log's last offset must be the one that was copied. */
@@ -129,6 +131,7 @@ handle_overlap(struct mirror_partition *p, const uint8_t *b, int32_t len, int32_
 		rk_say(RK_WARN, "Mirror %s: dropping the offsets below %" PRId64 " of %s-%d, which differ from the source's, as "
 		    "--accept-loss allows. The records are saved in .cut files; see doc/recovery.md.", p->mirror->name, end,
 		    p->at->topic->name.at, p->at->index);
+	RK_RARE("mirror: the source's log starts inside a batch");
 	/* The source's log starts inside this batch. The start here follows when the batch is committed. */
 	enum rk_err err = core_mirror_restart(p->at, kp_batch_base(b));
 	if (err != RK_OK)
@@ -203,10 +206,12 @@ mirror_on_committed(struct core_wait *wait, enum rk_err err)
 	struct mirror_partition *p = rk_of(wait, struct mirror_partition, committed);
 
 	rk_assert(p->phase == PHASE_HELD);
-	if (err == RK_OK)
+	if (err == RK_OK) {
 		rk_timer_set(p->mirror->set->timers, &p->timer, rk_now(p->mirror->set->env));
-	else
+	} else {
+		RK_RARE("mirror: a held partition's records are not committed");
 		mirror_retry(p);
+	}
 }
 
 void

@@ -120,18 +120,20 @@ on_timer(struct rk_timer *timer, int64_t now_ms)
 	(void)now_ms;
 	if (core_stopping(m->set->core))
 		return;
-	if (p->phase == PHASE_HELD)
+	if (p->phase == PHASE_HELD) {
 		mirror_release(p);
-	else if (p->phase == PHASE_IDLE)
+	} else if (p->phase == PHASE_IDLE) {
 		mirror_record_failure(p);
-	else if (p->phase == PHASE_FENCE)
+	} else if (p->phase == PHASE_FENCE) {
+		RK_RARE("mirror: the controller does not raise the leader epoch in time");
 		mirror_fail(p, MIRROR_CONTROLLER, "The controller has not raised the partition's leader epoch. Check that the "
 		    "metadata quorum has a leader.");
-	else if (!mirror_usable(m))
+	} else if (!mirror_usable(m)) {
 		mirror_fail(p, MIRROR_INVALID_CONFIG, "This broker cannot use the mirror's configuration: %.*s",
 		    (int)rk_max(m->unusable.len, 0), m->unusable.len > 0 ? m->unusable.at : "");
-	else
+	} else {
 		mirror_enter(p, mirror_fetcher_for(p, MIRROR_ANY_BROKER), PHASE_LOCATE);
+	}
 }
 
 /* --- problems */
@@ -206,6 +208,7 @@ mirror_fail_source(struct mirror_partition *p, int16_t error_code)
 void
 mirror_fail_storage(struct mirror_partition *p, enum rk_err err)
 {
+	RK_RARE("mirror: the leader cannot write its log");
 	mirror_fail(p, MIRROR_STORAGE, "The leader cannot write its log (%s). Check its disk and the free space.",
 	    rk_err_name(err));
 }

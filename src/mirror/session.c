@@ -163,6 +163,7 @@ mirror_session_response(struct mirror_fetcher *f, const struct kp_fetch_res *res
 	}
 	while (f->session_epoch == FULL && !rk_list_empty(&f->phase[PHASE_FETCH]))
 		mirror_fail_source(rk_of(f->phase[PHASE_FETCH].next, struct mirror_partition, in_phase), res->error_code);
+	RK_RARE("mirror: the source has lost the fetch session");
 	f->session_id = 0;
 	mirror_session_reset(f);
 	return false;

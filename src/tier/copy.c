@@ -77,7 +77,6 @@ on_finish_recorded(void *arg, bool ok)
 	const struct st_remote_segment *s = c->segment;
 
 	if (!ok) {
-		RK_RARE("tier: the finish of a copy is recorded again");
 		record(c, ST_COPY_FINISHED, on_finish_recorded);
 		return;
 	}
@@ -96,6 +95,7 @@ on_uploaded(void *arg, struct st_remote_result *result)
 	c->uploaded = st_remote_may_be_stored(c->upload);
 	c->upload = NULL;
 	if (!tier_running(r->tier) || !still_in_log(c)) {
+		RK_RARE("tier: a segment leaves the log during its upload");
 		tier_copy_cancel(r);
 		tier_schedule_later(r);
 		return;
@@ -205,6 +205,7 @@ tier_copy(struct tier_replica *r)
 	    || next.end > core_stable(r->at) || !lag_reached(r, next))
 		return;
 	if (tier_quota_exceeded(t, TIER_COPY)) {
+		RK_RARE("tier: the copy quota delays an upload");
 		tier_schedule_later(r);
 		return;
 	}

@@ -72,10 +72,8 @@ static bool
 downloaded(struct tier_rebuild *b, const struct st_remote_result *result)
 {
 	b->op = NULL;
-	if (result->cause != RK_OBJECT_OK) {
-		RK_RARE("tier: a download for a rebuild fails");
+	if (result->cause != RK_OBJECT_OK)
 		fail(b, result->cause, result->why);
-	}
 	return result->cause == RK_OBJECT_OK;
 }
 
@@ -162,12 +160,14 @@ on_checked(struct tier_call *call, enum rk_err err, const void *response)
 	    err == RK_OK && res->topics.len == 1 && res->topics.at[0].partitions.len == 1
 	    ? res->topics.at[0].partitions.at : NULL;
 
-	if (o == NULL || o->error_code != 0)
+	if (o == NULL || o->error_code != 0) {
+		RK_RARE("tier: the leader does not confirm a segment's epoch");
 		tier_rebuild_cancel(b->replica);
-	else if (o->leader_epoch != b->check_partition.leader_epoch || o->end_offset < b->segment->end)
+	} else if (o->leader_epoch != b->check_partition.leader_epoch || o->end_offset < b->segment->end) {
 		check_next_segment(b);
-	else
+	} else {
 		b->op = st_remote_read_manifest(b->replica->tier->remote, b->segment, on_manifest, b);
+	}
 }
 
 static void
@@ -211,11 +211,13 @@ on_listed(struct tier_call *call, enum rk_err err, const void *response)
 	    && res->topics.at[0].partitions.at[0].error_code == 0)
 		offset = res->topics.at[0].partitions.at[0].offset;
 	if (offset < 0 && asked == EARLIEST_PENDING_UPLOAD) {
+		RK_RARE("tier: a rebuild falls back to the leader's local start");
 		list_offset(b, EARLIEST_LOCAL);
 	} else if (offset >= 0 && asked != EARLIEST) {
 		b->target = offset;
 		list_offset(b, EARLIEST);
 	} else if (offset < 0 || offset >= b->target) {
+		RK_RARE("tier: a rebuild gets no usable offsets from the leader");
 		tier_rebuild_cancel(b->replica);
 	} else {
 		b->log_start = offset;

@@ -50,9 +50,11 @@ continues(struct tier_recovery *v, const struct st_remote_result *result)
 	v->op = NULL;
 	if (result->cause == RK_OBJECT_OK && tier_running(r->tier) && tier_chain(r) != NULL)
 		return true;
-	if (result->cause != RK_OBJECT_OK)
+	if (result->cause != RK_OBJECT_OK) {
+		RK_RARE("tier: a search of the store fails");
 		tier_report(r->tier, r, result->cause, "failed to search remote storage for offsets that " ST_REMOTE_TOPIC " lacks "
 		    "(%s). Retrying; retention waits. Check that brokers may list the bucket.", result->why);
+	}
 	r->recover_after = r->tier->probes + 1;
 	end_recovery(v);
 	return false;

@@ -184,7 +184,7 @@ tier_trim_local(struct tier_replica *r)
 		if (s.active || !due || !tier_sync(r) || !objects_exist(r, s.end))
 			break;
 		if (!core_delete_local_segment(p)) {
-			RK_RARE("tier: a local segment cannot be deleted");
+			RK_RARE("tier: the deletion of a local segment is postponed");
 			tier_schedule_later(r);
 			break;
 		}

@@ -322,8 +322,10 @@ verify(const struct coord_txn *t, const struct kp_add_partitions_to_txn_req_tran
 		RK_RARE("txn: verification finds a fenced producer");
 		return RK_PRODUCER_FENCED;
 	}
-	if (t->now.state == COORD_TXN_PREPARE_COMMIT || t->now.state == COORD_TXN_PREPARE_ABORT)
+	if (t->now.state == COORD_TXN_PREPARE_COMMIT || t->now.state == COORD_TXN_PREPARE_ABORT) {
+		RK_RARE("txn: verification finds a prepared transaction");
 		return RK_CONCURRENT_TRANSACTIONS;
+	}
 	for (int32_t i = 0; i < res->topic_results.len; i++)
 		for (int32_t k = 0; k < res->topic_results.at[i].results_by_partition.len; k++) {
 			struct rk_str topic = res->topic_results.at[i].name;

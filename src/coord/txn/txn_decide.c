@@ -57,6 +57,7 @@ prepare(const struct coord_txn *t, bool commit, int16_t version, bool nothing_in
 	if (raise && t->now.epoch == INT16_MAX) /* no client was ever given that one: it was guessed */
 		return RK_UNKNOWN_SERVER_ERROR;
 	if (raise && used_up(t)) {
+		RK_RARE("txn: EndTxn exhausts the producer epochs");
 		enum rk_err err = next_id(t, &next);
 		if (err != RK_OK)
 			return err;
@@ -157,6 +158,7 @@ coord_txn_decide_init(const struct coord_txn *t, int64_t producer_id, int16_t ep
 		return coord_txn_decide_fence(t, to);
 	}
 	if (used_up(t) && (!expects || epoch == t->now.epoch)) {
+		RK_RARE("txn: InitProducerId exhausts the producer epochs");
 		err = next_id(t, &id);
 		if (err != RK_OK)
 			return err;

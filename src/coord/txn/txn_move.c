@@ -136,6 +136,7 @@ coord_txn_marked(struct core_marker *k, int32_t part, enum rk_err err)
 
 	rk_assert(m->marking && t->move == m && part >= 0 && part < k->count && !k->part[part].done && k->left > 0);
 	if (err != RK_OK) {
+		RK_RARE("txn: a partition leader fences the coordinator's marker");
 		rk_say(RK_WARN,
 		    "The transaction marker of transactional ID %.*s for %.*s-%" PRId32 " was rejected (%s): a newer coordinator or "
 		    "producer epoch exists. This coordinator leaves the transaction unchanged until it reloads its state.",

@@ -115,6 +115,7 @@ core_move_lost(struct core_partition *p, uint8_t dir)
 		st_log_watch(m->log, NULL, NULL);
 		st_log_free(m->log);
 	}
+	RK_RARE("move: the destination directory fails");
 	rk_say(RK_ERROR, "Cancelled the move of %s-%d, which stays in %s: the destination log directory has failed.",
 	    p->topic->name.at, p->index, st_dir_path(core_of(p)->dir[p->dir]));
 	free_move(m);
@@ -423,6 +424,7 @@ core_move_cut(struct core_partition *p, int64_t offset)
 
 	if (m == NULL || m->log == NULL || st_log_end(m->log) <= offset)
 		return;
+	RK_RARE("move: a truncation cuts the future log");
 	enum rk_err err = st_log_truncate(m->log, offset);
 	if (err != RK_OK)
 		give_up(m, err);
@@ -468,6 +470,7 @@ inherit(struct core_move *m)
 		free_move(m);
 		return;
 	}
+	RK_RARE("move: a future log replaces its missing source");
 	st_pledge_break(c->dir[m->dir], "the source of a partition move into this directory is missing");
 	if (err == RK_OK)
 		err = st_log_promote(m->log);
@@ -503,6 +506,7 @@ suspend(struct core_move *m)
 		free_move(m);
 		return;
 	}
+	RK_RARE("move: a future log's source is unreadable");
 	rk_say(RK_ERROR, "%s-%d was being moved to %s from a log directory that cannot be read. The partition is offline on "
 	    "this broker, and the partial copy is kept. Repair that directory and restart the node.", p->topic->name.at,
 	    p->index, st_dir_path(core_of(p)->dir[m->dir]));

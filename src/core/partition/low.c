@@ -3,6 +3,7 @@
  * A start that only memory knows comes back older after a crash, and with it records of which somebody was told that
  * they are deleted. So the answer waits for the checkpoint here (one for all partitions of a round of events, begun by
  * core_flush), and for every live replica to say in its next fetch that it has the start on its own disk. */
+#include "base/rare.h"
 #include "src/core/inside.h"
 #include "src/core/replication/replica.h"
 
@@ -45,6 +46,8 @@ core_lows_look(struct core_partition *p)
 		if (w->need > low && !(lost && w->need > st_log_start_kept(p->log)))
 			continue;
 		rk_list_del(&w->link);
+		if (w->need > low)
+			RK_RARE("replication: DeleteRecords fails because the log start is not durable");
 		w->wake(w, w->need > low ? RK_KAFKA_STORAGE_ERROR : RK_OK);
 	}
 }
@@ -56,6 +59,7 @@ core_lows_fail(struct core_partition *p, enum rk_err err)
 	while (!rk_list_empty(&p->lows)) {
 		struct core_wait *w = rk_of(p->lows.next, struct core_wait, link);
 		rk_assert(w->wake != NULL);
+		RK_RARE("replication: the leader resigns during DeleteRecords");
 		rk_list_del(&w->link);
 		w->wake(w, err);
 	}

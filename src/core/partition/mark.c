@@ -248,8 +248,10 @@ append(struct core_partition *p, const marker_in *in, const struct core_marks *m
 	if (core_check_leader(p, -1) != RK_OK)
 		return RK_NOT_LEADER_OR_FOLLOWER;
 	/* The source decides a mirror topic's transactions. A pending topic may become writable again, and need the marker. */
-	if (core_read_only(p))
+	if (core_read_only(p)) {
+		RK_RARE("txn: a marker arrives for a mirror topic");
 		return p->topic->mirror->state == META_MIRROR_PENDING ? RK_NOT_LEADER_OR_FOLLOWER : RK_OK;
+	}
 	enum rk_err err = core_jump_prepare(p);
 	if (err == RK_OK)
 		err = judge_epoch(p, in);
@@ -440,6 +442,7 @@ core_guards_expire(struct core_partition *p, int64_t now_ms, int64_t expire_ms)
 		rk_assert(!rk_list_empty(&p->guards->used));
 		if (now_ms - g->used_ms < expire_ms)
 			return;
+		RK_RARE("txn: a verification guard expires");
 		drop_and_free(p, g);
 	}
 }

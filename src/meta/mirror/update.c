@@ -210,10 +210,12 @@ create(struct update *u)
 	u->topic = (struct meta_topic){ .name = u->item->name };
 	if (!meta_topic_name_check(u->topic.name, p->arena, &u->why))
 		return RK_INVALID_TOPIC_EXCEPTION;
-	if (meta_topic_id(p->view.txn, u->topic.name, &u->topic.id, &u->topic.partitions))
+	if (meta_topic_id(p->view.txn, u->topic.name, &u->topic.id, &u->topic.partitions)) {
+		RK_RARE("mirror: the creation of a topic is repeated");
 		return meta_mirror_topic(&p->view, u->topic.id, &u->state) && has_same_source(u)
 		    && u->state.state != META_MIRROR_PENDING ? grow(u)
 		    : FAIL(RK_TOPIC_ALREADY_EXISTS, "Topic '%.*s' already exists.", NAME);
+	}
 	if (meta_topic_collides(p, u->topic.name, &other))
 		return FAIL(RK_INVALID_TOPIC_EXCEPTION, "Topic '%.*s' collides with existing topic: %.*s", NAME,
 		    (int)rk_max(other.len, 0), other.at);
@@ -292,8 +294,10 @@ claim(struct update *u)
 {
 	struct meta_mirror_topic to = new_state(u, META_MIRROR_PENDING);
 
-	if (u->state.state != META_MIRROR_NONE)
+	if (u->state.state != META_MIRROR_NONE) {
+		RK_RARE("mirror: the claim of a topic is repeated");
 		return has_same_source(u) ? RK_OK : wrong_state(u);
+	}
 	enum rk_err err = check_admission(u);
 	if (err == RK_OK)
 		err = check_epoch(u, (int64_t)meta_mirror_highest_epoch(u->p, &u->topic) + 1);
@@ -345,8 +349,10 @@ fail_back(struct update *u)
 	int32_t boundary = u->item->boundary_epoch;
 	int64_t epoch = rk_max(epoch_above_source(u), (int64_t)boundary);
 
-	if (meta_mirror_read_only(u->state.state))
+	if (meta_mirror_read_only(u->state.state)) {
+		RK_RARE("mirror: a fail-back is repeated");
 		return has_same_source(u) && boundary > 0 && u->state.fail_back_epoch == boundary ? RK_OK : wrong_state(u);
+	}
 	enum rk_err err = check_admission(u);
 	if (err != RK_OK || (err = check_epoch(u, epoch)) != RK_OK)
 		return err;
@@ -431,10 +437,8 @@ begin(struct update *u)
 	struct meta_plan *p = u->p;
 	const struct meta_candidate *sender = meta_candidate(&u->brokers, u->q->broker_id);
 
-	if (sender == NULL || sender->epoch != u->q->broker_epoch) {
-		RK_RARE("mirror: an update has a stale broker epoch");
+	if (sender == NULL || sender->epoch != u->q->broker_epoch)
 		return FAIL(RK_STALE_BROKER_EPOCH, "Broker %d is not registered with this broker epoch.", u->q->broker_id);
-	}
 	if (!meta_mirror_conf(&p->view, u->q->mirror, p->arena, &u->conf, &u->why))
 		return meta_mirror_exists(&p->view, u->q->mirror) ? RK_INVALID_CONFIG : RK_RESOURCE_NOT_FOUND;
 	u->capable.at = rk_arena_get(p->arena, u->brokers.count, sizeof *u->capable.at);

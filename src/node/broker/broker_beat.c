@@ -100,6 +100,7 @@ stale(struct node_broker *b)
 
 	if (b->phase < CATCHING) /* the heartbeat is older than the registration that has begun since */
 		return;
+	RK_RARE("lease: the controller rejects the broker epoch");
 	node_desk_forget(n, &b->reg); /* after an expired lease the old registration may be on its way again */
 	rk_say(RK_WARN, "The active controller no longer accepts broker epoch %" PRId64 ". Registering again.",
 	    n->shared.broker_epoch);
@@ -237,8 +238,10 @@ node_broker_lease(struct node *n, int64_t now_ms)
 		return;
 	/* The broker may be fenced from now on, so no registration sent so far proves that its metadata is current. */
 	b->amended = false;
-	if (b->phase == IN && node_ask_busy(&b->reg))
+	if (b->phase == IN && node_ask_busy(&b->reg)) {
+		RK_RARE("lease: the lease expires during a registration");
 		node_desk_forget(n, &b->reg);
+	}
 	if (b->cut_off)
 		return;
 	RK_RARE("lease: the lease expires");

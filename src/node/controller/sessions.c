@@ -92,6 +92,8 @@ plan_fence(struct node_errand *e, struct meta_plan *p)
 
 	if (s->dead || expired(s)) /* it may have been heard of meanwhile */
 		meta_fence_broker(p, s->id);
+	if (!s->dead && !expired(s))
+		RK_RARE("controller: a heartbeat arrives just before the fencing");
 	if (p->count > before)
 		s->fenced_for = s->dead ? "its connection was lost, and its listener refuses connections"
 		    : "no heartbeat within broker.session.timeout.ms";

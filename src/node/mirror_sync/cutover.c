@@ -33,9 +33,11 @@ partition_behind(struct sync_round *r, struct sync_topic *t, const struct sync_p
 static bool
 responded(struct sync_round *r, struct sync_topic *t, const struct sync_partition *p)
 {
-	if (p->err != RK_OK && t->records >= 0)
+	if (p->err != RK_OK && t->records >= 0) {
+		RK_RARE("mirror: a cut-over gets no end offset from the source");
 		unknown(t, node_sync_print(r, "The source did not return the end of partition %d: %s.",
 		    (int)(p - t->partitions.at), rk_err_name(p->err)));
+	}
 	return p->err == RK_OK;
 }
 
@@ -83,6 +85,7 @@ static void
 compare_local(struct sync_round *r, struct sync_topic *t, const struct sync_partition *p)
 {
 	if (!p->described) {
+		RK_RARE("mirror: a cut-over finds no local leader");
 		partition_behind(r, t, p, "has no available leader here");
 		t->records = -1;
 		return;
@@ -93,6 +96,7 @@ compare_local(struct sync_round *r, struct sync_topic *t, const struct sync_part
 		RK_RARE("mirror: a cut-over finds records missing");
 		partition_behind(r, t, p, "does not end at the source's offset yet");
 	} else if (!p->compared || !p->settled) {
+		RK_RARE("mirror: a cut-over finds a partition not yet replicated");
 		partition_behind(r, t, p, "is not yet compared with the source and replicated");
 	}
 	if (t->records >= 0)
@@ -116,9 +120,11 @@ node_sync_cutover_transactions(struct sync_round *r)
 {
 	SYNC_TOPICS(t, r)
 		SYNC_EACH(p, t->partitions)
-			if (p->asked && responded(r, t, p) && p->offset != p->end)
+			if (p->asked && responded(r, t, p) && p->offset != p->end) {
+				RK_RARE("mirror: a cut-over finds an open transaction or a new record");
 				partition_behind(r, t, p, p->offset < p->end ? "has an open transaction at the source"
 									     : "is still being written at the source");
+			}
 }
 
 static void
@@ -181,14 +187,18 @@ node_sync_cutover_verdicts(struct sync_round *r)
 		SYNC_EACH(p, t->partitions) {
 			if (!responded(r, t, p))
 				continue;
-			if (p->offset != p->end)
+			if (p->offset != p->end) {
+				RK_RARE("mirror: the source is written during a cut-over");
 				partition_behind(r, t, p, "is still being written at the source");
+			}
 			p->end = p->offset;
 			compare_local(r, t, p);
 		}
-		if (!t->unchanged)
+		if (!t->unchanged) {
 			unknown(t, rk_lit("The source topic changed during the check."));
-		else if (!synced || t->offsets_skipped)
+		} else if (!synced || t->offsets_skipped) {
+			RK_RARE("mirror: a cut-over cannot sync all offsets");
 			behind(t, rk_lit("Not all group offsets could be synced."));
+		}
 	}
 }

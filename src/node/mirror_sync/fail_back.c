@@ -39,7 +39,6 @@ narrow_topic(struct sync_round *r, struct sync_topic *t)
 		struct sync_leadership local = node_sync_leadership(r, t->id, i);
 		enum rk_err err = !local.exists ? RK_UNKNOWN_TOPIC_OR_PARTITION : narrow(t, p, r->pass);
 		if (err != RK_OK) {
-			RK_RARE("mirror: a fail-back cannot find the divergence");
 			node_sync_error(r, KP_PROBLEM_TOPIC, t->name, "find where the two logs diverge", err);
 			p->asked = false;
 			t->records = -1;
@@ -58,10 +57,12 @@ refuse_if_compacted(struct sync_round *r, struct sync_topic *t)
 {
 	const struct core_topic *local = core_topic_of(r->node->core, t->id);
 
-	if (local != NULL && local->rules.compact)
+	if (local != NULL && local->rules.compact) {
+		RK_RARE("mirror: a compacted topic is refused a fail-back");
 		node_sync_refuse(r, t, node_sync_print(r, "A fail-back would drop %" PRId64 " records of this compacted topic, and "
 		    "compaction may have removed the earlier values of their keys. Read the records if you need them, delete the "
 		    "topic here, and repeat the command to copy it in full.", t->records));
+	}
 }
 
 void

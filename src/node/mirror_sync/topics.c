@@ -223,12 +223,10 @@ decide_adoption(struct sync_round *r, struct sync_topic *t)
 	}
 	if (refuse_unfit(r, t))
 		return;
-	if (err == RK_OK) {
+	if (err == RK_OK)
 		t->update.operation = KP_UPDATE_CLAIM;
-	} else {
-		RK_RARE("mirror: an existing topic cannot be inspected");
+	else
 		node_sync_error(r, KP_PROBLEM_TOPIC, t->name, "check whether the existing topic is empty", err);
-	}
 }
 
 static bool

@@ -107,6 +107,7 @@ route(struct node_item *item)
 	bool exists = node_partition_leader(item->sender->node, part->topic, part->partition, &leader);
 
 	if (!exists && item->retries >= MISSING_TOPIC_RETRIES) {
+		RK_RARE("txn: a marker's topic is deleted");
 		finish(p, RK_OK);
 	} else if (leader < 0) {
 		RK_RARE("txn: a marker's partition has no leader");

@@ -306,6 +306,7 @@ change_voters(struct cl *cl)
 	struct kp_add_raft_voter_req_listeners l = { .name = rk_lit("CONTROLLER"), .host = rk_str_of(n->host), .port = 9093 };
 
 	if (sim_chance(cl->sim, 400000)) {
+		cl->former_voters |= 1u << (n - cl->node);
 		kp_defaults(&kp_remove_raft_voter_req_d, &r);
 		r.cluster_id = rk_str_of(cl->cluster_id);
 		r.voter_id = n->id;

@@ -68,7 +68,7 @@ take(struct cl_consumer *c, struct cl_part *p, const struct kp_fetch_res_respons
 	cl_shown_begin(&shown, r);
 	for (; b < end; b += kp_batch_bytes(b)) {
 		if (kp_batch_check(b, (size_t)(end - b)) != RK_OK) {
-			if (b == r->records.at && cl->plan.fault[CL_DAMAGE] == 0)
+			if (b == r->records.at && (p->damaged_on >> node & 1) == 0)
 				cl_fail(cl, "%s: no sound batch of %s-%d at %" PRId64, who, p->topic->name, p->index, v->at);
 			break;
 		}

@@ -429,7 +429,7 @@ end_read(struct cl_keyed *k, int32_t node)
 		k->stale_reads = 0;
 		k->verified += !cl->producing && k->reader == k->verified;
 		next(k, CHOOSE, MS);
-	} else if (++k->stale_reads < STALE_READS) {
+	} else if (cl->plan.keyed_factor == 1 && ++k->stale_reads < STALE_READS) {
 		begin_read(k, k->reader);
 	} else {
 		const struct write *w = &k->write[number];

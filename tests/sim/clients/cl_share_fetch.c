@@ -165,7 +165,7 @@ no_error(struct cl_line *l, int32_t p, int16_t code, const char *what)
 		return true;
 	cl_tell(cl_of(l), "s%u: %s of partition %d at node %d: %s", l->name, what, p, l->node + 1, rk_err_name(err));
 	cl_metadata(&l->worker->client);
-	if (!rk_err_retriable(err) && err != RK_INVALID_RECORD_STATE && err != RK_UNKNOWN_SERVER_ERROR
+	if (!rk_err_retriable(err) && err != RK_INVALID_RECORD_STATE
 	    && (err != RK_INVALID_REQUEST || what[0] == 'a')) /* a leader that has forgotten what it gave says that */
 		cl_fail(cl_of(l), "s%u hears %s for %s of partition %d", l->name, rk_err_name(err), what, p);
 	return false;

@@ -311,7 +311,7 @@ leave_ghosts(struct cl_writer *w)
 				continue; /* it never left: its partition may not even be in the transaction */
 			struct ghost *g = rk_new(struct ghost);
 			*g = (struct ghost){ w, l->op[l->first], w->id, w->epoch };
-			cl_after(cl, sim_below(cl->sim, sim_chance(cl->sim, 500000) ? 100 * MS : 3 * SECOND), haunt, g);
+			cl_after(cl, sim_below(cl->sim, cl_one_of(cl, 10 * MS, 100 * MS, 3 * SECOND)), haunt, g);
 		}
 }
 

@@ -1,5 +1,6 @@
 /* cl_check.c - what must hold in cluster_sim, whatever befalls the cluster. See doc/internals/simulator.md. */
 #include "src/core/inside.h"
+#include "src/meta/mirror.h"
 #include "src/node/inside.h"
 #include "src/node/quorum/quorum.h"
 #include "storage/metadata/mlog.h"
@@ -208,6 +209,12 @@ must_hold(struct cl *cl, struct cl_part *p, int64_t base, uint64_t hash, int32_t
 		    p->index, base, id, whose);
 }
 
+static bool
+may_have_lost(const struct cl_node *n, const struct cl_op *op)
+{
+	return n->empty_handed && (cl_disk_excused(n) || op - n->cl->op < n->rejoined_ops);
+}
+
 /* At the moment the answer leaves: it is on enough disks, or was on one that is lost and is missed by nobody yet: the
  * leader counts a replica in the ISR by what it told last. */
 static void
@@ -220,7 +227,7 @@ durable(struct cl *cl, struct cl_op *op, int64_t base)
 
 	for (uint32_t i = 0; i < cl->nodes; i++)
 		safe += cl->node[i].broker
-		    && (cl->node[i].empty_handed || has_stored(&cl->node[i], p, base, op->hash));
+		    && (may_have_lost(&cl->node[i], op) || has_stored(&cl->node[i], p, base, op->hash));
 	if (safe < cl->plan.min_isr)
 		cl_fail(cl, "batch %u of %s-%d is acknowledged at %" PRId64 " and is on the stable storage of %d nodes",
 		    (uint32_t)(op - cl->op), p->topic->name, p->index, base, safe);
@@ -400,9 +407,10 @@ meta_batch(void *arg, const uint8_t *b, uint32_t len)
 	cl->meta[i].hash = hash;
 	for (uint32_t k = 0; k < cl->plan.controllers; k++)
 		have += sim_mdisk_has(cl->node[k].mdisk, kp_batch_last(b), kp_batch_epoch(b));
-	if (have <= cl->plan.controllers / 2 && cl->plan.voters == 0) /* else who is a voter is not known here */
+	uint32_t fewest = cl->plan.controllers - (uint32_t)__builtin_popcount(cl->former_voters);
+	if (have <= fewest / 2)
 		cl_fail(cl, "the metadata log is committed up to %" PRId64 " on node %d and durable on %u of %u voters",
-		    kp_batch_last(b), x->node->id, have, cl->plan.controllers);
+		    kp_batch_last(b), x->node->id, have, fewest);
 	return cl->failure[0] == 0;
 }
 
@@ -457,6 +465,8 @@ cl_watch(struct cl *cl)
 	if (n != NULL)
 		tell_brokers(cl, n);
 	for (struct cl_node *m = cl->node; m < cl->node + cl->nodes && n != NULL; m++) {
+		if (cl_disk_excused(m))
+			m->rejoined_ops = cl->ops;
 		m->rejoined |= m->state == CL_UP && node_ready(m->node);
 		if ((m->empty_handed || m->doubted) && back_again(cl, n, m))
 			m->empty_handed = m->doubted = false;
@@ -670,6 +680,7 @@ cl_verify_topics(struct cl *cl)
 {
 	struct meta_view v;
 	struct meta_topic t;
+	struct meta_mirror_topic copy;
 
 	for (uint32_t i = 0; i < cl->nodes && cl->failure[0] == 0; i++) {
 		meta_view_begin(cl->node[i].node->image, &v);
@@ -677,7 +688,7 @@ cl_verify_topics(struct cl *cl)
 			bool there = meta_topic_named(&v, rk_str_of(cl->extra[k].name), &t);
 			if (!there && cl->extra[k].made && !cl->extra[k].asked)
 				cl_fail(cl, "topic %s was acknowledged and is not there on node %d", cl->extra[k].name, cl->node[i].id);
-			if (there && cl->extra[k].gone && (!cl_mirror || rk_uuid_eq(t.id, cl->extra[k].gone_id)))
+			if (there && cl->extra[k].gone && (rk_uuid_eq(t.id, cl->extra[k].gone_id) || !meta_mirror_topic(&v, t.id, &copy)))
 				cl_fail(cl, "topic %s was deleted, as was acknowledged, and is there on node %d", cl->extra[k].name,
 				    cl->node[i].id);
 		}

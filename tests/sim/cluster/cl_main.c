@@ -238,6 +238,8 @@ void
 cl_after_event(struct cl *cl)
 {
 	cl_nodes_look(cl);
+	if (cl->damage.node != NULL)
+		cl->damage.part->topic->part[cl->damage.part->index].damaged_on |= 1u << (cl->damage.node - cl->node);
 	if (cl->sim->events > EVENTS_MAX)
 		cl_fail(cl, "it does not come to rest: %" PRIu64 " events", cl->sim->events);
 }

@@ -266,8 +266,10 @@ storage(struct rk_arena *a, const char **at, uint32_t k, struct cl_node *n)
 		k = pair(a, at, k, "log.segment.bytes=1048576");
 	if (changes && sim_chance(cl->sim, 500000))
 		k = pair(a, at, k, "log.preallocate=true");
-	if (p->fault[CL_DAMAGE] > 0)
+	if (p->fault[CL_DAMAGE] > 0) { /* cl_damage.c needs a recovery point on the disk */
 		k = pair(a, at, k, "rookery.scrub.interval.ms=3000");
+		k = pair(a, at, k, "log.flush.offset.checkpoint.interval.ms=1000");
+	}
 	if (changes && p->switches)
 		k = pair(a, at, k, "log.write.caching=true");
 	if (p->compacts || p->config_gap_us > 0) { /* a config change may roll the internal topics too */
@@ -318,6 +320,14 @@ configure(struct cl_node *n)
 	k = pair(a, at, k, "transaction.state.log.num.partitions=2");
 	k = pair(a, at, k, "transaction.state.log.min.isr=%d", p->min_isr);
 	k = pair(a, at, k, "transaction.abort.timed.out.transaction.cleanup.interval.ms=1000");
+	if (cl_babble_only) { /* the checks of the other clients expect their IDs to last */
+		k = pair(a, at, k, "transactional.id.expiration.ms=300");
+		k = pair(a, at, k, "transaction.remove.expired.transaction.cleanup.interval.ms=200");
+		k = pair(a, at, k, "producer.id.expiration.ms=2000");
+		k = pair(a, at, k, "producer.id.expiration.check.interval.ms=1000");
+		k = pair(a, at, k, "log.retention.check.interval.ms=2000");
+		k = pair(a, at, k, "log.initial.task.delay.ms=1000");
+	}
 	k = pair(a, at, k, "min.insync.replicas=%d", p->min_isr);
 	k = pair(a, at, k, "metadata.log.max.record.bytes.between.snapshots=%d", p->snapshot_bytes);
 	k = pair(a, at, k, "broker.session.timeout.ms=%d", p->session_ms);

@@ -171,7 +171,7 @@ kept_to(struct cl *cl, uint32_t place, int32_t to, struct rk_uuid topic, const s
 		sim_mdisk_each(n->mdisk, p->fetch_offset - 1, any_meta, &there);
 		there |= p->fetch_offset != node_quorum_end(n->node) || p->current_leader_epoch < node_quorum_epoch(n->node);
 		there |= !node_quorum_leader(n->node, &leader, &host, &port) || leader != to;
-		if (n->controller && cl->plan.voters == 0 && !there
+		if (n->controller && (cl->former_voters >> (place - 1) & 1) == 0 && !there
 		    && !sim_mdisk_has(n->mdisk, p->fetch_offset - 1, p->last_fetched_epoch))
 			cl_fail(cl, "node %d fetches the metadata log from %" PRId64 " (epoch %d) on and does not have what is before"
 			    " on disk", n->id, p->fetch_offset, p->last_fetched_epoch);

@@ -128,6 +128,7 @@ struct cl_node {
 	char lost_folder[40]; /* the name of a partition folder that may return */
 	char read_only[160];  /* the path of a partition folder that cannot be written until the next start */
 	struct cl_corruption corrupt;
+	uint32_t rejoined_ops; /* the number of batches that had been planned when it registered after the loss */
 	bool doubted;      /* it died with a disk that failed, and is not back either: it does not vouch for what it has */
 	int64_t down_until_us; /* it is not started before */
 	uint32_t lives;
@@ -155,6 +156,7 @@ struct cl_reign { /* who was seen leading: one leader an epoch */
 	uint32_t count, cap;
 };
 struct cl_part {
+	uint32_t damaged_on; /* one bit for each node index that has had a damaged batch of it */
 	struct cl *cl;
 	struct cl_topic *topic;
 	int32_t index;
@@ -471,6 +473,7 @@ struct cl {
 	bool (*off_disk)(const struct cl_node *, const struct cl_part *, int64_t offset);
 	/* True if any replica may have dropped that committed batch (--mirror); or NULL. */
 	bool (*may_drop)(const struct cl *, const struct cl_part *, int64_t base);
+	uint32_t former_voters; /* one bit for each node index whose removal from the quorum has been requested */
 	uint64_t seed;
 	struct cl_plan plan;
 	struct sim_buffers buffers;

@@ -41,7 +41,7 @@ uncommitted_outcome(const struct mi_log *l, struct cl_node *n, const struct mi_b
 {
 	struct marker_search s = { kp_batch_producer(b->bytes), MI_OPEN };
 
-	if (n->lives > 1 || n->cl->plan.jbod)
+	if (n->lives > 1)
 		(void)cl_look(n, l->part, mi_end(l), false, find_marker, &s);
 	return s.outcome;
 }
@@ -87,7 +87,7 @@ check_records(struct mi_log *l, const struct cl_ask *a, const response *r)
 	for (int64_t at = 0; at < r->records.len; at += kp_batch_bytes(r->records.at + at)) {
 		const uint8_t *b = r->records.at + at;
 		enum rk_err err = kp_batch_check(b, (size_t)(r->records.len - at));
-		if (err == RK_CORRUPT_MESSAGE && l->site->cl->plan.fault[CL_DAMAGE] == 0)
+		if (err == RK_CORRUPT_MESSAGE && (l->part->damaged_on >> a->node & 1) == 0)
 			mi_fail(l, "node %d serves a corrupt batch at offset %" PRId64, a->node + 1, l->position);
 		if (err != RK_OK)
 			break;

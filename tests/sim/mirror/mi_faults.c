@@ -1,5 +1,6 @@
 /* mi_faults.c - faults that concern the mirror, in addition to each cluster's own (cl_chaos.c). See mirror.h. */
 #include "protocol/gen/delete_records.h"
+#include "protocol/mirror.h"
 #include "tests/sim/cluster/cl_load.h"
 #include "tests/sim/mirror/mirror.h"
 
@@ -62,10 +63,10 @@ cut_link(struct cl *cl)
 }
 
 /* A majority of the controllers is down for longer than a broker session. */
-static void
-controller_outage(struct cl *cl)
+void
+mi_controller_outage(struct cl *cl, int64_t at_most_us)
 {
-	int64_t until_us = mi.sim->now_us + cl->plan.session_ms * MS + sim_below(mi.sim, 4 * SECOND);
+	int64_t until_us = mi.sim->now_us + cl->plan.session_ms * MS + sim_below(mi.sim, at_most_us);
 	uint32_t first = (uint32_t)sim_below(mi.sim, cl->plan.controllers);
 
 	cl_tell(cl, "the controller quorum fails");
@@ -84,11 +85,10 @@ deleted(struct cl_ask *a, const void *res)
 
 /* The offset may lie inside a batch, and beyond the mirror's end. */
 static void
-delete_records(struct mi_log *l)
+delete_records(struct mi_log *l, int64_t offset)
 {
 	int32_t node = mi_leader(&l->site->deleter, l);
-	struct kp_delete_records_req_topics_partitions p = { l->part->index,
-		mi_percent(20) ? l->high : sim_below(mi.sim, l->high) };
+	struct kp_delete_records_req_topics_partitions p = { l->part->index, offset };
 	struct kp_delete_records_req_topics t = { .name = rk_str_of(l->part->topic->name), .partitions = { &p, 1 } };
 	struct kp_delete_records_req q = { .topics = { &t, 1 }, .timeout_ms = 1000 };
 
@@ -116,9 +116,9 @@ tick(void *arg, bool lost)
 	if (mi.faults && mi.plan.link_faults && mi_percent(5))
 		cut_link(s->cl);
 	if (mi.faults && mi.plan.outages && mi_percent(3))
-		controller_outage(s->cl);
+		mi_controller_outage(s->cl, 4 * SECOND);
 	if (mi.plan.deletes && s->active && !s->mirrors && l != NULL && mi_percent(25))
-		delete_records(l);
+		delete_records(l, mi_percent(20) ? l->high : sim_below(mi.sim, l->high));
 	cl_after(s->cl, TICK, tick, arg);
 }
 
@@ -161,6 +161,17 @@ is_replicated(struct mi_log *l)
 	    || mi_waiting("%s: the ISR does not recover", l->name);
 }
 
+/* While the mirror is paused, the source deletes records up to about the divergence, or up to the mirror's end. */
+static void
+delete_around(struct mi_log *l, int64_t divergence)
+{
+	int64_t offset = cl_one_of(l->site->cl, divergence / 2, divergence + sim_below(mi.sim, 3), mi_end(l->peer));
+
+	for (int tries = 0; tries < 8 && mi_retry(); tries++)
+		delete_records(l, rk_min(offset, l->high));
+	mi.resume = true;
+}
+
 void
 mi_unclean_election(struct mi_site *s)
 {
@@ -168,17 +179,29 @@ mi_unclean_election(struct mi_site *s)
 	bool which = mi_percent(50);
 	struct cl_node *stale = &s->cl->node[1 + which], *ahead = &s->cl->node[2 - which];
 
+	mi.resume |= mi_percent(50);
 	mi_await(is_replicated(l));
 	cl_tell(s->cl, "%s: node %d will be elected uncleanly", l->name, stale->id);
 	mi_take_down(stale, INT64_MAX);
 	/* Other faults may leave the stale broker as the last ISR member. Then this election loses nothing. */
 	for (int64_t end_us = mi.sim->now_us + 12 * SECOND; mi.sim->now_us < end_us && !leads_alone(l, ahead) && mi_retry();)
 		continue;
-	mi_sleep(SECOND + sim_below(mi.sim, 2 * SECOND));
+	int64_t shared_end = mi_end(l);
+	mi_sleep(sim_below(mi.sim, 2 * SECOND));
+	for (int64_t end_us = mi.sim->now_us + 8 * SECOND; mi.sim->now_us < end_us && mi_end(l->peer) <= shared_end
+	    && mi_retry();)
+		continue;
+	bool hides = mi.plan.deletes && mi_percent(70);
+	if (hides) {
+		mi.resume = false;
+		(void)mi_alter(s->peer, MI_MIRROR, KP_MIRROR_PAUSE, MI_PATTERN);
+	}
 	mi_take_down(ahead, INT64_MAX);
 	stale->down_until_us = 0;
 	l->unclean = true;
 	l->part->count = 0;
 	mi_await(leads_alone(l, stale) || mi_elect_unclean(l));
 	ahead->down_until_us = 0;
+	if (hides)
+		delete_around(l, shared_end);
 }

@@ -195,7 +195,7 @@ mi_truncate(struct mi_log *l, int64_t offset)
 		recopies |= !mi_has(l->peer, b) && cl->off_disk != NULL && cl->off_disk(&cl->node[l->leader - 1], l->part, b->base);
 		if (l->may_truncate && (recopies || !mi_has(l->peer, b) || b->base < l->peer->part->deleted || mi_compactable(b)))
 			mi.covered[MI_DROPPED]++;
-		else if (l->unclean)
+		else if (l->unclean_leaders >> l->leader & 1)
 			mi.covered[MI_UNCLEAN]++;
 		else if (b->held[l->site->index])
 			mi_fail(l, "leader %d has lost the committed batch at offset %" PRId64, l->leader, b->base);

@@ -67,6 +67,8 @@ check_leader(struct mi_log *l, struct cl_node *n, const struct core_partition *p
 	}
 	l->epoch = p->leader_epoch;
 	l->leader = n->id;
+	if (l->epoch > l->unclean_epoch)
+		l->unclean_leaders &= 1u << n->id;
 	if (s.shared_end >= l->high)
 		return;
 	if (l->may_truncate && p->log != NULL && st_log_start(p->log) >= s.shared_end) { /* it starts over, empty */
@@ -94,11 +96,25 @@ observe_partition(struct mi_log *l, struct cl_node *n, const struct core_partiti
 	}
 }
 
+static void
+observe_elections(struct mi_site *s)
+{
+	struct kp_partition_record r;
+
+	mi_each_log(l, s)
+		if (l->unclean && cl_partition_record(s->cl, l->part, &r) && r.leader >= 0 && r.leader_recovery_state != 0) {
+			l->unclean_leaders |= 1u << r.leader;
+			l->unclean_epoch = r.leader_epoch;
+		}
+}
+
 void
 mi_observe(struct cl_node *n)
 {
 	struct mi_site *s = &mi.site[n->cl != mi.site[0].cl];
 
+	if (n->controller && !node_failed(n->node))
+		observe_elections(s);
 	for (uint32_t t = 0; t < mi.plan.topics && n->broker && !mi_failed(); t++) {
 		struct cl_topic *topic = &n->cl->topic[t];
 		struct core_topic *known = core_topic_named(n->node->core, rk_str_of(topic->name));

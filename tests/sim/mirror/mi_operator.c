@@ -289,7 +289,9 @@ source_deleted_too_much(const struct mi_log *l, int64_t end)
 		return true;
 	while (i > 0 && !(mi_has(l, l->peer->path[i - 1]) && l->peer->path[i - 1]->held[l->site->index]))
 		i--;
-	return l->may_truncate && (l->may_skip || l->peer->part->deleted >= (i > 0 ? l->peer->path[i - 1]->end : 1));
+	bool diverged = l->count > 0 && !mi_has(l->peer, l->path[l->count - 1]);
+	return (l->may_truncate || diverged)
+	    && (l->may_skip || l->peer->part->deleted >= (i > 0 ? l->peer->path[i - 1]->end : 1));
 }
 
 /* True if the partition needs a recovery. */
@@ -302,7 +304,7 @@ check_partition(struct mi_log *l, const struct kp_describe_mirrors_res_mirrors_t
 	l->reported_stopped |= rk_str_is(p->state, "STOPPED");
 	if (p->source_offset > rk_max(l->peer->highest, p->log_end_offset) && p->source_offset > l->highest)
 		mi_fail(l, "the source's end is reported as %" PRId64 ", but is %" PRId64, p->source_offset, l->peer->highest);
-	if (rk_str_is(p->problem, "corrupt_batch") && l->peer->site->cl->plan.fault[CL_DAMAGE] == 0)
+	if (rk_str_is(p->problem, "corrupt_batch") && l->peer->part->damaged_on == 0 && !mi.garbled)
 		mi_fail(l, "corrupt_batch without its cause: %.*s", TEXT(p->message));
 	mi.covered[MI_CORRUPT] += rk_str_is(p->problem, "corrupt_batch");
 	if (!rk_str_is(p->state, "FAILED"))

@@ -3,6 +3,7 @@
  * The script blocks while the simulation runs. Each phase injects faults for a few seconds. A step that is not complete
  * by then continues without faults, and must complete within PATIENCE. */
 #include "protocol/mirror.h"
+#include "tests/sim/cluster/cl_ambush.h"
 #include "tests/sim/mirror/mirror.h"
 
 enum { PATIENCE = 90 * SECOND };
@@ -176,12 +177,31 @@ start(struct mi_site *s)
 	mi.covered[mi.not_adopted ? MI_NOT_ADOPTED : MI_ADOPTED] += mi.plan.adopts;
 }
 
+/* The operator asks for a cut-over while the applications still write. Only a mirror that has everything that was
+ * committed before the request may agree. */
+static void
+try_early_cut_over(struct mi_site *s)
+{
+	mi_faults_for(2 * SECOND);
+	mi_each_log(l, s)
+		l->goal = mi_end(l->peer);
+	if (mi_percent(30))
+		cl_ambush_kill(&s->peer->cl->node[cl_some_broker(s->peer->cl)], 10 * MS);
+	if (!mi_sync(s, KP_SYNC_CUTOVER, KP_VERDICT_CAUGHT_UP))
+		return;
+	mi_each_log(l, s)
+		if (l->part->index < (int32_t)s->cl->plan.parts && !has_copied(l, l->goal))
+			mi_fail(l, "reported as caught up, but %s", mi.why);
+}
+
 /* A pause may last through an unclean election, and into an emergency stop. */
 static void
 copy(struct mi_site *s)
 {
 	if (mi_percent(30))
 		(void)mi_retune(s);
+	for (int64_t n = s->index == 1 && mi_percent(50) ? 4 : 0; n > 0 && mi_retry(); n--)
+		try_early_cut_over(s);
 	if (mi.plan.pauses) {
 		mi.resume = false;
 		mi.covered[MI_PAUSE] += mi_alter(s, MI_MIRROR, KP_MIRROR_PAUSE, MI_PATTERN);

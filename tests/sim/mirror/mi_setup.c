@@ -16,12 +16,13 @@ plan_scenario(struct mi_plan *p)
 	p->prefix = !p->fails_back && mi_percent(35);
 	p->late_topic = p->topics > 1 && mi_percent(50);
 	p->adopts = mi_percent(35);
-	p->races = p->adopts && p->topics > 1 && mi_percent(80);
+	p->races = p->adopts && p->topics > 1 && mi_percent(90);
 	p->transactions = mi_percent(60);
 	p->deletes = mi_percent(25);
 	p->compacts = mi_percent(25);
 	p->pauses = mi_percent(30);
-	p->unclean = mi_percent(15);
+	p->unclean = mi_percent(25);
+	p->deletes |= p->unclean && mi_percent(30);
 	p->fuzzes = mi_percent(6);
 	p->churn = mi_percent(20);
 	p->follows_start = mi_percent(60);

@@ -75,6 +75,8 @@ struct mi_log { /* the committed log of one partition at one site: a path from t
 	bool led_by[CL_NODES];
 	bool filled;            /* it has held a batch, and has not started over since */
 	bool unclean;           /* an unclean election was requested */
+	uint32_t unclean_leaders; /* one bit for each node ID that was elected uncleanly, until another one leads */
+	int32_t unclean_epoch;  /* the latest in which such a leader had not recovered yet */
 	bool may_truncate;      /* it may drop batches that the source lacks */
 	bool may_skip;          /* it may skip batches that the source has deleted */
 	bool refused;           /* its leader has reported that it cannot be truncated */
@@ -133,6 +135,7 @@ struct mi {
 	int64_t race_us;          /* when a producer writes to the topic that is being adopted; 0: it has */
 	uint32_t stop_crashes;    /* left for this stop */
 	bool faults, resume, verifying;
+	bool garbled;             /* a batch was damaged on its way to a mirror */
 	bool not_adopted;         /* the racing producer won, so the first topic is not mirrored */
 	bool not_failed_back;     /* the last topic was refused, because it is compacted */
 	char why[256];            /* what the script is waiting for */
@@ -203,6 +206,7 @@ void mi_faults_start(void);
 void mi_faults_for(int64_t us);
 void mi_crash_soon(struct cl_node *, int64_t within_us); /* if this stop has crashes left */
 void mi_take_down(struct cl_node *, int64_t until_us);
+void mi_controller_outage(struct cl *, int64_t at_most_us); /* longer than a broker session by at most so much */
 void mi_unclean_election(struct mi_site *); /* blocks */
 
 /* mi_model.c */

@@ -125,7 +125,9 @@ check_lookup(const struct ti_reader *r, const struct kp_list_offsets_res_topics_
 	int64_t start = ti_required_start(l), wanted = r->timestamp == MAX_TIMESTAMP ? p->timestamp : r->timestamp;
 
 	/* As in Kafka, there is no result if the largest timestamp is above the high watermark. */
-	if (r->timestamp == MAX_TIMESTAMP && p->offset < 0)
+	const struct core_partition *leader = ti_replica(l, r->node);
+	bool all_committed = leader != NULL && leader->leads && leader->log != NULL && st_log_end(leader->log) == r->high;
+	if (r->timestamp == MAX_TIMESTAMP && p->offset < 0 && !all_committed)
 		return;
 	for (uint32_t i = 0; i < l->count && l->path[i]->end <= r->end; i++) {
 		const struct ti_batch *b = l->path[i];
@@ -156,6 +158,7 @@ look_up(struct ti_reader *r)
 {
 	int64_t ms = kp_batch_max_ms(r->log->path[ti_below(r->log->count)]->bytes);
 
+	r->high = r->log->high[r->node - 1];
 	r->timestamp = ti_percent(25) ? MAX_TIMESTAMP : ms + ti_below(2);
 	struct kp_list_offsets_req_topics_partitions p = { r->log->part->index, r->epoch, r->timestamp };
 	struct kp_list_offsets_req_topics topic = { .name = rk_str_of(r->log->part->topic->name), .partitions = { &p, 1 } };

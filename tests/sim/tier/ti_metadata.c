@@ -2,6 +2,8 @@
 #include "storage/remote/catalog.h"
 #include "tests/sim/tier/tier.h"
 
+enum { SPLIT_MS = 10000 };
+
 __typeof__(st_remote_record_read) __real_st_remote_record_read, __wrap_st_remote_record_read;
 __typeof__(st_catalog_load) __real_st_catalog_load, __wrap_st_catalog_load;
 
@@ -21,8 +23,11 @@ enum rk_err
 __wrap_st_remote_record_read(struct kp_record *record, struct rk_arena *a, struct st_remote_record *to)
 {
 	bool lost = ti.lost_from_ms <= record->ms && record->ms < ti.lost_until_ms;
+	enum rk_err err = lost ? RK_NOT_FOUND : __real_st_remote_record_read(record, a, to);
 
-	return lost ? RK_NOT_FOUND : __real_st_remote_record_read(record, a, to);
+	/* A loss may begin between the two records of a copy, whose timestamps are too close for a random border. */
+	lost = ti.lost_from_ms - SPLIT_MS <= record->ms && record->ms < ti.lost_from_ms;
+	return err == RK_OK && lost && to->segment.state == ST_COPY_FINISHED ? RK_NOT_FOUND : err;
 }
 
 bool

@@ -26,6 +26,8 @@ ti_append(struct ti_log *l, struct ti_batch *parent, const uint8_t *bytes)
 		.total_bytes = (parent != NULL ? parent->total_bytes : 0) + (int64_t)len,
 		.bytes = memcpy(rk_arena_raw(&ti.arena, len), bytes, len) };
 	b->appended_us = ti.cl->sim->now_us;
+	b->earlier = l->newest;
+	l->newest = b;
 	for (struct ti_batch *a = parent; a != NULL && is_marker(b); a = a->parent)
 		if (a->marker == NULL && kp_batch_producer(a->bytes) == kp_batch_producer(bytes))
 			a->marker = b;
@@ -99,6 +101,20 @@ ti_outcome(const struct ti_batch *b)
 			return ti_marker_outcome(m);
 	}
 	return TI_OPEN;
+}
+
+/* The marker may be on another branch than the records, or a log start may have passed the first of them. */
+bool
+ti_lost_marker(const struct ti_log *l, int64_t offset)
+{
+	for (uint32_t i = 0; i < l->count && l->path[i]->base <= offset && l->unclean_epoch > 0; i++) {
+		const struct ti_batch *b = l->path[i];
+		for (const struct ti_batch *m = ti_outcome(b) == TI_OPEN ? l->newest : NULL; m != NULL; m = m->earlier)
+			if (is_marker(m) && !ti_on_path(m) && kp_batch_producer(m->bytes) == kp_batch_producer(b->bytes)
+			    && kp_batch_producer_epoch(m->bytes) >= kp_batch_producer_epoch(b->bytes))
+				return true;
+	}
+	return false;
 }
 
 /* --- records that may be gone */

@@ -198,6 +198,8 @@ ti_observe(struct cl_node *n)
 				l->high[n->id - 1] = -1;
 			if (p != NULL && p->log != NULL)
 				check_start(l, n, p);
+			if (p != NULL)
+				ti_ambush(l, n, p);
 		}
 	}
 }

@@ -3,6 +3,8 @@
 #include "protocol/gen/delete_topics.h"
 #include "protocol/gen/elect_leaders.h"
 #include "protocol/gen/incremental_alter_configs.h"
+#include "src/tier/inside.h"
+#include "tests/sim/cluster/cl_ambush.h"
 #include "tests/sim/tier/tier.h"
 
 enum { TOPIC_RESOURCE = 2, BROKER_RESOURCE = 4, UNCLEAN_ELECTION = 1, CONFIGS_MAX = 10, REQUEST_TIMEOUT_MS = 1000 };
@@ -15,7 +17,7 @@ const char *const ti_pool_keys[TI_POOLS] = { "remote.log.manager.copier.thread.p
 	"remote.log.manager.expiration.thread.pool.size", "remote.log.reader.threads" };
 static const char *const broker_changes[] = { "remote.fetch.max.wait.ms=20", "remote.fetch.max.wait.ms=1000",
 	"follower.fetch.last.tiered.offset.enable=true", "follower.fetch.last.tiered.offset.enable=false",
-	"remote.log.manager.copy.max.bytes.per.second=4000", "remote.log.manager.fetch.max.bytes.per.second=20000",
+	"remote.log.manager.copy.max.bytes.per.second=200", "remote.log.manager.fetch.max.bytes.per.second=20000",
 	"remote.list.offsets.request.timeout.ms=500", "remote.log.index.file.cache.total.size.bytes=1000",
 	"log.local.retention.bytes=1 log.remote.copy.lag.bytes=-1", "log.local.retention.bytes= log.remote.copy.lag.bytes=",
 	"log.local.retention.bytes=2500 log.remote.copy.lag.bytes=1000", "log.local.retention.ms= log.remote.copy.lag.ms=",
@@ -134,10 +136,9 @@ ti_tune_brokers(void)
 
 /* The offset may lie inside a batch. */
 static void
-delete_records(struct ti_log *l)
+delete_records(struct ti_log *l, int64_t offset)
 {
-	struct kp_delete_records_req_topics_partitions p = { l->part->index,
-		ti_percent(10) ? ti_end(l) : ti_below(ti_end(l)) };
+	struct kp_delete_records_req_topics_partitions p = { l->part->index, offset };
 	struct kp_delete_records_req_topics t = { .name = rk_str_of(l->part->topic->name), .partitions = { &p, 1 } };
 	struct kp_delete_records_req q = { .topics = { &t, 1 }, .timeout_ms = REQUEST_TIMEOUT_MS };
 
@@ -146,6 +147,21 @@ delete_records(struct ti_log *l)
 	cl_tell(ti.cl, "%s: DeleteRecords below %" PRId64, l->name, p.offset);
 	l->deleted = p.offset;
 	cl_ask(&ti.operator, l->leader - 1, KP_DELETE_RECORDS, 2, &q, TI_TIMEOUT, ignore, NULL);
+}
+
+void
+ti_ambush(struct ti_log *l, struct cl_node *n, const struct core_partition *p)
+{
+	if (!ti.cl->chaos || p->tier == NULL || l->leader < 1)
+		return;
+	if (p->tier->copy != NULL && ti.plan.deletes && ti_percent(2))
+		delete_records(l, ti_end(l));
+	if (p->tier->rebuild != NULL && ti_percent(12))
+		cl_ambush_kill(&ti.cl->node[l->leader - 1], MS);
+	if (p->tier->rebuild != NULL && ti_percent(10))
+		ti_store_fail(ti_percent(50) ? TI_DOWN : TI_GARBLING, 1u << (n->id - 1), 70, 300 * MS);
+	if (p->tier->rebuild != NULL && ti_percent(10))
+		cl_ambush_disk(n, ti_percent(50) ? CL_FULL : CL_SYNC_EIO);
 }
 
 void
@@ -185,7 +201,7 @@ act(void *arg, bool lost)
 	if (ti.plan.switches && ti_percent(5))
 		switch_off_and_on(l->topic);
 	else if (ti.plan.deletes && ti_percent(8))
-		delete_records(l);
+		delete_records(l, ti_percent(10) ? ti_end(l) : ti_below(ti_end(l)));
 	else if (ti_percent(6))
 		ti_enable(l->topic, false);
 	else if (ti_percent(10))

@@ -1,4 +1,5 @@
 /* ti_script.c - the course of one run: enable tiering, inject faults, converge, read everything, delete the topics. */
+#include "src/core/inside.h"
 #include "src/node/inside.h"
 #include "src/tier/status.h"
 #include "tests/sim/tier/tier.h"
@@ -55,8 +56,10 @@ is_offloaded(struct ti_log *l)
 		ti_enable(l->topic, true);
 	if (p == NULL || !p->leads || !has_final_config(p->topic->conf) || !tier_status(p, &s))
 		return ti_waiting("%s has no leader with the final config", l->name);
+	if (core_settings(core_of(p))->remote_log_manager_copy_max_bytes_per_second < INT64_MAX)
+		ti_alter("", "remote.log.manager.copy.max.bytes.per.second=");
 	if (core_stable(p) < p->high)
-		return l->unclean_epoch > 0
+		return ti_lost_marker(l, core_stable(p))
 		    || ti_waiting("%s: the transaction at %" PRId64 " stays open", l->name, core_stable(p));
 	if (s.copy_lag_segments > 0 || s.delete_lag_segments > 0)
 		return ti_waiting("%s: leader %d has %u segments to copy and %u to delete", l->name, l->leader, s.copy_lag_segments,
@@ -119,6 +122,8 @@ diverge(struct ti_log *l)
 	for (int32_t id = 1; id <= (int32_t)cl->nodes; id++)
 		if (id != leader->id && ti_replica(l, id) != NULL)
 			hold_down(&cl->node[id - 1], alone_us);
+	int64_t pace_us = ti.producer[0].pace_us;
+	ti.producer[0].pace_us /= ti_percent(50) ? 6 : 1; /* so that both branches have several segments */
 	if (!run_for(alone_us))
 		return;
 	int64_t how = leader->state == CL_UP ? ti_below(4) : 3;
@@ -130,6 +135,7 @@ diverge(struct ti_log *l)
 	else
 		hold_down(leader, away_us);
 	run_for(away_us);
+	ti.producer[0].pace_us = pace_us;
 }
 
 /* --- phases */
@@ -191,7 +197,8 @@ lose_metadata(struct cl *cl)
 		n->down_until_us = 0;
 	ti_producers_resume();
 	cl_chaos_start(cl);
-	run_for(ti_below(8 * SECOND));
+	ti_store_fail(ti_percent(50) ? TI_THROTTLING : TI_GARBLING, UINT32_MAX, 20, 8 * SECOND);
+	run_for(ti_below(12 * SECOND));
 	cl_heal(cl);
 	cl->producing = false;
 	return await(converged);

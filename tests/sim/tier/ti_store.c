@@ -214,21 +214,12 @@ cancel(struct rk_objects *objects, struct rk_object_request *r)
 	respond_after(c, ti_below(MS));
 }
 
-static void
-inject_fault(void *arg, bool lost)
+void
+ti_store_fail(enum ti_fault fault, uint32_t nodes, uint32_t percent, int64_t us)
 {
 	static const char *const name[TI_FAULTS] = { "is healthy", "is down", "is slow", "throttles", "truncates bodies",
 		"returns wrong bytes", "loses replies", "applies writes late" };
 
-	if (lost)
-		return;
-	cl_after(ti.cl, 1 + ti_below(2 * TICK), inject_fault, arg);
-	enum ti_fault fault = (enum ti_fault)ti_below(TI_FAULTS);
-	if (!ti.cl->chaos || (ti.store_faults >> fault & 1) == 0 || ti_percent(30))
-		return;
-	uint32_t nodes = ti_percent(70) ? (1u << CL_NODES) - 1 : 1u << cl_some_broker(ti.cl);
-	uint32_t percent = fault == TI_DOWN ? 100 : (uint32_t)cl_one_of(ti.cl, 10, 30, 80);
-	int64_t us = ti_below(cl_one_of(ti.cl, SECOND, 3 * SECOND, 8 * SECOND));
 	cl_tell(ti.cl, "the store %s: %u%% of the requests of nodes %#x, for %" PRId64 " ms", name[fault], percent, nodes,
 	    us / MS);
 	for (uint32_t i = 0; i < ti.cl->nodes; i++)
@@ -237,6 +228,20 @@ inject_fault(void *arg, bool lost)
 			ti.endpoint[i].percent = percent;
 			ti.endpoint[i].until_us = ti.cl->sim->now_us + us;
 		}
+}
+
+static void
+inject_fault(void *arg, bool lost)
+{
+	if (lost)
+		return;
+	cl_after(ti.cl, 1 + ti_below(2 * TICK), inject_fault, arg);
+	enum ti_fault fault = (enum ti_fault)ti_below(TI_FAULTS);
+	if (!ti.cl->chaos || (ti.store_faults >> fault & 1) == 0 || ti_percent(30))
+		return;
+	uint32_t nodes = ti_percent(70) ? (1u << CL_NODES) - 1 : 1u << cl_some_broker(ti.cl);
+	uint32_t percent = fault == TI_DOWN ? 100 : (uint32_t)cl_one_of(ti.cl, 10, 30, 80);
+	ti_store_fail(fault, nodes, percent, ti_below(cl_one_of(ti.cl, SECOND, 3 * SECOND, 8 * SECOND)));
 }
 
 void

@@ -54,6 +54,7 @@ struct ti_batch {
 	const uint8_t *bytes;
 	struct ti_log *log;
 	int64_t appended_us;
+	const struct ti_batch *earlier; /* the previous one that any leader appended to the partition */
 	const struct ti_batch *marker; /* the first that any leader has appended for its transaction */
 	bool committed;         /* by any leader */
 	bool orphaned;          /* it has been committed without being in the committed log */
@@ -76,6 +77,7 @@ struct ti_log { /* a partition's committed log: a path from the root of its tree
 	uint32_t count, cap;
 	uint32_t expendable;    /* so many batches at its start are known to be */
 	struct ti_segment *segments;
+	const struct ti_batch *newest; /* that any leader has appended */
 	int32_t epoch, leader;  /* the latest that were seen */
 	int32_t written_epoch;  /* the highest of any batch; a leader that has just lost a disk is not seen at once */
 	int64_t high[CL_NODES]; /* each leader's last high watermark that was seen; -1: the node does not lead */
@@ -113,6 +115,7 @@ struct ti_reader { /* it has one request in flight */
 	int32_t node, epoch; /* an ID; the leader epoch in the request */
 	int64_t position, timestamp;
 	int64_t end;         /* of the committed log when the request was sent */
+	int64_t high;        /* the leader's high watermark at that time */
 	int32_t last_epoch;  /* of the replica's log at that time */
 	bool committed, final;
 	enum rk_err err;
@@ -184,7 +187,8 @@ int32_t ti_leader(struct cl_client *, const struct ti_log *); /* an index; -1: u
 void ti_play(struct cl *);
 
 /* ti_store.c */
-void ti_store_start(void); /* before the nodes start. It has faults whenever the cluster has */
+void ti_store_start(void);
+void ti_store_fail(enum ti_fault, uint32_t nodes, uint32_t percent, int64_t us);
 struct ti_object *ti_object(const char *key);
 bool ti_store_is_empty(void); /* of the modeled topics, except for PUTs that arrived after their DELETE */
 
@@ -204,6 +208,7 @@ bool ti_in_store(const struct ti_batch *);
 void ti_evict(struct ti_batch *last, int32_t node, int64_t metadata_offset);
 void ti_segment_deleted(const struct ti_segment *);
 enum ti_outcome ti_outcome(const struct ti_batch *);
+bool ti_lost_marker(const struct ti_log *, int64_t offset); /* an election has dropped that transaction's marker */
 enum ti_outcome ti_marker_outcome(const struct ti_batch *marker);
 
 /* ti_observe.c */
@@ -219,6 +224,8 @@ bool ti_operator_changes(const char *key);
 void ti_tune_brokers(void);
 void ti_alter(const char *topic, const char *pairs);
 void ti_enable(uint32_t topic, bool final);
+/* Sometimes disturbs a copy or a rebuild that the replica has under way. */
+void ti_ambush(struct ti_log *, struct cl_node *, const struct core_partition *);
 void ti_elect_unclean(struct ti_log *);
 void ti_delete_topic(uint32_t topic);
 void ti_operator_start(void);
