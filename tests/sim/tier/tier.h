@@ -187,8 +187,8 @@ int32_t ti_leader(struct cl_client *, const struct ti_log *); /* an index; -1: u
 void ti_play(struct cl *);
 
 /* ti_store.c */
-void ti_store_start(void);
-void ti_store_fail(enum ti_fault, uint32_t nodes, uint32_t percent, int64_t us);
+void ti_store_start(void); /* before the nodes start. It has faults whenever the cluster has */
+void ti_store_fail(enum ti_fault, uint32_t nodes, uint32_t percent, int64_t us); /* nodes: one bit for each index */
 struct ti_object *ti_object(const char *key);
 bool ti_store_is_empty(void); /* of the modeled topics, except for PUTs that arrived after their DELETE */
 
