@@ -198,14 +198,12 @@ START_TEST(a_folder_that_cannot_be_asked_whose_it_is_waits)
 	put(part("t", 0), batch_of(3, 1000));
 	settle();
 	broker_stop();
-	topic_gone(1);
-	topic_is("t", 2, 1);
 	broker_start();
 	b.w.no_descriptor = true;
 	ck_assert_int_ne(core_open(part("t", 0), &log), RK_OK);
 	b.w.no_descriptor = false;
-	ck_assert_int_eq(core_end(part("t", 0)), 0);
-	ck_assert(!is_there("t-0"));
+	ck_assert_int_eq(core_end(part("t", 0)), 3);
+	ck_assert(is_there("t-0"));
 }
 END_TEST
 

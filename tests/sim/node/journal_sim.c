@@ -29,11 +29,18 @@ faults(bool on)
 	f->space_bytes = 0;
 }
 
-/* The boot in the pledge makes the recovery after a kill stricter. */
+/* The boot in the pledge makes the recovery after a kill stricter. A full disk only delays the file. */
 static void
 give_pledge(void)
 {
-	(void)!st_pledge_give(shelf.dir, (struct rk_uuid){{0}}, (struct rk_uuid){{1}}, false);
+	static const struct rk_uuid none, process = {{1}};
+	struct sim_faults *f = sim_disk_faults(shelf.disk);
+
+	f->enospc = faulty && below(10) == 0 ? 500000 : 0;
+	(void)!st_pledge_give(shelf.dir, none, process, false);
+	f->enospc = 0;
+	st_pledge_restore(shelf.dir, process);
+	rk_assert(!st_pledge_missing(shelf.dir));
 }
 
 static void
@@ -65,7 +72,7 @@ static void
 die_with_damage(struct shelved *s)
 {
 	const struct st_segment *last = st_log_active(s->log);
-	int64_t kind = below(4), first = s->end - 2;
+	int64_t kind = below(5), first = s->end - 2;
 	bool tagged = s->log->copies != NULL && s->log->copies->segment == last->base;
 	char path[PATH_MAX];
 
@@ -73,8 +80,11 @@ die_with_damage(struct shelved *s)
 		return;
 	uint64_t pos = last->bytes - (uint32_t)(s->batch[first].len + s->batch[first + 1].len);
 	rk_assert(st_segment_path(s->log, last->base, ".log", path));
+	bool to_end = kind == 4 && !shelf.rules.preallocate && last->bytes != shelf.rules.segment_bytes;
 	shelf_die(false);
-	if (kind == 0)
+	if (to_end)
+		rk_assert(sim_disk_zero(shelf.disk, path, pos, UINT32_MAX));
+	else if (kind == 0)
 		rk_assert(sim_disk_zero(shelf.disk, path, pos, (uint64_t)s->batch[first].len));
 	else if (kind == 1)
 		rk_assert(sim_disk_flip(shelf.disk, path, (pos + 8) * 8 + (uint64_t)below(32)));
