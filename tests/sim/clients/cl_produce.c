@@ -188,6 +188,11 @@ pump(struct cl_producer *p, uint32_t t, int32_t part)
 		cl_after(cl, 100 * MS + 1, pump_all, p);
 		return;
 	}
+	/* As in Kafka, a leader accepts any sequence from a producer that it does not know, and would then reject the
+	 * first batch. So no batch overtakes that one by way of another leader (doc/limitations.md). */
+	if (p->idempotent && l->first == 0 && l->flying > 0 && leader != l->leader)
+		return;
+	l->leader = leader;
 	/* A broker remembers five batches: the first that is unanswered must be one of the last five. */
 	while (l->next < l->count && l->flying < p->flight && l->next - l->first < CL_REMEMBERED) {
 		uint32_t op = l->op[l->next++];

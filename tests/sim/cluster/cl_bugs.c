@@ -94,8 +94,9 @@ static const struct cl_bug_row bug[CL_BUGS] = {
 	[CL_BUG_TENANT_REPORT] = { "a broker's report that replaces another's", "--rights --tenants", 1, 1,
 	    "wrong sums for a tenant" },
 	/* for cl_progress.c */
-	[CL_BUG_LAGGING] = { "a lagging follower that stays in the ISR", "", 1, 1, "although it has lagged" },
-	[CL_BUG_PROPOSAL] = { "a refused proposal that is never ended", "", 1, 1, "is sufficient and healthy" },
+	[CL_BUG_LAGGING] = { "a lagging follower that stays in the ISR", "", 3, 1, "although it has lagged" },
+	[CL_BUG_OUTSIDER] = { "a high watermark that waits for a replica outside the ISR", "", 2, 1,
+	    "is sufficient and healthy" },
 };
 
 void
@@ -172,8 +173,6 @@ __wrap_core_isr_step(struct core_isr *s, const struct core_isr_facts *x, const s
 
 	if (planted == CL_BUG_LAGGING && e->kind == CORE_ISR_LAG_CHECK)
 		event.kind = CORE_ISR_FACTS;
-	if (planted == CL_BUG_PROPOSAL && e->kind == CORE_ISR_RESPONSE && e->err == RK_INELIGIBLE_REPLICA)
-		event.err = RK_INVALID_UPDATE_VERSION;
 	return __real_core_isr_step(s, &y, &event);
 }
 
@@ -191,6 +190,9 @@ __wrap_core_set_high(struct core_partition *p, int64_t own)
 {
 	if (planted == CL_BUG_HIGH && ++calls % 20 < 4)
 		return p->high = rk_max(0, p->high - (calls % 20 == 0 ? 3 : 0)); /* and it stays there for a while */
+	for (uint16_t i = 0; planted == CL_BUG_OUTSIDER && i < p->set->isr.count; i++)
+		if (!p->set->isr.follower[i].active)
+			return p->high;
 	return __real_core_set_high(p, own);
 }
 

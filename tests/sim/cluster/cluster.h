@@ -249,7 +249,7 @@ struct cl_lane { /* one producer's batches of one partition */
 	uint32_t *op;
 	uint32_t count, cap, first, next, flying; /* first not resolved; next to be sent */
 	bool again;       /* something failed: what is not resolved goes again, in order, when none is flying */
-	int32_t seq;
+	int32_t seq, leader; /* leader: where the last batch was sent */
 	int64_t wait_us;
 };
 struct cl_producer {
