@@ -310,6 +310,7 @@ take_features(struct core *c, const struct meta_view *view)
 {
 	c->transaction_version = meta_feature(view, rk_lit("transaction.version"));
 	c->share_version = meta_feature(view, rk_lit("share.version"));
+	c->has_directories = meta_feature(view, rk_lit("metadata.version")) >= META_MV_DIRECTORIES;
 }
 
 int16_t

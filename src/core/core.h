@@ -90,6 +90,7 @@ struct core_partition {
 	bool moved : 1;        /* readers are to be woken at the end of this round */
 	bool broken : 1;       /* a write failed: no append is taken until the node starts anew */
 	bool offline : 1;      /* its directory has failed, or was not there at start */
+	bool writable : 1;     /* core_check_writable has passed */
 	bool unwritable : 1;   /* offline because its folder may not be written; the controller is told (place.c) */
 	bool last_sync : 1;    /* core_stop waits for its last sync */
 	bool uncleanable : 1;  /* compacting it failed in this life */

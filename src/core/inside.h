@@ -114,6 +114,7 @@ struct core {
 	uint64_t guards;               /* how many were made (mark.c) */
 	int16_t transaction_version;   /* finalised level of the feature; 0: none */
 	int16_t share_version;         /* the same */
+	bool has_directories;          /* the metadata.version has AssignReplicasToDirs */
 	struct core_observing observers[CORE_OBSERVERS];
 	struct core_tiering *tiering;  /* NULL: this broker has no remote storage */
 	struct rk_list jumps;          /* partitions that wait for core_jump_prepare */

@@ -54,7 +54,7 @@ bool st_dir_full(struct st_dir *);
 rk_must_use enum rk_err st_dir_each(struct st_dir *, void (*fn)(void *arg, const struct st_found *), void *arg);
 /* What the checkpoints say of one partition; false: nothing is known of it. */
 bool st_dir_lookup(const struct st_dir *, struct rk_str topic, int32_t partition, struct st_found *);
-/* Whether this process may write the partition's folder, its segments and the other files of its last segment. The
+/* Whether this process may write the partition's folder, its segments, indexes and producer snapshots. The
  * world logs which file it may not. Lists the folder, and waits. */
 rk_must_use enum rk_err st_dir_check_writable(struct st_dir *, struct rk_str topic, int32_t partition);
 /* Reads the topic ID of a partition's folder without opening its log; zero: it has none. Waits. */

@@ -5,7 +5,6 @@
 struct probe {
 	struct st_dir *dir;
 	char folder[PATH_MAX];
-	int64_t last_segment;
 	enum rk_err err;
 };
 
@@ -19,31 +18,20 @@ folder_path(struct st_dir *d, struct rk_str topic, int32_t partition, const char
 	return n > 0 && n < PATH_MAX;
 }
 
-static void
-note_segment(void *arg, const char *name, bool is_dir)
-{
-	struct probe *p = arg;
-	int64_t base;
-	const char *kind = st_text_offset_name(name, &base);
-
-	if (!is_dir && kind != NULL && strcmp(kind, ".log") == 0)
-		p->last_segment = rk_max(p->last_segment, base);
-}
-
 /* Files that are only renamed or removed, such as checkpoints and markers, need just the folder's permission. */
 static void
 check_file(void *arg, const char *name, bool is_dir)
 {
-	static const char *const written[] = {".index", ".timeindex", ".txnindex", ".snapshot", ".batches"};
+	static const char *const written[] = {".log", ".index", ".timeindex", ".txnindex", ".snapshot", ".batches"};
 	struct probe *p = arg;
 	char path[PATH_MAX];
 	int64_t base;
 	const char *kind = st_text_offset_name(name, &base);
+	bool needed = strcmp(name, "leader-epoch-checkpoint.tmp") == 0;
 
-	if (is_dir || kind == NULL || p->err != RK_OK)
+	if (is_dir || p->err != RK_OK)
 		return;
-	bool needed = strcmp(kind, ".log") == 0;
-	for (uint32_t i = 0; base >= p->last_segment && i < rk_countof(written); i++)
+	for (uint32_t i = 0; kind != NULL && i < rk_countof(written); i++)
 		needed |= strcmp(kind, written[i]) == 0;
 	if (needed)
 		p->err = snprintf(path, sizeof path, "%s/%s", p->folder, name) < PATH_MAX ? rk_path_writable(p->dir->env, path)
@@ -53,14 +41,12 @@ check_file(void *arg, const char *name, bool is_dir)
 enum rk_err
 st_dir_check_writable(struct st_dir *d, struct rk_str topic, int32_t partition)
 {
-	struct probe p = {.dir = d, .last_segment = -1};
+	struct probe p = {.dir = d};
 
 	if (d->env->world->path_writable == NULL)
 		return RK_OK;
 	enum rk_err err = folder_path(d, topic, partition, "", p.folder) ? rk_path_writable(d->env, p.folder)
 									 : RK_KAFKA_STORAGE_ERROR;
-	if (err == RK_OK)
-		err = rk_dir_list(d->env, p.folder, note_segment, &p);
 	if (err == RK_OK)
 		err = rk_dir_list(d->env, p.folder, check_file, &p);
 	return err == RK_OK ? p.err : err;

@@ -53,7 +53,7 @@ st_outdated_before_cut(struct st_log *l, int64_t offset)
 		return RK_OK;
 	l->entry->high = offset;
 	l->outdated = l->dir->highs_stale = true;
-	enum rk_err err = st_outdated_save_highs(l->dir);
+	enum rk_err err = st_with_reserve(l->dir, st_outdated_save_highs(l->dir));
 	return err == RK_NO_SPACE ? RK_OK : err;
 }
 

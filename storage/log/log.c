@@ -315,6 +315,8 @@ unmake(struct st_log *l)
 
 	if (l->has_id && st_log_file(l, "partition.metadata", path))
 		(void)!rk_path_remove(st_log_env(l), path);
+	if (l->hot->count > 0 && st_segment_path(l, 0, ".log", path))
+		(void)!rk_path_remove(st_log_env(l), path);
 	if (l->hot->preallocated && st_segment_path(l, 0, ST_PREALLOCATED_SUFFIX, path))
 		(void)!rk_path_remove(st_log_env(l), path);
 	(void)!rk_path_remove(st_log_env(l), st_log_path(l, path));
@@ -365,11 +367,11 @@ st_log_make(struct st_dir *d, struct rk_str topic, int32_t partition, struct rk_
 	struct st_log *l = new_log(d, e, rules);
 	if (err == RK_OK)
 		err = rk_dir_make(d->env, st_log_path(l, path));
-	if (err == RK_OK)
-		err = write_id(l, topic_id, false);
 	l->hot = new_hot();
 	if (err == RK_OK)
 		err = st_log_grow(l, 0);
+	if (err == RK_OK) /* last, because a start takes a folder with an ID and without a segment for damaged */
+		err = write_id(l, topic_id, false);
 	if (err != RK_OK) {
 		rk_say(RK_ERROR, "Failed to create the log %s: %s", st_log_path(l, path), rk_err_text(err));
 		if (err == RK_NO_SPACE)

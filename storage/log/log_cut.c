@@ -162,6 +162,8 @@ rename_aside(struct st_log *l, uint32_t first)
 	if (err != RK_OK)
 		return finish(l, err);
 	st_log_unfill(l);
+	bool was_cutting = l->hot->cutting;
+	st_log_cut_begins(l); /* or a start would take the indexes that stay behind for those of lost segments */
 	for (; kept > first && synced == RK_OK; kept--) {
 		struct st_segment *s = &l->hot->seg[kept - 1];
 		if (s->bytes == 0)
@@ -173,6 +175,8 @@ rename_aside(struct st_log *l, uint32_t first)
 	}
 	if (synced != RK_OK)
 		return finish(l, synced);
+	if (err != RK_OK && kept == l->hot->count && !was_cutting)
+		st_log_cut_ends(l);
 	if (err == RK_OK || kept == l->hot->count)
 		return err;
 	int64_t end = rk_min(l->hot->seg[kept].base, l->end);
@@ -283,6 +287,7 @@ st_log_skip_to(struct st_log *l, int64_t offset, const struct st_epochs *epochs)
 	char path[PATH_MAX];
 
 	rk_assert(l->hot->count == 1 && l->start == l->end && l->end < offset);
+	st_log_cut_begins(l);
 	enum rk_err err = st_log_drop_segment(l, 0);
 	if (err == RK_OK)
 		err = rk_dir_sync(st_log_env(l), st_log_path(l, path));
@@ -461,7 +466,8 @@ st_log_apply_retention(struct st_log *l, int64_t limit, int64_t now_ms, struct s
 			break;
 		if (l->rules->tiered && st_log_start_kept(l) < next)
 			checkpoint_start(l, next);
-		enum rk_err err = st_log_drop_segment(l, 0);
+		st_log_cut_begins(l);
+	enum rk_err err = st_log_drop_segment(l, 0);
 		if (err != RK_OK) {
 			rk_say(RK_WARN,
 			    "%s: failed to delete an old segment (%s). Retrying later.",

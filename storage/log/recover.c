@@ -831,6 +831,37 @@ report_loss(struct check *c)
 	}
 }
 
+struct orphans {
+	int64_t above, *base;
+	uint32_t count, cap;
+};
+
+static void
+note_orphan(void *arg, const char *name, bool is_dir)
+{
+	struct orphans *o = arg;
+	int64_t base;
+
+	if (!is_dir && st_text_offset_name(name, &base) != NULL && base > o->above && ends(name, "index"))
+		push(&o->base, &o->count, &o->cap, base);
+}
+
+/* Removes the indexes of all segments after the last one that exists. */
+static enum rk_err
+remove_orphans(struct st_log *l)
+{
+	struct orphans o = {.above = st_log_active(l)->base};
+	char path[PATH_MAX];
+	enum rk_err err = rk_dir_list(st_log_env(l), st_log_path(l, path), note_orphan, &o);
+
+	for (uint32_t i = 0; i < o.count; i++)
+		for (uint32_t k = 1; k < rk_countof(suffix) && (err == RK_OK || err == RK_NOT_FOUND); k++)
+			if (st_segment_path(l, o.base[i], suffix[k], path))
+				err = st_dir_unlink(l->dir, path);
+	rk_mem_put(o.base);
+	return err == RK_NOT_FOUND ? RK_OK : err;
+}
+
 static enum rk_err
 check_all(struct check *c)
 {
@@ -857,11 +888,8 @@ check_all(struct check *c)
 			err = st_log_drop_segment(l, i);
 	if (err == RK_OK)
 		report_loss(c);
-	if (err == RK_OK && c->orphan > st_log_active(l)->base) { /* so that only one start reports it */
-		struct st_segment gone;
-		st_segment_init(&gone, c->orphan);
-		err = st_segment_remove_indexes(l, &gone);
-	}
+	if (err == RK_OK && c->orphan > st_log_active(l)->base) /* so that only one start reports it */
+		err = remove_orphans(l);
 	if (err == RK_UNSUPPORTED_FOR_MESSAGE_FORMAT)
 		return refuse_old_format(l);
 	if (err != RK_OK && err != RK_NO_SPACE) /* st_log_open reports a full disk, and retries */

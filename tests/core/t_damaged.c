@@ -1,8 +1,10 @@
 /* t_damaged.c - a start claims an intact directory, and adopts a folder, only on positive evidence.
  *
  * The log t-0 has BATCHES synced batches beyond its recovery point. A reboot is a new boot ID. */
+#include <setjmp.h>
 #include <sys/stat.h>
 #include "storage/dir/pledge.h"
+#include "storage/integrity/aside.h"
 #include "tests/core/core_help.h"
 
 enum { BATCHES = 120, RECORDS = 10, PAGE = 4096 };
@@ -154,6 +156,51 @@ START_TEST(a_missing_last_segment_is_a_loss)
 }
 END_TEST
 
+START_TEST(several_missing_segments_are_reported_once)
+{
+	static const char *const left[] = {"t-0/00000000000000005000.index", "t-0/00000000000000006000.txnindex"};
+
+	fill();
+	for (size_t i = 0; i < rk_countof(left); i++)
+		ck_assert_int_eq(fclose(fopen(path_of(left[i]), "w")), 0);
+	broker_crash();
+	ck_assert(st_pledge_broken(b.dir));
+	broker_crash();
+	ck_assert(!st_pledge_broken(b.dir));
+}
+END_TEST
+
+static jmp_buf killed;
+static enum rk_err (*real_rename)(struct rk_file *, const char *to);
+
+static enum rk_err
+rename_and_die(struct rk_file *f, const char *to)
+{
+	enum rk_err err = real_rename(f, to);
+
+	if (strstr(to, ".cut") != NULL)
+		longjmp(killed, 1);
+	return err;
+}
+
+START_TEST(a_kill_while_segments_are_set_aside_is_no_loss)
+{
+	int64_t bytes;
+
+	config_is("t", "index.interval.bytes", "1");
+	config_is("t", "internal.segment.bytes", "3000");
+	fill();
+	real_rename = world.file_rename;
+	world.file_rename = rename_and_die;
+	if (setjmp(killed) == 0)
+		ck_abort_msg("it returned %d", st_log_truncate_aside(part("t", 0)->log, 0, &bytes));
+	world.file_rename = real_rename;
+	broker_crash();
+	ck_assert(!st_pledge_broken(b.dir));
+	ck_assert_int_lt(core_end(part("t", 0)), BATCHES * RECORDS);
+}
+END_TEST
+
 START_TEST(a_corrupt_checkpoint_is_a_loss)
 {
 	fill();
@@ -271,6 +318,8 @@ main(void)
 	tcase_add_loop_test(c, damage_is_a_loss_unless_an_unfinished_append_explains_it, 0, 2 * DAMAGES);
 	tcase_add_loop_test(c, any_cut_below_the_high_watermark_is_a_loss_and_is_reported_once, 0, DAMAGES);
 	tcase_add_loop_test(c, a_missing_last_segment_is_a_loss, 0, 2);
+	tcase_add_test(c, several_missing_segments_are_reported_once);
+	tcase_add_test(c, a_kill_while_segments_are_set_aside_is_no_loss);
 	tcase_add_test(c, a_corrupt_checkpoint_is_a_loss);
 	tcase_add_test(c, a_kill_may_end_a_write_in_preallocated_space);
 	tcase_add_test(c, a_power_failure_counts_until_the_logs_are_recovered);

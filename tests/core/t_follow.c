@@ -489,6 +489,27 @@ START_TEST(a_log_that_cannot_begin_anew_now_has_no_more_committed_than_before)
 }
 END_TEST
 
+START_TEST(a_failed_checkpoint_after_a_skip_takes_the_follower_offline)
+{
+	struct core_partition *p = other("t", 0);
+	int64_t low;
+
+	partition_is(1, 0, 1, only_1, 1, false);
+	broker_is(2, true);
+	put(part("t", 0), batch_of(5, b.w.wall_ms));
+	settle();
+	ck_assert_int_eq(core_delete_records(part("t", 0), 5, &low), RK_OK);
+	p->topic->rules.tiered = true; /* such a log saves its start at once */
+	o.w.fail_on = "log-start-offset-checkpoint";
+	o.w.fail_with = RK_KAFKA_STORAGE_ERROR;
+	o.w.fail_write_after = 0;
+	flow();
+	both_pass(1500);
+	ck_assert_int_eq(o.w.fail_write_after, -1);
+	ck_assert(p->broken && p->follow->source == NULL);
+}
+END_TEST
+
 START_TEST(a_follower_that_comes_late_starts_where_the_leaders_log_does)
 {
 	int64_t low;
@@ -852,7 +873,8 @@ main(void)
 	    a_leader_alone_takes_over_and_the_other_comes_back, a_folder_that_cannot_be_listed_stops_no_source,
 	    who_cannot_read_its_epochs_now_does_not_pass_for_one_without,
 	    a_leader_that_cannot_read_its_epochs_now_has_nobody_cut_its_log,
-	    replicas_cost_less_than_two_kibibytes};
+	    replicas_cost_less_than_two_kibibytes,
+	    a_failed_checkpoint_after_a_skip_takes_the_follower_offline};
 
 	return broker_claims("core_follow", all, rk_countof(all), begin, pair_end);
 }

@@ -73,8 +73,10 @@ must_tell(const struct core_partition *p, uint8_t want)
 	if (st_dir_failed(d))
 		return p->told == CORE_DIR_NONE && want == p->dir && !rk_uuid_zero(st_dir_id(d));
 	if (p->unwritable) /* no other replica can take over from a single one */
-		return p->told != CORE_DIR_UNTOLD && p->told != CORE_DIR_LOST && p->replicas > 1;
-	return (p->unassign || (p->told != CORE_DIR_UNTOLD && p->told != want)) && !p->offline;
+		return core_of(p)->has_directories && p->told != CORE_DIR_LOST && p->replicas > 1;
+	if (p->unassign && core_of(p)->has_directories)
+		return !p->offline;
+	return p->told != CORE_DIR_UNTOLD && p->told != want && !p->offline;
 }
 
 void
@@ -163,9 +165,10 @@ enum rk_err
 core_check_writable(struct core_partition *p)
 {
 	struct st_dir *d = core_of(p)->dir[p->dir];
-	enum rk_err err = st_dir_check_writable(d, p->topic->name, p->index);
+	enum rk_err err = p->writable ? RK_OK : st_dir_check_writable(d, p->topic->name, p->index);
 
 	rk_assert(p->found && p->log == NULL);
+	p->writable = err == RK_OK;
 	if (err != RK_KAFKA_STORAGE_ERROR)
 		return RK_OK; /* opening the log meets the other errors again */
 	RK_RARE("recovery: a replica's folder cannot be written");
@@ -175,7 +178,7 @@ core_check_writable(struct core_partition *p)
 	p->broken = p->offline = p->unwritable = true;
 	rk_list_del(&p->place);
 	core_place(p);
-	if (p->told == CORE_DIR_UNTOLD && p->replicas > 1) /* this metadata.version cannot mark a single replica */
+	if (!core_of(p)->has_directories && p->replicas > 1) /* this metadata.version cannot mark a single replica */
 		st_dir_fail(d, "a partition's folder cannot be written");
 	return RK_KAFKA_STORAGE_ERROR;
 }
