@@ -1,6 +1,6 @@
 /* lease.c - serving clients after the broker's lease has expired: see lease.h. */
 #include "src/core/lease.h"
-#include "base/rare.h"
+#include "base/logging/rare.h"
 #include "src/core/replication/feed.h"
 #include "src/core/replication/follow.h"
 #include "src/core/inside.h"

@@ -2,7 +2,7 @@
  * out in blocks. */
 #include "src/meta/image.h"
 #include "src/meta/mirror/store.h"
-#include "base/rare.h"
+#include "base/logging/rare.h"
 #include "base/say.h"
 #include "protocol/desc.h"
 #include "protocol/gen/allocate_producer_ids.h"

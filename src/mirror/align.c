@@ -1,5 +1,5 @@
 /* align.c - the three requests that precede fetching. They work in the same way with every source from Kafka 2.1 on. */
-#include "base/rare.h"
+#include "base/logging/rare.h"
 #include "protocol/gen/list_offsets.h"
 #include "protocol/gen/metadata.h"
 #include "protocol/gen/offset_for_leader_epoch.h"

@@ -1,6 +1,6 @@
 /* compare.c - decides whether the source's log continues this one. Records are dropped or skipped only here, only with
  * the operator's consent, and never without a log line. */
-#include "base/rare.h"
+#include "base/logging/rare.h"
 #include "src/mirror/inside.h"
 #include "storage/tiered/tiered.h"
 

@@ -1,5 +1,5 @@
 /* copy.c - verifies the batches of a fetch response, and appends them. */
-#include "base/rare.h"
+#include "base/logging/rare.h"
 #include "protocol/gen/fetch.h"
 #include "protocol/old_message.h"
 #include "src/config/topic.h"

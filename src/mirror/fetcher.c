@@ -1,6 +1,6 @@
 /* fetcher.c - one connection to a source broker: which request comes next, and what a lost connection means. */
 #include "base/mem.h"
-#include "base/rare.h"
+#include "base/logging/rare.h"
 #include "src/mirror/inside.h"
 
 /* A short first timeout finds a dead leader's successor soon. It doubles up to request.timeout.ms. */

@@ -1,7 +1,7 @@
 /* partition.c - the life of a mirror partition on its leader: its phases, retries and problems. */
 #include <stdarg.h>
 #include "base/mem.h"
-#include "base/rare.h"
+#include "base/logging/rare.h"
 #include "src/mirror/inside.h"
 
 enum { FIRST_DELAY_MS = 10, DEFAULT_DELAY_MS = 1000, TRIES_MAX = 20, NAME_MAX_BYTES = 249 };

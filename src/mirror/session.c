@@ -1,6 +1,6 @@
 /* session.c - a fetcher's incremental fetch session (KIP-227): a request names only the partitions that changed. */
 #include "base/mem.h"
-#include "base/rare.h"
+#include "base/logging/rare.h"
 #include "protocol/gen/fetch.h"
 #include "src/mirror/inside.h"
 

@@ -1,6 +1,6 @@
 /* cache.c - see cache.h. */
 #include "src/tier/cache.h"
-#include "base/rare.h"
+#include "base/logging/rare.h"
 
 /* Kafka refuses other folders in a log directory, and deletes the .tmp files in this one. */
 #define FOLDER "remote-log-index-cache"

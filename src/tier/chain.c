@@ -1,6 +1,6 @@
 /* chain.c - which remote segments hold a replica's records. The answer is derived from the catalog and the log's leader
  * epochs whenever either has changed, and is never carried forward. */
-#include "base/rare.h"
+#include "base/logging/rare.h"
 #include "src/tier/inside.h"
 
 /* A log whose leader-epoch-checkpoint was lost knows only its local epochs. The earlier ones are taken from the

@@ -1,6 +1,6 @@
 /* consumer.c - keeps the catalog up to date. Every partition (shard) of __remote_log_metadata is read at its leader:
  * from the local log, or with a consumer's Fetch request. */
-#include "base/rare.h"
+#include "base/logging/rare.h"
 #include "protocol/gen/fetch.h"
 #include "protocol/gen/keys.h"
 #include "protocol/gen/list_offsets.h"

@@ -1,5 +1,5 @@
 /* copy.c - the leader copies closed segments, one at a time: it records the start, uploads, and records the finish. */
-#include "base/rare.h"
+#include "base/logging/rare.h"
 #include "src/tier/inside.h"
 #include "storage/integrity/damage.h"
 

@@ -2,7 +2,7 @@
  *
  * Objects are deleted only while the catalog says DELETE_SEGMENT_STARTED. Everything is derived from the catalog, so
  * any broker can finish a deletion that another has begun. */
-#include "base/rare.h"
+#include "base/logging/rare.h"
 #include "src/tier/inside.h"
 
 enum { BATCH = 16, GRACE_INTERVALS = 10 };

@@ -1,5 +1,5 @@
 /* read.c - serves a log's remote range from the cache (struct st_remote_reader). */
-#include "base/rare.h"
+#include "base/logging/rare.h"
 #include "src/tier/cache.h"
 
 enum { POLL_MS = 100, AHEAD_BLOCKS = 12, AHEAD_SEGMENTS = 24 };

@@ -3,7 +3,7 @@
  * A follower does so when its leader has the next records only in remote storage. It takes the earliest segment that
  * reaches the leader's local log and whose last epoch the leader confirms. The first leader of a restored partition
  * takes the newest segment. */
-#include "base/rare.h"
+#include "base/logging/rare.h"
 #include "protocol/gen/keys.h"
 #include "protocol/gen/list_offsets.h"
 #include "protocol/gen/offset_for_leader_epoch.h"

@@ -3,7 +3,7 @@
  * A broker cannot always tell that the topic has lost records. So before a replica accepts a hole in its remote range,
  * it lists the partition's objects. A deletion removes the manifest first, so a segment that has all its objects has
  * not been deleted. */
-#include "base/rare.h"
+#include "base/logging/rare.h"
 #include "src/tier/inside.h"
 
 struct tier_recovery {

@@ -1,5 +1,5 @@
 /* retention.c - total retention raises the leader's log start; local retention deletes copied segments. */
-#include "base/rare.h"
+#include "base/logging/rare.h"
 #include "src/core/partition/offsets.h"
 #include "src/tier/inside.h"
 

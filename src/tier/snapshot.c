@@ -2,7 +2,7 @@
  * synced: a damaged file fails its CRC, and an old one is still a valid prefix.
  *
  * The catalog is encoded in slices, between which the consumer pauses. A worker does the rest. */
-#include "base/rare.h"
+#include "base/logging/rare.h"
 #include "src/tier/inside.h"
 
 #define NAME "rookery-remote-metadata"

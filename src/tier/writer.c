@@ -1,6 +1,6 @@
 /* writer.c - writes to __remote_log_metadata. A write has succeeded when the consumer has read it back: it is then
  * committed, and the catalog has everything before it. Nothing is retried here, because the caller must decide anew. */
-#include "base/rare.h"
+#include "base/logging/rare.h"
 #include "protocol/gen/keys.h"
 #include "protocol/gen/produce.h"
 #include "src/tier/inside.h"

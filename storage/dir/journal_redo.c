@@ -6,7 +6,7 @@
 #include "storage/log/log_in.h"
 #include "storage/dir/pledge.h"
 #include "base/mem.h"
-#include "base/rare.h"
+#include "base/logging/rare.h"
 #include "protocol/batch.h"
 
 struct copy {

@@ -2,7 +2,7 @@
 #include "storage/dir/pledge.h"
 #include "storage/log/log_in.h"
 #include "storage/text.h"
-#include "base/rare.h"
+#include "base/logging/rare.h"
 
 enum { PROCESSES = 16, TEXT_MAX = 4096, WORD = 64, COPIED_MS = 60000, RETRY_MS = 1000, POINTS_MAX = 64 << 20 };
 #define FILE_NAME ".rookery-pledge"

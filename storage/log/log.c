@@ -3,7 +3,7 @@
 #include "storage/dir/pledge.h"
 #include "storage/text.h"
 #include "base/mem.h"
-#include "base/rare.h"
+#include "base/logging/rare.h"
 #include "base/wary.h"
 
 enum { ID_TEXT = 128 };

@@ -13,7 +13,7 @@
 #include "storage/log/log_in.h"
 #include "base/device.h"
 #include "base/mem.h"
-#include "base/rare.h"
+#include "base/logging/rare.h"
 
 enum { LANE = 0x766572, LONG_BYTES = 4 << 20 }; /* long jobs share one worker, and short ones do not wait for them */
 enum { WINDOW_MIN = 64 << 10, WINDOW_MAX = 4 << 20 };

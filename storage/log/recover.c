@@ -23,7 +23,7 @@
 #include "storage/text.h"
 #include "base/direct/tail.h"
 #include "base/mem.h"
-#include "base/rare.h"
+#include "base/logging/rare.h"
 #include "protocol/batch.h"
 
 enum { PROGRESS_MS = 3000, ASK_EVERY = 256, BLOCK = 65536, NEWEST = 16 };

@@ -1,7 +1,7 @@
 /* tear.c - see tear.h. */
 #include "storage/log/tear.h"
 #include "base/mem.h"
-#include "base/rare.h"
+#include "base/logging/rare.h"
 #include "protocol/batch.h"
 
 enum { LOOK_BEHIND = 16 << 20, CHUNK = 65536, PAGE = 4096, BLANK = 4 };

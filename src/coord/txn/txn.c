@@ -1,7 +1,7 @@
 /* txn.c - a shard's transactional ids: found by name, made, forgotten, loaded; what is asked of them. */
 #include "src/coord/txn/txn_in.h"
 #include "base/mem.h"
-#include "base/rare.h"
+#include "base/logging/rare.h"
 #include "base/sheet.h"
 #include "protocol/gen/add_offsets_to_txn.h"
 #include "protocol/gen/add_partitions_to_txn.h"

@@ -6,7 +6,7 @@
  * A retry is recognised by what the last answer gave out. InitProducerId: the epoch before (last_epoch), which an
  * initialisation without an expectation forgets. EndTxn of transaction.version 2: the epoch is one behind, or the
  * producer id before (previous_id) had all its epochs used up. */
-#include "base/rare.h"
+#include "base/logging/rare.h"
 #include "src/coord/txn/txn_in.h"
 
 /* The values as they are, for a transition that begins now. */

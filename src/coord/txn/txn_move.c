@@ -12,7 +12,7 @@
  * milliseconds later. It waits here instead, for a short time, and all who wait are added by one record. */
 #include "src/coord/txn/txn_in.h"
 #include "base/mem.h"
-#include "base/rare.h"
+#include "base/logging/rare.h"
 #include "protocol/batch.h"
 #include "src/config/config.h"
 

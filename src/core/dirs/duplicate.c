@@ -4,7 +4,7 @@
  * elsewhere. The log with the later last record stays; between equals the metadata decides. The other log may hold the
  * only copy of acknowledged records, so it is set aside and never deleted. */
 #include "src/core/dirs/promised.h"
-#include "base/rare.h"
+#include "base/logging/rare.h"
 #include "storage/dir/inventory.h"
 #include "storage/dir/pledge.h"
 

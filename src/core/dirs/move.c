@@ -12,7 +12,7 @@
  * Copying goes in small steps between the other events, with the next step's pages asked for ahead. */
 #include "src/core/inside.h"
 #include "base/mem.h"
-#include "base/rare.h"
+#include "base/logging/rare.h"
 #include "src/core/partition/offsets.h"
 #include "src/core/dirs/promised.h"
 #include "storage/dir/pledge.h"

@@ -8,7 +8,7 @@
  * A single replica that cannot be written is reported in the "lost" directory. The controller then treats it like a
  * replica in a failed directory, until a later process reports its real directory. */
 #include "src/core/dirs/promised.h"
-#include "base/rare.h"
+#include "base/logging/rare.h"
 
 static const struct rk_uuid lost_dir = {.id[15] = 2}; /* DirectoryId.LOST */
 

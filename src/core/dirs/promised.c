@@ -1,7 +1,7 @@
 /* promised.c - whether this node still has what others were told it has (storage/dir/pledge.h): what the logs
  * themselves cannot see when they are checked. */
 #include "src/core/dirs/promised.h"
-#include "base/rare.h"
+#include "base/logging/rare.h"
 #include "src/core/partition/offsets.h"
 #include "storage/dir/inventory.h"
 #include "storage/dir/pledge.h"

@@ -3,7 +3,7 @@
  * A start that only memory knows comes back older after a crash, and with it records of which somebody was told that
  * they are deleted. So the answer waits for the checkpoint here (one for all partitions of a round of events, begun by
  * core_flush), and for every live replica to say in its next fetch that it has the start on its own disk. */
-#include "base/rare.h"
+#include "base/logging/rare.h"
 #include "src/core/inside.h"
 #include "src/core/replication/replica.h"
 

@@ -4,7 +4,7 @@
  * 0 abort, 1 commit), value (i16 version 0, i32 coordinator epoch). */
 #include "src/core/partition/mark.h"
 #include "base/mem.h"
-#include "base/rare.h"
+#include "base/logging/rare.h"
 #include "protocol/gen/write_txn_markers.h"
 #include "src/core/inside.h"
 #include "src/core/replication/racks.h"

@@ -1,6 +1,6 @@
 /* offsets.c - see offsets.h. */
 #include "src/core/partition/offsets.h"
-#include "base/rare.h"
+#include "base/logging/rare.h"
 #include "src/core/events.h"
 #include "src/core/inside.h"
 #include "src/core/replication/feed.h"

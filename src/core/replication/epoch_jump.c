@@ -1,6 +1,6 @@
 /* epoch_jump.c - see epoch_jump.h. */
 #include "src/core/replication/epoch_jump.h"
-#include "base/rare.h"
+#include "base/logging/rare.h"
 #include "src/core/inside.h"
 #include "src/core/partition/mark.h"
 #include "src/core/replication/mirror.h"

@@ -1,6 +1,6 @@
 /* isr.c - a leader's decisions about its ISR and its high watermark: see isr.h. */
 #include "src/core/replication/isr.h"
-#include "base/rare.h"
+#include "base/logging/rare.h"
 
 enum { LONG_AGO = INT32_MIN, SILENT_MS = 2000 };
 

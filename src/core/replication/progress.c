@@ -1,5 +1,5 @@
 /* progress.c - a leader's events after which the high watermark may advance: fetches, registrations and timers. */
-#include "base/rare.h"
+#include "base/logging/rare.h"
 #include "src/core/broker.h"
 #include "src/core/inside.h"
 #include "src/core/replication/feed.h"

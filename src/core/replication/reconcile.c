@@ -1,6 +1,6 @@
 /* reconcile.c - how a follower's log comes to agree with its leader's: see reconcile.h. */
 #include "src/core/replication/reconcile.h"
-#include "base/rare.h"
+#include "base/logging/rare.h"
 
 typedef struct core_reconcile_decision decision;
 

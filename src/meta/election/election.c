@@ -19,7 +19,7 @@
  * A replica that is taken away is not eligible any more: should it ever come back, it comes back empty. (Kafka 4.3
  * leaves it in the ELR.) */
 #include "src/meta/election/election.h"
-#include "base/rare.h"
+#include "base/logging/rare.h"
 
 struct work {
 	const struct meta_election_rules *rules;

@@ -1,7 +1,7 @@
 /* actions.c - AlterMirror: stops, pauses, resumes and recovers topics. All are checked before any is changed. */
 #include "base/join.h"
 #include "base/mem.h"
-#include "base/rare.h"
+#include "base/logging/rare.h"
 #include "base/set.h"
 #include "protocol/gen/alter_mirror.h"
 #include "protocol/mirror.h"

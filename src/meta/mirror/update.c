@@ -3,7 +3,7 @@
  * A request can arrive late or twice. So each operation checks the topic's current state, and succeeds without records
  * if its result already holds. */
 #include "base/formats/escape.h"
-#include "base/rare.h"
+#include "base/logging/rare.h"
 #include "base/set.h"
 #include "protocol/gen/incremental_alter_configs.h"
 #include "protocol/gen/update_mirror_topics.h"

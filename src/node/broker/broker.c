@@ -7,7 +7,7 @@
  *	STANDING    the logs are there: the next heartbeat asks to be unfenced
  *	IN          unfenced: clients are served */
 #include "base/mem.h"
-#include "base/rare.h"
+#include "base/logging/rare.h"
 #include "base/say.h"
 #include "src/node/broker/broker.h"
 #include "src/node/broker/broker_in.h"

@@ -3,7 +3,7 @@
  * The lease: the controllers fence a broker that they have not heard of for its session's time. So a broker that for
  * so long, counted from when its last answered heartbeat was sent, has not heard from them may have been
  * replaced. Until it hears from them, it serves only what src/core/lease.h allows. */
-#include "base/rare.h"
+#include "base/logging/rare.h"
 #include "base/say.h"
 #include "src/core/lease.h"
 #include "src/node/broker/broker.h"

@@ -20,7 +20,7 @@
  * The only broker of a cluster does not say so: nobody could take over from it, and its partitions are to get a new
  * leader epoch, which after a clean stop they do not. */
 #include "src/node/broker/broker.h"
-#include "base/rare.h"
+#include "base/logging/rare.h"
 #include "src/node/inside.h"
 #include "src/node/quorum/quorum.h"
 #include "storage/dir/pledge.h"

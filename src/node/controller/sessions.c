@@ -8,7 +8,7 @@
  * longer than it should be, and the node that led before when this one becomes active: a combined node that
  * died took its controller's connection with it. */
 #include "base/mem.h"
-#include "base/rare.h"
+#include "base/logging/rare.h"
 #include "base/say.h"
 #include "protocol/gen/api_versions.h"
 #include "protocol/gen/broker_heartbeat.h"

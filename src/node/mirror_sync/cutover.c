@@ -2,7 +2,7 @@
  *
  * A topic starts as CAUGHT_UP and must pass every check: equal ends, no open transaction, a complete sync of the group
  * offsets, and after that the same ends and partitions at the source. */
-#include "base/rare.h"
+#include "base/logging/rare.h"
 #include "protocol/gen/describe_groups.h"
 #include "src/node/mirror_sync/round.h"
 

@@ -2,7 +2,7 @@
  *
  * The source and the local leader are asked in turn where an epoch ends, starting below the boundary. Each returns its
  * highest epoch that is not above the requested one. When both name the same epoch, the lower end is the divergence. */
-#include "base/rare.h"
+#include "base/logging/rare.h"
 #include "src/node/mirror_sync/round.h"
 
 enum { PASSES_MAX = 200 };

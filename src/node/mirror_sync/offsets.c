@@ -1,7 +1,7 @@
 /* offsets.c - commits the source's group offsets in this cluster, where they differ.
  *
  * The requests are marked as the mirror's, and the group coordinator has the last word (src/coord/group/mirrored.h). */
-#include "base/rare.h"
+#include "base/logging/rare.h"
 #include "protocol/gen/alter_share_group_offsets.h"
 #include "protocol/gen/offset_commit.h"
 #include "src/coord/coord.h"

@@ -1,6 +1,6 @@
 /* topics.c - pairs source topics with local ones, and decides what to do with each pair. */
 #include "base/formats/escape.h"
-#include "base/rare.h"
+#include "base/logging/rare.h"
 #include "src/node/mirror_sync/round.h"
 
 struct sync_topic *

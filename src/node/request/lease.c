@@ -1,5 +1,5 @@
 /* lease.c - client requests while the broker's lease is expired (src/core/lease.h). */
-#include "base/rare.h"
+#include "base/logging/rare.h"
 #include "src/node/inside.h"
 #include "src/node/request/request.h"
 #include "protocol/gen/fetch.h"

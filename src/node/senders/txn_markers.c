@@ -7,7 +7,7 @@
  * second connection, so that a partition with slow replicas delays no other. The leader does not append them again.
  * Only the first connection can end a transaction, because a request on the second may arrive after later markers. */
 #include "base/mem.h"
-#include "base/rare.h"
+#include "base/logging/rare.h"
 #include "protocol/gen/keys.h"
 #include "protocol/gen/write_txn_markers.h"
 #include "src/core/partition/mark.h"

@@ -4,7 +4,7 @@
  * Nothing is retried here: the producer gets the error and retries. A transactional ID appears once in a request,
  * because the response is keyed by it. A local coordinator is called directly. */
 #include "base/mem.h"
-#include "base/rare.h"
+#include "base/logging/rare.h"
 #include "base/set.h"
 #include "protocol/gen/add_partitions_to_txn.h"
 #include "protocol/gen/keys.h"

@@ -1,6 +1,6 @@
 /* rare.c - see rare.h. */
 #include <unistd.h>
-#include "base/rare.h"
+#include "base/logging/rare.h"
 #include "tests/sim/world/rare.h"
 
 static pid_t reporter; /* a forked child inherits the counts, and must not report them again */

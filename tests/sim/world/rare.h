@@ -1,4 +1,4 @@
-/* rare.h - reports how often a simulator took each branch that RK_RARE marks (base/rare.h). */
+/* rare.h - reports how often a simulator took each branch that RK_RARE marks (base/logging/rare.h). */
 #ifndef SIM_RARE_H
 #define SIM_RARE_H
 
