@@ -322,6 +322,18 @@ lose(struct cl_node *n)
 	n->loss = CL_LOSS_NONE;
 }
 
+/* After the faults, nothing else would restart a node that finds the damage only when it uses the log. */
+static void
+restart_damaged(void *arg, bool lost)
+{
+	struct cl_node *n = arg;
+
+	if (lost || n->corrupt.part == NULL || n->state != CL_UP)
+		return;
+	cl_node_die(n, false);
+	cl_restart_within(n, SECOND);
+}
+
 void
 cl_disk_before_start(struct cl_node *n)
 {
@@ -352,6 +364,8 @@ cl_disk_before_start(struct cl_node *n)
 	if (n->corrupt.part != NULL && n->corrupt.hidden) {
 		n->spoilt = true;
 		n->rejoined = false;
+		if (!cl->chaos)
+			cl_after(cl, 2 * SECOND, restart_damaged, n);
 	}
 }
 
