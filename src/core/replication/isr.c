@@ -117,8 +117,7 @@ on_record(struct core_isr *s, const struct core_isr_facts *x, const struct core_
 {
 	rk_assert(r->partition_epoch >= s->partition_epoch);
 	if (r->partition_epoch == s->partition_epoch) { /* again, from a snapshot or a batch: proposals stay possible */
-		if (any_proposed(s))
-			RK_RARE("isr: a known partition record arrived during a proposal");
+		RK_RARE("isr: a known partition record arrived again");
 		return;
 	}
 	if (s->phase == CORE_ISR_SENT)

@@ -3,6 +3,7 @@
  * A sweep tries every damaged range with every other replica, those in the ISR first. Only committed records are
  * fetched. The replica keeps its role meanwhile, because it loses no sound record: two replicas that are damaged in
  * different places repair each other. While damage remains, sweeps repeat with a growing pause. */
+#include "base/logging/rare.h"
 #include "base/mem.h"
 #include "protocol/gen/fetch.h"
 #include "src/core/broker.h"
@@ -207,6 +208,7 @@ apply(struct core_scrub *s, struct core_partition *p, bool complete)
 		return err;
 	rk_say(RK_INFO, "%s/%020" PRId64 ".log: offsets %" PRId64 " to %" PRId64 " were repaired from broker %d.",
 	    st_log_path(p->log, path), r->range.segment, r->range.first_offset, r->range.end_offset - 1, r->broker);
+	RK_RARE("repair: a damaged range is repaired");
 	s->counts.repaired++;
 	p->uncleanable = false;
 	core_cleaner_soon(c);

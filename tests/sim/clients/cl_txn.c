@@ -134,6 +134,7 @@ sort_of(const struct cl_ask *a, int16_t code)
 		return GOOD;
 	case RK_PRODUCER_FENCED:
 	case RK_INVALID_PRODUCER_EPOCH:
+	case RK_INVALID_PRODUCER_ID_MAPPING: /* fenced in the last epoch, so the transactional ID has a new producer ID */
 		return FENCED;
 	case RK_NETWORK_EXCEPTION:
 	case RK_NOT_COORDINATOR:

@@ -124,8 +124,8 @@ storage(struct cl *cl)
 		if (p->switches && kinds[k].forgets)
 			p->fault[k] = k == CL_LOSE ? 5 : 0;
 	/* The checkers of transactions and share groups read whole logs, and would stop at a damaged batch. */
-	if (!p->caching && !cl_lose && !cl_shares && p->tids == 0 && sim_chance(&own, cl_storage ? 400000 : 100000)) {
-		p->fault[CL_DAMAGE] = 10;
+	if (!p->caching && !cl_lose && !cl_shares && p->tids == 0 && sim_chance(&own, cl_storage ? 700000 : 200000)) {
+		p->fault[CL_DAMAGE] = 20;
 		p->segment_bytes = 4096;
 	}
 	if (p->min_isr == 1)

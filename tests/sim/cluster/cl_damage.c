@@ -4,7 +4,8 @@
  * segment lies below the recovery point. Recovery reads it only if it ends exactly there, and then truncates the log.
  * One batch is damaged at a time, and meanwhile no other copy is put at risk. Fetches do not check CRCs, so consumers
  * may be sent that batch. cl_corrupt.c damages the rest of a log. */
-#include "src/node/node.h"
+#include "src/core/inside.h"
+#include "src/node/inside.h"
 #include "tests/sim/cluster/cluster.h"
 
 enum { CHECKPOINT_MAX = 1 << 16 };
@@ -119,6 +120,9 @@ cl_damage(struct cl_node *n)
 	char folder[160];
 
 	if (!cl_all_copies_sound(cl))
+		return;
+	/* A node writes its recovery points only once a minute, which is longer than a run. */
+	if (n->state == CL_UP && node_ready(n->node) && core_points_write(n->node->core) != RK_OK)
 		return;
 	snprintf(folder, sizeof folder, "%s/%s-%d", dir, t->name, s.part->index);
 	sim_disk_each(n->disk, true, dir, read_checkpoint, &s);

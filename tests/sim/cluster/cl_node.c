@@ -266,10 +266,8 @@ storage(struct rk_arena *a, const char **at, uint32_t k, struct cl_node *n)
 		k = pair(a, at, k, "log.segment.bytes=1048576");
 	if (changes && sim_chance(cl->sim, 500000))
 		k = pair(a, at, k, "log.preallocate=true");
-	if (p->fault[CL_DAMAGE] > 0) { /* cl_damage.c needs a recovery point on the disk */
+	if (p->fault[CL_DAMAGE] > 0)
 		k = pair(a, at, k, "rookery.scrub.interval.ms=3000");
-		k = pair(a, at, k, "log.flush.offset.checkpoint.interval.ms=1000");
-	}
 	if (changes && p->switches)
 		k = pair(a, at, k, "log.write.caching=true");
 	if (p->compacts || p->config_gap_us > 0) { /* a config change may roll the internal topics too */
