@@ -303,8 +303,8 @@ st_log_restart(struct st_log *l, int64_t offset)
 	if (st_log_broken(l))
 		return RK_KAFKA_STORAGE_ERROR;
 	enum rk_err err = st_log_warm(l);
-	if (err == RK_OK)
-		err = prepare(l, rk_min(offset, l->hot->seg[0].base));
+	if (err == RK_OK) /* a start that finds no segment begins the log at the durable log start */
+		err = prepare(l, rk_min(rk_min(offset, l->hot->seg[0].base), st_log_start_kept(l)));
 	if (err == RK_OK && l->sets_aside)
 		err = rename_aside(l, 0);
 	if (err != RK_OK)
@@ -466,8 +466,7 @@ st_log_apply_retention(struct st_log *l, int64_t limit, int64_t now_ms, struct s
 			break;
 		if (l->rules->tiered && st_log_start_kept(l) < next)
 			checkpoint_start(l, next);
-		st_log_cut_begins(l);
-	enum rk_err err = st_log_drop_segment(l, 0);
+		enum rk_err err = st_log_drop_segment(l, 0);
 		if (err != RK_OK) {
 			rk_say(RK_WARN,
 			    "%s: failed to delete an old segment (%s). Retrying later.",

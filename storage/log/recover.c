@@ -302,7 +302,7 @@ build_row(struct check *c)
 	for (uint32_t i = 0; err == RK_OK && i < x.count; i++)
 		err = add_segment(l, x.base[i], x.count - i - 1);
 	c->orphan = x.count == 0 || x.companion > x.base[x.count - 1] ? x.companion : -1;
-	if (x.count == 0 && !l->dir->torn)
+	if (x.count == 0 && !l->dir->torn && l->entry->tail == NULL) /* a move may have been creating its future log */
 		c->orphan = rk_max(c->orphan, l->start);
 	forget(&x);
 	if (err == RK_OK && l->hot->count == 0)

@@ -156,6 +156,27 @@ START_TEST(a_missing_last_segment_is_a_loss)
 }
 END_TEST
 
+START_TEST(retention_does_not_hide_a_missing_last_segment)
+{
+	char name[64];
+	int64_t low;
+
+	config_is("t", "index.interval.bytes", "1");
+	config_is("t", "internal.segment.bytes", "300");
+	append_batches(3);
+	settle();
+	ck_assert_int_eq(core_delete_records(part("t", 0), RECORDS, &low), RK_OK);
+	config_is("t", "internal.segment.bytes", "1000000");
+	append_batches(5 * BATCHES);
+	settle();
+	snprintf(name, sizeof name, "t-0/%020d.log", 2 * RECORDS);
+	ck_assert_int_eq(unlink(path_of(name)), 0);
+	ck_assert_int_ne(access(path_of("t-0/00000000000000000000.truncating"), F_OK), 0);
+	broker_crash();
+	ck_assert(st_pledge_broken(b.dir));
+}
+END_TEST
+
 START_TEST(several_missing_segments_are_reported_once)
 {
 	static const char *const left[] = {"t-0/00000000000000005000.index", "t-0/00000000000000006000.txnindex"};
@@ -318,6 +339,7 @@ main(void)
 	tcase_add_loop_test(c, damage_is_a_loss_unless_an_unfinished_append_explains_it, 0, 2 * DAMAGES);
 	tcase_add_loop_test(c, any_cut_below_the_high_watermark_is_a_loss_and_is_reported_once, 0, DAMAGES);
 	tcase_add_loop_test(c, a_missing_last_segment_is_a_loss, 0, 2);
+	tcase_add_test(c, retention_does_not_hide_a_missing_last_segment);
 	tcase_add_test(c, several_missing_segments_are_reported_once);
 	tcase_add_test(c, a_kill_while_segments_are_set_aside_is_no_loss);
 	tcase_add_test(c, a_corrupt_checkpoint_is_a_loss);

@@ -243,7 +243,8 @@ core_feeds_override(struct core_set *set, int32_t replica)
 	rk_list_each(&set->feeds, m)
 	{
 		struct core_feed_session *s = rk_of(m, struct core_feed, in_set)->session;
-		s->overridden |= s->replica == replica;
+		/* Without a broker epoch, it could be the session of an earlier process that had more records. */
+		s->overridden |= s->replica == replica && s->replica_epoch >= 0;
 	}
 }
 

@@ -118,6 +118,15 @@ cl_writer_ask(struct cl_writer *w, int32_t node, int16_t key, int16_t version, c
 	return cl_ask(&w->client, node, key, version, req, TIMEOUT, done, w);
 }
 
+static bool
+has_used_last_epochs(const struct cl_tid *t)
+{
+	for (uint32_t i = 0; i < t->lives; i++)
+		if (t->life[i]->near_last_epoch)
+			return true;
+	return false;
+}
+
 /* What a coordinator said, when it was not what was hoped for. */
 enum sort { GOOD, TRY, ABORT, FENCED };
 
@@ -134,8 +143,9 @@ sort_of(const struct cl_ask *a, int16_t code)
 		return GOOD;
 	case RK_PRODUCER_FENCED:
 	case RK_INVALID_PRODUCER_EPOCH:
-	case RK_INVALID_PRODUCER_ID_MAPPING: /* fenced in the last epoch, so the transactional ID has a new producer ID */
 		return FENCED;
+	case RK_INVALID_PRODUCER_ID_MAPPING: /* as in Kafka, once the transactional ID has a new producer ID */
+		return has_used_last_epochs(w->of) ? FENCED : ABORT;
 	case RK_NETWORK_EXCEPTION:
 	case RK_NOT_COORDINATOR:
 	case RK_COORDINATOR_NOT_AVAILABLE:
@@ -220,6 +230,7 @@ told_epoch(struct cl_writer *w, int64_t id, int16_t epoch)
 				w->lane[t][p].seq = 0;
 	w->id = w->told_id = id;
 	w->epoch = w->told_epoch = epoch;
+	w->near_last_epoch |= epoch > INT16_MAX - 8;
 }
 
 static void

@@ -24,7 +24,7 @@ struct cl_writer {
 	int32_t node, group_node;  /* coordinators it knows (index); -1 */
 	int64_t id, at_us, rests_us, told_id;
 	int16_t epoch, told_epoch, produce_v;
-	bool dead, busy, wish, aborting, bump, expects, began;
+	bool dead, busy, wish, aborting, bump, expects, began, near_last_epoch;
 	struct cl_wlane lane[CL_TOPICS][CL_PARTS];
 	int64_t at[CL_PARTS];      /* of the input; -1: is asked for */
 	int32_t part;              /* of the input; -1: it does not copy now */

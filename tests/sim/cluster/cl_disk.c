@@ -385,7 +385,9 @@ cl_disk_check(struct cl_node *n)
 }
 
 bool
-cl_disk_excused(const struct cl_node *n)
+cl_disk_excused(const struct cl_node *n, const struct cl_part *p)
 {
-	return n->empty_handed && (!n->rejoined || n->unmounted != NULL || (n->corrupt.part != NULL && n->corrupt.hidden));
+	bool hidden = n->corrupt.part != NULL && n->corrupt.hidden && (p == NULL || p == n->corrupt.part);
+
+	return n->empty_handed && (!n->rejoined || n->unmounted != NULL || hidden);
 }

@@ -577,8 +577,8 @@ bool cl_may_lose(const struct cl *);
 enum cl_loss cl_some_loss(struct cl_node *);
 void cl_disk_lose(struct cl_node *, enum cl_loss); /* the node is down or stopping */
 void cl_disk_before_start(struct cl_node *);
-/* The node may lack records while the metadata still lists it in an ISR or ELR. */
-bool cl_disk_excused(const struct cl_node *);
+/* The node may lack records while the metadata still lists it in an ISR or ELR. NULL: in any partition. */
+bool cl_disk_excused(const struct cl_node *, const struct cl_part *);
 
 /* cl_damage.c */
 void cl_damage(struct cl_node *);

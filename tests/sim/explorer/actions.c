@@ -29,6 +29,7 @@ static const struct {
 	{ ex_deliver_response, FREE, 1, FOLLOWER },
 	{ ex_deliver_late_fetch, FREE, 1, ANY },
 	{ ex_unfence, FREE, 1, ANY },
+	{ ex_elect_waiting, FREE, 1, CONTROLLER },
 	{ ex_fence, EX_FENCING, SURE, ANY },
 	{ ex_crash, EX_CRASH, 2 * SURE, ANY },
 	{ ex_lose_disk, EX_LOST_DISK, SURE, ANY },

@@ -99,11 +99,11 @@ static bool
 has_recovered(const struct ex_state *s)
 {
 	const struct ex_metadata *d = &s->history[0];
+	uint8_t isr = ex_isr_bits(d->isr);
 
 	if (d->leader == EX_NOBODY)
-		return true;
+		return ((isr != 0 ? isr : d->elr) & d->active) == 0;
 	const struct ex_broker *k = &s->broker[d->leader];
-	uint8_t isr = ex_isr_bits(d->isr);
 	int live = __builtin_popcount(d->active);
 	if (k->unseen > 0)
 		return false;
@@ -112,7 +112,7 @@ has_recovered(const struct ex_state *s)
 		if (is_active(s, b) && (log->end != k->log.end || (!(isr >> b & 1) && (isr & ~d->active) == 0)))
 			return false;
 	}
-	bool waits_for_elr = d->elr_enabled && live < d->min_isr;
+	bool waits_for_elr = d->elr_enabled && d->elr != 0 && live < d->min_isr;
 	bool waits_for_isr = live < k->as_leader.min_isr;
 	return k->log.high == k->log.end || waits_for_isr || waits_for_elr;
 }
@@ -130,10 +130,12 @@ attempt(struct ex_state *s, ex_step *action, uint8_t b, uint8_t variant)
 bool
 ex_settle(struct ex_state *s)
 {
-	uint8_t leader = s->history[0].leader;
-
 	if (has_recovered(s))
 		return false;
+	(void)ex_elect_waiting(s, 0, 0); /* also beyond the scope's leader epochs */
+	uint8_t leader = s->history[0].leader;
+	if (leader == EX_NOBODY)
+		return true;
 	for (uint8_t b = 0; b < EX_BROKERS; b++)
 		if (is_active(s, b)) {
 			(void)ex_apply_metadata(s, b, 0);

@@ -211,6 +211,18 @@ ex_elect_unclean(struct ex_state *s, uint8_t b, uint8_t variant)
 	return s->history[0].leader == EX_NOBODY && elect(s, META_UNCLEAN);
 }
 
+/* The controller does this for leaderless partitions once it has heard from more brokers. */
+bool
+ex_elect_waiting(struct ex_state *s, uint8_t b, uint8_t variant)
+{
+	(void)b;
+	(void)variant;
+	if (s->history[0].leader != EX_NOBODY)
+		return false;
+	ex_trace("the controller looks for a leader\n");
+	return elect(s, META_AS_CONFIGURED);
+}
+
 /* As src/meta/elr.c, it empties the ELR of a partition that has a leader. */
 bool
 ex_set_min_isr(struct ex_state *s, uint8_t b, uint8_t variant)

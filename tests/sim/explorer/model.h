@@ -164,7 +164,7 @@ void ex_print(const struct ex_state *);
 
 /* --- controller.c */
 ex_step ex_fence, ex_unfence, ex_crash, ex_lose_disk, ex_elect_preferred, ex_elect_unclean, ex_set_min_isr,
-    ex_switch_elr, ex_deliver_request, ex_deliver_copy, ex_deliver_assignment;
+    ex_elect_waiting, ex_switch_elr, ex_deliver_request, ex_deliver_copy, ex_deliver_assignment;
 
 /* --- broker.c */
 ex_step ex_apply_metadata, ex_override_min_isr;

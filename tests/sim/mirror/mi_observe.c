@@ -55,7 +55,7 @@ check_leader(struct mi_log *l, struct cl_node *n, const struct core_partition *p
 
 	if (p->leader_epoch == l->epoch && s.shared_end >= l->high)
 		return;
-	if (p->found || p->offline || core_stopping(n->node->core) || cl_disk_excused(n)
+	if (p->found || p->offline || core_stopping(n->node->core) || cl_disk_excused(n, NULL)
 	    || core_check_leader(p, -1) != RK_OK)
 		return;
 	if (p->leader_epoch > l->epoch) {

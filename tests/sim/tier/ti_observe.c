@@ -117,7 +117,7 @@ observe_leader(struct ti_log *l, struct cl_node *n, struct core_partition *p)
 	int64_t *high = &l->high[n->id - 1];
 	bool unclean = (l->unclean_leaders >> n->id & 1) != 0;
 	bool elected = p->leads && p->leader_epoch > l->epoch && !p->found && !p->offline && !core_stopping(n->node->core)
-	    && (unclean || !cl_disk_excused(n)) && core_check_leader(p, -1) == RK_OK;
+	    && (unclean || !cl_disk_excused(n, NULL)) && core_check_leader(p, -1) == RK_OK;
 
 	if (p->leads)
 		l->led_epoch[n->id - 1] = p->leader_epoch;
