@@ -93,7 +93,8 @@ rk_must_use enum rk_err st_tags_remove(struct st_log *, const struct st_tags *);
 /* Writes the tag's copies into the segment, as far as they continue its batches from pos on. A journal that is missing,
  * another directory's or damaged is said, once, and breaks the pledge; errors are the disk's. Waits. */
 rk_must_use enum rk_err st_redo_segment(struct st_log *, struct st_segment *, uint64_t tag, uint32_t pos);
-/* After st_redo_segment for all tags: the highest offset that their marks declare durable; 0: there is no mark. */
+rk_must_use enum rk_err st_redo_load(struct st_log *); /* reads its journal, unless that is done */
+/* Once the journal is read: the highest offset that the marks of these tags declare durable; 0: there is no mark. */
 int64_t st_redo_durable(const struct st_log *, const struct st_tags *);
 void st_redo_forget(struct st_dir *); /* what was read of the journal; it is read again when it is needed */
 #endif

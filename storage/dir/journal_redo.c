@@ -256,11 +256,16 @@ first_copy(const struct st_redo *r, uint64_t tag)
 }
 
 enum rk_err
+st_redo_load(struct st_log *l)
+{
+	return journal_dir(l)->redo == NULL ? load(journal_dir(l)) : RK_OK;
+}
+
+enum rk_err
 st_redo_segment(struct st_log *l, struct st_segment *s, uint64_t tag, uint32_t pos)
 {
-	struct st_dir *d = journal_dir(l);
-	enum rk_err err = d->redo == NULL ? load(d) : RK_OK;
-	struct st_redo *r = d->redo;
+	enum rk_err err = st_redo_load(l);
+	struct st_redo *r = journal_dir(l)->redo;
 	uint32_t bytes = s->bytes;
 
 	rk_assert(s->log != NULL && pos <= s->bytes);

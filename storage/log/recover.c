@@ -599,6 +599,11 @@ cut_here(struct check *c, uint32_t at, uint32_t pos, enum rk_err why)
 		    path, s->base, pos, l->end, what(why), lost, later);
 	if (damage != NULL)
 		st_pledge_break(l->dir, damage);
+	/* Before the marker, which makes a later attempt ignore this evidence. The marks may be of later segments. */
+	if (c->tags.count > 0 && (err = st_redo_load(l)) != RK_OK)
+		return err;
+	if (damage == NULL && !c->interrupted && (c->orphan >= 0 || l->end < st_redo_durable(l, &c->tags)))
+		st_pledge_break(l->dir, "a log ends before records that had been durable");
 	st_log_cut_begins(l);
 	if (later > 0 || tear.intact_pos > 0)
 		err = keep(c, at, pos);

@@ -64,6 +64,21 @@ START_TEST(a_mark_shows_that_a_zeroed_block_had_been_durable)
 }
 END_TEST
 
+START_TEST(a_mark_of_a_later_segment_counts_too)
+{
+	struct st_rules usual = shelf.rules;
+
+	shelf.rules.segment_bytes = 1024;
+	ck_assert_int_eq(shelf_append(0, 900), RK_OK);
+	shelf.rules = usual;
+	shelf_rounds(2 * ALL);
+	shelf_die(true);
+	ck_assert(sim_disk_shorten(shelf.disk, "/d/t-0/00000000000000000000.log", 0));
+	ck_assert_int_gt(shelf_start(), ALL);
+	ck_assert(st_pledge_broken(shelf.dir));
+}
+END_TEST
+
 START_TEST(its_room_is_used_again)
 {
 	uint32_t copied = 0;
@@ -234,6 +249,7 @@ main(void)
 	tcase_add_checked_fixture(t, begin, shelf_end);
 	tcase_add_loop_test(t, short_appends_outlive_the_power_without_a_sync_of_their_segment, 0, 2);
 	tcase_add_test(t, a_mark_shows_that_a_zeroed_block_had_been_durable);
+	tcase_add_test(t, a_mark_of_a_later_segment_counts_too);
 	tcase_add_test(t, its_room_is_used_again);
 	tcase_add_test(t, a_long_batch_goes_to_its_segment_alone);
 	tcase_add_test(t, after_a_clean_stop_nothing_needs_it);

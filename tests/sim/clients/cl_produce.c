@@ -9,6 +9,8 @@
  * bursts around the faults. */
 #include "protocol/gen/init_producer_id.h"
 #include "protocol/gen/produce.h"
+#include "src/core/core.h"
+#include "src/node/inside.h"
 #include "tests/sim/cluster/cl_load.h"
 
 enum { PRODUCE = 0, INIT_PRODUCER_ID = 22, PRODUCE_V = 12, PRODUCE_IDS_V = 13, INIT_V = 4 };
@@ -47,14 +49,26 @@ only(const void *res)
 	    : &r->responses.at[0].partition_responses.at[0];
 }
 
+static bool
+is_deposed(const struct cl_node *n, const struct cl_part *part)
+{
+	const struct core_partition *p = core_partition(core_topic_of(n->node->core, part->topic->id), part->index);
+
+	return p != NULL && part->led.count > 0 && part->led.at[part->led.count - 1].epoch > p->leader_epoch;
+}
+
 static void
 leaves(struct cl_ask *a, const void *res)
 {
 	struct cl_producer *p = a->arg;
+	const struct cl *cl = p->client.cl;
 	const struct kp_produce_res_responses_partition_responses *r = only(res);
 
 	if (r != NULL && r->error_code == 0 && p->acks == -1 && r->base_offset >= 0)
 		cl_acked(p->client.cl, &p->client.cl->op[a->op], r->base_offset, true);
+	/* As in Kafka, a deposed leader judges the sequence by its own log, until it learns of its successor. */
+	if (r != NULL && r->error_code == OUT_OF_ORDER && is_deposed(&cl->node[a->node], cl->op[a->op].part))
+		a->number = 0;
 }
 
 static struct cl_lane *
@@ -96,7 +110,8 @@ refused(struct cl_producer *p, const struct cl_ask *a, int16_t error)
 	struct cl *cl = p->client.cl;
 	struct cl_op *op = &cl->op[a->op];
 	struct cl_lane *l = lane_of(p, op->part);
-	bool next = l->first < l->count && l->op[l->first] == a->op;
+	/* When it was sent, too: another leader may have acknowledged its predecessors while this response was delayed. */
+	bool next = a->number == 1 && l->first < l->count && l->op[l->first] == a->op;
 
 	cl_tell(cl, "producer %u: batch %u (%s-%d seq %d) at node %d: %s", p->number, a->op, op->part->topic->name,
 	    op->part->index, op->seq, a->node + 1, rk_err_name(rk_err_of_wire(error)));
@@ -161,6 +176,7 @@ send_op(struct cl_producer *p, uint32_t i, int32_t leader)
 	    TIMEOUT, produced, p);
 	cl_load_on_produce(cl);
 	ask->op = i;
+	ask->number = lane_of(p, op->part)->op[lane_of(p, op->part)->first] == i;
 	ask->leaves = leaves;
 	lane_of(p, op->part)->flying++;
 	rk_arena_free(&a);

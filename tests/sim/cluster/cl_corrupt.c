@@ -3,7 +3,7 @@
  * Bits flip, a block or the whole tail reads as zeros, a segment is shortened or removed. The damage is placed only
  * where doc/internals/durability.md promises its detection:
  *
- *	below the checkpointed high watermark   every kind
+ *	below the checkpointed high watermark   every kind, except the removal of the oldest of several segments
  *	after kill -9                           flipped bits and zeros, unless the zeros can be preallocated space
  *	after a power failure                   a flipped bit in a page that has an intact batch behind it
  *	after a clean stop                      a missing or shortened last segment, when the log is first used
@@ -33,7 +33,7 @@ struct replica {
 	const char *dir;
 	char folder[160];
 	bool clean, killed, journaled, preallocated;
-	int64_t recovery_point, high, last_segment;
+	int64_t recovery_point, high, first_segment, last_segment;
 	int64_t from, below; /* the target's base offset must be in this range */
 	uint32_t candidates;
 	struct target target;
@@ -109,6 +109,7 @@ visit_file(void *arg, const char *path, struct sim_inode *inode, uint64_t size)
 	r->preallocated |= strcmp(suffix, ST_PREALLOCATED_SUFFIX) == 0;
 	if (strcmp(suffix, ".log") != 0)
 		return;
+	r->first_segment = rk_min(r->first_segment, segment);
 	r->last_segment = rk_max(r->last_segment, segment);
 	for (uint64_t len; (len = batch_at(inode, pos, &offset)) > 0; last_pos = pos, pos += len) {
 		if (offset < r->from || offset >= r->below || sim_below(r->node->cl->sim, ++r->candidates) > 0)
@@ -173,6 +174,8 @@ is_detectable(const struct replica *r, enum kind kind, uint64_t zeros_end)
 
 	if (r->clean)
 		return (kind == SHORTEN || kind == REMOVE) && t->segment == r->last_segment;
+	if (kind == REMOVE && t->segment == r->first_segment && t->segment != r->last_segment)
+		return false; /* retention does the same */
 	/* The journal may restore the records up to the high watermark, and nothing shows that others followed. */
 	if (t->offset < r->high && (single || !r->journaled))
 		return kind != REMOVE || t->segment >= r->recovery_point;
@@ -226,7 +229,8 @@ cl_corrupt(struct cl_node *n)
 	rk_assert(n->state == CL_DOWN);
 	for (uint32_t i = 0; i < TRIES && cl->plan.topics > 0; i++) {
 		struct cl_topic *t = &cl->topic[sim_below(cl->sim, cl->plan.topics)];
-		struct replica r = { .node = n, .part = &t->part[sim_below(cl->sim, t->parts)], .last_segment = -1 };
+		struct replica r = { .node = n, .part = &t->part[sim_below(cl->sim, t->parts)], .last_segment = -1,
+			.first_segment = INT64_MAX };
 		if (!find_target(&r) || !damage(&r, (enum kind)sim_below(cl->sim, KINDS)))
 			continue;
 		n->corrupt = (struct cl_corruption){ .part = r.part, .offset = r.target.offset,
