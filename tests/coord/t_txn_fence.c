@@ -62,7 +62,10 @@ nearly_used_up(void)
 START_TEST(a_used_up_producer_id_is_followed_by_another)
 {
 	nearly_used_up();
-	ck_assert_int_eq(init_as(10, COORD_TXN_EPOCH_MAX - 1), -1);
+	ck_assert_int_eq(init_as(10, COORD_TXN_EPOCH_MAX - 1), rk_err_wire(RK_PRODUCER_FENCED));
+	txn()->now.last_epoch = COORD_TXN_EPOCH_MAX - 1; /* the request that raised the epoch is repeated */
+	ck_assert_int_eq(init_as(10, COORD_TXN_EPOCH_MAX - 1), 0);
+	ck_assert_int_eq(txn()->now.epoch, COORD_TXN_EPOCH_MAX);
 	ck_assert_int_eq(init_as(10, COORD_TXN_EPOCH_MAX), 0);
 	ck_assert_int_eq(inited.producer_id, 11);
 	ck_assert_int_eq(inited.producer_epoch, 0);

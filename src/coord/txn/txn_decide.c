@@ -118,10 +118,8 @@ coord_txn_decide_complete(const struct coord_txn *t, struct coord_txn_values *to
 static enum rk_err
 raise_epoch(const struct coord_txn *t, bool expects, int16_t epoch, struct coord_txn_values *to)
 {
-	if (used_up(t)) /* Kafka's has no rule for it: the one who expects anything else is behind */
-		return RK_UNKNOWN_SERVER_ERROR;
 	if (expects && t->now.epoch >= 0 && epoch != t->now.epoch) {
-		if (epoch != t->now.last_epoch) {
+		if (epoch != t->now.last_epoch || t->now.epoch > COORD_TXN_EPOCH_MAX) {
 			RK_RARE("txn: InitProducerId names a stale epoch");
 			return RK_PRODUCER_FENCED;
 		}
@@ -129,6 +127,7 @@ raise_epoch(const struct coord_txn *t, bool expects, int16_t epoch, struct coord
 		*to = from(t);
 		return RK_OK;
 	}
+	rk_assert(!used_up(t));
 	*to = from(t);
 	to->last_epoch = expects ? t->now.epoch : -1;
 	to->epoch++;
