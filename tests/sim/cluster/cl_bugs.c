@@ -91,11 +91,11 @@ static const struct cl_bug_row bug[CL_BUGS] = {
 	[CL_BUG_RACKS_ELR] = { "an ELR that outlives a lower min.insync.racks", "--racks", 6, 1,
 	    "which is in the ELR" },
 	/* cl_tenants.c */
-	[CL_BUG_TENANT_REPORT] = { "a broker's report that replaces another's", "--rights --tenants", 1, 1,
+	[CL_BUG_TENANT_REPORT] = { "a broker's report that replaces another's", "--rights --tenants", 2, 1,
 	    "wrong sums for a tenant" },
 	/* for cl_progress.c */
 	[CL_BUG_LAGGING] = { "a lagging follower that stays in the ISR", "", 3, 1, "although it has lagged" },
-	[CL_BUG_OUTSIDER] = { "a high watermark that waits for a replica outside the ISR", "", 2, 1,
+	[CL_BUG_OUTSIDER] = { "a high watermark that waits for a replica outside the ISR", "", 29, 1,
 	    "is sufficient and healthy" },
 };
 
