@@ -306,6 +306,21 @@ START_TEST(a_recreated_topic_does_not_adopt_a_folder_without_a_topic_id)
 }
 END_TEST
 
+START_TEST(a_folder_that_is_placed_after_a_clean_stop_is_adopted)
+{
+	char from[PATH_MAX];
+
+	fill();
+	topic_is("rescue", 4, 1);
+	broker_stop();
+	snprintf(from, sizeof from, "%s", path_of(SEGMENT));
+	ck_assert_int_eq(mkdir(path_of("rescue-0"), 0700), 0);
+	ck_assert_int_eq(link(from, path_of("rescue-0/00000000000000000000.log")), 0);
+	broker_start();
+	ck_assert_int_eq(core_end(part("rescue", 0)), BATCHES * RECORDS);
+}
+END_TEST
+
 START_TEST(the_inventory_identifies_a_folder_without_a_topic_id)
 {
 	fill();
@@ -348,6 +363,7 @@ main(void)
 	tcase_add_test(c, the_checkpoint_has_no_high_watermark_above_the_durable_offset);
 	tcase_add_test(c, a_truncation_below_the_high_watermark_is_no_loss);
 	tcase_add_loop_test(c, a_recreated_topic_does_not_adopt_a_folder_without_a_topic_id, 0, 2);
+	tcase_add_test(c, a_folder_that_is_placed_after_a_clean_stop_is_adopted);
 	tcase_add_test(c, the_inventory_identifies_a_folder_without_a_topic_id);
 	tcase_add_test(c, another_topic_id_in_a_listed_folder_is_a_loss);
 	suite_add_tcase(s, c);

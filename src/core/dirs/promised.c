@@ -60,7 +60,8 @@ recover_moved(struct core_partition *p, struct st_dir *from)
 }
 
 /* For a folder that the inventory does not list for this topic. Without the topic's ID it may be left from an earlier
- * topic of the same name, whose first sync a power failure interrupted. Kafka sets such a folder aside too. */
+ * topic of the same name, whose first sync a power failure interrupted. A clean shutdown leaves no such folder, so then
+ * an operator has placed it, as doc/recovery.md describes. */
 static void
 check_identity(struct check *k, struct core_partition *p)
 {
@@ -69,7 +70,7 @@ check_identity(struct check *k, struct core_partition *p)
 	struct rk_uuid id;
 	enum rk_err err = st_dir_topic_id(d, p->topic->name, p->index, &id);
 
-	if (err == RK_OK && rk_uuid_eq(id, p->topic->id))
+	if (err == RK_OK && (rk_uuid_eq(id, p->topic->id) || (rk_uuid_zero(id) && k->core->clean[p->dir])))
 		return;
 	if (err != RK_OK) {
 		if (core_check_writable(p) == RK_OK)
