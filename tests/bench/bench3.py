@@ -1,10 +1,11 @@
 #!/usr/bin/env python3
-"""bench3.py [--only REGEX] [--repeat N] [--quick] [--servers rookery,safe,kafka] [--out FILE]
+"""bench3.py [--only REGEX] [--repeat N] [--quick] [--servers rookery,safe,kafka] [--baseline BUILD] [--out FILE]
 
 Three nodes of rookery and three of Apache Kafka on this machine (127.0.0.1 to .3), in turns, the same client, the same
 configs: acks=all, three replicas, min.insync.replicas=2. "rookery" has log.write.caching=true (Kafka's promise: an
 acknowledgement says that the record is in the page cache of every in-sync replica), "safe" is rookery's default (on stable storage).
 CPU is that of all three servers. Kafka does the same work once before it is measured.
+With --baseline, each rookery also runs from that build directory, in alternating order, and a second table has the ratios.
 The longest pauses under faults are measured by tests/interop/faults/three.
 Run it alone: `unshare -n -p -f --kill-child --mount-proc tests/bench/bench3.py` has ports of its own."""
 import argparse
@@ -14,7 +15,7 @@ import statistics
 import sys
 import time
 
-from servers import pairs
+from servers import BUILD, pairs
 from three import TURNS, Three  # It puts tests/interop/lib on the path.
 from cluster import BROKER, ROOKERY, kafka_there, sh  # noqa: E402
 from raw import Closed  # noqa: E402
@@ -23,6 +24,7 @@ LOAD = os.path.join(os.path.dirname(ROOKERY), "tests/bench/load")
 p = argparse.ArgumentParser(usage=__doc__)
 p.add_argument("--only", default=""), p.add_argument("--repeat", type=int, default=3), p.add_argument("--out")
 p.add_argument("--servers", default="rookery,safe,kafka"), p.add_argument("--quick", action="store_true")
+p.add_argument("--baseline")
 arg = p.parse_args()
 GB, KINDS, SCALE = 1e9, arg.servers.split(","), 0.3 if arg.quick else 1.0
 if "kafka" in KINDS and not kafka_there():
@@ -49,8 +51,8 @@ def librdkafka(t):
     t.warm(lambda: go(n // 2))
     a, began = t.cpu(), time.time()
     go(n)
-    put("server CPU of all three per GB produced, librdkafka, 1 KiB records", "s/GB", t.kind, (t.cpu() - a) / (n * 1024 / GB))
-    put("throughput, librdkafka, 1 KiB records", "MB/s", t.kind, n * 1024 / 1e6 / (time.time() - began))
+    put("server CPU of all three per GB produced, librdkafka, 1 KiB records", "s/GB", t.column, (t.cpu() - a) / (n * 1024 / GB))
+    put("throughput, librdkafka, 1 KiB records", "MB/s", t.column, n * 1024 / 1e6 / (time.time() - began))
 
 
 def raw(t):
@@ -62,20 +64,20 @@ def raw(t):
         t.warm(lambda: go(bytes_ * SCALE / 2))
         a = t.cpu()
         o = go(bytes_ * SCALE)
-        put(f"server CPU of all three per GB produced, {word} batches", "s/GB", t.kind, (t.cpu() - a) / (o["bytes"] / GB))
-        put(f"throughput, {word} batches", "MB/s", t.kind, o["mb_s"])
+        put(f"server CPU of all three per GB produced, {word} batches", "s/GB", t.column, (t.cpu() - a) / (o["bytes"] / GB))
+        put(f"throughput, {word} batches", "MB/s", t.column, o["mb_s"])
 
 
 def idle(t):
     time.sleep(3)
     a, began = [m.cpu() for m in t.c.members], time.time()
     time.sleep(10)
-    put("an idle node of three", "% of a core", t.kind, 100 * max(m.cpu() - x for m, x in zip(t.c.members, a)) / (time.time() - began))
-    put("resident memory of a node, idle", "MB", t.kind, max(m.rss_mb() for m in t.c.members))
+    put("an idle node of three", "% of a core", t.column, 100 * max(m.cpu() - x for m, x in zip(t.c.members, a)) / (time.time() - began))
+    put("resident memory of a node, idle", "MB", t.column, max(m.rss_mb() for m in t.c.members))
 
 
 def after_load(t):
-    put("resident memory of a node after the load", "MB", t.kind, max(m.rss_mb() for m in t.c.members))
+    put("resident memory of a node after the load", "MB", t.column, max(m.rss_mb() for m in t.c.members))
 
 
 def all_in(t, names, ids, seconds):
@@ -106,13 +108,13 @@ def partitions(t):
             if code:
                 raise RuntimeError(f"create: {code}")
     all_in(t, names, (1, 2, 3), 300)
-    put(f"{n}: until every leader and ISR is visible on every node", "s", t.kind, time.time() - began)
+    put(f"{n}: until every leader and ISR is visible on every node", "s", t.column, time.time() - began)
     time.sleep(5)
-    put(f"{n}: replication connections of all nodes", "", t.kind, sum(m.connections() for m in t.c.members))
+    put(f"{n}: replication connections of all nodes", "", t.column, sum(m.connections() for m in t.c.members))
     a, began = [m.cpu() for m in t.c.members], time.time()
     time.sleep(10)
-    put(f"{n}: an idle node", "% of a core", t.kind, 100 * max(m.cpu() - x for m, x in zip(t.c.members, a)) / (time.time() - began))
-    put(f"{n}: resident memory of a node", "MB", t.kind, max(m.rss_mb() for m in t.c.members))
+    put(f"{n}: an idle node", "% of a core", t.column, 100 * max(m.cpu() - x for m, x in zip(t.c.members, a)) / (time.time() - began))
+    put(f"{n}: resident memory of a node", "MB", t.column, max(m.rss_mb() for m in t.c.members))
     for how in ("SIGTERM", "kill -9"):
         m = t.c[2]
         m.term(120) if how == "SIGTERM" else m.kill()
@@ -125,7 +127,7 @@ def partitions(t):
         began = time.time()
         m.start()
         all_in(t, names, (1,), 300)
-        put(f"{n}: a node started again after {how} is back in every ISR", "s", t.kind, time.time() - began)
+        put(f"{n}: a node started again after {how} is back in every ISR", "s", t.column, time.time() - began)
 
 
 GROUPS = {"load": (idle, librdkafka, raw, after_load), "partitions": (partitions,)}
@@ -135,6 +137,19 @@ def num(x):
     return f"{x:,.0f}" if abs(x) >= 100 else f"{x:.1f}" if abs(x) >= 10 else f"{x:.2f}"
 
 
+def to_baseline(got: dict[str, list[float]], kind: str) -> str:
+    """The median of the ratios of neighbouring turns, and their range."""
+    ratios = [new / old for new, old in zip(got.get(kind, []), got.get(f"{kind} baseline", [])) if old]
+    return f"{statistics.median(ratios):.3f} ({min(ratios):.2f}–{max(ratios):.2f})" if ratios else "–"
+
+
+def turns(repetition: int) -> list[tuple[str, str, str]]:
+    """Kind, column and build directory of each turn."""
+    own = [(kind, kind, BUILD) for kind in KINDS]
+    old = [(kind, f"{kind} baseline", arg.baseline) for kind in KINDS if arg.baseline and kind != "kafka"]
+    return sorted(own + old if repetition % 2 else old + own, key=lambda turn: KINDS.index(turn[0]))
+
+
 def table():
     out = ["| figure | unit | rookery, write.caching | rookery, default | Kafka | ÷ Kafka |", "| --- | --- | --- | --- | --- | --- |"]
     for (name, unit), got in rows.items():
@@ -142,17 +157,21 @@ def table():
         cell = lambda k: "–" if k not in med else num(med[k]) + (f" ({num(min(got[k]))}–{num(max(got[k]))})" if len(got[k]) > 1 else "")
         ratio = " / ".join(f"{med[k] / med['kafka']:.3f}" for k in ("rookery", "safe") if k in med and med.get("kafka")) or "–"
         out.append(f"| {name} | {unit} | {cell('rookery')} | {cell('safe')} | {cell('kafka')} | {ratio} |")
+    if arg.baseline:
+        out += ["", "| figure | ÷ baseline, write.caching | ÷ baseline, default |", "| --- | --- | --- |"]
+        out += [f"| {name} | {to_baseline(got, 'rookery')} | {to_baseline(got, 'safe')} |" for (name, _), got in rows.items()]
     return "\n".join(out) + "\n"
 
 
-for _ in range(arg.repeat):
+for repetition in range(arg.repeat):
     for group, parts in GROUPS.items():
         if not re.search(arg.only, group):
             continue
-        for kind in KINDS:
+        for kind, column, build in turns(repetition):
             t = None
             try:
-                t = Three(kind)
+                t = Three(kind, build=build)
+                t.column = column
                 for f in parts:
                     f(t)
             except Exception as e:  # a figure that cannot be had is shown as such
