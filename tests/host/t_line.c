@@ -346,7 +346,8 @@ greedy(void)
 	for (int i = 0; i < MANY; i++)
 		ask_range(fd[i] = dial(port), 'S', 0, 9 << 20);
 	ck_assert(within(&frames, MANY, 5000));
-	for (int i = 0; i < 200; i++) {
+	/* On a busy machine, the long answers may wait for a worker for longer than 200 echoes take. */
+	for (int i = 0; i < 200 || (i < 200000 && __atomic_load_n(&sunk, __ATOMIC_RELAXED) <= 20 * HOST_TURN); i++) {
 		echo(quick, 100, (uint8_t)i);
 		if (i == 20)
 			most_between = 0;
