@@ -321,6 +321,18 @@ START_TEST(a_folder_that_is_placed_after_a_clean_stop_is_adopted)
 }
 END_TEST
 
+START_TEST(a_clean_stop_does_not_vouch_for_the_folder_of_an_earlier_topic)
+{
+	fill();
+	broker_stop();
+	ck_assert_int_eq(unlink(path_of("t-0/partition.metadata")), 0);
+	topic_gone(1);
+	topic_is("t", 3, 1);
+	broker_start();
+	ck_assert_int_eq(core_end(part("t", 0)), 0);
+}
+END_TEST
+
 START_TEST(the_inventory_identifies_a_folder_without_a_topic_id)
 {
 	fill();
@@ -364,6 +376,7 @@ main(void)
 	tcase_add_test(c, a_truncation_below_the_high_watermark_is_no_loss);
 	tcase_add_loop_test(c, a_recreated_topic_does_not_adopt_a_folder_without_a_topic_id, 0, 2);
 	tcase_add_test(c, a_folder_that_is_placed_after_a_clean_stop_is_adopted);
+	tcase_add_test(c, a_clean_stop_does_not_vouch_for_the_folder_of_an_earlier_topic);
 	tcase_add_test(c, the_inventory_identifies_a_folder_without_a_topic_id);
 	tcase_add_test(c, another_topic_id_in_a_listed_folder_is_a_loss);
 	suite_add_tcase(s, c);

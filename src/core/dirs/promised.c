@@ -59,9 +59,20 @@ recover_moved(struct core_partition *p, struct st_dir *from)
 	p->broken = p->offline = true;
 }
 
+/* A folder that no log directory knew at a clean shutdown, as in the procedure for .cut files in doc/recovery.md. */
+static bool
+placed_by_operator(const struct core *c, const struct core_partition *p)
+{
+	struct st_found f;
+
+	for (uint32_t d = 0; d < c->dirs; d++)
+		if (st_dir_lookup(c->dir[d], p->topic->name, p->index, &f) && f.recovery_point >= 0)
+			return false;
+	return c->clean[p->dir];
+}
+
 /* For a folder that the inventory does not list for this topic. Without the topic's ID it may be left from an earlier
- * topic of the same name, whose first sync a power failure interrupted. A clean shutdown leaves no such folder, so then
- * an operator has placed it, as doc/recovery.md describes. */
+ * topic of the same name, whose first sync a power failure interrupted. */
 static void
 check_identity(struct check *k, struct core_partition *p)
 {
@@ -70,7 +81,7 @@ check_identity(struct check *k, struct core_partition *p)
 	struct rk_uuid id;
 	enum rk_err err = st_dir_topic_id(d, p->topic->name, p->index, &id);
 
-	if (err == RK_OK && (rk_uuid_eq(id, p->topic->id) || (rk_uuid_zero(id) && k->core->clean[p->dir])))
+	if (err == RK_OK && (rk_uuid_eq(id, p->topic->id) || (rk_uuid_zero(id) && placed_by_operator(k->core, p))))
 		return;
 	if (err != RK_OK) {
 		if (core_check_writable(p) == RK_OK)

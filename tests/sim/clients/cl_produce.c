@@ -68,7 +68,7 @@ leaves(struct cl_ask *a, const void *res)
 		cl_acked(p->client.cl, &p->client.cl->op[a->op], r->base_offset, true);
 	/* As in Kafka, a deposed leader judges the sequence by its own log, until it learns of its successor. */
 	if (r != NULL && r->error_code == OUT_OF_ORDER && is_deposed(&cl->node[a->node], cl->op[a->op].part))
-		a->number = 0;
+		a->number = 1; /* see refused */
 }
 
 static struct cl_lane *
@@ -110,8 +110,7 @@ refused(struct cl_producer *p, const struct cl_ask *a, int16_t error)
 	struct cl *cl = p->client.cl;
 	struct cl_op *op = &cl->op[a->op];
 	struct cl_lane *l = lane_of(p, op->part);
-	/* When it was sent, too: another leader may have acknowledged its predecessors while this response was delayed. */
-	bool next = a->number == 1 && l->first < l->count && l->op[l->first] == a->op;
+	bool next = a->number == 0 && l->first < l->count && l->op[l->first] == a->op;
 
 	cl_tell(cl, "producer %u: batch %u (%s-%d seq %d) at node %d: %s", p->number, a->op, op->part->topic->name,
 	    op->part->index, op->seq, a->node + 1, rk_err_name(rk_err_of_wire(error)));
@@ -176,7 +175,6 @@ send_op(struct cl_producer *p, uint32_t i, int32_t leader)
 	    TIMEOUT, produced, p);
 	cl_load_on_produce(cl);
 	ask->op = i;
-	ask->number = lane_of(p, op->part)->op[lane_of(p, op->part)->first] == i;
 	ask->leaves = leaves;
 	lane_of(p, op->part)->flying++;
 	rk_arena_free(&a);

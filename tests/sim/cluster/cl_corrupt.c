@@ -234,7 +234,8 @@ cl_corrupt(struct cl_node *n)
 		if (!find_target(&r) || !damage(&r, (enum kind)sim_below(cl->sim, KINDS)))
 			continue;
 		n->corrupt = (struct cl_corruption){ .part = r.part, .offset = r.target.offset,
-			.boot = sim_disk_crashes(n->disk), .hidden = r.clean, .after_tear = !r.killed && r.target.offset >= r.high };
+			.boot = sim_disk_crashes(n->disk), .hidden = r.clean,
+			.tear_from = r.high, .tear_below = r.killed ? 0 : r.target.segment };
 		return;
 	}
 }
@@ -272,7 +273,7 @@ cl_corrupt_check(struct cl_node *n)
 	for (uint32_t d = 0; d < n->node->dirs; d++)
 		losses += st_pledge_losses(n->node->dir[d]);
 	if (losses == 0 && p != NULL && p->log != NULL
-	    && (c->after_tear ? st_log_end(p->log) == c->offset : st_log_end(p->log) <= c->offset))
+	    && st_log_end(p->log) <= c->offset && (st_log_end(p->log) < c->tear_from || st_log_end(p->log) >= c->tear_below))
 		cl_fail(n->cl, "node %d has lost %s-%d from offset %" PRId64 " on to damage, and claims an intact directory", n->id,
 		    c->part->topic->name, c->part->index, st_log_end(p->log));
 	n->corrupt.part = NULL;

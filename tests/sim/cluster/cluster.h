@@ -68,7 +68,7 @@ struct cl_corruption { /* cl_corrupt.c: damage that no recovery has seen yet */
 	int64_t offset;             /* of the first damaged batch */
 	uint32_t boot;              /* sim_disk_crashes at that time */
 	bool hidden;                /* by a clean shutdown */
-	bool after_tear;            /* a power failure may have torn the log before it, so that recovery stops earlier */
+	int64_t tear_from, tear_below; /* a power failure may have torn the log here, so that recovery stops earlier */
 };
 
 #define CL_KEYED_TOPIC "keyed" /* also a transactional ID */
