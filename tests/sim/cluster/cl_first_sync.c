@@ -93,7 +93,7 @@ has_foreign_record(struct cl_node *n, const struct core_partition *p)
 	char folder[PATH_MAX], path[PATH_MAX + 32];
 	uint8_t head[KP_BATCH_HEAD];
 	struct sim_inode *inode;
-	struct rk_uuid id;
+	struct rk_uuid id = { { 0 } };
 
 	snprintf(path, sizeof path, "%s/%020d.log", st_log_path(p->log, folder), 0);
 	if (st_log_end(p->log) == 0 || sim_disk_open(n->disk, path, RK_OPEN_READ, &inode) != RK_OK)

@@ -127,7 +127,7 @@ note(struct search *x, struct level *next, const struct ex_state *s, uint32_t pa
 static void
 print_history(struct search *x)
 {
-	uint8_t path[DEPTH_MAX];
+	uint8_t path[DEPTH_MAX] = { 0 };
 	struct ex_action action[UINT8_MAX];
 	uint32_t depth = 0;
 

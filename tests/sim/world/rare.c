@@ -15,7 +15,7 @@ report(void)
 	FILE *f = fopen(path, "a");
 	if (f != NULL) {
 		setvbuf(f, NULL, _IOLBF, 0); /* one write for each line, so that processes do not mix their lines */
-		for (struct rk_rare *const *site = rk_rare_begin; site < rk_rare_end; site++)
+		for (struct rk_rare *const *site = rk_rare_begin; site != rk_rare_end; site++)
 			fprintf(f, "%" PRIu64 " %s\n", (*site)->count, (*site)->name);
 	}
 	if (f == NULL || (ferror(f) | fclose(f)) != 0) {
