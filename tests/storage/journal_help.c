@@ -66,6 +66,22 @@ shelf_use_buffers(struct sim_buffers buffers)
 		shelf.w.env.tails = rk_tail_pool_new(&shelf.w.env, buffers.pool_bytes, &buffers.limits);
 }
 
+static enum rk_err
+open_log(int i, bool clean)
+{
+	struct sim_faults *f = sim_disk_faults(shelf.disk);
+	uint32_t usual = f->enospc;
+
+	f->enospc = i == 0 && shelf.starts_full ? 1000000 : usual;
+	enum rk_err err = st_log_open(shelf.dir, rk_lit("t"), i, clean, &shelf.rules, &shelf.at[i].log);
+	f->enospc = usual;
+	if (err != RK_NO_SPACE || !shelf.starts_full)
+		return err;
+	shelf_rest();
+	shelf.sim.now_us += 2000 * (int64_t)ST_FULL_RETRY_MS;
+	return st_log_open(shelf.dir, rk_lit("t"), i, clean, &shelf.rules, &shelf.at[i].log);
+}
+
 int64_t
 shelf_start(void)
 {
@@ -79,7 +95,7 @@ shelf_start(void)
 	st_dir_journal(shelf.dir, shelf.journal_bytes);
 	for (int i = 0; i < SHELF_LOGS; i++) {
 		struct shelved *s = &shelf.at[i];
-		enum rk_err err = st_log_open(shelf.dir, rk_lit("t"), i, how.clean, &shelf.rules, &s->log);
+		enum rk_err err = open_log(i, how.clean);
 		rk_assert(err == RK_OK || err == RK_NOT_FOUND);
 		lost += rk_max(0, s->told - (err == RK_OK ? st_log_end(s->log) : 0));
 		if (err == RK_NOT_FOUND)

@@ -35,7 +35,7 @@ static const struct cl_bug_row bug[CL_BUGS] = {
 	    "is given, of a transaction" },
 	[CL_BUG_OWNER] = { "what a classic member has is free for consumers", "--both --page-cache", 13, 1,
 	    "is given partition" },
-	[CL_BUG_PLEDGE] = { "a broker without its disk that says it has lost nothing", "--lose --page-cache", 5, 1,
+	[CL_BUG_PLEDGE] = { "a broker without its disk that says it has lost nothing", "--lose --page-cache", 9, 1,
 	    "is not on the disk of node" },
 	[CL_BUG_ACL] = { "an ACL that goes on acting when it is gone", "--rights --page-cache", 1, 1,
 	    "no ACLs that it has had" },

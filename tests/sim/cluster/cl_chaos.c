@@ -109,7 +109,7 @@ storage(struct cl *cl)
 	struct cl_plan *p = &cl->plan;
 	struct sim own = { .rng = rk_hash(&cl->seed, sizeof cl->seed, 0xd15c) };
 
-	p->jbod |= cl_storage && sim_chance(&own, 700000);
+	p->jbod |= (cl_storage || cl_lose) && sim_chance(&own, 700000);
 	p->switches = sim_chance(&own, 120000) && !cl_lose;
 	p->keyed = sim_chance(&own, cl_storage ? 1000000 : p->jbod ? 500000 : 100000);
 	p->keyed_factor = sim_chance(&own, 500000) ? 1 : p->factor;

@@ -47,7 +47,9 @@ static void
 start(void)
 {
 	faults(false);
+	shelf.starts_full = faulty && below(10) == 0;
 	rk_assert(shelf_start() == 0);
+	shelf.starts_full = false;
 	rk_assert(shelf.said[0] == '\0');
 	rk_assert(faulty || shelf.dir->torn || !st_pledge_broken(shelf.dir));
 	give_pledge();
