@@ -95,6 +95,7 @@ drop_partition(struct core_partition *p)
 	core_lead_over(p, RK_UNKNOWN_TOPIC_OR_PARTITION);
 	if (p->found || p->log != NULL)
 		core_inventory_remove(p, p->dir);
+	core_inventory_forget(p);
 	forget_log(p);
 	core_cached_soon(c);
 	core_partition_free(p);
@@ -346,6 +347,7 @@ core_load(struct core *c, struct meta_image *image)
 	core_moves_load(c);
 	core_missing_look(c);
 	core_inventory_check(c, view);
+	core_missing_look(c); /* again, for the partitions whose folder that has set aside */
 	recover(c);
 	core_cached_load(c);
 	core_configured(c, view);

@@ -126,11 +126,35 @@ st_dir_drop_missing(struct st_dir *d)
 	for (struct rk_node *x = checked(d)->parts.count > 0 ? rk_map_walk(&d->parts, NULL) : NULL; x != NULL;
 	     x = rk_map_walk(&d->parts, x)) {
 		struct st_entry *e = rk_of(x, struct st_entry, node);
-		if (!e->found && e->recovery >= 0) {
+		if (!e->found && !e->kept && e->recovery >= 0) {
 			e->recovery = -1;
 			d->stale = d->save_due = true;
 		}
 	}
+}
+
+void
+st_dir_keep_missing(struct st_dir *d, struct rk_str topic, int32_t partition)
+{
+	struct st_entry *e = st_dir_entry(d, topic, partition, false);
+
+	if (e == NULL || e->found || e->recovery <= 0)
+		return;
+	e->kept = true;
+	e->left = !d->was_clean; /* a clean shutdown marker would make it the log's end */
+}
+
+int64_t
+st_dir_take_missing(struct st_dir *d, struct rk_str topic, int32_t partition)
+{
+	struct st_entry *e = st_dir_entry(d, topic, partition, false);
+
+	if (e == NULL || !e->kept)
+		return -1;
+	int64_t recovery_point = e->recovery;
+	rk_assert(!e->found && recovery_point > 0);
+	st_dir_forget(d, e);
+	return recovery_point;
 }
 
 void
@@ -339,6 +363,7 @@ st_dir_open(struct rk_env *env, const char *path, const struct st_meta *meta, st
 		st_dir_close(d);
 		return err;
 	}
+	d->was_clean = o->clean;
 	/* What was not stopped cleanly is not clean before somebody has looked at it. */
 	for (struct rk_node *x = d->parts.count > 0 ? rk_map_walk(&d->parts, NULL) : NULL;
 	     x != NULL && !o->clean; x = rk_map_walk(&d->parts, x))
@@ -664,7 +689,8 @@ st_dir_mark_clean(struct st_dir *d, int64_t broker_epoch)
 		return RK_KAFKA_STORAGE_ERROR;
 	}
 	/* The marker makes recovery points the logs' ends: they must be on disk before it. */
-	st_dir_drop_missing(d);
+	if (!d->was_clean)
+		st_dir_drop_missing(d);
 	enum rk_err err = st_dir_save(d);
 	if (err != RK_OK)
 		return err;

@@ -62,6 +62,10 @@ rk_must_use enum rk_err st_dir_topic_id(struct st_dir *, struct rk_str topic, in
 /* Drops the recovery points of folders that are not here: such a folder may return with another end, and a new topic of
  * its name has lost nothing. The next save or st_dir_tick writes the checkpoint. */
 void st_dir_drop_missing(struct st_dir *);
+/* Exempts one of them, whose folder may be in another directory. */
+void st_dir_keep_missing(struct st_dir *, struct rk_str topic, int32_t partition);
+/* Drops a recovery point that was kept, and returns it; -1: there is none. */
+int64_t st_dir_take_missing(struct st_dir *, struct rk_str topic, int32_t partition);
 /* Kafka's cleaner leaves gaps between segments, and only the checkpoints of the folder's directory tell them from lost
  * records. For folders that were moved into dirs by hand, this records the gaps in the folder itself, durably.
  * of_kafka: Apache Kafka ran on the directories last. Before a log is opened. Waits. */

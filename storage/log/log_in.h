@@ -42,6 +42,7 @@ struct st_entry {
 	enum st_leftover leftover;
 	int32_t partition;
 	bool found;                      /* the folder was there at open */
+	bool kept;                       /* the folder is gone, and its recovery point waits for st_dir_take_missing */
 	bool left;                       /* not opened since a crash, or freed without a close: no clean stop */
 	char *tail;                      /* ".<32 hex>-future": a replica that moves here; NULL: the partition's own folder */
 	uint8_t topic_len;
@@ -54,6 +55,7 @@ struct st_dir {
 	struct rk_uuid id;
 	char *path;
 	bool failed;
+	bool was_clean;                  /* at open: its recovery points were the ends of the logs */
 	bool pledge_broken;              /* pledge.h */
 	bool torn;                       /* pledge.h: a power failure may have torn the logs that are not recovered yet */
 	bool pledge_missing;             /* pledge.h */

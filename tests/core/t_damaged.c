@@ -306,7 +306,8 @@ START_TEST(a_recreated_topic_does_not_adopt_a_folder_without_a_topic_id)
 }
 END_TEST
 
-START_TEST(a_folder_that_is_placed_after_a_clean_stop_is_adopted)
+static void
+stop_and_place_folder(void)
 {
 	char from[PATH_MAX];
 
@@ -316,6 +317,35 @@ START_TEST(a_folder_that_is_placed_after_a_clean_stop_is_adopted)
 	snprintf(from, sizeof from, "%s", path_of(SEGMENT));
 	ck_assert_int_eq(mkdir(path_of("rescue-0"), 0700), 0);
 	ck_assert_int_eq(link(from, path_of("rescue-0/00000000000000000000.log")), 0);
+}
+
+START_TEST(a_folder_that_is_placed_after_a_clean_stop_is_adopted)
+{
+	stop_and_place_folder();
+	broker_start();
+	ck_assert_int_eq(core_end(part("rescue", 0)), BATCHES * RECORDS);
+}
+END_TEST
+
+static enum rk_err (*real_open)(struct rk_env *, const char *path, enum rk_open, struct rk_file **);
+
+static enum rk_err
+open_without_room_for_ids(struct rk_env *env, const char *path, enum rk_open how, struct rk_file **f)
+{
+	bool names_topic = strstr(path, ".rookery-log.") != NULL || strstr(path, "partition.metadata") != NULL;
+
+	return how == RK_OPEN_CREATE && names_topic && access(path, F_OK) != 0 ? RK_NO_SPACE : real_open(env, path, how, f);
+}
+
+START_TEST(a_placed_folder_is_offline_until_its_topic_can_be_recorded)
+{
+	stop_and_place_folder();
+	real_open = world.file_open;
+	world.file_open = open_without_room_for_ids;
+	broker_start();
+	ck_assert(part("rescue", 0)->offline);
+	broker_stop();
+	world.file_open = real_open;
 	broker_start();
 	ck_assert_int_eq(core_end(part("rescue", 0)), BATCHES * RECORDS);
 }
@@ -376,6 +406,7 @@ main(void)
 	tcase_add_test(c, a_truncation_below_the_high_watermark_is_no_loss);
 	tcase_add_loop_test(c, a_recreated_topic_does_not_adopt_a_folder_without_a_topic_id, 0, 2);
 	tcase_add_test(c, a_folder_that_is_placed_after_a_clean_stop_is_adopted);
+	tcase_add_test(c, a_placed_folder_is_offline_until_its_topic_can_be_recorded);
 	tcase_add_test(c, a_clean_stop_does_not_vouch_for_the_folder_of_an_earlier_topic);
 	tcase_add_test(c, the_inventory_identifies_a_folder_without_a_topic_id);
 	tcase_add_test(c, another_topic_id_in_a_listed_folder_is_a_loss);

@@ -817,16 +817,17 @@ open_unless_closed(struct rk_env *e, const char *path, enum rk_open how, struct 
 }
 
 static void
-crash_without_recovery(void)
+without_recovery(void (*restart)(void))
 {
 	static struct rk_world world;
 
-	real_world = b.w.env.world;
+	if (b.w.env.world != &world)
+		real_world = b.w.env.world;
 	world = *real_world;
 	world.file_open = open_unless_closed;
 	b.w.env.world = &world;
 	segments_closed = true;
-	crash();
+	restart();
 	segments_closed = false;
 }
 
@@ -844,11 +845,154 @@ START_TEST(a_moved_folder_keeps_its_journal_until_it_is_recovered)
 {
 	write_to(part("t", 0), 5);
 	move_by_hand();
-	crash_without_recovery();
+	without_recovery(crash);
 	ck_assert(st_dir_failed(dirs[0]) && part("t", 0)->offline);
 	crash();
 	ck_assert(st_pledge_broken(dirs[0])); /* this start still sees the move */
 	ck_assert_int_eq(core_end(part("t", 0)), 50);
+}
+END_TEST
+
+static void
+stop(void)
+{
+	broker_stop();
+	st_dir_close(dirs[1]);
+}
+
+/* Moves t-0 by hand after a clean shutdown, and removes that many of its five batches. */
+static void
+stop_and_move_without(int batches)
+{
+	char path[PATH_MAX];
+
+	write_to(part("t", 0), 5);
+	int64_t bytes = st_log_bytes(part("t", 0)->log);
+	stop();
+	move_by_hand();
+	snprintf(path, sizeof path, "%s/t-0/00000000000000000000.log", second);
+	ck_assert_int_eq(truncate(path, bytes / 5 * (5 - batches)), 0);
+}
+
+START_TEST(a_complete_manual_move_is_no_loss)
+{
+	stop_and_move_without(0);
+	start();
+	ck_assert_int_eq(core_end(part("t", 0)), 50);
+	ck_assert(!st_pledge_broken(dirs[0]) && !st_pledge_broken(dirs[1]));
+}
+END_TEST
+
+static const char *
+path_in(const char *dir, const char *name)
+{
+	static char path[PATH_MAX];
+
+	snprintf(path, sizeof path, "%s/%s", dir, name);
+	return path;
+}
+
+static void
+move_inventory_entry(void)
+{
+	char id[RK_UUID_TEXT], from[PATH_MAX], to[PATH_MAX];
+	struct rk_uuid topic_id;
+
+	memset(topic_id.id, 1, sizeof topic_id.id);
+	snprintf(from, sizeof from, "%s/.rookery-log.%s.0", b.path, rk_uuid_text(topic_id, id));
+	snprintf(to, sizeof to, "%s%s", second, strrchr(from, '/'));
+	ck_assert_int_eq(rename(from, to), 0);
+}
+
+static void
+expect_one_report(void)
+{
+	ck_assert(st_pledge_broken(dirs[1]));
+	ck_assert_int_eq(core_end(part("t", 0)), 40);
+	pass(200);
+	crash();
+	ck_assert(!st_pledge_broken(dirs[0]) && !st_pledge_broken(dirs[1]));
+}
+
+START_TEST(an_incomplete_manual_move_is_a_loss)
+{
+	stop_and_move_without(1);
+	start();
+	expect_one_report();
+}
+END_TEST
+
+START_TEST(a_moved_inventory_entry_does_not_hide_an_incomplete_move)
+{
+	stop_and_move_without(1);
+	move_inventory_entry();
+	ck_assert_int_eq(unlink(path_in(b.path, ".kafka_cleanshutdown")), 0); /* as after a start that was killed early */
+	start();
+	expect_one_report();
+}
+END_TEST
+
+START_TEST(a_moved_folder_is_compared_by_the_first_start_that_opens_it)
+{
+	stop_and_move_without(1);
+	without_recovery(start);
+	pass(200);
+	without_recovery(crash);
+	ck_assert(!st_pledge_broken(dirs[0]) && !st_pledge_broken(dirs[1]));
+	pass(200);
+	crash();
+	expect_one_report();
+}
+END_TEST
+
+START_TEST(the_former_end_of_a_moved_folder_goes_with_its_topic)
+{
+	struct st_found f;
+
+	stop_and_move_without(0);
+	without_recovery(start);
+	ck_assert(st_dir_lookup(dirs[0], rk_lit("t"), 0, &f) && f.recovery_point == 50);
+	topic_gone(1);
+	ck_assert(!st_dir_lookup(dirs[0], rk_lit("t"), 0, &f));
+}
+END_TEST
+
+START_TEST(an_old_recovery_point_elsewhere_does_not_apply_to_a_log_that_has_its_own)
+{
+	static const char text[] = "0\n1\nt 0 1000\n";
+
+	write_to(part("t", 0), 5);
+	stop();
+	ck_assert_int_eq(rk_env_spill(&b.w.env, path_in(second, "recovery-point-offset-checkpoint"), text, sizeof text - 1),
+	    RK_OK);
+	start();
+	ck_assert_int_eq(core_end(part("t", 0)), 50);
+	ck_assert(!st_pledge_broken(dirs[0]) && !st_pledge_broken(dirs[1]));
+}
+END_TEST
+
+START_TEST(a_shutdown_before_the_logs_are_loaded_does_not_hide_an_incomplete_move)
+{
+	struct st_dir_opened how;
+
+	stop_and_move_without(1);
+	ck_assert_int_eq(st_dir_open(&b.w.env, b.path, &meta[0], &dirs[0], &how), RK_OK);
+	ck_assert_int_eq(st_dir_mark_clean(dirs[0], 7), RK_OK);
+	st_dir_close(dirs[0]);
+	start();
+	expect_one_report();
+}
+END_TEST
+
+START_TEST(a_folder_without_a_topic_id_does_not_replace_a_log_in_an_unreadable_directory)
+{
+	told(8);
+	stop();
+	ck_assert_int_eq(mkdir(path_in(b.path, "t-0"), 0700), 0);
+	unreadable = true;
+	start();
+	ck_assert_int_eq(folders(b.path, "-stray"), 1);
+	ck_assert(part("t", 0)->offline);
 }
 END_TEST
 
@@ -863,7 +1007,7 @@ START_TEST(a_loss_that_a_late_recovery_finds_takes_the_replica_offline)
 	replicas_are(1, 0, (const int32_t[]){1, 2}, 2);
 	snprintf(path, sizeof path, "%s/t-0/00000000000000000000.log", b.path);
 	ck_assert_int_eq(truncate(path, 0), 0);
-	crash_without_recovery();
+	without_recovery(crash);
 	ck_assert(!st_pledge_broken(dirs[0]));
 	ck_assert_int_eq(core_open(part("t", 0), &log), RK_KAFKA_STORAGE_ERROR);
 	ck_assert(st_dir_failed(dirs[0]));
@@ -891,7 +1035,12 @@ main(void)
 	    a_stale_log_that_returns_is_set_aside_and_not_deleted, the_folder_of_a_partition_that_has_just_moved_is_missed,
 	    an_inherited_future_log_is_set_aside_when_an_empty_leader_truncates_it,
 	    the_future_log_of_a_deleted_topic_is_not_inherited, an_empty_log_that_begins_later_outranks_a_stale_one,
-	    a_moved_folder_keeps_its_journal_until_it_is_recovered,
+	    a_moved_folder_keeps_its_journal_until_it_is_recovered, a_complete_manual_move_is_no_loss,
+	    an_incomplete_manual_move_is_a_loss, a_moved_inventory_entry_does_not_hide_an_incomplete_move,
+	    a_moved_folder_is_compared_by_the_first_start_that_opens_it, the_former_end_of_a_moved_folder_goes_with_its_topic,
+	    an_old_recovery_point_elsewhere_does_not_apply_to_a_log_that_has_its_own,
+	    a_shutdown_before_the_logs_are_loaded_does_not_hide_an_incomplete_move,
+	    a_folder_without_a_topic_id_does_not_replace_a_log_in_an_unreadable_directory,
 	    a_loss_that_a_late_recovery_finds_takes_the_replica_offline};
 
 	return broker_claims("core_move", all, rk_countof(all), setup, teardown);

@@ -230,7 +230,8 @@ core_missing_look(struct core *c)
 	for (struct core_topic *t = missing ? core_topics_walk(c, NULL) : NULL; t != NULL; t = core_topics_walk(c, t))
 		for (uint32_t i = 0; i < t->partitions; i++) {
 			struct core_partition *p = t->partition[i];
-			if (p == NULL || p->found || p->log != NULL || (p->told != CORE_DIR_OTHER && p->told != CORE_DIR_LOST))
+			if (p == NULL || p->found || p->log != NULL || p->offline
+			    || (p->told != CORE_DIR_OTHER && p->told != CORE_DIR_LOST))
 				continue;
 			take_offline(p);
 			count++;

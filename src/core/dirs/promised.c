@@ -66,7 +66,8 @@ placed_by_operator(const struct core *c, const struct core_partition *p)
 	struct st_found f;
 
 	for (uint32_t d = 0; d < c->dirs; d++)
-		if (st_dir_lookup(c->dir[d], p->topic->name, p->index, &f) && f.recovery_point >= 0)
+		if (st_dir_failed(c->dir[d])
+		    || (st_dir_lookup(c->dir[d], p->topic->name, p->index, &f) && (f.recovery_point >= 0 || f.high > 0)))
 			return false;
 	return c->clean[p->dir];
 }
@@ -163,6 +164,66 @@ check_absent(struct check *k, struct core_partition *p, const struct meta_view *
 			note_loss(k, p, (uint8_t)d);
 }
 
+/* A folder that was moved by hand has no recovery point here, and has left one in its former directory. That stays on
+ * disk until core_inventory_compare has seen the log, which may be in a later start. As in check_absent, the line of a
+ * log that was just deleted can make this broker report a loss that did not happen. */
+static void
+keep_former_end(const struct core_partition *p)
+{
+	const struct core *c = core_of(p);
+	struct st_found f;
+
+	if (p->log != NULL || !(p->found || p->offline)
+	    || (p->found && st_dir_lookup(c->dir[p->dir], p->topic->name, p->index, &f) && f.recovery_point >= 0))
+		return;
+	for (uint32_t d = 0; d < c->dirs; d++)
+		st_dir_keep_missing(c->dir[d], p->topic->name, p->index);
+}
+
+void
+core_inventory_forget(const struct core_partition *p)
+{
+	for (uint32_t d = 0; d < core_of(p)->dirs; d++)
+		(void)st_dir_take_missing(core_of(p)->dir[d], p->topic->name, p->index);
+}
+
+void
+core_inventory_compare(const struct core_partition *p, const struct st_log *log)
+{
+	const struct core *c = core_of(p);
+
+	for (uint32_t d = 0; d < c->dirs; d++) {
+		int64_t former_end = st_dir_take_missing(c->dir[d], p->topic->name, p->index);
+		if (st_log_end(log) < former_end) {
+			RK_RARE("inventory: a folder was moved by hand without its end");
+			st_pledge_break(c->dir[p->dir], "a partition's folder was moved here without all its records");
+			rk_say(RK_ERROR, "%s-%d was moved from %s to %s. It ends at offset %" PRId64 ", but had been fsynced up to offset "
+			    "%" PRId64 ". If another replica has the records in between, they are replicated again. If not, keep the "
+			    "original folder and recover them through a new topic; do not copy it over this log, which accepts new "
+			    "records.", p->topic->name.at, p->index, st_dir_path(c->dir[d]), st_dir_path(c->dir[p->dir]),
+			    st_log_end(log), former_end);
+		}
+	}
+}
+
+/* False: the folder could not be added to the inventory, and the checkpoints have to show its loss. */
+static bool
+adopt(struct core_partition *p)
+{
+	struct st_dir *d = core_of(p)->dir[p->dir];
+	enum rk_err err = core_inventory_add(p, p->dir);
+	struct rk_uuid id;
+
+	if (err == RK_OK || (st_dir_topic_id(d, p->topic->name, p->index, &id) == RK_OK && !rk_uuid_zero(id)))
+		return err == RK_OK;
+	/* Nothing would identify the folder at the next start, which would set it aside with any records added by then. */
+	rk_say(RK_ERROR, "The folder of %s-%d in %s has no topic ID, and cannot be registered (%s). The partition is "
+	    "offline on this broker. Free some space or repair the disk, then restart the node.", p->topic->name.at,
+	    p->index, st_dir_path(d), rk_err_text(err));
+	p->broken = p->offline = true;
+	return false;
+}
+
 void
 core_inventory_check(struct core *c, const struct meta_view *view)
 {
@@ -176,15 +237,16 @@ core_inventory_check(struct core *c, const struct meta_view *view)
 	for (struct core_topic *t = core_topics_walk(c, NULL); t != NULL; t = core_topics_walk(c, t))
 		for (uint32_t i = 0; i < t->partitions; i++) {
 			struct core_partition *p = t->partition[i];
-			if (p == NULL || p->offline || p->visit == k.done)
+			if (p == NULL)
 				continue;
-			if (p->found)
+			if (p->found && !p->offline && p->visit != k.done)
 				check_identity(&k, p);
-			if (p->offline)
+			keep_former_end(p);
+			if (p->offline || p->visit == k.done)
 				continue;
 			if (!has_folder(p))
 				check_absent(&k, p, view);
-			else if (core_inventory_add(p, p->dir) == RK_OK) /* else the checkpoints have to do */
+			else if (adopt(p))
 				added |= UINT64_C(1) << p->dir;
 		}
 	for (uint32_t d = 0; d < c->dirs; d++)

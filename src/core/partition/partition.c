@@ -87,6 +87,8 @@ open_found(struct core_partition *p)
 	/* core_inventory_check has left only folders that the inventory lists for this topic. */
 	if (err == RK_OK && !rk_uuid_zero(id) && !rk_uuid_eq(id, p->topic->id))
 		st_pledge_break(c->dir[p->dir], "a partition's folder was replaced by that of another topic");
+	else if (err == RK_OK)
+		core_inventory_compare(p, log);
 	/* The controller may count on this replica by now. Only a failed directory tells it otherwise. */
 	if (c->loaded && p->replicas > 1 && st_pledge_losses(c->dir[p->dir]) != losses) {
 		st_log_free(log);

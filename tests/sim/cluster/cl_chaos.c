@@ -515,6 +515,8 @@ lose(struct cl *cl)
 
 	if (n == NULL || !n->broker)
 		return;
+	if (n->second[0] != 0 && sim_chance(cl->sim, 500000))
+		how = 0; /* folders are moved by hand after a clean shutdown */
 	bool cache = cl->plan.switches && sim_chance(cl->sim, 700000);
 	if (cache || how > 0)
 		cl_node_die(n, cache || how == 1);

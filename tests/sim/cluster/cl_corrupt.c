@@ -7,6 +7,7 @@
  *	after kill -9                           flipped bits and zeros, unless the zeros can be preallocated space
  *	after a power failure                   a flipped bit in a page that has an intact batch behind it
  *	after a clean stop                      a missing or shortened last segment, when the log is first used
+ *	after a clean stop and a manual move    the same, at the next start
  *
  * cl_damage.c damages the segments below the recovery point, for the scrub. */
 #include "tests/sim/cluster/cl_corrupt.h"
@@ -221,6 +222,22 @@ damage(struct replica *r, enum kind kind)
 	return true;
 }
 
+/* An operator moves the damaged folder to the other log directory. */
+static bool
+move_by_hand(const struct replica *r)
+{
+	struct cl_node *n = r->node;
+	char to[160];
+
+	if (!r->clean || n->second[0] == '\0' || n->unlisted != NULL)
+		return false;
+	(void)has_folder(n, r->dir == n->data ? n->second : n->data, r->part, to);
+	if (!sim_disk_move(n->disk, r->folder, to))
+		return false;
+	cl_tell(n->cl, "node %d: %s is moved to %s", n->id, r->folder, to);
+	return true;
+}
+
 void
 cl_corrupt(struct cl_node *n)
 {
@@ -233,9 +250,10 @@ cl_corrupt(struct cl_node *n)
 			.first_segment = INT64_MAX };
 		if (!find_target(&r) || !damage(&r, (enum kind)sim_below(cl->sim, KINDS)))
 			continue;
+		bool moved = move_by_hand(&r);
 		n->corrupt = (struct cl_corruption){ .part = r.part, .offset = r.target.offset,
-			.boot = sim_disk_crashes(n->disk), .hidden = r.clean,
-			.tear_from = r.high, .tear_below = r.killed ? 0 : r.target.segment };
+			.boot = sim_disk_crashes(n->disk), .hidden = r.clean && !moved,
+			.tear_from = rk_max(r.high, r.recovery_point), .tear_below = r.killed ? 0 : r.target.segment };
 		return;
 	}
 }

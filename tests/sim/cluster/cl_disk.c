@@ -141,6 +141,8 @@ cl_some_loss(struct cl_node *n)
 {
 	enum cl_loss loss = CL_LOSS_WIPED + (enum cl_loss)sim_below(n->cl->sim, CL_LOSSES - CL_LOSS_WIPED);
 
+	if (n->state != CL_DOWN && n->second[0] != 0 && sim_chance(n->cl->sim, HALF))
+		return CL_LOSS_CORRUPT; /* after a clean shutdown, cl_corrupt may also move the folder */
 	if ((cl_lose || cl_storage) && n->second[0] != 0 && n->unlisted == NULL && sim_chance(n->cl->sim, 400000))
 		return sim_chance(n->cl->sim, HALF) ? CL_LOSS_MOVED : CL_LOSS_FOLDER;
 	if (sim_chance(n->cl->sim, 150000))
