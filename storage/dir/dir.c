@@ -113,7 +113,7 @@ void
 st_dir_drop_lines(struct st_dir *d, struct st_entry *e)
 {
 	rk_assert(e->log == NULL);
-	d->stale |= e->recovery > 0 || e->start > 0;
+	d->stale |= e->recovery >= 0 || e->start > 0;
 	d->save_due |= e->recovery > 0;
 	d->cleaned_stale |= e->cleaned >= 0;
 	d->highs_stale |= e->high > 0;

@@ -945,6 +945,15 @@ START_TEST(a_moved_folder_is_compared_by_the_first_start_that_opens_it)
 }
 END_TEST
 
+static bool
+checkpoint_is_empty(void)
+{
+	struct stat s;
+
+	ck_assert_int_eq(stat(path_in(b.path, "recovery-point-offset-checkpoint"), &s), 0);
+	return s.st_size == sizeof "0\n0\n" - 1;
+}
+
 START_TEST(the_former_end_of_a_moved_folder_goes_with_its_topic)
 {
 	struct st_found f;
@@ -953,7 +962,23 @@ START_TEST(the_former_end_of_a_moved_folder_goes_with_its_topic)
 	without_recovery(start);
 	ck_assert(st_dir_lookup(dirs[0], rk_lit("t"), 0, &f) && f.recovery_point == 50);
 	topic_gone(1);
-	ck_assert(!st_dir_lookup(dirs[0], rk_lit("t"), 0, &f));
+	pass(200);
+	ck_assert(checkpoint_is_empty());
+}
+END_TEST
+
+/* It would pass for the end of a folder of that name that is moved here. */
+START_TEST(a_deleted_log_leaves_no_recovery_point_of_zero)
+{
+	struct st_log *log;
+
+	ck_assert_int_eq(core_log_for_write(part("t", 0), &log), RK_OK);
+	ck_assert_int_eq(st_dir_save(dirs[0]), RK_OK);
+	ck_assert(!checkpoint_is_empty());
+	topic_gone(1);
+	stop();
+	ck_assert(checkpoint_is_empty());
+	start();
 }
 END_TEST
 
@@ -1039,6 +1064,7 @@ main(void)
 	    an_incomplete_manual_move_is_a_loss, a_moved_inventory_entry_does_not_hide_an_incomplete_move,
 	    a_moved_folder_is_compared_by_the_first_start_that_opens_it, the_former_end_of_a_moved_folder_goes_with_its_topic,
 	    an_old_recovery_point_elsewhere_does_not_apply_to_a_log_that_has_its_own,
+	    a_deleted_log_leaves_no_recovery_point_of_zero,
 	    a_shutdown_before_the_logs_are_loaded_does_not_hide_an_incomplete_move,
 	    a_folder_without_a_topic_id_does_not_replace_a_log_in_an_unreadable_directory,
 	    a_loss_that_a_late_recovery_finds_takes_the_replica_offline};

@@ -184,7 +184,8 @@ void
 core_inventory_forget(const struct core_partition *p)
 {
 	for (uint32_t d = 0; d < core_of(p)->dirs; d++)
-		(void)st_dir_take_missing(core_of(p)->dir[d], p->topic->name, p->index);
+		if (st_dir_take_missing(core_of(p)->dir[d], p->topic->name, p->index) >= 0)
+			core_dirs_tick(core_of(p)); /* writes the checkpoint */
 }
 
 void
