@@ -533,8 +533,8 @@ told(struct cl_ask *a, const void *res)
 	if (r != NULL && code == 0 && a->number == t->life) {
 		int64_t offset = r->topics.at[0].partitions.at[0].committed_offset;
 		if (offset < last_with(t, COMMITTED) || offset > t->n || (offset > 0 && t->fate[offset] == ABORTED))
-			cl_fail(cl, "group %s has offset %" PRId64 " although transaction %" PRId64 " is the last of %" PRId64
-			    " that was committed", t->group, offset, last_with(t, COMMITTED), t->n);
+			cl_fail(cl, "on node %d, group %s has offset %" PRId64 " although transaction %" PRId64 " is the last of %"
+			    PRId64 " that was committed", a->node + 1, t->group, offset, last_with(t, COMMITTED), t->n);
 		t->offset = offset;
 		t->told_us = t->decided && t->whole[0] && t->whole[1] ? cl->sim->now_us : 0; /* and it was asked after the reading */
 	}
@@ -553,7 +553,9 @@ fetch_offset(struct cl_till *t)
 	q.require_stable = true;
 	q.topics.at = &one;
 	q.topics.len = 1;
-	ask(t, t->group_coord, KP_OFFSET_FETCH, 7, &q, told);
+	struct cl_ask *a = cl_ask(&t->client, t->group_coord, KP_OFFSET_FETCH, 7, &q, TIMEOUT, told, t);
+	a->number = t->life;
+	a->least_offset = rk_max(0, last_with(t, COMMITTED));
 }
 
 /* --- the life of a till */

@@ -1,6 +1,12 @@
 /* cl_call.c - a client's connections and requests. See cluster.h. */
+#include "protocol/gen/keys.h"
 #include "protocol/gen/metadata.h"
+#include "protocol/gen/offset_fetch.h"
 #include "src/config/config.h"
+#include "src/coord/coord.h"
+#include "src/core/inside.h"
+#include "src/node/inside.h"
+#include "tests/sim/cluster/cl_outage.h"
 #include "tests/sim/cluster/cluster.h"
 
 enum { METADATA = 3, METADATA_V = 12, ASK_TIMEOUT = 5 * SECOND };
@@ -31,6 +37,20 @@ decode(struct cl_ask *a, const uint8_t *body, uint32_t len, struct rk_arena *are
 	return NULL;
 }
 
+/* Every client asks for one partition, and has the least offset that it expects in number or least_offset. */
+static bool
+is_older(const struct cl_ask *a, const struct kp_offset_fetch_res *r)
+{
+	int64_t least = a->least_offset >= 0 ? a->least_offset : a->number;
+
+	if (r->topics.len > 0)
+		return r->topics.at[0].partitions.at[0].error_code == 0 && r->topics.at[0].partitions.at[0].committed_offset < least;
+	if (r->groups.len <= 0 || r->groups.at[0].topics.len <= 0)
+		return false;
+	const struct kp_offset_fetch_res_groups_topics_partitions *p = &r->groups.at[0].topics.at[0].partitions.at[0];
+	return p->error_code == 0 && p->committed_offset < least;
+}
+
 static void
 c_answer(struct sim_client *c, const uint8_t *frame, uint32_t len)
 {
@@ -47,7 +67,34 @@ c_answer(struct sim_client *c, const uint8_t *frame, uint32_t len)
 		conn->last = &conn->first;
 	cl->answers++;
 	rk_arena_reset(&conn->who->arena);
-	answered(a, decode(a, frame + head(a), len - head(a), &conn->who->arena));
+	const void *res = decode(a, frame + head(a), len - head(a), &conn->who->arena);
+	answered(a, a->moved && res != NULL && is_older(a, res) ? NULL : res);
+}
+
+/* NULL unless the node is a running broker with a replica of that partition. */
+static const struct core_partition *
+offsets_partition(const struct cl_node *n, int32_t index)
+{
+	if (!n->broker || n->state == CL_DOWN || !n->node->logs_loaded)
+		return NULL;
+	return core_partition(core_topic_named(n->node->core, rk_lit("__consumer_offsets")), index);
+}
+
+/* Whether the controller has moved the leadership without fencing this broker, which has not heard of it. The lease
+ * does not cover that, so its offsets can be stale: see doc/limitations.md. */
+static bool
+coordinator_was_moved(const struct cl *cl, const struct cl_node *n, int32_t index)
+{
+	const struct core_partition *own = offsets_partition(n, index);
+
+	if (own == NULL || !own->leads || core_lease_expired(n->node->core) || cl_missed_fencing(n))
+		return false;
+	for (uint32_t i = 0; i < cl->nodes; i++) {
+		const struct core_partition *p = offsets_partition(&cl->node[i], index);
+		if (p != NULL && p->leads && p->leader_epoch > own->leader_epoch)
+			return true;
+	}
+	return false;
 }
 
 /* The node gives an answer to its kernel: what it promises must be true now. */
@@ -57,14 +104,19 @@ c_leaves(struct sim_client *c, const uint8_t *frame, uint32_t len)
 	struct cl_conn *conn = rk_of(c, struct cl_conn, c);
 	struct rk_arena arena;
 
-	for (struct cl_ask *a = conn->first; a != NULL && len >= 5; a = a->next)
-		if (a->correlation == (int32_t)rk_get32(frame) && a->leaves != NULL) {
+	for (struct cl_ask *a = conn->first; a != NULL && len >= 5; a = a->next) {
+		if (a->correlation != (int32_t)rk_get32(frame))
+			continue;
+		if (a->key == KP_OFFSET_FETCH)
+			a->moved = coordinator_was_moved(conn->who->cl, &conn->who->cl->node[a->node], a->offsets_partition);
+		if (a->leaves != NULL) {
 			rk_arena_init(&arena, SIZE_MAX);
 			const void *res = decode(a, frame + head(a), len - head(a), &arena);
 			if (res != NULL)
 				a->leaves(a, res);
 			rk_arena_free(&arena);
 		}
+	}
 }
 
 static void
@@ -197,6 +249,11 @@ cl_ask(struct cl_client *w, int32_t node, int16_t key, int16_t version, const vo
 	c->c.asleep_us = w->asleep_us;
 	*a = (struct cl_ask){ .conn = c, .correlation = ++c->correlation, .key = key, .version = version, .done = done,
 		.arg = arg, .node = node, .deadline_us = cl->sim->now_us + timeout_us };
+	if (key == KP_OFFSET_FETCH) {
+		const struct kp_offset_fetch_req *q = req;
+		a->least_offset = -1;
+		a->offsets_partition = coord_slot(q->groups.len > 0 ? q->groups.at[0].group_id : q->group_id, cl->inner[1].parts);
+	}
 	*c->last = a;
 	c->last = &a->next;
 	sim_client_ask(&c->c, key, version, a->correlation, req);

@@ -50,6 +50,12 @@ cl_outage_applied(int16_t type, const void *record, int64_t offset)
 		fenced_end[r->broker_id - 1] = rk_max(fenced_end[r->broker_id - 1], offset + 1);
 }
 
+bool
+cl_missed_fencing(const struct cl_node *n)
+{
+	return node_quorum_applied(n->node) < fenced_end[n->id - 1];
+}
+
 void __real_core_lease_set_expired(struct core *, bool);
 void __wrap_core_lease_set_expired(struct core *, bool);
 

@@ -9,4 +9,5 @@ extern bool cl_outage;
 void cl_outage_play(struct cl *);
 void cl_outage_applied(int16_t type, const void *record, int64_t offset); /* some node has applied a metadata record */
 void cl_outage_free(void); /* with the other clients */
+bool cl_missed_fencing(const struct cl_node *); /* a running broker has not applied the last record that fenced it */
 #endif

@@ -199,6 +199,9 @@ struct cl_ask {
 	struct cl_part *part;
 	int64_t number;
 	int32_t epoch, owner, node;
+	int32_t offsets_partition; /* OffsetFetch: the group's partition of __consumer_offsets */
+	int64_t least_offset;      /* OffsetFetch: the least offset that the client expects; -1: number has it */
+	bool moved;                /* OffsetFetch: a former coordinator has responded */
 };
 struct cl_conn {
 	struct sim_client c;
