@@ -92,6 +92,13 @@ bound_us(const struct cl *cl)
 
 /* --- one partition */
 
+/* The slow follower, or a node that still waits for a write from the time when its disk was slow. */
+static bool
+is_slow(const struct cl *cl, const struct cl_node *n)
+{
+	return n == cl->stalls->slow || cl->sim->now_us < n->w.stuck_until_us;
+}
+
 static struct core_partition *
 replica_on(struct cl *cl, int32_t id, const struct cl_part *part)
 {
@@ -139,7 +146,7 @@ check_followers(struct cl *cl, struct cl_part *part, struct history *h, const st
 		struct core_partition *p = replica_on(cl, k + 1, part);
 		member[k] = true;
 		lag_us[k] = p == NULL ? 0 : age_us(h, core_end(p), now_us);
-		healthy[k] = p != NULL && &cl->node[k] != cl->stalls->slow && lag_us[k] < SECOND;
+		healthy[k] = p != NULL && !is_slow(cl, &cl->node[k]) && lag_us[k] < SECOND;
 		healthy_count += healthy[k];
 	}
 	if (healthy_count < r->isr.len || healthy_count < min_isr)
@@ -161,7 +168,7 @@ watch_partition(struct cl *cl, struct cl_part *part, struct history *h)
 	struct kp_partition_record r;
 	struct core_partition *p = cl_partition_record(cl, part, &r) && r.leader > 0 ? replica_on(cl, r.leader, part) : NULL;
 
-	if (p == NULL || &cl->node[r.leader - 1] == cl->stalls->slow || core_conf(p)->min_insync_racks > 1) {
+	if (p == NULL || is_slow(cl, &cl->node[r.leader - 1]) || core_conf(p)->min_insync_racks > 1) {
 		restart(h, now_us, -1);
 		return;
 	}

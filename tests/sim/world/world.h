@@ -45,6 +45,7 @@ struct sim_world {
 	bool no_folders;       /* none can be opened: who wants to sync one waits (rk_dir_sync) */
 	uint32_t direct_block;          /* alignment of direct writes (direct.h); 0: they are not supported */
 	uint32_t direct_trouble;        /* in a million: one is refused; one is too slow to wait for */
+	int64_t stuck_until_us;         /* when the last such write on a slow disk ends, which can be long after that fault */
 	uint64_t direct_writes;         /* that have succeeded */
 	int64_t wake_us, armed_us;      /* what the node wants; the earliest event there is for it */
 	struct sim_link *links, *graves; /* open connections; those of the last life */
