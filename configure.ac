@@ -18,6 +18,7 @@ PKG_CHECK_MODULES([LZ4], [liblz4])
 PKG_CHECK_MODULES([ZLIB], [zlib])
 PKG_CHECK_MODULES([PCRE2], [libpcre2-8])
 PKG_CHECK_MODULES([XXHASH], [libxxhash])
+PKG_CHECK_MODULES([EXPAT], [expat >= 2.4])
 PKG_CHECK_MODULES([RDKAFKA], [rdkafka])
 # libcurl is loaded when it is first needed, so its headers are enough.
 PKG_CHECK_MODULES([CURL], [libcurl >= 7.85])
