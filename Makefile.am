@@ -39,7 +39,6 @@ include src/tier/tier.am
 include src/mirror/mirror.am
 include src/api/api.am
 include src/node/node.am
-include src/node/mirror_sync/mirror_sync.am
 include src/console/console.am
 include src/host/host.am
 include src/cmd/cmd.am

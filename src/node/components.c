@@ -12,7 +12,6 @@
 #include "src/node/health/health.h"
 #include "src/node/inside.h"
 #include "src/node/mirror/mirror.h"
-#include "src/node/mirror_sync/mirror_sync.h"
 #include "src/node/quorum/quorum.h"
 #include "src/node/request/request.h"
 #include "src/node/senders/senders.h"
@@ -86,8 +85,8 @@ static const struct component components[] = {
 	{ "replica fetchers", .on_open = node_follow_open, .on_close = node_follow_free },
 	{ "mirror fetchers", .on_open = node_mirror_open, .on_record = node_mirror_on_record,
 	    .on_snapshot = node_mirror_on_snapshot, .on_close = node_mirror_close, .broker_only = true },
-	{ "mirror coordinator", .on_record = node_sync_on_record, .on_snapshot = node_sync_on_snapshot,
-	    .on_close = node_sync_close, .broker_only = true },
+	{ "mirror coordinator", .on_open = node_mirror_sync_open, .on_record = node_mirror_sync_on_record,
+	    .on_snapshot = node_mirror_sync_on_snapshot, .on_close = node_mirror_sync_close, .broker_only = true },
 	{ "ISR changes", .on_open = node_isr_open, .on_close = node_isr_free },
 	{ "transactions", .on_open = node_txn_open, .on_close = node_txn_close, .broker_only = true },
 	{ "tiered storage", .on_open = node_tier_open, .on_record = node_tier_on_record, .on_snapshot = node_tier_on_snapshot,

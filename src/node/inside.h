@@ -36,7 +36,7 @@ struct node {
 	struct node_follow *follow; /* NULL: no partitions are followed here */
 	struct node_isr *isr;
 	struct node_mirrors *mirrors;   /* NULL: no broker */
-	struct node_sync *sync;         /* the mirror coordinator; NULL until there is a mirror */
+	struct mirror_sync *sync;       /* the mirror coordinator; NULL: no broker */
 	struct node_events *events;
 	int64_t record_offset;          /* of the metadata record that on_record is given */
 	struct node_txn *txn;           /* NULL: no broker */

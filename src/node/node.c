@@ -10,7 +10,7 @@
 #include "src/node/components.h"
 #include "src/node/controller/controller.h"
 #include "src/node/inside.h"
-#include "src/node/mirror_sync/mirror_sync.h"
+#include "src/node/mirror/mirror.h"
 #include "src/node/quorum/quorum.h"
 #include "src/node/request/request.h"
 #include "src/node/senders/senders.h"
@@ -35,7 +35,7 @@ connect_layers(struct node *n)
 		.quorum = node_post_asked,
 		.unpacked = node_forward_unpacked,
 		.heartbeat = node_sessions_beat,
-		.sync_mirror = node_sync_serve,
+		.sync_mirror = node_mirror_sync_serve,
 		.producer_id = node_producer_ids_next,
 	};
 	static const struct node_quorum_listener listener = {

@@ -1,5 +1,5 @@
 /* f_acl_rules.c - any text as a mirror's ACL rules: exclusion always wins, and invalid rules select nothing. */
-#include "src/node/mirror_sync/rules.h"
+#include "src/mirror/sync/rules.h"
 #include "tests/fuzz/fuzz.h"
 
 int
@@ -11,12 +11,12 @@ LLVMFuzzerTestOneInput(const uint8_t *p, size_t n)
 	struct rk_arena arena;
 
 	rk_arena_init(&arena, 1 << 20);
-	node_sync_acl_rules_init(&rules, &arena, (struct rk_str){ (const char *)p, (int32_t)n });
+	mirror_sync_acl_rules_init(&rules, &arena, (struct rk_str){ (const char *)p, (int32_t)n });
 	for (acl.kind = 0; acl.kind <= ACCESS_KINDS; acl.kind++) {
-		rk_assert(!node_sync_acl_selected(&rules, &rules, &acl));
-		rk_assert(!node_sync_acl_selected(&rules, &none, &acl) || rules.error.len == 0);
+		rk_assert(!mirror_sync_acl_selected(&rules, &rules, &acl));
+		rk_assert(!mirror_sync_acl_selected(&rules, &none, &acl) || rules.error.len == 0);
 	}
-	node_sync_acl_rules_free(&rules);
+	mirror_sync_acl_rules_free(&rules);
 	rk_arena_free(&arena);
 	return 0;
 }

@@ -10,10 +10,10 @@
 #include "protocol/gen/update_mirror_topics.h"
 #include "protocol/mirror.h"
 #include "src/meta/mirror.h"
+#include "src/mirror/sync/round.h"
 #include "src/node/client/client.h"
 #include "src/node/controller/controller.h"
 #include "src/node/inside.h"
-#include "src/node/mirror_sync/round.h"
 #include "src/node/quorum/quorum.h"
 #include "src/node/senders/senders.h"
 #include "tests/claim.h"
@@ -224,7 +224,7 @@ coordinated(const char *name)
 	struct sync_mirror *m = NULL;
 
 	for (int32_t node = 1; node <= NODES && m == NULL; node++)
-		m = node_sync_find(cluster_node(node)->sync, rk_str_of(name));
+		m = mirror_sync_find(cluster_node(node)->sync, rk_str_of(name));
 	ck_assert_ptr_nonnull(m);
 	return m;
 }
@@ -279,7 +279,7 @@ START_TEST(rounds_take_turns_while_the_budget_is_full)
 	cluster_pass(500);
 	for (size_t i = 0; i < rk_countof(names); i++) { /* all are due at once */
 		coordinated(names[i])->topics = (struct sync_schedule){ .good_ms = -1 };
-		node_sync_wake(coordinated(names[i]), 0);
+		mirror_sync_wake(coordinated(names[i]), 0);
 	}
 	for (int ms = 0; ms < 30000; ms++) {
 		int running[NODES + 1] = { 0 };

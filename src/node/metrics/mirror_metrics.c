@@ -4,9 +4,9 @@
 #include "base/sheet.h"
 #include "src/meta/mirror.h"
 #include "src/mirror/status.h"
+#include "src/mirror/sync/sync.h"
 #include "src/node/inside.h"
 #include "src/node/metrics/metrics.h"
-#include "src/node/mirror_sync/mirror_sync.h"
 
 enum { OPEN_WORK = 500 };
 
@@ -45,9 +45,9 @@ add_mirror(struct rk_sheet *s, struct rk_str name, struct sums *sums)
 static void
 add_syncs(const struct node *n, struct rk_sheet *s)
 {
-	struct node_sync_status status;
+	struct mirror_sync_status status;
 
-	for (uint32_t i = 0; node_sync_status(n, i, &status); i++) {
+	for (uint32_t i = 0; mirror_sync_status(n->sync, i, &status); i++) {
 		struct rk_str label = rk_sheet_text(s, rk_str_of(status.mirror));
 		*rk_sheet_row(s, mirror_sync, label) = (struct rk_mirror_sync_row){
 			.topics_age = known(status.topics_age_ms) / 1000, .offsets_age = known(status.offsets_age_ms) / 1000,

@@ -23,20 +23,21 @@ struct connection {
 	struct node_kept kept;
 };
 
-static void *
-source_new(void *node, struct rk_str mirror, const struct conf_mirror *conf, struct rk_arena *a, struct rk_str *why)
+void *
+node_mirror_source_new(void *node, struct rk_str mirror, const struct conf_mirror *conf, struct rk_arena *a,
+    struct rk_str *why)
 {
 	return node_remote_new(node, mirror, conf, a, why);
 }
 
-static void
-source_free(void *source)
+void
+node_mirror_source_free(void *source)
 {
 	node_remote_free(source);
 }
 
-static void
-source_learn(void *source, const struct kp_metadata_res *res)
+void
+node_mirror_source_learn(void *source, const struct kp_metadata_res *res)
 {
 	node_remote_learn(source, res);
 }
@@ -113,8 +114,9 @@ raise_epochs(void *node, struct kp_update_mirror_topics_req *q)
 bool
 node_mirror_open(struct node *n)
 {
-	const struct mirror_transport transport = { .arg = n, .source_new = source_new, .source_free = source_free,
-		.source_learn = source_learn, .connection_new = connection_new, .connection_free = connection_free,
+	const struct mirror_transport transport = { .arg = n, .source_new = node_mirror_source_new,
+		.source_free = node_mirror_source_free, .source_learn = node_mirror_source_learn,
+		.connection_new = connection_new, .connection_free = connection_free,
 		.request = request, .release = release, .raise_epochs = raise_epochs };
 
 	n->mirrors = rk_new(struct node_mirrors);

@@ -1,6 +1,6 @@
 /* update.c - has the controller apply a round's decisions about topics, and waits until this broker sees them. */
 #include "src/meta/policy/enforce.h"
-#include "src/node/mirror_sync/round.h"
+#include "src/mirror/sync/round.h"
 
 enum { RECORDS_PER_REQUEST = 5000, RECORDS_PER_TOPIC = 5, POLL_MS = 10, POLLS_MAX = 300 };
 
@@ -11,17 +11,17 @@ typedef struct kp_update_mirror_topics_req_topics item;
 static void
 take_violation(struct sync_round *r, struct sync_topic *t, const item *sent, struct rk_str why)
 {
-	t->violation = node_sync_print(r, "%.*s Change the policy, or exempt the topic from it.", why.len, why.at);
+	t->violation = mirror_sync_print(r, "%.*s Change the policy, or exempt the topic from it.", why.len, why.at);
 	if (sent->operation == KP_UPDATE_SYNC)
-		node_sync_problem(r, KP_PROBLEM_TOPIC, t->name, "%s", t->violation.at);
+		mirror_sync_problem(r, KP_PROBLEM_TOPIC, t->name, "%s", t->violation.at);
 	else
-		node_sync_refuse(r, t, t->violation);
+		mirror_sync_refuse(r, t, t->violation);
 }
 
 static void
 take_result(struct sync_round *r, const item *sent, enum rk_err err, struct rk_str why)
 {
-	struct sync_topic *t = node_sync_local_topic(r, sent->name);
+	struct sync_topic *t = mirror_sync_local_topic(r, sent->name);
 	bool decisive = sent->operation == t->update.operation;
 
 	if (err == RK_OK) {
@@ -41,11 +41,11 @@ take_result(struct sync_round *r, const item *sent, enum rk_err err, struct rk_s
 	r->unsettled |= transient;
 	if (transient && r->patient)
 		return;
-	why = node_sync_print(r, "The controller refused the change with %s. %.*s", rk_err_name(err), SYNC_TEXT(why));
+	why = mirror_sync_print(r, "The controller refused the change with %s. %.*s", rk_err_name(err), SYNC_TEXT(why));
 	if (sent->operation != KP_UPDATE_SYNC && sent->operation != KP_UPDATE_ALIGNED)
-		node_sync_refuse(r, t, why);
+		mirror_sync_refuse(r, t, why);
 	else
-		node_sync_problem(r, err == RK_INVALID_CONFIG ? KP_PROBLEM_CONFIG : KP_PROBLEM_TOPIC, t->name, "%s", why.at);
+		mirror_sync_problem(r, err == RK_INVALID_CONFIG ? KP_PROBLEM_CONFIG : KP_PROBLEM_TOPIC, t->name, "%s", why.at);
 }
 
 static void
@@ -56,7 +56,7 @@ on_updated(struct sync_round *r, void *arg, const void *sent, const void *respon
 
 	(void)arg;
 	if (res->error_code != 0) {
-		node_sync_error(r, KP_PROBLEM_TOPIC, rk_lit("controller"), node_sync_print(r, "update the mirror (%.*s)",
+		mirror_sync_error(r, KP_PROBLEM_TOPIC, rk_lit("controller"), mirror_sync_print(r, "update the mirror (%.*s)",
 		    SYNC_TEXT(res->error_message)).at, rk_err_of_wire(res->error_code));
 		return;
 	}
@@ -68,10 +68,10 @@ static request *
 request_for(struct sync_round *r, int32_t records)
 {
 	static const struct sync_api api = { KP_UPDATE_MIRROR_TOPICS, 0, -1, 1, false, on_updated };
-	request *q = node_sync_batch(r, SYNC_CONTROLLER, 0, &api, records, RECORDS_PER_REQUEST);
+	request *q = mirror_sync_batch(r, SYNC_CONTROLLER, 0, &api, records, RECORDS_PER_REQUEST);
 
 	q->broker_id = r->node->conf->node_id;
-	q->broker_epoch = r->node->shared.broker_epoch;
+	q->broker_epoch = mirror_sync_state(r->node).broker_epoch;
 	q->mirror = rk_str_of(r->mirror->name);
 	q->source_cluster_id = r->cluster_id;
 	return q;
@@ -115,7 +115,7 @@ add_topic(struct sync_round *r, struct sync_topic *t, int32_t brokers)
 }
 
 void
-node_sync_update_topics(struct sync_round *r)
+mirror_sync_update_topics(struct sync_round *r)
 {
 	int32_t brokers = count_capable_brokers(r);
 
@@ -140,12 +140,12 @@ is_applied(const struct sync_topic *t)
 }
 
 void
-node_sync_await_topics(struct sync_round *r)
+mirror_sync_await_topics(struct sync_round *r)
 {
 	SYNC_TOPICS(t, r) {
 		if (!t->updated)
 			continue;
-		node_sync_topic_load(r, t);
+		mirror_sync_topic_load(r, t);
 		t->updated = !is_applied(t);
 		r->again |= t->updated && r->pass < POLLS_MAX;
 		if (t->ours && t->state.state == META_MIRROR_MIRRORING)

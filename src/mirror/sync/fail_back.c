@@ -3,7 +3,7 @@
  * The source and the local leader are asked in turn where an epoch ends, starting below the boundary. Each returns its
  * highest epoch that is not above the requested one. When both name the same epoch, the lower end is the divergence. */
 #include "base/logging/rare.h"
-#include "src/node/mirror_sync/round.h"
+#include "src/mirror/sync/round.h"
 
 enum { PASSES_MAX = 200 };
 
@@ -36,10 +36,10 @@ narrow_topic(struct sync_round *r, struct sync_topic *t)
 		p->asked &= t->verdict == KP_VERDICT_FAIL_BACK && t->reported;
 		if (!p->asked)
 			continue;
-		struct sync_leadership local = node_sync_leadership(r, t->id, i);
+		struct sync_leadership local = mirror_sync_leadership(r, t->id, i);
 		enum rk_err err = !local.exists ? RK_UNKNOWN_TOPIC_OR_PARTITION : narrow(t, p, r->pass);
 		if (err != RK_OK) {
-			node_sync_error(r, KP_PROBLEM_TOPIC, t->name, "find where the two logs diverge", err);
+			mirror_sync_error(r, KP_PROBLEM_TOPIC, t->name, "find where the two logs diverge", err);
 			p->asked = false;
 			t->records = -1;
 		} else if (!p->asked && t->records >= 0) {
@@ -59,19 +59,19 @@ refuse_if_compacted(struct sync_round *r, struct sync_topic *t)
 
 	if (local != NULL && local->rules.compact) {
 		RK_RARE("mirror: a compacted topic is refused a fail-back");
-		node_sync_refuse(r, t, node_sync_print(r, "A fail-back would drop %" PRId64 " records of this compacted topic, and "
-		    "compaction may have removed the earlier values of their keys. Read the records if you need them, delete the "
-		    "topic here, and repeat the command to copy it in full.", t->records));
+		mirror_sync_refuse(r, t, mirror_sync_print(r, "A fail-back would drop %" PRId64 " records of this compacted topic, "
+		    "and compaction may have removed the earlier values of their keys. Read the records if you need them, delete "
+		    "the topic here, and repeat the command to copy it in full.", t->records));
 	}
 }
 
 void
-node_sync_find_divergence(struct sync_round *r)
+mirror_sync_find_divergence(struct sync_round *r)
 {
 	SYNC_TOPICS(t, r)
 		r->again |= narrow_topic(r, t);
 	if (r->again) {
-		node_sync_query(r, r->pass % 2 == 0 ? SYNC_SOURCE : SYNC_LOCAL, SYNC_EPOCH_END);
+		mirror_sync_query(r, r->pass % 2 == 0 ? SYNC_SOURCE : SYNC_LOCAL, SYNC_EPOCH_END);
 		return;
 	}
 	SYNC_TOPICS(t, r)

@@ -1,6 +1,6 @@
 /* configs.c - reads the source's topic configs, and works out the changes for the local topics. */
 #include "protocol/gen/describe_configs.h"
-#include "src/node/mirror_sync/round.h"
+#include "src/mirror/sync/round.h"
 
 enum {
 	TOPIC_RESOURCE = 2, TOPIC_OVERRIDE = 1,
@@ -21,7 +21,7 @@ take_origin(struct sync_round *r, struct sync_topic *t, const entry *e)
 		o->stopped = rk_str_is(e->value, "STOPPED");
 		o->active = !o->stopped;
 	} else if (rk_str_is(e->name, "mirror.source.cluster.id")) {
-		o->cluster_id = node_sync_copy(r, e->value);
+		o->cluster_id = mirror_sync_copy(r, e->value);
 	} else if (rk_str_is(e->name, "mirror.source.topic")) {
 		o->renamed = !rk_str_eq(e->value, t->source_name);
 	} else if (rk_str_is(e->name, "mirror.source.topic.id")) {
@@ -41,25 +41,25 @@ take_configs(struct sync_round *r, struct sync_topic *t, const result *from)
 	struct meta_configs it;
 
 	for (bool more = meta_configs_begin(&it, &r->view, TOPIC_RESOURCE, t->name); more; more = meta_configs_next(&it))
-		*SYNC_ADD(r, overrides) = (struct conf_pair){ node_sync_copy(r, it.name), node_sync_copy(r, it.value) };
+		*SYNC_ADD(r, overrides) = (struct conf_pair){ mirror_sync_copy(r, it.name), mirror_sync_copy(r, it.value) };
 	meta_configs_end(&it);
 	SYNC_EACH(e, from->configs) {
 		struct rk_str local = RK_STR_NULL;
 		SYNC_EACH(o, overrides)
 			if (rk_str_eq(o->name, e->name))
 				local = o->value;
-		enum sync_config_action action = node_sync_config_action(&r->defaults, (struct conf_pair){ e->name, e->value },
+		enum sync_config_action action = mirror_sync_config_action(&r->defaults, (struct conf_pair){ e->name, e->value },
 		    e->config_source == TOPIC_OVERRIDE, local);
-		if (action == SYNC_CONFIG_KEEP || node_sync_patterns_match(&r->config_exclude, e->name) || r->arena.over)
+		if (action == SYNC_CONFIG_KEEP || mirror_sync_patterns_match(&r->config_exclude, e->name) || r->arena.over)
 			continue;
 		if (action != SYNC_CONFIG_INVALID)
 			*SYNC_ADD(r, t->update.configs) = (struct kp_update_mirror_topics_req_topics_configs){
-				node_sync_copy(r, e->name), action == SYNC_CONFIG_SET ? node_sync_copy(r, e->value) : RK_STR_NULL };
+				mirror_sync_copy(r, e->name), action == SYNC_CONFIG_SET ? mirror_sync_copy(r, e->value) : RK_STR_NULL };
 		else if (rejected.len < 200)
-			rejected = node_sync_print(r, "%s%s%.*s", rejected.at, rejected.len > 0 ? ", " : "", SYNC_TEXT(e->name));
+			rejected = mirror_sync_print(r, "%s%s%.*s", rejected.at, rejected.len > 0 ? ", " : "", SYNC_TEXT(e->name));
 	}
 	if (rejected.len > 0)
-		node_sync_problem(r, KP_PROBLEM_CONFIG, t->name, "These configs are not copied, because the key or its value "
+		mirror_sync_problem(r, KP_PROBLEM_CONFIG, t->name, "These configs are not copied, because the key or its value "
 		    "is not valid here: %s. Add them to topic.properties.exclude to accept this.", rejected.at);
 }
 
@@ -74,11 +74,11 @@ take_result(struct sync_round *r, struct sync_topic *t, const result *from)
 		t->configs_denied = copies || r->conf->topic_prefix.len > 0;
 		t->has_configs = !t->configs_denied;
 		if (t->configs_denied && r->mode != KP_SYNC_CHECK && r->mode != KP_SYNC_PLAN)
-			node_sync_denied(r, "DescribeConfigs", "topic", t->source_name);
+			mirror_sync_denied(r, "DescribeConfigs", "topic", t->source_name);
 		return;
 	}
 	if (err != RK_OK) {
-		node_sync_error(r, KP_PROBLEM_TOPIC, t->name, "read the topic's configs at the source", err);
+		mirror_sync_error(r, KP_PROBLEM_TOPIC, t->name, "read the topic's configs at the source", err);
 		return;
 	}
 	t->has_configs = true;
@@ -96,7 +96,7 @@ on_configs(struct sync_round *r, void *arg, const void *request, const void *res
 
 	(void)arg, (void)request;
 	SYNC_EACH(from, res->results) {
-		struct sync_topic *t = node_sync_topic(r, from->resource_name);
+		struct sync_topic *t = mirror_sync_topic(r, from->resource_name);
 		if (t != NULL && t->wanted && !t->has_configs)
 			take_result(r, t, from);
 	}
@@ -109,7 +109,7 @@ is_due(const struct sync_round *r, const struct sync_topic *t)
 	const struct sync_report *last = r->mirror->report[SYNC_METADATA];
 	uint32_t slices = (uint32_t)(r->topic_index.len + PER_ROUND - 1) / PER_ROUND;
 
-	if (t->reported || node_sync_topic_fingerprint(t) % slices == r->mirror->slice % slices)
+	if (t->reported || mirror_sync_topic_fingerprint(t) % slices == r->mirror->slice % slices)
 		return true;
 	return last != NULL && (rk_set_find(&last->subjects, t->name, KP_PROBLEM_CONFIG) != NULL
 	    || rk_set_find(&last->subjects, t->name, KP_PROBLEM_TOPIC) != NULL
@@ -121,7 +121,7 @@ needs_configs(struct sync_round *r, struct sync_topic *t)
 {
 	if (t->partitions.len == 0 || t->excluded)
 		return false;
-	if (!t->ours && !is_due(r, t) && node_sync_memo_has(&r->mirror->skipped_topics, node_sync_topic_fingerprint(t))) {
+	if (!t->ours && !is_due(r, t) && mirror_sync_memo_has(&r->mirror->skipped_topics, mirror_sync_topic_fingerprint(t))) {
 		t->verdict = KP_VERDICT_SKIPPED;
 		return false;
 	}
@@ -133,7 +133,7 @@ needs_configs(struct sync_round *r, struct sync_topic *t)
 }
 
 void
-node_sync_read_configs(struct sync_round *r)
+mirror_sync_read_configs(struct sync_round *r)
 {
 	static const struct sync_api api = { KP_DESCRIBE_CONFIGS, 1, -1, 4, false, on_configs };
 
@@ -142,7 +142,7 @@ node_sync_read_configs(struct sync_round *r)
 		t->wanted = needs_configs(r, t);
 		if (!t->wanted)
 			continue;
-		struct kp_describe_configs_req *q = node_sync_batch(r, SYNC_SOURCE, r->mirror->server, &api, 1, PER_REQUEST);
+		struct kp_describe_configs_req *q = mirror_sync_batch(r, SYNC_SOURCE, r->mirror->server, &api, 1, PER_REQUEST);
 		*SYNC_ADD(r, q->resources) = (struct kp_describe_configs_req_resources){ .resource_type = TOPIC_RESOURCE,
 			.resource_name = t->source_name, .configuration_keys.len = -1 };
 	}

@@ -1,25 +1,25 @@
 /* round.h - the coordinator's private state: mirrors, their rounds, and the steps of a round. */
-#ifndef NODE_SYNC_ROUND_H
-#define NODE_SYNC_ROUND_H
+#ifndef MIRROR_SYNC_ROUND_H
+#define MIRROR_SYNC_ROUND_H
+#include "base/say.h"
 #include "base/set.h"
 #include "protocol/gen/keys.h"
 #include "protocol/gen/sync_mirror.h"
 #include "protocol/gen/update_mirror_topics.h"
 #include "protocol/mirror.h"
 #include "src/meta/mirror.h"
-#include "src/node/client/client.h"
-#include "src/node/inside.h"
-#include "src/node/mirror_sync/rules.h"
+#include "src/mirror/sync/rules.h"
+#include "src/mirror/sync/sync.h"
 
 /* Lists have the shape of the protocol's arrays. SYNC_ADD appends a zeroed element, and may move the others. */
 #define SYNC_LIST(type) struct { type *at; int32_t len; }
 #define SYNC_ADD(r, list) \
-	((list).at = node_sync_grow(r, (list).at, (list).len, sizeof *(list).at), &(list).at[(list).len++])
+	((list).at = mirror_sync_grow(r, (list).at, (list).len, sizeof *(list).at), &(list).at[(list).len++])
 #define SYNC_EACH(x, list) \
 	for (typeof(*(list).at) *x = (list).at; (list).len > 0 && x < (list).at + (list).len; x++)
 #define SYNC_LAST(list) ((list).at[(list).len - 1])
 #define SYNC_TOPICS(t, r) for (struct sync_topic *t = (r)->topics; t != NULL; t = t->next)
-#define SYNC_NEW(r, type) ((type *)node_sync_alloc(r, sizeof(type)))
+#define SYNC_NEW(r, type) ((type *)mirror_sync_alloc(r, sizeof(type)))
 #define SYNC_TEXT(s) (int)rk_min(rk_max((s).len, 0), 300), (s).len > 0 ? (s).at : "" /* for %.*s */
 
 enum { SYNC_PERIODIC_TOPICS = KP_SYNC_CUTOVER + 1, SYNC_PERIODIC_OFFSETS }; /* modes without a request */
@@ -51,7 +51,7 @@ struct sync_schedule {
 struct sync_waiter {
 	struct rk_list link;
 	struct sync_mirror *mirror;
-	struct api_call *call;
+	struct mirror_sync_call call;
 	struct rk_timer deadline;
 	int64_t due_ms;
 	uint32_t repeats;
@@ -59,14 +59,15 @@ struct sync_waiter {
 
 struct sync_mirror {
 	struct rk_list link;
-	struct node *node;
+	struct mirror_sync *sync;
+	const struct mirror_sync_node *node;
 	char name[CONF_MIRROR_NAME_MAX + 1];
 	bool trial; /* it exists only for one CHECK request */
 	struct rk_arena arena;
 	struct conf_mirror conf;
-	struct node_remote *remote;
+	void *remote;
 	struct rk_map peers;
-	int32_t server;     /* gets the requests that any source broker can serve; NODE_ANY_BROKER: a bootstrap server */
+	int32_t server;     /* gets the requests that any source broker can serve; MIRROR_ANY_BROKER: a bootstrap server */
 	uint32_t candidate; /* its position among the bootstrap servers and fallbacks */
 	int32_t fallbacks[SYNC_FALLBACKS_MAX]; /* the first brokers that the source last listed */
 	struct rk_list waiters;
@@ -85,8 +86,8 @@ struct sync_mirror {
 	int32_t brokers, groups_synced;
 };
 
-struct node_sync {
-	struct node *node;
+struct mirror_sync {
+	struct mirror_sync_node node;
 	struct rk_list mirrors;
 	struct rk_timer reconcile;
 	uint32_t waiters;
@@ -96,12 +97,12 @@ struct node_sync {
 
 struct sync_partition {
 	int32_t leader; /* at the source */
-	/* node_sync_query: asked and epoch are its input; err, offset and epoch its result. */
+	/* mirror_sync_query: asked and epoch are its input; err, offset and epoch its result. */
 	bool asked;
 	enum rk_err err;
 	int32_t epoch;
 	int64_t offset;
-	/* node_sync_describe: what the local leader reported in its current epoch. */
+	/* mirror_sync_describe: what the local leader reported in its current epoch. */
 	bool described, failed;
 	bool compared; /* its log is known to be a prefix of the source's */
 	bool aligned;  /* it is mirroring, and no in-sync replica has an empty log at another offset */
@@ -119,14 +120,14 @@ struct sync_topic {
 	bool started;  /* topics.started selects it, so the round may change it */
 	bool excluded; /* by topics.include or topics.exclude */
 	bool reported; /* it matches the request's patterns */
-	bool wanted;   /* the input of node_sync_describe and node_sync_refresh */
+	bool wanted;   /* the input of mirror_sync_describe and mirror_sync_refresh */
 
 	/* The source's topic. It has no partitions if it was not found. */
 	struct rk_uuid source_id;
 	SYNC_LIST(struct sync_partition) partitions;
 	int32_t source_epoch, source_replicas;
 	bool listed;     /* in the source's metadata, perhaps with an error */
-	bool unchanged;  /* node_sync_refresh found the same topic */
+	bool unchanged;  /* mirror_sync_refresh found the same topic */
 	bool has_configs, configs_denied, read_denied;
 	struct sync_origin origin;
 
@@ -191,7 +192,7 @@ struct sync_group {
 };
 
 struct sync_round {
-	struct node *node;
+	const struct mirror_sync_node *node;
 	struct sync_mirror *mirror;
 	const struct conf_mirror *conf;
 	struct sync_waiter *waiter; /* NULL: periodic, or the request has ended */
@@ -232,39 +233,45 @@ struct sync_round {
 	struct sync_acls *acls;
 };
 
+static inline struct mirror_sync_state
+mirror_sync_state(const struct mirror_sync_node *n)
+{
+	return n->state(n->arg);
+}
+
 /* --- coordinator.c */
-struct node_sync *node_sync_get(struct node *);
-void node_sync_reconcile(struct node_sync *, const struct meta_view *);
-struct sync_mirror *node_sync_find(const struct node_sync *, struct rk_str name);
-struct sync_mirror *node_sync_mirror_new(struct node_sync *, struct rk_str name, const struct conf_mirror *);
-void node_sync_wake(struct sync_mirror *, int64_t delay_ms);
+void mirror_sync_reconcile(struct mirror_sync *, const struct meta_view *);
+struct sync_mirror *mirror_sync_find(const struct mirror_sync *, struct rk_str name);
+struct sync_mirror *mirror_sync_mirror_new(struct mirror_sync *, struct rk_str name, const struct conf_mirror *);
+void mirror_sync_wake(struct sync_mirror *, int64_t delay_ms);
 
 /* --- serve.c */
-void node_sync_respond(struct sync_waiter *, const struct sync_round *);
-void node_sync_dismiss(struct sync_waiter *, enum rk_err, const char *message);
+void mirror_sync_respond(struct sync_waiter *, const struct sync_round *);
+void mirror_sync_dismiss(struct sync_waiter *, enum rk_err, const char *message);
 
 /* --- round.c */
-void node_sync_round_start(struct sync_mirror *, int mode, struct sync_waiter *);
-bool node_sync_round_advance(struct sync_round *); /* true: it is over */
-void node_sync_round_free(struct sync_mirror *);   /* cancels its requests; harmless without a round */
+void mirror_sync_round_start(struct sync_mirror *, int mode, struct sync_waiter *);
+bool mirror_sync_round_advance(struct sync_round *); /* true: it is over */
+void mirror_sync_round_free(struct sync_mirror *);   /* cancels its requests; harmless without a round */
 /* These never fail. Beyond a memory limit, arena.over is set and the round ends after the current step. */
-void *node_sync_alloc(struct sync_round *, size_t bytes);
-void *node_sync_grow(struct sync_round *, void *at, int32_t len, size_t each);
-struct rk_str node_sync_copy(struct sync_round *, struct rk_str);
-struct rk_str node_sync_print(struct sync_round *, const char *format, ...) rk_format(2, 3);
+void *mirror_sync_alloc(struct sync_round *, size_t bytes);
+void *mirror_sync_grow(struct sync_round *, void *at, int32_t len, size_t each);
+struct rk_str mirror_sync_copy(struct sync_round *, struct rk_str);
+struct rk_str mirror_sync_print(struct sync_round *, const char *format, ...) rk_format(2, 3);
 
 /* --- report.c */
-struct sync_report *node_sync_report(struct sync_round *); /* of the current phase */
-void node_sync_report_free(struct sync_report *);
-void node_sync_publish(struct sync_round *, enum sync_phase); /* logs the new problems, and keeps the report */
+struct sync_report *mirror_sync_report(struct sync_round *); /* of the current phase */
+void mirror_sync_report_free(struct sync_report *);
+void mirror_sync_publish(struct sync_round *, enum sync_phase); /* logs the new problems, and keeps the report */
 /* Reports a problem, once for each kind and subject. */
-void node_sync_problem(struct sync_round *, enum kp_sync_problem, struct rk_str subject, const char *format, ...)
+void mirror_sync_problem(struct sync_round *, enum kp_sync_problem, struct rk_str subject, const char *format, ...)
     rk_format(4, 5);
 /* Marks the phase as incomplete, and reports "Cannot ACTION: ERROR" unless the error is transient and recent. */
-void node_sync_error(struct sync_round *, enum kp_sync_problem, struct rk_str subject, const char *action, enum rk_err);
-void node_sync_denied(struct sync_round *, const char *operation, const char *type, struct rk_str name);
-bool node_sync_memo_has(const struct sync_memo *, uint64_t);
-void node_sync_memo_keep(struct sync_memo *, struct sync_memo from); /* replaces it with a copy */
+void mirror_sync_error(struct sync_round *, enum kp_sync_problem, struct rk_str subject, const char *action,
+    enum rk_err);
+void mirror_sync_denied(struct sync_round *, const char *operation, const char *type, struct rk_str name);
+bool mirror_sync_memo_has(const struct sync_memo *, uint64_t);
+void mirror_sync_memo_keep(struct sync_memo *, struct sync_memo from); /* replaces it with a copy */
 
 /* --- requests.c */
 struct sync_api {
@@ -275,53 +282,53 @@ struct sync_api {
 	void (*on_response)(struct sync_round *, void *arg, const void *request, const void *response);
 };
 /* Requests leave when the step returns, so the step may still add to them. */
-void node_sync_send(struct sync_round *, enum sync_side, int32_t broker, const struct sync_api *, void *request,
+void mirror_sync_send(struct sync_round *, enum sync_side, int32_t broker, const struct sync_api *, void *request,
     void *arg);
 /* The broker's open request of this step, or a new one with defaults if that would exceed limit items. */
-void *node_sync_batch(struct sync_round *, enum sync_side, int32_t broker, const struct sync_api *, int32_t items,
+void *mirror_sync_batch(struct sync_round *, enum sync_side, int32_t broker, const struct sync_api *, int32_t items,
     int32_t limit);
-void node_sync_flush(struct sync_round *);
-bool node_sync_supports(struct sync_round *, int32_t source_broker, const struct sync_api *);
-void node_sync_drop_server(struct sync_round *); /* closes the connection to mirror->server */
-void node_sync_reject(struct sync_round *, int32_t source_broker); /* nothing more goes there in this round */
-void node_sync_cancel(struct sync_round *);
-void node_sync_disconnect(struct sync_mirror *);
+void mirror_sync_flush(struct sync_round *);
+bool mirror_sync_supports(struct sync_round *, int32_t source_broker, const struct sync_api *);
+void mirror_sync_drop_server(struct sync_round *); /* closes the connection to mirror->server */
+void mirror_sync_reject(struct sync_round *, int32_t source_broker); /* nothing more goes there in this round */
+void mirror_sync_cancel(struct sync_round *);
+void mirror_sync_disconnect(struct sync_mirror *);
 
 /* --- source.c */
-void node_sync_refresh(struct sync_round *); /* reads the source's metadata of the wanted topics again */
+void mirror_sync_refresh(struct sync_round *); /* reads the source's metadata of the wanted topics again */
 
 /* --- partitions.c */
 enum sync_query { SYNC_END, SYNC_STABLE_END, SYNC_EPOCH_END };
-void node_sync_query(struct sync_round *, enum sync_side, enum sync_query);
-void node_sync_describe(struct sync_round *);
+void mirror_sync_query(struct sync_round *, enum sync_side, enum sync_query);
+void mirror_sync_describe(struct sync_round *);
 struct sync_leadership {
 	bool exists, all_in_sync;
 	int32_t leader, epoch; /* -1: none */
 };
 /* From the image, because the core has only the partitions of which this broker is a replica. */
-struct sync_leadership node_sync_leadership(struct sync_round *, struct rk_uuid topic, int32_t index);
+struct sync_leadership mirror_sync_leadership(struct sync_round *, struct rk_uuid topic, int32_t index);
 
 /* --- topics.c */
-struct sync_topic *node_sync_topic(struct sync_round *, struct rk_str source_name); /* NULL: not in this round */
-struct sync_topic *node_sync_local_topic(struct sync_round *, struct rk_str name);
-struct sync_topic *node_sync_topic_add(struct sync_round *, struct rk_str source_name);
-void node_sync_topic_load(struct sync_round *, struct sync_topic *); /* its local state */
-bool node_sync_same_source(const struct sync_topic *);               /* it exists, and was not re-created */
-void node_sync_refuse(struct sync_round *, struct sync_topic *, struct rk_str why);
-uint64_t node_sync_topic_fingerprint(const struct sync_topic *);
+struct sync_topic *mirror_sync_topic(struct sync_round *, struct rk_str source_name); /* NULL: not in this round */
+struct sync_topic *mirror_sync_local_topic(struct sync_round *, struct rk_str name);
+struct sync_topic *mirror_sync_topic_add(struct sync_round *, struct rk_str source_name);
+void mirror_sync_topic_load(struct sync_round *, struct sync_topic *); /* its local state */
+bool mirror_sync_same_source(const struct sync_topic *);               /* it exists, and was not re-created */
+void mirror_sync_refuse(struct sync_round *, struct sync_topic *, struct rk_str why);
+uint64_t mirror_sync_topic_fingerprint(const struct sync_topic *);
 
 /* --- groups.c */
-struct sync_group *node_sync_group(struct sync_round *, struct rk_str name);
-void node_sync_fetch_group(struct sync_round *, enum sync_side, int32_t broker, const struct sync_group *);
+struct sync_group *mirror_sync_group(struct sync_round *, struct rk_str name);
+void mirror_sync_fetch_group(struct sync_round *, enum sync_side, int32_t broker, const struct sync_group *);
 
 /* --- shares.c */
 /* True if a cut-over derived the local offset from this source state. A round before the stop must not lower it. */
-bool node_sync_share_advanced(const struct sync_round *, const struct sync_group *, const struct sync_offset *);
+bool mirror_sync_share_advanced(const struct sync_round *, const struct sync_group *, const struct sync_offset *);
 
 /* --- rights.c */
-bool node_sync_surveys(const struct sync_round *); /* a CHECK before any topic is chosen looks at all of them */
+bool mirror_sync_surveys(const struct sync_round *); /* a CHECK before any topic is chosen looks at all of them */
 
-#define STEP(name, phase, needs, modes) void node_sync_##name(struct sync_round *);
-#include "src/node/mirror_sync/steps.tbl"
+#define STEP(name, phase, needs, modes) void mirror_sync_##name(struct sync_round *);
+#include "src/mirror/sync/steps.tbl"
 #undef STEP
 #endif

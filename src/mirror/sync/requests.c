@@ -3,9 +3,7 @@
  * Each peer has a queue and a window of pipelined requests. Nothing is retried: after a failure the peer is left out
  * for the rest of the round, so that it costs one timeout at most. */
 #include "base/mem.h"
-#include "src/node/controller/controller.h"
-#include "src/node/mirror_sync/round.h"
-#include "src/node/senders/senders.h"
+#include "src/mirror/sync/round.h"
 
 enum { LOCAL_TIMEOUT_MS = 15000, UNUSED_ROUNDS_MAX = 100 };
 
@@ -13,17 +11,17 @@ struct peer {
 	struct rk_node node;
 	enum sync_side side;
 	int32_t broker;
-	struct node_link *link;
+	void *link;
 	struct rk_list queue;
-	struct request *batch; /* the request that node_sync_batch fills */
+	struct sync_request *batch; /* the request that mirror_sync_batch fills */
 	int32_t in_flight;
 	uint32_t unused_rounds;
 	bool addressed, down; /* in this round */
 };
 
-struct request {
+struct sync_request {
 	struct rk_list link, queued;
-	struct node_ask ask;
+	void *sent; /* NULL: it is queued */
 	struct sync_round *round;
 	struct peer *peer;
 	const struct sync_api *api;
@@ -64,29 +62,30 @@ report_failure(struct sync_round *r, const struct peer *p, int16_t key, enum rk_
 
 	r->incomplete[r->phase] = true;
 	if (p->side != SYNC_SOURCE) {
-		node_sync_error(r, r->phase == SYNC_OFFSETS ? KP_PROBLEM_OFFSETS : KP_PROBLEM_TOPIC,
-		    p->side == SYNC_LOCAL ? node_sync_print(r, "broker %" PRId32, p->broker) : rk_lit("controller"),
-		    node_sync_print(r, "complete a %s request in this cluster", api).at, err);
+		mirror_sync_error(r, r->phase == SYNC_OFFSETS ? KP_PROBLEM_OFFSETS : KP_PROBLEM_TOPIC,
+		    p->side == SYNC_LOCAL ? mirror_sync_print(r, "broker %" PRId32, p->broker) : rk_lit("controller"),
+		    mirror_sync_print(r, "complete a %s request in this cluster", api).at, err);
 		return;
 	}
 	if (p->link == NULL) {
-		node_sync_problem(r, KP_PROBLEM_UNREACHABLE, node_sync_print(r, "source broker %" PRId32, p->broker),
+		mirror_sync_problem(r, KP_PROBLEM_UNREACHABLE, mirror_sync_print(r, "source broker %" PRId32, p->broker),
 		    "The source advertises no usable address for this broker. Check its advertised.listeners.");
 		return;
 	}
-	struct rk_str address = rk_str_of(node_link_address(p->link));
-	const char *why = node_link_why(p->link)[0] != '\0' ? node_link_why(p->link) : rk_err_name(err);
+	struct mirror_sync_link link = r->node->link_describe(p->link);
+	struct rk_str address = rk_str_of(link.address);
+	const char *why = link.why[0] != '\0' ? link.why : rk_err_name(err);
 	if (err == RK_UNSUPPORTED_VERSION)
-		node_sync_problem(r, KP_PROBLEM_UNREACHABLE, address, "The source broker has no usable version of %s. A "
+		mirror_sync_problem(r, KP_PROBLEM_UNREACHABLE, address, "The source broker has no usable version of %s. A "
 		    "source needs Kafka 2.1 or later, and 4.1 for share groups. The address must not be a controller's.", api);
-	else if (node_link_rejected(p->link))
-		node_sync_problem(r, KP_PROBLEM_AUTHENTICATION, address, "Authentication with the source failed (%s). Check "
+	else if (link.rejected)
+		mirror_sync_problem(r, KP_PROBLEM_AUTHENTICATION, address, "Authentication with the source failed (%s). Check "
 		    "the mirror's security.protocol, credentials and certificates.", why);
-	else if (p->broker == NODE_ANY_BROKER)
-		node_sync_problem(r, KP_PROBLEM_UNREACHABLE, address, "Cannot reach the source (%s). Check the mirror's "
+	else if (p->broker == MIRROR_ANY_BROKER)
+		mirror_sync_problem(r, KP_PROBLEM_UNREACHABLE, address, "Cannot reach the source (%s). Check the mirror's "
 		    "bootstrap.servers and security.protocol, and the network.", why);
 	else
-		node_sync_problem(r, KP_PROBLEM_UNREACHABLE, address, "Cannot reach source broker %" PRId32 " at its "
+		mirror_sync_problem(r, KP_PROBLEM_UNREACHABLE, address, "Cannot reach source broker %" PRId32 " at its "
 		    "advertised address (%s). Check its advertised.listeners and the network.", p->broker, why);
 }
 
@@ -94,12 +93,12 @@ static void
 pump(struct sync_round *r, struct peer *p)
 {
 	while (!rk_list_empty(&p->queue)) {
-		struct request *q = rk_of(p->queue.next, struct request, queued);
+		struct sync_request *q = rk_of(p->queue.next, struct sync_request, queued);
 		const struct sync_api *api = q->api;
 		if (!p->addressed && p->side != SYNC_CONTROLLER) {
 			p->addressed = true;
-			p->down = p->side == SYNC_LOCAL ? !node_local_connect(r->node, p->broker, "mirror-sync", &p->link)
-							: !node_remote_connect(r->mirror->remote, p->broker, "sync", &p->link);
+			p->down = !r->node->link_connect(r->node->arg, p->side == SYNC_LOCAL ? NULL : r->mirror->remote, p->broker,
+			    &p->link);
 			if (p->down)
 				report_failure(r, p, api->key, RK_NETWORK_EXCEPTION);
 		}
@@ -115,25 +114,20 @@ pump(struct sync_round *r, struct peer *p)
 		p->in_flight++;
 		int64_t timeout_ms = p->side != SYNC_SOURCE ? LOCAL_TIMEOUT_MS
 		    : api->first ? r->connect_ms : r->conf->request_timeout_ms;
-		if (p->side == SYNC_CONTROLLER)
-			node_desk_ask(r->node, &q->ask, api->key, api->min, api->max, q->body, timeout_ms);
-		else
-			node_link_ask(p->link, &q->ask, api->key, api->min, api->max, q->body, timeout_ms);
+		rk_assert((p->link == NULL) == (p->side == SYNC_CONTROLLER));
+		q->sent = r->node->send_request(r->node->arg, p->link,
+		    &(struct mirror_request){ api->key, api->min, api->max, timeout_ms, q->body }, q);
 	}
 }
 
-static void
-on_response(struct node_ask *ask, enum rk_err err, const void *response, int16_t version)
+void
+mirror_sync_on_response(struct sync_request *q, enum rk_err err, const void *response)
 {
-	struct request *q = rk_of(ask, struct request, ask);
 	struct sync_round *r = q->round;
 	struct peer *p = q->peer;
 
-	(void)version;
 	rk_list_del(&q->link);
 	p->in_flight--;
-	if (r->node->ended)
-		return;
 	if (err != RK_OK) {
 		report_failure(r, p, q->api->key, err);
 		p->down |= err != RK_UNSUPPORTED_VERSION;
@@ -145,37 +139,36 @@ on_response(struct node_ask *ask, enum rk_err err, const void *response, int16_t
 	}
 	pump(r, p);
 	if (rk_list_empty(&r->requests))
-		node_sync_wake(r->mirror, 0);
+		mirror_sync_wake(r->mirror, 0);
 }
 
-static struct request *
+static struct sync_request *
 enqueue(struct sync_round *r, struct peer *p, const struct sync_api *api, void *body, void *arg)
 {
-	struct request *q = SYNC_NEW(r, struct request);
+	struct sync_request *q = SYNC_NEW(r, struct sync_request);
 
-	*q = (struct request){ .round = r, .peer = p, .api = api, .body = body, .arg = arg };
-	node_ask_init(&q->ask, on_response);
+	*q = (struct sync_request){ .round = r, .peer = p, .api = api, .body = body, .arg = arg };
 	rk_list_add(&r->requests, &q->link);
 	rk_list_add(&p->queue, &q->queued);
 	return q;
 }
 
 void
-node_sync_send(struct sync_round *r, enum sync_side side, int32_t broker, const struct sync_api *api, void *request,
+mirror_sync_send(struct sync_round *r, enum sync_side side, int32_t broker, const struct sync_api *api, void *request,
     void *arg)
 {
 	enqueue(r, peer_of(r->mirror, side, broker), api, request, arg);
 }
 
 void *
-node_sync_batch(struct sync_round *r, enum sync_side side, int32_t broker, const struct sync_api *api, int32_t items,
+mirror_sync_batch(struct sync_round *r, enum sync_side side, int32_t broker, const struct sync_api *api, int32_t items,
     int32_t limit)
 {
 	struct peer *p = peer_of(r->mirror, side, broker);
 
 	if (p->batch == NULL || p->batch->api != api || p->batch->items + items > limit) {
 		const struct kp_desc *desc = kp_api(api->key)->req;
-		p->batch = enqueue(r, p, api, node_sync_alloc(r, kp_desc_size(desc)), NULL);
+		p->batch = enqueue(r, p, api, mirror_sync_alloc(r, kp_desc_size(desc)), NULL);
 		kp_defaults(desc, p->batch->body);
 	}
 	p->batch->items += items;
@@ -183,7 +176,7 @@ node_sync_batch(struct sync_round *r, enum sync_side side, int32_t broker, const
 }
 
 void
-node_sync_flush(struct sync_round *r)
+mirror_sync_flush(struct sync_round *r)
 {
 	for (struct peer *p = next_peer(r->mirror, NULL); p != NULL; p = next_peer(r->mirror, p)) {
 		p->batch = NULL;
@@ -192,15 +185,15 @@ node_sync_flush(struct sync_round *r)
 }
 
 bool
-node_sync_supports(struct sync_round *r, int32_t broker, const struct sync_api *api)
+mirror_sync_supports(struct sync_round *r, int32_t broker, const struct sync_api *api)
 {
 	const struct peer *p = peer_of(r->mirror, SYNC_SOURCE, broker);
 
-	return p->link != NULL && node_link_version(p->link, api->key, api->min, api->max) >= 0;
+	return p->link != NULL && r->node->link_supports(p->link, api->key, api->min, api->max);
 }
 
 void
-node_sync_reject(struct sync_round *r, int32_t broker)
+mirror_sync_reject(struct sync_round *r, int32_t broker)
 {
 	peer_of(r->mirror, SYNC_SOURCE, broker)->down = true;
 	r->incomplete[r->phase] = true;
@@ -210,26 +203,24 @@ static void
 free_peer(struct sync_mirror *m, struct peer *p)
 {
 	rk_map_del(&m->peers, &p->node);
-	node_link_free(p->link);
+	m->node->link_free(p->link);
 	rk_mem_put(p);
 }
 
 void
-node_sync_drop_server(struct sync_round *r)
+mirror_sync_drop_server(struct sync_round *r)
 {
 	rk_assert(rk_list_empty(&r->requests));
 	free_peer(r->mirror, peer_of(r->mirror, SYNC_SOURCE, r->mirror->server));
 }
 
 void
-node_sync_cancel(struct sync_round *r)
+mirror_sync_cancel(struct sync_round *r)
 {
 	rk_list_each(&r->requests, l) {
-		struct request *q = rk_of(l, struct request, link);
-		if (q->peer->side == SYNC_CONTROLLER)
-			node_desk_forget(r->node, &q->ask);
-		else
-			node_ask_forget(&q->ask);
+		struct sync_request *q = rk_of(l, struct sync_request, link);
+		if (q->sent != NULL)
+			r->node->cancel(q->sent);
 	}
 	for (struct peer *p = next_peer(r->mirror, NULL), *next; p != NULL; p = next) {
 		next = next_peer(r->mirror, p);
@@ -243,7 +234,7 @@ node_sync_cancel(struct sync_round *r)
 }
 
 void
-node_sync_disconnect(struct sync_mirror *m)
+mirror_sync_disconnect(struct sync_mirror *m)
 {
 	rk_assert(m->round == NULL);
 	for (struct peer *p = next_peer(m, NULL), *next; p != NULL; p = next) {
@@ -251,7 +242,7 @@ node_sync_disconnect(struct sync_mirror *m)
 		free_peer(m, p);
 	}
 	rk_map_free(&m->peers);
-	node_remote_free(m->remote);
+	m->node->source_free(m->remote);
 	m->remote = NULL;
 	m->brokers = 0;
 	m->candidate = 0;

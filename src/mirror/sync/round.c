@@ -1,5 +1,5 @@
 /* round.c - runs the steps of one round, and owns its memory. */
-#include "src/node/mirror_sync/round.h"
+#include "src/mirror/sync/round.h"
 #include "base/mem.h"
 
 enum { MEMORY_MAX = 256 << 20, CONNECT_MS = 10000 };
@@ -19,13 +19,13 @@ static const struct step {
 	enum sync_phase phase;
 	int needs, modes;
 } steps[] = {
-#define STEP(name, phase, needs, modes) { node_sync_##name, SYNC_##phase, needs, modes },
-#include "src/node/mirror_sync/steps.tbl"
+#define STEP(name, phase, needs, modes) { mirror_sync_##name, SYNC_##phase, needs, modes },
+#include "src/mirror/sync/steps.tbl"
 #undef STEP
 };
 
 void *
-node_sync_alloc(struct sync_round *r, size_t bytes)
+mirror_sync_alloc(struct sync_round *r, size_t bytes)
 {
 	void *p = rk_arena_get(&r->arena, 1, bytes);
 
@@ -38,25 +38,25 @@ node_sync_alloc(struct sync_round *r, size_t bytes)
 
 /* The capacity is the next power of two. */
 void *
-node_sync_grow(struct sync_round *r, void *at, int32_t len, size_t each)
+mirror_sync_grow(struct sync_round *r, void *at, int32_t len, size_t each)
 {
 	rk_assert(len >= 0);
 	if ((len & (len - 1)) != 0)
 		return at;
-	void *larger = node_sync_alloc(r, (size_t)rk_max(2 * (int64_t)len, 1) * each);
+	void *larger = mirror_sync_alloc(r, (size_t)rk_max(2 * (int64_t)len, 1) * each);
 	return len == 0 ? larger : memcpy(larger, at, (size_t)len * each);
 }
 
 struct rk_str
-node_sync_copy(struct sync_round *r, struct rk_str s)
+mirror_sync_copy(struct sync_round *r, struct rk_str s)
 {
 	if (s.len <= 0)
 		return s.len < 0 ? RK_STR_NULL : rk_lit("");
-	return (struct rk_str){ memcpy(node_sync_alloc(r, (size_t)s.len + 1), s.at, (size_t)s.len), s.len };
+	return (struct rk_str){ memcpy(mirror_sync_alloc(r, (size_t)s.len + 1), s.at, (size_t)s.len), s.len };
 }
 
 struct rk_str
-node_sync_print(struct sync_round *r, const char *format, ...)
+mirror_sync_print(struct sync_round *r, const char *format, ...)
 {
 	char text[1024];
 	va_list args;
@@ -64,7 +64,7 @@ node_sync_print(struct sync_round *r, const char *format, ...)
 	va_start(args, format);
 	vsnprintf(text, sizeof text, format, args);
 	va_end(args);
-	return node_sync_copy(r, rk_str_of(text));
+	return mirror_sync_copy(r, rk_str_of(text));
 }
 
 enum { FILTERS = 8 };
@@ -92,7 +92,7 @@ filter(struct sync_round *r, int i)
 }
 
 void
-node_sync_round_start(struct sync_mirror *m, int mode, struct sync_waiter *w)
+mirror_sync_round_start(struct sync_mirror *m, int mode, struct sync_waiter *w)
 {
 	struct sync_round *r = rk_new(struct sync_round);
 
@@ -110,16 +110,16 @@ node_sync_round_start(struct sync_mirror *m, int mode, struct sync_waiter *w)
 	r->users = rk_set_make(&r->arena, 0);
 	for (int i = 0; i < FILTERS; i++) {
 		struct filter f = filter(r, i);
-		node_sync_patterns_init(f.patterns, &r->arena, f.list);
+		mirror_sync_patterns_init(f.patterns, &r->arena, f.list);
 	}
 	if (w == NULL)
 		return;
-	const struct kp_sync_mirror_req *q = w->call->req;
+	const struct kp_sync_mirror_req *q = w->call.req;
 	r->connect_ms = rk_min(r->connect_ms, rk_max(q->timeout_ms / 3, 1000));
 	SYNC_EACH(pattern, q->patterns)
-		node_sync_patterns_add(&r->asked, node_sync_copy(r, *pattern));
+		mirror_sync_patterns_add(&r->asked, mirror_sync_copy(r, *pattern));
 	SYNC_EACH(pattern, q->exclude)
-		node_sync_patterns_add(&r->asked_exclude, node_sync_copy(r, *pattern));
+		mirror_sync_patterns_add(&r->asked_exclude, mirror_sync_copy(r, *pattern));
 }
 
 /* A round must not act on partial data, or on an exclusion that could not be evaluated. */
@@ -129,7 +129,7 @@ must_abort(struct sync_round *r)
 	for (int i = 0; i < FILTERS; i++) {
 		struct filter f = filter(r, i);
 		if (f.patterns->error.len > 0)
-			r->aborted = node_sync_print(r, "The sync fails until %s is corrected, but records are still copied: %.*s", f.name,
+			r->aborted = mirror_sync_print(r, "The sync fails until %s is corrected, but records are still copied: %.*s", f.name,
 			    SYNC_TEXT(f.patterns->error));
 	}
 	r->unsettled |= r->arena.refused;
@@ -137,17 +137,17 @@ must_abort(struct sync_round *r)
 		r->aborted = rk_lit("The broker's memory budget is exhausted. The mirror keeps trying. If this repeats, raise "
 		    "queued.max.request.bytes.");
 	else if (r->arena.over)
-		r->aborted = node_sync_print(r, "The source's topics, offsets and ACLs need more than %d MiB. Divide the topics "
+		r->aborted = mirror_sync_print(r, "The source's topics, offsets and ACLs need more than %d MiB. Divide the topics "
 		    "and groups among several mirrors.", (int)(r->arena.limit >> 20));
 	if (r->aborted.len == 0)
 		return false;
-	node_sync_problem(r, KP_PROBLEM_TOPIC, rk_str_of(r->mirror->name), "%s", r->aborted.at);
+	mirror_sync_problem(r, KP_PROBLEM_TOPIC, rk_str_of(r->mirror->name), "%s", r->aborted.at);
 	r->incomplete[SYNC_METADATA] = r->incomplete[SYNC_OFFSETS] = true;
 	return true;
 }
 
 bool
-node_sync_round_advance(struct sync_round *r)
+mirror_sync_round_advance(struct sync_round *r)
 {
 	while (rk_list_empty(&r->requests)) {
 		if (must_abort(r) || r->step == rk_countof(steps))
@@ -162,12 +162,12 @@ node_sync_round_advance(struct sync_round *r)
 			meta_view_end(&r->view);
 			if (must_abort(r))
 				return true;
-			node_sync_flush(r);
+			mirror_sync_flush(r);
 		}
 		r->pass = r->again ? r->pass + 1 : 0;
 		r->step += !r->again;
 		if (r->delay_ms > 0) {
-			node_sync_wake(r->mirror, r->delay_ms);
+			mirror_sync_wake(r->mirror, r->delay_ms);
 			break;
 		}
 	}
@@ -175,7 +175,7 @@ node_sync_round_advance(struct sync_round *r)
 }
 
 void
-node_sync_round_free(struct sync_mirror *m)
+mirror_sync_round_free(struct sync_mirror *m)
 {
 	struct sync_round *r = m->round;
 
@@ -183,11 +183,11 @@ node_sync_round_free(struct sync_mirror *m)
 		return;
 	m->memory_refused = r->arena.refused;
 	m->ticket = 0;
-	node_sync_cancel(r);
+	mirror_sync_cancel(r);
 	for (int i = 0; i < FILTERS; i++)
-		node_sync_patterns_free(filter(r, i).patterns);
+		mirror_sync_patterns_free(filter(r, i).patterns);
 	for (int i = 0; i < SYNC_PHASES; i++)
-		node_sync_report_free(r->report[i]);
+		mirror_sync_report_free(r->report[i]);
 	rk_list_each_safe(&r->spills, spill, next)
 		rk_mem_put(spill);
 	rk_arena_free(&r->arena);

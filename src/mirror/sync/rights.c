@@ -5,13 +5,13 @@
 #include "protocol/gen/describe_groups.h"
 #include "protocol/gen/fetch.h"
 #include "protocol/gen/metadata.h"
-#include "src/node/mirror_sync/round.h"
+#include "src/mirror/sync/round.h"
 
 #define PROBE "rookery-mirror-probe"
 enum { PER_REQUEST = 1000 };
 
 bool
-node_sync_surveys(const struct sync_round *r)
+mirror_sync_surveys(const struct sync_round *r)
 {
 	return r->mode == KP_SYNC_CHECK && r->started.count == 0 && r->asked.count == 0;
 }
@@ -26,10 +26,10 @@ on_names(struct sync_round *r, void *arg, const void *request, const void *respo
 		if (rk_err_of_wire(t->error_code) != RK_TOPIC_AUTHORIZATION_FAILED || t->name.len < 0)
 			continue;
 		if (rk_str_is(t->name, PROBE))
-			node_sync_problem(r, KP_PROBLEM_AUTHORIZATION, rk_lit("topics"), "The mirror's principal sees no topic at "
+			mirror_sync_problem(r, KP_PROBLEM_AUTHORIZATION, rk_lit("topics"), "The mirror's principal sees no topic at "
 			    "the source. Add ACLs for Read and DescribeConfigs on the topics there.");
 		else
-			node_sync_denied(r, "Describe and Read", "topic", t->name);
+			mirror_sync_denied(r, "Describe and Read", "topic", t->name);
 	}
 }
 
@@ -37,7 +37,7 @@ static void
 probe_topic(struct sync_round *r, struct rk_str name)
 {
 	static const struct sync_api api = { KP_METADATA, 4, -1, 4, false, on_names };
-	struct kp_metadata_req *q = node_sync_batch(r, SYNC_SOURCE, r->mirror->server, &api, 1, PER_REQUEST);
+	struct kp_metadata_req *q = mirror_sync_batch(r, SYNC_SOURCE, r->mirror->server, &api, 1, PER_REQUEST);
 
 	q->allow_auto_topic_creation = false;
 	SYNC_ADD(r, q->topics)->name = name;
@@ -47,21 +47,21 @@ static void
 probe_topics(struct sync_round *r, const struct sync_patterns *patterns)
 {
 	for (const struct sync_name *n = patterns->names; n != NULL; n = n->next) {
-		const struct sync_topic *t = node_sync_topic(r, n->text), *local = node_sync_local_topic(r, n->text);
+		const struct sync_topic *t = mirror_sync_topic(r, n->text), *local = mirror_sync_local_topic(r, n->text);
 		if ((t == NULL || (!t->listed && t->state.state != META_MIRROR_STOPPED)) && (local == NULL || local == t)
-		    && !node_sync_patterns_match(&r->exclude, n->text))
+		    && !mirror_sync_patterns_match(&r->exclude, n->text))
 			probe_topic(r, n->text);
 	}
 }
 
 void
-node_sync_check_names(struct sync_round *r)
+mirror_sync_check_names(struct sync_round *r)
 {
 	if (!r->listed)
 		return;
 	probe_topics(r, &r->started);
 	probe_topics(r, &r->asked);
-	if (node_sync_surveys(r))
+	if (mirror_sync_surveys(r))
 		probe_topics(r, &r->include);
 	if (!r->sees_topics && rk_list_empty(&r->requests))
 		probe_topic(r, rk_lit(PROBE));
@@ -74,7 +74,7 @@ on_fetch(struct sync_round *r, void *arg, const void *request, const void *respo
 
 	(void)arg, (void)request;
 	SYNC_EACH(from, res->responses) {
-		struct sync_topic *t = node_sync_topic(r, from->topic);
+		struct sync_topic *t = mirror_sync_topic(r, from->topic);
 		if (t != NULL && from->partitions.len > 0)
 			t->read_denied = rk_err_of_wire(from->partitions.at[0].error_code) == RK_TOPIC_AUTHORIZATION_FAILED;
 	}
@@ -88,14 +88,14 @@ is_checked(const struct sync_topic *t)
 
 /* Any broker checks the ACL before the leadership. The offset is out of range, so no records are transferred. */
 void
-node_sync_check_read(struct sync_round *r)
+mirror_sync_check_read(struct sync_round *r)
 {
 	static const struct sync_api api = { KP_FETCH, 10, 12, 4, false, on_fetch };
 
 	SYNC_TOPICS(t, r) {
 		if (!is_checked(t))
 			continue;
-		struct kp_fetch_req *q = node_sync_batch(r, SYNC_SOURCE, r->mirror->server, &api, 1, PER_REQUEST);
+		struct kp_fetch_req *q = mirror_sync_batch(r, SYNC_SOURCE, r->mirror->server, &api, 1, PER_REQUEST);
 		q->max_bytes = 1;
 		SYNC_ADD(r, q->topics)->topic = t->source_name;
 		*SYNC_ADD(r, SYNC_LAST(q->topics).partitions) = (struct kp_fetch_req_topics_partitions){
@@ -105,15 +105,15 @@ node_sync_check_read(struct sync_round *r)
 }
 
 void
-node_sync_report_rights(struct sync_round *r)
+mirror_sync_report_rights(struct sync_round *r)
 {
 	/* Before any topic is chosen, one usable topic is enough. */
 	SYNC_TOPICS(t, r)
-		if (node_sync_surveys(r) && is_checked(t) && !t->read_denied && !t->configs_denied)
+		if (mirror_sync_surveys(r) && is_checked(t) && !t->read_denied && !t->configs_denied)
 			return;
 	SYNC_TOPICS(t, r)
 		if (is_checked(t) && (t->read_denied || t->configs_denied))
-			node_sync_denied(r, !t->read_denied ? "DescribeConfigs" : t->configs_denied ? "Read and DescribeConfigs" : "Read",
+			mirror_sync_denied(r, !t->read_denied ? "DescribeConfigs" : t->configs_denied ? "Read and DescribeConfigs" : "Read",
 			    "topic", t->source_name);
 }
 
@@ -128,11 +128,11 @@ on_groups(struct sync_round *r, void *arg, const void *request, const void *resp
 			continue;
 		r->incomplete[r->phase] = true;
 		if (rk_str_is(g->group_id, PROBE))
-			node_sync_problem(r, KP_PROBLEM_AUTHORIZATION, rk_lit("groups"), "The mirror's principal sees no group at "
+			mirror_sync_problem(r, KP_PROBLEM_AUTHORIZATION, rk_lit("groups"), "The mirror's principal sees no group at "
 			    "the source. Add an ACL for Describe on the groups there, narrow groups.include to the groups that it "
 			    "may describe, or set sync.group.offsets.enabled=false.");
 		else
-			node_sync_denied(r, "Describe", "group", g->group_id);
+			mirror_sync_denied(r, "Describe", "group", g->group_id);
 	}
 }
 
@@ -141,19 +141,19 @@ probe_group(struct sync_round *r, struct rk_str name)
 {
 	static const struct sync_api api = { KP_DESCRIBE_GROUPS, 0, 5, 4, false, on_groups };
 
-	if (!node_sync_patterns_match(&r->group_include, name) || node_sync_patterns_match(&r->group_exclude, name))
+	if (!mirror_sync_patterns_match(&r->group_include, name) || mirror_sync_patterns_match(&r->group_exclude, name))
 		return;
-	struct kp_describe_groups_req *q = node_sync_batch(r, SYNC_SOURCE, r->mirror->server, &api, 1, PER_REQUEST);
+	struct kp_describe_groups_req *q = mirror_sync_batch(r, SYNC_SOURCE, r->mirror->server, &api, 1, PER_REQUEST);
 	*SYNC_ADD(r, q->groups) = name;
 }
 
 void
-node_sync_check_groups(struct sync_round *r)
+mirror_sync_check_groups(struct sync_round *r)
 {
 	if (!r->conf->sync_group_offsets_enabled || r->incomplete[r->phase])
 		return;
 	for (const struct sync_name *n = r->group_include.names; n != NULL; n = n->next)
-		if (node_sync_group(r, n->text) == NULL)
+		if (mirror_sync_group(r, n->text) == NULL)
 			probe_group(r, n->text);
 	if (!r->sees_groups)
 		probe_group(r, rk_lit(PROBE));

@@ -1,10 +1,10 @@
 /* topics.c - pairs source topics with local ones, and decides what to do with each pair. */
 #include "base/formats/escape.h"
 #include "base/logging/rare.h"
-#include "src/node/mirror_sync/round.h"
+#include "src/mirror/sync/round.h"
 
 struct sync_topic *
-node_sync_topic(struct sync_round *r, struct rk_str source_name)
+mirror_sync_topic(struct sync_round *r, struct rk_str source_name)
 {
 	const struct rk_set_entry *e = rk_set_find(&r->topic_names, source_name, 0);
 
@@ -12,11 +12,11 @@ node_sync_topic(struct sync_round *r, struct rk_str source_name)
 }
 
 struct sync_topic *
-node_sync_local_topic(struct sync_round *r, struct rk_str name)
+mirror_sync_local_topic(struct sync_round *r, struct rk_str name)
 {
 	struct rk_str prefix = r->conf->topic_prefix;
 
-	return rk_str_has_prefix(name, prefix) ? node_sync_topic(r, rk_str_from(name, prefix.len)) : NULL;
+	return rk_str_has_prefix(name, prefix) ? mirror_sync_topic(r, rk_str_from(name, prefix.len)) : NULL;
 }
 
 static void
@@ -31,7 +31,7 @@ set_local(struct sync_round *r, struct sync_topic *t, const struct core_topic *l
 }
 
 void
-node_sync_topic_load(struct sync_round *r, struct sync_topic *t)
+mirror_sync_topic_load(struct sync_round *r, struct sync_topic *t)
 {
 	set_local(r, t, core_topic_named(r->node->core, t->name));
 }
@@ -56,7 +56,7 @@ matches(const struct sync_round *r, struct sync_patterns *p, const struct sync_t
 {
 	bool either = (t->ours || r->mode == KP_SYNC_CUTOVER) && t->name.len != t->source_name.len;
 
-	return node_sync_patterns_match(p, t->source_name) || (either && node_sync_patterns_match(p, t->name));
+	return mirror_sync_patterns_match(p, t->source_name) || (either && mirror_sync_patterns_match(p, t->name));
 }
 
 static void
@@ -67,21 +67,21 @@ set_reported(struct sync_round *r, struct sync_topic *t)
 }
 
 struct sync_topic *
-node_sync_topic_add(struct sync_round *r, struct rk_str source_name)
+mirror_sync_topic_add(struct sync_round *r, struct rk_str source_name)
 {
 	struct rk_str prefix = r->conf->topic_prefix;
-	char *name = node_sync_alloc(r, (size_t)prefix.len + (size_t)source_name.len + 1);
+	char *name = mirror_sync_alloc(r, (size_t)prefix.len + (size_t)source_name.len + 1);
 
 	memcpy(mempcpy(name, prefix.at, (size_t)prefix.len), source_name.at, (size_t)source_name.len);
 	struct sync_topic *t = new_topic(r, (struct rk_str){ name, prefix.len + source_name.len });
-	node_sync_topic_load(r, t);
+	mirror_sync_topic_load(r, t);
 	set_reported(r, t);
 	return t;
 }
 
 /* A topic of the mirror is synced until it is stopped, whatever happens to the patterns. */
 void
-node_sync_load_topics(struct sync_round *r)
+mirror_sync_load_topics(struct sync_round *r)
 {
 	const struct core_topic *local;
 	uint64_t place = 0;
@@ -90,7 +90,7 @@ node_sync_load_topics(struct sync_round *r)
 		if (local->mirror == NULL || strcmp(local->mirror->mirror, r->mirror->name) != 0
 		    || !rk_str_has_prefix(local->name, r->conf->topic_prefix))
 			continue;
-		struct sync_topic *t = new_topic(r, node_sync_copy(r, local->name));
+		struct sync_topic *t = new_topic(r, mirror_sync_copy(r, local->name));
 		t->started = true;
 		set_local(r, t, local);
 		set_reported(r, t);
@@ -98,7 +98,7 @@ node_sync_load_topics(struct sync_round *r)
 }
 
 bool
-node_sync_same_source(const struct sync_topic *t)
+mirror_sync_same_source(const struct sync_topic *t)
 {
 	bool has_ids = !rk_uuid_zero(t->source_id) && !rk_uuid_zero(t->state.source_id);
 
@@ -106,7 +106,7 @@ node_sync_same_source(const struct sync_topic *t)
 }
 
 uint64_t
-node_sync_topic_fingerprint(const struct sync_topic *t)
+mirror_sync_topic_fingerprint(const struct sync_topic *t)
 {
 	return rk_hash(t->name.at, (size_t)t->name.len, rk_hash(&t->source_id, sizeof t->source_id, 0));
 }
@@ -116,11 +116,11 @@ warn(struct sync_round *r, struct sync_topic *t, struct rk_str why)
 {
 	t->message = why;
 	if (t->started)
-		node_sync_problem(r, KP_PROBLEM_TOPIC, t->name, "%.*s", why.len, why.at);
+		mirror_sync_problem(r, KP_PROBLEM_TOPIC, t->name, "%.*s", why.len, why.at);
 }
 
 void
-node_sync_refuse(struct sync_round *r, struct sync_topic *t, struct rk_str why)
+mirror_sync_refuse(struct sync_round *r, struct sync_topic *t, struct rk_str why)
 {
 	t->verdict = KP_VERDICT_REFUSED;
 	warn(r, t, why);
@@ -129,12 +129,12 @@ node_sync_refuse(struct sync_round *r, struct sync_topic *t, struct rk_str why)
 static const char *
 loop_of(const struct sync_round *r, const struct sync_topic *t)
 {
-	return node_sync_loop(&t->origin, t->source_name, r->conf->topic_prefix, rk_str_of(r->node->cluster_id));
+	return mirror_sync_loop(&t->origin, t->source_name, r->conf->topic_prefix, rk_str_of(r->node->cluster_id));
 }
 
 /* Asks the local leaders whether the topics that could be adopted have records. */
 void
-node_sync_inspect_topics(struct sync_round *r)
+mirror_sync_inspect_topics(struct sync_round *r)
 {
 	SYNC_TOPICS(t, r) {
 		bool candidate = t->has_configs && !meta_mirror_read_only(t->state.state) && loop_of(r, t) == NULL;
@@ -142,8 +142,8 @@ node_sync_inspect_topics(struct sync_round *r)
 		for (int32_t i = 0; i < t->partitions.len; i++)
 			t->partitions.at[i].asked = candidate && i < t->local_partitions;
 	}
-	node_sync_query(r, SYNC_LOCAL, SYNC_END);
-	node_sync_describe(r);
+	mirror_sync_query(r, SYNC_LOCAL, SYNC_END);
+	mirror_sync_describe(r);
 }
 
 static bool
@@ -164,7 +164,7 @@ decide_mirrored(struct sync_round *r, struct sync_topic *t)
 	if (!t->listed)
 		warn(r, t, rk_lit("The source topic was deleted, or the mirror's principal lacks Describe on it. The topic "
 		    "keeps its records here; stop it to make it writable."));
-	else if (!node_sync_same_source(t) || t->partitions.len < t->local_partitions)
+	else if (!mirror_sync_same_source(t) || t->partitions.len < t->local_partitions)
 		warn(r, t, rk_lit("The source topic was deleted and created again, so it is not synced. Delete the topic "
 		    "here to mirror the new one."));
 	else if (t->partitions.len > t->local_partitions || t->update.configs.len > 0)
@@ -178,10 +178,10 @@ refuse_unfit(struct sync_round *r, struct sync_topic *t)
 {
 	if (t->has_records) {
 		RK_RARE("mirror: a topic with records is not adopted");
-		node_sync_refuse(r, t, rk_lit("A topic of this name already has records here. Delete it, exclude it, or use "
+		mirror_sync_refuse(r, t, rk_lit("A topic of this name already has records here. Delete it, exclude it, or use "
 		    "a mirror with a topic.prefix."));
 	} else if (t->partitions.len > 0 && t->local_partitions > t->partitions.len) {
-		node_sync_refuse(r, t, node_sync_print(r, "The topic has %" PRId32 " partitions here, but only %" PRId32
+		mirror_sync_refuse(r, t, mirror_sync_print(r, "The topic has %" PRId32 " partitions here, but only %" PRId32
 		    " at the source. Delete it here, or add partitions there.", t->local_partitions, t->partitions.len));
 	}
 	return t->verdict == KP_VERDICT_REFUSED;
@@ -194,7 +194,7 @@ decide_pending(struct sync_round *r, struct sync_topic *t)
 	bool empty = t->has_configs;
 
 	t->verdict = KP_VERDICT_NEW;
-	if (refuse_unfit(r, t) || (r->listed && !t->listed) || (t->partitions.len > 0 && !node_sync_same_source(t))
+	if (refuse_unfit(r, t) || (r->listed && !t->listed) || (t->partitions.len > 0 && !mirror_sync_same_source(t))
 	    || loop_of(r, t) != NULL) {
 		t->update.operation = KP_UPDATE_RELEASE;
 		return;
@@ -206,7 +206,7 @@ decide_pending(struct sync_round *r, struct sync_topic *t)
 	} else if (t->has_configs) {
 		RK_RARE("mirror: an adoption waits for the replicas");
 		t->message = rk_lit("The topic is adopted when all its replicas are in sync and known to be empty.");
-		node_sync_error(r, KP_PROBLEM_TOPIC, t->name, "verify that all replicas are in sync and empty",
+		mirror_sync_error(r, KP_PROBLEM_TOPIC, t->name, "verify that all replicas are in sync and empty",
 		    RK_REPLICA_NOT_AVAILABLE);
 	}
 }
@@ -226,7 +226,7 @@ decide_adoption(struct sync_round *r, struct sync_topic *t)
 	if (err == RK_OK)
 		t->update.operation = KP_UPDATE_CLAIM;
 	else
-		node_sync_error(r, KP_PROBLEM_TOPIC, t->name, "check whether the existing topic is empty", err);
+		mirror_sync_error(r, KP_PROBLEM_TOPIC, t->name, "check whether the existing topic is empty", err);
 }
 
 static bool
@@ -240,7 +240,7 @@ static bool
 is_below_boundary(struct sync_round *r, const struct sync_topic *t)
 {
 	for (int32_t i = 0; i < t->local_partitions; i++) {
-		struct sync_leadership p = node_sync_leadership(r, t->id, i);
+		struct sync_leadership p = mirror_sync_leadership(r, t->id, i);
 		if (!p.exists || p.epoch >= t->origin.boundary_epoch)
 			return false;
 	}
@@ -251,7 +251,7 @@ static void
 decide_existing(struct sync_round *r, struct sync_topic *t)
 {
 	if (meta_mirror_read_only(t->state.state)) {
-		node_sync_refuse(r, t, node_sync_print(r, "The topic belongs to mirror %s. Exclude it, or use a mirror with "
+		mirror_sync_refuse(r, t, mirror_sync_print(r, "The topic belongs to mirror %s. Exclude it, or use a mirror with "
 		    "a topic.prefix.", t->state.mirror));
 	} else if (is_former_source(r, t) && is_below_boundary(r, t)) {
 		if (refuse_unfit(r, t))
@@ -263,10 +263,10 @@ decide_existing(struct sync_round *r, struct sync_topic *t)
 	} else if (t->ours) {
 		t->verdict = KP_VERDICT_STOPPED;
 	} else if (t->state.state == META_MIRROR_STOPPED) {
-		node_sync_refuse(r, t, node_sync_print(r, "The topic is a stopped topic of mirror %s. Delete it or exclude "
+		mirror_sync_refuse(r, t, mirror_sync_print(r, "The topic is a stopped topic of mirror %s. Delete it or exclude "
 		    "it.", t->state.mirror));
 	} else if (is_former_source(r, t)) {
-		node_sync_refuse(r, t, rk_lit("The topic's leader epochs have passed the boundary of its stopped mirror, so "
+		mirror_sync_refuse(r, t, rk_lit("The topic's leader epochs have passed the boundary of its stopped mirror, so "
 		    "it cannot fail back. Delete it here to copy it again."));
 	} else {
 		decide_adoption(r, t);
@@ -284,7 +284,7 @@ decide_other(struct sync_round *r, struct sync_topic *t)
 		t->verdict = KP_VERDICT_SKIPPED;
 		t->message = rk_str_of(loop);
 	} else if (!meta_topic_name_check(t->name, &r->arena, &why)) {
-		node_sync_refuse(r, t, node_sync_print(r, "The name is not valid here, so exclude the topic. %.*s",
+		mirror_sync_refuse(r, t, mirror_sync_print(r, "The name is not valid here, so exclude the topic. %.*s",
 		    SYNC_TEXT(why)));
 	} else if (!t->has_configs && t->configs_denied) {
 		t->verdict = KP_VERDICT_REFUSED;
@@ -300,7 +300,7 @@ decide_other(struct sync_round *r, struct sync_topic *t)
 }
 
 void
-node_sync_decide_topics(struct sync_round *r)
+mirror_sync_decide_topics(struct sync_round *r)
 {
 	struct sync_memo skipped = { 0 };
 
@@ -314,8 +314,8 @@ node_sync_decide_topics(struct sync_round *r)
 		else if (t->ours)
 			decide_mirrored(r, t);
 		if (t->verdict == KP_VERDICT_SKIPPED && !t->excluded)
-			*SYNC_ADD(r, skipped) = node_sync_topic_fingerprint(t);
+			*SYNC_ADD(r, skipped) = mirror_sync_topic_fingerprint(t);
 	}
 	if (r->listed)
-		node_sync_memo_keep(&r->mirror->skipped_topics, skipped);
+		mirror_sync_memo_keep(&r->mirror->skipped_topics, skipped);
 }

@@ -1,5 +1,5 @@
 /* t_sync_rules.c - what a mirror copies: patterns, loops, configs, offsets and ACL rules. */
-#include "src/node/mirror_sync/rules.h"
+#include "src/mirror/sync/rules.h"
 #include "tests/claim.h"
 
 static struct rk_arena arena;
@@ -20,11 +20,11 @@ START_TEST(plain_names_are_found_among_patterns)
 {
 	struct sync_patterns p;
 
-	node_sync_patterns_init(&p, &arena, rk_lit("a\\.b, c.*, d\\w, e.f"));
+	mirror_sync_patterns_init(&p, &arena, rk_lit("a\\.b, c.*, d\\w, e.f"));
 	ck_assert(rk_str_is(p.names->text, "e.f") && rk_str_is(p.names->next->text, "a.b"));
 	ck_assert_ptr_null(p.names->next->next);
-	ck_assert(node_sync_patterns_match(&p, rk_lit("cat")) && !node_sync_patterns_match(&p, rk_lit("axb")));
-	node_sync_patterns_free(&p);
+	ck_assert(mirror_sync_patterns_match(&p, rk_lit("cat")) && !mirror_sync_patterns_match(&p, rk_lit("axb")));
+	mirror_sync_patterns_free(&p);
 }
 END_TEST
 
@@ -32,18 +32,18 @@ START_TEST(a_slow_pattern_is_an_error)
 {
 	struct sync_patterns p;
 
-	node_sync_patterns_init(&p, &arena, rk_lit("(a+)+[bc]"));
+	mirror_sync_patterns_init(&p, &arena, rk_lit("(a+)+[bc]"));
 	ck_assert_int_eq(p.error.len, 0);
-	ck_assert(!node_sync_patterns_match(&p, rk_lit("aaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaa")));
+	ck_assert(!mirror_sync_patterns_match(&p, rk_lit("aaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaa")));
 	ck_assert_int_gt(p.error.len, 0);
-	node_sync_patterns_free(&p);
+	mirror_sync_patterns_free(&p);
 }
 END_TEST
 
 static bool
 loops(struct sync_origin origin, const char *name, const char *prefix)
 {
-	return node_sync_loop(&origin, rk_str_of(name), rk_str_of(prefix), rk_lit("here")) != NULL;
+	return mirror_sync_loop(&origin, rk_str_of(name), rk_str_of(prefix), rk_lit("here")) != NULL;
 }
 
 START_TEST(loops_are_skipped_but_chains_are_not)
@@ -54,8 +54,8 @@ START_TEST(loops_are_skipped_but_chains_are_not)
 	ck_assert(!loops((struct sync_origin){ .stopped = true, .cluster_id = rk_lit("here") }, "t", ""));
 	ck_assert(loops(far, "far.t", "a.") && !loops(far, "far.t", ""));
 	ck_assert(loops((struct sync_origin){ 0 }, "a.t", "a.") && !loops((struct sync_origin){ 0 }, "data.t", "a."));
-	ck_assert(node_sync_prefix_at(rk_lit("b.a.t"), 2, rk_lit("a.")));
-	ck_assert(!node_sync_prefix_at(rk_lit("data.t"), 3, rk_lit("a.")));
+	ck_assert(mirror_sync_prefix_at(rk_lit("b.a.t"), 2, rk_lit("a.")));
+	ck_assert(!mirror_sync_prefix_at(rk_lit("data.t"), 3, rk_lit("a.")));
 }
 END_TEST
 
@@ -85,7 +85,7 @@ START_TEST(overrides_and_defaults_that_guard_data_are_copied)
 
 	for (size_t i = 0; i < rk_countof(cases); i++) {
 		struct conf_pair source = { rk_str_of(cases[i].key), rk_str_of(cases[i].value) };
-		ck_assert_msg(node_sync_config_action(&defaults, source, cases[i].overridden, rk_str_of(cases[i].local))
+		ck_assert_msg(mirror_sync_config_action(&defaults, source, cases[i].overridden, rk_str_of(cases[i].local))
 		    == cases[i].action, "case %zu", i);
 	}
 }
@@ -95,11 +95,11 @@ START_TEST(a_commit_stays_within_the_local_log)
 {
 	struct sync_commit source = { 10, 5, rk_lit("m") };
 
-	ck_assert_int_eq(node_sync_clamp(source, 10, 5).epoch, 5);
-	ck_assert_int_eq(node_sync_clamp(source, 11, 4).offset, 10);
-	ck_assert_int_eq(node_sync_clamp(source, 11, 4).epoch, -1);
-	ck_assert_int_eq(node_sync_clamp(source, 9, 5).offset, 9);
-	ck_assert_int_eq(node_sync_clamp(source, 9, 5).epoch, -1);
+	ck_assert_int_eq(mirror_sync_clamp(source, 10, 5).epoch, 5);
+	ck_assert_int_eq(mirror_sync_clamp(source, 11, 4).offset, 10);
+	ck_assert_int_eq(mirror_sync_clamp(source, 11, 4).epoch, -1);
+	ck_assert_int_eq(mirror_sync_clamp(source, 9, 5).offset, 9);
+	ck_assert_int_eq(mirror_sync_clamp(source, 9, 5).epoch, -1);
 }
 END_TEST
 
@@ -111,11 +111,11 @@ selects(const char *include, const char *exclude, enum access_kind kind)
 		.name = rk_lit("orders"), .principal = rk_lit("User:CN=a,O=b") };
 	struct sync_acl_rules in, out;
 
-	node_sync_acl_rules_init(&in, &arena, rk_str_of(include));
-	node_sync_acl_rules_init(&out, &arena, rk_str_of(exclude));
-	int result = node_sync_acl_selected(&in, &out, &acl) ? 1 : -(in.error.len > 0 || out.error.len > 0);
-	node_sync_acl_rules_free(&in);
-	node_sync_acl_rules_free(&out);
+	mirror_sync_acl_rules_init(&in, &arena, rk_str_of(include));
+	mirror_sync_acl_rules_init(&out, &arena, rk_str_of(exclude));
+	int result = mirror_sync_acl_selected(&in, &out, &acl) ? 1 : -(in.error.len > 0 || out.error.len > 0);
+	mirror_sync_acl_rules_free(&in);
+	mirror_sync_acl_rules_free(&out);
 	return result;
 }
 
@@ -152,5 +152,5 @@ main(void)
 		loops_are_skipped_but_chains_are_not, overrides_and_defaults_that_guard_data_are_copied,
 		a_commit_stays_within_the_local_log, every_field_of_an_acl_rule_counts, an_invalid_acl_rule_selects_nothing };
 
-	return claims("node_sync_rules", tests, rk_countof(tests), begin, end);
+	return claims("mirror_sync_rules", tests, rk_countof(tests), begin, end);
 }

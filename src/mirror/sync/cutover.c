@@ -4,7 +4,7 @@
  * offsets, and after that the same ends and partitions at the source. */
 #include "base/logging/rare.h"
 #include "protocol/gen/describe_groups.h"
-#include "src/node/mirror_sync/round.h"
+#include "src/mirror/sync/round.h"
 
 enum { GROUPS_PER_REQUEST = 100 };
 
@@ -27,7 +27,7 @@ static void
 partition_behind(struct sync_round *r, struct sync_topic *t, const struct sync_partition *p, const char *why)
 {
 	if (t->verdict != KP_VERDICT_BEHIND)
-		behind(t, node_sync_print(r, "Partition %d %s.", (int)(p - t->partitions.at), why));
+		behind(t, mirror_sync_print(r, "Partition %d %s.", (int)(p - t->partitions.at), why));
 }
 
 static bool
@@ -35,7 +35,7 @@ responded(struct sync_round *r, struct sync_topic *t, const struct sync_partitio
 {
 	if (p->err != RK_OK && t->records >= 0) {
 		RK_RARE("mirror: a cut-over gets no end offset from the source");
-		unknown(t, node_sync_print(r, "The source did not return the end of partition %d: %s.",
+		unknown(t, mirror_sync_print(r, "The source did not return the end of partition %d: %s.",
 		    (int)(p - t->partitions.at), rk_err_name(p->err)));
 	}
 	return p->err == RK_OK;
@@ -49,11 +49,11 @@ query_candidates(struct sync_round *r, enum sync_query query)
 		SYNC_EACH(p, t->partitions)
 			p->asked = t->wanted;
 	}
-	node_sync_query(r, SYNC_SOURCE, query);
+	mirror_sync_query(r, SYNC_SOURCE, query);
 }
 
 void
-node_sync_cutover_ends(struct sync_round *r)
+mirror_sync_cutover_ends(struct sync_round *r)
 {
 	SYNC_TOPICS(t, r) {
 		if (!t->reported || (!t->ours && (!t->started || t->verdict == KP_VERDICT_SKIPPED)))
@@ -70,7 +70,7 @@ node_sync_cutover_ends(struct sync_round *r)
 			unknown(t, rk_lit("The topic is paused. Resume it first."));
 		else if (t->state.state != META_MIRROR_MIRRORING || !t->ours)
 			unknown(t, rk_lit("The topic is not mirrored yet."));
-		else if (!node_sync_same_source(t))
+		else if (!mirror_sync_same_source(t))
 			unknown(t, rk_lit("The source topic is missing or was created again."));
 		else if (t->partitions.len != t->local_partitions)
 			unknown(t, rk_lit("The source topic has a different number of partitions."));
@@ -78,7 +78,7 @@ node_sync_cutover_ends(struct sync_round *r)
 			t->verdict = KP_VERDICT_CAUGHT_UP;
 	}
 	query_candidates(r, SYNC_END);
-	node_sync_describe(r);
+	mirror_sync_describe(r);
 }
 
 static void
@@ -104,7 +104,7 @@ compare_local(struct sync_round *r, struct sync_topic *t, const struct sync_part
 }
 
 void
-node_sync_cutover_lag(struct sync_round *r)
+mirror_sync_cutover_lag(struct sync_round *r)
 {
 	SYNC_TOPICS(t, r)
 		SYNC_EACH(p, t->partitions)
@@ -116,7 +116,7 @@ node_sync_cutover_lag(struct sync_round *r)
 }
 
 void
-node_sync_cutover_transactions(struct sync_round *r)
+mirror_sync_cutover_transactions(struct sync_round *r)
 {
 	SYNC_TOPICS(t, r)
 		SYNC_EACH(p, t->partitions)
@@ -131,7 +131,7 @@ static void
 check_state(struct sync_round *r, struct rk_str group, struct rk_str state)
 {
 	if (!rk_str_is(state, "Empty") && !rk_str_is(state, "Dead"))
-		node_sync_problem(r, KP_PROBLEM_ACTIVE_AT_SOURCE, group, "The group still has members at the source. Stop "
+		mirror_sync_problem(r, KP_PROBLEM_ACTIVE_AT_SOURCE, group, "The group still has members at the source. Stop "
 		    "them, or they may read records that the group reads again here.");
 }
 
@@ -142,42 +142,42 @@ on_groups(struct sync_round *r, void *arg, const void *request, const void *resp
 
 	(void)arg, (void)request;
 	SYNC_EACH(from, res->groups) {
-		struct sync_group *g = node_sync_group(r, from->group_id);
+		struct sync_group *g = mirror_sync_group(r, from->group_id);
 		if (from->error_code != 0)
-			node_sync_error(r, KP_PROBLEM_OFFSETS, from->group_id, "describe the group at the source",
+			mirror_sync_error(r, KP_PROBLEM_OFFSETS, from->group_id, "describe the group at the source",
 			    rk_err_of_wire(from->error_code));
 		else if (g != NULL)
-			g->state = node_sync_copy(r, from->group_state);
+			g->state = mirror_sync_copy(r, from->group_state);
 	}
 }
 
 /* Before Kafka 2.6, ListGroups has no states. They are read before the offsets, as members commit on leaving. */
 void
-node_sync_cutover_groups(struct sync_round *r)
+mirror_sync_cutover_groups(struct sync_round *r)
 {
 	static const struct sync_api api = { KP_DESCRIBE_GROUPS, 0, 5, 8, false, on_groups };
 
 	SYNC_EACH(g, r->groups) {
 		if (g->state.len > 0)
 			continue;
-		struct kp_describe_groups_req *q = node_sync_batch(r, SYNC_SOURCE, g->broker, &api, 1, GROUPS_PER_REQUEST);
+		struct kp_describe_groups_req *q = mirror_sync_batch(r, SYNC_SOURCE, g->broker, &api, 1, GROUPS_PER_REQUEST);
 		*SYNC_ADD(r, q->groups) = g->name;
 	}
 }
 
 void
-node_sync_cutover_recheck(struct sync_round *r)
+mirror_sync_cutover_recheck(struct sync_round *r)
 {
 	SYNC_EACH(g, r->groups)
 		if (g->offsets.len > 0 && g->state.len > 0)
 			check_state(r, g->name, g->state);
 	query_candidates(r, SYNC_END);
-	node_sync_refresh(r);
-	node_sync_describe(r);
+	mirror_sync_refresh(r);
+	mirror_sync_describe(r);
 }
 
 void
-node_sync_cutover_verdicts(struct sync_round *r)
+mirror_sync_cutover_verdicts(struct sync_round *r)
 {
 	bool synced = !r->incomplete[SYNC_OFFSETS] && !(r->coordinators_unstable && r->conf->sync_group_offsets_enabled);
 

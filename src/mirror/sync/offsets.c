@@ -6,8 +6,7 @@
 #include "protocol/gen/offset_commit.h"
 #include "src/coord/coord.h"
 #include "src/coord/group/mirrored.h"
-#include "src/node/mirror_sync/round.h"
-#include "src/node/senders/senders.h"
+#include "src/mirror/sync/round.h"
 
 enum { COMMIT_BYTES_MAX = 256 << 10, RECORD_BYTES = 100 }; /* a commit must fit in one record batch */
 
@@ -17,26 +16,27 @@ coordinator_of(struct sync_round *r, struct sync_group *g)
 	struct rk_str name = rk_lit("__consumer_offsets");
 	const struct core_topic *t = core_topic_named(r->node->core, name);
 	int32_t leader = t == NULL || t->partitions == 0 ? -1
-	    : node_sync_leadership(r, t->id, coord_slot(g->name, (int32_t)t->partitions)).leader;
+	    : mirror_sync_leadership(r, t->id, coord_slot(g->name, (int32_t)t->partitions)).leader;
 
 	if (leader >= 0)
 		return leader;
 	if (t == NULL)
-		node_auto_create_internal(r->node, name);
+		r->node->create_internal_topic(r->node->arg, name);
 	RK_RARE("mirror: an offset sync finds no group coordinator");
 	g->failed = true;
-	node_sync_error(r, KP_PROBLEM_OFFSETS, name, "find a group coordinator in this cluster", RK_COORDINATOR_NOT_AVAILABLE);
+	mirror_sync_error(r, KP_PROBLEM_OFFSETS, name, "find a group coordinator in this cluster",
+	    RK_COORDINATOR_NOT_AVAILABLE);
 	return -1;
 }
 
 /* One group type at a time, because a change of API ends a broker's batch. */
 void
-node_sync_read_local_offsets(struct sync_round *r)
+mirror_sync_read_local_offsets(struct sync_round *r)
 {
 	for (int share = 0; share < 2; share++)
 		SYNC_EACH(g, r->groups)
 			if (g->share == share && g->offsets.len > 0 && (g->local_broker = coordinator_of(r, g)) >= 0)
-				node_sync_fetch_group(r, SYNC_LOCAL, g->local_broker, g);
+				mirror_sync_fetch_group(r, SYNC_LOCAL, g->local_broker, g);
 }
 
 static bool
@@ -47,10 +47,10 @@ equal(struct sync_commit a, struct sync_commit b)
 
 /* The topic IDs are read after the offsets, so the offsets of a re-created topic are never taken for the old one's. */
 void
-node_sync_read_positions(struct sync_round *r)
+mirror_sync_read_positions(struct sync_round *r)
 {
 	if (r->pass > 0) {
-		node_sync_describe(r);
+		mirror_sync_describe(r);
 		return;
 	}
 	SYNC_TOPICS(t, r)
@@ -58,7 +58,7 @@ node_sync_read_positions(struct sync_round *r)
 	SYNC_EACH(g, r->groups)
 		SYNC_EACH(o, g->offsets)
 			o->topic->wanted |= g->compared && !equal(o->source, o->local);
-	node_sync_refresh(r);
+	mirror_sync_refresh(r);
 	r->again = true;
 }
 
@@ -72,17 +72,17 @@ take_result(struct sync_round *r, struct sync_group *g, int16_t error)
 	RK_RARE("mirror: the group coordinator refuses synced offsets");
 	g->failed = true;
 	if (err == RK_UNKNOWN_MEMBER_ID || err == RK_NON_EMPTY_GROUP)
-		node_sync_problem(r, KP_PROBLEM_ACTIVE_HERE, g->name, "The group has members in this cluster, so its offsets "
+		mirror_sync_problem(r, KP_PROBLEM_ACTIVE_HERE, g->name, "The group has members in this cluster, so its offsets "
 		    "are not synced. Add it to groups.exclude if it has moved here.");
 	else if (err == RK_OFFSET_OUT_OF_RANGE)
-		node_sync_problem(r, KP_PROBLEM_ACTIVE_HERE, g->name, "The group has committed higher offsets in this cluster, "
+		mirror_sync_problem(r, KP_PROBLEM_ACTIVE_HERE, g->name, "The group has committed higher offsets in this cluster, "
 		    "which are kept. Delete them to follow the source, or add the group to groups.exclude.");
 	else if (err == RK_GROUP_ID_NOT_FOUND) {
 		r->incomplete[r->phase] = true;
-		node_sync_problem(r, KP_PROBLEM_OFFSETS, g->name, "A group of another type has this name in this cluster. "
+		mirror_sync_problem(r, KP_PROBLEM_OFFSETS, g->name, "A group of another type has this name in this cluster. "
 		    "Delete it, or add it to groups.exclude.");
 	} else
-		node_sync_error(r, KP_PROBLEM_OFFSETS, g->name, "commit the group's offsets in this cluster", err);
+		mirror_sync_error(r, KP_PROBLEM_OFFSETS, g->name, "commit the group's offsets in this cluster", err);
 }
 
 static void
@@ -123,7 +123,7 @@ add_commit(struct sync_round *r, struct sync_group *g, void *request, const stru
 		q = SYNC_NEW(r, struct kp_offset_commit_req);
 		kp_defaults(&kp_offset_commit_req_d, q);
 		q->group_id = g->name;
-		node_sync_send(r, SYNC_LOCAL, g->local_broker, &api, q, g);
+		mirror_sync_send(r, SYNC_LOCAL, g->local_broker, &api, q, g);
 	}
 	if (q->topics.len == 0 || SYNC_LAST(q->topics).name.at != o->topic->name.at)
 		*SYNC_ADD(r, q->topics) = (struct kp_offset_commit_req_topics){ .name = o->topic->name, .topic_id = o->topic->id };
@@ -144,7 +144,7 @@ add_share_commit(struct sync_round *r, struct sync_group *g, void *request, cons
 		q = SYNC_NEW(r, struct kp_alter_share_group_offsets_req);
 		q->group_id = g->name;
 		q->mirrored = true;
-		node_sync_send(r, SYNC_LOCAL, g->local_broker, &api, q, g);
+		mirror_sync_send(r, SYNC_LOCAL, g->local_broker, &api, q, g);
 	}
 	if (q->topics.len == 0 || SYNC_LAST(q->topics).topic_name.at != o->topic->name.at)
 		SYNC_ADD(r, q->topics)->topic_name = o->topic->name;
@@ -164,14 +164,14 @@ commit_group(struct sync_round *r, struct sync_group *g)
 		/* An offset can outlive its partition at the source. */
 		if (equal(o->source, o->local) || (t->unchanged && o->partition >= t->partitions.len))
 			continue;
-		struct sync_leadership local = node_sync_leadership(r, t->id, o->partition);
+		struct sync_leadership local = mirror_sync_leadership(r, t->id, o->partition);
 		if (!local.exists || !t->unchanged || !coord_mirroring(r->node->core, t->id)
 		    || !t->partitions.at[o->partition].compared) {
 			RK_RARE("mirror: an offset is not synced before the logs are compared");
 			g->failed = t->offsets_skipped = true;
 			continue;
 		}
-		struct sync_commit c = node_sync_clamp(o->source, t->partitions.at[o->partition].high_watermark, local.epoch);
+		struct sync_commit c = mirror_sync_clamp(o->source, t->partitions.at[o->partition].high_watermark, local.epoch);
 		if (c.offset < o->source.offset)
 			RK_RARE("mirror: a synced offset is lowered to the mirror's end");
 		g->clamped |= !equal(c, o->source);
@@ -189,7 +189,7 @@ commit_group(struct sync_round *r, struct sync_group *g)
 }
 
 void
-node_sync_commit_offsets(struct sync_round *r)
+mirror_sync_commit_offsets(struct sync_round *r)
 {
 	SYNC_EACH(g, r->groups)
 		if (g->compared)
@@ -198,7 +198,7 @@ node_sync_commit_offsets(struct sync_round *r)
 
 /* Remembers the groups that need no work until their offsets change at the source. */
 void
-node_sync_count_groups(struct sync_round *r)
+mirror_sync_count_groups(struct sync_round *r)
 {
 	struct sync_memo synced = { 0 };
 
@@ -209,7 +209,7 @@ node_sync_count_groups(struct sync_round *r)
 		if (complete && !g->failed && !g->clamped && r->mode != KP_SYNC_CUTOVER)
 			*SYNC_ADD(r, synced) = g->fingerprint | g->relevant;
 	}
-	node_sync_memo_keep(&r->mirror->synced_groups, synced);
+	mirror_sync_memo_keep(&r->mirror->synced_groups, synced);
 	if (r->mode != KP_SYNC_CUTOVER)
 		r->mirror->groups_synced = r->groups_synced;
 }

@@ -1,7 +1,6 @@
 /* coordinator.c - follows which mirrors this broker coordinates, and schedules their rounds. */
 #include "base/mem.h"
-#include "src/node/mirror_sync/mirror_sync.h"
-#include "src/node/mirror_sync/round.h"
+#include "src/mirror/sync/round.h"
 
 enum {
 	CONF_BYTES_MAX = 16 << 20,
@@ -11,26 +10,26 @@ enum {
 };
 
 void
-node_sync_wake(struct sync_mirror *m, int64_t delay_ms)
+mirror_sync_wake(struct sync_mirror *m, int64_t delay_ms)
 {
-	rk_timer_set(&m->node->timers, &m->timer, rk_after(rk_now(m->node->env), delay_ms));
+	rk_timer_set(m->node->timers, &m->timer, rk_after(rk_now(m->node->env), delay_ms));
 }
 
 static void
 free_mirror(struct sync_mirror *m)
 {
-	node_sync_round_free(m);
+	mirror_sync_round_free(m);
 	while (!rk_list_empty(&m->waiters))
-		node_sync_dismiss(rk_of(m->waiters.next, struct sync_waiter, link), RK_NOT_COORDINATOR,
+		mirror_sync_dismiss(rk_of(m->waiters.next, struct sync_waiter, link), RK_NOT_COORDINATOR,
 		    "This broker no longer coordinates the mirror. Try again.");
-	node_sync_disconnect(m);
+	mirror_sync_disconnect(m);
 	for (int i = 0; i < SYNC_PHASES; i++)
-		node_sync_report_free(m->report[i]);
+		mirror_sync_report_free(m->report[i]);
 	rk_mem_put(m->synced_groups.at);
 	rk_mem_put(m->skipped_topics.at);
 	rk_mem_put(m->source_acls.at);
 	rk_mem_put(m->advanced_shares.at);
-	rk_timer_stop(&m->node->timers, &m->timer);
+	rk_timer_stop(m->node->timers, &m->timer);
 	rk_list_del(&m->link);
 	rk_arena_free(&m->arena);
 	rk_mem_put(m);
@@ -55,7 +54,7 @@ finish_phase(struct sync_round *r, enum sync_phase phase, struct sync_schedule *
 	s->failures = good ? 0 : s->failures + 1;
 	s->due_ms = rk_min(s->due_ms, rk_after(now, interval_ms));
 	if (r->connected)
-		node_sync_publish(r, phase);
+		mirror_sync_publish(r, phase);
 }
 
 static void
@@ -64,7 +63,7 @@ finish_round(struct sync_mirror *m)
 	struct sync_round *r = m->round;
 
 	if (r->mode != KP_SYNC_CHECK && r->mode != KP_SYNC_PLAN) {
-		node_sync_publish(r, SYNC_CONNECTION);
+		mirror_sync_publish(r, SYNC_CONNECTION);
 		if (r->mode != SYNC_PERIODIC_OFFSETS)
 			finish_phase(r, SYNC_METADATA, &m->topics, m->node->conf->mirror_metadata_refresh_interval_ms);
 		/* A cut-over syncs only the offsets of its own topics. */
@@ -74,15 +73,15 @@ finish_round(struct sync_mirror *m)
 	if (r->waiter != NULL && r->unsettled && r->patient)
 		r->waiter->due_ms = rk_now(m->node->env) + backoff_ms(r->waiter->repeats++);
 	else if (r->waiter != NULL)
-		node_sync_respond(r->waiter, r);
-	node_sync_round_free(m);
+		mirror_sync_respond(r->waiter, r);
+	mirror_sync_round_free(m);
 }
 
 /* While memory is short, rounds run one at a time, in order of arrival. The budget cannot refuse such a round. */
 static bool
 waits_for_memory(struct sync_mirror *m)
 {
-	struct node_sync *s = m->node->sync;
+	struct mirror_sync *s = m->sync;
 
 	if (!m->memory_refused && !rk_budget_full(&m->node->env->budget))
 		m->ticket = 0;
@@ -114,15 +113,15 @@ start_next(struct sync_mirror *m, int64_t now)
 	}
 	if (due_ms > now) {
 		m->ticket = 0;
-		node_sync_wake(m, due_ms - now);
+		mirror_sync_wake(m, due_ms - now);
 	} else if (waits_for_memory(m)) {
-		node_sync_wake(m, RETRY_MIN_MS);
+		mirror_sync_wake(m, RETRY_MIN_MS);
 	} else if (first != NULL) {
-		node_sync_round_start(m, ((const struct kp_sync_mirror_req *)first->call->req)->mode, first);
+		mirror_sync_round_start(m, first->call.req->mode, first);
 		m->round->patient = first->repeats < PATIENCE;
 	} else {
 		s->due_ms = INT64_MAX;
-		node_sync_round_start(m, offsets ? SYNC_PERIODIC_OFFSETS : SYNC_PERIODIC_TOPICS, NULL);
+		mirror_sync_round_start(m, offsets ? SYNC_PERIODIC_OFFSETS : SYNC_PERIODIC_TOPICS, NULL);
 		m->round->patient = s->failures < PATIENCE;
 	}
 }
@@ -132,15 +131,15 @@ on_timer(struct rk_timer *t, int64_t now)
 {
 	struct sync_mirror *m = rk_of(t, struct sync_mirror, timer);
 
-	if (m->node->stopping || (m->trial && rk_list_empty(&m->waiters))) {
+	if (mirror_sync_state(m->node).stopping || (m->trial && rk_list_empty(&m->waiters))) {
 		free_mirror(m);
 		return;
 	}
 	if (m->round == NULL)
 		start_next(m, rk_max(now, rk_now(m->node->env)));
-	if (m->round != NULL && node_sync_round_advance(m->round)) {
+	if (m->round != NULL && mirror_sync_round_advance(m->round)) {
 		finish_round(m);
-		node_sync_wake(m, 0);
+		mirror_sync_wake(m, 0);
 	}
 }
 
@@ -150,9 +149,9 @@ configure(struct sync_mirror *m, const struct conf_mirror *conf)
 {
 	struct rk_str why;
 
-	node_sync_round_free(m);
+	mirror_sync_round_free(m);
 	if (conf->connection_hash != m->conf.connection_hash)
-		node_sync_disconnect(m);
+		mirror_sync_disconnect(m);
 	rk_arena_free(&m->arena);
 	if (!conf_mirror_parse(conf->pairs, conf->pair_count, false, &m->arena, &m->conf, &why)) {
 		free_mirror(m);
@@ -162,21 +161,21 @@ configure(struct sync_mirror *m, const struct conf_mirror *conf)
 	m->generation++;
 	m->users_denied = false;
 	if (!conf->sync_group_offsets_enabled) {
-		node_sync_report_free(m->report[SYNC_OFFSETS]);
+		mirror_sync_report_free(m->report[SYNC_OFFSETS]);
 		m->report[SYNC_OFFSETS] = NULL;
 		m->groups_synced = 0;
 	}
-	node_sync_wake(m, 0);
+	mirror_sync_wake(m, 0);
 	return true;
 }
 
 struct sync_mirror *
-node_sync_mirror_new(struct node_sync *s, struct rk_str name, const struct conf_mirror *conf)
+mirror_sync_mirror_new(struct mirror_sync *s, struct rk_str name, const struct conf_mirror *conf)
 {
 	struct sync_mirror *m = rk_new(struct sync_mirror);
 
-	*m = (struct sync_mirror){ .node = s->node, .timer = { .at_ms = INT64_MAX, .fire = on_timer },
-		.topics.good_ms = -1, .offsets.good_ms = -1, .since_ms = rk_now(s->node->env) };
+	*m = (struct sync_mirror){ .sync = s, .node = &s->node, .timer = { .at_ms = INT64_MAX, .fire = on_timer },
+		.topics.good_ms = -1, .offsets.good_ms = -1, .since_ms = rk_now(s->node.env) };
 	rk_str_copy(m->name, sizeof m->name, name);
 	rk_arena_init(&m->arena, CONF_BYTES_MAX);
 	rk_list_init(&m->waiters);
@@ -185,7 +184,7 @@ node_sync_mirror_new(struct node_sync *s, struct rk_str name, const struct conf_
 }
 
 struct sync_mirror *
-node_sync_find(const struct node_sync *s, struct rk_str name)
+mirror_sync_find(const struct mirror_sync *s, struct rk_str name)
 {
 	rk_list_each(&s->mirrors, l) {
 		struct sync_mirror *m = rk_of(l, struct sync_mirror, link);
@@ -206,43 +205,43 @@ same_definition(const struct conf_mirror *a, const struct conf_mirror *b)
 }
 
 static void
-reconcile_one(struct node_sync *s, const struct meta_view *view, struct rk_str name, struct sync_mirror *m)
+reconcile_one(struct mirror_sync *s, const struct meta_view *view, struct rk_str name, struct sync_mirror *m)
 {
 	struct conf_mirror conf;
 	struct rk_arena arena;
 	struct rk_str why;
 
 	rk_arena_init(&arena, CONF_BYTES_MAX);
-	bool mine = meta_mirror_coordinator(view, name) == s->node->conf->node_id
+	bool mine = meta_mirror_coordinator(view, name) == s->node.conf->node_id
 	    && meta_mirror_conf(view, name, &arena, &conf, &why);
 	if (mine != (m != NULL))
 		rk_say(RK_INFO, "This broker %s coordinates mirror %.*s.", mine ? "now" : "no longer", SYNC_TEXT(name));
 	if (m == NULL) {
 		if (mine)
-			node_sync_mirror_new(s, name, &conf);
+			mirror_sync_mirror_new(s, name, &conf);
 	} else if (!mine) {
 		free_mirror(m);
 	} else if (!same_definition(&m->conf, &conf)) {
 		configure(m, &conf);
 	} else if (s->topics_changed) {
 		m->generation++;
-		m->topics.due_ms = rk_min(m->topics.due_ms, rk_now(s->node->env) + AFTER_CHANGE_MS);
-		node_sync_wake(m, 0);
+		m->topics.due_ms = rk_min(m->topics.due_ms, rk_now(s->node.env) + AFTER_CHANGE_MS);
+		mirror_sync_wake(m, 0);
 	}
 	rk_arena_free(&arena);
 }
 
 void
-node_sync_reconcile(struct node_sync *s, const struct meta_view *view)
+mirror_sync_reconcile(struct mirror_sync *s, const struct meta_view *view)
 {
-	struct node *n = s->node;
+	const struct mirror_sync_node *n = &s->node;
 	char name[CONF_MIRROR_NAME_MAX + 1] = "";
 
-	rk_timer_stop(&n->timers, &s->reconcile);
-	if (n->stopping)
+	rk_timer_stop(n->timers, &s->reconcile);
+	if (mirror_sync_state(n).stopping)
 		return;
-	if (!n->ready) {
-		rk_timer_set(&n->timers, &s->reconcile, rk_now(n->env) + RETRY_MIN_MS);
+	if (!mirror_sync_state(n).ready) {
+		rk_timer_set(n->timers, &s->reconcile, rk_now(n->env) + RETRY_MIN_MS);
 		return;
 	}
 	rk_list_each_safe(&s->mirrors, l, next) {
@@ -253,7 +252,7 @@ node_sync_reconcile(struct node_sync *s, const struct meta_view *view)
 	s->any_mirror = s->topics_changed = false;
 	while (meta_mirror_next(view, name)) {
 		s->any_mirror = true;
-		if (node_sync_find(s, rk_str_of(name)) == NULL)
+		if (mirror_sync_find(s, rk_str_of(name)) == NULL)
 			reconcile_one(s, view, rk_str_of(name), NULL);
 	}
 }
@@ -261,84 +260,79 @@ node_sync_reconcile(struct node_sync *s, const struct meta_view *view)
 static void
 on_reconcile(struct rk_timer *t, int64_t now)
 {
-	struct node_sync *s = rk_of(t, struct node_sync, reconcile);
+	struct mirror_sync *s = rk_of(t, struct mirror_sync, reconcile);
 	struct meta_view view;
 
 	(void)now;
-	meta_view_begin(s->node->image, &view);
-	node_sync_reconcile(s, &view);
+	meta_view_begin(s->node.image, &view);
+	mirror_sync_reconcile(s, &view);
 	meta_view_end(&view);
 }
 
-struct node_sync *
-node_sync_get(struct node *n)
+struct mirror_sync *
+mirror_sync_new(const struct mirror_sync_node *node)
 {
-	if (n->sync == NULL) {
-		n->sync = rk_new(struct node_sync);
-		*n->sync = (struct node_sync){ .node = n, .reconcile = { .at_ms = INT64_MAX, .fire = on_reconcile } };
-		rk_list_init(&n->sync->mirrors);
-	}
-	return n->sync;
+	struct mirror_sync *s = rk_new(struct mirror_sync);
+
+	rk_assert(node->image != NULL && node->core != NULL);
+	*s = (struct mirror_sync){ .node = *node, .reconcile = { .at_ms = INT64_MAX, .fire = on_reconcile } };
+	rk_list_init(&s->mirrors);
+	return s;
 }
 
 static void
-reconcile_soon(struct node *n, bool topics_changed)
+reconcile_soon(struct mirror_sync *s, bool topics_changed)
 {
-	node_sync_get(n)->topics_changed |= topics_changed;
-	rk_timer_set(&n->timers, &n->sync->reconcile, rk_now(n->env));
+	s->topics_changed |= topics_changed;
+	rk_timer_set(s->node.timers, &s->reconcile, rk_now(s->node.env));
 }
 
 void
-node_sync_on_record(struct node *n, int16_t type, const void *record)
+mirror_sync_on_record(struct mirror_sync *s, int16_t type, const void *record)
 {
 	struct rk_uuid id;
 
 	if (meta_mirror_changes_conf(type, record))
-		reconcile_soon(n, false);
-	if (n->sync == NULL || !n->sync->any_mirror)
+		reconcile_soon(s, false);
+	if (!s->any_mirror)
 		return;
 	if (meta_mirror_changes_topic(type, record, &id))
-		reconcile_soon(n, true);
+		reconcile_soon(s, true);
 	else if (type == KP_REGISTER_BROKER_RECORD || type == KP_UNREGISTER_BROKER_RECORD || type == KP_FENCE_BROKER_RECORD
 	    || type == KP_UNFENCE_BROKER_RECORD || type == KP_BROKER_REGISTRATION_CHANGE_RECORD)
-		reconcile_soon(n, false);
+		reconcile_soon(s, false);
 }
 
 void
-node_sync_on_snapshot(struct node *n)
+mirror_sync_on_snapshot(struct mirror_sync *s)
 {
 	char name[CONF_MIRROR_NAME_MAX + 1] = "";
 	struct meta_view view;
 
-	meta_view_begin(n->image, &view);
-	if (n->sync != NULL || meta_mirror_next(&view, name))
-		reconcile_soon(n, true);
+	meta_view_begin(s->node.image, &view);
+	if (s->any_mirror || meta_mirror_next(&view, name))
+		reconcile_soon(s, true);
 	meta_view_end(&view);
 }
 
 void
-node_sync_close(struct node *n)
+mirror_sync_free(struct mirror_sync *s)
 {
-	if (n->sync == NULL)
-		return;
-	rk_list_each_safe(&n->sync->mirrors, l, next)
+	rk_list_each_safe(&s->mirrors, l, next)
 		free_mirror(rk_of(l, struct sync_mirror, link));
-	rk_timer_stop(&n->timers, &n->sync->reconcile);
-	rk_mem_put(n->sync);
-	n->sync = NULL;
+	rk_timer_stop(s->node.timers, &s->reconcile);
+	rk_mem_put(s);
 }
 
 bool
-node_sync_status(const struct node *n, uint32_t index, struct node_sync_status *status)
+mirror_sync_status(const struct mirror_sync *s, uint32_t index, struct mirror_sync_status *status)
 {
-	if (n->sync == NULL)
-		return false;
-	rk_list_each(&n->sync->mirrors, l) {
+	rk_list_each(&s->mirrors, l) {
 		const struct sync_mirror *m = rk_of(l, struct sync_mirror, link);
 		if (m->trial || index-- > 0)
 			continue;
-		int64_t now = rk_now(n->env);
-		*status = (struct node_sync_status){ .mirror = m->name, .groups_synced = (uint32_t)m->groups_synced,
+		int64_t now = rk_now(s->node.env);
+		*status = (struct mirror_sync_status){ .mirror = m->name, .groups_synced = (uint32_t)m->groups_synced,
 			.topics_age_ms = now - rk_max(m->topics.good_ms, m->since_ms),
 			.offsets_age_ms = m->conf.sync_group_offsets_enabled ? now - rk_max(m->offsets.good_ms, m->since_ms) : -1 };
 		for (int i = 0; i < SYNC_PHASES; i++)

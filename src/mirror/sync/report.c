@@ -1,12 +1,12 @@
 /* report.c - what a round leaves behind: its problems, each logged once, and fingerprints for the next round. */
 #include "base/formats/escape.h"
 #include "base/mem.h"
-#include "src/node/mirror_sync/round.h"
+#include "src/mirror/sync/round.h"
 
 enum { REPORT_BYTES_MAX = 16 << 20, LINES_MAX = 20 };
 
 struct sync_report *
-node_sync_report(struct sync_round *r)
+mirror_sync_report(struct sync_round *r)
 {
 	struct sync_report *p = r->report[r->phase];
 
@@ -19,7 +19,7 @@ node_sync_report(struct sync_round *r)
 }
 
 void
-node_sync_report_free(struct sync_report *p)
+mirror_sync_report_free(struct sync_report *p)
 {
 	if (p != NULL)
 		rk_arena_free(&p->arena);
@@ -27,9 +27,9 @@ node_sync_report_free(struct sync_report *p)
 }
 
 void
-node_sync_problem(struct sync_round *r, enum kp_sync_problem kind, struct rk_str subject, const char *format, ...)
+mirror_sync_problem(struct sync_round *r, enum kp_sync_problem kind, struct rk_str subject, const char *format, ...)
 {
-	struct sync_report *p = node_sync_report(r);
+	struct sync_report *p = mirror_sync_report(r);
 	char name[300], text[1024];
 	va_list args;
 
@@ -54,24 +54,24 @@ node_sync_problem(struct sync_round *r, enum kp_sync_problem kind, struct rk_str
 }
 
 void
-node_sync_error(struct sync_round *r, enum kp_sync_problem kind, struct rk_str subject, const char *action,
+mirror_sync_error(struct sync_round *r, enum kp_sync_problem kind, struct rk_str subject, const char *action,
     enum rk_err err)
 {
 	r->incomplete[r->phase] = true;
 	r->unsettled |= rk_err_retriable(err);
 	if (!rk_err_retriable(err) || !r->patient)
-		node_sync_problem(r, kind, subject, "Cannot %s: %s. The mirror keeps trying.", action, rk_err_name(err));
+		mirror_sync_problem(r, kind, subject, "Cannot %s: %s. The mirror keeps trying.", action, rk_err_name(err));
 }
 
 void
-node_sync_denied(struct sync_round *r, const char *operation, const char *type, struct rk_str name)
+mirror_sync_denied(struct sync_round *r, const char *operation, const char *type, struct rk_str name)
 {
-	node_sync_problem(r, KP_PROBLEM_AUTHORIZATION, name, "The source denies %s on the %s %.*s. Add an ACL for the "
+	mirror_sync_problem(r, KP_PROBLEM_AUTHORIZATION, name, "The source denies %s on the %s %.*s. Add an ACL for the "
 	    "mirror's principal there.", operation, type, SYNC_TEXT(name));
 }
 
 void
-node_sync_publish(struct sync_round *r, enum sync_phase phase)
+mirror_sync_publish(struct sync_round *r, enum sync_phase phase)
 {
 	static const char *const names[] = { "the connection to the source", "topics and ACLs", "group offsets" };
 	struct sync_mirror *m = r->mirror;
@@ -87,19 +87,19 @@ node_sync_publish(struct sync_round *r, enum sync_phase phase)
 		rk_say(RK_WARN, "Mirror %s has more new problems. See rookery-cluster-mirrors --describe.", m->name);
 	if (old != NULL && old->count > 0 && (now == NULL || now->count == 0) && !r->incomplete[phase])
 		rk_say(RK_INFO, "Mirror %s: the problems with %s are resolved.", m->name, names[phase]);
-	node_sync_report_free(old);
+	mirror_sync_report_free(old);
 	m->report[phase] = now;
 	r->report[phase] = NULL;
 }
 
 bool
-node_sync_memo_has(const struct sync_memo *memo, uint64_t fingerprint)
+mirror_sync_memo_has(const struct sync_memo *memo, uint64_t fingerprint)
 {
 	return memo->len > 0 && bsearch(&fingerprint, memo->at, (size_t)memo->len, sizeof *memo->at, rk_by_i64) != NULL;
 }
 
 void
-node_sync_memo_keep(struct sync_memo *memo, struct sync_memo from)
+mirror_sync_memo_keep(struct sync_memo *memo, struct sync_memo from)
 {
 	size_t bytes = (size_t)from.len * sizeof *from.at;
 

@@ -4,12 +4,12 @@
 #include "protocol/gen/describe_share_group_offsets.h"
 #include "protocol/gen/list_groups.h"
 #include "protocol/gen/offset_fetch.h"
-#include "src/node/mirror_sync/round.h"
+#include "src/mirror/sync/round.h"
 
 enum { GROUPS_PER_REQUEST = 100 };
 
 struct sync_group *
-node_sync_group(struct sync_round *r, struct rk_str name)
+mirror_sync_group(struct sync_round *r, struct rk_str name)
 {
 	const struct rk_set_entry *e = rk_set_find(&r->group_names, name, 0);
 
@@ -23,30 +23,30 @@ on_list(struct sync_round *r, void *arg, const void *request, const void *respon
 
 	(void)arg, (void)request;
 	if (res->error_code != 0)
-		node_sync_error(r, KP_PROBLEM_OFFSETS, node_sync_print(r, "source broker %" PRId32, r->responder),
+		mirror_sync_error(r, KP_PROBLEM_OFFSETS, mirror_sync_print(r, "source broker %" PRId32, r->responder),
 		    "list the groups", rk_err_of_wire(res->error_code));
 	r->sees_groups |= res->groups.len > 0;
 	SYNC_EACH(from, res->groups) {
-		if (r->arena.over || from->group_id.len == 0 || node_sync_group(r, from->group_id) != NULL
-		    || !node_sync_patterns_match(&r->group_include, from->group_id)
-		    || node_sync_patterns_match(&r->group_exclude, from->group_id))
+		if (r->arena.over || from->group_id.len == 0 || mirror_sync_group(r, from->group_id) != NULL
+		    || !mirror_sync_patterns_match(&r->group_include, from->group_id)
+		    || mirror_sync_patterns_match(&r->group_exclude, from->group_id))
 			continue;
-		struct sync_group g = { .name = node_sync_copy(r, from->group_id), .broker = r->responder,
-			.state = node_sync_copy(r, from->group_state), .share = rk_str_is(from->protocol_type, "share") };
+		struct sync_group g = { .name = mirror_sync_copy(r, from->group_id), .broker = r->responder,
+			.state = mirror_sync_copy(r, from->group_state), .share = rk_str_is(from->protocol_type, "share") };
 		rk_set_add(&r->group_names, g.name, 0)->value = (uint32_t)r->groups.len;
 		*SYNC_ADD(r, r->groups) = g;
 	}
 }
 
 void
-node_sync_list_groups(struct sync_round *r)
+mirror_sync_list_groups(struct sync_round *r)
 {
 	static const struct sync_api api = { KP_LIST_GROUPS, 0, -1, 1, false, on_list };
 
 	r->generation = r->mirror->generation;
 	if (r->conf->sync_group_offsets_enabled)
 		SYNC_EACH(broker, r->brokers)
-			node_sync_send(r, SYNC_SOURCE, *broker, &api, SYNC_NEW(r, struct kp_list_groups_req), NULL);
+			mirror_sync_send(r, SYNC_SOURCE, *broker, &api, SYNC_NEW(r, struct kp_list_groups_req), NULL);
 }
 
 /* --- The three response formats become rows of r->rows, which borrow from the response. */
@@ -69,13 +69,13 @@ fail_group(struct sync_round *r, struct sync_group *g, enum rk_err err)
 	g->failed = true;
 	r->incomplete[r->phase] = true;
 	if (r->queried == SYNC_SOURCE && err == RK_GROUP_AUTHORIZATION_FAILED)
-		node_sync_denied(r, "Describe", "group", g->name);
+		mirror_sync_denied(r, "Describe", "group", g->name);
 	else
-		node_sync_error(r, KP_PROBLEM_OFFSETS, g->name, r->queried == SYNC_SOURCE
+		mirror_sync_error(r, KP_PROBLEM_OFFSETS, g->name, r->queried == SYNC_SOURCE
 		    ? "read the group's offsets at the source" : "read the group's offsets in this cluster", err);
 }
 
-/* Does not depend on the order of the rows. The lowest bit is left for node_sync_count_groups. */
+/* Does not depend on the order of the rows. The lowest bit is left for mirror_sync_count_groups. */
 static uint64_t
 fingerprint(const struct sync_round *r, const struct sync_group *g)
 {
@@ -104,15 +104,15 @@ take_source(struct sync_round *r, struct sync_group *g)
 	g->fetched = true;
 	g->fingerprint = fingerprint(r, g);
 	if (r->mode == SYNC_PERIODIC_OFFSETS) {
-		g->relevant = node_sync_memo_has(&r->mirror->synced_groups, g->fingerprint | 1);
-		if (g->relevant || node_sync_memo_has(&r->mirror->synced_groups, g->fingerprint))
+		g->relevant = mirror_sync_memo_has(&r->mirror->synced_groups, g->fingerprint | 1);
+		if (g->relevant || mirror_sync_memo_has(&r->mirror->synced_groups, g->fingerprint))
 			return;
 	}
 	for (int32_t i = 0; i < r->row_count && !r->arena.over; i++) {
 		const struct sync_row *row = &r->rows.at[i];
-		struct sync_topic *t = node_sync_topic(r, row->topic);
+		struct sync_topic *t = mirror_sync_topic(r, row->topic);
 		if (t == NULL && r->mode == SYNC_PERIODIC_OFFSETS)
-			t = node_sync_topic_add(r, row->topic);
+			t = mirror_sync_topic_add(r, row->topic);
 		if (t == NULL || !t->ours || t->state.state != META_MIRROR_MIRRORING || (r->mode == KP_SYNC_CUTOVER && !t->reported))
 			continue;
 		g->relevant = true;
@@ -121,7 +121,7 @@ take_source(struct sync_round *r, struct sync_group *g)
 			continue;
 		}
 		struct sync_offset o = { t, row->partition, row->commit, { -1, -1, rk_lit("") }, row->summary, NULL };
-		o.source.metadata = node_sync_copy(r, o.source.metadata);
+		o.source.metadata = mirror_sync_copy(r, o.source.metadata);
 		*SYNC_ADD(r, g->offsets) = o;
 	}
 	if (g->offsets.len > 0)
@@ -142,7 +142,7 @@ confirm_source(struct sync_round *r, const struct sync_group *g)
 {
 	for (int32_t i = 0; i < r->row_count; i++) {
 		const struct sync_row *row = &r->rows.at[i];
-		struct sync_offset *o = offset_of(g, node_sync_topic(r, row->topic), row);
+		struct sync_offset *o = offset_of(g, mirror_sync_topic(r, row->topic), row);
 		if (o != NULL && o->share != NULL)
 			o->share->confirmed = row->commit.offset == o->source.offset && row->summary.lag == o->summary.lag;
 	}
@@ -154,11 +154,11 @@ take_local(struct sync_round *r, struct sync_group *g)
 	g->compared = true;
 	for (int32_t i = 0; i < r->row_count; i++) {
 		const struct sync_row *row = &r->rows.at[i];
-		struct sync_offset *o = offset_of(g, node_sync_local_topic(r, row->topic), row);
+		struct sync_offset *o = offset_of(g, mirror_sync_local_topic(r, row->topic), row);
 		if (o == NULL)
 			continue;
-		o->local = (struct sync_commit){ row->commit.offset, row->commit.epoch, node_sync_copy(r, row->commit.metadata) };
-		if (node_sync_share_advanced(r, g, o))
+		o->local = (struct sync_commit){ row->commit.offset, row->commit.epoch, mirror_sync_copy(r, row->commit.metadata) };
+		if (mirror_sync_share_advanced(r, g, o))
 			o->source = o->local;
 	}
 }
@@ -166,7 +166,7 @@ take_local(struct sync_round *r, struct sync_group *g)
 static void
 take_rows(struct sync_round *r, struct rk_str name, int16_t error)
 {
-	struct sync_group *g = node_sync_group(r, name);
+	struct sync_group *g = mirror_sync_group(r, name);
 	enum rk_err err = rk_err_of_wire(error);
 
 	if (g != NULL && err != RK_OK && err != RK_GROUP_ID_NOT_FOUND)
@@ -226,7 +226,7 @@ on_share_groups(struct sync_round *r, void *arg, const void *request, const void
 
 /* Before Kafka 3.0 a request has one group, so a long link needs a wide window. */
 void
-node_sync_fetch_group(struct sync_round *r, enum sync_side side, int32_t broker, const struct sync_group *g)
+mirror_sync_fetch_group(struct sync_round *r, enum sync_side side, int32_t broker, const struct sync_group *g)
 {
 	static const struct sync_api single = { KP_OFFSET_FETCH, 5, 7, 256, false, on_one_group },
 	    batched = { KP_OFFSET_FETCH, 8, 9, 32, false, on_groups },
@@ -235,17 +235,17 @@ node_sync_fetch_group(struct sync_round *r, enum sync_side side, int32_t broker,
 
 	r->queried = side;
 	if (g->share) {
-		struct kp_describe_share_group_offsets_req *s = node_sync_batch(r, side, broker, &share, 1, GROUPS_PER_REQUEST);
+		struct kp_describe_share_group_offsets_req *s = mirror_sync_batch(r, side, broker, &share, 1, GROUPS_PER_REQUEST);
 		*SYNC_ADD(r, s->groups) = (struct kp_describe_share_group_offsets_req_groups){ .group_id = g->name,
 			.topics.len = -1 };
 		return;
 	}
-	if (side == SYNC_LOCAL || node_sync_supports(r, broker, &batched)) {
-		q = node_sync_batch(r, side, broker, &batched, 1, GROUPS_PER_REQUEST);
+	if (side == SYNC_LOCAL || mirror_sync_supports(r, broker, &batched)) {
+		q = mirror_sync_batch(r, side, broker, &batched, 1, GROUPS_PER_REQUEST);
 		*SYNC_ADD(r, q->groups) = (struct kp_offset_fetch_req_groups){ .group_id = g->name, .member_id = RK_STR_NULL,
 			.member_epoch = -1, .topics.len = -1 };
 	} else {
-		q = node_sync_batch(r, side, broker, &single, 1, 1);
+		q = mirror_sync_batch(r, side, broker, &single, 1, 1);
 		q->group_id = g->name;
 		q->topics.len = -1;
 	}
@@ -253,10 +253,10 @@ node_sync_fetch_group(struct sync_round *r, enum sync_side side, int32_t broker,
 }
 
 void
-node_sync_read_offsets(struct sync_round *r)
+mirror_sync_read_offsets(struct sync_round *r)
 {
 	for (int share = 0; share < 2; share++)
 		SYNC_EACH(g, r->groups)
 			if (g->share == share)
-				node_sync_fetch_group(r, SYNC_SOURCE, g->broker, g);
+				mirror_sync_fetch_group(r, SYNC_SOURCE, g->broker, g);
 }

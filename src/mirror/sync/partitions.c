@@ -2,12 +2,12 @@
 #include "protocol/gen/describe_mirrors.h"
 #include "protocol/gen/list_offsets.h"
 #include "protocol/gen/offset_for_leader_epoch.h"
-#include "src/node/mirror_sync/round.h"
+#include "src/mirror/sync/round.h"
 
 enum { PER_REQUEST = 2000, RECORD_BYTES_MAX = 1 << 20, LATEST = -1, AS_CONSUMER = -1, AS_DEBUGGER = -2 };
 
 struct sync_leadership
-node_sync_leadership(struct sync_round *r, struct rk_uuid topic, int32_t index)
+mirror_sync_leadership(struct sync_round *r, struct rk_uuid topic, int32_t index)
 {
 	struct sync_leadership result = { .leader = -1, .epoch = -1 };
 	struct kp_partition_record p;
@@ -23,7 +23,7 @@ node_sync_leadership(struct sync_round *r, struct rk_uuid topic, int32_t index)
 static void
 store(struct sync_round *r, struct rk_str name, int32_t index, int16_t error, int64_t offset, int32_t epoch)
 {
-	struct sync_topic *t = r->queried == SYNC_LOCAL ? node_sync_local_topic(r, name) : node_sync_topic(r, name);
+	struct sync_topic *t = r->queried == SYNC_LOCAL ? mirror_sync_local_topic(r, name) : mirror_sync_topic(r, name);
 
 	if (t == NULL || index < 0 || index >= t->partitions.len || !t->partitions.at[index].asked)
 		return;
@@ -60,7 +60,7 @@ static void
 ask_end(struct sync_round *r, int32_t leader, struct rk_str name, int32_t index, bool stable)
 {
 	static const struct sync_api api = { KP_LIST_OFFSETS, 4, 7, 8, false, on_ends };
-	struct kp_list_offsets_req *q = node_sync_batch(r, r->queried, leader, &api, 1, PER_REQUEST);
+	struct kp_list_offsets_req *q = mirror_sync_batch(r, r->queried, leader, &api, 1, PER_REQUEST);
 
 	q->replica_id = r->queried == SYNC_LOCAL ? AS_DEBUGGER : AS_CONSUMER;
 	q->isolation_level = stable;
@@ -73,7 +73,7 @@ static void
 ask_epoch_end(struct sync_round *r, int32_t leader, struct rk_str name, int32_t index, int32_t epoch)
 {
 	static const struct sync_api api = { KP_OFFSET_FOR_LEADER_EPOCH, 2, -1, 8, false, on_epoch_ends };
-	struct kp_offset_for_leader_epoch_req *q = node_sync_batch(r, r->queried, leader, &api, 1, PER_REQUEST);
+	struct kp_offset_for_leader_epoch_req *q = mirror_sync_batch(r, r->queried, leader, &api, 1, PER_REQUEST);
 
 	q->replica_id = AS_CONSUMER;
 	if (q->topics.len == 0 || SYNC_LAST(q->topics).topic.at != name.at)
@@ -83,7 +83,7 @@ ask_epoch_end(struct sync_round *r, int32_t leader, struct rk_str name, int32_t 
 }
 
 void
-node_sync_query(struct sync_round *r, enum sync_side side, enum sync_query query)
+mirror_sync_query(struct sync_round *r, enum sync_side side, enum sync_query query)
 {
 	r->queried = side;
 	SYNC_TOPICS(t, r) {
@@ -92,7 +92,7 @@ node_sync_query(struct sync_round *r, enum sync_side side, enum sync_query query
 			struct sync_partition *p = &t->partitions.at[i];
 			if (!p->asked)
 				continue;
-			int32_t leader = side == SYNC_LOCAL ? node_sync_leadership(r, t->id, i).leader : p->leader;
+			int32_t leader = side == SYNC_LOCAL ? mirror_sync_leadership(r, t->id, i).leader : p->leader;
 			p->err = RK_LEADER_NOT_AVAILABLE;
 			if (leader >= 0 && query == SYNC_EPOCH_END)
 				ask_epoch_end(r, leader, name, i, p->epoch);
@@ -106,7 +106,7 @@ static void
 take_status(struct sync_round *r, struct sync_topic *t,
     const struct kp_describe_mirrors_res_mirrors_topics_partitions *from)
 {
-	struct sync_leadership local = node_sync_leadership(r, t->id, from->partition_index);
+	struct sync_leadership local = mirror_sync_leadership(r, t->id, from->partition_index);
 
 	if (local.leader != r->responder || local.epoch != from->leader_epoch)
 		return;
@@ -133,11 +133,11 @@ on_status(struct sync_round *r, void *arg, const void *request, const void *resp
 
 	(void)arg, (void)request;
 	if (res->error_code != 0)
-		node_sync_error(r, KP_PROBLEM_TOPIC, node_sync_print(r, "broker %" PRId32, r->responder),
+		mirror_sync_error(r, KP_PROBLEM_TOPIC, mirror_sync_print(r, "broker %" PRId32, r->responder),
 		    "describe the mirror's partitions", rk_err_of_wire(res->error_code));
 	SYNC_EACH(m, res->mirrors)
 		SYNC_EACH(from, m->topics) {
-			struct sync_topic *t = node_sync_local_topic(r, from->name);
+			struct sync_topic *t = mirror_sync_local_topic(r, from->name);
 			if (t != NULL && t->wanted && rk_uuid_eq(t->id, from->topic_id))
 				SYNC_EACH(p, from->partitions)
 					take_status(r, t, p);
@@ -145,7 +145,7 @@ on_status(struct sync_round *r, void *arg, const void *request, const void *resp
 }
 
 void
-node_sync_describe(struct sync_round *r)
+mirror_sync_describe(struct sync_round *r)
 {
 	static const struct sync_api api = { KP_DESCRIBE_MIRRORS, 0, -1, 2, false, on_status };
 	struct rk_set asked = rk_set_make(&r->arena, r->topic_index.len);
@@ -156,10 +156,10 @@ node_sync_describe(struct sync_round *r)
 		SYNC_EACH(p, t->partitions)
 			p->described = p->compared = p->aligned = p->settled = p->empty = p->failed = false;
 		for (int32_t i = 0; i < t->local_partitions; i++) {
-			int32_t leader = node_sync_leadership(r, t->id, i).leader;
+			int32_t leader = mirror_sync_leadership(r, t->id, i).leader;
 			if (leader < 0 || rk_set_seen(&asked, t->name, leader))
 				continue;
-			struct kp_describe_mirrors_req *q = node_sync_batch(r, SYNC_LOCAL, leader, &api, 1, PER_REQUEST);
+			struct kp_describe_mirrors_req *q = mirror_sync_batch(r, SYNC_LOCAL, leader, &api, 1, PER_REQUEST);
 			q->mirror = rk_str_of(r->mirror->name);
 			q->include_partitions = true;
 			q->topics.len = (int32_t)rk_max(q->topics.len, 0);

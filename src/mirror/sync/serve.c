@@ -1,24 +1,22 @@
 /* serve.c - SyncMirror requests: each waits for a round of its own, and gets that round's findings. */
-#include "src/node/mirror_sync/mirror_sync.h"
-#include "src/node/mirror_sync/round.h"
+#include "src/mirror/sync/round.h"
 
 enum { WAITERS_MAX = 32, DEFAULT_TIMEOUT_MS = 30000 };
 
-static enum api_fate
-refuse(struct api_call *c, enum rk_err err, struct rk_str message)
+static void
+refuse(const struct mirror_sync_call *c, enum rk_err err, struct rk_str message)
 {
 	struct kp_sync_mirror_res *res = c->res;
 
 	res->error_code = rk_err_wire(err);
 	res->error_message = message;
-	return API_NOW;
 }
 
 static void
-add_report(struct api_call *c, const struct sync_report *p)
+add_report(const struct mirror_sync_call *c, const struct sync_report *p)
 {
 	struct kp_sync_mirror_res *res = c->res;
-	struct rk_arena *a = &c->arena;
+	struct rk_arena *a = c->arena;
 
 	if (p == NULL || a->over)
 		return;
@@ -36,19 +34,19 @@ add_report(struct api_call *c, const struct sync_report *p)
 
 /* r is NULL for STATUS. A round's reports have moved to the mirror, except those that only concern its request. */
 static void
-add_status(struct api_call *c, const struct sync_mirror *m, const struct sync_round *r)
+add_status(const struct mirror_sync_call *c, const struct sync_mirror *m, const struct sync_round *r)
 {
 	struct kp_sync_mirror_res *res = c->res;
 	int64_t now = rk_now(m->node->env);
 
 	if (r == NULL ? m->cluster_id[0] != '\0' : r->connected) {
-		res->source_cluster_id = rk_arena_str(&c->arena, rk_str_of(m->cluster_id));
+		res->source_cluster_id = rk_arena_str(c->arena, rk_str_of(m->cluster_id));
 		res->source_brokers = m->brokers;
 	}
 	res->topics_age_ms = m->topics.good_ms < 0 ? -1 : now - m->topics.good_ms;
 	res->offsets_age_ms = m->offsets.good_ms < 0 || !m->conf.sync_group_offsets_enabled ? -1 : now - m->offsets.good_ms;
 	res->groups_synced = r != NULL && r->mode == KP_SYNC_CUTOVER ? r->groups_synced : m->groups_synced;
-	res->problems.at = rk_arena_get(&c->arena, SYNC_PHASES * (SYNC_PROBLEMS_MAX + 1), sizeof *res->problems.at);
+	res->problems.at = rk_arena_get(c->arena, SYNC_PHASES * (SYNC_PROBLEMS_MAX + 1), sizeof *res->problems.at);
 	for (int i = 0; i < SYNC_PHASES; i++) {
 		bool own = r != NULL && (r->report[i] != NULL || r->mode == KP_SYNC_PLAN
 		    || (r->mode == KP_SYNC_CUTOVER && i == SYNC_OFFSETS));
@@ -65,10 +63,10 @@ by_name(const void *a, const void *b)
 }
 
 static void
-add_topics(struct api_call *c, const struct sync_round *r)
+add_topics(const struct mirror_sync_call *c, const struct sync_round *r)
 {
 	struct kp_sync_mirror_res *res = c->res;
-	struct rk_arena *a = &c->arena;
+	struct rk_arena *a = c->arena;
 
 	res->topics.at = rk_arena_get(a, (size_t)r->topic_index.len, sizeof *res->topics.at);
 	if (a->over)
@@ -90,39 +88,36 @@ finish(struct sync_waiter *w)
 	if (m->round != NULL && m->round->waiter == w)
 		m->round->waiter = NULL;
 	rk_list_del(&w->link);
-	rk_timer_stop(&m->node->timers, &w->deadline);
-	m->node->sync->waiters--;
+	rk_timer_stop(m->node->timers, &w->deadline);
+	m->sync->waiters--;
 	if (m->trial)
-		node_sync_wake(m, 0);
-	if (w->call->arena.over)
-		w->call->fate = API_CLOSE;
-	w->call->abandon = NULL;
-	api_finish(w->call);
+		mirror_sync_wake(m, 0);
+	m->node->respond(w->call.arg);
 }
 
 void
-node_sync_respond(struct sync_waiter *w, const struct sync_round *r)
+mirror_sync_respond(struct sync_waiter *w, const struct sync_round *r)
 {
-	add_status(w->call, w->mirror, r);
+	add_status(&w->call, w->mirror, r);
 	if (r->aborted.len > 0)
-		refuse(w->call, r->arena.refused ? RK_REQUEST_TIMED_OUT : RK_INVALID_CONFIG,
-		    rk_arena_str(&w->call->arena, r->aborted));
+		refuse(&w->call, r->arena.refused ? RK_REQUEST_TIMED_OUT : RK_INVALID_CONFIG,
+		    rk_arena_str(w->call.arena, r->aborted));
 	else if (r->mode != KP_SYNC_CHECK)
-		add_topics(w->call, r);
+		add_topics(&w->call, r);
 	finish(w);
 }
 
 void
-node_sync_dismiss(struct sync_waiter *w, enum rk_err err, const char *message)
+mirror_sync_dismiss(struct sync_waiter *w, enum rk_err err, const char *message)
 {
-	refuse(w->call, err, rk_str_of(message));
+	refuse(&w->call, err, rk_str_of(message));
 	finish(w);
 }
 
-static void
-on_abandon(struct api_call *c)
+void
+mirror_sync_abandon(struct sync_waiter *w)
 {
-	node_sync_dismiss(c->wait, RK_REQUEST_TIMED_OUT, NULL);
+	mirror_sync_dismiss(w, RK_REQUEST_TIMED_OUT, NULL);
 }
 
 static void
@@ -130,58 +125,62 @@ on_deadline(struct rk_timer *t, int64_t now)
 {
 	struct sync_waiter *w = rk_of(t, struct sync_waiter, deadline);
 	const struct sync_round *r = w->mirror->round;
-	const struct kp_sync_mirror_res *res = w->call->res;
+	const struct kp_sync_mirror_res *res = w->call.res;
 
 	(void)now;
-	add_status(w->call, w->mirror, r != NULL && r->waiter == w ? r : NULL);
+	add_status(&w->call, w->mirror, r != NULL && r->waiter == w ? r : NULL);
 	if (w->mirror->trial && res->problems.len > 0 && res->source_cluster_id.len < 0)
 		finish(w); /* the servers that did not respond say more than a timeout */
 	else
-		node_sync_dismiss(w, RK_REQUEST_TIMED_OUT, "The sync with the source did not finish in time. Check the "
+		mirror_sync_dismiss(w, RK_REQUEST_TIMED_OUT, "The sync with the source did not finish in time. Check the "
 		    "mirror's problems with --describe, or try again with a longer timeout.");
 }
 
-static enum api_fate
-refuse_mirror(struct api_call *c, struct rk_str name)
+static void
+refuse_mirror(const struct mirror_sync_call *c, const struct meta_view *view, struct rk_str name)
 {
 	struct conf_mirror conf;
 	struct rk_str why;
 
-	if (meta_mirror_conf(&c->view, name, &c->arena, &conf, &why))
-		return refuse(c, RK_NOT_COORDINATOR, rk_lit("This broker does not coordinate the mirror. Try again."));
-	return refuse(c, meta_mirror_exists(&c->view, name) ? RK_INVALID_CONFIG : RK_RESOURCE_NOT_FOUND, why);
+	if (meta_mirror_conf(view, name, c->arena, &conf, &why))
+		refuse(c, RK_NOT_COORDINATOR, rk_lit("This broker does not coordinate the mirror. Try again."));
+	else
+		refuse(c, meta_mirror_exists(view, name) ? RK_INVALID_CONFIG : RK_RESOURCE_NOT_FOUND, why);
 }
 
-enum api_fate
-node_sync_serve(struct api_call *c, const struct conf_mirror *check)
+struct sync_waiter *
+mirror_sync_serve(struct mirror_sync *s, const struct meta_view *view, struct mirror_sync_call c,
+    const struct conf_mirror *check)
 {
-	const struct kp_sync_mirror_req *q = c->req;
-	struct node *n = rk_of(c->shared, struct node, shared);
-	struct node_sync *s = node_sync_get(n);
+	const struct kp_sync_mirror_req *q = c.req;
 
 	if (s->reconcile.place != 0)
-		node_sync_reconcile(s, &c->view);
-	struct sync_mirror *m = node_sync_find(s, q->mirror);
-	if (check == NULL && m == NULL)
-		return refuse_mirror(c, q->mirror);
-	if (q->mode == KP_SYNC_STATUS) {
-		add_status(c, m, NULL);
-		return c->arena.over ? API_CLOSE : API_NOW;
+		mirror_sync_reconcile(s, view);
+	struct sync_mirror *m = mirror_sync_find(s, q->mirror);
+	if (check == NULL && m == NULL) {
+		refuse_mirror(&c, view, q->mirror);
+		return NULL;
 	}
-	if (s->waiters >= WAITERS_MAX)
-		return refuse(c, RK_THROTTLING_QUOTA_EXCEEDED, rk_arena_print(&c->arena, "%d mirror requests are already "
-		    "waiting on this broker. Try again later.", WAITERS_MAX));
-	struct sync_waiter *w = rk_arena_get(&c->arena, 1, sizeof *w);
-	if (w == NULL || (check != NULL && (m = node_sync_mirror_new(s, q->mirror, check)) == NULL))
-		return API_CLOSE;
+	if (q->mode == KP_SYNC_STATUS) {
+		add_status(&c, m, NULL);
+		return NULL;
+	}
+	if (s->waiters >= WAITERS_MAX) {
+		refuse(&c, RK_THROTTLING_QUOTA_EXCEEDED, rk_arena_print(c.arena, "%d mirror requests are already waiting on "
+		    "this broker. Try again later.", WAITERS_MAX));
+		return NULL;
+	}
+	struct sync_waiter *w = rk_arena_get(c.arena, 1, sizeof *w);
+	if (w == NULL || (check != NULL && (m = mirror_sync_mirror_new(s, q->mirror, check)) == NULL)) {
+		refuse(&c, RK_UNKNOWN_SERVER_ERROR, rk_lit("The broker has no memory for the request. Try again later."));
+		return NULL;
+	}
 	m->trial = check != NULL;
-	*w = (struct sync_waiter){ .mirror = m, .call = c, .due_ms = rk_now(n->env),
+	*w = (struct sync_waiter){ .mirror = m, .call = c, .due_ms = rk_now(s->node.env),
 		.deadline = { .at_ms = INT64_MAX, .fire = on_deadline } };
-	rk_timer_set(&n->timers, &w->deadline, w->due_ms + (q->timeout_ms > 0 ? q->timeout_ms : DEFAULT_TIMEOUT_MS));
+	rk_timer_set(s->node.timers, &w->deadline, w->due_ms + (q->timeout_ms > 0 ? q->timeout_ms : DEFAULT_TIMEOUT_MS));
 	rk_list_add(&m->waiters, &w->link);
 	s->waiters++;
-	c->wait = w;
-	c->abandon = on_abandon;
-	node_sync_wake(m, 0);
-	return API_LATER;
+	mirror_sync_wake(m, 0);
+	return w;
 }

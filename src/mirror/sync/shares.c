@@ -6,7 +6,7 @@
 #include "protocol/gen/find_coordinator.h"
 #include "protocol/gen/read_share_group_state.h"
 #include "src/coord/share/share.h"
-#include "src/node/mirror_sync/round.h"
+#include "src/mirror/sync/round.h"
 
 enum { SHARE_KEY_TYPE = 2, MEMO_MAX = 100000 };
 
@@ -25,7 +25,7 @@ succeeded(struct sync_round *r, const struct sync_offset *o, int16_t error)
 	enum rk_err err = rk_err_of_wire(error);
 
 	if (rk_err_retriable(err) && err != RK_FENCED_LEADER_EPOCH)
-		node_sync_error(r, KP_PROBLEM_OFFSETS, o->share->group, "read the share group's state at the source", err);
+		mirror_sync_error(r, KP_PROBLEM_OFFSETS, o->share->group, "read the share group's state at the source", err);
 	o->share->denied = err == RK_CLUSTER_AUTHORIZATION_FAILED;
 	return err == RK_OK;
 }
@@ -80,7 +80,7 @@ find_coordinator(struct sync_round *r, const struct sync_group *g, struct sync_o
 	q->key_type = SHARE_KEY_TYPE;
 	*SYNC_ADD(r, q->coordinator_keys) = rk_arena_print(&r->arena, "%s:%s:%" PRId32, g->name.at,
 	    rk_uuid_text(o->topic->source_id, id), o->partition);
-	node_sync_send(r, SYNC_SOURCE, g->broker, &find_api, q, o);
+	mirror_sync_send(r, SYNC_SOURCE, g->broker, &find_api, q, o);
 }
 
 /* A higher leader epoch would be stored, and could fence the partition's leader. The stored one changes nothing. */
@@ -93,7 +93,7 @@ read_state(struct sync_round *r, const struct sync_group *g, struct sync_offset 
 	SYNC_ADD(r, q->topics)->topic_id = o->topic->source_id;
 	*SYNC_ADD(r, q->topics.at->partitions)
 	    = (struct kp_read_share_group_state_req_topics_partitions){ o->partition, o->summary.leader_epoch };
-	node_sync_send(r, SYNC_SOURCE, o->share->coordinator, &state_api, q, o);
+	mirror_sync_send(r, SYNC_SOURCE, o->share->coordinator, &state_api, q, o);
 }
 
 static void
@@ -106,12 +106,12 @@ select_partition(struct sync_round *r, const struct sync_group *g, struct sync_o
 	o->share = SYNC_NEW(r, struct sync_share);
 	*o->share = (struct sync_share){ g->name, o->source.offset, complete - lag, .coordinator = -1 };
 	partition_of(o)->asked = true;
-	if (o->summary.lag != 0 && o->summary.leader_epoch >= 0 && node_sync_supports(r, g->broker, &state_api))
+	if (o->summary.lag != 0 && o->summary.leader_epoch >= 0 && mirror_sync_supports(r, g->broker, &state_api))
 		find_coordinator(r, g, o);
 }
 
 void
-node_sync_select_shares(struct sync_round *r)
+mirror_sync_select_shares(struct sync_round *r)
 {
 	SYNC_TOPICS(t, r)
 		SYNC_EACH(p, t->partitions)
@@ -121,12 +121,12 @@ node_sync_select_shares(struct sync_round *r)
 			if (g->share && rk_str_is(g->state, "Empty") && o->topic->verdict == KP_VERDICT_CAUGHT_UP
 			    && o->partition < o->topic->partitions.len && !r->arena.over)
 				select_partition(r, g, o);
-	node_sync_query(r, SYNC_SOURCE, SYNC_END);
+	mirror_sync_query(r, SYNC_SOURCE, SYNC_END);
 }
 
 /* A lag can refer to an outdated end, for example a new leader's. So it is read again after the leader's end. */
 void
-node_sync_read_shares(struct sync_round *r)
+mirror_sync_read_shares(struct sync_round *r)
 {
 	const struct sync_group *last = NULL;
 
@@ -134,7 +134,7 @@ node_sync_read_shares(struct sync_round *r)
 		if (o->share->coordinator >= 0 && !r->arena.over)
 			read_state(r, g, o);
 		if (g != last)
-			node_sync_fetch_group(r, SYNC_SOURCE, g->broker, g);
+			mirror_sync_fetch_group(r, SYNC_SOURCE, g->broker, g);
 		last = g;
 	}
 }
@@ -149,10 +149,10 @@ fingerprint(const struct sync_group *g, const struct sync_offset *o, int64_t adv
 }
 
 bool
-node_sync_share_advanced(const struct sync_round *r, const struct sync_group *g, const struct sync_offset *o)
+mirror_sync_share_advanced(const struct sync_round *r, const struct sync_group *g, const struct sync_offset *o)
 {
 	return g->share && r->mode != KP_SYNC_CUTOVER
-	    && node_sync_memo_has(&r->mirror->advanced_shares, fingerprint(g, o, o->local.offset));
+	    && mirror_sync_memo_has(&r->mirror->advanced_shares, fingerprint(g, o, o->local.offset));
 }
 
 static void
@@ -175,28 +175,28 @@ advance_group(struct sync_round *r, const struct sync_group *g, struct sync_memo
 			s->repeats = 0;
 		}
 		rk_assert(s->start >= o->source.offset && s->start <= p->end);
-		if (!node_sync_memo_has(&r->mirror->advanced_shares, fingerprint(g, o, s->start)))
+		if (!mirror_sync_memo_has(&r->mirror->advanced_shares, fingerprint(g, o, s->start)))
 			*SYNC_ADD(r, *added) = fingerprint(g, o, s->start);
 		o->source.offset = s->start;
 		repeats += rk_min(s->repeats, INT64_MAX - repeats);
 		denied |= s->denied;
 	}
 	if (repeats > 0)
-		node_sync_problem(r, KP_PROBLEM_REDELIVERY, g->name, "The share group gets up to %" PRId64 " acknowledged "
+		mirror_sync_problem(r, KP_PROBLEM_REDELIVERY, g->name, "The share group gets up to %" PRId64 " acknowledged "
 		    "record%s again in this cluster. To avoid that, let a share group reach a lag of 0 before its cut-over%s.",
 		    repeats, repeats == 1 ? "" : "s", denied ? ", or grant the mirror ClusterAction at the source" : "");
 }
 
 void
-node_sync_advance_shares(struct sync_round *r)
+mirror_sync_advance_shares(struct sync_round *r)
 {
 	struct sync_memo *memo = &r->mirror->advanced_shares, all = { 0 };
 
 	if (memo->len > MEMO_MAX)
-		node_sync_memo_keep(memo, all);
+		mirror_sync_memo_keep(memo, all);
 	SYNC_EACH(g, r->groups)
 		advance_group(r, g, &all);
 	SYNC_EACH(earlier, *memo) /* the cut-over of other topics may be in progress */
 		*SYNC_ADD(r, all) = *earlier;
-	node_sync_memo_keep(memo, all);
+	mirror_sync_memo_keep(memo, all);
 }

@@ -1,5 +1,5 @@
 /* rules.c - the rules for topic names, loops, configs and offsets; see rules.h. */
-#include "src/node/mirror_sync/rules.h"
+#include "src/mirror/sync/rules.h"
 #include "base/formats/escape.h"
 #include "src/config/mirror.h"
 
@@ -35,7 +35,7 @@ add_name(struct sync_patterns *p, struct rk_str pattern)
 }
 
 void
-node_sync_patterns_add(struct sync_patterns *p, struct rk_str pattern)
+mirror_sync_patterns_add(struct sync_patterns *p, struct rk_str pattern)
 {
 	struct rk_str why = RK_STR_NULL;
 
@@ -47,17 +47,17 @@ node_sync_patterns_add(struct sync_patterns *p, struct rk_str pattern)
 }
 
 void
-node_sync_patterns_init(struct sync_patterns *p, struct rk_arena *arena, struct rk_str list)
+mirror_sync_patterns_init(struct sync_patterns *p, struct rk_arena *arena, struct rk_str list)
 {
 	struct rk_str pattern;
 
 	*p = (struct sync_patterns){ .arena = arena };
 	while (conf_mirror_next_pattern(&list, &pattern))
-		node_sync_patterns_add(p, pattern);
+		mirror_sync_patterns_add(p, pattern);
 }
 
 bool
-node_sync_patterns_match(struct sync_patterns *p, struct rk_str name)
+mirror_sync_patterns_match(struct sync_patterns *p, struct rk_str name)
 {
 	bool match = p->count > 0 && meta_patterns_match(&p->compiled, name);
 
@@ -67,20 +67,20 @@ node_sync_patterns_match(struct sync_patterns *p, struct rk_str name)
 }
 
 void
-node_sync_patterns_free(struct sync_patterns *p)
+mirror_sync_patterns_free(struct sync_patterns *p)
 {
 	meta_patterns_free(&p->compiled);
 }
 
 bool
-node_sync_prefix_at(struct rk_str name, int32_t at, struct rk_str prefix)
+mirror_sync_prefix_at(struct rk_str name, int32_t at, struct rk_str prefix)
 {
 	return prefix.len > 0 && rk_str_has_prefix(rk_str_from(name, at), prefix)
 	    && (at == 0 || is_separator(name.at[at - 1]) || !is_separator(prefix.at[prefix.len - 1]));
 }
 
 const char *
-node_sync_loop(const struct sync_origin *o, struct rk_str name, struct rk_str prefix, struct rk_str cluster_id)
+mirror_sync_loop(const struct sync_origin *o, struct rk_str name, struct rk_str prefix, struct rk_str cluster_id)
 {
 	if (o->active && rk_str_eq(o->cluster_id, cluster_id))
 		return "The source topic is a mirror of this cluster, so it would loop.";
@@ -113,7 +113,7 @@ keeps_same_data(const struct conf_topic *a, const struct conf_topic *b)
 }
 
 enum sync_config_action
-node_sync_config_action(const struct conf_topic *defaults, struct conf_pair source, bool overridden,
+mirror_sync_config_action(const struct conf_topic *defaults, struct conf_pair source, bool overridden,
     struct rk_str local)
 {
 	bool copied = overridden || guards_data(source.name);
@@ -136,7 +136,7 @@ node_sync_config_action(const struct conf_topic *defaults, struct conf_pair sour
 
 /* Java's consumer waits until the partition has reached the committed epoch. */
 struct sync_commit
-node_sync_clamp(struct sync_commit c, int64_t high_watermark, int32_t leader_epoch)
+mirror_sync_clamp(struct sync_commit c, int64_t high_watermark, int32_t leader_epoch)
 {
 	if (c.offset > high_watermark || c.epoch > leader_epoch || c.epoch < 0)
 		c.epoch = -1;

@@ -1,7 +1,7 @@
 /* source.c - connects to the source, verifies its cluster ID, and reads its brokers and topics. */
 #include "base/formats/escape.h"
 #include "protocol/gen/metadata.h"
-#include "src/node/mirror_sync/round.h"
+#include "src/mirror/sync/round.h"
 
 enum { ATTEMPTS_MAX = 16, NAME_MAX_LEN = 249, TOPICS_PER_REQUEST = 2000 };
 enum { WITH_EPOCHS = 7 }; /* the Metadata version of Kafka 2.1 */
@@ -12,24 +12,24 @@ is_source(struct sync_round *r, const struct kp_metadata_res *res)
 	struct rk_str id = res->cluster_id, expected = r->connected ? r->cluster_id : r->conf->source_cluster_id;
 
 	if (res->error_code != 0 || res->brokers.len == 0)
-		node_sync_problem(r, KP_PROBLEM_UNREACHABLE, rk_lit("source"), "The source lists no brokers. It may still be "
+		mirror_sync_problem(r, KP_PROBLEM_UNREACHABLE, rk_lit("source"), "The source lists no brokers. It may still be "
 		    "starting.");
 	else if (res->brokers.len > SYNC_BROKERS_MAX)
-		node_sync_problem(r, KP_PROBLEM_UNREACHABLE, rk_lit("source"), "The source lists more than %d brokers, which "
+		mirror_sync_problem(r, KP_PROBLEM_UNREACHABLE, rk_lit("source"), "The source lists more than %d brokers, which "
 		    "is not supported.", SYNC_BROKERS_MAX);
 	else if (id.len <= 0 || (size_t)id.len >= sizeof r->mirror->cluster_id || !rk_all_printable(id))
-		node_sync_problem(r, KP_PROBLEM_CLUSTER_ID, rk_lit("source"), "The source has no valid cluster ID. Check "
+		mirror_sync_problem(r, KP_PROBLEM_CLUSTER_ID, rk_lit("source"), "The source has no valid cluster ID. Check "
 		    "bootstrap.servers.");
 	else if (rk_str_is(id, r->node->cluster_id))
-		node_sync_problem(r, KP_PROBLEM_CLUSTER_ID, id, "The source has this cluster's own ID. Check "
+		mirror_sync_problem(r, KP_PROBLEM_CLUSTER_ID, id, "The source has this cluster's own ID. Check "
 		    "bootstrap.servers and the source's advertised.listeners.");
 	else if (expected.len > 0 && !rk_str_eq(id, expected))
-		node_sync_problem(r, KP_PROBLEM_CLUSTER_ID, id, "The source's cluster ID is %.*s instead of %.*s. Check "
+		mirror_sync_problem(r, KP_PROBLEM_CLUSTER_ID, id, "The source's cluster ID is %.*s instead of %.*s. Check "
 		    "bootstrap.servers and the source's advertised.listeners; another cluster needs a new mirror.",
 		    SYNC_TEXT(id), SYNC_TEXT(expected));
 	else
 		return true;
-	node_sync_reject(r, r->responder);
+	mirror_sync_reject(r, r->responder);
 	return false;
 }
 
@@ -43,8 +43,8 @@ on_brokers(struct sync_round *r, void *arg, const void *request, const void *res
 	if (!is_source(r, res) || r->connected)
 		return;
 	r->connected = true;
-	r->cluster_id = node_sync_copy(r, res->cluster_id);
-	node_remote_learn(m->remote, res);
+	r->cluster_id = mirror_sync_copy(r, res->cluster_id);
+	r->node->source_learn(m->remote, res);
 	SYNC_EACH(b, res->brokers)
 		if (b->node_id >= 0)
 			*SYNC_ADD(r, r->brokers) = b->node_id;
@@ -55,7 +55,7 @@ on_brokers(struct sync_round *r, void *arg, const void *request, const void *res
 	for (int32_t i = 0; i < m->brokers && i < SYNC_FALLBACKS_MAX; i++)
 		m->fallbacks[i] = r->brokers.at[i];
 	/* One working bootstrap server is enough. */
-	node_sync_report_free(r->report[SYNC_CONNECTION]);
+	mirror_sync_report_free(r->report[SYNC_CONNECTION]);
 	r->report[SYNC_CONNECTION] = NULL;
 	r->incomplete[SYNC_CONNECTION] = false;
 }
@@ -65,11 +65,11 @@ ask_brokers(struct sync_round *r, int32_t broker)
 {
 	static const struct sync_api api = { KP_METADATA, WITH_EPOCHS, -1, 1, true, on_brokers };
 
-	node_sync_send(r, SYNC_SOURCE, broker, &api, SYNC_NEW(r, struct kp_metadata_req), NULL);
+	mirror_sync_send(r, SYNC_SOURCE, broker, &api, SYNC_NEW(r, struct kp_metadata_req), NULL);
 }
 
 void
-node_sync_connect(struct sync_round *r)
+mirror_sync_connect(struct sync_round *r)
 {
 	struct sync_mirror *m = r->mirror;
 	struct rk_str servers = r->conf->bootstrap_servers, host, why;
@@ -77,9 +77,9 @@ node_sync_connect(struct sync_round *r)
 	uint16_t port;
 
 	if (m->remote == NULL)
-		m->remote = node_remote_new(r->node, rk_str_of(m->name), r->conf, &r->arena, &why);
+		m->remote = r->node->source_new(r->node->arg, rk_str_of(m->name), r->conf, &r->arena, &why);
 	if (m->remote == NULL) {
-		node_sync_problem(r, KP_PROBLEM_AUTHENTICATION, node_sync_print(r, "broker %" PRId32, r->node->conf->node_id),
+		mirror_sync_problem(r, KP_PROBLEM_AUTHENTICATION, mirror_sync_print(r, "broker %" PRId32, r->node->conf->node_id),
 		    "The connection settings are unusable: %.*s", SYNC_TEXT(why));
 		return;
 	}
@@ -89,16 +89,16 @@ node_sync_connect(struct sync_round *r)
 	if (r->connected || r->pass >= rk_min(candidates, ATTEMPTS_MAX))
 		return;
 	if (r->pass > 0)
-		node_sync_drop_server(r); /* a new link takes the next bootstrap server */
+		mirror_sync_drop_server(r); /* a new link takes the next bootstrap server */
 	m->candidate = (m->candidate + (r->pass > 0)) % candidates;
-	m->server = m->candidate < bootstraps ? NODE_ANY_BROKER : m->fallbacks[m->candidate - bootstraps];
+	m->server = m->candidate < bootstraps ? MIRROR_ANY_BROKER : m->fallbacks[m->candidate - bootstraps];
 	ask_brokers(r, r->mirror->server);
 	r->again = true;
 }
 
 /* An advertised address can be unreachable from here, or belong to another cluster. */
 void
-node_sync_verify_brokers(struct sync_round *r)
+mirror_sync_verify_brokers(struct sync_round *r)
 {
 	SYNC_EACH(broker, r->brokers)
 		ask_brokers(r, *broker);
@@ -116,7 +116,7 @@ take_partitions(struct sync_round *r, struct sync_topic *t, const struct kp_meta
 	t->source_id = from->topic_id;
 	t->source_replicas = INT16_MAX;
 	t->partitions.len = from->partitions.len;
-	t->partitions.at = node_sync_alloc(r, (size_t)t->partitions.len * sizeof *t->partitions.at);
+	t->partitions.at = mirror_sync_alloc(r, (size_t)t->partitions.len * sizeof *t->partitions.at);
 	SYNC_EACH(p, t->partitions)
 		p->leader = -1;
 	SYNC_EACH(p, from->partitions) {
@@ -150,18 +150,19 @@ watch_coordinators(struct sync_round *r, const struct kp_metadata_res_topics *fr
 static struct sync_topic *
 select_topic(struct sync_round *r, const struct kp_metadata_res_topics *from)
 {
-	struct sync_topic *t = node_sync_topic(r, from->name);
+	struct sync_topic *t = mirror_sync_topic(r, from->name);
 
 	if (t != NULL || from->is_internal)
 		return t;
-	bool started = node_sync_patterns_match(&r->started, from->name);
-	bool asked = node_sync_patterns_match(&r->asked, from->name);
-	if (!started && !asked && !node_sync_surveys(r))
+	bool started = mirror_sync_patterns_match(&r->started, from->name);
+	bool asked = mirror_sync_patterns_match(&r->asked, from->name);
+	if (!started && !asked && !mirror_sync_surveys(r))
 		return NULL;
-	bool allowed = node_sync_patterns_match(&r->include, from->name) && !node_sync_patterns_match(&r->exclude, from->name);
+	bool allowed = mirror_sync_patterns_match(&r->include, from->name)
+	    && !mirror_sync_patterns_match(&r->exclude, from->name);
 	if (!allowed && !asked)
 		return NULL;
-	t = node_sync_topic_add(r, from->name);
+	t = mirror_sync_topic_add(r, from->name);
 	t->started = started;
 	t->excluded = !allowed;
 	if (t->excluded) {
@@ -198,19 +199,19 @@ on_topics(struct sync_round *r, void *arg, const void *request, const void *resp
 		if (is_usable(from))
 			take_partitions(r, t, from);
 		else
-			node_sync_error(r, KP_PROBLEM_TOPIC, t->name, "read the topic's metadata at the source",
+			mirror_sync_error(r, KP_PROBLEM_TOPIC, t->name, "read the topic's metadata at the source",
 			    from->error_code == 0 ? RK_LEADER_NOT_AVAILABLE : rk_err_of_wire(from->error_code));
 	}
 }
 
 void
-node_sync_list_topics(struct sync_round *r)
+mirror_sync_list_topics(struct sync_round *r)
 {
 	static const struct sync_api api = { KP_METADATA, WITH_EPOCHS, -1, 1, false, on_topics };
 	struct kp_metadata_req *q = SYNC_NEW(r, struct kp_metadata_req);
 
 	q->topics.len = -1;
-	node_sync_send(r, SYNC_SOURCE, r->mirror->server, &api, q, NULL);
+	mirror_sync_send(r, SYNC_SOURCE, r->mirror->server, &api, q, NULL);
 }
 
 static void
@@ -222,13 +223,13 @@ on_refresh(struct sync_round *r, void *arg, const void *request, const void *res
 	if (!is_source(r, res))
 		return;
 	SYNC_EACH(from, res->topics) {
-		struct sync_topic *t = node_sync_topic(r, from->name);
+		struct sync_topic *t = mirror_sync_topic(r, from->name);
 		watch_coordinators(r, from);
 		if (t == NULL || !is_usable(from) || r->arena.over)
 			continue;
 		if (t->partitions.len == 0)
 			take_partitions(r, t, from);
-		t->unchanged = node_sync_same_source(t) && rk_uuid_eq(t->source_id, from->topic_id)
+		t->unchanged = mirror_sync_same_source(t) && rk_uuid_eq(t->source_id, from->topic_id)
 		    && t->partitions.len == from->partitions.len;
 	}
 }
@@ -237,14 +238,14 @@ static void
 refresh_one(struct sync_round *r, struct rk_str name)
 {
 	static const struct sync_api api = { KP_METADATA, WITH_EPOCHS, -1, 8, false, on_refresh };
-	struct kp_metadata_req *q = node_sync_batch(r, SYNC_SOURCE, r->mirror->server, &api, 1, TOPICS_PER_REQUEST);
+	struct kp_metadata_req *q = mirror_sync_batch(r, SYNC_SOURCE, r->mirror->server, &api, 1, TOPICS_PER_REQUEST);
 
 	q->allow_auto_topic_creation = false;
 	SYNC_ADD(r, q->topics)->name = name;
 }
 
 void
-node_sync_refresh(struct sync_round *r)
+mirror_sync_refresh(struct sync_round *r)
 {
 	SYNC_TOPICS(t, r) {
 		t->unchanged = false;

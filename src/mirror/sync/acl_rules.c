@@ -3,7 +3,7 @@
  * The name and the principal are regular expressions. A field that is missing, empty, * or .* matches everything. */
 #include "base/formats/escape.h"
 #include "src/config/mirror.h"
-#include "src/node/mirror_sync/rules.h"
+#include "src/mirror/sync/rules.h"
 
 struct sync_acl_rule {
 	struct sync_acl_rule *next;
@@ -12,7 +12,7 @@ struct sync_acl_rule {
 };
 
 const char *
-node_sync_acl_type(int kind)
+mirror_sync_acl_type(int kind)
 {
 	static const char *const names[ACCESS_KINDS] = { [ACCESS_TOPIC] = "TOPIC", "GROUP", "CLUSTER", "TRANSACTIONAL_ID",
 		"DELEGATION_TOKEN", "USER" };
@@ -66,7 +66,7 @@ number_of(struct rk_str text, const char *(*name)(int), int from, int end)
 static bool
 parse(struct sync_acl_rule *rule, struct rk_str text, struct rk_arena *a, struct rk_str *why)
 {
-	rule->kind = number_of(next_field(&text), node_sync_acl_type, ACCESS_TOPIC, ACCESS_KINDS);
+	rule->kind = number_of(next_field(&text), mirror_sync_acl_type, ACCESS_TOPIC, ACCESS_KINDS);
 	struct rk_str name = next_field(&text);
 	rule->op = number_of(next_field(&text), access_op_name, ACCESS_ALL, ACCESS_OPS);
 	rule->permission = number_of(next_field(&text), permission_name, ACCESS_DENY, ACCESS_ALLOW + 1);
@@ -79,7 +79,7 @@ parse(struct sync_acl_rule *rule, struct rk_str text, struct rk_arena *a, struct
 }
 
 void
-node_sync_acl_rules_init(struct sync_acl_rules *rules, struct rk_arena *a, struct rk_str list)
+mirror_sync_acl_rules_init(struct sync_acl_rules *rules, struct rk_arena *a, struct rk_str list)
 {
 	struct rk_str text, why;
 
@@ -126,7 +126,7 @@ matches(struct sync_acl_rules *rules, const struct access_acl *a, bool needs_typ
 /* The source's administrators and brokers get no rights on this cluster unless a rule names the type. Rights on
  * users and delegation tokens count as such, because they give access to a super user's token. */
 bool
-node_sync_acl_selected(struct sync_acl_rules *include, struct sync_acl_rules *exclude, const struct access_acl *a)
+mirror_sync_acl_selected(struct sync_acl_rules *include, struct sync_acl_rules *exclude, const struct access_acl *a)
 {
 	bool administrative = a->kind != ACCESS_TOPIC && a->kind != ACCESS_GROUP && a->kind != ACCESS_TRANSACTIONAL_ID;
 
@@ -134,7 +134,7 @@ node_sync_acl_selected(struct sync_acl_rules *include, struct sync_acl_rules *ex
 }
 
 void
-node_sync_acl_rules_free(struct sync_acl_rules *rules)
+mirror_sync_acl_rules_free(struct sync_acl_rules *rules)
 {
 	for (struct sync_acl_rule *r = rules->first; r != NULL; r = r->next) {
 		meta_patterns_free(&r->name);
