@@ -1,6 +1,7 @@
 /* sync.c - implements struct mirror_sync_node, and passes events and SyncMirror requests to the mirror coordinator. */
 #include "src/mirror/sync/sync.h"
 #include "base/mem.h"
+#include "src/access/acl.h"
 #include "src/node/controller/controller.h"
 #include "src/node/inside.h"
 #include "src/node/mirror/mirror.h"
