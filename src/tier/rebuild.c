@@ -9,7 +9,7 @@
 #include "protocol/gen/offset_for_leader_epoch.h"
 #include "src/tier/inside.h"
 
-enum { EARLIEST = -2, EARLIEST_LOCAL = -4, EARLIEST_PENDING_UPLOAD = -6 };
+enum { EARLIEST = -2, EARLIEST_LOCAL = -4, EARLIEST_PENDING_UPLOAD = -6, WHY_MAX = 200 };
 
 struct tier_rebuild {
 	struct tier_replica *replica;
@@ -143,6 +143,21 @@ ask_leader(struct tier_rebuild *b, int16_t key, int16_t version, const void *req
 		tier_rebuild_cancel(b->replica);
 }
 
+/* Retriable errors are normal during a change of leader. True: the rebuild has ended. */
+static bool
+refused(struct tier_rebuild *b, const char *request, int16_t code)
+{
+	enum rk_err err = rk_err_of_wire(code);
+	char why[WHY_MAX];
+
+	if (err == RK_OK || rk_err_retriable(err))
+		return false;
+	snprintf(why, sizeof why, "broker %d refused %s with %s%s", b->call.broker, request, rk_err_name(err),
+	    err == RK_TOPIC_AUTHORIZATION_FAILED ? "; grant the brokers' principal Describe on the topic" : "");
+	fail(b, RK_OBJECT_OK, why);
+	return true;
+}
+
 static bool
 precedes(const struct st_remote_segment *a, const struct st_remote_segment *b)
 {
@@ -160,6 +175,8 @@ on_checked(struct tier_call *call, enum rk_err err, const void *response)
 	    err == RK_OK && res->topics.len == 1 && res->topics.at[0].partitions.len == 1
 	    ? res->topics.at[0].partitions.at : NULL;
 
+	if (o != NULL && refused(b, "OffsetForLeaderEpoch", o->error_code))
+		return;
 	if (o == NULL || o->error_code != 0) {
 		RK_RARE("tier: the leader does not confirm a segment's epoch");
 		tier_rebuild_cancel(b->replica);
@@ -205,11 +222,13 @@ on_listed(struct tier_call *call, enum rk_err err, const void *response)
 {
 	struct tier_rebuild *b = rk_of(call, struct tier_rebuild, call);
 	const struct kp_list_offsets_res *res = response;
-	int64_t offset = -1, asked = b->list_partition.timestamp;
+	const struct kp_list_offsets_res_topics_partitions *o =
+	    err == RK_OK && res->topics.len == 1 && res->topics.at[0].partitions.len == 1
+	    ? res->topics.at[0].partitions.at : NULL;
+	int64_t offset = o != NULL && o->error_code == 0 ? o->offset : -1, asked = b->list_partition.timestamp;
 
-	if (err == RK_OK && res->topics.len == 1 && res->topics.at[0].partitions.len == 1
-	    && res->topics.at[0].partitions.at[0].error_code == 0)
-		offset = res->topics.at[0].partitions.at[0].offset;
+	if (o != NULL && asked != EARLIEST_PENDING_UPLOAD && refused(b, "ListOffsets", o->error_code))
+		return;
 	if (offset < 0 && asked == EARLIEST_PENDING_UPLOAD) {
 		RK_RARE("tier: a rebuild falls back to the leader's local start");
 		list_offset(b, EARLIEST_LOCAL);

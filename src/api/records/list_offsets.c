@@ -354,6 +354,7 @@ api_list_offsets(
 {
 	uint32_t count = 0;
 	struct api_named *at = named(c, q, &count);
+	bool replica = q->replica_id >= 0 && api_sees_cluster(c, ACCESS_CLUSTER_ACTION); /* it may fetch the records too */
 
 	rk_assert(c->head.version >= 1);
 	res->topics.at = rk_arena_get(&c->arena, rk_max(count, (uint32_t)rk_max(q->topics.len, 0)) + 1,
@@ -370,7 +371,7 @@ api_list_offsets(
 		topic_out *t = &res->topics.at[res->topics.len++];
 		n = api_fold_run(at, i, count);
 		t->name = at[i].topic;
-		bool may = api_may(c, t->name);
+		bool may = replica || api_may(c, t->name);
 		t->partitions.at = rk_arena_get(&c->arena, n, sizeof *t->partitions.at);
 		t->partitions.len = t->partitions.at == NULL ? 0 : (int32_t)n;
 		for (int32_t k = 0; k < t->partitions.len; k++)
