@@ -118,6 +118,7 @@ on_described(void *arg, struct st_remote_result *result)
 
 	r->describing = NULL;
 	tier_slot_release(r->tier, SLOT_DESCRIBE);
+	tier_copy_on_described(r, result->cause == RK_OBJECT_OK);
 	if (result->cause == RK_OBJECT_OK)
 		return;
 	r->described_start = -1;

@@ -3,6 +3,8 @@
 #include "src/tier/inside.h"
 #include "storage/integrity/damage.h"
 
+enum { BACKOFF_DOUBLINGS = 6, UNDELETED_MAX = 8 };
+
 struct tier_copy {
 	struct tier_replica *replica;
 	struct st_remote_segment *segment;
@@ -37,16 +39,32 @@ tier_copy_cancel(struct tier_replica *r)
 	r->copy = NULL;
 }
 
-/* Every attempt leaves records, so the next one waits until the store has responded again. */
+/* Every attempt leaves records, so the next one waits: see may_retry. */
 static void
 end_copy(struct tier_replica *r, bool ok)
 {
 	tier_count(r->tier, r, TIER_COPY, ok, r->copy->segment->bytes);
 	tier_copy_cancel(r);
-	if (ok)
+	if (ok) {
+		r->copy_failures = 0;
 		tier_schedule(r);
-	else
-		r->copy_after = r->tier->probes + 1;
+		return;
+	}
+	r->copy_after = r->tier->probes + (UINT64_C(1) << rk_min(r->copy_failures, BACKOFF_DOUBLINGS));
+	r->copy_failures++;
+	tier_describe_cancel(r); /* so that the descriptor is written again */
+}
+
+/* If the store refuses the descriptor too, that write shows when it is back, and no long back-off is needed. */
+void
+tier_copy_on_described(struct tier_replica *r, bool ok)
+{
+	if (ok) {
+		tier_schedule(r);
+	} else if (r->copy_failures > 0) {
+		r->copy_failures = 1;
+		r->copy_after = rk_min(r->copy_after, r->tier->probes + 1);
+	}
 }
 
 static void
@@ -195,6 +213,31 @@ lag_reached(const struct tier_replica *r, struct st_local_segment s)
 	return (ms > 0 && (age < 0 || age >= ms)) || (bytes > 0 && st_log_bytes_from(r->at->log, s.end, NULL) >= bytes);
 }
 
+/* Bounds the records and catalog entries of failed copies. A store that refuses all writes gets one attempt, because
+ * the next waits until the partition's descriptor has been written, which needs no record. */
+static bool
+may_retry(struct tier_replica *r, int64_t start)
+{
+	const struct st_history *h = tier_history(r);
+	uint32_t attempts = 0, undeleted = 0;
+
+	if (h == NULL)
+		return true;
+	for (const struct rk_list *m = h->entries.prev; m != &h->entries; m = m->prev) {
+		const struct st_remote_segment *s = &rk_of(m, struct st_catalog_entry, link)->segment;
+		if (s->start < start)
+			break;
+		attempts += s->start == start && s->state != ST_COPY_FINISHED;
+		undeleted += s->start == start && s->state == ST_DELETE_STARTED;
+	}
+	if (r->copy_failures > 0 && undeleted >= UNDELETED_MAX) {
+		tier_report(r->tier, r, RK_OBJECT_OK, "copying waits, because %u failed copies of the segment at offset %" PRId64
+		    " cannot be deleted from remote storage. Check that brokers may write and delete objects.", undeleted, start);
+		return false;
+	}
+	return (attempts == 0 && r->copy_failures == 0) || (r->describing == NULL && r->described_start >= 0);
+}
+
 void
 tier_copy(struct tier_replica *r)
 {
@@ -202,7 +245,7 @@ tier_copy(struct tier_replica *r)
 	struct st_local_segment next = st_log_segment_at(r->at->log, r->chain.copied_end);
 
 	if (r->copy != NULL || !r->at->topic->rules.uploads || t->probes < r->copy_after || next.active
-	    || next.end > core_stable(r->at) || !lag_reached(r, next))
+	    || next.end > core_stable(r->at) || !lag_reached(r, next) || !may_retry(r, next.start))
 		return;
 	if (tier_quota_exceeded(t, TIER_COPY)) {
 		RK_RARE("tier: the copy quota delays an upload");

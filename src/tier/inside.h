@@ -47,6 +47,7 @@ struct tier_replica {
 	struct tier_write *barrier;
 	struct tier_copy *copy;
 	uint64_t copy_after;     /* after a failed copy, the next waits for this many probes */
+	uint32_t copy_failures;  /* in a row */
 	struct st_remote_op *checking;
 	int64_t checked_end, checking_end; /* the store has shown the objects for the local offsets below it */
 	struct tier_recovery *recovery;
@@ -182,6 +183,7 @@ const struct tier_chain *tier_chain(struct tier_replica *); /* NULL: there is no
 /* --- The parts of a replica's task: copy.c, retention.c, delete.c, bucket.c, rebuild.c, recover.c */
 void tier_copy(struct tier_replica *);
 void tier_copy_cancel(struct tier_replica *);
+void tier_copy_on_described(struct tier_replica *, bool ok); /* a write of its descriptor has ended */
 bool tier_is_copying(const struct tier_replica *, struct rk_uuid segment);
 int64_t tier_local_limit(int64_t local, int64_t total); /* the effective local.retention.*; negative: none */
 int64_t tier_readable_start(const struct tier_replica *); /* the log start, or the end of what was discarded */
