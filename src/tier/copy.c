@@ -121,6 +121,8 @@ on_uploaded(void *arg, struct st_remote_result *result)
 	if (result->cause != RK_OBJECT_OK) {
 		if (result->damaged_offset >= 0)
 			st_damage_suspect(r->at->log, c->segment->start, result->damaged_pos, result->damaged_offset, ST_BAD_CRC);
+		if (result->cause == RK_OBJECT_LOCAL)
+			tier_damage_found(r, c->segment->start);
 		RK_RARE("tier: an upload fails");
 		tier_report(r->tier, r, result->cause, "failed to copy a segment to remote storage (%s). It stays on the local disk, "
 		    "and the copy is retried.", result->why);
@@ -139,6 +141,8 @@ export(struct tier_replica *r, int64_t offset, struct rk_arena *a, struct st_exp
 {
 	enum rk_err err = st_log_export(r->at->log, offset, a, to);
 
+	if (err == RK_CORRUPT_MESSAGE)
+		tier_damage_found(r, offset);
 	if (err != RK_OK && err != RK_REQUEST_TIMED_OUT)
 		tier_report(r->tier, r, RK_OBJECT_LOCAL, "failed to read the segment at offset %" PRId64 " for a copy to remote "
 		    "storage (%s). Retrying. Check the disk.", offset, rk_err_name(err));
@@ -244,8 +248,8 @@ tier_copy(struct tier_replica *r)
 	struct tier *t = r->tier;
 	struct st_local_segment next = st_log_segment_at(r->at->log, r->chain.copied_end);
 
-	if (r->copy != NULL || !r->at->topic->rules.uploads || t->probes < r->copy_after || next.active
-	    || next.end > core_stable(r->at) || !lag_reached(r, next) || !may_retry(r, next.start))
+	if (r->copy != NULL || !r->at->topic->rules.uploads || next.active || next.end > core_stable(r->at)
+	    || tier_damage_blocks(r, next) || t->probes < r->copy_after || !lag_reached(r, next) || !may_retry(r, next.start))
 		return;
 	if (tier_quota_exceeded(t, TIER_COPY)) {
 		RK_RARE("tier: the copy quota delays an upload");

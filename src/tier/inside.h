@@ -48,6 +48,7 @@ struct tier_replica {
 	struct tier_copy *copy;
 	uint64_t copy_after;     /* after a failed copy, the next waits for this many probes */
 	uint32_t copy_failures;  /* in a row */
+	int64_t damaged_segment; /* the latest that a copy could not read; -1: none */
 	struct st_remote_op *checking;
 	int64_t checked_end, checking_end; /* the store has shown the objects for the local offsets below it */
 	struct tier_recovery *recovery;
@@ -203,6 +204,11 @@ void tier_rebuild_cancel(struct tier_replica *);
 bool tier_needs_recovery(const struct tier_replica *); /* the store may have the records of a hole in its chain */
 void tier_recover(struct tier_replica *);
 void tier_recover_cancel(struct tier_replica *);
+
+/* --- damage.c */
+void tier_damage_found(struct tier_replica *, int64_t segment);
+/* Handles damage in the leader's next segment. True: no copy may begin, and the log may have changed. */
+bool tier_damage_blocks(struct tier_replica *, struct st_local_segment);
 
 /* --- read.c, seek.c */
 void tier_reads_init(struct tier *);

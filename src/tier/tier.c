@@ -201,7 +201,7 @@ add_replica(struct tier *t, struct core_partition *p)
 {
 	struct tier_replica *r = p->tier = rk_new(struct tier_replica);
 
-	*r = (struct tier_replica){ .tier = t, .at = p, .since = -1, .chain.key.version = -1 };
+	*r = (struct tier_replica){ .tier = t, .at = p, .since = -1, .damaged_segment = -1, .chain.key.version = -1 };
 	rk_list_add(&t->replicas, &r->link);
 	rk_list_init(&r->due);
 	rk_list_init(&r->reading);

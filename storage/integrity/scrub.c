@@ -139,15 +139,14 @@ choose_segment(struct st_log *l, int64_t offset, bool suspicion)
 	return g->bytes > 0 && (g != st_log_active(l) || suspicion || l->synced == l->end) ? g : NULL;
 }
 
-struct st_scrub *
-st_scrub_begin(struct st_log *l, int64_t offset, bool suspicion)
+static struct st_scrub *
+begin(struct st_log *l, int64_t offset, bool suspicion)
 {
 	char path[PATH_MAX];
 	struct rk_file *file;
 	int64_t next;
 
 	rk_assert(l->scrubbed == NULL);
-	offset = rk_max(offset, st_log_local_start(l));
 	struct st_segment *g = choose_segment(l, offset, suspicion);
 	if (g != NULL && g->log != NULL && rk_tail_end(g->log, false) != RK_OK) /* the scrub reads the file itself */
 		return NULL;
@@ -171,6 +170,18 @@ st_scrub_begin(struct st_log *l, int64_t offset, bool suspicion)
 	s->scan.order.epochs = &s->epochs;
 	l->scrubbed = &s->head;
 	return s;
+}
+
+struct st_scrub *
+st_scrub_begin(struct st_log *l, int64_t offset, bool suspicion)
+{
+	return begin(l, rk_max(offset, st_log_local_start(l)), suspicion);
+}
+
+struct st_scrub *
+st_scrub_begin_segment(struct st_log *l, int64_t base)
+{
+	return st_log_warm(l) == RK_OK && base >= l->hot->seg[0].base ? begin(l, base, false) : NULL;
 }
 
 static void

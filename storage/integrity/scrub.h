@@ -13,6 +13,8 @@ struct st_scrub;
  * segment is verified only if it is synced, or if the offset is under suspicion. For a suspicion the scrub ends soon
  * after the offset. NULL: there is nothing to verify, or the segment cannot be opened now. Warms the log. */
 struct st_scrub *st_scrub_begin(struct st_log *, int64_t offset, bool suspicion);
+/* The same for all of the closed segment with this base offset, including what lies below the log start. */
+struct st_scrub *st_scrub_begin_segment(struct st_log *, int64_t base);
 /* Verifies the next 128 KiB or so on a worker. done is called from the loop, and must call st_scrub_collect. */
 void st_scrub_step(struct st_scrub *, rk_done *done, void *arg);
 

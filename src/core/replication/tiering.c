@@ -4,6 +4,7 @@
 #include "src/core/partition/offsets.h"
 #include "src/core/replication/follow.h"
 #include "src/core/replication/replica.h"
+#include "storage/integrity/repair.h"
 #include "storage/remote/segment.h"
 
 void
@@ -47,6 +48,26 @@ core_committed_start(const struct core_partition *p)
 		if (p->set->isr.follower[i].isr || p->set->isr.follower[i].proposed)
 			start = rk_min(start, p->set->isr.follower[i].start);
 	return start;
+}
+
+int64_t
+core_others_end(const struct core_partition *p)
+{
+	int64_t end = 0;
+
+	rk_assert(p->leads);
+	for (uint16_t i = 0; p->set != NULL && i < p->set->isr.count; i++)
+		end = p->set->isr.follower[i].end < 0 ? INT64_MAX : rk_max(end, p->set->isr.follower[i].end);
+	return end;
+}
+
+enum rk_err
+core_discard_damage(struct core_partition *p, const struct st_damage *d)
+{
+	enum rk_err err = st_log_repair(p->log, d, (struct st_patch){ .complete = true, .discards = true });
+
+	core_advance(p); /* the log may be broken */
+	return err;
 }
 
 bool

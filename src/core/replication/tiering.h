@@ -4,6 +4,8 @@
 #include "src/core/core.h"
 #include "storage/tiered/tiered.h"
 
+struct st_damage;
+
 /* How the core reaches remote records; observers.h has the partitions' changes. These must not touch the log. */
 struct core_tiering {
 	void (*offset_moved)(struct core_partition *); /* its leader has the next records only in remote storage */
@@ -13,6 +15,10 @@ void core_tiering_attach(struct core *, struct core_tiering *); /* before core_l
 
 /* The log start that no crash and no clean election can undo. */
 int64_t core_committed_start(const struct core_partition *);
+/* For a leader: no other replica has records from this offset on. INT64_MAX: one of them has not told its end. */
+int64_t core_others_end(const struct core_partition *);
+/* Moves a damaged range of a closed segment to a .cut file, and leaves a gap in the offsets. As st_log_repair. */
+rk_must_use enum rk_err core_discard_damage(struct core_partition *, const struct st_damage *);
 bool core_delete_local_segment(struct core_partition *); /* st_log_delete_first */
 /* st_log_rebuild for a follower, or for a leader that is being restored. If start equals end, the log is empty. */
 rk_must_use enum rk_err core_rebuild(struct core_partition *, int64_t start, int64_t end, const struct st_epochs *,

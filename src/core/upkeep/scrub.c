@@ -8,6 +8,7 @@ enum {
 	RESUME_MS = 1000,
 	OPEN_BYTES = 64 << 10, /* what opening a segment counts for in the throttle */
 	SUSPECTS_MAX = 64,
+	SEGMENT_RATE = 32 << 20, /* the least for core_scrub_segment, in bytes a second: a disk is filling meanwhile */
 	SAVE_FIRST_MS = 250,
 	SAVE_LAST_MS = 60000,
 };
@@ -18,13 +19,21 @@ core_scrub_partition(struct core *c, const struct core_scrub_place *place)
 	return core_partition(core_topic_of(c, place->topic), place->index);
 }
 
-void
-core_scrub_add(struct core_scrub_places *all, struct core_scrub_place place)
+static bool
+has_place(const struct core_scrub_places *all, struct core_scrub_place place)
 {
 	for (uint32_t i = 0; i < all->count; i++)
 		if (rk_uuid_eq(all->at[i].topic, place.topic) && all->at[i].index == place.index
 		    && all->at[i].offset == place.offset)
-			return;
+			return true;
+	return false;
+}
+
+void
+core_scrub_add(struct core_scrub_places *all, struct core_scrub_place place)
+{
+	if (has_place(all, place))
+		return;
 	*(struct core_scrub_place *)rk_mem_room((void **)&all->at, all->count, &all->cap, sizeof place) = place;
 	all->count++;
 }
@@ -52,6 +61,8 @@ core_scrub_schedule(struct core *c)
 
 	if (!s->started || s->busy || c->stopping)
 		return;
+	if (s->segments.count > 0)
+		rate = rk_max(rate, SEGMENT_RATE);
 	if (rate <= 0) {
 		if (s->job != NULL)
 			st_scrub_free(s->job);
@@ -60,7 +71,7 @@ core_scrub_schedule(struct core *c)
 		return;
 	}
 	int64_t free_ms = s->paid_ms + (int64_t)(s->debt_bytes * 1000 / (uint64_t)rate);
-	int64_t work_ms = s->job != NULL || s->suspects.count > 0 ? now_ms : next_pass_ms(s);
+	int64_t work_ms = s->job != NULL || s->suspects.count + s->segments.count > 0 ? now_ms : next_pass_ms(s);
 	if (work_ms == INT64_MAX)
 		rk_timer_stop(c->timers, &s->timer);
 	else
@@ -138,7 +149,7 @@ continue_pass(struct core_scrub *s)
 			s->cold_end = st_log_end(log);
 		s->job = st_scrub_begin(log, s->cursor.offset, false);
 		s->job_place = s->cursor;
-		s->job_is_suspect = false;
+		s->job_list = NULL;
 	}
 	if (s->job == NULL) {
 		release_log(s, log);
@@ -146,24 +157,26 @@ continue_pass(struct core_scrub *s)
 	}
 }
 
-/* A suspect stays first in the list until it is verified. */
+/* A place stays first in its list until it is verified. */
 static void
-drop_suspect(struct core_scrub *s)
+drop_first(struct core_scrub_places *list)
 {
-	rk_assert(s->suspects.count > 0);
-	s->suspects.count--;
-	memmove(s->suspects.at, s->suspects.at + 1, s->suspects.count * sizeof *s->suspects.at);
+	rk_assert(list->count > 0);
+	list->count--;
+	memmove(list->at, list->at + 1, list->count * sizeof *list->at);
 }
 
 static void
-begin_suspect(struct core_scrub *s)
+begin_first(struct core_scrub *s, struct core_scrub_places *list)
 {
-	s->job_place = s->suspects.at[0];
-	s->job_is_suspect = true;
+	s->job_place = list->at[0];
+	s->job_list = list;
 	struct st_log *log = usable_log(core_scrub_partition(s->core, &s->job_place));
-	s->job = log == NULL ? NULL : st_scrub_begin(log, s->job_place.offset, true);
+	if (log != NULL)
+		s->job = list == &s->suspects ? st_scrub_begin(log, s->job_place.offset, true)
+					      : st_scrub_begin_segment(log, s->job_place.offset);
 	if (s->job == NULL)
-		drop_suspect(s);
+		drop_first(list);
 }
 
 /* --- steps */
@@ -191,10 +204,10 @@ stepped(void *arg, enum rk_err err)
 	s->debt_bytes += result.bytes;
 	s->counts.bytes += result.bytes;
 	s->counts.damaged += result.new_damage;
-	if (!s->job_is_suspect)
+	if (s->job_list == NULL)
 		s->cursor.offset = rk_max(s->cursor.offset, result.offset);
 	else if (result.over && result.offset >= 0)
-		drop_suspect(s);
+		drop_first(s->job_list);
 	if (result.over || c->stopping) {
 		st_scrub_free(s->job);
 		s->job = NULL;
@@ -220,14 +233,14 @@ fire(struct rk_timer *timer, int64_t now_ms)
 		s->paid_ms = now_ms;
 		s->debt_bytes = 0;
 	}
-	if (s->job != NULL && !s->job_is_suspect && s->suspects.count > 0) {
+	if (s->job != NULL && s->job_list == NULL && s->suspects.count + s->segments.count > 0) {
 		st_scrub_free(s->job);
 		s->job = NULL;
 	}
 	if (s->job == NULL) {
 		s->debt_bytes += OPEN_BYTES;
-		if (s->suspects.count > 0)
-			begin_suspect(s);
+		if (s->suspects.count + s->segments.count > 0)
+			begin_first(s, s->suspects.count > 0 ? &s->suspects : &s->segments);
 		else if (now_ms >= next_pass_ms(s))
 			continue_pass(s);
 	}
@@ -283,6 +296,19 @@ core_scrub_flush(struct core *c)
 	}
 }
 
+void
+core_scrub_segment(struct core_partition *p, int64_t base)
+{
+	core_scrub_add(&core_of(p)->scrub->segments, (struct core_scrub_place){ p->topic->id, p->index, base });
+	core_scrub_schedule(core_of(p));
+}
+
+bool
+core_scrub_verifying(const struct core_partition *p, int64_t base)
+{
+	return has_place(&core_of(p)->scrub->segments, (struct core_scrub_place){ p->topic->id, p->index, base });
+}
+
 bool
 core_scrub_stop(struct core *c)
 {
@@ -305,6 +331,7 @@ core_scrub_free(struct core *c)
 	if (s->job != NULL)
 		st_scrub_free(s->job);
 	rk_mem_put(s->suspects.at);
+	rk_mem_put(s->segments.at);
 	rk_mem_put(s->damaged.at);
 	rk_mem_put(s->repair.patch);
 	rk_mem_put(s);

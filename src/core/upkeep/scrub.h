@@ -20,6 +20,11 @@ int32_t core_repair_request(struct core *, struct rk_arena *, struct kp_fetch_re
 /* Ends the request. res is NULL if it failed. Call core_repair_request next. */
 void core_repair_response(struct core *, const struct kp_fetch_res *res);
 
+/* Has one closed segment verified next, completely and even if the scrub is disabled. For a segment that cannot be
+ * copied to remote storage. */
+void core_scrub_segment(struct core_partition *, int64_t base);
+bool core_scrub_verifying(const struct core_partition *, int64_t base); /* that has not ended yet */
+
 struct core_scrub_counts {
 	uint64_t bytes, passes, damaged, repaired;
 	uint32_t unrepaired; /* damaged ranges now */

@@ -46,10 +46,12 @@ struct core_scrub {
 	struct core_scrub_place cursor;    /* of the pass */
 	int64_t cursor_end;                /* the log's end when the cursor reached it; -1: not known yet */
 	struct core_scrub_places suspects;
+	struct core_scrub_places segments; /* of core_scrub_segment; they come after the suspects */
 	struct core_scrub_places damaged;  /* partitions with known damage; their offsets are unused */
 	struct st_scrub *job;              /* NULL: none */
 	struct core_scrub_place job_place;
-	bool job_is_suspect, busy;
+	struct core_scrub_places *job_list; /* suspects or segments, of which it is the first; NULL: it is the pass's */
+	bool busy;
 	int64_t cold_end;                  /* the log at the cursor was cold and ended here; -1: it was in use */
 	int64_t paid_ms;                   /* the throttle: debt_bytes were read since then */
 	uint64_t debt_bytes;

@@ -1,0 +1,102 @@
+/* damage.c - a local segment that cannot be copied, because it is damaged.
+ *
+ * The scrub finds the damaged ranges and repairs them from other replicas. A range that no other replica has is moved
+ * to a .cut file, so that the rest of the segment can be copied. While another replica may have it, copying waits: that
+ * replica would delete its intact segment as soon as the store had one with the same offsets. */
+#include "src/core/partition/offsets.h"
+#include "src/core/upkeep/scrub.h"
+#include "src/tier/inside.h"
+#include "storage/integrity/damage.h"
+
+void
+tier_damage_found(struct tier_replica *r, int64_t segment)
+{
+	r->damaged_segment = segment;
+	core_scrub_segment(r->at, segment);
+}
+
+static const struct st_damage *
+first_range(const struct st_log *log, int64_t segment)
+{
+	const struct st_damage *d;
+
+	for (uint32_t i = 0; (d = st_log_damage(log, i)) != NULL; i++)
+		if (d->segment == segment && d->scrubbed)
+			return d;
+	return NULL;
+}
+
+/* tier_expire passes only copied segments. True: the log start has passed this one. */
+static bool
+expire(struct tier_replica *r, struct st_local_segment s)
+{
+	struct core_partition *p = r->at;
+	const struct st_rules *rules = &p->topic->rules;
+	const char *reason;
+
+	if (!rules->delete_old || st_log_start(p->log) < s.start)
+		return false;
+	if (rules->retention_bytes >= 0 && st_log_bytes_from(p->log, s.end, NULL) >= rules->retention_bytes)
+		reason = "the log exceeded retention.bytes";
+	else if (rules->retention_ms >= 0 && st_log_segment_ms(p->log, s.start) < rk_wall(r->tier->env) - rules->retention_ms)
+		reason = "the earlier records are older than retention.ms";
+	else
+		return false;
+	if (!core_raise_start(p, s.end, CORE_KEEP_SEGMENTS))
+		return false;
+	core_log_tiered_start(p, reason);
+	tier_schedule(r);
+	return true;
+}
+
+static bool
+nobody_can_supply(const struct core_partition *p, const struct st_damage *d)
+{
+	return d->end_offset <= core_committed_start(p) || core_others_end(p) <= d->first_offset;
+}
+
+static void
+discard(struct tier_replica *r, struct st_damage d)
+{
+	struct core_partition *p = r->at;
+	enum rk_err err = core_discard_damage(p, &d);
+	char path[PATH_MAX];
+
+	if (err != RK_OK) {
+		tier_report(r->tier, r, RK_OBJECT_LOCAL, "copying waits, because the damaged offsets %" PRId64 " to %" PRId64
+		    " cannot be removed from their segment (%s). That needs free disk space of the segment's size.",
+		    d.first_offset, d.end_offset - 1, rk_err_name(err));
+		return;
+	}
+	rk_say(RK_ERROR, "%s-%d: removed the damaged offsets %" PRId64 " to %" PRId64 " (%" PRIu32 " bytes) from the log, "
+	    "because no other replica has them and they stop the copying to remote storage. Consumers skip these offsets. The "
+	    "bytes are saved in %s/*.cut. Check the disk.", p->topic->name.at, p->index, d.first_offset, d.end_offset - 1,
+	    d.len, st_log_path(p->log, path));
+	tier_schedule(r);
+}
+
+bool
+tier_damage_blocks(struct tier_replica *r, struct st_local_segment s)
+{
+	struct core_partition *p = r->at;
+
+	rk_assert(p->leads && !s.active && s.end <= p->high);
+	if (r->damaged_segment != s.start)
+		return false;
+	if (core_scrub_verifying(p, s.start)) {
+		tier_schedule_later(r);
+		return true;
+	}
+	if (expire(r, s))
+		return true;
+	const struct st_damage *d = first_range(p->log, s.start);
+	if (d == NULL || d->fault == ST_UNREADABLE) /* a read error may be temporary, and its bytes cannot be saved */
+		return false;
+	if (nobody_can_supply(p, d))
+		discard(r, *d);
+	else
+		tier_report(r->tier, r, RK_OBJECT_LOCAL, "copying waits until the damaged offsets %" PRId64 " to %" PRId64 " are "
+		    "repaired from another replica. Start the other replicas, and check that brokers may read the topic. To give "
+		    "up these offsets, reassign the partition to this broker alone.", d->first_offset, d->end_offset - 1);
+	return true;
+}
