@@ -3,6 +3,7 @@
 #include "src/meta/tiering.h"
 #include "protocol/gen/create_topics.h"
 #include "src/meta/image.h"
+#include "src/meta/mirror/store.h"
 #include "storage/log/producers.h"
 #include "storage/remote/segment.h"
 
@@ -53,10 +54,33 @@ restore(struct meta_plan *p, const struct kp_restore_topic_req *q, struct rk_str
 	return meta_create_topic_as(p, &creation, q->topic_id, q->source_epoch + EPOCH_MARGIN + ST_EPOCH_JUMP, why);
 }
 
+/* A restored log needs a leader epoch that has no record yet. A repeated request changes nothing. */
+static enum rk_err
+raise_epoch(struct meta_plan *p, const struct kp_restore_topic_req *q, struct rk_str *why)
+{
+	struct kp_partition_record r;
+	struct meta_topic topic;
+	struct meta_mirror_topic mirror;
+	struct rk_str value;
+
+	*why = rk_lit("The topic or its partition does not exist.");
+	if (!meta_topic_of(&p->view, q->topic_id, &topic) || !rk_str_eq(topic.name, q->name)
+	    || !meta_partition(&p->view, topic.id, q->partition_index, p->work, &r))
+		return RK_UNKNOWN_TOPIC_OR_PARTITION;
+	*why = rk_lit("Only a partition of a tiered topic that no mirror writes can be restored.");
+	if (!meta_config(&p->view, META_OF_TOPIC, topic.name, rk_lit(ENABLE), &value) || !conf_is_true(value)
+	    || (meta_mirror_topic(&p->view, topic.id, &mirror) && meta_mirror_read_only(mirror.state)))
+		return RK_INVALID_REQUEST;
+	*why = RK_STR_NULL;
+	if (!q->validate_only && r.leader_epoch == q->source_epoch && r.leader_epoch < INT32_MAX)
+		meta_mirror_plan_epoch(p, &r, r.leader_epoch + 1);
+	return RK_OK;
+}
+
 void
 meta_restore_topic(struct meta_plan *p, const struct kp_restore_topic_req *q, struct kp_restore_topic_res *res)
 {
-	res->error_code = rk_err_wire(restore(p, q, &res->error_message));
+	res->error_code = rk_err_wire((q->partition_index >= 0 ? raise_epoch : restore)(p, q, &res->error_message));
 	if (rk_err_of_wire(res->error_code) == RK_THROTTLING_QUOTA_EXCEEDED)
 		res->error_message = rk_lit("The controller_mutation_rate quota is exceeded. Retry later, or raise the quota.");
 }

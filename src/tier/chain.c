@@ -85,6 +85,7 @@ tier_chain_build(struct tier_chain *c, const struct st_history *h, const struct 
 		struct tier_link *l = &c->link[i];
 		l->next_aborts = next;
 		c->bytes += l->segment->bytes;
+		c->partial |= l->to < l->segment->end;
 		if (!l->segment->txn_empty || (i > 0 && l[-1].to < l->from))
 			next = i;
 	}

@@ -21,6 +21,7 @@ struct tier_chain {
 	int64_t bytes;
 	int64_t garbage_bytes;  /* of segments that are being deleted, or lie below the log start */
 	uint32_t garbage;
+	bool partial;           /* the end of a link's segment is not in the log */
 };
 
 void tier_chain_build(struct tier_chain *, const struct st_history *, const struct st_epochs *); /* for its key */

@@ -73,6 +73,8 @@ on_applied(void *arg, const struct st_remote_record *record)
 	t->unsaved_records++;
 	if (record->segment.state == ST_DELETE_FINISHED)
 		tier_cache_forget(t->cache, record->segment.id);
+	if (rk_uuid_zero(record->segment.id))
+		tier_on_restore_request(tier_replica_of(t, &record->segment.partition), record);
 	if (record->segment.state != ST_COPY_STARTED)
 		tier_schedule(tier_replica_of(t, &record->segment.partition));
 	tier_write_seen(t, record->stamp.token);

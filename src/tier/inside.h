@@ -13,6 +13,7 @@
 #include "storage/remote/remote.h"
 
 enum { TIER_ARENA_MAX = 1 << 30, TIER_SOON_MS = 1000 };
+#define TIER_EVERYTHING INT64_MAX /* as the end of a search */
 #define TIER_TIMER(fn) ((struct rk_timer){ .at_ms = INT64_MAX, .fire = (fn) })
 
 /* Work of which only so much runs at once. */
@@ -37,6 +38,14 @@ struct tier_idle {
 	struct tier_status status;
 };
 
+struct tier_resume {
+	struct tier_descriptor *descriptor;
+	struct st_restore_request request; /* its segment is zero: there is none */
+	int64_t replaced_end;              /* of the requested segment, once this leader works on it; otherwise 0 */
+	bool replaced;                     /* the log continues there */
+	bool must_abort;                   /* the log's open transactions have lost their markers */
+};
+
 struct tier_replica {
 	struct tier *tier;
 	struct core_partition *at;
@@ -56,6 +65,7 @@ struct tier_replica {
 	int64_t searched_end;    /* the store has no segments for the chain's holes below it */
 	bool found_damage;       /* except unusable ones */
 	struct tier_rebuild *rebuild;
+	struct tier_resume resume;
 	bool offset_moved;       /* it needs a rebuild */
 	bool read_committed;     /* read-ahead includes the transaction indexes */
 	struct st_remote_op *describing;
@@ -199,11 +209,22 @@ void tier_probe(struct tier *);
 void tier_describe(struct tier_replica *);
 void tier_describe_cancel(struct tier_replica *);
 void tier_rebuild(struct tier_replica *);
-void tier_restore(struct tier_replica *);
+void tier_rebuild_leader(struct tier_replica *, const struct st_remote_segment *, int64_t log_start);
 void tier_rebuild_cancel(struct tier_replica *);
 bool tier_needs_recovery(const struct tier_replica *); /* the store may have the records of a hole in its chain */
 void tier_recover(struct tier_replica *);
+bool tier_recover_everything(struct tier_replica *); /* for a synced leader without records; true: it is done */
 void tier_recover_cancel(struct tier_replica *);
+
+/* --- resume.c, abandoned.c */
+void tier_resume_on_role(struct tier_replica *); /* decides whether a new leader may serve at once */
+void tier_resume(struct tier_replica *);         /* the task of a leader that may not */
+void tier_resume_cancel(struct tier_replica *);
+enum rk_err tier_resume_install(struct tier_replica *, const struct st_remote_segment *, int64_t log_start,
+    const struct st_epochs *, struct rk_str producers);
+struct tier_abandoned tier_abandoned(struct tier_replica *);
+void tier_on_restore_request(struct tier_replica *, const struct st_remote_record *); /* any record; r may be NULL */
+void tier_restore_requested(struct tier_replica *);
 
 /* --- damage.c */
 void tier_damage_found(struct tier_replica *, int64_t segment);

@@ -1,8 +1,7 @@
 /* rebuild.c - starts a log at the end of a remote segment, with that segment's leader epochs and producer state.
  *
  * A follower does so when its leader has the next records only in remote storage. It takes the earliest segment that
- * reaches the leader's local log and whose last epoch the leader confirms. The first leader of a restored partition
- * takes the newest segment. */
+ * reaches the leader's local log and whose last epoch the leader confirms. For a leader, resume.c chooses. */
 #include "base/logging/rare.h"
 #include "protocol/gen/keys.h"
 #include "protocol/gen/list_offsets.h"
@@ -64,6 +63,10 @@ fail(struct tier_rebuild *b, enum rk_object_cause cause, const char *why)
 	tier_count(r->tier, r, TIER_REBUILD, false, 0);
 	tier_report(r->tier, r, cause, "failed to start this replica from remote storage (%s). Retrying.", why);
 	tier_rebuild_cancel(r);
+	if (r->resume.replaced_end > 0 && !r->resume.replaced) { /* the request has failed, so the leader serves its log */
+		r->resume.replaced_end = 0;
+		tier_schedule(r);
+	}
 }
 
 /* --- Installing the segment's state */
@@ -87,8 +90,9 @@ on_producers(void *arg, struct st_remote_result *result)
 	if (!downloaded(b, result))
 		return;
 	if (tier_running(r->tier) && tier_synced(r) && e != NULL && e->segment.state == ST_COPY_FINISHED
-	    && core_end(r->at) < b->target) {
-		enum rk_err err = core_rebuild(r->at, b->log_start, b->segment->end, &b->epochs, result->bytes);
+	    && (r->at->leads ? !core_read_only(r->at) : core_end(r->at) < b->target)) {
+		enum rk_err err = r->at->leads ? tier_resume_install(r, b->segment, b->log_start, &b->epochs, result->bytes)
+		    : core_rebuild(r->at, b->log_start, b->segment->end, &b->epochs, result->bytes);
 		if (err != RK_OK) {
 			fail(b, err == RK_CORRUPT_MESSAGE ? RK_OBJECT_CORRUPT : RK_OBJECT_LOCAL,
 			    err == RK_CORRUPT_MESSAGE ? "a segment's producer snapshot is damaged" : rk_err_name(err));
@@ -99,6 +103,8 @@ on_producers(void *arg, struct st_remote_result *result)
 		core_log_rebuilt(r->at);
 	}
 	tier_rebuild_cancel(r);
+	if (r->resume.must_abort) /* at once, because a crash before it leaves the transactions open */
+		tier_resume(r);
 	tier_schedule(r);
 }
 
@@ -267,47 +273,17 @@ tier_rebuild(struct tier_replica *r)
 		list_offset(r->rebuild, skips_tiered ? EARLIEST_PENDING_UPLOAD : EARLIEST_LOCAL); /* KIP-1023 */
 }
 
-/* --- A restored partition: its leader has an empty log, and is an epoch jump ahead of the remote segments. */
-
-static const struct st_remote_segment *
-newest_before_jump(const struct st_history *h, int32_t leader_epoch)
-{
-	const struct st_remote_segment *best = NULL;
-	int32_t best_epoch = -1;
-
-	rk_list_each(&h->entries, m) {
-		const struct st_remote_segment *s = &rk_of(m, struct st_catalog_entry, link)->segment;
-		int32_t epoch = st_epochs_last(&s->epochs);
-		if (s->state == ST_COPY_FINISHED && st_epoch_jumps(epoch, leader_epoch)
-		    && (best == NULL || epoch > best_epoch || (epoch == best_epoch && s->end > best->end))) {
-			best = s;
-			best_epoch = epoch;
-		}
-	}
-	return best;
-}
+/* --- A leader */
 
 void
-tier_restore(struct tier_replica *r)
+tier_rebuild_leader(struct tier_replica *r, const struct st_remote_segment *s, int64_t log_start)
 {
-	struct core_partition *p = r->at;
-
-	p->restoring = p->topic->mirror == NULL && core_start(p) == core_end(p);
-	if (!p->restoring || r->rebuild != NULL || !tier_sync(r))
-		return;
-	const struct st_history *h = tier_history(r);
-	const struct st_remote_segment *newest = newest_before_jump(h, p->leader_epoch);
-	int64_t start = rk_max(h->restore_start, core_start(p));
-	if (newest == NULL || newest->end <= start) {
-		const struct st_epochs none = { 0 };
-		p->restoring = start > core_end(p) && core_rebuild(p, start, start, &none, RK_STR_NULL) != RK_OK;
-		return;
-	}
 	struct tier_rebuild *b = begin(r);
+
+	rk_assert(r->at->leads && log_start < s->end);
 	if (b == NULL)
 		return;
-	b->log_start = start;
-	b->target = newest->end;
-	b->segment = st_remote_segment_copy(newest);
-	b->op = st_remote_read_manifest(r->tier->remote, newest, on_manifest, b);
+	b->log_start = log_start;
+	b->segment = st_remote_segment_copy(s);
+	b->op = st_remote_read_manifest(r->tier->remote, s, on_manifest, b);
 }

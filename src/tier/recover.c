@@ -8,7 +8,7 @@
 
 struct tier_recovery {
 	struct tier_replica *replica;
-	int64_t end; /* of the remote range, when the search began */
+	int64_t end; /* of the remote range, when the search began; or TIER_EVERYTHING */
 	struct st_remote_op *op;
 	struct st_listed_segment *page;
 	uint32_t next, count, recovered;
@@ -48,7 +48,7 @@ continues(struct tier_recovery *v, const struct st_remote_result *result)
 	struct tier_replica *r = v->replica;
 
 	v->op = NULL;
-	if (result->cause == RK_OBJECT_OK && tier_running(r->tier) && tier_chain(r) != NULL)
+	if (result->cause == RK_OBJECT_OK && tier_running(r->tier) && (v->end == TIER_EVERYTHING || tier_chain(r) != NULL))
 		return true;
 	if (result->cause != RK_OBJECT_OK) {
 		RK_RARE("tier: a search of the store fails");
@@ -99,7 +99,7 @@ fills_hole(const struct tier_recovery *v, const struct st_remote_segment *s)
 	const struct tier_chain *c = &v->replica->chain;
 	int64_t from = rk_max(s->start, c->key.start), to = rk_min(s->end, v->end);
 
-	return tier_chain_covered(c, from, to) < to;
+	return v->end == TIER_EVERYTHING || tier_chain_covered(c, from, to) < to;
 }
 
 static void
@@ -183,17 +183,31 @@ tier_needs_recovery(const struct tier_replica *r)
 	return tier_chain_covered(c, from, c->key.local_start) < c->key.local_start;
 }
 
-void
-tier_recover(struct tier_replica *r)
+static void
+begin(struct tier_replica *r, int64_t end)
 {
 	const struct st_remote_partition id = tier_partition(r);
 
-	if (r->recovery != NULL || r->tier->probes < r->recover_after || !tier_needs_recovery(r) || !tier_sync(r)
-	    || !tier_slot_take(r, SLOT_RECOVER))
+	if (r->recovery != NULL || r->tier->probes < r->recover_after || !tier_sync(r) || !tier_slot_take(r, SLOT_RECOVER))
 		return;
 	struct tier_recovery *v = r->recovery = rk_new(struct tier_recovery);
 	v->replica = r;
 	r->found_damage = false;
-	v->end = r->chain.key.local_start;
+	v->end = end;
 	v->op = st_remote_list(r->tier->remote, &id, &v->cursor, on_page, v);
+}
+
+void
+tier_recover(struct tier_replica *r)
+{
+	if (r->recovery == NULL && tier_needs_recovery(r))
+		begin(r, r->chain.key.local_start);
+}
+
+bool
+tier_recover_everything(struct tier_replica *r)
+{
+	if (r->searched_end != TIER_EVERYTHING)
+		begin(r, TIER_EVERYTHING);
+	return r->searched_end == TIER_EVERYTHING;
 }

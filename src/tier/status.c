@@ -89,14 +89,17 @@ tier_status(struct core_partition *p, struct tier_status *s)
 	bool idle = tier_is_idle(r);
 	*s = idle ? r->idle.status : (struct tier_status){ .highest_tiered = -1, .counts = r->counts };
 	s->loaded = tier_loaded(r->tier, &id);
-	s->restoring = p->restoring;
+	s->restored_end = r->resume.replaced ? r->resume.replaced_end : -1;
+	s->restoring = p->restoring || (r->resume.replaced && core_isr_end(p) < s->restored_end);
 	s->problem = recent(r->tier, &r->problem);
 	if (idle)
 		return true;
 	const struct tier_chain *chain = tier_chain(r);
+	const struct st_history *h = tier_history(r);
+	bool in_chain = chain != NULL && (h == NULL || (h->count == chain->count && !chain->partial));
+	s->abandoned = in_chain ? (struct tier_abandoned){ -1, -1, -1 } : tier_abandoned(r);
 	if (chain == NULL)
 		return log == NULL;
-	const struct st_history *h = tier_history(r);
 	s->log_start = st_log_start(log);
 	s->local_start = st_log_local_start(log);
 	s->local_bytes = st_log_bytes(log);

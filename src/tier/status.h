@@ -12,9 +12,17 @@ struct tier_counts {
 	uint64_t requests, errors, bytes;
 };
 
+/* Remote records that the leader's log has replaced or lacks; all -1: there are none. */
+struct tier_abandoned {
+	int64_t start, end;
+	int32_t epoch; /* the highest */
+};
+
 struct tier_status {
 	bool loaded;            /* the remote metadata has been read; otherwise the remote values may be too low */
-	bool restoring;
+	bool restoring;         /* the leader, or after a requested restore its ISR, is not ready */
+	int64_t restored_end;   /* where a requested restore has continued the log, in this leader epoch; -1: none did */
+	struct tier_abandoned abandoned;
 	int64_t log_start, local_start;
 	int64_t highest_tiered; /* inclusive; -1: none */
 	int64_t local_bytes, active_bytes;

@@ -109,8 +109,9 @@ run_task(struct tier_replica *r)
 		r->since = tier_metadata_offset(r->tier);
 	if (core_open(p, &log) != RK_OK || p->broken)
 		return;
+	tier_restore_requested(r);
 	if (p->restoring)
-		tier_restore(r);
+		tier_resume(r);
 	if (p->restoring || !tier_loaded(r->tier, &id))
 		return;
 	if (r->offset_moved)
@@ -223,6 +224,7 @@ reset_replica(struct tier *t, struct core_partition *p, bool configured)
 	tier_describe_cancel(r);
 	tier_check_cancel(r);
 	tier_recover_cancel(r);
+	tier_resume_cancel(r);
 	tier_schedule(r);
 }
 
@@ -243,6 +245,7 @@ remove_replica(struct core_partition *p)
 	tier_describe_cancel(r);
 	tier_check_cancel(r);
 	tier_recover_cancel(r);
+	tier_resume_cancel(r);
 	tier_write_cancel(&r->barrier);
 	rk_list_del(&r->link);
 	rk_list_del(&r->due);
@@ -255,14 +258,13 @@ remove_replica(struct core_partition *p)
 	p->tier = NULL;
 }
 
-/* A leader whose epoch has jumped serves nobody until tier_restore has looked for a remote history to continue. */
 static void
 on_role(void *tier, struct core_partition *p)
 {
 	if (!p->topic->rules.tiered)
 		return;
-	p->restoring = p->leads && p->leader_epoch >= ST_EPOCH_JUMP && p->topic->mirror == NULL;
 	reset_replica(tier, p, false);
+	tier_resume_on_role(p->tier);
 }
 
 static void

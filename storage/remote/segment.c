@@ -178,6 +178,36 @@ st_remote_record_read(struct kp_record *record, struct rk_arena *a, struct st_re
 	return r->stamp.restore_start < INT64_MAX / 2 ? RK_OK : RK_CORRUPT_MESSAGE;
 }
 
+/* --- A restore request: REQUEST_TAG, the segment's ID, the leader epoch (4 bytes) and the log end (8 bytes) */
+#define REQUEST_TAG "restore1"
+enum { REQUEST_ID = sizeof REQUEST_TAG - 1, REQUEST_EPOCH = REQUEST_ID + 16, REQUEST_END = REQUEST_EPOCH + 4,
+	REQUEST_BYTES = REQUEST_END + 8 };
+
+void
+st_restore_request_add(struct kp_build *b, const struct st_remote_partition *p, const struct st_restore_request *q)
+{
+	char bytes[REQUEST_BYTES] = REQUEST_TAG;
+
+	memcpy(bytes + REQUEST_ID, q->segment.id, sizeof q->segment.id);
+	rk_put32(bytes + REQUEST_EPOCH, (uint32_t)q->leader_epoch);
+	rk_put64(bytes + REQUEST_END, (uint64_t)q->log_end);
+	st_remote_record_add(b, &(struct st_remote_record){ .segment = { .partition = *p, .state = ST_DELETE_FINISHED,
+	    .event_ms = b->base_ms, .custom = { bytes, REQUEST_BYTES } } });
+}
+
+bool
+st_restore_request_read(const struct st_remote_record *r, struct st_restore_request *q)
+{
+	struct rk_str bytes = r->segment.custom;
+
+	if (!rk_uuid_zero(r->segment.id) || bytes.len != REQUEST_BYTES || memcmp(bytes.at, REQUEST_TAG, REQUEST_ID) != 0)
+		return false;
+	memcpy(q->segment.id, bytes.at + REQUEST_ID, sizeof q->segment.id);
+	q->leader_epoch = (int32_t)rk_get32(bytes.at + REQUEST_EPOCH);
+	q->log_end = (int64_t)rk_get64(bytes.at + REQUEST_END);
+	return true;
+}
+
 /* Java's hash of the ID's halves and the index, and then MurmurHash2 of its four big-endian bytes. */
 uint32_t
 st_remote_shard(const struct st_remote_partition *p, uint32_t shards)

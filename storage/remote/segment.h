@@ -56,6 +56,17 @@ void st_remote_record_add(struct kp_build *, const struct st_remote_record *);
 /* The result borrows from the record and the arena. RK_NOT_FOUND: a type that describes no segment.
  * RK_CORRUPT_MESSAGE. */
 rk_must_use enum rk_err st_remote_record_read(struct kp_record *, struct rk_arena *, struct st_remote_record *);
+
+/* The operator's request that a partition's leader continue from a segment. It is a barrier with custom metadata, and
+ * holds only for that leader epoch and log end. */
+struct st_restore_request {
+	struct rk_uuid segment;
+	int32_t leader_epoch;
+	int64_t log_end;
+};
+void st_restore_request_add(struct kp_build *, const struct st_remote_partition *, const struct st_restore_request *);
+bool st_restore_request_read(const struct st_remote_record *, struct st_restore_request *); /* false: it is none */
+
 /* The partition of __remote_log_metadata that has this partition's records. */
 uint32_t st_remote_shard(const struct st_remote_partition *, uint32_t shards);
 #endif

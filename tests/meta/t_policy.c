@@ -455,6 +455,7 @@ START_TEST(a_restored_topic_is_checked)
 	ok(rules("a.config.remote.storage.enable.values=false"));
 	begin();
 	meta_restore_topic(&t_plan, &(struct kp_restore_topic_req){ .name = rk_lit("t"), .topic_id = { { 1 } },
+	    .partition_index = -1,
 	    .num_partitions = 1, .replication_factor = 1 }, &r);
 	violates(end(r.error_code, r.error_message), "remote.storage.enable is true");
 }

@@ -27,6 +27,8 @@ describe_topic(struct rk_arena *a, const struct core_topic *t, uint32_t *problem
 			.highest_tiered = s.highest_tiered, .high_watermark = p->high, .local_bytes = s.local_bytes,
 			.remote_bytes = s.remote_bytes, .remote_segments = (int32_t)s.remote_segments,
 			.copy_lag_bytes = s.copy_lag_bytes, .copy_lag_segments = (int32_t)s.copy_lag_segments,
+			.leader_epoch = p->leader_epoch, .log_end_offset = core_end(p), .abandoned_start = s.abandoned.start,
+			.abandoned_end = s.abandoned.end, .abandoned_epoch = s.abandoned.epoch, .restored_end = s.restored_end,
 			.delete_lag_bytes = s.delete_lag_bytes, .problem = rk_arena_str(a, rk_str_of(shown ? s.problem : NULL)) };
 	}
 	return o->partitions.len > 0;

@@ -30,5 +30,11 @@ struct cmd_tiering {
 /* Replaces the contents. A broker's failure is in its row. False: the client's why has the reason. */
 rk_must_use bool cmd_tiering_collect(struct cmd_tiering *, struct cmd_client *, int64_t timeout_ms);
 const struct cmd_tiering_partition *cmd_tiering_find(const struct cmd_tiering *, struct rk_str topic, int32_t index);
+/* The leader's log has replaced or lacks records that the store has. */
+static inline bool
+cmd_tiering_abandoned(const struct kp_describe_tiering_res_topics_partitions *s)
+{
+	return s->abandoned_start >= 0 && !s->restoring;
+}
 void cmd_tiering_free(struct cmd_tiering *);
 #endif

@@ -121,6 +121,24 @@ check_partitions(struct cmd_doctor *d)
 }
 
 static void
+check_abandoned(struct cmd_doctor *d)
+{
+	struct cmd_some abandoned = {0};
+
+	for (uint32_t i = 0; i < d->now->tiering.count; i++) {
+		const struct cmd_tiering_partition *p = &d->now->tiering.at[i];
+		if (cmd_tiering_abandoned(&p->status))
+			cmd_some_add(d->arena, &abandoned, p->topic, p->status.partition_index);
+	}
+	if (abandoned.count == 0)
+		return;
+	cmd_doctor_found(d, "remote storage has an abandoned history of %s: records that the log has replaced or lacks",
+	    cmd_some_text(d->arena, &abandoned));
+	cmd_doctor_on(d, rk_lit("any broker"), "see the plan with rookery tiered-storage --restore --topics NAME --partition "
+	    "INDEX --dry-run --server-config server.properties");
+}
+
+static void
 note_sizes(struct cmd_doctor *d)
 {
 	const struct cmd_tiering *t = &d->now->tiering;
@@ -159,5 +177,6 @@ cmd_doctor_tiering(struct cmd_doctor *d)
 		check_broker(d, &t->brokers[i], &t->brokers[first]);
 	}
 	check_partitions(d);
+	check_abandoned(d);
 	note_sizes(d);
 }

@@ -14,7 +14,7 @@ struct check {
 	struct cmd_tiering before; /* the leaders' reports from before the metadata was read */
 	struct rk_set started;     /* segment IDs */
 	struct checked *first, **tail;
-	int64_t segments, bytes, problems;
+	int64_t segments, bytes, problems, abandoned; /* the last are problems too */
 };
 
 static void
@@ -138,6 +138,19 @@ report_gaps(struct check *c, const struct cmd_tiering_partition *p)
 		report(c, "gap", &id, next, end, why);
 }
 
+static void
+report_abandoned(struct check *c, const struct cmd_tiering_partition *p)
+{
+	struct st_remote_partition id = {p->topic, p->topic_id, p->status.partition_index};
+
+	if (p->status.abandoned_start < 0 || !cmd_tier_selected(c->inventory.session, id.topic, id.topic_id))
+		return;
+	c->abandoned++;
+	report(c, "abandoned", &id, p->status.abandoned_start, p->status.abandoned_end, p->status.restoring
+	    ? "the leader has not continued from these records yet"
+	    : "the store has records that the log has replaced or lacks; see --restore --partition");
+}
+
 static bool
 report_all(struct check *c)
 {
@@ -158,15 +171,17 @@ report_all(struct check *c)
 	cmd_out_int("bytes", c->bytes);
 	cmd_out_array("problems");
 	report_objects(c);
-	for (uint32_t i = 0; i < s->tiering.count; i++)
+	for (uint32_t i = 0; i < s->tiering.count; i++) {
 		report_gaps(c, &s->tiering.at[i]);
+		report_abandoned(c, &s->tiering.at[i]);
+	}
 	cmd_out_end();
 	if (!cmd_orphans_report(&c->inventory))
 		return false;
 	if (!cmd_out_json())
 		printf("Segments checked: %" PRId64 " (%" PRId64 " bytes). Problems: %" PRId64 ".\n", c->segments, c->bytes,
 		    c->problems);
-	if (!cmd_out_json() && c->problems > 0)
+	if (!cmd_out_json() && c->problems > c->abandoned)
 		puts("Put the objects back from a backup, or move the log start past them with rookery delete-records.");
 	cmd_out_keep();
 	return true;

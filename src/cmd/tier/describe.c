@@ -38,8 +38,12 @@ add_row(struct cmd_table *table, const struct cmd_tiering_partition *p)
 	cmd_table_put(table, "%s", p->topic.at);
 	for (uint32_t i = 0; i < rk_countof(cells); i++)
 		cmd_table_number(table, cells[i], "-");
-	cmd_table_put(table, "%s",
-	    s->problem.len > 0 ? s->problem.at : !s->loaded ? "loading" : s->restoring ? "restoring" : "ok");
+	if (cmd_tiering_abandoned(s))
+		cmd_table_put(table, "abandoned history at offsets %" PRId64 " to %" PRId64 "%s%s", s->abandoned_start,
+		    s->abandoned_end - 1, s->problem.len > 0 ? "; " : "", s->problem.len > 0 ? s->problem.at : "");
+	else
+		cmd_table_put(table, "%s",
+		    s->problem.len > 0 ? s->problem.at : !s->loaded ? "loading" : s->restoring ? "restoring" : "ok");
 }
 
 int

@@ -50,7 +50,7 @@ read_manifests(struct cmd_inventory *v, struct cmd_plan *plan)
 	qsort(plan->partitions, count, sizeof *plan->partitions, by_index);
 }
 
-/* The first leader makes the same choice (src/tier/rebuild.c). */
+/* The first leader makes the same choice (src/tier/resume.c). */
 static struct cmd_stored_segment *
 newest_of(const struct cmd_stored_partition *p)
 {
@@ -228,7 +228,7 @@ cmd_plan_complete(struct cmd_inventory *v, struct cmd_plan *plan)
 	char id[RK_UUID_TEXT];
 
 	plan->request = (struct kp_restore_topic_req){.name = t->name, .topic_id = t->id, .num_partitions = t->partition_count,
-	    .replication_factor = (int16_t)factor, .source_epoch = t->leader_epoch};
+	    .replication_factor = (int16_t)factor, .source_epoch = t->leader_epoch, .partition_index = -1};
 	printf("Topic %s: ID %s, partitions %d, replication factor %s\n", t->name.at, rk_uuid_text(t->id, id),
 	    t->partition_count, factor < 0 ? "default" : cmd_inventory_text(v, "%" PRId64, factor));
 	if (!described)

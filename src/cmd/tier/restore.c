@@ -92,6 +92,21 @@ refusal(struct cmd_inventory *v, struct cmd_plan *plan, bool ambiguous)
 	    : s->client.err == RK_INVALID_CONFIG ? " (see --config and --delete-config)" : "");
 }
 
+/* Returns NULL, or why the topic does not count as restored. */
+static const char *
+describe_existing(struct cmd_inventory *v, const struct cmd_plan *plan)
+{
+	printf("Topic %s is already in this cluster.\n", plan->topic->name.at);
+	for (uint32_t i = 0; i < plan->count; i++) {
+		struct st_remote_partition id = cmd_inventory_id(plan->partitions[i].stored);
+		const struct kp_describe_tiering_res_topics_partitions *got = cmd_tier_status(&v->session->tiering, &id);
+		if (got != NULL && cmd_tiering_abandoned(got))
+			return cmd_inventory_text(v, "its partition %d has an abandoned history; restore that with --partition %d.",
+			    id.index, id.index);
+	}
+	return NULL;
+}
+
 static bool
 validate(struct restore *r)
 {
@@ -103,12 +118,12 @@ validate(struct restore *r)
 	for (struct cmd_plan *plan = r->plans; plan != NULL && !v->session->failed; plan = plan->next) {
 		const char *why = NULL;
 		if (plan->exists)
-			printf("Topic %s is already in this cluster.\n", plan->topic->name.at);
+			why = describe_existing(v, plan);
 		else if (cmd_plan_complete(v, plan))
 			why = refusal(v, plan, rk_set_times(&names, plan->topic->name, 0) > 1);
 		if (why != NULL)
 			printf("  Topic %s is refused: %s\n", plan->topic->name.at, why);
-		r->existing += plan->exists;
+		r->existing += plan->exists && why == NULL;
 		r->accepted += plan->accepted;
 		r->refused += why != NULL;
 	}

@@ -66,4 +66,5 @@ int cmd_tier_describe(struct cmd_tier *);
 int cmd_tier_check(struct cmd_tier *);
 int cmd_tier_remove_orphans(struct cmd_tier *);
 int cmd_tier_restore(struct cmd_tier *);
+int cmd_tier_restore_partition(struct cmd_tier *);
 #endif

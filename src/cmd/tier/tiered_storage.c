@@ -6,7 +6,8 @@ enum { TIMEOUT_MAX_S = 86400 };
 
 static const struct cmd_opt opts[] = {
     {"accept-loss", CMD_FLAG, 0, 0, 0, NULL, NULL,
-	"With --restore: also restore topics with missing or damaged objects, or with records older than retention.ms."},
+	"With --restore: also restore topics with missing or damaged objects, or with records older than retention.ms. With "
+	"--partition, also remove the records that have replaced the history."},
     {"bootstrap-server", CMD_TEXT, CMD_REQUIRED, 0, 0, "server to connect to", NULL, "Brokers: host:port,..."},
     {"check", CMD_FLAG, 0, 0, 0, NULL, NULL,
 	"Compare the object store with the cluster's metadata, and list missing, damaged and orphaned objects."},
@@ -23,6 +24,9 @@ static const struct cmd_opt opts[] = {
 	"no longer be restored."},
     CMD_JSON_OPTION_WITH("--describe or --check"),
     {"min-age", CMD_INT, 0, 0, 0, "seconds", "3600", "With --remove-orphans: keep objects that are newer than this."},
+    {"partition", CMD_INT, 0, 0, 0, "index", NULL,
+	"With --restore, and --topics or --topic-id for one existing topic: replace this partition's log with its abandoned "
+	"remote history."},
     {"remove-orphans", CMD_FLAG, 0, 0, 0, NULL, NULL, "Delete the objects that --check lists as orphans."},
     {"replication-factor", CMD_INT, 0, 0, 0, "replicas", NULL,
 	"With --restore: override the saved replication factor."},
@@ -48,6 +52,7 @@ static const struct action {
     {"describe", cmd_tier_describe, " json "},
     {"check", cmd_tier_check, " server-config verify json "},
     {"remove-orphans", cmd_tier_remove_orphans, " server-config dry-run min-age include-unknown "},
+    {"partition", cmd_tier_restore_partition, " restore server-config dry-run accept-loss "},
     {"restore", cmd_tier_restore,
 	" server-config dry-run take-ownership accept-loss config delete-config replication-factor "},
 };
@@ -60,6 +65,8 @@ check_options(const struct cmd_args *a, const struct action *action)
 	snprintf(allowed, sizeof allowed, "%s%s", common, action->options);
 	if (cmd_allow_only(a, action->name, allowed) != 0)
 		return 1;
+	if (cmd_given(a, "partition") && (!cmd_given(a, "restore") || !(cmd_given(a, "topics") || cmd_given(a, "topic-id"))))
+		return cmd_fail(a, "--partition requires --restore, and --topics or --topic-id");
 	if (!cmd_given(a, "bootstrap-server"))
 		return cmd_fail(a, "--%s requires --bootstrap-server", action->name);
 	if (!cmd_given(a, "describe") && !cmd_given(a, "server-config"))
@@ -93,7 +100,7 @@ check_values(const struct cmd_args *a)
 		if (!rk_uuid_parse(rk_str_of(text), &id))
 			return cmd_fail(a, "--topic-id %s is not a topic ID of 22 characters", text);
 	return check_range(a, "timeout", 1, TIMEOUT_MAX_S) || check_range(a, "min-age", 0, INT32_MAX)
-	    || check_range(a, "replication-factor", 1, INT16_MAX);
+	    || check_range(a, "replication-factor", 1, INT16_MAX) || check_range(a, "partition", 0, INT32_MAX);
 }
 
 static int
@@ -124,7 +131,7 @@ const struct cmd_spec cmd_tiered_storage_spec = {
     .summary = "Shows and checks tiered storage, removes orphaned objects, and restores topics from the object store.",
     .about = "All actions need a running cluster. Except for --describe, they also access the object store directly, "
 	"with the settings and credentials of a broker.\n.PP\nThe exit status is 1 if a request fails, if --check finds "
-	"missing or damaged data, or if --restore refuses a topic. Orphans alone do not change it. An interrupted "
+	"missing, damaged or abandoned data, or if --restore refuses a topic. Orphans alone do not change it. An interrupted "
 	"action can be repeated.",
     .bare_exit = 1,
     .run = run,

@@ -30,7 +30,7 @@ build_markers(const struct st_producers *all, int64_t wall_ms, uint8_t *to, stru
 }
 
 static enum rk_err
-abort_some(struct core_partition *p, int32_t epoch)
+abort_some(struct core_partition *p, int32_t epoch, const char *which)
 {
 	struct core *c = core_of(p);
 	struct st_appended done;
@@ -46,9 +46,8 @@ abort_some(struct core_partition *p, int32_t epoch)
 		core_advance(p);
 		return RK_KAFKA_STORAGE_ERROR;
 	}
-	RK_RARE("mirror: a stop aborts open transactions");
-	rk_say(RK_INFO, "%s-%d: aborted %" PRIu32 " transaction%s that the source cluster had left open, at offset %" PRId64
-	    ".", p->topic->name.at, p->index, done.batches, done.batches == 1 ? "" : "s", done.first);
+	rk_say(RK_INFO, "%s-%d: aborted %" PRIu32 " transaction%s %s, at offset %" PRId64 ".", p->topic->name.at, p->index,
+	    done.batches, done.batches == 1 ? "" : "s", which, done.first);
 	core_appended(p, done.first, done.batches, len);
 	return RK_OK;
 }
@@ -75,12 +74,25 @@ core_jump_prepare(struct core_partition *p)
 	/* An empty log has forgotten its last epoch, which may have been above the one that markers usually get. */
 	bool unknown = last < 0 && st_log_start(log) == st_log_end(log);
 	while (st_log_first_open(log) >= 0) {
-		enum rk_err err = abort_some(p, unknown ? p->leader_epoch : p->leader_epoch - ST_EPOCH_JUMP);
+		enum rk_err err = abort_some(p, unknown ? p->leader_epoch : p->leader_epoch - ST_EPOCH_JUMP,
+		    "that the source cluster had left open");
 		if (err != RK_OK)
 			return err;
+		RK_RARE("mirror: a stop aborts open transactions");
 	}
 	st_producers_forget_idle(st_log_producers(log));
 	return RK_OK;
+}
+
+enum rk_err
+core_abort_open(struct core_partition *p)
+{
+	enum rk_err err = p->broken || st_log_producers(p->log) == NULL ? RK_KAFKA_STORAGE_ERROR : RK_OK;
+
+	rk_assert(p->leads && p->restoring);
+	while (err == RK_OK && st_log_first_open(p->log) >= 0)
+		err = abort_some(p, p->leader_epoch, "whose marker was lost");
+	return err;
 }
 
 static void

@@ -61,6 +61,17 @@ core_others_end(const struct core_partition *p)
 	return end;
 }
 
+int64_t
+core_isr_end(const struct core_partition *p)
+{
+	int64_t end = INT64_MAX;
+
+	for (uint16_t i = 0; p->set != NULL && i < p->set->isr.count; i++)
+		if (p->set->isr.follower[i].isr)
+			end = rk_min(end, p->set->isr.follower[i].end);
+	return end;
+}
+
 enum rk_err
 core_discard_damage(struct core_partition *p, const struct st_damage *d)
 {

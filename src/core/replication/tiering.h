@@ -17,6 +17,7 @@ void core_tiering_attach(struct core *, struct core_tiering *); /* before core_l
 int64_t core_committed_start(const struct core_partition *);
 /* For a leader: no other replica has records from this offset on. INT64_MAX: one of them has not told its end. */
 int64_t core_others_end(const struct core_partition *);
+int64_t core_isr_end(const struct core_partition *); /* the lowest log end of the followers in the ISR */
 /* Moves a damaged range of a closed segment to a .cut file, and leaves a gap in the offsets. As st_log_repair. */
 rk_must_use enum rk_err core_discard_damage(struct core_partition *, const struct st_damage *);
 bool core_delete_local_segment(struct core_partition *); /* st_log_delete_first */

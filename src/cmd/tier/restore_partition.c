@@ -1,0 +1,259 @@
+/* restore_partition.c - --restore --partition: replaces one partition's log with its abandoned remote history.
+ *
+ * The controller gives the partition a new leader epoch, and a record in __remote_log_metadata then tells the leader
+ * which segment to continue from (src/tier/abandoned.c). The leader refuses if its log has changed since the plan. */
+#include "protocol/gen/restore_topic.h"
+#include "src/cmd/tier/inventory.h"
+#include "src/host/host.h"
+
+enum { BATCH_ARENA = 1 << 20, DESCRIBE_MS = 15000 };
+
+typedef struct kp_describe_tiering_res_topics_partitions leader_status;
+
+struct candidate {
+	const struct st_remote_segment *segment;
+	struct cmd_inspection inspection;
+};
+
+struct partition_restore {
+	struct cmd_inventory inventory;
+	struct st_remote_partition id;
+	leader_status before;
+	struct candidate *candidate; /* the finished segments above the log start, ascending */
+	uint32_t count;
+	const struct candidate *newest;
+	bool loses;
+};
+
+static bool
+select_partition(struct partition_restore *r, struct cmd_tier *s)
+{
+	int32_t index = (int32_t)cmd_number(s->args, "partition", 0);
+	uint32_t matches = 0;
+
+	for (const struct cmd_tiering_partition *p = s->tiering.at; p < s->tiering.at + s->tiering.count; p++)
+		if (p->status.partition_index == index && cmd_tier_selected(s, p->topic, p->topic_id) && matches++ == 0) {
+			r->id = (struct st_remote_partition){rk_str_of(cmd_inventory_text(&r->inventory, "%s", p->topic.at)),
+			    p->topic_id, index};
+			r->before = p->status;
+		}
+	if (matches != 1)
+		return cmd_tier_fail(s, "--partition needs --topics or --topic-id to select one tiered topic whose partition %d has "
+		    "a leader, but %u match. See --describe.", index, matches);
+	if (r->before.leader_epoch < 0)
+		return cmd_tier_fail(s, "the leader of %s-%d cannot restore a partition; upgrade it", r->id.topic.at, index);
+	return r->before.loaded || cmd_tier_fail(s, "the leader of %s-%d is still reading " ST_REMOTE_TOPIC "; try again",
+	    r->id.topic.at, index);
+}
+
+/* --- The plan */
+
+static const int64_t *
+listed_bytes(const struct cmd_stored_segment **next, const struct st_remote_segment *s)
+{
+	while (*next != NULL && (*next)->segment.start < s->start)
+		*next = (*next)->next;
+	for (const struct cmd_stored_segment *g = *next; g != NULL && g->segment.start == s->start; g = g->next)
+		if (rk_uuid_eq(g->segment.id, s->id))
+			return g->bytes;
+	return NULL;
+}
+
+static bool
+inspect_candidates(struct partition_restore *r)
+{
+	struct cmd_inventory *v = &r->inventory;
+	const struct st_history *h = st_catalog_history(&v->session->catalog, r->id.topic_id, r->id.index);
+	const struct cmd_stored_segment *listed = NULL;
+
+	if (h == NULL || (r->candidate = cmd_inventory_alloc(v, (h->count + 1) * sizeof *r->candidate)) == NULL)
+		return !v->session->failed;
+	for (const struct cmd_stored_topic *t = v->topics; t != NULL; t = t->next)
+		for (const struct cmd_stored_partition *p = t->partitions; p != NULL; p = p->next)
+			if (p->index == r->id.index && rk_uuid_eq(t->id, r->id.topic_id))
+				listed = p->segments;
+	rk_list_each(&h->entries, m) {
+		const struct st_remote_segment *s = &rk_of(m, struct st_catalog_entry, link)->segment;
+		if (s->state != ST_COPY_FINISHED || s->end <= r->before.log_start_offset
+		    || st_epochs_last(&s->epochs) > r->before.abandoned_epoch)
+			continue;
+		struct candidate *c = &r->candidate[r->count++];
+		c->segment = s;
+		cmd_inspect_segment(v, s, listed_bytes(&listed, s), CMD_INSPECT_SIZES, &c->inspection);
+	}
+	return cmd_tier_drain(v->session);
+}
+
+static bool
+is_newer(const struct st_remote_segment *a, const struct st_remote_segment *b)
+{
+	int32_t x = st_epochs_last(&a->epochs), y = st_epochs_last(&b->epochs);
+
+	return x != y ? x > y : a->end > b->end;
+}
+
+/* A leader cannot continue from a segment with damaged indexes. */
+static bool
+choose_newest(struct partition_restore *r)
+{
+	struct cmd_tier *s = r->inventory.session;
+
+	while (r->newest == NULL) {
+		struct candidate *best = NULL;
+		for (struct candidate *c = r->candidate; c < r->candidate + r->count; c++)
+			if (c->inspection.why == NULL && c->segment->end > r->before.abandoned_start
+			    && (best == NULL || is_newer(c->segment, best->segment)))
+				best = c;
+		if (best == NULL)
+			return cmd_tier_fail(s, "no segment of the abandoned history of %s-%d is intact; see --check", r->id.topic.at,
+			    r->id.index);
+		cmd_inspect_segment(&r->inventory, best->segment, NULL, CMD_INSPECT_INDEXES, &best->inspection);
+		if (!cmd_tier_drain(s))
+			return false;
+		r->newest = best->inspection.why == NULL ? best : NULL;
+	}
+	return true;
+}
+
+static void
+loss(struct partition_restore *r, int64_t from, int64_t to, const char *why)
+{
+	if (from >= to)
+		return;
+	r->loses = true;
+	printf("  LOSS: the offsets %" PRId64 " to %" PRId64 " %s\n", from, to - 1, why);
+}
+
+static void
+print_plan(struct partition_restore *r)
+{
+	const leader_status *b = &r->before;
+	const struct st_epochs *epochs = &r->newest->inspection.epochs;
+	int64_t end = r->newest->segment->end, next = b->log_start_offset;
+	/* Below the first segment, only the records that the log has now are a loss: the others had expired. */
+	int64_t shared = rk_min(b->abandoned_start, b->log_end_offset);
+	bool first = true;
+
+	printf("Partition %s-%d: the log has the offsets %" PRId64 " up to %" PRId64 ". The restored log ends at offset %"
+	    PRId64 ".\n", r->id.topic.at, r->id.index, b->log_start_offset, b->log_end_offset, end);
+	for (const struct candidate *c = r->candidate; c < r->candidate + r->count; c++) {
+		const struct st_remote_segment *s = c->segment;
+		int64_t to = epochs->count == 0 || s->start < epochs->at[0].start ? rk_min(s->end, end)
+		    : st_remote_shared_end(s, epochs, end);
+		if (c->inspection.why != NULL)
+			loss(r, s->start, s->end, cmd_inventory_text(&r->inventory, "have an unusable segment: %s", c->inspection.why));
+		if (c->inspection.why != NULL || to <= rk_max(next, s->start))
+			continue;
+		loss(r, next, first ? rk_min(s->start, shared) : s->start, "are in no intact segment");
+		next = to;
+		first = false;
+	}
+	loss(r, shared, b->log_end_offset, "of the current log are removed. Their local part is saved in .cut files");
+	puts("  Transactions that are open at that end are aborted. Group offsets stay as they are.");
+}
+
+/* --- Changes */
+
+static bool
+raise_epoch(struct cmd_tier *s, void *arg)
+{
+	const struct partition_restore *r = arg;
+	struct kp_restore_topic_req req = {.name = r->id.topic, .topic_id = r->id.topic_id, .replication_factor = -1,
+	    .source_epoch = r->before.leader_epoch, .partition_index = r->id.index,
+	    .validate_only = cmd_given(s->args, "dry-run")};
+	struct kp_restore_topic_res res;
+
+	return cmd_client_call(&s->client, CMD_DECIDER, KP_RESTORE_TOPIC, &req, &res)
+	    && cmd_client_good(&s->client, res.error_code, res.error_message);
+}
+
+/* NULL: the client's why has the reason. */
+static const leader_status *
+new_leader(struct cmd_tier *s, const struct partition_restore *r)
+{
+	if (!cmd_tiering_collect(&s->tiering, &s->client, DESCRIBE_MS))
+		return NULL;
+	const leader_status *now = cmd_tier_status(&s->tiering, &r->id);
+	if (now == NULL || now->leader_epoch <= r->before.leader_epoch)
+		(void)cmd_client_fail(&s->client, RK_LEADER_NOT_AVAILABLE, "no leader reports the new epoch");
+	else if (now->leader_epoch > r->before.leader_epoch + 1)
+		(void)cmd_client_fail(&s->client, RK_INVALID_REQUEST, "the leader has changed");
+	else
+		return now;
+	return NULL;
+}
+
+static bool
+has_new_epoch(struct cmd_tier *s, void *arg)
+{
+	return new_leader(s, arg) != NULL;
+}
+
+/* Only the restore makes the segment's end a part of the log. */
+static bool
+is_restored(struct cmd_tier *s, void *arg)
+{
+	const struct partition_restore *r = arg;
+	const leader_status *now = new_leader(s, r);
+
+	if (now == NULL)
+		return false;
+	if (now->restored_end == r->newest->segment->end && !now->restoring)
+		return true;
+	bool grew = now->restored_end < 0 && !now->restoring && now->log_end_offset > r->before.log_end_offset;
+	return cmd_client_fail(&s->client, grew ? RK_INVALID_REQUEST : RK_LEADER_NOT_AVAILABLE, "%s",
+	    grew ? "records were appended meanwhile; stop the producers"
+	    : now->problem.len > 0 ? now->problem.at : "the replicas have not taken the history yet");
+}
+
+static bool
+send_request(struct partition_restore *r)
+{
+	struct cmd_tier *s = r->inventory.session;
+	struct st_restore_request q = {r->newest->segment->id, r->before.leader_epoch + 1, r->before.log_end_offset};
+	struct kp_build batch;
+	struct rk_arena a;
+
+	rk_arena_init(&a, BATCH_ARENA);
+	kp_build_start(&batch, &a, 0, 0, rk_wall(host_env(s->world)));
+	st_restore_request_add(&batch, &r->id, &q);
+	bool ok = cmd_tier_write_metadata(s, &r->id, kp_build_end(&batch, -1, -1, -1, -1));
+	rk_arena_free(&a);
+	return ok;
+}
+
+static bool
+restore(struct partition_restore *r)
+{
+	struct cmd_tier *s = r->inventory.session;
+
+	if (r->before.abandoned_start < 0)
+		return cmd_tier_fail(s, "%s-%d has no abandoned history in " ST_REMOTE_TOPIC ", so there is nothing to restore",
+		    r->id.topic.at, r->id.index);
+	if (!inspect_candidates(r) || !choose_newest(r))
+		return false;
+	print_plan(r);
+	if (r->loses && !cmd_given(s->args, "accept-loss"))
+		return cmd_tier_fail(s, "nothing was changed. Save the records that you need, and add --accept-loss.");
+	if (!cmd_tier_retry(s, "raising the leader epoch", raise_epoch, r))
+		return false;
+	if (cmd_given(s->args, "dry-run"))
+		return true;
+	if (!cmd_tier_retry(s, "waiting for the leader", has_new_epoch, r) || !send_request(r)
+	    || !cmd_tier_retry(s, "restoring the partition", is_restored, r)) {
+		cmd_say("The restore is not confirmed. See --describe, and run the same command again.");
+		return false;
+	}
+	printf("Partition %s-%d is restored.\n", r->id.topic.at, r->id.index);
+	return true;
+}
+
+int
+cmd_tier_restore_partition(struct cmd_tier *s)
+{
+	struct partition_restore r = {0};
+	bool ok = cmd_inventory_load(&r.inventory, s) && select_partition(&r, s) && restore(&r);
+
+	cmd_inventory_free(&r.inventory);
+	return !ok;
+}

@@ -1,0 +1,102 @@
+/* abandoned.c - remote records that the log has replaced with newer ones, or lacks at its end.
+ *
+ * An unclean election leaves such a history, and so does a leader that started at offset 0 although the store had its
+ * segments. The leader reports it. rookery tiered-storage --restore --partition gives the partition a new leader epoch,
+ * and then asks for one of these segments, with a record in __remote_log_metadata. */
+#include "src/tier/inside.h"
+
+/* The first offset from which the segment is abandoned; its end if it is not. An epoch jump drops records on purpose. */
+static int64_t
+abandoned_from(struct core_partition *p, const struct st_epochs *epochs, const struct st_remote_segment *s)
+{
+	int32_t last = st_epochs_last(&s->epochs);
+
+	if (s->state != ST_COPY_FINISHED || last >= p->leader_epoch)
+		return s->end;
+	int64_t from = rk_max(st_remote_shared_end(s, epochs, core_end(p)), core_start(p));
+	int32_t successor = from < core_end(p) ? st_epochs_at(epochs, from) : p->leader_epoch;
+	return from < s->end && successor > last && !st_epoch_jumps(last, successor) ? from : s->end;
+}
+
+/* NULL: they cannot be read, or a mirror decides what the log has. */
+static const struct st_epochs *
+epochs_of(const struct core_partition *p)
+{
+	static const struct st_epochs none;
+
+	return core_read_only(p) ? NULL : p->log == NULL ? &none : st_log_epochs(p->log);
+}
+
+struct tier_abandoned
+tier_abandoned(struct tier_replica *r)
+{
+	const struct st_history *h = tier_history(r);
+	const struct st_epochs *epochs = r->at->leads && h != NULL ? epochs_of(r->at) : NULL;
+	struct tier_abandoned all = { .start = -1, .end = -1, .epoch = -1 };
+
+	if (epochs == NULL)
+		return all;
+	rk_list_each(&h->entries, m) {
+		const struct st_remote_segment *s = &rk_of(m, struct st_catalog_entry, link)->segment;
+		int64_t from = abandoned_from(r->at, epochs, s);
+		if (from == s->end)
+			continue;
+		all.start = all.start < 0 ? from : rk_min(all.start, from);
+		all.end = rk_max(all.end, s->end);
+		all.epoch = (int32_t)rk_max(all.epoch, st_epochs_last(&s->epochs));
+	}
+	return all;
+}
+
+void
+tier_on_restore_request(struct tier_replica *r, const struct st_remote_record *record)
+{
+	struct st_restore_request q;
+
+	if (r != NULL && st_restore_request_read(record, &q) && q.leader_epoch >= r->at->leader_epoch)
+		r->resume.request = q;
+}
+
+/* Returns NULL, or why the request is refused. A record in this epoch would get a second value at its offset. */
+static const char *
+refusal(struct tier_replica *r, const struct st_catalog_entry *e)
+{
+	struct core_partition *p = r->at;
+	const struct st_epochs *epochs = epochs_of(p);
+
+	if (epochs == NULL)
+		return "the log is read-only or unreadable";
+	if (core_end(p) != r->resume.request.log_end || st_epochs_last(epochs) >= p->leader_epoch)
+		return "records were appended meanwhile; stop the producers";
+	if (e == NULL || e->segment.partition.index != p->index || !rk_uuid_eq(e->segment.partition.topic_id, p->topic->id)
+	    || abandoned_from(p, epochs, &e->segment) == e->segment.end)
+		return "the requested segment is not abandoned";
+	return NULL;
+}
+
+/* A request gets one attempt, because a failed one may leave the log serving again. */
+void
+tier_restore_requested(struct tier_replica *r)
+{
+	struct core_partition *p = r->at;
+	struct st_restore_request *q = &r->resume.request;
+
+	if (rk_uuid_zero(q->segment) || q->leader_epoch > p->leader_epoch)
+		return;
+	if (p->leads && q->leader_epoch == p->leader_epoch) {
+		if (r->rebuild != NULL || !tier_sync(r))
+			return;
+		const struct st_catalog_entry *e = st_catalog_entry(&r->tier->catalog, q->segment);
+		const char *why = refusal(r, e);
+		if (why != NULL) {
+			tier_report(r->tier, r, RK_OBJECT_OK, "the request to restore this partition is refused: %s.", why);
+		} else {
+			tier_rebuild_leader(r, &e->segment, core_start(p));
+			if (r->rebuild == NULL) /* it waits for a slot */
+				return;
+			p->restoring = true;
+			r->resume.replaced_end = e->segment.end;
+		}
+	}
+	*q = (struct st_restore_request){ 0 };
+}

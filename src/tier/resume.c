@@ -1,0 +1,288 @@
+/* resume.c - a leader continues its log from the remote history, and serves nobody until it has.
+ *
+ * That happens in three cases: its log was lost, its topic is being restored into a new cluster, or the operator has
+ * requested an abandoned history (abandoned.c). rebuild.c downloads the state at the end of the chosen segment. */
+#include "base/formats/json.h"
+#include "base/logging/rare.h"
+#include "src/core/partition/offsets.h"
+#include "src/core/replication/epoch_jump.h"
+#include "src/tier/inside.h"
+#include "storage/dir/pledge.h"
+
+/* The partition's descriptor. It has no checksum, and its log start deletes records, so two reads must agree. */
+struct tier_descriptor {
+	struct st_remote_op *op;
+	uint32_t reads, crc;
+	bool known;
+	int64_t log_start, leader_epoch; /* -1: there is no usable descriptor */
+};
+
+static bool
+suspects_loss(const struct tier *t)
+{
+	bool lost = t->metadata_lost;
+
+	for (uint32_t i = 0; i < core_dirs(t->core); i++)
+		lost |= st_pledge_losses(core_dir(t->core, i)) > 0;
+	return lost;
+}
+
+/* A log that never had a record looks like one that was lost, unless another in-sync replica vouches for it. A mirror
+ * also empties logs on purpose. Opens no log. */
+static bool
+may_be_lost(const struct tier_replica *r)
+{
+	const struct core_partition *p = r->at;
+
+	if (p->leader_epoch == 0 || p->isr > 1 || (p->log != NULL ? st_log_end(p->log) : p->high) > 0)
+		return false;
+	return p->topic->mirror == NULL || (!core_read_only(p) && suspects_loss(r->tier));
+}
+
+static bool
+may_be_restored(const struct core_partition *p)
+{
+	return p->leader_epoch >= ST_EPOCH_JUMP && p->topic->mirror == NULL;
+}
+
+void
+tier_resume_on_role(struct tier_replica *r)
+{
+	struct core_partition *p = r->at;
+
+	r->resume.must_abort &= p->leads;
+	r->resume.replaced_end = 0;
+	r->resume.replaced = false;
+	p->restoring = p->leads && (r->resume.must_abort || may_be_restored(p) || may_be_lost(r));
+}
+
+void
+tier_resume_cancel(struct tier_replica *r)
+{
+	struct tier_descriptor *d = r->resume.descriptor;
+
+	if (d != NULL && d->op != NULL)
+		tier_slot_release(r->tier, SLOT_REBUILD);
+	if (d != NULL)
+		st_remote_cancel(&d->op);
+	rk_mem_put(d);
+	r->resume.descriptor = NULL;
+}
+
+/* --- The log start */
+
+static void
+parse_descriptor(struct tier_descriptor *d, struct rk_str text)
+{
+	struct rk_arena a;
+	const char *why;
+
+	rk_arena_init(&a, TIER_ARENA_MAX);
+	const struct rk_json *root = rk_json_read(text, &a, &why);
+	if (!rk_json_int(rk_json_get(root, "logStartOffset"), &d->log_start) || d->log_start > INT64_MAX / 2
+	    || !rk_json_int(rk_json_get(root, "leaderEpoch"), &d->leader_epoch))
+		d->log_start = d->leader_epoch = -1;
+	rk_arena_free(&a);
+}
+
+static void
+on_descriptor(void *arg, struct st_remote_result *result)
+{
+	struct tier_replica *r = arg;
+	struct tier_descriptor *d = r->resume.descriptor;
+
+	d->op = NULL;
+	tier_slot_release(r->tier, SLOT_REBUILD);
+	if (result->cause != RK_OBJECT_OK && result->cause != RK_OBJECT_MISSING) {
+		tier_report(r->tier, r, result->cause, "failed to read the log start offset from remote storage (%s). The "
+		    "partition is offline until that succeeds.", result->why);
+		return;
+	}
+	struct rk_str text = result->cause == RK_OBJECT_OK ? result->bytes : rk_lit("");
+	uint32_t crc = rk_crc32c(0, text.at, (size_t)text.len);
+	d->known = d->reads++ > 0 && crc == d->crc;
+	d->crc = crc;
+	if (d->known)
+		parse_descriptor(d, text);
+	tier_schedule(r);
+}
+
+/* NULL: it is being read. */
+static const struct tier_descriptor *
+read_descriptor(struct tier_replica *r)
+{
+	struct st_remote_partition id = tier_partition(r);
+	char name[ST_REMOTE_KEY];
+
+	if (r->resume.descriptor == NULL)
+		r->resume.descriptor = rk_new(struct tier_descriptor);
+	struct tier_descriptor *d = r->resume.descriptor;
+	if (!d->known && d->op == NULL && tier_slot_take(r, SLOT_REBUILD)) {
+		st_remote_descriptor_name(&id, name);
+		d->op = st_remote_get(r->tier->remote, name, on_descriptor, r);
+	}
+	return d->known ? d : NULL;
+}
+
+/* --- Choosing a segment */
+
+/* The finished segment with the highest last epoch up to max_epoch, and then the highest end; or NULL. */
+static const struct st_remote_segment *
+newest(const struct st_history *h, int32_t max_epoch)
+{
+	const struct st_remote_segment *best = NULL;
+	int32_t best_epoch = -1;
+
+	rk_list_each(&h->entries, m) {
+		const struct st_remote_segment *s = &rk_of(m, struct st_catalog_entry, link)->segment;
+		int32_t epoch = st_epochs_last(&s->epochs);
+		if (s->state == ST_COPY_FINISHED && epoch <= max_epoch
+		    && (best == NULL || epoch > best_epoch || (epoch == best_epoch && s->end > best->end))) {
+			best = s;
+			best_epoch = epoch;
+		}
+	}
+	return best;
+}
+
+static void
+serve(struct tier_replica *r)
+{
+	rk_assert(!r->resume.must_abort && r->rebuild == NULL);
+	r->at->restoring = false;
+	tier_resume_cancel(r);
+	bool searched = r->searched_end == TIER_EVERYTHING;
+	tier_recover_cancel(r);
+	r->searched_end = searched ? core_end(r->at) : 0;
+}
+
+/* s may be NULL. */
+static void
+continue_after(struct tier_replica *r, const struct st_remote_segment *s, int64_t start)
+{
+	const struct st_epochs none = { 0 };
+	struct core_partition *p = r->at;
+
+	rk_assert(core_start(p) == core_end(p));
+	if (s != NULL && s->end > start)
+		tier_rebuild_leader(r, s, start);
+	else if (start <= core_end(p) || core_rebuild(p, start, start, &none, RK_STR_NULL) == RK_OK)
+		serve(r);
+}
+
+/* The catalog may have been lost together with the log, so the store is searched too. Another cluster's key prefix has
+ * that cluster's later segments. A partition without a trace of a history or of a loss does not wait for the store. */
+static void
+resume_lost(struct tier_replica *r, const struct st_history *h)
+{
+	const struct tier_descriptor *d;
+	bool foreign = r->tier->stats.owner != TIER_OWNER_SELF && r->tier->stats.owner != TIER_OWNER_UNKNOWN;
+
+	if (h->end == 0 && h->restore_start == 0 && !suspects_loss(r->tier)) {
+		serve(r);
+		return;
+	}
+	if (!foreign && !r->tier->writable) {
+		tier_report(r->tier, r, RK_OBJECT_OK, "this leader has an empty log, and must look for its history in remote "
+		    "storage. The partition is offline until the store is available.");
+		return;
+	}
+	if ((!foreign && !tier_recover_everything(r)) || (d = read_descriptor(r)) == NULL)
+		return;
+	const struct st_remote_segment *s = newest(h, r->at->leader_epoch - 1);
+	/* An earlier leader's log start may belong to a lineage that an unclean election has dropped. */
+	bool current = !foreign && d->leader_epoch >= (s == NULL ? 0 : st_epochs_last(&s->epochs));
+	continue_after(r, s, rk_max(h->restore_start, current ? d->log_start : 0));
+}
+
+/* True if all that the catalog knows of the partition was recorded by --restore. */
+static bool
+is_newly_restored(const struct core_partition *p, const struct st_history *h)
+{
+	const struct st_remote_segment *s = newest(h, p->leader_epoch - 1);
+
+	return may_be_restored(p)
+	    && (s != NULL ? st_epoch_jumps(st_epochs_last(&s->epochs), p->leader_epoch) : h->end == 0 && h->restore_start > 0);
+}
+
+/* Segments are copied only below the last stable offset. So a transaction that is open at the end of one had ended, and
+ * its marker is lost. */
+static void
+abort_transactions(struct tier_replica *r)
+{
+	enum rk_err err = core_read_only(r->at) ? RK_OK : core_abort_open(r->at);
+
+	if (err != RK_OK) {
+		tier_report(r->tier, r, RK_OBJECT_LOCAL, "failed to abort the transactions whose markers were lost (%s). The "
+		    "partition is offline until that succeeds. Check the disk.", rk_err_name(err));
+		return;
+	}
+	r->resume.must_abort = false;
+	serve(r);
+}
+
+void
+tier_resume(struct tier_replica *r)
+{
+	struct core_partition *p = r->at;
+
+	rk_assert(p->leads && p->restoring);
+	if (r->rebuild != NULL)
+		return;
+	if (r->resume.must_abort) {
+		abort_transactions(r);
+	} else if (core_start(p) < core_end(p) || !(may_be_lost(r) || may_be_restored(p))) {
+		serve(r);
+	} else if (tier_sync(r)) {
+		const struct st_history *h = tier_history(r);
+		if (may_be_lost(r) && !is_newly_restored(p, h))
+			resume_lost(r, h);
+		else
+			continue_after(r, newest(h, p->leader_epoch - ST_EPOCH_JUMP), rk_max(h->restore_start, core_start(p)));
+	}
+}
+
+/* --- Installing it */
+
+static enum rk_err
+set_records_aside(struct core_partition *p)
+{
+	int64_t start = core_start(p), end = core_end(p);
+	char path[PATH_MAX];
+	enum rk_err err = core_rewind(p, (struct core_rewind){ .kind = CORE_RESTART, .offset = start });
+
+	if (err == RK_OK)
+		rk_say(RK_WARN, "%s-%d: removed the offsets %" PRId64 " to %" PRId64 " from the log, because the operator restores "
+		    "an abandoned history. The local records are saved in %s/*.cut; see doc/recovery.md.", p->topic->name.at,
+		    p->index, start, end - 1, st_log_path(p->log, path));
+	return err;
+}
+
+/* A crash during the rebuild can leave an empty log at its new start. Only a restored topic's leader would try again
+ * from there, so any other log keeps its start until the rebuild is over. */
+enum rk_err
+tier_resume_install(struct tier_replica *r, const struct st_remote_segment *s, int64_t start,
+    const struct st_epochs *epochs, struct rk_str producers)
+{
+	struct core_partition *p = r->at;
+	bool jumps = st_epoch_jumps(st_epochs_last(&s->epochs), p->leader_epoch), requested = r->resume.replaced_end > 0;
+
+	rk_assert(p->leads && p->restoring && st_epochs_last(&s->epochs) < p->leader_epoch);
+	rk_assert(requested || core_start(p) == core_end(p));
+	enum rk_err err = core_start(p) < core_end(p) ? set_records_aside(p) : RK_OK;
+	if (err != RK_OK)
+		return err;
+	err = core_rebuild(p, jumps ? start : core_start(p), s->end, epochs, producers);
+	if (p->log == NULL || p->broken || st_log_end(p->log) != s->end)
+		return err;
+	(void)core_raise_start(p, start, CORE_KEEP_SEGMENTS);
+	r->resume.replaced = s->end == r->resume.replaced_end;
+	r->resume.must_abort = !jumps; /* after a jump, the core aborts them */
+	if (!jumps && !requested) {
+		RK_RARE("tier: a leader without a log continues from the store");
+		rk_say(RK_WARN, "%s-%d: this leader had no log, so it continues from remote storage at offset %" PRId64 ". Later "
+		    "records that were not copied are lost, and new records reuse their offsets.", p->topic->name.at, p->index,
+		    s->end);
+	}
+	return err;
+}
