@@ -5,7 +5,7 @@
  * and then asks for one of these segments, with a record in __remote_log_metadata. */
 #include "src/tier/inside.h"
 
-/* The first offset from which the segment is abandoned; its end if it is not. An epoch jump drops records on purpose. */
+/* The first offset from which the segment is abandoned, or else its end. An epoch jump drops records on purpose. */
 static int64_t
 abandoned_from(struct core_partition *p, const struct st_epochs *epochs, const struct st_remote_segment *s)
 {

@@ -53,7 +53,8 @@ continues(struct tier_recovery *v, const struct st_remote_result *result)
 	if (result->cause != RK_OBJECT_OK) {
 		RK_RARE("tier: a search of the store fails");
 		tier_report(r->tier, r, result->cause, "failed to search remote storage for offsets that " ST_REMOTE_TOPIC " lacks "
-		    "(%s). Retrying; retention waits. Check that brokers may list the bucket.", result->why);
+		    "(%s). Retrying; %s. Check that brokers may list the bucket.", result->why,
+		    r->at->restoring ? "the partition is offline, because its leader has an empty log" : "retention waits");
 	}
 	r->recover_after = r->tier->probes + 1;
 	end_recovery(v);
@@ -188,7 +189,7 @@ begin(struct tier_replica *r, int64_t end)
 {
 	const struct st_remote_partition id = tier_partition(r);
 
-	if (r->recovery != NULL || r->tier->probes < r->recover_after || !tier_sync(r) || !tier_slot_take(r, SLOT_RECOVER))
+	if (r->recovery != NULL || !tier_sync(r) || !tier_slot_take(r, SLOT_RECOVER))
 		return;
 	struct tier_recovery *v = r->recovery = rk_new(struct tier_recovery);
 	v->replica = r;
@@ -200,7 +201,7 @@ begin(struct tier_replica *r, int64_t end)
 void
 tier_recover(struct tier_replica *r)
 {
-	if (r->recovery == NULL && tier_needs_recovery(r))
+	if (r->recovery == NULL && r->tier->probes >= r->recover_after && tier_needs_recovery(r))
 		begin(r, r->chain.key.local_start);
 }
 

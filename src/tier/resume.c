@@ -170,28 +170,22 @@ continue_after(struct tier_replica *r, const struct st_remote_segment *s, int64_
 		serve(r);
 }
 
-/* The catalog may have been lost together with the log, so the store is searched too. Another cluster's key prefix has
- * that cluster's later segments. A partition without a trace of a history or of a loss does not wait for the store. */
+/* The catalog may have been lost together with the log, so the store is searched too. A partition without a trace
+ * of a history or of a loss does not wait for the store. */
 static void
 resume_lost(struct tier_replica *r, const struct st_history *h)
 {
 	const struct tier_descriptor *d;
-	bool foreign = r->tier->stats.owner != TIER_OWNER_SELF && r->tier->stats.owner != TIER_OWNER_UNKNOWN;
 
 	if (h->end == 0 && h->restore_start == 0 && !suspects_loss(r->tier)) {
 		serve(r);
 		return;
 	}
-	if (!foreign && !r->tier->writable) {
-		tier_report(r->tier, r, RK_OBJECT_OK, "this leader has an empty log, and must look for its history in remote "
-		    "storage. The partition is offline until the store is available.");
-		return;
-	}
-	if ((!foreign && !tier_recover_everything(r)) || (d = read_descriptor(r)) == NULL)
+	if (!tier_recover_everything(r) || (d = read_descriptor(r)) == NULL)
 		return;
 	const struct st_remote_segment *s = newest(h, r->at->leader_epoch - 1);
 	/* An earlier leader's log start may belong to a lineage that an unclean election has dropped. */
-	bool current = !foreign && d->leader_epoch >= (s == NULL ? 0 : st_epochs_last(&s->epochs));
+	bool current = d->leader_epoch >= (s == NULL ? 0 : st_epochs_last(&s->epochs));
 	continue_after(r, s, rk_max(h->restore_start, current ? d->log_start : 0));
 }
 

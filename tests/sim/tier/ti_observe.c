@@ -84,7 +84,7 @@ ti_off_disk(const struct cl_node *n, const struct cl_part *p, int64_t offset)
 		return false;
 	const struct core_partition *replica = ti_replica(l, n->id);
 	const struct ti_batch *b = ti_committed_at(l, offset);
-	return (l->unclean_leaders >> n->id & 1)
+	return (l->unclean_leaders >> n->id & 1) || (l->unconfirmed && n->id != l->leader)
 	    || (b != NULL && (ti_expendable(b) || ((b->evicted_by >> n->id & 1) && ti_in_store(b))))
 	    || (offset >= divergence(l, replica) && offset < st_log_local_start(replica->log));
 }
@@ -121,6 +121,10 @@ observe_leader(struct ti_log *l, struct cl_node *n, struct core_partition *p)
 
 	if (p->leads)
 		l->led_epoch[n->id - 1] = p->leader_epoch;
+	if (l->replacing)
+		ti_restore_observe(l, p);
+	if (l->replacing)
+		return;
 	if ((!elected && p->high == *high) || (p->log != NULL && st_log_epochs(p->log) == NULL))
 		return;
 	if (elected) {

@@ -184,14 +184,19 @@ brokers_down(void)
 
 /* The pauses separate the lost records from later ones on every clock. The recovery runs under faults. */
 static bool
-lose_metadata(struct cl *cl)
+lose_state(struct cl *cl)
 {
+	struct ti_log *l = ti.plan.loses_folders ? ti_some_log() : NULL;
+
 	for (struct cl_node *n = cl->node; n < cl->node + cl->nodes; n++)
 		if (n->broker)
 			hold_down(n, 2 * PATIENCE);
 	if (!await(brokers_down) || !run_for(TI_CLOCK_SKEW_MS * MS))
 		return false;
-	ti_lose_metadata();
+	if (ti.plan.loses_metadata)
+		ti_lose_metadata();
+	if (l != NULL)
+		ti_lose_folders(l);
 	run_for(TI_CLOCK_SKEW_MS * MS);
 	for (struct cl_node *n = cl->node; n < cl->node + cl->nodes; n++)
 		n->down_until_us = 0;
@@ -201,7 +206,17 @@ lose_metadata(struct cl *cl)
 	run_for(ti_below(12 * SECOND));
 	cl_heal(cl);
 	cl->producing = false;
-	return await(converged);
+	if (await(converged) && l != NULL)
+		ti_check_survivor(l);
+	return cl->failure[0] == 0;
+}
+
+static bool
+restore_abandoned(struct ti_log *l)
+{
+	if (ti_restore_abandoned(l) && await(ti_restore_done) && await(converged))
+		ti_check_survivor(l);
+	return ti.cl->failure[0] == 0;
 }
 
 static void
@@ -230,7 +245,9 @@ ti_play(struct cl *cl)
 	ti_readers_start();
 	if (run_for(cl->share != NULL ? 5 * SECOND : ti_below(3 * SECOND)))
 		inject_faults(cl);
-	if (!await(converged) || (ti.plan.loses_metadata && !lose_metadata(cl)))
+	if (!await(converged) || ((ti.plan.loses_metadata || ti.plan.loses_folders) && !lose_state(cl)))
+		return;
+	if (!restore_abandoned(ti.log[0]))
 		return;
 	cl_verify_topics(cl);
 	verify_share_group(cl);

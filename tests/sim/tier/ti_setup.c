@@ -16,6 +16,7 @@ plan_scenario(struct ti_plan *p, bool lossless)
 	p->deletes = !lossless && ti_percent(20);
 	p->drops_topics = !lossless && ti_percent(30);
 	p->loses_metadata = !lossless && !p->drops_topics && ti_percent(35);
+	p->loses_folders = !lossless && ti_percent(35);
 	p->retention_ms = !lossless && ti_percent(15) ? 5000 + ti_below(10000) : -1;
 	p->retention_bytes = !lossless && ti_percent(25) ? 3000 + ti_below(12000) : -1;
 }

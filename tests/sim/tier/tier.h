@@ -19,6 +19,7 @@ enum ti_cover {
 
 struct ti_plan {
 	bool transactions, unclean, switches, deletes, drops_topics, loses_metadata;
+	bool loses_folders;
 	int64_t retention_ms, retention_bytes; /* -1: unlimited */
 };
 
@@ -89,6 +90,9 @@ struct ti_log { /* a partition's committed log: a path from the root of its tree
 	int32_t unclean_epoch;  /* of its latest unclean election; 0: there was none */
 	uint32_t unclean_leaders; /* one bit for each node ID that it has elected uncleanly after the epoch that was seen */
 	int32_t branch_epoch;   /* the first that was seen after an unclean election; earlier leaders no longer count */
+	const struct ti_batch *survivor; /* after which the log must continue from the store; or NULL */
+	bool replacing;         /* the operator has requested that, and the leader has not done it yet */
+	bool unconfirmed;       /* nor has it reported that the ISR has followed */
 	uint32_t verified;      /* replicas that the final pass has read */
 };
 struct ti_topic {
@@ -239,6 +243,15 @@ bool ti_replicas_verified(void);
 
 /* ti_metadata.c */
 void ti_lose_metadata(void); /* the oldest, the newest or all; while the brokers are down */
+
+/* ti_folder.c */
+void ti_lose_folders(struct ti_log *); /* while the brokers are down */
+void ti_check_survivor(const struct ti_log *);
+
+/* ti_abandoned.c */
+bool ti_restore_abandoned(struct ti_log *); /* without faults. False: its leader reports no such history */
+bool ti_restore_done(void);
+void ti_restore_observe(struct ti_log *, const struct core_partition *leader);
 
 /* ti_mirror.c */
 void ti_mirror_start(struct cl *); /* between cl_build and cl_boot */

@@ -1,0 +1,286 @@
+"""tiering_repair.py CASE FOLDER: see the script `tiering-repair`. Ten records of 170 bytes fill a segment."""
+import atexit
+import json
+import os
+import re
+import shutil
+import struct
+import sys
+import time
+from pathlib import Path
+
+from cluster import BROKER, CONTROLLER, ROOT, Cluster, Member, sh
+from minio import ACCESS_KEY, BUCKET, SECRET_KEY
+from mock_s3 import MockS3, error
+from node import Report
+from raw import batch, string
+from tiered_site import METADATA, TIERED, Site, records, settings
+from waiting import until
+
+case, folder = sys.argv[1], Path(sys.argv[2], sys.argv[1])
+report, store = Report(f"tiering-repair {case}"), folder / "store"
+BATCH_BYTES, TRANSACTIONAL, NOT_LEADER = 170, 16, 6
+ONE_COPY = ["min.insync.replicas=1", "transaction.state.log.min.isr=1", "rlmm.config.remote.log.metadata.topic.min.isr=1"]
+
+
+def check(what, got, want):
+    report.check(what, got == want, "" if got == want else f"{got!r:.600} instead of {want!r:.300}")
+
+
+def eventually(what, get, want):
+    until(lambda: get() == want, 20)
+    check(what, get(), want)
+
+
+def says(what, got, status, *patterns):
+    good = got.returncode == status and all(re.search(p, got.stdout + got.stderr) for p in patterns)
+    report.check(what, good, "" if good else repr(got)[-2000:])
+
+
+def tool(site, *words):
+    return site.run("tiered-storage", "--server-config", site[1].properties, *words)
+
+
+def described(site, topic, field):
+    got = site.run("tiered-storage", "--describe", "--json", "--topics", topic)
+    return next((p[field] for p in json.loads(got.stdout or "{}").get("partitions", [])), None)
+
+
+def configure(site, topic, configs):
+    assert site.run("configs", "--alter", "--topic", topic, "--add-config", configs).returncode == 0
+
+
+def create(site, topic, replicas=(1,), **configs):
+    assert site.create(topic, assigned=[replicas], **{**TIERED, **configs}) == 0 and site.in_sync([topic], len(replicas))
+
+
+def offloaded(site, topic, end):
+    return until(lambda: described(site, topic, "local_start") == end, 20)
+
+
+def serving(site, *topics):
+    assert site.in_sync(topics, 1)
+    return until(lambda: all(described(site, t, "status") not in (None, "restoring", "loading") for t in topics), 20)
+
+
+def remove_folders(site, *patterns):
+    site.term()
+    for path in [p for m in site.members for pattern in patterns for p in Path(m.data).glob(pattern)]:
+        shutil.rmtree(path) if path.is_dir() else path.unlink()
+
+
+def span_segments_with_transaction(site, topic):
+    """Its record at offset 0 is copied, and its marker at offset 12 is not."""
+    c = site.leader(topic)
+    c.call(10, 1, string("id") + b"\1")
+    pid, epoch = until(lambda: (got := c.call(22, 1, string("id") + struct.pack(">i", 60000)).take("ihqh"))[1] == 0 and got[2:])
+    producer = string("id") + struct.pack(">qh", pid, epoch)
+    c.call(24, 1, producer + struct.pack(">i", 1) + string(topic) + struct.pack(">ii", 1, 0))
+    assert c.produce(topic, batch([b"u" * 100], pid, epoch, 0, TRANSACTIONAL), transaction="id")[0] == 0
+    site.fill(topic, 1, 12)
+    assert c.call(26, 1, producer + b"\0").take("ih")[1] == 0 and offloaded(site, topic, 10)
+
+
+def lost_folder():
+    site = Site(folder, store, lines=ONE_COPY)
+    for topic in "t", "x", "expired", "empty":
+        create(site, topic)
+    span_segments_with_transaction(site, "x")
+    for topic, start in ("t", 15), ("expired", 45):
+        site.fill(topic, 0, 45)
+        assert offloaded(site, topic, 40) and site.leader(topic).delete_records(topic, {0: start})[0] == (0, start)
+    assert until(lambda: {json.loads(p.read_text())["logStartOffset"] for p in store.glob("p/rookery/*/0.json")} >= {15, 45}, 20)
+    remove_folders(site, "t-0", "x-0", "expired-0")
+    assert site.start() and serving(site, "t", "x", "expired")
+    check("the log continues from the store, with its log start", site.read("t"), records(15, 40))
+    check("the broker logs it", "t-0: this leader had no log, so it continues from remote storage at offset 40" in site[1].words(), True)
+    check("a log whose records were all deleted keeps its offset", site.leader("expired").end("expired"), 45)
+    got = site.run("console-consumer", "--topic", "x", "--partition", "0", "--offset", "0", "--isolation-level", "read_committed",
+                   "--max-messages", "9", "--timeout-ms", "10000")
+    check("a transaction whose marker was lost is aborted", got.stdout.encode().split(), [value for _, value in records(1, 10)])
+    site.fill("t", 40, 65)
+    check("copying continues", (offloaded(site, "t", 60), site.read("t")), (True, records(15, 65)))
+    says("the store passes the check", tool(site, "--check", "--verify"), 0, "Problems: 0")
+
+    site.term()
+    store.rename(folder / "away")
+    assert site.start() and site.in_sync(["empty"], 1)
+    eventually("an empty partition does not wait for the store", lambda: site.leader("empty").produce("empty", batch([b"x"]))[0], 0)
+    remove_folders(site, "t-0", METADATA + "-*", "rookery-remote-metadata")
+    assert site.start() and site.in_sync(["t"], 1)
+    eventually("after a loss it does", lambda: "the partition is offline" in described(site, "t", "status"), True)
+    check("and refuses records meanwhile", site.leader("t").produce("t", batch([b"x"]))[0], NOT_LEADER)
+    (folder / "away").rename(store)
+    eventually("the history is found without the remote metadata too", lambda: site.leader("t").fetch("t", 59)[:2], (0, 60))
+    check("all of it is served", site.read("t"), records(15, 60))
+
+
+def abandoned():
+    """A broker without its store starts a lost log at offset 0, as every broker of an earlier release did."""
+    site = Site(folder, store, 2, lines=ONE_COPY)
+    for topic, replicas in ("t", (1, 2)), ("untouched", (1,)):
+        create(site, topic, replicas)
+        site.fill(topic, 0, 45)
+        assert offloaded(site, topic, 40)
+    remove_folders(site, "t-0", "untouched-0")
+    for m in site.members:
+        m.configure("rsm.config.storage.root=")
+    assert site.start() and site.in_sync(["t"], 2)
+    newer = [(i, b"n" * 100) for i in range(15)]
+    assert all(site.leader("t").produce("t", batch([value]))[:2] == (0, i) for i, value in newer)
+    assert site.in_sync(["untouched"], 1) and site.leader("untouched").produce("untouched", batch([b"n"]))[:2] == (0, 0)
+    site.term()
+    for m in site.members:
+        m.configure(f"rsm.config.storage.root={store}")
+    assert site.start() and site.in_sync(["t", METADATA], 2) and offloaded(site, "t", 10)
+
+    def doctor():
+        return site.run("cluster", "doctor", "--only", "tiering", "--sample", "0")
+    says("--describe shows the history", site.run("tiered-storage", "--describe"), 0, r"\nt .*abandoned history at offsets 0 to 39")
+    says("--check fails", tool(site, "--check"), 1, "abandoned +t-0, offsets 0 to 39")
+    says("the doctor reports it", doctor(), 1, "abandoned history of .*t-0")
+    says("a restore of the topic claims no success", tool(site, "--restore", "--topics", "t"), 1, "--partition 0")
+    restore, loss = ["--restore", "--topics", "t", "--partition", "0"], "LOSS: the offsets 0 to 14 of the current log"
+    says("the topic must be named", tool(site, "--restore", "--partition", "0"), 1, "requires --restore, and --topics")
+    says("and be only one", tool(site, "--restore", "--partition", "0", "--topics", ".*"), 1, "but 2 match")
+    says("the loss must be accepted", tool(site, *restore), 1, loss, "--accept-loss")
+    says("a dry run names it", tool(site, *restore, "--accept-loss", "--dry-run"), 0, loss, "ends at offset 40")
+    check("these changed nothing", site.read("t"), newer)
+    says("the partition is restored", tool(site, *restore, "--accept-loss"), 0, "t-0 is restored")
+    check("it has its history", site.read("t"), records(0, 40))
+    check("each replica has saved the removed records", [sum(p.stat().st_size for p in Path(m.data).glob("t-0/*.cut")) >= 5 * BATCH_BYTES
+                                                        for m in site.members], [True, True])
+    says("the check passes", tool(site, "--check", "--verify", "--topics", "t"), 0, "Problems: 0")
+    says("there is nothing more to restore", tool(site, *restore), 1, "no abandoned history")
+    check("the other topic is as it was", site.read("untouched"), [(0, b"n")])
+    site.fill("t", 40, 55)
+    assert offloaded(site, "t", 50)
+    site.term()
+    assert site.start() and site.in_sync(["t"], 2)
+    check("it survives a restart", site.read("t"), records(0, 55))
+    next(store.glob(f"p/untouched-*/0/{30:020}-*.indexes")).unlink()
+    says("an unusable segment is left out, and named", tool(site, "--restore", "--topics", "untouched", "--partition", "0", "--accept-loss"),
+         0, "LOSS: the offsets 30 to 39 have an unusable segment", "is restored")
+    check("the log then ends before it", site.read("untouched"), records(0, 30))
+
+
+def flip(member, topic, segment, pos):
+    with open(Path(member.data, f"{topic}-0/{segment:020}.log"), "r+b") as f:
+        byte = os.pread(f.fileno(), 1, pos)[0]
+        os.pwrite(f.fileno(), bytes([byte ^ 0x10]), pos)
+
+
+def damage():
+    site = Site(folder, store, 3, lines=[*ONE_COPY, "rookery.scrub.bytes.per.second=0"])
+    places = {"record": 3 * BATCH_BYTES + 100, "offset": 3 * BATCH_BYTES + 6, "length": 3 * BATCH_BYTES + 10,
+              "epoch": 3 * BATCH_BYTES + 15, "first": 100, "last": 10 * BATCH_BYTES - 1}
+    paused = {"remote.log.copy.disable": "true", "local.retention.bytes": -2}
+    pairs = {"pair": (1, 2), "waits": (1, 3), "expires": (1, 3)}
+    for topic in [*places, "deleted", *pairs]:
+        create(site, topic, pairs.get(topic, (1,)), **paused)
+        site.fill(topic, 0, 45)
+    assert site.leader("deleted").delete_records("deleted", {0: 18})[0] == (0, 18)
+    site[3].term()
+    for topic in [*places, "deleted", *pairs]:
+        flip(site[1], topic, 10, places.get(topic, places["record"]))
+        configure(site, topic, "remote.log.copy.disable=false,local.retention.bytes=1")
+    for topic, pos in places.items():
+        lost = 10 + pos // BATCH_BYTES
+        eventually(f"a damaged {topic} byte does not stop the copying", lambda: described(site, topic, "local_start"), 40)
+        check("only that batch is missing, and its bytes are saved", (site.read(topic), [p.stat().st_size for p in Path(
+            site[1].data).glob(f"{topic}-0/*.cut")]), ([x for x in records(0, 45) if x[0] != lost], [BATCH_BYTES]))
+    check("the removal is logged", "record-0: removed the damaged offsets 13 to 13" in site[1].words(), True)
+    check("damage below the log start costs nothing", (offloaded(site, "deleted", 40), site.read("deleted")), (True, records(18, 45)))
+    check("another replica repairs it", (offloaded(site, "pair", 40), site.read("pair")), (True, records(0, 45)))
+    eventually("copying waits for a replica that is down", lambda: "offsets 13 to 13 are repaired" in described(site, "waits", "status"), True)
+    configure(site, "expires", "retention.bytes=3000")
+    eventually("retention does not", lambda: (described(site, "expires", "log_start"), described(site, "expires", "local_start")), (20, 40))
+    site[3].start(60)
+    check("nothing is lost when that replica is back", (offloaded(site, "waits", 40), site.read("waits")), (True, records(0, 45)))
+    says("the store passes the check", tool(site, "--check", "--verify"), 0, "Problems: 0")
+
+
+def denied():
+    sh("ip", "link", "set", "lo", "up")
+    s3 = MockS3()
+    os.environ.update(AWS_ACCESS_KEY_ID=ACCESS_KEY, AWS_SECRET_ACCESS_KEY=SECRET_KEY, AWS_EC2_METADATA_DISABLED="true")
+    site = Site(folder, store, lines=["rsm.config.storage.root=", f"rsm.config.storage.s3.bucket.name={BUCKET}",
+                                      f"rsm.config.storage.s3.endpoint.url={s3.url}", "rsm.config.storage.s3.region=us-east-1",
+                                      "remote.log.manager.task.interval.ms=20"])
+
+    def recorded():
+        with site[1].conn() as c:
+            return sum(c.end(METADATA, i) for i in range(3))
+
+    def deny(pattern):
+        s3.fault = lambda q: error(403, "AccessDenied") if q.command in ("PUT", "DELETE") and re.search(pattern, q.path) else None
+    create(site, "t")
+    site.fill("t", 0, 15)
+    assert offloaded(site, "t", 10)
+    for what, pattern, most, end in ("all writes", "", 3, 35), ("only segments", r"\.(log|indexes|rsm-manifest)", 16, 55):
+        before = recorded()
+        deny(pattern)
+        site.fill("t", end - 20, end)
+        time.sleep(2)
+        added = recorded() - before
+        report.check(f"a bucket that denies {what} for 100 intervals adds few records", 0 < added <= most, f"{added} records")
+        s3.fault = lambda _: None
+        check("copying resumes afterwards", (offloaded(site, "t", end - 5), site.read("t")), (True, records(0, end)))
+    eventually("the failed copies are deleted", lambda: described(site, "t", "remote_segments") * 3 == sum("/t-" in k for k in s3.objects), True)
+
+
+class Broker(Member):
+    """Brokers authenticate to each other as User:broker. The test is ANONYMOUS, a super user."""
+
+    def configure(self, *extra):
+        super().configure(*extra)
+        listeners = f"PLAINTEXT://{self.addr}:{BROKER},BROKERS://{self.addr}:9095"
+        with open(self.properties, "a") as f:
+            f.write(f"""listeners={listeners},CONTROLLER://{self.addr}:{CONTROLLER}
+advertised.listeners={listeners}
+listener.security.protocol.map=PLAINTEXT:PLAINTEXT,CONTROLLER:PLAINTEXT,BROKERS:SASL_PLAINTEXT
+inter.broker.listener.name=BROKERS
+sasl.enabled.mechanisms=PLAIN
+sasl.mechanism.inter.broker.protocol=PLAIN
+listener.name.brokers.plain.sasl.jaas.config=org.apache.kafka.common.security.plain.PlainLoginModule required \
+username="broker" password="secret" user_broker="secret";
+authorizer.class.name=org.apache.kafka.metadata.authorizer.StandardAuthorizer
+super.users=User:ANONYMOUS
+""")
+
+    def argv(self):
+        old = case == "acls-old" and self.id == 1
+        return [os.path.join(os.environ["ROOKERY_OLD_BUILD"], "rookery"), *super().argv()[1:]] if old else super().argv()
+
+
+class SecuredSite(Site):
+    member = Broker
+
+    def __init__(self):
+        Cluster.__init__(self, str(folder), ["rookery"] * 2, flat=True, lines=[*settings(store), *ONE_COPY, "offsets.topic.replication.factor=2"])
+        atexit.register(self.close)
+        self.format()
+        assert self.start()
+
+    def grant(self, operations, *resource):
+        words = [word for operation in operations for word in ("--operation", operation)]
+        assert self.run("acls", "--add", "--allow-principal", "User:broker", *words, *resource).returncode == 0
+
+
+def acls():
+    site = SecuredSite()
+    row = re.search(r"^\| Brokers \| (.*?) \| (.*?) \|", Path(ROOT, "doc/tiered-storage.md").read_text(), re.M)
+    site.grant(row[1].split(", "), "--cluster")
+    site.grant(row[2].split(", "), "--topic", METADATA)
+    create(site, "t")
+    site.fill("t", 0, 45)
+    assert offloaded(site, "t", 40)
+    (folder / "move.json").write_text(json.dumps({"version": 1, "partitions": [{"topic": "t", "partition": 0, "replicas": [1, 2]}]}))
+    site.run("reassign-partitions", "--execute", "--reassignment-json-file", folder / "move.json")
+    if case == "acls-old":
+        eventually("the denial is logged", lambda: "ListOffsets with TOPIC_AUTHORIZATION_FAILED; grant" in site[2].words(all=True), True)
+        site.grant(["Describe"], "--topic", "t")
+    check("a new replica joins", site.in_sync(["t"], 2, 20), True)
+
+
+{"folder": lost_folder, "abandoned": abandoned, "damage": damage, "denied": denied, "acls": acls, "acls-old": acls}[case]()

@@ -1,0 +1,90 @@
+/* ti_abandoned.c - the operator restores a history that an unclean election has abandoned. See tier.h.
+ *
+ * The request reaches the leader's handler directly, and not through __remote_log_metadata. The model takes the restore
+ * for an unclean election, and ignores the leader until it has happened. The followers need the history only when the
+ * leader confirms the restore, which is what the command waits for. */
+#include "protocol/gen/restore_topic.h"
+#include "src/tier/inside.h"
+#include "tests/sim/tier/tier.h"
+
+static struct ti_log *restored;
+
+static void
+ignore(struct cl_ask *a, const void *res)
+{
+	(void)a;
+	(void)res;
+}
+
+static const struct st_remote_segment *
+newest_abandoned(const struct tier_replica *r, struct tier_abandoned all)
+{
+	const struct st_remote_segment *best = NULL;
+
+	rk_list_each(&tier_history(r)->entries, m) {
+		const struct st_remote_segment *s = &rk_of(m, struct st_catalog_entry, link)->segment;
+		if (s->state == ST_COPY_FINISHED && st_epochs_last(&s->epochs) == all.epoch && (best == NULL || s->end > best->end))
+			best = s;
+	}
+	return best;
+}
+
+static void
+request(struct core_partition *p, const struct st_remote_segment *s)
+{
+	struct kp_restore_topic_req raise = { .name = p->topic->name, .topic_id = p->topic->id,
+		.source_epoch = p->leader_epoch, .partition_index = p->index };
+	struct kp_records_iter it;
+	struct st_remote_record read;
+	struct kp_record record;
+	struct kp_build batch;
+
+	kp_build_start(&batch, &ti.arena, 0, 0, ti_wall_ms());
+	st_restore_request_add(&batch, &s->partition, &(struct st_restore_request){ s->id, p->leader_epoch + 1, core_end(p) });
+	kp_records_start(&it, kp_build_end(&batch, -1, -1, -1, -1).at, NULL, 0);
+	rk_assert(kp_records_next(&it, &record) && st_remote_record_read(&record, &ti.arena, &read) == RK_OK);
+	tier_on_restore_request(p->tier, &read);
+	cl_ask(&ti.operator, cl_some_broker(ti.cl), KP_RESTORE_TOPIC, 0, &raise, TI_TIMEOUT, ignore, NULL);
+}
+
+bool
+ti_restore_abandoned(struct ti_log *l)
+{
+	struct core_partition *p = ti_replica(l, l->leader);
+	struct tier_status status;
+
+	if (p == NULL || !tier_status(p, &status) || status.abandoned.start < 0)
+		return false;
+	const struct st_remote_segment *s = newest_abandoned(p->tier, status.abandoned);
+	l->survivor = ti_find(l, st_epochs_last(&s->epochs), s->end - 1);
+	if (l->unclean_epoch == 0 || ti_on_path(l->survivor))
+		ti_fail(l, "leader %d calls offset %" PRId64 " abandoned, which is in the committed log", l->leader, s->end - 1);
+	cl_tell(ti.cl, "%s: the operator restores the abandoned offsets below %" PRId64, l->name, s->end);
+	l->unclean_epoch = p->leader_epoch + 1;
+	l->unclean_leaders = UINT32_MAX;
+	restored = l;
+	l->replacing = l->unconfirmed = true;
+	request(p, s);
+	return true;
+}
+
+bool
+ti_restore_done(void)
+{
+	struct core_partition *p = ti_replica(restored, restored->leader);
+	struct tier_status status;
+
+	if (p == NULL || !tier_status(p, &status) || status.restored_end < 0 || status.restoring)
+		return ti_waiting("%s is not restored", restored->name);
+	restored->unconfirmed = false;
+	ti.covered[TI_RESTORED]++;
+	return true;
+}
+
+void
+ti_restore_observe(struct ti_log *l, const struct core_partition *p)
+{
+	if (p->tier == NULL || !p->tier->resume.replaced || p->restoring)
+		return;
+	l->replacing = false;
+}

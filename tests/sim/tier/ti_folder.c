@@ -1,0 +1,75 @@
+/* ti_folder.c - every replica of a partition loses its folder, and the remote history must still be served. See tier.h.
+ *
+ * The model takes the next election for an unclean one. It computes by itself where the log must continue: after the
+ * complete upload with the highest epoch, and then the highest end. */
+#include "tests/sim/tier/tier.h"
+
+static bool
+is_newer(const struct ti_batch *a, const struct ti_batch *b)
+{
+	int32_t x = kp_batch_epoch(a->bytes), y = kp_batch_epoch(b->bytes);
+
+	return x != y ? x > y : a->end > b->end;
+}
+
+static const struct ti_batch *
+newest_in_store(const struct ti_log *l)
+{
+	const struct ti_batch *newest = NULL;
+
+	for (const struct ti_segment *s = l->segments; s != NULL; s = s->next) {
+		bool whole = true;
+		for (int i = 0; i < ST_OBJECTS; i++)
+			whole &= s->object[i]->exists;
+		if (whole && (newest == NULL || is_newer(s->last, newest)))
+			newest = s->last;
+	}
+	return newest;
+}
+
+static void
+erase(struct cl_node *n, const char *dir, const struct ti_log *l)
+{
+	char path[160];
+
+	snprintf(path, sizeof path, "%s/%s", dir, l->name);
+	if (dir[0] == '\0' || sim_disk_writable(n->disk, path) == RK_NOT_FOUND)
+		return;
+	cl_tell(ti.cl, "node %d loses %s", n->id, path);
+	sim_disk_wipe(n->disk, path);
+	(void)!sim_disk_remove(n->disk, path);
+	(void)!sim_disk_syncdir(n->disk, dir);
+}
+
+void
+ti_lose_folders(struct ti_log *l)
+{
+	l->survivor = newest_in_store(l);
+	l->unclean_epoch = l->epoch + 1;
+	l->unclean_requested = true;
+	cl_tell(ti.cl, "%s: all replicas are lost; the store has the offsets below %" PRId64, l->name,
+	    l->survivor == NULL ? 0 : l->survivor->end);
+	for (struct cl_node *n = ti.cl->node; n < ti.cl->node + ti.cl->nodes; n++) {
+		if (!n->broker)
+			continue;
+		rk_assert(n->state == CL_DOWN);
+		erase(n, n->data, l);
+		erase(n, n->second, l);
+		n->doubted = true;
+		l->unclean_leaders |= 1u << n->id;
+	}
+	ti.covered[TI_FOLDER_LOST]++;
+}
+
+/* The final pass then reads the committed log from every replica. */
+void
+ti_check_survivor(const struct ti_log *l)
+{
+	const struct ti_batch *b = l->survivor;
+
+	if (b == NULL || ti_expendable(b))
+		return;
+	if (!ti_on_path(b))
+		ti_fail(l, "the log has abandoned its remote history, which ends at offset %" PRId64, b->end);
+	ti.covered[TI_RESUMED]++;
+}
