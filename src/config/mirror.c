@@ -55,6 +55,12 @@ conf_mirror_key_connects(struct rk_str key)
 }
 
 bool
+conf_mirror_never_copies(struct rk_str key)
+{
+	return conf_begins(key, "mirror.") || conf_begins(key, "remote.") || conf_begins(key, "local.retention.");
+}
+
+bool
 conf_mirror_reserved(struct rk_str broker_key)
 {
 	return conf_begins(broker_key, CONF_MIRROR_PREFIX);
@@ -205,8 +211,44 @@ apply(const struct conf_row *r, struct conf_mirror *m, struct rk_arena *a)
 	return RK_STR_NULL;
 }
 
+static bool
+parse_utc(struct rk_str text, int64_t *ms)
+{
+	static const char form[] = "0000-00-00T00:00:00Z";
+	static const int64_t days_before[] = { 0, 31, 59, 90, 120, 151, 181, 212, 243, 273, 304, 334, 365 };
+	enum { YEAR, MONTH, DAY, HOUR, MINUTE, SECOND, FIELDS };
+	int64_t n[FIELDS] = { 0 };
+
+	if (text.len != sizeof form - 1)
+		return false;
+	for (int32_t i = 0, field = YEAR; i < text.len; i++) {
+		if (form[i] == '0' ? text.at[i] < '0' || text.at[i] > '9' : text.at[i] != form[i])
+			return false;
+		if (form[i] == '0')
+			n[field] = n[field] * 10 + text.at[i] - '0';
+		else
+			field++;
+	}
+	bool leap = n[YEAR] % 4 == 0 && (n[YEAR] % 100 != 0 || n[YEAR] % 400 == 0);
+	if (n[YEAR] < 1970 || n[MONTH] < 1 || n[MONTH] > 12 || n[DAY] < 1 || n[HOUR] > 23 || n[MINUTE] > 59 || n[SECOND] > 59
+	    || n[DAY] > days_before[n[MONTH]] - days_before[n[MONTH] - 1] + (leap && n[MONTH] == 2))
+		return false;
+	int64_t leap_days = (n[YEAR] - 1969) / 4 - (n[YEAR] - 1901) / 100 + (n[YEAR] - 1601) / 400 + (leap && n[MONTH] > 2);
+	int64_t days = (n[YEAR] - 1970) * 365 + leap_days + days_before[n[MONTH] - 1] + n[DAY] - 1;
+	*ms = (((days * 24 + n[HOUR]) * 60 + n[MINUTE]) * 60 + n[SECOND]) * 1000;
+	return true;
+}
+
+static bool
+parse_position(struct rk_str text, int64_t *timestamp)
+{
+	*timestamp = rk_str_is(text, "latest") ? CONF_MIRROR_LATEST : CONF_MIRROR_EARLIEST;
+	return rk_str_is(text, "latest") || rk_str_is(text, "earliest") || parse_utc(text, timestamp)
+	    || (rk_str_int(text, timestamp) && *timestamp >= 0);
+}
+
 static struct rk_str
-combination_fault(const struct conf_mirror *m, struct rk_arena *a)
+combination_fault(struct conf_mirror *m, struct rk_arena *a)
 {
 	struct rk_str prefix = m->topic_prefix;
 
@@ -216,6 +258,9 @@ combination_fault(const struct conf_mirror *m, struct rk_arena *a)
 	if (m->source_cluster_id.len > ID_MAX || rk_str_of(conf_mirror_value(m, "client.id")).len > ID_MAX)
 		return rk_arena_print(a, "%s must have at most %d bytes.",
 		    m->source_cluster_id.len > ID_MAX ? "source.cluster.id" : "client.id", ID_MAX);
+	if (!parse_position(m->start_position, &m->start_timestamp))
+		return rk_lit("start.position must be earliest, latest, a time in UTC such as 2026-01-31T08:00:00Z, or "
+		    "milliseconds since 1970.");
 	if (m->fetch_wait_max_ms >= m->request_timeout_ms)
 		return rk_arena_print(a, "fetch.wait.max.ms (%d) must be less than request.timeout.ms (%d).",
 		    m->fetch_wait_max_ms, m->request_timeout_ms);

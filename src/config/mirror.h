@@ -5,6 +5,7 @@
 
 #define CONF_MIRROR_PREFIX "rookery.mirror." /* of the broker configs that store mirrors; NAME.KEY follows */
 enum { CONF_MIRROR_NAME_MAX = 64, CONF_MIRROR_VALUE_MAX = 32767, CONF_MIRROR_HOST_MAX = 255 };
+enum { CONF_MIRROR_LATEST = -1, CONF_MIRROR_EARLIEST = -2 };
 
 /* Texts are in the arena and never null. Lists of patterns are split with conf_mirror_next_pattern. */
 struct conf_mirror {
@@ -14,7 +15,9 @@ struct conf_mirror {
 
 	struct rk_str bootstrap_servers, source_cluster_id, topic_prefix;
 	struct rk_str topics_started, topics_include, topics_exclude, topic_properties_exclude;
-	struct rk_str groups_include, groups_exclude, acls_include, acls_exclude;
+	struct rk_str groups_include, groups_exclude, acls_include, acls_exclude, acls_unrestricted;
+	struct rk_str start_position;
+	int64_t start_timestamp; /* the same, as for ListOffsets */
 	bool sync_topic_configs_enabled, sync_group_offsets_enabled, sync_acls_enabled, sync_log_start_enabled;
 	bool mirror_unclean_leader_election_enable;
 	int32_t sync_group_offsets_interval_ms;
@@ -30,6 +33,7 @@ rk_must_use bool conf_mirror_parse(const struct conf_pair *, uint32_t count, boo
     struct conf_mirror *, struct rk_str *why);
 /* Takes the next pattern off a comma-separated list. A comma inside brackets or braces does not separate. */
 bool conf_mirror_next_pattern(struct rk_str *list, struct rk_str *pattern);
+bool conf_mirror_never_copies(struct rk_str topic_config);
 bool conf_mirror_key_known(struct rk_str key);
 bool conf_mirror_key_secret(struct rk_str key); /* also true for unknown keys */
 /* True if the key decides where credentials are sent, or how they are protected. */

@@ -7,6 +7,7 @@
 #include "protocol/gen/create_acls.h"
 #include "protocol/gen/delete_acls.h"
 #include "src/access/acl.h"
+#include "src/meta/mirror/store.h"
 
 typedef struct kp_create_acls_req_creations wish;
 typedef struct kp_create_acls_res_results answer;
@@ -140,6 +141,18 @@ odd(const struct meta_plan *p, const wish *w, enum rk_err *err)
 	return odd_host(p, w->host, err);
 }
 
+enum rk_err
+meta_acl_check(const struct meta_plan *p, const acl *a, struct rk_str *why)
+{
+	wish w = { a->resource_type, a->resource_name, a->pattern_type, a->principal, a->host, a->operation,
+		a->permission_type };
+	enum rk_err err = RK_INVALID_REQUEST;
+
+	if ((*why = odd_name(&w)).len < 0)
+		*why = odd(p, &w, &err);
+	return why->len < 0 ? RK_OK : err;
+}
+
 static acl
 record_of(const wish *w)
 {
@@ -149,8 +162,8 @@ record_of(const wish *w)
 }
 
 /* An ACL as the key of a set: its texts with their lengths, and its four numbers. */
-static struct rk_str
-key_of(const acl *a, struct rk_arena *to)
+struct rk_str
+meta_acl_key(const acl *a, struct rk_arena *to)
 {
 	const struct rk_str text[] = { a->resource_name, a->principal, a->host };
 	int32_t len = 4 + 3 * 4 + text[0].len + text[1].len + text[2].len;
@@ -188,7 +201,7 @@ wanted_new(struct wanted *s, struct rk_arena *a, uint32_t most)
 static void
 want(struct wanted *s, const acl *a)
 {
-	if (!rk_set_seen(&s->set, key_of(a, s->set.arena), 0))
+	if (!rk_set_seen(&s->set, meta_acl_key(a, s->set.arena), 0))
 		s->at[s->count++] = *a;
 }
 
@@ -201,9 +214,10 @@ missing(const struct meta_plan *p, struct wanted *s)
 
 	for (bool more = n > 0 && meta_acls_begin(&w, &p->view); more; more = meta_acls_next(&w)) {
 		rk_arena_reset(p->work);
-		const struct rk_set_entry *e = rk_set_find(&s->set, key_of(&w.acl, p->work), 0);
+		const struct rk_set_entry *e = rk_set_find(&s->set, meta_acl_key(&w.acl, p->work), 0);
 		if (e != NULL && !s->there[e->index]) {
 			s->there[e->index] = true;
+			s->at[e->index].id = w.acl.id;
 			n--;
 		}
 	}
@@ -239,15 +253,12 @@ meta_create_acls(struct meta_plan *p, const struct kp_create_acls_req *q, struct
 	for (uint32_t i = 0; i < n && filter; i++)
 		res->results.at[i] = (answer){ rk_err_wire(RK_UNKNOWN_SERVER_ERROR), RK_STR_NULL };
 	for (uint32_t i = 0; i < n && !filter; i++) {
-		enum rk_err err = RK_INVALID_REQUEST;
-		struct rk_str why = odd_name(&q->creations.at[i]);
-		if (why.len < 0)
-			why = odd(p, &q->creations.at[i], &err);
-		res->results.at[i] = why.len < 0 ? (answer){ 0, rk_lit("") } : (answer){ rk_err_wire(err), why };
-		if (why.len < 0) {
-			acl a = record_of(&q->creations.at[i]);
+		acl a = record_of(&q->creations.at[i]);
+		struct rk_str why;
+		enum rk_err err = meta_acl_check(p, &a, &why);
+		res->results.at[i] = (answer){ rk_err_wire(err), err == RK_OK ? rk_lit("") : why };
+		if (err == RK_OK)
 			want(&s, &a);
-		}
 	}
 	if (missing(p, &s) > META_RECORDS_MAX) {
 		for (uint32_t i = 0; i < n; i++)
@@ -257,6 +268,10 @@ meta_create_acls(struct meta_plan *p, const struct kp_create_acls_req *q, struct
 		return;
 	}
 	for (uint32_t i = 0; i < s.count; i++) {
+		if (s.there[i] && meta_mirror_acl_is_copy(&s.at[i])) { /* it is wanted here, whatever the mirror's source does */
+			meta_mirror_plan_disown(p, s.at[i]);
+			continue;
+		}
 		s.at[i].id = rk_env_uuid(p->env);
 		if (!s.there[i])
 			meta_plan_add(p, KP_ACCESS_CONTROL_ENTRY_RECORD, &s.at[i]);

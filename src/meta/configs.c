@@ -9,6 +9,7 @@
 #include "src/config/topic.h"
 #include "src/meta/image.h"
 #include "src/meta/loggers.h"
+#include "src/meta/mirror/store.h"
 #include "src/meta/own_configs.h"
 #include "src/meta/policy/enforce.h"
 #include "src/meta/racks/racks.h"
@@ -36,7 +37,7 @@ struct resource {
 	struct rk_str name;
 	struct change *change;
 	uint32_t count;
-	bool incremental;
+	bool incremental, by_mirror;
 	bool clears; /* min.insync.replicas changes: who was eligible under the old one is so no more */
 	struct conf_pair *own, *after; /* what it has, what it will have */
 	uint32_t owns, afters;
@@ -535,6 +536,20 @@ check_policies(struct resource *r, bool validate_only)
 	return err;
 }
 
+static enum rk_err
+check_mirror(struct resource *r)
+{
+	enum rk_err err = RK_OK;
+
+	for (uint32_t i = 0; i < r->count && r->type == META_OF_TOPIC && !r->by_mirror && err == RK_OK; i++) {
+		const struct change *c = &r->change[i];
+		const struct conf_pair *had = find_own(r, c->name);
+		if (had == NULL ? c->value.len >= 0 : !rk_str_eq(had->value, c->value))
+			err = meta_mirror_check_config(r->p, r->name, (struct conf_pair){ c->name, c->value }, &r->why);
+	}
+	return err;
+}
+
 /* AlterConfigs: what is not named goes. */
 static bool
 add_deletes(struct resource *r)
@@ -588,7 +603,7 @@ alter(struct resource *r, bool validate_only)
 		return RK_UNKNOWN_SERVER_ERROR;
 	if ((err = check_broker_keys(r)) != RK_OK || (err = work_out(r)) != RK_OK || (err = check_dead_letters(r)) != RK_OK ||
 	    (err = check_min_isr(r)) != RK_OK || (err = check_min_racks(r)) != RK_OK || (err = check_name(r)) != RK_OK ||
-	    (err = check_values(r)) != RK_OK || (err = check_exists(r)) != RK_OK ||
+	    (err = check_values(r)) != RK_OK || (err = check_exists(r)) != RK_OK || (err = check_mirror(r)) != RK_OK ||
 	    (err = check_policies(r, validate_only)) != RK_OK)
 		return err;
 	if (!validate_only)
@@ -665,7 +680,7 @@ check_logger_entries(struct meta_plan *p, const struct kp_incremental_alter_conf
 
 static void
 alter_incrementally(struct meta_plan *p, const struct kp_incremental_alter_configs_req *q,
-    struct kp_incremental_alter_configs_res *res, bool only_loggers)
+    struct kp_incremental_alter_configs_res *res, bool only_loggers, bool by_mirror)
 {
 	struct rk_set all = some_resources(p, q);
 	struct rk_str too_many = check_logger_entries(p, q);
@@ -677,7 +692,7 @@ alter_incrementally(struct meta_plan *p, const struct kp_incremental_alter_confi
 	res->responses.len = res->responses.at == NULL ? 0 : q->resources.len;
 	for (int32_t i = 0; i < res->responses.len; i++) {
 		struct resource r = { .p = p, .type = q->resources.at[i].resource_type, .name = q->resources.at[i].resource_name,
-			.incremental = true, .cache = &cache, .why = RK_STR_NULL };
+			.incremental = true, .by_mirror = by_mirror, .cache = &cache, .why = RK_STR_NULL };
 		enum rk_err err = RK_INVALID_REQUEST;
 		if (only_loggers && r.type != META_OF_LOGGER)
 			continue;
@@ -703,12 +718,19 @@ meta_incremental_alter_configs(struct meta_plan *p, int16_t version, const struc
     struct kp_incremental_alter_configs_res *res)
 {
 	(void)version;
-	alter_incrementally(p, q, res, false);
+	alter_incrementally(p, q, res, false, false);
+}
+
+void
+meta_alter_mirrored_configs(struct meta_plan *p, const struct kp_incremental_alter_configs_req *q,
+    struct kp_incremental_alter_configs_res *res)
+{
+	alter_incrementally(p, q, res, false, true);
 }
 
 void
 meta_check_loggers(struct meta_plan *p, const struct kp_incremental_alter_configs_req *q,
     struct kp_incremental_alter_configs_res *res)
 {
-	alter_incrementally(p, q, res, true);
+	alter_incrementally(p, q, res, true, false);
 }

@@ -16,6 +16,7 @@ enum meta_mirror_state {
 };
 enum {
 	META_MIRRORS_MAX = 100,
+	META_MIRROR_ACLS_MAX = 1000,        /* changes in one request */
 	META_MIRROR_EPOCH_MARGIN = 100,     /* a leader epoch is raised this far above the source's */
 	META_MIRROR_BOUNDARY_MARGIN = 1000, /* the boundary is this far above the topic's leader epochs at a stop */
 	META_MIRROR_EPOCH_MAX = 2000000000, /* no epoch is raised beyond it, except by a stop */
@@ -70,6 +71,21 @@ struct rk_str meta_mirror_source_name(const struct meta_view *, struct rk_str mi
 struct rk_str meta_mirror_setting(const struct meta_view *, struct rk_str mirror, const char *key);
 bool meta_mirror_find_read_only(const struct meta_view *, struct meta_mirror_topic *); /* any read-only topic */
 bool meta_mirror_controller_capable(const struct meta_view *, int32_t id); /* it is registered with the feature */
+
+/* Whether a stopped topic of the mirror with this local name was deleted. source_id is the source's current topic. */
+enum meta_mirror_deleted {
+	META_MIRROR_NOT_DELETED,
+	META_MIRROR_DELETED,
+	META_MIRROR_DELETED_AT_BOTH, /* and the source has another topic of that name now */
+};
+enum meta_mirror_deleted meta_mirror_deleted(const struct meta_view *, struct rk_str mirror, struct rk_str topic,
+    struct rk_uuid source_id);
+bool meta_mirror_source_is_rookery(const struct meta_view *, struct rk_str mirror);
+
+/* An ACL's ID shows whether a mirror created it, and which one. */
+struct rk_uuid meta_mirror_acl_owner(struct rk_str mirror, struct rk_str source_cluster_id);
+bool meta_mirror_owns_acl(struct rk_uuid owner, struct rk_uuid acl_id);
+bool meta_mirror_acl_is_copy(const struct kp_access_control_entry_record *);
 
 struct kp_alter_mirror_req;
 struct kp_alter_mirror_res;

@@ -610,6 +610,7 @@ remove_topic(struct deleting *d, struct rk_str name, struct rk_uuid id)
 		told(d, name, id, RK_THROTTLING_QUOTA_EXCEEDED, RK_STR_NULL)->error_message = RK_STR_NULL;
 		return;
 	}
+	meta_mirror_plan_topic_deleted(d->p, name, id);
 	meta_plan_add(d->p, KP_REMOVE_TOPIC_RECORD, &r);
 	meta_plan_drop_carriers(d->p, id);
 	meta_mirror_plan_forget(d->p, id);

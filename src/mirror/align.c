@@ -5,7 +5,7 @@
 #include "protocol/gen/offset_for_leader_epoch.h"
 #include "src/mirror/inside.h"
 
-enum { PARTITIONS_MAX = 5000, CONSUMER = -1, EARLIEST = -2, SLICE_MS = 50, CLUSTER_ID_SHOWN = 64 };
+enum { PARTITIONS_MAX = 5000, CONSUMER = -1, READ_COMMITTED = 1, SLICE_MS = 50, CLUSTER_ID_SHOWN = 64 };
 
 struct asked { /* sorted by topic */
 	struct mirror_partition **at;
@@ -66,7 +66,9 @@ start_request(const struct asked *a)
 		topics[q->topics.len - 1].partitions.len++;
 		parts[i].partition_index = a->at[i]->at->index;
 		parts[i].current_leader_epoch = a->at[i]->source_epoch;
-		parts[i].timestamp = EARLIEST;
+		parts[i].timestamp = a->at[i]->lookup;
+		if (a->at[i]->lookup != CONF_MIRROR_EARLIEST)
+			q->isolation_level = READ_COMMITTED; /* so that an open transaction is copied whole */
 	}
 	return (struct mirror_request){ .key = KP_LIST_OFFSETS, .min_version = 4, .max_version = 9, .body = q };
 }
@@ -182,7 +184,7 @@ on_starts(struct mirror_fetcher *f, const struct kp_list_offsets_res *res, int64
 			const struct kp_list_offsets_res_topics_partitions *o = &res->topics.at[i].partitions.at[k];
 			struct mirror_partition *p = mirror_find_by_name(f, PHASE_ASKED, res->topics.at[i].name, o->partition_index);
 			if (may_handle(p, o->error_code, now_ms))
-				mirror_on_start(p, o->offset);
+				mirror_on_offset(p, o->offset);
 		}
 }
 

@@ -1,5 +1,5 @@
-/* compare.c - decides whether the source's log continues this one. Records are dropped or skipped only here, only with
- * the operator's consent, and never without a log line. */
+/* compare.c - decides whether the source's log continues this one. Records are dropped or skipped only with the
+ * operator's consent, or if the source has deleted them and the mirror follows that, and never without a log line. */
 #include "base/logging/rare.h"
 #include "src/mirror/inside.h"
 #include "storage/tiered/tiered.h"
@@ -58,6 +58,12 @@ failing_back(const struct mirror_partition *p)
 	const struct meta_mirror_topic *t = p->at->topic->mirror;
 
 	return t->fail_back_epoch > 0 && (last_epoch(p) < 0 ? !t->aligned : last_epoch(p) < t->fail_back_epoch);
+}
+
+bool
+mirror_follows_start(const struct mirror_partition *p)
+{
+	return p->mirror->conf.sync_log_start_enabled;
 }
 
 void
@@ -183,6 +189,34 @@ diverged(struct mirror_partition *p, int64_t shared)
 	mirror_enter(p, p->fetcher, PHASE_COMPARE);
 }
 
+/* The mirror would have deleted all offsets below the source's start anyway. Without topic IDs, the source may be a new
+ * topic instead, so the records are set aside then. */
+static bool
+skip_deleted(struct mirror_partition *p)
+{
+	int64_t start = core_start(p->at), end = core_end(p->at);
+
+	rk_assert(mirror_follows_start(p) && end < p->source_start);
+	if (!p->verify_last)
+		core_mirror_raise_start(p->at, end);
+	if (core_start(p->at) > start) { /* followers that learn this first do not set their records aside */
+		rk_say(RK_INFO, "Mirror %s: deleted offsets %" PRId64 " to %" PRId64 " of %s-%d, which the source has deleted.",
+		    p->mirror->name, start, core_start(p->at) - 1, p->at->topic->name.at, p->at->index);
+		mirror_retry(p);
+		return false;
+	}
+	enum rk_err err = (p->verify_last ? core_mirror_restart : core_mirror_discard)(p->at, p->source_start);
+	if (err != RK_OK) {
+		mirror_fail_storage(p, err);
+		return false;
+	}
+	p->skipped += (uint64_t)(p->source_start - end);
+	rk_say(RK_WARN, "Mirror %s: skipped offsets %" PRId64 " to %" PRId64 " of %s-%d, which the source deleted before they "
+	    "were copied. The earlier records are removed here too, because sync.log.start.enabled is true.", p->mirror->name,
+	    end, p->source_start - 1, p->at->topic->name.at, p->at->index);
+	return true;
+}
+
 /* The source's log starts after this one's end. False: the partition has failed, or retries. */
 static bool
 cross_gap(struct mirror_partition *p)
@@ -190,6 +224,8 @@ cross_gap(struct mirror_partition *p)
 	int64_t end = core_end(p->at);
 	bool first = end == 0 && p->source_offset < 0 && !p->at->topic->mirror->aligned;
 
+	if (!first && !p->accept_loss && mirror_follows_start(p) && !(failing_back(p) && core_start(p->at) < end))
+		return skip_deleted(p);
 	if (!first && !p->accept_loss) {
 		RK_RARE("mirror: the source deleted records before the copy");
 		mirror_lag_update(p, rk_max(p->source_offset, p->source_start), rk_now(p->mirror->set->env));
@@ -207,6 +243,7 @@ cross_gap(struct mirror_partition *p)
 		    p->at->topic->name.at, p->at->index, p->source_start);
 	} else {
 		RK_RARE("mirror: a gap is skipped with consent");
+		p->skipped += (uint64_t)(p->source_start - end);
 		rk_say(RK_WARN, "Mirror %s: skipped offsets %" PRId64 " to %" PRId64 " of %s-%d, which the source has deleted, as "
 		    "--accept-loss allows. The earlier records are saved in .cut files; see doc/recovery.md.", p->mirror->name, end,
 		    p->source_start - 1, p->at->topic->name.at, p->at->index);
@@ -232,7 +269,7 @@ mirror_on_epoch_end(struct mirror_partition *p, int32_t epoch, int64_t end)
 		diverged(p, shared);
 		return;
 	}
-	if (p->source_start > core_end(p->at) && !cross_gap(p))
+	if (!mirror_begin(p) || (p->source_start > core_end(p->at) && !cross_gap(p)))
 		return;
 	p->accept_loss = false;
 	p->verify_last = p->verify_last && rk_max(core_start(p->at), p->source_start) < core_end(p->at);

@@ -195,7 +195,7 @@ append_some(struct mirror_partition *p, const part_res *o, int32_t *pos)
 static void
 follow_log_start(struct mirror_partition *p)
 {
-	if (p->mirror->conf.sync_log_start_enabled)
+	if (mirror_follows_start(p))
 		core_mirror_raise_start(p->at, p->source_start);
 }
 

@@ -95,8 +95,10 @@ static void
 finish(struct mirror_fetcher *f)
 {
 	f->used_ms = rk_now(f->mirror->set->env);
-	if (f->response != NULL)
+	if (f->response != NULL) {
 		f->responded_ms = f->used_ms;
+		mirror_pace_progress(f, f->used_ms);
+	}
 	f->response = NULL;
 	f->busy = false;
 	advance(f, f->used_ms);

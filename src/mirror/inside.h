@@ -49,6 +49,12 @@ struct mirror_partition {
 	int32_t leader_epoch;           /* the partition's own, when it was last seen */
 	int32_t source_epoch;           /* the source's leader epoch; -1: unknown */
 	int64_t source_start, source_offset;
+	int64_t lookup;                 /* the timestamp of the next ListOffsets */
+	int64_t first_offset;           /* what start.position means at the source; -1: it was not looked up */
+	uint64_t skipped;               /* offsets that the source deleted before they were copied */
+	int64_t checked_end;            /* the log's end at the last check for progress */
+	uint8_t stalled_checks;         /* in a row */
+	uint8_t slowness;               /* makes its fetches smaller and more patient */
 	int64_t hole_end;               /* of a hole that the source has sent once */
 	int64_t contact_ms;             /* when source_offset was seen */
 	int64_t complete_ms;            /* the log has everything that the source had at this time */
@@ -83,8 +89,9 @@ struct mirror_fetcher {
 	struct rk_arena arena;   /* of the request */
 	enum mirror_phase step;  /* whose request is in flight, or was last */
 	bool busy;               /* until its response has been handled */
+	uint8_t slowness;        /* the highest of its partitions */
 	uint8_t timeouts;        /* in a row */
-	int64_t sent_ms, responded_ms, used_ms, held_ms, resume_ms;
+	int64_t sent_ms, responded_ms, used_ms, held_ms, resume_ms, checked_ms;
 	int64_t round_trip_ms;
 	int32_t size_bytes;      /* of a fetch, before the limits */
 	int32_t session_id, session_epoch;
@@ -92,6 +99,7 @@ struct mirror_fetcher {
 	/* The response that is being appended, and the place in it. */
 	const struct kp_fetch_res *response;
 	bool response_by_id, response_has_records;
+	bool response_had_room; /* the source could have sent more */
 	int32_t topic, part, pos;
 };
 
@@ -162,6 +170,9 @@ void mirror_fetcher_free(struct mirror_fetcher *); /* its partitions retry */
 /* --- pace.c: the size and the time of fetches */
 int32_t mirror_fetch_bytes(const struct mirror_fetcher *);
 int64_t mirror_fetch_due_ms(struct mirror_fetcher *, int64_t now_ms);
+int32_t mirror_partition_fetch_bytes(const struct mirror_partition *);
+int32_t mirror_fetch_wait_ms(const struct mirror_fetcher *);
+void mirror_pace_progress(struct mirror_fetcher *, int64_t now_ms); /* after a fetch response was appended */
 void mirror_pace_reset(struct mirror_fetcher *);
 void mirror_pace_response(struct mirror_fetcher *, const struct kp_fetch_res *, int64_t now_ms);
 
@@ -169,9 +180,14 @@ void mirror_pace_response(struct mirror_fetcher *, const struct kp_fetch_res *, 
 struct mirror_request mirror_align_request(struct mirror_fetcher *, enum mirror_phase);
 void mirror_align_response(struct mirror_fetcher *, const void *response);
 
+/* --- begin.c */
+void mirror_on_offset(struct mirror_partition *, int64_t offset); /* the response to lookup */
+bool mirror_begin(struct mirror_partition *); /* moves a new log to first_offset. False: the partition retries */
+
 /* --- compare.c: what their responses mean for one partition */
 void mirror_on_leader(struct mirror_partition *, struct rk_uuid topic_id, int32_t leader, int32_t epoch);
 void mirror_fail_recreated(struct mirror_partition *, const char *evidence);
+bool mirror_follows_start(const struct mirror_partition *); /* records that the source deletes are deleted here too */
 void mirror_on_start(struct mirror_partition *, int64_t offset);
 int32_t mirror_epoch_to_compare(const struct mirror_partition *);
 void mirror_on_epoch_end(struct mirror_partition *, int32_t epoch, int64_t end);

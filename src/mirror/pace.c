@@ -1,7 +1,11 @@
 /* pace.c - the size and the time of fetches.
  *
  * A link is idle for one round trip between two fetches. A fetcher therefore asks for more until a response takes many
- * round trips, and stays with small responses where the round trip is short. */
+ * round trips, and stays with small responses where the round trip is short.
+ *
+ * A source that reads from tiered storage returns no records if the read takes longer than the fetch may wait, and
+ * Kafka then abandons the read. A partition that is behind and gets nothing therefore asks for less, and waits
+ * longer. */
 #include "protocol/gen/fetch.h"
 #include "src/mirror/inside.h"
 
@@ -12,6 +16,7 @@ enum {
 	HELD_WAIT_MS = 10,  /* for held partitions, before the others are fetched without them */
 	EMPTY_PAUSE_MS = 2, /* between empty fetches, if the source does not wait */
 	SOURCE_THROTTLE_MAX_MS = 300000,
+	CHECK_MS = 1000, STALLED_CHECKS_MAX = 30, SLOWNESS_MAX = 10, SLOW_SIZE_MIN = 16 << 10, SLOW_WAIT_MAX_MS = 16000,
 };
 
 static int64_t
@@ -91,6 +96,7 @@ mirror_pace_response(struct mirror_fetcher *f, const struct kp_fetch_res *res, i
 	f->resume_ms = bytes == 0 ? f->sent_ms + EMPTY_PAUSE_MS : 0;
 	if (res->throttle_time_ms > 0)
 		f->resume_ms = now_ms + rk_min(res->throttle_time_ms, SOURCE_THROTTLE_MAX_MS);
+	f->response_had_room = bytes < mirror_fetch_bytes(f) / 2 && res->throttle_time_ms <= 0;
 	if (bytes < mirror_fetch_bytes(f) / 2)
 		return;
 	if (took_ms > SLOW_MS)
@@ -101,4 +107,64 @@ mirror_pace_response(struct mirror_fetcher *f, const struct kp_fetch_res *res, i
 		f->size_bytes = (int32_t)rk_min((int64_t)f->size_bytes * 2, SIZE_MOST);
 	else if (f->size_bytes > SIZE_USUAL && took_ms > 4 * ROUND_TRIPS * f->round_trip_ms)
 		f->size_bytes /= 2;
+}
+
+/* --- slow sources */
+
+int32_t
+mirror_partition_fetch_bytes(const struct mirror_partition *p)
+{
+	int32_t most = p->mirror->conf.fetch_max_bytes;
+
+	return p->slowness == 0 ? most : (int32_t)rk_min(most, rk_max(SIZE_USUAL >> p->slowness, SLOW_SIZE_MIN));
+}
+
+int32_t
+mirror_fetch_wait_ms(const struct mirror_fetcher *f)
+{
+	const struct conf_mirror *c = &f->mirror->conf;
+	int64_t longest_ms = rk_min(SLOW_WAIT_MAX_MS, c->request_timeout_ms / 2);
+
+	return (int32_t)rk_max(c->fetch_wait_max_ms, rk_min((int64_t)f->slowness * f->slowness * CHECK_MS / 4, longest_ms));
+}
+
+static void
+check_progress(struct mirror_partition *p)
+{
+	int64_t end = core_end(p->at);
+	bool behind = p->answered && end < p->source_offset, stalled = behind && end == p->checked_end;
+	uint8_t before = p->slowness;
+
+	p->checked_end = end;
+	p->stalled_checks = stalled ? (uint8_t)rk_min(p->stalled_checks + 1, STALLED_CHECKS_MAX) : 0;
+	if (stalled)
+		p->slowness += p->slowness < SLOWNESS_MAX;
+	else if (p->answered)
+		p->slowness = behind && p->slowness > 0 ? p->slowness - 1 : 0;
+	p->fetcher->slowness = (uint8_t)rk_max(p->fetcher->slowness, p->slowness);
+	if (p->stalled_checks == STALLED_CHECKS_MAX) {
+		p->stalled_checks = 0;
+		p->tries = (uint8_t)rk_max(p->tries, MIRROR_QUIET_TRIES); /* so that it is logged */
+		mirror_fail(p, MIRROR_SOURCE_ERROR, "The source has offsets up to %" PRId64 ", but returns no records at offset %"
+		    PRId64 ". If they are in tiered storage, check the source's store and its remote.fetch.max.wait.ms.",
+		    p->source_offset - 1, end);
+	} else if (p->slowness != before) {
+		mirror_session_update(p);
+	}
+}
+
+void
+mirror_pace_progress(struct mirror_fetcher *f, int64_t now_ms)
+{
+	struct rk_list *fetching = &f->phase[PHASE_FETCH], *l = fetching->next;
+
+	if (!f->response_had_room || now_ms - f->checked_ms < CHECK_MS)
+		return;
+	f->checked_ms = now_ms;
+	f->slowness = 0;
+	for (uint32_t n = rk_list_count(fetching); n > 0; n--) { /* a check can move its partition to the end, or away */
+		struct mirror_partition *p = rk_of(l, struct mirror_partition, in_phase);
+		l = l->next;
+		check_progress(p);
+	}
 }

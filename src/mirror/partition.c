@@ -70,6 +70,10 @@ mirror_enter(struct mirror_partition *p, struct mirror_fetcher *f, enum mirror_p
 	rk_list_del(&p->in_phase);
 	p->fetcher = f;
 	p->phase = phase;
+	if (phase == PHASE_LOCATE) {
+		p->lookup = CONF_MIRROR_EARLIEST;
+		p->first_offset = -1;
+	}
 	p->answered = p->answered && (phase == PHASE_FETCH || phase == PHASE_HELD);
 	if (f == NULL)
 		return;

@@ -93,7 +93,7 @@ add_changed(struct mirror_fetcher *f, struct kp_fetch_req *q)
 		q->topics.at[q->topics.len - 1].partitions.len++;
 		*o = (struct kp_fetch_req_topics_partitions){ .partition = p->at->index, .current_leader_epoch = p->source_epoch,
 			.fetch_offset = core_end(p->at) - p->verify_last, .last_fetched_epoch = -1, .log_start_offset = -1,
-			.partition_max_bytes = f->mirror->conf.fetch_max_bytes, .high_watermark = INT64_MAX };
+			.partition_max_bytes = mirror_partition_fetch_bytes(p), .high_watermark = INT64_MAX };
 		if (!p->in_session && !p->answered)
 			q->max_wait_ms = 0; /* its lag is known sooner */
 		p->in_session = true;
@@ -108,7 +108,7 @@ wait_ms(const struct mirror_fetcher *f, int64_t now_ms)
 		if (!rk_list_empty(&f->phase[i]))
 			return 0;
 	if (rk_list_empty(&f->phase[PHASE_HELD]))
-		return f->mirror->conf.fetch_wait_max_ms;
+		return mirror_fetch_wait_ms(f);
 	return (int32_t)rk_min(f->mirror->conf.fetch_wait_max_ms, (now_ms - f->held_ms) / 2);
 }
 

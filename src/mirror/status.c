@@ -105,6 +105,7 @@ mirror_status(struct core_partition *at, struct mirror_status *s)
 	s->problem = p->problem;
 	s->message = p->message;
 	s->bytes = p->bytes;
+	s->skipped = p->skipped;
 	if (p->source_offset < 0)
 		return;
 	int64_t now_ms = rk_now(p->mirror->set->env);

@@ -35,6 +35,7 @@ struct mirror_status {
 	int64_t lag_ms;         /* time since the log last had everything that the source had; 0: it does now */
 	int64_t contact_age_ms; /* the age of source_offset */
 	uint64_t bytes;         /* copied by this leader */
+	uint64_t skipped;       /* offsets that this leader skipped, because the source had deleted them */
 };
 
 /* For a partition that this broker leads, of a topic that belongs to a mirror. */

@@ -252,6 +252,7 @@ def recovering():
     equal("and stops no topic", [t["state"] for t in west.describe("east")["topics"]], ["MIRRORING", "PAUSED", "MIRRORING"])
     with east[1].conn(60) as c:
         c.delete_records("logs", {0: 8})
+    setup(west.mirrors("--alter", "--mirror", "east", "--add-config", "sync.log.start.enabled=false"))
     expect("--resume", act("--resume", "logs"), 0, "Resumed 1 topic")
     reaches("logs", state="FAILED", problem="retention_passed", high_watermark=5)
     equal("--failed", list(west.partitions("east", "--failed")), [("logs", 0)])

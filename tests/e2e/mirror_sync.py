@@ -100,9 +100,9 @@ def topics_and_configs():
     got = m.sync(RUN)
     equal("a run creates the selected topics", (got.verdicts, got.problems, partitions(west, "t-a")), ({"t-a": "MIRRORED"}, {}, 2))
     equal("the cluster ID is recorded", west.describe("topics")["configs"]["source.cluster.id"], east.id)
-    equal("overrides and the source's retention are copied", wire.overrides(west.c, "t-a"), {"segment.ms": "7000000", "retention.ms": "-1"})
-    run(west, "configs --alter --topic t-a --add-config min.insync.replicas=1,retention.bytes=999999")
-    run(east, "configs --alter --topic t-a --add-config max.message.bytes=5000 --delete-config segment.ms")
+    equal("overrides and the source's retention are copied", wire.overrides(west.c, "t-a"), {"segment.ms": "7000000", "retention.ms": "-1", "message.timestamp.type": "LogAppendTime"})
+    run(west, "configs --alter --topic t-a --add-config min.insync.replicas=1")
+    run(east, "configs --alter --topic t-a --add-config max.message.bytes=5000 --delete-config segment.ms,message.timestamp.type")
     run(east, "topics --alter --topic t-a --partitions 3")
     topic(east, "t-b", 2)
     becomes("new topics and partitions appear by themselves", lambda: (partitions(west, "t-a"), partitions(west, "t-b")), (3, 1))
@@ -204,7 +204,8 @@ def acls():
         run(east, "acls --add --" + words)
     for site, user in (east, "alice"), (east, "bob"), (west, "bob"):
         run(site, f"configs --alter --user {user} --add-config SCRAM-SHA-256=[password=secret]")
-    m = Mirror("acls", east, west, None, topic_prefix="e.", acls_include=";;;;User:app", acls_exclude="TOPIC;x;Delet")
+    topic(east, "x"), topic(west, "y")
+    m = Mirror("acls", east, west, "x", topic_prefix="e.", acls_unrestricted=".*", acls_include=";;;;User:app", acls_exclude="TOPIC;x;Delet")
     equal("ACLs are not copied by default", (m.sync(RUN).users, wire.acls(west.c, "User:app")), (["alice"], set()))
     m.act(ALTER, sync_acls_enabled="true")
     equal("nor with an invalid rule", (set(m.sync(RUN).problems), wire.acls(west.c, "User:app")), ({("ACL", "acls.exclude")}, set()))
@@ -212,20 +213,21 @@ def acls():
     equal("users without credentials are listed", m.sync(RUN).users, ["alice", "app"])
     wanted = {(2, "e.x", 3, 4, 3), (2, "e.", 4, 3, 3), (3, "g", 3, 3, 3), (2, "e.p", 4, 2, 2)}
     equal("ACLs get the prefix, and the cluster's stay behind", wire.acls(west.c, "User:app"), wanted)
-    back = Mirror("acls", west, east, None, topic_prefix="w.", sync_acls_enabled="true", acls_include="TOPIC;;;;User:app")
+    back = Mirror("acls", west, east, "y", topic_prefix="w.", acls_unrestricted=".*", sync_acls_enabled="true", acls_include="TOPIC;;;;User:app")
     back.sync(RUN), m.sync(RUN)
     equal("ACLs do not loop", wire.acls(west.c, "User:app"), wanted)
     m.act(ALTER, acls_include=";;;;User:app,CLUSTER;;;;User:app")
     run(east, "acls --remove --force --allow-principal User:app --operation Write --topic x")
-    equal("a deleted ACL is reported", set(m.sync(RUN).problems), {("ACL", "TOPIC;e.x;Write;ALLOW;User:app")})
-    equal("it stays, and a rule can name the cluster", wire.acls(west.c, "User:app"), wanted | {(4, "kafka-cluster", 3, 7, 3)})
+    equal("a revocation is no problem", set(m.sync(RUN).problems), set())
+    equal("it is followed, and a rule can name the cluster", wire.acls(west.c, "User:app"), wanted - {(2, "e.x", 3, 4, 3)} | {(4, "kafka-cluster", 3, 7, 3)})
 
 
 def user_groups():
     def outcome():
         return set(m.sync(RUN).problems), {acl[1] for acl in wire.acls(west.c, "User:member")}
     run(east, "acls --add --allow-principal User:member --deny-principal Group:temps --operation Read --topic ug-1")
-    m = Mirror("user-groups", east, west, None, sync_acls_enabled="true", acls_include="TOPIC;ug-.*", groups_include="ug-.*")
+    topic(east, "ug-1"), topic(east, "ug-2")
+    m = Mirror("user-groups", east, west, "ug-.*", sync_acls_enabled="true", acls_include="TOPIC;ug-.*", groups_include="ug-.*")
     equal("a DENY for a disabled user group holds back the ALLOWs", [outcome(), outcome()], [({("ACL", "rookery.user.groups.enable")}, set())] * 2)
     equal("and is copied itself", len(wire.acls(west.c, "Group:temps")), 1)
     m.act(ALTER, bootstrap_servers=f"{east[1].addr}:9096")

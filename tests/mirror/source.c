@@ -94,7 +94,13 @@ serve_start(struct connection *c, const struct kp_list_offsets_req *q)
 	struct kp_list_offsets_res_topics_partitions p = { .offset = source.start,
 		.error_code = epoch_error(q->topics.at->partitions.at->current_leader_epoch) };
 	struct kp_list_offsets_res_topics t = { rk_lit("t"), { &p, 1 } };
+	int64_t timestamp = q->topics.at->partitions.at->timestamp;
 
+	if (timestamp != CONF_MIRROR_EARLIEST)
+		p.offset = timestamp == CONF_MIRROR_LATEST ? source.end : -1;
+	for (int32_t i = source.batches; timestamp >= 0 && i-- > 0;)
+		if (kp_batch_max_ms(source.batch[i].at) >= timestamp)
+			p.offset = rk_max(kp_batch_base(source.batch[i].at), source.start);
 	respond(c, &(struct kp_list_offsets_res){ .topics = { &t, 1 } });
 }
 
@@ -149,7 +155,10 @@ serve_fetch(struct connection *c, const struct kp_fetch_req *q)
 		    : source.fetch_error);
 	if (p.error_code == 0 && in->fetch_offset == source.end && !source.down && b.w.now_ms < c->sent_ms + q->max_wait_ms)
 		return;
-	if (p.error_code == 0)
+	if (p.error_code == 0 && b.w.now_ms < c->sent_ms + rk_min(source.read_ms, q->max_wait_ms))
+		return;
+	if (p.error_code == 0 && source.read_ms <= q->max_wait_ms
+	    && (source.readable_bytes == 0 || rk_min(in->partition_max_bytes, q->max_bytes) <= source.readable_bytes))
 		p.records = read_batches(in->fetch_offset, q->max_bytes, &c->arena);
 	source.sent_bytes += p.records.len;
 	respond(c, &(struct kp_fetch_res){ .responses = { &t, 1 } });

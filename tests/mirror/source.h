@@ -20,6 +20,8 @@ extern struct source {
 	uint32_t connection;
 	int64_t delay_ms, sent_bytes;
 	int32_t largest_fetch;
+	int64_t read_ms;        /* as from tiered storage: a fetch that waits less gets no records */
+	int32_t readable_bytes; /* nor does one that asks for more; 0: no limit */
 	void (*damage)(uint8_t *response, size_t len);
 } source;
 

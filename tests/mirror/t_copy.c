@@ -146,6 +146,7 @@ END_TEST
 
 START_TEST(retention_that_passes_the_mirror_fails_it)
 {
+	setting_is("sync.log.start.enabled", "false");
 	add(2);
 	mirror_start();
 	add(3);
@@ -537,6 +538,7 @@ END_TEST
 
 START_TEST(retention_also_fails_a_partition_that_was_mirrored_while_empty)
 {
+	setting_is("sync.log.start.enabled", "false");
 	mirror_start();
 	mirror_is((struct meta_mirror_topic){ .aligned = true }, -1);
 	mirror_restart(true);

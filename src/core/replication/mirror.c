@@ -94,6 +94,16 @@ core_mirror_restart(struct core_partition *p, int64_t offset)
 	return err != RK_OK ? err : core_rewind(p, (struct core_rewind){ .kind = CORE_RESTART, .offset = offset });
 }
 
+enum rk_err
+core_mirror_discard(struct core_partition *p, int64_t offset)
+{
+	struct core_rewind rewind = { .kind = CORE_REBUILD, .offset = offset, .remote_start = offset };
+	struct st_log *log;
+	enum rk_err err = open_for_write(p, &log);
+
+	return err != RK_OK ? err : core_rewind(p, rewind);
+}
+
 void
 core_mirror_raise_start(struct core_partition *p, int64_t offset)
 {

@@ -14,6 +14,8 @@ rk_must_use enum rk_err core_mirror_append(struct core_partition *, const uint8_
 rk_must_use enum rk_err core_mirror_truncate(struct core_partition *, int64_t offset);
 /* Sets aside all records, and continues at offset. Blocks on I/O. */
 rk_must_use enum rk_err core_mirror_restart(struct core_partition *, int64_t offset);
+/* The same, but deletes them. */
+rk_must_use enum rk_err core_mirror_discard(struct core_partition *, int64_t offset);
 /* Raises the log start, at most to the high watermark. */
 void core_mirror_raise_start(struct core_partition *, int64_t offset);
 

@@ -3,6 +3,7 @@
 #include "base/set.h"
 #include "protocol/gen/alter_mirror.h"
 #include "protocol/mirror.h"
+#include "src/meta/mirror/patterns.h"
 #include "src/meta/mirror/store.h"
 
 #define FAIL(...) META_MIRROR_FAIL(p->arena, why, __VA_ARGS__)
@@ -117,6 +118,20 @@ extend(struct rk_arena *a, struct rk_str stored, const struct rk_str *more, int3
 	return rk_join_text(&all);
 }
 
+/* Only its plain name brings back a topic that was stopped and deleted. */
+static void
+undelete_named(struct meta_plan *p, const request *q, struct rk_str prefix)
+{
+	struct rk_str pattern;
+
+	for (int32_t i = 0; i < q->patterns.len; i++)
+		for (struct rk_str list = q->patterns.at[i]; conf_mirror_next_pattern(&list, &pattern);) {
+			struct rk_str name = meta_patterns_plain_name(pattern, p->arena);
+			if (name.len > 0 && (name = rk_arena_print(p->arena, "%s%.*s", prefix.at, name.len, name.at)).len > 0)
+				meta_mirror_plan_undelete(p, q->mirror, name);
+		}
+}
+
 static enum rk_err
 start(struct meta_plan *p, const request *q, struct rk_str *why)
 {
@@ -132,7 +147,10 @@ start(struct meta_plan *p, const request *q, struct rk_str *why)
 		{ rk_lit("topics.started"), extend(p->arena, conf.topics_started, q->patterns.at, q->patterns.len) },
 		{ rk_lit("topics.exclude"), extend(p->arena, conf.topics_exclude, q->exclude.at, q->exclude.len) },
 	};
-	return change_settings(p, q, change, q->exclude.len > 0 ? 2 : 1, why);
+	enum rk_err err = change_settings(p, q, change, q->exclude.len > 0 ? 2 : 1, why);
+	if (err == RK_OK && !q->validate_only)
+		undelete_named(p, q, conf.topic_prefix);
+	return err;
 }
 
 static enum rk_err
@@ -150,6 +168,7 @@ delete_mirror(struct meta_plan *p, const request *q, struct rk_str *why)
 	while (meta_mirror_topic_next(&p->view, &t))
 		if (rk_str_is(q->mirror, t.mirror))
 			meta_mirror_plan_forget(p, t.id);
+	meta_mirror_plan_drop_notes(p, q->mirror);
 	meta_mirror_plan_delete(p, q->mirror);
 	return RK_OK;
 }

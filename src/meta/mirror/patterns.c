@@ -118,3 +118,25 @@ meta_patterns_free(struct meta_patterns *list)
 	rk_mem_put(list->at);
 	*list = (struct meta_patterns){ 0 };
 }
+
+static bool
+is_separator(char c)
+{
+	return c == '.' || c == '-' || c == '_';
+}
+
+struct rk_str
+meta_patterns_plain_name(struct rk_str pattern, struct rk_arena *arena)
+{
+	char *text = rk_arena_raw(arena, (size_t)pattern.len);
+	int32_t len = 0;
+
+	for (int32_t i = 0; i < pattern.len && text != NULL; i++) {
+		i += pattern.at[i] == '\\' && i + 1 < pattern.len && is_separator(pattern.at[i + 1]);
+		char c = pattern.at[i];
+		if (!is_separator(c) && !(c >= 'a' && c <= 'z') && !(c >= 'A' && c <= 'Z') && !(c >= '0' && c <= '9'))
+			return RK_STR_NULL;
+		text[len++] = c;
+	}
+	return text == NULL ? RK_STR_NULL : (struct rk_str){ text, len };
+}

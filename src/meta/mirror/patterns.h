@@ -21,5 +21,7 @@ rk_must_use bool meta_patterns_add_list(struct meta_patterns *, struct rk_str te
     struct rk_str *why);
 /* True if any pattern matches the whole name. */
 bool meta_patterns_match(struct meta_patterns *, struct rk_str name);
+/* The pattern without its escapes if it is only a name, with dots taken literally. Otherwise null. */
+struct rk_str meta_patterns_plain_name(struct rk_str pattern, struct rk_arena *);
 void meta_patterns_free(struct meta_patterns *); /* leaves it empty */
 #endif

@@ -11,11 +11,22 @@
  *	rookery-mirror:ID:aligned, ...:lagged        1
  *
  * A topic belongs to a mirror only if it has the first two. ID is the topic ID in hexadecimal, so that the rows are
- * sorted by it. It ends at byte 47, and the image's keys keep that much even of a long user name. */
+ * sorted by it. It ends at byte 47, and the image's keys keep that much even of a long user name.
+ *
+ * A mirror's notes are records of the same kind:
+ *
+ *	rookery-mirror:note:MIRROR:deleted:TOPIC     1 + the first 48 bits of SOURCE_ID; the stopped topic was deleted
+ *	rookery-mirror:note:MIRROR:rookery           1; the source is rookery
+ *
+ * A copied ACL is an ordinary AccessControlEntryRecord whose ID is not random. Its first 8 bytes are a digest of the
+ * mirror's name and the source's cluster ID, and the other 8 a digest of those bytes and the ACL (acls.c). */
 #ifndef META_MIRROR_STORE_H
 #define META_MIRROR_STORE_H
 #include "src/meta/image.h"
 #include "src/meta/mirror.h"
+
+struct kp_incremental_alter_configs_req;
+struct kp_incremental_alter_configs_res;
 
 #define META_MIRROR_USER_PREFIX "rookery-mirror:"
 /* Sets *why and evaluates to the error. */
@@ -35,6 +46,29 @@ rk_must_use enum rk_err meta_mirror_check_source_id(struct meta_plan *, struct r
 /* Adds a record unless the setting already has this value. A null value removes it. */
 void meta_mirror_plan_setting(struct meta_plan *, struct rk_str mirror, struct rk_str key, struct rk_str value);
 void meta_mirror_plan_delete(struct meta_plan *, struct rk_str mirror);
+
+/* --- notes.c */
+void meta_mirror_plan_topic_deleted(struct meta_plan *, struct rk_str topic, struct rk_uuid id); /* before it is */
+void meta_mirror_plan_undelete(struct meta_plan *, struct rk_str mirror, struct rk_str topic);
+void meta_mirror_plan_source_is_rookery(struct meta_plan *, struct rk_str mirror);
+void meta_mirror_plan_drop_notes(struct meta_plan *, struct rk_str mirror);
+
+/* --- acls.c */
+rk_must_use enum rk_err meta_mirror_update_acls(struct meta_plan *, const struct kp_update_mirror_topics_req *,
+    const struct conf_mirror *, struct kp_update_mirror_topics_res *, struct rk_str *why);
+/* Turns a copy into a local ACL, which no mirror removes. The strings must not be the view's. */
+void meta_mirror_plan_disown(struct meta_plan *, struct kp_access_control_entry_record);
+/* From ../acls.c: the checks of CreateAcls, and an ACL without its ID as the key of a set. */
+rk_must_use enum rk_err meta_acl_check(const struct meta_plan *, const struct kp_access_control_entry_record *,
+    struct rk_str *why);
+struct rk_str meta_acl_key(const struct kp_access_control_entry_record *, struct rk_arena *);
+
+/* --- configs.c: refuses the change of a topic config that the topic's mirror copies. A null value removes it. */
+rk_must_use enum rk_err meta_mirror_check_config(struct meta_plan *, struct rk_str topic, struct conf_pair change,
+    struct rk_str *why);
+/* From ../configs.c: IncrementalAlterConfigs without that check. */
+void meta_alter_mirrored_configs(struct meta_plan *, const struct kp_incremental_alter_configs_req *,
+    struct kp_incremental_alter_configs_res *);
 
 /* --- epochs.c */
 int32_t meta_mirror_highest_epoch(struct meta_plan *, const struct meta_topic *); /* of its partitions; at least 0 */

@@ -104,6 +104,19 @@ check_admission(struct update *u)
 	return meta_mirror_check_voters(u->p, &u->why) ? RK_OK : RK_POLICY_VIOLATION;
 }
 
+/* A topic that was cut over is this cluster's, and so is its deletion. */
+static enum rk_err
+check_not_deleted(struct update *u, bool exists)
+{
+	enum meta_mirror_deleted deleted = meta_mirror_deleted(&u->p->view, u->q->mirror, u->topic.name,
+	    u->item->source_topic_id);
+
+	if (deleted == META_MIRROR_NOT_DELETED || (deleted == META_MIRROR_DELETED_AT_BOTH && !exists))
+		return RK_OK;
+	return FAIL(RK_POLICY_VIOLATION, "Topic %.*s was stopped and deleted here. Start it by its name to copy it again.",
+	    NAME);
+}
+
 static struct meta_mirror_topic
 new_state(const struct update *u, enum meta_mirror_state state)
 {
@@ -196,6 +209,7 @@ add_topic(struct update *u, const struct layout *l)
 		meta_plan_config(p, &(struct kp_config_record){ .resource_type = META_OF_TOPIC, .resource_name = u->topic.name,
 		    .name = pair[i].name, .value = pair[i].value });
 	add_partitions(u, l);
+	meta_mirror_plan_undelete(p, u->q->mirror, u->topic.name);
 	meta_plan_group_end(p);
 	return RK_OK;
 }
@@ -223,6 +237,8 @@ create(struct update *u)
 		return FAIL(RK_INVALID_PARTITIONS, "Topic %.*s needs at least one partition.", NAME);
 	enum rk_err err = check_admission(u);
 	if (err == RK_OK)
+		err = check_not_deleted(u, false);
+	if (err == RK_OK)
 		err = place(u, &l);
 	return err == RK_OK ? add_topic(u, &l) : err;
 }
@@ -243,7 +259,7 @@ alter_configs(struct update *u)
 		resource.configs.at[resource.configs.len++] = (struct kp_incremental_alter_configs_req_resources_configs){
 			.name = u->item->configs.at[i].name, .value = u->item->configs.at[i].value,
 			.config_operation = u->item->configs.at[i].value.len < 0 ? DELETE : SET };
-	meta_incremental_alter_configs(u->p, 1, &q, &res);
+	meta_alter_mirrored_configs(u->p, &q, &res);
 	if (res.responses.len != 1)
 		return RK_UNKNOWN_SERVER_ERROR;
 	u->why = res.responses.at[0].error_message;
@@ -299,6 +315,8 @@ claim(struct update *u)
 		return has_same_source(u) ? RK_OK : wrong_state(u);
 	}
 	enum rk_err err = check_admission(u);
+	if (err == RK_OK)
+		err = check_not_deleted(u, true);
 	if (err == RK_OK)
 		err = check_epoch(u, (int64_t)meta_mirror_highest_epoch(u->p, &u->topic) + 1);
 	if (err == RK_OK) {
@@ -363,6 +381,7 @@ fail_back(struct update *u)
 	RK_RARE("mirror: a topic fails back");
 	to.fail_back_epoch = boundary;
 	meta_mirror_plan_transition(u->p, &u->topic, &to, (int32_t)epoch);
+	meta_mirror_plan_undelete(u->p, u->q->mirror, u->topic.name);
 	return RK_OK;
 }
 
@@ -457,6 +476,10 @@ meta_update_mirror_topics(struct meta_plan *p, const struct kp_update_mirror_top
 	enum rk_err err = begin(&u);
 
 	rk_assert(p->may == NULL); /* ClusterAction covers the topics and their configs */
+	if (err == RK_OK && q->source_is_rookery)
+		meta_mirror_plan_source_is_rookery(p, q->mirror);
+	if (err == RK_OK && q->acls.len > 0)
+		err = meta_mirror_update_acls(p, q, &u.conf, res, &u.why);
 	res->error_code = rk_err_wire(err);
 	res->error_message = err == RK_OK ? RK_STR_NULL : u.why;
 	if (err != RK_OK)

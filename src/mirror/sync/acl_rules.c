@@ -123,14 +123,25 @@ matches(struct sync_acl_rules *rules, const struct access_acl *a, bool needs_typ
 	return false;
 }
 
-/* The source's administrators and brokers get no rights on this cluster unless a rule names the type. Rights on
- * users and delegation tokens count as such, because they give access to a super user's token. */
+bool
+mirror_sync_acl_matches(struct sync_acl_rules *rules, const struct access_acl *a)
+{
+	return matches(rules, a, false);
+}
+
+/* Rights on users and delegation tokens give access to a super user's token. */
+bool
+mirror_sync_acl_administrative(const struct access_acl *a)
+{
+	return a->kind != ACCESS_TOPIC && a->kind != ACCESS_GROUP && a->kind != ACCESS_TRANSACTIONAL_ID;
+}
+
+/* The source's administrators and brokers get no rights on this cluster unless a rule names the type. */
 bool
 mirror_sync_acl_selected(struct sync_acl_rules *include, struct sync_acl_rules *exclude, const struct access_acl *a)
 {
-	bool administrative = a->kind != ACCESS_TOPIC && a->kind != ACCESS_GROUP && a->kind != ACCESS_TRANSACTIONAL_ID;
-
-	return matches(include, a, administrative) && !matches(exclude, a, false) && exclude->error.len == 0;
+	return matches(include, a, mirror_sync_acl_administrative(a)) && !matches(exclude, a, false)
+	    && exclude->error.len == 0;
 }
 
 void

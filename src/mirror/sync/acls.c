@@ -1,190 +1,180 @@
-/* acls.c - copies the source's ACLs, and lists the users that have no SCRAM credential here.
- *
- * ACLs are never deleted: a copy cannot be told from a local ACL, and deleting a DENY grants access. */
+/* acls.c - compares the source's ACLs with this cluster's, and has the controller apply the plan (acl_plan.h). */
 #include "base/formats/escape.h"
-#include "protocol/gen/create_acls.h"
+#include "base/mem.h"
 #include "protocol/gen/describe_acls.h"
-#include "protocol/gen/describe_user_scram_credentials.h"
-#include "src/config/identity/oauth.h"
-#include "src/config/identity/user_groups.h"
+#include "src/mirror/sync/acl_plan.h"
 #include "src/mirror/sync/round.h"
 
-enum { ANY = 1, SCRAM_SHA_256 = 1, SCRAM_SHA_512, PER_REQUEST = 1000, USER_LEN_MAX = 1024, TOPIC_LEN_MAX = 249 };
-enum { BROKER_RESOURCE = 4 };
+enum { ANY = 1, TOPIC_LEN_MAX = 249, WARNINGS_MAX = 1000, HOLD_ROUNDS = 3 };
+
+typedef struct kp_update_mirror_topics_req_acls change;
 
 struct sync_acls {
-	struct rk_set local, source; /* by key_of */
-	SYNC_LIST(struct access_acl) missing;
-	struct sync_memo seen;
-	int32_t pending; /* sent, and not known to be created */
-	bool source_is_rookery, has_groups_claim;
+	SYNC_LIST(change) changes[2]; /* those that restrict; then those that may widen */
+	int32_t stopped_topics;
+	int32_t pending;   /* sent, and not known to be applied */
 	bool deny_ignored; /* a selected DENY has no effect here */
 };
 
-static void
-check_user(struct sync_round *r, struct rk_str user)
+static uint64_t
+fingerprint(const struct access_acl *a)
 {
-	struct sync_report *p = mirror_sync_report(r);
-	struct kp_user_scram_credential_record credential;
+	uint8_t head[] = { a->kind, a->pattern, a->op, a->permission };
+	uint64_t hash = rk_hash(a->name.at, (size_t)a->name.len, rk_hash(head, sizeof head, 0));
 
-	if (user.len <= 0 || user.len > USER_LEN_MAX || p->missing_users.len == SYNC_USERS_MAX || rk_str_is(user, "*")
-	    || rk_str_is(user, "ANONYMOUS") || rk_set_find(&r->users, user, 0) != NULL)
-		return;
-	rk_set_add(&r->users, mirror_sync_copy(r, user), 0);
-	if (meta_scram(&r->view, SCRAM_SHA_256, user, &credential) || meta_scram(&r->view, SCRAM_SHA_512, user, &credential))
-		return;
-	if (p->missing_users.at == NULL)
-		p->missing_users.at = rk_arena_get(&p->arena, SYNC_USERS_MAX, sizeof user);
-	user = rk_arena_str(&p->arena, user);
-	if (!p->arena.over)
-		p->missing_users.at[p->missing_users.len++] = user;
-}
-
-/* A mirror does not need the right to list users, so an error is no problem. */
-static void
-on_users(struct sync_round *r, void *arg, const void *request, const void *response)
-{
-	const struct kp_describe_user_scram_credentials_res *res = response;
-
-	(void)arg, (void)request;
-	r->mirror->users_denied = rk_err_of_wire(res->error_code) == RK_CLUSTER_AUTHORIZATION_FAILED;
-	SYNC_EACH(u, res->results)
-		if (u->error_code == 0 && !r->arena.over)
-			check_user(r, u->user);
-}
-
-static struct rk_str
-key_of(struct sync_round *r, const struct access_acl *a)
-{
-	int32_t head[] = { a->kind, a->pattern, a->op, a->permission, a->name.len, a->principal.len };
-	int32_t len = (int32_t)sizeof head + a->name.len + a->principal.len + a->host.len;
-	char *key = mirror_sync_alloc(r, (size_t)len), *at = mempcpy(key, head, sizeof head);
-
-	at = mempcpy(at, a->name.at, (size_t)a->name.len);
-	at = mempcpy(at, a->principal.at, (size_t)a->principal.len);
-	memcpy(at, a->host.at, (size_t)a->host.len);
-	return (struct rk_str){ key, len };
+	return rk_hash(a->host.at, (size_t)a->host.len, rk_hash(a->principal.at, (size_t)a->principal.len, hash));
 }
 
 static struct rk_str
 describe(struct sync_round *r, const struct access_acl *a)
 {
-	return mirror_sync_print(r, "%s;%.*s;%s;%s;%.*s", mirror_sync_acl_type(a->kind), SYNC_TEXT(a->name),
-	    access_op_name(a->op), a->permission == ACCESS_DENY ? "DENY" : "ALLOW", SYNC_TEXT(a->principal));
+	return mirror_sync_print(r, "%s;%.*s%s;%s;%s;%.*s", mirror_sync_acl_type(a->kind), SYNC_TEXT(a->name),
+	    a->pattern == ACCESS_PREFIXED ? ".*" : "", access_op_name(a->op), a->permission == ACCESS_DENY ? "DENY" : "ALLOW",
+	    SYNC_TEXT(a->principal));
+}
+
+/* --- what is mirrored */
+
+static bool
+is_mirrored_group(const struct sync_group *g)
+{
+	return g->relevant && !g->failed && !rk_str_is(g->name, "*");
+}
+
+/* The periodic rounds that copy ACLs read no offsets, so the names of the mirrored groups are kept for them. */
+void
+mirror_sync_remember_groups(struct sync_round *r)
+{
+	struct sync_mirror *m = r->mirror;
+	struct sync_names names = { .known = true };
+	size_t bytes = 0;
+
+	if (!r->conf->sync_acls_enabled || r->generation != m->generation)
+		return;
+	SYNC_EACH(g, r->groups)
+		bytes += is_mirrored_group(g) ? sizeof g->name + (size_t)g->name.len : 0;
+	names.at = rk_mem_get(bytes + 1);
+	char *text = (char *)names.at + bytes;
+	SYNC_EACH(g, r->groups) {
+		if (!is_mirrored_group(g))
+			continue;
+		text -= g->name.len;
+		names.at[names.len++] = (struct rk_str){ memcpy(text, g->name.at, (size_t)g->name.len), g->name.len };
+	}
+	if (r->mode == SYNC_PERIODIC_OFFSETS && !m->groups.known)
+		m->topics.due_ms = rk_min(m->topics.due_ms, rk_now(r->node->env));
+	rk_mem_put(m->groups.at);
+	m->groups = names;
 }
 
 static void
-each_local(struct sync_round *r, void (*visit)(struct sync_round *, const struct access_acl *, struct rk_str key))
+add_resource(struct sync_round *r, struct sync_acl_list *l, enum access_kind kind, struct rk_str name, bool watched)
 {
+	mirror_sync_acl_append(&r->arena, l,
+	    (struct sync_acl){ .acl = { .kind = (uint8_t)kind, .pattern = ACCESS_LITERAL, .name = name },
+		.watched = watched });
+}
+
+static bool
+will_be_mirrored(const struct sync_round *r, const struct sync_topic *t)
+{
+	return r->mode == KP_SYNC_PLAN && t != NULL && (t->verdict == KP_VERDICT_NEW || t->verdict == KP_VERDICT_FAIL_BACK);
+}
+
+static bool
+selects_everything(const struct sync_round *r)
+{
+	struct rk_str list = r->conf->topics_started, pattern;
+	bool all = false;
+
+	while (conf_mirror_next_pattern(&list, &pattern))
+		all |= rk_str_is(pattern, ".*");
+	for (int32_t i = 0; r->mode == KP_SYNC_PLAN && r->waiter != NULL && i < r->waiter->call.req->patterns.len; i++)
+		all |= rk_str_is(r->waiter->call.req->patterns.at[i], ".*");
+	return all && r->conf->topic_prefix.len == 0 && rk_str_is(r->conf->topics_include, ".*");
+}
+
+/* False: no topic is mirrored, so no ACL is either. */
+static bool
+list_resources(struct sync_round *r, struct sync_acl_plan *p)
+{
+	const struct core_topic *t;
+	uint64_t place = 0;
+
+	while ((t = core_topic_from(r->node->core, &place)) != NULL) {
+		const struct sync_topic *known = mirror_sync_local_topic(r, t->name);
+		enum meta_mirror_state state = t->mirror != NULL && strcmp(t->mirror->mirror, r->mirror->name) == 0
+		    ? t->mirror->state : META_MIRROR_NONE;
+		if (will_be_mirrored(r, known))
+			continue;
+		if (state == META_MIRROR_STOPPED)
+			add_resource(r, &p->stopped, ACCESS_TOPIC, t->name, false);
+		else if (state == META_MIRROR_MIRRORING || state == META_MIRROR_PAUSED)
+			add_resource(r, &p->mirrored, ACCESS_TOPIC, t->name, t->mirror->fail_back_epoch > 0);
+		else if (!meta_topic_internal(t->name) && !rk_str_is(t->name, "__remote_log_metadata"))
+			add_resource(r, &p->own, ACCESS_TOPIC, t->name, false);
+	}
+	SYNC_TOPICS(planned, r)
+		if (will_be_mirrored(r, planned))
+			add_resource(r, &p->mirrored, ACCESS_TOPIC, planned->name, planned->verdict == KP_VERDICT_FAIL_BACK);
+	if (p->mirrored.len == 0)
+		return false;
+	SYNC_EACH(name, r->mirror->groups)
+		add_resource(r, &p->mirrored, ACCESS_GROUP, *name, false);
+	SYNC_EACH(g, r->groups)
+		if (r->mode == KP_SYNC_CUTOVER && is_mirrored_group(g))
+			add_resource(r, &p->mirrored, ACCESS_GROUP, g->name, false);
+	p->whole_cluster = selects_everything(r);
+	return true;
+}
+
+/* --- the ACLs of both clusters */
+
+static void
+list_local(struct sync_round *r, struct sync_acl_plan *p)
+{
+	struct rk_uuid owner = meta_mirror_acl_owner(rk_str_of(r->mirror->name), r->cluster_id);
 	struct meta_acls it;
 
 	for (bool more = meta_acls_begin(&it, &r->view); more && !r->arena.over; more = meta_acls_next(&it)) {
-		struct access_acl a = { .kind = (uint8_t)it.acl.resource_type, .pattern = (uint8_t)it.acl.pattern_type,
+		struct sync_acl a = { .acl = { .kind = (uint8_t)it.acl.resource_type, .pattern = (uint8_t)it.acl.pattern_type,
 			.op = (uint8_t)it.acl.operation, .permission = (uint8_t)it.acl.permission_type,
-			.name = it.acl.resource_name, .principal = it.acl.principal, .host = it.acl.host };
-		visit(r, &a, key_of(r, &a));
+			.name = it.acl.resource_name, .principal = it.acl.principal, .host = it.acl.host } };
+		a.owned = meta_mirror_owns_acl(owner, it.acl.id);
+		a.copied = a.owned || (a.acl.permission == ACCESS_DENY && meta_mirror_acl_is_copy(&it.acl));
+		a.watched = mirror_sync_memo_has(&r->mirror->shared_acls, fingerprint(&a.acl));
+		mirror_sync_acl_append(&r->arena, &p->local, a);
 	}
 	meta_acls_end(&it);
 }
 
-static void
-index_local(struct sync_round *r, const struct access_acl *a, struct rk_str key)
-{
-	(void)a;
-	rk_set_add(&r->acls->local, key, 0);
-}
-
-static void
-report_deleted(struct sync_round *r, const struct access_acl *a, struct rk_str key)
-{
-	uint64_t fingerprint = rk_hash(key.at, (size_t)key.len, 0);
-
-	if (rk_set_find(&r->acls->source, key, 0) != NULL || !mirror_sync_memo_has(&r->mirror->source_acls, fingerprint))
-		return;
-	*SYNC_ADD(r, r->acls->seen) = fingerprint;
-	mirror_sync_problem(r, KP_PROBLEM_ACL, describe(r, a), "The ACL was deleted at the source or is no longer selected, "
-	    "but still applies here. Mirrors never delete ACLs; remove it with rookery-acls --remove.");
-}
-
-/* True if it is this mirror's own copy, which a mirror in the other direction took back under its prefix. */
+/* True if it may be this mirror's own copy, which a mirror in the other direction took back under its prefix. */
 static bool
-is_echo(struct sync_round *r, const struct access_acl *a)
+may_be_echo(const struct sync_round *r, const struct access_acl *a)
 {
-	struct access_acl copy = *a;
-
-	for (int32_t i = 0; i < a->name.len; i++) {
-		copy.name = rk_str_from(a->name, i);
-		if (mirror_sync_prefix_at(a->name, i, r->conf->topic_prefix)
-		    && (i == 0 || rk_set_find(&r->acls->local, key_of(r, &copy), 0) != NULL))
+	for (int32_t i = 0; i < a->name.len; i++)
+		if (mirror_sync_prefix_at(a->name, i, r->conf->topic_prefix))
 			return true;
-	}
 	return false;
 }
 
-static bool
-has_groups_claim(struct sync_round *r)
-{
-	const struct conf *c = r->node->conf;
-	struct conf_oauth o;
-
-	for (uint32_t i = 0; i < c->listener_count; i++) {
-		conf_oauth_read(&o, c, &c->listener[i], CONF_OAUTH_VALIDATOR, &r->arena);
-		if (rk_str_of(conf_oauth_value(&o, CONF_GROUPS_CLAIM)).len > 0)
-			return true;
-	}
-	return false;
-}
-
-/* Reports a Group: ACL that cannot take effect here. */
 static void
-check_group(struct sync_round *r, const struct access_acl *a)
-{
-	struct rk_str name = rk_str_from(a->principal, sizeof ACCESS_GROUP_TYPE - 1), members;
-	char key[400];
-
-	if (!mirror_sync_state(r->node).has_user_groups) {
-		if (a->permission != ACCESS_DENY)
-			return;
-		r->acls->deny_ignored = true;
-		mirror_sync_problem(r, KP_PROBLEM_ACL, rk_lit(CONF_USER_GROUPS_ENABLE), "User groups are disabled here, so a DENY "
-		    "for %.*s has no effect, and no ALLOW is copied. List the group's members and set " CONF_USER_GROUPS_ENABLE
-		    "=true, or add the DENY to acls.exclude.", SYNC_TEXT(a->principal));
-		return;
-	}
-	snprintf(key, sizeof key, "rookery.user.group.%.*s.members", SYNC_TEXT(name));
-	if (r->acls->has_groups_claim || conf_text(r->node->conf, key) != NULL
-	    || meta_config(&r->view, BROKER_RESOURCE, rk_lit(""), rk_str_of(key), &members))
-		return;
-	mirror_sync_problem(r, KP_PROBLEM_ACL, a->principal, "The group has no members here, so its ALLOW and DENY ACLs have "
-	    "no effect. Lists of members are not mirrored. Set %s or " CONF_GROUPS_CLAIM ", or use acls.exclude.", key);
-}
-
-static void
-take_acl(struct sync_round *r, struct access_acl a)
+add_source(struct sync_round *r, struct sync_acl_plan *p, struct sync_acl s)
 {
 	struct rk_str prefix = r->conf->topic_prefix;
+	struct access_acl *a = &s.acl;
 
-	if (rk_str_has_prefix(a.principal, rk_lit("User:")))
-		check_user(r, rk_str_from(a.principal, 5));
-	if (a.kind == ACCESS_TOPIC && prefix.len > 0) {
-		if (prefix.len + a.name.len > TOPIC_LEN_MAX || is_echo(r, &a))
+	if (s.selected && rk_str_has_prefix(a->principal, rk_lit("User:")))
+		mirror_sync_check_user(r, rk_str_from(a->principal, 5));
+	if (a->kind == ACCESS_TOPIC && prefix.len > 0) {
+		if (prefix.len + a->name.len > TOPIC_LEN_MAX)
 			return;
-		bool wildcard = a.pattern == ACCESS_LITERAL && rk_str_is(a.name, "*");
-		a.name = wildcard ? prefix : mirror_sync_print(r, "%.*s%.*s", SYNC_TEXT(prefix), SYNC_TEXT(a.name));
-		a.pattern = wildcard ? ACCESS_PREFIXED : a.pattern;
+		s.echo = may_be_echo(r, a);
+		bool wildcard = a->pattern == ACCESS_LITERAL && rk_str_is(a->name, "*");
+		a->name = wildcard ? prefix : mirror_sync_print(r, "%.*s%.*s", SYNC_TEXT(prefix), SYNC_TEXT(a->name));
+		a->pattern = wildcard ? ACCESS_PREFIXED : a->pattern;
 	}
-	struct rk_str key = key_of(r, &a);
-	if (rk_set_seen(&r->acls->source, key, 0))
-		return;
-	if (r->acls->source_is_rookery && access_is_group(a.principal)) /* Kafka ignores these ACLs too */
-		check_group(r, &a);
-	*SYNC_ADD(r, r->acls->seen) = rk_hash(key.at, (size_t)key.len, 0);
-	if (rk_set_find(&r->acls->local, key, 0) != NULL)
-		return;
-	a.name = mirror_sync_copy(r, a.name);
-	a.principal = mirror_sync_copy(r, a.principal);
-	a.host = mirror_sync_copy(r, a.host);
-	*SYNC_ADD(r, r->acls->missing) = a;
+	mirror_sync_acl_append(&r->arena, &p->source, s);
 }
 
 static bool
@@ -195,44 +185,156 @@ is_known(const struct access_acl *a)
 	    && (a->permission == ACCESS_DENY || a->permission == ACCESS_ALLOW);
 }
 
-static void
-take_acls(struct sync_round *r, const struct kp_describe_acls_res *res)
+/* False: a list of rules is invalid. */
+static bool
+list_source(struct sync_round *r, struct sync_acl_plan *p, const struct kp_describe_acls_res *res)
 {
-	static const struct sync_api private_api = { .key = KP_DESCRIBE_MIRRORS, .max = -1 };
-	struct sync_acl_rules include, exclude;
+	enum { INCLUDE, EXCLUDE, UNRESTRICTED, LISTS };
+	static const char *const keys[LISTS] = { "acls.include", "acls.exclude", "acls.unrestricted" };
+	struct sync_acl_rules rules[LISTS];
+	bool valid = true;
 
-	mirror_sync_acl_rules_init(&include, &r->arena, r->conf->acls_include);
-	mirror_sync_acl_rules_init(&exclude, &r->arena, r->conf->acls_exclude);
-	r->acls = SYNC_NEW(r, struct sync_acls);
-	r->acls->local = rk_set_make(&r->arena, res->resources.len);
-	r->acls->source = rk_set_make(&r->arena, res->resources.len);
-	r->acls->source_is_rookery = mirror_sync_supports(r, r->mirror->server, &private_api);
-	r->acls->has_groups_claim = has_groups_claim(r);
-	each_local(r, index_local);
+	for (int i = 0; i < LISTS; i++)
+		mirror_sync_acl_rules_init(&rules[i], &r->arena, rk_str_of(conf_mirror_value(r->conf, keys[i])));
 	SYNC_EACH(resource, res->resources)
 		SYNC_EACH(e, resource->acls) {
-			struct access_acl a = { .kind = (uint8_t)resource->resource_type, .pattern = (uint8_t)resource->pattern_type,
-				.op = (uint8_t)e->operation, .permission = (uint8_t)e->permission_type,
-				.name = resource->resource_name, .principal = e->principal, .host = e->host };
-			if (r->arena.over || !mirror_sync_acl_selected(&include, &exclude, &a))
-				continue;
-			if (is_known(&a))
-				take_acl(r, a);
-			else
-				mirror_sync_problem(r, KP_PROBLEM_ACL, a.name, "An ACL of this resource is not copied, because its "
+			struct sync_acl s = { .acl = { .kind = (uint8_t)resource->resource_type,
+				.pattern = (uint8_t)resource->pattern_type, .op = (uint8_t)e->operation,
+				.permission = (uint8_t)e->permission_type, .name = resource->resource_name, .principal = e->principal,
+				.host = e->host } };
+			s.selected = mirror_sync_acl_selected(&rules[INCLUDE], &rules[EXCLUDE], &s.acl);
+			s.excluded = !s.selected && mirror_sync_acl_matches(&rules[EXCLUDE], &s.acl);
+			s.unrestricted = mirror_sync_acl_administrative(&s.acl) || mirror_sync_acl_matches(&rules[UNRESTRICTED], &s.acl);
+			if (is_known(&s.acl) && !r->arena.over)
+				add_source(r, p, s);
+			else if (s.selected && !r->arena.over)
+				mirror_sync_problem(r, KP_PROBLEM_ACL, s.acl.name, "An ACL of this resource is not copied, because its "
 				    "type or operation is unknown here. Add it to acls.exclude to accept this.");
 		}
-	struct rk_str error = include.error.len > 0 ? include.error : exclude.error;
-	if (error.len > 0) {
-		mirror_sync_problem(r, KP_PROBLEM_ACL, include.error.len > 0 ? rk_lit("acls.include") : rk_lit("acls.exclude"),
-		    "No ACLs are copied: %.*s", error.len, error.at);
-		r->acls = NULL;
-	} else {
-		each_local(r, report_deleted);
-		mirror_sync_memo_keep(&r->mirror->source_acls, r->acls->seen);
+	for (int i = 0; i < LISTS; i++) {
+		if (rules[i].error.len > 0)
+			mirror_sync_problem(r, KP_PROBLEM_ACL, rk_str_of(keys[i]), "No ACLs are copied: %.*s", rules[i].error.len,
+			    rules[i].error.at);
+		valid &= rules[i].error.len == 0;
+		mirror_sync_acl_rules_free(&rules[i]);
 	}
-	mirror_sync_acl_rules_free(&include);
-	mirror_sync_acl_rules_free(&exclude);
+	return valid;
+}
+
+/* --- the plan's results */
+
+static void
+report_notes(struct sync_round *r, const struct sync_acl_plan *p)
+{
+	static const char *const messages[] = {
+		[SYNC_ACL_HELD] = "The ACL is held back, because it matches no mirrored topic or group. Add it to "
+		    "acls.unrestricted to copy it, or to acls.exclude.",
+		[SYNC_ACL_NARROWED] = "The ACL is copied only for the mirrored topics or groups that it matches. The rest is held "
+		    "back. Add it to acls.unrestricted to copy it as it is.",
+		[SYNC_ACL_FROZEN] = "The ACL differs between the clusters, and is left alone because it may concern a topic that "
+		    "is writable here. Change it with rookery-acls if that is intended.",
+		[SYNC_ACL_GUARDS] = "The DENY was deleted at the source, but stays here because it overrides an ALLOW that the "
+		    "source lacks. Remove one of them with rookery-acls --remove.",
+		[SYNC_ACL_LAST] = "The ACL was deleted at the source, but stays here because allow.everyone.if.no.acl.found would "
+		    "open the resource to everybody. Add another ACL, or remove it with rookery-acls --remove.",
+		[SYNC_ACL_NOT_OURS] = "The source does not have this ACL. It stays here, because this mirror did not create it. If "
+		    "it was revoked at the source, remove it with rookery-acls --remove.",
+	};
+	int32_t warnings = 0;
+
+	SYNC_EACH(l, p->local)
+		if (l->note != SYNC_ACL_NO_NOTE && (l->owned || l->watched))
+			mirror_sync_problem(r, KP_PROBLEM_ACL, describe(r, &l->acl), "%s", messages[l->note]);
+		else if (l->note != SYNC_ACL_NO_NOTE && warnings++ < WARNINGS_MAX)
+			mirror_sync_warning(r, KP_PROBLEM_ACL, describe(r, &l->acl), "%s", messages[l->note]);
+	bool groups_known = r->mirror->groups.known || !r->conf->sync_group_offsets_enabled || r->mode == KP_SYNC_CUTOVER;
+	for (enum sync_acl_note note = SYNC_ACL_FROZEN; note >= SYNC_ACL_HELD; note--)
+		SYNC_EACH(s, p->source)
+			if (s->note == note && warnings++ < WARNINGS_MAX && (groups_known || s->acl.kind != ACCESS_GROUP
+			    || s->acl.pattern == ACCESS_PREFIXED || rk_str_is(s->acl.name, "*")))
+				mirror_sync_warning(r, KP_PROBLEM_ACL, describe(r, &s->acl), "%s", messages[note]);
+}
+
+static void
+add_change(struct sync_round *r, const struct access_acl *a, bool remove, bool late)
+{
+	*SYNC_ADD(r, r->acls->changes[late]) = (change){ .remove = remove, .resource_type = (int8_t)a->kind,
+		.resource_name = mirror_sync_copy(r, a->name), .pattern_type = (int8_t)a->pattern,
+		.principal = mirror_sync_copy(r, a->principal), .host = mirror_sync_copy(r, a->host), .operation = (int8_t)a->op,
+		.permission_type = (int8_t)a->permission };
+}
+
+/* With mirrors in both directions, the source may have only a copy of an ALLOW that was just revoked here. It is not
+ * copied back until the other mirror has had time to follow. */
+static void
+take_additions(struct sync_round *r, const struct sync_acl_plan *p, struct sync_memo *shared)
+{
+	struct sync_mirror *m = r->mirror;
+	int64_t now_ms = rk_now(r->node->env), until_ms = m->acls_held_until_ms;
+	bool held = false;
+
+	if (until_ms == 0)
+		until_ms = now_ms + HOLD_ROUNDS * (int64_t)r->node->conf->mirror_metadata_refresh_interval_ms;
+	SYNC_EACH(s, p->added) {
+		bool allow = s->acl.permission == ACCESS_ALLOW;
+		if (allow && now_ms < until_ms && mirror_sync_memo_has(&m->shared_acls, fingerprint(&s->acl))) {
+			*SYNC_ADD(r, *shared) = fingerprint(&s->acl);
+			held = true;
+		} else {
+			add_change(r, &s->acl, false, allow);
+		}
+	}
+	m->acls_held_until_ms = held ? until_ms : 0;
+}
+
+static void
+take_plan(struct sync_round *r, const struct sync_acl_plan *p)
+{
+	struct sync_memo shared = { 0 };
+
+	r->acls->stopped_topics = p->stopped.len;
+	take_additions(r, p, &shared);
+	SYNC_EACH(l, p->local) {
+		if (l->revoked || l->too_wide)
+			add_change(r, &l->acl, true, l->too_wide || l->acl.permission == ACCESS_DENY);
+		if (!l->owned && (l->at_source || l->watched))
+			*SYNC_ADD(r, shared) = fingerprint(&l->acl);
+	}
+	mirror_sync_memo_keep(&r->mirror->shared_acls, shared);
+}
+
+/* Kafka ignores Group: ACLs, so they are checked only if the source is rookery. */
+static void
+check_user_groups(struct sync_round *r, const struct sync_acl_plan *p)
+{
+	bool claim = mirror_sync_has_groups_claim(r);
+
+	SYNC_EACH(s, p->source)
+		if (access_is_group(s->acl.principal) && (s->selected || (s->acl.permission == ACCESS_DENY && !s->excluded)))
+			r->acls->deny_ignored |= !mirror_sync_check_user_group(r, &s->acl, claim);
+}
+
+static void
+compare(struct sync_round *r, const struct kp_describe_acls_res *res)
+{
+	struct sync_acl_plan p = { .arena = &r->arena, .allows_everyone = r->node->conf->allow_everyone_if_no_acl_found };
+
+	list_local(r, &p);
+	if (!list_source(r, &p, res))
+		return;
+	r->acls = SYNC_NEW(r, struct sync_acls);
+	if (mirror_sync_source_is_rookery(r))
+		check_user_groups(r, &p);
+	if (!list_resources(r, &p))
+		return;
+	if (!mirror_sync_acl_plan(&p)) {
+		mirror_sync_problem(r, KP_PROBLEM_ACL, rk_lit("sync.acls.enabled"), "No ACLs are copied or revoked, because too "
+		    "many of them match too many topics. Add the widest ones to acls.unrestricted or acls.exclude.");
+		return;
+	}
+	report_notes(r, &p);
+	if (r->mode != KP_SYNC_PLAN && r->mode != KP_SYNC_CHECK)
+		take_plan(r, &p);
 }
 
 static void
@@ -251,65 +353,95 @@ on_acls(struct sync_round *r, void *arg, const void *request, const void *respon
 	else if (err != RK_OK)
 		mirror_sync_error(r, KP_PROBLEM_ACL, rk_lit("source"), "read the ACLs", err);
 	else
-		take_acls(r, res);
+		compare(r, res);
+}
+
+static bool
+is_stopped(const struct sync_round *r)
+{
+	bool stopped = false;
+
+	SYNC_TOPICS(t, r) {
+		if ((t->ours && t->state.state != META_MIRROR_STOPPED) || will_be_mirrored(r, t))
+			return false;
+		stopped |= t->ours;
+	}
+	return stopped;
 }
 
 void
 mirror_sync_read_acls(struct sync_round *r)
 {
-	static const struct sync_api users = { KP_DESCRIBE_USER_SCRAM_CREDENTIALS, 0, -1, 2, false, on_users },
-	    acls = { KP_DESCRIBE_ACLS, 1, -1, 2, false, on_acls };
+	static const struct sync_api api = { KP_DESCRIBE_ACLS, 1, -1, 2, false, on_acls };
 
-	/* An empty list means all users. So does null, but Kafka 4.4 never responds if it denies that. Kafka also logs each
-	 * denial as an error, so periodic rounds do not ask again. */
-	if (mirror_sync_supports(r, r->mirror->server, &users)
-	    && !(r->mirror->users_denied && r->mode == SYNC_PERIODIC_TOPICS))
-		mirror_sync_send(r, SYNC_SOURCE, r->mirror->server, &users,
-		    SYNC_NEW(r, struct kp_describe_user_scram_credentials_req), NULL);
-	if (r->conf->sync_acls_enabled) {
-		struct kp_describe_acls_req *q = mirror_sync_batch(r, SYNC_SOURCE, r->mirror->server, &acls, 1, 1);
+	if (r->conf->sync_acls_enabled && (r->mode == KP_SYNC_CHECK || !is_stopped(r))) {
+		struct kp_describe_acls_req *q = mirror_sync_batch(r, SYNC_SOURCE, r->mirror->server, &api, 1, 1);
 		*q = (struct kp_describe_acls_req){ ANY, RK_STR_NULL, ANY, RK_STR_NULL, RK_STR_NULL, ANY, ANY };
 	}
 }
 
+/* --- the controller */
+
 static void
-on_created(struct sync_round *r, void *arg, const void *request, const void *response)
+on_changed(struct sync_round *r, void *arg, const void *request, const void *response)
 {
-	const struct kp_create_acls_req *q = request;
-	const struct kp_create_acls_res *res = response;
+	const struct kp_update_mirror_topics_req *q = request;
+	const struct kp_update_mirror_topics_res *res = response;
 	int32_t created = 0;
 
 	(void)arg;
-	for (int32_t i = 0; i < q->creations.len && i < res->results.len; i++) {
-		const struct kp_create_acls_req_creations *c = &q->creations.at[i];
-		const struct kp_create_acls_res_results *result = &res->results.at[i];
-		created += result->error_code == 0;
+	if (rk_err_of_wire(res->error_code) == RK_OPERATION_NOT_ATTEMPTED) /* the mirror has changed meanwhile */
+		r->incomplete[r->phase] = true;
+	else if (res->error_code != 0)
+		mirror_sync_error(r, KP_PROBLEM_ACL, rk_lit("controller"), "update the ACLs", rk_err_of_wire(res->error_code));
+	else if (res->acls.len != q->acls.len)
+		mirror_sync_problem(r, KP_PROBLEM_ACL, rk_lit("controller"), "No ACLs are copied or revoked until the active "
+		    "controller runs this release. Finish the upgrade.");
+	for (int32_t i = 0; res->error_code == 0 && i < q->acls.len && i < res->acls.len; i++) {
+		const change *c = &q->acls.at[i];
+		const struct kp_update_mirror_topics_res_acls *result = &res->acls.at[i];
+		r->acls->pending -= result->error_code == 0;
+		created += result->error_code == 0 && !c->remove;
 		if (result->error_code != 0)
 			mirror_sync_problem(r, KP_PROBLEM_ACL, c->resource_name, "Cannot create an ACL for %.*s (%s: %.*s).%s Correct "
 			    "it at the source, or add it to acls.exclude.", SYNC_TEXT(c->principal),
 			    rk_err_name(rk_err_of_wire(result->error_code)), SYNC_TEXT(result->error_message),
 			    c->permission_type == ACCESS_DENY ? " It is a DENY, so no ALLOW is copied without it." : "");
 	}
-	r->acls->pending -= created;
 	if (created > 0)
 		rk_say(RK_INFO, "Mirror %s copied %" PRId32 " ACLs from the source.", r->mirror->name, created);
 }
 
-/* All DENYs come first, so that nobody has more rights here than at the source, even for a moment. */
-void
-mirror_sync_create_acls(struct sync_round *r)
+/* Before the request, because its response may be lost. */
+static void
+log_removal(struct sync_round *r, const change *c)
 {
-	static const struct sync_api api = { KP_CREATE_ACLS, 1, -1, 1, false, on_created };
+	struct access_acl a = { .kind = (uint8_t)c->resource_type, .pattern = (uint8_t)c->pattern_type,
+		.op = (uint8_t)c->operation, .permission = (uint8_t)c->permission_type, .name = c->resource_name,
+		.principal = c->principal };
+	char text[1024];
+
+	rk_mask_unprintable(rk_str_copy(text, sizeof text, describe(r, &a)));
+	rk_say(RK_INFO, "Mirror %s removes its copy of the ACL %s, because %s.", r->mirror->name, text,
+	    r->pass > 0 && a.permission == ACCESS_ALLOW ? "it may reach topics that are not mirrored"
+	    : "the source no longer has it");
+}
+
+/* What restricts comes first, so that nobody has more rights here than at the source, even for a moment. */
+void
+mirror_sync_change_acls(struct sync_round *r)
+{
+	static const struct sync_api api = { KP_UPDATE_MIRROR_TOPICS, 0, -1, 1, false, on_changed };
 
 	if (r->acls == NULL || r->acls->pending > 0)
 		return;
-	SYNC_EACH(a, r->acls->missing) {
-		if (a->permission != (r->pass == 0 ? ACCESS_DENY : ACCESS_ALLOW))
-			continue;
-		struct kp_create_acls_req *q = mirror_sync_batch(r, SYNC_CONTROLLER, 0, &api, 1, PER_REQUEST);
-		*SYNC_ADD(r, q->creations) = (struct kp_create_acls_req_creations){ (int8_t)a->kind, a->name,
-			(int8_t)a->pattern, a->principal, a->host, (int8_t)a->op, (int8_t)a->permission };
+	SYNC_EACH(c, r->acls->changes[r->pass]) {
+		struct kp_update_mirror_topics_req *q = mirror_sync_update_request(r, &api, 1, META_MIRROR_ACLS_MAX);
+		q->stopped_topics = r->acls->stopped_topics;
+		*SYNC_ADD(r, q->acls) = *c;
 		r->acls->pending++;
+		if (c->remove)
+			log_removal(r, c);
 	}
 	r->again = r->pass == 0 && !r->acls->deny_ignored;
 }

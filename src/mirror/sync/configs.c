@@ -4,7 +4,7 @@
 
 enum {
 	TOPIC_RESOURCE = 2, TOPIC_OVERRIDE = 1,
-	PER_REQUEST = 200,
+	PER_REQUEST = 200, SUBJECT_MAX = 400,
 	PER_ROUND = 2000, /* a periodic round reads about this many known topics; the others wait for their turn */
 };
 
@@ -63,6 +63,61 @@ take_configs(struct sync_round *r, struct sync_topic *t, const result *from)
 		    "is not valid here: %s. Add them to topic.properties.exclude to accept this.", rejected.at);
 }
 
+static bool
+is_guarantee(struct rk_str key)
+{
+	return rk_str_has_prefix(key, rk_lit("min.insync.")) || rk_str_is(key, "message.timestamp.type")
+	    || rk_str_is(key, "unclean.leader.election.enable") || rk_str_is(key, "write.caching");
+}
+
+/* The topic's settings after this round's changes. */
+static struct conf_topic
+resulting_conf(struct sync_round *r, const struct sync_topic *t)
+{
+	const struct core_topic *local = core_topic_of(r->node->core, t->id);
+	struct conf_topic conf = local == NULL ? r->defaults : *local->conf;
+	int32_t replicas = local != NULL ? mirror_sync_leadership(r, t->id, 0).replicas : r->conf->replication_factor;
+
+	SYNC_EACH(c, t->update.configs) {
+		if (!is_guarantee(c->name) || (c->value.len >= 0 && conf_topic_apply(&conf, c->name, c->value) == RK_OK))
+			continue;
+		if (rk_str_is(c->name, "message.timestamp.type"))
+			conf.message_timestamp_type = r->defaults.message_timestamp_type;
+		else if (rk_str_is(c->name, "write.caching"))
+			conf.write_caching = r->defaults.write_caching;
+	}
+	if (replicas > 0)
+		conf.min_insync_replicas = (int32_t)rk_min(conf.min_insync_replicas, replicas);
+	return conf;
+}
+
+static struct rk_str
+guarantees_of(const struct sync_topic *t, char subject[static SUBJECT_MAX])
+{
+	snprintf(subject, SUBJECT_MAX, "%.*s (guarantees)", t->name.len, t->name.at);
+	return rk_str_of(subject);
+}
+
+static void
+report_guarantees(struct sync_round *r, const struct sync_topic *t, const result *from)
+{
+	struct conf_topic here = resulting_conf(r, t);
+	struct rk_str lost = rk_lit("");
+	char subject[SUBJECT_MAX];
+
+	/* The source's partitions do not keep more replicas in sync than they have either. */
+	if (here.min_insync_replicas >= t->source_replicas)
+		here.min_insync_replicas = INT32_MAX;
+	SYNC_EACH(e, from->configs)
+		if (lost.len < 200 && is_guarantee(e->name)
+		    && mirror_sync_config_weaker(&here, (struct conf_pair){ e->name, e->value }))
+			lost = mirror_sync_print(r, "%s%s%.*s=%.*s", lost.at, lost.len > 0 ? ", " : "", SYNC_TEXT(e->name),
+			    SYNC_TEXT(e->value));
+	if (lost.len > 0)
+		mirror_sync_problem(r, KP_PROBLEM_CONFIG, guarantees_of(t, subject), "The source has %s, which will not hold "
+		    "here after a stop. Set it on the topic here, and check its replication factor.", lost.at);
+}
+
 static void
 take_result(struct sync_round *r, struct sync_topic *t, const result *from)
 {
@@ -87,6 +142,8 @@ take_result(struct sync_round *r, struct sync_topic *t, const result *from)
 			take_origin(r, t, e);
 	if (copies && r->mode != KP_SYNC_CHECK)
 		take_configs(r, t, from);
+	if (r->mode != KP_SYNC_CHECK && (t->ours || r->mode == KP_SYNC_PLAN))
+		report_guarantees(r, t, from);
 }
 
 static void
@@ -108,10 +165,12 @@ is_due(const struct sync_round *r, const struct sync_topic *t)
 {
 	const struct sync_report *last = r->mirror->report[SYNC_METADATA];
 	uint32_t slices = (uint32_t)(r->topic_index.len + PER_ROUND - 1) / PER_ROUND;
+	char subject[SUBJECT_MAX];
 
 	if (t->reported || mirror_sync_topic_fingerprint(t) % slices == r->mirror->slice % slices)
 		return true;
 	return last != NULL && (rk_set_find(&last->subjects, t->name, KP_PROBLEM_CONFIG) != NULL
+	    || rk_set_find(&last->subjects, guarantees_of(t, subject), KP_PROBLEM_CONFIG) != NULL
 	    || rk_set_find(&last->subjects, t->name, KP_PROBLEM_TOPIC) != NULL
 	    || rk_set_find(&last->subjects, t->source_name, KP_PROBLEM_AUTHORIZATION) != NULL);
 }
@@ -129,7 +188,7 @@ needs_configs(struct sync_round *r, struct sync_topic *t)
 		return true;
 	if (t->state.state == META_MIRROR_STOPPED)
 		return t->reported && r->mode != KP_SYNC_CUTOVER; /* it may be able to fail back */
-	return t->state.state == META_MIRROR_MIRRORING && r->conf->sync_topic_configs_enabled && is_due(r, t);
+	return t->state.state == META_MIRROR_MIRRORING && is_due(r, t);
 }
 
 void

@@ -27,7 +27,8 @@ free_mirror(struct sync_mirror *m)
 		mirror_sync_report_free(m->report[i]);
 	rk_mem_put(m->synced_groups.at);
 	rk_mem_put(m->skipped_topics.at);
-	rk_mem_put(m->source_acls.at);
+	rk_mem_put(m->shared_acls.at);
+	rk_mem_put(m->groups.at);
 	rk_mem_put(m->advanced_shares.at);
 	rk_timer_stop(m->node->timers, &m->timer);
 	rk_list_del(&m->link);
@@ -143,6 +144,14 @@ on_timer(struct rk_timer *t, int64_t now)
 	}
 }
 
+static void
+forget_groups(struct sync_mirror *m)
+{
+	m->generation++;
+	rk_mem_put(m->groups.at);
+	m->groups = (struct sync_names){ 0 };
+}
+
 /* A waiting request gets a new round with the new definition. False: there is no memory for it. */
 static bool
 configure(struct sync_mirror *m, const struct conf_mirror *conf)
@@ -158,7 +167,7 @@ configure(struct sync_mirror *m, const struct conf_mirror *conf)
 		return false;
 	}
 	m->topics.due_ms = m->offsets.due_ms = rk_now(m->node->env);
-	m->generation++;
+	forget_groups(m);
 	m->users_denied = false;
 	if (!conf->sync_group_offsets_enabled) {
 		mirror_sync_report_free(m->report[SYNC_OFFSETS]);
@@ -224,7 +233,7 @@ reconcile_one(struct mirror_sync *s, const struct meta_view *view, struct rk_str
 	} else if (!same_definition(&m->conf, &conf)) {
 		configure(m, &conf);
 	} else if (s->topics_changed) {
-		m->generation++;
+		forget_groups(m);
 		m->topics.due_ms = rk_min(m->topics.due_ms, rk_now(s->node.env) + AFTER_CHANGE_MS);
 		mirror_sync_wake(m, 0);
 	}

@@ -15,7 +15,8 @@ mirror_sync_leadership(struct sync_round *r, struct rk_uuid topic, int32_t index
 
 	rk_arena_init(&arena, RECORD_BYTES_MAX);
 	if (index >= 0 && meta_partition(&r->view, topic, index, &arena, &p))
-		result = (struct sync_leadership){ true, p.isr.len == p.replicas.len, p.leader, p.leader_epoch };
+		result = (struct sync_leadership){ true, p.isr.len == p.replicas.len, p.leader, p.leader_epoch,
+			p.replicas.len };
 	rk_arena_free(&arena);
 	return result;
 }

@@ -26,12 +26,12 @@ mirror_sync_report_free(struct sync_report *p)
 	rk_mem_put(p);
 }
 
-void
-mirror_sync_problem(struct sync_round *r, enum kp_sync_problem kind, struct rk_str subject, const char *format, ...)
+static void rk_format(5, 0)
+add_problem(struct sync_round *r, enum kp_sync_problem kind, bool minor, struct rk_str subject, const char *format,
+    va_list args)
 {
 	struct sync_report *p = mirror_sync_report(r);
 	char name[300], text[1024];
-	va_list args;
 
 	rk_mask_unprintable(rk_str_copy(name, sizeof name, subject));
 	if (rk_set_find(&p->subjects, rk_str_of(name), kind) != NULL)
@@ -39,18 +39,35 @@ mirror_sync_problem(struct sync_round *r, enum kp_sync_problem kind, struct rk_s
 	subject = rk_arena_str(&p->arena, rk_str_of(name));
 	rk_set_add(&p->subjects, subject, kind);
 	p->count++;
-	bool minor = kind == KP_PROBLEM_CONFIG || kind == KP_PROBLEM_REDELIVERY;
 	p->errors += !minor && kind != KP_PROBLEM_ACTIVE_HERE && kind != KP_PROBLEM_ACTIVE_AT_SOURCE;
 	/* A full report keeps room for the problems that matter more. */
 	if (p->listed >= (minor ? SYNC_PROBLEMS_MAX / 2 : SYNC_PROBLEMS_MAX))
 		return;
-	va_start(args, format);
 	vsnprintf(text, sizeof text, format, args);
-	va_end(args);
 	rk_mask_unprintable(text);
 	struct rk_str message = rk_arena_str(&p->arena, rk_str_of(text));
 	if (!p->arena.over)
 		p->problems[p->listed++] = (struct kp_sync_mirror_res_problems){ (int8_t)kind, subject, message };
+}
+
+void
+mirror_sync_problem(struct sync_round *r, enum kp_sync_problem kind, struct rk_str subject, const char *format, ...)
+{
+	va_list args;
+
+	va_start(args, format);
+	add_problem(r, kind, kind == KP_PROBLEM_CONFIG || kind == KP_PROBLEM_REDELIVERY, subject, format, args);
+	va_end(args);
+}
+
+void
+mirror_sync_warning(struct sync_round *r, enum kp_sync_problem kind, struct rk_str subject, const char *format, ...)
+{
+	va_list args;
+
+	va_start(args, format);
+	add_problem(r, kind, true, subject, format, args);
+	va_end(args);
 }
 
 void

@@ -43,6 +43,12 @@ struct sync_memo {
 	int32_t len;
 };
 
+struct sync_names { /* one allocation */
+	struct rk_str *at;
+	int32_t len;
+	bool known;
+};
+
 struct sync_schedule {
 	int64_t due_ms, good_ms; /* good_ms -1: no round was complete */
 	uint32_t failures;       /* in a row */
@@ -75,7 +81,10 @@ struct sync_mirror {
 	struct sync_round *round; /* at most one runs, so that an older commit never overtakes a newer one */
 	struct sync_schedule topics, offsets;
 	struct sync_report *report[SYNC_PHASES];
-	struct sync_memo synced_groups, skipped_topics, source_acls, advanced_shares;
+	struct sync_memo synced_groups, skipped_topics, advanced_shares;
+	struct sync_memo shared_acls; /* local ACLs that are not this mirror's copies, but that the source has or had too */
+	struct sync_names groups;     /* those with offsets of mirrored topics, if ACLs are copied */
+	int64_t acls_held_until_ms;   /* 0: none is held */
 	uint64_t generation; /* part of each group's fingerprint: raising it has all groups compared again */
 	uint32_t slice;      /* selects the topics whose configs the next periodic round reads */
 	bool users_denied;   /* the source refused to list its SCRAM users */
@@ -266,6 +275,9 @@ void mirror_sync_publish(struct sync_round *, enum sync_phase); /* logs the new 
 /* Reports a problem, once for each kind and subject. */
 void mirror_sync_problem(struct sync_round *, enum kp_sync_problem, struct rk_str subject, const char *format, ...)
     rk_format(4, 5);
+/* The same for what may be intended. It is listed, but raises no alert. */
+void mirror_sync_warning(struct sync_round *, enum kp_sync_problem, struct rk_str subject, const char *format, ...)
+    rk_format(4, 5);
 /* Marks the phase as incomplete, and reports "Cannot ACTION: ERROR" unless the error is transient and recent. */
 void mirror_sync_error(struct sync_round *, enum kp_sync_problem, struct rk_str subject, const char *action,
     enum rk_err);
@@ -296,6 +308,18 @@ void mirror_sync_disconnect(struct sync_mirror *);
 
 /* --- source.c */
 void mirror_sync_refresh(struct sync_round *); /* reads the source's metadata of the wanted topics again */
+bool mirror_sync_source_is_rookery(struct sync_round *);
+
+/* --- update.c */
+/* As mirror_sync_batch, for an UpdateMirrorTopics request. */
+struct kp_update_mirror_topics_req *mirror_sync_update_request(struct sync_round *, const struct sync_api *,
+    int32_t items, int32_t limit);
+
+/* --- users.c */
+void mirror_sync_check_user(struct sync_round *, struct rk_str user); /* lists it if it has no SCRAM credential here */
+bool mirror_sync_has_groups_claim(struct sync_round *);
+/* Reports a Group: ACL that cannot take effect here. False: it is a DENY, and user groups are disabled. */
+bool mirror_sync_check_user_group(struct sync_round *, const struct access_acl *, bool has_groups_claim);
 
 /* --- partitions.c */
 enum sync_query { SYNC_END, SYNC_STABLE_END, SYNC_EPOCH_END };
@@ -304,6 +328,7 @@ void mirror_sync_describe(struct sync_round *);
 struct sync_leadership {
 	bool exists, all_in_sync;
 	int32_t leader, epoch; /* -1: none */
+	int32_t replicas;
 };
 /* From the image, because the core has only the partitions of which this broker is a replica. */
 struct sync_leadership mirror_sync_leadership(struct sync_round *, struct rk_uuid topic, int32_t index);

@@ -4,12 +4,6 @@
 #include "src/config/mirror.h"
 
 static bool
-is_alphanumeric(char c)
-{
-	return (c >= 'a' && c <= 'z') || (c >= 'A' && c <= 'Z') || (c >= '0' && c <= '9');
-}
-
-static bool
 is_separator(char c)
 {
 	return c == '.' || c == '-' || c == '_';
@@ -19,18 +13,11 @@ static void
 add_name(struct sync_patterns *p, struct rk_str pattern)
 {
 	struct sync_name *name = rk_arena_get(p->arena, 1, sizeof *name);
-	char *text = rk_arena_raw(p->arena, (size_t)pattern.len);
-	int32_t len = 0;
+	struct rk_str text = meta_patterns_plain_name(pattern, p->arena);
 
-	if (p->arena->over)
+	if (p->arena->over || text.len < 0)
 		return;
-	for (int32_t i = 0; i < pattern.len; i++) {
-		i += pattern.at[i] == '\\' && i + 1 < pattern.len && is_separator(pattern.at[i + 1]);
-		if (!is_alphanumeric(pattern.at[i]) && !is_separator(pattern.at[i]))
-			return;
-		text[len++] = pattern.at[i];
-	}
-	*name = (struct sync_name){ p->names, { text, len } };
+	*name = (struct sync_name){ p->names, text };
 	p->names = name;
 }
 
@@ -91,12 +78,13 @@ mirror_sync_loop(const struct sync_origin *o, struct rk_str name, struct rk_str 
 	return NULL;
 }
 
-/* With another default for one of these keys, this cluster would delete or refuse other records than the source. */
+/* With another default for one of these keys, this cluster would delete or refuse other records than the source, or
+ * give them other timestamps after a stop. */
 static bool
 guards_data(struct rk_str key)
 {
 	static const char *const keys[] = { "cleanup.policy", "retention.ms", "retention.bytes", "delete.retention.ms",
-		"min.compaction.lag.ms", "max.message.bytes" };
+		"min.compaction.lag.ms", "max.message.bytes", "message.timestamp.type" };
 
 	for (size_t i = 0; i < rk_countof(keys); i++)
 		if (key.len > 0 && key.at[0] == keys[i][0] && rk_str_is(key, keys[i]))
@@ -109,7 +97,32 @@ keeps_same_data(const struct conf_topic *a, const struct conf_topic *b)
 {
 	return a->cleanup_policy == b->cleanup_policy && a->retention_ms == b->retention_ms
 	    && a->retention_bytes == b->retention_bytes && a->delete_retention_ms == b->delete_retention_ms
-	    && a->min_compaction_lag_ms == b->min_compaction_lag_ms && a->max_message_bytes == b->max_message_bytes;
+	    && a->min_compaction_lag_ms == b->min_compaction_lag_ms && a->max_message_bytes == b->max_message_bytes
+	    && a->message_timestamp_type == b->message_timestamp_type;
+}
+
+/* It is only raised: this cluster's own value may be the stronger guarantee. */
+static enum sync_config_action
+min_isr_action(const struct conf_topic *defaults, struct conf_pair source, struct rk_str local)
+{
+	struct conf_topic here = *defaults, there = *defaults;
+
+	if (conf_topic_apply(&there, source.name, source.value) != RK_OK
+	    || (local.len >= 0 && conf_topic_apply(&here, source.name, local) != RK_OK))
+		return SYNC_CONFIG_INVALID;
+	return there.min_insync_replicas > here.min_insync_replicas ? SYNC_CONFIG_SET : SYNC_CONFIG_KEEP;
+}
+
+bool
+mirror_sync_config_weaker(const struct conf_topic *here, struct conf_pair source)
+{
+	struct conf_topic there = *here;
+
+	return source.value.len >= 0 && conf_topic_apply(&there, source.name, source.value) == RK_OK
+	    && (there.message_timestamp_type != here->message_timestamp_type
+		|| there.min_insync_replicas > here->min_insync_replicas || there.min_insync_racks > here->min_insync_racks
+		|| (here->unclean_leader_election_enable && !there.unclean_leader_election_enable)
+		|| (here->write_caching && !there.write_caching));
 }
 
 enum sync_config_action
@@ -118,9 +131,9 @@ mirror_sync_config_action(const struct conf_topic *defaults, struct conf_pair so
 {
 	bool copied = overridden || guards_data(source.name);
 
-	if ((!copied && local.len < 0) || source.value.len < 0 || rk_str_has_prefix(source.name, rk_lit("mirror."))
-	    || rk_str_has_prefix(source.name, rk_lit("remote."))
-	    || rk_str_has_prefix(source.name, rk_lit("local.retention.")))
+	if (source.value.len >= 0 && rk_str_is(source.name, "min.insync.replicas"))
+		return min_isr_action(defaults, source, local);
+	if ((!copied && local.len < 0) || source.value.len < 0 || conf_mirror_never_copies(source.name))
 		return SYNC_CONFIG_KEEP;
 	if (!copied)
 		return SYNC_CONFIG_REMOVE;

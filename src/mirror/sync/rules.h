@@ -42,6 +42,9 @@ enum sync_config_action { SYNC_CONFIG_KEEP, SYNC_CONFIG_SET, SYNC_CONFIG_REMOVE,
 enum sync_config_action mirror_sync_config_action(const struct conf_topic *defaults, struct conf_pair source,
     bool overridden, struct rk_str local);
 
+/* True if a topic with these settings gives producers less than the source's effective value of the key does. */
+bool mirror_sync_config_weaker(const struct conf_topic *local, struct conf_pair source);
+
 struct sync_commit {
 	int64_t offset; /* -1: none */
 	int32_t epoch;
@@ -60,6 +63,8 @@ struct sync_acl_rules {
 void mirror_sync_acl_rules_init(struct sync_acl_rules *, struct rk_arena *, struct rk_str comma_separated);
 bool mirror_sync_acl_selected(struct sync_acl_rules *include, struct sync_acl_rules *exclude,
     const struct access_acl *);
+bool mirror_sync_acl_matches(struct sync_acl_rules *, const struct access_acl *);
+bool mirror_sync_acl_administrative(const struct access_acl *);
 void mirror_sync_acl_rules_free(struct sync_acl_rules *);
 const char *mirror_sync_acl_type(int kind); /* "TRANSACTIONAL_ID" */
 #endif

@@ -96,6 +96,14 @@ mirror_sync_connect(struct sync_round *r)
 	r->again = true;
 }
 
+bool
+mirror_sync_source_is_rookery(struct sync_round *r)
+{
+	static const struct sync_api private_api = { .key = KP_DESCRIBE_MIRRORS, .max = -1 };
+
+	return r->connected && mirror_sync_supports(r, r->mirror->server, &private_api);
+}
+
 /* An advertised address can be unreachable from here, or belong to another cluster. */
 void
 mirror_sync_verify_brokers(struct sync_round *r)

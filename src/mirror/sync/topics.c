@@ -273,6 +273,25 @@ decide_existing(struct sync_round *r, struct sync_topic *t)
 	}
 }
 
+static bool
+is_asked_by_name(const struct sync_round *r, const struct sync_topic *t)
+{
+	for (const struct sync_name *n = r->asked.names; n != NULL && r->mode != KP_SYNC_CUTOVER; n = n->next)
+		if (rk_str_eq(n->text, t->source_name))
+			return true;
+	return false;
+}
+
+/* True if the mirror must leave the name alone, because its stopped topic was deleted. A fail-back needs consent. */
+static bool
+was_deleted(struct sync_round *r, const struct sync_topic *t)
+{
+	enum meta_mirror_deleted deleted = meta_mirror_deleted(&r->view, rk_str_of(r->mirror->name), t->name, t->source_id);
+
+	return (deleted == META_MIRROR_DELETED || (deleted == META_MIRROR_DELETED_AT_BOTH && t->local_partitions > 0))
+	    && !is_former_source(r, t) && !is_asked_by_name(r, t);
+}
+
 static void
 decide_other(struct sync_round *r, struct sync_topic *t)
 {
@@ -292,11 +311,19 @@ decide_other(struct sync_round *r, struct sync_topic *t)
 	} else if (!t->has_configs) {
 		r->incomplete[r->phase] = true;
 		t->message = rk_lit("The source has not described the topic yet.");
+	} else if (was_deleted(r, t)) {
+		t->verdict = KP_VERDICT_SKIPPED;
+		t->message = rk_lit("The topic was stopped and then deleted here, so it is not copied again. If you want the "
+		    "source's topic, use --start with its exact name. Otherwise delete it at the source.");
 	} else if (t->local_partitions == 0) {
 		t->update.operation = KP_UPDATE_CREATE;
 	} else {
 		decide_existing(r, t);
 	}
+	if ((t->update.operation == KP_UPDATE_CREATE || t->update.operation == KP_UPDATE_CLAIM)
+	    && r->conf->start_timestamp != CONF_MIRROR_EARLIEST)
+		t->message = mirror_sync_print(r, "Unless the topic is compacted, its records before start.position (%s) are not "
+		    "copied.", r->conf->start_position.at);
 }
 
 void
@@ -318,4 +345,28 @@ mirror_sync_decide_topics(struct sync_round *r)
 	}
 	if (r->listed)
 		mirror_sync_memo_keep(&r->mirror->skipped_topics, skipped);
+}
+
+/* A fail-back names the topics that only this cluster has. The source's metadata cannot prove a deletion. */
+void
+mirror_sync_find_local_topics(struct sync_round *r)
+{
+	const struct core_topic *local;
+	bool fails_back = r->mode == KP_SYNC_FAIL_BACK;
+	uint64_t place = 0;
+
+	SYNC_TOPICS(t, r)
+		fails_back |= t->reported && t->verdict == KP_VERDICT_FAIL_BACK;
+	while (fails_back && r->listed && r->conf->topic_prefix.len == 0
+	    && (local = core_topic_from(r->node->core, &place)) != NULL) {
+		if (mirror_sync_topic(r, local->name) != NULL || meta_topic_internal(local->name)
+		    || (local->mirror != NULL && meta_mirror_read_only(local->mirror->state))
+		    || !mirror_sync_patterns_match(&r->asked, local->name) || !mirror_sync_patterns_match(&r->include, local->name)
+		    || mirror_sync_patterns_match(&r->exclude, local->name))
+			continue;
+		struct sync_topic *t = mirror_sync_topic_add(r, local->name);
+		t->verdict = KP_VERDICT_SKIPPED;
+		t->message = rk_lit("The source does not have this topic, so it stays as it is here. If it was deleted during the "
+		    "failover, delete it here too.");
+	}
 }

@@ -64,17 +64,25 @@ on_updated(struct sync_round *r, void *arg, const void *sent, const void *respon
 		take_result(r, &q->topics.at[i], rk_err_of_wire(res->topics.at[i].error_code), res->topics.at[i].error_message);
 }
 
-static request *
-request_for(struct sync_round *r, int32_t records)
+request *
+mirror_sync_update_request(struct sync_round *r, const struct sync_api *api, int32_t items, int32_t limit)
 {
-	static const struct sync_api api = { KP_UPDATE_MIRROR_TOPICS, 0, -1, 1, false, on_updated };
-	request *q = mirror_sync_batch(r, SYNC_CONTROLLER, 0, &api, records, RECORDS_PER_REQUEST);
+	request *q = mirror_sync_batch(r, SYNC_CONTROLLER, 0, api, items, limit);
 
 	q->broker_id = r->node->conf->node_id;
 	q->broker_epoch = mirror_sync_state(r->node).broker_epoch;
 	q->mirror = rk_str_of(r->mirror->name);
 	q->source_cluster_id = r->cluster_id;
+	q->source_is_rookery = mirror_sync_source_is_rookery(r);
 	return q;
+}
+
+static request *
+request_for(struct sync_round *r, int32_t records)
+{
+	static const struct sync_api api = { KP_UPDATE_MIRROR_TOPICS, 0, -1, 1, false, on_updated };
+
+	return mirror_sync_update_request(r, &api, records, RECORDS_PER_REQUEST);
 }
 
 static int32_t
@@ -122,8 +130,9 @@ mirror_sync_update_topics(struct sync_round *r)
 	SYNC_TOPICS(t, r)
 		if (t->update.operation != 0 && t->started)
 			add_topic(r, t, brokers);
-	if (r->connected && r->conf->source_cluster_id.len == 0)
-		request_for(r, 0); /* records the cluster ID */
+	if ((r->connected && r->conf->source_cluster_id.len == 0)
+	    || (mirror_sync_source_is_rookery(r) && !meta_mirror_source_is_rookery(&r->view, rk_str_of(r->mirror->name))))
+		request_for(r, 0); /* records these two facts */
 }
 
 static bool

@@ -105,7 +105,7 @@ add_partition(struct rk_sheet *s, const struct sums *sums, struct rk_str topic, 
 	if (status.state == MIRROR_STOPPING || status.state == MIRROR_STOPPED)
 		return;
 	struct rk_mirror_partition_row row = { .lag = known(status.lag), .lag_seconds = known(status.lag_ms) / 1000,
-		.bytes = (double)status.bytes };
+		.bytes = (double)status.bytes, .skipped = (double)status.skipped };
 	*rk_sheet_row(s, mirror_partition, sums->label, topic, index) = row;
 	if (status.state == MIRROR_PAUSED)
 		return;

@@ -45,6 +45,7 @@ class Source(Node):
 
     def fail(self, name, topic):
         """Makes partition 0 of the mirror topic fail with retention_passed."""
+        self.mirror(name, "--alter", "--add-config", "sync.log.start.enabled=false")
         self.mirror(name, "--pause", "--topics", topic)
         assert until(lambda: '"MIRRORING"' not in self.mirror(name, "--describe", "--json", "--topics", topic))
         self.lose_records(topic)

@@ -1,0 +1,47 @@
+/* configs.c - protects the configs that a mirror copies from other changes, which its next sync would undo. */
+#include "src/meta/mirror/patterns.h"
+#include "src/meta/mirror/store.h"
+
+/* The mirror only raises this config, so it keeps a higher value. */
+static bool
+raises_min_isr(struct meta_plan *p, struct rk_str topic, struct conf_pair change)
+{
+	int64_t value = meta_view_min_isr(&p->view, rk_lit(""), p->conf->min_insync_replicas);
+
+	return rk_str_is(change.name, "min.insync.replicas")
+	    && (change.value.len < 0 || rk_str_int(rk_str_trim(change.value), &value)) && value >= meta_min_isr(p, topic);
+}
+
+static bool
+is_copied(struct meta_plan *p, struct rk_str mirror, struct rk_str key)
+{
+	const struct conf_row *row = conf_row_find(CONF_TOPICS, key);
+	struct meta_patterns excluded = { 0 };
+	struct conf_mirror conf;
+	struct rk_str why;
+
+	if (row == NULL || conf_mirror_never_copies(key)
+	    || (row->shown == CONF_OURS && !meta_mirror_source_is_rookery(&p->view, mirror)))
+		return false;
+	rk_arena_reset(p->work);
+	bool copied = meta_mirror_conf(&p->view, mirror, p->work, &conf, &why) && conf.sync_topic_configs_enabled
+	    && meta_patterns_add_list(&excluded, conf.topic_properties_exclude, p->work, &why)
+	    && !meta_patterns_match(&excluded, key);
+	meta_patterns_free(&excluded);
+	return copied;
+}
+
+enum rk_err
+meta_mirror_check_config(struct meta_plan *p, struct rk_str topic, struct conf_pair change, struct rk_str *why)
+{
+	struct meta_mirror_topic t;
+	struct rk_uuid id;
+
+	if (!meta_topic_id(p->view.txn, topic, &id, NULL) || !meta_mirror_topic(&p->view, id, &t)
+	    || (t.state != META_MIRROR_MIRRORING && t.state != META_MIRROR_PAUSED) || raises_min_isr(p, topic, change)
+	    || !is_copied(p, rk_str_of(t.mirror), change.name))
+		return RK_OK;
+	return META_MIRROR_FAIL(p->arena, why, RK_POLICY_VIOLATION, "The mirror %s copies %.*s of topic %.*s from its source. "
+	    "Change it there, or add it to the mirror's topic.properties.exclude first.", t.mirror, change.name.len,
+	    change.name.at, topic.len, topic.at);
+}

@@ -1,0 +1,130 @@
+/* notes.c - what a mirror remembers besides its definition and its topics. store.h describes the records. */
+#include "base/formats/escape.h"
+#include "src/meta/mirror/store.h"
+
+#define NOTE META_MIRROR_USER_PREFIX "note:"
+#define QUOTA_KEY "controller_mutation_rate"
+enum { USER_MAX = sizeof NOTE + CONF_MIRROR_NAME_MAX + sizeof ":deleted:" + META_TOPIC_NAME_MAX };
+
+struct note {
+	char user[USER_MAX];
+	struct kp_client_quota_record_entity entity;
+	struct kp_client_quota_record record;
+};
+
+static struct kp_client_quota_record *
+note_of(struct note *n, struct rk_str mirror, const char *kind, struct rk_str topic)
+{
+	snprintf(n->user, sizeof n->user, NOTE "%.*s:%s%.*s", mirror.len, mirror.at, kind, topic.len, topic.at);
+	n->entity = (struct kp_client_quota_record_entity){ rk_lit("user"), rk_str_of(n->user) };
+	n->record = (struct kp_client_quota_record){ .entity = { &n->entity, 1 }, .key = rk_lit(QUOTA_KEY) };
+	return &n->record;
+}
+
+/* 0: there is no such note. Needs no allocation, so it cannot fail. */
+static double
+read_note(const struct meta_view *v, const struct kp_client_quota_record *note)
+{
+	struct kp_client_quota_record_entity parts[4];
+	struct rk_arena a = { .at = (void *)parts, .end = (void *)(parts + rk_countof(parts)) };
+	struct kp_client_quota_record stored;
+
+	return meta_quota(v, note, &a, &stored) ? stored.value : 0;
+}
+
+static void
+plan_note(struct meta_plan *p, struct kp_client_quota_record *note, double value)
+{
+	note->value = value;
+	note->remove = value == 0;
+	if (read_note(&p->view, note) != value)
+		meta_plan_add(p, KP_CLIENT_QUOTA_RECORD, note);
+}
+
+/* --- deleted topics */
+
+static double
+value_of(struct rk_uuid source_id)
+{
+	return 1 + (double)(rk_get64(source_id.id) >> 16);
+}
+
+enum meta_mirror_deleted
+meta_mirror_deleted(const struct meta_view *v, struct rk_str mirror, struct rk_str topic, struct rk_uuid source_id)
+{
+	struct note n;
+	double value = read_note(v, note_of(&n, mirror, "deleted:", topic));
+
+	if (value == 0)
+		return META_MIRROR_NOT_DELETED;
+	return value == 1 || rk_uuid_zero(source_id) || value == value_of(source_id) ? META_MIRROR_DELETED
+	    : META_MIRROR_DELETED_AT_BOTH;
+}
+
+void
+meta_mirror_plan_topic_deleted(struct meta_plan *p, struct rk_str topic, struct rk_uuid id)
+{
+	struct meta_mirror_topic t;
+	struct note n;
+
+	if (meta_mirror_topic(&p->view, id, &t) && t.state == META_MIRROR_STOPPED)
+		plan_note(p, note_of(&n, rk_str_of(t.mirror), "deleted:", topic), value_of(t.source_id));
+}
+
+void
+meta_mirror_plan_undelete(struct meta_plan *p, struct rk_str mirror, struct rk_str topic)
+{
+	struct note n;
+
+	if (topic.len <= META_TOPIC_NAME_MAX)
+		plan_note(p, note_of(&n, mirror, "deleted:", topic), 0);
+}
+
+/* --- the kind of source */
+
+bool
+meta_mirror_source_is_rookery(const struct meta_view *v, struct rk_str mirror)
+{
+	struct note n;
+
+	return read_note(v, note_of(&n, mirror, "rookery", rk_lit(""))) != 0;
+}
+
+void
+meta_mirror_plan_source_is_rookery(struct meta_plan *p, struct rk_str mirror)
+{
+	struct note n;
+
+	plan_note(p, note_of(&n, mirror, "rookery", rk_lit("")), 1);
+}
+
+/* --- the end of a mirror */
+
+void
+meta_mirror_plan_drop_notes(struct meta_plan *p, struct rk_str mirror)
+{
+	const struct rk_str rows = rk_lit("user\2" NOTE); /* as meta_quota_key builds it */
+	struct found {
+		struct found *next;
+		struct rk_str kind;
+	} *first = NULL;
+	struct kp_client_quota_record r;
+	struct st_cursor c;
+	struct note n;
+	struct rk_str prefix = note_of(&n, mirror, "", rk_lit(""))->entity.at->entity_name;
+
+	for (bool more = st_cursor_begin(&c, p->view.txn, META_QUOTA, rows, rows); more; more = st_cursor_next(&c)) {
+		rk_arena_reset(p->work);
+		if (!meta_row_read(&kp_client_quota_record_d, c.value, p->work, &r) || r.entity.len != 1
+		    || !rk_str_has_prefix(r.entity.at->entity_name, prefix))
+			continue;
+		struct found *f = rk_arena_get(p->arena, 1, sizeof *f);
+		if (f == NULL)
+			break;
+		*f = (struct found){ first, rk_arena_str(p->arena, rk_str_from(r.entity.at->entity_name, prefix.len)) };
+		first = f;
+	}
+	st_cursor_end(&c);
+	for (; first != NULL && !p->arena->over; first = first->next)
+		plan_note(p, note_of(&n, mirror, "", first->kind), 0);
+}
