@@ -86,6 +86,8 @@ observe_partition(struct mi_log *l, struct cl_node *n, const struct core_partiti
 	bool led = l->led_by[n->id - 1]; /* it may have committed records and resigned in one round */
 
 	l->led_by[n->id - 1] = p->leads;
+	if (p->log != NULL && p->leads)
+		mi_note_start(l, st_log_start(p->log));
 	if (p->leads && p->leader_epoch >= l->epoch)
 		check_leader(l, n, p);
 	if (p->log == NULL || p->high <= l->high || p->leader_epoch < l->cut_epoch)

@@ -209,7 +209,7 @@ mi_create_mirror(struct mi_site *s, const char *name)
 {
 	enum { FIXED = 5, TUNED = 7 };
 	bool checked = strcmp(name, MI_MIRROR) == 0;
-	struct kp_alter_mirror_req_configs configs[FIXED + TUNED] = {
+	struct kp_alter_mirror_req_configs configs[FIXED + TUNED + MI_SCOPE_CONFIGS] = {
 		{ rk_lit("bootstrap.servers"), bootstrap_servers(s->peer->cl) },
 		{ rk_lit("topic.prefix"), rk_str_of(mi.plan.prefix && checked ? "a." : "") },
 		{ rk_lit("replication.factor"), number(s->cl->plan.factor) },
@@ -217,7 +217,7 @@ mi_create_mirror(struct mi_site *s, const char *name)
 		{ rk_lit("mirror.unclean.leader.election.enable"), boolean(mi.plan.follows_unclean) },
 	};
 	struct kp_alter_mirror_req q = { .mirror = rk_str_of(name), .action = KP_MIRROR_CREATE,
-		.configs = { configs, rk_countof(configs) } };
+		.configs = { configs, FIXED + TUNED + (checked ? mi_scope_configs(s, configs + FIXED + TUNED) : 0) } };
 
 	for (int64_t i = 0; i < TUNED; i++)
 		configs[FIXED + i] = tuning(s->cl, i);

@@ -45,6 +45,7 @@ mi_retry(void)
 	for (struct mi_site *s = mi.site; s < mi.site + MI_SITES; s++)
 		if (s->mirrors || s->stopping)
 			mi_monitor(s);
+	mi_acls_step();
 	return !mi_failed();
 }
 
@@ -97,7 +98,7 @@ catch_up(struct mi_site *s)
 {
 	mi_each_log(l, s)
 		l->goal = mi_end(l->peer);
-	mi_await(mi_match_partitions(s->peer) && reached_goals(s));
+	mi_await(mi_match_partitions(s->peer) && reached_goals(s) && mi_acls_synced(s));
 }
 
 static bool
@@ -152,8 +153,10 @@ begin_mirroring(struct mi_site *s)
 	mi_await(mi_create_mirror(s, MI_MIRROR));
 	s->mirrors = true;
 	s->era++;
-	mi_each_log(l, s)
+	mi_each_log(l, s) {
 		l->may_truncate = mi.plan.follows_unclean;
+		l->may_skip |= mi.plan.follows_start;
+	}
 }
 
 static void
@@ -272,7 +275,7 @@ stop(struct mi_site *s)
 	bool planned = mi_percent(45) && !(mi.plan.unclean && mi.plan.transactions && s->index == 1);
 	bool source_lost = !planned && mi_percent(50);
 
-	planned = planned && cut_over(s);
+	planned = planned && !mi.plan.starts_late && cut_over(s);
 	for (uint32_t i = 0; i < source->nodes && source_lost; i++)
 		mi_take_down(&source->node[i], INT64_MAX);
 	mi_faults_for(sim_below(mi.sim, 3 * SECOND));

@@ -24,6 +24,7 @@ plan_scenario(struct mi_plan *p)
 	p->unclean = mi_percent(25);
 	p->deletes |= p->unclean && mi_percent(30);
 	p->fuzzes = mi_percent(6);
+	mi_scope_plan(p);
 	p->churn = mi_percent(20);
 	p->follows_start = mi_percent(60);
 	p->follows_unclean = p->unclean && mi_percent(25);
@@ -93,6 +94,10 @@ build_site(struct mi_site *s)
 	*line++ = "mirror.metadata.refresh.interval.ms=2000";
 	if (mi.plan.compacts)
 		*line++ = "log.cleaner.backoff.ms=500";
+	if (mi.plan.acls) {
+		*line++ = "authorizer.class.name=" CONF_AUTHORIZER;
+		*line++ = "super.users=User:ANONYMOUS;User:node";
+	}
 	cl->settings = s->settings;
 	cl->on_round = mi_observe;
 	cl->may_drop = mi_may_drop;

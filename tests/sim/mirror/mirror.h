@@ -23,6 +23,7 @@ struct mi_plan {
 	bool fails_back;
 	bool prefix, late_topic, transactions, deletes, compacts, pauses, unclean, fuzzes;
 	bool adopts, races;  /* the first topic exists at the destination; a producer writes to it during the adoption */
+	bool acls, starts_late; /* see mi_scope.c */
 	bool churn;          /* the administrators' short-lived topics are mirrored too, without checks */
 	bool follows_start, follows_unclean; /* sync.log.start.enabled, mirror.unclean.leader.election.enable */
 	bool link_faults, outages, stop_crashes;
@@ -82,6 +83,8 @@ struct mi_log { /* the committed log of one partition at one site: a path from t
 	bool refused;           /* its leader has reported that it cannot be truncated */
 	bool reported_stopped;
 	int64_t position, goal; /* of the consumer; the end that the operator waits for */
+	int32_t acls_boundary;  /* of the stop after which the topic had the ACLs acls_at_stop */
+	uint32_t acls_at_stop;
 	uint32_t verified;      /* replicas that the final pass has read */
 	struct mi_offset offset;
 };
@@ -106,7 +109,7 @@ struct mi_producer {
 struct mi_site {
 	struct cl *cl;
 	struct mi_site *peer;
-	const char *settings[4];
+	const char *settings[8];
 	uint32_t index;
 	uint32_t era;   /* rises when the operator begins to start or to stop a mirror here */
 	bool mirrors;   /* from the first request to start until the first request to stop */
@@ -138,6 +141,7 @@ struct mi {
 	bool garbled;             /* a batch was damaged on its way to a mirror */
 	bool not_adopted;         /* the racing producer won, so the first topic is not mirrored */
 	bool not_failed_back;     /* the last topic was refused, because it is compacted */
+	bool has_local_acl;       /* B has acknowledged an ACL of its own */
 	char why[256];            /* what the script is waiting for */
 	uint64_t covered[MI_COVERS];
 };
@@ -227,6 +231,15 @@ void mi_truncate(struct mi_log *, int64_t offset);
 void mi_allow_deletion(struct mi_log *, int64_t offset);
 void mi_accept_loss(struct mi_log *);
 bool mi_may_drop(const struct cl *, const struct cl_part *, int64_t base);
+
+/* mi_scope.c */
+struct kp_alter_mirror_req_configs;
+enum { MI_SCOPE_CONFIGS = 3 };
+void mi_scope_plan(struct mi_plan *);
+int32_t mi_scope_configs(const struct mi_site *, struct kp_alter_mirror_req_configs *); /* returns their number */
+void mi_note_start(struct mi_log *, int64_t log_start);
+void mi_acls_step(void); /* changes an ACL sometimes, and checks the copies */
+bool mi_acls_synced(struct mi_site *);
 
 /* mi_compare.c */
 void mi_note_keys(const struct mi_batch *);
