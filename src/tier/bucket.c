@@ -1,87 +1,8 @@
-/* bucket.c - rookery's own objects: the owner of the key prefix, and each partition's descriptor for a restore. */
+/* bucket.c - each partition's descriptor in the store, for a restore. */
 #include "base/formats/json_write.h"
 #include "src/tier/inside.h"
 
-enum { TOPIC_CONFIGS = 2, OWNER_SHOWN = 64 };
-
-/* --- The owner. Reading it every task interval also shows whether the store is available. */
-
-static void
-probe_failed(struct tier *t, const struct st_remote_result *result)
-{
-	t->writable = false;
-	tier_report(t, NULL, result->cause, "Remote storage %s is unavailable (%s). Segments stay on the local disk until "
-	    "it is back.", t->env->objects->name, result->why);
-}
-
-/* Another cluster may have claimed it at the same time, so only reading it back counts. */
-static void
-on_claimed(void *arg, struct st_remote_result *result)
-{
-	struct tier *t = arg;
-
-	t->probe = NULL;
-	if (result->cause != RK_OBJECT_OK)
-		probe_failed(t, result);
-	else
-		tier_arm(t, &t->round_timer, TIER_SOON_MS);
-}
-
-static void
-report_other_owner(struct tier *t, struct rk_str owner)
-{
-	char shown[OWNER_SHOWN];
-
-	for (char *c = rk_str_copy(shown, sizeof shown, owner); *c != '\0'; c++)
-		*c = *c < ' ' || *c > '~' ? '?' : *c;
-	tier_report(t, NULL, RK_OBJECT_REJECTED, "The key prefix in remote storage %s belongs to cluster %s, so this "
-	    "cluster (%s) copies and deletes nothing. Give each cluster its own rsm.config.key.prefix. If the other cluster "
-	    "is gone, delete the object " ST_REMOTE_OWNER ".", t->env->objects->name, shown, t->cluster_id);
-}
-
-static void
-on_owner(void *arg, struct st_remote_result *result)
-{
-	struct tier *t = arg;
-	bool was_writable = t->writable;
-
-	t->probe = NULL;
-	if (!tier_running(t))
-		return;
-	if (result->cause == RK_OBJECT_MISSING) {
-		t->writable = false;
-		t->stats.owner = TIER_OWNER_UNKNOWN;
-		t->probe = st_remote_put(t->remote, ST_REMOTE_OWNER, rk_str_of(t->cluster_id), on_claimed, t);
-		return;
-	}
-	if (result->cause != RK_OBJECT_OK) {
-		probe_failed(t, result);
-		return;
-	}
-	t->writable = rk_str_is(rk_str_trim(result->bytes), t->cluster_id);
-	t->stats.owner = t->writable ? TIER_OWNER_SELF : TIER_OWNER_OTHER;
-	if (!t->writable) {
-		report_other_owner(t, rk_str_trim(result->bytes));
-		return;
-	}
-	t->probes++;
-	rk_list_each(&t->replicas, m)
-		if (rk_of(m, struct tier_replica, link)->copy_after == t->probes)
-			tier_schedule(rk_of(m, struct tier_replica, link));
-	if (!was_writable) {
-		rk_say(RK_INFO, "Remote storage %s is available.", t->env->objects->name);
-		tier_schedule_all(t);
-	}
-}
-
-void
-tier_probe(struct tier *t)
-{
-	if (t->probe == NULL)
-		t->probe = st_remote_get(t->remote, ST_REMOTE_OWNER, on_owner, t);
-}
-
-/* --- Descriptors */
+enum { TOPIC_CONFIGS = 2 };
 
 static struct rk_str
 descriptor(const struct tier_replica *r, struct rk_arena *a)

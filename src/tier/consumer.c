@@ -5,6 +5,7 @@
 #include "protocol/gen/keys.h"
 #include "protocol/gen/list_offsets.h"
 #include "src/tier/cache.h"
+#include "src/tier/owner.h"
 
 enum { RETRY_MS = 250, FETCH_WAIT_MS = 500, READ_BYTES = 256 << 10, FETCH_VERSION = 13, EARLIEST = -2 };
 
@@ -77,6 +78,7 @@ on_applied(void *arg, const struct st_remote_record *record)
 		tier_on_restore_request(tier_replica_of(t, &record->segment.partition), record);
 	if (record->segment.state != ST_COPY_STARTED)
 		tier_schedule(tier_replica_of(t, &record->segment.partition));
+	tier_claimant_on_record(t, record);
 	tier_write_seen(t, record->stamp.token);
 }
 

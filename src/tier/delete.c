@@ -1,11 +1,29 @@
 /* delete.c - deletes remote segments: records the start, deletes the objects, and records the finish.
  *
  * Objects are deleted only while the catalog says DELETE_SEGMENT_STARTED. Everything is derived from the catalog, so
- * any broker can finish a deletion that another has begun. */
+ * any broker can finish a deletion that another has begun. doc/internals/tiering.md lists the evidence for each
+ * reason. */
+#include "base/logging/logger.h"
 #include "base/logging/rare.h"
-#include "src/tier/inside.h"
+#include "src/tier/owner.h"
 
 enum { BATCH = 16, GRACE_INTERVALS = 10 };
+
+enum reason { KEEP, RESUMED, BELOW_START, ABANDONED, SUPERSEDED, TOPIC_DELETED, DISABLED, REASONS };
+static const char *const reason_text[REASONS] = {
+	[RESUMED] = "their deletion was recorded earlier",
+	[BELOW_START] = "they are below the log start offset",
+	[ABANDONED] = "their upload was abandoned",
+	[SUPERSEDED] = "their upload is unfinished, and other segments have the same records",
+	[TOPIC_DELETED] = "the topic was deleted, and rookery.remote.topic.delete.delay.ms has passed",
+	[DISABLED] = "tiered storage was disabled with remote.log.delete.on.disable=true",
+};
+
+struct choice {
+	const struct st_remote_segment *segment[BATCH];
+	enum reason reason[BATCH];
+	uint32_t count;
+};
 
 struct deletion {
 	struct rk_list link;
@@ -13,12 +31,15 @@ struct deletion {
 	struct st_remote_partition partition; /* without the name */
 	bool failed;
 	struct tier_write *writing;
-	struct st_remote_op *descriptor;
+	struct st_remote_op *op; /* reads the ownership, or deletes the descriptor */
+	struct st_ownership ownership;
+	enum reason reason; /* for the descriptor; KEEP: only segments are deleted */
 	uint32_t count, pending;
 	struct target {
 		struct deletion *deletion;
 		struct st_remote_segment *segment;
 		struct st_remote_op *op;
+		enum reason reason;
 		bool deleted;
 	} target[BATCH];
 };
@@ -32,7 +53,7 @@ free_deletion(struct deletion *d)
 		st_remote_cancel(&d->target[i].op);
 		rk_mem_put(d->target[i].segment);
 	}
-	st_remote_cancel(&d->descriptor);
+	st_remote_cancel(&d->op);
 	tier_write_cancel(&d->writing);
 	tier_slot_release(d->tier, SLOT_DELETE);
 	rk_list_del(&d->link);
@@ -55,7 +76,7 @@ finish(void *arg, bool ok)
 	struct st_history *h = st_catalog_history(&t->catalog, d->partition.topic_id, d->partition.index);
 	bool more = ok && !d->failed && h != NULL && tier_running(t);
 
-	if (more && d->count == 0)
+	if (more && d->reason != KEEP)
 		h->swept = true;
 	free_deletion(d);
 	if (more) {
@@ -105,21 +126,40 @@ on_deleted(void *arg, struct st_remote_result *result)
 }
 
 static void
-delete_objects(void *arg, bool recorded)
+log_deletion(const struct deletion *d, enum reason reason)
 {
-	struct deletion *d = arg;
+	const struct st_remote_partition *p = &d->target[0].segment->partition;
+	int64_t start = INT64_MAX, end = 0, bytes = 0, count = 0;
 
-	for (uint32_t i = 0; recorded && i < d->count; i++) {
+	for (const struct target *x = d->target; x < d->target + d->count; x++)
+		if (x->op != NULL && x->reason == reason) {
+			start = rk_min(start, x->segment->start);
+			end = rk_max(end, x->segment->end);
+			bytes += x->segment->bytes;
+			count++;
+		}
+	if (count > 0)
+		rk_log(RK_LOGGER_STORAGE, RK_INFO, RK_FIELDS(rk_field_text("event", "remote_segments_deleted"),
+		    rk_field_str("topic", p->topic), rk_field_int("partition", p->index), rk_field_int("segments", count),
+		    rk_field_int("bytes", bytes), rk_field_text("reason", reason_text[reason])),
+		    "%s-%d: deleting remote segments (%" PRId64 ", with %" PRId64 " bytes, offsets %" PRId64 " to %" PRId64 "): %s.",
+		    p->topic.at, p->index, count, bytes, start, end - 1, reason_text[reason]);
+}
+
+static void
+delete_objects(struct deletion *d)
+{
+	for (uint32_t i = 0; i < d->count; i++) {
 		const struct st_catalog_entry *e = st_catalog_entry(&d->tier->catalog, d->target[i].segment->id);
 		if (e == NULL || e->segment.state != ST_DELETE_STARTED)
 			continue;
 		d->target[i].op = st_remote_delete(d->tier->remote, &e->segment, on_deleted, &d->target[i]);
 		d->pending++;
 	}
-	if (d->pending == 0) {
-		RK_RARE("tier: the start of a deletion is not recorded");
+	for (enum reason reason = RESUMED; reason < REASONS; reason++)
+		log_deletion(d, reason);
+	if (d->pending == 0)
 		finish(d, false);
-	}
 }
 
 static void
@@ -127,36 +167,94 @@ on_descriptor_deleted(void *arg, struct st_remote_result *result)
 {
 	struct deletion *d = arg;
 
-	d->descriptor = NULL;
+	d->op = NULL;
 	finish(d, succeeded(d, result));
 }
 
-/* The caller has taken a slot. Without segments, the partition's descriptor is deleted. */
 static void
-start(struct tier *t, const struct st_history *h, const struct st_remote_segment **segment, uint32_t count,
-    bool untiered)
+delete_descriptor(struct deletion *d)
+{
+	const struct st_history *h = st_catalog_history(&d->tier->catalog, d->partition.topic_id, d->partition.index);
+	char name[ST_REMOTE_KEY];
+
+	if (h == NULL || h->count > 0 || tier_replica_of(d->tier, &d->partition) != NULL) {
+		finish(d, false);
+		return;
+	}
+	st_remote_descriptor_name(&d->partition, name);
+	rk_say(RK_INFO, "%s-%d: deleting %s from remote storage: %s.", h->partition.topic.at, h->partition.index, name,
+	    reason_text[d->reason]);
+	d->op = st_remote_put(d->tier->remote, name, RK_STR_NULL, on_descriptor_deleted, d);
+}
+
+static void
+on_ownership(void *arg, struct st_remote_result *result)
+{
+	struct deletion *d = arg;
+
+	d->op = NULL;
+	if (!succeeded(d, result) || !tier_running(d->tier) || !tier_owns(d->tier, &d->ownership))
+		finish(d, false);
+	else if (d->count > 0)
+		delete_objects(d);
+	else
+		delete_descriptor(d);
+}
+
+/* The latest probe may be old: this process may have been paused while another cluster took the key prefix. */
+static void
+confirm_ownership(void *arg, bool recorded)
+{
+	struct deletion *d = arg;
+
+	if (recorded) {
+		d->op = st_remote_read_ownership(d->tier->remote, d->tier->cluster_id, &d->ownership, on_ownership, d);
+	} else {
+		RK_RARE("tier: the start of a deletion is not recorded");
+		finish(d, false);
+	}
+}
+
+/* The caller has taken a slot. */
+static struct deletion *
+new_deletion(struct tier *t, const struct st_history *h)
 {
 	struct deletion *d = rk_new(struct deletion);
-	char name[ST_REMOTE_KEY];
-	uint32_t unrecorded = 0;
 
-	*d = (struct deletion){ .tier = t, .partition = { RK_STR_NULL, h->partition.topic_id, h->partition.index },
-		.count = count };
+	*d = (struct deletion){ .tier = t, .partition = { RK_STR_NULL, h->partition.topic_id, h->partition.index } };
 	rk_list_add(&t->deletions, &d->link);
-	for (uint32_t i = 0; i < count; i++) {
-		d->target[i] = (struct target){ .deletion = d, .segment = st_remote_segment_copy(segment[i]) };
-		if (segment[i]->state != ST_DELETE_STARTED)
-			segment[unrecorded++] = segment[i];
+	return d;
+}
+
+static void
+start(struct deletion *d, const struct choice *c, bool untiered)
+{
+	const struct st_remote_segment *unrecorded[BATCH];
+	uint32_t count = 0;
+
+	rk_assert(d->tier->writable && (c->count > 0) != (d->reason != KEEP));
+	for (uint32_t i = 0; i < c->count; i++) {
+		d->target[d->count++] = (struct target){ .deletion = d, .segment = st_remote_segment_copy(c->segment[i]),
+			.reason = c->reason[i] };
+		if (c->segment[i]->state != ST_DELETE_STARTED)
+			unrecorded[count++] = c->segment[i];
 	}
-	st_remote_descriptor_name(&h->partition, name);
-	if (count == 0) {
-		d->descriptor = st_remote_put(t->remote, name, RK_STR_NULL, on_descriptor_deleted, d);
-	} else if (unrecorded > 0) {
-		tier_write(t, &d->writing, segment, unrecorded, ST_DELETE_STARTED, untiered, delete_objects, d);
-	} else {
+	if (count > 0) {
+		tier_write(d->tier, &d->writing, unrecorded, count, ST_DELETE_STARTED, untiered, confirm_ownership, d);
+		return;
+	}
+	if (c->count > 0)
 		RK_RARE("tier: an interrupted deletion is resumed");
-		delete_objects(d, true);
-	}
+	confirm_ownership(d, true);
+}
+
+static void
+choose(struct choice *c, const struct st_remote_segment *s, enum reason reason)
+{
+	if (reason == KEEP && s->state != ST_DELETE_STARTED)
+		return;
+	c->segment[c->count] = s;
+	c->reason[c->count++] = reason == KEEP ? RESUMED : reason;
 }
 
 static bool
@@ -189,9 +287,8 @@ void
 tier_delete_garbage(struct tier_replica *r)
 {
 	const struct st_history *h = tier_history(r);
-	const struct st_remote_segment *chosen[BATCH];
 	int64_t committed_start = core_committed_start(r->at);
-	uint32_t count = 0;
+	struct choice chosen = { 0 };
 
 	if (h == NULL || h->count == r->chain.count || is_deleting(r->tier, h))
 		return;
@@ -199,18 +296,17 @@ tier_delete_garbage(struct tier_replica *r)
 		RK_RARE("tier: a deletion waits for the followers' log start");
 		tier_schedule_later(r);
 	}
-	for (const struct rk_list *m = h->entries.next; m != &h->entries && count < BATCH; m = m->next) {
+	for (const struct rk_list *m = h->entries.next; m != &h->entries && chosen.count < BATCH; m = m->next) {
 		const struct st_catalog_entry *e = rk_of(m, struct st_catalog_entry, link);
 		const struct st_remote_segment *s = &e->segment;
 		/* A later epoch means that this leader is deposed, and its log start says nothing about the segment. */
 		if (tier_is_copying(r, s->id) || st_epochs_last(&s->epochs) > r->at->leader_epoch)
 			continue;
-		if (s->state == ST_DELETE_STARTED || s->end <= committed_start
-		    || (s->state == ST_COPY_STARTED && (e->abandoned || is_superseded(r, s))))
-			chosen[count++] = s;
+		choose(&chosen, s, s->end <= committed_start ? BELOW_START : s->state != ST_COPY_STARTED ? KEEP
+		    : e->abandoned ? ABANDONED : is_superseded(r, s) ? SUPERSEDED : KEEP);
 	}
-	if (count > 0 && tier_slot_take(r, SLOT_DELETE))
-		start(r->tier, h, chosen, count, false);
+	if (chosen.count > 0 && tier_slot_take(r, SLOT_DELETE))
+		start(new_deletion(r->tier, h), &chosen, false);
 }
 
 /* --- Partitions that were deleted, or whose tiering was disabled */
@@ -226,35 +322,97 @@ is_responsible(struct tier *t, struct st_history *h)
 	return h->led || intervals >= (leads_shard ? 2 : GRACE_INTERVALS);
 }
 
+/* With KEEP, only recorded deletions are finished. */
+static void
+delete_history(struct tier *t, struct st_history *h, enum reason reason)
+{
+	struct choice chosen = { 0 };
+
+	if (!t->writable || h->seen_offset > tier_metadata_offset(t))
+		return;
+	for (const struct rk_list *m = h->entries.next; m != &h->entries && chosen.count < BATCH; m = m->next)
+		choose(&chosen, &rk_of(m, struct st_catalog_entry, link)->segment, reason);
+	if (chosen.count == 0 && (reason == KEEP || h->swept))
+		return;
+	RK_RARE("tier: a deleted or untiered partition is swept");
+	t->slot[SLOT_DELETE].used++;
+	struct deletion *d = new_deletion(t, h);
+	d->reason = chosen.count == 0 ? reason : KEEP;
+	start(d, &chosen, true);
+}
+
+static void
+record_topic_deletion(struct tier *t, const struct st_history *h)
+{
+	const struct st_remote_segment *mark = &(struct st_remote_segment){ .partition = h->partition };
+	char id[RK_UUID_TEXT];
+
+	rk_say(h->partition.index == 0 ? RK_INFO : RK_DEBUG, "Topic %s with the ID %s was deleted. Its objects stay in "
+	    "remote storage for rookery.remote.topic.delete.delay.ms=%" PRId64 ".", h->partition.topic.at,
+	    rk_uuid_text(h->partition.topic_id, id), t->conf->rookery_remote_topic_delete_delay_ms);
+	t->slot[SLOT_DELETE].used++;
+	struct deletion *d = new_deletion(t, h);
+	tier_write_stamped(t, &d->writing, &mark, 1, ST_DELETE_FINISHED,
+	    (struct st_remote_stamp){ .untiered = true, .mark = ST_MARK_DELETED }, finish, d);
+}
+
+/* The topic is missing, and the catalog has no record of its deletion. This broker may lag, a restore may be running, or
+ * the cluster metadata may have been rolled back. */
+static void
+sweep_missing(struct tier *t, struct st_history *h)
+{
+	enum tier_removal removal = tier_find_removal(t, h->partition.topic_id, h->seen_offset);
+	char id[RK_UUID_TEXT];
+
+	if (!is_responsible(t, h) || removal == TIER_SEARCHING)
+		return;
+	if (removal == TIER_REMOVED) {
+		record_topic_deletion(t, h);
+	} else if (h->count > 0) {
+		if (h->seen_offset > 0 && !h->reported)
+			rk_say(RK_WARN, "%s-%d: keeping %u remote segments. The topic with the ID %s is not in the cluster metadata, but "
+			    "its deletion is not recorded. Bring it back with rookery tiered-storage --restore, or delete it with "
+			    "--remove-orphans --include-unknown.", h->partition.topic.at, h->partition.index, h->count,
+			    rk_uuid_text(h->partition.topic_id, id));
+		h->reported = h->seen_offset > 0;
+		delete_history(t, h, KEEP);
+	} else if (h->seen_offset > 0 && h->seen_offset <= tier_metadata_offset(t) && !tier_catalog_frozen(t)) {
+		st_catalog_forget(&t->catalog, h);
+	}
+}
+
+static void
+sweep_deleted(struct tier *t, struct st_history *h)
+{
+	if (rk_max(rk_wall(t->env) - h->deleted_ms, 0) < t->conf->rookery_remote_topic_delete_delay_ms) {
+		h->missing_since_ms = 0;
+		delete_history(t, h, KEEP);
+	} else if (h->count == 0 && h->swept) {
+		if (!tier_catalog_frozen(t))
+			st_catalog_forget(&t->catalog, h);
+	} else if (is_responsible(t, h)) {
+		delete_history(t, h, TOPIC_DELETED);
+	}
+}
+
 static void
 sweep_history(struct tier *t, struct st_history *h)
 {
 	struct core_topic *topic = core_topic_of(t->core, h->partition.topic_id);
 	const struct core_partition *p = core_partition(topic, h->partition.index);
-	const struct st_remote_segment *chosen[BATCH];
-	uint32_t count = 0;
 
 	if (topic != NULL && h->seen_offset == 0)
 		h->seen_offset = tier_metadata_offset(t);
-	if (topic != NULL && (topic->rules.tiered || !topic->conf->remote_log_delete_on_disable || p == NULL
-	    || core_check_leader(p, -1) != RK_OK))
+	if (topic != NULL)
+		h->missing_since_ms = 0;
+	if ((topic != NULL && topic->rules.tiered) || !tier_loaded(t, &h->partition) || is_deleting(t, h))
 		return;
-	/* A topic that this broker does not know yet is not a deleted topic. */
-	if (!t->writable || !tier_loaded(t, &h->partition) || is_deleting(t, h) || h->seen_offset > tier_metadata_offset(t)
-	    || (topic == NULL && !is_responsible(t, h)))
-		return;
-	for (const struct rk_list *m = h->entries.next; m != &h->entries && count < BATCH; m = m->next) {
-		const struct st_remote_segment *s = &rk_of(m, struct st_catalog_entry, link)->segment;
-		if (h->seen_offset > 0 || s->state == ST_DELETE_STARTED)
-			chosen[count++] = s;
-	}
-	if (count > 0 || (h->seen_offset > 0 && !h->swept)) {
-		RK_RARE("tier: a deleted or untiered partition is swept");
-		t->slot[SLOT_DELETE].used++;
-		start(t, h, chosen, count, true);
-	} else if (topic == NULL && h->swept && !tier_catalog_frozen(t)) {
-		st_catalog_forget(&t->catalog, h);
-	}
+	if (topic == NULL && h->deleted_ms == 0)
+		sweep_missing(t, h);
+	else if (topic == NULL)
+		sweep_deleted(t, h);
+	else if (topic->conf->remote_log_delete_on_disable && p != NULL && core_check_leader(p, -1) == RK_OK)
+		delete_history(t, h, DISABLED);
 }
 
 void

@@ -100,9 +100,11 @@ struct tier {
 	uint64_t unsaved_records;
 	bool metadata_lost; /* this process has found records of the topic missing */
 
-	struct st_remote_op *probe;
+	struct tier_claimant *claimant;
+	struct tier_removals *removals;
 	uint64_t probes; /* that have succeeded */
-	bool writable;   /* the latest one did */
+	bool readable;   /* the latest one did */
+	bool writable;   /* and it has shown that this cluster owns the key prefix */
 
 	struct rk_list deletions, seeks;
 	uint32_t seek_steps; /* downloads of time indexes, and scans of blocks */
@@ -175,6 +177,9 @@ typedef void tier_written(void *arg, bool ok);
 /* Moves segments of one partition to the state. *handle is cleared before done is called. */
 void tier_write(struct tier *, struct tier_write **handle, const struct st_remote_segment *const *, uint32_t count,
     enum st_remote_state, bool untiered, tier_written *done, void *arg);
+/* The same with a mark. The stamp's metadata offset and token are set here. */
+void tier_write_stamped(struct tier *, struct tier_write **handle, const struct st_remote_segment *const *,
+    uint32_t count, enum st_remote_state, struct st_remote_stamp, tier_written *done, void *arg);
 void tier_write_cancel(struct tier_write **);
 void tier_write_seen(struct tier *, uint64_t token);
 /* True if the catalog has every record from before r->since, and no earlier decision to discard the partition's
@@ -198,6 +203,7 @@ void tier_copy_on_described(struct tier_replica *, bool ok); /* a write of its d
 bool tier_is_copying(const struct tier_replica *, struct rk_uuid segment);
 int64_t tier_local_limit(int64_t local, int64_t total); /* the effective local.retention.*; negative: none */
 int64_t tier_readable_start(const struct tier_replica *); /* the log start, or the end of what was discarded */
+int64_t tier_retained_start(const struct tier_replica *, const char **reason); /* where retention puts the log start */
 void tier_expire(struct tier_replica *);
 void tier_trim_local(struct tier_replica *);
 int64_t tier_retention_due_ms(const struct tier_replica *); /* when either of these next has work in an idle log */

@@ -40,20 +40,15 @@ own_bytes(const struct tier_link *l)
 	return l->from == l->segment->start && l->to == l->segment->end ? l->segment->bytes : 0;
 }
 
-void
-tier_expire(struct tier_replica *r)
+int64_t
+tier_retained_start(const struct tier_replica *r, const char **reason)
 {
-	struct core_partition *p = r->at;
+	const struct core_partition *p = r->at;
 	const struct st_rules *rules = &p->topic->rules;
 	const struct tier_chain *c = &r->chain;
 	int64_t start = tier_readable_start(r), now = rk_wall(r->tier->env);
-	const char *reason = "remote storage no longer has the earlier records";
 
-	if (tier_chain_covered(c, c->key.start, c->key.local_start) < c->key.local_start
-	    && (!tier_sync(r) || tier_needs_recovery(r))) {
-		RK_RARE("tier: retention waits for the search of a hole");
-		return;
-	}
+	*reason = "remote storage no longer has the earlier records";
 	uint32_t first = tier_chain_find(c, start), end = tier_chain_find(c, rk_min(c->copied_end, p->high));
 	int64_t rest = end == 0 || rules->retention_bytes < 0 ? 0 : st_log_bytes_from(p->log, c->link[end - 1].to, NULL);
 	for (uint32_t i = first; rules->retention_bytes >= 0 && i < end; i++)
@@ -61,17 +56,33 @@ tier_expire(struct tier_replica *r)
 	for (uint32_t i = first; rules->delete_old && i < end; i++) {
 		rest -= own_bytes(&c->link[i]);
 		if (rules->retention_bytes >= 0 && rest >= rules->retention_bytes)
-			reason = "the log exceeded retention.bytes";
+			*reason = "the log exceeded retention.bytes";
 		else if (rules->retention_ms >= 0 && c->link[i].segment->max_ms < now - rules->retention_ms)
-			reason = "the earlier records are older than retention.ms";
+			*reason = "the earlier records are older than retention.ms";
 		else
 			break;
 		start = c->link[i].to;
 	}
-	if (start == c->key.start)
+	return start;
+}
+
+/* A copy of a cluster may have outdated configs, so only the owner applies them. It goes on while the store is down. */
+void
+tier_expire(struct tier_replica *r)
+{
+	const struct tier_chain *c = &r->chain;
+	const char *reason;
+
+	if (r->tier->stats.owner != TIER_OWNER_SELF)
 		return;
-	(void)core_raise_start(p, start, CORE_KEEP_SEGMENTS);
-	core_log_tiered_start(p, reason);
+	if (tier_chain_covered(c, c->key.start, c->key.local_start) < c->key.local_start
+	    && (!tier_sync(r) || tier_needs_recovery(r))) {
+		RK_RARE("tier: retention waits for the search of a hole");
+		return;
+	}
+	int64_t start = tier_retained_start(r, &reason);
+	if (start > c->key.start && core_raise_start(r->at, start, CORE_KEEP_SEGMENTS))
+		core_log_tiered_start(r->at, reason);
 }
 
 /* A new follower starts from a whole segment of the lineage. An unclean election can leave none at the local start. */

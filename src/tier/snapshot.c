@@ -33,7 +33,7 @@ tier_snapshot_load(struct tier *t)
 	if (topic != NULL && tier_path(t, NAME, path) && rk_env_slurp(t->env, path, &a, &bytes) == RK_OK
 	    && !st_catalog_load(&t->catalog, bytes)) {
 		RK_RARE("tier: the catalog's snapshot is incomplete");
-		rk_say(RK_INFO, "%s is incomplete. Reading all of " ST_REMOTE_TOPIC " instead.", path);
+		rk_say(RK_INFO, "%s is incomplete, or from another release. Reading all of " ST_REMOTE_TOPIC " instead.", path);
 	}
 	rk_arena_free(&a);
 }

@@ -87,7 +87,7 @@ tier_status(struct core_partition *p, struct tier_status *s)
 		return false;
 	struct st_remote_partition id = tier_partition(r);
 	bool idle = tier_is_idle(r);
-	*s = idle ? r->idle.status : (struct tier_status){ .highest_tiered = -1, .counts = r->counts };
+	*s = idle ? r->idle.status : (struct tier_status){ .highest_tiered = -1, .retained_start = -1, .counts = r->counts };
 	s->loaded = tier_loaded(r->tier, &id);
 	s->restored_end = r->resume.replaced ? r->resume.replaced_end : -1;
 	s->restoring = p->restoring || (r->resume.replaced && core_isr_end(p) < s->restored_end);
@@ -108,6 +108,8 @@ tier_status(struct core_partition *p, struct tier_status *s)
 		s->highest_tiered = chain->copied_end - 1;
 	else if (h != NULL && h->end <= s->log_start)
 		s->highest_tiered = h->end - 1;
+	if (r->tier->stats.owner != TIER_OWNER_SELF && p->leads)
+		s->retained_start = tier_retained_start(r, &(const char *){ NULL });
 	s->remote_bytes = chain->bytes;
 	s->remote_segments = chain->count;
 	s->delete_lag_bytes = chain->garbage_bytes;

@@ -25,6 +25,7 @@ struct tier_status {
 	struct tier_abandoned abandoned;
 	int64_t log_start, local_start;
 	int64_t highest_tiered; /* inclusive; -1: none */
+	int64_t retained_start; /* where retention would put the log start if this cluster owned the key prefix; or -1 */
 	int64_t local_bytes, active_bytes;
 	int64_t remote_bytes, copy_lag_bytes, delete_lag_bytes;
 	uint32_t remote_segments, copy_lag_segments, delete_lag_segments;

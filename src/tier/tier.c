@@ -3,6 +3,7 @@
  * A task compares a replica with the catalog and starts what is missing. It runs every
  * remote.log.manager.task.interval.ms, and whenever either of the two has changed. */
 #include "src/tier/cache.h"
+#include "src/tier/owner.h"
 
 enum { SLICE_TASKS = 64, SLICE_NS = 1000000 };
 
@@ -116,7 +117,7 @@ run_task(struct tier_replica *r)
 		return;
 	if (r->offset_moved)
 		tier_rebuild(r);
-	if (r->tier->writable && tier_chain(r) != NULL)
+	if (r->tier->readable && tier_chain(r) != NULL)
 		tier_recover(r);
 	bool leads = core_check_leader(p, -1) == RK_OK;
 	if (leads && tier_chain(r) != NULL)
@@ -191,6 +192,7 @@ run_round(struct rk_timer *timer, int64_t now_ms)
 		return;
 	tier_arm(t, timer, t->conf->remote_log_manager_task_interval_ms);
 	tier_cache_expire(t->cache);
+	tier_removals_expire(t);
 	tier_probe(t);
 	tier_schedule_all(t);
 }
@@ -315,6 +317,8 @@ tier_new(struct core *core, struct st_remote *remote, struct tier_transport *tra
 		rk_list_init(&t->slot[i].waiting);
 	t->cache = tier_cache_new(t);
 	t->consumer = tier_consumer_new(t);
+	t->claimant = tier_claimant_new(t);
+	t->removals = tier_removals_new(t);
 	tier_reads_init(t);
 	core_tiering_attach(core, &t->hooks);
 	core_observe(core, CORE_OBSERVER_TIER, &observer, t);
@@ -344,6 +348,8 @@ tier_free(struct tier *t)
 	core_tiering_attach(t->core, NULL);
 	tier_seeks_free(t);
 	tier_deletions_free(t);
+	tier_claimant_free(t->claimant);
+	tier_removals_free(t->removals);
 	tier_cache_free(t->cache);
 	tier_consumer_free(t->consumer);
 	tier_snapshot_free(t);

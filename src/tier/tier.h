@@ -22,12 +22,16 @@ struct tier_call {
 struct tier_transport {
 	bool (*start)(struct tier_transport *, struct tier_call *); /* false: the broker has no known address */
 	void (*cancel)(struct tier_transport *, struct tier_call *); /* done is not called; harmless if not in flight */
+	/* Applied batches of this node's metadata log, from the offset or else from the log's start. Empty: there are none. */
+	struct rk_str (*read_metadata)(struct tier_transport *, int64_t offset, uint32_t max_bytes, struct rk_arena *);
 };
 
 /* Before core_load. Takes over the remote storage; the other arguments outlive the result. */
 struct tier *tier_new(struct core *, struct st_remote *, struct tier_transport *, const char *cluster_id);
 void tier_start(struct tier *);           /* the broker has become ready */
 void tier_leaders_changed(struct tier *, const struct rk_uuid *topic); /* NULL: of any topic */
+void tier_metadata_changed(struct tier *);                             /* a topic or a config */
+void tier_topic_removed(struct tier *, struct rk_uuid);                /* its RemoveTopicRecord was applied */
 void tier_free(struct tier *);            /* before core_free; writes nothing */
 
 /* Other values than the defaults are for tests, whose segments are small. */

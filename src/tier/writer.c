@@ -113,6 +113,13 @@ void
 tier_write(struct tier *t, struct tier_write **handle, const struct st_remote_segment *const *segment, uint32_t count,
     enum st_remote_state state, bool untiered, tier_written *done, void *arg)
 {
+	tier_write_stamped(t, handle, segment, count, state, (struct st_remote_stamp){ .untiered = untiered }, done, arg);
+}
+
+void
+tier_write_stamped(struct tier *t, struct tier_write **handle, const struct st_remote_segment *const *segment,
+    uint32_t count, enum st_remote_state state, struct st_remote_stamp stamp, tier_written *done, void *arg)
+{
 	struct kp_build batch;
 
 	rk_assert(*handle == NULL && count > 0);
@@ -124,7 +131,8 @@ tier_write(struct tier *t, struct tier_write **handle, const struct st_remote_se
 	rk_map_add(&t->writes, &w->node, rk_chance(t->env) | UINT64_C(1) << 63);
 	rk_arena_init(&w->arena, TIER_ARENA_MAX);
 	kp_build_start(&batch, &w->arena, 0, 0, rk_wall(t->env));
-	struct st_remote_record r = { .stamp = { .metadata_offset = tier_metadata_offset(t), .untiered = untiered } };
+	struct st_remote_record r = { .stamp = stamp };
+	r.stamp.metadata_offset = tier_metadata_offset(t);
 	for (uint32_t i = 0; i < count; i++) {
 		r.segment = *segment[i];
 		r.segment.state = state;

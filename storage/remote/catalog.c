@@ -2,7 +2,7 @@
 #include "storage/remote/catalog.h"
 #include "base/mem.h"
 
-enum { BATCH_MAX = 64 << 20 };
+enum { BATCH_MAX = 64 << 20, CLAIM_GENERATIONS = 8 };
 
 static uint64_t
 hash(struct rk_uuid id, int32_t index)
@@ -106,18 +106,91 @@ st_catalog_reset(struct st_catalog *c, struct rk_uuid topic_id, uint32_t shards)
 	rk_map_free(&c->histories);
 	rk_map_free(&c->entries);
 	rk_mem_put(c->position);
+	rk_mem_put(c->claim);
 	*c = (struct st_catalog){ .topic_id = topic_id, .shards = shards, .version = c->version,
 		.position = shards == 0 ? NULL : rk_mem_get(shards * sizeof *c->position) };
 	for (uint32_t i = 0; i < shards; i++)
 		c->position[i].epoch = -1;
 }
 
+/* --- Claims */
+
+struct st_remote_partition
+st_catalog_claims_partition(const struct st_catalog *c)
+{
+	return (struct st_remote_partition){ rk_lit(ST_REMOTE_TOPIC), c->topic_id, 0 };
+}
+
+bool
+st_catalog_has_claim(const struct st_catalog *c, struct rk_uuid token)
+{
+	for (uint32_t i = 0; i < c->claims; i++)
+		if (rk_uuid_eq(c->claim[i].token, token))
+			return true;
+	return false;
+}
+
+int64_t
+st_catalog_first_claim(const struct st_catalog *c)
+{
+	int64_t first = INT64_MAX;
+
+	for (uint32_t i = 0; i < c->claims; i++)
+		first = rk_min(first, c->claim[i].generation);
+	return first;
+}
+
+void
+st_catalog_add_claim(struct st_catalog *c, struct st_catalog_claim claim)
+{
+	if (c->claims == ST_CATALOG_CLAIMS_MAX)
+		memmove(c->claim, c->claim + 1, --c->claims * sizeof *c->claim);
+	*(struct st_catalog_claim *)rk_mem_room((void **)&c->claim, c->claims, &c->claim_cap, sizeof claim) = claim;
+	c->claims++;
+}
+
+/* A claim's writer has seen the generation before it in the store, so much older claims can never count again. */
+static void
+apply_claim(struct st_catalog *c, const struct st_remote_record *r)
+{
+	uint32_t kept = 0;
+
+	for (uint32_t i = 0; i < c->claims; i++)
+		if (!rk_uuid_eq(c->claim[i].token, r->segment.id) && c->claim[i].generation > r->stamp.generation - CLAIM_GENERATIONS)
+			c->claim[kept++] = c->claim[i];
+	c->claims = kept;
+	if (r->stamp.mark == ST_MARK_CLAIM && r->stamp.generation > 0)
+		st_catalog_add_claim(c, (struct st_catalog_claim){ r->stamp.generation, r->segment.id });
+}
+
+/* --- Records */
+
+/* A writer that sees the topic tiered withdraws its deletion, because a rollback or a restore may have brought it back.
+ * If that writer merely lags, the deletion is recorded again. */
+static void
+apply_mark(struct st_history *h, const struct st_remote_record *r)
+{
+	if (r->stamp.mark == ST_MARK_DELETED && h->deleted_ms == 0) {
+		h->deleted_ms = rk_max(r->segment.event_ms, 1);
+	} else if (r->stamp.mark == ST_MARK_RESTORED || (!r->stamp.untiered && r->stamp.metadata_offset > 0)) {
+		h->deleted_ms = 0;
+	} else if (r->stamp.mark == ST_MARK_REWOUND) {
+		h->fence = rk_min(h->fence, 1);
+		h->seen_offset = rk_min(h->seen_offset, 1);
+	}
+}
+
 void
 st_catalog_apply(struct st_catalog *c, const struct st_remote_record *r)
 {
 	const struct st_remote_segment *s = &r->segment;
-	struct st_history *h = st_catalog_add_history(c, &s->partition);
 
+	if (r->stamp.mark == ST_MARK_CLAIM || r->stamp.mark == ST_MARK_REVOKE) {
+		apply_claim(c, r);
+		return;
+	}
+	struct st_history *h = st_catalog_add_history(c, &s->partition);
+	apply_mark(h, r);
 	if (r->stamp.untiered && r->stamp.metadata_offset < h->fence)
 		return;
 	if (!r->stamp.untiered)

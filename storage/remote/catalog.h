@@ -23,8 +23,10 @@ struct st_history {
 	int64_t fence;         /* the highest metadata offset at which a writer saw the topic tiered; 0: none */
 	int64_t seen_offset;   /* a metadata offset at which the topic existed; 0: none is known */
 	int64_t restore_start;
+	int64_t deleted_ms;    /* when the topic's deletion was recorded; 0: it was not */
 	/* The broker's, and not in snapshots. */
-	int64_t missing_since_ms; /* when the topic was found deleted; 0: it was not */
+	int64_t missing_since_ms; /* since when the missing topic has needed work; 0: it needs none */
+	bool reported;            /* as missing without a recorded deletion */
 	bool led, swept;          /* this broker was its last leader; has deleted its descriptor */
 };
 
@@ -34,6 +36,12 @@ struct st_catalog_position {
 	int32_t epoch; /* of the batch before; -1: unknown */
 };
 
+enum { ST_CATALOG_CLAIMS_MAX = 1024 };
+struct st_catalog_claim { /* one that this cluster has made (claims.h) */
+	int64_t generation;
+	struct rk_uuid token;
+};
+
 struct st_catalog { /* all zero: empty, and without a topic */
 	struct rk_uuid topic_id;
 	struct st_catalog_position *position;
@@ -41,6 +49,8 @@ struct st_catalog { /* all zero: empty, and without a topic */
 	struct rk_map histories, entries;
 	uint64_t version;
 	uint64_t invalid_records;
+	struct st_catalog_claim *claim; /* the recent ones, oldest first */
+	uint32_t claims, claim_cap;
 };
 
 /* Empties the catalog for a topic with this many partitions. With 0, it holds no memory afterwards. */
@@ -48,6 +58,10 @@ void st_catalog_reset(struct st_catalog *, struct rk_uuid topic_id, uint32_t sha
 struct st_history *st_catalog_history(const struct st_catalog *, struct rk_uuid topic_id, int32_t index);
 struct st_catalog_entry *st_catalog_entry(const struct st_catalog *, struct rk_uuid segment_id);
 void st_catalog_forget(struct st_catalog *, struct st_history *);
+
+struct st_remote_partition st_catalog_claims_partition(const struct st_catalog *); /* what the records of claims name */
+bool st_catalog_has_claim(const struct st_catalog *, struct rk_uuid token);
+int64_t st_catalog_first_claim(const struct st_catalog *); /* the lowest generation; INT64_MAX: there is none */
 
 /* Ignores a transition that Kafka does not allow, and an "untiered" record from below the partition's fence. */
 void st_catalog_apply(struct st_catalog *, const struct st_remote_record *);
@@ -72,5 +86,6 @@ struct rk_str st_catalog_save_end(struct st_catalog_writer *);         /* on any
 rk_must_use bool st_catalog_load(struct st_catalog *, struct rk_str);        /* false: damaged; the catalog is empty */
 /* For loading. */
 struct st_history *st_catalog_add_history(struct st_catalog *, const struct st_remote_partition *);
+void st_catalog_add_claim(struct st_catalog *, struct st_catalog_claim);
 void st_catalog_add_entry(struct st_catalog *, struct st_history *, const struct st_remote_segment *);
 #endif

@@ -1,11 +1,14 @@
 /* catalog_snapshot.c - a catalog as bytes. Numbers are zigzag varints, and strings have their length in front.
  *
- *	snapshot   CRC-32C of the rest, version, topic ID, count, (next, epoch)..., count, history...
- *	history    name, topic ID, index, end, deleted_end, fence, seen_offset, restore_start, count, segment...
+ *	snapshot   CRC-32C of the rest, version, topic ID, count, (next, epoch)..., count, claim..., count,
+ *	           history...
+ *	claim      generation, token
+ *	history    name, topic ID, index, end, deleted_end, fence, seen_offset, restore_start, deleted_ms, count,
+ *	           segment...
  *	segment    ID, start, end, max_ms, event_ms, broker, bytes, state, txn_empty, custom, count, (epoch, start)... */
 #include "storage/remote/catalog.h"
 
-enum { FORMAT = 1, CRC_BYTES = 4, VARINT_MAX = 10 };
+enum { FORMAT = 2, CRC_BYTES = 4, VARINT_MAX = 10 };
 
 static void
 put(struct rk_out *out, int64_t value)
@@ -46,7 +49,7 @@ static void
 put_history(struct rk_out *out, const struct st_history *h)
 {
 	const int64_t field[] = { h->partition.index, h->end, h->deleted_end, h->fence, h->seen_offset, h->restore_start,
-		h->count };
+		h->deleted_ms, h->count };
 
 	put_bytes(out, h->partition.topic.at, h->partition.topic.len);
 	put_bytes(out, h->partition.topic_id.id, sizeof h->partition.topic_id);
@@ -68,6 +71,11 @@ st_catalog_save_begin(struct st_catalog_writer *w, const struct st_catalog *c, s
 	for (uint32_t i = 0; i < c->shards; i++) {
 		put(out, c->position[i].next);
 		put(out, c->position[i].epoch);
+	}
+	put(out, c->claims);
+	for (uint32_t i = 0; i < c->claims; i++) {
+		put(out, c->claim[i].generation);
+		put_bytes(out, c->claim[i].token.id, sizeof c->claim[i].token);
 	}
 	put(out, c->histories.count);
 }
@@ -190,7 +198,8 @@ get_history(struct cursor *in, struct st_catalog *c)
 	if (in->bad)
 		return;
 	struct st_history *h = st_catalog_add_history(c, &s.partition);
-	int64_t *const field[] = { &h->end, &h->deleted_end, &h->fence, &h->seen_offset, &h->restore_start };
+	int64_t *const field[] = { &h->end, &h->deleted_end, &h->fence, &h->seen_offset, &h->restore_start,
+		&h->deleted_ms };
 	for (size_t i = 0; i < rk_countof(field); i++)
 		*field[i] = get(in, 0, INT64_MAX);
 	for (uint32_t left = get_count(in); left > 0 && get_segment(in, &s); left--)
@@ -213,6 +222,10 @@ st_catalog_load(struct st_catalog *c, struct rk_str all)
 	for (uint32_t i = 0; i < c->shards; i++) {
 		c->position[i].next = get(&in, 0, INT64_MAX);
 		c->position[i].epoch = (int32_t)get(&in, INT32_MIN, INT32_MAX);
+	}
+	for (uint32_t left = get_count(&in); left > 0 && !in.bad; left--) {
+		int64_t generation = get(&in, 1, INT64_MAX);
+		st_catalog_add_claim(c, (struct st_catalog_claim){ generation, get_id(&in) });
 	}
 	for (uint32_t left = get_count(&in); left > 0 && !in.bad; left--)
 		get_history(&in, c);

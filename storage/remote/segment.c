@@ -4,7 +4,7 @@
 #include "protocol/gen/storage_records.h"
 
 #define STAMP_KEY "rookery"
-enum { FRAME_VERSION = 1, FRAME_BYTES = 3, TYPE_SEGMENT = 0, TYPE_UPDATE = 1, STAMP_BYTES = 25 };
+enum { FRAME_VERSION = 1, FRAME_BYTES = 3, TYPE_SEGMENT = 0, TYPE_UPDATE = 1, STAMP_BYTES = 25, MARKED_BYTES = 34 };
 
 typedef struct kp_remote_log_segment_metadata_record segment_record;
 typedef struct kp_remote_log_segment_metadata_update_record update_record;
@@ -101,7 +101,7 @@ st_remote_record_add(struct kp_build *b, const struct st_remote_record *r)
 	static const char unstamped[STAMP_BYTES];
 	const struct st_remote_segment *s = &r->segment;
 	const uint8_t frame[FRAME_BYTES] = { FRAME_VERSION, s->state == ST_COPY_STARTED ? TYPE_SEGMENT : TYPE_UPDATE, 0 };
-	char stamp[STAMP_BYTES];
+	char stamp[MARKED_BYTES];
 	struct rk_out out;
 
 	rk_out_init(&out, b->arena);
@@ -117,9 +117,11 @@ st_remote_record_add(struct kp_build *b, const struct st_remote_record *r)
 	rk_put64(stamp + 8, r->stamp.token);
 	rk_put64(stamp + 16, (uint64_t)r->stamp.restore_start);
 	stamp[24] = (char)r->stamp.untiered;
-	struct kp_pair header = { rk_lit(STAMP_KEY), { stamp, STAMP_BYTES } };
+	stamp[25] = (char)r->stamp.mark;
+	rk_put64(stamp + 26, (uint64_t)r->stamp.generation);
+	struct kp_pair header = { rk_lit(STAMP_KEY), { stamp, r->stamp.mark == ST_MARK_NONE ? STAMP_BYTES : MARKED_BYTES } };
 	kp_build_add_with(b, b->base_ms, RK_STR_NULL, rk_out_flat(&out, b->arena), &header,
-	    memcmp(stamp, unstamped, STAMP_BYTES) != 0);
+	    r->stamp.mark != ST_MARK_NONE || memcmp(stamp, unstamped, STAMP_BYTES) != 0);
 }
 
 static bool
@@ -157,6 +159,17 @@ read_update(struct rk_str body, struct rk_arena *a, struct st_remote_segment *s)
 	return true;
 }
 
+/* A mark of a later release is ignored. */
+static struct st_remote_stamp
+read_stamp(struct rk_str header)
+{
+	bool marked = header.len >= MARKED_BYTES && (uint8_t)header.at[25] < ST_MARKS;
+
+	return (struct st_remote_stamp){ (int64_t)rk_get64(header.at), rk_get64(header.at + 8),
+		(int64_t)rk_get64(header.at + 16), header.at[24] != 0, marked ? (enum st_remote_mark)header.at[25] : ST_MARK_NONE,
+		marked ? (int64_t)rk_get64(header.at + 26) : 0 };
+}
+
 enum rk_err
 st_remote_record_read(struct kp_record *record, struct rk_arena *a, struct st_remote_record *r)
 {
@@ -173,9 +186,8 @@ st_remote_record_read(struct kp_record *record, struct rk_arena *a, struct st_re
 	r->stamp = (struct st_remote_stamp){ 0 };
 	while (kp_record_header(record, &key, &header))
 		if (rk_str_is(key, STAMP_KEY) && header.len >= STAMP_BYTES)
-			r->stamp = (struct st_remote_stamp){ (int64_t)rk_get64(header.at), rk_get64(header.at + 8),
-				(int64_t)rk_get64(header.at + 16), header.at[24] != 0 };
-	return r->stamp.restore_start < INT64_MAX / 2 ? RK_OK : RK_CORRUPT_MESSAGE;
+			r->stamp = read_stamp(header);
+	return r->stamp.restore_start < INT64_MAX / 2 && r->stamp.generation >= 0 ? RK_OK : RK_CORRUPT_MESSAGE;
 }
 
 /* --- A restore request: REQUEST_TAG, the segment's ID, the leader epoch (4 bytes) and the log end (8 bytes) */

@@ -37,12 +37,25 @@ bool st_remote_segment_valid(const struct st_remote_segment *);
 /* The offset up to which the segment has the records of a log with these epochs and this end; its start if none. */
 int64_t st_remote_shared_end(const struct st_remote_segment *, const struct st_epochs *, int64_t log_end);
 
+/* What a record says that changes no segment. */
+enum st_remote_mark {
+	ST_MARK_NONE,
+	ST_MARK_CLAIM,    /* the segment ID is the token of a claim (claims.h) that this cluster makes */
+	ST_MARK_REVOKE,   /* that claim no longer counts as this cluster's */
+	ST_MARK_DELETED,  /* the writer has seen the RemoveTopicRecord of the partition's topic */
+	ST_MARK_RESTORED, /* the topic is being restored after its deletion */
+	ST_MARK_REWOUND,  /* the cluster metadata may have been rolled back, so the partition's fence starts again */
+	ST_MARKS
+};
+
 /* rookery's record header, which Kafka ignores (doc/internals/tiering.md). All zero: there is none. */
 struct st_remote_stamp {
 	int64_t metadata_offset; /* how much of the cluster metadata the writer had applied */
 	uint64_t token;          /* lets the writer recognize its record */
 	int64_t restore_start;   /* the log start offset of a partition that is being restored */
 	bool untiered;           /* the writer saw the topic deleted, or its tiering disabled */
+	enum st_remote_mark mark;
+	int64_t generation; /* of a claim */
 };
 
 /* Except in the state ST_COPY_STARTED, only partition, id, event_ms, custom and broker are stored. A barrier changes

@@ -32,7 +32,7 @@ def plugin_libs() -> str:
 
 def common_settings() -> list[str]:
     return [*plugin_settings(plugin_libs()), f"rsm.config.chunk.size={4 * MIB}", "remote.fetch.max.wait.ms=10000",
-            "log.segment.delete.delay.ms=0"]
+            "log.segment.delete.delay.ms=0", "rookery.remote.topic.delete.delay.ms=0"]
 
 
 def memory_folder(stack: ExitStack) -> str:

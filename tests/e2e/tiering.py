@@ -42,6 +42,7 @@ def begin(count, *lines):
         "remote.log.storage.system.enable=true", f"rsm.config.storage.root={store}",
         "rsm.config.storage.backend.class=io.aiven.kafka.tieredstorage.storage.filesystem.FileSystemStorage",
         "remote.log.manager.task.interval.ms=100", "remote.log.manager.task.retry.backoff.ms=50", "remote.fetch.max.wait.ms=200",
+        "rookery.remote.topic.delete.delay.ms=0",
         "rlmm.config.remote.log.metadata.topic.num.partitions=3", *(f"{t}.replication.factor={count}" for t in topics), *lines])
     atexit.register(cluster.close)
     cluster.format()
@@ -218,7 +219,8 @@ def deletion(cluster, node):
     configure(node, "u", "remote.storage.enable=false")
     eventually("disabling raises the log start to the local start", lambda: offset(c, "u", EARLIEST), 40)
     assert c.delete_topic("t") == 0
-    eventually("only the owner object remains", lambda: [n for _, _, names in os.walk(store) for n in names], ["owner"])
+    eventually("only the owner and its claim remain",
+               lambda: sorted(n.split(".")[-1] for _, _, names in os.walk(store) for n in names), ["firm", "owner"])
 
 
 def mutation_quota(cluster, node):

@@ -218,6 +218,7 @@ def denied():
     site.fill("t", 0, 15)
     assert offloaded(site, "t", 10)
     for what, pattern, most, end in ("all writes", "", 3, 35), ("only segments", r"\.(log|indexes|rsm-manifest)", 16, 55):
+        time.sleep(0.5)  # the owner renews its claim after the last copy
         before = recorded()
         deny(pattern)
         site.fill("t", end - 20, end)

@@ -68,7 +68,7 @@ def segment(topic, start, suffix):
 
 
 def keys():
-    return {Path(at, name) for at, _, names in os.walk(root) for name in names}
+    return {Path(at, name) for at, _, names in os.walk(root) for name in names if "/claims/" not in at}
 
 
 def put(objects):

@@ -2,6 +2,7 @@
  * command deletes objects by the keys that it derives again. */
 #include "src/cmd/tier/parse.h"
 #include "base/mem.h"
+#include "storage/remote/claims.h"
 #include "tests/fuzz/fuzz.h"
 
 static void
@@ -10,7 +11,12 @@ check_key(const char *key)
 	static struct st_remote *remote;
 	char again[ST_REMOTE_KEY];
 	struct cmd_tier_key k;
+	struct st_claim claim;
 
+	if (st_claim_parse("", key, &claim)) {
+		st_claim_name("", &claim, again);
+		rk_assert(strcmp(key, again) == 0 && claim.generation > 0 && !cmd_tier_parse_key(key, &k));
+	}
 	if (remote == NULL)
 		remote = st_remote_new(NULL, NULL, &(struct st_remote_options){ .prefix = "", .chunk_bytes = 1 });
 	if (!cmd_tier_parse_key(key, &k))
@@ -45,6 +51,7 @@ fuzz_sample(uint64_t seed, uint8_t *to, size_t size)
 	static const char *const samples[] = { "rookery/BBBBBBBBBBBBBBBBBBBBBA/12.json",
 		"a-b-BBBBBBBBBBBBBBBBBBBBBA/10/09223372036854775807-BBBBBBBBB-_BBBBBBBBBBA.rsm-manifest",
 		"t-BBBBBBBBBBBBBBBBBBBBBA/0/00000000000000000010-BBBBBBBBBBBBBBBBBBBBBQ.log",
+		"rookery/claims/0000000000/00000000000000000007-BBBBBBBBBBBBBBBBBBBBBQ-00000000000000000120-4294967295.firm",
 		("{\"version\":1,\"topic\":\"t\",\"partitions\":3,\"replicationFactor\":1,\"leaderEpoch\":0,"
 		"\"logStartOffset\":15,\"writtenMs\":1,\"configs\":{\"retention.ms\":\"-1\"}}") };
 	const char *sample = samples[fuzz_draw(&seed) % rk_countof(samples)];

@@ -162,6 +162,40 @@ START_TEST(a_snapshot_is_loaded_whole_or_not_at_all)
 }
 END_TEST
 
+static void
+mark(enum st_remote_mark kind, uint8_t token, int64_t generation, int64_t event_ms)
+{
+	const struct st_remote_record r = { { .partition = partition, .id = { { token } }, .state = ST_DELETE_FINISHED,
+		.event_ms = event_ms }, { .untiered = true, .mark = kind, .generation = generation } };
+
+	ck_assert_int_eq(st_catalog_consume(&catalog, 0, batch_of(&r), NULL, NULL), RK_OK);
+	ck_assert(st_catalog_load(&catalog, st_catalog_save(&catalog, &arena)));
+}
+
+START_TEST(only_recent_claims_that_are_not_revoked_count)
+{
+	for (uint8_t i = 1; i <= 20; i++)
+		mark(ST_MARK_CLAIM, i, i, 1);
+	mark(ST_MARK_REVOKE, 20, 20, 1);
+	mark(ST_MARK_CLAIM, 30, 2, 1); /* a late one displaces nothing */
+	for (uint8_t i = 1; i <= 20; i++)
+		ck_assert_int_eq(st_catalog_has_claim(&catalog, (struct rk_uuid){ { i } }), i > 12 && i < 20);
+	ck_assert_uint_eq(catalog.histories.count, 0);
+}
+END_TEST
+
+START_TEST(a_deletion_counts_from_its_first_record_until_the_topic_is_seen_again)
+{
+	mark(ST_MARK_DELETED, 0, 0, 500);
+	mark(ST_MARK_DELETED, 0, 0, 900);
+	ck_assert_int_eq(st_catalog_history(&catalog, partition.topic_id, 0)->deleted_ms, 500);
+	record((struct st_remote_segment){ .partition = partition }, ST_DELETE_FINISHED, 70, false);
+	ck_assert_int_eq(st_catalog_history(&catalog, partition.topic_id, 0)->deleted_ms, 0);
+	mark(ST_MARK_REWOUND, 0, 0, 1);
+	ck_assert_int_eq(st_catalog_history(&catalog, partition.topic_id, 0)->fence, 1);
+}
+END_TEST
+
 START_TEST(a_large_snapshot_is_encoded_in_bounded_steps)
 {
 	enum { SEGMENTS = 100000, STEP = 1000 };
@@ -255,6 +289,8 @@ main(void)
 		a_barrier_voids_an_earlier_decision_to_discard_also_after_a_restart,
 		invalid_records_are_skipped,
 		a_snapshot_is_loaded_whole_or_not_at_all,
+		only_recent_claims_that_are_not_revoked_count,
+		a_deletion_counts_from_its_first_record_until_the_topic_is_seen_again,
 		a_large_snapshot_is_encoded_in_bounded_steps,
 		the_copied_end_falls_when_a_segment_is_deleted,
 		another_lineage_counts_only_up_to_the_divergence,

@@ -15,10 +15,12 @@ image:
 mode: combined
 
 # The output of `rookery storage random-uuid`. Default: derived from the namespace and the release name.
+# Releases of the same name in several Kubernetes clusters then share the ID.
 clusterId: ""
 clusterDomain: cluster.local
 
 # Keys of server.properties for all nodes, such as `log.retention.hours: 72`.
+# With tiered storage, every release needs its own rsm.config.key.prefix.
 config: {}
 
 brokers:

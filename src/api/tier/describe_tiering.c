@@ -29,7 +29,9 @@ describe_topic(struct rk_arena *a, const struct core_topic *t, uint32_t *problem
 			.copy_lag_bytes = s.copy_lag_bytes, .copy_lag_segments = (int32_t)s.copy_lag_segments,
 			.leader_epoch = p->leader_epoch, .log_end_offset = core_end(p), .abandoned_start = s.abandoned.start,
 			.abandoned_end = s.abandoned.end, .abandoned_epoch = s.abandoned.epoch, .restored_end = s.restored_end,
-			.delete_lag_bytes = s.delete_lag_bytes, .problem = rk_arena_str(a, rk_str_of(shown ? s.problem : NULL)) };
+			.delete_lag_bytes = s.delete_lag_bytes, .problem = rk_arena_str(a, rk_str_of(shown ? s.problem : NULL)),
+			.retained_start = s.retained_start, .retention_ms = t->rules.retention_ms,
+			.retention_bytes = t->rules.retention_bytes };
 	}
 	return o->partitions.len > 0;
 }
@@ -47,6 +49,7 @@ api_describe_tiering(struct api_call *c, const struct kp_describe_tiering_req *q
 	res->store = rk_str_of(c->shared->env->objects->name);
 	res->key_prefix = rk_str_of(conf_remote_prefix(c->shared->conf));
 	res->other_owner = stats.owner == TIER_OWNER_OTHER;
+	res->ownership = stats.owner == TIER_OWNER_SELF;
 	res->problem = rk_arena_str(&c->arena, rk_str_of(stats.problem));
 	res->topics.at = rk_arena_get(&c->arena, core_topics_count(core), sizeof *res->topics.at);
 	for (int32_t i = 0; i < q->topics.len; i++)

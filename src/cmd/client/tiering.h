@@ -10,6 +10,7 @@ struct cmd_tiering_broker {
 	const char *store, *prefix; /* NULL: it has no remote storage, or did not respond */
 	const char *problem;        /* a recent failure, or that of the request; otherwise NULL */
 	bool other_owner;
+	int8_t ownership; /* 1: its cluster owns the key prefix; 0: it does not, or not yet; -1: it is too old to tell */
 };
 
 struct cmd_tiering_partition {

@@ -42,11 +42,11 @@ cmd_inventory_id(const struct cmd_stored_partition *p)
 }
 
 bool
-cmd_inventory_known(const struct cmd_inventory *v, const struct cmd_stored_topic *t)
+cmd_inventory_deleted(const struct cmd_inventory *v, const struct cmd_stored_topic *t)
 {
 	for (const struct cmd_stored_partition *p = t->partitions; p != NULL; p = p->next) {
 		const struct st_history *h = st_catalog_history(&v->session->catalog, t->id, p->index);
-		if (h != NULL && (h->fence > 0 || h->deleted_end > 0))
+		if (h != NULL && h->deleted_ms > 0)
 			return true;
 	}
 	return false;
@@ -148,7 +148,7 @@ add_entry(struct cmd_inventory *v, const struct rk_object_entry *e)
 			add_object(v, &k, e);
 		return;
 	}
-	v->foreign += strcmp(name, ST_REMOTE_OWNER) != 0;
+	v->foreign += strcmp(name, ST_REMOTE_OWNER) != 0 && !rk_str_has_prefix(rk_str_of(name), rk_lit(ST_REMOTE_CLAIMS));
 	if (v->overlapping == NULL && owner != NULL && owner > name && strchr(name, '/') > owner)
 		v->overlapping = cmd_inventory_text(v, "%s", e->key);
 }

@@ -55,8 +55,8 @@ struct st_remote_partition cmd_inventory_id(const struct cmd_stored_partition *)
 /* Zeroed memory that lives as long as the inventory. NULL: its limit is reached, and the command has failed. */
 void *cmd_inventory_alloc(struct cmd_inventory *, size_t bytes);
 const char *cmd_inventory_text(struct cmd_inventory *, const char *fmt, ...) rk_format(2, 3); /* printable */
-/* Whether brokers of this cluster have tiered the topic. The records of an unfinished restore do not count. */
-bool cmd_inventory_known(const struct cmd_inventory *, const struct cmd_stored_topic *);
+/* Whether a broker has recorded the topic's deletion. */
+bool cmd_inventory_deleted(const struct cmd_inventory *, const struct cmd_stored_topic *);
 
 /* --- inspect.c. These start operations; cmd_tier_drain waits for the results. */
 

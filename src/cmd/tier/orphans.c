@@ -1,21 +1,24 @@
 /* orphans.c - classifies the objects that the metadata does not refer to, and implements --remove-orphans. */
 #include "src/cmd/json_out.h"
 #include "src/cmd/tier/inventory.h"
+#include "src/config/config.h"
 #include "src/host/host.h"
 
 enum kind {
-	ORPHAN,     /* of a deleted topic, below the log start offset, or without a manifest */
+	ORPHAN,     /* of a deleted topic after the delay, below the log start offset, or without a manifest */
 	UNRECORDED, /* it may hold the only copy of a live partition's records */
-	UNKNOWN,    /* of a topic that this cluster never had */
+	UNKNOWN,    /* of a topic that this cluster lacks, without a record of its deletion */
 	KINDS
 };
 static const char *const kind_name[KINDS] = {"orphan", "unrecorded", "unknown"};
+
+enum { RECORD_ARENA = 1 << 20 };
 
 struct sweep {
 	struct cmd_inventory *inventory;
 	bool removes, dry_run, include_unknown;
 	int64_t before_ms; /* newer objects stay */
-	bool exists, known; /* the current topic */
+	bool exists, deleted; /* the current topic */
 	struct total {
 		int64_t objects, bytes;
 	} kept[KINDS], removed;
@@ -64,6 +67,35 @@ confirm_unrecorded(struct cmd_inventory *v, const struct cmd_stored_partition *p
 	return true;
 }
 
+/* The brokers may have another delay than --server-config, so they must have deleted the recorded segments too. */
+static bool
+delay_has_passed(const struct cmd_tier *s, const struct st_history *h)
+{
+	return h != NULL && h->deleted_ms > 0 && h->count == 0
+	    && rk_wall(host_env(s->world)) - h->deleted_ms >= s->conf->rookery_remote_topic_delete_delay_ms;
+}
+
+/* The brokers then finish the deletion, and remove the segment from their metadata. */
+static bool
+record_deletion(const struct sweep *w, const struct cmd_stored_segment *g)
+{
+	struct cmd_tier *s = w->inventory->session;
+	struct st_remote_record r = {.segment = g->segment};
+	struct kp_build batch;
+	struct rk_arena a;
+
+	if (!w->removes || w->dry_run || !w->include_unknown || g->modified_ms > w->before_ms)
+		return true;
+	r.segment.state = ST_DELETE_STARTED;
+	r.segment.event_ms = rk_wall(host_env(s->world));
+	rk_arena_init(&a, RECORD_ARENA);
+	kp_build_start(&batch, &a, 0, 0, r.segment.event_ms);
+	st_remote_record_add(&batch, &r);
+	bool ok = cmd_tier_write_metadata(s, &g->segment.partition, kp_build_end(&batch, -1, -1, -1, -1));
+	rk_arena_free(&a);
+	return ok;
+}
+
 static void
 sweep_partition(struct sweep *w, const struct cmd_stored_partition *p)
 {
@@ -74,7 +106,8 @@ sweep_partition(struct sweep *w, const struct cmd_stored_partition *p)
 	/* Lost metadata also raises the log start, so it counts only as far as deletions were recorded. */
 	int64_t log_start = status == NULL || h == NULL ? 0 : rk_min(status->log_start_offset, h->deleted_end);
 	/* Under an overlapping prefix, a mirror's objects have our topic ID and seem to have another name. */
-	bool known = w->known && (h == NULL || id.topic.len == 0 || rk_str_eq(h->partition.topic, id.topic));
+	bool known = (w->exists || w->deleted) && (h == NULL || id.topic.len == 0 || rk_str_eq(h->partition.topic, id.topic));
+	bool expired = !w->exists && delay_has_passed(s, h);
 	char key[ST_REMOTE_KEY];
 
 	for (struct cmd_stored_segment *g = p->segments; g != NULL && g->segment.start < log_start; g = g->next)
@@ -83,8 +116,11 @@ sweep_partition(struct sweep *w, const struct cmd_stored_partition *p)
 	if (!cmd_tier_drain(s) || !confirm_unrecorded(w->inventory, p))
 		return;
 	for (const struct cmd_stored_segment *g = p->segments; g != NULL; g = g->next) {
-		bool obsolete = !w->exists || g->bytes[ST_OBJECT_MANIFEST] < 0 || (g->described && g->segment.end <= log_start);
-		for (enum st_remote_object o = 0; o < ST_OBJECTS && g->confirmed && !is_recorded(s, g); o++) {
+		bool obsolete = expired || g->bytes[ST_OBJECT_MANIFEST] < 0 || (g->described && g->segment.end <= log_start);
+		bool stranded = !w->exists && !w->deleted && is_recorded(s, g); /* no broker deletes it */
+		if (stranded && !record_deletion(w, g))
+			return;
+		for (enum st_remote_object o = 0; o < ST_OBJECTS && (stranded || (g->confirmed && !is_recorded(s, g))); o++) {
 			st_remote_key(s->remote, &g->segment, o, key);
 			if (g->bytes[o] >= 0)
 				handle(w, !known ? UNKNOWN : obsolete ? ORPHAN : UNRECORDED, key + strlen(s->prefix), g->bytes[o],
@@ -92,7 +128,7 @@ sweep_partition(struct sweep *w, const struct cmd_stored_partition *p)
 		}
 	}
 	st_remote_descriptor_name(&id, key);
-	if (!w->exists && p->descriptor_bytes >= 0)
+	if (!w->exists && p->descriptor_bytes >= 0 && (expired || !known))
 		handle(w, known ? ORPHAN : UNKNOWN, key, p->descriptor_bytes, p->descriptor_ms);
 }
 
@@ -108,7 +144,7 @@ sweep(struct sweep *w)
 		w->exists = cmd_tier_status(&s->tiering, &first) != NULL;
 		if (!w->exists && !cmd_tier_topic_exists(s, t->id, &w->exists))
 			break;
-		w->known = w->exists || cmd_inventory_known(w->inventory, t);
+		w->deleted = !w->exists && cmd_inventory_deleted(w->inventory, t);
 		for (const struct cmd_stored_partition *p = t->partitions; p != NULL; p = p->next)
 			sweep_partition(w, p);
 		if (!w->removes && !cmd_out_json() && w->kept[UNKNOWN].objects > unknown)
@@ -130,7 +166,7 @@ print_kept(const struct sweep *w)
 	print_total("Orphans", w->kept[ORPHAN],
 	    w->removes ? " They are newer than --min-age, and were kept." : " Delete them with --remove-orphans.");
 	print_total("Unrecorded objects", w->kept[UNRECORDED], " They are kept until the log start offset has passed them.");
-	print_total("Objects of topics that this cluster never had", w->kept[UNKNOWN], w->include_unknown
+	print_total("Objects of topics that this cluster lacks", w->kept[UNKNOWN], w->include_unknown
 	    ? " They are newer than --min-age, and were kept." : " See --restore and --include-unknown.");
 	if (!cmd_out_json() && w->inventory->foreign > 0)
 		printf("Other objects under the key prefix: %" PRIu64 ". They are ignored.\n", w->inventory->foreign);
@@ -154,13 +190,14 @@ static bool
 may_remove(const struct sweep *w)
 {
 	struct cmd_tier *s = w->inventory->session;
+	char text[CMD_TIER_WHY];
+	bool owns;
 
-	if (!cmd_tier_read_owner(s))
+	if (!cmd_tier_owns(s, &owns))
 		return false;
-	if (strcmp(s->owner, s->cluster_id) != 0)
-		return cmd_tier_fail(s, "nothing was removed, because %s" ST_REMOTE_OWNER " names %s, and this cluster is %s. Run "
-		    "the command against the cluster that owns the key prefix.", s->prefix,
-		    s->owner[0] == '\0' ? "no cluster" : s->owner, s->cluster_id);
+	if (!owns)
+		return cmd_tier_fail(s, "nothing was removed, because the key prefix \"%s\" belongs to %s. Run the command against "
+		    "the cluster that owns it.", s->prefix, cmd_tier_other_owner(s, text));
 	if (w->include_unknown && w->inventory->overlapping != NULL)
 		return cmd_tier_fail(s, "nothing was removed, because %s shows that another cluster's key prefix begins with ours. "
 		    "The unknown topics may be that cluster's; omit --include-unknown.", w->inventory->overlapping);

@@ -9,23 +9,41 @@ struct restore {
 	struct cmd_inventory inventory;
 	struct cmd_plan *plans;
 	uint32_t accepted, existing, refused;
+	bool owns; /* the key prefix */
 };
 
 static bool
-cluster_ready(struct cmd_tier *s)
+cluster_ready(struct restore *r, struct cmd_tier *s)
 {
+	char text[CMD_TIER_WHY];
+
 	for (uint32_t i = 0; i < s->tiering.broker_count; i++)
 		if (s->tiering.brokers[i].err != RK_OK)
 			return cmd_tier_fail(s, "all brokers must be reachable and run rookery with remote storage. Broker %d: %s",
 			    s->tiering.brokers[i].id, s->tiering.brokers[i].problem);
-	if (s->owner[0] == '\0' || strcmp(s->owner, s->cluster_id) == 0 || cmd_given(s->args, "take-ownership")
-	    || cmd_given(s->args, "dry-run"))
+	if (!cmd_tier_owns(s, &r->owns))
+		return false;
+	if (r->owns || s->owner[0] == '\0' || cmd_given(s->args, "take-ownership") || cmd_given(s->args, "dry-run"))
 		return true;
-	return cmd_tier_fail(s, "the key prefix belongs to cluster %s. Make sure that it is shut down for good, and add "
-	    "--take-ownership. --dry-run shows what would be restored.", s->owner);
+	return cmd_tier_fail(s, "the key prefix belongs to %s. Make sure that it is shut down for good, and add "
+	    "--take-ownership. --dry-run shows what would be restored.", cmd_tier_other_owner(s, text));
 }
 
 /* --- Planning */
+
+/* Whether the brokers have yet to begin deleting the objects of a deleted topic. */
+static bool
+is_whole(const struct cmd_inventory *v, const struct cmd_stored_topic *t)
+{
+	for (const struct cmd_stored_partition *p = t->partitions; p != NULL; p = p->next) {
+		const struct st_history *h = st_catalog_history(&v->session->catalog, t->id, p->index);
+		if (h == NULL || p->segments == NULL)
+			continue;
+		if (h->count == 0 || h->deleted_end > rk_max(p->log_start, 0))
+			return false;
+	}
+	return true;
+}
 
 static bool
 select_topics(struct restore *r)
@@ -39,11 +57,13 @@ select_topics(struct restore *r)
 		if (plan == NULL || !cmd_tier_topic_exists(v->session, t->id, &plan->exists))
 			return false;
 		plan->topic = t;
-		/* Brokers would resume the deletion as soon as the segments were recorded. */
-		bool deleted = !plan->exists && cmd_inventory_known(v, t);
+		bool deleted = !plan->exists && cmd_inventory_deleted(v, t);
+		if (deleted && is_whole(v, t) && cmd_given(v->session->args, "topic-id"))
+			deleted = false;
 		if (deleted || cmd_plan_empty(plan)) {
 			printf("Topic %s with the ID %s is skipped: %s.\n", t->name.at, rk_uuid_text(t->id, id),
-			    deleted ? "it was deleted in this cluster" : "it has no complete segment");
+			    !deleted ? "it has no complete segment" : !is_whole(v, t) ? "it was deleted in this cluster"
+			    : "it was deleted in this cluster; --topic-id brings it back");
 			continue;
 		}
 		*tail = plan;
@@ -132,21 +152,6 @@ validate(struct restore *r)
 
 /* --- Changes */
 
-static bool
-take_ownership(struct cmd_tier *s)
-{
-	if (strcmp(s->owner, s->cluster_id) == 0)
-		return true;
-	if (cmd_tier_begin(s))
-		st_remote_put(s->remote, ST_REMOTE_OWNER, rk_str_of(s->cluster_id), cmd_tier_changed, s);
-	if (!cmd_tier_drain(s) || !cmd_tier_read_owner(s))
-		return false;
-	if (strcmp(s->owner, s->cluster_id) != 0)
-		return cmd_tier_fail(s, "cluster %s has taken the key prefix at the same time", s->owner);
-	puts("This cluster now owns the key prefix.");
-	return true;
-}
-
 static void
 add_record(struct kp_build *batch, const struct st_remote_segment *s, enum st_remote_state state, int64_t log_start)
 {
@@ -186,9 +191,15 @@ record_partition(struct cmd_tier *s, const struct cmd_plan_partition *p)
 static bool
 create(struct cmd_tier *s, struct cmd_plan *plan)
 {
-	for (uint32_t i = 0; i < plan->count; i++)
+	for (uint32_t i = 0; i < plan->count; i++) {
+		const struct st_remote_partition id = cmd_inventory_id(plan->partitions[i].stored);
+		const struct st_history *h = st_catalog_history(&s->catalog, id.topic_id, id.index);
+		if (h != NULL && h->deleted_ms > 0
+		    && !cmd_tier_write_mark(s, &id, (struct rk_uuid){{0}}, (struct st_remote_stamp){.mark = ST_MARK_RESTORED}))
+			return false;
 		if (!record_partition(s, &plan->partitions[i]))
 			return false;
+	}
 	plan->request.validate_only = false;
 	return cmd_tier_retry(s, "creating a topic", send_request, plan) && (plan->accepted
 	    || cmd_tier_fail(s, "creating the topic %s failed: %s", plan->topic->name.at, s->client.why));
@@ -224,7 +235,7 @@ static bool
 execute(struct restore *r)
 {
 	struct cmd_tier *s = r->inventory.session;
-	bool ok = r->accepted + r->existing == 0 || take_ownership(s);
+	bool ok = true;
 	uint32_t created = 0;
 
 	for (struct cmd_plan *plan = r->plans; plan != NULL && ok; plan = plan->next) {
@@ -243,10 +254,10 @@ cmd_tier_restore(struct cmd_tier *s)
 	struct restore r = {0};
 	bool dry_run = cmd_given(s->args, "dry-run");
 
-	if (!cluster_ready(s))
+	if (!cluster_ready(&r, s))
 		return 1;
 	bool ok = cmd_inventory_load(&r.inventory, s) && select_topics(&r) && cmd_plan_build(&r.inventory, r.plans)
-	    && validate(&r) && (dry_run || execute(&r));
+	    && validate(&r) && (r.owns || r.accepted + r.existing == 0 || cmd_tier_take_over(s)) && (dry_run || execute(&r));
 	if (ok)
 		printf("Topics %srestored: %u. Already present: %u. Refused: %u.\n", dry_run ? "that would be " : "", r.accepted,
 		    r.existing, r.refused);

@@ -51,7 +51,7 @@ cmd_tier_selected(const struct cmd_tier *s, struct rk_str name, struct rk_uuid i
 
 	for (uint32_t i = 0; !listed && cmd_nth(s->args, "topic-id", i) != NULL; i++)
 		listed = rk_uuid_parse(rk_str_of(cmd_nth(s->args, "topic-id", i)), &given) && rk_uuid_eq(given, id);
-	return listed && (s->topics == NULL || cmd_regex_is(s->topics, name));
+	return s->selects_all || (listed && (s->topics == NULL || cmd_regex_is(s->topics, name)));
 }
 
 /* --- The cluster */
@@ -166,26 +166,6 @@ cmd_tier_drain(struct cmd_tier *s)
 	while (s->pending > 0)
 		host_round(s->world, -1);
 	return !s->failed;
-}
-
-static void
-on_owner(void *arg, struct st_remote_result *r)
-{
-	struct cmd_tier *s = arg;
-
-	s->owner[0] = '\0';
-	if (cmd_tier_end(s, r))
-		rk_mask_unprintable(rk_str_copy(s->owner, sizeof s->owner, rk_str_trim(r->bytes)));
-	else if (r->cause != RK_OBJECT_MISSING)
-		cmd_tier_fail(s, "cannot read from %s: %s", s->store, r->why);
-}
-
-bool
-cmd_tier_read_owner(struct cmd_tier *s)
-{
-	if (cmd_tier_begin(s))
-		st_remote_get(s->remote, ST_REMOTE_OWNER, on_owner, s);
-	return cmd_tier_drain(s);
 }
 
 /* --- Opening and closing */

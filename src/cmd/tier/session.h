@@ -5,13 +5,14 @@
 #define CMD_TIER_SESSION_H
 #include "src/cmd/client/tiering.h"
 #include "storage/remote/catalog.h"
-#include "storage/remote/remote.h"
+#include "storage/remote/claims.h"
 
 enum { CMD_TIER_ID_MAX = 128, CMD_TIER_WHY = 2048 };
 
 struct cmd_tier {
 	const struct cmd_args *args;
 	struct cmd_regex *topics; /* NULL: all */
+	bool selects_all;         /* despite the options */
 	int64_t timeout_ms;
 	bool failed; /* the command ends */
 
@@ -26,6 +27,7 @@ struct cmd_tier {
 	struct st_remote *remote;
 	const char *store, *prefix;
 	char owner[CMD_TIER_ID_MAX]; /* printable; empty: none */
+	struct st_ownership ownership;
 	uint32_t pending;            /* operations on the store */
 	uint64_t started;
 	int64_t progress_ms;
@@ -59,7 +61,16 @@ rk_must_use bool cmd_tier_begin(struct cmd_tier *); /* waits for room */
 bool cmd_tier_end(struct cmd_tier *, const struct st_remote_result *);
 st_remote_done cmd_tier_changed;                   /* ends a put or a deletion; arg is the session */
 rk_must_use bool cmd_tier_drain(struct cmd_tier *); /* waits for all operations, also after a failure */
+
+/* --- ownership.c, takeover.c */
+
 rk_must_use bool cmd_tier_read_owner(struct cmd_tier *);
+rk_must_use bool cmd_tier_owns(struct cmd_tier *, bool *owns); /* also updates tiering and the catalog */
+const char *cmd_tier_other_owner(const struct cmd_tier *, char to[CMD_TIER_WHY]); /* for messages, if it does not */
+rk_must_use bool cmd_tier_write_mark(struct cmd_tier *, const struct st_remote_partition *, struct rk_uuid segment,
+    struct st_remote_stamp);
+rk_must_use bool cmd_tier_report_takeover(struct cmd_tier *, bool *loses);
+rk_must_use bool cmd_tier_take_over(struct cmd_tier *); /* after that report; obeys --dry-run and --accept-loss */
 
 /* --- The actions return the exit status. */
 int cmd_tier_describe(struct cmd_tier *);
@@ -67,4 +78,5 @@ int cmd_tier_check(struct cmd_tier *);
 int cmd_tier_remove_orphans(struct cmd_tier *);
 int cmd_tier_restore(struct cmd_tier *);
 int cmd_tier_restore_partition(struct cmd_tier *);
+int cmd_tier_take_ownership(struct cmd_tier *);
 #endif

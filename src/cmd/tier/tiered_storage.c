@@ -7,7 +7,8 @@ enum { TIMEOUT_MAX_S = 86400 };
 static const struct cmd_opt opts[] = {
     {"accept-loss", CMD_FLAG, 0, 0, 0, NULL, NULL,
 	"With --restore: also restore topics with missing or damaged objects, or with records older than retention.ms. With "
-	"--partition, also remove the records that have replaced the history."},
+	"--partition, also remove the records that have replaced the history. With --take-ownership: accept the listed "
+	"losses."},
     {"bootstrap-server", CMD_TEXT, CMD_REQUIRED, 0, 0, "server to connect to", NULL, "Brokers: host:port,..."},
     {"check", CMD_FLAG, 0, 0, 0, NULL, NULL,
 	"Compare the object store with the cluster's metadata, and list missing, damaged and orphaned objects."},
@@ -18,10 +19,10 @@ static const struct cmd_opt opts[] = {
     {"describe", CMD_FLAG, 0, 0, 0, NULL, NULL,
 	"Show each tiered partition's offsets, local and remote size, and copy lag."},
     {"dry-run", CMD_FLAG, 0, 0, 0, NULL, NULL,
-	"With --remove-orphans or --restore: show what would happen, and change nothing."},
+	"With --remove-orphans, --restore or --take-ownership: show what would happen, and change nothing."},
     {"include-unknown", CMD_FLAG, 0, 0, 0, NULL, NULL,
-	"With --remove-orphans, and --topics or --topic-id: also delete topics that this cluster never had. They can then "
-	"no longer be restored."},
+	"With --remove-orphans, and --topics or --topic-id: also delete topics that this cluster lacks, although it has "
+	"not recorded their deletion. They can then no longer be restored."},
     CMD_JSON_OPTION_WITH("--describe or --check"),
     {"min-age", CMD_INT, 0, 0, 0, "seconds", "3600", "With --remove-orphans: keep objects that are newer than this."},
     {"partition", CMD_INT, 0, 0, 0, "index", NULL,
@@ -35,7 +36,8 @@ static const struct cmd_opt opts[] = {
     {"server-config", CMD_TEXT, 0, 0, 0, "file", NULL,
 	"A broker's server.properties, for the object store's settings. Required except with --describe."},
     {"take-ownership", CMD_FLAG, 0, 0, 0, NULL, NULL,
-	"With --restore: take the whole key prefix from the cluster that wrote it, which must be shut down."},
+	"Alone or with --restore: take the whole key prefix from the cluster, or the copy of this cluster, that owns it. The "
+	"owner must be shut down."},
     {"timeout", CMD_INT, 0, 0, 0, "seconds", "60", "How long each step may wait for the cluster."},
     {"topic-id", CMD_TEXT, CMD_REPEAT, 0, 0, "id", NULL, "Only the topic with this ID."},
     {"topics", CMD_TEXT, 0, 0, 0, "patterns", NULL,
@@ -55,6 +57,7 @@ static const struct action {
     {"partition", cmd_tier_restore_partition, " restore server-config dry-run accept-loss "},
     {"restore", cmd_tier_restore,
 	" server-config dry-run take-ownership accept-loss config delete-config replication-factor "},
+    {"take-ownership", cmd_tier_take_ownership, " server-config dry-run accept-loss "},
 };
 
 static int
@@ -113,7 +116,8 @@ run(struct cmd_args *a)
 	while (action < actions + rk_countof(actions) && !cmd_given(a, action->name))
 		action++;
 	if (action == actions + rk_countof(actions))
-		return cmd_usage(a, "Command must include exactly one action: --describe, --check, --remove-orphans or --restore.");
+		return cmd_usage(a, "Command must include exactly one action: --describe, --check, --remove-orphans, --restore or "
+		    "--take-ownership.");
 	if (check_options(a, action) != 0 || check_values(a) != 0)
 		return 1;
 	if (cmd_given(a, "topics") && (s.topics = cmd_regex_topics(cmd_text(a, "topics"), why, sizeof why)) == NULL)

@@ -68,6 +68,16 @@ node_quorum_applied(const struct node *n)
 	return n->quorum->applied;
 }
 
+struct rk_str
+node_quorum_read(const struct node *n, int64_t offset, uint32_t max_bytes, struct rk_arena *a)
+{
+	const struct node_quorum *q = n->quorum;
+	struct rk_str got;
+
+	offset = rk_max(offset, st_mlog_info(q->log)->start);
+	return st_mlog_read(q->log, offset, q->applied, max_bytes, a, &got) == RK_OK ? got : rk_lit("");
+}
+
 int64_t
 node_quorum_end(const struct node *n)
 {

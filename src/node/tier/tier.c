@@ -4,6 +4,7 @@
 #include "src/core/broker.h"
 #include "src/node/controller/controller.h"
 #include "src/node/inside.h"
+#include "src/node/quorum/quorum.h"
 #include "src/tier/tier.h"
 #include "storage/remote/remote.h"
 
@@ -96,6 +97,12 @@ cancel(struct tier_transport *transport, struct tier_call *c)
 	c->pending = NULL;
 }
 
+static struct rk_str
+read_metadata(struct tier_transport *transport, int64_t offset, uint32_t max_bytes, struct rk_arena *a)
+{
+	return node_quorum_read(rk_of(transport, struct node_tier, transport)->node, offset, max_bytes, a);
+}
+
 bool
 node_tier_open(struct node *n)
 {
@@ -105,7 +112,7 @@ node_tier_open(struct node *n)
 	if (remote == NULL)
 		return false;
 	n->tier = rk_new(struct node_tier);
-	*n->tier = (struct node_tier){ .transport = { start, cancel }, .node = n };
+	*n->tier = (struct node_tier){ .transport = { start, cancel, read_metadata }, .node = n };
 	n->shared.tier = tier_new(n->core, remote, &n->tier->transport, n->cluster_id);
 	return true;
 }
@@ -115,6 +122,10 @@ node_tier_on_record(struct node *n, int16_t type, const void *record)
 {
 	if (n->tier == NULL)
 		return;
+	if (type == KP_REMOVE_TOPIC_RECORD)
+		tier_topic_removed(n->shared.tier, ((const struct kp_remove_topic_record *)record)->topic_id);
+	if (type == KP_TOPIC_RECORD || type == KP_REMOVE_TOPIC_RECORD || type == KP_CONFIG_RECORD)
+		tier_metadata_changed(n->shared.tier);
 	if (type == KP_PARTITION_RECORD)
 		tier_leaders_changed(n->shared.tier, &((const struct kp_partition_record *)record)->topic_id);
 	else if (type == KP_PARTITION_CHANGE_RECORD)
@@ -126,8 +137,10 @@ node_tier_on_record(struct node *n, int16_t type, const void *record)
 void
 node_tier_on_snapshot(struct node *n)
 {
-	if (n->tier != NULL)
-		tier_leaders_changed(n->shared.tier, NULL);
+	if (n->tier == NULL)
+		return;
+	tier_metadata_changed(n->shared.tier);
+	tier_leaders_changed(n->shared.tier, NULL);
 }
 
 void

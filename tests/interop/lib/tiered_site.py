@@ -15,6 +15,7 @@ def settings(store):
     Path(store).mkdir(parents=True, exist_ok=True)
     return ["remote.log.storage.system.enable=true", f"rsm.config.storage.root={store}", "rsm.config.key.prefix=p/",
             "remote.log.manager.task.interval.ms=100", "remote.log.manager.task.retry.backoff.ms=50",
+            "rookery.remote.topic.delete.delay.ms=0",
             "rlmm.config.remote.log.metadata.topic.num.partitions=3"]
 
 

@@ -1,0 +1,237 @@
+/* ownership.c - whether this cluster owns the key prefix, and --take-ownership (doc/internals/tiering.md#ownership). */
+#include "base/formats/escape.h"
+#include "src/cmd/tier/inventory.h"
+#include "src/config/config.h"
+#include "src/host/host.h"
+
+enum { WAIT_INTERVALS = 2, WAIT_MARGIN_MS = 2000, POLLS = 10, DESCRIBE_MS = 15000, RECORD_ARENA = 1 << 20 };
+
+static void
+on_ownership(void *arg, struct st_remote_result *r)
+{
+	struct cmd_tier *s = arg;
+
+	if (!cmd_tier_end(s, r) && r->cause != RK_OBJECT_MISSING)
+		cmd_tier_fail(s, "cannot read from %s: %s", s->store, r->why);
+}
+
+static bool
+read_claims(struct cmd_tier *s, const char *cluster_id, struct st_ownership *to)
+{
+	if (cmd_tier_begin(s))
+		st_remote_read_ownership(s->remote, cluster_id, to, on_ownership, s);
+	return cmd_tier_drain(s);
+}
+
+bool
+cmd_tier_read_owner(struct cmd_tier *s)
+{
+	if (!read_claims(s, s->cluster_id, &s->ownership))
+		return false;
+	rk_mask_unprintable(rk_str_copy(s->owner, sizeof s->owner, rk_str_of(s->ownership.owner)));
+	return true;
+}
+
+/* --- What the brokers have found */
+
+/* After a start, brokers wait for two task intervals, and they read the claims once in each. */
+static bool
+await_brokers(struct cmd_tier *s, const char *doing, cmd_tier_attempt *attempt)
+{
+	int64_t timeout_ms = s->timeout_ms;
+
+	s->timeout_ms += (WAIT_INTERVALS + 1) * s->conf->remote_log_manager_task_interval_ms;
+	bool ok = cmd_tier_retry(s, doing, attempt, NULL);
+	s->timeout_ms = timeout_ms;
+	return ok;
+}
+
+static bool
+not_yet(struct cmd_tier *s, const struct cmd_tiering_broker *b)
+{
+	return cmd_client_fail(&s->client, RK_LEADER_NOT_AVAILABLE, "broker %d does not own the key prefix yet. %s", b->id,
+	    b->problem != NULL ? b->problem : "It is starting.");
+}
+
+static bool
+all_decided(struct cmd_tier *s, void *arg)
+{
+	(void)arg;
+	if (!cmd_tiering_collect(&s->tiering, &s->client, DESCRIBE_MS))
+		return false;
+	for (const struct cmd_tiering_broker *b = s->tiering.brokers; b < s->tiering.brokers + s->tiering.broker_count; b++)
+		if (b->store != NULL && b->ownership == 0 && !b->other_owner)
+			return not_yet(s, b);
+	return true;
+}
+
+static bool
+all_own(struct cmd_tier *s, void *arg)
+{
+	if (!all_decided(s, arg))
+		return false;
+	for (const struct cmd_tiering_broker *b = s->tiering.brokers; b < s->tiering.brokers + s->tiering.broker_count; b++)
+		if (b->other_owner)
+			return not_yet(s, b);
+	return true;
+}
+
+/* A broker's report may be a task interval old, so the claim is checked too. Older brokers make no claims. */
+bool
+cmd_tier_owns(struct cmd_tier *s, bool *owns)
+{
+	bool confirmed = false;
+
+	if (!await_brokers(s, "waiting for the brokers to read the key prefix's owner", all_decided) || !cmd_tier_read_owner(s)
+	    || !cmd_tier_read_metadata(s))
+		return false;
+	for (uint32_t i = 0; i < s->tiering.broker_count; i++)
+		confirmed |= s->tiering.brokers[i].ownership == 1;
+	*owns = strcmp(s->owner, s->cluster_id) == 0
+	    && (s->ownership.firm.generation == 0 || (confirmed && st_catalog_has_claim(&s->catalog, s->ownership.firm.token)));
+	return true;
+}
+
+const char *
+cmd_tier_other_owner(const struct cmd_tier *s, char to[CMD_TIER_WHY])
+{
+	if (s->owner[0] == '\0')
+		return "no cluster";
+	if (strcmp(s->owner, s->cluster_id) == 0)
+		return "another copy, or a later state, of this cluster";
+	snprintf(to, CMD_TIER_WHY, "cluster %s", s->owner);
+	return to;
+}
+
+/* --- Taking it */
+
+bool
+cmd_tier_write_mark(struct cmd_tier *s, const struct st_remote_partition *p, struct rk_uuid id,
+    struct st_remote_stamp stamp)
+{
+	struct st_remote_record r = {.segment = {.partition = *p, .id = id, .custom = RK_STR_NULL,
+	    .state = ST_DELETE_FINISHED, .event_ms = rk_wall(host_env(s->world))}, .stamp = stamp};
+	struct kp_build batch;
+	struct rk_arena a;
+
+	rk_arena_init(&a, RECORD_ARENA);
+	kp_build_start(&batch, &a, 0, 0, r.segment.event_ms);
+	st_remote_record_add(&batch, &r);
+	bool ok = cmd_tier_write_metadata(s, p, kp_build_end(&batch, -1, -1, -1, -1));
+	rk_arena_free(&a);
+	return ok;
+}
+
+static bool
+put_claim(struct cmd_tier *s, const char *cluster_id, const struct st_claim *claim)
+{
+	if (cmd_tier_begin(s))
+		st_remote_put_claim(s->remote, cluster_id, claim, cmd_tier_changed, s);
+	return cmd_tier_drain(s);
+}
+
+/* An owner that runs responds to a tentative claim with a firm one. */
+static bool
+owner_is_stopped(struct cmd_tier *s)
+{
+	int64_t wait_ms = WAIT_INTERVALS * s->conf->remote_log_manager_task_interval_ms + WAIT_MARGIN_MS;
+	const struct timespec pause = {wait_ms / POLLS / 1000, wait_ms / POLLS % 1000 * 1000000};
+	struct st_ownership before, now;
+
+	if (!read_claims(s, s->ownership.owner, &before))
+		return false;
+	if (before.firm.generation == 0) {
+		cmd_say("The owner has made no claim, so this command cannot tell whether it is running.");
+		return true;
+	}
+	cmd_say("Waiting %" PRId64 " s to see whether the owner is running.", (wait_ms + 999) / 1000);
+	const struct st_claim tentative = {before.generation + 1, rk_env_uuid(host_env(s->world)), 0, 0, false};
+	if (!put_claim(s, s->ownership.owner, &tentative))
+		return false;
+	for (int i = 0; i < POLLS; i++) {
+		nanosleep(&pause, NULL);
+		if (!read_claims(s, s->ownership.owner, &now))
+			return false;
+		if (!rk_uuid_eq(now.firm.token, before.firm.token))
+			return cmd_tier_fail(s, "the owner of the key prefix is running, and keeps it. Stop all its brokers first.");
+	}
+	return true;
+}
+
+/* Offsets of the cluster metadata that was lost must not void this cluster's records. */
+static bool
+rewind_fences(struct cmd_tier *s)
+{
+	const struct rk_map *histories = &s->catalog.histories;
+
+	for (struct rk_node *n = rk_map_walk(histories, NULL); n != NULL; n = rk_map_walk(histories, n)) {
+		const struct st_history *h = rk_of(n, struct st_history, node);
+		if (h->fence > 1 && !cmd_tier_write_mark(s, &h->partition, (struct rk_uuid){{0}},
+		    (struct st_remote_stamp){.mark = ST_MARK_REWOUND}))
+			return false;
+	}
+	return true;
+}
+
+/* Where the store has no claim for this cluster ID, the brokers make the first. */
+static bool
+claim(struct cmd_tier *s)
+{
+	const struct st_remote_partition claims = st_catalog_claims_partition(&s->catalog);
+
+	if (!rewind_fences(s) || !cmd_tier_read_owner(s))
+		return false;
+	if (strcmp(s->owner, s->cluster_id) != 0 && cmd_tier_begin(s))
+		st_remote_put(s->remote, ST_REMOTE_OWNER, rk_str_of(s->cluster_id), cmd_tier_changed, s);
+	if (!cmd_tier_drain(s) || s->ownership.generation == 0)
+		return !s->failed;
+	const struct st_claim firm = {s->ownership.generation + 1, rk_env_uuid(host_env(s->world)), 0, 0, true};
+	return cmd_tier_write_mark(s, &claims, firm.token,
+	    (struct st_remote_stamp){.untiered = true, .mark = ST_MARK_CLAIM, .generation = firm.generation})
+	    && put_claim(s, s->cluster_id, &firm);
+}
+
+bool
+cmd_tier_take_over(struct cmd_tier *s)
+{
+	bool dry_run = cmd_given(s->args, "dry-run"), owns, loses;
+	char text[CMD_TIER_WHY];
+
+	if (!cmd_tier_report_takeover(s, &loses))
+		return false;
+	if (loses && !cmd_given(s->args, "accept-loss"))
+		return cmd_tier_fail(s, "this cluster did not take the key prefix. Fix the losses above, or add --accept-loss.");
+	if (dry_run)
+		return true;
+	/* A restore is documented to stop a former cluster that has another ID. */
+	bool waits = !cmd_given(s->args, "restore") || strcmp(s->owner, s->cluster_id) == 0;
+	if ((waits && !owner_is_stopped(s)) || !claim(s) || !await_brokers(s, "waiting for the brokers", all_own)
+	    || !cmd_tier_owns(s, &owns))
+		return false;
+	if (!owns)
+		return cmd_tier_fail(s, "%s has taken the key prefix at the same time", cmd_tier_other_owner(s, text));
+	puts("This cluster now owns the key prefix.");
+	return true;
+}
+
+int
+cmd_tier_take_ownership(struct cmd_tier *s)
+{
+	char text[CMD_TIER_WHY];
+	bool owns;
+
+	if (cmd_given(s->args, "topics") || cmd_given(s->args, "topic-id"))
+		return cmd_fail(s->args, "--take-ownership takes the whole key prefix, so topics cannot be selected");
+	if (!cmd_tier_owns(s, &owns))
+		return 1;
+	if (owns) {
+		puts("This cluster already owns the key prefix.");
+		return 0;
+	}
+	printf("The key prefix belongs to %s.\n", cmd_tier_other_owner(s, text));
+	if (!cmd_tier_take_over(s))
+		return 1;
+	if (cmd_given(s->args, "dry-run"))
+		puts("This cluster would take the key prefix, unless its owner is running.");
+	return 0;
+}

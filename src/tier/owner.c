@@ -1,0 +1,441 @@
+/* owner.c - decides whether this cluster may change the key prefix (doc/internals/tiering.md#ownership).
+ *
+ * A copy of a cluster has its cluster ID, but not what the original has written since the copy was made. So the owner
+ * keeps renewing its claim: it records a random token in __remote_log_metadata, and then stores it. The prefix belongs
+ * to the cluster that has the record of the last firm claim. Reading the claims every task interval also shows whether
+ * the store is available. */
+#include "base/formats/escape.h"
+#include "src/core/broker.h"
+#include "src/tier/owner.h"
+
+enum { OWNER_SHOWN = 64, WAIT_INTERVALS = 2 };
+
+struct tier_claimant {
+	struct tier *tier;
+	struct st_remote_op *op; /* at most one of these two is pending */
+	struct tier_write *writing;
+	struct rk_timer timer;
+	struct st_ownership seen;
+	struct st_claim pending;  /* recorded, and perhaps not stored yet */
+	struct rk_uuid accepted;  /* the last firm claim that was found to be this cluster's */
+	int64_t accepted_ms;
+	int64_t waiting_since_ms; /* for an objection to this cluster's tentative claim; 0: there is none */
+	int64_t broker_epoch;     /* this process's first */
+	int64_t changed_offset;   /* the metadata has no change of a topic or config after it; -1: not taken yet */
+	bool segments_changed;    /* one was copied since accepted_ms */
+	bool incumbent;           /* this process has been an owner, so it was not started from a copy */
+	bool refused;             /* it has found another owner */
+	bool periodic;            /* a task interval has begun since the last successful probe */
+	bool announced;           /* the log says that the store is available */
+};
+
+enum verdict { OURS, OTHER_COPY, ROLLED_BACK, AHEAD };
+
+static int64_t
+interval_ms(const struct tier *t)
+{
+	return t->conf->remote_log_manager_task_interval_ms;
+}
+
+static void
+probe_soon(struct tier_claimant *c)
+{
+	tier_arm(c->tier, &c->timer, rk_min(interval_ms(c->tier), TIER_SOON_MS));
+}
+
+/* --- Whose claim it is */
+
+/* The CRC of the metadata batch before the offset, which covers the batch's timestamp. 0: the log lacks it. */
+static uint32_t
+metadata_crc(const struct tier *t, int64_t offset)
+{
+	struct rk_arena a;
+
+	rk_arena_init(&a, TIER_ARENA_MAX);
+	struct rk_str batch = t->transport->read_metadata(t->transport, offset - 1, 1, &a);
+	uint32_t crc = batch.len >= KP_BATCH_HEAD && kp_batch_base(batch.at) < offset ? kp_batch_crc(batch.at) : 0;
+	rk_arena_free(&a);
+	return crc;
+}
+
+/* If __remote_log_metadata has lost the claim together with all earlier ones, the cluster metadata decides alone. */
+static enum verdict
+judge(const struct tier_claimant *c, const struct st_claim *claim)
+{
+	const struct tier *t = c->tier;
+
+	if (claim->generation == 0)
+		return OURS;
+	bool ahead = claim->metadata_offset > tier_metadata_offset(t);
+	uint32_t crc = ahead || claim->metadata_crc == 0 ? 0 : metadata_crc(t, claim->metadata_offset);
+	if (!st_catalog_has_claim(&t->catalog, claim->token) && !rk_uuid_eq(claim->token, c->accepted))
+		return crc != 0 && crc == claim->metadata_crc && st_catalog_first_claim(&t->catalog) > claim->generation
+		    ? OURS : OTHER_COPY;
+	if (crc != 0 && crc != claim->metadata_crc)
+		return ROLLED_BACK;
+	return ahead && !c->incumbent ? AHEAD : OURS;
+}
+
+bool
+tier_owns(const struct tier *t, const struct st_ownership *o)
+{
+	return t->claimant->incumbent && strcmp(o->owner, t->cluster_id) == 0 && o->firm.generation > 0
+	    && judge(t->claimant, &o->firm) == OURS;
+}
+
+/* A tentative claim concerns only a process that is starting. */
+static enum verdict
+judge_seen(const struct tier_claimant *c)
+{
+	enum verdict v = judge(c, &c->seen.firm);
+
+	return v != OURS || c->incumbent ? v : judge(c, &c->seen.tentative);
+}
+
+/* --- Claiming */
+
+static void
+record(struct tier_claimant *c, enum st_remote_mark mark, const struct st_claim *claim, tier_written *done)
+{
+	const struct st_remote_segment *s = &(struct st_remote_segment){ .id = claim->token,
+		.partition = st_catalog_claims_partition(&c->tier->catalog) };
+
+	tier_write_stamped(c->tier, &c->writing, &s, 1, ST_DELETE_FINISHED,
+	    (struct st_remote_stamp){ .untiered = true, .mark = mark, .generation = claim->generation }, done, c);
+}
+
+static void
+store_failed(struct tier *t, const struct st_remote_result *result)
+{
+	tier_report(t, NULL, result->cause, "Remote storage %s is unavailable (%s). Segments stay on the local disk until "
+	    "it is back.", t->env->objects->name, result->why);
+}
+
+/* Another cluster may have claimed the prefix at the same time, so only reading it back counts. */
+static void
+on_stored(void *arg, struct st_remote_result *result)
+{
+	struct tier_claimant *c = arg;
+
+	c->op = NULL;
+	if (result->cause != RK_OBJECT_OK)
+		store_failed(c->tier, result);
+	else
+		tier_arm(c->tier, &c->timer, 1);
+}
+
+static void
+store_claim(void *arg, bool recorded)
+{
+	struct tier_claimant *c = arg;
+
+	if (recorded && st_catalog_has_claim(&c->tier->catalog, c->pending.token))
+		c->op = st_remote_put_claim(c->tier->remote, c->tier->cluster_id, &c->pending, on_stored, c);
+	else
+		probe_soon(c);
+}
+
+/* A store that denies writes must not cost a record for each attempt. */
+static void
+make_claim(struct tier_claimant *c, bool firm)
+{
+	struct tier *t = c->tier;
+	int64_t offset = tier_metadata_offset(t);
+
+	if (c->pending.generation == c->seen.generation + 1 && c->pending.firm == firm
+	    && st_catalog_has_claim(&t->catalog, c->pending.token)) {
+		store_claim(c, true);
+		return;
+	}
+	c->pending = (struct st_claim){ c->seen.generation + 1, rk_env_uuid(t->env), offset, metadata_crc(t, offset), firm };
+	record(c, ST_MARK_CLAIM, &c->pending, store_claim);
+}
+
+static void remove_obsolete(struct tier_claimant *);
+
+static void
+on_removed(void *arg, struct st_remote_result *result)
+{
+	struct tier_claimant *c = arg;
+
+	c->op = NULL;
+	if (result->cause == RK_OBJECT_OK && tier_running(c->tier))
+		remove_obsolete(c);
+}
+
+static void
+remove_obsolete(struct tier_claimant *c)
+{
+	char name[ST_REMOTE_KEY];
+
+	if (c->seen.obsolete_count == 0)
+		return;
+	const struct st_claim *old = &c->seen.obsolete[--c->seen.obsolete_count];
+	rk_assert(old->generation <= c->seen.firm.generation && !rk_uuid_eq(old->token, c->seen.firm.token));
+	st_claim_name(c->tier->cluster_id, old, name);
+	rk_say(RK_DEBUG, "Deleting %s from remote storage: a later claim replaces it.", name);
+	c->op = st_remote_put(c->tier->remote, name, RK_STR_NULL, on_removed, c);
+}
+
+/* A copy may be as recent as the last claim. So a cluster that starts gives a running owner the time to object. */
+static void
+start_up(struct tier_claimant *c)
+{
+	struct tier *t = c->tier;
+	int64_t wait_ms = rk_max(WAIT_INTERVALS * interval_ms(t), TIER_SOON_MS);
+
+	t->writable = false;
+	t->stats.owner = TIER_OWNER_UNKNOWN;
+	if (c->seen.tentative.generation == 0) {
+		make_claim(c, c->seen.firm.generation == 0);
+		return;
+	}
+	if (c->waiting_since_ms == 0) {
+		c->waiting_since_ms = rk_now(t->env);
+		rk_say(RK_INFO, "Copying to and deleting from remote storage %s begin within %" PRId64 " s, unless another copy of "
+		    "this cluster is running.", t->env->objects->name, (wait_ms + 999) / 1000);
+	}
+	if (rk_now(t->env) - c->waiting_since_ms >= wait_ms)
+		make_claim(c, true);
+	else
+		probe_soon(c);
+}
+
+/* Renewing after a change makes every earlier backup outdated. */
+static void
+keep_ownership(struct tier_claimant *c)
+{
+	struct tier *t = c->tier;
+	bool was_writable = t->writable;
+
+	if (t->stats.owner != TIER_OWNER_SELF) /* idle replicas have not applied their retention either */
+		rk_list_each(&t->replicas, m)
+			tier_schedule(rk_of(m, struct tier_replica, link));
+	t->writable = true;
+	t->stats.owner = TIER_OWNER_SELF;
+	if (!c->announced)
+		rk_say(RK_INFO, "Remote storage %s is available.", t->env->objects->name);
+	c->announced = true;
+	if (!was_writable)
+		tier_schedule_all(t);
+	if (c->changed_offset < 0)
+		c->changed_offset = tier_metadata_offset(t);
+	bool changed = c->segments_changed || c->seen.firm.metadata_offset < c->changed_offset;
+	if (c->seen.tentative.generation > 0 || !st_catalog_has_claim(&t->catalog, c->seen.firm.token)
+	    || (changed && rk_now(t->env) - c->accepted_ms >= interval_ms(t)))
+		make_claim(c, true);
+	else
+		remove_obsolete(c);
+}
+
+/* --- Refusing */
+
+static void
+refuse(struct tier_claimant *c)
+{
+	c->tier->writable = false;
+	c->tier->stats.owner = TIER_OWNER_OTHER;
+	c->refused = true;
+	c->announced = false;
+	c->waiting_since_ms = 0;
+}
+
+static void
+refuse_other_cluster(struct tier_claimant *c)
+{
+	struct tier *t = c->tier;
+	char shown[OWNER_SHOWN];
+
+	refuse(c);
+	rk_mask_unprintable(rk_str_copy(shown, sizeof shown, rk_str_of(c->seen.owner)));
+	tier_report(t, NULL, RK_OBJECT_REJECTED, "The key prefix in remote storage %s belongs to cluster %s, so this "
+	    "cluster (%s) copies and deletes nothing. Give each cluster its own rsm.config.key.prefix. If the other cluster "
+	    "is gone, run rookery tiered-storage --take-ownership.", t->env->objects->name, shown, t->cluster_id);
+}
+
+static void
+on_revoked(void *arg, bool ok)
+{
+	(void)arg;
+	(void)ok;
+}
+
+/* The revocation keeps the verdict when the metadata log no longer has the batch that shows the difference. */
+static void
+refuse_copy(struct tier_claimant *c, enum verdict v)
+{
+	struct tier *t = c->tier;
+
+	refuse(c);
+	tier_report(t, NULL, RK_OBJECT_REJECTED, "The key prefix in remote storage %s belongs to %s, so this cluster "
+	    "copies and deletes nothing there, and applies no retention to tiered topics. To make this cluster the owner, "
+	    "run rookery tiered-storage --take-ownership.", t->env->objects->name,
+	    v == OTHER_COPY ? "another copy of this cluster: this one was restored from a backup, has lost metadata, or "
+	    "shares its cluster ID with another cluster"
+	    : "a later state of this cluster: the cluster metadata was rolled back, or this broker lags behind the quorum");
+	if (v == ROLLED_BACK && st_catalog_has_claim(&t->catalog, c->seen.firm.token))
+		record(c, ST_MARK_REVOKE, &c->seen.firm, on_revoked);
+}
+
+/* --- Probing */
+
+static void decide(struct tier_claimant *, bool catalog_is_current);
+
+static void
+on_barrier(void *arg, bool ok)
+{
+	if (ok)
+		decide(arg, true);
+	else
+		probe_soon(arg);
+}
+
+static void
+accept_firm(struct tier_claimant *c)
+{
+	const struct st_claim *firm = &c->seen.firm;
+
+	/* No copy has a claim from after this process registered. A command's claim has no offset. */
+	c->incumbent |= firm->metadata_offset > c->broker_epoch || (firm->metadata_offset == 0 && c->refused);
+	if (rk_uuid_eq(c->accepted, firm->token))
+		return;
+	c->accepted = firm->token;
+	c->accepted_ms = rk_now(c->tier->env);
+	c->waiting_since_ms = 0;
+	c->segments_changed = false;
+}
+
+static void
+decide(struct tier_claimant *c, bool catalog_is_current)
+{
+	struct tier *t = c->tier;
+	const struct st_remote_partition claims = st_catalog_claims_partition(&t->catalog);
+
+	if (!tier_loaded(t, &claims)) {
+		t->writable = false;
+		probe_soon(c);
+		return;
+	}
+	if (c->seen.firm.generation > 0 && judge(c, &c->seen.firm) == OURS)
+		accept_firm(c);
+	enum verdict v = judge_seen(c);
+	if (v == OURS && c->incumbent && c->seen.firm.generation > 0) {
+		keep_ownership(c);
+	} else if (v == OURS) {
+		start_up(c);
+	} else if (catalog_is_current || t->stats.owner == TIER_OWNER_OTHER) {
+		refuse_copy(c, v);
+	} else { /* another broker of this cluster may have recorded the claim a moment ago */
+		t->writable = false;
+		record(c, ST_MARK_CLAIM, &(struct st_claim){ 0 }, on_barrier);
+	}
+}
+
+/* Back-offs count these, so the probes between two task intervals are left out. */
+static void
+count_probe(struct tier_claimant *c)
+{
+	struct tier *t = c->tier;
+
+	c->periodic = false;
+	t->probes++;
+	rk_list_each(&t->replicas, m)
+		if (rk_of(m, struct tier_replica, link)->copy_after == t->probes)
+			tier_schedule(rk_of(m, struct tier_replica, link));
+}
+
+static void
+on_probe(void *arg, struct st_remote_result *result)
+{
+	struct tier_claimant *c = arg;
+	struct tier *t = c->tier;
+	bool was_readable = t->readable;
+
+	c->op = NULL;
+	if (!tier_running(t))
+		return;
+	t->readable = result->cause == RK_OBJECT_OK;
+	t->writable &= t->readable;
+	if (result->cause == RK_OBJECT_MISSING) {
+		t->stats.owner = TIER_OWNER_UNKNOWN;
+		c->op = st_remote_put(t->remote, ST_REMOTE_OWNER, rk_str_of(t->cluster_id), on_stored, c);
+		return;
+	}
+	if (result->cause != RK_OBJECT_OK) {
+		c->announced = false;
+		store_failed(t, result);
+		return;
+	}
+	if (c->periodic)
+		count_probe(c);
+	if (!was_readable)
+		tier_schedule_all(t);
+	if (strcmp(c->seen.owner, t->cluster_id) != 0)
+		refuse_other_cluster(c);
+	else
+		decide(c, false);
+}
+
+static void
+probe(struct tier_claimant *c)
+{
+	struct tier *t = c->tier;
+	const struct core_broker *self = core_broker(t->core, t->conf->node_id);
+
+	if (c->broker_epoch == INT64_MAX && self != NULL)
+		c->broker_epoch = self->epoch;
+	if (c->op == NULL && c->writing == NULL)
+		c->op = st_remote_read_ownership(t->remote, t->cluster_id, &c->seen, on_probe, c);
+}
+
+void
+tier_probe(struct tier *t)
+{
+	t->claimant->periodic = true;
+	probe(t->claimant);
+}
+
+static void
+on_timer(struct rk_timer *timer, int64_t now_ms)
+{
+	struct tier_claimant *c = rk_of(timer, struct tier_claimant, timer);
+
+	(void)now_ms;
+	if (tier_running(c->tier))
+		probe(c);
+}
+
+/* --- Events */
+
+void
+tier_claimant_on_record(struct tier *t, const struct st_remote_record *r)
+{
+	if (r->stamp.mark == ST_MARK_CLAIM && r->stamp.generation > 0)
+		probe_soon(t->claimant);
+	t->claimant->segments_changed |= r->segment.state == ST_COPY_FINISHED;
+}
+
+void
+tier_metadata_changed(struct tier *t)
+{
+	t->claimant->changed_offset = -1;
+}
+
+struct tier_claimant *
+tier_claimant_new(struct tier *t)
+{
+	struct tier_claimant *c = rk_new(struct tier_claimant);
+
+	*c = (struct tier_claimant){ .tier = t, .timer = TIER_TIMER(on_timer), .broker_epoch = INT64_MAX,
+		.changed_offset = -1 };
+	return c;
+}
+
+void
+tier_claimant_free(struct tier_claimant *c)
+{
+	st_remote_cancel(&c->op);
+	tier_write_cancel(&c->writing);
+	rk_timer_stop(c->tier->timers, &c->timer);
+	rk_mem_put(c);
+}
