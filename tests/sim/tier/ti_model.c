@@ -176,9 +176,14 @@ ti_evict(struct ti_batch *b, int32_t node, int64_t metadata_offset)
 void
 ti_segment_deleted(const struct ti_segment *s)
 {
+	bool dropping = ti.dropping;
+
+	/* A topic's deletion excuses nothing until the delay has passed on some broker's clock. */
+	ti.dropping &= ti.cl->sim->now_us - ti.dropped_us >= (ti.plan.delete_delay_ms - 2 * TI_CLOCK_SKEW_MS) * MS;
 	for (const struct ti_batch *b = s->last; b != NULL && b->base >= s->start; b = b->parent)
 		if (is_lost(b))
 			ti_fail(b->log, "offset %" PRId64 " is deleted from the store, but a replica relies on it", b->base);
+	ti.dropping = dropping;
 }
 
 /* --- the committed log changes */

@@ -5,7 +5,8 @@
 #include "src/node/inside.h"
 #include "src/node/quorum/quorum.h"
 #include "storage/log/log_in.h"
-#include "tests/sim/tier/tier.h"
+#include "storage/remote/op.h"
+#include "tests/sim/tier/ti_owner.h"
 
 struct core_partition *
 ti_replica(const struct ti_log *l, int32_t node_id)
@@ -29,7 +30,7 @@ log_named(struct rk_str topic, int32_t index)
 struct ti_log *
 ti_log_of(const struct core_partition *p)
 {
-	return log_named(p->topic->name, p->index);
+	return ti_in_clone(core_of(p)->env) ? NULL : log_named(p->topic->name, p->index);
 }
 
 static struct ti_batch *
@@ -244,7 +245,7 @@ struct st_remote_op *
 __wrap_st_remote_upload(struct st_remote *remote, const struct st_remote_segment *s, const struct st_export *from,
     st_remote_done *done, void *arg)
 {
-	struct ti_log *l = log_named(s->partition.topic, s->partition.index);
+	struct ti_log *l = ti_in_clone(remote->env) ? NULL : log_named(s->partition.topic, s->partition.index);
 	struct ti_batch *last = l == NULL ? NULL : batch_before(l, &s->epochs, s->end);
 	char key[ST_REMOTE_KEY];
 
@@ -304,7 +305,7 @@ __wrap_core_rebuild(struct core_partition *p, int64_t start, int64_t end, const 
 void
 __wrap_core_tiering_before_rules(struct core_topic *t)
 {
-	const struct ti_log *l = log_named(t->name, 0);
+	const struct ti_log *l = ti_in_clone(t->core->env) ? NULL : log_named(t->name, 0);
 
 	if (l != NULL && t->rules.tiered && !t->conf->remote_storage_enable)
 		ti.topic[l->topic].disabling |= 1u << t->core->node_id;

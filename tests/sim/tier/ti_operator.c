@@ -18,6 +18,7 @@ const char *const ti_pool_keys[TI_POOLS] = { "remote.log.manager.copier.thread.p
 static const char *const broker_changes[] = { "remote.fetch.max.wait.ms=20", "remote.fetch.max.wait.ms=1000",
 	"follower.fetch.last.tiered.offset.enable=true", "follower.fetch.last.tiered.offset.enable=false",
 	"remote.log.manager.copy.max.bytes.per.second=200", "remote.log.manager.fetch.max.bytes.per.second=20000",
+	"rookery.remote.topic.delete.delay.ms=12000", "rookery.remote.topic.delete.delay.ms=",
 	"remote.list.offsets.request.timeout.ms=500", "remote.log.index.file.cache.total.size.bytes=1000",
 	"log.local.retention.bytes=1 log.remote.copy.lag.bytes=-1", "log.local.retention.bytes= log.remote.copy.lag.bytes=",
 	"log.local.retention.bytes=2500 log.remote.copy.lag.bytes=1000", "log.local.retention.ms= log.remote.copy.lag.ms=",

@@ -2,7 +2,7 @@
 #include "src/core/inside.h"
 #include "src/node/inside.h"
 #include "src/tier/status.h"
-#include "tests/sim/tier/tier.h"
+#include "tests/sim/tier/ti_owner.h"
 
 enum { PATIENCE = 90 * SECOND, POLL = 173 * MS };
 
@@ -10,8 +10,10 @@ enum { PATIENCE = 90 * SECOND, POLL = 173 * MS };
 static bool
 run_for(int64_t us)
 {
-	for (int64_t until_us = ti.cl->sim->now_us + us; ti.cl->failure[0] == 0 && sim_run(ti.cl->sim, until_us);)
+	for (int64_t until_us = ti.cl->sim->now_us + us; ti.cl->failure[0] == 0 && sim_run(ti.cl->sim, until_us);) {
 		cl_after_event(ti.cl);
+		ti_clones_after_event();
+	}
 	return ti.cl->failure[0] == 0;
 }
 
@@ -22,6 +24,18 @@ await(bool (*condition)(void))
 		if (waited_us > PATIENCE)
 			cl_fail(ti.cl, "no progress without faults: %s", ti.why);
 	return ti.cl->failure[0] == 0;
+}
+
+bool
+ti_run_for(int64_t us)
+{
+	return run_for(us);
+}
+
+bool
+ti_await(bool (*condition)(void))
+{
+	return await(condition);
 }
 
 /* --- conditions. Some repeat the request that brings them about. */
@@ -147,6 +161,7 @@ inject_faults(struct cl *cl)
 	const struct core_partition *p = ti_replica(ti.log[0], ti.log[0]->leader);
 
 	ti.covered[TI_SHARE] = cl->share != NULL && p != NULL && p->log != NULL && st_log_is_remote(p->log, 0);
+	ti_back_up();
 	cl_share_start(cl);
 	cl_chaos_start(cl);
 	cl_admin_start(cl);
@@ -200,6 +215,8 @@ lose_state(struct cl *cl)
 	run_for(TI_CLOCK_SKEW_MS * MS);
 	for (struct cl_node *n = cl->node; n < cl->node + cl->nodes; n++)
 		n->down_until_us = 0;
+	if (ti.plan.loses_metadata)
+		ti_take_ownership(cl); /* the lost records may include the last claim */
 	ti_producers_resume();
 	cl_chaos_start(cl);
 	ti_store_fail(ti_percent(50) ? TI_THROTTLING : TI_GARBLING, UINT32_MAX, 20, 8 * SECOND);
@@ -224,6 +241,7 @@ drop_topics(struct cl *cl)
 {
 	cl_tell(cl, "the topics are deleted");
 	ti.dropping = true;
+	ti.dropped_us = cl->sim->now_us;
 	cl_chaos_start(cl);
 	for (int64_t n = ti_below(8); n > 0 && run_for(400 * MS); n--)
 		(void)topics_gone();
@@ -236,6 +254,8 @@ ti_play(struct cl *cl)
 {
 	ti_set_up(cl);
 	run_for(SECOND);
+	if (!ti_back_up_metadata())
+		return;
 	cl_admin_topics(cl);
 	cl_share_prepare(cl);
 	if (!await(topics_tiered))
@@ -245,7 +265,9 @@ ti_play(struct cl *cl)
 	ti_readers_start();
 	if (run_for(cl->share != NULL ? 5 * SECOND : ti_below(3 * SECOND)))
 		inject_faults(cl);
-	if (!await(converged) || ((ti.plan.loses_metadata || ti.plan.loses_folders) && !lose_state(cl)))
+	if (!await(converged) || (ti_start_clone() && !await(converged)))
+		return;
+	if ((ti.plan.loses_metadata || ti.plan.loses_folders) && !lose_state(cl))
 		return;
 	if (!restore_abandoned(ti.log[0]))
 		return;
@@ -253,6 +275,9 @@ ti_play(struct cl *cl)
 	verify_share_group(cl);
 	cl_tell(cl, "the final pass begins");
 	ti.verifying = true;
-	if (await(ti_replicas_verified) && ti.plan.drops_topics)
+	if (!await(ti_replicas_verified))
+		return;
+	if (ti.plan.drops_topics)
 		drop_topics(cl);
+	ti_roll_back();
 }

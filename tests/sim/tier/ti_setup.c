@@ -1,6 +1,6 @@
 /* ti_setup.c - each seed's cluster and scenario, and the coverage counts. See tier.h. */
 #include "src/tier/tier.h"
-#include "tests/sim/tier/tier.h"
+#include "tests/sim/tier/ti_owner.h"
 
 struct ti ti;
 static struct {
@@ -17,6 +17,8 @@ plan_scenario(struct ti_plan *p, bool lossless)
 	p->drops_topics = !lossless && ti_percent(30);
 	p->loses_metadata = !lossless && !p->drops_topics && ti_percent(35);
 	p->loses_folders = !lossless && ti_percent(35);
+	p->clones = !lossless && ti_percent(20);
+	p->rolls_back = !lossless && !p->drops_topics && ti_percent(15);
 	p->retention_ms = !lossless && ti_percent(15) ? 5000 + ti_below(10000) : -1;
 	p->retention_bytes = !lossless && ti_percent(25) ? 3000 + ti_below(12000) : -1;
 }
@@ -95,6 +97,8 @@ ti_configure_brokers(struct cl *cl)
 	set_number("rlmm.config.remote.log.metadata.topic.num.partitions", cl_one_of(cl, 1, 1, 2));
 	set_number("rlmm.config.remote.log.metadata.topic.replication.factor", cl->plan.brokers);
 	set_number("rlmm.config.remote.log.metadata.topic.min.isr", cl->plan.min_isr);
+	ti.plan.delete_delay_ms = ti_percent(50) ? TI_DELETE_DELAY_MS : 0;
+	set_number("rookery.remote.topic.delete.delay.ms", ti.plan.delete_delay_ms);
 	set_number("log.index.interval.bytes", cl_one_of(cl, 100, 500, 4096));
 	set_number("log.retention.check.interval.ms", 2000);
 	set_number("log.initial.task.delay.ms", 1000);
@@ -142,6 +146,7 @@ ti_shut_down(void)
 	for (uint32_t i = 0; i < TI_READERS; i++)
 		cl_client_free(&ti.reader[i].client);
 	cl_client_free(&ti.operator);
+	ti_clones_shut_down();
 }
 
 void
@@ -155,6 +160,7 @@ ti_release(void)
 	}
 	for (uint32_t i = 0; i < TI_TOPICS * TI_PARTS; i++)
 		rk_mem_put(ti.log[i / TI_PARTS][i % TI_PARTS].path);
+	ti_clones_release();
 	rk_mem_put(ti.objects.at);
 	rk_mem_put(ti.batches.at);
 	sim_known_free(&ti.objects.index);

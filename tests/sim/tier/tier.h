@@ -20,6 +20,8 @@ enum ti_cover {
 struct ti_plan {
 	bool transactions, unclean, switches, deletes, drops_topics, loses_metadata;
 	bool loses_folders;
+	bool clones, rolls_back;               /* ti_clone.c */
+	int64_t delete_delay_ms;               /* the least that the brokers may have */
 	int64_t retention_ms, retention_bytes; /* -1: unlimited */
 };
 
@@ -147,6 +149,7 @@ struct ti {
 	int64_t discarded_ms;      /* the latest DELETE of offsets that may be copied again */
 	int64_t lost_from_ms, lost_until_ms; /* the timestamps of the lost records of __remote_log_metadata */
 	bool verifying, dropping; /* the final pass has begun; the topics are being deleted */
+	int64_t dropped_us;       /* when that began */
 	char why[256];            /* what the script is waiting for */
 	int64_t evicted_end[CL_NODES][CL_TOPICS][CL_PARTS]; /* --mirror: the highest local start so far */
 	uint64_t covered[TI_COVERS];

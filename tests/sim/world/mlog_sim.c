@@ -138,6 +138,15 @@ blob(uint8_t **to, uint32_t *to_len, const uint8_t *from, uint32_t len)
 	memcpy(*to, from, len);
 }
 
+void
+sim_mdisk_copy(struct sim_mdisk *to, const struct sim_mdisk *from)
+{
+	for (uint32_t i = 0; i < from->count; i++)
+		add(to, &(struct st_mlog_op){ .bytes = from->piece[i].bytes, .len = from->piece[i].len });
+	blob(&to->state, &to->state_len, from->state, from->state_len);
+	blob(&to->lists, &to->lists_len, from->lists, from->lists_len);
+}
+
 static enum rk_err
 sim_commit(struct st_mlog *ml, const struct st_mlog_tx *tx)
 {

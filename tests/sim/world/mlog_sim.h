@@ -9,6 +9,7 @@
 struct sim_mdisk;
 struct sim_mdisk *sim_mdisk_new(void);
 void sim_mdisk_free(struct sim_mdisk *);
+void sim_mdisk_copy(struct sim_mdisk *to, const struct sim_mdisk *from); /* to is new */
 /* The commit that comes after so many good ones fails with err, and so do all later ones of this log. */
 void sim_mdisk_fail(struct sim_mdisk *, uint32_t good, enum rk_err err);
 /* A bug planted in the disk: a transaction that saves only a vote is not durable before the next one that adds

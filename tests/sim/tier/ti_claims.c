@@ -1,0 +1,103 @@
+/* ti_claims.c - what rookery tiered-storage --take-ownership writes. See ti_owner.h. */
+#include "src/node/inside.h"
+#include "src/tier/owner.h"
+#include "tests/sim/tier/ti_owner.h"
+
+static struct {
+	struct cl *cl; /* NULL: the operator does nothing */
+	struct st_claim claim;
+} taking;
+
+int64_t
+ti_claim_generation(bool firm)
+{
+	int64_t highest = 0;
+	struct st_claim c;
+
+	for (uint32_t i = 0; i < ti.objects.count; i++) {
+		const struct ti_object *o = ti.objects.at[i];
+		if (o->exists && st_claim_parse(ti.cl->cluster_id, o->key, &c) && (c.firm || !firm))
+			highest = rk_max(highest, c.generation);
+	}
+	return highest;
+}
+
+static struct tier *
+tier_of(const struct cl_node *n)
+{
+	return n->broker && n->state == CL_UP && !node_failed(n->node) && tier_running(n->node->shared.tier)
+	    ? n->node->shared.tier : NULL;
+}
+
+bool
+ti_owns(const struct cl *cl)
+{
+	for (const struct cl_node *n = cl->node; n < cl->node + cl->nodes; n++)
+		if (n->broker && (tier_of(n) == NULL || !tier_of(n)->writable))
+			return ti_waiting("%snode %d does not own the bucket", cl->label, n->id);
+	return true;
+}
+
+static void
+append_claim(struct cl_node *n, struct tier *t)
+{
+	const struct st_remote_record r = { { .partition = st_catalog_claims_partition(&t->catalog), .id = taking.claim.token,
+		.state = ST_DELETE_FINISHED }, { .untiered = true, .mark = ST_MARK_CLAIM, .generation = taking.claim.generation } };
+	int32_t shard = t->catalog.shards == 0 ? 0 : (int32_t)st_remote_shard(&r.segment.partition, t->catalog.shards);
+	struct core_partition *p = core_partition(core_topic_of(t->core, t->catalog.topic_id), shard);
+	struct kp_build b;
+
+	if (p == NULL || !p->leads || n->w.asleep_us > ti.cl->sim->now_us)
+		return;
+	kp_build_start(&b, &ti.arena, 0, 0, rk_wall(t->env));
+	st_remote_record_add(&b, &r);
+	struct rk_str batch = kp_build_end(&b, -1, -1, -1, -1);
+	cl_running = n;
+	core_append(p, &(struct core_append){ .at = (uint8_t *)(uintptr_t)batch.at, .len = batch.len, .acks = -1,
+		.arena = &ti.arena, .wall_ms = rk_wall(t->env) });
+	sim_world_round(&n->w);
+}
+
+/* The claim is stored only when its record is committed. */
+static void
+take_ownership(void *arg, bool lost)
+{
+	struct cl *cl = taking.cl;
+	bool refused = false, recorded = false;
+	char name[ST_REMOTE_KEY];
+
+	if (lost || cl == NULL)
+		return;
+	cl_after(ti.cl, 2 * SECOND, take_ownership, arg);
+	for (const struct cl_node *n = cl->node; n < cl->node + cl->nodes; n++) {
+		refused |= tier_of(n) != NULL && tier_of(n)->stats.owner == TIER_OWNER_OTHER;
+		recorded |= tier_of(n) != NULL && st_catalog_has_claim(&tier_of(n)->catalog, taking.claim.token);
+	}
+	if (refused && taking.claim.generation <= ti_claim_generation(false)) {
+		taking.claim = (struct st_claim){ ti_claim_generation(false) + 1, rk_env_uuid(&cl->node[0].w.env), 0, 0, true };
+		recorded = false;
+	}
+	for (struct cl_node *n = cl->node; refused && !recorded && n < cl->node + cl->nodes; n++)
+		if (tier_of(n) != NULL)
+			append_claim(n, tier_of(n));
+	if (!refused || !recorded)
+		return;
+	st_claim_name(cl->cluster_id, &taking.claim, name);
+	cl_tell(cl, "the operator takes ownership of the bucket in generation %" PRId64, taking.claim.generation);
+	ti_object(name)->exists = true;
+	ti.covered[TI_TAKEN]++;
+}
+
+void
+ti_take_ownership(struct cl *cl)
+{
+	if (taking.cl == NULL)
+		cl_after(ti.cl, 1 + ti_below(2 * SECOND), take_ownership, NULL);
+	taking.cl = cl;
+}
+
+void
+ti_stop_taking_ownership(void)
+{
+	memset(&taking, 0, sizeof taking);
+}

@@ -1,0 +1,378 @@
+/* ti_clone.c - a second cluster with the same ID, host names and bucket, restored from backups on a network of its own.
+ *
+ * One clone runs beside the original, and must not change the bucket. Another succeeds the original with its current
+ * logs and its earliest metadata, and must delete nothing even as the owner. The model does not see a clone's logs, but
+ * it checks every DELETE. See ti_owner.h. */
+#include <sys/stat.h>
+#include "protocol/gen/delete_topics.h"
+#include "protocol/gen/incremental_alter_configs.h"
+#include "src/node/inside.h"
+#include "src/tier/owner.h"
+#include "tests/sim/tier/ti_owner.h"
+
+enum { BESIDE, ROLLED_BACK, CLONES };
+enum { TOPIC_RESOURCE = 2 };
+
+struct file {
+	struct file *next;
+	const char *path; /* below the node's root */
+	struct rk_str bytes;
+};
+
+struct backup { /* of all nodes at one moment, as by snapshots of their disks */
+	struct file *files[CL_NODES];
+	struct sim_mdisk *mdisk[CL_NODES];
+	int64_t generation; /* of the last claim in the store */
+};
+
+struct clone {
+	struct cl cl;
+	struct sim_net net;
+	struct cl_client operator;
+	struct clone_endpoint {
+		struct rk_objects objects;
+		struct ti_endpoint store;
+		struct clone *clone;
+	} endpoint[CL_NODES];
+	bool stopped, may_write;
+	bool stale_epoch; /* a leader of __remote_log_metadata has an epoch below its log's (doc/limitations.md) */
+	uint32_t refused; /* one bit for each node ID that has found another owner */
+};
+
+static struct clone *clones[CLONES];
+static struct backup earliest, early, current;
+
+bool
+ti_in_clone(const struct rk_env *env)
+{
+	const struct cl *cl = rk_of((struct rk_env *)(uintptr_t)env, struct cl_node, w.env)->cl;
+
+	return (clones[BESIDE] != NULL && cl == &clones[BESIDE]->cl)
+	    || (clones[ROLLED_BACK] != NULL && cl == &clones[ROLLED_BACK]->cl);
+}
+
+/* --- Backups */
+
+struct saving {
+	const struct cl_node *node;
+	struct file **files;
+};
+
+static void
+save_file(void *arg, const char *path, struct sim_inode *inode, uint64_t size)
+{
+	const struct saving *s = arg;
+	struct file *f = rk_arena_get(&ti.arena, 1, sizeof *f);
+	char *bytes = rk_arena_raw(&ti.arena, size + 1);
+
+	rk_assert(size == 0 || sim_inode_peek(inode, false, 0, bytes, (uint32_t)size));
+	*f = (struct file){ *s->files, rk_arena_print(&ti.arena, "%s%c", path + strlen(s->node->root), '\0').at,
+		{ bytes, (int32_t)size } };
+	*s->files = f;
+}
+
+static void
+free_backup(struct backup *b)
+{
+	for (uint32_t i = 0; i < CL_NODES; i++)
+		if (b->mdisk[i] != NULL)
+			sim_mdisk_free(b->mdisk[i]);
+	memset(b, 0, sizeof *b);
+}
+
+static void
+save(struct backup *b)
+{
+	free_backup(b);
+	cl_tell(ti.cl, "all nodes are backed up");
+	b->generation = ti_claim_generation(false);
+	for (uint32_t i = 0; i < ti.cl->nodes; i++) {
+		const struct cl_node *n = &ti.cl->node[i];
+		sim_disk_each(n->disk, false, n->root, save_file, &(struct saving){ n, &b->files[i] });
+		sim_mdisk_copy(b->mdisk[i] = sim_mdisk_new(), n->mdisk);
+	}
+}
+
+static void
+restore_files(struct cl_node *n, const struct file *f, bool metadata)
+{
+	char path[PATH_MAX];
+
+	for (; f != NULL; f = f->next) {
+		snprintf(path, sizeof path, "%s%s", n->root, f->path);
+		if (rk_str_has_prefix(rk_str_of(path), rk_str_of(n->meta)) != metadata)
+			continue;
+		for (char *slash = path; (slash = strchr(slash + 1, '/')) != NULL; *slash = '/') {
+			*slash = '\0';
+			(void)!rk_dir_make(&n->w.env, path);
+		}
+		rk_assert(rk_env_spill(&n->w.env, path, f->bytes.at, (uint32_t)f->bytes.len) == RK_OK);
+	}
+}
+
+/* --- A clone */
+
+static void
+start_request(struct rk_objects *objects, struct rk_object_request *r)
+{
+	struct clone_endpoint *e = rk_of(objects, struct clone_endpoint, objects);
+	struct st_claim claim;
+	bool tentative = r->verb == RK_OBJECT_PUT && st_claim_parse(ti.cl->cluster_id, r->key, &claim) && !claim.firm;
+
+	if ((r->verb == RK_OBJECT_PUT || r->verb == RK_OBJECT_DELETE) && !tentative && !e->clone->may_write)
+		cl_fail(&e->clone->cl, "node %d of a clone %s %s", e->store.node->id, r->verb == RK_OBJECT_PUT ? "puts" : "deletes",
+		    r->key);
+	ti.covered[TI_CLONE_CLAIM] += tentative && !e->clone->may_write;
+	e->store.objects.start(&e->store.objects, r);
+}
+
+static void
+cancel_request(struct rk_objects *objects, struct rk_object_request *r)
+{
+	struct rk_objects *store = &rk_of(objects, struct clone_endpoint, objects)->store.objects;
+
+	store->cancel(store, r);
+}
+
+static void
+observe(struct cl_node *n)
+{
+	struct clone *c = rk_of(n->cl, struct clone, cl);
+	const struct tier *t = n->broker ? n->node->shared.tier : NULL;
+
+	if (t == NULL || !tier_running(t))
+		return;
+	if (t->stats.owner == TIER_OWNER_OTHER)
+		c->refused |= 1u << n->id;
+	const struct core_topic *topic = core_topic_named(t->core, rk_lit(ST_REMOTE_TOPIC));
+	for (uint32_t i = 0; c == clones[ROLLED_BACK] && topic != NULL && i < topic->partitions; i++) {
+		const struct core_partition *p = topic->partition[i];
+		const struct st_epochs *epochs = p != NULL && p->leads && p->log != NULL ? st_log_epochs(p->log) : NULL;
+		c->stale_epoch |= epochs != NULL && epochs->count > 0 && st_epochs_last(epochs) > p->leader_epoch;
+	}
+}
+
+static struct clone *
+start_clone(int kind, const struct backup *data, const struct backup *metadata)
+{
+	struct clone *c = clones[kind] = rk_new(struct clone);
+	struct cl *cl = &c->cl, *original = ti.cl;
+
+	*cl = (struct cl){ .sim = original->sim, .net = &c->net, .peer = original, .label = "clone: ", .seed = original->seed,
+		.cluster_id = original->cluster_id, .settings = original->settings, .plan = original->plan, .on_round = observe };
+	snprintf(cl->root, sizeof cl->root, "%.30s/c%d", original->root, kind);
+	(void)mkdir(cl->root, 0755);
+	sim_net_init(cl->net, cl->sim);
+	cl_build(cl);
+	cl_client_init(cl, &c->operator, CL_CLIENT_PLACE + 7);
+	for (uint32_t i = 0; i < cl->nodes; i++) {
+		struct cl_node *n = &cl->node[i];
+		c->endpoint[i] = (struct clone_endpoint){ ti.endpoint[i].objects,
+			{ .objects = ti.endpoint[i].objects, .node = n }, c };
+		c->endpoint[i].objects.start = start_request;
+		c->endpoint[i].objects.cancel = cancel_request;
+		if (n->broker)
+			n->w.env.objects = &c->endpoint[i].objects;
+		restore_files(n, data->files[i], false);
+		restore_files(n, metadata->files[i], true);
+		sim_mdisk_copy(n->mdisk, metadata->mdisk[i]);
+		n->lives = 1; /* so that it is not formatted */
+		cl_restart_within(n, 500 * MS);
+	}
+	return c;
+}
+
+static void
+stop_clone(struct clone *c)
+{
+	if (c == NULL || c->stopped)
+		return;
+	c->stopped = true;
+	cl_client_free(&c->operator);
+	for (struct cl_node *n = c->cl.node; n < c->cl.node + c->cl.nodes; n++) {
+		n->down_until_us = INT64_MAX;
+		if (n->state != CL_DOWN)
+			cl_node_die(n, false);
+	}
+}
+
+static bool
+is_refused(void)
+{
+	const struct clone *c = clones[clones[ROLLED_BACK] != NULL ? ROLLED_BACK : BESIDE];
+
+	for (const struct cl_node *n = c->cl.node; n < c->cl.node + c->cl.nodes; n++)
+		if (n->broker && (c->refused >> n->id & 1) == 0 && !c->stale_epoch)
+			return ti_waiting("node %d of the clone does not notice the bucket's owner", n->id);
+	return true;
+}
+
+static void
+ignore(struct cl_ask *a, const void *res)
+{
+	(void)a;
+	(void)res;
+}
+
+/* What somebody may do to a copy that seems to be of no importance. */
+static void
+abuse(struct clone *c)
+{
+	struct rk_str name = rk_str_of(ti_some_log()->part->topic->name);
+	struct kp_incremental_alter_configs_req_resources_configs configs[] = {
+		{ .name = rk_lit("local.retention.ms"), .value = rk_lit("-2") },
+		{ .name = rk_lit("remote.copy.lag.ms"), .value = rk_lit("0") },
+		{ .name = rk_lit("retention.ms"), .value = rk_lit("1") },
+		{ .name = rk_lit("remote.storage.enable"), .value = rk_lit("false") },
+		{ .name = rk_lit("remote.log.delete.on.disable"), .value = rk_lit("true") } };
+	struct kp_incremental_alter_configs_req_resources r = { .resource_type = TOPIC_RESOURCE, .resource_name = name,
+		.configs = { configs, ti_percent(75) ? 3 : 5 } };
+	struct kp_delete_topics_req_topics topic = { .name = name };
+	int32_t broker = cl_some_broker(&c->cl);
+
+	if (ti_percent(15))
+		cl_ask(&c->operator, broker, KP_DELETE_TOPICS, 6, &(struct kp_delete_topics_req){ .topics = { &topic, 1 },
+		    .timeout_ms = 1000 }, TI_TIMEOUT, ignore, NULL);
+	else
+		cl_ask(&c->operator, broker, KP_INCREMENTAL_ALTER_CONFIGS, 1,
+		    &(struct kp_incremental_alter_configs_req){ .resources = { &r, 1 } }, TI_TIMEOUT, ignore, NULL);
+}
+
+static void
+crash_one(struct clone *c)
+{
+	struct cl_node *n = &c->cl.node[ti_below(c->cl.nodes)];
+
+	if (n->state != CL_UP)
+		return;
+	cl_node_die(n, false);
+	cl_restart_within(n, SECOND);
+}
+
+/* --- The scenarios */
+
+static bool
+original_owns(void)
+{
+	return ti_owns(ti.cl);
+}
+
+bool
+ti_back_up_metadata(void)
+{
+	if (!ti.plan.clones && !ti.plan.rolls_back)
+		return true;
+	if (!ti_await(original_owns))
+		return false;
+	if (ti.plan.rolls_back)
+		save(&earliest);
+	return true;
+}
+
+void
+ti_back_up(void)
+{
+	if (ti.plan.clones && ti_percent(65))
+		save(&early);
+}
+
+/* An outdated clone is refused whatever happens to the original. A current one relies on the original's objection. */
+bool
+ti_start_clone(void)
+{
+	if (!ti.plan.clones || !ti_await(original_owns))
+		return false;
+	if (early.mdisk[0] == NULL)
+		save(&early);
+	bool outdated = ti_claim_generation(true) > early.generation + 1;
+	struct clone *c = start_clone(BESIDE, &early, &early);
+	ti.covered[outdated ? TI_CLONE_OUTDATED : TI_CLONE_CURRENT]++;
+	if (outdated)
+		cl_chaos_start(ti.cl);
+	for (int64_t n = 4 + ti_below(8); n > 0 && ti_run_for(ti_below(2 * SECOND)); n--)
+		ti_percent(15) ? crash_one(c) : abuse(c);
+	if (outdated)
+		cl_heal(ti.cl);
+	if (ti_await(is_refused))
+		abuse(c);
+	ti_run_for(3 * SECOND);
+	stop_clone(c);
+	return ti_await(original_owns);
+}
+
+static bool
+successor_owns(void)
+{
+	return clones[ROLLED_BACK]->stale_epoch || ti_owns(&clones[ROLLED_BACK]->cl);
+}
+
+/* Nothing has announced a loss, so every batch that a replica has left to the store must still be there. */
+static void
+check_store(void)
+{
+	ti_each_log(l)
+		for (uint32_t i = 0; i < l->count; i++)
+			if (l->path[i]->evicted_by != 0 && !ti_expendable(l->path[i]) && !ti_in_store(l->path[i]))
+				ti_fail(l, "offset %" PRId64 " has left the store after a rollback of the metadata", l->path[i]->base);
+}
+
+void
+ti_roll_back(void)
+{
+	if (!ti.plan.rolls_back)
+		return;
+	ti_stop_taking_ownership();
+	if (!ti_run_for(4 * SECOND)) /* so that the last claim is from after the topics' creation */
+		return;
+	for (struct cl_node *n = ti.cl->node; n < ti.cl->node + ti.cl->nodes; n++) {
+		n->down_until_us = INT64_MAX;
+		if (n->state != CL_DOWN)
+			cl_node_die(n, false);
+	}
+	save(&current);
+	struct clone *c = start_clone(ROLLED_BACK, &current, &earliest);
+	if (!ti_await(is_refused))
+		return;
+	crash_one(c);
+	ti_run_for(ti_below(4 * SECOND));
+	c->may_write = !c->stale_epoch;
+	if (c->may_write)
+		ti_take_ownership(&c->cl);
+	if (ti_await(successor_owns) && ti_run_for(c->may_write ? 20 * SECOND : 4 * SECOND))
+		check_store();
+	ti.covered[TI_ROLLED_BACK]++;
+	ti.covered[TI_SUCCEEDED] += !c->stale_epoch;
+}
+
+void
+ti_clones_after_event(void)
+{
+	for (int i = 0; i < CLONES; i++)
+		if (clones[i] != NULL && !clones[i]->stopped)
+			cl_nodes_look(&clones[i]->cl);
+}
+
+void
+ti_clones_shut_down(void)
+{
+	ti_stop_taking_ownership();
+	for (int i = 0; i < CLONES; i++)
+		if (clones[i] != NULL) {
+			stop_clone(clones[i]);
+			cl_shut_down(&clones[i]->cl);
+		}
+}
+
+void
+ti_clones_release(void)
+{
+	for (int i = 0; i < CLONES; i++) {
+		if (clones[i] != NULL)
+			cl_release(&clones[i]->cl);
+		rk_mem_put(clones[i]);
+		clones[i] = NULL;
+	}
+	free_backup(&earliest);
+	free_backup(&early);
+	free_backup(&current);
+}
