@@ -1,12 +1,13 @@
 /* t_sender.c - the inter-broker sender, over connections that the test controls.
  *
- * The node has no metadata and no core. Its brokers belong to another cluster, which the test describes. An item is a
+ * The node has no metadata and no core. The test describes the registered brokers. An item is a
  * key of a FindCoordinator request, and the response has an error code for each key. */
 #include "base/mem.h"
 #include "protocol/codec.h"
 #include "protocol/gen/api_versions.h"
 #include "protocol/gen/find_coordinator.h"
 #include "protocol/gen/keys.h"
+#include "src/core/broker.h"
 #include "src/node/inside.h"
 #include "src/node/senders/sender.h"
 #include "tests/claim.h"
@@ -42,10 +43,7 @@ static struct node_sender_kind kind;
 static struct job job[JOBS];
 static bool retry_failures;
 static struct node_batch *local_batch;
-static struct {
-	uint16_t port; /* 0: no known address */
-	enum node_liveness liveness;
-} remote[BROKERS];
+static struct core_broker registered[BROKERS];
 
 /* --- The environment */
 
@@ -97,25 +95,15 @@ pass(int64_t ms)
 	rk_timers_run(&node->timers, clock_ms);
 }
 
-/* --- The other cluster */
+/* --- The brokers */
 
-static bool
-connect_remote(void *arg, int32_t broker, const char *purpose, struct node_link **link)
-{
-	if (remote[broker].port == 0)
-		return false;
-	if (*link == NULL)
-		*link = node_link_new(arg, RK_TO_BROKER, purpose, "other.example", remote[broker].port);
-	else
-		node_link_to(*link, "other.example", remote[broker].port);
-	return true;
-}
+__typeof__(core_broker) __wrap_core_broker;
 
-static enum node_liveness
-liveness(void *arg, int32_t broker)
+struct core_broker *
+__wrap_core_broker(const struct core *core, int32_t id)
 {
-	(void)arg;
-	return remote[broker].liveness;
+	(void)core;
+	return &registered[id];
 }
 
 /* Decodes the oldest request that has no response yet. */
@@ -297,12 +285,6 @@ start(struct job *j, const char *key, int32_t broker)
 	node_item_schedule(&j->item);
 }
 
-static void
-open_sender(int32_t local_id)
-{
-	node_sender_open(&sender, node, &kind, (struct node_cluster){ node, local_id, connect_remote, liveness });
-}
-
 /* Job 0, "a", is in flight to broker 0. */
 static struct conn *
 one_in_flight(void)
@@ -329,15 +311,13 @@ begin(void)
 	conns = 0;
 	retry_failures = false;
 	local_batch = NULL;
-	for (int i = 0; i < BROKERS; i++) {
-		remote[i].port = (uint16_t)(7000 + i);
-		remote[i].liveness = NODE_BROKER_ACTIVE;
-	}
+	for (int i = 0; i < BROKERS; i++)
+		registered[i] = (struct core_broker){ .active = true, .reachable = true, .port = (uint16_t)(7000 + i),
+			.host = "other.example" };
 	kind = (struct node_sender_kind){ .purpose = "test", .batch_max = 3, .in_flight_max = 1, .backoff_min_ms = 10,
 		.backoff_max_ms = 40, .check_ms = 100, .route = route, .build = build, .on_response = on_response,
-		.on_failure = on_result, .on_deadline = on_deadline, .on_close = on_close, .send_local = send_local,
-		.cancel_local = cancel_local };
-	open_sender(-1);
+		.on_failure = on_result, .on_deadline = on_deadline, .on_close = on_close };
+	node_sender_open(&sender, node, &kind);
 }
 
 static void
@@ -358,9 +338,8 @@ end(void)
 
 /* --- Destinations */
 
-START_TEST(a_broker_of_another_cluster_is_reached_even_if_it_has_this_nodes_id)
+START_TEST(without_send_local_the_own_broker_is_reached_through_its_listener)
 {
-	ck_assert(node->core == NULL && node->image == NULL);
 	start(&job[0], "a", OWN_ID);
 	ck_assert_int_eq(job[0].routes, 0); /* no callback from node_item_schedule */
 	pass(0);
@@ -375,8 +354,8 @@ END_TEST
 
 START_TEST(local_requests_use_no_socket_and_do_not_wait_for_each_other)
 {
-	node_sender_close(&sender);
-	open_sender(OWN_ID);
+	kind.send_local = send_local;
+	kind.cancel_local = cancel_local;
 	start(&job[0], "a", OWN_ID);
 	pass(0);
 	struct node_batch *first = local_batch;
@@ -410,7 +389,7 @@ START_TEST(a_broker_that_moved_gets_the_next_request_at_its_new_address)
 {
 	struct conn *old = one_in_flight();
 
-	remote[0].port = 8000;
+	registered[0].port = 8000;
 	start(&job[1], "b", 0);
 	pass(0);
 	respond(old, "a", RK_OK);
@@ -423,7 +402,7 @@ END_TEST
 
 START_TEST(items_for_a_broker_without_an_address_fail)
 {
-	remote[0].port = 0;
+	registered[0].reachable = false;
 	start(&job[0], "a", 0), start(&job[1], "b", 0);
 	pass(0);
 	ck_assert(job[0].result == RK_NETWORK_EXCEPTION && job[1].result == RK_NETWORK_EXCEPTION && conns == 0);
@@ -592,7 +571,7 @@ START_TEST(a_request_to_an_inactive_broker_is_abandoned_with_its_queue)
 	start(&job[1], "b", 0);
 	pass(100);
 	ck_assert_int_eq(job[0].result, PENDING);
-	remote[0].liveness = NODE_BROKER_INACTIVE;
+	registered[0].active = false;
 	pass(100);
 	ck_assert(job[0].result == RK_NETWORK_EXCEPTION && job[1].result == RK_NETWORK_EXCEPTION && !k->closed);
 	respond(k, "a", RK_OK); /* too late: on_result would reject a second call */
@@ -605,10 +584,10 @@ START_TEST(a_fenced_broker_is_disconnected)
 	kind.abandon_disconnects = true;
 	struct conn *k = one_in_flight();
 	start(&job[1], "b", 0);
-	remote[0].liveness = NODE_BROKER_INACTIVE;
+	registered[0].active = false;
 	pass(100);
 	ck_assert_int_eq(job[0].result, PENDING);
-	remote[0].liveness = NODE_BROKER_FENCED;
+	registered[0].fenced = true;
 	pass(100);
 	ck_assert(job[0].result == RK_NETWORK_EXCEPTION && k->closed);
 	respond(accept_last(), "b", RK_OK);
@@ -695,7 +674,7 @@ int
 main(void)
 {
 	const TTest *const claim[] = {
-		a_broker_of_another_cluster_is_reached_even_if_it_has_this_nodes_id,
+		without_send_local_the_own_broker_is_reached_through_its_listener,
 		local_requests_use_no_socket_and_do_not_wait_for_each_other,
 		brokers_and_lanes_do_not_wait_for_each_other,
 		a_broker_that_moved_gets_the_next_request_at_its_new_address,

@@ -126,7 +126,7 @@ node_lag_open(struct node *n)
 	coord_ends_asker(n->core, ask_now, n);
 	n->lag = rk_new(struct node_lag);
 	n->lag->asked_ms = INT64_MIN / 2;
-	node_sender_open(&n->lag->sender, n, &kind, node_local_cluster(n));
+	node_sender_open(&n->lag->sender, n, &kind);
 	return true;
 }
 

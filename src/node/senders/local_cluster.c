@@ -8,9 +8,8 @@
 enum { PARTITION_BYTES_MAX = 1 << 20 };
 
 bool
-node_local_connect(void *node, int32_t broker, const char *purpose, struct node_link **link)
+node_local_connect(struct node *n, int32_t broker, const char *purpose, struct node_link **link)
 {
-	struct node *n = node;
 	const struct core_broker *b = core_broker(n->core, broker);
 	char client_id[64];
 
@@ -25,21 +24,14 @@ node_local_connect(void *node, int32_t broker, const char *purpose, struct node_
 	return true;
 }
 
-static enum node_liveness
-liveness(void *node, int32_t broker)
+enum node_liveness
+node_broker_liveness(const struct node *n, int32_t broker)
 {
-	const struct core_broker *b = core_broker(((struct node *)node)->core, broker);
+	const struct core_broker *b = core_broker(n->core, broker);
 
 	if (b == NULL || b->fenced)
 		return NODE_BROKER_FENCED;
 	return b->active && b->reachable ? NODE_BROKER_ACTIVE : NODE_BROKER_INACTIVE;
-}
-
-struct node_cluster
-node_local_cluster(struct node *n)
-{
-	return (struct node_cluster){ .arg = n, .local_id = n->conf->node_id, .connect = node_local_connect,
-		.liveness = liveness };
 }
 
 bool

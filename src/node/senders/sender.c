@@ -7,6 +7,7 @@
 #include "base/mem.h"
 #include "base/set.h"
 #include "src/node/inside.h"
+#include "src/node/senders/senders.h"
 
 /* Forming a batch skips at most this many items with duplicate keys, so that it does not scan a long queue. */
 enum { SKIPS_MAX = 2000 };
@@ -77,7 +78,7 @@ get_destination(struct node_sender *s, int32_t broker, uint8_t lane)
 		return d;
 	d = rk_new(struct node_destination);
 	*d = (struct node_destination){ .sender = s, .broker = broker, .lane = lane,
-		.local = broker == s->cluster.local_id && s->kind->send_local != NULL };
+		.local = broker == s->node->conf->node_id && s->kind->send_local != NULL };
 	rk_list_init(&d->queues);
 	rk_list_init(&d->batches);
 	rk_list_add(&s->destinations, &d->link);
@@ -288,7 +289,7 @@ send_queued(struct node_destination *d)
 	const char *purpose = d->lane > 0 && s->kind->second_purpose != NULL ? s->kind->second_purpose : s->kind->purpose;
 
 	while (!rk_list_empty(&d->queues) && (d->local || d->in_flight < s->kind->in_flight_max)) {
-		if (!d->local && !s->cluster.connect(s->cluster.arg, d->broker, purpose, &d->connection)) {
+		if (!d->local && !node_local_connect(s->node, d->broker, purpose, &d->connection)) {
 			fail_queued(d);
 			return;
 		}
@@ -404,7 +405,7 @@ on_check_timer(struct rk_timer *t, int64_t now_ms)
 	rk_list_each(&s->destinations, m) {
 		struct node_destination *d = rk_of(m, struct node_destination, link);
 		if (!d->local && s->kind->abandon_at != NODE_BROKER_ACTIVE
-		    && s->cluster.liveness(s->cluster.arg, d->broker) >= s->kind->abandon_at)
+		    && node_broker_liveness(s->node, d->broker) >= s->kind->abandon_at)
 			abandon(d);
 	}
 	while (!rk_list_empty(&s->by_age)) {
@@ -430,12 +431,11 @@ node_sender_busy(const struct node_sender *s, int32_t broker)
 }
 
 void
-node_sender_open(struct node_sender *s, struct node *n, const struct node_sender_kind *kind,
-    struct node_cluster cluster)
+node_sender_open(struct node_sender *s, struct node *n, const struct node_sender_kind *kind)
 {
 	rk_assert(kind->batch_max > 0 && kind->in_flight_max > 0);
 	rk_assert(kind->check_ms > 0 || (kind->deadline_ms == 0 && kind->abandon_at == NODE_BROKER_ACTIVE));
-	*s = (struct node_sender){ .node = n, .kind = kind, .cluster = cluster,
+	*s = (struct node_sender){ .node = n, .kind = kind,
 		.flush_timer = { .at_ms = INT64_MAX, .fire = on_flush_timer },
 		.check_timer = { .at_ms = INT64_MAX, .fire = on_check_timer } };
 	rk_list_init(&s->by_age);

@@ -24,7 +24,7 @@
 #define NODE_SENDER_H
 #include "src/node/client/client.h"
 
-/* --- The cluster that a sender talks to. It need not be the node's own. */
+/* --- local_cluster.c: the brokers and leaders in this node's metadata */
 
 enum node_liveness {
 	NODE_BROKER_ACTIVE,
@@ -32,17 +32,7 @@ enum node_liveness {
 	NODE_BROKER_FENCED,   /* or not registered */
 };
 
-struct node_cluster {
-	void *arg;
-	int32_t local_id; /* this node's broker ID in that cluster; -1: it is another cluster */
-	/* Creates *link if it is NULL, or points it at the broker's current address. This chooses the listener and the
-	 * security settings. purpose is for the client ID. False: the broker has no known address. */
-	bool (*connect)(void *arg, int32_t broker, const char *purpose, struct node_link **link);
-	enum node_liveness (*liveness)(void *arg, int32_t broker);
-};
-
-/* local_cluster.c: the node's own cluster, by its metadata and its inter-broker listener. */
-struct node_cluster node_local_cluster(struct node *);
+enum node_liveness node_broker_liveness(const struct node *, int32_t broker);
 /* The partition's leader in the metadata image; *leader is -1 if it has none. False: there is no such partition. */
 bool node_partition_leader(struct node *, struct rk_str topic, int32_t partition, int32_t *leader);
 
@@ -120,7 +110,7 @@ struct node_sender_kind {
 	void (*on_deadline)(struct node_item *);
 	/* The sender is closing. Must remove the item. */
 	void (*on_close)(struct node_item *);
-	/* Optional. Executes a request to cluster.local_id without a socket, and calls node_batch_complete now or later.
+	/* Optional. Executes a request to this broker without a socket, and calls node_batch_complete now or later.
 	 * in_flight_max does not apply. cancel_local stops such a request when the sender closes. */
 	void (*send_local)(struct node_batch *);
 	void (*cancel_local)(struct node_batch *);
@@ -130,7 +120,6 @@ struct node_sender {
 	struct node *node;
 	/* Private. */
 	const struct node_sender_kind *kind;
-	struct node_cluster cluster;
 	struct rk_list by_age, overdue; /* every item is in one of these: before and after on_deadline */
 	struct rk_list ready;
 	struct rk_list backoff[NODE_BACKOFF_STEPS]; /* one delay for each list, so each is sorted by retry_ms */
@@ -142,7 +131,7 @@ struct node_sender {
 };
 
 /* Allocates nothing. The kind must outlive the sender. */
-void node_sender_open(struct node_sender *, struct node *, const struct node_sender_kind *, struct node_cluster);
+void node_sender_open(struct node_sender *, struct node *, const struct node_sender_kind *);
 /* Drops the requests in flight, calls on_close for every item and closes the connections. Not from a callback. */
 void node_sender_close(struct node_sender *);
 /* Routes the items that are due and sends what the limits allow. Not from a callback. A timer does this too, unless the

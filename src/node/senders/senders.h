@@ -20,7 +20,9 @@ void node_producer_ids_planned(struct node *, bool committed);
 
 /* --- local_cluster.c */
 struct node_link;
-bool node_local_connect(void *node, int32_t broker, const char *purpose, struct node_link **); /* see sender.h */
+/* Creates *link if it is NULL, or points it at the broker's current inter-broker listener. purpose is for the client
+ * ID. False: the broker has no known address. */
+bool node_local_connect(struct node *, int32_t broker, const char *purpose, struct node_link **link);
 
 /* --- auto_create.c. Each function starts a creation, unless one is in flight for the topic or a limit is reached. */
 /* Of api_node: a topic that a client's request names. Created as the broker, within the client's mutation quota. */

@@ -19,8 +19,8 @@ get_senders(struct node *n)
 {
 	if (n->share == NULL) {
 		n->share = rk_new(struct node_share);
-		node_sender_open(&n->share->state, n, &node_share_state_kind, node_local_cluster(n));
-		node_sender_open(&n->share->dead_letters, n, &node_dead_letter_kind, node_local_cluster(n));
+		node_sender_open(&n->share->state, n, &node_share_state_kind);
+		node_sender_open(&n->share->dead_letters, n, &node_dead_letter_kind);
 	}
 	return n->share;
 }

@@ -160,7 +160,7 @@ node_tenant_storage_start(struct node *n, void (*after_scan)(struct node *))
 	s->timer = (struct rk_timer){ .at_ms = INT64_MAX, .fire = on_timer };
 	s->after_scan = after_scan;
 	s->scanned_ms = rk_now(n->env);
-	node_sender_open(&s->sender, n, &kind, node_local_cluster(n));
+	node_sender_open(&s->sender, n, &kind);
 	rk_timer_set(&n->timers, &s->timer, s->scanned_ms);
 }
 

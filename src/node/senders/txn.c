@@ -17,8 +17,8 @@ node_txn_open(struct node *n)
 		.unmark = node_txn_unmark, .verify = node_txn_verify, .unverify = node_txn_unverify };
 
 	n->txn = rk_new(struct node_txn);
-	node_sender_open(&n->txn->markers, n, &node_txn_marker_kind, node_local_cluster(n));
-	node_sender_open(&n->txn->verifications, n, &node_txn_verify_kind, node_local_cluster(n));
+	node_sender_open(&n->txn->markers, n, &node_txn_marker_kind);
+	node_sender_open(&n->txn->verifications, n, &node_txn_verify_kind);
 	core_txn_world(n->core, &world);
 	return true;
 }
