@@ -75,6 +75,16 @@ divergence(const struct ti_log *l, const struct core_partition *p)
 	return offset;
 }
 
+/* The winner of an unclean election was outside the ISR, so the former leader's acknowledgements did not wait for its
+ * sync. They may still leave after the election. */
+static bool
+inherited_unsynced(const struct ti_log *l, const struct core_partition *p, int64_t offset)
+{
+	return p != NULL && p->leads && l->branch_epoch > 0 && l->epoch == l->branch_epoch && p->log != NULL
+	    && offset >= st_log_stable(p->log) && offset < st_log_end(p->log) && st_log_epochs(p->log) != NULL
+	    && st_epochs_at(st_log_epochs(p->log), offset) < l->branch_epoch;
+}
+
 /* An unclean election drops exactly the records that its winner lacks. The model learns which when that node leads. */
 bool
 ti_off_disk(const struct cl_node *n, const struct cl_part *p, int64_t offset)
@@ -86,6 +96,7 @@ ti_off_disk(const struct cl_node *n, const struct cl_part *p, int64_t offset)
 	const struct core_partition *replica = ti_replica(l, n->id);
 	const struct ti_batch *b = ti_committed_at(l, offset);
 	return (l->unclean_leaders >> n->id & 1) || (l->unconfirmed && n->id != l->leader)
+	    || inherited_unsynced(l, replica, offset)
 	    || (b != NULL && (ti_expendable(b) || ((b->evicted_by >> n->id & 1) && ti_in_store(b))))
 	    || (offset >= divergence(l, replica) && offset < st_log_local_start(replica->log));
 }
