@@ -162,6 +162,14 @@ rk_out_file(struct rk_out *o, struct rk_file *file, uint64_t pos, uint32_t len)
 }
 
 void
+rk_out_buffer(struct rk_out *o, struct rk_buffer *b, uint32_t pos, uint32_t len)
+{
+	rk_assert((uint64_t)pos + len <= rk_buffer_own_bytes(b));
+	rk_buffer_hold(b);
+	add_range(o, &(struct rk_piece){ .kind = RK_BUFFER, .len = len, .u.held = { b->bytes + pos, b } });
+}
+
+void
 rk_out_join(struct rk_out *to, struct rk_out *from)
 {
 	rk_assert(to->arena == from->arena);

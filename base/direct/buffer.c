@@ -14,6 +14,13 @@ struct rk_slab {
 	struct rk_buffer buffer[];
 };
 
+struct single { /* a buffer outside any pool */
+	struct rk_buffer buffer;
+	struct rk_env *env;
+	uint32_t size;
+	uint8_t bytes[];
+};
+
 struct rk_io_memory
 rk_io_memory_new(struct rk_env *e, uint32_t bytes)
 {
@@ -120,14 +127,47 @@ rk_buffer_take(struct rk_buffers *p)
 	return b;
 }
 
+struct rk_buffer *
+rk_buffer_new(struct rk_env *e, uint32_t size)
+{
+	struct single *s = rk_mem_try(sizeof *s + size);
+
+	if (s == NULL)
+		return NULL;
+	s->buffer = (struct rk_buffer){ .bytes = s->bytes, .refs = 1 };
+	s->env = e;
+	s->size = size;
+	rk_budget_add(&e->budget, size);
+	return &s->buffer;
+}
+
+uint32_t
+rk_buffer_own_bytes(const struct rk_buffer *b)
+{
+	return b->slab == NULL ? ((const struct single *)b)->size : 0;
+}
+
+void
+rk_buffer_hold(struct rk_buffer *b)
+{
+	rk_assert(b->refs > 0);
+	b->refs++;
+}
+
 void
 rk_buffer_drop(struct rk_buffer *b)
 {
-	struct rk_buffers *p = b->slab->pool;
-
-	rk_assert(b->refs > 0 && b->slab->used > 0);
+	rk_assert(b->refs > 0);
 	if (--b->refs > 0)
 		return;
+	if (b->slab == NULL) {
+		struct single *s = rk_of(b, struct single, buffer);
+		rk_budget_add(&s->env->budget, -(int64_t)s->size);
+		rk_mem_put(s);
+		return;
+	}
+	struct rk_buffers *p = b->slab->pool;
+	rk_assert(b->slab->used > 0);
 	rk_list_add(&p->spare, &b->in_spare);
 	b->slab->used--;
 	p->used--;

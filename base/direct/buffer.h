@@ -17,7 +17,7 @@ void rk_io_memory_free(struct rk_env *, struct rk_io_memory);
 
 struct rk_buffer {
 	struct rk_list in_spare;
-	struct rk_slab *slab;
+	struct rk_slab *slab; /* NULL: it is from rk_buffer_new */
 	uint8_t *bytes;
 	uint32_t refs;
 };
@@ -37,4 +37,12 @@ void rk_buffers_free(struct rk_buffers *);   /* now, or when the last buffer is 
 void rk_buffers_shrink(struct rk_buffers *); /* frees the slabs that were not used since a few calls ago */
 struct rk_buffer *rk_buffer_take(struct rk_buffers *); /* with one count; NULL: all are in use */
 void rk_buffer_drop(struct rk_buffer *);
+void rk_buffer_hold(struct rk_buffer *);
+
+/* An unaligned buffer outside any pool, with one count. It is charged to the memory budget until its last count is
+ * dropped. NULL: there is no memory. */
+struct rk_buffer *rk_buffer_new(struct rk_env *, uint32_t size);
+uint32_t rk_buffer_own_bytes(const struct rk_buffer *); /* its size if it is from rk_buffer_new, otherwise 0 */
+/* out.c: adds a piece that holds the buffer. Adjacent ranges are merged. */
+void rk_out_buffer(struct rk_out *, struct rk_buffer *, uint32_t pos, uint32_t len);
 #endif

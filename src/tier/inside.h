@@ -111,7 +111,6 @@ struct tier {
 	bool sweeping;
 	uint64_t sweep_place;
 	struct tier_cache *cache;
-	struct tier_block *located; /* has the latest run */
 	struct tier_quota copy_quota, fetch_quota;
 
 	struct tier_stats stats;
@@ -156,7 +155,8 @@ bool tier_is_idle(const struct tier_replica *); /* its log is closed, and a task
 bool tier_may_start(const struct tier *, uint32_t running, int64_t max); /* another operation of one kind */
 bool tier_slot_available(const struct tier *, enum tier_slot);
 int64_t tier_downloads_max(const struct tier *);
-int64_t tier_index_bytes_max(const struct tier *); /* the cache's memory */
+int64_t tier_index_bytes_max(const struct tier *); /* the cache's memory, without its blocks */
+int64_t tier_cache_bytes_max(const struct tier *); /* its blocks */
 
 /* --- status.c. The replica may be NULL. */
 void tier_count(struct tier *, struct tier_replica *, enum tier_activity, bool ok, uint64_t bytes);
@@ -239,7 +239,6 @@ bool tier_damage_blocks(struct tier_replica *, struct st_local_segment);
 
 /* --- read.c, seek.c */
 void tier_reads_init(struct tier *);
-enum rk_err tier_locate(struct tier_replica *, int64_t offset, bool read_ahead, struct st_remote_run *);
 enum rk_err tier_hole_error(struct tier_replica *, int64_t offset);
 void *tier_seek(void *partition, int64_t ms, int64_t limit, st_found *, void *arg);
 void tier_seek_cancel(void *);

@@ -4,7 +4,7 @@
 #include "src/tier/inside.h"
 
 enum { TRANSFER_BYTES_MAX = 1 << 30, INDEX_BYTES_MAX = 64 << 20, TRANSFER_FRACTION = 4, INDEX_FRACTION = 16 };
-enum { OPERATIONS_MAX = 128, OTHER_SLOTS = 10 };
+enum { CACHE_FRACTION = 4, OPERATIONS_MAX = 128, OTHER_SLOTS = 10 };
 
 static int64_t
 share(const struct tier *t, int64_t fraction, int64_t max)
@@ -22,6 +22,12 @@ int64_t
 tier_index_bytes_max(const struct tier *t)
 {
 	return share(t, INDEX_FRACTION, INDEX_BYTES_MAX);
+}
+
+int64_t
+tier_cache_bytes_max(const struct tier *t)
+{
+	return share(t, CACHE_FRACTION, t->conf->rookery_remote_cache_bytes);
 }
 
 int64_t

@@ -2,7 +2,7 @@
 #include "base/logging/rare.h"
 #include "src/tier/cache.h"
 
-enum { POLL_MS = 100, AHEAD_BLOCKS = 12, AHEAD_SEGMENTS = 24 };
+enum { POLL_MS = 100, AHEAD_SEGMENTS = 24 };
 
 /* The poll covers what ends without an event: a backoff, a quota, or a full cache. */
 static enum rk_err
@@ -46,52 +46,70 @@ tier_hole_error(struct tier_replica *r, int64_t offset)
 	return RK_OFFSET_OUT_OF_RANGE;
 }
 
-/* Reads one block ahead at first, and the whole window once a reader has arrived at a prefetched block. */
+/* Starts the missing blocks that begin within window bytes from pos on. False: the next one cannot be started now. */
+static bool
+prefetch_blocks(struct tier_cached *s, uint32_t pos, int64_t window, int64_t block_bytes)
+{
+	for (int64_t end = rk_min(pos + window, s->segment->bytes); pos < end;) {
+		const struct tier_block *b = tier_block_prefetch(s, tier_section_at(s, pos), block_bytes);
+		if (b == NULL)
+			return false;
+		pos = b->range.pos + b->range.len;
+	}
+	return true;
+}
+
+/* The reader is at pos in the link's segment. Indexes are read twice as far ahead as records. */
 static void
-prefetch(struct tier_replica *r, uint32_t link, const struct tier_block *current)
+prefetch(struct tier_replica *r, uint32_t link, uint32_t pos, struct tier_demand demand)
 {
 	const struct tier_chain *c = &r->chain;
-	int64_t window = current->prefetched ? (int64_t)AHEAD_BLOCKS * tier_block_bytes : 1;
-	uint32_t first = (uint32_t)(current - current->cached->block) + 1;
+	int64_t ahead = 0;
 	bool room = true;
 
 	for (uint32_t i = link; i < c->count && i < link + AHEAD_SEGMENTS && c->link[i].from < c->key.local_start; i++) {
-		if (i > link && tier_cache_full(r->tier->cache))
+		if (i > link && (ahead >= 2 * demand.window_bytes || tier_cache_full(r->tier->cache)))
 			return;
 		struct tier_cached *s = tier_cache_segment(r->tier->cache, c->link[i].segment);
-		enum rk_err err = tier_cache_blocks(s);
+		bool divided = tier_cache_sections(s) == RK_OK;
 		if (r->read_committed)
 			(void)tier_cache_aborted(s);
-		if (window <= 0) /* the segment after the window has been opened */
-			return;
-		if (err != RK_OK)
-			window -= s->segment->bytes;
-		for (uint32_t k = i == link ? first : 0; k < s->blocks && window > 0; k++) {
-			if (k + 1 < s->blocks && s->block[k + 1].range.indexed <= c->link[i].from)
-				continue;
-			room = room && tier_cache_prefetch(&s->block[k]);
-			window -= s->block[k].range.len;
-		}
-		if (window <= 0 && !current->prefetched)
-			return;
+		if (i > link)
+			pos = divided ? s->section[tier_section_of(s, c->link[i].from)].pos : 0;
+		if (divided && room)
+			room = prefetch_blocks(s, pos, demand.window_bytes - ahead, demand.block_bytes);
+		ahead += s->segment->bytes - pos;
 	}
 }
 
-/* NULL: the segment has no batch from the offset on. */
-static struct tier_block *
-block_of(const struct tier_cached *s, int64_t offset)
+/* Finds the run in a link, which is empty if the segment has no batch from the offset on. */
+static enum rk_err
+locate_in(struct tier_replica *r, uint32_t link, int64_t offset, struct tier_demand demand, struct st_remote_run *run)
 {
-	uint32_t i = 0;
+	struct tier_cached *s = tier_cache_segment(r->tier->cache, r->chain.link[link].segment);
+	enum rk_err err = tier_cache_sections(s);
 
-	while (i + 1 < s->blocks && s->block[i + 1].range.indexed <= offset)
-		i++;
-	while (i < s->blocks && s->block[i].end != 0 && s->block[i].end <= offset)
-		i++;
-	return i < s->blocks ? &s->block[i] : NULL;
+	if (err != RK_OK)
+		return err;
+	uint32_t section = tier_section_of(s, offset), pos = s->section[section].pos;
+	if (section == s->sections)
+		return RK_OK;
+	if ((err = tier_block_load(s, section, demand.block_bytes)) == RK_OK) {
+		const struct tier_block *b = s->section[section].block;
+		int64_t base = s->segment->start;
+		uint32_t first = st_batches_up_to(b->batch, b->batches, offset - base);
+		rk_assert(first < b->batches);
+		*run = (struct st_remote_run){ b->buffer, first == 0 ? 0 : b->batch[first - 1].pos, base, b->batch + first,
+			st_batches_up_to(b->batch, b->batches, r->chain.link[link].to - base) - first };
+		pos = b->range.pos + run->pos;
+	}
+	if (err != RK_KAFKA_STORAGE_ERROR)
+		prefetch(r, link, pos, demand);
+	return err;
 }
 
 enum rk_err
-tier_locate(struct tier_replica *r, int64_t offset, bool read_ahead, struct st_remote_run *run)
+tier_locate(struct tier_replica *r, int64_t offset, struct tier_demand demand, struct st_remote_run *run)
 {
 	const struct tier_chain *c = tier_chain(r);
 
@@ -102,22 +120,9 @@ tier_locate(struct tier_replica *r, int64_t offset, bool read_ahead, struct st_r
 	    && offset < c->key.local_start; offset = c->link[i++].to) {
 		if (i == c->count || c->link[i].from > offset)
 			return tier_hole_error(r, offset);
-		struct tier_cached *s = tier_cache_segment(r->tier->cache, c->link[i].segment);
-		enum rk_err err = tier_cache_blocks(s);
-		struct tier_block *b = block_of(s, offset);
-		if (b != NULL)
-			err = tier_cache_load(b);
-		if (b != NULL && read_ahead && err != RK_KAFKA_STORAGE_ERROR)
-			prefetch(r, i, b);
+		enum rk_err err = locate_in(r, i, offset, demand, run);
 		if (err != RK_OK)
 			return err;
-		if (b == NULL)
-			continue;
-		int64_t base = s->segment->start;
-		uint32_t first = st_batches_up_to(b->batch, b->batches, offset - base);
-		*run = (struct st_remote_run){ b->file, first == 0 ? 0 : b->batch[first - 1].pos, base, b->batch + first,
-			st_batches_up_to(b->batch, b->batches, c->link[i].to - base) - first };
-		r->tier->located = b;
 	}
 	return RK_OK;
 }
@@ -130,18 +135,19 @@ locate(void *partition, int64_t offset, struct st_remote_run *run)
 	if (r == NULL)
 		return RK_REPLICA_NOT_AVAILABLE;
 	return wait_unless_ok(r, tier_quota_exceeded(r->tier, TIER_FETCH)
-	    ? RK_NOT_AT_HAND : tier_locate(r, offset, true, run));
+	    ? RK_NOT_AT_HAND : tier_locate(r, offset, tier_reader_arrives(r, offset), run));
 }
 
 static void
 served(void *partition, uint32_t pos, uint32_t len)
 {
 	struct tier_replica *r = ((struct core_partition *)partition)->tier;
+	struct tier_block *b = r->tier->cache->current;
 
 	tier_count(r->tier, r, TIER_FETCH, true, len);
 	r->tier->fetch_quota.bytes += len;
-	if (pos + len == r->tier->located->range.len)
-		tier_cache_consumed(r->tier->located);
+	tier_block_served(b, pos + len);
+	tier_reader_served(r->tier->cache, b, len);
 }
 
 /* --- Aborted transactions. Each is listed in the segment of its marker, which may lie far after its records. */

@@ -2,6 +2,7 @@
  *
  * For the largest timestamp, the local log is searched first. If a remote segment has one at least as large, the result
  * is the first record with that timestamp. */
+#include "base/direct/buffer.h"
 #include "src/tier/cache.h"
 
 enum { LANE = 0x746973, TIME_ENTRY = 12 };
@@ -27,21 +28,21 @@ struct seek {
 	struct st_remote_op *op;
 	struct rk_uuid indexed; /* the segment whose time index has been used */
 	int64_t indexed_start, indexed_end;
-	struct st_remote_run run; /* the job's; file NULL: no job runs */
+	struct st_remote_run run; /* the job's; buffer NULL: no job runs */
+	int64_t scanned_bytes;    /* a long scan gets larger blocks */
 	int32_t record_max;
 };
 
 static void
 release_run(struct seek *k)
 {
-	if (k->run.file == NULL)
+	if (k->run.buffer == NULL)
 		return;
 	k->tier->seek_steps--;
 	rk_budget_add(&k->tier->env->budget, -(int64_t)(k->run.count * sizeof *k->run.batch));
-	rk_file_unpin(k->run.file);
-	rk_file_drop(k->run.file);
+	rk_buffer_drop(k->run.buffer);
 	rk_mem_put((void *)(uintptr_t)k->run.batch);
-	k->run.file = NULL;
+	k->run.buffer = NULL;
 }
 
 static void
@@ -64,7 +65,7 @@ tier_seek_cancel(void *arg)
 	struct seek *k = arg;
 
 	k->found = NULL;
-	if (k->run.file != NULL)
+	if (k->run.buffer != NULL)
 		return;
 	detach(k);
 	rk_mem_put(k);
@@ -124,9 +125,8 @@ scan(struct seek *k, const struct st_remote_run *run)
 {
 	size_t size = run->count * sizeof *run->batch;
 
-	if (rk_file_pin(run->file) != RK_OK)
-		return RK_KAFKA_STORAGE_ERROR;
-	rk_file_hold(run->file);
+	rk_buffer_hold(run->buffer);
+	k->scanned_bytes += run->batch[run->count - 1].pos - run->pos;
 	k->run = *run;
 	k->run.batch = memcpy(rk_mem_get(size), run->batch, size);
 	k->tier->seek_steps++;
@@ -156,8 +156,9 @@ on_time_index(void *arg, struct st_remote_result *result)
 	if (result->cause != RK_OBJECT_OK) {
 		tier_report(k->tier, NULL, result->cause, "Failed to read a time index from remote storage (%s). Clients get a "
 		    "retriable error.", result->why);
-		tier_cache_forget(k->tier->cache, k->indexed);
 	}
+	if (result->cause == RK_OBJECT_CORRUPT)
+		tier_cache_doubt(k->tier->cache, k->indexed);
 	resume(k, result->cause != RK_OBJECT_OK, RK_KAFKA_STORAGE_ERROR);
 }
 
@@ -177,11 +178,11 @@ search_remote(struct seek *k, struct tier_replica *r, const struct tier_chain *c
 		if (c->link[i].segment->max_ms < k->ms)
 			continue;
 		struct tier_cached *s = tier_cache_segment(k->tier->cache, c->link[i].segment);
-		if ((err = tier_cache_blocks(s)) != RK_OK)
+		if ((err = tier_cache_sections(s)) != RK_OK)
 			return err;
 		if (!tier_may_start(k->tier, k->tier->seek_steps, k->tier->conf->remote_log_reader_threads))
 			return RK_NOT_AT_HAND; /* the oldest search is resumed first */
-		if (s->blocks > 1 && !rk_uuid_eq(k->indexed, s->segment->id)) {
+		if (s->sections > 1 && !rk_uuid_eq(k->indexed, s->segment->id)) {
 			k->indexed = s->segment->id;
 			k->indexed_start = s->segment->start;
 			k->indexed_end = c->link[i].to;
@@ -189,7 +190,8 @@ search_remote(struct seek *k, struct tier_replica *r, const struct tier_chain *c
 			k->op = st_remote_read_index(k->tier->remote, s->segment, s->manifest, ST_INDEX_TIME, on_time_index, k);
 			return RK_NOT_AT_HAND;
 		}
-		if ((err = tier_locate(r, k->offset, false, &run)) != RK_OK)
+		struct tier_demand demand = { .block_bytes = rk_min(4 * k->scanned_bytes, tier_block_bytes) };
+		if ((err = tier_locate(r, k->offset, demand, &run)) != RK_OK)
 			return err;
 		if (run.count > 0)
 			return scan(k, &run);
@@ -268,7 +270,7 @@ tier_seeks_resume(struct tier *t)
 		struct seek *k = rk_of(t->seeks.next, struct seek, link);
 		rk_list_del(&k->link);
 		rk_list_add(&t->seeks, &k->link);
-		if (k->local != NULL || k->op != NULL || k->run.file != NULL)
+		if (k->local != NULL || k->op != NULL || k->run.buffer != NULL)
 			continue;
 		enum rk_err err = k->finished ? k->err : step(k);
 		if (err == RK_NOT_AT_HAND)

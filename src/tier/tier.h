@@ -35,6 +35,6 @@ void tier_topic_removed(struct tier *, struct rk_uuid);                /* its Re
 void tier_free(struct tier *);            /* before core_free; writes nothing */
 
 /* Other values than the defaults are for tests, whose segments are small. */
-extern uint32_t tier_block_bytes;      /* the unit of downloads */
+extern uint32_t tier_block_bytes;      /* the usual size of a fast reader's downloads */
 extern uint32_t tier_snapshot_records; /* the least number of records between two snapshots; segments in a slice */
 #endif

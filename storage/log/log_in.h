@@ -412,6 +412,7 @@ struct st_opened { /* a batch that is looked into for a time */
 	struct st_stamp found;
 };
 void st_opened_look(void *opened); /* a job: reads it, too, so that those who wait take no memory */
+void st_opened_search(struct st_opened *, const uint8_t *batch); /* for a batch that is in memory */
 /* A search that may not hold up its thread: of RK_NOT_AT_HAND it says what it waits for (lack), or what is to be
  * opened first; with neither it only makes room for others. */
 struct st_search {

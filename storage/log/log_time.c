@@ -63,6 +63,16 @@ look_into(struct st_opened *o, bool job)
 }
 
 void
+st_opened_search(struct st_opened *o, const uint8_t *batch)
+{
+	struct rk_arena a;
+
+	rk_arena_init(&a, BATCH_MAX);
+	o->err = walk(o, batch, &a);
+	rk_arena_free(&a);
+}
+
+void
 st_opened_look(void *opened)
 {
 	look_into(opened, true);

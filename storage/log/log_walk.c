@@ -3,6 +3,7 @@
  * A long batch costs a read of its header; short ones are read a window at a time, which grows with the walk. An offset
  * that is not in the next few batches is looked up as for any reader. */
 #include "storage/log/walk.h"
+#include "base/direct/buffer.h"
 #include "base/mem.h"
 #include "protocol/batch.h"
 #include "storage/log/log_in.h"
@@ -147,7 +148,6 @@ leap(struct st_walk *w, int64_t offset)
 static enum rk_err
 walk_remote(struct st_walk *w, int64_t offset)
 {
-	struct rk_env *env = st_log_env(w->log);
 	struct st_remote_run run;
 	enum rk_err err = st_log_locate(w->log, offset, &run);
 
@@ -155,14 +155,8 @@ walk_remote(struct st_walk *w, int64_t offset)
 		return err == RK_OFFSET_OUT_OF_RANGE || w->log->reader == NULL ? RK_KAFKA_STORAGE_ERROR : RK_NOT_AT_HAND;
 	if (run.count == 0)
 		return RK_OK;
-	if (!w->patient && env->world->cold != NULL && env->world->cold(env, run.file, run.pos, KP_BATCH_HEAD)) {
-		rk_file_hold(run.file);
-		bring(w->log, (struct rk_lack){ run.file, run.pos, KP_BATCH_HEAD });
-		return RK_NOT_AT_HAND;
-	}
-	if (rk_file_read(run.file, run.pos, w->window, KP_BATCH_HEAD) != RK_OK)
-		return RK_KAFKA_STORAGE_ERROR;
-	w->cached = run.file;
+	memcpy(w->window, run.buffer->bytes + run.pos, KP_BATCH_HEAD);
+	w->cached = run.buffer;
 	w->head = w->window;
 	w->pos = run.pos;
 	w->len = run.batch[0].pos - run.pos;
@@ -199,7 +193,7 @@ void
 st_walk_take(const struct st_walk *w, struct rk_out *out)
 {
 	if (w->cached != NULL) {
-		rk_out_file(out, w->cached, w->pos, w->len);
+		rk_out_buffer(out, w->cached, w->pos, w->len);
 		w->log->reader->served(w->log->reader_arg, w->pos, w->len);
 		return;
 	}
@@ -214,8 +208,10 @@ enum rk_err
 st_walk_load(struct st_walk *w, void *to)
 {
 	rk_assert(w->head != NULL && w->len >= KP_BATCH_HEAD);
-	if (w->cached != NULL)
-		return rk_file_read(w->cached, w->pos, to, w->len) == RK_OK ? RK_OK : RK_KAFKA_STORAGE_ERROR;
+	if (w->cached != NULL) {
+		memcpy(to, w->cached->bytes + w->pos, w->len);
+		return RK_OK;
+	}
 	if (w->pos + w->len > w->from + w->have)
 		return get(w, to, w->len);
 	memcpy(to, w->head, w->len);

@@ -12,7 +12,7 @@ struct st_walk {
 	struct st_log *log;
 	int64_t limit;
 	bool patient;
-	struct rk_file *cached; /* has the batch, which is remote; NULL: it is local */
+	struct rk_buffer *cached; /* has the batch, which is remote; NULL: it is local */
 	uint32_t seg, pos, steps;
 	int64_t next;  /* the offset after the previous batch; -1: the walk begins here */
 	int32_t epoch; /* of the previous batch */

@@ -1,10 +1,11 @@
 /* download.c - reads and verifies a remote segment's manifest, indexes and batches. */
+#include "base/direct/buffer.h"
 #include "base/mem.h"
 #include "storage/remote/chunks.h"
 #include "storage/remote/op.h"
 #include "storage/remote/verify.h"
 
-enum { SLICE_BYTES = 256 << 10 }; /* verified and written while it is in the CPU's cache */
+enum { JOB_BYTES = 1 << 20 }; /* verified by one job, so that other threads do not wait long for the processor */
 
 static void
 get(struct st_remote_op *op, void *to, uint32_t pos, uint32_t len, st_op_step *next)
@@ -47,6 +48,7 @@ manifest_job(struct st_remote_op *op)
 	struct rk_str text = { op->request.data, (int32_t)op->request.count };
 	const char *why;
 
+	op->result.bytes = text;
 	op->result.manifest = st_manifest_read(text, &op->arena, NULL, &why);
 	if (op->result.manifest == NULL)
 		st_op_fail(op, RK_OBJECT_CORRUPT, "the manifest is unreadable: %s", why);
@@ -129,6 +131,7 @@ struct download {
 	struct st_remote_range range;
 	struct st_verifier verifier;
 	uint32_t received, batch_cap;
+	uint32_t unverified; /* the last bytes of the current request */
 	bool contiguous;
 	/* If the segment is transformed: */
 	struct st_manifest *manifest;
@@ -142,8 +145,10 @@ note_batch(void *arg, const uint8_t *head, uint32_t pos)
 {
 	struct download *d = arg;
 	struct st_remote_result *r = &d->op.result;
-	struct st_batch_end *b = rk_mem_room((void **)&r->batch, r->batches, &d->batch_cap, sizeof *b);
 
+	if (d->contiguous && d->verifier.gaps)
+		return;
+	struct st_batch_end *b = rk_mem_room((void **)&r->batch, r->batches, &d->batch_cap, sizeof *b);
 	*b = (struct st_batch_end){ (uint32_t)(kp_batch_last(head) + 1 - d->op.segment->start),
 		pos + (uint32_t)kp_batch_bytes(head) };
 	r->batches++;
@@ -158,34 +163,43 @@ offsets_agree(const struct download *d)
 
 	if (!d->contiguous)
 		return d->range.pos == 0 || last_of_first <= d->range.indexed;
-	return !d->verifier.gaps && (d->range.pos == 0 ? d->verifier.first == s->start : last_of_first == d->range.indexed);
+	return d->range.pos == 0 ? d->verifier.first == s->start : last_of_first == d->range.indexed;
 }
 
-/* Takes the next bytes of the original segment. */
+/* Verifies the next bytes of the original segment. */
 static void
 accept_bytes(struct download *d, const uint8_t *bytes, uint32_t len)
 {
 	struct st_verifier *v = &d->verifier;
-	enum rk_err err = d->op.file == NULL ? RK_OK : rk_job_write(d->op.file, d->received, bytes, len);
+	struct st_remote_result *r = &d->op.result;
 
-	if (err != RK_OK)
-		st_op_fail(&d->op, RK_OBJECT_LOCAL, "writing to the cache failed (%s)", rk_err_name(err));
 	st_verifier_feed(v, bytes, len);
 	d->received += len;
 	if (d->received == d->range.len)
 		st_verifier_end(v);
-	if (v->fault != NULL)
-		st_op_fail(&d->op, RK_OBJECT_CORRUPT, "the batch at position %u has %s", d->range.pos + v->pos, v->fault);
-	else if (d->received == d->range.len && !offsets_agree(d))
+	if (r->batches > 0 && !offsets_agree(d)) {
 		st_op_fail(&d->op, RK_OBJECT_CORRUPT, "the offsets from position %u on differ from the index", d->range.pos);
+		return;
+	}
+	if (r->batches > 0)
+		r->damaged_pos = d->range.pos + (uint32_t)rk_min(r->batch[r->batches - 1].pos, d->range.len - 1);
+	if (d->contiguous && v->gaps)
+		st_op_fail(&d->op, RK_OBJECT_CORRUPT, "offsets are missing before position %u", r->damaged_pos);
+	else if (v->fault != NULL)
+		st_op_fail(&d->op, RK_OBJECT_CORRUPT, "the batch at position %u has %s", d->range.pos + v->pos, v->fault);
 }
 
+/* A truncated object is reported after its last bytes are verified, so that damaged_pos is its end. */
 static void
 piece_job(struct st_remote_op *op)
 {
-	for (uint32_t pos = 0; pos < op->request.count && op->result.cause == RK_OBJECT_OK; pos += SLICE_BYTES)
-		accept_bytes(rk_of(op, struct download, op), op->buffer + pos,
-		    (uint32_t)rk_min(SLICE_BYTES, op->request.count - pos));
+	struct download *d = rk_of(op, struct download, op);
+	uint32_t len = (uint32_t)rk_min(d->unverified, JOB_BYTES);
+
+	accept_bytes(d, (uint8_t *)op->request.data + (op->request.count - d->unverified), len);
+	d->unverified -= len;
+	if (d->unverified == 0)
+		expect_all(op);
 }
 
 static void
@@ -197,12 +211,20 @@ chunks_job(struct st_remote_op *op)
 	if (m->encrypted && !unwrap_key(op, &m->envelope))
 		return;
 	for (uint32_t i = d->chunk; i < d->chunk_end && op->result.cause == RK_OBJECT_OK; i++) {
+		if (m->chunk_end[i] - op->request.pos > op->request.count) {
+			expect_all(op);
+			return;
+		}
 		const uint8_t *plain = st_chunk_decode(m, i, d->stored + (st_chunk_start(m, i) - op->request.pos), d->scratch);
 		uint32_t skip = d->range.pos + d->received - i * m->chunk_bytes;
-		if (plain == NULL)
+		uint32_t len = (uint32_t)rk_min(st_chunk_plain(m, i) - skip, d->range.len - d->received);
+		if (plain == NULL) {
 			st_op_fail(op, RK_OBJECT_CORRUPT, "the chunk at position %u is damaged", st_chunk_start(m, i));
-		else
-			accept_bytes(d, plain + skip, (uint32_t)rk_min(st_chunk_plain(m, i) - skip, d->range.len - d->received));
+			return;
+		}
+		if (op->target != NULL)
+			memcpy(op->target->bytes + d->received, plain + skip, len);
+		accept_bytes(d, plain + skip, len);
 	}
 }
 
@@ -211,8 +233,11 @@ static void next_piece(struct st_remote_op *);
 static void
 got_piece(struct st_remote_op *op)
 {
-	expect_all(op);
-	st_op_work(op, rk_of(op, struct download, op)->manifest != NULL ? chunks_job : piece_job, next_piece);
+	struct download *d = rk_of(op, struct download, op);
+
+	op->result.downloaded_bytes += op->request.count;
+	d->unverified = d->manifest == NULL ? op->request.count : 0;
+	st_op_work(op, d->manifest != NULL ? chunks_job : piece_job, next_piece);
 }
 
 /* As many of the remaining chunks as fit. */
@@ -251,26 +276,34 @@ next_piece(struct st_remote_op *op)
 
 	if (left == 0)
 		st_op_finish(op);
+	else if (d->unverified > 0)
+		st_op_work(op, piece_job, next_piece);
 	else if (d->manifest != NULL)
 		get_chunks(d);
+	else if (op->target != NULL)
+		get(op, op->target->bytes + d->received, d->range.pos + d->received, left, got_piece);
 	else
 		get(op, op->buffer, d->range.pos + d->received, (uint32_t)rk_min(left, ST_OP_BUFFER), got_piece);
 }
 
 struct st_remote_op *
 st_remote_download(struct st_remote *r, const struct st_remote_segment *s, const struct st_manifest *m,
-    struct st_remote_range range, struct rk_file *to, st_remote_done *done, void *arg)
+    struct st_remote_range range, struct rk_buffer *to, st_remote_done *done, void *arg)
 {
 	struct download *d = st_op_new(r, sizeof *d, s, done, arg);
 
 	rk_assert(range.len > 0 && (uint64_t)range.pos + range.len <= s->bytes);
+	rk_assert(to == NULL || range.len <= rk_buffer_own_bytes(to));
 	d->range = range;
+	d->op.result.damaged_pos = range.pos;
+	d->op.target = to;
 	d->contiguous = m->contiguous;
 	d->verifier = (struct st_verifier){ .segment = d->op.segment, .on_batch = note_batch, .arg = d };
 	st_op_select(&d->op, ST_OBJECT_LOG);
 	if (to != NULL)
-		st_op_hold(&d->op, to);
-	st_op_buffer(&d->op);
+		rk_buffer_hold(to);
+	if (to == NULL || m->transformed)
+		st_op_buffer(&d->op);
 	if (m->transformed)
 		prepare_chunks(d, m);
 	next_piece(&d->op);

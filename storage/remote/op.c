@@ -1,5 +1,6 @@
 /* op.c - the life of an operation, and the operations that handle no segment data. */
 #include "storage/remote/op.h"
+#include "base/direct/buffer.h"
 #include "base/mem.h"
 
 enum { ARENA_MAX = 1 << 30, OWN_OBJECT_MAX = 1 << 20 };
@@ -50,6 +51,8 @@ free_op(struct st_remote_op *op)
 		rk_file_unpin(op->file);
 		rk_file_drop(op->file);
 	}
+	if (op->target != NULL)
+		rk_buffer_drop(op->target);
 	if (op->buffer != NULL && r->spares < ST_OP_SPARE_BUFFERS && !rk_budget_full(&r->env->budget)) {
 		r->spare[r->spares++] = op->buffer;
 		rk_budget_add(&r->env->budget, ST_OP_BUFFER);

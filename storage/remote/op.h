@@ -25,6 +25,7 @@ struct st_remote_op { /* the first member of each operation's struct */
 	struct st_remote *remote;
 	struct st_remote_segment *segment; /* or NULL */
 	struct rk_file *file;              /* held and pinned, or NULL */
+	struct rk_buffer *target;          /* of a download: held, or NULL */
 	uint8_t *buffer;                   /* of st_op_buffer, or NULL */
 	struct rk_arena arena;
 	struct rk_object_request request;

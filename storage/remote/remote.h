@@ -53,12 +53,13 @@ struct st_list_cursor { /* all zero: the beginning */
 struct st_remote_result {
 	enum rk_object_cause cause;
 	const char *why;              /* names the object */
-	struct rk_str bytes;          /* get, read_index; upload: the custom metadata */
+	struct rk_str bytes;          /* get, read_index, read_manifest; upload: the custom metadata */
 	struct st_manifest *manifest; /* read_manifest */
-	struct st_batch_end *batch;   /* download: relative to the segment's start offset and to the file */
+	struct st_batch_end *batch;   /* download: relative to the segment's start offset and to the range */
 	uint32_t batches;
+	uint64_t downloaded_bytes;    /* download, also a failed one: as they are stored */
 	int64_t damaged_offset;       /* upload: the local segment is damaged there; otherwise -1 */
-	uint32_t damaged_pos;
+	uint32_t damaged_pos;         /* also of a download with RK_OBJECT_CORRUPT: within its range */
 	const struct st_listed_segment *listed; /* list: ascending by start offset */
 	uint32_t listed_count;
 	const struct st_list_cursor *next;       /* list; NULL: this page is the last */
@@ -79,9 +80,10 @@ struct st_remote_range {
 	uint32_t pos, len;
 	int64_t indexed; /* the offset that the index has for pos; unused if pos is 0 */
 };
-/* Verifies the batches, and writes them to the start of a pinned file, or nowhere if that is NULL. */
+/* Verifies the batches, and writes them to the start of a buffer from rk_buffer_new, or nowhere if that is NULL. The
+ * operation holds the buffer until no other thread uses it. */
 struct st_remote_op *st_remote_download(struct st_remote *, const struct st_remote_segment *,
-    const struct st_manifest *, struct st_remote_range, struct rk_file *, st_remote_done *, void *arg);
+    const struct st_manifest *, struct st_remote_range, struct rk_buffer *, st_remote_done *, void *arg);
 struct st_remote_op *st_remote_delete(struct st_remote *, const struct st_remote_segment *, st_remote_done *,
     void *arg);
 struct st_remote_op *st_remote_exists(struct st_remote *, const struct st_remote_segment *, st_remote_done *,

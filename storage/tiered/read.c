@@ -1,4 +1,5 @@
 /* read.c - reads in a tiered log's remote range: see tiered.h. */
+#include "base/direct/buffer.h"
 #include "protocol/batch.h"
 #include "storage/log/log_in.h"
 
@@ -73,7 +74,7 @@ st_log_read_remote(struct st_log *l, int64_t offset, int64_t limit, uint32_t max
 	if (count == 0 || (first > max_bytes && !at_least_one))
 		return RK_OK;
 	uint32_t len = (uint32_t)rk_min(run.batch[count - 1].pos - run.pos, rk_max(max_bytes, first));
-	rk_out_file(out, run.file, run.pos, len);
+	rk_out_buffer(out, run.buffer, run.pos, len);
 	l->reader->served(l->reader_arg, run.pos, len);
 	return RK_OK;
 }
@@ -94,16 +95,12 @@ st_log_remote_read_end(struct st_log *l, int64_t offset, uint64_t bytes)
 enum rk_err
 st_run_find_time(const struct st_remote_run *run, int64_t ms, int64_t from, int32_t record_max, struct st_stamp *to)
 {
-	uint8_t head[KP_BATCH_HEAD];
-
 	for (uint32_t i = 0, pos = run->pos; i < run->count; pos = run->batch[i++].pos) {
-		if (rk_job_read(run->file, pos, head, sizeof head) != RK_OK)
-			return RK_KAFKA_STORAGE_ERROR;
-		if (kp_batch_max_ms(head) < ms)
+		const uint8_t *batch = run->buffer->bytes + pos;
+		if (kp_batch_max_ms(batch) < ms)
 			continue;
-		struct st_opened o = { .ms = ms, .from = from, .pos = pos, .len = run->batch[i].pos - pos,
-			.record_max = record_max, .file = run->file };
-		st_opened_look(&o);
+		struct st_opened o = { .ms = ms, .from = from, .len = run->batch[i].pos - pos, .record_max = record_max };
+		st_opened_search(&o, batch);
 		*to = o.found;
 		if (o.err != RK_NOT_FOUND)
 			return o.err;

@@ -46,9 +46,9 @@ rk_must_use enum rk_err st_log_restart_like(struct st_log *, struct st_log *othe
 struct st_batch_end { /* the offset after a batch, and the position after it */
 	uint32_t offset, pos;
 };
-/* Consecutive verified batches in a file. Valid until the next call of the reader. */
+/* Consecutive verified batches in memory. Valid until the next call of the reader. */
 struct st_remote_run {
-	struct rk_file *file;
+	struct rk_buffer *buffer;
 	uint32_t pos;  /* of the first batch */
 	int64_t base;  /* what the batches' offsets are relative to */
 	const struct st_batch_end *batch;
@@ -75,7 +75,7 @@ bool st_log_is_remote(const struct st_log *, int64_t offset);
 rk_must_use enum rk_err st_log_remote_ready(struct st_log *, int64_t offset, struct rk_arena *);
 rk_must_use enum rk_err st_log_seek_local(struct st_log *, int64_t ms, int64_t limit, struct st_stamp *, st_found *,
     void *arg, struct st_seek **);
-/* For a job: the first record of the run with at least that timestamp and offset. The file is pinned. RK_NOT_FOUND. */
+/* For a job: the first record of the run with at least that timestamp and offset. Its buffer is held. RK_NOT_FOUND. */
 rk_must_use enum rk_err st_run_find_time(const struct st_remote_run *, int64_t ms, int64_t from, int32_t record_max,
     struct st_stamp *);
 enum { ST_ABORTED_BYTES = 34 }; /* an entry of .txnindex */

@@ -241,7 +241,7 @@ def single():
 
 def large():
     cache_bytes = 12 << 20
-    cluster = begin(1, f"rookery.remote.cache.bytes={cache_bytes}")
+    cluster = begin(1, f"rookery.remote.cache.bytes={cache_bytes}", HTTP)
     node, filler = cluster[1], batch([os.urandom(100_000)], now=BASE_MS)
     c = node.conn(60)
     create(cluster, "t", internal_segment_bytes=10 << 20)
@@ -252,7 +252,7 @@ def large():
     got, cached = [], 0
     while len(got) < 330:
         got += values_of(until(lambda: c.fetch("t", len(got))[2]), crcs=False)
-        cached = max(cached, sum(path.stat().st_size for path in Path(node.data, "remote-log-index-cache").iterdir()))
+        cached = max(cached, metric(node, "rookery_remote_cache_bytes"))
     check("every block is served", got == [(i, value(i) if i % 50 == 0 else filler[-100_001:-1]) for i in range(330)], True)
     check("the cache keeps its limit", 0 < cached <= cache_bytes, True)
 

@@ -4,6 +4,7 @@
  * responses, or ask the node to wait for hours. Patience is counted in checks, ten a second, and not in time, so that a
  * node that was itself stalled does not blame its clients. */
 #include <sys/ioctl.h>
+#include "base/direct/buffer.h"
 #include "src/host/net/porter.h"
 
 enum {
@@ -16,10 +17,24 @@ enum {
 	SAY_MS = 10000,
 };
 
+/* Unsent responses keep whole blocks of tiered storage's cache in memory, even after their eviction. */
+static int64_t
+blocks_held_by(const struct host_conn *c)
+{
+	const struct rk_buffer *last = NULL;
+	int64_t bytes = 0;
+
+	for (const struct host_send *s = c->head; s != NULL; s = s->next)
+		for (uint32_t i = s->at; i < s->count; i++)
+			if (s->piece[i].kind == RK_BUFFER && s->piece[i].u.held.buffer != last)
+				bytes += rk_buffer_own_bytes(last = s->piece[i].u.held.buffer);
+	return bytes;
+}
+
 static int64_t
 held_by(const struct host_conn *c)
 {
-	int64_t bytes = c->account.charged + (c->known ? node_budget_held(&c->conn) : 0);
+	int64_t bytes = c->account.charged + blocks_held_by(c) + (c->known ? node_budget_held(&c->conn) : 0);
 
 	for (const struct host_frame *f = c->ahead; f != NULL; f = f->next)
 		bytes += f->len;
