@@ -54,12 +54,12 @@ def payloads() -> str:
 class Site(Server):
     """A running cluster of one node with its own cluster ID. It is removed when the stack closes."""
 
-    def __init__(self, stack: ExitStack, kind: str, port: int, *settings: str) -> None:
-        super().__init__(kind, port)
+    def __init__(self, stack: ExitStack, kind: str, port: int, *settings: str, build: str = BUILD) -> None:
+        super().__init__(kind, port, build)
         stack.callback(self.close)
         self.prepare(settings)
         shutil.rmtree(f"{self.dir}/data")
-        run(ROOKERY, "storage", "format", "-t", run(ROOKERY, "storage", "random-uuid").strip(), "-c", self.conf)
+        run(f"{build}/rookery", "storage", "format", "-t", run(ROOKERY, "storage", "random-uuid").strip(), "-c", self.conf)
         self.start()
         self.conn = stack.enter_context(self.connect())
 

@@ -1,4 +1,4 @@
-"""tiered_lib.py - what the parts of tiered.py share: the store, the brokers, and a topic that is copied and read back."""
+"""tiered_lib.py - what the parts of tiered.py share: the store, the brokers, and topics that are copied and read back."""
 import contextlib
 import fcntl
 import functools
@@ -26,8 +26,7 @@ CHUNK_CACHE = [f"class={AIVEN}.fetch.cache.DiskChunkCache", f"size={512 * MIB}",
 
 @functools.cache
 def plugin_libs() -> str:
-    default = run(f"{ROOT}/tests/interop/kafka/fetch-tiered", timeout=None).strip()
-    return os.environ.get("TIERED_LIBS", default)
+    return os.environ.get("TIERED_LIBS") or run(f"{ROOT}/tests/interop/kafka/fetch-tiered", timeout=None).strip()
 
 
 def common_settings() -> list[str]:
@@ -40,7 +39,7 @@ def memory_folder(stack: ExitStack) -> str:
 
 
 class Store(Minio):
-    """MinIO on tmpfs, behind a proxy that holds each request for delay_s.
+    """MinIO on tmpfs, behind a proxy that holds each request for delay_s and counts the bytes of responses.
 
     Unlike mirror_link.py's delay line, the proxy leaves TCP's round trips short, as they are within a cloud region, and
     its delay can change while a warm Kafka keeps running."""
@@ -50,6 +49,7 @@ class Store(Minio):
         stack.callback(self.stop)
         self.start()
         self.delay_s, self.listener = 0.0, socket.create_server((self.host, 0))
+        self.sent_bytes, self.counting = 0, threading.Lock()
         self.url = f"http://{self.host}:{self.listener.getsockname()[1]}"
         threading.Thread(target=self.accept, daemon=True).start()
 
@@ -66,7 +66,10 @@ class Store(Minio):
         sink.setsockopt(socket.IPPROTO_TCP, socket.TCP_NODELAY, 1)
         with contextlib.suppress(OSError):
             while count := os.splice(source.fileno(), into, MIB):
-                if delayed and self.delay_s:
+                if not delayed:
+                    with self.counting:
+                        self.sent_bytes += count
+                elif self.delay_s:
                     time.sleep(self.delay_s)
                 while count:
                     count -= os.splice(out, sink.fileno(), count)
@@ -78,19 +81,20 @@ class Store(Minio):
     def segments(self, topic: str) -> int:
         """Looks into MinIO's directory, which costs no server any CPU."""
         try:
-            return len(list(self.folder.glob(f"data/{BUCKET}/*/{topic}-*/0/*.rsm-manifest")))
+            return len(list(self.folder.glob(f"data/{BUCKET}/*/{topic}-*/*/*.rsm-manifest")))
         except FileNotFoundError:
             return 0
 
 
 class Broker(Site):
-    def __init__(self, stack: ExitStack, kind: str, port: int, store: Store, settings: list[str]) -> None:
-        self.store, self.name = store, "Kafka" if kind == "kafka" else "rookery"
+    def __init__(self, stack: ExitStack, kind: str, port: int, store: Store, settings: list[str], build: str) -> None:
+        self.store, self.name = store, {"kafka": "Kafka", "baseline": "baseline"}.get(kind, "rookery")
         cache = stack.enter_context(tempfile.TemporaryDirectory(prefix="bench-chunks-", dir=os.environ.get("BENCH_DIR")))
         super().__init__(stack, kind, port, *common_settings(), *store.settings(), f"rsm.config.key.prefix={kind}/",
                          f"rsm.config.storage.backend.class={AIVEN}.storage.s3.S3Storage",
                          "rsm.config.storage.s3.path.style.access.enabled=true",
-                         *(f"rsm.config.fetch.chunk.cache.{line}" for line in (*CHUNK_CACHE, f"path={cache}")), *settings)
+                         *(f"rsm.config.fetch.chunk.cache.{line}" for line in (*CHUNK_CACHE, f"path={cache}")), *settings,
+                         build=build)
         wait_for(METADATA, lambda: self.conn.wait_leader(METADATA))
         self.topic("local")
 
@@ -134,3 +138,28 @@ class Backlog:
     def delete(self) -> None:
         self.broker.conn.delete_topic(self.topic)
         wait_for("the deletion", lambda: self.broker.store.segments(self.topic) == 0, 0.05)
+
+
+class WideBacklog(Backlog):
+    """As Backlog, with one closed segment in each of 256 partitions. Slow consumers read the first half of each."""
+    PARTITIONS, SEGMENT_BYTES, READ_BYTES_S = 256, 8 * MIB, 60e6
+
+    def __init__(self, broker: Broker, scale: float) -> None:
+        self.broker, self.topic, size = broker, f"history{next(self.numbers)}", max(MIB, int(self.SEGMENT_BYTES * scale))
+        self.count, self.bytes = self.PARTITIONS, self.PARTITIONS * size
+        broker.topic(self.topic, self.count, f"segment.bytes={size}")
+        run(PACED, "produce", broker.addr(), self.topic, f"parts={self.count}", f"batch={BATCH}", "acks=1",
+            f"rate={(self.bytes + 2 * self.count * BATCH) // 2}", "ms=2000")
+
+    def evict(self) -> None:
+        self.configure("local.retention.bytes=1")
+        for p in range(self.count):
+            wait_for("local retention", lambda: list_offset(self.broker.conn, self.topic, LOCAL, p).offset > 0, 0.05)
+
+    def read_slowly(self) -> tuple[float, float]:
+        """Returns the bytes that the store has sent for each byte read, and the MB/s."""
+        before = self.broker.store.sent_bytes
+        got = pairs(run(PACED, "consume", self.broker.addr(), self.topic, f"parts={self.count}", f"bytes={self.bytes // 2}",
+                        f"rate={self.READ_BYTES_S:.0f}"))
+        time.sleep(0.5)  # Read-ahead that has begun counts too.
+        return (self.broker.store.sent_bytes - before) / got["bytes"], got["mb_s"]

@@ -1,7 +1,8 @@
 """tiered_start.py - the start of a node with many remote segments.
 
 The node really tiers them, one batch each. To make that quick, the store is a directory on tmpfs, and the log directory
-moves from there to the disk afterwards. Kafka then starts on the same data."""
+moves from there to the disk afterwards. Kafka then starts on the same data. A baseline build writes the data, and
+is measured first, because it need not be able to read a later build's."""
 import shutil
 import signal
 import time
@@ -10,7 +11,7 @@ from pathlib import Path
 
 from mirror_lib import ROOKERY, at_most, note, raw, row, wait_for
 from mirror_small import PARTITIONS, write_to_all
-from servers import Server, num, rest, run
+from servers import BUILD, Server, num, rest, run
 from tiered_lib import common_settings, memory_folder
 from tiers import AIVEN, LOCAL, alter, list_offset
 
@@ -47,9 +48,18 @@ class Node(Server):
         return seconds
 
 
-def start(stack: ExitStack, kinds: list[str], scale: float) -> None:
+def restarts(node: Node, title: str) -> float:
+    """The slower of a start after a clean stop and one after a crash."""
+    clean = node.timed_start(title)
+    node.stop(signal.SIGKILL)
+    crashed = node.timed_start(f"{title} after kill -9")
+    node.stop()
+    return max(clean, crashed)
+
+
+def start(stack: ExitStack, kinds: list[str], scale: float, baseline: str | None) -> None:
     each, store, logs = max(1, int(SEGMENTS * scale) // len(ALL)), memory_folder(stack), memory_folder(stack)
-    node = Node("safe", 9292)
+    node = Node("safe", 9292, baseline or BUILD)
     stack.callback(node.close)
     node.prepare([*common_settings(), f"rsm.config.storage.backend.class={AIVEN}.storage.filesystem.FileSystemStorage",
                   f"rsm.config.storage.root={store}", "rlmm.config.remote.log.metadata.topic.num.partitions=50", f"log.dirs={logs}"])
@@ -70,10 +80,15 @@ def start(stack: ExitStack, kinds: list[str], scale: float) -> None:
     with open(node.conf, "a") as conf:
         conf.write(f"log.dirs={node.dir}/data\nremote.log.manager.task.interval.ms=30000\n")
     title = f"Start with {count:,} remote segments"
-    clean = node.timed_start(f"{title}: rookery")
-    node.stop(signal.SIGKILL)
-    at_most(f"{title}: the slower of these", max(clean, node.timed_start(f"{title}: rookery after kill -9")), 1, " s")
-    node.stop()
+    if baseline:
+        before = restarts(node, f"{title}: baseline")
+        node.build = BUILD
+        node.timed_start(f"{title}: rookery after the upgrade")
+        node.stop()
+    seconds = restarts(node, f"{title}: rookery")
+    at_most(f"{title}: the slower of rookery's last two", seconds, 1, " s")
+    if baseline:
+        at_most(f"{title}: the same, rookery ÷ baseline", seconds / before, 1.1)
     Path(node.dir, "data/rookery-remote-metadata").unlink(missing_ok=True)
     node.timed_start(f"{title}: rookery without its snapshot")
     node.stop()
