@@ -48,7 +48,17 @@ enum kp_mirror_update {
 	KP_UPDATE_FAIL_BACK,    /* an ordinary or stopped topic becomes MIRRORING, given the source's boundary_epoch */
 	KP_UPDATE_ALIGNED,      /* sets the topic's flag of that name (src/meta/mirror.h) */
 	KP_UPDATE_LAGGED,       /* the same, if one of the partitions is still in leader_epoch */
+	KP_UPDATE_FAIL_BACK_KEEPING, /* FAIL_BACK, and sets mirror.keep.history first */
+	KP_UPDATE_UNDO_STOP,    /* a topic that was stopped with this boundary_epoch becomes MIRRORING again */
 };
+
+/* True if the operation makes a mirror of a topic that may have records of its own. */
+static inline bool
+kp_update_fails_back(int operation)
+{
+	return operation == KP_UPDATE_FAIL_BACK || operation == KP_UPDATE_FAIL_BACK_KEEPING
+	    || operation == KP_UPDATE_UNDO_STOP;
+}
 
 /* SyncMirror.mode. Except for CHECK, other brokers than the coordinator return NOT_COORDINATOR. */
 enum kp_sync_mode {
@@ -64,12 +74,21 @@ enum kp_sync_mode {
 enum kp_sync_verdict {
 	KP_VERDICT_NEW = 1,   /* will be created, or is empty and will be adopted */
 	KP_VERDICT_MIRRORED,
-	KP_VERDICT_STOPPED,
+	KP_VERDICT_STOPPED,   /* records: how many offsets only the source has, or -1 if that is unknown */
 	KP_VERDICT_SKIPPED,   /* on purpose, for example because it would loop */
 	KP_VERDICT_REFUSED,
-	KP_VERDICT_FAIL_BACK, /* records: how many offsets a fail-back would drop here */
+	KP_VERDICT_FAIL_BACK, /* records: how many offsets a fail-back, or undo_stop, would drop here */
 	KP_VERDICT_CAUGHT_UP, /* CUTOVER: no lag and no open transaction, before and after the offsets were synced */
 	KP_VERDICT_BEHIND,    /* CUTOVER: records is the lag, or -1 if it is unknown */
+};
+
+/* SyncMirror.topics.source_access, in a CUTOVER */
+enum kp_source_access {
+	KP_ACCESS_UNKNOWN,     /* a leader at the source did not respond */
+	KP_ACCESS_UNSUPPORTED, /* the source has no mirror.read.only, or its topic is a running mirror */
+	KP_ACCESS_DENIED,      /* it refused to describe or to set that config */
+	KP_ACCESS_WRITABLE,
+	KP_ACCESS_READ_ONLY,   /* every leader has confirmed it */
 };
 
 /* SyncMirror.problems.kind */
@@ -85,5 +104,6 @@ enum kp_sync_problem {
 	KP_PROBLEM_ACTIVE_AT_SOURCE, /* CUTOVER: a group that reads the topics still has members at the source */
 	KP_PROBLEM_ACL,
 	KP_PROBLEM_REDELIVERY,      /* CUTOVER: a share group will get acknowledged records again */
+	KP_PROBLEM_SOURCE_AHEAD,    /* the source of a stopped topic has records that were not copied */
 };
 #endif

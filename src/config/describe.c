@@ -146,6 +146,13 @@ is_unused(const struct conf *c, const struct conf_row *r)
 	return s->file == NULL && s->broker == NULL && s->broker_default == NULL;
 }
 
+/* Such a topic config is listed where it is set, or on request. That tells a mirror whether its source supports it. */
+static bool
+is_set_by_mirrors(const struct conf_row *r)
+{
+	return r->shown == CONF_OURS && rk_str_has_prefix(rk_str_of(r->name), rk_lit("mirror."));
+}
+
 static bool
 is_shown(const struct conf *c, const struct conf_row *r, bool all_brokers)
 {
@@ -401,7 +408,7 @@ resource(const struct conf *c, enum conf_scope scope, int8_t source, const struc
 
 	for (uint32_t i = 0; i < n && !a->over; i++) {
 		bool hidden = r[i].shown == CONF_INTERNAL || (r[i].shown == CONF_OURS && scope == CONF_GROUPS)
-		    || is_unused(c, &r[i]);
+		    || is_unused(c, &r[i]) || (want.names == NULL && is_set_by_mirrors(&r[i]));
 		if ((!hidden || own_value(own, own_count, r[i].name) != NULL) && wanted(want, &names, r[i].name))
 			resource_row(c, &r[i], own_value(own, own_count, r[i].name), source,
 			    &out.at[out.count++], a);

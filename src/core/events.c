@@ -50,7 +50,9 @@ core_log_deleted_segments(struct core_partition *p, const struct st_deleted dele
 			snprintf(why, sizeof why, "the log exceeded retention.bytes=%" PRId64, p->topic->rules.retention_bytes);
 		else
 			snprintf(why, sizeof why, "%s raised the log start offset",
-			    !p->leads ? "the leader" : p->tier != NULL ? "retention or DeleteRecords" : "DeleteRecords or a coordinator");
+			    !p->leads ? "the leader" : core_read_only(p) && p->tier == NULL ? "the mirror's source"
+			    : core_read_only(p) ? "retention or the mirror's source"
+			    : p->tier != NULL ? "retention or DeleteRecords" : "DeleteRecords or a coordinator");
 		rk_log(segments_deleted.logger, level,
 		    FIELDS(segments_deleted, p, rk_field_int("segments", d->segments), rk_field_int("bytes", d->bytes),
 			rk_field_int("log_start_offset", st_log_start(p->log)), rk_field_text("reason", rule[i])),

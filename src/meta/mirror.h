@@ -5,6 +5,9 @@
 #include "src/meta/meta.h"
 
 #define META_MIRROR_FEATURE "rookery.mirror.version" /* registered by nodes that can mirror; never finalized */
+#define META_MIRROR_KEEPS_HISTORY 2 /* the version of that feature from which brokers obey mirror.keep.history */
+#define META_MIRROR_KEEP_HISTORY "mirror.keep.history"
+#define META_MIRROR_READ_ONLY "mirror.read.only"
 #define META_MIRROR_PRODUCER_ID_GAP ((int64_t)1 << 40) /* creating a mirror skips at least this many producer IDs */
 
 enum meta_mirror_state {
@@ -36,9 +39,17 @@ struct meta_mirror_topic {
 	int32_t boundary_epoch;    /* if STOPPED: records in lower epochs are the source's, the others are not */
 	int32_t fail_back_epoch;   /* records in lower epochs that the source lacks may be dropped; 0: none */
 	int32_t accept_loss_epoch; /* the leader in exactly this epoch may follow the source over a loss; 0: none */
+	int32_t undo_epoch;        /* the boundary of an undone stop: records from that epoch on are dropped; 0: none */
 	bool aligned; /* every partition has been compared with the source once, so even an empty log has its place */
 	bool lagged;  /* a partition may have missed tombstones, and the operator has not accepted that yet */
 };
+
+/* The first epoch of a stopped topic's own records. A replica may still have some from a stop that was undone. */
+static inline int32_t
+meta_mirror_own_epoch(const struct meta_mirror_topic *t, int32_t source_epoch)
+{
+	return t->undo_epoch > source_epoch ? t->undo_epoch : t->boundary_epoch;
+}
 
 const char *meta_mirror_state_name(enum meta_mirror_state);
 /* False: it is an ordinary topic, and the result is zeroed. Cheap enough to call for every topic. */

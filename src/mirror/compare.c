@@ -60,10 +60,34 @@ failing_back(const struct mirror_partition *p)
 	return t->fail_back_epoch > 0 && (last_epoch(p) < 0 ? !t->aligned : last_epoch(p) < t->fail_back_epoch);
 }
 
+/* The log ends with records that this cluster wrote after a stop that was undone. The source never had their epochs. */
+static bool
+undoing_stop(const struct mirror_partition *p)
+{
+	int32_t boundary = p->at->topic->mirror->undo_epoch;
+
+	return p->source_epoch < boundary && boundary <= last_epoch(p);
+}
+
 bool
 mirror_follows_start(const struct mirror_partition *p)
 {
-	return p->mirror->conf.sync_log_start_enabled;
+	return p->mirror->conf.sync_log_start_enabled && !p->at->topic->conf->mirror_keep_history;
+}
+
+static void diverged(struct mirror_partition *, int64_t shared);
+
+static void
+drop_own_records(struct mirror_partition *p)
+{
+	int32_t epoch;
+	int64_t end;
+	enum rk_err err = st_log_epoch_end(p->at->log, p->at->topic->mirror->undo_epoch - 1, &epoch, &end);
+
+	if (err != RK_OK)
+		mirror_fail_storage(p, err);
+	else
+		diverged(p, rk_max(end, core_start(p->at)));
 }
 
 void
@@ -74,6 +98,9 @@ mirror_on_start(struct mirror_partition *p, int64_t offset)
 	} else if (p->source_epoch >= last_epoch(p)) {
 		p->source_start = offset;
 		mirror_enter(p, p->fetcher, PHASE_COMPARE);
+	} else if (undoing_stop(p)) {
+		p->source_start = offset;
+		drop_own_records(p);
 	} else if (p->verify_last && p->tries >= STALE_TRIES) {
 		mirror_fail_recreated(p, "its leader epoch has gone back");
 	} else {
@@ -140,12 +167,13 @@ diverged(struct mirror_partition *p, int64_t shared)
 	int64_t end = core_end(p->at);
 	/* Without topic IDs, a divergence may also be a new topic of the same name. */
 	bool follows = p->mirror->conf.mirror_unclean_leader_election_enable && !p->verify_last;
-	const char *consent = failing_back(p) ? "the fail-back" : p->accept_loss ? "--accept-loss"
+	bool undoing = undoing_stop(p);
+	const char *consent = undoing ? "--undo-stop" : failing_back(p) ? "the fail-back" : p->accept_loss ? "--accept-loss"
 	    : follows ? "mirror.unclean.leader.election.enable" : NULL;
 	char path[PATH_MAX];
 
 	/* Followers could not tell the source's new records in that epoch from the old ones. */
-	if (p->source_epoch <= last_epoch(p)) {
+	if (p->source_epoch <= last_epoch(p) && !undoing) {
 		mirror_fail_recreated(p, "its log has shrunk within one leader epoch");
 		return;
 	}
@@ -166,7 +194,7 @@ diverged(struct mirror_partition *p, int64_t shared)
 		return;
 	}
 	/* The source reports no divergence below its log start, so the earlier records may differ too. */
-	bool incomparable = core_start(p->at) < shared && shared <= p->source_start;
+	bool incomparable = !undoing && core_start(p->at) < shared && shared <= p->source_start;
 	if (incomparable && !p->accept_loss) {
 		mirror_fail(p, MIRROR_RETENTION_PASSED, "The logs differ, and the source deleted the offsets below %" PRId64 ", so "
 		    "it is unknown where the difference begins. The records here are kept. Stop the topic to keep them, or use "
@@ -185,8 +213,9 @@ diverged(struct mirror_partition *p, int64_t shared)
 	    "%s allows. The records are saved in %s/*.cut; see doc/recovery.md.", p->mirror->name,
 	    rk_min(shared, core_end(p->at)), end - 1, p->at->topic->name.at, p->at->index, consent,
 	    st_log_path(p->at->log, path));
+	rk_assert(core_end(p->at) <= rk_max(shared, p->source_start));
 	p->source_offset = -1;
-	mirror_enter(p, p->fetcher, PHASE_COMPARE);
+	mirror_enter(p, p->fetcher, undoing ? PHASE_FIND_START : PHASE_COMPARE);
 }
 
 /* The mirror would have deleted all offsets below the source's start anyway. Without topic IDs, the source may be a new

@@ -112,6 +112,8 @@ mirror_status(struct core_partition *at, struct mirror_status *s)
 	mirror_lag_refresh(p);
 	s->source_offset = p->source_offset;
 	s->lag = rk_max(p->source_offset - at->high, 0);
+	if (s->lag == 0 && s->state == MIRROR_FAILED) /* the source may have anything, even at the offsets that were copied */
+		s->lag = -1;
 	s->contact_age_ms = now_ms - p->contact_ms;
 	bool current = p->answered && s->contact_age_ms <= (int64_t)p->mirror->conf.fetch_wait_max_ms + SILENCE_MS;
 	s->lag_ms = current && p->caught_up ? 0 : now_ms - p->complete_ms;

@@ -31,7 +31,7 @@ struct mirror_status {
 	bool replicated;     /* in this leader epoch, every in-sync replica is known to end at log_end */
 	/* The next four are -1 if unknown, as before this leader's first response from the source. */
 	int64_t source_offset;  /* the source's high watermark, as last seen */
-	int64_t lag;            /* offsets from the high watermark to source_offset */
+	int64_t lag;            /* offsets from the high watermark to source_offset; never 0 if FAILED */
 	int64_t lag_ms;         /* time since the log last had everything that the source had; 0: it does now */
 	int64_t contact_age_ms; /* the age of source_offset */
 	uint64_t bytes;         /* copied by this leader */

@@ -102,7 +102,10 @@ def bad_arguments():
     for words, text in [
             ("", "exactly one action"), ("--list --describe", "--describe cannot be used with --list"),
             ("--create --mirror m", "requires --mirror-config"), ("--stop --mirror m", "requires --topics"),
-            ("--stop --mirror m --topics t --dry-run", "--dry-run cannot be used with --stop"),
+            ("--pause --mirror m --topics t --dry-run", "--dry-run cannot be used with --pause"),
+            ("--stop --mirror m --topics t --accept-loss", "only with --planned"),
+            ("--stop --mirror m --topics t --planned --quiet-period 0", "between 1 and"),
+            ("--start --mirror m --topics t --fail-back --undo-stop", "cannot be used with"),
             ("--start --mirror m --topics *", "write .* to match anything"), ("--start --mirror m --topics ,", "at least one pattern"),
             ("--stop --mirror m --topics a b", "Separate patterns with commas"), ("--list --timeout 0", "between 1 and"),
             ("--alter --mirror m", "--add-config"), (f"--alter --mirror m --add-config {SECRET}", "key=value"),
@@ -188,7 +191,7 @@ def refused_with_prefix():
     for name in "taken", "p.taken":
         expect(f"it blocks a cut-over as {name}", act("--stop", f"logs,{name}", "--planned", "--timeout", 1), 1,
                "Not caught up: p.taken (lag: unknown): A topic of this name already has records", "nothing was changed")
-    expect("but not that of other topics", act("--stop", "logs", "--planned"), 0, "1 topic caught up")
+    expect("but not that of other topics", act("--stop", "logs", "--planned", "--quiet-period", 1), 0, "1 topic caught up")
     setup(west.mirrors("--delete", "--mirror", "east"))
 
 
@@ -270,7 +273,7 @@ def cutting_over():
         consumer.terminate()
     expect("a cut-over leaves no refused topic behind", act("--stop", "logs,taken", "--planned", "--timeout", 1), 1,
            "(topic): taken", "nothing was changed")
-    expect("--planned", act("--stop", "orders", "--planned"), 0, "1 topic caught up", "Stopped mirroring 1 topic")
+    expect("--planned", act("--stop", "orders", "--planned", "--quiet-period", 1), 0, "1 topic caught up", "Stopped mirroring 1 topic")
     equal("the topic is writable at once", produce(west, "orders", 2), 0)
     expect("the offsets are there", west.run("consumer-groups", "--describe", "--group", "billing"), 0, "billing orders 0 5 7")
     expect("--planned can be repeated", act("--stop", "orders", "--planned"), 0, "writable")

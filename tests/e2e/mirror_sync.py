@@ -366,7 +366,7 @@ def share_groups():
     assert wire.set_share_start(east.c, "s-some", "s", 0) == 0
     becomes("but follows a reset at the source", lambda: starts(west), [6, 0, 1, 0])
     produce(east, "s", 1)
-    got = west.mirrors("--stop", "--planned", "--mirror", "shares", "--topics", "s")
+    got = west.mirrors("--stop", "--planned", "--quiet-period", 1, "--mirror", "shares", "--topics", "s")
     equal("the command names a redelivery, and skips no new record", (got.has(0, "(redelivery): s-hole", "up to 2 "), starts(west)), (True, [6, 0, 1, 0]))
 
 

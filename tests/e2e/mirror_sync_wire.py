@@ -9,7 +9,7 @@ from waiting import until
 
 STATUS, CHECK, PLAN, RUN, FAIL_BACK, CUTOVER = range(1, 7)
 VERDICTS = "- NEW MIRRORED STOPPED SKIPPED REFUSED FAIL_BACK CAUGHT_UP BEHIND".split()
-PROBLEMS = "- UNREACHABLE AUTHENTICATION AUTHORIZATION CLUSTER_ID TOPIC CONFIG OFFSETS ACTIVE_HERE ACTIVE_AT_SOURCE ACL REDELIVERY".split()
+PROBLEMS = "- UNREACHABLE AUTHENTICATION AUTHORIZATION CLUSTER_ID TOPIC CONFIG OFFSETS ACTIVE_HERE ACTIVE_AT_SOURCE ACL REDELIVERY SOURCE_AHEAD".split()
 RETRIED = (14, 15, 16, 51)  # the coordinator is loading, missing, elsewhere or busy
 
 
@@ -35,6 +35,10 @@ class Flexible(Cursor):
         n = self.take("B")
         return n - 1 if n < 128 else (n & 127) - 1 + (self.count() + 1 << 7)
 
+    def skip_tags(self):
+        for _ in range(self.count() + 1):
+            self.count(), self.bytes(self.count() + 1)
+
     def text(self):
         n = self.count()
         return None if n < 0 else self.bytes(n).decode(errors="replace")
@@ -55,7 +59,8 @@ def sync(c, mirror, mode, *patterns, configs=(), timeout_ms=60000):
         got.problems[key], _ = r.text(), r.take("b")
     for _ in range(r.count()):
         name, _, _ = r.text(), r.text(), r.bytes(20)
-        got.verdicts[name], got.messages[name], got.records[name] = VERDICTS[r.take("b")], r.text(), r.take("qb")[0]
+        got.verdicts[name], got.messages[name], got.records[name] = VERDICTS[r.take("b")], r.text(), r.take("q")
+        r.skip_tags()
     got.users = sorted(r.text() for _ in range(r.count()))
     return got
 

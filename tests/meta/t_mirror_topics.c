@@ -87,7 +87,7 @@ START_TEST(invalid_updates_write_nothing)
 	    t_update(CREATE, "t", .partition_count = 1, .replication_factor = -1, .source_epoch = INT32_MAX));
 	unchanged(UNKNOWN_TOPIC_ID, t_update(SYNC, "t"));
 	unchanged(POLICY_VIOLATION, t_update(SYNC, "a.b", .partition_count = 2));
-	unchanged(INVALID_REQUEST, t_update_one("a.b", (mirror_item){ .operation = KP_UPDATE_LAGGED + 1 }));
+	unchanged(INVALID_REQUEST, t_update_one("a.b", (mirror_item){ .operation = INT8_MAX }));
 	t_mirror_begin();
 	meta_update_mirror_topics(&t_plan, &(struct kp_update_mirror_topics_req){ 1, -1, .mirror = rk_lit("dr") }, &r);
 	unchanged(STALE_BROKER_EPOCH, t_mirror_commit(r.error_code, r.error_message));
@@ -268,6 +268,39 @@ START_TEST(fail_back_needs_epochs_below_the_boundary)
 }
 END_TEST
 
+START_TEST(keeping_the_history_needs_brokers_that_obey_it)
+{
+	t_ordinary("orders", 1);
+	expect(OK, t_act(KP_MIRROR_START, ".*"));
+	unchanged(POLICY_VIOLATION, t_update(FAIL_BACK_KEEPING, "orders", .boundary_epoch = 1000));
+	mentions("Broker 1 runs an earlier release");
+}
+END_TEST
+
+START_TEST(only_the_named_stop_is_undone)
+{
+	create_orders();
+	expect(OK, t_act(KP_MIRROR_STOP, ".*"));
+	int32_t first = t_state("orders").boundary_epoch, epoch = epoch_of("orders", 0);
+	mirror_item item = { KP_UPDATE_UNDO_STOP, .source_topic_id = t_state("orders").source_id, .boundary_epoch = first };
+	unchanged(POLICY_VIOLATION, t_update_one("orders", item)); /* it is not started */
+	expect(OK, t_act(KP_MIRROR_START, ".*"));
+	item.source_epoch = first;
+	unchanged(POLICY_VIOLATION, t_update_one("orders", item));
+	item.source_epoch = first - 1;
+	expect(OK, t_update_one("orders", item));
+	ck_assert(t_state("orders").state == META_MIRROR_MIRRORING && t_state("orders").undo_epoch == first);
+	ck_assert_int_eq(epoch_of("orders", 0), epoch + 1);
+	unchanged(OK, t_update_one("orders", item));
+	expect(OK, t_act(KP_MIRROR_STOP, ".*"));
+	expect(OK, t_act(KP_MIRROR_START, ".*"));
+	unchanged(POLICY_VIOLATION, t_update_one("orders", item));
+	item.boundary_epoch = t_state("orders").boundary_epoch;
+	expect(OK, t_update_one("orders", item));
+	ck_assert_int_eq(t_state("orders").undo_epoch, first); /* a replica may still have the first stop's records */
+}
+END_TEST
+
 START_TEST(repeated_admissions_do_not_read_the_partitions_again)
 {
 	static mirror_item items[100000];
@@ -320,6 +353,7 @@ main(void)
 		topics_are_selected_by_source_name_local_name_or_id, only_the_current_leader_raises_its_epoch,
 		a_stop_jumps_the_epochs_once_and_outlasts_late_requests, recover_gives_a_topic_one_new_epoch,
 		a_claimed_topic_is_confirmed_or_released_without_an_epoch_jump, fail_back_needs_epochs_below_the_boundary,
+		keeping_the_history_needs_brokers_that_obey_it, only_the_named_stop_is_undone,
 		repeated_admissions_do_not_read_the_partitions_again,
 		one_request_stops_100000_partitions_and_no_batch_splits_a_topic };
 

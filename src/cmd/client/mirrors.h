@@ -16,6 +16,7 @@ struct cmd_mirror_topic {
 	struct rk_uuid id;
 	struct cmd_mirror_partition *partitions; /* by index; NULL unless they were requested */
 	int32_t partition_count;
+	bool moved; /* a broker shows mirror.read.only */
 };
 struct cmd_mirror {
 	struct rk_str name;

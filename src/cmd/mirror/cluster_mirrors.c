@@ -8,7 +8,8 @@ enum { TIMEOUT_S = 60, PLANNED_TIMEOUT_S = 300, TIMEOUT_MAX_S = 86400 };
 static const struct cmd_opt opts[] = {
     {"accept-loss", CMD_FLAG, 0, 0, 0, NULL, NULL,
 	"With --recover: follow the source over a divergence, or over records that its retention or compaction removed. "
-	"Truncated records are set aside in .cut files."},
+	"Truncated records are set aside in .cut files. With --fail-back, --undo-stop or --planned: accept the loss that "
+	"--dry-run names."},
     {"add-config", CMD_TEXT, CMD_REPEAT, 0, 0, "key=value,...", NULL,
 	"With --alter: set mirror configs, such as throttled.rate=50M."},
     {"alter", CMD_FLAG, 0, 0, 0, NULL, NULL, "Change a mirror's configs. Keys that are not given keep their values."},
@@ -23,9 +24,10 @@ static const struct cmd_opt opts[] = {
 	"With --alter: reset mirror configs to their defaults."},
     {"describe", CMD_FLAG, 0, 0, 0, NULL, NULL,
 	"Show each partition's state, offsets and lag, and the mirror's problems."},
-    {"dry-run", CMD_FLAG, 0, 0, 0, NULL, NULL, "With --start: show what would happen, and change nothing."},
+    {"dry-run", CMD_FLAG, 0, 0, 0, NULL, NULL,
+	"With --start or --stop: show what would be lost or changed, and change nothing."},
     {"exclude", CMD_TEXT, CMD_REPEAT, 0, 0, "patterns", NULL,
-	"With --start: add these patterns to the mirror's topics.exclude."},
+	"With --start: add these patterns to the mirror's topics.exclude. With --stop: leave out the topics that match."},
     {"fail-back", CMD_FLAG, 0, 0, 0, NULL, NULL,
 	"With --start: turn topics that failed over to the source into its mirrors, and drop the records that it lacks."},
     {"failed", CMD_FLAG, 0, 0, 0, NULL, NULL, "With --describe: only partitions that have a problem or no leader."},
@@ -34,6 +36,8 @@ static const struct cmd_opt opts[] = {
     {"force", CMD_FLAG, 0, 0, 0, NULL, NULL,
 	"With --create or --alter: continue although the check of the source fails."},
     CMD_JSON_OPTION_WITH("--list or --describe"),
+    {"keep-source-writable", CMD_FLAG, 0, 0, 0, NULL, NULL,
+	"With --planned: do not make the topics of a rookery source read-only."},
     {"list", CMD_FLAG, 0, 0, 0, NULL, NULL, "List the mirrors."},
     {"mirror", CMD_TEXT, 0, 0, 0, "name", NULL, "The mirror's name."},
     {"mirror-config", CMD_TEXT, 0, 0, 0, "file", NULL,
@@ -42,17 +46,21 @@ static const struct cmd_opt opts[] = {
     {"pause", CMD_FLAG, 0, 0, 0, NULL, NULL, "Suspend copying. The topics stay read-only."},
     {"planned", CMD_FLAG, 0, 0, 0, NULL, NULL,
 	"With --stop: first wait until there is no lag, no open transaction and no consumer at the source, and sync the "
-	"offsets once more. Stop the producers first."},
+	"offsets once more. The topics of a rookery source become read-only. Stop the producers first."},
+    {"quiet-period", CMD_INT, 0, 0, 0, "seconds", NULL,
+	"With --planned: how long source topics that stay writable must get no records. The default is 10."},
     {"recover", CMD_FLAG, 0, 0, 0, NULL, NULL, "Retry failed partitions."},
     {"resume", CMD_FLAG, 0, 0, 0, NULL, NULL, "Continue copying paused topics."},
     {"start", CMD_FLAG, 0, 0, 0, NULL, NULL,
 	"Mirror the source's topics that match --topics, now and when they are created."},
     {"stop", CMD_FLAG, 0, 0, 0, NULL, NULL,
-	"Fail over: end mirroring and make the topics writable. This does not need the source, and cannot be undone."},
+	"Fail over: end mirroring and make the topics writable. This does not need the source."},
     {"timeout", CMD_INT, 0, 0, 0, "seconds", NULL,
 	"How long each step may wait. The default is 60, or 300 with --planned."},
     {"topics", CMD_TEXT, CMD_REPEAT, 0, 0, "patterns", NULL,
 	"Comma-separated regular expressions, each matching whole topic names. '.*' selects all topics."},
+    {"undo-stop", CMD_FLAG, 0, 0, 0, NULL, NULL,
+	"With --start: continue mirroring stopped topics where the copy ended, and drop the records written here since."},
 };
 
 static const struct action {
@@ -62,8 +70,9 @@ static const struct action {
 } actions[] = {
     {"create", cmd_mirror_create, " mirror mirror-config ", " flow force "},
     {"alter", cmd_mirror_alter, " mirror ", " mirror-config flow force add-config delete-config "},
-    {"start", cmd_mirror_start, " mirror topics ", " exclude dry-run fail-back "},
-    {"stop", cmd_mirror_stop, " mirror topics ", " planned "},
+    {"start", cmd_mirror_start, " mirror topics ", " exclude dry-run fail-back undo-stop accept-loss "},
+    {"stop", cmd_mirror_stop, " mirror topics ",
+	" planned exclude dry-run accept-loss keep-source-writable quiet-period "},
     {"pause", cmd_mirror_pause, " mirror topics ", ""},
     {"resume", cmd_mirror_resume, " mirror topics ", ""},
     {"recover", cmd_mirror_recover, " mirror topics ", " accept-loss "},
@@ -81,7 +90,23 @@ is_listed(const char *list, const char *option)
 	return strstr(list, word) != NULL;
 }
 
-/* An option that does not apply is an error: --stop --dry-run must not fail over. */
+static int
+check_combinations(const struct cmd_args *a)
+{
+	static const char *const planned_only[] = {"accept-loss", "keep-source-writable", "quiet-period"};
+	int64_t quiet = cmd_number(a, "quiet-period", 1);
+
+	for (uint32_t i = 0; i < rk_countof(planned_only); i++)
+		if (cmd_given(a, "stop") && cmd_given(a, planned_only[i]) && !cmd_given(a, "planned"))
+			return cmd_fail(a, "--stop takes --%s only with --planned", planned_only[i]);
+	if (cmd_given(a, "fail-back") && cmd_given(a, "undo-stop"))
+		return cmd_fail(a, "--fail-back cannot be used with --undo-stop");
+	if (quiet < 1 || quiet > TIMEOUT_MAX_S)
+		return cmd_fail(a, "--quiet-period must be between 1 and %d seconds", TIMEOUT_MAX_S);
+	return 0;
+}
+
+/* An option that does not apply is an error: --pause --dry-run must not pause. */
 static int
 check_options(const struct cmd_args *a, const struct action *action)
 {
@@ -101,6 +126,8 @@ check_options(const struct cmd_args *a, const struct action *action)
 		    "the shell does not expand them: --topics 'orders,logs-.*'");
 	if (cmd_given(a, "flow") && !cmd_given(a, "mirror-config"))
 		return cmd_fail(a, "--flow requires --mirror-config");
+	if (check_combinations(a) != 0)
+		return 1;
 	if (timeout < 1 || timeout > TIMEOUT_MAX_S)
 		return cmd_fail(a, "--timeout must be between 1 and %d seconds", TIMEOUT_MAX_S);
 	return 0;

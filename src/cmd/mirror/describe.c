@@ -83,6 +83,7 @@ json_topic(const struct cmd_mirror_topic *t)
 	cmd_out_str("source_name", t->source_name);
 	cmd_out_uuid("topic_id", t->id);
 	cmd_out_str("state", t->state);
+	cmd_out_bool("moved", t->moved);
 	cmd_out_array("partitions");
 	for (const struct cmd_mirror_partition *p = t->partitions; p < t->partitions + t->partition_count; p++) {
 		cmd_out_object(NULL);
@@ -239,25 +240,13 @@ print_mirror(struct cmd_mirror_session *s, const struct cmd_mirror *m, const str
 	else
 		puts(cmd_given(s->args, "failed") ? "No partition has a problem." : "No topics.");
 	print_messages(s, m);
+	for (const struct cmd_mirror_topic *t = m->topics; t < m->topics + m->topic_count; t++)
+		if (t->moved && rk_str_is(t->state, "STOPPED"))
+			printf("%s: The topic has moved to another cluster, and is read-only here.\n", cmd_mirror_text(s, t->name));
 	if (sync != NULL) {
 		cmd_mirror_print_problems(s, sync, stdout);
 		cmd_mirror_print_users(s, sync);
 	}
-}
-
-static bool
-sync_status(struct cmd_client *c, const struct cmd_mirrors *all, const struct cmd_mirror *m,
-    struct kp_sync_mirror_res *res)
-{
-	struct kp_sync_mirror_req req = {.mirror = m->name, .mode = KP_SYNC_STATUS, .timeout_ms = CMD_MIRROR_BROKER_MS};
-	bool available = m->coordinator >= 0;
-
-	for (int32_t i = 0; i < all->unreachable_count; i++)
-		available &= all->unreachable[i] != m->coordinator;
-	if (!available)
-		return cmd_client_fail(c, RK_COORDINATOR_NOT_AVAILABLE, "its coordinator is not available");
-	return cmd_client_call_within(c, m->coordinator, KP_SYNC_MIRROR, CMD_MIRROR_BROKER_MS, &req, res)
-	    && cmd_client_good(c, res->error_code, res->error_message);
 }
 
 int
@@ -278,7 +267,7 @@ cmd_mirror_describe(struct cmd_mirror_session *s)
 			select_topics(s, m);
 		if (cmd_given(s->args, "failed"))
 			select_failed(m);
-		bool known = sync_status(&s->client, &all, m, &sync);
+		bool known = cmd_mirror_sync_status(&s->client, &all, m, &sync);
 		if (!known)
 			cmd_say("Warning: the sync status of mirror %s is unknown: %s", cmd_mirror_text(s, m->name), s->client.why);
 		if (cmd_out_json()) {

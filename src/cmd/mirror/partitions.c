@@ -63,6 +63,23 @@ cmd_mirror_await(struct cmd_mirror_session *s, const struct kp_alter_mirror_res 
 	return false;
 }
 
+int64_t
+cmd_mirror_name_partitions(struct cmd_mirror_session *s, const struct cmd_mirror *m,
+    const struct kp_alter_mirror_res *res, const char *state)
+{
+	int64_t count = 0;
+
+	for (int32_t i = 0; i < res->topics.len; i++) {
+		const struct cmd_mirror_topic *t = cmd_mirror_topic(m, res->topics.at[i].name);
+		for (int32_t k = 0; t != NULL && k < t->partition_count; k++)
+			if (rk_str_is(t->partitions[k].status.state, state) && count++ < CMD_MIRROR_LISTED_MAX)
+				print_partition(s, t->name, k, &t->partitions[k]);
+	}
+	if (count > CMD_MIRROR_LISTED_MAX)
+		cmd_say("... and %" PRId64 " more.", count - CMD_MIRROR_LISTED_MAX);
+	return count;
+}
+
 /* Sends the request, and keeps the topics that are in the expected state afterwards. */
 static bool
 change(struct cmd_mirror_session *s, enum kp_mirror_action action, enum meta_mirror_state expected,
@@ -102,6 +119,7 @@ set_paused(struct cmd_mirror_session *s, bool paused)
 	if (!cmd_mirror_await(s, &res, paused ? "pause" : "resume", has_pause_state, &paused, &all))
 		return 1;
 	printf("%s %s.\n", paused ? "Paused" : "Resumed", cmd_mirror_count(s, res.topics.len, "topic"));
+	(void)cmd_mirror_name_partitions(s, all.at, &res, "FAILED");
 	return 0;
 }
 

@@ -50,6 +50,7 @@ cmd_mirror_problem_kind(int8_t kind)
 	    [KP_PROBLEM_ACTIVE_AT_SOURCE] = "active_at_source",
 	    [KP_PROBLEM_ACL] = "acl",
 	    [KP_PROBLEM_REDELIVERY] = "redelivery",
+	    [KP_PROBLEM_SOURCE_AHEAD] = "source_ahead",
 	};
 
 	return kind > 0 && (size_t)kind < rk_countof(names) ? names[kind] : "unknown";

@@ -3,13 +3,25 @@
 
 enum { PROGRESS_MS = 2000, RETRY_MS = 200, POLL_MS = 20, SYNC_MIN_MS = 5000 };
 
+static bool
+matches(const struct cmd_patterns *p, struct rk_str topic)
+{
+	for (int32_t i = 0; i < p->len; i++)
+		if (cmd_regex_is(p->compiled[i], topic))
+			return true;
+	return false;
+}
+
 bool
 cmd_mirror_selects(const struct cmd_mirror_session *s, struct rk_str topic)
 {
-	for (int32_t i = 0; i < s->topics.len; i++)
-		if (cmd_regex_is(s->topics.compiled[i], topic))
-			return true;
-	return false;
+	return matches(&s->topics, topic);
+}
+
+bool
+cmd_mirror_excludes(const struct cmd_mirror_session *s, struct rk_str topic)
+{
+	return matches(&s->exclude, topic);
 }
 
 void
@@ -163,7 +175,10 @@ sync_once(struct cmd_mirror_session *s, int32_t coordinator, enum kp_sync_mode m
 {
 	struct kp_sync_mirror_req req = {.mirror = rk_str_of(s->name), .mode = (int8_t)mode,
 	    .patterns = {s->topics.at, s->topics.len}, .exclude = {s->exclude.at, s->exclude.len},
-	    .timeout_ms = (int32_t)time_left(s)};
+	    .timeout_ms = (int32_t)time_left(s), .accept_loss = cmd_given(s->args, "accept-loss"),
+	    .undo_stop = cmd_given(s->args, "undo-stop"), .validate_only = cmd_given(s->args, "dry-run"),
+	    .make_read_only = {s->make_read_only.at, s->make_read_only.len},
+	    .make_writable = {s->make_writable.at, s->make_writable.len}};
 	struct cmd_client *c = &s->client;
 
 	if (coordinator < 0)
@@ -196,6 +211,31 @@ cmd_mirror_sync(struct cmd_mirror_session *s, enum kp_sync_mode mode, struct kp_
 		if (sync_once(s, all.at->coordinator, mode, res))
 			return true;
 	} while (res->problems.len == 0 && retry(s)); /* a problem with the source is for the user to see at once */
+	return false;
+}
+
+bool
+cmd_mirror_sync_status(struct cmd_client *c, const struct cmd_mirrors *all, const struct cmd_mirror *m,
+    struct kp_sync_mirror_res *res)
+{
+	struct kp_sync_mirror_req req = {.mirror = m->name, .mode = KP_SYNC_STATUS, .timeout_ms = CMD_MIRROR_BROKER_MS};
+	bool available = m->coordinator >= 0;
+
+	for (int32_t i = 0; i < all->unreachable_count; i++)
+		available &= all->unreachable[i] != m->coordinator;
+	if (!available)
+		return cmd_client_fail(c, RK_COORDINATOR_NOT_AVAILABLE, "its coordinator is not available");
+	return cmd_client_call_within(c, m->coordinator, KP_SYNC_MIRROR, CMD_MIRROR_BROKER_MS, &req, res)
+	    && cmd_client_good(c, res->error_code, res->error_message);
+}
+
+bool
+cmd_mirror_checks_losses(struct cmd_mirror_session *s, const struct kp_sync_mirror_res *res)
+{
+	if (res->checks_losses || cmd_given(s->args, "accept-loss"))
+		return true;
+	cmd_fail(s->args, "the mirror's coordinator runs an earlier release, which cannot check what this would lose, so "
+	    "nothing was changed. Finish the upgrade, or add --accept-loss.");
 	return false;
 }
 

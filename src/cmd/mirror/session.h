@@ -4,6 +4,7 @@
  * client's arena, and are valid until the next cmd_mirror_wait. */
 #ifndef CMD_MIRROR_SESSION_H
 #define CMD_MIRROR_SESSION_H
+#include "base/set.h"
 #include "protocol/gen/alter_mirror.h"
 #include "protocol/gen/sync_mirror.h"
 #include "protocol/mirror.h"
@@ -19,6 +20,10 @@ struct cmd_patterns {
 	struct cmd_regex **compiled;
 	int32_t len;
 };
+struct cmd_topic_ids {
+	struct rk_uuid *at;
+	int32_t len;
+};
 struct cmd_mirror_session {
 	const struct cmd_args *args;
 	struct cmd_client client;
@@ -26,11 +31,13 @@ struct cmd_mirror_session {
 	const char *name;      /* --mirror, or NULL */
 	const char *addresses; /* for reconnecting: the bootstrap addresses and all brokers */
 	struct cmd_patterns topics, exclude;
+	struct cmd_topic_ids make_read_only, make_writable; /* of the next SyncMirror request */
 	int64_t timeout_ms, deadline_ms, progress_ms;
 };
 
 rk_must_use bool cmd_mirror_connect(struct cmd_mirror_session *);
 bool cmd_mirror_selects(const struct cmd_mirror_session *, struct rk_str topic); /* it matches --topics */
+bool cmd_mirror_excludes(const struct cmd_mirror_session *, struct rk_str topic);
 /* Gives the next step the whole --timeout. */
 void cmd_mirror_next_step(struct cmd_mirror_session *);
 /* Sleeps and frees all responses. Every few seconds, it prints the progress text. False: the deadline has passed, and
@@ -46,6 +53,11 @@ rk_must_use bool cmd_mirror_send(struct cmd_mirror_session *, const struct kp_al
     struct kp_alter_mirror_res *);
 /* Sends SyncMirror with the session's patterns to the coordinator. The response's topics are sorted by name. */
 rk_must_use bool cmd_mirror_sync(struct cmd_mirror_session *, enum kp_sync_mode, struct kp_sync_mirror_res *);
+/* The results of the coordinator's latest rounds. It does not contact the source, and is not retried. */
+rk_must_use bool cmd_mirror_sync_status(struct cmd_client *, const struct cmd_mirrors *, const struct cmd_mirror *,
+    struct kp_sync_mirror_res *);
+/* False: the coordinator runs a release that checks less, and --accept-loss is not given. It has printed that. */
+rk_must_use bool cmd_mirror_checks_losses(struct cmd_mirror_session *, const struct kp_sync_mirror_res *);
 /* Waits until every broker that responds shows a change, so that the next request can go to any of them. The mirror is
  * NULL if a broker does not have it. */
 typedef bool cmd_mirror_shows_fn(const struct cmd_mirror *, const struct kp_alter_mirror_req *);
@@ -66,6 +78,14 @@ typedef bool cmd_mirror_done_fn(const struct cmd_mirror_topic *, const struct cm
 /* False: it has printed the partitions that are not done. goal completes "Waiting for 3 partitions to". */
 rk_must_use bool cmd_mirror_await(struct cmd_mirror_session *, const struct kp_alter_mirror_res *, const char *goal,
     cmd_mirror_done_fn *done, const void *arg, struct cmd_mirrors *);
+/* Prints the partitions of these topics that are in the state, and returns their number. */
+int64_t cmd_mirror_name_partitions(struct cmd_mirror_session *, const struct cmd_mirror *,
+    const struct kp_alter_mirror_res *, const char *state);
+
+/* --- stop.c */
+rk_must_use bool cmd_mirror_await_stopped(struct cmd_mirror_session *, struct kp_alter_mirror_res *);
+int cmd_mirror_no_match(const struct cmd_mirror_session *);
+void cmd_mirror_print_dry_stop(struct cmd_mirror_session *, int32_t topics);
 
 /* --- the actions; each returns the exit status */
 int cmd_mirror_create(struct cmd_mirror_session *);   /* define.c */
@@ -73,6 +93,7 @@ int cmd_mirror_alter(struct cmd_mirror_session *);
 int cmd_mirror_delete(struct cmd_mirror_session *);
 int cmd_mirror_start(struct cmd_mirror_session *);    /* start.c */
 int cmd_mirror_stop(struct cmd_mirror_session *);     /* stop.c */
+int cmd_mirror_cut_over(struct cmd_mirror_session *); /* cutover.c */
 int cmd_mirror_pause(struct cmd_mirror_session *);    /* partitions.c */
 int cmd_mirror_resume(struct cmd_mirror_session *);
 int cmd_mirror_recover(struct cmd_mirror_session *);

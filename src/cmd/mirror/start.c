@@ -55,14 +55,16 @@ print_topics(struct cmd_mirror_session *s, const struct kp_sync_mirror_res *res)
 			cmd_table_put(&table, "%s", cmd_mirror_text(s, t->name));
 			cmd_table_put(&table, "%s", cmd_mirror_text(s, t->source_name));
 			cmd_table_number(&table, t->partitions, "-");
-			cmd_table_put(&table, "%s", verdict_name(t->verdict));
+			cmd_table_put(&table, "%s", t->verdict == KP_VERDICT_FAIL_BACK && cmd_given(s->args, "undo-stop") ? "undo-stop"
+			    : verdict_name(t->verdict));
 		}
 		cmd_table_print(&table);
 	}
 	for (int32_t i = 0; i < res->topics.len; i++) {
 		const topic *t = &res->topics.at[i];
 		if (t->verdict == KP_VERDICT_STOPPED)
-			printf("%s: A stopped topic cannot start again. Delete it here to copy it anew.\n", cmd_mirror_text(s, t->name));
+			printf("%s: The topic is stopped. Continue with --undo-stop, or delete it here to copy it anew.\n",
+			    cmd_mirror_text(s, t->name));
 		else if (t->message.len > 0 && t->verdict != KP_VERDICT_FAIL_BACK && !is_also_a_problem(res, t))
 			printf("%s: %s\n", cmd_mirror_text(s, t->name), cmd_mirror_text(s, t->message));
 	}
@@ -70,15 +72,55 @@ print_topics(struct cmd_mirror_session *s, const struct kp_sync_mirror_res *res)
 }
 
 static void
-print_drops(struct cmd_mirror_session *s, const struct kp_sync_mirror_res *res)
+print_consequences(struct cmd_mirror_session *s, const topic *t)
 {
-	for (int32_t i = 0; i < res->topics.len; i++) {
-		const topic *t = &res->topics.at[i];
-		if (t->verdict == KP_VERDICT_FAIL_BACK)
-			printf("Failing back %s drops %s that only this cluster has.\n", cmd_mirror_text(s, t->name),
-			    t->records < 0 ? "an unknown number of records" : cmd_mirror_count(s, t->records, "record"));
-	}
+	const char *name = cmd_mirror_text(s, t->name);
+	const char *action = cmd_given(s->args, "undo-stop") ? "Undoing the stop of" : "Failing back";
+
+	if (t->verdict != KP_VERDICT_NEW)
+		printf("%s %s drops %s that only this cluster has.\n", action, name,
+		    t->records < 0 ? "an unknown number of records" : cmd_mirror_count(s, t->records, "record"));
+	if (t->older_records > 0)
+		printf("%s: It also drops %s, which the source has deleted.\n", name,
+		    cmd_mirror_count(s, t->older_records, "older record"));
+	for (int32_t i = 0; i < t->changes.len; i++)
+		printf("%s: %s\n", name, cmd_mirror_text(s, t->changes.at[i]));
+}
+
+/* It also covers what a refused topic would lose with --accept-loss. */
+static void
+print_plan(struct cmd_mirror_session *s, const struct kp_sync_mirror_res *res)
+{
+	for (const topic *t = res->topics.at; t < res->topics.at + res->topics.len; t++)
+		if (t->verdict == KP_VERDICT_FAIL_BACK || t->verdict == KP_VERDICT_NEW || t->changes.len > 0 || t->older_records > 0)
+			print_consequences(s, t);
+	if (count(res, KP_VERDICT_FAIL_BACK) > 0)
+		puts("The source's group offsets replace those of this cluster.");
 	fflush(stdout);
+}
+
+static uint64_t
+consequences_hash(const topic *t)
+{
+	int64_t counts[] = {t->records, t->older_records};
+	uint64_t hash = rk_hash(counts, sizeof counts, 0);
+
+	for (int32_t i = 0; i < t->changes.len; i++)
+		hash = rk_hash(t->changes.at[i].at, (size_t)rk_max(t->changes.at[i].len, 0), hash);
+	return hash >> 1;
+}
+
+/* A producer that still runs, or a deletion at the source, makes the result differ from the plan. */
+static void
+print_surprises(struct cmd_mirror_session *s, const struct kp_sync_mirror_res *res, struct rk_set *announced)
+{
+	for (const topic *t = res->topics.at; t < res->topics.at + res->topics.len; t++) {
+		bool changed = t->verdict == KP_VERDICT_MIRRORED && (t->records > 0 || t->older_records > 0 || t->changes.len > 0);
+		if (!changed || rk_set_seen(announced, rk_arena_str(&s->arena, t->name), (int64_t)consequences_hash(t)))
+			continue;
+		printf("%s has changed since the plan above.\n", cmd_mirror_text(s, t->name));
+		print_consequences(s, t);
+	}
 }
 
 static bool
@@ -113,16 +155,21 @@ sync_failed(struct cmd_mirror_session *s, const struct kp_sync_mirror_res *res, 
 	return cmd_fail(s->args, "%s", consequence);
 }
 
+/* After a fail-back, the leader must also have compared its log, and dropped what the source lacks. */
 static bool
-is_read_only(const struct cmd_mirror_topic *t, const struct cmd_mirror_partition *p, const void *arg)
+has_started(const struct cmd_mirror_topic *t, const struct cmd_mirror_partition *p, const void *failed_back)
 {
-	(void)t, (void)arg;
-	return !rk_str_is(p->status.state, "PENDING") && !rk_str_is(p->status.state, "STOPPED");
+	struct rk_str state = p->status.state;
+
+	if (rk_str_is(state, "PENDING") || rk_str_is(state, "STOPPED") || rk_str_is(state, "STOPPING"))
+		return false;
+	return rk_set_find(failed_back, t->name, -1) == NULL || rk_str_is(state, "MIRRORING") || rk_str_is(state, "FAILED");
 }
 
-/* Waits until the mirrored topics have leaders, so that they can be read when the command returns. */
-static bool
-await_leaders(struct cmd_mirror_session *s, const struct kp_sync_mirror_res *res)
+/* Waits until the mirrored topics have leaders, so that they can be read when the command returns. Returns the number
+ * of failed partitions, or -1 after a timeout. */
+static int64_t
+await_leaders(struct cmd_mirror_session *s, const struct kp_sync_mirror_res *res, const struct rk_set *announced)
 {
 	struct kp_alter_mirror_res started = {0};
 	struct cmd_mirrors all;
@@ -132,11 +179,35 @@ await_leaders(struct cmd_mirror_session *s, const struct kp_sync_mirror_res *res
 		if (res->topics.at[i].verdict == KP_VERDICT_MIRRORED)
 			started.topics.at[started.topics.len++] = (struct kp_alter_mirror_res_topics){
 			    .name = rk_arena_str(&s->arena, res->topics.at[i].name), .partitions = res->topics.at[i].partitions};
-	return cmd_mirror_await(s, &started, "start", is_read_only, NULL, &all);
+	if (!cmd_mirror_await(s, &started, "start", has_started, announced, &all))
+		return -1;
+	(void)cmd_mirror_name_partitions(s, all.at, &started, "RETRYING");
+	return cmd_mirror_name_partitions(s, all.at, &started, "FAILED");
+}
+
+/* By name: each topic with the hash of its consequences, and also with -1 if it fails back. */
+static struct rk_set
+remember_plan(struct cmd_mirror_session *s, const struct kp_sync_mirror_res *plan)
+{
+	struct rk_set announced = rk_set_make(&s->arena, plan->topics.len);
+
+	for (const topic *t = plan->topics.at; t < plan->topics.at + plan->topics.len; t++) {
+		struct rk_str name = rk_arena_str(&s->arena, t->name);
+		rk_set_add(&announced, name, (int64_t)consequences_hash(t));
+		if (t->verdict == KP_VERDICT_FAIL_BACK)
+			rk_set_add(&announced, name, -1);
+	}
+	return announced;
+}
+
+static int32_t
+count_refused(const struct cmd_mirror_session *s, const struct kp_sync_mirror_res *res)
+{
+	return count(res, KP_VERDICT_REFUSED) + (cmd_given(s->args, "undo-stop") ? count(res, KP_VERDICT_STOPPED) : 0);
 }
 
 static int
-start(struct cmd_mirror_session *s, enum kp_sync_mode mode)
+start(struct cmd_mirror_session *s, enum kp_sync_mode mode, struct rk_set announced)
 {
 	struct kp_alter_mirror_req req = cmd_mirror_request(s, KP_MIRROR_START);
 	struct kp_alter_mirror_res altered;
@@ -148,22 +219,36 @@ start(struct cmd_mirror_session *s, enum kp_sync_mode mode)
 	do {
 		if (!cmd_mirror_sync(s, mode, &res))
 			return sync_failed(s, &res, "the patterns were added, but not all topics have started. Check with --describe.");
+		if (mode == KP_SYNC_FAIL_BACK)
+			print_surprises(s, &res, &announced);
 		waiting = count(&res, KP_VERDICT_NEW) + (mode == KP_SYNC_FAIL_BACK ? count(&res, KP_VERDICT_FAIL_BACK) : 0);
 	} while (waiting > 0 && cmd_mirror_wait(s, POLL_MS, "Waiting for %d of %d topics to start...", waiting,
 	    res.topics.len));
 	print_topics(s, &res);
 
 	int32_t mirrored = count(&res, KP_VERDICT_MIRRORED);
-	int32_t refused = count(&res, KP_VERDICT_REFUSED) + count(&res, KP_VERDICT_FAIL_BACK);
+	int32_t refused = count_refused(s, &res) + count(&res, KP_VERDICT_FAIL_BACK);
 	if (waiting > 0)
 		return cmd_fail(s->args, "%s did not start in time. Check with --describe.", cmd_mirror_count(s, waiting, "topic"));
 	if (res.topics.len == 0)
 		puts("No topic of the source matches yet. Patterns are regular expressions, and the source shows only the topics "
 		    "that the mirror's principal may describe.");
-	if (!await_leaders(s, &res))
+	int64_t failed = await_leaders(s, &res, &announced);
+	if (failed < 0)
 		return 1;
 	printf("Mirroring %s. New topics that match will be added.\n", cmd_mirror_count(s, mirrored, "topic"));
-	return refused == 0 ? 0 : cmd_fail(s->args, "%s cannot be mirrored.", cmd_mirror_count(s, refused, "topic"));
+	if (failed > 0)
+		cmd_fail(s->args, "%s cannot be copied.", cmd_mirror_count(s, failed, "partition"));
+	return refused == 0 ? failed > 0 : cmd_fail(s->args, "%s cannot be mirrored.", cmd_mirror_count(s, refused, "topic"));
+}
+
+static bool
+has_unknown_loss(const struct kp_sync_mirror_res *plan)
+{
+	for (int32_t i = 0; i < plan->topics.len; i++)
+		if (plan->topics.at[i].verdict == KP_VERDICT_FAIL_BACK && plan->topics.at[i].records < 0)
+			return true;
+	return false;
 }
 
 int
@@ -173,17 +258,25 @@ cmd_mirror_start(struct cmd_mirror_session *s)
 
 	if (!cmd_mirror_sync(s, KP_SYNC_PLAN, &plan))
 		return sync_failed(s, &plan, "nothing was changed.");
-	int32_t fail_back = count(&plan, KP_VERDICT_FAIL_BACK), refused = count(&plan, KP_VERDICT_REFUSED);
-	bool dry_run = cmd_given(s->args, "dry-run"), unconfirmed = fail_back > 0 && !cmd_given(s->args, "fail-back");
-	bool denied = lacks_rights(&plan);
+	int32_t fail_back = count(&plan, KP_VERDICT_FAIL_BACK), refused = count_refused(s, &plan);
+	bool dry_run = cmd_given(s->args, "dry-run"), undo = cmd_given(s->args, "undo-stop");
+	bool unconfirmed = fail_back > 0 && !undo && !cmd_given(s->args, "fail-back");
+	bool denied = lacks_rights(&plan), unknown = has_unknown_loss(&plan);
 	bool futile = fail_back + count(&plan, KP_VERDICT_NEW) + count(&plan, KP_VERDICT_MIRRORED) == 0
 	    && refused + count(&plan, KP_VERDICT_STOPPED) > 0;
 
-	if (dry_run || unconfirmed || futile)
+	if (undo && !plan.checks_losses)
+		return cmd_fail(s->args, "the mirror's coordinator runs an earlier release, which cannot undo a stop. Upgrade it.");
+	if (fail_back > 0 && !cmd_mirror_checks_losses(s, &plan))
+		return 1;
+	if (dry_run || unconfirmed || futile || unknown)
 		print_topics(s, &plan);
-	print_drops(s, &plan);
+	print_plan(s, &plan);
 	if (futile)
 		return cmd_fail(s->args, "none of these topics can be mirrored, so nothing was changed.");
+	if (unknown)
+		return cmd_fail(s->args, "the logs could not be compared, so nothing was changed. Try again when all partitions "
+		    "have leaders in both clusters.");
 	if (dry_run) {
 		printf("Dry run: found %s. Nothing was changed.\n", cmd_mirror_count(s, plan.topics.len, "matching topic"));
 		return refused > 0 || denied;
@@ -194,6 +287,6 @@ cmd_mirror_start(struct cmd_mirror_session *s)
 	if (denied) /* only the plan checks the right to read */
 		cmd_mirror_print_problems(s, &plan, stderr);
 	cmd_mirror_next_step(s);
-	int status = start(s, fail_back > 0 ? KP_SYNC_FAIL_BACK : KP_SYNC_RUN);
+	int status = start(s, fail_back > 0 ? KP_SYNC_FAIL_BACK : KP_SYNC_RUN, remember_plan(s, &plan));
 	return denied ? cmd_fail(s->args, "the mirror lacks rights at the source. It continues when you grant them.") : status;
 }

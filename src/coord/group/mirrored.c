@@ -12,11 +12,13 @@ coord_mirroring(struct core *core, struct rk_uuid topic)
 	return t != NULL && t->mirror != NULL && t->mirror->state == META_MIRROR_MIRRORING;
 }
 
-/* An offset from before a fail-back can point into records that were dropped, so it is not protected. */
+/* An offset from before a fail-back, or from a stop that was undone, can point into records that were dropped, so it is
+ * not protected. */
 static bool
 is_own_progress(const struct coord_offset *o, const struct meta_mirror_topic *topic)
 {
-	return !o->mirrored && (topic->fail_back_epoch == 0 || o->leader_epoch >= topic->fail_back_epoch);
+	return !o->mirrored && topic->undo_epoch == 0
+	    && (topic->fail_back_epoch == 0 || o->leader_epoch >= topic->fail_back_epoch);
 }
 
 static enum rk_err

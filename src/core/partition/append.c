@@ -20,7 +20,8 @@ may_append(const struct core_partition *p, const struct core_append *a)
 		return RK_NOT_LEADER_OR_FOLLOWER;
 	if (p->broken || core_of(p)->stopping)
 		return p->broken ? RK_KAFKA_STORAGE_ERROR : RK_NOT_LEADER_OR_FOLLOWER;
-	if (core_read_only(p))
+	/* Markers still end the transactions of a topic that has moved to another cluster. */
+	if (core_read_only(p) || (core_conf(p)->mirror_read_only && !a->own))
 		return RK_POLICY_VIOLATION;
 	if (a->acks == -1 && core_isr_insufficient(p))
 		return RK_NOT_ENOUGH_REPLICAS;

@@ -25,8 +25,13 @@ core_mirror_set(struct core_topic *t, const struct meta_mirror_topic *m)
 struct rk_str
 core_mirror_refusal(const struct core_partition *p, struct rk_arena *a)
 {
-	const char *topic = p->topic->name.at, *mirror = p->topic->mirror->mirror;
+	const char *topic = p->topic->name.at;
 
+	if (!core_read_only(p))
+		return rk_arena_print(a, "Topic %s is read-only, because it has moved to another cluster. Produce to that cluster, "
+		    "or make the topic writable with rookery-configs --alter --topic %s --delete-config mirror.read.only", topic,
+		    topic);
+	const char *mirror = p->topic->mirror->mirror;
 	return rk_arena_print(a, "Topic %s is read-only, because the mirror %s copies it from another cluster. Produce to "
 	    "that cluster, or make the topic writable with rookery-cluster-mirrors --stop --mirror %s --topics %s", topic,
 	    mirror, mirror, topic);

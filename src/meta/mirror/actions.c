@@ -7,6 +7,7 @@
 #include "protocol/mirror.h"
 #include "src/meta/mirror/patterns.h"
 #include "src/meta/mirror/store.h"
+#include "src/meta/own_configs.h"
 #include "storage/log/producers.h"
 
 #define FAIL(...) META_MIRROR_FAIL(a->p->arena, why, __VA_ARGS__)
@@ -141,6 +142,19 @@ end_patterns(struct action *a)
 	    kept.count > 0 ? rk_join_text(&kept) : RK_STR_NULL);
 }
 
+/* A failover also takes back a stopped topic that has moved away. A repeated cut-over, which has IDs, does not. */
+static void
+make_writable(struct action *a, const struct change *c)
+{
+	struct kp_config_record r = { .resource_type = META_OF_TOPIC, .resource_name = c->topic.name,
+		.name = rk_lit(META_MIRROR_READ_ONLY), .value = RK_STR_NULL };
+	struct rk_str value;
+
+	if ((c->previous != META_MIRROR_STOPPED || a->q->topic_ids.len < 0)
+	    && meta_config(&a->p->view, r.resource_type, r.resource_name, r.name, &value))
+		meta_plan_config(a->p, &r);
+}
+
 static void
 write_changes(struct action *a)
 {
@@ -148,6 +162,8 @@ write_changes(struct action *a)
 		end_patterns(a);
 	for (uint32_t i = 0; i < a->count && !a->p->arena->over; i++) {
 		const struct change *c = &a->change[i];
+		if (a->q->action == KP_MIRROR_STOP)
+			make_writable(a, c);
 		if (c->epoch > 0)
 			meta_mirror_plan_transition(a->p, &c->topic, &c->to, c->epoch);
 		else

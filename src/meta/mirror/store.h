@@ -1,6 +1,6 @@
 /* store.h - how mirrors are stored in records that Apache Kafka keeps; for src/meta only.
  *
- * A mirror's definition is the cluster-wide broker configs rookery.mirror.NAME.KEY. A topic's state is up to six
+ * A mirror's definition is the cluster-wide broker configs rookery.mirror.NAME.KEY. A topic's state is up to seven
  * ClientQuotaRecords with the key controller_mutation_rate, whose values must be positive:
  *
  *	user                                         value
@@ -8,6 +8,7 @@
  *	rookery-mirror:ID:state                      enum meta_mirror_state + 8 * boundary_epoch
  *	rookery-mirror:ID:fail-back                  fail_back_epoch
  *	rookery-mirror:ID:accept-loss                accept_loss_epoch
+ *	rookery-mirror:ID:undo                       undo_epoch
  *	rookery-mirror:ID:aligned, ...:lagged        1
  *
  * A topic belongs to a mirror only if it has the first two. ID is the topic ID in hexadecimal, so that the rows are
@@ -85,6 +86,7 @@ bool meta_mirror_broker_capable(const struct kp_register_broker_record *);
 bool meta_mirror_check_voters(struct meta_plan *, struct rk_str *why);
 bool meta_mirror_check_replicas(struct meta_plan *, const struct meta_candidates *, const int32_t *id, int32_t count,
     struct rk_str *why);
+bool meta_mirror_check_keeps_history(struct meta_plan *, struct rk_str *why); /* of all capable brokers */
 bool meta_mirror_check_broker(struct meta_plan *, const struct kp_broker_registration_req *, struct rk_str *why);
 /* A refusal also removes the feature from a stored registration with the same ID. */
 bool meta_mirror_check_controller(struct meta_plan *, const struct kp_controller_registration_req *,

@@ -378,10 +378,40 @@ fail_back(struct update *u)
 	if (highest >= boundary)
 		return FAIL(RK_POLICY_VIOLATION, "Topic %.*s has leader epoch %d, which is not below the source's boundary epoch "
 		    "%d, so the logs cannot be compared. Delete the topic here and mirror it again.", NAME, highest, boundary);
+	if (u->item->operation == KP_UPDATE_FAIL_BACK_KEEPING) {
+		if (!meta_mirror_check_keeps_history(u->p, &u->why))
+			return RK_POLICY_VIOLATION;
+		meta_plan_config(u->p, &(struct kp_config_record){ .resource_type = META_OF_TOPIC, .resource_name = u->topic.name,
+		    .name = rk_lit(META_MIRROR_KEEP_HISTORY), .value = rk_lit("true") });
+	}
 	RK_RARE("mirror: a topic fails back");
 	to.fail_back_epoch = boundary;
 	meta_mirror_plan_transition(u->p, &u->topic, &to, (int32_t)epoch);
 	meta_mirror_plan_undelete(u->p, u->q->mirror, u->topic.name);
+	return RK_OK;
+}
+
+/* The boundary identifies the stop, so a late request cannot undo a later one. */
+static enum rk_err
+undo_stop(struct update *u)
+{
+	struct meta_mirror_topic to = u->state;
+
+	if (has_same_source(u) && u->state.undo_epoch > 0)
+		return RK_OK;
+	if (to.state != META_MIRROR_STOPPED || !rk_str_is(u->q->mirror, to.mirror)
+	    || !rk_uuid_eq(to.source_id, u->item->source_topic_id) || to.boundary_epoch != u->item->boundary_epoch)
+		return wrong_state(u);
+	if (u->item->source_epoch >= to.boundary_epoch)
+		return FAIL(RK_POLICY_VIOLATION, "The source of topic %.*s has reached the stop's boundary epoch %d, so the logs "
+		    "cannot be compared. Delete the topic here and mirror it again.", NAME, to.boundary_epoch);
+	enum rk_err err = check_admission(u);
+	if (err != RK_OK || (err = check_epoch(u, (int64_t)meta_mirror_highest_epoch(u->p, &u->topic) + 1)) != RK_OK)
+		return err;
+	to.undo_epoch = meta_mirror_own_epoch(&to, u->item->source_epoch);
+	to.state = META_MIRROR_MIRRORING;
+	to.boundary_epoch = 0;
+	meta_mirror_plan_transition(u->p, &u->topic, &to, 0);
 	return RK_OK;
 }
 
@@ -411,14 +441,15 @@ update_topic(struct update *u)
 	static enum rk_err (*const operations[])(struct update *) = { [KP_UPDATE_CREATE] = create,
 		[KP_UPDATE_SYNC] = sync_topic, [KP_UPDATE_RAISE_EPOCHS] = raise_epochs, [KP_UPDATE_CLAIM] = claim,
 		[KP_UPDATE_CONFIRM] = confirm, [KP_UPDATE_RELEASE] = release, [KP_UPDATE_FAIL_BACK] = fail_back,
-		[KP_UPDATE_ALIGNED] = set_flag, [KP_UPDATE_LAGGED] = set_flag };
+		[KP_UPDATE_ALIGNED] = set_flag, [KP_UPDATE_LAGGED] = set_flag, [KP_UPDATE_FAIL_BACK_KEEPING] = fail_back,
+		[KP_UPDATE_UNDO_STOP] = undo_stop };
 	int8_t operation = u->item->operation;
 
 	if (operation < KP_UPDATE_CREATE || (size_t)operation >= rk_countof(operations))
 		return FAIL(RK_INVALID_REQUEST, "Unknown operation %d.", operation);
 	if (operation != KP_UPDATE_RAISE_EPOCHS && u->p->count - u->first_record >= RECORDS_MAX)
 		return u->why = rk_lit("The request changes too much at once. Send this topic again."), RK_THROTTLING_QUOTA_EXCEEDED;
-	if ((operation == KP_UPDATE_CLAIM || operation == KP_UPDATE_FAIL_BACK)
+	if ((operation == KP_UPDATE_CLAIM || kp_update_fails_back(operation))
 	    && rk_set_seen(&u->admissions, rk_set_id(&u->item->topic_id), 0))
 		return u->why = rk_lit("The request claims or fails back this topic twice. Name it once."), RK_INVALID_REQUEST;
 	if (operation != KP_UPDATE_CREATE) {

@@ -137,9 +137,12 @@ take_result(struct sync_round *r, struct sync_topic *t, const result *from)
 		return;
 	}
 	t->has_configs = true;
+	t->source_retention = (struct sync_retention){ .ms = -1, .bytes = -1 };
 	SYNC_EACH(e, from->configs)
 		if (e->value.len > 0 && rk_str_has_prefix(e->name, rk_lit("mirror.")))
 			take_origin(r, t, e);
+		else
+			mirror_sync_note_retention(&t->source_retention, e->name, e->value);
 	if (copies && r->mode != KP_SYNC_CHECK)
 		take_configs(r, t, from);
 	if (r->mode != KP_SYNC_CHECK && (t->ours || r->mode == KP_SYNC_PLAN))

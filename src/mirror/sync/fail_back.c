@@ -1,11 +1,11 @@
-/* fail_back.c - counts the offsets that a fail-back would drop.
+/* fail_back.c - works out what a fail-back would drop or change, and decides whether it may happen.
  *
  * The source and the local leader are asked in turn where an epoch ends, starting below the boundary. Each returns its
  * highest epoch that is not above the requested one. When both name the same epoch, the lower end is the divergence. */
 #include "base/logging/rare.h"
 #include "src/mirror/sync/round.h"
 
-enum { PASSES_MAX = 200 };
+enum { PASSES_MAX = 200, TOPIC_RESOURCE = 2 };
 
 /* Takes the result of the previous query. In the first pass, that is the local log end offset. */
 static enum rk_err
@@ -52,34 +52,166 @@ narrow_topic(struct sync_round *r, struct sync_topic *t)
 	return more;
 }
 
-static void
-refuse_if_compacted(struct sync_round *r, struct sync_topic *t)
-{
-	const struct core_topic *local = core_topic_of(r->node->core, t->id);
-
-	if (local != NULL && local->rules.compact) {
-		RK_RARE("mirror: a compacted topic is refused a fail-back");
-		mirror_sync_refuse(r, t, mirror_sync_print(r, "A fail-back would drop %" PRId64 " records of this compacted topic, "
-		    "and compaction may have removed the earlier values of their keys. Read the records if you need them, delete "
-		    "the topic here, and repeat the command to copy it in full.", t->records));
-	}
-}
-
 void
 mirror_sync_find_divergence(struct sync_round *r)
 {
 	SYNC_TOPICS(t, r)
 		r->again |= narrow_topic(r, t);
-	if (r->again) {
+	if (r->again)
 		mirror_sync_query(r, r->pass % 2 == 0 ? SYNC_SOURCE : SYNC_LOCAL, SYNC_EPOCH_END);
+}
+
+static bool
+is_candidate(const struct sync_topic *t)
+{
+	return t->verdict == KP_VERDICT_FAIL_BACK && t->reported && t->records >= 0;
+}
+
+/* The source's start is read last, so that it is as recent as possible. */
+void
+mirror_sync_compare_starts(struct sync_round *r)
+{
+	SYNC_TOPICS(t, r)
+		for (int32_t i = 0; i < t->partitions.len; i++) {
+			struct sync_partition *p = &t->partitions.at[i];
+			if (r->pass > 0 && p->asked && p->err != RK_OK) {
+				mirror_sync_error(r, KP_PROBLEM_TOPIC, t->name, "find where the two logs start", p->err);
+				t->records = -1;
+			} else if (r->pass > 0 && p->asked) {
+				*(r->pass == 1 ? &p->start : &p->source_start) = p->offset;
+			}
+			p->asked = r->pass < 2 && is_candidate(t) && i < t->local_partitions;
+			r->again |= p->asked;
+		}
+	mirror_sync_query(r, r->pass == 0 ? SYNC_LOCAL : SYNC_SOURCE, SYNC_START);
+}
+
+/* --- the decision */
+
+const struct kp_sync_mirror_req *
+mirror_sync_request_of(const struct sync_round *r)
+{
+	static const struct kp_sync_mirror_req none;
+
+	return r->waiter != NULL ? r->waiter->call.req : &none;
+}
+
+static void
+add_change(struct sync_round *r, struct sync_topic *t, struct rk_str text)
+{
+	*SYNC_ADD(r, t->changes) = text;
+}
+
+static void
+list_changes(struct sync_round *r, struct sync_topic *t)
+{
+	struct rk_str old;
+
+	if (t->partitions.len > t->local_partitions)
+		add_change(r, t, mirror_sync_print(r, "The number of partitions grows from %" PRId32 " to %" PRId32 ".",
+		    t->local_partitions, t->partitions.len));
+	SYNC_EACH(c, t->update.configs) {
+		if (!meta_config(&r->view, TOPIC_RESOURCE, t->name, c->name, &old))
+			old = rk_lit("the default");
+		struct rk_str value = c->value.len < 0 ? rk_lit("the default") : c->value;
+		add_change(r, t, mirror_sync_print(r, "%.*s changes from %.*s to %.*s.", SYNC_TEXT(c->name), SYNC_TEXT(old),
+		    SYNC_TEXT(value)));
+	}
+}
+
+/* The source has deleted the place where the logs meet, so the leader can keep none of the shared records. */
+static bool
+is_cut_off(const struct sync_topic *t, const struct sync_partition *p)
+{
+	bool diverged = p->shared_end < p->end && !t->undoes;
+
+	return p->start < p->shared_end && (diverged ? p->source_start >= p->shared_end : p->source_start > p->shared_end);
+}
+
+/* Counts the offsets below the divergence that only this cluster still has. */
+static int64_t
+count_older(const struct sync_topic *t, bool only_cut_off)
+{
+	int64_t sum = 0;
+
+	SYNC_EACH(p, t->partitions)
+		if (!only_cut_off || is_cut_off(t, p))
+			sum += rk_max(rk_min(p->source_start, p->shared_end) - p->start, 0);
+	return sum;
+}
+
+/* A fail-back keeps the history by itself. A topic whose stop is undone follows its source as it did before. */
+static bool
+keeps_history(const struct sync_topic *t, const struct conf_topic *local)
+{
+	bool keeps_more = count_older(t, false) > 0
+	    || mirror_sync_expires_sooner(t->source_retention, mirror_sync_retention_of(local));
+
+	return local->mirror_keep_history || (keeps_more && !t->undoes);
+}
+
+/* What would be lost in addition to the diverged records of a fail-back. Empty: nothing. */
+static struct rk_str
+further_loss(struct sync_round *r, const struct sync_topic *t, const struct conf_topic *local)
+{
+	struct sync_retention now = mirror_sync_retention_of(local), next = mirror_sync_next_retention(r, t, local);
+
+	if (t->older_records > 0)
+		return mirror_sync_print(r, "drop %" PRId64 " older records, which the source has deleted", t->older_records);
+	if ((next.policy & ~now.policy) != 0)
+		return rk_lit("copy a cleanup.policy that removes records which this cluster keeps");
+	if (mirror_sync_expires_sooner(next, now))
+		return rk_lit("shorten the retention");
+	if (t->undoes && t->records > 0)
+		return mirror_sync_print(r, "drop %" PRId64 " records that were written here since the stop", t->records);
+	return rk_lit("");
+}
+
+static void
+decide(struct sync_round *r, struct sync_topic *t, const struct conf_topic *local)
+{
+	const struct kp_sync_mirror_req *q = mirror_sync_request_of(r);
+	const char *action = t->undoes ? "Undoing the stop" : "A fail-back";
+	bool keeps = keeps_history(t, local);
+
+	if ((local->cleanup_policy & CONF_COMPACT) != 0 && t->records > 0) {
+		RK_RARE("mirror: a compacted topic is refused a fail-back");
+		mirror_sync_refuse(r, t, mirror_sync_print(r, "%s would drop %" PRId64 " records of this compacted topic, and "
+		    "compaction may have removed the earlier values of their keys. Read the records if you need them, delete the "
+		    "topic here, and repeat the command to copy it in full.", action, t->records));
 		return;
 	}
-	SYNC_TOPICS(t, r)
-		if (t->verdict == KP_VERDICT_FAIL_BACK && t->reported && t->records > 0)
-			refuse_if_compacted(r, t);
-	if (r->mode != KP_SYNC_FAIL_BACK || r->waiter == NULL)
+	if (keeps) {
+		mirror_sync_hold_retention(r, t, local);
+		add_change(r, t, rk_lit("It keeps its older records and its longer retention, because " META_MIRROR_KEEP_HISTORY
+		    " is set to true. Delete that config to follow the source's deletions."));
+	}
+	t->older_records = count_older(t, keeps || !r->conf->sync_log_start_enabled);
+	list_changes(r, t);
+	struct rk_str loss = further_loss(r, t, local);
+	if (loss.len > 0 && !q->accept_loss) {
+		mirror_sync_refuse(r, t, mirror_sync_print(r, "%s would %s. Read the records if you need them, and add "
+		    "--accept-loss for this topic.", action, loss.at));
 		return;
-	SYNC_TOPICS(t, r)
-		if (t->verdict == KP_VERDICT_FAIL_BACK && t->reported && t->records >= 0)
-			t->update.operation = KP_UPDATE_FAIL_BACK;
+	}
+	rk_assert(t->older_records == 0 || q->accept_loss);
+	if (r->mode == KP_SYNC_FAIL_BACK && r->waiter != NULL && t->undoes == q->undo_stop)
+		t->update.operation = t->undoes ? KP_UPDATE_UNDO_STOP : keeps ? KP_UPDATE_FAIL_BACK_KEEPING : KP_UPDATE_FAIL_BACK;
+}
+
+void
+mirror_sync_decide_fail_backs(struct sync_round *r)
+{
+	SYNC_TOPICS(t, r) {
+		const struct core_topic *local = core_topic_of(r->node->core, t->id);
+		if (local == NULL || !t->reported)
+			continue;
+		if (t->verdict == KP_VERDICT_FAIL_BACK && !t->undoes && mirror_sync_request_of(r)->undo_stop)
+			mirror_sync_refuse(r, t, rk_lit("The other cluster has stopped its mirror of this topic, so there is no stop "
+			    "to undo here. Use --undo-stop there, or --fail-back here."));
+		else if (is_candidate(t))
+			decide(r, t, local->conf);
+		else if (t->verdict == KP_VERDICT_NEW) /* an empty topic that will be adopted */
+			list_changes(r, t);
+	}
 }

@@ -71,6 +71,7 @@ take_result(struct sync_round *r, struct sync_group *g, int16_t error)
 		return;
 	RK_RARE("mirror: the group coordinator refuses synced offsets");
 	g->failed = true;
+	g->has_members_here |= err == RK_UNKNOWN_MEMBER_ID || err == RK_NON_EMPTY_GROUP;
 	if (err == RK_UNKNOWN_MEMBER_ID || err == RK_NON_EMPTY_GROUP)
 		mirror_sync_problem(r, KP_PROBLEM_ACTIVE_HERE, g->name, "The group has members in this cluster, so its offsets "
 		    "are not synced. Add it to groups.exclude if it has moved here.");

@@ -4,7 +4,7 @@
 #include "protocol/gen/offset_for_leader_epoch.h"
 #include "src/mirror/sync/round.h"
 
-enum { PER_REQUEST = 2000, RECORD_BYTES_MAX = 1 << 20, LATEST = -1, AS_CONSUMER = -1, AS_DEBUGGER = -2 };
+enum { PER_REQUEST = 2000, RECORD_BYTES_MAX = 1 << 20, LATEST = -1, EARLIEST = -2, AS_CONSUMER = -1, AS_DEBUGGER = -2 };
 
 struct sync_leadership
 mirror_sync_leadership(struct sync_round *r, struct rk_uuid topic, int32_t index)
@@ -29,7 +29,7 @@ store(struct sync_round *r, struct rk_str name, int32_t index, int16_t error, in
 	if (t == NULL || index < 0 || index >= t->partitions.len || !t->partitions.at[index].asked)
 		return;
 	struct sync_partition *p = &t->partitions.at[index];
-	p->err = error == 0 && offset < 0 ? RK_OFFSET_NOT_AVAILABLE : rk_err_of_wire(error);
+	p->err = error == 0 && offset < 0 && !r->queried_time ? RK_OFFSET_NOT_AVAILABLE : rk_err_of_wire(error);
 	p->offset = offset;
 	p->epoch = epoch;
 }
@@ -58,16 +58,17 @@ on_epoch_ends(struct sync_round *r, void *arg, const void *request, const void *
 
 /* The source returns its high watermark or last stable offset, and a local leader its log end offset. */
 static void
-ask_end(struct sync_round *r, int32_t leader, struct rk_str name, int32_t index, bool stable)
+ask_end(struct sync_round *r, int32_t leader, struct rk_str name, int32_t index, enum sync_query query, int64_t at_ms)
 {
 	static const struct sync_api api = { KP_LIST_OFFSETS, 4, 7, 8, false, on_ends };
 	struct kp_list_offsets_req *q = mirror_sync_batch(r, r->queried, leader, &api, 1, PER_REQUEST);
 
-	q->replica_id = r->queried == SYNC_LOCAL ? AS_DEBUGGER : AS_CONSUMER;
-	q->isolation_level = stable;
+	q->replica_id = r->queried == SYNC_LOCAL || query == SYNC_LOG_END ? AS_DEBUGGER : AS_CONSUMER;
+	q->isolation_level = query == SYNC_STABLE_END;
 	if (q->topics.len == 0 || SYNC_LAST(q->topics).name.at != name.at)
 		SYNC_ADD(r, q->topics)->name = name;
-	*SYNC_ADD(r, SYNC_LAST(q->topics).partitions) = (struct kp_list_offsets_req_topics_partitions){ index, -1, LATEST };
+	*SYNC_ADD(r, SYNC_LAST(q->topics).partitions) = (struct kp_list_offsets_req_topics_partitions){ index, -1,
+		query == SYNC_TIME ? at_ms : query == SYNC_START ? EARLIEST : LATEST };
 }
 
 static void
@@ -87,6 +88,7 @@ void
 mirror_sync_query(struct sync_round *r, enum sync_side side, enum sync_query query)
 {
 	r->queried = side;
+	r->queried_time = query == SYNC_TIME;
 	SYNC_TOPICS(t, r) {
 		struct rk_str name = side == SYNC_LOCAL ? t->name : t->source_name;
 		for (int32_t i = 0; i < t->partitions.len; i++) {
@@ -98,7 +100,7 @@ mirror_sync_query(struct sync_round *r, enum sync_side side, enum sync_query que
 			if (leader >= 0 && query == SYNC_EPOCH_END)
 				ask_epoch_end(r, leader, name, i, p->epoch);
 			else if (leader >= 0)
-				ask_end(r, leader, name, i, query == SYNC_STABLE_END);
+				ask_end(r, leader, name, i, query, p->offset);
 		}
 	}
 }
@@ -125,6 +127,8 @@ take_status(struct sync_round *r, struct sync_topic *t,
 	p->settled = rk_str_is(from->state, "MIRRORING") && from->replicated && from->high_watermark == from->log_end_offset;
 	p->local_epoch = from->leader_epoch;
 	p->high_watermark = from->high_watermark;
+	p->start = from->log_start_offset;
+	p->lag_ms = from->lag_ms;
 }
 
 static void

@@ -118,9 +118,15 @@ struct sync_partition {
 	bool settled;  /* it is mirroring, and all its records are replicated */
 	bool empty;    /* it is PENDING, and all its replicas are in sync and empty */
 	int32_t local_epoch;
-	int64_t high_watermark;
+	int64_t high_watermark, lag_ms;
+	int64_t start, source_start; /* the log start offsets */
 	int64_t end, shared_end; /* the source's end for a cut-over; the local end and the divergence for a fail-back */
 	int32_t shared_epoch;
+};
+
+struct sync_retention {
+	int64_t ms, bytes;
+	uint32_t policy; /* enum conf_cleanup */
 };
 
 struct sync_topic {
@@ -139,6 +145,9 @@ struct sync_topic {
 	bool unchanged;  /* mirror_sync_refresh found the same topic */
 	bool has_configs, configs_denied, read_denied;
 	struct sync_origin origin;
+	struct sync_retention source_retention; /* zero if unknown, which keeps everything */
+	enum kp_source_access access;           /* read_only.c */
+	int32_t leaders_asked, leaders_answered;
 
 	/* The local topic. */
 	struct rk_uuid id;
@@ -153,7 +162,10 @@ struct sync_topic {
 	struct rk_str violation;                          /* not empty: a topic policy refused it */
 	enum kp_sync_verdict verdict;                     /* 0: undecided, or not to be reported */
 	struct rk_str message;
-	int64_t records;
+	int64_t records, older_records; /* as in the response */
+	SYNC_LIST(struct rk_str) changes;
+	bool undoes;  /* its FAIL_BACK undoes this cluster's stop */
+	bool blocked; /* it is BEHIND for more than its lag */
 };
 
 /* What the source reports with a share group's start offset. Negative: unknown. */
@@ -195,6 +207,7 @@ struct sync_group {
 	bool fetched, compared; /* the source's offsets are known; so are the local ones */
 	bool relevant;          /* it has offsets of a mirrored topic */
 	bool clamped, failed;   /* an offset was lowered; one was not written */
+	bool has_members_here;  /* and therefore refused the source's offsets */
 	int32_t commits;        /* requests without a response */
 	uint64_t fingerprint;
 	SYNC_LIST(struct sync_offset) offsets;
@@ -211,6 +224,7 @@ struct sync_round {
 	struct meta_view view; /* open during each step and each response handler */
 	int64_t connect_ms;    /* the timeout of the first request to a source broker */
 	enum sync_side queried; /* the cluster that the current step reads offsets from */
+	bool queried_time;      /* with SYNC_TIME */
 	int32_t responder;     /* the broker whose response is being handled */
 
 	uint32_t step, pass; /* pass: how often this step has run before */
@@ -322,7 +336,11 @@ bool mirror_sync_has_groups_claim(struct sync_round *);
 bool mirror_sync_check_user_group(struct sync_round *, const struct access_acl *, bool has_groups_claim);
 
 /* --- partitions.c */
-enum sync_query { SYNC_END, SYNC_STABLE_END, SYNC_EPOCH_END };
+enum sync_query {
+	SYNC_END, SYNC_STABLE_END, SYNC_EPOCH_END, SYNC_START,
+	SYNC_LOG_END, /* includes uncommitted records; only for a rookery source */
+	SYNC_TIME,    /* the first record that is not older than the time in offset; the result is -1 if there is none */
+};
 void mirror_sync_query(struct sync_round *, enum sync_side, enum sync_query);
 void mirror_sync_describe(struct sync_round *);
 struct sync_leadership {
@@ -341,6 +359,20 @@ void mirror_sync_topic_load(struct sync_round *, struct sync_topic *); /* its lo
 bool mirror_sync_same_source(const struct sync_topic *);               /* it exists, and was not re-created */
 void mirror_sync_refuse(struct sync_round *, struct sync_topic *, struct rk_str why);
 uint64_t mirror_sync_topic_fingerprint(const struct sync_topic *);
+
+/* --- fail_back.c */
+/* The request of the round; an empty one if it has ended, or for a periodic round. */
+const struct kp_sync_mirror_req *mirror_sync_request_of(const struct sync_round *);
+
+/* --- retention.c */
+void mirror_sync_note_retention(struct sync_retention *, struct rk_str key, struct rk_str value);
+struct sync_retention mirror_sync_retention_of(const struct conf_topic *);
+/* The local topic's retention once its update is applied. */
+struct sync_retention mirror_sync_next_retention(const struct sync_round *, const struct sync_topic *,
+    const struct conf_topic *);
+bool mirror_sync_expires_sooner(struct sync_retention, struct sync_retention than);
+/* Removes the configs that would shorten the local topic's retention from its update. */
+void mirror_sync_hold_retention(const struct sync_round *, struct sync_topic *, const struct conf_topic *);
 
 /* --- groups.c */
 struct sync_group *mirror_sync_group(struct sync_round *, struct rk_str name);

@@ -43,6 +43,7 @@ add_status(const struct mirror_sync_call *c, const struct sync_mirror *m, const 
 		res->source_cluster_id = rk_arena_str(c->arena, rk_str_of(m->cluster_id));
 		res->source_brokers = m->brokers;
 	}
+	res->checks_losses = true;
 	res->topics_age_ms = m->topics.good_ms < 0 ? -1 : now - m->topics.good_ms;
 	res->offsets_age_ms = m->offsets.good_ms < 0 || !m->conf.sync_group_offsets_enabled ? -1 : now - m->offsets.good_ms;
 	res->groups_synced = r != NULL && r->mode == KP_SYNC_CUTOVER ? r->groups_synced : m->groups_synced;
@@ -63,6 +64,17 @@ by_name(const void *a, const void *b)
 }
 
 static void
+add_details(struct rk_arena *a, const struct sync_topic *t, struct kp_sync_mirror_res_topics *to)
+{
+	SYNC_EACH(p, t->partitions)
+		to->source_end += rk_min(p->end, INT64_MAX - to->source_end);
+	if (t->changes.len > 0)
+		to->changes.at = rk_arena_get(a, (size_t)t->changes.len, sizeof *to->changes.at);
+	for (int32_t i = 0; i < t->changes.len && !a->over; i++)
+		to->changes.at[to->changes.len++] = rk_arena_str(a, t->changes.at[i]);
+}
+
+static void
 add_topics(const struct mirror_sync_call *c, const struct sync_round *r)
 {
 	struct kp_sync_mirror_res *res = c->res;
@@ -72,11 +84,14 @@ add_topics(const struct mirror_sync_call *c, const struct sync_round *r)
 	if (a->over)
 		return;
 	SYNC_TOPICS(t, r)
-		if (t->reported && t->verdict != 0)
+		if (t->reported && t->verdict != 0) {
 			res->topics.at[res->topics.len++] = (struct kp_sync_mirror_res_topics){ .name = rk_arena_str(a, t->name),
 				.source_name = rk_arena_str(a, t->source_name), .topic_id = t->id, .verdict = (int8_t)t->verdict,
 				.partitions = t->partitions.len > 0 ? t->partitions.len : t->local_partitions,
-				.message = rk_arena_str(a, t->message), .records = t->records };
+				.message = rk_arena_str(a, t->message), .records = t->records, .older_records = t->older_records,
+				.source_access = (int8_t)t->access, .only_lag = t->verdict == KP_VERDICT_BEHIND && !t->blocked };
+			add_details(a, t, &SYNC_LAST(res->topics));
+		}
 	qsort(res->topics.at, (size_t)res->topics.len, sizeof *res->topics.at, by_name);
 }
 

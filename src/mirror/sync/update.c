@@ -26,9 +26,10 @@ take_result(struct sync_round *r, const item *sent, enum rk_err err, struct rk_s
 
 	if (err == RK_OK) {
 		t->updated |= decisive;
-		if (sent->operation == KP_UPDATE_FAIL_BACK)
-			rk_say(RK_WARN, "Mirror %s: topic %s fails back, which drops %" PRId64 " offsets that the source lacks.",
-			    r->mirror->name, t->name.at, t->records);
+		if (kp_update_fails_back(sent->operation))
+			rk_say(RK_WARN, "Mirror %s: topic %s %s, which drops %" PRId64 " offsets that the source lacks, and %" PRId64
+			    " that it has deleted.", r->mirror->name, t->name.at, t->undoes ? "undoes its stop" : "fails back", t->records,
+			    t->older_records);
 		return;
 	}
 	if (err == RK_POLICY_VIOLATION && meta_policy_is_violation(why)) {
@@ -108,7 +109,7 @@ add_topic(struct sync_round *r, struct sync_topic *t, int32_t brokers)
 	u->source_topic_id = t->source_id;
 	u->partition_count = t->partitions.len;
 	u->source_epoch = t->source_epoch;
-	u->boundary_epoch = t->origin.boundary_epoch;
+	u->boundary_epoch = t->undoes ? t->state.boundary_epoch : t->origin.boundary_epoch;
 	u->replication_factor = (int16_t)(r->conf->replication_factor > 0 ? r->conf->replication_factor
 	    : rk_min(rk_max(t->source_replicas, r->node->conf->default_replication_factor), brokers));
 	for (int32_t i = 0; u->operation == KP_UPDATE_CONFIRM && i < t->local_partitions; i++)
@@ -116,7 +117,7 @@ add_topic(struct sync_round *r, struct sync_topic *t, int32_t brokers)
 			.leader_epoch = t->partitions.at[i].local_epoch };
 	*SYNC_ADD(r, q->topics) = *u;
 	/* An existing topic gets the source's retention together with its new state. */
-	if (u->operation == KP_UPDATE_CONFIRM || u->operation == KP_UPDATE_FAIL_BACK) {
+	if (u->operation == KP_UPDATE_CONFIRM || kp_update_fails_back(u->operation)) {
 		*SYNC_ADD(r, q->topics) = *u;
 		SYNC_LAST(q->topics).operation = KP_UPDATE_SYNC;
 	}

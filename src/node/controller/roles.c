@@ -39,7 +39,7 @@ struct node_controller {
 static const struct meta_supported *
 feature(int32_t index)
 {
-	static const struct meta_supported mirroring = { META_MIRROR_FEATURE, 0, 1 };
+	static const struct meta_supported mirroring = { META_MIRROR_FEATURE, 0, META_MIRROR_KEEPS_HISTORY };
 
 	return (uint32_t)index < meta_supported_count ? &meta_supported[index] : &mirroring;
 }

@@ -98,9 +98,12 @@ config_name(struct babbler *b)
 
 	/* Most values of min.insync.racks would stop all writes; cluster_sim --racks changes it. */
 	const struct conf_row *skipped = conf_row_find(scope, rk_lit("min.insync.racks"));
+	/* mirror.read.only, which follows this row, would too; cluster_sim --mirror sets both. */
+	const struct conf_row *mirror = conf_row_find(scope, rk_lit("mirror.keep.history"));
 	do {
-		r = &rows[fill_chance(&b->fill, count - (skipped != NULL))];
+		r = &rows[fill_chance(&b->fill, count - (skipped != NULL) - 2 * (mirror != NULL))];
 		r += skipped != NULL && r >= skipped;
+		r += 2 * (mirror != NULL && r >= mirror);
 	} while (r->mode == CONF_READ_ONLY);
 	return rk_str_of(r->name);
 }

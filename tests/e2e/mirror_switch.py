@@ -1,0 +1,305 @@
+"""mirror_switch.py FOLDER [CASE...]: see the script `mirror-switch`. A case's mirrors and topics have its name."""
+import os
+import sys
+import threading
+import time
+from pathlib import Path
+
+import mirror_sync_wire as wire
+from node import Report
+from raw import batch
+from sites import Site
+from waiting import until
+
+os.chdir(sys.argv[1])
+report = Report("mirror-switch")
+POLICY_VIOLATION, EARLIEST, DAY_MS = 44, -2, 86400000
+MODULE = "org.apache.kafka.common.security.plain.PlainLoginModule required"
+SETTINGS = ["listeners=PLAINTEXT://HOST:9092,CONTROLLER://HOST:9093,SASL_PLAINTEXT://HOST:9094,OLD://HOST:9095",
+            "advertised.listeners=PLAINTEXT://HOST:9092,SASL_PLAINTEXT://HOST:9094,OLD://HOST:9096",
+            "listener.security.protocol.map=PLAINTEXT:PLAINTEXT,CONTROLLER:PLAINTEXT,SASL_PLAINTEXT:SASL_PLAINTEXT,OLD:PLAINTEXT",
+            "sasl.enabled.mechanisms=PLAIN", "super.users=User:ANONYMOUS",
+            f'listener.name.sasl_plaintext.plain.sasl.jaas.config={MODULE} user_mirror="secret";',
+            "authorizer.class.name=org.apache.kafka.metadata.authorizer.StandardAuthorizer",
+            "mirror.metadata.refresh.interval.ms=500", "group.initial.rebalance.delay.ms=0"]
+east = Site(sys.argv[1], "east", 1, 1, SETTINGS + ["log.initial.task.delay.ms=3600000"])  # only west applies its retention
+west = Site(sys.argv[1], "west", 2, 1, SETTINGS + ["log.initial.task.delay.ms=0", "log.retention.check.interval.ms=100"])
+for each in east, west:
+    each.c = each[1].conn(90)
+kafka = wire.OldSource(east[1].addr)
+kafka.edit = lambda _, body: body.replace(b"mirror.read.only", b"another.property")
+OWN_RETENTION = r"topic.properties.exclude=retention\\..*"
+
+
+def expect(what, got, status, *texts):
+    report.check(what, got.has(status, *texts), "" if got.has(status, *texts) else got)
+
+
+def equal(what, got, wanted):
+    report.check(what, got == wanted, "" if got == wanted else f"{got!r}, not {wanted!r}")
+
+
+def becomes(what, get, wanted):
+    equal(what, wanted if until(lambda: get() == wanted, 30) else get(), wanted)
+
+
+def setup(got):
+    assert got.status == 0, got
+
+
+def configure(site, topic, *argv):
+    setup(site.run("configs", "--alter", "--topic", topic, *argv))
+
+
+def produce(site, topic, count=1, age_ms=0):
+    """Returns the last error code. Each record is a batch."""
+    for _ in range(count):
+        code = site.c.produce(topic, batch([site.name.encode()], now=int(time.time() * 1000) - age_ms))[0]
+    return code
+
+
+def values(site, topic):
+    return [value.decode() for _, value in site.c.read_all(topic, offset=site.c.end(topic, at=EARLIEST))]
+
+
+def create(topic, records, age_ms=0, **configs):
+    assert east.c.create(topic, 1, [(k.replace("_", "."), str(v)) for k, v in configs.items()]) == 0 and east.c.wait_leader(topic)
+    assert produce(east, topic, records, age_ms) == 0
+
+
+class Mirror:
+    def __init__(self, name, source, site, *lines, port=9092):
+        self.name, self.source, self.site = name, source, site
+        Path("mirror.properties").write_text("\n".join([f"bootstrap.servers={source[1].addr}:{port}", "fetch.wait.max.ms=100",
+                                                        "fetch.backoff.ms=50", "sync.group.offsets.interval.ms=200", *lines]))
+        setup(site.mirrors("--create", "--mirror", name, "--mirror-config", "mirror.properties"))
+
+    def __call__(self, *argv):
+        return self.site.mirrors(*argv, "--mirror", self.name, "--topics", self.name + ".*")
+
+    def start(self):
+        setup(self("--start"))
+        return self.catch_up()
+
+    def catch_up(self):
+        assert until(lambda: all(p["state"] == "MIRRORING" and p["high_watermark"] == self.source.c.end(topic)
+                                 for (topic, _), p in self.site.partitions(self.name).items()), 30), self("--describe")
+        return self
+
+    def sync(self):
+        """A complete round, and a fetch after it."""
+        wire.sync(self.site.c, self.name, wire.RUN)
+        assert produce(self.source, self.name) == 0
+        self.catch_up()
+
+    def states(self):
+        return [t["state"] for t in self.site.describe(self.name)["topics"]]
+
+    def problems(self):
+        return [(p["kind"], p["subject"]) for p in self.site.describe(self.name)["problems"]]
+
+
+class Producer(threading.Thread):
+    """Writes one record a second to east, and keeps the acknowledged offsets."""
+
+    def __init__(self, topic):
+        super().__init__(daemon=True)
+        self.topic, self.acknowledged, self.refusals, self.done = topic, [], 0, threading.Event()
+        self.start()
+        assert until(lambda: self.acknowledged)
+
+    def run(self):
+        with east[1].conn(90) as c:
+            while True:
+                code, offset, *_ = c.produce(self.topic, batch([b"slow"]))
+                self.acknowledged += [offset] * (code == 0)
+                self.refusals += code == POLICY_VIOLATION
+                if self.done.wait(1):
+                    return
+
+    def finish(self):
+        """After one more attempt."""
+        attempts = len(self.acknowledged) + self.refusals
+        assert until(lambda: len(self.acknowledged) + self.refusals > attempts)
+        self.done.set()
+        self.join()
+
+
+# --- fail-back
+
+def fail_over_to_short_retention(name):
+    """west keeps a day, and so none of east's 5 old records."""
+    create(name, 5, 2 * DAY_MS, retention_ms=-1)
+    forth = Mirror(name, east, west, OWN_RETENTION).start()
+    configure(west, name, "--add-config", f"retention.ms={DAY_MS}")
+    assert until(lambda: west.c.end(name, at=EARLIEST) == 5, 30)
+    return forth
+
+
+def history():
+    forth = fail_over_to_short_retention("history")
+    produce(east, "history", 2)
+    setup(forth.catch_up()("--stop"))
+    produce(west, "history", 3), produce(east, "history"), configure(west, "history", "--add-config", "segment.ms=7000000")
+    back = Mirror("history", west, east)
+    expect("a dry run names the dropped records, the changed configs and the kept history", back("--start", "--dry-run"), 0,
+           "history drops 1 record that", "segment.ms changes from the default to 7000000", "keeps its older records")
+    expect("a fail-back from a standby with shorter retention", back("--start", "--fail-back"), 0, "Mirroring 1 topic")
+    back.sync()
+    equal("the primary keeps its older records", values(east, "history"), ["east"] * 7 + ["west"] * 4)
+    equal("and its retention", wire.overrides(east.c, "history").get("retention.ms"), "-1")
+    configure(east, "history", "--delete-config", "mirror.keep.history")
+    back.sync()
+    becomes("until mirror.keep.history is deleted", lambda: (east.c.end("history", at=EARLIEST), wire.overrides(east.c, "history")["retention.ms"]),
+            (5, str(DAY_MS)))
+
+
+def gap():
+    forth = fail_over_to_short_retention("gap")
+    setup(forth("--stop"))
+    produce(west, "gap", 3), west.c.delete_records("gap", {0: 7})
+    back = Mirror("gap", west, east)
+    for option in "--dry-run", "--fail-back":
+        expect(f"{option} refuses a source that has deleted the place where the logs meet", back("--start", option), 1,
+               "would drop 5 older records", "--accept-loss")
+    expect("with --accept-loss, the failed partition is reported", back("--start", "--fail-back", "--accept-loss"), 1,
+           "also drops 5 older records", "gap-0 is FAILED", "--recover --accept-loss")
+    equal("and has its records until then", values(east, "gap"), ["east"] * 5)
+
+
+def policy():
+    create("policy", 2)
+    setup(Mirror("policy", east, west).start()("--stop"))
+    configure(west, "policy", "--add-config", "cleanup.policy=compact")
+    expect("a fail-back does not begin to compact the history", Mirror("policy", west, east)("--start", "--fail-back"), 1,
+           "cleanup.policy changes from the default to compact", "--accept-loss")
+
+
+# --- cut-over
+
+def members():
+    create("members", 120)
+    assert wire.commit(east.c, "members", "members", 100) == 0
+    m = Mirror("members", east, west).start()
+    assert until(lambda: wire.committed(west.c, "members", "members")[0] == 100)
+    wire.heartbeat(west.c, "members", "members", 0)
+    assert wire.commit(east.c, "members", "members", 120) == 0
+    expect("a group whose members here refuse its offsets holds a cut-over back", m("--stop", "--planned", "--timeout", 1), 1,
+           "is 100 instead of 120", "nothing was changed")
+    wire.heartbeat(west.c, "members", "members", -1)
+    equal("until they are gone", (m("--stop", "--planned").status, wire.committed(west.c, "members", "members")[0]), (0, 120))
+
+
+def beginning():
+    m = fail_over_to_short_retention("beginning")
+    for options in ("--timeout", 1), ("--dry-run",):
+        expect(f"a copy without its beginning holds a cut-over back, {options[0]}", m("--stop", "--planned", *options), 1,
+               "5 older records exist only at the source")
+    expect("unless the loss is accepted", m("--stop", "--planned", "--accept-loss"), 0, "lacks 5 older records")
+    create("expired", 5, 2 * DAY_MS, retention_ms=DAY_MS)
+    m = Mirror("expired", east, west).start()
+    assert until(lambda: west.c.end("expired", at=EARLIEST) == 5, 30) and east.c.end("expired", at=EARLIEST) == 0
+    expect("records that have expired at the source too are not missed", m("--stop", "--planned"), 0)
+
+
+def switch():
+    create("switch", 3)
+    forth = Mirror("switch", east, west).start()
+    expect("a dry run names the source's change", forth("--stop", "--planned", "--dry-run"), 0, "Would be read-only at the source: 1 topic")
+    equal("and changes nothing", (forth.states(), produce(east, "switch")), (["MIRRORING"], 0))
+    producer = Producer("switch")
+    got = forth("--stop", "--planned")
+    producer.finish()
+    equal("a cut-over has every record that a slow producer got acknowledged", (got.status, west.c.end("switch")), (0, producer.acknowledged[-1] + 1))
+    equal("because the source is read-only", (producer.refusals > 0, got.has(0, "Read-only at the source: 1 topic"), produce(west, "switch")), (True, True, 0))
+    back = Mirror("switch", west, east)
+    expect("the other direction drops nothing", back("--start", "--fail-back"), 0, "drops 0 records")
+    expect("and switches back", back("--stop", "--planned"), 0)
+    equal("one side is writable", (produce(east, "switch"), produce(west, "switch")), (0, POLICY_VIOLATION))
+    expect("a repeated cut-over does not take the topic back", forth("--stop", "--planned", "--timeout", 1), 1, "has moved")
+    expect("a failover does, and says so", forth("--stop"), 0, "had moved to another cluster")
+    equal("it is then writable", produce(west, "switch"), 0)
+
+
+def transaction():
+    create("transaction", 1)
+    m = Mirror("transaction", east, west).start()
+    commit = wire.begin_transaction(east.c, "transaction")
+    expect("a cut-over that times out", m("--stop", "--planned", "--timeout", 1), 1, "Making 1 topic read-only", "nothing was changed")
+    equal("makes the source writable again", produce(east, "transaction"), 0)
+    configure(east, "transaction", "--add-config", "mirror.read.only=true")
+    expect("unless it was read-only before", m("--stop", "--planned", "--timeout", 1), 1, "1 topic may be read-only")
+    commit()
+    equal("a read-only source ends its transactions", (m("--stop", "--planned").status, west.c.end("transaction")), (0, 4))
+
+
+def quiet():
+    create("quiet", 3)
+    m = Mirror("quiet", east, west, port=9096).start()
+    producer = Producer("quiet")
+    got = m("--stop", "--planned", "--timeout", 2)
+    producer.finish()
+    expect("with another source, a slow producer holds a cut-over back", got, 1, "nothing was changed")
+    got = m("--stop", "--planned", "--quiet-period", 1)
+    expect("a quiet source does not", got, 0, "Still writable at the source: 1 topic")
+    produce(west, "quiet", 5), produce(east, "quiet", 2)
+    becomes("later records at the source are reported", m.problems, [("source_ahead", "quiet")])
+    expect("also by a repeated cut-over", m("--stop", "--planned"), 1, "the source has 2 records that this cluster lacks")
+
+
+def rights():
+    create("rights", 1)
+    setup(east.run("acls", "--add", "--allow-principal", "User:mirror", "--operation", "Read", "--operation", "DescribeConfigs",
+                   "--topic", "rights", "--group", "*"))
+    m = Mirror("rights", east, west, "security.protocol=SASL_PLAINTEXT", "sasl.mechanism=PLAIN",
+               f'sasl.jaas.config={MODULE} username="mirror" password="secret";', port=9094).start()
+    expect("a dry run finds that the source cannot become read-only", m("--stop", "--planned", "--dry-run"), 0, "needs AlterConfigs", "Would stay writable")
+    setup(east.run("acls", "--add", "--allow-principal", "User:mirror", "--operation", "AlterConfigs", "--topic", "rights"))
+    expect("AlterConfigs is enough", m("--stop", "--planned", "--dry-run"), 0, "Would be read-only")
+    got = m("--stop", "--planned", "--keep-source-writable", "--quiet-period", 1)
+    equal("--keep-source-writable", (got.has(0, "Still writable"), produce(east, "rights")), (True, 0))
+
+
+# --- failover
+
+def failed():
+    create("failed", 3), create("failed-not", 1)
+    m = Mirror("failed", east, west).start()
+    assert east.c.delete_topic("failed") == 0
+    create("failed", 9)
+    assert until(lambda: west.partitions("failed")["failed", 0]["state"] == "FAILED", 60)
+    equal("a failed partition has no lag of 0", west.partitions("failed")["failed", 0]["lag"], None)
+    expect("a dry run of a failover", m("--stop", "--dry-run"), 0, "failed 1 unknown", "failed-0 is FAILED", "2 topics would become writable")
+    equal("stops nothing", m.states(), ["MIRRORING"] * 2)
+    expect("a failover names the failed partition", m("--stop", "--exclude", ".*-not"), 0, "failed 1 unknown", "failed-0 is FAILED")
+    equal("--exclude leaves topics out", m.states(), ["STOPPED", "MIRRORING"])
+    expect("also from a cut-over", m("--stop", "--planned", "--exclude", "failed"), 0, "Stopped mirroring 1 topic")
+    expect("the stop of a re-created topic cannot be undone", m("--start", "--undo-stop", "--dry-run"), 1, "cannot be undone")
+
+
+def alarm():
+    create("alarm", 5)
+    commit = wire.begin_transaction(east.c, "alarm")
+    assert wire.commit(east.c, "alarm", "alarm", 4) == 0
+    m = Mirror("alarm", east, west).start()
+    topic_id = west.describe("alarm")["topics"][0]["topic_id"]
+    setup(m("--stop"))
+    produce(west, "alarm", 3), commit(), produce(east, "alarm", 1)
+    assert wire.commit(west.c, "alarm", "alarm", 10) == 0
+    expect("undoing a stop needs consent to drop records", m("--start", "--undo-stop"), 1, "would drop 4 records", "--accept-loss")
+    expect("not in the wrong cluster", Mirror("alarm", west, east)("--start", "--undo-stop", "--accept-loss"), 1, "no stop to undo here")
+    for own in 4, 0:
+        expect(f"--undo-stop drops {own} records", m("--start", "--undo-stop", *["--accept-loss"] * (own > 0)), 0, f"drops {own} records")
+        m.sync()
+        equal("the copy continues where it ended", (west.c.fetch("alarm", 0)[2], west.describe("alarm")["topics"][0]["topic_id"]),
+              (east.c.fetch("alarm", 0)[2], topic_id))
+        becomes("with the source's offsets", lambda: wire.committed(west.c, "alarm", "alarm")[0], 4)
+        setup(m("--stop"))
+    equal("only the stop's own records were dropped", [line.split("dropped ")[1].split(" of ")[0] for line in west[1].words().splitlines()
+                                                      if "as --undo-stop allows" in line], ["offsets 6 to 9"])
+
+
+for case in history, gap, policy, members, beginning, switch, transaction, quiet, rights, failed, alarm:
+    if case.__name__ in sys.argv[2:] or not sys.argv[2:]:
+        case()
+equal("both nodes stop cleanly", west.term() + east.term(), [0, 0])
