@@ -160,7 +160,7 @@ mi_allow_deletion(struct mi_log *l, int64_t offset)
 		gone++;
 	if (gone > 0)
 		memmove(p->seen, p->seen + gone, (p->count -= gone) * sizeof *p->seen);
-	if (mi.plan.follows_start || l->peer->may_skip || !l->peer->filled)
+	if ((mi.plan.follows_start && !l->peer->keeps_history) || l->peer->may_skip || !l->peer->filled)
 		mi_allow_deletion(l->peer, offset);
 }
 
@@ -304,6 +304,8 @@ check_before_stop(const struct mi_log *l, const struct mi_batch *b)
 {
 	bool adopting = mi.plan.races && l->topic == 0 && l->site->index == 1 && !l->site->confirmed[0];
 
+	if (l->site->undid_stop && (b->write == NULL || !b->write->too_early)) /* appended before the stop was undone */
+		return;
 	if (adopting && (b->parent == NULL || b->parent->origin == l))
 		mi.not_adopted = true;
 	else if (l->site->index == 1 || (b->parent != NULL && b->parent->origin != l)

@@ -125,6 +125,7 @@ mi_observe(struct cl_node *n)
 			if (p == NULL)
 				continue;
 			topic->parts = rk_max(topic->parts, i + 1);
+			mi_check_retention(&s->log[t][i], known);
 			observe_partition(&s->log[t][i], n, p);
 		}
 	}

@@ -49,8 +49,8 @@ some_broker(const struct mi_site *s)
 }
 
 /* Node -1 is any broker. NULL: there was no response. */
-static const void *
-call(struct mi_site *s, int32_t node, int16_t key, const void *request)
+const void *
+mi_call(struct mi_site *s, int32_t node, int16_t key, const void *request)
 {
 	if (mi_failed())
 		return NULL;
@@ -115,7 +115,7 @@ mi_create_topic(struct mi_site *s, uint32_t topic)
 		.num_partitions = s->index == 0 || mi_percent(70) ? (int32_t)p->parts : 1, .replication_factor = p->factor,
 		.configs = { configs, rk_countof(configs) } };
 	struct kp_create_topics_req q = { .topics = { &t, 1 }, .timeout_ms = REQUEST_TIMEOUT_MS };
-	const struct kp_create_topics_res *r = call(s, -1, KP_CREATE_TOPICS, &q);
+	const struct kp_create_topics_res *r = mi_call(s, -1, KP_CREATE_TOPICS, &q);
 
 	return r != NULL && (succeeded(s, "CreateTopics", r->topics.at[0].error_code, r->topics.at[0].error_message)
 	    || rk_err_of_wire(r->topics.at[0].error_code) == RK_TOPIC_ALREADY_EXISTS);
@@ -129,7 +129,7 @@ mi_match_partitions(struct mi_site *s)
 			.count = s->peer->cl->topic[i].parts, .assignments.len = -1 };
 		struct kp_create_partitions_req q = { .topics = { &t, 1 }, .timeout_ms = REQUEST_TIMEOUT_MS };
 		if (t.count > s->cl->topic[i].parts && mi_is_mirrored(i)) {
-			(void)call(s, -1, KP_CREATE_PARTITIONS, &q);
+			(void)mi_call(s, -1, KP_CREATE_PARTITIONS, &q);
 			return mi_waiting("%s%s does not grow", s->cl->label, s->cl->topic[i].name);
 		}
 	}
@@ -143,7 +143,7 @@ mi_elect_unclean(struct mi_log *l)
 		.partitions = { &l->part->index, 1 } };
 	struct kp_elect_leaders_req q = { .election_type = UNCLEAN_ELECTION, .topic_partitions = { &t, 1 },
 		.timeout_ms = REQUEST_TIMEOUT_MS };
-	const struct kp_elect_leaders_res *r = call(l->site, -1, KP_ELECT_LEADERS, &q);
+	const struct kp_elect_leaders_res *r = mi_call(l->site, -1, KP_ELECT_LEADERS, &q);
 
 	return r != NULL && r->replica_election_results.len == 1 && succeeded(l->site, "ElectLeaders",
 	    r->replica_election_results.at[0].partition_result.at[0].error_code, RK_STR_NULL);
@@ -159,7 +159,7 @@ alter(struct mi_site *s, struct kp_alter_mirror_req *q)
 
 	q->topic_ids.len = -1;
 	cl_tell(s->cl, "operator: sends %s", actions[q->action]);
-	const struct kp_alter_mirror_res *r = call(s, -1, KP_ALTER_MIRROR, q);
+	const struct kp_alter_mirror_res *r = mi_call(s, -1, KP_ALTER_MIRROR, q);
 	return r != NULL && succeeded(s, actions[q->action], r->error_code, r->error_message);
 }
 
@@ -167,7 +167,7 @@ static const struct kp_describe_mirrors_res_mirrors *
 describe(struct mi_site *s, const char *name)
 {
 	struct kp_describe_mirrors_req q = { .mirror = rk_str_of(name), .topics.len = -1, .include_partitions = true };
-	const struct kp_describe_mirrors_res *r = call(s, -1, KP_DESCRIBE_MIRRORS, &q);
+	const struct kp_describe_mirrors_res *r = mi_call(s, -1, KP_DESCRIBE_MIRRORS, &q);
 
 	return r != NULL && r->error_code == 0 && r->mirrors.len == 1 ? &r->mirrors.at[0] : NULL;
 }
@@ -250,9 +250,10 @@ mi_sync(struct mi_site *s, int8_t mode, int8_t verdict)
 	struct rk_str pattern = rk_lit(MI_PATTERN);
 	struct kp_sync_mirror_req q = { .mirror = rk_lit(MI_MIRROR), .mode = mode, .patterns = { &pattern, 1 },
 		.timeout_ms = REQUEST_TIMEOUT_MS };
-	const struct kp_sync_mirror_res *r = call(s, s->mirror_coordinator, KP_SYNC_MIRROR, &q);
 	uint32_t count = 0;
 
+	mi_switch_options(s, &q);
+	const struct kp_sync_mirror_res *r = mi_call(s, s->mirror_coordinator, KP_SYNC_MIRROR, &q);
 	if (r == NULL || !succeeded(s, "sync", r->error_code, r->error_message))
 		return false;
 	for (int32_t i = 0; i < r->problems.len; i++)
@@ -264,12 +265,13 @@ mi_sync(struct mi_site *s, int8_t mode, int8_t verdict)
 		    TEXT(t->message));
 		if (topic < 0 || !mi_is_mirrored((uint32_t)topic))
 			continue;
+		bool ready = mi_switch_verdict(s, mode, (uint32_t)topic, t);
 		bool drops_keys = mode == KP_SYNC_FAIL_BACK && s->cl->topic[topic].compacted && t->records > 0;
 		if (drops_keys && t->verdict == KP_VERDICT_MIRRORED)
 			mi_fail(&s->log[topic][0], "a fail-back drops records of a compacted topic");
 		if (drops_keys && t->verdict == KP_VERDICT_REFUSED)
 			mi.covered[MI_NOT_FAILED_BACK] = mi.not_failed_back = true;
-		else if (t->verdict == verdict)
+		else if (t->verdict == verdict && ready)
 			count++;
 		else
 			mi_waiting("SyncMirror %d: %.*s has verdict %d: %.*s", mode, TEXT(t->name), t->verdict, TEXT(t->message));

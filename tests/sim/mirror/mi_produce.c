@@ -121,6 +121,8 @@ check_acknowledgement(const struct mi_producer *p, int64_t base)
 	if (w->batch == NULL || (w->batch->base != base && base >= w->log->part->deleted))
 		mi_fail(w->log, "a batch of producer %" PRId64 " is acknowledged at offset %" PRId64 ", but is not there", p->id,
 		    base);
+	else
+		mi_check_final(w);
 	mi.site[0].cl->acked++;
 }
 
@@ -215,7 +217,7 @@ choose_log(struct mi_producer *p)
 	}
 	if (l != NULL && p->eager && (s->mirrors || s->stopping) && s->confirmed[l->topic])
 		return l;
-	return s->active ? l : NULL;
+	return s->active || s->freezing ? l : NULL;
 }
 
 static void
@@ -281,8 +283,10 @@ mi_producers_wrote(struct mi_site *s)
 bool
 mi_producers_idle(struct mi_site *s)
 {
+	bool read_only = s->mirrors || s->frozen;
+
 	for (const struct mi_producer *p = s->producer; p < s->producer + MI_PRODUCERS; p++)
-		if (p->write != NULL ? !s->mirrors || !mi_is_mirrored(p->write->log->topic) : !s->mirrors && p->txn != NULL)
+		if (p->write != NULL ? !read_only || !mi_is_mirrored(p->write->log->topic) : !read_only && p->txn != NULL)
 			return mi_waiting("%sproducer %s cannot finish", s->cl->label, p->name);
 	return true;
 }

@@ -237,7 +237,8 @@ cut_over(struct mi_site *s)
 
 	s->peer->active = false;
 	mi.resume = true;
-	mi_await(mi_producers_idle(s->peer) && !s->peer->committing);
+	s->peer->freezing = mi.plan.freezes;
+	mi_await((mi.plan.freezes || mi_producers_idle(s->peer)) && !s->peer->committing);
 	mi_each_log(l, s) { /* a marker without records may still follow */
 		uint32_t i = l->peer->count;
 		while (i > 0 && l->peer->path[i - 1]->write == NULL)
@@ -248,6 +249,9 @@ cut_over(struct mi_site *s)
 	    && ((caught_up = mi_sync(s, KP_SYNC_CUTOVER, KP_VERDICT_CAUGHT_UP)) || any_stays_diverged(s)));
 	if (!caught_up)
 		return false;
+	s->peer->frozen = s->peer->freezing;
+	s->peer->freezing = false;
+	mi.covered[MI_READ_ONLY] += s->peer->frozen;
 	mi_each_log(l, s)
 		if (!has_copied(l, l->goal))
 			mi_fail(l, "reported as caught up, but %s", mi.why);
@@ -269,10 +273,10 @@ request_stop(struct mi_site *s)
 
 /* After an emergency stop the applications at the source may keep writing, which a fail-back must drop. */
 static void
-stop(struct mi_site *s)
+stop(struct mi_site *s, bool false_alarm)
 {
 	struct cl *source = s->peer->cl;
-	bool planned = mi_percent(45) && !(mi.plan.unclean && mi.plan.transactions && s->index == 1);
+	bool planned = !false_alarm && mi_percent(45) && !(mi.plan.unclean && mi.plan.transactions && s->index == 1);
 	bool source_lost = !planned && mi_percent(50);
 
 	planned = planned && !mi.plan.starts_late && cut_over(s);
@@ -280,7 +284,7 @@ stop(struct mi_site *s)
 		mi_take_down(&source->node[i], INT64_MAX);
 	mi_faults_for(sim_below(mi.sim, 3 * SECOND));
 	mi.stop_crashes = mi.plan.stop_crashes ? 1 + (uint32_t)sim_below(mi.sim, 3) : 0;
-	s->mirrors = false;
+	s->mirrors = s->frozen = s->accepts_loss = s->needs_consent = false;
 	s->stopping = true;
 	s->era++;
 	for (uint32_t i = 0; i < MI_PRODUCERS; i++)
@@ -295,12 +299,14 @@ stop(struct mi_site *s)
 	mi.covered[planned ? MI_PLANNED_STOP : MI_EMERGENCY_STOP]++;
 	mi.covered[MI_SOURCE_LOST] += source_lost;
 	run_with_faults(4 * SECOND);
-	s->peer->active &= mi_percent(40);
+	s->peer->active &= false_alarm || mi_percent(40);
 }
 
 static void
 fail_back(struct mi_site *s)
 {
+	if (mi.plan.unequal)
+		mi_shorten_retention(s->peer);
 	begin_mirroring(s);
 	mi_each_log(l, s) {
 		l->may_truncate = mi_is_mirrored(l->topic);
@@ -342,14 +348,21 @@ mi_play(struct cl *first)
 	start_clients(a, b);
 	start(b);
 	copy(b);
+	if (mi.plan.false_alarm) {
+		stop(b, true);
+		mi_undo_stop(b);
+		catch_up(b);
+		mi_await(cl_settled(b->cl, mi.why));
+		copy(b);
+	}
 	if (mi.plan.stops > 0)
-		stop(b);
+		stop(b, false);
 	if (mi.plan.fails_back) {
 		fail_back(a);
 		copy(a);
 	}
 	if (mi.plan.stops > 1)
-		stop(a);
+		stop(a, false);
 	verify(a, b);
 	first->lives += b->cl->lives;
 }

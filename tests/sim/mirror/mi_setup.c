@@ -31,6 +31,7 @@ plan_scenario(struct mi_plan *p)
 	p->link_faults = mi_percent(50);
 	p->outages = mi_percent(15);
 	p->stop_crashes = mi_percent(65);
+	mi_switch_plan(p);
 }
 
 static void

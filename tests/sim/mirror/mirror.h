@@ -26,10 +26,12 @@ struct mi_plan {
 	bool acls, starts_late; /* see mi_scope.c */
 	bool churn;          /* the administrators' short-lived topics are mirrored too, without checks */
 	bool follows_start, follows_unclean; /* sync.log.start.enabled, mirror.unclean.leader.election.enable */
+	bool unequal, false_alarm, freezes;  /* see mi_switch.c */
 	bool link_faults, outages, stop_crashes;
 };
 
 /* --- the model. A partition's batches form a tree, which branches at unclean elections and emergency stops. */
+struct core_topic;
 struct mi_txn {
 	bool commit_sent, commit_acked;
 };
@@ -82,6 +84,7 @@ struct mi_log { /* the committed log of one partition at one site: a path from t
 	bool may_skip;          /* it may skip batches that the source has deleted */
 	bool refused;           /* its leader has reported that it cannot be truncated */
 	bool reported_stopped;
+	bool keeps_history;     /* the peer's deletions do not apply here without accept_loss */
 	int64_t position, goal; /* of the consumer; the end that the operator waits for */
 	int32_t acls_boundary;  /* of the stop after which the topic had the ACLs acls_at_stop */
 	uint32_t acls_at_stop;
@@ -114,6 +117,11 @@ struct mi_site {
 	uint32_t era;   /* rises when the operator begins to start or to stop a mirror here */
 	bool mirrors;   /* from the first request to start until the first request to stop */
 	bool stopping;
+	bool accepts_loss, undoes_stop; /* in the operator's SyncMirror requests */
+	bool needs_consent;             /* a response has announced a loss */
+	bool undid_stop;
+	bool freezing, frozen; /* the peer's cut-over makes these topics read-only; it has reported that they are */
+	bool checks_retention; /* the topics must not get the peer's short retention */
 	bool active;    /* the applications run here */
 	bool confirmed[MI_TOPICS]; /* the topic has been reported as a mirror topic */
 	struct mi_log log[MI_TOPICS][MI_PARTS];
@@ -202,8 +210,20 @@ bool mi_create_mirror(struct mi_site *, const char *name);
 bool mi_alter(struct mi_site *, const char *name, int8_t action, const char *pattern);
 bool mi_retune(struct mi_site *);
 bool mi_sync(struct mi_site *, int8_t mode, int8_t verdict); /* true: every topic has that verdict */
+const void *mi_call(struct mi_site *, int32_t node, int16_t key, const void *request); /* NULL: no response */
 bool mi_elect_unclean(struct mi_log *);
 void mi_monitor(struct mi_site *); /* checks one broker's DescribeMirrors, and recovers failed partitions */
+
+/* mi_switch.c */
+struct kp_sync_mirror_req;
+struct kp_sync_mirror_res_topics;
+void mi_switch_plan(struct mi_plan *);
+void mi_switch_options(struct mi_site *, struct kp_sync_mirror_req *);
+bool mi_switch_verdict(struct mi_site *, int8_t mode, uint32_t topic, const struct kp_sync_mirror_res_topics *);
+void mi_shorten_retention(struct mi_site *); /* these two block */
+void mi_undo_stop(struct mi_site *);
+void mi_check_retention(const struct mi_log *, const struct core_topic *);
+void mi_check_final(const struct mi_write *);
 
 /* mi_faults.c */
 void mi_faults_start(void);
