@@ -197,3 +197,22 @@ rk_crc32c(uint32_t crc, const void *p, size_t len)
 #endif
 	return rk_crc32c_by_table(crc, p, len);
 }
+
+static uint32_t
+product(uint32_t a, uint32_t b)
+{
+	uint32_t result = 0;
+
+	for (; a != 0; a <<= 1, b = times_x(b))
+		result ^= a >> 31 ? b : 0;
+	return result;
+}
+
+uint32_t
+rk_crc32c_join(uint32_t first, uint32_t second, uint32_t second_len)
+{
+	for (uint32_t power = 1u << (31 - 8); second_len > 0; second_len >>= 1, power = product(power, power))
+		if (second_len & 1)
+			first = product(first, power);
+	return first ^ second;
+}

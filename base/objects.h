@@ -47,6 +47,11 @@ struct rk_object_request {
 	uint64_t pos;
 	uint32_t len;         /* above 0 for GET */
 	uint32_t crc32c;      /* PUT: of the bytes, for the store to check */
+	/* PUT: the CRC-32C of every part_bytes of them, or NULL. A larger object may then be sent in parts. Its success proves
+	 * nothing until the object has been read. */
+	const uint32_t *part_crc32c;
+	uint32_t part_bytes;
+	bool with_parts;      /* DELETE: also the parts of the key's unfinished uploads */
 	int64_t timeout_ms;   /* for all attempts together; a store gives up sooner on a stalled or refused transfer */
 	void (*done)(struct rk_object_request *); /* called once, from the loop; it may free or reuse the request */
 	/* PUT: unless it is NULL, this produces the body in place of file and data. The store calls it on any one thread, and
@@ -57,6 +62,9 @@ struct rk_object_request {
 	enum rk_object_cause cause;
 	char why[RK_OBJECT_WHY];             /* printable, without credentials */
 	uint32_t count;                      /* GET: bytes. LIST: entries, at most RK_OBJECT_PAGE */
+	uint32_t version;                    /* GET: changes when the object is written; 0: unknown */
+	/* PUT: the store has refused a wrong checksum in this upload, and has reported the right one for the whole object. */
+	bool confirmed;
 	const struct rk_object_entry *entry; /* LIST: ascending by key; valid during done */
 	bool more;                           /* LIST: continue after the last entry; count is above 0 */
 
@@ -69,6 +77,7 @@ struct rk_objects {
 	/* Ends a pending request soon. done is still called, with any result. */
 	void (*cancel)(struct rk_objects *, struct rk_object_request *);
 	const char *name; /* for messages: "s3://bucket", or a path */
+	uint32_t part_bytes; /* for the requests; 0: it takes an object only as a whole */
 };
 
 static inline const char *

@@ -64,7 +64,7 @@ tier_describe(struct tier_replica *r)
 	rk_arena_init(&a, TIER_ARENA_MAX);
 	struct rk_str text = descriptor(r, &a);
 	if (text.len > 0)
-		r->describing = st_remote_put(r->tier->remote, name, text, on_described, r);
+		r->describing = st_remote_put_verified(r->tier->remote, name, text, on_described, r);
 	else
 		on_described(r, &(struct st_remote_result){ .cause = RK_OBJECT_LOCAL, .why = "out of memory" });
 	rk_arena_free(&a);

@@ -69,14 +69,18 @@ tier_chain_build(struct tier_chain *c, const struct st_history *h, const struct 
 		recover_epochs(&c->key, h, epochs, &recovered);
 		epochs = &recovered;
 	}
+	const struct rk_list *overlapping = h->entries.next; /* the first that ends above the current one's start */
 	rk_list_each(&h->entries, m) {
 		const struct st_remote_segment *s = &rk_of(m, struct st_catalog_entry, link)->segment;
+		while (overlapping != m && rk_of(overlapping, struct st_catalog_entry, link)->segment.end <= s->start)
+			overlapping = overlapping->next;
 		if (s->state == ST_DELETE_STARTED || s->end <= c->key.start) {
 			c->garbage++;
 			c->garbage_bytes += s->bytes;
 		} else if (s->state == ST_COPY_FINISHED) {
 			int64_t to = st_remote_shared_end(s, epochs, c->key.end);
-			add_link(c, s, to);
+			if (tier_replaced_end(h, overlapping, s, &c->key, epochs) < to)
+				add_link(c, s, to);
 			if (to == s->end && s->start <= c->copied_end)
 				c->copied_end = rk_max(c->copied_end, to);
 		}

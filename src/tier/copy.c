@@ -246,7 +246,7 @@ void
 tier_copy(struct tier_replica *r)
 {
 	struct tier *t = r->tier;
-	struct st_local_segment next = st_log_segment_at(r->at->log, r->chain.copied_end);
+	struct st_local_segment next = st_log_segment_at(r->at->log, tier_next_to_copy(r));
 
 	if (r->copy != NULL || !r->at->topic->rules.uploads || next.active || next.end > core_stable(r->at)
 	    || tier_damage_blocks(r, next) || t->probes < r->copy_after || !lag_reached(r, next) || !may_retry(r, next.start))

@@ -46,6 +46,13 @@ struct tier_resume {
 	bool must_abort;                   /* the log's open transactions have lost their markers */
 };
 
+struct tier_proof { /* of the copy that the next local deletion depends on */
+	struct rk_uuid segment;
+	uint32_t failures;  /* that have found it damaged */
+	uint32_t doublings; /* of the delay, since the last success */
+	int64_t retry_ms;
+};
+
 struct tier_replica {
 	struct tier *tier;
 	struct core_partition *at;
@@ -59,7 +66,8 @@ struct tier_replica {
 	uint32_t copy_failures;  /* in a row */
 	int64_t damaged_segment; /* the latest that a copy could not read; -1: none */
 	struct st_remote_op *checking;
-	int64_t checked_end, checking_end; /* the store has shown the objects for the local offsets below it */
+	int64_t checked_end, checking_end; /* the copies of the local offsets below it are proved intact */
+	struct tier_proof proof;
 	struct tier_recovery *recovery;
 	uint64_t recover_after;  /* as copy_after */
 	int64_t searched_end;    /* the store has no segments for the chain's holes below it */
@@ -207,7 +215,6 @@ int64_t tier_retained_start(const struct tier_replica *, const char **reason); /
 void tier_expire(struct tier_replica *);
 void tier_trim_local(struct tier_replica *);
 int64_t tier_retention_due_ms(const struct tier_replica *); /* when either of these next has work in an idle log */
-void tier_check_cancel(struct tier_replica *);
 void tier_delete_garbage(struct tier_replica *);
 void tier_sweep(struct tier *); /* one step */
 void tier_deletions_free(struct tier *);
@@ -236,6 +243,14 @@ void tier_restore_requested(struct tier_replica *);
 void tier_damage_found(struct tier_replica *, int64_t segment);
 /* Handles damage in the leader's next segment. True: no copy may begin, and the log may have changed. */
 bool tier_damage_blocks(struct tier_replica *, struct st_local_segment);
+
+/* --- proof.c */
+bool tier_copy_is_proved(struct tier_replica *, int64_t end); /* for the local offsets below it; or begins the proof */
+void tier_check_cancel(struct tier_replica *);
+int64_t tier_next_to_copy(struct tier_replica *); /* an offset that has no copy, or a damaged one */
+/* Up to where newer whole segments of the lineage have the segment's offsets. No entry before first overlaps it. */
+int64_t tier_replaced_end(const struct st_history *, const struct rk_list *first, const struct st_remote_segment *,
+    const struct tier_chain_key *, const struct st_epochs *);
 
 /* --- read.c, seek.c */
 void tier_reads_init(struct tier *);

@@ -167,7 +167,9 @@ refused(struct tier_rebuild *b, const char *request, int16_t code)
 static bool
 precedes(const struct st_remote_segment *a, const struct st_remote_segment *b)
 {
-	return a->end != b->end ? a->end < b->end : st_epochs_last(&a->epochs) > st_epochs_last(&b->epochs);
+	int32_t epoch = st_epochs_last(&a->epochs), other = st_epochs_last(&b->epochs);
+
+	return a->end != b->end ? a->end < b->end : epoch != other ? epoch > other : a->event_ms > b->event_ms;
 }
 
 static void check_next_segment(struct tier_rebuild *);

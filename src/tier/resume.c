@@ -137,7 +137,8 @@ newest(const struct st_history *h, int32_t max_epoch)
 		const struct st_remote_segment *s = &rk_of(m, struct st_catalog_entry, link)->segment;
 		int32_t epoch = st_epochs_last(&s->epochs);
 		if (s->state == ST_COPY_FINISHED && epoch <= max_epoch
-		    && (best == NULL || epoch > best_epoch || (epoch == best_epoch && s->end > best->end))) {
+		    && (best == NULL || epoch > best_epoch || (epoch == best_epoch
+			&& (s->end != best->end ? s->end > best->end : s->event_ms > best->event_ms)))) {
 			best = s;
 			best_epoch = epoch;
 		}

@@ -95,47 +95,6 @@ lacks_whole_segment(const struct tier_chain *c)
 	    && c->link[last].to < c->link[last].segment->end;
 }
 
-void
-tier_check_cancel(struct tier_replica *r)
-{
-	if (r->checking != NULL)
-		tier_slot_release(r->tier, SLOT_CHECK);
-	st_remote_cancel(&r->checking);
-	r->checked_end = 0;
-}
-
-static void
-on_checked(void *arg, struct st_remote_result *result)
-{
-	struct tier_replica *r = arg;
-
-	r->checking = NULL;
-	tier_slot_release(r->tier, SLOT_CHECK);
-	if (result->cause == RK_OBJECT_OK) {
-		r->checked_end = r->checking_end;
-		tier_schedule(r);
-	} else if (tier_running(r->tier) && core_start(r->at) < r->checking_end) {
-		RK_RARE("tier: a local segment stays because its copy cannot be read");
-		tier_report(r->tier, r, result->cause, "keeping a local segment, because its remote copy cannot be read (%s). %s",
-		    result->why, result->cause != RK_OBJECT_MISSING ? "Retrying when remote storage is available."
-		    : "Check that all brokers use the same bucket and prefix, and that nothing else deletes objects.");
-	}
-}
-
-/* The metadata knows nothing of a lifecycle rule, or of a broker that is configured with another bucket. */
-static bool
-objects_exist(struct tier_replica *r, int64_t end)
-{
-	int64_t from = rk_max(r->checked_end, st_log_local_start(r->at->log));
-
-	if (from < end && r->checking == NULL && tier_slot_take(r, SLOT_CHECK)) {
-		const struct tier_link *l = &r->chain.link[tier_chain_find(&r->chain, from)];
-		r->checking_end = l->to;
-		r->checking = st_remote_exists(r->tier->remote, l->segment, on_checked, r);
-	}
-	return from >= end;
-}
-
 static int64_t
 expiry_ms(int64_t written_ms, int64_t retention_ms)
 {
@@ -192,7 +151,7 @@ tier_trim_local(struct tier_replica *r)
 		bool due = local_expiry_ms(p, s) <= rk_wall(r->tier->env);
 		if (s.active && (due || (p->leads && lacks_whole_segment(&r->chain))))
 			st_log_roll_active(p->log);
-		if (s.active || !due || !tier_sync(r) || !objects_exist(r, s.end))
+		if (s.active || !due || !tier_sync(r) || !tier_copy_is_proved(r, s.end))
 			break;
 		if (!core_delete_local_segment(p)) {
 			RK_RARE("tier: the deletion of a local segment is postponed");

@@ -5,9 +5,12 @@
 #include "base/mem.h"
 #include "storage/remote/chunks.h"
 
+#define CRC_MEMBER "\"manifestCrc32c\":" /* the last one: the CRC-32C of the text before its name */
+
 static const char *const index_name[ST_INDEXES] = { "offset", "timestamp", "producerSnapshot", "leaderEpoch",
 	"transaction" };
 
+/* Up to the manifest's own checksum. */
 static void
 write_description(struct rk_out *out, const struct st_manifest *m, const struct st_remote_segment *s)
 {
@@ -25,7 +28,7 @@ write_description(struct rk_out *out, const struct st_manifest *m, const struct 
 	    m->contiguous ? "true" : "false");
 	for (int i = 0; i < ST_INDEXES; i++)
 		rk_out_print(out, "%s\"%s\":%u", i == 0 ? "" : ",", index_name[i], m->index[i].crc32c);
-	rk_out_print(out, "}}}");
+	rk_out_print(out, "},\"logVersion\":%u,", m->log_version);
 }
 
 static void
@@ -81,8 +84,9 @@ st_manifest_write(const struct st_manifest *m, const struct st_remote_segment *s
 		write_envelope(&out, &m->envelope, a);
 	rk_out_print(&out, "\"remoteLogSegmentMetadata\":");
 	write_description(&out, m, s);
-	rk_out_print(&out, "}");
-	return rk_out_flat(&out, a);
+	struct rk_str text = rk_out_flat(&out, a);
+	return text.len < 0 ? text
+	    : rk_arena_print(a, "%.*s" CRC_MEMBER "%u}}}", text.len, text.at, rk_crc32c(0, text.at, (size_t)text.len));
 }
 
 /* Clears *ok unless the member is a number in the range. */
@@ -192,6 +196,19 @@ with_chunks(struct st_manifest *head, const struct rk_json *chunks, struct rk_ar
 	return NULL;
 }
 
+/* Manifests of Kafka and of earlier releases have no checksum. */
+static bool
+read_checksum(struct rk_str text, const struct rk_json *own, struct st_manifest *m)
+{
+	const char *member = memmem(text.at, (size_t)text.len, CRC_MEMBER, strlen(CRC_MEMBER));
+	bool ok = true;
+
+	if (member == NULL)
+		return true;
+	m->log_version = (uint32_t)number(own, "logVersion", 0, UINT32_MAX, &ok);
+	return number(own, "manifestCrc32c", 0, UINT32_MAX, &ok) == rk_crc32c(0, text.at, (size_t)(member - text.at)) && ok;
+}
+
 struct st_manifest *
 st_manifest_read(struct rk_str text, struct rk_arena *a, struct st_remote_segment *segment, const char **why)
 {
@@ -206,6 +223,10 @@ st_manifest_read(struct rk_str text, struct rk_arena *a, struct st_remote_segmen
 
 	if (root == NULL)
 		return NULL;
+	*why = "it has a wrong CRC";
+	if (!read_checksum(text, own, &m))
+		return NULL;
+	m.described = description != NULL && description->kind == RK_JSON_OBJECT;
 	/* A damaged member name must not switch the checksums off. */
 	ok &= own != NULL || memmem(text.at, (size_t)text.len, crc_member.at, (size_t)crc_member.len) == NULL;
 	m.log_bytes = (uint32_t)number(chunks, "originalFileSize", 0, INT32_MAX, &ok);

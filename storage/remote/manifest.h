@@ -13,12 +13,14 @@ struct st_manifest { /* one allocation without pointers */
 	uint32_t log_bytes, chunk_bytes;
 	bool transformed; /* compressed or encrypted, so only whole chunks can be read */
 	bool compressed, encrypted;
+	bool described; /* it has the segment's description */
 	struct rk_envelope envelope;
 	struct {
 		uint32_t pos, len, crc32c; /* of the stored bytes */
 	} index[ST_INDEXES];
 	/* rookery's additions, in a place where the plug-in ignores them. */
 	bool has_crcs;
+	uint32_t log_version; /* the version of the records' object that its uploader has verified; 0: none */
 	bool contiguous; /* no offset is missing, and each entry of the offset index names its batch's last offset */
 
 	uint32_t chunks;      /* if it is transformed (chunks.h) */

@@ -4,6 +4,7 @@
 #include "base/mem.h"
 
 enum { ARENA_MAX = 1 << 30, OWN_OBJECT_MAX = 1 << 20 };
+enum { NEVER_IN_PARTS_BYTES = 2 << 20 }; /* even encrypted, such a segment is below S3's smallest part size */
 enum { TIMEOUT_MS = 20000, SLOWEST_BYTES_PER_MS = 128 };
 
 struct st_remote *
@@ -250,7 +251,9 @@ delete_next(struct st_remote_op *op)
 	struct deletion *d = rk_of(op, struct deletion, op);
 
 	st_op_select(op, (enum st_remote_object)--d->left);
-	st_op_request(op, &(struct rk_object_request){ .verb = RK_OBJECT_DELETE }, d->left > 0 ? delete_next : NULL);
+	st_op_request(op, &(struct rk_object_request){ .verb = RK_OBJECT_DELETE,
+		.with_parts = d->left == ST_OBJECT_LOG && op->segment->bytes > NEVER_IN_PARTS_BYTES },
+	    d->left > 0 ? delete_next : NULL);
 }
 
 struct st_remote_op *

@@ -16,9 +16,17 @@ struct st_remote {
 	int64_t held_bytes;               /* by the operations */
 	void *spare[ST_OP_SPARE_BUFFERS]; /* new memory would cost a page fault for every 4 KiB */
 	uint32_t spares;
+	bool listing_works; /* a listing has shown an object that exists */
 };
 
 typedef void st_op_step(struct st_remote_op *);
+
+struct st_put { /* the state of st_op_put */
+	uint32_t len, crc;                 /* of the bytes that were sent */
+	uint32_t first_pos, pos, read_crc; /* of those that are read back */
+	uint32_t version;                  /* of the verified object */
+	st_op_step *next;
+};
 
 struct st_remote_op { /* the first member of each operation's struct */
 	struct rk_list link;
@@ -29,6 +37,7 @@ struct st_remote_op { /* the first member of each operation's struct */
 	uint8_t *buffer;                   /* of st_op_buffer, or NULL */
 	struct rk_arena arena;
 	struct rk_object_request request;
+	struct st_put put;
 	int64_t held_bytes;
 	bool requesting;
 	uint32_t lane;
@@ -48,6 +57,8 @@ void st_op_buffer(struct st_remote_op *); /* ST_OP_BUFFER bytes */
 struct rk_str st_op_custom_metadata(struct st_remote_op *, int64_t stored_bytes); /* null: none is configured */
 /* Each step ends with one of these. A next of NULL completes the operation. */
 void st_op_request(struct st_remote_op *, const struct rk_object_request *, st_op_step *next);
+/* A PUT, and the reads that verify it. They overwrite the buffer. */
+void st_op_put(struct st_remote_op *, const struct rk_object_request *, st_op_step *next);
 void st_op_work(struct st_remote_op *, st_op_step *job, st_op_step *next);
 void st_op_finish(struct st_remote_op *);
 #endif

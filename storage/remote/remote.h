@@ -67,7 +67,7 @@ struct st_remote_result {
 };
 typedef void st_remote_done(void *arg, struct st_remote_result *);
 
-/* Verifies the segment, builds its offset and time index, and stores the three objects. */
+/* Verifies the segment, builds its offset and time index, and stores and verifies the three objects. */
 struct st_remote_op *st_remote_upload(struct st_remote *, const struct st_remote_segment *, const struct st_export *,
     st_remote_done *, void *arg);
 bool st_remote_may_be_stored(const struct st_remote_op *upload); /* the PUT of its manifest has begun */
@@ -86,6 +86,8 @@ struct st_remote_op *st_remote_download(struct st_remote *, const struct st_remo
     const struct st_manifest *, struct st_remote_range, struct rk_buffer *, st_remote_done *, void *arg);
 struct st_remote_op *st_remote_delete(struct st_remote *, const struct st_remote_segment *, st_remote_done *,
     void *arg);
+/* Succeeds only if all three objects have the right size and checksum now, whichever broker has uploaded them. */
+struct st_remote_op *st_remote_prove(struct st_remote *, const struct st_remote_segment *, st_remote_done *, void *arg);
 struct st_remote_op *st_remote_exists(struct st_remote *, const struct st_remote_segment *, st_remote_done *,
     void *arg);
 /* One page of a partition's segments. */
@@ -98,6 +100,9 @@ struct st_remote_op *st_remote_describe(struct st_remote *, const struct st_remo
 /* rookery's own objects, of up to 1 MiB. name is without the prefix. Putting the null string deletes the object. */
 struct st_remote_op *st_remote_get(struct st_remote *, const char *name, st_remote_done *, void *arg);
 struct st_remote_op *st_remote_put(struct st_remote *, const char *name, struct rk_str, st_remote_done *, void *arg);
+/* Also reads the object back, so it fails if another writer replaces the object at once. */
+struct st_remote_op *st_remote_put_verified(struct st_remote *, const char *name, struct rk_str, st_remote_done *,
+    void *arg);
 
 /* done is not called, and *op becomes NULL. It may be NULL already. Not from the operation's own done. */
 void st_remote_cancel(struct st_remote_op **op);

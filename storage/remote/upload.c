@@ -4,7 +4,10 @@
  * the offset and time index, which have no checksums on the local disk.
  *
  * A transformed segment is encoded twice: in that pass for its size and checksum, and again while it is sent. That
- * needs neither memory for a whole segment nor space on a disk that only this upload can free. */
+ * needs neither memory for a whole segment nor space on a disk that only this upload can free.
+ *
+ * Each object is verified in the store before the next is sent, so a manifest exists only for intact objects. */
+#include "base/crc.h"
 #include "storage/remote/chunks.h"
 #include "storage/remote/op.h"
 #include "storage/remote/verify.h"
@@ -19,7 +22,8 @@ struct upload {
 	struct rk_out index[ST_INDEXES];
 	struct rk_object_request put[ST_OBJECTS];
 	int stored;
-	uint32_t scanned, crc;
+	uint32_t scanned;
+	uint32_t summed, part_bytes, *part_crc; /* of the stored bytes */
 	uint32_t interval_bytes, indexed_pos;
 	int64_t max_ms, max_offset, indexed_ms;
 	/* If the segment is transformed: */
@@ -55,6 +59,26 @@ index_batch(void *arg, const uint8_t *head, uint32_t pos)
 	rk_put32(entry + 4, pos);
 	u->indexed_pos = pos;
 	index_time(u);
+}
+
+static void
+sum_parts(struct upload *u, const uint8_t *bytes, uint32_t len)
+{
+	for (uint32_t n; len > 0; bytes += n, len -= n, u->summed += n) {
+		uint32_t *crc = &u->part_crc[u->summed / u->part_bytes];
+		n = (uint32_t)rk_min(len, u->part_bytes - u->summed % u->part_bytes);
+		*crc = rk_crc32c(*crc, bytes, n);
+	}
+}
+
+static uint32_t
+whole_crc(const struct upload *u)
+{
+	uint32_t crc = 0;
+
+	for (int64_t pos = 0; pos < u->summed; pos += u->part_bytes)
+		crc = rk_crc32c_join(crc, u->part_crc[pos / u->part_bytes], (uint32_t)rk_min(u->part_bytes, u->summed - pos));
+	return crc;
 }
 
 static struct rk_object_request
@@ -131,13 +155,20 @@ build_objects(struct upload *u)
 	for (int i = 0; i < ST_INDEXES && indexes.len >= 0; i++)
 		m->index[i].crc32c = rk_crc32c(0, indexes.at + m->index[i].pos, m->index[i].len);
 	m->contiguous = !u->verifier.gaps && u->verifier.first == s->start && u->verifier.next == s->end;
-	u->put[ST_OBJECT_LOG] = (struct rk_object_request){ .verb = RK_OBJECT_PUT, .file = u->op.file, .len = s->bytes,
-		.crc32c = u->crc };
-	if (m->transformed)
-		u->put[ST_OBJECT_LOG] = (struct rk_object_request){ .verb = RK_OBJECT_PUT, .fill = fill,
-			.len = st_chunk_start(m, m->chunks), .crc32c = u->crc };
+	u->put[ST_OBJECT_LOG] = (struct rk_object_request){ .verb = RK_OBJECT_PUT, .len = u->summed, .crc32c = whole_crc(u),
+		.file = m->transformed ? NULL : u->op.file, .fill = m->transformed ? fill : NULL, .part_crc32c = u->part_crc,
+		.part_bytes = u->part_bytes };
 	u->put[ST_OBJECT_INDEXES] = put_of(indexes);
-	u->put[ST_OBJECT_MANIFEST] = put_of(st_manifest_write(m, s, &u->op.arena));
+}
+
+/* When the records are verified in the store. */
+static void
+manifest_job(struct st_remote_op *op)
+{
+	struct upload *u = rk_of(op, struct upload, op);
+
+	u->manifest->log_version = op->put.version;
+	u->put[ST_OBJECT_MANIFEST] = put_of(st_manifest_write(u->manifest, op->segment, &op->arena));
 	u->op.result.bytes = st_op_custom_metadata(&u->op,
 	    (int64_t)u->put[ST_OBJECT_LOG].len + u->put[ST_OBJECT_INDEXES].len + u->put[ST_OBJECT_MANIFEST].len);
 }
@@ -156,6 +187,8 @@ choose_format(struct upload *u)
 		u->encoded = rk_arena_raw(&u->op.arena, st_chunk_stored_max(m));
 		u->chunk_crc = rk_arena_get(&u->op.arena, m->chunks, sizeof *u->chunk_crc);
 	}
+	uint64_t stored_max = m->transformed ? (uint64_t)m->chunks * st_chunk_stored_max(m) : m->log_bytes;
+	u->part_crc = rk_arena_get(&u->op.arena, stored_max / u->part_bytes + 1, sizeof *u->part_crc);
 }
 
 static bool
@@ -169,7 +202,7 @@ measure_chunk(struct upload *u)
 		return false;
 	}
 	u->chunk_crc[i] = rk_crc32c(0, u->encoded, len);
-	u->crc = rk_crc32c(u->crc, u->encoded, len);
+	sum_parts(u, u->encoded, len);
 	return true;
 }
 
@@ -182,6 +215,8 @@ scan_job(struct st_remote_op *op)
 
 	if (u->scanned == 0)
 		choose_format(u);
+	if (op->arena.over)
+		return;
 	for (int64_t end = rk_min(op->segment->bytes, (int64_t)u->scanned + JOB_BYTES); u->scanned < end;) {
 		uint32_t len = (uint32_t)rk_min(m->transformed ? m->chunk_bytes : READ_BYTES, m->log_bytes - u->scanned);
 		if (rk_job_read(op->file, u->scanned, op->buffer, len) != RK_OK) {
@@ -190,7 +225,7 @@ scan_job(struct st_remote_op *op)
 		}
 		st_verifier_feed(v, op->buffer, len);
 		if (!m->transformed)
-			u->crc = rk_crc32c(u->crc, op->buffer, len);
+			sum_parts(u, op->buffer, len);
 		else if (!measure_chunk(u))
 			return;
 		u->scanned += len;
@@ -215,9 +250,13 @@ step(struct st_remote_op *op)
 		st_op_work(op, scan_job, step);
 		return;
 	}
+	if (u->stored == ST_OBJECT_LOG + 1 && u->put[ST_OBJECT_MANIFEST].len == 0) {
+		st_op_work(op, manifest_job, step);
+		return;
+	}
 	enum st_remote_object object = (enum st_remote_object)u->stored++;
 	st_op_select(op, object);
-	st_op_request(op, &u->put[object], u->stored < ST_OBJECTS ? step : NULL);
+	st_op_put(op, &u->put[object], u->stored < ST_OBJECTS ? step : NULL);
 }
 
 bool
@@ -260,6 +299,7 @@ st_remote_upload(struct st_remote *r, const struct st_remote_segment *s, const s
 	/* Readers download from one index entry to another, so the entries must not be far apart. */
 	u->interval_bytes = (uint32_t)rk_max(rk_min(from->index_interval_bytes, READ_BYTES), s->bytes / INDEX_ENTRIES_MAX);
 	u->max_ms = u->indexed_ms = -1;
+	u->part_bytes = r->objects->part_bytes > 0 ? r->objects->part_bytes : UINT32_MAX;
 	for (int i = 0; i < ST_INDEXES; i++) {
 		rk_out_init(&u->index[i], &u->op.arena);
 		if (given[i].len > 0)

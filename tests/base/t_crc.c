@@ -58,11 +58,26 @@ START_TEST(both_agree_at_every_short_length)
 }
 END_TEST
 
+START_TEST(the_crcs_of_two_pieces_give_that_of_the_whole)
+{
+	static uint8_t bytes[70000];
+
+	for (uint32_t i = 0; i < sizeof bytes; i++)
+		bytes[i] = (uint8_t)rk_hash(&i, sizeof i, 3);
+	for (uint32_t len = 0; len <= sizeof bytes; len += 1 + len / 7) {
+		uint32_t cut = sizeof bytes - len;
+		ck_assert_uint_eq(rk_crc32c_join(rk_crc32c(0, bytes, cut), rk_crc32c(0, bytes + cut, len), len),
+		    rk_crc32c(0, bytes, sizeof bytes));
+	}
+}
+END_TEST
+
 int
 main(void)
 {
 	const TTest *all[] = { the_table_gives_the_check_value, instructions_are_used_where_the_processor_has_them,
-		both_agree_at_every_alignment_and_around_every_round, both_agree_at_every_short_length };
+		both_agree_at_every_alignment_and_around_every_round, both_agree_at_every_short_length,
+		the_crcs_of_two_pieces_give_that_of_the_whole };
 
 	return claims("crc", all, rk_countof(all), NULL, NULL);
 }

@@ -1,8 +1,10 @@
 """object_store.py CASE FOLDER: see the script `object-store`."""
 import atexit
 import gzip
+import hashlib
 import json
 import os
+import re
 import ssl
 import subprocess
 import sys
@@ -11,10 +13,11 @@ from pathlib import Path
 from urllib.parse import parse_qs
 
 from cluster import ROOKERY, Cluster
-from minio import ACCESS_KEY, BUCKET, SECRET_KEY, Minio
+from minio import ACCESS_KEY, BUCKET, SECRET_KEY, Minio, authorization
 from mock_s3 import Mock, MockS3, error, page
 from node import Report
 from raw import batch, last_offset, values_of
+from s3_servers import SERVERS
 from waiting import until
 
 case, folder = sys.argv[1], Path(sys.argv[2], sys.argv[1])
@@ -72,7 +75,7 @@ class Client:
         return path.read_bytes() if verb == GET else [e[1] for e in self.entries] if verb == LIST else "ok"
 
 
-def contract(settings, put):
+def contract(settings, put, checks_crc=True):
     c, odd, large = Client(*settings), "p/a b+c=&<é>%41?#~'", os.urandom(9 << 20)
     check("any key is stored and listed", (c(PUT, odd), c(GET, odd), c(LIST, odd[:7])), ("ok", b"0123456789", [odd]))
     check("with its size and time", (c.entries[0][2], abs(int(c.entries[0][3]) / 1000 - time.time()) < 100), ("10", True))
@@ -80,10 +83,11 @@ def contract(settings, put):
     check("an empty object", (c(PUT, body=b""), c(GET)), ("ok", b""))
     check("a large object", (c(PUT, body=large), c(GET, pos=1, length=10 << 20, copies=4) == large[1:]), ("ok", True))
     check("deleting twice succeeds", (c(DELETE), c(DELETE, copies=160)), ("ok", "ok"))
-    mentions("a wrong checksum is refused", c(PUT, pos=1), "corrupt")
+    if checks_crc:
+        mentions("a wrong checksum is refused", c(PUT, pos=1), "corrupt")
     mentions("a missing object", c(GET), "missing")
     keys = sorted(f"q/t{sep}{i}" for i in range(335) for sep in "-/0")
-    for key in keys:
+    for key in reversed(keys):
         put(key)
     check("a listing has pages", (c(LIST, "q/"), c.more, c(LIST, "q/", after=keys[999]), c.more), (keys[:1000], True, keys[1000:], False))
     check("an empty listing", c(LIST, "z/"), [])
@@ -108,6 +112,7 @@ def faults():
             ("RequestTimeout", PUT, error(400, "RequestTimeout"), "timeout: HTTP 400"),
             ("a closed connection", PUT, "close", "unreachable"),
             ("a truncated body", GET, (206, "01234", {"Content-Length": 10, "Content-Range": "bytes 0-9/10"}), "truncated"),
+            ("another range in a 200", GET, (200, "56789", {"Content-Range": "bytes 5-9/10", "ETag": "1"}), "corrupt"),
             ("a short range", GET, (206, "01234", {"Content-Range": "bytes 0-4/10"}), "corrupt"),
             ("another range", GET, (206, "56789", {"Content-Range": "bytes 5-9/10"}), "corrupt"),
             ("too many bytes", GET, (206, "x" * 1001, {"Content-Range": "bytes 0-999/2000"}), "corrupt"),
@@ -124,12 +129,16 @@ def faults():
             ("a web server's 404", (404, "<html>"), "rejected"),
             ("a redirect", (307, "", {"Location": other.url, "x-amz-bucket-region": "eu-west-1"}), "s3.region=eu-west-1"),
             ("an echo of the key", error(400, "Bad", f"no {ACCESS_KEY}"), "(withheld)"),
-            ("control characters", error(400, "Bad", "a\n\x1b[0m"), "a??[0m")):
+            ("control characters", error(400, "Bad", "a\n\x7f[0m"), "a??[0m")):
         s3.script = [response]
         mentions(what, c(GET), words)
     check("the redirect was not followed", other.seen, [])
     s3.script = [page([], "a/="), page("x", "b")]
     check("an empty page is continued", (c(LIST, ""), c.more, "continuation-token=a%2F%3D" in s3.seen[-1][0]), (["x"], True, True))
+    unsorted, s3.script = Client(*bucket(s3), *KEYS), [page("ca", "t"), page("ca", "t"), page("bc")]
+    check("a listing in another order is read whole, and sorted", (unsorted(LIST, ""), unsorted.more), (["a", "b", "c"], False))
+    s3.script = [page("a")]
+    mentions("one that shows its order only on a later page is refused", Client(*bucket(s3), *KEYS)(LIST, "", after="b"), "out of order")
     for s3.skew in 7200, -7200, 0:
         s3.seen.clear()
         check(f"a clock difference of {s3.skew} s costs one request", (c(PUT), c(PUT), len(s3.seen)), ("ok", "ok", 3))
@@ -168,6 +177,17 @@ class Roles(Mock):
     def __init__(self, s3):
         super().__init__(self.issue)
         self.s3, self.issued, self.lifetime, self.broken = s3, 0, 3600, None
+        self.assumed = []  # (signing key, region, role, external ID)
+
+    def assumes(self, q):
+        form = {name: values[0] for name, values in parse_qs(q.body.decode()).items()}
+        if form["Action"] != "AssumeRole":
+            return False
+        key, region, names = re.search(r"Credential=(.*?)/.*?/(.*?)/.*SignedHeaders=(.*?),", q.headers["authorization"]).groups()
+        secret, token = self.s3.keys[key]
+        self.assumed.append((key, region, form["RoleArn"], form.get("ExternalId")))
+        return q.headers["x-amz-security-token"] == token and q.headers["authorization"] == authorization(
+            "POST", q.path, {n: q.headers[n] for n in names.split(";")}, key, secret, region, "sts", hashlib.sha256(q.body).hexdigest())
 
     def rotate(self):
         self.token = f"a+b/{self.issued}"
@@ -184,13 +204,13 @@ class Roles(Mock):
         if q.path == roles and session:
             return 200, "my-role\n"
         if not {roles + "my-role": session, "/container": q.headers["authorization"] == self.token,
-                "/sts": parse_qs(q.body.decode()) == {k: [v] for k, v in form.items()}}.get(q.path):
+                "/sts": parse_qs(q.body.decode()) == {k: [v] for k, v in form.items()} or (q.body and self.assumes(q))}.get(q.path):
             return error(403, "AccessDenied")
         self.issued += 1
         secret, token = self.s3.keys[f"id{self.issued}"] = f"secret{self.issued}", f"token/{self.issued}" * 200
         keys = {"AccessKeyId": f"id{self.issued}", "SecretAccessKey": secret, "SessionToken" if q.body else "Token": token,
                 "Expiration": time.strftime("%Y-%m-%dT%H:%M:%SZ", time.gmtime(time.time() + self.lifetime))}
-        return 200, "".join(f"<{k}>{v}</{k}>" for k, v in keys.items()) if q.body else json.dumps(keys)
+        return 200, "<R><Credentials>" + "".join(f"<{k}>{v}</{k}>" for k, v in keys.items()) + "</Credentials></R>" if q.body else json.dumps(keys)
 
 
 def credentials():
@@ -238,6 +258,89 @@ def credentials():
     check("old keys stay in use meanwhile", (c(PUT), c(PUT), len(roles.seen)), ("ok", "ok", 1))
 
 
+def profiles():
+    s3 = MockS3()
+    roles, static = Roles(s3), f"aws_access_key_id={ACCESS_KEY}\naws_secret_access_key={SECRET_KEY} # a comment\n"
+    os.environ.update(AWS_EC2_METADATA_SERVICE_ENDPOINT=roles.url, AWS_ENDPOINT_URL_STS=roles.url + "/sts")
+    write(".aws/credentials", f"[both]\n{static}[own]\n{static}")
+    write(".aws/config", f"""[profile keys]\n{static}
+[profile both]\naws_access_key_id=x\naws_secret_access_key=y
+[profile web]\nrole_arn=arn:r\nweb_identity_token_file={roles.rotate()}
+[profile first]\nrole_arn=arn:1\nsource_profile=keys\nexternal_id=a&b\nregion=eu-north-1
+[profile second]\nrole_arn=arn:2\nsource_profile=first
+[profile own]\nrole_arn=arn:3\nsource_profile=own
+[profile instance]\nrole_arn=arn:4\ncredential_source=Ec2InstanceMetadata
+[profile region]\nregion=eu-north-1
+[profile a]\nrole_arn=arn:r\nsource_profile=b\n[profile b]\nrole_arn=arn:r\nsource_profile=a
+[profile process]\ncredential_process=/bin/false""")
+
+    def put(profile, **env):
+        roles.assumed.clear()
+        return Client(*bucket(s3), "storage.s3.region=us-east-1", AWS_PROFILE=profile, **env)(PUT)
+    check("keys in the config file", put("keys"), "ok")
+    check("the credentials file overrides it", put("both"), "ok")
+    check("AWS_CONFIG_FILE", put("p", AWS_CONFIG_FILE=write("other", f"[profile p]\n{static}").replace(str(folder), "~")), "ok")
+    check("a role with a web identity", (put("web"), roles.issued), ("ok", 1))
+    check("a role is assumed in the profile's region", (put("first"), roles.assumed), ("ok", [(ACCESS_KEY, "eu-north-1", "arn:1", "a&b")]))
+    check("a chain of roles, in the environment's region", (put("second", AWS_REGION="ap-south-1"), roles.assumed),
+          ("ok", [(ACCESS_KEY, "ap-south-1", "arn:1", "a&b"), ("id3", "ap-south-1", "arn:2", None)]))
+    check("the store gets the last role's keys", s3.seen and "Credential=id4/" in s3.seen[-1][1]["authorization"], True)
+    check("a profile that is its own source", (put("own"), len(roles.assumed)), ("ok", 1))
+    check("credential_source", (put("instance", AWS_EC2_METADATA_DISABLED="false"), len(roles.assumed)), ("ok", 1))
+    check("a profile with only a region does not hide the instance role", put("region", AWS_EC2_METADATA_DISABLED="false"), "ok")
+    for profile, words in ("a", "circular"), ("process", "not supported"), ("none", "does not exist"), ("instance", "DISABLED"):
+        mentions(f"the profile {profile} is unusable", put(profile), "denied", words)
+
+
+def parts():
+    s3, size = MockS3(), 5 << 20
+    at, body = [*bucket(s3), *KEYS, f"storage.s3.multipart.upload.part.size={size}"], os.urandom(size) * 2 + b"end"
+
+    def put(c, fault=lambda _: None, **options):
+        """The result, whether the object is right, and the number of unfinished uploads."""
+        s3.seen.clear()
+        s3.objects.clear()
+        s3.fault = fault
+        return c(PUT, body=body, **options), s3.objects.get("k") == body, len(s3.uploads)
+
+    def fails(where, responses):
+        return lambda q: where in f"{q.command} {q.path}" and responses and responses.pop()
+
+    c, denied, s3.checks = Client(*at), error(403, "AccessDenied"), True
+    check("a large object survives failures of a part", put(c, fails("Number=3", ["close", error(500, "InternalError")] * 2)), ("ok", True, 0))
+    check("only that part is repeated", [int(h["content-length"]) for path, h, _ in s3.seen if "partNumber" in path], [1, size, size] + [3] * 5)
+    check("a store that refuses a wrong checksum confirms the object", c.more, True)
+    check("an error inside the completion's 200", put(c, fails("POST /tiered/k?uploadId", [error(200, "InternalError")])), ("ok", True, 0))
+    wrong = 200, "<CompleteMultipartUploadResult><ChecksumCRC32C>AAAAAA==-3</ChecksumCRC32C></CompleteMultipartUploadResult>"
+    for what, response in ("a lost response to the completion", "close"), ("another checksum", wrong):
+        got = put(c, lambda q, r=response: q.command == "POST" and s3.uploads and s3.store(q) and r)
+        check(f"{what} confirms nothing", (got, c.more), (("ok", True, 0), False))
+    s3.checks = False
+    check("nor does a store that only repeats checksums", (put(c), c.more), (("ok", True, 0), False))
+    check("a failed upload is aborted", put(c, fails("Number=2", [denied] * 2))[1:], (False, 0))
+    check("so is a cancelled one", put(c, fails("Number=2", ["hang"]), timeout=-500), ("cancelled: cancelled", False, 0))
+    check("a store without multipart uploads gets one request", put(c, fails("POST", [error(501, "NotImplemented")] * 9)), ("ok", True, 0))
+    got = put(Client(*at), lambda q: any(name.startswith("x-amz-checksum") for name in q.headers) and error(400, "InvalidArgument"))
+    check("an older store gets parts with MD5", (got, sum("content-md5" in h for _, h, _ in s3.seen)), (("ok", True, 0), 3))
+    s3.uploads.update({("k", "1"): {}, ("k", "2"): {}, ("k2", "3"): {}})
+    s3.fault = fails("uploads=", [denied])
+    check("a deletion succeeds without the right to list uploads", (c(DELETE, pos=1), len(s3.uploads)), ("ok", 3))
+    s3.fault = fails("uploads=", ["close"] * 9)
+    mentions("but not during an outage", c(DELETE, pos=1), "unreachable")
+    s3.fault = lambda _: None
+    check("it aborts the uploads of exactly its key", (c(DELETE, pos=1), list(s3.uploads)), ("ok", [("k2", "3")]))
+    s3.uploads.clear()
+
+    c = Client(*at, "storage.s3.sse.algorithm=aws:kms", "storage.s3.sse.kms.key.id=alias/a", "storage.s3.sse.bucket.key.enabled=true")
+    got, names = (put(c), c(PUT), c(GET)), ["x-amz-server-side-encryption" + end for end in ("", "-aws-kms-key-id", "-bucket-key-enabled")]
+    check("only requests that create an object ask for encryption",
+          (got, [(path, [h[n] for n in names]) for path, h, _ in s3.seen if any(n in h for n in names)]),
+          ((("ok", True, 0), "ok", b"0123456789"), [(f"/{BUCKET}/k{query}", ["aws:kms", "alias/a", "true"]) for query in ("?uploads=", "")]))
+    s3.encrypts = False
+    mentions("a store that ignores the request is refused", c(PUT), "rejected", "does not confirm the encryption")
+    check("before it gets a part", (put(c)[1:], [path for path, *_ in s3.seen if "partNumber" in path]), ((False, 0), []))
+
+
 def new_node(store, *lines):
     cluster = Cluster(str(folder), ["rookery"], flat=True, lines=[
         "remote.log.storage.system.enable=true", "offsets.topic.replication.factor=1", "remote.log.manager.task.interval.ms=100",
@@ -276,9 +379,13 @@ def settings():
                          ("encryption.enabled=true encryption.key.pair.id=c", "must be one of"), ("encryption.key.pairs=c", "PEM file"),
                          (f"encryption.key.pairs.a.public.key.file={folder}/b.public", "does not belong"),
                          (f"encryption.key.pairs.a.private.key.file={folder}/none", "No such file"), ("segment.format=iceberg", "kafka"),
+                         ("storage.s3.sse.kms.key.id=a", "must be aws:kms"), ("storage.s3.sse.algoritm=AES256", "did you mean"),
                          ("storage.s3.storage.class=GLACIER", "one of"), ("key.prefix=" + "x" * 513, "longer than")):
         mentions(f"refused: {lines[:38]}", test(*rsm(*lines.split())), words, "would not start", "exit 1")
     mentions("a wrong secret", test(*rsm("storage.aws.secret.access.key=wrong")), "SignatureDoesNotMatch", "could not use", "exit 1")
+    s3.damage = lambda _, body: body[:-1] + b"?" if len(body) > 1 << 20 else body
+    mentions("a store that damages large uploads", test(), "its bytes have changed", "exit 1")
+    s3.damage = lambda _, body: body
     s3.objects["rookery/owner"] = b"another"
     mentions("another cluster's prefix", test(), "belongs to cluster another", "exit 1")
     s3.fault = lambda q: (q.command == "DELETE" or "?" in q.path) and error(403, "AccessDenied")
@@ -302,7 +409,7 @@ def read(c, topic):
         if code == 0 and start >= high:
             break
         if data:
-            got += [value for _, value in values_of(data)]
+            got += [value for _, value in values_of(data, crcs=False)]
             start = last_offset(data) + 1
     return got
 
@@ -390,10 +497,31 @@ def broker():
     check("a shutdown during a hanging upload and download is quick and clean", node.term(7), 0)
 
 
+def real_contract(server):
+    """Returns a client with small parts."""
+    at, body = [*bucket(server), *KEYS], os.urandom(11 << 20)
+    contract(at, lambda key: server.put(key, b"x"), server.checks_crc)
+    c = Client(*at, f"storage.s3.multipart.upload.part.size={5 << 20}")
+    for turn in "first", "second":
+        check(f"the {turn} multipart upload", (c(PUT, body=body), server.get("k") == body), ("ok", True))
+    assert server.request("POST", "/k?uploads=")[0] == 200
+    check("a deletion aborts an unfinished upload", (server.unfinished(), c(DELETE, pos=1), server.unfinished()), (["k"], "ok", []))
+    return c
+
+
+def seaweedfs():
+    real_contract(SERVERS[case](folder / case).start())
+
+
+def rclone():
+    real_contract(SERVERS[case](folder / case).start())
+
+
 def minio():
     m = Minio(folder / "minio").start()
     at = bucket(m) + KEYS
-    contract(at, lambda key: m.put(key, b"x"))
+    c = real_contract(m)
+    check("MinIO confirms the checksum of a multipart upload", (c(PUT, body=bytes(6 << 20)), c.more), ("ok", True))
     c = Client(*at, f"storage.s3.endpoint.url=http://localhost:{m.port}", "storage.s3.path.style.access.enabled=false",
                "storage.s3.legacy.md5.plugin.enabled=true")
     check("virtual hosts and MD5", (c(PUT, "v"), c(LIST, "v"), m.get("v")), ("ok", ["v"], b"0123456789"))
@@ -406,7 +534,7 @@ def minio():
 
 
 folder.mkdir()
-{f.__name__: f for f in (directory, faults, credentials, settings, broker, minio)}[case]()
+{f.__name__: f for f in (directory, faults, parts, credentials, profiles, settings, broker, minio, seaweedfs, rclone)}[case]()
 for process in clients:
     process.communicate()
     assert process.returncode == 0

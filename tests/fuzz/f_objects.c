@@ -51,11 +51,15 @@ LLVMFuzzerTestOneInput(const uint8_t *p, size_t n)
 	s.custom = text;
 	st_remote_key(&(struct st_remote){ .options.prefix = "" }, &s, ST_OBJECT_LOG, key);
 	rk_assert(strcmp(key + strlen(key) - 4, ".log") == 0);
-	if (host_aws_listing(text, &q, &a))
+	if (host_aws_listing(host_xml_read(text, &a), &q, &a) && host_aws_ascending(&q))
 		for (uint32_t i = 0; i < q.count; i++)
 			rk_assert(q.entry[i].key[0] == 'a' && (i == 0 || strcmp(q.entry[i - 1].key, q.entry[i].key) < 0));
+	struct host_aws_profile profile = { 0 };
+	host_aws_profile_add(&profile, text, n % 2, "p", &a);
+	for (int i = 0; i < HOST_PROFILE_KEYS; i++)
+		rk_assert(profile.value[i] == NULL || (profile.exists && strchr(profile.value[i], '\n') == NULL));
 	if (host_aws_keys_of_xml(&k, text, &a) || host_aws_keys_of_json(&k, text, &a)
-	    || host_aws_keys_of_profile(&k, text, "p") || host_aws_keys_of_properties(&k, text, &a))
+	    || host_aws_keys_of_properties(&k, text, &a))
 		rk_assert(strpbrk(k.id, "\r\n") == NULL && strpbrk(k.token, "\r\n") == NULL);
 	rk_arena_free(&a);
 	return 0;
@@ -71,10 +75,11 @@ fuzz_sample(uint64_t seed, uint8_t *to, size_t size)
 	const struct rk_str manifest = st_manifest_write(three_chunks(fuzz_draw(&seed), &a), &sample, &a);
 	const struct rk_str all[] = { manifest, manifest, manifest, rk_lit("\0\0\0\3\0\0\0\7\1\0\5\0\0\0\4"),
 		rk_lit("\3\0\1\4\1\5\5old/\2\2\2x"),
-		rk_lit("<?xml?><ListBucketResult><IsTruncated>true</IsTruncated><EncodingType>url</EncodingType>"
+		rk_lit("<?xml version='1.0'?><ListBucketResult><IsTruncated>true</IsTruncated><EncodingType>url</EncodingType>"
 		    ITEM("a&amp;&#x41;") ITEM("ab%2F+") "</ListBucketResult>"),
-		rk_lit("<AccessKeyId>a</AccessKeyId><SecretAccessKey>b</SecretAccessKey><SessionToken>&#65;</SessionToken>"),
+		rk_lit("<r><AccessKeyId>a</AccessKeyId><SecretAccessKey>b</SecretAccessKey><SessionToken>&#65;</SessionToken></r>"),
 		rk_lit("{\"AccessKeyId\":\"a\",\"SecretAccessKey\":\"b\",\"Token\":\"c\",\"Expiration\":\"2026-01-01T00:00:01Z\"}"),
+		rk_lit("[profile p] ;c\nrole_arn = r #c\ns3 =\n region=a\n[default]\nregion=b"),
 		rk_lit("[p]\naws_access_key_id = a\naws_secret_access_key=b\naws.access.key.id=a\naws.secret.access.key=b") };
 	struct rk_str one = all[fuzz_draw(&seed) % rk_countof(all)];
 	rk_assert((size_t)one.len <= size);

@@ -2,7 +2,8 @@
  *
  * A line of input has these fields, separated by tabs: verb, key, argument, position, length, timeout, copies. The
  * argument is a file for the body, or the key after which to list. The copies run at the same time. A negative timeout
- * cancels them after that time. Each prints "entry KEY BYTES TIME" lines, and then "CAUSE MORE REASON". */
+ * cancels them after that time. Each prints "entry KEY BYTES TIME" lines, and then "CAUSE MORE REASON". For a PUT, MORE
+ * is whether the store has confirmed the checksum. A DELETE with a position includes unfinished uploads. */
 #include "base/mem.h"
 #include "src/config/config.h"
 #include "src/host/objects/store.h"
@@ -22,9 +23,20 @@ done(struct rk_object_request *q)
 	}
 	for (uint32_t i = 0; q->verb == RK_OBJECT_LIST && i < q->count; i++)
 		printf("entry\t%s\t%" PRId64 "\t%" PRId64 "\n", q->entry[i].key, q->entry[i].bytes, q->entry[i].modified_ms);
-	printf("%s\t%d\t%s\n", rk_object_cause_name(q->cause), q->more, q->why);
+	printf("%s\t%d\t%s\n", rk_object_cause_name(q->cause), q->more || q->confirmed, q->why);
+	rk_mem_put((void *)(uintptr_t)q->part_crc32c);
 	rk_mem_put(q->data);
 	pending--;
+}
+
+static uint32_t *
+part_checksums(const struct rk_object_request *q)
+{
+	uint32_t *crc = rk_mem_get((q->len / q->part_bytes + 1) * sizeof *crc);
+
+	for (uint32_t pos = 0; pos < q->len; pos += q->part_bytes)
+		crc[pos / q->part_bytes] = rk_crc32c(0, (char *)q->data + pos, (size_t)rk_min(q->part_bytes, q->len - pos));
+	return crc;
 }
 
 static void
@@ -41,6 +53,9 @@ run(struct host_world *w)
 		q->data = q->verb == RK_OBJECT_PUT ? host_read_all(field[ARGUMENT], &len) : rk_mem_get(len);
 		q->len = (uint32_t)len;
 		q->crc32c = rk_crc32c((uint32_t)q->pos, q->data, len); /* a position makes it wrong */
+		q->part_bytes = store->part_bytes;
+		q->part_crc32c = q->verb == RK_OBJECT_PUT && q->part_bytes > 0 ? part_checksums(q) : NULL;
+		q->with_parts = q->pos > 0;
 		store->start(store, q);
 	}
 	if (timeout_ms < 0)

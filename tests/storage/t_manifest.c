@@ -53,7 +53,8 @@ END_TEST
 
 START_TEST(no_flipped_bit_switches_the_checksums_off)
 {
-	struct rk_str text = st_manifest_write(&(struct st_manifest){ .log_bytes = 9, .chunk_bytes = 9 }, &segment, &arena);
+	struct rk_str text = st_manifest_write(&(struct st_manifest){ .log_bytes = 9, .chunk_bytes = 9, .log_version = 7 },
+	    &segment, &arena);
 
 	for (int32_t bit = -1; bit < 8 * text.len; bit++) {
 		struct rk_str copy = rk_arena_str(&arena, text);
@@ -61,6 +62,9 @@ START_TEST(no_flipped_bit_switches_the_checksums_off)
 			((uint8_t *)(uintptr_t)copy.at)[bit / 8] ^= (uint8_t)(1 << bit % 8);
 		struct st_manifest *m = st_manifest_read(copy, &arena, NULL, &why);
 		ck_assert_msg(m == NULL ? bit >= 0 : m->has_crcs, "bit %d", bit);
+		/* Only the checksum's own name is not covered, and without it the version is not trusted. */
+		ck_assert_msg(m == NULL || (m->log_version == (bit < 0 ? 7 : 0) && (bit < 0 || bit / 8 > text.len - 32)),
+		    "bit %d", bit);
 		rk_mem_put(m);
 	}
 }

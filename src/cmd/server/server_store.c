@@ -1,5 +1,6 @@
 /* server_store.c - see server_store.h. */
 #include "src/cmd/server/server_store.h"
+#include "base/mem.h"
 #include "src/cmd/posix.h"
 #include "src/config/remote/tiering.h"
 #include "src/host/objects/store.h"
@@ -70,6 +71,27 @@ check_access(struct host_world *w, const char *prefix)
 	return succeeds(w, &drop) && ok;
 }
 
+/* A multipart upload, as for a segment. */
+static bool
+check_large_object(struct host_world *w, const char *prefix)
+{
+	enum { PART_BYTES = 5 << 20, BYTES = PART_BYTES + 1000 };
+	char key[ST_REMOTE_KEY], *body = rk_mem_get(2 * BYTES + 1), *back = body + BYTES;
+
+	for (uint32_t i = 0; i < BYTES; i += 4)
+		rk_put32(body + i, i);
+	const uint32_t crc[] = { rk_crc32c(0, body, PART_BYTES), rk_crc32c(0, body + PART_BYTES, BYTES - PART_BYTES) };
+	struct rk_object_request put = { .verb = RK_OBJECT_PUT, .key = key, .data = body, .len = BYTES,
+		.crc32c = rk_crc32c(0, body, BYTES), .part_crc32c = crc, .part_bytes = PART_BYTES };
+	struct rk_object_request get = { .verb = RK_OBJECT_GET, .key = key, .data = back, .len = BYTES + 1 };
+	struct rk_object_request drop = { .verb = RK_OBJECT_DELETE, .key = key, .with_parts = true };
+	snprintf(key, sizeof key, "%srookery/test-%016" PRIx64, prefix, rk_chance(host_env(w)));
+	bool ok = succeeds(w, &put) && succeeds(w, &get)
+	    && ((get.count == BYTES && memcmp(back, body, BYTES) == 0) || failed(w, &get, "its bytes have changed"));
+	rk_mem_put(body);
+	return succeeds(w, &drop) && ok;
+}
+
 bool
 cmd_server_store_works(const struct conf *c, const char *cluster_id)
 {
@@ -78,6 +100,7 @@ cmd_server_store_works(const struct conf *c, const char *cluster_id)
 	if (w == NULL)
 		return !conf_tiers(c);
 	bool ok = host_store_open(w, c) && check_access(w, conf_remote_prefix(c))
+	    && check_large_object(w, conf_remote_prefix(c))
 	    && check_owner(w, conf_remote_prefix(c), cluster_id);
 	if (ok)
 		rk_say(RK_INFO, "object store %s: a test object was written, read, listed and deleted", host_env(w)->objects->name);

@@ -158,7 +158,8 @@ add_record(struct kp_build *batch, const struct st_remote_segment *s, enum st_re
 	struct st_remote_record record = {.segment = *s, .stamp.restore_start = log_start};
 
 	record.segment.state = state;
-	record.segment.event_ms = batch->base_ms;
+	if (state != ST_COPY_STARTED) /* the start's time tells a replacement from the damaged copy before it */
+		record.segment.event_ms = batch->base_ms;
 	st_remote_record_add(batch, &record);
 }
 

@@ -154,7 +154,7 @@ check_value(const struct conf *c, const struct conf_extra *e, const char *key, s
 		if (!conf_value_parse(&row, rk_str_of(e->slot.file), n->arena, &v, &why))
 			conf_say(n, RK_ERROR, where, "%.*s", (int)rk_max(why.len, 0), why.at);
 	} else if (near != NULL) { /* a misspelt switch must not leave the records unencrypted */
-		conf_say(n, strcmp(near, "encryption.enabled") == 0 ? RK_ERROR : RK_WARN, where,
+		conf_say(n, strcmp(near, "encryption.enabled") == 0 || strstr(near, ".sse.") != NULL ? RK_ERROR : RK_WARN, where,
 		    "unknown configuration %s; did you mean %s%s?", e->name, prefix_of(c, near), near);
 	} else {
 		conf_say(n, RK_WARN, where, "unknown configuration %s is ignored", e->name);

@@ -1,4 +1,4 @@
-/* aws_parse.c - reads responses and credentials. The XML that is needed is a few elements without attributes. */
+/* aws_parse.c - reads responses and credentials. */
 #include <ctype.h>
 #include "base/formats/json.h"
 #include "src/config/config.h"
@@ -28,51 +28,6 @@ skip(struct rk_str *rest, const char *start)
 	return true;
 }
 
-bool
-host_xml_is(struct rk_str xml, const char *root)
-{
-	xml = rk_str_trim(xml);
-	if (skip(&xml, "<?xml"))
-		(void)take_until(&xml, "?>");
-	xml = rk_str_trim(xml);
-	return skip(&xml, "<") && skip(&xml, root) && (skip(&xml, ">") || skip(&xml, " "));
-}
-
-/* Decodes the entity after an ampersand. 0: it is unknown, or outside ASCII. */
-static char
-entity(struct rk_str *rest)
-{
-	static const char *const named[] = { "&amp", "<lt", ">gt", "\"quot", "'apos" };
-	char name[12], *end = name;
-
-	rk_str_copy(name, sizeof name, take_until(rest, ";"));
-	for (size_t i = 0; i < rk_countof(named); i++)
-		if (strcmp(name, named[i] + 1) == 0)
-			return named[i][0];
-	long code = name[0] != '#' ? 0 : name[1] == 'x' ? strtol(name + 2, &end, 16) : strtol(name + 1, &end, 10);
-	return code > 0 && code < 128 && *end == '\0' ? (char)code : '\0';
-}
-
-struct rk_str
-host_xml_text(struct rk_str xml, const char *name, struct rk_arena *a)
-{
-	char start[48], end[48];
-	int32_t len = 0;
-
-	snprintf(start, sizeof start, "<%s>", name);
-	snprintf(end, sizeof end, "</%s>", name);
-	struct rk_str rest = take_until(&xml, start).len < 0 ? RK_STR_NULL : take_until(&xml, end);
-	char *to = rest.len < 0 ? NULL : rk_arena_get(a, (size_t)rest.len + 1, 1);
-	if (to == NULL)
-		return RK_STR_NULL;
-	while (rest.len-- > 0) {
-		char c = *rest.at++;
-		if ((to[len++] = c == '&' ? entity(&rest) : c) == '\0')
-			return RK_STR_NULL;
-	}
-	return (struct rk_str){ to, len };
-}
-
 /* ISO 8601 in UTC, in a zero-terminated text. -1: invalid. */
 static int64_t
 parse_time(struct rk_str text)
@@ -93,30 +48,40 @@ url_decode(char *to)
 }
 
 bool
-host_aws_listing(struct rk_str xml, struct rk_object_request *q, struct rk_arena *a)
+host_aws_listing(const struct host_xml *root, struct rk_object_request *q, struct rk_arena *a)
 {
 	struct rk_object_entry *entry = rk_arena_get(a, RK_OBJECT_PAGE, sizeof *entry);
-	struct rk_str rest = host_xml_is(xml, "ListBucketResult") ? take_until(&xml, "</ListBucketResult>") : RK_STR_NULL;
-	struct rk_str truncated = host_xml_text(rest, "IsTruncated", a);
-	bool encoded = rk_str_is(host_xml_text(rest, "EncodingType", a), "url");
-	const char *last = q->after == NULL ? "" : q->after;
+	struct rk_str truncated = host_xml_text(root, "IsTruncated");
+	bool encoded = rk_str_is(host_xml_text(root, "EncodingType"), "url");
 
+	if (entry == NULL || !host_xml_is(root, "ListBucketResult"))
+		return false;
 	q->entry = entry;
 	q->more = rk_str_is(truncated, "true");
-	for (q->count = 0; !a->over && take_until(&rest, "<Contents>").len >= 0; q->count++) {
-		struct rk_str item = take_until(&rest, "</Contents>");
-		struct rk_object_entry e = { .key = host_xml_text(item, "Key", a).at,
-			.modified_ms = parse_time(host_xml_text(item, "LastModified", a)) };
+	q->count = 0;
+	for (const struct host_xml *item = root->first; item != NULL; item = item->next) {
+		if (!host_xml_is(item, "Contents"))
+			continue;
+		struct rk_object_entry e = { .key = host_xml_text(item, "Key").at,
+			.modified_ms = parse_time(host_xml_text(item, "LastModified")) };
 		if (e.key != NULL && encoded)
 			url_decode((char *)(uintptr_t)e.key);
-		if (q->count == RK_OBJECT_PAGE || e.key == NULL || strlen(e.key) > RK_OBJECT_KEY_MAX || strcmp(e.key, last) <= 0
+		if (q->count == RK_OBJECT_PAGE || e.key == NULL || strlen(e.key) > RK_OBJECT_KEY_MAX
 		    || strncmp(e.key, q->key, strlen(q->key)) != 0 || e.modified_ms < 0
-		    || !rk_str_int(host_xml_text(item, "Size", a), &e.bytes) || e.bytes < 0)
+		    || !rk_str_int(host_xml_text(item, "Size"), &e.bytes) || e.bytes < 0)
 			return false;
-		entry[q->count] = e;
-		last = e.key;
+		entry[q->count++] = e;
 	}
-	return !a->over && (q->more || rk_str_is(truncated, "false"));
+	return q->more || rk_str_is(truncated, "false");
+}
+
+bool
+host_aws_ascending(const struct rk_object_request *q)
+{
+	for (uint32_t i = 0; i < q->count; i++)
+		if (strcmp(q->entry[i].key, i > 0 ? q->entry[i - 1].key : q->after ?: "") <= 0)
+			return false;
+	return true;
 }
 
 /* --- Credentials */
@@ -146,11 +111,13 @@ host_aws_keys_set(struct host_aws_keys *k, struct rk_str id, struct rk_str secre
 }
 
 bool
-host_aws_keys_of_xml(struct host_aws_keys *k, struct rk_str xml, struct rk_arena *a)
+host_aws_keys_of_xml(struct host_aws_keys *k, struct rk_str text, struct rk_arena *a)
 {
-	k->expires_ms = rk_max(parse_time(host_xml_text(xml, "Expiration", a)), 0);
-	return host_aws_keys_set(k, host_xml_text(xml, "AccessKeyId", a), host_xml_text(xml, "SecretAccessKey", a),
-	    host_xml_text(xml, "SessionToken", a));
+	const struct host_xml *xml = host_xml_read(text, a);
+
+	k->expires_ms = rk_max(parse_time(host_xml_text(xml, "Expiration")), 0);
+	return host_aws_keys_set(k, host_xml_text(xml, "AccessKeyId"), host_xml_text(xml, "SecretAccessKey"),
+	    host_xml_text(xml, "SessionToken"));
 }
 
 bool
@@ -191,22 +158,62 @@ host_aws_keys_of_properties(struct host_aws_keys *k, struct rk_str text, struct 
 	return conf_properties(text, a, on_property, &p, &line) && host_aws_keys_set(k, p.value[0], p.value[1], p.value[2]);
 }
 
-bool
-host_aws_keys_of_profile(struct host_aws_keys *k, struct rk_str rest, const char *profile)
-{
-	static const char *const name[] = { "aws_access_key_id", "aws_secret_access_key", "aws_session_token" };
-	struct rk_str value[] = { RK_STR_NULL, RK_STR_NULL, RK_STR_NULL };
+/* --- Profiles */
 
-	for (bool inside = false, last = false; !last;) {
+static bool
+is_blank(char c)
+{
+	return c == ' ' || c == '\t';
+}
+
+/* A comment begins at the start of a line or after a blank. */
+static struct rk_str
+without_comment(struct rk_str line)
+{
+	for (int32_t i = 0; i < line.len; i++)
+		if ((line.at[i] == '#' || line.at[i] == ';') && (i == 0 || is_blank(line.at[i - 1])))
+			line.len = i;
+	return line;
+}
+
+/* 0: another section. A config file names its sections "profile NAME", which takes precedence over a bare "default". */
+static int
+section_rank(struct rk_str title, bool config, const char *name)
+{
+	if (config && skip(&title, "profile"))
+		return title.len > 0 && is_blank(title.at[0]) && rk_str_is(rk_str_trim(title), name) ? 2 : 0;
+	return rk_str_is(title, name) && (!config || rk_str_is(title, "default"));
+}
+
+void
+host_aws_profile_add(struct host_aws_profile *p, struct rk_str rest, bool config, const char *name, struct rk_arena *a)
+{
+	static const char *const known[HOST_PROFILE_KEYS] = { "aws_access_key_id", "aws_secret_access_key",
+		"aws_session_token", "region", "role_arn", "role_session_name", "external_id", "web_identity_token_file",
+		"source_profile", "credential_source", "credential_process", "sso_role_name" };
+	struct rk_str value[HOST_PROFILE_KEYS] = { 0 };
+	int rank = 0, best = 0;
+
+	for (bool last = false, nested = false; !last;) {
 		struct rk_str line = take_until(&rest, "\n");
 		last = line.len < 0;
-		line = rk_str_trim(last ? rest : line);
-		if (skip(&line, "["))
-			inside = rk_str_is(rk_str_trim(take_until(&line, "]")), profile);
+		line = without_comment(last ? rest : line);
+		bool indented = line.len > 0 && is_blank(line.at[0]);
+		line = rk_str_trim(line);
+		if (line.len <= 0 || (nested && indented)) /* the settings of one service, after a line such as "s3 =" */
+			continue;
+		if (skip(&line, "[") && (rank = section_rank(rk_str_trim(take_until(&line, "]")), config, name)) > best) {
+			memset(value, 0, sizeof value);
+			best = rank;
+		}
 		struct rk_str key = rk_str_trim(take_until(&line, "="));
-		for (size_t i = 0; inside && i < rk_countof(name); i++)
-			if (rk_str_is(key, name[i]))
-				value[i] = line;
+		nested = key.len > 0 && line.len == 0;
+		for (size_t i = 0; rank > 0 && rank == best && i < HOST_PROFILE_KEYS; i++)
+			if (rk_str_is(key, known[i]))
+				value[i] = rk_str_trim(line);
 	}
-	return host_aws_keys_set(k, value[0], value[1], value[2]);
+	p->exists |= best > 0;
+	for (size_t i = 0; i < HOST_PROFILE_KEYS; i++)
+		if (value[i].len > 0)
+			p->value[i] = rk_arena_str(a, value[i]).at;
 }

@@ -28,10 +28,21 @@ hex(const uint8_t hash[HASH_BYTES], char to[2 * HASH_BYTES + 1])
 }
 
 const char *
+host_aws_hash(const char *text, struct rk_arena *a)
+{
+	uint8_t hash[HASH_BYTES];
+	char digits[2 * HASH_BYTES + 1];
+
+	rk_digest(RK_SHA256, rk_str_of(text), hash);
+	return host_aws_print(a, "%s", hex(hash, digits));
+}
+
+const char *
 host_aws_sign(const struct host_aws_request *r, const struct host_aws_keys *keys, struct rk_arena *a)
 {
 	const char *headers = "", *names = "";
-	const char *scope = host_aws_print(a, "%.*s/%s/s3/aws4_request", DAY_CHARS, r->date, r->region);
+	const char *service = r->service ?: "s3";
+	const char *scope = host_aws_print(a, "%.*s/%s/%s/aws4_request", DAY_CHARS, r->date, r->region, service);
 	uint8_t hash[HASH_BYTES];
 	char text[2 * HASH_BYTES + 1], key[sizeof keys->secret + 4];
 
@@ -44,7 +55,8 @@ host_aws_sign(const struct host_aws_request *r, const struct host_aws_keys *keys
 	}
 	rk_digest(RK_SHA256, rk_str_of(host_aws_print(a, "%s\n%s\n%s\n%s\n%s\n%s", r->method, r->path, r->query, headers,
 	    names, r->payload_hash)), hash);
-	const struct rk_str step[] = { { r->date, DAY_CHARS }, rk_str_of(r->region), rk_lit("s3"), rk_lit("aws4_request"),
+	const struct rk_str step[] = { { r->date, DAY_CHARS }, rk_str_of(r->region), rk_str_of(service),
+		rk_lit("aws4_request"),
 		rk_str_of(host_aws_print(a, "AWS4-HMAC-SHA256\n%s\n%s\n%s", r->date, scope, hex(hash, text))) };
 	int len = snprintf(key, sizeof key, "AWS4%s", keys->secret);
 	for (size_t i = 0; i < rk_countof(step); i++, len = HASH_BYTES) {

@@ -17,6 +17,7 @@ struct host_backend {
 	void (*run)(struct host_backend *, struct host_transfer *); /* the result starts as a success without bytes */
 	void (*close)(struct host_backend *);
 	const char *name;
+	uint32_t part_bytes; /* as in struct rk_objects */
 };
 
 /* The root must exist: it is never created, because it may be a missing mount. */

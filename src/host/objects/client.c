@@ -92,6 +92,7 @@ on_header(char *line, size_t one, size_t len, void *arg)
 	keep_header(line, len, "date:", c->x->date);
 	keep_header(line, len, "etag:", c->x->etag);
 	keep_header(line, len, "x-amz-bucket-region:", c->x->region);
+	keep_header(line, len, "x-amz-server-side-encryption:", c->x->encryption);
 	(void)c->curl->easy_getinfo(c->easy, CURLINFO_RESPONSE_CODE, &c->x->status);
 	return len;
 }
@@ -124,11 +125,11 @@ static size_t
 on_upload(char *to, size_t one, size_t room, void *arg)
 {
 	struct call *c = arg;
-	uint32_t len = (uint32_t)rk_min((int64_t)room, (int64_t)(c->transfer->request->len - c->sent));
+	uint32_t len = (uint32_t)rk_min((int64_t)room, (int64_t)(c->x->len - c->sent)), pos = c->x->pos + (uint32_t)c->sent;
 	int64_t before_ms = host_transfer_now();
 
 	(void)one;
-	if (len > 0 && !(host_transfer_pace(c->transfer, len) && host_transfer_read(c->transfer, (uint32_t)c->sent, to, len)))
+	if (len > 0 && !(host_transfer_pace(c->transfer, len) && host_transfer_read(c->transfer, pos, to, len)))
 		return CURL_READFUNC_ABORT;
 	c->sent += len;
 	c->progress_ms = host_transfer_now();
@@ -167,7 +168,7 @@ static bool
 configure(struct call *c, struct curl_slist header[HOST_EXCHANGE_HEADERS + 1])
 {
 	const struct host_exchange *x = c->x;
-	uint32_t len = c->transfer->request->len;
+	uint32_t len = x->len;
 	char text[400];
 	const char *proxy = x->direct ? "" : host_proxy(getenv("KAFKA_OPTS"), c->url.tls, c->url.host, text, sizeof text);
 
@@ -273,7 +274,7 @@ host_client_exchange(struct host_client *client, struct host_transfer *t, struct
 	x->body = downloads(x) ? (struct rk_str){ t->request->data, (int32_t)c.received }
 	    : c.text == NULL ? rk_lit("") : rk_arena_str(a, (struct rk_str){ c.text, (int32_t)c.received });
 	rk_mem_put(c.text);
-	if (whole && x->upload && x->status < 300 && c.sent < t->request->len)
+	if (whole && x->upload && x->status < 300 && c.sent < x->len)
 		return host_transfer_fail(t, RK_OBJECT_CORRUPT, "the server reported success before it had the whole object");
 	return whole && (!a->over || host_transfer_fail(t, RK_OBJECT_LOCAL, "out of memory"));
 }

@@ -4,7 +4,7 @@
 #define HOST_OBJECTS_CLIENT_H
 #include "src/host/objects/backend.h"
 
-enum { HOST_EXCHANGE_HEADERS = 10, HOST_HEADER_BYTES = 96 };
+enum { HOST_EXCHANGE_HEADERS = 14, HOST_HEADER_BYTES = 96 };
 
 struct host_url {
 	char host[256];      /* an IPv6 address has brackets */
@@ -18,7 +18,8 @@ struct host_exchange {
 	const char *method, *url;
 	const char *header[HOST_EXCHANGE_HEADERS]; /* "name:value"; may contain NULLs */
 	const char *form;                          /* a small body, or NULL */
-	bool upload;                               /* sends the body of the transfer's PUT */
+	bool upload;                               /* sends this range of the body of the transfer's PUT */
+	uint32_t pos, len;
 	bool download;                             /* the body of a 200 or 206 goes to the buffer of the transfer's GET */
 	bool direct, unverified;                   /* uses no proxy; accepts any certificate */
 	int64_t stall_ms, limit_ms;                /* without progress; in all */
@@ -26,6 +27,7 @@ struct host_exchange {
 	long status;
 	struct rk_str body; /* in the arena, unless it was downloaded */
 	char content_range[HOST_HEADER_BYTES], date[HOST_HEADER_BYTES], etag[HOST_HEADER_BYTES], region[HOST_HEADER_BYTES];
+	char encryption[HOST_HEADER_BYTES];
 };
 
 struct host_client *host_client_new(void);

@@ -5,7 +5,7 @@
 #include "base/mem.h"
 #include "src/host/objects/credentials.h"
 
-enum { MARGIN_MS = 15 * 60000, REREAD_MS = 10000, RETRY_MS = 1000, WAIT_MS = 5, ARENA_MAX = 4 << 20 };
+enum { MARGIN_MS = 15 * 60000, REREAD_MS = 10000, RETRY_MS = 1000, WAIT_MS = 5, ARENA_MAX = 16 << 20 };
 
 struct host_credentials {
 	const struct host_key_source *source;
@@ -63,6 +63,7 @@ renew(struct host_credentials *c, struct host_transfer *t, int64_t wall_ms, stru
 	c->loading = true;
 	pthread_mutex_unlock(&c->lock);
 	rk_arena_init(&a, ARENA_MAX);
+	lookup.wall_ms = wall_ms;
 	lookup.transfer = t;
 	lookup.arena = &a;
 	lookup.keys = fresh;

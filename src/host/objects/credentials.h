@@ -17,6 +17,7 @@ void host_credentials_refused(struct host_credentials *, const struct host_aws_k
 struct host_key_lookup {
 	struct host_client *client;
 	const char *region, *file, *id, *secret, *token; /* from the configuration */
+	int64_t wall_ms;
 	struct host_transfer *transfer;
 	struct rk_arena *arena;
 	struct host_aws_keys *keys;
@@ -30,5 +31,13 @@ struct host_key_source {
 const struct host_key_source *host_key_source(const struct host_key_lookup *, const char *java_class);
 /* The URL of a container's credentials. NULL: it would send the token unencrypted to another machine. */
 const char *host_container_url(const char *relative_uri, const char *full_uri, struct rk_arena *);
+
+/* --- profile.c */
+struct host_aws_profile host_profile_load(const char *name, struct rk_arena *); /* NULL: the selected one */
+bool host_default_region(bool from_profile, char to[HOST_AWS_REGION]);          /* false: none is set */
+struct host_sts {
+	const char *url, *region;
+};
+struct host_sts host_sts_locate(const char *bucket_region, struct rk_arena *);
 const char *host_aws_domain(const char *region);
 #endif

@@ -98,10 +98,13 @@ get(struct job *j)
 {
 	struct rk_object_request *q = j->request;
 	int fd = open(j->path, O_RDONLY | O_CLOEXEC), error = fd < 0 ? errno : 0;
+	struct stat st;
 
 	for (ssize_t n = 1; error == 0 && n != 0 && q->count < q->len; q->count += (uint32_t)rk_max(n, 0))
 		if ((n = pread(fd, (char *)q->data + q->count, q->len - q->count, (off_t)(q->pos + q->count))) < 0 && errno != EINTR)
 			error = errno;
+	if (error == 0 && fstat(fd, &st) == 0) /* the change time, which no tool can preserve */
+		q->version = rk_crc32c(0, (int64_t[]){ st.st_ctim.tv_sec, st.st_ctim.tv_nsec }, 2 * sizeof(int64_t));
 	if (fd >= 0)
 		close(fd);
 	return error;
@@ -242,6 +245,6 @@ host_directory_backend(const char *root)
 {
 	struct host_backend *b = rk_new(struct host_backend);
 
-	*b = (struct host_backend){ run, close_directory, root };
+	*b = (struct host_backend){ .run = run, .close = close_directory, .name = root };
 	return b;
 }

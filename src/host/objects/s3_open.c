@@ -20,16 +20,22 @@ locate(struct host_s3 *s, const struct conf *c)
 	    ?: host_variable("AWS_ENDPOINT_URL");
 	struct host_url url = { .tls = true };
 
-	s->region = conf_rsm(c, "storage.s3.region") ?: host_variable("AWS_REGION") ?: host_variable("AWS_DEFAULT_REGION")
-	    ?: endpoint != NULL ? "us-east-1" : NULL;
+	/* A profile's region is meant for AWS, and another store may refuse it. */
+	if (conf_rsm(c, "storage.s3.region") != NULL
+	    || (!host_default_region(endpoint == NULL, s->region) && endpoint != NULL))
+		snprintf(s->region, sizeof s->region, "%s", conf_rsm(c, "storage.s3.region") ?: "us-east-1");
 	if (!made_of(bucket, NAME ".", 255))
 		return "bucket.name must be a bucket's name alone, without s3:// or a path. Put a path in rsm.config.key.prefix";
-	if (s->region == NULL)
+	if (s->region[0] == '\0')
 		return "region is not set. Set it for Amazon S3, or set rsm.config.storage.s3.endpoint.url for another store";
 	if (!made_of(s->region, NAME, 63))
 		return "region must be a name such as eu-west-1";
+	if (s->kms_key != NULL && !made_of(s->kms_key, NAME ":/", 2048))
+		return "sse.kms.key.id must be the ID, the ARN or the alias of a KMS key";
+	if ((s->kms_key != NULL || s->bucket_key) && strncmp(s->encryption ?: "", "aws:kms", 7) != 0)
+		return "sse.algorithm must be aws:kms if a KMS key or a bucket key is configured";
 	if (endpoint == NULL)
-		snprintf(url.authority, sizeof url.authority, "s3.%s.%s", s->region, host_aws_domain(s->region));
+		snprintf(url.authority, sizeof url.authority, "s3.%.63s.%s", s->region, host_aws_domain(s->region));
 	else if (!host_url_parse(endpoint, &url) || strpbrk(endpoint, "?#") != NULL || strlen(endpoint) >= sizeof url.path)
 		return "endpoint.url must have the form https://HOST[:PORT] or http://HOST[:PORT]";
 	int64_t chosen = conf_rsm_number(c, "storage.s3.path.style.access.enabled");
@@ -59,12 +65,14 @@ host_s3_backend(const struct conf *c)
 {
 	struct host_s3 *s = rk_new(struct host_s3);
 
-	*s = (struct host_s3){ .head = { host_s3_run, close_s3, s->name }, .client = host_client_new(),
+	*s = (struct host_s3){ .client = host_client_new(),
+		.head = { host_s3_run, close_s3, s->name, (uint32_t)conf_rsm_number(c, "storage.s3.multipart.upload.part.size") },
+		.encryption = conf_rsm(c, "storage.s3.sse.algorithm"), .kms_key = conf_rsm(c, "storage.s3.sse.kms.key.id"),
+		.bucket_key = conf_rsm_number(c, "storage.s3.sse.bucket.key.enabled") == 1,
 		.storage_class = conf_rsm(c, "storage.s3.storage.class"),
 		.unverified = conf_rsm_number(c, "storage.aws.certificate.check.enabled") == 0,
 		.call_ms = conf_rsm_number(c, "storage.s3.api.call.timeout"),
 		.attempt_ms = conf_rsm_number(c, "storage.s3.api.call.attempt.timeout"),
-		.part_bytes = conf_rsm_number(c, "storage.s3.multipart.upload.part.size"),
 		.md5 = conf_rsm_number(c, "storage.s3.legacy.md5.plugin.enabled") == 1 };
 	const char *fault = locate(s, c);
 	if (fault != NULL)

@@ -8,7 +8,7 @@
 
 #define JAVA_PACKAGE "software.amazon.awssdk.auth.credentials."
 #define LETTERS "ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz"
-enum { FILE_MAX = 1 << 20, AGENT_MS = 2000, STS_MS = 8000, CODE_MAX = 32 };
+enum { FILE_MAX = 1 << 20, AGENT_MS = 2000, STS_MS = 8000, CODE_MAX = 32, ROLE_CHAIN_MAX = 8 };
 
 static bool
 fail(const struct host_key_lookup *l, const char *why)
@@ -40,7 +40,7 @@ call(const struct host_key_lookup *l, struct host_exchange *x)
 		return fail(l, "the token has characters that a header cannot have");
 	if (!host_client_exchange(l->client, l->transfer, x, l->arena))
 		return false;
-	struct rk_str code = host_xml_text(x->body, "Code", l->arena);
+	struct rk_str code = host_xml_text(x->status == 200 ? NULL : host_xml_read(x->body, l->arena), "Code");
 	bool shown = code.len > 0 && code.len <= CODE_MAX && code.at[strspn(code.at, LETTERS)] == '\0';
 	return x->status == 200 || host_transfer_fail(l->transfer, RK_OBJECT_DENIED, "HTTP %ld%s%s", x->status,
 	    shown ? " " : "", shown ? code.at : "");
@@ -86,12 +86,6 @@ from_environment(const struct host_key_lookup *l)
 	    rk_str_of(getenv("AWS_SESSION_TOKEN")));
 }
 
-const char *
-host_aws_domain(const char *region)
-{
-	return strncmp(region, "cn-", 3) == 0 ? "amazonaws.com.cn" : "amazonaws.com";
-}
-
 static bool
 has_web_identity(const struct host_key_lookup *l)
 {
@@ -99,50 +93,35 @@ has_web_identity(const struct host_key_lookup *l)
 	return host_variable("AWS_WEB_IDENTITY_TOKEN_FILE") != NULL;
 }
 
-static bool
-from_web_identity(const struct host_key_lookup *l)
+static const char *
+role_form(const char *action, const char *role, const char *session, struct rk_arena *a)
 {
-	const char *role = host_variable("AWS_ROLE_ARN"), *path = host_variable("AWS_WEB_IDENTITY_TOKEN_FILE");
+	return host_aws_print(a, "Action=%s&Version=2011-06-15&RoleArn=%s&RoleSessionName=%s", action,
+	    host_aws_encode(role, false, a), host_aws_encode(session ?: PACKAGE_NAME, false, a));
+}
+
+static bool
+assume_with_token(const struct host_key_lookup *l, const char *role, const char *session, const char *path)
+{
 	struct rk_arena *a = l->arena;
 	struct rk_str token = RK_STR_NULL;
 
-	if (role == NULL || path == NULL)
-		return fail(l, "set both AWS_ROLE_ARN and AWS_WEB_IDENTITY_TOKEN_FILE");
 	if (!read_file(l, path, &token))
 		return false;
-	struct host_exchange x = { .method = "POST",
-		.url = host_variable("AWS_ENDPOINT_URL_STS") ?: host_variable("AWS_ENDPOINT_URL")
-		    ?: host_aws_print(a, "https://sts.%s.%s/", l->region, host_aws_domain(l->region)),
-		.form = host_aws_print(a, "Action=AssumeRoleWithWebIdentity&Version=2011-06-15&RoleArn=%s&RoleSessionName=%s"
-		    "&WebIdentityToken=%s", host_aws_encode(role, false, a),
-		    host_aws_encode(host_variable("AWS_ROLE_SESSION_NAME") ?: PACKAGE_NAME, false, a),
+	struct host_exchange x = { .method = "POST", .url = host_sts_locate(l->region, a).url,
+		.form = host_aws_print(a, "%s&WebIdentityToken=%s", role_form("AssumeRoleWithWebIdentity", role, session, a),
 		    host_aws_encode(token.at, false, a)) };
 	return call(l, &x) && host_aws_keys_of_xml(l->keys, x.body, a);
 }
 
 static bool
-from_profile(const struct host_key_lookup *l)
+from_web_identity(const struct host_key_lookup *l)
 {
-	const char *path = host_variable("AWS_SHARED_CREDENTIALS_FILE")
-	    ?: host_aws_print(l->arena, "%s/.aws/credentials", host_variable("HOME") ?: "");
-	struct rk_str text = RK_STR_NULL;
+	const char *role = host_variable("AWS_ROLE_ARN"), *path = host_variable("AWS_WEB_IDENTITY_TOKEN_FILE");
 
-	return read_file(l, path, &text) && host_aws_keys_of_profile(l->keys, text, host_variable("AWS_PROFILE") ?: "default");
-}
-
-/* A file without a default profile must not hide a role. */
-static bool
-has_profile(const struct host_key_lookup *l)
-{
-	struct host_transfer t = { .request = &(struct rk_object_request){ 0 } };
-	struct host_aws_keys keys;
-
-	(void)l;
-	rk_arena_init(&t.arena, 2 * FILE_MAX);
-	bool found = host_variable("AWS_PROFILE") != NULL || host_variable("AWS_SHARED_CREDENTIALS_FILE") != NULL
-	    || from_profile(&(struct host_key_lookup){ .transfer = &t, .arena = &t.arena, .keys = &keys });
-	rk_arena_free(&t.arena);
-	return found;
+	if (role == NULL || path == NULL)
+		return fail(l, "set both AWS_ROLE_ARN and AWS_WEB_IDENTITY_TOKEN_FILE");
+	return assume_with_token(l, role, host_variable("AWS_ROLE_SESSION_NAME"), path);
 }
 
 const char *
@@ -214,6 +193,96 @@ from_instance(const struct host_key_lookup *l)
 {
 	return ask_instance(l) || host_transfer_fail(l->transfer, RK_OBJECT_DENIED, "%s; without a role, set "
 	    "rsm.config.storage.aws.access.key.id and .secret.access.key", l->transfer->request->why);
+}
+
+/* Replaces the lookup's keys with those of the profile's role. */
+static bool
+assume_role(const struct host_key_lookup *l, const struct host_aws_profile *p)
+{
+	struct rk_arena *a = l->arena;
+	const struct host_sts sts = host_sts_locate(l->region, a);
+	const char *form = role_form("AssumeRole", p->value[HOST_PROFILE_ROLE], p->value[HOST_PROFILE_SESSION], a);
+	struct host_url url;
+	char date[20];
+
+	if (!host_url_parse(sts.url, &url))
+		return fail(l, "AWS_ENDPOINT_URL_STS is not an http or https URL");
+	if (p->value[HOST_PROFILE_EXTERNAL_ID] != NULL)
+		form = host_aws_print(a, "%s&ExternalId=%s", form, host_aws_encode(p->value[HOST_PROFILE_EXTERNAL_ID], false, a));
+	strftime(date, sizeof date, "%Y%m%dT%H%M%SZ", gmtime_r(&(time_t){ l->wall_ms / 1000 }, &(struct tm){ 0 }));
+	const char *path = url.path[0] != '\0' ? url.path : "/";
+	struct host_exchange x = { .method = "POST", .form = form,
+		.url = host_aws_print(a, "%s://%s%s", url.tls ? "https" : "http", url.authority, path),
+		.header = { "content-type:application/x-www-form-urlencoded", host_aws_print(a, "host:%s", url.authority),
+			host_aws_print(a, "x-amz-date:%s", date),
+			l->keys->token[0] != '\0' ? host_aws_print(a, "x-amz-security-token:%s", l->keys->token) : NULL } };
+	x.header[HOST_EXCHANGE_HEADERS - 1] = host_aws_sign(&(struct host_aws_request){ .method = x.method, .path = path,
+		.query = "", .header = x.header, .headers = HOST_EXCHANGE_HEADERS, .payload_hash = host_aws_hash(form, a),
+		.date = date, .region = sts.region, .service = "sts" }, l->keys, a);
+	return call(l, &x) && host_aws_keys_of_xml(l->keys, x.body, a);
+}
+
+static bool
+from_named_source(const struct host_key_lookup *l, const char *name)
+{
+	return strcmp(name, "Environment") == 0 ? from_environment(l)
+	    : strcmp(name, "EcsContainer") == 0 ? from_container(l)
+	    : strcmp(name, "Ec2InstanceMetadata") == 0 ? ask_instance(l)
+	    : fail(l, "credential_source must be Environment, EcsContainer or Ec2InstanceMetadata");
+}
+
+static bool
+from_profile_keys(const struct host_key_lookup *l, const struct host_aws_profile *p)
+{
+	if (p->value[HOST_PROFILE_ID] != NULL)
+		return host_aws_keys_set(l->keys, rk_str_of(p->value[HOST_PROFILE_ID]), rk_str_of(p->value[HOST_PROFILE_SECRET]),
+		    rk_str_of(p->value[HOST_PROFILE_TOKEN]));
+	if (p->value[HOST_PROFILE_PROCESS] != NULL || p->value[HOST_PROFILE_SSO] != NULL)
+		return fail(l, "credential_process and SSO are not supported; give the profile keys or a role");
+	return host_transfer_fail(l->transfer, RK_OBJECT_DENIED, "the profile %s %s%s", p->name,
+	    p->exists ? "has neither keys nor a source for a role" : "does not exist", p->unread);
+}
+
+static bool
+from_named_profile(const struct host_key_lookup *l, const char *name, int depth)
+{
+	const struct host_aws_profile p = host_profile_load(name, l->arena);
+	const char *role = p.value[HOST_PROFILE_ROLE], *parent = p.value[HOST_PROFILE_PARENT];
+	const char *source = p.value[HOST_PROFILE_SOURCE];
+
+	if (role != NULL && p.value[HOST_PROFILE_TOKEN_FILE] != NULL)
+		return assume_with_token(l, role, p.value[HOST_PROFILE_SESSION], p.value[HOST_PROFILE_TOKEN_FILE]);
+	if (role == NULL || (parent == NULL && source == NULL))
+		return from_profile_keys(l, &p);
+	if (parent != NULL && source != NULL)
+		return fail(l, "a profile has both source_profile and credential_source; remove one of them");
+	if (depth == ROLE_CHAIN_MAX)
+		return fail(l, "the chain of source_profile settings is circular or too long");
+	return (source != NULL ? from_named_source(l, source)
+	    : strcmp(parent, p.name) == 0 ? from_profile_keys(l, &p) : from_named_profile(l, parent, depth + 1))
+	    && assume_role(l, &p);
+}
+
+static bool
+from_profile(const struct host_key_lookup *l)
+{
+	return from_named_profile(l, NULL, 0);
+}
+
+/* A profile that only sets a region must not hide a role. One that was selected and is unusable must be reported. */
+static bool
+has_profile(const struct host_key_lookup *l)
+{
+	bool selected = host_variable("AWS_PROFILE") != NULL || host_variable("AWS_SHARED_CREDENTIALS_FILE") != NULL;
+	struct rk_arena a;
+
+	(void)l;
+	rk_arena_init(&a, 4 * FILE_MAX);
+	const struct host_aws_profile p = host_profile_load(NULL, &a);
+	bool found = p.value[HOST_PROFILE_ID] != NULL || p.value[HOST_PROFILE_ROLE] != NULL
+	    || (selected && (!p.exists || p.value[HOST_PROFILE_PROCESS] != NULL || p.value[HOST_PROFILE_SSO] != NULL));
+	rk_arena_free(&a);
+	return found;
 }
 
 const struct host_key_source *

@@ -158,8 +158,8 @@ start(struct rk_objects *objects, struct rk_object_request *q)
 
 	q->cause = RK_OBJECT_OK;
 	q->why[0] = '\0';
-	q->count = 0;
-	q->more = false;
+	q->count = q->version = 0;
+	q->more = q->confirmed = false;
 	*j = (struct job){ .store = s, .task = { .fn = run, .done = finish, .arg = j },
 		.transfer = { .request = q, .deadline_ms = rk_after(host_transfer_now(), q->timeout_ms),
 		    .random = rk_chance(&s->world->env) } };
@@ -228,7 +228,7 @@ host_store_open(struct host_world *w, const struct conf *c)
 	if (backend == NULL)
 		return false;
 	struct store *s = rk_new(struct store);
-	*s = (struct store){ .head = { start, cancel, backend->name }, .world = w, .backend = backend,
+	*s = (struct store){ .head = { start, cancel, backend->name, backend->part_bytes }, .world = w, .backend = backend,
 		.upload_rate = conf_rsm_number(c, "upload.rate.limit.bytes.per.second") };
 	rk_list_init(&s->jobs);
 	w->env.objects = &s->head;

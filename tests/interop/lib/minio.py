@@ -22,27 +22,26 @@ ACCESS_KEY, SECRET_KEY, REGION, BUCKET = "test-access-key", "test-secret-key", "
 os.environ["AWS_EC2_METADATA_DISABLED"] = "true"
 
 
-def install():
+def install(program="minio", package="minio-server"):
     cache = Path(os.environ.get("ROOKERY_TEST_CACHE", Path.home() / ".cache/rookery-tests"))
     cache.mkdir(parents=True, exist_ok=True)
-    with open(cache / "minio.lock", "w") as lock:
+    with open(cache / f"{program}.lock", "w") as lock:
         fcntl.flock(lock, fcntl.LOCK_EX)
-        if not (cache / "minio/bin/minio").exists():
-            if found := shutil.which("minio"):
+        if not (cache / program / "bin" / program).exists():
+            if found := shutil.which(program):
                 return Path(found)
             if not shutil.which("micromamba") or subprocess.call(
-                    ["micromamba", "create", "-q", "-y", "-p", cache / "minio", "--override-channels", "-c", "conda-forge", "minio-server"], stdout=2):
-                sys.exit("MinIO cannot be installed, and Debian has no package of it. Put the program minio on PATH, or install "
-                         "micromamba with access to conda-forge.")
-    return cache / "minio/bin/minio"
+                    ["micromamba", "create", "-q", "-y", "-p", cache / program, "--override-channels", "-c", "conda-forge", package], stdout=2):
+                sys.exit(f"{package} cannot be installed. Put the program {program} on PATH, or install micromamba with access to conda-forge.")
+    return cache / program / "bin" / program
 
 
-def authorization(method, target, headers, key=ACCESS_KEY, secret=SECRET_KEY, region=REGION):
+def authorization(method, target, headers, key=ACCESS_KEY, secret=SECRET_KEY, region=REGION, service="s3", payload_hash=None):
     """The SigV4 header for an encoded path and query, and for headers with lower-case names."""
     path, _, query = target.partition("?")
-    names, scope = ";".join(sorted(headers)), f"{headers['x-amz-date'][:8]}/{region}/s3/aws4_request"
+    names, scope = ";".join(sorted(headers)), f"{headers['x-amz-date'][:8]}/{region}/{service}/aws4_request"
     request = "\n".join([method, path, "&".join(sorted(query.split("&"))), *(f"{n}:{headers[n]}" for n in sorted(headers)),
-                         "", names, headers["x-amz-content-sha256"]])
+                         "", names, payload_hash or headers["x-amz-content-sha256"]])
     text = "\n".join(["AWS4-HMAC-SHA256", headers["x-amz-date"], scope, hashlib.sha256(request.encode()).hexdigest()])
     mac = b"AWS4" + secret.encode()
     for part in *scope.split("/"), text:
@@ -51,10 +50,15 @@ def authorization(method, target, headers, key=ACCESS_KEY, secret=SECRET_KEY, re
 
 
 class Minio:
+    program, package, checks_crc = "minio", "minio-server", True
+
     def __init__(self, folder, port=9000, host="127.0.0.1"):
         self.folder, self.port, self.host, self.process = Path(folder), port, host, None
         self.url = f"http://{host}:{port}"
         atexit.register(self.stop)
+
+    def command(self):
+        return [install(), "server", "--quiet", "--address", f"{self.host}:{self.port}", self.folder / "data"]
 
     def start(self):
         """Returns when the bucket is usable. The objects survive a stop."""
@@ -63,8 +67,7 @@ class Minio:
                "MINIO_SITE_REGION": REGION, "MINIO_DOMAIN": "localhost", "MINIO_BROWSER": "off", "MINIO_UPDATE": "off",
                "MINIO_CALLHOME_ENABLE": "off", "AWS_EC2_METADATA_DISABLED": "true"}
         with open(self.folder / "out", "a") as log:
-            self.process = subprocess.Popen([install(), "server", "--quiet", "--address", f"{self.host}:{self.port}", self.folder / "data"],
-                                            env=env, stdin=subprocess.DEVNULL, stdout=log, stderr=log)
+            self.process = subprocess.Popen(self.command(), env=env, stdin=subprocess.DEVNULL, stdout=log, stderr=log)
 
         def ready():
             try:
@@ -108,6 +111,12 @@ class Minio:
 
     def delete(self, key):
         assert self.request("DELETE", "/" + quote(key))[0] == 204
+
+    def unfinished(self):
+        """The key of each multipart upload that is neither completed nor aborted."""
+        status, body = self.request("GET", "?uploads=")
+        assert status == 200 or b"NoSuchUpload" in body, body
+        return [key.text for key in ElementTree.fromstring(body).findall("{*}Upload/{*}Key")]
 
     def keys(self, prefix=""):
         found = []

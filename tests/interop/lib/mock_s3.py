@@ -1,13 +1,19 @@
 """HTTP servers on loopback that respond as a test tells them: a plain one, and an S3 that checks signatures."""
+import base64
 import calendar
+import functools
+import itertools
 import re
 import threading
 import time
+import zlib
 from email.utils import formatdate
 from http.server import BaseHTTPRequestHandler, ThreadingHTTPServer
 from urllib.parse import parse_qs, unquote
+from xml.etree import ElementTree
 
 from minio import ACCESS_KEY, BUCKET, SECRET_KEY, authorization
+from raw import crc32c
 
 
 def error(status, code, message=""):
@@ -18,6 +24,15 @@ def page(keys, token=""):
     items = "".join(f"<Contents><Key>{k}</Key><LastModified>2026-01-01T00:00:00Z</LastModified><Size>1</Size></Contents>" for k in keys)
     return 200, (f"<ListBucketResult><IsTruncated>{str(bool(token)).lower()}</IsTruncated>{items}"
                  f"<NextContinuationToken>{token}</NextContinuationToken></ListBucketResult>")
+
+
+@functools.lru_cache(16)
+def checksum(data):
+    return base64.b64encode(crc32c(data).to_bytes(4, "big")).decode()
+
+
+def etag(data):
+    return f'"{zlib.crc32(data):08x}"'
 
 
 class Handler(BaseHTTPRequestHandler):
@@ -66,11 +81,14 @@ class Mock(ThreadingHTTPServer):
 
 
 class MockS3(Mock):
-    """The responses in `script` come first, then fault(request) unless that is None, then the right one."""
+    """The responses in `script` come first, then fault(request) unless that is None, then the right one.
+
+    It repeats checksums without checking them, unless `checks` is set. It stores damage(key, body)."""
 
     def __init__(self, tls=None):
         super().__init__(self.s3, tls)
         self.objects, self.script, self.fault, self.keys = {}, [], lambda _: None, {ACCESS_KEY: (SECRET_KEY, None)}
+        self.uploads, self.ids, self.checks, self.encrypts, self.damage = {}, itertools.count(), False, True, lambda key, body: body
 
     def s3(self, q):
         key, names = re.search(r"Credential=(.*?)/.*SignedHeaders=(.*?),", q.headers["authorization"]).groups()
@@ -86,11 +104,18 @@ class MockS3(Mock):
     def store(self, q):
         path, _, query = q.path.partition("?")
         key = unquote(path.removeprefix(f"/{BUCKET}/"))
+        query, claimed = {name: values[0] for name, values in parse_qs(query, True).items()}, q.headers["x-amz-checksum-crc32c"]
+        if "list-type" in query:
+            return page(k for k in sorted(self.objects) if k.startswith(query["prefix"]))
+        body = self.damage(key, q.body) if q.command == "PUT" else b""
+        if self.checks and claimed and claimed != checksum(body):
+            return error(400, "BadDigest")
+        echo = {name: q.headers[name] for name in ["x-amz-server-side-encryption"] if self.encrypts and q.headers[name]}
         if query:
-            return page(k for k in sorted(self.objects) if k.startswith(parse_qs(query, True)["prefix"][0]))
+            return self.multipart(q, key, query, body, echo)
         if q.command == "PUT":
-            self.objects[key] = q.body
-            return 200, "", {"ETag": "1"}
+            self.objects[key] = body
+            return 200, "", {"ETag": etag(body), **echo}
         if q.command == "DELETE":
             self.objects.pop(key, None)
             return 204, ""
@@ -99,4 +124,24 @@ class MockS3(Mock):
         first, last = map(int, re.findall(r"\d+", q.headers["range"]))
         if not (part := self.objects[key][first:last + 1]):
             return error(416, "InvalidRange")
-        return 206, part, {"Content-Range": f"bytes {first}-{first + len(part) - 1}/{len(self.objects[key])}"}
+        return 206, part, {"Content-Range": f"bytes {first}-{first + len(part) - 1}/{len(self.objects[key])}", "ETag": etag(self.objects[key])}
+
+    def multipart(self, q, key, query, body, echo):
+        if q.command == "GET":
+            found = [f"<Upload><Key>{k}</Key><UploadId>{i}</UploadId></Upload>" for k, i in list(self.uploads) if k.startswith(query["prefix"])]
+            return 200, f"<ListMultipartUploadsResult>{''.join(found)}</ListMultipartUploadsResult>"
+        if "uploads" in query:
+            self.uploads[key, (upload := f"id+/{next(self.ids)}")] = {}
+            return 200, f"<InitiateMultipartUploadResult><UploadId>{upload}</UploadId></InitiateMultipartUploadResult>", echo
+        if (upload := (key, query["uploadId"])) not in self.uploads:
+            return error(404, "NoSuchUpload")
+        if q.command == "PUT":
+            self.uploads[upload][query["partNumber"], etag(body)] = body, q.headers["x-amz-checksum-crc32c"] or ""
+            return 200, "", {"ETag": etag(body)}
+        sent = self.uploads.pop(upload)
+        if q.command == "DELETE":
+            return 204, ""
+        parts = [sent[p.findtext("{*}PartNumber"), p.findtext("{*}ETag")] for p in ElementTree.fromstring(q.body)]
+        self.objects[key] = b"".join(data for data, _ in parts)
+        composite = checksum(b"".join(base64.b64decode(claimed) for _, claimed in parts))
+        return 200, f"  <CompleteMultipartUploadResult><ChecksumCRC32C>{composite}-{len(parts)}</ChecksumCRC32C></CompleteMultipartUploadResult>"

@@ -78,7 +78,7 @@ static const struct cl_bug_row bug[CL_BUGS] = {
 	[CL_BUG_TIER_ABORTED] = { "an upload without the transaction index", "--tier", 8, 1,
 	    "which is aborted" },
 	[CL_BUG_TIER_HOLE] = { "lost remote metadata that passes for a deletion", "--tier", 3, 1, "must be kept" },
-	[CL_BUG_TIER_SHORT] = { "a store that drops a segment's last byte", "--tier", 2, 1,
+	[CL_BUG_TIER_SHORT] = { "a store that changes a segment's last byte, but not its version", "--tier", 2, 1,
 	    "does not serve offset" },
 	/* policy/po_admin.c */
 	[CL_BUG_POLICY_REASSIGN] = { "reassignments that bypass topic policies", "--policy", 4, 1,

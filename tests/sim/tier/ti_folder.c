@@ -20,7 +20,7 @@ newest_in_store(const struct ti_log *l)
 	for (const struct ti_segment *s = l->segments; s != NULL; s = s->next) {
 		bool whole = true;
 		for (int i = 0; i < ST_OBJECTS; i++)
-			whole &= s->object[i]->exists;
+			whole &= s->object[i]->exists && !s->object[i]->damaged;
 		if (whole && (newest == NULL || is_newer(s->last, newest)))
 			newest = s->last;
 	}

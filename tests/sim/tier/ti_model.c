@@ -147,7 +147,7 @@ ti_in_store(const struct ti_batch *b)
 		const struct ti_batch *held = s->last;
 		bool whole = s->start <= b->base && b->end <= held->end;
 		for (int i = 0; whole && i < ST_OBJECTS; i++)
-			whole = s->object[i]->exists;
+			whole = s->object[i]->exists && !s->object[i]->damaged;
 		while (whole && held->depth > b->depth)
 			held = held->parent;
 		if (whole && held == b)

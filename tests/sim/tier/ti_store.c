@@ -2,7 +2,6 @@
  *
  * The effect of a write and its response are separate events. The effect outlives a timeout, a cancellation and the
  * crash of its node. */
-#include "tests/sim/cluster/cl_bugs.h"
 #include "tests/sim/tier/tier.h"
 
 enum { LATENCY = 20 * MS, TICK = 500 * MS };
@@ -14,6 +13,7 @@ struct call {
 	enum rk_object_cause cause;
 	struct ti_object *object;
 	struct rk_str bytes; /* PUT; null for DELETE */
+	bool damaged;
 	uint32_t life;
 };
 
@@ -66,6 +66,8 @@ apply_write(void *arg, bool lost)
 		cl_tell(ti.cl, "store: node %d %s %s", c->node->id, put ? "puts" : "deletes", o->key);
 	ti.covered[put ? TI_LATE_PUT : TI_LATE_DELETE] += c->request == NULL || c->life != c->node->w.life;
 	o->bytes = c->bytes;
+	o->version++;
+	o->damaged = c->damaged;
 	o->exists = put;
 	o->deleted |= !put;
 	if (o->segment == NULL || put == existed)
@@ -78,8 +80,8 @@ apply_write(void *arg, bool lost)
 		ti.discarded_ms = ti_wall_ms();
 	if (!put)
 		ti_segment_deleted(o->segment);
-	else if (cl_bug_is(CL_BUG_TIER_SHORT) && o == o->segment->object[ST_OBJECT_LOG] && o->segment->start > 0)
-		o->bytes.len--;
+	else if (o == o->segment->object[ST_OBJECT_MANIFEST])
+		ti_spoil_unnoticed(o->segment);
 }
 
 /* A truncated body is either reported, or passed off as the end of the object. */
@@ -90,6 +92,7 @@ get(const struct call *c, struct rk_object_request *r)
 
 	if (!o->exists)
 		return RK_OBJECT_MISSING;
+	r->version = ti.cl->seed % 5 == 0 ? 0 : o->version; /* some stores send no ETag */
 	if (r->pos >= (uint64_t)o->bytes.len)
 		return RK_OBJECT_OK;
 	r->count = (uint32_t)rk_min(r->len, o->bytes.len - (int64_t)r->pos);
@@ -169,7 +172,17 @@ read_body(struct call *c, struct rk_object_request *r)
 		memcpy(body, r->data, r->len);
 	else if (r->fill != NULL ? !r->fill(r, 0, body, r->len) : rk_job_read(r->file, r->pos, body, r->len) != RK_OK)
 		return RK_OBJECT_LOCAL;
-	return rk_crc32c(0, body, r->len) == r->crc32c ? RK_OBJECT_OK : RK_OBJECT_CORRUPT;
+	c->damaged = rk_crc32c(0, body, r->len) != r->crc32c; /* the file has changed */
+	for (uint32_t pos = 0; r->part_crc32c != NULL && !c->damaged && pos < r->len; pos += r->part_bytes)
+		rk_assert(r->part_crc32c[pos / r->part_bytes]
+		    == rk_crc32c(0, body + pos, (size_t)rk_min(r->part_bytes, r->len - pos)));
+	if (!c->damaged && c->fault == TI_SPOILING && c->object->segment != NULL) {
+		ti_spoil(&c->bytes);
+		c->damaged = true;
+	}
+	ti.covered[TI_SPOILED] += c->damaged && ti.ignores_checksums;
+	r->confirmed = !ti.ignores_checksums && r->part_crc32c != NULL && r->len > r->part_bytes;
+	return c->damaged && !ti.ignores_checksums ? RK_OBJECT_CORRUPT : RK_OBJECT_OK;
 }
 
 static void
@@ -218,7 +231,7 @@ void
 ti_store_fail(enum ti_fault fault, uint32_t nodes, uint32_t percent, int64_t us)
 {
 	static const char *const name[TI_FAULTS] = { "is healthy", "is down", "is slow", "throttles", "truncates bodies",
-		"returns wrong bytes", "loses replies", "applies writes late" };
+		"returns wrong bytes", "loses replies", "applies writes late", "damages uploads" };
 
 	cl_tell(ti.cl, "the store %s: %u%% of the requests of nodes %#x, for %" PRId64 " ms", name[fault], percent, nodes,
 	    us / MS);
@@ -248,9 +261,10 @@ void
 ti_store_start(void)
 {
 	ti.store_faults = (uint32_t)ti_below(1 << TI_FAULTS);
+	ti.ignores_checksums = ti_percent(60);
 	for (uint32_t i = 0; i < ti.cl->nodes; i++) {
-		ti.endpoint[i] = (struct ti_endpoint){ .objects = { .start = start, .cancel = cancel, .name = "sim://bucket" },
-			.node = &ti.cl->node[i] };
+		ti.endpoint[i] = (struct ti_endpoint){ .objects = { .start = start, .cancel = cancel, .name = "sim://bucket",
+			.part_bytes = 700 }, .node = &ti.cl->node[i] };
 		if (ti.cl->node[i].broker)
 			ti.cl->node[i].w.env.objects = &ti.endpoint[i].objects;
 	}

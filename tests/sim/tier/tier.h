@@ -27,11 +27,13 @@ struct ti_plan {
 
 /* --- the store */
 enum ti_fault { TI_HEALTHY, TI_DOWN, TI_SLOW, TI_THROTTLING, TI_TRUNCATING, TI_GARBLING, TI_LOSING_REPLIES, TI_LATE,
-	TI_FAULTS };
+	TI_SPOILING, TI_FAULTS };
 struct ti_object {
 	const char *key;
 	struct rk_str bytes;
+	uint32_t version;
 	bool exists;
+	bool damaged;               /* it differs from what its uploader has sent */
 	bool deleted;               /* a DELETE has arrived, so the object exists only if a PUT came after it */
 	struct ti_segment *segment; /* or NULL */
 };
@@ -134,6 +136,7 @@ struct ti {
 	const char *settings[TI_SETTINGS + 1];
 	struct ti_table objects, batches;
 	struct ti_endpoint endpoint[CL_NODES];
+	bool ignores_checksums; /* the store does */
 	uint32_t store_faults; /* one bit for each kind that this seed has */
 	struct ti_topic topic[TI_TOPICS];
 	struct ti_log log[TI_TOPICS][TI_PARTS];
@@ -198,6 +201,10 @@ void ti_store_start(void); /* before the nodes start. It has faults whenever the
 void ti_store_fail(enum ti_fault, uint32_t nodes, uint32_t percent, int64_t us); /* nodes: one bit for each index */
 struct ti_object *ti_object(const char *key);
 bool ti_store_is_empty(void); /* of the modeled topics, except for PUTs that arrived after their DELETE */
+
+/* ti_spoil.c */
+void ti_spoil(struct rk_str *bytes);                   /* they have room for one more */
+void ti_spoil_unnoticed(const struct ti_segment *);   /* sometimes, when its upload ends */
 
 /* ti_model.c */
 enum ti_outcome { TI_OPEN, TI_COMMITTED, TI_ABORTED };

@@ -1,0 +1,111 @@
+/* proof.c - a replica deletes a local segment only after it has proved the remote copy intact. The metadata knows
+ * nothing of a damaged upload, of a lifecycle rule, or of a broker that is configured with another bucket.
+ *
+ * The leader replaces a damaged copy by copying its offsets again, and chains then leave it out. It stays in the store
+ * until it expires: the damage may have happened in transit, and another replica may rely on it. */
+#include "base/logging/rare.h"
+#include "src/tier/inside.h"
+
+enum { FAILURES_TO_REPLACE = 2, DOUBLINGS_MAX = 4 };
+
+void
+tier_check_cancel(struct tier_replica *r)
+{
+	if (r->checking != NULL)
+		tier_slot_release(r->tier, SLOT_CHECK);
+	st_remote_cancel(&r->checking);
+	r->checked_end = 0;
+	r->proof = (struct tier_proof){ 0 };
+}
+
+static const char *
+advice(const struct tier_replica *r, enum rk_object_cause cause)
+{
+	if (cause == RK_OBJECT_MISSING)
+		return "Check that all brokers use the same bucket and prefix, and that nothing else deletes objects.";
+	if (cause != RK_OBJECT_CORRUPT)
+		return "Retrying when remote storage is available.";
+	return r->at->leads ? "If the copy stays damaged and the local log has all its records, they are copied again."
+			    : "If the leader does not replace the copy, make this replica the leader.";
+}
+
+static void
+on_proved(void *arg, struct st_remote_result *result)
+{
+	struct tier_replica *r = arg;
+	struct tier_proof *p = &r->proof;
+
+	r->checking = NULL;
+	tier_slot_release(r->tier, SLOT_CHECK);
+	if (result->cause == RK_OBJECT_OK) {
+		r->checked_end = r->checking_end;
+		*p = (struct tier_proof){ 0 };
+		tier_schedule(r);
+		return;
+	}
+	if (result->cause == RK_OBJECT_CORRUPT) { /* a proof may download the whole segment */
+		int64_t interval_ms = rk_min(r->tier->conf->remote_log_manager_task_interval_ms, INT32_MAX);
+		p->retry_ms = rk_after(rk_now(r->tier->env), interval_ms << p->doublings);
+		p->doublings += p->doublings < DOUBLINGS_MAX;
+		p->failures++;
+	}
+	if (tier_running(r->tier) && core_start(r->at) < r->checking_end) {
+		RK_RARE("tier: a local segment stays because its copy cannot be read");
+		tier_report(r->tier, r, result->cause, "keeping a local segment, because its remote copy cannot be read (%s). %s",
+		    result->why, advice(r, result->cause));
+	}
+}
+
+bool
+tier_copy_is_proved(struct tier_replica *r, int64_t end)
+{
+	int64_t from = rk_max(r->checked_end, st_log_local_start(r->at->log));
+	struct tier_proof *p = &r->proof;
+
+	if (from >= end || r->checking != NULL)
+		return from >= end;
+	uint32_t i = tier_chain_find(&r->chain, from);
+	rk_assert(i < r->chain.count);
+	const struct tier_link *l = &r->chain.link[i];
+	if (!rk_uuid_eq(p->segment, l->segment->id))
+		*p = (struct tier_proof){ .segment = l->segment->id, .doublings = p->doublings };
+	if ((p->failures == 0 || rk_now(r->tier->env) >= p->retry_ms) && tier_slot_take(r, SLOT_CHECK)) {
+		r->checking_end = l->to;
+		r->checking = st_remote_prove(r->tier->remote, l->segment, on_proved, r);
+	}
+	return false;
+}
+
+int64_t
+tier_replaced_end(const struct st_history *h, const struct rk_list *first, const struct st_remote_segment *s,
+    const struct tier_chain_key *key, const struct st_epochs *epochs)
+{
+	int64_t end = rk_max(s->start, key->start);
+
+	for (const struct rk_list *m = first; m != &h->entries && end < s->end; m = m->next) {
+		const struct st_remote_segment *other = &rk_of(m, struct st_catalog_entry, link)->segment;
+		if (other->start > end)
+			break;
+		if (other->state == ST_COPY_FINISHED && other->event_ms > s->event_ms && other->end > end
+		    && st_remote_shared_end(other, epochs, key->end) == other->end)
+			end = other->end;
+	}
+	return end;
+}
+
+int64_t
+tier_next_to_copy(struct tier_replica *r)
+{
+	const struct tier_chain *c = &r->chain;
+	const struct st_catalog_entry *e =
+	    r->proof.failures < FAILURES_TO_REPLACE ? NULL : st_catalog_entry(&r->tier->catalog, r->proof.segment);
+
+	/* A copy that is not newer by its timestamp would replace nothing. */
+	if (e == NULL || e->segment.state != ST_COPY_FINISHED || e->segment.event_ms >= rk_wall(r->tier->env))
+		return c->copied_end;
+	const struct st_history *h = tier_history(r);
+	const struct st_epochs *epochs = st_log_epochs(r->at->log);
+	int64_t next = tier_replaced_end(h, h->entries.next, &e->segment, &c->key, epochs);
+	bool replaceable = next >= c->key.local_start && next < st_remote_shared_end(&e->segment, epochs, c->key.end);
+	return replaceable ? rk_min(next, c->copied_end) : c->copied_end;
+}

@@ -1,0 +1,134 @@
+"""tiering_proof.py CASE FOLDER: see the script `tiering-proof`. Ten records fill a segment."""
+import json
+import os
+import sys
+from pathlib import Path
+
+from minio import ACCESS_KEY, BUCKET, SECRET_KEY
+from mock_s3 import MockS3, page
+from node import Report
+from raw import batch
+from tiered_site import TIERED, Site, records
+from tiers import LOCAL, TIERED as COPIED, alter, list_offset
+from waiting import until
+
+case, folder = sys.argv[1], Path(sys.argv[2], sys.argv[1])
+report, store = Report(f"tiering-proof {case}"), folder / "store"
+
+
+def check(what, got, want):
+    report.check(what, got == want, "" if got == want else f"{got!r:.300} instead of {want!r:.300}")
+
+
+def flip(pos):
+    return lambda data: data[:pos] + bytes([data[pos] ^ 1]) + data[pos:][1:]
+
+
+def site_with(s3, *lines):
+    return Site(folder, store, lines=["rsm.config.storage.root=", *lines, *(f"rsm.config.storage.{line}" for line in (
+        f"s3.bucket.name={BUCKET}", f"s3.endpoint.url={s3.url}", f"aws.access.key.id={ACCESS_KEY}", f"aws.secret.access.key={SECRET_KEY}"))])
+
+
+def offset(site, topic, which):
+    with site.leader(topic) as c:
+        return list_offset(c, topic, which).offset
+
+
+def moves_to_store(site, topic):
+    return until(lambda: offset(site, topic, LOCAL) == 10, 20) and site.read(topic) == records(0, 15)
+
+
+def uploads():
+    s3 = MockS3()
+    site = site_with(s3)
+    s3.fault = lambda q: "list-type" in q.path and "unlisted" in q.path and page([])
+    site.add_topic("unlisted")
+    site.fill("unlisted", 0, 15)
+    until(lambda: offset(site, "unlisted", LOCAL) > 0 or "listing omits" in site[1].words(), 20)
+    check("a store whose listings omit objects is refused", (offset(site, "unlisted", LOCAL), "listing omits" in site[1].words()), (0, True))
+    s3.fault = lambda _: None
+    check("until it lists them", moves_to_store(site, "unlisted"), True)
+    for topic, suffix, change in (("bit", "log", flip(100)), ("short", "log", lambda data: data[:-1]), ("long", "log", lambda data: data + b"x"),
+                                  ("index", "indexes", flip(-3)), ("manifest", "manifest", lambda data: data.replace(b'Id":1', b'Id":3'))):
+        damaged = []
+
+        def damage(key, body):
+            if not (key.startswith(f"p/{topic}-") and key.endswith(suffix)):
+                return body
+            damaged.append(key)
+            return change(body)
+        s3.damage = damage
+        site.add_topic(topic)
+        site.fill(topic, 0, 15)
+        until(lambda: len(damaged) > 1 or offset(site, topic, LOCAL) > 0, 20)
+        check(f"{topic}: a damaged upload is no copy", [offset(site, topic, x) for x in (LOCAL, COPIED)], [0, -1])
+        s3.damage = lambda _, body: body
+        check(f"{topic}: an intact one follows", moves_to_store(site, topic), True)
+    check("the log has the cause", "the store accepted the object, but returns other bytes" in site[1].words(), True)
+    once, s3.damage = [flip(30)], lambda key, body: once.pop()(body) if key.endswith("/0.json") and once else body
+    known = set(s3.objects)
+    site.add_topic("described")
+    site.fill("described", 0, 15)
+    check("a damaged descriptor is written again", until(lambda: not once and any(
+        key.endswith(".json") and key not in known and b'"partitions"' in body and b'"described"' in body
+        for key, body in dict(s3.objects).items()), 5), True)
+
+
+def rewrite_manifest(path, writer):
+    """As that writer would have stored it."""
+    manifest = json.loads(path.read_text())
+    description = manifest["remoteLogSegmentMetadata"]
+    description["rookery"] = {name: description["rookery"][name] for name in ("contiguous", "crc32c")}
+    if writer == "kafka":
+        del description["rookery"]
+    if writer != "current":
+        path.write_text(json.dumps(manifest, separators=(",", ":")))
+
+
+def stored():
+    site = Site(folder, store)
+    damages = {"intact": None, "bit": ("log", flip(100)), "long": ("log", lambda data: data + b"x"), "offsets": ("indexes", flip(7)),
+               "epochs": ("indexes", flip(-4)), "manifest": ("rsm-manifest", lambda data: data.replace(b'"endOffset":9', b'"endOffset":8'))}
+    topics = {f"{writer}.{name}": (writer, damage) for writer in ("current", "earlier", "kafka") for name, damage in damages.items()}
+
+    def objects(topic, suffix):
+        return list(store.glob(f"p/{topic}-*/0/*.{suffix}"))
+    for topic in topics:
+        assert site.create(topic, 1, 1, **{**TIERED, "local.retention.bytes": -2, "index.interval.bytes": 200}) == 0 and site.in_sync([topic], 1)
+        site.fill(topic, 0, 15)
+    for topic, (writer, damage) in topics.items():
+        assert until(lambda: offset(site, topic, COPIED) == 9)
+        rewrite_manifest(objects(topic, "rsm-manifest")[0], writer)
+        if damage:
+            path = objects(topic, damage[0])[0]
+            path.write_bytes(damage[1](path.read_bytes()))
+        with site.leader(topic) as c:
+            assert alter(c, topic, "local.retention.bytes=1")[0] == 0
+    until(lambda: all(offset(site, topic, LOCAL) == 10 for topic in topics), 30)
+    site[1].kill()
+    assert site[1].start(60) and site.in_sync(list(topics), 1)
+    for topic, (_, damage) in topics.items():
+        check(f"{topic}: it is {'copied again' if damage else 'accepted'} before the local deletion, and read after a crash",
+              len(objects(topic, "log")) == 1 + bool(damage) and moves_to_store(site, topic), True)
+
+
+def crash():
+    s3, value = MockS3(), os.urandom(100_000)
+    site, one = site_with(s3, f"rsm.config.storage.s3.multipart.upload.part.size={5 << 20}"), batch([value])
+    s3.checks, s3.fault = True, lambda q: "partNumber=2" in q.path and "hang"
+    assert site.create("t", 1, 1, **{**TIERED, "internal.segment.bytes": 60 * len(one)}) == 0 and site.in_sync(["t"], 1)
+    with site.leader("t") as c:
+        assert all(c.produce("t", one)[0] == 0 for _ in range(62))
+    until(lambda: any("partNumber=2" in path for path, *_ in s3.seen), 20)
+    site[1].kill()
+    check("a crash leaves an unfinished upload", len(s3.uploads), 1)
+    s3.fault = lambda _: None
+    assert site[1].start(60) and site.in_sync(["t"], 1)
+    check("the segment is copied, and that upload is removed", until(lambda: offset(site, "t", LOCAL) == 60 and not s3.uploads, 30), True)
+    check("a checksum that the store has confirmed saves the download",
+          {h["range"] for path, h, _ in s3.seen if path.endswith(".log") and h["range"]}, {f"bytes={60 * len(one) - 1}-{60 * len(one)}"})
+    with site.leader("t") as c:
+        check("the object has the records", until(lambda: c.fetch("t", 55)[2], 20).count(value) > 0, True)
+
+
+{f.__name__: f for f in (uploads, stored, crash)}[case]()
