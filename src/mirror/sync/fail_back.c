@@ -178,7 +178,7 @@ decide(struct sync_round *r, struct sync_topic *t, const struct conf_topic *loca
 		RK_RARE("mirror: a compacted topic is refused a fail-back");
 		mirror_sync_refuse(r, t, mirror_sync_print(r, "%s would drop %" PRId64 " records of this compacted topic, and "
 		    "compaction may have removed the earlier values of their keys. Read the records if you need them, delete the "
-		    "topic here, and repeat the command to copy it in full.", action, t->records));
+		    "topic here, and use --start with its name to copy it in full.", action, t->records));
 		return;
 	}
 	if (keeps) {

@@ -150,6 +150,13 @@ mi_check_final(const struct mi_write *w)
 
 /* --- a false alarm */
 
+static bool
+plans_undo(struct mi_site *s)
+{
+	mi_monitor(s); /* finds the coordinator, which the script does only for a running mirror */
+	return mi_match_partitions(s->peer) && mi_sync(s, KP_SYNC_PLAN, KP_VERDICT_FAIL_BACK);
+}
+
 void
 mi_undo_stop(struct mi_site *s)
 {
@@ -159,7 +166,7 @@ mi_undo_stop(struct mi_site *s)
 			l->goal += l->path[i]->origin == l ? l->path[i]->end - l->path[i]->base : 0;
 	}
 	s->undoes_stop = s->accepts_loss = true;
-	mi_await(mi_match_partitions(s->peer) && mi_sync(s, KP_SYNC_PLAN, KP_VERDICT_FAIL_BACK));
+	mi_await(plans_undo(s));
 	s->mirrors = s->undid_stop = true;
 	s->era++;
 	mi_each_log(l, s) {
