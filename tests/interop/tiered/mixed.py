@@ -112,6 +112,20 @@ def exchange(name, writer, reader):
     return topic
 
 
+def follow(name):
+    """Before each local deletion, rookery compares Kafka's objects with each other, which must raise no false alarm."""
+    topic = History(cluster[1], f"{name}-followed", index_interval_bytes=2000)
+    assign(topic.name, cluster[1], cluster[2])
+    topic.fill(13).append(ms=900)
+    topic.begin_transaction()
+    topic.fill(25).abort()
+    topic.fill(45).await_tiering()
+    folder = Path(cluster[2].data, f"{topic.name}-0")
+    report.check(f"{topic.name}: a rookery follower proves Kafka's copies, and deletes its segments",
+                 until(lambda: min(int(path.stem) for path in folder.glob("*.log")) > 30, 60) and "keeping a local" not in cluster[2].words())
+    assign(topic.name, cluster[1])
+
+
 def become(kind, topics):
     """Node 1 has the only replicas, so nothing can repair a loss."""
     node = cluster[1]
@@ -141,6 +155,7 @@ assert cluster[1].client.wait_leader("__transaction_state", 4, 60)
 for name, following in zip(names, names[1:] + names[-1:]):
     start(cluster[2])
     assert cluster.whole()
+    follow(name)
     topics += [exchange(name, cluster[1], cluster[2]), exchange(name, cluster[2], cluster[1])]
     assign(METADATA, cluster[1])
     assert cluster[2].term() == 0
