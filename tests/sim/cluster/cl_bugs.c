@@ -80,6 +80,8 @@ static const struct cl_bug_row bug[CL_BUGS] = {
 	[CL_BUG_TIER_HOLE] = { "lost remote metadata that passes for a deletion", "--tier", 3, 1, "must be kept" },
 	[CL_BUG_TIER_SHORT] = { "a store that changes a segment's last byte, but not its version", "--tier", 2, 1,
 	    "does not serve offset" },
+	/* tier/ti_claims.c */
+	[CL_BUG_TIER_ABSENT] = { "a missing topic that counts as deleted", "--tier", 58, 1, "but a replica relies on it" },
 	/* policy/po_admin.c */
 	[CL_BUG_POLICY_REASSIGN] = { "reassignments that bypass topic policies", "--policy", 4, 1,
 	    "breaks a committed policy: the range of replicas" },

@@ -1,6 +1,7 @@
 /* ti_claims.c - what rookery tiered-storage --take-ownership writes. See ti_owner.h. */
 #include "src/node/inside.h"
 #include "src/tier/owner.h"
+#include "tests/sim/cluster/cl_bugs.h"
 #include "tests/sim/tier/ti_owner.h"
 
 static struct {
@@ -38,16 +39,17 @@ ti_owns(const struct cl *cl)
 	return true;
 }
 
+/* Only if the node leads the record's partition of __remote_log_metadata. */
 static void
-append_claim(struct cl_node *n, struct tier *t)
+append(struct cl_node *n, struct tier *t, struct st_remote_partition about, struct rk_uuid id,
+    struct st_remote_stamp stamp)
 {
-	const struct st_remote_record r = { { .partition = st_catalog_claims_partition(&t->catalog), .id = taking.claim.token,
-		.state = ST_DELETE_FINISHED }, { .untiered = true, .mark = ST_MARK_CLAIM, .generation = taking.claim.generation } };
+	const struct st_remote_record r = { { .partition = about, .id = id, .state = ST_DELETE_FINISHED }, stamp };
 	int32_t shard = t->catalog.shards == 0 ? 0 : (int32_t)st_remote_shard(&r.segment.partition, t->catalog.shards);
 	struct core_partition *p = core_partition(core_topic_of(t->core, t->catalog.topic_id), shard);
 	struct kp_build b;
 
-	if (p == NULL || !p->leads || n->w.asleep_us > ti.cl->sim->now_us)
+	if (p == NULL || !p->leads)
 		return;
 	kp_build_start(&b, &ti.arena, 0, 0, rk_wall(t->env));
 	st_remote_record_add(&b, &r);
@@ -55,6 +57,16 @@ append_claim(struct cl_node *n, struct tier *t)
 	cl_running = n;
 	core_append(p, &(struct core_append){ .at = (uint8_t *)(uintptr_t)batch.at, .len = batch.len, .acks = -1,
 		.arena = &ti.arena, .wall_ms = rk_wall(t->env) });
+}
+
+static void
+append_records(struct cl_node *n, struct tier *t)
+{
+	ti_each_log(l)
+		append(n, t, (struct st_remote_partition){ rk_str_of(l->part->topic->name), l->part->topic->id, l->part->index },
+		    (struct rk_uuid){ { 0 } }, (struct st_remote_stamp){ .mark = ST_MARK_REWOUND });
+	append(n, t, st_catalog_claims_partition(&t->catalog), taking.claim.token,
+	    (struct st_remote_stamp){ .untiered = true, .mark = ST_MARK_CLAIM, .generation = taking.claim.generation });
 	sim_world_round(&n->w);
 }
 
@@ -78,8 +90,8 @@ take_ownership(void *arg, bool lost)
 		recorded = false;
 	}
 	for (struct cl_node *n = cl->node; refused && !recorded && n < cl->node + cl->nodes; n++)
-		if (tier_of(n) != NULL)
-			append_claim(n, tier_of(n));
+		if (tier_of(n) != NULL && n->w.asleep_us <= ti.cl->sim->now_us)
+			append_records(n, tier_of(n));
 	if (!refused || !recorded)
 		return;
 	st_claim_name(cl->cluster_id, &taking.claim, name);
@@ -100,4 +112,13 @@ void
 ti_stop_taking_ownership(void)
 {
 	memset(&taking, 0, sizeof taking);
+}
+
+/* A planted bug: a topic that the metadata lacks counts as deleted. */
+__typeof__(tier_find_removal) __real_tier_find_removal, __wrap_tier_find_removal;
+
+enum tier_removal
+__wrap_tier_find_removal(struct tier *t, struct rk_uuid topic, int64_t offset)
+{
+	return cl_bug_is(CL_BUG_TIER_ABSENT) ? TIER_REMOVED : __real_tier_find_removal(t, topic, offset);
 }

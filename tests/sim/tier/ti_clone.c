@@ -338,7 +338,7 @@ ti_roll_back(void)
 	c->may_write = !c->stale_epoch;
 	if (c->may_write)
 		ti_take_ownership(&c->cl);
-	if (ti_await(successor_owns) && ti_run_for(c->may_write ? 20 * SECOND : 4 * SECOND))
+	if (ti_await(successor_owns) && ti_run_for(c->may_write ? 25 * SECOND : 4 * SECOND))
 		check_store();
 	ti.covered[TI_ROLLED_BACK]++;
 	ti.covered[TI_SUCCEEDED] += !c->stale_epoch;
