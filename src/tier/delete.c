@@ -356,8 +356,8 @@ record_topic_deletion(struct tier *t, const struct st_history *h)
 	    (struct st_remote_stamp){ .untiered = true, .mark = ST_MARK_DELETED }, finish, d);
 }
 
-/* The topic is missing, and the catalog has no record of its deletion. This broker may lag, a restore may be running, or
- * the cluster metadata may have been rolled back. */
+/* The topic is missing, and the catalog has no record of its deletion. This broker may lag, a restore may be running,
+ * or the cluster metadata may have been rolled back. */
 static void
 sweep_missing(struct tier *t, struct st_history *h)
 {

@@ -88,7 +88,8 @@ cmd_tier_owns(struct cmd_tier *s, bool *owns)
 	for (uint32_t i = 0; i < s->tiering.broker_count; i++)
 		confirmed |= s->tiering.brokers[i].ownership == 1;
 	*owns = strcmp(s->owner, s->cluster_id) == 0
-	    && (s->ownership.firm.generation == 0 || (confirmed && st_catalog_has_claim(&s->catalog, s->ownership.firm.token)));
+	    && (s->ownership.firm.generation == 0
+		|| (confirmed && st_catalog_has_claim(&s->catalog, s->ownership.firm.token)));
 	return true;
 }
 
