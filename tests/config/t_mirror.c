@@ -65,6 +65,17 @@ START_TEST(defaults_are_filled_in)
 }
 END_TEST
 
+START_TEST(a_start_position_is_a_word_or_a_time)
+{
+	ck_assert(parse("fetch.min.bytes=1") && m.start_timestamp == CONF_MIRROR_EARLIEST);
+	ck_assert(parse("start.position=latest") && m.start_timestamp == CONF_MIRROR_LATEST);
+	ck_assert(parse("start.position=2000-02-29T23:59:59Z") && m.start_timestamp == 951868799000);
+	ck_assert(parse("start.position=2101-03-01T00:00:00Z") && m.start_timestamp == 4139078400000);
+	ck_assert(!parse("start.position=2100-02-29T00:00:00Z") && !parse("start.position=2026-13-01T00:00:00Z"));
+	ck_assert(!parse("start.position=-1") && !parse("start.position="));
+}
+END_TEST
+
 START_TEST(refusals_name_the_cause_and_no_secret)
 {
 	static const char *const cases[][2] = {
@@ -166,7 +177,8 @@ END_TEST
 int
 main(void)
 {
-	const TTest *const all[] = { defaults_are_filled_in, refusals_name_the_cause_and_no_secret,
+	const TTest *const all[] = { defaults_are_filled_in, a_start_position_is_a_word_or_a_time,
+		refusals_name_the_cause_and_no_secret,
 		only_connection_keys_change_the_hash, lists_are_split, files_urls_and_placeholders_are_privileged,
 		placeholders_are_resolved_and_concealed, a_brokers_configuration_ignores_stored_mirrors };
 

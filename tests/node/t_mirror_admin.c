@@ -56,7 +56,7 @@ mirror_topics(int32_t count)
 	struct kp_update_mirror_topics_req_topics *topics = rk_arena_get(cluster_arena(), (size_t)count, sizeof *topics);
 	struct node *n = cluster_node(follower());
 	struct kp_update_mirror_topics_req q = { follower(), n->shared.broker_epoch, rk_lit("dr"), rk_lit("there"),
-		{ topics, count } };
+		.topics = { topics, count } };
 	struct node_ask ask;
 
 	act(follower(), KP_MIRROR_CREATE);

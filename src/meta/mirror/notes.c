@@ -52,7 +52,7 @@ value_of(struct rk_uuid source_id)
 enum meta_mirror_deleted
 meta_mirror_deleted(const struct meta_view *v, struct rk_str mirror, struct rk_str topic, struct rk_uuid source_id)
 {
-	struct note n;
+	struct note n = { 0 };
 	double value = read_note(v, note_of(&n, mirror, "deleted:", topic));
 
 	if (value == 0)
@@ -65,7 +65,7 @@ void
 meta_mirror_plan_topic_deleted(struct meta_plan *p, struct rk_str topic, struct rk_uuid id)
 {
 	struct meta_mirror_topic t;
-	struct note n;
+	struct note n = { 0 };
 
 	if (meta_mirror_topic(&p->view, id, &t) && t.state == META_MIRROR_STOPPED)
 		plan_note(p, note_of(&n, rk_str_of(t.mirror), "deleted:", topic), value_of(t.source_id));
@@ -74,7 +74,7 @@ meta_mirror_plan_topic_deleted(struct meta_plan *p, struct rk_str topic, struct 
 void
 meta_mirror_plan_undelete(struct meta_plan *p, struct rk_str mirror, struct rk_str topic)
 {
-	struct note n;
+	struct note n = { 0 };
 
 	if (topic.len <= META_TOPIC_NAME_MAX)
 		plan_note(p, note_of(&n, mirror, "deleted:", topic), 0);
@@ -85,7 +85,7 @@ meta_mirror_plan_undelete(struct meta_plan *p, struct rk_str mirror, struct rk_s
 bool
 meta_mirror_source_is_rookery(const struct meta_view *v, struct rk_str mirror)
 {
-	struct note n;
+	struct note n = { 0 };
 
 	return read_note(v, note_of(&n, mirror, "rookery", rk_lit(""))) != 0;
 }
@@ -93,7 +93,7 @@ meta_mirror_source_is_rookery(const struct meta_view *v, struct rk_str mirror)
 void
 meta_mirror_plan_source_is_rookery(struct meta_plan *p, struct rk_str mirror)
 {
-	struct note n;
+	struct note n = { 0 };
 
 	plan_note(p, note_of(&n, mirror, "rookery", rk_lit("")), 1);
 }
@@ -110,7 +110,7 @@ meta_mirror_plan_drop_notes(struct meta_plan *p, struct rk_str mirror)
 	} *first = NULL;
 	struct kp_client_quota_record r;
 	struct st_cursor c;
-	struct note n;
+	struct note n = { 0 };
 	struct rk_str prefix = note_of(&n, mirror, "", rk_lit(""))->entity.at->entity_name;
 
 	for (bool more = st_cursor_begin(&c, p->view.txn, META_QUOTA, rows, rows); more; more = st_cursor_next(&c)) {
