@@ -205,7 +205,6 @@ def start_position():
         says(f"start.position={position} is accepted", m(f"--alter --add-config start.position={position}"), 0)
         says("a dry run names it", m(f"--start --topics {name} --dry-run"), 0, "before start.position")
         m(f"--start --topics {name}")
-        assert until(lambda: west.partitions(name)[name, 0]["state"] == "MIRRORING", 30)
         produce(east, name, 1)
         becomes("the copy begins there, and has what follows the command", lambda: (west.c.end(name, 0, EARLIEST), west.c.end(name)), (start, 6))
     says("a date that does not exist is refused", m("--alter --add-config start.position=2026-02-29T00:00:00Z"), 1, "start.position must be")

@@ -185,7 +185,8 @@ await_leaders(struct cmd_mirror_session *s, const struct kp_sync_mirror_res *res
 	return cmd_mirror_name_partitions(s, all.at, &started, "FAILED");
 }
 
-/* By name: each topic with the hash of its consequences, and also with -1 if it fails back. */
+/* By name: each topic with the hash of its consequences, and also with -1 if the command must see it
+ * compared with the source: it fails back, or it is new with a notice, as for a start.position. */
 static struct rk_set
 remember_plan(struct cmd_mirror_session *s, const struct kp_sync_mirror_res *plan)
 {
@@ -194,7 +195,7 @@ remember_plan(struct cmd_mirror_session *s, const struct kp_sync_mirror_res *pla
 	for (const topic *t = plan->topics.at; t < plan->topics.at + plan->topics.len; t++) {
 		struct rk_str name = rk_arena_str(&s->arena, t->name);
 		rk_set_add(&announced, name, (int64_t)consequences_hash(t));
-		if (t->verdict == KP_VERDICT_FAIL_BACK)
+		if (t->verdict == KP_VERDICT_FAIL_BACK || (t->verdict == KP_VERDICT_NEW && t->message.len > 0))
 			rk_set_add(&announced, name, -1);
 	}
 	return announced;
