@@ -82,6 +82,8 @@ static const struct cl_bug_row bug[CL_BUGS] = {
 	    "does not serve offset" },
 	/* tier/ti_claims.c */
 	[CL_BUG_TIER_ABSENT] = { "a missing topic that counts as deleted", "--tier", 58, 1, "but a replica relies on it" },
+	/* tier/ti_folder.c */
+	[CL_BUG_TIER_RESTART] = { "a lost log that restarts at offset 0", "--tier", 6, 1, "has abandoned its remote history" },
 	/* policy/po_admin.c */
 	[CL_BUG_POLICY_REASSIGN] = { "reassignments that bypass topic policies", "--policy", 4, 1,
 	    "breaks a committed policy: the range of replicas" },

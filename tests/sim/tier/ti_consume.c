@@ -54,8 +54,11 @@ check_visibility(const struct ti_reader *r, const struct ti_batch *b, bool visib
 static bool
 check_batch(struct ti_reader *r, const uint8_t *bytes, int64_t left, struct cl_shown *shown)
 {
-	const struct ti_batch *b = ti_find(r->log, kp_batch_epoch(bytes), r->position);
+	const struct ti_batch *b = ti_committed_at(r->log, r->position);
 
+	if (b != NULL && b->discarded && kp_batch_base(bytes) == b->end)
+		r->position = b->end;
+	b = ti_find(r->log, kp_batch_epoch(bytes), r->position);
 	if (b == NULL || !b->committed || (is_exact(r) && !ti_on_path(b))) {
 		ti_fail(r->log, "node %d serves a batch (offset %" PRId64 ", epoch %d) that is not in the committed log at %" PRId64,
 		    r->node, kp_batch_base(bytes), kp_batch_epoch(bytes), r->position);

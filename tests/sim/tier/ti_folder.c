@@ -2,7 +2,11 @@
  *
  * The model takes the next election for an unclean one. It computes by itself where the log must continue: after the
  * complete upload with the highest epoch, and then the highest end. */
+#include "src/tier/inside.h"
+#include "tests/sim/cluster/cl_bugs.h"
 #include "tests/sim/tier/tier.h"
+
+__typeof__(tier_resume_on_role) __real_tier_resume_on_role, __wrap_tier_resume_on_role;
 
 static bool
 is_newer(const struct ti_batch *a, const struct ti_batch *b)
@@ -72,4 +76,12 @@ ti_check_survivor(const struct ti_log *l)
 	if (!ti_on_path(b))
 		ti_fail(l, "the log has abandoned its remote history, which ends at offset %" PRId64, b->end);
 	ti.covered[TI_RESUMED]++;
+}
+
+/* A planted bug: a leader without a log serves at once. */
+void
+__wrap_tier_resume_on_role(struct tier_replica *r)
+{
+	__real_tier_resume_on_role(r);
+	r->at->restoring &= !cl_bug_is(CL_BUG_TIER_RESTART);
 }

@@ -15,6 +15,20 @@ is_marker(const struct ti_batch *b)
 	return (kp_batch_attr(b->bytes) & KP_ATTR_CONTROL) != 0;
 }
 
+/* A leader that continues from the store aborts the transactions whose markers were lost, whatever those said. */
+static bool
+needs_marker(const struct ti_batch *b, const struct ti_batch *marker)
+{
+	const struct ti_batch *a = marker;
+
+	if (b->marker == NULL)
+		return true;
+	while (a != NULL && a->depth > b->marker->depth)
+		a = a->parent;
+	return a != b->marker && kp_batch_epoch(b->marker->bytes) < b->log->unclean_epoch
+	    && kp_batch_epoch(marker->bytes) >= b->log->unclean_epoch;
+}
+
 void
 ti_append(struct ti_log *l, struct ti_batch *parent, const uint8_t *bytes)
 {
@@ -29,7 +43,7 @@ ti_append(struct ti_log *l, struct ti_batch *parent, const uint8_t *bytes)
 	b->earlier = l->newest;
 	l->newest = b;
 	for (struct ti_batch *a = parent; a != NULL && is_marker(b); a = a->parent)
-		if (a->marker == NULL && kp_batch_producer(a->bytes) == kp_batch_producer(bytes))
+		if (needs_marker(a, b) && kp_batch_producer(a->bytes) == kp_batch_producer(bytes))
 			a->marker = b;
 	l->written_epoch = (int32_t)rk_max(l->written_epoch, kp_batch_epoch(bytes));
 	if (parent == NULL && b->base > 0)

@@ -97,7 +97,7 @@ ti_off_disk(const struct cl_node *n, const struct cl_part *p, int64_t offset)
 	const struct ti_batch *b = ti_committed_at(l, offset);
 	return (l->unclean_leaders >> n->id & 1) || (l->unconfirmed && n->id != l->leader)
 	    || inherited_unsynced(l, replica, offset)
-	    || (b != NULL && (ti_expendable(b) || ((b->evicted_by >> n->id & 1) && ti_in_store(b))))
+	    || (b != NULL && (ti_expendable(b) || b->discarded || ((b->evicted_by >> n->id & 1) && ti_in_store(b))))
 	    || (offset >= divergence(l, replica) && offset < st_log_local_start(replica->log));
 }
 
@@ -196,8 +196,10 @@ ti_observe(struct cl_node *n)
 		observe_elections(n);
 	if (!n->broker || ti.dropping)
 		return;
-	if (d->node == n)
-		ti_find(&ti.log[d->part->topic - ti.cl->topic][d->part->index], -1, d->base)->damaged = true;
+	if (d->node == n) {
+		const struct ti_log *l = &ti.log[d->part->topic - ti.cl->topic][d->part->index];
+		l->path[ti_committed_at(l, d->base)->depth]->damaged = true;
+	}
 	for (uint32_t t = 0; t < ti.cl->plan.topics; t++) {
 		struct core_topic *topic = core_topic_of(n->node->core, ti.cl->topic[t].id);
 		if (topic == NULL)

@@ -87,12 +87,12 @@ converged(void)
 {
 	struct cl *cl = ti.cl;
 
-	if (!ti_producers_idle() || !cl_damage_repaired(cl, ti.why) || !cl_settled(cl, ti.why))
+	if (!ti_producers_idle() || !cl_settled(cl, ti.why))
 		return false;
 	ti_each_log(l)
 		if (!is_offloaded(l))
 			return false;
-	return cl_share_done(cl, cl->healed_us, ti.why);
+	return cl_damage_repaired(cl, ti.why) && cl_share_done(cl, cl->healed_us, ti.why);
 }
 
 static bool
@@ -228,9 +228,39 @@ lose_state(struct cl *cl)
 	return cl->failure[0] == 0;
 }
 
+/* A pause outlasts the other faults. */
+static bool
+nodes_awake(void)
+{
+	for (const struct cl_node *n = ti.cl->node; n < ti.cl->node + ti.cl->nodes; n++)
+		if (n->w.asleep_us + SECOND > ti.cl->sim->now_us)
+			return ti_waiting("node %d is paused", n->id);
+	return true;
+}
+
+/* The leader meets the damage under faults, but its disk is not lost. */
+static bool
+damage_only_replica(struct cl *cl)
+{
+	run_for(2 * SECOND); /* until no producer has a turn pending */
+	ti_producers_resume();
+	if (!await(ti_damage_only_replica))
+		return false;
+	cl->plan.fault[CL_LOSE] = 0;
+	cl_chaos_start(cl);
+	for (int64_t n = ti_below(12); n > 0 && run_for(ti_below(SECOND)); n--)
+		ti_enable(0, true);
+	cl_heal(cl);
+	cl->producing = false;
+	return await(converged);
+}
+
+/* The command fails if the leader changes meanwhile, so this runs without faults. */
 static bool
 restore_abandoned(struct ti_log *l)
 {
+	if (!nodes_awake() && !(await(nodes_awake) && await(converged)))
+		return false;
 	if (ti_restore_abandoned(l) && await(ti_restore_done) && await(converged))
 		ti_check_survivor(l);
 	return ti.cl->failure[0] == 0;
@@ -269,7 +299,7 @@ ti_play(struct cl *cl)
 		return;
 	if ((ti.plan.loses_metadata || ti.plan.loses_folders) && !lose_state(cl))
 		return;
-	if (!restore_abandoned(ti.log[0]))
+	if (!restore_abandoned(ti.log[0]) || (ti.plan.damages_only_replica && !damage_only_replica(cl)))
 		return;
 	cl_verify_topics(cl);
 	verify_share_group(cl);

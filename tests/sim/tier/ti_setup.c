@@ -40,6 +40,8 @@ plan_cluster(struct cl *cl)
 	plan_scenario(&ti.plan, workers > 0 || p->fault[CL_DAMAGE] > 0);
 	p->topics = 1 + ti_percent(15);
 	p->parts = 1 + ti_percent(30);
+	ti.plan.damages_only_replica = workers == 0 && p->fault[CL_DAMAGE] == 0 && p->topics * p->parts == 1 && !p->caching
+	    && !ti.plan.transactions && ti_percent(40);
 	p->txn_level = 2;
 	p->compacts = false;
 	p->admin /= 2;

@@ -19,9 +19,9 @@ enum ti_cover {
 
 struct ti_plan {
 	bool transactions, unclean, switches, deletes, drops_topics, loses_metadata;
-	bool loses_folders;
 	bool clones, rolls_back;               /* ti_clone.c */
 	int64_t delete_delay_ms;               /* the least that the brokers may have */
+	bool loses_folders, damages_only_replica;
 	int64_t retention_ms, retention_bytes; /* -1: unlimited */
 };
 
@@ -60,11 +60,12 @@ struct ti_batch {
 	struct ti_log *log;
 	int64_t appended_us;
 	const struct ti_batch *earlier; /* the previous one that any leader appended to the partition */
-	const struct ti_batch *marker; /* the first that any leader has appended for its transaction */
+	const struct ti_batch *marker; /* the first that was appended for its transaction, or after that was lost */
 	bool committed;         /* by any leader */
 	bool orphaned;          /* it has been committed without being in the committed log */
 	bool oversize;          /* retention.bytes have followed it */
 	bool damaged;           /* on some disk */
+	bool discarded;         /* by its only replica, because of that */
 	uint32_t evicted_by;    /* one bit for each node ID that has left it to the store */
 	int64_t evicted_offset; /* the lowest metadata offset at which a node did so */
 };
@@ -262,6 +263,9 @@ void ti_check_survivor(const struct ti_log *);
 bool ti_restore_abandoned(struct ti_log *); /* without faults. False: its leader reports no such history */
 bool ti_restore_done(void);
 void ti_restore_observe(struct ti_log *, const struct core_partition *leader);
+
+/* ti_damage.c */
+bool ti_damage_only_replica(void); /* of the first partition; one step towards it, while the producers run */
 
 /* ti_mirror.c */
 void ti_mirror_start(struct cl *); /* between cl_build and cl_boot */
