@@ -69,7 +69,7 @@ refusal(struct tier_replica *r, const struct st_catalog_entry *e)
 	if (core_end(p) != r->resume.request.log_end || st_epochs_last(epochs) >= p->leader_epoch)
 		return "records were appended meanwhile; stop the producers";
 	if (e == NULL || e->segment.partition.index != p->index || !rk_uuid_eq(e->segment.partition.topic_id, p->topic->id)
-	    || abandoned_from(p, epochs, &e->segment) == e->segment.end)
+	    || abandoned_from(p, epochs, &e->segment) == e->segment.end || r->resume.request.log_start >= e->segment.end)
 		return "the requested segment is not abandoned";
 	return NULL;
 }
@@ -91,7 +91,7 @@ tier_restore_requested(struct tier_replica *r)
 		if (why != NULL) {
 			tier_report(r->tier, r, RK_OBJECT_OK, "the request to restore this partition is refused: %s.", why);
 		} else {
-			tier_rebuild_leader(r, &e->segment, core_start(p));
+			tier_rebuild_leader(r, &e->segment, rk_max(q->log_start, core_start(p)));
 			if (r->rebuild == NULL) /* it waits for a slot */
 				return;
 			p->restoring = true;

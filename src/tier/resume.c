@@ -171,17 +171,13 @@ continue_after(struct tier_replica *r, const struct st_remote_segment *s, int64_
 		serve(r);
 }
 
-/* The catalog may have been lost together with the log, so the store is searched too. A partition without a trace
- * of a history or of a loss does not wait for the store. */
+/* The catalog may have been lost together with the log, and a restart forgets every sign of that. Only the store can
+ * show that a partition has no history. */
 static void
 resume_lost(struct tier_replica *r, const struct st_history *h)
 {
 	const struct tier_descriptor *d;
 
-	if (h->end == 0 && h->restore_start == 0 && !suspects_loss(r->tier)) {
-		serve(r);
-		return;
-	}
 	if (!tier_recover_everything(r) || (d = read_descriptor(r)) == NULL)
 		return;
 	const struct st_remote_segment *s = newest(h, r->at->leader_epoch - 1);

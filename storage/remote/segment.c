@@ -190,10 +190,10 @@ st_remote_record_read(struct kp_record *record, struct rk_arena *a, struct st_re
 	return r->stamp.restore_start < INT64_MAX / 2 && r->stamp.generation >= 0 ? RK_OK : RK_CORRUPT_MESSAGE;
 }
 
-/* --- A restore request: REQUEST_TAG, the segment's ID, the leader epoch (4 bytes) and the log end (8 bytes) */
+/* --- A restore request: REQUEST_TAG, the segment's ID, the leader epoch (4 bytes), the log end and start (8 each) */
 #define REQUEST_TAG "restore1"
 enum { REQUEST_ID = sizeof REQUEST_TAG - 1, REQUEST_EPOCH = REQUEST_ID + 16, REQUEST_END = REQUEST_EPOCH + 4,
-	REQUEST_BYTES = REQUEST_END + 8 };
+	REQUEST_START = REQUEST_END + 8, REQUEST_BYTES = REQUEST_START + 8 };
 
 void
 st_restore_request_add(struct kp_build *b, const struct st_remote_partition *p, const struct st_restore_request *q)
@@ -203,6 +203,7 @@ st_restore_request_add(struct kp_build *b, const struct st_remote_partition *p, 
 	memcpy(bytes + REQUEST_ID, q->segment.id, sizeof q->segment.id);
 	rk_put32(bytes + REQUEST_EPOCH, (uint32_t)q->leader_epoch);
 	rk_put64(bytes + REQUEST_END, (uint64_t)q->log_end);
+	rk_put64(bytes + REQUEST_START, (uint64_t)q->log_start);
 	st_remote_record_add(b, &(struct st_remote_record){ .segment = { .partition = *p, .state = ST_DELETE_FINISHED,
 	    .event_ms = b->base_ms, .custom = { bytes, REQUEST_BYTES } } });
 }
@@ -217,6 +218,7 @@ st_restore_request_read(const struct st_remote_record *r, struct st_restore_requ
 	memcpy(q->segment.id, bytes.at + REQUEST_ID, sizeof q->segment.id);
 	q->leader_epoch = (int32_t)rk_get32(bytes.at + REQUEST_EPOCH);
 	q->log_end = (int64_t)rk_get64(bytes.at + REQUEST_END);
+	q->log_start = (int64_t)rk_get64(bytes.at + REQUEST_START);
 	return true;
 }
 

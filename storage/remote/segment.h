@@ -76,6 +76,7 @@ struct st_restore_request {
 	struct rk_uuid segment;
 	int32_t leader_epoch;
 	int64_t log_end;
+	int64_t log_start; /* of the restored log, unless the current one starts later */
 };
 void st_restore_request_add(struct kp_build *, const struct st_remote_partition *, const struct st_restore_request *);
 bool st_restore_request_read(const struct st_remote_record *, struct st_restore_request *); /* false: it is none */

@@ -102,13 +102,13 @@ def lost_folder():
     check("copying continues", (offloaded(site, "t", 60), site.read("t")), (True, records(15, 65)))
     says("the store passes the check", tool(site, "--check", "--verify"), 0, "Problems: 0")
 
-    site.term()
-    store.rename(folder / "away")
-    assert site.start() and site.in_sync(["empty"], 1)
-    eventually("an empty partition does not wait for the store", lambda: site.leader("empty").produce("empty", batch([b"x"]))[0], 0)
+    check("a partition that never had a record starts at 0", serving(site, "empty") and site.leader("empty").produce("empty", batch([b"x"]))[:2], (0, 0))
+
     remove_folders(site, "t-0", METADATA + "-*", "rookery-remote-metadata")
+    store.rename(folder / "away")
+    assert site.start() and site.term() == [0]  # the next start finds no sign of the loss
     assert site.start() and site.in_sync(["t"], 1)
-    eventually("after a loss it does", lambda: "the partition is offline" in described(site, "t", "status"), True)
+    eventually("a leader without a log waits for the store", lambda: "the partition is offline" in described(site, "t", "status"), True)
     check("and refuses records meanwhile", site.leader("t").produce("t", batch([b"x"]))[0], NOT_LEADER)
     (folder / "away").rename(store)
     eventually("the history is found without the remote metadata too", lambda: site.leader("t").fetch("t", 59)[:2], (0, 60))
@@ -159,9 +159,10 @@ def abandoned():
     assert site.start() and site.in_sync(["t"], 2)
     check("it survives a restart", site.read("t"), records(0, 55))
     next(store.glob(f"p/untouched-*/0/{30:020}-*.indexes")).unlink()
-    says("an unusable segment is left out, and named", tool(site, "--restore", "--topics", "untouched", "--partition", "0", "--accept-loss"),
-         0, "LOSS: the offsets 30 to 39 have an unusable segment", "is restored")
-    check("the log then ends before it", site.read("untouched"), records(0, 30))
+    next(store.glob(f"p/untouched-*/0/{0:020}-*.log")).unlink()
+    says("unusable segments are left out, and named", tool(site, "--restore", "--topics", "untouched", "--partition", "0", "--accept-loss"),
+         0, "LOSS: the offsets 30 to 39 have an unusable segment", "0 to 9 lie before the restored log", "is restored")
+    check("the log then has the others", site.read("untouched"), records(10, 30))
 
 
 def flip(member, topic, segment, pos):

@@ -22,6 +22,7 @@ struct partition_restore {
 	struct candidate *candidate; /* the finished segments above the log start, ascending */
 	uint32_t count;
 	const struct candidate *newest;
+	int64_t start; /* of the restored log */
 	bool loses;
 };
 
@@ -124,30 +125,59 @@ loss(struct partition_restore *r, int64_t from, int64_t to, const char *why)
 	printf("  LOSS: the offsets %" PRId64 " to %" PRId64 " %s\n", from, to - 1, why);
 }
 
+/* The offset up to which the restored log would use the segment. */
+static int64_t
+usable_end(const struct partition_restore *r, const struct candidate *c)
+{
+	const struct st_epochs *epochs = &r->newest->inspection.epochs;
+	int64_t end = r->newest->segment->end;
+
+	if (c->inspection.why != NULL)
+		return c->segment->start;
+	if (epochs->count == 0 || c->segment->start < epochs->at[0].start)
+		return rk_min(c->segment->end, end);
+	return st_remote_shared_end(c->segment, epochs, end);
+}
+
+/* The history's leader epochs begin at the log start that it had. Earlier segments belong to it only as far as they
+ * reach that offset without a hole. */
+static int64_t
+choose_start(const struct partition_restore *r)
+{
+	const struct st_epochs *epochs = &r->newest->inspection.epochs;
+	int64_t start = r->before.log_start_offset, next = start, known = epochs->count == 0 ? 0 : epochs->at[0].start;
+
+	for (const struct candidate *c = r->candidate; c < r->candidate + r->count; c++) {
+		if (usable_end(r, c) <= rk_max(next, c->segment->start))
+			continue;
+		if (c->segment->start > next && (next == start || next < known))
+			start = c->segment->start;
+		next = usable_end(r, c);
+	}
+	return start;
+}
+
 static void
 print_plan(struct partition_restore *r)
 {
 	const leader_status *b = &r->before;
-	const struct st_epochs *epochs = &r->newest->inspection.epochs;
-	int64_t end = r->newest->segment->end, next = b->log_start_offset;
-	/* Below the first segment, only the records that the log has now are a loss: the others had expired. */
-	int64_t shared = rk_min(b->abandoned_start, b->log_end_offset);
-	bool first = true;
+	int64_t next = r->start = choose_start(r), shared = rk_min(b->abandoned_start, b->log_end_offset), below = shared;
 
-	printf("Partition %s-%d: the log has the offsets %" PRId64 " up to %" PRId64 ". The restored log ends at offset %"
-	    PRId64 ".\n", r->id.topic.at, r->id.index, b->log_start_offset, b->log_end_offset, end);
+	printf("Partition %s-%d: the log has the offsets %" PRId64 " up to %" PRId64 ". The restored log starts at offset %"
+	    PRId64 " and ends at offset %" PRId64 ".\n", r->id.topic.at, r->id.index, b->log_start_offset, b->log_end_offset,
+	    r->start, r->newest->segment->end);
 	for (const struct candidate *c = r->candidate; c < r->candidate + r->count; c++) {
 		const struct st_remote_segment *s = c->segment;
-		int64_t to = epochs->count == 0 || s->start < epochs->at[0].start ? rk_min(s->end, end)
-		    : st_remote_shared_end(s, epochs, end);
 		if (c->inspection.why != NULL)
 			loss(r, s->start, s->end, cmd_inventory_text(&r->inventory, "have an unusable segment: %s", c->inspection.why));
-		if (c->inspection.why != NULL || to <= rk_max(next, s->start))
+		if (s->start < r->start)
+			below = rk_max(below, s->end);
+		if (usable_end(r, c) <= rk_max(next, s->start))
 			continue;
-		loss(r, next, first ? rk_min(s->start, shared) : s->start, "are in no intact segment");
-		next = to;
-		first = false;
+		loss(r, next, s->start, "are in no intact segment");
+		next = usable_end(r, c);
 	}
+	loss(r, b->log_start_offset, rk_min(below, r->start), "lie before the restored log, and are deleted from the store");
 	loss(r, shared, b->log_end_offset, "of the current log are removed. Their local part is saved in .cut files");
 	puts("  Transactions that are open at that end are aborted. Group offsets stay as they are.");
 }
@@ -210,7 +240,7 @@ static bool
 send_request(struct partition_restore *r)
 {
 	struct cmd_tier *s = r->inventory.session;
-	struct st_restore_request q = {r->newest->segment->id, r->before.leader_epoch + 1, r->before.log_end_offset};
+	struct st_restore_request q = {r->newest->segment->id, r->before.leader_epoch + 1, r->before.log_end_offset, r->start};
 	struct kp_build batch;
 	struct rk_arena a;
 

@@ -8,6 +8,7 @@
 #include "tests/sim/tier/tier.h"
 
 static struct ti_log *restored;
+static struct kp_restore_topic_req raise_epoch;
 
 static void
 ignore(struct cl_ask *a, const void *res)
@@ -30,21 +31,21 @@ newest_abandoned(const struct tier_replica *r, struct tier_abandoned all)
 }
 
 static void
-request(struct core_partition *p, const struct st_remote_segment *s)
+request(struct core_partition *p, const struct st_remote_segment *s, int64_t start)
 {
-	struct kp_restore_topic_req raise = { .name = p->topic->name, .topic_id = p->topic->id,
-		.source_epoch = p->leader_epoch, .partition_index = p->index };
 	struct kp_records_iter it;
 	struct st_remote_record read;
 	struct kp_record record;
 	struct kp_build batch;
 
 	kp_build_start(&batch, &ti.arena, 0, 0, ti_wall_ms());
-	st_restore_request_add(&batch, &s->partition, &(struct st_restore_request){ s->id, p->leader_epoch + 1, core_end(p) });
+	st_restore_request_add(&batch, &s->partition,
+	    &(struct st_restore_request){ s->id, p->leader_epoch + 1, core_end(p), start });
 	kp_records_start(&it, kp_build_end(&batch, -1, -1, -1, -1).at, NULL, 0);
 	rk_assert(kp_records_next(&it, &record) && st_remote_record_read(&record, &ti.arena, &read) == RK_OK);
 	tier_on_restore_request(p->tier, &read);
-	cl_ask(&ti.operator, cl_some_broker(ti.cl), KP_RESTORE_TOPIC, 0, &raise, TI_TIMEOUT, ignore, NULL);
+	raise_epoch = (struct kp_restore_topic_req){ .name = rk_str_of(restored->part->topic->name), .topic_id = p->topic->id,
+		.source_epoch = p->leader_epoch, .partition_index = p->index };
 }
 
 bool
@@ -64,7 +65,11 @@ ti_restore_abandoned(struct ti_log *l)
 	l->unclean_leaders = UINT32_MAX;
 	restored = l;
 	l->replacing = l->unconfirmed = true;
-	request(p, s);
+	const struct ti_batch *first = l->survivor;
+	while (first->parent != NULL && ti_in_store(first->parent))
+		first = first->parent;
+	l->deleted = rk_max(l->deleted, first->base); /* the command announces the loss of earlier offsets */
+	request(p, s, first->base);
 	return true;
 }
 
@@ -74,6 +79,8 @@ ti_restore_done(void)
 	struct core_partition *p = ti_replica(restored, restored->leader);
 	struct tier_status status;
 
+	if (restored->replacing) /* it is repeated, because the operator's connection may be stale */
+		cl_ask(&ti.operator, cl_some_broker(ti.cl), KP_RESTORE_TOPIC, 0, &raise_epoch, TI_TIMEOUT, ignore, NULL);
 	if (p == NULL || !tier_status(p, &status) || status.restored_end < 0 || status.restoring)
 		return ti_waiting("%s is not restored", restored->name);
 	restored->unconfirmed = false;
