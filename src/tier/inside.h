@@ -211,7 +211,7 @@ void tier_copy_on_described(struct tier_replica *, bool ok); /* a write of its d
 bool tier_is_copying(const struct tier_replica *, struct rk_uuid segment);
 int64_t tier_local_limit(int64_t local, int64_t total); /* the effective local.retention.*; negative: none */
 int64_t tier_readable_start(const struct tier_replica *); /* the log start, or the end of what was discarded */
-int64_t tier_retained_start(const struct tier_replica *, const char **reason); /* where retention puts the log start */
+int64_t tier_retained_start(const struct tier_replica *); /* where an owner's retention would move the log start */
 void tier_expire(struct tier_replica *);
 void tier_trim_local(struct tier_replica *);
 int64_t tier_retention_due_ms(const struct tier_replica *); /* when either of these next has work in an idle log */

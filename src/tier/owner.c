@@ -208,6 +208,10 @@ keep_ownership(struct tier_claimant *c)
 	struct tier *t = c->tier;
 	bool was_writable = t->writable;
 
+	if (t->stats.owner != TIER_OWNER_SELF && c->refused) {
+		rk_mem_put(t->problem.text);
+		t->problem.text = NULL;
+	}
 	if (t->stats.owner != TIER_OWNER_SELF) /* idle replicas have not applied their retention either */
 		rk_list_each(&t->replicas, m)
 			tier_schedule(rk_of(m, struct tier_replica, link));

@@ -40,8 +40,8 @@ own_bytes(const struct tier_link *l)
 	return l->from == l->segment->start && l->to == l->segment->end ? l->segment->bytes : 0;
 }
 
-int64_t
-tier_retained_start(const struct tier_replica *r, const char **reason)
+static int64_t
+retained_start(const struct tier_replica *r, const char **reason)
 {
 	const struct core_partition *p = r->at;
 	const struct st_rules *rules = &p->topic->rules;
@@ -66,6 +66,28 @@ tier_retained_start(const struct tier_replica *r, const char **reason)
 	return start;
 }
 
+/* An owner would also roll and copy the local segments, and retention would then apply to them. */
+int64_t
+tier_retained_start(const struct tier_replica *r)
+{
+	const struct core_partition *p = r->at;
+	const struct st_rules *rules = &p->topic->rules;
+	int64_t start = retained_start(r, &(const char *){ NULL }), now = rk_wall(r->tier->env);
+
+	if (r->tier->stats.owner != TIER_OWNER_OTHER || !rules->delete_old || start < r->chain.copied_end)
+		return start;
+	int64_t rest = st_log_bytes_from(p->log, st_log_segment_at(p->log, start).start, NULL);
+	while (start < st_log_end(p->log)) {
+		struct st_local_segment s = st_log_segment_at(p->log, start);
+		rest -= s.bytes;
+		if ((rules->retention_bytes < 0 || rest < rules->retention_bytes)
+		    && (rules->retention_ms < 0 || st_log_segment_ms(p->log, s.start) >= now - rules->retention_ms))
+			break;
+		start = s.end;
+	}
+	return start;
+}
+
 /* A copy of a cluster may have outdated configs, so only the owner applies them. It goes on while the store is down. */
 void
 tier_expire(struct tier_replica *r)
@@ -80,7 +102,7 @@ tier_expire(struct tier_replica *r)
 		RK_RARE("tier: retention waits for the search of a hole");
 		return;
 	}
-	int64_t start = tier_retained_start(r, &reason);
+	int64_t start = retained_start(r, &reason);
 	if (start > c->key.start && core_raise_start(r->at, start, CORE_KEEP_SEGMENTS))
 		core_log_tiered_start(r->at, reason);
 }

@@ -109,7 +109,7 @@ tier_status(struct core_partition *p, struct tier_status *s)
 	else if (h != NULL && h->end <= s->log_start)
 		s->highest_tiered = h->end - 1;
 	if (r->tier->stats.owner != TIER_OWNER_SELF && p->leads)
-		s->retained_start = tier_retained_start(r, &(const char *){ NULL });
+		s->retained_start = tier_retained_start(r);
 	s->remote_bytes = chain->bytes;
 	s->remote_segments = chain->count;
 	s->delete_lag_bytes = chain->garbage_bytes;

@@ -7,8 +7,9 @@ import sys
 import time
 from pathlib import Path
 
-from cluster import ROOKERY, Cluster, sh
+from cluster import CLUSTER, ROOKERY, Cluster, sh
 from node import Report
+from raw import batch
 from tiered_site import METADATA, Site, records
 from tiers import BROKER, EARLIEST, LOCAL, alter, list_offset
 from waiting import until
@@ -16,6 +17,7 @@ from waiting import until
 case, folder = sys.argv[1], Path(sys.argv[2], sys.argv[1])
 report, store = Report(f"tiering-owner {case}"), folder / "store"
 DELAY = "rookery.remote.topic.delete.delay.ms"
+OTHER_ID = "BBBBBBBBBBBBBBBBBBBBBA"
 SETTLE = 1.5  # seconds: longer than a starting broker waits for an objection
 
 
@@ -65,9 +67,9 @@ def start(site):
 
 
 class Second(Site):
-    """One node on other addresses, with a copy of a site's data or freshly formatted with its cluster ID."""
+    """One node on other addresses, with a copy of a site's data or freshly formatted, by default with its cluster ID."""
 
-    def __init__(self, site, data=None):
+    def __init__(self, site, data=None, cluster_id=CLUSTER):
         Cluster.__init__(self, str(folder / "second"), [], flat=True)
         atexit.register(self.close)
         self.net, self.lines, self.voters = "127.0.1.", site.lines, [1]
@@ -76,7 +78,8 @@ class Second(Site):
             node.configure()
             shutil.move(data, node.data)
         else:
-            node.format()
+            node.configure()
+            sh(ROOKERY, "storage", "format", "-t", cluster_id, "-c", node.properties)
         start(self)
 
 
@@ -106,12 +109,12 @@ def backup():
     check("the backup serves its own, despite its retention", second.read("t"), records(0, 55))
     says("it removes no orphans", tool(second, "--remove-orphans", "--min-age", "0"), 1, "another copy")
     says("a dry run names what a takeover would lose", tool(second, "--take-ownership", "--dry-run"), 1,
-         "LOSS: offsets 0 to 39 .* would be deleted", "LOSS: offsets 55 to 59 .* reuse", "retention.ms is 2500 here, and was -1")
+         "LOSS: offsets 0 to 39 .* would be deleted", "LOSS: offsets 40 to 59 .* reuse", "retention.ms is 2500 here, and was -1")
     configure(second, "t", "retention.ms=-1")
     says("a running owner keeps the prefix", tool(second, "--take-ownership", "--accept-loss"), 1, "is running")
     fill(site, "t", 65, 75)
     site.term()
-    says("a loss must be accepted", tool(second, "--take-ownership"), 1, "offsets 55 to 69", "--accept-loss")
+    says("a loss must be accepted", tool(second, "--take-ownership"), 1, "offsets 40 to 69", "--accept-loss")
     says("a stopped owner loses it", tool(second, "--take-ownership", "--accept-loss"), 0, "now owns")
     fill(second, "t", 55, 85)
     check("the new owner copies, and has all records", second.read("t"), records(0, 85))
@@ -240,4 +243,106 @@ def upgrade():
     check("the records are served", (offset(site, "t", EARLIEST), site.read("t")), (30, records(30, 85)))
 
 
-{"backup": backup, "snapshot": snapshot, "twin": twin, "rollback": rollback, "delay": delay, "upgrade": upgrade}[case]()
+def save(site):
+    site.term()
+    saved = copy_of(site[1].data)
+    start(site)
+    return saved
+
+
+def go_back(site, saved):
+    site.term()
+    shutil.rmtree(site[1].data)
+    shutil.move(saved, site[1].data)
+    start(site)
+    logs("the backup is read-only", site, "belongs to another copy of this cluster")
+
+
+def steal():
+    site = Site(folder / "first", store)
+    site.add_topic("t")
+    fill(site, "t", 0, 25)
+    second = Second(site, cluster_id=OTHER_ID)
+    says("a restore takes nothing from a running owner", tool(second, "--restore", "--take-ownership"), 1, "is running")
+    check("the owner is unchanged", (store / "p/rookery/owner").read_text(), CLUSTER)
+    fill(site, "t", 25, 35)
+
+
+def fork():
+    site = Site(folder / "first", store)
+    site.add_topic("t")
+    fill(site, "t", 0, 45)
+    saved = save(site)
+    site[1].kill()  # the discarded history gets the higher leader epoch
+    start(site)
+    with site.leader("t") as c:
+        for i in range(45, 105):
+            assert c.produce("t", batch([b"A%099d" % i]), 0)[:2] == (0, i)
+    assert until(lambda: offset(site, "t", LOCAL) == 100, 30)
+    go_back(site, saved)
+    site.fill("t", 45, 115)
+    says("later segments are a loss, although their offsets were reused", tool(site, "--take-ownership"), 1, "LOSS: offsets 40 to 99")
+    check("nothing is discarded unasked", list(store.glob("p/t-*/0/*.discarded")), [])
+    says("the loss can be accepted", tool(site, "--take-ownership", "--accept-loss"), 0, "Discarding", "now owns")
+    check("the manifests are saved", len(list(store.glob("p/t-*/0/*.discarded"))), 6)
+    check("the refusal is no longer reported", "belongs to" in site.run("tiered-storage", "--describe").stdout, False)
+    fill(site, "t", 115, 125)
+    site[1].kill()  # a leader ignores segments that are not from an earlier epoch
+    start(site)
+    site.term()
+    shutil.rmtree(Path(site[1].data, "t-0"))
+    start(site)
+    eventually("a lost log continues from the store", lambda: offset(site, "t", LOCAL), 120)
+    check("with the live history", site.read("t"), records(0, 120))
+    site.term()
+    second = Second(site, cluster_id=OTHER_ID)
+    says("a new cluster restores the topic", tool(second, "--restore", "--take-ownership"), 0, "Topics restored: 1")
+    check("with the live history too", second.read("t"), records(0, 120))
+
+
+def add_copied_topic(site, topic):
+    """Its 45 records stay local, and 40 are copied."""
+    site.add_topic(topic)
+    configure(site, topic, "local.retention.bytes=-2")
+    site.fill(topic, 0, 45)
+    assert until(lambda: re.search(rf"^{topic}\s.*\s6800\s+4\s", site.run("tiered-storage", "--describe").stdout, re.M), 30)
+
+
+def local():
+    site = Site(folder / "first", store)
+    add_copied_topic(site, "gone")
+    for topic in "aged", "large", "kept":
+        site.add_topic(topic)
+    saved = save(site)
+    site.leader("gone").delete_topic("gone")
+    assert until(lambda: not segments("gone"), 30)
+    go_back(site, saved)
+    for topic, count in ("aged", 8), ("large", 25), ("kept", 25):
+        site.fill(topic, 0, count)
+    configure(site, "aged", "retention.ms=1")
+    configure(site, "large", "retention.bytes=2000")
+    got = tool(site, "--take-ownership")
+    says("local records that would expire are a loss", got, 1, "aged-0: LOSS: the local offsets 0 to 7 ", "large-0: LOSS: the local offsets 0 to 9 ")
+    check("others are not", "kept-0" in got.stdout, False)
+    says("objects that the owner has deleted are listed", got, 1, "gone-0: NOTE: offsets 0 to 39 .* only copy")
+    got = tool(site, "--check")
+    says("a check says that they are still local", got, 1, "missing +gone-0.*still local", "only copy")
+    check("and does not advise deleting them", "delete-records" in got.stdout, False)
+
+
+def undo():
+    site = Site(folder / "first", store, lines=[f"{DELAY}=600000"])
+    add_copied_topic(site, "t")
+    change = ["configs", "--alter", "--topic", "t", "--add-config"]
+    says("tiering is disabled", site.run(*change, "remote.storage.enable=false,remote.log.delete.on.disable=true"), 0)
+    assert until(lambda: not segments("t"), 30)
+    says("and enabled", site.run(*change, "remote.storage.enable=true,remote.log.delete.on.disable=false,local.retention.bytes=1"), 0)
+    fill(site, "t", 45, 65)
+    topic_id = next(store.glob("p/t-*")).name[-22:]
+    site.leader("t").delete_topic("t")
+    logs("the deletion is recorded", site, "was deleted. Its objects stay")
+    says("the topic can be restored", tool(site, "--restore", "--topic-id=" + topic_id), 0, "Topics restored: 1")
+    check("with its records", site.read("t"), records(0, 60))
+
+
+{f.__name__: f for f in (backup, snapshot, twin, rollback, delay, steal, fork, local, undo, upgrade)}[case]()

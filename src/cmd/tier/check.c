@@ -14,7 +14,8 @@ struct check {
 	struct cmd_tiering before; /* the leaders' reports from before the metadata was read */
 	struct rk_set started;     /* segment IDs */
 	struct checked *first, **tail;
-	int64_t segments, bytes, problems, abandoned; /* the last are problems too */
+	int64_t segments, bytes, problems;
+	int64_t abandoned, local; /* among the problems; local: the leader's disk still has records of the segment */
 };
 
 static void
@@ -100,9 +101,13 @@ report_objects(struct check *c)
 
 	for (const struct checked *x = c->first; x != NULL; x = x->next) {
 		const struct st_catalog_entry *e = st_catalog_entry(&s->catalog, x->id);
-		if (x->result.cause != RK_OBJECT_OK && e != NULL && e->segment.state == ST_COPY_FINISHED)
-			report(c, x->result.cause == RK_OBJECT_MISSING ? "missing" : "damaged", &e->segment.partition,
-			    e->segment.start, e->segment.end, x->result.why);
+		if (x->result.cause == RK_OBJECT_OK || e == NULL || e->segment.state != ST_COPY_FINISHED)
+			continue;
+		const struct kp_describe_tiering_res_topics_partitions *leader = cmd_tier_status(&s->tiering, &e->segment.partition);
+		bool local = leader != NULL && e->segment.end > leader->local_start_offset;
+		c->local += local;
+		report(c, x->result.cause == RK_OBJECT_MISSING ? "missing" : "damaged", &e->segment.partition, e->segment.start,
+		    e->segment.end, !local ? x->result.why : cmd_inventory_text(&c->inventory, "%s (still local)", x->result.why));
 	}
 	for (const struct cmd_stored_topic *t = c->inventory.topics; t != NULL; t = t->next)
 		for (const struct cmd_stored_partition *p = t->partitions; p != NULL; p = p->next) {
@@ -183,8 +188,10 @@ report_all(struct check *c)
 	if (!cmd_out_json())
 		printf("Segments checked: %" PRId64 " (%" PRId64 " bytes). Problems: %" PRId64 ".\n", c->segments, c->bytes,
 		    c->problems);
-	if (!cmd_out_json() && c->problems > c->abandoned)
+	if (!cmd_out_json() && c->problems > c->abandoned + c->local)
 		puts("Put the objects back from a backup, or move the log start past them with rookery delete-records.");
+	if (!cmd_out_json() && c->local > 0)
+		puts("Do not move the log start past offsets that are still local: the brokers' disks may have the only copy.");
 	cmd_out_keep();
 	return true;
 }

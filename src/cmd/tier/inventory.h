@@ -13,6 +13,7 @@ struct cmd_stored_segment {
 	bool confirmed;                   /* by cmd_inventory_confirm */
 	bool described;                   /* the manifest has been read */
 	const char *damage;               /* why that failed, or NULL */
+	bool discarded;                   /* by the takeover that cmd_takeover_report describes */
 };
 
 struct cmd_stored_partition {
@@ -72,6 +73,12 @@ struct cmd_inspection {
 /* listed_bytes may be NULL. The arguments must stay until the result is there. */
 void cmd_inspect_segment(struct cmd_inventory *, const struct st_remote_segment *, const int64_t *listed_bytes,
     enum cmd_inspect_depth, struct cmd_inspection *);
+
+/* --- takeover.c, discard.c */
+
+/* Prints what taking the key prefix would lose or change, and sets discarded. */
+rk_must_use bool cmd_takeover_report(struct cmd_inventory *, bool *loses);
+rk_must_use bool cmd_takeover_discard(struct cmd_inventory *);
 
 /* --- orphans.c: prints the objects that the metadata lacks. */
 rk_must_use bool cmd_orphans_report(struct cmd_inventory *);

@@ -192,27 +192,38 @@ claim(struct cmd_tier *s)
 	    && put_claim(s, s->cluster_id, &firm);
 }
 
-bool
-cmd_tier_take_over(struct cmd_tier *s)
+/* The discards come before the claim, so that repeating an interrupted command completes them. */
+static bool
+take_over(struct cmd_tier *s, struct cmd_inventory *v)
 {
-	bool dry_run = cmd_given(s->args, "dry-run"), owns, loses;
 	char text[CMD_TIER_WHY];
+	bool owns, loses;
 
-	if (!cmd_tier_report_takeover(s, &loses))
+	if (!cmd_takeover_report(v, &loses))
 		return false;
 	if (loses && !cmd_given(s->args, "accept-loss"))
 		return cmd_tier_fail(s, "this cluster did not take the key prefix. Fix the losses above, or add --accept-loss.");
-	if (dry_run)
+	if (cmd_given(s->args, "dry-run"))
 		return true;
-	/* A restore is documented to stop a former cluster that has another ID. */
-	bool waits = !cmd_given(s->args, "restore") || strcmp(s->owner, s->cluster_id) == 0;
-	if ((waits && !owner_is_stopped(s)) || !claim(s) || !await_brokers(s, "waiting for the brokers", all_own)
-	    || !cmd_tier_owns(s, &owns))
+	if (!owner_is_stopped(s) || !cmd_takeover_discard(v) || !claim(s)
+	    || !await_brokers(s, "waiting for the brokers", all_own) || !cmd_tier_owns(s, &owns))
 		return false;
 	if (!owns)
 		return cmd_tier_fail(s, "%s has taken the key prefix at the same time", cmd_tier_other_owner(s, text));
 	puts("This cluster now owns the key prefix.");
 	return true;
+}
+
+bool
+cmd_tier_take_over(struct cmd_tier *s)
+{
+	struct cmd_inventory v;
+
+	s->selects_all = true;
+	bool ok = cmd_inventory_load(&v, s) && cmd_tier_refresh(s) && take_over(s, &v);
+	s->selects_all = false;
+	cmd_inventory_free(&v);
+	return ok;
 }
 
 int

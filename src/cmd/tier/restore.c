@@ -1,6 +1,7 @@
 /* restore.c - --restore. Nothing changes before all topics are validated, and every step can be repeated. */
 #include "base/set.h"
 #include "src/cmd/tier/plan.h"
+#include "src/config/config.h"
 #include "src/host/host.h"
 
 enum { BATCH_BYTES = 64 << 10, BATCH_ARENA = 64 << 20, DESCRIBE_MS = 15000 };
@@ -31,18 +32,24 @@ cluster_ready(struct restore *r, struct cmd_tier *s)
 
 /* --- Planning */
 
-/* Whether the brokers have yet to begin deleting the objects of a deleted topic. */
+/* Between two batches of a deletion, no segment is in the state DELETE_SEGMENT_STARTED. */
 static bool
-is_whole(const struct cmd_inventory *v, const struct cmd_stored_topic *t)
+is_being_deleted(const struct cmd_inventory *v, const struct cmd_stored_topic *t)
 {
+	const struct cmd_tier *s = v->session;
+
 	for (const struct cmd_stored_partition *p = t->partitions; p != NULL; p = p->next) {
-		const struct st_history *h = st_catalog_history(&v->session->catalog, t->id, p->index);
-		if (h == NULL || p->segments == NULL)
+		const struct st_history *h = st_catalog_history(&s->catalog, t->id, p->index);
+		if (h == NULL || h->count == 0)
 			continue;
-		if (h->count == 0 || h->deleted_end > rk_max(p->log_start, 0))
-			return false;
+		if (h->deleted_ms > 0 && h->deleted_end > rk_max(p->log_start, 0)
+		    && rk_wall(host_env(s->world)) - h->deleted_ms >= s->conf->rookery_remote_topic_delete_delay_ms)
+			return true;
+		rk_list_each(&h->entries, m)
+			if (rk_of(m, struct st_catalog_entry, link)->segment.state == ST_DELETE_STARTED)
+				return true;
 	}
-	return true;
+	return false;
 }
 
 static bool
@@ -58,11 +65,12 @@ select_topics(struct restore *r)
 			return false;
 		plan->topic = t;
 		bool deleted = !plan->exists && cmd_inventory_deleted(v, t);
-		if (deleted && is_whole(v, t) && cmd_given(v->session->args, "topic-id"))
+		if (deleted && !is_being_deleted(v, t) && cmd_given(v->session->args, "topic-id"))
 			deleted = false;
 		if (deleted || cmd_plan_empty(plan)) {
 			printf("Topic %s with the ID %s is skipped: %s.\n", t->name.at, rk_uuid_text(t->id, id),
-			    !deleted ? "it has no complete segment" : !is_whole(v, t) ? "it was deleted in this cluster"
+			    !deleted ? "it has no complete segment"
+			    : is_being_deleted(v, t) ? "it was deleted in this cluster, and its objects are being deleted"
 			    : "it was deleted in this cluster; --topic-id brings it back");
 			continue;
 		}

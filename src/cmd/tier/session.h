@@ -62,15 +62,14 @@ bool cmd_tier_end(struct cmd_tier *, const struct st_remote_result *);
 st_remote_done cmd_tier_changed;                   /* ends a put or a deletion; arg is the session */
 rk_must_use bool cmd_tier_drain(struct cmd_tier *); /* waits for all operations, also after a failure */
 
-/* --- ownership.c, takeover.c */
+/* --- ownership.c */
 
 rk_must_use bool cmd_tier_read_owner(struct cmd_tier *);
 rk_must_use bool cmd_tier_owns(struct cmd_tier *, bool *owns); /* also updates tiering and the catalog */
 const char *cmd_tier_other_owner(const struct cmd_tier *, char to[CMD_TIER_WHY]); /* for messages, if it does not */
 rk_must_use bool cmd_tier_write_mark(struct cmd_tier *, const struct st_remote_partition *, struct rk_uuid segment,
     struct st_remote_stamp);
-rk_must_use bool cmd_tier_report_takeover(struct cmd_tier *, bool *loses);
-rk_must_use bool cmd_tier_take_over(struct cmd_tier *); /* after that report; obeys --dry-run and --accept-loss */
+rk_must_use bool cmd_tier_take_over(struct cmd_tier *); /* prints the losses first; obeys --dry-run and --accept-loss */
 
 /* --- The actions return the exit status. */
 int cmd_tier_describe(struct cmd_tier *);

@@ -1,4 +1,5 @@
 /* takeover.c - prints what would be lost or changed if this cluster became the owner of the key prefix. */
+#include "base/set.h"
 #include "src/cmd/tier/inventory.h"
 
 typedef struct kp_describe_tiering_res_topics_partitions status;
@@ -34,6 +35,49 @@ print_retention(const struct cmd_stored_topic *t, const char *key, int64_t here)
 			printf("%s: CHANGE: %s is %" PRId64 " here, and was %" PRId64 " at the owner.\n", t->name.at, key, here, saved);
 }
 
+static bool
+is_complete(const struct cmd_stored_segment *g)
+{
+	return g->bytes[ST_OBJECT_LOG] >= 0 && g->bytes[ST_OBJECT_INDEXES] >= 0 && g->bytes[ST_OBJECT_MANIFEST] >= 0;
+}
+
+/* Whether the store's recorded segments have all offsets in the range. */
+static bool
+is_covered(const struct st_catalog *catalog, const struct cmd_stored_partition *p, int64_t from, int64_t to)
+{
+	for (const struct cmd_stored_segment *g = p->segments; g != NULL && from < to && g->segment.start <= from;
+	    g = g->next) {
+		const struct st_catalog_entry *e = st_catalog_entry(catalog, g->segment.id);
+		if (e != NULL && e->segment.state == ST_COPY_FINISHED && is_complete(g))
+			from = rk_max(from, e->segment.end);
+	}
+	return from >= to;
+}
+
+/* The high watermark says nothing here, because clients may have reused the offsets already. A segment stays if it may
+ * be the only copy of offsets below the local log, or if the leader is about to continue from the store. */
+static bool
+report_later(const struct st_catalog *catalog, const struct cmd_stored_partition *p, const status *leader)
+{
+	const struct st_remote_partition id = cmd_inventory_id(p);
+	int64_t copied_end = rk_max(leader->highest_tiered + 1, leader->local_start_offset);
+	struct range discarded = {0}, kept = {0};
+
+	for (struct cmd_stored_segment *g = p->segments; g != NULL; g = g->next) {
+		const struct st_remote_segment *s = &g->segment;
+		if (st_catalog_entry(catalog, s->id) != NULL || !g->described || !is_complete(g) || s->end <= copied_end)
+			continue;
+		g->discarded = !leader->restoring
+		    && is_covered(catalog, p, rk_max(s->start, leader->log_start_offset), leader->local_start_offset);
+		extend(g->discarded ? &discarded : &kept, s);
+	}
+	print_range(&id, "LOSS", discarded, "were copied after this cluster's state. It would discard these segments, keep "
+	    "its own records, and reuse the other offsets");
+	print_range(&id, "LOSS", kept, "were copied after this cluster's state, and may differ from its records. These "
+	    "segments would stay, because it may need them");
+	return discarded.count + kept.count > 0;
+}
+
 /* The descriptor tells how far the owner's retention has gone. True: something would be lost. */
 static bool
 report_led(struct cmd_inventory *v, const struct cmd_stored_partition *p, const status *leader)
@@ -41,7 +85,8 @@ report_led(struct cmd_inventory *v, const struct cmd_stored_partition *p, const 
 	const struct st_catalog *catalog = &v->session->catalog;
 	const struct st_remote_partition id = cmd_inventory_id(p);
 	int64_t start = rk_max(leader->log_start_offset, leader->retained_start);
-	struct range expired = {0}, newer = {0};
+	int64_t deleted_end = rk_min(p->log_start, leader->local_start_offset);
+	struct range expired = {0};
 
 	for (struct cmd_stored_segment *g = p->segments; g != NULL; g = g->next)
 		if (st_catalog_entry(catalog, g->segment.id) == NULL)
@@ -53,17 +98,13 @@ report_led(struct cmd_inventory *v, const struct cmd_stored_partition *p, const 
 		if (e != NULL && g->bytes[ST_OBJECT_MANIFEST] >= 0
 		    && (e->segment.end <= start || e->segment.state == ST_DELETE_STARTED))
 			extend(&expired, &e->segment);
-		else if (e == NULL && g->described && g->segment.end > leader->high_watermark)
-			extend(&newer, &g->segment);
 	}
-	newer.start = rk_max(newer.start, leader->high_watermark);
-	if (p->log_start > leader->log_start_offset)
+	if (deleted_end > leader->log_start_offset)
 		printf("%s-%d: NOTE: the owner has deleted the offsets below %" PRId64 ". Move the log start there with rookery "
-		    "delete-records.\n", id.topic.at, id.index, p->log_start);
-	print_range(&id, "LOSS", newer, "were written after this cluster's state. It would not serve them, and would "
-	    "reuse the offsets");
-	print_range(&id, "LOSS", expired, "would be deleted, because they are beyond this cluster's retention or log start");
-	return newer.count + expired.count > 0;
+		    "delete-records.\n", id.topic.at, id.index, deleted_end);
+	bool loses = report_later(catalog, p, leader);
+	return print_range(&id, "LOSS", expired, "would be deleted, because they are beyond this cluster's retention or log "
+	    "start") || loses;
 }
 
 /* No leader reports the partition as tiered. */
@@ -118,21 +159,69 @@ report_topic(struct cmd_inventory *v, const struct cmd_stored_topic *t)
 	return loses;
 }
 
-bool
-cmd_tier_report_takeover(struct cmd_tier *s, bool *loses)
+/* --- From the cluster's side, because the store may have no object of a partition */
+
+static void
+report_missing(const struct cmd_tier *s, const struct cmd_tiering_partition *p, struct rk_set *complete)
 {
-	struct cmd_inventory v;
+	const struct st_history *h = st_catalog_history(&s->catalog, p->topic_id, p->status.partition_index);
+	struct range remote = {0}, local = {0};
+
+	if (h == NULL)
+		return;
+	rk_list_each(&h->entries, m) {
+		const struct st_remote_segment *g = &rk_of(m, struct st_catalog_entry, link)->segment;
+		if (g->state == ST_COPY_FINISHED && g->end > p->status.log_start_offset
+		    && rk_set_find(complete, rk_set_id(&g->id), 0) == NULL)
+			extend(g->end > p->status.local_start_offset ? &local : &remote, g);
+	}
+	print_range(&h->partition, "NOTE", remote, "are no longer in the store, and cannot be read");
+	print_range(&h->partition, "NOTE", local, "are no longer in the store. The local segments are the only copy");
+}
+
+static bool
+report_local(const struct cmd_tiering_partition *p)
+{
+	int64_t start = rk_max(p->status.log_start_offset, p->status.local_start_offset);
+
+	if (p->status.retained_start <= start)
+		return false;
+	printf("%s-%d: LOSS: the local offsets %" PRId64 " to %" PRId64 " would be deleted, because they are beyond this "
+	    "cluster's retention.\n", p->topic.at, p->status.partition_index, start, p->status.retained_start - 1);
+	return true;
+}
+
+static bool
+report_leaders(struct cmd_inventory *v)
+{
+	const struct cmd_tier *s = v->session;
+	struct rk_set complete = rk_set_make(&v->arena, s->catalog.entries.count);
+	bool loses = false;
+
+	for (const struct cmd_stored_topic *t = v->topics; t != NULL; t = t->next)
+		for (const struct cmd_stored_partition *p = t->partitions; p != NULL; p = p->next)
+			for (const struct cmd_stored_segment *g = p->segments; g != NULL; g = g->next)
+				if (is_complete(g) && st_catalog_entry(&s->catalog, g->segment.id) != NULL)
+					(void)rk_set_add(&complete, rk_set_id(&g->segment.id), 0);
+	for (const struct cmd_tiering_partition *p = s->tiering.at; p < s->tiering.at + s->tiering.count; p++) {
+		report_missing(s, p, &complete);
+		loses |= report_local(p);
+	}
+	return loses;
+}
+
+bool
+cmd_takeover_report(struct cmd_inventory *v, bool *loses)
+{
+	struct cmd_tier *s = v->session;
 
 	*loses = false;
 	for (uint32_t i = 0; i < s->tiering.broker_count; i++)
 		if (s->tiering.brokers[i].err != RK_OK)
 			return cmd_tier_fail(s, "all brokers must be reachable and run rookery with remote storage. Broker %d: %s",
 			    s->tiering.brokers[i].id, s->tiering.brokers[i].problem);
-	s->selects_all = true;
-	bool ok = cmd_inventory_load(&v, s) && cmd_tier_refresh(s);
-	for (const struct cmd_stored_topic *t = v.topics; ok && t != NULL && !s->failed; t = t->next)
-		*loses |= report_topic(&v, t);
-	s->selects_all = false;
-	cmd_inventory_free(&v);
+	for (const struct cmd_stored_topic *t = v->topics; t != NULL && !s->failed; t = t->next)
+		*loses |= report_topic(v, t);
+	*loses |= !s->failed && report_leaders(v);
 	return !s->failed;
 }
