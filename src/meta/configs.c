@@ -550,6 +550,14 @@ check_mirror(struct resource *r)
 	return err;
 }
 
+/* A mirror sets these to protect records, so a client that does not know them must not delete them by omission. */
+static bool
+is_mirror_guard(const struct resource *r, struct rk_str name)
+{
+	return r->type == META_OF_TOPIC
+	    && (rk_str_is(name, META_MIRROR_KEEP_HISTORY) || rk_str_is(name, META_MIRROR_READ_ONLY));
+}
+
 /* AlterConfigs: what is not named goes. */
 static bool
 add_deletes(struct resource *r)
@@ -562,7 +570,7 @@ add_deletes(struct resource *r)
 	if (named > 0)
 		memcpy(all, r->change, named * sizeof *all);
 	for (uint32_t i = 0; i < r->owns; i++)
-		if (rk_set_find(&r->named, r->own[i].name, 0) == NULL)
+		if (rk_set_find(&r->named, r->own[i].name, 0) == NULL && !is_mirror_guard(r, r->own[i].name))
 			all[r->count++] = (struct change){ r->own[i].name, RK_STR_NULL, DELETE };
 	r->change = all;
 	return true;

@@ -1,5 +1,6 @@
 """mirror_switch.py FOLDER [CASE...]: see the script `mirror-switch`. A case's mirrors and topics have its name."""
 import os
+import struct
 import sys
 import threading
 import time
@@ -7,7 +8,7 @@ from pathlib import Path
 
 import mirror_sync_wire as wire
 from node import Report
-from raw import batch
+from raw import batch, string
 from sites import Site
 from waiting import until
 
@@ -49,6 +50,13 @@ def setup(got):
 
 def configure(site, topic, *argv):
     setup(site.run("configs", "--alter", "--topic", topic, *argv))
+
+
+def replace_configs(site, topic, configs):
+    """The AlterConfigs request that is not incremental. Returns its error code."""
+    pairs = b"".join(string(key) + string(value) for key, value in configs.items())
+    request = struct.pack(">ib", 1, 2) + string(topic) + struct.pack(">i", len(configs)) + pairs + b"\0"
+    return site.c.call(33, 0, request).take("iih")[2]
 
 
 def produce(site, topic, count=1, age_ms=0):
@@ -148,6 +156,14 @@ def history():
     back.sync()
     equal("the primary keeps its older records", values(east, "history"), ["east"] * 7 + ["west"] * 4)
     equal("and its retention", wire.overrides(east.c, "history").get("retention.ms"), "-1")
+    assert replace_configs(east, "history", {"retention.ms": "-1", "segment.ms": "7000000"}) == 0
+    back.sync(), back.sync()
+    equal("also after an AlterConfigs that omits mirror.keep.history",
+          (east.c.end("history", at=EARLIEST), wire.overrides(east.c, "history").get("retention.ms")), (0, "-1"))
+    configure(west, "history", "--add-config", "cleanup.policy=[compact,delete],segment.ms=8000000")
+    becomes("a later cleanup.policy that removes more is held back",
+            lambda: [wire.overrides(east.c, "history").get(key, "delete") for key in ("segment.ms", "cleanup.policy")], ["8000000", "delete"])
+    configure(west, "history", "--delete-config", "cleanup.policy")
     configure(east, "history", "--delete-config", "mirror.keep.history")
     back.sync()
     becomes("until mirror.keep.history is deleted", lambda: (east.c.end("history", at=EARLIEST), wire.overrides(east.c, "history")["retention.ms"]),
@@ -219,6 +235,32 @@ def switch():
     expect("a repeated cut-over does not take the topic back", forth("--stop", "--planned", "--timeout", 1), 1, "has moved")
     expect("a failover does, and says so", forth("--stop"), 0, "had moved to another cluster")
     equal("it is then writable", produce(west, "switch"), 0)
+
+
+def frozen():
+    create("frozen", 3, segment_ms=7000000)
+    m = Mirror("frozen", east, west).start()
+    setup(m("--stop", "--planned"))
+    assert replace_configs(east, "frozen", {"retention.ms": "-1"}) == 0
+    assert until(lambda: "segment.ms" not in wire.overrides(east.c, "frozen"))
+    equal("an AlterConfigs that omits mirror.read.only keeps it", produce(east, "frozen"), POLICY_VIOLATION)
+    for options in ["--dry-run"], []:
+        expect(f"undoing a planned stop says how the source becomes writable {options}", m("--start", "--undo-stop", *options), 0,
+               "neither cluster will accept records", "--topic frozen --delete-config mirror.read.only")
+    configure(east, "frozen", "--delete-config", "mirror.read.only")
+    becomes("which works", lambda: produce(east, "frozen"), 0)
+    setup(m.catch_up()("--stop"))
+    got = m("--start", "--undo-stop")
+    equal("a writable source gets no such advice", (got.status, got.has(0, "mirror.read.only")), (0, False))
+
+
+def prefix():
+    create("prefix", 3)
+    m = Mirror("prefix", east, west, "topic.prefix=east.")
+    setup(m("--start"))
+    expect("a cut-over of a prefixed mirror has a quiet period", m("--stop", "--planned", "--quiet-period", 1), 0,
+           "Still writable at the source: 1 topic, after 1 s")
+    equal("and leaves the source writable", produce(east, "prefix"), 0)
 
 
 def transaction():
@@ -299,7 +341,36 @@ def alarm():
                                                       if "as --undo-stop allows" in line], ["offsets 6 to 9"])
 
 
-for case in history, gap, policy, members, beginning, switch, transaction, quiet, rights, failed, alarm:
+def purged():
+    create("purged", 5)
+    m = Mirror("purged", east, west).start()
+    setup(m("--stop"))
+    produce(west, "purged", 3), west.c.delete_records("purged", {0: 7}), produce(east, "purged", 10)
+    for options in ["--dry-run"], []:
+        expect(f"a stop is not undone once the end of the copy is deleted {options}", m("--start", "--undo-stop", "--accept-loss", *options), 1,
+               "purged: The stop cannot be undone", "below offset 7 would be missing")
+    equal("the topic stays as it was", (m.states(), values(west, "purged")), (["STOPPED"], ["west"]))
+
+
+def race():
+    create("race", 5)
+    m = Mirror("race", east, west, port=9096).start()
+    setup(m("--stop"))
+    edit, lock = kafka.edit, threading.Lock()
+    with west[1].conn(90) as c:
+        def write(key, body):
+            """Each response of the source adds a record here, so no two counts are equal."""
+            with lock:
+                c.produce("race", batch([b"late"]))
+            return edit(key, body)
+        kafka.edit = write
+        got = m("--start", "--undo-stop", "--accept-loss")
+        kafka.edit = edit
+        with lock:
+            expect("dropping more than the plan announced is a failure", got, 1, "race has changed since the plan", "1 topic changed after the plan")
+
+
+for case in history, gap, policy, members, beginning, switch, frozen, prefix, transaction, quiet, rights, failed, alarm, purged, race:
     if case.__name__ in sys.argv[2:] or not sys.argv[2:]:
         case()
 equal("both nodes stop cleanly", west.term() + east.term(), [0, 0])

@@ -357,6 +357,7 @@ cmd_mirror_cut_over(struct cmd_mirror_session *s)
 		return cmd_mirror_failed(s);
 	struct rk_str prefix = cmd_mirror_config(all.at, rk_lit("topic.prefix"));
 	c.prefix = prefix.len > 0 ? rk_arena_str(&s->arena, prefix) : rk_lit("");
+	c.may_freeze &= c.prefix.len == 0; /* a prefixed copy does not replace its source, and cannot fail back */
 	int status = cmd_given(s->args, "dry-run") ? dry_run(&c) : await_caught_up(&c) != 0 ? 1 : stop(&c);
 	rk_mem_put(s->make_read_only.at);
 	rk_mem_put(s->make_writable.at);

@@ -110,17 +110,22 @@ consequences_hash(const topic *t)
 	return hash >> 1;
 }
 
-/* A producer that still runs, or a deletion at the source, makes the result differ from the plan. */
-static void
+/* A producer that still runs, or a deletion at the source, makes the result differ from the plan. Returns the number
+ * of such topics that drop records. */
+static int32_t
 print_surprises(struct cmd_mirror_session *s, const struct kp_sync_mirror_res *res, struct rk_set *announced)
 {
+	int32_t dropping = 0;
+
 	for (const topic *t = res->topics.at; t < res->topics.at + res->topics.len; t++) {
 		bool changed = t->verdict == KP_VERDICT_MIRRORED && (t->records > 0 || t->older_records > 0 || t->changes.len > 0);
 		if (!changed || rk_set_seen(announced, rk_arena_str(&s->arena, t->name), (int64_t)consequences_hash(t)))
 			continue;
 		printf("%s has changed since the plan above.\n", cmd_mirror_text(s, t->name));
 		print_consequences(s, t);
+		dropping += t->records > 0 || t->older_records > 0;
 	}
+	return dropping;
 }
 
 static bool
@@ -213,7 +218,7 @@ start(struct cmd_mirror_session *s, enum kp_sync_mode mode, struct rk_set announ
 	struct kp_alter_mirror_req req = cmd_mirror_request(s, KP_MIRROR_START);
 	struct kp_alter_mirror_res altered;
 	struct kp_sync_mirror_res res;
-	int32_t waiting;
+	int32_t waiting, unplanned = 0;
 
 	if (!cmd_mirror_send(s, &req, &altered) || !cmd_mirror_propagate(s, shows_patterns, &req))
 		return cmd_mirror_failed(s);
@@ -221,7 +226,7 @@ start(struct cmd_mirror_session *s, enum kp_sync_mode mode, struct rk_set announ
 		if (!cmd_mirror_sync(s, mode, &res))
 			return sync_failed(s, &res, "the patterns were added, but not all topics have started. Check with --describe.");
 		if (mode == KP_SYNC_FAIL_BACK)
-			print_surprises(s, &res, &announced);
+			unplanned += print_surprises(s, &res, &announced);
 		waiting = count(&res, KP_VERDICT_NEW) + (mode == KP_SYNC_FAIL_BACK ? count(&res, KP_VERDICT_FAIL_BACK) : 0);
 	} while (waiting > 0 && cmd_mirror_wait(s, POLL_MS, "Waiting for %d of %d topics to start...", waiting,
 	    res.topics.len));
@@ -240,7 +245,13 @@ start(struct cmd_mirror_session *s, enum kp_sync_mode mode, struct rk_set announ
 	printf("Mirroring %s. New topics that match will be added.\n", cmd_mirror_count(s, mirrored, "topic"));
 	if (failed > 0)
 		cmd_fail(s->args, "%s cannot be copied.", cmd_mirror_count(s, failed, "partition"));
-	return refused == 0 ? failed > 0 : cmd_fail(s->args, "%s cannot be mirrored.", cmd_mirror_count(s, refused, "topic"));
+	if (unplanned > 0)
+		cmd_fail(s->args, "%s changed after the plan, and may have dropped even more records than shown. Stop the producers "
+		    "in this cluster. The brokers log the dropped offsets, and keep truncated records in .cut files.",
+		    cmd_mirror_count(s, unplanned, "topic"));
+	if (refused > 0)
+		cmd_fail(s->args, "%s cannot be mirrored.", cmd_mirror_count(s, refused, "topic"));
+	return failed > 0 || unplanned > 0 || refused > 0;
 }
 
 static bool

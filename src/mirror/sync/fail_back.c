@@ -167,6 +167,22 @@ further_loss(struct sync_round *r, const struct sync_topic *t, const struct conf
 	return rk_lit("");
 }
 
+/* Once the end of the copy is deleted here, the local log may start beyond source records that were never copied. */
+static bool
+refuse_lost_copy(struct sync_round *r, struct sync_topic *t)
+{
+	for (int32_t i = 0; i < t->local_partitions; i++) {
+		const struct sync_partition *p = &t->partitions.at[i];
+		if (p->start < p->shared_end || p->start <= p->source_start)
+			continue;
+		mirror_sync_refuse(r, t, mirror_sync_print(r, "The stop cannot be undone: this cluster has deleted all copied "
+		    "records of partition %" PRId32 ", so the source's records below offset %" PRId64 " would be missing. Delete "
+		    "the topic here, and use --start with its name to copy it in full.", i, p->start));
+		return true;
+	}
+	return false;
+}
+
 static void
 decide(struct sync_round *r, struct sync_topic *t, const struct conf_topic *local)
 {
@@ -174,6 +190,8 @@ decide(struct sync_round *r, struct sync_topic *t, const struct conf_topic *loca
 	const char *action = t->undoes ? "Undoing the stop" : "A fail-back";
 	bool keeps = keeps_history(t, local);
 
+	if (t->undoes && refuse_lost_copy(r, t))
+		return;
 	if ((local->cleanup_policy & CONF_COMPACT) != 0 && t->records > 0) {
 		RK_RARE("mirror: a compacted topic is refused a fail-back");
 		mirror_sync_refuse(r, t, mirror_sync_print(r, "%s would drop %" PRId64 " records of this compacted topic, and "
@@ -188,6 +206,11 @@ decide(struct sync_round *r, struct sync_topic *t, const struct conf_topic *loca
 	}
 	t->older_records = count_older(t, keeps || !r->conf->sync_log_start_enabled);
 	list_changes(r, t);
+	/* The config is not deleted for the user, because nothing shows that it was this mirror's stop that set it. */
+	if (t->undoes && t->source_read_only)
+		add_change(r, t, mirror_sync_print(r, "The source topic is read-only, so neither cluster will accept records. "
+		    "Unless it has moved to a third cluster, run this at the source afterwards: rookery-configs --alter --topic "
+		    "%.*s --delete-config " META_MIRROR_READ_ONLY, SYNC_TEXT(t->source_name)));
 	struct rk_str loss = further_loss(r, t, local);
 	if (loss.len > 0 && !q->accept_loss) {
 		mirror_sync_refuse(r, t, mirror_sync_print(r, "%s would %s. Read the records if you need them, and add "

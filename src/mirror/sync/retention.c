@@ -71,7 +71,8 @@ mirror_sync_hold_retention(const struct sync_round *r, struct sync_topic *t, con
 	SYNC_EACH(c, t->update.configs) {
 		struct sync_retention next = now;
 		apply(r, &next, c);
-		if (!has_lower_limit(next, now))
+		bool removes_more = local->mirror_keep_history && (next.policy & ~now.policy) != 0;
+		if (!has_lower_limit(next, now) && !removes_more)
 			t->update.configs.at[kept++] = *c;
 	}
 	t->update.configs.len = kept;

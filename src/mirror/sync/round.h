@@ -144,6 +144,7 @@ struct sync_topic {
 	bool listed;     /* in the source's metadata, perhaps with an error */
 	bool unchanged;  /* mirror_sync_refresh found the same topic */
 	bool has_configs, configs_denied, read_denied;
+	bool source_read_only; /* its configs have mirror.read.only=true */
 	struct sync_origin origin;
 	struct sync_retention source_retention; /* zero if unknown, which keeps everything */
 	enum kp_source_access access;           /* read_only.c */
@@ -371,7 +372,8 @@ struct sync_retention mirror_sync_retention_of(const struct conf_topic *);
 struct sync_retention mirror_sync_next_retention(const struct sync_round *, const struct sync_topic *,
     const struct conf_topic *);
 bool mirror_sync_expires_sooner(struct sync_retention, struct sync_retention than);
-/* Removes the configs that would shorten the local topic's retention from its update. */
+/* Removes the configs that would shorten the local topic's retention from its update. Once the topic has
+ * mirror.keep.history, it also removes a cleanup.policy that adds deletion or compaction. */
 void mirror_sync_hold_retention(const struct sync_round *, struct sync_topic *, const struct conf_topic *);
 
 /* --- groups.c */
