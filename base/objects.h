@@ -50,7 +50,7 @@ struct rk_object_request {
 	/* PUT: the CRC-32C of every part_bytes of them, or NULL. A larger object may then be sent in parts. Its success proves
 	 * nothing until the object has been read. */
 	const uint32_t *part_crc32c;
-	uint32_t part_bytes;
+	uint32_t part_bytes;  /* GET: above 0 for a piece of a long transfer, which gets as many attempts as a part */
 	bool with_parts;      /* DELETE: also the parts of the key's unfinished uploads */
 	int64_t timeout_ms;   /* for all attempts together; a store gives up sooner on a stalled or refused transfer */
 	void (*done)(struct rk_object_request *); /* called once, from the loop; it may free or reuse the request */

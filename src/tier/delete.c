@@ -153,7 +153,9 @@ delete_objects(struct deletion *d)
 		const struct st_catalog_entry *e = st_catalog_entry(&d->tier->catalog, d->target[i].segment->id);
 		if (e == NULL || e->segment.state != ST_DELETE_STARTED)
 			continue;
-		d->target[i].op = st_remote_delete(d->tier->remote, &e->segment, on_deleted, &d->target[i]);
+		struct st_remote_segment s = e->segment;
+		s.state = d->target[i].segment->state; /* a copy that had finished has left no multipart upload */
+		d->target[i].op = st_remote_delete(d->tier->remote, &s, on_deleted, &d->target[i]);
 		d->pending++;
 	}
 	for (enum reason reason = RESUMED; reason < REASONS; reason++)

@@ -67,6 +67,7 @@ struct tier_replica {
 	int64_t damaged_segment; /* the latest that a copy could not read; -1: none */
 	struct st_remote_op *checking;
 	int64_t checked_end, checking_end; /* the copies of the local offsets below it are proved intact */
+	int64_t checked_until_ms;          /* when that proof expires; 0: there is none */
 	struct tier_proof proof;
 	struct tier_recovery *recovery;
 	uint64_t recover_after;  /* as copy_after */

@@ -6,7 +6,7 @@
 #include "base/logging/rare.h"
 #include "src/tier/inside.h"
 
-enum { FAILURES_TO_REPLACE = 2, DOUBLINGS_MAX = 4 };
+enum { FAILURES_TO_REPLACE = 2, DOUBLINGS_MAX = 4, PROOF_LIFETIME_MS = 3600000 };
 
 void
 tier_check_cancel(struct tier_replica *r)
@@ -14,7 +14,7 @@ tier_check_cancel(struct tier_replica *r)
 	if (r->checking != NULL)
 		tier_slot_release(r->tier, SLOT_CHECK);
 	st_remote_cancel(&r->checking);
-	r->checked_end = 0;
+	r->checked_end = r->checked_until_ms = 0;
 	r->proof = (struct tier_proof){ 0 };
 }
 
@@ -39,6 +39,7 @@ on_proved(void *arg, struct st_remote_result *result)
 	tier_slot_release(r->tier, SLOT_CHECK);
 	if (result->cause == RK_OBJECT_OK) {
 		r->checked_end = r->checking_end;
+		r->checked_until_ms = rk_after(rk_now(r->tier->env), PROOF_LIFETIME_MS);
 		*p = (struct tier_proof){ 0 };
 		tier_schedule(r);
 		return;
@@ -59,6 +60,9 @@ on_proved(void *arg, struct st_remote_result *result)
 bool
 tier_copy_is_proved(struct tier_replica *r, int64_t end)
 {
+	/* One copy may cover several local segments, whose deletions are days apart. */
+	if (r->checked_until_ms != 0 && rk_now(r->tier->env) >= r->checked_until_ms)
+		r->checked_end = r->checked_until_ms = 0;
 	int64_t from = rk_max(r->checked_end, st_log_local_start(r->at->log));
 	struct tier_proof *p = &r->proof;
 

@@ -4,7 +4,7 @@
 #include "base/mem.h"
 
 enum { ARENA_MAX = 1 << 30, OWN_OBJECT_MAX = 1 << 20 };
-enum { NEVER_IN_PARTS_BYTES = 2 << 20 }; /* even encrypted, such a segment is below S3's smallest part size */
+enum { GROWTH_BYTES = 3 << 20, GROWTH_DIVISOR = 128 }; /* bound what compression and encryption add to a segment */
 enum { TIMEOUT_MS = 20000, SLOWEST_BYTES_PER_MS = 128 };
 
 struct st_remote *
@@ -245,6 +245,15 @@ struct deletion {
 	int left;
 };
 
+static bool
+may_have_parts(const struct st_remote_op *op)
+{
+	int64_t bytes = op->segment->bytes, part_bytes = op->remote->objects->part_bytes;
+
+	return op->segment->state != ST_COPY_FINISHED && part_bytes > 0
+	    && bytes + bytes / GROWTH_DIVISOR + GROWTH_BYTES > part_bytes;
+}
+
 static void
 delete_next(struct st_remote_op *op)
 {
@@ -252,8 +261,7 @@ delete_next(struct st_remote_op *op)
 
 	st_op_select(op, (enum st_remote_object)--d->left);
 	st_op_request(op, &(struct rk_object_request){ .verb = RK_OBJECT_DELETE,
-		.with_parts = d->left == ST_OBJECT_LOG && op->segment->bytes > NEVER_IN_PARTS_BYTES },
-	    d->left > 0 ? delete_next : NULL);
+		.with_parts = d->left == ST_OBJECT_LOG && may_have_parts(op) }, d->left > 0 ? delete_next : NULL);
 }
 
 struct st_remote_op *

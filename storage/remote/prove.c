@@ -1,8 +1,8 @@
 /* prove.c - proves that the store has a segment intact, so that a local copy may be deleted.
  *
  * The manifest and the indexes are always read. The records are read too, unless their object still has the version
- * that its uploader has verified. Kafka and earlier releases record no such version. Kafka's indexes have no checksums,
- * so they are compared with the batches. */
+ * that its uploader has verified within the last hour: damage at rest does not change a version. Kafka and earlier
+ * releases record no such version. Kafka's indexes have no checksums, so they are compared with the batches. */
 #include "base/mem.h"
 #include "storage/log/producers.h"
 #include "storage/remote/chunks.h"
@@ -10,12 +10,14 @@
 #include "storage/remote/verify.h"
 
 enum { OFFSET_ENTRY = 8, TIME_ENTRY = 12, PIECE_BYTES = 4 << 20 };
+enum { RECENT_MS = 3600000, CLOCK_SKEW_MS = 60000 };
 
 struct proof {
 	struct st_remote_op op;
 	struct st_verifier verifier;
 	struct rk_str index[ST_INDEXES]; /* without checksums: the entries that no batch has matched yet */
 	uint32_t pos, chunk;             /* the next ones to read */
+	int64_t upload_ms;               /* when the upload began; a restore renews the time in the metadata */
 	uint32_t room;
 	uint8_t *stored, *scratch;
 	char tail[2];
@@ -133,7 +135,8 @@ read_piece(struct st_remote_op *op)
 
 	for (uint32_t i = p->chunk; i < m->chunks && m->chunk_end[i] - p->pos < p->room; i++)
 		len = m->chunk_end[i] - p->pos;
-	get(op, p->stored, p->pos, len + (p->pos + len == stored_log_bytes(m)), got_piece);
+	st_op_request(op, &(struct rk_object_request){ .verb = RK_OBJECT_GET, .data = p->stored, .pos = p->pos,
+		.len = len + (p->pos + len == stored_log_bytes(m)), .part_bytes = PIECE_BYTES }, got_piece);
 }
 
 static void
@@ -163,11 +166,14 @@ got_tail(struct st_remote_op *op)
 static void
 prove_records(struct st_remote_op *op)
 {
+	struct proof *p = rk_of(op, struct proof, op);
 	const struct st_manifest *m = op->result.manifest;
+	int64_t now = rk_wall(op->remote->env);
+	bool recent = p->upload_ms > now - RECENT_MS && p->upload_ms < now + CLOCK_SKEW_MS;
 
 	st_op_select(op, ST_OBJECT_LOG);
-	if (m->log_version != 0 && m->log_bytes > 0)
-		get(op, rk_of(op, struct proof, op)->tail, stored_log_bytes(m) - 1, 2, got_tail);
+	if (recent && m->log_version != 0 && m->log_bytes > 0)
+		get(op, p->tail, stored_log_bytes(m) - 1, 2, got_tail);
 	else
 		read_records(op);
 }
@@ -256,16 +262,18 @@ prove_listing(struct st_remote_op *op)
 
 /* A restore depends on the description. */
 static bool
-describes(struct rk_str text, const struct st_remote_segment *s, struct rk_arena *a)
+check_description(struct proof *p, struct rk_str text)
 {
+	const struct st_remote_segment *s = p->op.segment;
 	struct st_remote_segment d;
 	const char *why;
-	struct st_manifest *m = st_manifest_read(text, a, &d, &why);
+	struct st_manifest *m = st_manifest_read(text, &p->op.arena, &d, &why);
 	bool same = m != NULL && rk_uuid_eq(d.id, s->id) && rk_uuid_eq(d.partition.topic_id, s->partition.topic_id)
 	    && rk_str_eq(d.partition.topic, s->partition.topic) && d.partition.index == s->partition.index
 	    && d.start == s->start && d.end == s->end && d.max_ms == s->max_ms
 	    && st_epochs_last(&d.epochs) == st_epochs_last(&s->epochs);
 
+	p->upload_ms = same ? d.event_ms : 0;
 	rk_mem_put(m);
 	return same;
 }
@@ -273,13 +281,14 @@ describes(struct rk_str text, const struct st_remote_segment *s, struct rk_arena
 static void
 manifest_job(struct st_remote_op *op)
 {
+	struct proof *p = rk_of(op, struct proof, op);
 	struct rk_str text = { op->request.data, (int32_t)op->request.count };
 	const char *why;
 	struct st_manifest *m = op->result.manifest = st_manifest_read(text, &op->arena, NULL, &why);
 
 	if (m == NULL)
 		st_op_fail(op, RK_OBJECT_CORRUPT, "the manifest is unreadable: %s", why);
-	else if (m->log_bytes != op->segment->bytes || (m->described && !describes(text, op->segment, &op->arena)))
+	else if (m->log_bytes != op->segment->bytes || (m->described && !check_description(p, text)))
 		st_op_fail(op, RK_OBJECT_CORRUPT, "the manifest describes another segment");
 	else if (m->encrypted && !rk_envelope_unwrap(&m->envelope, op->remote->options.keys))
 		st_op_fail(op, rk_keyring_has(op->remote->options.keys, m->envelope.key_id) ? RK_OBJECT_CORRUPT : RK_OBJECT_DENIED,

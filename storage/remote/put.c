@@ -40,6 +40,7 @@ read_piece(struct st_remote_op *op)
 	uint32_t left = op->put.len - op->put.pos, len = left > PIECE_BYTES ? PIECE_BYTES : left + 1;
 
 	st_op_request(op, &(struct rk_object_request){ .verb = RK_OBJECT_GET, .pos = op->put.pos, .len = len,
+		.part_bytes = op->segment != NULL ? PIECE_BYTES : 0,
 		.data = op->buffer != NULL ? op->buffer : rk_arena_raw(&op->arena, len) }, got_piece);
 }
 

@@ -290,6 +290,19 @@ def profiles():
     check("a profile with only a region does not hide the instance role", put("region", AWS_EC2_METADATA_DISABLED="false"), "ok")
     for profile, words in ("a", "circular"), ("process", "not supported"), ("none", "does not exist"), ("instance", "DISABLED"):
         mentions(f"the profile {profile} is unusable", put(profile), "denied", words)
+    container = {"AWS_CONTAINER_CREDENTIALS_FULL_URI": roles.url + "/container", "AWS_CONTAINER_AUTHORIZATION_TOKEN": roles.token}
+
+    def default(lines, profile="", **env):
+        return put(profile, AWS_CONFIG_FILE=write("default", f"[default]\nrole_arn=arn:5\n{lines}\n[profile sso]\nsso_role_name=x\n"
+                                                  "[profile process]\ncredential_process=/bin/false"), **env)
+    for lines in ("source_profile=sso", "source_profile=process", "source_profile=none", "source_profile=own\nmfa_serial=x",
+                  "credential_source=Environment", ""):
+        check(f"a default role with {lines!r} does not hide the container role", (default(lines, **container), roles.assumed), ("ok", []))
+    check("nor the profile's keys", (default(f"{static}source_profile=default\nmfa_serial=x"), roles.assumed), ("ok", []))
+    check("a usable default role is assumed", (default("source_profile=own", **container), len(roles.assumed)), ("ok", 1))
+    mentions("a selected one is never skipped", default("source_profile=sso", "default", **container), "denied", "not supported")
+    roles.broken = error(403, "AccessDenied")
+    mentions("a refusal names STS and the role", default("source_profile=own"), "STS did not grant the role arn:5: HTTP 403 AccessDenied")
 
 
 def parts():
@@ -317,6 +330,11 @@ def parts():
         check(f"{what} confirms nothing", (got, c.more), (("ok", True, 0), False))
     s3.checks = False
     check("nor does a store that only repeats checksums", (put(c), c.more), (("ok", True, 0), False))
+    s3.etag_padding = 1014
+    check("the longest ETag of a part", put(c), ("ok", True, 0))
+    s3.etag_padding = 1015
+    mentions("a longer one is refused", put(c)[0], "rejected", "longer than 1024 bytes")
+    s3.etag_padding = 0
     check("a failed upload is aborted", put(c, fails("Number=2", [denied] * 2))[1:], (False, 0))
     check("so is a cancelled one", put(c, fails("Number=2", ["hang"]), timeout=-500), ("cancelled: cancelled", False, 0))
     check("a store without multipart uploads gets one request", put(c, fails("POST", [error(501, "NotImplemented")] * 9)), ("ok", True, 0))
@@ -386,6 +404,10 @@ def settings():
     s3.damage = lambda _, body: body[:-1] + b"?" if len(body) > 1 << 20 else body
     mentions("a store that damages large uploads", test(), "its bytes have changed", "exit 1")
     s3.damage = lambda _, body: body
+    s3.fault = lambda q: q.command == "POST" and error(403, "AccessDenied")
+    mentions("a gateway that denies POST", test(), "cannot write", "exit 1")
+    mentions("works without multipart uploads", test(*rsm("storage.s3.multipart.upload.part.size=2147483647")), "exit 0")
+    s3.fault = lambda _: None
     s3.objects["rookery/owner"] = b"another"
     mentions("another cluster's prefix", test(), "belongs to cluster another", "exit 1")
     s3.fault = lambda q: (q.command == "DELETE" or "?" in q.path) and error(403, "AccessDenied")

@@ -1,13 +1,15 @@
 """tiering_proof.py CASE FOLDER: see the script `tiering-proof`. Ten records fill a segment."""
 import json
 import os
+import re
 import sys
 from pathlib import Path
 
+import mock_s3
 from minio import ACCESS_KEY, BUCKET, SECRET_KEY
-from mock_s3 import MockS3, page
+from mock_s3 import MockS3, error, page
 from node import Report
-from raw import batch
+from raw import batch, crc32c
 from tiered_site import TIERED, Site, records
 from tiers import LOCAL, TIERED as COPIED, alter, list_offset
 from waiting import until
@@ -112,6 +114,63 @@ def stored():
               len(objects(topic, "log")) == 1 + bool(damage) and moves_to_store(site, topic), True)
 
 
+def shift_upload_time(manifest, ms):
+    text = re.sub(rb'(?<="eventTimestampMs":)\d+', lambda m: b"%d" % (int(m[0]) + ms), manifest).partition(b'"manifestCrc32c":')[0]
+    return text + b'"manifestCrc32c":%d}}}' % crc32c(text)
+
+
+def aged():
+    mock_s3.etag = lambda data: f'"{len(data)}"'
+    s3 = MockS3()
+    site = site_with(s3)
+
+    def keys(topic, suffix):
+        return [key for key in list(s3.objects) if key.startswith(f"p/{topic}-") and key.endswith(suffix)]
+    for topic, minutes, damaged in ("recent", -50, False), ("old", -61, True), ("future", 61, True):
+        assert site.create(topic, 1, 1, **{**TIERED, "local.retention.bytes": -2}) == 0 and site.in_sync([topic], 1)
+        site.fill(topic, 0, 15)
+        assert until(lambda: offset(site, topic, COPIED) == 9)
+        [log], [manifest] = keys(topic, ".log"), keys(topic, "manifest")
+        s3.objects[manifest] = shift_upload_time(s3.objects[manifest], minutes * 60_000)
+        if damaged:
+            s3.objects[log] = flip(100)(s3.objects[log])
+        s3.seen.clear()
+        with site.leader(topic) as c:
+            assert alter(c, topic, "local.retention.bytes=1")[0] == 0
+        until(lambda: offset(site, topic, LOCAL) == 10, 20)
+        downloaded = any(path.endswith(".log") and (h["range"] or "").startswith("bytes=0-") for path, h, _ in list(s3.seen))
+        check(f"{topic}: the copy is {'downloaded and replaced' if damaged else 'accepted by its ETag'}",
+              (downloaded, len(keys(topic, ".log")), moves_to_store(site, topic)), (damaged, 1 + damaged, True))
+
+
+def large():
+    s3, one = MockS3(), batch([os.urandom(100_000)])
+    site, failures = site_with(s3, f"rsm.config.storage.s3.multipart.upload.part.size={5 << 20}"), []
+    s3.fault = lambda q: (q.headers["range"] or "").startswith(f"bytes={4 << 20}-") and failures and failures.pop()
+
+    def requests(ending):
+        return [path for path, *_ in list(s3.seen) if path.endswith(ending)]
+
+    def configure(setting):
+        with site.leader("t") as c:
+            assert alter(c, "t", setting)[0] == 0
+    failures += [error(500, "InternalError")] * 4
+    assert site.create("t", 1, 1, **{**TIERED, "internal.segment.bytes": 60 * len(one), "local.retention.bytes": -2}) == 0 and site.in_sync(["t"], 1)
+    with site.leader("t") as c:
+        assert all(c.produce("t", one)[0] == 0 for _ in range(62))
+    assert until(lambda: offset(site, "t", COPIED) == 59, 30)
+    check("four failures of one read do not discard an upload", (failures, len(requests(".log?uploads="))), ([], 1))
+    manifest = next(key for key in list(s3.objects) if key.endswith("manifest"))
+    s3.objects[manifest] = shift_upload_time(s3.objects[manifest], -7_200_000)
+    failures += [error(500, "InternalError")] * 4
+    configure("local.retention.bytes=1")
+    assert until(lambda: offset(site, "t", LOCAL) == 60, 30)
+    check("nor a proof", (failures, "keeping a local segment" in site[1].words()), ([], False))
+    configure("retention.bytes=1")
+    check("a finished copy expires", until(lambda: not any(key.endswith((".log", ".indexes")) for key in list(s3.objects)), 30), True)
+    check("without a listing of multipart uploads", until(lambda: requests("&uploads="), 0.5) or [], [])
+
+
 def crash():
     s3, value = MockS3(), os.urandom(100_000)
     site, one = site_with(s3, f"rsm.config.storage.s3.multipart.upload.part.size={5 << 20}"), batch([value])
@@ -131,4 +190,4 @@ def crash():
         check("the object has the records", until(lambda: c.fetch("t", 55)[2], 20).count(value) > 0, True)
 
 
-{f.__name__: f for f in (uploads, stored, crash)}[case]()
+{f.__name__: f for f in (uploads, stored, aged, large, crash)}[case]()

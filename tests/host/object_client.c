@@ -53,8 +53,8 @@ run(struct host_world *w)
 		q->data = q->verb == RK_OBJECT_PUT ? host_read_all(field[ARGUMENT], &len) : rk_mem_get(len);
 		q->len = (uint32_t)len;
 		q->crc32c = rk_crc32c((uint32_t)q->pos, q->data, len); /* a position makes it wrong */
-		q->part_bytes = store->part_bytes;
-		q->part_crc32c = q->verb == RK_OBJECT_PUT && q->part_bytes > 0 ? part_checksums(q) : NULL;
+		q->part_bytes = q->verb == RK_OBJECT_PUT ? store->part_bytes : 0;
+		q->part_crc32c = q->part_bytes > 0 ? part_checksums(q) : NULL;
 		q->with_parts = q->pos > 0;
 		store->start(store, q);
 	}

@@ -71,20 +71,21 @@ check_access(struct host_world *w, const char *prefix)
 	return succeeds(w, &drop) && ok;
 }
 
-/* A multipart upload, as for a segment. */
+/* A multipart upload, as for a segment, unless no segment can exceed the part size. */
 static bool
 check_large_object(struct host_world *w, const char *prefix)
 {
 	enum { PART_BYTES = 5 << 20, BYTES = PART_BYTES + 1000 };
 	char key[ST_REMOTE_KEY], *body = rk_mem_get(2 * BYTES + 1), *back = body + BYTES;
+	bool in_parts = host_env(w)->objects->part_bytes < INT32_MAX;
 
 	for (uint32_t i = 0; i < BYTES; i += 4)
 		rk_put32(body + i, i);
 	const uint32_t crc[] = { rk_crc32c(0, body, PART_BYTES), rk_crc32c(0, body + PART_BYTES, BYTES - PART_BYTES) };
 	struct rk_object_request put = { .verb = RK_OBJECT_PUT, .key = key, .data = body, .len = BYTES,
-		.crc32c = rk_crc32c(0, body, BYTES), .part_crc32c = crc, .part_bytes = PART_BYTES };
+		.crc32c = rk_crc32c(0, body, BYTES), .part_crc32c = in_parts ? crc : NULL, .part_bytes = PART_BYTES };
 	struct rk_object_request get = { .verb = RK_OBJECT_GET, .key = key, .data = back, .len = BYTES + 1 };
-	struct rk_object_request drop = { .verb = RK_OBJECT_DELETE, .key = key, .with_parts = true };
+	struct rk_object_request drop = { .verb = RK_OBJECT_DELETE, .key = key, .with_parts = in_parts };
 	snprintf(key, sizeof key, "%srookery/test-%016" PRIx64, prefix, rk_chance(host_env(w)));
 	bool ok = succeeds(w, &put) && succeeds(w, &get)
 	    && ((get.count == BYTES && memcmp(back, body, BYTES) == 0) || failed(w, &get, "its bytes have changed"));

@@ -190,7 +190,7 @@ host_aws_profile_add(struct host_aws_profile *p, struct rk_str rest, bool config
 {
 	static const char *const known[HOST_PROFILE_KEYS] = { "aws_access_key_id", "aws_secret_access_key",
 		"aws_session_token", "region", "role_arn", "role_session_name", "external_id", "web_identity_token_file",
-		"source_profile", "credential_source", "credential_process", "sso_role_name" };
+		"source_profile", "credential_source", "credential_process", "sso_role_name", "mfa_serial" };
 	struct rk_str value[HOST_PROFILE_KEYS] = { 0 };
 	int rank = 0, best = 0;
 

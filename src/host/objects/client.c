@@ -71,13 +71,17 @@ host_url_parse(const char *text, struct host_url *to)
 
 /* --- libcurl's callbacks */
 
-static void
-keep_header(const char *line, size_t len, const char *name, char to[HOST_HEADER_BYTES])
+/* True: the line is that header, and its value is truncated. */
+static bool
+keep_header(const char *line, size_t len, const char *name, char *to, size_t room)
 {
 	size_t n = strlen(name);
 
-	if (len > n && strncasecmp(line, name, n) == 0)
-		rk_str_copy(to, HOST_HEADER_BYTES, rk_str_trim((struct rk_str){ line + n, (int32_t)(len - n) }));
+	if (len <= n || strncasecmp(line, name, n) != 0)
+		return false;
+	struct rk_str value = rk_str_trim((struct rk_str){ line + n, (int32_t)(len - n) });
+	rk_str_copy(to, room, value);
+	return value.len >= (int32_t)room;
 }
 
 static size_t
@@ -88,11 +92,11 @@ on_header(char *line, size_t one, size_t len, void *arg)
 	(void)one;
 	if ((c->header_bytes += len) > HEADERS_MAX)
 		return host_transfer_fail(c->transfer, RK_OBJECT_CORRUPT, "the response headers are longer than 64 KiB");
-	keep_header(line, len, "content-range:", c->x->content_range);
-	keep_header(line, len, "date:", c->x->date);
-	keep_header(line, len, "etag:", c->x->etag);
-	keep_header(line, len, "x-amz-bucket-region:", c->x->region);
-	keep_header(line, len, "x-amz-server-side-encryption:", c->x->encryption);
+	keep_header(line, len, "content-range:", c->x->content_range, sizeof c->x->content_range);
+	keep_header(line, len, "date:", c->x->date, sizeof c->x->date);
+	c->x->etag_truncated |= keep_header(line, len, "etag:", c->x->etag, sizeof c->x->etag);
+	keep_header(line, len, "x-amz-bucket-region:", c->x->region, sizeof c->x->region);
+	keep_header(line, len, "x-amz-server-side-encryption:", c->x->encryption, sizeof c->x->encryption);
 	(void)c->curl->easy_getinfo(c->easy, CURLINFO_RESPONSE_CODE, &c->x->status);
 	return len;
 }

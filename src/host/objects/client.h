@@ -4,7 +4,7 @@
 #define HOST_OBJECTS_CLIENT_H
 #include "src/host/objects/backend.h"
 
-enum { HOST_EXCHANGE_HEADERS = 14, HOST_HEADER_BYTES = 96 };
+enum { HOST_EXCHANGE_HEADERS = 14, HOST_HEADER_BYTES = 96, HOST_ETAG_MAX = 1024 };
 
 struct host_url {
 	char host[256];      /* an IPv6 address has brackets */
@@ -26,8 +26,9 @@ struct host_exchange {
 
 	long status;
 	struct rk_str body; /* in the arena, unless it was downloaded */
-	char content_range[HOST_HEADER_BYTES], date[HOST_HEADER_BYTES], etag[HOST_HEADER_BYTES], region[HOST_HEADER_BYTES];
-	char encryption[HOST_HEADER_BYTES];
+	char content_range[HOST_HEADER_BYTES], date[HOST_HEADER_BYTES], region[HOST_HEADER_BYTES];
+	char encryption[HOST_HEADER_BYTES], etag[HOST_ETAG_MAX + 1];
+	bool etag_truncated;
 };
 
 struct host_client *host_client_new(void);

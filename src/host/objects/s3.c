@@ -251,7 +251,7 @@ on_success(struct host_s3_call *c, const struct host_exchange *x)
 		return invalid(c, "the response is not an S3 confirmation; check rsm.config.storage.s3.endpoint.url");
 	if (x->download) {
 		q->count = (uint32_t)x->body.len;
-		q->version = rk_crc32c(0, x->etag, strlen(x->etag));
+		q->version = x->etag_truncated ? 0 : rk_crc32c(0, x->etag, strlen(x->etag));
 	}
 	if (x->upload && c->md5)
 		c->s3->md5 = true;
@@ -337,8 +337,10 @@ host_s3_run(struct host_backend *b, struct host_transfer *t)
 		host_s3_put_parts(&c);
 	else if (q->verb == RK_OBJECT_PUT)
 		(void)host_s3_put_whole(&c);
-	else if (host_s3_perform(&c, &(struct host_s3_step){ .method = q->verb == RK_OBJECT_GET ? "GET" : "DELETE" })
-	    && q->verb == RK_OBJECT_DELETE && q->with_parts)
+	else if (q->verb == RK_OBJECT_GET)
+		(void)host_s3_perform(&c, &(struct host_s3_step){ .method = "GET",
+			.attempts = q->part_bytes > 0 ? HOST_S3_PART_ATTEMPTS : 0 });
+	else if (host_s3_perform(&c, &(struct host_s3_step){ .method = "DELETE" }) && q->with_parts)
 		host_s3_delete_parts(&c);
 	if (q->cause == RK_OBJECT_OK)
 		q->why[0] = '\0';

@@ -3,6 +3,8 @@
 #define HOST_OBJECTS_S3_H
 #include "src/host/objects/credentials.h"
 
+enum { HOST_S3_PART_ATTEMPTS = 9 }; /* for a request whose failure wastes many others */
+
 struct host_s3 {
 	struct host_backend head;
 	struct host_client *client;

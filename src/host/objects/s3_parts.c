@@ -6,7 +6,7 @@
 #include "base/formats/base64.h"
 #include "src/host/objects/s3.h"
 
-enum { PART_ATTEMPTS = 9, ABORT_MS = 2000, QUIET_MS = 3600000, ARENA_MAX = 32 << 20 };
+enum { ABORT_MS = 2000, QUIET_MS = 3600000, ARENA_MAX = 32 << 20 };
 enum { IMPOSSIBLE_CRC = 0 }; /* for a single byte */
 
 struct upload {
@@ -95,7 +95,8 @@ part_step(struct upload *u, uint32_t i)
 
 	return (struct host_s3_step){ .method = "PUT", .upload = true, .pos = i * q->part_bytes,
 		.len = (uint32_t)rk_min(q->part_bytes, q->len - i * q->part_bytes), .crc32c = q->part_crc32c[i],
-		.query = host_aws_print(&u->arena, "partNumber=%u&uploadId=%s", i + 1, u->id), .attempts = PART_ATTEMPTS };
+		.query = host_aws_print(&u->arena, "partNumber=%u&uploadId=%s", i + 1, u->id),
+		.attempts = HOST_S3_PART_ATTEMPTS };
 }
 
 /* A store may repeat checksums that it has never checked, so its word counts only if it refuses a wrong one. The real
@@ -132,6 +133,10 @@ send_parts(struct upload *u)
 		if (out_of_memory(u) || !host_s3_perform(u->call, &step))
 			return false;
 		const char *etag = u->call->exchange.etag;
+		if (u->call->exchange.etag_truncated)
+			return host_transfer_fail(u->call->transfer, RK_OBJECT_REJECTED, "the ETag of a part is longer than %d bytes; "
+			    "set rsm.config.storage.s3.multipart.upload.part.size=%d to avoid multipart uploads", HOST_ETAG_MAX,
+			    INT32_MAX);
 		if (!host_aws_printable(rk_str_of(etag)) || strpbrk(etag, "<>&") != NULL)
 			return host_transfer_fail(u->call->transfer, RK_OBJECT_CORRUPT, "the ETag of a part is invalid");
 		u->etag[i] = host_aws_print(&u->arena, "%s", etag);
@@ -176,7 +181,9 @@ complete(struct upload *u)
 	rk_out_init(&out, &u->arena);
 	rk_out_print(&out, "<CompleteMultipartUpload xmlns=\"http://s3.amazonaws.com/doc/2006-03-01/\">");
 	for (uint32_t i = 0; i < u->parts; i++) {
-		rk_out_print(&out, "<Part><PartNumber>%u</PartNumber><ETag>%s</ETag>", i + 1, u->etag[i]);
+		rk_out_print(&out, "<Part><PartNumber>%u</PartNumber><ETag>", i + 1);
+		rk_out_put(&out, u->etag[i], (uint32_t)strlen(u->etag[i])); /* it may be too long for rk_out_print */
+		rk_out_print(&out, "</ETag>");
 		if (!c->md5)
 			rk_out_print(&out, "<ChecksumCRC32C>%s</ChecksumCRC32C>", crc_text(q->part_crc32c[i], text));
 		rk_out_print(&out, "</Part>");
@@ -184,7 +191,7 @@ complete(struct upload *u)
 	rk_out_print(&out, "</CompleteMultipartUpload>");
 	const struct host_s3_step step = { .method = "POST", .query = host_aws_print(&u->arena, "uploadId=%s", u->id),
 		.xml = rk_arena_str(&u->arena, rk_out_flat(&out, &u->arena)).at, .root = "CompleteMultipartUploadResult",
-		.attempts = PART_ATTEMPTS };
+		.attempts = HOST_S3_PART_ATTEMPTS };
 	if (out_of_memory(u))
 		return false;
 	if (host_s3_perform(c, &step))

@@ -101,6 +101,16 @@ role_form(const char *action, const char *role, const char *session, struct rk_a
 }
 
 static bool
+request_role(const struct host_key_lookup *l, struct host_exchange *x, const char *role)
+{
+	const struct rk_object_request *q = l->transfer->request;
+
+	if (call(l, x) && (host_aws_keys_of_xml(l->keys, x->body, l->arena) || fail(l, "the response has no keys")))
+		return true;
+	return host_transfer_fail(l->transfer, q->cause, "STS did not grant the role %.200s: %s", role, q->why);
+}
+
+static bool
 assume_with_token(const struct host_key_lookup *l, const char *role, const char *session, const char *path)
 {
 	struct rk_arena *a = l->arena;
@@ -111,7 +121,7 @@ assume_with_token(const struct host_key_lookup *l, const char *role, const char 
 	struct host_exchange x = { .method = "POST", .url = host_sts_locate(l->region, a).url,
 		.form = host_aws_print(a, "%s&WebIdentityToken=%s", role_form("AssumeRoleWithWebIdentity", role, session, a),
 		    host_aws_encode(token.at, false, a)) };
-	return call(l, &x) && host_aws_keys_of_xml(l->keys, x.body, a);
+	return request_role(l, &x, role);
 }
 
 static bool
@@ -219,7 +229,7 @@ assume_role(const struct host_key_lookup *l, const struct host_aws_profile *p)
 	x.header[HOST_EXCHANGE_HEADERS - 1] = host_aws_sign(&(struct host_aws_request){ .method = x.method, .path = path,
 		.query = "", .header = x.header, .headers = HOST_EXCHANGE_HEADERS, .payload_hash = host_aws_hash(form, a),
 		.date = date, .region = sts.region, .service = "sts" }, l->keys, a);
-	return call(l, &x) && host_aws_keys_of_xml(l->keys, x.body, a);
+	return request_role(l, &x, p->value[HOST_PROFILE_ROLE]);
 }
 
 static bool
@@ -263,10 +273,42 @@ from_named_profile(const struct host_key_lookup *l, const char *name, int depth)
 	    && assume_role(l, &p);
 }
 
+/* Whether from_named_profile can succeed, as far as the files and the environment tell. */
+static bool
+can_work(const struct host_key_lookup *l, const struct host_aws_profile *p, struct rk_arena *a, int depth)
+{
+	const char *role = p->value[HOST_PROFILE_ROLE], *parent = p->value[HOST_PROFILE_PARENT];
+	const char *source = p->value[HOST_PROFILE_SOURCE];
+
+	if (role != NULL && p->value[HOST_PROFILE_TOKEN_FILE] != NULL)
+		return true;
+	if (role == NULL || (parent == NULL && source == NULL))
+		return p->value[HOST_PROFILE_ID] != NULL;
+	if (p->value[HOST_PROFILE_MFA] != NULL || (parent != NULL && source != NULL) || depth == ROLE_CHAIN_MAX)
+		return false;
+	if (source != NULL)
+		return strcmp(source, "Environment") == 0 ? has_environment(l)
+		    : strcmp(source, "EcsContainer") == 0 ? has_container(l) : strcmp(source, "Ec2InstanceMetadata") == 0;
+	if (strcmp(parent, p->name) == 0)
+		return p->value[HOST_PROFILE_ID] != NULL;
+	const struct host_aws_profile next = host_profile_load(parent, a);
+	return can_work(l, &next, a, depth + 1);
+}
+
+/* The default profile may be meant for a person's tools, so a role that cannot work must not hide other credentials. */
+static bool
+skips_role(const struct host_key_lookup *l, const struct host_aws_profile *p, struct rk_arena *a)
+{
+	return host_variable("AWS_PROFILE") == NULL && p->value[HOST_PROFILE_ROLE] != NULL && !can_work(l, p, a, 0);
+}
+
 static bool
 from_profile(const struct host_key_lookup *l)
 {
-	return from_named_profile(l, NULL, 0);
+	const struct host_aws_profile p = host_profile_load(NULL, l->arena);
+
+	return p.value[HOST_PROFILE_ID] != NULL && skips_role(l, &p, l->arena) ? from_profile_keys(l, &p)
+	    : from_named_profile(l, NULL, 0);
 }
 
 /* A profile that only sets a region must not hide a role. One that was selected and is unusable must be reported. */
@@ -276,10 +318,13 @@ has_profile(const struct host_key_lookup *l)
 	bool selected = host_variable("AWS_PROFILE") != NULL || host_variable("AWS_SHARED_CREDENTIALS_FILE") != NULL;
 	struct rk_arena a;
 
-	(void)l;
 	rk_arena_init(&a, 4 * FILE_MAX);
 	const struct host_aws_profile p = host_profile_load(NULL, &a);
-	bool found = p.value[HOST_PROFILE_ID] != NULL || p.value[HOST_PROFILE_ROLE] != NULL
+	bool skipped = skips_role(l, &p, &a);
+	if (skipped)
+		rk_say(RK_WARN, "Ignoring the role of the default AWS profile, because it needs MFA, SSO or credential_process, or "
+		    "has no usable source. To use the role, correct the profile.");
+	bool found = p.value[HOST_PROFILE_ID] != NULL || (p.value[HOST_PROFILE_ROLE] != NULL && !skipped)
 	    || (selected && (!p.exists || p.value[HOST_PROFILE_PROCESS] != NULL || p.value[HOST_PROFILE_SSO] != NULL));
 	rk_arena_free(&a);
 	return found;

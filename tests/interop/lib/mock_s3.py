@@ -89,6 +89,7 @@ class MockS3(Mock):
         super().__init__(self.s3, tls)
         self.objects, self.script, self.fault, self.keys = {}, [], lambda _: None, {ACCESS_KEY: (SECRET_KEY, None)}
         self.uploads, self.ids, self.checks, self.encrypts, self.damage = {}, itertools.count(), False, True, lambda key, body: body
+        self.etag_padding = 0  # of parts
 
     def s3(self, q):
         key, names = re.search(r"Credential=(.*?)/.*SignedHeaders=(.*?),", q.headers["authorization"]).groups()
@@ -136,8 +137,9 @@ class MockS3(Mock):
         if (upload := (key, query["uploadId"])) not in self.uploads:
             return error(404, "NoSuchUpload")
         if q.command == "PUT":
-            self.uploads[upload][query["partNumber"], etag(body)] = body, q.headers["x-amz-checksum-crc32c"] or ""
-            return 200, "", {"ETag": etag(body)}
+            tag = etag(body)[:-1] + "a" * self.etag_padding + '"'
+            self.uploads[upload][query["partNumber"], tag] = body, q.headers["x-amz-checksum-crc32c"] or ""
+            return 200, "", {"ETag": tag}
         sent = self.uploads.pop(upload)
         if q.command == "DELETE":
             return 204, ""
