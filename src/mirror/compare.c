@@ -219,14 +219,16 @@ diverged(struct mirror_partition *p, int64_t shared)
 }
 
 /* The mirror would have deleted all offsets below the source's start anyway. Without topic IDs, the source may be a new
- * topic instead, so the records are set aside then. */
+ * topic instead, so the records are set aside then. They also are before this leader's first fetch, because an earlier
+ * release may have failed the partition at this gap, and promised to keep them. */
 static bool
 skip_deleted(struct mirror_partition *p)
 {
 	int64_t start = core_start(p->at), end = core_end(p->at);
+	bool keep = p->verify_last || (!p->fetched && start < end);
 
 	rk_assert(mirror_follows_start(p) && end < p->source_start);
-	if (!p->verify_last)
+	if (!keep)
 		core_mirror_raise_start(p->at, end);
 	if (core_start(p->at) > start) { /* followers that learn this first do not set their records aside */
 		rk_say(RK_INFO, "Mirror %s: deleted offsets %" PRId64 " to %" PRId64 " of %s-%d, which the source has deleted.",
@@ -234,15 +236,16 @@ skip_deleted(struct mirror_partition *p)
 		mirror_retry(p);
 		return false;
 	}
-	enum rk_err err = (p->verify_last ? core_mirror_restart : core_mirror_discard)(p->at, p->source_start);
+	enum rk_err err = (keep ? core_mirror_restart : core_mirror_discard)(p->at, p->source_start);
 	if (err != RK_OK) {
 		mirror_fail_storage(p, err);
 		return false;
 	}
 	p->skipped += (uint64_t)(p->source_start - end);
 	rk_say(RK_WARN, "Mirror %s: skipped offsets %" PRId64 " to %" PRId64 " of %s-%d, which the source deleted before they "
-	    "were copied. The earlier records are removed here too, because sync.log.start.enabled is true.", p->mirror->name,
-	    end, p->source_start - 1, p->at->topic->name.at, p->at->index);
+	    "were copied. The earlier records are %s, because sync.log.start.enabled is true.", p->mirror->name,
+	    end, p->source_start - 1, p->at->topic->name.at, p->at->index,
+	    keep ? "set aside in .cut files (see doc/recovery.md)" : "removed here too");
 	return true;
 }
 

@@ -254,7 +254,7 @@ end_partition(struct mirror_partition *p, const part_res *o, int64_t now_ms)
 	int64_t end = core_end(p->at);
 	int64_t ahead_ms = rk_min(AHEAD_MS, core_settings(p->mirror->set->core)->replica_lag_time_max_ms / 4);
 
-	p->answered = true;
+	p->answered = p->fetched = true;
 	mirror_lag_update(p, o->high_watermark, now_ms);
 	if (o->records.len > 0 || end >= o->high_watermark)
 		mirror_clear_problem(p);

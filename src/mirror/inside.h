@@ -68,6 +68,7 @@ struct mirror_partition {
 	bool logged;        /* the problem */
 	bool in_session;    /* the source's fetch session has it */
 	bool answered;      /* the source has responded to a fetch since the comparison */
+	bool fetched;       /* the same, at any time since this broker began to mirror the partition */
 	bool caught_up;     /* with source_offset */
 	bool verify_last;   /* the next fetch repeats the last batch, to compare it */
 	bool accept_loss;   /* until the next comparison has passed */

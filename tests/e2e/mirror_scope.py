@@ -144,6 +144,20 @@ def denies():
     m("--stop --topics d")
 
 
+def opposite_mirrors():
+    topic(east, "o-east", 1), topic(west, "o-west", 1)
+    assert wire.commit(east.c, "o", "o-east", 1) == 0 and wire.commit(west.c, "o", "o-west", 1) == 0
+    grant(east, "loop", "--operation Read --group *")
+    lines = "sync.acls.enabled=true", "acls.include=;;;;User:loop"
+    there = Mirror("there", "o-east", *lines, "topic.prefix=east.")
+    back = Mirror("back", "o-west", *lines, "topic.prefix=west.", source=west, site=east)
+    becomes("a wildcard is narrowed", lambda: there.rights("loop"), {(GROUP, "o", LITERAL, READ, ALLOW)})
+    equal("the copy does not flow back", back.rights("loop"), {(GROUP, "*", LITERAL, READ, ALLOW)})
+    revoke(east, "loop", "--operation Read --group *")
+    becomes("so it ends with the wildcard", lambda: (back.rights("loop"), there.rights("loop")), (set(), set()))
+    there("--stop --topics .*"), back("--stop --topics .*")
+
+
 def purged_source():
     def skipped():
         with urllib.request.urlopen(f"http://{west[1].addr}:9404/metrics", timeout=60) as got:
@@ -204,9 +218,14 @@ def start_position():
         m = Mirror(name, None)
         says(f"start.position={position} is accepted", m(f"--alter --add-config start.position={position}"), 0)
         says("a dry run names it", m(f"--start --topics {name} --dry-run"), 0, "before start.position")
-        m(f"--start --topics {name}")
+        says("and so does the start", m(f"--start --topics {name}"), 0, "before start.position")
         produce(east, name, 1)
         becomes("the copy begins there, and has what follows the command", lambda: (west.c.end(name, 0, EARLIEST), west.c.end(name)), (start, 6))
+    topic(east, "s-compact", cleanup_policy="compact")
+    m = Mirror("s-compact", "s-compact", "start.position=latest", "sync.topic.configs.enabled=false")
+    says("a compacted topic that would lack keys is refused", m.started, 1, "would leave out keys")
+    m("--alter --add-config sync.topic.configs.enabled=true")
+    becomes("unless its cleanup.policy is copied", lambda: m("--start --topics s-compact").status, 0)
     says("a date that does not exist is refused", m("--alter --add-config start.position=2026-02-29T00:00:00Z"), 1, "start.position must be")
 
 
@@ -226,7 +245,7 @@ def slow_tiered_source():
     north.close()
 
 
-for case in only_mirrored_rights, revocations, denies, purged_source, deleted_topics, guarantees, start_position, slow_tiered_source:
+for case in only_mirrored_rights, revocations, denies, opposite_mirrors, purged_source, deleted_topics, guarantees, start_position, slow_tiered_source:
     if case.__name__ in sys.argv[2:] or not sys.argv[2:]:
         case()
 equal("all nodes stop cleanly", west.term() + east.term(), [0, 0])

@@ -80,6 +80,21 @@ START_TEST(a_mirror_removes_only_its_own_copies_and_no_deny_that_another_needs)
 }
 END_TEST
 
+START_TEST(a_new_mirror_of_the_same_name_does_not_own_the_old_copies)
+{
+	struct meta_acls it;
+
+	expect(OK, change("dr", 0, ADD, ACCESS_ALLOW));
+	expect(OK, t_act(KP_MIRROR_STOP, ".*"));
+	expect(OK, t_act(KP_MIRROR_DELETE, NULL));
+	ck_assert(meta_acls_begin(&it, t_view()));
+	ck_assert(rk_str_is(it.acl.resource_name, "a") && rk_str_is(it.acl.principal, "User:x"));
+	ck_assert(!meta_mirror_owns_acl(meta_mirror_acl_owner(rk_lit("dr"), rk_lit("there")), it.acl.id));
+	ck_assert(!meta_acls_next(&it));
+	meta_acls_end(&it);
+}
+END_TEST
+
 static void
 stop_and_delete(const char *topic)
 {
@@ -120,6 +135,7 @@ main(void)
 {
 	const TTest *const tests[] = { a_request_from_before_a_stop_changes_no_acl, the_id_of_a_copy_never_changes,
 		a_mirror_removes_only_its_own_copies_and_no_deny_that_another_needs,
+		a_new_mirror_of_the_same_name_does_not_own_the_old_copies,
 		a_late_request_does_not_bring_back_a_deleted_topic, the_notes_end_with_their_mirror };
 
 	return claims("mirror_acls", tests, rk_countof(tests), start, t_mirror_stop);

@@ -192,6 +192,100 @@ START_TEST(nobody_gains_a_right_that_the_source_denies_or_on_what_is_not_mirrore
 }
 END_TEST
 
+static struct sync_acl *
+put(struct sync_acl_list *l, enum access_kind kind, const char *name, uint8_t permission)
+{
+	mirror_sync_acl_append(&arena, l, (struct sync_acl){ .selected = true, .acl = { .kind = (uint8_t)kind,
+		.pattern = ACCESS_LITERAL, .op = ACCESS_ALL, .permission = permission, .name = rk_str_of(name),
+		.principal = rk_lit("User:x"), .host = rk_lit("*") } });
+	return &l->at[l->len - 1];
+}
+
+static struct sync_acl_plan
+mirror_of_a(void)
+{
+	struct sync_acl_plan p = { .arena = &arena };
+
+	put(&p.mirrored, ACCESS_TOPIC, "a", 0);
+	return p;
+}
+
+START_TEST(a_narrowed_copy_does_not_flow_back)
+{
+	struct sync_acl_plan p = mirror_of_a();
+
+	put(&p.source, ACCESS_TOPIC, "a", ACCESS_ALLOW);
+	put(&p.local, ACCESS_TOPIC, "*", ACCESS_ALLOW);
+	ck_assert(mirror_sync_acl_plan(&p) && p.added.len == 0 && p.covered.len == 1);
+}
+END_TEST
+
+START_TEST(a_whole_cluster_has_no_rights_on_an_excluded_topic)
+{
+	struct sync_acl_plan p = mirror_of_a();
+
+	p.whole_cluster = true;
+	put(&p.source, ACCESS_TOPIC, "secret", ACCESS_ALLOW);
+	ck_assert(mirror_sync_acl_plan(&p) && p.added.len == 0 && p.source.at->note == SYNC_ACL_HELD);
+}
+END_TEST
+
+START_TEST(a_revoked_copy_on_a_local_topic_is_reported_unless_it_is_stopped)
+{
+	for (int stopped = 0; stopped < 2; stopped++) {
+		struct sync_acl_plan p = mirror_of_a();
+		put(stopped ? &p.stopped : &p.own, ACCESS_TOPIC, "b", 0);
+		put(&p.local, ACCESS_TOPIC, "b", ACCESS_ALLOW)->owned = true;
+		ck_assert(mirror_sync_acl_plan(&p) && !p.local.at->revoked);
+		ck_assert_int_eq(p.local.at->note, stopped ? SYNC_ACL_NO_NOTE : SYNC_ACL_FROZEN);
+	}
+}
+END_TEST
+
+START_TEST(a_deny_overrides_the_wildcard_of_an_earlier_release)
+{
+	static const enum access_kind kinds[] = { ACCESS_TOPIC, ACCESS_GROUP, ACCESS_TRANSACTIONAL_ID };
+
+	for (size_t i = 0; i < rk_countof(kinds); i++) {
+		struct sync_acl_plan p = mirror_of_a();
+		put(&p.source, kinds[i], "*", ACCESS_ALLOW)->selected = false;
+		put(&p.source, kinds[i], "a", ACCESS_DENY)->selected = false;
+		put(&p.local, kinds[i], "*", ACCESS_ALLOW);
+		ck_assert(mirror_sync_acl_plan(&p) && p.added.len == 1 && p.added.at->acl.permission == ACCESS_DENY);
+	}
+}
+END_TEST
+
+START_TEST(a_copy_that_is_no_longer_wanted_is_removed_or_reported)
+{
+	static const struct {
+		enum access_kind kind;
+		const char *name;
+		bool excluded, stopped, groups_unknown, removed, reported;
+	} cases[] = {
+		{ ACCESS_GROUP, "*", .removed = true },
+		{ ACCESS_GROUP, "*", .groups_unknown = true },
+		{ ACCESS_GROUP, "*", .stopped = true, .reported = true },
+		{ ACCESS_GROUP, "moved", .stopped = true },
+		{ ACCESS_TRANSACTIONAL_ID, "*", .removed = true },
+		{ ACCESS_TRANSACTIONAL_ID, "tx", .reported = true },
+		{ ACCESS_TOPIC, "a", .excluded = true, .reported = true },
+	};
+
+	for (size_t i = 0; i < rk_countof(cases); i++) {
+		struct sync_acl_plan p = mirror_of_a();
+		p.groups_unknown = cases[i].groups_unknown;
+		if (cases[i].stopped)
+			put(&p.stopped, ACCESS_TOPIC, "b", 0);
+		put(&p.source, cases[i].kind, cases[i].name, ACCESS_ALLOW)->selected = !cases[i].excluded;
+		put(&p.local, cases[i].kind, cases[i].name, ACCESS_ALLOW)->owned = true;
+		ck_assert(mirror_sync_acl_plan(&p));
+		ck_assert_msg(p.local.at->too_wide == cases[i].removed
+		    && (p.local.at->note == SYNC_ACL_UNWANTED) == cases[i].reported, "case %zu", i);
+	}
+}
+END_TEST
+
 START_TEST(the_work_is_bounded)
 {
 	struct sync_acl_plan p = { .arena = &arena };
@@ -212,6 +306,9 @@ int
 main(void)
 {
 	const TTest *const tests[] = { nobody_gains_a_right_that_the_source_denies_or_on_what_is_not_mirrored,
+		a_narrowed_copy_does_not_flow_back, a_whole_cluster_has_no_rights_on_an_excluded_topic,
+		a_revoked_copy_on_a_local_topic_is_reported_unless_it_is_stopped,
+		a_deny_overrides_the_wildcard_of_an_earlier_release, a_copy_that_is_no_longer_wanted_is_removed_or_reported,
 		the_work_is_bounded };
 
 	return claims("mirror_acl_plan", tests, rk_countof(tests), begin, end);

@@ -46,6 +46,21 @@ START_TEST(without_topic_ids_the_records_are_set_aside)
 }
 END_TEST
 
+START_TEST(a_gap_from_before_the_leader_started_sets_the_records_aside)
+{
+	add(2);
+	mirror_start();
+	source.down = true;
+	add(3);
+	source.start = 8;
+	mirror_restart(true);
+	source.down = false;
+	run_ms(3000);
+	assert_has(8, 10);
+	ck_assert(is_there("t-0/00000000000000000000.log.cut"));
+}
+END_TEST
+
 static const struct {
 	const char *position;
 	int64_t start;
@@ -131,6 +146,7 @@ int
 main(void)
 {
 	const TTest *all[] = { a_purged_source_is_followed_and_nothing_piles_up, without_topic_ids_the_records_are_set_aside,
+		a_gap_from_before_the_leader_started_sets_the_records_aside,
 		a_new_topic_begins_at_the_start_position, an_aligned_topic_skips_nothing_even_if_it_is_empty,
 		a_compacted_topic_is_copied_in_full, a_source_that_needs_longer_than_the_fetch_waits_is_copied,
 		a_source_that_reads_only_small_fetches_in_time_is_copied, a_source_that_never_returns_records_is_reported };

@@ -71,6 +71,15 @@ print_topics(struct cmd_mirror_session *s, const struct kp_sync_mirror_res *res)
 	cmd_mirror_print_problems(s, res, stderr);
 }
 
+/* Only the plan has these, because the topics are no longer new afterwards. */
+static void
+print_notices(struct cmd_mirror_session *s, const struct kp_sync_mirror_res *plan)
+{
+	for (const topic *t = plan->topics.at; t < plan->topics.at + plan->topics.len; t++)
+		if (t->verdict == KP_VERDICT_NEW && t->message.len > 0)
+			printf("%s: %s\n", cmd_mirror_text(s, t->name), cmd_mirror_text(s, t->message));
+}
+
 static void
 print_consequences(struct cmd_mirror_session *s, const topic *t)
 {
@@ -283,6 +292,8 @@ cmd_mirror_start(struct cmd_mirror_session *s)
 		return 1;
 	if (dry_run || unconfirmed || futile || unknown)
 		print_topics(s, &plan);
+	else
+		print_notices(s, &plan);
 	print_plan(s, &plan);
 	if (futile)
 		return cmd_fail(s->args, "none of these topics can be mirrored, so nothing was changed.");

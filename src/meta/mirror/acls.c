@@ -61,6 +61,31 @@ meta_mirror_plan_disown(struct meta_plan *p, acl a)
 	meta_plan_group_end(p);
 }
 
+/* A later mirror of the same name and source must not take the copies for its own. */
+void
+meta_mirror_plan_disown_all(struct meta_plan *p, struct rk_str mirror)
+{
+	struct rk_uuid owner = meta_mirror_acl_owner(mirror, meta_mirror_setting(&p->view, mirror, "source.cluster.id"));
+	struct found {
+		struct found *next;
+		acl acl;
+	} *first = NULL, *f;
+	struct meta_acls it;
+
+	for (bool more = meta_acls_begin(&it, &p->view); more; more = meta_acls_next(&it)) {
+		if (!meta_mirror_owns_acl(owner, it.acl.id) || (f = rk_arena_get(p->arena, 1, sizeof *f)) == NULL)
+			continue;
+		*f = (struct found){ first, it.acl };
+		f->acl.resource_name = rk_arena_str(p->arena, it.acl.resource_name);
+		f->acl.principal = rk_arena_str(p->arena, it.acl.principal);
+		f->acl.host = rk_arena_str(p->arena, it.acl.host);
+		first = f;
+	}
+	meta_acls_end(&it);
+	for (f = first; f != NULL && !p->arena->over; f = f->next)
+		meta_mirror_plan_disown(p, f->acl);
+}
+
 /* A request that was built before a stop must not change the rights on what is live here now. */
 static enum rk_err
 check_current(struct meta_plan *p, const request *q, const struct conf_mirror *conf, struct rk_str *why)

@@ -168,6 +168,7 @@ delete_mirror(struct meta_plan *p, const request *q, struct rk_str *why)
 	while (meta_mirror_topic_next(&p->view, &t))
 		if (rk_str_is(q->mirror, t.mirror))
 			meta_mirror_plan_forget(p, t.id);
+	meta_mirror_plan_disown_all(p, q->mirror);
 	meta_mirror_plan_drop_notes(p, q->mirror);
 	meta_mirror_plan_delete(p, q->mirror);
 	return RK_OK;

@@ -171,14 +171,27 @@ key_of(struct sync_acl_plan *p, const acl *a)
 /* --- the rules */
 
 static bool
+includes(const acl *a, const acl *b)
+{
+	return a->permission == b->permission && a->op == b->op && rk_str_eq(a->principal, b->principal)
+	    && rk_str_eq(a->host, b->host) && covers(a, b);
+}
+
+static bool
 source_has(struct sync_acl_plan *p, const acl *a)
 {
-	for (struct sync_acl **s = overlapping(p, &p->source, a); *s != NULL; s++) {
-		const acl *b = &(*s)->acl;
-		if (b->permission == a->permission && b->op == a->op && rk_str_eq(b->principal, a->principal)
-		    && rk_str_eq(b->host, a->host) && covers(b, a))
+	for (struct sync_acl **s = overlapping(p, &p->source, a); *s != NULL; s++)
+		if (includes(&(*s)->acl, a))
 			return true;
-	}
+	return false;
+}
+
+static bool
+is_covered_here(struct sync_acl_plan *p, const acl *a)
+{
+	for (struct sync_acl **l = overlapping(p, &p->local, a); *l != NULL; l++)
+		if (!(*l)->owned && includes(&(*l)->acl, a))
+			return true;
 	return false;
 }
 
@@ -197,12 +210,23 @@ follows_source(struct sync_acl_plan *p, const acl *a)
 	return p->stopped.len == 0 || (!is_wide(a) && *overlapping(p, &p->mirrored, a) != NULL);
 }
 
-/* In a copy of a whole cluster, names and prefixes belong to the source, unless this cluster has topics of its own. */
+/* In a copy of a whole cluster, names and prefixes belong to the source, unless this cluster has topics of its own.
+ * The name of a topic that is not mirrored does not: it may be excluded, and be used here later. */
 static bool
 is_permitted(struct sync_acl_plan *p, const struct sync_acl *s)
 {
-	return s->unrestricted || (p->whole_cluster && !is_wildcard(&s->acl)
+	return s->unrestricted || (p->whole_cluster && !is_wildcard(&s->acl) && !is_one_topic(&s->acl)
 	    && (s->acl.kind == ACCESS_TOPIC ? *overlapping(p, &p->own, &s->acl) == NULL : p->own.len == 0));
+}
+
+/* True if a selected ACL of the source includes this one. With as_it_is, it must be permitted too. */
+static bool
+is_selected(struct sync_acl_plan *p, const acl *a, bool as_it_is)
+{
+	for (struct sync_acl **s = overlapping(p, &p->source, a); *s != NULL; s++)
+		if ((*s)->selected && includes(&(*s)->acl, a) && (!as_it_is || is_permitted(p, *s)))
+			return true;
+	return false;
 }
 
 /* A DENY that another mirror has copied is added too, so that the controller learns that both rely on it. */
@@ -217,7 +241,9 @@ want(struct work *w, acl a)
 		return;
 	const struct rk_set_entry *e = rk_set_find(&w->local, key, 0);
 	const struct sync_acl *here = e == NULL ? NULL : &p->local.at[e->value];
-	if (here == NULL || (a.permission == ACCESS_DENY && here->copied && !here->owned))
+	if (here == NULL && a.permission == ACCESS_ALLOW && is_covered_here(p, &a))
+		mirror_sync_acl_append(p->arena, &p->covered, (struct sync_acl){ .acl = a });
+	else if (here == NULL || (a.permission == ACCESS_DENY && here->copied && !here->owned))
 		mirror_sync_acl_append(p->arena, &p->added, (struct sync_acl){ .acl = a });
 	if (a.permission == ACCESS_ALLOW)
 		mirror_sync_acl_append(p->arena, &w->granted, (struct sync_acl){ .acl = a });
@@ -273,33 +299,65 @@ obstacle(struct sync_acl_plan *p, const struct sync_acl *copy)
 	return last ? SYNC_ACL_LAST : SYNC_ACL_NO_NOTE;
 }
 
+/* A copied ALLOW that the source still has, but that was not asked for in this round. */
+static void
+review_unwanted(struct sync_acl_plan *p, struct sync_acl *l, bool follows)
+{
+	const acl *a = &l->acl;
+
+	if (a->kind == ACCESS_GROUP && p->groups_unknown)
+		return;
+	if (follows && is_wide(a) && !p->allows_everyone)
+		l->too_wide = true;
+	else if (follows || !is_selected(p, a, is_wide(a) || a->kind == ACCESS_TOPIC)) /* else only rule 4 is the cause */
+		l->note = SYNC_ACL_UNWANTED;
+}
+
 static void
 review_copy(struct work *w, struct sync_acl *l)
 {
 	struct sync_acl_plan *p = w->plan;
 	const acl *a = &l->acl;
 
-	if (rk_set_find(&w->wanted, key_of(p, a), 0) != NULL)
+	if (rk_set_find(&w->wanted, key_of(p, a), 0) != NULL || (is_one_topic(a) && *overlapping(p, &p->stopped, a) != NULL))
 		return;
 	bool follows = follows_source(p, a), lacking = !source_has(p, a);
 	if (lacking && follows) {
 		l->note = obstacle(p, l);
 		l->revoked = l->note == SYNC_ACL_NO_NOTE;
-	} else if (lacking && !is_one_topic(a)) {
+	} else if (lacking) {
 		l->note = SYNC_ACL_FROZEN;
-	} else if (follows && a->permission == ACCESS_ALLOW && a->kind == ACCESS_TOPIC && is_wide(a)) {
-		l->too_wide = !p->allows_everyone;
+	} else if (a->permission == ACCESS_ALLOW) {
+		review_unwanted(p, l, follows);
 	}
 	if (follows && a->permission == ACCESS_ALLOW && !l->revoked && !l->too_wide)
 		mirror_sync_acl_append(p->arena, &w->granted, *l);
 }
 
+/* An ALLOW that both clusters have may be the copy of an earlier release, so the source's DENYs apply to it. The rights
+ * on topics that are not mirrored stay as they are. */
 static void
-review_other(struct sync_acl_plan *p, struct sync_acl *l)
+grant_shared(struct work *w, const acl *a)
 {
+	struct sync_acl_plan *p = w->plan;
+
+	if (a->kind != ACCESS_TOPIC && follows_source(p, a))
+		mirror_sync_acl_append(p->arena, &w->granted, (struct sync_acl){ .acl = *a });
+	if (a->kind != ACCESS_TOPIC || is_selected(p, a, false)) /* copy_selected has granted it */
+		return;
+	for (struct sync_acl **r = overlapping(p, &p->mirrored, a); *r != NULL && !exhausted(p); r++, p->steps += COPY_STEPS)
+		mirror_sync_acl_append(p->arena, &w->granted, (struct sync_acl){ .acl = limited(*a, &(*r)->acl) });
+}
+
+static void
+review_other(struct work *w, struct sync_acl *l)
+{
+	struct sync_acl_plan *p = w->plan;
 	bool watched = l->watched;
 
 	l->at_source = source_has(p, &l->acl);
+	if (l->at_source && l->acl.permission == ACCESS_ALLOW)
+		grant_shared(w, &l->acl);
 	if (l->at_source || l->copied || !follows_source(p, &l->acl))
 		return;
 	for (struct sync_acl **r = overlapping(p, &p->mirrored, &l->acl); *r != NULL; r++)
@@ -322,7 +380,7 @@ mirror_sync_acl_plan(struct sync_acl_plan *p)
 			copy_selected(&w, &p->source.at[i]);
 	for (int32_t i = 0; i < p->local.len && !exhausted(p); i++)
 		if (!p->local.at[i].owned)
-			review_other(p, &p->local.at[i]);
+			review_other(&w, &p->local.at[i]);
 		else if (p->local.at[i].acl.permission == ACCESS_ALLOW)
 			review_copy(&w, &p->local.at[i]);
 	index_list(p, &w.granted);

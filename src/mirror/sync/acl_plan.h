@@ -1,7 +1,8 @@
 /* acl_plan.h - decides which ACLs a mirror creates and removes. The result depends only on the arguments.
  *
  *  1. An ALLOW is copied only for the mirrored topics and groups that it matches, unless it is permitted as it is.
- *  2. A DENY that is not excluded is copied wherever it overrides a copied ALLOW.
+ *     It is not added where another's ALLOW covers it: it may be a narrowed copy of that one, and would outlive it.
+ *  2. A DENY that is not excluded is copied wherever it overrides a copied ALLOW, or one that both clusters have.
  *  3. Only the mirror's own copies are removed, and never so that a principal gains a right that the source lacks.
  *  4. Nothing changes for a stopped topic, nor for a group or transactional ID that may have moved with one. */
 #ifndef MIRROR_SYNC_ACL_PLAN_H
@@ -19,6 +20,8 @@ enum sync_acl_note {
 	SYNC_ACL_GUARDS,   /* this DENY overrides an ALLOW that only this cluster has */
 	SYNC_ACL_LAST,     /* allow.everyone.if.no.acl.found would open the resource */
 	SYNC_ACL_NOT_OURS, /* it is not the mirror's copy */
+	/* Of a copy whose original the source still has: */
+	SYNC_ACL_UNWANTED, /* this ALLOW would no longer be copied */
 };
 
 /* An ACL with local resource names. In a list of resources, only kind and name count. */
@@ -49,7 +52,9 @@ struct sync_acl_plan {
 	struct sync_acl_list mirrored, stopped, own; /* mirrored topics and groups; stopped topics; all other topics */
 	bool whole_cluster;   /* the mirror selects every topic, without a prefix */
 	bool allows_everyone; /* allow.everyone.if.no.acl.found */
-	struct sync_acl_list added; /* the result, with those in source and local */
+	bool groups_unknown;  /* mirrored lacks the groups, because they were not read yet */
+	struct sync_acl_list added;   /* the result, with those in source and local */
+	struct sync_acl_list covered; /* the ALLOWs that are not added, by rule 1 */
 	int64_t steps;
 };
 

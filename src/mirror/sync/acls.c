@@ -124,6 +124,7 @@ list_resources(struct sync_round *r, struct sync_acl_plan *p)
 	SYNC_EACH(g, r->groups)
 		if (r->mode == KP_SYNC_CUTOVER && is_mirrored_group(g))
 			add_resource(r, &p->mirrored, ACCESS_GROUP, g->name, false);
+	p->groups_unknown = !r->mirror->groups.known && r->conf->sync_group_offsets_enabled && r->mode != KP_SYNC_CUTOVER;
 	p->whole_cluster = selects_everything(r);
 	return true;
 }
@@ -239,18 +240,19 @@ report_notes(struct sync_round *r, const struct sync_acl_plan *p)
 		    "open the resource to everybody. Add another ACL, or remove it with rookery-acls --remove.",
 		[SYNC_ACL_NOT_OURS] = "The source does not have this ACL. It stays here, because this mirror did not create it. If "
 		    "it was revoked at the source, remove it with rookery-acls --remove.",
+		[SYNC_ACL_UNWANTED] = "The mirror would no longer copy this ACL, because it is excluded or reaches beyond the "
+		    "mirrored topics and groups. The copy stays here. Remove it with rookery-acls --remove if it is not needed.",
 	};
 	int32_t warnings = 0;
 
 	SYNC_EACH(l, p->local)
-		if (l->note != SYNC_ACL_NO_NOTE && (l->owned || l->watched))
+		if (l->note != SYNC_ACL_NO_NOTE && l->note != SYNC_ACL_UNWANTED && (l->owned || l->watched))
 			mirror_sync_problem(r, KP_PROBLEM_ACL, describe(r, &l->acl), "%s", messages[l->note]);
 		else if (l->note != SYNC_ACL_NO_NOTE && warnings++ < WARNINGS_MAX)
 			mirror_sync_warning(r, KP_PROBLEM_ACL, describe(r, &l->acl), "%s", messages[l->note]);
-	bool groups_known = r->mirror->groups.known || !r->conf->sync_group_offsets_enabled || r->mode == KP_SYNC_CUTOVER;
 	for (enum sync_acl_note note = SYNC_ACL_FROZEN; note >= SYNC_ACL_HELD; note--)
 		SYNC_EACH(s, p->source)
-			if (s->note == note && warnings++ < WARNINGS_MAX && (groups_known || s->acl.kind != ACCESS_GROUP
+			if (s->note == note && warnings++ < WARNINGS_MAX && (!p->groups_unknown || s->acl.kind != ACCESS_GROUP
 			    || s->acl.pattern == ACCESS_PREFIXED || rk_str_is(s->acl.name, "*")))
 				mirror_sync_warning(r, KP_PROBLEM_ACL, describe(r, &s->acl), "%s", messages[note]);
 }
@@ -294,6 +296,8 @@ take_plan(struct sync_round *r, const struct sync_acl_plan *p)
 
 	r->acls->stopped_topics = p->stopped.len;
 	take_additions(r, p, &shared);
+	SYNC_EACH(s, p->covered)
+		*SYNC_ADD(r, shared) = fingerprint(&s->acl);
 	SYNC_EACH(l, p->local) {
 		if (l->revoked || l->too_wide)
 			add_change(r, &l->acl, true, l->too_wide || l->acl.permission == ACCESS_DENY);
@@ -423,7 +427,7 @@ log_removal(struct sync_round *r, const change *c)
 
 	rk_mask_unprintable(rk_str_copy(text, sizeof text, describe(r, &a)));
 	rk_say(RK_INFO, "Mirror %s removes its copy of the ACL %s, because %s.", r->mirror->name, text,
-	    r->pass > 0 && a.permission == ACCESS_ALLOW ? "it may reach topics that are not mirrored"
+	    r->pass > 0 && a.permission == ACCESS_ALLOW ? "it may reach resources that are not mirrored"
 	    : "the source no longer has it");
 }
 

@@ -292,6 +292,24 @@ was_deleted(struct sync_round *r, const struct sync_topic *t)
 	    && !is_former_source(r, t) && !is_asked_by_name(r, t);
 }
 
+/* The leaders ignore start.position for a compacted topic, but they know only this cluster's cleanup.policy. */
+static void
+check_start_position(struct sync_round *r, struct sync_topic *t)
+{
+	const struct core_topic *local = core_topic_of(r->node->core, t->id);
+
+	if (mirror_sync_next_retention(r, t, local == NULL ? &r->defaults : local->conf).policy & CONF_COMPACT)
+		return;
+	if (t->source_retention.policy & CONF_COMPACT) {
+		t->update.operation = 0;
+		mirror_sync_refuse(r, t, rk_lit("The topic is compacted at the source but would not be here, so start.position "
+		    "would leave out keys. Let the mirror copy cleanup.policy, or set start.position=earliest."));
+	} else {
+		t->message = mirror_sync_print(r, "Its records before start.position (%s) are not copied.",
+		    r->conf->start_position.at);
+	}
+}
+
 static void
 decide_other(struct sync_round *r, struct sync_topic *t)
 {
@@ -322,8 +340,7 @@ decide_other(struct sync_round *r, struct sync_topic *t)
 	}
 	if ((t->update.operation == KP_UPDATE_CREATE || t->update.operation == KP_UPDATE_CLAIM)
 	    && r->conf->start_timestamp != CONF_MIRROR_EARLIEST)
-		t->message = mirror_sync_print(r, "Unless the topic is compacted, its records before start.position (%s) are not "
-		    "copied.", r->conf->start_position.at);
+		check_start_position(r, t);
 }
 
 void
