@@ -69,8 +69,10 @@ refusal(struct tier_replica *r, const struct st_catalog_entry *e)
 	if (core_end(p) != r->resume.request.log_end || st_epochs_last(epochs) >= p->leader_epoch)
 		return "records were appended meanwhile; stop the producers";
 	if (e == NULL || e->segment.partition.index != p->index || !rk_uuid_eq(e->segment.partition.topic_id, p->topic->id)
-	    || abandoned_from(p, epochs, &e->segment) == e->segment.end || r->resume.request.log_start >= e->segment.end)
+	    || abandoned_from(p, epochs, &e->segment) == e->segment.end || r->resume.request.log_start > e->segment.end)
 		return "the requested segment is not abandoned";
+	if (r->resume.request.log_start == e->segment.end && core_start(p) < core_end(p))
+		return "the log has records";
 	return NULL;
 }
 
@@ -90,6 +92,11 @@ tier_restore_requested(struct tier_replica *r)
 		const char *why = refusal(r, e);
 		if (why != NULL) {
 			tier_report(r->tier, r, RK_OBJECT_OK, "the request to restore this partition is refused: %s.", why);
+		} else if (q->log_start == e->segment.end) { /* no segment is usable */
+			enum rk_err err = tier_resume_empty(r, e->segment.end);
+			if (err != RK_OK)
+				tier_report(r->tier, r, RK_OBJECT_LOCAL, "failed to start an empty log (%s). Check the disk.",
+				    rk_err_name(err));
 		} else {
 			tier_rebuild_leader(r, &e->segment, rk_max(q->log_start, core_start(p)));
 			if (r->rebuild == NULL) /* it waits for a slot */

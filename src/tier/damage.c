@@ -11,6 +11,8 @@
 void
 tier_damage_found(struct tier_replica *r, int64_t segment)
 {
+	if (r->damaged_segment != segment)
+		r->damaged_ms = rk_now(r->tier->env);
 	r->damaged_segment = segment;
 	core_scrub_segment(r->at, segment);
 }
@@ -50,9 +52,9 @@ expire(struct tier_replica *r, struct st_local_segment s)
 }
 
 static bool
-nobody_can_supply(const struct core_partition *p, const struct st_damage *d)
+nobody_can_supply(const struct tier_replica *r, const struct st_damage *d)
 {
-	return d->end_offset <= core_committed_start(p) || core_others_end(p) <= d->first_offset;
+	return d->end_offset <= core_committed_start(r->at) || core_others_end(r->at, r->damaged_ms) <= d->first_offset;
 }
 
 static void
@@ -64,8 +66,9 @@ discard(struct tier_replica *r, struct st_damage d)
 
 	if (err != RK_OK) {
 		tier_report(r->tier, r, RK_OBJECT_LOCAL, "copying waits, because the damaged offsets %" PRId64 " to %" PRId64
-		    " cannot be removed from their segment (%s). That needs free disk space of the segment's size.",
-		    d.first_offset, d.end_offset - 1, rk_err_name(err));
+		    " cannot be removed from their segment (%s). %s", d.first_offset, d.end_offset - 1, rk_err_name(err),
+		    err == RK_NOT_FOUND ? "The segment's file has changed. Restart this broker."
+		    : "That needs free disk space of the segment's size.");
 		return;
 	}
 	rk_say(RK_ERROR, "%s-%d: removed the damaged offsets %" PRId64 " to %" PRId64 " (%" PRIu32 " bytes) from the log, "
@@ -92,7 +95,7 @@ tier_damage_blocks(struct tier_replica *r, struct st_local_segment s)
 	const struct st_damage *d = first_range(p->log, s.start);
 	if (d == NULL || d->fault == ST_UNREADABLE) /* a read error may be temporary, and its bytes cannot be saved */
 		return false;
-	if (nobody_can_supply(p, d))
+	if (nobody_can_supply(r, d))
 		discard(r, *d);
 	else
 		tier_report(r->tier, r, RK_OBJECT_LOCAL, "copying waits until the damaged offsets %" PRId64 " to %" PRId64 " are "

@@ -44,6 +44,8 @@ struct tier_resume {
 	int64_t replaced_end;              /* of the requested segment, once this leader works on it; otherwise 0 */
 	bool replaced;                     /* the log continues there */
 	bool must_abort;                   /* the log's open transactions have lost their markers */
+	bool caught_up;                    /* as a follower in this process, at its latest fetch */
+	int64_t clean_epoch;               /* 1 + the partition epoch at which it last followed; 0: it was not electable */
 };
 
 struct tier_proof { /* of the copy that the next local deletion depends on */
@@ -65,6 +67,7 @@ struct tier_replica {
 	uint64_t copy_after;     /* after a failed copy, the next waits for this many probes */
 	uint32_t copy_failures;  /* in a row */
 	int64_t damaged_segment; /* the latest that a copy could not read; -1: none */
+	int64_t damaged_ms;      /* when that first happened */
 	struct st_remote_op *checking;
 	int64_t checked_end, checking_end; /* the copies of the local offsets below it are proved intact */
 	int64_t checked_until_ms;          /* when that proof expires; 0: there is none */
@@ -233,6 +236,8 @@ void tier_recover_cancel(struct tier_replica *);
 /* --- resume.c, abandoned.c */
 void tier_resume_on_role(struct tier_replica *); /* decides whether a new leader may serve at once */
 void tier_resume(struct tier_replica *);         /* the task of a leader that may not */
+void tier_resume_on_followed(struct core_partition *, bool electable, int64_t high);
+enum rk_err tier_resume_empty(struct tier_replica *, int64_t end); /* gives up the history below end */
 void tier_resume_cancel(struct tier_replica *);
 enum rk_err tier_resume_install(struct tier_replica *, const struct st_remote_segment *, int64_t log_start,
     const struct st_epochs *, struct rk_str producers);

@@ -39,10 +39,38 @@ may_be_lost(const struct tier_replica *r)
 	return p->topic->mirror == NULL || (!core_read_only(p) && suspects_loss(r->tier));
 }
 
+/* A log that has lost its files keeps its log start, and then looks like one whose records have all expired. Opens no
+ * log, so one that is not open is in doubt. */
+static bool
+may_have_lost_files(const struct core_partition *p)
+{
+	if (p->leader_epoch == 0 || p->isr > 1 || p->topic->mirror != NULL || p->broken)
+		return false;
+	return p->log == NULL ? p->high > 0 : st_log_end(p->log) > 0 && st_log_start(p->log) == st_log_end(p->log);
+}
+
 static bool
 may_be_restored(const struct core_partition *p)
 {
 	return p->leader_epoch >= ST_EPOCH_JUMP && p->topic->mirror == NULL;
+}
+
+void
+tier_resume_on_followed(struct core_partition *p, bool electable, int64_t high)
+{
+	struct tier_resume *resume = &p->tier->resume;
+
+	resume->clean_epoch = electable ? (int64_t)p->partition_epoch + 1 : 0;
+	if (high >= 0)
+		resume->caught_up = core_end(p) >= high;
+}
+
+/* Its previous leader has confirmed its log in this process, and it was then elected cleanly. Being in the ISR is not
+ * enough: a replica can return without its folder before the controller has removed it. */
+static bool
+is_complete(const struct tier_replica *r)
+{
+	return r->resume.caught_up && r->resume.clean_epoch == r->at->partition_epoch && !suspects_loss(r->tier);
 }
 
 void
@@ -53,7 +81,8 @@ tier_resume_on_role(struct tier_replica *r)
 	r->resume.must_abort &= p->leads;
 	r->resume.replaced_end = 0;
 	r->resume.replaced = false;
-	p->restoring = p->leads && (r->resume.must_abort || may_be_restored(p) || may_be_lost(r));
+	p->restoring = p->leads && (r->resume.must_abort || may_be_restored(p)
+	    || ((may_be_lost(r) || may_have_lost_files(p)) && !is_complete(r)));
 }
 
 void
@@ -183,7 +212,7 @@ resume_lost(struct tier_replica *r, const struct st_history *h)
 	const struct st_remote_segment *s = newest(h, r->at->leader_epoch - 1);
 	/* An earlier leader's log start may belong to a lineage that an unclean election has dropped. */
 	bool current = d->leader_epoch >= (s == NULL ? 0 : st_epochs_last(&s->epochs));
-	continue_after(r, s, rk_max(h->restore_start, current ? d->log_start : 0));
+	continue_after(r, s, rk_max(rk_max(h->restore_start, core_start(r->at)), current ? d->log_start : 0));
 }
 
 /* True if all that the catalog knows of the partition was recorded by --restore. */
@@ -212,21 +241,36 @@ abort_transactions(struct tier_replica *r)
 	serve(r);
 }
 
+/* True if the catalog has records above the end of a log that may have lost its files. */
+static bool
+has_lost_files(const struct tier_replica *r)
+{
+	const struct st_history *h = tier_history(r);
+	const struct st_remote_segment *s = h == NULL ? NULL : newest(h, r->at->leader_epoch - 1);
+
+	return may_have_lost_files(r->at) && s != NULL && s->end > core_end(r->at);
+}
+
 void
 tier_resume(struct tier_replica *r)
 {
 	struct core_partition *p = r->at;
+	const struct st_remote_partition id = tier_partition(r);
+	bool lost = may_be_lost(r) || has_lost_files(r);
 
 	rk_assert(p->leads && p->restoring);
 	if (r->rebuild != NULL)
 		return;
 	if (r->resume.must_abort) {
 		abort_transactions(r);
-	} else if (core_start(p) < core_end(p) || !(may_be_lost(r) || may_be_restored(p))) {
+	} else if (core_start(p) < core_end(p)) {
 		serve(r);
+	} else if (!lost && !may_be_restored(p)) {
+		if (!may_have_lost_files(p) || tier_loaded(r->tier, &id))
+			serve(r);
 	} else if (tier_sync(r)) {
 		const struct st_history *h = tier_history(r);
-		if (may_be_lost(r) && !is_newly_restored(p, h))
+		if (lost && !is_newly_restored(p, h))
 			resume_lost(r, h);
 		else
 			continue_after(r, newest(h, p->leader_epoch - ST_EPOCH_JUMP), rk_max(h->restore_start, core_start(p)));
@@ -247,6 +291,26 @@ set_records_aside(struct core_partition *p)
 		    "an abandoned history. The local records are saved in %s/*.cut; see doc/recovery.md.", p->topic->name.at,
 		    p->index, start, end - 1, st_log_path(p->log, path));
 	return err;
+}
+
+enum rk_err
+tier_resume_empty(struct tier_replica *r, int64_t end)
+{
+	const struct st_epochs none = { 0 };
+	struct core_partition *p = r->at;
+
+	rk_assert(p->leads && core_start(p) == core_end(p) && core_end(p) < end);
+	p->restoring = true;
+	enum rk_err err = core_rebuild(p, end, end, &none, RK_STR_NULL);
+	if (err != RK_OK)
+		return err;
+	rk_say(RK_WARN, "%s-%d: continuing with an empty log at offset %" PRId64 ", because the operator has given up the "
+	    "unusable remote segments below it. They will be deleted.", p->topic->name.at, p->index, end);
+	r->resume.replaced_end = end;
+	r->resume.replaced = true;
+	r->resume.must_abort = false;
+	serve(r);
+	return RK_OK;
 }
 
 /* A crash during the rebuild can leave an empty log at its new start. Only a restored topic's leader would try again

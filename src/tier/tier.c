@@ -307,7 +307,7 @@ tier_new(struct core *core, struct st_remote *remote, struct tier_transport *tra
 	struct tier *t = rk_new(struct tier);
 	struct rk_list *const lists[] = { &t->replicas, &t->due, &t->later, &t->reading, &t->deletions, &t->seeks };
 
-	*t = (struct tier){ .hooks = { .offset_moved = on_offset_moved },
+	*t = (struct tier){ .hooks = { .offset_moved = on_offset_moved, .followed = tier_resume_on_followed },
 		.core = core, .env = core_env(core), .conf = core_settings(core), .timers = core_timers(core),
 		.transport = transport, .remote = remote, .cluster_id = cluster_id, .round_timer = TIER_TIMER(run_round),
 		.due_timer = TIER_TIMER(run_due), .later_timer = TIER_TIMER(run_later) };

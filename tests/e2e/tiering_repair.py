@@ -115,6 +115,85 @@ def lost_folder():
     check("all of it is served", site.read("t"), records(15, 60))
 
 
+def empty():
+    site = Site(folder, store, 3, lines=["min.insync.replicas=1", "rlmm.config.remote.log.metadata.topic.min.isr=3"])
+    topics = {"moves": (3, 1), "stays": (1, 3)}
+    for topic, replicas in topics.items():
+        create(site, topic, replicas)
+    time.sleep(1.5)  # the followers' first fetches are answered
+    site[3].term()
+    assert until(lambda: site.state("moves")["moves"][0][1] == 1, 20)
+    for topic in topics:
+        until(lambda: site.leader(topic).fetch(topic, 0)[0] == 0, 10)
+        check(f"an empty partition whose leader {topic} accepts records", site.leader(topic).produce(topic, batch([b"x"]))[:2], (0, 0))
+
+
+def stuck():
+    site = Site(folder, store, lines=ONE_COPY)
+    create(site, "t")
+    site.fill("t", 0, 45)
+    assert offloaded(site, "t", 40)
+    remove_folders(site, "t-0")
+    for path in list(store.glob("p/t-*/0/*")):
+        path.unlink()
+    assert site.start() and site.in_sync(["t", METADATA], 1)
+    restore = ["--restore", "--topics", "t", "--partition", "0"]
+    assert until(lambda: "LOSS" in tool(site, *restore, "--dry-run").stdout, 20)
+    says("the loss must be accepted", tool(site, *restore), 1, "starts at offset 40 and ends at offset 40", "LOSS: the offsets 30 to 39")
+    check("the partition is offline", site.leader("t").produce("t", batch([b"x"]))[0], NOT_LEADER)
+    says("the history is given up", tool(site, *restore, "--accept-loss"), 0, "t-0 is restored")
+    site.term()
+    assert site.start() and serving(site, "t")
+    site.fill("t", 40, 55)
+    check("the log continues at its end", (offloaded(site, "t", 50), site.read("t")), (True, records(40, 55)))
+
+
+def files():
+    site = Site(folder, store, lines=ONE_COPY)
+    for topic, start in ("t", 15), ("expired", 45):
+        create(site, topic)
+        site.fill(topic, 0, 45)
+        assert offloaded(site, topic, 40) and site.leader(topic).delete_records(topic, {0: start})[0] == (0, start)
+    remove_folders(site, "t-0/*.log", "t-0/*index")
+    assert site.start() and until(lambda: "so they were modified. Restart the node" in site[1].words(), 20)
+    site.term()
+    assert site.start() and serving(site, "t", "expired")
+    check("the log continues from the store", site.read("t"), records(15, 40))
+    check("an expired log keeps its end", [site.leader(t).produce(t, batch([b"x"]))[:2] for t in ("t", "expired")], [(0, 40), (0, 45)])
+
+
+def relapse():
+    site = Site(folder, store, lines=ONE_COPY)
+    create(site, "t")
+    site.fill("t", 0, 45)
+    assert offloaded(site, "t", 40)
+    remove_folders(site, "t-0")
+    site[1].configure("rsm.config.storage.root=")
+    assert site.start() and site.in_sync(["t"], 1)
+    site.fill("t", 0, 15)
+    site.term()
+    site[1].configure(f"rsm.config.storage.root={store}")
+    assert site.start() and site.in_sync(["t", METADATA], 1) and offloaded(site, "t", 10)
+    assert tool(site, "--restore", "--topics", "t", "--partition", "0", "--accept-loss").returncode == 0
+    site.term()
+    new = Site(folder / "new", store, cluster_id="AAAAAAAAAAAAAAAAAAAAAg", lines=ONE_COPY)
+    says("a restore that would leave out the longer history is refused", tool(new, "--restore", "--take-ownership"), 1,
+         "LOSS: the segment with the offsets 30 to 39 is left out")
+
+
+def behind():
+    site = Site(folder, store, 3, lines=[*ONE_COPY, "rookery.scrub.bytes.per.second=0"])
+    create(site, "t", (1, 3), **{"remote.log.copy.disable": "true", "local.retention.bytes": -2})
+    site.fill("t", 0, 5)
+    site[3].term()
+    site.fill("t", 5, 45)
+    flip(site[1], "t", 10, 3 * BATCH_BYTES + 100)
+    configure(site, "t", "remote.log.copy.disable=false,local.retention.bytes=1")
+    eventually("an old fetch offset does not show what a replica lacks", lambda: "offsets 13 to 13 are repaired" in described(site, "t", "status"), True)
+    site[3].start(60)
+    eventually("a new one does", lambda: described(site, "t", "local_start"), 40)
+
+
 def abandoned():
     """A broker without its store starts a lost log at offset 0, as every broker of an earlier release did."""
     site = Site(folder, store, 2, lines=ONE_COPY)
@@ -285,4 +364,5 @@ def acls():
     check("a new replica joins", site.in_sync(["t"], 2, 20), True)
 
 
-{"folder": lost_folder, "abandoned": abandoned, "damage": damage, "denied": denied, "acls": acls, "acls-old": acls}[case]()
+{"folder": lost_folder, "empty": empty, "stuck": stuck, "files": files, "relapse": relapse, "behind": behind,
+ "abandoned": abandoned, "damage": damage, "denied": denied, "acls": acls, "acls-old": acls}[case]()

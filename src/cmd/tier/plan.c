@@ -216,6 +216,9 @@ report_damage(struct cmd_plan *plan, const struct cmd_plan_partition *p)
 			loss(plan, p, "the segment at offset %" PRId64 " is left out: %s", g->segment.start, g->damage);
 		else if (g->described && !cmd_plan_usable(g) && g->segment.end > p->end)
 			loss(plan, p, "the segment at offset %" PRId64 " lacks its .log or .indexes object", g->segment.start);
+		else if (cmd_plan_usable(g) && g->segment.end > p->end)
+			loss(plan, p, "the segment with the offsets %" PRId64 " to %" PRId64 " is left out: it belongs "
+			    "to another history than the segment with the highest leader epoch", g->segment.start, g->segment.end - 1);
 }
 
 bool

@@ -21,7 +21,7 @@ struct partition_restore {
 	leader_status before;
 	struct candidate *candidate; /* the finished segments above the log start, ascending */
 	uint32_t count;
-	const struct candidate *newest;
+	const struct candidate *newest; /* if it is unusable, the log continues empty at its end */
 	int64_t start; /* of the restored log */
 	bool loses;
 };
@@ -93,6 +93,17 @@ is_newer(const struct st_remote_segment *a, const struct st_remote_segment *b)
 	return x != y ? x > y : a->end > b->end;
 }
 
+/* Without an intact segment, a log that has no records can still continue at the history's end. */
+static bool
+choose_end(struct partition_restore *r)
+{
+	for (const struct candidate *c = r->candidate; c < r->candidate + r->count; c++)
+		if (c->segment->end == r->before.abandoned_end && r->before.log_start_offset == r->before.log_end_offset)
+			r->newest = c;
+	return r->newest != NULL || cmd_tier_fail(r->inventory.session, "no segment of the abandoned history of %s-%d is "
+	    "intact; see --check", r->id.topic.at, r->id.index);
+}
+
 /* A leader cannot continue from a segment with damaged indexes. */
 static bool
 choose_newest(struct partition_restore *r)
@@ -106,8 +117,7 @@ choose_newest(struct partition_restore *r)
 			    && (best == NULL || is_newer(c->segment, best->segment)))
 				best = c;
 		if (best == NULL)
-			return cmd_tier_fail(s, "no segment of the abandoned history of %s-%d is intact; see --check", r->id.topic.at,
-			    r->id.index);
+			return choose_end(r);
 		cmd_inspect_segment(&r->inventory, best->segment, NULL, CMD_INSPECT_INDEXES, &best->inspection);
 		if (!cmd_tier_drain(s))
 			return false;
@@ -147,6 +157,8 @@ choose_start(const struct partition_restore *r)
 	const struct st_epochs *epochs = &r->newest->inspection.epochs;
 	int64_t start = r->before.log_start_offset, next = start, known = epochs->count == 0 ? 0 : epochs->at[0].start;
 
+	if (r->newest->inspection.why != NULL)
+		return r->newest->segment->end;
 	for (const struct candidate *c = r->candidate; c < r->candidate + r->count; c++) {
 		if (usable_end(r, c) <= rk_max(next, c->segment->start))
 			continue;

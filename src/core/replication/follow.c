@@ -150,6 +150,8 @@ core_follow_take(struct core_partition *p, const struct kp_partition_record *r)
 	}
 	f->electable = core_among(r->isr.at, r->isr.len, self)
 	    || core_among(r->eligible_leader_replicas.at, r->eligible_leader_replicas.len, self);
+	if (p->tier != NULL)
+		core_of(p)->tiering->followed(p, f->electable, -1);
 	if (p->log != NULL) /* an epoch that this node began and never used is no epoch of its records */
 		(void)!core_rewind(p, (struct core_rewind){ .kind = CORE_TRUNCATE, .offset = st_log_end(p->log) });
 	if (f->source != NULL && f->source->broker == leader && !p->broken) {
@@ -481,6 +483,8 @@ core_follow_answer(struct core_follow *f, const struct kp_fetch_res_responses_pa
 	f->tries = 0;
 	core_raise_high(p, rk_min(o->high_watermark, core_end(p)));
 	raise_start(f, o->log_start_offset);
+	if (p->tier != NULL)
+		core_of(p)->tiering->followed(p, f->electable, o->high_watermark);
 	f->lag = rk_max(0, o->high_watermark - core_end(p));
 	if (core_throttled_follower(p, f->lag == 0))
 		pause_for(f, core_throttle_ms(core_of(p)));

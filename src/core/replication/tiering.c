@@ -51,13 +51,15 @@ core_committed_start(const struct core_partition *p)
 }
 
 int64_t
-core_others_end(const struct core_partition *p)
+core_others_end(const struct core_partition *p, int64_t since_ms)
 {
 	int64_t end = 0;
 
 	rk_assert(p->leads);
-	for (uint16_t i = 0; p->set != NULL && i < p->set->isr.count; i++)
-		end = p->set->isr.follower[i].end < 0 ? INT64_MAX : rk_max(end, p->set->isr.follower[i].end);
+	for (uint16_t i = 0; p->set != NULL && i < p->set->isr.count; i++) {
+		const struct core_follower *f = &p->set->isr.follower[i];
+		end = f->end < 0 || f->fetch_ms <= since_ms ? INT64_MAX : rk_max(end, f->end);
+	}
 	return end;
 }
 

@@ -9,14 +9,17 @@ struct st_damage;
 /* How the core reaches remote records; observers.h has the partitions' changes. These must not touch the log. */
 struct core_tiering {
 	void (*offset_moved)(struct core_partition *); /* its leader has the next records only in remote storage */
+	/* A follower has a new partition record (high is -1), or a fetch response with its leader's high watermark. */
+	void (*followed)(struct core_partition *, bool electable, int64_t high);
 	struct st_remote_reader reader;                /* its argument is the partition */
 };
 void core_tiering_attach(struct core *, struct core_tiering *); /* before core_load; NULL before core_free */
 
 /* The log start that no crash and no clean election can undo. */
 int64_t core_committed_start(const struct core_partition *);
-/* For a leader: no other replica has records from this offset on. INT64_MAX: one of them has not told its end. */
-int64_t core_others_end(const struct core_partition *);
+/* For a leader: no other replica has records from this offset on. INT64_MAX: one of them has not fetched since
+ * since_ms, so it may have more than it has told. */
+int64_t core_others_end(const struct core_partition *, int64_t since_ms);
 int64_t core_isr_end(const struct core_partition *); /* the lowest log end of the followers in the ISR */
 /* Moves a damaged range of a closed segment to a .cut file, and leaves a gap in the offsets. As st_log_repair. */
 rk_must_use enum rk_err core_discard_damage(struct core_partition *, const struct st_damage *);
