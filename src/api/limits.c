@@ -139,9 +139,10 @@ read_entries(struct api_call *c, const void *body, size_t len)
 	if (err != RK_MESSAGE_TOO_LARGE)
 		return err;
 	/* Replication and the other requests between nodes grow with the cluster, and must never be refused.
-	 * IncrementalAlterConfigs is not one of them: it needs ClusterAction only for a controller's loggers. */
-	if (key != KP_INCREMENTAL_ALTER_CONFIGS && api_names(key, ACCESS_CLUSTER_ACTION, ACCESS_CLUSTER)
-	    && api_sees_cluster(c, ACCESS_CLUSTER_ACTION))
+	 * IncrementalAlterConfigs is not one of them: it needs ClusterAction only for a controller's loggers.
+	 * Neither is ListOffsets, whose limit already grows with the number of partitions. */
+	if (key != KP_INCREMENTAL_ALTER_CONFIGS && key != KP_LIST_OFFSETS
+	    && api_names(key, ACCESS_CLUSTER_ACTION, ACCESS_CLUSTER) && api_sees_cluster(c, ACCESS_CLUSTER_ACTION))
 		return read_body(c, body, len, INT64_MAX);
 	uint32_t most = api_entries_max(c->shared, key);
 	if (most > limit_of(key)->fixed && (err = read_body(c, body, len, most)) != RK_MESSAGE_TOO_LARGE)
