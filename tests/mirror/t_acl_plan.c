@@ -256,6 +256,17 @@ START_TEST(a_deny_overrides_the_wildcard_of_an_earlier_release)
 }
 END_TEST
 
+START_TEST(a_deny_on_the_cluster_is_not_copied_unless_it_is_selected)
+{
+	struct sync_acl_plan p = mirror_of_a();
+
+	put(&p.source, ACCESS_CLUSTER, "kafka-cluster", ACCESS_ALLOW)->selected = false;
+	put(&p.source, ACCESS_CLUSTER, "kafka-cluster", ACCESS_DENY)->selected = false;
+	put(&p.local, ACCESS_CLUSTER, "kafka-cluster", ACCESS_ALLOW);
+	ck_assert(mirror_sync_acl_plan(&p) && p.added.len == 0);
+}
+END_TEST
+
 START_TEST(a_copy_that_is_no_longer_wanted_is_removed_or_reported)
 {
 	static const struct {
@@ -309,7 +320,7 @@ main(void)
 		a_narrowed_copy_does_not_flow_back, a_whole_cluster_has_no_rights_on_an_excluded_topic,
 		a_revoked_copy_on_a_local_topic_is_reported_unless_it_is_stopped,
 		a_deny_overrides_the_wildcard_of_an_earlier_release, a_copy_that_is_no_longer_wanted_is_removed_or_reported,
-		the_work_is_bounded };
+		a_deny_on_the_cluster_is_not_copied_unless_it_is_selected, the_work_is_bounded };
 
 	return claims("mirror_acl_plan", tests, rk_countof(tests), begin, end);
 }

@@ -335,13 +335,13 @@ review_copy(struct work *w, struct sync_acl *l)
 }
 
 /* An ALLOW that both clusters have may be the copy of an earlier release, so the source's DENYs apply to it. The rights
- * on topics that are not mirrored stay as they are. */
+ * on the cluster, and on topics that are not mirrored, stay as they are. */
 static void
 grant_shared(struct work *w, const acl *a)
 {
 	struct sync_acl_plan *p = w->plan;
 
-	if (a->kind != ACCESS_TOPIC && follows_source(p, a))
+	if ((a->kind == ACCESS_GROUP || a->kind == ACCESS_TRANSACTIONAL_ID) && follows_source(p, a))
 		mirror_sync_acl_append(p->arena, &w->granted, (struct sync_acl){ .acl = *a });
 	if (a->kind != ACCESS_TOPIC || is_selected(p, a, false)) /* copy_selected has granted it */
 		return;

@@ -176,8 +176,9 @@ refuse_lost_copy(struct sync_round *r, struct sync_topic *t)
 		if (p->start < p->shared_end || p->start <= p->source_start)
 			continue;
 		mirror_sync_refuse(r, t, mirror_sync_print(r, "The stop cannot be undone: this cluster has deleted all copied "
-		    "records of partition %" PRId32 ", so the source's records below offset %" PRId64 " would be missing. Delete "
-		    "the topic here, and use --start with its name to copy it in full.", i, p->start));
+		    "records of partition %" PRId32 ", so the source's records below offset %" PRId64 " would be missing. The "
+		    "records written since the stop exist only here. Read them if you need them, delete the topic here, and use "
+		    "--start with its name to copy it in full.", i, p->start));
 		return true;
 	}
 	return false;
