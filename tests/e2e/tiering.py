@@ -363,9 +363,11 @@ def memory():
         fill(c, topic, 0, 35)
     assert until(lambda: all(offset(c, topic, LOCAL) == 30 for topic in topics), 60)
     assert until(lambda: metric(node, "rookery_memory_used_bytes") < 6 << 20, 30)
+    idle, remote_bytes = metric(node, "rookery_memory_used_bytes"), len(topics) * 30 * len(value(0))
     got, peak = at_once(node, lambda c, t: (offset(c, t, BASE_MS + 13), read(c, t)), topics)
     check("concurrent readers finish with a small budget", got, [(13, records(0, 35))] * len(topics))
-    report.check("their downloads are counted, and stay within it", 6 << 20 <= peak < budget, f"{peak:.0f} bytes")
+    peak = max(peak, metric(node, "rookery_memory_used_bytes"))  # The samples can miss the downloads, but not the cache.
+    report.check("their downloads are counted, and stay within it", idle + remote_bytes <= peak < budget, f"{peak:.0f} bytes")
     create(cluster, "t", internal_segment_bytes=5 << 20, index_interval_bytes=0)  # a time index of 360 KiB
     for i in range(31_000):
         assert c.produce("t", batch([value(i)], now=BASE_MS + i), acks=1)[0] == 0
