@@ -129,9 +129,10 @@ def old_formats():
 
 
 def cut_over():
-    healthy = until(lambda: [p["state"] for p in partitions(*TOPICS)] == ["MIRRORING"] * 2 * PARTITIONS and not describe()["problems"])
+    healthy = until(lambda: [p["state"] for p in partitions(*TOPICS)] == ["MIRRORING"] * 2 * PARTITIONS
+                    and all(p["kind"] == "acl" and p["subject"].endswith(";User:mirror") for p in describe()["problems"]))
     output = step("--describe")
-    check("every partition is MIRRORING, and no problem is listed", healthy, "" if healthy else output)
+    check("every partition is MIRRORING, and only the wildcards of the mirror's user are held back", healthy, "" if healthy else output)
     check("the cut-over refuses while the applications run", manual("--stop", "--timeout", "3")[0] == 1 and all(p["state"] != "STOPPED" for p in partitions(*TOPICS)))
     assert until(lambda: all((epoch or 0) > 0 for _, epoch in committed(old, "app-java").values()), 240), "Java lags behind the restart"
     # Unlike in the manual, the consumers stop first. Their offsets are then at neither end of the log.
