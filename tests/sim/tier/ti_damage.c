@@ -29,6 +29,28 @@ reassign_to_leader(struct ti_log *l)
 	cl_ask(&ti.operator, cl_some_broker(ti.cl), KP_ALTER_PARTITION_REASSIGNMENTS, 0, &q, TI_TIMEOUT, ignore, NULL);
 }
 
+void
+ti_note_damage(void)
+{
+	const struct cl_damage *d = &ti.cl->damage;
+
+	if (d->node == NULL)
+		return;
+	const struct ti_log *l = &ti.log[d->part->topic - ti.cl->topic][d->part->index];
+	l->path[ti_committed_at(l, d->base)->depth]->damaged = true;
+}
+
+bool
+ti_holds_damage(const struct cl_node *n, const struct ti_batch *b)
+{
+	const struct cl_damage *d = &ti.cl->damage;
+
+	if (b == NULL || d->node != n || d->part != b->log->part || d->base != b->base || b->discarded)
+		return false;
+	const struct core_partition *p = ti_replica(b->log, n->id);
+	return p == NULL || p->log == NULL || st_log_local_start(p->log) < b->end;
+}
+
 bool
 ti_damage_only_replica(void)
 {
@@ -45,24 +67,28 @@ ti_damage_only_replica(void)
 		    "retention.bytes=-1 internal.segment.bytes=4096");
 	else if (s.copy_lag_segments >= CLOSED_SEGMENTS)
 		cl_damage(&ti.cl->node[l->leader - 1]);
+	ti_note_damage();
 	return ti.cl->damage.node != NULL || ti_waiting("%s has no closed segment on a single replica", l->name);
 }
 
-/* A call that fails may have replaced the file. */
+/* A call that breaks the log may have replaced the file. */
 enum rk_err
 __wrap_core_discard_damage(struct core_partition *p, const struct st_damage *d)
 {
 	struct ti_log *l = ti_log_of(p);
 	struct ti_batch *b = l == NULL ? NULL : ti_find(l, st_log_epoch_at(p->log, d->end_offset - 1), d->end_offset - 1);
 
-	if (l != NULL && d->end_offset > st_log_start(p->log)) {
-		if (b == NULL || !b->damaged || b->base != d->first_offset || b->end != d->end_offset || p->replicas > 1) {
-			ti_fail(l, "node %d gives up the offsets %" PRId64 " to %" PRId64 ", of which an intact copy exists",
-			    core_of(p)->node_id, d->first_offset, d->end_offset - 1);
-		} else {
-			ti.covered[TI_DAMAGE_REMOVED] += !b->discarded;
-			b->discarded = true;
-		}
+	if (l == NULL || d->end_offset <= st_log_start(p->log))
+		return __real_core_discard_damage(p, d);
+	if (b == NULL || !b->damaged || b->base != d->first_offset || b->end != d->end_offset || p->replicas > 1) {
+		ti_fail(l, "node %d gives up the offsets %" PRId64 " to %" PRId64 ", of which an intact copy exists",
+		    core_of(p)->node_id, d->first_offset, d->end_offset - 1);
+		return __real_core_discard_damage(p, d);
 	}
-	return __real_core_discard_damage(p, d);
+	bool before = b->discarded;
+	b->discarded = true;
+	enum rk_err err = __real_core_discard_damage(p, d);
+	b->discarded = before || err == RK_OK || p->log == NULL || st_log_broken(p->log);
+	ti.covered[TI_DAMAGE_REMOVED] += b->discarded && !before;
+	return err;
 }

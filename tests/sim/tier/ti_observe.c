@@ -95,6 +95,8 @@ ti_off_disk(const struct cl_node *n, const struct cl_part *p, int64_t offset)
 		return false;
 	const struct core_partition *replica = ti_replica(l, n->id);
 	const struct ti_batch *b = ti_committed_at(l, offset);
+	if (ti_holds_damage(n, b))
+		return false;
 	return (l->unclean_leaders >> n->id & 1) || (l->unconfirmed && n->id != l->leader)
 	    || inherited_unsynced(l, replica, offset)
 	    || (b != NULL && (ti_expendable(b) || b->discarded || ((b->evicted_by >> n->id & 1) && ti_in_store(b))))
@@ -188,18 +190,14 @@ observe_topic(struct ti_topic *t, const struct cl_node *n, bool tiered)
 void
 ti_observe(struct cl_node *n)
 {
-	const struct cl_damage *d = &ti.cl->damage;
-
 	if (ti.process[n->id - 1].life != n->lives)
 		ti.process[n->id - 1] = (struct ti_process){ n->lives, ti.cl->sim->now_us };
 	if (n->controller && ti.plan.unclean && !ti.dropping)
 		observe_elections(n);
 	if (!n->broker || ti.dropping)
 		return;
-	if (d->node == n) {
-		const struct ti_log *l = &ti.log[d->part->topic - ti.cl->topic][d->part->index];
-		l->path[ti_committed_at(l, d->base)->depth]->damaged = true;
-	}
+	if (ti.cl->damage.node == n)
+		ti_note_damage();
 	for (uint32_t t = 0; t < ti.cl->plan.topics; t++) {
 		struct core_topic *topic = core_topic_of(n->node->core, ti.cl->topic[t].id);
 		if (topic == NULL)

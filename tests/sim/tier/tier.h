@@ -266,6 +266,9 @@ void ti_restore_observe(struct ti_log *, const struct core_partition *leader);
 
 /* ti_damage.c */
 bool ti_damage_only_replica(void); /* of the first partition; one step towards it, while the producers run */
+void ti_note_damage(void);         /* marks the batch of cl->damage */
+/* It is the damaged batch, and still in that node's log. Even if it is expendable, it is not repaired yet. */
+bool ti_holds_damage(const struct cl_node *, const struct ti_batch *);
 
 /* ti_mirror.c */
 void ti_mirror_start(struct cl *); /* between cl_build and cl_boot */
