@@ -50,7 +50,7 @@ struct tier_resume {
 
 struct tier_proof { /* of the copy that the next local deletion depends on */
 	struct rk_uuid segment;
-	uint32_t failures;  /* that have found it damaged */
+	uint32_t failures;  /* that have found it damaged or missing */
 	uint32_t doublings; /* of the delay, since the last success */
 	int64_t retry_ms;
 };
@@ -69,6 +69,7 @@ struct tier_replica {
 	int64_t damaged_segment; /* the latest that a copy could not read; -1: none */
 	int64_t damaged_ms;      /* when that first happened */
 	struct st_remote_op *checking;
+	struct st_ownership *ownership;    /* that checking reads, after it has found an object missing */
 	int64_t checked_end, checking_end; /* the copies of the local offsets below it are proved intact */
 	int64_t checked_until_ms;          /* when that proof expires; 0: there is none */
 	struct tier_proof proof;
@@ -77,6 +78,7 @@ struct tier_replica {
 	int64_t searched_end;    /* the store has no segments for the chain's holes below it */
 	bool found_damage;       /* except unusable ones */
 	struct tier_rebuild *rebuild;
+	uint64_t rebuild_after;  /* as copy_after */
 	struct tier_resume resume;
 	bool offset_moved;       /* it needs a rebuild */
 	bool read_committed;     /* read-ahead includes the transaction indexes */

@@ -2,54 +2,100 @@
  * nothing of a damaged upload, of a lifecycle rule, or of a broker that is configured with another bucket.
  *
  * The leader replaces a damaged copy by copying its offsets again, and chains then leave it out. It stays in the store
- * until it expires: the damage may have happened in transit, and another replica may rely on it. */
+ * until it expires: the damage may have happened in transit, and another replica may rely on it. A copy that lacks an
+ * object is replaced too, but only in a bucket that has this cluster's latest claim. */
 #include "base/logging/rare.h"
-#include "src/tier/inside.h"
+#include "src/tier/owner.h"
 
 enum { FAILURES_TO_REPLACE = 2, DOUBLINGS_MAX = 4, PROOF_LIFETIME_MS = 3600000 };
 
+static void
+end_check(struct tier_replica *r)
+{
+	r->checking = NULL;
+	rk_mem_put(r->ownership);
+	r->ownership = NULL;
+	tier_slot_release(r->tier, SLOT_CHECK);
+}
+
+/* The failures still count, because frequent config changes or elections must not prevent a replacement. */
 void
 tier_check_cancel(struct tier_replica *r)
 {
-	if (r->checking != NULL)
-		tier_slot_release(r->tier, SLOT_CHECK);
-	st_remote_cancel(&r->checking);
+	if (r->checking != NULL) {
+		st_remote_cancel(&r->checking);
+		end_check(r);
+	}
 	r->checked_end = r->checked_until_ms = 0;
-	r->proof = (struct tier_proof){ 0 };
+	r->proof = (struct tier_proof){ .segment = r->proof.segment, .failures = r->proof.failures };
 }
 
 static const char *
 advice(const struct tier_replica *r, enum rk_object_cause cause)
 {
 	if (cause == RK_OBJECT_MISSING)
-		return "Check that all brokers use the same bucket and prefix, and that nothing else deletes objects.";
+		return "Check that all brokers use the same bucket and prefix, and that nothing else deletes objects. If so, a "
+		       "leader that has all its records copies them again.";
 	if (cause != RK_OBJECT_CORRUPT)
 		return "Retrying when remote storage is available.";
 	return r->at->leads ? "If the copy stays damaged and the local log has all its records, they are copied again."
 			    : "If the leader does not replace the copy, make this replica the leader.";
 }
 
+/* The next proof waits, because it may download the whole segment. */
+static void
+count_failure(struct tier_replica *r)
+{
+	struct tier_proof *p = &r->proof;
+	int64_t interval_ms = rk_min(r->tier->conf->remote_log_manager_task_interval_ms, INT32_MAX);
+
+	p->retry_ms = rk_after(rk_now(r->tier->env), interval_ms << p->doublings);
+	p->doublings += p->doublings < DOUBLINGS_MAX;
+	if (++p->failures == FAILURES_TO_REPLACE)
+		tier_schedule(r);
+}
+
+/* A broker claims a wrong bucket too if that is empty, but begins there with the first generation. A claim is recorded
+ * before it is stored, so the catalog may be one generation ahead of the right bucket. */
+static bool
+is_right_bucket(const struct tier *t, const struct st_ownership *o)
+{
+	for (uint32_t i = 0; i < t->catalog.claims; i++)
+		if (t->catalog.claim[i].generation - 1 > o->generation)
+			return false;
+	return tier_owns(t, o);
+}
+
+static void
+on_ownership(void *arg, struct st_remote_result *result)
+{
+	struct tier_replica *r = arg;
+
+	if (result->cause == RK_OBJECT_OK && tier_running(r->tier) && is_right_bucket(r->tier, r->ownership))
+		count_failure(r);
+	end_check(r);
+}
+
 static void
 on_proved(void *arg, struct st_remote_result *result)
 {
 	struct tier_replica *r = arg;
-	struct tier_proof *p = &r->proof;
 
-	r->checking = NULL;
-	tier_slot_release(r->tier, SLOT_CHECK);
+	if (result->cause == RK_OBJECT_MISSING && r->at->leads && tier_running(r->tier)) {
+		r->ownership = rk_new(struct st_ownership);
+		r->checking = st_remote_read_ownership(r->tier->remote, r->tier->cluster_id, r->ownership, on_ownership, r);
+	} else {
+		end_check(r);
+	}
 	if (result->cause == RK_OBJECT_OK) {
 		r->checked_end = r->checking_end;
 		r->checked_until_ms = rk_after(rk_now(r->tier->env), PROOF_LIFETIME_MS);
-		*p = (struct tier_proof){ 0 };
+		r->proof = (struct tier_proof){ 0 };
 		tier_schedule(r);
 		return;
 	}
-	if (result->cause == RK_OBJECT_CORRUPT) { /* a proof may download the whole segment */
-		int64_t interval_ms = rk_min(r->tier->conf->remote_log_manager_task_interval_ms, INT32_MAX);
-		p->retry_ms = rk_after(rk_now(r->tier->env), interval_ms << p->doublings);
-		p->doublings += p->doublings < DOUBLINGS_MAX;
-		p->failures++;
-	}
+	if (result->cause == RK_OBJECT_CORRUPT)
+		count_failure(r);
 	if (tier_running(r->tier) && core_start(r->at) < r->checking_end) {
 		RK_RARE("tier: a local segment stays because its copy cannot be read");
 		tier_report(r->tier, r, result->cause, "keeping a local segment, because its remote copy cannot be read (%s). %s",

@@ -1,7 +1,9 @@
 /* rebuild.c - starts a log at the end of a remote segment, with that segment's leader epochs and producer state.
  *
  * A follower does so when its leader has the next records only in remote storage. It takes the earliest segment that
- * reaches the leader's local log and whose last epoch the leader confirms. For a leader, resume.c chooses. */
+ * reaches the leader's local log and whose last epoch the leader confirms. With KIP-1023 it goes on to later segments.
+ * Records below the leader's local start were proved before their deletion. The follower proves all others that it
+ * skips, because as a leader it could not copy them again. For a leader, resume.c chooses the segment. */
 #include "base/logging/rare.h"
 #include "protocol/gen/keys.h"
 #include "protocol/gen/list_offsets.h"
@@ -12,8 +14,12 @@ enum { EARLIEST = -2, EARLIEST_LOCAL = -4, EARLIEST_PENDING_UPLOAD = -6, WHY_MAX
 
 struct tier_rebuild {
 	struct tier_replica *replica;
-	int64_t log_start, target;
-	struct st_remote_segment *segment;
+	int64_t log_start, local_start;    /* the leader's */
+	int64_t target;                    /* a follower skips no further segment once it has reached this offset */
+	struct st_remote_segment *segment; /* being examined or installed */
+	struct st_remote_segment *skipped; /* the last one that the follower may skip; or NULL */
+	enum rk_object_cause cause;        /* of the last segment that was unusable */
+	char why[ST_REMOTE_KEY + WHY_MAX];
 	struct st_manifest *manifest;
 	struct st_epochs epochs;
 	struct st_remote_op *op;
@@ -40,6 +46,7 @@ tier_rebuild_cancel(struct tier_replica *r)
 	st_epochs_free(&b->epochs);
 	rk_mem_put(b->manifest);
 	rk_mem_put(b->segment);
+	rk_mem_put(b->skipped);
 	rk_mem_put(b);
 	r->rebuild = NULL;
 	tier_slot_release(r->tier, SLOT_REBUILD);
@@ -69,6 +76,24 @@ fail(struct tier_rebuild *b, enum rk_object_cause cause, const char *why)
 	}
 }
 
+static void check_next_segment(struct tier_rebuild *);
+
+/* The leader may have replaced a damaged or missing segment by others, which a follower can use. */
+static void
+reject_segment(struct tier_rebuild *b, enum rk_object_cause cause, const char *why)
+{
+	if (b->replica->at->leads || (cause != RK_OBJECT_CORRUPT && cause != RK_OBJECT_MISSING)) {
+		fail(b, cause, why);
+		return;
+	}
+	b->cause = cause;
+	snprintf(b->why, sizeof b->why, "%s", why);
+	st_epochs_free(&b->epochs);
+	rk_mem_put(b->manifest);
+	b->manifest = NULL;
+	check_next_segment(b);
+}
+
 /* --- Installing the segment's state */
 
 static bool
@@ -76,7 +101,7 @@ downloaded(struct tier_rebuild *b, const struct st_remote_result *result)
 {
 	b->op = NULL;
 	if (result->cause != RK_OBJECT_OK)
-		fail(b, result->cause, result->why);
+		reject_segment(b, result->cause, result->why);
 	return result->cause == RK_OBJECT_OK;
 }
 
@@ -90,7 +115,7 @@ on_producers(void *arg, struct st_remote_result *result)
 	if (!downloaded(b, result))
 		return;
 	if (tier_running(r->tier) && tier_synced(r) && e != NULL && e->segment.state == ST_COPY_FINISHED
-	    && (r->at->leads ? !core_read_only(r->at) : core_end(r->at) < b->target)) {
+	    && (r->at->leads ? !core_read_only(r->at) : core_end(r->at) < b->local_start)) {
 		enum rk_err err = r->at->leads ? tier_resume_install(r, b->segment, b->log_start, &b->epochs, result->bytes)
 		    : core_rebuild(r->at, b->log_start, b->segment->end, &b->epochs, result->bytes);
 		if (err != RK_OK) {
@@ -119,7 +144,7 @@ on_epochs(void *arg, struct st_remote_result *result)
 		return;
 	if (st_epochs_read(&b->epochs, result->bytes) != RK_OK
 	    || rk_max(st_epochs_at(&b->epochs, s->end - 1), 0) != st_epochs_last(&s->epochs))
-		fail(b, RK_OBJECT_CORRUPT, "a segment's leader epochs are damaged");
+		reject_segment(b, RK_OBJECT_CORRUPT, "a segment's leader epochs are damaged");
 	else
 		b->op = st_remote_read_index(b->replica->tier->remote, s, b->manifest, ST_INDEX_PRODUCERS, on_producers, b);
 }
@@ -172,7 +197,46 @@ precedes(const struct st_remote_segment *a, const struct st_remote_segment *b)
 	return a->end != b->end ? a->end < b->end : epoch != other ? epoch > other : a->event_ms > b->event_ms;
 }
 
-static void check_next_segment(struct tier_rebuild *);
+static void
+install_skipped(struct tier_rebuild *b)
+{
+	rk_mem_put(b->segment);
+	b->segment = b->skipped;
+	b->skipped = NULL;
+	b->op = st_remote_read_manifest(b->replica->tier->remote, b->segment, on_manifest, b);
+}
+
+static void
+skip_segment(struct tier_rebuild *b)
+{
+	rk_assert(b->segment->start <= (b->skipped != NULL ? b->skipped->end : b->local_start));
+	rk_mem_put(b->skipped);
+	b->skipped = st_remote_segment_copy(b->segment);
+	if (b->skipped->end < b->target)
+		check_next_segment(b);
+	else
+		install_skipped(b);
+}
+
+static void
+on_proved(void *arg, struct st_remote_result *result)
+{
+	struct tier_rebuild *b = arg;
+	struct tier_replica *r = b->replica;
+
+	b->op = NULL;
+	if (result->cause == RK_OBJECT_OK) {
+		skip_segment(b);
+	} else if (b->skipped != NULL) {
+		tier_report(r->tier, r, result->cause, "fetching the records from offset %" PRId64 " on from the leader, because "
+		    "their remote copy cannot be read (%s).", b->skipped->end, result->why);
+		install_skipped(b);
+	} else {
+		if (result->cause == RK_OBJECT_CORRUPT) /* a proof may download the whole segment */
+			r->rebuild_after = r->tier->probes + 1;
+		reject_segment(b, result->cause, result->why);
+	}
+}
 
 static void
 on_checked(struct tier_call *call, enum rk_err err, const void *response)
@@ -190,8 +254,10 @@ on_checked(struct tier_call *call, enum rk_err err, const void *response)
 		tier_rebuild_cancel(b->replica);
 	} else if (o->leader_epoch != b->check_partition.leader_epoch || o->end_offset < b->segment->end) {
 		check_next_segment(b);
+	} else if (b->segment->end > b->local_start) {
+		b->op = st_remote_prove(b->replica->tier->remote, b->segment, on_proved, b);
 	} else {
-		b->op = st_remote_read_manifest(b->replica->tier->remote, b->segment, on_manifest, b);
+		skip_segment(b);
 	}
 }
 
@@ -201,15 +267,19 @@ check_next_segment(struct tier_rebuild *b)
 	const struct core_partition *p = b->replica->at;
 	const struct st_history *h = tier_history(b->replica);
 	const struct st_remote_segment *best = NULL;
+	int64_t from = b->skipped != NULL ? b->skipped->end : b->local_start, min_end = from + (b->skipped != NULL);
 
 	for (const struct rk_list *m = h == NULL ? NULL : h->entries.next; h != NULL && m != &h->entries; m = m->next) {
 		const struct st_remote_segment *s = &rk_of(m, struct st_catalog_entry, link)->segment;
-		if (s->state == ST_COPY_FINISHED && s->start <= b->target && s->end >= b->target && s->end > b->log_start
+		if (s->state == ST_COPY_FINISHED && s->start <= from && s->end >= min_end
 		    && (b->segment == NULL || precedes(b->segment, s)) && (best == NULL || precedes(s, best)))
 			best = s;
 	}
 	if (best == NULL) {
-		fail(b, RK_OBJECT_OK, "no remote segment reaches the leader's local log yet");
+		if (b->skipped != NULL)
+			install_skipped(b);
+		else
+			fail(b, b->cause, b->cause != RK_OBJECT_OK ? b->why : "no remote segment reaches the leader's local log yet");
 		return;
 	}
 	rk_mem_put(b->segment);
@@ -237,13 +307,15 @@ on_listed(struct tier_call *call, enum rk_err err, const void *response)
 
 	if (o != NULL && asked != EARLIEST_PENDING_UPLOAD && refused(b, "ListOffsets", o->error_code))
 		return;
-	if (offset < 0 && asked == EARLIEST_PENDING_UPLOAD) {
-		RK_RARE("tier: a rebuild falls back to the leader's local start");
-		list_offset(b, EARLIEST_LOCAL);
-	} else if (offset >= 0 && asked != EARLIEST) {
+	if (asked == EARLIEST_PENDING_UPLOAD) {
+		if (offset < 0)
+			RK_RARE("tier: a rebuild falls back to the leader's local start");
 		b->target = offset;
+		list_offset(b, EARLIEST_LOCAL);
+	} else if (offset >= 0 && asked == EARLIEST_LOCAL) {
+		b->local_start = offset;
 		list_offset(b, EARLIEST);
-	} else if (offset < 0 || offset >= b->target) {
+	} else if (offset < 0 || offset >= b->local_start) {
 		RK_RARE("tier: a rebuild gets no usable offsets from the leader");
 		tier_rebuild_cancel(b->replica);
 	} else {
@@ -271,7 +343,7 @@ tier_rebuild(struct tier_replica *r)
 	bool skips_tiered = r->tier->conf->follower_fetch_last_tiered_offset_enable && core_start(r->at) == core_end(r->at);
 
 	rk_assert(!r->at->leads);
-	if (tier_sync(r) && begin(r) != NULL)
+	if (r->tier->probes >= r->rebuild_after && tier_sync(r) && begin(r) != NULL)
 		list_offset(r->rebuild, skips_tiered ? EARLIEST_PENDING_UPLOAD : EARLIEST_LOCAL); /* KIP-1023 */
 }
 

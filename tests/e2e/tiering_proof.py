@@ -1,4 +1,5 @@
 """tiering_proof.py CASE FOLDER: see the script `tiering-proof`. Ten records fill a segment."""
+import itertools
 import json
 import os
 import re
@@ -114,6 +115,77 @@ def stored():
               len(objects(topic, "log")) == 1 + bool(damage) and moves_to_store(site, topic), True)
 
 
+def stored_objects(topic, suffix="*", start=0):
+    return list(store.glob(f"p/{topic}-*/0/{start:020}-*.{suffix}"))
+
+
+def set_config(site, topic, setting):
+    with site.leader(topic) as c:
+        assert alter(c, topic, setting)[0] == 0
+
+
+def copy_and_keep(site, topic):
+    assert site.create(topic, 1, 1, **{**TIERED, "local.retention.bytes": -2}) == 0 and site.in_sync([topic], 1)
+    site.fill(topic, 0, 15)
+    assert until(lambda: offset(site, topic, COPIED) == 9, 20)
+
+
+def missing():
+    site, losses = Site(folder, store), {"records": "log", "indexes": "indexes", "manifest": "rsm-manifest", "all": "*"}
+    for topic in *losses, "elsewhere":
+        copy_and_keep(site, topic)
+    for topic, suffix in losses.items():
+        for path in stored_objects(topic, suffix):
+            path.unlink()
+        set_config(site, topic, "local.retention.bytes=1")
+    until(lambda: all(offset(site, topic, LOCAL) == 10 for topic in losses), 20)
+    for topic in losses:
+        check(f"{topic}: a segment that lacks objects is copied again", offset(site, topic, LOCAL) == 10 and site.read(topic), records(0, 15))
+
+    def renewed_often():
+        set_config(site, "all", "retention.bytes=-1")
+        set_config(site, "all", "retention.bytes")
+        return any(int(path.name[:20]) >= 12 for path in store.glob("p/rookery/claims/*/*.firm"))
+    assert until(renewed_often, 30)
+    site[1].term()
+    site[1].configure("rsm.config.key.prefix=wrong/")
+    assert site[1].start(60) and site.in_sync(["elsewhere"], 1)
+    set_config(site, "elsewhere", "local.retention.bytes=1")
+    assert until(lambda: "keeping a local segment" in site[1].words(), 20)
+    until(lambda: offset(site, "elsewhere", LOCAL) > 0, 1.5)
+    check("but not to another prefix", (offset(site, "elsewhere", LOCAL), list(store.glob("wrong/elsewhere-*/0/*"))), (0, []))
+
+
+def churn():
+    site, changes = Site(folder, store, lines=["remote.log.manager.task.interval.ms=1000"]), itertools.count(10**9)
+    copy_and_keep(site, "t")
+    [path] = stored_objects("t", "log")
+    path.write_bytes(path.read_bytes()[:-1])
+
+    def deleted_after_a_change():
+        set_config(site, "t", f"local.retention.bytes=1 retention.ms={next(changes)}")
+        return offset(site, "t", LOCAL) == 10
+    check("a truncated copy is replaced", until(deleted_after_a_change, 10) and site.read("t"), records(0, 15))
+
+
+def skip():
+    site = Site(folder, store, 3, lines=["follower.fetch.last.tiered.offset.enable=true"])
+    starts = {"intact": 40, "damaged": 30, "missing": 20}
+    for topic in starts:
+        assert site.create(topic, 1, 3, [(1, 2, 3)], **{**TIERED, "local.retention.bytes": 4000}) == 0 and site.in_sync([topic])
+    site[3].term()
+    for topic in starts:
+        site.fill(topic, 0, 45)
+    assert until(lambda: all([offset(site, topic, x) for x in (LOCAL, COPIED)] == [20, 39] for topic in starts), 30)
+    [path] = stored_objects("damaged", "log", 30)
+    path.write_bytes(flip(100)(path.read_bytes()))
+    stored_objects("missing", "log", 20)[0].unlink()
+    assert site[3].start(60) and site.in_sync(list(starts))
+    for topic, start in starts.items():
+        check(f"{topic}: the follower fetches from offset {start}", min(int(p.stem) for p in Path(site[3].data, f"{topic}-0").glob("*.log")), start)
+    check("it logs the cause", "damaged-0: fetching the records from offset 30 on from the leader" in site[3].words(), True)
+
+
 def shift_upload_time(manifest, ms):
     text = re.sub(rb'(?<="eventTimestampMs":)\d+', lambda m: b"%d" % (int(m[0]) + ms), manifest).partition(b'"manifestCrc32c":')[0]
     return text + b'"manifestCrc32c":%d}}}' % crc32c(text)
@@ -190,4 +262,4 @@ def crash():
         check("the object has the records", until(lambda: c.fetch("t", 55)[2], 20).count(value) > 0, True)
 
 
-{f.__name__: f for f in (uploads, stored, aged, large, crash)}[case]()
+{f.__name__: f for f in (uploads, stored, missing, churn, skip, aged, large, crash)}[case]()

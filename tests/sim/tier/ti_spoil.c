@@ -1,4 +1,4 @@
-/* ti_spoil.c - damaged objects. ti_in_store does not count them, so their records must stay on the replicas. */
+/* ti_spoil.c - damaged and lost objects. ti_in_store does not count them, so replicas must keep their records. */
 #include "tests/sim/cluster/cl_bugs.h"
 #include "tests/sim/tier/tier.h"
 
@@ -17,23 +17,41 @@ ti_spoil(struct rk_str *bytes)
 }
 
 static bool
+may_be_intact(const struct ti_segment *s)
+{
+	for (int i = 0; i < ST_OBJECTS; i++)
+		if (s->object[i]->damaged || s->object[i]->deleted)
+			return false;
+	return true;
+}
+
+static bool
 overlaps_another(const struct ti_segment *s)
 {
 	for (const struct ti_segment *other = s->last->log->segments; other != NULL; other = other->next)
-		if (other != s && other->start < s->last->end && s->start < other->last->end)
+		if (other != s && other->start < s->last->end && s->start < other->last->end && may_be_intact(other))
 			return true;
 	return false;
 }
 
 /* A repair needs a leader that still has the records, and a catalog that keeps the replacement (doc/object-stores.md).
- * A follower that skips the leader's local segments may become a leader without them. */
+ * A replica may have left some of them to an overlapping segment, or dropped them after an unclean election. */
 static bool
 is_repairable(const struct ti_segment *s)
 {
-	for (uint32_t i = 0; ti.settings[i] != NULL; i++)
-		if (strcmp(ti.settings[i], "follower.fetch.last.tiered.offset.enable=true") == 0)
-			return false;
 	return !ti.plan.loses_metadata && !ti.plan.unclean && !ti.plan.loses_folders && !overlaps_another(s);
+}
+
+/* The manifest stays, because its uploader is about to read it back. */
+static void
+lose_object(const struct ti_segment *s)
+{
+	struct ti_object *o = s->object[ti_percent(50) ? ST_OBJECT_LOG : ST_OBJECT_INDEXES];
+
+	cl_tell(ti.cl, "store: %s is lost", o->key);
+	ti.covered[TI_OBJECT_LOST]++;
+	o->exists = false;
+	o->damaged = true;
 }
 
 /* This is what Kafka and earlier releases leave in a store that ignores checksums: a finished, damaged segment.
@@ -45,7 +63,11 @@ ti_spoil_unnoticed(const struct ti_segment *s)
 
 	if (o->exists && s->start > 0 && ti.cl->seed % 5 != 0 && cl_bug_is(CL_BUG_TIER_SHORT))
 		((char *)(uintptr_t)o->bytes.at)[o->bytes.len - 1] ^= 1;
-	if (!o->exists || !ti.ignores_checksums || !ti.cl->chaos || !is_repairable(s) || !ti_percent(25))
+	if (!o->exists || !ti.cl->chaos || !is_repairable(s))
+		return;
+	if (ti_percent(6))
+		lose_object(s);
+	if (!o->exists || !ti.ignores_checksums || !ti_percent(25))
 		return;
 	cl_tell(ti.cl, "store: %s is damaged", o->key);
 	ti.covered[TI_UNNOTICED]++;
