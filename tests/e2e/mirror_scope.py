@@ -1,5 +1,6 @@
 """mirror_scope.py FOLDER [CASE...]: see the script `mirror-scope`. Each case has its own mirror, topics and users."""
 import os
+import struct
 import sys
 import time
 import urllib.request
@@ -8,7 +9,7 @@ import mirror_sync_wire as wire
 from minio import ACCESS_KEY, BUCKET, SECRET_KEY
 from mock_s3 import MockS3
 from node import Report
-from raw import batch, string
+from raw import FETCH, Cursor, batch, string
 from sites import Site
 from waiting import until
 
@@ -245,7 +246,33 @@ def slow_tiered_source():
     north.close()
 
 
-for case in only_mirrored_rights, revocations, denies, opposite_mirrors, purged_source, deleted_topics, guarantees, start_position, slow_tiered_source:
+class AbandoningSource(wire.OldSource):
+    """As Kafka with a slow store, it returns no records to a fetch that waits less than a read takes, however often it is repeated."""
+    READ_MS, abandoned = 200, 0
+
+    def respond(self, request, server):
+        body, header = super().respond(request, server), Cursor(request)
+        key, _, _ = header.take("hhi")
+        header.string()
+        if key != FETCH or header.take("ii")[1] >= self.READ_MS or b"abandoned" not in body:
+            return body
+        self.abandoned += 1
+        time.sleep(0.05)
+        return body[:body.index(b"abandoned") + len("abandoned") + struct.calcsize(">iihqqqi")] + bytes(4)
+
+
+def abandoned_reads():
+    south = Site(sys.argv[1], "south", 4, 1, ["listeners=PLAINTEXT://HOST:9092,CONTROLLER://HOST:9093,OLD://HOST:9095",
+                                              "advertised.listeners=PLAINTEXT://HOST:9092,OLD://HOST:9096",
+                                              "listener.security.protocol.map=PLAINTEXT:PLAINTEXT,CONTROLLER:PLAINTEXT,OLD:PLAINTEXT"])
+    south.c, proxy = south[1].conn(90), AbandoningSource(south[1].addr)
+    topic(south, "abandoned", 5)
+    Mirror("abandoned", "abandoned", f"bootstrap.servers={south[1].addr}:9096", source=south)
+    becomes("a source that abandons slow reads is copied", lambda: (west.c.end("abandoned"), proxy.abandoned > 0), (5, True))
+    south.close()
+
+
+for case in only_mirrored_rights, revocations, denies, opposite_mirrors, purged_source, deleted_topics, guarantees, start_position, slow_tiered_source, abandoned_reads:
     if case.__name__ in sys.argv[2:] or not sys.argv[2:]:
         case()
 equal("all nodes stop cleanly", west.term() + east.term(), [0, 0])

@@ -305,11 +305,13 @@ def rights():
 # --- failover
 
 def failed():
-    create("failed", 3), create("failed-not", 1)
-    m = Mirror("failed", east, west).start()
-    assert east.c.delete_topic("failed") == 0
-    create("failed", 9)
-    assert until(lambda: west.partitions("failed")["failed", 0]["state"] == "FAILED", 60)
+    create("failed", 3), create("failed-not", 1), create("plain", 3)
+    m, plain = Mirror("failed", east, west).start(), Mirror("plain", east, west).start()
+    for name in "failed", "plain":
+        assert east.c.delete_topic(name) == 0
+        create(name, 9)
+    assert until(lambda: all(west.partitions(name)[name, 0]["state"] == "FAILED" for name in ("failed", "plain")), 60)
+    expect("a failover without options shows no lag of 0 for a failed partition", plain("--stop"), 0, "plain 1 unknown")
     equal("a failed partition has no lag of 0", west.partitions("failed")["failed", 0]["lag"], None)
     expect("a dry run of a failover", m("--stop", "--dry-run"), 0, "failed 1 unknown", "failed-0 is FAILED", "2 topics would become writable")
     equal("stops nothing", m.states(), ["MIRRORING"] * 2)

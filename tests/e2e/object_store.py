@@ -135,6 +135,8 @@ def faults():
     check("the redirect was not followed", other.seen, [])
     s3.script = [page([], "a/="), page("x", "b")]
     check("an empty page is continued", (c(LIST, ""), c.more, "continuation-token=a%2F%3D" in s3.seen[-1][0]), (["x"], True, True))
+    s3.script = [(200, page(["&#233;<![CDATA[<&>]]>"])[1].replace("<IsTruncated>", "<!-- <Contents> --><IsTruncated a='1' >"))] * 4
+    check("a listing may have comments, attributes and CDATA", c(LIST, ""), ["é<&>"])
     unsorted, s3.script = Client(*bucket(s3), *KEYS), [page("ca", "t"), page("ca", "t"), page("bc")]
     check("a listing in another order is read whole, and sorted", (unsorted(LIST, ""), unsorted.more), (["a", "b", "c"], False))
     s3.script = [page("a")]
