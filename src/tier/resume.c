@@ -2,12 +2,12 @@
  *
  * That happens in three cases: its log was lost, its topic is being restored into a new cluster, or the operator has
  * requested an abandoned history (abandoned.c). rebuild.c downloads the state at the end of the chosen segment. */
-#include "base/formats/json.h"
 #include "base/logging/rare.h"
 #include "src/core/partition/offsets.h"
 #include "src/core/replication/epoch_jump.h"
 #include "src/tier/inside.h"
 #include "storage/dir/pledge.h"
+#include "storage/remote/descriptor.h"
 
 /* The partition's descriptor. It has no checksum, and its log start deletes records, so two reads must agree. */
 struct tier_descriptor {
@@ -101,16 +101,15 @@ tier_resume_cancel(struct tier_replica *r)
 /* --- The log start */
 
 static void
-parse_descriptor(struct tier_descriptor *d, struct rk_str text)
+take_log_start(struct tier_descriptor *d, struct rk_str text)
 {
+	struct st_descriptor parsed;
 	struct rk_arena a;
-	const char *why;
 
 	rk_arena_init(&a, TIER_ARENA_MAX);
-	const struct rk_json *root = rk_json_read(text, &a, &why);
-	if (!rk_json_int(rk_json_get(root, "logStartOffset"), &d->log_start) || d->log_start > INT64_MAX / 2
-	    || !rk_json_int(rk_json_get(root, "leaderEpoch"), &d->leader_epoch))
-		d->log_start = d->leader_epoch = -1;
+	bool valid = st_descriptor_parse(text, &a, &parsed) == NULL;
+	d->log_start = valid ? parsed.log_start : -1;
+	d->leader_epoch = valid ? parsed.leader_epoch : -1;
 	rk_arena_free(&a);
 }
 
@@ -132,7 +131,7 @@ on_descriptor(void *arg, struct st_remote_result *result)
 	d->known = d->reads++ > 0 && crc == d->crc;
 	d->crc = crc;
 	if (d->known)
-		parse_descriptor(d, text);
+		take_log_start(d, text);
 	tier_schedule(r);
 }
 
@@ -155,22 +154,16 @@ read_descriptor(struct tier_replica *r)
 
 /* --- Choosing a segment */
 
-/* The finished segment with the highest last epoch up to max_epoch, and then the highest end; or NULL. */
+/* The newest finished segment whose last epoch is at most max_epoch; or NULL. */
 static const struct st_remote_segment *
 newest(const struct st_history *h, int32_t max_epoch)
 {
 	const struct st_remote_segment *best = NULL;
-	int32_t best_epoch = -1;
 
 	rk_list_each(&h->entries, m) {
 		const struct st_remote_segment *s = &rk_of(m, struct st_catalog_entry, link)->segment;
-		int32_t epoch = st_epochs_last(&s->epochs);
-		if (s->state == ST_COPY_FINISHED && epoch <= max_epoch
-		    && (best == NULL || epoch > best_epoch || (epoch == best_epoch
-			&& (s->end != best->end ? s->end > best->end : s->event_ms > best->event_ms)))) {
+		if (s->state == ST_COPY_FINISHED && st_epochs_last(&s->epochs) <= max_epoch && st_remote_is_newer(s, best))
 			best = s;
-			best_epoch = epoch;
-		}
 	}
 	return best;
 }

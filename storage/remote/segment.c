@@ -47,6 +47,15 @@ st_remote_segment_valid(const struct st_remote_segment *s)
 	    && s->end < INT64_MAX - UINT32_MAX && s->bytes <= INT32_MAX && !rk_uuid_zero(s->id);
 }
 
+bool
+st_remote_is_newer(const struct st_remote_segment *s, const struct st_remote_segment *than)
+{
+	if (than == NULL)
+		return true;
+	int32_t epoch = st_epochs_last(&s->epochs), other = st_epochs_last(&than->epochs);
+	return epoch != other ? epoch > other : s->end != than->end ? s->end > than->end : s->event_ms > than->event_ms;
+}
+
 /* Logs that have the same epoch at an offset are equal up to that offset. */
 int64_t
 st_remote_shared_end(const struct st_remote_segment *s, const struct st_epochs *log, int64_t log_end)

@@ -34,6 +34,9 @@ struct st_remote_segment {
 struct st_remote_segment *st_remote_segment_copy(const struct st_remote_segment *);
 bool st_remote_name_valid(struct rk_str topic);
 bool st_remote_segment_valid(const struct st_remote_segment *);
+/* The order in which a segment is chosen to continue a log: by last epoch, by end, and then by the time of the copy.
+ * Every segment is newer than NULL. */
+bool st_remote_is_newer(const struct st_remote_segment *, const struct st_remote_segment *than);
 /* The offset up to which the segment has the records of a log with these epochs and this end; its start if none. */
 int64_t st_remote_shared_end(const struct st_remote_segment *, const struct st_epochs *, int64_t log_end);
 

@@ -33,12 +33,12 @@ int
 LLVMFuzzerTestOneInput(const uint8_t *p, size_t n)
 {
 	char *text = rk_mem_str((const char *)p, n);
-	struct cmd_tier_descriptor d;
+	struct st_descriptor d;
 	struct rk_arena a;
 
 	check_key(text);
 	rk_arena_init(&a, 1 << 20);
-	if (cmd_tier_parse_descriptor((struct rk_str){ text, (int32_t)n }, &a, &d) == NULL)
+	if (st_descriptor_parse((struct rk_str){ text, (int32_t)n }, &a, &d) == NULL)
 		rk_assert(d.partitions > 0 && d.log_start >= 0 && strlen(d.topic.at) == (size_t)d.topic.len);
 	rk_arena_free(&a);
 	rk_mem_put(text);

@@ -190,7 +190,7 @@ cmd_inspect_segment(struct cmd_inventory *v, const struct st_remote_segment *s, 
 	struct verification *x = rk_new(struct verification);
 	*x = (struct verification){v, s, listed, depth, result, NULL, 0};
 	/* An object may have been uploaded after the listing. */
-	if (listed == NULL || listed[ST_OBJECT_LOG] < 0 || listed[ST_OBJECT_INDEXES] < 0)
+	if (listed == NULL || !cmd_inventory_complete(listed))
 		st_remote_exists(v->session->remote, s, on_exists, x);
 	else
 		st_remote_read_manifest(v->session->remote, s, on_manifest, x);

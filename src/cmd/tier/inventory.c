@@ -42,6 +42,12 @@ cmd_inventory_id(const struct cmd_stored_partition *p)
 }
 
 bool
+cmd_inventory_complete(const int64_t bytes[ST_OBJECTS])
+{
+	return bytes[ST_OBJECT_LOG] >= 0 && bytes[ST_OBJECT_INDEXES] >= 0 && bytes[ST_OBJECT_MANIFEST] >= 0;
+}
+
+bool
 cmd_inventory_deleted(const struct cmd_inventory *v, const struct cmd_stored_topic *t)
 {
 	for (const struct cmd_stored_partition *p = t->partitions; p != NULL; p = p->next) {
@@ -230,8 +236,8 @@ static const char *
 apply_descriptor(struct cmd_inventory *v, struct cmd_stored_partition *p, struct rk_str text, struct rk_arena *scratch)
 {
 	struct cmd_stored_topic *t = p->topic;
-	struct cmd_tier_descriptor d;
-	const char *why = cmd_tier_parse_descriptor(text, scratch, &d);
+	struct st_descriptor d;
+	const char *why = st_descriptor_parse(text, scratch, &d);
 
 	if (why != NULL)
 		return why;
@@ -241,7 +247,7 @@ apply_descriptor(struct cmd_inventory *v, struct cmd_stored_partition *p, struct
 	t->partition_count = (int32_t)rk_max(t->partition_count, d.partitions);
 	t->leader_epoch = (int32_t)rk_max(t->leader_epoch, d.leader_epoch);
 	if ((t->newest.configs == NULL || d.written_ms > t->newest.written_ms)
-	    && cmd_tier_parse_descriptor(text, &v->arena, &t->newest) == NULL)
+	    && st_descriptor_parse(text, &v->arena, &t->newest) == NULL)
 		t->name = t->newest.topic;
 	return NULL;
 }

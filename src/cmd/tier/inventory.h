@@ -35,7 +35,7 @@ struct cmd_stored_topic {
 	struct cmd_stored_partition *partitions, **tail;
 	int32_t partition_count, leader_epoch; /* the highest in keys, descriptors and manifests */
 	int64_t modified_ms;
-	struct cmd_tier_descriptor newest; /* configs is NULL if there is none */
+	struct st_descriptor newest; /* configs is NULL if there is none */
 };
 
 struct cmd_inventory {
@@ -53,6 +53,7 @@ void cmd_inventory_free(struct cmd_inventory *);
 /* Lists a partition again, and sets confirmed in the segments from this one on that still have an object. */
 rk_must_use bool cmd_inventory_confirm(struct cmd_inventory *, struct cmd_stored_segment *);
 struct st_remote_partition cmd_inventory_id(const struct cmd_stored_partition *);
+bool cmd_inventory_complete(const int64_t bytes[ST_OBJECTS]); /* all objects of a segment are listed */
 /* Zeroed memory that lives as long as the inventory. NULL: its limit is reached, and the command has failed. */
 void *cmd_inventory_alloc(struct cmd_inventory *, size_t bytes);
 const char *cmd_inventory_text(struct cmd_inventory *, const char *fmt, ...) rk_format(2, 3); /* printable */

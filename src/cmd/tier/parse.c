@@ -1,7 +1,7 @@
 /* parse.c - see parse.h. */
 #include "src/cmd/tier/parse.h"
 
-enum { ID_LEN = RK_UUID_TEXT - 1, OFFSET_DIGITS = 20, DESCRIPTOR_VERSION = 1 };
+enum { ID_LEN = RK_UUID_TEXT - 1, OFFSET_DIGITS = 20 };
 
 static bool
 take_text(const char **at, const char *text)
@@ -37,7 +37,7 @@ take_partition(const char **at, struct st_remote_partition *p)
 	int64_t index;
 
 	if (!take_id(at, &p->topic_id) || !take_text(at, "/") || !take_number(at, 1, &index)
-	    || index >= CMD_TIER_PARTITIONS_MAX)
+	    || index >= ST_REMOTE_PARTITIONS_MAX)
 		return false;
 	p->index = (int32_t)index;
 	return true;
@@ -63,36 +63,4 @@ cmd_tier_parse_key(const char *key, struct cmd_tier_key *k)
 	while (k->object < ST_OBJECTS && strcmp(key, suffix[k->object]) != 0)
 		k->object++;
 	return k->object < ST_OBJECTS;
-}
-
-static bool
-member(const struct rk_json *object, const char *name, int64_t min, int64_t max, int64_t *to)
-{
-	return rk_json_int(rk_json_get(object, name), to) && *to >= min && *to <= max;
-}
-
-const char *
-cmd_tier_parse_descriptor(struct rk_str text, struct rk_arena *a, struct cmd_tier_descriptor *d)
-{
-	const char *why;
-	const struct rk_json *root = rk_json_read(text, a, &why);
-	int64_t version;
-
-	if (root == NULL)
-		return why;
-	if (!member(root, "version", DESCRIPTOR_VERSION, DESCRIPTOR_VERSION, &version))
-		return "its version is unknown";
-	d->topic = rk_json_text(root, "topic");
-	d->configs = rk_json_get(root, "configs");
-	if (!st_remote_name_valid(d->topic) || d->configs == NULL || d->configs->kind != RK_JSON_OBJECT
-	    || !member(root, "partitions", 1, CMD_TIER_PARTITIONS_MAX, &d->partitions)
-	    || !member(root, "replicationFactor", 1, INT16_MAX, &d->replication_factor)
-	    || !member(root, "leaderEpoch", 0, INT32_MAX, &d->leader_epoch)
-	    || !member(root, "logStartOffset", 0, INT64_MAX / 2, &d->log_start)
-	    || !member(root, "writtenMs", 0, INT64_MAX, &d->written_ms))
-		return "a field is missing or out of range";
-	for (const struct rk_json *c = d->configs->first; c != NULL; c = c->next)
-		if (c->kind != RK_JSON_STRING)
-			return "a config is not a string";
-	return NULL;
 }

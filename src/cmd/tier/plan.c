@@ -9,7 +9,7 @@ typedef struct kp_restore_topic_req_configs config;
 bool
 cmd_plan_usable(const struct cmd_stored_segment *g)
 {
-	return g->described && g->damage == NULL && g->bytes[ST_OBJECT_LOG] >= 0 && g->bytes[ST_OBJECT_INDEXES] >= 0;
+	return g->described && g->damage == NULL && cmd_inventory_complete(g->bytes);
 }
 
 bool
@@ -55,16 +55,11 @@ static struct cmd_stored_segment *
 newest_of(const struct cmd_stored_partition *p)
 {
 	struct cmd_stored_segment *best = NULL;
-	int32_t best_epoch = -1;
 
 	for (struct cmd_stored_segment *g = p->segments; g != NULL; g = g->next) {
-		int32_t epoch = st_epochs_last(&g->segment.epochs);
-		p->topic->leader_epoch = (int32_t)rk_max(p->topic->leader_epoch, epoch);
-		if (cmd_plan_usable(g)
-		    && (best == NULL || epoch > best_epoch || (epoch == best_epoch && g->segment.end > best->segment.end))) {
+		p->topic->leader_epoch = (int32_t)rk_max(p->topic->leader_epoch, st_epochs_last(&g->segment.epochs));
+		if (cmd_plan_usable(g) && st_remote_is_newer(&g->segment, best == NULL ? NULL : &best->segment))
 			best = g;
-			best_epoch = epoch;
-		}
 	}
 	return best;
 }

@@ -85,14 +85,6 @@ inspect_candidates(struct partition_restore *r)
 	return cmd_tier_drain(v->session);
 }
 
-static bool
-is_newer(const struct st_remote_segment *a, const struct st_remote_segment *b)
-{
-	int32_t x = st_epochs_last(&a->epochs), y = st_epochs_last(&b->epochs);
-
-	return x != y ? x > y : a->end > b->end;
-}
-
 /* Without an intact segment, a log that has no records can still continue at the history's end. */
 static bool
 choose_end(struct partition_restore *r)
@@ -114,7 +106,7 @@ choose_newest(struct partition_restore *r)
 		struct candidate *best = NULL;
 		for (struct candidate *c = r->candidate; c < r->candidate + r->count; c++)
 			if (c->inspection.why == NULL && c->segment->end > r->before.abandoned_start
-			    && (best == NULL || is_newer(c->segment, best->segment)))
+			    && (best == NULL || st_remote_is_newer(c->segment, best->segment)))
 				best = c;
 		if (best == NULL)
 			return choose_end(r);

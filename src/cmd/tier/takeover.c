@@ -35,12 +35,6 @@ print_retention(const struct cmd_stored_topic *t, const char *key, int64_t here)
 			printf("%s: CHANGE: %s is %" PRId64 " here, and was %" PRId64 " at the owner.\n", t->name.at, key, here, saved);
 }
 
-static bool
-is_complete(const struct cmd_stored_segment *g)
-{
-	return g->bytes[ST_OBJECT_LOG] >= 0 && g->bytes[ST_OBJECT_INDEXES] >= 0 && g->bytes[ST_OBJECT_MANIFEST] >= 0;
-}
-
 /* Whether the store's recorded segments have all offsets in the range. */
 static bool
 is_covered(const struct st_catalog *catalog, const struct cmd_stored_partition *p, int64_t from, int64_t to)
@@ -48,7 +42,7 @@ is_covered(const struct st_catalog *catalog, const struct cmd_stored_partition *
 	for (const struct cmd_stored_segment *g = p->segments; g != NULL && from < to && g->segment.start <= from;
 	    g = g->next) {
 		const struct st_catalog_entry *e = st_catalog_entry(catalog, g->segment.id);
-		if (e != NULL && e->segment.state == ST_COPY_FINISHED && is_complete(g))
+		if (e != NULL && e->segment.state == ST_COPY_FINISHED && cmd_inventory_complete(g->bytes))
 			from = rk_max(from, e->segment.end);
 	}
 	return from >= to;
@@ -65,7 +59,8 @@ report_later(const struct st_catalog *catalog, const struct cmd_stored_partition
 
 	for (struct cmd_stored_segment *g = p->segments; g != NULL; g = g->next) {
 		const struct st_remote_segment *s = &g->segment;
-		if (st_catalog_entry(catalog, s->id) != NULL || !g->described || !is_complete(g) || s->end <= copied_end)
+		if (st_catalog_entry(catalog, s->id) != NULL || !g->described || !cmd_inventory_complete(g->bytes)
+		    || s->end <= copied_end)
 			continue;
 		g->discarded = !leader->restoring
 		    && is_covered(catalog, p, rk_max(s->start, leader->log_start_offset), leader->local_start_offset);
@@ -201,7 +196,7 @@ report_leaders(struct cmd_inventory *v)
 	for (const struct cmd_stored_topic *t = v->topics; t != NULL; t = t->next)
 		for (const struct cmd_stored_partition *p = t->partitions; p != NULL; p = p->next)
 			for (const struct cmd_stored_segment *g = p->segments; g != NULL; g = g->next)
-				if (is_complete(g) && st_catalog_entry(&s->catalog, g->segment.id) != NULL)
+				if (cmd_inventory_complete(g->bytes) && st_catalog_entry(&s->catalog, g->segment.id) != NULL)
 					(void)rk_set_add(&complete, rk_set_id(&g->segment.id), 0);
 	for (const struct cmd_tiering_partition *p = s->tiering.at; p < s->tiering.at + s->tiering.count; p++) {
 		report_missing(s, p, &complete);

@@ -1,0 +1,36 @@
+/* descriptor.c - see descriptor.h. */
+#include "storage/remote/descriptor.h"
+
+enum { FORMAT = 1 };
+
+static bool
+member(const struct rk_json *object, const char *name, int64_t min, int64_t max, int64_t *to)
+{
+	return rk_json_int(rk_json_get(object, name), to) && *to >= min && *to <= max;
+}
+
+const char *
+st_descriptor_parse(struct rk_str text, struct rk_arena *a, struct st_descriptor *d)
+{
+	const char *why;
+	const struct rk_json *root = rk_json_read(text, a, &why);
+	int64_t version;
+
+	if (root == NULL)
+		return why;
+	if (!member(root, "version", FORMAT, FORMAT, &version))
+		return "its version is unknown";
+	d->topic = rk_json_text(root, "topic");
+	d->configs = rk_json_get(root, "configs");
+	if (!st_remote_name_valid(d->topic) || d->configs == NULL || d->configs->kind != RK_JSON_OBJECT
+	    || !member(root, "partitions", 1, ST_REMOTE_PARTITIONS_MAX, &d->partitions)
+	    || !member(root, "replicationFactor", 1, INT16_MAX, &d->replication_factor)
+	    || !member(root, "leaderEpoch", 0, INT32_MAX, &d->leader_epoch)
+	    || !member(root, "logStartOffset", 0, INT64_MAX / 2, &d->log_start)
+	    || !member(root, "writtenMs", 0, INT64_MAX, &d->written_ms))
+		return "a field is missing or out of range";
+	for (const struct rk_json *c = d->configs->first; c != NULL; c = c->next)
+		if (c->kind != RK_JSON_STRING)
+			return "a config is not a string";
+	return NULL;
+}

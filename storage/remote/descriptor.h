@@ -1,0 +1,16 @@
+/* descriptor.h - the objects that describe a partition, besides its segments (doc/internals/tiering.md). No I/O. */
+#ifndef ST_REMOTE_DESCRIPTOR_H
+#define ST_REMOTE_DESCRIPTOR_H
+#include "base/formats/json.h"
+#include "storage/remote/segment.h"
+
+enum { ST_REMOTE_PARTITIONS_MAX = 1000000 };
+
+struct st_descriptor {
+	struct rk_str topic;
+	int64_t partitions, replication_factor, leader_epoch, log_start, written_ms;
+	const struct rk_json *configs; /* an object of strings */
+};
+/* The result lives in the arena. Returns NULL, or a literal that says what is wrong. */
+const char *st_descriptor_parse(struct rk_str text, struct rk_arena *, struct st_descriptor *);
+#endif
