@@ -20,7 +20,7 @@ expect_all(struct st_remote_op *op)
 		st_op_fail(op, RK_OBJECT_CORRUPT, "the object is shorter than its manifest says");
 }
 
-/* In a job. */
+/* In a job. A failure is no evidence of damage, because the configured key may be wrong. */
 static bool
 unwrap_key(struct st_remote_op *op, struct rk_envelope *e)
 {
@@ -32,8 +32,8 @@ unwrap_key(struct st_remote_op *op, struct rk_envelope *e)
 	for (char *c = e->key_id; *c != '\0'; c++)
 		*c = *c < ' ' || *c > '~' ? '?' : *c;
 	if (known)
-		st_op_fail(op, RK_OBJECT_CORRUPT, "the key pair \"%s\" does not decrypt the segment's key: the pair was replaced, "
-		    "or the manifest is damaged", e->key_id);
+		st_op_fail(op, RK_OBJECT_DENIED, "the key pair \"%s\" does not decrypt the segment's key; set its files in "
+		    "rsm.config.encryption.key.pairs to the pair that wrote the segment", e->key_id);
 	else
 		st_op_fail(op, RK_OBJECT_DENIED, "it is encrypted with the key pair \"%s\"; add that to "
 		    "rsm.config.encryption.key.pairs", e->key_id);
