@@ -5,6 +5,7 @@
  * reason. */
 #include "base/logging/logger.h"
 #include "base/logging/rare.h"
+#include "src/core/partition/offsets.h"
 #include "src/tier/owner.h"
 
 enum { BATCH = 16, GRACE_INTERVALS = 10 };
@@ -397,23 +398,52 @@ sweep_deleted(struct tier *t, struct st_history *h)
 	}
 }
 
+/* A log that is not tiered starts at its first segment. Only the catalog shows that it had earlier records, and that
+ * nobody has asked for their deletion. */
+static void
+report_untiered(struct st_history *h, struct core_partition *p)
+{
+	const struct st_remote_segment *first = NULL;
+	uint32_t count = 0;
+
+	if (h->count == 0 || h->untiered_reported)
+		return;
+	int64_t start = core_start(p);
+	rk_list_each(&h->entries, m) {
+		const struct st_remote_segment *s = &rk_of(m, struct st_catalog_entry, link)->segment;
+		if (s->state == ST_COPY_FINISHED && s->start < start && count++ == 0)
+			first = s;
+	}
+	h->untiered_reported = first != NULL;
+	if (first != NULL)
+		rk_say(RK_WARN, "%s-%d: the log starts at offset %" PRId64 ", its first local record, because the topic does not "
+		    "have remote.storage.enable=true. Keeping %u remote segments with earlier records, from offset %" PRId64 ". If the "
+		    "cluster metadata was rolled back, restore the topic into a new cluster: enabling tiered storage here deletes "
+		    "them. To delete them now, set remote.log.delete.on.disable=true.", h->partition.topic.at, h->partition.index,
+		    start, count, first->start);
+}
+
 static void
 sweep_history(struct tier *t, struct st_history *h)
 {
 	struct core_topic *topic = core_topic_of(t->core, h->partition.topic_id);
-	const struct core_partition *p = core_partition(topic, h->partition.index);
+	struct core_partition *p = core_partition(topic, h->partition.index);
 
 	if (topic != NULL && h->seen_offset == 0)
 		h->seen_offset = tier_metadata_offset(t);
 	if (topic != NULL)
 		h->missing_since_ms = 0;
+	if (topic != NULL && topic->rules.tiered)
+		h->untiered_reported = false;
 	if ((topic != NULL && topic->rules.tiered) || !tier_loaded(t, &h->partition) || is_deleting(t, h))
 		return;
 	if (topic == NULL && h->deleted_ms == 0)
 		sweep_missing(t, h);
 	else if (topic == NULL)
 		sweep_deleted(t, h);
-	else if (topic->conf->remote_log_delete_on_disable && p != NULL && core_check_leader(p, -1) == RK_OK)
+	else if (p != NULL && !topic->conf->remote_log_delete_on_disable)
+		report_untiered(h, p);
+	else if (p != NULL && core_check_leader(p, -1) == RK_OK)
 		delete_history(t, h, DISABLED);
 }
 

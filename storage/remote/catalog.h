@@ -27,6 +27,7 @@ struct st_history {
 	/* The broker's, and not in snapshots. */
 	int64_t missing_since_ms; /* since when the missing topic has needed work; 0: it needs none */
 	bool reported;            /* as missing without a recorded deletion */
+	bool untiered_reported;   /* as having segments although its topic is not tiered */
 	bool led, swept;          /* this broker was its last leader; has deleted its descriptor */
 };
 

@@ -73,6 +73,26 @@ report_later(const struct st_catalog *catalog, const struct cmd_stored_partition
 	return discarded.count + kept.count > 0;
 }
 
+/* The log start also rises while rolled-back metadata has the topic untiered. The segments need not be recorded. */
+static bool
+report_hidden(const struct st_catalog *catalog, const struct cmd_stored_partition *p, const status *leader)
+{
+	const struct st_remote_partition id = cmd_inventory_id(p);
+	int64_t from = INT64_MAX, to = 0;
+
+	for (const struct cmd_stored_segment *g = p->segments; g != NULL; g = g->next)
+		if (g->bytes[ST_OBJECT_MANIFEST] >= 0) {
+			const struct st_catalog_entry *e = st_catalog_entry(catalog, g->segment.id);
+			from = rk_min(from, rk_max(g->segment.start, p->log_start));
+			to = rk_max(to, rk_min(e != NULL ? e->segment.end : g->segment.end, leader->log_start_offset));
+		}
+	if (from < to)
+		printf("%s-%d: LOSS: the store has the offsets %" PRId64 " to %" PRId64 ", which lie below this cluster's log start. "
+		    "Unless they were deleted on purpose, restore the topic into a new cluster instead.\n", id.topic.at, id.index, from,
+		    to - 1);
+	return from < to;
+}
+
 /* The descriptor tells how far the owner's retention has gone. True: something would be lost. */
 static bool
 report_led(struct cmd_inventory *v, const struct cmd_stored_partition *p, const status *leader)
@@ -97,7 +117,8 @@ report_led(struct cmd_inventory *v, const struct cmd_stored_partition *p, const 
 	if (deleted_end > leader->log_start_offset)
 		printf("%s-%d: NOTE: the owner has deleted the offsets below %" PRId64 ". Move the log start there with rookery "
 		    "delete-records.\n", id.topic.at, id.index, deleted_end);
-	bool loses = report_later(catalog, p, leader);
+	bool loses = report_hidden(catalog, p, leader);
+	loses |= report_later(catalog, p, leader);
 	return print_range(&id, "LOSS", expired, "would be deleted, because they are beyond this cluster's retention or log "
 	    "start") || loses;
 }
@@ -119,7 +140,8 @@ report_other(struct cmd_inventory *v, const struct cmd_stored_partition *p, bool
 	}
 	if (exists && stored > 0) {
 		printf("%s-%d: LOSS: its remote segments (%u) may be deleted, because the partition is not tiered here, or has no "
-		    "leader.\n", id.topic.at, id.index, stored);
+		    "leader. If its tiering was not disabled on purpose, enabling it again does not bring their records back: restore "
+		    "the topic into a new cluster instead.\n", id.topic.at, id.index, stored);
 		return true;
 	}
 	if (print_range(&id, "LOSS", deleted, "would be deleted, because this cluster has recorded their deletion"))

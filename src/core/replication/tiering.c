@@ -21,7 +21,8 @@ core_tiering_before_rules(struct core_topic *t)
 		if (p == NULL)
 			continue;
 		if (p->log != NULL && core_raise_start(p, st_log_local_start(p->log), CORE_KEEP_SEGMENTS))
-			core_log_tiered_start(p, "tiered storage was disabled for the topic");
+			core_log_tiered_start(p, t->conf->remote_log_delete_on_disable ? "tiered storage was disabled for the topic"
+			    : "the cluster metadata no longer has remote.storage.enable=true for the topic");
 		core_move_cut(p, 0); /* the future log may have a remote range too */
 	}
 }
