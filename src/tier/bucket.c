@@ -16,8 +16,9 @@ descriptor(const struct tier_replica *r, struct rk_arena *a)
 
 	rk_out_init(&out, a);
 	rk_out_print(&out, "{\"version\":1,\"topic\":\"%s\",\"partitions\":%u,\"replicationFactor\":%d,\"leaderEpoch\":%d,"
-	    "\"logStartOffset\":%" PRId64 ",\"writtenMs\":%" PRId64 ",\"configs\":{", p->topic->name.at, p->topic->partitions,
-	    p->replicas, p->leader_epoch, r->described_start, rk_wall(r->tier->env));
+	    "\"logStartOffset\":%" PRId64 ",\"crc32c\":%u,\"writtenMs\":%" PRId64 ",\"configs\":{", p->topic->name.at,
+	    p->topic->partitions, p->replicas, p->leader_epoch, r->described_start,
+	    st_descriptor_crc(p->leader_epoch, r->described_start), rk_wall(r->tier->env));
 	meta_view_begin(core_image(r->tier->core), &view);
 	for (bool more = meta_configs_begin(&it, &view, TOPIC_CONFIGS, p->topic->name); more; more = meta_configs_next(&it)) {
 		rk_json_put(&json, separator);

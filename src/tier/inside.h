@@ -10,6 +10,7 @@
 #include "src/tier/status.h"
 #include "src/tier/tier.h"
 #include "storage/remote/catalog.h"
+#include "storage/remote/descriptor.h"
 #include "storage/remote/remote.h"
 
 enum { TIER_ARENA_MAX = 1 << 30, TIER_SOON_MS = 1000 };

@@ -7,9 +7,8 @@
 #include "src/core/replication/epoch_jump.h"
 #include "src/tier/inside.h"
 #include "storage/dir/pledge.h"
-#include "storage/remote/descriptor.h"
 
-/* The partition's descriptor. It has no checksum, and its log start deletes records, so two reads must agree. */
+/* The partition's descriptor. It may have no checksum, and its log start deletes records, so two reads must agree. */
 struct tier_descriptor {
 	struct st_remote_op *op;
 	uint32_t reads, crc;

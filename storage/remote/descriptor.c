@@ -9,12 +9,31 @@ member(const struct rk_json *object, const char *name, int64_t min, int64_t max,
 	return rk_json_int(rk_json_get(object, name), to) && *to >= min && *to <= max;
 }
 
+static uint32_t
+crc_of(const int64_t *number, size_t count)
+{
+	uint8_t bytes[sizeof *number];
+	uint32_t crc = 0;
+
+	for (size_t i = 0; i < count; i++) {
+		rk_put64(bytes, (uint64_t)number[i]);
+		crc = rk_crc32c(crc, bytes, sizeof bytes);
+	}
+	return crc;
+}
+
+uint32_t
+st_descriptor_crc(int64_t leader_epoch, int64_t log_start)
+{
+	return crc_of((const int64_t[]){ leader_epoch, log_start }, 2);
+}
+
 const char *
 st_descriptor_parse(struct rk_str text, struct rk_arena *a, struct st_descriptor *d)
 {
 	const char *why;
 	const struct rk_json *root = rk_json_read(text, a, &why);
-	int64_t version;
+	int64_t version, crc;
 
 	if (root == NULL)
 		return why;
@@ -29,6 +48,8 @@ st_descriptor_parse(struct rk_str text, struct rk_arena *a, struct st_descriptor
 	    || !member(root, "logStartOffset", 0, INT64_MAX / 2, &d->log_start)
 	    || !member(root, "writtenMs", 0, INT64_MAX, &d->written_ms))
 		return "a field is missing or out of range";
+	if (rk_json_int(rk_json_get(root, "crc32c"), &crc) && crc != st_descriptor_crc(d->leader_epoch, d->log_start))
+		return "its checksum is wrong";
 	for (const struct rk_json *c = d->configs->first; c != NULL; c = c->next)
 		if (c->kind != RK_JSON_STRING)
 			return "a config is not a string";

@@ -11,6 +11,8 @@ struct st_descriptor {
 	int64_t partitions, replication_factor, leader_epoch, log_start, written_ms;
 	const struct rk_json *configs; /* an object of strings */
 };
+/* The value of its field "crc32c", which covers the two numbers that can delete records. Earlier releases lack it. */
+uint32_t st_descriptor_crc(int64_t leader_epoch, int64_t log_start);
 /* The result lives in the arena. Returns NULL, or a literal that says what is wrong. */
 const char *st_descriptor_parse(struct rk_str text, struct rk_arena *, struct st_descriptor *);
 #endif
