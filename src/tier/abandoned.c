@@ -103,7 +103,55 @@ tier_restore_requested(struct tier_replica *r)
 				return;
 			p->restoring = true;
 			r->resume.replaced_end = e->segment.end;
+			r->resume.point = (struct st_restore_point){ p->leader_epoch, st_epochs_last(&e->segment.epochs), e->segment.end, 0 };
 		}
 	}
 	*q = (struct st_restore_request){ 0 };
+}
+
+/* --- The restore point */
+
+bool
+tier_restore_unsaved(const struct tier_replica *r)
+{
+	return r->resume.replaced && r->resume.point.leader_epoch > 0 && r->tier->stats.owner != TIER_OWNER_OTHER;
+}
+
+static void
+on_saved(void *arg, struct st_remote_result *result)
+{
+	struct tier_replica *r = arg;
+
+	r->resume.saving = NULL;
+	if (result->cause == RK_OBJECT_OK)
+		r->resume.point = (struct st_restore_point){ 0 };
+	else
+		tier_report(r->tier, r, result->cause, "failed to record the restore in remote storage (%s). Retrying.", result->why);
+}
+
+/* A failover undoes the restore until the ISR has followed, so the store must not learn of it earlier. */
+void
+tier_restore_save(struct tier_replica *r)
+{
+	const struct st_history *h = tier_history(r);
+	struct st_restore_point *point = &r->resume.point;
+	char name[ST_REMOTE_KEY];
+	struct rk_arena a;
+
+	if (!tier_restore_unsaved(r) || r->resume.saving != NULL || !r->tier->writable || h == NULL)
+		return;
+	rk_assert(r->at->leads && point->leader_epoch == r->at->leader_epoch);
+	if (core_isr_end(r->at) < point->end) {
+		tier_schedule_later(r);
+		return;
+	}
+	point->copied_ms = rk_wall(r->tier->env);
+	rk_list_each(&h->entries, m) /* other brokers' clocks may be ahead */
+		point->copied_ms = rk_max(point->copied_ms, rk_of(m, struct st_catalog_entry, link)->segment.event_ms);
+	st_remote_restore_point_name(&h->partition, name);
+	rk_arena_init(&a, TIER_ARENA_MAX);
+	struct rk_str text = st_restore_point_write(point, &a);
+	if (text.len > 0)
+		r->resume.saving = st_remote_put_verified(r->tier->remote, name, text, on_saved, r);
+	rk_arena_free(&a);
 }

@@ -175,6 +175,20 @@ on_descriptor_deleted(void *arg, struct st_remote_result *result)
 }
 
 static void
+on_point_deleted(void *arg, struct st_remote_result *result)
+{
+	struct deletion *d = arg;
+	char name[ST_REMOTE_KEY];
+
+	d->op = NULL;
+	st_remote_descriptor_name(&d->partition, name);
+	if (succeeded(d, result) && tier_running(d->tier) && tier_replica_of(d->tier, &d->partition) == NULL)
+		d->op = st_remote_put(d->tier->remote, name, RK_STR_NULL, on_descriptor_deleted, d);
+	else
+		finish(d, false);
+}
+
+static void
 delete_descriptor(struct deletion *d)
 {
 	const struct st_history *h = st_catalog_history(&d->tier->catalog, d->partition.topic_id, d->partition.index);
@@ -185,9 +199,10 @@ delete_descriptor(struct deletion *d)
 		return;
 	}
 	st_remote_descriptor_name(&d->partition, name);
-	rk_say(RK_INFO, "%s-%d: deleting %s from remote storage: %s.", h->partition.topic.at, h->partition.index, name,
-	    reason_text[d->reason]);
-	d->op = st_remote_put(d->tier->remote, name, RK_STR_NULL, on_descriptor_deleted, d);
+	rk_say(RK_INFO, "%s-%d: deleting %s from remote storage, and any restore point: %s.", h->partition.topic.at,
+	    h->partition.index, name, reason_text[d->reason]);
+	st_remote_restore_point_name(&d->partition, name);
+	d->op = st_remote_put(d->tier->remote, name, RK_STR_NULL, on_point_deleted, d);
 }
 
 static void

@@ -44,6 +44,8 @@ struct tier_resume {
 	struct st_restore_request request; /* its segment is zero: there is none */
 	int64_t replaced_end;              /* of the requested segment, once this leader works on it; otherwise 0 */
 	bool replaced;                     /* the log continues there */
+	struct st_restore_point point;     /* of that request, until it is in the store; otherwise zero */
+	struct st_remote_op *saving;       /* the point */
 	bool must_abort;                   /* the log's open transactions have lost their markers */
 	bool caught_up;                    /* as a follower in this process, at its latest fetch */
 	int64_t clean_epoch;               /* 1 + the partition epoch at which it last followed; 0: it was not electable */
@@ -247,6 +249,8 @@ enum rk_err tier_resume_install(struct tier_replica *, const struct st_remote_se
 struct tier_abandoned tier_abandoned(struct tier_replica *);
 void tier_on_restore_request(struct tier_replica *, const struct st_remote_record *); /* any record; r may be NULL */
 void tier_restore_requested(struct tier_replica *);
+bool tier_restore_unsaved(const struct tier_replica *); /* the log is replaced, and its restore point is due */
+void tier_restore_save(struct tier_replica *);
 
 /* --- damage.c */
 void tier_damage_found(struct tier_replica *, int64_t segment);

@@ -8,12 +8,16 @@
 #include "src/tier/inside.h"
 #include "storage/dir/pledge.h"
 
-/* The partition's descriptor. It may have no checksum, and its log start deletes records, so two reads must agree. */
+enum object { DESCRIPTOR, RESTORE_POINT, OBJECTS };
+
+/* What the store says about the partition. Two reads of each object must agree, because one that is damaged in transit
+ * would be ignored, and an older descriptor has no checksum. */
 struct tier_descriptor {
 	struct st_remote_op *op;
+	enum object next; /* OBJECTS: all are known */
 	uint32_t reads, crc;
-	bool known;
 	int64_t log_start, leader_epoch; /* -1: there is no usable descriptor */
+	struct st_restore_point point;
 };
 
 static bool
@@ -80,6 +84,7 @@ tier_resume_on_role(struct tier_replica *r)
 	r->resume.must_abort &= p->leads;
 	r->resume.replaced_end = 0;
 	r->resume.replaced = false;
+	r->resume.point = (struct st_restore_point){ 0 };
 	p->restoring = p->leads && (r->resume.must_abort || may_be_restored(p)
 	    || ((may_be_lost(r) || may_have_lost_files(p)) && !is_complete(r)));
 }
@@ -95,21 +100,30 @@ tier_resume_cancel(struct tier_replica *r)
 		st_remote_cancel(&d->op);
 	rk_mem_put(d);
 	r->resume.descriptor = NULL;
+	st_remote_cancel(&r->resume.saving);
 }
 
-/* --- The log start */
+/* --- The log start and the restore point */
 
 static void
-take_log_start(struct tier_descriptor *d, struct rk_str text)
+take_object(struct tier_replica *r, struct tier_descriptor *d, struct rk_str text)
 {
 	struct st_descriptor parsed;
 	struct rk_arena a;
 
 	rk_arena_init(&a, TIER_ARENA_MAX);
-	bool valid = st_descriptor_parse(text, &a, &parsed) == NULL;
-	d->log_start = valid ? parsed.log_start : -1;
-	d->leader_epoch = valid ? parsed.leader_epoch : -1;
+	const char *why = d->next == DESCRIPTOR ? st_descriptor_parse(text, &a, &parsed)
+	    : st_restore_point_parse(text, &a, &d->point);
+	if (d->next == DESCRIPTOR) {
+		d->log_start = why == NULL ? parsed.log_start : -1;
+		d->leader_epoch = why == NULL ? parsed.leader_epoch : -1;
+	}
+	if (why != NULL && text.len > 0)
+		rk_say(RK_WARN, "%s-%d: ignoring its %s in remote storage (%s). Deleted records may return.", r->at->topic->name.at,
+		    r->at->index, d->next == DESCRIPTOR ? "log start offset" : "restore point", why);
 	rk_arena_free(&a);
+	d->next++;
+	d->reads = 0;
 }
 
 static void
@@ -127,10 +141,9 @@ on_descriptor(void *arg, struct st_remote_result *result)
 	}
 	struct rk_str text = result->cause == RK_OBJECT_OK ? result->bytes : rk_lit("");
 	uint32_t crc = rk_crc32c(0, text.at, (size_t)text.len);
-	d->known = d->reads++ > 0 && crc == d->crc;
+	if (d->reads++ > 0 && crc == d->crc)
+		take_object(r, d, text);
 	d->crc = crc;
-	if (d->known)
-		take_log_start(d, text);
 	tier_schedule(r);
 }
 
@@ -144,27 +157,40 @@ read_descriptor(struct tier_replica *r)
 	if (r->resume.descriptor == NULL)
 		r->resume.descriptor = rk_new(struct tier_descriptor);
 	struct tier_descriptor *d = r->resume.descriptor;
-	if (!d->known && d->op == NULL && tier_slot_take(r, SLOT_REBUILD)) {
-		st_remote_descriptor_name(&id, name);
+	if (d->next < OBJECTS && d->op == NULL && tier_slot_take(r, SLOT_REBUILD)) {
+		(d->next == DESCRIPTOR ? st_remote_descriptor_name : st_remote_restore_point_name)(&id, name);
 		d->op = st_remote_get(r->tier->remote, name, on_descriptor, r);
 	}
-	return d->known ? d : NULL;
+	return d->next == OBJECTS ? d : NULL;
 }
 
 /* --- Choosing a segment */
 
-/* The newest finished segment whose last epoch is at most max_epoch; or NULL. */
+/* The newest finished segment whose last epoch is at most max_epoch; or NULL. The point may be NULL. */
 static const struct st_remote_segment *
-newest(const struct st_history *h, int32_t max_epoch)
+newest(const struct st_history *h, int32_t max_epoch, const struct st_restore_point *point)
 {
 	const struct st_remote_segment *best = NULL;
 
 	rk_list_each(&h->entries, m) {
 		const struct st_remote_segment *s = &rk_of(m, struct st_catalog_entry, link)->segment;
-		if (s->state == ST_COPY_FINISHED && st_epochs_last(&s->epochs) <= max_epoch && st_remote_is_newer(s, best))
+		if (s->state == ST_COPY_FINISHED && st_epochs_last(&s->epochs) <= max_epoch && st_remote_is_newer(s, best)
+		    && (point == NULL || !st_restore_point_removes(point, s)))
 			best = s;
 	}
 	return best;
+}
+
+/* Of any history, because only the store knows which one a restore has removed. */
+static bool
+has_segment_above(const struct st_history *h, int32_t max_epoch, int64_t offset)
+{
+	rk_list_each(&h->entries, m) {
+		const struct st_remote_segment *s = &rk_of(m, struct st_catalog_entry, link)->segment;
+		if (s->state == ST_COPY_FINISHED && st_epochs_last(&s->epochs) <= max_epoch && s->end > offset)
+			return true;
+	}
+	return false;
 }
 
 static void
@@ -201,17 +227,30 @@ resume_lost(struct tier_replica *r, const struct st_history *h)
 
 	if (!tier_recover_everything(r) || (d = read_descriptor(r)) == NULL)
 		return;
-	const struct st_remote_segment *s = newest(h, r->at->leader_epoch - 1);
+	const struct st_remote_segment *s = newest(h, r->at->leader_epoch - 1, &d->point);
 	/* An earlier leader's log start may belong to a lineage that an unclean election has dropped. */
 	bool current = d->leader_epoch >= (s == NULL ? 0 : st_epochs_last(&s->epochs));
 	continue_after(r, s, rk_max(rk_max(h->restore_start, core_start(r->at)), current ? d->log_start : 0));
+}
+
+static void
+resume_restored(struct tier_replica *r, const struct st_history *h)
+{
+	int32_t max_epoch = r->at->leader_epoch - ST_EPOCH_JUMP;
+	int64_t start = rk_max(h->restore_start, core_start(r->at));
+	const struct tier_descriptor *d;
+
+	if (!has_segment_above(h, max_epoch, start))
+		continue_after(r, NULL, start);
+	else if ((d = read_descriptor(r)) != NULL)
+		continue_after(r, newest(h, max_epoch, &d->point), start);
 }
 
 /* True if all that the catalog knows of the partition was recorded by --restore. */
 static bool
 is_newly_restored(const struct core_partition *p, const struct st_history *h)
 {
-	const struct st_remote_segment *s = newest(h, p->leader_epoch - 1);
+	const struct st_remote_segment *s = newest(h, p->leader_epoch - 1, NULL);
 
 	return may_be_restored(p)
 	    && (s != NULL ? st_epoch_jumps(st_epochs_last(&s->epochs), p->leader_epoch) : h->end == 0 && h->restore_start > 0);
@@ -238,9 +277,8 @@ static bool
 has_lost_files(const struct tier_replica *r)
 {
 	const struct st_history *h = tier_history(r);
-	const struct st_remote_segment *s = h == NULL ? NULL : newest(h, r->at->leader_epoch - 1);
 
-	return may_have_lost_files(r->at) && s != NULL && s->end > core_end(r->at);
+	return may_have_lost_files(r->at) && h != NULL && has_segment_above(h, r->at->leader_epoch - 1, core_end(r->at));
 }
 
 void
@@ -265,7 +303,7 @@ tier_resume(struct tier_replica *r)
 		if (lost && !is_newly_restored(p, h))
 			resume_lost(r, h);
 		else
-			continue_after(r, newest(h, p->leader_epoch - ST_EPOCH_JUMP), rk_max(h->restore_start, core_start(p)));
+			resume_restored(r, h);
 	}
 }
 

@@ -115,6 +115,7 @@ run_task(struct tier_replica *r)
 		tier_resume(r);
 	if (p->restoring || !tier_loaded(r->tier, &id))
 		return;
+	tier_restore_save(r);
 	if (r->offset_moved)
 		tier_rebuild(r);
 	if (r->tier->readable && tier_chain(r) != NULL)

@@ -55,3 +55,52 @@ st_descriptor_parse(struct rk_str text, struct rk_arena *a, struct st_descriptor
 			return "a config is not a string";
 	return NULL;
 }
+
+/* --- Restore points */
+
+static uint32_t
+point_crc(const struct st_restore_point *p)
+{
+	return crc_of((const int64_t[]){ p->leader_epoch, p->last_epoch, p->end, p->copied_ms }, 4);
+}
+
+struct rk_str
+st_restore_point_write(const struct st_restore_point *p, struct rk_arena *a)
+{
+	rk_assert(p->last_epoch < p->leader_epoch && p->end > 0);
+	return rk_arena_print(a, "{\"version\":%d,\"leaderEpoch\":%" PRId64 ",\"lastEpoch\":%" PRId64 ",\"endOffset\":%" PRId64
+	    ",\"copiedMs\":%" PRId64 ",\"crc32c\":%u}\n", FORMAT, p->leader_epoch, p->last_epoch, p->end, p->copied_ms,
+	    point_crc(p));
+}
+
+const char *
+st_restore_point_parse(struct rk_str text, struct rk_arena *a, struct st_restore_point *to)
+{
+	const char *why;
+	const struct rk_json *root = rk_json_read(text, a, &why);
+	struct st_restore_point p;
+	int64_t version, crc;
+
+	*to = (struct st_restore_point){ 0 };
+	if (root == NULL)
+		return why;
+	if (!member(root, "version", FORMAT, FORMAT, &version))
+		return "its version is unknown";
+	if (!member(root, "leaderEpoch", 1, INT32_MAX, &p.leader_epoch)
+	    || !member(root, "lastEpoch", 0, p.leader_epoch - 1, &p.last_epoch)
+	    || !member(root, "endOffset", 1, INT64_MAX, &p.end) || !member(root, "copiedMs", 0, INT64_MAX, &p.copied_ms))
+		return "a field is missing or out of range";
+	if (!member(root, "crc32c", point_crc(&p), point_crc(&p), &crc))
+		return "its checksum is wrong";
+	*to = p;
+	return NULL;
+}
+
+bool
+st_restore_point_removes(const struct st_restore_point *p, const struct st_remote_segment *s)
+{
+	int32_t epoch = st_epochs_last(&s->epochs);
+
+	return epoch < p->leader_epoch && s->event_ms <= p->copied_ms
+	    && (epoch != p->last_epoch ? epoch > p->last_epoch : s->end > p->end);
+}

@@ -15,4 +15,16 @@ struct st_descriptor {
 uint32_t st_descriptor_crc(int64_t leader_epoch, int64_t log_start);
 /* The result lives in the arena. Returns NULL, or a literal that says what is wrong. */
 const char *st_descriptor_parse(struct rk_str text, struct rk_arena *, struct st_descriptor *);
+
+/* What the latest --restore --partition has made of a log. The history that it has removed has higher leader epochs, so
+ * it would otherwise count as the newest until the restored log has copied a segment. All zero: there was none. */
+struct st_restore_point {
+	int64_t leader_epoch;    /* in which the log was replaced */
+	int64_t last_epoch, end; /* of the segment that it continues from */
+	int64_t copied_ms;       /* no removed segment was copied later; a backup of the cluster may reuse their epochs */
+};
+struct rk_str st_restore_point_write(const struct st_restore_point *, struct rk_arena *);
+/* Returns NULL, or a literal that says what is wrong; the point is then zero. */
+const char *st_restore_point_parse(struct rk_str text, struct rk_arena *, struct st_restore_point *);
+bool st_restore_point_removes(const struct st_restore_point *, const struct st_remote_segment *);
 #endif

@@ -3,6 +3,7 @@
  *	PREFIX TOPIC-ID/PARTITION/START-SEGMENT.log, .indexes, .rsm-manifest   a segment; the manifest is written last
  *	PREFIX rookery/owner                                                   the ID of the cluster that may write
  *	PREFIX rookery/ID/PARTITION.json                                       what a restore needs besides the segments
+ *	PREFIX rookery/ID/PARTITION.restored.json                              its restore point, if any (descriptor.h)
  *
  * Every operation copies its arguments, handles bytes on workers, and calls done once, from the loop. */
 #ifndef ST_REMOTE_H
@@ -38,6 +39,7 @@ enum st_remote_object { ST_OBJECT_LOG, ST_OBJECT_INDEXES, ST_OBJECT_MANIFEST, ST
 void st_remote_key(const struct st_remote *, const struct st_remote_segment *, enum st_remote_object,
     char to[ST_REMOTE_KEY]);
 void st_remote_descriptor_name(const struct st_remote_partition *, char to[ST_REMOTE_KEY]); /* without the prefix */
+void st_remote_restore_point_name(const struct st_remote_partition *, char to[ST_REMOTE_KEY]);
 
 struct st_listed_segment { /* its manifest is in the store */
 	int64_t start;

@@ -1,5 +1,5 @@
-/* f_bucket.c - any text as an object's key and as a descriptor. An accepted key has exactly one spelling, because the
- * command deletes objects by the keys that it derives again. */
+/* f_bucket.c - any text as an object's key, a descriptor and a restore point. An accepted key has exactly one spelling,
+ * because the command deletes objects by the keys that it derives again. */
 #include "src/cmd/tier/parse.h"
 #include "base/mem.h"
 #include "storage/remote/claims.h"
@@ -22,7 +22,9 @@ check_key(const char *key)
 	if (!cmd_tier_parse_key(key, &k))
 		return;
 	const struct st_remote_segment segment = { .partition = k.partition, .id = k.id, .start = k.start };
-	if (k.descriptor)
+	if (k.restore_point)
+		st_remote_restore_point_name(&k.partition, again);
+	else if (k.descriptor)
 		st_remote_descriptor_name(&k.partition, again);
 	else
 		st_remote_key(remote, &segment, k.object, again);
@@ -34,12 +36,18 @@ LLVMFuzzerTestOneInput(const uint8_t *p, size_t n)
 {
 	char *text = rk_mem_str((const char *)p, n);
 	struct st_descriptor d;
+	struct st_restore_point point, again;
 	struct rk_arena a;
 
 	check_key(text);
 	rk_arena_init(&a, 1 << 20);
 	if (st_descriptor_parse((struct rk_str){ text, (int32_t)n }, &a, &d) == NULL)
 		rk_assert(d.partitions > 0 && d.log_start >= 0 && strlen(d.topic.at) == (size_t)d.topic.len);
+	if (st_restore_point_parse((struct rk_str){ text, (int32_t)n }, &a, &point) == NULL) {
+		rk_arena_reset(&a);
+		rk_assert(st_restore_point_parse(st_restore_point_write(&point, &a), &a, &again) == NULL);
+		rk_assert(memcmp(&point, &again, sizeof point) == 0);
+	}
 	rk_arena_free(&a);
 	rk_mem_put(text);
 	return 0;
@@ -49,6 +57,8 @@ size_t
 fuzz_sample(uint64_t seed, uint8_t *to, size_t size)
 {
 	static const char *const samples[] = { "rookery/BBBBBBBBBBBBBBBBBBBBBA/12.json",
+		"rookery/BBBBBBBBBBBBBBBBBBBBBA/0.restored.json",
+		"{\"version\":1,\"leaderEpoch\":3,\"lastEpoch\":0,\"endOffset\":40,\"copiedMs\":1,\"crc32c\":1489189927}",
 		"a-b-BBBBBBBBBBBBBBBBBBBBBA/10/09223372036854775807-BBBBBBBBB-_BBBBBBBBBBA.rsm-manifest",
 		"t-BBBBBBBBBBBBBBBBBBBBBA/0/00000000000000000010-BBBBBBBBBBBBBBBBBBBBBQ.log",
 		"rookery/claims/0000000000/00000000000000000007-BBBBBBBBBBBBBBBBBBBBBQ-00000000000000000120-4294967295.firm",

@@ -90,7 +90,7 @@ partition_of(struct cmd_inventory *v, struct cmd_stored_topic *t, int32_t index)
 	if ((p = cmd_inventory_alloc(v, sizeof *p)) == NULL)
 		return NULL;
 	*p = (struct cmd_stored_partition){.topic = t, .index = index, .tail = &p->segments, .descriptor_bytes = -1,
-	    .descriptor_ms = -1, .log_start = -1};
+	    .descriptor_ms = -1, .point_bytes = -1, .point_ms = -1, .log_start = -1};
 	rk_map_add(&v->partition_map, &p->node, hash);
 	*t->tail = p;
 	t->tail = &p->next;
@@ -132,7 +132,10 @@ add_object(struct cmd_inventory *v, const struct cmd_tier_key *k, const struct r
 		    t->name.at, name.len, name.at);
 	struct cmd_stored_partition *p = partition_of(v, t, k->partition.index);
 	t->modified_ms = rk_max(t->modified_ms, e->modified_ms);
-	if (p != NULL && k->descriptor) {
+	if (p != NULL && k->restore_point) {
+		p->point_bytes = rk_min(rk_max(e->bytes, 0), UINT32_MAX);
+		p->point_ms = e->modified_ms;
+	} else if (p != NULL && k->descriptor) {
 		p->descriptor_bytes = rk_min(rk_max(e->bytes, 0), UINT32_MAX);
 		p->descriptor_ms = e->modified_ms;
 	} else if (p != NULL) {
@@ -229,6 +232,7 @@ cmd_inventory_confirm(struct cmd_inventory *v, struct cmd_stored_segment *first)
 struct descriptor_read {
 	struct cmd_inventory *inventory;
 	struct cmd_stored_partition *partition;
+	bool restore_point;
 	char name[ST_REMOTE_KEY];
 };
 
@@ -261,12 +265,29 @@ on_descriptor(void *arg, struct st_remote_result *result)
 	const char *why;
 
 	rk_arena_init(&scratch, JSON_MAX);
-	if (!cmd_tier_end(v->session, result))
-		r->partition->damage = result->cause == RK_OBJECT_MISSING ? NULL : cmd_inventory_text(v, "%s", result->why);
-	else if ((why = apply_descriptor(v, r->partition, result->bytes, &scratch)) != NULL)
-		r->partition->damage = cmd_inventory_text(v, "%s%s is unreadable: %s", v->session->prefix, r->name, why);
+	if (cmd_tier_end(v->session, result)) {
+		why = r->restore_point ? st_restore_point_parse(result->bytes, &scratch, &r->partition->point)
+		    : apply_descriptor(v, r->partition, result->bytes, &scratch);
+		if (why != NULL)
+			r->partition->damage = cmd_inventory_text(v, "%s%s is unreadable: %s", v->session->prefix, r->name, why);
+	} else if (result->cause != RK_OBJECT_MISSING) {
+		r->partition->damage = cmd_inventory_text(v, "%s", result->why);
+	}
 	rk_arena_free(&scratch);
 	rk_mem_put(r);
+}
+
+static void
+read_descriptor(struct cmd_inventory *v, struct cmd_stored_partition *p, bool restore_point)
+{
+	const struct st_remote_partition id = cmd_inventory_id(p);
+
+	if ((id.topic.len > 0 && !cmd_tier_selected(v->session, id.topic, id.topic_id)) || !cmd_tier_begin(v->session))
+		return;
+	struct descriptor_read *r = rk_new(struct descriptor_read);
+	*r = (struct descriptor_read){.inventory = v, .partition = p, .restore_point = restore_point};
+	(restore_point ? st_remote_restore_point_name : st_remote_descriptor_name)(&id, r->name);
+	st_remote_get(v->session->remote, r->name, on_descriptor, r);
 }
 
 static bool
@@ -274,14 +295,10 @@ read_descriptors(struct cmd_inventory *v)
 {
 	for (struct cmd_stored_topic *t = v->topics; t != NULL; t = t->next)
 		for (struct cmd_stored_partition *p = t->partitions; p != NULL; p = p->next) {
-			if (p->descriptor_bytes < 0 || (t->name.len > 0 && !cmd_tier_selected(v->session, t->name, t->id))
-			    || !cmd_tier_begin(v->session))
-				continue;
-			struct st_remote_partition id = cmd_inventory_id(p);
-			struct descriptor_read *r = rk_new(struct descriptor_read);
-			*r = (struct descriptor_read){.inventory = v, .partition = p};
-			st_remote_descriptor_name(&id, r->name);
-			st_remote_get(v->session->remote, r->name, on_descriptor, r);
+			if (p->descriptor_bytes >= 0)
+				read_descriptor(v, p, false);
+			if (p->point_bytes >= 0)
+				read_descriptor(v, p, true);
 		}
 	return cmd_tier_drain(v->session) && fits(v);
 }

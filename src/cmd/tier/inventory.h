@@ -24,7 +24,9 @@ struct cmd_stored_partition {
 	struct cmd_stored_segment *segments, **tail;
 	int64_t descriptor_bytes, descriptor_ms; /* -1: not listed */
 	int64_t log_start;                       /* from the descriptor; -1: unknown */
-	const char *damage;                      /* of the descriptor, or NULL */
+	int64_t point_bytes, point_ms;           /* of the restore point; -1: not listed */
+	struct st_restore_point point;
+	const char *damage;                      /* of one of these two, or NULL */
 };
 
 struct cmd_stored_topic {

@@ -127,8 +127,13 @@ sweep_partition(struct sweep *w, const struct cmd_stored_partition *p)
 				    g->modified_ms);
 		}
 	}
+	if (w->exists || (known && !expired))
+		return;
+	st_remote_restore_point_name(&id, key);
+	if (p->point_bytes >= 0)
+		handle(w, known ? ORPHAN : UNKNOWN, key, p->point_bytes, p->point_ms);
 	st_remote_descriptor_name(&id, key);
-	if (!w->exists && p->descriptor_bytes >= 0 && (expired || !known))
+	if (p->descriptor_bytes >= 0)
 		handle(w, known ? ORPHAN : UNKNOWN, key, p->descriptor_bytes, p->descriptor_ms);
 }
 

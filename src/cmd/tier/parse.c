@@ -50,8 +50,11 @@ cmd_tier_parse_key(const char *key, struct cmd_tier_key *k)
 	int32_t name_len = (int32_t)strcspn(key, "/") - ID_LEN - 1;
 
 	*k = (struct cmd_tier_key){.partition.topic = RK_STR_NULL, .descriptor = take_text(&key, "rookery/")};
+	if (k->descriptor && !take_partition(&key, &k->partition))
+		return false;
+	k->restore_point = k->descriptor && take_text(&key, ".restored");
 	if (k->descriptor)
-		return take_partition(&key, &k->partition) && strcmp(key, ".json") == 0;
+		return strcmp(key, ".json") == 0;
 	if (name_len <= 0)
 		return false;
 	k->partition.topic = (struct rk_str){key, name_len};

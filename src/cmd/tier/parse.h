@@ -6,7 +6,7 @@
 
 struct cmd_tier_key {
 	struct st_remote_partition partition; /* the name points into the key, and is null for a descriptor */
-	bool descriptor;
+	bool descriptor, restore_point;       /* a restore point is a kind of descriptor */
 	int64_t start;
 	struct rk_uuid id;
 	enum st_remote_object object;

@@ -58,7 +58,8 @@ newest_of(const struct cmd_stored_partition *p)
 
 	for (struct cmd_stored_segment *g = p->segments; g != NULL; g = g->next) {
 		p->topic->leader_epoch = (int32_t)rk_max(p->topic->leader_epoch, st_epochs_last(&g->segment.epochs));
-		if (cmd_plan_usable(g) && st_remote_is_newer(&g->segment, best == NULL ? NULL : &best->segment))
+		if (cmd_plan_usable(g) && !st_restore_point_removes(&p->point, &g->segment)
+		    && st_remote_is_newer(&g->segment, best == NULL ? NULL : &best->segment))
 			best = g;
 	}
 	return best;
@@ -182,7 +183,7 @@ choose_offsets(struct cmd_plan *plan, struct cmd_plan_partition *p, int64_t expi
 	p->start = p->end = rk_max(p->stored->log_start, 0);
 	for (const struct cmd_stored_segment *g = p->stored->segments; g != NULL; g = g->next) {
 		const struct st_remote_segment *s = &g->segment;
-		int64_t end = cmd_plan_usable(g) ? lineage_end(p, s) : 0;
+		int64_t end = cmd_plan_usable(g) && p->newest != NULL ? lineage_end(p, s) : 0;
 		if (end <= rk_max(p->end, s->start))
 			continue;
 		if (s->start > p->end && (segments > 0 || p->stored->log_start >= 0))
@@ -204,16 +205,23 @@ choose_offsets(struct cmd_plan *plan, struct cmd_plan_partition *p, int64_t expi
 static void
 report_damage(struct cmd_plan *plan, const struct cmd_plan_partition *p)
 {
+	uint32_t removed = 0;
+
 	if (p->stored->damage != NULL)
 		loss(plan, p, "%s", p->stored->damage);
 	for (const struct cmd_stored_segment *g = p->stored->segments; g != NULL; g = g->next)
-		if (g->damage != NULL)
+		if (g->described && st_restore_point_removes(&p->stored->point, &g->segment))
+			removed++;
+		else if (g->damage != NULL)
 			loss(plan, p, "the segment at offset %" PRId64 " is left out: %s", g->segment.start, g->damage);
 		else if (g->described && !cmd_plan_usable(g) && g->segment.end > p->end)
 			loss(plan, p, "the segment at offset %" PRId64 " lacks its .log or .indexes object", g->segment.start);
 		else if (cmd_plan_usable(g) && g->segment.end > p->end)
 			loss(plan, p, "the segment with the offsets %" PRId64 " to %" PRId64 " is left out: it belongs "
 			    "to another history than the segment with the highest leader epoch", g->segment.start, g->segment.end - 1);
+	if (removed > 0)
+		printf("  partition %d: left out, because --restore --partition has removed them: segments %u\n", p->stored->index,
+		    removed);
 }
 
 bool

@@ -286,6 +286,13 @@ int
 cmd_tier_restore_partition(struct cmd_tier *s)
 {
 	struct partition_restore r = {0};
+	bool owns;
+
+	if (!cmd_tier_owns(s, &owns)) /* also waits until an owner can write its restore point */
+		return 1;
+	if (!owns)
+		cmd_say("This cluster does not own the key prefix, so the store will not record the restore. If the log is lost "
+		    "again, the removed records may return.");
 	bool ok = cmd_inventory_load(&r.inventory, s) && select_partition(&r, s) && restore(&r);
 
 	cmd_inventory_free(&r.inventory);
