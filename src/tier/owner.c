@@ -8,7 +8,7 @@
 #include "src/core/broker.h"
 #include "src/tier/owner.h"
 
-enum { OWNER_SHOWN = 64, WAIT_INTERVALS = 2 };
+enum { OWNER_SHOWN = 64 };
 
 struct tier_claimant {
 	struct tier *tier;
@@ -147,7 +147,8 @@ make_claim(struct tier_claimant *c, bool firm)
 		store_claim(c, true);
 		return;
 	}
-	c->pending = (struct st_claim){ c->seen.generation + 1, rk_env_uuid(t->env), offset, metadata_crc(t, offset), firm };
+	c->pending = (struct st_claim){ c->seen.generation + 1, st_claim_token(rk_env_uuid(t->env), interval_ms(t)), offset,
+		metadata_crc(t, offset), firm };
 	record(c, ST_MARK_CLAIM, &c->pending, store_claim);
 }
 
@@ -182,7 +183,7 @@ static void
 start_up(struct tier_claimant *c)
 {
 	struct tier *t = c->tier;
-	int64_t wait_ms = rk_max(WAIT_INTERVALS * interval_ms(t), TIER_SOON_MS);
+	int64_t wait_ms = rk_max(st_claim_wait_ms(&c->seen.firm, interval_ms(t)), TIER_SOON_MS);
 
 	t->writable = false;
 	t->stats.owner = TIER_OWNER_UNKNOWN;

@@ -6,6 +6,25 @@ enum { LONG_DIGITS = 20, CRC_DIGITS = 10, TOKEN_LEN = RK_UUID_TEXT - 1 };
 enum { FOLDER_LEN = sizeof ST_REMOTE_CLAIMS + CRC_DIGITS, TOKEN_AT = FOLDER_LEN + LONG_DIGITS + 1,
 	OFFSET_AT = TOKEN_AT + TOKEN_LEN + 1, CRC_AT = OFFSET_AT + LONG_DIGITS + 1, SUFFIX_AT = CRC_AT + CRC_DIGITS };
 
+#define INTERVAL_TAG "ival"
+enum { TAG_LEN = sizeof INTERVAL_TAG - 1, WAIT_INTERVALS = 2, INTERVAL_MAX_MS = 600000 };
+
+struct rk_uuid
+st_claim_token(struct rk_uuid token, int64_t interval_ms)
+{
+	memcpy(token.id, INTERVAL_TAG, TAG_LEN);
+	rk_put32(token.id + TAG_LEN, (uint32_t)rk_min(interval_ms, INTERVAL_MAX_MS));
+	return token;
+}
+
+int64_t
+st_claim_wait_ms(const struct st_claim *c, int64_t interval_ms)
+{
+	int64_t writer_ms = memcmp(c->token.id, INTERVAL_TAG, TAG_LEN) == 0 ? rk_get32(c->token.id + TAG_LEN) : 0;
+
+	return WAIT_INTERVALS * rk_max(rk_min(writer_ms, INTERVAL_MAX_MS), interval_ms);
+}
+
 void
 st_claim_name(const char *cluster_id, const struct st_claim *c, char to[ST_REMOTE_KEY])
 {

@@ -29,6 +29,11 @@ struct st_ownership {
 	int64_t generation; /* the highest */
 };
 
+/* A broker's token begins with its task interval, because it notices another claim only that often. */
+struct rk_uuid st_claim_token(struct rk_uuid token, int64_t interval_ms);
+/* How long to wait for an objection from the claim's writer: two of its task intervals or of ours, whichever are longer. */
+int64_t st_claim_wait_ms(const struct st_claim *, int64_t interval_ms);
+
 void st_claim_name(const char *cluster_id, const struct st_claim *, char to[ST_REMOTE_KEY]); /* without the prefix */
 /* Accepts only what st_claim_name writes for this cluster. */
 rk_must_use bool st_claim_parse(const char *cluster_id, const char *name, struct st_claim *);

@@ -4,7 +4,7 @@
 #include "src/config/config.h"
 #include "src/host/host.h"
 
-enum { WAIT_INTERVALS = 2, WAIT_MARGIN_MS = 2000, POLLS = 10, DESCRIBE_MS = 15000, RECORD_ARENA = 1 << 20 };
+enum { WAIT_MARGIN_MS = 2000, POLLS = 10, DESCRIBE_MS = 15000, RECORD_ARENA = 1 << 20 };
 
 static void
 on_ownership(void *arg, struct st_remote_result *r)
@@ -38,9 +38,9 @@ cmd_tier_read_owner(struct cmd_tier *s)
 static bool
 await_brokers(struct cmd_tier *s, const char *doing, cmd_tier_attempt *attempt)
 {
-	int64_t timeout_ms = s->timeout_ms;
+	int64_t timeout_ms = s->timeout_ms, interval_ms = s->conf->remote_log_manager_task_interval_ms;
 
-	s->timeout_ms += (WAIT_INTERVALS + 1) * s->conf->remote_log_manager_task_interval_ms;
+	s->timeout_ms += st_claim_wait_ms(&s->ownership.firm, interval_ms) + interval_ms;
 	bool ok = cmd_tier_retry(s, doing, attempt, NULL);
 	s->timeout_ms = timeout_ms;
 	return ok;
@@ -135,8 +135,6 @@ put_claim(struct cmd_tier *s, const char *cluster_id, const struct st_claim *cla
 static bool
 owner_is_stopped(struct cmd_tier *s)
 {
-	int64_t wait_ms = WAIT_INTERVALS * s->conf->remote_log_manager_task_interval_ms + WAIT_MARGIN_MS;
-	const struct timespec pause = {wait_ms / POLLS / 1000, wait_ms / POLLS % 1000 * 1000000};
 	struct st_ownership before, now;
 
 	if (!read_claims(s, s->ownership.owner, &before))
@@ -145,6 +143,8 @@ owner_is_stopped(struct cmd_tier *s)
 		cmd_say("The owner has made no claim, so this command cannot tell whether it is running.");
 		return true;
 	}
+	int64_t wait_ms = st_claim_wait_ms(&before.firm, s->conf->remote_log_manager_task_interval_ms) + WAIT_MARGIN_MS;
+	const struct timespec pause = {wait_ms / POLLS / 1000, wait_ms / POLLS % 1000 * 1000000};
 	cmd_say("Waiting %" PRId64 " s to see whether the owner is running.", (wait_ms + 999) / 1000);
 	const struct st_claim tentative = {before.generation + 1, rk_env_uuid(host_env(s->world)), 0, 0, false};
 	if (!put_claim(s, s->ownership.owner, &tentative))
