@@ -1,0 +1,208 @@
+"""tiering_restore.py CASE FOLDER: see the script `tiering-restore`. Ten records fill a segment."""
+import atexit
+import json
+import re
+import shutil
+import sys
+import time
+from pathlib import Path
+
+from cluster import Cluster, sh
+from node import Report
+from raw import batch
+from tiered_site import METADATA, TIERED, Site, records
+from tiers import EARLIEST, LOCAL, alter, list_offset
+from waiting import until
+
+case, folder = sys.argv[1], Path(sys.argv[2], sys.argv[1])
+report, store = Report(f"tiering-restore {case}"), folder / "store"
+RESTORE = ["--restore", "--topics", "t", "--partition", "0"]
+OTHER_ID = "BBBBBBBBBBBBBBBBBBBBBA"
+
+
+def check(what, got, want):
+    report.check(what, got == want, "" if got == want else f"{got!r:.400} instead of {want!r:.400}")
+
+
+def eventually(what, get, want):
+    until(lambda: get() == want, 15)
+    check(what, get(), want)
+
+
+def logs(what, site, text):
+    eventually(what, lambda: text in site[1].words(), True)
+
+
+def says(what, got, status, *patterns):
+    good = got.returncode == status and all(re.search(p, got.stdout + got.stderr) for p in patterns)
+    report.check(what, good, "" if good else repr(got)[-2500:])
+
+
+def tool(site, *words):
+    return site.run("tiered-storage", "--server-config", site[1].properties, *words)
+
+
+def segments():
+    return sorted(path.name for path in store.glob("p/t-*/0/*"))
+
+
+def offset(site, which):
+    with site.leader("t") as c:
+        return list_offset(c, "t", which).offset
+
+
+def fill(site, start, end):
+    site.fill("t", start, end)
+    assert until(lambda: offset(site, LOCAL) == end // 10 * 10, 30)
+
+
+def configure(site, changes):
+    with site[1].conn(30) as c:
+        assert alter(c, "t", changes)[0] == 0
+
+
+def start(site):
+    assert site.start() and site.in_sync([METADATA, "t"], 1)
+
+
+def lose_log(site):
+    site.term()
+    shutil.rmtree(Path(site[1].data, "t-0"))
+
+
+def copy_of(path):
+    sh("cp", "-a", "--sparse=always", path, folder / "backup")
+    return folder / "backup"
+
+
+def key_pair(name):
+    """Every pair has the same ID."""
+    sh("openssl", "genrsa", "-out", folder / f"{name}.private", "2048")
+    sh("openssl", "rsa", "-in", folder / f"{name}.private", "-pubout", "-out", folder / f"{name}.public")
+    return [f"rsm.config.encryption.{line}" for line in ("enabled=true", "key.pair.id=k", "key.pairs=k", *(
+        f"key.pairs.k.{half}.key.file={folder}/{name}.{half}" for half in ("public", "private")))]
+
+
+def key():
+    folder.mkdir(parents=True, exist_ok=True)
+    right, wrong = key_pair("right"), key_pair("wrong")
+    site = Site(folder, store, lines=right)
+    site.add_topic("t")
+    fill(site, 0, 45)
+    before = segments()
+    lose_log(site)
+    site[1].configure(*wrong)
+    start(site)
+    logs("the leader cannot continue", site, "does not decrypt")
+    says("the history is not given up", tool(site, *RESTORE, "--accept-loss"), 1, "does not decrypt.*encryption.key.pairs")
+    got = tool(site, "--check")
+    check("a check does not call it damaged", (got.returncode, "damaged" in got.stdout), (1, False))
+    site.term()
+    site[1].configure(*right)
+    start(site)
+    eventually("the right key brings it back", lambda: offset(site, LOCAL), 40)
+    check("with all its segments", (segments(), site.read("t")), (before, records(0, 40)))
+
+
+def untiered():
+    site = Site(folder / "first", store)
+    metadata = Path(site[1].data, "__cluster_metadata-0")
+    assert site.create("t", 1, 1, **{"internal.segment.bytes": TIERED["internal.segment.bytes"]}) == 0
+    site.term()
+    saved = copy_of(metadata)
+    start(site)
+    configure(site, "remote.storage.enable=true local.retention.bytes=1")
+    fill(site, 0, 45)
+    time.sleep(0.5)  # the owner renews its claim
+    before = segments()
+    site.term()
+    shutil.rmtree(metadata)
+    saved.rename(metadata)
+    start(site)
+    logs("the new log start is logged", site, "t-0: the log starts at offset 40, its first local record, because the topic does not")
+    says("a takeover is refused", tool(site, "--take-ownership"), 1, "t-0: LOSS: its remote segments .4.*new cluster", "--accept-loss")
+    configure(site, "remote.storage.enable=true")
+    says("also with tiering enabled again", tool(site, "--take-ownership"), 1, "t-0: LOSS: the store has the offsets 0 to 39.*new cluster")
+    check("nothing is deleted", segments(), before)
+    site.term()
+    new = Site(folder / "new", store, cluster_id=OTHER_ID)
+    says("a new cluster restores the topic", tool(new, "--restore", "--take-ownership"), 0, "Topics restored: 1")
+    check("with its records", new.read("t"), records(0, 40))
+
+
+def removed():
+    """A broker without its store starts a lost log at offset 0. The history that it then writes is the longer one."""
+    site = Site(folder / "first", store)
+    site.add_topic("t")
+    fill(site, 0, 25)
+    lose_log(site)
+    site[1].configure("rsm.config.storage.root=")
+    start(site)
+    with site.leader("t") as c:
+        assert all(c.produce("t", batch([b"n" * 100]))[:2] == (0, i) for i in range(35))
+    site.term()
+    site[1].configure(f"rsm.config.storage.root={store}")
+    start(site)
+    assert until(lambda: offset(site, LOCAL) == 30, 30)
+    says("the partition is restored", tool(site, *RESTORE, "--accept-loss"), 0, "t-0 is restored")
+    got = tool(site, "--check")
+    check("the check knows every object", (got.returncode, "Other objects" in got.stdout), (0, False))
+    lose_log(site)
+    start(site)
+    logs("a lost log continues from the restored history", site, "continues from remote storage at offset 20")
+    check("with its records", site.read("t"), records(0, 20))
+    site.term()
+    new = Site(folder / "new", store, cluster_id=OTHER_ID)
+    says("so does a restore of the bucket", tool(new, "--restore", "--take-ownership"), 0, "end offset 20", "has removed them: segments 3")
+    check("with the same records", new.read("t"), records(0, 20))
+    new.leader("t").delete_topic("t")
+    eventually("the restore point goes with the topic", lambda: list(store.glob("p/rookery/*/0*.json")), [])
+
+
+class Copy(Site):
+    """One node on other addresses, with a copy of a site's data."""
+
+    def __init__(self, site, data, *lines):
+        Cluster.__init__(self, str(folder / "second"), [], flat=True)
+        atexit.register(self.close)
+        self.net, self.lines, self.voters = "127.0.1.", [*site.lines, *lines], [1]
+        node = self.add("rookery")
+        node.configure()
+        shutil.move(data, node.data)
+        start(self)
+
+
+def hasty():
+    def claims():
+        return {path.name for path in store.glob("p/rookery/claims/*/*.firm")}
+    site = Site(folder / "first", store, lines=["remote.log.manager.task.interval.ms=4000"])
+    site.add_topic("t")
+    assert until(claims, 30)
+    first = claims()
+    assert until(lambda: claims() - first, 30)  # it covers the new topic, and the owner's next look is an interval away
+    time.sleep(0.2)
+    site[1].pause()
+    saved = copy_of(site[1].data)
+    second, before = Copy(site, saved, "remote.log.manager.task.interval.ms=100"), claims()
+    time.sleep(2)
+    check("the copy makes no firm claim within the owner's interval", claims() - before, set())
+    site[1].resume()
+    logs("the owner objects in time", second, "belongs to another copy of this cluster")
+
+
+def digit():
+    site = Site(folder, store)
+    site.add_topic("t")
+    fill(site, 0, 45)
+    site.leader("t").delete_records("t", {0: 15})
+    descriptor = next(store.glob("p/rookery/*/0.json"))
+    assert until(lambda: json.loads(descriptor.read_text())["logStartOffset"] == 15 and len(segments()) == 9, 20)
+    lose_log(site)
+    descriptor.write_text(descriptor.read_text().replace('"logStartOffset":15', '"logStartOffset":35'))
+    start(site)
+    logs("the damage is logged", site, "ignoring its log start offset in remote storage (its checksum is wrong)")
+    eventually("the log starts at the first segment", lambda: offset(site, EARLIEST), 10)
+    check("no record is lost", site.read("t"), records(10, 40))
+
+
+{f.__name__: f for f in (key, untiered, removed, hasty, digit)}[case]()
