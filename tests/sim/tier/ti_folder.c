@@ -31,18 +31,37 @@ newest_in_store(const struct ti_log *l)
 	return newest;
 }
 
+struct search {
+	const struct ti_log *log;
+	char found[128];
+};
+
+static void
+find_folder(void *arg, const char *name, bool is_dir)
+{
+	struct search *s = arg;
+	size_t len = strlen(s->log->name);
+
+	if (is_dir && strncmp(name, s->log->name, len) == 0 && (name[len] == '\0' || strstr(name + len, "-future") != NULL))
+		snprintf(s->found, sizeof s->found, "%s", name);
+}
+
+/* The copy of an unfinished move goes too. It would become the replica, as a stale one does in an unclean election. */
 static void
 erase(struct cl_node *n, const char *dir, const struct ti_log *l)
 {
-	char path[160];
+	struct search s = { .log = l };
+	char path[PATH_MAX];
 
-	snprintf(path, sizeof path, "%s/%s", dir, l->name);
-	if (dir[0] == '\0' || sim_disk_writable(n->disk, path) == RK_NOT_FOUND)
+	if (dir[0] == '\0' || sim_disk_list(n->disk, dir, find_folder, &s) != RK_OK || s.found[0] == '\0')
 		return;
+	snprintf(path, sizeof path, "%s/%s", dir, s.found);
 	cl_tell(ti.cl, "node %d loses %s", n->id, path);
 	sim_disk_wipe(n->disk, path);
-	(void)!sim_disk_remove(n->disk, path);
+	bool removed = sim_disk_remove(n->disk, path) == RK_OK;
 	(void)!sim_disk_syncdir(n->disk, dir);
+	if (removed)
+		erase(n, dir, l);
 }
 
 void
