@@ -84,6 +84,8 @@ ti_restore_done(void)
 	if (p == NULL || !tier_status(p, &status) || status.restored_end < 0 || status.restoring)
 		return ti_waiting("%s is not restored", restored->name);
 	restored->unconfirmed = false;
+	restored->restored_last = restored->survivor;
+	restored->restored_epoch = p->leader_epoch;
 	ti.covered[TI_RESTORED]++;
 	return true;
 }

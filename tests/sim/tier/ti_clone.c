@@ -12,6 +12,7 @@
 
 enum { BESIDE, ROLLED_BACK, CLONES };
 enum { TOPIC_RESOURCE = 2 };
+#define INTERVAL "remote.log.manager.task.interval.ms="
 
 struct file {
 	struct file *next;
@@ -23,6 +24,7 @@ struct backup { /* of all nodes at one moment, as by snapshots of their disks */
 	struct file *files[CL_NODES];
 	struct sim_mdisk *mdisk[CL_NODES];
 	int64_t generation; /* of the last claim in the store */
+	bool has_topics;
 };
 
 struct clone {
@@ -34,8 +36,10 @@ struct clone {
 		struct ti_endpoint store;
 		struct clone *clone;
 	} endpoint[CL_NODES];
+	const char *settings[TI_SETTINGS + 1];
 	bool stopped, may_write;
 	bool stale_epoch; /* a leader of __remote_log_metadata has an epoch below its log's (doc/limitations.md) */
+	bool stale_claims; /* and its partition has the claims, so the brokers may never reach a verdict */
 	uint32_t refused; /* one bit for each node ID that has found another owner */
 };
 
@@ -94,6 +98,17 @@ save(struct backup *b)
 }
 
 static void
+make_folder(struct cl_node *n, char *path)
+{
+	char *slash = strrchr(path, '/');
+
+	(void)!rk_dir_make(&n->w.env, path);
+	*slash = '\0';
+	(void)!sim_disk_syncdir(n->disk, slash == path ? "/" : path);
+	*slash = '/';
+}
+
+static void
 restore_files(struct cl_node *n, const struct file *f, bool metadata)
 {
 	char path[PATH_MAX];
@@ -104,7 +119,7 @@ restore_files(struct cl_node *n, const struct file *f, bool metadata)
 			continue;
 		for (char *slash = path; (slash = strchr(slash + 1, '/')) != NULL; *slash = '/') {
 			*slash = '\0';
-			(void)!rk_dir_make(&n->w.env, path);
+			make_folder(n, path);
 		}
 		rk_assert(rk_env_spill(&n->w.env, path, f->bytes.at, (uint32_t)f->bytes.len) == RK_OK);
 	}
@@ -148,7 +163,10 @@ observe(struct cl_node *n)
 	for (uint32_t i = 0; c == clones[ROLLED_BACK] && topic != NULL && i < topic->partitions; i++) {
 		const struct core_partition *p = topic->partition[i];
 		const struct st_epochs *epochs = p != NULL && p->leads && p->log != NULL ? st_log_epochs(p->log) : NULL;
-		c->stale_epoch |= epochs != NULL && epochs->count > 0 && st_epochs_last(epochs) > p->leader_epoch;
+		if (epochs == NULL || epochs->count == 0 || st_epochs_last(epochs) <= p->leader_epoch)
+			continue;
+		c->stale_epoch = true;
+		c->stale_claims |= i == st_remote_shard(&(struct st_remote_partition){ .topic_id = topic->id }, topic->partitions);
 	}
 }
 
@@ -159,7 +177,10 @@ start_clone(int kind, const struct backup *data, const struct backup *metadata)
 	struct cl *cl = &c->cl, *original = ti.cl;
 
 	*cl = (struct cl){ .sim = original->sim, .net = &c->net, .peer = original, .label = "clone: ", .seed = original->seed,
-		.cluster_id = original->cluster_id, .settings = original->settings, .plan = original->plan, .on_round = observe };
+		.cluster_id = original->cluster_id, .settings = c->settings, .plan = original->plan, .on_round = observe };
+	bool hasty = kind == BESIDE && ti_percent(50);
+	for (uint32_t i = 0; original->settings[i] != NULL; i++)
+		c->settings[i] = hasty && strstr(original->settings[i], INTERVAL) != NULL ? INTERVAL "100" : original->settings[i];
 	snprintf(cl->root, sizeof cl->root, "%.30s/c%d", original->root, kind);
 	(void)mkdir(cl->root, 0755);
 	sim_net_init(cl->net, cl->sim);
@@ -202,7 +223,7 @@ is_refused(void)
 	const struct clone *c = clones[clones[ROLLED_BACK] != NULL ? ROLLED_BACK : BESIDE];
 
 	for (const struct cl_node *n = c->cl.node; n < c->cl.node + c->cl.nodes; n++)
-		if (n->broker && (c->refused >> n->id & 1) == 0 && !c->stale_epoch)
+		if (n->broker && (c->refused >> n->id & 1) == 0 && !c->stale_claims)
 			return ti_waiting("node %d of the clone does not notice the bucket's owner", n->id);
 	return true;
 }
@@ -238,15 +259,21 @@ abuse(struct clone *c)
 		    &(struct kp_incremental_alter_configs_req){ .resources = { &r, 1 } }, TI_TIMEOUT, ignore, NULL);
 }
 
+/* With write.caching, a failed disk may lose acknowledged records. */
 static void
-crash_one(struct clone *c)
+disturb(struct clone *c)
 {
 	struct cl_node *n = &c->cl.node[ti_below(c->cl.nodes)];
 
 	if (n->state != CL_UP)
 		return;
-	cl_node_die(n, false);
-	cl_restart_within(n, SECOND);
+	if (!c->cl.plan.caching && ti_percent(60)) {
+		cl_disk_fail(n, ti_percent(50) ? CL_FULL : CL_SYNC_EIO);
+		ti.covered[TI_CLONE_DISK]++;
+	} else {
+		cl_node_die(n, false);
+		cl_restart_within(n, SECOND);
+	}
 }
 
 /* --- The scenarios */
@@ -266,6 +293,27 @@ ti_back_up_metadata(void)
 		return false;
 	if (ti.plan.rolls_back)
 		save(&earliest);
+	return true;
+}
+
+static bool
+topics_exist(void)
+{
+	for (uint32_t t = 0; t < ti.cl->plan.topics; t++)
+		if (!ti.cl->topic[t].made)
+			return ti_waiting("t%u is not created", t);
+	return true;
+}
+
+bool
+ti_back_up_untiered(void)
+{
+	if (!ti.plan.rolls_back || ti_percent(50))
+		return true;
+	if (!ti_await(topics_exist))
+		return false;
+	save(&earliest);
+	earliest.has_topics = true;
 	return true;
 }
 
@@ -290,7 +338,8 @@ ti_start_clone(void)
 	if (outdated)
 		cl_chaos_start(ti.cl);
 	for (int64_t n = 4 + ti_below(8); n > 0 && ti_run_for(ti_below(2 * SECOND)); n--)
-		ti_percent(15) ? crash_one(c) : abuse(c);
+		ti_percent(25) ? disturb(c) : abuse(c);
+	cl_heal(&c->cl);
 	if (outdated)
 		cl_heal(ti.cl);
 	if (ti_await(is_refused))
@@ -333,14 +382,18 @@ ti_roll_back(void)
 	struct clone *c = start_clone(ROLLED_BACK, &current, &earliest);
 	if (!ti_await(is_refused))
 		return;
-	crash_one(c);
+	disturb(c);
 	ti_run_for(ti_below(4 * SECOND));
 	c->may_write = !c->stale_epoch;
 	if (c->may_write)
 		ti_take_ownership(&c->cl);
+	for (int64_t n = ti_below(6); n > 0 && ti_run_for(ti_below(2 * SECOND)); n--)
+		disturb(c);
+	cl_heal(&c->cl);
 	if (ti_await(successor_owns) && ti_run_for(c->may_write ? 25 * SECOND : 4 * SECOND))
 		check_store();
 	ti.covered[TI_ROLLED_BACK]++;
+	ti.covered[TI_UNTIERED] += earliest.has_topics;
 	ti.covered[TI_SUCCEEDED] += !c->stale_epoch;
 }
 

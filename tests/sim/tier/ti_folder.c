@@ -1,7 +1,7 @@
 /* ti_folder.c - every replica of a partition loses its folder, and the remote history must still be served. See tier.h.
  *
  * The model takes the next election for an unclean one. It computes by itself where the log must continue: after the
- * complete upload with the highest epoch, and then the highest end. */
+ * complete upload with the highest epoch, and then the highest end, except for those that a restore has removed. */
 #include "src/tier/inside.h"
 #include "tests/sim/cluster/cl_bugs.h"
 #include "tests/sim/tier/tier.h"
@@ -16,6 +16,12 @@ is_newer(const struct ti_batch *a, const struct ti_batch *b)
 	return x != y ? x > y : a->end > b->end;
 }
 
+static bool
+is_removed(const struct ti_log *l, const struct ti_batch *b)
+{
+	return kp_batch_epoch(b->bytes) < l->restored_epoch && is_newer(b, l->restored_last);
+}
+
 static const struct ti_batch *
 newest_in_store(const struct ti_log *l)
 {
@@ -25,7 +31,7 @@ newest_in_store(const struct ti_log *l)
 		bool whole = true;
 		for (int i = 0; i < ST_OBJECTS; i++)
 			whole &= s->object[i]->exists && !s->object[i]->damaged;
-		if (whole && (newest == NULL || is_newer(s->last, newest)))
+		if (whole && !is_removed(l, s->last) && (newest == NULL || is_newer(s->last, newest)))
 			newest = s->last;
 	}
 	return newest;
@@ -82,6 +88,7 @@ ti_lose_folders(struct ti_log *l)
 		l->unclean_leaders |= 1u << n->id;
 	}
 	ti.covered[TI_FOLDER_LOST]++;
+	ti.covered[TI_LOST_RESTORED] += l->restored_epoch > 0;
 }
 
 /* The final pass then reads the committed log from every replica. */

@@ -17,6 +17,7 @@ void ti_stop_taking_ownership(void);
 
 /* ti_clone.c. The steps of a run, in order; each does nothing unless the plan has it. */
 bool ti_back_up_metadata(void); /* before the topics exist */
+bool ti_back_up_untiered(void); /* before they are tiered */
 void ti_back_up(void);          /* before the faults */
 bool ti_start_clone(void);      /* once converged. True: it has run, and the cluster must converge again */
 void ti_roll_back(void);        /* at the end */

@@ -288,7 +288,7 @@ ti_play(struct cl *cl)
 		return;
 	cl_admin_topics(cl);
 	cl_share_prepare(cl);
-	if (!await(topics_tiered))
+	if (!ti_back_up_untiered() || !await(topics_tiered))
 		return;
 	cl->producing = true;
 	ti_producers_start();
@@ -296,6 +296,8 @@ ti_play(struct cl *cl)
 	if (run_for(cl->share != NULL ? 5 * SECOND : ti_below(3 * SECOND)))
 		inject_faults(cl);
 	if (!await(converged) || (ti_start_clone() && !await(converged)))
+		return;
+	if (ti.plan.loses_folders && ti_percent(50) && !restore_abandoned(ti.log[0]))
 		return;
 	if ((ti.plan.loses_metadata || ti.plan.loses_folders) && !lose_state(cl))
 		return;

@@ -98,6 +98,8 @@ struct ti_log { /* a partition's committed log: a path from the root of its tree
 	const struct ti_batch *survivor; /* after which the log must continue from the store; or NULL */
 	bool replacing;         /* the operator has requested that, and the leader has not done it yet */
 	bool unconfirmed;       /* nor has it reported that the ISR has followed */
+	const struct ti_batch *restored_last; /* the survivor of the latest confirmed restore */
+	int32_t restored_epoch;               /* in which that happened; 0: there was none */
 	uint32_t verified;      /* replicas that the final pass has read */
 };
 struct ti_topic {
