@@ -18,6 +18,22 @@ abandoned_from(struct core_partition *p, const struct st_epochs *epochs, const s
 	return from < s->end && successor > last && !st_epoch_jumps(last, successor) ? from : s->end;
 }
 
+/* The log may also differ from the history at lower offsets, where it has the earlier epoch, as after a restore. */
+static int64_t
+fork_offset(struct core_partition *p, const struct st_epochs *epochs, const struct st_history *h,
+    struct tier_abandoned all)
+{
+	rk_list_each(&h->entries, m) {
+		const struct st_remote_segment *s = &rk_of(m, struct st_catalog_entry, link)->segment;
+		if (s->state != ST_COPY_FINISHED || st_epochs_last(&s->epochs) > all.epoch)
+			continue;
+		int64_t from = rk_max(st_remote_shared_end(s, epochs, core_end(p)), core_start(p));
+		if (from < s->end && st_epochs_at(epochs, from) >= 0 && st_epochs_at(epochs, from) < st_epochs_at(&s->epochs, from))
+			all.start = rk_min(all.start, from);
+	}
+	return all.start;
+}
+
 /* NULL: they cannot be read, or a mirror decides what the log has. */
 static const struct st_epochs *
 epochs_of(const struct core_partition *p)
@@ -45,6 +61,8 @@ tier_abandoned(struct tier_replica *r)
 		all.end = rk_max(all.end, s->end);
 		all.epoch = (int32_t)rk_max(all.epoch, st_epochs_last(&s->epochs));
 	}
+	if (all.start >= 0)
+		all.start = fork_offset(r->at, epochs, h, all);
 	return all;
 }
 

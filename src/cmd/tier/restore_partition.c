@@ -22,6 +22,7 @@ struct partition_restore {
 	struct candidate *candidate; /* the finished segments above the log start, ascending */
 	uint32_t count;
 	const struct candidate *newest; /* if it is unusable, the log continues empty at its end */
+	struct st_restore_point point;  /* of an earlier restore */
 	int64_t start; /* of the restored log */
 	bool loses;
 };
@@ -71,8 +72,10 @@ inspect_candidates(struct partition_restore *r)
 		return !v->session->failed;
 	for (const struct cmd_stored_topic *t = v->topics; t != NULL; t = t->next)
 		for (const struct cmd_stored_partition *p = t->partitions; p != NULL; p = p->next)
-			if (p->index == r->id.index && rk_uuid_eq(t->id, r->id.topic_id))
+			if (p->index == r->id.index && rk_uuid_eq(t->id, r->id.topic_id)) {
 				listed = p->segments;
+				r->point = p->point;
+			}
 	rk_list_each(&h->entries, m) {
 		const struct st_remote_segment *s = &rk_of(m, struct st_catalog_entry, link)->segment;
 		if (s->state != ST_COPY_FINISHED || s->end <= r->before.log_start_offset
@@ -266,6 +269,10 @@ restore(struct partition_restore *r)
 		    r->id.topic.at, r->id.index);
 	if (!inspect_candidates(r) || !choose_newest(r))
 		return false;
+	/* Repeating the command must not undo it. */
+	if (r->before.log_start_offset < r->before.log_end_offset && st_restore_point_removes(&r->point, r->newest->segment))
+		return cmd_tier_fail(s, "%s-%d is already restored. Its abandoned history is the one that the restore has removed, "
+		    "and is deleted when the log start passes it.", r->id.topic.at, r->id.index);
 	print_plan(r);
 	if (r->loses && !cmd_given(s->args, "accept-loss"))
 		return cmd_tier_fail(s, "nothing was changed. Save the records that you need, and add --accept-loss.");
