@@ -121,7 +121,8 @@ tier_restore_requested(struct tier_replica *r)
 				return;
 			p->restoring = true;
 			r->resume.replaced_end = e->segment.end;
-			r->resume.point = (struct st_restore_point){ p->leader_epoch, st_epochs_last(&e->segment.epochs), e->segment.end, 0 };
+			r->resume.point = (struct st_restore_point){ p->leader_epoch, st_epochs_last(&e->segment.epochs),
+				e->segment.end, 0 };
 		}
 	}
 	*q = (struct st_restore_request){ 0 };

@@ -31,7 +31,7 @@ struct st_ownership {
 
 /* A broker's token begins with its task interval, because it notices another claim only that often. */
 struct rk_uuid st_claim_token(struct rk_uuid token, int64_t interval_ms);
-/* How long to wait for an objection from the claim's writer: two of its task intervals or of ours, whichever are longer. */
+/* How long to wait for an objection from the claim's writer: two of its task intervals or ours, if longer. */
 int64_t st_claim_wait_ms(const struct st_claim *, int64_t interval_ms);
 
 void st_claim_name(const char *cluster_id, const struct st_claim *, char to[ST_REMOTE_KEY]); /* without the prefix */

@@ -176,6 +176,7 @@ def relapse():
     assert site.start() and site.in_sync(["t", METADATA], 1) and offloaded(site, "t", 10)
     assert tool(site, "--restore", "--topics", "t", "--partition", "0", "--accept-loss").returncode == 0
     site.term()
+    next(store.glob("p/rookery/*/0.restored.json")).unlink()  # as if the leader had crashed before it confirmed the restore
     new = Site(folder / "new", store, cluster_id="AAAAAAAAAAAAAAAAAAAAAg", lines=ONE_COPY)
     says("a restore that would leave out the longer history is refused", tool(new, "--restore", "--take-ownership"), 1,
          "LOSS: the segment with the offsets 30 to 39 is left out")

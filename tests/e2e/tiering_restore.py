@@ -181,7 +181,8 @@ def hasty():
     site.add_topic("t")
     assert until(claims, 30)
     first = claims()
-    assert until(lambda: claims() - first, 30)  # it covers the new topic, and the owner's next look is an interval away
+    configure(site, "retention.ms=-1")
+    assert until(lambda: claims() - first, 30)  # the owner's next look is now an interval away
     time.sleep(0.2)
     site[1].pause()
     saved = copy_of(site[1].data)

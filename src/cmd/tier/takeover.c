@@ -87,9 +87,9 @@ report_hidden(const struct st_catalog *catalog, const struct cmd_stored_partitio
 			to = rk_max(to, rk_min(e != NULL ? e->segment.end : g->segment.end, leader->log_start_offset));
 		}
 	if (from < to)
-		printf("%s-%d: LOSS: the store has the offsets %" PRId64 " to %" PRId64 ", which lie below this cluster's log start. "
-		    "Unless they were deleted on purpose, restore the topic into a new cluster instead.\n", id.topic.at, id.index, from,
-		    to - 1);
+		printf("%s-%d: LOSS: the store has the offsets %" PRId64 " to %" PRId64 ", which lie below this cluster's log "
+		    "start. Unless they were deleted on purpose, restore the topic into a new cluster instead.\n", id.topic.at,
+		    id.index, from, to - 1);
 	return from < to;
 }
 
@@ -140,8 +140,8 @@ report_other(struct cmd_inventory *v, const struct cmd_stored_partition *p, bool
 	}
 	if (exists && stored > 0) {
 		printf("%s-%d: LOSS: its remote segments (%u) may be deleted, because the partition is not tiered here, or has no "
-		    "leader. If its tiering was not disabled on purpose, enabling it again does not bring their records back: restore "
-		    "the topic into a new cluster instead.\n", id.topic.at, id.index, stored);
+		    "leader. If its tiering was not disabled on purpose, enabling it again does not bring their records back: "
+		    "restore the topic into a new cluster instead.\n", id.topic.at, id.index, stored);
 		return true;
 	}
 	if (print_range(&id, "LOSS", deleted, "would be deleted, because this cluster has recorded their deletion"))
