@@ -433,8 +433,8 @@ report_untiered(struct st_history *h, struct core_partition *p)
 	if (first != NULL)
 		rk_say(RK_WARN, "%s-%d: the log starts at offset %" PRId64 ", its first local record, because the topic does not "
 		    "have remote.storage.enable=true. Keeping %u remote segments with earlier records, from offset %" PRId64 ". If "
-		    "the cluster metadata was rolled back, restore the topic into a new cluster: an owner that enables tiered storage "
-		    "again deletes them. To delete them now, set remote.log.delete.on.disable=true.", h->partition.topic.at,
+		    "the cluster metadata was rolled back, restore the topic into a new cluster: an owner that enables tiered "
+		    "storage again deletes them. To delete them now, set remote.log.delete.on.disable=true.", h->partition.topic.at,
 		    h->partition.index, start, count, first->start);
 }
 

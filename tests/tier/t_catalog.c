@@ -280,6 +280,25 @@ START_TEST(the_verifier_finds_every_flipped_bit_in_pieces_of_any_size)
 }
 END_TEST
 
+static bool
+removes(int32_t epoch, int64_t end, int64_t event_ms)
+{
+	const struct st_restore_point written = { .leader_epoch = 5, .last_epoch = 2, .end = 40, .copied_ms = 1000 };
+	struct st_restore_point point;
+
+	ck_assert_ptr_null(st_restore_point_parse(st_restore_point_write(&written, &arena), &arena, &point));
+	return st_restore_point_removes(&point,
+	    &(struct st_remote_segment){ .end = end, .event_ms = event_ms, .epochs = EPOCHS({ epoch, 0 }) });
+}
+
+START_TEST(a_restore_point_removes_only_newer_segments_from_before_the_restore)
+{
+	ck_assert(removes(4, 10, 1000) && removes(2, 41, 1000));
+	ck_assert(!removes(2, 40, 1000) && !removes(1, 50, 1000) && !removes(5, 50, 1000));
+	ck_assert(!removes(4, 10, 1001)); /* a backup of the cluster has reused the epoch */
+}
+END_TEST
+
 int
 main(void)
 {
@@ -296,6 +315,7 @@ main(void)
 		another_lineage_counts_only_up_to_the_divergence,
 		lost_epochs_are_recovered_from_the_segments,
 		the_verifier_finds_every_flipped_bit_in_pieces_of_any_size,
+		a_restore_point_removes_only_newer_segments_from_before_the_restore,
 	};
 
 	return claims("catalog", all, rk_countof(all), before, after);
