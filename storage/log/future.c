@@ -40,7 +40,8 @@ st_log_create_future(struct st_dir *d, struct rk_str topic, int32_t partition, s
 		return err;
 	err = st_log_restart(*out, start);
 	if (err != RK_OK) {
-		st_log_free(*out);
+		if (st_log_broken(*out) || st_log_delete(*out) != RK_OK)
+			st_log_free(*out);
 		*out = NULL;
 	}
 	return err;

@@ -34,18 +34,37 @@ prepare(struct st_log *l, int64_t offset)
 	return st_dir_lower(l->dir, l->entry, offset);
 }
 
-/* The file is never synced, because it matters only if the machine keeps running. Without room the cut goes ahead. */
-void
-st_log_cut_begins(struct st_log *l)
+/* The file is never synced, because it matters only if the machine keeps running. */
+static enum rk_err
+create_cut_marker(struct st_log *l)
 {
 	char path[PATH_MAX];
 	struct rk_file *f;
 
-	if (l->hot->cutting || !st_segment_path(l, 0, ST_CUTTING_SUFFIX, path)
-	    || rk_file_open(st_log_env(l), path, RK_OPEN_CREATE, &f) != RK_OK)
-		return;
-	rk_file_drop(f);
-	l->hot->cutting = true;
+	if (l->hot->cutting)
+		return RK_OK;
+	if (!st_segment_path(l, 0, ST_CUTTING_SUFFIX, path))
+		return RK_KAFKA_STORAGE_ERROR;
+	enum rk_err err = rk_file_open(st_log_env(l), path, RK_OPEN_CREATE, &f);
+	if (err == RK_OK)
+		rk_file_drop(f);
+	l->hot->cutting = err == RK_OK;
+	return err;
+}
+
+/* Without room the cut goes ahead. */
+void
+st_log_cut_begins(struct st_log *l)
+{
+	(void)!create_cut_marker(l);
+}
+
+enum rk_err
+st_log_restart_begins(struct st_log *l)
+{
+	enum rk_err err = st_with_reserve(l->dir, create_cut_marker(l));
+
+	return err == RK_NO_SPACE || err == RK_NO_DESCRIPTOR ? err : RK_OK; /* a failing disk breaks the log later */
 }
 
 void
@@ -54,7 +73,7 @@ st_log_cut_ends(struct st_log *l)
 	char path[PATH_MAX];
 
 	if (l->hot->cutting && st_segment_path(l, 0, ST_CUTTING_SUFFIX, path))
-		(void)!rk_path_remove(st_log_env(l), path); /* if it stays, one more start waits for a sync */
+		(void)!st_dir_unlink(l->dir, path); /* if it stays, one more start takes the log for truncated */
 	l->hot->cutting = false;
 }
 
@@ -287,7 +306,6 @@ st_log_skip_to(struct st_log *l, int64_t offset, const struct st_epochs *epochs)
 	char path[PATH_MAX];
 
 	rk_assert(l->hot->count == 1 && l->start == l->end && l->end < offset);
-	st_log_cut_begins(l);
 	enum rk_err err = st_log_drop_segment(l, 0);
 	if (err == RK_OK)
 		err = rk_dir_sync(st_log_env(l), st_log_path(l, path));
@@ -305,8 +323,10 @@ st_log_restart(struct st_log *l, int64_t offset)
 	enum rk_err err = st_log_warm(l);
 	if (err == RK_OK) /* a start that finds no segment begins the log at the durable log start */
 		err = prepare(l, rk_min(rk_min(offset, l->hot->seg[0].base), st_log_start_kept(l)));
-	if (err == RK_OK && l->sets_aside)
-		err = rename_aside(l, 0);
+	if (err == RK_OK)
+		err = st_log_restart_begins(l);
+	if (err == RK_OK && l->sets_aside && (err = rename_aside(l, 0)) != RK_OK && !st_log_broken(l))
+		st_log_cut_ends(l);
 	if (err != RK_OK)
 		return err;
 	err = lower(l, rk_min(offset, l->hot->seg[0].base));
@@ -338,6 +358,17 @@ st_log_set_start(struct st_log *l, int64_t offset)
 		st_epochs_cut_start(&l->hot->epochs, offset);
 	rk_assert(l->start <= l->end);
 	return RK_OK;
+}
+
+/* Without the same end, the folder may hold another history of the partition, whose records nobody has deleted. */
+void
+st_log_inherit_start(struct st_log *l, struct st_dir *former)
+{
+	const struct st_entry *e = st_dir_entry(former, rk_str_of(l->entry->topic), l->entry->partition, false);
+
+	if (e != NULL && e->kept && former->was_clean && e->recovery == l->end && e->start > l->start
+	    && st_log_set_start(l, e->start) == RK_OK)
+		(void)!st_with_reserve(l->dir, st_dir_save(l->dir)); /* or else with the next checkpoint */
 }
 
 /* --- retention */

@@ -159,7 +159,9 @@ st_log_rebuild(struct st_log *l, int64_t start, int64_t end, const struct st_epo
 	if (err == RK_OK)
 		err = st_log_restart(l, start);
 	if (err == RK_OK)
-		err = write_state(l, end, &epochs, producers);
+		err = st_log_restart_begins(l);
+	if (err == RK_OK && (err = write_state(l, end, &epochs, producers)) != RK_OK)
+		st_log_cut_ends(l);
 	if (err == RK_OK)
 		err = st_log_skip_to(l, end, &epochs);
 	st_epochs_free(&epochs);

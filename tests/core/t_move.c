@@ -874,6 +874,34 @@ stop_and_move_without(int batches)
 	ck_assert_int_eq(truncate(path, bytes / 5 * (5 - batches)), 0);
 }
 
+START_TEST(a_manual_move_keeps_the_log_start)
+{
+	write_to(part("t", 0), 5);
+	ck_assert(core_raise_start(part("t", 0), 25, CORE_KEEP_SEGMENTS));
+	stop();
+	move_by_hand();
+	for (int starts = 0; starts < 2; starts++) {
+		start();
+		ck_assert_int_eq(core_start(part("t", 0)), 25);
+		ck_assert_int_eq(core_end(part("t", 0)), 50);
+		stop();
+	}
+	start();
+}
+END_TEST
+
+/* It may be another history of the partition, such as a stray folder or a backup. */
+START_TEST(a_moved_folder_with_another_end_keeps_all_its_records)
+{
+	write_to(part("t", 0), 5);
+	ck_assert(core_raise_start(part("t", 0), 45, CORE_KEEP_SEGMENTS));
+	stop_and_move_without(3);
+	start();
+	ck_assert_int_eq(core_start(part("t", 0)), 0);
+	ck_assert_int_eq(core_end(part("t", 0)), 40);
+}
+END_TEST
+
 START_TEST(a_complete_manual_move_is_no_loss)
 {
 	stop_and_move_without(0);
@@ -1061,6 +1089,7 @@ main(void)
 	    an_inherited_future_log_is_set_aside_when_an_empty_leader_truncates_it,
 	    the_future_log_of_a_deleted_topic_is_not_inherited, an_empty_log_that_begins_later_outranks_a_stale_one,
 	    a_moved_folder_keeps_its_journal_until_it_is_recovered, a_complete_manual_move_is_no_loss,
+	    a_manual_move_keeps_the_log_start, a_moved_folder_with_another_end_keeps_all_its_records,
 	    an_incomplete_manual_move_is_a_loss, a_moved_inventory_entry_does_not_hide_an_incomplete_move,
 	    a_moved_folder_is_compared_by_the_first_start_that_opens_it, the_former_end_of_a_moved_folder_goes_with_its_topic,
 	    an_old_recovery_point_elsewhere_does_not_apply_to_a_log_that_has_its_own,

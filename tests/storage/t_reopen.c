@@ -600,6 +600,22 @@ START_TEST(a_restart_finds_no_space_for_its_segment)
 }
 END_TEST
 
+/* The process may end between the old segments and the new one. Nothing could then tell the next start why. */
+START_TEST(a_restart_waits_for_room_for_its_marker)
+{
+	fill(10);
+	sync_all();
+	sim_disk_faults(disk)->enospc = ALWAYS;
+	ck_assert_int_eq(st_log_restart(lg, 500), RK_NO_SPACE);
+	ck_assert(!st_log_broken(lg));
+	sim_disk_faults(disk)->enospc = 0;
+	kill_and_start();
+	ck_assert_int_eq(check_log(10), 10);
+	ck_assert_uint_eq(dir->losses, 0);
+	ok(st_log_restart(lg, 500));
+}
+END_TEST
+
 int
 main(void)
 {
@@ -626,6 +642,7 @@ main(void)
 	tcase_add_loop_test(c, index_entries_go_with_their_records, 0, 2);
 	tcase_add_test(c, the_time_index_was_written_less_far_than_the_offset_index);
 	tcase_add_test(c, a_restart_finds_no_space_for_its_segment);
+	tcase_add_test(c, a_restart_waits_for_room_for_its_marker);
 	suite_add_tcase(s, c);
 	SRunner *r = srunner_create(s);
 	srunner_run_all(r, CK_NORMAL);

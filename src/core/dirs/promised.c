@@ -189,11 +189,12 @@ core_inventory_forget(const struct core_partition *p)
 }
 
 void
-core_inventory_compare(const struct core_partition *p, const struct st_log *log)
+core_inventory_compare(const struct core_partition *p, struct st_log *log)
 {
 	const struct core *c = core_of(p);
 
 	for (uint32_t d = 0; d < c->dirs; d++) {
+		st_log_inherit_start(log, c->dir[d]);
 		int64_t former_end = st_dir_take_missing(c->dir[d], p->topic->name, p->index);
 		if (st_log_end(log) < former_end) {
 			RK_RARE("inventory: a folder was moved by hand without its end");

@@ -11,8 +11,9 @@ void core_inventory_remove(const struct core_partition *, uint8_t dir); /* befor
 /* At start, when all directories are listed: breaks the pledge if a replica's folder or directory is gone, and brings
  * the inventory up to date. Waits. */
 void core_inventory_check(struct core *, const struct meta_view *);
-/* When a log is opened: breaks the pledge if its folder was moved by hand, and ended later before. May wait. */
-void core_inventory_compare(const struct core_partition *, const struct st_log *);
+/* When a log is opened: breaks the pledge if its folder was moved by hand, and ended later before. A complete log
+ * keeps its start offset. May wait. */
+void core_inventory_compare(const struct core_partition *, struct st_log *);
 void core_inventory_forget(const struct core_partition *); /* the replica is removed, perhaps before that comparison */
 
 /* --- place.c */
