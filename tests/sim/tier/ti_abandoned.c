@@ -48,23 +48,36 @@ request(struct core_partition *p, const struct st_remote_segment *s, int64_t sta
 		.source_epoch = p->leader_epoch, .partition_index = p->index };
 }
 
+static void
+check_nothing_abandoned(const struct ti_log *l)
+{
+	for (const struct ti_batch *b = l->newest; b != NULL; b = b->earlier)
+		if (!ti_on_path(b) && ti_only_in_store(b))
+			ti_fail(l, "leader %d does not report that offset %" PRId64 " of epoch %d is abandoned", l->leader, b->base,
+			    kp_batch_epoch(b->bytes));
+}
+
 bool
 ti_restore_abandoned(struct ti_log *l)
 {
 	struct core_partition *p = ti_replica(l, l->leader);
 	struct tier_status status;
 
-	if (p == NULL || !tier_status(p, &status) || status.abandoned.start < 0)
+	if (p == NULL || !tier_status(p, &status))
 		return false;
+	if (status.abandoned.start < 0) {
+		check_nothing_abandoned(l);
+		return false;
+	}
 	const struct st_remote_segment *s = newest_abandoned(p->tier, status.abandoned);
 	l->survivor = ti_find(l, st_epochs_last(&s->epochs), s->end - 1);
 	if (l->unclean_epoch == 0 || ti_on_path(l->survivor))
 		ti_fail(l, "leader %d calls offset %" PRId64 " abandoned, which is in the committed log", l->leader, s->end - 1);
 	cl_tell(ti.cl, "%s: the operator restores the abandoned offsets below %" PRId64, l->name, s->end);
 	l->unclean_epoch = p->leader_epoch + 1;
-	l->unclean_leaders = UINT32_MAX;
+	l->unclean_leaders |= 1u << l->leader;
 	restored = l;
-	l->replacing = l->unconfirmed = true;
+	l->replacing = l->unconfirmed = l->restored = true;
 	const struct ti_batch *first = l->survivor;
 	while (first->parent != NULL && ti_in_store(first->parent))
 		first = first->parent;

@@ -97,6 +97,9 @@ on_fetched(struct cl_ask *a, const void *res)
 		ti_fail(r->log, "leader %d calls offset %" PRId64 " out of range", r->node, r->position);
 	if (r->err == RK_UNKNOWN_SERVER_ERROR)
 		ti_fail(r->log, "node %d fails a fetch of offset %" PRId64 " with a fatal error", r->node, r->position);
+	/* A follower that has lost its log start offset claims deleted records, which may never have been copied. */
+	if (r->err == RK_REPLICA_NOT_AVAILABLE && r->final && r->node != r->log->leader && ti.cl->node[r->node - 1].moved_damaged)
+		r->position = rk_max(r->position, ti_required_start(r->log));
 	ti.covered[TI_STORAGE_ERROR] += r->err == RK_KAFKA_STORAGE_ERROR;
 	cl_after(ti.cl, 1 + ti_below(r->final && r->err == RK_OK ? MS : 400 * MS), act, r);
 }

@@ -117,10 +117,13 @@ ti_outcome(const struct ti_batch *b)
 	return TI_OPEN;
 }
 
-/* The marker may be on another branch than the records, or a log start may have passed the first of them. */
+/* The marker may be on another branch than the records, or a log start may have passed the first of them. A leader
+ * that has continued from the store must have written new markers. */
 bool
 ti_lost_marker(const struct ti_log *l, int64_t offset)
 {
+	if (l->epoch == l->rebuilt_epoch)
+		return false;
 	for (uint32_t i = 0; i < l->count && l->path[i]->base <= offset && l->unclean_epoch > 0; i++) {
 		const struct ti_batch *b = l->path[i];
 		for (const struct ti_batch *m = ti_outcome(b) == TI_OPEN ? l->newest : NULL; m != NULL; m = m->earlier)
@@ -137,11 +140,12 @@ bool
 ti_expendable(const struct ti_batch *b)
 {
 	const struct ti_log *l = b->log;
+	const struct ti_topic *t = &ti.topic[l->topic];
+	int64_t expired_ms = t->expiring != 0 ? ti_wall_ms() : t->expired_ms;
 
-	return ti.dropping || b->oversize || b->base < l->deleted || b->evicted_offset < ti.topic[l->topic].untiered_offset
+	return ti.dropping || b->oversize || b->base < l->deleted || b->evicted_offset < t->untiered_offset
 	    || (b->orphaned && b->base < l->highest_start)
-	    || (ti.plan.retention_ms >= 0
-		&& kp_batch_max_ms(b->bytes) < ti_wall_ms() + TI_CLOCK_SKEW_MS - ti.plan.retention_ms);
+	    || (ti.plan.retention_ms >= 0 && kp_batch_max_ms(b->bytes) < expired_ms + TI_CLOCK_SKEW_MS - ti.plan.retention_ms);
 }
 
 int64_t
@@ -170,10 +174,17 @@ ti_in_store(const struct ti_batch *b)
 	return false;
 }
 
+/* The store also keeps what an unclean election has abandoned, so that the operator can restore it. */
+bool
+ti_only_in_store(const struct ti_batch *b)
+{
+	return b->evicted_by != 0 && (ti_on_path(b) || (b->orphaned && !b->log->restored)) && !ti_expendable(b);
+}
+
 static bool
 is_lost(const struct ti_batch *b)
 {
-	return b->evicted_by != 0 && ti_on_path(b) && !ti_expendable(b) && !ti_in_store(b);
+	return ti_only_in_store(b) && !ti_in_store(b);
 }
 
 void

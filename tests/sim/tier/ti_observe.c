@@ -78,11 +78,13 @@ divergence(const struct ti_log *l, const struct core_partition *p)
 /* The winner of an unclean election was outside the ISR, so the former leader's acknowledgements did not wait for its
  * sync. They may still leave after the election. */
 static bool
-inherited_unsynced(const struct ti_log *l, const struct core_partition *p, int64_t offset)
+inherited_unsynced(const struct ti_batch *b, const struct core_partition *p)
 {
-	return p != NULL && p->leads && l->branch_epoch > 0 && l->epoch == l->branch_epoch && p->log != NULL
-	    && offset >= st_log_stable(p->log) && offset < st_log_end(p->log) && st_log_epochs(p->log) != NULL
-	    && st_epochs_at(st_log_epochs(p->log), offset) < l->branch_epoch;
+	int32_t epoch = kp_batch_epoch(b->bytes), branch_epoch = b->log->branch_epoch;
+
+	return p != NULL && p->leads && p->leader_epoch == branch_epoch && epoch < branch_epoch && p->log != NULL
+	    && b->end > st_log_stable(p->log) && b->end <= st_log_end(p->log) && st_log_epochs(p->log) != NULL
+	    && st_epochs_at(st_log_epochs(p->log), b->end - 1) == epoch;
 }
 
 /* An unclean election drops exactly the records that its winner lacks. The model learns which when that node leads. */
@@ -97,9 +99,9 @@ ti_off_disk(const struct cl_node *n, const struct cl_part *p, int64_t offset)
 	const struct ti_batch *b = ti_committed_at(l, offset);
 	if (ti_holds_damage(n, b))
 		return false;
-	return (l->unclean_leaders >> n->id & 1) || (l->unconfirmed && n->id != l->leader)
-	    || inherited_unsynced(l, replica, offset)
-	    || (b != NULL && (ti_expendable(b) || b->discarded || ((b->evicted_by >> n->id & 1) && ti_in_store(b))))
+	bool left_to_store = b != NULL && ((b->evicted_by >> n->id & 1) || l->unconfirmed) && ti_in_store(b);
+	return (l->unclean_leaders >> n->id & 1) || left_to_store
+	    || (b != NULL && (ti_expendable(b) || b->discarded || inherited_unsynced(b, replica)))
 	    || (offset >= divergence(l, replica) && offset < st_log_local_start(replica->log));
 }
 
@@ -187,6 +189,14 @@ observe_topic(struct ti_topic *t, const struct cl_node *n, bool tiered)
 	ti.covered[tiered ? TI_REENABLED : TI_DISABLED] += t->was_disabled;
 }
 
+static void
+observe_retention(struct ti_topic *t, const struct cl_node *n, int64_t retention_ms)
+{
+	if (t->expiring != 0)
+		t->expired_ms = ti_wall_ms();
+	t->expiring = (t->expiring & ~(1u << n->id)) | (uint32_t)(retention_ms == ti.plan.retention_ms) << n->id;
+}
+
 void
 ti_observe(struct cl_node *n)
 {
@@ -202,6 +212,7 @@ ti_observe(struct cl_node *n)
 		struct core_topic *topic = core_topic_of(n->node->core, ti.cl->topic[t].id);
 		if (topic == NULL)
 			continue;
+		observe_retention(&ti.topic[t], n, topic->conf->retention_ms);
 		if (!core_stopping(n->node->core) && !node_failed(n->node))
 			observe_topic(&ti.topic[t], n, topic->rules.tiered);
 		for (uint32_t i = 0; i < topic->partitions && i < TI_PARTS; i++) {
@@ -309,6 +320,8 @@ __wrap_core_rebuild(struct core_partition *p, int64_t start, int64_t end, const 
 		ti_mirror_evict(p, core_of(p)->node_id, end);
 	enum rk_err err = __real_core_rebuild(p, start, end, epochs, producers);
 	ti.covered[TI_REBUILT] += err == RK_OK;
+	if (err == RK_OK && p->leads && ti_log_of(p) != NULL)
+		ti_log_of(p)->rebuilt_epoch = p->leader_epoch;
 	return err;
 }
 

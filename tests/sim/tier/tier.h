@@ -95,11 +95,13 @@ struct ti_log { /* a partition's committed log: a path from the root of its tree
 	int32_t unclean_epoch;  /* of its latest unclean election; 0: there was none */
 	uint32_t unclean_leaders; /* one bit for each node ID that it has elected uncleanly after the epoch that was seen */
 	int32_t branch_epoch;   /* the first that was seen after an unclean election; earlier leaders no longer count */
+	int32_t rebuilt_epoch;  /* the latest whose leader has continued from the store; 0: there was none */
 	const struct ti_batch *survivor; /* after which the log must continue from the store; or NULL */
 	bool replacing;         /* the operator has requested that, and the leader has not done it yet */
 	bool unconfirmed;       /* nor has it reported that the ISR has followed */
 	const struct ti_batch *restored_last; /* the survivor of the latest confirmed restore */
 	int32_t restored_epoch;               /* in which that happened; 0: there was none */
+	bool restored;          /* the operator has given up the other histories */
 	uint32_t verified;      /* replicas that the final pass has read */
 };
 struct ti_topic {
@@ -107,6 +109,8 @@ struct ti_topic {
 	int64_t seen_offset;     /* the metadata offset that tiered is from */
 	int64_t untiered_offset; /* the highest one at which a node saw tiering switched off */
 	uint32_t disabling;      /* one bit for each node ID that has switched it off in this round */
+	uint32_t expiring;       /* one bit for each node ID that had the plan's retention.ms after its last round */
+	int64_t expired_ms;      /* when that was last true of any node */
 };
 
 struct ti_producer {
@@ -222,6 +226,7 @@ void ti_elect(struct ti_log *, struct ti_batch *last); /* the new leader's last 
 bool ti_expendable(const struct ti_batch *);           /* the cluster may have deleted it */
 int64_t ti_required_start(struct ti_log *);            /* every committed record from here on must be readable */
 bool ti_in_store(const struct ti_batch *);
+bool ti_only_in_store(const struct ti_batch *);        /* a replica has left it to the store, which must keep it */
 void ti_evict(struct ti_batch *last, int32_t node, int64_t metadata_offset);
 void ti_segment_deleted(const struct ti_segment *);
 enum ti_outcome ti_outcome(const struct ti_batch *);
