@@ -110,6 +110,35 @@ take_down(struct cl_node *n)
 	cl_restart_within(n, 3 * SECOND);
 }
 
+struct probe {
+	const struct cl_damage *damage;
+	uint64_t hash;
+};
+
+static void
+hash_batch(void *arg, const char *path, struct sim_inode *inode, uint64_t size)
+{
+	struct probe *p = arg;
+	const struct cl_damage *d = p->damage;
+
+	if (base_of(path) != d->segment || size < d->pos + d->bytes)
+		return;
+	uint8_t *bytes = rk_mem_get(d->bytes);
+	if (sim_inode_peek(inode, false, d->pos, bytes, d->bytes))
+		p->hash = rk_hash(bytes, d->bytes, 0);
+	rk_mem_put(bytes);
+}
+
+/* Of the bytes in the batch's place, without any copy in the journal; 0: there are none. */
+static uint64_t
+hash_in_segment(const struct cl_damage *d)
+{
+	struct probe p = { .damage = d };
+
+	sim_disk_each(d->node->disk, false, d->folder, hash_batch, &p);
+	return p.hash;
+}
+
 void
 cl_damage(struct cl_node *n)
 {
@@ -137,6 +166,10 @@ cl_damage(struct cl_node *n)
 	if (zeros ? !sim_disk_zero(n->disk, s.path, pos, len) : !sim_disk_flip(n->disk, s.path, (pos + len - 1) * 8))
 		return;
 	cl->damage = c.damage;
+	strcpy(cl->damage.folder, folder);
+	cl->damage.segment = s.base;
+	cl->damage.pos = c.pos;
+	cl->damage.damaged_hash = hash_in_segment(&cl->damage);
 	cl_tell(cl, "node %d: %s in the batch at position %" PRIu64 " (offset %" PRId64 ") of %s", n->id,
 	    zeros ? "records read as zeros" : "a bit flips", c.pos, c.damage.base, s.path);
 	take_down(n);
@@ -158,7 +191,8 @@ cl_damage_repaired(struct cl *cl, char why[256])
 {
 	struct cl_damage *d = &cl->damage;
 
-	if (d->node != NULL && cl_look_has(d->node, d->part, d->base, d->hash, true)) {
+	/* Recovery ignores the journal's copy of a batch below the recovery point. */
+	if (d->node != NULL && cl_look_has(d->node, d->part, d->base, d->hash, true) && hash_in_segment(d) != d->damaged_hash) {
 		cl_tell(cl, "node %d: the damaged batch is whole again", d->node->id);
 		d->node = NULL;
 	}

@@ -449,6 +449,9 @@ struct cl_damage { /* one batch of a closed segment */
 	int64_t base;
 	uint64_t hash;
 	uint32_t bytes;
+	char folder[160];
+	int64_t segment;
+	uint64_t pos, damaged_hash; /* of the batch in that segment; of its bytes after the damage */
 };
 
 struct cl_heard { /* a request between nodes, until its answer comes */
