@@ -580,6 +580,15 @@ mark_preallocated(struct st_log *l, bool preallocated)
 	}
 }
 
+/* A log that has lost all its segments to a restart does without, because it would otherwise fail its directory. */
+static enum rk_err
+preallocate(const struct st_log *l, struct rk_file *segment)
+{
+	enum rk_err err = rk_file_reserve(segment, (uint64_t)l->rules->segment_bytes);
+
+	return err == RK_NO_SPACE && l->hot->count == 0 && l->hot->cutting ? rk_file_truncate(segment, 0) : err;
+}
+
 static enum rk_err
 add_segment(struct st_log *l, int64_t base)
 {
@@ -605,7 +614,7 @@ add_segment(struct st_log *l, int64_t base)
 	if (err == RK_OK)
 		mark_preallocated(l, l->rules->preallocate);
 	if (err == RK_OK && l->rules->preallocate)
-		err = rk_file_reserve(s.log, (uint64_t)l->rules->segment_bytes);
+		err = preallocate(l, s.log);
 	if (err != RK_OK) {
 		/* A name without a segment would be taken for one by the next start. */
 		if (s.log != NULL && st_segment_path(l, base, ".log", path))

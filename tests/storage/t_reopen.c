@@ -585,8 +585,8 @@ START_TEST(a_restart_finds_no_space_for_its_segment)
 
 	fill(10);
 	sync_all();
-	rules.preallocate = true;
-	sim_disk_faults(disk)->space_bytes = sim_disk_used(disk) + 50000;
+	ok(st_log_restart_begins(lg));
+	sim_disk_faults(disk)->enospc = ALWAYS;
 	ck_assert_int_eq(st_log_restart(lg, 500), RK_NO_SPACE);
 	ck_assert(st_log_broken(lg) && !st_log_was_trimmed(lg));
 	ck_assert_int_eq(st_log_bytes(lg), 0);
@@ -594,9 +594,24 @@ START_TEST(a_restart_finds_no_space_for_its_segment)
 	(void)!st_log_read(lg, 500, 500, 1 << 20, true, &out);
 	ck_assert_uint_eq(out.bytes, 0);
 	ck_assert_int_eq(st_log_restart(lg, 600), RK_KAFKA_STORAGE_ERROR);
-	rules.preallocate = false;
+	sim_disk_faults(disk)->enospc = 0;
 	kill_and_start();
+	ck_assert_uint_eq(dir->losses, 0);
 	ok(st_log_restart(lg, 600));
+}
+END_TEST
+
+START_TEST(a_restart_needs_no_room_for_preallocation)
+{
+	fill(10);
+	sync_all();
+	rules.preallocate = true;
+	sim_disk_faults(disk)->space_bytes = sim_disk_used(disk) + 50000;
+	ok(st_log_restart(lg, 500));
+	fill(3);
+	sync_all();
+	kill_and_start();
+	ck_assert_int_eq(st_log_end(lg), 503);
 }
 END_TEST
 
@@ -642,6 +657,7 @@ main(void)
 	tcase_add_loop_test(c, index_entries_go_with_their_records, 0, 2);
 	tcase_add_test(c, the_time_index_was_written_less_far_than_the_offset_index);
 	tcase_add_test(c, a_restart_finds_no_space_for_its_segment);
+	tcase_add_test(c, a_restart_needs_no_room_for_preallocation);
 	tcase_add_test(c, a_restart_waits_for_room_for_its_marker);
 	suite_add_tcase(s, c);
 	SRunner *r = srunner_create(s);
