@@ -251,7 +251,6 @@ cl_corrupt(struct cl_node *n)
 		if (!find_target(&r) || !damage(&r, (enum kind)sim_below(cl->sim, KINDS)))
 			continue;
 		bool moved = move_by_hand(&r);
-		n->moved_damaged |= moved;
 		n->corrupt = (struct cl_corruption){ .part = r.part, .offset = r.target.offset,
 			.boot = sim_disk_crashes(n->disk), .hidden = r.clean && !moved,
 			.tear_from = rk_max(r.high, r.recovery_point), .tear_below = r.killed ? 0 : r.target.segment };

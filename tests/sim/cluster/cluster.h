@@ -129,7 +129,6 @@ struct cl_node {
 	char lost_folder[40]; /* the name of a partition folder that may return */
 	char read_only[160];  /* the path of a partition folder that cannot be written until the next start */
 	struct cl_corruption corrupt;
-	bool moved_damaged;    /* it has had an incomplete manual move, which loses the log start offset */
 	uint32_t rejoined_ops; /* the number of batches that had been planned when it registered after the loss */
 	bool doubted;      /* it died with a disk that failed, and is not back either: it does not vouch for what it has */
 	int64_t down_until_us; /* it is not started before */
