@@ -3,6 +3,7 @@
 Run this file once before entering a network namespace: it installs MinIO into the test cache and prints its path.
 MinIO is under the AGPL, so tests run it and nothing links or ships it."""
 import atexit
+import base64
 import fcntl
 import hashlib
 import hmac
@@ -91,6 +92,8 @@ class Minio:
     def request(self, method, target, body=b""):
         headers = {"host": f"{self.host}:{self.port}", "x-amz-content-sha256": "UNSIGNED-PAYLOAD",
                    "x-amz-date": time.strftime("%Y%m%dT%H%M%SZ", time.gmtime())}
+        if target.startswith("?") and body:  # a bucket's configuration
+            headers["content-md5"] = base64.b64encode(hashlib.md5(body).digest()).decode()
         target = f"/{BUCKET}{target}"
         c = http.client.HTTPConnection(self.host, self.port, timeout=60)
         try:

@@ -5,10 +5,11 @@ import re
 import shutil
 import subprocess
 import sys
+import time
 from pathlib import Path
 
 from cluster import CLUSTER, ROOKERY, sh
-from mock_s3 import Mock
+from mock_s3 import Mock, error, page
 from node import Report
 from raw import batch, last_offset, values_of
 from s3_servers import SERVERS
@@ -25,13 +26,18 @@ ends = dict.fromkeys(SEGMENT, 0)
 
 
 class Proxy(Mock):
-    """Changes a bit in large uploads while `damages` is set, and holds second parts while `hangs` is."""
+    """Changes a bit in large uploads while `damages` is set, and holds second parts while `hangs` is.
+
+    It does not forward a request for which fault(request) returns a response."""
 
     def __init__(self):
         super().__init__(self.forward)
         self.damages, self.hangs, self.damaged, self.held = False, False, [], 0
+        self.fault = lambda _: None
 
     def forward(self, q):
+        if response := self.fault(q):
+            return response
         body = q.body
         if self.hangs and "partNumber=2" in q.path:
             self.held += 1
@@ -104,6 +110,29 @@ def start(*members):
     assert site.whole() and site.in_sync([*ends, METADATA]), members[0].words()[-2000:]
 
 
+def unsafe_stores():
+    """Each fault lets uploads succeed. A broker checks the listing only before its first local deletion, so this comes first."""
+    def is_data(q):
+        return "rookery" not in q.path or "test-" in q.path
+
+    def is_reported(reason):
+        time.sleep(0.3)
+        return site.run("tiered-storage", "--describe").stdout.count(reason) == len(ends)
+    untouched = dict.fromkeys(ends, {0})
+    for what, fault, reason, failed_step in (
+            ("drops uploads", lambda q: q.command == "PUT" and is_data(q) and (200, "", {"ETag": '"1"'}), "failed to copy", "read"),
+            ("denies reads", lambda q: q.command == "GET" and "?" not in q.path and is_data(q) and error(403, "AccessDenied"), "AccessDenied", "read"),
+            ("omits objects from its listings", lambda q: "list-type" in q.path and is_data(q) and page([]), "listing omits", "list")):
+        proxy.fault = fault
+        if not any(ends.values()):
+            add_segment(*ends)
+        until(lambda: is_reported(reason) or local_starts() != untouched, 90)
+        check(f"rookery-server -t refuses a store that {what}", re.findall(r"ERROR object store \S+ cannot (\w+)", test_store())[:1], [failed_step])
+        time.sleep(1.5)  # three task intervals
+        check("the leaders report it, and no replica deletes its segment", (is_reported(reason), local_starts()), (True, untouched))
+    proxy.fault = lambda _: None
+
+
 def damaged_uploads():
     proxy.damages, before = True, local_starts()
     add_segment(*ends)
@@ -154,7 +183,7 @@ report.check("rookery-server -t accepts the store", "written, read, listed and d
 for topic, count in SEGMENT.items():
     assert site.create(topic, remote_storage_enable="true", segment_bytes=count * len(BATCHES[0]), local_retention_bytes=100_000) == 0
 assert site.in_sync(list(ends))
-add_segment(*ends)
+unsafe_stores()
 offloaded("every replica leaves whole and multipart uploads to the store")
 damaged_uploads()
 crash()
