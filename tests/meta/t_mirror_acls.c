@@ -80,6 +80,27 @@ START_TEST(a_mirror_removes_only_its_own_copies_and_no_deny_that_another_needs)
 }
 END_TEST
 
+START_TEST(a_mirror_with_too_many_copies_is_not_deleted)
+{
+	struct kp_access_control_entry_record a = { meta_mirror_acl_owner(rk_lit("dr"), rk_lit("there")), ACCESS_TOPIC,
+		.pattern_type = ACCESS_LITERAL, .principal = rk_lit("User:x"), .host = rk_lit("*"), .operation = ACCESS_READ,
+		.permission_type = ACCESS_ALLOW };
+	char name[16];
+
+	expect(OK, t_act(KP_MIRROR_STOP, ".*"));
+	t_mirror_begin();
+	for (uint32_t i = 0; i <= 100000; i++) {
+		snprintf(name, sizeof name, "t%u", i);
+		a.resource_name = rk_str_of(name);
+		rk_put32(a.id.id + 12, i);
+		meta_plan_add(&t_plan, KP_ACCESS_CONTROL_ENTRY_RECORD, &a);
+	}
+	expect(OK, t_mirror_commit(0, RK_STR_NULL));
+	unchanged(POLICY_VIOLATION, t_act(KP_MIRROR_DELETE, NULL));
+	mentions("more than 100000 copied ACLs");
+}
+END_TEST
+
 START_TEST(a_new_mirror_of_the_same_name_does_not_own_the_old_copies)
 {
 	struct meta_acls it;
@@ -135,7 +156,7 @@ main(void)
 {
 	const TTest *const tests[] = { a_request_from_before_a_stop_changes_no_acl, the_id_of_a_copy_never_changes,
 		a_mirror_removes_only_its_own_copies_and_no_deny_that_another_needs,
-		a_new_mirror_of_the_same_name_does_not_own_the_old_copies,
+		a_mirror_with_too_many_copies_is_not_deleted, a_new_mirror_of_the_same_name_does_not_own_the_old_copies,
 		a_late_request_does_not_bring_back_a_deleted_topic, the_notes_end_with_their_mirror };
 
 	return claims("mirror_acls", tests, rk_countof(tests), start, t_mirror_stop);

@@ -258,12 +258,18 @@ END_TEST
 
 START_TEST(a_deny_on_the_cluster_is_not_copied_unless_it_is_selected)
 {
-	struct sync_acl_plan p = mirror_of_a();
+	static const enum access_kind kinds[] = { ACCESS_CLUSTER, ACCESS_USER, ACCESS_DELEGATION_TOKEN };
 
-	put(&p.source, ACCESS_CLUSTER, "kafka-cluster", ACCESS_ALLOW)->selected = false;
-	put(&p.source, ACCESS_CLUSTER, "kafka-cluster", ACCESS_DENY)->selected = false;
-	put(&p.local, ACCESS_CLUSTER, "kafka-cluster", ACCESS_ALLOW);
-	ck_assert(mirror_sync_acl_plan(&p) && p.added.len == 0);
+	for (size_t i = 0; i < 2 * rk_countof(kinds); i++) {
+		struct sync_acl_plan p = mirror_of_a();
+		bool selected = i % 2 == 1;
+		put(&p.source, kinds[i / 2], "kafka-cluster", ACCESS_ALLOW)->selected = false;
+		struct sync_acl *deny = put(&p.source, kinds[i / 2], "kafka-cluster", ACCESS_DENY);
+		deny->selected = selected;
+		deny->unrestricted = true; /* as the coordinator marks these types */
+		put(&p.local, kinds[i / 2], "kafka-cluster", ACCESS_ALLOW);
+		ck_assert(mirror_sync_acl_plan(&p) && p.added.len == selected);
+	}
 }
 END_TEST
 

@@ -6,7 +6,7 @@
 #include "src/meta/mirror/store.h"
 
 #define FAIL(...) META_MIRROR_FAIL(p->arena, why, __VA_ARGS__)
-enum { OWNER = 8, SHA = 32 };
+enum { OWNER = 8, SHA = 32, DISOWNED_MAX = 100000 };
 
 typedef struct kp_access_control_entry_record acl;
 typedef struct kp_update_mirror_topics_req request;
@@ -62,8 +62,8 @@ meta_mirror_plan_disown(struct meta_plan *p, acl a)
 }
 
 /* A later mirror of the same name and source must not take the copies for its own. */
-void
-meta_mirror_plan_disown_all(struct meta_plan *p, struct rk_str mirror)
+enum rk_err
+meta_mirror_plan_disown_all(struct meta_plan *p, struct rk_str mirror, bool validate_only, struct rk_str *why)
 {
 	struct rk_uuid owner = meta_mirror_acl_owner(mirror, meta_mirror_setting(&p->view, mirror, "source.cluster.id"));
 	struct found {
@@ -71,8 +71,9 @@ meta_mirror_plan_disown_all(struct meta_plan *p, struct rk_str mirror)
 		acl acl;
 	} *first = NULL, *f;
 	struct meta_acls it;
+	int32_t count = 0;
 
-	for (bool more = meta_acls_begin(&it, &p->view); more; more = meta_acls_next(&it)) {
+	for (bool more = meta_acls_begin(&it, &p->view); more && count <= DISOWNED_MAX; more = meta_acls_next(&it)) {
 		if (!meta_mirror_owns_acl(owner, it.acl.id) || (f = rk_arena_get(p->arena, 1, sizeof *f)) == NULL)
 			continue;
 		*f = (struct found){ first, it.acl };
@@ -80,10 +81,16 @@ meta_mirror_plan_disown_all(struct meta_plan *p, struct rk_str mirror)
 		f->acl.principal = rk_arena_str(p->arena, it.acl.principal);
 		f->acl.host = rk_arena_str(p->arena, it.acl.host);
 		first = f;
+		count++;
 	}
 	meta_acls_end(&it);
-	for (f = first; f != NULL && !p->arena->over; f = f->next)
+	if (count > DISOWNED_MAX)
+		return FAIL(RK_POLICY_VIOLATION, "Mirror %.*s has more than %d copied ACLs, too many to hand over in one step. Keep "
+		    "the stopped mirror, or first remove some of them, and add them again if you need them.", mirror.len, mirror.at,
+		    DISOWNED_MAX);
+	for (f = first; f != NULL && !p->arena->over && !validate_only; f = f->next)
 		meta_mirror_plan_disown(p, f->acl);
+	return RK_OK;
 }
 
 /* A request that was built before a stop must not change the rights on what is live here now. */

@@ -162,13 +162,13 @@ delete_mirror(struct meta_plan *p, const request *q, struct rk_str *why)
 	if (find_topic(p, q->mirror, true, &topic))
 		return FAIL(RK_POLICY_VIOLATION, "Mirror %.*s has topics that are not stopped, such as %.*s. Stop them first.",
 		    q->mirror.len, q->mirror.at, topic.name.len, topic.name.at);
-	if (q->validate_only)
-		return RK_OK;
+	enum rk_err err = meta_mirror_plan_disown_all(p, q->mirror, q->validate_only, why);
+	if (err != RK_OK || q->validate_only)
+		return err;
 	meta_mirror_plan_setting(p, q->mirror, rk_lit("topics.started"), RK_STR_NULL); /* no topic is claimed meanwhile */
 	while (meta_mirror_topic_next(&p->view, &t))
 		if (rk_str_is(q->mirror, t.mirror))
 			meta_mirror_plan_forget(p, t.id);
-	meta_mirror_plan_disown_all(p, q->mirror);
 	meta_mirror_plan_drop_notes(p, q->mirror);
 	meta_mirror_plan_delete(p, q->mirror);
 	return RK_OK;

@@ -2,7 +2,8 @@
  *
  *  1. An ALLOW is copied only for the mirrored topics and groups that it matches, unless it is permitted as it is.
  *     It is not added where another's ALLOW covers it: it may be a narrowed copy of that one, and would outlive it.
- *  2. A DENY that is not excluded is copied wherever it overrides a copied ALLOW, or one that both clusters have.
+ *  2. A DENY that is not excluded is copied wherever it overrides a copied ALLOW, or one that both clusters have
+ *     on a mirrored topic, a group or a transactional ID.
  *  3. Only the mirror's own copies are removed, and never so that a principal gains a right that the source lacks.
  *  4. Nothing changes for a stopped topic, nor for a group or transactional ID that may have moved with one. */
 #ifndef MIRROR_SYNC_ACL_PLAN_H
