@@ -50,6 +50,7 @@ enum kp_mirror_update {
 	KP_UPDATE_LAGGED,       /* the same, if one of the partitions is still in leader_epoch */
 	KP_UPDATE_FAIL_BACK_KEEPING, /* FAIL_BACK, and sets mirror.keep.history first */
 	KP_UPDATE_UNDO_STOP,    /* a topic that was stopped with this boundary_epoch becomes MIRRORING again */
+	KP_UPDATE_READ_ONLY,    /* sets mirror.read.only on a topic that could fail back, or undo its stop */
 };
 
 /* True if the operation makes a mirror of a topic that may have records of its own. */

@@ -1,4 +1,5 @@
 """mirror_switch.py FOLDER [CASE...]: see the script `mirror-switch`. A case's mirrors and topics have its name."""
+import base64
 import os
 import struct
 import sys
@@ -8,7 +9,7 @@ from pathlib import Path
 
 import mirror_sync_wire as wire
 from node import Report
-from raw import batch, string
+from raw import Closed, batch, string
 from sites import Site
 from waiting import until
 
@@ -289,12 +290,17 @@ def quiet():
     expect("also by a repeated cut-over", m("--stop", "--planned"), 1, "the source has 2 records that this cluster lacks")
 
 
+def restricted(name):
+    """A running mirror whose principal may only read."""
+    setup(east.run("acls", "--add", "--allow-principal", "User:mirror", "--operation", "Read", "--operation", "DescribeConfigs",
+                   "--topic", name, "--group", "*"))
+    return Mirror(name, east, west, "security.protocol=SASL_PLAINTEXT", "sasl.mechanism=PLAIN",
+                  f'sasl.jaas.config={MODULE} username="mirror" password="secret";', port=9094).start()
+
+
 def rights():
     create("rights", 1)
-    setup(east.run("acls", "--add", "--allow-principal", "User:mirror", "--operation", "Read", "--operation", "DescribeConfigs",
-                   "--topic", "rights", "--group", "*"))
-    m = Mirror("rights", east, west, "security.protocol=SASL_PLAINTEXT", "sasl.mechanism=PLAIN",
-               f'sasl.jaas.config={MODULE} username="mirror" password="secret";', port=9094).start()
+    m = restricted("rights")
     expect("a dry run finds that the source cannot become read-only", m("--stop", "--planned", "--dry-run"), 0, "needs AlterConfigs", "Would stay writable")
     setup(east.run("acls", "--add", "--allow-principal", "User:mirror", "--operation", "AlterConfigs", "--topic", "rights"))
     expect("AlterConfigs is enough", m("--stop", "--planned", "--dry-run"), 0, "Would be read-only")
@@ -354,25 +360,138 @@ def purged():
     equal("the topic stays as it was", (m.states(), values(west, "purged")), (["STOPPED"], ["west"]))
 
 
+def writing_during(command, site, topic):
+    """Each response of the proxied source adds a record at the site, so no two counts are equal while it is writable."""
+    edit, lock = kafka.edit, threading.Lock()
+    with site[1].conn(90) as c:
+        def write(key, body):
+            with lock:
+                c.produce(topic, batch([b"late"]))
+            return edit(key, body)
+        kafka.edit = write
+        got = command()
+        kafka.edit = edit
+        with lock:
+            return got
+
+
 def race():
     create("race", 5)
     m = Mirror("race", east, west, port=9096).start()
     setup(m("--stop"))
-    edit, lock = kafka.edit, threading.Lock()
-    with west[1].conn(90) as c:
-        def write(key, body):
-            """Each response of the source adds a record here, so no two counts are equal."""
-            with lock:
-                c.produce("race", batch([b"late"]))
-            return edit(key, body)
-        kafka.edit = write
-        got = m("--start", "--undo-stop", "--accept-loss")
-        kafka.edit = edit
-        with lock:
-            expect("dropping more than the plan announced is a failure", got, 1, "race has changed since the plan", "1 topic changed after the plan")
+    got = writing_during(lambda: m("--start", "--undo-stop", "--accept-loss"), west, "race")
+    expect("an undo that would drop more than it announced fails", got, 1, "but the plan announced", "Nothing was dropped", "mirror.read.only")
+    own = values(west, "race").count("late")
+    equal("and leaves the topic whole and read-only", (own > 0, m.states(), produce(west, "race")), (True, ["STOPPED"], POLICY_VIOLATION))
+    got = writing_during(lambda: m("--start", "--undo-stop", "--accept-loss"), west, "race")
+    expect("the repeated command drops what it announces", got, 0, f"drops {own} records")
+    equal("and no more", f"dropped offsets 5 to {4 + own} of race-0" in west[1].words(), True)
+    setup(m("--stop"))
+    equal("the next stop makes the topic writable", produce(west, "race"), 0)
 
 
-for case in history, gap, policy, members, beginning, switch, frozen, prefix, transaction, quiet, rights, failed, alarm, purged, race:
+def late():
+    assert west.c.create("late", 1) == 0 and west.c.wait_leader("late") and produce(west, "late", 5) == 0
+    setup(Mirror("late", west, east).start()("--stop"))
+    back = Mirror("late", east, west, port=9096)
+    got = writing_during(lambda: back("--start", "--fail-back"), west, "late")
+    expect("a fail-back that would drop more than it announced fails", got, 1, "but the plan announced", "Nothing was dropped")
+    own = values(west, "late").count("late")
+    expect("and succeeds when it is repeated", back("--start", "--fail-back"), 0, f"drops {own} records")
+
+
+def compacted():
+    forth = fail_over_to_short_retention("compacted")
+    setup(forth("--stop"))
+    back = Mirror("compacted", west, east)
+    setup(back("--start", "--fail-back"))
+    configure(west, "compacted", "--add-config", "cleanup.policy=compact")
+    becomes("retention ends when the source of a kept history only compacts", lambda: wire.overrides(east.c, "compacted").get("cleanup.policy"), "")
+    wire.sync(east.c, "compacted", wire.RUN)
+    expect("which is reported", back("--describe"), 0, "cleanup.policy is not copied", "grows without limit")
+    equal("and keeps the history", values(east, "compacted"), ["east"] * 5)
+    configure(east, "compacted", "--delete-config", "mirror.keep.history")
+    becomes("until that config is deleted", lambda: (wire.overrides(east.c, "compacted").get("cleanup.policy"), back.problems()), ("compact", []))
+
+
+# --- a switch of direction
+
+def reversing(m, *options):
+    return m("--stop", "--planned", "--reverse", m.name, "--source-bootstrap-server", f"{m.source[1].addr}:9092", *options)
+
+
+def reverse():
+    create("reverse", 3), create("reverse-2", 1)
+    forth = Mirror("reverse", east, west, "topic.properties.exclude=segment.ms").start()
+    expect("--reverse needs the other mirror", reversing(forth), 1, "at the source: mirror reverse does not exist")
+    back = Mirror("reverse", west, east)
+    expect("and the source's address", forth("--stop", "--planned", "--reverse", "reverse", "--source-bootstrap-server", f"{west[1].addr}:9092"), 1,
+           "not the source of mirror reverse")
+    expect("and takes no --exclude", reversing(forth, "--exclude", "x"), 1, "cannot be used with --reverse")
+    setup(east.mirrors("--alter", "--mirror", "reverse", "--add-config", "topics.exclude=reverse-2"))
+    expect("it stops nothing that would not be copied back", reversing(forth), 1, "does not copy reverse-2 back", "nothing was changed")
+    setup(east.mirrors("--alter", "--mirror", "reverse", "--delete-config", "topics.exclude"))
+    configure(west, "reverse", "--add-config", "segment.ms=7000000")
+    expect("its dry run covers both clusters", reversing(forth, "--dry-run"), 0, "Would be read-only at the source: 2 topics",
+           "reverse drops 0 records", "segment.ms changes from the default to 7000000")
+    equal("nothing has changed so far", (forth.states(), back.states(), produce(east, "reverse")), (["MIRRORING"] * 2, [], 0))
+    producer = Producer("reverse")
+    got = reversing(forth)
+    producer.finish()
+    expect("one command switches the direction", got, 0, "Reversed the direction")
+    equal("with every acknowledged record", west.c.end("reverse"), producer.acknowledged[-1] + 1)
+    for m, other in (forth, back), (back, forth):
+        expect(f"it can be run again in {m.site.name}", reversing(m), 0, "Reversed the direction")
+        equal("and only that side is writable", (produce(m.site, "reverse"), produce(m.source, "reverse"), other.states()),
+              (0, POLICY_VIOLATION, ["MIRRORING"] * 2))
+        other.catch_up()
+    equal("the logs are equal", values(east, "reverse"), values(west, "reverse"))
+    setup(forth("--stop")), produce(east, "reverse")
+    expect("after a failover, it drops no records", reversing(forth, "--accept-loss"), 1, "reverse drops 1 record", "nothing was changed")
+
+
+def interrupted():
+    """The states that an interrupted --reverse can leave."""
+    steps = [lambda name, forth, back: configure(east, name, "--add-config", "mirror.read.only=true"),
+             lambda name, forth, back: setup(forth("--stop", "--planned")),
+             lambda name, forth, back: setup(east.mirrors("--alter", "--mirror", name, "--add-config", f"topics.started={name}.*")),
+             lambda name, forth, back: setup(east.mirrors("--start", "--fail-back", "--mirror", name, "--topics", name))]
+    for done in range(1, len(steps) + 1):
+        name = f"interrupted{done}"
+        create(name, 2), create(name + "-2", 2)
+        forth, back = Mirror(name, east, west).start(), Mirror(name, west, east)
+        for step in steps[:done]:
+            step(name, forth, back)
+        expect(f"--reverse continues after step {done}", reversing(forth), 0, "Reversed the direction")
+        equal("to the same result", (forth.states(), back.states(), values(east, name)), (["STOPPED"] * 2, ["MIRRORING"] * 2, ["east"] * 2))
+
+
+def writable():
+    create("writable", 1)
+    forth, back = restricted("writable"), Mirror("writable", west, east)
+    for options in ["--dry-run"], []:
+        expect(f"--reverse does not rely on a quiet period {options}", reversing(forth, *options), 1, "can make read-only")
+    equal("and changes nothing then", (forth.states(), back.states(), produce(east, "writable")), (["MIRRORING"], [], 0))
+
+
+def lists():
+    create("lists", 1)
+    Mirror("lists", east, west).start()
+    own = base64.urlsafe_b64decode(west.describe("lists")["topics"][0]["topic_id"] + "==")
+    for name, mode, tag, rest in (("make_writable", wire.CUTOVER, 3, b""), ("make_read_only", wire.CUTOVER, 2, b""),
+                                  ("announced", wire.FAIL_BACK, 5, bytes(17))):
+        for count, wanted in (24000, 0), (100000, "closed"):
+            value = wire.array((own if i % 2 else i.to_bytes(16, "big")) + rest for i in range(count))
+            with west[1].conn(90) as c:
+                try:
+                    got = wire.sync(c, "lists", mode, "lists", tags=bytes([1, tag]) + wire.unsigned(len(value)) + value).error
+                except Closed:
+                    got = "closed"
+            equal(f"{count} entries in {name}", got, wanted)
+
+
+for case in (history, gap, policy, members, beginning, switch, frozen, prefix, transaction, quiet, rights, failed, alarm, purged, race, late,
+             compacted, reverse, interrupted, writable, lists):
     if case.__name__ in sys.argv[2:] or not sys.argv[2:]:
         case()
 equal("both nodes stop cleanly", west.term() + east.term(), [0, 0])

@@ -49,9 +49,9 @@ def flexible(c, key, version, body):
     return Flexible(c.call(key, version, b"\0" + body).data[9:])
 
 
-def sync(c, mirror, mode, *patterns, configs=(), timeout_ms=60000):
+def sync(c, mirror, mode, *patterns, configs=(), timeout_ms=60000, tags=b"\0"):
     r = flexible(c, 1282, 0, text(mirror) + bytes([mode]) + array(text(k) + text(v) + b"\0" for k, v in dict(configs).items())
-                 + array(map(text, patterns)) + array([]) + struct.pack(">ib", timeout_ms, 0))
+                 + array(map(text, patterns)) + array([]) + struct.pack(">i", timeout_ms) + tags)
     got = SimpleNamespace(error=r.take("h"), message=r.text(), cluster=r.text(), groups=r.take("iqqi")[3], problems={},
                           verdicts={}, messages={}, records={})
     for _ in range(r.count()):

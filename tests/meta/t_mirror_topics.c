@@ -301,6 +301,28 @@ START_TEST(only_the_named_stop_is_undone)
 }
 END_TEST
 
+START_TEST(a_counted_topic_fails_back_only_while_it_is_read_only)
+{
+	mirror_item freeze = { KP_UPDATE_READ_ONLY, .boundary_epoch = 1000 };
+	mirror_item follow = { KP_UPDATE_FAIL_BACK, .boundary_epoch = 1000, .needs_read_only = true };
+
+	t_ordinary("orders", 1);
+	unchanged(POLICY_VIOLATION, t_update_one("orders", follow));
+	expect(OK, t_update_one("orders", freeze));
+	unchanged(OK, t_update_one("orders", freeze));
+	expect(OK, t_update_one("orders", follow));
+	unchanged(OK, t_update_one("orders", freeze));
+	expect(OK, t_act(KP_MIRROR_STOP, ".*"));
+	expect(OK, t_act(KP_MIRROR_START, ".*"));
+	unchanged(POLICY_VIOLATION, t_update_one("orders", freeze)); /* it arrives after the next stop */
+	follow.operation = KP_UPDATE_UNDO_STOP;
+	follow.boundary_epoch = freeze.boundary_epoch = t_state("orders").boundary_epoch;
+	unchanged(POLICY_VIOLATION, t_update_one("orders", follow));
+	expect(OK, t_update_one("orders", freeze));
+	expect(OK, t_update_one("orders", follow));
+}
+END_TEST
+
 START_TEST(repeated_admissions_do_not_read_the_partitions_again)
 {
 	static mirror_item items[100000];
@@ -354,6 +376,7 @@ main(void)
 		a_stop_jumps_the_epochs_once_and_outlasts_late_requests, recover_gives_a_topic_one_new_epoch,
 		a_claimed_topic_is_confirmed_or_released_without_an_epoch_jump, fail_back_needs_epochs_below_the_boundary,
 		keeping_the_history_needs_brokers_that_obey_it, only_the_named_stop_is_undone,
+		a_counted_topic_fails_back_only_while_it_is_read_only,
 		repeated_admissions_do_not_read_the_partitions_again,
 		one_request_stops_100000_partitions_and_no_batch_splits_a_topic };
 

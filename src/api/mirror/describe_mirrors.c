@@ -175,6 +175,19 @@ list_topics(struct listing *l)
 			add_topic(l, &mirrored);
 }
 
+/* From the core, because that is what refuses producers. */
+static void
+list_read_only(struct api_call *c, const struct kp_describe_mirrors_req *req, struct kp_describe_mirrors_res *res)
+{
+	res->read_only_topics.at = rk_arena_get(&c->arena, (size_t)rk_max(req->topics.len, 0), sizeof(struct rk_str));
+	res->read_only_topics.len = 0;
+	for (int32_t i = 0; i < req->topics.len && !c->arena.over; i++) {
+		const struct core_topic *t = core_topic_named(c->shared->core, req->topics.at[i]);
+		if (t != NULL && t->conf->mirror_read_only)
+			res->read_only_topics.at[res->read_only_topics.len++] = req->topics.at[i];
+	}
+}
+
 static int
 by_name(const void *a, const void *b)
 {
@@ -186,6 +199,8 @@ api_describe_mirrors(struct api_call *c, const struct kp_describe_mirrors_req *r
 {
 	struct listing l = { .call = c, .req = req };
 
+	if (req->include_read_only)
+		list_read_only(c, req, res);
 	list_mirrors(&l, res);
 	if (res->mirrors.len == 0 && req->mirror.len >= 0) {
 		struct rk_str shown = req->mirror.len <= CONF_MIRROR_NAME_MAX ? req->mirror : rk_lit("(name too long)");

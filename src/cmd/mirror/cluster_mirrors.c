@@ -51,6 +51,13 @@ static const struct cmd_opt opts[] = {
 	"With --planned: how long source topics that stay writable must get no records. The default is 10."},
     {"recover", CMD_FLAG, 0, 0, 0, NULL, NULL, "Retry failed partitions."},
     {"resume", CMD_FLAG, 0, 0, 0, NULL, NULL, "Continue copying paused topics."},
+    {"reverse", CMD_TEXT, 0, 0, 0, "name", NULL,
+	"With --planned: then start this mirror of the source cluster, so that it copies the topics back. The command can "
+	"be repeated after an interruption."},
+    {"source-bootstrap-server", CMD_TEXT, 0, 0, 0, "servers", NULL,
+	"With --reverse: brokers of the source cluster: host:port,..."},
+    {"source-command-config", CMD_TEXT, 0, 0, 0, "file", NULL,
+	"With --reverse: properties file with client configs for the source. --command-config is not used there."},
     {"start", CMD_FLAG, 0, 0, 0, NULL, NULL,
 	"Mirror the source's topics that match --topics, now and when they are created."},
     {"stop", CMD_FLAG, 0, 0, 0, NULL, NULL,
@@ -72,7 +79,8 @@ static const struct action {
     {"alter", cmd_mirror_alter, " mirror ", " mirror-config flow force add-config delete-config "},
     {"start", cmd_mirror_start, " mirror topics ", " exclude dry-run fail-back undo-stop accept-loss "},
     {"stop", cmd_mirror_stop, " mirror topics ",
-	" planned exclude dry-run accept-loss keep-source-writable quiet-period "},
+	" planned exclude dry-run accept-loss keep-source-writable quiet-period reverse source-bootstrap-server "
+	"source-command-config "},
     {"pause", cmd_mirror_pause, " mirror topics ", ""},
     {"resume", cmd_mirror_resume, " mirror topics ", ""},
     {"recover", cmd_mirror_recover, " mirror topics ", " accept-loss "},
@@ -93,12 +101,20 @@ is_listed(const char *list, const char *option)
 static int
 check_combinations(const struct cmd_args *a)
 {
-	static const char *const planned_only[] = {"accept-loss", "keep-source-writable", "quiet-period"};
+	static const char *const planned_only[] = {"accept-loss", "keep-source-writable", "quiet-period", "reverse"};
+	static const char *const not_reversed[] = {"exclude", "keep-source-writable", "quiet-period"};
 	int64_t quiet = cmd_number(a, "quiet-period", 1);
 
 	for (uint32_t i = 0; i < rk_countof(planned_only); i++)
 		if (cmd_given(a, "stop") && cmd_given(a, planned_only[i]) && !cmd_given(a, "planned"))
 			return cmd_fail(a, "--stop takes --%s only with --planned", planned_only[i]);
+	for (uint32_t i = 0; i < rk_countof(not_reversed); i++)
+		if (cmd_given(a, "reverse") && cmd_given(a, not_reversed[i]))
+			return cmd_fail(a, "--%s cannot be used with --reverse", not_reversed[i]);
+	if (cmd_given(a, "reverse") && !cmd_given(a, "source-bootstrap-server"))
+		return cmd_fail(a, "--reverse requires --source-bootstrap-server");
+	if (!cmd_given(a, "reverse") && (cmd_given(a, "source-bootstrap-server") || cmd_given(a, "source-command-config")))
+		return cmd_fail(a, "--source-bootstrap-server and --source-command-config require --reverse");
 	if (cmd_given(a, "fail-back") && cmd_given(a, "undo-stop"))
 		return cmd_fail(a, "--fail-back cannot be used with --undo-stop");
 	if (quiet < 1 || quiet > TIMEOUT_MAX_S)

@@ -6,6 +6,7 @@
 #include "base/formats/escape.h"
 #include "src/cmd/mirror/session.h"
 
+#define STAYS_WRITABLE "--reverse needs source topics that the mirror can make read-only"
 enum { POLL_MS = 500, READ_ONLY_POLL_MS = 50, QUIET_S = 10, AFTERWARDS_MS = 15000 };
 typedef struct kp_sync_mirror_res_topics topic;
 #define EACH_TOPIC(t, res) \
@@ -130,6 +131,13 @@ awaits_read_only(const struct cutover *c)
 	return c->may_freeze && count_access(c, KP_ACCESS_WRITABLE) + count_access(c, KP_ACCESS_UNKNOWN) > 0;
 }
 
+static bool
+cannot_reverse(const struct cutover *c)
+{
+	return c->s->reverses
+	    && (!c->may_freeze || count_access(c, KP_ACCESS_DENIED) + count_access(c, KP_ACCESS_UNSUPPORTED) > 0);
+}
+
 /* True if the source topics that are writable had the same ends from a quiet period before the comparison began. */
 static bool
 is_quiet(struct cutover *c, int64_t began_ms)
@@ -208,6 +216,10 @@ await_caught_up(struct cutover *c)
 		if (!cmd_mirror_checks_losses(s, &c->res))
 			return s->make_read_only.len == 0 ? 1 : give_up(c, "the coordinator has changed");
 		c->may_freeze &= c->res.checks_losses;
+		if (cannot_reverse(c)) {
+			print_obstacles(c);
+			return give_up(c, STAYS_WRITABLE);
+		}
 		int32_t fresh = obstacle(c, true) == NULL ? freeze(c) : 0;
 		if (fresh > 0)
 			cmd_say("Making %s read-only at the source. If this command is interrupted, repeat it, or delete the topic "
@@ -272,6 +284,8 @@ dry_run(struct cutover *c)
 		if (t->verdict != KP_VERDICT_SKIPPED)
 			printf("%s: %s\n", cmd_mirror_text(s, t->name), !is_running(t) ? "already stopped"
 			    : topic_blocks(t) ? "not caught up" : "caught up");
+	if (cannot_reverse(c))
+		return cmd_fail(s->args, STAYS_WRITABLE ". Nothing was changed.");
 	int32_t running = print_outcome(c, true);
 	if (obstacle(c, false) != NULL)
 		return cmd_fail(s->args, "the cut-over would wait for the causes above. Nothing was changed.");

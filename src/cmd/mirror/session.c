@@ -178,7 +178,8 @@ sync_once(struct cmd_mirror_session *s, int32_t coordinator, enum kp_sync_mode m
 	    .timeout_ms = (int32_t)time_left(s), .accept_loss = cmd_given(s->args, "accept-loss"),
 	    .undo_stop = cmd_given(s->args, "undo-stop"), .validate_only = cmd_given(s->args, "dry-run"),
 	    .make_read_only = {s->make_read_only.at, s->make_read_only.len},
-	    .make_writable = {s->make_writable.at, s->make_writable.len}};
+	    .make_writable = {s->make_writable.at, s->make_writable.len},
+	    .announced = {s->announced, s->announced_count}, .assume_stopped = s->assume_stopped};
 	struct cmd_client *c = &s->client;
 
 	if (coordinator < 0)
@@ -232,7 +233,9 @@ cmd_mirror_sync_status(struct cmd_client *c, const struct cmd_mirrors *all, cons
 bool
 cmd_mirror_checks_losses(struct cmd_mirror_session *s, const struct kp_sync_mirror_res *res)
 {
-	if (res->checks_losses || cmd_given(s->args, "accept-loss"))
+	bool fails_back = !cmd_given(s->args, "stop");
+
+	if ((fails_back ? res->limits_losses : res->checks_losses) || cmd_given(s->args, "accept-loss"))
 		return true;
 	cmd_fail(s->args, "the mirror's coordinator runs an earlier release, which cannot check what this would lose, so "
 	    "nothing was changed. Finish the upgrade, or add --accept-loss.");

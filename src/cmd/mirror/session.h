@@ -32,6 +32,10 @@ struct cmd_mirror_session {
 	const char *addresses; /* for reconnecting: the bootstrap addresses and all brokers */
 	struct cmd_patterns topics, exclude;
 	struct cmd_topic_ids make_read_only, make_writable; /* of the next SyncMirror request */
+	struct kp_sync_mirror_req_announced *announced;     /* likewise */
+	int32_t announced_count;
+	bool assume_stopped; /* likewise */
+	bool reverses;       /* it is one side of --reverse */
 	int64_t timeout_ms, deadline_ms, progress_ms;
 };
 
@@ -82,6 +86,11 @@ rk_must_use bool cmd_mirror_await(struct cmd_mirror_session *, const struct kp_a
 int64_t cmd_mirror_name_partitions(struct cmd_mirror_session *, const struct cmd_mirror *,
     const struct kp_alter_mirror_res *, const char *state);
 
+/* --- start.c */
+void cmd_mirror_print_plan(struct cmd_mirror_session *, const struct kp_sync_mirror_res *);
+/* False: a fail-back of --reverse would not be complete, or would drop records that only its cluster has. */
+bool cmd_mirror_is_reversible(const struct kp_sync_mirror_res *plan);
+
 /* --- stop.c */
 rk_must_use bool cmd_mirror_await_stopped(struct cmd_mirror_session *, struct kp_alter_mirror_res *);
 int cmd_mirror_no_match(const struct cmd_mirror_session *);
@@ -94,6 +103,7 @@ int cmd_mirror_delete(struct cmd_mirror_session *);
 int cmd_mirror_start(struct cmd_mirror_session *);    /* start.c */
 int cmd_mirror_stop(struct cmd_mirror_session *);     /* stop.c */
 int cmd_mirror_cut_over(struct cmd_mirror_session *); /* cutover.c */
+int cmd_mirror_reverse(struct cmd_mirror_session *);  /* reverse.c */
 int cmd_mirror_pause(struct cmd_mirror_session *);    /* partitions.c */
 int cmd_mirror_resume(struct cmd_mirror_session *);
 int cmd_mirror_recover(struct cmd_mirror_session *);

@@ -108,6 +108,13 @@ print_plan(struct cmd_mirror_session *s, const struct kp_sync_mirror_res *res)
 	fflush(stdout);
 }
 
+void
+cmd_mirror_print_plan(struct cmd_mirror_session *s, const struct kp_sync_mirror_res *plan)
+{
+	print_topics(s, plan);
+	print_plan(s, plan);
+}
+
 static uint64_t
 consequences_hash(const topic *t)
 {
@@ -119,8 +126,8 @@ consequences_hash(const topic *t)
 	return hash >> 1;
 }
 
-/* A producer that still runs, or a deletion at the source, makes the result differ from the plan. Returns the number
- * of such topics that drop records. */
+/* The result can differ from the plan, but only a coordinator of an earlier release drops more than was announced.
+ * Returns the number of topics where that may have happened. */
 static int32_t
 print_surprises(struct cmd_mirror_session *s, const struct kp_sync_mirror_res *res, struct rk_set *announced)
 {
@@ -132,7 +139,7 @@ print_surprises(struct cmd_mirror_session *s, const struct kp_sync_mirror_res *r
 			continue;
 		printf("%s has changed since the plan above.\n", cmd_mirror_text(s, t->name));
 		print_consequences(s, t);
-		dropping += t->records > 0 || t->older_records > 0;
+		dropping += !res->limits_losses && (t->records > 0 || t->older_records > 0);
 	}
 	return dropping;
 }
@@ -215,6 +222,27 @@ remember_plan(struct cmd_mirror_session *s, const struct kp_sync_mirror_res *pla
 	return announced;
 }
 
+/* The coordinator refuses a topic that would lose more. */
+static bool
+announce(struct cmd_mirror_session *s, const struct kp_sync_mirror_res *plan)
+{
+	s->announced = rk_arena_get(&s->arena, (size_t)plan->topics.len, sizeof *s->announced);
+	for (const topic *t = plan->topics.at; t < plan->topics.at + plan->topics.len && s->announced != NULL; t++)
+		if (t->verdict == KP_VERDICT_FAIL_BACK)
+			s->announced[s->announced_count++]
+			    = (struct kp_sync_mirror_req_announced){t->topic_id, t->records, t->older_records};
+	return s->announced_count == count(plan, KP_VERDICT_FAIL_BACK);
+}
+
+static int
+mention_read_only(const struct cmd_mirror_session *s)
+{
+	if (s->announced_count > 0 && !s->reverses)
+		cmd_say("Topics that did not start may be read-only now. Repeat the command, or delete their config "
+		    "mirror.read.only to write to them again.");
+	return 1;
+}
+
 static int32_t
 count_refused(const struct cmd_mirror_session *s, const struct kp_sync_mirror_res *res)
 {
@@ -232,8 +260,10 @@ start(struct cmd_mirror_session *s, enum kp_sync_mode mode, struct rk_set announ
 	if (!cmd_mirror_send(s, &req, &altered) || !cmd_mirror_propagate(s, shows_patterns, &req))
 		return cmd_mirror_failed(s);
 	do {
-		if (!cmd_mirror_sync(s, mode, &res))
-			return sync_failed(s, &res, "the patterns were added, but not all topics have started. Check with --describe.");
+		if (!cmd_mirror_sync(s, mode, &res)) {
+			sync_failed(s, &res, "the patterns were added, but not all topics have started. Check with --describe.");
+			return mention_read_only(s);
+		}
 		if (mode == KP_SYNC_FAIL_BACK)
 			unplanned += print_surprises(s, &res, &announced);
 		waiting = count(&res, KP_VERDICT_NEW) + (mode == KP_SYNC_FAIL_BACK ? count(&res, KP_VERDICT_FAIL_BACK) : 0);
@@ -243,6 +273,8 @@ start(struct cmd_mirror_session *s, enum kp_sync_mode mode, struct rk_set announ
 
 	int32_t mirrored = count(&res, KP_VERDICT_MIRRORED);
 	int32_t refused = count_refused(s, &res) + count(&res, KP_VERDICT_FAIL_BACK);
+	if (waiting + refused > 0)
+		mention_read_only(s);
 	if (waiting > 0)
 		return cmd_fail(s->args, "%s did not start in time. Check with --describe.", cmd_mirror_count(s, waiting, "topic"));
 	if (res.topics.len == 0)
@@ -270,6 +302,15 @@ has_unknown_loss(const struct kp_sync_mirror_res *plan)
 		if (plan->topics.at[i].verdict == KP_VERDICT_FAIL_BACK && plan->topics.at[i].records < 0)
 			return true;
 	return false;
+}
+
+bool
+cmd_mirror_is_reversible(const struct kp_sync_mirror_res *plan)
+{
+	for (int32_t i = 0; i < plan->topics.len; i++)
+		if (plan->topics.at[i].verdict == KP_VERDICT_FAIL_BACK && plan->topics.at[i].records != 0)
+			return false;
+	return count(plan, KP_VERDICT_REFUSED) == 0 && !lacks_rights(plan);
 }
 
 int
@@ -307,6 +348,12 @@ cmd_mirror_start(struct cmd_mirror_session *s)
 	if (unconfirmed)
 		return cmd_fail(s->args, "nothing was changed. To drop these records and make the topics read-only mirrors, stop "
 		    "their producers in this cluster and add --fail-back.");
+	if (s->reverses && !cmd_mirror_is_reversible(&plan)) {
+		print_topics(s, &plan);
+		return cmd_fail(s->args, "--reverse drops no records, and needs all topics. Use --start --fail-back at the source.");
+	}
+	if (!announce(s, &plan))
+		return cmd_fail(s->args, "the plan exceeds this command's memory limit, so nothing was changed.");
 	if (denied) /* only the plan checks the right to read */
 		cmd_mirror_print_problems(s, &plan, stderr);
 	cmd_mirror_next_step(s);

@@ -149,5 +149,7 @@ fail_over(struct cmd_mirror_session *s)
 int
 cmd_mirror_stop(struct cmd_mirror_session *s)
 {
+	if (cmd_given(s->args, "reverse"))
+		return cmd_mirror_reverse(s);
 	return cmd_given(s->args, "planned") ? cmd_mirror_cut_over(s) : fail_over(s);
 }

@@ -360,6 +360,50 @@ release(struct update *u)
 	return RK_OK;
 }
 
+static void
+set_true(struct update *u, const char *key)
+{
+	meta_plan_config(u->p, &(struct kp_config_record){ .resource_type = META_OF_TOPIC, .resource_name = u->topic.name,
+	    .name = rk_str_of(key), .value = rk_lit("true") });
+}
+
+static bool
+refuses_producers(const struct update *u)
+{
+	struct conf_topic parsed = { 0 };
+	struct rk_str key = rk_lit(META_MIRROR_READ_ONLY), value;
+
+	return meta_config(&u->p->view, META_OF_TOPIC, u->topic.name, key, &value)
+	    && conf_topic_apply(&parsed, key, value) == RK_OK && parsed.mirror_read_only;
+}
+
+/* A late request must not drop what was written after an operator made the topic writable again. */
+static enum rk_err
+check_counted(struct update *u)
+{
+	if (!u->item->needs_read_only || refuses_producers(u))
+		return RK_OK;
+	return FAIL(RK_POLICY_VIOLATION, "Topic %.*s has become writable since its records were counted.", NAME);
+}
+
+/* The boundary shows that the topic has not been stopped again, so a late request does not affect a live topic. */
+static enum rk_err
+make_read_only(struct update *u)
+{
+	int32_t boundary = u->item->boundary_epoch;
+	bool undoes = u->state.state == META_MIRROR_STOPPED && u->state.boundary_epoch == boundary
+	    && rk_str_is(u->q->mirror, u->state.mirror);
+
+	if (meta_mirror_read_only(u->state.state))
+		return has_same_source(u) ? RK_OK : wrong_state(u);
+	if (!undoes && meta_mirror_highest_epoch(u->p, &u->topic) >= boundary)
+		return FAIL(RK_POLICY_VIOLATION, "Topic %.*s has passed the boundary epoch %d.", NAME, boundary);
+	enum rk_err err = check_admission(u);
+	if (err == RK_OK && !refuses_producers(u))
+		set_true(u, META_MIRROR_READ_ONLY);
+	return err;
+}
+
 static enum rk_err
 fail_back(struct update *u)
 {
@@ -372,7 +416,7 @@ fail_back(struct update *u)
 		return has_same_source(u) && boundary > 0 && u->state.fail_back_epoch == boundary ? RK_OK : wrong_state(u);
 	}
 	enum rk_err err = check_admission(u);
-	if (err != RK_OK || (err = check_epoch(u, epoch)) != RK_OK)
+	if (err != RK_OK || (err = check_counted(u)) != RK_OK || (err = check_epoch(u, epoch)) != RK_OK)
 		return err;
 	int32_t highest = meta_mirror_highest_epoch(u->p, &u->topic);
 	if (highest >= boundary)
@@ -381,8 +425,7 @@ fail_back(struct update *u)
 	if (u->item->operation == KP_UPDATE_FAIL_BACK_KEEPING) {
 		if (!meta_mirror_check_keeps_history(u->p, &u->why))
 			return RK_POLICY_VIOLATION;
-		meta_plan_config(u->p, &(struct kp_config_record){ .resource_type = META_OF_TOPIC, .resource_name = u->topic.name,
-		    .name = rk_lit(META_MIRROR_KEEP_HISTORY), .value = rk_lit("true") });
+		set_true(u, META_MIRROR_KEEP_HISTORY);
 	}
 	RK_RARE("mirror: a topic fails back");
 	to.fail_back_epoch = boundary;
@@ -406,7 +449,8 @@ undo_stop(struct update *u)
 		return FAIL(RK_POLICY_VIOLATION, "The source of topic %.*s has reached the stop's boundary epoch %d, so the logs "
 		    "cannot be compared. Delete the topic here and mirror it again.", NAME, to.boundary_epoch);
 	enum rk_err err = check_admission(u);
-	if (err != RK_OK || (err = check_epoch(u, (int64_t)meta_mirror_highest_epoch(u->p, &u->topic) + 1)) != RK_OK)
+	if (err != RK_OK || (err = check_counted(u)) != RK_OK
+	    || (err = check_epoch(u, (int64_t)meta_mirror_highest_epoch(u->p, &u->topic) + 1)) != RK_OK)
 		return err;
 	to.undo_epoch = meta_mirror_own_epoch(&to, u->item->source_epoch);
 	to.state = META_MIRROR_MIRRORING;
@@ -442,14 +486,14 @@ update_topic(struct update *u)
 		[KP_UPDATE_SYNC] = sync_topic, [KP_UPDATE_RAISE_EPOCHS] = raise_epochs, [KP_UPDATE_CLAIM] = claim,
 		[KP_UPDATE_CONFIRM] = confirm, [KP_UPDATE_RELEASE] = release, [KP_UPDATE_FAIL_BACK] = fail_back,
 		[KP_UPDATE_ALIGNED] = set_flag, [KP_UPDATE_LAGGED] = set_flag, [KP_UPDATE_FAIL_BACK_KEEPING] = fail_back,
-		[KP_UPDATE_UNDO_STOP] = undo_stop };
+		[KP_UPDATE_UNDO_STOP] = undo_stop, [KP_UPDATE_READ_ONLY] = make_read_only };
 	int8_t operation = u->item->operation;
 
 	if (operation < KP_UPDATE_CREATE || (size_t)operation >= rk_countof(operations))
 		return FAIL(RK_INVALID_REQUEST, "Unknown operation %d.", operation);
 	if (operation != KP_UPDATE_RAISE_EPOCHS && u->p->count - u->first_record >= RECORDS_MAX)
 		return u->why = rk_lit("The request changes too much at once. Send this topic again."), RK_THROTTLING_QUOTA_EXCEEDED;
-	if ((operation == KP_UPDATE_CLAIM || kp_update_fails_back(operation))
+	if ((operation == KP_UPDATE_CLAIM || operation == KP_UPDATE_READ_ONLY || kp_update_fails_back(operation))
 	    && rk_set_seen(&u->admissions, rk_set_id(&u->item->topic_id), 0))
 		return u->why = rk_lit("The request claims or fails back this topic twice. Name it once."), RK_INVALID_REQUEST;
 	if (operation != KP_UPDATE_CREATE) {

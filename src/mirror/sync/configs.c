@@ -32,6 +32,19 @@ take_origin(struct sync_round *r, struct sync_topic *t, const entry *e)
 	}
 }
 
+static void
+assume_stopped(const struct sync_round *r, struct sync_topic *t)
+{
+	struct sync_origin *o = &t->origin;
+
+	t->previewed = o->active && rk_str_is(o->cluster_id, r->node->cluster_id) && rk_uuid_eq(o->topic_id, t->id);
+	if (t->previewed) {
+		o->active = false;
+		o->stopped = true;
+		o->boundary_epoch = INT32_MAX;
+	}
+}
+
 /* Only keys that the source lists are changed, so rookery's own keys can be set on a mirror of a Kafka topic. */
 static void
 take_configs(struct sync_round *r, struct sync_topic *t, const result *from)
@@ -145,6 +158,8 @@ take_result(struct sync_round *r, struct sync_topic *t, const result *from)
 			take_origin(r, t, e);
 		else
 			mirror_sync_note_retention(&t->source_retention, e->name, e->value);
+	if (r->mode == KP_SYNC_PLAN && mirror_sync_request_of(r)->assume_stopped)
+		assume_stopped(r, t);
 	if (copies && r->mode != KP_SYNC_CHECK)
 		take_configs(r, t, from);
 	if (r->mode != KP_SYNC_CHECK && (t->ours || r->mode == KP_SYNC_PLAN))

@@ -20,7 +20,7 @@ narrow(const struct sync_topic *t, struct sync_partition *p, uint32_t pass)
 		return RK_UNKNOWN_LEADER_EPOCH;
 	}
 	p->shared_end = rk_min(p->shared_end, p->offset);
-	p->asked = p->shared_end > 0 && (pass < 2 || p->epoch != p->shared_epoch);
+	p->asked = p->shared_end > 0 && !t->previewed && (pass < 2 || p->epoch != p->shared_epoch);
 	p->shared_epoch = p->epoch;
 	return RK_OK;
 }
@@ -113,7 +113,7 @@ list_changes(struct sync_round *r, struct sync_topic *t)
 	SYNC_EACH(c, t->update.configs) {
 		if (!meta_config(&r->view, TOPIC_RESOURCE, t->name, c->name, &old))
 			old = rk_lit("the default");
-		struct rk_str value = c->value.len < 0 ? rk_lit("the default") : c->value;
+		struct rk_str value = c->value.len < 0 ? rk_lit("the default") : c->value.len == 0 ? rk_lit("empty") : c->value;
 		add_change(r, t, mirror_sync_print(r, "%.*s changes from %.*s to %.*s.", SYNC_TEXT(c->name), SYNC_TEXT(old),
 		    SYNC_TEXT(value)));
 	}
@@ -167,7 +167,8 @@ further_loss(struct sync_round *r, const struct sync_topic *t, const struct conf
 	return rk_lit("");
 }
 
-/* Once the end of the copy is deleted here, the local log may start beyond source records that were never copied. */
+/* Once the end of the copy is deleted here, the local log may start beyond source records that were never copied. A
+ * copy that was still empty at its start.position looks the same. */
 static bool
 refuse_lost_copy(struct sync_round *r, struct sync_topic *t)
 {
@@ -175,8 +176,8 @@ refuse_lost_copy(struct sync_round *r, struct sync_topic *t)
 		const struct sync_partition *p = &t->partitions.at[i];
 		if (p->start < p->shared_end || p->start <= p->source_start)
 			continue;
-		mirror_sync_refuse(r, t, mirror_sync_print(r, "The stop cannot be undone: this cluster has deleted all copied "
-		    "records of partition %" PRId32 ", so the source's records below offset %" PRId64 " would be missing. The "
+		mirror_sync_refuse(r, t, mirror_sync_print(r, "The stop cannot be undone: this cluster has no copied "
+		    "record of partition %" PRId32 ", so the source's records below offset %" PRId64 " would be missing. The "
 		    "records written since the stop exist only here. Read them if you need them, delete the topic here, and use "
 		    "--start with its name to copy it in full.", i, p->start));
 		return true;
@@ -219,7 +220,8 @@ decide(struct sync_round *r, struct sync_topic *t, const struct conf_topic *loca
 		return;
 	}
 	rk_assert(t->older_records == 0 || q->accept_loss);
-	if (r->mode == KP_SYNC_FAIL_BACK && r->waiter != NULL && t->undoes == q->undo_stop)
+	if (r->mode == KP_SYNC_FAIL_BACK && r->waiter != NULL && t->undoes == q->undo_stop
+	    && mirror_sync_within_announced(r, t, local))
 		t->update.operation = t->undoes ? KP_UPDATE_UNDO_STOP : keeps ? KP_UPDATE_FAIL_BACK_KEEPING : KP_UPDATE_FAIL_BACK;
 }
 

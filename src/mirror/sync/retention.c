@@ -62,8 +62,22 @@ mirror_sync_expires_sooner(struct sync_retention a, struct sync_retention b)
 	return (a.policy & CONF_DELETE) != 0 && has_lower_limit(a, b);
 }
 
+/* Only what both policies remove is removed. After a change from delete to compact, that is nothing. */
+static struct rk_str
+common_policy(struct sync_round *r, const struct sync_topic *t, uint32_t here, uint32_t there)
+{
+	uint32_t both = here & there;
+	const char *value = both == CONF_COMPACT ? "compact" : both == CONF_DELETE ? "delete" : "";
+
+	rk_assert((there & ~here) != 0);
+	mirror_sync_problem(r, KP_PROBLEM_CONFIG, t->name, "The source's cleanup.policy is not copied, because it would "
+	    "remove records that " META_MIRROR_KEEP_HISTORY " keeps. The policy here is %s. Delete that config to follow the "
+	    "source.", both == 0 ? "empty, so the topic grows without limit" : value);
+	return rk_str_of(value);
+}
+
 void
-mirror_sync_hold_retention(const struct sync_round *r, struct sync_topic *t, const struct conf_topic *local)
+mirror_sync_hold_retention(struct sync_round *r, struct sync_topic *t, const struct conf_topic *local)
 {
 	struct sync_retention now = mirror_sync_retention_of(local);
 	int32_t kept = 0;
@@ -72,7 +86,9 @@ mirror_sync_hold_retention(const struct sync_round *r, struct sync_topic *t, con
 		struct sync_retention next = now;
 		apply(r, &next, c);
 		bool removes_more = local->mirror_keep_history && (next.policy & ~now.policy) != 0;
-		if (!has_lower_limit(next, now) && !removes_more)
+		if (removes_more)
+			c->value = common_policy(r, t, now.policy, next.policy);
+		if (removes_more ? (now.policy & ~next.policy) != 0 : !has_lower_limit(next, now))
 			t->update.configs.at[kept++] = *c;
 	}
 	t->update.configs.len = kept;

@@ -148,7 +148,7 @@ struct sync_topic {
 	struct sync_origin origin;
 	struct sync_retention source_retention; /* zero if unknown, which keeps everything */
 	enum kp_source_access access;           /* read_only.c */
-	int32_t leaders_asked, leaders_answered;
+	int32_t leaders_asked, leaders_answered; /* also the local ones, in announced.c */
 
 	/* The local topic. */
 	struct rk_uuid id;
@@ -165,6 +165,10 @@ struct sync_topic {
 	struct rk_str message;
 	int64_t records, older_records; /* as in the response */
 	SYNC_LIST(struct rk_str) changes;
+	int64_t announced, announced_older; /* the most that the request allows of these two */
+	int64_t confirmed_epochs;           /* the sum of the leader epochs when the leaders were asked for mirror.read.only */
+	bool old_leader;                    /* a leader's release cannot confirm that config */
+	bool previewed; /* its FAIL_BACK assumes a stop that has not happened yet */
 	bool undoes;  /* its FAIL_BACK undoes this cluster's stop */
 	bool blocked; /* it is BEHIND for more than its lag */
 };
@@ -365,6 +369,10 @@ uint64_t mirror_sync_topic_fingerprint(const struct sync_topic *);
 /* The request of the round; an empty one if it has ended, or for a periodic round. */
 const struct kp_sync_mirror_req *mirror_sync_request_of(const struct sync_round *);
 
+/* --- announced.c */
+/* True if the topic can lose no more than was announced. Otherwise it is refused, is made read-only first, or waits. */
+bool mirror_sync_within_announced(struct sync_round *, struct sync_topic *, const struct conf_topic *);
+
 /* --- retention.c */
 void mirror_sync_note_retention(struct sync_retention *, struct rk_str key, struct rk_str value);
 struct sync_retention mirror_sync_retention_of(const struct conf_topic *);
@@ -373,8 +381,8 @@ struct sync_retention mirror_sync_next_retention(const struct sync_round *, cons
     const struct conf_topic *);
 bool mirror_sync_expires_sooner(struct sync_retention, struct sync_retention than);
 /* Removes the configs that would shorten the local topic's retention from its update. Once the topic has
- * mirror.keep.history, it also removes a cleanup.policy that adds deletion or compaction. */
-void mirror_sync_hold_retention(const struct sync_round *, struct sync_topic *, const struct conf_topic *);
+ * mirror.keep.history, a cleanup.policy can only take deletion or compaction away. */
+void mirror_sync_hold_retention(struct sync_round *, struct sync_topic *, const struct conf_topic *);
 
 /* --- groups.c */
 struct sync_group *mirror_sync_group(struct sync_round *, struct rk_str name);

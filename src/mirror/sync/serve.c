@@ -43,7 +43,7 @@ add_status(const struct mirror_sync_call *c, const struct sync_mirror *m, const 
 		res->source_cluster_id = rk_arena_str(c->arena, rk_str_of(m->cluster_id));
 		res->source_brokers = m->brokers;
 	}
-	res->checks_losses = true;
+	res->checks_losses = res->limits_losses = true;
 	res->topics_age_ms = m->topics.good_ms < 0 ? -1 : now - m->topics.good_ms;
 	res->offsets_age_ms = m->offsets.good_ms < 0 || !m->conf.sync_group_offsets_enabled ? -1 : now - m->offsets.good_ms;
 	res->groups_synced = r != NULL && r->mode == KP_SYNC_CUTOVER ? r->groups_synced : m->groups_synced;

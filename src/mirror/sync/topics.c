@@ -257,7 +257,7 @@ decide_existing(struct sync_round *r, struct sync_topic *t)
 		if (refuse_unfit(r, t))
 			return;
 		t->verdict = KP_VERDICT_FAIL_BACK;
-		if (!t->ours && (r->mode != KP_SYNC_FAIL_BACK || !t->reported))
+		if (!t->ours && !t->previewed && (r->mode != KP_SYNC_FAIL_BACK || !t->reported))
 			warn(r, t, rk_lit("The source topic is a stopped mirror of this topic. Use --start with --fail-back "
 			    "to follow it, which drops the records that it lacks."));
 	} else if (t->ours) {

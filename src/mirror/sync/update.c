@@ -36,6 +36,8 @@ take_result(struct sync_round *r, const item *sent, enum rk_err err, struct rk_s
 		take_violation(r, t, sent, why);
 		return;
 	}
+	if (err == RK_INVALID_REQUEST && sent->operation == KP_UPDATE_READ_ONLY)
+		why = mirror_sync_print(r, "%.*s If it runs an earlier release, finish the upgrade.", SYNC_TEXT(why));
 	/* This broker's metadata may have been stale, or a broker may be about to return. */
 	bool transient = rk_err_retriable(err) || err == RK_TOPIC_ALREADY_EXISTS || err == RK_POLICY_VIOLATION;
 	r->incomplete[r->phase] |= transient || err == RK_INVALID_REPLICATION_FACTOR;
@@ -137,9 +139,13 @@ mirror_sync_update_topics(struct sync_round *r)
 }
 
 static bool
-is_applied(const struct sync_topic *t)
+is_applied(const struct sync_round *r, const struct sync_topic *t)
 {
+	const struct core_topic *local = core_topic_of(r->node->core, t->id);
+
 	switch (t->update.operation) {
+	case KP_UPDATE_READ_ONLY:
+		return local == NULL || local->conf->mirror_read_only || t->state.state == META_MIRROR_MIRRORING;
 	case KP_UPDATE_CLAIM:
 		return t->ours;
 	case KP_UPDATE_RELEASE:
@@ -156,7 +162,7 @@ mirror_sync_await_topics(struct sync_round *r)
 		if (!t->updated)
 			continue;
 		mirror_sync_topic_load(r, t);
-		t->updated = !is_applied(t);
+		t->updated = !is_applied(r, t);
 		r->again |= t->updated && r->pass < POLLS_MAX;
 		if (t->ours && t->state.state == META_MIRROR_MIRRORING)
 			t->verdict = KP_VERDICT_MIRRORED;

@@ -266,7 +266,6 @@ def fail_back(consumed):
     check("offsets of dropped records are replaced", committed(east, "ahead") == committed(west, "ahead"),
           (committed(east, "ahead"), committed(west, "ahead"), got.text))
     load = Load(east)
-    got = manual("3. Restore the standby")
     check("restoring the standby drops nothing", announced(got) == dict.fromkeys(TOPICS, 0), got)
     load.advance()
     load.stop()
@@ -297,7 +296,7 @@ def main():
     for topic, count in TOPICS.items():
         assert east.create(topic, count, segment_bytes=1 << 20) == 0
     Load(east).stop()
-    manual("Prepare the standby")
+    manual("Prepare the standby"), manual("Prepare the standby", 1)
     manual("Add a third site")
     kill_leaders()
     consumed = read(east, "billing")

@@ -174,9 +174,10 @@ mi_accept_loss(struct mi_log *l)
 static void
 drop_last(struct mi_log *l)
 {
-	const struct mi_batch *b = l->path[--l->count];
+	struct mi_batch *b = l->path[--l->count];
 	struct cl_part *p = l->part;
 
+	mi_check_announced(l, b);
 	while (p->count > 0 && p->seen[p->count - 1].base >= b->base)
 		p->count--;
 	p->acked_end = mi_end(l);

@@ -266,12 +266,13 @@ mi_sync(struct mi_site *s, int8_t mode, int8_t verdict)
 		if (topic < 0 || !mi_is_mirrored((uint32_t)topic))
 			continue;
 		bool ready = mi_switch_verdict(s, mode, (uint32_t)topic, t);
-		bool drops_keys = mode == KP_SYNC_FAIL_BACK && s->cl->topic[topic].compacted && t->records > 0;
+		bool drops_keys = (mode == KP_SYNC_PLAN || mode == KP_SYNC_FAIL_BACK) && s->cl->topic[topic].compacted
+		    && t->records > 0;
 		if (drops_keys && t->verdict == KP_VERDICT_MIRRORED)
 			mi_fail(&s->log[topic][0], "a fail-back drops records of a compacted topic");
 		if (drops_keys && t->verdict == KP_VERDICT_REFUSED)
 			mi.covered[MI_NOT_FAILED_BACK] = mi.not_failed_back = true;
-		else if (t->verdict == verdict && ready)
+		else if ((t->verdict == verdict || (mode == KP_SYNC_PLAN && t->verdict == KP_VERDICT_MIRRORED)) && ready)
 			count++;
 		else
 			mi_waiting("SyncMirror %d: %.*s has verdict %d: %.*s", mode, TEXT(t->name), t->verdict, TEXT(t->message));

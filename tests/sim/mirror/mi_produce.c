@@ -137,6 +137,7 @@ produced(struct cl_ask *a, const void *res)
 
 	if (err == RK_OK) {
 		check_acknowledgement(p, r->responses.at[0].partition_responses.at[0].base_offset);
+		p->write->acked = true;
 		p->write = NULL;
 		p->acked++;
 		again(p, p->pace_us);

@@ -46,6 +46,8 @@ mi_retry(void)
 		if (s->mirrors || s->stopping)
 			mi_monitor(s);
 	mi_acls_step();
+	mi_release_refused();
+	mi_check_deleted();
 	return !mi_failed();
 }
 
@@ -110,11 +112,26 @@ all_stopped(struct mi_site *s)
 	return true;
 }
 
+/* Undoing a stop can drop the damaged batch. The final pass still reads every replica. */
+static void
+forget_dropped_damage(const struct mi_log *l)
+{
+	struct cl_damage *d = &l->site->cl->damage;
+
+	if (d->node == NULL || d->part != l->part || !l->site->undid_stop)
+		return;
+	for (uint32_t i = 0; i < l->count; i++)
+		if (l->path[i]->base == d->base && cl_batch_hash(l->path[i]->bytes) == d->hash)
+			return;
+	d->node = NULL;
+}
+
 static bool
 settled(struct mi_site *s)
 {
 	mi_each_log(l, s) {
 		const struct mi_batch *open = mi_first_open(l);
+		forget_dropped_damage(l);
 		if (s->mirrors && !mi_stays_diverged(l) && !has_copied(l, INT64_MAX))
 			return false;
 		if (open != NULL && !mi_may_hang(l))
@@ -312,9 +329,7 @@ fail_back(struct mi_site *s)
 		l->may_truncate = mi_is_mirrored(l->topic);
 		l->mirror_epoch = META_MIRROR_BOUNDARY_MARGIN;
 	}
-	mi_await(mi_alter(s, MI_MIRROR, KP_MIRROR_START, MI_PATTERN));
-	mi_faults_for(sim_below(mi.sim, 3 * SECOND));
-	mi_await(mi_match_partitions(s->peer) && mi_sync(s, KP_SYNC_FAIL_BACK, KP_VERDICT_MIRRORED));
+	mi_follow_peer(s);
 	mi_await(all_confirmed(s));
 	s->active = false;
 	mi.covered[MI_FAIL_BACK]++;
@@ -348,14 +363,16 @@ mi_play(struct cl *first)
 	start_clients(a, b);
 	start(b);
 	copy(b);
-	if (mi.plan.false_alarm) {
+	if (mi.plan.false_alarm)
 		stop(b, true);
-		mi_undo_stop(b);
+	if (mi.plan.false_alarm && mi_undo_stop(b)) {
 		catch_up(b);
 		mi_await(cl_settled(b->cl, mi.why));
 		copy(b);
 	}
-	if (mi.plan.stops > 0)
+	if (b->mirrors && mi_percent(15))
+		mi_delete_stopped_topic(b);
+	if (b->mirrors && mi.plan.stops > 0)
 		stop(b, false);
 	if (mi.plan.fails_back) {
 		fail_back(a);

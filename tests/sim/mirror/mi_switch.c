@@ -4,16 +4,17 @@
  *	freezes      a cut-over makes the source read-only while its producers run
  *	false_alarm  an emergency stop is undone while the primary carries on
  *
+ * Producers may keep writing during a fail-back or an undo. The operator repeats its plan if a topic is refused.
  * The model gets no permission for a loss from these steps, so its usual checks find whatever is missing. */
 #include "protocol/gen/delete_records.h"
 #include "protocol/gen/incremental_alter_configs.h"
 #include "protocol/gen/sync_mirror.h"
 #include "protocol/mirror.h"
-#include "src/core/core.h"
+#include "src/node/inside.h"
 #include "tests/sim/mirror/mirror.h"
 
 #define SHORT_RETENTION "3600000" /* below every value of cl_config.c */
-enum { SHORT_RETENTION_MS = 3600000, TOPIC_RESOURCE = 2 };
+enum { SHORT_RETENTION_MS = 3600000, TOPIC_RESOURCE = 2, DELETE_CONFIG = 1 };
 
 void
 mi_switch_plan(struct mi_plan *p)
@@ -41,6 +42,12 @@ mi_switch_options(struct mi_site *s, struct kp_sync_mirror_req *q)
 	q->accept_loss = s->accepts_loss |= s->needs_consent;
 	s->needs_consent = false;
 	q->undo_stop = s->undoes_stop;
+	if (q->mode == KP_SYNC_FAIL_BACK) {
+		q->announced.at = rk_arena_get(&mi.arena, MI_TOPICS, sizeof *q->announced.at);
+		for (uint32_t t = 0; t < mi.plan.topics; t++)
+			q->announced.at[q->announced.len++]
+			    = (struct kp_sync_mirror_req_announced){ s->cl->topic[t].id, s->announced[t], s->announced_older[t] };
+	}
 	if (!is_final_cut_over(s, q->mode))
 		return;
 	q->make_read_only.at = rk_arena_get(&mi.arena, MI_TOPICS, sizeof *q->make_read_only.at);
@@ -57,6 +64,36 @@ has_deleted(const struct mi_site *s, uint32_t topic)
 	return false;
 }
 
+/* A partition began at start.position, and was stopped before its first record was copied. */
+static bool
+has_empty_copy(const struct mi_site *s, uint32_t topic)
+{
+	for (const struct mi_log *l = s->log[topic]; l < s->log[topic] + MI_PARTS; l++) {
+		bool copied = false;
+		for (uint32_t i = 0; i < l->count; i++)
+			copied |= l->path[i]->origin != l && l->path[i]->held[s->index];
+		if (mi.plan.starts_late && l->part->deleted > 0 && !copied)
+			return true;
+	}
+	return false;
+}
+
+static void
+note_plan(struct mi_site *s, int8_t mode, uint32_t topic, const struct kp_sync_mirror_res_topics *t)
+{
+	const char *message = t->message.len > 0 ? rk_arena_str(&mi.response, t->message).at : "";
+
+	if (mode == KP_SYNC_PLAN && t->verdict == KP_VERDICT_FAIL_BACK) {
+		s->announced[topic] = rk_max(s->announced[topic], t->records);
+		s->announced_older[topic] = rk_max(s->announced_older[topic], t->older_records);
+	}
+	if (t->verdict != KP_VERDICT_REFUSED)
+		return;
+	s->has_plan = false;
+	s->undo_refused |= !s->mirrors && strstr(message, "has no copied record") != NULL && has_empty_copy(s, topic);
+	mi.covered[MI_UNANNOUNCED] += strstr(message, "the plan announced") != NULL;
+}
+
 /* False: the verdict is not enough yet. mi_undo_stop sets the goals to the offsets that must be announced. */
 bool
 mi_switch_verdict(struct mi_site *s, int8_t mode, uint32_t topic, const struct kp_sync_mirror_res_topics *t)
@@ -71,10 +108,73 @@ mi_switch_verdict(struct mi_site *s, int8_t mode, uint32_t topic, const struct k
 	mi.covered[MI_ACCEPTED] += t->older_records > 0 && s->accepts_loss;
 	for (int32_t i = 0; i < MI_PARTS; i++)
 		own += l[i].goal;
-	if (mode == KP_SYNC_PLAN && t->verdict == KP_VERDICT_FAIL_BACK && t->records >= 0 && t->records < own)
+	if (mode == KP_SYNC_PLAN && s->undoes_stop && t->verdict == KP_VERDICT_FAIL_BACK && t->records >= 0
+	    && t->records < own)
 		mi_fail(l, "undoing the stop drops at least %" PRId64 " offsets, but %" PRId64 " are announced", own, t->records);
 	s->needs_consent |= t->older_records > 0;
+	note_plan(s, mode, topic, t);
+	if (mode == KP_SYNC_PLAN)
+		return t->records >= 0;
 	return !is_final_cut_over(s, mode) || t->source_access == KP_ACCESS_READ_ONLY;
+}
+
+/* --- the announced loss */
+
+static bool
+follows_peer(struct mi_site *s)
+{
+	if (!mi_match_partitions(s->peer))
+		return false;
+	if (!s->has_plan) {
+		s->has_plan = mi_sync(s, KP_SYNC_PLAN, KP_VERDICT_FAIL_BACK);
+		mi_sleep(sim_below(mi.sim, cl_one_of(s->cl, MS, 100 * MS, SECOND)));
+	}
+	return s->has_plan && mi_sync(s, KP_SYNC_FAIL_BACK, KP_VERDICT_MIRRORED);
+}
+
+void
+mi_follow_peer(struct mi_site *s)
+{
+	mi_await(mi_alter(s, MI_MIRROR, KP_MIRROR_START, MI_PATTERN));
+	mi_faults_for(sim_below(mi.sim, 3 * SECOND));
+	mi_await(follows_peer(s));
+}
+
+/* Deletions, compaction and unclean elections have permissions of their own. */
+void
+mi_check_announced(const struct mi_log *l, struct mi_batch *b)
+{
+	struct mi_site *s = l->site;
+
+	if (!l->may_truncate || b->origin != l || b->write == NULL || !b->write->acked || b->charged || mi_has(l->peer, b)
+	    || b->base < rk_max(l->part->deleted, l->peer->part->deleted) || mi_compactable(b)
+	    || (l->unclean_leaders >> l->leader & 1))
+		return;
+	b->charged = true;
+	s->dropped[l->topic] += b->end - b->base;
+	if (s->dropped[l->topic] > s->announced[l->topic])
+		mi_fail(l, "%" PRId64 " acknowledged records of the topic are dropped, but %" PRId64 " were announced",
+		    s->dropped[l->topic], s->announced[l->topic]);
+}
+
+/* A compacted topic can be refused after it has become read-only. The operator then follows the command's advice. */
+void
+mi_release_refused(void)
+{
+	struct mi_site *s = &mi.site[0];
+	struct kp_incremental_alter_configs_req_resources_configs config = { rk_lit(META_MIRROR_READ_ONLY), DELETE_CONFIG,
+		RK_STR_NULL };
+	struct kp_incremental_alter_configs_req_resources resource = { TOPIC_RESOURCE,
+		rk_str_of(s->cl->topic[mi.plan.topics - 1].name), { &config, 1 } };
+
+	if (!mi.not_failed_back)
+		return;
+	const struct cl_node *n = &s->cl->node[cl_some_broker(s->cl)];
+	const struct core_topic *t = n->state == CL_UP && node_ready(n->node)
+	    ? core_topic_named(n->node->core, resource.resource_name) : NULL;
+	if (t != NULL && t->conf->mirror_read_only)
+		(void)mi_call(s, -1, KP_INCREMENTAL_ALTER_CONFIGS,
+		    &(struct kp_incremental_alter_configs_req){ .resources = { &resource, 1 } });
 }
 
 /* --- unequal retention */
@@ -157,7 +257,7 @@ plans_undo(struct mi_site *s)
 	return mi_match_partitions(s->peer) && mi_sync(s, KP_SYNC_PLAN, KP_VERDICT_FAIL_BACK);
 }
 
-void
+bool
 mi_undo_stop(struct mi_site *s)
 {
 	mi_each_log(l, s) {
@@ -166,16 +266,19 @@ mi_undo_stop(struct mi_site *s)
 			l->goal += l->path[i]->origin == l ? l->path[i]->end - l->path[i]->base : 0;
 	}
 	s->undoes_stop = s->accepts_loss = true;
-	mi_await(plans_undo(s));
+	mi_await((s->has_plan = plans_undo(s)) || s->undo_refused);
+	if (s->undo_refused) {
+		mi.covered[MI_UNDO_REFUSED]++;
+		return false;
+	}
 	s->mirrors = s->undid_stop = true;
 	s->era++;
 	mi_each_log(l, s) {
 		l->may_truncate = true;
 		l->reported_stopped = false;
 	}
-	mi_await(mi_alter(s, MI_MIRROR, KP_MIRROR_START, MI_PATTERN));
-	mi_faults_for(sim_below(mi.sim, 3 * SECOND));
-	mi_await(mi_match_partitions(s->peer) && mi_sync(s, KP_SYNC_FAIL_BACK, KP_VERDICT_MIRRORED));
+	mi_follow_peer(s);
 	s->active = s->undoes_stop = s->accepts_loss = false;
 	mi.covered[MI_UNDO]++;
+	return true;
 }

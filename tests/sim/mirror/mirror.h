@@ -40,6 +40,7 @@ struct mi_write { /* a batch that a producer has sent */
 	struct mi_txn *txn;     /* or NULL */
 	struct mi_batch *batch; /* NULL: not committed yet */
 	struct rk_str bytes;
+	bool acked;
 	bool too_early;         /* sent only to brokers whose metadata had the topic as read-only */
 };
 struct mi_batch { /* a committed batch */
@@ -53,6 +54,7 @@ struct mi_batch { /* a committed batch */
 	bool held[MI_SITES];     /* it has been committed there */
 	bool emptied[MI_SITES];  /* it arrived there compacted, without records or a producer */
 	bool aborted;            /* at either site */
+	bool charged;            /* it was dropped, and counted against the announcement */
 };
 struct mi_offset { /* the group's committed offset of one partition at one site */
 	int64_t sent, acked; /* the highest; -1: none */
@@ -120,6 +122,9 @@ struct mi_site {
 	bool accepts_loss, undoes_stop; /* in the operator's SyncMirror requests */
 	bool needs_consent;             /* a response has announced a loss */
 	bool undid_stop;
+	bool has_plan, undo_refused;    /* of the fail-back or the undone stop */
+	int64_t announced[MI_TOPICS], announced_older[MI_TOPICS]; /* the highest in any plan */
+	int64_t dropped[MI_TOPICS];     /* acknowledged records of this site that the peer lacks */
 	bool freezing, frozen; /* the peer's cut-over makes these topics read-only; it has reported that they are */
 	bool checks_retention; /* the topics must not get the peer's short retention */
 	bool active;    /* the applications run here */
@@ -150,6 +155,7 @@ struct mi {
 	bool not_adopted;         /* the racing producer won, so the first topic is not mirrored */
 	bool not_failed_back;     /* the last topic was refused, because it is compacted */
 	bool has_local_acl;       /* B has acknowledged an ACL of its own */
+	struct rk_uuid deleted_id; /* of the stopped topic that mi_delete.c deletes; zero: its name may be mirrored */
 	char why[256];            /* what the script is waiting for */
 	uint64_t covered[MI_COVERS];
 };
@@ -220,10 +226,17 @@ struct kp_sync_mirror_res_topics;
 void mi_switch_plan(struct mi_plan *);
 void mi_switch_options(struct mi_site *, struct kp_sync_mirror_req *);
 bool mi_switch_verdict(struct mi_site *, int8_t mode, uint32_t topic, const struct kp_sync_mirror_res_topics *);
-void mi_shorten_retention(struct mi_site *); /* these two block */
-void mi_undo_stop(struct mi_site *);
+void mi_shorten_retention(struct mi_site *); /* these four block */
+void mi_follow_peer(struct mi_site *);       /* plans and carries out a fail-back, or undoes a stop */
+bool mi_undo_stop(struct mi_site *);         /* false: it was refused for a documented reason */
+void mi_release_refused(void);
+void mi_check_announced(const struct mi_log *, struct mi_batch *dropped);
 void mi_check_retention(const struct mi_log *, const struct core_topic *);
 void mi_check_final(const struct mi_write *);
+
+/* mi_delete.c */
+void mi_delete_stopped_topic(struct mi_site *); /* blocks */
+void mi_check_deleted(void);
 
 /* mi_faults.c */
 void mi_faults_start(void);
