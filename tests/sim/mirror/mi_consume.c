@@ -35,13 +35,13 @@ find_marker(void *arg, const struct cl_batch *b)
 }
 
 /* A producer snapshot lists only open transactions. A replica that has loaded one therefore also honors the markers
- * above its high watermark. */
+ * above its high watermark. It loads one when it restarts, and when it truncates. */
 static enum mi_outcome
 uncommitted_outcome(const struct mi_log *l, struct cl_node *n, const struct mi_batch *b)
 {
 	struct marker_search s = { kp_batch_producer(b->bytes), MI_OPEN };
 
-	if (n->lives > 1)
+	if (n->lives > 1 || l->may_truncate)
 		(void)cl_look(n, l->part, mi_end(l), false, find_marker, &s);
 	return s.outcome;
 }

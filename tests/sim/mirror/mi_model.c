@@ -220,6 +220,16 @@ mi_incomparable(const struct mi_log *l, int64_t next)
 	return next == l->highest && next == mi_end(l) && next <= l->peer->part->deleted;
 }
 
+/* A leader that has missed a truncation still has the batch, but only in remote storage. */
+static bool
+returns_from_remote(const struct mi_log *l, const struct mi_batch *b)
+{
+	const struct cl *cl = l->site->cl;
+
+	return l->cut_epoch >= 0 && b->held[l->site->index] && cl->off_disk != NULL
+	    && cl->off_disk(&cl->node[l->leader - 1], l->part, b->base);
+}
+
 /* Makes b, which may be NULL, the end of the path. The log has none of the batches that this adds. */
 static void
 skip_through(struct mi_log *l, struct mi_batch *b)
@@ -236,7 +246,7 @@ skip_through(struct mi_log *l, struct mi_batch *b)
 	skip_through(l, b->parent);
 	if (mi_compactable(b))
 		mi.covered[MI_COMPACTED]++;
-	else if (b->base >= l->part->deleted
+	else if ((b->base >= l->part->deleted && !returns_from_remote(l, b))
 	    || (l->filled && !l->may_skip && !b->held[l->site->index] && b->end > l->unchecked))
 		mi_fail(l, "silent gap: the batch at offset %" PRId64 " was skipped", b->base);
 	push(l, b);
@@ -372,6 +382,18 @@ expect_durable(const struct mi_log *l, const struct mi_batch *b)
 		    b->write == NULL };
 }
 
+/* As mi_incomparable, for the first copy after such a place. Compaction may have removed the batches before b. */
+static bool
+follows_hidden_divergence(const struct mi_log *l, const struct mi_batch *b)
+{
+	const struct mi_batch *first = b;
+
+	while (first->parent != NULL && first->parent->base >= mi_end(l) && mi_compactable(first->parent))
+		first = first->parent;
+	return first->parent != NULL && !mi_has(l, first->parent) && first->base == mi_end(l) && l->highest <= b->base
+	    && first->base <= l->peer->part->deleted;
+}
+
 void
 mi_commit(struct mi_log *l, const uint8_t *bytes, int32_t leader_epoch)
 {
@@ -388,8 +410,8 @@ mi_commit(struct mi_log *l, const uint8_t *bytes, int32_t leader_epoch)
 		    l->name, b->base, b->end - 1, b->origin->name, kp_batch_epoch(bytes), kp_batch_producer(bytes),
 		    kp_batch_attr(bytes));
 	mi_compare(l, b, bytes);
-	if (b->parent != NULL && !mi_has(l, b->parent) && mi_incomparable(l, b->base)) {
-		mi_allow_deletion(l, l->unchecked = b->base);
+	if (follows_hidden_divergence(l, b)) {
+		mi_allow_deletion(l, l->unchecked = mi_end(l));
 		mi.covered[MI_INCOMPARABLE]++;
 	}
 	skip_through(l, b->parent);

@@ -72,6 +72,8 @@ check_leader(struct mi_log *l, struct cl_node *n, const struct core_partition *p
 	if (s.shared_end >= l->high)
 		return;
 	if (l->may_truncate && p->log != NULL && st_log_start(p->log) >= s.shared_end) { /* it starts over, empty */
+		if (l->keeps_history && !l->may_skip && l->count > 0 && mi_has(l->peer, l->path[0]))
+			mi_fail(l, "the fail-back has dropped the older records without consent");
 		l->filled = false;
 		mi_allow_deletion(l, l->peer->part->deleted);
 		for (uint32_t i = l->count; i > 0 && !mi_has(l->peer, l->path[i - 1]); i--)

@@ -288,6 +288,8 @@ source_deleted_too_much(const struct mi_log *l, int64_t end)
 {
 	uint32_t i = l->peer->count;
 
+	if (l->site->index == 1 && mi.plan.follows_start && !mi.plan.unclean) /* it must skip the gap by itself */
+		return false;
 	if (l->peer->part->deleted > end)
 		return true;
 	while (i > 0 && !(mi_has(l, l->peer->path[i - 1]) && l->peer->path[i - 1]->held[l->site->index]))

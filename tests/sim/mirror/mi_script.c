@@ -172,7 +172,7 @@ begin_mirroring(struct mi_site *s)
 	s->era++;
 	mi_each_log(l, s) {
 		l->may_truncate = mi.plan.follows_unclean;
-		l->may_skip |= mi.plan.follows_start;
+		l->may_skip |= mi.plan.follows_start && !l->keeps_history;
 	}
 }
 
