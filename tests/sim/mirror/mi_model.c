@@ -220,14 +220,13 @@ mi_incomparable(const struct mi_log *l, int64_t next)
 	return next == l->highest && next == mi_end(l) && next <= l->peer->part->deleted;
 }
 
-/* A leader that has missed a truncation still has the batch, but only in remote storage. */
+/* A leader that has missed a truncation can have the dropped records in remote storage, which the model does not read. */
 static bool
-returns_from_remote(const struct mi_log *l, const struct mi_batch *b)
+returns_from_remote(const struct mi_log *l, int64_t offset)
 {
 	const struct cl *cl = l->site->cl;
 
-	return l->cut_epoch >= 0 && b->held[l->site->index] && cl->off_disk != NULL
-	    && cl->off_disk(&cl->node[l->leader - 1], l->part, b->base);
+	return l->cut_epoch >= 0 && cl->off_disk != NULL && cl->off_disk(&cl->node[l->leader - 1], l->part, offset);
 }
 
 /* Makes b, which may be NULL, the end of the path. The log has none of the batches that this adds. */
@@ -246,7 +245,7 @@ skip_through(struct mi_log *l, struct mi_batch *b)
 	skip_through(l, b->parent);
 	if (mi_compactable(b))
 		mi.covered[MI_COMPACTED]++;
-	else if ((b->base >= l->part->deleted && !returns_from_remote(l, b))
+	else if ((b->base >= l->part->deleted && !(b->held[l->site->index] && returns_from_remote(l, b->base)))
 	    || (l->filled && !l->may_skip && !b->held[l->site->index] && b->end > l->unchecked))
 		mi_fail(l, "silent gap: the batch at offset %" PRId64 " was skipped", b->base);
 	push(l, b);
@@ -262,6 +261,7 @@ mi_advance(struct mi_log *l, int64_t offset)
 	/* A leader that has missed the truncation is back on its own branch, with its log start inside the next batch. */
 	ambiguous |= l->cut_epoch >= 0 && offset <= l->part->deleted && l->count > 0
 	    && l->path[l->count - 1]->origin == l && !mi_has(l->peer, l->path[l->count - 1]);
+	ambiguous |= offset > l->part->deleted && offset <= l->highest && returns_from_remote(l, offset - 1);
 
 	if (!ambiguous && offset > rk_max(mi_end(l), l->high)) {
 		while (i > 0 && l->peer->path[i - 1]->end > offset)
