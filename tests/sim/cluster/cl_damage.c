@@ -87,6 +87,7 @@ choose_batch(void *arg, const struct cl_batch *b)
 		return false; /* it is in the next segment */
 	if (sim_below(c->search->sim, ++c->candidates) == 0) {
 		c->damage.base = b->base;
+		c->damage.end = b->base + b->count;
 		c->damage.hash = b->hash;
 		c->damage.bytes = (uint32_t)kp_batch_bytes(b->at);
 		c->pos = c->next_pos;

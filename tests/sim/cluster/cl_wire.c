@@ -187,6 +187,8 @@ kept_to(struct cl *cl, uint32_t place, int32_t to, struct rk_uuid topic, const s
 			continue;
 		if (n->corrupt.part == part && n->corrupt.hidden) /* shortened after a clean shutdown: doc/limitations.md */
 			continue;
+		if (p->fetch_offset == cl->damage.end && cl_is_damaged(n, part, cl->damage.base))
+			continue;
 		if (part->led.count > 0 && part->led.at[part->led.count - 1].epoch > p->current_leader_epoch)
 			continue;
 		(void)cl_look(n, part, p->fetch_offset - 1, !cl->plan.caching, any_batch, &end);

@@ -445,7 +445,7 @@ struct cl_crowd { /* a group, as its members know it */
 struct cl_damage { /* one batch of a closed segment */
 	struct cl_node *node; /* NULL: nothing is damaged */
 	const struct cl_part *part;
-	int64_t base;
+	int64_t base, end;
 	uint64_t hash;
 	uint32_t bytes;
 	char folder[160];

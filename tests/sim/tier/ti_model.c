@@ -268,8 +268,10 @@ ti_elect(struct ti_log *l, struct ti_batch *last)
 	uint32_t kept = last == NULL ? 0 : last->depth + 1;
 	bool unclean = (l->unclean_leaders >> l->leader & 1) != 0;
 
-	if (unclean)
+	if (unclean) {
 		l->branch_epoch = l->epoch;
+		l->branch_leader = l->leader;
+	}
 	if (l->epoch >= l->unclean_epoch)
 		l->unclean_leaders = 0;
 	if (kept == l->count)

@@ -80,9 +80,9 @@ divergence(const struct ti_log *l, const struct core_partition *p)
 static bool
 inherited_unsynced(const struct ti_batch *b, const struct core_partition *p)
 {
-	int32_t epoch = kp_batch_epoch(b->bytes), branch_epoch = b->log->branch_epoch;
+	int32_t epoch = kp_batch_epoch(b->bytes);
 
-	return p != NULL && p->leads && p->leader_epoch == branch_epoch && epoch < branch_epoch && p->log != NULL
+	return p != NULL && core_of(p)->node_id == b->log->branch_leader && epoch < b->log->branch_epoch && p->log != NULL
 	    && b->end > st_log_stable(p->log) && b->end <= st_log_end(p->log) && st_log_epochs(p->log) != NULL
 	    && st_epochs_at(st_log_epochs(p->log), b->end - 1) == epoch;
 }
