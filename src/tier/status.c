@@ -77,6 +77,13 @@ tier_quota_exceeded(struct tier *t, enum tier_activity activity)
 	return q->exceeded;
 }
 
+/* The pause after a failed copy can be much longer than a failure counts as recent. */
+static const char *
+pausing_problem(const struct tier_replica *r)
+{
+	return r->at->leads && r->tier->probes < r->copy_after ? r->problem.text : NULL;
+}
+
 bool
 tier_status(struct core_partition *p, struct tier_status *s)
 {
@@ -91,7 +98,7 @@ tier_status(struct core_partition *p, struct tier_status *s)
 	s->loaded = tier_loaded(r->tier, &id);
 	s->restored_end = r->resume.replaced ? r->resume.replaced_end : -1;
 	s->restoring = p->restoring || tier_restore_unsaved(r) || (r->resume.replaced && core_isr_end(p) < s->restored_end);
-	s->problem = recent(r->tier, &r->problem);
+	s->problem = recent(r->tier, &r->problem) ?: pausing_problem(r);
 	if (idle)
 		return true;
 	const struct tier_chain *chain = tier_chain(r);
@@ -130,5 +137,7 @@ tier_stats(const struct tier *t)
 	s.segments = t->catalog.entries.count;
 	s.loaded = tier_loaded(t, NULL);
 	s.problem = recent(t, &t->problem);
+	for (const struct rk_list *m = t->replicas.next; s.problem == NULL && m != &t->replicas; m = m->next)
+		s.problem = pausing_problem(rk_of(m, struct tier_replica, link));
 	return s;
 }

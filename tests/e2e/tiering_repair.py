@@ -265,6 +265,9 @@ def damage():
     for topic in [*places, "deleted", *pairs]:
         flip(site[1], topic, 10, places.get(topic, places["record"]))
         configure(site, topic, "remote.log.copy.disable=false,local.retention.bytes=1")
+    eventually("copying waits for a replica that is down", lambda: "offsets 13 to 13 are repaired" in described(site, "waits", "status"), True)
+    configure(site, "expires", "retention.bytes=3000")
+    eventually("retention does not", lambda: (described(site, "expires", "log_start"), described(site, "expires", "local_start")), (20, 40))
     for topic, pos in places.items():
         lost = 10 + pos // BATCH_BYTES
         eventually(f"a damaged {topic} byte does not stop the copying", lambda: described(site, topic, "local_start"), 40)
@@ -273,9 +276,6 @@ def damage():
     check("the removal is logged", "record-0: removed the damaged offsets 13 to 13" in site[1].words(), True)
     check("damage below the log start costs nothing", (offloaded(site, "deleted", 40), site.read("deleted")), (True, records(18, 45)))
     check("another replica repairs it", (offloaded(site, "pair", 40), site.read("pair")), (True, records(0, 45)))
-    eventually("copying waits for a replica that is down", lambda: "offsets 13 to 13 are repaired" in described(site, "waits", "status"), True)
-    configure(site, "expires", "retention.bytes=3000")
-    eventually("retention does not", lambda: (described(site, "expires", "log_start"), described(site, "expires", "local_start")), (20, 40))
     site[3].start(60)
     check("nothing is lost when that replica is back", (offloaded(site, "waits", 40), site.read("waits")), (True, records(0, 45)))
     says("the store passes the check", tool(site, "--check", "--verify"), 0, "Problems: 0")
@@ -309,6 +309,23 @@ def denied():
         s3.fault = lambda _: None
         check("copying resumes afterwards", (offloaded(site, "t", end - 5), site.read("t")), (True, records(0, end)))
     eventually("the failed copies are deleted", lambda: described(site, "t", "remote_segments") * 3 == sum("/t-" in k for k in s3.objects), True)
+
+
+def paused():
+    """The pause after the seventh failed copy is 16 s. A single failure is reported for 10.5 s."""
+    s3 = MockS3()
+    s3.fault = lambda q: q.command == "PUT" and q.path.endswith(".log") and error(403, "AccessDenied")
+    site = Site(folder, store, lines=["rsm.config.storage.root=", "remote.log.manager.task.interval.ms=250", *(f"rsm.config.storage.{line}" for line in (
+        f"s3.bucket.name={BUCKET}", f"s3.endpoint.url={s3.url}", f"aws.access.key.id={ACCESS_KEY}", f"aws.secret.access.key={SECRET_KEY}"))])
+    create(site, "t")
+    site.fill("t", 0, 15)
+    assert until(lambda: len({path for path, *_ in list(s3.seen) if path.endswith(".log")}) >= 7)
+    time.sleep(12)
+    check("--describe names the cause between two attempts", "AccessDenied" in described(site, "t", "status"), True)
+    says("so does the doctor", site.run("cluster", "doctor", "--only", "tiering", "--sample", "0"), 1, "AccessDenied")
+    s3.fault = lambda _: None
+    assert until(lambda: described(site, "t", "local_start") == 10)
+    eventually("until a copy has succeeded", lambda: described(site, "t", "status"), "ok")
 
 
 class Broker(Member):
@@ -366,4 +383,4 @@ def acls():
 
 
 {"folder": lost_folder, "empty": empty, "stuck": stuck, "files": files, "relapse": relapse, "behind": behind,
- "abandoned": abandoned, "damage": damage, "denied": denied, "acls": acls, "acls-old": acls}[case]()
+ "abandoned": abandoned, "damage": damage, "denied": denied, "paused": paused, "acls": acls, "acls-old": acls}[case]()
