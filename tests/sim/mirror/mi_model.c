@@ -220,7 +220,7 @@ mi_incomparable(const struct mi_log *l, int64_t next)
 	return next == l->highest && next == mi_end(l) && next <= l->peer->part->deleted;
 }
 
-/* A leader that has missed a truncation can have the dropped records in remote storage, which the model does not read. */
+/* A leader that has missed a truncation can have the dropped records in remote storage. The model reads only disks. */
 static bool
 returns_from_remote(const struct mi_log *l, int64_t offset)
 {

@@ -195,6 +195,18 @@ set_retention(struct mi_site *s, uint32_t topic, bool *in_doubt)
 }
 
 static bool
+all_brokers_have_retention(const struct mi_site *s, uint32_t topic)
+{
+	for (const struct cl_node *n = s->cl->node; n < s->cl->node + s->cl->nodes; n++) {
+		const struct core_topic *t = n->broker && n->state == CL_UP && node_ready(n->node)
+		    ? core_topic_named(n->node->core, rk_str_of(s->cl->topic[topic].name)) : NULL;
+		if (n->broker && (t == NULL || t->conf->retention_ms != SHORT_RETENTION_MS))
+			return false;
+	}
+	return true;
+}
+
+static bool
 delete_below(struct mi_log *l, int64_t offset)
 {
 	struct kp_delete_records_req_topics_partitions p = { l->part->index, offset };
@@ -213,11 +225,16 @@ delete_below(struct mi_log *l, int64_t offset)
 void
 mi_shorten_retention(struct mi_site *s)
 {
-	bool in_doubt = false; /* a change may arrive after the fail-back, which then follows it */
+	bool in_doubt = false; /* a change may reach a broker after the fail-back, which then follows it */
 
-	for (uint32_t t = 0; t < mi.plan.topics; t++)
-		if (mi_is_mirrored(t) && mi_percent(70))
-			mi_await(set_retention(s, t, &in_doubt));
+	for (uint32_t t = 0; t < mi.plan.topics; t++) {
+		if (!mi_is_mirrored(t) || !mi_percent(70))
+			continue;
+		mi_await(set_retention(s, t, &in_doubt));
+		for (int tries = 0; tries < 5 && !all_brokers_have_retention(s, t); tries++)
+			mi_sleep(100 * MS);
+		in_doubt |= !all_brokers_have_retention(s, t);
+	}
 	s->peer->checks_retention = !in_doubt;
 	mi_each_log(l, s) {
 		int64_t offset = sim_below(mi.sim, (mi_percent(80) ? rk_min(l->high, l->peer->high) : l->high) + 1);
