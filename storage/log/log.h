@@ -141,8 +141,8 @@ rk_must_use enum rk_err st_log_end_below(struct st_log *, int64_t *offset);
 rk_must_use enum rk_err st_log_may_have_marker(struct st_log *, int64_t offset, bool *found);
 /* Forgets everything and starts anew at offset (a follower whose leader's log starts later). Waits. */
 rk_must_use enum rk_err st_log_restart(struct st_log *, int64_t offset);
-/* For a log that was just opened, before st_dir_take_missing: if its folder was moved by hand from that directory after a
- * clean shutdown, it gets its log start offset back. May wait. */
+/* For a log that was just opened, before st_dir_take_missing: if its folder was moved by hand from that directory after
+ * a clean shutdown, it gets its log start offset back. May wait. */
 void st_log_inherit_start(struct st_log *, struct st_dir *former);
 /* Moves the log start (DeleteRecords, retention on the leader). Whole segments below go away later.
  * RK_OFFSET_OUT_OF_RANGE: past the end. It outlives a crash when st_log_start_kept says so: the next checkpoint of

@@ -357,8 +357,8 @@ void st_log_cut_ends(struct st_log *);
 /* The same before all segments are replaced. That has to wait for room: without the file, a start would report a folder
  * without segments as a loss. */
 rk_must_use enum rk_err st_log_restart_begins(struct st_log *);
-/* After st_log_restart_begins, an empty log continues at offset with these epochs, and keeps its start. After an error it
- * is broken. */
+/* After st_log_restart_begins, an empty log continues at offset with these epochs, and keeps its start. After an error
+ * it is broken. */
 rk_must_use enum rk_err st_log_skip_to(struct st_log *, int64_t offset, const struct st_epochs *);
 
 /* --- storage/tiered/read.c, for offsets in the remote range */

@@ -193,7 +193,8 @@ cl_damage_repaired(struct cl *cl, char why[256])
 	struct cl_damage *d = &cl->damage;
 
 	/* Recovery ignores the journal's copy of a batch below the recovery point. */
-	if (d->node != NULL && cl_look_has(d->node, d->part, d->base, d->hash, true) && hash_in_segment(d) != d->damaged_hash) {
+	if (d->node != NULL && cl_look_has(d->node, d->part, d->base, d->hash, true)
+	    && hash_in_segment(d) != d->damaged_hash) {
 		cl_tell(cl, "node %d: the damaged batch is whole again", d->node->id);
 		d->node = NULL;
 	}

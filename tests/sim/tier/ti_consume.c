@@ -79,7 +79,7 @@ check_batch(struct ti_reader *r, const uint8_t *bytes, int64_t left, struct cl_s
 	return true;
 }
 
-/* Only a leader raises the log start past records that were given up, and that it has neither locally nor in the store. */
+/* Only a leader raises the log start past records that were given up, and that are neither local nor in the store. */
 static void
 skip_given_up(struct ti_reader *r)
 {
