@@ -8,6 +8,7 @@
 #include "src/tier/owner.h"
 
 enum { RETRY_MS = 250, FETCH_WAIT_MS = 500, READ_BYTES = 256 << 10, FETCH_VERSION = 13, EARLIEST = -2 };
+enum { REREAD_MS = 5000 };
 
 struct shard {
 	struct core_wait wait; /* for the local log */
@@ -36,6 +37,7 @@ struct tier_consumer {
 	struct shard *shard;
 	uint32_t shards, loaded, first; /* first: rotates, so that no shard starves */
 	bool leaders_stale, diverged;
+	int64_t reread_ms; /* a log whose leader epochs go back diverges on every reading, so they are spaced out */
 	struct rk_list fetchers;
 	struct rk_timer timer;
 };
@@ -379,6 +381,11 @@ follow_topic(struct tier_consumer *c)
 	}
 	if (other || c->shards == 0)
 		reset_shards(c, topic->partitions);
+	if (c->diverged) {
+		for (uint32_t i = 0; i < c->shards; i++)
+			c->shard[i].retry_ms = c->reread_ms;
+		c->reread_ms = rk_max(c->reread_ms, rk_now(t->env)) + REREAD_MS;
+	}
 	c->diverged = false;
 	if (c->leaders_stale)
 		read_leaders(c);
