@@ -186,6 +186,7 @@ mi_group_move(struct mi_site *to, bool planned)
 		if (!mi_is_mirrored(l->topic))
 			continue;
 		l->offset.floor = planned ? rk_min(l->peer->offset.acked, mi_end(l->peer)) : -1;
+		l->offset.acked = -1; /* the source's offset has replaced any commit from before this stop */
 		l->offset.read = UNREAD;
 		l->offset.own = false;
 	}

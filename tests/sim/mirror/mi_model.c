@@ -226,7 +226,10 @@ returns_from_remote(const struct mi_log *l, int64_t offset)
 {
 	const struct cl *cl = l->site->cl;
 
-	return l->cut_epoch >= 0 && cl->off_disk != NULL && cl->off_disk(&cl->node[l->leader - 1], l->part, offset);
+	for (uint32_t i = 0; i < cl->nodes && l->cut_epoch >= 0 && cl->off_disk != NULL; i++)
+		if (l->led_by[i] && cl->off_disk(&cl->node[i], l->part, offset))
+			return true;
+	return false;
 }
 
 /* Makes b, which may be NULL, the end of the path. The log has none of the batches that this adds. */
