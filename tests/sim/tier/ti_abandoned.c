@@ -78,7 +78,8 @@ ti_restore_abandoned(struct ti_log *l)
 	l->unclean_epoch = p->leader_epoch + 1;
 	l->unclean_leaders |= 1u << l->leader;
 	restored = l;
-	l->replacing = l->unconfirmed = l->restored = true;
+	l->replacing = l->unconfirmed = true;
+	l->restored_us = ti.cl->sim->now_us;
 	const struct ti_batch *first = l->survivor;
 	while (first->parent != NULL && ti_in_store(first->parent))
 		first = first->parent;

@@ -178,7 +178,9 @@ ti_in_store(const struct ti_batch *b)
 bool
 ti_only_in_store(const struct ti_batch *b)
 {
-	return b->evicted_by != 0 && (ti_on_path(b) || (b->orphaned && !b->log->restored)) && !ti_expendable(b);
+	bool kept = ti_on_path(b) || (b->orphaned && b->appended_us > b->log->restored_us);
+
+	return b->evicted_by != 0 && kept && !ti_expendable(b);
 }
 
 static bool

@@ -223,6 +223,8 @@ ti_observe(struct cl_node *n)
 				observe_leader(l, n, p);
 			if (p == NULL || !p->leads)
 				l->high[n->id - 1] = -1;
+			if (p != NULL && p->log != NULL && l->branch_leader == n->id && st_log_stable(p->log) == st_log_end(p->log))
+				l->branch_leader = 0;
 			if (p != NULL && p->log != NULL)
 				check_start(l, n, p);
 			if (p != NULL)

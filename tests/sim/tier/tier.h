@@ -95,14 +95,14 @@ struct ti_log { /* a partition's committed log: a path from the root of its tree
 	int32_t unclean_epoch;  /* of its latest unclean election; 0: there was none */
 	uint32_t unclean_leaders; /* one bit for each node ID that it has elected uncleanly after the epoch that was seen */
 	int32_t branch_epoch;   /* the first that was seen after an unclean election; earlier leaders no longer count */
-	int32_t branch_leader;  /* in that epoch */
+	int32_t branch_leader;  /* in that epoch, until it has synced what it inherited */
 	int32_t rebuilt_epoch;  /* the latest whose leader has continued from the store; 0: there was none */
 	const struct ti_batch *survivor; /* after which the log must continue from the store; or NULL */
 	bool replacing;         /* the operator has requested that, and the leader has not done it yet */
 	bool unconfirmed;       /* nor has it reported that the ISR has followed */
 	const struct ti_batch *restored_last; /* the survivor of the latest confirmed restore */
 	int32_t restored_epoch;               /* in which that happened; 0: there was none */
-	bool restored;          /* the operator has given up the other histories */
+	int64_t restored_us;    /* the operator has then given up the other histories; 0: never */
 	uint32_t verified;      /* replicas that the final pass has read */
 };
 struct ti_topic {
