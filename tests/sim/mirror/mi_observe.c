@@ -53,6 +53,8 @@ check_leader(struct mi_log *l, struct cl_node *n, const struct core_partition *p
 {
 	struct scan s = { l, p, p->log != NULL ? st_log_end(p->log) : 0 };
 
+	if (p->log != NULL)
+		l->start = st_log_start(p->log);
 	if (p->leader_epoch == l->epoch && s.shared_end >= l->high)
 		return;
 	if (p->found || p->offline || core_stopping(n->node->core) || cl_disk_excused(n, NULL)

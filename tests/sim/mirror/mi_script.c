@@ -78,10 +78,13 @@ has_copied(const struct mi_log *l, int64_t offset)
 {
 	if (!mi_is_mirrored(l->topic) || mi_incomparable(l, l->peer->high))
 		return true;
-	if (l->count > 0 && !mi_has(l->peer, l->path[l->count - 1]))
+	bool diverged = l->count > 0 && !mi_has(l->peer, l->path[l->count - 1]);
+	/* The path keeps its old branch until the first copy after a permitted restart. */
+	bool restarted = diverged && l->may_skip && mi_end(l) < l->start && l->start <= l->part->deleted;
+	if (diverged && !restarted)
 		return mi_waiting("%s has records below %" PRId64 " that the source lacks", l->name, mi_end(l));
-	for (uint32_t i = l->count; i < l->peer->count && l->peer->path[i]->end <= offset; i++)
-		if (!mi_compactable(l->peer->path[i]))
+	for (uint32_t i = restarted ? 0 : l->count; i < l->peer->count && l->peer->path[i]->end <= offset; i++)
+		if (!mi_compactable(l->peer->path[i]) && !(restarted && l->peer->path[i]->end <= l->start))
 			return mi_waiting("%s has copied %" PRId64 " of %" PRId64 " offsets", l->name, mi_end(l), mi_end(l->peer));
 	return true;
 }

@@ -72,6 +72,7 @@ struct mi_log { /* the committed log of one partition at one site: a path from t
 	struct mi_batch **path; /* includes batches that were deleted or compacted before they could be copied */
 	uint32_t count, cap;
 	int64_t high, highest;  /* the high watermark; its maximum, which differs after a truncation */
+	int64_t start;          /* the latest leader's log start offset */
 	int64_t unchecked;      /* records below may differ from the source's; see mi_incomparable */
 	int64_t latest[MI_KEYS]; /* the highest offset that each key was written at */
 	int32_t epoch, leader;  /* the latest that were seen */
