@@ -146,6 +146,8 @@ mi_check_announced(const struct mi_log *l, struct mi_batch *b)
 {
 	struct mi_site *s = l->site;
 
+	if (s->index == 1 && !s->undid_stop) /* it has announced nothing */
+		return;
 	if (!l->may_truncate || b->origin != l || b->write == NULL || !b->write->acked || b->charged || mi_has(l->peer, b)
 	    || b->base < rk_max(l->part->deleted, l->peer->part->deleted) || mi_compactable(b)
 	    || (l->unclean_leaders >> l->leader & 1))
