@@ -143,10 +143,25 @@ tier_replaced_end(const struct st_history *h, const struct rk_list *first, const
 	return end;
 }
 
+/* A new replica must prove the segment that has records on both sides of the leader's local start. So the leader proves
+ * it too while a replica is out of sync, although no local deletion may be due. */
+static void
+prove_for_followers(struct tier_replica *r)
+{
+	const struct tier_chain *c = &r->chain;
+	int64_t start = c->key.local_start;
+	uint32_t i = tier_chain_find(c, start);
+
+	if (r->at->isr < r->at->replicas && i < c->count && c->link[i].from < start)
+		(void)tier_copy_is_proved(r, start + 1);
+}
+
 int64_t
 tier_next_to_copy(struct tier_replica *r)
 {
 	const struct tier_chain *c = &r->chain;
+
+	prove_for_followers(r);
 	const struct st_catalog_entry *e =
 	    r->proof.failures < FAILURES_TO_REPLACE ? NULL : st_catalog_entry(&r->tier->catalog, r->proof.segment);
 
@@ -155,7 +170,9 @@ tier_next_to_copy(struct tier_replica *r)
 		return c->copied_end;
 	const struct st_history *h = tier_history(r);
 	const struct st_epochs *epochs = st_log_epochs(r->at->log);
-	int64_t next = tier_replaced_end(h, h->entries.next, &e->segment, &c->key, epochs);
-	bool replaceable = next >= c->key.local_start && next < st_remote_shared_end(&e->segment, epochs, c->key.end);
+	struct tier_chain_key local = c->key; /* the earlier records cannot be copied again */
+	local.start = rk_max(local.start, local.local_start);
+	int64_t next = tier_replaced_end(h, h->entries.next, &e->segment, &local, epochs);
+	bool replaceable = next < st_remote_shared_end(&e->segment, epochs, c->key.end);
 	return replaceable ? rk_min(next, c->copied_end) : c->copied_end;
 }

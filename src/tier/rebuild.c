@@ -14,6 +14,7 @@ enum { EARLIEST = -2, EARLIEST_LOCAL = -4, EARLIEST_PENDING_UPLOAD = -6, WHY_MAX
 
 struct tier_rebuild {
 	struct tier_replica *replica;
+	enum tier_slot slot;
 	int64_t log_start, local_start;    /* the leader's */
 	int64_t target;                    /* a follower skips no further segment once it has reached this offset */
 	struct st_remote_segment *segment; /* being examined or installed */
@@ -47,18 +48,22 @@ tier_rebuild_cancel(struct tier_replica *r)
 	rk_mem_put(b->manifest);
 	rk_mem_put(b->segment);
 	rk_mem_put(b->skipped);
+	tier_slot_release(r->tier, b->slot);
 	rk_mem_put(b);
 	r->rebuild = NULL;
-	tier_slot_release(r->tier, SLOT_REBUILD);
 }
 
+/* A follower's proofs may download whole segments, and an offline leader must not wait for those. */
 static struct tier_rebuild *
 begin(struct tier_replica *r)
 {
-	if (r->rebuild != NULL || !tier_slot_take(r, SLOT_REBUILD))
+	enum tier_slot slot = r->at->leads ? SLOT_REBUILD : SLOT_CHECK;
+
+	if (r->rebuild != NULL || !tier_slot_take(r, slot))
 		return NULL;
 	r->rebuild = rk_new(struct tier_rebuild);
 	r->rebuild->replica = r;
+	r->rebuild->slot = slot;
 	return r->rebuild;
 }
 

@@ -290,9 +290,8 @@ manifest_job(struct st_remote_op *op)
 		st_op_fail(op, RK_OBJECT_CORRUPT, "the manifest is unreadable: %s", why);
 	else if (m->log_bytes != op->segment->bytes || (m->described && !check_description(p, text)))
 		st_op_fail(op, RK_OBJECT_CORRUPT, "the manifest describes another segment");
-	else if (m->encrypted && !rk_envelope_unwrap(&m->envelope, op->remote->options.keys))
-		st_op_fail(op, rk_keyring_has(op->remote->options.keys, m->envelope.key_id) ? RK_OBJECT_CORRUPT : RK_OBJECT_DENIED,
-		    "no pair in rsm.config.encryption.key.pairs decrypts the segment's key");
+	else if (m->encrypted && !rk_envelope_unwrap(&m->envelope, op->remote->options.keys)) /* the pair may be wrong */
+		st_op_fail(op, RK_OBJECT_DENIED, "no pair in rsm.config.encryption.key.pairs decrypts the segment's key");
 }
 
 static void

@@ -3,6 +3,7 @@ import itertools
 import json
 import os
 import re
+import shutil
 import sys
 from pathlib import Path
 
@@ -141,6 +142,8 @@ def missing():
     until(lambda: all(offset(site, topic, LOCAL) == 10 for topic in losses), 20)
     for topic in losses:
         check(f"{topic}: a segment that lacks objects is copied again", offset(site, topic, LOCAL) == 10 and site.read(topic), records(0, 15))
+    got = site.run("tiered-storage", "--server-config", site[1].properties, "--check")
+    check("--check calls them replaced", (got.returncode, len(re.findall("^replaced ", got.stdout, re.M)), "delete-records" in got.stdout), (0, 4, False))
 
     def renewed_often():
         set_config(site, "all", "retention.bytes=-1")
@@ -184,6 +187,28 @@ def skip():
     for topic, start in starts.items():
         check(f"{topic}: the follower fetches from offset {start}", min(int(p.stem) for p in Path(site[3].data, f"{topic}-0").glob("*.log")), start)
     check("it logs the cause", "damaged-0: fetching the records from offset 30 on from the leader" in site[3].words(), True)
+
+
+def straddle():
+    site = Site(folder, store, 3)
+    configs = {**TIERED, "internal.segment.bytes": 3500, "local.retention.bytes": -2, "min.insync.replicas": 1}
+    assert site.create("t", 1, 2, [(1, 2)], **configs) == 0 and site.in_sync(["t"], 2)
+    site[2].term()
+    site.fill("t", 0, 25)
+    assert until(lambda: offset(site, "t", COPIED) == 19, 20)
+    set_config(site, "t", "internal.segment.bytes=1750")
+    assert site[2].start(60) and site.in_sync(["t"], 2)
+    site[1].term()
+    with site[2].conn(60) as c:
+        assert until(lambda: alter(c, "t", "local.retention.bytes=2000")[0] == 0)
+        assert until(lambda: list_offset(c, "t", LOCAL).offset == 10, 20)
+        [path] = stored_objects("t", "log")
+        path.write_bytes(flip(3000)(path.read_bytes()))
+        assert alter(c, "t", "local.retention.bytes=-2")[0] == 0  # this also ends the leader's proof
+    shutil.rmtree(Path(site[1].data, "t-0"))
+    assert site[1].start(60)
+    check("the follower joins", bool(site.in_sync(["t"], 2)), True)
+    check("after the leader has copied its local records again", len(stored_objects("t", "log", 10)), 1)
 
 
 def shift_upload_time(manifest, ms):
@@ -262,4 +287,4 @@ def crash():
         check("the object has the records", until(lambda: c.fetch("t", 55)[2], 20).count(value) > 0, True)
 
 
-{f.__name__: f for f in (uploads, stored, missing, churn, skip, aged, large, crash)}[case]()
+{f.__name__: f for f in (uploads, stored, missing, churn, skip, straddle, aged, large, crash)}[case]()

@@ -11,7 +11,7 @@ from cluster import Cluster, sh
 from node import Report
 from raw import batch
 from tiered_site import METADATA, TIERED, Site, records
-from tiers import EARLIEST, LOCAL, alter, list_offset
+from tiers import EARLIEST, LOCAL, TIERED as COPIED, alter, list_offset
 from waiting import until
 
 case, folder = sys.argv[1], Path(sys.argv[2], sys.argv[1])
@@ -130,7 +130,7 @@ def untiered():
     check("with its records", new.read("t"), records(0, 40))
 
 
-def removed():
+def two_histories():
     """A broker without its store starts a lost log at offset 0. The history that it then writes is the longer one."""
     site = Site(folder / "first", store)
     site.add_topic("t")
@@ -144,13 +144,29 @@ def removed():
     site[1].configure(f"rsm.config.storage.root={store}")
     start(site)
     assert until(lambda: offset(site, LOCAL) == 30, 30)
+    return site
+
+
+def removed():
+    site = two_histories()
     says("the partition is restored", tool(site, *RESTORE, "--accept-loss"), 0, "t-0 is restored")
     got = tool(site, "--check")
-    says("the rest of the removed history counts from where it differs", got, 1, "abandoned +t-0, offsets 0 to 29")
+    says("the removed history is no problem", got, 0, "removed +t-0, offsets 0 to 29", "Problems: 0")
     check("the check knows every object", "Other objects" in got.stdout, False)
-    says("repeating the command does not undo it", tool(site, *RESTORE, "--accept-loss"), 1, "already restored")
-    lose_log(site)
+    says("repeating the command does not undo it", tool(site, *RESTORE, "--accept-loss"), 0, "^Partition t-0 is restored")
+    point = next(store.glob("p/rookery/*/0.restored.json"))
+    point.rename(folder / "point")
+    says("it reads the restore point back", tool(site, *RESTORE, "--accept-loss"), 1, "0.restored.json does not record")
+    (folder / "point").rename(point)
+    site.term()
     start(site)
+    says("nor does it after a restart", tool(site, *RESTORE, "--accept-loss"), 1, "already restored")
+    lose_log(site)
+    newest = min(store.glob(f"p/t-*/0/{10:020}-*.indexes"), key=lambda path: path.stat().st_mtime_ns)
+    newest.rename(folder / "indexes")
+    start(site)
+    says("a removed segment is no substitute for an unusable one", tool(site, *RESTORE, "--dry-run", "--accept-loss"), 0, "ends at offset 10")
+    (folder / "indexes").rename(newest)
     logs("a lost log continues from the restored history", site, "continues from remote storage at offset 20")
     check("with its records", site.read("t"), records(0, 20))
     site.term()
@@ -159,6 +175,57 @@ def removed():
     check("with the same records", new.read("t"), records(0, 20))
     new.leader("t").delete_topic("t")
     eventually("the restore point goes with the topic", lambda: list(store.glob("p/rookery/*/0*.json")), [])
+
+
+def again():
+    site = two_histories()
+    obstacle = next(store.glob("p/rookery/*/0.json")).with_name("0.restored.json")
+    obstacle.mkdir()
+    for attempt in "first", "second":
+        says(f"the {attempt} attempt waits for the store", tool(site, *RESTORE, "--accept-loss", "--timeout", "2"), 1, "not confirmed")
+    site.term()
+    obstacle.rmdir()
+    start(site)
+    says("after a restart it is refused", tool(site, *RESTORE, "--accept-loss"), 1, "already restored.*has not recorded")
+    check("the log stays restored", site.read("t"), records(0, 20))
+
+
+def backup():
+    site = two_histories()
+    time.sleep(0.5)  # the owner renews its claim
+    site.term()
+    saved = copy_of(site[1].data)
+    start(site)
+    says("the partition is restored", tool(site, *RESTORE, "--accept-loss"), 0, "t-0 is restored")
+    site.term()
+    shutil.rmtree(site[1].data)
+    saved.rename(site[1].data)
+    for _ in range(3):  # the leader epoch passes that of the restore
+        start(site)
+        says("a takeover reports the restore", tool(site, "--take-ownership", "--dry-run"), 0, "t-0: CHANGE: the owner has run --restore")
+        site.term()
+    start(site)
+    says("and deletes its record", tool(site, "--take-ownership"), 0, "Deleting .*0.restored.json")
+    site.term()
+    new = Site(folder / "new", store, cluster_id=OTHER_ID)
+    says("the bucket is restored", tool(new, "--restore", "--take-ownership"), 0, "end offset 30")
+    check("with the last owner's records", new.read("t"), [(i, b"n" * 100) for i in range(30)])
+
+
+def rekeyed():
+    folder.mkdir(parents=True, exist_ok=True)
+    right, wrong = key_pair("right"), key_pair("wrong")
+    site = Site(folder, store, lines=right)
+    assert site.create("t", 1, 1, **{**TIERED, "local.retention.bytes": -2}) == 0 and site.in_sync(["t"], 1)
+    site.fill("t", 0, 15)
+    assert until(lambda: offset(site, COPIED) == 9, 20)
+    site.term()
+    site[1].configure(*wrong)
+    start(site)
+    configure(site, "local.retention.bytes=1")
+    logs("the proof fails", site, "decrypts the segment's key")
+    until(lambda: len(segments()) > 3, 1.5)
+    check("the segment is not copied again", (len(segments()), offset(site, LOCAL)), (3, 0))
 
 
 class Copy(Site):
@@ -208,4 +275,4 @@ def digit():
     check("no record is lost", site.read("t"), records(10, 40))
 
 
-{f.__name__: f for f in (key, untiered, removed, hasty, digit)}[case]()
+{f.__name__: f for f in (key, rekeyed, untiered, removed, again, backup, hasty, digit)}[case]()

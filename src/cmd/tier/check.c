@@ -13,6 +13,7 @@ struct check {
 	struct cmd_inventory inventory;
 	struct cmd_tiering before; /* the leaders' reports from before the metadata was read */
 	struct rk_set started;     /* segment IDs */
+	struct rk_set intact;
 	struct checked *first, **tail;
 	int64_t segments, bytes, problems;
 	int64_t abandoned, local; /* among the problems; local: the leader's disk still has records of the segment */
@@ -95,15 +96,69 @@ report(struct check *c, const char *kind, const struct st_remote_partition *p, i
 }
 
 static void
+note(const char *kind, const struct st_remote_partition *p, int64_t from, int64_t to, const char *why)
+{
+	if (!cmd_out_json())
+		printf("%-10s %s-%d, offsets %" PRId64 " to %" PRId64 ": %s\n", kind, p->topic.at, p->index, from, to - 1, why);
+}
+
+/* Readers use newer segments that have the same records (src/tier/proof.c). */
+static bool
+is_replaced(struct check *c, const struct st_remote_segment *s, int64_t log_start)
+{
+	const struct cmd_tier *session = c->inventory.session;
+	const struct st_history *h = st_catalog_history(&session->catalog, s->partition.topic_id, s->partition.index);
+	int64_t from = rk_max(s->start, log_start), end = from;
+
+	rk_list_each(&h->entries, m) {
+		const struct st_remote_segment *other = &rk_of(m, struct st_catalog_entry, link)->segment;
+		int64_t last = rk_min(other->end, s->end) - 1;
+		if (other->start > end || end >= s->end)
+			break;
+		if (other->state == ST_COPY_FINISHED && other->end > end && other->event_ms > s->event_ms
+		    && st_epochs_at(&other->epochs, last) == st_epochs_at(&s->epochs, last)
+		    && rk_set_find(&c->intact, rk_set_id(&other->id), 0) != NULL)
+			end = other->end;
+	}
+	return end > from && end >= s->end;
+}
+
+/* Whether the latest abandoned history is the one that --restore --partition has removed. */
+static bool
+is_removed(const struct check *c, const struct cmd_tiering_partition *p, const struct st_remote_partition *id)
+{
+	const struct st_history *h = st_catalog_history(&c->inventory.session->catalog, id->topic_id, id->index);
+	const struct st_restore_point point = cmd_inventory_point(&c->inventory, id);
+
+	if (h == NULL || p->status.restoring || p->status.abandoned_epoch <= point.last_epoch)
+		return false;
+	rk_list_each(&h->entries, m) {
+		const struct st_remote_segment *s = &rk_of(m, struct st_catalog_entry, link)->segment;
+		if (st_epochs_last(&s->epochs) == p->status.abandoned_epoch && st_restore_point_removes(&point, s))
+			return true;
+	}
+	return false;
+}
+
+static void
 report_objects(struct check *c)
 {
 	const struct cmd_tier *s = c->inventory.session;
 
+	c->intact = rk_set_make(&c->inventory.arena, (uint32_t)c->segments);
+	for (const struct checked *x = c->first; x != NULL; x = x->next)
+		if (x->result.cause == RK_OBJECT_OK)
+			(void)rk_set_add(&c->intact, rk_set_id(&x->id), 0);
 	for (const struct checked *x = c->first; x != NULL; x = x->next) {
 		const struct st_catalog_entry *e = st_catalog_entry(&s->catalog, x->id);
 		if (x->result.cause == RK_OBJECT_OK || e == NULL || e->segment.state != ST_COPY_FINISHED)
 			continue;
 		const struct kp_describe_tiering_res_topics_partitions *leader = cmd_tier_status(&s->tiering, &e->segment.partition);
+		if (is_replaced(c, &e->segment, leader == NULL ? 0 : leader->log_start_offset)) {
+			note("replaced", &e->segment.partition, e->segment.start, e->segment.end,
+			    cmd_inventory_text(&c->inventory, "%s (newer segments have these records)", x->result.why));
+			continue;
+		}
 		bool local = leader != NULL && e->segment.end > leader->local_start_offset;
 		c->local += local;
 		report(c, x->result.cause == RK_OBJECT_MISSING ? "missing" : "damaged", &e->segment.partition, e->segment.start,
@@ -150,6 +205,11 @@ report_abandoned(struct check *c, const struct cmd_tiering_partition *p)
 
 	if (p->status.abandoned_start < 0 || !cmd_tier_selected(c->inventory.session, id.topic, id.topic_id))
 		return;
+	if (is_removed(c, p, &id)) {
+		note("removed", &id, p->status.abandoned_start, p->status.abandoned_end,
+		    "--restore --partition has removed these records. They expire with the log; do not move the log start for them");
+		return;
+	}
 	c->abandoned++;
 	report(c, "abandoned", &id, p->status.abandoned_start, p->status.abandoned_end, p->status.restoring
 	    ? "the leader has not continued from these records yet"

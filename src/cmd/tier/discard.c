@@ -55,14 +55,30 @@ discard(struct cmd_tier *s, const struct cmd_stored_segment *g)
 	st_remote_get(s->remote, r->from, on_read, r);
 }
 
+static void
+discard_point(struct cmd_inventory *v, const struct cmd_stored_partition *p)
+{
+	const struct st_remote_partition id = cmd_inventory_id(p);
+	struct cmd_tier *s = v->session;
+	char *name = p->point_discarded ? cmd_inventory_alloc(v, ST_REMOTE_KEY) : NULL;
+
+	if (name == NULL || !cmd_tier_begin(s))
+		return;
+	st_remote_restore_point_name(&id, name);
+	printf("Deleting %s%s, because this cluster's log has not followed that restore.\n", s->prefix, name);
+	st_remote_put(s->remote, name, RK_STR_NULL, cmd_tier_changed, s);
+}
+
 bool
 cmd_takeover_discard(struct cmd_inventory *v)
 {
 	if (!cmd_tier_read_metadata(v->session))
 		return false;
 	for (const struct cmd_stored_topic *t = v->topics; t != NULL; t = t->next)
-		for (const struct cmd_stored_partition *p = t->partitions; p != NULL; p = p->next)
+		for (const struct cmd_stored_partition *p = t->partitions; p != NULL; p = p->next) {
 			for (const struct cmd_stored_segment *g = p->segments; g != NULL; g = g->next)
 				discard(v->session, g);
+			discard_point(v, p);
+		}
 	return cmd_tier_drain(v->session);
 }

@@ -318,6 +318,16 @@ cmd_inventory_load(struct cmd_inventory *v, struct cmd_tier *s)
 	return cmd_tier_read_metadata(s);
 }
 
+struct st_restore_point
+cmd_inventory_point(const struct cmd_inventory *v, const struct st_remote_partition *id)
+{
+	for (const struct cmd_stored_topic *t = v->topics; t != NULL; t = t->next)
+		for (const struct cmd_stored_partition *p = t->partitions; p != NULL && rk_uuid_eq(t->id, id->topic_id); p = p->next)
+			if (p->index == id->index)
+				return p->point;
+	return (struct st_restore_point){0};
+}
+
 void
 cmd_inventory_free(struct cmd_inventory *v)
 {

@@ -26,6 +26,7 @@ struct cmd_stored_partition {
 	int64_t log_start;                       /* from the descriptor; -1: unknown */
 	int64_t point_bytes, point_ms;           /* of the restore point; -1: not listed */
 	struct st_restore_point point;
+	bool point_discarded;                    /* by the takeover that cmd_takeover_report describes */
 	const char *damage;                      /* of one of these two, or NULL */
 };
 
@@ -59,6 +60,8 @@ bool cmd_inventory_complete(const int64_t bytes[ST_OBJECTS]); /* all objects of 
 /* Zeroed memory that lives as long as the inventory. NULL: its limit is reached, and the command has failed. */
 void *cmd_inventory_alloc(struct cmd_inventory *, size_t bytes);
 const char *cmd_inventory_text(struct cmd_inventory *, const char *fmt, ...) rk_format(2, 3); /* printable */
+/* All zero if the store has none. */
+struct st_restore_point cmd_inventory_point(const struct cmd_inventory *, const struct st_remote_partition *);
 /* Whether a broker has recorded the topic's deletion. */
 bool cmd_inventory_deleted(const struct cmd_inventory *, const struct cmd_stored_topic *);
 

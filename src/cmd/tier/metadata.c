@@ -109,7 +109,7 @@ fetch(struct cmd_tier *s, void *arg)
 	if (!succeeded(&s->client, got->error_code, "Read"))
 		return false;
 	struct rk_str batches = {(const char *)got->records.at, got->records.len};
-	if (st_catalog_consume(&s->catalog, r->shard, batches, NULL, NULL) != RK_OK)
+	if (st_catalog_consume(&s->catalog, r->shard, batches, s->on_record, s->on_record_arg) != RK_OK)
 		return cmd_client_fail(&s->client, RK_INVALID_RECORD, "its partition %u is damaged at offset %" PRId64, r->shard,
 		    s->catalog.position[r->shard].next);
 	return s->catalog.position[r->shard].next > from || cmd_client_fail(&s->client, RK_OFFSET_NOT_AVAILABLE,

@@ -22,9 +22,12 @@ struct partition_restore {
 	struct candidate *candidate; /* the finished segments above the log start, ascending */
 	uint32_t count;
 	const struct candidate *newest; /* if it is unusable, the log continues empty at its end */
-	struct st_restore_point point;  /* of an earlier restore */
-	int64_t start; /* of the restored log */
-	bool loses;
+	struct st_restore_request earlier; /* the latest in the metadata; its segment is zero: there is none */
+	struct st_restore_point point;     /* of an earlier restore */
+	uint32_t removed;                  /* segments that are no candidates because of that point */
+	int32_t epoch;                     /* in which the log is restored */
+	int64_t start, end;                /* of the restored log */
+	bool owns, loses, unrecorded;      /* unrecorded: the store lacks that point */
 };
 
 static bool
@@ -46,6 +49,50 @@ select_partition(struct partition_restore *r, struct cmd_tier *s)
 		return cmd_tier_fail(s, "the leader of %s-%d cannot restore a partition; upgrade it", r->id.topic.at, index);
 	return r->before.loaded || cmd_tier_fail(s, "the leader of %s-%d is still reading " ST_REMOTE_TOPIC "; try again",
 	    r->id.topic.at, index);
+}
+
+/* --- An earlier restore */
+
+static void
+on_record(void *arg, const struct st_remote_record *record)
+{
+	struct partition_restore *r = arg;
+	const struct cmd_tier *s = r->inventory.session;
+	const struct st_remote_partition *p = &record->segment.partition;
+	struct st_restore_request q;
+
+	if (rk_uuid_zero(record->segment.id) && p->index == cmd_number(s->args, "partition", 0)
+	    && st_restore_request_read(record, &q) && cmd_tier_selected(s, p->topic, p->topic_id))
+		r->earlier = q;
+}
+
+/* A leader that stops before it has stored the point forgets it. Leader epochs alone do not tell a restored log from
+ * one after an unclean election, but the request is still in the metadata. */
+static bool
+find_point(struct partition_restore *r)
+{
+	struct cmd_tier *s = r->inventory.session;
+	const struct st_catalog_entry *e = st_catalog_entry(&s->catalog, r->earlier.segment);
+
+	r->point = cmd_inventory_point(&r->inventory, &r->id);
+	if (e == NULL || r->earlier.leader_epoch <= r->point.leader_epoch || r->before.restoring
+	    || !rk_uuid_eq(e->segment.partition.topic_id, r->id.topic_id))
+		return true;
+	int32_t epoch = st_epochs_last(&e->segment.epochs);
+	if (!cmd_tier_log_has(s, &r->id, epoch, e->segment.end, &r->unrecorded))
+		return false;
+	if (r->unrecorded)
+		r->point = (struct st_restore_point){r->earlier.leader_epoch, epoch, e->segment.end, INT64_MAX};
+	return true;
+}
+
+static bool
+refuse_undo(const struct partition_restore *r)
+{
+	return cmd_tier_fail(r->inventory.session, "%s-%d is already restored. Its abandoned history is the one that the "
+	    "restore has removed, and is deleted when the log start passes it.%s", r->id.topic.at, r->id.index, !r->unrecorded
+	    ? "" : " The store has not recorded the restore: if the log is lost before it has copied a new segment, the "
+	    "removed records return.");
 }
 
 /* --- The plan */
@@ -72,15 +119,17 @@ inspect_candidates(struct partition_restore *r)
 		return !v->session->failed;
 	for (const struct cmd_stored_topic *t = v->topics; t != NULL; t = t->next)
 		for (const struct cmd_stored_partition *p = t->partitions; p != NULL; p = p->next)
-			if (p->index == r->id.index && rk_uuid_eq(t->id, r->id.topic_id)) {
+			if (p->index == r->id.index && rk_uuid_eq(t->id, r->id.topic_id))
 				listed = p->segments;
-				r->point = p->point;
-			}
 	rk_list_each(&h->entries, m) {
 		const struct st_remote_segment *s = &rk_of(m, struct st_catalog_entry, link)->segment;
 		if (s->state != ST_COPY_FINISHED || s->end <= r->before.log_start_offset
 		    || st_epochs_last(&s->epochs) > r->before.abandoned_epoch)
 			continue;
+		if (st_restore_point_removes(&r->point, s)) {
+			r->removed++;
+			continue;
+		}
 		struct candidate *c = &r->candidate[r->count++];
 		c->segment = s;
 		cmd_inspect_segment(v, s, listed_bytes(&listed, s), CMD_INSPECT_SIZES, &c->inspection);
@@ -93,8 +142,11 @@ static bool
 choose_end(struct partition_restore *r)
 {
 	for (const struct candidate *c = r->candidate; c < r->candidate + r->count; c++)
-		if (c->segment->end == r->before.abandoned_end && r->before.log_start_offset == r->before.log_end_offset)
+		if ((c->segment->end == r->before.abandoned_end || r->removed > 0)
+		    && r->before.log_start_offset == r->before.log_end_offset)
 			r->newest = c;
+	if (r->newest == NULL && r->removed > 0)
+		return refuse_undo(r);
 	return r->newest != NULL || cmd_tier_fail(r->inventory.session, "no segment of the abandoned history of %s-%d is "
 	    "intact; see --check", r->id.topic.at, r->id.index);
 }
@@ -211,9 +263,9 @@ new_leader(struct cmd_tier *s, const struct partition_restore *r)
 	if (!cmd_tiering_collect(&s->tiering, &s->client, DESCRIBE_MS))
 		return NULL;
 	const leader_status *now = cmd_tier_status(&s->tiering, &r->id);
-	if (now == NULL || now->leader_epoch <= r->before.leader_epoch)
+	if (now == NULL || now->leader_epoch < r->epoch)
 		(void)cmd_client_fail(&s->client, RK_LEADER_NOT_AVAILABLE, "no leader reports the new epoch");
-	else if (now->leader_epoch > r->before.leader_epoch + 1)
+	else if (now->leader_epoch > r->epoch)
 		(void)cmd_client_fail(&s->client, RK_INVALID_REQUEST, "the leader has changed");
 	else
 		return now;
@@ -235,7 +287,7 @@ is_restored(struct cmd_tier *s, void *arg)
 
 	if (now == NULL)
 		return false;
-	if (now->restored_end == r->newest->segment->end && !now->restoring)
+	if (now->restored_end == r->end && !now->restoring)
 		return true;
 	bool grew = now->restored_end < 0 && !now->restoring && now->log_end_offset > r->before.log_end_offset;
 	return cmd_client_fail(&s->client, grew ? RK_INVALID_REQUEST : RK_LEADER_NOT_AVAILABLE, "%s",
@@ -247,7 +299,7 @@ static bool
 send_request(struct partition_restore *r)
 {
 	struct cmd_tier *s = r->inventory.session;
-	struct st_restore_request q = {r->newest->segment->id, r->before.leader_epoch + 1, r->before.log_end_offset, r->start};
+	struct st_restore_request q = {r->newest->segment->id, r->epoch, r->before.log_end_offset, r->start};
 	struct kp_build batch;
 	struct rk_arena a;
 
@@ -259,20 +311,77 @@ send_request(struct partition_restore *r)
 	return ok;
 }
 
+static void
+on_point(void *arg, struct st_remote_result *result)
+{
+	struct partition_restore *r = arg;
+
+	if (!cmd_tier_end(r->inventory.session, result)
+	    || st_restore_point_parse(result->bytes, &r->inventory.arena, &r->point) != NULL)
+		r->point = (struct st_restore_point){0};
+}
+
+/* The leader stores no point for an empty log, or after it has lost the key prefix. */
+static bool
+is_recorded(struct partition_restore *r)
+{
+	struct cmd_tier *s = r->inventory.session;
+	char name[ST_REMOTE_KEY];
+
+	if (!r->owns || r->start >= r->end)
+		return true;
+	st_remote_restore_point_name(&r->id, name);
+	if (cmd_tier_begin(s))
+		st_remote_get(s->remote, name, on_point, r);
+	if (!cmd_tier_drain(s))
+		return false;
+	return (r->point.leader_epoch == r->epoch && r->point.end == r->end) || cmd_tier_fail(s, "the log of %s-%d is "
+	    "restored, but %s%s does not record that. If the log is lost before it has copied a new segment, the removed "
+	    "records may return. Run --check to see who owns the key prefix.", r->id.topic.at, r->id.index, s->prefix, name);
+}
+
+static bool
+unconfirmed(void)
+{
+	cmd_say("The restore is not confirmed. See --describe, and run the same command again.");
+	return false;
+}
+
+static bool
+confirm(struct partition_restore *r)
+{
+	if (!cmd_tier_retry(r->inventory.session, "restoring the partition", is_restored, r))
+		return unconfirmed();
+	if (!is_recorded(r))
+		return false;
+	printf("Partition %s-%d is restored.\n", r->id.topic.at, r->id.index);
+	return true;
+}
+
 static bool
 restore(struct partition_restore *r)
 {
 	struct cmd_tier *s = r->inventory.session;
 
+	if (r->before.restored_end >= 0 && (r->before.restoring || r->before.abandoned_start >= 0)) { /* a repeated command */
+		r->epoch = r->before.leader_epoch;
+		r->start = r->before.log_start_offset;
+		r->end = r->before.restored_end;
+		return confirm(r);
+	}
 	if (r->before.abandoned_start < 0)
 		return cmd_tier_fail(s, "%s-%d has no abandoned history in " ST_REMOTE_TOPIC ", so there is nothing to restore",
 		    r->id.topic.at, r->id.index);
-	if (!inspect_candidates(r) || !choose_newest(r))
+	if (!find_point(r) || !inspect_candidates(r) || !choose_newest(r))
 		return false;
-	/* Repeating the command must not undo it. */
-	if (r->before.log_start_offset < r->before.log_end_offset && st_restore_point_removes(&r->point, r->newest->segment))
-		return cmd_tier_fail(s, "%s-%d is already restored. Its abandoned history is the one that the restore has removed, "
-		    "and is deleted when the log start passes it.", r->id.topic.at, r->id.index);
+	r->epoch = r->before.leader_epoch + 1;
+	r->end = r->newest->segment->end;
+	bool in_log = false;
+	if (r->removed > 0 && !r->before.restoring
+	    && !cmd_tier_log_has(s, &r->id, st_epochs_last(&r->newest->segment->epochs), r->end, &in_log))
+		return false;
+	if (in_log)
+		return refuse_undo(r);
 	print_plan(r);
 	if (r->loses && !cmd_given(s->args, "accept-loss"))
 		return cmd_tier_fail(s, "nothing was changed. Save the records that you need, and add --accept-loss.");
@@ -280,28 +389,22 @@ restore(struct partition_restore *r)
 		return false;
 	if (cmd_given(s->args, "dry-run"))
 		return true;
-	if (!cmd_tier_retry(s, "waiting for the leader", has_new_epoch, r) || !send_request(r)
-	    || !cmd_tier_retry(s, "restoring the partition", is_restored, r)) {
-		cmd_say("The restore is not confirmed. See --describe, and run the same command again.");
-		return false;
-	}
-	printf("Partition %s-%d is restored.\n", r->id.topic.at, r->id.index);
-	return true;
+	return cmd_tier_retry(s, "waiting for the leader", has_new_epoch, r) && send_request(r) ? confirm(r) : unconfirmed();
 }
 
 int
 cmd_tier_restore_partition(struct cmd_tier *s)
 {
-	struct partition_restore r = {0};
-	bool owns;
+	struct partition_restore r = {.inventory.session = s};
 
-	if (!cmd_tier_owns(s, &owns)) /* also waits until an owner can write its restore point */
-		return 1;
-	if (!owns)
+	s->on_record = on_record;
+	s->on_record_arg = &r;
+	bool ok = cmd_tier_owns(s, &r.owns); /* also waits until an owner can write its restore point */
+	if (ok && !r.owns)
 		cmd_say("This cluster does not own the key prefix, so the store will not record the restore. If the log is lost "
 		    "again, the removed records may return.");
-	bool ok = cmd_inventory_load(&r.inventory, s) && select_partition(&r, s) && restore(&r);
-
+	ok = ok && cmd_inventory_load(&r.inventory, s) && select_partition(&r, s) && restore(&r);
+	s->on_record = NULL;
 	cmd_inventory_free(&r.inventory);
 	return !ok;
 }

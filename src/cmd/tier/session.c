@@ -1,6 +1,7 @@
 /* session.c - see session.h. */
 #include "src/cmd/tier/session.h"
 #include "base/formats/escape.h"
+#include "protocol/gen/offset_for_leader_epoch.h"
 #include "src/cmd/client/view.h"
 #include "src/cmd/conf.h"
 #include "src/config/remote/tiering.h"
@@ -244,4 +245,47 @@ cmd_tier_close(struct cmd_tier *s)
 	cmd_tiering_free(&s->tiering);
 	cmd_client_close(&s->client);
 	cmd_regex_free(s->topics);
+}
+
+/* --- A leader's epochs */
+
+struct epoch_query {
+	const struct st_remote_partition *partition;
+	int32_t epoch;
+	int64_t end; /* of that epoch; -1: the log lacks it */
+};
+
+static bool
+query_epoch(struct cmd_tier *s, void *arg)
+{
+	struct epoch_query *q = arg;
+	struct kp_offset_for_leader_epoch_req_topics_partitions partition = {.partition = q->partition->index,
+	    .current_leader_epoch = -1, .leader_epoch = q->epoch};
+	struct kp_offset_for_leader_epoch_req_topics topic = {.topic = q->partition->topic, .partitions = {&partition, 1}};
+	struct kp_offset_for_leader_epoch_req req = {.replica_id = -1, .topics = {&topic, 1}};
+	struct kp_offset_for_leader_epoch_res res;
+	int32_t leader = -1;
+
+	for (const struct cmd_tiering_partition *p = s->tiering.at; p < s->tiering.at + s->tiering.count; p++)
+		if (p->status.partition_index == partition.partition && rk_uuid_eq(p->topic_id, q->partition->topic_id)) {
+			leader = p->leader;
+			topic.topic = p->topic;
+		}
+	if (!cmd_client_call(&s->client, leader, KP_OFFSET_FOR_LEADER_EPOCH, &req, &res))
+		return false;
+	if (res.topics.len != 1 || res.topics.at[0].partitions.len != 1)
+		return cmd_client_fail(&s->client, RK_INVALID_REQUEST, "the response lacks the partition");
+	const struct kp_offset_for_leader_epoch_res_topics_partitions *o = res.topics.at[0].partitions.at;
+	q->end = o->leader_epoch == q->epoch ? o->end_offset : -1;
+	return cmd_client_good(&s->client, o->error_code, RK_STR_NULL);
+}
+
+bool
+cmd_tier_log_has(struct cmd_tier *s, const struct st_remote_partition *p, int32_t epoch, int64_t end, bool *has)
+{
+	struct epoch_query q = {p, epoch, -1};
+	bool ok = cmd_tier_retry(s, "reading the leader epochs", query_epoch, &q);
+
+	*has = ok && q.end >= end;
+	return ok;
 }

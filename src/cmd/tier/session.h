@@ -21,6 +21,8 @@ struct cmd_tier {
 	struct cmd_tiering tiering;
 	struct st_catalog catalog;
 	int32_t *shard_leader;
+	st_catalog_applied *on_record; /* may be set before the metadata is read */
+	void *on_record_arg;
 
 	struct conf *conf;
 	struct host_world *world;
@@ -50,6 +52,9 @@ rk_must_use bool cmd_tier_refresh(struct cmd_tier *); /* updates tiering */
 const struct kp_describe_tiering_res_topics_partitions *cmd_tier_status(const struct cmd_tiering *,
     const struct st_remote_partition *);
 rk_must_use bool cmd_tier_topic_exists(struct cmd_tier *, struct rk_uuid, bool *exists);
+/* Whether the leader's log has the record before this end offset, with this leader epoch. */
+rk_must_use bool cmd_tier_log_has(struct cmd_tier *, const struct st_remote_partition *, int32_t epoch, int64_t end,
+    bool *has);
 /* metadata.c: brings the catalog up to date; appends a batch of one partition's records. */
 rk_must_use bool cmd_tier_read_metadata(struct cmd_tier *);
 rk_must_use bool cmd_tier_write_metadata(struct cmd_tier *, const struct st_remote_partition *, struct rk_str batch);

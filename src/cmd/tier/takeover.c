@@ -93,6 +93,39 @@ report_hidden(const struct st_catalog *catalog, const struct cmd_stored_partitio
 	return from < to;
 }
 
+/* A restore point from after this cluster's state would hide this cluster's segments. One that the log has followed
+ * stays, also if the leader epoch was rolled back. A leader that is restoring has no log to compare. */
+static bool
+is_point_outdated(struct cmd_tier *s, const struct cmd_stored_partition *p, const status *leader)
+{
+	const struct st_remote_partition id = cmd_inventory_id(p);
+	const struct st_history *h = st_catalog_history(&s->catalog, id.topic_id, id.index);
+	bool later = p->point.leader_epoch > leader->leader_epoch, has;
+
+	if (leader->restoring)
+		return later;
+	if (!cmd_tier_log_has(s, &id, (int32_t)p->point.last_epoch, p->point.end, &has))
+		return false;
+	if ((later && !has) || h == NULL)
+		return later && !has;
+	rk_list_each(&h->entries, m) {
+		const struct st_remote_segment *g = &rk_of(m, struct st_catalog_entry, link)->segment;
+		if (g->end > leader->log_start_offset && st_restore_point_removes(&p->point, g)
+		    && (!cmd_tier_log_has(s, &id, st_epochs_last(&g->epochs), g->end, &has) || has))
+			return has;
+	}
+	return false;
+}
+
+static void
+report_point(struct cmd_tier *s, struct cmd_stored_partition *p, const status *leader)
+{
+	p->point_discarded = p->point.leader_epoch > 0 && is_point_outdated(s, p, leader);
+	if (p->point_discarded)
+		printf("%s-%d: CHANGE: the owner has run --restore --partition after this cluster's state. The store's record of "
+		    "that would be deleted, and this cluster keeps its own log.\n", p->topic->name.at, p->index);
+}
+
 /* The descriptor tells how far the owner's retention has gone. True: something would be lost. */
 static bool
 report_led(struct cmd_inventory *v, const struct cmd_stored_partition *p, const status *leader)
@@ -161,12 +194,14 @@ report_topic(struct cmd_inventory *v, const struct cmd_stored_topic *t)
 
 	if (!cmd_tier_topic_exists(s, t->id, &exists))
 		return false;
-	for (const struct cmd_stored_partition *p = t->partitions; p != NULL && !s->failed; p = p->next) {
+	for (struct cmd_stored_partition *p = t->partitions; p != NULL && !s->failed; p = p->next) {
 		const struct st_remote_partition id = cmd_inventory_id(p);
 		const status *leader = cmd_tier_status(&s->tiering, &id);
 		if (leader != NULL && !leader->loaded)
 			cmd_tier_fail(s, "the leader of %s-%d is reading " ST_REMOTE_TOPIC ". Try again later.", id.topic.at, id.index);
 		loses |= leader != NULL ? report_led(v, p, leader) : report_other(v, p, exists);
+		if (leader != NULL && !s->failed)
+			report_point(s, p, leader);
 		any = leader != NULL ? leader : any;
 	}
 	if (any != NULL) {
