@@ -225,7 +225,7 @@ finish_round(struct st_sync *r)
 			round_epochs(l, r);
 			st_journal_round_over(l, r);
 			if (r->settles) {
-				l->hot->settled = r->target == l->end;
+				l->hot->settled = l->hot->settling && r->target == l->end; /* a write or a cut has cleared it */
 				l->hot->settling = false;
 			}
 		}

@@ -118,6 +118,19 @@ START_TEST(whoever_gives_up_is_not_waited_for)
 }
 END_TEST
 
+/* The part does not move the log's end, but the sync that was to close the log no longer describes its file. */
+START_TEST(a_part_arrives_while_the_log_is_being_closed)
+{
+	ck_assert(!st_log_cool(x.log));
+	ck_assert(more());
+	while (!st_log_cool(x.log))
+		ck_assert_uint_gt(posix_pump(&x.w), 0);
+	ck_assert_int_eq(st_log_warm(x.log), RK_OK);
+	ck_assert_int_eq(append(small, 1), 3);
+	check_size();
+}
+END_TEST
+
 START_TEST(it_gets_a_new_segment_where_it_needs_one)
 {
 	x.rules.segment_bytes = 5200000;
@@ -149,6 +162,7 @@ main(void)
 	tcase_add_test(t, it_does_not_begin_anew_for_ever);
 	tcase_add_test(t, a_crash_in_between_leaves_nothing_of_it);
 	tcase_add_test(t, whoever_gives_up_is_not_waited_for);
+	tcase_add_test(t, a_part_arrives_while_the_log_is_being_closed);
 	tcase_add_test(t, it_gets_a_new_segment_where_it_needs_one);
 	suite_add_tcase(s, t);
 	SRunner *r = srunner_create(s);
