@@ -31,13 +31,26 @@ commit_batch(void *arg, const struct cl_batch *b)
 	return !mi_failed();
 }
 
+/* A leader that has restarted at the source's log start cannot tell its followers whether they differ before its first
+ * batch, if compaction has left a gap there. */
+static bool
+precedes_first_copy(const struct mi_log *l, const struct mi_batch *b)
+{
+	if (b == NULL || !b->held[l->site->index] || !l->may_truncate || !l->part->topic->compacted)
+		return false;
+	for (uint32_t i = 0; i < l->count && l->path[i]->base < b->end; i++)
+		if (l->path[i]->end > l->part->deleted && (l->path[i]->held[l->site->index] || !mi_compactable(l->path[i])))
+			return false;
+	return true;
+}
+
 static bool
 find_divergence(void *arg, const struct cl_batch *found)
 {
 	struct scan *s = arg;
 	const struct mi_batch *b = mi_identify(s->log, found->at);
 
-	if (b != NULL && mi_has(s->log, b))
+	if ((b != NULL && mi_has(s->log, b)) || precedes_first_copy(s->log, b))
 		return true;
 	if (found->base >= mi_end(s->log))
 		return false;
