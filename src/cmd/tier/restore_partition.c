@@ -405,6 +405,7 @@ cmd_tier_restore_partition(struct cmd_tier *s)
 		    "again, the removed records may return.");
 	ok = ok && cmd_inventory_load(&r.inventory, s) && select_partition(&r, s) && restore(&r);
 	s->on_record = NULL;
+	s->on_record_arg = NULL;
 	cmd_inventory_free(&r.inventory);
 	return !ok;
 }
