@@ -312,18 +312,33 @@ __wrap_core_delete_local_segment(struct core_partition *p)
 	return deleted;
 }
 
+/* An unclean winner with an empty log continues from the store, and loses what the store lacks. */
+static void
+lose_uncopied(const struct ti_batch *b)
+{
+	while (b != NULL && ti_in_store(b))
+		b = b->parent;
+	if (b != NULL && b->evicted_by == 0)
+		b->log->deleted = rk_max(b->log->deleted, b->end);
+}
+
 enum rk_err
 __wrap_core_rebuild(struct core_partition *p, int64_t start, int64_t end, const struct st_epochs *epochs,
     struct rk_str producers)
 {
-	if (ti_log_of(p) != NULL && start < end)
-		evict(p, batch_before(ti_log_of(p), epochs, end));
+	struct ti_log *l = ti_log_of(p);
+	struct ti_batch *last = l != NULL && start < end ? batch_before(l, epochs, end) : NULL;
+
+	if (last != NULL && p->leads && (l->unclean_leaders >> core_of(p)->node_id & 1))
+		lose_uncopied(last);
+	if (last != NULL)
+		evict(p, last);
 	if (cl_mirror)
 		ti_mirror_evict(p, core_of(p)->node_id, end);
 	enum rk_err err = __real_core_rebuild(p, start, end, epochs, producers);
 	ti.covered[TI_REBUILT] += err == RK_OK;
-	if (err == RK_OK && p->leads && ti_log_of(p) != NULL)
-		ti_log_of(p)->rebuilt_epoch = p->leader_epoch;
+	if (err == RK_OK && p->leads && l != NULL)
+		l->rebuilt_epoch = p->leader_epoch;
 	return err;
 }
 
