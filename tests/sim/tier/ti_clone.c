@@ -39,7 +39,6 @@ struct clone {
 	const char *settings[TI_SETTINGS + 1];
 	bool stopped, may_write;
 	bool stale_epoch; /* a leader of __remote_log_metadata has an epoch below its log's (doc/limitations.md) */
-	bool stale_claims; /* and its partition has the claims, so the brokers may never reach a verdict */
 	uint32_t refused; /* one bit for each node ID that has found another owner */
 };
 
@@ -163,10 +162,7 @@ observe(struct cl_node *n)
 	for (uint32_t i = 0; c == clones[ROLLED_BACK] && topic != NULL && i < topic->partitions; i++) {
 		const struct core_partition *p = topic->partition[i];
 		const struct st_epochs *epochs = p != NULL && p->leads && p->log != NULL ? st_log_epochs(p->log) : NULL;
-		if (epochs == NULL || epochs->count == 0 || st_epochs_last(epochs) <= p->leader_epoch)
-			continue;
-		c->stale_epoch = true;
-		c->stale_claims |= i == st_remote_shard(&(struct st_remote_partition){ .topic_id = topic->id }, topic->partitions);
+		c->stale_epoch |= epochs != NULL && epochs->count > 0 && st_epochs_last(epochs) > p->leader_epoch;
 	}
 }
 
@@ -223,7 +219,7 @@ is_refused(void)
 	const struct clone *c = clones[clones[ROLLED_BACK] != NULL ? ROLLED_BACK : BESIDE];
 
 	for (const struct cl_node *n = c->cl.node; n < c->cl.node + c->cl.nodes; n++)
-		if (n->broker && (c->refused >> n->id & 1) == 0 && !c->stale_claims)
+		if (n->broker && (c->refused >> n->id & 1) == 0 && !c->stale_epoch)
 			return ti_waiting("node %d of the clone does not notice the bucket's owner", n->id);
 	return true;
 }
