@@ -402,8 +402,10 @@ mi_commit(struct mi_log *l, const uint8_t *bytes, int32_t leader_epoch)
 {
 	struct mi_batch *b = mi_identify(l, bytes);
 
-	if (kp_batch_base(bytes) < mi_end(l) && l->may_skip && mi_end(l) <= l->part->deleted)
-		mi_truncate(l, kp_batch_base(bytes)); /* the leader has started over and appended in one round */
+	if (kp_batch_base(bytes) < mi_end(l) && l->may_skip && mi_end(l) <= l->part->deleted) {
+		l->started_over = true; /* and appended in the same round */
+		mi_truncate(l, kp_batch_base(bytes));
+	}
 	if (kp_batch_base(bytes) < mi_end(l))
 		mi_fail(l, "the batch at offset %" PRId64 " overlaps committed records", kp_batch_base(bytes));
 	if (b == NULL && (b = add_original(l, bytes)) == NULL)

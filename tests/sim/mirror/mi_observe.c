@@ -36,7 +36,7 @@ commit_batch(void *arg, const struct cl_batch *b)
 static bool
 precedes_first_copy(const struct mi_log *l, const struct mi_batch *b)
 {
-	if (b == NULL || !b->held[l->site->index] || !l->may_truncate || !l->part->topic->compacted)
+	if (b == NULL || !b->held[l->site->index] || !l->started_over || !l->part->topic->compacted)
 		return false;
 	for (uint32_t i = 0; i < l->count && l->path[i]->base < b->end; i++)
 		if (l->path[i]->end > l->part->deleted && (l->path[i]->held[l->site->index] || !mi_compactable(l->path[i])))
@@ -90,6 +90,7 @@ check_leader(struct mi_log *l, struct cl_node *n, const struct core_partition *p
 		if (l->keeps_history && !l->may_skip && l->count > 0 && mi_has(l->peer, l->path[0]))
 			mi_fail(l, "the fail-back has dropped the older records without consent");
 		l->filled = false;
+		l->started_over = true;
 		mi_allow_deletion(l, l->peer->part->deleted);
 		for (uint32_t i = l->count; i > 0 && !mi_has(l->peer, l->path[i - 1]); i--)
 			s.shared_end = rk_min(s.shared_end, l->path[i - 1]->base);

@@ -84,6 +84,7 @@ struct mi_log { /* the committed log of one partition at one site: a path from t
 	uint32_t unclean_leaders; /* one bit for each node ID that was elected uncleanly, until another one leads */
 	int32_t unclean_epoch;  /* the latest in which such a leader had not recovered yet */
 	bool may_truncate;      /* it may drop batches that the source lacks */
+	bool started_over;      /* a leader has dropped all records, and continued at the source's log start */
 	bool may_skip;          /* it may skip batches that the source has deleted */
 	bool refused;           /* its leader has reported that it cannot be truncated */
 	bool reported_stopped;

@@ -52,7 +52,7 @@ request(struct core_partition *p, const struct st_remote_segment *s, int64_t sta
 static void
 check_nothing_abandoned(const struct ti_log *l)
 {
-	for (const struct ti_batch *b = l->newest; b != NULL && !ti.plan.loses_metadata; b = b->earlier)
+	for (const struct ti_batch *b = l->newest; b != NULL && ti.lost_until_ms == 0; b = b->earlier)
 		if (!ti_on_path(b) && ti_only_in_store(b))
 			ti_fail(l, "leader %d does not report that offset %" PRId64 " of epoch %d is abandoned", l->leader, b->base,
 			    kp_batch_epoch(b->bytes));

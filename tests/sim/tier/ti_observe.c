@@ -314,12 +314,10 @@ __wrap_core_delete_local_segment(struct core_partition *p)
 
 /* An unclean winner with an empty log continues from the store, and loses what the store lacks. */
 static void
-lose_uncopied(const struct ti_batch *b)
+lose_uncopied(struct ti_batch *b)
 {
-	while (b != NULL && ti_in_store(b))
-		b = b->parent;
-	if (b != NULL && b->evicted_by == 0)
-		b->log->deleted = rk_max(b->log->deleted, b->end);
+	for (; b != NULL; b = b->parent)
+		b->uncopied |= b->evicted_by == 0 && !ti_in_store(b);
 }
 
 enum rk_err

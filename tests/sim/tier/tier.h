@@ -66,6 +66,7 @@ struct ti_batch {
 	bool oversize;          /* retention.bytes have followed it */
 	bool damaged;           /* on some disk */
 	bool discarded;         /* by its only replica, because of that */
+	bool uncopied;          /* when an unclean winner continued from the store after it */
 	uint32_t evicted_by;    /* one bit for each node ID that has left it to the store */
 	int64_t evicted_offset; /* the lowest metadata offset at which a node did so */
 };
