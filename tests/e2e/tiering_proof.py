@@ -210,6 +210,13 @@ def straddle():
     check("the follower joins", bool(site.in_sync(["t"], 2)), True)
     check("after the leader has copied its local records again", len(stored_objects("t", "log", 10)), 1)
 
+    def findings():
+        got = site.run("tiered-storage", "--server-config", site[1].properties, "--check", "--verify")
+        return got.returncode, re.findall(r"^(\w+) +t-0, offsets (\d+ to \d+)", got.stdout, re.M)
+    check("--check names only the offsets that were not replaced", findings(), (1, [("damaged", "0 to 9")]))
+    site.leader("t").delete_records("t", {0: 10})
+    check("a log start past them is enough", (findings(), site.read("t")), ((0, [("replaced", "0 to 19")]), records(10, 25)))
+
 
 def shift_upload_time(manifest, ms):
     text = re.sub(rb'(?<="eventTimestampMs":)\d+', lambda m: b"%d" % (int(m[0]) + ms), manifest).partition(b'"manifestCrc32c":')[0]

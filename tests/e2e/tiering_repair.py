@@ -231,7 +231,7 @@ def abandoned():
     check("each replica has saved the removed records", [sum(p.stat().st_size for p in Path(m.data).glob("t-0/*.cut")) >= 5 * BATCH_BYTES
                                                         for m in site.members], [True, True])
     says("the check passes", tool(site, "--check", "--verify", "--topics", "t"), 0, "Problems: 0")
-    says("there is nothing more to restore", tool(site, *restore), 1, "no abandoned history")
+    says("there is nothing more to restore", tool(site, *restore), 0, "is restored already, and has no abandoned history")
     check("the other topic is as it was", site.read("untouched"), [(0, b"n")])
     site.fill("t", 40, 55)
     assert offloaded(site, "t", 50)

@@ -130,21 +130,69 @@ def untiered():
     check("with its records", new.read("t"), records(0, 40))
 
 
-def two_histories():
-    """A broker without its store starts a lost log at offset 0. The history that it then writes is the longer one."""
+def one_history():
     site = Site(folder / "first", store)
     site.add_topic("t")
     fill(site, 0, 25)
     lose_log(site)
+    return site
+
+
+def write_history(site, value, count):
+    """A broker without its store starts a lost log at offset 0."""
     site[1].configure("rsm.config.storage.root=")
     start(site)
     with site.leader("t") as c:
-        assert all(c.produce("t", batch([b"n" * 100]))[:2] == (0, i) for i in range(35))
+        assert all(c.produce("t", batch([value * 100]))[:2] == (0, i) for i in range(count))
     site.term()
     site[1].configure(f"rsm.config.storage.root={store}")
     start(site)
-    assert until(lambda: offset(site, LOCAL) == 30, 30)
+    assert until(lambda: offset(site, LOCAL) == count // 10 * 10, 30)
     return site
+
+
+def two_histories():
+    """The later one is longer."""
+    return write_history(one_history(), b"n", 35)
+
+
+def older():
+    site = two_histories()
+    lose_log(site)
+    write_history(site, b"c", 15)
+    says("the newer history is restored", tool(site, *RESTORE, "--accept-loss"), 0, "ends at offset 30", "t-0 is restored")
+    site.term()
+    start(site)
+    says("the older one does not replace it", tool(site, *RESTORE, "--accept-loss"), 1, "already restored")
+    says("nor does a check recommend that", tool(site, "--check"), 0, "removed +t-0, offsets 0 to 19.*another history")
+    check("the log stays restored", site.read("t"), [(i, b"n" * 100) for i in range(30)])
+
+
+def shorter():
+    site = write_history(one_history(), b"n", 15)
+    says("the partition is restored", tool(site, *RESTORE, "--accept-loss"), 0, "t-0 is restored")
+    site.term()
+    start(site)
+    says("a repeated command confirms it", tool(site, *RESTORE), 0, "t-0 is restored already")
+    next(store.glob("p/rookery/*/0.restored.json")).unlink()
+    says("or warns", tool(site, *RESTORE), 1, "already restored. The store has not recorded")
+    site.add_topic("u")
+    says("another topic has nothing to restore", tool(site, "--restore", "--topics", "u", "--partition", "0"), 1, "nothing to restore")
+
+
+def rollback():
+    site = one_history()
+    metadata = Path(site[1].data, "__cluster_metadata-0")
+    saved = copy_of(metadata)
+    write_history(site, b"n", 15)
+    says("the partition is restored", tool(site, *RESTORE, "--accept-loss"), 0, "t-0 is restored")
+    site.term()
+    shutil.rmtree(metadata)
+    saved.rename(metadata)
+    start(site)  # in the leader epoch of the removed history
+    got = tool(site, "--take-ownership", "--dry-run")
+    says("a takeover is planned", got, 0, "would")
+    check("it keeps the point that the log has followed", "has run --restore" in got.stdout, False)
 
 
 def removed():
@@ -275,4 +323,4 @@ def digit():
     check("no record is lost", site.read("t"), records(10, 40))
 
 
-{f.__name__: f for f in (key, rekeyed, untiered, removed, again, backup, hasty, digit)}[case]()
+{f.__name__: f for f in (key, rekeyed, untiered, removed, again, older, shorter, rollback, backup, hasty, digit)}[case]()

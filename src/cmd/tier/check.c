@@ -123,6 +123,21 @@ is_replaced(struct check *c, const struct st_remote_segment *s, int64_t log_star
 	return end > from && end >= s->end;
 }
 
+/* The offset from which newer segments have the rest of the segment, or else its end. */
+static int64_t
+replaced_from(struct check *c, const struct st_remote_segment *s)
+{
+	const struct cmd_tier *session = c->inventory.session;
+	const struct st_history *h = st_catalog_history(&session->catalog, s->partition.topic_id, s->partition.index);
+
+	rk_list_each(&h->entries, m) {
+		int64_t start = rk_of(m, struct st_catalog_entry, link)->segment.start;
+		if (start > s->start && start < s->end && is_replaced(c, s, start))
+			return start;
+	}
+	return s->end;
+}
+
 /* Whether the latest abandoned history is the one that --restore --partition has removed. */
 static bool
 is_removed(const struct check *c, const struct cmd_tiering_partition *p, const struct st_remote_partition *id)
@@ -159,10 +174,13 @@ report_objects(struct check *c)
 			    cmd_inventory_text(&c->inventory, "%s (newer segments have these records)", x->result.why));
 			continue;
 		}
-		bool local = leader != NULL && e->segment.end > leader->local_start_offset;
+		int64_t end = replaced_from(c, &e->segment);
+		const char *why = end == e->segment.end ? x->result.why : cmd_inventory_text(&c->inventory,
+		    "%s (keep the offsets from %" PRId64 " on, which newer segments have)", x->result.why, end);
+		bool local = leader != NULL && end > leader->local_start_offset;
 		c->local += local;
 		report(c, x->result.cause == RK_OBJECT_MISSING ? "missing" : "damaged", &e->segment.partition, e->segment.start,
-		    e->segment.end, !local ? x->result.why : cmd_inventory_text(&c->inventory, "%s (still local)", x->result.why));
+		    end, !local ? why : cmd_inventory_text(&c->inventory, "%s (still local)", why));
 	}
 	for (const struct cmd_stored_topic *t = c->inventory.topics; t != NULL; t = t->next)
 		for (const struct cmd_stored_partition *p = t->partitions; p != NULL; p = p->next) {
@@ -210,6 +228,15 @@ report_abandoned(struct check *c, const struct cmd_tiering_partition *p)
 		    "--restore --partition has removed these records. They expire with the log; do not move the log start for them");
 		return;
 	}
+	const struct st_restore_point point = cmd_inventory_point(&c->inventory, &id);
+	bool superseded;
+	if (!cmd_tier_is_superseded(c->inventory.session, &id, &point, p->status.abandoned_epoch, &superseded))
+		return;
+	if (superseded) {
+		note("removed", &id, p->status.abandoned_start, p->status.abandoned_end, "--restore --partition has chosen another "
+		    "history. These records expire with the log; do not move the log start for them");
+		return;
+	}
 	c->abandoned++;
 	report(c, "abandoned", &id, p->status.abandoned_start, p->status.abandoned_end, p->status.restoring
 	    ? "the leader has not continued from these records yet"
@@ -243,13 +270,13 @@ report_all(struct check *c)
 		report_abandoned(c, &s->tiering.at[i]);
 	}
 	cmd_out_end();
-	if (!cmd_orphans_report(&c->inventory))
+	if (s->failed || !cmd_orphans_report(&c->inventory))
 		return false;
 	if (!cmd_out_json())
 		printf("Segments checked: %" PRId64 " (%" PRId64 " bytes). Problems: %" PRId64 ".\n", c->segments, c->bytes,
 		    c->problems);
 	if (!cmd_out_json() && c->problems > c->abandoned + c->local)
-		puts("Put the objects back from a backup, or move the log start past them with rookery delete-records.");
+		puts("Put the objects back from a backup, or move the log start past these offsets with rookery delete-records.");
 	if (!cmd_out_json() && c->local > 0)
 		puts("Do not move the log start past offsets that are still local: the brokers' disks may have the only copy.");
 	cmd_out_keep();

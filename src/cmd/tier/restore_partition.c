@@ -89,10 +89,29 @@ find_point(struct partition_restore *r)
 static bool
 refuse_undo(const struct partition_restore *r)
 {
-	return cmd_tier_fail(r->inventory.session, "%s-%d is already restored. Its abandoned history is the one that the "
-	    "restore has removed, and is deleted when the log start passes it.%s", r->id.topic.at, r->id.index, !r->unrecorded
-	    ? "" : " The store has not recorded the restore: if the log is lost before it has copied a new segment, the "
-	    "removed records return.");
+	return cmd_tier_fail(r->inventory.session, "%s-%d is already restored.%s%s", r->id.topic.at, r->id.index,
+	    r->before.abandoned_start < 0 ? "" : " Its abandoned history is from before that restore, and is deleted when the "
+	    "log start passes it.", !r->unrecorded ? "" : " The store has not recorded the restore: if the log is lost before "
+	    "it has copied a new segment, the removed records return.");
+}
+
+/* A restore that has removed a shorter log leaves no abandoned history. */
+static bool
+confirm_earlier(const struct partition_restore *r)
+{
+	struct cmd_tier *s = r->inventory.session;
+	bool followed = false;
+
+	if (r->unrecorded)
+		return refuse_undo(r);
+	if (r->point.leader_epoch > 0 && r->point.leader_epoch <= r->before.leader_epoch && !r->before.restoring
+	    && !cmd_tier_log_has(s, &r->id, (int32_t)r->point.last_epoch, r->point.end, &followed))
+		return false;
+	if (!followed)
+		return cmd_tier_fail(s, "%s-%d has no abandoned history in " ST_REMOTE_TOPIC ", so there is nothing to restore",
+		    r->id.topic.at, r->id.index);
+	printf("Partition %s-%d is restored already, and has no abandoned history.\n", r->id.topic.at, r->id.index);
+	return true;
 }
 
 /* --- The plan */
@@ -369,18 +388,21 @@ restore(struct partition_restore *r)
 		r->end = r->before.restored_end;
 		return confirm(r);
 	}
+	if (!find_point(r))
+		return false;
 	if (r->before.abandoned_start < 0)
-		return cmd_tier_fail(s, "%s-%d has no abandoned history in " ST_REMOTE_TOPIC ", so there is nothing to restore",
-		    r->id.topic.at, r->id.index);
-	if (!find_point(r) || !inspect_candidates(r) || !choose_newest(r))
+		return confirm_earlier(r);
+	if (!inspect_candidates(r) || !choose_newest(r))
 		return false;
 	r->epoch = r->before.leader_epoch + 1;
 	r->end = r->newest->segment->end;
-	bool in_log = false;
-	if (r->removed > 0 && !r->before.restoring
-	    && !cmd_tier_log_has(s, &r->id, st_epochs_last(&r->newest->segment->epochs), r->end, &in_log))
+	int32_t last_epoch = st_epochs_last(&r->newest->segment->epochs);
+	bool undoes;
+	if (!cmd_tier_is_superseded(s, &r->id, &r->point, last_epoch, &undoes))
 		return false;
-	if (in_log)
+	if (!undoes && r->removed > 0 && !r->before.restoring && !cmd_tier_log_has(s, &r->id, last_epoch, r->end, &undoes))
+		return false;
+	if (undoes)
 		return refuse_undo(r);
 	print_plan(r);
 	if (r->loses && !cmd_given(s->args, "accept-loss"))

@@ -289,3 +289,15 @@ cmd_tier_log_has(struct cmd_tier *s, const struct st_remote_partition *p, int32_
 	*has = ok && q.end >= end;
 	return ok;
 }
+
+/* A log whose start has passed the point no longer knows its epoch. */
+bool
+cmd_tier_is_superseded(struct cmd_tier *s, const struct st_remote_partition *p, const struct st_restore_point *point,
+    int32_t epoch, bool *superseded)
+{
+	const struct kp_describe_tiering_res_topics_partitions *leader = cmd_tier_status(&s->tiering, p);
+
+	*superseded = leader != NULL && !leader->restoring && point->leader_epoch > 0 && epoch < point->leader_epoch;
+	return !*superseded || leader->log_start_offset >= point->end
+	    || cmd_tier_log_has(s, p, (int32_t)point->last_epoch, point->end, superseded);
+}

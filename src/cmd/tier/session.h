@@ -6,6 +6,7 @@
 #include "src/cmd/client/tiering.h"
 #include "storage/remote/catalog.h"
 #include "storage/remote/claims.h"
+#include "storage/remote/descriptor.h"
 
 enum { CMD_TIER_ID_MAX = 128, CMD_TIER_WHY = 2048 };
 
@@ -52,9 +53,14 @@ rk_must_use bool cmd_tier_refresh(struct cmd_tier *); /* updates tiering */
 const struct kp_describe_tiering_res_topics_partitions *cmd_tier_status(const struct cmd_tiering *,
     const struct st_remote_partition *);
 rk_must_use bool cmd_tier_topic_exists(struct cmd_tier *, struct rk_uuid, bool *exists);
-/* Whether the leader's log has the record before this end offset, with this leader epoch. */
+/* Whether the leader's log has the record before this end offset, with this leader epoch. For the leader's own
+ * epoch, true means only that the log is long enough. For a higher one, false means nothing. */
 rk_must_use bool cmd_tier_log_has(struct cmd_tier *, const struct st_remote_partition *, int32_t epoch, int64_t end,
     bool *has);
+/* Whether a history that ends in this epoch is older than a restore that the log has followed. Restoring it would
+ * undo that restore. */
+rk_must_use bool cmd_tier_is_superseded(struct cmd_tier *, const struct st_remote_partition *,
+    const struct st_restore_point *, int32_t epoch, bool *superseded);
 /* metadata.c: brings the catalog up to date; appends a batch of one partition's records. */
 rk_must_use bool cmd_tier_read_metadata(struct cmd_tier *);
 rk_must_use bool cmd_tier_write_metadata(struct cmd_tier *, const struct st_remote_partition *, struct rk_str batch);

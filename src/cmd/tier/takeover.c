@@ -94,7 +94,8 @@ report_hidden(const struct st_catalog *catalog, const struct cmd_stored_partitio
 }
 
 /* A restore point from after this cluster's state would hide this cluster's segments. One that the log has followed
- * stays, also if the leader epoch was rolled back. A leader that is restoring has no log to compare. */
+ * stays, also if the leader epoch was rolled back. The leader's answer for its own epoch is the log end, whatever the
+ * log has, so only an earlier epoch proves that the log has a removed segment. */
 static bool
 is_point_outdated(struct cmd_tier *s, const struct cmd_stored_partition *p, const status *leader)
 {
@@ -102,28 +103,35 @@ is_point_outdated(struct cmd_tier *s, const struct cmd_stored_partition *p, cons
 	const struct st_history *h = st_catalog_history(&s->catalog, id.topic_id, id.index);
 	bool later = p->point.leader_epoch > leader->leader_epoch, has;
 
-	if (leader->restoring)
-		return later;
 	if (!cmd_tier_log_has(s, &id, (int32_t)p->point.last_epoch, p->point.end, &has))
 		return false;
 	if ((later && !has) || h == NULL)
 		return later && !has;
 	rk_list_each(&h->entries, m) {
 		const struct st_remote_segment *g = &rk_of(m, struct st_catalog_entry, link)->segment;
-		if (g->end > leader->log_start_offset && st_restore_point_removes(&p->point, g)
-		    && (!cmd_tier_log_has(s, &id, st_epochs_last(&g->epochs), g->end, &has) || has))
+		int32_t epoch = st_epochs_last(&g->epochs);
+		if (epoch < leader->leader_epoch && g->end > leader->log_start_offset && st_restore_point_removes(&p->point, g)
+		    && (!cmd_tier_log_has(s, &id, epoch, g->end, &has) || has))
 			return has;
 	}
 	return false;
 }
 
-static void
+/* A leader that is restoring has no log to compare, and none answers for an epoch above its own. True: a loss. */
+static bool
 report_point(struct cmd_tier *s, struct cmd_stored_partition *p, const status *leader)
 {
-	p->point_discarded = p->point.leader_epoch > 0 && is_point_outdated(s, p, leader);
-	if (p->point_discarded)
-		printf("%s-%d: CHANGE: the owner has run --restore --partition after this cluster's state. The store's record of "
-		    "that would be deleted, and this cluster keeps its own log.\n", p->topic->name.at, p->index);
+	if (p->point.leader_epoch <= 0)
+		return false;
+	bool unknown = leader->restoring || p->point.last_epoch > leader->leader_epoch;
+	p->point_discarded = unknown ? p->point.leader_epoch > leader->leader_epoch : is_point_outdated(s, p, leader);
+	if (!p->point_discarded)
+		return false;
+	printf("%s-%d: %s: the owner has run --restore --partition after this cluster's state. The store's record of that "
+	    "would be deleted, %s.\n", p->topic->name.at, p->index, unknown ? "LOSS" : "CHANGE", unknown
+	    ? "although the log may be the restored one. The removed records may then return in its place"
+	    : "and this cluster keeps its own log");
+	return unknown;
 }
 
 /* The descriptor tells how far the owner's retention has gone. True: something would be lost. */
@@ -201,7 +209,7 @@ report_topic(struct cmd_inventory *v, const struct cmd_stored_topic *t)
 			cmd_tier_fail(s, "the leader of %s-%d is reading " ST_REMOTE_TOPIC ". Try again later.", id.topic.at, id.index);
 		loses |= leader != NULL ? report_led(v, p, leader) : report_other(v, p, exists);
 		if (leader != NULL && !s->failed)
-			report_point(s, p, leader);
+			loses |= report_point(s, p, leader);
 		any = leader != NULL ? leader : any;
 	}
 	if (any != NULL) {
