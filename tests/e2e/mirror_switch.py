@@ -233,8 +233,8 @@ def switch():
     expect("the other direction drops nothing", back("--start", "--fail-back"), 0, "drops 0 records")
     expect("and switches back", back("--stop", "--planned"), 0)
     equal("one side is writable", (produce(east, "switch"), produce(west, "switch")), (0, POLICY_VIOLATION))
-    expect("a repeated cut-over does not take the topic back", forth("--stop", "--planned", "--timeout", 1), 1, "has moved")
-    expect("a failover does, and says so", forth("--stop"), 0, "had moved to another cluster")
+    expect("a repeated cut-over does not take the topic back", forth("--stop", "--planned", "--timeout", 1), 1, "has mirror.read.only")
+    expect("a failover does, and says so", forth("--stop"), 0, "has mirror.read.only, and becomes writable")
     equal("it is then writable", produce(west, "switch"), 0)
 
 
@@ -410,6 +410,7 @@ def compacted():
     wire.sync(east.c, "compacted", wire.RUN)
     expect("which is reported", back("--describe"), 0, "cleanup.policy is not copied", "grows without limit")
     equal("and keeps the history", values(east, "compacted"), ["east"] * 5)
+    expect("the empty policy holds a cut-over back", back("--stop", "--planned", "--dry-run"), 1, "cleanup.policy is empty")
     configure(east, "compacted", "--delete-config", "mirror.keep.history")
     becomes("until that config is deleted", lambda: (wire.overrides(east.c, "compacted").get("cleanup.policy"), back.problems()), ("compact", []))
 
@@ -448,6 +449,31 @@ def reverse():
     equal("the logs are equal", values(east, "reverse"), values(west, "reverse"))
     setup(forth("--stop")), produce(east, "reverse")
     expect("after a failover, it drops no records", reversing(forth, "--accept-loss"), 1, "reverse drops 1 record", "nothing was changed")
+
+
+def wipe():
+    """Only east has the records, and west's policy would delete them there."""
+    create("wipe", 5, 2 * DAY_MS, retention_ms=DAY_MS)
+    configure(east, "wipe", "--add-config", "cleanup.policy=compact")
+    forth, back = Mirror("wipe", east, west, "topic.properties.exclude=cleanup.policy").start(), Mirror("wipe", west, east)
+    assert until(lambda: west.c.end("wipe", at=EARLIEST) == 5, 30)
+    expect("--reverse --accept-loss permits no deletion at the source", reversing(forth, "--accept-loss"), 1,
+           "copy a cleanup.policy that removes", "nothing was changed")
+    equal("and stops nothing", (forth.states(), back.states(), values(east, "wipe")), (["MIRRORING"], [], ["east"] * 5))
+    configure(west, "wipe", "--add-config", "cleanup.policy=[]")
+    expect("a stop names an empty policy", forth("--stop"), 0, "wipe has an empty cleanup.policy")
+    produce(west, "wipe", 3), west.c.delete_records("wipe", {0: 7})
+    expect("--reverse drops no older records either", reversing(forth, "--accept-loss"), 1, "drop 5 older records", "nothing was changed")
+
+
+def paused():
+    create("paused", 2)
+    forth, back = Mirror("paused", east, west).start(), Mirror("paused", west, east)
+    setup(forth("--stop")), configure(west, "paused", "--add-config", "mirror.read.only=true")
+    expect("a fail-back names a read-only source", back("--start", "--fail-back"), 0, "has mirror.read.only, so neither cluster")
+    configure(west, "paused", "--delete-config", "mirror.read.only"), setup(back("--pause"))
+    expect("a repeated --reverse fails while the other mirror is paused", reversing(forth), 1, "paused-0 is PAUSED")
+    expect("the new primary is not told to delete its topic", forth("--start", "--undo-stop"), 1, "may have the only current copy")
 
 
 def interrupted():
@@ -491,7 +517,7 @@ def lists():
 
 
 for case in (history, gap, policy, members, beginning, switch, frozen, prefix, transaction, quiet, rights, failed, alarm, purged, race, late,
-             compacted, reverse, interrupted, writable, lists):
+             compacted, reverse, wipe, paused, interrupted, writable, lists):
     if case.__name__ in sys.argv[2:] or not sys.argv[2:]:
         case()
 equal("both nodes stop cleanly", west.term() + east.term(), [0, 0])

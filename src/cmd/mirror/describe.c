@@ -242,7 +242,7 @@ print_mirror(struct cmd_mirror_session *s, const struct cmd_mirror *m, const str
 	print_messages(s, m);
 	for (const struct cmd_mirror_topic *t = m->topics; t < m->topics + m->topic_count; t++)
 		if (t->moved && rk_str_is(t->state, "STOPPED"))
-			printf("%s: The topic has moved to another cluster, and is read-only here.\n", cmd_mirror_text(s, t->name));
+			printf("%s: The topic has mirror.read.only, so it accepts no records.\n", cmd_mirror_text(s, t->name));
 	if (sync != NULL) {
 		cmd_mirror_print_problems(s, sync, stdout);
 		cmd_mirror_print_users(s, sync);

@@ -18,7 +18,8 @@ add_option(struct cmd_args *a, const char *name, const char *value)
 			cmd_args_add(a, &a->spec->opt[i], value);
 }
 
-/* As if --start --fail-back were run against the source. */
+/* As if --start --fail-back were run against the source. --accept-loss is not passed on: it leaves older records at
+ * the source, and there it would permit their deletion. */
 static void
 begin(struct reversal *v, struct cmd_mirror_session *s)
 {
@@ -27,7 +28,6 @@ begin(struct reversal *v, struct cmd_mirror_session *s)
 	add_option(&v->back_args, "bootstrap-server", cmd_text(s->args, "source-bootstrap-server"));
 	add_option(&v->back_args, "command-config", cmd_text(s->args, "source-command-config"));
 	add_option(&v->back_args, "fail-back", "");
-	add_option(&v->back_args, "accept-loss", cmd_given(s->args, "accept-loss") ? "" : NULL);
 	v->back = (struct cmd_mirror_session){.args = &v->back_args, .name = cmd_text(s->args, "reverse"),
 	    .topics = s->topics, .timeout_ms = s->timeout_ms, .reverses = true};
 	rk_arena_init(&v->back.arena, s->arena.limit);
@@ -109,8 +109,9 @@ preview(struct reversal *v, const struct cmd_mirror *forth)
 		cmd_mirror_print_plan(back, &plan);
 	}
 	return reversible ? 0 : cmd_fail(back->args, "the direction cannot be reversed, so nothing was changed. Fix "
-	    "the causes above, or choose other --topics. To drop records that only the source has, use --start --fail-back "
-	    "there.");
+	    "the causes above, or choose other --topics. --reverse drops nothing at the source, not even with --accept-loss. "
+	    "To drop records or transaction markers that only the source has, stop the topics without --reverse, and use "
+	    "--start --fail-back there.");
 }
 
 /* A topic may have appeared since the preview. */
@@ -148,8 +149,9 @@ reverse(struct reversal *v, const struct cmd_mirror *forth)
 	printf("Starting mirror %s at the source.\n", v->back.name);
 	cmd_mirror_next_step(&v->back);
 	if (cmd_mirror_start(&v->back) != 0 || confirm(v) != 0)
-		return cmd_fail(s->args, "the topics are writable here, but the source does not mirror all of them yet. Fix the "
-		    "causes above, and repeat the command.");
+		return cmd_fail(s->args, "the topics are writable here, but the source does not mirror all of them yet. If a "
+		    "topic would drop records there, such as late transaction markers, use --start --fail-back at the source. "
+		    "Otherwise fix the causes above, and repeat the command.");
 	puts("Reversed the direction. The topics are writable here, and the source mirrors them.");
 	return 0;
 }

@@ -233,9 +233,7 @@ cmd_mirror_sync_status(struct cmd_client *c, const struct cmd_mirrors *all, cons
 bool
 cmd_mirror_checks_losses(struct cmd_mirror_session *s, const struct kp_sync_mirror_res *res)
 {
-	bool fails_back = !cmd_given(s->args, "stop");
-
-	if ((fails_back ? res->limits_losses : res->checks_losses) || cmd_given(s->args, "accept-loss"))
+	if (res->checks_losses || cmd_given(s->args, "accept-loss"))
 		return true;
 	cmd_fail(s->args, "the mirror's coordinator runs an earlier release, which cannot check what this would lose, so "
 	    "nothing was changed. Finish the upgrade, or add --accept-loss.");

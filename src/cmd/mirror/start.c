@@ -187,8 +187,17 @@ has_started(const struct cmd_mirror_topic *t, const struct cmd_mirror_partition 
 	return rk_set_find(failed_back, t->name, -1) == NULL || rk_str_is(state, "MIRRORING") || rk_str_is(state, "FAILED");
 }
 
+/* For --reverse: the partition is MIRRORING, or waiting will not change that. */
+static bool
+has_settled(const struct cmd_mirror_topic *t, const struct cmd_mirror_partition *p, const void *arg)
+{
+	(void)arg;
+	return rk_str_is(p->status.state, "FAILED")
+	    || rk_str_is(p->status.state, rk_str_is(t->state, "PAUSED") ? "PAUSED" : "MIRRORING");
+}
+
 /* Waits until the mirrored topics have leaders, so that they can be read when the command returns. Returns the number
- * of failed partitions, or -1 after a timeout. */
+ * of failed partitions, with --reverse also of paused ones, or -1 after a timeout. */
 static int64_t
 await_leaders(struct cmd_mirror_session *s, const struct kp_sync_mirror_res *res, const struct rk_set *announced)
 {
@@ -200,10 +209,11 @@ await_leaders(struct cmd_mirror_session *s, const struct kp_sync_mirror_res *res
 		if (res->topics.at[i].verdict == KP_VERDICT_MIRRORED)
 			started.topics.at[started.topics.len++] = (struct kp_alter_mirror_res_topics){
 			    .name = rk_arena_str(&s->arena, res->topics.at[i].name), .partitions = res->topics.at[i].partitions};
-	if (!cmd_mirror_await(s, &started, "start", has_started, announced, &all))
+	if (!cmd_mirror_await(s, &started, "start", s->reverses ? has_settled : has_started, announced, &all))
 		return -1;
 	(void)cmd_mirror_name_partitions(s, all.at, &started, "RETRYING");
-	return cmd_mirror_name_partitions(s, all.at, &started, "FAILED");
+	int64_t paused = s->reverses ? cmd_mirror_name_partitions(s, all.at, &started, "PAUSED") : 0;
+	return paused + cmd_mirror_name_partitions(s, all.at, &started, "FAILED");
 }
 
 /* By name: each topic with the hash of its consequences, and also with -1 if the command must see it
@@ -307,8 +317,8 @@ has_unknown_loss(const struct kp_sync_mirror_res *plan)
 bool
 cmd_mirror_is_reversible(const struct kp_sync_mirror_res *plan)
 {
-	for (int32_t i = 0; i < plan->topics.len; i++)
-		if (plan->topics.at[i].verdict == KP_VERDICT_FAIL_BACK && plan->topics.at[i].records != 0)
+	for (const topic *t = plan->topics.at; t < plan->topics.at + plan->topics.len; t++)
+		if (t->verdict == KP_VERDICT_FAIL_BACK && (t->records != 0 || t->older_records != 0))
 			return false;
 	return count(plan, KP_VERDICT_REFUSED) == 0 && !lacks_rights(plan);
 }
@@ -331,6 +341,9 @@ cmd_mirror_start(struct cmd_mirror_session *s)
 		return cmd_fail(s->args, "the mirror's coordinator runs an earlier release, which cannot undo a stop. Upgrade it.");
 	if (fail_back > 0 && !cmd_mirror_checks_losses(s, &plan))
 		return 1;
+	if (fail_back > 0 && !plan.limits_losses)
+		cmd_say("Warning: the mirror's coordinator runs an earlier release, which also drops records that are written "
+		    "after this plan. Make sure that the producers in this cluster are stopped.");
 	if (dry_run || unconfirmed || futile || unknown)
 		print_topics(s, &plan);
 	else

@@ -1,4 +1,5 @@
 /* stop.c - rookery cluster-mirrors --stop: the immediate failover. cutover.c has --planned. */
+#include "protocol/gen/describe_configs.h"
 #include "src/cmd/mirror/session.h"
 #include "src/cmd/table.h"
 #include "src/meta/mirror.h"
@@ -59,6 +60,34 @@ is_stopped(const struct cmd_mirror_topic *t, const struct cmd_mirror_partition *
 	return rk_str_is(t->state, "STOPPED") && rk_str_is(p->status.state, "STOPPED") && !t->moved;
 }
 
+/* mirror.keep.history can have emptied a cleanup.policy, and no mirror changes it after the stop. The stop has
+ * succeeded, so a failure of this request is ignored. */
+static void
+mention_empty_policies(struct cmd_mirror_session *s, const struct cmd_mirror *m,
+    const struct kp_alter_mirror_res *stopped)
+{
+	enum { TOPIC_RESOURCE = 2 };
+	const struct cmd_mirror_topic *first = stopped->topics.len == 0 ? NULL
+	    : cmd_mirror_topic(m, stopped->topics.at[0].name);
+	struct rk_str key = rk_lit("cleanup.policy");
+	struct kp_describe_configs_req req = {0};
+	struct kp_describe_configs_res res;
+
+	req.resources.at = rk_arena_get(&s->arena, (size_t)stopped->topics.len, sizeof *req.resources.at);
+	if (first == NULL || first->partition_count == 0 || req.resources.at == NULL)
+		return;
+	for (int32_t i = 0; i < stopped->topics.len; i++)
+		req.resources.at[req.resources.len++] = (struct kp_describe_configs_req_resources){
+		    .resource_type = TOPIC_RESOURCE, .resource_name = stopped->topics.at[i].name, .configuration_keys = {&key, 1}};
+	int32_t broker = first->partitions[0].leader;
+	if (!cmd_client_call_within(&s->client, broker, KP_DESCRIBE_CONFIGS, CMD_MIRROR_BROKER_MS, &req, &res))
+		return;
+	for (int32_t i = 0; i < res.results.len; i++)
+		if (res.results.at[i].configs.len == 1 && res.results.at[i].configs.at[0].value.len == 0)
+			printf("%s has an empty cleanup.policy, so it grows without limit. Set cleanup.policy on the topic.\n",
+			    cmd_mirror_text(s, res.results.at[i].resource_name));
+}
+
 bool
 cmd_mirror_await_stopped(struct cmd_mirror_session *s, struct kp_alter_mirror_res *res)
 {
@@ -73,6 +102,8 @@ cmd_mirror_await_stopped(struct cmd_mirror_session *s, struct kp_alter_mirror_re
 	if (!cmd_mirror_await(s, res, "become writable", is_stopped, NULL, &all))
 		return false;
 	printf("Stopped mirroring %s. All partitions are writable.\n", cmd_mirror_count(s, topics, "topic"));
+	fflush(stdout);
+	mention_empty_policies(s, all.at, res);
 	return true;
 }
 
@@ -118,8 +149,8 @@ print_losses(struct cmd_mirror_session *s, const struct cmd_mirrors *before, con
 	for (int32_t i = 0; i < res->topics.len; i++) {
 		const struct cmd_mirror_topic *t = cmd_mirror_topic(before->at, res->topics.at[i].name);
 		if (t != NULL && t->moved && rk_str_is(t->state, "STOPPED"))
-			printf("%s had moved to another cluster. It lacks all records that were written there, and becomes writable "
-			    "again.\n", cmd_mirror_text(s, t->name));
+			printf("%s has mirror.read.only, and becomes writable again. If it was moved to another cluster, it lacks all "
+			    "records that were written there.\n", cmd_mirror_text(s, t->name));
 	}
 	print_sync_status(s, before);
 }

@@ -94,8 +94,8 @@ mirror_sync_within_announced(struct sync_round *r, struct sync_topic *t, const s
 	else if (t->records > t->announced || t->older_records > t->announced_older)
 		mirror_sync_refuse(r, t, mirror_sync_print(r, "The topic would now drop %" PRId64 " records and %" PRId64 " older "
 		    "records, but the plan announced %" PRId64 " and %" PRId64 ". Nothing was dropped, and the topic is read-only. "
-		    "Read the records if you need them, and repeat the command.", t->records, t->older_records, t->announced,
-		    t->announced_older));
+		    "Read the records if you need them; transaction markers count too. Then use --start %s in this cluster.",
+		    t->records, t->older_records, t->announced, t->announced_older, t->undoes ? "--undo-stop" : "--fail-back"));
 	else
 		t->update.needs_read_only = true;
 	return t->update.needs_read_only;

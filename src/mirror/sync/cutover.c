@@ -78,6 +78,16 @@ has_moved(const struct sync_round *r, const struct sync_topic *t)
 	return local != NULL && local->conf->mirror_read_only;
 }
 
+/* See retention.c. A stop would make the empty policy permanent, and a fail-back would copy it to the source. */
+static bool
+has_emptied_policy(const struct sync_round *r, const struct sync_topic *t)
+{
+	const struct core_topic *local = core_topic_of(r->node->core, t->id);
+
+	return local != NULL && local->conf->mirror_keep_history && local->conf->cleanup_policy == 0
+	    && t->source_retention.policy != 0;
+}
+
 void
 mirror_sync_cutover_ends(struct sync_round *r)
 {
@@ -85,7 +95,8 @@ mirror_sync_cutover_ends(struct sync_round *r)
 		if (!t->reported || (!t->ours && (!t->started || t->verdict == KP_VERDICT_SKIPPED)))
 			t->verdict = 0;
 		else if (t->state.state == META_MIRROR_STOPPED && t->ours && has_moved(r, t))
-			unknown(t, rk_lit("The topic was stopped, and has moved to another cluster since. Fail it back first."));
+			unknown(t, rk_lit("The stopped topic has mirror.read.only. If it has moved to another cluster, fail it back "
+			    "first. Otherwise delete that config."));
 		else if (t->state.state == META_MIRROR_STOPPED && t->ours)
 			t->verdict = KP_VERDICT_STOPPED;
 		else if (!r->listed)
@@ -102,6 +113,10 @@ mirror_sync_cutover_ends(struct sync_round *r)
 			unknown(t, rk_lit("The source topic is missing or was created again."));
 		else if (t->partitions.len != t->local_partitions)
 			unknown(t, rk_lit("The source topic has a different number of partitions."));
+		else if (has_emptied_policy(r, t))
+			unknown(t, rk_lit("Its cleanup.policy is empty because of " META_MIRROR_KEEP_HISTORY ", and would stay so. Set "
+			    "cleanup.policy here to the source's value, or delete " META_MIRROR_KEEP_HISTORY ". Either can remove the "
+			    "older records."));
 		else
 			t->verdict = KP_VERDICT_CAUGHT_UP;
 	}

@@ -208,11 +208,12 @@ decide(struct sync_round *r, struct sync_topic *t, const struct conf_topic *loca
 	}
 	t->older_records = count_older(t, keeps || !r->conf->sync_log_start_enabled);
 	list_changes(r, t);
-	/* The config is not deleted for the user, because nothing shows that it was this mirror's stop that set it. */
-	if (t->undoes && t->source_read_only)
-		add_change(r, t, mirror_sync_print(r, "The source topic is read-only, so neither cluster will accept records. "
-		    "Unless it has moved to a third cluster, run this at the source afterwards: rookery-configs --alter --topic "
-		    "%.*s --delete-config " META_MIRROR_READ_ONLY, SYNC_TEXT(t->source_name)));
+	/* The config is not deleted for the user, because nothing shows that it was this mirror's stop that set it. A
+	 * previewed source is not stopped yet, and its stop deletes the config. */
+	if (t->source_read_only && !t->previewed)
+		add_change(r, t, mirror_sync_print(r, "The source topic has " META_MIRROR_READ_ONLY ", so neither cluster will "
+		    "accept records. Unless it has moved to a third cluster, run this at the source afterwards: rookery-configs "
+		    "--alter --topic %.*s --delete-config " META_MIRROR_READ_ONLY, SYNC_TEXT(t->source_name)));
 	struct rk_str loss = further_loss(r, t, local);
 	if (loss.len > 0 && !q->accept_loss) {
 		mirror_sync_refuse(r, t, mirror_sync_print(r, "%s would %s. Read the records if you need them, and add "

@@ -25,7 +25,7 @@ select_topic(struct sync_round *r, struct sync_topic *t)
 		t->records = -1;
 	else if (undo && !t->wanted)
 		mirror_sync_refuse(r, t, rk_lit("The stop cannot be undone: the source topic is missing, was created again, has "
-		    "failed back, or has passed the boundary epoch. Delete the topic here to copy it again."));
+		    "failed back, or has passed the boundary epoch. This cluster may have the only current copy."));
 	else if (undo && t->local_partitions > t->partitions.len)
 		mirror_sync_refuse(r, t, rk_lit("The topic has more partitions here than at the source. Add partitions there, or "
 		    "delete it here to copy it again."));

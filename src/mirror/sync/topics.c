@@ -383,7 +383,7 @@ mirror_sync_find_local_topics(struct sync_round *r)
 			continue;
 		struct sync_topic *t = mirror_sync_topic_add(r, local->name);
 		t->verdict = KP_VERDICT_SKIPPED;
-		t->message = rk_lit("The source does not have this topic, so it stays as it is here. If it was deleted during the "
-		    "failover, delete it here too.");
+		t->message = rk_lit("The source does not have this topic, so it stays as it is here. It was never copied, or "
+		    "was deleted there, so this may be its only copy.");
 	}
 }
