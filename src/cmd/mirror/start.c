@@ -63,7 +63,7 @@ print_topics(struct cmd_mirror_session *s, const struct kp_sync_mirror_res *res)
 	for (int32_t i = 0; i < res->topics.len; i++) {
 		const topic *t = &res->topics.at[i];
 		if (t->verdict == KP_VERDICT_STOPPED)
-			printf("%s: The topic is stopped. Continue with --undo-stop, or delete it here to copy it anew.\n",
+			printf("%s: The topic is stopped. Unless this cluster is its primary now, continue with --undo-stop.\n",
 			    cmd_mirror_text(s, t->name));
 		else if (t->message.len > 0 && t->verdict != KP_VERDICT_FAIL_BACK && !is_also_a_problem(res, t))
 			printf("%s: %s\n", cmd_mirror_text(s, t->name), cmd_mirror_text(s, t->message));
