@@ -3,13 +3,14 @@ import atexit
 import json
 import re
 import shutil
+import struct
 import sys
 import time
 from pathlib import Path
 
 from cluster import Cluster, sh
 from node import Report
-from raw import batch
+from raw import batch, crc32c
 from tiered_site import METADATA, TIERED, Site, records
 from tiers import EARLIEST, LOCAL, TIERED as COPIED, alter, list_offset
 from waiting import until
@@ -160,12 +161,35 @@ def older():
     site = two_histories()
     lose_log(site)
     write_history(site, b"c", 15)
+    says("the plan names the history that it passes over", tool(site, *RESTORE), 1, "LOSS: the offsets 0 to 19 of another.*never be restored")
     says("the newer history is restored", tool(site, *RESTORE, "--accept-loss"), 0, "ends at offset 30", "t-0 is restored")
     site.term()
     start(site)
     says("the older one does not replace it", tool(site, *RESTORE, "--accept-loss"), 1, "already restored")
     says("nor does a check recommend that", tool(site, "--check"), 0, "removed +t-0, offsets 0 to 19.*another history")
     check("the log stays restored", site.read("t"), [(i, b"n" * 100) for i in range(30)])
+    path = next(store.glob("p/rookery/*/0.restored.json"))
+    point = {**json.loads(path.read_text()), "copiedMs": 1}  # as if the history had reused its epoch after the restore
+    point["crc32c"] = crc32c(struct.pack(">4q", *(point[k] for k in ("leaderEpoch", "lastEpoch", "endOffset", "copiedMs"))))
+    path.write_text(json.dumps(point))
+    says("a history that was copied after the restore is reported", tool(site, "--check"), 1, "abandoned +t-0, offsets 0 to 19", "Problems: 1")
+    says("and can be restored", tool(site, *RESTORE, "--accept-loss", "--dry-run"), 0, "ends at offset 20")
+
+
+def reused():
+    def findings():
+        got = tool(site, "--check")
+        return got.returncode, re.findall(r"^(\w+) +t-0, offsets (\d+ to \d+): .*\.log", got.stdout, re.M), "delete-records" in got.stdout
+    site = write_history(one_history(), b"n", 5)
+    next(store.glob(f"p/t-*/0/{10:020}-*.log")).unlink()
+    check("a missing segment of an abandoned history", findings(), (1, [("abandoned", "10 to 19")], False))
+    got = tool(site, *RESTORE, "--accept-loss")
+    says("the partition is restored without it", got, 0, "ends at offset 10", "t-0 is restored")
+    check("no history is passed over", "passed over" in got.stdout, False)
+    fill(site, 10, 25)
+    check("new records at its offsets are not given up", findings(), (0, [("removed", "10 to 19")], False))
+    next(store.glob(f"p/t-*/0/{0:020}-*.log")).unlink()
+    check("a missing segment of the log is", findings(), (1, [("missing", "0 to 9"), ("removed", "10 to 19")], True))
 
 
 def shorter():
@@ -323,4 +347,4 @@ def digit():
     check("no record is lost", site.read("t"), records(10, 40))
 
 
-{f.__name__: f for f in (key, rekeyed, untiered, removed, again, older, shorter, rollback, backup, hasty, digit)}[case]()
+{f.__name__: f for f in (key, rekeyed, untiered, removed, again, older, reused, shorter, rollback, backup, hasty, digit)}[case]()

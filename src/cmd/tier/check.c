@@ -17,6 +17,7 @@ struct check {
 	struct checked *first, **tail;
 	int64_t segments, bytes, problems;
 	int64_t abandoned, local; /* among the problems; local: the leader's disk still has records of the segment */
+	int64_t unconfirmed;      /* among the problems: the leader's log may not have the segment */
 };
 
 static void
@@ -145,7 +146,8 @@ is_removed(const struct check *c, const struct cmd_tiering_partition *p, const s
 	const struct st_history *h = st_catalog_history(&c->inventory.session->catalog, id->topic_id, id->index);
 	const struct st_restore_point point = cmd_inventory_point(&c->inventory, id);
 
-	if (h == NULL || p->status.restoring || p->status.abandoned_epoch <= point.last_epoch)
+	if (h == NULL || p->status.restoring || p->status.abandoned_epoch <= point.last_epoch
+	    || !cmd_tier_predates(c->inventory.session, id, &point, p->status.abandoned_epoch))
 		return false;
 	rk_list_each(&h->entries, m) {
 		const struct st_remote_segment *s = &rk_of(m, struct st_catalog_entry, link)->segment;
@@ -153,6 +155,67 @@ is_removed(const struct check *c, const struct cmd_tiering_partition *p, const s
 			return true;
 	}
 	return false;
+}
+
+enum membership { IN_LOG, REMOVED, ABANDONED, UNCONFIRMED };
+
+/* Whether the segment's records before this end offset belong to the leader's log. */
+static enum membership
+membership_of(struct check *c, const struct st_remote_segment *g, int64_t end)
+{
+	struct cmd_tier *s = c->inventory.session;
+	const struct st_remote_partition *id = &g->partition;
+	const struct kp_describe_tiering_res_topics_partitions *leader = cmd_tier_status(&s->tiering, id);
+	const struct st_restore_point point = cmd_inventory_point(&c->inventory, id);
+	int32_t epoch = st_epochs_at(&g->epochs, end - 1), last = st_epochs_last(&g->epochs);
+	bool removed = st_restore_point_removes(&point, g), has_last, has_first;
+
+	if (leader == NULL)
+		return UNCONFIRMED;
+	if (g->end <= leader->log_start_offset)
+		return REMOVED;
+	bool abandoned = leader->abandoned_start >= 0 && g->end > leader->abandoned_start && last <= leader->abandoned_epoch;
+	if (leader->restoring)
+		return abandoned ? ABANDONED : UNCONFIRMED;
+	if (!cmd_tier_log_has(s, id, epoch, end, &has_last))
+		return UNCONFIRMED;
+	if (has_last) /* the leader may be reusing the epoch of a removed history */
+		return removed && epoch >= leader->leader_epoch ? UNCONFIRMED : IN_LOG;
+	int64_t first = rk_max(g->start, leader->log_start_offset);
+	if (!cmd_tier_log_has(s, id, st_epochs_at(&g->epochs, first), first + 1, &has_first) || has_first
+	    || (abandoned && !removed && !cmd_tier_is_superseded(s, id, &point, last, &removed)))
+		return UNCONFIRMED;
+	return removed ? REMOVED : abandoned ? ABANDONED : UNCONFIRMED;
+}
+
+static void
+report_unusable(struct check *c, const struct st_remote_segment *g, const struct cmd_inspection *result)
+{
+	struct cmd_inventory *v = &c->inventory;
+	const char *kind = result->cause == RK_OBJECT_MISSING ? "missing" : "damaged", *why = result->why;
+	int64_t end = replaced_from(c, g);
+	enum membership membership = membership_of(c, g, end);
+
+	if (membership == REMOVED || membership == ABANDONED) {
+		why = cmd_inventory_text(v, "%s (not in the current log; do not move the log start for it)", why);
+		c->abandoned += membership == ABANDONED;
+		if (membership == REMOVED)
+			note("removed", &g->partition, g->start, g->end, why);
+		else
+			report(c, "abandoned", &g->partition, g->start, g->end, why);
+		return;
+	}
+	if (end != g->end)
+		why = cmd_inventory_text(v, "%s (keep the offsets from %" PRId64 " on, which newer segments have)", why, end);
+	if (membership == UNCONFIRMED) {
+		c->unconfirmed++;
+		why = cmd_inventory_text(v, "%s (the log may have other records at these offsets; do not move the log "
+		    "start for it)", why);
+	} else if (end > cmd_tier_status(&v->session->tiering, &g->partition)->local_start_offset) {
+		c->local++;
+		why = cmd_inventory_text(v, "%s (still local)", why);
+	}
+	report(c, kind, &g->partition, g->start, end, why);
 }
 
 static void
@@ -174,13 +237,7 @@ report_objects(struct check *c)
 			    cmd_inventory_text(&c->inventory, "%s (newer segments have these records)", x->result.why));
 			continue;
 		}
-		int64_t end = replaced_from(c, &e->segment);
-		const char *why = end == e->segment.end ? x->result.why : cmd_inventory_text(&c->inventory,
-		    "%s (keep the offsets from %" PRId64 " on, which newer segments have)", x->result.why, end);
-		bool local = leader != NULL && end > leader->local_start_offset;
-		c->local += local;
-		report(c, x->result.cause == RK_OBJECT_MISSING ? "missing" : "damaged", &e->segment.partition, e->segment.start,
-		    end, !local ? why : cmd_inventory_text(&c->inventory, "%s (still local)", why));
+		report_unusable(c, &e->segment, &x->result);
 	}
 	for (const struct cmd_stored_topic *t = c->inventory.topics; t != NULL; t = t->next)
 		for (const struct cmd_stored_partition *p = t->partitions; p != NULL; p = p->next) {
@@ -275,7 +332,7 @@ report_all(struct check *c)
 	if (!cmd_out_json())
 		printf("Segments checked: %" PRId64 " (%" PRId64 " bytes). Problems: %" PRId64 ".\n", c->segments, c->bytes,
 		    c->problems);
-	if (!cmd_out_json() && c->problems > c->abandoned + c->local)
+	if (!cmd_out_json() && c->problems > c->abandoned + c->local + c->unconfirmed)
 		puts("Put the objects back from a backup, or move the log start past these offsets with rookery delete-records.");
 	if (!cmd_out_json() && c->local > 0)
 		puts("Do not move the log start past offsets that are still local: the brokers' disks may have the only copy.");

@@ -235,7 +235,31 @@ choose_start(const struct partition_restore *r)
 	return start;
 }
 
-static void
+/* Other abandoned histories are older than the restore point afterwards (cmd_tier_is_superseded). */
+static bool
+print_passed_over(struct partition_restore *r)
+{
+	int64_t from = INT64_MAX, to = 0;
+
+	for (const struct candidate *c = r->candidate; c < r->candidate + r->count; c++) {
+		const struct st_remote_segment *s = c->segment;
+		int64_t first = rk_max(rk_max(usable_end(r, c), s->start), r->before.abandoned_start);
+		bool current = false;
+		if (c->inspection.why != NULL || first >= s->end)
+			continue;
+		if (!r->before.restoring
+		    && !cmd_tier_log_has(r->inventory.session, &r->id, st_epochs_last(&s->epochs), s->end, &current))
+			return false;
+		if (current)
+			continue;
+		from = rk_min(from, first);
+		to = rk_max(to, s->end);
+	}
+	loss(r, from, to, "of another abandoned history are passed over, and can never be restored afterwards");
+	return true;
+}
+
+static bool
 print_plan(struct partition_restore *r)
 {
 	const leader_status *b = &r->before;
@@ -257,7 +281,10 @@ print_plan(struct partition_restore *r)
 	}
 	loss(r, b->log_start_offset, rk_min(below, r->start), "lie before the restored log, and are deleted from the store");
 	loss(r, shared, b->log_end_offset, "of the current log are removed. Their local part is saved in .cut files");
+	if (!print_passed_over(r))
+		return false;
 	puts("  Transactions that are open at that end are aborted. Group offsets stay as they are.");
+	return true;
 }
 
 /* --- Changes */
@@ -404,7 +431,8 @@ restore(struct partition_restore *r)
 		return false;
 	if (undoes)
 		return refuse_undo(r);
-	print_plan(r);
+	if (!print_plan(r))
+		return false;
 	if (r->loses && !cmd_given(s->args, "accept-loss"))
 		return cmd_tier_fail(s, "nothing was changed. Save the records that you need, and add --accept-loss.");
 	if (!cmd_tier_retry(s, "raising the leader epoch", raise_epoch, r))

@@ -290,6 +290,22 @@ cmd_tier_log_has(struct cmd_tier *s, const struct st_remote_partition *p, int32_
 	return ok;
 }
 
+bool
+cmd_tier_predates(const struct cmd_tier *s, const struct st_remote_partition *p, const struct st_restore_point *point,
+    int32_t epoch)
+{
+	const struct st_history *h = st_catalog_history(&s->catalog, p->topic_id, p->index);
+
+	if (h == NULL || point->leader_epoch == 0 || epoch >= point->leader_epoch)
+		return false;
+	rk_list_each(&h->entries, m) {
+		const struct st_remote_segment *g = &rk_of(m, struct st_catalog_entry, link)->segment;
+		if (g->state == ST_COPY_FINISHED && st_epochs_last(&g->epochs) == epoch && g->event_ms > point->copied_ms)
+			return false;
+	}
+	return true;
+}
+
 /* A log whose start has passed the point no longer knows its epoch. */
 bool
 cmd_tier_is_superseded(struct cmd_tier *s, const struct st_remote_partition *p, const struct st_restore_point *point,
@@ -297,7 +313,7 @@ cmd_tier_is_superseded(struct cmd_tier *s, const struct st_remote_partition *p, 
 {
 	const struct kp_describe_tiering_res_topics_partitions *leader = cmd_tier_status(&s->tiering, p);
 
-	*superseded = leader != NULL && !leader->restoring && point->leader_epoch > 0 && epoch < point->leader_epoch;
+	*superseded = leader != NULL && !leader->restoring && cmd_tier_predates(s, p, point, epoch);
 	return !*superseded || leader->log_start_offset >= point->end
 	    || cmd_tier_log_has(s, p, (int32_t)point->last_epoch, point->end, superseded);
 }

@@ -57,6 +57,10 @@ rk_must_use bool cmd_tier_topic_exists(struct cmd_tier *, struct rk_uuid, bool *
  * epoch, true means only that the log is long enough. For a higher one, false means nothing. */
 rk_must_use bool cmd_tier_log_has(struct cmd_tier *, const struct st_remote_partition *, int32_t epoch, int64_t end,
     bool *has);
+/* Whether the history that ends in this epoch was copied before the restore. The epoch alone does not show that,
+ * because a cluster with older metadata reuses epochs. */
+bool cmd_tier_predates(const struct cmd_tier *, const struct st_remote_partition *, const struct st_restore_point *,
+    int32_t epoch);
 /* Whether a history that ends in this epoch is older than a restore that the log has followed. Restoring it would
  * undo that restore. */
 rk_must_use bool cmd_tier_is_superseded(struct cmd_tier *, const struct st_remote_partition *,
