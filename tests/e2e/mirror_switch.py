@@ -410,9 +410,20 @@ def compacted():
     wire.sync(east.c, "compacted", wire.RUN)
     expect("which is reported", back("--describe"), 0, "cleanup.policy is not copied", "grows without limit")
     equal("and keeps the history", values(east, "compacted"), ["east"] * 5)
-    expect("the empty policy holds a cut-over back", back("--stop", "--planned", "--dry-run"), 1, "cleanup.policy is empty")
+    expect("the empty policy holds a cut-over back", back("--stop", "--planned", "--dry-run"), 1, "cleanup.policy is empty",
+           "topic.properties.exclude", "which deletes the older records")
+    set_policy = "configs", "--alter", "--topic", "compacted", "--add-config", "cleanup.policy=compact"
+    expect("the policy cannot be set while it is copied", east.run(*set_policy), 1, "topic.properties.exclude")
+    setup(east.mirrors("--alter", "--mirror", "compacted", "--add-config", "topic.properties.exclude=cleanup.policy"))
+    expect("it can once it is excluded", east.run(*set_policy), 0)
+    wire.sync(east.c, "compacted", wire.RUN)
+    expect("which permits the cut-over", back("--stop", "--planned", "--dry-run"), 0)
+    equal("and keeps the policy and the history", (wire.overrides(east.c, "compacted").get("cleanup.policy"), east.c.end("compacted", at=EARLIEST)),
+          ("compact", 0))
+    configure(east, "compacted", "--add-config", "cleanup.policy=[]")
+    setup(east.mirrors("--alter", "--mirror", "compacted", "--delete-config", "topic.properties.exclude"))
     configure(east, "compacted", "--delete-config", "mirror.keep.history")
-    becomes("until that config is deleted", lambda: (wire.overrides(east.c, "compacted").get("cleanup.policy"), back.problems()), ("compact", []))
+    becomes("the policy is copied once mirror.keep.history is deleted", lambda: (wire.overrides(east.c, "compacted").get("cleanup.policy"), back.problems()), ("compact", []))
 
 
 # --- a switch of direction
@@ -461,7 +472,7 @@ def wipe():
            "copy a cleanup.policy that removes", "nothing was changed")
     equal("and stops nothing", (forth.states(), back.states(), values(east, "wipe")), (["MIRRORING"], [], ["east"] * 5))
     configure(west, "wipe", "--add-config", "cleanup.policy=[]")
-    expect("a stop names an empty policy", forth("--stop"), 0, "wipe has an empty cleanup.policy")
+    expect("a stop names an empty policy", forth("--stop"), 0, "wipe has an empty cleanup.policy", "check the retention first")
     produce(west, "wipe", 3), west.c.delete_records("wipe", {0: 7})
     expect("--reverse drops no older records either", reversing(forth, "--accept-loss"), 1, "drop 5 older records", "nothing was changed")
 

@@ -84,8 +84,8 @@ mention_empty_policies(struct cmd_mirror_session *s, const struct cmd_mirror *m,
 		return;
 	for (int32_t i = 0; i < res.results.len; i++)
 		if (res.results.at[i].configs.len == 1 && res.results.at[i].configs.at[0].value.len == 0)
-			printf("%s has an empty cleanup.policy, so it grows without limit. Set cleanup.policy on the topic.\n",
-			    cmd_mirror_text(s, res.results.at[i].resource_name));
+			printf("%s has an empty cleanup.policy, so it grows without limit. Set cleanup.policy on the topic. This can "
+			    "delete older records; check the retention first.\n", cmd_mirror_text(s, res.results.at[i].resource_name));
 }
 
 bool

@@ -114,8 +114,9 @@ mirror_sync_cutover_ends(struct sync_round *r)
 		else if (t->partitions.len != t->local_partitions)
 			unknown(t, rk_lit("The source topic has a different number of partitions."));
 		else if (has_emptied_policy(r, t))
-			unknown(t, rk_lit("Its cleanup.policy is empty because of " META_MIRROR_KEEP_HISTORY ", and would stay so. Set "
-			    "cleanup.policy here to the source's value, or delete " META_MIRROR_KEEP_HISTORY ". Either can remove the "
+			unknown(t, rk_lit("Its cleanup.policy is empty because of " META_MIRROR_KEEP_HISTORY ", and would stay so. Add "
+			    "cleanup.policy to the mirror's topic.properties.exclude, and then set it here to the source's value. This can "
+			    "delete older records; check the retention first. Or delete " META_MIRROR_KEEP_HISTORY ", which deletes the "
 			    "older records."));
 		else
 			t->verdict = KP_VERDICT_CAUGHT_UP;
