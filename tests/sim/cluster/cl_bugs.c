@@ -56,13 +56,13 @@ static const struct cl_bug_row bug[CL_BUGS] = {
 	/* mirror/mi_bugs.c */
 	[CL_BUG_MIRROR_PRODUCERS] = { "mirrored producers that outlive the stop", "--mirror", 3, 1,
 	    "but is not there" },
-	[CL_BUG_MIRROR_OPEN] = { "a stop that leaves transactions open", "--mirror", 1, 1,
+	[CL_BUG_MIRROR_OPEN] = { "a stop that leaves transactions open", "--mirror", 3, 1,
 	    "while the mirrored transaction" },
 	[CL_BUG_MIRROR_GAP] = { "a mirror that skips a batch", "--mirror", 2, 1,
 	    "silent gap" },
 	[CL_BUG_MIRROR_BYTES] = { "a mirror that sets the append time", "--mirror", 1, 1,
 	    "differs from its original" },
-	[CL_BUG_MIRROR_DIVERGE] = { "a divergence that goes unnoticed", "--mirror", 4, 1,
+	[CL_BUG_MIRROR_DIVERGE] = { "a divergence that goes unnoticed", "--mirror", 11, 1,
 	    "where the source has diverged" },
 	[CL_BUG_MIRROR_TRUNCATE] = { "a mirror that truncates without consent", "--mirror", 62, 1,
 	    "has lost the committed batch" },
@@ -81,7 +81,7 @@ static const struct cl_bug_row bug[CL_BUGS] = {
 	[CL_BUG_TIER_SHORT] = { "a store that changes a segment's last byte, but not its version", "--tier", 1, 1,
 	    "does not serve offset" },
 	/* tier/ti_claims.c */
-	[CL_BUG_TIER_ABSENT] = { "a missing topic that counts as deleted", "--tier", 58, 1, "but a replica relies on it" },
+	[CL_BUG_TIER_ABSENT] = { "a missing topic that counts as deleted", "--tier", 87, 1, "but a replica relies on it" },
 	/* tier/ti_folder.c */
 	[CL_BUG_TIER_RESTART] = { "a lost log that restarts at offset 0", "--tier", 6, 1, "has abandoned its remote history" },
 	/* policy/po_admin.c */
