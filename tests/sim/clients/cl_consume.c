@@ -5,6 +5,7 @@
  * leader, what a leader calls committed never becomes less. */
 #include "protocol/gen/fetch.h"
 #include "protocol/gen/list_offsets.h"
+#include "src/node/inside.h"
 #include "tests/sim/cluster/cluster.h"
 
 enum { FETCH = 1, LIST_OFFSETS = 2, FETCH_V = 12, LIST_V = 6, TIMEOUT = 8 * SECOND };
@@ -90,6 +91,17 @@ take(struct cl_consumer *c, struct cl_part *p, const struct kp_fetch_res_respons
 	return b > r->records.at;
 }
 
+/* If the node is gone, the latest epoch that any node has led. */
+static int32_t
+epoch_of(const struct cl *cl, int32_t node, const struct cl_part *p)
+{
+	const struct cl_node *n = &cl->node[node];
+	const struct core_partition *replica =
+	    n->state == CL_DOWN ? NULL : core_partition(core_topic_of(n->node->core, p->topic->id), p->index);
+
+	return replica != NULL ? replica->leader_epoch : p->led.count > 0 ? p->led.at[p->led.count - 1].epoch : 0;
+}
+
 static void
 fetched(struct cl_ask *a, const void *res)
 {
@@ -111,6 +123,8 @@ fetched(struct cl_ask *a, const void *res)
 	if (p->error_code == 0) {
 		committed(t->c, t->p, a, p->high_watermark, p->last_stable_offset);
 		got = take(t->c, t->p, p, a->node);
+		if (got && a->epoch < 0)
+			v->read_epoch = epoch_of(cl, a->node, t->p);
 		again(t, got ? 1 : 5 * MS);
 		return;
 	}
@@ -205,6 +219,7 @@ go(void *arg, bool lost)
 	int32_t from = v->follower ? t->c->client.at[k][t->p->index].replica[sim_below(cl->sim, n)] : leader;
 	bool says = v->follower || sim_chance(cl->sim, 900000);
 	v->follower = from != leader || !says; /* who does not say the epoch may be served by a former leader */
+	v->follower |= epoch < v->read_epoch;   /* or by a later one, which this leader does not know of */
 	if (!v->listing && sim_chance(cl->sim, 50000))
 		list(t, leader, epoch);
 	ask(t, from, says ? epoch : -1);

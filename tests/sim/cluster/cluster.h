@@ -274,6 +274,7 @@ struct cl_view { /* a consumer's of one partition */
 	int32_t high_epoch;
 	bool follower, listing;
 	int64_t listed;
+	int32_t read_epoch; /* the latest leader epoch that may have served a fetch without an epoch */
 };
 struct cl_consumer {
 	struct cl_client client;
