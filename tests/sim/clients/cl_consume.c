@@ -128,7 +128,7 @@ fetched(struct cl_ask *a, const void *res)
 		again(t, got ? 1 : 5 * MS);
 		return;
 	}
-	if (p->error_code == OUT_OF_RANGE && !v->follower)
+	if (p->error_code == OUT_OF_RANGE && !v->follower && a->epoch >= v->read_epoch)
 		cl_fail(cl, "consumer %u has read %s-%d up to %" PRId64 ", which node %d calls out of range in epoch %d",
 		    t->c->number, t->p->topic->name, t->p->index, v->at, a->node + 1, a->epoch);
 	v->follower = false;
@@ -169,7 +169,7 @@ list(struct turn *t, int32_t leader, int32_t epoch)
 	q.topics.len = 1;
 	v->listing = true;
 	struct cl_ask *a = cl_ask(&t->c->client, leader - 1, LIST_OFFSETS, LIST_V, &q, TIMEOUT, listed, t);
-	a->number = v->follower ? 0 : v->at; /* what it has read is below the end */
+	a->number = v->follower || epoch < v->read_epoch ? 0 : v->at; /* what it has read is below the end */
 }
 
 static void
@@ -219,7 +219,6 @@ go(void *arg, bool lost)
 	int32_t from = v->follower ? t->c->client.at[k][t->p->index].replica[sim_below(cl->sim, n)] : leader;
 	bool says = v->follower || sim_chance(cl->sim, 900000);
 	v->follower = from != leader || !says; /* who does not say the epoch may be served by a former leader */
-	v->follower |= epoch < v->read_epoch;   /* or by a later one, which this leader does not know of */
 	if (!v->listing && sim_chance(cl->sim, 50000))
 		list(t, leader, epoch);
 	ask(t, from, says ? epoch : -1);
