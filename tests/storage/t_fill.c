@@ -131,6 +131,19 @@ START_TEST(a_part_arrives_while_the_log_is_being_closed)
 }
 END_TEST
 
+START_TEST(retention_rolls_while_the_log_is_being_closed)
+{
+	sync_all();
+	x.rules.delete_old = true;
+	x.rules.retention_ms = 1;
+	ck_assert(!st_log_cool(x.log));
+	(void)st_log_clean(x.log, 3, x.w.wall_ms);
+	while (!st_log_cool(x.log))
+		ck_assert_uint_gt(posix_pump(&x.w), 0);
+	ck_assert_int_eq(size_of("00000000000000000003.index"), 0);
+}
+END_TEST
+
 START_TEST(it_gets_a_new_segment_where_it_needs_one)
 {
 	x.rules.segment_bytes = 5200000;
@@ -163,6 +176,7 @@ main(void)
 	tcase_add_test(t, a_crash_in_between_leaves_nothing_of_it);
 	tcase_add_test(t, whoever_gives_up_is_not_waited_for);
 	tcase_add_test(t, a_part_arrives_while_the_log_is_being_closed);
+	tcase_add_test(t, retention_rolls_while_the_log_is_being_closed);
 	tcase_add_test(t, it_gets_a_new_segment_where_it_needs_one);
 	suite_add_tcase(s, t);
 	SRunner *r = srunner_create(s);
