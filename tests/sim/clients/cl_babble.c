@@ -5,6 +5,7 @@
  * brokers' epochs. What must hold: no assertion fails, every response can be read, no node stops, and all start
  * again. */
 #include "protocol/gen/alter_configs.h"
+#include "protocol/gen/broker_heartbeat.h"
 #include "protocol/gen/create_topics.h"
 #include "protocol/gen/elect_leaders.h"
 #include "protocol/gen/incremental_alter_configs.h"
@@ -91,6 +92,17 @@ affects_everybody(int16_t key, const void *req)
 	    || key == KP_ADD_RAFT_VOTER || key == KP_REMOVE_RAFT_VOTER;
 }
 
+/* A fuzzer can guess a broker's epoch. As in Kafka, that broker would then stay out of every ISR until it restarts. */
+static bool
+shuts_down_broker(const struct cl *cl, int16_t key, const void *req)
+{
+	const struct kp_broker_heartbeat_req *beat = req;
+
+	if (key != KP_BROKER_HEARTBEAT || !beat->want_shut_down || beat->broker_id < 1 || beat->broker_id > (int32_t)cl->nodes)
+		return false;
+	return beat->broker_epoch == cl->babble->broker_epoch[beat->broker_id - 1];
+}
+
 static void
 send_request(struct fuzzer *f, const struct kp_api *api, bool to_controller)
 {
@@ -106,7 +118,7 @@ send_request(struct fuzzer *f, const struct kp_api *api, bool to_controller)
 	f->b.dir[0] = n->data;
 	f->b.dir[1] = n->second;
 	const void *req = babble_write(&f->b, c, cl->sim, api, &h);
-	if (req == NULL || (!cl_babble_only && affects_everybody(api->key, req)))
+	if (req == NULL || (!cl_babble_only && (affects_everybody(api->key, req) || shuts_down_broker(f->cl, api->key, req))))
 		return;
 	trace(f, "asks", h, api->req, req);
 	babble_send(c, req);
