@@ -202,7 +202,7 @@ append(struct st_log *l, const uint8_t *p, uint32_t len, int64_t now_ms)
 		st_dir_refused(l->dir);
 		return RK_NO_SPACE;
 	}
-	h->settled = h->settling = false;
+	st_log_unsettle(l);
 	if (h->unsynced_ms < 0) {
 		h->unsynced_ms = now_ms;
 		h->unsynced_from = end;
@@ -288,7 +288,7 @@ begin_fill(struct st_log *l, const uint8_t *b, uint32_t len, int64_t now_ms, uin
 	st_log_unfill(l);
 	if (l->hot->excess)
 		return RK_NO_SPACE;
-	l->hot->settled = l->hot->settling = false;
+	st_log_unsettle(l);
 	enum rk_err err = must_roll(l, st_log_active(l), len, last, kp_batch_max_ms(b), now_ms) ? roll_for(l, l->end, last)
 											       : RK_OK;
 	if (err != RK_OK)
@@ -382,7 +382,7 @@ st_log_leap(struct st_log *l, int64_t offset)
 	err = st_log_active(l)->bytes > 0 ? st_log_roll(l, offset) : st_log_grow(l, offset);
 	if (err != RK_OK)
 		return err;
-	l->hot->settled = l->hot->settling = false;
+	st_log_unsettle(l);
 	l->end = offset;
 	err = st_log_sync_wait(l);
 	if (err == RK_OK)

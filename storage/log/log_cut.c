@@ -30,7 +30,7 @@ prepare(struct st_log *l, int64_t offset)
 		return err;
 	l->hot->epochs_safe = rk_min(l->hot->epochs_safe, offset);
 	l->hot->epochs_dirty = true;
-	l->hot->settled = l->hot->settling = false;
+	st_log_unsettle(l);
 	return st_dir_lower(l->dir, l->entry, offset);
 }
 
@@ -96,7 +96,7 @@ lower(struct st_log *l, int64_t offset)
 	if (l->sync != NULL)
 		l->sync->target = rk_min(l->sync->target, offset);
 	l->begun = -1;
-	l->hot->settled = l->hot->settling = false;
+	st_log_unsettle(l);
 	st_log_forget_recent(l);
 	if (err == RK_OK)
 		err = st_dir_lower(l->dir, l->entry, offset);
@@ -438,7 +438,7 @@ succeeded(struct st_log *l)
 
 	rk_assert(h->count > 0);
 	if (h->count == 1) {
-		h->settled = h->settling = false;
+		st_log_unsettle(l);
 		if (l->stable < l->end || st_tail_before_roll(l, false) != RK_OK)
 			return false;
 		if (st_with_reserve(l->dir, st_log_roll(l, l->end)) != RK_OK)

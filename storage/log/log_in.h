@@ -289,6 +289,12 @@ st_log_active(const struct st_log *l)
 	rk_assert(l->hot != NULL && l->hot->count > 0);
 	return &l->hot->seg[l->hot->count - 1];
 }
+/* Call before the log's files change. A sync that is under way then no longer allows the log to be closed. */
+static inline void
+st_log_unsettle(struct st_log *l)
+{
+	l->hot->settled = l->hot->settling = false;
+}
 /* The path of a file of the log; false: too long. */
 bool st_log_file(const struct st_log *, const char *name, char to[PATH_MAX]);
 /* Makes a cold log hot. RK_KAFKA_STORAGE_ERROR: its files cannot be read; it is broken then, and it has been said. */

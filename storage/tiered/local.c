@@ -80,7 +80,7 @@ st_log_roll_active(struct st_log *l)
 {
 	if (st_log_broken(l) || st_log_active(l)->bytes == 0 || st_tail_before_roll(l, false) != RK_OK)
 		return;
-	l->hot->settled = l->hot->settling = false;
+	st_log_unsettle(l);
 	if (st_log_roll(l, l->end) == RK_OK)
 		st_log_sync_files(l);
 }
