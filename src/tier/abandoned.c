@@ -94,6 +94,34 @@ refusal(struct tier_replica *r, const struct st_catalog_entry *e)
 	return NULL;
 }
 
+/* False: it waits for a slot. */
+static bool
+begin_restore(struct tier_replica *r, const struct st_remote_segment *s, int64_t log_start)
+{
+	tier_rebuild_leader(r, s, rk_max(log_start, core_start(r->at)));
+	if (r->rebuild == NULL)
+		return false;
+	r->at->restoring = true;
+	r->resume.replaced_end = s->end;
+	r->resume.point = (struct st_restore_point){ r->at->leader_epoch, st_epochs_last(&s->epochs), s->end, 0 };
+	return true;
+}
+
+void
+tier_restore_finish(struct tier_replica *r)
+{
+	const struct st_restore_request *q = &r->resume.unfinished;
+
+	if (!tier_sync(r))
+		return;
+	const struct st_catalog_entry *e = st_catalog_entry(&r->tier->catalog, q->segment);
+	if (e != NULL && e->segment.state == ST_COPY_FINISHED && core_start(r->at) < e->segment.end)
+		(void)begin_restore(r, &e->segment, q->log_start);
+	else
+		tier_report(r->tier, r, RK_OBJECT_MISSING, "the segment of an unfinished restore is gone, so the partition is "
+		    "offline. Restore it again, or elect another leader.");
+}
+
 /* A request gets one attempt, because a failed one may leave the log serving again. */
 void
 tier_restore_requested(struct tier_replica *r)
@@ -115,14 +143,8 @@ tier_restore_requested(struct tier_replica *r)
 			if (err != RK_OK)
 				tier_report(r->tier, r, RK_OBJECT_LOCAL, "failed to start an empty log (%s). Check the disk.",
 				    rk_err_name(err));
-		} else {
-			tier_rebuild_leader(r, &e->segment, rk_max(q->log_start, core_start(p)));
-			if (r->rebuild == NULL) /* it waits for a slot */
-				return;
-			p->restoring = true;
-			r->resume.replaced_end = e->segment.end;
-			r->resume.point = (struct st_restore_point){ p->leader_epoch, st_epochs_last(&e->segment.epochs),
-				e->segment.end, 0 };
+		} else if (!begin_restore(r, &e->segment, q->log_start)) {
+			return;
 		}
 	}
 	*q = (struct st_restore_request){ 0 };
@@ -148,7 +170,7 @@ on_saved(void *arg, struct st_remote_result *result)
 		tier_report(r->tier, r, result->cause, "failed to record the restore in remote storage (%s). Retrying.", result->why);
 }
 
-/* A failover undoes the restore until the ISR has followed, so the store must not learn of it earlier. */
+/* A failover undoes the restore until the ISR and the ELR have followed, so the store must not learn of it earlier. */
 void
 tier_restore_save(struct tier_replica *r)
 {
@@ -160,7 +182,7 @@ tier_restore_save(struct tier_replica *r)
 	if (!tier_restore_unsaved(r) || r->resume.saving != NULL || !r->tier->writable || h == NULL)
 		return;
 	rk_assert(r->at->leads && point->leader_epoch == r->at->leader_epoch);
-	if (core_isr_end(r->at) < point->end) {
+	if (core_electable_end(r->at) < point->end) {
 		tier_schedule_later(r);
 		return;
 	}

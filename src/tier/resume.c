@@ -82,10 +82,12 @@ tier_resume_on_role(struct tier_replica *r)
 	struct core_partition *p = r->at;
 
 	r->resume.must_abort &= p->leads;
+	if (!p->leads)
+		r->resume.unfinished = (struct st_restore_request){ 0 };
 	r->resume.replaced_end = 0;
 	r->resume.replaced = false;
 	r->resume.point = (struct st_restore_point){ 0 };
-	p->restoring = p->leads && (r->resume.must_abort || may_be_restored(p)
+	p->restoring = p->leads && (r->resume.must_abort || !rk_uuid_zero(r->resume.unfinished.segment) || may_be_restored(p)
 	    || ((may_be_lost(r) || may_have_lost_files(p)) && !is_complete(r)));
 }
 
@@ -196,7 +198,7 @@ has_segment_above(const struct st_history *h, int32_t max_epoch, int64_t offset)
 static void
 serve(struct tier_replica *r)
 {
-	rk_assert(!r->resume.must_abort && r->rebuild == NULL);
+	rk_assert(!r->resume.must_abort && rk_uuid_zero(r->resume.unfinished.segment) && r->rebuild == NULL);
 	r->at->restoring = false;
 	tier_resume_cancel(r);
 	bool searched = r->searched_end == TIER_EVERYTHING;
@@ -291,7 +293,9 @@ tier_resume(struct tier_replica *r)
 	rk_assert(p->leads && p->restoring);
 	if (r->rebuild != NULL)
 		return;
-	if (r->resume.must_abort) {
+	if (!rk_uuid_zero(r->resume.unfinished.segment)) {
+		tier_restore_finish(r);
+	} else if (r->resume.must_abort) {
 		abort_transactions(r);
 	} else if (core_start(p) < core_end(p)) {
 		serve(r);
@@ -339,6 +343,7 @@ tier_resume_empty(struct tier_replica *r, int64_t end)
 	r->resume.replaced_end = end;
 	r->resume.replaced = true;
 	r->resume.must_abort = false;
+	r->resume.unfinished = (struct st_restore_request){ 0 };
 	serve(r);
 	return RK_OK;
 }
@@ -354,13 +359,18 @@ tier_resume_install(struct tier_replica *r, const struct st_remote_segment *s, i
 
 	rk_assert(p->leads && p->restoring && st_epochs_last(&s->epochs) < p->leader_epoch);
 	rk_assert(requested || core_start(p) == core_end(p));
-	enum rk_err err = core_start(p) < core_end(p) ? set_records_aside(p) : RK_OK;
+	int64_t former_end = core_end(p);
+	enum rk_err err = core_start(p) < former_end ? set_records_aside(p) : RK_OK;
+	/* If the leader served this shorter log, its followers would also drop the records that the histories share. */
+	if (core_end(p) < former_end)
+		r->resume.unfinished = (struct st_restore_request){ .segment = s->id, .log_start = start };
 	if (err != RK_OK)
 		return err;
 	err = core_rebuild(p, jumps ? start : core_start(p), s->end, epochs, producers);
 	if (p->log == NULL || p->broken || st_log_end(p->log) != s->end)
 		return err;
 	(void)core_raise_start(p, start, CORE_KEEP_SEGMENTS);
+	r->resume.unfinished = (struct st_restore_request){ 0 };
 	r->resume.replaced = s->end == r->resume.replaced_end;
 	r->resume.must_abort = !jumps; /* after a jump, the core aborts them */
 	if (!jumps && !requested) {

@@ -20,6 +20,7 @@ from waiting import until
 case, folder = sys.argv[1], Path(sys.argv[2], sys.argv[1])
 report, store = Report(f"tiering-repair {case}"), folder / "store"
 BATCH_BYTES, TRANSACTIONAL, NOT_LEADER = 170, 16, 6
+RESTORE = ["--restore", "--topics", "t", "--partition", "0", "--accept-loss"]
 ONE_COPY = ["min.insync.replicas=1", "transaction.state.log.min.isr=1", "rlmm.config.remote.log.metadata.topic.min.isr=1"]
 
 
@@ -245,6 +246,55 @@ def abandoned():
     check("the log then has the others", site.read("untouched"), records(10, 30))
 
 
+def diverged(nodes, **configs):
+    """The topic t on nodes 1 and 2 has 15 new records, and an abandoned history of 40."""
+    site = Site(folder, store, nodes, lines=ONE_COPY)
+    create(site, "t", (1, 2), **configs)
+    site.fill("t", 0, 45)
+    assert offloaded(site, "t", 40)
+    remove_folders(site, "t-0")
+    for m in site.members:
+        m.configure("rsm.config.storage.root=")
+    assert site.start() and site.in_sync(["t"], 2)
+    assert all(site.leader("t").produce("t", batch([b"n" * 100]))[:2] == (0, i) for i in range(15))
+    site.term()
+    for m in site.members:
+        m.configure(f"rsm.config.storage.root={store}")
+    assert site.start() and site.in_sync(["t"], 2) and site.in_sync([METADATA], nodes) and offloaded(site, "t", 10)
+    leader = site.state("t")["t"][0][1]
+    return site, site[leader], site[3 - leader]
+
+
+def unfinished():
+    site, leader, follower = diverged(2)
+    configure(site, "t", "retention.bytes=3000")
+    eventually("the plan names the restored records that would expire",
+               lambda: "LOSS: the offsets 0 to 19 of the restored log would expire" in tool(site, *RESTORE, "--dry-run").stdout, True)
+    configure(site, "t", "retention.bytes=-1")
+    obstacle = Path(leader.data, "t-0", f"{40:020}.snapshot.tmp")
+    obstacle.mkdir()
+    says("a restore fails after it has removed the records", tool(site, *RESTORE, "--timeout", "3"), 1, "not confirmed")
+    check("the leader does not serve its empty log", leader.conn().produce("t", batch([b"x"]))[0], NOT_LEADER)
+    check("the follower keeps its records", list(Path(follower.data).glob("t-0/*.cut")), [])
+    obstacle.rmdir()
+    eventually("the leader finishes the restore", lambda: len(list(store.glob("p/rookery/*/0.restored.json"))), 1)
+    check("with the requested history", site.read("t"), records(0, 40))
+
+
+def eligible():
+    site, _, follower = diverged(3, **{"min.insync.replicas": 2})
+    follower.term()
+    says("a restore waits for a replica in the ELR", tool(site, *RESTORE, "--timeout", "4"), 1, "not confirmed")
+    check("the store does not record it yet", list(store.glob("p/rookery/*/0.restored.json")), [])
+    assert follower.start(60) and site.in_sync(["t"], 2)
+    says("it is confirmed when that replica has followed", tool(site, *RESTORE), 0, "t-0 is restored")
+    create(site, "alone", (follower.id,))
+    site.fill("alone", 0, 15)
+    assert offloaded(site, "alone", 10)
+    follower.term()
+    says("a partition without a leader is not checked", tool(site, "--check", "--topics", "alone"), 1, "unchecked +alone-0")
+
+
 def flip(member, topic, segment, pos):
     with open(Path(member.data, f"{topic}-0/{segment:020}.log"), "r+b") as f:
         byte = os.pread(f.fileno(), 1, pos)[0]
@@ -383,4 +433,5 @@ def acls():
 
 
 {"folder": lost_folder, "empty": empty, "stuck": stuck, "files": files, "relapse": relapse, "behind": behind,
- "abandoned": abandoned, "damage": damage, "denied": denied, "paused": paused, "acls": acls, "acls-old": acls}[case]()
+ "abandoned": abandoned, "unfinished": unfinished, "eligible": eligible,
+ "damage": damage, "denied": denied, "paused": paused, "acls": acls, "acls-old": acls}[case]()

@@ -60,10 +60,35 @@ cmd_inventory_deleted(const struct cmd_inventory *v, const struct cmd_stored_top
 
 /* --- The listing */
 
+static uint64_t
+topic_hash(struct rk_uuid id)
+{
+	return rk_hash(&id, sizeof id, 0);
+}
+
+static uint64_t
+partition_hash(struct rk_uuid topic_id, int32_t index)
+{
+	return rk_hash(&index, sizeof index, topic_hash(topic_id));
+}
+
+struct cmd_stored_partition *
+cmd_inventory_find(const struct cmd_inventory *v, struct rk_uuid topic_id, int32_t index)
+{
+	uint64_t hash = partition_hash(topic_id, index);
+
+	for (struct rk_node *n = rk_map_first(&v->partition_map, hash); n != NULL; n = rk_map_next(n)) {
+		struct cmd_stored_partition *p = rk_of(n, struct cmd_stored_partition, node);
+		if (p->index == index && rk_uuid_eq(p->topic->id, topic_id))
+			return p;
+	}
+	return NULL;
+}
+
 static struct cmd_stored_topic *
 topic_of(struct cmd_inventory *v, struct rk_uuid id)
 {
-	uint64_t hash = rk_hash(&id, sizeof id, 0);
+	uint64_t hash = topic_hash(id);
 
 	for (struct rk_node *n = rk_map_first(&v->topic_map, hash); n != NULL; n = rk_map_next(n))
 		if (rk_uuid_eq(rk_of(n, struct cmd_stored_topic, node)->id, id))
@@ -81,17 +106,13 @@ topic_of(struct cmd_inventory *v, struct rk_uuid id)
 static struct cmd_stored_partition *
 partition_of(struct cmd_inventory *v, struct cmd_stored_topic *t, int32_t index)
 {
-	uint64_t hash = rk_hash(&index, sizeof index, t->node.hash);
-	struct cmd_stored_partition *p;
+	struct cmd_stored_partition *p = cmd_inventory_find(v, t->id, index);
 
-	for (struct rk_node *n = rk_map_first(&v->partition_map, hash); n != NULL; n = rk_map_next(n))
-		if ((p = rk_of(n, struct cmd_stored_partition, node))->topic == t && p->index == index)
-			return p;
-	if ((p = cmd_inventory_alloc(v, sizeof *p)) == NULL)
-		return NULL;
+	if (p != NULL || (p = cmd_inventory_alloc(v, sizeof *p)) == NULL)
+		return p;
 	*p = (struct cmd_stored_partition){.topic = t, .index = index, .tail = &p->segments, .descriptor_bytes = -1,
 	    .descriptor_ms = -1, .point_bytes = -1, .point_ms = -1, .log_start = -1};
-	rk_map_add(&v->partition_map, &p->node, hash);
+	rk_map_add(&v->partition_map, &p->node, partition_hash(t->id, index));
 	*t->tail = p;
 	t->tail = &p->next;
 	t->partition_count = (int32_t)rk_max(t->partition_count, index + 1);
@@ -321,11 +342,9 @@ cmd_inventory_load(struct cmd_inventory *v, struct cmd_tier *s)
 struct st_restore_point
 cmd_inventory_point(const struct cmd_inventory *v, const struct st_remote_partition *id)
 {
-	for (const struct cmd_stored_topic *t = v->topics; t != NULL; t = t->next)
-		for (const struct cmd_stored_partition *p = t->partitions; p != NULL && rk_uuid_eq(t->id, id->topic_id); p = p->next)
-			if (p->index == id->index)
-				return p->point;
-	return (struct st_restore_point){0};
+	const struct cmd_stored_partition *p = cmd_inventory_find(v, id->topic_id, id->index);
+
+	return p == NULL ? (struct st_restore_point){0} : p->point;
 }
 
 void

@@ -60,6 +60,8 @@ bool cmd_inventory_complete(const int64_t bytes[ST_OBJECTS]); /* all objects of 
 /* Zeroed memory that lives as long as the inventory. NULL: its limit is reached, and the command has failed. */
 void *cmd_inventory_alloc(struct cmd_inventory *, size_t bytes);
 const char *cmd_inventory_text(struct cmd_inventory *, const char *fmt, ...) rk_format(2, 3); /* printable */
+/* NULL if the store has no object of that partition. */
+struct cmd_stored_partition *cmd_inventory_find(const struct cmd_inventory *, struct rk_uuid topic_id, int32_t index);
 /* All zero if the store has none. */
 struct st_restore_point cmd_inventory_point(const struct cmd_inventory *, const struct st_remote_partition *);
 /* Whether a broker has recorded the topic's deletion. */

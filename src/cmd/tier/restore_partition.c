@@ -132,14 +132,11 @@ inspect_candidates(struct partition_restore *r)
 {
 	struct cmd_inventory *v = &r->inventory;
 	const struct st_history *h = st_catalog_history(&v->session->catalog, r->id.topic_id, r->id.index);
-	const struct cmd_stored_segment *listed = NULL;
+	const struct cmd_stored_partition *stored = cmd_inventory_find(v, r->id.topic_id, r->id.index);
+	const struct cmd_stored_segment *listed = stored == NULL ? NULL : stored->segments;
 
 	if (h == NULL || (r->candidate = cmd_inventory_alloc(v, (h->count + 1) * sizeof *r->candidate)) == NULL)
 		return !v->session->failed;
-	for (const struct cmd_stored_topic *t = v->topics; t != NULL; t = t->next)
-		for (const struct cmd_stored_partition *p = t->partitions; p != NULL; p = p->next)
-			if (p->index == r->id.index && rk_uuid_eq(t->id, r->id.topic_id))
-				listed = p->segments;
 	rk_list_each(&h->entries, m) {
 		const struct st_remote_segment *s = &rk_of(m, struct st_catalog_entry, link)->segment;
 		if (s->state != ST_COPY_FINISHED || s->end <= r->before.log_start_offset
@@ -259,6 +256,31 @@ print_passed_over(struct partition_restore *r)
 	return true;
 }
 
+/* Retention does not apply to an abandoned history, so the restore can make much of it expire at once. */
+static void
+print_expired(struct partition_restore *r)
+{
+	const leader_status *b = &r->before;
+	int64_t now_ms = rk_wall(host_env(r->inventory.session->world)), next = r->start, bytes = 0;
+
+	for (const struct candidate *c = r->candidate; c < r->candidate + r->count; c++)
+		if (usable_end(r, c) > rk_max(next, c->segment->start)) {
+			bytes += c->segment->bytes;
+			next = usable_end(r, c);
+		}
+	next = r->start;
+	for (const struct candidate *c = r->candidate; c < r->candidate + r->count; c++) {
+		if (usable_end(r, c) <= rk_max(next, c->segment->start))
+			continue;
+		bytes -= c->segment->bytes;
+		if ((b->retention_bytes < 0 || bytes < b->retention_bytes)
+		    && (b->retention_ms < 0 || c->segment->max_ms >= now_ms - b->retention_ms))
+			break;
+		next = usable_end(r, c);
+	}
+	loss(r, r->start, next, "of the restored log would expire at once. Raise retention.ms and retention.bytes first");
+}
+
 static bool
 print_plan(struct partition_restore *r)
 {
@@ -281,6 +303,7 @@ print_plan(struct partition_restore *r)
 	}
 	loss(r, b->log_start_offset, rk_min(below, r->start), "lie before the restored log, and are deleted from the store");
 	loss(r, shared, b->log_end_offset, "of the current log are removed. Their local part is saved in .cut files");
+	print_expired(r);
 	if (!print_passed_over(r))
 		return false;
 	puts("  Transactions that are open at that end are aborted. Group offsets stay as they are.");

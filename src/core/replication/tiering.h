@@ -20,7 +20,8 @@ int64_t core_committed_start(const struct core_partition *);
 /* For a leader: no other replica has records from this offset on. INT64_MAX: one of them has not fetched since
  * since_ms, so it may have more than it has told. */
 int64_t core_others_end(const struct core_partition *, int64_t since_ms);
-int64_t core_isr_end(const struct core_partition *); /* the lowest log end of the followers in the ISR */
+/* The lowest log end of the followers that the controller could elect cleanly. */
+int64_t core_electable_end(const struct core_partition *);
 /* Moves a damaged range of a closed segment to a .cut file, and leaves a gap in the offsets. As st_log_repair. */
 rk_must_use enum rk_err core_discard_damage(struct core_partition *, const struct st_damage *);
 bool core_delete_local_segment(struct core_partition *); /* st_log_delete_first */
