@@ -169,7 +169,9 @@ def former_cluster():
 
 
 def damaged_restore(site):
-    segment("holed", 10, "log").unlink()
+    hole = segment("holed", 10, "log")
+    saved = hole.read_bytes()
+    hole.unlink()
     put({segment("tail", 30, "indexes"): flip(segment("tail", 30, "indexes").read_bytes()),
          descriptor("aged"): descriptor("aged").read_bytes().replace(b'"configs":{', b'"configs":{"retention.ms":"1","odd":"1",'),
          root / "rookery" / OTHER_ID / "0.json": descriptor("twice").read_bytes()})
@@ -181,7 +183,13 @@ def damaged_restore(site):
     check("a topic without a descriptor, as from Kafka, is restored", site.read("bare"), records(0, 40))
     says("losses can be accepted", tool(site, "--restore", "--accept-loss", "--topics", "holed,tail"), 0, "restored: 2")
     check("the log then ends at the last intact segment", site.read("tail"), records(0, 30))
-    says("a check finds the gap", tool(site, "--check", "--topics", "holed"), 1, "gap +holed-0, offsets 10 to 19")
+    says("a check finds the gap", tool(site, "--check", "--topics", "holed"), 1, "gap +holed-0, offsets 10 to 19", "delete-records")
+    hole.write_bytes(saved)
+    got = tool(site, "--check", "--topics", "holed")
+    says("a gap that the store can fill is not given up", got, 1, "gap +holed-0.*do not move the log start")
+    check("no line advises that", "delete-records" in got.stdout, False)
+    hole.unlink()
+    says("a check of no topic is no success", tool(site, "--check", "--topics", "hoeld"), 1, "no tiered topic matches")
     site.leader("holed").delete_records("holed", {0: 20})
     check("DeleteRecords moves past it", (site.read("holed"), tool(site, "--check", "--topics", "holed").returncode), (records(20, 40), 0))
     aged = ["--restore", "--topics", "aged", "--config", "retention.ms=-1"]

@@ -17,7 +17,8 @@ struct check {
 	struct checked *first, **tail;
 	int64_t segments, bytes, problems;
 	int64_t abandoned, local; /* among the problems; local: the leader's disk still has records of the segment */
-	int64_t unconfirmed;      /* among the problems: the leader's log may not have the segment */
+	int64_t unconfirmed;      /* among the problems: it is not certain that the records are lost */
+	bool incomplete;          /* a broker has not responded */
 };
 
 static void
@@ -247,30 +248,66 @@ report_objects(struct check *c)
 		}
 }
 
+/* After a loss of remote metadata, the brokers record such segments again. */
+static bool
+has_unrecorded(struct check *c, const struct st_remote_partition *id, int64_t from, int64_t to)
+{
+	struct cmd_inventory *v = &c->inventory;
+	struct cmd_stored_partition *p = cmd_inventory_find(v, id->topic_id, id->index);
+	struct cmd_stored_segment *first = p == NULL ? NULL : p->segments;
+
+	for (struct cmd_stored_segment *g = first; g != NULL && g->segment.start < to; g = g->next) {
+		const struct st_catalog_entry *e = st_catalog_entry(&v->session->catalog, g->segment.id);
+		if (!cmd_inventory_complete(g->bytes) || (e != NULL && e->segment.state != ST_COPY_STARTED))
+			continue;
+		if (g->segment.start >= from)
+			return true;
+		if (!g->described && g->damage == NULL)
+			cmd_inspect_manifest(v, g);
+	}
+	if (!cmd_tier_drain(v->session))
+		return true;
+	for (const struct cmd_stored_segment *g = first; g != NULL && g->segment.start < from; g = g->next)
+		if (g->described && g->segment.end > from)
+			return true;
+	return false;
+}
+
+static void
+report_gap(struct check *c, const struct st_remote_partition *id, int64_t from, int64_t to)
+{
+	bool unrecorded = has_unrecorded(c, id, from, to);
+
+	c->unconfirmed += unrecorded;
+	report(c, "gap", id, from, to, cmd_inventory_text(&c->inventory, "no segment is recorded in " ST_REMOTE_TOPIC "%s",
+	    unrecorded ? " (the store has some of these offsets; do not move the log start until they are recorded)" : ""));
+}
+
 /* Only the offsets that were remote both before and after the metadata was read must be in it. */
 static void
 report_gaps(struct check *c, const struct cmd_tiering_partition *p)
 {
 	const struct cmd_tier *s = c->inventory.session;
-	const char *why = "no segment is recorded in " ST_REMOTE_TOPIC;
 	struct st_remote_partition id = {p->topic, p->topic_id, p->status.partition_index};
 	const struct st_history *h = st_catalog_history(&s->catalog, id.topic_id, id.index);
 	const struct kp_describe_tiering_res_topics_partitions *before = cmd_tier_status(&c->before, &id);
 
 	if (before == NULL || !cmd_tier_selected(s, id.topic, id.topic_id))
 		return;
+	const struct st_restore_point point = cmd_inventory_point(&c->inventory, &id);
 	int64_t next = p->status.log_start_offset, end = before->local_start_offset;
 	if (h != NULL)
 		rk_list_each(&h->entries, m) {
 			const struct st_remote_segment *g = &rk_of(m, struct st_catalog_entry, link)->segment;
-			if (g->state != ST_COPY_FINISHED || g->start >= end)
+			bool removed = st_restore_point_removes(&point, g) && st_epochs_at(&g->epochs, g->start) > point.last_epoch;
+			if (g->state != ST_COPY_FINISHED || g->start >= end || removed)
 				continue;
 			if (g->start > next)
-				report(c, "gap", &id, next, g->start, why);
+				report_gap(c, &id, next, g->start);
 			next = rk_max(next, g->end);
 		}
 	if (next < end)
-		report(c, "gap", &id, next, end, why);
+		report_gap(c, &id, next, end);
 }
 
 static void
@@ -301,14 +338,62 @@ report_abandoned(struct check *c, const struct cmd_tiering_partition *p)
 }
 
 static bool
-report_all(struct check *c)
+has_finished_segment(const struct st_history *h)
+{
+	rk_list_each(&h->entries, m)
+		if (rk_of(m, struct st_catalog_entry, link)->segment.state == ST_COPY_FINISHED)
+			return true;
+	return false;
+}
+
+/* Only its leader can tell whether a partition has gaps or an abandoned history. */
+static void
+report_unchecked(struct check *c)
+{
+	struct cmd_tier *s = c->inventory.session;
+	const struct rk_map *histories = &s->catalog.histories;
+
+	for (struct rk_node *n = rk_map_walk(histories, NULL); n != NULL; n = rk_map_walk(histories, n)) {
+		const struct st_history *h = rk_of(n, struct st_history, node);
+		const struct st_remote_partition *id = &h->partition;
+		bool exists;
+		if (h->deleted_ms > 0 || !cmd_tier_selected(s, id->topic, id->topic_id) || !has_finished_segment(h)
+		    || (cmd_tier_status(&c->before, id) != NULL && cmd_tier_status(&s->tiering, id) != NULL))
+			continue;
+		if (!cmd_tier_topic_exists(s, id->topic_id, &exists))
+			return;
+		c->unconfirmed += exists;
+		if (exists)
+			report(c, "unchecked", id, -1, -1, "no leader reports its log. Check that it has a leader and is tiered");
+	}
+}
+
+/* True if the options select a topic of the cluster or of the store, or if there are none. */
+static bool
+selects_anything(const struct check *c)
 {
 	const struct cmd_tier *s = c->inventory.session;
+	bool found = c->inventory.topics != NULL || c->segments > 0 || (s->topics == NULL && !cmd_given(s->args, "topic-id"));
 
-	for (uint32_t i = 0; i < s->tiering.broker_count; i++)
-		if (s->tiering.brokers[i].err != RK_OK)
-			cmd_say("The partitions that broker %d leads were not checked for gaps: %s", s->tiering.brokers[i].id,
-			    s->tiering.brokers[i].problem);
+	for (uint32_t i = 0; i < s->tiering.count; i++)
+		found |= cmd_tier_selected(s, s->tiering.at[i].topic, s->tiering.at[i].topic_id);
+	return found;
+}
+
+static bool
+report_all(struct check *c)
+{
+	struct cmd_tier *s = c->inventory.session;
+	bool all_describe = true; /* Kafka brokers do not */
+
+	for (const struct cmd_tiering_broker *b = s->tiering.brokers; b < s->tiering.brokers + s->tiering.broker_count; b++) {
+		if (b->err != RK_OK)
+			cmd_say("The partitions that broker %d leads were not checked for gaps: %s", b->id, b->problem);
+		all_describe &= b->err != RK_UNSUPPORTED_VERSION;
+		c->incomplete |= b->err != RK_OK && b->err != RK_UNSUPPORTED_VERSION;
+	}
+	if (all_describe && !c->incomplete && !selects_anything(c))
+		return cmd_tier_fail(s, "no tiered topic matches, in the cluster or in the store. Check --topics and --topic-id.");
 	if (s->owner[0] != '\0' && strcmp(s->owner, s->cluster_id) != 0)
 		cmd_say("The key prefix belongs to cluster %s, so this cluster copies and deletes nothing.", s->owner);
 	else if (s->tiering.broker_count > 0 && s->tiering.brokers[0].other_owner)
@@ -326,6 +411,8 @@ report_all(struct check *c)
 		report_gaps(c, &s->tiering.at[i]);
 		report_abandoned(c, &s->tiering.at[i]);
 	}
+	if (all_describe)
+		report_unchecked(c);
 	cmd_out_end();
 	if (s->failed || !cmd_orphans_report(&c->inventory))
 		return false;
@@ -350,5 +437,5 @@ cmd_tier_check(struct cmd_tier *s)
 	    && report_all(&c);
 	cmd_tiering_free(&c.before);
 	cmd_inventory_free(&c.inventory);
-	return !ok || c.problems > 0;
+	return !ok || c.problems > 0 || c.incomplete;
 }

@@ -135,8 +135,8 @@ const struct cmd_spec cmd_tiered_storage_spec = {
     .summary = "Shows and checks tiered storage, removes orphaned objects, and restores topics from the object store.",
     .about = "All actions need a running cluster. Except for --describe, they also access the object store directly, "
 	"with the settings and credentials of a broker.\n.PP\nThe exit status is 1 if a request fails, if --check finds "
-	"missing, damaged or abandoned data, or if --restore refuses a topic. Orphans alone do not change it. An interrupted "
-	"action can be repeated.",
+	"missing, damaged or abandoned data or cannot check a partition, or if --restore refuses a topic. Orphans alone do "
+	"not change it. An interrupted action can be repeated.",
     .bare_exit = 1,
     .run = run,
 };
