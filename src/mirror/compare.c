@@ -168,7 +168,9 @@ diverged(struct mirror_partition *p, int64_t shared)
 	/* Without topic IDs, a divergence may also be a new topic of the same name. */
 	bool follows = p->mirror->conf.mirror_unclean_leader_election_enable && !p->verify_last;
 	bool undoing = undoing_stop(p);
-	const char *consent = undoing ? "--undo-stop" : failing_back(p) ? "the fail-back" : p->accept_loss ? "--accept-loss"
+	/* A fail-back has announced only the first divergence. In an idle log, a later one looks the same. */
+	bool announced = failing_back(p) && !p->at->topic->mirror->aligned;
+	const char *consent = undoing ? "--undo-stop" : announced ? "the fail-back" : p->accept_loss ? "--accept-loss"
 	    : follows ? "mirror.unclean.leader.election.enable" : NULL;
 	char path[PATH_MAX];
 

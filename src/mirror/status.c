@@ -82,12 +82,14 @@ state_of(const struct core_partition *at)
 
 	if (!core_read_only(at))
 		return core_jump_scheduled(at) ? MIRROR_STOPPING : MIRROR_STOPPED;
+	if (p != NULL && mirror_problem_final(p->problem)) /* a pause does not hide it */
+		return MIRROR_FAILED;
 	if (at->topic->mirror->state != META_MIRROR_MIRRORING)
 		return at->topic->mirror->state == META_MIRROR_PENDING ? MIRROR_PENDING : MIRROR_PAUSED;
 	if (p == NULL)
 		return MIRROR_LOG_ALIGNMENT;
 	if (p->problem != MIRROR_NO_PROBLEM)
-		return mirror_problem_final(p->problem) ? MIRROR_FAILED : MIRROR_RETRYING;
+		return MIRROR_RETRYING;
 	return p->phase == PHASE_FENCE ? MIRROR_EPOCH_FENCING : p->answered ? MIRROR_MIRRORING : MIRROR_LOG_ALIGNMENT;
 }
 

@@ -199,7 +199,7 @@ def guarantees():
     def alter(words):
         return west.run("configs", "--alter", "--topic", "g-kept", *words.split())
     strong = {"message.timestamp.type": "LogAppendTime", "min.insync.replicas": "2"}
-    topic(east, "g-kept", 1, **strong), topic(east, "g-lost", 1, **strong)
+    topic(east, "g-kept", 1, **strong), topic(east, "g-lost", 1, **strong), topic(east, "g-keyed", cleanup_policy="compact")
     m = Mirror("guarantees", "g-kept")
     for words in "--add-config retention.ms=5", "--add-config write.caching=true", "--delete-config message.timestamp.type", "--add-config min.insync.replicas=1":
         says(f"a mirror topic refuses {words}", alter(words), 1, "topic.properties.exclude")
@@ -207,8 +207,9 @@ def guarantees():
     says("the cut-over succeeds", m("--stop --planned --topics g-kept"), 0)
     equal("it keeps the guarantees", {k: v for k, v in wire.overrides(west.c, "g-kept").items() if k in strong}, strong)
     says("and frees the configs", alter("--add-config retention.ms=5000000"), 0)
-    m = Mirror("weaker", "g-lost", "sync.topic.configs.enabled=false")
+    m = Mirror("weaker", "g-lost,g-keyed", "sync.topic.configs.enabled=false")
     says("a cut-over names a guarantee that is lost", m("--stop --planned --topics g-lost"), 0, "message.timestamp.type=LogAppendTime, which will not hold")
+    says("compaction is one", m("--stop --planned --topics g-keyed"), 0, "cleanup.policy=compact, which will not hold")
 
 
 def start_position():

@@ -392,6 +392,34 @@ START_TEST(a_fail_back_drops_only_what_this_cluster_wrote_after_the_copy)
 }
 END_TEST
 
+START_TEST(a_fail_back_does_not_cover_a_later_loss_at_the_source)
+{
+	ck_assert_int_eq(put(part("t", 0), batch_of(2, 0)).err, RK_OK);
+	settle();
+	source_add(batch_of(2, 0));
+	source.epoch = 1100 + ST_EPOCH_JUMP;
+	mirror_is((struct meta_mirror_topic){ .fail_back_epoch = 1100 }, source.epoch + META_MIRROR_EPOCH_MARGIN);
+	run_ms(500);
+	mirror_is((struct meta_mirror_topic){ .fail_back_epoch = 1100, .aligned = true }, -1);
+	elect_uncleanly(0);
+	assert_fails(MIRROR_DIVERGED, "offsets 0 to 1", 2);
+}
+END_TEST
+
+START_TEST(a_pause_does_not_hide_a_failure)
+{
+	add(3);
+	mirror_start();
+	run_ms(500);
+	elect_uncleanly(1);
+	run_ms(20000);
+	mirror_is((struct meta_mirror_topic){ .state = META_MIRROR_PAUSED }, -1);
+	run_ms(500);
+	ck_assert_int_eq(status().state, MIRROR_FAILED);
+	ck_assert_int_ne(status().lag, 0);
+}
+END_TEST
+
 START_TEST(a_fail_back_keeps_no_records_that_the_source_cannot_confirm)
 {
 	for (int i = 0; i < 3; i++)
@@ -586,6 +614,7 @@ main(void)
 		fetches_grow_on_a_long_link,
 		the_leader_waits_for_followers_that_fall_behind,
 		a_fail_back_drops_only_what_this_cluster_wrote_after_the_copy,
+		a_fail_back_does_not_cover_a_later_loss_at_the_source, a_pause_does_not_hide_a_failure,
 		a_fail_back_keeps_no_records_that_the_source_cannot_confirm,
 		a_source_that_starts_inside_a_batch_at_the_mirrors_end_has_diverged,
 		a_loss_within_one_epoch_cannot_be_accepted,

@@ -126,6 +126,10 @@ report_guarantees(struct sync_round *r, const struct sync_topic *t, const result
 		    && mirror_sync_config_weaker(&here, (struct conf_pair){ e->name, e->value }))
 			lost = mirror_sync_print(r, "%s%s%.*s=%.*s", lost.at, lost.len > 0 ? ", " : "", SYNC_TEXT(e->name),
 			    SYNC_TEXT(e->value));
+	const struct core_topic *local = core_topic_of(r->node->core, t->id);
+	struct sync_retention next = mirror_sync_next_retention(r, t, local == NULL ? &r->defaults : local->conf);
+	if (t->source_retention.policy == CONF_COMPACT && (next.policy & CONF_DELETE) != 0)
+		lost = mirror_sync_print(r, "%s%scleanup.policy=compact", lost.at, lost.len > 0 ? ", " : "");
 	if (lost.len > 0)
 		mirror_sync_problem(r, KP_PROBLEM_CONFIG, guarantees_of(t, subject), "The source has %s, which will not hold "
 		    "here after a stop. Set it on the topic here, and check its replication factor.", lost.at);

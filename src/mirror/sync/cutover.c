@@ -115,9 +115,9 @@ mirror_sync_cutover_ends(struct sync_round *r)
 			unknown(t, rk_lit("The source topic has a different number of partitions."));
 		else if (has_emptied_policy(r, t))
 			unknown(t, rk_lit("Its cleanup.policy is empty because of " META_MIRROR_KEEP_HISTORY ", and would stay so. Add "
-			    "cleanup.policy to the mirror's topic.properties.exclude, and then set it here to the source's value. This can "
-			    "delete older records; check the retention first. Or delete " META_MIRROR_KEEP_HISTORY ", which deletes the "
-			    "older records."));
+			    "cleanup.policy to the mirror's topic.properties.exclude, set it here to the source's value, and remove the "
+			    "exclusion again. This can delete older records; check the retention first. Or delete "
+			    META_MIRROR_KEEP_HISTORY ", which deletes the older records."));
 		else
 			t->verdict = KP_VERDICT_CAUGHT_UP;
 	}

@@ -320,7 +320,9 @@ check_partition(struct mi_log *l, const struct kp_describe_mirrors_res_mirrors_t
 		l->refused = true;
 		return mi.faults; /* the operator tries anyway, for a while */
 	}
-	if (rk_str_is(p->problem, "diverged") && l->peer->unclean && l->peer->cut_epoch >= 0)
+	bool missed_fail_back = l->may_truncate && l->cut_epoch >= 0 && l->count > 0 && l->path[l->count - 1]->origin == l
+	    && !mi_has(l->peer, l->path[l->count - 1]);
+	if (rk_str_is(p->problem, "diverged") && (missed_fail_back || (l->peer->unclean && l->peer->cut_epoch >= 0)))
 		mi.covered[MI_DIVERGED]++;
 	else if (rk_str_is(p->problem, "retention_passed") && source_deleted_too_much(l, p->log_end_offset))
 		mi.covered[MI_RETENTION]++;
