@@ -20,7 +20,7 @@ check_gap(const struct mi_log *l, const struct cl_ask *a, const struct mi_batch 
 }
 
 struct marker_search {
-	int64_t producer;
+	int64_t producer, end;
 	enum mi_outcome outcome;
 };
 
@@ -29,6 +29,8 @@ find_marker(void *arg, const struct cl_batch *b)
 {
 	struct marker_search *s = arg;
 
+	if (b->base >= s->end)
+		return false;
 	if (b->control && b->producer == s->producer)
 		s->outcome = mi_marker_type(b->at);
 	return s->outcome == MI_OPEN;
@@ -39,7 +41,7 @@ find_marker(void *arg, const struct cl_batch *b)
 static enum mi_outcome
 uncommitted_outcome(const struct mi_log *l, struct cl_node *n, const struct mi_batch *b)
 {
-	struct marker_search s = { kp_batch_producer(b->bytes), MI_OPEN };
+	struct marker_search s = { kp_batch_producer(b->bytes), l->snapshot_end[n->id - 1], MI_OPEN };
 
 	if (n->lives > 1 || l->may_truncate)
 		(void)cl_look(n, l->part, mi_end(l), false, find_marker, &s);

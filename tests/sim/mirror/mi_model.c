@@ -3,6 +3,7 @@
  * Each batch points to the batch that preceded it where it was written. A copy must extend the mirror's path in that
  * tree, so a gap or an unnoticed divergence fails at the first batch after it. */
 #include "storage/log/producers.h"
+#include "storage/tiered/tiered.h"
 #include "tests/sim/mirror/mirror.h"
 
 /* --- lookups */
@@ -201,6 +202,9 @@ mi_truncate(struct mi_log *l, int64_t offset)
 		else if (b->held[l->site->index])
 			mi_fail(l, "leader %d has lost the committed batch at offset %" PRId64, l->leader, b->base);
 	}
+	/* A replica that missed a restart after a gap can have the batches that the model has passed over. */
+	while (l->may_skip && l->count > 0 && !l->path[l->count - 1]->held[l->site->index])
+		drop_last(l);
 	l->high = mi_end(l);
 }
 
@@ -226,10 +230,11 @@ returns_from_remote(const struct mi_log *l, int64_t offset)
 {
 	const struct cl *cl = l->site->cl;
 
-	for (uint32_t i = 0; i < cl->nodes && l->cut_epoch >= 0 && cl->off_disk != NULL; i++)
-		if (l->led_by[i] && cl->off_disk(&cl->node[i], l->part, offset))
-			return true;
-	return false;
+	if (l->cut_epoch < 0 || cl->off_disk == NULL || l->scanned == NULL || offset >= l->highest)
+		return false;
+	/* A deletion that fails may have removed the file. */
+	return st_log_is_remote(l->scanned, offset)
+	    || (st_log_broken(l->scanned) && cl->off_disk(l->scanned_node, l->part, offset));
 }
 
 /* Makes b, which may be NULL, the end of the path. The log has none of the batches that this adds. */

@@ -3,6 +3,7 @@
  * It runs after each round of a node's events, so the model has every committed batch before a client or the other
  * cluster can receive it. It never opens a log or reads through the node. */
 #include "src/node/inside.h"
+#include "storage/log/log_in.h"
 #include "tests/sim/mirror/mirror.h"
 
 struct scan {
@@ -70,8 +71,9 @@ check_leader(struct mi_log *l, struct cl_node *n, const struct core_partition *p
 		l->start = st_log_start(p->log);
 	if (p->leader_epoch == l->epoch && s.shared_end >= l->high)
 		return;
-	if (p->found || p->offline || core_stopping(n->node->core) || cl_disk_excused(n, NULL)
-	    || core_check_leader(p, -1) != RK_OK)
+	bool commits = p->log != NULL && p->high > l->high; /* the model must not add batches to an outdated path */
+	if (!commits && (p->found || p->offline || core_stopping(n->node->core) || cl_disk_excused(n, NULL)
+	    || core_check_leader(p, -1) != RK_OK))
 		return;
 	if (p->leader_epoch > l->epoch) {
 		if (p->log != NULL && (l->unclean || l->may_truncate))
@@ -104,6 +106,8 @@ observe_partition(struct mi_log *l, struct cl_node *n, const struct core_partiti
 	bool led = l->led_by[n->id - 1]; /* it may have committed records and resigned in one round */
 
 	l->led_by[n->id - 1] = p->leads;
+	if (p->log != NULL && p->log->hot != NULL && p->log->hot->producers != NULL) /* st_log_producers would load them */
+		l->snapshot_end[n->id - 1] = rk_max(l->snapshot_end[n->id - 1], st_producers_tracked_from(p->log->hot->producers));
 	if (p->log != NULL && p->leads)
 		mi_note_start(l, st_log_start(p->log));
 	if (p->leads && p->leader_epoch >= l->epoch)
@@ -111,8 +115,11 @@ observe_partition(struct mi_log *l, struct cl_node *n, const struct core_partiti
 	if (p->log == NULL || p->high <= l->high || p->leader_epoch < l->cut_epoch)
 		return;
 	if (p->leads || (led && l->leader == n->id)) {
+		l->scanned_node = n;
+		l->scanned = p->log;
 		scan(n, &(struct scan){ l, p, 0 }, mi_end(l), commit_batch);
 		mi_advance(l, p->high);
+		l->scanned = NULL;
 	}
 }
 
