@@ -75,6 +75,15 @@ tier_on_restore_request(struct tier_replica *r, const struct st_remote_record *r
 		r->resume.request = q;
 }
 
+const struct st_remote_segment *
+tier_restore_unfinished(const struct tier_replica *r)
+{
+	struct rk_uuid id = r->resume.unfinished.segment;
+	const struct st_catalog_entry *e = rk_uuid_zero(id) ? NULL : st_catalog_entry(&r->tier->catalog, id);
+
+	return e != NULL && e->segment.state == ST_COPY_FINISHED && core_start(r->at) < e->segment.end ? &e->segment : NULL;
+}
+
 /* Returns NULL, or why the request is refused. A record in this epoch would get a second value at its offset. */
 static const char *
 refusal(struct tier_replica *r, const struct st_catalog_entry *e)
@@ -84,6 +93,8 @@ refusal(struct tier_replica *r, const struct st_catalog_entry *e)
 
 	if (epochs == NULL)
 		return "the log is read-only or unreadable";
+	if (tier_restore_unfinished(r) != NULL)
+		return "an earlier restore is not finished";
 	if (core_end(p) != r->resume.request.log_end || st_epochs_last(epochs) >= p->leader_epoch)
 		return "records were appended meanwhile; stop the producers";
 	if (e == NULL || e->segment.partition.index != p->index || !rk_uuid_eq(e->segment.partition.topic_id, p->topic->id)
@@ -110,13 +121,11 @@ begin_restore(struct tier_replica *r, const struct st_remote_segment *s, int64_t
 void
 tier_restore_finish(struct tier_replica *r)
 {
-	const struct st_restore_request *q = &r->resume.unfinished;
-
 	if (!tier_sync(r))
 		return;
-	const struct st_catalog_entry *e = st_catalog_entry(&r->tier->catalog, q->segment);
-	if (e != NULL && e->segment.state == ST_COPY_FINISHED && core_start(r->at) < e->segment.end)
-		(void)begin_restore(r, &e->segment, q->log_start);
+	const struct st_remote_segment *s = tier_restore_unfinished(r);
+	if (s != NULL)
+		(void)begin_restore(r, s, r->resume.unfinished.log_start);
 	else
 		tier_report(r->tier, r, RK_OBJECT_MISSING, "the segment of an unfinished restore is gone, so the partition is "
 		    "offline. Restore it again, or elect another leader.");

@@ -42,7 +42,8 @@ struct tier_idle {
 struct tier_resume {
 	struct tier_descriptor *descriptor;
 	struct st_restore_request request; /* its segment is zero: there is none */
-	struct st_restore_request unfinished; /* it has removed records, and has not installed this segment yet; or zero */
+	/* It has removed records, but not installed this segment yet; or zero. A follower keeps it until it catches up. */
+	struct st_restore_request unfinished;
 	int64_t replaced_end;              /* of the requested segment, once this leader works on it; otherwise 0 */
 	bool replaced;                     /* the log continues there */
 	struct st_restore_point point;     /* of that request, until it is in the store; otherwise zero */
@@ -250,6 +251,8 @@ enum rk_err tier_resume_install(struct tier_replica *, const struct st_remote_se
 struct tier_abandoned tier_abandoned(struct tier_replica *);
 void tier_on_restore_request(struct tier_replica *, const struct st_remote_record *); /* any record; r may be NULL */
 void tier_restore_requested(struct tier_replica *);
+/* The segment of the unfinished restore. NULL: there is none, or it can no longer be installed. */
+const struct st_remote_segment *tier_restore_unfinished(const struct tier_replica *);
 void tier_restore_finish(struct tier_replica *); /* tries the unfinished restore again */
 bool tier_restore_unsaved(const struct tier_replica *); /* the log is replaced, and its restore point is due */
 void tier_restore_save(struct tier_replica *);

@@ -64,8 +64,11 @@ tier_resume_on_followed(struct core_partition *p, bool electable, int64_t high)
 	struct tier_resume *resume = &p->tier->resume;
 
 	resume->clean_epoch = electable ? (int64_t)p->partition_epoch + 1 : 0;
-	if (high >= 0)
-		resume->caught_up = core_end(p) >= high;
+	if (high < 0)
+		return;
+	resume->caught_up = core_end(p) >= high;
+	if (resume->caught_up)
+		resume->unfinished = (struct st_restore_request){ 0 };
 }
 
 /* Its previous leader has confirmed its log in this process, and it was then elected cleanly. Being in the ISR is not
@@ -82,8 +85,6 @@ tier_resume_on_role(struct tier_replica *r)
 	struct core_partition *p = r->at;
 
 	r->resume.must_abort &= p->leads;
-	if (!p->leads)
-		r->resume.unfinished = (struct st_restore_request){ 0 };
 	r->resume.replaced_end = 0;
 	r->resume.replaced = false;
 	r->resume.point = (struct st_restore_point){ 0 };

@@ -96,7 +96,8 @@ tier_status(struct core_partition *p, struct tier_status *s)
 	bool idle = tier_is_idle(r);
 	*s = idle ? r->idle.status : (struct tier_status){ .highest_tiered = -1, .retained_start = -1, .counts = r->counts };
 	s->loaded = tier_loaded(r->tier, &id);
-	s->restored_end = r->resume.replaced ? r->resume.replaced_end : -1;
+	const struct st_remote_segment *unfinished = tier_restore_unfinished(r);
+	s->restored_end = unfinished != NULL ? unfinished->end : r->resume.replaced ? r->resume.replaced_end : -1;
 	s->restoring = p->restoring || tier_restore_unsaved(r)
 	    || (r->resume.replaced && core_electable_end(p) < s->restored_end);
 	s->problem = recent(r->tier, &r->problem) ?: pausing_problem(r);

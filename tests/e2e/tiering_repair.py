@@ -276,6 +276,8 @@ def unfinished():
     says("a restore fails after it has removed the records", tool(site, *RESTORE, "--timeout", "3"), 1, "not confirmed")
     check("the leader does not serve its empty log", leader.conn().produce("t", batch([b"x"]))[0], NOT_LEADER)
     check("the follower keeps its records", list(Path(follower.data).glob("t-0/*.cut")), [])
+    got = tool(site, *RESTORE, "--timeout", "1")
+    check("a repeated command waits, and plans no other history", (got.returncode, "LOSS" in got.stdout), (1, False))
     obstacle.rmdir()
     eventually("the leader finishes the restore", lambda: len(list(store.glob("p/rookery/*/0.restored.json"))), 1)
     check("with the requested history", site.read("t"), records(0, 40))

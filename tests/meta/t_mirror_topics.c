@@ -203,6 +203,10 @@ START_TEST(recover_gives_a_topic_one_new_epoch)
 	ck_assert(epoch_of("orders", 0) == 301 && epoch_of("orders", 1) == 301 && t_state("orders").accept_loss_epoch == 301);
 	expect(OK, t_act(KP_MIRROR_RECOVER, ".*"));
 	ck_assert(epoch_of("orders", 0) == 302 && t_state("orders").accept_loss_epoch == 0);
+	expect(OK, t_act(KP_MIRROR_PAUSE, ".*"));
+	unchanged(OK, t_alter((struct kp_alter_mirror_req){ rk_lit("dr"), KP_MIRROR_RECOVER, .patterns = { &all, 1 },
+	    .accept_loss = true }));
+	expect(OK, t_act(KP_MIRROR_RESUME, ".*"));
 
 	struct kp_update_mirror_topics_req_topics_partitions failed = { .leader_epoch = 301 };
 	unchanged(OK, t_update(LAGGED, "orders", .partitions = { &failed, 1 }));

@@ -96,7 +96,8 @@ change(struct cmd_mirror_session *s, enum kp_mirror_action action, enum meta_mir
 			res->topics.at[kept++] = res->topics.at[i];
 	res->topics.len = kept;
 	return kept > 0 || cmd_client_fail(&s->client, RK_INVALID_REQUEST, "--topics matches no %s topic of mirror %s. "
-	    "--describe shows its topics.", action == KP_MIRROR_RECOVER ? "running" : "running or paused", s->name);
+	    "--describe shows its topics.%s", action == KP_MIRROR_RECOVER ? "running" : "running or paused", s->name,
+	    action == KP_MIRROR_RECOVER ? " Resume a paused topic first." : "");
 }
 
 static bool

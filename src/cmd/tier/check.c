@@ -299,12 +299,12 @@ report_gaps(struct check *c, const struct cmd_tiering_partition *p)
 	if (h != NULL)
 		rk_list_each(&h->entries, m) {
 			const struct st_remote_segment *g = &rk_of(m, struct st_catalog_entry, link)->segment;
-			bool removed = st_restore_point_removes(&point, g) && st_epochs_at(&g->epochs, g->start) > point.last_epoch;
-			if (g->state != ST_COPY_FINISHED || g->start >= end || removed)
+			if (g->state != ST_COPY_FINISHED || g->start >= end || g->end <= next
+			    || (st_restore_point_removes(&point, g) && membership_of(c, g, g->end) == REMOVED))
 				continue;
 			if (g->start > next)
 				report_gap(c, &id, next, g->start);
-			next = rk_max(next, g->end);
+			next = g->end;
 		}
 	if (next < end)
 		report_gap(c, &id, next, end);
@@ -427,14 +427,24 @@ report_all(struct check *c)
 	return true;
 }
 
+static bool
+read_cluster(struct check *c)
+{
+	struct cmd_tier *s = c->inventory.session;
+
+	if (!cmd_tier_refresh(s))
+		return false;
+	c->before = s->tiering;
+	s->tiering = (struct cmd_tiering){0};
+	return cmd_tier_read_metadata(s) && cmd_tier_refresh(s);
+}
+
 int
 cmd_tier_check(struct cmd_tier *s)
 {
-	struct check c = {.before = s->tiering, .tail = &c.first};
+	struct check c = {.tail = &c.first};
+	bool ok = cmd_inventory_load(&c.inventory, s) && inspect_all(&c) && read_cluster(&c) && report_all(&c);
 
-	s->tiering = (struct cmd_tiering){0};
-	bool ok = cmd_inventory_load(&c.inventory, s) && inspect_all(&c) && cmd_tier_read_metadata(s) && cmd_tier_refresh(s)
-	    && report_all(&c);
 	cmd_tiering_free(&c.before);
 	cmd_inventory_free(&c.inventory);
 	return !ok || c.problems > 0 || c.incomplete;

@@ -82,6 +82,8 @@ decide(struct action *a, struct change *c)
 		c->to.state = action == KP_MIRROR_PAUSE ? META_MIRROR_PAUSED : META_MIRROR_MIRRORING;
 		return true;
 	}
+	if (action == KP_MIRROR_RECOVER && c->previous == META_MIRROR_PAUSED) /* a resume must not find a stored consent */
+		return true;
 	int32_t highest = meta_mirror_highest_epoch(a->p, &c->topic);
 	if (highest >= (action == KP_MIRROR_STOP ? INT32_MAX - 3 * ST_EPOCH_JUMP : META_MIRROR_EPOCH_MAX))
 		return false;
