@@ -118,17 +118,35 @@ begin_restore(struct tier_replica *r, const struct st_remote_segment *s, int64_t
 	return true;
 }
 
+/* True if a later leader has accepted records. No plan has named those. */
+static bool
+is_overtaken(const struct tier_replica *r)
+{
+	const struct st_history *h = tier_history(r);
+	int32_t epoch = r->resume.unfinished.leader_epoch;
+
+	if (h != NULL)
+		rk_list_each(&h->entries, m)
+			if (st_epochs_last(&rk_of(m, struct st_catalog_entry, link)->segment.epochs) > epoch)
+				return true;
+	return st_log_record_epoch(r->at->log) > epoch;
+}
+
 void
 tier_restore_finish(struct tier_replica *r)
 {
 	if (!tier_sync(r))
 		return;
 	const struct st_remote_segment *s = tier_restore_unfinished(r);
-	if (s != NULL)
+	if (is_overtaken(r)) {
+		r->resume.unfinished = (struct st_restore_request){ 0 };
+		tier_schedule(r);
+	} else if (s != NULL) {
 		(void)begin_restore(r, s, r->resume.unfinished.log_start);
-	else
+	} else {
 		tier_report(r->tier, r, RK_OBJECT_MISSING, "the segment of an unfinished restore is gone, so the partition is "
-		    "offline. Restore it again, or elect another leader.");
+		    "offline. Elect another leader, or restart this broker.");
+	}
 }
 
 /* A request gets one attempt, because a failed one may leave the log serving again. */

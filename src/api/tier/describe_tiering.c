@@ -30,8 +30,8 @@ describe_topic(struct rk_arena *a, const struct core_topic *t, uint32_t *problem
 			.leader_epoch = p->leader_epoch, .log_end_offset = core_end(p), .abandoned_start = s.abandoned.start,
 			.abandoned_end = s.abandoned.end, .abandoned_epoch = s.abandoned.epoch, .restored_end = s.restored_end,
 			.delete_lag_bytes = s.delete_lag_bytes, .problem = rk_arena_str(a, rk_str_of(shown ? s.problem : NULL)),
-			.retained_start = s.retained_start, .retention_ms = t->rules.retention_ms,
-			.retention_bytes = t->rules.retention_bytes };
+			.retained_start = s.retained_start, .retention_ms = t->rules.delete_old ? t->rules.retention_ms : -1,
+			.retention_bytes = t->rules.delete_old ? t->rules.retention_bytes : -1 };
 	}
 	return o->partitions.len > 0;
 }
