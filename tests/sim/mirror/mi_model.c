@@ -199,7 +199,7 @@ mi_truncate(struct mi_log *l, int64_t offset)
 			mi.covered[MI_DROPPED]++;
 		else if (l->unclean_leaders >> l->leader & 1)
 			mi.covered[MI_UNCLEAN]++;
-		else if (b->held[l->site->index])
+		else if (b->held[l->site->index] && !(l->may_skip && b->end <= l->part->deleted))
 			mi_fail(l, "leader %d has lost the committed batch at offset %" PRId64, l->leader, b->base);
 	}
 	/* A replica that missed a restart after a gap can have the batches that the model has passed over. */

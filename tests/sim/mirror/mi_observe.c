@@ -61,6 +61,15 @@ find_divergence(void *arg, const struct cl_batch *found)
 	return false;
 }
 
+/* As cl_disk_excused, which notices only up to 100 ms later that the node has registered again. */
+static bool
+may_lack_records(const struct cl_node *n, const struct cl_part *part)
+{
+	bool hidden = n->corrupt.part == part && n->corrupt.hidden;
+
+	return cl_disk_excused(n, part) && (!node_ready(n->node) || n->unmounted != NULL || hidden);
+}
+
 /* The latest leader has all committed records, unless mi_truncate finds a reason why not. */
 static void
 check_leader(struct mi_log *l, struct cl_node *n, const struct core_partition *p)
@@ -72,7 +81,7 @@ check_leader(struct mi_log *l, struct cl_node *n, const struct core_partition *p
 	if (p->leader_epoch == l->epoch && s.shared_end >= l->high)
 		return;
 	bool commits = p->log != NULL && p->high > l->high; /* the model must not add batches to an outdated path */
-	if (!commits && (p->found || p->offline || core_stopping(n->node->core) || cl_disk_excused(n, NULL)
+	if (!commits && (p->found || p->offline || core_stopping(n->node->core) || may_lack_records(n, l->part)
 	    || core_check_leader(p, -1) != RK_OK))
 		return;
 	if (p->leader_epoch > l->epoch) {
