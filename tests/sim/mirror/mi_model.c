@@ -199,11 +199,12 @@ mi_truncate(struct mi_log *l, int64_t offset)
 			mi.covered[MI_DROPPED]++;
 		else if (l->unclean_leaders >> l->leader & 1)
 			mi.covered[MI_UNCLEAN]++;
-		else if (b->held[l->site->index] && !(l->may_skip && b->end <= l->part->deleted))
+		else if (b->held[l->site->index]
+		    && !(l->may_skip && b->origin != l && b->end <= rk_min(l->part->deleted, l->peer->part->deleted)))
 			mi_fail(l, "leader %d has lost the committed batch at offset %" PRId64, l->leader, b->base);
 	}
 	/* A replica that missed a restart after a gap can have the batches that the model has passed over. */
-	while (l->may_skip && l->count > 0 && !l->path[l->count - 1]->held[l->site->index])
+	while ((l->may_skip || !l->filled) && l->count > 0 && !l->path[l->count - 1]->held[l->site->index])
 		drop_last(l);
 	l->high = mi_end(l);
 }

@@ -63,11 +63,21 @@ find_divergence(void *arg, const struct cl_batch *found)
 
 /* As cl_disk_excused, which notices only up to 100 ms later that the node has registered again. */
 static bool
-may_lack_records(const struct cl_node *n, const struct cl_part *part)
+may_lack_records(const struct cl_node *n, const struct cl_part *part, const struct core_partition *p)
 {
 	bool hidden = n->corrupt.part == part && n->corrupt.hidden;
 
-	return cl_disk_excused(n, part) && (!node_ready(n->node) || n->unmounted != NULL || hidden);
+	return cl_disk_excused(n, part) && (!node_ready(n->node) || (n->unmounted != NULL && p->log == NULL) || hidden);
+}
+
+/* The leader has missed a restart after a gap, and has batches that the model has passed over. */
+static bool
+missed_restart(const struct mi_log *l, const struct core_partition *p)
+{
+	const struct mi_batch *last = l->count > 0 ? l->path[l->count - 1] : NULL;
+
+	return p->log != NULL && last != NULL && (l->may_skip || !l->filled) && !last->held[l->site->index]
+	    && st_log_start(p->log) < last->end && !mi_compactable(last);
 }
 
 /* The latest leader has all committed records, unless mi_truncate finds a reason why not. */
@@ -78,15 +88,17 @@ check_leader(struct mi_log *l, struct cl_node *n, const struct core_partition *p
 
 	if (p->log != NULL)
 		l->start = st_log_start(p->log);
-	if (p->leader_epoch == l->epoch && s.shared_end >= l->high)
+	if (p->leader_epoch == l->epoch && s.shared_end >= l->high && !l->unsynced && !missed_restart(l, p))
 		return;
 	bool commits = p->log != NULL && p->high > l->high; /* the model must not add batches to an outdated path */
-	if (!commits && (p->found || p->offline || core_stopping(n->node->core) || may_lack_records(n, l->part)
+	if (!commits && (p->found || p->offline || core_stopping(n->node->core) || may_lack_records(n, l->part, p)
 	    || core_check_leader(p, -1) != RK_OK))
 		return;
+	bool compares = (p->leader_epoch > l->epoch || l->unsynced) && p->log != NULL && (l->unclean || l->may_truncate);
+	if (compares)
+		scan(n, &s, rk_max(st_log_start(p->log), l->unchecked), find_divergence);
+	l->unsynced = compares && rk_max(st_log_stable(p->log), p->high) < rk_min(s.shared_end, l->high);
 	if (p->leader_epoch > l->epoch) {
-		if (p->log != NULL && (l->unclean || l->may_truncate))
-			scan(n, &s, rk_max(st_log_start(p->log), l->unchecked), find_divergence);
 		if (l->site->stopping && p->leader_epoch > ST_EPOCH_JUMP && mi_percent(50))
 			mi_crash_soon(n, 8 * MS);
 		mi.covered[MI_LEADER_CHANGE] += l->site->mirrors && l->filled && l->leader != n->id;
@@ -95,8 +107,11 @@ check_leader(struct mi_log *l, struct cl_node *n, const struct core_partition *p
 	l->leader = n->id;
 	if (l->epoch > l->unclean_epoch)
 		l->unclean_leaders &= 1u << n->id;
-	if (s.shared_end >= l->high)
+	if (s.shared_end >= l->high) {
+		if (missed_restart(l, p))
+			mi_truncate(l, mi_end(l));
 		return;
+	}
 	if (l->may_truncate && p->log != NULL && st_log_start(p->log) >= s.shared_end) { /* it starts over, empty */
 		if (l->keeps_history && !l->may_skip && l->count > 0 && mi_has(l->peer, l->path[0]))
 			mi_fail(l, "the fail-back has dropped the older records without consent");

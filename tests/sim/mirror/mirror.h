@@ -79,6 +79,7 @@ struct mi_log { /* the committed log of one partition at one site: a path from t
 	int32_t cut_epoch;      /* of the latest truncation; -1: there was none */
 	int32_t mirror_epoch;   /* records in lower epochs were written before the fail-back; 0: there was none */
 	bool led_by[CL_NODES];
+	bool unsynced;                      /* the latest leader has batches below high that are not compared yet */
 	int64_t snapshot_end[CL_NODES];     /* the node may take the markers below it for replicated */
 	const struct st_log *scanned;       /* the log whose commits the model is reading, or NULL */
 	const struct cl_node *scanned_node;
