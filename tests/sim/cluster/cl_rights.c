@@ -39,11 +39,11 @@ static struct cl *world; /* whose nodes call what stands below */
 /* --- what a node's ACLs say: the rules once more, in a loop over all of them */
 
 static bool
-about(const struct access_acl *a, const struct cl_person *p)
+about(const struct access_acl *a, enum cl_want wants)
 {
-	struct rk_str name = rk_str_of(want[p->wants].name);
+	struct rk_str name = rk_str_of(want[wants].name);
 
-	if (a->kind != want[p->wants].kind)
+	if (a->kind != want[wants].kind)
 		return false;
 	if (a->pattern == ACCESS_PREFIXED)
 		return a->name.len <= name.len && memcmp(a->name.at, name.at, (size_t)a->name.len) == 0;
@@ -71,7 +71,7 @@ for_what(const struct access_acl *a, int op)
 }
 
 static uint8_t
-says(const struct cl_node *n, const struct cl_person *p)
+says(const struct cl_node *n, const struct cl_person *p, enum cl_want wants)
 {
 	bool touched = false, allows = false, denies = false;
 	struct meta_view v;
@@ -82,10 +82,10 @@ says(const struct cl_node *n, const struct cl_person *p)
 		const struct access_acl a = { .kind = (uint8_t)w.acl.resource_type, .pattern = (uint8_t)w.acl.pattern_type,
 			.op = (uint8_t)w.acl.operation, .permission = (uint8_t)w.acl.permission_type, .name = w.acl.resource_name,
 			.principal = w.acl.principal, .host = w.acl.host };
-		if (!about(&a, p))
+		if (!about(&a, wants))
 			continue;
 		touched = true;
-		if (for_whom(&v, &a, p) && for_what(&a, want[p->wants].op))
+		if (for_whom(&v, &a, p) && for_what(&a, want[wants].op))
 			*(a.permission == ACCESS_DENY ? &denies : &allows) = true;
 	}
 	meta_acls_end(&w);
@@ -102,7 +102,7 @@ note(struct cl_person *p, const struct cl_node *only)
 		const struct cl_node *n = &cl->node[i];
 		if (n->node != NULL && (only == NULL || only == n)
 		    && (p->judge == (int32_t)i || (p->judge == CL_WHOEVER_LEADS && n->controller)))
-			p->could |= says(n, p);
+			p->could |= says(n, p, p->wants);
 	}
 }
 
@@ -145,10 +145,45 @@ cl_rights_answered(struct cl_person *p, int32_t node, int16_t code)
 		return;
 	if (p->try != 0 && p->of->trace[p->try].there)
 		cl_fail(cl, "User:%s is denied to %s, and it is done", p->name, want[p->wants].does);
-	p->of->trace[p->try].denied = p->try != 0;
+	struct cl_trace *t = &p->of->trace[p->try];
+	t->denied = p->try != 0;
+	t->person = p;
+	t->denied_us = cl->sim->now_us;
 }
 
 /* --- traces */
+
+static uint32_t
+try_of_config(struct rk_str resource, struct rk_str name, struct rk_str value)
+{
+	int64_t n;
+
+	return rk_str_is(resource, CL_GUARDED) && rk_str_is(name, "max.message.bytes") && rk_str_int(value, &n)
+	    && n > CL_TRIES && n < 2 * CL_TRIES ? (uint32_t)(n - CL_TRIES) : 0;
+}
+
+void
+cl_rights_forwarded(struct cl *cl, struct rk_str request)
+{
+	struct kp_incremental_alter_configs_req q;
+	struct kp_head h;
+
+	if (request.len <= 0 || kp_head_read(request.at, (size_t)request.len, &h) != RK_OK
+	    || h.key != KP_INCREMENTAL_ALTER_CONFIGS
+	    || kp_read(&kp_incremental_alter_configs_req_d, h.version, (const uint8_t *)request.at + h.body,
+	        (uint32_t)request.len - h.body, &cl->arena, &q, NULL) != RK_OK
+	    || q.resources.len != 1 || q.resources.at[0].configs.len != 1)
+		return;
+	const struct kp_incremental_alter_configs_req_resources *r = q.resources.at;
+	cl->rights->trace[try_of_config(r->resource_name, r->configs.at[0].name, r->configs.at[0].value)].forwarded++;
+}
+
+/* An earlier copy of a forwarded request can arrive after the denial of a later one, when the ACLs allow it. */
+static bool
+may_arrive_late(const struct cl_trace *t)
+{
+	return t->forwarded > 1 && t->person->may_alter_us >= t->denied_us;
+}
 
 static void
 there(struct cl *cl, uint32_t try)
@@ -157,7 +192,7 @@ there(struct cl *cl, uint32_t try)
 
 	if (try == 0 || try > r->tries)
 		return;
-	if (r->trace[try].denied)
+	if (r->trace[try].denied && !may_arrive_late(&r->trace[try]))
 		cl_fail(cl, "what was denied (try %u) is there", try);
 	r->trace[try].there = true;
 }
@@ -189,9 +224,13 @@ void __wrap_node_book_resync(struct node *);
 void
 cl_rights_changed(const struct cl_node *n)
 {
-	for (uint32_t k = 0; world != NULL && k < CL_PERSONS; k++)
-		if (world->rights->person[k].judge != CL_NOBODY)
-			note(&world->rights->person[k], n);
+	for (uint32_t k = 0; world != NULL && k < CL_PERSONS; k++) {
+		struct cl_person *p = &world->rights->person[k];
+		if (p->judge != CL_NOBODY)
+			note(p, n);
+		if (n->controller && n->node != NULL && says(n, p, CL_ALTERS) == CL_ALLOWED)
+			p->may_alter_us = world->sim->now_us;
+	}
 }
 
 static void
@@ -215,9 +254,8 @@ __wrap_node_heard(void *node, int16_t type, int16_t version, const void *record,
 	if (type == KP_ACCESS_CONTROL_ENTRY_RECORD || type == KP_REMOVE_ACCESS_CONTROL_ENTRY_RECORD
 	    || (type == KP_CONFIG_RECORD && c->resource_name.len == 0))
 		changed(node);
-	if (world != NULL && type == KP_CONFIG_RECORD && rk_str_is(c->resource_name, CL_GUARDED)
-	    && rk_str_is(c->name, "max.message.bytes") && c->value.len > 0)
-		there(world, (uint32_t)strtoul(c->value.at, NULL, 10) - CL_TRIES);
+	if (world != NULL && type == KP_CONFIG_RECORD)
+		there(world, try_of_config(c->resource_name, c->name, c->value));
 }
 
 void

@@ -32,13 +32,19 @@ struct cl_person {
 	uint32_t try;          /* what it would leave behind, by number */
 	uint32_t logins, refusals, allowed, denied;
 	int64_t allowed_us;
+	int64_t may_alter_us; /* when a controller last applied ACLs that allow CL_ALTERS */
 };
 
 struct cl_rights {
 	struct cl_client client; /* a super user's */
 	struct cl_person person[CL_PERSONS];
 	struct sim_known sent;   /* tries by their batch's hash */
-	struct { bool denied, there; } trace[CL_TRIES];
+	struct cl_trace {
+		bool denied, there;
+		uint32_t forwarded;             /* how often a broker has sent it to a controller */
+		const struct cl_person *person; /* if it was denied */
+		int64_t denied_us;
+	} trace[CL_TRIES];
 	uint32_t tries, changes;
 	bool made, user;         /* there are the topic, and the credential of the last person */
 	int32_t node, end;       /* end: the steps of the end that are done */
@@ -62,6 +68,7 @@ uint32_t cl_rights_try(struct cl_rights *);
 void cl_rights_ask(struct cl_person *, enum cl_want, int32_t judge);
 /* An answer leaves the node: it is what the ACLs have said at some moment since. code: 0 or Kafka's error. */
 void cl_rights_answered(struct cl_person *, int32_t node, int16_t code);
+void cl_rights_forwarded(struct cl *, struct rk_str request); /* a broker sends it to a controller */
 /* What somebody was given of the topic: nothing in it was denied. The offset behind it. */
 int64_t cl_rights_read(struct cl *, const struct kp_records *, int64_t at);
 

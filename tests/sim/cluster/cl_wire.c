@@ -4,11 +4,13 @@
  * A granted vote is on the voter's stable storage, and so is everything before the offset that a replica fetches. An
  * ISR is granted to who wished for it knowing the partition as it was. */
 #include "protocol/gen/alter_partition.h"
+#include "protocol/gen/envelope.h"
 #include "protocol/gen/fetch.h"
 #include "protocol/gen/vote.h"
 #include "src/core/inside.h"
 #include "src/node/inside.h"
 #include "src/node/quorum/quorum.h"
+#include "tests/sim/cluster/cl_rights.h"
 #include "tests/sim/cluster/cl_stall.h"
 
 static const struct rk_uuid metadata = { { [15] = 1 } };
@@ -216,6 +218,16 @@ fetch_asked(struct cl *cl, uint32_t place, uint32_t to, const struct kp_head *h,
 }
 
 static void
+forwarded(struct cl *cl, const struct kp_head *h, const uint8_t *frame, uint32_t len)
+{
+	struct kp_envelope_req q;
+
+	if (cl->plan.rights
+	    && kp_read(&kp_envelope_req_d, h->version, frame + h->body, len - h->body, &cl->arena, &q, NULL) == RK_OK)
+		cl_rights_forwarded(cl, q.request_data);
+}
+
+static void
 request_leaves(struct cl *cl, uint64_t pair, uint32_t place, uint32_t to, const uint8_t *frame, uint32_t len)
 {
 	enum cl_channel channel = CL_OTHER_REQUESTS;
@@ -239,6 +251,9 @@ request_leaves(struct cl *cl, uint64_t pair, uint32_t place, uint32_t to, const 
 	case KP_ALTER_PARTITION:
 		isr_asked(cl, pair, &h, frame, len);
 		channel = CL_ALTER_PARTITION;
+		break;
+	case KP_ENVELOPE:
+		forwarded(cl, &h, frame, len);
 		break;
 	case KP_BROKER_HEARTBEAT:
 	case KP_BROKER_REGISTRATION:
