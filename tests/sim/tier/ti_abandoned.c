@@ -48,12 +48,43 @@ request(struct core_partition *p, const struct st_remote_segment *s, int64_t sta
 		.source_epoch = p->leader_epoch, .partition_index = p->index };
 }
 
+/* The log has a record of an older epoch at the first retained offset where the segment differs from it. A restore
+ * leaves the same state. */
+static bool
+looks_restored(struct core_partition *p, const struct st_remote_segment *s, const struct ti_batch *first)
+{
+	while (first->base > s->start && first->parent != NULL && !ti_on_path(first->parent))
+		first = first->parent;
+	const struct ti_batch *own = ti_committed_at(first->log, rk_max(first->base, core_start(p)));
+	return own != NULL && kp_batch_epoch(own->bytes) < st_epochs_last(&s->epochs);
+}
+
+/* True if the batch is in recorded segments, and all of them look restored. */
+static bool
+is_hidden(struct core_partition *p, const struct ti_batch *b)
+{
+	const struct st_history *h = tier_history(p->tier);
+	bool found = false;
+
+	if (h != NULL)
+		rk_list_each(&h->entries, m) {
+			const struct st_remote_segment *s = &rk_of(m, struct st_catalog_entry, link)->segment;
+			if (s->state != ST_COPY_FINISHED || b->base < s->start || b->base >= s->end
+			    || st_epochs_at(&s->epochs, b->base) != kp_batch_epoch(b->bytes))
+				continue;
+			if (!looks_restored(p, s, b))
+				return false;
+			found = true;
+		}
+	return found;
+}
+
 /* After a loss of metadata, brokers record only the segments again that their logs need. */
 static void
-check_nothing_abandoned(const struct ti_log *l)
+check_nothing_abandoned(const struct ti_log *l, struct core_partition *p)
 {
 	for (const struct ti_batch *b = l->newest; b != NULL && ti.lost_until_ms == 0; b = b->earlier)
-		if (!ti_on_path(b) && ti_only_in_store(b))
+		if (!ti_on_path(b) && ti_only_in_store(b) && !is_hidden(p, b))
 			ti_fail(l, "leader %d does not report that offset %" PRId64 " of epoch %d is abandoned", l->leader, b->base,
 			    kp_batch_epoch(b->bytes));
 }
@@ -67,7 +98,7 @@ ti_restore_abandoned(struct ti_log *l)
 	if (p == NULL || !tier_status(p, &status))
 		return false;
 	if (status.abandoned.start < 0) {
-		check_nothing_abandoned(l);
+		check_nothing_abandoned(l, p);
 		return false;
 	}
 	const struct st_remote_segment *s = newest_abandoned(p->tier, status.abandoned);
