@@ -400,6 +400,18 @@ START_TEST(replicas_that_only_go_go_at_once)
 }
 END_TEST
 
+START_TEST(a_lower_replication_factor_waits_for_the_replicas_that_stay)
+{
+	have("t", IDS(1, 2, 3), 1, NULL, NULL);
+	isr_is("t", 0, IDS(1, 2));
+	ck_assert_int_eq(reassign("t", 0, IDS(3, 4)), RK_OK);
+	isr_is("t", 0, IDS(1, 2, 4));
+	LIST(now("t", 0), isr, 1, 2, 4);
+	ck_assert_int_eq(say("t", 0, (struct said){ TRUE, .isr = IDS(1, 2, 4, 3) }), RK_NEW_LEADER_ELECTED);
+	LIST(now("t", 0), replicas, 3, 4);
+}
+END_TEST
+
 START_TEST(a_reassignment_can_be_taken_back)
 {
 	have("t", IDS(1, 2), 1, NULL, NULL);
@@ -783,6 +795,7 @@ main(void)
 	tcase_add_test(c, leaderships_are_given_back_some_at_a_time);
 	tcase_add_test(c, a_reassignment_ends_when_all_it_adds_are_in_sync);
 	tcase_add_test(c, replicas_that_only_go_go_at_once);
+	tcase_add_test(c, a_lower_replication_factor_waits_for_the_replicas_that_stay);
 	tcase_add_test(c, a_reassignment_can_be_taken_back);
 	tcase_add_test(c, a_running_reassignment_goes_on_to_a_new_target);
 	tcase_add_test(c, a_replica_that_goes_is_not_eligible_any_more);

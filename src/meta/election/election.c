@@ -139,8 +139,8 @@ take_targets(struct work *w)
 	return true;
 }
 
-/* A reassignment is over when every added replica is in the ISR or, when none is added, every one that stays.
- * It waits while only the removed replicas supply a rack that min.insync.racks needs. */
+/* A reassignment is over when every added replica is in the ISR and, if it lowers the replication factor, every one
+ * that stays. It waits while only the removed replicas supply a rack that min.insync.racks needs. */
 static bool
 complete(struct work *w)
 {
@@ -152,9 +152,9 @@ complete(struct work *w)
 	if (!sift(w, n->isr.at, n->isr.len, n->removing_replicas.at, n->removing_replicas.len, false, &isr) ||
 	    !sift(w, n->replicas.at, n->replicas.len, n->removing_replicas.at, n->removing_replicas.len, false, &replicas))
 		return false;
-	if (isr.len == 0 || !(n->adding_replicas.len > 0 ?
-	    holds_all(isr.at, isr.len, n->adding_replicas.at, n->adding_replicas.len) :
-	    holds_all(isr.at, isr.len, replicas.at, replicas.len)))
+	bool shrinks = n->adding_replicas.len < n->removing_replicas.len;
+	if (isr.len == 0 || !holds_all(isr.at, isr.len, n->adding_replicas.at, n->adding_replicas.len)
+	    || (shrinks && !holds_all(isr.at, isr.len, replicas.at, replicas.len)))
 		return true;
 	if (w->rules->loses_racks(w->rules, n->isr.at, n->isr.len, isr.at, isr.len) ||
 	    w->rules->loses_racks(w->rules, n->replicas.at, n->replicas.len, replicas.at, replicas.len))
