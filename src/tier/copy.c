@@ -246,8 +246,14 @@ void
 tier_copy(struct tier_replica *r)
 {
 	struct tier *t = r->tier;
-	struct st_local_segment next = st_log_segment_at(r->at->log, tier_next_to_copy(r));
+	int64_t offset = tier_next_to_copy(r);
+	struct st_local_segment next = st_log_segment_at(r->at->log, offset);
 
+	/* The rest of a damaged copy is in the active segment, which an idle partition would never close. */
+	if (next.active && offset < r->chain.copied_end && r->copy == NULL && r->at->topic->rules.uploads) {
+		st_log_roll_active(r->at->log);
+		tier_schedule_later(r);
+	}
 	if (r->copy != NULL || !r->at->topic->rules.uploads || next.active || next.end > core_stable(r->at)
 	    || tier_damage_blocks(r, next) || t->probes < r->copy_after || !lag_reached(r, next) || !may_retry(r, next.start))
 		return;

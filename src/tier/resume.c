@@ -275,13 +275,14 @@ abort_transactions(struct tier_replica *r)
 	serve(r);
 }
 
-/* True if the catalog has records above the end of a log that may have lost its files. */
+/* True if a log may have lost its files, and the catalog has records above its end or may have been lost too. */
 static bool
 has_lost_files(const struct tier_replica *r)
 {
 	const struct st_history *h = tier_history(r);
 
-	return may_have_lost_files(r->at) && h != NULL && has_segment_above(h, r->at->leader_epoch - 1, core_end(r->at));
+	return may_have_lost_files(r->at)
+	    && (suspects_loss(r->tier) || (h != NULL && has_segment_above(h, r->at->leader_epoch - 1, core_end(r->at))));
 }
 
 void

@@ -161,6 +161,11 @@ def files():
     assert site.start() and serving(site, "t", "expired")
     check("the log continues from the store", site.read("t"), records(15, 40))
     check("an expired log keeps its end", [site.leader(t).produce(t, batch([b"x"]))[:2] for t in ("t", "expired")], [(0, 40), (0, 45)])
+    remove_folders(site, "t-0/*.log", "t-0/*index", METADATA + "-*", "rookery-remote-metadata")
+    assert site.start() and until(lambda: "Restart the node" in site[1].words() or serving(site, "t"), 20)
+    site.term()
+    assert site.start() and serving(site, "t")
+    check("the store is searched if the remote metadata is lost too", site.read("t"), records(15, 40))
 
 
 def relapse():

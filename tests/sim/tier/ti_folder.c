@@ -84,8 +84,6 @@ ti_lose_folders(struct ti_log *l)
 		rk_assert(n->state == CL_DOWN);
 		erase(n, n->data, l);
 		erase(n, n->second, l);
-		if (strcmp(n->lost_folder, l->name) == 0)
-			n->lost_folder[0] = 0;
 		n->doubted = true;
 		l->unclean_leaders |= 1u << n->id;
 	}

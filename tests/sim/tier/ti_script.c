@@ -1,7 +1,6 @@
 /* ti_script.c - the course of one run: enable tiering, inject faults, converge, read everything, delete the topics. */
 #include "src/core/inside.h"
 #include "src/node/inside.h"
-#include "src/tier/inside.h"
 #include "src/tier/status.h"
 #include "tests/sim/tier/ti_owner.h"
 
@@ -60,16 +59,6 @@ has_final_config(const struct conf_topic *c)
 	    && (c->retention_ms < 0 || c->retention_ms > ti.plan.retention_ms);
 }
 
-/* The leader copies only closed segments, so a damaged copy that ends in the active one is replaced after a roll. */
-static bool
-replacement_awaits_roll(struct core_partition *p)
-{
-	const struct tier_replica *r = p->tier;
-	const struct st_catalog_entry *e = st_catalog_entry(&r->tier->catalog, r->proof.segment);
-
-	return r->proof.failures > 0 && e != NULL && st_log_segment_at(p->log, e->segment.end - 1).active;
-}
-
 /* An unclean election can lose a marker, and the open transaction then stops the copying. */
 static bool
 is_offloaded(struct ti_log *l)
@@ -90,7 +79,6 @@ is_offloaded(struct ti_log *l)
 		return ti_waiting("%s: leader %d has %u segments to copy and %u to delete", l->name, l->leader, s.copy_lag_segments,
 		    s.delete_lag_segments);
 	return p->log == NULL || st_log_bytes_from(p->log, st_log_segment_at(p->log, s.local_start).end, NULL) == 0
-	    || replacement_awaits_roll(p)
 	    || ti_waiting("%s: leader %d keeps the copied segment at %" PRId64, l->name, l->leader, s.local_start);
 }
 
