@@ -23,6 +23,7 @@ struct file {
 struct backup { /* of all nodes at one moment, as by snapshots of their disks */
 	struct file *files[CL_NODES];
 	struct sim_mdisk *mdisk[CL_NODES];
+	bool lacks_data[CL_NODES], lacks_second[CL_NODES]; /* the directory was removed from log.dirs */
 	int64_t generation; /* of the last claim in the store */
 	bool has_topics;
 };
@@ -92,6 +93,8 @@ save(struct backup *b)
 	for (uint32_t i = 0; i < ti.cl->nodes; i++) {
 		const struct cl_node *n = &ti.cl->node[i];
 		sim_disk_each(n->disk, false, n->root, save_file, &(struct saving){ n, &b->files[i] });
+		b->lacks_data[i] = n->unlisted == n->data;
+		b->lacks_second[i] = n->unlisted == n->second;
 		sim_mdisk_copy(b->mdisk[i] = sim_mdisk_new(), n->mdisk);
 	}
 }
@@ -193,6 +196,7 @@ start_clone(int kind, const struct backup *data, const struct backup *metadata)
 		restore_files(n, data->files[i], false);
 		restore_files(n, metadata->files[i], true);
 		sim_mdisk_copy(n->mdisk, metadata->mdisk[i]);
+		n->unlisted = data->lacks_data[i] ? n->data : data->lacks_second[i] ? n->second : NULL;
 		n->lives = 1; /* so that it is not formatted */
 		cl_restart_within(n, 500 * MS);
 	}
