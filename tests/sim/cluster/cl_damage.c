@@ -147,6 +147,7 @@ cl_damage(struct cl_node *n)
 	struct cl_topic *t = &cl->topic[sim_below(cl->sim, cl->plan.topics)];
 	struct search s = { .part = &t->part[sim_below(cl->sim, t->parts)], .sim = cl->sim };
 	const char *dir = n->second[0] != 0 && sim_chance(cl->sim, 500000) ? n->second : n->data;
+	struct kp_partition_record r;
 	char folder[160];
 
 	if (!cl_all_copies_sound(cl))
@@ -156,6 +157,8 @@ cl_damage(struct cl_node *n)
 		return;
 	snprintf(folder, sizeof folder, "%s/%s-%d", dir, t->name, s.part->index);
 	sim_disk_each(n->disk, true, dir, read_checkpoint, &s);
+	/* Recovery reads the end of the segment before the point, and truncates at damage. No replica could repair that. */
+	s.recovery_point -= cl_tier && cl_partition_record(cl, s.part, &r) && r.replicas.len == 1;
 	sim_disk_each(n->disk, false, folder, find_newest, &s);
 	sim_disk_each(n->disk, false, folder, choose_segment, &s);
 	struct choice c = { .damage = { .node = n, .part = s.part }, .search = &s };
