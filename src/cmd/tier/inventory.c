@@ -344,7 +344,9 @@ cmd_inventory_point(const struct cmd_inventory *v, const struct st_remote_partit
 {
 	const struct cmd_stored_partition *p = cmd_inventory_find(v, id->topic_id, id->index);
 
-	return p == NULL ? (struct st_restore_point){0} : p->point;
+	if (p == NULL)
+		return (struct st_restore_point){0};
+	return p->point;
 }
 
 void
