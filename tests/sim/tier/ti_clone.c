@@ -330,6 +330,8 @@ ti_start_clone(void)
 {
 	if (!ti.plan.clones || !ti_await(original_owns))
 		return false;
+	if (ti.slow_until_us > ti.cl->sim->now_us && !ti_run_for(ti.slow_until_us - ti.cl->sim->now_us))
+		return false;
 	if (early.mdisk[0] == NULL)
 		save(&early);
 	bool outdated = ti_claim_generation(true) > early.generation + 1;

@@ -196,6 +196,8 @@ start(struct rk_objects *objects, struct rk_object_request *r)
 		.object = ti_object(r->key), .bytes = RK_STR_NULL, .life = e->node->w.life };
 	int64_t response_us = 1 + ti_below(c->fault == TI_SLOW ? cl_one_of(ti.cl, 300 * MS, SECOND, 8 * SECOND) : LATENCY);
 	int64_t effect_us = c->fault == TI_LATE ? response_us + ti_below(8 * SECOND) : ti_below(response_us);
+	if (c->fault == TI_SLOW)
+		ti.slow_until_us = rk_max(ti.slow_until_us, ti.cl->sim->now_us + response_us);
 	ti.covered[TI_DELAYED] += c->fault == TI_SLOW;
 	ti.covered[TI_REFUSED] += c->fault == TI_DOWN;
 	ti.covered[TI_THROTTLED] += c->fault == TI_THROTTLING;

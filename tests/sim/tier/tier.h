@@ -160,6 +160,7 @@ struct ti {
 	int64_t threads[TI_POOLS]; /* in the brokers' files */
 	int64_t discarded_ms;      /* the latest DELETE of offsets that may be copied again */
 	int64_t lost_from_ms, lost_until_ms; /* the timestamps of the lost records of __remote_log_metadata */
+	int64_t slow_until_us;    /* when the last slow request to the store ends */
 	bool verifying, dropping; /* the final pass has begun; the topics are being deleted */
 	int64_t dropped_us;       /* when that began */
 	char why[256];            /* what the script is waiting for */
