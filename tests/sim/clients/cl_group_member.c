@@ -239,6 +239,7 @@ synced_both(struct cl_member *m, struct cl_ask *a, struct rk_str bytes)
 		lost |= m->owns[p] && !to[p];
 		if (to[p] && !m->owns[p])
 			m->next[p] = -1;
+		m->missed_owner[p] = to[p] && m->owns[p] && (m->missed_owner[p] || m->crowd->owner[p].member != (int32_t)m->number);
 		m->owns[p] = to[p];
 		if (to[p])
 			cl_both_given(cl, m->number, p, m->generation, m->good_us);
@@ -439,6 +440,9 @@ commit(struct cl_member *m)
 	struct cl_ask *a = ask(m, m->node, KP_OFFSET_COMMIT, 8, &q, committed);
 	a->op = (uint32_t)p.committed_offset;
 	stamp(m, a);
+	/* A consumer group lets a removed member join again without telling it, so it can continue at its old position. */
+	if (a->owner == (int32_t)m->number && m->missed_owner[m->asks])
+		m->crowd->acked[m->asks] = rk_min(m->crowd->acked[m->asks], p.committed_offset);
 }
 
 /* --- out */
