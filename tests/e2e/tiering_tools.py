@@ -131,6 +131,8 @@ def checking():
     says("a dry run counts", tool(site, *now, "--dry-run"), 0, f"would be removed: {len(orphans)} ")
     with changed(owner, lambda _: b"other\x1b[2J"):
         says("another cluster's prefix is left alone", tool(site, *now), 1, r"nothing was removed.*other[^\x1b]\[2J")
+        assert until(lambda: "belongs to cluster other" in site[1].words(), 30)  # otherwise the broker may notice later
+    assert until(lambda: tool(site, *now, "--dry-run").returncode == 0, 30)
     says("unknown topics must be named", tool(site, *now, "--include-unknown"), 1, "requires --topics")
     put({root / "therookery/owner": b"other"})
     says("an overlapping prefix protects them", tool(site, *now, "--include-unknown", "--topics", ".*"), 1, "therookery/owner")
