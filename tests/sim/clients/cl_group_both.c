@@ -187,6 +187,20 @@ cl_both_accepts(struct cl *cl, const struct cl_ask *a, uint32_t app, int32_t epo
 		    a->node + 1, kp_api(a->key)->name, app, epoch, floor);
 }
 
+/* A static member has converted the group without a rebalance, so no leader watches its topic. */
+static bool
+is_classic_without_leader(const struct cl *cl)
+{
+	bool classic = false;
+
+	for (uint32_t i = 0; i < cl->crowd.apps; i++) {
+		if (!cl->reader[i].idle || cl->member[i].leads)
+			return false;
+		classic |= cl->member[i].classic;
+	}
+	return classic;
+}
+
 bool
 cl_both_done(const struct cl *cl, int64_t since_us, char why[256])
 {
@@ -205,7 +219,7 @@ cl_both_done(const struct cl *cl, int64_t since_us, char why[256])
 		    r->idle ? "classic" : "consumer", epoch, first);
 		return false;
 	}
-	if (owned == cl->topic[0].parts)
+	if (owned == cl->topic[0].parts || (owned >= (int32_t)cl->plan.parts && is_classic_without_leader(cl)))
 		return true;
 	snprintf(why, 256, "of %d partitions the applications own %d", cl->topic[0].parts, owned);
 	return false;
