@@ -155,6 +155,8 @@ joined(struct cl_ask *a, const void *res)
 	m->generation = r->generation_id;
 	m->leads = rk_str_is(r->leader, m->id);
 	m->classic = r->leader.len > 0;
+	if (!m->classic && m->instance.len >= 0)
+		m->static_join = m->generation;
 	m->maybe_removed |= !m->classic && m->instance.len < 0;
 	if (m->leads || !returns) /* else it may have been given what was dealt before a topic grew */
 		m->dealt = cl_both_parts(m->client.cl);

@@ -390,6 +390,7 @@ struct cl_member { /* of a classic group */
 	int64_t next[CL_PARTS];  /* to be committed; -1: is asked for */
 	int32_t asks;            /* the partition that is committed or asked for */
 	uint32_t syncs, commits;
+	int32_t static_join;         /* the generation in which it last joined a consumer group as a static member */
 	bool maybe_removed;          /* it has joined a consumer group as a dynamic member since its last sync */
 	bool missed_owner[CL_PARTS]; /* it has kept the partition, although another application had it meanwhile */
 };
