@@ -302,6 +302,24 @@ START_TEST(a_session_outlives_its_eviction_while_somebody_waits)
 }
 END_TEST
 
+START_TEST(a_session_forgets_no_partition_that_a_waiting_fetch_uses)
+{
+	struct kp_fetch_req_forgotten_topics_data topic = { .topic = rk_lit("t"), .partitions = { &(int32_t){ 0 }, 1 } };
+	struct kp_fetch_res second = { 0 };
+
+	other = call;
+	fq.session_epoch = 0;
+	ck_assert_int_eq(api_fetch(&call, &fq, &fr), API_LATER);
+	struct kp_fetch_req forget = { .replica_id = -1, .replica_state = { -1, -1 }, .session_id = fr.session_id,
+		.session_epoch = 1, .forgotten_topics_data = { &topic, 1 } };
+	ck_assert_int_eq(api_fetch(&other, &forget, &second), API_NOW);
+	ck_assert_int_eq(second.error_code, rk_err_wire(RK_FETCH_SESSION_ID_NOT_FOUND));
+	pass(500);
+	ck_assert_uint_eq(finished, 1);
+	ck_assert_int_eq(fr.responses.at[0].partitions.len, 2);
+}
+END_TEST
+
 START_TEST(the_cache_of_sessions_has_its_size)
 {
 	uint32_t slots = (uint32_t)t_conf->max_incremental_fetch_session_cache_slots;
@@ -653,6 +671,7 @@ main(void)
 	    only_the_first_batch_may_be_larger_than_asked_for, a_deleted_topic_ends_the_wait,
 	    a_lost_connection_leaves_no_wait_behind, a_session_tells_only_what_is_new,
 	    a_session_outlives_its_eviction_while_somebody_waits,
+	    a_session_forgets_no_partition_that_a_waiting_fetch_uses,
 	    the_cache_of_sessions_has_its_size,
 	    acks_all_is_answered_once_when_every_partition_is_stable, acks_1_and_0_do_not_wait,
 	    a_worker_opens_what_is_large_inside, who_leaves_while_a_worker_checks_has_produced,

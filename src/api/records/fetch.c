@@ -247,6 +247,11 @@ increment(struct fetch *f, const struct kp_fetch_req *q, struct kp_fetch_res *re
 		return RK_FETCH_SESSION_TOPIC_ID_ERROR;
 	if (s->epoch != q->session_epoch)
 		return RK_INVALID_FETCH_SESSION_EPOCH;
+	/* A fetch that still waits on another connection points to the session's partitions, so none may be freed. */
+	if (s->refs > 1 && q->forgotten_topics_data.len > 0) {
+		core_session_remove(core, s);
+		return RK_FETCH_SESSION_ID_NOT_FOUND; /* the client starts again with a full request */
+	}
 	update(core, s, q);
 	if (s->count == 0) { /* nothing left in it: it ends here */
 		core_session_remove(core, s);
