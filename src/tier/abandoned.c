@@ -125,11 +125,13 @@ is_overtaken(const struct tier_replica *r)
 	const struct st_history *h = tier_history(r);
 	int32_t epoch = r->resume.unfinished.leader_epoch;
 
+	if (st_log_record_epoch(r->at->log) > epoch)
+		return true;
 	if (h != NULL)
 		rk_list_each(&h->entries, m)
 			if (st_epochs_last(&rk_of(m, struct st_catalog_entry, link)->segment.epochs) > epoch)
 				return true;
-	return st_log_record_epoch(r->at->log) > epoch;
+	return false;
 }
 
 void

@@ -365,7 +365,7 @@ tier_resume_install(struct tier_replica *r, const struct st_remote_segment *s, i
 	enum rk_err err = core_start(p) < former_end ? set_records_aside(p) : RK_OK;
 	/* If the leader served this shorter log, its followers would also drop the records that the histories share. */
 	if (core_end(p) < former_end)
-		r->resume.unfinished = (struct st_restore_request){ s->id, p->leader_epoch, former_end, start };
+		r->resume.unfinished = (struct st_restore_request){ .segment = s->id, .leader_epoch = p->leader_epoch, .log_start = start };
 	if (err != RK_OK)
 		return err;
 	err = core_rebuild(p, jumps ? start : core_start(p), s->end, epochs, producers);

@@ -30,6 +30,15 @@ st_catalog_entry(const struct st_catalog *c, struct rk_uuid id)
 	return NULL;
 }
 
+bool
+st_history_has_state(const struct st_history *h, enum st_remote_state state)
+{
+	rk_list_each(&h->entries, m)
+		if (rk_of(m, struct st_catalog_entry, link)->segment.state == state)
+			return true;
+	return false;
+}
+
 struct st_history *
 st_catalog_add_history(struct st_catalog *c, const struct st_remote_partition *p)
 {

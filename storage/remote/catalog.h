@@ -58,6 +58,7 @@ struct st_catalog { /* all zero: empty, and without a topic */
 void st_catalog_reset(struct st_catalog *, struct rk_uuid topic_id, uint32_t shards);
 struct st_history *st_catalog_history(const struct st_catalog *, struct rk_uuid topic_id, int32_t index);
 struct st_catalog_entry *st_catalog_entry(const struct st_catalog *, struct rk_uuid segment_id);
+bool st_history_has_state(const struct st_history *, enum st_remote_state); /* in any segment */
 void st_catalog_forget(struct st_catalog *, struct st_history *);
 
 struct st_remote_partition st_catalog_claims_partition(const struct st_catalog *); /* what the records of claims name */

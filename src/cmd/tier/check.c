@@ -337,31 +337,26 @@ report_abandoned(struct check *c, const struct cmd_tiering_partition *p)
 	    : "the store has records that the log has replaced or lacks; see --restore --partition");
 }
 
-static bool
-has_finished_segment(const struct st_history *h)
-{
-	rk_list_each(&h->entries, m)
-		if (rk_of(m, struct st_catalog_entry, link)->segment.state == ST_COPY_FINISHED)
-			return true;
-	return false;
-}
-
 /* Only its leader can tell whether a partition has gaps or an abandoned history. */
 static void
 report_unchecked(struct check *c)
 {
 	struct cmd_tier *s = c->inventory.session;
 	const struct rk_map *histories = &s->catalog.histories;
+	struct rk_set topics = rk_set_make(&c->inventory.arena, histories->count); /* by ID; the value: it exists */
 
 	for (struct rk_node *n = rk_map_walk(histories, NULL); n != NULL; n = rk_map_walk(histories, n)) {
 		const struct st_history *h = rk_of(n, struct st_history, node);
 		const struct st_remote_partition *id = &h->partition;
-		bool exists;
-		if (h->deleted_ms > 0 || !cmd_tier_selected(s, id->topic, id->topic_id) || !has_finished_segment(h)
+		if (h->deleted_ms > 0 || !cmd_tier_selected(s, id->topic, id->topic_id)
+		    || !st_history_has_state(h, ST_COPY_FINISHED)
 		    || (cmd_tier_status(&c->before, id) != NULL && cmd_tier_status(&s->tiering, id) != NULL))
 			continue;
-		if (!cmd_tier_topic_exists(s, id->topic_id, &exists))
+		struct rk_set_entry *topic = rk_set_add(&topics, rk_set_id(&id->topic_id), 0);
+		bool exists = topic->value;
+		if (topic->times <= 1 && !cmd_tier_topic_exists(s, id->topic_id, &exists))
 			return;
+		topic->value = exists;
 		c->unconfirmed += exists;
 		if (exists)
 			report(c, "unchecked", id, -1, -1, "no leader reports its log. Check that it has a leader and is tiered");

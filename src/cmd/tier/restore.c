@@ -45,9 +45,8 @@ is_being_deleted(const struct cmd_inventory *v, const struct cmd_stored_topic *t
 		if (h->deleted_ms > 0 && h->deleted_end > rk_max(p->log_start, 0)
 		    && rk_wall(host_env(s->world)) - h->deleted_ms >= s->conf->rookery_remote_topic_delete_delay_ms)
 			return true;
-		rk_list_each(&h->entries, m)
-			if (rk_of(m, struct st_catalog_entry, link)->segment.state == ST_DELETE_STARTED)
-				return true;
+		if (st_history_has_state(h, ST_DELETE_STARTED))
+			return true;
 	}
 	return false;
 }

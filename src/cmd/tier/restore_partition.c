@@ -212,6 +212,16 @@ usable_end(const struct partition_restore *r, const struct candidate *c)
 	return st_remote_shared_end(c->segment, epochs, end);
 }
 
+/* The first candidate from c on that continues the restored log beyond the offset. NULL: there is none. */
+static const struct candidate *
+next_usable(const struct partition_restore *r, const struct candidate *c, int64_t offset)
+{
+	for (; c < r->candidate + r->count; c++)
+		if (usable_end(r, c) > rk_max(offset, c->segment->start))
+			return c;
+	return NULL;
+}
+
 /* The history's leader epochs begin at the log start that it had. Earlier segments belong to it only as far as they
  * reach that offset without a hole. */
 static int64_t
@@ -222,9 +232,7 @@ choose_start(const struct partition_restore *r)
 
 	if (r->newest->inspection.why != NULL)
 		return r->newest->segment->end;
-	for (const struct candidate *c = r->candidate; c < r->candidate + r->count; c++) {
-		if (usable_end(r, c) <= rk_max(next, c->segment->start))
-			continue;
+	for (const struct candidate *c = r->candidate; (c = next_usable(r, c, next)) != NULL; c++) {
 		if (c->segment->start > next && (next == start || next < known))
 			start = c->segment->start;
 		next = usable_end(r, c);
@@ -263,15 +271,12 @@ print_expired(struct partition_restore *r)
 	const leader_status *b = &r->before;
 	int64_t now_ms = rk_wall(host_env(r->inventory.session->world)), next = r->start, bytes = 0;
 
-	for (const struct candidate *c = r->candidate; c < r->candidate + r->count; c++)
-		if (usable_end(r, c) > rk_max(next, c->segment->start)) {
-			bytes += c->segment->bytes;
-			next = usable_end(r, c);
-		}
+	for (const struct candidate *c = r->candidate; (c = next_usable(r, c, next)) != NULL; c++) {
+		bytes += c->segment->bytes;
+		next = usable_end(r, c);
+	}
 	next = r->start;
-	for (const struct candidate *c = r->candidate; c < r->candidate + r->count; c++) {
-		if (usable_end(r, c) <= rk_max(next, c->segment->start))
-			continue;
+	for (const struct candidate *c = r->candidate; (c = next_usable(r, c, next)) != NULL; c++) {
 		bytes -= c->segment->bytes;
 		if ((b->retention_bytes < 0 || bytes < b->retention_bytes)
 		    && (b->retention_ms < 0 || c->segment->max_ms >= now_ms - b->retention_ms))
@@ -296,9 +301,9 @@ print_plan(struct partition_restore *r)
 			loss(r, s->start, s->end, cmd_inventory_text(&r->inventory, "have an unusable segment: %s", c->inspection.why));
 		if (s->start < r->start)
 			below = rk_max(below, s->end);
-		if (usable_end(r, c) <= rk_max(next, s->start))
-			continue;
-		loss(r, next, s->start, "are in no intact segment");
+	}
+	for (const struct candidate *c = r->candidate; (c = next_usable(r, c, next)) != NULL; c++) {
+		loss(r, next, c->segment->start, "are in no intact segment");
 		next = usable_end(r, c);
 	}
 	loss(r, b->log_start_offset, rk_min(below, r->start), "lie before the restored log, and are deleted from the store");
