@@ -84,7 +84,7 @@ core_log_restarted(struct core_partition *p, int64_t old_end)
 	rk_log(log_restarted.logger, level,
 	    FIELDS(log_restarted, p, rk_field_int("leader", p->leader), rk_field_int("old_end_offset", old_end),
 		rk_field_int("log_start_offset", st_log_start(p->log))),
-	    "%s: the log of the leader (broker %d) starts at offset %" PRId64 ", after this replica's end offset %" PRId64
+	    "%s: the log of the leader (broker %d) starts at offset %" PRId64 ", and this replica ends at offset %" PRId64
 	    ". Replication restarts at the leader's log start offset.", name, p->leader, st_log_start(p->log), old_end);
 }
 

@@ -130,6 +130,24 @@ START_TEST(so_does_one_that_ends_at_that_start)
 }
 END_TEST
 
+START_TEST(records_that_the_leader_cannot_compare_leave_no_producer_state)
+{
+	put(part("t", 0), batch_of(5, b.w.wall_ms));
+	flow();
+	put(part("t", 0), batch_from(77, 0, 0));
+	settle();
+	partition_is(1, 0, 2, only_2, 1, true);
+	put(other("t", 0), batch_of(1, b.w.wall_ms));
+	put(other("t", 0), batch_of(1, b.w.wall_ms));
+	other_settle();
+	ck_assert_int_eq(st_log_set_start(other("t", 0)->log, 6), RK_OK);
+	both_pass(5000);
+	ck_assert(core_start(part("t", 0)) == 6 && core_end(part("t", 0)) == 7);
+	partition_is(1, 0, 1, both, 2, true);
+	ck_assert_int_eq(put(part("t", 0), batch_from(77, 0, 0)).base_offset, 7); /* it is not taken for a duplicate */
+}
+END_TEST
+
 /* Broker 1 is empty at offset 10. Broker 2 has five records, wins an unclean election, and appends more. */
 static void
 follow_with_an_empty_log(int32_t more)
@@ -867,6 +885,7 @@ main(void)
 	    a_leader_without_its_session_is_named_everything_anew, an_error_sets_aside_its_partition_alone,
 	    a_damaged_batch_is_not_copied, old_messages_from_a_leader_are_named_and_not_copied,
 	    a_follower_that_diverged_below_the_leaders_start_catches_up, so_does_one_that_ends_at_that_start,
+	    records_that_the_leader_cannot_compare_leave_no_producer_state,
 	    producers_are_known_to_the_next_leader, the_log_start_of_a_dropped_branch_hides_no_records,
 	    an_empty_log_beyond_the_leaders_end_hides_no_records, an_empty_log_at_the_leaders_end_hides_no_records,
 	    an_in_sync_follower_keeps_its_committed_offsets,

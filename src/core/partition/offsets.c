@@ -151,7 +151,7 @@ skip_ahead(struct core_partition *p, const struct core_rewind *r, int64_t *aside
 	char path[PATH_MAX];
 	enum rk_err err;
 
-	rk_assert(r->offset > end && !p->leads);
+	rk_assert(r->offset >= end && !p->leads);
 	if (deleted_on_purpose(p)) {
 		err = st_log_restart(p->log, r->offset);
 	} else {

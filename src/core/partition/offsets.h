@@ -17,8 +17,8 @@ enum core_rewind_kind {
 	CORE_TRUNCATE,
 	/* Sets all records aside, because they may differ from the source's. The empty log continues at offset. */
 	CORE_RESTART,
-	/* The same for a follower whose leader's log starts at offset, after this log's end. Records that the leader has
-	 * probably deleted on purpose are not set aside. */
+	/* The same for a follower whose leader's log starts at offset, at or after this log's end. Records that the
+	 * leader has probably deleted on purpose are not set aside. */
 	CORE_SKIP_AHEAD,
 	/* Deletes all local records. The offsets from remote_start to offset, if any, are in remote storage. */
 	CORE_REBUILD,

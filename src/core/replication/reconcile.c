@@ -112,10 +112,14 @@ static decision
 on_served(const struct core_replica_view *r, const struct core_reconcile_event *e)
 {
 	const struct core_log_view *log = &r->log;
+	bool all_deleted = log->start < log->end && log->end == e->leader_start;
 
-	/* This log ends inside the leader's first batch. */
-	if (log->start < log->end && log->end == e->leader_start && e->offset >= 0 && e->offset < log->end)
+	if (all_deleted && e->offset >= 0 && e->offset < log->end) /* this log ends inside the leader's first batch */
 		return (decision){ .action = CORE_LOG_START_OVER, .offset = log->end, .verifies_start = true };
+	/* The leader could compare none of these records. If they differ from its own, their transactions never end. An
+	 * electable replica has been compared, because the log start never passes the high watermark. */
+	if (all_deleted && !r->start_verified && !r->electable)
+		return (decision){ .action = CORE_LOG_SKIP, .offset = log->end, .verifies_start = true };
 	return (decision){ .action = CORE_LOG_KEEP, .verifies_start = true }; /* the leader may propose it from now on */
 }
 

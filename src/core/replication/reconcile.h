@@ -49,7 +49,7 @@ struct core_reconcile_decision {
 	enum core_reconcile_action {
 		CORE_LOG_KEEP,      /* fetch, or append what was fetched */
 		CORE_LOG_TRUNCATE,  /* to offset; below the log start, the empty log starts there */
-		CORE_LOG_SKIP,      /* the leader has deleted this log's continuation: restart at offset */
+		CORE_LOG_SKIP,      /* the leader has deleted all that this log has: restart at offset */
 		CORE_LOG_START_OVER, /* the records cannot be compared with the leader's: set them aside, and restart at offset */
 		CORE_LOG_ASK_END,   /* ListOffsets, for CORE_LISTED_END */
 		CORE_LOG_ASK_START, /* ListOffsets, for CORE_LISTED_START */

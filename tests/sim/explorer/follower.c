@@ -78,13 +78,15 @@ static void
 take_response(struct ex_state *s, uint8_t b, const struct ex_response *r)
 {
 	struct ex_log *log = &s->broker[b].log;
-	bool served = r->kind == CORE_FETCH_SERVED;
+	bool served = r->kind == CORE_FETCH_SERVED, excused = s->broker[b].electable || s->broker[b].start_verified;
 	enum core_reconcile_action action = decide(s, b, (struct core_reconcile_event){ .kind = r->kind, .epoch = r->epoch,
 	    .offset = served && r->count == 0 ? -1 : r->offset, .leader_start = r->start });
 
 	s->broker[b].diverged |= r->kind == CORE_FETCH_DIVERGED && r->start > 0 && r->offset <= r->start;
 	if (served && action == CORE_LOG_KEEP) {
 		rk_assert(r->offset == log->end);
+		if (!excused && log->unchecked != 0 && log->start < log->end && log->end == r->start)
+			ex_fail("a follower keeps records that differ from those that its leader has deleted");
 		memcpy(log->record + log->end, r->record, r->count);
 		log->end += r->count;
 		log->high = (uint8_t)rk_max(log->high, rk_min(r->high, log->end));
