@@ -289,6 +289,16 @@ finished_below(struct cl *cl, int32_t p)
 	return below;
 }
 
+int64_t
+cl_share_finished(struct cl *cl)
+{
+	int64_t sum = 0;
+
+	for (int32_t p = 0; cl->share != NULL && p < cl->topic[0].parts; p++)
+		sum += finished_below(cl, p);
+	return sum;
+}
+
 bool
 cl_share_done(struct cl *cl, int64_t since_us, char why[256])
 {

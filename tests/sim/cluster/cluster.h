@@ -692,6 +692,7 @@ bool cl_share_prepared(const struct cl *); /* every broker has the group's confi
 void cl_share_start(struct cl *);
 struct cl_topic *cl_share_topic(struct cl *, uint32_t which); /* those that the cluster makes for it; NULL: no more */
 void cl_share_watch(struct cl *);
+int64_t cl_share_finished(struct cl *); /* the sum of the first unfinished offsets */
 bool cl_share_done(struct cl *, int64_t since_us, char why[256]); /* all are in, and all is finished */
 void cl_share_verify(struct cl *); /* after cl_verify */
 void cl_share_hang_up(struct cl *);

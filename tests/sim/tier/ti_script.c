@@ -17,12 +17,20 @@ run_for(int64_t us)
 	return ti.cl->failure[0] == 0;
 }
 
+/* With a cache of two blocks, readers take turns of seconds. So the time starts again if the share group has advanced. */
 static bool
 await(bool (*condition)(void))
 {
-	for (int64_t waited_us = 0; run_for(POLL) && !condition(); waited_us += POLL)
-		if (waited_us > PATIENCE)
+	int64_t finished = cl_share_finished(ti.cl);
+
+	for (int64_t waited_us = 0; run_for(POLL) && !condition(); waited_us += POLL) {
+		if (waited_us <= PATIENCE)
+			continue;
+		if (cl_share_finished(ti.cl) <= finished)
 			cl_fail(ti.cl, "no progress without faults: %s", ti.why);
+		finished = cl_share_finished(ti.cl);
+		waited_us = 0;
+	}
 	return ti.cl->failure[0] == 0;
 }
 
