@@ -1,4 +1,5 @@
 /* t_follow.c - claims about a follower and its leader: two brokers, and what passes between them. */
+#include "src/core/replication/follow_in.h"
 #include "src/core/partition/early.h"
 #include "tests/core/replica_help.h"
 #include "tests/old_message.h"
@@ -145,6 +146,33 @@ START_TEST(records_that_the_leader_cannot_compare_leave_no_producer_state)
 	ck_assert(core_start(part("t", 0)) == 6 && core_end(part("t", 0)) == 7);
 	partition_is(1, 0, 1, both, 2, true);
 	ck_assert_int_eq(put(part("t", 0), batch_from(77, 0, 0)).base_offset, 7); /* it is not taken for a duplicate */
+}
+END_TEST
+
+START_TEST(a_returning_follower_keeps_the_producers_of_committed_records)
+{
+	put(part("t", 0), batch_from(77, 0, 0));
+	flow();
+	both_pass(600);
+	partition_is(1, 0, 2, only_2, 1, true);
+	ck_assert_int_eq(st_log_set_start(other("t", 0)->log, 1), RK_OK);
+	both_pass(5000);
+	ck_assert_int_eq(core_start(part("t", 0)), 1);
+	partition_is(1, 0, 1, both, 2, true);
+	ck_assert_int_eq(put(part("t", 0), batch_from(77, 0, 0)).base_offset, 0);
+}
+END_TEST
+
+START_TEST(a_returning_follower_needs_no_right_to_list_offsets)
+{
+	put(part("t", 0), batch_of(5, b.w.wall_ms));
+	settle();
+	partition_is(1, 0, 2, only_2, 1, true);
+	settle();
+	struct core_follow *f = part("t", 0)->follow;
+	ck_assert(core_follow_checks_start(f));
+	core_follow_listed(f, false, RK_TOPIC_AUTHORIZATION_FAILED, -1);
+	ck_assert(!core_follow_checks_start(f));
 }
 END_TEST
 
@@ -652,6 +680,7 @@ START_TEST(a_start_that_is_checkpointed_during_a_fetch_is_reported)
 	crash_before_start_checkpoint();
 	ck_assert_int_eq(st_dir_save(b.dir), RK_OK);
 	other_settle();
+	other("t", 0)->follow->tail_epoch = other("t", 0)->leader_epoch; /* so that the first request is a fetch */
 	send_fetch(&o);
 	struct core_set *s = part("t", 0)->set;
 	const struct core_follower *f = core_set_find(s, 2);
@@ -886,6 +915,8 @@ main(void)
 	    a_damaged_batch_is_not_copied, old_messages_from_a_leader_are_named_and_not_copied,
 	    a_follower_that_diverged_below_the_leaders_start_catches_up, so_does_one_that_ends_at_that_start,
 	    records_that_the_leader_cannot_compare_leave_no_producer_state,
+	    a_returning_follower_keeps_the_producers_of_committed_records,
+	    a_returning_follower_needs_no_right_to_list_offsets,
 	    producers_are_known_to_the_next_leader, the_log_start_of_a_dropped_branch_hides_no_records,
 	    an_empty_log_beyond_the_leaders_end_hides_no_records, an_empty_log_at_the_leaders_end_hides_no_records,
 	    an_in_sync_follower_keeps_its_committed_offsets,

@@ -144,7 +144,7 @@ core_follow_take(struct core_partition *p, const struct kp_partition_record *r)
 		f = p->follow = rk_new(struct core_follow);
 		f->partition = p;
 		f->sync_to = -1;
-		f->told_epoch = f->start_epoch = -1;
+		f->told_epoch = f->start_epoch = f->tail_epoch = -1;
 		rk_list_init(&f->all);
 		rk_list_init(&f->due);
 	}
@@ -240,8 +240,9 @@ static struct core_reconcile_decision
 decide(const struct core_follow *f, struct core_reconcile_event e)
 {
 	struct core_partition *p = f->partition;
-	struct core_replica_view r = { .log = core_log_view(p), .electable = f->electable, .mirror = p->topic->mirror != NULL,
-		.start_verified = f->start_epoch == p->leader_epoch };
+	struct core_replica_view r = { .log = core_log_view(p), .high = p->high, .electable = f->electable,
+		.mirror = p->topic->mirror != NULL, .start_verified = f->start_epoch == p->leader_epoch,
+		.tail_verified = f->tail_epoch == p->leader_epoch };
 
 	return core_reconcile(&r, &e);
 }
@@ -277,6 +278,8 @@ carry_out(struct core_follow *f, struct core_reconcile_decision d)
 	}
 	if (done && d.verifies_start)
 		f->start_epoch = f->partition->leader_epoch;
+	if (done && d.verifies_tail)
+		f->tail_epoch = f->partition->leader_epoch;
 	return done;
 }
 
@@ -330,6 +333,8 @@ core_follow_listed(struct core_follow *f, bool start, enum rk_err err, int64_t o
 	struct st_log *log;
 
 	rk_assert(f->state == CORE_ASKS);
+	if (err == RK_TOPIC_AUTHORIZATION_FAILED) /* a Kafka leader requires Describe for ListOffsets, but not for Fetch */
+		f->tail_epoch = p->leader_epoch;
 	if (err == RK_OK)
 		err = core_open(p, &log);
 	if (err != RK_OK || f->told_epoch != p->leader_epoch || offset < 0) {
@@ -338,11 +343,14 @@ core_follow_listed(struct core_follow *f, bool start, enum rk_err err, int64_t o
 	}
 	if (start && f->leader_end < 0)
 		return; /* it came to ask only after the ends were */
-	if (!carry_out(f, decide(f, (struct core_reconcile_event){ .kind = start ? CORE_LISTED_START : CORE_LISTED_END,
-	    .offset = offset })))
+	struct core_reconcile_decision d = decide(f,
+	    (struct core_reconcile_event){ .kind = start ? CORE_LISTED_START : CORE_LISTED_END, .offset = offset });
+	if ((d.action == CORE_LOG_SKIP || d.action == CORE_LOG_TRUNCATE) && cut_enough(core_of(p))) {
+		pause_for(f, FIRST_PAUSE_MS);
 		return;
-	if (start)
-		raise_start(f, offset);
+	}
+	if (!carry_out(f, d))
+		return;
 	f->tries = 0;
 	core_follow_start(f);
 }

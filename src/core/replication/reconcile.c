@@ -65,14 +65,22 @@ start_is_doubtful(const struct core_replica_view *r)
 	return !r->start_verified && r->log.start > 0 && r->log.start == r->log.end && !r->electable;
 }
 
+/* A leader cannot compare a log that ends exactly at its log start. Uncommitted records there may belong to another
+ * branch, whose transactions would never end. This too must be found out before the first fetch. */
+static bool
+tail_is_doubtful(const struct core_replica_view *r)
+{
+	return !r->tail_verified && r->high < r->log.end && !r->electable;
+}
+
 /* Once the leader may have seen the position of an empty log, that log must not go back, even if the response is
  * lost. */
 static decision
 on_fetch_due(const struct core_replica_view *r)
 {
-	if (start_is_doubtful(r))
+	if (start_is_doubtful(r) || tail_is_doubtful(r))
 		return (decision){ .action = CORE_LOG_ASK_END };
-	return (decision){ .action = CORE_LOG_KEEP, .verifies_start = r->log.start == r->log.end };
+	return (decision){ .action = CORE_LOG_KEEP, .verifies_start = r->log.start == r->log.end, .verifies_tail = true };
 }
 
 /* The leader's log has the epoch, or the largest one below the follower's last, up to the offset. */
@@ -112,29 +120,26 @@ static decision
 on_served(const struct core_replica_view *r, const struct core_reconcile_event *e)
 {
 	const struct core_log_view *log = &r->log;
-	bool all_deleted = log->start < log->end && log->end == e->leader_start;
 
-	if (all_deleted && e->offset >= 0 && e->offset < log->end) /* this log ends inside the leader's first batch */
+	/* This log ends inside the leader's first batch. */
+	if (log->start < log->end && log->end == e->leader_start && e->offset >= 0 && e->offset < log->end)
 		return (decision){ .action = CORE_LOG_START_OVER, .offset = log->end, .verifies_start = true };
-	/* The leader could compare none of these records. If they differ from its own, their transactions never end. An
-	 * electable replica has been compared, because the log start never passes the high watermark. */
-	if (all_deleted && !r->start_verified && !r->electable)
-		return (decision){ .action = CORE_LOG_SKIP, .offset = log->end, .verifies_start = true };
 	return (decision){ .action = CORE_LOG_KEEP, .verifies_start = true }; /* the leader may propose it from now on */
 }
 
 static decision
 on_listed_start(const struct core_replica_view *r, int64_t start)
 {
-	decision d = { .action = CORE_LOG_KEEP, .offset = start, .verifies_start = true };
+	decision d = { .action = CORE_LOG_KEEP, .offset = start, .verifies_tail = true };
 
-	if (start > r->log.end) {
+	if (start > r->log.end || (start == r->log.end && tail_is_doubtful(r))) {
 		RK_RARE("follower: the leader had deleted the next record");
 		d.action = CORE_LOG_SKIP;
 	} else if (start < r->log.end && start_is_doubtful(r)) {
 		RK_RARE("follower: an empty log went back to the leader's start");
 		d.action = CORE_LOG_TRUNCATE;
 	}
+	d.verifies_start = d.action != CORE_LOG_KEEP || r->log.start == r->log.end;
 	return d;
 }
 
@@ -151,8 +156,9 @@ core_reconcile(const struct core_replica_view *r, const struct core_reconcile_ev
 		return on_diverged(r, e);
 	case CORE_FETCH_SERVED:
 		return on_served(r, e);
-	case CORE_LISTED_END:
-		return (decision){ .action = e->offset >= r->log.end ? CORE_LOG_ASK_START : CORE_LOG_TRUNCATE, .offset = e->offset };
+	case CORE_LISTED_END: /* a doubtful tail is cut only after a comparison of epochs, which may show a difference */
+		return (decision){ .action = e->offset >= r->log.end || tail_is_doubtful(r) ? CORE_LOG_ASK_START : CORE_LOG_TRUNCATE,
+			.offset = e->offset };
 	case CORE_LISTED_START:
 		break;
 	}

@@ -27,9 +27,11 @@ rk_must_use enum rk_err core_reconcile_fetch(const struct core_log_view *, int32
 /* --- the follower */
 struct core_replica_view {
 	struct core_log_view log;
+	int64_t high;        /* its own high watermark */
 	bool electable;      /* in the ISR or the ELR, which an unclean election would have removed it from */
 	bool mirror;         /* its leader may truncate committed records, as a mirror's does */
 	bool start_verified; /* a decision of this leader epoch has had verifies_start */
+	bool tail_verified;  /* the same for verifies_tail */
 };
 
 struct core_reconcile_event {
@@ -58,6 +60,7 @@ struct core_reconcile_decision {
 	int64_t offset;
 	enum rk_err err;
 	bool verifies_start; /* once the action has succeeded, the log start hides none of the leader's records */
+	bool verifies_tail;  /* from then on, fetches compare the uncommitted records */
 };
 
 struct core_reconcile_decision core_reconcile(const struct core_replica_view *, const struct core_reconcile_event *);

@@ -188,7 +188,7 @@ renumber_partition_epochs(struct ex_state *s, uint8_t entries)
 }
 
 /* A follower's high watermark matters for its log start and for a later leadership. Whether it is electable, and
- * whether it has verified its log start, matter only for log starts above 0. */
+ * what it has verified, matter only for log starts above 0. */
 static void
 forget_follower_state(struct ex_state *s)
 {
@@ -202,6 +202,7 @@ forget_follower_state(struct ex_state *s)
 	for (uint8_t b = 0; b < EX_BROKERS; b++) {
 		struct ex_broker *k = &s->broker[b];
 		k->start_verified = k->electable = false;
+		k->tail_verified = true;
 		if (!may_elect && !ex_leads(s, b) && b != s->history[0].leader && k->leader_epoch == s->history[0].leader_epoch)
 			k->log.high = 0;
 	}

@@ -27,7 +27,7 @@ ex_take_metadata(struct ex_state *s, uint8_t b, const struct ex_metadata *d)
 		ex_abandon_request(s, b);
 		k->as_leader = (struct ex_leader){ 0 };
 		k->delayed = (struct ex_response){ 0 };
-		k->start_verified = k->diverged = k->next = 0;
+		k->start_verified = k->tail_verified = k->diverged = k->next = 0;
 	}
 	k->leader = d->leader;
 	k->leader_epoch = d->leader_epoch;

@@ -67,8 +67,8 @@ ex_check(struct ex_state *s)
 }
 
 /* The leader has accepted the follower's position. Records below the log start count too, because the producer state
- * still has their transactions. The leader cannot notice a difference if the follower's log ends exactly at the leader's
- * log start; take_response checks that case. */
+ * still has their transactions. As in Kafka, a difference can go unnoticed if the follower's log ends exactly at the
+ * leader's log start, unless the leader has just reported one. */
 void
 ex_check_prefix(struct ex_state *s, uint8_t leader, uint8_t follower)
 {

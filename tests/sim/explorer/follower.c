@@ -59,9 +59,11 @@ decide(struct ex_state *s, uint8_t b, struct core_reconcile_event e)
 	struct ex_log_view log;
 
 	ex_log_view(&log, s, b);
-	struct core_replica_view view = { .log = log.view, .electable = k->electable, .start_verified = k->start_verified };
+	struct core_replica_view view = { .log = log.view, .high = k->log.high, .electable = k->electable,
+		.start_verified = k->start_verified, .tail_verified = k->tail_verified };
 	struct core_reconcile_decision d = core_reconcile(&view, &e);
 	k->start_verified |= d.verifies_start;
+	k->tail_verified |= d.verifies_tail;
 	k->next = d.action == CORE_LOG_ASK_END ? EX_LIST_END : d.action == CORE_LOG_ASK_START ? EX_LIST_START : 0;
 	if (d.action == CORE_LOG_TRUNCATE) {
 		ex_trace("    broker %d truncates to offset %d\n", b, (int)d.offset);
@@ -78,21 +80,17 @@ static void
 take_response(struct ex_state *s, uint8_t b, const struct ex_response *r)
 {
 	struct ex_log *log = &s->broker[b].log;
-	bool served = r->kind == CORE_FETCH_SERVED, excused = s->broker[b].electable || s->broker[b].start_verified;
+	bool served = r->kind == CORE_FETCH_SERVED;
 	enum core_reconcile_action action = decide(s, b, (struct core_reconcile_event){ .kind = r->kind, .epoch = r->epoch,
 	    .offset = served && r->count == 0 ? -1 : r->offset, .leader_start = r->start });
 
 	s->broker[b].diverged |= r->kind == CORE_FETCH_DIVERGED && r->start > 0 && r->offset <= r->start;
 	if (served && action == CORE_LOG_KEEP) {
 		rk_assert(r->offset == log->end);
-		if (!excused && log->unchecked != 0 && log->start < log->end && log->end == r->start)
-			ex_fail("a follower keeps records that differ from those that its leader has deleted");
 		memcpy(log->record + log->end, r->record, r->count);
 		log->end += r->count;
 		log->high = (uint8_t)rk_max(log->high, rk_min(r->high, log->end));
 		log->start = (uint8_t)rk_max(log->start, rk_min(r->start, log->high));
-	} else if (r->kind == CORE_LISTED_START) {
-		log->start = (uint8_t)rk_max(log->start, rk_min(r->offset, log->high));
 	}
 	log->synced = log->end;
 	log->kept_start = log->start;

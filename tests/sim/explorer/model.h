@@ -101,7 +101,7 @@ struct ex_broker {
 	uint8_t leader, leader_epoch;
 	struct ex_leader as_leader;
 	/* As a follower. */
-	uint8_t electable, start_verified;
+	uint8_t electable, start_verified, tail_verified;
 	uint8_t diverged; /* for the checker: since its last accepted fetch, it was told of a divergence at a log start */
 	uint8_t next; /* the kind of its next request; 0: a fetch */
 	struct ex_response delayed;
