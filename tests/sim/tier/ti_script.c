@@ -17,20 +17,12 @@ run_for(int64_t us)
 	return ti.cl->failure[0] == 0;
 }
 
-/* With a cache of two blocks, readers take turns of seconds. So the time starts again if the share group has advanced. */
 static bool
 await(bool (*condition)(void))
 {
-	int64_t finished = cl_share_finished(ti.cl);
-
-	for (int64_t waited_us = 0; run_for(POLL) && !condition(); waited_us += POLL) {
-		if (waited_us <= PATIENCE)
-			continue;
-		if (cl_share_finished(ti.cl) <= finished)
+	for (int64_t waited_us = 0; run_for(POLL) && !condition(); waited_us += POLL)
+		if (waited_us > PATIENCE)
 			cl_fail(ti.cl, "no progress without faults: %s", ti.why);
-		finished = cl_share_finished(ti.cl);
-		waited_us = 0;
-	}
 	return ti.cl->failure[0] == 0;
 }
 
@@ -100,7 +92,26 @@ converged(void)
 	ti_each_log(l)
 		if (!is_offloaded(l))
 			return false;
-	return cl_damage_repaired(cl, ti.why) && cl_share_done(cl, cl->healed_us, ti.why);
+	return cl_damage_repaired(cl, ti.why);
+}
+
+static int64_t share_finished;
+
+static bool
+share_advances(void)
+{
+	return cl_share_done(ti.cl, ti.cl->healed_us, ti.why) || cl_share_finished(ti.cl) > share_finished;
+}
+
+/* With a cache of two blocks, readers take turns of seconds. So only each step of the share group has a deadline. */
+static bool
+converge(void)
+{
+	while (await(converged) && !cl_share_done(ti.cl, ti.cl->healed_us, ti.why)) {
+		share_finished = rk_max(share_finished, cl_share_finished(ti.cl));
+		(void)await(share_advances);
+	}
+	return ti.cl->failure[0] == 0;
 }
 
 static bool
@@ -231,7 +242,7 @@ lose_state(struct cl *cl)
 	run_for(ti_below(12 * SECOND));
 	cl_heal(cl);
 	cl->producing = false;
-	if (await(converged) && l != NULL)
+	if (converge() && l != NULL)
 		ti_check_survivor(l);
 	return cl->failure[0] == 0;
 }
@@ -260,16 +271,16 @@ damage_only_replica(struct cl *cl)
 		ti_enable(0, true);
 	cl_heal(cl);
 	cl->producing = false;
-	return await(converged);
+	return converge();
 }
 
 /* The command fails if the leader changes meanwhile, so this runs without faults. */
 static bool
 restore_abandoned(struct ti_log *l)
 {
-	if (!nodes_awake() && !(await(nodes_awake) && await(converged)))
+	if (!nodes_awake() && !(await(nodes_awake) && converge()))
 		return false;
-	if (ti_restore_abandoned(l) && await(ti_restore_done) && await(converged))
+	if (ti_restore_abandoned(l) && await(ti_restore_done) && converge())
 		ti_check_survivor(l);
 	return ti.cl->failure[0] == 0;
 }
@@ -290,6 +301,7 @@ drop_topics(struct cl *cl)
 void
 ti_play(struct cl *cl)
 {
+	share_finished = 0;
 	ti_set_up(cl);
 	run_for(SECOND);
 	if (!ti_back_up_metadata())
@@ -303,7 +315,7 @@ ti_play(struct cl *cl)
 	ti_readers_start();
 	if (run_for(cl->share != NULL ? 5 * SECOND : ti_below(3 * SECOND)))
 		inject_faults(cl);
-	if (!await(converged) || (ti_start_clone() && !await(converged)))
+	if (!converge() || (ti_start_clone() && !converge()))
 		return;
 	if (ti.plan.loses_folders && ti_percent(50) && !restore_abandoned(ti.log[0]))
 		return;
