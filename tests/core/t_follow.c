@@ -170,7 +170,12 @@ START_TEST(a_returning_follower_needs_no_right_to_list_offsets)
 	partition_is(1, 0, 2, only_2, 1, true);
 	settle();
 	struct core_follow *f = part("t", 0)->follow;
-	ck_assert(core_follow_checks_start(f));
+	struct kp_fetch_req q;
+	struct rk_arena a;
+	rk_arena_init(&a, 1 << 20);
+	core_source_fetch(f->source, 1, &a, &q);
+	rk_arena_free(&a);
+	ck_assert(f->state == CORE_ASKS && q.max_wait_ms == 0); /* the listing follows at once */
 	core_follow_listed(f, false, RK_TOPIC_AUTHORIZATION_FAILED, -1);
 	ck_assert(!core_follow_checks_start(f));
 }

@@ -270,7 +270,6 @@ core_source_fetch(struct core_source *s, int64_t broker_epoch, struct rk_arena *
 	s->busy = true;
 	q->replica_id = q->replica_state.replica_id = s->core->node_id;
 	q->replica_state.replica_epoch = broker_epoch;
-	q->max_wait_ms = f->replica_fetch_wait_max_ms;
 	q->min_bytes = f->replica_fetch_min_bytes;
 	q->max_bytes = f->replica_fetch_response_max_bytes;
 	q->isolation_level = 0;
@@ -280,6 +279,9 @@ core_source_fetch(struct core_source *s, int64_t broker_epoch, struct rk_arena *
 		drop_forgotten(s); /* a new session knows nothing of them */
 	name_forgotten(s, a, q);
 	name_changed(s, a, q);
+	/* A partition that asks, or whose pause ends, waits for this fetch. */
+	int64_t due_ms = !rk_list_empty(&s->asking) ? 0 : rk_list_empty(&s->paused) ? INT64_MAX : s->timer.at_ms;
+	q->max_wait_ms = (int32_t)rk_min(f->replica_fetch_wait_max_ms, rk_max(due_ms - rk_now(s->core->env), 0));
 	q->rack_id = rk_lit("");
 	rk_assert(s->busy && q->session_epoch >= 0);
 }
@@ -354,10 +356,12 @@ core_source_fetched(struct core_source *s, enum rk_err err, const struct kp_fetc
 }
 
 /* --- where the leader's logs begin and end */
+enum { LISTED_MAX = 10000 }; /* with their topics, these are within a leader's limit of entries */
+
 void
 core_source_list(struct core_source *s, struct rk_arena *a, struct kp_list_offsets_req *q)
 {
-	uint32_t n = rk_list_count(&s->asking);
+	uint32_t n = (uint32_t)rk_min(rk_list_count(&s->asking), LISTED_MAX);
 	struct kp_list_offsets_req_topics_partitions *o = rk_arena_get(a, (size_t)n + 1, sizeof *o);
 
 	rk_assert(!s->busy && n > 0);
@@ -368,8 +372,7 @@ core_source_list(struct core_source *s, struct rk_arena *a, struct kp_list_offse
 	q->topics.at = rk_arena_get(a, (size_t)n + 1, sizeof *q->topics.at);
 	if (o == NULL || q->topics.at == NULL)
 		return;
-	rk_list_each(&s->asking, m)
-	{
+	for (struct rk_list *m = s->asking.next; n > 0; m = m->next, n--) {
 		struct core_follow *f = rk_of(m, struct core_follow, due);
 		struct core_partition *p = f->partition;
 		struct kp_list_offsets_req_topics *t = &q->topics.at[q->topics.len - 1];
