@@ -14,7 +14,7 @@ import sys
 import time
 import traceback
 
-from mirror_copy import copy, mirror_maker_libs
+from mirror_copy import beside_baseline, copy, mirror_maker_libs
 from mirror_lib import note, row
 from mirror_link import link
 from mirror_small import idle, latency
@@ -28,6 +28,7 @@ def main() -> int:
     parser = argparse.ArgumentParser(description=__doc__, formatter_class=argparse.RawDescriptionHelpFormatter)
     parser.add_argument("--only", default="", metavar="REGEX", help="run only the parts whose names match")
     parser.add_argument("--scale", type=float, default=1, help="multiplies sizes, durations and partitions (default: 1)")
+    parser.add_argument("--baseline", metavar="BUILD", type=os.path.abspath, help="copy beside this build, not MirrorMaker")
     options = parser.parse_args()
     try:
         parts = [part for part in PARTS if re.search(options.only, part.__name__)]
@@ -38,7 +39,7 @@ def main() -> int:
     if not 0 < options.scale <= 10:
         parser.error("--scale must be above 0 and at most 10")
     if ISOLATED not in os.environ:
-        if copy in parts:
+        if copy in parts and not options.baseline:
             mirror_maker_libs()  # Download them now, because the new namespace has no network.
         os.execvpe("unshare", ["unshare", "--net", sys.executable, *sys.argv], {**os.environ, ISOLATED: "1"})
     run("ip", "link", "set", "lo", "up")
@@ -49,7 +50,10 @@ def main() -> int:
         began = time.monotonic()
         try:
             with contextlib.ExitStack() as stack:
-                part(stack, options.scale)
+                if part is copy and options.baseline:
+                    beside_baseline(stack, options.scale, options.baseline)
+                else:
+                    part(stack, options.scale)
         except Exception:
             traceback.print_exc()
             row(part.__name__, "FAILED")

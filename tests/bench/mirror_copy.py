@@ -22,7 +22,7 @@ FLOWS = {"default": (), "tuned": ("producer.override.batch.size=1000000", "produ
                                   "source.consumer.receive.buffer.bytes=-1", "source.consumer.max.poll.records=5000",
                                   "producer.override.send.buffer.bytes=-1", "offset.lag.max=10000")}
 CASES = [(flow, codec) for flow in FLOWS for codec in ("none", "zstd")]
-TURN_BYTES, TURNS, CASE_SECONDS, WARM_SECONDS = 300e6, 3, 15, 50
+TURN_BYTES, TURNS, CASE_SECONDS, WARM_SECONDS, BASELINE_TURNS = 300e6, 3, 15, 50, 8
 
 
 def mirror_maker_libs() -> str:
@@ -144,3 +144,25 @@ def copy(stack: ExitStack, scale: float) -> None:
         theirs = summarize(f"{data}: {flow} MirrorMaker 2 and its rookery destination", maker_turns)
         at_most(f"{data}: CPU per GB ÷ {flow} MirrorMaker's", ours.cpu_per_gb / theirs.cpu_per_gb, 0.1)
         at_least(f"{data}: throughput ÷ {flow} MirrorMaker's", ours.mb_s / theirs.mb_s, 3)
+
+
+def beside_baseline(stack: ExitStack, scale: float, baseline: str) -> None:
+    """Another build takes MirrorMaker's place."""
+    records, source = max(1000, int(TURN_BYTES * scale) // RECORD), Source(stack)
+    sites = [Destination(stack, source.addr()), Destination(stack, source.addr(), 9292, baseline)]
+    for codec in "none", "zstd":
+        source.create(codec, PARTS)
+        turns: list[list[Cost]] = [[], []]
+        for site in sites:
+            site.mirror("--start", "--topics", codec)
+            site.mirror("--pause", "--topics", codec)
+        for turn in range(BASELINE_TURNS):
+            source.fill(codec, records, codec)
+            ends = source.ends(codec, PARTS)
+            for i in turn % 2, 1 - turn % 2:
+                rest(2 * records * RECORD)
+                turns[i].append(mirror_turn(sites[i], codec, ends, records * RECORD))
+        data = "Uncompressed" if codec == "none" else codec
+        ours, theirs = summarize(f"{data}: rookery", turns[0]), summarize(f"{data}: baseline", turns[1])
+        at_most(f"{data}: CPU per GB ÷ baseline", ours.cpu_per_gb / theirs.cpu_per_gb, 1.1)
+        at_least(f"{data}: throughput ÷ baseline", ours.mb_s / theirs.mb_s, 0.9)

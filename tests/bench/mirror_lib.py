@@ -112,11 +112,11 @@ class Source(Site):
 class Destination(Site):
     """Has a mirror of the cluster at that address."""
 
-    def __init__(self, stack: ExitStack, source: str) -> None:
-        super().__init__(stack, "safe", 9192)
+    def __init__(self, stack: ExitStack, source: str, port: int = 9192, build: str = BUILD) -> None:
+        super().__init__(stack, "safe", port, build=build)
         config = Path(self.dir, "mirror.properties")
         config.write_text(f"bootstrap.servers={source}\n")
         self.mirror("--create", "--mirror-config", config)
 
     def mirror(self, *options: object) -> str:
-        return run(ROOKERY, "cluster-mirrors", "--bootstrap-server", self.addr(), "--mirror", "bench", *options)
+        return run(f"{self.build}/rookery", "cluster-mirrors", "--bootstrap-server", self.addr(), "--mirror", "bench", *options)

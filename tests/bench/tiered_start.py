@@ -8,6 +8,7 @@ import signal
 import time
 from contextlib import ExitStack
 from pathlib import Path
+from statistics import median
 
 from mirror_lib import ROOKERY, at_most, note, raw, row, wait_for
 from mirror_small import PARTITIONS, write_to_all
@@ -15,7 +16,7 @@ from servers import BUILD, Server, num, rest, run
 from tiered_lib import common_settings, memory_folder
 from tiers import AIVEN, LOCAL, alter, list_offset
 
-TOPICS, SEGMENTS = [f"many{i}" for i in range(10)], 100000
+TOPICS, SEGMENTS, RESTARTS = [f"many{i}" for i in range(10)], 100000, 5
 ALL = [(topic, p) for topic in TOPICS for p in range(PARTITIONS)]
 
 
@@ -49,12 +50,14 @@ class Node(Server):
 
 
 def restarts(node: Node, title: str) -> float:
-    """The slower of a start after a clean stop and one after a crash."""
-    clean = node.timed_start(title)
-    node.stop(signal.SIGKILL)
-    crashed = node.timed_start(f"{title} after kill -9")
-    node.stop()
-    return max(clean, crashed)
+    """The median start after a clean stop or the one after a crash, whichever is slower."""
+    clean, crashed = [], []
+    for _ in range(RESTARTS):
+        clean.append(node.timed_start(title))
+        node.stop(signal.SIGKILL)
+        crashed.append(node.timed_start(f"{title} after kill -9"))
+        node.stop()
+    return max(median(clean), median(crashed))
 
 
 def start(stack: ExitStack, kinds: list[str], scale: float, baseline: str | None) -> None:
@@ -86,7 +89,7 @@ def start(stack: ExitStack, kinds: list[str], scale: float, baseline: str | None
         node.timed_start(f"{title}: rookery after the upgrade")
         node.stop()
     seconds = restarts(node, f"{title}: rookery")
-    at_most(f"{title}: the slower of rookery's last two", seconds, 1, " s")
+    at_most(f"{title}: the slower of rookery's medians", seconds, 1, " s")
     if baseline:
         at_most(f"{title}: the same, rookery ÷ baseline", seconds / before, 1.1)
     Path(node.dir, "data/rookery-remote-metadata").unlink(missing_ok=True)

@@ -144,8 +144,10 @@ class Transfers:
             beside_baseline(f"Producer's p99 {title}", p99s)
 
     def latency_turn(self, broker: Broker) -> tuple[float, float, float]:
+        """The p99 alone is that of the best second, because a stall of the machine would make the goals easy."""
         backlog = Backlog(broker, self.scale)
-        alone, copying = p99_during(broker, lambda: time.sleep(2)), p99_during(broker, backlog.copy)
+        alone = min(p99_during(broker, lambda: time.sleep(1)) for _ in range(4))
+        copying = p99_during(broker, backlog.copy)
         backlog.evict()
         reading = p99_during(broker, backlog.read)
         backlog.delete()

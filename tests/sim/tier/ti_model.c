@@ -67,7 +67,8 @@ ti_find(const struct ti_log *l, int32_t epoch, int64_t offset)
 
 	for (int32_t e = 0; epoch < 0 && e <= l->written_epoch; e++) {
 		struct ti_batch *b = ti_table_find(&ti.batches, batch_key(l, e, offset));
-		best = plausibility(b, offset) > plausibility(best, offset) ? b : best;
+		bool replaces = b != NULL && ti_on_path(b); /* of two that overlap there, the later has replaced a tail */
+		best = plausibility(b, offset) + replaces > plausibility(best, offset) ? b : best;
 	}
 	return best;
 }
