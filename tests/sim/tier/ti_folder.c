@@ -84,6 +84,7 @@ ti_lose_folders(struct ti_log *l)
 		rk_assert(n->state == CL_DOWN);
 		erase(n, n->data, l);
 		erase(n, n->second, l);
+		n->lost_folder[0] = '\0'; /* an older copy must not take the place of the folder */
 		n->doubted = true;
 		l->unclean_leaders |= 1u << n->id;
 	}
