@@ -467,12 +467,15 @@ st_log_clean(struct st_log *l, int64_t limit, int64_t now_ms)
 }
 
 /* Retention is about to delete a segment of a tiered log that may have no copy. If a crash brought back the old log
- * start, the segment would be a hole in the remote range. A full disk must not prevent the deletion. */
-static void
+ * start, the segment would be a hole in the remote range. Only a full disk must not prevent the deletion. */
+static enum rk_err
 checkpoint_start(struct st_log *l, int64_t offset)
 {
-	if (st_log_set_start(l, offset) == RK_OK && st_dir_save(l->dir) != RK_OK)
+	enum rk_err err = st_log_set_start(l, offset);
+
+	if (err == RK_OK && (err = st_with_reserve(l->dir, st_dir_save(l->dir))) != RK_OK)
 		st_log_keep_start(l);
+	return err == RK_NO_SPACE ? RK_OK : err;
 }
 
 int64_t
@@ -495,9 +498,9 @@ st_log_apply_retention(struct st_log *l, int64_t limit, int64_t now_ms, struct s
 		int64_t bytes = l->hot->seg[0].bytes, base = l->hot->seg[0].base, next = upper(l, 0);
 		if (!succeeded(l))
 			break;
-		if (l->rules->tiered && st_log_start_kept(l) < next)
-			checkpoint_start(l, next);
-		enum rk_err err = st_log_drop_segment(l, 0);
+		enum rk_err err = l->rules->tiered && st_log_start_kept(l) < next ? checkpoint_start(l, next) : RK_OK;
+		if (err == RK_OK)
+			err = st_log_drop_segment(l, 0);
 		if (err != RK_OK) {
 			rk_say(RK_WARN,
 			    "%s: failed to delete an old segment (%s). Retrying later.",

@@ -251,6 +251,16 @@ START_TEST(a_raised_log_start_is_durable_before_its_segments_go)
 }
 END_TEST
 
+START_TEST(a_segment_stays_if_the_new_start_cannot_be_saved)
+{
+	tier_first_segment();
+	ok(st_log_set_start(lg, 20));
+	sim_disk_faults(disk)->sync_eio = 1000000;
+	ck_assert_int_eq(st_log_clean(lg, 25, 1000), 0);
+	ck_assert_int_eq(lg->hot->seg[0].base, 10);
+}
+END_TEST
+
 int
 main(void)
 {
@@ -263,6 +273,7 @@ main(void)
 		an_export_rebuilds_a_missing_producer_snapshot,
 		an_interrupted_rebuild_leaves_a_consistent_log,
 		retention_without_copying_leaves_no_hole_after_a_crash,
+		a_segment_stays_if_the_new_start_cannot_be_saved,
 		an_old_local_segment_does_not_expire_the_remote_range,
 		a_raised_log_start_is_durable_before_its_segments_go,
 	};
