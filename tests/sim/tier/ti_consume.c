@@ -79,7 +79,8 @@ check_batch(struct ti_reader *r, const uint8_t *bytes, int64_t left, struct cl_s
 	return true;
 }
 
-/* Only a leader raises the log start past records that were given up, and that are neither local nor in the store. */
+/* Only a leader raises the log start past records that were given up, and that are neither local nor in the store.
+ * After a loss of remote metadata, it leaves that to the operator. */
 static void
 skip_given_up(struct ti_reader *r)
 {
@@ -108,7 +109,8 @@ on_fetched(struct cl_ask *a, const void *res)
 		ti_fail(r->log, "leader %d calls offset %" PRId64 " out of range", r->node, r->position);
 	if (r->err == RK_UNKNOWN_SERVER_ERROR)
 		ti_fail(r->log, "node %d fails a fetch of offset %" PRId64 " with a fatal error", r->node, r->position);
-	if (r->err == RK_REPLICA_NOT_AVAILABLE && r->final && r->node != r->log->leader)
+	bool leads = r->node == r->log->leader;
+	if (r->final && (leads ? r->err == RK_OFFSET_OUT_OF_RANGE && ti.lost_until_ms > 0 : r->err == RK_REPLICA_NOT_AVAILABLE))
 		skip_given_up(r);
 	ti.covered[TI_STORAGE_ERROR] += r->err == RK_KAFKA_STORAGE_ERROR;
 	cl_after(ti.cl, 1 + ti_below(r->final && r->err == RK_OK ? MS : 400 * MS), act, r);
