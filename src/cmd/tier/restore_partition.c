@@ -24,6 +24,7 @@ struct partition_restore {
 	const struct candidate *newest; /* if it is unusable, the log continues empty at its end */
 	struct st_restore_request earlier; /* the latest in the metadata; its segment is zero: there is none */
 	struct st_restore_point point;     /* of an earlier restore */
+	struct st_restore_point intended;  /* of an earlier request that has failed or was undone; or zero */
 	uint32_t removed;                  /* segments that are no candidates because of that point */
 	int32_t epoch;                     /* in which the log is restored */
 	int64_t start, end;                /* of the restored log */
@@ -67,7 +68,10 @@ on_record(void *arg, const struct st_remote_record *record)
 }
 
 /* A leader that stops before it has stored the point forgets it. Leader epochs alone do not tell a restored log from
- * one after an unclean election, but the request is still in the metadata. */
+ * one after an unclean election, but the request is still in the metadata.
+ *
+ * A failover during a restore can leave both histories abandoned. The one that was to be removed is the newer one, and
+ * a repeated command must not choose it. */
 static bool
 find_point(struct partition_restore *r)
 {
@@ -81,8 +85,11 @@ find_point(struct partition_restore *r)
 	int32_t epoch = st_epochs_last(&e->segment.epochs);
 	if (!cmd_tier_log_has(s, &r->id, epoch, e->segment.end, &r->unrecorded))
 		return false;
+	struct st_restore_point point = {r->earlier.leader_epoch, epoch, e->segment.end, INT64_MAX};
 	if (r->unrecorded)
-		r->point = (struct st_restore_point){r->earlier.leader_epoch, epoch, e->segment.end, INT64_MAX};
+		r->point = point;
+	else if (e->segment.state == ST_COPY_FINISHED && e->segment.end > r->before.abandoned_start)
+		r->intended = point;
 	return true;
 }
 
@@ -177,6 +184,7 @@ choose_newest(struct partition_restore *r)
 		struct candidate *best = NULL;
 		for (struct candidate *c = r->candidate; c < r->candidate + r->count; c++)
 			if (c->inspection.why == NULL && c->segment->end > r->before.abandoned_start
+			    && !st_restore_point_removes(&r->intended, c->segment)
 			    && (best == NULL || st_remote_is_newer(c->segment, best->segment)))
 				best = c;
 		if (best == NULL)
