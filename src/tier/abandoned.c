@@ -3,6 +3,7 @@
  * An unclean election leaves such a history, and so does a leader that started at offset 0 although the store had its
  * segments. The leader reports it. rookery tiered-storage --restore --partition gives the partition a new leader epoch,
  * and then asks for one of these segments, with a record in __remote_log_metadata. */
+#include "base/logging/rare.h"
 #include "src/tier/inside.h"
 
 /* The first offset from which the segment is abandoned, or else its end. An epoch jump drops records on purpose. */
@@ -144,6 +145,7 @@ tier_restore_finish(struct tier_replica *r)
 		r->resume.unfinished = (struct st_restore_request){ 0 };
 		tier_schedule(r);
 	} else if (s != NULL) {
+		RK_RARE("tier: a leader retries an unfinished restore");
 		(void)begin_restore(r, s, r->resume.unfinished.log_start);
 	} else {
 		tier_report(r->tier, r, RK_OBJECT_MISSING, "the segment of an unfinished restore is gone, so the partition is "

@@ -50,6 +50,7 @@ struct tier_resume {
 	struct st_remote_op *saving;       /* the point */
 	bool must_abort;                   /* the log's open transactions have lost their markers */
 	bool caught_up;                    /* as a follower in this process, at its latest fetch */
+	bool shortened;                    /* it dropped committed records while electable, and has not caught up since */
 	int64_t clean_epoch;               /* 1 + the partition epoch at which it last followed; 0: it was not electable */
 };
 
@@ -244,6 +245,7 @@ void tier_recover_cancel(struct tier_replica *);
 void tier_resume_on_role(struct tier_replica *); /* decides whether a new leader may serve at once */
 void tier_resume(struct tier_replica *);         /* the task of a leader that may not */
 void tier_resume_on_followed(struct core_partition *, bool electable, int64_t high);
+void tier_resume_before_rewind(struct tier_replica *, int64_t offset);
 enum rk_err tier_resume_empty(struct tier_replica *, int64_t end); /* gives up the history below end */
 void tier_resume_cancel(struct tier_replica *);
 enum rk_err tier_resume_install(struct tier_replica *, const struct st_remote_segment *, int64_t log_start,
@@ -275,6 +277,7 @@ void tier_reads_init(struct tier *);
 enum rk_err tier_hole_error(struct tier_replica *, int64_t offset);
 void *tier_seek(void *partition, int64_t ms, int64_t limit, st_found *, void *arg);
 void tier_seek_cancel(void *);
+void tier_seeks_outdate(struct tier_replica *); /* its searches end with a retriable error */
 void tier_seeks_resume(struct tier *);
 void tier_seeks_free(struct tier *);
 #endif

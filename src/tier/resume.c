@@ -30,14 +30,20 @@ suspects_loss(const struct tier *t)
 	return lost;
 }
 
-/* A log that never had a record looks like one that was lost, unless another in-sync replica vouches for it. A mirror
- * also empties logs on purpose. Opens no log. */
+/* Another in-sync replica vouches for the log, unless this one has stayed in the ISR without its committed records. */
+static bool
+is_vouched_for(const struct tier_replica *r)
+{
+	return r->at->isr > 1 && !r->resume.shortened;
+}
+
+/* A log that never had a record looks like one that was lost. A mirror also empties logs on purpose. Opens no log. */
 static bool
 may_be_lost(const struct tier_replica *r)
 {
 	const struct core_partition *p = r->at;
 
-	if (p->leader_epoch == 0 || p->isr > 1 || (p->log != NULL ? st_log_end(p->log) : p->high) > 0)
+	if (p->leader_epoch == 0 || is_vouched_for(r) || (p->log != NULL ? st_log_end(p->log) : p->high) > 0)
 		return false;
 	return p->topic->mirror == NULL || (!core_read_only(p) && suspects_loss(r->tier));
 }
@@ -45,9 +51,11 @@ may_be_lost(const struct tier_replica *r)
 /* A log that has lost its files keeps its log start, and then looks like one whose records have all expired. Opens no
  * log, so one that is not open is in doubt. */
 static bool
-may_have_lost_files(const struct core_partition *p)
+may_have_lost_files(const struct tier_replica *r)
 {
-	if (p->leader_epoch == 0 || p->isr > 1 || p->topic->mirror != NULL || p->broken)
+	const struct core_partition *p = r->at;
+
+	if (p->leader_epoch == 0 || is_vouched_for(r) || p->topic->mirror != NULL || p->broken)
 		return false;
 	return p->log == NULL ? p->high > 0 : st_log_end(p->log) > 0 && st_log_start(p->log) == st_log_end(p->log);
 }
@@ -67,8 +75,19 @@ tier_resume_on_followed(struct core_partition *p, bool electable, int64_t high)
 	if (high < 0)
 		return;
 	resume->caught_up = core_end(p) >= high;
+	resume->shortened &= !resume->caught_up;
 	if (resume->caught_up)
 		resume->unfinished = (struct st_restore_request){ 0 };
+}
+
+/* A restore makes electable followers truncate or rebuild their logs, which can leave them empty for a while. */
+void
+tier_resume_before_rewind(struct tier_replica *r, int64_t offset)
+{
+	if (r->at->leads || r->resume.clean_epoch == 0 || rk_max(offset, core_start(r->at)) >= r->at->high)
+		return;
+	r->resume.shortened = true;
+	r->resume.caught_up = false;
 }
 
 /* Its previous leader has confirmed its log in this process, and it was then elected cleanly. Being in the ISR is not
@@ -89,7 +108,8 @@ tier_resume_on_role(struct tier_replica *r)
 	r->resume.replaced = false;
 	r->resume.point = (struct st_restore_point){ 0 };
 	p->restoring = p->leads && (r->resume.must_abort || !rk_uuid_zero(r->resume.unfinished.segment) || may_be_restored(p)
-	    || ((may_be_lost(r) || may_have_lost_files(p)) && !is_complete(r)));
+	    || ((may_be_lost(r) || may_have_lost_files(r)) && !is_complete(r)));
+	r->resume.shortened &= !p->leads || p->restoring;
 }
 
 void
@@ -201,6 +221,7 @@ serve(struct tier_replica *r)
 {
 	rk_assert(!r->resume.must_abort && rk_uuid_zero(r->resume.unfinished.segment) && r->rebuild == NULL);
 	r->at->restoring = false;
+	r->resume.shortened = false;
 	tier_resume_cancel(r);
 	bool searched = r->searched_end == TIER_EVERYTHING;
 	tier_recover_cancel(r);
@@ -281,7 +302,7 @@ has_lost_files(const struct tier_replica *r)
 {
 	const struct st_history *h = tier_history(r);
 
-	return may_have_lost_files(r->at)
+	return may_have_lost_files(r)
 	    && (suspects_loss(r->tier) || (h != NULL && has_segment_above(h, r->at->leader_epoch - 1, core_end(r->at))));
 }
 
@@ -302,7 +323,7 @@ tier_resume(struct tier_replica *r)
 	} else if (core_start(p) < core_end(p)) {
 		serve(r);
 	} else if (!lost && !may_be_restored(p)) {
-		if (!may_have_lost_files(p) || tier_loaded(r->tier, &id))
+		if (!may_have_lost_files(r) || tier_loaded(r->tier, &id))
 			serve(r);
 	} else if (tier_sync(r)) {
 		const struct st_history *h = tier_history(r);
@@ -365,7 +386,8 @@ tier_resume_install(struct tier_replica *r, const struct st_remote_segment *s, i
 	enum rk_err err = core_start(p) < former_end ? set_records_aside(p) : RK_OK;
 	/* If the leader served this shorter log, its followers would also drop the records that the histories share. */
 	if (core_end(p) < former_end)
-		r->resume.unfinished = (struct st_restore_request){ .segment = s->id, .leader_epoch = p->leader_epoch, .log_start = start };
+		r->resume.unfinished = (struct st_restore_request){ .segment = s->id, .leader_epoch = p->leader_epoch,
+		    .log_start = start };
 	if (err != RK_OK)
 		return err;
 	err = core_rebuild(p, jumps ? start : core_start(p), s->end, epochs, producers);

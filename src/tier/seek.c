@@ -31,6 +31,7 @@ struct seek {
 	struct st_remote_run run; /* the job's; buffer NULL: no job runs */
 	int64_t scanned_bytes;    /* a long scan gets larger blocks */
 	int32_t record_max;
+	bool outdated; /* the log was rewound during the search */
 };
 
 static void
@@ -262,6 +263,15 @@ step(struct seek *k)
 	return RK_NOT_AT_HAND;
 }
 
+void
+tier_seeks_outdate(struct tier_replica *r)
+{
+	rk_list_each(&r->tier->seeks, m) {
+		struct seek *k = rk_of(m, struct seek, link);
+		k->outdated |= tier_replica_of(r->tier, &k->partition) == r;
+	}
+}
+
 /* A callback may start and cancel other searches. */
 void
 tier_seeks_resume(struct tier *t)
@@ -272,7 +282,7 @@ tier_seeks_resume(struct tier *t)
 		rk_list_add(&t->seeks, &k->link);
 		if (k->local != NULL || k->op != NULL || k->run.buffer != NULL)
 			continue;
-		enum rk_err err = k->finished ? k->err : step(k);
+		enum rk_err err = k->outdated ? RK_NOT_LEADER_OR_FOLLOWER : k->finished ? k->err : step(k);
 		if (err == RK_NOT_AT_HAND)
 			continue;
 		detach(k);

@@ -290,8 +290,18 @@ on_config(void *tier, struct core_partition *p, enum core_config_change change)
 		on_remove(tier, p);
 }
 
+static void
+before_rewind(void *tier, struct core_partition *p, int64_t offset)
+{
+	(void)tier;
+	if (p->tier == NULL)
+		return;
+	tier_seeks_outdate(p->tier);
+	tier_resume_before_rewind(p->tier, offset);
+}
+
 static const struct core_observer observer = { .on_leader = on_role, .on_follower = on_role, .on_config = on_config,
-	.on_remove = on_remove };
+	.before_rewind = before_rewind, .on_remove = on_remove };
 
 static void
 on_offset_moved(struct core_partition *p)
