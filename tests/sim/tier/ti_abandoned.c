@@ -1,13 +1,15 @@
 /* ti_abandoned.c - the operator restores a history that an unclean election has abandoned. See tier.h.
  *
  * The request reaches the leader's handler directly, and not through __remote_log_metadata. The model takes the restore
- * for an unclean election, and ignores the leader until it has happened. The followers need the history only when the
- * leader confirms the restore, which is what the command waits for. */
+ * for an unclean election, and ignores the leader until the request has ended. A failover may undo the restore until
+ * the leader confirms it, so any election before that may lose the records that only one of the histories has. */
 #include "protocol/gen/restore_topic.h"
+#include "src/core/inside.h"
 #include "src/tier/inside.h"
 #include "tests/sim/tier/tier.h"
 
 static struct ti_log *restored;
+static struct st_restore_request requested;
 static struct kp_restore_topic_req raise_epoch;
 
 static void
@@ -38,9 +40,14 @@ request(struct core_partition *p, const struct st_remote_segment *s, int64_t sta
 	struct kp_record record;
 	struct kp_build batch;
 
+	cl_tell(ti.cl, "%s: the operator restores the abandoned offsets below %" PRId64, restored->name, s->end);
+	requested = (struct st_restore_request){ s->id, p->leader_epoch + 1, core_end(p), start };
+	restored->unclean_epoch = requested.leader_epoch;
+	restored->unclean_leaders |= 1u << restored->leader;
+	restored->replacing = restored->unconfirmed = true;
+	restored->restored_us = ti.cl->sim->now_us;
 	kp_build_start(&batch, &ti.arena, 0, 0, ti_wall_ms());
-	st_restore_request_add(&batch, &s->partition,
-	    &(struct st_restore_request){ s->id, p->leader_epoch + 1, core_end(p), start });
+	st_restore_request_add(&batch, &s->partition, &requested);
 	kp_records_start(&it, kp_build_end(&batch, -1, -1, -1, -1).at, NULL, 0);
 	rk_assert(kp_records_next(&it, &record) && st_remote_record_read(&record, &ti.arena, &read) == RK_OK);
 	tier_on_restore_request(p->tier, &read);
@@ -105,41 +112,134 @@ ti_restore_abandoned(struct ti_log *l)
 	l->survivor = ti_find(l, st_epochs_last(&s->epochs), s->end - 1);
 	if (l->unclean_epoch == 0 || ti_on_path(l->survivor))
 		ti_fail(l, "leader %d calls offset %" PRId64 " abandoned, which is in the committed log", l->leader, s->end - 1);
-	cl_tell(ti.cl, "%s: the operator restores the abandoned offsets below %" PRId64, l->name, s->end);
-	l->unclean_epoch = p->leader_epoch + 1;
-	l->unclean_leaders |= 1u << l->leader;
 	restored = l;
-	l->replacing = l->unconfirmed = true;
-	l->restored_us = ti.cl->sim->now_us;
-	const struct ti_batch *first = l->survivor;
+	const struct ti_batch *first = l->survivor, *shared = l->survivor;
 	while (first->parent != NULL && ti_in_store(first->parent))
 		first = first->parent;
+	while (shared != NULL && !ti_on_path(shared))
+		shared = shared->parent;
+	l->shared_end = shared == NULL ? 0 : shared->end;
 	l->deleted = rk_max(l->deleted, first->base); /* the command announces the loss of earlier offsets */
 	request(p, s, first->base);
 	return true;
 }
 
+static void
+note_restore_point(int32_t leader_epoch)
+{
+	restored->restored_last = restored->survivor;
+	restored->restored_epoch = leader_epoch;
+}
+
 bool
-ti_restore_done(void)
+ti_restore_ended(void)
 {
 	struct core_partition *p = ti_replica(restored, restored->leader);
 	struct tier_status status;
 
 	if (restored->replacing) /* it is repeated, because the operator's connection may be stale */
 		cl_ask(&ti.operator, cl_some_broker(ti.cl), KP_RESTORE_TOPIC, 0, &raise_epoch, TI_TIMEOUT, ignore, NULL);
-	if (p == NULL || !tier_status(p, &status) || status.restored_end < 0 || status.restoring)
+	if (restored->replacing || p == NULL || !tier_status(p, &status) || status.restoring)
 		return ti_waiting("%s is not restored", restored->name);
-	restored->unconfirmed = false;
-	restored->restored_last = restored->survivor;
-	restored->restored_epoch = p->leader_epoch;
-	ti.covered[TI_RESTORED]++;
+	if (restored->unconfirmed && status.restored_end >= 0) {
+		cl_tell(ti.cl, "%s: the restore is confirmed", restored->name);
+		restored->unconfirmed = false;
+		note_restore_point(p->leader_epoch);
+		ti.covered[TI_RESTORED]++;
+	}
 	return true;
+}
+
+/* The leader that has replaced the log may have stopped before it stored the restore point. */
+static void
+read_restore_point(const struct core_partition *p)
+{
+	struct st_remote_partition id = tier_partition(p->tier);
+	struct st_restore_point point;
+	char key[ST_REMOTE_KEY];
+
+	st_remote_restore_point_name(&id, key);
+	const struct ti_object *o = ti_object(key);
+	if (o->exists && st_restore_point_parse(o->bytes, &ti.arena, &point) == NULL
+	    && point.leader_epoch >= requested.leader_epoch)
+		note_restore_point((int32_t)point.leader_epoch);
+}
+
+bool
+ti_restore_repeat(struct ti_log *l)
+{
+	struct core_partition *p = ti_replica(l, l->leader);
+	const struct st_catalog_entry *e = st_catalog_entry(&p->tier->tier->catalog, requested.segment);
+
+	for (const struct ti_batch *b = l->survivor; b != NULL && b->base >= requested.log_start; b = b->parent)
+		if (!ti_expendable(b) && !ti_in_store(b))
+			ti_fail(l, "the restore has lost offset %" PRId64 " from the store", b->base);
+	if (!l->unconfirmed)
+		return false;
+	if (ti_on_path(l->survivor)) {
+		read_restore_point(p);
+		ti.covered[TI_RESTORE_KEPT]++;
+	} else if (e != NULL && e->segment.end > core_start(p) && tier_abandoned(p->tier).start >= 0) {
+		ti.covered[TI_RESTORE_AGAIN]++;
+		ti.covered[TI_RESTORE_NEITHER] += newest_abandoned(p->tier, tier_abandoned(p->tier))->end != e->segment.end;
+		request(p, &e->segment, requested.log_start);
+		return true;
+	}
+	l->unconfirmed = false;
+	return false;
 }
 
 void
 ti_restore_observe(struct ti_log *l, const struct core_partition *p)
 {
-	if (p->tier == NULL || !p->tier->resume.replaced || p->restoring)
+	if (p->tier == NULL || !p->leads || p->leader_epoch < requested.leader_epoch || p->leader_epoch <= l->epoch)
+		return;
+	l->unclean_epoch = (int32_t)rk_max(l->unclean_epoch, p->leader_epoch);
+	l->unclean_leaders |= 1u << core_of(p)->node_id;
+	if (core_check_leader(p, -1) != RK_OK || !rk_uuid_zero(p->tier->resume.request.segment))
 		return;
 	l->replacing = false;
+	ti.covered[TI_RESTORE_MOVED] += core_of(p)->node_id != l->leader;
+}
+
+/* --- faults that are aimed at the restore */
+
+static void
+crash(void *arg, bool lost)
+{
+	struct cl_node *n = arg;
+
+	if (lost || !ti.cl->chaos || n->state != CL_UP)
+		return;
+	cl_node_die(n, !ti.cl->plan.caching && ti_percent(60));
+	cl_restart_within(n, 3 * SECOND);
+}
+
+void
+ti_restore_ambush(struct ti_log *l, struct cl_node *n, const struct core_partition *p)
+{
+	bool unfinished = !rk_uuid_zero(p->tier->resume.unfinished.segment);
+	char config[40];
+
+	ti.covered[TI_UNFINISHED] |= unfinished;
+	if (p->tier->rebuild == NULL || !ti_percent(unfinished ? 12 : 4))
+		return;
+	int64_t fault = ti_below(6);
+	if (fault == 0) {
+		snprintf(config, sizeof config, "local.retention.ms=%" PRId64, 60000 + ti_below(60000));
+		ti_alter(l->part->topic->name, config);
+	} else if (fault == 1) {
+		ti_store_fail(ti_percent(50) ? TI_DOWN : TI_GARBLING, 1u << (n->id - 1), 70, 300 * MS);
+	} else if (fault == 2) {
+		ti_restore_fail_disk(n);
+	} else {
+		cl_after(ti.cl, ti_below(30 * MS), crash, fault == 3 ? n : &ti.cl->node[l->leader - 1]);
+	}
+}
+
+void
+ti_restore_fail_disk(struct cl_node *n)
+{
+	if (ti.cl->chaos && !ti.cl->plan.caching && ti_percent(60))
+		cl_disk_fail(n, ti_percent(60) ? CL_FULL : ti_percent(50) ? CL_WRITE_EIO : CL_SYNC_EIO);
 }

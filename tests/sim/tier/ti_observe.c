@@ -100,7 +100,8 @@ ti_off_disk(const struct cl_node *n, const struct cl_part *p, int64_t offset)
 	if (ti_holds_damage(n, b))
 		return false;
 	bool left_to_store = b != NULL && ((b->evicted_by >> n->id & 1) || l->unconfirmed) && ti_in_store(b);
-	return (l->unclean_leaders >> n->id & 1) || left_to_store
+	bool given_up = b != NULL && l->unconfirmed && offset >= l->shared_end && b->appended_us <= l->restored_us;
+	return (l->unclean_leaders >> n->id & 1) || left_to_store || given_up
 	    || (b != NULL && (ti_expendable(b) || b->discarded || inherited_unsynced(b, replica)))
 	    || (offset >= divergence(l, replica) && offset < st_log_local_start(replica->log));
 }
@@ -131,14 +132,15 @@ static void
 observe_leader(struct ti_log *l, struct cl_node *n, struct core_partition *p)
 {
 	int64_t *high = &l->high[n->id - 1];
+
+	if (l->unconfirmed)
+		ti_restore_observe(l, p);
 	bool unclean = (l->unclean_leaders >> n->id & 1) != 0;
 	bool elected = p->leads && p->leader_epoch > l->epoch && !p->found && !p->offline && !core_stopping(n->node->core)
 	    && (unclean || !cl_disk_excused(n, NULL)) && core_check_leader(p, -1) == RK_OK;
 
 	if (p->leads)
 		l->led_epoch[n->id - 1] = p->leader_epoch;
-	if (l->replacing)
-		ti_restore_observe(l, p);
 	if (l->replacing)
 		return;
 	if ((!elected && p->high == *high) || (p->log != NULL && st_log_epochs(p->log) == NULL))
@@ -333,6 +335,8 @@ __wrap_core_rebuild(struct core_partition *p, int64_t start, int64_t end, const 
 		evict(p, last);
 	if (cl_mirror)
 		ti_mirror_evict(p, core_of(p)->node_id, end);
+	if (l != NULL && l->replacing && p->leads) /* it has just removed its records */
+		ti_restore_fail_disk(&ti.cl->node[core_of(p)->node_id - 1]);
 	enum rk_err err = __real_core_rebuild(p, start, end, epochs, producers);
 	ti.covered[TI_REBUILT] += err == RK_OK;
 	if (err == RK_OK && p->leads && l != NULL)

@@ -155,6 +155,10 @@ ti_ambush(struct ti_log *l, struct cl_node *n, const struct core_partition *p)
 {
 	if (!ti.cl->chaos || p->tier == NULL || l->leader < 1)
 		return;
+	if (l->unconfirmed) {
+		ti_restore_ambush(l, n, p);
+		return;
+	}
 	if (p->tier->copy != NULL && ti.plan.deletes && ti_percent(2))
 		delete_records(l, ti_end(l));
 	if (p->tier->rebuild != NULL && ti_percent(12))

@@ -274,14 +274,42 @@ damage_only_replica(struct cl *cl)
 	return converge();
 }
 
-/* The command fails if the leader changes meanwhile, so this runs without faults. */
+static bool
+restore_settled(void)
+{
+	return ti_restore_ended() && nodes_awake() && converged();
+}
+
+static void
+disturb_restore(struct cl *cl)
+{
+	ti.covered[TI_RESTORE_FAULTS]++;
+	ti.restoring = true;
+	cl_chaos_start(cl);
+	for (int64_t n = 2 + ti_below(25); n > 0 && run_for(POLL); n--)
+		(void)ti_restore_ended();
+	cl_heal(cl);
+	ti.restoring = false;
+}
+
+/* The operator repeats the command after the faults. An attempt without faults must be confirmed. */
 static bool
 restore_abandoned(struct ti_log *l)
 {
 	if (!nodes_awake() && !(await(nodes_awake) && converge()))
 		return false;
-	if (ti_restore_abandoned(l) && await(ti_restore_done) && converge())
-		ti_check_survivor(l);
+	if (!ti_restore_abandoned(l))
+		return ti.cl->failure[0] == 0;
+	do {
+		bool faults = ti_percent(70);
+		if (faults)
+			disturb_restore(ti.cl);
+		if (!await(restore_settled))
+			return false;
+		if (!faults && l->unconfirmed)
+			ti_fail(l, "a restore without faults is not confirmed");
+	} while (ti_restore_repeat(l));
+	ti_check_survivor(l);
 	return ti.cl->failure[0] == 0;
 }
 

@@ -99,8 +99,9 @@ struct ti_log { /* a partition's committed log: a path from the root of its tree
 	int32_t branch_leader;  /* in that epoch, until it has synced what it inherited */
 	int32_t rebuilt_epoch;  /* the latest whose leader has continued from the store; 0: there was none */
 	const struct ti_batch *survivor; /* after which the log must continue from the store; or NULL */
-	bool replacing;         /* the operator has requested that, and the leader has not done it yet */
-	bool unconfirmed;       /* nor has it reported that the ISR has followed */
+	bool replacing;         /* the operator has requested that, and the request has not ended yet */
+	bool unconfirmed;       /* no leader has reported that the ISR has followed */
+	int64_t shared_end;     /* both histories of that restore have the offsets below it */
 	const struct ti_batch *restored_last; /* the survivor of the latest confirmed restore */
 	int32_t restored_epoch;               /* in which that happened; 0: there was none */
 	int64_t restored_us;    /* the operator has then given up the other histories; 0: never */
@@ -163,6 +164,7 @@ struct ti {
 	int64_t slow_until_us;    /* when the last slow request to the store ends */
 	bool verifying, dropping; /* the final pass has begun; the topics are being deleted */
 	int64_t dropped_us;       /* when that began */
+	bool restoring;           /* a restore runs under faults, and the producers must stay stopped */
 	char why[256];            /* what the script is waiting for */
 	int64_t evicted_end[CL_NODES][CL_TOPICS][CL_PARTS]; /* --mirror: the highest local start so far */
 	uint64_t covered[TI_COVERS];
@@ -270,9 +272,12 @@ void ti_lose_folders(struct ti_log *); /* while the brokers are down */
 void ti_check_survivor(const struct ti_log *);
 
 /* ti_abandoned.c */
-bool ti_restore_abandoned(struct ti_log *); /* without faults. False: its leader reports no such history */
-bool ti_restore_done(void);
+bool ti_restore_abandoned(struct ti_log *); /* in a settled cluster. False: its leader reports no such history */
+bool ti_restore_ended(void);                /* the request has, with or without a confirmation */
+bool ti_restore_repeat(struct ti_log *);    /* once the cluster has settled again. False: nothing is left to restore */
 void ti_restore_observe(struct ti_log *, const struct core_partition *leader);
+void ti_restore_ambush(struct ti_log *, struct cl_node *, const struct core_partition *);
+void ti_restore_fail_disk(struct cl_node *); /* sometimes, and only during the faults */
 
 /* ti_damage.c */
 bool ti_damage_only_replica(void); /* of the first partition; one step towards it, while the producers run */
