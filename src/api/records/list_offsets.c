@@ -357,7 +357,6 @@ api_list_offsets(
 	bool replica = q->replica_id >= 0 && api_sees_cluster(c, ACCESS_CLUSTER_ACTION); /* it may fetch the records too */
 
 	rk_assert(c->head.version >= 1);
-	c->exempt = replica;
 	res->topics.at = rk_arena_get(&c->arena, rk_max(count, (uint32_t)rk_max(q->topics.len, 0)) + 1,
 	    sizeof *res->topics.at);
 	struct search *s = rk_arena_get(&c->arena, 1, sizeof *s);
@@ -378,6 +377,7 @@ api_list_offsets(
 		for (int32_t k = 0; k < t->partitions.len; k++)
 			one(s, &at[i + (uint32_t)k], may, &t->partitions.at[k]);
 	}
+	c->exempt = replica && s->count == 0; /* followers never search by timestamp */
 	if (search_on(s))
 		return API_NOW;
 	c->wait = s;

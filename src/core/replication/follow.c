@@ -207,7 +207,7 @@ core_follow_pause(struct core_follow *f, enum rk_err why)
 	if (f->tries == TRIES_MAX / 2)
 		core_log_fetch_error(f->partition, f->source->broker, why);
 	f->tries = (uint8_t)rk_min(f->tries + 1, TRIES_MAX);
-	pause_for(f, rk_min(ms, c->conf->replica_fetch_backoff_ms));
+	pause_for(f, rk_max(rk_min(ms, c->conf->replica_fetch_backoff_ms), FIRST_PAUSE_MS));
 }
 
 /* --- cutting back */
