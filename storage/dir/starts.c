@@ -68,7 +68,7 @@ finish(struct st_starts *r, enum rk_err err)
 		rk_assert(d->magic == ST_DIR_MAGIC && d->starts == r);
 		d->starts = NULL;
 		d->starts_unsure |= err != RK_OK && r->renamed;
-		if (err != RK_OK && err != RK_NO_SPACE)
+		if (err != RK_OK && err != RK_NO_SPACE && err != RK_NO_DESCRIPTOR)
 			st_dir_fail(d, "a checkpoint file could not be written");
 		tell(d, &r->logs, err == RK_OK && r->saves == d->saves, err == RK_OK);
 		st_dir_keep_starts(d);

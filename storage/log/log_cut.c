@@ -339,7 +339,7 @@ st_log_restart(struct st_log *l, int64_t offset)
 	err = begin_anew(l, offset, err);
 	/* The first segment does not tell where a tiered log starts. */
 	if (err == RK_OK && l->rules->tiered && st_log_start_kept(l) < offset)
-		(void)!st_dir_save(l->dir);
+		(void)!st_with_reserve(l->dir, st_dir_save(l->dir));
 	return err;
 }
 

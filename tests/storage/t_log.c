@@ -631,6 +631,22 @@ START_TEST(a_start_that_is_kept_survives_a_crash)
 }
 END_TEST
 
+START_TEST(a_start_that_finds_no_descriptor_fails_no_directory)
+{
+	fill(5, 1);
+	sync_all();
+	ck_assert_int_eq(st_log_set_start(x.log, 25), RK_OK);
+	st_log_keep_start(x.log);
+	x.w.fail_write_after = 0; /* once */
+	x.w.fail_with = RK_NO_DESCRIPTOR;
+	x.w.fail_on = "log-start-offset";
+	st_dir_keep_starts(x.dir);
+	ck_assert(!st_dir_failed(x.dir) && st_log_start_kept(x.log) == 0);
+	ck_assert_int_eq(st_dir_save(x.dir), RK_OK);
+	ck_assert_int_eq(st_log_start_kept(x.log), 25);
+}
+END_TEST
+
 START_TEST(a_start_that_is_being_kept_gives_way_to_a_cut)
 {
 	for (int step = 0; step < 2; step++) { /* before the text is renamed, and before the folder is synced */
@@ -1002,6 +1018,7 @@ main(void)
 	tcase_add_test(c, all_that_was_deleted_is_freed);
 	tcase_add_test(c, a_deletion_finds_room_on_a_full_disk);
 	tcase_add_test(c, a_start_that_is_kept_survives_a_crash);
+	tcase_add_test(c, a_start_that_finds_no_descriptor_fails_no_directory);
 	tcase_add_test(c, a_start_that_is_being_kept_gives_way_to_a_cut);
 	tcase_add_test(c, a_time_is_not_looked_for_behind_a_record_above_the_limit);
 	tcase_add_test(c, times_find_records);
