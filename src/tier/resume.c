@@ -45,7 +45,7 @@ may_be_lost(const struct tier_replica *r)
 
 	if (p->leader_epoch == 0 || is_vouched_for(r) || (p->log != NULL ? st_log_end(p->log) : p->high) > 0)
 		return false;
-	return p->topic->mirror == NULL || (!core_read_only(p) && suspects_loss(r->tier));
+	return p->topic->mirror == NULL || (!core_read_only(p) && (r->resume.shortened || suspects_loss(r->tier)));
 }
 
 /* A log that has lost its files keeps its log start, and then looks like one whose records have all expired. Opens no
@@ -55,7 +55,9 @@ may_have_lost_files(const struct tier_replica *r)
 {
 	const struct core_partition *p = r->at;
 
-	if (p->leader_epoch == 0 || is_vouched_for(r) || p->topic->mirror != NULL || p->broken)
+	if (p->leader_epoch == 0 || is_vouched_for(r) || p->broken)
+		return false;
+	if (p->topic->mirror != NULL && (core_read_only(p) || !r->resume.shortened))
 		return false;
 	return p->log == NULL ? p->high > 0 : st_log_end(p->log) > 0 && st_log_start(p->log) == st_log_end(p->log);
 }
@@ -84,7 +86,8 @@ tier_resume_on_followed(struct core_partition *p, bool electable, int64_t high)
 void
 tier_resume_before_rewind(struct tier_replica *r, int64_t offset)
 {
-	if (r->at->leads || r->resume.clean_epoch == 0 || rk_max(offset, core_start(r->at)) >= r->at->high)
+	if (r->at->leads || core_read_only(r->at) || r->resume.clean_epoch == 0
+	    || rk_max(offset, core_start(r->at)) >= r->at->high)
 		return;
 	r->resume.shortened = true;
 	r->resume.caught_up = false;

@@ -251,21 +251,27 @@ def abandoned():
     check("the log then has the others", site.read("untouched"), records(10, 30))
 
 
+def replace_log(site, count):
+    """The topic t loses its log, and gets new records while the brokers have no store."""
+    remove_folders(site, "t-0")
+    for m in site.members:
+        m.configure("rsm.config.storage.root=")
+    assert site.start() and site.in_sync(["t"], 2)
+    assert all(site.leader("t").produce("t", batch([b"n" * 100]))[:2] == (0, i) for i in range(count))
+    site.term()
+    for m in site.members:
+        m.configure(f"rsm.config.storage.root={store}")
+    assert site.start() and site.in_sync(["t"], 2)
+
+
 def diverged(nodes, **configs):
     """The topic t on nodes 1 and 2 has 15 new records, and an abandoned history of 40."""
     site = Site(folder, store, nodes, lines=ONE_COPY)
     create(site, "t", (1, 2), **configs)
     site.fill("t", 0, 45)
     assert offloaded(site, "t", 40)
-    remove_folders(site, "t-0")
-    for m in site.members:
-        m.configure("rsm.config.storage.root=")
-    assert site.start() and site.in_sync(["t"], 2)
-    assert all(site.leader("t").produce("t", batch([b"n" * 100]))[:2] == (0, i) for i in range(15))
-    site.term()
-    for m in site.members:
-        m.configure(f"rsm.config.storage.root={store}")
-    assert site.start() and site.in_sync(["t"], 2) and site.in_sync([METADATA], nodes) and offloaded(site, "t", 10)
+    replace_log(site, 15)
+    assert site.in_sync([METADATA], nodes) and offloaded(site, "t", 10)
     leader = site.state("t")["t"][0][1]
     return site, site[leader], site[3 - leader]
 
@@ -286,6 +292,16 @@ def unfinished():
     obstacle.rmdir()
     eventually("the leader finishes the restore", lambda: len(list(store.glob("p/rookery/*/0.restored.json"))), 1)
     check("with the requested history", site.read("t"), records(0, 40))
+
+
+def repeated():
+    site, leader, _ = diverged(2)
+    Path(leader.data, "t-0", f"{40:020}.snapshot.tmp").mkdir()
+    says("the restore fails", tool(site, *RESTORE, "--timeout", "3"), 1, "not confirmed")
+    replace_log(site, 1)
+    assert site.in_sync([METADATA], 2) and serving(site, "t")
+    says("a repeated command keeps to its history", tool(site, *RESTORE), 0, "ends at offset 40", "t-0 is restored")
+    check("the log has that history", site.read("t"), records(0, 40))
 
 
 def eligible():
@@ -440,5 +456,5 @@ def acls():
 
 
 {"folder": lost_folder, "empty": empty, "stuck": stuck, "files": files, "relapse": relapse, "behind": behind,
- "abandoned": abandoned, "unfinished": unfinished, "eligible": eligible,
+ "abandoned": abandoned, "unfinished": unfinished, "repeated": repeated, "eligible": eligible,
  "damage": damage, "denied": denied, "paused": paused, "acls": acls, "acls-old": acls}[case]()

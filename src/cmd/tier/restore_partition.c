@@ -79,11 +79,11 @@ find_point(struct partition_restore *r)
 	const struct st_catalog_entry *e = st_catalog_entry(&s->catalog, r->earlier.segment);
 
 	r->point = cmd_inventory_point(&r->inventory, &r->id);
-	if (e == NULL || r->earlier.leader_epoch <= r->point.leader_epoch || r->before.restoring
+	if (e == NULL || r->earlier.leader_epoch <= r->point.leader_epoch
 	    || !rk_uuid_eq(e->segment.partition.topic_id, r->id.topic_id))
 		return true;
 	int32_t epoch = st_epochs_last(&e->segment.epochs);
-	if (!cmd_tier_log_has(s, &r->id, epoch, e->segment.end, &r->unrecorded))
+	if (!r->before.restoring && !cmd_tier_log_has(s, &r->id, epoch, e->segment.end, &r->unrecorded))
 		return false;
 	struct st_restore_point point = {r->earlier.leader_epoch, epoch, e->segment.end, INT64_MAX};
 	if (r->unrecorded)
@@ -187,8 +187,12 @@ choose_newest(struct partition_restore *r)
 			    && !st_restore_point_removes(&r->intended, c->segment)
 			    && (best == NULL || st_remote_is_newer(c->segment, best->segment)))
 				best = c;
-		if (best == NULL)
+		if (best == NULL && r->intended.leader_epoch == 0)
 			return choose_end(r);
+		if (best == NULL) { /* the earlier request's history is unusable */
+			r->intended = (struct st_restore_point){0};
+			continue;
+		}
 		cmd_inspect_segment(&r->inventory, best->segment, NULL, CMD_INSPECT_INDEXES, &best->inspection);
 		if (!cmd_tier_drain(s))
 			return false;
