@@ -292,7 +292,8 @@ disturb_restore(struct cl *cl)
 	ti.restoring = false;
 }
 
-/* The operator repeats the command after the faults. An attempt without faults must be confirmed. */
+/* The operator repeats the command after the faults. An attempt without faults must be confirmed, unless an earlier
+ * fault still moves the leader. */
 static bool
 restore_abandoned(struct ti_log *l)
 {
@@ -301,12 +302,13 @@ restore_abandoned(struct ti_log *l)
 	if (!ti_restore_abandoned(l))
 		return ti.cl->failure[0] == 0;
 	do {
+		int32_t leader = l->leader;
 		bool faults = ti_percent(70);
 		if (faults)
 			disturb_restore(ti.cl);
 		if (!await(restore_settled))
 			return false;
-		if (!faults && l->unconfirmed)
+		if (!faults && l->unconfirmed && l->leader == leader)
 			ti_fail(l, "a restore without faults is not confirmed");
 	} while (ti_restore_repeat(l));
 	ti_check_survivor(l);
