@@ -70,8 +70,11 @@ divergence(const struct ti_log *l, const struct core_partition *p)
 		return offset;
 	int64_t last = st_log_end(p->log) - 1;
 	int32_t epoch = last < st_log_start(p->log) ? -1 : st_epochs_at(st_log_epochs(p->log), last);
-	for (const struct ti_batch *b = ti_find(l, epoch, last); b != NULL && !ti_on_path(b); b = b->parent)
+	const struct ti_batch *b = ti_find(l, epoch, last);
+	for (; b != NULL && !ti_on_path(b); b = b->parent)
 		offset = b->orphaned ? b->base : offset;
+	if (offset != INT64_MAX && b != NULL && b->depth + 1 < l->count) /* the winner may have begun inside that batch */
+		offset = rk_min(offset, l->path[b->depth + 1]->base);
 	return offset;
 }
 
