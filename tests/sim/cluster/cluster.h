@@ -180,6 +180,8 @@ struct cl_topic {
 struct cl_extra { /* a topic of the admin's: made, perhaps deleted */
 	char name[16];
 	bool asked, made, leaving, gone;
+	bool resent;            /* its creation was forwarded again, and the other copy may arrive after the deletion */
+	int64_t resent_us;      /* when the broker does that */
 	struct rk_uuid gone_id; /* a mirror may create another topic with the name */
 };
 
