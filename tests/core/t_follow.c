@@ -727,6 +727,44 @@ START_TEST(a_leader_without_its_session_is_named_everything_anew)
 }
 END_TEST
 
+/* Builds node 2's next fetch from node 1, and compares how many topics it names and forgets. */
+static void
+next_fetch_has(struct core_source *s, int32_t names, int32_t forgets)
+{
+	struct kp_fetch_req q;
+	struct rk_arena a;
+
+	rk_arena_init(&a, 1 << 20);
+	s->busy = false;
+	core_source_fetch(s, 1, &a, &q);
+	ck_assert_int_eq(q.topics.len, names);
+	ck_assert_int_eq(q.forgotten_topics_data.len, forgets);
+	rk_arena_free(&a);
+}
+
+START_TEST(a_partition_that_resumes_and_then_moves_leaves_the_session)
+{
+	struct core_partition *p = other("t", 0);
+	struct core_source *s = p->follow->source;
+
+	core_follow_pause(p->follow, RK_NOT_LEADER_OR_FOLLOWER);
+	core_follow_start(p->follow);
+	core_follow_take(p, &(struct kp_partition_record){ .leader = -1 });
+	next_fetch_has(s, 0, 1);
+}
+END_TEST
+
+START_TEST(a_partition_that_moves_and_returns_is_not_forgotten)
+{
+	struct core_partition *p = other("t", 0);
+	struct core_source *s = p->follow->source;
+
+	core_follow_take(p, &(struct kp_partition_record){ .leader = -1 });
+	core_follow_take(p, &(struct kp_partition_record){ .leader = 1 });
+	next_fetch_has(s, 1, 0);
+}
+END_TEST
+
 START_TEST(an_error_sets_aside_its_partition_alone)
 {
 	/* Node 2 knows of an epoch that node 1 does not: its own partition waits, the other goes on. */
@@ -922,6 +960,7 @@ main(void)
 	    records_that_the_leader_cannot_compare_leave_no_producer_state,
 	    a_returning_follower_keeps_the_producers_of_committed_records,
 	    a_returning_follower_needs_no_right_to_list_offsets,
+	    a_partition_that_resumes_and_then_moves_leaves_the_session, a_partition_that_moves_and_returns_is_not_forgotten,
 	    producers_are_known_to_the_next_leader, the_log_start_of_a_dropped_branch_hides_no_records,
 	    an_empty_log_beyond_the_leaders_end_hides_no_records, an_empty_log_at_the_leaders_end_hides_no_records,
 	    an_in_sync_follower_keeps_its_committed_offsets,

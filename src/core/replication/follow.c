@@ -68,7 +68,6 @@ detach(struct core_follow *f)
 		return;
 	leave_state(f);
 	core_source_forget(s, f);
-	core_source_left(f);
 	rk_assert(s->syncing >= (uint32_t)(f->sync_to >= 0) + f->keeps);
 	s->syncing -= (uint32_t)(f->sync_to >= 0) + f->keeps;
 	f->sync_to = -1;

@@ -20,7 +20,6 @@ struct kp_fetch_res;
 struct kp_list_offsets_req;
 struct kp_list_offsets_res;
 struct core_source;
-struct core_forgotten;
 
 struct core_follow {
 	struct core_partition *partition;
@@ -40,7 +39,6 @@ struct core_follow {
 	uint8_t tries;
 	bool in_session;
 	bool electable;             /* in the ISR or the ELR of the latest partition record */
-	struct core_forgotten *forgotten; /* it is to leave the session; NULL: it is not */
 };
 
 struct core_source {

@@ -12,7 +12,6 @@ void core_source_free(struct core_source *);
 void core_source_due(struct core_source *);                         /* look what is to be sent */
 void core_source_name(struct core_source *, struct core_follow *);  /* the next fetch names it as it is then */
 void core_source_forget(struct core_source *, struct core_follow *); /* it leaves the leader's session */
-void core_source_left(struct core_follow *);                        /* it goes to another source, or away */
 void core_source_wake_at(struct core_source *, int64_t at_ms);      /* a paused one is to resume then */
 
 /* --- follow.c */

@@ -7,7 +7,6 @@
 
 struct core_forgotten { /* still in the leader's session, and to leave it with the next fetch */
 	struct rk_list link;
-	struct core_follow *of; /* NULL: it is not followed there any more */
 	struct rk_uuid topic;
 	int32_t index;
 };
@@ -76,19 +75,12 @@ core_sources_walk(struct core *c, struct core_source *s)
 }
 
 static void
-drop_one(struct core_forgotten *g)
-{
-	if (g->of != NULL)
-		g->of->forgotten = NULL;
-	rk_list_del(&g->link);
-	rk_mem_put(g);
-}
-
-static void
 drop_forgotten(struct core_source *s)
 {
 	while (!rk_list_empty(&s->forgotten)) {
-		drop_one(rk_of(s->forgotten.next, struct core_forgotten, link));
+		struct core_forgotten *g = rk_of(s->forgotten.next, struct core_forgotten, link);
+		rk_list_del(&g->link);
+		rk_mem_put(g);
 	}
 }
 
@@ -109,23 +101,11 @@ core_source_forget(struct core_source *s, struct core_follow *f)
 	if (!f->in_session)
 		return;
 	f->in_session = false;
-	rk_assert(f->forgotten == NULL);
 	struct core_forgotten *g = rk_new(struct core_forgotten);
-	g->of = f;
-	f->forgotten = g;
 	g->topic = f->partition->topic->id;
 	g->index = f->partition->index;
 	rk_list_add(&s->forgotten, &g->link);
 	core_source_due(s);
-	rk_assert(f->forgotten == g && !f->in_session);
-}
-
-void
-core_source_left(struct core_follow *f)
-{
-	if (f->forgotten != NULL)
-		f->forgotten->of = NULL;
-	f->forgotten = NULL;
 }
 
 void
@@ -233,6 +213,7 @@ name_changed(struct core_source *s, struct rk_arena *a, struct kp_fetch_req *q)
 	}
 }
 
+/* Call it after name_changed. A Kafka leader would drop a partition that one request both names and forgets. */
 static void
 name_forgotten(struct core_source *s, struct rk_arena *a, struct kp_fetch_req *q)
 {
@@ -246,6 +227,9 @@ name_forgotten(struct core_source *s, struct rk_arena *a, struct kp_fetch_req *q
 	rk_list_each(&s->forgotten, m)
 	{
 		const struct core_forgotten *g = rk_of(m, struct core_forgotten, link);
+		const struct core_partition *p = core_partition(core_topic_of(s->core, g->topic), g->index);
+		if (p != NULL && p->follow != NULL && p->follow->source == s && p->follow->in_session)
+			continue;
 		struct kp_fetch_req_forgotten_topics_data *t =
 		    &q->forgotten_topics_data.at[q->forgotten_topics_data.len - 1];
 		if (q->forgotten_topics_data.len == 0 || !rk_uuid_eq(t->topic_id, g->topic)) {
@@ -275,10 +259,10 @@ core_source_fetch(struct core_source *s, int64_t broker_epoch, struct rk_arena *
 	q->isolation_level = 0;
 	q->session_id = s->session_id;
 	q->session_epoch = s->whole ? 0 : s->session_epoch;
+	name_changed(s, a, q);
 	if (s->whole)
 		drop_forgotten(s); /* a new session knows nothing of them */
 	name_forgotten(s, a, q);
-	name_changed(s, a, q);
 	/* A partition that asks, or whose pause ends, waits for this fetch. */
 	int64_t due_ms = !rk_list_empty(&s->asking) ? 0 : rk_list_empty(&s->paused) ? INT64_MAX : s->timer.at_ms;
 	q->max_wait_ms = (int32_t)rk_min(f->replica_fetch_wait_max_ms, rk_max(due_ms - rk_now(s->core->env), 0));
@@ -425,7 +409,5 @@ core_source_name(struct core_source *s, struct core_follow *f)
 	rk_assert(f->source == s && f->state == CORE_FOLLOWS);
 	rk_list_del(&f->due);
 	rk_list_add(&s->changed, &f->due);
-	if (f->forgotten != NULL) /* before the leader heard of that: it just stays */
-		drop_one(f->forgotten);
 	core_source_due(s);
 }
