@@ -189,7 +189,9 @@ choose_newest(struct partition_restore *r)
 				best = c;
 		if (best == NULL && r->intended.leader_epoch == 0)
 			return choose_end(r);
-		if (best == NULL) { /* the earlier request's history is unusable */
+		if (best == NULL) {
+			r->loses = true;
+			puts("LOSS: the history that an earlier command requested is unusable. This plan restores another one.");
 			r->intended = (struct st_restore_point){0};
 			continue;
 		}
