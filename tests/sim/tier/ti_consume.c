@@ -148,7 +148,7 @@ check_lookup(const struct ti_reader *r, const struct kp_list_offsets_res_topics_
 	if (r->timestamp == MAX_TIMESTAMP && p->offset < 0 && !all_committed)
 		return;
 	for (uint32_t i = 0; i < l->count; i++) /* a damaged record may claim a neighbour's offset */
-		if (l->path[i]->damaged && kp_batch_max_ms(l->path[i]->bytes) == p->timestamp)
+		if (l->path[i]->damaged && kp_batch_max_ms(l->path[i]->bytes) == p->timestamp && p->timestamp >= wanted)
 			return;
 	for (uint32_t i = 0; i < l->count && l->path[i]->end <= r->end; i++) {
 		const struct ti_batch *b = l->path[i];

@@ -73,8 +73,8 @@ divergence(const struct ti_log *l, const struct core_partition *p)
 	const struct ti_batch *b = ti_find(l, epoch, last);
 	for (; b != NULL && !ti_on_path(b); b = b->parent)
 		offset = b->orphaned ? b->base : offset;
-	if (offset != INT64_MAX && b != NULL && b->depth + 1 < l->count) /* the winner may have begun inside that batch */
-		offset = rk_min(offset, l->path[b->depth + 1]->base);
+	if (offset != INT64_MAX && b != NULL && b->depth + 1 < l->count && l->path[b->depth + 1]->base < b->end)
+		offset = l->path[b->depth + 1]->base; /* the winner has begun inside that batch */
 	return offset;
 }
 
