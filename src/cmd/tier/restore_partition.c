@@ -179,20 +179,19 @@ static bool
 choose_newest(struct partition_restore *r)
 {
 	struct cmd_tier *s = r->inventory.session;
+	bool keeps_to_intended = true;
 
 	while (r->newest == NULL) {
 		struct candidate *best = NULL;
 		for (struct candidate *c = r->candidate; c < r->candidate + r->count; c++)
 			if (c->inspection.why == NULL && c->segment->end > r->before.abandoned_start
-			    && !st_restore_point_removes(&r->intended, c->segment)
+			    && !(keeps_to_intended && st_restore_point_removes(&r->intended, c->segment))
 			    && (best == NULL || st_remote_is_newer(c->segment, best->segment)))
 				best = c;
-		if (best == NULL && r->intended.leader_epoch == 0)
+		if (best == NULL && !keeps_to_intended)
 			return choose_end(r);
 		if (best == NULL) {
-			r->loses = true;
-			puts("LOSS: the history that an earlier command requested is unusable. This plan restores another one.");
-			r->intended = (struct st_restore_point){0};
+			keeps_to_intended = false;
 			continue;
 		}
 		cmd_inspect_segment(&r->inventory, best->segment, NULL, CMD_INSPECT_INDEXES, &best->inspection);
@@ -309,6 +308,9 @@ print_plan(struct partition_restore *r)
 	printf("Partition %s-%d: the log has the offsets %" PRId64 " up to %" PRId64 ". The restored log starts at offset %"
 	    PRId64 " and ends at offset %" PRId64 ".\n", r->id.topic.at, r->id.index, b->log_start_offset, b->log_end_offset,
 	    r->start, r->newest->segment->end);
+	if (r->intended.leader_epoch > 0 && st_epochs_last(&r->newest->segment->epochs) != r->intended.last_epoch)
+		loss(r, b->abandoned_start, r->intended.end, "are not restored as an earlier command has requested, because a "
+		    "segment of that history is unusable");
 	for (const struct candidate *c = r->candidate; c < r->candidate + r->count; c++) {
 		const struct st_remote_segment *s = c->segment;
 		if (c->inspection.why != NULL)
