@@ -110,7 +110,8 @@ on_fetched(struct cl_ask *a, const void *res)
 	if (r->err == RK_UNKNOWN_SERVER_ERROR)
 		ti_fail(r->log, "node %d fails a fetch of offset %" PRId64 " with a fatal error", r->node, r->position);
 	bool leads = r->node == r->log->leader;
-	if (r->final && (leads ? r->err == RK_OFFSET_OUT_OF_RANGE && ti.lost_until_ms > 0 : r->err == RK_REPLICA_NOT_AVAILABLE))
+	if (r->final
+	    && (leads ? r->err == RK_OFFSET_OUT_OF_RANGE && ti.lost_until_ms > 0 : r->err == RK_REPLICA_NOT_AVAILABLE))
 		skip_given_up(r);
 	ti.covered[TI_STORAGE_ERROR] += r->err == RK_KAFKA_STORAGE_ERROR;
 	cl_after(ti.cl, 1 + ti_below(r->final && r->err == RK_OK ? MS : 400 * MS), act, r);
