@@ -268,7 +268,7 @@ tier_seeks_outdate(struct tier_replica *r)
 {
 	rk_list_each(&r->tier->seeks, m) {
 		struct seek *k = rk_of(m, struct seek, link);
-		k->outdated |= tier_replica_of(r->tier, &k->partition) == r;
+		k->outdated |= k->partition.index == r->at->index && rk_uuid_eq(k->partition.topic_id, r->at->topic->id);
 	}
 }
 

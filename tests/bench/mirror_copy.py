@@ -14,7 +14,7 @@ from pathlib import Path
 from typing import Callable
 
 from goals_work import COLD, WARM, disk_throughput
-from mirror_lib import RECORD, Destination, Site, Source, at_least, at_most, note, row
+from mirror_lib import RECORD, Destination, Site, Source, at_least, at_most, note, row, within_a_tenth
 from servers import GB, PARTS, ROOT, compiler_threads, num, process_cpu, rest, run
 
 FLOWS = {"default": (), "tuned": ("producer.override.batch.size=1000000", "producer.override.linger.ms=10",
@@ -164,5 +164,5 @@ def beside_baseline(stack: ExitStack, scale: float, baseline: str) -> None:
                 turns[i].append(mirror_turn(sites[i], codec, ends, records * RECORD))
         data = "Uncompressed" if codec == "none" else codec
         ours, theirs = summarize(f"{data}: rookery", turns[0]), summarize(f"{data}: baseline", turns[1])
-        at_most(f"{data}: CPU per GB ÷ baseline", ours.cpu_per_gb / theirs.cpu_per_gb, 1.1)
-        at_least(f"{data}: throughput ÷ baseline", ours.mb_s / theirs.mb_s, 0.9)
+        within_a_tenth(f"{data}: CPU per GB ÷ baseline", ours.cpu_per_gb / theirs.cpu_per_gb)
+        within_a_tenth(f"{data}: throughput ÷ baseline", ours.mb_s / theirs.mb_s, more_is_better=True)

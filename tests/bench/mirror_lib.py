@@ -35,6 +35,14 @@ def at_least(figure: str, value: float, limit: float, unit: str = "") -> None:
     row(figure, f"{num(value)}{unit}", f"at least {limit:g}{unit}", value >= limit)
 
 
+def within_a_tenth(figure: str, ratio: float, more_is_better: bool = False) -> None:
+    """The goal for a figure that is divided by the baseline build's."""
+    if more_is_better:
+        at_least(figure, ratio, 0.9)
+    else:
+        at_most(figure, ratio, 1.1)
+
+
 def wait_for(what: str, condition: Callable[[], object], interval: float = 0.01) -> None:
     deadline = time.monotonic() + PATIENCE_S
     while not condition():

@@ -11,10 +11,9 @@ import subprocess
 import sys
 from contextlib import ExitStack
 
-from servers import BUILD, run
+from servers import BUILD, LOAD, run
 from three import TURNS, Three
 
-LOAD = f"{BUILD}/tests/bench/load"
 ROWS = ["librdkafka, 1 KiB records", "1 MiB batches", "16 KiB batches"]
 KINDS = {"rookery": "write.caching", "safe": "default"}
 

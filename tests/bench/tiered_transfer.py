@@ -7,7 +7,7 @@ from contextlib import ExitStack, suppress
 from statistics import median
 from typing import Callable, Iterable, NamedTuple
 
-from mirror_lib import RECORD, at_least, at_most, note, row
+from mirror_lib import RECORD, at_least, at_most, note, row, within_a_tenth
 from servers import BUILD, GB, num, pairs, warm
 from tiered_lib import PACED, Backlog, Broker, Store, WideBacklog
 
@@ -25,8 +25,7 @@ def spread(values: list[float]) -> str:
 
 def beside_baseline(title: str, values: dict[str, list[float]], more_is_better: bool = False) -> None:
     if "baseline" in values:
-        check, limit = (at_least, 0.9) if more_is_better else (at_most, 1.1)
-        check(f"{title}, rookery ÷ baseline", median(values["rookery"]) / median(values["baseline"]), limit)
+        within_a_tenth(f"{title}, rookery ÷ baseline", median(values["rookery"]) / median(values["baseline"]), more_is_better)
 
 
 def cost_of(backlog: Backlog, action: Callable[[], None]) -> Cost:

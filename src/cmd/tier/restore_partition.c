@@ -179,7 +179,7 @@ static bool
 choose_newest(struct partition_restore *r)
 {
 	struct cmd_tier *s = r->inventory.session;
-	bool keeps_to_intended = true;
+	bool keeps_to_intended = r->intended.leader_epoch > 0;
 
 	while (r->newest == NULL) {
 		struct candidate *best = NULL;

@@ -59,9 +59,10 @@ def verify(what, topic):
     records, aborted = topic.read()
     first = topic.records[0][0]
     times = [first + 1, 17, 22]
+    found = [topic.offset(BASE_MS + t) for t in times]
     check(f"{topic.name}: {what}: records, log start, aborted transaction, timestamps",
-          (records == topic.records, topic.offset(EARLIEST).offset, aborted, [topic.offset(BASE_MS + t).offset for t in times]),
-          (True, first, {14}, times))
+          (records == topic.records, topic.offset(EARLIEST).offset, aborted, [(one.error, one.offset) for one in found]),
+          (True, first, {14}, [(0, t) for t in times]))
     if topic.retry:
         check(f"{topic.name}: {what}: a retry of a remote batch is recognized",
               topic.leader.client.produce(topic.name, topic.retry)[:2], (0, topic.retry_offset))
