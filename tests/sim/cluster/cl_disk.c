@@ -332,7 +332,7 @@ restart_damaged(void *arg, bool lost)
 {
 	struct cl_node *n = arg;
 
-	if (lost || n->corrupt.part == NULL || n->state != CL_UP)
+	if (lost || !n->spoilt || n->state != CL_UP)
 		return;
 	cl_node_die(n, false);
 	cl_restart_within(n, SECOND);
