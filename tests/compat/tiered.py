@@ -1,5 +1,6 @@
 """tiered.py FOLDER THEN NOW FORMAT: the parts `tiering` and `tiering-roll` of the script `run`. Ten records fill a segment."""
 import json
+import shutil
 import sys
 from pathlib import Path
 
@@ -12,6 +13,7 @@ from waiting import until
 
 folder, then, now = Path(sys.argv[1]), sys.argv[2], sys.argv[3]
 HAS_CLAIMS = int(sys.argv[4]) >= 4  # and keeps the objects of a deleted topic for a while
+HAS_RESTORE_POINTS = int(sys.argv[4]) >= 5
 DELAY, STORE = "rookery.remote.topic.delete.delay.ms", folder / "store"
 BULK_PARTITIONS, BULK_END = 4, 1300  # 520 segments; a catalog snapshot needs 1,000 records, and a segment has two
 
@@ -69,6 +71,33 @@ def write_with_the_release():
     setup(site, "topics --delete --topic deleted")
     assert until(lambda: any("was deleted. Its objects stay" in m.words() for m in site.members) if HAS_CLAIMS else not keys("deleted-"))
     equal("the release has claims and delays deletions as its format says", [bool(keys(p)) for p in ("rookery/claims", "deleted-")], [HAS_CLAIMS] * 2)
+
+
+def restart_without(folders, *lines):
+    site.term()
+    for path in [path for pattern in folders for path in Path(site[1].data).glob(pattern)]:
+        shutil.rmtree(path) if path.is_dir() else path.unlink()
+    site[1].configure(*lines)
+    assert site.start() and site.in_sync(["restored"], 1)
+
+
+def restore_with_the_release():
+    """A log that started again at offset 0 gives way to its first history. Both histories have copies in the store."""
+    add_topic("restored")
+    append("restored", 0, 50)
+    assert until(lambda: local_starts("restored") == {40})
+    restart_without(["restored-0"], "rsm.config.storage.root=")
+    for offset in range(15):
+        assert site.leader("restored").produce("restored", batch([b"n" * 100]))[:2] == (0, offset)
+    restart_without([], f"rsm.config.storage.root={STORE}")
+    assert until(lambda: local_starts("restored") == {10})
+    says("the release restores a partition", tool("--restore --topics restored --partition 0 --accept-loss"), 0, "is restored")
+
+
+def keep_to_the_restore_point():
+    restart_without(["restored-0", f"{METADATA}-*", "rookery-remote-metadata"])
+    becomes("a lost log continues the history that the release has restored", lambda: described("restored", "local_start"), [40])
+    equal("and kcat reads it", consume(site, "restored"), records(0, 40))
 
 
 def fill_the_catalog():
@@ -132,6 +161,8 @@ site = Site(folder, STORE, 3 if s3 else 1, lines=[
 write_with_the_release()
 if s3:
     fill_the_catalog()
+elif HAS_RESTORE_POINTS:
+    restore_with_the_release()
 copies = keys("local-")
 end = upgrade()
 if s3:
@@ -141,3 +172,5 @@ use_the_upgraded_cluster(end, copies)
 restart(end)
 if s3:
     equal("no snapshot is rejected then", [m.id for m in site.members if "from another release" in m.words()], [])
+elif HAS_RESTORE_POINTS:
+    keep_to_the_restore_point()

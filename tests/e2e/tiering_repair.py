@@ -300,6 +300,14 @@ def repeated():
     says("the restore fails", tool(site, *RESTORE, "--timeout", "3"), 1, "not confirmed")
     replace_log(site, 1)
     assert site.in_sync([METADATA], 2) and serving(site, "t")
+    first_history = sorted(store.glob("p/t-*/0/*.indexes"), key=lambda path: path.stat().st_mtime_ns)[:4]
+    hidden = {path: path.with_suffix(".hidden") for path in first_history}
+    for path, aside in hidden.items():
+        path.rename(aside)
+    says("if its history is unusable, the plan names that loss", tool(site, *RESTORE, "--dry-run"), 0,
+         "LOSS: the offsets 0 to 39 are not restored as an earlier command has requested")
+    for path, aside in hidden.items():
+        aside.rename(path)
     says("a repeated command keeps to its history", tool(site, *RESTORE), 0, "ends at offset 40", "t-0 is restored")
     check("the log has that history", site.read("t"), records(0, 40))
 
