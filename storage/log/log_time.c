@@ -59,6 +59,8 @@ look_into(struct st_opened *o, bool job)
 		o->err = job ? rk_job_read(o->file, o->pos, b, o->len) : rk_file_read(o->file, o->pos, b, o->len);
 	if (o->err == RK_OK)
 		o->err = walk(o, b, &a);
+	else if (o->err == RK_NOT_FOUND) /* the file is too short */
+		o->err = RK_KAFKA_STORAGE_ERROR;
 	rk_arena_free(&a);
 }
 

@@ -37,6 +37,20 @@ st_segment_path(const struct st_log *l, int64_t base, const char *suffix, char t
 	return st_log_file(l, name, to);
 }
 
+/* To the callers, RK_NOT_FOUND would mean that the segment has no such record, and they would go on to the next one. */
+static enum rk_err
+unless_lost(struct st_log *l, const struct st_segment *s, enum rk_err err)
+{
+	char path[PATH_MAX];
+
+	if (err != RK_NOT_FOUND)
+		return err;
+	rk_say_limited(&l->dir->damage_lines, rk_now(st_log_env(l)), RK_ERROR, "%s/%020" PRId64 ".log is missing or too "
+	    "short, so some of its records cannot be served. Check the disk; see doc/recovery.md.", st_log_path(l, path),
+	    s->base);
+	return RK_KAFKA_STORAGE_ERROR;
+}
+
 enum rk_err
 st_segment_open(struct st_log *l, struct st_segment *s, bool make)
 {
@@ -51,7 +65,7 @@ st_segment_open(struct st_log *l, struct st_segment *s, bool make)
 	    rk_file_open(st_log_env(l), path, make ? RK_OPEN_CREATE : RK_OPEN_WRITE, &s->log);
 	if (err != RK_OK)
 		s->log = NULL;
-	return err;
+	return unless_lost(l, s, err);
 }
 
 /* --- indexes */
@@ -329,7 +343,7 @@ walk(struct st_log *l, struct st_segment *s, int64_t from_offset, int64_t offset
 	*to = (struct st_spot){.fault = ST_SOUND};
 	if (err == RK_OK)
 		err = st_segment_open(l, s, false);
-	return err == RK_OK ? st_segment_lookup(l, s, pos, last, offset, to) : err;
+	return err == RK_OK ? unless_lost(l, s, st_segment_lookup(l, s, pos, last, offset, to)) : err;
 }
 
 static enum rk_err

@@ -107,6 +107,31 @@ START_TEST(segments_roll_by_size_and_reads_cross_them)
 }
 END_TEST
 
+/* 0: the second segment's file is shortened; 1: it is removed; 2: together with its indexes. */
+START_TEST(a_segment_that_loses_records_while_it_is_used_is_not_skipped)
+{
+	struct st_stamp stamp;
+	struct rk_out out;
+	char path[PATH_MAX];
+
+	x.rules.segment_bytes = 20000;
+	fill(100, 1);
+	posix_pump(&x.w);
+	struct st_segment *s = &x.log->hot->seg[1];
+	int64_t lost = s[1].base - 10;
+	st_segment_close(s);
+	ck_assert(st_segment_path(x.log, s->base, ".log", path));
+	ck_assert_int_eq(_i == 0 ? truncate(path, s->bytes / 2) : unlink(path), 0);
+	if (_i == 2)
+		ck_assert(st_segment_path(x.log, s->base, ".timeindex", path) && unlink(path) == 0);
+	rk_out_init(&out, &x.arena);
+	ck_assert_int_eq(st_log_read(x.log, lost, 1000, 1 << 20, true, &out), RK_KAFKA_STORAGE_ERROR);
+	ck_assert_int_eq(st_log_read(x.log, s->base, lost, 1 << 20, true, &out), RK_KAFKA_STORAGE_ERROR); /* as limit */
+	ck_assert_int_eq(st_log_find_time(x.log, 1000 + lost, 1000, &stamp), RK_KAFKA_STORAGE_ERROR);
+	ck_assert_int_eq(read_from(s[1].base, 1000, 100, true).base[0], s[1].base);
+}
+END_TEST
+
 START_TEST(segments_roll_by_time_of_their_records)
 {
 	x.rules.segment_ms = 1000;
@@ -992,6 +1017,7 @@ main(void)
 	tcase_add_test(c, the_tail_is_read_without_a_look_at_the_file);
 	tcase_add_test(c, an_append_costs_one_write);
 	tcase_add_test(c, segments_roll_by_size_and_reads_cross_them);
+	tcase_add_loop_test(c, a_segment_that_loses_records_while_it_is_used_is_not_skipped, 0, 3);
 	tcase_add_test(c, segments_roll_by_time_of_their_records);
 	tcase_add_test(c, the_jitter_is_taken_off_the_time);
 	tcase_add_test(c, a_full_index_ends_its_segment);
