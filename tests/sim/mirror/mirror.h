@@ -108,6 +108,7 @@ struct mi_producer {
 	bool eager;   /* it also writes while its site is a mirror, and retries until the stop */
 	bool late;    /* it requests its ID only when its site is active */
 	bool ending;  /* EndTxn was sent */
+	bool to_former_leader; /* the latest Produce went there */
 	int64_t id, pace_us;
 	int16_t epoch;
 	uint32_t acked;      /* batches, since the latest stop */

@@ -63,16 +63,15 @@ on_altered(struct cl_ask *a, const void *res)
 		    r->responses.at[0].error_message.at);
 }
 
-/* pairs: "key=value key=value", where an empty value deletes the key. An empty topic name stands for all brokers. */
-void
-ti_alter(const char *topic, const char *pairs)
+static void
+alter(int32_t node, int8_t type, const char *resource, const char *pairs)
 {
 	struct kp_incremental_alter_configs_req_resources_configs configs[CONFIGS_MAX] = { 0 };
-	struct kp_incremental_alter_configs_req_resources r = { .resource_name = rk_str_of(topic), .configs.at = configs,
-		.resource_type = topic[0] != '\0' ? TOPIC_RESOURCE : BROKER_RESOURCE };
+	struct kp_incremental_alter_configs_req_resources r = { .resource_name = rk_str_of(resource), .configs.at = configs,
+		.resource_type = type };
 	struct kp_incremental_alter_configs_req q = { .resources = { &r, 1 } };
 
-	cl_tell(ti.cl, "operator: %s %s", topic, pairs);
+	cl_tell(ti.cl, "operator: %s %s", resource, pairs);
 	for (const char *at = pairs; *at != '\0'; at += *at == ' ') {
 		int32_t name = (int32_t)strcspn(at, "="), len = (int32_t)strcspn(at, " ");
 		rk_assert(r.configs.len < CONFIGS_MAX);
@@ -81,7 +80,23 @@ ti_alter(const char *topic, const char *pairs)
 		configs[r.configs.len++].value = (struct rk_str){ at + name + 1, len - name - 1 };
 		at += len;
 	}
-	cl_ask(&ti.operator, cl_some_broker(ti.cl), KP_INCREMENTAL_ALTER_CONFIGS, 1, &q, TI_TIMEOUT, on_altered, NULL);
+	cl_ask(&ti.operator, node, KP_INCREMENTAL_ALTER_CONFIGS, 1, &q, TI_TIMEOUT, on_altered, NULL);
+}
+
+/* pairs: "key=value key=value", where an empty value deletes the key. An empty topic name stands for all brokers. */
+void
+ti_alter(const char *topic, const char *pairs)
+{
+	alter(cl_some_broker(ti.cl), topic[0] != '\0' ? TOPIC_RESOURCE : BROKER_RESOURCE, topic, pairs);
+}
+
+void
+ti_unthrottle_moves(int32_t broker)
+{
+	char id[16];
+
+	snprintf(id, sizeof id, "%d", broker);
+	alter(broker - 1, BROKER_RESOURCE, id, "replica.alter.log.dirs.io.max.bytes.per.second=9223372036854775807");
 }
 
 /* The final config has every closed segment copied and deleted locally. A mirror's source sets the total retention. */

@@ -72,6 +72,8 @@ is_offloaded(struct ti_log *l)
 		return ti_waiting("%s has no leader with the final config", l->name);
 	if (core_settings(core_of(p))->remote_log_manager_copy_max_bytes_per_second < INT64_MAX)
 		ti_alter("", "remote.log.manager.copy.max.bytes.per.second=");
+	if (p->move != NULL) /* local segments stay until it ends */
+		ti_unthrottle_moves(l->leader);
 	if (core_stable(p) < p->high)
 		return ti_lost_marker(l, core_stable(p))
 		    || ti_waiting("%s: the transaction at %" PRId64 " stays open", l->name, core_stable(p));
@@ -229,8 +231,8 @@ lose_state(struct cl *cl)
 		return false;
 	if (ti.plan.loses_metadata)
 		ti_lose_metadata();
-	if (l != NULL)
-		ti_lose_folders(l);
+	if (l != NULL && !ti_lose_folders(l))
+		l = NULL;
 	run_for(TI_CLOCK_SKEW_MS * MS);
 	for (struct cl_node *n = cl->node; n < cl->node + cl->nodes; n++)
 		n->down_until_us = 0;

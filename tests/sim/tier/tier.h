@@ -250,6 +250,7 @@ extern const char *const ti_pool_keys[TI_POOLS];
 bool ti_operator_changes(const char *key);
 void ti_tune_brokers(void);
 void ti_alter(const char *topic, const char *pairs);
+void ti_unthrottle_moves(int32_t broker);
 void ti_enable(uint32_t topic, bool final);
 /* Sometimes disturbs a copy or a rebuild that the replica has under way. */
 void ti_ambush(struct ti_log *, struct cl_node *, const struct core_partition *);
@@ -268,7 +269,7 @@ bool ti_replicas_verified(void);
 void ti_lose_metadata(void); /* the oldest, the newest or all; while the brokers are down */
 
 /* ti_folder.c */
-void ti_lose_folders(struct ti_log *); /* while the brokers are down */
+bool ti_lose_folders(struct ti_log *); /* while the brokers are down; false: nothing was lost */
 void ti_check_survivor(const struct ti_log *);
 
 /* ti_abandoned.c */
