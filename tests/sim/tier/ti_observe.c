@@ -251,14 +251,17 @@ enum rk_err
 __wrap_st_log_append(struct st_log *log, uint8_t *batches, uint32_t len, int32_t epoch, int64_t now_ms,
     struct st_appended *result)
 {
+	int64_t end = st_log_end(log);
 	enum rk_err err = __real_st_log_append(log, batches, len, epoch, now_ms, result);
 	const struct core_topic *topic = rk_of((struct st_rules *)(uintptr_t)log->rules, struct core_topic, rules);
 
-	for (uint32_t i = 0; ti.cl != NULL && err == RK_OK && i < topic->partitions; i++) {
+	/* An append that breaks the log can leave its batches there. */
+	for (uint32_t i = 0; ti.cl != NULL && (err == RK_OK || st_log_end(log) > end) && i < topic->partitions; i++) {
 		const struct core_partition *p = topic->partition[i];
 		struct ti_log *l = p != NULL && p->log == log ? ti_log_of(p) : NULL;
 		for (const uint8_t *b = batches; l != NULL && b < batches + len; b += kp_batch_bytes(b))
-			ti_append(l, local_batch_before(l, log, kp_batch_base(b)), b);
+			if (kp_batch_base(b) < st_log_end(log))
+				ti_append(l, local_batch_before(l, log, kp_batch_base(b)), b);
 	}
 	return err;
 }
