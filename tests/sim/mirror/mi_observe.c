@@ -193,3 +193,12 @@ mi_read_only_at(const struct mi_log *l, const struct cl_node *n)
 	meta_view_end(&v);
 	return meta_mirror_read_only(topic.state);
 }
+
+bool
+mi_is_former_leader(const struct mi_log *l, const struct cl_node *n)
+{
+	if (n->state == CL_DOWN || n->node->core == NULL || l->count == 0)
+		return false;
+	const struct core_partition *p = core_partition(core_topic_of(n->node->core, l->part->topic->id), l->part->index);
+	return p != NULL && p->leads && p->leader_epoch < kp_batch_epoch(l->path[l->count - 1]->bytes);
+}

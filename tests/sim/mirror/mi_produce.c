@@ -5,8 +5,6 @@
 #include "protocol/gen/end_txn.h"
 #include "protocol/gen/init_producer_id.h"
 #include "protocol/gen/produce.h"
-#include "src/core/inside.h"
-#include "src/node/inside.h"
 #include "tests/sim/cluster/cl_load.h"
 #include "tests/sim/mirror/mirror.h"
 
@@ -160,16 +158,6 @@ produced(struct cl_ask *a, const void *res)
 	again(p, p->site->stopping && err == RK_POLICY_VIOLATION ? 100 * MS : BACKOFF);
 }
 
-/* It can lack the producer's previous batch (doc/limitations.md). */
-static bool
-is_former_leader(const struct mi_log *l, const struct cl_node *n)
-{
-	if (n->state == CL_DOWN || n->node->core == NULL || l->count == 0)
-		return false;
-	const struct core_partition *p = core_partition(core_topic_of(n->node->core, l->part->topic->id), l->part->index);
-	return p != NULL && p->leads && p->leader_epoch < kp_batch_epoch(l->path[l->count - 1]->bytes);
-}
-
 static void
 send_write(struct mi_producer *p)
 {
@@ -187,7 +175,7 @@ send_write(struct mi_producer *p)
 		return;
 	}
 	w->too_early = w->too_early && mi_read_only_at(w->log, &p->site->cl->node[node]);
-	p->to_former_leader = is_former_leader(w->log, &p->site->cl->node[node]);
+	p->to_former_leader = mi_is_former_leader(w->log, &p->site->cl->node[node]);
 	if (!p->transactional)
 		cl_load_on_produce(p->site->cl);
 	cl_ask(&p->client, node, KP_PRODUCE, 12, &q, MI_TIMEOUT, produced, p);

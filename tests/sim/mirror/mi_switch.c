@@ -273,6 +273,10 @@ static bool
 plans_undo(struct mi_site *s)
 {
 	mi_monitor(s); /* finds the coordinator, which the script does only for a running mirror */
+	/* A former leader counts too few. mi_check_announced shows that no more than those are dropped. */
+	mi_each_log(l, s)
+		for (uint32_t i = 0; i < s->cl->nodes; i++)
+			l->goal = mi_is_former_leader(l, &s->cl->node[i]) ? 0 : l->goal;
 	return mi_match_partitions(s->peer) && mi_sync(s, KP_SYNC_PLAN, KP_VERDICT_FAIL_BACK);
 }
 

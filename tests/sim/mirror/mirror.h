@@ -289,6 +289,8 @@ void mi_compare(const struct mi_log *, const struct mi_batch *, const uint8_t *c
 /* mi_observe.c */
 void mi_observe(struct cl_node *);
 bool mi_read_only_at(const struct mi_log *, const struct cl_node *);
+/* It still leads, although a later leader has committed records. */
+bool mi_is_former_leader(const struct mi_log *, const struct cl_node *);
 
 /* mi_produce.c, mi_consume.c, mi_group.c */
 void mi_producers_start(struct mi_site *);
