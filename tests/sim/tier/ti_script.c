@@ -70,6 +70,8 @@ is_offloaded(struct ti_log *l)
 		ti_enable(l->topic, true);
 	if (p == NULL || !p->leads || !has_final_config(p->topic->conf) || !tier_status(p, &s))
 		return ti_waiting("%s has no leader with the final config", l->name);
+	if (!s.loaded)
+		return ti_waiting("%s: leader %d has not loaded the remote metadata", l->name, l->leader);
 	if (core_settings(core_of(p))->remote_log_manager_copy_max_bytes_per_second < INT64_MAX)
 		ti_alter("", "remote.log.manager.copy.max.bytes.per.second=");
 	if (p->move != NULL) /* local segments stay until it ends */
