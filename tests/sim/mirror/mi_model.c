@@ -4,6 +4,7 @@
  * tree, so a gap or an unnoticed divergence fails at the first batch after it. */
 #include "storage/log/producers.h"
 #include "storage/tiered/tiered.h"
+#include "storage/log/log_in.h"
 #include "tests/sim/mirror/mirror.h"
 
 /* --- lookups */
@@ -191,6 +192,8 @@ mi_truncate(struct mi_log *l, int64_t offset)
 	const struct cl *cl = l->site->cl;
 	bool recopies = false; /* a truncation into the remote range empties a tiered log */
 
+	if (mi_end(l) > offset)
+		l->truncated = l->path[l->count - 1];
 	cl_tell(l->site->cl, "%s: truncated from %" PRId64 " to %" PRId64, l->name, l->high, offset);
 	for (; mi_end(l) > offset; drop_last(l)) {
 		const struct mi_batch *b = l->path[l->count - 1];
@@ -260,9 +263,24 @@ skip_through(struct mi_log *l, struct mi_batch *b)
 	push(l, b);
 }
 
+/* The truncated batch that ends at offset, if the leader has it in remote storage; or NULL. */
+static struct mi_batch *
+returning_batch(const struct mi_log *l, int64_t offset)
+{
+	struct mi_batch *b = l->truncated;
+
+	while (b != NULL && b->end > offset)
+		b = b->parent;
+	if (b == NULL || b->end != offset || b->end <= mi_end(l) || !returns_from_remote(l, b->base))
+		return NULL;
+	const struct st_hot *h = l->scanned->hot;
+	return h != NULL && st_epochs_at(&h->epochs, b->base) == kp_batch_epoch(b->bytes) ? b : NULL;
+}
+
 void
 mi_advance(struct mi_log *l, int64_t offset)
 {
+	struct mi_batch *returning = returning_batch(l, offset);
 	uint32_t i = l->peer->count;
 	/* After a truncation, a hole that compaction left may lie on either branch. The next copy shows which. */
 	bool ambiguous = l->part->topic->compacted && rk_max(l->cut_epoch, l->peer->cut_epoch) >= 0
@@ -272,7 +290,9 @@ mi_advance(struct mi_log *l, int64_t offset)
 	    && l->path[l->count - 1]->origin == l && !mi_has(l->peer, l->path[l->count - 1]);
 	ambiguous |= offset > l->part->deleted && offset <= l->highest && returns_from_remote(l, offset - 1);
 
-	if (!ambiguous && offset > rk_max(mi_end(l), l->high)) {
+	if (returning != NULL) {
+		skip_through(l, returning);
+	} else if (!ambiguous && offset > rk_max(mi_end(l), l->high)) {
 		while (i > 0 && l->peer->path[i - 1]->end > offset)
 			i--;
 		if (i > 0 && l->peer->path[i - 1]->end > mi_end(l))

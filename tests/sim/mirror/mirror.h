@@ -71,6 +71,7 @@ struct mi_log { /* the committed log of one partition at one site: a path from t
 	char name[32];
 	struct mi_batch **path; /* includes batches that were deleted or compacted before they could be copied */
 	uint32_t count, cap;
+	struct mi_batch *truncated; /* the end of the path before its latest truncation; or NULL */
 	int64_t high, highest;  /* the high watermark; its maximum, which differs after a truncation */
 	int64_t start;          /* the latest leader's log start offset */
 	int64_t unchecked;      /* records below may differ from the source's; see mi_incomparable */
