@@ -113,7 +113,7 @@ cl_all_copies_sound(const struct cl *cl)
 {
 	for (uint32_t i = 0; i < cl->nodes; i++) {
 		const struct cl_node *n = &cl->node[i];
-		if (n->empty_handed || n->spoilt || n->doubted || n->failing || n->full)
+		if (n->empty_handed || n->spoilt || n->doubted || n->failing || n->full || cl_node_lacks_pledge(n))
 			return false;
 	}
 	return cl->damage.node == NULL;

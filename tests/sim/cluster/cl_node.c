@@ -424,6 +424,16 @@ cl_node_start(struct cl_node *n)
 	return true;
 }
 
+/* Not even the reserve gave it space, so a crash would count as a loss. */
+bool
+cl_node_lacks_pledge(const struct cl_node *n)
+{
+	for (uint32_t i = 0; n->state != CL_DOWN && i < n->node->dirs; i++)
+		if (st_pledge_missing(n->node->dir[i]))
+			return true;
+	return false;
+}
+
 static void
 off(struct cl_node *n, bool power)
 {
@@ -432,8 +442,7 @@ off(struct cl_node *n, bool power)
 	n->w.asleep_us = 0;
 	if (n->state != CL_DOWN) {
 		cl_note_applied(n);
-		for (uint32_t i = 0; i < n->node->dirs; i++) /* not even the reserve gave it space */
-			n->doubted |= st_pledge_missing(n->node->dir[i]);
+		n->doubted |= cl_node_lacks_pledge(n);
 		sim_world_crash(&n->w, power);
 		cl_running = n;
 		node_free(n->node);

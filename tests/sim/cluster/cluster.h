@@ -613,6 +613,7 @@ void cl_node_free(struct cl_node *);
 bool cl_node_start(struct cl_node *);
 void cl_node_die(struct cl_node *, bool power);
 bool cl_node_may_reboot(struct cl_node *); /* by chance, unless the page cache counts as a copy */
+bool cl_node_lacks_pledge(const struct cl_node *);
 void cl_node_stop(struct cl_node *);
 void cl_nodes_look(struct cl *);      /* those that failed die */
 void cl_nodes_on_error(struct cl *);  /* a node has logged an error */

@@ -223,6 +223,22 @@ delete_below(struct mi_log *l, int64_t offset)
 	    || mi_waiting("%s: DeleteRecords fails", l->name);
 }
 
+/* A replica that was down can lead with its earlier log start, and a fail-back then does not see the deletion. */
+static bool
+all_replicas_start_at(const struct mi_log *l, int64_t offset)
+{
+	for (const struct cl_node *n = l->site->cl->node; n < l->site->cl->node + l->site->cl->nodes; n++) {
+		if (!n->broker)
+			continue;
+		if (n->state != CL_UP || !node_ready(n->node))
+			return mi_waiting("%snode %d is not ready", l->site->cl->label, n->id);
+		const struct core_partition *p = core_partition(core_topic_of(n->node->core, l->part->topic->id), l->part->index);
+		if (p != NULL && p->log != NULL && st_log_start_kept(p->log) < offset)
+			return mi_waiting("%s: node %d has not deleted the records below %" PRId64, l->name, n->id, offset);
+	}
+	return true;
+}
+
 /* No run lasts for a retention time, so DeleteRecords stands in for the expiry. */
 void
 mi_shorten_retention(struct mi_site *s)
@@ -244,7 +260,7 @@ mi_shorten_retention(struct mi_site *s)
 		if (!mi_is_mirrored(l->topic) || offset == 0 || mi_percent(30))
 			continue;
 		mi_allow_deletion(l, offset);
-		mi_await(delete_below(l, offset));
+		mi_await(delete_below(l, offset) && all_replicas_start_at(l, offset));
 		mi.covered[MI_HISTORY]++;
 	}
 }
