@@ -43,7 +43,7 @@ uncommitted_outcome(const struct mi_log *l, struct cl_node *n, const struct mi_b
 {
 	struct marker_search s = { kp_batch_producer(b->bytes), l->snapshot_end[n->id - 1], MI_OPEN };
 
-	if (n->lives > 1 || l->may_truncate)
+	if (n->lives > 1 || l->may_truncate || l->has_truncated[n->id - 1])
 		(void)cl_look(n, l->part, mi_end(l), false, find_marker, &s);
 	return s.outcome;
 }

@@ -132,6 +132,10 @@ observe_partition(struct mi_log *l, struct cl_node *n, const struct core_partiti
 	l->led_by[n->id - 1] = p->leads;
 	if (p->log != NULL && p->log->hot != NULL && p->log->hot->producers != NULL) /* st_log_producers would load them */
 		l->snapshot_end[n->id - 1] = rk_max(l->snapshot_end[n->id - 1], st_producers_tracked_from(p->log->hot->producers));
+	if (p->log != NULL) {
+		l->has_truncated[n->id - 1] |= st_log_end(p->log) < l->replica_end[n->id - 1];
+		l->replica_end[n->id - 1] = st_log_end(p->log);
+	}
 	if (p->log != NULL && p->leads)
 		mi_note_start(l, st_log_start(p->log));
 	if (p->leads && p->leader_epoch >= l->epoch)

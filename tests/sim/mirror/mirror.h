@@ -82,6 +82,8 @@ struct mi_log { /* the committed log of one partition at one site: a path from t
 	bool led_by[CL_NODES];
 	bool unsynced;                      /* the latest leader has batches below high that are not compared yet */
 	int64_t snapshot_end[CL_NODES];     /* the node may take the markers below it for replicated */
+	int64_t replica_end[CL_NODES];  /* as last seen */
+	bool has_truncated[CL_NODES];
 	const struct st_log *scanned;       /* the log whose commits the model is reading, or NULL */
 	const struct cl_node *scanned_node;
 	bool filled;            /* it has held a batch, and has not started over since */
