@@ -56,6 +56,10 @@ check_batch(struct ti_reader *r, const uint8_t *bytes, int64_t left, struct cl_s
 {
 	const struct ti_batch *b = ti_committed_at(r->log, r->position);
 
+	if (r->position < r->log->mixed_end) {
+		r->position = r->log->mixed_end;
+		return false;
+	}
 	if (b != NULL && b->discarded && kp_batch_base(bytes) == b->end)
 		r->position = b->end;
 	b = ti_find(r->log, kp_batch_epoch(bytes), r->position);
@@ -147,6 +151,8 @@ check_lookup(const struct ti_reader *r, const struct kp_list_offsets_res_topics_
 	const struct core_partition *leader = ti_replica(l, r->node);
 	bool all_committed = leader != NULL && leader->leads && leader->log != NULL && st_log_end(leader->log) == r->high;
 	if (r->timestamp == MAX_TIMESTAMP && p->offset < 0 && !all_committed)
+		return;
+	if (p->offset >= 0 && p->offset < l->mixed_end)
 		return;
 	for (uint32_t i = 0; i < l->count; i++) /* a damaged record may claim a neighbour's offset */
 		if (l->path[i]->damaged && kp_batch_max_ms(l->path[i]->bytes) == p->timestamp && p->timestamp >= wanted)

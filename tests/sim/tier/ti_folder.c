@@ -70,25 +70,10 @@ erase(struct cl_node *n, const char *dir, const struct ti_log *l)
 		erase(n, dir, l);
 }
 
-/* True if the log would return to a dropped history in which records were deleted. The store may have the other
- * history's records at their offsets, and a segment does not say where the two have parted (doc/limitations.md). */
-static bool
-mixes_histories(const struct ti_batch *survivor)
-{
-	for (const struct ti_batch *b = survivor; b != NULL && !ti_on_path(b); b = b->parent)
-		if (ti_expendable(b) && !ti_in_store(b))
-			return true;
-	return false;
-}
-
-bool
+void
 ti_lose_folders(struct ti_log *l)
 {
-	const struct ti_batch *survivor = newest_in_store(l);
-
-	if (mixes_histories(survivor))
-		return false;
-	l->survivor = survivor;
+	l->survivor = newest_in_store(l);
 	l->unclean_epoch = l->epoch + 1;
 	l->unclean_requested = true;
 	cl_tell(ti.cl, "%s: all replicas are lost; the store has the offsets below %" PRId64, l->name,
@@ -105,7 +90,6 @@ ti_lose_folders(struct ti_log *l)
 	}
 	ti.covered[TI_FOLDER_LOST]++;
 	ti.covered[TI_LOST_RESTORED] += l->restored_epoch > 0;
-	return true;
 }
 
 /* The final pass then reads the committed log from every replica. */

@@ -328,6 +328,19 @@ lose_uncopied(struct ti_batch *b)
 		b->uncopied |= b->evicted_by == 0 && !ti_in_store(b);
 }
 
+/* A lost log returns to a dropped history, of which the store lacks a part. No segment says where that history began,
+ * so the records up to that part are given up, or come from the other history (doc/limitations.md). */
+static void
+note_mixed_histories(const struct ti_batch *last)
+{
+	struct ti_log *l = last->log;
+
+	for (const struct ti_batch *b = last; b != NULL && !ti_on_path(b); b = b->parent)
+		if (!ti_in_store(b))
+			l->mixed_end = rk_max(l->mixed_end, b->end);
+	l->deleted = rk_max(l->deleted, l->mixed_end);
+}
+
 enum rk_err
 __wrap_core_rebuild(struct core_partition *p, int64_t start, int64_t end, const struct st_epochs *epochs,
     struct rk_str producers)
@@ -337,6 +350,8 @@ __wrap_core_rebuild(struct core_partition *p, int64_t start, int64_t end, const 
 
 	if (last != NULL && p->leads && (l->unclean_leaders >> core_of(p)->node_id & 1))
 		lose_uncopied(last);
+	if (last != NULL && p->leads && !l->replacing)
+		note_mixed_histories(last);
 	if (last != NULL)
 		evict(p, last);
 	if (cl_mirror)

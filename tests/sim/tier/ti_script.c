@@ -233,8 +233,8 @@ lose_state(struct cl *cl)
 		return false;
 	if (ti.plan.loses_metadata)
 		ti_lose_metadata();
-	if (l != NULL && !ti_lose_folders(l))
-		l = NULL;
+	if (l != NULL)
+		ti_lose_folders(l);
 	run_for(TI_CLOCK_SKEW_MS * MS);
 	for (struct cl_node *n = cl->node; n < cl->node + cl->nodes; n++)
 		n->down_until_us = 0;

@@ -89,6 +89,7 @@ struct ti_log { /* a partition's committed log: a path from the root of its tree
 	int32_t written_epoch;  /* the highest of any batch; a leader that has just lost a disk is not seen at once */
 	int64_t high[CL_NODES]; /* each leader's last high watermark that was seen; -1: the node does not lead */
 	int64_t deleted;        /* the highest offset of a DeleteRecords request */
+	int64_t mixed_end;      /* the offsets below it may have the records of another history */
 	int64_t highest_start;  /* of any leader */
 	int32_t led_epoch[CL_NODES]; /* the latest in which each node was seen to lead */
 	bool unclean_requested;
@@ -269,7 +270,7 @@ bool ti_replicas_verified(void);
 void ti_lose_metadata(void); /* the oldest, the newest or all; while the brokers are down */
 
 /* ti_folder.c */
-bool ti_lose_folders(struct ti_log *); /* while the brokers are down; false: nothing was lost */
+void ti_lose_folders(struct ti_log *); /* while the brokers are down */
 void ti_check_survivor(const struct ti_log *);
 
 /* ti_abandoned.c */
