@@ -84,6 +84,13 @@ tier_damage_blocks(struct tier_replica *r, struct st_local_segment s)
 	struct core_partition *p = r->at;
 
 	rk_assert(p->leads && !s.active && s.end <= p->high);
+	if (p->replicas > 1 && st_log_lost_end(p->log, s.start)) {
+		if (!expire(r, s))
+			tier_report(r->tier, r, RK_OBJECT_LOCAL, "copying waits, because this replica has lost the records just below "
+			    "offset %" PRId64 ": a segment was removed or shortened. Make another replica the leader. To give up these "
+			    "records, reassign the partition to this broker alone.", s.end);
+		return true;
+	}
 	if (r->damaged_segment != s.start)
 		return false;
 	if (core_scrub_verifying(p, s.start)) {

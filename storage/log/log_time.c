@@ -117,7 +117,7 @@ in_batch(struct st_log *l, struct st_segment *s, uint32_t pos, uint32_t len, int
 	if (err == RK_OK && k != NULL)
 		err = rk_file_read(s->log, pos, head, sizeof head);
 	if (err != RK_OK)
-		return err;
+		return err == RK_NOT_FOUND ? RK_KAFKA_STORAGE_ERROR : err;
 	o.file = s->log;
 	if (k != NULL && (len > AT_ONCE || (kp_batch_attr(head) & KP_ATTR_CODEC) != KP_NONE))
 		return have_opened(k, &o);

@@ -45,9 +45,10 @@ unless_lost(struct st_log *l, const struct st_segment *s, enum rk_err err)
 
 	if (err != RK_NOT_FOUND)
 		return err;
-	rk_say_limited(&l->dir->damage_lines, rk_now(st_log_env(l)), RK_ERROR, "%s/%020" PRId64 ".log is missing or too "
-	    "short, so some of its records cannot be served. Check the disk; see doc/recovery.md.", st_log_path(l, path),
-	    s->base);
+	if (!st_log_broken(l)) /* that was logged, and the journal has what a failed write left out */
+		rk_say_limited(&l->dir->damage_lines, rk_now(st_log_env(l)), RK_ERROR, "%s/%020" PRId64 ".log is missing or too "
+		    "short, so some of its records cannot be served. Check the disk; see doc/recovery.md.", st_log_path(l, path),
+		    s->base);
 	return RK_KAFKA_STORAGE_ERROR;
 }
 

@@ -362,6 +362,21 @@ def damage():
     says("the store passes the check", tool(site, "--check", "--verify"), 0, "Problems: 0")
 
 
+def hole():
+    site = Site(folder, store, 2, lines=ONE_COPY)
+    create(site, "t", (1, 2), **{"remote.log.copy.disable": "true", "local.retention.bytes": -2})
+    site.fill("t", 0, 45)
+    site[1].term()
+    for path in Path(site[1].data, "t-0").glob(f"{20:020}.*"):
+        path.unlink()
+    assert site[1].start(60) and site.in_sync(["t"], 2)
+    assert site.run("leader-election", "--election-type", "preferred", "--topic", "t", "--partition", "0").returncode == 0
+    configure(site, "t", "remote.log.copy.disable=false,local.retention.bytes=1")
+    eventually("copying waits", lambda: "has lost the records just below offset 30" in described(site, "t", "status"), True)
+    site[1].term()
+    check("the other replica still has the records", until(lambda: site.state("t")["t"][0][1] == 2) and site.read("t"), records(0, 45))
+
+
 def denied():
     sh("ip", "link", "set", "lo", "up")
     s3 = MockS3()
@@ -465,4 +480,4 @@ def acls():
 
 {"folder": lost_folder, "empty": empty, "stuck": stuck, "files": files, "relapse": relapse, "behind": behind,
  "abandoned": abandoned, "unfinished": unfinished, "repeated": repeated, "eligible": eligible,
- "damage": damage, "denied": denied, "paused": paused, "acls": acls, "acls-old": acls}[case]()
+ "damage": damage, "hole": hole, "denied": denied, "paused": paused, "acls": acls, "acls-old": acls}[case]()

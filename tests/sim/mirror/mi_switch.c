@@ -94,7 +94,7 @@ note_plan(struct mi_site *s, int8_t mode, uint32_t topic, const struct kp_sync_m
 	mi.covered[MI_UNANNOUNCED] += strstr(message, "the plan announced") != NULL;
 }
 
-/* False: the verdict is not enough yet. mi_undo_stop sets the goals to the offsets that must be announced. */
+/* False: the verdict is not enough yet. plans_undo sets the goals to the offsets that must be announced. */
 bool
 mi_switch_verdict(struct mi_site *s, int8_t mode, uint32_t topic, const struct kp_sync_mirror_res_topics *t)
 {
@@ -290,20 +290,19 @@ plans_undo(struct mi_site *s)
 {
 	mi_monitor(s); /* finds the coordinator, which the script does only for a running mirror */
 	/* A former leader counts too few. mi_check_announced shows that no more than those are dropped. */
-	mi_each_log(l, s)
+	mi_each_log(l, s) {
+		l->goal = 0;
+		for (uint32_t i = 0; i < l->count; i++)
+			l->goal += l->path[i]->origin == l ? l->path[i]->end - l->path[i]->base : 0;
 		for (uint32_t i = 0; i < s->cl->nodes; i++)
 			l->goal = mi_is_former_leader(l, &s->cl->node[i]) ? 0 : l->goal;
+	}
 	return mi_match_partitions(s->peer) && mi_sync(s, KP_SYNC_PLAN, KP_VERDICT_FAIL_BACK);
 }
 
 bool
 mi_undo_stop(struct mi_site *s)
 {
-	mi_each_log(l, s) {
-		l->goal = 0;
-		for (uint32_t i = 0; i < l->count; i++)
-			l->goal += l->path[i]->origin == l ? l->path[i]->end - l->path[i]->base : 0;
-	}
 	s->undoes_stop = s->accepts_loss = true;
 	mi_await((s->has_plan = plans_undo(s)) || s->undo_refused);
 	if (s->undo_refused) {
