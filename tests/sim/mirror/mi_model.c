@@ -423,6 +423,20 @@ follows_hidden_divergence(const struct mi_log *l, const struct mi_batch *b)
 	    && first->base <= l->peer->part->deleted;
 }
 
+/* A source replica that was copied after a compaction knows no leader epoch before its first batch. It reports that
+ * batch as the place of a divergence, and the mirror keeps what it has below. */
+static bool
+follows_late_divergence(const struct mi_log *l, const struct mi_batch *b)
+{
+	if (l->cut_epoch < 0 || l->count == 0 || b->origin == l || mi_has(l->peer, l->path[l->count - 1]))
+		return false;
+	bool hole = false;
+	for (b = b->parent; b != NULL && b->end > l->peer->part->deleted; b = b->parent, hole = true)
+		if (!mi_compactable(b))
+			return false;
+	return hole && l->peer->part->deleted > 0;
+}
+
 void
 mi_commit(struct mi_log *l, const uint8_t *bytes, int32_t leader_epoch)
 {
@@ -441,7 +455,7 @@ mi_commit(struct mi_log *l, const uint8_t *bytes, int32_t leader_epoch)
 		    l->name, b->base, b->end - 1, b->origin->name, kp_batch_epoch(bytes), kp_batch_producer(bytes),
 		    kp_batch_attr(bytes));
 	mi_compare(l, b, bytes);
-	if (follows_hidden_divergence(l, b)) {
+	if (follows_hidden_divergence(l, b) || follows_late_divergence(l, b)) {
 		mi_allow_deletion(l, l->unchecked = mi_end(l));
 		mi.covered[MI_INCOMPARABLE]++;
 	}
