@@ -144,6 +144,7 @@ struct st_hot {
 	bool settling;                   /* the round under way, if nothing comes between, makes it so */
 	struct st_unverified *unverified; /* what the next sync compares with the device; NULL: nothing */
 	int64_t contiguous;              /* no gap between segments was made above it; -1: not known */
+	int64_t aborted_end;             /* the offset after the latest marker that was written to a .txnindex */
 	int64_t epochs_safe;             /* epochs that begin below it are on stable storage */
 	int64_t stray[ST_STRAYS];        /* snapshots besides those of segments' bases, older first; -1: none */
 	uint64_t since_snapshot;         /* bytes appended since the last one */

@@ -919,6 +919,28 @@ START_TEST(aborted_transactions_are_found)
 }
 END_TEST
 
+/* 0: the marker is synced before the failure; 1: it is not. */
+START_TEST(a_failed_sync_hides_no_aborted_transaction)
+{
+	struct st_aborted *a;
+	uint32_t n;
+
+	append(log_batch_from(7, 0, 0, 10, x.w.wall_ms, KP_ATTR_TXN), 1);
+	sync_all();
+	append(marker_of(7, 0, true), 1);
+	if (_i == 0) {
+		st_log_sync_files(x.log);
+		sync_all();
+	}
+	fill(1, 1);
+	x.w.fail_sync = true;
+	sync_all();
+	ck_assert(st_log_broken(x.log));
+	ck_assert_int_eq(st_log_aborted(x.log, 0, 10, &x.arena, &a, &n), _i == 0 ? RK_OK : RK_KAFKA_STORAGE_ERROR);
+	ck_assert_uint_eq(n, _i == 0);
+}
+END_TEST
+
 START_TEST(a_read_knows_about_where_it_ends)
 {
 	x.rules.index_interval_bytes = 0;
@@ -1054,6 +1076,7 @@ main(void)
 	tcase_add_test(c, a_search_ends_with_its_log_or_its_asker);
 	tcase_add_test(c, epochs_end_where_the_next_begins);
 	tcase_add_test(c, aborted_transactions_are_found);
+	tcase_add_loop_test(c, a_failed_sync_hides_no_aborted_transaction, 0, 2);
 	tcase_add_test(c, a_read_knows_about_where_it_ends);
 	tcase_add_test(c, a_log_cools_and_warms);
 	tcase_add_test(c, a_deleted_log_goes_away_later);
