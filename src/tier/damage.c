@@ -28,9 +28,9 @@ first_range(const struct st_log *log, int64_t segment)
 	return NULL;
 }
 
-/* tier_expire passes only copied segments. True: the log start has passed this one. */
+/* tier_expire passes only copied segments. True: the log start has passed this one, which was written by that time. */
 static bool
-expire(struct tier_replica *r, struct st_local_segment s)
+expire(struct tier_replica *r, struct st_local_segment s, int64_t written_ms)
 {
 	struct core_partition *p = r->at;
 	const struct st_rules *rules = &p->topic->rules;
@@ -40,7 +40,7 @@ expire(struct tier_replica *r, struct st_local_segment s)
 		return false;
 	if (rules->retention_bytes >= 0 && st_log_bytes_from(p->log, s.end, NULL) >= rules->retention_bytes)
 		reason = "the log exceeded retention.bytes";
-	else if (rules->retention_ms >= 0 && st_log_segment_ms(p->log, s.start) < rk_wall(r->tier->env) - rules->retention_ms)
+	else if (rules->retention_ms >= 0 && written_ms < rk_wall(r->tier->env) - rules->retention_ms)
 		reason = "the earlier records are older than retention.ms";
 	else
 		return false;
@@ -85,10 +85,10 @@ tier_damage_blocks(struct tier_replica *r, struct st_local_segment s)
 
 	rk_assert(p->leads && !s.active && s.end <= p->high);
 	if (p->replicas > 1 && st_log_lost_end(p->log, s.start)) {
-		if (!expire(r, s))
+		if (!expire(r, s, rk_max(st_log_segment_ms(p->log, s.start), st_log_segment_ms(p->log, s.end))))
 			tier_report(r->tier, r, RK_OBJECT_LOCAL, "copying waits, because this replica has lost the records just below "
-			    "offset %" PRId64 ": a segment was removed or shortened. Make another replica the leader. To give up these "
-			    "records, reassign the partition to this broker alone.", s.end);
+			    "offset %" PRId64 ", or cannot read them. Move the leadership to a replica that has been in sync since they "
+			    "were written. To give them up, reassign the partition to this broker alone.", s.end);
 		return true;
 	}
 	if (r->damaged_segment != s.start)
@@ -97,7 +97,7 @@ tier_damage_blocks(struct tier_replica *r, struct st_local_segment s)
 		tier_schedule_later(r);
 		return true;
 	}
-	if (expire(r, s))
+	if (expire(r, s, st_log_segment_ms(p->log, s.start)))
 		return true;
 	const struct st_damage *d = first_range(p->log, s.start);
 	if (d == NULL || d->fault == ST_UNREADABLE) /* a read error may be temporary, and its bytes cannot be saved */

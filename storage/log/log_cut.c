@@ -87,6 +87,7 @@ lower(struct st_log *l, int64_t offset)
 		err = st_verify_now(l);
 	st_log_cut_begins(l);
 	st_log_unfill(l);
+	l->hot->aborted_end = INT64_MAX; /* until the producers are reloaded, the lines that go leave no open transaction */
 	l->stable = rk_min(l->stable, offset);
 	l->synced = rk_min(l->synced, offset);
 	l->end = rk_min(l->end, offset);
@@ -147,6 +148,7 @@ finish(struct st_log *l, enum rk_err err)
 		st_log_break(l, "the log could not be truncated", err);
 		return err;
 	}
+	l->hot->aborted_end = rk_min(l->hot->aborted_end, l->end);
 	st_log_cut_ends(l);
 	st_log_check(l);
 	return RK_OK;

@@ -297,7 +297,8 @@ st_log_aborted(struct st_log *l, int64_t offset, int64_t limit, struct rk_arena 
 	if (err == RK_OK && st_log_is_remote(l, offset))
 		return l->reader == NULL ? RK_KAFKA_STORAGE_ERROR : l->reader->aborted(l->reader_arg, offset, limit, a, out, count);
 	/* A failed write or sync may have lost lines, and their transactions would pass for committed. */
-	if (err == RK_OK && st_log_broken(l) && l->hot->aborted_end > l->synced)
+	bool failed = st_log_broken(l) || (l->sync != NULL && l->sync->err != RK_OK);
+	if (err == RK_OK && failed && l->hot->aborted_end > l->synced)
 		return RK_KAFKA_STORAGE_ERROR;
 	for (uint32_t i = err == RK_OK ? st_log_floor(l, offset) : 0;
 	     err == RK_OK && i < l->hot->count; i++) {

@@ -554,7 +554,7 @@ st_segment_abort(struct st_log *l, struct st_segment *s, const struct st_aborted
 	rk_put64(entry + 18, (uint64_t)a->last);
 	rk_put64(entry + 26, (uint64_t)a->stable);
 	s->txn_none = false;
-	l->hot->aborted_end = a->last + 1;
+	l->hot->aborted_end = rk_max(l->hot->aborted_end, a->last + 1);
 	enum rk_err err = rk_file_open(st_log_env(l), path, RK_OPEN_CREATE, &f);
 	if (err != RK_OK)
 		return err;

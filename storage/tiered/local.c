@@ -44,10 +44,11 @@ st_log_lost_end(struct st_log *l, int64_t offset)
 {
 	struct st_segment *s = &l->hot->seg[st_log_floor(l, offset)];
 	uint32_t pos, len;
+	enum rk_err err;
 
 	rk_assert(s != st_log_active(l));
 	return l->hot->contiguous >= 0 && !st_gaps_allowed(l, s[1].base) && s[1].base - s->base <= INT32_MAX
-	    && st_segment_find(l, s, s[1].base - 1, &pos, &len) == RK_NOT_FOUND;
+	    && (err = st_segment_find(l, s, s[1].base - 1, &pos, &len)) != RK_OK && err != RK_CORRUPT_MESSAGE;
 }
 
 int64_t

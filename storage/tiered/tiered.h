@@ -19,7 +19,8 @@ struct st_local_segment {
 };
 struct st_local_segment st_log_segment_at(const struct st_log *, int64_t offset); /* or the first one */
 int64_t st_log_segment_ms(struct st_log *, int64_t offset); /* what retention counts from; INT64_MAX: unknown */
-/* Offsets are missing at the end of the closed segment that has offset, and the log has not left a gap there itself. */
+/* The last offset before the successor of this closed segment is missing or unreadable, and the log has not left a gap
+ * there itself. A damaged batch does not count. */
 bool st_log_lost_end(struct st_log *, int64_t offset);
 /* The bytes of the segments that begin at or above the offset; *count, unless it is NULL, is their number. */
 int64_t st_log_bytes_from(const struct st_log *, int64_t offset, uint32_t *count);

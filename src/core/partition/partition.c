@@ -310,8 +310,8 @@ core_advance(struct core_partition *p)
 		p->broken = true;
 		give_away(p);
 		rk_say(RK_ERROR,
-		    "Writing to %s-%d in %s failed. The replica accepts no more records until this node is restarted; acknowledged "
-		    "records stay readable. Check the disk.", p->topic->name.at, p->index, st_dir_path(c->dir[p->dir]));
+		    "Writing to %s-%d in %s failed. The replica accepts no more records until this node is restarted, and serves "
+		    "only those that are safe to read. Check the disk.", p->topic->name.at, p->index, st_dir_path(c->dir[p->dir]));
 	}
 	if (p->leads)
 		advance_high(p);

@@ -432,7 +432,7 @@ follows_late_divergence(const struct mi_log *l, const struct mi_batch *b)
 		return false;
 	bool hole = false;
 	for (b = b->parent; b != NULL && b->end > l->peer->part->deleted; b = b->parent, hole = true)
-		if (!mi_compactable(b))
+		if (!mi_compactable(b) || mi_has(l, b))
 			return false;
 	return hole && l->peer->part->deleted > 0;
 }

@@ -55,15 +55,12 @@ static bool
 check_batch(struct ti_reader *r, const uint8_t *bytes, int64_t left, struct cl_shown *shown)
 {
 	const struct ti_batch *b = ti_committed_at(r->log, r->position);
+	bool exact = is_exact(r) && r->position >= r->log->mixed_end;
 
-	if (r->position < r->log->mixed_end) {
-		r->position = r->log->mixed_end;
-		return false;
-	}
 	if (b != NULL && b->discarded && kp_batch_base(bytes) == b->end)
 		r->position = b->end;
 	b = ti_find(r->log, kp_batch_epoch(bytes), r->position);
-	if (b == NULL || !b->committed || (is_exact(r) && !ti_on_path(b))) {
+	if (b == NULL || !b->committed || (exact && !ti_on_path(b))) {
 		ti_fail(r->log, "node %d serves a batch (offset %" PRId64 ", epoch %d) that is not in the committed log at %" PRId64,
 		    r->node, kp_batch_base(bytes), kp_batch_epoch(bytes), r->position);
 		return false;
@@ -74,7 +71,7 @@ check_batch(struct ti_reader *r, const uint8_t *bytes, int64_t left, struct cl_s
 	if (!equal || left < kp_batch_bytes(bytes))
 		return false;
 	bool visible = cl_shown_visible(shown, bytes);
-	if (r->committed && is_exact(r) && (kp_batch_attr(bytes) & KP_ATTR_CONTROL) == 0)
+	if (r->committed && exact && (kp_batch_attr(bytes) & KP_ATTR_CONTROL) == 0)
 		check_visibility(r, b, visible);
 	ti.covered[TI_REMOTE_READ] += is_remote(r, r->position);
 	ti.covered[TI_VERIFIED] += r->final;
