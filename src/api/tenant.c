@@ -24,7 +24,8 @@ storage_refusal(struct api_call *c, struct tenant *t)
 {
 	tenant_note_refusal(t, TENANT_STORAGE, rk_now(c->shared->env));
 	return rk_arena_print(&c->arena, "Tenant %s stores %" PRId64 " bytes, and its storage limit is %" PRId64 ". "
-	    "Delete records or topics, shorten their retention, or ask for a higher limit.", t->name.at,
+	    "Delete records or topics, shorten their retention, or ask for a higher limit. Deleted segments count until "
+	    "they leave the disk (file.delete.delay.ms).", t->name.at,
 	    tenant_used(t, TENANT_STORAGE), t->max[TENANT_STORAGE]);
 }
 

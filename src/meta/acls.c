@@ -1,12 +1,13 @@
 /* acls.c - CreateAcls and DeleteAcls on the controller, and the ACLs of an image: Kafka's checks in Kafka's order.
  *
  * ACLs are found by what they say: a creation that is there already is answered with success and writes nothing. One
- * pass over the table serves all that a request names, however many there are. */
+ * pass over the ACLs of its resources serves all that a request names. */
 #include "base/set.h"
 #include "src/meta/image.h"
 #include "protocol/gen/create_acls.h"
 #include "protocol/gen/delete_acls.h"
 #include "src/access/acl.h"
+#include "src/meta/acl/index.h"
 #include "src/meta/mirror/store.h"
 
 typedef struct kp_create_acls_req_creations wish;
@@ -209,20 +210,22 @@ want(struct wanted *s, const acl *a)
 static uint32_t
 missing(const struct meta_plan *p, struct wanted *s)
 {
-	struct meta_acls w;
+	struct meta_acl_names resources = { .count = 0 };
+	struct meta_acl_scan w;
 	uint32_t n = s->count;
 
-	for (bool more = n > 0 && meta_acls_begin(&w, &p->view); more; more = meta_acls_next(&w)) {
+	for (uint32_t i = 0; i < s->count; i++)
+		meta_acl_names_add(&resources, s->at[i].resource_name);
+	for (bool more = meta_acl_scan_begin(&w, p->image, &p->view, &resources); more; more = meta_acl_scan_next(&w)) {
 		rk_arena_reset(p->work);
-		const struct rk_set_entry *e = rk_set_find(&s->set, meta_acl_key(&w.acl, p->work), 0);
+		const struct rk_set_entry *e = rk_set_find(&s->set, meta_acl_key(&w.at.acl, p->work), 0);
 		if (e != NULL && !s->there[e->index]) {
 			s->there[e->index] = true;
-			s->at[e->index].id = w.acl.id;
+			s->at[e->index].id = w.at.acl.id;
 			n--;
 		}
 	}
-	if (s->count > 0)
-		meta_acls_end(&w);
+	meta_acl_scan_end(&w);
 	return n;
 }
 
@@ -406,7 +409,8 @@ meta_delete_acls(struct meta_plan *p, const struct kp_delete_acls_req *q, struct
 	struct finding d = { .p = p, .q = q, .res = res, .cap = rk_arena_get(p->arena, n, sizeof *d.cap),
 		.filters = rk_set_make(p->arena, (int64_t)n), .next = rk_arena_get(p->arena, n, sizeof *d.next),
 		.gone = rk_arena_get(p->arena, META_RECORDS_MAX, sizeof *d.gone), .tries_left = TRIES_AT_FIRST };
-	struct meta_acls w;
+	struct meta_acl_names resources = { .count = 0 };
+	struct meta_acl_scan w;
 
 	res->filter_results.at = rk_arena_get(p->arena, n, sizeof *res->filter_results.at);
 	if (d.cap == NULL || d.gone == NULL || res->filter_results.at == NULL)
@@ -418,10 +422,12 @@ meta_delete_acls(struct meta_plan *p, const struct kp_delete_acls_req *q, struct
 		res->filter_results.at[i].error_message = why;
 		if (why.len < 0)
 			index_filter(&d, (uint32_t)i);
+		meta_acl_names_add_filter(&resources, &(struct meta_acl_filter)META_ACL_FILTER(&q->filters.at[i]));
 	}
-	for (bool more = meta_acls_begin(&w, &p->view); more && try_all(&d, &w.acl); more = meta_acls_next(&w))
-		;
-	meta_acls_end(&w);
+	bool more = meta_acl_scan_begin(&w, p->image, &p->view, &resources);
+	while (more && try_all(&d, &w.at.acl))
+		more = meta_acl_scan_next(&w);
+	meta_acl_scan_end(&w);
 	if (d.matches > META_RECORDS_MAX || d.tries_left < 0) {
 		struct rk_str why = d.tries_left >= 0 ? rk_lit("Cannot remove more than 10000 acls in a single delete operation.")
 		    : rk_lit("The request has too many filters to evaluate against the existing ACLs. Split the request.");

@@ -7,6 +7,7 @@
 #include "base/say.h"
 #include "protocol/batch.h"
 #include "protocol/desc.h"
+#include "src/meta/acl/index.h"
 #include "src/meta/policy/cache.h"
 
 /* A user, a client id, an ip; more than Kafka has words for, and no more than a key has room for. */
@@ -539,6 +540,7 @@ apply_access_control_entry(struct meta_apply *ap, const struct kp_access_control
 {
 	struct meta_key k = id_key(r->id);
 
+	meta_acl_index_add(ap->image, ap->txn, r);
 	return put(ap, META_ACL, &k, &kp_access_control_entry_record_d, r);
 }
 

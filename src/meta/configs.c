@@ -12,8 +12,8 @@
 #include "src/meta/mirror/store.h"
 #include "src/meta/own_configs.h"
 #include "src/meta/policy/enforce.h"
+#include "src/meta/policy/family.h"
 #include "src/meta/racks/racks.h"
-#include "src/tenant/tenant.h"
 #include "protocol/gen/alter_configs.h"
 #include "protocol/gen/incremental_alter_configs.h"
 #include "src/access/access.h"
@@ -166,12 +166,21 @@ scope_of(int8_t type)
 }
 
 static bool
+is_cluster(const struct resource *r)
+{
+	return r->type == META_OF_BROKER && r->name.len <= 0;
+}
+
+/* An incremental change leaves out the policies and tenants, whose checks read the few that they need. */
+static bool
 read_own(struct resource *r)
 {
 	struct meta_configs w;
 	uint32_t cap = 0;
 
 	for (bool more = meta_configs_begin(&w, &r->p->view, r->type, r->name); more; more = meta_configs_next(&w)) {
+		if (r->incremental && is_cluster(r) && !meta_family_skip(&w, &r->p->view))
+			break;
 		if (r->type == META_OF_BROKER && conf_mirror_reserved(w.name))
 			continue; /* so that AlterConfigs does not delete it */
 		if (r->owns == cap) {
@@ -499,37 +508,37 @@ check_name(struct resource *r)
 }
 
 static enum rk_err
-check_tenants(struct resource *r)
+check_cluster(struct resource *r, bool validate_only)
 {
-	bool changed = false;
+	struct conf_pair *changes = rk_arena_get(r->p->arena, r->count, sizeof *changes);
+	uint32_t count = 0;
+	bool of_tenants = false;
 
-	for (uint32_t i = 0; i < r->count && r->type == META_OF_BROKER; i++) {
-		const struct change *c = &r->change[i];
-		changed |= conf_is_tenant_key(c->name) && !is_kept(r, c) && (r->name.len <= 0 || c->op != DELETE);
-	}
-	if (!changed)
-		return RK_OK;
-	if (r->name.len > 0)
-		return no(r, RK_INVALID_CONFIG, rk_lit("A tenant cannot be defined for one broker. Use rookery tenants."));
-	struct tenant_set *before = tenant_set_new(r->own, r->owns), *after = tenant_set_new(r->after, r->afters);
-	struct rk_str why = tenant_validate(after, before, r->p->arena);
-	tenant_set_free(before);
-	tenant_set_free(after);
-	return why.len < 0 && !r->p->arena->over ? RK_OK : no(r, RK_INVALID_CONFIG, why);
+	if (changes == NULL)
+		return RK_UNKNOWN_SERVER_ERROR;
+	for (const struct change *c = r->change; c < r->change + r->count; c++)
+		if (!is_kept(r, c)) {
+			changes[count++] = (struct conf_pair){ c->name, c->value };
+			of_tenants |= conf_is_tenant_key(c->name);
+		}
+	if (of_tenants && ((r->why = meta_tenants_refusal(r->p, changes, count)).len >= 0 || r->p->arena->over))
+		return RK_INVALID_CONFIG;
+	return meta_policy_check_cluster(r->p, changes, count, r->after, r->afters, validate_only, &r->why);
 }
 
 static enum rk_err
 check_policies(struct resource *r, bool validate_only)
 {
-	enum rk_err err = check_tenants(r);
+	enum rk_err err = RK_OK;
 
-	if (err != RK_OK)
-		return err;
 	if (r->type == META_OF_TOPIC)
 		return meta_policy_check(r->p, &(struct meta_topic_change){ META_CONFIGURE, r->name, .configs = r->after,
 		    .config_count = r->afters, .validate_only = validate_only }, &r->why);
-	if (r->type == META_OF_BROKER && r->name.len <= 0)
-		return meta_policy_check_cluster(r->p, r->after, r->afters, validate_only, &r->why);
+	if (is_cluster(r))
+		return check_cluster(r, validate_only);
+	for (uint32_t i = 0; i < r->count && r->type == META_OF_BROKER; i++)
+		if (conf_is_tenant_key(r->change[i].name) && r->change[i].op != DELETE && !is_kept(r, &r->change[i]))
+			return no(r, RK_INVALID_CONFIG, rk_lit("A tenant cannot be defined for one broker. Use rookery tenants."));
 	for (uint32_t i = 0; i < r->count && r->type == META_OF_BROKER && err == RK_OK; i++)
 		if (r->change[i].op != DELETE && !is_kept(r, &r->change[i]))
 			err = meta_policy_check_broker(r->p, r->change[i].name, validate_only, &r->why);

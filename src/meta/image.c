@@ -3,6 +3,7 @@
 #include "base/mem.h"
 #include "base/say.h"
 #include "protocol/desc.h"
+#include "src/meta/acl/index.h"
 #include "src/meta/policy/cache.h"
 
 enum rk_err
@@ -48,6 +49,7 @@ meta_free(struct meta_image *im)
 	rk_assert(im->magic == META_IMAGE_MAGIC);
 	st_tables_free(im->tables);
 	meta_policy_forget(im);
+	meta_acl_index_drop(im);
 	rk_arena_free(&im->scratch);
 	meta_previous_clear(&im->previous);
 	im->magic = 0;
@@ -417,6 +419,16 @@ meta_configs_begin(struct meta_configs *w, const struct meta_view *v, int8_t typ
 	memcpy(w->key, k.at, (size_t)k.len);
 	struct rk_str prefix = { (const char *)w->key, k.len };
 	return config_here(w, st_cursor_begin(&w->cursor, v->txn, META_CONFIG, prefix, prefix));
+}
+
+bool
+meta_cluster_configs_from(struct meta_configs *w, const struct meta_view *v, struct rk_str from)
+{
+	struct meta_key k = meta_config_prefix(META_OF_BROKER, rk_lit(""));
+	struct rk_str prefix = { memcpy(w->key, k.at, (size_t)k.len), k.len };
+
+	meta_key_raw(&k, from.at, (uint32_t)from.len);
+	return config_here(w, st_cursor_begin(&w->cursor, v->txn, META_CONFIG, prefix, meta_key_str(&k)));
 }
 
 bool

@@ -47,11 +47,14 @@ struct meta_image {
 	struct st_tables *tables;
 	struct rk_arena scratch; /* one record's, while it is applied */
 	bool planning;           /* a plan holds the write transaction */
+	const struct meta_view *plan_view; /* that plan's */
 	uint64_t written;        /* batches since the whole was checked */
 	struct meta_previous_list previous;
 	struct rk_say_limit rejections[16]; /* of log lines about rejected registrations, by broker ID */
 	struct meta_policies *policies;     /* policy/cache.h; NULL: none, or not loaded */
 	uint64_t policy_stamp;              /* conf->changes + 1 when they were loaded; 0: they must be loaded again */
+	struct meta_tenants *tenants;       /* policy/cache.h; NULL: not loaded */
+	struct meta_acl_index *acl_index;   /* acl/index.h; NULL: not built */
 	uint64_t policy_refusals, policy_warnings;
 };
 enum { META_IMAGE_MAGIC = 0x3e7a1ca6 };
@@ -70,6 +73,8 @@ struct rk_str meta_key_str(const struct meta_key *);
 struct meta_key meta_alike_key(struct rk_str name, bool whole);
 struct meta_key meta_partition_key(struct rk_uuid topic, int32_t partition);
 struct meta_key meta_config_prefix(int8_t type, struct rk_str resource);
+/* meta_configs_begin for the cluster-wide configs, at the first key that is not before `from`. */
+bool meta_cluster_configs_from(struct meta_configs *, const struct meta_view *, struct rk_str from);
 struct meta_key meta_scram_key(int8_t mechanism, struct rk_str user);
 /* False: its entity has too many parts. */
 bool meta_quota_key(struct meta_key *, const struct kp_client_quota_record *);

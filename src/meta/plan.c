@@ -5,6 +5,7 @@
 #include "protocol/batch.h"
 #include "protocol/desc.h"
 #include "src/config/config.h"
+#include "src/meta/acl/index.h"
 #include "src/meta/policy/cache.h"
 #include "storage/metadata/map.h"
 
@@ -25,6 +26,7 @@ meta_plan_begin(struct meta_plan *p, struct meta_image *im, struct rk_env *env, 
 	rk_assert(im->magic == META_IMAGE_MAGIC && !im->planning && base_offset >= 0);
 	*p = (struct meta_plan){ .env = env, .conf = conf, .image = im, .arena = arena, .base_offset = base_offset };
 	im->planning = true;
+	im->plan_view = &p->view;
 	meta_previous_clear(&im->previous);
 	p->top = st_write_begin(im->tables, NULL);
 	p->view.txn = p->top;
@@ -49,8 +51,10 @@ meta_plan_leave(struct meta_plan *p, bool keep)
 {
 	rk_assert(p->count >= p->mark);
 	rk_assert(p->view.txn != p->top);
-	if (st_failed(p->view.txn) || (p->count > p->mark && (!keep || p->arena->over)))
+	if (st_failed(p->view.txn) || (p->count > p->mark && (!keep || p->arena->over))) {
 		meta_policy_forget(p->image);
+		meta_acl_index_drop(p->image);
+	}
 	/* A child that cannot be written breaks its parent: the commit of the whole answers it. */
 	if (keep && !p->arena->over) {
 		enum rk_err err = st_write_commit(p->view.txn);

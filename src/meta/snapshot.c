@@ -8,6 +8,7 @@
  * Offsets count from 0 in the file itself; the leader epoch of every batch is the snapshot's. */
 #include "src/meta/image.h"
 #include "src/meta/own_configs.h"
+#include "src/meta/acl/index.h"
 #include "src/meta/policy/cache.h"
 #include "base/say.h"
 #include "protocol/batch.h"
@@ -314,6 +315,7 @@ meta_snapshot_load(struct meta_image *im, const uint8_t *p, uint32_t len, int64_
 	 * lies below its end, so the last of those offsets is safe. */
 	ap.offset = end_offset > 0 ? end_offset - 1 : 0;
 	meta_policy_forget(im);
+	meta_acl_index_drop(im);
 	for (uint32_t t = 0; t < META_TABLES; t++)
 		st_del_prefix(ap.txn, t, rk_lit(""));
 	enum rk_err err = load(&ap, p, len);

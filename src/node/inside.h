@@ -45,6 +45,7 @@ struct node {
 	struct node_tenant_storage *tenant_storage; /* NULL: no broker, or no tenants */
 	uint64_t tenants_version;       /* of the latest shared.tenants */
 	bool tenants_stale;             /* the image has changed since then */
+	struct node_tenant_changes *tenant_changes; /* what has changed; NULL: no definition */
 	struct coord_share_world share_world;
 	struct node_share *share;       /* NULL: no share group has asked for anything */
 	struct node_delegated *delegated; /* NULL: nobody has logged in by a delegation token */

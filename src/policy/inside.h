@@ -2,6 +2,7 @@
 #ifndef POLICY_INSIDE_H
 #define POLICY_INSIDE_H
 #include "src/access/authn/regex.h"
+#include "src/config/family/family.h"
 #include "src/policy/policy.h"
 
 #define POLICY_NAME_CHARS "abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ0123456789_-"
@@ -20,13 +21,8 @@ struct policy_rule {
 	uint32_t count;
 };
 
-struct policy_entry {
-	struct rk_str name, key, value;
-	uint32_t order; /* of two entries with one key, the higher counts */
-};
-
 /* parse.c. The entries have one name and distinct keys. */
-struct policy *policy_parse(const struct policy_entry *, uint32_t count);
+struct policy *policy_parse(const struct conf_family_entry *, uint32_t count);
 void policy_drop(struct policy *);
 extern const char *const policy_total_keys[POLICY_TOTALS];
 
@@ -46,6 +42,7 @@ bool policy_rule_allows(const struct policy_rule *, int64_t);
 /* pattern.c */
 bool policy_has_only(struct rk_str, const char *chars);
 enum access_match policy_match(const struct policy_pattern *, struct rk_str topic, uint64_t *steps);
+struct rk_str policy_fold(struct rk_str name, char to[POLICY_TOPIC_NAME_MAX]); /* with '_' for '.' */
 /* A prefix of every name that the pattern matches, written to `to`.
  * *complete: the pattern matches every name with that prefix. */
 struct rk_str policy_pattern_prefix(struct rk_str pattern, char to[POLICY_TOPIC_NAME_MAX], bool *complete);

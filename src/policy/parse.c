@@ -248,9 +248,9 @@ finish(struct parser *in)
 }
 
 static bool
-parse_all(struct parser *in, const struct policy_entry *entries, uint32_t count)
+parse_all(struct parser *in, const struct conf_family_entry *entries, uint32_t count)
 {
-	for (const struct policy_entry *e = entries; e < entries + count; e++) {
+	for (const struct conf_family_entry *e = entries; e < entries + count; e++) {
 		in->key = keep(in, e->key);
 		in->value = keep(in, e->value);
 		if (!parse_entry(in))
@@ -261,10 +261,10 @@ parse_all(struct parser *in, const struct policy_entry *entries, uint32_t count)
 }
 
 struct policy *
-policy_parse(const struct policy_entry *entries, uint32_t count)
+policy_parse(const struct conf_family_entry *entries, uint32_t count)
 {
 	struct policy *p = rk_new(struct policy);
-	size_t bytes = (size_t)entries->name.len + POLICY_TOPIC_NAME_MAX + 2; /* with room for a derived prefix */
+	size_t bytes = (size_t)entries->name.len + 2 * POLICY_TOPIC_NAME_MAX + 3; /* with room for two derived prefixes */
 
 	for (uint32_t i = 0; i < count; i++)
 		bytes += (size_t)entries[i].key.len + (size_t)entries[i].value.len + 2;
@@ -275,6 +275,7 @@ policy_parse(const struct policy_entry *entries, uint32_t count)
 	p->name = keep(&in, entries->name);
 	if (!parse_all(&in, entries, count))
 		p->fault = rk_mem_str(in.why.at, (size_t)rk_max(in.why.len, 0));
+	p->folded_prefix = keep(&in, policy_fold(p->prefix, (char[POLICY_TOPIC_NAME_MAX]){ 0 }));
 	rk_assert(in.free_text <= p->text + bytes);
 	rk_arena_free(&in.arena);
 	return p;

@@ -18,6 +18,15 @@ policy_has_only(struct rk_str s, const char *chars)
 	return true;
 }
 
+struct rk_str
+policy_fold(struct rk_str name, char to[POLICY_TOPIC_NAME_MAX])
+{
+	rk_assert(name.len >= 0 && name.len <= POLICY_TOPIC_NAME_MAX);
+	for (int32_t i = 0; i < name.len; i++)
+		to[i] = name.at[i] == '.' ? '_' : name.at[i];
+	return (struct rk_str){ to, name.len };
+}
+
 /* PCRE2 does not report its steps, so each attempt is charged its limit. */
 enum access_match
 policy_match(const struct policy_pattern *p, struct rk_str topic, uint64_t *steps)

@@ -7,11 +7,11 @@
 #include "src/config/topic.h"
 
 enum {
-	POLICY_COUNT_MAX = 10000,
+	POLICY_COUNT_MAX = 11000,      /* one for each tenant, and others */
 	POLICY_OVERLAP_MAX = 100,      /* policies that the index cannot rule out for one topic */
 	POLICY_NAME_MAX = 64,
 	POLICY_VALUE_MAX = 4096,       /* bytes */
-	POLICY_TEXT_MAX = 4 << 20,     /* bytes of all keys and values */
+	POLICY_TEXT_MAX = 8 << 20,     /* bytes of all keys and values */
 	POLICY_CHOICES_MAX = 32,       /* in one config.KEY.values */
 	POLICY_MATCH_STEPS = 20000,
 	POLICY_TOPIC_NAME_MAX = 249,
@@ -49,7 +49,7 @@ struct policy {
 	struct rk_str name;
 	char *fault;          /* why the policy is invalid and ignored; NULL: it is valid */
 	struct rk_str prefix; /* of every selected topic: topics.prefix, or the literal start of topics */
-	struct rk_str declared_prefix;
+	struct rk_str declared_prefix, folded_prefix;
 	struct policy_pattern topics, exclude, name_pattern;
 	struct policy_rule *rules;
 	uint32_t rule_count;
@@ -57,8 +57,8 @@ struct policy {
 	int64_t total_max[POLICY_TOTALS]; /* -1: no limit */
 	bool has_totals, warn_only, deletable;
 	uint32_t holders, key_count;
-	uint64_t hash; /* of the definition */
-	char *text;    /* holds the strings above */
+	uint64_t hash, text_bytes; /* of the definition */
+	char *text;                /* holds the strings above */
 	/* For the user of the set; zero at first. */
 	struct policy_usage used, reserved;
 	uint64_t used_stamp, reserved_stamp;
@@ -71,11 +71,11 @@ struct policy_set {
 	bool limits_bytes;                  /* a policy has total.retention.bytes.max */
 	uint64_t steps;                     /* an upper bound of the matching work so far; the user may reset it */
 	/* Private. */
-	uint64_t text_bytes;
-	struct rk_arena arena;
-	struct rk_set by_prefix; /* with '_' for '.'; value: 1 + the index of a policy */
-	uint32_t *next;          /* for each policy, the same of another one with its prefix; 0: none */
-	bool has_length[POLICY_TOPIC_NAME_MAX + 1];
+	uint64_t text_bytes;       /* of a trial: including the policies that it omits */
+	uint32_t omitted, cap;
+	struct policy **by_prefix; /* the valid ones, by folded prefix and name */
+	uint32_t valid_count, byte_limits;
+	uint32_t config_uses[64], enforced_uses[64], length_uses[POLICY_TOPIC_NAME_MAX + 1];
 	struct policy **selected; /* the latest result of policy_select, and its topic */
 	char selected_for[POLICY_TOPIC_NAME_MAX];
 	int32_t selected_len;
@@ -86,6 +86,13 @@ struct policy_set {
  * Returns NULL, and keeps no memory, if there is no policy. */
 struct policy_set *policy_set_new(const struct conf *, const struct conf_pair *dynamic, uint32_t count,
     const struct policy_set *previous);
+/* In these two, the dynamic configs are all those of each policy that they mention. A null value only mentions its
+ * policy. The work depends on those policies, not on the size of the set. */
+void policy_set_update(struct policy_set *, const struct conf *, const struct conf_pair *dynamic, uint32_t count);
+/* The result of that update as a new set for policy_validate. Unless complete, it omits the unchanged policies whose
+ * prefixes overlap no changed one. The set may be NULL; the result never is. */
+struct policy_set *policy_set_trial(struct policy_set *, const struct conf *, const struct conf_pair *dynamic,
+    uint32_t count, bool complete);
 void policy_set_free(struct policy_set *);                              /* NULL is allowed */
 struct policy *policy_find(const struct policy_set *, struct rk_str name); /* NULL: none, or no set */
 /* Why the set must not replace previous; null if it may. Problems that previous already has do not count. Either set

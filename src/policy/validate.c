@@ -176,7 +176,8 @@ policy_validate(struct policy_set *s, const struct policy_set *previous, struct 
 
 	if (s == NULL)
 		return why;
-	if ((s->count > POLICY_COUNT_MAX && (previous == NULL || s->count > previous->count))
+	uint32_t count = s->count + s->omitted;
+	if ((count > POLICY_COUNT_MAX && (previous == NULL || count > previous->count))
 	    || (s->text_bytes > POLICY_TEXT_MAX && (previous == NULL || s->text_bytes > previous->text_bytes)))
 		return rk_arena_print(arena, "a cluster can have %d policies, with %d bytes of keys and values; delete some first",
 		    POLICY_COUNT_MAX, POLICY_TEXT_MAX);

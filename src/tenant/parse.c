@@ -1,5 +1,6 @@
 /* parse.c - the keys of a tenant. */
 #include "base/formats/escape.h"
+#include "base/mem.h"
 #include "src/tenant/tenant.h"
 
 #define SHOWN(s) (int)rk_min((s).len, 250), (s).at /* for %.*s */
@@ -69,26 +70,25 @@ tenant_principal_fault(struct rk_str principal)
 static void
 parse_principals(struct tenant_set *s, struct tenant *t, struct rk_str value)
 {
-	t->principals = rk_arena_str(&s->arena, value);
+	size_t count = 1;
+
+	if (value.len == 0)
+		return;
+	for (int32_t i = 0; i < value.len; i++)
+		count += value.at[i] == ';';
+	t->members = rk_mem_get(count * sizeof *t->members + (size_t)value.len + 1);
+	t->principals = (struct rk_str){ memcpy(t->members + count, value.at, (size_t)value.len), value.len };
 	for (struct rk_str rest = t->principals, one; conf_cut(&rest, ';', &one);) {
-		if (one.len == 0)
-			continue;
 		const char *why = tenant_principal_fault(one);
-		if (why != NULL) {
-			tenant_add_fault(s, t, "'%.*s' cannot be a member: %s", SHOWN(one), why);
-			continue;
-		}
-		struct rk_set_entry *member = rk_set_add(&s->members, one, 0);
-		if (member->times == 1)
-			member->value = (uint32_t)(t - s->at);
-		else if (&s->at[member->value] != t)
-			tenant_add_fault(s, t, "%.*s cannot belong to both %s and %s; remove it from one, and grant it ACLs there "
-			    "instead", SHOWN(one), s->at[member->value].name.at, t->name.at);
+		if (why == NULL)
+			tenant_add_member(s, t, one);
+		else if (one.len > 0)
+			tenant_add_fault(t, "'%.*s' cannot be a member: %s", SHOWN(one), why);
 	}
 }
 
 static void
-parse_limit(struct tenant_set *s, struct tenant *t, struct rk_str key, struct rk_str value)
+parse_limit(struct tenant *t, struct rk_str key, struct rk_str value)
 {
 	int limit = 0;
 	int64_t max;
@@ -96,9 +96,9 @@ parse_limit(struct tenant_set *s, struct tenant *t, struct rk_str key, struct rk
 	while (limit < TENANT_LIMITS && !rk_str_is(key, tenant_limit_keys[limit]))
 		limit++;
 	if (limit == TENANT_LIMITS)
-		tenant_add_fault(s, t, "the key '%.*s' is unknown; use one of %s", SHOWN(key), all_keys);
+		tenant_add_fault(t, "the key '%.*s' is unknown; use one of %s", SHOWN(key), all_keys);
 	else if (!rk_str_int(value, &max) || max < least[limit])
-		tenant_add_fault(s, t, "%s is '%.*s'; write an integer of at least %d, or remove the limit",
+		tenant_add_fault(t, "%s is '%.*s'; write an integer of at least %d, or remove the limit",
 		    tenant_limit_keys[limit], SHOWN(value), least[limit]);
 	else
 		t->max[limit] = max;
@@ -108,13 +108,13 @@ void
 tenant_parse(struct tenant_set *s, struct tenant *t, struct rk_str key, struct rk_str value)
 {
 	if (!tenant_is_name(t->name))
-		tenant_add_fault(s, t, TENANT_NAME_RULE);
+		tenant_add_fault(t, TENANT_NAME_RULE);
 	else if (rk_str_is(key, "principals"))
 		parse_principals(s, t, value);
 	else if (!rk_str_is(key, "prefix"))
-		parse_limit(s, t, key, value);
+		parse_limit(t, key, value);
 	else if (tenant_is_prefix(value))
-		t->prefix = rk_arena_str(&s->arena, value);
+		t->prefix = (struct rk_str){ rk_mem_str(value.at, (size_t)value.len), value.len };
 	else
-		tenant_add_fault(s, t, "the prefix '%.*s' is invalid: " TENANT_PREFIX_RULE, SHOWN(value));
+		tenant_add_fault(t, "the prefix '%.*s' is invalid: " TENANT_PREFIX_RULE, SHOWN(value));
 }

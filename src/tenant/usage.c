@@ -3,18 +3,6 @@
 #include "src/tenant/tenant.h"
 
 void
-tenant_move_usage(struct tenant_set *to, struct tenant_set *from)
-{
-	for (uint32_t i = 0; i < tenant_count(from); i++) {
-		struct tenant *t = tenant_named(to, from->at[i].name);
-		if (t == NULL)
-			continue;
-		t->usage = from->at[i].usage;
-		from->at[i].usage = (struct tenant_usage){ .reports = NULL };
-	}
-}
-
-void
 tenant_report_bytes(struct tenant *t, int32_t broker, int64_t bytes, int64_t now_ms)
 {
 	struct tenant_usage *u = &t->usage;

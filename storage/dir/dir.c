@@ -17,9 +17,20 @@ enum { POINTS_MAX = 64 << 20, HEAD_ROOM = 32, REMOVE_AT_ONCE = 64, SAVE_PAUSE_MS
 static const char *const point_name[] = {"recovery-point-offset-checkpoint",
     "replication-offset-checkpoint", "log-start-offset-checkpoint", "cleaner-offset-checkpoint"};
 
+/* The deleted segments of one topic name that are still on the disk. */
+struct st_deleted {
+	struct rk_node node;
+	int64_t bytes;
+	uint32_t holders;
+	struct waiting *folder; /* of its deleted folders, the one that is due last; NULL: none */
+	char topic[];
+};
+
 struct waiting {
 	struct rk_list in;
 	int64_t due_ms;
+	struct st_deleted *of; /* NULL: its bytes are not counted */
+	int64_t bytes;
 	bool is_dir;
 	char path[];
 };
@@ -701,8 +712,8 @@ st_dir_mark_clean(struct st_dir *d, int64_t broker_epoch)
 }
 
 /* --- removal */
-void
-st_dir_remove_later(struct st_dir *d, const char *path, bool is_dir, int64_t delay_ms)
+static struct waiting *
+add_waiting(struct st_dir *d, const char *path, bool is_dir, int64_t delay_ms)
 {
 	size_t n = strlen(path);
 	struct waiting *w = rk_mem_get(sizeof *w + n + 1);
@@ -715,6 +726,74 @@ st_dir_remove_later(struct st_dir *d, const char *path, bool is_dir, int64_t del
 	while (at->prev != &d->waiting && rk_of(at->prev, struct waiting, in)->due_ms > w->due_ms)
 		at = at->prev;
 	rk_list_add(at, &w->in);
+	return w;
+}
+
+void
+st_dir_remove_later(struct st_dir *d, const char *path, bool is_dir, int64_t delay_ms)
+{
+	(void)add_waiting(d, path, is_dir, delay_ms);
+}
+
+void
+st_dir_remove_records_later(struct st_dir *d, const char *path, bool is_dir, int64_t delay_ms, const char *topic,
+    int64_t bytes)
+{
+	struct waiting *w = add_waiting(d, path, is_dir, delay_ms);
+	uint64_t h = hash(rk_str_of(topic), 0);
+	struct rk_node *n = rk_map_first(&d->deleted, h);
+
+	if (bytes <= 0 && !is_dir)
+		return;
+	while (n != NULL && strcmp(rk_of(n, struct st_deleted, node)->topic, topic) != 0)
+		n = rk_map_next(n);
+	if (n == NULL) {
+		struct st_deleted *fresh = rk_mem_get(sizeof *fresh + strlen(topic) + 1);
+		strcpy(fresh->topic, topic);
+		n = &fresh->node;
+		rk_map_add(&d->deleted, n, h);
+	}
+	w->of = rk_of(n, struct st_deleted, node);
+	w->bytes = rk_max(bytes, 0);
+	w->of->bytes += w->bytes;
+	w->of->holders++;
+	if (is_dir && (w->of->folder == NULL || w->of->folder->due_ms <= w->due_ms))
+		w->of->folder = w;
+}
+
+/* A file that was not found may have moved with its folder, and then stays on the disk as long as that does. */
+static void
+free_waiting(struct st_dir *d, struct waiting *w, bool found)
+{
+	struct st_deleted *of = w->of;
+
+	if (of != NULL) {
+		rk_assert(of->bytes >= w->bytes && of->holders > 0);
+		if (of->folder == w)
+			of->folder = NULL;
+		if (!found && of->folder != NULL)
+			of->folder->bytes += w->bytes;
+		else
+			of->bytes -= w->bytes;
+	}
+	if (of != NULL && --of->holders == 0) {
+		rk_map_del(&d->deleted, &of->node);
+		rk_mem_put(of);
+	}
+	rk_list_del(&w->in);
+	rk_mem_put(w);
+}
+
+int64_t
+st_dir_next_deleted(const struct st_dir *d, uint64_t *place, struct rk_str *topic)
+{
+	struct rk_node *n = checked(d)->deleted.count == 0 ? NULL : rk_map_from(&d->deleted, *place);
+
+	if (n == NULL || rk_map_place(n) == UINT64_MAX)
+		return -1;
+	*place = rk_map_place(n) + 1;
+	*topic = rk_str_of(rk_of(n, struct st_deleted, node)->topic);
+	return rk_of(n, struct st_deleted, node)->bytes;
 }
 
 struct names {
@@ -770,8 +849,7 @@ remove_due(struct st_dir *d, int64_t now_ms)
 		if (err != RK_OK && err != RK_NOT_FOUND)
 			rk_say(RK_WARN, "Failed to delete %s (%s). Remove it manually.", w->path,
 			    rk_err_text(err));
-		rk_list_del(&w->in);
-		rk_mem_put(w);
+		free_waiting(d, w, err != RK_NOT_FOUND);
 	}
 	if (d->tight)
 		(void)st_dir_refill(d);
@@ -827,7 +905,9 @@ st_dir_free(struct st_dir *d)
 void
 st_dir_close(struct st_dir *d)
 {
-	rk_list_each_safe(&checked(d)->waiting, m, n) rk_mem_put(rk_of(m, struct waiting, in));
+	rk_list_each_safe(&checked(d)->waiting, m, n) free_waiting(d, rk_of(m, struct waiting, in), true);
+	rk_assert(d->deleted.count == 0);
+	rk_map_free(&d->deleted);
 	/* Rounds of sync still under way are freed when they come back. */
 	rk_list_del(&d->syncs);
 	rk_list_del(&d->brings);

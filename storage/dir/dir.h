@@ -105,6 +105,12 @@ bool st_points_busy(const struct st_dir *);
 rk_must_use enum rk_err st_dir_mark_clean(struct st_dir *, int64_t broker_epoch);
 /* Has path removed (a folder with all in it) after delay_ms. */
 void st_dir_remove_later(struct st_dir *, const char *path, bool is_dir, int64_t delay_ms);
+/* The same for a path with so many bytes of a topic's segments, which st_dir_next_deleted reports until then. */
+void st_dir_remove_records_later(struct st_dir *, const char *path, bool is_dir, int64_t delay_ms, const char *topic,
+    int64_t bytes);
+/* The bytes of one topic's deleted segments that are still on the disk; -1: there is no further topic. *place starts
+ * at 0, and stays valid when topics come and go. */
+int64_t st_dir_next_deleted(const struct st_dir *, uint64_t *place, struct rk_str *topic);
 /* Removes what waited for file.delete.delay.ms, or all that waits when a twentieth of the disk or less is free; returns
  * when to be called again, INT64_MAX: nothing waits. */
 int64_t st_dir_tick(struct st_dir *, int64_t now_ms);

@@ -516,7 +516,7 @@ st_log_delete(struct st_log *l)
 	struct st_entry *e = l->entry;
 	int n = snprintf(tail, sizeof tail, "-%" PRId32 ".%016" PRIx64 "%016" PRIx64 "-delete",
 	    e->partition, rk_chance(d->env), rk_chance(d->env));
-	int64_t delay = l->rules->file_delete_delay_ms;
+	int64_t delay = l->rules->file_delete_delay_ms, bytes = st_log_bytes_known(l);
 
 	/* A folder's name has at most 255 bytes; the topic's name gives way, as in Kafka. */
 	rk_assert(n > 0 && (size_t)n < sizeof tail);
@@ -535,8 +535,8 @@ st_log_delete(struct st_log *l)
 	st_tail_abandon(l);
 	st_log_free(l);
 	if (err == RK_OK) {
+		st_dir_remove_records_later(d, to, true, delay, e->topic, bytes);
 		st_dir_forget(d, e);
-		st_dir_remove_later(d, to, true, delay);
 	} else if (st_leftover_add(d, e, ST_LEFTOVER_DELETE) != RK_OK) {
 		st_dir_fail(d, "a folder could not be removed");
 	}
@@ -718,7 +718,8 @@ st_log_drop_segment(struct st_log *l, uint32_t at)
 				      ? rk_file_rename(s->log, to)
 				      : rk_path_rename(st_log_env(l), from, to);
 		if (err == RK_OK)
-			st_dir_remove_later(l->dir, to, false, l->rules->file_delete_delay_ms);
+			st_dir_remove_records_later(l->dir, to, false, l->rules->file_delete_delay_ms, l->entry->topic,
+			    i == 0 ? s->bytes : 0);
 		else if (err == RK_NO_SPACE) /* no room for the longer name */
 			err = st_dir_unlink(l->dir, from);
 		/* An index that outlives its segment is emptied when that name is used again. */

@@ -73,6 +73,7 @@ struct st_dir {
 	struct rk_list syncs;            /* of st_sync: rounds under way */
 	struct rk_list brings;           /* of st_bring, whose logs are gone */
 	struct rk_list waiting;          /* of what is to be removed, in order of due_ms */
+	struct rk_map deleted;           /* of st_deleted: the bytes of the segments among that, by topic */
 	struct rk_list futures;          /* while it is opened: names of -future folders */
 	uint64_t saved[2];               /* hashes of the checkpoints last written */
 	bool tight;                      /* what was held back for deletions is used up (reserve.c) */

@@ -18,7 +18,7 @@ start(void)
 {
 	t_start();
 	t_bootstrap();
-	shared = (struct api_shared){ .book = access_book_new(RK_STR_NULL, false) };
+	shared = (struct api_shared){ .image = t_image, .book = access_book_new(RK_STR_NULL, false) };
 	call = (struct api_call){ .shared = &shared, .api = kp_api(KP_DESCRIBE_ACLS), .head = { .key = KP_DESCRIBE_ACLS,
 		.version = 3 }, .req = &ask, .res = &told };
 	rk_arena_init(&call.arena, 1u << 20);

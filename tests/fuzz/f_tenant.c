@@ -8,7 +8,7 @@ check_owner(const struct tenant_set *set, struct rk_str name)
 	const struct tenant *owner = tenant_of_resource(set, name);
 
 	for (uint32_t i = 0; i < tenant_count(set); i++) {
-		const struct tenant *t = &set->at[i];
+		const struct tenant *t = set->at[i];
 		rk_assert((t == owner) == (t->prefix.len > 0 && rk_str_has_prefix(name, t->prefix)));
 		rk_assert(tenant_named(set, t->name) == t && (t->prefix.len > 0 || t->fault.len > 0));
 	}

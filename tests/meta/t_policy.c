@@ -1,6 +1,7 @@
 /* t_policy.c - topic policies in the controller's plans. */
 #include <sys/stat.h>
 #include <time.h>
+#include "base/mem.h"
 #include "base/wary.h"
 #include "protocol/gen/alter_configs.h"
 #include "protocol/gen/alter_partition_reassignments.h"
@@ -551,7 +552,7 @@ START_TEST(the_number_of_policies_is_limited)
 	invalid(rules("more.topics.prefix=a"), "the limit is 100");
 	store_tenants(50000, "partitions.max=1");
 	violates(create("t49999.a", 2, 1, ""), "policy t49999");
-	invalid(rules("more.topics.prefix=a"), "10000 policies");
+	invalid(rules("more.topics.prefix=a"), "11000 policies");
 	ok(rules("t0.topics.prefix t0.partitions.max"));
 }
 END_TEST
@@ -607,6 +608,68 @@ START_TEST(a_thousand_policies_slow_creation_by_less_than_a_tenth)
 }
 END_TEST
 
+/* Whether the tenants in the plan's view may replace a set, judged by the whole of both. */
+static bool
+whole_is_valid(const struct tenant_set *before, const char *text)
+{
+	struct conf_pair changes[PAIRS_MAX];
+	struct meta_pairs stored = { 0 }, after = { 0 };
+	int32_t count = parse(CONF_TENANT_PREFIX, text, changes);
+
+	meta_family_read_all(&t_plan.view, CONF_TENANT_PREFIX, &stored);
+	for (uint32_t i = 0; i < stored.count; i++) {
+		int32_t k = 0;
+		while (k < count && !rk_str_eq(changes[k].name, stored.at[i].name))
+			k++;
+		if (k == count)
+			meta_pairs_add(&after, stored.at[i]);
+	}
+	for (int32_t k = 0; k < count; k++)
+		meta_pairs_add(&after, changes[k]);
+	struct tenant_set *set = tenant_set_new(after.at, after.count);
+	bool valid = tenant_validate(set, before, &t_arena).len < 0;
+	tenant_set_free(set);
+	rk_mem_put(stored.at);
+	rk_mem_put(after.at);
+	return valid;
+}
+
+/* With rk_wary, every update of the controller's tenants is also compared with a new set. */
+START_TEST(a_change_of_some_tenants_is_judged_like_a_change_of_all)
+{
+	static const char *const prefixes[] = { "a", "a.", "a_b", "b.", "b.c", "c", "d.", "e" };
+	uint64_t draws = 0, accepted = 0;
+
+	rk_wary = in_batch = true;
+	t_mirror_begin();
+	for (int round = 0; round < 1500; round++) {
+		const char *text = "";
+		for (int t = 0; t < 5; t++) {
+			draws++;
+			uint64_t r = rk_hash(&draws, sizeof draws, 0);
+			if (r % 8 == 0)
+				text = rk_arena_print(&t_arena, "%s t%d.prefix t%d.principals", text, t, t).at;
+			else if (r % 8 == 1)
+				text = rk_arena_print(&t_arena, "%s t%d.prefix=%s t%d.principals=User:%d", text, t,
+				    prefixes[r / 8 % rk_countof(prefixes)], t, (int)(r / 64 % 6)).at;
+		}
+		if (*text++ == '\0')
+			continue;
+		if (round >= 1000 && round % 10 == 0) { /* conflicts, which only another controller stores */
+			store(CONF_TENANT_PREFIX, text);
+			continue;
+		}
+		bool valid = whole_is_valid(meta_tenants(&t_plan), text);
+		bool done = alter(META_OF_BROKER, "", CONF_TENANT_PREFIX, text) == RK_OK;
+		ck_assert_msg(done == valid || round >= 1000, "round %d: %s", round, text);
+		accepted += done;
+	}
+	ck_assert_uint_gt(accepted, 300);
+	in_batch = false;
+	ok(t_mirror_commit(0, RK_STR_NULL));
+}
+END_TEST
+
 int
 main(void)
 {
@@ -633,6 +696,7 @@ main(void)
 		a_name_that_is_too_costly_to_select_is_refused,
 		the_check_of_a_default_has_a_step_limit,
 		the_number_of_policies_is_limited,
+		a_change_of_some_tenants_is_judged_like_a_change_of_all,
 		a_thousand_policies_slow_creation_by_less_than_a_tenth,
 	};
 

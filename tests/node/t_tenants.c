@@ -4,6 +4,7 @@
 #include "protocol/gen/create_topics.h"
 #include "protocol/gen/delete_groups.h"
 #include "protocol/gen/delete_records.h"
+#include "protocol/gen/delete_topics.h"
 #include "protocol/gen/describe_tenants.h"
 #include "protocol/gen/end_txn.h"
 #include "protocol/gen/find_coordinator.h"
@@ -131,8 +132,29 @@ START_TEST(a_full_tenant_gets_its_retries_acknowledged_and_resumes_after_a_delet
 	one_pass(ONE_SECOND);
 	ck_assert_int_eq(produce("shop.orders", 1, 0)->error_code, POLICY_VIOLATION);
 	one_ask(ONE_BROKER, KP_DELETE_RECORDS, 2, &(struct kp_delete_records_req){ { &topic, 1 }, 1000 });
-	one_pass(5 * ONE_SECOND);
+	one_pass(50 * ONE_SECOND); /* the segment is still on the disk */
+	ck_assert_int_eq(produce("shop.orders", 0, 1)->error_code, POLICY_VIOLATION);
+	ck_assert_int_eq(shop()->stored_bytes, batch(0).len);
+	one_pass(15 * ONE_SECOND);
 	ck_assert_int_eq(produce("shop.orders", 0, 1)->base_offset, 10);
+}
+END_TEST
+
+START_TEST(deleted_segments_count_until_their_deleted_folder_has_left_the_disk)
+{
+	struct kp_delete_records_req_topics_partitions all = { 0, -1 };
+	struct kp_delete_records_req_topics topic = { rk_lit("shop.orders"), { &all, 1 } };
+
+	for (int32_t partition = 0; partition < 2; partition++)
+		ck_assert_int_eq(produce("shop.orders", partition, 0)->error_code, 0);
+	one_ask(ONE_BROKER, KP_DELETE_RECORDS, 2, &(struct kp_delete_records_req){ { &topic, 1 }, 1000 });
+	one_pass(40 * ONE_SECOND);
+	one_ask(ONE_BROKER, KP_DELETE_TOPICS, 5,
+	    &(struct kp_delete_topics_req){ .topic_names = { &topic.name, 1 }, .timeout_ms = 1000 });
+	one_pass(50 * ONE_SECOND);
+	ck_assert_int_eq(shop()->stored_bytes, 2 * batch(0).len);
+	one_pass(15 * ONE_SECOND);
+	ck_assert_int_eq(shop()->stored_bytes, 0);
 }
 END_TEST
 
@@ -288,6 +310,7 @@ main(void)
 {
 	const TTest *const all[] = { the_controller_refuses_invalid_tenants,
 		a_full_tenant_gets_its_retries_acknowledged_and_resumes_after_a_deletion,
+		deleted_segments_count_until_their_deleted_folder_has_left_the_disk,
 		a_partition_takes_no_more_producers_than_its_tenant_allows,
 		a_refused_partition_gets_no_transaction_marker,
 		only_new_groups_and_transactional_ids_are_refused,

@@ -123,16 +123,17 @@ END_TEST
 START_TEST(reports_are_replaced_kept_across_changes_and_expire)
 {
 	define("a.prefix=a|a.storage.bytes.max=100");
-	tenant_report_bytes(set->at, 2, INT64_MAX, 0);
-	tenant_report_bytes(set->at, 3, INT64_MAX, 0);
-	tenant_report_bytes(set->at, 2, 30, 10);
-	tenant_report_bytes(set->at, 3, 60, 20);
-	ck_assert(!tenant_at_limit(set->at, TENANT_STORAGE));
-	define("a.prefix=a|a.storage.bytes.max=90");
-	tenant_move_usage(set, previous);
-	ck_assert(tenant_at_limit(set->at, TENANT_STORAGE));
-	tenant_expire_reports(set->at, 15);
-	ck_assert_int_eq(tenant_used(set->at, TENANT_STORAGE), 60);
+	tenant_report_bytes(set->at[0], 2, INT64_MAX, 0);
+	tenant_report_bytes(set->at[0], 3, INT64_MAX, 0);
+	tenant_report_bytes(set->at[0], 2, 30, 10);
+	tenant_report_bytes(set->at[0], 3, 60, 20);
+	ck_assert(!tenant_at_limit(set->at[0], TENANT_STORAGE));
+	const struct conf_pair lower[] = { { rk_lit(CONF_TENANT_PREFIX "a.prefix"), rk_lit("a") },
+		{ rk_lit(CONF_TENANT_PREFIX "a.storage.bytes.max"), rk_lit("90") } };
+	ck_assert(tenant_set_update(set, lower, 2, false, NULL, NULL));
+	ck_assert(tenant_at_limit(set->at[0], TENANT_STORAGE));
+	tenant_expire_reports(set->at[0], 15);
+	ck_assert_int_eq(tenant_used(set->at[0], TENANT_STORAGE), 60);
 }
 END_TEST
 

@@ -9,6 +9,7 @@
 #include "src/meta/loggers.h"
 #include "src/meta/mirror.h"
 #include "src/meta/policy/enforce.h"
+#include "src/meta/policy/family.h"
 
 typedef struct kp_describe_configs_req_resources asked;
 typedef struct kp_describe_configs_res_results result;
@@ -219,12 +220,19 @@ describe_loggers(struct api_call *c, const asked *q, result *r)
 static struct conf_entries
 with_families(struct api_call *c, struct conf_entries entries, struct rk_str broker, struct conf_want want)
 {
-	struct conf_pair *pairs;
-	uint32_t count = meta_policy_configs(&c->view, broker, conf_is_family_key, &pairs);
+	struct meta_pairs pairs = { 0 };
+	struct rk_set seen = rk_set_make(&c->arena, 0);
+	struct rk_str value;
 
-	entries = conf_describe_families(entries, pairs, count, broker.len > 0 ? CONF_FROM_BROKER : CONF_FROM_BROKER_DEFAULT,
-	    want, &c->arena);
-	rk_mem_put(pairs);
+	if (want.names == NULL)
+		pairs.count = meta_policy_configs(&c->view, broker, conf_is_family_key, &pairs.at);
+	for (uint32_t i = 0; want.names != NULL && i < want.count; i++)
+		if (conf_is_family_key(want.names[i]) && meta_config(&c->view, BROKER, broker, want.names[i], &value)
+		    && !rk_set_seen(&seen, want.names[i], 0))
+			meta_pairs_add(&pairs, (struct conf_pair){ want.names[i], value });
+	entries = conf_describe_families(entries, pairs.at, pairs.count,
+	    broker.len > 0 ? CONF_FROM_BROKER : CONF_FROM_BROKER_DEFAULT, want, &c->arena);
+	rk_mem_put(pairs.at);
 	return entries;
 }
 

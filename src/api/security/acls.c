@@ -4,6 +4,7 @@
 #include "protocol/gen/describe_acls.h"
 #include "protocol/gen/keys.h"
 #include "src/api/handlers.h"
+#include "src/meta/acl/index.h"
 
 typedef struct kp_access_control_entry_record acl;
 typedef struct kp_describe_acls_res_resources resource;
@@ -52,11 +53,14 @@ find(struct api_call *c, const struct kp_describe_acls_req *q, acl **out)
 {
 	const struct meta_acl_filter f = META_ACL_FILTER(q);
 	uint32_t n = 0, cap = 0;
-	struct meta_acls w;
+	struct meta_acl_names resources = { .count = 0 };
+	struct meta_acl_scan w;
 
 	*out = NULL;
-	for (bool more = meta_acls_begin(&w, &c->view); more; more = meta_acls_next(&w)) {
-		if (!meta_acl_found(&f, &w.acl))
+	meta_acl_names_add_filter(&resources, &f);
+	for (bool more = meta_acl_scan_begin(&w, c->shared->image, &c->view, &resources); more;
+	    more = meta_acl_scan_next(&w)) {
+		if (!meta_acl_found(&f, &w.at.acl))
 			continue;
 		if (n == cap) {
 			cap = cap == 0 ? 64 : cap * 2;
@@ -68,12 +72,12 @@ find(struct api_call *c, const struct kp_describe_acls_req *q, acl **out)
 			*out = at;
 		}
 		acl *a = &(*out)[n++];
-		*a = w.acl;
+		*a = w.at.acl;
 		a->resource_name = rk_arena_str(&c->arena, a->resource_name);
 		a->principal = rk_arena_str(&c->arena, a->principal);
 		a->host = rk_arena_str(&c->arena, a->host);
 	}
-	meta_acls_end(&w);
+	meta_acl_scan_end(&w);
 	if (c->arena.over)
 		return 0;
 	if (n > 1)

@@ -1,8 +1,10 @@
 /* describe_tenants.c - key 1285: tenants, and their usage on this broker. A member sees its own tenant. */
+#include "base/mem.h"
 #include "protocol/gen/describe_tenants.h"
 #include "src/api/handlers.h"
 #include "src/api/may.h"
 #include "src/api/tenant.h"
+#include "src/meta/policy/family.h"
 
 typedef struct kp_describe_tenants_res_tenants tenant_out;
 
@@ -43,6 +45,25 @@ add_usage(const struct access_bill *bill, const struct tenant *t, tenant_out *o)
 	o->month_byte_hours = (int64_t)access_bill_byte_hours(bill, t->name);
 }
 
+static void
+add_config_keys(struct api_call *c, struct rk_str name, struct kp_describe_tenants_res *res)
+{
+	char policy[100];
+	struct meta_pairs pairs = { 0 };
+	struct meta_view v;
+
+	meta_view_begin(c->shared->image, &v);
+	snprintf(policy, sizeof policy, TENANT_POLICY "%.*s", name.len, name.at);
+	meta_family_read_one(&v, CONF_POLICY_PREFIX, rk_str_of(policy), &pairs);
+	meta_family_read_one(&v, CONF_TENANT_PREFIX, name, &pairs);
+	res->config_keys.at = rk_arena_get(&c->arena, pairs.count + 1, sizeof *res->config_keys.at);
+	res->config_keys.len = c->arena.over ? 0 : (int32_t)pairs.count;
+	for (int32_t i = 0; i < res->config_keys.len; i++)
+		res->config_keys.at[i] = rk_arena_str(&c->arena, pairs.at[i].name);
+	rk_mem_put(pairs.at);
+	meta_view_end(&v);
+}
+
 enum api_fate
 api_describe_tenants(struct api_call *c, const struct kp_describe_tenants_req *q, struct kp_describe_tenants_res *res)
 {
@@ -59,10 +80,14 @@ api_describe_tenants(struct api_call *c, const struct kp_describe_tenants_req *q
 	res->has_authorizer = c->shared->book != NULL;
 	res->allows_everyone = all && c->shared->conf->allow_everyone_if_no_acl_found;
 	res->has_user_groups = access_book_directory(c->shared->book) != NULL;
-	uint32_t count = all ? tenant_count(set) : 1;
-	res->tenants.at = rk_arena_get(&c->arena, q->name.len < 0 ? count : 1, sizeof *res->tenants.at);
+	if (all && !q->storage_only && tenant_is_name(q->name))
+		add_config_keys(c, q->name, res);
+	bool many = all && q->name.len < 0;
+	const struct tenant *one = all && !many ? tenant_named(set, q->name) : own;
+	uint32_t count = many ? tenant_count(set) : one != NULL;
+	res->tenants.at = rk_arena_get(&c->arena, count, sizeof *res->tenants.at);
 	for (uint32_t i = 0; i < count && !c->arena.over; i++) {
-		const struct tenant *t = all ? &set->at[i] : own;
+		const struct tenant *t = many ? set->at[i] : one;
 		if ((q->name.len >= 0 && !rk_str_eq(q->name, t->name)) || (q->storage_only && t->max[TENANT_STORAGE] < 0))
 			continue;
 		tenant_out *o = &res->tenants.at[res->tenants.len++];

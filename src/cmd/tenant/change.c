@@ -221,7 +221,7 @@ apply(struct cmd_tenant *s, const char *verb)
 static bool
 check_unused(struct cmd_tenant *s)
 {
-	const struct kp_describe_configs_res_results *r = cmd_tenant_read_configs(s);
+	const struct kp_describe_configs_res_results *r = cmd_tenant_read_configs(s, false);
 	struct rk_str *topics, policy = rk_str_of(cmd_tenant_policy_key(s, ""));
 	uint32_t count;
 
@@ -277,7 +277,7 @@ check_deletable(struct cmd_tenant *s, const struct kp_describe_configs_res_resul
 bool
 cmd_tenant_delete(struct cmd_tenant *s)
 {
-	const struct kp_describe_configs_res_results *r = cmd_tenant_read_configs(s);
+	const struct kp_describe_configs_res_results *r = cmd_tenant_read_configs(s, cmd_given(s->args, "delete-topics"));
 	struct rk_str *topics, own = rk_str_of(cmd_tenant_key(s, "")), policy = rk_str_of(cmd_tenant_policy_key(s, ""));
 	bool with_topics = cmd_given(s->args, "delete-topics");
 	uint32_t count;

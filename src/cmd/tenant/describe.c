@@ -79,7 +79,7 @@ print_policy(struct cmd_tenant *s, const struct kp_describe_configs_res_results 
 bool
 cmd_tenant_describe(struct cmd_tenant *s)
 {
-	const struct kp_describe_configs_res_results *configs = cmd_tenant_read_configs(s);
+	const struct kp_describe_configs_res_results *configs = cmd_tenant_read_configs(s, false);
 	const tenant *t = s->current;
 
 	if (configs == NULL && s->client.err != RK_CLUSTER_AUTHORIZATION_FAILED) /* members cannot read policies */

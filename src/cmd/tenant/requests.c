@@ -23,7 +23,7 @@ cmd_tenant_key(struct cmd_tenant *s, const char *key)
 const char *
 cmd_tenant_policy_key(struct cmd_tenant *s, const char *key)
 {
-	return rk_arena_print(&s->client.arena, CONF_POLICY_PREFIX "tenant-%s.%s", s->name, key).at;
+	return rk_arena_print(&s->client.arena, CONF_POLICY_PREFIX TENANT_POLICY "%s.%s", s->name, key).at;
 }
 
 static const struct kp_describe_configs_res_results *
@@ -38,9 +38,12 @@ describe(struct cmd_client *c, int32_t broker, struct rk_str *keys, int32_t coun
 }
 
 const struct kp_describe_configs_res_results *
-cmd_tenant_read_configs(struct cmd_tenant *s)
+cmd_tenant_read_configs(struct cmd_tenant *s, bool all)
 {
-	return describe(&s->client, s->found.source, NULL, -1);
+	static const struct kp_describe_configs_res_results none;
+	int32_t count = all ? -1 : s->found.all.config_keys.len; /* an earlier release sends no keys */
+
+	return count == 0 ? &none : describe(&s->client, s->found.source, count < 0 ? NULL : s->found.all.config_keys.at, count);
 }
 
 bool

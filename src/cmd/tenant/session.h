@@ -33,8 +33,8 @@ bool cmd_tenant_delete(struct cmd_tenant *);
 struct kp_describe_configs_res_results;
 const char *cmd_tenant_key(struct cmd_tenant *, const char *key);
 const char *cmd_tenant_policy_key(struct cmd_tenant *, const char *key);
-/* The cluster-wide configs; NULL after a failure. */
-const struct kp_describe_configs_res_results *cmd_tenant_read_configs(struct cmd_tenant *);
+/* All cluster-wide configs, or at least those of the tenant and its policy; NULL after a failure. */
+const struct kp_describe_configs_res_results *cmd_tenant_read_configs(struct cmd_tenant *, bool all);
 rk_must_use bool cmd_tenant_write_configs(struct cmd_tenant *, bool validate_only);
 rk_must_use bool cmd_tenant_grant(struct cmd_tenant *);  /* to the members */
 rk_must_use bool cmd_tenant_revoke(struct cmd_tenant *); /* from the removed principals */

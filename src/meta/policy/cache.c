@@ -2,6 +2,7 @@
 #include "src/meta/policy/cache.h"
 #include "base/mem.h"
 #include "base/wary.h"
+#include "src/config/family/family.h"
 #include "src/meta/policy/enforce.h"
 
 #define RETENTION_BYTES rk_lit("retention.bytes")
@@ -39,49 +40,125 @@ meta_policy_read_defaults(const struct meta_plan *p, struct conf_topic *defaults
 	rk_mem_put(pairs);
 }
 
-void
-meta_policy_forget(struct meta_image *im)
+static void
+forget_policies(struct meta_image *im)
 {
-	if (im->policies != NULL)
+	if (im->policies != NULL) {
 		policy_set_free(im->policies->set);
+		meta_family_clear(&im->policies->changed);
+	}
 	rk_mem_put(im->policies);
 	im->policies = NULL;
 	im->policy_stamp = 0;
 }
 
-static void
-log_new_faults(const struct policy_set *set, const struct policy_set *previous)
+void
+meta_policy_forget(struct meta_image *im)
 {
-	for (uint32_t i = 0, logged = 0; i < set->count && logged < FAULTS_LOGGED; i++) {
-		const struct policy *policy = set->at[i];
-		if (policy->fault == NULL || policy_find(previous, policy->name) == policy)
-			continue;
+	forget_policies(im);
+	if (im->tenants != NULL) {
+		tenant_set_free(im->tenants->set);
+		meta_family_clear(&im->tenants->changed);
+	}
+	rk_mem_put(im->tenants);
+	im->tenants = NULL;
+}
+
+const struct tenant_set *
+meta_tenants(struct meta_plan *p)
+{
+	struct meta_tenants *c = p->image->tenants;
+	bool loaded = c != NULL;
+
+	if (!loaded) {
+		c = p->image->tenants = rk_new(struct meta_tenants);
+		c->set = rk_new(struct tenant_set);
+	}
+	meta_tenants_refresh(&p->view, c->set, loaded ? &c->changed : NULL, NULL, NULL);
+	meta_family_clear(&c->changed);
+	return c->set;
+}
+
+/* Counts the lines in *logged. */
+static void
+log_fault(const struct policy *policy, uint32_t *logged)
+{
+	if (policy != NULL && policy->fault != NULL && (*logged)++ < FAULTS_LOGGED)
 		rk_say(RK_WARN, "Ignoring the invalid topic policy %.100s: %s. Correct or delete it with rookery configs.",
 		    policy->name.at, policy->fault);
-		logged++;
-	}
+}
+
+static void
+hash_file_key(void *hash, struct rk_str key, struct rk_str value, uint32_t line)
+{
+	(void)line;
+	if (conf_is_policy_key(key))
+		*(uint64_t *)hash += rk_hash(value.at, (size_t)value.len, rk_hash(key.at, (size_t)key.len, 0));
+}
+
+static struct policy_set *
+read_all(const struct meta_plan *p, const struct policy_set *previous)
+{
+	struct meta_pairs pairs = { 0 };
+
+	meta_family_read_all(&p->view, CONF_POLICY_PREFIX, &pairs);
+	struct policy_set *set = policy_set_new(p->conf, pairs.at, pairs.count, previous);
+	rk_mem_put(pairs.at);
+	return set;
+}
+
+static void
+replace_set(const struct meta_plan *p, struct meta_policies *c)
+{
+	struct policy_set *set = read_all(p, c->set);
+
+	for (uint32_t i = 0, logged = 0; set != NULL && i < set->count; i++)
+		if (policy_find(c->set, set->at[i]->name) != set->at[i])
+			log_fault(set->at[i], &logged);
+	policy_set_free(c->set);
+	c->set = set;
+}
+
+static void
+update_set(const struct meta_plan *p, struct meta_policies *c)
+{
+	struct meta_pairs pairs = { 0 };
+
+	meta_family_read(&p->view, CONF_POLICY_PREFIX, c->changed.at, c->changed.count, false, &pairs);
+	policy_set_update(c->set, p->conf, pairs.at, pairs.count);
+	rk_mem_put(pairs.at);
+	for (uint32_t i = 0, logged = 0; i < c->changed.count; i++)
+		log_fault(policy_find(c->set, conf_family_name(CONF_POLICY_PREFIX, c->changed.at[i].name)), &logged);
+	if (!rk_wary || st_failed(p->view.txn))
+		return;
+	struct policy_set *fresh = read_all(p, c->set);
+	rk_assert(c->set->count == (fresh == NULL ? 0 : fresh->count));
+	for (uint32_t i = 0; i < c->set->count; i++)
+		rk_assert(fresh->at[i] == c->set->at[i] && fresh->configs == c->set->configs);
+	policy_set_free(fresh);
 }
 
 static void
 reload(struct meta_plan *p)
 {
 	struct meta_policies *c = p->image->policies;
-	struct conf_pair *pairs;
-	uint32_t count = meta_policy_configs(&p->view, rk_lit(""), conf_is_policy_key, &pairs);
-	struct policy_set *set = policy_set_new(p->conf, pairs, count, c == NULL ? NULL : c->set);
+	uint64_t file_hash = 0;
 
-	rk_mem_put(pairs);
-	if (set == NULL) {
-		meta_policy_forget(p->image);
-		return;
-	}
 	if (c == NULL) {
 		c = p->image->policies = rk_new(struct meta_policies);
 		c->used_stamp = c->reserved_stamp = 1;
 	}
-	log_new_faults(set, c->set);
-	policy_set_free(c->set);
-	c->set = set;
+	conf_each_file_extra(p->conf, hash_file_key, &file_hash);
+	if (c->set == NULL || file_hash != c->file_hash)
+		replace_set(p, c);
+	else
+		update_set(p, c);
+	c->file_hash = file_hash;
+	meta_family_clear(&c->changed);
+	if (c->set == NULL || c->set->count == 0) {
+		forget_policies(p->image);
+		return;
+	}
 	int64_t retention_bytes = c->defaults.retention_bytes;
 	meta_policy_read_defaults(p, &c->defaults);
 	c->used_stamp += retention_bytes != c->defaults.retention_bytes;
@@ -210,8 +287,13 @@ meta_policy_on_record(struct meta_plan *p, int16_t type, const void *record)
 		meta_policy_forget(p->image);
 		return;
 	}
-	if (type == KP_CONFIG_RECORD && config->resource_type == META_OF_BROKER && config->resource_name.len <= 0)
+	if (type == KP_CONFIG_RECORD && config->resource_type == META_OF_BROKER && config->resource_name.len <= 0) {
 		p->image->policy_stamp = 0;
+		if (c != NULL)
+			meta_family_note(&c->changed, CONF_POLICY_PREFIX, config->name);
+		if (p->image->tenants != NULL)
+			meta_family_note(&p->image->tenants->changed, CONF_TENANT_PREFIX, config->name);
+	}
 	if (c == NULL)
 		return;
 	c->reserved_stamp++;

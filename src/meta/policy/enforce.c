@@ -1,5 +1,6 @@
 /* enforce.c - see enforce.h. */
 #include "src/meta/policy/enforce.h"
+#include "base/mem.h"
 #include "src/meta/policy/cache.h"
 #include "storage/remote/segment.h"
 
@@ -185,28 +186,31 @@ check_defaults(struct meta_policies *c, const struct conf_topic *defaults, struc
 }
 
 enum rk_err
-meta_policy_check_cluster(struct meta_plan *p, const struct conf_pair *pairs, uint32_t count, bool validate_only,
-    struct rk_str *why)
+meta_policy_check_cluster(struct meta_plan *p, const struct conf_pair *changes, uint32_t count,
+    const struct conf_pair *result, uint32_t result_count, bool validate_only, struct rk_str *why)
 {
 	struct meta_policies *current = meta_policies(p), trial = { .used_stamp = 1, .reserved_stamp = 1 };
-	const struct policy_set *previous = current == NULL ? NULL : current->set;
+	struct policy_set *previous = current == NULL ? NULL : current->set;
 	struct verdict v = { .report = { on_violation }, .plan = p };
+	struct meta_pairs pairs = { 0 };
 	struct conf_topic defaults;
 
+	meta_family_read(&p->view, CONF_POLICY_PREFIX, changes, count, true, &pairs);
 	if (current != NULL) {
 		trial = *current;
 		current->reserved_stamp++; /* the trial reserves in policies that both sets share */
-	}
-	if ((trial.set = policy_set_new(p->conf, pairs, count, previous)) == NULL)
+	} else if (pairs.count > 0) {
+		meta_policy_read_defaults(p, &trial.defaults);
+	} else {
 		return RK_OK;
-	struct rk_str fault = policy_validate(trial.set, previous, p->arena);
-	if (fault.len < 0) {
-		if (current == NULL)
-			meta_policy_read_defaults(p, &trial.defaults);
-		conf_topic_defaults_with(p->conf, pairs, count, &defaults);
-		if (policy_configs_differ(trial.set->configs, &trial.defaults, &defaults))
-			check_defaults(&trial, &defaults, &v);
 	}
+	conf_topic_defaults_with(p->conf, result, result_count, &defaults);
+	bool complete = previous != NULL && policy_configs_differ(previous->configs, &trial.defaults, &defaults);
+	trial.set = policy_set_trial(previous, p->conf, pairs.at, pairs.count, complete);
+	rk_mem_put(pairs.at);
+	struct rk_str fault = policy_validate(trial.set, previous, p->arena);
+	if (fault.len < 0 && policy_configs_differ(trial.set->configs, &trial.defaults, &defaults))
+		check_defaults(&trial, &defaults, &v);
 	policy_set_free(trial.set);
 	if (fault.len < 0)
 		return conclude(current != NULL ? current : &trial, &v, validate_only, why);

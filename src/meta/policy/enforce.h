@@ -19,10 +19,10 @@ struct meta_topic_change {
 };
 rk_must_use enum rk_err meta_policy_check(struct meta_plan *, const struct meta_topic_change *, struct rk_str *why);
 
-/* Checks the resulting cluster-wide broker configs: the policies among them (RK_INVALID_CONFIG), and the effect of
- * changed defaults on existing topics. */
-rk_must_use enum rk_err meta_policy_check_cluster(struct meta_plan *, const struct conf_pair *, uint32_t count,
-    bool validate_only, struct rk_str *why);
+/* Checks changes of cluster-wide broker configs: the policies among them (RK_INVALID_CONFIG), and the effect of changed
+ * defaults on existing topics. result has at least the defaults after the changes. */
+rk_must_use enum rk_err meta_policy_check_cluster(struct meta_plan *, const struct conf_pair *changes, uint32_t count,
+    const struct conf_pair *result, uint32_t result_count, bool validate_only, struct rk_str *why);
 /* Checks a key that is set for a single broker. RK_INVALID_CONFIG: it is a policy's key. */
 rk_must_use enum rk_err meta_policy_check_broker(struct meta_plan *, struct rk_str key, bool validate_only,
     struct rk_str *why);

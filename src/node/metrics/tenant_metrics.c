@@ -4,12 +4,12 @@
 #include "src/node/metrics/metrics.h"
 #include "src/tenant/tenant.h"
 
-/* One step, because the set can be replaced between two. */
+/* One step, because the set can change between two. */
 bool
 node_tenant_metrics(struct node *n, struct rk_sheet *s)
 {
 	for (uint32_t i = 0; n->conf->is_broker && i < tenant_count(n->shared.tenants); i++, s->work--) {
-		const struct tenant *t = &n->shared.tenants->at[i];
+		const struct tenant *t = n->shared.tenants->at[i];
 		const struct tenant_usage *u = &t->usage;
 		if (!tenant_is_name(t->name))
 			continue;

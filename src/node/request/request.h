@@ -211,7 +211,7 @@ void node_tenants_close(struct node *);
 /* --- tenant_connections.c */
 void node_tenant_connect(struct node_conn *); /* whenever its principal is set; may close it */
 void node_tenant_disconnect(struct node_conn *);
-void node_tenant_count_connections(struct node *); /* for a new set of tenants */
+void node_tenant_count_connections(struct node *); /* after a change of tenants, for which all were disconnected */
 
 /* --- meter.c: who uses how much */
 bool node_meter_open(struct node *);                 /* reads what this month's bill says so far */

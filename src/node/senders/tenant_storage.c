@@ -1,4 +1,4 @@
-/* tenant_storage.c - sums the sizes of each tenant's replicas in slices, and asks the other brokers for their sums. */
+/* tenant_storage.c - sums each tenant's replicas and deleted segments in slices, and asks the other brokers. */
 #include "base/mem.h"
 #include "protocol/gen/describe_tenants.h"
 #include "protocol/gen/keys.h"
@@ -17,6 +17,7 @@ struct node_tenant_storage {
 	int64_t scanned_ms;
 	uint64_t place; /* topics come and go between slices, so this is a place in their map */
 	uint32_t index; /* the next partition of the topic at that place */
+	bool in_dirs;   /* the topics are done, and place is among the deleted segments of directory index */
 };
 
 struct query {
@@ -92,9 +93,9 @@ ask_brokers(struct node *n, struct node_sender *sender)
 
 /* --- This broker */
 
-/* True if the scan is complete. */
+/* These return true if their part of the scan is complete. */
 static bool
-scan_slice(struct node *n, struct node_tenant_storage *s)
+scan_topics(struct node *n, struct node_tenant_storage *s)
 {
 	for (int work = SLICE_WORK; work > 0; work--) {
 		uint64_t next = s->place;
@@ -119,12 +120,41 @@ scan_slice(struct node *n, struct node_tenant_storage *s)
 	return false;
 }
 
+static bool
+scan_deleted(struct node *n, struct node_tenant_storage *s)
+{
+	for (int work = SLICE_WORK; work > 0 && s->index < n->dirs; work--) {
+		struct rk_str topic;
+		int64_t bytes = st_dir_next_deleted(n->dir[s->index], &s->place, &topic);
+		struct tenant *t = bytes < 0 ? NULL : tenant_of_resource(n->shared.tenants, topic);
+		if (t != NULL)
+			t->usage.counted_bytes += bytes;
+		if (bytes < 0) {
+			s->index++;
+			s->place = 0;
+		}
+	}
+	return s->index == n->dirs;
+}
+
+/* Deleted segments come last, so one that is deleted between two slices may count twice, but is never missed. */
+static bool
+scan_slice(struct node *n, struct node_tenant_storage *s)
+{
+	if (!s->in_dirs && scan_topics(n, s)) {
+		s->in_dirs = true;
+		s->place = s->index = 0;
+	}
+	return s->in_dirs && scan_deleted(n, s);
+}
+
 static void
 finish_scan(struct node *n, struct node_tenant_storage *s, int64_t now_ms)
 {
 	struct tenant_set *set = n->shared.tenants;
 
-	for (struct tenant *t = set->at; t < set->at + set->count; t++) {
+	for (uint32_t i = 0; i < set->count; i++) {
+		struct tenant *t = set->at[i];
 		t->usage.local_bytes = t->usage.counted_bytes;
 		t->usage.counted_bytes = 0;
 		t->usage.unbilled_byte_hours += (double)t->usage.local_bytes * (double)(now_ms - s->scanned_ms) / HOUR_MS;
@@ -132,8 +162,9 @@ finish_scan(struct node *n, struct node_tenant_storage *s, int64_t now_ms)
 	}
 	s->scanned_ms = now_ms;
 	s->place = s->index = 0;
+	s->in_dirs = false;
 	s->after_scan(n);
-	if (set->limits_storage)
+	if (set->storage_limits > 0)
 		ask_brokers(n, &s->sender);
 }
 

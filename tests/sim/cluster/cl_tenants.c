@@ -191,7 +191,7 @@ cl_tenants_done(const struct cl *cl, char why[256])
 	if (r->refused_us < r->full_us + QUIET_US)
 		return false;
 	for (const struct cl_node *n = cl->node; n < cl->node + cl->nodes; n++) {
-		const struct tenant *a = &n->node->shared.tenants->at[0], *b = a + 1;
+		const struct tenant *a = n->node->shared.tenants->at[0], *b = n->node->shared.tenants->at[1];
 		snprintf(why, 256, "node %d has wrong sums for a tenant: %" PRId64 " bytes of %" PRId64, n->id,
 		    tenant_used(a, TENANT_STORAGE), bytes);
 		if ((n->broker && tenant_used(a, TENANT_STORAGE) != bytes)

@@ -192,6 +192,7 @@ def storage():
     def send_both(value):
         return java(f"alice produce shop.log java-{value}").split()[0], send(p, "shop.log", f"rd-{value}")
     empty = batch([b""])
+    must("configs --alter --broker-defaults --add-config log.segment.delete.delay.ms=0")  # deleted segments count until then
     must("topics --delete --if-exists --topic shop.rate")
     create(cluster, "shop.log")
     create(cluster, "shop.bulk", replicas=(2, 3))

@@ -1,0 +1,63 @@
+"""tenant_scale.py FOLDER [TENANTS]: see the script `tenant-scale`. It measures the node's CPU time for `rookery tenants`."""
+import glob
+import statistics
+import sys
+
+from node import Report
+from rules_lib import AUTHORIZER, add_acls, set_configs
+from sites import Site
+from waiting import TIMING
+
+MANY, ROUNDS, PAGE = int(sys.argv[2]) if sys.argv[2:] else 10000, 7, 80
+POLICY = {"total.partitions.max": "1000", "config.segment.bytes.min": "1048576", "config.segment.ms.min": "600000",
+          "config.segment.index.bytes.min": "65536", "config.max.compaction.lag.ms.min": "600000",
+          "config.preallocate.values": "false", "config.file.delete.delay.ms.max": "600000"}
+RIGHTS = (3, 3), (3, 6), (3, 10), (5, 4), (2, 2)
+ACTIONS = {"create": "--user probe --max-storage 1G", "alter": "--user second --max-groups 5 --policy partitions.max=3", "delete": ""}
+report = Report("tenant-scale")
+site = Site(sys.argv[1], "east", 1, 1, AUTHORIZER)
+
+
+def fill(c, numbers):
+    """Stores what --create would."""
+    for at in range(0, len(numbers), PAGE):
+        names, pairs = [f"team{n}" for n in numbers[at:at + PAGE]], {}
+        for name in names:
+            own = {"prefix": name + ".", "principals": "User:" + name, "storage.bytes.max": "1000000000", "producer_byte_rate": "1000000"}
+            pairs.update({f"rookery.tenant.{name}.{k}": v for k, v in own.items()})
+            pairs.update({f"rookery.policy.tenant-{name}.{k}": v for k, v in {**POLICY, "topics.prefix": name + "."}.items()})
+        assert (got := set_configs(c, pairs)) == (0, None), got
+        assert add_acls(c, [("User:" + name, kind, operation, name + ".") for name in names for kind, operation in RIGHTS]) == {0}
+
+
+def cpu_ms():
+    return sum(int(open(path).read().split()[0]) for path in glob.glob(f"/proc/{site[1].server.pid}/task/*/schedstat")) / 1e6
+
+
+def measure():
+    costs = {action: [] for action in ACTIONS}
+    for _ in range(ROUNDS):
+        for action, options in ACTIONS.items():
+            before = cpu_ms()
+            got = site.run("tenants", "--" + action, "--tenant", "probe", *options.split())
+            costs[action].append(cpu_ms() - before)
+            assert got.status == 0, got
+    return {action: statistics.median(times) for action, times in costs.items()}
+
+
+with site[1].conn(300) as conn:
+    fill(conn, range(99))
+    few = measure()
+    fill(conn, range(99, MANY - 1))
+    many = measure()
+    for verb in ACTIONS:
+        report.check(f"--{verb} costs about the same with 100 and {MANY} tenants", many[verb] < few[verb] * (2 if TIMING else 5),
+                     f"{few[verb]:.2f} and {many[verb]:.2f} ms of CPU")
+    for what, change, cause in (("prefix", {"rookery.tenant.x.prefix": "team"}, "overlap"),
+                                ("member", {"rookery.tenant.x.prefix": "x.", "rookery.tenant.x.principals": "User:team7"}, "both"),
+                                ("policy", {"rookery.policy.all.config.preallocate.values": "true"}, "no value of preallocate")):
+        report.check(f"a conflicting {what} is still found", cause in (set_configs(conn, change)[1] or ""))
+    if MANY == 10000:
+        last = [set_configs(conn, {f"rookery.tenant.{name}.prefix": name + "."})[0] for name in ("x", "y")]
+        report.check("the limit on tenants holds", last == [0, 40], str(last))
+report.check("the node stops cleanly", site.term() == [0])
