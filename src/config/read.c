@@ -1,6 +1,8 @@
 /* read.c - from the bytes of a server.properties to a conf and a list of what is odd. */
 #include "base/formats/text.h"
+#include "src/config/family/mistakes.h"
 #include "src/config/inside.h"
+#include "src/config/mirror.h"
 #include "base/mem.h"
 
 void
@@ -171,7 +173,13 @@ set_extra(struct reading *in, struct rk_str key, struct rk_str value, struct rk_
 	e->line = in->line;
 	/* A client's key, which also applies when a node requests its own tokens. */
 	bool of_client = memmem(key.at, (size_t)key.len, "sasl.oauthbearer.header.urlencode", 33) != NULL;
-	if (r == NULL && !of_client && !conf_is_family_key(key) && !of_a_plugin(in->c, key))
+	struct rk_arena *a = in->notes->arena;
+	struct rk_str mistake = conf_key_mistake(key, a);
+	if (mistake.len < 0 && value.at == written.at && !conf_mirror_reserved(key))
+		mistake = conf_rule_mistake((struct conf_pair){ key, value }, RK_STR_NULL, a);
+	if (mistake.len > 0)
+		conf_say(in->notes, RK_WARN, in->where, "%s", mistake.at);
+	else if (r == NULL && !of_client && !conf_is_family_key(key) && !of_a_plugin(in->c, key))
 		gone_or_misspelt(in, key);
 }
 

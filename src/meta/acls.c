@@ -7,6 +7,8 @@
 #include "protocol/gen/create_acls.h"
 #include "protocol/gen/delete_acls.h"
 #include "src/access/acl.h"
+#include "src/config/family/mistakes.h"
+#include "src/config/identity/user_groups.h"
 #include "src/meta/acl/index.h"
 #include "src/meta/mirror/store.h"
 
@@ -242,6 +244,23 @@ any_filter(const struct kp_create_acls_req *q)
 	return false;
 }
 
+/* Kafka accepts any type of principal, so this is refused only where user groups are in use. */
+static enum rk_err
+check_group(const struct meta_plan *p, struct rk_str principal, struct rk_str *why)
+{
+	struct rk_str enable;
+
+	if (!conf_principal_misses_group(principal))
+		return RK_OK;
+	if (!meta_config(&p->view, META_OF_BROKER, rk_lit(""), rk_lit(CONF_USER_GROUPS_ENABLE), &enable))
+		enable = RK_STR_NULL;
+	if (!conf_user_groups_enabled(p->conf, enable))
+		return RK_OK;
+	struct rk_str mistake = conf_principal_mistake(principal, p->arena);
+	*why = TOLD(p, "Invalid principal: %.*s.", (int)rk_max(mistake.len, 0), mistake.at);
+	return RK_INVALID_REQUEST;
+}
+
 void
 meta_create_acls(struct meta_plan *p, const struct kp_create_acls_req *q, struct kp_create_acls_res *res)
 {
@@ -259,6 +278,8 @@ meta_create_acls(struct meta_plan *p, const struct kp_create_acls_req *q, struct
 		acl a = record_of(&q->creations.at[i]);
 		struct rk_str why;
 		enum rk_err err = meta_acl_check(p, &a, &why);
+		if (err == RK_OK)
+			err = check_group(p, a.principal, &why);
 		res->results.at[i] = (answer){ rk_err_wire(err), err == RK_OK ? rk_lit("") : why };
 		if (err == RK_OK)
 			want(&s, &a);

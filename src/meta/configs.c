@@ -18,6 +18,7 @@
 #include "protocol/gen/incremental_alter_configs.h"
 #include "src/access/access.h"
 #include "src/access/authn/regex.h"
+#include "src/config/family/mistakes.h"
 #include "src/config/guard.h"
 #include "src/config/mirror.h"
 
@@ -43,6 +44,7 @@ struct resource {
 	uint32_t owns, afters;
 	struct rk_set named, owned;    /* the names of change and of own; value of owned: the index in after */
 	struct rk_str why;
+	struct rk_str mistake; /* of a rule; reported unless a stricter check has a better message */
 };
 
 #define TOLD(...) rk_arena_print(r->p->arena, __VA_ARGS__)
@@ -471,6 +473,28 @@ check_broker_keys(struct resource *r)
 	return RK_OK;
 }
 
+/* Corrects or refuses new rules that would silently do nothing. */
+static enum rk_err
+check_rules(struct resource *r)
+{
+	enum { CHECKED_MAX = 1000 }; /* conf_dynamic_check refuses more values */
+	uint32_t checked = 0;
+
+	for (struct change *c = r->change; r->type == META_OF_BROKER && c < r->change + r->count; c++) {
+		struct rk_str stored, why;
+		if (c->op != SET || is_kept(r, c) || c->value.len > VALUE_MAX || checked++ > CHECKED_MAX)
+			continue;
+		if (!meta_config(&r->p->view, r->type, r->name, c->name, &stored))
+			stored = RK_STR_NULL;
+		if (stored.len < 0 && (why = conf_key_mistake(c->name, r->p->arena)).len > 0)
+			return no(r, RK_INVALID_CONFIG, TOLD("Refusing a config without effect: %s", why.at));
+		c->value = conf_rule_intended((struct conf_pair){ c->name, c->value }, r->p->arena);
+		r->mistake = r->mistake.len > 0 ? r->mistake
+		    : conf_rule_mistake((struct conf_pair){ c->name, c->value }, stored, r->p->arena);
+	}
+	return RK_OK;
+}
+
 /* Brokers write a group's dead letters, and may create their topic, without authorization. So the principal that
  * decides where they go or what they contain needs Write on that topic. */
 static enum rk_err
@@ -618,11 +642,14 @@ alter(struct resource *r, bool validate_only)
 		return err;
 	if (!read_own(r) || (!r->incremental && !add_deletes(r)))
 		return RK_UNKNOWN_SERVER_ERROR;
-	if ((err = check_broker_keys(r)) != RK_OK || (err = work_out(r)) != RK_OK || (err = check_dead_letters(r)) != RK_OK ||
+	if ((err = check_broker_keys(r)) != RK_OK || (err = check_rules(r)) != RK_OK || (err = work_out(r)) != RK_OK ||
+	    (err = check_dead_letters(r)) != RK_OK ||
 	    (err = check_min_isr(r)) != RK_OK || (err = check_min_racks(r)) != RK_OK || (err = check_name(r)) != RK_OK ||
 	    (err = check_values(r)) != RK_OK || (err = check_exists(r)) != RK_OK || (err = check_mirror(r)) != RK_OK ||
 	    (err = check_policies(r, validate_only)) != RK_OK)
 		return err;
+	if (r->mistake.len > 0)
+		return no(r, RK_INVALID_CONFIG, TOLD("%s.", r->mistake.at));
 	if (!validate_only)
 		write_changes(r);
 	return RK_OK;

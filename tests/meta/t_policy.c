@@ -670,6 +670,19 @@ START_TEST(a_change_of_some_tenants_is_judged_like_a_change_of_all)
 }
 END_TEST
 
+START_TEST(a_stored_mistake_keeps_its_meaning_until_it_is_set_again)
+{
+	store(CONF_POLICY_PREFIX, "p.topics.exclude=a,b p.partitions.max=1");
+	ok(rules("p.partitions.max=2"));
+	violates(create("a", 3, 1, ""), "partitions.max");
+	ok(rules("p.topics.exclude=a,b"));
+	ok(create("a", 3, 1, ""));
+	store("rookery.", "user.group.g.members=User:a,b polcy.x=1");
+	ok(cluster("rookery.user.group.g.members=User:a,b;User:c rookery.polcy.x"));
+	invalid(cluster("rookery.user.group.g.members=User:a,b;User:c,d"), "'User:c,d'");
+}
+END_TEST
+
 int
 main(void)
 {
@@ -697,6 +710,7 @@ main(void)
 		the_check_of_a_default_has_a_step_limit,
 		the_number_of_policies_is_limited,
 		a_change_of_some_tenants_is_judged_like_a_change_of_all,
+		a_stored_mistake_keeps_its_meaning_until_it_is_set_again,
 		a_thousand_policies_slow_creation_by_less_than_a_tenth,
 	};
 

@@ -3,6 +3,7 @@
 #include "protocol/mirror.h"
 #include "src/api/handlers.h"
 #include "src/api/may.h"
+#include "src/config/family/mistakes.h"
 #include "src/meta/mirror.h"
 #include "src/meta/mirror/patterns.h"
 
@@ -68,8 +69,10 @@ validate(struct api_call *c, const struct kp_sync_mirror_req *q, struct conf_mir
 	struct conf_pair *pairs = rk_arena_get(&c->arena, (size_t)q->configs.len, sizeof *pairs);
 	if (pairs == NULL)
 		return RK_UNKNOWN_SERVER_ERROR;
-	for (int32_t i = 0; i < q->configs.len; i++)
+	for (int32_t i = 0; i < q->configs.len; i++) {
 		pairs[i] = (struct conf_pair){ q->configs.at[i].name, q->configs.at[i].value };
+		pairs[i].value = conf_mirror_rule_intended(pairs[i], &c->arena);
+	}
 	enum rk_err err = meta_mirror_conf_with(&c->view, q->mirror, pairs, (uint32_t)q->configs.len, api_is_super_user(c),
 	    &c->arena, trial, why);
 	return err == RK_OK ? protect_secrets(c, q, trial, why) : err;

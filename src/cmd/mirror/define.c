@@ -2,6 +2,7 @@
 #include <ctype.h>
 #include "src/cmd/mirror/config_file.h"
 #include "src/cmd/mirror/session.h"
+#include "src/config/family/mistakes.h"
 #include "src/cmd/size.h"
 #include "src/config/mirror.h"
 
@@ -187,6 +188,13 @@ apply(struct cmd_mirror_session *s, struct kp_alter_mirror_req *req)
 {
 	struct kp_alter_mirror_res res;
 
+	for (int32_t i = 0; i < req->configs.len; i++) {
+		struct kp_alter_mirror_req_configs *c = &req->configs.at[i];
+		struct rk_str value = conf_mirror_rule_intended((struct conf_pair){ c->name, c->value }, &s->arena);
+		if (!rk_str_eq(value, c->value))
+			printf("Reading %.*s as '%.*s'.\n", c->name.len, c->name.at, value.len, value.at);
+		c->value = value;
+	}
 	if (changes_source(req)) {
 		req->validate_only = true;
 		if (!cmd_mirror_send(s, req, &res) || !check_source(s, req))

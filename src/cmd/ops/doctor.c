@@ -167,7 +167,7 @@ sample(struct cmd_doctor *d, struct cmd_triage *t, struct cmd_survey *s, const s
 		cmd_survey_metrics(s);
 	if (d->wanted & 1u << IS_groups)
 		cmd_survey_groups(s, false);
-	if (d->wanted & (1u << IS_mirrors | 1u << IS_transactions))
+	if (d->wanted & (1u << IS_mirrors | 1u << IS_transactions | 1u << IS_rules))
 		cmd_doctor_sample_mirrors(s, d->wanted & 1u << IS_mirrors);
 	if (d->wanted & 1u << IS_tiering)
 		cmd_doctor_sample_tiering(s);

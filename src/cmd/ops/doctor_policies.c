@@ -3,6 +3,7 @@
 #include "src/cmd/ops/doctor.h"
 #include "src/meta/policy/enforce.h"
 #include "src/policy/policy.h"
+#include "src/tenant/tenant.h"
 
 typedef struct kp_describe_configs_res_results_configs config;
 
@@ -162,8 +163,12 @@ check_topics(struct cmd_doctor *d, struct policy_set *set)
 			check_topic(&a, t, configs[i]);
 	}
 	a.topic = RK_STR_NULL;
-	for (uint32_t i = 0; i < set->count; i++)
-		policy_check_totals(set->at[i], &(struct policy_usage){ { 0 } }, &set->at[i]->used, &a.report);
+	for (uint32_t i = 0; i < set->count; i++) {
+		const struct policy *p = set->at[i];
+		policy_check_totals(p, &(struct policy_usage){ { 0 } }, &p->used, &a.report);
+		if (p->fault == NULL && p->used.of[POLICY_TOPICS] == 0 && !rk_str_has_prefix(p->name, rk_lit(TENANT_POLICY)))
+			cmd_doctor_note(d, "policy %s selects no existing topic", p->name.at);
+	}
 }
 
 void

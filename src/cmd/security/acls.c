@@ -1,6 +1,8 @@
 /* acls.c - rookery acls: ACLs are listed, added and removed, in the words of kafka-acls. */
 #include "src/cmd/security/acls.h"
+#include "src/cmd/security/security.h"
 #include "src/cmd/json_out.h"
+#include "base/set.h"
 #include "protocol/gen/create_acls.h"
 #include "protocol/gen/delete_acls.h"
 #include "protocol/gen/describe_acls.h"
@@ -271,6 +273,12 @@ add(struct cmd_acls_job *j)
 		putchar('\n');
 		rc = create(j, w);
 	}
+	struct rk_set seen = rk_set_make(&j->c.arena, 0);
+	fflush(stdout);
+	for (uint32_t i = 0; i < all.count && rc == 0; i++)
+		for (const struct access_acl *a = all.at[i].acl; a < all.at[i].acl + all.at[i].count; a++)
+			if (!rk_set_seen(&seen, a->principal, 0))
+				cmd_security_warn_of_principal(&j->c, a->principal);
 	return rc;
 }
 

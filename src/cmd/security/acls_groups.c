@@ -1,7 +1,10 @@
-/* acls_groups.c - the user groups for rookery acls --explain: a node's lists, and the --with-group options. */
+/* acls_groups.c - user groups in rookery acls: a node's lists, the --with-group options, and groups without effect. */
 #include "protocol/gen/describe_configs.h"
 #include "src/cmd/json_out.h"
 #include "src/cmd/security/acls.h"
+#include "src/cmd/security/security.h"
+#include "src/config/family/mistakes.h"
+#include "src/config/identity/oauth.h"
 #include "src/config/identity/user_groups.h"
 
 enum { BROKER_RESOURCE = 4 };
@@ -21,10 +24,10 @@ cmd_acls_claimed_groups(struct cmd_acls_job *j)
 }
 
 static const struct kp_describe_configs_res_results *
-describe_node(struct cmd_client *c, int32_t id)
+describe_node(struct cmd_client *c, int32_t id, struct rk_str *keys, int32_t count)
 {
 	struct kp_describe_configs_req_resources node = {.resource_type = BROKER_RESOURCE,
-	    .resource_name = rk_arena_print(&c->arena, "%" PRId32, id), .configuration_keys = {NULL, -1}};
+	    .resource_name = rk_arena_print(&c->arena, "%" PRId32, id), .configuration_keys = {keys, count}};
 	struct kp_describe_configs_req req = {.resources = {&node, 1}};
 	struct kp_describe_configs_res res;
 
@@ -41,7 +44,7 @@ cmd_acls_load_groups(struct cmd_acls_job *j, struct access_book *b)
 	if (!cmd_client_brokers(&j->c))
 		return false;
 	for (uint32_t i = 0; i < j->c.brokers && r == NULL; i++)
-		r = describe_node(&j->c, j->c.broker[i].id);
+		r = describe_node(&j->c, j->c.broker[i].id, NULL, -1);
 	if (r == NULL)
 		return false;
 	access_book_set_directory(b, access_directory_new());
@@ -83,4 +86,36 @@ cmd_acls_print_groups(const struct access_book *b, const struct access_who *who)
 		puts("Group: ACLs have no effect, because " CONF_USER_GROUPS_ENABLE " is not true.");
 	else if (who->claimed_count == 0)
 		puts("If the user's OAuth token has groups, add each with --with-group NAME.");
+}
+
+static bool
+is_set(const struct kp_describe_configs_res_results *r, struct rk_str key, const char *wanted)
+{
+	for (int32_t i = 0; i < r->configs.len; i++)
+		if (rk_str_eq(r->configs.at[i].name, key))
+			return wanted == NULL ? r->configs.at[i].value.len > 0 : rk_str_is(r->configs.at[i].value, wanted);
+	return false;
+}
+
+void
+cmd_security_warn_of_principal(struct cmd_client *c, struct rk_str principal)
+{
+	struct rk_str mistake = conf_principal_mistake(principal, &c->arena);
+	const int32_t type = sizeof ACCESS_GROUP_TYPE - 1;
+
+	if (mistake.len > 0)
+		fprintf(stderr, "Warning: %s.\n", mistake.at);
+	if (mistake.len > 0 || !access_is_group(principal) || (c->brokers == 0 && !cmd_client_brokers(c)) || c->brokers == 0)
+		return;
+	struct rk_str keys[] = { rk_lit(CONF_USER_GROUPS_ENABLE), rk_lit(CONF_GROUPS_CLAIM),
+		rk_arena_print(&c->arena, "rookery.user.group.%.*s.members", principal.len - type, principal.at + type) };
+	const struct kp_describe_configs_res_results *r = describe_node(c, c->broker[0].id, keys, rk_countof(keys));
+	if (r == NULL) /* the user may lack DescribeConfigs */
+		return;
+	if (!is_set(r, keys[0], "true"))
+		fprintf(stderr, "Warning: ACLs for %.*s have no effect, because " CONF_USER_GROUPS_ENABLE " is not true.\n",
+		    principal.len, principal.at);
+	else if (!is_set(r, keys[1], NULL) && !is_set(r, keys[2], NULL))
+		fprintf(stderr, "Warning: %.*s has no members, unless OAuth tokens claim it. Check its spelling, or set %s.\n",
+		    principal.len, principal.at, keys[2].at);
 }

@@ -39,6 +39,10 @@ struct cmd_settings {
  * CMD_THERE: all were. */
 enum cmd_written cmd_security_settings(const char *folder, const struct cmd_settings *, char *why, size_t size);
 
+/* --- acls_groups.c: warns on standard error if ACLs for the principal would apply to no client. */
+struct cmd_client;
+void cmd_security_warn_of_principal(struct cmd_client *, struct rk_str principal);
+
 /* --- the actions; the exit status */
 int cmd_security_init(const struct cmd_args *, const char *folder);
 int cmd_security_user(const struct cmd_args *, const char *name);

@@ -3,11 +3,13 @@
  * The controller validates the configs before anything changes. ACLs are removed before the configs and added after
  * them, so an interrupted command never leaves a principal with access but without limits. */
 #include <sys/stat.h>
+#include "base/formats/escape.h"
 #include "base/join.h"
 #include "protocol/gen/describe_configs.h"
 #include "src/cmd/security/security.h"
 #include "src/cmd/size.h"
 #include "src/cmd/tenant/session.h"
+#include "src/config/family/mistakes.h"
 #include "src/policy/policy.h"
 
 #define FAIL(...) cmd_client_fail(&s->client, RK_INVALID_REQUEST, __VA_ARGS__)
@@ -116,8 +118,9 @@ add_rule(struct cmd_tenant *s, const char *rule)
 		return FAIL("--policy '%.200s' is not of the form key=value", rule);
 	if (rk_str_is(key, "topics.prefix"))
 		return FAIL("the policy's topics.prefix is always the tenant's prefix");
-	cmd_props_set(&s->changes, cmd_tenant_policy_key(s, rk_arena_str(&s->client.arena, key).at),
-	    rk_arena_str(&s->client.arena, rk_str_trim(value)).at);
+	struct rk_arena *a = &s->client.arena;
+	struct conf_pair pair = { rk_str_of(cmd_tenant_policy_key(s, rk_arena_str(a, key).at)), rk_str_trim(value) };
+	cmd_props_set(&s->changes, pair.name.at, rk_arena_str(a, conf_rule_intended(pair, a)).at);
 	return true;
 }
 
@@ -215,23 +218,49 @@ apply(struct cmd_tenant *s, const char *verb)
 	if (s->found.all.allows_everyone)
 		fputs("Warning: allow.everyone.if.no.acl.found is true, so members can also use everything that has no ACL, "
 		    "including the cluster itself.\n", stderr);
+	for (uint32_t i = 0; i < s->members.count && cmd_given(s->args, "group"); i++)
+		if (access_is_group(s->members.at[i]))
+			cmd_security_warn_of_principal(&s->client, s->members.at[i]);
 	return write_client_configs(s);
+}
+
+/* The members could read and delete whatever already has the prefix. */
+static bool
+check_names_unused(struct cmd_tenant *s)
+{
+	static const struct {
+		const char *noun;
+		bool (*list)(struct cmd_tenant *, struct rk_str **names, uint32_t *count);
+	} kinds[] = { { "topic", cmd_tenant_topics }, { "group", cmd_tenant_groups },
+		{ "transactional ID", cmd_tenant_transactional_ids } };
+	struct rk_arena *a = &s->client.arena;
+	struct rk_join used = rk_join_make(a, "; ");
+	struct rk_str *names;
+	uint32_t count;
+
+	for (size_t i = 0; i < rk_countof(kinds); i++) {
+		if (!kinds[i].list(s, &names, &count))
+			return FAIL("cannot check whether a %s starts with '%s': %.300s. Repeat the command, or add --adopt",
+			    kinds[i].noun, s->prefix.at, rk_arena_print(a, "%s", s->client.why).at);
+		if (count > 0)
+			rk_join_add(&used, rk_arena_print(a, "%u %s(s) already start with '%s', such as %.100s", count, kinds[i].noun,
+			    s->prefix.at, rk_shell_word(a, names[0])));
+	}
+	struct rk_str text = rk_join_text(&used);
+	return used.count == 0
+	    || FAIL("%.*s. Add --adopt to give them to the tenant, or choose another --prefix", text.len, text.at);
 }
 
 static bool
 check_unused(struct cmd_tenant *s)
 {
 	const struct kp_describe_configs_res_results *r = cmd_tenant_read_configs(s, false);
-	struct rk_str *topics, policy = rk_str_of(cmd_tenant_policy_key(s, ""));
-	uint32_t count;
+	struct rk_str policy = rk_str_of(cmd_tenant_policy_key(s, ""));
 
-	if (r == NULL || !cmd_tenant_topics(s, &topics, &count))
-		return false;
-	for (int32_t i = 0; i < r->configs.len; i++)
+	for (int32_t i = 0; r != NULL && i < r->configs.len; i++)
 		if (rk_str_has_prefix(r->configs.at[i].name, policy))
 			return FAIL("a topic policy named tenant-%s already exists. Delete it, or choose another name", s->name);
-	return count == 0 || cmd_given(s->args, "adopt") || FAIL("%u topic(s) already start with '%s', such as %.*s. Add "
-	    "--adopt to give them to the tenant, or choose another --prefix", count, s->prefix.at, topics->len, topics->at);
+	return r != NULL && (cmd_given(s->args, "adopt") || check_names_unused(s));
 }
 
 bool

@@ -5,7 +5,9 @@
 #include "protocol/gen/describe_acls.h"
 #include "protocol/gen/describe_configs.h"
 #include "protocol/gen/incremental_alter_configs.h"
+#include "protocol/gen/list_transactions.h"
 #include "src/cmd/client/admin.h"
+#include "src/cmd/client/group.h"
 #include "src/cmd/tenant/session.h"
 
 enum { ANY = 1, SET = 0, DELETE = 1, PAGE = 200, TIMEOUT_MS = 30000 };
@@ -43,7 +45,8 @@ cmd_tenant_read_configs(struct cmd_tenant *s, bool all)
 	static const struct kp_describe_configs_res_results none;
 	int32_t count = all ? -1 : s->found.all.config_keys.len; /* an earlier release sends no keys */
 
-	return count == 0 ? &none : describe(&s->client, s->found.source, count < 0 ? NULL : s->found.all.config_keys.at, count);
+	return count == 0 ? &none
+	    : describe(&s->client, s->found.source, count < 0 ? NULL : s->found.all.config_keys.at, count);
 }
 
 bool
@@ -123,6 +126,50 @@ cmd_tenant_topics(struct cmd_tenant *s, struct rk_str **names, uint32_t *count)
 		if (rk_str_has_prefix((*names)[i], s->prefix))
 			(*names)[(*count)++] = (*names)[i];
 	return true;
+}
+
+bool
+cmd_tenant_groups(struct cmd_tenant *s, struct rk_str **names, uint32_t *count)
+{
+	struct cmd_listed *groups;
+	uint32_t all;
+
+	if (!cmd_group_list(&s->client, NULL, NULL, &groups, &all))
+		return false;
+	*names = rk_arena_get(&s->client.arena, all + 1, sizeof **names);
+	*count = 0;
+	rk_assert(*names != NULL);
+	for (uint32_t i = 0; i < all; i++)
+		if (rk_str_has_prefix(groups[i].id, s->prefix))
+			(*names)[(*count)++] = groups[i].id;
+	return true;
+}
+
+bool
+cmd_tenant_transactional_ids(struct cmd_tenant *s, struct rk_str **names, uint32_t *count)
+{
+	const struct kp_list_transactions_req req = { .duration_filter = -1, .transactional_id_pattern = RK_STR_NULL };
+	struct cmd_client *c = &s->client;
+	struct kp_list_transactions_res res;
+	struct cmd_tenant_list found = { .at = NULL };
+	bool good = true;
+
+	for (uint32_t i = 0; i < c->brokers && good; i++) {
+		do
+			good = cmd_client_call(c, c->broker[i].id, KP_LIST_TRANSACTIONS, &req, &res);
+		while (good && cmd_client_again(c, rk_err_of_wire(res.error_code)));
+		good = good && cmd_client_good(c, res.error_code, RK_STR_NULL);
+		for (int32_t k = 0; good && k < res.transaction_states.len; k++)
+			if (rk_str_has_prefix(res.transaction_states.at[k].transactional_id, s->prefix))
+				*(struct rk_str *)rk_mem_room((void **)&found.at, found.count++, &found.cap, sizeof *found.at) =
+				    res.transaction_states.at[k].transactional_id;
+	}
+	*names = rk_arena_get(&c->arena, found.count + 1, sizeof **names);
+	rk_assert(*names != NULL);
+	for (*count = 0; *count < found.count; ++*count)
+		(*names)[*count] = found.at[*count];
+	rk_mem_put(found.at);
+	return good;
 }
 
 bool

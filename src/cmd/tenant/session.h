@@ -38,7 +38,10 @@ const struct kp_describe_configs_res_results *cmd_tenant_read_configs(struct cmd
 rk_must_use bool cmd_tenant_write_configs(struct cmd_tenant *, bool validate_only);
 rk_must_use bool cmd_tenant_grant(struct cmd_tenant *);  /* to the members */
 rk_must_use bool cmd_tenant_revoke(struct cmd_tenant *); /* from the removed principals */
+/* The existing names with the tenant's prefix. */
 rk_must_use bool cmd_tenant_topics(struct cmd_tenant *, struct rk_str **names, uint32_t *count);
+rk_must_use bool cmd_tenant_groups(struct cmd_tenant *, struct rk_str **names, uint32_t *count);
+rk_must_use bool cmd_tenant_transactional_ids(struct cmd_tenant *, struct rk_str **names, uint32_t *count);
 rk_must_use bool cmd_tenant_delete_topics(struct cmd_tenant *, struct rk_str *names, uint32_t count);
 /* Waits until the brokers that responded at the start have the configs and the members' ACLs. */
 rk_must_use bool cmd_tenant_wait(struct cmd_tenant *);

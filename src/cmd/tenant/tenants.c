@@ -8,7 +8,8 @@ const char *const cmd_tenant_limit_options[TENANT_LIMITS] = {
 };
 
 static const struct cmd_opt opts[] = {
-    {"adopt", CMD_FLAG, 0, 0, 0, NULL, NULL, "With --create: give the tenant the existing topics with its prefix."},
+    {"adopt", CMD_FLAG, 0, 0, 0, NULL, NULL,
+	"With --create: give the tenant the existing topics, groups and transactional IDs with its prefix."},
     {"alter", CMD_FLAG, 0, 0, 0, NULL, NULL, "Change a tenant's members, limits or policy, and add its missing ACLs."},
     {"bootstrap-server", CMD_TEXT, CMD_REQUIRED, 0, 0, "server to connect to", NULL, "Brokers: host:port,..."},
     {"client-configs", CMD_TEXT, 0, 0, 0, "directory", NULL,

@@ -5,6 +5,7 @@
 #include "base/set.h"
 #include "protocol/gen/alter_mirror.h"
 #include "protocol/mirror.h"
+#include "src/config/family/mistakes.h"
 #include "src/meta/mirror/patterns.h"
 #include "src/meta/mirror/store.h"
 #include "src/meta/own_configs.h"
@@ -40,6 +41,10 @@ read_selection(struct action *a, struct rk_str *why)
 		valid = meta_patterns_add_list(&a->patterns, q->patterns.at[i], a->p->arena, &cause);
 	for (int32_t i = 0; i < q->exclude.len && valid; i++)
 		valid = meta_patterns_add_list(&a->exclude, q->exclude.at[i], a->p->arena, &cause);
+	/* An exclusion that matches nothing would stop a topic. A pattern may name a stored mistake, in order to end it. */
+	for (int32_t i = 0; i < q->exclude.len && valid; i++)
+		for (struct rk_str list = q->exclude.at[i], one; valid && conf_mirror_next_pattern(&list, &one);)
+			valid = (cause = conf_topic_pattern_mistake(one, a->p->arena)).len < 0;
 	if (!valid)
 		return FAIL(RK_INVALID_REQUEST, "Invalid topic pattern: %.*s.", (int)rk_max(cause.len, 0), cause.at);
 	if (q->topic_ids.len < 0 && a->patterns.count == 0)

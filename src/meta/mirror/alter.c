@@ -3,6 +3,7 @@
 #include "base/set.h"
 #include "protocol/gen/alter_mirror.h"
 #include "protocol/mirror.h"
+#include "src/config/family/mistakes.h"
 #include "src/meta/mirror/patterns.h"
 #include "src/meta/mirror/store.h"
 
@@ -80,8 +81,10 @@ configure(struct meta_plan *p, const request *q, struct rk_str *why)
 
 	if (change == NULL)
 		return RK_UNKNOWN_SERVER_ERROR;
-	for (uint32_t i = 0; i < count; i++)
+	for (uint32_t i = 0; i < count; i++) {
 		change[i] = (struct conf_pair){ q->configs.at[i].name, q->configs.at[i].value };
+		change[i].value = conf_mirror_rule_intended(change[i], p->arena);
+	}
 	return change_settings(p, q, change, count, why);
 }
 

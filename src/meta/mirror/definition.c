@@ -1,6 +1,7 @@
 /* definition.c - reads, validates and writes the configs that define a mirror. */
 #include "base/formats/escape.h"
 #include "base/set.h"
+#include "src/config/family/mistakes.h"
 #include "src/meta/mirror/patterns.h"
 #include "src/meta/mirror/store.h"
 
@@ -157,6 +158,22 @@ check_patterns(const struct conf_mirror *conf, struct rk_arena *a, struct rk_str
 	return RK_OK;
 }
 
+/* Stored entries are exempt, so an old mistake blocks no other change. */
+static enum rk_err
+check_mistakes(const struct meta_view *v, struct rk_str mirror, const struct conf_pair *change, uint32_t changes,
+    struct rk_arena *a, struct rk_str *why)
+{
+	for (const struct conf_pair *c = change; c < change + changes; c++) {
+		struct rk_str key = rk_arena_print(a, PREFIX "%.*s.%.*s", mirror.len, mirror.at, c->name.len, c->name.at), stored;
+		if (key.len < 0 || !meta_config(v, META_OF_BROKER, rk_lit(""), key, &stored))
+			stored = RK_STR_NULL;
+		struct rk_str mistake = conf_rule_mistake((struct conf_pair){ key, c->value }, stored, a);
+		if (mistake.len > 0)
+			return META_MIRROR_FAIL(a, why, RK_INVALID_CONFIG, "%s.", mistake.at);
+	}
+	return RK_OK;
+}
+
 /* A secret always counts as changed, because the result would otherwise confirm a guess. */
 static bool
 is_change(struct conf_pair change, const struct conf_pair *stored, uint32_t count)
@@ -218,7 +235,10 @@ meta_mirror_conf_with(const struct meta_view *v, struct rk_str name, const struc
 	for (uint32_t i = 0; i < count; i++) /* the keys of a later release stay stored, but are not checked */
 		if (rk_set_find(&named, stored[i].name, 0) == NULL && conf_mirror_key_known(stored[i].name))
 			merged[total++] = stored[i];
-	return conf_mirror_parse(merged, total, true, a, conf, why) ? check_patterns(conf, a, why) : RK_INVALID_CONFIG;
+	if (!conf_mirror_parse(merged, total, true, a, conf, why))
+		return RK_INVALID_CONFIG;
+	err = check_patterns(conf, a, why);
+	return err == RK_OK ? check_mistakes(v, name, change, changes, a, why) : err;
 }
 
 enum rk_err

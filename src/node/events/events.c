@@ -63,6 +63,8 @@ node_events_on_record(struct node *n, int16_t type, const void *record)
 	rk_arena_init(&event.arena, 1u << 20);
 	meta_view_begin(n->image, &event.view);
 	node_events_log_record(&event, type, record);
+	if (e->rules_checked)
+		node_events_check_record(&event, type, record);
 	meta_view_end(&event.view);
 	rk_arena_free(&event.arena);
 }
@@ -104,6 +106,10 @@ node_events_end_of_turn(struct node *n)
 
 	if (e->bursts->pending && now_ms >= e->bursts->due_ms)
 		rk_bursts_flush(e->bursts, now_ms, false);
+	if (!e->rules_checked && n->ready && node_caught_up(n)) {
+		e->rules_checked = true;
+		node_events_check_image(n);
+	}
 	/* On a single node, this iteration may be the last one before a hung disk silences everything. */
 	if (now_ms < e->poll_ms && n->ready && !n->leaving && !node_control_busy(n))
 		return;

@@ -20,6 +20,8 @@ struct node_events {
 	bool live;                  /* the records from now on were committed after this process started */
 	bool in_transaction;        /* records have no effect until the metadata transaction ends */
 	uint64_t transaction_records;
+	bool rules_checked;         /* those in the image; later ones are checked as records */
+	struct rk_say_limit rule_limit;
 	struct rk_uuid topic;       /* the latest topic whose partition count was logged */
 	int32_t topic_partitions;   /* that count */
 	struct node_wait wait[NODE_WAITS_MAX];
@@ -40,6 +42,10 @@ void node_events_log_record(struct node_event *, int16_t type, const void *recor
 
 /* --- partitions.c */
 void node_events_log_partition(struct node_event *, const struct kp_partition_change_record *);
+
+/* --- rules.c */
+void node_events_check_record(struct node_event *, int16_t type, const void *record);
+void node_events_check_image(struct node *);
 
 /* --- waits.c */
 void node_waits_poll(struct node_events *, int64_t now_ms);
