@@ -1,6 +1,6 @@
 /* sheet.c - rows in an arena; the table's names, one after the other, each over all rows of its kind. */
+#include "base/formats/escape.h"
 #include "base/sheet.h"
-#include "base/formats/utf8.h"
 #include "base/mem.h"
 
 enum { ARENA_MAX = 256 << 20, LABELS_MAX = 5, ROW_MAX = 512, RUN_MAX = 255, NUMBER_MAX = 32, LINE_MAX_BYTES = 16384 };
@@ -154,12 +154,7 @@ rk_sheet_add(struct rk_sheet *s, enum rk_rows of, const struct rk_str *label, ui
 bool
 rk_sheet_fits(struct rk_str s)
 {
-	uint32_t code;
-
-	for (int32_t at = 0, n; at < s.len; at += n)
-		if ((n = rk_utf8_decode((struct rk_str){ s.at + at, s.len - at }, &code)) == 0 || code < 0x20)
-			return false;
-	return true;
+	return rk_all_printable(s);
 }
 
 struct rk_str
@@ -174,7 +169,7 @@ rk_sheet_text(struct rk_sheet *s, struct rk_str text)
 		uint8_t c = (uint8_t)text.at[i];
 		if (c == '"' || c == '\\' || c == '\n')
 			to[n++] = '\\';
-		to[n++] = c == '\n' ? 'n' : fits || (c >= 0x20 && c < 0x80) ? (char)c : '?';
+		to[n++] = c == '\n' ? 'n' : fits || (c >= 0x20 && c < 0x7f) ? (char)c : '?';
 	}
 	return rk_arena_str(&s->arena, (struct rk_str){ to, n });
 }

@@ -29,6 +29,37 @@ rk_mask_unprintable(char *text)
 			text[at] = '?';
 }
 
+/* A password may contain an unescaped '/' or '?', and a query an '@'. If both are possible, nothing is shown. */
+char *
+rk_url_shown(struct rk_str url, char to[RK_URL_SHOWN])
+{
+	int32_t start = 0, host, end;
+
+	if (url.len <= 0)
+		return strcpy(to, "");
+	while (start < url.len && (url.at[start] | 32) >= 'a' && (url.at[start] | 32) <= 'z')
+		start++;
+	start = rk_str_has_prefix(rk_str_from(url, start), rk_lit(":/")) ? start + 2 : 0;
+	start += start > 0 && start < url.len && url.at[start] == '/';
+	for (end = start; end < url.len && url.at[end] != '?' && url.at[end] != '#';)
+		end++;
+	for (host = url.len; host > start && url.at[host - 1] != '@';)
+		host--;
+	if (host > end)
+		snprintf(to, RK_URL_SHOWN, "%.*s***", start, url.at);
+	else
+		snprintf(to, RK_URL_SHOWN, "%.*s%s%.*s%s", start, url.at, host > start ? "***@" : "", end - host, url.at + host,
+		    end < url.len ? "?***" : "");
+	rk_mask_unprintable(to);
+	return to;
+}
+
+bool
+rk_is_url_key(struct rk_str key)
+{
+	return key.len > 4 && (memcmp(key.at + key.len - 4, ".url", 4) == 0 || memcmp(key.at + key.len - 4, ".uri", 4) == 0);
+}
+
 static bool
 needs_no_quotes(struct rk_str s)
 {

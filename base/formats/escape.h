@@ -17,6 +17,12 @@ rk_str_from(struct rk_str s, int32_t n)
 	return (struct rk_str){ s.at + n, s.len - n };
 }
 
+/* A URL for a message or a log: with *** for its user and password, its query and its fragment, and cut to fit.
+ * Invalid URLs are masked too, because they are the ones that get printed. Returns `to`. */
+enum { RK_URL_SHOWN = 256 };
+char *rk_url_shown(struct rk_str url, char to[RK_URL_SHOWN]);
+bool rk_is_url_key(struct rk_str key); /* a config that ends in .url or .uri */
+
 /* Quotes a string as one word of a shell command. Unprintable bytes become octal escapes in $'...', so the result is
  * always printable. Returns '' if the arena is full. */
 const char *rk_shell_word(struct rk_arena *, struct rk_str);

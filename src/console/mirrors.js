@@ -2,7 +2,7 @@
 import * as ask from './ask.js';
 import { sum } from './ask.js';
 import { SELDOM_MS, brokerLink, cache, duration, failed, needs, slower, tabs, theCluster, view, want } from './frame.js';
-import { address, card, count, empty, h, known, link, matching, pagedTable, search, table, tag, tiles } from './show.js';
+import { address, card, configValue, count, empty, h, known, link, matching, pagedTable, search, table, tag, tiles } from './show.js';
 
 const TOPICS_MAX = 200, PARTITIONS_MAX = 1000; // of one request
 const SYNC_STATUS = 1, CONFIG = 6, ACTIVE_HERE = 8; // protocol/mirror.h; these two kinds of problem can be intended
@@ -124,7 +124,7 @@ function syncCard(m) {
 }
 
 const configsCard = m => card('configs', 'Configs', null, table([['Name', k => h('code', k.name), 'line'],
-	['Value', k => k.value === null ? tag('hidden') : h('code', k.value)]], m.configs, 'The stored configuration is invalid.'));
+	['Value', k => k.value === null ? tag('hidden') : configValue(k)]], m.configs, 'The stored configuration is invalid.'));
 
 const CARDS = new Map([['topics', topicsCard], ['partitions', partitionsCard], ['sync', syncCard], ['configs', configsCard]]);
 

@@ -187,3 +187,12 @@ export function inFull(title, field) {
 	return [h('div.dim', title, `, ${count(field.bytes)} bytes`, raw.length < field.bytes && `; showing the first ${count(raw.length)}`),
 		h('pre', field.full ??= text !== undefined ? indented(text) : dump(raw))];
 }
+
+// The value of a config. A URL loses its user, password and query, as in the log (rk_url_shown).
+export function configValue({ name, value }) {
+	if (!/\.ur[li]$/.test(name))
+		return h('code', value);
+	const [, scheme = '', rest] = /^([a-z]*:\/\/?)?(.*)$/is.exec(value);
+	const host = rest.lastIndexOf('@') + 1, end = rest.search(/[?#]|$/);
+	return h('code', scheme + (host > end ? '***' : (host ? '***@' : '') + rest.slice(host, end) + (end < rest.length ? '?***' : '')));
+}

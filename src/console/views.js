@@ -8,8 +8,8 @@ import { SELDOM_MS, brokerLink, cache, failed, needs, partsOf, slower, tabs, the
 	topicTabs, view, want } from './frame.js';
 import { mirrorMarks } from './mirrors.js';
 import { groupActions } from './reset.js';
-import { address, button, bytes, card, count, empty, h, known, link, matching, paged, pagedTable, rate, search, table,
-	tag, tiles } from './show.js';
+import { address, button, bytes, card, configValue, count, empty, h, known, link, matching, paged, pagedTable, rate,
+	search, table, tag, tiles } from './show.js';
 import { tieringTiles } from './tiering.js';
 import { endpoint, interBroker, stateOf, stateTag } from './status.js';
 
@@ -114,7 +114,7 @@ function configsCard(kind, name, broker) {
 	const set = k => k.config_source in SOURCES, rank = k => set(k) ? k.config_source % 8 : 8; // its own first
 	return card('configs', 'Configs', search('Find a config'), failed(key) || pagedTable([
 		['Name', k => h('code', { title: k.documentation ?? undefined }, k.name), 'line'],
-		['Value', k => k.is_sensitive ? tag('hidden') : k.value === null ? h('span.dim', 'null') : h('code', k.value)],
+		['Value', k => k.is_sensitive ? tag('hidden') : k.value === null ? h('span.dim', 'null') : configValue(k)],
 		['Source', k => set(k) ? tag(SOURCES[k.config_source], 'good') : h('span.dim', 'default'), 'line'],
 	], all && matching(all).toSorted((a, b) => rank(a) - rank(b) || (a.name < b.name ? -1 : 1)), 'No matching configs.'));
 }

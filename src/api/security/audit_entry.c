@@ -208,6 +208,15 @@ is_secret(const struct api_entry *e, const struct kp_desc *d, const char *at, co
 }
 
 static bool
+is_url(const struct kp_desc *d, const char *at, const struct kp_field *f)
+{
+	if (f->type != KP_T_STRING || strcmp(f->name, "value") != 0)
+		return false;
+	const struct kp_field *name = api_field_named(d, "name");
+	return name != NULL && rk_is_url_key(*(const struct rk_str *)(const void *)(at + name->at));
+}
+
+static bool
 is_item_list(const struct api_entry *e, const struct kp_field *f)
 {
 	size_t len = strlen(f->name);
@@ -262,6 +271,9 @@ put_fields(struct api_entry *e, const struct kp_desc *d, const char *at, const s
 			put_word(e, *(const bool *)value ? " commit" : " abort");
 		} else if (is_secret(e, d, at, f)) {
 			put_word(e, " hidden");
+		} else if (is_url(d, at, f)) {
+			put_word(e, " ");
+			put_string(e, rk_str_of(rk_url_shown(*(const struct rk_str *)value, (char[RK_URL_SHOWN]){ 0 })), false);
 		} else if (f->type != KP_T_BOOL) {
 			put_word(e, " ");
 			put_scalar(e, f, value, repeated);

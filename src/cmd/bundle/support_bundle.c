@@ -215,14 +215,16 @@ run_http(struct cmd_job *job)
 /* A config that is not marked sensitive can still hold a URL with a password or a token. Overwrites "USER:PASSWORD",
  * the query and the fragment of each URL. A password may contain an unescaped "/", so it ends at the last "@". */
 static void
-mask_url_credentials(struct rk_str text)
+mask_url_credentials(struct rk_str text, const char *before)
 {
 	char *at = (char *)(uintptr_t)text.at, *end = at + text.len;
 
-	while ((at = memmem(at, (size_t)(end - at), "://", 3)) != NULL) {
-		at += 3;
+	while ((at = memmem(at, (size_t)(end - at), before, strlen(before))) != NULL) {
+		at += strlen(before);
 		size_t len = strcspn(at, " \t\r\n"), query = strcspn(at, "?# \t\r\n") + 1;
 		const char *last = memrchr(at, '@', len);
+		if (before[0] != ':' && memmem(at, len, "://", 3) != NULL)
+			continue;
 		if (query < len)
 			memset(at + query, '*', len - query - (at[len - 1] == ',' || at[len - 1] == '}')); /* ends a synonym */
 		if (last != NULL)
@@ -231,10 +233,22 @@ mask_url_credentials(struct rk_str text)
 	}
 }
 
+/* Clients choose group IDs and client IDs, and the archive's files will be printed on somebody's terminal. */
+static void
+mask_controls(struct rk_str text)
+{
+	for (int32_t n; text.len > 0; text = rk_str_from(text, (int32_t)rk_max(n, 1)))
+		if ((n = rk_printable(text)) == 0 && text.at[0] != '\n' && text.at[0] != '\t'
+		    && !rk_str_has_prefix(text, rk_lit("\r\n")))
+			*(char *)(uintptr_t)text.at = '?';
+}
+
 static void
 store(struct bundle *b, const char *file, const char *suffix, struct rk_str text)
 {
-	mask_url_credentials(text);
+	mask_url_credentials(text, "://");
+	mask_url_credentials(text, ".url="); /* a value whose scheme is missing or mistyped */
+	mask_controls(text);
 	cmd_archive_add(b->archive, PRINT(b, "%s/%s%s", b->name, file, suffix), text);
 }
 

@@ -1,4 +1,5 @@
 /* client.c - the cluster as a command sees it: whom to ask, requests and answers. */
+#include "base/formats/escape.h"
 #include "protocol/gen/describe_cluster.h"
 #include "protocol/gen/metadata.h"
 #include "protocol/gen/unregister_controller.h"
@@ -71,7 +72,8 @@ dial_one(struct cmd_client *c, const char *addresses)
 		if (!split_address(text, &host, &port)) {
 			rk_mem_put(text);
 			return cmd_client_fail(c, RK_INVALID_REQUEST,
-			    "Invalid url in bootstrap.servers: %s (expected host:port)", piece[i]);
+			    "Invalid url in bootstrap.servers: %s (expected host:port)",
+			    rk_url_shown(rk_str_of(piece[i]), (char[RK_URL_SHOWN]){ 0 }));
 		}
 		bool done = add_link(c, CMD_ANY, host, port) != NULL;
 		rk_mem_put(text);

@@ -1,4 +1,5 @@
 /* describe.c - rookery cluster-mirrors --list and --describe. Neither contacts the source. */
+#include "base/formats/escape.h"
 #include "src/cmd/mirror/session.h"
 #include "src/cmd/table.h"
 
@@ -131,6 +132,14 @@ json_sync(const struct kp_sync_mirror_res *sync)
 	    : sync->missing_users.len);
 }
 
+static struct rk_str
+shown_value(const struct cmd_mirror *m, int32_t i, char url[RK_URL_SHOWN])
+{
+	struct rk_str value = m->configs[i].value;
+
+	return value.len > 0 && rk_is_url_key(m->configs[i].name) ? rk_str_of(rk_url_shown(value, url)) : value;
+}
+
 static void
 json_mirror(const struct cmd_mirror *m, const struct kp_sync_mirror_res *sync)
 {
@@ -140,7 +149,7 @@ json_mirror(const struct cmd_mirror *m, const struct kp_sync_mirror_res *sync)
 	cmd_out_object("configs");
 	for (int32_t i = 0; i < m->config_count; i++) {
 		cmd_out_key(m->configs[i].name);
-		cmd_out_str(NULL, m->configs[i].value);
+		cmd_out_str(NULL, shown_value(m, i, (char[RK_URL_SHOWN]){ 0 }));
 	}
 	cmd_out_end();
 	json_sync(sync);
@@ -225,7 +234,7 @@ print_mirror(struct cmd_mirror_session *s, const struct cmd_mirror *m, const str
 	printf("Mirror: %s\n", cmd_mirror_text(s, m->name));
 	for (int32_t i = 0; i < m->config_count; i++)
 		printf("  %s=%s\n", cmd_mirror_text(s, m->configs[i].name),
-		    m->configs[i].value.len < 0 ? "[hidden]" : cmd_mirror_text(s, m->configs[i].value));
+		    m->configs[i].value.len < 0 ? "[hidden]" : cmd_mirror_text(s, shown_value(m, i, (char[RK_URL_SHOWN]){ 0 })));
 	if (sync != NULL) {
 		printf("Coordinator: broker %d.", m->coordinator);
 		if (sync->topics_age_ms >= 0)

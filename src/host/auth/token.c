@@ -1,11 +1,13 @@
 /* token.c - one token for logins by OAUTHBEARER: from a file, or from an endpoint for the client's credentials
  * (RFC 6749, 4.4), as Kafka's DefaultJwtRetriever does it. */
+#include "base/formats/escape.h"
 #include "base/formats/base64.h"
 #include "src/access/authn/jaas.h"
 #include "src/access/authn/jwt.h"
 #include "base/digest.h"
 #include "src/host/auth/token.h"
 
+#define SHOWN_URL(fetch) rk_url_shown(rk_str_of((fetch)->url), (char[RK_URL_SHOWN]){ 0 })
 enum { TOKEN_MAX = 1000000, MEMORY = 64 << 20, WAIT_MS = 10000 };
 
 static const char *
@@ -87,7 +89,7 @@ host_token_plan(const struct host_token_words *w, struct rk_arena *a, struct hos
 		return false;
 	}
 	if (!host_fetch_can(f->url, f->why, sizeof f->why)) {
-		snprintf(why, why_size, "%s=%s: %s", url_key, f->url, f->why);
+		snprintf(why, why_size, "%s=%s: %s", url_key, SHOWN_URL(f), f->why);
 		return false;
 	}
 	f->sub_claim = word(w, a, "sasl.oauthbearer.sub.claim.name", NULL);
@@ -149,7 +151,7 @@ host_token_get(struct host_fetch *f, struct host_token *t, char *why, size_t why
 	const char *odd = NULL;
 
 	if (!host_fetch(f)) {
-		snprintf(why, why_size, "%s: %s", f->url, f->why);
+		snprintf(why, why_size, "%s: %s", SHOWN_URL(f), f->why);
 		return false;
 	}
 	rk_arena_init(&a, MEMORY);
@@ -162,7 +164,7 @@ host_token_get(struct host_fetch *f, struct host_token *t, char *why, size_t why
 		*t = (struct host_token){ .text = rk_mem_str(token.at, (size_t)token.len),
 			.user = rk_mem_str(user.at, (size_t)user.len), .made_ms = made, .ends_ms = ends };
 	} else {
-		snprintf(why, why_size, "%s: %s", f->url, odd == NULL ? "no token found" : odd);
+		snprintf(why, why_size, "%s: %s", SHOWN_URL(f), odd == NULL ? "no token found" : odd);
 	}
 	rk_secret_wipe(f->text, f->len);
 	rk_mem_put(f->text);

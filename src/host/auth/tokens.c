@@ -6,6 +6,7 @@
  * and meanwhile the old one counts as long as it is good. Files are looked at once a minute. A login that names an
  * unknown key brings the next look forward, at most once in EARLY_MS. */
 #include <stdatomic.h>
+#include "base/formats/escape.h"
 #include "base/formats/jwks.h"
 #include "src/config/guard.h"
 #include "src/host/auth/remote.h"
@@ -92,15 +93,17 @@ get(void *arg)
 		t->good = host_token_get(&t->fetch, &t->token, t->cause, sizeof t->cause);
 		return;
 	}
+	char url[RK_URL_SHOWN];
+	rk_url_shown(rk_str_of(t->fetch.url), url);
 	t->good = host_fetch(&t->fetch);
 	if (!t->good) {
-		snprintf(t->cause, sizeof t->cause, "%.100s: %s", t->fetch.url, t->fetch.why);
+		snprintf(t->cause, sizeof t->cause, "%.100s: %s", url, t->fetch.why);
 		return;
 	}
 	t->fresh = rk_jwks_read((struct rk_str){ t->fetch.text, (int32_t)t->fetch.len }, why, sizeof why);
 	t->good = t->fresh != NULL;
 	if (!t->good)
-		snprintf(t->cause, sizeof t->cause, "%.100s is not a JWKS: %s", t->fetch.url, why);
+		snprintf(t->cause, sizeof t->cause, "%.100s is not a JWKS: %s", url, why);
 	rk_mem_put(t->fetch.text);
 	t->fetch.text = NULL;
 }

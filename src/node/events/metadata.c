@@ -1,6 +1,7 @@
 /* metadata.c - logs committed changes of topics, configs, brokers, controllers and features.
  *
  * ACLs, credentials, tokens and quotas are left to the audit log. */
+#include "base/formats/escape.h"
 #include "src/meta/mirror.h"
 #include "src/meta/own_configs.h"
 #include "src/node/events/events_in.h"
@@ -140,8 +141,10 @@ log_config(struct node_event *ev, const struct kp_config_record *r)
 	if (r->resource_type == TOPIC_CONFIG && rk_str_is(r->resource_name, META_WITNESS_TOPIC))
 		return;
 	const char *owner = config_owner(ev, r), *key = text(ev, r->name, NAME_MAX_BYTES);
+	char url[RK_URL_SHOWN];
 	const char *value = r->value.len < 0 ? NULL
-	    : conf_is_shown(r->name) ? text(ev, r->value, VALUE_MAX_BYTES) : "[hidden]";
+	    : !conf_is_shown(r->name) ? "[hidden]"
+	    : rk_is_url_key(r->name) ? rk_url_shown(r->value, url) : text(ev, r->value, VALUE_MAX_BYTES);
 
 	if (value == NULL)
 		LOG(ev, config_changed, owner, (rk_field_text("resource", owner), rk_field_text("key", key)),
