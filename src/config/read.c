@@ -173,10 +173,7 @@ set_extra(struct reading *in, struct rk_str key, struct rk_str value, struct rk_
 	e->line = in->line;
 	/* A client's key, which also applies when a node requests its own tokens. */
 	bool of_client = memmem(key.at, (size_t)key.len, "sasl.oauthbearer.header.urlencode", 33) != NULL;
-	struct rk_arena *a = in->notes->arena;
-	struct rk_str mistake = conf_key_mistake(key, a);
-	if (mistake.len < 0 && value.at == written.at && !conf_mirror_reserved(key))
-		mistake = conf_rule_mistake((struct conf_pair){ key, value }, RK_STR_NULL, a);
+	struct rk_str mistake = conf_key_mistake(key, in->notes->arena);
 	if (mistake.len > 0)
 		conf_say(in->notes, RK_WARN, in->where, "%s", mistake.at);
 	else if (r == NULL && !of_client && !conf_is_family_key(key) && !of_a_plugin(in->c, key))
@@ -187,7 +184,12 @@ static void
 set_static(struct reading *in, struct rk_str key, struct rk_str value, struct rk_str written)
 {
 	const struct conf_row *r = conf_row_find(CONF_BROKERS, key);
+	bool shown = value.at == written.at && !conf_mirror_reserved(key); /* a provider's value may be a secret */
+	struct rk_str mistake = shown ? conf_rule_mistake((struct conf_pair){ key, value }, RK_STR_NULL, in->notes->arena)
+	    : RK_STR_NULL;
 
+	if (mistake.len > 0)
+		conf_say(in->notes, RK_WARN, in->where, "%s", mistake.at);
 	if (r == NULL) {
 		set_extra(in, key, value, written);
 		return;

@@ -156,9 +156,9 @@ def stored_mistakes():
     site = Site(sys.argv[1], "north", 3, 1, SETTINGS)
     with site[1].conn(90) as conn:
         assert add_acls(conn, [("group:old", TOPIC, ALL, "x")]) == {0} and not (earlier and set_configs(conn, old)[0])
-    cluster.ROOKERY = current
-    equal("the node starts", bool(restart(site, *([] if earlier else (f"{k}={v}" for k, v in old.items())))), True)
-    for text in "'free,other'", "'User:bob # until May'", "rookery.polcy.q.mode is ignored; did you mean rookery.policy.NAME", "'group:old'":
+    cluster.ROOKERY, delimiter = current, 'rookery.oauthbearer.groups.claim.delimiter=";"'
+    equal("the node starts", bool(restart(site, delimiter, *([] if earlier else (f"{k}={v}" for k, v in old.items())))), True)
+    for text in "part of the delimiter", "'free,other'", "'User:bob # until May'", "rookery.polcy.q.mode is ignored; did you mean rookery.policy.NAME", "'group:old'":
         equal(f"and warns about {text}", bool(until(lambda: text in site[1].words(), 5)), True)
     says("so does the doctor", site.run("cluster", "doctor", "--only", "rules", "--sample", "0"), 1, "'free,other'", "until May", "polcy")
     with site[1].conn(90) as conn:

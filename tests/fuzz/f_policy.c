@@ -1,6 +1,7 @@
 /* f_policy.c - any bytes as policy keys. The prefix index finds exactly the policies whose patterns select a name, and
  * a topic that does not change violates nothing. */
 #include "src/access/authn/regex.h"
+#include "src/config/family/mistakes.h"
 #include "src/policy/policy.h"
 #include "tests/fuzz/fuzz.h"
 
@@ -52,6 +53,24 @@ check_topic(struct input *in, struct policy_set *set, struct rk_str name)
 	rk_assert(indexed == 0);
 }
 
+/* Each value is also read as every other kind of rule. A stored value never blocks itself. */
+static void
+check_mistakes(struct conf_pair p, struct rk_arena *a)
+{
+	static const char *const keys[] = { CONF_POLICY_PREFIX "p.topics", "rookery.user.group.g.members",
+		"rookery.mirror.m.topic.properties.exclude", "rookery.mirror.m.groups.include", "rookery.mirror.m.acls.exclude" };
+
+	if (p.value.len < 0)
+		return;
+	rk_assert(conf_key_mistake(p.value, a).len != 0 && conf_principal_mistake(p.value, a).len != 0);
+	for (size_t i = 0; i < rk_countof(keys); i++) {
+		p.name = rk_str_of(keys[i]);
+		rk_assert(conf_rule_intended(p, a).len <= p.value.len);
+		rk_assert(conf_rule_mistake(p, RK_STR_NULL, a).len != 0);
+		rk_assert(conf_rule_mistake(p, p.value, a).len < 0 || a->over);
+	}
+}
+
 int
 LLVMFuzzerTestOneInput(const uint8_t *p, size_t n)
 {
@@ -73,6 +92,8 @@ LLVMFuzzerTestOneInput(const uint8_t *p, size_t n)
 	for (size_t i = 0; again != NULL && i < rk_countof(names); i++)
 		check_topic(&in, again, rk_str_of(names[i]));
 	policy_set_free(again);
+	for (uint32_t i = 0; i < in.count; i++)
+		check_mistakes(in.pairs[i], &in.arena);
 	rk_arena_free(&in.arena);
 	return 0;
 }

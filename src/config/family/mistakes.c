@@ -5,6 +5,7 @@
 #include "base/set.h"
 #include "src/config/family/family.h"
 #include "src/config/family/patterns.h"
+#include "src/config/identity/oauth.h"
 #include "src/config/identity/user_groups.h"
 #include "src/config/inside.h"
 #include "src/config/mirror.h"
@@ -133,6 +134,15 @@ of_member(struct rk_str member, struct rk_arena *a)
 	return hidden ? rk_lit("a space or an invisible character is part of the name; type it again") : RK_STR_NULL;
 }
 
+/* A claim that is not split is one unknown group, so its user would escape a DENY. */
+static struct rk_str
+of_delimiter(struct rk_str delimiter, struct rk_arena *a)
+{
+	(void)a;
+	return delimiter.len > 1 && (conf_comment_start(delimiter) > 0 || conf_has_quote_at_end(delimiter))
+	    ? rk_lit("quotes and comments are part of the delimiter; remove them, and write space for a space") : RK_STR_NULL;
+}
+
 /* --- Rules */
 
 static const struct rule {
@@ -154,7 +164,7 @@ static const struct rule {
 	{ CONF_MIRROR_PREFIX, "acls.include", ',', NULL, of_acl_rule },
 	{ CONF_MIRROR_PREFIX, "acls.exclude", ',', NULL, of_acl_rule },
 	{ CONF_MIRROR_PREFIX, "acls.unrestricted", ',', NULL, of_acl_rule },
-}, group_members = { .separator = ';', .mistake = of_member };
+}, group_members = { .separator = ';', .mistake = of_member }, claim_delimiter = { .mistake = of_delimiter };
 
 static const struct rule *
 rule_of(struct conf_pair p)
@@ -167,6 +177,8 @@ rule_of(struct conf_pair p)
 		if (name.len >= 0 && start < p.name.len && rk_str_is(rk_str_from(p.name, start), r->key))
 			return r;
 	}
+	if (ends_with(p.name, CONF_GROUPS_CLAIM ".delimiter"))
+		return &claim_delimiter;
 	return conf_user_group_name(p.name).len > 0 ? &group_members : NULL;
 }
 
