@@ -3,7 +3,7 @@
 #include "base/budget.h"
 #include "base/mem.h"
 
-enum { BLOCK = 4096 - 64 };
+enum { BLOCK = 4096 - 64, LARGE = 64 << 10 };
 struct rk_block {
 	struct rk_block *next;
 	size_t size;
@@ -67,6 +67,43 @@ rk_arena_raw(struct rk_arena *a, size_t len)
 	void *p = a->at;
 	a->at += n;
 	return p;
+}
+
+/* Resizes the newest block, which holds one buffer. */
+static void *
+resize_block(struct rk_arena *a, size_t size)
+{
+	size_t old = a->block->size;
+	bool allowed = size <= old || (size <= a->limit && a->used - old <= a->limit - size && charge(a, size - old));
+	struct rk_block *b = allowed ? rk_mem_try_grow(a->block, sizeof *b + size) : NULL;
+
+	if (b == NULL) {
+		a->over = true;
+		return NULL;
+	}
+	if (size < old && a->charged >= old) {
+		rk_budget_add_shared(a->budget, -(int64_t)(old - size));
+		__atomic_store_n(&a->charged, a->charged - (old - size), __ATOMIC_RELAXED);
+	}
+	b->size = size;
+	a->block = b;
+	a->used = a->used - old + size;
+	a->at = a->end = b->at + size;
+	return b->at;
+}
+
+void *
+rk_arena_resize(struct rk_arena *a, void *p, size_t size, size_t keep, size_t new_size)
+{
+	rk_assert(keep <= size && keep <= new_size && new_size <= SIZE_MAX / 2);
+	if (a->over)
+		return NULL;
+	if (size >= LARGE && p == a->block->at && a->at == a->block->at + ((size + 15) & ~(size_t)15))
+		return resize_block(a, (rk_max(new_size, LARGE) + 15) & ~(size_t)15);
+	if (p != NULL && new_size <= size)
+		return p;
+	void *to = rk_arena_raw(a, new_size);
+	return to != NULL && keep > 0 ? memcpy(to, p, keep) : to;
 }
 
 void *

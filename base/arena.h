@@ -29,6 +29,15 @@ void rk_arena_init(struct rk_arena *, size_t limit_bytes);
 void *rk_arena_get(struct rk_arena *, size_t n, size_t each);
 /* Like rk_arena_get but not zeroed: for buffers that are filled at once. */
 void *rk_arena_raw(struct rk_arena *, size_t len);
+/* Changes the size of a buffer from rk_arena_raw (NULL: none yet), and keeps its first keep bytes. A large buffer that
+ * was allocated last leaves no old copy behind. NULL once over. */
+void *rk_arena_resize(struct rk_arena *, void *, size_t size, size_t keep, size_t new_size);
+/* The next size of such a buffer: it doubles while it is small, and then grows by quarters. */
+static inline size_t
+rk_arena_next_size(size_t size)
+{
+	return size < (4u << 20) ? 2 * size : size + size / 4;
+}
 /* A copy of the string, zero-terminated behind len; the null string stays null. */
 struct rk_str rk_arena_str(struct rk_arena *, struct rk_str);
 /* Formatted text in the arena; the null string when over. */

@@ -12,6 +12,7 @@
 #include "base/out.h"
 
 struct conf;
+struct rk_compute;
 struct rk_direct;
 struct rk_env;
 struct rk_objects;
@@ -133,6 +134,8 @@ struct rk_world {
 	/* --- work off the core: fn on some worker thread (it may touch only arg), then done here.
 	 * Jobs of one lane run one after the other; lane 0 has no order. */
 	void (*work)(struct rk_env *, uint32_t lane, rk_job *fn, rk_done *done, void *arg);
+	/* The CPU time of the calling thread; for jobs. NULL: in this world work takes no time. */
+	int64_t (*thread_cpu_ns)(void);
 
 	/* --- connections. The host reads whole frames and gives each to node_frame; it then reads no
 	 * further frame of that connection until conn_resume. */
@@ -187,6 +190,8 @@ struct rk_env {
 	bool timed; /* set by a node that wants to know what its connections take of the thread */
 	int64_t *for_ns, since_ns; /* of rk_work_for */
 	struct rk_budget budget;   /* the world sets its bounds; the world and the node charge it */
+	struct rk_compute *compute; /* the scheduler of compute.h; NULL: it has no task */
+	uint32_t compute_share;     /* set by the world: threads that one owner may use at a time; at least one is used */
 	struct rk_tail_pool *tails; /* the broker's write buffers (direct/tail.h); NULL: none */
 	struct rk_objects *objects; /* for tiered storage (objects.h), set before the node starts; NULL: none */
 };

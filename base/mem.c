@@ -30,6 +30,12 @@ rk_mem_grow(void *old, size_t bytes)
 	return p;
 }
 
+void *
+rk_mem_try_grow(void *old, size_t bytes)
+{
+	return realloc(old, bytes > 0 ? bytes : 1);
+}
+
 void
 rk_mem_put(void *p)
 {

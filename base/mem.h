@@ -9,6 +9,7 @@
 void *rk_mem_get(size_t bytes);                  /* zeroed; never NULL */
 void *rk_mem_try(size_t bytes);                  /* not zeroed; NULL when there is none */
 void *rk_mem_grow(void *, size_t bytes);         /* realloc; never NULL */
+void *rk_mem_try_grow(void *, size_t bytes);     /* realloc; NULL when there is none, and the old block stays */
 void rk_mem_put(void *);                         /* NULL is allowed */
 char *rk_mem_str(const char *, size_t len);      /* zero-terminated copy */
 #define rk_new(type) ((type *)rk_mem_get(sizeof(type)))

@@ -159,13 +159,10 @@ more(struct kp_build *b, size_t n)
 {
 	if (b->at == NULL || b->cap - b->len >= n)
 		return b->at != NULL;
-	size_t cap = b->cap * 2 > b->len + n ? b->cap * 2 : b->len + n;
-	uint8_t *at = rk_arena_raw(b->arena, cap);
-	if (at != NULL)
-		memcpy(at, b->at, b->len);
-	b->at = at;
+	size_t cap = rk_max(rk_arena_next_size(b->cap), b->len + n);
+	b->at = rk_arena_resize(b->arena, b->at, b->cap, b->len, cap);
 	b->cap = cap;
-	return at != NULL;
+	return b->at != NULL;
 }
 
 static void

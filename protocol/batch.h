@@ -59,7 +59,7 @@ struct kp_records_iter {
 	int32_t max;              /* may be set: a record of more bytes is bad, and large; 0: none is */
 	bool bad, large;          /* sticky: the bytes are not records */
 };
-/* Walks a batch's records. For a compressed batch plain holds its decompressed records (kp_inflate);
+/* Walks a batch's records. For a compressed batch plain holds its decompressed records (kp_inflate_all);
  * pass NULL for an uncompressed one. Without plain a compressed one is bad. */
 void kp_records_start(struct kp_records_iter *, const void *batch, const uint8_t *plain, size_t plain_len);
 bool kp_records_next(struct kp_records_iter *, struct kp_record *); /* false: end, or bad */
@@ -92,12 +92,9 @@ struct rk_str kp_build_end(struct kp_build *, int32_t leader_epoch, int64_t prod
     int32_t sequence);
 
 /* --- the codecs, in Kafka's framings: gzip; snappy (xerial blocks, and bare); lz4 frames; zstd */
-/* Decompresses, calling out with pieces of at most 64 KiB until all is out or out says false. Memory: a
- * bounded window, whatever the input claims. RK_CORRUPT_MESSAGE: not of this codec.
- * RK_MESSAGE_TOO_LARGE: more than max bytes came out. */
-typedef bool kp_inflate_out(void *arg, const uint8_t *, size_t);
-rk_must_use enum rk_err kp_inflate(enum kp_codec, const void *, size_t len, uint64_t max, kp_inflate_out *, void *arg);
-/* Into one arena buffer. */
+/* Decompresses into one arena buffer. Here and in compression, the library's own memory is charged to the arena's
+ * budget while it runs. RK_CORRUPT_MESSAGE: not of this codec. RK_MESSAGE_TOO_LARGE: more than max bytes came out.
+ * RK_NO_MEMORY: the arena is over, perhaps because its budget refused. */
 rk_must_use enum rk_err kp_inflate_all(enum kp_codec, const void *, size_t len, uint64_t max, struct rk_arena *,
     struct rk_str *plain);
 /* Whether Kafka's own clients can decompress it, as far as a walk over frames and blocks tells without inflating:
@@ -105,5 +102,15 @@ rk_must_use enum rk_err kp_inflate_all(enum kp_codec, const void *, size_t len, 
 rk_must_use enum rk_err kp_frames_check(enum kp_codec, const void *, size_t len);
 /* Compresses into the arena; level INT_MIN: the codec's default. The null string when over. */
 struct rk_str kp_deflate(enum kp_codec, int level, const void *, size_t len, struct rk_arena *);
+struct kp_deflation {
+	enum kp_codec codec;
+	int level;
+	int32_t max;      /* RK_MESSAGE_TOO_LARGE as soon as the output is longer */
+	const bool *stop; /* RK_REQUEST_TIMED_OUT soon after another thread has set it; may be NULL */
+};
+rk_must_use enum rk_err kp_deflate_within(const struct kp_deflation *, const void *, size_t len, struct rk_arena *,
+    struct rk_str *out);
+/* Whether the level takes only nanoseconds for a byte, whatever the input. */
+bool kp_deflate_is_fast(enum kp_codec, int level);
 const char *kp_codec_name(enum kp_codec); /* "none", "gzip", ... */
 #endif

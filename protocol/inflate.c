@@ -11,128 +11,217 @@
  * What Kafka's readers overlook is overlooked here, too: bytes behind a gzip member or an lz4 frame that begin no
  * other, fewer than four behind snappy's blocks, and the versions that snappy's head tells.
  *
- * Reading holds the library's window and a piece of 64 KiB, whatever comes out; only a raw snappy
- * block is held as a whole, and that cannot grow past some 22 times its bytes. */
+ * The output is one buffer that grows in the arena. The libraries' own memory is charged to the arena's budget while
+ * they run: through allocator callbacks for gzip and zstd, and as an upper bound for lz4 and snappy, which have none.
+ * zstd decompresses straight into the output, so it needs no window, whatever a frame declares. */
 #define ZSTD_STATIC_LINKING_ONLY
 #include <lz4frame.h>
 #include <snappy-c.h>
 #include <zlib.h>
 #include <zstd.h>
+#include <zstd_errors.h>
+#include "base/budget.h"
 #include "base/mem.h"
 #include "protocol/batch.h"
 
-enum { PIECE = 65536, SNAPPY_BLOCK = 32768, SNAPPY_HEAD = 16, SNAPPY_RATIO = 22, ZSTD_WINDOW_LOG = 27 };
-
-/* Where what comes out goes. */
-struct sink {
-	kp_inflate_out *out;
-	void *arg;
-	uint64_t left;  /* of max */
-	bool stop;      /* out has had enough */
-	uint8_t *piece; /* PIECE bytes */
+enum {
+	PIECE = 128 << 10, /* of input, between two looks at a compression's stop flag */
+	SNAPPY_BLOCK = 32768, SNAPPY_HEAD = 16, SNAPPY_RATIO = 22, SNAPPY_MEMORY = 128 << 10,
+	LZ4_KAFKA_DEFAULT = 9, LZ4_FIRST_SLOW = 3, LZ4_FAST_MEMORY = 32 << 10, LZ4_SLOW_MEMORY = 272 << 10,
+	/* These bound a zstd compressor to about 21 MiB. No level asks for more with an input of up to 1 MiB. */
+	ZSTD_WINDOW_LOG_MAX = 22, ZSTD_TABLE_LOG_MAX = 21,
 };
 
-static enum rk_err
-give(struct sink *s, const uint8_t *at, size_t n)
+/* One run of a codec. */
+struct run {
+	struct rk_arena *arena;
+	uint8_t *at; /* the output */
+	size_t len, cap, max;
+	size_t charged; /* for the library */
+	const bool *stop;
+};
+
+/* False: the budget refuses it, and the arena says so. */
+static bool
+charge(struct run *r, size_t bytes)
 {
-	if (n > s->left)
-		return RK_MESSAGE_TOO_LARGE;
-	s->left -= n;
-	for (size_t k; n > 0 && !s->stop; at += k, n -= k) {
-		k = n < PIECE ? n : PIECE;
-		s->stop = !s->out(s->arg, at, k);
+	struct rk_arena *a = r->arena;
+
+	if (a->budget == NULL)
+		return true;
+	if (a->exempt) {
+		rk_budget_add_shared(a->budget, (int64_t)bytes);
+	} else if (!rk_budget_take(a->budget, bytes, r->charged + bytes)) {
+		a->over = a->refused = true;
+		return false;
 	}
-	return RK_OK;
+	r->charged += bytes;
+	return true;
+}
+
+static void *
+library_alloc(void *run, size_t bytes)
+{
+	return charge(run, bytes) ? rk_mem_try(bytes) : NULL;
+}
+
+static void *
+zlib_alloc(void *run, unsigned count, unsigned each)
+{
+	return library_alloc(run, (size_t)count * each);
+}
+
+static void
+library_free(void *run, void *p)
+{
+	(void)run;
+	rk_mem_put(p);
 }
 
 static enum rk_err
-gunzip(struct sink *s, const uint8_t *p, size_t len)
+resize(struct run *r, size_t cap)
 {
-	z_stream z = { .next_in = (Bytef *)(uintptr_t)p, .avail_in = (uInt)len };
-	enum rk_err e = RK_OK;
+	r->at = rk_arena_resize(r->arena, r->at, r->cap, r->len, cap);
+	r->cap = cap;
+	return r->at == NULL ? RK_NO_MEMORY : RK_OK;
+}
+
+/* Makes room for n more bytes of output. The last ones may lie above max. */
+static enum rk_err
+reserve(struct run *r, size_t n)
+{
+	if (r->len > r->max)
+		return RK_MESSAGE_TOO_LARGE;
+	if (r->stop != NULL && __atomic_load_n(r->stop, __ATOMIC_RELAXED))
+		return RK_REQUEST_TIMED_OUT;
+	if (r->at != NULL && r->cap - r->len >= n)
+		return RK_OK;
+	return resize(r, rk_max(rk_min(rk_arena_next_size(r->cap), r->max + 1), r->len + n));
+}
+
+static enum rk_err
+finish(struct run *r, enum rk_err e, struct rk_str *out)
+{
+	if (r->charged > 0)
+		rk_budget_add_shared(r->arena->budget, -(int64_t)r->charged);
+	if (e == RK_OK && r->len > r->max)
+		e = RK_MESSAGE_TOO_LARGE;
+	if (e == RK_OK && r->len > 0)
+		e = resize(r, r->len);
+	*out = e != RK_OK ? RK_STR_NULL : (struct rk_str){ r->len > 0 ? (const char *)r->at : "", (int32_t)r->len };
+	return e;
+}
+
+static enum rk_err
+copy(struct run *r, const uint8_t *p, size_t len)
+{
+	enum rk_err e = len > r->max ? RK_MESSAGE_TOO_LARGE : len == 0 ? RK_OK : reserve(r, len);
+
+	if (e == RK_OK && len > 0)
+		memcpy(r->at, p, r->len = len);
+	return e;
+}
+
+/* --- decompression */
+
+/* A first size for the output, where the format does not tell. */
+static size_t
+guess(const struct run *r, size_t len)
+{
+	return rk_min(4 * len + 1024, r->max + 1);
+}
+
+static enum rk_err
+gunzip(struct run *r, const uint8_t *p, size_t len)
+{
+	z_stream z = { .next_in = (Bytef *)(uintptr_t)p, .avail_in = (uInt)len, .zalloc = zlib_alloc,
+		.zfree = library_free, .opaque = r };
 	int got = Z_OK;
 
 	if (inflateInit2(&z, 15 + 16) != Z_OK)
 		return RK_NO_MEMORY;
-	while (e == RK_OK && !s->stop && !(got == Z_STREAM_END && z.avail_in == 0)) {
-		if (got == Z_STREAM_END && (z.avail_in < 2 || z.next_in[0] != 0x1f || z.next_in[1] != 0x8b))
-			break;
+	enum rk_err e = reserve(r, guess(r, len));
+	while (e == RK_OK && !(got == Z_STREAM_END && (z.avail_in < 2 || z.next_in[0] != 0x1f || z.next_in[1] != 0x8b))
+	    && (e = reserve(r, 1)) == RK_OK) {
 		if (got == Z_STREAM_END)
 			(void)inflateReset(&z);
-		z.next_out = s->piece;
-		z.avail_out = PIECE;
+		z.next_out = r->at + r->len;
+		z.avail_out = (uInt)(r->cap - r->len);
 		got = inflate(&z, Z_NO_FLUSH);
+		r->len = r->cap - z.avail_out;
 		if (got != Z_OK && got != Z_STREAM_END) /* Z_BUF_ERROR: the input ended too early */
 			e = got == Z_MEM_ERROR ? RK_NO_MEMORY : RK_CORRUPT_MESSAGE;
-		else
-			e = give(s, s->piece, PIECE - z.avail_out);
 	}
 	(void)inflateEnd(&z);
 	return e;
 }
 
 static enum rk_err
-unsnappy_block(struct sink *s, const uint8_t *p, size_t len)
+unsnappy_block(struct run *r, const uint8_t *p, size_t len)
 {
 	size_t n;
 
-	if (snappy_uncompressed_length((const char *)p, len, &n) != SNAPPY_OK
-	    || n > len * SNAPPY_RATIO + PIECE)
+	if (snappy_uncompressed_length((const char *)p, len, &n) != SNAPPY_OK || n > len * SNAPPY_RATIO + 65536)
 		return RK_CORRUPT_MESSAGE;
-	if (n > s->left)
-		return RK_MESSAGE_TOO_LARGE;
-	uint8_t *to = n <= PIECE ? s->piece : rk_mem_try(n);
-	if (to == NULL)
-		return RK_NO_MEMORY;
-	enum rk_err e = snappy_uncompress((const char *)p, len, (char *)to, &n) == SNAPPY_OK
-	    ? give(s, to, n) : RK_CORRUPT_MESSAGE;
-	if (to != s->piece)
-		rk_mem_put(to);
-	return e;
+	enum rk_err e = n > r->max - r->len ? RK_MESSAGE_TOO_LARGE : reserve(r, n + 1);
+	if (e != RK_OK)
+		return e;
+	if (snappy_uncompress((const char *)p, len, (char *)r->at + r->len, &n) != SNAPPY_OK)
+		return RK_CORRUPT_MESSAGE;
+	r->len += n;
+	return RK_OK;
 }
 
 static const uint8_t xerial[SNAPPY_HEAD] = { 0x82, 'S', 'N', 'A', 'P', 'P', 'Y', 0, 0, 0, 0, 1, 0, 0, 0, 1 };
 
 static enum rk_err
-unsnappy(struct sink *s, const uint8_t *p, size_t len)
+unsnappy(struct run *r, const uint8_t *p, size_t len)
 {
 	const uint8_t *end = p + len;
 	enum rk_err e = RK_OK;
 
 	if (len < SNAPPY_HEAD || memcmp(p, xerial, 8) != 0)
-		return unsnappy_block(s, p, len);
-	while (e == RK_OK && end - p >= 4 && !s->stop) {
+		return unsnappy_block(r, p, len);
+	while (e == RK_OK && end - p >= 4) {
 		if (end - p >= SNAPPY_HEAD && memcmp(p, xerial, 8) == 0) {
 			p += SNAPPY_HEAD; /* streams may stand one behind the other */
 			continue;
 		}
 		if (rk_get32(p) > (uint64_t)(end - p - 4))
 			return RK_CORRUPT_MESSAGE;
-		e = unsnappy_block(s, p + 4, rk_get32(p));
+		e = unsnappy_block(r, p + 4, rk_get32(p));
 		p += 4 + rk_get32(p);
 	}
 	return e;
 }
 
-static enum rk_err
-unlz4(struct sink *s, const uint8_t *p, size_t len)
+/* The decompressor keeps two blocks of the largest size that a frame has declared, and a dictionary. */
+static bool
+charge_lz4_frame(struct run *r, const uint8_t *p, size_t len)
 {
+	size_t block = (size_t)1 << (8 + 2 * (len < 6 ? 0 : p[5] >> 4 & 7)), need = 2 * block + (132 << 10);
+
+	return need <= r->charged || charge(r, need - r->charged);
+}
+
+static enum rk_err
+unlz4(struct run *r, const uint8_t *p, size_t len)
+{
+	static const uint8_t magic[] = { 4, 0x22, 0x4d, 0x18 };
 	LZ4F_dctx *z;
-	enum rk_err e = RK_OK;
 	size_t more = 1;
 
-	if (LZ4F_isError(LZ4F_createDecompressionContext(&z, LZ4F_VERSION)))
+	if (!charge_lz4_frame(r, p, len) || LZ4F_isError(LZ4F_createDecompressionContext(&z, LZ4F_VERSION)))
 		return RK_NO_MEMORY;
-	while (e == RK_OK && !s->stop && (len > 0 || more != 0)) {
-		static const uint8_t magic[] = { 4, 0x22, 0x4d, 0x18 };
-		size_t out = PIECE, in = len;
-		if (more == 0 && (len < sizeof magic || memcmp(p, magic, sizeof magic) != 0))
+	enum rk_err e = reserve(r, guess(r, len));
+	while (e == RK_OK && (more != 0 || (len >= sizeof magic && memcmp(p, magic, sizeof magic) == 0))) {
+		if ((e = more != 0 || charge_lz4_frame(r, p, len) ? reserve(r, 1) : RK_NO_MEMORY) != RK_OK)
 			break;
-		more = LZ4F_decompress(z, s->piece, &out, p, &in, NULL);
+		size_t out = r->cap - r->len, in = len;
+		more = LZ4F_decompress(z, r->at + r->len, &out, p, &in, NULL);
 		if (LZ4F_isError(more) || (in == 0 && out == 0 && more != 0))
 			e = RK_CORRUPT_MESSAGE;
-		else
-			e = give(s, s->piece, out);
+		r->len += out;
 		p += in;
 		len -= in;
 	}
@@ -140,181 +229,195 @@ unlz4(struct sink *s, const uint8_t *p, size_t len)
 	return e;
 }
 
+/* Frames need not declare their size, and the bound from their block count can be far too high. So an attempt that runs
+ * out of room starts again with four times as much. */
 static enum rk_err
-unzstd(struct sink *s, const uint8_t *p, size_t len)
+unzstd(struct run *r, const uint8_t *p, size_t len)
 {
-	ZSTD_DCtx *z = ZSTD_createDCtx();
-	ZSTD_inBuffer in = { p, len, 0 };
-	enum rk_err e = RK_OK;
-	size_t more = 1;
+	if (kp_frames_check(KP_ZSTD, p, len) == RK_CORRUPT_MESSAGE)
+		return RK_CORRUPT_MESSAGE;
+	uint64_t bound = ZSTD_decompressBound(p, len);
+	size_t most = bound < r->max ? (size_t)bound : r->max, cap = rk_min(most, 32 * len + PIECE), n = 0;
+	ZSTD_DCtx *z = ZSTD_createDCtx_advanced((ZSTD_customMem){ library_alloc, library_free, r });
+	enum rk_err e = z == NULL ? RK_NO_MEMORY : RK_OK;
 
-	if (z == NULL)
-		return RK_NO_MEMORY;
-	(void)ZSTD_DCtx_setParameter(z, ZSTD_d_windowLogMax, ZSTD_WINDOW_LOG);
-	while (e == RK_OK && !s->stop && (in.pos < in.size || more != 0)) {
-		ZSTD_outBuffer out = { s->piece, PIECE, 0 };
-		size_t was = in.pos;
-		more = ZSTD_decompressStream(z, &out, &in);
-		if (ZSTD_isError(more) || (in.pos == was && out.pos == 0 && more != 0))
+	while (e == RK_OK && (e = resize(r, cap + 1)) == RK_OK
+	    && ZSTD_isError(n = ZSTD_decompressDCtx(z, r->at, cap, p, len))) {
+		if (ZSTD_getErrorCode(n) != ZSTD_error_dstSize_tooSmall || cap == bound)
 			e = RK_CORRUPT_MESSAGE;
-		else
-			e = give(s, s->piece, out.pos);
+		else if (cap == most)
+			e = RK_MESSAGE_TOO_LARGE;
+		cap = rk_min(4 * cap, most);
 	}
+	r->len = e == RK_OK ? n : 0;
 	(void)ZSTD_freeDCtx(z);
 	return e;
 }
 
 enum rk_err
-kp_inflate(enum kp_codec codec, const void *p, size_t len, uint64_t max, kp_inflate_out *out, void *arg)
+kp_inflate_all(enum kp_codec codec, const void *p, size_t len, uint64_t max, struct rk_arena *a, struct rk_str *plain)
 {
-	struct sink s = { .out = out, .arg = arg, .left = max };
+	struct run r = { .arena = a, .max = max < INT32_MAX ? (size_t)max : INT32_MAX };
 	enum rk_err e = RK_CORRUPT_MESSAGE;
 
-	if (len == 0 || len > INT32_MAX)
-		return codec == KP_NONE && len == 0 ? RK_OK : RK_CORRUPT_MESSAGE;
-	if (codec == KP_NONE)
-		return give(&s, p, len);
-	s.piece = rk_mem_try(PIECE);
-	if (s.piece == NULL)
-		return RK_NO_MEMORY;
+	if (len > INT32_MAX || (len == 0 && codec != KP_NONE))
+		return finish(&r, e, plain);
 	switch (codec) {
-	case KP_GZIP: e = gunzip(&s, p, len); break;
-	case KP_SNAPPY: e = unsnappy(&s, p, len); break;
-	case KP_LZ4: e = unlz4(&s, p, len); break;
-	case KP_ZSTD: e = unzstd(&s, p, len); break;
-	case KP_NONE:
+	case KP_NONE: e = copy(&r, p, len); break;
+	case KP_GZIP: e = gunzip(&r, p, len); break;
+	case KP_SNAPPY: e = unsnappy(&r, p, len); break;
+	case KP_LZ4: e = unlz4(&r, p, len); break;
+	case KP_ZSTD: e = unzstd(&r, p, len); break;
 	case KP_CODECS: break;
 	}
-	rk_mem_put(s.piece);
-	return e;
+	return finish(&r, e, plain);
 }
 
-struct whole {
-	struct rk_arena *arena;
-	uint8_t *at;
-	size_t len, cap;
-};
+/* --- compression, a piece at a time */
 
-static bool
-gather(void *arg, const uint8_t *p, size_t n)
+static enum rk_err
+gzip(struct run *r, int level, const uint8_t *p, size_t len)
 {
-	struct whole *w = arg;
-
-	if (w->cap - w->len < n) {
-		size_t cap = w->cap * 2 > w->len + n ? w->cap * 2 : w->len + n;
-		uint8_t *at = rk_arena_raw(w->arena, cap);
-		if (at != NULL && w->len > 0)
-			memcpy(at, w->at, w->len);
-		w->at = at;
-		w->cap = cap;
-	}
-	if (w->at == NULL)
-		return false;
-	memcpy(w->at + w->len, p, n);
-	w->len += n;
-	return true;
-}
-
-enum rk_err
-kp_inflate_all(enum kp_codec codec, const void *p, size_t len, uint64_t max, struct rk_arena *a,
-    struct rk_str *plain)
-{
-	struct whole w = { .arena = a };
-	enum rk_err e = kp_inflate(codec, p, len, max < INT32_MAX ? max : INT32_MAX, gather, &w);
-
-	*plain = RK_STR_NULL;
-	if (e == RK_OK && a->over)
-		return RK_NO_MEMORY;
-	if (e == RK_OK)
-		*plain = (struct rk_str){ w.len > 0 ? (const char *)w.at : "", (int32_t)w.len };
-	return e;
-}
-
-static size_t
-gzip(int level, const void *p, size_t len, uint8_t *to, size_t cap)
-{
-	z_stream z = { .next_in = (Bytef *)(uintptr_t)p, .avail_in = (uInt)len, .next_out = to,
-		.avail_out = (uInt)cap };
+	z_stream z = { .next_in = (Bytef *)(uintptr_t)p, .zalloc = zlib_alloc, .zfree = library_free, .opaque = r };
+	enum rk_err e = RK_OK;
+	int got = Z_OK;
 
 	if (deflateInit2(&z, level == INT_MIN ? Z_DEFAULT_COMPRESSION : level, Z_DEFLATED, 15 + 16, 8,
 	    Z_DEFAULT_STRATEGY) != Z_OK)
-		return 0;
-	bool done = deflate(&z, Z_FINISH) == Z_STREAM_END;
-	size_t n = cap - z.avail_out;
+		return RK_NO_MEMORY;
+	while (got == Z_OK && (e = reserve(r, rk_min(len, PIECE) + 256)) == RK_OK) {
+		size_t left = len - z.total_in;
+		z.avail_in = (uInt)rk_min(left, PIECE);
+		z.next_out = r->at + r->len;
+		z.avail_out = (uInt)(r->cap - r->len);
+		got = deflate(&z, left <= PIECE ? Z_FINISH : Z_NO_FLUSH);
+		r->len = r->cap - z.avail_out;
+	}
 	(void)deflateEnd(&z);
-	return done ? n : 0;
+	return e == RK_OK && got != Z_STREAM_END ? RK_NO_MEMORY : e;
 }
 
-static size_t
-snappy(const uint8_t *p, size_t len, uint8_t *to)
+static enum rk_err
+snappy(struct run *r, const uint8_t *p, size_t len)
 {
-	uint8_t *at = to;
+	enum rk_err e = charge(r, SNAPPY_MEMORY) ? reserve(r, SNAPPY_HEAD) : RK_NO_MEMORY;
 
-	memcpy(at, xerial, SNAPPY_HEAD);
-	at += SNAPPY_HEAD;
-	for (size_t k; len > 0; p += k, len -= k) {
-		size_t n = snappy_max_compressed_length(SNAPPY_BLOCK);
-		k = len < SNAPPY_BLOCK ? len : SNAPPY_BLOCK;
-		if (snappy_compress((const char *)p, k, (char *)at + 4, &n) != SNAPPY_OK)
-			return 0;
-		rk_put32(at, (uint32_t)n);
-		at += 4 + n;
+	if (e == RK_OK)
+		memcpy(r->at, xerial, r->len = SNAPPY_HEAD);
+	for (size_t k; e == RK_OK && len > 0; p += k, len -= k) {
+		k = rk_min(len, SNAPPY_BLOCK);
+		size_t n = snappy_max_compressed_length(k);
+		if ((e = reserve(r, 4 + n)) != RK_OK)
+			break;
+		if (snappy_compress((const char *)p, k, (char *)r->at + r->len + 4, &n) != SNAPPY_OK)
+			return RK_NO_MEMORY;
+		rk_put32(r->at + r->len, (uint32_t)n);
+		r->len += 4 + n;
 	}
-	return (size_t)(at - to);
+	return e;
 }
 
 /* Kafka's default level means the fast compressor. */
-static size_t
-lz4(int level, const void *p, size_t len, uint8_t *to, size_t cap)
+static int
+lz4_level(int level)
 {
-	LZ4F_preferences_t how = { .frameInfo = { .blockSizeID = LZ4F_max64KB,
-		.blockMode = LZ4F_blockIndependent }, .compressionLevel = level == INT_MIN ? 0 : level };
-	size_t n = LZ4F_compressFrame(to, cap, p, len, &how);
-
-	return LZ4F_isError(n) ? 0 : n;
+	return level == INT_MIN || level == LZ4_KAFKA_DEFAULT ? 0 : level;
 }
 
-static size_t
-zstd(int level, const void *p, size_t len, uint8_t *to, size_t cap)
+static enum rk_err
+lz4_wrote(struct run *r, size_t n)
 {
-	size_t n = ZSTD_compress(to, cap, p, len, level == INT_MIN ? ZSTD_CLEVEL_DEFAULT : level);
-
-	return ZSTD_isError(n) ? 0 : n;
+	if (LZ4F_isError(n))
+		return RK_NO_MEMORY;
+	r->len += n;
+	return RK_OK;
 }
 
-/* Room that is enough for what len bytes may become at worst. */
-static size_t
-worst(enum kp_codec codec, size_t len)
+static enum rk_err
+lz4(struct run *r, int level, const uint8_t *p, size_t len)
 {
-	size_t blocks = len / SNAPPY_BLOCK + 1;
+	LZ4F_preferences_t how = { .frameInfo = { .blockSizeID = LZ4F_max64KB, .blockMode = LZ4F_blockIndependent },
+		.compressionLevel = lz4_level(level), .autoFlush = 1 };
+	size_t room = LZ4F_compressBound(rk_min(len, PIECE), &how) + LZ4F_HEADER_SIZE_MAX;
+	LZ4F_cctx *z;
 
-	switch (codec) {
-	case KP_SNAPPY: return SNAPPY_HEAD + blocks * (4 + snappy_max_compressed_length(SNAPPY_BLOCK));
-	case KP_LZ4: return len + (len / 65536 + 1) * 8 + 64;
-	case KP_ZSTD: return ZSTD_compressBound(len);
-	default: return len + len / 1000 + 256;
+	if (!charge(r, how.compressionLevel < LZ4_FIRST_SLOW ? LZ4_FAST_MEMORY : LZ4_SLOW_MEMORY)
+	    || LZ4F_isError(LZ4F_createCompressionContext(&z, LZ4F_VERSION)))
+		return RK_NO_MEMORY;
+	enum rk_err e = reserve(r, room);
+	if (e == RK_OK)
+		e = lz4_wrote(r, LZ4F_compressBegin(z, r->at, r->cap, &how));
+	for (size_t k; e == RK_OK && len > 0; p += k, len -= k) {
+		k = rk_min(len, PIECE);
+		if ((e = reserve(r, LZ4F_compressBound(k, &how))) == RK_OK)
+			e = lz4_wrote(r, LZ4F_compressUpdate(z, r->at + r->len, r->cap - r->len, p, k, NULL));
 	}
+	if (e == RK_OK && (e = reserve(r, LZ4F_compressBound(0, &how))) == RK_OK)
+		e = lz4_wrote(r, LZ4F_compressEnd(z, r->at + r->len, r->cap - r->len, NULL));
+	(void)LZ4F_freeCompressionContext(z);
+	return e;
+}
+
+static enum rk_err
+zstd(struct run *r, int level, const uint8_t *p, size_t len)
+{
+	ZSTD_CCtx *z = ZSTD_createCCtx_advanced((ZSTD_customMem){ library_alloc, library_free, r });
+	ZSTD_inBuffer in = { p, 0, 0 };
+	enum rk_err e = RK_OK;
+
+	if (z == NULL)
+		return RK_NO_MEMORY;
+	level = level == INT_MIN ? ZSTD_CLEVEL_DEFAULT : level;
+	ZSTD_compressionParameters wanted = ZSTD_getCParams(level, rk_max(len, 1), 0);
+	(void)ZSTD_CCtx_setParameter(z, ZSTD_c_compressionLevel, level);
+	(void)ZSTD_CCtx_setParameter(z, ZSTD_c_windowLog, (int)rk_min(wanted.windowLog, ZSTD_WINDOW_LOG_MAX));
+	(void)ZSTD_CCtx_setParameter(z, ZSTD_c_chainLog, (int)rk_min(wanted.chainLog, ZSTD_TABLE_LOG_MAX));
+	(void)ZSTD_CCtx_setParameter(z, ZSTD_c_hashLog, (int)rk_min(wanted.hashLog, ZSTD_TABLE_LOG_MAX));
+	(void)ZSTD_CCtx_setPledgedSrcSize(z, len);
+	for (bool done = false; !done && e == RK_OK && (e = reserve(r, ZSTD_compressBound(rk_min(len, PIECE)))) == RK_OK;) {
+		ZSTD_outBuffer out = { r->at, r->cap, r->len };
+		in.size = rk_min(len, in.pos + PIECE);
+		size_t left = ZSTD_compressStream2(z, &out, &in, in.size == len ? ZSTD_e_end : ZSTD_e_continue);
+		r->len = out.pos;
+		done = in.size == len && left == 0;
+		e = ZSTD_isError(left) ? RK_NO_MEMORY : RK_OK;
+	}
+	(void)ZSTD_freeCCtx(z);
+	return e;
+}
+
+enum rk_err
+kp_deflate_within(const struct kp_deflation *how, const void *p, size_t len, struct rk_arena *a, struct rk_str *out)
+{
+	struct run r = { .arena = a, .max = (size_t)how->max, .stop = how->stop };
+	enum rk_err e = RK_CORRUPT_MESSAGE;
+
+	rk_assert(how->max >= 0);
+	switch (how->codec) {
+	case KP_NONE: e = copy(&r, p, len); break;
+	case KP_GZIP: e = gzip(&r, how->level, p, len); break;
+	case KP_SNAPPY: e = snappy(&r, p, len); break;
+	case KP_LZ4: e = lz4(&r, how->level, p, len); break;
+	case KP_ZSTD: e = zstd(&r, how->level, p, len); break;
+	case KP_CODECS: break;
+	}
+	return finish(&r, e, out);
 }
 
 struct rk_str
 kp_deflate(enum kp_codec codec, int level, const void *p, size_t len, struct rk_arena *a)
 {
-	size_t cap = worst(codec, len), n = 0;
-	uint8_t *to = cap > INT32_MAX ? NULL : rk_arena_raw(a, cap);
+	struct kp_deflation how = { .codec = codec, .level = level, .max = INT32_MAX };
+	struct rk_str out;
 
-	if (to == NULL)
-		return RK_STR_NULL;
-	switch (codec) {
-	case KP_GZIP: n = gzip(level, p, len, to, cap); break;
-	case KP_SNAPPY: n = snappy(p, len, to); break;
-	case KP_LZ4: n = lz4(level, p, len, to, cap); break;
-	case KP_ZSTD: n = zstd(level, p, len, to, cap); break;
-	case KP_NONE: memcpy(to, p, n = len); break;
-	case KP_CODECS: break;
-	}
-	if (n == 0 && codec != KP_NONE)
-		return RK_STR_NULL;
-	return (struct rk_str){ (const char *)to, (int32_t)n };
+	return kp_deflate_within(&how, p, len, a, &out) == RK_OK ? out : RK_STR_NULL;
+}
+
+bool
+kp_deflate_is_fast(enum kp_codec codec, int level)
+{
+	return codec == KP_ZSTD ? level <= ZSTD_CLEVEL_DEFAULT
+	    : codec == KP_LZ4 ? lz4_level(level) < LZ4_FIRST_SLOW : codec != KP_GZIP;
 }
 
 const char *

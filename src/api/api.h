@@ -117,7 +117,7 @@ struct api_shared {
 	int64_t quorum_high, quorum_end;
 	int16_t kraft_version;
 	struct rk_list checking, filling; /* requests with long batches (early.h); zero: none so far */
-	uint32_t earlies;
+	int64_t inline_since_ms, inline_ns; /* the loop's time in compression libraries since then (early.c) */
 	struct rk_say_limit odd_records; /* of lines about records that were refused */
 	struct rk_say_limit odd_pushes;  /* the same of metrics */
 	struct rk_say_limits denials;    /* of lines about what somebody may not do */
@@ -152,6 +152,7 @@ struct api_call {
 	bool crc_verified;           /* a network thread has checked the CRC of all its record batches */
 	bool gone;                   /* the connection died while it waited: finish it all the same */
 	bool waited;                 /* its handler returned API_LATER */
+	bool used_workers;           /* their time may have put its caller above a quota (account.h) */
 	bool first;                  /* with API_LATER: what comes after it on its connection waits until api_pass */
 	enum api_fate fate;          /* what api_finish does: API_NOW, unless the handler says otherwise */
 	void (*abandon)(struct api_call *); /* set by a handler with API_LATER: stop waiting, finish now */

@@ -18,6 +18,7 @@ struct page_scan {
 	int64_t offset, end;              /* the range of offsets; end is exclusive */
 	int32_t records_max;
 	const struct page_filter *filter; /* NULL: every record matches */
+	struct rk_budget *budget;         /* for decompression; NULL: it is not counted */
 };
 /* Writes the first matching records as members of an object: "records"; "next", the offset to continue at; "trouble"
  * if the batch before that offset cannot be read; "scanned_bytes" and "scanned_records"; and, if any record was

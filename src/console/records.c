@@ -93,6 +93,8 @@ batch(struct reading *r, const uint8_t *b, size_t len, struct rk_arena *a)
 	enum rk_err err = codec == KP_NONE ? RK_OK
 	    : kp_inflate_all(codec, b + KP_BATCH_HEAD, len - KP_BATCH_HEAD, PAGE_PLAIN_MAX, a, &plain);
 	r->scanned += err == RK_MESSAGE_TOO_LARGE ? PAGE_PLAIN_MAX : (uint64_t)rk_max(plain.len, (int64_t)len);
+	if (err == RK_NO_MEMORY)
+		return "the broker has no memory to decompress it now; try again later";
 	if (err != RK_OK)
 		return err == RK_CORRUPT_MESSAGE ? "it cannot be decompressed" : "it is larger than 64 MiB after "
 		    "decompression";
@@ -119,6 +121,7 @@ page_records(const uint8_t *p, size_t len, const struct page_scan *scan, struct 
 	struct rk_arena a;
 
 	rk_arena_init(&a, MEMORY);
+	a.budget = scan->budget;
 	rk_out_print(o, "\"records\":[");
 	while (len > 16 && trouble == NULL && !full(&r) && r.scanned < PAGE_STEP_BYTES) {
 		int64_t size = kp_batch_bytes(p), base = kp_batch_base(p);

@@ -8,10 +8,12 @@
 #include <sys/eventfd.h>
 #include <sys/resource.h>
 #include <sys/syscall.h>
+#include "base/compute/compute.h"
 #include "base/objects.h"
+#include "src/host/cgroup.h"
 #include "src/host/world.h"
 
-enum { STACK = 256 * 1024, BACKGROUND_SLICE_NS = 200000 };
+enum { STACK = 256 * 1024, BACKGROUND_SLICE_NS = 200000, COMPUTE_SLICE_NS = 5000000 };
 
 static _Thread_local bool in_background;
 
@@ -289,9 +291,9 @@ host_pool_stop(struct host_pool *p)
 	close(p->wake_fd);
 }
 
-/* With SCHED_BATCH, a thread never preempts the core. Its slices are short because a yield forfeits the rest of one. */
-void
-host_run_in_background(void)
+/* With SCHED_BATCH, a thread never preempts the core. */
+static void
+enter_background(uint64_t slice_ns)
 {
 	if (in_background)
 		return;
@@ -302,9 +304,16 @@ host_run_in_background(void)
 		uint32_t priority;
 		uint64_t runtime, deadline, period;
 	} attr = { .size = sizeof attr, .policy = SCHED_BATCH, .nice = getpriority(PRIO_PROCESS, 0),
-		.runtime = BACKGROUND_SLICE_NS };
+		.runtime = slice_ns };
 	(void)syscall(SYS_sched_setattr, 0, &attr, 0);
 	in_background = true;
+}
+
+/* The slices are short because a yield forfeits the rest of one. */
+void
+host_run_in_background(void)
+{
+	enter_background(BACKGROUND_SLICE_NS);
 }
 
 /* A thread that failed to preempt this one when it woke up would otherwise wait for the next clock tick. */
@@ -338,6 +347,14 @@ run_background_job(void *arg)
 	run_job(arg);
 }
 
+/* These jobs never yield. Their slices are long, because a thread that wakes up preempts one with a longer slice. */
+static void
+run_compute_job(void *arg)
+{
+	enter_background(COMPUTE_SLICE_NS);
+	run_job(arg);
+}
+
 static void
 job_done(void *arg, enum rk_err err)
 {
@@ -352,17 +369,45 @@ job_done(void *arg, enum rk_err err)
 		done(theirs, err);
 }
 
+/* The pool for a lane with long jobs, which then delay neither the core nor disk I/O. NULL: the common pool. */
+static struct host_pool *
+background_pool(struct host_pool *p, uint32_t lane)
+{
+	if (lane - RK_OBJECT_LANE < RK_OBJECT_LANES)
+		return p->background != NULL ? p->background : (p->background = host_pool_sized(p, RK_OBJECT_LANES));
+	if (lane - RK_COMPUTE_LANE < RK_COMPUTE_LANES)
+		return p->compute != NULL ? p->compute : (p->compute = host_pool_sized(p, RK_COMPUTE_LANES));
+	return NULL;
+}
+
 void
 host_work(struct rk_env *e, uint32_t lane, rk_job *fn, rk_done *done, void *arg)
 {
 	struct job *j = rk_new(struct job);
-	struct host_pool *p = &host_of(e)->pool;
-	bool background = lane - RK_OBJECT_LANE < RK_OBJECT_LANES
-	    && (p->background != NULL || (p->background = host_pool_sized(p, RK_OBJECT_LANES)) != NULL);
+	struct host_pool *p = &host_of(e)->pool, *background = background_pool(p, lane);
+	rk_job *run = background == NULL ? run_job : background == p->compute ? run_compute_job : run_background_job;
 
 	*j = (struct job){ .world = host_of(e), .fn = fn, .done = done, .arg = arg };
-	j->task = (struct host_task){ .lane = lane, .fn = background ? run_background_job : run_job, .done = job_done,
-		.arg = j };
+	j->task = (struct host_task){ .lane = lane, .fn = run, .done = job_done, .arg = j };
 	rk_list_init(&j->task.link);
-	host_pool_give(background ? p->background : p, &j->task);
+	host_pool_give(background != NULL ? background : p, &j->task);
+}
+
+int64_t
+host_thread_cpu_ns(void)
+{
+	struct timespec t;
+
+	clock_gettime(CLOCK_THREAD_CPUTIME_ID, &t);
+	return (int64_t)t.tv_sec * 1000000000 + t.tv_nsec;
+}
+
+/* One owner leaves a processor to the others, and its largest tasks fit into the memory budget together. */
+uint32_t
+host_compute_share(const struct rk_budget *b)
+{
+	enum { SHARE_MAX = 4, TASK_BYTES = 128 << 20 };
+	int64_t threads = rk_min(host_processors("") - 1, b->limit / TASK_BYTES);
+
+	return (uint32_t)rk_max(1, rk_min(threads, SHARE_MAX));
 }

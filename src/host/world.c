@@ -10,6 +10,7 @@
 #include <sys/random.h>
 #include <sys/resource.h>
 #include <sys/syscall.h>
+#include "base/compute/compute.h"
 #include "src/host/auth/remote.h"
 #include "src/host/auth/gss.h"
 #include "src/host/disk/uring.h"
@@ -116,6 +117,7 @@ const struct rk_world host_world_calls = {
 	.boot = host_boot,
 	.keys_fit = host_secure_fit,
 	.work = host_work,
+	.thread_cpu_ns = host_thread_cpu_ns,
 	.conn_send = host_conn_send,
 	.conn_resume = host_conn_resume,
 	.conn_close = host_conn_close,
@@ -299,6 +301,7 @@ host_open(const struct host_options *o)
 	w->up_ms = w->now_ms;
 	host_crew_open(w);
 	host_budget_open(w);
+	w->env.compute_share = host_compute_share(&w->env.budget);
 	if (!host_loop_open(w) || host_pool_start(&w->pool, w->opt.workers) != RK_OK) {
 		if (w->base != NULL)
 			event_base_free(w->base);
@@ -326,6 +329,7 @@ host_stop_workers(struct host_world *w)
 		return;
 	w->ending = true;
 	event_del(&w->pool_io);
+	rk_compute_interrupt(&w->env);
 	host_uring_close(w);
 	host_pool_stop(&w->pool);
 	host_writeback_close(w);

@@ -64,6 +64,7 @@ struct host_pool {
 	uint32_t cold;         /* the loop's: reads so far */
 	struct host_pool *next; /* the loop's: others that ring the same bell, and are reaped and stopped with this one */
 	struct host_pool *background; /* the one of those for RK_OBJECT_LANE; NULL: not needed yet */
+	struct host_pool *compute;    /* the same for RK_COMPUTE_LANE */
 };
 
 rk_must_use bool host_thread_start(pthread_t *, void *(*)(void *), void *arg); /* small, and deaf to signals */
@@ -83,6 +84,8 @@ void host_pool_stop(struct host_pool *);
 /* For what reads from the disk: spreads it over half of the workers. */
 uint32_t host_pool_cold(struct host_pool *);
 void host_work(struct rk_env *, uint32_t lane, rk_job *, rk_done *, void *arg);
+int64_t host_thread_cpu_ns(void);
+uint32_t host_compute_share(const struct rk_budget *); /* for rk_env */
 
 /* --- logins by Kerberos (gss_turn.c) */
 struct rk_gss *host_gss_begin(struct rk_env *, const struct rk_gss_rules *, const char **why);

@@ -275,7 +275,7 @@ int64_t tier_replaced_end(const struct st_history *, const struct rk_list *first
 /* --- read.c, seek.c */
 void tier_reads_init(struct tier *);
 enum rk_err tier_hole_error(struct tier_replica *, int64_t offset);
-void *tier_seek(void *partition, int64_t ms, int64_t limit, st_found *, void *arg);
+void *tier_seek(void *partition, int64_t ms, int64_t limit, struct rk_account *, st_found *, void *arg);
 void tier_seek_cancel(void *);
 void tier_seeks_outdate(struct tier_replica *); /* its searches end with a retriable error */
 void tier_seeks_resume(struct tier *);

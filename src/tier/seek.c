@@ -2,10 +2,11 @@
  *
  * For the largest timestamp, the local log is searched first. If a remote segment has one at least as large, the result
  * is the first record with that timestamp. */
+#include "base/compute/compute.h"
 #include "base/direct/buffer.h"
 #include "src/tier/cache.h"
 
-enum { LANE = 0x746973, TIME_ENTRY = 12 };
+enum { TIME_ENTRY = 12 };
 
 struct seek {
 	struct rk_list link;
@@ -28,6 +29,7 @@ struct seek {
 	struct st_remote_op *op;
 	struct rk_uuid indexed; /* the segment whose time index has been used */
 	int64_t indexed_start, indexed_end;
+	struct rk_task task;      /* scans the run; its account is held */
 	struct st_remote_run run; /* the job's; buffer NULL: no job runs */
 	int64_t scanned_bytes;    /* a long scan gets larger blocks */
 	int32_t record_max;
@@ -55,6 +57,9 @@ detach(struct seek *k)
 	if (k->op != NULL)
 		k->tier->seek_steps--;
 	st_remote_cancel(&k->op);
+	rk_compute_forget(&k->task);
+	rk_account_drop(k->task.account);
+	k->task.account = NULL;
 	release_run(k);
 	rk_list_del(&k->link);
 	k->tier = NULL;
@@ -66,7 +71,7 @@ tier_seek_cancel(void *arg)
 	struct seek *k = arg;
 
 	k->found = NULL;
-	if (k->run.buffer != NULL)
+	if (k->run.buffer != NULL && !rk_compute_cancel(&k->task))
 		return;
 	detach(k);
 	rk_mem_put(k);
@@ -98,7 +103,7 @@ scan_job(void *arg)
 {
 	struct seek *k = arg;
 
-	k->err = st_run_find_time(&k->run, k->ms, k->offset, k->record_max, &k->result);
+	k->err = st_run_find_time(&k->run, k->ms, k->offset, k->record_max, &k->tier->env->budget, &k->result);
 }
 
 static void
@@ -132,7 +137,7 @@ scan(struct seek *k, const struct st_remote_run *run)
 	k->run.batch = memcpy(rk_mem_get(size), run->batch, size);
 	k->tier->seek_steps++;
 	rk_budget_add(&k->tier->env->budget, (int64_t)size);
-	rk_work(k->tier->env, LANE, scan_job, on_scanned, k);
+	rk_compute(k->tier->env, &k->task);
 	return RK_NOT_AT_HAND;
 }
 
@@ -258,7 +263,8 @@ step(struct seek *k)
 	if (err != RK_NOT_FOUND)
 		return err;
 	k->local_start = c->key.local_start;
-	if ((err = st_log_seek_local(r->at->log, k->ms, k->limit, &at, on_local, k, &k->local)) != RK_NOT_AT_HAND)
+	err = st_log_seek_local(r->at->log, k->ms, k->limit, k->task.account, &at, on_local, k, &k->local);
+	if (err != RK_NOT_AT_HAND)
 		on_local(k, err, &at);
 	return RK_NOT_AT_HAND;
 }
@@ -292,7 +298,7 @@ tier_seeks_resume(struct tier *t)
 }
 
 void *
-tier_seek(void *partition, int64_t ms, int64_t limit, st_found *found, void *arg)
+tier_seek(void *partition, int64_t ms, int64_t limit, struct rk_account *account, st_found *found, void *arg)
 {
 	const struct core_partition *p = partition;
 	struct seek *k = rk_new(struct seek);
@@ -300,6 +306,7 @@ tier_seek(void *partition, int64_t ms, int64_t limit, st_found *found, void *arg
 	*k = (struct seek){ .tier = p->tier->tier, .partition = { RK_STR_NULL, p->topic->id, p->index }, .found = found,
 		.arg = arg, .ms = ms, .limit = limit, .largest = ms < 0, .result = { -1, -1, -1 },
 		.record_max = p->topic->rules.record_max };
+	k->task = (struct rk_task){ .account = rk_account_hold(account), .fn = scan_job, .done = on_scanned, .arg = k };
 	rk_list_add(&k->tier->seeks, &k->link);
 	resume(k, false, RK_OK);
 	return k;

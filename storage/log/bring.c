@@ -8,9 +8,8 @@
  *
  * A log that was not used yet is the exception: its folder is read by the core's thread. */
 #include "storage/log/log_in.h"
+#include "base/compute/compute.h"
 #include "base/mem.h"
-
-enum { SEARCH_LANE = 0x736565 }; /* one worker for all searches: they leave the other processors to others */
 
 /* What was brought of this offset; NULL: nothing. */
 static struct st_brought *
@@ -80,11 +79,13 @@ st_bring_wait(struct st_bring *b)
 }
 
 void
-st_bring_work(struct st_bring *b, rk_job *fn, void *arg)
+st_bring_work(struct st_bring *b, struct rk_task *task)
 {
 	enlist(b);
-	rk_assert(b->lack.file == NULL && arg == (void *)b);
-	rk_work(st_log_env(b->log), SEARCH_LANE, fn, came, arg);
+	rk_assert(b->lack.file == NULL);
+	task->done = came;
+	task->arg = b;
+	rk_compute(st_log_env(b->log), task);
 }
 
 void

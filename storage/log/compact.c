@@ -159,7 +159,9 @@ st_compact_begin(struct st_log *l, const struct st_compact_rules *r, const struc
 	*c = (struct st_compact){ .log = l, .env = st_log_env(l), .rules = *r, .now_ms = now_ms, .first = d->first,
 		.limit = d->end, .noted_end = d->first, .told.end = d->first, .index_interval = l->rules->index_interval_bytes,
 		.record_max = l->rules->record_max, .last_epoch = -1, .first_kept_epoch = first_kept_epoch(&l->hot->epochs) };
-	rk_arena_init(&c->arena, BATCH_ROOM);
+	/* A batch that exceeds this limit would be refused by the budget in every attempt. */
+	const struct rk_budget *budget = c->arena.budget = &c->env->budget;
+	c->arena.limit = (size_t)(budget->limit > 0 ? rk_min(budget->ceiling - budget->limit / 2, BATCH_ROOM) : BATCH_ROOM);
 	c->source = rk_mem_get(l->hot->count * sizeof *c->source);
 	for (uint32_t i = 0; i + 1 < l->hot->count && l->hot->seg[i].base < d->end; i++)
 		c->source[c->sources++] = (struct st_source){ l->hot->seg[i].base, l->hot->seg[i].bytes, upper(l, i) };
@@ -236,6 +238,7 @@ st_compact_free(struct st_compact *c)
 	st_keys_free(&c->keys);
 	st_txns_free(&c->txns);
 	rk_arena_free(&c->arena);
+	rk_budget_add_shared(&c->env->budget, -(int64_t)c->buffer_bytes);
 	rk_mem_put(c->window.at);
 	rk_mem_put(c->out.at);
 	rk_mem_put(c->offsets.at);

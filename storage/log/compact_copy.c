@@ -8,31 +8,33 @@
 #include "storage/log/compact_in.h"
 #include "base/mem.h"
 
-enum { WINDOW = 1 << 20, OUT = 1 << 20, INFLATED_MAX = 128 << 20, ROOM_MAX = 4 * INFLATED_MAX };
+enum { WINDOW = 1 << 20, OUT = 1 << 20, INFLATED_MAX = 128 << 20 };
 
 static bool
-room(struct st_buffer *b, uint64_t want)
+room(struct st_compact *c, struct st_buffer *b, uint64_t want)
 {
 	if (want <= b->cap)
 		return true;
 	if (want > INT32_MAX)
 		return false;
-	uint64_t cap = rk_max(want, rk_min((uint64_t)b->cap * 2, INT32_MAX));
-	uint8_t *more = rk_mem_try(cap);
+	uint64_t cap = rk_max(want, rk_min(rk_arena_next_size(b->cap), INT32_MAX));
+	if (!rk_budget_take(&c->env->budget, cap - b->cap, cap)) {
+		c->arena.over = c->arena.refused = true;
+		return false;
+	}
+	c->buffer_bytes += cap - b->cap;
+	uint8_t *more = rk_mem_try_grow(b->at, cap);
 	if (more == NULL)
 		return false;
-	if (b->len > 0)
-		memcpy(more, b->at, b->len);
-	rk_mem_put(b->at);
 	b->at = more;
 	b->cap = (uint32_t)cap;
 	return true;
 }
 
 static bool
-push(struct st_buffer *b, const void *bytes, uint32_t len)
+push(struct st_compact *c, struct st_buffer *b, const void *bytes, uint32_t len)
 {
-	if (!room(b, (uint64_t)b->len + len))
+	if (!room(c, b, (uint64_t)b->len + len))
 		return false;
 	memcpy(b->at + b->len, bytes, len);
 	b->len += len;
@@ -52,7 +54,7 @@ fill(struct st_compact *c, uint32_t need)
 	c->window.len = 0;
 	if (need > n)
 		return RK_CORRUPT_MESSAGE;
-	if (!room(&c->window, n))
+	if (!room(c, &c->window, n))
 		return RK_NO_MEMORY;
 	enum rk_err err = rk_job_read(c->from, c->pos, c->window.at, n);
 	if (err != RK_OK)
@@ -121,6 +123,8 @@ records(struct st_compact *c, const uint8_t *batch, uint32_t len, struct kp_reco
 		enum rk_err err = kp_inflate_all(codec, plain.at, (size_t)plain.len, INFLATED_MAX, &c->arena, &plain);
 		if (err != RK_OK)
 			return err;
+		if (plain.len > WINDOW) /* its compressed size says too little about the work */
+			c->budget -= rk_min(c->budget, (uint64_t)plain.len);
 	}
 	kp_records_start(it, batch, codec == KP_NONE ? NULL : (const uint8_t *)plain.at, (size_t)plain.len);
 	it->max = codec == KP_NONE ? 0 : c->record_max;
@@ -142,6 +146,15 @@ spend(struct st_compact *c, uint32_t len)
 	c->pos += len;
 	c->budget -= rk_min(c->budget, len);
 	return c->budget > 0;
+}
+
+/* Frees the last batch's memory, and tells a lack of memory that may pass from one that will not. */
+static void
+end_slice(struct st_compact *c)
+{
+	if (c->err == RK_NO_MEMORY && c->arena.over)
+		c->err = c->arena.refused ? RK_REQUEST_TIMED_OUT : RK_MESSAGE_TOO_LARGE;
+	rk_arena_reset(&c->arena);
 }
 
 /* --- noting keys */
@@ -188,6 +201,7 @@ st_compact_note_job(void *round)
 	}
 	if (c->err == RK_NOT_FOUND)
 		c->err = RK_OK;
+	end_slice(c);
 }
 
 /* --- writing */
@@ -214,7 +228,7 @@ put_time(struct st_compact *c)
 	rk_put64(entry, (uint64_t)c->max_ms);
 	rk_put32(entry + 8, (uint32_t)(c->max_last - c->source[c->group].base));
 	c->time_noted = c->max_ms;
-	return push(&c->times, entry, sizeof entry);
+	return push(c, &c->times, entry, sizeof entry);
 }
 
 /* A finished batch goes to the new segment, and into its indexes as st_segment_note does it. */
@@ -233,11 +247,11 @@ put(struct st_compact *c, const uint8_t *batch, uint32_t len)
 	if (c->since_entry > c->index_interval) {
 		rk_put32(entry, (uint32_t)(last - base));
 		rk_put32(entry + 4, c->to_bytes);
-		fits = push(&c->offsets, entry, sizeof entry) && put_time(c);
+		fits = push(c, &c->offsets, entry, sizeof entry) && put_time(c);
 		c->since_entry = 0;
 	}
 	c->since_entry += len;
-	if (!fits || !push(&c->out, batch, len))
+	if (!fits || !push(c, &c->out, batch, len))
 		return RK_NO_MEMORY;
 	c->to_bytes += len;
 	return c->out.len >= OUT ? flush(c) : RK_OK;
@@ -422,7 +436,7 @@ copy_marker(struct st_compact *c, const uint8_t *batch, uint32_t len)
 
 	if (kp_batch_last(batch) >= c->noted_end)
 		return put(c, batch, len);
-	if (kept.first >= 0 && !push(&c->aborted, &kept, sizeof kept))
+	if (kept.first >= 0 && !push(c, &c->aborted, &kept, sizeof kept))
 		return RK_NO_MEMORY;
 	if (useless && horizon_over(c, batch))
 		return drop(c, batch);
@@ -452,4 +466,5 @@ st_compact_copy_job(void *round)
 		c->err = c->at + 1 < c->group_end || put_time(c) ? RK_OK : RK_NO_MEMORY;
 	if (c->err == RK_OK && c->pos >= c->from_size)
 		c->err = flush(c);
+	end_slice(c);
 }

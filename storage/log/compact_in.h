@@ -89,6 +89,7 @@ struct st_compact {
 	struct st_buffer window;     /* bytes of it from window_pos on */
 	uint32_t window_pos;
 	struct rk_arena arena;       /* of one batch */
+	uint64_t buffer_bytes;       /* of all st_buffers: charged to the memory budget */
 	int64_t noted_end;           /* keys below it are in the table */
 	bool full;
 	uint64_t budget;             /* of this slice */

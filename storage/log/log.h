@@ -197,11 +197,13 @@ rk_must_use enum rk_err st_log_find_max_time(struct st_log *, struct st_stamp *)
 /* Both (ms -1: the largest) without holding up the thread: what is not in the page cache is read, and a compressed
  * batch opened, on a worker. RK_NOT_AT_HAND: that is under way, and found is called once, from the loop, unless
  * st_seek_forget comes before. It may say RK_NOT_LEADER_OR_FOLLOWER: the log went away. The seek is its own until
- * then. */
+ * then. The account (base/compute; may be NULL) pays for the worker. RK_REQUEST_TIMED_OUT: the memory budget has no
+ * room for the batch. */
+struct rk_account;
 struct st_seek;
 typedef void st_found(void *arg, enum rk_err, const struct st_stamp *);
-rk_must_use enum rk_err st_log_seek(struct st_log *, int64_t ms, int64_t limit, struct st_stamp *, st_found *,
-    void *arg, struct st_seek **);
+rk_must_use enum rk_err st_log_seek(struct st_log *, int64_t ms, int64_t limit, struct rk_account *, struct st_stamp *,
+    st_found *, void *arg, struct st_seek **);
 void st_seek_forget(struct st_seek *);
 
 /* --- leader epochs (leader-epoch-checkpoint) */

@@ -419,6 +419,7 @@ struct st_opened { /* a batch that is looked into for a time */
 	int64_t segment, ms, from;
 	uint32_t pos, len;
 	int32_t record_max;
+	struct rk_budget *budget; /* for its memory */
 	struct rk_file *file; /* it is in; while a worker is at it held, and pinned */
 	enum rk_err err; /* RK_NOT_FOUND: no such record in it */
 	struct st_stamp found;
@@ -462,8 +463,9 @@ st_bring_patient(const struct st_bring *b)
 /* again and drop for one that is no part of something larger: both free it, the first has the readers look anew. */
 void st_bring_tell(struct st_bring *);
 void st_bring_free(struct st_bring *);
-/* Runs the job on the one worker that searches have, then again. */
-void st_bring_work(struct st_bring *, rk_job *, void *arg);
+/* Runs the task, whose argument it is, and then again. */
+struct rk_task;
+void st_bring_work(struct st_bring *, struct rk_task *);
 bool st_log_brought_place(const struct st_log *, int64_t offset, struct st_place *);
 void st_brings_free(struct st_dir *);    /* of logs that are gone; no job will come back */
 void st_log_bring_over(struct st_log *); /* the log goes: nobody is to come back to it */

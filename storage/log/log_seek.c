@@ -1,10 +1,12 @@
 /* log_seek.c - searches by time that hold up nobody: in steps, with a worker between them. */
 #include "storage/log/log_in.h"
+#include "base/compute/compute.h"
 #include "base/mem.h"
 
 struct st_seek {
 	struct st_bring wait;
 	struct st_search search;
+	struct rk_task task; /* opens a batch; its account is held */
 	int64_t ms, limit;
 	st_found *found; /* NULL: nobody wants to know any more */
 	void *arg;
@@ -33,6 +35,8 @@ drop(struct st_bring *b)
 {
 	struct st_seek *k = seek_of(b);
 
+	rk_compute_forget(&k->task);
+	rk_account_drop(k->task.account);
 	if (k->search.opens)
 		let_go(&k->search);
 	rk_mem_put(k);
@@ -57,7 +61,7 @@ step(struct st_seek *k, struct st_stamp *to)
 	if (err != RK_NOT_AT_HAND)
 		return err;
 	if (s->opens)
-		st_bring_work(&k->wait, open_batch, &k->wait);
+		st_bring_work(&k->wait, &k->task);
 	else
 		st_bring_wait(&k->wait);
 	return err;
@@ -87,8 +91,8 @@ again(struct st_bring *b)
 }
 
 enum rk_err
-st_log_seek_local(struct st_log *l, int64_t ms, int64_t limit, struct st_stamp *to, st_found *found, void *arg,
-    struct st_seek **seek)
+st_log_seek_local(struct st_log *l, int64_t ms, int64_t limit, struct rk_account *account, struct st_stamp *to,
+    st_found *found, void *arg, struct st_seek **seek)
 {
 	*seek = NULL;
 	rk_assert(l->magic == ST_LOG_MAGIC && found != NULL && ms >= -1);
@@ -97,6 +101,7 @@ st_log_seek_local(struct st_log *l, int64_t ms, int64_t limit, struct st_stamp *
 	struct st_seek *k = rk_new(struct st_seek);
 	*k = (struct st_seek){.ms = ms, .limit = limit, .found = found, .arg = arg};
 	k->wait = (struct st_bring){.log = l, .offset = -1, .again = again, .drop = drop};
+	k->task = (struct rk_task){.account = rk_account_hold(account), .fn = open_batch};
 	k->search.lack = &k->wait.lack;
 	rk_list_init(&k->wait.in);
 	enum rk_err err = step(k, to);
@@ -117,15 +122,16 @@ found_remote(void *arg, enum rk_err err, const struct st_stamp *at)
 }
 
 enum rk_err
-st_log_seek(struct st_log *l, int64_t ms, int64_t limit, struct st_stamp *to, st_found *found, void *arg,
-    struct st_seek **seek)
+st_log_seek(struct st_log *l, int64_t ms, int64_t limit, struct rk_account *account, struct st_stamp *to,
+    st_found *found, void *arg, struct st_seek **seek)
 {
 	*seek = NULL;
 	if (!l->rules->tiered || l->reader == NULL)
-		return st_log_is_remote(l, l->start) ? RK_KAFKA_STORAGE_ERROR : st_log_seek_local(l, ms, limit, to, found, arg, seek);
+		return st_log_is_remote(l, l->start) ? RK_KAFKA_STORAGE_ERROR
+		    : st_log_seek_local(l, ms, limit, account, to, found, arg, seek);
 	struct st_seek *k = *seek = rk_new(struct st_seek);
 	*k = (struct st_seek){.found = found, .arg = arg, .cancel_remote = l->reader->cancel_seek};
-	k->remote = l->reader->seek(l->reader_arg, ms, limit, found_remote, k);
+	k->remote = l->reader->seek(l->reader_arg, ms, limit, account, found_remote, k);
 	return RK_NOT_AT_HAND;
 }
 
@@ -137,5 +143,8 @@ st_seek_forget(struct st_seek *k)
 	if (k->remote != NULL) {
 		k->cancel_remote(k->remote);
 		rk_mem_put(k);
+	} else if (k->search.opens && rk_compute_cancel(&k->task)) {
+		rk_list_del(&k->wait.in);
+		drop(&k->wait);
 	}
 }

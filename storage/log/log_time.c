@@ -14,9 +14,9 @@ enum { BATCH_MAX = 256 << 20, PLAIN_MAX = 64 << 20, AT_ONCE = 64 << 10, SEGMENTS
 static enum rk_err
 judged(enum rk_err err)
 {
-	return err == RK_OK || err == RK_NOT_FOUND ? RK_OK
-	       : err == RK_UNKNOWN_SERVER_ERROR || err == RK_INVALID_RECORD || err == RK_NOT_AT_HAND ? err
-												     : RK_KAFKA_STORAGE_ERROR;
+	if (err == RK_UNKNOWN_SERVER_ERROR || err == RK_INVALID_RECORD || err == RK_NOT_AT_HAND || err == RK_REQUEST_TIMED_OUT)
+		return err;
+	return err == RK_OK || err == RK_NOT_FOUND ? RK_OK : RK_KAFKA_STORAGE_ERROR;
 }
 
 /* The first record of the batch at or after ms, with an offset of at least from; what is inside goes into the arena. */
@@ -46,12 +46,21 @@ walk(struct st_opened *o, const uint8_t *b, struct rk_arena *a)
 }
 
 static void
+close_batch(struct st_opened *o, struct rk_arena *a)
+{
+	if (a->refused)
+		o->err = RK_REQUEST_TIMED_OUT;
+	rk_arena_free(a);
+}
+
+static void
 look_into(struct st_opened *o, bool job)
 {
 	struct rk_arena a;
 
 	rk_assert(o->len >= KP_BATCH_HEAD);
 	rk_arena_init(&a, BATCH_MAX);
+	a.budget = o->budget;
 	uint8_t *b = rk_arena_raw(&a, o->len);
 	if (b == NULL)
 		o->err = RK_NO_MEMORY;
@@ -61,7 +70,7 @@ look_into(struct st_opened *o, bool job)
 		o->err = walk(o, b, &a);
 	else if (o->err == RK_NOT_FOUND) /* the file is too short */
 		o->err = RK_KAFKA_STORAGE_ERROR;
-	rk_arena_free(&a);
+	close_batch(o, &a);
 }
 
 void
@@ -70,8 +79,9 @@ st_opened_search(struct st_opened *o, const uint8_t *batch)
 	struct rk_arena a;
 
 	rk_arena_init(&a, BATCH_MAX);
+	a.budget = o->budget;
 	o->err = walk(o, batch, &a);
-	rk_arena_free(&a);
+	close_batch(o, &a);
 }
 
 void
@@ -92,7 +102,7 @@ have_opened(struct st_search *k, const struct st_opened *o)
 	enum rk_err err = rk_file_pin(o->file);
 
 	if (err != RK_OK)
-		return err;
+		return err == RK_REQUEST_TIMED_OUT ? RK_KAFKA_STORAGE_ERROR : err;
 	rk_file_hold(o->file);
 	k->look = *o;
 	k->opened = false;
@@ -106,7 +116,7 @@ in_batch(struct st_log *l, struct st_segment *s, uint32_t pos, uint32_t len, int
     struct st_search *k, struct st_stamp *to)
 {
 	struct st_opened o = {.segment = s->base, .pos = pos, .len = len, .ms = ms, .from = from,
-	    .record_max = l->rules->record_max, .found = {-1, -1, -1}};
+	    .record_max = l->rules->record_max, .budget = &st_log_env(l)->budget, .found = {-1, -1, -1}};
 	uint8_t head[KP_BATCH_HEAD];
 
 	if (k != NULL && k->opened && same_place(&k->look, &o)) {

@@ -93,13 +93,15 @@ st_log_remote_read_end(struct st_log *l, int64_t offset, uint64_t bytes)
 }
 
 enum rk_err
-st_run_find_time(const struct st_remote_run *run, int64_t ms, int64_t from, int32_t record_max, struct st_stamp *to)
+st_run_find_time(const struct st_remote_run *run, int64_t ms, int64_t from, int32_t record_max,
+    struct rk_budget *budget, struct st_stamp *to)
 {
 	for (uint32_t i = 0, pos = run->pos; i < run->count; pos = run->batch[i++].pos) {
 		const uint8_t *batch = run->buffer->bytes + pos;
 		if (kp_batch_max_ms(batch) < ms)
 			continue;
-		struct st_opened o = { .ms = ms, .from = from, .len = run->batch[i].pos - pos, .record_max = record_max };
+		struct st_opened o = { .ms = ms, .from = from, .len = run->batch[i].pos - pos, .record_max = record_max,
+			.budget = budget };
 		st_opened_search(&o, batch);
 		*to = o.found;
 		if (o.err != RK_NOT_FOUND)

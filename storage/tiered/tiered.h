@@ -68,7 +68,7 @@ struct st_remote_reader {
 	enum rk_err (*aborted)(void *arg, int64_t offset, int64_t limit, struct rk_arena *, struct st_aborted **,
 	    uint32_t *count);
 	/* As st_log_seek, over the whole log; the result always comes through found. */
-	void *(*seek)(void *arg, int64_t ms, int64_t limit, st_found *found, void *found_arg);
+	void *(*seek)(void *arg, int64_t ms, int64_t limit, struct rk_account *, st_found *found, void *found_arg);
 	void (*cancel_seek)(void *seek);
 };
 void st_log_set_reader(struct st_log *, const struct st_remote_reader *, void *arg);
@@ -76,11 +76,11 @@ void st_log_set_reader(struct st_log *, const struct st_remote_reader *, void *a
 bool st_log_is_remote(const struct st_log *, int64_t offset);
 /* RK_OK if a read of a remote offset would succeed now. With an arena, that includes its aborted transactions. */
 rk_must_use enum rk_err st_log_remote_ready(struct st_log *, int64_t offset, struct rk_arena *);
-rk_must_use enum rk_err st_log_seek_local(struct st_log *, int64_t ms, int64_t limit, struct st_stamp *, st_found *,
-    void *arg, struct st_seek **);
+rk_must_use enum rk_err st_log_seek_local(struct st_log *, int64_t ms, int64_t limit, struct rk_account *,
+    struct st_stamp *, st_found *, void *arg, struct st_seek **);
 /* For a job: the first record of the run with at least that timestamp and offset. Its buffer is held. RK_NOT_FOUND. */
 rk_must_use enum rk_err st_run_find_time(const struct st_remote_run *, int64_t ms, int64_t from, int32_t record_max,
-    struct st_stamp *);
+    struct rk_budget *, struct st_stamp *);
 enum { ST_ABORTED_BYTES = 34 }; /* an entry of .txnindex */
 struct st_aborted st_aborted_read(const char *entry);
 #endif

@@ -121,6 +121,41 @@ START_TEST(a_request_quota_silences_for_one_window_at_most)
 }
 END_TEST
 
+/* The percentage that tasks of this length get in ten minutes, if each starts as soon as it may. */
+static double
+worker_percentage(int64_t each_ms)
+{
+	int64_t now_ms = 1000, worked_ms = 0;
+
+	after();
+	before();
+	set(QUOTA_REQUEST, "u", "-", 25);
+	while (now_ms < 601000) {
+		now_ms = rk_max(now_ms, access_quota_worker_resume_ms(b, who("u", "c"), now_ms)) + each_ms;
+		worked_ms += each_ms;
+		access_quota_count_worker(b, who("u", "c"), (double)each_ms / 10, now_ms);
+	}
+	return (double)worked_ms / 6000;
+}
+
+START_TEST(work_on_workers_gets_the_request_quota_however_long_its_tasks_are)
+{
+	for (int64_t each_ms = 1; each_ms <= 10000; each_ms *= 10)
+		ck_assert_double_eq_tol(worker_percentage(each_ms), 25, 3);
+}
+END_TEST
+
+START_TEST(a_pause_of_workers_ends_when_the_quota_changes)
+{
+	set(QUOTA_REQUEST, "*", "-", 1);
+	access_quota_count_worker(b, who("u", "c"), 100, 1000);
+	ck_assert_int_gt(access_quota_worker_resume_ms(b, who("u", "d"), 1000), 10000);
+	ck_assert_int_le(access_quota_worker_resume_ms(b, who("v", "c"), 1000), 1000);
+	set(QUOTA_REQUEST, "*", "-", 50);
+	ck_assert_int_le(access_quota_worker_resume_ms(b, who("u", "c"), 1000), 1000);
+}
+END_TEST
+
 START_TEST(what_is_given_back_was_not_had)
 {
 	set(QUOTA_FETCH, "u", "-", 1000);
@@ -471,6 +506,8 @@ main(void)
 		a_budget_is_shared_by_whom_its_entity_brings_together,
 		who_is_over_the_limit_is_silent_until_the_rate_is_the_limit,
 		a_request_quota_silences_for_one_window_at_most,
+		work_on_workers_gets_the_request_quota_however_long_its_tasks_are,
+		a_pause_of_workers_ends_when_the_quota_changes,
 		what_is_given_back_was_not_had,
 		a_fetch_brings_what_the_windows_still_hold,
 		a_limit_changes_under_what_was_used,

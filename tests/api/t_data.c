@@ -2,6 +2,7 @@
  * told. */
 #include "protocol/gen/fetch.h"
 #include "protocol/gen/produce.h"
+#include "src/api/account.h"
 #include "src/api/records/early.h"
 #include "tests/core/core_help.h"
 
@@ -453,6 +454,119 @@ START_TEST(who_leaves_while_a_worker_checks_has_produced)
 }
 END_TEST
 
+static enum api_fate
+produce_both(struct rk_str first, struct rk_str second)
+{
+	produce_of(&other, 1);
+	other.req = &pq;
+	for (int i = 0; i < 2; i++) {
+		struct rk_str s = rk_arena_str(&b.arena, i == 0 ? first : second);
+		pp[i].records = (struct kp_records){ .at = (uint8_t *)(uintptr_t)s.at, .len = s.len };
+	}
+	return api_produce(&other, &pq, &pres);
+}
+
+static struct rk_str
+zeros_batch(enum kp_codec codec, int32_t records, int32_t each, struct rk_str key)
+{
+	struct rk_str value = { rk_arena_get(&b.arena, 1, (size_t)each), each };
+	struct kp_build w;
+
+	kp_build_start(&w, &b.arena, 0, (int16_t)codec, b.w.wall_ms);
+	for (int i = 0; i < records; i++)
+		kp_build_add(&w, b.w.wall_ms, key, value);
+	return kp_build_end(&w, -1, -1, -1, -1);
+}
+
+START_TEST(the_loop_has_one_allowance_for_all_batches_of_a_request)
+{
+	struct rk_str s = zeros_batch(KP_ZSTD, 1, 40000, rk_lit("k"));
+
+	config_is("t", "cleanup.policy", "compact");
+	ck_assert_int_eq(produce_both(s, s), API_LATER);
+	settle();
+	ck_assert(answered(0)->error_code == 0 && answered(1)->error_code == 0);
+}
+END_TEST
+
+START_TEST(a_slow_level_never_runs_on_the_loop)
+{
+	struct rk_str s = zeros_batch(KP_NONE, 1, 10, rk_lit("k"));
+
+	config_is("t", "compression.type", "zstd");
+	ck_assert_int_eq(produce_both(s, s), API_NOW);
+	config_is("t", "compression.zstd.level", "19");
+	ck_assert_int_eq(produce_both(s, s), API_LATER);
+	settle();
+	ck_assert(answered(0)->base_offset == 1 && answered(1)->base_offset == 1);
+}
+END_TEST
+
+START_TEST(a_config_that_changes_during_the_wait_brings_no_codec_to_the_loop)
+{
+	ck_assert_int_eq(produce_both(zeros_batch(KP_NONE, 1, 10, rk_lit("k")), zeros_batch(KP_NONE, 2, 700000, rk_lit("k"))),
+	    API_LATER);
+	config_is("t", "compression.type", "gzip");
+	settle();
+	ck_assert_int_eq(answered(0)->error_code, rk_err_wire(RK_REQUEST_TIMED_OUT));
+}
+END_TEST
+
+static void
+no_work(void *arg)
+{
+	(void)arg;
+}
+
+static void
+drop_account(void *account, enum rk_err err)
+{
+	(void)err;
+	rk_account_drop(account);
+}
+
+START_TEST(a_request_that_is_not_checked_in_30_s_times_out)
+{
+	struct rk_account *account = api_account(&call);
+	struct rk_task earlier = { .account = account, .fn = no_work, .done = drop_account, .arg = account };
+	struct rk_str s = zeros_batch(KP_NONE, 1, 10, rk_lit("k"));
+
+	config_is("t", "compression.type", "gzip");
+	rk_compute(&b.w.env, &earlier);
+	ck_assert_int_eq(produce_both(s, s), API_LATER);
+	rk_timers_run(&b.timers, b.w.now_ms += 30000);
+	settle();
+	ck_assert_uint_eq(finished, 1);
+	ck_assert_int_eq(answered(1)->error_code, rk_err_wire(RK_REQUEST_TIMED_OUT));
+	ck_assert(answered(1)->error_message.len > 0 && core_end(part("t", 1)) == 0);
+}
+END_TEST
+
+START_TEST(recompression_enlarges_a_request_only_so_far)
+{
+	struct rk_str s = zeros_batch(KP_ZSTD, 33, 1 << 20, rk_lit("k"));
+
+	config_is("t", "compression.type", "uncompressed");
+	config_is("t", "max.message.bytes", "50000000");
+	ck_assert_int_eq(produce_both(s, s), API_LATER);
+	settle();
+	ck_assert_int_eq(answered(0)->error_code, 0);
+	ck_assert_int_eq(answered(1)->error_code, rk_err_wire(RK_REQUEST_TIMED_OUT));
+}
+END_TEST
+
+START_TEST(only_so_many_refused_records_are_listed)
+{
+	struct rk_str s = zeros_batch(KP_NONE, 50000, 1, RK_STR_NULL);
+
+	config_is("t", "cleanup.policy", "compact");
+	ck_assert_int_eq(produce_both(s, s), API_NOW);
+	ck_assert_int_eq(answered(1)->error_code, rk_err_wire(RK_INVALID_RECORD));
+	ck_assert(answered(0)->record_errors.len == 8192 && answered(1)->record_errors.len == 3);
+	ck_assert_ptr_nonnull(strstr(answered(1)->error_message.at, "due to 50000 record errors"));
+}
+END_TEST
+
 /* The error of one batch of producer 7, to partition 0. */
 static enum rk_err
 numbered(const char *topic, int32_t sequence)
@@ -675,6 +789,10 @@ main(void)
 	    the_cache_of_sessions_has_its_size,
 	    acks_all_is_answered_once_when_every_partition_is_stable, acks_1_and_0_do_not_wait,
 	    a_worker_opens_what_is_large_inside, who_leaves_while_a_worker_checks_has_produced,
+	    the_loop_has_one_allowance_for_all_batches_of_a_request, a_slow_level_never_runs_on_the_loop,
+	    a_config_that_changes_during_the_wait_brings_no_codec_to_the_loop,
+	    a_request_that_is_not_checked_in_30_s_times_out, recompression_enlarges_a_request_only_so_far,
+	    only_so_many_refused_records_are_listed,
 	    odd_acks_are_refused_whatever_comes_with_them, a_batch_does_not_take_the_place_of_one_that_found_the_disk_full,
 	    a_refused_batch_is_not_waited_for_for_ever,
 	    a_batch_does_not_take_the_place_of_a_refused_one_before_it,

@@ -24,8 +24,8 @@ put_raw(const void *at, int32_t len, int16_t version)
 	a.len = len;
 	enum rk_err err = core_only_batch(&a, version);
 	struct core_early e;
-	if (err == RK_OK && beforehand && core_early(p, &a, &e)) {
-		core_early_run(&e);
+	if (err == RK_OK && beforehand && core_early(p, &a, false, &e)) {
+		core_early_check(&e, &(struct core_effort){ 0 });
 		ck_assert(e.append.checked);
 		a = e.append;
 	}

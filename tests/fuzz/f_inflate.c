@@ -1,32 +1,28 @@
-/* f_inflate.c - any bytes as compressed: what comes out comes in small pieces and never past max; and the walk over
- * frames stays within them, and takes whatever is short and sound snappy. */
+/* f_inflate.c - any bytes as compressed: what comes out is never past max, and all memory returns to the budget; and
+ * the walk over frames stays within them, and takes whatever is short and sound snappy. */
+#include "base/budget.h"
 #include "protocol/batch.h"
 #include "tests/fuzz/fuzz.h"
 
-enum { PIECE = 65536 };
 static struct rk_arena arena;
-
-static bool
-count(void *arg, const uint8_t *p, size_t n)
-{
-	uint64_t *all = arg;
-
-	rk_assert(n > 0 && n <= PIECE);
-	*all += n + (p[0] & 0) + (p[n - 1] & 0); /* touched, for the sanitizer's sake */
-	return true;
-}
 
 /* The first byte: the codec, and how much may come out. */
 int
 LLVMFuzzerTestOneInput(const uint8_t *p, size_t n)
 {
-	uint64_t all = 0, max = n > 0 && (p[0] & 0x80) != 0 ? 100 : 4 << 20;
+	struct rk_budget budget = { 0 };
+	struct rk_str plain;
+	uint64_t max = n > 0 && (p[0] & 0x80) != 0 ? 100 : 4 << 20;
 
 	if (n < 1)
 		return 0;
-	enum rk_err e = kp_inflate((enum kp_codec)((p[0] & 0x7f) % KP_CODECS), p + 1, n - 1, max, count, &all);
+	rk_arena_init(&arena, 64 << 20);
+	arena.budget = &budget;
+	enum rk_err e = kp_inflate_all((enum kp_codec)((p[0] & 0x7f) % KP_CODECS), p + 1, n - 1, max, &arena, &plain);
 	rk_assert(e == RK_OK || e == RK_CORRUPT_MESSAGE || e == RK_MESSAGE_TOO_LARGE);
-	rk_assert(all <= max);
+	rk_assert(plain.len <= (int64_t)max && (plain.len >= 0) == (e == RK_OK));
+	rk_arena_free(&arena);
+	rk_assert(rk_budget_used(&budget) == 0);
 	enum kp_codec codec = (enum kp_codec)((p[0] & 0x7f) % KP_CODECS);
 	enum rk_err walk = kp_frames_check(codec, p + 1, n - 1);
 	rk_assert(walk == RK_OK || walk == RK_CORRUPT_MESSAGE || walk == RK_INVALID_RECORD);

@@ -1,5 +1,6 @@
 /* t_inflate.c - the four compressions: there and back, cut short, and bombs. */
 #include <check.h>
+#include "base/budget.h"
 #include "protocol/batch.h"
 
 static struct rk_arena arena;
@@ -93,53 +94,83 @@ START_TEST(noise_is_corrupt)
 }
 END_TEST
 
-struct count {
-	uint64_t bytes;
-	size_t largest;
-};
+static struct rk_budget budget;
 
-static bool
-count(void *arg, const uint8_t *p, size_t n)
+static struct rk_arena
+budgeted(int64_t ceiling)
 {
-	struct count *c = arg;
-
-	(void)p;
-	c->bytes += n;
-	c->largest = n > c->largest ? n : c->largest;
-	return true;
+	budget = (struct rk_budget){ .limit = 1, .ceiling = ceiling };
+	return (struct rk_arena){ .limit = 512 << 20, .budget = &budget };
 }
 
-START_TEST(a_bomb_comes_out_in_small_pieces)
+START_TEST(a_bomb_takes_little_more_than_its_output)
 {
-	size_t n = 100 << 20;
-	char *zeros = rk_arena_get(&arena, 1, n);
-	struct rk_str z = kp_deflate((enum kp_codec)_i, INT_MIN, zeros, n, &arena);
-	struct count c = { 0 };
+	size_t n = 16 << 20;
+	struct rk_str z = kp_deflate((enum kp_codec)_i, INT_MIN, rk_arena_get(&arena, 1, n), n, &arena), back;
+	struct rk_arena a = budgeted(17 << 20);
 
-	ck_assert_int_eq(kp_inflate((enum kp_codec)_i, z.at, (size_t)z.len, n, count, &c), RK_OK);
-	ck_assert_uint_eq(c.bytes, n);
-	ck_assert_uint_le(c.largest, 65536);
-	c.bytes = 0;
-	ck_assert_int_eq(kp_inflate((enum kp_codec)_i, z.at, (size_t)z.len, 1 << 20, count, &c), RK_MESSAGE_TOO_LARGE);
-	ck_assert_uint_le(c.bytes, 1 << 20);
+	ck_assert_int_eq(kp_inflate_all((enum kp_codec)_i, z.at, (size_t)z.len, n, &a, &back), RK_OK);
+	ck_assert_uint_eq((size_t)back.len, n);
+	ck_assert_int_ge(rk_budget_used(&budget), back.len);
+	rk_arena_free(&a);
+	ck_assert_int_eq(kp_inflate_all((enum kp_codec)_i, z.at, (size_t)z.len, 1 << 20, &a, &back), RK_MESSAGE_TOO_LARGE);
+	rk_arena_free(&a);
+	budget.ceiling = 8 << 20;
+	ck_assert_int_eq(kp_inflate_all((enum kp_codec)_i, z.at, (size_t)z.len, n, &a, &back), RK_NO_MEMORY);
+	ck_assert(a.refused);
+	rk_arena_free(&a);
+	ck_assert_int_eq(rk_budget_used(&budget), 0);
 }
 END_TEST
 
-static bool
-once(void *arg, const uint8_t *p, size_t n)
+START_TEST(the_memory_of_a_compressor_is_counted)
 {
-	count(arg, p, n);
-	return false;
+	struct rk_str s = sample(30000);
+	struct rk_arena a = budgeted(100 << 10); /* the output alone would fit */
+
+	ck_assert_int_lt(kp_deflate((enum kp_codec)_i, 8, s.at, (size_t)s.len, &a).len, 0);
+	ck_assert(a.refused);
+	rk_arena_free(&a);
+	ck_assert_int_eq(rk_budget_used(&budget), 0);
 }
+END_TEST
 
-START_TEST(who_has_had_enough_gets_no_more)
+START_TEST(the_highest_zstd_level_takes_less_than_24_mib)
 {
-	struct rk_str s = sample(500000);
-	struct rk_str z = kp_deflate((enum kp_codec)_i, INT_MIN, s.at, (size_t)s.len, &arena);
-	struct count c = { 0 };
+	size_t n = 64 << 20;
+	struct rk_arena a = budgeted(24 << 20);
 
-	ck_assert_int_eq(kp_inflate((enum kp_codec)_i, z.at, (size_t)z.len, 1 << 20, once, &c), RK_OK);
-	ck_assert_uint_eq(c.bytes, c.largest);
+	ck_assert_int_gt(kp_deflate(KP_ZSTD, 22, rk_arena_get(&arena, 1, n), n, &a).len, 0);
+	rk_arena_free(&a);
+}
+END_TEST
+
+START_TEST(the_largest_lz4_blocks_are_counted)
+{
+	/* An empty frame that declares blocks of 4 MiB. */
+	static const uint8_t frame[] = { 4, 0x22, 0x4d, 0x18, 0x60, 0x70, 0x73, 0, 0, 0, 0 };
+	struct rk_arena a = budgeted(4 << 20);
+	struct rk_str back;
+
+	ck_assert_int_eq(kp_inflate_all(KP_LZ4, frame, sizeof frame, 100, &arena, &back), RK_OK);
+	ck_assert_int_eq(kp_inflate_all(KP_LZ4, frame, sizeof frame, 100, &a, &back), RK_NO_MEMORY);
+	ck_assert(a.refused);
+}
+END_TEST
+
+START_TEST(a_compression_ends_at_its_limit_or_when_it_is_stopped)
+{
+	bool stopped = false;
+	struct rk_str s = sample(2 << 20), z;
+	struct kp_deflation how = { .codec = (enum kp_codec)_i, .level = INT_MIN, .max = INT32_MAX, .stop = &stopped };
+
+	ck_assert_int_eq(kp_deflate_within(&how, s.at, (size_t)s.len, &arena, &z), RK_OK);
+	how.max = z.len;
+	ck_assert_int_eq(kp_deflate_within(&how, s.at, (size_t)s.len, &arena, &z), RK_OK);
+	how.max--;
+	ck_assert_int_eq(kp_deflate_within(&how, s.at, (size_t)s.len, &arena, &z), RK_MESSAGE_TOO_LARGE);
+	stopped = true;
+	ck_assert_int_eq(kp_deflate_within(&how, s.at, (size_t)s.len, &arena, &z), RK_REQUEST_TIMED_OUT);
 }
 END_TEST
 
@@ -196,8 +227,11 @@ main(void)
 	tcase_add_loop_test(t, every_level_inflates, KP_GZIP, KP_CODECS);
 	tcase_add_loop_test(t, every_truncation_is_corrupt, KP_GZIP, KP_CODECS);
 	tcase_add_loop_test(t, noise_is_corrupt, KP_GZIP, KP_CODECS);
-	tcase_add_loop_test(t, a_bomb_comes_out_in_small_pieces, KP_GZIP, KP_CODECS);
-	tcase_add_loop_test(t, who_has_had_enough_gets_no_more, 0, KP_CODECS);
+	tcase_add_loop_test(t, a_bomb_takes_little_more_than_its_output, KP_GZIP, KP_CODECS);
+	tcase_add_loop_test(t, the_memory_of_a_compressor_is_counted, KP_GZIP, KP_CODECS);
+	tcase_add_test(t, the_highest_zstd_level_takes_less_than_24_mib);
+	tcase_add_test(t, the_largest_lz4_blocks_are_counted);
+	tcase_add_loop_test(t, a_compression_ends_at_its_limit_or_when_it_is_stopped, KP_GZIP, KP_CODECS);
 	tcase_add_loop_test(t, streams_behind_each_other_are_one, KP_GZIP, KP_CODECS);
 	tcase_add_test(t, bare_snappy_is_read);
 	tcase_add_test(t, a_huge_zstd_window_is_refused);

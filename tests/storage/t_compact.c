@@ -592,6 +592,29 @@ START_TEST(an_epoch_that_was_compacted_away_ends_where_the_next_begins)
 }
 END_TEST
 
+START_TEST(compaction_and_searches_stay_within_the_memory_budget)
+{
+	struct rk_budget *budget = &x.w.env.budget;
+	struct st_stamp found;
+
+	put("k", memset(rk_arena_get(&x.arena, 1, (4 << 20) + 1), 'v', 4 << 20), KP_ZSTD);
+	put("k", "w", KP_NONE);
+	roll();
+	*budget = (struct rk_budget){ .limit = 1 << 20, .ceiling = 2 << 20 };
+	compact();
+	ck_assert_int_eq(told.err, RK_MESSAGE_TOO_LARGE);
+	*budget = (struct rk_budget){ .limit = 8 << 20, .ceiling = 16 << 20, .core = 12 << 20 };
+	compact();
+	ck_assert_int_eq(told.err, RK_REQUEST_TIMED_OUT);
+	ck_assert_int_eq(st_log_find_time(x.log, 0, 10, &found), RK_REQUEST_TIMED_OUT);
+	budget->core = 0;
+	ck_assert_int_eq(st_log_find_time(x.log, 0, 10, &found), RK_OK);
+	compact();
+	ck_assert(told.err == RK_OK && told.records_kept == 1);
+	ck_assert_int_eq(rk_budget_used(budget), 0);
+}
+END_TEST
+
 START_TEST(the_header_of_a_leader_epoch_does_not_hide_the_largest_timestamp)
 {
 	struct kp_build b;
@@ -858,6 +881,7 @@ main(void)
 	tcase_set_timeout(c, 60);
 	tcase_add_checked_fixture(c, begin, scratch_end);
 	tcase_add_test(c, of_each_key_the_last_record_stays_with_its_offset);
+	tcase_add_test(c, compaction_and_searches_stay_within_the_memory_budget);
 	tcase_add_test(c, the_active_segment_and_what_is_young_are_left_alone);
 	tcase_add_test(c, the_oldest_dirty_segment_counts_wherever_it_lies);
 	tcase_add_test(c, a_segment_that_is_dirty_in_part_counts_on_both_sides);

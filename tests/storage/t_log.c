@@ -755,7 +755,7 @@ START_TEST(a_search_by_time_reads_and_inflates_elsewhere)
 		x.w.cold = true;
 		x.w.brought = 0;
 		uint32_t before = t.times;
-		enum rk_err err = st_log_seek(x.log, 1000 + o, 2000, &s, tell, &t, &k);
+		enum rk_err err = st_log_seek(x.log, 1000 + o, 2000, NULL, &s, tell, &t, &k);
 		ck_assert_int_eq(err, RK_NOT_AT_HAND);
 		ck_assert_uint_eq(t.times, before); /* never from inside */
 		posix_pump(&x.w);
@@ -767,13 +767,13 @@ START_TEST(a_search_by_time_reads_and_inflates_elsewhere)
 		ck_assert_int_eq(s.offset, o);
 	}
 	/* In memory, and small: at once. Compressed: not here. */
-	ck_assert_int_eq(st_log_seek(x.log, 1500, 2000, &s, tell, &t, &k), RK_OK);
+	ck_assert_int_eq(st_log_seek(x.log, 1500, 2000, NULL, &s, tell, &t, &k), RK_OK);
 	ck_assert_int_eq(s.offset, 500);
 	ck_assert_ptr_null(k);
-	ck_assert_int_eq(st_log_seek(x.log, 6000, 2000, &s, tell, &t, &k), RK_NOT_AT_HAND);
+	ck_assert_int_eq(st_log_seek(x.log, 6000, 2000, NULL, &s, tell, &t, &k), RK_NOT_AT_HAND);
 	posix_pump(&x.w);
 	ck_assert_int_eq(t.at.offset, 1001);
-	ck_assert_int_eq(st_log_seek(x.log, -1, INT64_MAX, &s, tell, &t, &k), RK_NOT_AT_HAND);
+	ck_assert_int_eq(st_log_seek(x.log, -1, INT64_MAX, NULL, &s, tell, &t, &k), RK_NOT_AT_HAND);
 	posix_pump(&x.w);
 	ck_assert_int_eq(t.at.offset, 1002);
 	ck_assert_int_eq(t.at.ms, 7000);
@@ -790,7 +790,7 @@ START_TEST(a_search_reads_long_batches_elsewhere)
 	append(log_batch_of(5000, 1000, 1000), 1);
 	sync_all();
 	x.w.cold = true;
-	ck_assert_int_eq(st_log_seek(x.log, 5000, 5000, &s, tell, &t, &k), RK_NOT_AT_HAND);
+	ck_assert_int_eq(st_log_seek(x.log, 5000, 5000, NULL, &s, tell, &t, &k), RK_NOT_AT_HAND);
 	posix_pump(&x.w);
 	ck_assert_uint_eq(t.times, 1);
 	ck_assert_int_eq(t.at.offset, 4000);
@@ -812,7 +812,7 @@ START_TEST(a_search_opens_no_batch_twice)
 		rk_put64((uint8_t *)(uintptr_t)batch.at + 35, 9000);
 		append(batch, 1);
 	}
-	ck_assert_int_eq(st_log_seek(x.log, 7000, 2000, &s, tell, &t, &k), RK_NOT_AT_HAND);
+	ck_assert_int_eq(st_log_seek(x.log, 7000, 2000, NULL, &s, tell, &t, &k), RK_NOT_AT_HAND);
 	ck_assert_uint_eq(posix_pump_some(&x.w, 100), 5);
 	ck_assert_uint_eq(t.times, 1);
 	ck_assert_int_eq(t.err, RK_OK);
@@ -828,11 +828,11 @@ START_TEST(a_search_ends_with_its_log_or_its_asker)
 
 	append_squeezed(5000);
 	sync_all();
-	ck_assert_int_eq(st_log_seek(x.log, 5000, 10, &s, tell, &t, &k), RK_NOT_AT_HAND);
+	ck_assert_int_eq(st_log_seek(x.log, 5000, 10, NULL, &s, tell, &t, &k), RK_NOT_AT_HAND);
 	st_seek_forget(k);
 	posix_pump(&x.w);
 	ck_assert_uint_eq(t.times, 0);
-	ck_assert_int_eq(st_log_seek(x.log, 5000, 10, &s, tell, &t, &k), RK_NOT_AT_HAND);
+	ck_assert_int_eq(st_log_seek(x.log, 5000, 10, NULL, &s, tell, &t, &k), RK_NOT_AT_HAND);
 	st_log_free(x.log);
 	x.log = NULL;
 	posix_pump(&x.w);

@@ -43,6 +43,8 @@ struct quota_budget {
 	struct rk_str within;       /* "": whatever they use */
 	struct quota_told told;
 	struct quota_bucket bucket; /* of CHANGES */
+	double resume_ms;           /* of REQUEST: its work on workers is paused until then */
+	double resume_limit;        /* the limit that caused the pause */
 	/* From here on it is what each use looks at. */
 	uint8_t kind;
 	double limit;               /* as it was when it was last looked for */
@@ -436,6 +438,36 @@ access_quota_count(struct quota_book *b, enum quota_kind kind, struct quota_who 
 		access_quota_count(b->tenants, kind, *who.tenant, amount, now_ms);
 	if (u != NULL)
 		(void)spent(b, u, amount, now_ms);
+}
+
+/* The pause is at most the time in which the limit allows the amount, so work goes on even if other requests keep the
+ * budget above its limit. */
+void
+access_quota_count_worker(struct quota_book *b, struct quota_who who, double amount, int64_t now_ms)
+{
+	if (has_tenant(b, QUOTA_REQUEST, who))
+		access_quota_count_worker(b->tenants, *who.tenant, amount, now_ms);
+	struct quota_budget *u = budget(b, b, QUOTA_REQUEST, who, rk_lit(""), now_ms);
+	rk_assert(amount > 0);
+	if (u == NULL)
+		return;
+	double over_ms = (double)spent(b, u, amount, now_ms), allowed_ms = amount / u->limit * 1000;
+	if (u->resume_limit != u->limit || u->resume_ms < (double)now_ms)
+		u->resume_ms = (double)now_ms;
+	u->resume_ms += over_ms < allowed_ms ? over_ms : allowed_ms;
+	u->resume_limit = u->limit;
+}
+
+int64_t
+access_quota_worker_resume_ms(struct quota_book *b, struct quota_who who, int64_t now_ms)
+{
+	const struct quota_budget *u = budget(b, b, QUOTA_REQUEST, who, rk_lit(""), now_ms);
+	int64_t own_ms = u != NULL && u->resume_limit == u->limit ? (int64_t)u->resume_ms : 0;
+
+	if (!has_tenant(b, QUOTA_REQUEST, who))
+		return own_ms;
+	int64_t tenant_ms = access_quota_worker_resume_ms(b->tenants, *who.tenant, now_ms);
+	return rk_max(own_ms, tenant_ms);
 }
 
 double

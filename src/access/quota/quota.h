@@ -58,8 +58,12 @@ double access_quota_most(struct quota_book *, enum quota_kind, struct quota_who,
 int64_t access_quota_use(struct quota_book *, enum quota_kind, struct quota_who, double amount, int64_t now_ms);
 /* The same, of what nobody is told any more: it counts the next time. */
 void access_quota_count(struct quota_book *, enum quota_kind, struct quota_who, double amount, int64_t now_ms);
-/* The same, by the limits of that book, where they have a budget of its own for each thing that they use: within names
- * it. */
+/* Counts time on a worker for QUOTA_REQUEST. Above the limit, the caller's next work there waits until the time that
+ * the second function returns. A throttle time is not enough: it is one window at most, and for one connection. */
+void access_quota_count_worker(struct quota_book *, struct quota_who, double amount, int64_t now_ms);
+int64_t access_quota_worker_resume_ms(struct quota_book *, struct quota_who, int64_t now_ms);
+/* As access_quota_use, by the limits of that book, where they have a budget of its own for each thing that they use:
+ * within names it. */
 int64_t access_quota_use_within(struct quota_book *, const struct quota_book *limits, enum quota_kind, struct quota_who,
     struct rk_str within, double amount, int64_t now_ms);
 /* What was counted last was not had: a fetch that is answered without its records. */

@@ -1,19 +1,70 @@
-/* early.c - see early.h. One job does all of a request's batches. LANES workers at most do such work: of the eight that
- * there are by default, cold reads take four and searches one, and the metadata log is to find a free one. */
+/* early.c - see early.h. The loop checks only what is cheap. The rest of a request is one task (base/compute), which
+ * returns after each slice of batches, so that its time is charged and other owners get their turns. */
 #include "src/api/records/early.h"
+#include "src/api/account.h"
 #include "src/api/tenant.h"
 #include "protocol/gen/produce.h"
 
-enum { LANE = 0x636b00, LANES = 2 };
+enum {
+	LOOP_EFFORT = 64 << 10,  /* for one request */
+	LOOP_NS = 2000000, LOOP_PERIOD_MS = 10, /* for all requests together */
+	SLICE_EFFORT = 4 << 20,
+	BULK_BYTES = 2 << 20,    /* a request with more records is checked by a worker */
+	HUGE_BYTES = 8 << 20,    /* and with more than this, it is written in parts */
+	PART_BYTES = 256 << 10,
+	GROWTH_MAX = 32 << 20,   /* no further batch is checked once a request has grown by this much */
+	DEADLINE_MS = 30000,     /* the default of the clients' request.timeout.ms */
+};
+
+/* --- checking, on a worker */
+
+static bool
+is_cancelled(const struct api_early *e)
+{
+	return __atomic_load_n(&e->task.cancelled, __ATOMIC_RELAXED);
+}
 
 static void
-run(void *arg)
+check_slice(void *arg)
 {
 	struct api_early *e = arg;
+	struct core_effort effort = { .left = SLICE_EFFORT, .stop = &e->task.cancelled };
 
-	for (uint32_t i = 0; i < e->count; i++)
-		if (e->at[i] != NULL && !e->at[i]->append.checked)
-			core_early_run(e->at[i]);
+	for (; e->next < e->count && e->growth < GROWTH_MAX && !is_cancelled(e); e->next++) {
+		struct core_early *one = e->at[e->next];
+		if (one == NULL || one->append.checked)
+			continue;
+		if (effort.left <= 0) {
+			e->task.again = true;
+			return;
+		}
+		int32_t len = one->append.len;
+		(void)core_early_check(one, &effort);
+		e->growth += one->append.len - len;
+	}
+}
+
+/* Refuses the batches that a limit has left unchecked, and decides how the others are written. */
+static void
+conclude_checks(struct api_early *e)
+{
+	struct rk_str why = e->growth >= GROWTH_MAX
+	    ? rk_lit("Recompression has enlarged the request's other batches by 32 MiB. Retry, or use the topic's "
+	    "compression.type in the producer.")
+	    : rk_lit("The request was not validated and recompressed within 30 s. Use the topic's compression.type in the "
+	    "producer, lower the topic's compression level, or raise the request_percentage quota.");
+	int64_t bytes = 0;
+
+	for (uint32_t i = 0; i < e->count; i++) {
+		const struct core_append *a = e->at[i] == NULL ? NULL : &e->at[i]->append;
+		if (a != NULL && (!a->checked || (a->err == RK_REQUEST_TIMED_OUT && a->message.len < 0)))
+			core_early_refuse(e->at[i], why);
+		bytes += a != NULL && a->err == RK_OK ? a->len : 0;
+	}
+	for (uint32_t i = 0; i < e->count && bytes > HUGE_BYTES; i++)
+		if (e->at[i] != NULL)
+			e->at[i]->write_ahead = true;
+	e->next = 0;
 }
 
 /* --- writing: one part of one batch at a time, round robin */
@@ -34,17 +85,50 @@ partition(struct api_early *e, uint32_t n)
 		       == RK_OK ? p : NULL;
 }
 
+static bool
+write_part(struct api_early *e)
+{
+	for (int64_t written = 0; e->next < e->count; e->next++) {
+		struct core_early *one = e->at[e->next];
+		if (written >= PART_BYTES)
+			return true;
+		struct core_partition *p = one == NULL ? NULL : partition(e, e->next);
+		if (p != NULL && !api_tenant_is_full(e->call, p) && core_fill(p, one))
+			return true;
+		written += p != NULL && one->write_ahead ? one->append.len : 0;
+	}
+	return false;
+}
+
 /* Whether there is more to write. */
 static bool
 fill(struct api_early *e)
 {
-	for (; e->next < e->count; e->next++) {
-		struct core_early *one = e->at[e->next];
-		struct core_partition *p = one == NULL ? NULL : partition(e, e->next);
-		if (p != NULL && !api_tenant_is_full(e->call, p) && core_fill(p, one))
-			return true;
-	}
-	return false;
+	struct rk_env *env = e->call->shared->env;
+	int64_t began_ns = rk_now_ns(env);
+	bool more = write_part(e);
+	int64_t took_ns = rk_now_ns(env) - began_ns;
+
+	if (took_ns > 0)
+		e->task.account->charge(e->task.account, took_ns);
+	return more;
+}
+
+static void
+release(struct api_early *e)
+{
+	rk_list_del(&e->link);
+	rk_timer_stop(e->call->shared->timers, &e->deadline);
+	rk_compute_forget(&e->task);
+	rk_account_drop(e->task.account);
+	e->task.account = NULL;
+}
+
+static void
+complete(struct api_early *e)
+{
+	release(e);
+	e->done(e);
 }
 
 static void
@@ -69,7 +153,7 @@ turn(void *arg, enum rk_err err)
 	if (!rk_list_empty(&s->filling))
 		rk_work(s->env, 0, nothing, turn, s);
 	if (!more)
-		e->done(e);
+		complete(e);
 }
 
 static void
@@ -81,8 +165,10 @@ ran(void *arg, enum rk_err err)
 
 	(void)err;
 	rk_list_del(&e->link);
+	rk_timer_stop(s->timers, &e->deadline);
+	conclude_checks(e);
 	if (!fill(e)) {
-		e->done(e);
+		complete(e);
 		return;
 	}
 	rk_list_add(&s->filling, &e->link);
@@ -90,9 +176,43 @@ ran(void *arg, enum rk_err err)
 		rk_work(s->env, 0, nothing, turn, s);
 }
 
+static void
+on_deadline(struct rk_timer *timer, int64_t now_ms)
+{
+	struct api_early *e = rk_of(timer, struct api_early, deadline);
+
+	(void)now_ms;
+	if (rk_compute_cancel(&e->task))
+		ran(e, RK_OK);
+}
+
+/* --- the start, on the loop */
+
+/* False: it is left for a worker. Many connections together must not fill the loop with cheap checks either. */
+static bool
+check_on_loop(struct api_shared *s, struct core_early *one, struct core_effort *effort)
+{
+	if (rk_now(s->env) - s->inline_since_ms >= LOOP_PERIOD_MS) {
+		s->inline_since_ms = rk_now(s->env);
+		s->inline_ns = 0;
+	}
+	if (s->inline_ns >= LOOP_NS)
+		return false;
+	int64_t began_ns = rk_now_ns(s->env);
+	bool checked = core_early_check(one, effort);
+	s->inline_ns += rk_now_ns(s->env) - began_ns;
+	return checked;
+}
+
+/* What a request has needed so far. */
+struct needs {
+	struct core_effort effort;
+	bool bulk, late;
+};
+
 /* What is to be checked of one partition's batch; NULL: nothing now. */
 static struct core_early *
-early(struct api_call *c, const struct kp_produce_req *q, int32_t topic, int32_t k, bool *late)
+early(struct api_call *c, const struct kp_produce_req *q, int32_t topic, int32_t k, struct needs *needs)
 {
 	const struct kp_produce_req_topic_data *t = &q->topic_data.at[topic];
 	const struct kp_produce_req_topic_data_partition_data *in = &t->partition_data.at[k];
@@ -104,13 +224,14 @@ early(struct api_call *c, const struct kp_produce_req *q, int32_t topic, int32_t
 
 	if (r->len < 0
 	    || core_find(c->shared->core, c->head.version >= 13, t->topic_id, t->name, in->index, &p) != RK_OK
-	    || core_only_batch(&a, c->head.version) != RK_OK || !core_early(p, &a, &e))
+	    || core_only_batch(&a, c->head.version) != RK_OK || !core_early(p, &a, needs->bulk, &e))
 		return NULL;
 	kept = rk_arena_get(&c->arena, 1, sizeof *kept);
 	if (kept == NULL)
 		return NULL;
 	*kept = e;
-	*late = !core_early_now(kept) || core_filling(p, &kept->append) || *late;
+	bool checked = !needs->late && !needs->bulk && check_on_loop(c->shared, kept, &needs->effort);
+	needs->late = !checked || core_filling(p, &kept->append);
 	return kept;
 }
 
@@ -118,7 +239,8 @@ bool
 api_early(struct api_early *e, struct api_call *c, const struct kp_produce_req *q)
 {
 	struct api_shared *s = c->shared;
-	bool late = false;
+	struct needs needs = { .effort = { .left = LOOP_EFFORT, .on_loop = true } };
+	int64_t bytes = 0;
 
 	e->call = c;
 	e->req = q;
@@ -127,17 +249,19 @@ api_early(struct api_early *e, struct api_call *c, const struct kp_produce_req *
 	if (q->acks < -1 || q->acks > 1)
 		return false; /* nothing of it will be appended */
 	for (int32_t i = 0; i < q->topic_data.len; i++)
-		e->count += (uint32_t)rk_max(q->topic_data.at[i].partition_data.len, 0);
+		for (int32_t k = 0; k < q->topic_data.at[i].partition_data.len; k++, e->count++)
+			bytes += q->topic_data.at[i].partition_data.at[k].records.len;
+	needs.bulk = bytes > BULK_BYTES;
 	uint32_t n = 0;
 	for (int32_t i = 0; i < q->topic_data.len; i++)
 		for (int32_t k = 0; k < q->topic_data.at[i].partition_data.len; k++, n++) {
-			struct core_early *one = early(c, q, i, k, &late);
+			struct core_early *one = early(c, q, i, k, &needs);
 			if (one != NULL && e->at == NULL)
 				e->at = rk_arena_get(&c->arena, e->count, sizeof *e->at);
 			if (e->at != NULL)
 				e->at[n] = one;
 		}
-	if (!late || e->at == NULL)
+	if (!needs.late || e->at == NULL)
 		return false;
 	if (s->checking.next == NULL) {
 		rk_list_init(&s->checking);
@@ -145,7 +269,12 @@ api_early(struct api_early *e, struct api_call *c, const struct kp_produce_req *
 	}
 	rk_list_init(&e->link);
 	rk_list_add(&s->checking, &e->link);
-	rk_work(s->env, LANE + s->earlies++ % LANES, run, ran, e);
+	e->waited = true;
+	e->growth = 0;
+	e->deadline = (struct rk_timer){ .at_ms = INT64_MAX, .fire = on_deadline };
+	rk_timer_set(s->timers, &e->deadline, rk_now(s->env) + DEADLINE_MS);
+	e->task = (struct rk_task){ .account = api_account(c), .fn = check_slice, .done = ran, .arg = e };
+	rk_compute(s->env, &e->task);
 	return true;
 }
 
@@ -154,7 +283,7 @@ finish(struct rk_list *all)
 {
 	while (all->next != NULL && !rk_list_empty(all)) {
 		struct api_early *e = rk_of(all->next, struct api_early, link);
-		rk_list_del(&e->link);
+		release(e);
 		e->call->fate = API_CLOSE;
 		api_finish(e->call);
 	}

@@ -2,6 +2,7 @@
  * ones are written part by part, and the request waits. */
 #ifndef API_EARLY_H
 #define API_EARLY_H
+#include "base/compute/compute.h"
 #include "src/api/handlers.h"
 #include "src/core/partition/early.h"
 
@@ -10,11 +11,15 @@ struct kp_produce_req;
 struct api_early {
 	void (*done)(struct api_early *); /* once, from the loop; the connection may be gone */
 	struct core_early **at; /* of the request's partitions in their order, NULL: not checked; itself NULL: none is */
+	bool waited;            /* topics and their configs may have changed since api_early */
 	/* early.c's */
+	struct rk_task task;
+	struct rk_timer deadline;
+	int64_t growth;         /* bytes that recompression has added to the batches */
 	struct rk_list link; /* in api_shared's checking, then in filling */
 	struct api_call *call;
 	const struct kp_produce_req *req;
-	uint32_t count, next; /* next: to be written */
+	uint32_t count, next; /* next: to be checked, and later to be written */
 	uint32_t topic, first; /* the topic that next was last found in, and the number of its first batch */
 };
 /* True: done comes later. */

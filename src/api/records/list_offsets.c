@@ -5,6 +5,7 @@
  * request holds one batch in memory at most, and others are served between its partitions. Searches in tiered
  * partitions mostly wait for the store, so several of them run at once. */
 #include "protocol/gen/list_offsets.h"
+#include "src/api/account.h"
 #include "src/api/fold.h"
 #include "src/api/handlers.h"
 #include "src/api/may.h"
@@ -42,6 +43,7 @@ struct timed { /* a partition of which the offset of a time is wanted */
 struct search {
 	struct api_call *call;
 	const struct kp_list_offsets_req *req;
+	struct rk_account *account; /* NULL until the first search */
 	struct timed *at;
 	uint32_t count, next;
 	uint32_t running[2];   /* local and tiered searches */
@@ -198,7 +200,10 @@ seek(struct search *s, struct timed *t, struct st_stamp *to)
 	t->unknown = s->req->replica_id == -1 && core_end_unknown(p);
 	if (log == NULL)
 		return RK_OK;
-	return st_log_seek(log, in->timestamp == MAX_TIMESTAMP ? -1 : in->timestamp, t->limit, to, found, t, &t->seek);
+	if (s->account == NULL)
+		s->account = api_account(s->call);
+	return st_log_seek(log, in->timestamp == MAX_TIMESTAMP ? -1 : in->timestamp, t->limit, s->account, to, found, t,
+	    &t->seek);
 }
 
 /* True when all are answered. */
@@ -238,6 +243,7 @@ finish(struct search *s)
 	}
 	rk_timer_stop(s->call->shared->timers, &s->timer);
 	rk_timer_stop(s->call->shared->timers, &s->deadline);
+	rk_account_drop(s->account);
 	s->call->abandon = NULL;
 	api_finish(s->call);
 }
@@ -378,8 +384,10 @@ api_list_offsets(
 			one(s, &at[i + (uint32_t)k], may, &t->partitions.at[k]);
 	}
 	c->exempt = replica && s->count == 0; /* followers never search by timestamp */
-	if (search_on(s))
+	if (search_on(s)) {
+		rk_account_drop(s->account);
 		return API_NOW;
+	}
 	c->wait = s;
 	c->abandon = abandoned;
 	return API_LATER;

@@ -181,6 +181,10 @@ append(struct api_call *c, const struct kp_produce_req *q, const topic_in *t, co
 
 	if (err == RK_OK && early == NULL)
 		err = core_only_batch(&a, c->head.version);
+	/* The batch has come to need a codec while the request waited, or there was no memory to pass it to a worker. */
+	if (err == RK_OK && early == NULL && (((struct produce *)c->wait)->early.waited || c->arena.over)
+	    && core_needs_codec(p, &a))
+		err = RK_REQUEST_TIMED_OUT;
 	if (err == RK_OK)
 		err = unfit(p, v);
 	if (err == RK_OK && (q->acks < -1 || q->acks > 1))
@@ -421,11 +425,11 @@ append_all(struct api_call *c, const struct kp_produce_req *q, struct kp_produce
 
 /* After a wait: the call has its place in the order now. */
 static void
-append_late(struct api_call *c, struct produce *w)
+append_late(struct api_call *c)
 {
 	c->now_ms = rk_now(c->shared->env);
 	c->wall_ms = rk_wall(c->shared->env);
-	enum api_fate fate = append_all(c, c->req, c->res, w);
+	enum api_fate fate = append_all(c, c->req, c->res, c->wait);
 	if (fate == API_LATER) {
 		api_pass(c);
 		if (c->gone)
@@ -439,7 +443,12 @@ append_late(struct api_call *c, struct produce *w)
 static void
 checked(struct api_early *e)
 {
-	append_late(e->call, rk_of(e, struct produce, early));
+	const struct api_node *node = e->call->shared->node;
+
+	if (node->charged != NULL)
+		node->charged(e->call, append_late);
+	else
+		append_late(e->call);
 }
 
 static void
@@ -449,7 +458,7 @@ verified(struct api_verify *v)
 
 	v->call->abandon = NULL;
 	if (!api_early(&w->early, v->call, v->req))
-		append_late(v->call, w);
+		append_late(v->call);
 }
 
 /* The connection is gone before anything was appended: nothing will be. */

@@ -401,7 +401,8 @@ place(struct coord_queue *q)
 	if (err == RK_OK && c.reset == COORD_FROM_EARLIEST)
 		at.offset = core_start(q->at);
 	if (err == RK_OK && c.reset == COORD_FROM_DURATION && log != NULL)
-		err = st_log_seek(log, rk_max(rk_wall(q->home->all->env) - c.reset_ms, 0), q->at->high, &at, found, q, &q->seek);
+		err = st_log_seek(log, rk_max(rk_wall(q->home->all->env) - c.reset_ms, 0), q->at->high, NULL, &at, found, q,
+		    &q->seek);
 	if (err != RK_NOT_AT_HAND)
 		found(q, err, &at);
 }

@@ -20,6 +20,8 @@ struct coord_letter {
 	struct rk_list link;       /* in home's, when its queue is gone */
 	struct coord_queue *queue; /* NULL: gone while a worker had it */
 	bool working;
+	bool refused;              /* the memory budget had no room to decompress a batch */
+	struct rk_budget *budget;
 	struct rk_arena arena;
 	struct coord_share_post post;
 	struct coord_share_run *range; /* state: why */
@@ -71,7 +73,8 @@ original(struct reader *r, int64_t offset)
 		enum kp_codec codec = kp_batch_attr(b) & KP_ATTR_CODEC;
 		struct rk_str plain = { NULL, 0 };
 		r->opened = r->source;
-		rk_arena_reset(&r->arena);
+		if (!r->arena.refused)
+			rk_arena_reset(&r->arena);
 		r->has = kp_batch_check(b, (size_t)kp_batch_bytes(b)) == RK_OK && (kp_batch_attr(b) & KP_ATTR_CONTROL) == 0
 		    && codec < KP_CODECS && (codec == KP_NONE || kp_inflate_all(codec, b + KP_BATCH_HEAD,
 		    (size_t)kp_batch_bytes(b) - KP_BATCH_HEAD, PLAIN_MAX, &r->arena, &plain) == RK_OK);
@@ -126,12 +129,14 @@ compose(void *arg)
 
 	rk_assert(l->ranges > 0);
 	rk_arena_init(&r.arena, ARENA_MAX);
+	r.arena.budget = l->budget;
 	kp_build_start(&b, &l->arena, 0, 0, l->wall_ms);
 	for (int32_t i = 0; i < l->ranges; i++)
 		for (int64_t at = l->range[i].first; i < l->ranges && at <= l->range[i].last; at++)
 			if (!put(l, &b, &l->range[i], at, original(&r, at)))
 				end_before(l, at);
 	l->post.batch = kp_build_end(&b, -1, -1, -1, -1);
+	l->refused = r.arena.refused;
 	rk_arena_free(&r.arena);
 }
 
@@ -166,6 +171,13 @@ posted(struct coord_share_post *p, enum rk_err err)
 }
 
 static void
+retry_later(struct coord_queue *q)
+{
+	coord_queue_walked(q, RK_NOT_AT_HAND);
+	coord_letter_forget(q);
+}
+
+static void
 composed(void *arg, enum rk_err err)
 {
 	struct coord_letter *l = arg;
@@ -173,6 +185,8 @@ composed(void *arg, enum rk_err err)
 	l->working = false;
 	if (l->queue == NULL)
 		free_letter(l);
+	else if (l->refused)
+		retry_later(l->queue);
 	else if (err != RK_OK || l->post.batch.len < 0)
 		over(l, "out of memory");
 	else
@@ -275,7 +289,7 @@ coord_letters_send(struct coord_queue *q)
 		return;
 	struct coord_share_conf c = coord_queue_conf(q);
 	struct coord_letter *l = q->letter = rk_new(struct coord_letter);
-	*l = (struct coord_letter){ .queue = q, .partition = q->at->index, .wall_ms = rk_wall(env),
+	*l = (struct coord_letter){ .queue = q, .partition = q->at->index, .wall_ms = rk_wall(env), .budget = &env->budget,
 		.post = { .spread = q->at->index, .done = posted } };
 	rk_list_init(&l->link);
 	rk_arena_init(&l->arena, ARENA_MAX);
@@ -285,8 +299,7 @@ coord_letters_send(struct coord_queue *q)
 	const char *why = l->arena.over ? NULL : refusal(l);
 	choose(l, why == NULL ? RECORDS_MAX : COORD_WINDOW_MAX);
 	if (l->arena.over) {
-		coord_queue_walked(q, RK_NOT_AT_HAND); /* it is tried again in a while */
-		coord_letter_forget(q);
+		retry_later(q);
 	} else if (why != NULL) {
 		over(l, why);
 	} else if (!c.dead_copy || core_open(q->at, &log) != RK_OK || log == NULL) {

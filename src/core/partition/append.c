@@ -177,7 +177,8 @@ core_fill(struct core_partition *p, struct core_early *e)
 		return false;
 	if (core_filling(p, a))
 		return true;
-	if (a->len <= core_early_bytes || a->len <= KP_BATCH_HEAD || core_log_for_write(p, &log) != RK_OK)
+	if ((a->len <= core_early_bytes && !e->write_ahead) || a->len <= KP_BATCH_HEAD
+	    || core_log_for_write(p, &log) != RK_OK)
 		return false;
 	return st_log_fill(log, a->at, (uint32_t)a->len, a->wall_ms, &a->fill);
 }

@@ -15,8 +15,11 @@ enum {
 	RECORD_MIN = 14,
 	UP_TO_MAGIC = 17,
 	INFLATED_MAX = 64 << 20,
-	AT_ONCE = 64 << 10, /* what may be opened, and compressed anew, while others wait */
-	ROOM_MAX = 3 * INFLATED_MAX, /* the buffer's last doublings, and what is made of it */
+	ROOM_MAX = 3 * INFLATED_MAX, /* the records, and what is made of them */
+	EFFORT_MIN = 2 << 10,        /* of a batch: a codec takes microseconds to set up */
+	SLOW_EFFORT = 64,            /* of a byte at a slow compression level */
+	/* A batch lists this many refused records, or only those of its summary once the request is large. */
+	ERRORS_MAX = 8192, ERRORS_SUMMARIZED = 3, LARGE_REQUEST_BYTES = 1 << 20,
 	RECORD_MAX = 2147483639, /* max.decompressed.message.bytes as it allows all */
 	MAX_MS_AT = 35,
 	ATTR_AT = 21
@@ -83,20 +86,19 @@ step(struct walk *w)
 }
 
 static void
-record_error(struct core_append *a, int32_t count, int32_t index, const char *message)
+record_error(struct core_append *a, int32_t listed_max, int32_t index, const char *message)
 {
 	if (a->error == NULL)
-		a->error = rk_arena_get(a->arena, (size_t)count, sizeof *a->error);
+		a->error = rk_arena_get(a->arena, (size_t)listed_max, sizeof *a->error);
 	if (a->error == NULL || message == NULL)
 		return;
-	rk_assert(a->errors < count);
-	rk_assert(index >= 0 && index < count);
+	rk_assert(a->errors < listed_max && index >= 0);
 	a->error[a->errors++] = (struct core_record_error){index, message};
 }
 
 /* The answer to a batch of which some records were refused: all of it is. */
 static void
-refuse(struct core_append *a, enum rk_err first)
+refuse(struct core_append *a, enum rk_err first, int32_t refused)
 {
 	rk_assert(first == RK_INVALID_TIMESTAMP || first == RK_INVALID_RECORD);
 	a->err = first;
@@ -106,20 +108,21 @@ refuse(struct core_append *a, enum rk_err first)
 		return;
 	}
 	struct rk_str list = rk_lit("");
-	for (int32_t i = 0; i < a->errors && i < 3; i++)
+	for (int32_t i = 0; i < a->errors && i < ERRORS_SUMMARIZED; i++)
 		list = rk_arena_print(a->arena, "%.*s%sRecordError(batchIndex=%d, message='%s')",
 		    list.len < 0 ? 0 : list.len, list.at, i > 0 ? ", " : "", a->error[i].index,
 		    a->error[i].message);
 	a->message = rk_arena_print(a->arena,
 	    "One or more records have been rejected due to %d record errors in total, and "
 	    "only showing the first three errors at most: [%.*s]",
-	    a->errors, list.len < 0 ? 0 : list.len, list.at);
+	    refused, list.len < 0 ? 0 : list.len, list.at);
 }
 
 /* The rules that one walk over a batch's records holds them to. */
 struct rules {
 	int64_t earliest, latest; /* bounds of a timestamp under CreateTime */
 	int64_t flagged_ms;       /* of every record of a batch that claims log append time */
+	int32_t listed_max;       /* refused records that get a message */
 	bool compact, create, flagged;
 };
 
@@ -134,6 +137,8 @@ rules_for(const struct core_fit *fit, const struct core_append *a)
 	    .earliest = now - f->message_timestamp_before_max_ms,
 	    .latest = after > INT64_MAX - now ? INT64_MAX : now + after,
 	    .flagged_ms = kp_batch_max_ms(a->at),
+	    .listed_max = (int32_t)rk_min(kp_batch_count(a->at),
+		a->arena->used > LARGE_REQUEST_BYTES ? ERRORS_SUMMARIZED : ERRORS_MAX),
 	    .compact = (f->cleanup_policy & CONF_COMPACT) != 0 && !a->own,
 	    .create = f->message_timestamp_type == CONF_CREATE_TIME,
 	    .flagged = (kp_batch_attr(a->at) & KP_ATTR_APPEND_TIME) != 0 && !a->own,
@@ -145,11 +150,11 @@ static enum rk_err
 judge(const struct core_fit *fit, struct core_append *a, const struct rules *r, const struct walk *w,
     int64_t ms, int32_t i)
 {
-	int32_t count = kp_batch_count(a->at);
+	bool listed = a->errors < r->listed_max;
 
 	if (r->compact && w->key_len < 0) {
-		record_error(a, count, i,
-		    rk_arena_print(a->arena,
+		record_error(a, r->listed_max, i,
+		    !listed ? NULL : rk_arena_print(a->arena,
 			"Compacted topic cannot accept message without key in topic partition "
 			"%s-%d",
 			fit->topic.at, fit->partition)
@@ -157,8 +162,8 @@ judge(const struct core_fit *fit, struct core_append *a, const struct rules *r, 
 		return RK_INVALID_RECORD;
 	}
 	if (r->create && !a->own && ms != -1 && (ms > r->latest || ms < r->earliest)) {
-		record_error(a, count, i,
-		    rk_arena_print(a->arena,
+		record_error(a, r->listed_max, i,
+		    !listed ? NULL : rk_arena_print(a->arena,
 			"Timestamp %" PRId64 " of message with offset %d is out of range. The "
 			"timestamp should be within [%" PRId64 ", %" PRId64 "]",
 			ms, i, r->earliest, r->latest)
@@ -166,8 +171,8 @@ judge(const struct core_fit *fit, struct core_append *a, const struct rules *r, 
 		return RK_INVALID_TIMESTAMP;
 	}
 	if (!r->create && r->flagged) {
-		record_error(a, count, i,
-		    rk_arena_print(a->arena,
+		record_error(a, r->listed_max, i,
+		    !listed ? NULL : rk_arena_print(a->arena,
 			"Invalid timestamp type in message DefaultRecord(offset=%d, "
 			"timestamp=%" PRId64 ", key=%d bytes, value=%d bytes). Producer should not "
 			"set timestamp type to "
@@ -192,6 +197,7 @@ walk_records(
 	    .end = at + len,
 	    .max = plain ? INT32_MAX : fit->conf->max_decompressed_message_bytes};
 	enum rk_err first = RK_OK;
+	int32_t refused = 0;
 
 	*max_ms = -1;
 	for (int32_t i = 0; i < count; i++) {
@@ -204,11 +210,12 @@ walk_records(
 			*max_ms = ms;
 		enum rk_err err = judge(fit, a, &r, &w, ms, i);
 		first = first == RK_OK ? err : first;
+		refused += err != RK_OK;
 	}
 	if (w.p != w.end)
 		a->err = RK_INVALID_RECORD; /* bytes behind the last record */
 	else if (first != RK_OK)
-		refuse(a, first);
+		refuse(a, first, refused);
 }
 
 /* The codec the topic wants a batch of this codec to have. */
@@ -246,15 +253,17 @@ static void
 recompress(const struct core_fit *fit, struct core_append *a, enum kp_codec codec,
     struct rk_str plain, struct rk_arena *room)
 {
-	struct rk_str body = codec == KP_NONE ? plain
-					      : kp_deflate(codec, level_of(fit->conf, codec),
-						  plain.at, (size_t)plain.len, room);
+	struct kp_deflation how = {.codec = codec, .level = level_of(fit->conf, codec),
+	    .max = (int32_t)rk_max(fit->conf->max_message_bytes - KP_BATCH_HEAD, 0), .stop = fit->effort->stop};
+	struct rk_str body = plain;
+	enum rk_err err = codec != KP_NONE ? kp_deflate_within(&how, plain.at, (size_t)plain.len, room, &body)
+			  : plain.len > how.max ? RK_MESSAGE_TOO_LARGE : RK_OK;
 
-	if (body.len > fit->conf->max_message_bytes - KP_BATCH_HEAD) {
-		a->err = RK_MESSAGE_TOO_LARGE;
+	if (err == RK_MESSAGE_TOO_LARGE || err == RK_REQUEST_TIMED_OUT) {
+		a->err = err;
 		return;
 	}
-	uint8_t *b = body.len < 0 ? NULL : rk_arena_raw(a->arena, KP_BATCH_HEAD + (size_t)body.len);
+	uint8_t *b = err != RK_OK ? NULL : rk_arena_raw(a->arena, KP_BATCH_HEAD + (size_t)body.len);
 	if (b == NULL) {
 		a->err = RK_UNKNOWN_SERVER_ERROR;
 		return;
@@ -321,6 +330,31 @@ readable(enum kp_codec codec, struct rk_str payload)
 	return err == RK_CORRUPT_MESSAGE ? RK_UNKNOWN_SERVER_ERROR : err;
 }
 
+static bool
+recompresses_slowly(const struct conf_topic *f, enum kp_codec has)
+{
+	enum kp_codec want = wanted(f, has);
+
+	return want != has && !kp_deflate_is_fast(want, level_of(f, want));
+}
+
+/* Replaces *records by their decompressed form. */
+static enum rk_err
+decompress(const struct core_fit *fit, enum kp_codec codec, struct rk_str *records, struct rk_arena *room)
+{
+	struct core_effort *effort = fit->effort;
+	int64_t max = effort->on_loop ? effort->left : INFLATED_MAX;
+	enum rk_err err = kp_inflate_all(codec, records->at, (size_t)records->len, (uint64_t)max, room, records);
+
+	if (err == RK_OK)
+		return RK_OK;
+	effort->left = 0; /* how far it got is not known */
+	if (err == RK_MESSAGE_TOO_LARGE && effort->on_loop)
+		return RK_NOT_AT_HAND;
+	/* What no limit of the topic's explains has no error of its own. */
+	return err == RK_MESSAGE_TOO_LARGE && limits_records(fit->conf) ? RK_INVALID_RECORD : RK_UNKNOWN_SERVER_ERROR;
+}
+
 static void
 check_records(const struct core_fit *fit, struct core_append *a)
 {
@@ -337,21 +371,19 @@ check_records(const struct core_fit *fit, struct core_append *a)
 	    room; /* of its own: a batch that inflates without end must not cost the answer */
 	rk_arena_init(&room, ROOM_MAX);
 	room.budget = a->arena->budget;
-	enum rk_err err =
-	    opened ? kp_inflate_all(has, plain.at, (size_t)plain.len, fit->haste ? AT_ONCE : INFLATED_MAX, &room, &plain)
-		   : RK_OK;
-	if (err == RK_MESSAGE_TOO_LARGE && fit->haste)
-		a->err = RK_NOT_AT_HAND;
-	else if (err != RK_OK) /* what no limit of the topic's explains has no error of its own */
-		a->err = err == RK_MESSAGE_TOO_LARGE && limits_records(fit->conf)
-			     ? RK_INVALID_RECORD
-			     : RK_UNKNOWN_SERVER_ERROR;
+	if (opened)
+		a->err = decompress(fit, has, &plain, &room);
+	int64_t bytes = rk_max(rk_max(a->len, plain.len), EFFORT_MIN);
+	fit->effort->left -= want != has && recompresses_slowly(fit->conf, has) ? SLOW_EFFORT * bytes : bytes;
 	if (a->err == RK_OK && (has == KP_NONE || opened))
 		walk_records(fit, a, (const uint8_t *)plain.at, (size_t)plain.len, &max_ms);
 	if (a->err == RK_OK && want != has)
 		recompress(fit, a, want, plain, &room);
-	if (room.refused || (a->arena->refused && a->err != RK_OK))
-		a->err = RK_REQUEST_TIMED_OUT; /* the memory budget is exhausted: producers retry this error */
+	if (room.refused || (a->arena->refused && a->err != RK_OK)) {
+		a->err = RK_REQUEST_TIMED_OUT; /* producers retry this error */
+		a->message = rk_lit("The broker's memory budget has no room to validate or recompress the batch. Retry, send "
+		    "smaller batches, or raise queued.max.request.bytes.");
+	}
 	rk_arena_free(&room);
 	if (a->err == RK_OK)
 		stamp(fit, a, max_ms);
@@ -459,7 +491,9 @@ void
 core_check(struct core_partition *p, struct core_append *a)
 {
 	struct core_fit fit = fit_for(p);
+	struct core_effort unlimited = {0};
 
+	fit.effort = &unlimited;
 	check(&fit, a);
 }
 
@@ -484,44 +518,53 @@ core_filling(const struct core_partition *p, const struct core_append *a)
 }
 
 bool
-core_early(const struct core_partition *p, const struct core_append *a, struct core_early *e)
+core_needs_codec(const struct core_partition *p, const struct core_append *a)
 {
 	const struct conf_topic *f = core_conf(p);
 
-	rk_assert(!a->own && kp_batch_bytes(a->at) == a->len);
 	if (a->len < KP_BATCH_HEAD)
 		return false;
 	enum kp_codec has = kp_batch_attr(a->at) & KP_ATTR_CODEC;
-	if (a->len <= core_early_bytes && !core_filling(p, a)
-	    && (has == KP_NONE ? wanted(f, has) == has : wanted(f, has) == has && !must_open(f, a)))
+	return wanted(f, has) != has || (has != KP_NONE && must_open(f, a));
+}
+
+bool
+core_early(const struct core_partition *p, const struct core_append *a, bool always, struct core_early *e)
+{
+	rk_assert(!a->own && kp_batch_bytes(a->at) == a->len);
+	if (a->len < KP_BATCH_HEAD)
 		return false;
-	*e = (struct core_early){.append = *a, .fit = fit_for(p), .conf = *f};
+	if (!always && a->len <= core_early_bytes && !core_filling(p, a) && !core_needs_codec(p, a))
+		return false;
+	*e = (struct core_early){.append = *a, .fit = fit_for(p), .conf = *core_conf(p)};
 	e->fit.topic = rk_arena_str(a->arena, e->fit.topic); /* the topic may go meanwhile */
 	return e->fit.topic.len >= 0;
 }
 
-static bool
-checked(struct core_early *e, bool haste)
+bool
+core_early_check(struct core_early *e, struct core_effort *effort)
 {
 	struct core_append *a = &e->append;
 
+	rk_assert(!a->checked);
+	if (effort->on_loop && (a->len > rk_min(core_early_bytes, effort->left)
+	    || recompresses_slowly(&e->conf, kp_batch_attr(a->at) & KP_ATTR_CODEC)))
+		return false;
 	core_unchecked(a);
 	e->fit.conf = &e->conf;
-	e->fit.haste = haste;
+	e->fit.effort = effort;
 	check(&e->fit, a);
+	e->fit.effort = NULL;
 	a->checked = a->err != RK_NOT_AT_HAND;
-	rk_assert(a->checked || haste);
+	rk_assert(a->checked || effort->on_loop);
 	return a->checked;
 }
 
-bool
-core_early_now(struct core_early *e)
-{
-	return e->append.len <= rk_min(core_early_bytes, AT_ONCE) && checked(e, true);
-}
-
 void
-core_early_run(struct core_early *e)
+core_early_refuse(struct core_early *e, struct rk_str why)
 {
-	(void)checked(e, false);
+	core_unchecked(&e->append);
+	e->append.checked = true;
+	e->append.err = RK_REQUEST_TIMED_OUT;
+	e->append.message = why;
 }

@@ -9,24 +9,35 @@
 enum { CORE_EARLY_BYTES = 17 << 16 };
 extern int32_t core_early_bytes;
 
+/* The work that a series of checks may do, in bytes of records. Slow compression counts many times. */
+struct core_effort {
+	int64_t left;     /* each check subtracts its work */
+	bool on_loop;     /* a check that needs more than is left, or a slow compression level, is not made */
+	const bool *stop; /* another thread sets it to end a recompression with RK_REQUEST_TIMED_OUT; may be NULL */
+};
 struct core_fit { /* what a batch must be fit for */
 	const struct conf_topic *conf;
 	struct rk_str topic;
 	int64_t segment_bytes;
 	int32_t partition;
-	bool haste; /* answer RK_NOT_AT_HAND rather than inflate a lot */
+	struct core_effort *effort;
 };
 struct core_early {
 	struct core_append append; /* once checked, for core_append */
 	struct core_fit fit;
 	struct conf_topic conf;    /* as it was when the batch came */
+	bool write_ahead;          /* core_fill writes it even if it is short */
 };
-/* True: it is such a batch (whole: core_only_batch), or has to wait for one, and e has all that the checks take. */
-rk_must_use bool core_early(const struct core_partition *, const struct core_append *, struct core_early *e);
-/* Checks it unless that takes long after all: then false. */
-rk_must_use bool core_early_now(struct core_early *);
-/* Checks it, on any thread; nobody else uses the batch and its arena meanwhile. */
-void core_early_run(struct core_early *);
+/* Whether the topic's configs require the batch to be decompressed or compressed. */
+bool core_needs_codec(const struct core_partition *, const struct core_append *);
+/* True: it is such a batch (whole: core_only_batch), or has to wait for one, and e has all that the checks take.
+ * always: a batch of any kind counts. */
+rk_must_use bool core_early(const struct core_partition *, const struct core_append *, bool always,
+    struct core_early *e);
+/* Checks it, on any thread; nobody else uses the batch and its arena meanwhile. False: it is left for a worker. */
+bool core_early_check(struct core_early *, struct core_effort *);
+/* Fails it with an error that producers retry. */
+void core_early_refuse(struct core_early *, struct rk_str why);
 /* Another's long batch is on its way into the partition: this one has to wait for it, with core_fill. */
 bool core_filling(const struct core_partition *, const struct core_append *);
 /* Writes another part of a long batch that was found fit; whether there is more to do. It is not appended by that, and

@@ -113,7 +113,7 @@ sweep(struct core *c)
 static bool
 is_temporary(enum rk_err err)
 {
-	return err == RK_NO_SPACE || err == RK_NO_DESCRIPTOR;
+	return err == RK_NO_SPACE || err == RK_NO_DESCRIPTOR || err == RK_REQUEST_TIMED_OUT;
 }
 
 static void
@@ -127,7 +127,9 @@ tell(struct core_partition *p, const struct st_compacted *t)
 	}
 	if (is_temporary(t->err)) {
 		rk_say(RK_WARN, "Compaction of %s-%d in %s failed: %s. Retrying after log.cleaner.backoff.ms.", p->topic->name.at,
-		    p->index, st_dir_path(core_of(p)->dir[p->dir]), rk_err_text(t->err));
+		    p->index, st_dir_path(core_of(p)->dir[p->dir]),
+		    t->err == RK_REQUEST_TIMED_OUT ? "the memory budget (queued.max.request.bytes) is exhausted, or the disk is slow"
+		    : rk_err_text(t->err));
 		return;
 	}
 	p->uncleanable = true;
@@ -136,6 +138,8 @@ tell(struct core_partition *p, const struct st_compacted *t)
 	    "restarted. %s",
 	    p->topic->name.at, p->index, st_dir_path(core_of(p)->dir[p->dir]), rk_err_name(t->err),
 	    t->err == RK_NO_MEMORY ? "Raise log.cleaner.dedupe.buffer.size or log.cleaner.io.buffer.load.factor."
+	    : t->err == RK_MESSAGE_TOO_LARGE ? "A batch exceeds 128 MiB after decompression, or needs more memory than "
+		"queued.max.request.bytes allows. Raise that limit, or delete the records."
 	    : t->err == RK_INVALID_RECORD ? "Raise the topic's max.decompressed.message.bytes: a record exceeds it."
 	    : t->err == RK_CORRUPT_MESSAGE
 		? "A record is corrupt. Check the disk; `rookery-dump-log --deep-iteration` shows the position."

@@ -4,6 +4,7 @@
  * Counted are, of each where somebody has a limit: the bytes of a Produce request, the bytes of a consumer's Fetch or
  * ShareFetch answer, and the time that a request took of the core's thread, from the reading of its bytes until its
  * answer is made; what comes after that, sending it above all, is counted when it has left, and throttles the next one.
+ * Time on workers is counted by src/api/account.c.
  * The longest silence counts. A request that was sent on is counted by both nodes, but only the one with the client's
  * connection makes it wait. */
 #include "protocol/gen/keys.h"
@@ -74,7 +75,7 @@ time_taken(struct node_call *k)
 
 	if (k->node->env->for_ns == took)
 		(void)rk_work_for(k->node->env, took);
-	if (*took == 0 || (k->conn != NULL && k->conn->light && *took < LITTLE_NS))
+	if (*took == 0 || (k->conn != NULL && k->conn->light && *took < LITTLE_NS && !k->api.used_workers))
 		return 0;
 	int64_t silent = access_quota_use(k->node->shared.quotas, QUOTA_REQUEST, api_quota_who(&k->api),
 	    (double)*took / PERCENT_NS, rk_now(k->node->env));

@@ -468,7 +468,7 @@ sim_world_init(struct sim_world *w, struct sim *s, struct sim_disk *d, struct si
 {
 	*w = (struct sim_world){ .env.world = &functions, .sim = s, .disk = d, .mdisk = m, .hooks = h,
 		.clock_ms = 100000, .wall_ms = 1790000000000, .disk_us = SIM_DISK_US, .work_us = 3000, .net_us = 1000,
-		.direct_trouble = SIM_DIRECT_TROUBLE,
+		.direct_trouble = SIM_DIRECT_TROUBLE, .env.compute_share = 2,
 		.wake_us = INT64_MAX, .armed_us = INT64_MAX };
 }
 
