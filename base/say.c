@@ -33,13 +33,19 @@ rk_log_to(void (*to)(const struct rk_log_line *))
 	line_sink = to;
 }
 
+static bool
+is_held_back(const struct rk_say_limit *s, int64_t now_ms)
+{
+	return s != NULL && s->last_ms != 0 && now_ms - s->last_ms < 1000;
+}
+
 /* One line, whatever a peer has put into a name. */
 static void rk_format(4, 0)
 out(struct rk_say_limit *s, int64_t now_ms, struct rk_log_line line, const char *fmt, va_list ap)
 {
 	char text[LINE];
 
-	if (s != NULL && s->last_ms != 0 && now_ms - s->last_ms < 1000) {
+	if (is_held_back(s, now_ms)) {
 		s->held++;
 		return;
 	}
@@ -77,6 +83,10 @@ rk_say_from(const char *file, struct rk_say_limit *s, int64_t now_ms, enum rk_le
 
 	if (!any_logger_enabled(l))
 		return;
+	if (is_held_back(s, now_ms)) { /* finding the logger takes a microsecond, and a request can cause many lines */
+		s->held++;
+		return;
+	}
 	enum rk_logger logger = rk_logger_of_file(file);
 	if (!rk_log_enabled(logger, l))
 		return;

@@ -20,6 +20,7 @@ struct quota_book;
 struct quota_topics;
 struct api_call;
 struct api_shared;
+struct api_steps;
 struct conf;
 struct conf_mirror;
 struct core;
@@ -108,6 +109,7 @@ struct api_shared {
 	struct tenant_set *tenants;   /* NULL: there are none */
 	const struct access_bill *tenant_bill; /* their usage in this month; NULL: no broker */
 	struct rk_timers *timers;
+	struct rk_list paused; /* long requests between two turns (steps.h); zero: none so far */
 	const char *cluster_id;
 	int32_t node_id;
 	int64_t broker_epoch;
@@ -157,6 +159,7 @@ struct api_call {
 	enum api_fate fate;          /* what api_finish does: API_NOW, unless the handler says otherwise */
 	void (*abandon)(struct api_call *); /* set by a handler with API_LATER: stop waiting, finish now */
 	void *wait;                  /* the handler's own, in the arena */
+	struct api_steps *steps;     /* set by api_steps_pause */
 	void *node;                  /* src/node's: the connection and the frame */
 };
 

@@ -6,48 +6,51 @@
 #include "protocol/large.h"
 #include "src/api/group/group.h"
 #include "src/api/may.h"
+#include "src/api/tenant.h"
 
-enum { RESOURCES_MAX = 20000 };
+enum { RESOURCES_MAX = 20000, TENANT_RESOURCES_MAX = 3000 };
 
-/* A request may have `fixed` entries. In a large cluster it may have more: enough to name everything that exists. */
+/* A request may have `fixed` entries. In a large cluster it may have more: enough to name everything that exists.
+ * A member of a tenant may have `of_tenant` entries, or enough to name everything that the tenant has. */
 struct limit {
-	uint32_t fixed;
+	uint32_t fixed, of_tenant;
 	uint8_t per_topic, per_partition, per_group;
 };
 
-static const struct limit usual = { 25000, 1, 1, 0 }, limits[] = {
+static const struct limit usual = { 25000, 15000, 1, 1, 0 }, limits[] = {
 	/* Only decoding happens at once. */
-	[KP_FIND_COORDINATOR] = { 200000, 0, 0, 0 },
-	[KP_DESCRIBE_GROUPS] = { 200000, 0, 0, 0 },
-	[KP_CONSUMER_GROUP_DESCRIBE] = { 200000, 0, 0, 0 },
-	[KP_SHARE_GROUP_DESCRIBE] = { 200000, 0, 0, 0 },
-	[KP_STREAMS_GROUP_DESCRIBE] = { 200000, 0, 0, 0 },
-	[KP_DESCRIBE_TRANSACTIONS] = { 200000, 0, 0, 0 },
-	[KP_DESCRIBE_CONFIGS] = { 100000, 10, 0, 0 },
-	[KP_OFFSET_FETCH] = { 200000, 1, 1, 0 }, /* each group is one piece */
-	[KP_STREAMS_GROUP_HEARTBEAT] = { 500000, 0, 0, 0 }, /* its handler begins with tighter limits of its own */
+	[KP_FIND_COORDINATOR] = { 200000, 50000, 0, 0, 0 },
+	[KP_DESCRIBE_GROUPS] = { 200000, 50000, 0, 0, 0 },
+	[KP_CONSUMER_GROUP_DESCRIBE] = { 200000, 50000, 0, 0, 0 },
+	[KP_SHARE_GROUP_DESCRIBE] = { 200000, 50000, 0, 0, 0 },
+	[KP_STREAMS_GROUP_DESCRIBE] = { 200000, 50000, 0, 0, 0 },
+	[KP_DESCRIBE_TRANSACTIONS] = { 200000, 50000, 0, 0, 0 },
+	[KP_DESCRIBE_CONFIGS] = { 100000, 50000, 10, 0, 0 },
+	[KP_OFFSET_FETCH] = { 200000, 50000, 1, 1, 0 }, /* each group is one piece */
+	[KP_STREAMS_GROUP_HEARTBEAT] = { 500000, 12000, 4, 4, 0 }, /* its handler has further limits */
 	/* Entries are cheap. */
-	[KP_SHARE_FETCH] = { 100000, 2, 2, 0 },
-	[KP_SHARE_ACKNOWLEDGE] = { 100000, 2, 2, 0 },
-	[KP_METADATA] = { 50000, 2, 0, 0 },
-	[KP_JOIN_GROUP] = { 50000, 0, 0, 0 },
-	[KP_SYNC_GROUP] = { 50000, 0, 0, 0 },
-	[KP_LEAVE_GROUP] = { 50000, 0, 0, 0 },
+	[KP_SHARE_FETCH] = { 100000, 50000, 2, 2, 0 },
+	[KP_SHARE_ACKNOWLEDGE] = { 100000, 50000, 2, 2, 0 },
+	[KP_METADATA] = { 50000, 50000, 2, 0, 0 },
+	[KP_JOIN_GROUP] = { 50000, 50000, 0, 0, 0 },
+	[KP_SYNC_GROUP] = { 50000, 50000, 0, 0, 0 },
+	[KP_LEAVE_GROUP] = { 50000, 50000, 0, 0, 0 },
 	/* A topic can be in two lists. */
-	[KP_FETCH] = { 25000, 2, 1, 0 },
-	[KP_CONSUMER_GROUP_HEARTBEAT] = { 25000, 2, 1, 0 },
-	[KP_DELETE_GROUPS] = { 25000, 0, 0, 1 },
+	[KP_FETCH] = { 25000, 15000, 2, 1, 0 },
+	[KP_CONSUMER_GROUP_HEARTBEAT] = { 25000, 10000, 2, 1, 0 },
+	[KP_SHARE_GROUP_HEARTBEAT] = { 25000, 10000, 1, 1, 0 },
+	[KP_DELETE_GROUPS] = { 25000, 15000, 0, 0, 1 },
 	/* Kafka's controller writes 10,000 records for a request at most. A partition comes with its replicas. */
-	[KP_CREATE_TOPICS] = { 50000, 0, 0, 0 },
-	[KP_CREATE_PARTITIONS] = { 50000, 0, 0, 0 },
-	[KP_ALTER_PARTITION_REASSIGNMENTS] = { 50000, 1, 4, 0 }, /* tools also name partitions that need no change */
-	[KP_DELETE_TOPICS] = { 25000, 0, 0, 0 },
-	[KP_CREATE_ACLS] = { 25000, 0, 0, 0 },
-	[KP_DELETE_ACLS] = { 25000, 0, 0, 0 },
-	[KP_ALTER_USER_SCRAM_CREDENTIALS] = { 4000, 0, 0, 0 }, /* each needs three digests */
+	[KP_CREATE_TOPICS] = { 50000, 25000, 0, 0, 0 },
+	[KP_CREATE_PARTITIONS] = { 50000, 15000, 0, 0, 0 },
+	[KP_ALTER_PARTITION_REASSIGNMENTS] = { 50000, 15000, 1, 4, 0 }, /* tools also name partitions that need no change */
+	[KP_DELETE_TOPICS] = { 25000, 15000, 0, 0, 0 },
+	[KP_CREATE_ACLS] = { 25000, 15000, 0, 0, 0 },
+	[KP_DELETE_ACLS] = { 25000, 15000, 0, 0, 0 },
+	[KP_ALTER_USER_SCRAM_CREDENTIALS] = { 4000, 4000, 0, 0, 0 }, /* each needs three digests */
 	/* MirrorMaker 2 sends every config of every topic in one request. */
-	[KP_ALTER_CONFIGS] = { 50000, 40, 0, 0 },
-	[KP_INCREMENTAL_ALTER_CONFIGS] = { 50000, 40, 0, 0 },
+	[KP_ALTER_CONFIGS] = { 50000, 40000, 40, 0, 0 },
+	[KP_INCREMENTAL_ALTER_CONFIGS] = { 50000, 40000, 40, 0, 0 },
 };
 
 static bool
@@ -76,40 +79,76 @@ count_groups(const struct api_shared *shared)
 	return n;
 }
 
-uint32_t
-api_entries_max(const struct api_shared *shared, int16_t key)
+static uint32_t
+fixed_entries(const struct tenant *t, int16_t key)
 {
-	const struct limit *l = limit_of(key);
+	return t == NULL ? limit_of(key)->fixed : limit_of(key)->of_tenant;
+}
+
+static uint32_t
+fixed_resources(const struct tenant *t)
+{
+	return t == NULL ? RESOURCES_MAX : TENANT_RESOURCES_MAX;
+}
+
+struct size {
+	uint64_t topics, partitions;
+};
+
+/* Of the tenant, or with NULL of the cluster. */
+static struct size
+size_of(const struct api_shared *shared, const struct tenant *t)
+{
+	struct size size = { 0 };
+	struct meta_topics walk;
 	struct meta_view view;
 
 	meta_view_begin(shared->image, &view);
-	uint64_t all = l->per_topic * meta_topics_count(&view) + l->per_partition * meta_partitions_count(&view);
+	if (t == NULL) {
+		size = (struct size){ meta_topics_count(&view), meta_partitions_count(&view) };
+	} else if (t->prefix.len > 0) {
+		bool more = meta_topics_begin(&walk, &view, t->prefix);
+		for (; more && rk_str_has_prefix(walk.topic.name, t->prefix); more = meta_topics_next(&walk)) {
+			size.topics++;
+			size.partitions += (uint64_t)walk.topic.partitions;
+		}
+		meta_topics_end(&walk);
+	}
 	meta_view_end(&view);
-	if (l->per_group > 0)
-		all += l->per_group * count_groups(shared);
-	return (uint32_t)rk_min(rk_max(all, (uint64_t)l->fixed), (uint64_t)INT32_MAX);
+	return size;
 }
 
 uint32_t
-api_resources_max(const struct api_shared *shared, int16_t key)
+api_entries_max(const struct api_shared *shared, const struct tenant *t, int16_t key)
 {
-	struct meta_view view;
+	const struct limit *l = limit_of(key);
+	struct size size = size_of(shared, t);
+	uint64_t all = l->per_topic * size.topics + l->per_partition * size.partitions;
 
+	if (l->per_group > 0)
+		all += l->per_group * (t == NULL ? count_groups(shared) : (uint64_t)tenant_used(t, TENANT_GROUPS));
+	return (uint32_t)rk_min(rk_max(all, (uint64_t)fixed_entries(t, key)), (uint64_t)INT32_MAX);
+}
+
+uint32_t
+api_resources_max(const struct api_shared *shared, const struct tenant *t, int16_t key)
+{
 	if (key != KP_ALTER_CONFIGS && key != KP_INCREMENTAL_ALTER_CONFIGS)
 		return INT32_MAX;
-	meta_view_begin(shared->image, &view);
-	uint64_t topics = meta_topics_count(&view);
-	meta_view_end(&view);
-	return (uint32_t)rk_max(topics, (uint64_t)RESOURCES_MAX);
+	uint64_t topics = size_of(shared, t).topics;
+	return (uint32_t)rk_max(topics, (uint64_t)fixed_resources(t));
 }
 
 const char *
-api_limits_text(const struct api_shared *shared, int16_t key, char to[64])
+api_limits_text(const struct api_call *c, char to[API_LIMITS_TEXT])
 {
-	uint32_t resources = api_resources_max(shared, key);
+	const struct tenant *t = api_caller_tenant(c);
+	uint32_t resources = api_resources_max(c->shared, t, c->head.key);
 	int len = resources == INT32_MAX ? 0 : snprintf(to, 32, "%u resources or ", resources);
 
-	snprintf(to + len, 32, "%u list entries", api_entries_max(shared, key));
+	len += snprintf(to + len, 32, "%u list entries", api_entries_max(c->shared, t, c->head.key));
+	if (t != NULL)
+		snprintf(to + len, (size_t)(API_LIMITS_TEXT - len), ", which is the limit for tenant %.50s", t->name.at);
 	return to;
 }
 
@@ -134,7 +173,8 @@ static enum rk_err
 read_entries(struct api_call *c, const void *body, size_t len)
 {
 	int16_t key = c->head.key;
-	enum rk_err err = read_body(c, body, len, limit_of(key)->fixed);
+	const struct tenant *t = api_caller_tenant(c);
+	enum rk_err err = read_body(c, body, len, fixed_entries(t, key));
 
 	if (err != RK_MESSAGE_TOO_LARGE)
 		return err;
@@ -144,8 +184,8 @@ read_entries(struct api_call *c, const void *body, size_t len)
 	if (key != KP_INCREMENTAL_ALTER_CONFIGS && key != KP_LIST_OFFSETS
 	    && api_names(key, ACCESS_CLUSTER_ACTION, ACCESS_CLUSTER) && api_sees_cluster(c, ACCESS_CLUSTER_ACTION))
 		return read_body(c, body, len, INT64_MAX);
-	uint32_t most = api_entries_max(c->shared, key);
-	if (most > limit_of(key)->fixed && (err = read_body(c, body, len, most)) != RK_MESSAGE_TOO_LARGE)
+	uint32_t most = api_entries_max(c->shared, t, key);
+	if (most > fixed_entries(t, key) && (err = read_body(c, body, len, most)) != RK_MESSAGE_TOO_LARGE)
 		return err;
 	if (!is_planned(key))
 		return err;
@@ -171,9 +211,9 @@ api_read_request(struct api_call *c, const void *body, size_t len)
 {
 	enum rk_err err = read_entries(c, body, len);
 
-	if (err != RK_OK || resources_of(c) <= RESOURCES_MAX)
+	if (err != RK_OK || resources_of(c) <= TENANT_RESOURCES_MAX)
 		return err;
-	int64_t most = api_resources_max(c->shared, c->head.key);
+	int64_t most = api_resources_max(c->shared, api_caller_tenant(c), c->head.key);
 	c->too_long |= resources_of(c) > most;
 	return resources_of(c) > 2 * most ? RK_MESSAGE_TOO_LARGE : RK_OK;
 }
@@ -181,9 +221,9 @@ api_read_request(struct api_call *c, const void *body, size_t len)
 void
 api_refuse_too_long(struct api_call *c)
 {
-	char text[64];
+	char text[API_LIMITS_TEXT];
 
 	rk_assert(c->too_long);
 	api_fail(c, RK_INVALID_REQUEST, rk_arena_print(&c->arena, "The request has more than %s. Split it.",
-	    api_limits_text(c->shared, c->head.key, text)));
+	    api_limits_text(c, text)));
 }

@@ -4,13 +4,17 @@
 #define API_LIMITS_H
 #include "src/api/api.h"
 
-/* The present limit. Most limits grow with the number of topics and partitions in the cluster. */
-uint32_t api_entries_max(const struct api_shared *, int16_t key);
+struct tenant;
+
+/* The present limit, for a member of the tenant or, with NULL, for anybody else. Most limits grow with the number of
+ * topics and partitions that the tenant has, or else the cluster. */
+uint32_t api_entries_max(const struct api_shared *, const struct tenant *, int16_t key);
 /* The two requests that alter configs also have a limit on their resources, which cost far more than their configs.
  * INT32_MAX for other requests. */
-uint32_t api_resources_max(const struct api_shared *, int16_t key);
-/* The limits in words: "25000 list entries". */
-const char *api_limits_text(const struct api_shared *, int16_t key, char to[64]);
+uint32_t api_resources_max(const struct api_shared *, const struct tenant *, int16_t key);
+/* The caller's limits in words: "25000 list entries". */
+enum { API_LIMITS_TEXT = 160 };
+const char *api_limits_text(const struct api_call *, char to[API_LIMITS_TEXT]);
 /* Decodes the body into call->req, with kp_read's errors. A request above its limit is treated in one of two ways.
  * If its response can say so, the result is RK_OK with call->too_long set, and api_refuse_too_long makes the response.
  * Otherwise the result is RK_MESSAGE_TOO_LARGE. */

@@ -3,6 +3,7 @@
 #include "base/formats/escape.h"
 #include "base/wary.h"
 #include "protocol/gen/keys.h"
+#include "src/api/tenant.h"
 
 #define CLUSTER_NAME rk_lit("kafka-cluster")
 
@@ -162,4 +163,5 @@ api_guard(struct api_call *c)
 	c->plan->may = api_free(c) ? NULL : asks;
 	c->plan->changes = c->shared->node->changes == NULL || c->own ? NULL : changes;
 	c->plan->asker = c;
+	c->plan->limited = !c->own && api_caller_tenant(c) != NULL;
 }

@@ -601,12 +601,21 @@ coord_write_forget(struct coord_write *w)
 struct rk_str
 coord_bytes(int16_t first, const struct kp_desc *d, int16_t version, const void *msg, struct rk_arena *a)
 {
+	struct rk_arena pieces; /* they take 700 bytes even for a short record, and a request can have many records */
 	struct rk_out o;
 
-	rk_out_init(&o, a);
+	rk_arena_init(&pieces, a->limit);
+	pieces.budget = a->budget;
+	pieces.exempt = a->exempt;
+	rk_out_init(&o, &pieces);
 	rk_put16(rk_out_room(&o, 2), (uint16_t)first);
-	kp_write(d, version, msg, &o);
-	return rk_out_flat(&o, a);
+	if (!a->over)
+		kp_write(d, version, msg, &o);
+	a->over |= pieces.over;
+	a->refused |= pieces.refused;
+	struct rk_str bytes = rk_out_flat(&o, a);
+	rk_arena_free(&pieces);
+	return bytes;
 }
 
 static enum rk_err

@@ -565,6 +565,10 @@ heard_config(struct core *c, const struct meta_view *view, const struct kp_confi
 	    r->resource_type == TOPIC_CONFIGS ? core_topic_named(c, r->resource_name) : NULL;
 	if (t == NULL)
 		return;
+	int64_t applied = meta_applied(view, NULL);
+	if (t->configured_offset == applied) /* the view had all configs of the batch at its first record */
+		return;
+	t->configured_offset = applied;
 	core_topic_configure(t, view);
 	advance_after_config(t, view);
 	core_upkeep_changed(c);

@@ -53,6 +53,7 @@ struct core_topic {
 	struct core_counts counts;
 	struct core_counts metered; /* what of them src/node/request/meter.c has seen */
 	struct core_flows flows;
+	int64_t configured_offset; /* of the image when a config record was last followed; 0: never */
 	int64_t hash;  /* when hashed: as topic_hash.h has it */
 	bool hashed;
 	bool internal; /* a coordinator's: leadership of its partitions is told to who stands above */

@@ -25,6 +25,8 @@
 enum op { SET, DELETE, APPEND, SUBTRACT, OPS };
 enum { VALUE_MAX = 32767 };
 enum { LOGGER_ENTRIES_MAX = 1000 }; /* BROKER_LOGGER resources plus their configs, in one request */
+/* Of one resource, checked before anything else. A broker's tenants and policies have limits of their own. */
+enum { CONFIGS_MAX = 1000, BROKER_CONFIGS_MAX = 10000 };
 
 struct change {
 	struct rk_str name, value; /* value null: delete */
@@ -33,7 +35,6 @@ struct change {
 
 struct resource {
 	struct meta_plan *p;
-	struct conf_defaults_cache *cache;
 	int8_t type;
 	struct rk_str name;
 	struct change *change;
@@ -58,6 +59,18 @@ no(struct resource *r, enum rk_err err, struct rk_str why)
 }
 
 /* --- what every resource is checked for first */
+
+static enum rk_err
+check_count(struct resource *r)
+{
+	uint32_t count = 0, max = r->type == META_OF_BROKER ? BROKER_CONFIGS_MAX : CONFIGS_MAX;
+
+	for (uint32_t i = 0; r->count > max && i < r->count && count <= max; i++)
+		count += r->type != META_OF_BROKER
+		    || (!conf_is_policy_key(r->change[i].name) && !conf_is_tenant_key(r->change[i].name));
+	return count <= max ? RK_OK
+	    : no(r, RK_INVALID_REQUEST, TOLD("The request has more than %u configs for this resource. Split it.", max));
+}
 
 static enum rk_err
 check_shape(struct resource *r)
@@ -383,9 +396,9 @@ check_values(struct resource *r)
 	meta_java_pairs(r->after, r->afters, a);
 	switch (r->type) {
 	case META_OF_TOPIC:
-		return conf_topic_check_cached(r->p->conf, r->cache, r->after, r->afters, r->own, r->owns, a, &r->why);
+		return conf_topic_check_cached(r->p->conf, r->p->defaults, r->after, r->afters, r->own, r->owns, a, &r->why);
 	case META_OF_GROUP:
-		return conf_group_check_cached(r->p->conf, r->cache, r->after, r->afters, a, &r->why);
+		return conf_group_check_cached(r->p->conf, r->p->defaults, r->after, r->afters, a, &r->why);
 	case META_OF_METRICS:
 		return conf_client_metrics_check(r->after, r->afters, is_regex, a, &r->why);
 	default:
@@ -609,15 +622,32 @@ add_deletes(struct resource *r)
 	return true;
 }
 
+/* A broker's config is written again even when it is the same: that makes the broker read its files anew. */
+static bool
+needs_record(const struct resource *r, const struct change *c)
+{
+	const struct conf_pair *had = find_own(r, c->name);
+
+	return r->type == META_OF_BROKER || (had == NULL ? c->value.len >= 0 : !rk_str_eq(had->value, c->value));
+}
+
+static enum rk_err
+admit_changes(struct resource *r)
+{
+	uint32_t records = 0;
+
+	for (uint32_t i = 0; r->p->limited && i < r->count; i++)
+		records += needs_record(r, &r->change[i]);
+	return meta_plan_admit(r->p, records, &r->why) ? RK_OK : RK_THROTTLING_QUOTA_EXCEEDED;
+}
+
 static void
 write_changes(struct resource *r)
 {
 	meta_plan_group_begin(r->p); /* a failover must not leave a part of a policy */
 	for (uint32_t i = 0; i < r->count; i++) {
 		const struct change *c = &r->change[i];
-		struct conf_pair *had = find_own(r, c->name);
-		/* A broker's config is said again even when it is the same: that makes the broker read its files anew. */
-		if (r->type != META_OF_BROKER && (had == NULL ? c->value.len < 0 : rk_str_eq(had->value, c->value)))
+		if (!needs_record(r, c))
 			continue;
 		struct kp_config_record rec = { .resource_type = r->type, .resource_name = r->name, .name = c->name,
 			.value = c->value };
@@ -630,8 +660,10 @@ write_changes(struct resource *r)
 static enum rk_err
 alter(struct resource *r, bool validate_only)
 {
-	enum rk_err err = is_controller_logger(r) ? RK_OK : check_shape(r);
+	enum rk_err err = check_count(r);
 
+	if (err == RK_OK && !is_controller_logger(r))
+		err = check_shape(r);
 	if (err == RK_OK)
 		err = check_right(r);
 	if (err == RK_OK && r->type == META_OF_LOGGER && r->incremental)
@@ -646,7 +678,7 @@ alter(struct resource *r, bool validate_only)
 	    (err = check_dead_letters(r)) != RK_OK ||
 	    (err = check_min_isr(r)) != RK_OK || (err = check_min_racks(r)) != RK_OK || (err = check_name(r)) != RK_OK ||
 	    (err = check_values(r)) != RK_OK || (err = check_exists(r)) != RK_OK || (err = check_mirror(r)) != RK_OK ||
-	    (err = check_policies(r, validate_only)) != RK_OK)
+	    (err = admit_changes(r)) != RK_OK || (err = check_policies(r, validate_only)) != RK_OK)
 		return err;
 	if (r->mistake.len > 0)
 		return no(r, RK_INVALID_CONFIG, TOLD("%s.", r->mistake.at));
@@ -684,7 +716,6 @@ meta_alter_configs(struct meta_plan *p, int16_t version, const struct kp_alter_c
     struct kp_alter_configs_res *res)
 {
 	struct rk_set all = whole_resources(p, q);
-	struct conf_defaults_cache cache = { 0 };
 	struct rk_str *topic = rk_arena_get(p->arena, (size_t)rk_max(q->resources.len, 0), sizeof *topic);
 	uint32_t topics = 0;
 
@@ -693,7 +724,7 @@ meta_alter_configs(struct meta_plan *p, int16_t version, const struct kp_alter_c
 	res->responses.len = res->responses.at == NULL ? 0 : q->resources.len;
 	for (int32_t i = 0; i < res->responses.len; i++) {
 		struct resource r = { .p = p, .type = q->resources.at[i].resource_type, .name = q->resources.at[i].resource_name,
-			.cache = &cache, .why = RK_STR_NULL };
+			.why = RK_STR_NULL };
 		enum rk_err err = RK_INVALID_REQUEST;
 		if (rk_set_times(&all, r.name, r.type) > 1)
 			r.why = TWICE;
@@ -728,7 +759,6 @@ alter_incrementally(struct meta_plan *p, const struct kp_incremental_alter_confi
 {
 	struct rk_set all = some_resources(p, q);
 	struct rk_str too_many = check_logger_entries(p, q);
-	struct conf_defaults_cache cache = { 0 };
 	struct rk_str *topic = rk_arena_get(p->arena, (size_t)rk_max(q->resources.len, 0), sizeof *topic);
 	uint32_t topics = 0;
 
@@ -736,7 +766,7 @@ alter_incrementally(struct meta_plan *p, const struct kp_incremental_alter_confi
 	res->responses.len = res->responses.at == NULL ? 0 : q->resources.len;
 	for (int32_t i = 0; i < res->responses.len; i++) {
 		struct resource r = { .p = p, .type = q->resources.at[i].resource_type, .name = q->resources.at[i].resource_name,
-			.incremental = true, .by_mirror = by_mirror, .cache = &cache, .why = RK_STR_NULL };
+			.incremental = true, .by_mirror = by_mirror, .why = RK_STR_NULL };
 		enum rk_err err = RK_INVALID_REQUEST;
 		if (only_loggers && r.type != META_OF_LOGGER)
 			continue;

@@ -12,6 +12,7 @@
 #include "storage/metadata/table.h"
 
 struct conf;
+struct conf_defaults_cache;
 struct meta_image;
 struct kp_create_topics_req;
 struct kp_create_topics_res;
@@ -303,6 +304,9 @@ struct meta_plan {
 	bool (*changes)(void *asker, int32_t partitions);
 	void *asker;
 	bool super_user;         /* the asker is one; set by the handlers that need it, and read only if may is set */
+	bool limited;            /* the asker is a tenant's member: see meta_plan_admit */
+	uint32_t admitted;       /* changes of this request so far */
+	struct conf_defaults_cache *defaults;
 	struct rk_arena *scratch;
 	struct rk_arena *work;   /* of the partition that is changed at the moment */
 	int16_t version;         /* the finalised metadata.version */
@@ -323,6 +327,11 @@ meta_changes(const struct meta_plan *p, int32_t partitions)
 {
 	return p->changes == NULL || p->changes(p->asker, partitions);
 }
+/* Every node applies a request's records in one turn of its loop. So a limited request may create, delete or set at
+ * most META_LIMITED_CHANGES topics, partitions and configs together, or else one topic's. Call this before planning a
+ * topic. False: refuse the topic with RK_THROTTLING_QUOTA_EXCEEDED and *why. */
+enum { META_LIMITED_CHANGES = 3000 };
+rk_must_use bool meta_plan_admit(struct meta_plan *, uint32_t changes, struct rk_str *why);
 /* Begins the batch's top transaction; there can be only one. */
 void meta_plan_begin(struct meta_plan *, struct meta_image *, struct rk_env *, const struct conf *, struct rk_arena *,
     int64_t base_offset);

@@ -4,7 +4,7 @@
 #include "base/say.h"
 #include "protocol/batch.h"
 #include "protocol/desc.h"
-#include "src/config/config.h"
+#include "src/config/topic.h"
 #include "src/meta/acl/index.h"
 #include "src/meta/policy/cache.h"
 #include "storage/metadata/map.h"
@@ -32,6 +32,7 @@ meta_plan_begin(struct meta_plan *p, struct meta_image *im, struct rk_env *env, 
 	p->view.txn = p->top;
 	p->scratch = rk_new(struct rk_arena);
 	rk_arena_init(p->scratch, SCRATCH_MAX);
+	p->defaults = rk_new(struct conf_defaults_cache);
 	p->work = rk_new(struct rk_arena);
 	rk_arena_init(p->work, SCRATCH_MAX);
 	learn_version(p);
@@ -42,6 +43,8 @@ meta_plan_enter(struct meta_plan *p)
 {
 	rk_assert(p->view.txn == p->top && p->top != NULL);
 	p->mark = p->count;
+	p->limited = false;
+	p->admitted = 0;
 	meta_policy_on_request(p->image);
 	p->view.txn = st_write_begin(p->image->tables, p->top);
 }
@@ -108,6 +111,19 @@ meta_plan_add(struct meta_plan *p, int16_t type, const void *record)
 		p->arena->over = true;
 	if (type == KP_FEATURE_LEVEL_RECORD || type == KP_END_TRANSACTION_RECORD)
 		learn_version(p);
+}
+
+bool
+meta_plan_admit(struct meta_plan *p, uint32_t changes, struct rk_str *why)
+{
+	_Static_assert(META_LIMITED_CHANGES == 3000, "the message states the limit");
+	if (p->limited && p->admitted > 0 && changes > 0 && (uint64_t)p->admitted + changes > META_LIMITED_CHANGES) {
+		*why = rk_lit("One request of a tenant may change at most 3000 topics, partitions and configs together. Send this "
+		    "one again in another request.");
+		return false;
+	}
+	p->admitted += changes;
+	return true;
 }
 
 void
@@ -187,6 +203,8 @@ end(struct meta_plan *p)
 	rk_arena_free(p->work);
 	rk_mem_put(p->work);
 	p->scratch = p->work = NULL;
+	rk_mem_put(p->defaults);
+	p->defaults = NULL;
 }
 
 enum rk_err

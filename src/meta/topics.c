@@ -78,7 +78,6 @@ struct making {
 	int16_t version;
 	int32_t leader_epoch;
 	uint32_t planned; /* records of this request */
-	struct conf_defaults_cache cache;
 	struct shown { /* the configs of a topic that sets none; len 0: not listed yet */
 		shown_config *at;
 		int32_t len;
@@ -295,7 +294,7 @@ configs_of(struct making *m, const wish *t, struct conf_pair *pair, uint32_t *co
 	*why = nulls.count == 0 ? RK_STR_NULL :
 	    TOLD(m->p, "Null value not supported for topic configs: %.*s", (int)all.len, all.at);
 	return nulls.count == 0
-	    && conf_topic_check_cached(m->p->conf, &m->cache, pair, *count, NULL, 0, m->p->arena, why) == RK_OK;
+	    && conf_topic_check_cached(m->p->conf, m->p->defaults, pair, *count, NULL, 0, m->p->arena, why) == RK_OK;
 }
 
 /* The configs in the pairs, or all defaults if there are no pairs. Both are sorted by name. */
@@ -427,6 +426,8 @@ check_topic(struct making *m, struct planned *d)
 		return fail(r, RK_INVALID_CONFIG, why);
 	if (!(d->t->assignments.len > 0 ? by_hand(m, d->t, r, &d->layout) : by_count(m, d->t, r, &d->layout)))
 		return;
+	if (!meta_plan_admit(m->p, 1 + d->pairs + (uint32_t)d->layout.count, &why))
+		return fail(r, RK_THROTTLING_QUOTA_EXCEEDED, why);
 	struct meta_topic_change change = { META_CREATE, d->t->name, .partitions = d->layout.count,
 		.factor = d->layout.factor, .configs = d->pair, .config_count = d->pairs, .validate_only = m->q->validate_only };
 	if (meta_policy_check(m->p, &change, &why) != RK_OK)
@@ -595,18 +596,21 @@ told(struct deleting *d, struct rk_str name, struct rk_uuid id, enum rk_err err,
 }
 
 static void
-remove_topic(struct deleting *d, struct rk_str name, struct rk_uuid id)
+remove_topic(struct deleting *d, struct rk_str name, struct rk_uuid id, int32_t partitions)
 {
 	struct kp_remove_topic_record r = { .topic_id = id };
-	struct rk_str needed = meta_tiering_needs(d->p, name);
-	int32_t partitions;
+	struct rk_str needed;
 
-	if (needed.len > 0
+	if (!meta_plan_admit(d->p, 1 + (uint32_t)partitions, &needed)) {
+		told(d, name, id, RK_THROTTLING_QUOTA_EXCEEDED, needed);
+		return;
+	}
+	if ((needed = meta_tiering_needs(d->p, name)).len > 0
 	    || meta_policy_check(d->p, &(struct meta_topic_change){ .action = META_DELETE, .name = name }, &needed) != RK_OK) {
 		told(d, name, id, RK_POLICY_VIOLATION, needed);
 		return;
 	}
-	if (meta_topic_id(d->p->view.txn, name, &id, &partitions) && !meta_changes(d->p, partitions)) {
+	if (!meta_changes(d->p, partitions)) {
 		told(d, name, id, RK_THROTTLING_QUOTA_EXCEEDED, RK_STR_NULL)->error_message = RK_STR_NULL;
 		return;
 	}
@@ -701,7 +705,7 @@ delete_these(struct deleting *d, struct names *names, struct names *ids)
 	by_names(d, names, taken, &n);
 	for (uint32_t i = 0; i < n && !d->p->arena->over; i++)
 		if (!rk_uuid_zero(taken[i]) && meta_topic_of(&d->p->view, taken[i], &t))
-			remove_topic(d, rk_arena_str(d->p->arena, t.name), taken[i]);
+			remove_topic(d, rk_arena_str(d->p->arena, t.name), taken[i], t.partitions);
 }
 
 /* Every topic of the request is told the same. */
@@ -839,7 +843,7 @@ grow(struct growing *g, const more *t, struct rk_str *why)
 	if (t->assignments.len >= 0 && t->assignments.len != l.count)
 		return *why = TOLD(g->p, "Attempted to add %d additional partition(s), but only %d assignment(s) were specified.",
 		    l.count, t->assignments.len), RK_INVALID_REPLICA_ASSIGNMENT;
-	if (!meta_changes(g->p, l.count))
+	if (!meta_plan_admit(g->p, (uint32_t)l.count, why) || !meta_changes(g->p, l.count))
 		return RK_THROTTLING_QUOTA_EXCEEDED;
 	if ((int64_t)g->planned + l.count > META_RECORDS_MAX)
 		return RK_UNKNOWN_SERVER_ERROR; /* Kafka's list of records is full then, and it says no more than that */

@@ -3,6 +3,8 @@
 #define TESTS_LISTS_H
 #include "protocol/desc.h"
 
+struct tenant;
+
 /* --- lists_fill.c: a request in which one list is long */
 
 enum lists_mode {
@@ -54,6 +56,9 @@ enum { LISTS_CLOSED = -2 };
 /* Starts a node with `size` topics t#, partitions of t0, groups g#, transactional IDs x# and ACLs. */
 void lists_start(int32_t size);
 void lists_stop(void);
+/* From now on the client is a member of a tenant, which this returns. The tenant has a ninth of the topics. The member
+ * may use all topics, groups and transactional IDs as if they were its tenant's. */
+const struct tenant *lists_become_tenant(void);
 struct rk_uuid lists_topic_id(int32_t index);
 /* Prepares the state that the case needs, sends its request and measures the node's work. */
 struct lists_cost lists_run(const struct lists_case *);

@@ -17,7 +17,8 @@ static const struct lists_rule general[] = {
 	{ "create_partitions.topics.name", "t1", "t#" }, { "*.count", "2", NULL },
 	{ "*.num_partitions", "-1", NULL }, { "create_topics.*.replication_factor", "-1", NULL },
 	{ "*.configs.name", "retention.ms", "key#" }, { "*.configs.value", "100000@", NULL },
-	{ "*.configuration_keys", "null", "key#" }, { "*.include_*", "1", NULL },
+	/* Not all configs: the simulated network would copy 100 MB in one piece. */
+	{ "*.configuration_keys", "retention.ms", "key#" }, { "*.include_*", "1", NULL },
 
 	{ "create_acls.*.resource_name", "t#", NULL }, { "*.resource_name_filter", "t#", NULL },
 	{ "*.principal", "User:p#", NULL }, { "*.principal_filter", "User:p#", NULL }, { "*acls.*.host*", "*", NULL },

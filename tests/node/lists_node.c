@@ -10,6 +10,7 @@
 #include "protocol/gen/create_topics.h"
 #include "protocol/gen/delete_topics.h"
 #include "protocol/gen/fetch.h"
+#include "protocol/gen/incremental_alter_configs.h"
 #include "protocol/gen/init_producer_id.h"
 #include "protocol/gen/join_group.h"
 #include "protocol/gen/keys.h"
@@ -29,6 +30,7 @@
 #include "src/core/core.h"
 #include "src/node/inside.h"
 #include "src/node/request/request.h"
+#include "src/tenant/tenant.h"
 #include "tests/node/lists.h"
 #include "tests/sim/world/one.h"
 #include "tests/sim/world/whole.h"
@@ -48,6 +50,7 @@ static struct {
 	int64_t *producer; /* of x# */
 	struct rk_str answer;
 	struct access_book *open, *closed; /* everything is allowed; nothing is */
+	struct access_book *tenant;        /* NULL: the client is a super user */
 	struct lists_cost cost;
 	int64_t compares;
 } g;
@@ -241,6 +244,38 @@ make_book(const char *super_user)
 	return b;
 }
 
+/* A connection remembers its tenant, which depends on the book. */
+static void
+use_book(struct access_book *b)
+{
+	one_book(b);
+	rk_list_each(&one_node()->conns, m)
+		rk_of(m, struct node_conn, link)->who->tenant_version = 0;
+}
+
+const struct tenant *
+lists_become_tenant(void)
+{
+	enum { READ = 3, WRITE = 4, DELETE = 6, DESCRIBE_CONFIGS = 10 };
+	static const uint8_t rights[][2] = { { ACCESS_TOPIC, ACCESS_ALL }, { ACCESS_GROUP, READ }, { ACCESS_GROUP, DELETE },
+		{ ACCESS_GROUP, DESCRIBE_CONFIGS }, { ACCESS_TRANSACTIONAL_ID, WRITE } };
+	struct kp_incremental_alter_configs_req_resources_configs keys[] = {
+		{ rk_lit(CONF_TENANT_PREFIX "shop.prefix"), 0, rk_lit("t1") },
+		{ rk_lit(CONF_TENANT_PREFIX "shop.principals"), 0, rk_lit("User:alice") } };
+	struct kp_incremental_alter_configs_req_resources cluster = { 4, rk_lit(""), { keys, 2 } };
+
+	dial(&g.client, ONE_BROKER);
+	rk_assert(first_error(&kp_incremental_alter_configs_res_d, ask_latest(KP_INCREMENTAL_ALTER_CONFIGS,
+	    &(struct kp_incremental_alter_configs_req){ .resources = { &cluster, 1 } })) == 0);
+	hang_up(&g.client);
+	one_pass(ONE_SECOND);
+	g.tenant = make_book("User:root");
+	for (uint8_t i = 0; i < rk_countof(rights); i++)
+		rk_assert(access_book_add(g.tenant, &(struct access_acl){ { { 1, i } }, rights[i][0], ACCESS_LITERAL, rights[i][1],
+		    ACCESS_ALLOW, rk_lit("*"), rk_lit("User:*"), rk_lit("*") }) == RK_OK);
+	return tenant_named(one_node()->shared.tenants, rk_lit("shop"));
+}
+
 static void
 quiet(void *arg, enum rk_level level, const char *line)
 {
@@ -291,6 +326,8 @@ lists_stop(void)
 	one_stop();
 	access_book_free(g.open);
 	access_book_free(g.closed);
+	if (g.tenant != NULL)
+		access_book_free(g.tenant);
 	rk_mem_put(g.producer);
 	rk_arena_free(&g.arena);
 }
@@ -475,7 +512,7 @@ prepare_mirror(void)
 	ask_latest(KP_ALTER_MIRROR, generated(KP_ALTER_MIRROR, "", 1, 0));
 }
 
-/* Anonymous users get no delegation tokens. */
+/* Anonymous users get no delegation tokens, and belong to no tenant. */
 static void
 prepare_login(void)
 {
@@ -602,25 +639,27 @@ struct lists_cost
 lists_run(const struct lists_case *c)
 {
 	rk_arena_reset(&g.arena);
-	if (c->api->key >= KP_PRIVATE_KEY_MIN) {
+	if (c->api->key >= KP_PRIVATE_KEY_MIN && g.tenant == NULL) {
 		dial(&g.client, ONE_CONTROLLER);
 		prepare_mirror();
 		hang_up(&g.client);
 	}
 	dial(&g.client, (api_row(c->api->key)->where & API_INTERNAL) != 0 ? ONE_CONTROLLER : ONE_BROKER);
+	if (g.tenant != NULL)
+		prepare_login();
 	void *request = lists_fill(c, &g.arena);
 	prepare_fields(c, request);
 	if (c->mode != LISTS_DENIED)
 		prepare(c, request);
 	rk_wary = false; /* making a batch turns it on again */
-	one_book(c->mode == LISTS_DENIED ? g.closed : g.open);
+	use_book(c->mode == LISTS_DENIED ? g.closed : g.tenant != NULL ? g.tenant : g.open);
 	g.cost = (struct lists_cost){ 0 };
 	const void *res = ask(c->api->key, c->version, request);
 	struct lists_cost cost = g.cost;
 	cost.error = res == NULL ? LISTS_CLOSED : first_error(c->api->res, res);
 	cost.digest = rk_hash(g.answer.at, (size_t)rk_max(g.answer.len, 0), 0);
 	cost.longest_ns = rk_max(cost.longest_ns, longest_within(ONE_SECOND / 20));
-	one_book(g.open);
+	use_book(g.open);
 	if (res != NULL)
 		restore(c);
 	hang_up(&g.client);

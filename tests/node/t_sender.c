@@ -473,6 +473,26 @@ START_TEST(a_sender_that_its_user_flushes_works_only_then)
 }
 END_TEST
 
+START_TEST(one_flush_routes_a_part_of_many_items_and_keeps_their_order)
+{
+	enum { MANY = 3000 };
+	struct job *many = rk_mem_get(MANY * sizeof *many);
+
+	for (int i = 0; i < MANY - 1; i++)
+		start(&many[i], "m", 0);
+	node_sender_flush(&sender);
+	ck_assert(many[0].routes == 1 && many[MANY - 2].routes == 0);
+	start(&many[MANY - 1], "m", 0);
+	node_sender_flush(&sender);
+	ck_assert_int_eq(many[MANY - 1].routes, 0);
+	pass(1);
+	for (int i = 0; i < MANY; i++)
+		ck_assert_int_eq(many[i].routes, 1);
+	node_sender_close(&sender);
+	rk_mem_put(many);
+}
+END_TEST
+
 /* With an operation that walks the queue, this would take minutes. */
 START_TEST(a_long_queue_is_filled_and_cancelled_in_linear_time)
 {
@@ -684,6 +704,7 @@ main(void)
 		items_with_equal_unique_keys_go_in_separate_requests_in_order,
 		a_sender_that_its_user_flushes_works_only_then,
 		a_long_queue_is_filled_and_cancelled_in_linear_time,
+		one_flush_routes_a_part_of_many_items_and_keeps_their_order,
 		the_backoff_doubles_up_to_its_limit,
 		retried_items_are_routed_again_and_stay_together_in_order,
 		an_item_that_the_response_omits_fails,

@@ -1,8 +1,9 @@
-/* turns.c - turns [APIS]: the longest turn of the event loop that each request causes at its limit.
+/* turns.c - turns tenant|admin [APIS]: the longest turn of the event loop that each request causes at its limit.
  *
  * The simulated node has 10,000 topics, groups and transactional IDs. Every list is sent with as many entries as
  * api_entries_max allows, and also with the sizes at which most work is accepted. Each case prints a line of
- * tab-separated fields: API, microseconds of the thread's CPU time, error code, description. */
+ * tab-separated fields: API, microseconds of the thread's CPU time, error code, description.
+ * The client is a member of a tenant, or a super user. */
 #include "base/mem.h"
 #include "src/api/api.h"
 #include "src/api/limits.h"
@@ -15,6 +16,7 @@ enum { STATE = 10000, RECORDS = 9000, BOUND_NS = 50000000, TRIES = 2 };
 enum { TAGGED = 4 }; /* tagged fields count as entries too */
 
 static int32_t number;
+static const struct tenant *tenant;
 
 static void
 measure(struct lists_case c, const char *variant, int32_t size)
@@ -38,19 +40,19 @@ measure(struct lists_case c, const char *variant, int32_t size)
 static bool
 is_from_node(const struct lists_case *c, const char *variant)
 {
-	return c->mode != LISTS_DENIED
+	return c->mode != LISTS_DENIED && tenant == NULL
 	    && (api_row(c->api->key)->right.op == ACCESS_CLUSTER_ACTION || strcmp(variant, "follower") == 0);
 }
 
 static void
 run_case(const struct lists_case *c, const char *variant)
 {
-	if (!c->is_last_version)
+	if (!c->is_last_version || (tenant != NULL && (api_row(c->api->key)->where & API_INTERNAL) != 0))
 		return;
-	int32_t size = lists_size_for(c, api_entries_max(&one_node()->shared, c->api->key) - TAGGED);
+	int32_t size = lists_size_for(c, api_entries_max(&one_node()->shared, tenant, c->api->key) - TAGGED);
 	const char *list = strrchr(c->path, '.');
 	if (list != NULL && strcmp(list, ".resources") == 0)
-		size = (int32_t)rk_min((uint32_t)size, api_resources_max(&one_node()->shared, c->api->key));
+		size = (int32_t)rk_min((uint32_t)size, api_resources_max(&one_node()->shared, tenant, c->api->key));
 	if (is_from_node(c, variant)) {
 		measure(*c, variant, RECORDS);
 		return;
@@ -67,7 +69,10 @@ main(int argc, char **argv)
 	mallopt(M_TRIM_THRESHOLD, 8 << 20);
 	lists_start(STATE);
 	one_node()->conf->auto_create_topics_enable = false; /* the state would grow, and the limits with it */
-	lists_each_case(argc > 1 ? argv[1] : NULL, run_case);
+	rk_assert(argc > 1);
+	if (strcmp(argv[1], "tenant") == 0)
+		tenant = lists_become_tenant();
+	lists_each_case(argc > 2 ? argv[2] : NULL, run_case);
 	lists_stop();
 	return 0;
 }

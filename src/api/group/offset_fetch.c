@@ -35,7 +35,6 @@ static const group_in *
 with_names(struct api_call *c, const group_in *q)
 {
 	group_in *g = rk_arena_get(&c->arena, 1, sizeof *g);
-	struct meta_topic m;
 
 	if (g == NULL || c->head.version < 10 || q->topics.len < 0)
 		return q;
@@ -43,8 +42,8 @@ with_names(struct api_call *c, const group_in *q)
 	g->topics.at = rk_arena_get(&c->arena, (size_t)q->topics.len + 1, sizeof *g->topics.at);
 	for (int32_t i = 0; g->topics.at != NULL && i < q->topics.len; i++) {
 		g->topics.at[i] = q->topics.at[i];
-		g->topics.at[i].name = meta_topic_of(&c->view, q->topics.at[i].topic_id, &m) ? rk_arena_str(&c->arena, m.name)
-		    : rk_lit("");
+		const struct core_topic *t = core_topic_of(c->shared->core, q->topics.at[i].topic_id);
+		g->topics.at[i].name = t != NULL ? rk_arena_str(&c->arena, t->name) : rk_lit("");
 	}
 	return g->topics.at == NULL ? q : g;
 }

@@ -3,6 +3,7 @@
 #include "src/api/fold.h"
 #include "src/api/handlers.h"
 #include "src/api/may.h"
+#include "src/api/steps.h"
 #include "src/core/core.h"
 #include "storage/remote/segment.h"
 
@@ -24,7 +25,14 @@ struct deletion {
 	struct api_call *call;
 	struct rk_timer timer;
 	struct part *part;
-	uint32_t parts, left;
+	uint32_t parts, registered, left; /* left: still waiting */
+	struct api_steps steps;
+	struct kp_delete_records_res *res;
+	int32_t timeout_ms;
+	const struct api_named *named;
+	part_out *out; /* for each of named */
+	uint32_t count, next; /* of named */
+	bool may;             /* for the topic that is under way */
 };
 
 static void
@@ -69,7 +77,7 @@ gone_so_far(struct core_wait *w, enum rk_err err)
 	p->out->error_code = rk_err_wire(err);
 	p->out->low_watermark = err == RK_OK ? core_low(p->at) : -1;
 	rk_assert(d->left > 0);
-	if (--d->left == 0)
+	if (--d->left == 0 && !d->steps.paused)
 		finish(d);
 }
 
@@ -91,24 +99,43 @@ abandoned(struct api_call *c)
 	finish(c->wait);
 }
 
-static enum api_fate
-wait_for(struct deletion *d, int32_t timeout_ms)
+static void
+register_waits(struct deletion *d)
 {
-	struct api_call *c = d->call;
-
-	for (uint32_t i = 0; i < d->parts; i++) {
-		rk_list_init(&d->part[i].wait.link);
-		d->part[i].wait.wake = gone_so_far;
-		if (core_wait_low(d->part[i].at, &d->part[i].wait))
+	for (; d->registered < d->parts; d->registered++) {
+		struct part *p = &d->part[d->registered];
+		rk_list_init(&p->wait.link);
+		p->wait.wake = gone_so_far;
+		if (core_wait_low(p->at, &p->wait))
 			d->left++;
 		else /* a later, tiered partition has written the checkpoint of the whole log directory */
-			d->part[i].out->low_watermark = core_low(d->part[i].at);
+			p->out->low_watermark = core_low(p->at);
 	}
+}
+
+static enum api_fate
+delete_more(struct api_steps *s)
+{
+	struct deletion *d = rk_of(s, struct deletion, steps);
+	struct api_call *c = d->call;
+	struct kp_delete_records_res *res = d->res;
+
+	for (; d->next < d->count && api_steps_more(s); d->next++) {
+		const struct api_named *at = &d->named[d->next];
+		const part_in *in = at->in;
+		if (d->next == 0 || !rk_str_eq(at->topic, at[-1].topic)) {
+			res->topics.at[res->topics.len++] = (topic_out){ .name = at->topic, .partitions.at = &d->out[d->next] };
+			d->may = api_may(c, at->topic);
+		}
+		res->topics.at[res->topics.len - 1].partitions.len++;
+		one(d, d->may, at->topic, in->partition_index, in->offset, &d->out[d->next]);
+	}
+	register_waits(d);
+	if (d->next < d->count)
+		return api_steps_pause(s);
 	if (d->left == 0)
 		return API_NOW;
-	d->timer = (struct rk_timer){.at_ms = INT64_MAX, .fire = timed_out};
-	rk_timer_set(c->shared->timers, &d->timer, c->now_ms + rk_max(timeout_ms, DISK_MS));
-	c->wait = d;
+	rk_timer_set(c->shared->timers, &d->timer, c->now_ms + rk_max(d->timeout_ms, DISK_MS));
 	c->abandon = abandoned;
 	return API_LATER;
 }
@@ -141,22 +168,13 @@ api_delete_records(
 	struct deletion *d = rk_arena_get(&c->arena, 1, sizeof *d);
 
 	res->topics.at = rk_arena_get(&c->arena, count + 1, sizeof *res->topics.at);
-	if (d != NULL)
-		d->part = rk_arena_get(&c->arena, count + 1, sizeof *d->part);
-	if (at == NULL || res->topics.at == NULL || d == NULL || d->part == NULL)
+	struct part *part = rk_arena_get(&c->arena, count + 1, sizeof *part);
+	part_out *out = rk_arena_get(&c->arena, count + 1, sizeof *out);
+	if (c->arena.over)
 		return API_CLOSE;
-	d->call = c;
-	for (uint32_t i = 0, n; i < count; i += n) {
-		topic_out *t = &res->topics.at[res->topics.len++];
-		n = api_fold_run(at, i, count);
-		t->name = at[i].topic;
-		bool may = api_may(c, t->name);
-		t->partitions.at = rk_arena_get(&c->arena, n, sizeof *t->partitions.at);
-		t->partitions.len = t->partitions.at == NULL ? 0 : (int32_t)n;
-		for (int32_t k = 0; k < t->partitions.len; k++) {
-			const part_in *in = at[i + (uint32_t)k].in;
-			one(d, may, t->name, in->partition_index, in->offset, &t->partitions.at[k]);
-		}
-	}
-	return d->parts > 0 ? wait_for(d, q->timeout_ms) : API_NOW;
+	*d = (struct deletion){ .call = c, .timer = { .at_ms = INT64_MAX, .fire = timed_out }, .part = part, .named = at,
+		.out = out, .count = count, .res = res, .timeout_ms = q->timeout_ms,
+		.steps = { .call = c, .resume = delete_more, .cancel = abandoned } };
+	c->wait = d;
+	return delete_more(&d->steps);
 }

@@ -9,10 +9,12 @@
 #include "src/api/handlers.h"
 #include "src/api/may.h"
 #include "src/api/quota.h"
+#include "src/api/steps.h"
 #include "src/config/config.h"
 #include "src/core/core.h"
 #include "src/core/lease.h"
 #include "src/core/session.h"
+#include "storage/integrity/scrub.h"
 
 typedef struct kp_fetch_req_topics_partitions part_in;
 typedef struct kp_fetch_res_responses topic_out;
@@ -662,8 +664,8 @@ names_any(const struct api_call *c, const struct kp_fetch_req *q)
 	return false;
 }
 
-enum api_fate
-api_fetch(struct api_call *c, const struct kp_fetch_req *q, struct kp_fetch_res *res)
+static enum api_fate
+serve(struct api_call *c, const struct kp_fetch_req *q, struct kp_fetch_res *res)
 {
 	struct fetch *f = rk_arena_get(&c->arena, 1, sizeof *f);
 	int32_t replica = c->head.version >= 15 ? q->replica_state.replica_id : q->replica_id;
@@ -711,4 +713,60 @@ api_fetch(struct api_call *c, const struct kp_fetch_req *q, struct kp_fetch_res 
 	answer(f, res);
 	release(f); /* the cache keeps the session, and with it the names in the answer */
 	return API_NOW;
+}
+
+/* --- before that: a consumer's first fetch of many partitions opens their logs, which takes several turns */
+
+enum { OPENED_AT_ONCE = 32 };
+
+struct opening {
+	struct api_steps steps;
+	int32_t topic, index; /* the next partition of the request */
+};
+
+static bool
+needs_opening(const struct core_partition *p, int64_t offset)
+{
+	return !p->broken && (p->log == NULL ? p->found : st_log_is_cold(p->log) && offset < p->high);
+}
+
+static enum api_fate
+open_logs(struct api_steps *s)
+{
+	struct opening *o = rk_of(s, struct opening, steps);
+	struct api_call *c = s->call;
+	const struct kp_fetch_req *q = c->req;
+	struct core_partition *p;
+	struct st_log *log;
+
+	if (c->gone)
+		return API_CLOSE;
+	for (; o->topic < q->topics.len; o->topic++, o->index = 0)
+		for (const struct kp_fetch_req_topics *t = &q->topics.at[o->topic]; o->index < t->partitions.len; o->index++) {
+			const part_in *in = &t->partitions.at[o->index];
+			if (core_find(c->shared->core, c->head.version >= 13, t->topic_id, t->topic, in->partition, &p) != RK_OK
+			    || !needs_opening(p, in->fetch_offset) || core_check_replica(p, -1) != RK_OK
+			    || !api_sees(c, ACCESS_READ, ACCESS_TOPIC, p->topic->name))
+				continue;
+			if (!api_steps_more(s))
+				return api_steps_pause(s);
+			if (core_open(p, &log) == RK_OK && log != NULL && core_stable(p) >= 0)
+				(void)st_log_at_hand(log, in->fetch_offset);
+		}
+	return serve(c, q, c->res);
+}
+
+enum api_fate
+api_fetch(struct api_call *c, const struct kp_fetch_req *q, struct kp_fetch_res *res)
+{
+	int32_t replica = c->head.version >= 15 ? q->replica_state.replica_id : q->replica_id;
+
+	if (c->controller || replica >= 0 || named(q) <= OPENED_AT_ONCE)
+		return serve(c, q, res);
+	struct opening *o = rk_arena_get(&c->arena, 1, sizeof *o);
+	if (o == NULL)
+		return API_CLOSE;
+	rk_assert(q == c->req && res == c->res);
+	o->steps = (struct api_steps){ .call = c, .resume = open_logs, .cancel = api_finish };
+	return open_logs(&o->steps);
 }

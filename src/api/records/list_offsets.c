@@ -9,6 +9,7 @@
 #include "src/api/fold.h"
 #include "src/api/handlers.h"
 #include "src/api/may.h"
+#include "src/api/steps.h"
 #include "src/config/config.h"
 #include "src/core/core.h"
 #include "src/core/replication/mirror.h"
@@ -354,6 +355,46 @@ refuse(struct api_call *c, const struct kp_list_offsets_req *q, struct kp_list_o
 	return API_NOW;
 }
 
+struct listing {
+	struct api_steps steps;
+	struct search *search;
+	struct kp_list_offsets_res *res;
+	const struct api_named *named;
+	part_out *out; /* for each of named */
+	uint32_t count, next;
+	bool replica, may; /* may: for the topic that is under way */
+};
+
+/* The landmarks, for which logs may have to be opened, and then the times. */
+static enum api_fate
+list_more(struct api_steps *steps)
+{
+	struct listing *l = rk_of(steps, struct listing, steps);
+	struct kp_list_offsets_res *res = l->res;
+	struct search *s = l->search;
+	struct api_call *c = s->call;
+
+	for (; l->next < l->count; l->next++) {
+		const struct api_named *at = &l->named[l->next];
+		if (!api_steps_more(steps))
+			return api_steps_pause(steps);
+		if (l->next == 0 || !rk_str_eq(at->topic, at[-1].topic)) {
+			res->topics.at[res->topics.len++] = (topic_out){ .name = at->topic, .partitions.at = &l->out[l->next] };
+			l->may = l->replica || api_may(c, at->topic);
+		}
+		res->topics.at[res->topics.len - 1].partitions.len++;
+		one(s, at, l->may, &l->out[l->next]);
+	}
+	c->exempt = l->replica && s->count == 0; /* followers never search by timestamp */
+	if (search_on(s)) {
+		rk_account_drop(s->account);
+		return API_NOW;
+	}
+	c->wait = s;
+	c->abandon = abandoned;
+	return API_LATER;
+}
+
 enum api_fate
 api_list_offsets(
     struct api_call *c, const struct kp_list_offsets_req *q, struct kp_list_offsets_res *res)
@@ -373,22 +414,11 @@ api_list_offsets(
 		return refuse(c, q, res);
 	*s = (struct search){.call = c, .req = q, .at = timed, .timer = {.at_ms = INT64_MAX, .fire = our_turn},
 	    .deadline = {.at_ms = INT64_MAX, .fire = timed_out}};
-	for (uint32_t i = 0, n; i < count; i += n) {
-		topic_out *t = &res->topics.at[res->topics.len++];
-		n = api_fold_run(at, i, count);
-		t->name = at[i].topic;
-		bool may = replica || api_may(c, t->name);
-		t->partitions.at = rk_arena_get(&c->arena, n, sizeof *t->partitions.at);
-		t->partitions.len = t->partitions.at == NULL ? 0 : (int32_t)n;
-		for (int32_t k = 0; k < t->partitions.len; k++)
-			one(s, &at[i + (uint32_t)k], may, &t->partitions.at[k]);
-	}
-	c->exempt = replica && s->count == 0; /* followers never search by timestamp */
-	if (search_on(s)) {
-		rk_account_drop(s->account);
-		return API_NOW;
-	}
-	c->wait = s;
-	c->abandon = abandoned;
-	return API_LATER;
+	struct listing *l = rk_arena_get(&c->arena, 1, sizeof *l);
+	part_out *out = rk_arena_get(&c->arena, count + 1, sizeof *out);
+	if (c->arena.over)
+		return API_CLOSE;
+	*l = (struct listing){ .steps = { .call = c, .resume = list_more, .cancel = api_finish }, .search = s, .res = res,
+		.named = at, .out = out, .count = count, .replica = replica };
+	return list_more(&l->steps);
 }

@@ -3,6 +3,7 @@
 #include "protocol/gen/offset_for_leader_epoch.h"
 #include "src/api/handlers.h"
 #include "src/api/may.h"
+#include "src/api/steps.h"
 #include "src/core/core.h"
 
 typedef struct kp_offset_for_leader_epoch_req_topics topic_in;
@@ -29,26 +30,51 @@ one(struct api_call *c, bool broker, bool may, struct rk_str topic, const part_i
 	o->error_code = rk_err_wire(err);
 }
 
+struct lookup {
+	struct api_steps steps;
+	int32_t topic; /* the first that is not complete */
+	bool member;   /* of the cluster: it asks for what it copies */
+	bool may;      /* for that topic */
+};
+
+static enum api_fate
+look_up_more(struct api_steps *s)
+{
+	struct lookup *l = rk_of(s, struct lookup, steps);
+	struct api_call *c = s->call;
+	const struct kp_offset_for_leader_epoch_req *q = c->req;
+	struct kp_offset_for_leader_epoch_res *res = c->res;
+
+	for (; l->topic < q->topics.len; l->topic++) {
+		const topic_in *t = &q->topics.at[l->topic];
+		struct kp_offset_for_leader_epoch_res_topics *o = &res->topics.at[l->topic];
+		if (res->topics.len == l->topic) {
+			res->topics.len++;
+			l->may = l->member || api_may(c, t->topic);
+			o->topic = t->topic;
+			o->partitions.at = rk_arena_get(&c->arena, (size_t)rk_max(t->partitions.len, 1), sizeof *o->partitions.at);
+		}
+		for (; o->partitions.at != NULL && o->partitions.len < t->partitions.len; o->partitions.len++) {
+			if (!api_steps_more(s))
+				return api_steps_pause(s);
+			one(c, c->head.version >= 3 && q->replica_id >= 0, l->may, t->topic, &t->partitions.at[o->partitions.len],
+			    &o->partitions.at[o->partitions.len]);
+		}
+	}
+	return API_NOW;
+}
+
 enum api_fate
 api_offset_for_leader_epoch(struct api_call *c, const struct kp_offset_for_leader_epoch_req *q,
     struct kp_offset_for_leader_epoch_res *res)
 {
-	bool member = api_sees_cluster(c, ACCESS_CLUSTER_ACTION); /* of the cluster: it asks for what it copies */
+	struct lookup *l = rk_arena_get(&c->arena, 1, sizeof *l);
 
-	res->topics.at =
-	    rk_arena_get(&c->arena, (size_t)rk_max(q->topics.len, 1), sizeof *res->topics.at);
-	res->topics.len = res->topics.at == NULL ? 0 : (int32_t)rk_max(q->topics.len, 0);
-	for (int32_t i = 0; i < res->topics.len; i++) {
-		const topic_in *t = &q->topics.at[i];
-		int32_t n = (int32_t)rk_max(t->partitions.len, 0);
-		bool may = member || api_may(c, t->topic);
-		res->topics.at[i].topic = t->topic;
-		res->topics.at[i].partitions.at = rk_arena_get(
-		    &c->arena, (size_t)rk_max(n, 1), sizeof *res->topics.at[i].partitions.at);
-		res->topics.at[i].partitions.len = res->topics.at[i].partitions.at == NULL ? 0 : n;
-		for (int32_t k = 0; k < res->topics.at[i].partitions.len; k++)
-			one(c, c->head.version >= 3 && q->replica_id >= 0, may, t->topic,
-			    &t->partitions.at[k], &res->topics.at[i].partitions.at[k]);
-	}
-	return API_NOW;
+	rk_assert(q == c->req && res == c->res);
+	res->topics.at = rk_arena_get(&c->arena, (size_t)rk_max(q->topics.len, 1), sizeof *res->topics.at);
+	if (c->arena.over)
+		return API_CLOSE;
+	*l = (struct lookup){ .steps = { .call = c, .resume = look_up_more, .cancel = api_finish },
+		.member = api_sees_cluster(c, ACCESS_CLUSTER_ACTION) };
+	return look_up_more(&l->steps);
 }

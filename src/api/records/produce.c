@@ -2,7 +2,7 @@
  *
  * Batches of a transaction may have to be asked for first (verify.h); the requests behind on the connection wait until
  * they are appended, so that a producer's batches keep their order. So it is with batches that take long to check
- * (early.h).
+ * (early.h), and with a request for so many partitions that it takes several turns (steps.h).
  *
  * The bytes stay in the request's frame: checked, stamped with their offsets there, written once. A
  * request whose acks=all is not met at once waits on its partitions and on one timer. Kafka answers
@@ -11,6 +11,7 @@
 #include "src/api/records/early.h"
 #include "src/api/may.h"
 #include "src/api/records/verify.h"
+#include "src/api/steps.h"
 #include "src/api/tenant.h"
 #include "src/config/config.h"
 #include "src/core/core.h"
@@ -39,6 +40,9 @@ struct produce {
 	struct rk_timer timer;
 	struct part *part;
 	uint32_t parts, left; /* left: still waiting */
+	uint32_t registered;  /* parts whose wait has begun */
+	struct api_steps steps;
+	int32_t topic, index, number; /* the next batch: its topic, its place in that and in the whole request */
 	struct api_verify verify;
 	struct api_early early;
 };
@@ -73,7 +77,7 @@ acked(struct core_wait *wait, enum rk_err err)
 		err = RK_NOT_ENOUGH_REPLICAS_AFTER_APPEND;
 	if (err != RK_OK)
 		p->out->error_code = rk_err_wire(err);
-	if (--w->left == 0)
+	if (--w->left == 0 && !w->steps.paused)
 		finish(w);
 }
 
@@ -368,22 +372,24 @@ drop_repeats(struct api_call *c, const struct kp_produce_req *q)
 	((struct kp_produce_req *)(uintptr_t)q)->topic_data.len = to;
 }
 
-/* Begins the wait of what append left open. */
-static enum api_fate
-wait_for(struct api_call *c, const struct kp_produce_req *q, struct produce *w)
+/* In the turn of the append, so that the request hears of every later change of the partition's leadership. */
+static void
+register_waits(struct produce *w)
 {
-	w->call = c;
-	w->timer = (struct rk_timer){.at_ms = INT64_MAX, .fire = timed_out};
-	c->wait = w;
-	c->abandon = abandoned;
-	rk_timer_set(c->shared->timers, &w->timer, c->now_ms + rk_max(q->timeout_ms, SYNC_MS));
-	for (uint32_t i = 0; i < w->parts; i++) {
-		struct part *p = &w->part[i];
+	for (; w->registered < w->parts; w->registered++, w->left++) {
+		struct part *p = &w->part[w->registered];
 		p->produce = w;
 		p->wait.wake = acked;
 		core_wait_acks(p->at, &p->wait);
 	}
-	w->left = w->parts;
+}
+
+/* Begins the wait of what append left open. */
+static enum api_fate
+wait_for(struct api_call *c, const struct kp_produce_req *q, struct produce *w)
+{
+	c->abandon = abandoned;
+	rk_timer_set(c->shared->timers, &w->timer, c->now_ms + rk_max(q->timeout_ms, SYNC_MS));
 	return API_LATER;
 }
 
@@ -400,10 +406,13 @@ any_error(const struct kp_produce_res *res)
 static enum api_fate
 append_all(struct api_call *c, const struct kp_produce_req *q, struct kp_produce_res *res, struct produce *w)
 {
-	int32_t n = 0;
-
-	for (int32_t i = 0; i < q->topic_data.len; i++)
-		for (int32_t k = 0; k < q->topic_data.at[i].partition_data.len; k++, n++) {
+	for (; w->topic < q->topic_data.len; w->topic++, w->index = 0)
+		while (w->index < q->topic_data.at[w->topic].partition_data.len) {
+			if (!api_steps_more(&w->steps)) {
+				register_waits(w);
+				return api_steps_pause(&w->steps);
+			}
+			int32_t i = w->topic, k = w->index++, n = w->number++;
 			part_out *o = &res->responses.at[i].partition_responses.at[k];
 			int64_t need = -1;
 			const struct api_verdict *v = w->verify.at == NULL ? NULL : &w->verify.at[n];
@@ -420,7 +429,17 @@ append_all(struct api_call *c, const struct kp_produce_req *q, struct kp_produce
 		return any_error(res)
 			   ? API_CLOSE
 			   : API_SILENT; /* as Kafka tells a client that wants no answers */
-	return w->parts == 0 ? API_NOW : wait_for(c, q, w);
+	register_waits(w);
+	return w->left == 0 ? API_NOW : wait_for(c, q, w);
+}
+
+static enum api_fate
+append_more(struct api_steps *s)
+{
+	struct produce *w = rk_of(s, struct produce, steps);
+
+	w->early.waited = true; /* topic configs may have changed in the pause */
+	return append_all(s->call, s->call->req, s->call->res, w);
 }
 
 /* After a wait: the call has its place in the order now. */
@@ -430,6 +449,8 @@ append_late(struct api_call *c)
 	c->now_ms = rk_now(c->shared->env);
 	c->wall_ms = rk_wall(c->shared->env);
 	enum api_fate fate = append_all(c, c->req, c->res, c->wait);
+	if (((struct produce *)c->wait)->steps.paused)
+		return;
 	if (fate == API_LATER) {
 		api_pass(c);
 		if (c->gone)
@@ -504,6 +525,9 @@ api_produce(struct api_call *c, const struct kp_produce_req *q, struct kp_produc
 	struct produce *w = rk_arena_get(&c->arena, 1, sizeof *w);
 	if (w == NULL || (w->part = rk_arena_get(&c->arena, rk_max(parts, 1u), sizeof *w->part)) == NULL)
 		return API_CLOSE;
+	w->call = c;
+	w->timer = (struct rk_timer){.at_ms = INT64_MAX, .fire = timed_out};
+	w->steps = (struct api_steps){ .call = c, .resume = append_more, .cancel = abandoned };
 	w->verify.done = verified;
 	w->early.done = checked;
 	c->wait = w;

@@ -349,10 +349,15 @@ static void
 fire_gone(struct rk_timer *t, int64_t now_ms)
 {
 	struct coord_groups *home = rk_of(t, struct coord_groups, gone);
-	bool offsets = coord_offsets_forget_gone(home), states = coord_sharers_forget_gone(home);
 
-	if (!offsets || !states)
+	home->gone_again |= !coord_offsets_forget_gone(home);
+	if (home->gone_slot > 0) {
+		rk_timer_set(home->all->timers, t, now_ms + 1);
+		return;
+	}
+	if (!coord_sharers_forget_gone(home) || home->gone_again)
 		rk_timer_set(home->all->timers, t, now_ms + AGAIN_MS);
+	home->gone_again = false;
 }
 
 static void
@@ -361,7 +366,10 @@ topic_gone(void *state)
 	struct coord_groups *home = state;
 
 	rk_assert(home->all != NULL);
-	rk_timer_set(home->all->timers, &home->gone, rk_now(home->all->env));
+	if (home->gone_slot > 0)
+		home->gone_again = true;
+	else
+		rk_timer_set(home->all->timers, &home->gone, rk_now(home->all->env));
 }
 
 static void *

@@ -67,6 +67,8 @@ struct coord_groups {             /* a shard's state */
 	struct rk_map by_name;
 	struct rk_timer expiry;       /* offsets and empty groups whose time is over */
 	struct rk_timer gone;         /* offsets of topics that were deleted are to be forgotten */
+	uint32_t gone_slot;           /* of by_name, where the search for them goes on; 0: none is under way */
+	bool gone_again;              /* it has to be repeated */
 	struct rk_map txns;          /* of coord_open: transactions with offsets here; group_offsets.c's */
 	struct rk_list assigning;     /* records of assignments under way; group_sync.c's */
 	struct coord_group *last;     /* what the last record was about; NULL: it is gone */
@@ -235,7 +237,8 @@ void coord_offset_decide(struct coord_groups *, int64_t producer, bool commit);
 void coord_offsets_expire(struct coord_groups *);
 /* Its topic was deleted: there is none of that name, or another. One whose record has no topic id is believed. */
 bool coord_offset_gone(const struct coord_offset *);
-bool coord_offsets_forget_gone(struct coord_groups *); /* writes tombstones; false: some are left for another time */
+/* Writes tombstones for some groups, and advances gone_slot. False: some could not be written. */
+bool coord_offsets_forget_gone(struct coord_groups *);
 /* Tombstones of all its offsets and of the group itself; count is added to. */
 void coord_offset_tombstones(const struct coord_group *, struct rk_arena *, struct kp_pair *, int32_t *count);
 /* Writes them, and drops the group; w as for coord_shard_write. */

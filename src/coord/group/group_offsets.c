@@ -752,20 +752,29 @@ forget_gone(struct coord_group *g)
 	return err == RK_OK;
 }
 
+/* A map only grows, and then its nodes stay or move to higher slots. So a walk by slots misses no group. */
 bool
 coord_offsets_forget_gone(struct coord_groups *home)
 {
-	struct coord_group *after;
+	enum { EFFORT_MAX = 1000, WRITE_EFFORT = 20 }; /* in offsets looked at; all shards search in the same turn */
+	const struct rk_map *groups = &home->by_name;
+	uint64_t effort = 0;
 	bool all = true;
 
-	for (struct coord_group *g = coord_group_next(home, NULL); g != NULL; g = after) {
-		after = coord_group_next(home, g);
-		if (g->offsets.count == 0 && g->undecided.count == 0)
-			continue;
-		all &= forget_gone(g);
-		if (coord_group_nothing(g))
-			coord_group_drop(g);
-	}
+	for (; home->gone_slot < groups->cap && effort < EFFORT_MAX; home->gone_slot++)
+		for (struct rk_node *n = groups->slot[home->gone_slot], *after; n != NULL; n = after) {
+			struct coord_group *g = rk_of(n, struct coord_group, node);
+			uint64_t count = g->offsets.count + g->undecided.count;
+			after = n->next;
+			if (count == 0)
+				continue;
+			all &= forget_gone(g);
+			effort += count + (g->offsets.count + g->undecided.count < count ? WRITE_EFFORT : 0);
+			if (coord_group_nothing(g))
+				coord_group_drop(g);
+		}
+	if (home->gone_slot >= groups->cap)
+		home->gone_slot = 0;
 	return all;
 }
 

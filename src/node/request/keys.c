@@ -68,8 +68,10 @@ is_own(const struct node *n, int8_t type, struct rk_str name)
 	struct rk_str why = RK_STR_NULL;                                                                       \
 	for (int32_t i = 0; i < (q)->resources.len && why.len < 0; i++) {                                      \
 		int32_t n = rk_max((q)->resources.at[i].configs.len, 0);                                       \
+		if (!is_own(k->node, (q)->resources.at[i].resource_type, (q)->resources.at[i].resource_name)) \
+			continue;                                                                              \
 		struct conf_pair *p = rk_arena_get(&k->api.arena, (size_t)n + 1, sizeof *p);                   \
-		if (p == NULL || !is_own(k->node, (q)->resources.at[i].resource_type, (q)->resources.at[i].resource_name)) \
+		if (p == NULL)                                                                                 \
 			continue;                                                                              \
 		for (int32_t m = 0; m < n; m++)                                                                \
 			p[m] = (struct conf_pair){ (q)->resources.at[i].configs.at[m].name,                    \

@@ -14,6 +14,7 @@
 #include "src/api/security/audit.h"
 #include "src/api/limits.h"
 #include "src/api/may.h"
+#include "src/api/steps.h"
 #include "src/coord/share/queue.h"
 #include "src/api/records/early.h"
 #include "src/node/auth/auth.h"
@@ -408,12 +409,12 @@ static void
 too_long(struct node_conn *c, const struct node_call *k)
 {
 	struct node *n = c->node;
-	char limits[64];
+	char limits[API_LIMITS_TEXT];
 
 	rk_say_limited(&n->odd_frames, rk_now(n->env), RK_WARN, "Closing the connection from %s on listener %s: its %s "
 	    "request has more than %s. The client must split it into smaller requests.", rk_conn_peer(c->conn),
 	    n->conf->listener[c->listener].name, k->api.api->name,
-	    api_limits_text(&n->shared, k->api.head.key, limits));
+	    api_limits_text(&k->api, limits));
 	c->closing = true;
 	rk_conn_close(c->conn, true, "the request has too many list entries");
 }
@@ -737,6 +738,7 @@ node_serve_close(struct node *n)
 	while (!rk_list_empty(&n->conns))
 		node_gone(n, rk_of(n->conns.next, struct node_conn, link)->conn);
 	api_early_free(&n->shared);
+	api_steps_close(&n->shared);
 }
 
 void

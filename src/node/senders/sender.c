@@ -11,6 +11,8 @@
 
 /* Forming a batch skips at most this many items with duplicate keys, so that it does not scan a long queue. */
 enum { SKIPS_MAX = 2000 };
+/* One flush routes at most this many items. A local coordinator executes them at once. */
+enum { ROUTES_MAX = 1024 };
 
 struct node_destination {
 	struct rk_list link; /* in sender->destinations */
@@ -342,6 +344,19 @@ end_backoffs(struct node_sender *s, int64_t now_ms)
 	}
 }
 
+/* Puts the items back, ahead of those that have been scheduled since. */
+static void
+postpone(struct node_sender *s, struct rk_list *items)
+{
+	struct rk_list *first = items->next, *last = items->prev;
+
+	last->next = s->ready.next;
+	last->next->prev = last;
+	first->prev = &s->ready;
+	s->ready.next = first;
+	flush_at(s, rk_now(s->node->env) + 1);
+}
+
 void
 node_sender_flush(struct node_sender *s)
 {
@@ -357,8 +372,10 @@ node_sender_flush(struct node_sender *s)
 	/* `due` takes over the list, so items that the callbacks schedule wait for the next flush. */
 	rk_list_add(&s->ready, &due);
 	rk_list_del(&s->ready);
-	while (!rk_list_empty(&due))
+	for (int i = 0; i < ROUTES_MAX && !rk_list_empty(&due); i++)
 		s->kind->route(hold(first_item(&due)));
+	if (!rk_list_empty(&due))
+		postpone(s, &due);
 	s->flushing = false;
 	rk_list_each(&s->destinations, m)
 		send_queued(rk_of(m, struct node_destination, link));

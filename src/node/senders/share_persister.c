@@ -47,13 +47,18 @@ on_committed(struct coord_share_job *job)
 void
 node_share_op_start(struct node_share *share, struct coord_share_ask *ask)
 {
-	struct node_share_op *op = ask->carried = rk_new(struct node_share_op);
+	struct rk_arena scratch;
 
+	rk_arena_init(&scratch, NODE_BATCH_BYTES_MAX);
+	struct rk_str name = coord_share_name(&ask->key, &scratch);
+	rk_assert(name.len > 0);
+	/* The name is not in the operation's arena, whose first block is ten times as large as the operation. */
+	struct node_share_op *op = ask->carried = rk_mem_get(sizeof *op + (size_t)name.len);
 	*op = (struct node_share_op){ .ask = ask, .key = ask->key, .ordered = ask->what != COORD_SHARE_SUM,
 		.job.done = on_committed };
 	rk_arena_init(&op->arena, NODE_BATCH_BYTES_MAX);
-	op->name = coord_share_name(&ask->key, &op->arena);
-	rk_assert(op->name.len > 0);
+	op->name = (struct rk_str){ memcpy(op + 1, name.at, (size_t)name.len), name.len };
+	rk_arena_free(&scratch);
 	op->key.group.at = op->name.at;
 	op->item.group_tag = (int16_t)ask->what;
 	op->item.group_name = op->key.group;

@@ -1,4 +1,4 @@
-"""turns.py real ROOKERY FOLDER PORT | lists PROGRAM APIS: the two parts of the suite `turns`."""
+"""turns.py real ROOKERY FOLDER PORT WHO | lists PROGRAM APIS WHO: the two parts of the suite `turns`."""
 import mmap
 import os
 import struct
@@ -11,22 +11,23 @@ from raw import Conn, batch, string
 
 BOUND_MS, STATE, PARTITIONS = 50, 10000, 3
 TOPIC, BROKER, ANY, MATCH, LITERAL, READ, ALLOW = 2, 4, 1, 2, 3, 3, 3
+GROUP, PREFIXED, ALL = 3, 4, 2
 INVALID_REQUEST = 42
 NULL, NO_LIST, TIMEOUT = b"\xff\xff", struct.pack(">i", -1), struct.pack(">i", 60000)
 TOPICS = [f"company.department-{i % 40}.service.events.{i}" for i in range(STATE)]
 # What is known to be near the goal or above it (doc/resource-limits.md), with a bound that shows a regression.
 # A key is an API of the part `lists`, or the description of a request of the part `real`.
 ABOVE_THE_GOAL = {
-    **dict.fromkeys(["Fetch", "OffsetCommit", "TxnOffsetCommit", "DescribeConfigs", "CreateTopics", "CreatePartitions", "DeleteGroups",
-                     "AlterPartition", "WriteTxnMarkers", "DescribeShareGroupOffsets", "AlterShareGroupOffsets", "DeleteShareGroupOffsets"], 160),
-    **dict.fromkeys(["ConsumerGroupHeartbeat", "ShareGroupHeartbeat", "StreamsGroupHeartbeat", "OffsetFetch", "AlterPartitionReassignments",
-                     "DeleteTopics"], 350),
-    "AssignReplicasToDirs": 550, "AlterConfigs": 2200, "IncrementalAlterConfigs": 2200,
+    "a tenant's DeleteTopics, 1,000 topics that have a log": 200,
+    **dict.fromkeys(["a tenant's CreateTopics", "a tenant's DeleteTopics"], 100),  # one topic of 9,000 partitions, which the default policy forbids
+    **dict.fromkeys(["Fetch", "OffsetFetch", "CreateTopics", "CreatePartitions", "AlterPartition", "ConsumerGroupHeartbeat",
+                     "ShareGroupHeartbeat", "StreamsGroupHeartbeat", "UpdateMirrorTopics"], 160),
+    **dict.fromkeys(["AlterConfigs", "IncrementalAlterConfigs", "AlterPartitionReassignments", "DeleteTopics", "AlterMirror", "DescribeMirrors"], 300),
+    "AssignReplicasToDirs": 1000,
     **dict.fromkeys(["CreateTopics, 2,500 topics of 3 partitions", "CreateTopics, one topic of 9,999 partitions", "CreatePartitions, 10,000 more",
                      "DeleteTopics, one topic of 19,999 partitions", "IncrementalAlterConfigs, 10,000 topics", "IncrementalAlterConfigs, a key store",
-                     "IncrementalAlterConfigs, five defaults of all topics", "DeleteAcls, 10,000 ACLs", "DeleteGroups, 5,000"], 160),
-    **dict.fromkeys(["IncrementalAlterConfigs, 30 unchanged configs of 10,000 topics", "Produce, 1,000 partitions that have no log yet",
-                     "DeleteTopics, 10,000"], 600),
+                     "IncrementalAlterConfigs, five defaults of all topics", "DeleteAcls, 10,000 ACLs"], 160),
+    "IncrementalAlterConfigs, 30 unchanged configs of 10,000 topics": 300, "DeleteTopics, 10,000": 600,
 }
 report = Report("turns")
 
@@ -37,8 +38,8 @@ def judge(what, ms, good=True, detail=""):
     report.check(what, good and in_time, f"{ms:.0f} ms{detail}" + (f", may exceed the goal, up to {bound} ms" if bound > BOUND_MS else ""))
 
 
-def lists(program, apis):
-    run = subprocess.run([program, apis], stdout=subprocess.PIPE, text=True)
+def lists(program, apis, who):
+    run = subprocess.run([program, who, apis], stdout=subprocess.PIPE, text=True)
     longest = {}
     for line in run.stdout.splitlines():
         api, us, error, case = line.split("\t")
@@ -46,7 +47,7 @@ def lists(program, apis):
         if error == "-2" and "repeated" not in case:  # repetitions can ask for more than a response may hold
             report.no(f"{case}: the connection was closed")
     for api, (ms, case) in longest.items():
-        judge(api, ms, detail=f" ({case})")
+        judge(api if who == "admin" else f"a tenant's {api}", ms, detail=f" ({case})")
     report.check("every case has run", run.returncode == 0 and bool(longest))
 
 
@@ -69,8 +70,8 @@ def compact(text):
     return b"\0" if text is None else count(len(text)) + text.encode()
 
 
-def acl(name, pattern, principal):
-    return bytes([TOPIC]) + string(name) + bytes([pattern]) + (string(principal) if principal else NULL) + string("*") + bytes([READ, ALLOW])
+def acl(name, pattern, principal, kind=TOPIC, operation=READ):
+    return bytes([kind]) + string(name) + bytes([pattern]) + (string(principal) if principal else NULL) + string("*") + bytes([operation, ALLOW])
 
 
 def new_topics(names, partitions):
@@ -81,8 +82,12 @@ def set_configs(kind, names, configs):
     return array(bytes([kind]) + string(name) + array(string(k) + b"\0" + string(v) for k, v in configs) for name in names) + b"\0"
 
 
-def commit(group):
-    offsets = array([string(TOPICS[0]) + array([struct.pack(">iq", 0, 0) + NULL])])
+def first_partitions(topics, fields=b""):
+    return array(string(t) + array([struct.pack(">i", 0) + fields]) for t in topics)
+
+
+def commit(group, topics=TOPICS[:1]):
+    offsets = first_partitions(topics, struct.pack(">q", 0) + NULL)
     return string(group) + struct.pack(">i", -1) + string("") + offsets
 
 
@@ -122,13 +127,15 @@ def of_metadata(c):
 
 class Server:
     def __init__(self, rookery, folder, port):
-        self.folder = folder
+        self.folder, self.port = folder, port
         self.key_store("first")
         self.node = Node(rookery, folder, port, f"""authorizer.class.name=org.apache.kafka.metadata.authorizer.StandardAuthorizer
 super.users=User:ANONYMOUS
-listeners=PLAINTEXT://127.0.0.1:{port},CONTROLLER://127.0.0.1:{port + 1},SSL://127.0.0.1:{port + 2}
-advertised.listeners=PLAINTEXT://127.0.0.1:{port},SSL://127.0.0.1:{port + 2}
-listener.security.protocol.map=PLAINTEXT:PLAINTEXT,CONTROLLER:PLAINTEXT,SSL:SSL
+listeners=PLAINTEXT://127.0.0.1:{port},CONTROLLER://127.0.0.1:{port + 1},SSL://127.0.0.1:{port + 2},LOGIN://127.0.0.1:{port + 3}
+advertised.listeners=PLAINTEXT://127.0.0.1:{port},SSL://127.0.0.1:{port + 2},LOGIN://127.0.0.1:{port + 3}
+listener.security.protocol.map=PLAINTEXT:PLAINTEXT,CONTROLLER:PLAINTEXT,SSL:SSL,LOGIN:SASL_PLAINTEXT
+listener.name.login.sasl.enabled.mechanisms=PLAIN
+listener.name.login.plain.sasl.jaas.config=org.apache.kafka.common.security.plain.PlainLoginModule required user_alice="secret";
 ssl.keystore.location={folder}/first.p12
 ssl.keystore.password=secret
 transaction.state.log.replication.factor=1
@@ -139,10 +146,27 @@ log.write.caching=true""")
         with open(f"{folder}/turns", "w+b") as f:
             f.truncate(16)
             self.shared = memoryview(mmap.mmap(f.fileno(), 16)).cast("q")
-        os.environ.update(LD_PRELOAD=f"{folder}/probe.so", TURNS_FILE=f"{folder}/turns")
+        self.start()
+
+    def start(self):
+        os.environ.update(LD_PRELOAD=f"{self.folder}/probe.so", TURNS_FILE=f"{self.folder}/turns")
         assert self.node.start(), self.node.words()
         del os.environ["LD_PRELOAD"]
-        self.conn = Conn(port, timeout=300)
+        self.conn = Conn(self.port, timeout=300)
+
+    def log_in(self):
+        self.conn = Conn(self.port + 3, timeout=300)
+        secret = b"\0alice\0secret"
+        assert at(0)(self.conn.call(17, 1, string("PLAIN"))) == 0
+        assert at(0)(self.conn.call(36, 0, struct.pack(">i", len(secret)) + secret)) == 0
+
+    def restart_as_tenant(self):
+        """Afterwards no log is open."""
+        assert self.node.stop(300) == 0
+        self.start()
+        self.conn.wait_leader("shop.0")
+        time.sleep(1)
+        self.log_in()
 
     def key_store(self, name):
         """As keytool makes it: RSA with 3,072 bits, and 10,000 iterations."""
@@ -253,9 +277,56 @@ def deletions(s):
     s.measure("DeleteTopics, 10,000", 20, 3, array(map(string, TOPICS)) + TIMEOUT, after_name)
 
 
-def real(rookery, folder, port):
+def tenant(s):
+    """The tenant has 1,000 partitions, as the default policy allows. It has no policy, so that it can ask for more."""
+    own = [f"shop.{i}" for i in range(1000)]
+    more = [f"shop.more.{i}" for i in range(2500)]
+    one = batch([b"value"])
+    produce = NULL + struct.pack(">h", -1) + TIMEOUT + first_partitions(own, struct.pack(">i", len(one)) + one)
+
+    def measure(what, *rest):
+        s.measure(f"a tenant's {what}", *rest)
+
+    for i in range(0, STATE, 2500):
+        assert after_name(s.conn.call(19, 4, new_topics(TOPICS[i:i + 2500], PARTITIONS))) == 0
+    s.conn.call(10, 1, string("any") + b"\0")
+    for i in range(300):
+        s.insist(8, 5, commit(f"group-{i}", TOPICS[:1000]), of_partition)
+    s.conn.call(44, 0, set_configs(BROKER, [""], [("rookery.tenant.shop.prefix", "shop."), ("rookery.tenant.shop.principals", "User:alice")]))
+    s.conn.call(30, 1, array(acl("shop.", PREFIXED, "User:alice", kind, ALL) for kind in (TOPIC, GROUP)))
+    s.log_in()
+    measure("CreateTopics, 1,000 topics", 19, 4, new_topics(own, 1), after_name)
+    measure("CreateTopics, 2,500 topics of 3 partitions", 19, 4, new_topics(more, PARTITIONS), after_name)
+    measure("DeleteTopics, 750 of them, beside 300,000 committed offsets", 20, 3, array(map(string, more)) + TIMEOUT,
+            lambda c: 0 if c.data.count(b"shop.more") == len(more) else -1)
+    configs = [(key, "100000000") for key in (
+        "retention.ms", "retention.bytes", "segment.ms", "segment.bytes", "flush.ms", "flush.messages", "delete.retention.ms",
+        "max.message.bytes", "max.compaction.lag.ms", "index.interval.bytes")]
+    measure("IncrementalAlterConfigs, ten configs of 1,000 topics", 44, 0, set_configs(TOPIC, own, configs), at(8))
+    measure("DescribeConfigs, 9,000 resources with documentation", 32, 3,
+            array(bytes([TOPIC]) + string(t) + NO_LIST for t in own * 9) + b"\1\1", at(8))
+    measure("Produce, 1,000 partitions that have no log yet", 0, 8, produce, of_produce)
+    measure("Produce, 1,000 partitions that have a log", 0, 8, produce, of_produce)
+    for i in range(5000):
+        s.insist(8, 5, commit(f"shop.{i}", own[:1]), of_partition)
+    measure("DeleteGroups, 5,000", 42, 1, array(string(f"shop.{i}") for i in range(5000)), after_name)
+    s.restart_as_tenant()
+    measure("ListOffsets, 1,000 partitions after a restart", 2, 2,
+            struct.pack(">ib", -1, 0) + first_partitions(own, struct.pack(">q", -2)), of_partition)
+    s.restart_as_tenant()
+    measure("Fetch, 1,000 partitions after a restart", 1, 4,
+            struct.pack(">iiiib", -1, 0, 0, 1 << 24, 0) + first_partitions(own, struct.pack(">qi", 0, 1 << 20)), of_partition)
+    s.restart_as_tenant()
+    measure("OffsetForLeaderEpoch, 1,000 partitions after a restart", 23, 2, first_partitions(own, struct.pack(">ii", -1, 0)),
+            lambda c: (c.take("ii"), c.string(), c.take("ih"))[2][1])
+    measure("DeleteRecords, 1,000 partitions", 21, 1, first_partitions(own, struct.pack(">q", -1)) + TIMEOUT,
+            lambda c: (c.take("ii"), c.string(), c.take("iiqh"))[2][3])
+    measure("DeleteTopics, 1,000 topics that have a log", 20, 3, array(map(string, own)) + TIMEOUT, after_name)
+
+
+def real(rookery, folder, port, who):
     s = Server(rookery, folder, int(port))
-    for part in (creations, listings, expressions, configs, records, deletions):
+    for part in (creations, listings, expressions, configs, records, deletions) if who == "admin" else (tenant,):
         part(s)
     report.check("the server stops cleanly", s.node.stop(300) == 0)
 

@@ -1,0 +1,463 @@
+/* t_steps.c - long requests run in several turns, and a tenant's requests have lower limits. */
+#include "base/wary.h"
+#include "protocol/gen/create_partitions.h"
+#include "protocol/gen/create_topics.h"
+#include "protocol/gen/delete_groups.h"
+#include "protocol/gen/delete_records.h"
+#include "protocol/gen/delete_topics.h"
+#include "protocol/gen/incremental_alter_configs.h"
+#include "protocol/gen/keys.h"
+#include "protocol/gen/list_offsets.h"
+#include "protocol/gen/metadata.h"
+#include "protocol/gen/offset_commit.h"
+#include "protocol/gen/offset_for_leader_epoch.h"
+#include "protocol/gen/produce.h"
+#include "src/coord/group/group.h"
+#include "src/core/core.h"
+#include "src/node/inside.h"
+#include "src/node/request/request.h"
+#include "src/tenant/tenant.h"
+#include "tests/claim.h"
+#include "tests/sim/world/one.h"
+#include "tests/sim/world/whole.h"
+
+#define ARRAY(list, n) ((list).len = (n), (list).at = rk_arena_get(one_arena(), (size_t)(n), sizeof *(list).at))
+#define EXPECT(code, err) ck_assert_int_eq(code, rk_err_wire(err))
+
+/* Topic t has two partitions. Long requests name them first and last, because the simulated disk is slow with many. */
+enum { LONG = 10000, LAST = LONG - 1, TOPIC = 2, BROKER = 4 };
+
+static struct sim_client other;
+static struct rk_str response;
+static char warning[1024];
+
+static void
+say(void *arg, enum rk_level level, const char *line)
+{
+	(void)arg;
+	if (level >= RK_WARN)
+		snprintf(warning, sizeof warning, "%s", line);
+}
+
+static void
+answered(struct sim_client *c, const uint8_t *frame, uint32_t len)
+{
+	(void)c;
+	if (response.len < 0)
+		response = rk_arena_str(one_arena(), (struct rk_str){ (const char *)frame, (int32_t)len });
+}
+
+static void
+closed(struct sim_client *c)
+{
+	(void)c;
+}
+
+static struct rk_str
+numbered(const char *prefix, int32_t i)
+{
+	return rk_arena_print(one_arena(), "%s%05d", prefix, i);
+}
+
+static void
+create_topic(const char *name, int32_t partitions)
+{
+	struct kp_create_topics_req_topics t = { .name = rk_str_of(name), .num_partitions = partitions,
+		.replication_factor = 1 };
+	const struct kp_create_topics_res *r = one_ask(ONE_BROKER, KP_CREATE_TOPICS, 4,
+	    &(struct kp_create_topics_req){ .topics = { &t, 1 }, .timeout_ms = 1000 });
+
+	EXPECT(r->topics.at[0].error_code, RK_OK);
+}
+
+static void
+delete_topic_t(void)
+{
+	one_ask(ONE_BROKER, KP_DELETE_TOPICS, 3,
+	    &(struct kp_delete_topics_req){ .topic_names = { &rk_lit("t"), 1 }, .timeout_ms = 1000 });
+}
+
+static void
+before(void)
+{
+	const char *why;
+
+	ck_assert(one_start_with(say, "rookery.scrub.bytes.per.second=0", &why));
+	other = (struct sim_client){ .answer = answered, .closed = closed };
+	one_dial(&other);
+	create_topic("t", 2);
+}
+
+static bool
+is_paused(void)
+{
+	const struct rk_list *paused = &one_node()->shared.paused;
+
+	return paused->next != NULL && !rk_list_empty(paused);
+}
+
+/* Sends the request from the other client, and returns in its first pause. */
+static void
+begin(int16_t key, int16_t version, const void *request)
+{
+	int64_t until_us = one_sim()->now_us + 10 * ONE_SECOND;
+
+	response = RK_STR_NULL;
+	rk_wary = false; /* the expensive assertions walk the whole state after each change */
+	sim_client_ask(&other, key, version, 1, request);
+	while (!is_paused())
+		ck_assert_msg(sim_run(one_sim(), until_us), "the request was served in one turn");
+}
+
+/* The response to begin, in a version without tagged fields. */
+static void *
+end(int16_t key, int16_t version)
+{
+	const struct kp_desc *d = kp_api(key)->res;
+	void *res = rk_arena_get(one_arena(), 1, kp_desc_size(d));
+
+	one_pass(10 * ONE_SECOND);
+	ck_assert(!is_paused() && response.len > 4);
+	ck_assert(kp_read(d, version, response.at + 4, (size_t)response.len - 4, one_arena(), res, NULL) == RK_OK);
+	return res;
+}
+
+static int32_t
+index_at(int32_t place, int32_t count)
+{
+	return place == count - 1 ? 1 : place == 0 ? 0 : 1 + place;
+}
+
+static struct kp_produce_req *
+produce(int32_t count, int16_t acks)
+{
+	struct kp_produce_req *q = rk_arena_get(one_arena(), 1, sizeof *q);
+	struct sim_batch b = { .seed = 1, .count = 3, .value_max = 9, .ms = one_wall_ms(), .producer = -1 };
+	struct rk_str batch = sim_batch_make(&b, one_arena());
+
+	*q = (struct kp_produce_req){ .transactional_id = RK_STR_NULL, .acks = acks, .timeout_ms = 5000 };
+	ARRAY(q->topic_data, 1);
+	struct kp_produce_req_topic_data *t = q->topic_data.at;
+	t->name = rk_lit("t");
+	ARRAY(t->partition_data, count);
+	for (int32_t i = 0; i < count; i++)
+		t->partition_data.at[i] = (typeof(*t->partition_data.at)){ index_at(i, count),
+			{ (uint8_t *)(uintptr_t)batch.at, batch.len, NULL } };
+	return q;
+}
+
+static struct core_partition *
+partition(int32_t index)
+{
+	return core_partition(core_topic_named(one_core(), rk_lit("t")), index);
+}
+
+START_TEST(a_long_produce_lets_others_pass_but_not_its_own_successor)
+{
+	begin(KP_PRODUCE, 8, produce(LONG, -1));
+	sim_client_ask(&other, KP_PRODUCE, 8, 2, produce(1, -1));
+	ck_assert(one_ask(ONE_BROKER, KP_METADATA, 9, &(struct kp_metadata_req){ .topics = { NULL, 0 } }) != NULL);
+	ck_assert(is_paused() && core_end(partition(0)) == 3 && core_end(partition(1)) == 0);
+	const struct kp_produce_res *r = end(KP_PRODUCE, 8);
+	const struct kp_produce_res_responses_partition_responses *p = r->responses.at[0].partition_responses.at;
+	ck_assert_int_eq(r->responses.at[0].partition_responses.len, LONG);
+	ck_assert(p[0].error_code == 0 && p[LAST].error_code == 0 && p[LAST].base_offset == 0);
+	for (int32_t i = 1; i < LAST; i++)
+		EXPECT(p[i].error_code, RK_UNKNOWN_TOPIC_OR_PARTITION);
+	ck_assert_int_eq(partition(1)->high, 6);
+}
+END_TEST
+
+START_TEST(a_long_produce_is_acknowledged_only_when_all_of_it_is_durable)
+{
+	begin(KP_PRODUCE, 8, produce(LONG, -1));
+	while (response.len < 0)
+		ck_assert(sim_run(one_sim(), INT64_MAX));
+	ck_assert(one_again(true));
+	ck_assert(core_end(partition(0)) == 3 && core_end(partition(1)) == 3);
+}
+END_TEST
+
+START_TEST(a_long_produce_goes_on_when_its_client_leaves)
+{
+	for (int16_t acks = -1; acks <= 0; acks++) {
+		begin(KP_PRODUCE, 8, produce(LONG, acks));
+		sim_client_close(&other);
+		one_pass(ONE_SECOND);
+		ck_assert(!is_paused() && partition(1)->high == 3 * (acks + 2));
+		one_dial(&other);
+	}
+}
+END_TEST
+
+START_TEST(a_topic_may_be_deleted_in_a_pause)
+{
+	begin(KP_PRODUCE, 8, produce(2 * LONG, -1));
+	delete_topic_t();
+	ck_assert(is_paused());
+	const struct kp_produce_res *r = end(KP_PRODUCE, 8);
+	EXPECT(r->responses.at[0].partition_responses.at[2 * LONG - 1].error_code, RK_UNKNOWN_TOPIC_OR_PARTITION);
+}
+END_TEST
+
+static void
+stopped(void *arg, enum rk_err err)
+{
+	(void)arg;
+	ck_assert_int_eq(err, RK_OK);
+}
+
+START_TEST(a_crash_or_a_stop_ends_a_paused_request)
+{
+	begin(KP_PRODUCE, 8, produce(LONG, -1));
+	ck_assert(one_again(false));
+	one_pass(ONE_SECOND);
+	one_dial(&other);
+	begin(KP_PRODUCE, 8, produce(LONG, -1));
+	core_stop(one_core(), -1, stopped, NULL);
+	one_pass(ONE_SECOND);
+	ck_assert(!is_paused() && response.len < 0 && other.link == NULL);
+}
+END_TEST
+
+/* These two sort their partitions, so the unknown ones lie on both sides of the real ones. */
+START_TEST(records_are_deleted_and_offsets_listed_in_steps)
+{
+	struct kp_delete_records_req_topics gone = { .name = rk_lit("t") };
+	struct kp_list_offsets_req_topics listed = { .name = rk_lit("t") };
+
+	one_ask(ONE_BROKER, KP_PRODUCE, 8, produce(2, -1));
+	ARRAY(gone.partitions, 2000);
+	ARRAY(listed.partitions, 2000);
+	for (int32_t i = 0; i < 2000; i++) {
+		gone.partitions.at[i] = (typeof(*gone.partitions.at)){ i - 1000, i - 999 };
+		listed.partitions.at[i] = (typeof(*listed.partitions.at)){ .partition_index = i - 1000, .timestamp = -2 };
+	}
+	begin(KP_DELETE_RECORDS, 1, &(struct kp_delete_records_req){ { &gone, 1 }, 5000 });
+	const struct kp_delete_records_res *d = end(KP_DELETE_RECORDS, 1);
+	begin(KP_LIST_OFFSETS, 1, &(struct kp_list_offsets_req){ .replica_id = -1, .topics = { &listed, 1 } });
+	const struct kp_list_offsets_res *l = end(KP_LIST_OFFSETS, 1);
+	ck_assert(d->topics.len == 1 && d->topics.at[0].partitions.len == 2000);
+	ck_assert(l->topics.len == 1 && l->topics.at[0].partitions.len == 2000);
+	for (int32_t i = 0; i < 2000; i++) {
+		int64_t start = i == 1000 || i == 1001 ? i - 999 : -1;
+		ck_assert_int_eq(d->topics.at[0].partitions.at[i].low_watermark, start);
+		ck_assert_int_eq(l->topics.at[0].partitions.at[i].offset, start);
+	}
+}
+END_TEST
+
+START_TEST(epochs_are_looked_up_in_steps)
+{
+	struct kp_offset_for_leader_epoch_req q = { .replica_id = -1 };
+
+	one_ask(ONE_BROKER, KP_PRODUCE, 8, produce(2, -1));
+	ARRAY(q.topics, 1000);
+	for (int32_t i = 0; i < q.topics.len; i++) {
+		q.topics.at[i].topic = rk_lit("t");
+		ARRAY(q.topics.at[i].partitions, i % 4);
+		for (int32_t k = 0; k < i % 4; k++)
+			q.topics.at[i].partitions.at[k] = (typeof(*q.topics.at[i].partitions.at)){ k, -1, 0 };
+	}
+	begin(KP_OFFSET_FOR_LEADER_EPOCH, 3, &q);
+	const struct kp_offset_for_leader_epoch_res *r = end(KP_OFFSET_FOR_LEADER_EPOCH, 3);
+	ck_assert_int_eq(r->topics.len, q.topics.len);
+	for (int32_t i = 0; i < q.topics.len; i++) {
+		ck_assert_int_eq(r->topics.at[i].partitions.len, i % 4);
+		for (int32_t k = 0; k < i % 4; k++)
+			ck_assert_int_eq(r->topics.at[i].partitions.at[k].end_offset, k < 2 ? 3 : -1);
+	}
+}
+END_TEST
+
+static void
+commit_groups(int32_t count)
+{
+	struct kp_offset_commit_req_topics_partitions p = { .committed_metadata = RK_STR_NULL };
+	struct kp_offset_commit_req_topics t = { .name = rk_lit("t"), .partitions = { &p, 1 } };
+	struct kp_offset_commit_req q = { .generation_id_or_member_epoch = -1, .topics = { &t, 1 } };
+
+	create_topic("__consumer_offsets", 1);
+	one_pass(ONE_SECOND);
+	rk_wary = false;
+	for (int32_t i = 0; i < count; i++) {
+		q.group_id = numbered("g", i);
+		const struct kp_offset_commit_res *r = one_ask(ONE_BROKER, KP_OFFSET_COMMIT, 5, &q);
+		EXPECT(r->topics.at[0].partitions.at[0].error_code, RK_OK);
+	}
+}
+
+static int32_t
+count_groups(void)
+{
+	struct coord_shard *s;
+	int32_t n = 0;
+
+	ck_assert(coord_find(one_node()->shared.groups, rk_lit("g"), &s) == RK_OK);
+	for (struct coord_group *g = coord_group_walk(s, NULL); g != NULL; g = coord_group_walk(s, g))
+		n++;
+	return n;
+}
+
+START_TEST(groups_are_deleted_in_steps)
+{
+	struct kp_delete_groups_req q = { 0 };
+
+	commit_groups(1100);
+	ARRAY(q.groups_names, 1200);
+	for (int32_t i = 0; i < q.groups_names.len; i++)
+		q.groups_names.at[i] = numbered("g", i);
+	begin(KP_DELETE_GROUPS, 1, &q);
+	const struct kp_delete_groups_res *r = end(KP_DELETE_GROUPS, 1);
+	ck_assert(r->results.len == 1200 && count_groups() == 0);
+	for (int32_t i = 0; i < r->results.len; i++)
+		EXPECT(r->results.at[i].error_code, i < 1100 ? RK_OK : RK_GROUP_ID_NOT_FOUND);
+}
+END_TEST
+
+START_TEST(the_offsets_of_a_deleted_topic_are_removed_in_slices)
+{
+	commit_groups(2000);
+	delete_topic_t();
+	ck_assert_int_gt(count_groups(), 0);
+	one_pass(ONE_SECOND);
+	ck_assert_int_eq(count_groups(), 0);
+}
+END_TEST
+
+/* --- tenants */
+
+static void
+log_in(void)
+{
+	one_ask(ONE_BROKER, KP_METADATA, 9, &(struct kp_metadata_req){ .topics = { NULL, 0 } });
+	rk_list_each(&one_node()->conns, m) {
+		struct node_conn *conn = rk_of(m, struct node_conn, link);
+		access_who_drop(conn->who);
+		conn->who = access_who_new(rk_lit("User:alice"), rk_lit("127.0.0.1:1"));
+	}
+}
+
+static void
+become_tenant(void)
+{
+	struct kp_incremental_alter_configs_req_resources_configs keys[] = {
+		{ rk_lit(CONF_TENANT_PREFIX "shop.prefix"), 0, rk_lit("shop.") },
+		{ rk_lit(CONF_TENANT_PREFIX "shop.principals"), 0, rk_lit("User:alice") } };
+	struct kp_incremental_alter_configs_req_resources cluster = { BROKER, rk_lit(""), { keys, 2 } };
+	struct access_book *book = access_book_new(rk_lit("User:root"), false);
+
+	rk_wary = false;
+	one_ask(ONE_BROKER, KP_INCREMENTAL_ALTER_CONFIGS, 1,
+	    &(struct kp_incremental_alter_configs_req){ .resources = { &cluster, 1 } });
+	access_book_ready(book);
+	ck_assert(access_book_add(book, &(struct access_acl){ { { 1 } }, ACCESS_TOPIC, ACCESS_PREFIXED, ACCESS_ALL,
+	    ACCESS_ALLOW, rk_lit("shop."), rk_lit("User:alice"), rk_lit("*") }) == RK_OK);
+	one_book(book); /* the node frees it */
+	log_in();
+}
+
+START_TEST(a_tenant_changes_3000_things_in_a_request_and_the_rest_in_the_next)
+{
+	enum { TOPICS = 1600, ADMITTED = 1500 }; /* each request has two changes for a topic */
+	struct kp_incremental_alter_configs_req_resources_configs keys[] = { { rk_lit("retention.ms"), 0, rk_lit("1234567") },
+		{ rk_lit("retention.bytes"), 0, rk_lit("7654321") } };
+	struct kp_create_topics_req create = { .timeout_ms = 1000 };
+	struct kp_incremental_alter_configs_req alter = { .validate_only = false };
+	struct kp_delete_topics_req delete = { .timeout_ms = 1000 };
+
+	become_tenant();
+	ARRAY(create.topics, TOPICS);
+	ARRAY(alter.resources, TOPICS);
+	ARRAY(delete.topic_names, TOPICS);
+	for (int32_t i = 0; i < TOPICS; i++) {
+		struct rk_str name = delete.topic_names.at[i] = numbered("shop.", i);
+		create.topics.at[i] = (typeof(*create.topics.at)){ .name = name, .num_partitions = 1, .replication_factor = 1 };
+		alter.resources.at[i] = (typeof(*alter.resources.at)){ TOPIC, name, { keys, 2 } };
+	}
+	for (int again = 0; again < 2; again++) {
+		const struct kp_create_topics_res *r = one_ask(ONE_BROKER, KP_CREATE_TOPICS, 4, &create);
+		EXPECT(r->topics.at[ADMITTED - 1].error_code, again ? RK_TOPIC_ALREADY_EXISTS : RK_OK);
+		EXPECT(r->topics.at[ADMITTED].error_code, again ? RK_OK : RK_THROTTLING_QUOTA_EXCEEDED);
+		ck_assert(one_said("at most 3000 topics, partitions and configs") == !again);
+	}
+	for (int again = 0; again < 2; again++) {
+		const struct kp_incremental_alter_configs_res *r = one_ask(ONE_BROKER, KP_INCREMENTAL_ALTER_CONFIGS, 1, &alter);
+		EXPECT(r->responses.at[ADMITTED - 1].error_code, RK_OK);
+		EXPECT(r->responses.at[ADMITTED].error_code, again ? RK_OK : RK_THROTTLING_QUOTA_EXCEEDED);
+		const struct conf_topic *conf = core_topic_named(one_core(), numbered("shop.", ADMITTED))->conf;
+		ck_assert((conf->retention_ms == 1234567) == again && (conf->retention_bytes == 7654321) == again);
+	}
+	for (int again = 0; again < 2; again++) {
+		one_ask(ONE_BROKER, KP_DELETE_TOPICS, 5, &delete);
+		ck_assert_uint_eq(core_topics_count(one_core()), 1 + (again ? 0 : TOPICS - ADMITTED));
+	}
+}
+END_TEST
+
+START_TEST(a_tenants_first_topic_of_a_request_may_be_larger)
+{
+	struct kp_create_partitions_req_topics more[] = { { rk_lit("shop.a"), 8000, { NULL, -1 } },
+		{ rk_lit("shop.b"), 4000, { NULL, -1 } } };
+
+	become_tenant();
+	create_topic("shop.a", 4000);
+	create_topic("shop.b", 1);
+	const struct kp_create_partitions_res *r = one_ask(ONE_BROKER, KP_CREATE_PARTITIONS, 3,
+	    &(struct kp_create_partitions_req){ .topics = { more, 2 }, .timeout_ms = 1000 });
+	EXPECT(r->results.at[0].error_code, RK_OK);
+	EXPECT(r->results.at[1].error_code, RK_THROTTLING_QUOTA_EXCEEDED);
+}
+END_TEST
+
+static bool
+is_served(int32_t entries)
+{
+	struct kp_list_offsets_req_topics t = { .name = rk_lit("shop.a") };
+
+	ARRAY(t.partitions, entries - 1);
+	return one_ask(ONE_BROKER, KP_LIST_OFFSETS, 1, &(struct kp_list_offsets_req){ .replica_id = -1, .topics = { &t, 1 } });
+}
+
+START_TEST(a_tenants_list_limit_grows_with_its_own_partitions_only)
+{
+	rk_wary = false;
+	create_topic("other", 9000);
+	create_topic("shop.a", 9000);
+	become_tenant();
+	ck_assert(is_served(15000) && !is_served(15001));
+	ck_assert_msg(strstr(warning, "15000 list entries, which is the limit for tenant shop") != NULL, "%s", warning);
+	log_in();
+	create_topic("shop.b", 9000);
+	ck_assert(is_served(18002) && !is_served(18003));
+}
+END_TEST
+
+START_TEST(a_resource_with_too_many_configs_is_refused_at_once)
+{
+	struct kp_incremental_alter_configs_req_resources r = { TOPIC, rk_lit("t"), { NULL, 0 } };
+	struct kp_incremental_alter_configs_req q = { .resources = { &r, 1 } };
+
+	ARRAY(r.configs, 1001);
+	for (int32_t i = 0; i < r.configs.len; i++)
+		r.configs.at[i] = (typeof(*r.configs.at)){ numbered("key", i), 1, RK_STR_NULL };
+	for (; r.configs.len >= 1000; r.configs.len--) {
+		one_ask(ONE_BROKER, KP_INCREMENTAL_ALTER_CONFIGS, 1, &q);
+		ck_assert(one_said("more than 1000 configs for this resource") == (r.configs.len > 1000));
+	}
+}
+END_TEST
+
+int
+main(void)
+{
+	const TTest *const all[] = { a_long_produce_lets_others_pass_but_not_its_own_successor,
+		a_long_produce_is_acknowledged_only_when_all_of_it_is_durable, a_long_produce_goes_on_when_its_client_leaves,
+		a_topic_may_be_deleted_in_a_pause, a_crash_or_a_stop_ends_a_paused_request,
+		records_are_deleted_and_offsets_listed_in_steps, epochs_are_looked_up_in_steps, groups_are_deleted_in_steps,
+		the_offsets_of_a_deleted_topic_are_removed_in_slices,
+		a_tenant_changes_3000_things_in_a_request_and_the_rest_in_the_next, a_tenants_first_topic_of_a_request_may_be_larger,
+		a_tenants_list_limit_grows_with_its_own_partitions_only, a_resource_with_too_many_configs_is_refused_at_once };
+
+	return claims("steps", all, rk_countof(all), before, one_stop);
+}
