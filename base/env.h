@@ -15,6 +15,7 @@ struct conf;
 struct rk_compute;
 struct rk_direct;
 struct rk_env;
+struct rk_ledger;
 struct rk_objects;
 struct rk_remote;
 struct rk_remote_ops;
@@ -192,6 +193,8 @@ struct rk_env {
 	struct rk_budget budget;   /* the world sets its bounds; the world and the node charge it */
 	struct rk_compute *compute; /* the scheduler of compute.h; NULL: it has no task */
 	uint32_t compute_share;     /* set by the world: threads that one owner may use at a time; at least one is used */
+	int64_t memory_bytes;      /* that the process may use, set by the world; 0: unknown */
+	struct rk_ledger *ledger;  /* of client state (state/ledger.h), set by the node; NULL: none */
 	struct rk_tail_pool *tails; /* the broker's write buffers (direct/tail.h); NULL: none */
 	struct rk_objects *objects; /* for tiered storage (objects.h), set before the node starts; NULL: none */
 };

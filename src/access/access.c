@@ -105,6 +105,12 @@ access_who_packed(const struct access_who *w)
 	return (struct rk_str){ first, (int32_t)(w->principal.at - first) };
 }
 
+int64_t
+access_claimed_bytes(const struct access_who *w)
+{
+	return (int64_t)(w->claimed_count * sizeof(struct access_group)) + access_who_packed(w).len;
+}
+
 struct access_who *
 access_who_hold(struct access_who *w)
 {

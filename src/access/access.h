@@ -68,6 +68,7 @@ struct access_who *access_who_new(struct rk_str principal, struct rk_str peer);
 struct access_who *access_who_with_groups(struct rk_str principal, struct rk_str peer, struct rk_str packed);
 struct access_groups access_who_claimed(const struct access_who *);
 struct rk_str access_who_packed(const struct access_who *); /* empty without claimed groups */
+int64_t access_claimed_bytes(const struct access_who *);    /* the memory of its claimed groups */
 struct access_who *access_who_hold(struct access_who *);
 void access_who_drop(struct access_who *); /* NULL is harmless */
 #endif

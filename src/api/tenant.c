@@ -61,6 +61,17 @@ api_tenant_admit_markers(struct api_call *c, struct rk_str topic)
 	return false;
 }
 
+/* Only a local replica shows whether the producer is known. */
+bool
+api_admit_marked_producer(struct api_call *c, struct rk_str topic, int32_t partition, int64_t producer_id)
+{
+	if (rk_ledger_fits(c->shared->env->ledger, RK_STATE_PRODUCERS, topic, ST_PRODUCER_BYTES, RK_GROWTH_RUNNING))
+		return true;
+	struct core_partition *p = core_partition(core_topic_named(c->shared->core, topic), partition);
+	struct st_log *log;
+	return p == NULL || !p->mine || core_open(p, &log) != RK_OK || core_admit_producer(p, producer_id, true);
+}
+
 /* Brokers produce dead letters, which a refusal would lose. */
 static bool
 is_broker(struct api_call *c)
@@ -101,7 +112,12 @@ api_tenant_admit_session(struct api_call *c, struct rk_str group, struct rk_str 
 {
 	struct tenant *t = tenant_of_resource(c->shared->tenants, group);
 
-	if (!tenant_at_limit(t, TENANT_SHARE_SESSIONS) || coord_session_exists(c->shared->queues, group, member))
+	if (t == NULL || coord_session_exists(c->shared->queues, group, member))
+		return true;
+	if (t->max[TENANT_SHARE_SESSIONS] < 0)
+		return rk_ledger_admit_slot(c->shared->env->ledger, RK_STATE_SHARE_SESSIONS, group,
+		    c->shared->conf->group_share_max_share_sessions, "group.share.max.share.sessions");
+	if (!tenant_at_limit(t, TENANT_SHARE_SESSIONS))
 		return true;
 	tenant_note_refusal(t, TENANT_SHARE_SESSIONS, rk_now(c->shared->env));
 	return false;

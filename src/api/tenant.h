@@ -14,12 +14,24 @@ api_caller_tenant(const struct api_call *c)
 	return tenant_of_caller(c->shared->tenants, c->shared->book, c->who);
 }
 
+/* Null without a tenant. */
+static inline struct rk_str
+api_caller_prefix(const struct api_call *c)
+{
+	const struct tenant *t = api_caller_tenant(c);
+
+	return t == NULL ? RK_STR_NULL : t->prefix;
+}
+
 bool api_tenant_is_full(const struct api_call *, const struct core_partition *);
 /* A partition that is added to a transaction gets a marker, which no limit refuses. These two decide before that.
  * On the leader: why a new batch of this producer would be refused; null if it would not. */
 struct rk_str api_tenant_refusal(struct api_call *, struct core_partition *, int64_t producer_id);
 /* On the coordinator: false if the topic's tenant stores twice its limit. */
 rk_must_use bool api_tenant_admit_markers(struct api_call *, struct rk_str topic);
+/* The same: false if the marker may add a producer state for which there is no room. */
+rk_must_use bool api_admit_marked_producer(struct api_call *, struct rk_str topic, int32_t partition,
+    int64_t producer_id);
 /* core_append, within the limits of the topic's tenant. */
 void api_tenant_append(struct api_call *, struct core_partition *, struct core_append *);
 /* Call before a request may create this group or transactional ID in the shard.

@@ -4,6 +4,7 @@
  * no cookie: a browser would bring it to every other port of the host. A session is this process's; it ends with its
  * user's password. */
 #include "base/mem.h"
+#include "base/state/ledger.h"
 #include "src/console/inside.h"
 
 enum {
@@ -14,6 +15,7 @@ enum {
 
 struct session {
 	struct rk_list link;
+	struct rk_charge charge;
 	char id[ID_LEN + 1];
 	int64_t used_ms, ends_ms;
 	uint64_t stamp; /* of the user's secrets; 0: it came by a token */
@@ -115,6 +117,7 @@ end(struct page *p, struct session *s)
 	rk_assert(p->session_count > 0);
 	p->session_count--;
 	rk_list_del(&s->link);
+	rk_charge_close(&s->charge);
 	rk_secret_wipe(s->id, sizeof s->id);
 	rk_mem_put(s);
 }
@@ -128,16 +131,38 @@ find(struct page *p, const char *id)
 	return NULL;
 }
 
-/* The user's own least recently used session, so that one user's logins do not end everyone's; else that of all. */
+/* The least recently used session of the user, or else of its tenant, so that their logins do not end everyone's. */
 static struct session *
-session_to_evict(struct page *p, struct rk_str user)
+session_to_evict(struct page *p, struct rk_str user, struct rk_str tenant_prefix)
 {
+	struct session *of_tenant = NULL;
+
 	rk_list_each(&p->sessions, m) {
 		struct session *s = rk_of(m, struct session, link);
 		if (rk_str_eq((struct rk_str){ s->user, s->len }, user))
 			return s;
+		if (of_tenant == NULL && rk_str_eq(rk_charge_name(&s->charge), tenant_prefix))
+			of_tenant = s;
 	}
-	return rk_of(p->sessions.next, struct session, link);
+	return of_tenant != NULL ? of_tenant : rk_of(p->sessions.next, struct session, link);
+}
+
+/* Ends other sessions until the new one fits. */
+static void
+charge_session(struct page *p, struct session *s, const struct page_login *l)
+{
+	struct rk_ledger *ledger = p->env->ledger;
+	int64_t bytes = rk_heap_bytes((int64_t)sizeof *s + l->user.len + l->groups.len);
+	char name[NAME_MAX_BYTES + sizeof "User:"];
+	struct rk_str principal = { name, snprintf(name, sizeof name, "User:%.*s", l->user.len, l->user.at) };
+	struct rk_str prefix = ledger == NULL ? RK_STR_NULL : ledger->user_owner(ledger, principal, l->groups).prefix;
+
+	while (p->session_count > 0 && (p->session_count == SESSIONS_MAX
+	    || !rk_ledger_admit(ledger, RK_STATE_CONSOLE, prefix, bytes, RK_GROWTH_NEW)
+	    || !rk_ledger_admit_slot(ledger, RK_STATE_CONSOLE, prefix, SESSIONS_MAX, "a fixed limit")))
+		end(p, session_to_evict(p, l->user, prefix));
+	rk_charge_open_for(&s->charge, ledger, RK_STATE_CONSOLE, prefix);
+	rk_charge_add(&s->charge, bytes, 1);
 }
 
 static struct session *
@@ -150,8 +175,7 @@ begin(struct page *p, const struct page_login *l)
 
 	if (text == NULL || !rk_str_int(rk_str_of(text), &life) || life <= 0)
 		life = LIFE_MS;
-	if (p->session_count == SESSIONS_MAX)
-		end(p, session_to_evict(p, l->user));
+	charge_session(p, s, l);
 	for (int i = 0; i < ID_LEN; i += 16)
 		snprintf(s->id + i, 17, "%016" PRIx64, rk_chance(p->env));
 	s->used_ms = rk_now(p->env);

@@ -142,13 +142,34 @@ replay_some(struct coord_shard *s)
 	return s->phase == REPLAYING && s->applied >= st_log_end(log);
 }
 
+/* A log can hold state that it deletes further on. Shards that load together could each be at such a peak, so above a
+ * bound they load one after the other. */
+static bool
+must_yield(const struct coord_shard *s)
+{
+	static const enum rk_state_kind kinds[] = { RK_STATE_GROUPS, RK_STATE_OFFSETS, RK_STATE_TRANSACTIONS,
+		RK_STATE_SHARE_STATES };
+	bool fits = true;
+
+	for (size_t i = 0; i < rk_countof(kinds); i++)
+		fits &= rk_ledger_fits(s->coord->all->env->ledger, kinds[i], RK_STR_NULL, 0, RK_GROWTH_NEW);
+	for (const struct rk_list *m = s->coord->shards.next; !fits && m != &s->link; m = m->next) {
+		const struct coord_shard *earlier = rk_of(m, struct coord_shard, link);
+		if (earlier->phase == REPLAYING && earlier->partition->log != NULL)
+			return true;
+	}
+	return false;
+}
+
 static void
 turn(struct rk_timer *t, int64_t now_ms)
 {
 	struct coord_shard *s = rk_of(t, struct coord_shard, turn);
 
 	rk_assert(s->magic == SHARD_MAGIC && s->phase == REPLAYING);
-	if (replay_some(s)) {
+	if (must_yield(s)) {
+		rk_timer_set(s->coord->all->timers, t, now_ms + 1);
+	} else if (replay_some(s)) {
 		s->phase = ACTIVE;
 		rk_say(RK_DEBUG, "Loaded the coordinator state from %s-%d: %" PRIu64 " records in %" PRId64 " ms.",
 		    s->partition->topic->name.at, s->partition->index, s->records, now_ms - s->began_ms);
@@ -418,6 +439,16 @@ bool
 coord_shard_has(const struct coord_shard *s, struct rk_str name)
 {
 	return s->coord->kind->has_name(s->state, name);
+}
+
+void
+coord_recount(const struct coord *k, struct rk_usage *u)
+{
+	const struct rk_list *const lists[] = { &k->shards, &k->dead };
+
+	for (size_t i = 0; k->kind->recount != NULL && i < rk_countof(lists); i++)
+		rk_list_each(lists[i], m)
+			k->kind->recount(rk_of(m, struct coord_shard, link)->state, u);
 }
 
 /* --- finding */

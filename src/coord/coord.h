@@ -15,6 +15,7 @@
  * One thread, the core's. Everything is deterministic; time comes through the core's timers. */
 #ifndef COORD_H
 #define COORD_H
+#include "base/state/ledger.h"
 #include "protocol/batch.h"
 #include "src/core/core.h"
 
@@ -49,6 +50,8 @@ struct coord_kind {
 	void (*check)(const void *state, bool dear);
 	/* A topic was deleted, while the shard is active: look and note. May be NULL. */
 	void (*topic_gone)(void *state);
+	/* Adds the size of the state, computed again from all of it. May be NULL. */
+	void (*recount)(const void *state, struct rk_usage *);
 	/* Only for a kind that is observed. count_names calls coord_shard_count for each name in the state. */
 	bool (*has_name)(void *state, struct rk_str name);
 	void (*count_names)(void *state);
@@ -68,6 +71,8 @@ rk_must_use enum rk_err coord_find(const struct coord *, struct rk_str name, str
 struct coord_shard *coord_walk(const struct coord *, struct coord_shard *, bool *loading);
 struct coord_shard *coord_from(const struct coord *, int32_t partition); /* the first active one from there on */
 const struct rk_times *coord_loads(const struct coord *); /* from a partition's leadership until its shard was active */
+
+void coord_recount(const struct coord *, struct rk_usage *); /* of all shards, also those that load or were lost */
 
 void *coord_shard_state(const struct coord_shard *);
 struct core *coord_shard_core(const struct coord_shard *);

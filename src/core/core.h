@@ -310,6 +310,10 @@ rk_must_use enum rk_err core_only_batch(struct core_append *, int16_t version);
 void core_append(struct core_partition *, struct core_append *);
 /* True if the producer is new to the log, which already remembers max others. Below 1 there is no limit. */
 bool core_exceeds_producers(struct core_partition *, int64_t producer_id, int64_t max);
+/* False if the producer is new to the log and the ledger has no room for it. running: its transaction has begun. */
+rk_must_use bool core_admit_producer(struct core_partition *, int64_t producer_id, bool running);
+struct rk_usage;
+void core_producers_recount(struct core *, struct rk_usage *); /* adds the size of all producers and their guards */
 /* A client's batch was refused with an error after which it comes again: those behind it are not to take its place. */
 void core_missed(struct core *, const struct core_append *);
 bool core_acked(const struct core_partition *, const struct core_append *);

@@ -17,6 +17,26 @@ core_sessions_init(struct core_sessions *s)
 {
 	*s = (struct core_sessions){0};
 	rk_list_init(&s->used);
+	rk_list_init(&s->removed);
+}
+
+static int64_t
+part_bytes(const struct core_session_part *p)
+{
+	return rk_heap_bytes((int64_t)sizeof *p + rk_max(p->name.len, 0));
+}
+
+static int64_t
+own_bytes(const struct core_session *s)
+{
+	return rk_heap_bytes(sizeof *s) + RK_SLOT_BYTES + rk_map_bytes(&s->map);
+}
+
+static void
+resize(struct core_session *s, int64_t change)
+{
+	s->part_bytes += change;
+	rk_charge_set(&s->charge, own_bytes(s) + s->part_bytes);
 }
 
 static uint64_t
@@ -57,6 +77,8 @@ core_session_drop(struct core_session *s)
 		rk_mem_put(p);
 	}
 	rk_assert(s->refs == 0);
+	rk_list_del(&s->used);
+	rk_charge_close(&s->charge);
 	rk_map_free(&s->map);
 	rk_mem_put(s);
 }
@@ -70,6 +92,8 @@ core_session_remove(struct core *c, struct core_session *s)
 	rk_assert(c->sessions.partitions >= s->count);
 	rk_map_del(&c->sessions.by_id, &s->node);
 	rk_list_del(&s->used);
+	rk_list_add(&c->sessions.removed, &s->used);
+	rk_charge_add(&s->charge, 0, -1);
 	c->sessions.count--;
 	c->sessions.partitions -= s->count;
 	core_session_drop(s);
@@ -78,9 +102,8 @@ core_session_remove(struct core *c, struct core_session *s)
 void
 core_sessions_free(struct core_sessions *s)
 {
-	while (!rk_list_empty(&s->used)) {
-		struct core_session *one = rk_of(s->used.next, struct core_session, used);
-		rk_list_del(&one->used);
+	while (!rk_list_empty(&s->used) || !rk_list_empty(&s->removed)) {
+		struct core_session *one = rk_of(rk_list_empty(&s->used) ? s->removed.next : s->used.next, struct core_session, used);
 		one->refs = 1; /* the fetches that held it go with the node */
 		core_session_drop(one);
 	}
@@ -125,12 +148,31 @@ evict(struct core *c, uint32_t partitions, int64_t now_ms)
 	return true;
 }
 
+/* Idle sessions are evicted first, because nothing else removes those of clients that have gone. */
+static bool
+admit(struct core *c, struct rk_str prefix, int64_t bytes, uint32_t slots, int64_t now_ms)
+{
+	struct rk_ledger *l = c->env->ledger;
+
+	while (!rk_ledger_fits(l, RK_STATE_FETCH_SESSIONS, prefix, bytes, RK_GROWTH_NEW)
+	    || !rk_ledger_has_slot(l, RK_STATE_FETCH_SESSIONS, prefix, slots))
+		if (rk_list_empty(&c->sessions.used)
+		    || now_ms - rk_of(c->sessions.used.next, struct core_session, used)->used_ms <= STALE_MS || !evict(c, 0, now_ms))
+			break;
+	return rk_ledger_admit(l, RK_STATE_FETCH_SESSIONS, prefix, bytes, RK_GROWTH_NEW)
+	    && rk_ledger_admit_slot(l, RK_STATE_FETCH_SESSIONS, prefix, slots, "max.incremental.fetch.session.cache.slots");
+}
+
 struct core_session *
-core_session_new(struct core *c, bool ids, uint32_t partitions, int64_t now_ms)
+core_session_new(struct core *c, struct rk_str tenant_prefix, bool ids, uint32_t partitions, int64_t name_bytes,
+    int64_t now_ms)
 {
 	uint32_t slots = (uint32_t)rk_max(0, c->conf->max_incremental_fetch_session_cache_slots);
+	int64_t bytes = rk_heap_bytes(sizeof(struct core_session)) + name_bytes
+	    + partitions * (rk_heap_bytes(sizeof(struct core_session_part)) + RK_SLOT_BYTES);
 
-	if (slots == 0 || (c->sessions.count >= slots && !evict(c, partitions, now_ms)))
+	if (slots == 0 || !admit(c, tenant_prefix, bytes, slots, now_ms)
+	    || (c->sessions.count >= slots && !evict(c, partitions, now_ms)))
 		return NULL;
 	struct core_session *s = rk_new(struct core_session);
 	do
@@ -145,9 +187,44 @@ core_session_new(struct core *c, bool ids, uint32_t partitions, int64_t now_ms)
 	rk_map_add(&c->sessions.by_id, &s->node, id_hash(s->id));
 	rk_list_add(&c->sessions.used, &s->used);
 	c->sessions.count++;
+	rk_charge_open_for(&s->charge, c->env->ledger, RK_STATE_FETCH_SESSIONS, tenant_prefix);
+	rk_charge_add(&s->charge, own_bytes(s), 1);
 	rk_assert(c->sessions.count <= slots);
 	rk_assert(s->id > 0 && core_session_get(c, s->id) == s);
 	return s;
+}
+
+bool
+core_session_admit_growth(struct core_session *s, int64_t bytes_before)
+{
+	int64_t growth = s->charge.bytes - bytes_before;
+
+	if (growth <= 0)
+		return true;
+	rk_charge_add(&s->charge, -growth, 0);
+	bool admitted = rk_ledger_admit(s->charge.ledger, RK_STATE_FETCH_SESSIONS, rk_charge_name(&s->charge), growth,
+	    RK_GROWTH_RUNNING);
+	rk_charge_add(&s->charge, growth, 0);
+	return admitted;
+}
+
+static void
+recount(const struct rk_list *sessions, struct rk_usage *u)
+{
+	rk_list_each(sessions, m) {
+		const struct core_session *s = rk_of(m, struct core_session, used);
+		u->bytes[RK_STATE_FETCH_SESSIONS] += own_bytes(s);
+		rk_list_each(&s->order, p)
+			u->bytes[RK_STATE_FETCH_SESSIONS] += part_bytes(rk_of(p, struct core_session_part, order));
+	}
+}
+
+void
+core_sessions_recount(const struct core *c, struct rk_usage *u)
+{
+	recount(&c->sessions.used, u);
+	recount(&c->sessions.removed, u);
+	u->slots[RK_STATE_FETCH_SESSIONS] += c->sessions.count;
 }
 
 static uint64_t
@@ -190,6 +267,7 @@ core_session_put(
 	rk_map_add(&s->map, &p->node, part_hash(s, &id, name, index));
 	rk_list_add(&s->order, &p->order);
 	s->count++;
+	resize(s, part_bytes(p));
 	if (core_session_get(c, s->id) == s)
 		c->sessions.partitions++;
 	rk_assert(s->count > 0);
@@ -204,6 +282,7 @@ core_session_forget(struct core *c, struct core_session *s, struct core_session_
 	rk_map_del(&s->map, &p->node);
 	rk_list_del(&p->order);
 	s->count--;
+	resize(s, -part_bytes(p));
 	if (core_session_get(c, s->id) == s)
 		c->sessions.partitions--;
 	rk_mem_put(p);

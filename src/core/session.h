@@ -7,6 +7,7 @@
 #ifndef CORE_SESSION_H
 #define CORE_SESSION_H
 #include "base/list.h"
+#include "base/state/ledger.h"
 #include "base/str.h"
 
 struct core;
@@ -29,12 +30,15 @@ struct core_session {
 	int32_t id, epoch;    /* the epoch the next request must have */
 	uint32_t count, refs; /* partitions; holders, the cache being one */
 	int64_t created_ms, used_ms;
+	struct rk_charge charge; /* takes a slot while it is in the cache */
+	int64_t part_bytes;
 	bool ids; /* topics are named by id */
 };
 
 struct core_sessions {
 	struct rk_map by_id;
 	struct rk_list used;
+	struct rk_list removed; /* no longer in the cache, but held by a fetch */
 	uint32_t count;      /* sessions in the cache */
 	uint64_t partitions; /* in all of them */
 	uint64_t evicted;
@@ -43,9 +47,13 @@ struct core_sessions {
 void core_sessions_init(struct core_sessions *);
 void core_sessions_free(struct core_sessions *);
 struct core_session *core_session_get(struct core *, int32_t id); /* NULL: not in the cache */
-/* A new session in the cache, empty, epoch 1; NULL: there is no room for one of that many
- * partitions. */
-struct core_session *core_session_new(struct core *, bool ids, uint32_t partitions, int64_t now_ms);
+/* A new session in the cache, empty, epoch 1; NULL: there is no room for one of that many partitions, whose topic names
+ * have name_bytes in all. tenant_prefix is that of the client's tenant, or null. */
+struct core_session *core_session_new(struct core *, struct rk_str tenant_prefix, bool ids, uint32_t partitions,
+    int64_t name_bytes, int64_t now_ms);
+/* Whether the session, which has grown from that size, may stay in the cache. */
+rk_must_use bool core_session_admit_growth(struct core_session *, int64_t bytes_before);
+void core_sessions_recount(const struct core *, struct rk_usage *); /* adds their size */
 void core_session_touch(struct core *, struct core_session *, int64_t now_ms);
 void core_session_remove(struct core *, struct core_session *); /* from the cache; harmless twice */
 void core_session_hold(struct core_session *);

@@ -11,6 +11,7 @@
 #include "src/meta/loggers.h"
 #include "src/meta/mirror/store.h"
 #include "src/meta/own_configs.h"
+#include "src/meta/policy/bounds.h"
 #include "src/meta/policy/enforce.h"
 #include "src/meta/policy/family.h"
 #include "src/meta/racks/racks.h"
@@ -568,9 +569,11 @@ check_policies(struct resource *r, bool validate_only)
 {
 	enum rk_err err = RK_OK;
 
-	if (r->type == META_OF_TOPIC)
-		return meta_policy_check(r->p, &(struct meta_topic_change){ META_CONFIGURE, r->name, .configs = r->after,
-		    .config_count = r->afters, .validate_only = validate_only }, &r->why);
+	if (r->type == META_OF_TOPIC) {
+		struct meta_topic_change change = { META_CONFIGURE, r->name, .configs = r->after, .config_count = r->afters,
+			.validate_only = validate_only };
+		return meta_admit_configs(r->p, &change, &r->why) ? meta_policy_check(r->p, &change, &r->why) : RK_POLICY_VIOLATION;
+	}
 	if (is_cluster(r))
 		return check_cluster(r, validate_only);
 	for (uint32_t i = 0; i < r->count && r->type == META_OF_BROKER; i++)

@@ -10,6 +10,7 @@
 #include "protocol/gen/renew_delegation_token.h"
 #include "src/config/config.h"
 #include "src/meta/image.h"
+#include "src/meta/policy/bounds.h"
 #include "src/meta/revoke.h"
 
 typedef struct kp_delegation_token_record token;
@@ -158,6 +159,10 @@ meta_create_token(struct meta_plan *p, struct rk_str owner, struct rk_str reques
 	struct rk_str hmac = meta_token_hmac(p->conf, t.token_id, p->arena);
 	if (p->arena->over)
 		return;
+	if (!meta_admit_token(p, &t)) {
+		a->error_code = rk_err_wire(RK_POLICY_VIOLATION);
+		return;
+	}
 	meta_plan_add(p, KP_DELEGATION_TOKEN_RECORD, &t);
 	a->issue_timestamp_ms = t.issue_timestamp;
 	a->expiry_timestamp_ms = t.expiration_timestamp;

@@ -5,7 +5,7 @@
 #include "src/meta/image.h"
 #include "src/meta/mirror/store.h"
 #include "src/meta/own_configs.h"
-#include "src/meta/policy/enforce.h"
+#include "src/meta/policy/bounds.h"
 #include "src/meta/tiering.h"
 #include "protocol/desc.h"
 #include "protocol/gen/create_partitions.h"
@@ -78,6 +78,7 @@ struct making {
 	int16_t version;
 	int32_t leader_epoch;
 	uint32_t planned; /* records of this request */
+	int64_t topics, partitions; /* that it creates */
 	struct shown { /* the configs of a topic that sets none; len 0: not listed yet */
 		shown_config *at;
 		int32_t len;
@@ -430,12 +431,16 @@ check_topic(struct making *m, struct planned *d)
 		return fail(r, RK_THROTTLING_QUOTA_EXCEEDED, why);
 	struct meta_topic_change change = { META_CREATE, d->t->name, .partitions = d->layout.count,
 		.factor = d->layout.factor, .configs = d->pair, .config_count = d->pairs, .validate_only = m->q->validate_only };
-	if (meta_policy_check(m->p, &change, &why) != RK_OK)
+	if (!meta_admit_configs(m->p, &change, &why)
+	    || !meta_admit_partitions(m->p, d->t->name, m->topics + 1, m->partitions + d->layout.count, &why)
+	    || meta_policy_check(m->p, &change, &why) != RK_OK)
 		return fail(r, RK_POLICY_VIOLATION, why);
 	d->good = meta_changes(m->p, d->layout.count);
 	if (!d->good) {
 		fail(r, RK_THROTTLING_QUOTA_EXCEEDED, RK_STR_NULL);
 	} else {
+		m->topics++;
+		m->partitions += d->layout.count;
 		m->planned += 1 + d->pairs + (uint32_t)d->layout.count;
 		r->topic_id = rk_env_uuid(m->p->env);
 		show(m, r, d->pair, d->pairs, &d->layout);
@@ -856,6 +861,8 @@ grow(struct growing *g, const more *t, struct rk_str *why)
 	/* During a reassignment, the new partitions get as many replicas as the old and new assignment have together. */
 	struct meta_topic_change change = { META_ADD_PARTITIONS, t->name, .partitions = t->count, .factor = l.factor,
 		.old_factor = l.factor - (int32_t)rk_max(first.removing_replicas.len, 0), .validate_only = g->q->validate_only };
+	if (!meta_admit_partitions(g->p, t->name, 0, l.count + (g->q->validate_only ? g->planned : 0), why))
+		return RK_POLICY_VIOLATION;
 	if ((err = meta_policy_check(g->p, &change, why)) != RK_OK)
 		return err;
 	int32_t epoch = meta_mirror_first_epoch(&g->p->view, id);

@@ -37,6 +37,8 @@ close_telemetry(struct node *n)
 }
 
 static const struct component components[] = {
+	/* Closes after every owner of client state. */
+	{ "ledger", .on_open = node_ledger_open, .on_close = node_ledger_close },
 	/* These close last, because closing another row can end a request or an outgoing connection. */
 	{ "principal mapping", .on_open = node_who_open, .on_close = node_who_close },
 	{ "Kerberos", .on_open = node_tickets_open, .on_close = node_tickets_close },
@@ -79,6 +81,7 @@ static const struct component components[] = {
 	    .end_of_turn = node_tenants_end_of_turn, .on_close = node_tenants_close },
 	{ "quotas", .on_open = node_quotas_open, .on_record = node_quotas_heard, .on_snapshot = node_quotas_resync,
 	    .end_of_turn = node_quotas_turn, .on_close = node_quotas_free },
+	{ "tenants' state", .end_of_turn = node_ledger_end_of_turn },
 	{ "security counters", .end_of_turn = node_count_turn, .on_close = node_count_free },
 
 	/* Users of the core. A new component that reads or appends to partitions belongs here. */

@@ -38,6 +38,7 @@ struct node {
 	struct node_mirrors *mirrors;   /* NULL: no broker */
 	struct mirror_sync *sync;       /* the mirror coordinator; NULL: no broker */
 	struct node_events *events;
+	struct node_ledger *ledger;
 	int64_t record_offset;          /* of the metadata record that on_record is given */
 	struct node_txn *txn;           /* NULL: no broker */
 	struct node_tier *tier;         /* NULL: no remote storage */

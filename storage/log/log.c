@@ -261,6 +261,8 @@ st_log_cool(struct st_log *l)
 	rk_assert(l->sync == NULL && l->compact == NULL && l->copies == NULL);
 	l->bytes = st_log_bytes(l);
 	l->cooled = true;
+	if (h->producers != NULL)
+		l->counted->last_ms = st_producers_last_ms(h->producers);
 	l->first_base = h->seg[0].base;
 	free_hot(l);
 	return true;
@@ -301,6 +303,9 @@ st_log_free(struct st_log *l)
 	if (st_log_broken(l))
 		st_tail_abandon(l);
 	free_hot(l);
+	if (l->counted != NULL)
+		rk_charge_close(&l->counted->charge);
+	rk_mem_put(l->counted);
 	l->entry->left = l->entry->recovery != l->end;
 	l->entry->log = NULL;
 	l->magic = 0;
@@ -380,7 +385,7 @@ st_log_make(struct st_dir *d, struct rk_str topic, int32_t partition, struct rk_
 		st_dir_forget(d, e);
 		return err;
 	}
-	l->hot->producers = st_producers_new();
+	st_log_new_producers(l);
 	l->hot->folder_dirty = l->hot->root_dirty = true;
 	l->last_epoch = -1;
 	e->found = true;

@@ -177,6 +177,13 @@ struct st_scrubbed {
 	int64_t segment;
 };
 
+/* A cold log keeps the charge for its producers, because any read loads them again. */
+struct st_counted {
+	struct rk_charge charge;
+	int64_t last_ms;                /* st_producers_last_ms when the log became cold */
+	int64_t expired_ms, expired_end; /* producers up to that time had expired when the log had that end */
+};
+
 struct st_log {
 	uint32_t magic;
 	bool incomplete;                 /* broken, and segments are missing from the list: a reader would skip records */
@@ -195,6 +202,7 @@ struct st_log {
 	int64_t cached_end;              /* below it records may have been acknowledged without a sync (pledge.h) */
 	int64_t tail_after_ms;           /* no tail begins before (log_tail.c); also set while the log is cold */
 	struct st_copies *copies;        /* NULL: it has no tag */
+	struct st_counted *counted;      /* NULL: its producers have never been loaded */
 	int32_t begun;                   /* an epoch that began at the end and has no record yet, -1 */
 	int32_t last_epoch;              /* as in the checkpoint, ST_EPOCH_UNREAD: not looked yet (cold) */
 	struct rk_uuid topic_id;
@@ -332,6 +340,7 @@ rk_must_use enum rk_err st_log_snapshot(struct st_log *);
 /* Loads the newest good snapshot at or below from and replays batches up to the end; aborted transactions
  * whose marker is at or past txn_from are written to the segments' .txnindex. Removes snapshots past the end. */
 rk_must_use enum rk_err st_log_load_producers(struct st_log *, int64_t from, int64_t txn_from);
+void st_log_new_producers(struct st_log *); /* an empty table that keeps the charge */
 /* Tells the producers' table of a batch of this segment, of which got bytes are there; with note_aborts, an
  * abort goes to the segment's .txnindex. */
 rk_must_use enum rk_err st_log_note_producer(struct st_log *, uint32_t seg, const uint8_t *batch, uint32_t got,

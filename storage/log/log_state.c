@@ -149,9 +149,47 @@ st_log_producers(struct st_log *l)
 {
 	if (st_log_warm(l) != RK_OK)
 		return NULL;
-	if (l->hot->producers == NULL && st_log_load_producers(l, l->end, INT64_MAX) != RK_OK)
+	if (l->hot->producers != NULL)
+		return l->hot->producers;
+	if (st_log_load_producers(l, l->end, INT64_MAX) != RK_OK)
 		return NULL;
+	if (l->counted->expired_end == l->end) /* the snapshot still has them */
+		st_producers_expire(l->hot->producers, l->counted->expired_ms, 0);
 	return l->hot->producers;
+}
+
+void
+st_log_expire_producers(struct st_log *l, int64_t now_ms, int64_t expire_ms)
+{
+	if (l->hot != NULL)
+		st_producers_expire(st_log_producers(l), now_ms, expire_ms);
+	else if (st_log_producer_bytes(l) > 0 && l->counted->last_ms <= now_ms - expire_ms)
+		rk_charge_set(&l->counted->charge, 0);
+	else
+		return;
+	l->counted->expired_ms = now_ms - expire_ms;
+	l->counted->expired_end = l->end;
+}
+
+int64_t
+st_log_producer_bytes(const struct st_log *l)
+{
+	if (l->hot != NULL && l->hot->producers != NULL)
+		return st_producers_bytes(l->hot->producers);
+	return l->counted == NULL ? 0 : l->counted->charge.bytes;
+}
+
+void
+st_log_new_producers(struct st_log *l)
+{
+	if (l->counted == NULL) {
+		l->counted = rk_new(struct st_counted);
+		l->counted->expired_end = -1;
+		rk_charge_open(&l->counted->charge, l->dir->env->ledger, RK_STATE_PRODUCERS,
+		    (struct rk_str){ l->entry->topic, l->entry->topic_len });
+	}
+	l->hot->producers = st_producers_new();
+	st_producers_charge(l->hot->producers, &l->counted->charge);
 }
 
 int64_t
@@ -484,7 +522,7 @@ st_log_load_producers(struct st_log *l, int64_t from, int64_t txn_from)
 	if (err == RK_OK)
 		err = prune(l, &o);
 	st_producers_free(l->hot->producers);
-	l->hot->producers = st_producers_new();
+	st_log_new_producers(l);
 	int64_t offset = l->hot->seg[0].base;
 	if (err == RK_OK)
 		err = choose(l, &o, from, &offset);

@@ -42,6 +42,7 @@ struct st_producers {
 	uint32_t ended_count, ended_cap;
 	int64_t tracked_from; /* ended may lack the transactions whose markers are below this offset */
 	int64_t expired_ms;
+	struct rk_charge *charge; /* may be NULL */
 };
 
 /* What a marker says. */
@@ -60,6 +61,36 @@ st_producers_new(void)
 	return t;
 }
 
+int64_t
+st_producers_bytes(const struct st_producers *t)
+{
+	return t->map.count * ST_PRODUCER_BYTES + rk_map_bytes(&t->map);
+}
+
+static void
+resized(struct st_producers *t)
+{
+	if (t->charge != NULL)
+		rk_charge_set(t->charge, st_producers_bytes(t));
+}
+
+void
+st_producers_charge(struct st_producers *t, struct rk_charge *charge)
+{
+	t->charge = charge;
+	resized(t);
+}
+
+int64_t
+st_producers_last_ms(const struct st_producers *t)
+{
+	int64_t last_ms = t->in_txn > 0 ? INT64_MAX : -1;
+
+	for (const struct st_producer *p = NULL; t->in_txn == 0 && (p = st_producers_walk(t, p)) != NULL;)
+		last_ms = rk_max(last_ms, p->last_ms);
+	return last_ms;
+}
+
 void
 st_producers_clear(struct st_producers *t)
 {
@@ -71,7 +102,8 @@ st_producers_clear(struct st_producers *t)
 		}
 	rk_map_free(&t->map);
 	rk_mem_put(t->ended);
-	*t = (struct st_producers){.magic = MAGIC};
+	*t = (struct st_producers){.magic = MAGIC, .charge = t->charge};
+	resized(t);
 }
 
 void
@@ -79,6 +111,7 @@ st_producers_free(struct st_producers *t)
 {
 	if (t == NULL)
 		return;
+	t->charge = NULL;
 	st_producers_clear(t);
 	t->magic = 0;
 	rk_mem_put(t);
@@ -271,6 +304,7 @@ add(struct st_producers *t, int64_t id, int16_t epoch)
 	p->txn_first = -1;
 	p->last_ms = -1;
 	rk_map_add(&t->map, &p->node, hash(id));
+	resized(t);
 	return p;
 }
 
@@ -371,6 +405,7 @@ forget_idle_until(struct st_producers *t, int64_t last_ms)
 				rk_mem_put(p);
 			}
 		}
+	resized(t);
 	rk_assert(t->in_txn <= t->map.count);
 }
 

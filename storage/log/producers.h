@@ -8,6 +8,7 @@
 #define ST_PRODUCERS_H
 #include "base/env.h"
 #include "base/list.h"
+#include "base/state/ledger.h"
 
 enum { ST_BATCHES_KEPT = 5 };
 /* A log forgets its producers where its leader epoch rises by this much or more. Stopping a mirror causes such a jump,
@@ -42,7 +43,13 @@ struct st_ended {
 };
 
 struct st_producers *st_producers_new(void);
-void st_producers_free(struct st_producers *);
+void st_producers_free(struct st_producers *); /* leaves its charge as it is */
+/* Keeps the charge at the table's size from now on. */
+void st_producers_charge(struct st_producers *, struct rk_charge *);
+int64_t st_producers_bytes(const struct st_producers *);
+#define ST_PRODUCER_BYTES rk_heap_bytes(sizeof(struct st_producer))
+/* The latest timestamp of any producer; INT64_MAX if a transaction is open. */
+int64_t st_producers_last_ms(const struct st_producers *);
 
 /* Judges a checked batch of a producer before it is appended by the leader (of a data batch only the
  * header is looked at; a control batch must be whole):

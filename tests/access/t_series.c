@@ -31,7 +31,8 @@ end(void)
 static bool
 push_as(uint8_t who, struct rk_str otlp)
 {
-	struct access_push p = { { { who } }, rk_lit("app"), rk_lit("User:a"), &prefix, 1, otlp, now + 60000 };
+	struct access_push p = { { { who } }, rk_lit("app"), rk_lit("User:a"), &prefix, 1, otlp, now + 60000, NULL,
+		RK_STR_NULL };
 
 	return access_series_push(book, &p, now);
 }

@@ -326,9 +326,9 @@ START_TEST(the_cache_of_sessions_has_its_size)
 	uint32_t slots = (uint32_t)t_conf->max_incremental_fetch_session_cache_slots;
 
 	for (uint32_t i = 0; i < slots; i++)
-		ck_assert_ptr_nonnull(core_session_new(b.core, true, 1, b.w.now_ms));
-	ck_assert_ptr_null(core_session_new(b.core, true, 1, b.w.now_ms));
-	ck_assert_ptr_nonnull(core_session_new(b.core, true, 1, b.w.now_ms + 120001));
+		ck_assert_ptr_nonnull(core_session_new(b.core, RK_STR_NULL, true, 1, 0, b.w.now_ms));
+	ck_assert_ptr_null(core_session_new(b.core, RK_STR_NULL, true, 1, 0, b.w.now_ms));
+	ck_assert_ptr_nonnull(core_session_new(b.core, RK_STR_NULL, true, 1, 0, b.w.now_ms + 120001));
 	ck_assert_uint_eq(b.core->sessions.count, slots);
 	ck_assert_uint_eq(b.core->sessions.evicted, 1);
 	fq.session_epoch = 0;

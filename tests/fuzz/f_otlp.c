@@ -33,7 +33,7 @@ int
 LLVMFuzzerTestOneInput(const uint8_t *p, size_t n)
 {
 	const struct rk_str all = rk_lit("*"), bytes = { (const char *)p, (int32_t)n };
-	struct access_push push = { { { 1 } }, bytes, rk_lit("User:a"), &all, 1, bytes, 10 };
+	struct access_push push = { { { 1 } }, bytes, rk_lit("User:a"), &all, 1, bytes, 10, NULL, RK_STR_NULL };
 	struct access_series *b = access_series_new(16, 0);
 	struct rk_arena a;
 	struct rk_out o;

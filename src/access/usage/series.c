@@ -17,6 +17,7 @@ struct entry {
 struct client {
 	struct entry e; /* its labels */
 	uint32_t count, pushes;
+	struct rk_charge charge; /* for its series */
 	int64_t until_ms;
 };
 struct family {
@@ -72,6 +73,13 @@ add(const struct access_series *b, struct rk_map *m, struct rk_str text, size_t 
 	return e;
 }
 
+/* Any series may be the only one of its family and of its client, whose texts are parts of its own. */
+static int64_t
+series_bytes(int32_t len)
+{
+	return (int64_t)(sizeof(struct series) + sizeof(struct family)) + 2 * (RK_SLOT_BYTES + len);
+}
+
 static void
 drop_if_empty(struct rk_map *m, struct entry *e)
 {
@@ -89,6 +97,7 @@ prune(struct access_series *b, struct client *c, uint64_t push)
 		struct series *s = rk_of(m, struct series, of_client);
 		if (s->lasts >= push)
 			continue;
+		rk_charge_add(&c->charge, -series_bytes(s->e.text.len), -1);
 		rk_list_del(&s->of_client);
 		rk_list_del(&s->of_family);
 		drop_if_empty(&b->families, &s->family->e);
@@ -96,6 +105,8 @@ prune(struct access_series *b, struct client *c, uint64_t push)
 		c->count--;
 	}
 	rk_assert((c->count == 0) == rk_list_empty(&c->e.series));
+	if (c->count == 0)
+		rk_charge_close(&c->charge);
 	drop_if_empty(&b->clients, &c->e);
 }
 
@@ -223,6 +234,7 @@ struct taking {
 	const struct access_push *push;
 	struct client *client;
 	uint32_t points;
+	bool refused; /* by the ledger: the push adds no further series */
 };
 
 static bool
@@ -232,6 +244,17 @@ wanted(const struct access_push *push, struct rk_str name)
 		if (rk_str_is(push->prefix[i], "*") || begins(name, push->prefix[i]))
 			return true;
 	return false;
+}
+
+static bool
+admit(struct taking *t, int32_t len)
+{
+	struct rk_ledger *l = t->push->ledger;
+	struct rk_str owner = rk_charge_name(&t->client->charge);
+
+	t->refused = t->refused || !rk_ledger_admit(l, RK_STATE_TELEMETRY, owner, series_bytes(len), RK_GROWTH_NEW)
+	    || !rk_ledger_admit_slot(l, RK_STATE_TELEMETRY, owner, t->book->most, "rookery.telemetry.series");
+	return !t->refused;
 }
 
 /* NULL: there is no room. */
@@ -256,6 +279,9 @@ series_of(struct taking *t, const struct otlp_point *p)
 	struct series *s = (struct series *)find(b, &b->series, (struct rk_str){ l.at, l.len });
 	if (s != NULL || b->series.count == b->most || t->client->count == share)
 		return s;
+	if (!admit(t, l.len))
+		return NULL;
+	rk_charge_add(&t->client->charge, series_bytes(l.len), 1);
 	s = add(b, &b->series, (struct rk_str){ l.at, l.len }, sizeof *s);
 	s->family = (struct family *)find(b, &b->families, name);
 	if (s->family == NULL)
@@ -306,14 +332,25 @@ access_series_push(struct access_series *b, const struct access_push *push, int6
 	if (l.len > SERIES_LINE_MAX)
 		return true;
 	t.client = (struct client *)find(b, &b->clients, (struct rk_str){ l.at, l.len });
-	if (t.client == NULL)
+	if (t.client == NULL) {
 		t.client = add(b, &b->clients, (struct rk_str){ l.at, l.len }, sizeof *t.client);
+		rk_charge_open_for(&t.client->charge, push->ledger, RK_STATE_TELEMETRY, push->tenant_prefix);
+	}
 	t.client->pushes++;
 	t.client->until_ms = push->until_ms;
 	bool good = access_otlp_read(push->otlp, told, &t);
 	rk_assert(good && b->series.count <= b->most);
 	prune(b, t.client, t.client->pushes);
 	return true;
+}
+
+void
+access_series_recount(const struct access_series *b, struct rk_usage *u)
+{
+	for (struct rk_node *n = NULL; b != NULL && (n = rk_map_walk(&b->series, n)) != NULL;) {
+		u->bytes[RK_STATE_TELEMETRY] += series_bytes(rk_of(n, struct entry, node)->text.len);
+		u->slots[RK_STATE_TELEMETRY]++;
+	}
 }
 
 /* --- the page */

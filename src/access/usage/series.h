@@ -7,6 +7,7 @@
 #ifndef ACCESS_SERIES_H
 #define ACCESS_SERIES_H
 #include "base/out.h"
+#include "base/state/ledger.h"
 #include "src/access/usage/otlp.h"
 
 enum { SERIES_LINE_MAX = 1024 }; /* bytes of name and labels; a longer one finds no room */
@@ -18,6 +19,8 @@ struct access_push {
 	uint32_t prefixes;
 	struct rk_str otlp;
 	int64_t until_ms;                   /* then the client is forgotten, unless it pushes again */
+	struct rk_ledger *ledger;           /* may be NULL */
+	struct rk_str tenant_prefix;        /* of the client's tenant, which has a share of the series and their bytes */
 };
 
 struct access_series;
@@ -26,4 +29,5 @@ void access_series_free(struct access_series *);                       /* NULL i
 /* False: the bytes are no OTLP, and nothing has changed. */
 rk_must_use bool access_series_push(struct access_series *, const struct access_push *, int64_t now_ms);
 void access_series_print(struct access_series *, int64_t now_ms, struct rk_out *);
+void access_series_recount(const struct access_series *, struct rk_usage *); /* adds their size; NULL is allowed */
 #endif

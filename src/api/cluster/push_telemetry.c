@@ -4,6 +4,7 @@
 #include "src/access/usage/series.h"
 #include "src/api/handlers.h"
 #include "src/api/cluster/telemetry.h"
+#include "src/api/tenant.h"
 #include "src/config/config.h"
 
 enum { KEPT_MS = 60000, KEPT_INTERVALS = 3 };
@@ -33,6 +34,7 @@ take(struct api_call *c, const struct kp_push_telemetry_req *q, const struct api
 	struct api_shared *s = c->shared;
 	struct access_push p = { .instance = q->client_instance_id, .client_id = c->head.client_id,
 		.principal = c->who->principal, .prefix = w->prefix, .prefixes = w->prefixes, .otlp = q->metrics,
+		.ledger = s->env->ledger, .tenant_prefix = api_caller_prefix(c),
 		.until_ms = c->now_ms + rk_max(KEPT_MS, q->terminating ? 0 : KEPT_INTERVALS * (int64_t)w->interval_ms) };
 
 	if (q->metrics.len <= 0 || !api_telemetry_offered(s->conf))

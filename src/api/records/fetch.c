@@ -10,6 +10,7 @@
 #include "src/api/may.h"
 #include "src/api/quota.h"
 #include "src/api/steps.h"
+#include "src/api/tenant.h"
 #include "src/config/config.h"
 #include "src/core/core.h"
 #include "src/core/lease.h"
@@ -133,6 +134,17 @@ named(const struct kp_fetch_req *q)
 	return n;
 }
 
+/* A session stores the topic's name with each partition. */
+static int64_t
+name_bytes(const struct kp_fetch_req *q)
+{
+	int64_t bytes = 0;
+
+	for (int32_t i = 0; i < q->topics.len; i++)
+		bytes += rk_max(q->topics.at[i].topic.len, 0) * rk_max(q->topics.at[i].partitions.len, 0);
+	return bytes;
+}
+
 /* The request's own partitions, with or without a new session behind them. */
 static bool
 want_request(struct fetch *f, const struct kp_fetch_req *q, struct core_session *s)
@@ -227,7 +239,7 @@ full(struct fetch *f, const struct kp_fetch_req *q, struct kp_fetch_res *res)
 	struct core_session *s =
 	    q->session_epoch != 0
 		? NULL
-		: core_session_new(core, c->head.version >= 13, named(q), c->now_ms);
+		: core_session_new(core, api_caller_prefix(c), c->head.version >= 13, named(q), name_bytes(q), c->now_ms);
 	if (s != NULL) {
 		keep(f, s, res);
 		update(core, s, q);
@@ -250,11 +262,14 @@ increment(struct fetch *f, const struct kp_fetch_req *q, struct kp_fetch_res *re
 	if (s->epoch != q->session_epoch)
 		return RK_INVALID_FETCH_SESSION_EPOCH;
 	/* A fetch that still waits on another connection points to the session's partitions, so none may be freed. */
-	if (s->refs > 1 && q->forgotten_topics_data.len > 0) {
+	bool keeps = s->refs == 1 || q->forgotten_topics_data.len <= 0;
+	int64_t bytes = s->charge.bytes;
+	if (keeps)
+		update(core, s, q);
+	if (!keeps || !core_session_admit_growth(s, bytes)) { /* the client starts again with a full request */
 		core_session_remove(core, s);
-		return RK_FETCH_SESSION_ID_NOT_FOUND; /* the client starts again with a full request */
+		return RK_FETCH_SESSION_ID_NOT_FOUND;
 	}
-	update(core, s, q);
 	if (s->count == 0) { /* nothing left in it: it ends here */
 		core_session_remove(core, s);
 		*fits = want_request(f, q, NULL);

@@ -2,6 +2,7 @@
  * CONCURRENT_TRANSACTIONS: what adds asks again for a while (add.partitions.to.txn.retry.backoff), because that is
  * cheaper than the whole Produce once more. */
 #include "src/api/records/verify.h"
+#include "base/state/ledger.h"
 #include "protocol/batch.h"
 #include "protocol/gen/produce.h"
 #include "src/api/tenant.h"
@@ -104,6 +105,8 @@ collect(struct api_verify *v)
 			o->leader_epoch = p->leader_epoch;
 			if (o->err == RK_NOT_LEADER_OR_FOLLOWER)
 				o->err = RK_OK; /* the append says it, with the leader there is */
+			if (o->err == RK_POLICY_VIOLATION)
+				o->message = rk_ledger_refusal(c->shared->env->ledger, &c->arena);
 			if (o->guard == 0)
 				continue;
 			if (v->ask.add && (o->message = api_tenant_refusal(c, p, x.producer_id)).len >= 0) {

@@ -51,8 +51,10 @@ shape(struct api_call *c, const txn_in *q, txn_out *o)
 		for (int32_t k = 0; k < t->results_by_partition.len; k++) {
 			int32_t index = t->results_by_partition.at[k].partition_index;
 			bool there = index >= 0 && index < m.partitions;
+			bool refused = full
+			    || (producer && !barred && there && !api_admit_marked_producer(c, t->name, index, q->producer_id));
 			t->results_by_partition.at[k].partition_error_code = rk_err_wire(barred ? RK_TOPIC_AUTHORIZATION_FAILED
-			    : !there ? RK_UNKNOWN_TOPIC_OR_PARTITION : full ? RK_POLICY_VIOLATION : RK_OK);
+			    : !there ? RK_UNKNOWN_TOPIC_OR_PARTITION : refused ? RK_POLICY_VIOLATION : RK_OK);
 		}
 	}
 	return true;

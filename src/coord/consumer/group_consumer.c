@@ -554,6 +554,8 @@ coord_consumer_heartbeat(struct coord_shard *s, struct coord_group_asker *a, con
 		err = introduce(&t, q, id, owned, &why);
 	if (err == RK_OK)
 		err = hear(&t, a, q, &why);
+	if (err == RK_OK)
+		err = coord_turn_admit(&t, &why);
 	if (err == RK_OK && a->arena->over)
 		err = RK_UNKNOWN_SERVER_ERROR;
 	if (err != RK_OK) {

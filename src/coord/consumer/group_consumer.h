@@ -45,6 +45,7 @@ struct coord_consumer {           /* a member */
 	struct rk_timer session;      /* silence */
 	struct rk_timer slow;         /* a revocation, or a classic member's join or sync, that takes too long */
 	uint64_t told_on;             /* the connection on which it was last told what it has; 0: not by this coordinator */
+	int64_t says_bytes, bytes;    /* of kept; its part of the group's charge, with that */
 	bool known;                   /* a record has said what it says; else only its other records were there */
 };
 
@@ -54,6 +55,7 @@ struct coord_pattern {            /* a regular expression that members are subsc
 	struct rk_str *topic;         /* the topics it matches, sorted; one allocation with their bytes */
 	int32_t topics;
 	int64_t ms;                   /* wall time when they were found */
+	int64_t bytes;                /* its part of the group's charge */
 	int32_t users;                /* members that are subscribed by it */
 	uint64_t seen;                /* core's topics_changed when they were found; 0: not in this life */
 };
@@ -69,6 +71,7 @@ struct coord_consumers {          /* what a group of this kind has more */
 	struct rk_map owners;         /* partition -> the member that has it, or has not given it back */
 	struct rk_map names;          /* topic -> by how many members it is named */
 	struct rk_list patterns;
+	int64_t bytes;                /* the part of the group's charge that is for this struct and its maps */
 	uint64_t seen;                /* core's hashes_changed when the hash was made; 0: not in this life */
 };
 
@@ -83,6 +86,13 @@ bool coord_consumer_named(const struct coord_consumers *, struct rk_str topic);
 /* Walks the topics that members name, each with how often: *at NULL first; null at the end. */
 struct rk_str coord_consumer_names(const struct coord_consumers *, const struct rk_node **at, int32_t *uses);
 bool coord_consumer_classic(const struct coord_consumer *);
+int64_t coord_consumers_bytes(const struct coord_group *); /* computed again */
+/* By how much the group grows if a member says this; old is what it was, or NULL. */
+int64_t coord_consumer_growth(const struct coord_consumers *, const struct coord_consumer *old, struct rk_str id,
+    const coord_consumer_says *);
+int64_t coord_pattern_bytes(struct rk_str text, const struct rk_str *topic, int32_t topics);
+/* For each partition of a target: it, the member's copy and the owner's entry. So reconciling needs no further room. */
+enum { COORD_ASSIGNED_BYTES = 2 * sizeof(struct coord_part) + 64 };
 /* True: a record of one of these kinds (types 3 to 8 and 16), and it is applied. */
 bool coord_consumer_apply(struct coord_groups *, int16_t type, const struct coord_entry *);
 /* Records; a null value of a struct: a tombstone. */
@@ -136,6 +146,7 @@ struct coord_turn {
 	int32_t pattern_topics;
 	struct coord_assign_topic *topic; /* the table of topics; NULL: not made yet */
 	int32_t topics;
+	int64_t growth;                /* in bytes, of what has been admitted */
 	bool downgrades;               /* a classic group comes out of it */
 	const struct coord_cause *removal; /* for the log: why members are removed; NULL: none is */
 };
@@ -144,6 +155,8 @@ void coord_turn_member(struct coord_turn *, struct coord_consumer *); /* it is a
 void coord_turn_put(struct coord_turn *, struct kp_pair);
 /* It is about a new one that takes the place of this static one. */
 void coord_turn_replace(struct coord_turn *, struct coord_consumer *, struct rk_str id);
+/* Whether there is room for what the member says. RK_POLICY_VIOLATION, with *why unless that is NULL. */
+rk_must_use enum rk_err coord_turn_admit(struct coord_turn *, struct rk_str *why);
 /* The member says says from now on. */
 void coord_turn_subscribe(struct coord_turn *);
 /* It goes: tombstones. The rest of the turn sees the group without it. */

@@ -357,6 +357,8 @@ coord_consumer_join(struct coord_group *g, struct coord_group_asker *a, const st
 	enum rk_err err = introduce(&t, q, id);
 	if (err == RK_OK && !hear(&t, a, q, &sub))
 		err = RK_INCONSISTENT_GROUP_PROTOCOL;
+	if (err == RK_OK)
+		err = coord_turn_admit(&t, NULL);
 	if (err != RK_OK)
 		return refused(res, err, rk_lit(""));
 	owned = owned_of(g->home->core, &sub, a->arena);

@@ -134,6 +134,12 @@ disown(struct coord_consumer *m, struct coord_parts p)
 }
 
 /* --- which topics are named */
+static int64_t
+name_bytes(struct rk_str topic)
+{
+	return rk_heap_bytes(sizeof(struct name)) + rk_heap_bytes(topic.len + 1);
+}
+
 static void
 count_names(struct coord_consumers *k, const coord_consumer_says *s, int32_t by)
 {
@@ -149,12 +155,14 @@ count_names(struct coord_consumers *k, const coord_consumer_says *s, int32_t by)
 			x->topic = RK_STR_NULL;
 			coord_group_set(&x->topic, t);
 			rk_map_add(&k->names, &x->node, hash_of(t));
+			rk_charge_add(&k->group->charge, name_bytes(t), 0);
 		}
 		x->uses += by;
 		rk_assert(x->uses >= 0);
 		if (x->uses > 0)
 			continue;
 		rk_map_del(&k->names, &x->node);
+		rk_charge_add(&k->group->charge, -name_bytes(t), 0);
 		rk_mem_put((char *)(uintptr_t)x->topic.at);
 		rk_mem_put(x);
 	}
@@ -253,6 +261,93 @@ keep_says(struct keeper *x, const coord_consumer_says *s, coord_consumer_says *t
 	}
 }
 
+/* --- memory */
+static int64_t
+says_bytes(const coord_consumer_says *s)
+{
+	struct keeper x = { NULL, 0 };
+	coord_consumer_says ignored;
+
+	keep_says(&x, s, &ignored);
+	return rk_heap_bytes((int64_t)x.bytes + 1);
+}
+
+static int64_t
+bare_member_bytes(struct rk_str id)
+{
+	return rk_heap_bytes(sizeof(struct coord_consumer)) + 2 * RK_SLOT_BYTES + rk_heap_bytes(id.len + 1);
+}
+
+static int64_t
+member_bytes(const struct coord_consumer *m)
+{
+	return bare_member_bytes(m->id) + m->says_bytes
+	    + rk_max(m->target.count, m->at.has.count + m->at.leaves.count) * COORD_ASSIGNED_BYTES;
+}
+
+static int64_t
+own_bytes(const struct coord_consumers *k)
+{
+	return rk_heap_bytes(sizeof *k) + rk_map_bytes(&k->by_id) + rk_map_bytes(&k->owners) + rk_map_bytes(&k->names);
+}
+
+static void
+resized(struct coord_consumer *m)
+{
+	struct coord_consumers *k = m->group->consumers;
+
+	coord_group_resize(m->group, &m->bytes, member_bytes(m));
+	coord_group_resize(m->group, &k->bytes, own_bytes(k));
+}
+
+int64_t
+coord_pattern_bytes(struct rk_str text, const struct rk_str *topic, int32_t topics)
+{
+	int64_t bytes = 1;
+
+	for (int32_t i = 0; i < topics; i++)
+		bytes += (int64_t)sizeof *topic + topic[i].len;
+	return rk_heap_bytes(sizeof(struct coord_pattern)) + rk_heap_bytes(text.len + 1) + rk_heap_bytes(bytes);
+}
+
+int64_t
+coord_consumers_bytes(const struct coord_group *g)
+{
+	const struct coord_consumers *k = g->consumers;
+
+	if (k == NULL)
+		return 0;
+	int64_t bytes = own_bytes(k);
+	rk_list_each(&k->members, l) {
+		const struct coord_consumer *m = rk_of(l, struct coord_consumer, link);
+		rk_assert(m->says_bytes == (m->known ? says_bytes(&m->says) : 0));
+		bytes += member_bytes(m);
+	}
+	rk_list_each(&k->patterns, l) {
+		const struct coord_pattern *p = rk_of(l, struct coord_pattern, link);
+		bytes += coord_pattern_bytes(p->text, p->topic, p->topics);
+	}
+	for (const struct rk_node *n = NULL; (n = rk_map_walk(&k->names, n)) != NULL;)
+		bytes += name_bytes(rk_of(n, struct name, node)->topic);
+	return bytes;
+}
+
+int64_t
+coord_consumer_growth(const struct coord_consumers *k, const struct coord_consumer *old, struct rk_str id,
+    const coord_consumer_says *s)
+{
+	int64_t bytes = bare_member_bytes(id) + says_bytes(s)
+	    - (old == NULL ? 0 : bare_member_bytes(old->id) + old->says_bytes);
+
+	if (old != NULL && s->subscribed_topic_names.at == old->says.subscribed_topic_names.at)
+		return bytes;
+	for (int32_t i = 0; i < s->subscribed_topic_names.len; i++)
+		if (!coord_consumer_named(k, s->subscribed_topic_names.at[i]))
+			bytes += name_bytes(s->subscribed_topic_names.at[i]) + RK_SLOT_BYTES;
+	return bytes;
+}
+
+/* --- changes */
 static void
 set_says(struct coord_consumer *m, const coord_consumer_says *s)
 {
@@ -274,6 +369,8 @@ set_says(struct coord_consumer *m, const coord_consumer_says *s)
 	m->says = fresh;
 	m->kept = x.at;
 	m->known = true;
+	m->says_bytes = says_bytes(&fresh);
+	resized(m);
 	rk_mem_put(old);
 }
 
@@ -289,6 +386,14 @@ set_at(struct coord_consumer *m, const struct coord_consumer_at *at)
 	coord_parts_keep(&m->at.leaves, at->leaves);
 	own(m, m->at.has);
 	own(m, m->at.leaves);
+	resized(m);
+}
+
+static void
+set_target(struct coord_consumer *m, struct coord_parts target)
+{
+	coord_parts_keep(&m->target, target);
+	resized(m);
 }
 
 static struct coord_consumer *
@@ -326,6 +431,7 @@ drop_member(struct coord_consumer *m)
 	rk_map_del(&k->by_id, &m->by_id);
 	rk_list_del(&m->link);
 	k->count--;
+	coord_group_resize(m->group, &m->bytes, 0);
 	rk_mem_put(m->target.at);
 	rk_mem_put((char *)(uintptr_t)m->id.at);
 	rk_mem_put(m->kept);
@@ -333,8 +439,9 @@ drop_member(struct coord_consumer *m)
 }
 
 static void
-drop_pattern(struct coord_pattern *p)
+drop_pattern(struct coord_consumers *k, struct coord_pattern *p)
 {
+	coord_group_resize(k->group, &p->bytes, 0);
 	rk_list_del(&p->link);
 	rk_mem_put((char *)(uintptr_t)p->text.at);
 	rk_mem_put(p->topic);
@@ -352,6 +459,7 @@ coord_consumers_of(struct coord_group *g)
 	g->consumers->epoch = g->consumers->target_epoch = 1; /* as Kafka begins: nothing is known, and assigned */
 	rk_list_init(&g->consumers->members);
 	rk_list_init(&g->consumers->patterns);
+	coord_group_resize(g, &g->consumers->bytes, own_bytes(g->consumers));
 	return g->consumers;
 }
 
@@ -365,11 +473,12 @@ coord_consumers_free(struct coord_group *g)
 	while (!rk_list_empty(&k->members))
 		drop_member(rk_of(k->members.next, struct coord_consumer, link));
 	while (!rk_list_empty(&k->patterns))
-		drop_pattern(rk_of(k->patterns.next, struct coord_pattern, link));
+		drop_pattern(k, rk_of(k->patterns.next, struct coord_pattern, link));
 	rk_assert(k->owners.count == 0 && k->names.count == 0 && k->count == 0);
 	rk_map_free(&k->by_id);
 	rk_map_free(&k->owners);
 	rk_map_free(&k->names);
+	coord_group_resize(g, &k->bytes, 0);
 	g->consumers = NULL;
 	rk_mem_put(k);
 }
@@ -483,7 +592,7 @@ apply_target(struct coord_groups *home, struct rk_str name, struct rk_str id, st
 	if (value.len < 0) {
 		k = taken(home, name, false);
 		if (k != NULL && (m = coord_consumer_get(k, id)) != NULL)
-			coord_parts_keep(&m->target, p);
+			set_target(m, p);
 	} else if (coord_group_value(home, &kp_consumer_group_target_assignment_member_value_d, value, a, &v)) {
 		for (int32_t i = 0; i < v.topic_partitions.len; i++)
 			n += rk_max(v.topic_partitions.at[i].partitions.len, 0);
@@ -492,7 +601,7 @@ apply_target(struct coord_groups *home, struct rk_str name, struct rk_str id, st
 			coord_parts_add_all(&p, v.topic_partitions.at[i].topic_id, v.topic_partitions.at[i].partitions.at,
 			    v.topic_partitions.at[i].partitions.len, NULL);
 		coord_parts_sort(&p);
-		coord_parts_keep(&member_of(taken(home, name, true), id)->target, p);
+		set_target(member_of(taken(home, name, true), id), p);
 	}
 }
 
@@ -542,7 +651,7 @@ apply_pattern(struct coord_groups *home, struct rk_str name, struct rk_str text,
 	size_t bytes = 0;
 
 	if (value.len < 0 && p != NULL)
-		drop_pattern(p);
+		drop_pattern(k, p);
 	if (value.len < 0 || !coord_group_value(home, &kp_consumer_group_regular_expression_value_d, value, a, &v))
 		return;
 	k = taken(home, name, true);
@@ -566,6 +675,7 @@ apply_pattern(struct coord_groups *home, struct rk_str name, struct rk_str text,
 		memcpy(to, v.topics.at[i].at, (size_t)v.topics.at[i].len);
 		to += v.topics.at[i].len;
 	}
+	coord_group_resize(k->group, &p->bytes, coord_pattern_bytes(p->text, p->topic, p->topics));
 }
 
 bool

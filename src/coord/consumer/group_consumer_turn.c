@@ -64,6 +64,25 @@ coord_turn_put(struct coord_turn *t, struct kp_pair r)
 	coord_group_put(&t->record, &t->records, &t->room, r, t->arena);
 }
 
+enum rk_err
+coord_turn_admit(struct coord_turn *t, struct rk_str *why)
+{
+	const struct coord_consumer *old = t->old != NULL ? t->old : t->gone;
+
+	t->growth = rk_max(coord_consumer_growth(t->k, old, t->id, &t->says), 0);
+	return coord_group_admit(t->group, t->growth, old != NULL ? RK_GROWTH_RUNNING : RK_GROWTH_NEW, t->arena, why);
+}
+
+/* For a target or a regular expression's topics. Without room they wait for a later heartbeat; this one succeeds. */
+static bool
+has_room(struct coord_turn *t, int64_t bytes)
+{
+	if (bytes > 0 && coord_group_admit(t->group, t->growth + bytes, RK_GROWTH_RUNNING, NULL, NULL) != RK_OK)
+		return false;
+	t->growth += rk_max(bytes, 0);
+	return true;
+}
+
 /* --- topics. What the group is subscribed to when this turn is over. */
 static int32_t
 names_count(const coord_consumer_says *s)
@@ -384,7 +403,7 @@ match(struct coord_turn *t)
 	if (text.len <= 0 || coord_consumer_pattern(t->k, text) != NULL)
 		return;
 	int32_t n = match_topics(t, text, &t->pattern_topic);
-	if (n < 0)
+	if (n < 0 || !has_room(t, coord_pattern_bytes(text, t->pattern_topic, n)))
 		return; /* the next heartbeat tries again */
 	t->pattern = rk_arena_str(t->arena, text);
 	t->pattern_topics = n;
@@ -459,7 +478,7 @@ coord_turn_refresh(struct coord_turn *t)
 			p->seen = core_topics_changed(c);
 			p->ms = wall;
 		}
-		if (n < 0 || (n == p->topics && i == n))
+		if (n < 0 || (n == p->topics && i == n) || !has_room(t, coord_pattern_bytes(p->text, topic, n) - p->bytes))
 			continue;
 		t->pattern = p->text; /* one a turn: the next member's heartbeat brings the next */
 		t->pattern_topic = topic;
@@ -566,6 +585,11 @@ coord_turn_target(struct coord_turn *t)
 	members = fill_members(t, m, who);
 	rk_assert(members <= most);
 	if (t->arena->over || !assign(t->topic, t->topics, m, members, t->arena))
+		return;
+	int64_t added = 0;
+	for (int32_t i = 0; i < members; i++)
+		added += m[i].gets.count - m[i].has.count;
+	if (!has_room(t, added * COORD_ASSIGNED_BYTES))
 		return;
 	for (int32_t i = 0; i < members; i++) {
 		if (!coord_parts_eq(m[i].has, m[i].gets))

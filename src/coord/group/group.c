@@ -54,6 +54,7 @@ coord_group_make(struct coord_groups *home, struct rk_str name, enum coord_group
 	rk_list_init(&g->pending);
 	rk_map_add(&home->by_name, &g->node, coord_group_hash(name));
 	coord_shard_count(home->shard, name, 1);
+	coord_group_open_charges(g);
 	return g;
 }
 
@@ -98,6 +99,7 @@ coord_group_drop(struct coord_group *g)
 	rk_map_free(&g->pending_ids);
 	rk_map_del(&home->by_name, &g->node);
 	coord_shard_count(home->shard, g->name, -1);
+	coord_group_close_charges(g);
 	rk_mem_put((char *)(uintptr_t)g->name.at);
 	rk_mem_put((char *)(uintptr_t)g->protocol_type.at);
 	rk_mem_put((char *)(uintptr_t)g->protocol.at);
@@ -433,6 +435,18 @@ end(void *state, enum rk_err err)
 }
 
 static void
+recount(const void *state, struct rk_usage *u)
+{
+	for (const struct coord_group *g = NULL; (g = coord_group_next(state, g)) != NULL;) {
+		int64_t bytes = coord_classic_bytes(g) + coord_consumers_bytes(g) + coord_streams_bytes(g) + coord_sharers_bytes(g);
+		rk_assert(g->charge.bytes == bytes);
+		rk_assert(g->offsets_charge.bytes == coord_offsets_bytes(g));
+		u->bytes[RK_STATE_GROUPS] += bytes;
+		u->bytes[RK_STATE_OFFSETS] += g->offsets_charge.bytes;
+	}
+}
+
+static void
 check(const void *state, bool dear)
 {
 	const struct coord_groups *home = state;
@@ -446,6 +460,8 @@ check(const void *state, bool dear)
 		offsets += g->offsets.count;
 	}
 	rk_assert(!dear || offsets == home->offsets);
+	if (dear)
+		recount(home, &(struct rk_usage){ { 0 }, { 0 } });
 }
 
 static bool
@@ -468,7 +484,7 @@ coord_group_kind(void)
 {
 	static const struct coord_kind kind = { .topic = "__consumer_offsets", .make = make, .apply = apply,
 		.marker = marker, .loaded = loaded, .topic_gone = topic_gone, .check = check, .end = end,
-		.has_name = has_name, .count_names = count_names };
+		.recount = recount, .has_name = has_name, .count_names = count_names };
 
 	return &kind;
 }

@@ -65,6 +65,7 @@ coord_group_add_member(struct coord_group *g, struct rk_str id, struct rk_str in
 	if (m->instance.len >= 0)
 		rk_map_add(&g->instance_ids, &m->by_instance, coord_group_hash(m->instance));
 	g->count++;
+	coord_member_resized(m);
 	return m;
 }
 
@@ -88,6 +89,7 @@ coord_group_remove(struct coord_group_member *m)
 		rk_map_del(&g->instance_ids, &m->by_instance);
 	coord_known_take(m);
 	g->count--;
+	coord_group_resize(g, &m->bytes, 0);
 	free_member(m);
 	if (g->leader == NULL && g->count > 0)
 		g->leader = rk_of(g->members.next, struct coord_group_member, link);
@@ -118,6 +120,7 @@ coord_group_set_protocols(struct coord_group_member *m, const struct kp_join_gro
 	}
 	rk_assert(to == (char *)m->protocol + bytes);
 	coord_known_add(m);
+	coord_member_resized(m);
 }
 
 static bool
@@ -155,6 +158,7 @@ coord_group_drop_pending(struct coord_group_pending *p)
 	rk_list_del(&p->link);
 	rk_map_del(&g->pending_ids, &p->by_id);
 	g->pendings--;
+	rk_charge_add(&g->charge, -coord_pending_bytes(p->id), 0);
 	rk_mem_put((char *)(uintptr_t)p->id.at);
 	rk_mem_put(p);
 }
@@ -190,6 +194,8 @@ add_pending(struct coord_group *g, struct rk_str id, int32_t session_ms)
 	rk_list_add(&g->pending, &p->link);
 	rk_map_add(&g->pending_ids, &p->by_id, coord_group_hash(p->id));
 	g->pendings++;
+	rk_charge_add(&g->charge, coord_pending_bytes(p->id), 0);
+	coord_group_resized(g);
 	rk_timer_set(coord_group_timers(g), &p->timer, now(g) + session_ms);
 }
 
@@ -344,8 +350,10 @@ coord_group_prepare(struct coord_group *g)
 
 	rk_list_each(&g->members, l) {
 		struct coord_group_member *m = rk_of(l, struct coord_group_member, link);
-		if (g->state == COORD_GROUP_COMPLETING) /* else each still has it, and it is told and taken along */
+		if (g->state == COORD_GROUP_COMPLETING) { /* else each still has it, and it is told and taken along */
 			coord_group_set(&m->assignment, rk_lit(""));
+			coord_member_resized(m);
+		}
 		m->synced = false;
 		if (m->sync != NULL) {
 			coord_group_refuse_sync(m, RK_REBALANCE_IN_PROGRESS);
@@ -424,6 +432,7 @@ now_empty(struct coord_group *g)
 
 	rk_assert(g->count == 0 && g->joining == 0);
 	coord_group_set(&g->protocol, RK_STR_NULL);
+	coord_group_resized(g);
 	g->leader = NULL;
 	coord_group_state_set(g, COORD_GROUP_EMPTY);
 	rk_arena_init(&a, 1u << 20);
@@ -473,6 +482,7 @@ completed(struct rk_timer *t, int64_t now_ms)
 		return;
 	}
 	coord_group_set(&g->protocol, coord_known_elect(g));
+	coord_group_resized(g);
 	rk_assert(g->protocol.len >= 0);
 	coord_group_state_set(g, COORD_GROUP_COMPLETING);
 	g->timer.fire = syncs_over;
@@ -509,6 +519,7 @@ enter(struct coord_group_member *m, struct coord_group_asker *a, const struct kp
 	coord_group_set(&m->client_host, a->client_host);
 	if (g->count == 1)
 		coord_group_set(&g->protocol_type, q->protocol_type);
+	coord_member_resized(m);
 	if (g->leader == NULL)
 		g->leader = m;
 	wait_for_join(m, a);
@@ -555,6 +566,7 @@ set_member_id(struct coord_group_member *m, struct rk_str id)
 	rk_map_del(&m->group->member_ids, &m->by_id);
 	coord_group_set(&m->id, id);
 	rk_map_add(&m->group->member_ids, &m->by_id, coord_group_hash(m->id));
+	coord_member_resized(m);
 }
 
 static void
@@ -745,6 +757,8 @@ coord_group_join(struct coord_shard *s, struct coord_group_asker *a, const struc
 	}
 	if (g == NULL && q->member_id.len > 0)
 		return refused(res, RK_UNKNOWN_MEMBER_ID, q->member_id);
+	if (!coord_group_admit_join(home, g, a, q))
+		return refused(res, RK_POLICY_VIOLATION, q->member_id);
 	if (g == NULL) {
 		if (q->protocol_type.len <= 0 || q->protocols.len <= 0)
 			return refused(res, RK_INCONSISTENT_GROUP_PROTOCOL, rk_lit(""));

@@ -34,6 +34,7 @@ struct coord_group_member {
 	struct rk_str assignment;     /* its own allocation; empty: none */
 	struct coord_group_asker *join, *sync; /* what waits */
 	struct rk_timer session;
+	int64_t bytes;                /* its part of the group's charge */
 	bool fresh;                   /* has not been in a finished rebalance yet: it may take long to come */
 	bool synced;                  /* of this generation */
 };
@@ -98,6 +99,9 @@ struct coord_group {
 	struct rk_map offsets;       /* of coord_offset: decided ones */
 	uint64_t commits;            /* of them, as far as this coordinator has seen them */
 	struct rk_map undecided;     /* of coord_offset: of open transactions, of each its own */
+	struct rk_charge charge, offsets_charge;
+	int64_t bytes;               /* the part of charge that is for this struct, its strings and its maps */
+	int64_t offset_bytes;        /* the part of offsets_charge that is not for the maps */
 	struct coord_consumers *consumers; /* of a group of consumers (group_consumer.h); else NULL */
 	struct coord_streams *streams;     /* of a streams group (group_streams.h); else NULL */
 	struct coord_sharers *sharers;     /* of a share group (group_share.h); else NULL */
@@ -174,6 +178,28 @@ rk_must_use enum rk_err coord_group_write_in(struct coord_groups *, const struct
 void coord_group_answer(struct coord_group_asker *); /* calls done */
 void coord_group_state_set(struct coord_group *, enum coord_group_state);
 
+/* --- group_memory.c. A group's charge is the sum of its parts. A part that changes remembers what it has added. */
+void coord_group_open_charges(struct coord_group *);
+void coord_group_close_charges(struct coord_group *); /* all other parts are gone */
+void coord_group_resize(struct coord_group *, int64_t *counted, int64_t bytes);
+void coord_group_resized(struct coord_group *);       /* its own strings or maps have changed */
+void coord_member_resized(struct coord_group_member *);
+int64_t coord_pending_bytes(struct rk_str id);
+int64_t coord_classic_bytes(const struct coord_group *); /* the group and its classic members, computed again */
+int64_t coord_new_group_bytes(struct rk_str name);
+/* Whether the group may grow by so many bytes. A refusal is RK_POLICY_VIOLATION, with *why in the arena unless why is
+ * NULL. */
+rk_must_use enum rk_err coord_group_admit(const struct coord_group *, int64_t bytes, enum rk_growth, struct rk_arena *,
+    struct rk_str *why);
+/* The same for a JoinGroup of a classic group; the group may be NULL. */
+rk_must_use bool coord_group_admit_join(struct coord_groups *, const struct coord_group *,
+    const struct coord_group_asker *, const struct kp_join_group_req *);
+static inline int64_t
+coord_parts_bytes(int64_t count)
+{
+	return count == 0 ? 0 : rk_heap_bytes(count * (int64_t)sizeof(struct coord_part));
+}
+
 /* --- group_known.c: the protocols that members of the classic protocol know */
 struct kp_join_group_req;
 void coord_known_speaker(struct coord_known *);           /* another member speaks from here on */
@@ -232,6 +258,7 @@ void coord_classic_check(const struct coord_group *, bool dear);
 /* --- group_offsets.c */
 void coord_offset_apply(struct coord_groups *, const struct coord_entry *);
 void coord_offset_free(struct rk_map *);
+int64_t coord_offsets_bytes(const struct coord_group *); /* computed again */
 struct coord_offset *coord_offset_get(const struct rk_map *, struct rk_str topic, int32_t partition);
 void coord_offset_decide(struct coord_groups *, int64_t producer, bool commit);
 void coord_offsets_expire(struct coord_groups *);

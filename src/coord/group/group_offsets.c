@@ -50,6 +50,41 @@ next(const struct rk_map *map, const struct coord_offset *o)
 	return n == NULL ? NULL : rk_of(n, struct coord_offset, node);
 }
 
+/* --- memory */
+static int64_t
+offset_bytes(struct rk_str topic, struct rk_str metadata)
+{
+	return rk_heap_bytes((int64_t)sizeof(struct coord_offset) + topic.len + rk_max(metadata.len, 0));
+}
+
+static void
+resize(struct coord_group *g, int64_t change)
+{
+	g->offset_bytes += change;
+	rk_charge_set(&g->offsets_charge, g->offset_bytes + rk_map_bytes(&g->offsets) + rk_map_bytes(&g->undecided));
+}
+
+static void
+free_offset(struct coord_offset *o)
+{
+	resize(o->group, -offset_bytes(o->topic, o->metadata));
+	rk_mem_put(o);
+}
+
+int64_t
+coord_offsets_bytes(const struct coord_group *g)
+{
+	const struct rk_map *const maps[] = { &g->offsets, &g->undecided };
+	int64_t bytes = 0;
+
+	for (size_t i = 0; i < rk_countof(maps); i++) {
+		bytes += rk_map_bytes(maps[i]);
+		for (const struct coord_offset *o = NULL; (o = next(maps[i], o)) != NULL;)
+			bytes += offset_bytes(o->topic, o->metadata);
+	}
+	return bytes;
+}
+
 /* --- open transactions */
 static struct coord_open *
 open_of(const struct coord_groups *home, int64_t producer)
@@ -97,7 +132,7 @@ remove_one(struct rk_map *map, struct coord_offset *o)
 {
 	part(o->group->home, o);
 	rk_map_del(map, &o->node);
-	rk_mem_put(o);
+	free_offset(o);
 }
 
 void
@@ -128,6 +163,7 @@ make(struct coord_group *g, struct rk_str topic, int32_t partition, struct rk_st
 	o->partition = partition;
 	o->group = g;
 	rk_list_init(&o->link);
+	resize(g, offset_bytes(topic, metadata));
 	return o;
 }
 
@@ -139,7 +175,7 @@ settle(struct coord_group *g, struct coord_offset *o)
 
 	rk_assert(o->txn == NULL);
 	if (old != NULL && old->record > o->record) {
-		rk_mem_put(o);
+		free_offset(o);
 		return;
 	}
 	o->commits = old == NULL ? 1 : old->commits + 1;
@@ -148,6 +184,7 @@ settle(struct coord_group *g, struct coord_offset *o)
 		remove_one(&g->offsets, old);
 	g->home->offsets += old == NULL;
 	rk_map_add(&g->offsets, &o->node, hash(o->topic, o->partition));
+	resize(g, 0);
 }
 
 /* Not decided: it takes the place of what the same transaction said before. */
@@ -163,6 +200,7 @@ hold(struct coord_group *g, struct coord_offset *o, int64_t producer)
 			remove_one(&g->undecided, old);
 	}
 	rk_map_add(&g->undecided, &o->node, hash(o->topic, o->partition));
+	resize(g, 0);
 	join(g->home, o, producer);
 	rk_assert(o->txn != NULL && o->group == g);
 }
@@ -249,7 +287,7 @@ coord_offset_decide(struct coord_groups *home, int64_t producer, bool commit)
 		if (commit)
 			settle(g, o);
 		else
-			rk_mem_put(o);
+			free_offset(o);
 		if (!home->own && coord_group_nothing(g))
 			coord_group_drop(g);
 	}
@@ -307,7 +345,37 @@ struct commit { /* what is being written; in the asker's arena */
 	struct kp_pair *record;
 	int32_t records;
 	bool mirrored;
+	int64_t producer_id; /* of its transaction; -1: none */
+	int64_t growth;      /* of the offsets so far, in bytes */
+	bool refused;        /* one did not fit, so no further one may grow the state */
 };
+
+/* A transaction's offset is kept beside the one that it will replace. That is free for the first transaction, so that
+ * an application at the bound can go on. */
+static const struct coord_offset *
+replaced(const struct commit *x, const struct coord_group *g, struct rk_str topic, int32_t partition)
+{
+	const struct coord_offset *pending = x->producer_id < 0 ? NULL : coord_offset_get(&g->undecided, topic, partition);
+
+	if (pending == NULL)
+		return coord_offset_get(&g->offsets, topic, partition);
+	return pending->txn->producer == x->producer_id ? pending : NULL;
+}
+
+static bool
+admit(struct commit *x, const struct coord_group *g, struct rk_str topic,
+    const struct kp_offset_commit_req_topics_partitions *p)
+{
+	const struct coord_offset *old = replaced(x, g, topic, p->partition_index);
+	int64_t growth = offset_bytes(topic, p->committed_metadata) - (old == NULL ? 0 : offset_bytes(topic, old->metadata));
+
+	if (growth <= 0)
+		return true;
+	x->refused = x->refused || !rk_ledger_admit(g->charge.ledger, RK_STATE_OFFSETS, g->name, x->growth + growth,
+	    old != NULL || coord_group_size(g) > 0 ? RK_GROWTH_RUNNING : RK_GROWTH_NEW);
+	x->growth += growth;
+	return !x->refused;
+}
 
 static void
 add_offset(struct commit *x, const struct coord_group *g, struct rk_str topic, struct rk_uuid id,
@@ -342,6 +410,8 @@ commit_topic(struct commit *x, const struct coord_group *g, struct coord_group_a
 			continue;
 		if (p->committed_metadata.len > x->home->all->conf->offset_metadata_max_bytes)
 			o->error_code = rk_err_wire(RK_OFFSET_METADATA_TOO_LARGE);
+		else if (!admit(x, g, in->name, p))
+			o->error_code = rk_err_wire(RK_POLICY_VIOLATION);
 		else
 			add_offset(x, g, in->name, in->topic_id, p, expire_ms, a->arena);
 	}
@@ -373,7 +443,8 @@ coord_group_commit(struct coord_shard *s, struct coord_group_asker *a, const str
 {
 	struct coord_groups *home = coord_shard_state(s);
 	struct coord_group *g = coord_group_get(home, q->group_id);
-	struct commit x = { .home = home, .mirrored = q->mirror_replaces.len > 0 };
+	struct commit x = { .home = home, .mirrored = q->mirror_replaces.len > 0,
+		.producer_id = txn == NULL ? -1 : txn->producer_id };
 	const struct coord_ways *w = g == NULL ? NULL : coord_ways(g);
 	enum rk_err err = (w == NULL ? coord_classic_may_commit : w->may_commit)(g, q, a->version, txn != NULL);
 	size_t most = 1;
@@ -390,6 +461,9 @@ coord_group_commit(struct coord_shard *s, struct coord_group_asker *a, const str
 	x.record = rk_arena_get(a->arena, most, sizeof *x.record);
 	if (err == RK_OK && x.record == NULL)
 		err = RK_UNKNOWN_SERVER_ERROR;
+	if (err == RK_OK && g == NULL && !rk_ledger_admit(home->all->env->ledger, RK_STATE_GROUPS, q->group_id,
+	    coord_new_group_bytes(q->group_id), RK_GROWTH_NEW))
+		err = RK_POLICY_VIOLATION;
 	if (err != RK_OK) {
 		set_all(res, err);
 		return false;

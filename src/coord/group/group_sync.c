@@ -84,6 +84,18 @@ assigned(struct coord_write *w, enum rk_err err)
 	free_assigned(x);
 }
 
+static int64_t
+assignments_growth(const struct coord_group *g, const struct kp_sync_group_req *q)
+{
+	int64_t bytes = 0;
+
+	for (int32_t i = 0; i < q->assignments.len; i++)
+		bytes += rk_max(q->assignments.at[i].assignment.len, 0);
+	rk_list_each(&g->members, l)
+		bytes -= rk_max(rk_of(l, struct coord_group_member, link)->assignment.len, 0);
+	return bytes;
+}
+
 static void
 take_assignments(struct coord_group *g, struct coord_group_asker *a, const struct kp_sync_group_req *q)
 {
@@ -94,6 +106,8 @@ take_assignments(struct coord_group *g, struct coord_group_asker *a, const struc
 		if (m != NULL)
 			coord_group_set(&m->assignment, q->assignments.at[i].assignment);
 	}
+	rk_list_each(&g->members, l)
+		coord_member_resized(rk_of(l, struct coord_group_member, link));
 	struct kp_pair r = coord_group_record(g, a->arena);
 	struct assigned *x = rk_new(struct assigned);
 	*x = (struct assigned){ .put.done = assigned, .home = g->home, .group = RK_STR_NULL, .generation = g->generation };
@@ -140,6 +154,8 @@ coord_classic_sync(struct coord_group *g, struct coord_group_asker *a, const str
 		err = RK_INCONSISTENT_GROUP_PROTOCOL;
 	if (err == RK_OK)
 		err = between(g);
+	if (err == RK_OK && g->state == COORD_GROUP_COMPLETING && m == g->leader)
+		err = coord_group_admit(g, assignments_growth(g, q), RK_GROWTH_RUNNING, NULL, NULL);
 	if (err != RK_OK) {
 		res->error_code = rk_err_wire(err);
 		return false;
@@ -285,6 +301,7 @@ coord_group_take_members(struct coord_group *g, const struct kp_group_metadata_v
 	g->state_ms = v->current_state_timestamp;
 	coord_group_set(&g->protocol_type, v->protocol_type.len > 0 ? v->protocol_type : RK_STR_NULL);
 	coord_group_set(&g->protocol, v->protocol);
+	coord_group_resized(g);
 	for (int32_t i = 0; i < v->members.len; i++) {
 		const struct kp_group_metadata_value_members *in = &v->members.at[i];
 		struct coord_group_member *m = coord_group_add_member(g, in->member_id, in->group_instance_id, in->client_id,
@@ -295,6 +312,7 @@ coord_group_take_members(struct coord_group *g, const struct kp_group_metadata_v
 		m->synced = true;
 		coord_group_set_protocols(m, &p, 1);
 		coord_group_set(&m->assignment, in->assignment);
+		coord_member_resized(m);
 		if (rk_str_eq(in->member_id, v->leader))
 			g->leader = m;
 	}

@@ -160,6 +160,7 @@ coord_rebalance_note(struct coord_group *g, enum coord_cause_kind kind, const st
 		name_cause(r, cause);
 	else
 		r->unnamed++;
+	coord_group_resized(g);
 	report_if_slow(g, now_ms);
 }
 
@@ -187,6 +188,15 @@ coord_rebalance_forget(struct coord_group *g)
 		rk_mem_put(g->rebalance->causes);
 	rk_mem_put(g->rebalance);
 	g->rebalance = NULL;
+	coord_group_resized(g);
+}
+
+int64_t
+coord_rebalance_bytes(const struct coord_group *g)
+{
+	const struct coord_rebalance *r = g->rebalance;
+
+	return r == NULL ? 0 : rk_heap_bytes(sizeof *r) + rk_str_bytes(rk_str_of(r->causes));
 }
 
 /* --- conversions and deletions */

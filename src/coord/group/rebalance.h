@@ -39,6 +39,7 @@ void coord_rebalance_note(struct coord_group *, enum coord_cause_kind, const str
 /* The group's assignment or its Empty state has been written, with this result. */
 void coord_rebalance_end(struct coord_group *, enum rk_err);
 void coord_rebalance_forget(struct coord_group *);
+int64_t coord_rebalance_bytes(const struct coord_group *);
 
 /* Events for writes that convert a group, or delete it (whole) or some of its offsets. reason is a literal. */
 struct coord_event *coord_group_converted_event(struct rk_str group, const char *protocol, const char *reason);

@@ -36,6 +36,7 @@ struct turn {
 	bool leaves, expired;       /* for the log: it is removed; because of its session timeout */
 	/* the group, as it will be */
 	int32_t epoch, target_epoch;
+	int64_t growth;             /* in bytes, of what has been admitted */
 	bool looked;                /* the next three are made */
 	int64_t hash;
 	struct coord_parts ready;   /* of the topics that members name: the partitions that have a state */
@@ -96,6 +97,16 @@ commit(struct turn *t, struct coord_write *w)
 	coord_event_written(t->k->group->home->shard, event, err);
 	t->k->group->home->all->share_epochs += rises && err == RK_OK;
 	return err;
+}
+
+/* For a target, or for new states. Without room they wait for a later heartbeat, and this one succeeds. */
+static bool
+has_room(struct turn *t, int64_t bytes)
+{
+	if (bytes > 0 && coord_group_admit(t->k->group, t->growth + bytes, RK_GROWTH_RUNNING, NULL, NULL) != RK_OK)
+		return false;
+	t->growth += rk_max(bytes, 0);
+	return true;
 }
 
 /* --- the group's topics */
@@ -244,7 +255,8 @@ put_target_epoch(struct turn *t, int64_t wall_ms)
 	put(t, COORD_SHARERS_TARGET_EPOCH, RK_STR_NULL, &kp_share_group_target_assignment_metadata_value_d, &v);
 }
 
-static void
+/* False: there is no room for the target. */
+static bool
 assign(struct turn *t)
 {
 	struct coord_assign_member *m = rk_arena_get(t->arena, (size_t)t->k->count + 1, sizeof *m);
@@ -254,7 +266,7 @@ assign(struct turn *t)
 
 	rk_assert(t->looked && t->epoch > t->target_epoch);
 	if (t->arena->over)
-		return;
+		return true;
 	for (int32_t i = 0; i < t->ready.count; i = coord_parts_run(t->ready, i))
 		coord_parts_add(&topics, t->ready.at[i].topic, 0, 0);
 	m[n++] = candidate(t, topics, t->id, &t->says, t->target);
@@ -266,7 +278,12 @@ assign(struct turn *t)
 	rk_assert(n <= t->k->count + 1);
 	qsort(m, (size_t)n, sizeof *m, by_id);
 	if (t->arena->over || !coord_assign_simple(t->ready, m, n, t->arena))
-		return;
+		return true;
+	int64_t added = 0;
+	for (int32_t i = 0; i < n; i++)
+		added += m[i].gets.count - m[i].has.count;
+	if (!has_room(t, added * COORD_SHARED_BYTES))
+		return false;
 	for (int32_t i = 0; i < n; i++) {
 		const struct coord_sharer *x = coord_sharer_get(t->k, m[i].id);
 		if (x == t->old)
@@ -276,6 +293,7 @@ assign(struct turn *t)
 		COORD_PARTS_PUT(v.topic_partitions, m[i].gets, t->arena);
 		put(t, COORD_SHARERS_TARGET, m[i].id, &kp_share_group_target_assignment_member_value_d, &v);
 	}
+	return true;
 }
 
 static void
@@ -288,7 +306,8 @@ retarget(struct turn *t)
 	if (t->k->target_ms > 0 && since >= 0 && since < t->conf.assignment_ms)
 		return;
 	look(t);
-	assign(t);
+	if (!assign(t))
+		return;
 	put_target_epoch(t, wall_ms);
 	rk_assert(t->epoch == t->target_epoch);
 }
@@ -471,7 +490,7 @@ answer(const struct turn *t, const struct coord_group_asker *a, const req_t *q, 
 }
 
 static enum rk_err
-stay(struct turn *t, struct coord_group_asker *a, const req_t *q, res_t *res)
+stay(struct turn *t, struct coord_group_asker *a, const req_t *q, res_t *res, struct rk_str *why)
 {
 	struct coord_sharers *k = t->k;
 
@@ -479,8 +498,13 @@ stay(struct turn *t, struct coord_group_asker *a, const req_t *q, res_t *res)
 	hear(t, a, q);
 	if (t->records > 0 && too_long(k->group, t->record[0].value))
 		return RK_RECORD_LIST_TOO_LARGE;
+	if (t->records > 0)
+		t->growth = rk_max(coord_sharer_growth(k, t->old, t->id, &t->says, t->record[0].value.len), 0);
+	if (coord_group_admit(k->group, t->growth, t->old != NULL ? RK_GROWTH_RUNNING : RK_GROWTH_NEW, t->arena, why) != RK_OK)
+		return RK_POLICY_VIOLATION;
 	think_again(t);
-	bool thought = t->looked, asks = t->lacking.count > 0 && t->now_ms >= k->pause_ms;
+	bool thought = t->looked, asks = t->lacking.count > 0 && t->now_ms >= k->pause_ms
+	    && has_room(t, coord_share_job_bytes(t->lacking.count) + coord_parts_bytes(t->lacking.count));
 	retarget(t);
 	answer(t, a, q, reconcile(t), res);
 	if (asks)
@@ -546,7 +570,7 @@ coord_sharers_heartbeat(struct coord_shard *s, struct coord_group_asker *a, cons
 			return true;
 	} else if (err == RK_OK) {
 		begin(&t, k, q->member_id, m, a->arena);
-		if ((err = stay(&t, a, q, res)) == RK_OK)
+		if ((err = stay(&t, a, q, res, &why)) == RK_OK)
 			return t.records > 0 || coord_shard_settle(s, &a->put);
 	}
 	coord_sharers_undo(k);

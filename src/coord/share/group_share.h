@@ -32,6 +32,7 @@ struct coord_sharer {             /* a member */
 	coord_sharer_says says;       /* out of that; the topics sorted, each once, in an allocation of their own */
 	int32_t epoch, previous;
 	struct coord_parts has, target;
+	int64_t bytes;                /* its part of the group's charge */
 	bool targeted;                /* there is a record of that */
 	struct rk_timer session;      /* silence */
 	uint64_t told_on;             /* the connection on which it was last told what it has; 0: not by this coordinator */
@@ -59,6 +60,7 @@ struct coord_sharers {            /* what a group of this kind has more */
 	int64_t pause_ms;             /* no state is made before: it has just failed */
 	struct rk_list jobs;
 	struct coord_share_watch *watch; /* the lag, for metrics; NULL: nobody has wanted it */
+	int64_t bytes, watch_bytes;   /* parts of the group's charge: this struct with its maps and states; the watch */
 };
 struct coord_share_name {         /* a topic that members name; its bytes are behind it */
 	struct rk_node node;
@@ -77,6 +79,11 @@ void coord_sharers_undo(struct coord_sharers *);
 struct coord_sharer *coord_sharer_get(const struct coord_sharers *, struct rk_str id); /* of which it is known */
 int32_t coord_share_names_sort(struct rk_str *name, int32_t count); /* each once; how many are left */
 bool coord_sharer_names(const coord_sharer_says *, struct rk_str topic);
+int64_t coord_sharers_bytes(const struct coord_group *); /* computed again */
+/* By how much the group grows if a member says this, in a record with so many bytes; old is what it was, or NULL. */
+int64_t coord_sharer_growth(const struct coord_sharers *, const struct coord_sharer *old, struct rk_str id,
+    const coord_sharer_says *, int32_t record_bytes);
+enum { COORD_SHARED_BYTES = 2 * sizeof(struct coord_part) }; /* a target's partition and the member's copy */
 /* True: a record of one of these kinds, and it is applied. */
 bool coord_sharers_apply(struct coord_groups *, int16_t type, const struct coord_entry *);
 /* Topics that are gone are left out. */
@@ -108,6 +115,8 @@ void coord_sharers_start(struct coord_group *); /* the shard is loaded */
 struct coord_share_states coord_share_states_coming(const struct coord_sharers *, struct coord_parts,
     struct rk_arena *);
 struct coord_parts coord_share_unasked(const struct coord_sharers *, struct coord_parts, struct rk_arena *);
+int64_t coord_share_job_bytes(int32_t partitions);
+int64_t coord_share_jobs_bytes(const struct coord_sharers *);
 /* Has them made, once the record that says so, which was just written, is committed. */
 void coord_share_initialize(struct coord_sharers *, struct coord_parts);
 /* Jobs are given up, and who waits for one hears err. RK_OK: nobody is to be answered. */

@@ -76,6 +76,23 @@ partitions_of(struct core *c, struct coord_parts topics, struct rk_arena *a)
 }
 
 /* --- jobs */
+int64_t
+coord_share_job_bytes(int32_t partitions)
+{
+	return rk_heap_bytes(sizeof(struct coord_share_job)) + rk_heap_bytes((partitions + 1) * (int64_t)sizeof(struct errand))
+	    + coord_parts_bytes(partitions);
+}
+
+int64_t
+coord_share_jobs_bytes(const struct coord_sharers *k)
+{
+	int64_t bytes = 0;
+
+	rk_list_each(&k->jobs, l)
+		bytes += coord_share_job_bytes(rk_of(l, struct coord_share_job, link)->parts.count);
+	return bytes;
+}
+
 /* Nothing of it is under way any more, and the group does not know it. Returns who waits for it. */
 static struct coord_group_asker *
 detach(struct coord_share_job *j)
@@ -88,6 +105,7 @@ detach(struct coord_share_job *j)
 		coord_share_forget(j->k->group->home->all, &j->errand[i].ask);
 	coord_write_forget(&j->put);
 	rk_list_del(&j->link);
+	rk_charge_add(&j->k->group->charge, -coord_share_job_bytes(j->parts.count), 0);
 	j->k->look_ms = INT64_MIN;
 	if (a != NULL)
 		a->job = NULL;
@@ -166,6 +184,7 @@ begin_job(struct coord_sharers *k, struct coord_group_asker *a, bool makes, stru
 			.key = { k->group->name, parts.at[i].topic, parts.at[i].index }, .state = { k->epoch, -1, -1, -1, 0, NULL },
 			.done = asked } };
 	rk_list_add(&k->jobs, &j->link);
+	rk_charge_add(&k->group->charge, coord_share_job_bytes(parts.count), 0);
 	if (a != NULL)
 		a->job = &j->asker;
 	if (!coord_shard_settle(k->group->home->shard, &j->put))
@@ -344,6 +363,9 @@ coord_sharers_alter(struct coord_shard *s, struct coord_group_asker *a,
 	EACH_ROW(res, t, p)
 		coord_parts_add(&parts, t->topic_id, p->partition_index, 0);
 	coord_parts_sort(&parts);
+	int32_t added = err != RK_OK ? 0 : coord_parts_less(parts, k->states.ready, a->arena).count;
+	if (err == RK_OK && n > 0 && (added > 0 || !rk_list_empty(&k->jobs))) /* one change at a time needs no room */
+		err = coord_group_admit(k->group, coord_share_job_bytes(n) + coord_parts_bytes(added), RK_GROWTH_NEW, a->arena, &why);
 	if (err == RK_OK && n > 0)
 		err = write_states(k->group, coord_share_states_coming(k, parts, a->arena), a->arena, NULL);
 	if (err != RK_OK || n == 0) {

@@ -46,26 +46,100 @@ coord_sharer_names(const coord_sharer_says *s, struct rk_str topic)
 	    && bsearch(&topic, s->subscribed_topic_names.at, (size_t)s->subscribed_topic_names.len, sizeof topic, by_name);
 }
 
-static void
-use_name(struct coord_sharers *k, struct rk_str name, int32_t more)
+static int64_t
+name_bytes(struct rk_str name)
+{
+	return rk_heap_bytes((int64_t)sizeof(struct coord_share_name) + name.len);
+}
+
+static struct rk_node *
+find_name(const struct coord_sharers *k, struct rk_str name)
 {
 	struct rk_node *n = rk_map_first(&k->names, hash_of(name));
 
 	while (n != NULL && !rk_str_eq(rk_of(n, struct coord_share_name, node)->name, name))
 		n = rk_map_next(n);
+	return n;
+}
+
+static void
+use_name(struct coord_sharers *k, struct rk_str name, int32_t more)
+{
+	struct rk_node *n = find_name(k, name);
+
 	rk_assert(n != NULL || more > 0);
 	struct coord_share_name *x = n != NULL ? rk_of(n, struct coord_share_name, node)
 	    : rk_mem_get(sizeof *x + (size_t)name.len);
 	if (n == NULL) {
 		x->name = (struct rk_str){ memcpy(x + 1, name.at, (size_t)name.len), name.len };
 		rk_map_add(&k->names, &x->node, hash_of(name));
+		rk_charge_add(&k->group->charge, name_bytes(name), 0);
 	}
 	x->uses += more;
 	rk_assert(x->uses >= 0);
 	if (x->uses > 0)
 		return;
 	rk_map_del(&k->names, &x->node);
+	rk_charge_add(&k->group->charge, -name_bytes(name), 0);
 	rk_mem_put(x);
+}
+
+/* --- memory */
+static int64_t
+said_bytes(struct rk_str id, const coord_sharer_says *s, int32_t record_bytes)
+{
+	return rk_heap_bytes(sizeof(struct coord_sharer)) + RK_SLOT_BYTES + rk_heap_bytes(id.len + 1)
+	    + rk_heap_bytes(record_bytes + 1) + rk_heap_bytes(s->subscribed_topic_names.len * (int64_t)sizeof(struct rk_str));
+}
+
+static int64_t
+member_bytes(const struct coord_sharer *m)
+{
+	return said_bytes(m->id, &m->says, m->said.len) + rk_max(m->target.count, m->has.count) * COORD_SHARED_BYTES;
+}
+
+static int64_t
+own_bytes(const struct coord_sharers *k)
+{
+	return rk_heap_bytes(sizeof *k) + rk_map_bytes(&k->by_id) + rk_map_bytes(&k->names)
+	    + coord_parts_bytes(k->states.coming.count) + coord_parts_bytes(k->states.ready.count)
+	    + coord_parts_bytes(k->states.going.count);
+}
+
+/* m may be NULL. */
+static void
+resized(struct coord_sharers *k, struct coord_sharer *m)
+{
+	if (m != NULL)
+		coord_group_resize(k->group, &m->bytes, member_bytes(m));
+	coord_group_resize(k->group, &k->bytes, own_bytes(k));
+}
+
+int64_t
+coord_sharers_bytes(const struct coord_group *g)
+{
+	const struct coord_sharers *k = g->sharers;
+
+	if (k == NULL)
+		return 0;
+	int64_t bytes = own_bytes(k) + coord_share_jobs_bytes(k) + k->watch_bytes;
+	rk_list_each(&k->members, l)
+		bytes += member_bytes(rk_of(l, struct coord_sharer, link));
+	for (const struct rk_node *n = NULL; (n = rk_map_walk(&k->names, n)) != NULL;)
+		bytes += name_bytes(rk_of(n, struct coord_share_name, node)->name);
+	return bytes;
+}
+
+int64_t
+coord_sharer_growth(const struct coord_sharers *k, const struct coord_sharer *old, struct rk_str id,
+    const coord_sharer_says *s, int32_t record_bytes)
+{
+	int64_t bytes = said_bytes(id, s, record_bytes) - (old == NULL ? 0 : said_bytes(old->id, &old->says, old->said.len));
+
+	for (int32_t i = 0; i < s->subscribed_topic_names.len; i++)
+		if (find_name(k, s->subscribed_topic_names.at[i]) == NULL)
+			bytes += name_bytes(s->subscribed_topic_names.at[i]) + RK_SLOT_BYTES;
+	return bytes;
 }
 
 struct coord_parts
@@ -150,6 +224,7 @@ drop_member(struct coord_sharer *m)
 	rk_map_del(&k->by_id, &m->by_id);
 	rk_list_del(&m->link);
 	coord_group_set(&m->id, RK_STR_NULL);
+	coord_group_resize(m->group, &m->bytes, 0);
 	rk_mem_put(m);
 	k->count--;
 	rk_assert(k->count > 0 || k->names.count == 0);
@@ -166,6 +241,7 @@ set_states(struct coord_sharers *k, struct coord_share_states to, bool stated)
 	coord_parts_keep(&k->states.going, to.going);
 	k->stated = stated;
 	k->look_ms = INT64_MIN;
+	resized(k, NULL);
 }
 
 struct coord_sharers *
@@ -181,6 +257,7 @@ coord_sharers_of(struct coord_group *g)
 		.pause_ms = INT64_MIN };
 	rk_list_init(&g->sharers->members);
 	rk_list_init(&g->sharers->jobs);
+	resized(g->sharers, NULL);
 	return g->sharers;
 }
 
@@ -200,6 +277,7 @@ coord_sharers_free(struct coord_group *g)
 	set_states(k, (struct coord_share_states){ none, none, none }, false);
 	rk_map_free(&k->by_id);
 	rk_map_free(&k->names);
+	coord_group_resize(g, &k->bytes, 0);
 	g->sharers = NULL;
 	if (g->kind == COORD_GROUP_SHARE)
 		g->kind = COORD_GROUP_SIMPLE;
@@ -353,6 +431,7 @@ apply_value(struct coord_sharers *k, int16_t type, struct rk_str id, struct rk_s
 	} else {
 		apply_states(k, &v->states, a);
 	}
+	resized(k, m);
 }
 
 /* With the group's own record goes what makes it a share group; with a member's own, the member. */
@@ -379,8 +458,10 @@ apply_tombstone(struct coord_group *g, int16_t type, struct rk_str id)
 	} else if (m != NULL && type == COORD_SHARERS_TARGET) {
 		coord_parts_keep(&m->target, none);
 		m->targeted = false;
+		resized(k, m);
 	} else if (m != NULL) {
 		coord_parts_keep(&m->has, none);
+		resized(k, m);
 	}
 }
 

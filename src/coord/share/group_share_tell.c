@@ -5,7 +5,7 @@
 
 typedef struct kp_share_group_describe_res_groups group_t;
 
-enum { WATCH_MAX = 16 << 20 };
+enum { WATCH_MAX = 16 << 20, WATCH_BYTES_PER_PARTITION = 320 };
 
 const char *
 coord_sharers_state(const struct coord_group *g)
@@ -113,9 +113,16 @@ seen(struct coord_share_look *l)
 const struct coord_share_look *
 coord_sharers_watch(struct coord_sharers *k, int32_t most)
 {
-	struct coord_share_watch *w = k->watch = k->watch != NULL ? k->watch : rk_new(struct coord_share_watch);
+	int64_t reserved = rk_heap_bytes(sizeof(struct coord_share_watch))
+	    + (int64_t)rk_min(k->states.ready.count, most) * WATCH_BYTES_PER_PARTITION;
 
 	rk_assert(most >= 0);
+	if (reserved > k->watch_bytes && !rk_ledger_fits(k->group->charge.ledger, RK_STATE_GROUPS, k->group->name,
+	    reserved - k->watch_bytes, RK_GROWTH_NEW)) {
+		coord_sharers_unwatch(k);
+		return NULL;
+	}
+	struct coord_share_watch *w = k->watch = k->watch != NULL ? k->watch : rk_new(struct coord_share_watch);
 	if (w->next != NULL && w->next->done)
 		w->shown = w->next, w->next = NULL;
 	if (w->next == NULL) {
@@ -128,6 +135,8 @@ coord_sharers_watch(struct coord_sharers *k, int32_t most)
 			.parts = coord_share_parts_there(k->group->home->core, parts, NULL, &s->arena) };
 		w->next = coord_share_look(k->group->home->core, &s->look) ? s : NULL;
 	}
+	coord_group_resize(k->group, &k->watch_bytes,
+	    rk_max(reserved, rk_heap_bytes(sizeof *w) + (int64_t)(w->sight[0].arena.used + w->sight[1].arena.used)));
 	rk_assert(w->next == NULL || w->next != w->shown);
 	return w->shown == NULL ? NULL : &w->shown->look;
 }
@@ -146,4 +155,5 @@ coord_sharers_unwatch(struct coord_sharers *k)
 	rk_arena_free(&w->sight[1].arena);
 	rk_mem_put(w);
 	k->watch = NULL;
+	coord_group_resize(k->group, &k->watch_bytes, 0);
 }

@@ -20,6 +20,12 @@ now_of(const struct coord_queues *h)
 }
 
 /* --- names of groups */
+int64_t
+coord_name_bytes(struct rk_str text)
+{
+	return rk_heap_bytes(sizeof(struct coord_name)) + rk_heap_bytes(text.len + 1) + RK_SLOT_BYTES;
+}
+
 struct coord_name *
 coord_name_find(const struct coord_queues *h, struct rk_str text)
 {
@@ -40,6 +46,8 @@ coord_name_hold(struct coord_queues *h, struct rk_str text)
 		n = rk_new(struct coord_name);
 		n->text = (struct rk_str){ rk_mem_str(text.at, (size_t)text.len), text.len };
 		rk_map_add(&h->names, &n->node, rk_hash(text.at, (size_t)text.len, 78));
+		rk_charge_open(&n->charge, h->all->env->ledger, RK_STATE_SHARE_SESSIONS, n->text);
+		rk_charge_set(&n->charge, coord_name_bytes(text));
 	}
 	n->holds++;
 	return n;
@@ -51,9 +59,41 @@ coord_name_drop(struct coord_queues *h, struct coord_name *n)
 	rk_assert(n->holds > 0);
 	if (--n->holds > 0)
 		return;
+	rk_assert(n->charge.bytes == coord_name_bytes(n->text) && n->charge.slots == 0);
+	rk_charge_close(&n->charge);
 	rk_map_del(&h->names, &n->node);
 	rk_mem_put((char *)(uintptr_t)n->text.at);
 	rk_mem_put(n);
+}
+
+/* --- memory */
+static int64_t
+queue_bytes(const struct coord_queue *q)
+{
+	return rk_heap_bytes(sizeof *q) + 2 * RK_SLOT_BYTES + rk_heap_bytes(q->runs.cap * (int64_t)sizeof *q->runs.at);
+}
+
+void
+coord_queue_resized(struct coord_queue *q)
+{
+	rk_charge_add(&q->name->charge, queue_bytes(q) - q->bytes, 0);
+	q->bytes = queue_bytes(q);
+}
+
+/* The charge of a queue that waits for its turn is updated then. */
+void
+coord_queues_recount(const struct coord_queues *h, struct rk_usage *u)
+{
+	int64_t *bytes = &u->bytes[RK_STATE_SHARE_SESSIONS];
+
+	for (const struct rk_node *n = NULL; (n = rk_map_walk(&h->names, n)) != NULL;)
+		*bytes += coord_name_bytes(rk_of(n, struct coord_name, node)->text);
+	for (const struct rk_node *n = NULL; (n = rk_map_walk(&h->queues, n)) != NULL;)
+		if (rk_list_empty(&rk_of(n, struct coord_queue, node)->stirred))
+			*bytes += queue_bytes(rk_of(n, struct coord_queue, node));
+	rk_list_each(&h->stirred, m)
+		*bytes += rk_of(m, struct coord_queue, stirred)->bytes;
+	coord_sessions_recount(h, u);
 }
 
 /* --- what is to be done, and when */
@@ -91,6 +131,7 @@ expire(struct coord_queue *q, const struct coord_rules *k)
 
 	q->limit = k->deliveries;
 	q->home->counts.timeouts += (uint64_t)coord_runs_expire(&q->runs, k, &next_ms);
+	coord_queue_resized(q);
 	coord_queue_due(q, next_ms);
 }
 
@@ -202,6 +243,7 @@ release(struct coord_queue *q)
 	rk_list_del(&q->stirred);
 	coord_runs_free(&q->runs);
 	rk_mem_put(q->sending);
+	rk_charge_add(&q->name->charge, -q->bytes, 0);
 	coord_name_drop(q->home, q->name);
 	q->magic = 0;
 	rk_mem_put(q);
@@ -236,6 +278,7 @@ meaning(struct coord_queue *q, enum rk_err err, struct rk_str message)
 	case RK_FENCED_LEADER_EPOCH:
 	case RK_FENCED_STATE_EPOCH:
 		return RK_NOT_LEADER_OR_FOLLOWER;
+	case RK_POLICY_VIOLATION:
 	case RK_GROUP_ID_NOT_FOUND:
 	case RK_UNKNOWN_TOPIC_OR_PARTITION:
 		return err;
@@ -478,6 +521,7 @@ coord_queues_turn(struct coord_queues *h)
 		struct coord_queue *q = rk_of(todo.next, struct coord_queue, stirred);
 		rk_list_del(&q->stirred);
 		look_after(q);
+		coord_queue_resized(q);
 		if (q->phase == COORD_OVER)
 			bury(q);
 	}
@@ -545,6 +589,7 @@ coord_queue_get(struct coord_queues *h, struct coord_name *name, struct core_par
 		.ask = { .key = { name->text, p->topic->id, p->index }, .done = answered,
 		    .state = { .state_epoch = -1, .leader_epoch = p->leader_epoch, .start = -1, .complete = -1 } } };
 	name->holds++;
+	coord_queue_resized(q);
 	rk_list_init(&q->stirred);
 	rk_list_init(&q->seats);
 	rk_list_init(&q->line);

@@ -29,6 +29,7 @@ void coord_queues_turn(struct coord_queues *);
 void coord_queues_gone(struct coord_queues *, const void *conn);
 void coord_queues_metrics(const struct coord_queues *, struct rk_out *);
 void coord_queues_check(const struct coord_queues *); /* asserts all that holds between two events; dear */
+void coord_queues_recount(const struct coord_queues *, struct rk_usage *); /* adds the size of queues and sessions */
 
 /* --- sessions */
 enum { COORD_SESSION_OPEN = 0, COORD_SESSION_CLOSE = -1 }; /* epochs */

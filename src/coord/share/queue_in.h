@@ -31,6 +31,7 @@ struct coord_queues {
 struct coord_name { /* of a group: once for all its sessions and queues */
 	struct rk_node node;
 	uint32_t holds;
+	struct rk_charge charge; /* with its sessions, which take a slot each, their seats, and its queues */
 	struct rk_str text;
 };
 
@@ -54,6 +55,7 @@ struct coord_queue {
 	struct rk_list stirred;
 	struct rk_list seats, line; /* of coord_seat */
 	struct coord_runs runs;
+	int64_t bytes;         /* its part of the name's charge */
 	int32_t limit;         /* of deliveries, that the runs were last held against */
 	struct rk_timer timer; /* no later than the next lock or delay ends */
 
@@ -98,6 +100,8 @@ void coord_name_drop(struct coord_queues *, struct coord_name *);
 struct coord_queue *coord_queue_find(const struct coord_queues *, const struct coord_name *, struct rk_uuid topic,
     int32_t partition);
 struct coord_queue *coord_queue_get(struct coord_queues *, struct coord_name *, struct core_partition *); /* or makes */
+void coord_queue_resized(struct coord_queue *); /* updates its charge */
+int64_t coord_name_bytes(struct rk_str);
 void coord_queue_stir(struct coord_queue *); /* the next turn is to look at it */
 void coord_queue_due(struct coord_queue *, int64_t at_ms); /* and one no later than that */
 /* The rules of the moment; what a lower limit of deliveries gives up is given up. */
@@ -114,6 +118,7 @@ bool coord_queue_patient(const struct coord_queue *); /* the next one is to wait
 /* --- queue_session.c */
 void coord_seat_leave(struct coord_seat *); /* its queue */
 void coord_sessions_close(struct coord_queues *); /* all */
+void coord_sessions_recount(const struct coord_queues *, struct rk_usage *);
 void coord_sessions_check(const struct coord_queues *);
 
 /* --- queue_dead.c */

@@ -7,6 +7,15 @@
 
 enum { SESSIONS_MAX = UINT16_MAX, SEATS_MAX = 1 << 20, STRANGERS_MAX = 1024 };
 
+#define SEAT_BYTES (rk_heap_bytes(sizeof(struct coord_seat)) + RK_SLOT_BYTES)
+#define SESSION_BYTES (rk_heap_bytes(sizeof(struct coord_session)) + 3 * RK_SLOT_BYTES)
+
+static bool
+admit(const struct coord_queues *h, struct rk_str group, int64_t bytes, enum rk_growth growth)
+{
+	return rk_ledger_admit(h->all->env->ledger, RK_STATE_SHARE_SESSIONS, group, bytes, growth);
+}
+
 /* --- seats */
 static uint64_t
 seat_hash(const struct coord_session *s, struct rk_uuid topic, int32_t partition)
@@ -58,6 +67,7 @@ free_seat(struct coord_seat *t)
 	s->strangers -= t->strange;
 	rk_list_del(&t->order);
 	rk_map_del(&s->home->seats, &t->node);
+	rk_charge_add(&s->name->charge, -SEAT_BYTES, 0);
 	rk_mem_put(t);
 }
 
@@ -104,13 +114,15 @@ coord_session_add(struct coord_session *s, struct rk_uuid topic, int32_t partiti
 	if (t == NULL) {
 		enum rk_err err = core_find(s->home->all->core, true, topic, RK_STR_NULL, partition, &p);
 		bool strange = err != RK_OK && err != RK_NOT_LEADER_OR_FOLLOWER;
-		if (s->home->seats.count >= SEATS_MAX || (strange && s->strangers >= STRANGERS_MAX)) {
+		if (s->home->seats.count >= SEATS_MAX || (strange && s->strangers >= STRANGERS_MAX)
+		    || !admit(s->home, s->name->text, SEAT_BYTES, RK_GROWTH_RUNNING)) {
 			s->home->counts.refused_sessions++;
 			return false;
 		}
 		t = rk_new(struct coord_seat);
 		*t = (struct coord_seat){ .topic = topic, .partition = partition, .strange = strange, .session = s };
 		s->strangers += strange;
+		rk_charge_add(&s->name->charge, SEAT_BYTES, 0);
 		rk_list_init(&t->order);
 		rk_list_init(&t->at);
 		rk_list_init(&t->line);
@@ -146,6 +158,9 @@ sit(struct coord_seat *t)
 		err = core_stopping(core) ? RK_NOT_LEADER_OR_FOLLOWER : core_check_leader(p, -1);
 	if (err != RK_OK || t->failed != RK_OK || p->offline)
 		return err != RK_OK ? err : p->offline ? RK_KAFKA_STORAGE_ERROR : t->failed;
+	if (coord_queue_find(s->home, s->name, t->topic, t->partition) == NULL
+	    && !admit(s->home, s->name->text, sizeof(struct coord_queue), RK_GROWTH_RUNNING))
+		return RK_POLICY_VIOLATION;
 	s->strangers -= t->strange;
 	t->strange = false;
 	t->queue = coord_queue_get(s->home, s->name, p);
@@ -304,6 +319,7 @@ make(struct coord_queues *h, struct rk_str group, struct rk_str member)
 	rk_list_init(&s->kept);
 	rk_map_add(&h->sessions, &s->node, member_hash(s->name, member));
 	count_session(s, 1);
+	rk_charge_add(&s->name->charge, SESSION_BYTES, 1);
 	return s;
 }
 
@@ -326,7 +342,8 @@ coord_session_open(struct coord_queues *h, struct rk_str group, struct rk_str me
 		prune(s);
 		forget_all(s);
 		rk_map_del(&h->conns, &s->by_conn);
-	} else if (h->sessions.count < rk_min(h->all->conf->group_share_max_share_sessions, SESSIONS_MAX)) {
+	} else if (h->sessions.count < rk_min(h->all->conf->group_share_max_share_sessions, SESSIONS_MAX)
+	    && admit(h, group, SESSION_BYTES + coord_name_bytes(group), RK_GROWTH_NEW)) {
 		s = make(h, group, member);
 	} else {
 		h->counts.refused_sessions++;
@@ -379,6 +396,7 @@ coord_session_close(struct coord_session *s)
 	rk_map_del(&h->sessions, &s->node);
 	rk_map_del(&h->conns, &s->by_conn);
 	count_session(s, -1);
+	rk_charge_add(&s->name->charge, -SESSION_BYTES, -1);
 	coord_name_drop(h, s->name);
 	s->magic = 0;
 	rk_mem_put(s);
@@ -440,6 +458,7 @@ coord_session_ack(struct coord_session *s, struct core_partition *p, const struc
 	struct coord_rules k = coord_queue_rules(q, &c);
 	int64_t start = q->runs.start;
 	enum rk_err err = coord_runs_ack(&q->runs, ack, count, s->number, &k, &writes, why);
+	coord_queue_resized(q);
 	if (err != RK_OK)
 		return err;
 	/* Offsets below the start are ignored, but they are finished for good only once the coordinator has that start. */
@@ -457,6 +476,13 @@ coord_session_ack(struct coord_session *s, struct core_partition *p, const struc
 		coord_queue_stir(q);
 	}
 	return RK_OK;
+}
+
+void
+coord_sessions_recount(const struct coord_queues *h, struct rk_usage *u)
+{
+	u->bytes[RK_STATE_SHARE_SESSIONS] += h->sessions.count * SESSION_BYTES + h->seats.count * SEAT_BYTES;
+	u->slots[RK_STATE_SHARE_SESSIONS] += h->sessions.count;
 }
 
 void

@@ -10,6 +10,7 @@
 
 enum { BATCHES_MAX = 8192 };  /* that one pick looks at */
 enum { ABORTS_AHEAD = 4096 }; /* offsets */
+enum { FEW_RUNS = 16 };
 enum { MISSES_MAX = 20, COLD_MS = 100, ARENA_MAX = 256 << 20 };
 
 /* How far the group may read; -1: it cannot be told. */
@@ -34,6 +35,7 @@ coord_queue_ready(struct coord_queue *q, bool weigh)
 	(void)coord_queue_rules(q, &c);
 	if (st_log_start(log) > r->start) {
 		coord_runs_cut(r, st_log_start(log));
+		coord_queue_resized(q);
 		if (r->moved)
 			coord_queue_stir(q);
 	}
@@ -41,6 +43,10 @@ coord_queue_ready(struct coord_queue *q, bool weigh)
 	if (limit < 0)
 		return -1;
 	if (from >= limit || r->start < st_log_start(log) || (from == r->end && r->end - r->start >= c.locks))
+		return 0;
+	/* Without room, a fragmented queue takes no new records until those that it has are finished. */
+	if (from == r->end && r->count > FEW_RUNS && !rk_ledger_admit(q->name->charge.ledger, RK_STATE_SHARE_SESSIONS,
+	    q->name->text, sizeof *r->at, RK_GROWTH_RUNNING))
 		return 0;
 	if (!weigh)
 		return 1;
@@ -306,6 +312,7 @@ coord_seat_take(struct coord_seat *s, const struct coord_pick *k)
 
 	rk_assert(q->phase == COORD_OPEN && k->ranges > 0 && k->count > 0);
 	coord_runs_lock(&q->runs, k->range, k->ranges, k->end, s->session->number, &rules);
+	coord_queue_resized(q);
 	coord_queue_due(q, rules.now_ms + rules.lock_ms);
 	q->home->counts.delivered += (uint64_t)k->count;
 }

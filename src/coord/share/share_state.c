@@ -96,6 +96,7 @@ check_one(const struct coord_share_home *h, const struct coord_share_kept *x)
 {
 	rk_assert(x->offset < h->end);
 	rk_assert(x->now.state.count <= x->room);
+	rk_assert(x->charge.bytes == coord_share_bytes(&x->key, x->room));
 	rk_assert(x->leader_fence >= x->now.state.leader_epoch || x->state_fence == INT32_MIN);
 }
 
@@ -124,11 +125,20 @@ check(const void *home, bool dear)
 	rk_assert(warm == h->warm);
 }
 
+static void
+recount(const void *home, struct rk_usage *u)
+{
+	rk_list_each(&((const struct coord_share_home *)home)->by_age, m) {
+		const struct coord_share_kept *x = rk_of(m, struct coord_share_kept, age);
+		u->bytes[RK_STATE_SHARE_STATES] += coord_share_bytes(&x->key, x->room);
+	}
+}
+
 const struct coord_kind *
 coord_share_kind(void)
 {
 	static const struct coord_kind kind = { .topic = COORD_SHARE_TOPIC, .make = make, .apply = coord_share_apply,
-		.loaded = loaded, .end = end, .check = check, .topic_gone = coord_share_care_topics };
+		.loaded = loaded, .end = end, .check = check, .recount = recount, .topic_gone = coord_share_care_topics };
 
 	return &kind;
 }
@@ -169,6 +179,20 @@ judge(const struct coord_share_home *h, struct coord_share_job *j, enum coord_sh
 	else if (t == NULL || (uint32_t)k->partition >= t->partitions)
 		say(j, RK_UNKNOWN_TOPIC_OR_PARTITION, NULL);
 	rk_assert(j->err != RK_OK || x != NULL || !leader);
+}
+
+static int64_t
+growth(enum coord_share_what what, const struct coord_share_key *k, const struct coord_share_kept *x,
+    const struct coord_share_state *s, struct rk_arena *a)
+{
+	if (x == NULL)
+		return what == COORD_SHARE_INIT ? coord_share_bytes(k, 0) : 0;
+	if (what != COORD_SHARE_WRITE || x->now.state.count + s->count <= x->room)
+		return 0;
+	int64_t start = rk_max(s->start, x->now.state.start);
+	struct coord_share_runs added = coord_share_tidy(s->runs, s->count, start, a);
+	int32_t count = coord_share_merge(coord_share_runs_of(&x->now.state), added, start, a).count;
+	return count <= x->room ? 0 : coord_share_bytes(k, coord_share_room(count)) - x->charge.bytes;
 }
 
 static struct kp_pair
@@ -272,6 +296,9 @@ coord_share_do(struct coord_shard *shard, struct coord_share_job *j, enum coord_
 	if (j->err == RK_OK && (what == COORD_SHARE_READ || what == COORD_SHARE_SUM))
 		tell(j, x, what == COORD_SHARE_READ, answer);
 	rk_arena_init(&a, COORD_SHARE_ARENA);
+	if (j->err == RK_OK && !rk_ledger_admit(h->all->env->ledger, RK_STATE_SHARE_STATES, k->group,
+	    growth(what, k, x, s, &a), x == NULL ? RK_GROWTH_NEW : RK_GROWTH_RUNNING))
+		say(j, RK_POLICY_VIOLATION, "The share coordinator has no room for more state (rookery.state.max.bytes).");
 	if (j->err == RK_OK && decide(h, what, k, x, s, &a, &record)) {
 		enum rk_err err = a.over || record.key.len < 0 ? RK_RECORD_LIST_TOO_LARGE
 							       : coord_shard_write(shard, &record, 1, -1, -1, &j->commit);

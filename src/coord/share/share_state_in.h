@@ -17,6 +17,7 @@ struct coord_share_kept { /* one key */
 	struct rk_list age;
 	struct coord_share_key key;      /* its group is behind the struct */
 	struct coord_share_record now;   /* the runs are tidy, and its own */
+	struct rk_charge charge;
 	int32_t room;                    /* for so many of them */
 	int32_t leader_fence, state_fence; /* the highest epochs of any record: lower ones are refused */
 	int32_t updates;                 /* since it was last due for a snapshot */
@@ -41,6 +42,13 @@ struct coord_share_home { /* a shard's state */
 
 /* --- share_state_log.c */
 struct coord_share_kept *coord_share_get(const struct coord_share_home *, const struct coord_share_key *);
+/* The size of a state that has room for so many runs, and the room that it makes for so many. */
+int64_t coord_share_bytes(const struct coord_share_key *, int32_t room);
+static inline int32_t
+coord_share_room(int32_t runs)
+{
+	return runs + runs / 2;
+}
 void coord_share_apply(void *home, const struct coord_entry *);
 void coord_share_drop(struct coord_share_home *, struct coord_share_kept *);
 struct kp_pair coord_share_snapshot(const struct coord_share_key *, const struct coord_share_record *,

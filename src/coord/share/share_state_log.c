@@ -4,6 +4,7 @@
 #include "src/coord/share/share_state_in.h"
 
 enum { SNAPSHOT = 0, UPDATE = 1, ROOM_KEPT = 16 };
+enum { ROOM_CHARGED = 6 }; /* at least, so that ordinary acknowledgements do not grow a state */
 
 /* --- keys */
 static uint64_t
@@ -22,6 +23,13 @@ coord_share_get(const struct coord_share_home *h, const struct coord_share_key *
 			return x;
 	}
 	return NULL;
+}
+
+int64_t
+coord_share_bytes(const struct coord_share_key *k, int32_t room)
+{
+	return rk_heap_bytes((int64_t)sizeof(struct coord_share_kept) + k->group.len) + RK_SLOT_BYTES
+	    + rk_heap_bytes(rk_max(room, ROOM_CHARGED) * (int64_t)sizeof(struct coord_share_run));
 }
 
 static bool
@@ -46,6 +54,8 @@ make(struct coord_share_home *h, const struct coord_share_key *k, int64_t offset
 	rk_map_add(&h->keys, &x->node, hash(k));
 	rk_list_add(&h->by_age, &x->age);
 	h->warm++;
+	rk_charge_open(&x->charge, h->all->env->ledger, RK_STATE_SHARE_STATES, x->key.group);
+	rk_charge_set(&x->charge, coord_share_bytes(k, 0));
 	rk_assert(is_warm(x));
 	return x;
 }
@@ -58,6 +68,7 @@ coord_share_drop(struct coord_share_home *h, struct coord_share_kept *x)
 	h->warm -= is_warm(x);
 	if (h->last == x)
 		h->last = NULL;
+	rk_charge_close(&x->charge);
 	rk_map_del(&h->keys, &x->node);
 	rk_list_del(&x->age);
 	rk_mem_put(coord_share_runs_of(&x->now.state).at);
@@ -72,7 +83,8 @@ keep(struct coord_share_kept *x, struct coord_share_runs r)
 	rk_assert(r.count == 0 || r.at != at);
 	if (r.count > x->room || x->room > ROOM_KEPT + 4 * r.count) {
 		rk_mem_put(at);
-		x->room = r.count + r.count / 2;
+		x->room = coord_share_room(r.count);
+		rk_charge_set(&x->charge, coord_share_bytes(&x->key, x->room));
 		at = x->room == 0 ? NULL : rk_mem_get((size_t)x->room * sizeof *at);
 	}
 	if (r.count > 0)

@@ -453,6 +453,7 @@ wish_end(const struct beat *b)
 	if (!b->q->shutdown_application || b->t.k->ender.len >= 0 || b->t.k->count == 0)
 		return;
 	coord_group_set(&b->t.k->ender, b->q->member_id);
+	coord_streams_resized(b->t.k, NULL);
 	rk_say(RK_INFO, "Member %.*s of streams group %.*s requested the shutdown of the application.", TEXT(b->q->member_id),
 	    TEXT(b->q->group_id));
 }
@@ -490,6 +491,18 @@ leave(struct beat *b, res_t *res, struct rk_str *why)
 }
 
 static enum rk_err
+admit_growth(struct beat *b, struct rk_str *why)
+{
+	turn_t *t = &b->t;
+	const struct coord_streamer *old = t->old != NULL ? t->old : t->gone;
+
+	t->growth += rk_max(coord_streamer_bytes(t->id, 0) - (old == NULL ? 0 : coord_streamer_bytes(old->id, 0)), 0);
+	if (t->topology != t->k->topology)
+		t->growth += coord_topology_bytes(t->topology);
+	return coord_group_admit(t->group, t->growth, old != NULL ? RK_GROWTH_RUNNING : RK_GROWTH_NEW, t->arena, why);
+}
+
+static enum rk_err
 decide(struct beat *b, struct rk_str *why)
 {
 	turn_t *t = &b->t;
@@ -499,6 +512,8 @@ decide(struct beat *b, struct rk_str *why)
 		err = hear(b, why);
 	if (err == RK_OK && b->q->topology != NULL)
 		err = hear_topology(b, why);
+	if (err == RK_OK)
+		err = admit_growth(b, why);
 	if (err != RK_OK)
 		return err;
 	if (t->topology == NULL) /* its record is lost: the member brings it when it joins */
@@ -560,8 +575,12 @@ settled(const struct beat *b, int32_t endpoints, res_t *res)
 	if (t->moved)
 		watch(m);
 	m->told_on = b->ask->line;
-	keep_offsets(&m->offsets, t->offsets);
-	keep_offsets(&m->ends, t->ends);
+	int64_t added = t->offsets.count + t->ends.count - m->offsets.count - m->ends.count;
+	if (coord_group_admit(t->group, added * (int64_t)sizeof *m->offsets.at, RK_GROWTH_RUNNING, NULL, NULL) == RK_OK) {
+		keep_offsets(&m->offsets, t->offsets); /* only a hint for the assignor */
+		keep_offsets(&m->ends, t->ends);
+		coord_streams_resized(t->k, m);
+	}
 	t->k->endpoints_epoch = endpoints;
 	if (t->waits == COORD_WAITS_FOR_MEMBERS && t->k->delay.at_ms == INT64_MAX) {
 		t->k->delay.fire = delay_over;

@@ -40,6 +40,7 @@ struct coord_streamer {           /* a member */
 	struct coord_hold *hold;      /* one for each task that it has, or has not given back */
 	int32_t holds;
 	struct coord_task_offsets offsets, ends;
+	int64_t bytes;                /* its part of the group's charge */
 	struct rk_timer session;      /* silence */
 	struct rk_timer slow;         /* a revocation that takes too long */
 	uint64_t told_on;             /* the connection on which it was last told what it has; 0: not by this coordinator */
@@ -61,6 +62,7 @@ struct coord_streams {            /* what a group of this kind has more */
 	struct rk_str *sub;           /* by number */
 	uint32_t subs, room;
 	struct rk_timer delay;        /* armed: it was empty a moment ago, and waits for more members */
+	int64_t bytes;                /* the part of the group's charge that is not for members or numbers */
 	int32_t endpoints_epoch;
 	struct rk_str ender;          /* the member that wants the application to end; null: none */
 	struct rk_str drawing;        /* the topology's description, as on the wire; null: none */
@@ -81,6 +83,12 @@ bool coord_streams_held(const struct coord_streams *, const struct coord_part *,
 /* The number of a subtopology; COORD_NO_SUB: it has none, and is to get none. */
 #define COORD_NO_SUB UINT32_MAX
 uint32_t coord_streams_number(struct coord_streams *, struct rk_str id, bool give);
+int64_t coord_streams_bytes(const struct coord_group *); /* computed again */
+void coord_streams_resized(struct coord_streams *, struct coord_streamer *); /* updates the charge; member or NULL */
+int64_t coord_streamer_bytes(struct rk_str id, int32_t record_bytes); /* without its tasks and offsets */
+int64_t coord_topology_bytes(const struct coord_topology *);          /* NULL is allowed */
+/* For each task of a target: it, the member's copy and its hold. So reconciling needs no further room. */
+enum { COORD_TASK_BYTES = 2 * sizeof(struct coord_part) + 40 };
 /* True: a record of one of these kinds, and it is applied. */
 bool coord_streams_apply(struct coord_groups *, int16_t type, const struct coord_entry *);
 struct kp_pair coord_streamer_target_record(const struct coord_group *, struct rk_str id, const struct coord_tasks *,
@@ -173,6 +181,7 @@ struct coord_streams_turn {
 	struct coord_tasks target;
 	bool targeted;
 	struct coord_task_offsets offsets, ends;
+	int64_t growth;                /* in bytes, of what has been admitted */
 	bool moved;                    /* it stands elsewhere now */
 };
 void coord_streams_begin(struct coord_streams_turn *, struct coord_group *, struct rk_arena *);

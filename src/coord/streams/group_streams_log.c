@@ -109,6 +109,63 @@ coord_streams_held(const struct coord_streams *k, const struct coord_part *p, en
 	return false;
 }
 
+/* --- memory */
+static int64_t
+number_bytes(struct rk_str id)
+{
+	return rk_heap_bytes((int64_t)sizeof(struct number) + id.len) + 2 * (int64_t)sizeof id + RK_SLOT_BYTES;
+}
+
+int64_t
+coord_topology_bytes(const struct coord_topology *t)
+{
+	return t == NULL ? 0 : rk_heap_bytes(sizeof *t) + (int64_t)t->arena.used;
+}
+
+int64_t
+coord_streamer_bytes(struct rk_str id, int32_t record_bytes)
+{
+	return rk_heap_bytes(sizeof(struct coord_streamer)) + 2 * RK_SLOT_BYTES + rk_heap_bytes(id.len + 1)
+	    + rk_heap_bytes(record_bytes + 1);
+}
+
+static int64_t
+member_bytes(const struct coord_streamer *m)
+{
+	return coord_streamer_bytes(m->id, m->said.len) + rk_max(coord_tasks_count(&m->target), m->holds) * COORD_TASK_BYTES
+	    + (m->offsets.count + m->ends.count) * (int64_t)sizeof *m->offsets.at;
+}
+
+static int64_t
+own_bytes(const struct coord_streams *k)
+{
+	return rk_heap_bytes(sizeof *k) + rk_map_bytes(&k->by_id) + rk_map_bytes(&k->holds) + coord_topology_bytes(k->topology)
+	    + rk_str_bytes(k->epochs) + rk_str_bytes(k->ender) + rk_str_bytes(k->drawing);
+}
+
+void
+coord_streams_resized(struct coord_streams *k, struct coord_streamer *m)
+{
+	if (m != NULL)
+		coord_group_resize(k->group, &m->bytes, member_bytes(m));
+	coord_group_resize(k->group, &k->bytes, own_bytes(k));
+}
+
+int64_t
+coord_streams_bytes(const struct coord_group *g)
+{
+	const struct coord_streams *k = g->streams;
+
+	if (k == NULL)
+		return 0;
+	int64_t bytes = own_bytes(k);
+	rk_list_each(&k->members, l)
+		bytes += member_bytes(rk_of(l, struct coord_streamer, link));
+	for (uint32_t i = 0; i < k->subs; i++)
+		bytes += number_bytes(k->sub[i]);
+	return bytes;
+}
+
 /* --- subtopologies and their numbers */
 uint32_t
 coord_streams_number(struct coord_streams *k, struct rk_str id, bool give)
@@ -127,6 +184,7 @@ coord_streams_number(struct coord_streams *k, struct rk_str id, bool give)
 	*(struct rk_str *)rk_mem_room(&subs, k->subs, &k->room, sizeof *k->sub) = (struct rk_str){ (char *)(x + 1), id.len };
 	k->sub = subs;
 	x->number = k->subs++;
+	rk_charge_add(&k->group->charge, number_bytes(id), 0);
 	rk_map_add(&k->numbers, &x->node, hash_of(id));
 	return x->number;
 }
@@ -238,6 +296,7 @@ drop_member(struct coord_streamer *m)
 	coord_group_set(&m->said, RK_STR_NULL);
 	rk_mem_put(m->offsets.at);
 	rk_mem_put(m->ends.at);
+	coord_group_resize(m->group, &m->bytes, 0);
 	rk_mem_put(m);
 	if (--k->count == 0)
 		coord_group_set(&k->ender, RK_STR_NULL);
@@ -257,6 +316,7 @@ coord_streams_of(struct coord_group *g)
 	*g->streams = (struct coord_streams){ .group = g, .epochs = RK_STR_NULL, .epoch = 1, .validated = -1,
 		.target_epoch = 1, .delay.at_ms = INT64_MAX, .ender = RK_STR_NULL, .drawing = RK_STR_NULL };
 	rk_list_init(&g->streams->members);
+	coord_streams_resized(g->streams, NULL);
 	return g->streams;
 }
 
@@ -271,8 +331,11 @@ coord_streams_free(struct coord_group *g)
 	while (!rk_list_empty(&k->members))
 		drop_member(rk_of(k->members.next, struct coord_streamer, link));
 	rk_assert(k->count == 0 && k->ender.len < 0);
-	for (uint32_t i = 0; i < k->subs; i++)
+	for (uint32_t i = 0; i < k->subs; i++) {
+		rk_charge_add(&g->charge, -number_bytes(k->sub[i]), 0);
 		rk_mem_put((struct number *)(uintptr_t)k->sub[i].at - 1);
+	}
+	coord_group_resize(g, &k->bytes, 0);
 	rk_mem_put(k->sub);
 	rk_timer_stop(coord_group_timers(g), &k->delay);
 	rk_map_free(&k->numbers);
@@ -487,13 +550,16 @@ coord_streams_apply(struct coord_groups *home, int16_t type, const struct coord_
 		return false;
 	rk_assert(e->key.len >= 2);
 	rk_arena_init(&a, ARENA_MAX);
-	if (kp_read(row[type].member ? &kp_streams_group_member_metadata_key_d : &kp_streams_group_metadata_key_d, 0,
-	    e->key.at + 2, (size_t)e->key.len - 2, &a, &key, NULL) != RK_OK)
+	bool readable = kp_read(row[type].member ? &kp_streams_group_member_metadata_key_d : &kp_streams_group_metadata_key_d,
+	    0, e->key.at + 2, (size_t)e->key.len - 2, &a, &key, NULL) == RK_OK;
+	if (!readable)
 		coord_shard_unread(home->shard);
 	else if (e->value.len >= 0)
 		row[type].apply(taken(home, key.group_id), key.member_id, e->value, &a);
 	else if ((g = coord_group_get(home, key.group_id)) != NULL && g->kind == COORD_GROUP_STREAMS)
 		apply_tombstone(g, type, key.member_id);
+	if (readable && (g = coord_group_get(home, key.group_id)) != NULL && g->streams != NULL)
+		coord_streams_resized(g->streams, any_member(g->streams, key.member_id));
 	rk_arena_free(&a);
 	return true;
 }

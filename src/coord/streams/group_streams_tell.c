@@ -387,6 +387,11 @@ coord_streams_draw(struct coord_shard *s, struct coord_group_asker *ask, const d
 		return false;
 	struct rk_str bytes = coord_bytes(0, &d, 0, &q->topology_description, ask->arena);
 	bool fits = bytes.len >= 2 && bytes.len <= DRAWING_MAX;
+	if (fits && coord_group_admit(g, bytes.len - 2 - g->streams->drawing.len, RK_GROWTH_NEW, ask->arena,
+	    &res->error_message) != RK_OK) {
+		res->error_code = rk_err_wire(RK_STREAMS_TOPOLOGY_DESCRIPTION_UPDATE_FAILED);
+		return false;
+	}
 	coord_streams_begin(&t, g, ask->arena);
 	int32_t *noted = fits ? &t.epochs.stored_description_topology_epoch : &t.epochs.failed_description_topology_epoch;
 	if (*noted != q->topology_epoch) {
@@ -397,6 +402,7 @@ coord_streams_draw(struct coord_shard *s, struct coord_group_asker *ask, const d
 		res->error_code = rk_err_wire(err == RK_RECORD_LIST_TOO_LARGE ? RK_UNKNOWN_SERVER_ERROR : err);
 	} else if (fits) {
 		coord_group_set(&t.k->drawing, (struct rk_str){ bytes.at + 2, bytes.len - 2 });
+		coord_streams_resized(t.k, NULL);
 	} else {
 		res->error_code = rk_err_wire(RK_STREAMS_TOPOLOGY_DESCRIPTION_UPDATE_FAILED);
 		res->error_message = rk_lit("The topology description is larger than 1 MiB.");

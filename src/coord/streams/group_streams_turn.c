@@ -155,6 +155,7 @@ coord_streams_say(struct coord_streams_turn *t, bool is_static)
 	rk_assert(!t->bump);
 	if (rk_str_eq(now, t->said))
 		return;
+	t->growth += rk_max(now.len - rk_max(t->said.len, 0), 0);
 	put(t, &kp_streams_group_member_metadata_value_d, t->id, &t->says);
 	coord_streamer_said(t->gone != NULL ? t->gone : t->old, t->arena, &was);
 	t->bump = !is_static || t->said.len < 0 || !rk_str_eq(for_assignor(was, t->arena), for_assignor(t->says, t->arena));
@@ -289,6 +290,12 @@ coord_streams_target(struct coord_streams_turn *t)
 	int32_t members = m == NULL ? 0 : list_members(t, m);
 	if (members == 0 || (t->topology->fit == COORD_READY && !assign(t, m, members)))
 		return;
+	int64_t added = 0;
+	for (int32_t i = 0; i < members; i++)
+		added += coord_tasks_count(&m[i].gets) - coord_tasks_count(&m[i].has);
+	if (added > 0
+	    && coord_group_admit(t->group, t->growth + added * COORD_TASK_BYTES, RK_GROWTH_RUNNING, NULL, NULL) != RK_OK)
+		return; /* a later heartbeat tries again */
 	for (int32_t i = 0; i < members; i++) {
 		const struct coord_streamer *x = m[i].who;
 		if (!(x == NULL ? t->targeted : x->targeted) || !coord_tasks_same(x == NULL ? &t->target : &x->target, &m[i].gets))

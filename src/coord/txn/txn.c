@@ -29,6 +29,60 @@ coord_txn_get(const struct coord_txns *x, struct rk_str id)
 	return NULL;
 }
 
+/* --- memory */
+static int64_t
+id_bytes(struct rk_str id)
+{
+	return rk_heap_bytes((int64_t)sizeof(struct coord_txn) + id.len) + RK_SLOT_BYTES;
+}
+
+/* A marker leaves a producer state in __consumer_offsets, which belongs to no tenant. An application commits for one
+ * group, so the transactional ID pays for the further partitions. */
+static int64_t
+offsets_bytes(uint64_t partitions)
+{
+	return partitions == 0 ? 0 : (__builtin_popcountll(partitions) - 1) * ST_PRODUCER_BYTES;
+}
+
+static int64_t
+txn_bytes(const struct coord_txn *t)
+{
+	return id_bytes(t->id) + offsets_bytes(t->offsets_partitions) + (t->now.parts == NULL ? 0 : t->now.parts->bytes)
+	    + coord_txn_move_bytes(t);
+}
+
+void
+coord_txn_resized(struct coord_txn *t)
+{
+	rk_charge_set(&t->charge, txn_bytes(t));
+}
+
+bool
+coord_txn_admit(struct coord_txn *t, const struct coord_txn_parts *parts, const struct core_marker_part *added,
+    int32_t count)
+{
+	uint64_t offsets = t->offsets_partitions;
+
+	for (int32_t i = 0; i < count; i++)
+		if (rk_str_is(added[i].topic, "__consumer_offsets"))
+			offsets |= (uint64_t)1 << (added[i].partition & 63);
+	int64_t growth = parts->bytes - (t->now.parts == NULL ? 0 : t->now.parts->bytes) + offsets_bytes(offsets)
+	    - offsets_bytes(t->offsets_partitions);
+	if (!rk_ledger_admit(t->charge.ledger, RK_STATE_TRANSACTIONS, t->id, growth, RK_GROWTH_RUNNING))
+		return false;
+	t->offsets_partitions = offsets;
+	coord_txn_resized(t);
+	return true;
+}
+
+static void
+recount(const void *state, struct rk_usage *u)
+{
+	for (const struct coord_txn *t = NULL; (t = coord_txn_next(state, t)) != NULL;)
+		u->bytes[RK_STATE_TRANSACTIONS] += txn_bytes(t);
+}
+
+/* --- transactional IDs */
 struct coord_txn *
 coord_txn_make(struct coord_txns *home, struct rk_str id)
 {
@@ -44,6 +98,8 @@ coord_txn_make(struct coord_txns *home, struct rk_str id)
 	rk_list_init(&t->link);
 	rk_map_add(&home->by_id, &t->node, hash(id));
 	coord_shard_count(home->shard, id, 1);
+	rk_charge_open(&t->charge, home->all->env->ledger, RK_STATE_TRANSACTIONS, t->id);
+	coord_txn_resized(t);
 	return t;
 }
 
@@ -56,6 +112,7 @@ coord_txn_drop(struct coord_txn *t)
 	rk_list_del(&t->link);
 	rk_map_del(&t->home->by_id, &t->node);
 	coord_shard_count(t->home->shard, t->id, -1);
+	rk_charge_close(&t->charge);
 	rk_mem_put(t->now.parts);
 	rk_mem_put(t);
 }
@@ -67,6 +124,7 @@ coord_txn_become(struct coord_txn *t, const struct coord_txn_values *v)
 	if (v->parts != t->now.parts)
 		rk_mem_put(t->now.parts);
 	t->now = *v;
+	coord_txn_resized(t);
 	t->early = false;
 	t->home->last = t;
 	rk_list_del(&t->link);
@@ -172,6 +230,7 @@ check_one(const struct coord_txn *t)
 	/* A decided transaction is under way until all its markers are written. */
 	rk_assert((v->state != COORD_TXN_PREPARE_COMMIT && v->state != COORD_TXN_PREPARE_ABORT) || t->move != NULL);
 	rk_assert(!t->dying || t->move == NULL);
+	rk_assert(t->charge.bytes == txn_bytes(t));
 }
 
 static void
@@ -205,7 +264,7 @@ const struct coord_kind *
 coord_txn_kind(void)
 {
 	static const struct coord_kind kind = { .topic = "__transaction_state", .make = make, .apply = apply, .loaded = loaded,
-		.check = check, .end = end, .has_name = has_name, .count_names = count_names };
+		.check = check, .recount = recount, .end = end, .has_name = has_name, .count_names = count_names };
 
 	return &kind;
 }
@@ -253,7 +312,10 @@ coord_txn_init(struct coord_shard *s, struct coord_txn_asker *a, const struct kp
 	rk_assert(q->transactional_id.len > 0 && w != NULL);
 	a->res = res;
 	a->tell = told_init;
-	if (fresh) {
+	if (fresh && !rk_ledger_admit(home->all->env->ledger, RK_STATE_TRANSACTIONS, q->transactional_id,
+	    id_bytes(q->transactional_id), RK_GROWTH_NEW)) {
+		err = RK_POLICY_VIOLATION;
+	} else if (fresh) {
 		int64_t id;
 		err = w->producer_id(w->arg, &id);
 		if (err == RK_OK) {

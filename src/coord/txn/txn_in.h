@@ -19,6 +19,7 @@ enum { COORD_TXN_V2 = 2 };                   /* transaction.version with which e
  * them, so that records are byte-equal: by hash in so many buckets, then as they came. */
 struct coord_txn_parts {
 	int32_t count;
+	int64_t bytes; /* of the allocation */
 	struct core_marker_part at[];
 };
 
@@ -54,6 +55,8 @@ struct coord_txn {
 	struct coord_txn_values now;
 	struct coord_txn_move *move;  /* NULL: nothing is under way */
 	struct rk_list link;          /* in ongoing */
+	struct rk_charge charge;
+	uint64_t offsets_partitions;  /* a bit for each partition of __consumer_offsets that it has added, modulo 64 */
 	bool dying;                   /* its tombstone is written */
 	bool early;                   /* a commit has come before anything of its transaction */
 };
@@ -64,6 +67,10 @@ struct coord_txn *coord_txn_make(struct coord_txns *, struct rk_str id);   /* em
 void coord_txn_drop(struct coord_txn *);                                   /* from memory; nothing is under way */
 /* The values are now those, whose parts become the id's own. */
 void coord_txn_become(struct coord_txn *, const struct coord_txn_values *);
+void coord_txn_resized(struct coord_txn *); /* updates its charge */
+/* Whether it may have these partitions, of which those in added are new. Notes the new ones of __consumer_offsets. */
+rk_must_use bool coord_txn_admit(struct coord_txn *, const struct coord_txn_parts *,
+    const struct core_marker_part *added, int32_t count);
 /* Walks the ids: NULL first, NULL at the end. The one after an id may be asked for before that is dropped. */
 struct coord_txn *coord_txn_next(const struct coord_txns *, const struct coord_txn *);
 const char *coord_txn_state_name(const struct coord_txn *);
@@ -116,6 +123,7 @@ enum rk_err coord_txn_start(struct coord_txn *, const struct coord_txn_values *t
 /* What the asker wants to add (its part, producer_id, ...) is added, once what is under way is over. True: it waits;
  * else *err is the answer. */
 bool coord_txn_add_soon(struct coord_txn *, struct coord_txn_asker *, enum rk_err *err);
+int64_t coord_txn_move_bytes(const struct coord_txn *);
 void coord_txn_resume(struct coord_txn *);                /* it was found prepared: its markers are written again */
 void coord_txn_stop(struct coord_txn *, enum rk_err);     /* the move is given up; who waits hears it unless RK_OK */
 void coord_txn_watch(struct coord_txns *);                /* timers of what may time out or expire */

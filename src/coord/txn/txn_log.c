@@ -95,11 +95,13 @@ build(const struct entry *e, int32_t count)
 
 	for (int32_t i = 0; i < count; i++)
 		names += (size_t)e[i].part.topic.len;
-	p = rk_mem_try(sizeof *p + (size_t)count * sizeof p->at[0] + names);
+	size_t bytes = sizeof *p + (size_t)count * sizeof p->at[0] + names;
+	p = rk_mem_try(bytes);
 	if (p == NULL)
 		return NULL;
 	char *name = (char *)&p->at[count];
 	p->count = count;
+	p->bytes = rk_heap_bytes((int64_t)bytes);
 	for (int32_t i = 0; i < count; i++) {
 		struct rk_str t = e[i].part.topic;
 		if (t.len > 0)

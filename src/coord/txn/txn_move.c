@@ -31,6 +31,15 @@ struct coord_txn_move {
 	bool marking;                 /* the world has the marker */
 };
 
+int64_t
+coord_txn_move_bytes(const struct coord_txn *t)
+{
+	const struct coord_txn_move *m = t->move;
+
+	return m == NULL ? 0
+	    : rk_heap_bytes(sizeof *m) + (m->to.parts == NULL || m->to.parts == t->now.parts ? 0 : m->to.parts->bytes);
+}
+
 static enum rk_err
 write_record(struct coord_txn *t, const struct coord_txn_values *v, struct coord_write *w)
 {
@@ -62,6 +71,7 @@ free_move(struct coord_txn_move *m)
 	if (m->to.parts != t->now.parts)
 		rk_mem_put(m->to.parts);
 	t->move = NULL;
+	coord_txn_resized(t);
 	rk_mem_put(m);
 }
 
@@ -229,6 +239,7 @@ make(struct coord_txn *t)
 	m->put.soon = (struct rk_timer){ .at_ms = INT64_MAX };
 	m->put.all = t->home->all;
 	t->move = m;
+	coord_txn_resized(t);
 	return m;
 }
 
@@ -245,6 +256,7 @@ start(struct coord_txn *t, const struct coord_txn_values *to, struct rk_list *as
 		return err;
 	}
 	m->to = *to;
+	coord_txn_resized(t);
 	m->then = then;
 	take(askers, &m->askers, RK_OK);
 	return RK_OK;
@@ -279,6 +291,10 @@ add_all(struct coord_txn *t, struct rk_list *askers, struct rk_list *told)
 		struct coord_txn_asker *a = rk_of(askers->next, struct coord_txn_asker, link);
 		rk_list_del(&a->link);
 		a->err = coord_txn_decide_add(t, a->producer_id, a->producer_epoch, a->part, a->count, a->client, &there, &more);
+		if (a->err == RK_OK && !there && !coord_txn_admit(t, more.parts, a->part, a->count)) {
+			rk_mem_put(more.parts);
+			a->err = RK_POLICY_VIOLATION;
+		}
 		if (a->err != RK_OK || there) {
 			rk_list_add(told, &a->link);
 			continue;

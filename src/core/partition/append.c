@@ -93,8 +93,18 @@ core_exceeds_producers(struct core_partition *p, int64_t producer_id, int64_t ma
 		return false;
 	/* The periodic expiration skips idle logs, and one that refuses all producers is idle. */
 	if (rk_wall(c->env) - st_producers_expired_ms(known) >= c->conf->producer_id_expiration_check_interval_ms)
-		st_producers_expire(known, rk_wall(c->env), c->conf->producer_id_expiration_ms);
+		st_log_expire_producers(p->log, rk_wall(c->env), c->conf->producer_id_expiration_ms);
 	return st_producers_count(known) >= max;
+}
+
+bool
+core_admit_producer(struct core_partition *p, int64_t producer_id, bool running)
+{
+	const struct st_producers *known = producer_id < 0 || p->log == NULL ? NULL : st_log_producers(p->log);
+
+	return producer_id < 0 || (known != NULL && st_producers_get(known, producer_id) != NULL)
+	    || rk_ledger_admit(core_of(p)->env->ledger, RK_STATE_PRODUCERS, p->topic->name, ST_PRODUCER_BYTES,
+		running ? RK_GROWTH_RUNNING : RK_GROWTH_NEW);
 }
 
 /* The batch is fit: in it goes, unless its producer has sent it before. */
@@ -123,6 +133,10 @@ take_in(struct core_partition *p, struct core_append *a)
 	}
 	if (err == RK_OK && (a->over_limit || core_exceeds_producers(p, kp_batch_producer(a->at), a->producers_max)))
 		err = RK_POLICY_VIOLATION;
+	if (err == RK_OK && !a->own && !core_admit_producer(p, kp_batch_producer(a->at), a->guard != 0)) {
+		err = RK_POLICY_VIOLATION;
+		a->message = rk_ledger_refusal(c->env->ledger, a->arena);
+	}
 	if (err == RK_OK)
 		st_log_filled(log, a->fill);
 	if (err == RK_OK)

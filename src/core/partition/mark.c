@@ -381,7 +381,34 @@ struct guard {
 struct core_guards {
 	struct rk_map by_id;
 	struct rk_list used;
+	struct rk_charge charge;
 };
+
+/* Those of an internal topic have no tenant to be charged to, and GUARDS_MAX bounds them. */
+static int64_t
+guards_bytes(const struct core_partition *p)
+{
+	const struct core_guards *all = p->guards;
+
+	return all == NULL || p->topic->internal ? 0
+	    : rk_heap_bytes(sizeof *all) + rk_map_bytes(&all->by_id) + all->by_id.count * rk_heap_bytes(sizeof(struct guard));
+}
+
+void
+core_producers_recount(struct core *c, struct rk_usage *u)
+{
+	for (struct core_topic *t = core_topics_walk(c, NULL); t != NULL; t = core_topics_walk(c, t))
+		for (uint32_t i = 0; i < t->partitions; i++) {
+			const struct core_partition *p = t->partition[i];
+			struct st_log *future;
+			uint32_t dir;
+			if (p == NULL)
+				continue;
+			u->bytes[RK_STATE_PRODUCERS] += guards_bytes(p) + (p->log == NULL ? 0 : st_log_producer_bytes(p->log));
+			if (core_moving(p, &dir, &future) && future != NULL)
+				u->bytes[RK_STATE_PRODUCERS] += st_log_producer_bytes(future);
+		}
+}
 
 static struct guard *
 find(const struct core_partition *p, int64_t id)
@@ -401,6 +428,7 @@ drop(struct core_partition *p, struct guard *g)
 	rk_map_del(&p->guards->by_id, &g->node);
 	rk_list_del(&g->link);
 	rk_mem_put(g);
+	rk_charge_set(&p->guards->charge, guards_bytes(p));
 }
 
 static void
@@ -429,6 +457,7 @@ core_guards_free(struct core_partition *p)
 		return;
 	while (!rk_list_empty(&p->guards->used))
 		drop(p, rk_of(p->guards->used.next, struct guard, link));
+	rk_charge_close(&p->guards->charge);
 	rk_map_free(&p->guards->by_id);
 	rk_mem_put(p->guards);
 	p->guards = NULL;
@@ -456,6 +485,7 @@ take(struct core_partition *p, const struct core_intent *x)
 	if (p->guards == NULL) {
 		p->guards = rk_new(struct core_guards);
 		rk_list_init(&p->guards->used);
+		rk_charge_open(&p->guards->charge, c->env->ledger, RK_STATE_PRODUCERS, p->topic->name);
 	}
 	if (g == NULL) {
 		if (p->guards->by_id.count >= GUARDS_MAX)
@@ -464,6 +494,7 @@ take(struct core_partition *p, const struct core_intent *x)
 		*g = (struct guard){ .number = ++c->guards, .producer_id = x->producer_id, .epoch = x->producer_epoch,
 			.lowest = x->sequence, .adds = x->adds };
 		rk_map_add(&p->guards->by_id, &g->node, rk_hash(&g->producer_id, sizeof g->producer_id, 0));
+		rk_charge_set(&p->guards->charge, guards_bytes(p));
 	} else {
 		rk_list_del(&g->link);
 	}
@@ -515,6 +546,8 @@ core_unverified(struct core_partition *p, const struct core_intent *x, uint64_t 
 		RK_RARE("txn: a partition knows that a producer is fenced");
 		return RK_INVALID_PRODUCER_EPOCH; /* no coordinator needs to be asked about a zombie */
 	}
+	if (!p->topic->internal && find(p, x->producer_id) == NULL && !core_admit_producer(p, x->producer_id, false))
+		return RK_POLICY_VIOLATION;
 	*guard = take(p, x)->number;
 	return RK_OK;
 }

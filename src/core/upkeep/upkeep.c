@@ -111,12 +111,10 @@ clean_one(struct core *c, struct core_partition *p)
 		return;
 	core_apply_retention(p, rk_wall(c->env));
 	/* A closed log forgets the transactions whose markers are above the high watermark. */
-	if (st_log_end(log) == p->end_seen && p->high == p->end_seen && st_log_cool(log))
-		return; /* nothing since the last round: its memory and files are let go */
+	bool cold = st_log_end(log) == p->end_seen && p->high == p->end_seen && st_log_cool(log);
 	p->end_seen = st_log_end(log);
-	if (c->expiring)
-		st_producers_expire(
-		    st_log_producers(log), rk_wall(c->env), c->conf->producer_id_expiration_ms);
+	if (c->expiring && (cold || st_log_producers(log) != NULL))
+		st_log_expire_producers(log, rk_wall(c->env), c->conf->producer_id_expiration_ms);
 }
 
 /* Looks at a part of the partitions; true: all have been looked at. */

@@ -9,9 +9,10 @@ void
 host_budget_open(struct host_world *w)
 {
 	struct host_budget *b = &w->budget;
-	int64_t quarter = rk_max(host_memory_bytes("") / 4, 1);
+	int64_t memory = host_memory_bytes(""), quarter = rk_max(memory / 4, 1);
 	int64_t limit = w->opt.budget_bytes > 0 ? rk_min(w->opt.budget_bytes, INT64_MAX / 8) : quarter;
 
+	w->env.memory_bytes = memory;
 	/* A small configured budget does not limit the size of one response on a machine that has the memory. */
 	w->env.budget = (struct rk_budget){ .limit = limit,
 		.ceiling = limit + rk_max(limit, rk_min(quarter, HEADROOM_BYTES)) };

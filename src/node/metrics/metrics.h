@@ -12,6 +12,7 @@ bool node_mirror_metrics(struct node *, struct rk_sheet *);
 bool node_tier_metrics(struct node *, struct rk_sheet *);
 
 /* --- tenant_metrics.c: likewise. */
+bool node_state_metrics(struct node *, struct rk_sheet *);
 bool node_tenant_metrics(struct node *, struct rk_sheet *);
 
 /* --- quota_metrics.c */

@@ -144,7 +144,7 @@ node_metrics(struct node *n, struct rk_sheet *s)
 {
 	static bool (*const steps[])(struct node *, struct rk_sheet *) = { of_queues, of_clients, of_node, node_calls_metrics,
 		of_core, node_mirror_metrics, node_tier_metrics, node_tenant_metrics, of_groups, of_transactions,
-		node_meter_metrics };
+		node_meter_metrics, node_state_metrics };
 
 	for (s->work = TURN_WORK; s->step < rk_countof(steps) && !n->ended; s->step++, s->walk = NULL)
 		if (s->work <= 0 || steps[s->step](n, s))

@@ -306,6 +306,10 @@ enter(struct node_conn *c, struct rk_str *says)
 	node_login_count(c->node, c->listener, l->mechanism, l->renews, true);
 	rk_event("login", l->mechanism, l->renews);
 	node_tenant_connect(c);
+	if (!node_ledger_claim(c) && !c->closing) { /* clients retry this, unlike a failed authentication */
+		c->closing = true;
+		rk_conn_close(c->conn, true, "there is no room for the groups that its token claims");
+	}
 	return true;
 }
 

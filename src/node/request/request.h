@@ -1,6 +1,7 @@
 /* request.h - accepted connections and their requests, from the frame to the response. */
 #ifndef NODE_REQUEST_H
 #define NODE_REQUEST_H
+#include "base/state/ledger.h"
 #include "base/list.h"
 #include "src/access/quota/quota.h"
 #include "src/api/api.h"
@@ -21,6 +22,7 @@ struct node_conn {
 	uint32_t listener;
 	struct access_who *who; /* the client; its calls hold it too */
 	struct tenant *tenant;  /* the one that this connection counts for; may be NULL */
+	struct rk_charge claims; /* for the groups that its token claims */
 	struct access_who *visitor; /* whose its next request is (visit.h); NULL: the client's */
 	bool visitor_acts;          /* that request must be an action */
 	struct node_login *login; /* NULL: its listener has no logins */
@@ -200,6 +202,15 @@ void node_calls_gone(struct node_conn *);
 uint64_t node_calls_in(const struct node *, enum node_stage);
 bool node_calls_metrics(struct node *, struct rk_sheet *); /* a step of a scrape, as node_meter_metrics */
 void node_calls_free(struct node *);
+
+/* --- ledger.c */
+bool node_ledger_open(struct node *);
+void node_ledger_end_of_turn(struct node *);
+void node_ledger_close(struct node *);
+/* Counts the groups that the connection's principal claims. False: there is no room for them, so close it. */
+rk_must_use bool node_ledger_claim(struct node_conn *);
+/* For tests: computes the size of all client state again. Returns the kind whose count differs, or NULL. */
+const char *node_ledger_check(struct node *);
 
 /* --- tenants.c */
 void node_tenants_on_record(struct node *, int16_t type, const void *record);

@@ -715,6 +715,7 @@ node_gone(struct node *n, struct rk_conn *conn)
 	node_relent_forget(c);
 	node_calls_gone(c);
 	node_tenant_disconnect(c);
+	rk_charge_close(&c->claims);
 	rk_assert(n->connections > 0);
 	n->connections--;
 	rk_list_del(&c->link);

@@ -82,7 +82,7 @@ offsets.topic.replication.factor=1
                               "-c", self.properties, *how], capture_output=True, text=True)
         return got.returncode, got.stdout + got.stderr
 
-    def start(self, seconds=30, fault=None, files=None):
+    def start(self, seconds=30, fault=None, files=None, memory=None):
         """True when it answers; False when it ended before that."""
         env = dict(os.environ)
         if fault:
@@ -91,6 +91,8 @@ offsets.topic.replication.factor=1
         def limit():
             if files:
                 resource.setrlimit(resource.RLIMIT_NOFILE, (files, files))
+            if memory:
+                resource.setrlimit(resource.RLIMIT_DATA, (memory, memory))
         self.log_at = os.path.getsize(self.log)
         with open(self.log, "a") as log:
             self.server = subprocess.Popen([self.rookery, "server", self.properties], stdout=log, stderr=log, env=env,

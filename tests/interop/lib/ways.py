@@ -1,8 +1,8 @@
 """ways.py: how the tests' clients come in where a listener speaks TLS or wants a login.
 
 The environment's ROOKERY_WAYS names a JSON file, so that every process of a test knows it: for a port {"ca": FILE,
-"key": FILE with a key and its certificate, "login": [mechanism, user, password], "librdkafka": {setting: value}}, all but
-the first as needed. A port that is not in it speaks plain text.
+"key": FILE with a key and its certificate, "login": [mechanism, user, password], "librdkafka": {setting: value}}, each
+as needed; TLS only with "ca". A port that is not in it speaks plain text.
 """
 import base64
 import functools
@@ -49,10 +49,10 @@ def _context(ca, key, _changed):
 def enter(s, host, port, w=None):
     """The connected socket once the other side has let it in, by the way w or the port's. OSError: it has not."""
     w = w or way(port)
-    if w:
+    if w and "ca" in w:
         s = _context(w["ca"], w.get("key"), os.stat(w["ca"]).st_mtime_ns).wrap_socket(s, server_hostname=host)
-        if w.get("login"):
-            _login(s, *w["login"])
+    if w and w.get("login"):
+        _login(s, *w["login"])
     return s
 
 
@@ -65,6 +65,9 @@ def _login(s, mechanism, user, password):
         raise OSError(f"no login by {mechanism}: error {code}")
     if mechanism == "PLAIN":
         _token(s, f"\0{user}\0{password}")
+        return
+    if mechanism == "OAUTHBEARER":
+        _token(s, f"n,,\1auth=Bearer {password}\1\1")
         return
     first = f"n={user},r=" + base64.b64encode(os.urandom(18)).decode()
     second = _token(s, "n,," + first)

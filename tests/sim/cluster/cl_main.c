@@ -255,6 +255,7 @@ watch(void *arg, bool lost)
 	cl_watch(cl);
 	cl_progress_watch(cl);
 	cl_share_watch(cl);
+	cl_ledgers_watch(cl);
 	(void)cl_damage_repaired(cl, why);
 	cl_after(cl, 50 * MS + sim_below(cl->sim, cl_mirror ? 400 * MS : 50 * MS), watch, cl);
 }

@@ -611,6 +611,7 @@ struct rk_uuid cl_dir_id(int32_t id, uint8_t which); /* 0: the metadata's */
 void cl_node_make(struct cl *, uint32_t index);
 void cl_node_free(struct cl_node *);
 bool cl_node_start(struct cl_node *);
+void cl_ledgers_watch(struct cl *); /* computes the size of each node's client state again */
 void cl_node_die(struct cl_node *, bool power);
 bool cl_node_may_reboot(struct cl_node *); /* by chance, unless the page cache counts as a copy */
 bool cl_node_lacks_pledge(const struct cl_node *);

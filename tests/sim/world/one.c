@@ -4,6 +4,7 @@
 #include "protocol/gen/keys.h"
 #include "src/node/inside.h"
 #include "src/node/quorum/quorum.h"
+#include "src/node/request/request.h"
 #include "tests/sim/world/mlog_sim.h"
 #include "tests/sim/world/whole.h"
 #include "tests/sim/world/world.h"
@@ -177,6 +178,7 @@ live(void)
 static void
 die(void)
 {
+	must(node_ledger_check(g.node) == NULL, "its count of client state is wrong");
 	sim_world_crash(&g.w, false);
 	node_free(g.node);
 	sim_world_bury(&g.w);

@@ -1,0 +1,516 @@
+"""state.py ROOKERY FOLDER PORT REGEX: fills each row of the table of client state in doc/resource-limits.md.
+
+Every row needs a filler, which repeats a request until the node refuses it. Each row is filled by a tenant of its own,
+and then by a super user under names that belong to no tenant. Nothing is deleted in between, so the node ends up with all
+bounds reached at once.
+"""
+import collections
+import itertools
+import json
+import re
+import struct
+import subprocess
+import sys
+import threading
+import time
+import urllib.request
+from pathlib import Path
+
+import oauth
+from node import Node, Report
+from raw import PRODUCE, Closed, batch, string
+from schema import Client, errors
+from waiting import until
+
+rookery, folder, port, selection = sys.argv[1:]
+NODES, CONTROLLER, CLIENTS, HTTP = range(int(port), int(port) + 4)
+ROOT = Path(__file__).resolve().parents[3]
+MIB, CAP, PARTITIONS = 1 << 20, 512 << 20, 200
+POLICY_VIOLATION, MEMBER_ID_REQUIRED, SHARE_SESSION_LIMIT_REACHED = 44, 79, 133
+DENIED = {30, 31}  # GROUP_ and CLUSTER_AUTHORIZATION_FAILED
+RETRIABLE = {3, 5, 6, 14, 15, 16, 51, 100}  # unknown topic, no leader, no coordinator yet, concurrent transactions
+TOPIC, BROKER, CLIENT_METRICS, GROUP = 2, 4, 16, 32
+report, fillers, numbers = Report("state"), {}, itertools.count()
+
+
+def table():
+    """[(state, kind, bound, default)]"""
+    section = (ROOT / "doc/resource-limits.md").read_text().split("\n## Client state\n")[1].split("\n## ")[0]
+    rows = [[cell.strip(" `") for cell in line.split("|")[1:5]] for line in section.splitlines() if line.startswith("|")]
+    return rows[2:]
+
+
+def fills(state, without_tenant=True):
+    def register(function):
+        fillers[state] = function, without_tenant
+        return function
+    return register
+
+
+def scrape(*names):
+    """For each rookery_state_NAME, its values by kind."""
+    with urllib.request.urlopen(f"http://127.0.0.1:{HTTP}/metrics", timeout=60) as got:
+        page = got.read().decode()
+    return [collections.defaultdict(float, {kind: float(value) for kind, value in re.findall(
+        f'^rookery_state_{name}{{kind="(\\w+)"}} (\\S+)', page, re.M)}) for name in names]
+
+
+class User:
+    """A tenant's only member, or the super user."""
+
+    def __init__(self, name):
+        self.name, self.topic, self.kept = name, name + ".topic", []
+        self.c = self.connect()
+
+    def connect(self, login=None):
+        self.kept.append(Client(CLIENTS, timeout=60, way={"login": login or ["PLAIN", self.name, "secret"]}))
+        return self.kept[-1]
+
+    def fresh(self, length=0):
+        return f"{self.name}.{next(numbers)}.".ljust(length, "x")
+
+    def ask(self, api, version, /, **request):
+        deadline = time.time() + 60
+        while errors(response := self.c.ask(api, version, **request)) & RETRIABLE and time.time() < deadline:
+            time.sleep(0.02)
+        return response
+
+    def must(self, api, version, /, **request):
+        response = self.ask(api, version, **request)
+        assert not errors(response), f"{api}: {str(response)[:400]}"
+        return response
+
+    def create(self, name, partitions):
+        made = self.must("create_topics", 7, topics=[dict(name=name, num_partitions=partitions, replication_factor=1)])
+        assert self.c.wait_leader(name, partitions)
+        return made["topics"][0]["topic_id"]
+
+    def configure(self, resource_type, name, configs):
+        return self.ask("incremental_alter_configs", 1, resources=[dict(
+            resource_type=resource_type, resource_name=name, configs=[dict(name=k, value=v) for k, v in configs.items()])])
+
+    def producer(self, transactional_id=None):
+        got = self.must("init_producer_id", 2, transactional_id=transactional_id, transaction_timeout_ms=900000)
+        return dict(producer_id=got["producer_id"], producer_epoch=got["producer_epoch"])
+
+    def offsets(self, metadata, partitions=PARTITIONS):
+        return [dict(name=self.topic, partitions=[dict(partition_index=i, committed_metadata=metadata) for i in range(partitions)])]
+
+    def produce(self, records, partitions):
+        return self.ask("produce", 9, acks=-1, timeout_ms=30000, topic_data=[
+            dict(name=self.topic, partition_data=[dict(index=i, records=records) for i in range(partitions)])])
+
+
+def repeat(step, wanted=POLICY_VIOLATION, most=20000):
+    """Repeats a step until its response has an error, which must be the wanted one."""
+    for n in range(most):
+        if codes := errors(response := step()):
+            assert codes == {wanted}, f"errors {codes} after {n}: {str(response)[:400]}"
+            return f"refused after {n}"
+    raise AssertionError(f"not refused after {most}")
+
+
+def until_refused(kind, step, most=2000):
+    """For rows whose refusal is no error code."""
+    before = scrape("refusals_total")[0][kind]
+    for n in range(0, most, 200):
+        for _ in range(200):
+            step()
+        if scrape("refusals_total")[0][kind] > before:
+            return f"refused within {n + 200}"
+    raise AssertionError(f"not refused after {most}")
+
+
+# --- The fillers
+
+@fills("Classic groups")
+def classic_groups(u):
+    def join(size):
+        return u.ask("join_group", 3, group_id=u.fresh(), session_timeout_ms=1800000, rebalance_timeout_ms=60000,
+                     protocol_type="other", protocols=[dict(name="p", metadata=bytes(size))])
+    return repeat(lambda: join(20000000), most=2) + " of 20 MB, " + repeat(lambda: join(50000))
+
+
+@fills("Consumer groups")
+def consumer_groups(u):
+    return repeat(lambda: u.ask("consumer_group_heartbeat", 1, group_id=u.fresh(), member_id=u.fresh(), rebalance_timeout_ms=60000,
+                                subscribed_topic_names=[u.topic] + [u.fresh(200) for _ in range(50)], topic_partitions=[]))
+
+
+@fills("Share groups")
+def share_groups(u):
+    return repeat(lambda: u.ask("share_group_heartbeat", 1, group_id=u.fresh(), member_id=u.fresh(),
+                                subscribed_topic_names=[u.fresh(200) for _ in range(50)]))
+
+
+@fills("Streams groups")
+def streams_groups(u):
+    topology = dict(subtopologies=[dict(subtopology_id=str(i), source_topics=[u.topic]) for i in range(3)])
+    return repeat(lambda: u.ask("streams_group_heartbeat", 0, group_id=u.fresh(), member_id=u.fresh(), rebalance_timeout_ms=60000,
+                                topology=topology, active_tasks=[], standby_tasks=[], warmup_tasks=[], process_id="p",
+                                client_tags=[dict(key="k", value="v" * 5000)]))
+
+
+@fills("Committed offsets")
+def committed_offsets(u):
+    groups = []
+
+    def commit(metadata):
+        groups.append(u.fresh())
+        return u.ask("offset_commit", 8, group_id=groups[-1], topics=u.offsets(metadata))
+    result = repeat(lambda: commit("m" * 4000))
+    if len(groups) > 1:
+        u.must("offset_commit", 8, group_id=groups[0], topics=u.offsets("n" * 4000))
+    return result
+
+
+@fills("Offsets in transactions")
+def offsets_in_transactions(u):
+    def commit():
+        names = dict(transactional_id=u.fresh(), group_id=u.fresh())
+        return u.ask("txn_offset_commit", 5, **names, **u.producer(names["transactional_id"]), topics=u.offsets("m" * 200))
+    return repeat(commit)
+
+
+@fills("Partitions in transactions")
+def partitions_in_transactions(u):
+    topic = u.fresh(249)
+    u.create(topic, 700)
+    producers = [(name, u.producer(name)) for name in (u.fresh() for _ in range(1500))]
+
+    def add():
+        name, producer = producers.pop()
+        return u.ask("add_partitions_to_txn", 3, v3_and_below_transactional_id=name, v3_and_below_producer_id=producer["producer_id"],
+                     v3_and_below_producer_epoch=producer["producer_epoch"], v3_and_below_topics=[dict(name=topic, partitions=range(700))])
+    return repeat(add, most=len(producers))
+
+
+@fills("Transactional IDs")
+def transactional_ids(u):
+    return repeat(lambda: u.ask("init_producer_id", 2, transactional_id=u.fresh(10000), transaction_timeout_ms=60000))
+
+
+@fills("Producers of partitions")
+def producers_of_partitions(u):
+    known = u.producer()["producer_id"]
+    assert not errors(u.produce(batch([b"v"], known, 0, 0), PARTITIONS))
+    result = repeat(lambda: u.produce(batch([b"v"], 10**9 + next(numbers), 0, 0), PARTITIONS))
+    assert not errors(u.produce(batch([b"v"], known, 0, 1), PARTITIONS))
+    return result
+
+
+@fills("Share group states")
+def share_group_states(u):
+    topics = [dict(topic_name=u.topic, partitions=[dict(partition_index=i) for i in range(PARTITIONS)])]
+    return repeat(lambda: u.ask("alter_share_group_offsets", 0, group_id=u.fresh(), topics=topics))
+
+
+@fills("Share sessions")
+def share_sessions(u):
+    topics, group = [dict(topic_id=u.topic_id, partitions=[dict(partition_index=i) for i in range(PARTITIONS)])], u.fresh()
+
+    def open_session():
+        got = u.connect().ask("share_fetch", 1, group_id=group, member_id=str(next(numbers)), max_records=1, batch_size=1, topics=topics)
+        return dict(error_code=got["error_code"])
+    return repeat(open_session, SHARE_SESSION_LIMIT_REACHED, 2001)
+
+
+@fills("Fetch sessions")
+def fetch_sessions(u):
+    topics = [dict(topic=u.topic, partitions=[dict(partition=i) for i in range(PARTITIONS)])]
+    result = until_refused("fetch_sessions", lambda: u.c.ask("fetch", 12, session_epoch=0, max_bytes=1, topics=topics))
+    assert u.must("fetch", 12, session_epoch=0, max_bytes=1, topics=topics)["session_id"] == 0
+    return result
+
+
+@fills("Telemetry series")
+def telemetry_series(u):
+    def field(number, payload):
+        length = len(payload)
+        return bytes([number << 3 | 2, length & 127 | 128, length >> 7 & 127 | 128, length >> 14]) + payload
+
+    def push():
+        u.c.client_id = u.fresh()
+        gauges = (field(2, field(1, u.fresh(200).encode()) + field(5, field(1, b"\x21" + struct.pack("<d", 1)))) for _ in range(50))
+        got = u.must("get_telemetry_subscriptions", 0)
+        u.must("push_telemetry", 0, client_instance_id=got["client_instance_id"], subscription_id=got["subscription_id"],
+               metrics=field(1, field(2, b"".join(gauges))))
+    return until_refused("telemetry", push)
+
+
+def token_with_groups(u, count):
+    return oauth.token(folder, sub=u.name, groups=[u.fresh(50) for _ in range(count)])
+
+
+@fills("Groups claimed by OAuth tokens")
+def claimed_groups(u):
+    login = ["OAUTHBEARER", "", token_with_groups(u, 800)]
+    for n in range(1000):
+        try:
+            u.connect(login).metadata()
+        except (OSError, Closed):
+            return f"refused after {n}"
+    raise AssertionError("not refused")
+
+
+@fills("Web console sessions")
+def console_sessions(u):
+    def log_in():
+        body = json.dumps(dict(user=u.name, password="secret")).encode()
+        request = urllib.request.Request(f"http://127.0.0.1:{HTTP}/ask/login", body, {"Content-Type": "application/json"})
+        urllib.request.urlopen(request, timeout=60).close()
+    if u.name != "root":
+        return until_refused("console_sessions", log_in)
+    for _ in range(1100):
+        log_in()
+    return "1100 logins"
+
+
+@fills("Delegation tokens")
+def delegation_tokens(u):
+    renewers = [dict(principal_type="User", principal_name=u.fresh(1000)) for _ in range(10)]
+    return repeat(lambda: u.ask("create_delegation_token", 2, renewers=renewers, max_lifetime_ms=-1))
+
+
+@fills("Topics and partitions")
+def topics_and_partitions(u):
+    count = 1000 if u.name == "root" else 50
+    return repeat(lambda: u.ask("create_topics", 4, topics=[
+        dict(name=u.fresh(100), num_partitions=2, replication_factor=1) for _ in range(count)]))
+
+
+@fills("Topic configs", without_tenant=False)
+def topic_configs(u):
+    name, counts = u.fresh(), itertools.count(100, 100)
+    u.create(name, 1)
+    return repeat(lambda: u.configure(TOPIC, name, {
+        "leader.replication.throttled.replicas": ",".join(f"0:{i}" for i in range(next(counts)))}), most=40)
+
+
+@fills("Quota usage of client IDs", without_tenant=False)
+@fills("Metered client IDs, users and topics", without_tenant=False)
+def quota_usage(u):
+    """The cluster has a default quota for client IDs."""
+    before = resident("VmRSS")
+    for _ in range(5000):
+        u.c.client_id = u.fresh(30000)
+        u.c.ask("metadata", 9, topics=[])
+    assert (grown := resident("VmRSS") - before) < 48, f"grew by {grown} MiB"
+    return f"143 MiB of client IDs took {grown} MiB"
+
+
+@fills("Rejected batches that a producer will retry", without_tenant=False)
+def rejected_batches(u):
+    before, head = resident("VmRSS"), struct.pack(">hhii", -1, 1, 1000, 1) + string(u.topic) + struct.pack(">i", 1000)
+    for _ in range(600):
+        records = batch([b"v"], next(numbers), 0, 0)
+        u.c.call(PRODUCE, 8, head + b"".join(struct.pack(">ii", PARTITIONS + i, len(records)) + records for i in range(1000)))
+    assert (grown := resident("VmRSS") - before) < 16, f"grew by {grown} MiB"
+    return f"600,000 batches for unknown partitions took {grown} MiB"
+
+
+@fills("Errors of automatic topic creation", without_tenant=False)
+def creation_errors(u):
+    """The tenant's policy refuses these topics."""
+    u.create(u.fresh(), 1000 - PARTITIONS)
+    before = resident("VmRSS")
+    for _ in range(60):
+        u.c.ask("metadata", 9, topics=[dict(name=u.fresh(249)) for _ in range(500)], allow_auto_topic_creation=True)
+    assert (grown := resident("VmRSS") - before) < 16, f"grew by {grown} MiB"
+    return f"30,000 names took {grown} MiB"
+
+
+@fills("Connections", without_tenant=False)
+def connections(u):
+    tenants("--alter", "--tenant", u.name, "--max-connections", "100")
+    for n in range(500):
+        try:
+            u.connect().metadata()
+        except (OSError, Closed):
+            return f"refused after {n}"
+    raise AssertionError("not refused")
+
+
+def denied(*responses):
+    assert all(errors(r) and errors(r) <= DENIED for r in responses), responses
+    return "denied"
+
+
+@fills("Policies, tenants and user groups", without_tenant=False)
+def policies(u):
+    keys = "rookery.tenant.new.prefix", "rookery.topic.policy.new.partitions.max", "rookery.user.group.new.members"
+    return denied(*(u.configure(BROKER, "", {key: "1"}) for key in keys))
+
+
+@fills("ACLs, users, quotas and other configs", without_tenant=False)
+def acls(u):
+    acl = dict(resource_type=TOPIC, resource_name=u.topic, principal="User:x", host="*", operation=3, permission_type=3)
+    user = dict(name=u.fresh(), mechanism=1, iterations=4096, salt=b"salt", salted_password=bytes(32))
+    quota = dict(entity=[dict(entity_type="user", entity_name=u.name)], ops=[dict(key="producer_byte_rate", value=1e9)])
+    return denied(u.ask("create_acls", 2, creations=[acl]), u.ask("alter_user_scram_credentials", 0, upsertions=[user]),
+                  u.ask("alter_client_quotas", 1, entries=[quota]), u.configure(CLIENT_METRICS, u.fresh(), {"metrics": "*"}),
+                  u.configure(GROUP, u.fresh(), {"consumer.session.timeout.ms": "50000"}))
+
+
+# --- The other tenant
+
+class Bystander(threading.Thread):
+    """Produces, consumes and commits. While grows is set, it also creates a group, an offset and a producer each time."""
+
+    def __init__(self):
+        super().__init__(daemon=True)
+        self.u, self.grows, self.stopped, self.rounds, self.failure = User("bystander"), True, False, 0, None
+        self.producer = self.u.producer()["producer_id"]
+        self.sequence = itertools.count()
+
+    def serve(self):
+        u, value = self.u, self.u.fresh().encode()
+        sent = u.produce(batch([value], self.producer, 0, next(self.sequence)), 1)
+        assert not errors(sent), sent
+        assert value in u.c.fetch(u.topic, sent["responses"][0]["partition_responses"][0]["base_offset"])[2]
+        u.must("offset_commit", 8, group_id="bystander.group", topics=u.offsets("", 1))
+        if self.grows:
+            group = u.fresh()
+            u.must("offset_commit", 8, group_id=group, topics=u.offsets("", 1))
+            u.must("consumer_group_heartbeat", 1, group_id=group, member_id="m", rebalance_timeout_ms=60000,
+                   subscribed_topic_names=[u.topic + "-none"], topic_partitions=[])
+            u.must("consumer_group_heartbeat", 1, group_id=group, member_id="m", member_epoch=-1)
+            u.must("delete_groups", 2, groups_names=[group])
+            assert not errors(u.produce(batch([value], u.producer(group)["producer_id"], 0, 0), 1))
+        self.rounds += 1
+
+    def run(self):
+        try:
+            while not self.stopped:
+                self.serve()
+                time.sleep(0.2)
+        except (AssertionError, OSError, Closed) as e:
+            self.failure = repr(e)
+
+    def served(self):
+        rounds = self.rounds
+        until(lambda: self.failure or self.rounds > rounds, 90)
+        return not self.failure and self.rounds > rounds
+
+
+# --- The run
+
+def resident(field):
+    return int(re.search(field + r":\s*(\d+)", Path(f"/proc/{node.server.pid}/status").read_text())[1]) >> 10
+
+
+def tenants(*arguments):
+    subprocess.run([rookery, "tenants", "--bootstrap-server", f"127.0.0.1:{NODES}", *arguments], check=True, capture_output=True)
+
+
+def new_user(name):
+    if name != "root":
+        tenants("--create", "--tenant", name, "--user", name)
+    u = User(name)
+    until(lambda: not errors(u.c.ask("create_topics", 4, validate_only=True, topics=[
+        dict(name=u.topic, num_partitions=1, replication_factor=1)])), 10)
+    u.topic_id = u.create(u.topic, PARTITIONS)
+    return u
+
+
+def check_table(rows):
+    kinds = dict(re.findall(r'^KIND\(\w+, "(\w+)", (\d+)', (ROOT / "base/state/kind.tbl").read_text(), re.M))
+    report.check("every row has a filler, and every filler a row", {r[0] for r in rows} == set(fillers),
+                 ", ".join({r[0] for r in rows} ^ set(fillers)))
+    report.check("every kind of state has a row", {r[1] for r in rows if r[1]} == set(kinds))
+    limits = scrape("limit_bytes")[0]
+    wrong = [state for state, kind, bound, default in rows if kind and not (
+        bound.startswith(kinds[kind] + "%") and default.startswith(f"{4096 * int(kinds[kind]) // 100} MiB")
+        and limits[kind] == CAP // 4 * int(kinds[kind]) // 100)]
+    report.check("the table has the node's bounds and defaults", not wrong, ", ".join(wrong))
+
+
+def fill(state, kind, u):
+    began = time.time()
+    try:
+        detail, good = fillers[state][0](u), True
+        if kind:
+            used, bound = (values[kind] for values in scrape("bytes", "limit_bytes"))
+            detail, good = f"{detail}; {used / MIB:.1f} of {bound / MIB:.1f} MiB", used <= 1.3 * bound
+    except (AssertionError, OSError, Closed) as e:
+        detail, good = repr(e), False
+    if not node.runs():
+        report.no(f"{state}: the node ended: {node.words()[-300:]}")
+        sys.exit(1)
+    who = "without a tenant" if u.name == "root" else "as a tenant"
+    report.check(f"{state}, {who}", good and bystander.served(),
+                 f"{bystander.failure or detail}; resident {resident('VmRSS')} MiB; {time.time() - began:.0f} s")
+
+
+def missing():
+    loaded = scrape("bytes")[0]
+    return [kind for kind in ("offsets", "transactions", "share_states", "tokens", "topics") if loaded[kind] < 0.9 * held[kind]]
+
+
+def restart(how, stop):
+    stop()
+    if not report.check(f"the node starts under the same cap after {how}", node.start(120, memory=CAP)):
+        sys.exit(1)
+    bystander.u.c = bystander.u.connect()
+    bystander.serve()
+    until(lambda: not missing(), 60)
+    lost = missing()
+    report.check("it loads and counts the stored state, and serves the other tenant", not lost,
+                 f"peak resident {resident('VmHWM')} MiB {' '.join(lost)}")
+
+
+rows = table()
+names = ["root", "bystander"] + [f"t{i}" for i in range(len(rows))]
+oauth.make_keys(folder)
+node = Node(rookery, folder, NODES, f"""listeners=PLAINTEXT://127.0.0.1:{NODES},CONTROLLER://127.0.0.1:{CONTROLLER},CLIENTS://127.0.0.1:{CLIENTS}
+advertised.listeners=PLAINTEXT://127.0.0.1:{NODES},CLIENTS://127.0.0.1:{CLIENTS}
+listener.security.protocol.map=PLAINTEXT:PLAINTEXT,CONTROLLER:PLAINTEXT,CLIENTS:SASL_PLAINTEXT
+authorizer.class.name=org.apache.kafka.metadata.authorizer.StandardAuthorizer
+super.users=User:ANONYMOUS;User:root
+sasl.enabled.mechanisms=PLAIN,OAUTHBEARER
+listener.name.clients.plain.sasl.jaas.config=org.apache.kafka.common.security.plain.PlainLoginModule required \
+{" ".join(f"user_{name}=secret" for name in names)};
+sasl.oauthbearer.jwks.endpoint.url=file://{folder}/jwks.json
+sasl.oauthbearer.expected.issuer=https://issuer
+sasl.oauthbearer.expected.audience=kafka
+rookery.oauthbearer.groups.claim=groups
+rookery.user.groups.enable=true
+delegation.token.secret.key=a secret for this test
+rookery.http.listeners=127.0.0.1:{HTTP}
+rookery.page.listener=CLIENTS
+transaction.state.log.replication.factor=1
+transaction.state.log.min.isr=1
+share.coordinator.state.topic.replication.factor=1
+share.coordinator.state.topic.min.isr=1
+group.initial.rebalance.delay.ms=0
+""" + "".join(f"group.{kind}.{key}session.timeout.ms=1800000\n" for kind in ("consumer", "share", "streams") for key in ("", "max.")))
+assert node.format()[0] == 0 and node.start(memory=CAP), node.words()
+check_table(rows)
+rows = [row for row in rows if row[0] in fillers and re.search(selection, row[0])]
+rows.sort(key=lambda row: list(fillers).index(row[0]))
+root = new_user("root")
+for key_type, key in enumerate(("g", "t", "g:AAAAAAAAAAAAAAAAAAAAAQ:0")):
+    root.must("find_coordinator", 6, key_type=key_type, coordinator_keys=[key])
+assert not errors(root.configure(CLIENT_METRICS, "all", {"metrics": "*"}))
+root.must("alter_client_quotas", 1, entries=[dict(entity=[dict(entity_type="client-id", entity_name=None)],
+                                                  ops=[dict(key="request_percentage", value=1e6)])])
+new_user("bystander")
+bystander = Bystander()
+bystander.start()
+users = [new_user(name) for name in names[2:2 + len(rows)]]
+for (state, kind, *_), user in zip(rows, users):
+    fill(state, kind, user)
+bystander.grows = False
+bystander.served()
+# Transactional IDs, groups and topics come last, because the other rows need new ones.
+for state, kind, *_ in sorted(rows, key=lambda row: (row[1] == "topics", row[1] == "groups", row[0] == "Transactional IDs")):
+    if fillers[state][1]:
+        fill(state, kind, root)
+report.ok(f"peak resident memory: {resident('VmHWM')} MiB")
+held = scrape("bytes")[0]
+bystander.stopped = True
+bystander.join()
+restart("a crash", node.kill)
+restart("a clean stop", node.stop)
+report.check("the node stops cleanly", node.stop() == 0)
+sys.exit(report.failures > 0)

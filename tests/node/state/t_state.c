@@ -1,0 +1,276 @@
+/* t_state.c - a node bounds the state that clients create, and its counts match the state after every step. */
+#include "base/state/ledger.h"
+#include "protocol/batch.h"
+#include "protocol/gen/consumer_group_heartbeat.h"
+#include "protocol/gen/create_topics.h"
+#include "protocol/gen/delete_groups.h"
+#include "protocol/gen/end_txn.h"
+#include "protocol/gen/fetch.h"
+#include "protocol/gen/find_coordinator.h"
+#include "protocol/gen/incremental_alter_configs.h"
+#include "protocol/gen/init_producer_id.h"
+#include "protocol/gen/keys.h"
+#include "protocol/gen/offset_commit.h"
+#include "protocol/gen/produce.h"
+#include "src/node/inside.h"
+#include "src/node/request/request.h"
+#include "src/tenant/tenant.h"
+#include "tests/claim.h"
+#include "tests/sim/world/one.h"
+#include "tests/sim/world/whole.h"
+#include "tests/sim/world/world.h"
+
+#define MINUTE (60 * (int64_t)ONE_SECOND)
+enum { POLICY_VIOLATION = 44, FETCH_SESSION_ID_NOT_FOUND = 70, PARTITIONS = 4 };
+
+static void
+quiet(void *arg, enum rk_level level, const char *line)
+{
+	(void)arg, (void)level, (void)line;
+}
+
+static void *
+ask(int16_t key, int16_t version, const void *req)
+{
+	void *res = one_ask(ONE_BROKER, key, version, req);
+
+	ck_assert_pstr_eq(node_ledger_check(one_node()), NULL);
+	return res;
+}
+
+static void
+set(const char *key, const char *value)
+{
+	struct kp_incremental_alter_configs_req_resources_configs c = { rk_str_of(key), value == NULL, rk_str_of(value) };
+	struct kp_incremental_alter_configs_req_resources r = { 4, rk_lit(""), { &c, 1 } };
+	const struct kp_incremental_alter_configs_res *res = ask(KP_INCREMENTAL_ALTER_CONFIGS, 1,
+	    &(struct kp_incremental_alter_configs_req){ .resources = { &r, 1 } });
+
+	ck_assert_int_eq(res->responses.at[0].error_code, 0);
+}
+
+static struct rk_ledger *
+ledger(void)
+{
+	return one_node()->env->ledger;
+}
+
+static int16_t
+create(const char *topic, int32_t partitions)
+{
+	struct kp_create_topics_req_topics t = { .name = rk_str_of(topic), .num_partitions = partitions,
+		.replication_factor = 1 };
+	const struct kp_create_topics_res *r = ask(KP_CREATE_TOPICS, 7,
+	    &(struct kp_create_topics_req){ .topics = { &t, 1 }, .timeout_ms = 1000 });
+
+	return r->topics.at[0].error_code;
+}
+
+static const struct kp_init_producer_id_res *
+init_producer(const char *id)
+{
+	return ask(KP_INIT_PRODUCER_ID, 2,
+	    &(struct kp_init_producer_id_req){ .transactional_id = rk_str_of(id), .transaction_timeout_ms = 60000 });
+}
+
+static void
+setup(void)
+{
+	one_start(quiet);
+	ck_assert_int_eq(create("shop.orders", PARTITIONS), 0);
+	ck_assert_int_eq(create("bank.loans", 1), 0);
+	for (int8_t type = 0; type < 2; type++)
+		ask(KP_FIND_COORDINATOR, 3, &(struct kp_find_coordinator_req){ .key = rk_lit("x"), .key_type = type });
+	(void)init_producer(NULL); /* fetches a block of IDs */
+	one_pass(ONE_SECOND);
+	set(CONF_TENANT_PREFIX "shop.prefix", "shop.");
+	set(CONF_TENANT_PREFIX "bank.prefix", "bank.");
+	set("rookery.state.max.bytes", "1048576");
+}
+
+static void
+restart(void)
+{
+	ck_assert(one_again(true));
+	one_pass(5 * ONE_SECOND);
+	ck_assert_pstr_eq(node_ledger_check(one_node()), NULL);
+}
+
+static int16_t
+commit(const char *group, int32_t metadata_bytes)
+{
+	static const char metadata[4000];
+	struct kp_offset_commit_req_topics_partitions p = { .committed_metadata = { metadata, metadata_bytes } };
+	struct kp_offset_commit_req_topics t = { .name = rk_lit("shop.orders"), .partitions = { &p, 1 } };
+	const struct kp_offset_commit_res *r = ask(KP_OFFSET_COMMIT, 6, &(struct kp_offset_commit_req){
+	    .group_id = rk_str_of(group), .generation_id_or_member_epoch = -1, .member_id = rk_lit(""), .topics = { &t, 1 } });
+
+	return r->topics.at[0].partitions.at[0].error_code;
+}
+
+static const char *
+name(const char *prefix, int number)
+{
+	return rk_arena_print(one_arena(), "%s%d", prefix, number).at;
+}
+
+/* Returns how many groups could commit. */
+static int
+fill_offsets(const char *prefix)
+{
+	int n = 0;
+
+	while (commit(name(prefix, n), 2000) == 0)
+		ck_assert_int_lt(++n, 100);
+	ck_assert_int_eq(commit(name(prefix, n), 2000), POLICY_VIOLATION);
+	return n;
+}
+
+START_TEST(a_tenant_gets_half_of_what_the_others_leave)
+{
+	int64_t bound = rk_ledger_bound(ledger(), RK_STATE_OFFSETS);
+	int shop = fill_offsets("shop."), bank = fill_offsets("bank.");
+
+	ck_assert_int_le(abs(shop - 2 * bank), 2);
+	ck_assert_int_le(ledger()->used.bytes[RK_STATE_OFFSETS], bound * 3 / 4);
+	ck_assert_int_le(abs(fill_offsets("nobody.") - bank), 2);
+	ck_assert_int_le(ledger()->used.bytes[RK_STATE_OFFSETS], bound);
+}
+END_TEST
+
+START_TEST(a_configured_share_counts_state_from_before_the_tenant)
+{
+	for (int i = 0; i < 20; i++)
+		ck_assert_int_eq(commit(name("farm.old", i), 2000), 0);
+	set(CONF_TENANT_PREFIX "farm.prefix", "farm.");
+	set(CONF_TENANT_PREFIX "farm.state.percentage.max", "10");
+	ck_assert_int_eq(fill_offsets("farm."), 0);
+	ck_assert(strstr(ledger()->refusal, "tenant farm") != NULL && strstr(ledger()->refusal, "rookery.state.max.bytes"));
+	set(CONF_TENANT_PREFIX "farm.state.percentage.max", "100");
+	ck_assert_int_gt(fill_offsets("farm."), 30);
+	set(CONF_TENANT_PREFIX "farm.state.percentage.max", NULL);
+	set(CONF_TENANT_PREFIX "farm.prefix", NULL);
+}
+END_TEST
+
+START_TEST(state_above_its_bound_loads_and_can_be_replaced_and_deleted)
+{
+	set("rookery.state.max.bytes", "104857600");
+	for (int i = 0; i < 200; i++)
+		ck_assert_int_eq(commit(name("shop.", i), 2000), 0);
+	int64_t held = ledger()->used.bytes[RK_STATE_OFFSETS];
+	set("rookery.state.max.bytes", "1048576");
+	restart();
+	ck_assert_int_eq(ledger()->used.bytes[RK_STATE_OFFSETS], held);
+	ck_assert_int_eq(commit("shop.7", 2000), 0);
+	ck_assert_int_eq(commit("shop.7", 10), 0);
+	ck_assert_int_eq(commit("shop.7", 2000), POLICY_VIOLATION);
+	for (int i = 0; i < 200; i++)
+		ask(KP_DELETE_GROUPS, 2, &(struct kp_delete_groups_req){ { (struct rk_str[]){ rk_str_of(name("shop.", i)) }, 1 } });
+	ck_assert_int_eq(ledger()->used.bytes[RK_STATE_OFFSETS] + ledger()->used.bytes[RK_STATE_GROUPS], 0);
+	ck_assert_int_eq(commit("shop.7", 2000), 0);
+}
+END_TEST
+
+static const struct kp_consumer_group_heartbeat_res *
+heartbeat(const char *group, int32_t epoch)
+{
+	return ask(KP_CONSUMER_GROUP_HEARTBEAT, 1, &(struct kp_consumer_group_heartbeat_req){ .group_id = rk_str_of(group),
+	    .member_id = rk_lit("m"), .member_epoch = epoch, .instance_id = RK_STR_NULL, .rack_id = RK_STR_NULL,
+	    .rebalance_timeout_ms = 1000, .subscribed_topic_names = { &rk_lit("shop.orders"), 1 },
+	    .subscribed_topic_regex = RK_STR_NULL, .server_assignor = RK_STR_NULL });
+}
+
+START_TEST(members_keep_their_heartbeats_when_new_ones_are_refused)
+{
+	int32_t epoch = heartbeat("shop.first", 0)->member_epoch;
+	int n = 0;
+
+	set("rookery.state.max.bytes", "104857600");
+	while (ledger()->used.bytes[RK_STATE_GROUPS] < 300000)
+		ck_assert_int_eq(heartbeat(name("shop.", n++), 0)->error_code, 0);
+	set("rookery.state.max.bytes", "1048576");
+	ck_assert_int_eq(heartbeat("shop.last", 0)->error_code, POLICY_VIOLATION);
+	ck_assert(one_said("rookery.state.max.bytes"));
+	ck_assert_int_eq(heartbeat("shop.first", epoch)->error_code, 0);
+	restart();
+	ck_assert_int_eq(heartbeat("shop.first", epoch)->error_code, 0);
+	ck_assert_int_eq(heartbeat("shop.first", -1)->error_code, 0);
+}
+END_TEST
+
+static int16_t
+produce(const char *topic, int64_t producer, int32_t sequence, const char *transactional_id)
+{
+	struct rk_str bytes = sim_batch_make(&(struct sim_batch){ .seed = 1, .count = 1, .value_max = 10, .seq = sequence,
+	    .ms = one_wall_ms(), .producer = producer, .attr = transactional_id == NULL ? 0 : KP_ATTR_TXN }, one_arena());
+	struct kp_produce_req_topic_data_partition_data p = { 0, { (uint8_t *)(uintptr_t)bytes.at, bytes.len, NULL } };
+	struct kp_produce_req_topic_data t = { .name = rk_str_of(topic), .partition_data = { &p, 1 } };
+	const struct kp_produce_res *r = ask(KP_PRODUCE, 12, &(struct kp_produce_req){
+	    .transactional_id = rk_str_of(transactional_id), .acks = -1, .timeout_ms = 1000, .topic_data = { &t, 1 } });
+
+	return r->responses.at[0].partition_responses.at[0].error_code;
+}
+
+START_TEST(only_new_producers_are_refused_until_old_ones_expire)
+{
+	int64_t next = 1000;
+
+	while (produce("shop.orders", next, 0, NULL) == 0)
+		ck_assert_int_lt(next++, 3000);
+	ck_assert(one_said("rookery.state.max.bytes"));
+	ck_assert_int_eq(produce("shop.orders", 1000, 1, NULL), 0);
+	ck_assert_int_eq(produce("shop.orders", -1, 0, NULL), 0);
+	ck_assert_int_eq(produce("bank.loans", next, 0, NULL), 0);
+	restart();
+	ck_assert_int_eq(produce("shop.orders", next, 0, NULL), POLICY_VIOLATION);
+	one_pass(60 * MINUTE);
+	ck_assert_int_gt(ledger()->used.bytes[RK_STATE_PRODUCERS], 0);
+	rk_of(one_node()->env, struct sim_world, env)->wall_ms += one_node()->conf->producer_id_expiration_ms;
+	one_pass(11 * MINUTE);
+	ck_assert_int_eq(ledger()->used.bytes[RK_STATE_PRODUCERS], 0);
+	ck_assert_int_eq(produce("shop.orders", next, 0, NULL), 0);
+}
+END_TEST
+
+START_TEST(a_transaction_ends_when_new_transactional_ids_are_refused)
+{
+	int64_t producer = init_producer("shop.first")->producer_id;
+	int n = 0;
+
+	ck_assert_int_eq(produce("shop.orders", producer, 0, "shop.first"), 0);
+	set("rookery.state.max.bytes", "104857600");
+	while (ledger()->used.bytes[RK_STATE_TRANSACTIONS] < 200000)
+		ck_assert_int_eq(init_producer(name("shop.", n++))->error_code, 0);
+	set("rookery.state.max.bytes", "1048576");
+	ck_assert_int_eq(init_producer("shop.last")->error_code, POLICY_VIOLATION);
+	ck_assert_int_eq(init_producer("shop.0")->error_code, 0);
+	const struct kp_end_txn_res *r = ask(KP_END_TXN, 5,
+	    &(struct kp_end_txn_req){ rk_lit("shop.first"), producer, 0, true });
+	ck_assert_int_eq(r->error_code, 0);
+	restart();
+	ck_assert_int_eq(init_producer("shop.last")->error_code, POLICY_VIOLATION);
+}
+END_TEST
+
+START_TEST(the_controller_refuses_partitions_above_the_bound)
+{
+	ck_assert_int_eq(create("large", 1000), POLICY_VIOLATION);
+	ck_assert(one_said("rookery.state.max.bytes"));
+	ck_assert_int_eq(create("small", 100), 0);
+}
+END_TEST
+
+int
+main(void)
+{
+	const TTest *const all[] = { a_tenant_gets_half_of_what_the_others_leave,
+		a_configured_share_counts_state_from_before_the_tenant,
+		state_above_its_bound_loads_and_can_be_replaced_and_deleted,
+		members_keep_their_heartbeats_when_new_ones_are_refused,
+		only_new_producers_are_refused_until_old_ones_expire,
+		a_transaction_ends_when_new_transactional_ids_are_refused,
+		the_controller_refuses_partitions_above_the_bound };
+
+	return claims("client state", all, rk_countof(all), setup, one_stop);
+}
