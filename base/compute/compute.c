@@ -7,6 +7,7 @@ struct rk_compute_owner {
 	struct rk_list queued;
 	uint64_t id;
 	uint32_t running;
+	int64_t bytes;
 	int64_t resume_ms; /* the quotas let none of the queued tasks start before this time */
 };
 
@@ -62,8 +63,11 @@ rk_compute_forget(struct rk_task *t)
 		leave_lane(c, t);
 	rk_list_del(&t->link);
 	t->env = NULL;
+	if (t->account != NULL && --t->account->tasks == 0)
+		o->bytes -= t->account->bytes;
 	if (o->running > 0 || !rk_list_empty(&o->queued))
 		return;
+	rk_assert(o->bytes == 0);
 	rk_list_del(&o->link);
 	rk_mem_put(o);
 	if (!rk_list_empty(&c->owners))
@@ -188,12 +192,30 @@ resume(struct rk_timer *timer, int64_t now_ms)
 }
 
 static struct rk_compute_owner *
-owner_of(struct rk_compute *c, uint64_t id)
+find_owner(const struct rk_compute *c, uint64_t id)
 {
 	rk_list_each(&c->owners, m)
 		if (rk_of(m, struct rk_compute_owner, link)->id == id)
 			return rk_of(m, struct rk_compute_owner, link);
-	struct rk_compute_owner *o = rk_new(struct rk_compute_owner);
+	return NULL;
+}
+
+int64_t
+rk_compute_bytes(const struct rk_env *e, uint64_t owner)
+{
+	const struct rk_compute_owner *o = e->compute == NULL ? NULL : find_owner(e->compute, owner);
+
+	return o == NULL ? 0 : o->bytes;
+}
+
+static struct rk_compute_owner *
+owner_of(struct rk_compute *c, uint64_t id)
+{
+	struct rk_compute_owner *o = find_owner(c, id);
+
+	if (o != NULL)
+		return o;
+	o = rk_new(struct rk_compute_owner);
 	o->id = id;
 	rk_list_init(&o->queued);
 	rk_list_add(&c->owners, &o->link);
@@ -218,6 +240,8 @@ rk_compute(struct rk_env *e, struct rk_task *t)
 	t->owner->resume_ms = rk_min(t->owner->resume_ms, resume_ms_of(t));
 	if (t->account != NULL)
 		c->timers = t->account->timers;
+	if (t->account != NULL && t->account->tasks++ == 0)
+		t->owner->bytes += t->account->bytes;
 	rk_list_add(&t->owner->queued, &t->link);
 	dispatch(c);
 }

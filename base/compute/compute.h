@@ -13,7 +13,9 @@ enum { RK_COMPUTE_LANE = 0x63707500, RK_COMPUTE_LANES = 16 };
 /* Pays for tasks. It is counted, because a task can outlive its request. */
 struct rk_account {
 	uint32_t holds;
+	uint32_t tasks; /* private: queued or running */
 	uint64_t owner;
+	int64_t bytes; /* the memory that its request holds while it has tasks */
 	struct rk_timers *timers;
 	void (*charge)(struct rk_account *, int64_t cpu_ns);
 	int64_t (*resume_ms)(struct rk_account *); /* none of its tasks starts before this time */
@@ -39,6 +41,7 @@ struct rk_task {
 };
 
 void rk_compute(struct rk_env *, struct rk_task *);
+int64_t rk_compute_bytes(const struct rk_env *, uint64_t owner); /* of the owner's accounts that have tasks */
 /* True: it was not running, and done will not be called. False: done follows, and fn is not repeated. */
 rk_must_use bool rk_compute_cancel(struct rk_task *);
 /* For the node's end: asks the running tasks to return. */

@@ -5,6 +5,7 @@
 
 /* A paused task asks again at this interval, so that a raised or removed quota takes effect. */
 enum { RECHECK_MS = 1000, PERCENT_NS = 10000000 };
+enum { BUDGET_PARTS = 4 }; /* one owner's waiting requests may hold one of them */
 
 struct account {
 	struct rk_account head;
@@ -60,15 +61,35 @@ free_account(struct rk_account *head)
 	rk_mem_put(a);
 }
 
-struct rk_account *
-api_account(struct api_call *c)
+uint64_t
+api_owner(const struct api_call *c)
 {
 	const struct tenant *t = api_caller_tenant(c);
 	struct rk_str owner = t != NULL ? t->name : c->who->principal;
+
+	return rk_hash(owner.at, (size_t)owner.len, t != NULL);
+}
+
+/* One request of any size fits, unless a quota would pause it. Clients that do not authenticate are all one owner, so
+ * while their work goes on, they are better served by the budget, which stops reading their sockets. */
+static bool
+has_room(const struct api_call *c, struct rk_account *a)
+{
+	struct rk_env *env = c->shared->env;
+	int64_t most = env->budget.limit / BUDGET_PARTS, held = rk_compute_bytes(env, a->owner);
+
+	if (most == 0 || c->arena.exempt || held + a->bytes <= most)
+		return true;
+	return resume_ms(a) <= rk_now(env) && (held < most || rk_str_is(c->who->principal, "User:ANONYMOUS"));
+}
+
+struct rk_account *
+api_account(struct api_call *c)
+{
 	int32_t client_len = (int32_t)rk_max(c->head.client_id.len, 0);
 	struct account *a = rk_mem_get(sizeof *a + (size_t)client_len);
 
-	a->head = (struct rk_account){ .holds = 1, .owner = rk_hash(owner.at, (size_t)owner.len, t != NULL),
+	a->head = (struct rk_account){ .holds = 1, .owner = api_owner(c), .bytes = c->frame_bytes + (int64_t)c->arena.used,
 		.timers = c->shared->timers, .charge = charge, .resume_ms = resume_ms, .destroy = free_account };
 	a->shared = c->shared;
 	a->who = access_who_hold(c->who);
@@ -77,5 +98,8 @@ api_account(struct api_call *c)
 	if (client_len > 0)
 		memcpy(a->client, c->head.client_id.at, (size_t)client_len);
 	c->used_workers = true;
-	return &a->head;
+	if (has_room(c, &a->head))
+		return &a->head;
+	rk_account_drop(&a->head);
+	return NULL;
 }

@@ -4,5 +4,7 @@
 #include "base/compute/compute.h"
 #include "src/api/api.h"
 
-struct rk_account *api_account(struct api_call *); /* held once */
+uint64_t api_owner(const struct api_call *); /* identifies the caller's tenant, or else its principal */
+/* Held once. NULL: the owner's requests that wait for workers hold too much memory, so refuse this one for now. */
+struct rk_account *api_account(struct api_call *);
 #endif

@@ -20,7 +20,6 @@ struct quota_book;
 struct quota_topics;
 struct api_call;
 struct api_shared;
-struct api_steps;
 struct conf;
 struct conf_mirror;
 struct core;
@@ -83,9 +82,11 @@ struct api_node {
 	/* Of quotas (quota.h: api_fetch_fits; meta.h: meta_changes). NULL: there are none. */
 	bool (*fetch_fits)(struct api_call *, uint64_t bytes);
 	bool (*changes)(struct api_call *, int32_t partitions);
-	/* For responses in slices (slices.h); either may be NULL. charged runs the work, which may finish the call, and counts
-	 * its time for the request quota. count_errors adds the error codes in one list of the response to the metrics. */
-	void (*charged)(struct api_call *, void (*work)(struct api_call *));
+	/* Runs the work at once, and counts its time for the request quota. The work may finish the call. May be NULL. */
+	void (*charged)(struct api_call *, rk_job *work, void *arg);
+	/* For responses in slices (slices.h); either may be NULL. sliced is like charged, but waits while memory is short,
+	 * and drops the work if the client leaves. count_errors adds the error codes in one list to the metrics. */
+	void (*sliced)(struct api_call *, void (*work)(struct api_call *));
 	void (*count_errors)(struct api_call *, const struct kp_field *list);
 	/* Serves an authorized SyncMirror request; check is the definition that a CHECK tries. May be NULL. */
 	enum api_fate (*sync_mirror)(struct api_call *, const struct conf_mirror *check);
@@ -119,6 +120,7 @@ struct api_shared {
 	int64_t quorum_high, quorum_end;
 	int16_t kraft_version;
 	struct rk_list checking, filling; /* requests with long batches (early.h); zero: none so far */
+	struct rk_list pushes;            /* PushTelemetry requests that wait for a worker; zero: none so far */
 	int64_t inline_since_ms, inline_ns; /* the loop's time in compression libraries since then (early.c) */
 	struct rk_say_limit odd_records; /* of lines about records that were refused */
 	struct rk_say_limit odd_pushes;  /* the same of metrics */
@@ -150,6 +152,7 @@ struct api_call {
 	void *req, *res;             /* res has its defaults when the handler gets it */
 	struct kp_encoded *encoded;  /* not NULL: one list of res was built in slices, and its entries are here */
 	int64_t now_ms, wall_ms;     /* when it arrived */
+	uint32_t frame_bytes;        /* the size of the request */
 	bool too_long;               /* it has too many list entries, and is refused without its handler (limits.h) */
 	bool crc_verified;           /* a network thread has checked the CRC of all its record batches */
 	bool gone;                   /* the connection died while it waited: finish it all the same */
@@ -159,7 +162,6 @@ struct api_call {
 	enum api_fate fate;          /* what api_finish does: API_NOW, unless the handler says otherwise */
 	void (*abandon)(struct api_call *); /* set by a handler with API_LATER: stop waiting, finish now */
 	void *wait;                  /* the handler's own, in the arena */
-	struct api_steps *steps;     /* set by api_steps_pause */
 	void *node;                  /* src/node's: the connection and the frame */
 };
 

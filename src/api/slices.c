@@ -167,8 +167,8 @@ turn(struct rk_timer *t, int64_t now_ms)
 	struct api_call *c = rk_of(t, struct api_slices, timer)->call;
 
 	(void)now_ms;
-	if (c->shared->node->charged != NULL)
-		c->shared->node->charged(c, go_on);
+	if (c->shared->node->sliced != NULL)
+		c->shared->node->sliced(c, go_on);
 	else
 		go_on(c);
 }

@@ -24,7 +24,6 @@ end_pause(struct api_steps *s)
 	rk_assert(s->paused);
 	s->paused = false;
 	s->count = 0;
-	s->call->abandon = NULL;
 	rk_list_del(&s->link);
 	rk_timer_stop(s->call->shared->timers, &s->timer);
 }
@@ -38,9 +37,10 @@ cancel(struct api_steps *s)
 }
 
 static void
-resume(struct api_call *c)
+resume(void *arg)
 {
-	struct api_steps *s = c->steps;
+	struct api_steps *s = arg;
+	struct api_call *c = s->call;
 
 	if (core_stopping(c->shared->core)) { /* its logs may be closed already */
 		cancel(s);
@@ -62,23 +62,22 @@ resume(struct api_call *c)
 	}
 }
 
+void
+api_charged(struct api_call *c, rk_job *work, void *arg)
+{
+	if (c->shared->node->charged != NULL)
+		c->shared->node->charged(c, work, arg);
+	else
+		work(arg);
+}
+
 static void
 on_timer(struct rk_timer *t, int64_t now_ms)
 {
-	struct api_call *c = rk_of(t, struct api_steps, timer)->call;
+	struct api_steps *s = rk_of(t, struct api_steps, timer);
 
 	(void)now_ms;
-	if (c->shared->node->charged != NULL)
-		c->shared->node->charged(c, resume);
-	else
-		resume(c);
-}
-
-/* Also when the client leaves, because the node then forgets a turn that it has deferred for lack of memory. */
-static void
-schedule(struct api_call *c)
-{
-	rk_timer_set(c->shared->timers, &c->steps->timer, rk_now(c->shared->env) + PAUSE_MS);
+	api_charged(s->call, resume, s);
 }
 
 enum api_fate
@@ -92,10 +91,9 @@ api_steps_pause(struct api_steps *s)
 	rk_list_add(&c->shared->paused, &s->link);
 	s->paused = true;
 	s->timer = (struct rk_timer){ .at_ms = INT64_MAX, .fire = on_timer };
-	c->steps = s;
 	c->first = true;
-	c->abandon = schedule;
-	schedule(c);
+	c->abandon = NULL;
+	rk_timer_set(c->shared->timers, &s->timer, rk_now(c->shared->env) + PAUSE_MS);
 	return API_LATER;
 }
 

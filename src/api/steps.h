@@ -2,7 +2,8 @@
  *
  * A step is the work for one partition or group, and may open or write files. Unlike with slices.h, the response
  * stays whole, and the work goes on when the client leaves. Later requests of the connection wait. Keep no pointer to a
- * topic, partition or group across a pause, except through a wait that is registered with it. */
+ * topic, partition or group across a pause, except through a wait that is registered with it. Such a wait can end in
+ * any later step or pause, and must not finish the call then. A topic that was unknown may exist after a pause. */
 #ifndef API_STEPS_H
 #define API_STEPS_H
 #include "src/api/api.h"
@@ -16,7 +17,7 @@ struct api_steps {
 	void (*cancel)(struct api_call *);
 
 	/* --- for the handler */
-	bool paused; /* a wait that ends meanwhile must not finish the call */
+	bool paused;
 
 	/* --- private */
 	int32_t count; /* of steps in this turn */
@@ -28,6 +29,8 @@ struct api_steps {
 /* Call it before each step. False: this turn has had its share, so call api_steps_pause. */
 bool api_steps_more(struct api_steps *);
 enum api_fate api_steps_pause(struct api_steps *); /* API_LATER */
+/* Runs work that continues a request, and may finish it. Its time counts for the caller's request_percentage. */
+void api_charged(struct api_call *, rk_job *work, void *arg);
 /* Cancels the paused requests, after all connections have been closed. */
 void api_steps_close(struct api_shared *);
 #endif

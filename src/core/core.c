@@ -37,7 +37,6 @@ core_new(struct rk_env *env, struct conf *conf, struct rk_timers *timers, int32_
 		c->clean[i] = opened[i].clean;
 	}
 	rk_list_init(&c->touched);
-	rk_list_init(&c->missed_order);
 	c->stop_timer = (struct rk_timer){.at_ms = INT64_MAX, .fire = stop_now};
 	core_upkeep_init(c);
 	core_buffers_open(c);

@@ -71,8 +71,7 @@ struct core {
 	struct meta_image *image;  /* since core_load */
 	struct core_cleaner cleaner;
 	struct core_sessions sessions;
-	struct rk_map missed;      /* refused batches (missed.c) */
-	struct rk_list missed_order;
+	struct core_missed *missed; /* refused batches (missed.c); NULL: none */
 	struct core_counts counts;
 	struct core_flows flows;
 	uint64_t converted;    /* records that were compressed anew */

@@ -29,7 +29,8 @@ connect_layers(struct node *n)
 {
 	static const struct api_node what = {
 		.fetch_fits = node_throttle_fetch, .changes = node_throttle_changes, .finish = node_serve_finish,
-		.pass = node_serve_pass, .charged = node_budget_slice, .count_errors = node_calls_count_errors,
+		.pass = node_serve_pass, .charged = node_serve_charged, .sliced = node_budget_slice,
+		.count_errors = node_calls_count_errors,
 		.auto_create = node_auto_create_requested, .make_topics = node_auto_create_as_client,
 		.topic_refused = node_auto_create_error,
 		.quorum = node_post_asked,

@@ -1,7 +1,9 @@
 /* t_data.c - claims about Produce and Fetch as handlers: who waits, for what, and what they are
  * told. */
 #include "protocol/gen/fetch.h"
+#include "protocol/gen/list_offsets.h"
 #include "protocol/gen/produce.h"
+#include "src/access/quota/quota.h"
 #include "src/api/account.h"
 #include "src/api/records/early.h"
 #include "tests/core/core_help.h"
@@ -525,14 +527,41 @@ drop_account(void *account, enum rk_err err)
 	rk_account_drop(account);
 }
 
+/* Further work of the same owner waits for it, until settle. */
+static void
+occupy_worker(void)
+{
+	static struct rk_task earlier;
+	struct rk_account *account = api_account(&call);
+
+	earlier = (struct rk_task){ .account = account, .fn = no_work, .done = drop_account, .arg = account };
+	rk_compute(&b.w.env, &earlier);
+}
+
+START_TEST(a_search_that_gets_no_worker_in_30_s_times_out)
+{
+	struct kp_list_offsets_req_topics_partitions p = { .current_leader_epoch = -1, .timestamp = 1 };
+	struct kp_list_offsets_req_topics t = { .name = rk_lit("t"), .partitions = { &p, 1 } };
+	struct kp_list_offsets_req q = { .replica_id = -1, .topics = { &t, 1 } };
+	struct kp_list_offsets_res res = { 0 };
+
+	put(part("t", 0), zeros_batch(KP_ZSTD, 2, 1 << 20, rk_lit("k")));
+	settle();
+	occupy_worker();
+	ck_assert_int_eq(api_list_offsets(&other, &q, &res), API_LATER);
+	rk_timers_run(&b.timers, b.w.now_ms += 30000);
+	ck_assert_uint_eq(finished, 1);
+	ck_assert_int_eq(res.topics.at[0].partitions.at[0].error_code, rk_err_wire(RK_REQUEST_TIMED_OUT));
+	settle();
+}
+END_TEST
+
 START_TEST(a_request_that_is_not_checked_in_30_s_times_out)
 {
-	struct rk_account *account = api_account(&call);
-	struct rk_task earlier = { .account = account, .fn = no_work, .done = drop_account, .arg = account };
 	struct rk_str s = zeros_batch(KP_NONE, 1, 10, rk_lit("k"));
 
 	config_is("t", "compression.type", "gzip");
-	rk_compute(&b.w.env, &earlier);
+	occupy_worker();
 	ck_assert_int_eq(produce_both(s, s), API_LATER);
 	rk_timers_run(&b.timers, b.w.now_ms += 30000);
 	settle();
@@ -567,9 +596,9 @@ START_TEST(only_so_many_refused_records_are_listed)
 }
 END_TEST
 
-/* The error of one batch of producer 7, to partition 0. */
-static enum rk_err
-numbered(const char *topic, int32_t sequence)
+/* One batch of producer 7, to partition 0. */
+static void
+number(const char *topic, int32_t sequence)
 {
 	struct rk_str s = batch_from(7, 0, sequence);
 
@@ -579,9 +608,116 @@ numbered(const char *topic, int32_t sequence)
 	pt.partition_data.len = 1;
 	memcpy(pp[0].records.at = rk_arena_raw(&b.arena, (size_t)s.len), s.at, (size_t)s.len);
 	pp[0].records.len = s.len;
+	other.req = &pq;
+}
+
+static enum rk_err
+numbered(const char *topic, int32_t sequence)
+{
+	number(topic, sequence);
 	ck_assert_int_eq(api_produce(&other, &pq, &pres), API_NOW);
 	return rk_err_of_wire(answered(0)->error_code);
 }
+
+static enum rk_err
+numbered_after_wait(int32_t sequence, int64_t wait_ms)
+{
+	number("t", sequence);
+	ck_assert_int_eq(api_produce(&other, &pq, &pres), API_LATER);
+	b.w.now_ms += wait_ms;
+	settle();
+	return rk_err_of_wire(answered(0)->error_code);
+}
+
+START_TEST(a_topic_id_that_becomes_known_during_the_wait_is_not_written_to)
+{
+	core_early_bytes = 0;
+	produce_of(&other, 1);
+	struct kp_produce_req_topic_data topics[] = { { .partition_data = { &pp[0], 1 } },
+		{ .partition_data = { &pp[1], 1 } } };
+	memset(topics[0].topic_id.id, 1, 16);
+	memset(topics[1].topic_id.id, 2, 16);
+	pq.topic_data.at = topics;
+	pq.topic_data.len = 2;
+	other.head.version = 13;
+	other.req = &pq;
+	ck_assert_int_eq(api_produce(&other, &pq, &pres), API_LATER);
+	topic_is("secret", 2, 2);
+	settle();
+	ck_assert_int_eq(pres.responses.at[1].partition_responses.at[0].error_code, rk_err_wire(RK_UNKNOWN_TOPIC_ID));
+	ck_assert(core_end(part("t", 0)) == 3 && core_end(part("secret", 1)) == 0);
+}
+END_TEST
+
+START_TEST(a_refused_batch_keeps_its_place_while_its_successors_wait)
+{
+	core_cut_off(b.core, true);
+	ck_assert_int_eq(numbered("t", 0), RK_NOT_LEADER_OR_FOLLOWER);
+	core_cut_off(b.core, false);
+	config_is("t", "compression.type", "gzip");
+	b.w.now_ms += 2000;
+	for (int32_t i = 1; i < 5; i++)
+		ck_assert_int_eq(numbered_after_wait(100 * i, 29000), RK_NOT_LEADER_OR_FOLLOWER);
+	ck_assert_int_eq(core_end(part("t", 0)), 0);
+	ck_assert_int_eq(numbered_after_wait(0, 29000), RK_OK);
+}
+END_TEST
+
+START_TEST(an_owner_with_many_refused_batches_evicts_only_its_own)
+{
+	struct rk_str first = batch_from(8, 0, 0), second = batch_from(8, 0, 100);
+	struct core_append a = { .at = (uint8_t *)(uintptr_t)first.at, .len = first.len };
+
+	ck_assert_int_eq(numbered("late", 0), RK_UNKNOWN_TOPIC_OR_PARTITION);
+	for (a.place = 0; a.place < 70000; a.place++)
+		core_missed(b.core, &a, 1);
+	a = (struct core_append){ .at = (uint8_t *)(uintptr_t)second.at, .len = second.len };
+	ck_assert(!core_behind_missed(b.core, &a));
+	a.place = 69999;
+	ck_assert(core_behind_missed(b.core, &a));
+	topic_is("late", 2, 1);
+	ck_assert_int_eq(numbered("late", 100), RK_NOT_LEADER_OR_FOLLOWER);
+}
+END_TEST
+
+START_TEST(an_owners_waiting_requests_hold_a_quarter_of_the_budget_and_keep_their_order)
+{
+	struct access_who bob = { .holds = 1, .principal = rk_lit("User:bob") };
+	int32_t each = kp_batch_count(batch_from(7, 0, 0).at);
+
+	somebody.principal = rk_lit("User:alice");
+	b.w.env.budget.limit = 4 << 20;
+	call.frame_bytes = 1 << 20;
+	config_is("t", "compression.type", "gzip");
+	occupy_worker();
+	ck_assert_int_eq(numbered("t", 0), RK_REQUEST_TIMED_OUT);
+	ck_assert_ptr_nonnull(strstr(answered(0)->error_message.at, "queued.max.request.bytes"));
+	call.who = &bob;
+	struct rk_account *account = api_account(&call);
+	ck_assert_ptr_nonnull(account);
+	rk_account_drop(account);
+	settle();
+	ck_assert_int_eq(numbered_after_wait(each, 0), RK_NOT_LEADER_OR_FOLLOWER);
+	ck_assert(numbered_after_wait(0, 0) == RK_OK && numbered_after_wait(each, 0) == RK_OK);
+	somebody.principal = rk_lit("User:ANONYMOUS");
+}
+END_TEST
+
+START_TEST(one_larger_request_may_wait_unless_a_quota_pauses_it)
+{
+	shared.quotas = access_quota_new(11, 1000);
+	ck_assert_int_eq(access_quota_set(shared.quotas, QUOTA_REQUEST, (struct quota_part){ .is = QUOTA_ABSENT },
+	    (struct quota_part){ QUOTA_NAMED, rk_lit("test") }, 1), RK_OK);
+	b.w.env.budget.limit = 4 << 20;
+	call.frame_bytes = 3 << 20;
+	struct rk_account *account = api_account(&call);
+	ck_assert_ptr_nonnull(account);
+	account->charge(account, 1000000000);
+	rk_account_drop(account);
+	ck_assert_ptr_null(api_account(&call));
+	access_quota_free(shared.quotas);
+}
+END_TEST
 
 START_TEST(a_batch_does_not_take_the_place_of_a_refused_one_before_it)
 {
@@ -794,7 +930,11 @@ main(void)
 	    a_request_that_is_not_checked_in_30_s_times_out, recompression_enlarges_a_request_only_so_far,
 	    only_so_many_refused_records_are_listed,
 	    odd_acks_are_refused_whatever_comes_with_them, a_batch_does_not_take_the_place_of_one_that_found_the_disk_full,
-	    a_refused_batch_is_not_waited_for_for_ever,
+	    a_refused_batch_is_not_waited_for_for_ever, a_search_that_gets_no_worker_in_30_s_times_out,
+	    a_topic_id_that_becomes_known_during_the_wait_is_not_written_to,
+	    a_refused_batch_keeps_its_place_while_its_successors_wait, an_owner_with_many_refused_batches_evicts_only_its_own,
+	    an_owners_waiting_requests_hold_a_quarter_of_the_budget_and_keep_their_order,
+	    one_larger_request_may_wait_unless_a_quota_pauses_it,
 	    a_batch_does_not_take_the_place_of_a_refused_one_before_it,
 	    a_long_batch_that_comes_again_leaves_nobody_waiting, a_node_that_ends_waits_for_no_check,
 	    a_sync_that_never_comes_back_times_out,

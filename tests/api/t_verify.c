@@ -12,7 +12,7 @@ static struct api_call call;
 static struct kp_produce_req q;
 static struct kp_produce_res res;
 static struct kp_produce_req_topic_data topic;
-static struct kp_produce_req_topic_data_partition_data part_in[2];
+static struct kp_produce_req_topic_data_partition_data part_in[600];
 static struct core_verify *asked;
 static int asks, taken_back, finished, passed;
 
@@ -175,6 +175,20 @@ START_TEST(the_first_batch_waits_for_the_coordinator_and_holds_back_what_follows
 	ck_assert_int_eq(finished, 1);
 	ck_assert_int_eq(error(0), RK_OK);
 	ck_assert_int_eq(error(1), RK_OK);
+}
+END_TEST
+
+/* Each may have a log to open. */
+START_TEST(many_partitions_are_looked_at_in_several_turns)
+{
+	topic_gone(1);
+	topic_is("t", 2, rk_countof(part_in));
+	ck_assert_int_eq(produce(11, rk_countof(part_in), 0), API_LATER);
+	ck_assert(call.first && asked == NULL);
+	pass(1);
+	ck_assert(call.first && asks == 1 && asked->count == rk_countof(part_in));
+	for (int32_t i = 0; i < asked->count; i++)
+		ck_assert_int_eq(asked->part[i].partition, i);
 }
 END_TEST
 
@@ -345,7 +359,7 @@ main(void)
 		while_the_last_transaction_ends_what_adds_asks_again_for_a_while, but_not_for_ever,
 		a_connection_that_dies_takes_the_question_back, who_wants_no_answer_gets_none,
 		a_leadership_that_went_meanwhile_makes_the_answer_worthless, a_topic_that_is_deleted_meanwhile_is_not_there,
-		one_request_is_of_one_producer };
+		one_request_is_of_one_producer, many_partitions_are_looked_at_in_several_turns };
 
 	return broker_claims("api_verify", claim, rk_countof(claim), begin, over);
 }

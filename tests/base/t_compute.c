@@ -64,7 +64,8 @@ before(void)
 	memset(lanes, 0, sizeof lanes);
 	memset(tasks, 0, sizeof tasks);
 	for (uint32_t i = 0; i < rk_countof(accounts); i++)
-		accounts[i] = (struct account){ .head = { 1, i + 1, &timers, charge, resume_ms, NULL } };
+		accounts[i] = (struct account){ .head = { .holds = 1, .owner = i + 1, .bytes = 100, .timers = &timers,
+			.charge = charge, .resume_ms = resume_ms } };
 }
 
 static void

@@ -87,6 +87,7 @@ static void
 produce_acks_1(const char *topic)
 {
 	static const struct api_node node = { .finish = produce_done };
+	static struct access_who who = { .holds = 1, .principal = rk_lit("User:ANONYMOUS") };
 	static struct api_shared shared;
 	struct rk_str batch = batch_of(1, b.w.wall_ms);
 	struct produce *p = &produce;
@@ -95,6 +96,7 @@ produce_acks_1(const char *topic)
 	*p = (struct produce){ .call = { .shared = &shared, .now_ms = b.w.now_ms, .wall_ms = b.w.wall_ms, .head.version = 9 },
 		.partition.records = { .at = (uint8_t *)(uintptr_t)batch.at, .len = batch.len },
 		.topic = { .name = rk_str_of(topic), .partition_data = { &p->partition, 1 } } };
+	p->call.who = &who;
 	rk_arena_init(&p->call.arena, 1 << 20);
 	kp_defaults(&kp_produce_req_d, &p->req);
 	kp_defaults(&kp_produce_res_d, &p->res);

@@ -13,7 +13,7 @@
 #include "protocol/gen/offset_for_leader_epoch.h"
 #include "protocol/gen/produce.h"
 #include "src/coord/group/group.h"
-#include "src/core/core.h"
+#include "src/core/partition/early.h"
 #include "src/node/inside.h"
 #include "src/node/request/request.h"
 #include "src/tenant/tenant.h"
@@ -197,6 +197,73 @@ START_TEST(a_topic_may_be_deleted_in_a_pause)
 	ck_assert(is_paused());
 	const struct kp_produce_res *r = end(KP_PRODUCE, 8);
 	EXPECT(r->responses.at[0].partition_responses.at[2 * LONG - 1].error_code, RK_UNKNOWN_TOPIC_OR_PARTITION);
+}
+END_TEST
+
+START_TEST(a_topic_that_is_created_in_a_pause_gets_none_of_the_duplicates)
+{
+	struct kp_produce_req *q = produce(2 * LONG, -1);
+
+	q->topic_data.at[0].name = rk_lit("late");
+	for (int32_t i = 0; i < 2 * LONG; i++)
+		q->topic_data.at[0].partition_data.at[i].index = 0;
+	begin(KP_PRODUCE, 8, q);
+	create_topic("late", 1);
+	ck_assert(is_paused());
+	const struct kp_produce_res *r = end(KP_PRODUCE, 8);
+	EXPECT(r->responses.at[0].partition_responses.at[2 * LONG - 1].error_code, RK_UNKNOWN_TOPIC_OR_PARTITION);
+	ck_assert_int_eq(core_end(core_partition(core_topic_named(one_core(), rk_lit("late")), 0)), 0);
+}
+END_TEST
+
+START_TEST(a_produce_does_not_wait_for_the_budget_that_it_holds)
+{
+	static struct node_call large_response;
+	struct node *n = one_node();
+	int64_t before = rk_budget_used(&n->env->budget);
+
+	n->env->budget.limit = 1;
+	n->env->budget.ceiling = INT32_MAX;
+	n->large = &large_response;
+	core_early_bytes = 0; /* a worker checks the batches */
+	sim_client_ask(&other, KP_PRODUCE, 8, 1, produce(2 * LONG, -1));
+	one_pass(ONE_SECOND);
+	sim_client_close(&other);
+	one_pass(ONE_SECOND);
+	core_early_bytes = CORE_EARLY_BYTES;
+	n->large = NULL;
+	ck_assert_int_eq(partition(1)->high, 3);
+	ck_assert_int_lt(rk_budget_used(&n->env->budget), before + (1 << 20));
+}
+END_TEST
+
+START_TEST(a_huge_produce_creates_few_logs_in_a_turn)
+{
+	enum { TINY = 60, ALL = TINY + 9, BYTES = 1000000 };
+	struct kp_produce_req *q = produce(ALL, 1);
+	struct kp_build large;
+	int32_t logs = 0;
+
+	create_topic("wide", ALL);
+	kp_build_start(&large, one_arena(), 0, 0, one_wall_ms());
+	kp_build_add(&large, one_wall_ms(), RK_STR_NULL, (struct rk_str){ rk_arena_get(one_arena(), 1, BYTES), BYTES });
+	struct rk_str batch = kp_build_end(&large, -1, -1, -1, -1);
+	q->topic_data.at[0].name = rk_lit("wide");
+	for (int32_t i = 0; i < ALL; i++) {
+		q->topic_data.at[0].partition_data.at[i].index = i;
+		if (i >= TINY)
+			q->topic_data.at[0].partition_data.at[i].records =
+			    (struct kp_records){ (uint8_t *)(uintptr_t)batch.at, batch.len, NULL };
+	}
+	rk_wary = false;
+	sim_client_ask(&other, KP_PRODUCE, 8, 1, q);
+	for (int64_t until_us = one_sim()->now_us + 60 * ONE_SECOND; logs < TINY;) {
+		int32_t before = logs;
+		ck_assert(sim_run(one_sim(), until_us));
+		while (logs < TINY && core_partition(core_topic_named(one_core(), rk_lit("wide")), logs)->log != NULL)
+			logs++;
+		ck_assert_int_le(logs - before, 32);
+	}
 }
 END_TEST
 
@@ -454,6 +521,8 @@ main(void)
 	const TTest *const all[] = { a_long_produce_lets_others_pass_but_not_its_own_successor,
 		a_long_produce_is_acknowledged_only_when_all_of_it_is_durable, a_long_produce_goes_on_when_its_client_leaves,
 		a_topic_may_be_deleted_in_a_pause, a_crash_or_a_stop_ends_a_paused_request,
+		a_topic_that_is_created_in_a_pause_gets_none_of_the_duplicates, a_produce_does_not_wait_for_the_budget_that_it_holds,
+		a_huge_produce_creates_few_logs_in_a_turn,
 		records_are_deleted_and_offsets_listed_in_steps, epochs_are_looked_up_in_steps, groups_are_deleted_in_steps,
 		the_offsets_of_a_deleted_topic_are_removed_in_slices,
 		a_tenant_changes_3000_things_in_a_request_and_the_rest_in_the_next, a_tenants_first_topic_of_a_request_may_be_larger,

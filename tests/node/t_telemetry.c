@@ -6,9 +6,10 @@
 #include "protocol/gen/incremental_alter_configs.h"
 #include "protocol/gen/keys.h"
 #include "protocol/gen/push_telemetry.h"
-#include "src/node/node.h"
+#include "src/node/inside.h"
 #include "tests/access/otlp_help.h"
 #include "tests/sim/world/one.h"
+#include "tests/sim/world/whole.h"
 #include "tests/scrape.h"
 
 enum { TOO_EARLY = 89, UNKNOWN_SUBSCRIPTION = 117, MS = ONE_SECOND / 1000 };
@@ -140,6 +141,59 @@ START_TEST(the_page_has_the_sum_of_the_pushes_that_were_taken)
 }
 END_TEST
 
+static void
+on_answer(struct sim_client *c, const uint8_t *frame, uint32_t len)
+{
+	(void)c;
+	(void)frame;
+	(void)len;
+}
+
+static void
+on_close(struct sim_client *c)
+{
+	(void)c;
+}
+
+/* Returns while a worker has the push, which an unknown field with random bytes makes long. */
+static void
+begin_long_push(struct sim_client *c, int32_t id)
+{
+	enum { WORDS = 4096 };
+	struct rk_arena *a = one_arena();
+	uint64_t *noise = rk_arena_get(a, WORDS, sizeof *noise);
+
+	for (int i = 0; i < WORDS; i++)
+		noise[i] = rk_hash(&i, sizeof i, 0);
+	struct rk_str plain = pb_join(a, otlp_metric(a, "a.sent", DELTA, 5, NULL),
+	    pb_bytes(a, 9, (struct rk_str){ (char *)noise, WORDS * sizeof *noise }));
+	struct kp_push_telemetry_req q = { .client_instance_id = me, .subscription_id = id, .compression_type = KP_GZIP,
+		.metrics = kp_deflate(KP_GZIP, INT_MIN, plain.at, (size_t)plain.len, a) };
+	*c = (struct sim_client){ .answer = on_answer, .closed = on_close };
+	one_dial(c);
+	sim_client_ask(c, KP_PUSH_TELEMETRY, 0, 1, &q);
+	for (int64_t until_us = one_sim()->now_us + ONE_SECOND; one_node()->env->compute == NULL;)
+		ck_assert_msg(sim_run(one_sim(), until_us), "no worker got it");
+}
+
+START_TEST(a_worker_decompresses_a_long_push)
+{
+	static struct sim_client clients[3];
+
+	subscribe("s", "metrics", "a.");
+	int32_t id = ask()->subscription_id;
+	begin_long_push(&clients[0], id);
+	one_pass(ONE_SECOND);
+	ck_assert_double_eq(sum(), 5);
+	begin_long_push(&clients[1], id);
+	sim_client_close(&clients[1]);
+	one_pass(ONE_SECOND);
+	ck_assert(rk_list_empty(&one_node()->shared.pushes));
+	begin_long_push(&clients[2], id);
+	ck_assert(one_again(false));
+}
+END_TEST
+
 int
 main(void)
 {
@@ -150,6 +204,7 @@ main(void)
 	tcase_set_timeout(c, 30);
 	tcase_add_test(c, only_a_node_with_a_page_for_them_asks_for_metrics);
 	tcase_add_test(c, subscriptions_that_match_are_united);
+	tcase_add_test(c, a_worker_decompresses_a_long_push);
 	tcase_add_loop_test(c, the_page_has_the_sum_of_the_pushes_that_were_taken, 1, 11);
 	suite_add_tcase(s, c);
 	SRunner *r = srunner_create(s);

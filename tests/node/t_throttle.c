@@ -260,7 +260,7 @@ static void
 setup(void)
 {
 	static struct api_node duties = { .finish = node_serve_finish, .pass = node_serve_pass,
-		.fetch_fits = node_throttle_fetch, .changes = node_throttle_changes };
+		.charged = node_serve_charged, .fetch_fits = node_throttle_fetch, .changes = node_throttle_changes };
 	const char *const pairs[] = { "process.roles=broker,controller", "node.id=1", "log.dirs=/d",
 		"listeners=PLAINTEXT://h:9,CONTROLLER://h:10", "controller.listener.names=CONTROLLER",
 		"controller.quorum.voters=1@h:10" };
@@ -543,6 +543,23 @@ START_TEST(time_counts_and_silences_for_one_window_at_most)
 }
 END_TEST
 
+START_TEST(no_time_is_added_to_a_call_that_has_been_freed)
+{
+	struct kp_produce_req_topic_data t = { .name = rk_lit("unknown"), .partition_data.len = 600 };
+
+	t.partition_data.at = rk_arena_get(&arena, 600, sizeof *t.partition_data.at);
+	limit(QUOTA_REQUEST, "busy", 1);
+	world.work_ns = 1;
+	say(&one, "busy", KP_PRODUCE, 9,
+	    &(struct kp_produce_req){ .transactional_id = RK_STR_NULL, .acks = 1, .topic_data = { &t, 1 } });
+	go(&one);
+	ck_assert_ptr_null(node->spare);
+	later(1);
+	ck_assert_int_eq(node->spare->took_ns, 0);
+	ck_assert_ptr_null(world.env.for_ns);
+}
+END_TEST
+
 /* What is too little for a look into the book is not lost: 1 % of ten seconds are 100 ms. */
 START_TEST(many_short_requests_are_throttled_like_a_long_one)
 {
@@ -684,7 +701,7 @@ main(void)
 		who_was_silenced_by_a_quota_that_is_raised_is_heard_at_once, a_topics_quota_frees_too_when_it_changes,
 		who_reads_too_much_gets_nothing_and_then_the_same, a_batch_above_the_quota_comes_in_its_turn_and_is_paid_for,
 		time_counts_and_silences_for_one_window_at_most,
-		many_short_requests_are_throttled_like_a_long_one,
+		no_time_is_added_to_a_call_that_has_been_freed, many_short_requests_are_throttled_like_a_long_one,
 		reading_and_sending_count_too,
 		the_metrics_tell_who_is_held_back,
 		changes_are_refused_by_new_versions_and_paid_for_later_by_old_ones, an_answer_that_was_sent_on_says_it_first,

@@ -20,4 +20,6 @@ bool api_telemetry_offered(const struct conf *);
 void api_telemetry_software(struct api_call *, struct rk_str name, struct rk_str version);
 /* What is wanted of the caller under that instance id, and how its requests went since either was another. */
 struct access_app *api_telemetry_client(struct api_call *, struct rk_uuid instance, struct api_wanted *);
+/* When no worker runs any more: finishes the pushes that still wait for one. */
+void api_telemetry_close(struct api_shared *);
 #endif

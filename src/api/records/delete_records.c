@@ -25,7 +25,7 @@ struct deletion {
 	struct api_call *call;
 	struct rk_timer timer;
 	struct part *part;
-	uint32_t parts, registered, left; /* left: still waiting */
+	uint32_t parts, registered, left; /* left: still waiting, plus one until the last step */
 	struct api_steps steps;
 	struct kp_delete_records_res *res;
 	int32_t timeout_ms;
@@ -77,7 +77,7 @@ gone_so_far(struct core_wait *w, enum rk_err err)
 	p->out->error_code = rk_err_wire(err);
 	p->out->low_watermark = err == RK_OK ? core_low(p->at) : -1;
 	rk_assert(d->left > 0);
-	if (--d->left == 0 && !d->steps.paused)
+	if (--d->left == 0)
 		finish(d);
 }
 
@@ -133,7 +133,7 @@ delete_more(struct api_steps *s)
 	register_waits(d);
 	if (d->next < d->count)
 		return api_steps_pause(s);
-	if (d->left == 0)
+	if (--d->left == 0)
 		return API_NOW;
 	rk_timer_set(c->shared->timers, &d->timer, c->now_ms + rk_max(d->timeout_ms, DISK_MS));
 	c->abandon = abandoned;
@@ -173,7 +173,7 @@ api_delete_records(
 	if (c->arena.over)
 		return API_CLOSE;
 	*d = (struct deletion){ .call = c, .timer = { .at_ms = INT64_MAX, .fire = timed_out }, .part = part, .named = at,
-		.out = out, .count = count, .res = res, .timeout_ms = q->timeout_ms,
+		.out = out, .count = count, .left = 1, .res = res, .timeout_ms = q->timeout_ms,
 		.steps = { .call = c, .resume = delete_more, .cancel = abandoned } };
 	c->wait = d;
 	return delete_more(&d->steps);

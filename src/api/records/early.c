@@ -12,6 +12,7 @@ enum {
 	BULK_BYTES = 2 << 20,    /* a request with more records is checked by a worker */
 	HUGE_BYTES = 8 << 20,    /* and with more than this, it is written in parts */
 	PART_BYTES = 256 << 10,
+	BATCH_BYTES = 16 << 10,  /* a batch counts as this much at least, because it may create or open a log */
 	GROWTH_MAX = 32 << 20,   /* no further batch is checked once a request has grown by this much */
 	DEADLINE_MS = 30000,     /* the default of the clients' request.timeout.ms */
 };
@@ -95,7 +96,7 @@ write_part(struct api_early *e)
 		struct core_partition *p = one == NULL ? NULL : partition(e, e->next);
 		if (p != NULL && !api_tenant_is_full(e->call, p) && core_fill(p, one))
 			return true;
-		written += p != NULL && one->write_ahead ? one->append.len : 0;
+		written += p != NULL && one->write_ahead ? rk_max(one->append.len, BATCH_BYTES) : 0;
 	}
 	return false;
 }
@@ -235,6 +236,16 @@ early(struct api_call *c, const struct kp_produce_req *q, int32_t topic, int32_t
 	return kept;
 }
 
+static void
+refuse_all(struct api_early *e)
+{
+	for (uint32_t i = 0; i < e->count; i++)
+		if (e->at[i] != NULL)
+			core_early_refuse(e->at[i], rk_lit("The requests of this tenant or user that wait for validation or "
+			    "recompression hold a quarter of queued.max.request.bytes. Retry, send less at a time, or raise that "
+			    "limit or the request_percentage quota."));
+}
+
 bool
 api_early(struct api_early *e, struct api_call *c, const struct kp_produce_req *q)
 {
@@ -263,6 +274,11 @@ api_early(struct api_early *e, struct api_call *c, const struct kp_produce_req *
 		}
 	if (!needs.late || e->at == NULL)
 		return false;
+	struct rk_account *account = api_account(c);
+	if (account == NULL) {
+		refuse_all(e);
+		return false;
+	}
 	if (s->checking.next == NULL) {
 		rk_list_init(&s->checking);
 		rk_list_init(&s->filling);
@@ -273,7 +289,7 @@ api_early(struct api_early *e, struct api_call *c, const struct kp_produce_req *
 	e->growth = 0;
 	e->deadline = (struct rk_timer){ .at_ms = INT64_MAX, .fire = on_deadline };
 	rk_timer_set(s->timers, &e->deadline, rk_now(s->env) + DEADLINE_MS);
-	e->task = (struct rk_task){ .account = api_account(c), .fn = check_slice, .done = ran, .arg = e };
+	e->task = (struct rk_task){ .account = account, .fn = check_slice, .done = ran, .arg = e };
 	rk_compute(s->env, &e->task);
 	return true;
 }

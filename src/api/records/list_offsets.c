@@ -31,6 +31,7 @@ enum {
 
 /* So many are searched in one turn, when nothing has to be waited for. */
 enum { AT_ONCE = 64, TIERED_AT_ONCE = 16 };
+enum { LOCAL_MS = 30000 }; /* the least time for local searches, which a quota may pause */
 
 struct timed { /* a partition of which the offset of a time is wanted */
 	const struct api_named *named;
@@ -49,7 +50,7 @@ struct search {
 	uint32_t count, next;
 	uint32_t running[2];   /* local and tiered searches */
 	struct rk_timer timer; /* others come first */
-	struct rk_timer deadline; /* armed by the first tiered search */
+	struct rk_timer deadline; /* armed by the first search that waits */
 };
 
 static void
@@ -201,8 +202,8 @@ seek(struct search *s, struct timed *t, struct st_stamp *to)
 	t->unknown = s->req->replica_id == -1 && core_end_unknown(p);
 	if (log == NULL)
 		return RK_OK;
-	if (s->account == NULL)
-		s->account = api_account(s->call);
+	if (s->account == NULL && (s->account = api_account(s->call)) == NULL)
+		return RK_REQUEST_TIMED_OUT;
 	return st_log_seek(log, in->timestamp == MAX_TIMESTAMP ? -1 : in->timestamp, t->limit, s->account, to, found, t,
 	    &t->seek);
 }
@@ -229,6 +230,8 @@ search_on(struct search *s)
 		if (s->running[1] > 0)
 			rk_timer_set(s->call->shared->timers, &s->deadline, rk_after(s->call->now_ms, s->req->timeout_ms > 0
 			    ? s->req->timeout_ms : s->call->shared->conf->remote_list_offsets_request_timeout_ms));
+		else if (s->running[0] > 0)
+			rk_timer_set(s->call->shared->timers, &s->deadline, s->call->now_ms + rk_max(s->req->timeout_ms, LOCAL_MS));
 	}
 	return s->running[0] + s->running[1] == 0;
 }

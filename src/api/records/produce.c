@@ -8,6 +8,7 @@
  * request whose acks=all is not met at once waits on its partitions and on one timer. Kafka answers
  * a partition that is named twice once, with the later records: so do we. */
 #include "protocol/gen/produce.h"
+#include "src/api/account.h"
 #include "src/api/records/early.h"
 #include "src/api/may.h"
 #include "src/api/records/verify.h"
@@ -27,6 +28,7 @@ typedef struct kp_produce_res_responses_partition_responses_record_errors record
 /* A client's timeout is meant for replicas, of which a single one never makes it wait in Kafka; a
  * disk gets this long at least. */
 enum { SYNC_MS = 1000 };
+enum { LONG_WAIT_MS = 1000 }; /* before the append */
 
 struct produce;
 struct part { /* one partition that waits for its acknowledgement */
@@ -39,8 +41,8 @@ struct produce {
 	struct api_call *call;
 	struct rk_timer timer;
 	struct part *part;
-	uint32_t parts, left; /* left: still waiting */
-	uint32_t registered;  /* parts whose wait has begun */
+	uint32_t parts, left; /* left: still waiting, plus one until the last step */
+	struct kp_records *absent; /* by number: batches for partitions that were unknown on arrival; NULL: there are none */
 	struct api_steps steps;
 	int32_t topic, index, number; /* the next batch: its topic, its place in that and in the whole request */
 	struct api_verify verify;
@@ -77,7 +79,7 @@ acked(struct core_wait *wait, enum rk_err err)
 		err = RK_NOT_ENOUGH_REPLICAS_AFTER_APPEND;
 	if (err != RK_OK)
 		p->out->error_code = rk_err_wire(err);
-	if (--w->left == 0 && !w->steps.paused)
+	if (--w->left == 0)
 		finish(w);
 }
 
@@ -157,6 +159,13 @@ unfit(const struct core_partition *p, const struct api_verdict *v)
 	return v->guard != 0 && v->leader_epoch != p->leader_epoch ? RK_NOT_LEADER_OR_FOLLOWER : RK_OK;
 }
 
+static uint64_t
+place_of(const struct api_call *c, const topic_in *t, int32_t partition)
+{
+	return c->head.version >= 13 ? rk_hash(&t->topic_id, sizeof t->topic_id, (uint64_t)partition)
+	    : rk_hash(t->name.at, (size_t)rk_max(t->name.len, 0), (uint64_t)partition);
+}
+
 /* Appends to one partition; NULL: answered, else it waits for p->high to reach *need. v NULL: nothing was asked.
  * early NULL: it was not checked. */
 static struct core_partition *
@@ -176,10 +185,9 @@ append(struct api_call *c, const struct kp_produce_req *q, const topic_in *t, co
 	a.transactional = q->transactional_id.len >= 0;
 	a.adds = api_verify_adds(c->head.version);
 	a.guard = v == NULL ? 0 : v->guard;
-	a.place = c->head.version >= 13 ? rk_hash(&t->topic_id, sizeof t->topic_id, (uint64_t)in->index)
-	    : rk_hash(t->name.at, (size_t)rk_max(t->name.len, 0), (uint64_t)in->index);
+	a.place = place_of(c, t, in->index);
 	if (o->error_code != 0)
-		return NULL; /* barred */
+		return NULL; /* barred or absent */
 	enum rk_err err =
 	    core_find(c->shared->core, c->head.version >= 13, t->topic_id, t->name, in->index, &p);
 
@@ -198,7 +206,7 @@ append(struct api_call *c, const struct kp_produce_req *q, const topic_in *t, co
 		o->error_message = v == NULL ? RK_STR_NULL : v->message;
 		say_refused(c, t, in->index, err, RK_STR_NULL);
 		if (rk_err_retriable(err))
-			core_missed(c->shared->core, &a);
+			core_missed(c->shared->core, &a, api_owner(c));
 		if (err == RK_NOT_LEADER_OR_FOLLOWER)
 			o->current_leader.leader_id = -1;
 		return NULL;
@@ -216,7 +224,7 @@ append(struct api_call *c, const struct kp_produce_req *q, const topic_in *t, co
 		record_errors(c, &a, o);
 		say_refused(c, t, in->index, a.err, a.message);
 		if (rk_err_retriable(a.err))
-			core_missed(c->shared->core, &a);
+			core_missed(c->shared->core, &a, api_owner(c));
 		if (a.err == RK_NOT_LEADER_OR_FOLLOWER) {
 			o->current_leader.leader_id = p->leader;
 			o->current_leader.leader_epoch = p->leader_epoch;
@@ -264,6 +272,30 @@ bar(struct api_call *c, const struct kp_produce_req *q, struct kp_produce_res *r
 			fail(&res->responses.at[i].partition_responses.at[k], RK_TOPIC_AUTHORIZATION_FAILED);
 		}
 	}
+}
+
+/* Fails the partitions that are unknown now, and takes their records out of the request. They may appear while it
+ * waits, but it has neither dropped their duplicates nor authorized their topic IDs. False: there is no memory. */
+static bool
+fail_absent(struct produce *w, const struct kp_produce_req *q, struct kp_produce_res *res, uint32_t parts)
+{
+	struct api_call *c = w->call;
+	struct kp_records *absent = w->absent = rk_arena_get(&c->arena, parts, sizeof *absent);
+	struct core_partition *p;
+
+	for (int32_t i = 0; i < q->topic_data.len && absent != NULL; i++)
+		for (int32_t k = 0; k < q->topic_data.at[i].partition_data.len; k++, absent++) {
+			const topic_in *t = &q->topic_data.at[i];
+			part_in *in = &t->partition_data.at[k];
+			part_out *o = &res->responses.at[i].partition_responses.at[k];
+			enum rk_err err = core_find(c->shared->core, c->head.version >= 13, t->topic_id, t->name, in->index, &p);
+			if (err == RK_OK || o->error_code != 0)
+				continue;
+			fail(o, err);
+			*absent = in->records;
+			in->records = (struct kp_records){ .len = -1 };
+		}
+	return absent != NULL;
 }
 
 /* Kafka looks at the first batch of every partition before anything else: sizes and magics that
@@ -342,11 +374,13 @@ fail_all(struct kp_produce_res *res, enum rk_err err, struct rk_str message)
 		}
 }
 
-/* Drops all but the last mention of each partition from the request (and the answer's shape). */
-static void
+/* Drops all but the last mention of each partition from the request (and the answer's shape). False: it names an
+ * unknown partition, whose mentions all stay. */
+static bool
 drop_repeats(struct api_call *c, const struct kp_produce_req *q)
 {
 	uint32_t visit = core_visit(c->shared->core);
+	bool known = true;
 
 	for (int32_t i = q->topic_data.len - 1; i >= 0; i--) {
 		topic_in *t = &q->topic_data.at[i];
@@ -358,6 +392,7 @@ drop_repeats(struct api_call *c, const struct kp_produce_req *q)
 				!= RK_OK
 			    || p->visit != visit) {
 				t->partition_data.at[--kept] = t->partition_data.at[k];
+				known = known && p != NULL;
 				if (p != NULL)
 					p->visit = visit;
 			}
@@ -370,18 +405,18 @@ drop_repeats(struct api_call *c, const struct kp_produce_req *q)
 		if (q->topic_data.at[i].partition_data.len > 0)
 			q->topic_data.at[to++] = q->topic_data.at[i];
 	((struct kp_produce_req *)(uintptr_t)q)->topic_data.len = to;
+	return known;
 }
 
-/* In the turn of the append, so that the request hears of every later change of the partition's leadership. */
+/* Right after the append, so that the request hears of every later change of the partition. */
 static void
-register_waits(struct produce *w)
+wait_for_acks(struct produce *w, struct core_partition *at, int64_t need, part_out *o)
 {
-	for (; w->registered < w->parts; w->registered++, w->left++) {
-		struct part *p = &w->part[w->registered];
-		p->produce = w;
-		p->wait.wake = acked;
-		core_wait_acks(p->at, &p->wait);
-	}
+	struct part *p = &w->part[w->parts++];
+
+	*p = (struct part){ .wait = { .need = need, .wake = acked }, .produce = w, .at = at, .out = o };
+	w->left++;
+	core_wait_acks(at, &p->wait);
 }
 
 /* Begins the wait of what append left open. */
@@ -408,29 +443,26 @@ append_all(struct api_call *c, const struct kp_produce_req *q, struct kp_produce
 {
 	for (; w->topic < q->topic_data.len; w->topic++, w->index = 0)
 		while (w->index < q->topic_data.at[w->topic].partition_data.len) {
-			if (!api_steps_more(&w->steps)) {
-				register_waits(w);
+			if (!api_steps_more(&w->steps))
 				return api_steps_pause(&w->steps);
-			}
 			int32_t i = w->topic, k = w->index++, n = w->number++;
 			part_out *o = &res->responses.at[i].partition_responses.at[k];
 			int64_t need = -1;
 			const struct api_verdict *v = w->verify.at == NULL ? NULL : &w->verify.at[n];
 			const struct core_early *early = w->early.at == NULL ? NULL : w->early.at[n];
-			struct core_partition *p = append(c, q, &q->topic_data.at[i],
-			    &q->topic_data.at[i].partition_data.at[k], v, early, o, &need);
-			if (p == NULL)
-				continue;
-			w->part[w->parts].at = p;
-			w->part[w->parts].out = o;
-			w->part[w->parts++].wait.need = need;
+			const topic_in *t = &q->topic_data.at[i];
+			if (w->absent != NULL && w->absent[n].len > 0)
+				core_missed(c->shared->core, &(struct core_append){ .at = w->absent[n].at, .len = w->absent[n].len,
+				    .place = place_of(c, t, o->index) }, api_owner(c));
+			struct core_partition *p = append(c, q, t, &t->partition_data.at[k], v, early, o, &need);
+			if (p != NULL)
+				wait_for_acks(w, p, need, o);
 		}
 	if (q->acks == 0)
 		return any_error(res)
 			   ? API_CLOSE
 			   : API_SILENT; /* as Kafka tells a client that wants no answers */
-	register_waits(w);
-	return w->left == 0 ? API_NOW : wait_for(c, q, w);
+	return --w->left == 0 ? API_NOW : wait_for(c, q, w);
 }
 
 static enum api_fate
@@ -444,12 +476,17 @@ append_more(struct api_steps *s)
 
 /* After a wait: the call has its place in the order now. */
 static void
-append_late(struct api_call *c)
+append_late(void *arg)
 {
+	struct produce *w = arg;
+	struct api_call *c = w->call;
+
+	if (rk_now(c->shared->env) - c->now_ms >= LONG_WAIT_MS)
+		core_missed_extend(c->shared->core, api_owner(c));
 	c->now_ms = rk_now(c->shared->env);
 	c->wall_ms = rk_wall(c->shared->env);
-	enum api_fate fate = append_all(c, c->req, c->res, c->wait);
-	if (((struct produce *)c->wait)->steps.paused)
+	enum api_fate fate = append_all(c, c->req, c->res, w);
+	if (w->steps.paused)
 		return;
 	if (fate == API_LATER) {
 		api_pass(c);
@@ -464,22 +501,23 @@ append_late(struct api_call *c)
 static void
 checked(struct api_early *e)
 {
-	const struct api_node *node = e->call->shared->node;
+	api_charged(e->call, append_late, rk_of(e, struct produce, early));
+}
 
-	if (node->charged != NULL)
-		node->charged(e->call, append_late);
-	else
-		append_late(e->call);
+static void
+check_late(void *arg)
+{
+	struct produce *w = arg;
+
+	if (!api_early(&w->early, w->call, w->verify.req))
+		append_late(w);
 }
 
 static void
 verified(struct api_verify *v)
 {
-	struct produce *w = rk_of(v, struct produce, verify);
-
 	v->call->abandon = NULL;
-	if (!api_early(&w->early, v->call, v->req))
-		append_late(v->call);
+	api_charged(v->call, check_late, rk_of(v, struct produce, verify));
 }
 
 /* The connection is gone before anything was appended: nothing will be. */
@@ -515,7 +553,7 @@ api_produce(struct api_call *c, const struct kp_produce_req *q, struct kp_produc
 	enum rk_err err = look(c, q, &null, &message);
 	if (err == RK_OK && null)
 		return API_SILENT; /* Kafka trips over it and never answers */
-	drop_repeats(c, q);
+	bool known = drop_repeats(c, q);
 	if (!answer_shape(c, q, res, &parts))
 		return API_CLOSE;
 	if (err != RK_OK)
@@ -526,6 +564,9 @@ api_produce(struct api_call *c, const struct kp_produce_req *q, struct kp_produc
 	if (w == NULL || (w->part = rk_arena_get(&c->arena, rk_max(parts, 1u), sizeof *w->part)) == NULL)
 		return API_CLOSE;
 	w->call = c;
+	if (!known && !fail_absent(w, q, res, parts))
+		return API_CLOSE;
+	w->left = 1;
 	w->timer = (struct rk_timer){.at_ms = INT64_MAX, .fire = timed_out};
 	w->steps = (struct api_steps){ .call = c, .resume = append_more, .cancel = abandoned };
 	w->verify.done = verified;

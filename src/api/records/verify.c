@@ -5,10 +5,11 @@
 #include "base/state/ledger.h"
 #include "protocol/batch.h"
 #include "protocol/gen/produce.h"
+#include "src/api/steps.h"
 #include "src/api/tenant.h"
 #include "src/config/config.h"
 
-enum { ADDS_FROM = 12, ABORTABLE_FROM = 11 };
+enum { ADDS_FROM = 12, ABORTABLE_FROM = 11, PAUSE_MS = 1 };
 
 typedef struct kp_produce_req_topic_data topic_in;
 
@@ -83,53 +84,76 @@ one_producer(struct api_call *c, const struct kp_produce_req *q, const uint8_t *
 	return RK_OK;
 }
 
-/* Sets guards, and the questions that they ask for. */
+/* Sets the guard for the next batch, and adds the question that it needs. This may open the partition's log. */
 static void
-collect(struct api_verify *v)
+guard(struct api_verify *v, struct core_partition *p, const uint8_t *batch)
 {
 	struct api_call *c = v->call;
-	const struct kp_produce_req *q = v->req;
-	struct core_partition *p;
-	int32_t n = 0;
+	struct api_verdict *o = &v->at[v->number];
+	struct core_intent x = core_intent(batch, v->ask.add);
 
-	v->ask.count = 0;
-	for (int32_t i = 0; i < q->topic_data.len; i++)
-		for (int32_t k = 0; k < q->topic_data.at[i].partition_data.len; k++, n++) {
-			const uint8_t *b = batch_of(c, &q->topic_data.at[i], k, &p);
-			struct api_verdict *o = &v->at[n];
-			*o = (struct api_verdict){ .message = RK_STR_NULL };
-			if (b == NULL)
-				continue;
-			struct core_intent x = core_intent(b, v->ask.add);
-			o->err = core_unverified(p, &x, &o->guard);
-			o->leader_epoch = p->leader_epoch;
-			if (o->err == RK_NOT_LEADER_OR_FOLLOWER)
-				o->err = RK_OK; /* the append says it, with the leader there is */
-			if (o->err == RK_POLICY_VIOLATION)
-				o->message = rk_ledger_refusal(c->shared->env->ledger, &c->arena);
-			if (o->guard == 0)
-				continue;
-			if (v->ask.add && (o->message = api_tenant_refusal(c, p, x.producer_id)).len >= 0) {
-				o->err = RK_POLICY_VIOLATION;
-				continue;
-			}
-			v->place[v->ask.count] = n;
-			v->ask.part[v->ask.count++] = (struct core_verify_part){ .topic = rk_arena_str(&c->arena, p->topic->name),
-				.partition = p->index, .topic_id = p->topic->id };
-		}
+	o->err = core_unverified(p, &x, &o->guard);
+	o->leader_epoch = p->leader_epoch;
+	if (o->err == RK_NOT_LEADER_OR_FOLLOWER)
+		o->err = RK_OK; /* the append says it, with the leader there is */
+	if (o->err == RK_POLICY_VIOLATION)
+		o->message = rk_ledger_refusal(c->shared->env->ledger, &c->arena);
+	if (o->guard == 0)
+		return;
+	if (v->ask.add && (o->message = api_tenant_refusal(c, p, x.producer_id)).len >= 0) {
+		o->err = RK_POLICY_VIOLATION;
+		return;
+	}
+	v->place[v->ask.count] = v->number;
+	v->ask.part[v->ask.count++] = (struct core_verify_part){ .topic = rk_arena_str(&c->arena, p->topic->name),
+		.partition = p->index, .topic_id = p->topic->id };
 }
 
-/* Asks; false: there is nothing to ask. */
+/* False: the turn is over, and batches are left. */
+static bool
+collect(struct api_verify *v)
+{
+	struct api_steps turn = { .call = v->call };
+	struct core_partition *p;
+
+	for (; v->topic < v->req->topic_data.len; v->topic++, v->index = 0)
+		for (const topic_in *t = &v->req->topic_data.at[v->topic]; v->index < t->partition_data.len;
+		    v->index++, v->number++) {
+			const uint8_t *batch = batch_of(v->call, t, v->index, &p);
+			v->at[v->number] = (struct api_verdict){ .message = RK_STR_NULL };
+			if (batch == NULL || core_stopping(v->call->shared->core))
+				continue;
+			if (!api_steps_more(&turn))
+				return false;
+			guard(v, p, batch);
+		}
+	return true;
+}
+
+/* Asks, perhaps after further turns; false: there is nothing to ask. */
 static bool
 go(struct api_verify *v)
 {
-	const struct core_txn_world *w = core_txn_world_of(v->call->shared->core);
+	struct api_shared *s = v->call->shared;
+	const struct core_txn_world *w = core_txn_world_of(s->core);
 
-	collect(v);
+	if (!collect(v)) {
+		rk_timer_set(s->timers, &v->again, rk_now(s->env) + PAUSE_MS);
+		return true;
+	}
 	if (v->ask.count == 0 || w == NULL || v->call->arena.over)
 		return false;
 	w->verify(w->arg, &v->ask);
 	return true;
+}
+
+static void
+go_on(void *arg)
+{
+	struct api_verify *v = arg;
+
+	if (!go(v))
+		v->done(v);
 }
 
 static void
@@ -138,8 +162,7 @@ again(struct rk_timer *t, int64_t now_ms)
 	struct api_verify *v = rk_of(t, struct api_verify, again);
 
 	(void)now_ms;
-	if (!go(v))
-		v->done(v);
+	api_charged(v->call, go_on, v);
 }
 
 static void
@@ -154,6 +177,7 @@ answered(struct core_verify *ask)
 		busy |= ask->part[i].err == RK_CONCURRENT_TRANSACTIONS;
 	if (busy && ask->add && now - v->began_ms < rk_min(s->conf->add_partitions_to_txn_retry_backoff_max_ms,
 	    s->conf->request_timeout_ms)) {
+		v->topic = v->number = v->ask.count = 0;
 		rk_timer_set(s->timers, &v->again, now + s->conf->add_partitions_to_txn_retry_backoff_ms);
 		return;
 	}
@@ -179,6 +203,7 @@ api_verify(struct api_verify *v, struct api_call *c, const struct kp_produce_req
 		return false;
 	v->call = c;
 	v->req = q;
+	v->topic = v->index = v->number = 0;
 	v->began_ms = rk_now(c->shared->env);
 	v->again = (struct rk_timer){ .at_ms = INT64_MAX, .fire = again };
 	v->ask = (struct core_verify){ .done = answered, .transactional_id = q->transactional_id,

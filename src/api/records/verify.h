@@ -24,6 +24,7 @@ struct api_verify {
 	struct core_verify ask;
 	struct rk_timer again;
 	int64_t began_ms;
+	int32_t topic, index, number; /* the next batch to look at: its topic, its place in that and in the request */
 	int32_t *place;         /* of each question among the partitions */
 };
 /* Whether batches of this version of Produce add their partition. */

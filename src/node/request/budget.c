@@ -64,6 +64,16 @@ node_budget_defers(struct node_call *k)
 	return true;
 }
 
+static void
+run_slice(struct node_call *k, void (*work)(struct api_call *))
+{
+	struct node *n = k->node;
+	int64_t *before = node_time_on(k);
+
+	work(&k->api);
+	node_time_back(n, before);
+}
+
 void
 node_budget_slice(struct api_call *a, void (*work)(struct api_call *))
 {
@@ -72,7 +82,7 @@ node_budget_slice(struct api_call *a, void (*work)(struct api_call *))
 
 	if (c == NULL || c->conn->exempt || k->node->large == k || !rk_budget_full(&k->node->env->budget)
 	    || (a->arena.used < MODEST_RESPONSE_BYTES && !may_be_large(k))) {
-		node_serve_charged(a, work);
+		run_slice(k, work);
 		return;
 	}
 	enqueue(c, false, true);
@@ -144,7 +154,7 @@ node_budget_turn(struct node *n)
 	if (n->large == c->held)
 		node_serve_deferred(c);
 	else
-		node_serve_charged(&n->large->api, c->next_slice);
+		run_slice(n->large, c->next_slice);
 	/* If it now waits for a quota, an earlier request or the controller, it must not hold up the others. */
 	if (c->held != NULL || (n->large != NULL && !rk_list_empty(&n->large->ask.at)))
 		n->large = NULL;

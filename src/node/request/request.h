@@ -91,7 +91,7 @@ void node_serve_ready(struct node *);      /* lets in what came before the node 
 void node_serve_run(struct node_call *);   /* by its row, from a new beginning */
 void node_serve_read_on(struct node_conn *); /* lets the next request in when those under way, and quotas, allow it */
 void node_serve_deferred(struct node_conn *); /* decodes and starts the request that waited for memory */
-void node_serve_charged(struct api_call *, void (*work)(struct api_call *));
+void node_serve_charged(struct api_call *, rk_job *work, void *arg);
 void node_serve_close(struct node *);        /* drops every connection */
 void node_serve_free(struct node *);         /* frees the spare calls */
 struct node_call *node_call_take(struct node *); /* NULL: no memory */
@@ -116,7 +116,7 @@ bool node_login_takes(struct node_call *);
 
 /* --- budget.c: the node's part of the memory budget */
 bool node_budget_defers(struct node_call *);   /* before decoding. True: it is held until node_serve_deferred */
-/* Of api_node: node_serve_charged, at once or when there is memory for the next slice of the response. */
+/* Of api_node: runs and charges the work, at once or when there is memory for the next slice of the response. */
 void node_budget_slice(struct api_call *, void (*work)(struct api_call *));
 void node_budget_answered(struct node_call *); /* its response is encoded */
 void node_budget_refused(struct node_call *);  /* its arena reached the ceiling: says so, and closes the connection */

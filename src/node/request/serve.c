@@ -11,6 +11,7 @@
 #include "protocol/gen/keys.h"
 #include "protocol/large.h"
 #include "src/api/admin/loggers.h"
+#include "src/api/cluster/telemetry.h"
 #include "src/api/security/audit.h"
 #include "src/api/limits.h"
 #include "src/api/may.h"
@@ -196,13 +197,13 @@ node_serve_finish(struct api_call *a)
 }
 
 void
-node_serve_charged(struct api_call *a, void (*work)(struct api_call *))
+node_serve_charged(struct api_call *a, rk_job *work, void *arg)
 {
 	struct node_call *k = rk_of(a, struct node_call, api);
 	struct node *n = k->node;
 	int64_t *before = node_time_on(k);
 
-	work(a);
+	work(arg);
 	node_time_back(n, before);
 }
 
@@ -637,7 +638,7 @@ node_frame(struct node *n, struct rk_conn *conn, void *frame, uint32_t len)
 	n->requests++;
 	k->conn = c;
 	k->frame = frame;
-	k->len = len;
+	k->len = k->api.frame_bytes = len;
 	k->api.crc_verified = conn->frame_verified;
 	k->timing.arrived_ms = now_ms;
 	rk_budget_add(&n->env->budget, len);
@@ -739,6 +740,7 @@ node_serve_close(struct node *n)
 	while (!rk_list_empty(&n->conns))
 		node_gone(n, rk_of(n->conns.next, struct node_conn, link)->conn);
 	api_early_free(&n->shared);
+	api_telemetry_close(&n->shared);
 	api_steps_close(&n->shared);
 }
 

@@ -42,6 +42,8 @@ node_time_on(struct node_call *k)
 {
 	struct rk_env *e = k->node->env;
 
+	if (e->for_ns == &k->took_ns)
+		return NULL; /* the call may be freed before node_time_back */
 	return e->for_ns == time_of(k) ? e->for_ns : rk_work_for(e, time_of(k));
 }
 
