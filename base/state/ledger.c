@@ -36,12 +36,35 @@ rk_ledger_free(struct rk_ledger *l)
 	rk_map_free(&l->accounts);
 }
 
+static const struct rk_usage nothing;
+
+/* The metadata has no charges, so the ledger cannot tell what is unused. Its kinds neither lend nor borrow. */
+static bool
+is_fixed(enum rk_state_kind kind)
+{
+	return kind == RK_STATE_TOKENS || kind == RK_STATE_TOPICS || kinds[kind].percent == 0;
+}
+
+/* The bound of a kind while the others use so much. */
+static int64_t
+bound_beside(struct rk_ledger *l, enum rk_state_kind kind, const struct rk_usage *used)
+{
+	int64_t total = rk_min(l->total_bytes(l), RK_LEDGER_UNLIMITED), left = total;
+
+	if (total <= 0)
+		return RK_LEDGER_UNLIMITED;
+	if (is_fixed(kind))
+		return total * kinds[kind].percent / 100;
+	for (enum rk_state_kind k = 0; k < RK_STATE_KINDS; k++)
+		if (k != kind)
+			left -= rk_max(total * kinds[k].percent / (is_fixed(k) ? 100 : 200), used->bytes[k]);
+	return rk_max(left, total * kinds[kind].percent / 200);
+}
+
 int64_t
 rk_ledger_bound(struct rk_ledger *l, enum rk_state_kind kind)
 {
-	int64_t total = l == NULL ? 0 : rk_min(l->total_bytes(l), RK_LEDGER_UNLIMITED);
-
-	return total <= 0 ? RK_LEDGER_UNLIMITED : total * kinds[kind].percent / 100;
+	return l == NULL ? RK_LEDGER_UNLIMITED : bound_beside(l, kind, &l->used);
 }
 
 /* --- Accounts */
@@ -89,7 +112,7 @@ release_account(struct rk_ledger *l, struct rk_holding *a)
 {
 	if (a == NULL || --a->charges > 0)
 		return;
-	rk_assert(memcmp(&a->used, &(struct rk_usage){ { 0 }, { 0 } }, sizeof a->used) == 0);
+	rk_assert(memcmp(&a->used, &nothing, sizeof nothing) == 0);
 	rk_map_del(&l->accounts, &a->node);
 	rk_mem_put(a);
 }
@@ -121,16 +144,25 @@ rk_charge_open_for(struct rk_charge *c, struct rk_ledger *l, enum rk_state_kind 
 	c->name = RK_STR_NULL;
 }
 
+static void
+update(struct rk_charge *c, int64_t bytes, int64_t reserved, int32_t more_slots)
+{
+	int64_t more = rk_max(bytes, reserved) - rk_charge_counted(c);
+
+	c->bytes = bytes;
+	c->reserved = reserved;
+	c->slots += more_slots;
+	rk_assert(c->bytes >= 0 && c->slots >= 0);
+	if (c->ledger != NULL)
+		add(&c->ledger->used, c->kind, more, more_slots);
+	if (c->account != NULL)
+		add(&c->account->used, c->kind, more, more_slots);
+}
+
 void
 rk_charge_add(struct rk_charge *c, int64_t bytes, int32_t slots)
 {
-	c->bytes += bytes;
-	c->slots += slots;
-	rk_assert(c->bytes >= 0 && c->slots >= 0);
-	if (c->ledger != NULL)
-		add(&c->ledger->used, c->kind, bytes, slots);
-	if (c->account != NULL)
-		add(&c->account->used, c->kind, bytes, slots);
+	update(c, c->bytes + bytes, c->reserved, slots);
 }
 
 void
@@ -142,7 +174,7 @@ rk_charge_set(struct rk_charge *c, int64_t bytes)
 void
 rk_charge_close(struct rk_charge *c)
 {
-	rk_charge_add(c, -c->bytes, -c->slots);
+	update(c, 0, 0, -c->slots);
 	if (c->ledger == NULL)
 		return;
 	release_account(c->ledger, c->account);
@@ -158,13 +190,29 @@ rk_charge_name(const struct rk_charge *c)
 
 /* --- Deciding */
 
-static struct rk_usage *
+struct standing { /* of an owner in one kind */
+	struct rk_owner owner;
+	struct rk_holding *account; /* NULL: it has no charges */
+	enum rk_state_kind kind;
+	int64_t own, all, bound;
+};
+
+static const struct rk_usage *
 usage_of(const struct rk_ledger *l, const struct rk_owner *o)
 {
-	static struct rk_usage nothing;
-	struct rk_holding *a = find_account(l, o->prefix);
+	const struct rk_holding *a = find_account(l, o->prefix);
 
 	return a == NULL ? &nothing : &a->used;
+}
+
+static struct standing
+standing_of(struct rk_ledger *l, enum rk_state_kind kind, struct rk_str name)
+{
+	struct rk_owner o = owner_of(l, name);
+	struct rk_holding *a = find_account(l, o.prefix);
+
+	return (struct standing){ o, a, kind, a == NULL ? 0 : a->used.bytes[kind], l->used.bytes[kind],
+		rk_ledger_bound(l, kind) };
 }
 
 static int64_t
@@ -174,16 +222,38 @@ share_of(const struct rk_owner *o, int64_t bound, int64_t own, int64_t all)
 }
 
 static bool
-exceeds(int64_t bytes, int64_t limit, enum rk_growth growth)
+fits_node(const struct standing *s, int64_t bytes, enum rk_growth growth)
 {
-	return bytes > limit + (growth == RK_GROWTH_RUNNING ? limit / 4 : 0);
+	return s->all + bytes <= s->bound + (growth == RK_GROWTH_RUNNING ? s->bound / 4 : 0);
 }
 
 static bool
-fits(const struct rk_owner *o, int64_t bound, int64_t own, int64_t all, int64_t bytes, enum rk_growth growth)
+fits_share(const struct standing *s, int64_t bytes)
 {
-	return !exceeds(all + bytes, bound, growth)
-	    && (o->name.len < 0 || !exceeds(own + bytes, share_of(o, bound, own, all), growth));
+	return s->owner.name.len < 0 || s->own + bytes <= share_of(&s->owner, s->bound, s->own, s->all);
+}
+
+static int64_t
+held_by(const struct standing *s)
+{
+	return s->account != NULL && s->account->held[s->kind] > 0 ? s->account->held[s->kind] : s->own;
+}
+
+/* A share shrinks when others grow, so running work is measured from what the tenant held then. That is limited to
+ * its share of an empty node, or else every restart would raise it. */
+static int64_t
+running_limit(struct rk_ledger *l, const struct standing *s)
+{
+	int64_t held = rk_min(held_by(s), share_of(&s->owner, bound_beside(l, s->kind, &nothing), 0, 0));
+
+	return rk_max(held, share_of(&s->owner, s->bound, s->own, s->all)) + share_of(&s->owner, s->bound, 0, 0) / 4;
+}
+
+static bool
+fits(struct rk_ledger *l, const struct standing *s, int64_t bytes, enum rk_growth growth)
+{
+	return fits_node(s, bytes, growth)
+	    && (fits_share(s, bytes) || (growth == RK_GROWTH_RUNNING && s->own + bytes <= running_limit(l, s)));
 }
 
 static void
@@ -198,24 +268,25 @@ note_refusal(struct rk_ledger *l, enum rk_state_kind kind, const struct rk_owner
 }
 
 static bool
-admit(struct rk_ledger *l, enum rk_state_kind kind, const struct rk_owner *o, int64_t own, int64_t all, int64_t bytes,
-    enum rk_growth growth)
+admit(struct rk_ledger *l, const struct standing *s, int64_t bytes, enum rk_growth growth)
 {
-	int64_t bound = rk_ledger_bound(l, kind);
+	const struct rk_owner *o = &s->owner;
 
-	if (fits(o, bound, own, all, bytes, growth))
+	if (s->account != NULL)
+		s->account->held[s->kind] = fits_share(s, bytes) ? 0 : held_by(s);
+	if (fits(l, s, bytes, growth))
 		return true;
-	if (o->name.len < 0 || (exceeds(all + bytes, bound, growth) && own + bytes <= all / 2))
+	if (o->name.len < 0 || (!fits_node(s, bytes, growth) && s->own + bytes <= s->all / 2))
 		snprintf(l->refusal, sizeof l->refusal, "Refused %" PRId64 " more bytes of %s: the node holds %" PRId64 ", and "
-		    "its limit is %" PRId64 " (%d%% of rookery.state.max.bytes). %s, or raise the limit.", bytes, kinds[kind].what,
-		    all, bound, kinds[kind].percent, kinds[kind].advice);
+		    "its limit is %" PRId64 " (a part of rookery.state.max.bytes). %s, or raise the limit.", bytes,
+		    kinds[s->kind].what, s->all, s->bound, kinds[s->kind].advice);
 	else
 		snprintf(l->refusal, sizeof l->refusal, "Refused %" PRId64 " more bytes of %s: %s %.*s holds %" PRId64 " on this "
-		    "node, and its share is %" PRId64 " of %" PRId64 " (%d%% of rookery.state.max.bytes). %s, or raise the limit%s.",
-		    bytes, kinds[kind].what, o->prefix.len < 0 ? "principal" : "tenant", (int)rk_min(o->name.len, 100),
-		    o->name.at, own, share_of(o, bound, own, all), bound, kinds[kind].percent, kinds[kind].advice,
-		    o->prefix.len < 0 ? "" : " or the tenant's state.percentage.max");
-	note_refusal(l, kind, o);
+		    "node, and its share is %" PRId64 " of %" PRId64 " (a part of rookery.state.max.bytes). %s, or raise the "
+		    "limit%s.", bytes, kinds[s->kind].what, o->prefix.len < 0 ? "principal" : "tenant",
+		    (int)rk_min(o->name.len, 100), o->name.at, s->own, share_of(o, s->bound, s->own, s->all), s->bound,
+		    kinds[s->kind].advice, o->prefix.len < 0 ? "" : " or the tenant's state.percentage.max");
+	note_refusal(l, s->kind, o);
 	return false;
 }
 
@@ -224,8 +295,8 @@ rk_ledger_fits(struct rk_ledger *l, enum rk_state_kind kind, struct rk_str name,
 {
 	if (l == NULL)
 		return true;
-	struct rk_owner o = owner_of(l, name);
-	return fits(&o, rk_ledger_bound(l, kind), usage_of(l, &o)->bytes[kind], l->used.bytes[kind], bytes, growth);
+	struct standing s = standing_of(l, kind, name);
+	return fits(l, &s, bytes, growth);
 }
 
 bool
@@ -233,8 +304,8 @@ rk_ledger_admit(struct rk_ledger *l, enum rk_state_kind kind, struct rk_str name
 {
 	if (l == NULL || bytes <= 0)
 		return true;
-	struct rk_owner o = owner_of(l, name);
-	return admit(l, kind, &o, usage_of(l, &o)->bytes[kind], l->used.bytes[kind], bytes, growth);
+	struct standing s = standing_of(l, kind, name);
+	return admit(l, &s, bytes, growth);
 }
 
 bool
@@ -242,7 +313,8 @@ rk_ledger_admit_counted(struct rk_ledger *l, enum rk_state_kind kind, struct rk_
     int64_t bytes)
 {
 	rk_assert(own >= 0 && own <= all);
-	return l == NULL || bytes <= 0 || admit(l, kind, &o, own, all, bytes, RK_GROWTH_NEW);
+	return l == NULL || bytes <= 0
+	    || admit(l, &(struct standing){ o, NULL, kind, own, all, rk_ledger_bound(l, kind) }, bytes, RK_GROWTH_NEW);
 }
 
 bool
@@ -274,6 +346,60 @@ rk_ledger_refusal(const struct rk_ledger *l, struct rk_arena *a)
 	return rk_arena_str(a, rk_str_of(l->refusal));
 }
 
+void
+rk_ledger_warn(struct rk_ledger *l)
+{
+	for (enum rk_state_kind k = 0; l != NULL && k < RK_STATE_KINDS; k++)
+		if (l->used.bytes[k] > rk_ledger_bound(l, k))
+			rk_say_limited(rk_say_share(&l->log_limits, kinds[k].what, (int32_t)strlen(kinds[k].what)), rk_now(l->env),
+			    RK_WARN, "After loading, the node holds %" PRId64 " bytes of %s, above their limit of %" PRId64 " (a part of "
+			    "rookery.state.max.bytes). New ones will be refused. %s, or raise the limit.", l->used.bytes[k],
+			    kinds[k].what, rk_ledger_bound(l, k), kinds[k].advice);
+}
+
+/* --- Reserving */
+
+static int64_t
+with_margin(int64_t bytes)
+{
+	return bytes + bytes / 2 + RK_MARGIN_BYTES;
+}
+
+void
+rk_charge_reserve(struct rk_charge *c, int64_t bytes)
+{
+	update(c, c->bytes, bytes, 0);
+}
+
+bool
+rk_charge_admit(struct rk_charge *c, int64_t bytes, enum rk_growth growth)
+{
+	int64_t size = c->bytes + bytes, more = with_margin(size) - rk_charge_counted(c);
+
+	if (c->ledger == NULL || bytes <= 0 || more <= 0)
+		return true;
+	struct standing s = standing_of(c->ledger, c->kind, rk_charge_name(c));
+	if (growth == RK_GROWTH_RUNNING && size <= c->reserved && !fits(c->ledger, &s, more, growth))
+		return true;
+	if (!admit(c->ledger, &s, more, growth))
+		return false;
+	rk_charge_reserve(c, with_margin(size));
+	return true;
+}
+
+/* State that has used up its margin gets a new one from every load. That ends at twice the bound. */
+void
+rk_charge_loaded(struct rk_charge *c)
+{
+	int64_t more = with_margin(c->bytes) - rk_charge_counted(c);
+
+	if (c->ledger == NULL || more <= 0)
+		return;
+	struct standing s = standing_of(c->ledger, c->kind, rk_charge_name(c));
+	s.bound = rk_min(2 * s.bound, RK_LEDGER_UNLIMITED);
+	rk_charge_reserve(c, fits(c->ledger, &s, more, RK_GROWTH_NEW) ? with_margin(c->bytes) : rk_charge_counted(c));
+}
+
 /* --- After a change of the tenants */
 
 void
@@ -296,9 +422,9 @@ rk_ledger_assign(struct rk_ledger *l, uint32_t charges_max)
 		struct rk_holding *from = c->account;
 		c->account = hold_account(l, owner_of(l, rk_charge_name(c)).prefix);
 		if (c->account != NULL)
-			add(&c->account->used, c->kind, c->bytes, c->slots);
+			add(&c->account->used, c->kind, rk_charge_counted(c), c->slots);
 		if (from != NULL)
-			add(&from->used, c->kind, -c->bytes, -c->slots);
+			add(&from->used, c->kind, -rk_charge_counted(c), -c->slots);
 		release_account(l, from);
 		rk_list_del(&c->link);
 		rk_list_add(&l->charges, &c->link);
@@ -314,10 +440,10 @@ add_charges(struct rk_ledger *l, const struct rk_list *charges, int sign)
 	rk_list_each(charges, m) {
 		const struct rk_charge *c = rk_of(m, struct rk_charge, link);
 		rk_assert(c->ledger == l);
-		add(&l->used, c->kind, sign * c->bytes, sign * c->slots);
+		add(&l->used, c->kind, sign * rk_charge_counted(c), sign * c->slots);
 		if (c->account == NULL)
 			continue;
-		add(&c->account->used, c->kind, sign * c->bytes, sign * c->slots);
+		add(&c->account->used, c->kind, sign * rk_charge_counted(c), sign * c->slots);
 		c->account->charges += (uint64_t)sign;
 	}
 }
@@ -326,8 +452,6 @@ add_charges(struct rk_ledger *l, const struct rk_list *charges, int sign)
 void
 rk_ledger_check(struct rk_ledger *l)
 {
-	static const struct rk_usage nothing;
-
 	add_charges(l, &l->charges, -1);
 	add_charges(l, &l->unassigned, -1);
 	rk_assert(memcmp(&l->used, &nothing, sizeof nothing) == 0);

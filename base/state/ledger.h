@@ -4,8 +4,12 @@
  * its current size. Counting never fails, so loading and replication need no special case. A request that would grow
  * the state calls rk_ledger_admit first.
  *
- * Each kind has a fixed part of the node's total. Unless its share is configured, a tenant may use half of what all
- * others leave of that part, so there is always room for another tenant.
+ * Each kind has a part of the node's total, and lends up to half of it to the other kinds while it is unused. Unless
+ * its share is configured, a tenant may use half of what all others leave of a kind's bound, so there is always room
+ * for another tenant.
+ *
+ * State that shrinks and grows in normal use (a group, a transactional ID) calls rk_charge_admit instead. Its charge
+ * reserves the largest admitted size plus a margin, so it can continue however full the node is.
  *
  * Only the core's thread uses a ledger. A NULL ledger counts nothing and admits everything. */
 #ifndef RK_LEDGER_H
@@ -21,7 +25,7 @@ enum rk_state_kind {
 };
 extern const char *const rk_state_labels[RK_STATE_KINDS];
 
-/* State that is already in use, such as a group that rebalances, may exceed a bound by a quarter. */
+/* State that is already in use, such as a group that rebalances, may exceed a bound or share by a quarter. */
 enum rk_growth { RK_GROWTH_NEW, RK_GROWTH_RUNNING };
 
 struct rk_usage {
@@ -34,6 +38,7 @@ struct rk_holding { /* of a tenant that has charges */
 	struct rk_str prefix; /* stored after the struct */
 	uint64_t charges;
 	struct rk_usage used;
+	int64_t held[RK_STATE_KINDS]; /* its bytes when it first asked for more than its share; 0: it is within that */
 };
 
 /* A zeroed charge is closed: it counts for no ledger. An open one must not move. */
@@ -42,7 +47,7 @@ struct rk_charge {
 	struct rk_ledger *ledger;
 	struct rk_holding *account; /* NULL: no tenant */
 	struct rk_str name;
-	int64_t bytes;
+	int64_t bytes, reserved; /* the larger one counts */
 	int32_t slots;
 	enum rk_state_kind kind;
 };
@@ -71,7 +76,7 @@ struct rk_ledger {
 
 void rk_ledger_init(struct rk_ledger *);
 void rk_ledger_free(struct rk_ledger *); /* all charges are closed */
-int64_t rk_ledger_bound(struct rk_ledger *, enum rk_state_kind); /* for the node, or RK_LEDGER_UNLIMITED */
+int64_t rk_ledger_bound(struct rk_ledger *, enum rk_state_kind); /* for the node now, or RK_LEDGER_UNLIMITED */
 #define RK_LEDGER_UNLIMITED (INT64_MAX / 256)
 
 /* What malloc takes for a block, and for a map's slots. */
@@ -105,6 +110,19 @@ void rk_charge_set(struct rk_charge *, int64_t bytes);
 void rk_charge_close(struct rk_charge *); /* releases what is left; harmless twice */
 struct rk_str rk_charge_name(const struct rk_charge *); /* a name that selects its tenant; may be null */
 
+static inline int64_t
+rk_charge_counted(const struct rk_charge *c)
+{
+	return rk_max(c->bytes, c->reserved);
+}
+
+/* --- Reserving */
+enum { RK_MARGIN_BYTES = 1024, RK_IDLE_MS = 3600000 }; /* the least margin; when an unused reserve ends */
+void rk_charge_reserve(struct rk_charge *, int64_t bytes); /* sets the reserve, without asking */
+/* Like rk_ledger_admit for the charge's growth, and raises the reserve. Only running work may use the margin. */
+rk_must_use bool rk_charge_admit(struct rk_charge *, int64_t bytes, enum rk_growth);
+void rk_charge_loaded(struct rk_charge *); /* raises the reserve as if the current size had been admitted */
+
 /* --- Deciding */
 bool rk_ledger_fits(struct rk_ledger *, enum rk_state_kind, struct rk_str name, int64_t bytes, enum rk_growth);
 /* The same, but always true if bytes is not positive. A refusal is counted and logged. */
@@ -119,6 +137,7 @@ rk_must_use bool rk_ledger_admit_slot(struct rk_ledger *, enum rk_state_kind, st
 rk_must_use bool rk_ledger_admit_counted(struct rk_ledger *, enum rk_state_kind, struct rk_owner, int64_t own,
     int64_t all, int64_t bytes);
 struct rk_str rk_ledger_refusal(const struct rk_ledger *, struct rk_arena *); /* the message of the latest refusal */
+void rk_ledger_warn(struct rk_ledger *); /* after loading: logs the kinds that exceed their bounds */
 
 /* --- After a change of the tenants */
 void rk_ledger_unassign(struct rk_ledger *);

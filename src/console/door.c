@@ -131,7 +131,8 @@ find(struct page *p, const char *id)
 	return NULL;
 }
 
-/* The least recently used session of the user, or else of its tenant, so that their logins do not end everyone's. */
+/* The least recently used session of the user, or else of its tenant, so that their logins do not end everyone's.
+ * NULL: there is none. */
 static struct session *
 session_to_evict(struct page *p, struct rk_str user, struct rk_str tenant_prefix)
 {
@@ -144,10 +145,10 @@ session_to_evict(struct page *p, struct rk_str user, struct rk_str tenant_prefix
 		if (of_tenant == NULL && rk_str_eq(rk_charge_name(&s->charge), tenant_prefix))
 			of_tenant = s;
 	}
-	return of_tenant != NULL ? of_tenant : rk_of(p->sessions.next, struct session, link);
+	return of_tenant;
 }
 
-/* Ends other sessions until the new one fits. */
+/* Without room, the new session replaces others, but no more than it needs. A tenant can always have one. */
 static void
 charge_session(struct page *p, struct session *s, const struct page_login *l)
 {
@@ -156,11 +157,15 @@ charge_session(struct page *p, struct session *s, const struct page_login *l)
 	char name[NAME_MAX_BYTES + sizeof "User:"];
 	struct rk_str principal = { name, snprintf(name, sizeof name, "User:%.*s", l->user.len, l->user.at) };
 	struct rk_str prefix = ledger == NULL ? RK_STR_NULL : ledger->user_owner(ledger, principal, l->groups).prefix;
+	struct session *old;
 
-	while (p->session_count > 0 && (p->session_count == SESSIONS_MAX
+	for (int64_t freed = 0; freed < bytes && (p->session_count == SESSIONS_MAX
 	    || !rk_ledger_admit(ledger, RK_STATE_CONSOLE, prefix, bytes, RK_GROWTH_NEW)
-	    || !rk_ledger_admit_slot(ledger, RK_STATE_CONSOLE, prefix, SESSIONS_MAX, "a fixed limit")))
-		end(p, session_to_evict(p, l->user, prefix));
+	    || !rk_ledger_admit_slot(ledger, RK_STATE_CONSOLE, prefix, SESSIONS_MAX, "a fixed limit"))
+	    && (old = session_to_evict(p, l->user, prefix)) != NULL; end(p, old))
+		freed += old->charge.bytes;
+	if (p->session_count == SESSIONS_MAX)
+		end(p, rk_of(p->sessions.next, struct session, link));
 	rk_charge_open_for(&s->charge, ledger, RK_STATE_CONSOLE, prefix);
 	rk_charge_add(&s->charge, bytes, 1);
 }

@@ -8,6 +8,7 @@
 #include "protocol/gen/txn_offset_commit.h"
 #include "src/api/group/group.h"
 #include "src/api/may.h"
+#include "src/coord/txn/txn.h"
 #include "src/core/partition/mark.h"
 
 enum { ADDS_FROM = 5, ABORTABLE_FROM = 4, IDS_FROM = 6 };
@@ -41,8 +42,10 @@ copy_out(struct waiter *w)
 	res *to = w->call->res;
 
 	for (int32_t i = 0; i < to->topics.len; i++)
-		for (int32_t k = 0; k < to->topics.at[i].partitions.len; k++)
-			to->topics.at[i].partitions.at[k].error_code = w->inner.topics.at[i].partitions.at[k].error_code;
+		for (int32_t k = 0; k < to->topics.at[i].partitions.len; k++) {
+			enum rk_err err = rk_err_of_wire(w->inner.topics.at[i].partitions.at[k].error_code);
+			to->topics.at[i].partitions.at[k].error_code = rk_err_wire(coord_txn_offsets_error(err, w->call->head.version));
+		}
 }
 
 static void

@@ -70,7 +70,7 @@ coord_turn_admit(struct coord_turn *t, struct rk_str *why)
 	const struct coord_consumer *old = t->old != NULL ? t->old : t->gone;
 
 	t->growth = rk_max(coord_consumer_growth(t->k, old, t->id, &t->says), 0);
-	return coord_group_admit(t->group, t->growth, old != NULL ? RK_GROWTH_RUNNING : RK_GROWTH_NEW, t->arena, why);
+	return coord_group_admit(t->group, t->growth, RK_GROWTH_RUNNING, t->arena, why);
 }
 
 /* For a target or a regular expression's topics. Without room they wait for a later heartbeat; this one succeeds. */
@@ -574,7 +574,8 @@ coord_turn_target(struct coord_turn *t)
 	int64_t wall = rk_wall(t->group->home->all->env);
 	int32_t members, most = t->k->count + 1;
 
-	if (t->epoch <= t->k->target_epoch || (t->k->target_ms > 0 && wall - t->k->target_ms < times.assignment_ms))
+	if (t->epoch <= t->k->target_epoch || (t->k->target_ms > 0 && wall - t->k->target_ms < times.assignment_ms)
+	    || coord_group_is_postponed(t->group))
 		return;
 	struct coord_assign_member *m = rk_arena_get(t->arena, (size_t)most, sizeof *m);
 	struct coord_consumer **who = rk_arena_get(t->arena, (size_t)most, sizeof(struct coord_consumer *));
@@ -589,8 +590,10 @@ coord_turn_target(struct coord_turn *t)
 	int64_t added = 0;
 	for (int32_t i = 0; i < members; i++)
 		added += m[i].gets.count - m[i].has.count;
-	if (!has_room(t, added * COORD_ASSIGNED_BYTES))
+	if (!has_room(t, added * COORD_ASSIGNED_BYTES)) {
+		coord_group_postpone(t->group);
 		return;
+	}
 	for (int32_t i = 0; i < members; i++) {
 		if (!coord_parts_eq(m[i].has, m[i].gets))
 			coord_turn_put(t, coord_consumer_target_record(t->group, m[i].id, &m[i].gets, t->arena));

@@ -407,6 +407,9 @@ loaded(void *state)
 		coord_group_start_sessions(g), coord_consumers_start(g), coord_streams_start(g), coord_sharers_start(g);
 		if (g->count > 0 && g->leader == NULL) /* its members were joining again when it became a classic one */
 			coord_group_prepare(g);
+		g->active_ms = rk_now(home->all->env);
+		if (coord_group_size(g) > 0)
+			rk_charge_loaded(&g->charge);
 	}
 	topic_gone(home); /* some may have been deleted while nobody was here to hear of it */
 	rk_timer_set(home->all->timers, &home->expiry,
@@ -441,7 +444,7 @@ recount(const void *state, struct rk_usage *u)
 		int64_t bytes = coord_classic_bytes(g) + coord_consumers_bytes(g) + coord_streams_bytes(g) + coord_sharers_bytes(g);
 		rk_assert(g->charge.bytes == bytes);
 		rk_assert(g->offsets_charge.bytes == coord_offsets_bytes(g));
-		u->bytes[RK_STATE_GROUPS] += bytes;
+		u->bytes[RK_STATE_GROUPS] += rk_charge_counted(&g->charge);
 		u->bytes[RK_STATE_OFFSETS] += g->offsets_charge.bytes;
 	}
 }

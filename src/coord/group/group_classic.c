@@ -757,12 +757,16 @@ coord_group_join(struct coord_shard *s, struct coord_group_asker *a, const struc
 	}
 	if (g == NULL && q->member_id.len > 0)
 		return refused(res, RK_UNKNOWN_MEMBER_ID, q->member_id);
-	if (!coord_group_admit_join(home, g, a, q))
-		return refused(res, RK_POLICY_VIOLATION, q->member_id);
-	if (g == NULL) {
+	bool fresh = g == NULL;
+	if (fresh) {
 		if (q->protocol_type.len <= 0 || q->protocols.len <= 0)
 			return refused(res, RK_INCONSISTENT_GROUP_PROTOCOL, rk_lit(""));
 		g = coord_group_make(home, q->group_id, COORD_GROUP_CLASSIC);
+	}
+	if (!coord_group_admit_join(g, a, q)) {
+		if (fresh)
+			coord_group_drop(g);
+		return refused(res, RK_POLICY_VIOLATION, q->member_id);
 	}
 	g->kind = COORD_GROUP_CLASSIC;
 	if (q->member_id.len <= 0)

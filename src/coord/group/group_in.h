@@ -102,6 +102,8 @@ struct coord_group {
 	struct rk_charge charge, offsets_charge;
 	int64_t bytes;               /* the part of charge that is for this struct, its strings and its maps */
 	int64_t offset_bytes;        /* the part of offsets_charge that is not for the maps */
+	int64_t active_ms;           /* when it was last seen with a member */
+	int64_t postponed_ms;        /* there was no room for a target, so none is computed before this time */
 	struct coord_consumers *consumers; /* of a group of consumers (group_consumer.h); else NULL */
 	struct coord_streams *streams;     /* of a streams group (group_streams.h); else NULL */
 	struct coord_sharers *sharers;     /* of a share group (group_share.h); else NULL */
@@ -187,13 +189,16 @@ void coord_member_resized(struct coord_group_member *);
 int64_t coord_pending_bytes(struct rk_str id);
 int64_t coord_classic_bytes(const struct coord_group *); /* the group and its classic members, computed again */
 int64_t coord_new_group_bytes(struct rk_str name);
-/* Whether the group may grow by so many bytes. A refusal is RK_POLICY_VIOLATION, with *why in the arena unless why is
- * NULL. */
-rk_must_use enum rk_err coord_group_admit(const struct coord_group *, int64_t bytes, enum rk_growth, struct rk_arena *,
+/* Whether the group may grow by so many bytes. RK_GROWTH_RUNNING holds only for a group that has members, or had some
+ * recently. A refusal is RK_POLICY_VIOLATION, with *why in the arena unless why is NULL. */
+rk_must_use enum rk_err coord_group_admit(struct coord_group *, int64_t bytes, enum rk_growth, struct rk_arena *,
     struct rk_str *why);
-/* The same for a JoinGroup of a classic group; the group may be NULL. */
-rk_must_use bool coord_group_admit_join(struct coord_groups *, const struct coord_group *,
-    const struct coord_group_asker *, const struct kp_join_group_req *);
+/* The same for a JoinGroup of a classic group. */
+rk_must_use bool coord_group_admit_join(struct coord_group *, const struct coord_group_asker *,
+    const struct kp_join_group_req *);
+void coord_group_postpone(struct coord_group *); /* there is no room for a new target: a later heartbeat tries again */
+bool coord_group_is_postponed(const struct coord_group *);
+void coord_group_release_if_idle(struct coord_group *); /* called periodically */
 static inline int64_t
 coord_parts_bytes(int64_t count)
 {

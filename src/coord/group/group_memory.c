@@ -1,9 +1,11 @@
 /* group_memory.c - the charge of a group, and the sizes of the parts that classic groups have. */
+#include "base/logging/rare.h"
 #include "protocol/gen/join_group.h"
 #include "src/coord/group/group_in.h"
 #include "src/coord/group/rebalance.h"
 
 enum { ID_SUFFIX_BYTES = 37, KNOWN_BYTES = 48 }; /* a dash and a UUID; an entry of struct coord_known */
+enum { POSTPONE_MS = 5000 };
 
 int64_t
 coord_new_group_bytes(struct rk_str name)
@@ -49,14 +51,43 @@ coord_group_close_charges(struct coord_group *g)
 }
 
 enum rk_err
-coord_group_admit(const struct coord_group *g, int64_t bytes, enum rk_growth growth, struct rk_arena *a,
+coord_group_admit(struct coord_group *g, int64_t bytes, enum rk_growth growth, struct rk_arena *a,
     struct rk_str *why)
 {
-	if (rk_ledger_admit(g->charge.ledger, RK_STATE_GROUPS, g->name, bytes, growth))
+	bool running = coord_group_size(g) > 0 || g->charge.reserved > 0;
+
+	if (rk_charge_admit(&g->charge, bytes, running ? growth : RK_GROWTH_NEW)) {
+		g->active_ms = rk_now(g->home->all->env);
 		return RK_OK;
+	}
+	RK_RARE("state: a group cannot grow");
 	if (why != NULL)
 		*why = rk_ledger_refusal(g->charge.ledger, a);
 	return RK_POLICY_VIOLATION;
+}
+
+void
+coord_group_postpone(struct coord_group *g)
+{
+	RK_RARE("state: a group's assignment is postponed");
+	g->postponed_ms = rk_now(g->home->all->env) + POSTPONE_MS;
+}
+
+bool
+coord_group_is_postponed(const struct coord_group *g)
+{
+	return rk_now(g->home->all->env) < g->postponed_ms;
+}
+
+void
+coord_group_release_if_idle(struct coord_group *g)
+{
+	int64_t now_ms = rk_now(g->home->all->env);
+
+	if (coord_group_size(g) > 0)
+		g->active_ms = now_ms;
+	else if (now_ms - g->active_ms >= RK_IDLE_MS)
+		rk_charge_reserve(&g->charge, 0);
 }
 
 /* --- Classic members */
@@ -113,25 +144,21 @@ coord_classic_bytes(const struct coord_group *g)
 }
 
 bool
-coord_group_admit_join(struct coord_groups *home, const struct coord_group *g, const struct coord_group_asker *a,
-    const struct kp_join_group_req *q)
+coord_group_admit_join(struct coord_group *g, const struct coord_group_asker *a, const struct kp_join_group_req *q)
 {
-	const struct coord_group_member *m = g == NULL ? NULL
-	    : q->group_instance_id.len >= 0 ? coord_group_static(g, q->group_instance_id)
+	const struct coord_group_member *m = q->group_instance_id.len >= 0 ? coord_group_static(g, q->group_instance_id)
 	    : coord_group_member(g, q->member_id);
-	bool pending = g != NULL && coord_group_pending_of(g, q->member_id) != NULL;
+	bool pending = coord_group_pending_of(g, q->member_id) != NULL;
 	int64_t bytes = rk_heap_bytes(rk_max(a->client_id.len, 0) + 1);
 
 	if (m == NULL && !pending && q->member_id.len > 0)
 		return true; /* it gets UNKNOWN_MEMBER_ID */
 	for (int32_t i = 0; i < q->protocols.len; i++)
 		bytes += protocol_bytes(q->protocols.at[i].name, q->protocols.at[i].metadata);
-	bytes += g == NULL ? coord_new_group_bytes(q->group_id) + q->protocol_type.len
-	    : rk_max(q->protocol_type.len - rk_max(g->protocol_type.len, 0), 0);
+	bytes += rk_max(q->protocol_type.len - rk_max(g->protocol_type.len, 0), 0);
 	if (m != NULL)
 		bytes -= joined_bytes(m);
 	else
 		bytes += rk_heap_bytes(sizeof *m) + ID_SUFFIX_BYTES + rk_max(a->client_id.len, 2 * q->group_instance_id.len);
-	return rk_ledger_admit(home->all->env->ledger, RK_STATE_GROUPS, q->group_id, bytes,
-	    m != NULL ? RK_GROWTH_RUNNING : RK_GROWTH_NEW);
+	return coord_group_admit(g, bytes, RK_GROWTH_RUNNING, NULL, NULL) == RK_OK;
 }

@@ -772,6 +772,7 @@ coord_offsets_expire(struct coord_groups *home)
 
 	for (struct coord_group *g = coord_group_next(home, NULL); g != NULL; g = after) {
 		after = coord_group_next(home, g);
+		coord_group_release_if_idle(g);
 		struct coord_subscribed subscribed;
 		coord_subscribed_begin(&subscribed, g);
 		if (!coord_ways(g)->apart)

@@ -299,15 +299,17 @@ assign(struct turn *t)
 static void
 retarget(struct turn *t)
 {
-	if (t->epoch <= t->target_epoch)
+	if (t->epoch <= t->target_epoch || coord_group_is_postponed(t->k->group))
 		return;
 	int64_t wall_ms = rk_wall(t->k->group->home->all->env), since = wall_ms - t->k->target_ms;
 	rk_assert(t->conf.assignment_ms >= 0);
 	if (t->k->target_ms > 0 && since >= 0 && since < t->conf.assignment_ms)
 		return;
 	look(t);
-	if (!assign(t))
+	if (!assign(t)) {
+		coord_group_postpone(t->k->group);
 		return;
+	}
 	put_target_epoch(t, wall_ms);
 	rk_assert(t->epoch == t->target_epoch);
 }
@@ -500,7 +502,7 @@ stay(struct turn *t, struct coord_group_asker *a, const req_t *q, res_t *res, st
 		return RK_RECORD_LIST_TOO_LARGE;
 	if (t->records > 0)
 		t->growth = rk_max(coord_sharer_growth(k, t->old, t->id, &t->says, t->record[0].value.len), 0);
-	if (coord_group_admit(k->group, t->growth, t->old != NULL ? RK_GROWTH_RUNNING : RK_GROWTH_NEW, t->arena, why) != RK_OK)
+	if (coord_group_admit(k->group, t->growth, RK_GROWTH_RUNNING, t->arena, why) != RK_OK)
 		return RK_POLICY_VIOLATION;
 	think_again(t);
 	bool thought = t->looked, asks = t->lacking.count > 0 && t->now_ms >= k->pause_ms

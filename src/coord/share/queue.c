@@ -274,11 +274,11 @@ meaning(struct coord_queue *q, enum rk_err err, struct rk_str message)
 	case RK_NOT_COORDINATOR:
 	case RK_COORDINATOR_NOT_AVAILABLE:
 	case RK_COORDINATOR_LOAD_IN_PROGRESS:
+	case RK_POLICY_VIOLATION: /* no room for a larger state: the queue keeps its locks, and writes again later */
 		return RK_COORDINATOR_NOT_AVAILABLE;
 	case RK_FENCED_LEADER_EPOCH:
 	case RK_FENCED_STATE_EPOCH:
 		return RK_NOT_LEADER_OR_FOLLOWER;
-	case RK_POLICY_VIOLATION:
 	case RK_GROUP_ID_NOT_FOUND:
 	case RK_UNKNOWN_TOPIC_OR_PARTITION:
 		return err;

@@ -160,7 +160,7 @@ sit(struct coord_seat *t)
 		return err != RK_OK ? err : p->offline ? RK_KAFKA_STORAGE_ERROR : t->failed;
 	if (coord_queue_find(s->home, s->name, t->topic, t->partition) == NULL
 	    && !admit(s->home, s->name->text, sizeof(struct coord_queue), RK_GROWTH_RUNNING))
-		return RK_POLICY_VIOLATION;
+		return RK_REPLICA_NOT_AVAILABLE; /* which share consumers retry */
 	s->strangers -= t->strange;
 	t->strange = false;
 	t->queue = coord_queue_get(s->home, s->name, p);

@@ -499,7 +499,7 @@ admit_growth(struct beat *b, struct rk_str *why)
 	t->growth += rk_max(coord_streamer_bytes(t->id, 0) - (old == NULL ? 0 : coord_streamer_bytes(old->id, 0)), 0);
 	if (t->topology != t->k->topology)
 		t->growth += coord_topology_bytes(t->topology);
-	return coord_group_admit(t->group, t->growth, old != NULL ? RK_GROWTH_RUNNING : RK_GROWTH_NEW, t->arena, why);
+	return coord_group_admit(t->group, t->growth, RK_GROWTH_RUNNING, t->arena, why);
 }
 
 static enum rk_err
@@ -576,7 +576,7 @@ settled(const struct beat *b, int32_t endpoints, res_t *res)
 		watch(m);
 	m->told_on = b->ask->line;
 	int64_t added = t->offsets.count + t->ends.count - m->offsets.count - m->ends.count;
-	if (coord_group_admit(t->group, added * (int64_t)sizeof *m->offsets.at, RK_GROWTH_RUNNING, NULL, NULL) == RK_OK) {
+	if (coord_group_admit(t->group, added * (int64_t)sizeof *m->offsets.at, RK_GROWTH_NEW, NULL, NULL) == RK_OK) {
 		keep_offsets(&m->offsets, t->offsets); /* only a hint for the assignor */
 		keep_offsets(&m->ends, t->ends);
 		coord_streams_resized(t->k, m);

@@ -280,7 +280,7 @@ coord_streams_target(struct coord_streams_turn *t)
 		t->waits = COORD_WAITS_FOR_MEMBERS;
 		return;
 	}
-	if (t->epochs.epoch <= t->target_epoch)
+	if (t->epochs.epoch <= t->target_epoch || coord_group_is_postponed(t->group))
 		return;
 	if (t->k->target_ms > 0 && t->conf.assignment_ms > 0 && wall - t->k->target_ms < t->conf.assignment_ms) {
 		t->waits = COORD_WAITS_FOR_INTERVAL;
@@ -294,8 +294,10 @@ coord_streams_target(struct coord_streams_turn *t)
 	for (int32_t i = 0; i < members; i++)
 		added += coord_tasks_count(&m[i].gets) - coord_tasks_count(&m[i].has);
 	if (added > 0
-	    && coord_group_admit(t->group, t->growth + added * COORD_TASK_BYTES, RK_GROWTH_RUNNING, NULL, NULL) != RK_OK)
-		return; /* a later heartbeat tries again */
+	    && coord_group_admit(t->group, t->growth + added * COORD_TASK_BYTES, RK_GROWTH_RUNNING, NULL, NULL) != RK_OK) {
+		coord_group_postpone(t->group);
+		return;
+	}
 	for (int32_t i = 0; i < members; i++) {
 		const struct coord_streamer *x = m[i].who;
 		if (!(x == NULL ? t->targeted : x->targeted) || !coord_tasks_same(x == NULL ? &t->target : &x->target, &m[i].gets))

@@ -68,18 +68,35 @@ coord_txn_admit(struct coord_txn *t, const struct coord_txn_parts *parts, const 
 			offsets |= (uint64_t)1 << (added[i].partition & 63);
 	int64_t growth = parts->bytes - (t->now.parts == NULL ? 0 : t->now.parts->bytes) + offsets_bytes(offsets)
 	    - offsets_bytes(t->offsets_partitions);
-	if (!rk_ledger_admit(t->charge.ledger, RK_STATE_TRANSACTIONS, t->id, growth, RK_GROWTH_RUNNING))
+	if (!rk_charge_admit(&t->charge, growth, RK_GROWTH_RUNNING)) {
+		RK_RARE("state: a transaction cannot grow");
 		return false;
+	}
 	t->offsets_partitions = offsets;
 	coord_txn_resized(t);
 	return true;
+}
+
+/* An ID always has room for a small transaction. */
+static int64_t
+least_reserve(struct rk_str id)
+{
+	return id_bytes(id) + RK_MARGIN_BYTES;
+}
+
+void
+coord_txn_release_if_idle(struct coord_txn *t)
+{
+	if (t->now.state != COORD_TXN_ONGOING && t->move == NULL
+	    && rk_wall(t->home->all->env) - t->now.update_ms >= RK_IDLE_MS)
+		rk_charge_reserve(&t->charge, least_reserve(t->id));
 }
 
 static void
 recount(const void *state, struct rk_usage *u)
 {
 	for (const struct coord_txn *t = NULL; (t = coord_txn_next(state, t)) != NULL;)
-		u->bytes[RK_STATE_TRANSACTIONS] += txn_bytes(t);
+		u->bytes[RK_STATE_TRANSACTIONS] += rk_max(txn_bytes(t), t->charge.reserved);
 }
 
 /* --- transactional IDs */
@@ -99,6 +116,7 @@ coord_txn_make(struct coord_txns *home, struct rk_str id)
 	rk_map_add(&home->by_id, &t->node, hash(id));
 	coord_shard_count(home->shard, id, 1);
 	rk_charge_open(&t->charge, home->all->env->ledger, RK_STATE_TRANSACTIONS, t->id);
+	rk_charge_reserve(&t->charge, least_reserve(id));
 	coord_txn_resized(t);
 	return t;
 }
@@ -179,10 +197,15 @@ apply(void *state, const struct coord_entry *e)
 	rk_arena_init(&a, RECORD_MAX);
 	if (coord_txn_read(e->key, e->value, &a, &id, &gone, &v)) {
 		struct coord_txn *t = coord_txn_get(home, id);
-		if (!gone)
-			coord_txn_become(t != NULL ? t : coord_txn_make(home, id), &v);
-		else if (t != NULL)
+		if (!gone) {
+			t = t != NULL ? t : coord_txn_make(home, id);
+			coord_txn_become(t, &v);
+			if (v.state == COORD_TXN_ONGOING)
+				rk_charge_loaded(&t->charge);
+			coord_txn_release_if_idle(t);
+		} else if (t != NULL) {
 			coord_txn_drop(t);
+		}
 	} else if (e->key.len >= 2 && rk_get16(e->key.at) == 0) {
 		coord_shard_unread(home->shard);
 	}
@@ -313,7 +336,7 @@ coord_txn_init(struct coord_shard *s, struct coord_txn_asker *a, const struct kp
 	a->res = res;
 	a->tell = told_init;
 	if (fresh && !rk_ledger_admit(home->all->env->ledger, RK_STATE_TRANSACTIONS, q->transactional_id,
-	    id_bytes(q->transactional_id), RK_GROWTH_NEW)) {
+	    least_reserve(q->transactional_id), RK_GROWTH_NEW)) {
 		err = RK_POLICY_VIOLATION;
 	} else if (fresh) {
 		int64_t id;
@@ -439,12 +462,18 @@ coord_txn_add(struct coord_shard *s, struct coord_txn_asker *a,
 	return refuse(s, a, err);
 }
 
+enum rk_err
+coord_txn_offsets_error(enum rk_err err, int16_t version)
+{
+	return err != RK_POLICY_VIOLATION ? err : version >= 4 ? RK_TRANSACTION_ABORTABLE : RK_COORDINATOR_LOAD_IN_PROGRESS;
+}
+
 static void
 told_offsets(struct coord_txn_asker *a, enum rk_err err)
 {
 	struct kp_add_offsets_to_txn_res *res = a->res;
 
-	res->error_code = rk_err_wire(worded(err, a->version, 2));
+	res->error_code = rk_err_wire(coord_txn_offsets_error(worded(err, a->version, 2), a->version));
 }
 
 bool

@@ -66,6 +66,9 @@ bool coord_txn_add(struct coord_shard *, struct coord_txn_asker *,
 /* partition: of __consumer_offsets, where the group has its place. */
 bool coord_txn_add_offsets(struct coord_shard *, struct coord_txn_asker *, const struct kp_add_offsets_to_txn_req *,
     int32_t partition, struct kp_add_offsets_to_txn_res *);
+/* The error for AddOffsetsToTxn or TxnOffsetCommit of that version. After POLICY_VIOLATION, Java's producer could not
+ * even abort, so a refusal becomes an error that it aborts or retries. */
+enum rk_err coord_txn_offsets_error(enum rk_err, int16_t version);
 bool coord_txn_end(struct coord_shard *, struct coord_txn_asker *, const struct kp_end_txn_req *,
     struct kp_end_txn_res *);
 void coord_txn_describe(struct coord_shard *, struct rk_str id, struct rk_arena *,

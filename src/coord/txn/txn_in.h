@@ -68,6 +68,7 @@ void coord_txn_drop(struct coord_txn *);                                   /* fr
 /* The values are now those, whose parts become the id's own. */
 void coord_txn_become(struct coord_txn *, const struct coord_txn_values *);
 void coord_txn_resized(struct coord_txn *); /* updates its charge */
+void coord_txn_release_if_idle(struct coord_txn *); /* lowers its reserve */
 /* Whether it may have these partitions, of which those in added are new. Notes the new ones of __consumer_offsets. */
 rk_must_use bool coord_txn_admit(struct coord_txn *, const struct coord_txn_parts *,
     const struct core_marker_part *added, int32_t count);

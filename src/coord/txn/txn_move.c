@@ -291,10 +291,6 @@ add_all(struct coord_txn *t, struct rk_list *askers, struct rk_list *told)
 		struct coord_txn_asker *a = rk_of(askers->next, struct coord_txn_asker, link);
 		rk_list_del(&a->link);
 		a->err = coord_txn_decide_add(t, a->producer_id, a->producer_epoch, a->part, a->count, a->client, &there, &more);
-		if (a->err == RK_OK && !there && !coord_txn_admit(t, more.parts, a->part, a->count)) {
-			rk_mem_put(more.parts);
-			a->err = RK_POLICY_VIOLATION;
-		}
 		if (a->err != RK_OK || there) {
 			rk_list_add(told, &a->link);
 			continue;
@@ -302,10 +298,17 @@ add_all(struct coord_txn *t, struct rk_list *askers, struct rk_list *told)
 		if (!rk_list_empty(&go)) {
 			RK_RARE("txn: one record adds partitions for several requests");
 			struct coord_txn_parts *both = coord_txn_join(more.parts, to.parts->at, to.parts->count);
-			rk_mem_put(to.parts);
 			rk_mem_put(more.parts);
 			more.parts = both;
 		}
+		if (more.parts != NULL && !coord_txn_admit(t, more.parts, a->part, a->count)) {
+			rk_mem_put(more.parts);
+			a->err = RK_POLICY_VIOLATION;
+			rk_list_add(told, &a->link);
+			continue;
+		}
+		if (!rk_list_empty(&go))
+			rk_mem_put(to.parts);
 		to = more;
 		rk_list_add(&go, &a->link);
 		if (to.parts == NULL) { /* no memory */
@@ -477,11 +480,13 @@ fire_expiry(struct rk_timer *timer, int64_t now_ms)
 	struct kp_pair *r = rk_arena_get(&a, EXPIRE_AT_ONCE, sizeof *r);
 	*e = (struct coord_txn_expiry){ .put.done = expired, .home = home };
 	for (struct coord_txn *t = coord_txn_next(home, NULL); r != NULL && t != NULL && e->count < EXPIRE_AT_ONCE;
-	     t = coord_txn_next(home, t))
+	     t = coord_txn_next(home, t)) {
+		coord_txn_release_if_idle(t);
 		if (unused(t, wall)) {
 			r[e->count] = coord_txn_tombstone(t->id, &a);
 			e->txn[e->count++] = t;
 		}
+	}
 	rk_assert(e->count <= EXPIRE_AT_ONCE);
 	home->own = true;
 	bool written = e->count > 0 && !a.over && coord_shard_write(home->shard, r, e->count, -1, -1, &e->put) == RK_OK;

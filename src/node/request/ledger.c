@@ -111,6 +111,7 @@ node_ledger_close(struct node *n)
 
 /* --- Claimed groups */
 
+/* Other nodes and super users are counted, but never refused. */
 bool
 node_ledger_claim(struct node_conn *c)
 {
@@ -123,6 +124,7 @@ node_ledger_claim(struct node_conn *c)
 	const struct api_shared *s = &c->node->shared;
 	struct rk_str prefix = as_owner(tenant_of_caller(s->tenants, s->book, c->who)).prefix;
 	bool admitted = bytes <= before
+	    || access_may(s->book, c->who, ACCESS_CLUSTER_ACTION, ACCESS_CLUSTER, rk_lit("kafka-cluster"))
 	    || rk_ledger_admit(l, RK_STATE_CLAIMS, prefix, bytes, before > 0 ? RK_GROWTH_RUNNING : RK_GROWTH_NEW);
 	rk_charge_open_for(&c->claims, l, RK_STATE_CLAIMS, prefix);
 	rk_charge_set(&c->claims, bytes);

@@ -26,7 +26,7 @@ rookery, folder, port, selection = sys.argv[1:]
 NODES, CONTROLLER, CLIENTS, HTTP = range(int(port), int(port) + 4)
 ROOT = Path(__file__).resolve().parents[3]
 MIB, CAP, PARTITIONS = 1 << 20, 512 << 20, 200
-POLICY_VIOLATION, MEMBER_ID_REQUIRED, SHARE_SESSION_LIMIT_REACHED = 44, 79, 133
+POLICY_VIOLATION, MEMBER_ID_REQUIRED, TRANSACTION_ABORTABLE, SHARE_SESSION_LIMIT_REACHED = 44, 79, 120, 133
 DENIED = {30, 31}  # GROUP_ and CLUSTER_AUTHORIZATION_FAILED
 RETRIABLE = {3, 5, 6, 14, 15, 16, 51, 100}  # unknown topic, no leader, no coordinator yet, concurrent transactions
 TOPIC, BROKER, CLIENT_METRICS, GROUP = 2, 4, 16, 32
@@ -55,6 +55,10 @@ def scrape(*names):
         f'^rookery_state_{name}{{kind="(\\w+)"}} (\\S+)', page, re.M)}) for name in names]
 
 
+class Refused(AssertionError):
+    """POLICY_VIOLATION for a request that prepares a filler."""
+
+
 class User:
     """A tenant's only member, or the super user."""
 
@@ -77,6 +81,8 @@ class User:
 
     def must(self, api, version, /, **request):
         response = self.ask(api, version, **request)
+        if errors(response) == {POLICY_VIOLATION}:
+            raise Refused(f"{api}: {str(response)[:400]}")
         assert not errors(response), f"{api}: {str(response)[:400]}"
         return response
 
@@ -169,7 +175,7 @@ def offsets_in_transactions(u):
     def commit():
         names = dict(transactional_id=u.fresh(), group_id=u.fresh())
         return u.ask("txn_offset_commit", 5, **names, **u.producer(names["transactional_id"]), topics=u.offsets("m" * 200))
-    return repeat(commit)
+    return repeat(commit, TRANSACTION_ABORTABLE)
 
 
 @fills("Partitions in transactions")
@@ -238,28 +244,38 @@ def telemetry_series(u):
     return until_refused("telemetry", push)
 
 
-def token_with_groups(u, count):
-    return oauth.token(folder, sub=u.name, groups=[u.fresh(50) for _ in range(count)])
+def token_with_groups(u, count, user):
+    return oauth.token(folder, sub=user, groups=[u.fresh(50) for _ in range(count)])
 
 
 @fills("Groups claimed by OAuth tokens")
 def claimed_groups(u):
-    login = ["OAUTHBEARER", "", token_with_groups(u, 800)]
+    login = ["OAUTHBEARER", "", token_with_groups(u, 800, "nobody" if u.name == "root" else u.name)]
     for n in range(1000):
         try:
             u.connect(login).metadata()
         except (OSError, Closed):
+            u.connect(["OAUTHBEARER", "", token_with_groups(u, 800, "root")]).metadata()  # a super user is never refused
             return f"refused after {n}"
     raise AssertionError("not refused")
 
 
 @fills("Web console sessions")
 def console_sessions(u):
-    def log_in():
-        body = json.dumps(dict(user=u.name, password="secret")).encode()
-        request = urllib.request.Request(f"http://127.0.0.1:{HTTP}/ask/login", body, {"Content-Type": "application/json"})
-        urllib.request.urlopen(request, timeout=60).close()
+    def ask(route, body, **headers):
+        request = urllib.request.Request(f"http://127.0.0.1:{HTTP}/ask/{route}", json.dumps(body).encode(),
+                                         {"Content-Type": "application/json", **headers})
+        with urllib.request.urlopen(request, timeout=60) as got:
+            return json.load(got)
+
+    def log_in(user=u.name, password="secret"):
+        return ask("login", dict(user=user, password=password))["session"]
     if u.name != "root":
+        other = log_in("bystander")
+        tenants("--alter", "--tenant", u.name, "--max-state-percentage", "1")
+        log_in("", token_with_groups(u, 800, u.name))  # larger than the tenant's share, yet it ends no other session
+        ask("DescribeTopicPartitions", dict(request={}), Authorization=f"Bearer {other}")
+        tenants("--alter", "--tenant", u.name, "--max-state-percentage", "none")
         return until_refused("console_sessions", log_in)
     for _ in range(1100):
         log_in()
@@ -421,7 +437,7 @@ def check_table(rows):
     limits = scrape("limit_bytes")[0]
     wrong = [state for state, kind, bound, default in rows if kind and not (
         bound.startswith(kinds[kind] + "%") and default.startswith(f"{4096 * int(kinds[kind]) // 100} MiB")
-        and limits[kind] == CAP // 4 * int(kinds[kind]) // 100)]
+        and CAP // 4 * int(kinds[kind]) // 100 <= limits[kind] < CAP // 7)]
     report.check("the table has the node's bounds and defaults", not wrong, ", ".join(wrong))
 
 
@@ -430,8 +446,10 @@ def fill(state, kind, u):
     try:
         detail, good = fillers[state][0](u), True
         if kind:
-            used, bound = (values[kind] for values in scrape("bytes", "limit_bytes"))
-            detail, good = f"{detail}; {used / MIB:.1f} of {bound / MIB:.1f} MiB", used <= 1.3 * bound
+            used, bound = scrape("bytes", "limit_bytes")
+            detail, good = f"{detail}; {used[kind] / MIB:.1f} of {bound[kind] / MIB:.1f} MiB", sum(used.values()) <= 1.3 * CAP / 4
+    except Refused as e:
+        detail, good = f"an earlier row has borrowed all memory: {e}"[:90], u.name == "root"
     except (AssertionError, OSError, Closed) as e:
         detail, good = repr(e), False
     if not node.runs():

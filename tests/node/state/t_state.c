@@ -1,6 +1,8 @@
 /* t_state.c - a node bounds the state that clients create, and its counts match the state after every step. */
 #include "base/state/ledger.h"
 #include "protocol/batch.h"
+#include "protocol/gen/add_offsets_to_txn.h"
+#include "protocol/gen/add_partitions_to_txn.h"
 #include "protocol/gen/consumer_group_heartbeat.h"
 #include "protocol/gen/create_topics.h"
 #include "protocol/gen/delete_groups.h"
@@ -9,9 +11,13 @@
 #include "protocol/gen/find_coordinator.h"
 #include "protocol/gen/incremental_alter_configs.h"
 #include "protocol/gen/init_producer_id.h"
+#include "protocol/gen/join_group.h"
 #include "protocol/gen/keys.h"
+#include "protocol/gen/leave_group.h"
 #include "protocol/gen/offset_commit.h"
 #include "protocol/gen/produce.h"
+#include "protocol/gen/sync_group.h"
+#include "protocol/gen/txn_offset_commit.h"
 #include "src/node/inside.h"
 #include "src/node/request/request.h"
 #include "src/tenant/tenant.h"
@@ -21,12 +27,15 @@
 #include "tests/sim/world/world.h"
 
 #define MINUTE (60 * (int64_t)ONE_SECOND)
-enum { POLICY_VIOLATION = 44, FETCH_SESSION_ID_NOT_FOUND = 70, PARTITIONS = 4 };
+enum { LOAD_IN_PROGRESS = 14, POLICY_VIOLATION = 44, TRANSACTION_ABORTABLE = 120, PARTITIONS = 4 };
+
+static bool warned;
 
 static void
 quiet(void *arg, enum rk_level level, const char *line)
 {
-	(void)arg, (void)level, (void)line;
+	(void)arg;
+	warned |= level == RK_WARN && strstr(line, "After loading") != NULL && strstr(line, "committed offsets") != NULL;
 }
 
 static void *
@@ -86,6 +95,7 @@ setup(void)
 	set(CONF_TENANT_PREFIX "shop.prefix", "shop.");
 	set(CONF_TENANT_PREFIX "bank.prefix", "bank.");
 	set("rookery.state.max.bytes", "1048576");
+	warned = false;
 }
 
 static void
@@ -121,7 +131,7 @@ fill_offsets(const char *prefix)
 	int n = 0;
 
 	while (commit(name(prefix, n), 2000) == 0)
-		ck_assert_int_lt(++n, 100);
+		ck_assert_int_lt(++n, 1000);
 	ck_assert_int_eq(commit(name(prefix, n), 2000), POLICY_VIOLATION);
 	return n;
 }
@@ -131,16 +141,16 @@ START_TEST(a_tenant_gets_half_of_what_the_others_leave)
 	int64_t bound = rk_ledger_bound(ledger(), RK_STATE_OFFSETS);
 	int shop = fill_offsets("shop."), bank = fill_offsets("bank.");
 
-	ck_assert_int_le(abs(shop - 2 * bank), 2);
+	ck_assert_int_le(abs(shop - 2 * bank), shop / 10);
 	ck_assert_int_le(ledger()->used.bytes[RK_STATE_OFFSETS], bound * 3 / 4);
-	ck_assert_int_le(abs(fill_offsets("nobody.") - bank), 2);
+	ck_assert_int_le(abs(fill_offsets("nobody.") - bank), shop / 10);
 	ck_assert_int_le(ledger()->used.bytes[RK_STATE_OFFSETS], bound);
 }
 END_TEST
 
 START_TEST(a_configured_share_counts_state_from_before_the_tenant)
 {
-	for (int i = 0; i < 20; i++)
+	for (int i = 0; i < 40; i++)
 		ck_assert_int_eq(commit(name("farm.old", i), 2000), 0);
 	set(CONF_TENANT_PREFIX "farm.prefix", "farm.");
 	set(CONF_TENANT_PREFIX "farm.state.percentage.max", "10");
@@ -159,8 +169,10 @@ START_TEST(state_above_its_bound_loads_and_can_be_replaced_and_deleted)
 	for (int i = 0; i < 200; i++)
 		ck_assert_int_eq(commit(name("shop.", i), 2000), 0);
 	int64_t held = ledger()->used.bytes[RK_STATE_OFFSETS];
-	set("rookery.state.max.bytes", "1048576");
+	set("rookery.state.max.bytes", "500000");
+	ck_assert(!warned);
 	restart();
+	ck_assert(warned);
 	ck_assert_int_eq(ledger()->used.bytes[RK_STATE_OFFSETS], held);
 	ck_assert_int_eq(commit("shop.7", 2000), 0);
 	ck_assert_int_eq(commit("shop.7", 10), 0);
@@ -172,14 +184,143 @@ START_TEST(state_above_its_bound_loads_and_can_be_replaced_and_deleted)
 }
 END_TEST
 
+START_TEST(a_kind_borrows_unused_parts_and_the_others_keep_a_reserve)
+{
+	int64_t total = 1048576, sum = 0;
+
+	fill_offsets("nobody.");
+	ck_assert_int_gt(ledger()->used.bytes[RK_STATE_OFFSETS], total * 2 / 5);
+	ck_assert_int_ge(rk_ledger_bound(ledger(), RK_STATE_TRANSACTIONS), total / 25);
+	ck_assert_int_eq(init_producer("bank.first")->error_code, 0);
+	for (int kind = 0; kind < RK_STATE_KINDS; kind++)
+		sum += rk_ledger_bound(ledger(), kind);
+	ck_assert_int_le(sum, total + total / 20);
+}
+END_TEST
+
+/* Returns the bytes that running work could add. */
+static int64_t
+grow(struct rk_charge *c, const char *owner)
+{
+	rk_charge_open(c, ledger(), RK_STATE_OFFSETS, rk_str_of(owner));
+	while (rk_ledger_admit(ledger(), RK_STATE_OFFSETS, c->name, 100, RK_GROWTH_RUNNING))
+		rk_charge_add(c, 100, 0);
+	return c->bytes;
+}
+
+START_TEST(running_work_keeps_its_headroom_when_others_grow)
+{
+	struct rk_charge shop = { .ledger = NULL }, farm = shop;
+
+	set(CONF_TENANT_PREFIX "farm.prefix", "farm.");
+	ck_assert_int_eq(commit("farm.only", 10), 0);
+	fill_offsets("shop.");
+	fill_offsets("bank.");
+	int64_t bound = rk_ledger_bound(ledger(), RK_STATE_OFFSETS);
+	ck_assert_int_le(llabs(grow(&shop, "shop.") - bound / 8), bound / 50);
+	rk_charge_close(&shop);
+	fill_offsets("nobody.");
+	ck_assert_int_le(llabs(grow(&farm, "farm.") - bound / 8), bound / 50);
+	ck_assert_int_le(llabs(grow(&shop, "shop.") - bound / 8), bound / 50);
+	ck_assert_int_le(ledger()->used.bytes[RK_STATE_OFFSETS], bound + bound / 4);
+	rk_charge_close(&shop);
+	rk_charge_close(&farm);
+}
+END_TEST
+
 static const struct kp_consumer_group_heartbeat_res *
-heartbeat(const char *group, int32_t epoch)
+member_heartbeat(const char *group, const char *member, int32_t epoch)
 {
 	return ask(KP_CONSUMER_GROUP_HEARTBEAT, 1, &(struct kp_consumer_group_heartbeat_req){ .group_id = rk_str_of(group),
-	    .member_id = rk_lit("m"), .member_epoch = epoch, .instance_id = RK_STR_NULL, .rack_id = RK_STR_NULL,
+	    .member_id = rk_str_of(member), .member_epoch = epoch, .instance_id = RK_STR_NULL, .rack_id = RK_STR_NULL,
 	    .rebalance_timeout_ms = 1000, .subscribed_topic_names = { &rk_lit("shop.orders"), 1 },
 	    .subscribed_topic_regex = RK_STR_NULL, .server_assignor = RK_STR_NULL });
 }
+
+static const struct kp_consumer_group_heartbeat_res *
+heartbeat(const char *group, int32_t epoch)
+{
+	return member_heartbeat(group, "m", epoch);
+}
+
+/* Lowers the total so that the groups are above the limit for running work, as after a failover. */
+static void
+overfill_groups(void)
+{
+	int64_t used = ledger()->used.bytes[RK_STATE_GROUPS], total = 16 * used;
+
+	do
+		set("rookery.state.max.bytes", name("", (int)(total -= total / 20)));
+	while (rk_ledger_fits(ledger(), RK_STATE_GROUPS, RK_STR_NULL, 0, RK_GROWTH_RUNNING));
+}
+
+START_TEST(a_consumer_group_above_the_limit_replaces_its_members)
+{
+	for (int i = 0; i < 2; i++)
+		ck_assert_int_eq(member_heartbeat("app", name("m", i), 0)->error_code, 0);
+	overfill_groups();
+	for (int round = 0; round < 2; round++) {
+		ck_assert_int_eq(heartbeat("other", 0)->error_code, POLICY_VIOLATION);
+		for (int i = 0; i < 2; i++)
+			ck_assert_int_eq(member_heartbeat("app", name("m", 2 * round + i), -1)->error_code, 0);
+		one_pass(5 * ONE_SECOND);
+		const struct kp_consumer_group_heartbeat_res *r = member_heartbeat("app", name("m", 2 * round + 2), 0);
+		ck_assert(r->error_code == 0 && r->assignment != NULL && r->assignment->topic_partitions.len == 1);
+		ck_assert_int_eq(r->assignment->topic_partitions.at[0].partitions.len, PARTITIONS);
+		ck_assert_int_eq(member_heartbeat("app", name("m", 2 * round + 3), 0)->error_code, 0);
+		restart();
+	}
+	int members = 2;
+	while (member_heartbeat("app", name("more", members), 0)->error_code == 0)
+		ck_assert_int_lt(++members, 10);
+}
+END_TEST
+
+/* Joins with two protocols, of which the log keeps one, and assigns. Returns the member's ID. */
+static struct rk_str
+join_and_sync(struct rk_str member)
+{
+	static const char bytes[300];
+	struct kp_join_group_req_protocols p[] = { { rk_lit("range"), { bytes, 300 } }, { rk_lit("sticky"), { bytes, 300 } } };
+	const struct kp_join_group_res *j = ask(KP_JOIN_GROUP, 3, &(struct kp_join_group_req){ .group_id = rk_lit("app"),
+	    .session_timeout_ms = 60000, .rebalance_timeout_ms = 60000, .member_id = member, .group_instance_id = RK_STR_NULL,
+	    .protocol_type = rk_lit("other"), .protocols = { p, 2 }, .reason = RK_STR_NULL });
+
+	ck_assert_int_eq(j->error_code, 0);
+	member = rk_arena_str(one_arena(), j->member_id);
+	struct kp_sync_group_req_assignments a = { member, { bytes, 300 } };
+	const struct kp_sync_group_res *s = ask(KP_SYNC_GROUP, 2, &(struct kp_sync_group_req){ .group_id = rk_lit("app"),
+	    .generation_id = j->generation_id, .member_id = member, .group_instance_id = RK_STR_NULL,
+	    .protocol_type = RK_STR_NULL, .protocol_name = RK_STR_NULL, .assignments = { &a, 1 } });
+	ck_assert_int_eq(s->error_code, 0);
+	return member;
+}
+
+static void
+leave(struct rk_str member)
+{
+	const struct kp_leave_group_res *r = ask(KP_LEAVE_GROUP, 2,
+	    &(struct kp_leave_group_req){ .group_id = rk_lit("app"), .member_id = member });
+
+	ck_assert_int_eq(r->error_code, 0);
+}
+
+START_TEST(a_classic_group_above_the_limit_rebalances_until_it_is_idle)
+{
+	ck_assert_int_eq(commit("app", 0), 0); /* or the empty group would be deleted */
+	struct rk_str member = join_and_sync(rk_lit(""));
+	overfill_groups();
+	leave(member);
+	member = join_and_sync(rk_lit(""));
+	restart();
+	leave(join_and_sync(member));
+	int64_t reserved = ledger()->used.bytes[RK_STATE_GROUPS];
+	one_pass(30 * MINUTE);
+	ck_assert_int_eq(ledger()->used.bytes[RK_STATE_GROUPS], reserved);
+	one_pass(45 * MINUTE);
+	ck_assert_int_lt(ledger()->used.bytes[RK_STATE_GROUPS], reserved / 2);
+}
+END_TEST
 
 START_TEST(members_keep_their_heartbeats_when_new_ones_are_refused)
 {
@@ -187,7 +328,7 @@ START_TEST(members_keep_their_heartbeats_when_new_ones_are_refused)
 	int n = 0;
 
 	set("rookery.state.max.bytes", "104857600");
-	while (ledger()->used.bytes[RK_STATE_GROUPS] < 300000)
+	while (ledger()->used.bytes[RK_STATE_GROUPS] < 900000)
 		ck_assert_int_eq(heartbeat(name("shop.", n++), 0)->error_code, 0);
 	set("rookery.state.max.bytes", "1048576");
 	ck_assert_int_eq(heartbeat("shop.last", 0)->error_code, POLICY_VIOLATION);
@@ -217,7 +358,7 @@ START_TEST(only_new_producers_are_refused_until_old_ones_expire)
 	int64_t next = 1000;
 
 	while (produce("shop.orders", next, 0, NULL) == 0)
-		ck_assert_int_lt(next++, 3000);
+		ck_assert_int_lt(next++, 5000);
 	ck_assert(one_said("rookery.state.max.bytes"));
 	ck_assert_int_eq(produce("shop.orders", 1000, 1, NULL), 0);
 	ck_assert_int_eq(produce("shop.orders", -1, 0, NULL), 0);
@@ -240,7 +381,7 @@ START_TEST(a_transaction_ends_when_new_transactional_ids_are_refused)
 
 	ck_assert_int_eq(produce("shop.orders", producer, 0, "shop.first"), 0);
 	set("rookery.state.max.bytes", "104857600");
-	while (ledger()->used.bytes[RK_STATE_TRANSACTIONS] < 200000)
+	while (ledger()->used.bytes[RK_STATE_TRANSACTIONS] < 600000)
 		ck_assert_int_eq(init_producer(name("shop.", n++))->error_code, 0);
 	set("rookery.state.max.bytes", "1048576");
 	ck_assert_int_eq(init_producer("shop.last")->error_code, POLICY_VIOLATION);
@@ -250,6 +391,84 @@ START_TEST(a_transaction_ends_when_new_transactional_ids_are_refused)
 	ck_assert_int_eq(r->error_code, 0);
 	restart();
 	ck_assert_int_eq(init_producer("shop.last")->error_code, POLICY_VIOLATION);
+}
+END_TEST
+
+static int16_t
+commit_in_transaction(const char *id, int64_t producer, int16_t version)
+{
+	struct kp_txn_offset_commit_req_topics_partitions p = { .committed_metadata = RK_STR_NULL };
+	struct kp_txn_offset_commit_req_topics t = { .name = rk_lit("shop.orders"), .partitions = { &p, 1 } };
+	const struct kp_txn_offset_commit_res *r = ask(KP_TXN_OFFSET_COMMIT, version, &(struct kp_txn_offset_commit_req){
+	    .transactional_id = rk_str_of(id), .group_id = rk_lit("app"), .producer_id = producer,
+	    .generation_id_or_member_epoch = -1, .member_id = rk_lit(""), .group_instance_id = RK_STR_NULL,
+	    .topics = { &t, 1 } });
+
+	return r->topics.at[0].partitions.at[0].error_code;
+}
+
+static int16_t
+add_offsets(const char *id, int64_t producer, const char *group, int16_t version)
+{
+	const struct kp_add_offsets_to_txn_res *r = ask(KP_ADD_OFFSETS_TO_TXN, version,
+	    &(struct kp_add_offsets_to_txn_req){ rk_str_of(id), producer, 0, rk_str_of(group) });
+
+	return r->error_code;
+}
+
+START_TEST(a_refused_offset_leaves_its_transaction_abortable)
+{
+	int64_t producer = init_producer("t")->producer_id;
+	int n = 0;
+
+	set("rookery.state.max.bytes", "1");
+	ck_assert_int_eq(add_offsets("t", producer, "app", 4), 0);
+	ck_assert_int_eq(commit_in_transaction("t", producer, 3), LOAD_IN_PROGRESS);
+	ck_assert_int_eq(commit_in_transaction("t", producer, 4), TRANSACTION_ABORTABLE);
+	while (add_offsets("t", producer, name("g", n), 4) == 0)
+		ck_assert_int_lt(++n, 50);
+	ck_assert_int_eq(add_offsets("t", producer, name("g", n), 4), TRANSACTION_ABORTABLE);
+	ck_assert_int_eq(add_offsets("t", producer, name("g", n), 3), LOAD_IN_PROGRESS);
+	const struct kp_end_txn_res *r = ask(KP_END_TXN, 4, &(struct kp_end_txn_req){ rk_lit("t"), producer, 0, false });
+	ck_assert_int_eq(r->error_code, 0);
+}
+END_TEST
+
+/* Adds partitions of shop.wide, and aborts. */
+static int16_t
+transact(int64_t producer, int32_t count)
+{
+	int32_t indexes[200];
+	struct kp_add_partitions_to_txn_req_v3_and_below_topics t = { .name = rk_lit("shop.wide"),
+		.partitions = { indexes, count } };
+
+	for (int32_t i = 0; i < count; i++)
+		indexes[i] = i;
+	const struct kp_add_partitions_to_txn_res *r = ask(KP_ADD_PARTITIONS_TO_TXN, 3, &(struct kp_add_partitions_to_txn_req){
+	    .v3_and_below_transactional_id = rk_lit("t"), .v3_and_below_producer_id = producer,
+	    .v3_and_below_topics = { &t, 1 } });
+	ask(KP_END_TXN, 4, &(struct kp_end_txn_req){ rk_lit("t"), producer, 0, false });
+	one_pass(ONE_SECOND);
+	return r->results_by_topic_v3_and_below.at[0].results_by_partition.at[0].partition_error_code;
+}
+
+START_TEST(a_known_id_above_the_limit_repeats_its_transactions)
+{
+	int64_t producer = init_producer("t")->producer_id;
+
+	set("rookery.state.max.bytes", "104857600");
+	ck_assert_int_eq(create("shop.wide", 200), 0);
+	ck_assert_int_eq(transact(producer, 50), 0);
+	for (int n = 0; ledger()->used.bytes[RK_STATE_TRANSACTIONS] < 800000; n++)
+		ck_assert_int_eq(init_producer(name("other", n))->error_code, 0);
+	set("rookery.state.max.bytes", "1048576");
+	for (int round = 0; round < 2; round++) {
+		ck_assert(!rk_ledger_fits(ledger(), RK_STATE_TRANSACTIONS, RK_STR_NULL, 0, RK_GROWTH_RUNNING));
+		ck_assert_int_eq(transact(producer, 50), 0);
+		ck_assert_int_eq(transact(producer, 50), 0);
+		ck_assert_int_eq(transact(producer, 200), POLICY_VIOLATION);
+		restart();
+	}
 }
 END_TEST
 
@@ -267,9 +486,15 @@ main(void)
 	const TTest *const all[] = { a_tenant_gets_half_of_what_the_others_leave,
 		a_configured_share_counts_state_from_before_the_tenant,
 		state_above_its_bound_loads_and_can_be_replaced_and_deleted,
+		a_kind_borrows_unused_parts_and_the_others_keep_a_reserve,
+		running_work_keeps_its_headroom_when_others_grow,
+		a_consumer_group_above_the_limit_replaces_its_members,
+		a_classic_group_above_the_limit_rebalances_until_it_is_idle,
 		members_keep_their_heartbeats_when_new_ones_are_refused,
 		only_new_producers_are_refused_until_old_ones_expire,
 		a_transaction_ends_when_new_transactional_ids_are_refused,
+		a_refused_offset_leaves_its_transaction_abortable,
+		a_known_id_above_the_limit_repeats_its_transactions,
 		the_controller_refuses_partitions_above_the_bound };
 
 	return claims("client state", all, rk_countof(all), setup, one_stop);

@@ -104,7 +104,8 @@ beaten(struct cl_ask *a, const void *res)
 		outside(w);
 	else if (err == RK_NETWORK_EXCEPTION || err == RK_NOT_COORDINATOR || err == RK_COORDINATOR_NOT_AVAILABLE)
 		w->node = -1;
-	else if (err != RK_OK && err != RK_COORDINATOR_LOAD_IN_PROGRESS)
+	else if (err != RK_OK && err != RK_COORDINATOR_LOAD_IN_PROGRESS
+	    && !(err == RK_POLICY_VIOLATION && cl_state_refuses(cl)))
 		cl_fail(cl, "%s hears %s, which ends a share consumer", w->id, rk_err_name(err));
 	if (err != RK_OK) {
 		w->told_us = 0;

@@ -148,7 +148,7 @@ in_session(struct cl_ask *a, enum rk_err err)
 		cl_metadata(&l->worker->client);
 	}
 	if (err != RK_OK && err != RK_NETWORK_EXCEPTION && err != RK_SHARE_SESSION_NOT_FOUND
-	    && err != RK_INVALID_SHARE_SESSION_EPOCH)
+	    && err != RK_INVALID_SHARE_SESSION_EPOCH && !(err == RK_SHARE_SESSION_LIMIT_REACHED && cl_state_refuses(cl_of(l))))
 		cl_fail(cl_of(l), "s%u hears %s from node %d", l->name, rk_err_name(err), l->node + 1);
 	cl_line_forget(l);
 	again(l, 300 * MS);

@@ -68,7 +68,7 @@ well(struct cl_ask *a, enum rk_err err)
 	else if (err == RK_NETWORK_EXCEPTION || err == RK_NOT_COORDINATOR || err == RK_COORDINATOR_NOT_AVAILABLE)
 		m->node = -1;
 	else if (err != RK_STALE_MEMBER_EPOCH && err != RK_COORDINATOR_LOAD_IN_PROGRESS
-	    && err != RK_UNKNOWN_TOPIC_OR_PARTITION)
+	    && err != RK_UNKNOWN_TOPIC_OR_PARTITION && !(err == RK_POLICY_VIOLATION && cl_state_refuses(cl)))
 		cl_fail(cl, "%s hears %s, which ends an application", m->id, rk_err_name(err));
 	return false;
 }

@@ -509,7 +509,7 @@ static const struct mode {
 	{ "--share", &cl_shares }, { "--rights", &cl_rights_always }, { "--lose", &cl_lose }, { "--storage", &cl_storage },
 	{ "--babble", &cl_babble_only }, { "--outage", &cl_outage }, { "--page-cache", &page_cache_only },
 	{ "--mirror", &cl_mirror }, { "--tier", &cl_tier }, { "--policy", &cl_policy }, { "--racks", &cl_racks },
-	{ "--tenants", &cl_tenants },
+	{ "--tenants", &cl_tenants }, { "--state", &cl_state },
 };
 
 /* Turns on the modes that the text names, and turns off the others. */

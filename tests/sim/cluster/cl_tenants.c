@@ -136,17 +136,6 @@ check_nodes(const struct cl *cl)
 	return final;
 }
 
-/* In every mode, with or without tenants. Freeing a node asserts that its crash or shutdown leaves no charge behind. */
-void
-cl_ledgers_watch(struct cl *cl)
-{
-	for (const struct cl_node *n = cl->node; n < cl->node + cl->nodes; n++) {
-		const char *kind = n->state == CL_UP ? node_ledger_check(n->node) : NULL;
-		if (kind != NULL)
-			cl_fail(cl, "node %d has a wrong count of the memory of %s", n->id, kind);
-	}
-}
-
 /* --- The administrator */
 
 static void

@@ -554,6 +554,7 @@ extern bool cl_streams; /* there is a Streams application */
 extern bool cl_shares; /* there is a share group */
 extern bool cl_rights_always; /* there is an authorizer, and people whom it judges */
 extern bool cl_tenants; /* tenants change wherever there is an authorizer */
+extern bool cl_state; /* the bound for client state falls during the faults */
 extern bool cl_lose; /* all nodes lose their power, again and again, and one of them its disk */
 extern bool cl_babble_only; /* the request fuzzers are the only clients */
 extern bool cl_storage; /* every seed has config changes, the keyed topic, two directories and disk faults */
@@ -612,6 +613,7 @@ void cl_node_make(struct cl *, uint32_t index);
 void cl_node_free(struct cl_node *);
 bool cl_node_start(struct cl_node *);
 void cl_ledgers_watch(struct cl *); /* computes the size of each node's client state again */
+bool cl_state_refuses(const struct cl *); /* in this seed, nodes may have no room for client state */
 void cl_node_die(struct cl_node *, bool power);
 bool cl_node_may_reboot(struct cl_node *); /* by chance, unless the page cache counts as a copy */
 bool cl_node_lacks_pledge(const struct cl_node *);
