@@ -152,6 +152,20 @@ START_TEST(fields_come_in_any_order)
 }
 END_TEST
 
+START_TEST(a_mebibyte_of_metrics_is_read_but_not_one_of_empty_points)
+{
+	struct rk_str real = otlp_metric(&a, "producer.node.request.latency.avg", DELTA, 1, LABELS("node_id", "1"));
+	struct rk_str empty = pb_bytes(&a, 1, rk_lit(""));
+
+	while (real.len < 1 << 20)
+		real = pb_join(&a, real, real);
+	while (empty.len < 1 << 20)
+		empty = pb_join(&a, empty, empty);
+	ck_assert(push_as(1, real));
+	ck_assert(!push_as(1, pb_bytes(&a, 1, pb_bytes(&a, 2, pb_bytes(&a, 2, pb_bytes(&a, 7, empty))))));
+}
+END_TEST
+
 int
 main(void)
 {
@@ -164,6 +178,7 @@ main(void)
 		one_client_has_a_quarter_and_what_is_there_stays,
 		a_push_that_is_cut_short_changes_nothing,
 		fields_come_in_any_order,
+		a_mebibyte_of_metrics_is_read_but_not_one_of_empty_points,
 	};
 
 	return claims("series", all, rk_countof(all), begin, end);

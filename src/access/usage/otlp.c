@@ -11,10 +11,14 @@
 
 enum wire { VARINT, FIXED64, BYTES, FIXED32 = 5 };
 
+/* Visits to fields are limited to two for three bytes, or this many. Real metrics need fewer, and padding more. */
+enum { VISITS_MIN = 1 << 19 };
+
 struct reader {
 	otlp_told *told;
 	void *arg;
 	struct otlp_point point;
+	int64_t visits_left;
 	bool bad; /* sticky */
 };
 struct field {
@@ -53,6 +57,7 @@ next(struct reader *r, struct rk_str *rest, uint64_t number, enum wire kind, str
 {
 	while (rest->len > 0 && !r->bad) {
 		uint64_t tag = varint(r, rest), is = tag & 7;
+		r->bad |= --r->visits_left < 0;
 		r->bad |= tag >> 3 == 0 || (is != VARINT && is != FIXED64 && is != BYTES && is != FIXED32);
 		f->number = is == VARINT || is == BYTES ? varint(r, rest) : 0;
 		f->bytes = take(r, rest, is == BYTES ? f->number : is == FIXED64 ? 8 : is == FIXED32 ? 4 : 0);
@@ -137,7 +142,7 @@ metric(struct reader *r, struct rk_str message)
 bool
 access_otlp_read(struct rk_str all, otlp_told *told, void *arg)
 {
-	struct reader r = { .told = told, .arg = arg };
+	struct reader r = { .told = told, .arg = arg, .visits_left = rk_max(all.len / 3 * 2, VISITS_MIN) };
 
 	for (struct field of, resource, scope, one; next(&r, &all, 1, BYTES, &of); r.point.labels = 0) {
 		(void)last(&r, of.bytes, 1, BYTES, &resource);

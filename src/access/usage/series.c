@@ -207,23 +207,25 @@ static void
 put_labels(struct line *l, const struct otlp_point *p)
 {
 	char text[OTLP_LABELS][KEY_MAX], number[24];
-	struct rk_str key[OTLP_LABELS], before = rk_lit("");
+	struct rk_str key[OTLP_LABELS];
+	uint32_t sorted[OTLP_LABELS];
 
-	for (uint32_t i = 0; i < p->labels; i++)
+	for (uint32_t i = 0; i < p->labels; i++) {
+		uint32_t to = i;
 		key[i] = word(text[i], p->label[i].key.len > KEY_MAX ? rk_lit("") : p->label[i].key);
-	for (;;) {
-		int first = -1;
-		for (int i = 0; i < (int)p->labels; i++)
-			if (rk_str_cmp(key[i], before) > 0 && (first < 0 || rk_str_cmp(key[i], key[first]) <= 0))
-				first = i;
-		if (first < 0)
-			return;
-		struct rk_str value = p->label[first].text;
+		for (; to > 0 && rk_str_cmp(key[sorted[to - 1]], key[i]) > 0; to--)
+			sorted[to] = sorted[to - 1];
+		sorted[to] = i;
+	}
+	for (uint32_t n = 0; n < p->labels; n++) {
+		uint32_t i = sorted[n];
+		if (n + 1 < p->labels && rk_str_eq(key[i], key[sorted[n + 1]]))
+			continue;
+		struct rk_str value = p->label[i].text;
 		if (value.len < 0)
-			value = (struct rk_str){ number, snprintf(number, sizeof number, "%" PRId64, p->label[first].number) };
-		before = key[first];
-		if (value.len > 0 && may_name(before))
-			put_label(l, before, value);
+			value = (struct rk_str){ number, snprintf(number, sizeof number, "%" PRId64, p->label[i].number) };
+		if (value.len > 0 && may_name(key[i]))
+			put_label(l, key[i], value);
 	}
 }
 
