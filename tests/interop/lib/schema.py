@@ -119,12 +119,21 @@ def errors(response):
     return set().union(*({v} - {0} if k.endswith("error_code") else errors(v) for k, v in response.items()))
 
 
+def encode(api, version, /, **request):
+    """The arguments of Conn.call."""
+    key, flexible, fields, _ = load(api, version)
+    return key, version, b"\0" * flexible + put("struct", False, fields, request, flexible)
+
+
+def decode(api, version, cursor):
+    _, flexible, _, fields = load(api, version)
+    skip_tags(cursor, flexible)
+    return take(cursor, "struct", False, fields, flexible)
+
+
 class Client(Conn):
     client_id = "schema"
 
     def ask(self, api, version, /, **request):
-        key, flexible, request_fields, response_fields = load(api, version)
-        self.send(key, version, b"\0" * flexible + put("struct", False, request_fields, request, flexible), self.client_id)
-        c = self.answer()[1]
-        skip_tags(c, flexible)
-        return take(c, "struct", False, response_fields, flexible)
+        self.send(*encode(api, version, **request), self.client_id)
+        return decode(api, version, self.answer()[1])
