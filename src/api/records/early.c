@@ -2,6 +2,7 @@
  * returns after each slice of batches, so that its time is charged and other owners get their turns. */
 #include "src/api/records/early.h"
 #include "src/api/account.h"
+#include "src/api/steps.h"
 #include "src/api/tenant.h"
 #include "protocol/gen/produce.h"
 
@@ -89,9 +90,11 @@ partition(struct api_early *e, uint32_t n)
 static bool
 write_part(struct api_early *e)
 {
+	struct api_steps turn = { .call = e->call };
+
 	for (int64_t written = 0; e->next < e->count; e->next++) {
 		struct core_early *one = e->at[e->next];
-		if (written >= PART_BYTES)
+		if (written >= PART_BYTES || (one != NULL && one->write_ahead && !api_steps_more(&turn)))
 			return true;
 		struct core_partition *p = one == NULL ? NULL : partition(e, e->next);
 		if (p != NULL && !api_tenant_is_full(e->call, p) && core_fill(p, one))

@@ -29,6 +29,8 @@ typedef struct kp_produce_res_responses_partition_responses_record_errors record
  * disk gets this long at least. */
 enum { SYNC_MS = 1000 };
 enum { LONG_WAIT_MS = 1000 }; /* before the append */
+/* Batches that were written ahead are appended quickly, but the first sync of each log takes time after the turn. */
+enum { FILLED_MAX = 64 };
 
 struct produce;
 struct part { /* one partition that waits for its acknowledgement */
@@ -441,9 +443,11 @@ any_error(const struct kp_produce_res *res)
 static enum api_fate
 append_all(struct api_call *c, const struct kp_produce_req *q, struct kp_produce_res *res, struct produce *w)
 {
+	int32_t filled = 0;
+
 	for (; w->topic < q->topic_data.len; w->topic++, w->index = 0)
 		while (w->index < q->topic_data.at[w->topic].partition_data.len) {
-			if (!api_steps_more(&w->steps))
+			if (filled == FILLED_MAX || !api_steps_more(&w->steps))
 				return api_steps_pause(&w->steps);
 			int32_t i = w->topic, k = w->index++, n = w->number++;
 			part_out *o = &res->responses.at[i].partition_responses.at[k];
@@ -451,6 +455,7 @@ append_all(struct api_call *c, const struct kp_produce_req *q, struct kp_produce
 			const struct api_verdict *v = w->verify.at == NULL ? NULL : &w->verify.at[n];
 			const struct core_early *early = w->early.at == NULL ? NULL : w->early.at[n];
 			const topic_in *t = &q->topic_data.at[i];
+			filled += early != NULL && early->write_ahead;
 			if (w->absent != NULL && w->absent[n].len > 0)
 				core_missed(c->shared->core, &(struct core_append){ .at = w->absent[n].at, .len = w->absent[n].len,
 				    .place = place_of(c, t, o->index) }, api_owner(c));
