@@ -58,11 +58,13 @@ def policies():
         got = set_configs(c, {key + "topics": value, key + "partitions.max": "1"})[0], c.create("shop.payments", 2)
         equal(f"topics={value!a} selects the topic", got, (0, POLICY_VIOLATION))
         c.delete_topic("shop.payments")
-    for value in "[a-z,]+", "(?x) shop .* # free spacing", r"(?<n>a)\k<n>\p{Alpha}\Q.\E.*", "(?!__).*", "[a-z]*", "a{1,3}":
+    for value in "[a-z,]+", "(?x) shop .* # free spacing", r"(?<n>a)\k<n>\p{Alpha}\Q.\E.*", "(?!__).*", "[a-z]*", "a{1,3}", \
+            "_*shop.*", "a|_*b", "shard-.", r"shop\.v.", r"shop\..", "shop.{1}":
         equal(f"topics={value} is accepted", set_configs(c, {key + "topics": value}), (0, None))
     set_configs(c, {key + "topics": None, key + "partitions.max": None})
     for value, cause in (("shop.a;shop.b", "';'"), ("shop.a shop.b", "a space"), ("shop-*", "write .*"), ("shop*", "write .*"),
-                         ("shop.", "append .*"), (r"shop\\.orders", "backslash"), ("[shop.a,shop.b]", "square brackets"),
+                         ("shop.", "append .*"), ("_*", "write .*"), ("__*", "write .*"), ("shop_*.a", "write .*"),
+                         (r"shop\\.orders", "backslash"), ("[shop.a,shop.b]", "square brackets"),
                          ("a # first, b # second", "comment"), ("/shop.*/", "'/'"), ('"shop.*', "quotes"), ("shop.*\u00a0", "non-ASCII")):
         for name in "topics", "topics.exclude", "name.pattern":
             refused({key + name: value}, cause)
@@ -114,6 +116,7 @@ def mirrors():
                         ("acls.exclude=TOPIC;orders # private", "comment"), ("topic.properties.exclude=retension.ms", "retention.ms")):
         says(f"{line} is refused", create_mirror(west, "other", line), 1, cause)
         west.mirrors("--mirror", "other", "--delete")
+    says("a rule for the ACLs on all topics", create_mirror(west, "other", r"acls.exclude=TOPIC;\\*"), 0)
 
 
 def used_prefixes():

@@ -59,14 +59,24 @@ conf_topic_pattern_mistake(struct rk_str pattern, struct rk_arena *a)
 	return conf_pattern_mistake(pattern, true, a);
 }
 
+/* "shop." is a prefix. In "shard-." and "shop\.v." the last dot stands for any character. */
+static bool
+is_prefix(struct rk_str pattern)
+{
+	if (ends_with(pattern, "\\.") || ends_with(pattern, "[.]"))
+		return true;
+	if (!is_plain(pattern) || !ends_with(pattern, "."))
+		return is_plain(pattern) && ends_with(pattern, "-");
+	return pattern.len > 1 && !has_char(pattern, '\\') && strchr("._-", pattern.at[pattern.len - 2]) == NULL;
+}
+
 static struct rk_str
 of_policy_pattern(struct rk_str pattern, struct rk_arena *a)
 {
 	struct rk_str why = conf_topic_pattern_mistake(pattern, a);
 
-	if (why.len < 0 && (ends_with(pattern, "\\.") || ends_with(pattern, "[.]")
-	    || (is_plain(pattern) && (ends_with(pattern, ".") || ends_with(pattern, "-")))))
-		return rk_lit("a pattern must match the whole name; append .* to match a prefix");
+	if (why.len < 0 && is_prefix(pattern))
+		return rk_lit("a pattern must match the whole name; append .* to match a prefix, or {1} if that is the whole name");
 	return why;
 }
 
@@ -98,7 +108,7 @@ of_acl_rule(struct rk_str rule, struct rk_arena *a)
 		return of_any_pattern(rule, a);
 	for (int i = 0; i < FIELDS && conf_cut(&rest, ';', &field[i]); i++)
 		continue;
-	if ((why = conf_pattern_mistake(field[NAME], resembles(field[TYPE], "topic", 0), a)).len >= 0)
+	if ((why = of_any_pattern(field[NAME], a)).len >= 0) /* an ACL's name need not be a topic's: it can be "*" */
 		return why;
 	struct rk_str principal = field[PRINCIPAL];
 	if ((principal.len > 0 && is_plain(principal) && !has_char(principal, ':'))

@@ -174,7 +174,8 @@ conf_pattern_mistake(struct rk_str s, bool for_topics, struct rk_arena *a)
 		if (literal < 0)
 			continue;
 		char c = s.at[literal], next = char_at(s, i);
-		if (next == '*' && (is_in(c, "._-:") || i + 1 == s.len || s.at[i + 1] == '|'))
+		bool leading_underscores = c == '_' && (literal == 0 || is_in(s.at[literal - 1], "^(|"));
+		if (next == '*' && ((is_in(c, "._-:") && !leading_underscores) || i + 1 == s.len || s.at[i + 1] == '|'))
 			return rk_lit("in a regular expression, '*' only repeats the character before it; write .* for any text");
 		if (for_topics && !is_alphanumeric(c) && !is_in(c, "._-") && !is_in(next, "?*"))
 			return foreign_character(rk_str_from(s, literal), a);
