@@ -136,6 +136,14 @@ rk_must_use bool rk_ledger_admit_slot(struct rk_ledger *, enum rk_state_kind, st
 /* For state that the caller has added up: own is the owner's part of all. An owner without a name has no share. */
 rk_must_use bool rk_ledger_admit_counted(struct rk_ledger *, enum rk_state_kind, struct rk_owner, int64_t own,
     int64_t all, int64_t bytes);
+/* A table of a fixed size was full, so an entry was dropped or has to wait. */
+static inline void
+rk_ledger_count_overflow(struct rk_ledger *l, enum rk_state_kind kind)
+{
+	if (l != NULL)
+		l->refusals[kind]++;
+}
+
 struct rk_str rk_ledger_refusal(const struct rk_ledger *, struct rk_arena *); /* the message of the latest refusal */
 void rk_ledger_warn(struct rk_ledger *); /* after loading: logs the kinds that exceed their bounds */
 

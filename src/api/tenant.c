@@ -2,6 +2,8 @@
 #include "src/api/tenant.h"
 #include "src/api/may.h"
 #include "src/coord/share/queue.h"
+#include "storage/dir/charge.h"
+#include "storage/remote/segment.h"
 
 /* Most records come from a member, which spares the search. */
 static struct tenant *
@@ -16,7 +18,8 @@ owner_of(const struct api_call *c, struct rk_str topic)
 bool
 api_tenant_is_full(const struct api_call *c, const struct core_partition *p)
 {
-	return tenant_at_limit(owner_of(c, p->topic->name), TENANT_STORAGE);
+	return tenant_at_limit(owner_of(c, p->topic->name), TENANT_STORAGE)
+	    || (p->log != NULL && st_log_rolled_above_bound(p->log));
 }
 
 static struct rk_str
@@ -79,15 +82,27 @@ is_broker(struct api_call *c)
 	return rk_str_has_prefix(c->head.client_id, rk_lit("broker-")) && api_sees_cluster(c, ACCESS_CLUSTER_ACTION);
 }
 
+/* Brokers also produce the metadata of remote segments, without which none could be deleted. */
+static bool
+lacks_segments(struct api_call *c, const struct core_partition *p)
+{
+	return p->log != NULL && st_log_rolled_above_bound(p->log) && !rk_str_is(p->topic->name, ST_REMOTE_TOPIC)
+	    && !is_broker(c)
+	    && !rk_ledger_admit(c->shared->env->ledger, RK_STATE_SEGMENTS, p->topic->name, ST_SEGMENT_BYTES, RK_GROWTH_NEW);
+}
+
 void
 api_tenant_append(struct api_call *c, struct core_partition *p, struct core_append *a)
 {
 	struct tenant *t = c->shared->tenants == NULL ? NULL : owner_of(c, p->topic->name);
 	uint64_t before = p->topic->counts.bytes_in;
+	bool no_segments = lacks_segments(c, p);
 
-	a->over_limit = tenant_at_limit(t, TENANT_STORAGE) && !is_broker(c);
+	a->over_limit = no_segments || (tenant_at_limit(t, TENANT_STORAGE) && !is_broker(c));
 	a->producers_max = t == NULL ? 0 : t->max[TENANT_PRODUCERS];
 	core_append(p, a);
+	if (no_segments && a->err == RK_POLICY_VIOLATION)
+		a->message = rk_ledger_refusal(c->shared->env->ledger, a->arena);
 	if (t == NULL)
 		return;
 	t->usage.local_bytes += (int64_t)(p->topic->counts.bytes_in - before);

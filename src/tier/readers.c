@@ -81,7 +81,7 @@ tier_readers_expire(struct tier_cache *c)
 }
 
 static struct tier_reader *
-find_or_add(struct tier_readers *all, uint64_t hash, int64_t offset)
+find_or_add(struct tier_readers *all, uint64_t hash, int64_t offset, struct rk_ledger *ledger)
 {
 	struct tier_reader *nearest = NULL, *oldest = NULL;
 	uint32_t count = 0;
@@ -95,10 +95,12 @@ find_or_add(struct tier_readers *all, uint64_t hash, int64_t offset)
 	}
 	if (nearest != NULL)
 		return nearest;
-	if (count >= PARTITION_READERS_MAX)
+	if (count >= PARTITION_READERS_MAX) {
 		forget(all, oldest);
-	else if (all->by_partition.count >= READERS_MAX)
+	} else if (all->by_partition.count >= READERS_MAX) {
+		rk_ledger_count_overflow(ledger, RK_STATE_REMOTE_READERS);
 		forget(all, rk_of(all->all.next, struct tier_reader, lru));
+	}
 	struct tier_reader *r = rk_new(struct tier_reader);
 	r->from = r->to = offset;
 	rk_list_init(&r->lru);
@@ -137,7 +139,8 @@ tier_reader_arrives(struct tier_replica *replica, int64_t offset)
 
 	if (now_ms - c->readers.expired_ms >= EXPIRE_MS)
 		tier_readers_expire(c);
-	struct tier_reader *r = find_or_add(&c->readers, rk_hash(topic, sizeof *topic, (uint64_t)replica->at->index), offset);
+	struct tier_reader *r = find_or_add(&c->readers, rk_hash(topic, sizeof *topic, (uint64_t)replica->at->index), offset,
+	    c->tier->env->ledger);
 	measure(r, offset, now_ms);
 	r->from = offset;
 	r->used_ms = now_ms;

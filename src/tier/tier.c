@@ -326,6 +326,7 @@ tier_new(struct core *core, struct st_remote *remote, struct tier_transport *tra
 		rk_list_init(lists[i]);
 	for (int i = 0; i < SLOTS; i++)
 		rk_list_init(&t->slot[i].waiting);
+	t->catalog.ledger = t->env->ledger;
 	t->cache = tier_cache_new(t);
 	t->consumer = tier_consumer_new(t);
 	t->claimant = tier_claimant_new(t);
@@ -347,6 +348,12 @@ tier_start(struct tier *t)
 	tier_leaders_changed(t, NULL);
 	tier_arm(t, &t->round_timer, 0);
 	tier_arm(t, &t->read_timer, 0);
+}
+
+int64_t
+tier_segment_bytes(const struct tier *t)
+{
+	return t == NULL ? 0 : (int64_t)t->catalog.entries.count * ST_REMOTE_SEGMENT_BYTES;
 }
 
 void

@@ -22,6 +22,7 @@ struct st_deleted {
 	struct rk_node node;
 	int64_t bytes;
 	uint32_t holders;
+	struct rk_charge charge;
 	struct waiting *folder; /* of its deleted folders, the one that is due last; NULL: none */
 	char topic[];
 };
@@ -735,6 +736,22 @@ st_dir_remove_later(struct st_dir *d, const char *path, bool is_dir, int64_t del
 	(void)add_waiting(d, path, is_dir, delay_ms);
 }
 
+static int64_t
+charged_bytes(const struct waiting *w)
+{
+	return w->of == NULL || w->is_dir ? 0 : ST_SEGMENT_BYTES;
+}
+
+int64_t
+st_dir_deleted_segment_bytes(const struct st_dir *d)
+{
+	int64_t sum = 0;
+
+	rk_list_each(&d->waiting, m)
+		sum += charged_bytes(rk_of(m, struct waiting, in));
+	return sum;
+}
+
 void
 st_dir_remove_records_later(struct st_dir *d, const char *path, bool is_dir, int64_t delay_ms, const char *topic,
     int64_t bytes)
@@ -750,6 +767,7 @@ st_dir_remove_records_later(struct st_dir *d, const char *path, bool is_dir, int
 	if (n == NULL) {
 		struct st_deleted *fresh = rk_mem_get(sizeof *fresh + strlen(topic) + 1);
 		strcpy(fresh->topic, topic);
+		rk_charge_open(&fresh->charge, d->env->ledger, RK_STATE_SEGMENTS, rk_str_of(fresh->topic));
 		n = &fresh->node;
 		rk_map_add(&d->deleted, n, h);
 	}
@@ -757,6 +775,7 @@ st_dir_remove_records_later(struct st_dir *d, const char *path, bool is_dir, int
 	w->bytes = rk_max(bytes, 0);
 	w->of->bytes += w->bytes;
 	w->of->holders++;
+	rk_charge_add(&w->of->charge, charged_bytes(w), 0);
 	if (is_dir && (w->of->folder == NULL || w->of->folder->due_ms <= w->due_ms))
 		w->of->folder = w;
 }
@@ -769,6 +788,7 @@ free_waiting(struct st_dir *d, struct waiting *w, bool found)
 
 	if (of != NULL) {
 		rk_assert(of->bytes >= w->bytes && of->holders > 0);
+		rk_charge_add(&of->charge, -charged_bytes(w), 0);
 		if (of->folder == w)
 			of->folder = NULL;
 		if (!found && of->folder != NULL)
@@ -777,6 +797,7 @@ free_waiting(struct st_dir *d, struct waiting *w, bool found)
 			of->bytes -= w->bytes;
 	}
 	if (of != NULL && --of->holders == 0) {
+		rk_charge_close(&of->charge);
 		rk_map_del(&d->deleted, &of->node);
 		rk_mem_put(of);
 	}

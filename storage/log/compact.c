@@ -571,6 +571,7 @@ exchange(struct st_compact *c)
 	memmove(&l->hot->seg[at + 1], &l->hot->seg[at], (l->hot->count - at) * sizeof s);
 	l->hot->seg[at] = s;
 	l->hot->count++;
+	st_log_count_segments(l);
 	st_log_forget_recent(l);
 	l->looked = false;
 	st_log_check(l);

@@ -303,9 +303,7 @@ st_log_free(struct st_log *l)
 	if (st_log_broken(l))
 		st_tail_abandon(l);
 	free_hot(l);
-	if (l->counted != NULL)
-		rk_charge_close(&l->counted->charge);
-	rk_mem_put(l->counted);
+	st_log_close_charges(l);
 	l->entry->left = l->entry->recovery != l->end;
 	l->entry->log = NULL;
 	l->magic = 0;
@@ -632,6 +630,7 @@ add_segment(struct st_log *l, int64_t base)
 	struct st_segment *to = rk_mem_room((void **)&h->seg, h->count, &h->cap, sizeof *to);
 	*to = s;
 	h->count++;
+	st_log_count_roll(l);
 	h->folder_dirty = true;
 	int64_t jitter = rk_min(l->rules->segment_jitter_ms, l->rules->segment_ms);
 	h->jitter_ms = jitter > 0 ? (int64_t)(rk_chance(st_log_env(l)) % (uint64_t)jitter) : 0;
@@ -734,6 +733,7 @@ st_log_drop_segment(struct st_log *l, uint32_t at)
 	st_log_remove_snapshot(l, s->base);
 	st_segment_close(s);
 	l->hot->count--;
+	st_log_count_segments(l);
 	memmove(s, s + 1, (l->hot->count - at) * sizeof *s);
 	l->hot->folder_dirty = true;
 	return RK_OK;

@@ -18,6 +18,7 @@
 #define ST_LOG_IN_H
 #include "storage/integrity/damage.h"
 #include "storage/dir/dir.h"
+#include "storage/dir/charge.h"
 #include "storage/log/epochs.h"
 #include "storage/dir/journal.h"
 #include "storage/log/segment.h"
@@ -177,9 +178,10 @@ struct st_scrubbed {
 	int64_t segment;
 };
 
-/* A cold log keeps the charge for its producers, because any read loads them again. */
+/* A cold log keeps the charges for its producers and segments, because any read loads them again. */
 struct st_counted {
-	struct rk_charge charge;
+	struct rk_charge charge, segments;
+	bool above_bound;               /* its latest roll found no room for a segment */
 	int64_t last_ms;                /* st_producers_last_ms when the log became cold */
 	int64_t expired_ms, expired_end; /* producers up to that time had expired when the log had that end */
 };
@@ -202,7 +204,7 @@ struct st_log {
 	int64_t cached_end;              /* below it records may have been acknowledged without a sync (pledge.h) */
 	int64_t tail_after_ms;           /* no tail begins before (log_tail.c); also set while the log is cold */
 	struct st_copies *copies;        /* NULL: it has no tag */
-	struct st_counted *counted;      /* NULL: its producers have never been loaded */
+	struct st_counted *counted;      /* NULL: it has had neither producers loaded nor a second segment */
 	int32_t begun;                   /* an epoch that began at the end and has no record yet, -1 */
 	int32_t last_epoch;              /* as in the checkpoint, ST_EPOCH_UNREAD: not looked yet (cold) */
 	struct rk_uuid topic_id;

@@ -182,12 +182,7 @@ st_log_producer_bytes(const struct st_log *l)
 void
 st_log_new_producers(struct st_log *l)
 {
-	if (l->counted == NULL) {
-		l->counted = rk_new(struct st_counted);
-		l->counted->expired_end = -1;
-		rk_charge_open(&l->counted->charge, l->dir->env->ledger, RK_STATE_PRODUCERS,
-		    (struct rk_str){ l->entry->topic, l->entry->topic_len });
-	}
+	st_log_open_charges(l);
 	l->hot->producers = st_producers_new();
 	st_producers_charge(l->hot->producers, &l->counted->charge);
 }

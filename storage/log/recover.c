@@ -287,6 +287,7 @@ add_segment(struct st_log *l, int64_t base, uint32_t newer_segments)
 	    rk_mem_room((void **)&l->hot->seg, l->hot->count, &l->hot->cap, sizeof *to);
 	*to = s;
 	l->hot->count++;
+	st_log_count_segments(l);
 	return err;
 }
 

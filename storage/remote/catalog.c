@@ -51,6 +51,7 @@ st_catalog_add_history(struct st_catalog *c, const struct st_remote_partition *p
 	h->partition.topic.at = memcpy(h + 1, p->topic.at, (size_t)p->topic.len);
 	h->version = ++c->version;
 	rk_list_init(&h->entries);
+	rk_charge_open(&h->charge, c->ledger, RK_STATE_SEGMENTS, h->partition.topic);
 	rk_map_add(&c->histories, &h->node, hash(p->topic_id, p->index));
 	return h;
 }
@@ -81,6 +82,7 @@ st_catalog_add_entry(struct st_catalog *c, struct st_history *h, const struct st
 	rk_list_add(before, &e->link);
 	rk_map_add(&c->entries, &e->node, hash(s->id, 0));
 	h->count++;
+	rk_charge_add(&h->charge, ST_REMOTE_SEGMENT_BYTES, 0);
 	h->end = rk_max(h->end, s->end);
 	h->version = ++c->version;
 	h->swept = false;
@@ -94,6 +96,7 @@ remove_entry(struct st_catalog *c, struct st_history *h, struct st_catalog_entry
 	set_custom(&e->segment, RK_STR_NULL);
 	rk_mem_put(e);
 	h->count--;
+	rk_charge_add(&h->charge, -ST_REMOTE_SEGMENT_BYTES, 0);
 }
 
 void
@@ -101,6 +104,7 @@ st_catalog_forget(struct st_catalog *c, struct st_history *h)
 {
 	rk_list_each_safe(&h->entries, m, next)
 		remove_entry(c, h, rk_of(m, struct st_catalog_entry, link));
+	rk_charge_close(&h->charge);
 	rk_map_del(&c->histories, &h->node);
 	rk_mem_put(h);
 }
@@ -116,7 +120,7 @@ st_catalog_reset(struct st_catalog *c, struct rk_uuid topic_id, uint32_t shards)
 	rk_map_free(&c->entries);
 	rk_mem_put(c->position);
 	rk_mem_put(c->claim);
-	*c = (struct st_catalog){ .topic_id = topic_id, .shards = shards, .version = c->version,
+	*c = (struct st_catalog){ .ledger = c->ledger, .topic_id = topic_id, .shards = shards, .version = c->version,
 		.position = shards == 0 ? NULL : rk_mem_get(shards * sizeof *c->position) };
 	for (uint32_t i = 0; i < shards; i++)
 		c->position[i].epoch = -1;

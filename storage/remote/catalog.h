@@ -2,7 +2,10 @@
 #ifndef ST_REMOTE_CATALOG_H
 #define ST_REMOTE_CATALOG_H
 #include "base/list.h"
+#include "base/state/ledger.h"
 #include "storage/remote/segment.h"
+
+enum { ST_REMOTE_SEGMENT_BYTES = 256 }; /* what an entry counts as client state */
 
 struct st_catalog_entry {
 	struct rk_node node;
@@ -17,6 +20,7 @@ struct st_history {
 	struct st_remote_partition partition; /* the name is zero-terminated */
 	struct rk_list entries;               /* ascending by start offset */
 	uint32_t count;
+	struct rk_charge charge;
 	uint64_t version;      /* changes with the entries, and never repeats in a catalog */
 	int64_t end;           /* no segment has ended above it */
 	int64_t deleted_end;   /* the same for finished segments that were deleted */
@@ -44,6 +48,7 @@ struct st_catalog_claim { /* one that this cluster has made (claims.h) */
 };
 
 struct st_catalog { /* all zero: empty, and without a topic */
+	struct rk_ledger *ledger; /* counts the entries; may be NULL */
 	struct rk_uuid topic_id;
 	struct st_catalog_position *position;
 	uint32_t shards;

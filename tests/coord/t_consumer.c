@@ -305,9 +305,9 @@ START_TEST(regular_expressions_are_res)
 		ck_assert_msg(coord_regex_check(rk_str_of(bad[i]), &b.arena, &why) != RK_OK, "%s", bad[i]);
 	struct rk_str *topic;
 	topic_is("aaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaa-", 0x21, 1);
-	ck_assert_int_eq(coord_regex_topics(b.core, rk_lit("((a*)*)*b"), &b.arena, &topic), 0); /* and it ends soon */
-	ck_assert_int_eq(coord_regex_topics(b.core, rk_lit("t|u"), &b.arena, &topic), 2);
-	ck_assert_int_eq(coord_regex_topics(b.core, rk_lit("t|ux"), &b.arena, &topic), 1); /* the whole name, or not at all */
+	ck_assert_int_eq(coord_regex_topics(b.core, rk_lit("g"), rk_lit("((a*)*)*b"), &b.arena, &topic), 0); /* soon */
+	ck_assert_int_eq(coord_regex_topics(b.core, rk_lit("g"), rk_lit("t|u"), &b.arena, &topic), 2);
+	ck_assert_int_eq(coord_regex_topics(b.core, rk_lit("g"), rk_lit("t|ux"), &b.arena, &topic), 1); /* whole names */
 }
 END_TEST
 

@@ -99,7 +99,7 @@ static struct coord_group_txn
 txn_of(int64_t producer, int16_t epoch)
 {
 	struct coord_group_txn t = { .producer_id = producer, .producer_epoch = epoch };
-	struct core_intent x = { producer, epoch, -1, false };
+	struct core_intent x = { producer, epoch, -1, false, 0 };
 
 	ck_assert_int_eq(core_unverified(part("__consumer_offsets", 0), &x, &t.guard), RK_OK);
 	return t;
@@ -312,7 +312,7 @@ START_TEST(a_zombies_epoch_is_fenced)
 
 	ck_assert_int_eq(say(10, &t, "", -1), RK_OK);
 	mark(7, true, 3);
-	struct core_intent x = { 7, 2, -1, false };
+	struct core_intent x = { 7, 2, -1, false, 0 };
 	ck_assert_int_eq(core_unverified(part("__consumer_offsets", 0), &x, &t.guard), RK_INVALID_PRODUCER_EPOCH);
 	t_conf->transaction_partition_verification_enable = false; /* then it is the log that knows */
 	t = (struct coord_group_txn){ .producer_id = 7, .producer_epoch = 2 };

@@ -69,7 +69,7 @@ static const char *target; /* their topic */
 static struct core_intent
 intent(int64_t producer, int16_t epoch, int32_t seq, bool adds)
 {
-	return (struct core_intent){ producer, epoch, seq, adds };
+	return (struct core_intent){ producer, epoch, seq, adds, 0 };
 }
 
 static uint64_t
@@ -484,6 +484,18 @@ START_TEST(however_many_producers_ask_the_memory_has_a_bound)
 }
 END_TEST
 
+START_TEST(a_tenant_with_many_guards_replaces_its_own)
+{
+	uint64_t first = ask(20000, 0, 0, false);
+
+	for (int i = 0; i < 10000; i++)
+		ck_assert_int_eq(core_unverified(part(target, 0), &(struct core_intent){ i, 0, 0, false, 1 }, &guard), RK_OK);
+	ck_assert_int_eq(add(9999, 0, 0, false, guard), RK_OK);
+	ck_assert_int_eq(add(20000, 0, 0, false, first), RK_OK);
+	ck_assert_int_eq(add(0, 0, 0, false, first + 1), RK_INVALID_TXN_STATE);
+}
+END_TEST
+
 START_TEST(an_open_transaction_is_known_after_a_crash)
 {
 	for (int32_t i = 0; i < 5; i++)
@@ -520,7 +532,8 @@ main(void)
 		with_version_2_an_unknown_producer_begins_at_0, nobody_is_asked_about_a_zombie,
 		without_verification_nothing_is_asked_but_what_adds,
 		a_batch_that_is_there_already_is_answered_without_a_question, guards_go_with_leadership_and_with_time,
-		however_many_producers_ask_the_memory_has_a_bound, an_open_transaction_is_known_after_a_crash };
+		however_many_producers_ask_the_memory_has_a_bound, a_tenant_with_many_guards_replaces_its_own,
+		an_open_transaction_is_known_after_a_crash };
 
 	return broker_claims("core_visit", claim, rk_countof(claim), begin, pair_end);
 }

@@ -439,6 +439,24 @@ set_defaults(const char *const (*pairs)[2], int32_t count)
 	ck_assert_int_eq(r->responses.at[0].error_code, 0);
 }
 
+START_TEST(one_tenants_slow_expressions_leave_room_for_another)
+{
+	static const char *const tenants[][2] = { { "rookery.tenant.a.prefix", "a." }, { "rookery.tenant.b.prefix", "b." } };
+	int32_t epoch = 0;
+
+	create_topics(40);
+	start_coordinator();
+	set_defaults(tenants, 2);
+	slow_down();
+	for (int32_t i = 0; i < 20; i++)
+		heartbeat(numbered("a.", i), numbered("t", i), &(int32_t){ 0 });
+	ck_assert_int_eq(heartbeat(rk_lit("b.late"), rk_lit("t.*7"), &epoch), 0);
+	one_pass(2 * ONE_SECOND);
+	ck_assert_int_eq(heartbeat(rk_lit("b.late"), rk_lit("t.*7"), &epoch), 4);
+	ck_assert_msg(strstr(warning, "its tenant may have") != NULL, "%s", warning);
+}
+END_TEST
+
 START_TEST(all_defaults_of_one_request_reach_old_and_new_topics)
 {
 	static const char *const first[][2] = { { "log.retention.bytes", "111" }, { "message.max.bytes", "222" } },
@@ -625,6 +643,7 @@ main(void)
 		a_slow_regular_expression_is_matched_between_heartbeats, more_slow_expressions_than_jobs_are_all_matched,
 		a_slow_pattern_of_transactional_ids_is_matched_in_slices, filters_that_are_all_compared_with_all_acls_are_refused,
 		all_defaults_of_one_request_reach_old_and_new_topics, a_batch_of_broker_configs_takes_effect_as_a_whole,
+		one_tenants_slow_expressions_leave_room_for_another,
 		results_that_nobody_asks_for_make_room, all_configs_of_all_topics_fit_in_one_request,
 		a_stopping_broker_describes_no_producers };
 

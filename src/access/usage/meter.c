@@ -25,6 +25,7 @@ struct table {
 	struct rk_map map;
 	struct seat seat[ACCESS_KNOWN];
 	uint32_t count, own, hand;
+	uint64_t forgotten;
 	struct access_use rest;
 };
 struct access_meter {
@@ -146,6 +147,7 @@ new_seat(struct table *t, struct rk_str name, uint64_t hash, struct access_bill 
 		s = &t->seat[t->count++];
 	} else {
 		s = quiet(t);
+		t->forgotten++;
 		settle(s, bill);
 		rk_map_del(&t->map, &s->node);
 		rk_mem_put(s->name);
@@ -223,6 +225,16 @@ access_meter_next(const struct access_meter *m, enum access_meter_of by, uint32_
 	*use = t->seat[*i].use;
 	++*i;
 	return true;
+}
+
+uint64_t
+access_meter_forgotten(const struct access_meter *m)
+{
+	uint64_t sum = 0;
+
+	for (int k = 0; k < ACCESS_METERS; k++)
+		sum += m->by[k].forgotten;
+	return sum;
 }
 
 struct access_use

@@ -30,5 +30,6 @@ void access_meter_settle(struct access_meter *, struct access_bill *);
 /* The counters, one after the other: *i is 0 at first. False: there are no more. name lives until the next count. */
 bool access_meter_next(const struct access_meter *, enum access_meter_of, uint32_t *i, struct rk_str *name,
     struct access_use *);
+uint64_t access_meter_forgotten(const struct access_meter *); /* names that have made room for others */
 struct access_use access_meter_rest(const struct access_meter *, enum access_meter_of);
 #endif

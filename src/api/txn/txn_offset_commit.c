@@ -10,6 +10,7 @@
 #include "src/api/may.h"
 #include "src/coord/txn/txn.h"
 #include "src/core/partition/mark.h"
+#include "src/api/tenant.h"
 
 enum { ADDS_FROM = 5, ABORTABLE_FROM = 4, IDS_FROM = 6 };
 
@@ -132,7 +133,9 @@ verify(struct waiter *w, const req *q, struct coord_shard *s, enum rk_err *err)
 {
 	const struct core_txn_world *world = core_txn_world_of(w->call->shared->core);
 	struct core_partition *p = coord_shard_partition(s);
-	struct core_intent x = { q->producer_id, q->producer_epoch, -1, w->txn.adds };
+	const struct tenant *t = api_caller_tenant(w->call);
+	struct core_intent x = { q->producer_id, q->producer_epoch, -1, w->txn.adds,
+		t == NULL ? 0 : (uint32_t)rk_hash(t->name.at, (size_t)t->name.len, 0) | 1 };
 
 	*err = core_unverified(p, &x, &w->txn.guard);
 	if (*err != RK_OK)

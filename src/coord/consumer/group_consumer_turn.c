@@ -383,7 +383,7 @@ same_names(const struct coord_turn *t, const coord_consumer_says *a, const coord
 static int32_t
 match_topics(const struct coord_turn *t, struct rk_str text, struct rk_str **topic)
 {
-	int32_t n = coord_regex_topics(t->group->home->core, text, t->arena, topic), kept = 0;
+	int32_t n = coord_regex_topics(t->group->home->core, t->group->name, text, t->arena, topic), kept = 0;
 
 	if (t->asker == NULL || t->asker->sees == NULL)
 		return n;

@@ -21,6 +21,8 @@ bool coord_regex_given_up(const struct coord_regex *);
 void coord_regex_free(struct coord_regex *); /* and says what took too many steps */
 
 /* The topics that it matches, sorted by name and borrowed from the core (regex_topics.c). -1: ask again later. Matching
- * takes long and continues in the background, or memory is short. */
-int32_t coord_regex_topics(struct core *, struct rk_str text, struct rk_arena *, struct rk_str **topic);
+ * takes long and continues in the background, or memory is short. The background job counts for the group's tenant. */
+int32_t coord_regex_topics(struct core *, struct rk_str group, struct rk_str text, struct rk_arena *,
+    struct rk_str **topic);
+uint32_t coord_regex_job_count(struct core *);
 #endif

@@ -2,10 +2,11 @@
  *
  * Most expressions are matched at once. One that takes too long becomes a job, which a timer advances in slices.
  * The job keeps a verdict for each name, and a later heartbeat gets the result. Kafka, too, resolves expressions
- * between heartbeats. Groups with the same expression share its job. */
+ * between heartbeats. Groups with the same expression share its job, which counts for the first group's tenant. */
 #include "base/mem.h"
 #include "base/say.h"
 #include "base/set.h"
+#include "base/state/ledger.h"
 #include "src/coord/inside.h"
 #include "src/coord/consumer/regex.h"
 
@@ -17,6 +18,7 @@ enum {
 
 struct job {
 	struct rk_list link;
+	struct rk_charge charge;
 	struct rk_arena arena;
 	struct rk_str text;
 	struct coord_regex *regex;
@@ -42,6 +44,7 @@ drop(struct coord_regex_jobs *jobs, struct job *j)
 	rk_assert(jobs->count > 0);
 	jobs->count--;
 	rk_list_del(&j->link);
+	rk_charge_close(&j->charge);
 	coord_regex_free(j->regex);
 	rk_arena_free(&j->arena);
 	rk_mem_put(j);
@@ -107,26 +110,44 @@ waiting_slot(struct coord_regex_jobs *jobs, struct rk_str text)
 }
 
 static bool
-make_room(struct coord_regex_jobs *jobs, struct rk_str text)
+has_share(const struct coord_regex_jobs *jobs, struct rk_str group)
+{
+	return rk_ledger_has_slot(jobs->all->env->ledger, RK_STATE_REGEX_JOBS, group, JOBS_MAX);
+}
+
+static bool
+is_of_tenant(const struct job *j, struct rk_str group)
+{
+	struct rk_str prefix = rk_charge_name(&j->charge);
+
+	return prefix.len > 0 && rk_str_has_prefix(group, prefix);
+}
+
+static bool
+make_room(struct coord_regex_jobs *jobs, struct rk_str group, struct rk_str text)
 {
 	int64_t now_ms = rk_now(jobs->all->env);
 
 	rk_list_each_safe(&jobs->list, l, next) {
 		struct job *j = rk_of(l, struct job, link);
-		if (jobs->count == JOBS_MAX && j->next == j->count && (j->delivered || j->advanced_ms + UNCLAIMED_MS <= now_ms))
+		bool spent = j->next == j->count && (j->delivered || j->advanced_ms + UNCLAIMED_MS <= now_ms);
+		if (spent && (has_share(jobs, group) ? jobs->count == JOBS_MAX : is_of_tenant(j, group)))
 			drop(jobs, j);
 	}
-	*waiting_slot(jobs, text) = jobs->count < JOBS_MAX ? 0 : hash_of(text);
-	if (jobs->count == JOBS_MAX)
-		rk_say_limited(&jobs->full, now_ms, RK_WARN, "The subscription to the regular expression %.*s is delayed: %d slow "
-		    "expressions are already being evaluated. If this persists, simplify the consumers' expressions.",
-		    (int)rk_min(text.len, 200), text.at, JOBS_MAX);
-	return jobs->count < JOBS_MAX;
+	bool room = jobs->count < JOBS_MAX && has_share(jobs, group);
+	*waiting_slot(jobs, text) = room ? 0 : hash_of(text);
+	if (room)
+		return true;
+	rk_ledger_count_overflow(jobs->all->env->ledger, RK_STATE_REGEX_JOBS);
+	rk_say_limited(&jobs->full, now_ms, RK_WARN, "The subscription to the regular expression %.*s is delayed: %s%d slow "
+	    "expressions are already being evaluated. If this persists, simplify the consumers' expressions.",
+	    (int)rk_min(text.len, 200), text.at, jobs->count < JOBS_MAX ? "as many as its tenant may have of " : "", JOBS_MAX);
+	return false;
 }
 
 /* NULL: there is no room now. */
 static struct job *
-add_job(struct coord_all *all, struct rk_str text)
+add_job(struct coord_all *all, struct rk_str group, struct rk_str text)
 {
 	struct coord_regex_jobs *jobs = all->regex_jobs;
 
@@ -135,7 +156,7 @@ add_job(struct coord_all *all, struct rk_str text)
 		*jobs = (struct coord_regex_jobs){ .all = all, .timer = { .at_ms = INT64_MAX, .fire = fire } };
 		rk_list_init(&jobs->list);
 	}
-	if (!make_room(jobs, text))
+	if (!make_room(jobs, group, text))
 		return NULL;
 	struct job *j = rk_new(struct job);
 	rk_arena_init(&j->arena, (size_t)core_topics_count(all->core) * 1024 + (1 << 20));
@@ -147,6 +168,8 @@ add_job(struct coord_all *all, struct rk_str text)
 		return NULL;
 	}
 	rk_list_add(&jobs->list, &j->link);
+	rk_charge_open_for(&j->charge, all->env->ledger, RK_STATE_REGEX_JOBS, group);
+	rk_charge_add(&j->charge, 0, 1);
 	jobs->count++;
 	return j;
 }
@@ -191,7 +214,8 @@ by_text(const void *a, const void *b)
 }
 
 int32_t
-coord_regex_topics(struct core *core, struct rk_str text, struct rk_arena *a, struct rk_str **topic)
+coord_regex_topics(struct core *core, struct rk_str group, struct rk_str text, struct rk_arena *a,
+    struct rk_str **topic)
 {
 	struct coord_all *all = coord_all(core);
 	struct job *j = find(all->regex_jobs, text);
@@ -211,11 +235,19 @@ coord_regex_topics(struct core *core, struct rk_str text, struct rk_arena *a, st
 	}
 	if (j != NULL)
 		j->delivered = true;
-	if (n < 0 && (j != NULL || (j = add_job(all, text)) != NULL))
+	if (n < 0 && (j != NULL || (j = add_job(all, group, text)) != NULL))
 		enqueue(all, j);
 	if (n > 1)
 		qsort(*topic, (size_t)n, sizeof **topic, by_text);
 	return n;
+}
+
+uint32_t
+coord_regex_job_count(struct core *core)
+{
+	const struct coord_all *all = coord_all(core);
+
+	return all->regex_jobs == NULL ? 0 : all->regex_jobs->count;
 }
 
 void

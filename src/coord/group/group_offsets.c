@@ -323,7 +323,7 @@ in_transaction(struct coord_shard *s, const struct coord_group_txn *txn)
 
 	if (txn == NULL)
 		return RK_OK;
-	x = (struct core_intent){ txn->producer_id, txn->producer_epoch, -1, txn->adds };
+	x = (struct core_intent){ txn->producer_id, txn->producer_epoch, -1, txn->adds, 0 };
 	return core_verified(coord_shard_partition(s), &x, txn->guard);
 }
 

@@ -10,6 +10,7 @@
 #include "src/core/replication/racks.h"
 #include "src/core/replication/epoch_jump.h"
 #include "src/core/replication/mirror.h"
+#include "storage/dir/charge.h"
 
 enum { KEY_BYTES = 4, VALUE_BYTES = 6, GUARDS_MAX = 4096, VERSION_2 = 2, MARKED_MAX = 4096, BUCKETS = 64 };
 
@@ -375,6 +376,7 @@ struct guard {
 	uint64_t number;
 	int64_t producer_id, used_ms;
 	int32_t lowest;      /* sequence that was asked for: what comes before must have been appended */
+	uint32_t tenant;
 	int16_t epoch;
 	bool adds;
 };
@@ -405,8 +407,11 @@ core_producers_recount(struct core *c, struct rk_usage *u)
 			if (p == NULL)
 				continue;
 			u->bytes[RK_STATE_PRODUCERS] += guards_bytes(p) + (p->log == NULL ? 0 : st_log_producer_bytes(p->log));
-			if (core_moving(p, &dir, &future) && future != NULL)
-				u->bytes[RK_STATE_PRODUCERS] += st_log_producer_bytes(future);
+			u->bytes[RK_STATE_SEGMENTS] += p->log == NULL ? 0 : st_log_segment_bytes(p->log);
+			if (!core_moving(p, &dir, &future) || future == NULL)
+				continue;
+			u->bytes[RK_STATE_PRODUCERS] += st_log_producer_bytes(future);
+			u->bytes[RK_STATE_SEGMENTS] += st_log_segment_bytes(future);
 		}
 }
 
@@ -476,6 +481,21 @@ core_guards_expire(struct core_partition *p, int64_t now_ms, int64_t expire_ms)
 	}
 }
 
+/* A dropped guard fails its verification, if that is still running. So a tenant that has half of the guards replaces
+ * one of its own. */
+static void
+make_room(struct core_partition *p, uint32_t tenant)
+{
+	struct guard *oldest = rk_of(p->guards->used.next, struct guard, link), *oldest_own = NULL;
+	uint32_t own = 0;
+
+	for (struct rk_list *m = p->guards->used.next; tenant != 0 && m != &p->guards->used; m = m->next)
+		if (rk_of(m, struct guard, link)->tenant == tenant && own++ == 0)
+			oldest_own = rk_of(m, struct guard, link);
+	rk_ledger_count_overflow(core_of(p)->env->ledger, RK_STATE_GUARDS);
+	drop(p, own >= GUARDS_MAX / 2 ? oldest_own : oldest);
+}
+
 static struct guard *
 take(struct core_partition *p, const struct core_intent *x)
 {
@@ -489,10 +509,10 @@ take(struct core_partition *p, const struct core_intent *x)
 	}
 	if (g == NULL) {
 		if (p->guards->by_id.count >= GUARDS_MAX)
-			drop(p, rk_of(p->guards->used.next, struct guard, link));
+			make_room(p, x->tenant);
 		g = rk_new(struct guard);
 		*g = (struct guard){ .number = ++c->guards, .producer_id = x->producer_id, .epoch = x->producer_epoch,
-			.lowest = x->sequence, .adds = x->adds };
+			.lowest = x->sequence, .tenant = x->tenant, .adds = x->adds };
 		rk_map_add(&p->guards->by_id, &g->node, rk_hash(&g->producer_id, sizeof g->producer_id, 0));
 		rk_charge_set(&p->guards->charge, guards_bytes(p));
 	} else {
@@ -514,7 +534,7 @@ struct core_intent
 core_intent(const uint8_t *batch, bool adds)
 {
 	return (struct core_intent){ kp_batch_producer(batch), kp_batch_producer_epoch(batch), kp_batch_sequence(batch),
-		adds };
+		adds, 0 };
 }
 
 static bool

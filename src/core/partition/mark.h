@@ -50,6 +50,7 @@ struct core_intent {
 	int16_t producer_epoch;
 	int32_t sequence; /* -1: none, a coordinator's own */
 	bool adds;        /* transaction.version 2: the question adds the partition */
+	uint32_t tenant;  /* in a partition that tenants share: a hash of the caller's tenant; 0: none */
 };
 struct core_intent core_intent(const uint8_t *batch, bool adds);
 /* Must it be verified before it is appended? 0: no, for that transaction is open in this log already, or

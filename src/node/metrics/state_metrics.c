@@ -4,6 +4,12 @@
 #include "src/meta/policy/bounds.h"
 #include "src/node/inside.h"
 #include "src/node/metrics/metrics.h"
+#include "src/node/request/request.h"
+
+static const bool counts_bytes[RK_STATE_KINDS] = {
+#define KIND(name, label, percent, ...) percent > 0,
+#include "base/state/kind.tbl"
+};
 
 static void
 add_tenant(struct rk_ledger *l, const struct rk_holding *a, struct rk_sheet *s)
@@ -33,8 +39,9 @@ node_state_metrics(struct node *n, struct rk_sheet *s)
 	for (int kind = 0; kind < RK_STATE_KINDS; kind++) {
 		int64_t bound = rk_ledger_bound(l, kind);
 		*rk_sheet_row(s, client_state, rk_str_of(rk_state_labels[kind])) = (struct rk_client_state_row){
-			.bytes = (double)used.bytes[kind], .limit = bound == RK_LEDGER_UNLIMITED ? RK_NONE : (double)bound,
-			.refusals = (double)l->refusals[kind] };
+			.bytes = counts_bytes[kind] ? (double)used.bytes[kind] : RK_NONE,
+			.limit = counts_bytes[kind] && bound != RK_LEDGER_UNLIMITED ? (double)bound : RK_NONE,
+			.refusals = (double)(kind == RK_STATE_METERED ? node_meter_forgotten(n) : l->refusals[kind]) };
 	}
 	for (struct rk_node *m = rk_map_walk(&l->accounts, NULL); m != NULL; m = rk_map_walk(&l->accounts, m), s->work--)
 		add_tenant(l, rk_of(m, struct rk_holding, node), s);

@@ -1,12 +1,16 @@
 /* ledger.c - the node's ledger of client state (base/state/ledger.h): its total, and the tenants that own the state. */
 #include "base/mem.h"
 #include "src/access/usage/series.h"
+#include "src/coord/consumer/regex.h"
 #include "src/coord/coord.h"
 #include "src/coord/share/queue.h"
 #include "src/core/session.h"
 #include "src/node/inside.h"
 #include "src/node/request/request.h"
+#include "src/node/senders/senders.h"
 #include "src/tenant/tenant.h"
+#include "src/tier/tier.h"
+#include "storage/dir/charge.h"
 
 enum { CHARGES_PER_TURN = 2000 };
 
@@ -162,6 +166,11 @@ node_ledger_check(struct node *n)
 		coord_queues_recount(n->shared.queues, &u);
 	core_sessions_recount(n->core, &u);
 	core_producers_recount(n->core, &u);
+	u.bytes[RK_STATE_SEGMENTS] += tier_segment_bytes(n->shared.tier);
+	for (uint32_t i = 0; i < n->dirs; i++)
+		u.bytes[RK_STATE_SEGMENTS] += st_dir_deleted_segment_bytes(n->dir[i]);
+	u.slots[RK_STATE_REGEX_JOBS] = n->shared.groups == NULL ? 0 : coord_regex_job_count(n->core);
+	node_auto_create_recount(n, &u);
 	access_series_recount(n->shared.series, &u);
 	rk_list_each(&n->conns, m)
 		u.bytes[RK_STATE_CLAIMS] += access_claimed_bytes(rk_of(m, struct node_conn, link)->who);

@@ -160,6 +160,12 @@ value(struct rk_out *o, int kind, int counter, struct rk_str name, bool rest, co
 	rk_out_put(o, text, (uint32_t)n);
 }
 
+uint64_t
+node_meter_forgotten(const struct node *n)
+{
+	return n->meter == NULL ? 0 : access_meter_forgotten(n->meter->meter);
+}
+
 bool
 node_meter_metrics(struct node *n, struct rk_sheet *s)
 {

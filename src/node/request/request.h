@@ -230,6 +230,7 @@ void node_meter_call(struct node_call *);            /* it ends, answered or not
 struct access_use;
 void node_meter_tenant(struct node *, struct rk_str name, struct access_use, uint64_t byte_hours);
 bool node_meter_metrics(struct node *, struct rk_sheet *); /* true: it is to be called again */
+uint64_t node_meter_forgotten(const struct node *);  /* names that have made room for others */
 void node_meter_save(struct node *);                 /* at a clean end; waits */
 void node_meter_free(struct node *);
 #endif

@@ -8,9 +8,11 @@
  * otherwise repeat the request.
  *
  * In each mode, a topic is in at most one request. The modes are independent, so a client's error never blocks the
- * broker. Topics in flight are limited, and the oldest cached errors make room for new ones. */
+ * broker. Topics in flight are limited, and the oldest cached errors make room for new ones. A tenant has a share of
+ * each mode's topics, in which its cached errors count too. */
 #include "base/mem.h"
 #include "base/set.h"
+#include "base/state/ledger.h"
 #include "protocol/gen/create_topics.h"
 #include "protocol/gen/envelope.h"
 #include "src/api/quota.h"
@@ -26,10 +28,12 @@ enum mode { AS_BROKER, AS_CLIENT, MODES };
 enum { REQUEST_TOPICS_MAX = 1000, ERRORS_MAX = 10000, ERROR_BYTES_MAX = 500, NAME_BYTES_MAX = 249 };
 enum { TIMEOUT_MS = 30000, ARENA_MAX = 64 << 20, MIN_VERSION = 2, MAX_VERSION = 7 };
 static const int32_t in_flight_max[MODES] = { [AS_BROKER] = 1000, [AS_CLIENT] = 10000 };
+static const enum rk_state_kind kinds[MODES] = { RK_STATE_AUTO_TOPICS, RK_STATE_STREAMS_TOPICS };
 
 struct topic {
 	struct rk_node node; /* in by_name */
 	struct rk_list link; /* in its creation, or in errors */
+	struct rk_charge charge;
 	enum mode mode;
 	char *error;         /* NULL: in flight */
 	int64_t expires_ms;  /* of the error */
@@ -76,6 +80,7 @@ remove_topic(struct node_auto_create *all, struct topic *t)
 	--*count;
 	rk_map_del(&all->by_name, &t->node);
 	rk_list_del(&t->link);
+	rk_charge_close(&t->charge);
 	rk_mem_put(t->error);
 	rk_mem_put(t);
 }
@@ -113,6 +118,29 @@ add_topic(struct creation *c, struct rk_str name)
 	rk_map_add(&all->by_name, &t->node, rk_hash(name.at, (size_t)name.len, c->mode));
 	rk_list_add(&c->topics, &t->link);
 	all->in_flight[c->mode]++;
+	rk_charge_open(&t->charge, c->node->env->ledger, kinds[c->mode], t->name);
+	rk_charge_add(&t->charge, 0, 1);
+}
+
+/* pending: topics of the same request that are not added yet. They can take a tenant above its share. */
+static bool
+has_room(struct node *n, enum mode mode, struct rk_str name, int32_t pending)
+{
+	if (get_state(n)->in_flight[mode] + pending < in_flight_max[mode]
+	    && rk_ledger_has_slot(n->env->ledger, kinds[mode], name, in_flight_max[mode]))
+		return true;
+	rk_ledger_count_overflow(n->env->ledger, kinds[mode]);
+	return false;
+}
+
+static void
+expire_errors(struct node *n)
+{
+	rk_list_each_safe(&get_state(n)->errors, m, next) {
+		if (rk_of(m, struct topic, link)->expires_ms > rk_now(n->env))
+			return;
+		remove_topic(n->auto_create, rk_of(m, struct topic, link));
+	}
 }
 
 static void
@@ -128,8 +156,10 @@ cache_error(struct creation *c, struct topic *t, enum rk_err err, struct rk_str 
 	all->in_flight[AS_CLIENT]--;
 	rk_list_del(&t->link);
 	rk_list_add(&all->errors, &t->link);
-	if (++all->error_count > ERRORS_MAX)
-		remove_topic(all, rk_of(all->errors.next, struct topic, link));
+	if (++all->error_count <= ERRORS_MAX)
+		return;
+	rk_ledger_count_overflow(c->node->env->ledger, RK_STATE_STREAMS_TOPICS);
+	remove_topic(all, rk_of(all->errors.next, struct topic, link));
 }
 
 static void
@@ -267,11 +297,12 @@ void
 node_auto_create_as_client(struct api_call *call, struct kp_create_topics_req *q, int64_t error_ttl_ms)
 {
 	struct node *n = rk_of(call->shared, struct node, shared);
-	int32_t room = rk_min(REQUEST_TOPICS_MAX, in_flight_max[AS_CLIENT] - get_state(n)->in_flight[AS_CLIENT]), kept = 0;
+	int32_t kept = 0;
 
 	rk_assert(q->topics.len > 0 && error_ttl_ms >= 0);
-	for (int32_t i = 0; i < q->topics.len && kept < room; i++)
-		if (find_topic(n, AS_CLIENT, q->topics.at[i].name) == NULL)
+	expire_errors(n);
+	for (int32_t i = 0; i < q->topics.len && kept < REQUEST_TOPICS_MAX; i++)
+		if (find_topic(n, AS_CLIENT, q->topics.at[i].name) == NULL && has_room(n, AS_CLIENT, q->topics.at[i].name, kept))
 			q->topics.at[kept++] = q->topics.at[i];
 	q->topics.len = kept;
 	q->timeout_ms = TIMEOUT_MS;
@@ -359,8 +390,8 @@ create_as_broker(struct node *n, const struct api_call *call, struct rk_str name
 	struct topic_spec s = { .topic = { .name = name, .num_partitions = -1, .replication_factor = -1 } };
 	struct kp_create_topics_req q;
 
-	if (name.len <= 0 || name.len > NAME_BYTES_MAX || get_state(n)->in_flight[AS_BROKER] >= in_flight_max[AS_BROKER]
-	    || find_topic(n, AS_BROKER, name) != NULL)
+	if (name.len <= 0 || name.len > NAME_BYTES_MAX || find_topic(n, AS_BROKER, name) != NULL
+	    || !has_room(n, AS_BROKER, name, 0))
 		return;
 	s.topic.configs.at = s.configs;
 	if (dead_letter)
@@ -395,6 +426,15 @@ node_auto_create_dead_letter(struct node *n, struct rk_str name)
 {
 	if (!meta_topic_internal(name))
 		create_as_broker(n, NULL, name, true);
+}
+
+void
+node_auto_create_recount(const struct node *n, struct rk_usage *u)
+{
+	if (n->auto_create == NULL)
+		return;
+	u->slots[RK_STATE_AUTO_TOPICS] += n->auto_create->in_flight[AS_BROKER];
+	u->slots[RK_STATE_STREAMS_TOPICS] += n->auto_create->in_flight[AS_CLIENT] + n->auto_create->error_count;
 }
 
 void

@@ -33,6 +33,8 @@ void node_auto_create_dead_letter(struct node *, struct rk_str topic);
  * for error_ttl_ms, and node_auto_create_error returns the message for that long (otherwise the null string). */
 void node_auto_create_as_client(struct api_call *, struct kp_create_topics_req *, int64_t error_ttl_ms);
 struct rk_str node_auto_create_error(struct api_call *, struct rk_str topic);
+struct rk_usage;
+void node_auto_create_recount(const struct node *, struct rk_usage *); /* adds its slots, to check the ledger */
 void node_auto_create_close(struct node *);
 
 /* --- follow.c: partitions copied from their leaders; isr.c: what their leaders here ask of the controller */

@@ -1,8 +1,8 @@
 """state.py ROOKERY FOLDER PORT REGEX: fills each row of the table of client state in doc/resource-limits.md.
 
-Every row needs a filler, which repeats a request until the node refuses it. Each row is filled by a tenant of its own,
-and then by a super user under names that belong to no tenant. Nothing is deleted in between, so the node ends up with all
-bounds reached at once.
+Every row needs a filler, which repeats a request until the node refuses it or drops an entry, and fails otherwise.
+Each row is filled by a tenant of its own, and then by a super user under names that belong to no tenant. Nothing is
+deleted in between, so the node ends up with all bounds reached at once.
 """
 import collections
 import itertools
@@ -26,7 +26,8 @@ rookery, folder, port, selection = sys.argv[1:]
 NODES, CONTROLLER, CLIENTS, HTTP = range(int(port), int(port) + 4)
 ROOT = Path(__file__).resolve().parents[3]
 MIB, CAP, PARTITIONS = 1 << 20, 512 << 20, 200
-POLICY_VIOLATION, MEMBER_ID_REQUIRED, TRANSACTION_ABORTABLE, SHARE_SESSION_LIMIT_REACHED = 44, 79, 120, 133
+NOT_LEADER_OR_FOLLOWER, POLICY_VIOLATION, TRANSACTION_ABORTABLE, SHARE_SESSION_LIMIT_REACHED = 6, 44, 120, 133
+EARLIEST_LOCAL = -4
 DENIED = {30, 31}  # GROUP_ and CLUSTER_AUTHORIZATION_FAILED
 RETRIABLE = {3, 5, 6, 14, 15, 16, 51, 100}  # unknown topic, no leader, no coordinator yet, concurrent transactions
 TOPIC, BROKER, CLIENT_METRICS, GROUP = 2, 4, 16, 32
@@ -86,8 +87,9 @@ class User:
         assert not errors(response), f"{api}: {str(response)[:400]}"
         return response
 
-    def create(self, name, partitions):
-        made = self.must("create_topics", 7, topics=[dict(name=name, num_partitions=partitions, replication_factor=1)])
+    def create(self, name, partitions, configs=None):
+        made = self.must("create_topics", 7, topics=[dict(name=name, num_partitions=partitions, replication_factor=1, configs=[
+            dict(name=k, value=v) for k, v in (configs or {}).items()])])
         assert self.c.wait_leader(name, partitions)
         return made["topics"][0]["topic_id"]
 
@@ -102,9 +104,9 @@ class User:
     def offsets(self, metadata, partitions=PARTITIONS):
         return [dict(name=self.topic, partitions=[dict(partition_index=i, committed_metadata=metadata) for i in range(partitions)])]
 
-    def produce(self, records, partitions):
+    def produce(self, records, partitions, topic=None):
         return self.ask("produce", 9, acks=-1, timeout_ms=30000, topic_data=[
-            dict(name=self.topic, partition_data=[dict(index=i, records=records) for i in range(partitions)])])
+            dict(name=topic or self.topic, partition_data=[dict(index=i, records=records) for i in range(partitions)])])
 
 
 def repeat(step, wanted=POLICY_VIOLATION, most=20000):
@@ -116,18 +118,47 @@ def repeat(step, wanted=POLICY_VIOLATION, most=20000):
     raise AssertionError(f"not refused after {most}")
 
 
-def until_refused(kind, step, most=2000):
+def until_refused(kind, step, most=2000, every=200):
     """For rows whose refusal is no error code."""
     before = scrape("refusals_total")[0][kind]
-    for n in range(0, most, 200):
-        for _ in range(200):
+    for n in range(0, most, every):
+        for _ in range(every):
             step()
         if scrape("refusals_total")[0][kind] > before:
-            return f"refused within {n + 200}"
+            return f"refused within {n + every}"
     raise AssertionError(f"not refused after {most}")
 
 
 # --- The fillers
+
+@fills("Streams groups' topic creations and their errors", without_tenant=False)
+def streams_creations(u):
+    """These topics have too many partitions. Each group is deleted when it has got the error."""
+    def join():
+        names = dict(group_id=u.fresh(), member_id="m")
+        topology = dict(subtopologies=[dict(subtopology_id="0", source_topics=[u.topic],
+                                            state_changelog_topics=[dict(name=u.fresh()) for _ in range(1000)])])
+        before = scrape("refusals_total")[0]["streams_topics"]
+
+        def heartbeat():
+            return u.must("streams_group_heartbeat", 0, **names, rebalance_timeout_ms=60000, topology=topology, active_tasks=[],
+                          standby_tasks=[], warmup_tasks=[], process_id="p")
+        heartbeat()
+        if scrape("refusals_total")[0]["streams_topics"] == before:
+            assert until(lambda: "Cannot create topic" in str(heartbeat()), 20), heartbeat()
+        u.must("streams_group_heartbeat", 0, **names, member_epoch=-1)
+        u.must("delete_groups", 2, groups_names=[names["group_id"]])
+    return until_refused("streams_topics", join, most=7, every=1)
+
+
+@fills("Slow subscriptions", without_tenant=False)
+def slow_subscriptions(u):
+    """Each expression takes about 10,000 steps for each of these names. Nobody asks for the results."""
+    u.must("create_topics", 4, topics=[dict(name=u.fresh(140), num_partitions=1, replication_factor=1) for _ in range(800)])
+    return until_refused("slow_subscriptions", lambda: u.must(
+        "consumer_group_heartbeat", 1, group_id=u.fresh(), member_id="m", rebalance_timeout_ms=60000, topic_partitions=[],
+        subscribed_topic_regex=f".*.*[^x][^x]|{next(numbers)}"), most=9, every=9)
+
 
 @fills("Classic groups")
 def classic_groups(u):
@@ -277,9 +308,13 @@ def console_sessions(u):
         ask("DescribeTopicPartitions", dict(request={}), Authorization=f"Bearer {other}")
         tenants("--alter", "--tenant", u.name, "--max-state-percentage", "none")
         return until_refused("console_sessions", log_in)
-    for _ in range(1100):
-        log_in()
-    return "1100 logins"
+    used = []
+    for logins in 1, 1023, 10:
+        for _ in range(logins):
+            log_in()
+        used.append(scrape("bytes")[0]["console_sessions"])
+    assert used[0] < used[1] == used[2], used
+    return "no growth after 1,024 logins"
 
 
 @fills("Delegation tokens")
@@ -304,36 +339,119 @@ def topic_configs(u):
 
 
 @fills("Quota usage of client IDs", without_tenant=False)
-@fills("Metered client IDs, users and topics", without_tenant=False)
 def quota_usage(u):
-    """The cluster has a default quota for client IDs."""
-    before = resident("VmRSS")
-    for _ in range(5000):
-        u.c.client_id = u.fresh(30000)
+    """The cluster has a default quota for client IDs. The debt of the ID "slow" is forgotten when its entry is dropped."""
+    def throttled(size):
+        c = u.connect()
+        c.client_id = "slow"
+        return c.ask("produce", 9, acks=1, topic_data=[dict(name=u.topic, partition_data=[dict(records=batch([bytes(size)]))])])["throttle_time_ms"] > 0
+
+    def use(mib):
+        for _ in range(mib * MIB // 30000):
+            u.c.client_id = u.fresh(30000)
+            u.c.ask("produce", 9, acks=1)
+    assert throttled(100000)
+    use(28)
+    assert throttled(1), "dropped below the bound"
+    use(33)
+    assert not throttled(1), "not dropped"
+    return "an entry outlasts 28 MiB of client IDs, but not 33 MiB"
+
+
+@fills("Metered client IDs, users and topics", without_tenant=False)
+def metered_names(u):
+    def ask():
+        u.c.client_id = u.fresh()
         u.c.ask("metadata", 9, topics=[])
-    assert (grown := resident("VmRSS") - before) < 48, f"grew by {grown} MiB"
-    return f"143 MiB of client IDs took {grown} MiB"
+    return until_refused("metered_names", ask)
 
 
 @fills("Rejected batches that a producer will retry", without_tenant=False)
 def rejected_batches(u):
-    before, head = resident("VmRSS"), struct.pack(">hhii", -1, 1, 1000, 1) + string(u.topic) + struct.pack(">i", 1000)
-    for _ in range(600):
-        records = batch([b"v"], next(numbers), 0, 0)
-        u.c.call(PRODUCE, 8, head + b"".join(struct.pack(">ii", PARTITIONS + i, len(records)) + records for i in range(1000)))
-    assert (grown := resident("VmRSS") - before) < 16, f"grew by {grown} MiB"
-    return f"600,000 batches for unknown partitions took {grown} MiB"
+    """While the node remembers a producer's rejected first batch, it also rejects the second."""
+    def send(producer, sequence):
+        return errors(u.c.ask("produce", 9, acks=1, topic_data=[dict(name=topic, partition_data=[dict(records=batch([b"v"], producer, 0, sequence))])]))
+    topic, began = u.fresh(), time.time()
+    head = struct.pack(">hhii", -1, 1, 1000, 1) + string(u.topic) + struct.pack(">i", 1024)
+    assert send(1, 0)
+    for n in range(64):
+        records = batch([b"v"], 10 + n, 0, 0)
+        u.c.call(PRODUCE, 8, head + b"".join(struct.pack(">ii", PARTITIONS + i, len(records)) + records for i in range(1024)))
+        assert n > 0 or send(2, 0)
+    u.create(topic, 1)
+    assert (got := (send(1, 1), send(2, 1))) == (set(), {NOT_LEADER_OR_FOLLOWER}), f"{got} after {time.time() - began:.0f} s"
+    return "65,536 batches replace the oldest"
 
 
-@fills("Errors of automatic topic creation", without_tenant=False)
-def creation_errors(u):
+@fills("Automatic topic creations in progress", without_tenant=False)
+def automatic_creations(u):
     """The tenant's policy refuses these topics."""
     u.create(u.fresh(), 1000 - PARTITIONS)
-    before = resident("VmRSS")
-    for _ in range(60):
-        u.c.ask("metadata", 9, topics=[dict(name=u.fresh(249)) for _ in range(500)], allow_auto_topic_creation=True)
-    assert (grown := resident("VmRSS") - before) < 16, f"grew by {grown} MiB"
-    return f"30,000 names took {grown} MiB"
+    return until_refused("auto_topics", lambda: u.c.ask(
+        "metadata", 9, topics=[dict(name=u.fresh()) for _ in range(1000)], allow_auto_topic_creation=True), most=5, every=1)
+
+
+@fills("Verifications of offsets in transactions", without_tenant=False)
+def offset_verifications(u):
+    names = dict(transactional_id=u.fresh(), group_id=u.fresh())
+    return until_refused("offset_verifications", lambda: u.c.ask(
+        "txn_offset_commit", 3, **names, producer_id=10**9 + next(numbers), topics=u.offsets("", 1)), most=4200, every=2100)
+
+
+def next_week(u, topic, partitions):
+    """Returns a step that starts a segment in each partition, because its timestamp is more than segment.ms later."""
+    weeks = itertools.count()
+    return lambda: u.produce(batch([b"v"], now=1 + next(weeks) * 8 * 86400000), partitions, topic)
+
+
+TIERED = {"remote.storage.enable": "true", "retention.ms": "-1", "local.retention.ms": "1", "file.delete.delay.ms": "0"}
+
+
+def local_starts(u, topic, partitions):
+    got = u.must("list_offsets", 8, replica_id=-1, topics=[dict(name=topic, partitions=[
+        dict(partition_index=i, timestamp=EARLIEST_LOCAL) for i in range(partitions)])])
+    return [p["offset"] for p in got["topics"][0]["partitions"]]
+
+
+@fills("Readers of remote segments", without_tenant=False)
+def remote_readers(u):
+    """A fetch below all earlier ones is a new reader."""
+    topic, count, offsets = u.fresh(), 260, itertools.count(63, -1)
+    u.create(topic, count, TIERED)
+    assert not errors(u.produce(batch([b"v"] * 64), count, topic))
+    assert until(lambda: set(local_starts(u, topic, count)) == {64}, 120), "not copied"
+
+    def fetch():
+        offset, waiting = next(offsets), range(count)
+        while waiting:
+            got = u.must("fetch", 12, max_wait_ms=1000, min_bytes=1, topics=[dict(topic=topic, partitions=[
+                dict(partition=i, fetch_offset=offset, partition_max_bytes=MIB) for i in waiting])])
+            waiting = [p["partition_index"] for p in got["responses"][0]["partitions"] if not p["records"]]
+    return until_refused("remote_readers", fetch, most=64, every=32)
+
+
+@fills("Remote segments", without_tenant=False)
+def remote_segments(u):
+    """Copied segments leave the disk. They count less then, and further ones fill the rest of the share."""
+    def copied():
+        ends = [u.c.fetch(topic, 0, i)[1] for i in range(8)]
+        return local_starts(u, topic, 8) == ends and scrape("bytes")[0]["segments"] - before == 256 * sum(ends)
+    topic, before = u.fresh(), scrape("bytes")[0]["segments"]
+    tenants("--alter", "--tenant", u.name, "--max-state-percentage", "1")
+    u.create(topic, 8, TIERED)
+    step = next_week(u, topic, 8)
+    first = repeat(step)
+    assert until(copied, 60), "the copies are not counted"
+    return f"{first}, and with their copies {repeat(step)}"
+
+
+@fills("Local segments")
+def local_segments(u):
+    topic = u.fresh()
+    if u.name != "root":  # segments are slow to create
+        tenants("--alter", "--tenant", u.name, "--max-state-percentage", "2")
+    u.create(topic, 50, {"retention.ms": "-1"})
+    return repeat(next_week(u, topic, 50), most=2000)
 
 
 @fills("Connections", without_tenant=False)
@@ -435,7 +553,7 @@ def check_table(rows):
                  ", ".join({r[0] for r in rows} ^ set(fillers)))
     report.check("every kind of state has a row", {r[1] for r in rows if r[1]} == set(kinds))
     limits = scrape("limit_bytes")[0]
-    wrong = [state for state, kind, bound, default in rows if kind and not (
+    wrong = [state for state, kind, bound, default in rows if kind and kinds[kind] != "0" and not (
         bound.startswith(kinds[kind] + "%") and default.startswith(f"{4096 * int(kinds[kind]) // 100} MiB")
         and CAP // 4 * int(kinds[kind]) // 100 <= limits[kind] < CAP // 7)]
     report.check("the table has the node's bounds and defaults", not wrong, ", ".join(wrong))
@@ -445,8 +563,8 @@ def fill(state, kind, u):
     began = time.time()
     try:
         detail, good = fillers[state][0](u), True
-        if kind:
-            used, bound = scrape("bytes", "limit_bytes")
+        used, bound = scrape("bytes", "limit_bytes")
+        if bound[kind]:
             detail, good = f"{detail}; {used[kind] / MIB:.1f} of {bound[kind] / MIB:.1f} MiB", sum(used.values()) <= 1.3 * CAP / 4
     except Refused as e:
         detail, good = f"an earlier row has borrowed all memory: {e}"[:90], u.name == "root"
@@ -480,6 +598,7 @@ def restart(how, stop):
 rows = table()
 names = ["root", "bystander"] + [f"t{i}" for i in range(len(rows))]
 oauth.make_keys(folder)
+Path(folder, "store/bucket").mkdir(parents=True)
 node = Node(rookery, folder, NODES, f"""listeners=PLAINTEXT://127.0.0.1:{NODES},CONTROLLER://127.0.0.1:{CONTROLLER},CLIENTS://127.0.0.1:{CLIENTS}
 advertised.listeners=PLAINTEXT://127.0.0.1:{NODES},CLIENTS://127.0.0.1:{CLIENTS}
 listener.security.protocol.map=PLAINTEXT:PLAINTEXT,CONTROLLER:PLAINTEXT,CLIENTS:SASL_PLAINTEXT
@@ -501,7 +620,15 @@ transaction.state.log.min.isr=1
 share.coordinator.state.topic.replication.factor=1
 share.coordinator.state.topic.min.isr=1
 group.initial.rebalance.delay.ms=0
-""" + "".join(f"group.{kind}.{key}session.timeout.ms=1800000\n" for kind in ("consumer", "share", "streams") for key in ("", "max.")))
+group.streams.heartbeat.interval.ms=15000
+remote.log.storage.system.enable=true
+remote.log.manager.task.interval.ms=200
+rsm.config.storage.root={folder}/store/bucket
+rlmm.config.remote.log.metadata.topic.num.partitions=1
+rlmm.config.remote.log.metadata.topic.replication.factor=1
+rlmm.config.remote.log.metadata.topic.min.isr=1
+""" + "".join(f"group.{kind}.{key}session.timeout.ms=1800000\n" for kind in ("consumer", "share", "streams") for key in ("", "max.")),
+            data=f"{folder}/store/data")
 assert node.format()[0] == 0 and node.start(memory=CAP), node.words()
 check_table(rows)
 rows = [row for row in rows if row[0] in fillers and re.search(selection, row[0])]
@@ -511,7 +638,9 @@ for key_type, key in enumerate(("g", "t", "g:AAAAAAAAAAAAAAAAAAAAAQ:0")):
     root.must("find_coordinator", 6, key_type=key_type, coordinator_keys=[key])
 assert not errors(root.configure(CLIENT_METRICS, "all", {"metrics": "*"}))
 root.must("alter_client_quotas", 1, entries=[dict(entity=[dict(entity_type="client-id", entity_name=None)],
-                                                  ops=[dict(key="request_percentage", value=1e6)])])
+                                                  ops=[dict(key="producer_byte_rate", value=1e12)]),
+                                             dict(entity=[dict(entity_type="client-id", entity_name="slow")],
+                                                  ops=[dict(key="producer_byte_rate", value=500)])])
 new_user("bystander")
 bystander = Bystander()
 bystander.start()

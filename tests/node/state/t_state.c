@@ -6,6 +6,7 @@
 #include "protocol/gen/consumer_group_heartbeat.h"
 #include "protocol/gen/create_topics.h"
 #include "protocol/gen/delete_groups.h"
+#include "protocol/gen/delete_records.h"
 #include "protocol/gen/end_txn.h"
 #include "protocol/gen/fetch.h"
 #include "protocol/gen/find_coordinator.h"
@@ -353,6 +354,48 @@ produce(const char *topic, int64_t producer, int32_t sequence, const char *trans
 	return r->responses.at[0].partition_responses.at[0].error_code;
 }
 
+/* A batch whose timestamp is a week after the last one's starts a segment. */
+static int16_t
+produce_in_week(const char *topic, int32_t partition, int64_t week)
+{
+	struct rk_str bytes = sim_batch_make(&(struct sim_batch){ .seed = 1, .count = 1, .value_max = 10, .seq = -1,
+	    .ms = 1 + week * 8 * 24 * 60 * 60000, .producer = -1 }, one_arena());
+	struct kp_produce_req_topic_data_partition_data p = { partition, { (uint8_t *)(uintptr_t)bytes.at, bytes.len, NULL } };
+	struct kp_produce_req_topic_data t = { .name = rk_str_of(topic), .partition_data = { &p, 1 } };
+	const struct kp_produce_res *r = ask(KP_PRODUCE, 9, &(struct kp_produce_req){ .transactional_id = RK_STR_NULL,
+	    .acks = -1, .timeout_ms = 1000, .topic_data = { &t, 1 } });
+
+	return r->responses.at[0].partition_responses.at[0].error_code;
+}
+
+START_TEST(a_partition_that_rolls_above_the_share_is_refused_until_segments_leave_the_disk)
+{
+	struct kp_delete_records_req_topics_partitions all = { 0, -1 };
+	struct kp_delete_records_req_topics topic = { rk_lit("shop.orders"), { &all, 1 } };
+	int64_t week = 0;
+
+	set("log.retention.ms", "-1");
+	while (produce_in_week("shop.orders", 0, week) == 0)
+		ck_assert_int_lt(++week, 500);
+	ck_assert(one_said("segments: tenant shop"));
+	ck_assert_int_eq(produce_in_week("shop.orders", 1, 0), 0);
+	for (int i = 0; i < 5; i++)
+		ck_assert_int_eq(produce_in_week("bank.loans", 0, i), 0);
+	int64_t held = ledger()->used.bytes[RK_STATE_SEGMENTS];
+	one_pass(60 * MINUTE); /* the logs become cold */
+	ck_assert_int_eq(produce_in_week("shop.orders", 0, week), POLICY_VIOLATION);
+	ck_assert(one_again(false));
+	one_pass(MINUTE);
+	ck_assert_int_eq(ledger()->used.bytes[RK_STATE_SEGMENTS], held);
+	ck_assert_int_eq(produce_in_week("shop.orders", 0, week), 0);
+	ck_assert_int_eq(produce_in_week("shop.orders", 0, week + 1), POLICY_VIOLATION);
+	ask(KP_DELETE_RECORDS, 2, &(struct kp_delete_records_req){ { &topic, 1 }, 1000 });
+	ck_assert_int_eq(produce_in_week("shop.orders", 0, week + 1), POLICY_VIOLATION);
+	one_pass(10 * MINUTE);
+	ck_assert_int_eq(produce_in_week("shop.orders", 0, week + 1), 0);
+}
+END_TEST
+
 START_TEST(only_new_producers_are_refused_until_old_ones_expire)
 {
 	int64_t next = 1000;
@@ -491,6 +534,7 @@ main(void)
 		a_consumer_group_above_the_limit_replaces_its_members,
 		a_classic_group_above_the_limit_rebalances_until_it_is_idle,
 		members_keep_their_heartbeats_when_new_ones_are_refused,
+		a_partition_that_rolls_above_the_share_is_refused_until_segments_leave_the_disk,
 		only_new_producers_are_refused_until_old_ones_expire,
 		a_transaction_ends_when_new_transactional_ids_are_refused,
 		a_refused_offset_leaves_its_transaction_abortable,

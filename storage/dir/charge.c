@@ -1,0 +1,73 @@
+/* charge.c - see charge.h. */
+#include "storage/dir/charge.h"
+#include "base/mem.h"
+#include "storage/log/log_in.h"
+
+void
+st_log_open_charges(struct st_log *l)
+{
+	struct rk_str topic = { l->entry->topic, l->entry->topic_len };
+
+	if (l->counted != NULL)
+		return;
+	l->counted = rk_new(struct st_counted);
+	l->counted->expired_end = -1;
+	rk_charge_open(&l->counted->charge, l->dir->env->ledger, RK_STATE_PRODUCERS, topic);
+	rk_charge_open(&l->counted->segments, l->dir->env->ledger, RK_STATE_SEGMENTS, topic);
+}
+
+void
+st_log_close_charges(struct st_log *l)
+{
+	if (l->counted == NULL)
+		return;
+	rk_charge_close(&l->counted->charge);
+	rk_charge_close(&l->counted->segments);
+	rk_mem_put(l->counted);
+	l->counted = NULL;
+}
+
+int64_t
+st_log_segment_bytes(const struct st_log *l)
+{
+	if (l->hot != NULL)
+		return l->hot->count <= 1 ? 0 : (int64_t)(l->hot->count - 1) * ST_SEGMENT_BYTES;
+	return l->counted == NULL ? 0 : l->counted->segments.bytes;
+}
+
+void
+st_log_count_segments(struct st_log *l)
+{
+	rk_assert(l->hot != NULL);
+	if (l->hot->count > 1)
+		st_log_open_charges(l);
+	if (l->counted != NULL)
+		rk_charge_set(&l->counted->segments, st_log_segment_bytes(l));
+}
+
+static bool
+has_room(const struct st_log *l)
+{
+	const struct rk_charge *c = &l->counted->segments;
+
+	return rk_ledger_fits(c->ledger, RK_STATE_SEGMENTS, c->name, ST_SEGMENT_BYTES, RK_GROWTH_NEW);
+}
+
+void
+st_log_count_roll(struct st_log *l)
+{
+	if (l->hot->count > 1) {
+		st_log_open_charges(l);
+		l->counted->above_bound = !has_room(l);
+	}
+	st_log_count_segments(l);
+}
+
+bool
+st_log_rolled_above_bound(struct st_log *l)
+{
+	rk_assert(l->magic == ST_LOG_MAGIC);
+	if (l->counted == NULL || !l->counted->above_bound)
+		return false;
+	return l->counted->above_bound = !has_room(l);
+}
