@@ -225,7 +225,9 @@ append(struct api_call *c, const struct kp_produce_req *q, const topic_in *t, co
 		o->base_offset = -1;
 		record_errors(c, &a, o);
 		say_refused(c, t, in->index, a.err, a.message);
-		if (rk_err_retriable(a.err))
+		/* Room for a new producer may come free before its next batch, which must not overtake this one. */
+		if (rk_err_retriable(a.err) || (a.err == RK_POLICY_VIOLATION
+		    && !rk_ledger_fits(c->shared->env->ledger, RK_STATE_PRODUCERS, p->topic->name, ST_PRODUCER_BYTES, RK_GROWTH_NEW)))
 			core_missed(c->shared->core, &a, api_owner(c));
 		if (a.err == RK_NOT_LEADER_OR_FOLLOWER) {
 			o->current_leader.leader_id = p->leader;

@@ -28,7 +28,7 @@
 #include "tests/sim/world/world.h"
 
 #define MINUTE (60 * (int64_t)ONE_SECOND)
-enum { LOAD_IN_PROGRESS = 14, POLICY_VIOLATION = 44, TRANSACTION_ABORTABLE = 120, PARTITIONS = 4 };
+enum { NOT_LEADER = 6, LOAD_IN_PROGRESS = 14, POLICY_VIOLATION = 44, TRANSACTION_ABORTABLE = 120, PARTITIONS = 4 };
 
 static bool warned;
 
@@ -403,6 +403,9 @@ START_TEST(only_new_producers_are_refused_until_old_ones_expire)
 	while (produce("shop.orders", next, 0, NULL) == 0)
 		ck_assert_int_lt(next++, 5000);
 	ck_assert(one_said("rookery.state.max.bytes"));
+	set("rookery.state.max.bytes", "104857600");
+	ck_assert_int_eq(produce("shop.orders", next, 1, NULL), NOT_LEADER); /* it may not overtake the refused batch */
+	set("rookery.state.max.bytes", "1048576");
 	ck_assert_int_eq(produce("shop.orders", 1000, 1, NULL), 0);
 	ck_assert_int_eq(produce("shop.orders", -1, 0, NULL), 0);
 	ck_assert_int_eq(produce("bank.loans", next, 0, NULL), 0);
